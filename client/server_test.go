@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"log/slog"
-	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/client"
 	"github.com/ovn-vpc/ovn-vpc/engine"
+	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/lab"
 	"github.com/ovn-vpc/ovn-vpc/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -36,7 +36,9 @@ func newFixture(t *testing.T) *fixture {
 	nb, err := nbdb.Dial(ctx, nbdb.Options{Remotes: labtest.NewTestSandbox(t, lab.SandboxOptions{NoNorthd: true}).NB()})
 	require.NoError(t, err)
 	t.Cleanup(nb.Close)
-	return &fixture{t, ctx, engine.New(nb, "default", "robot")}
+	e := engine.New(nb, "default", "robot")
+	e.Rand = testflag.Rand(t.Name()).Uint64
+	return &fixture{t, ctx, e}
 }
 
 // client is one of a further server.
@@ -51,7 +53,7 @@ func (f *fixture) clientWith(o client.Options) *client.Client {
 func (f *fixture) clientThrough(o client.Options, proxy func(http.Handler) http.Handler) *client.Client {
 	f.t.Helper()
 	s, err := server.New(server.Options{Engine: f.engine, Insecure: true, Metrics: prometheus.NewRegistry(),
-		Log: slog.New(slog.NewTextHandler(f.t.Output(), nil)), Now: time.Now, Rand: rand.Uint64})
+		Log: slog.New(slog.NewTextHandler(f.t.Output(), nil)), Now: time.Now, Rand: testflag.Rand(f.t.Name()).Uint64})
 	require.NoError(f.t, err)
 	web := httptest.NewServer(proxy(s))
 	f.t.Cleanup(web.Close)

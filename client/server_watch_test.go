@@ -4,7 +4,6 @@ import (
 	"context"
 	"iter"
 	"log/slog"
-	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
 	"sync/atomic"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/client"
 	"github.com/ovn-vpc/ovn-vpc/engine"
+	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/server"
 )
@@ -23,7 +23,7 @@ import (
 // running is a server that follows the database until the test ends.
 func (f *fixture) running() http.Handler {
 	s, err := server.New(server.Options{Engine: f.engine, Insecure: true, Metrics: prometheus.NewRegistry(),
-		Log: slog.New(slog.NewTextHandler(f.t.Output(), nil)), Now: time.Now, Rand: rand.Uint64})
+		Log: slog.New(slog.NewTextHandler(f.t.Output(), nil)), Now: time.Now, Rand: testflag.Rand(f.t.Name()).Uint64})
 	require.NoError(f.t, err)
 	ctx, cancel := context.WithCancel(f.ctx)
 	done := make(chan struct{})

@@ -11,7 +11,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/ovn-vpc/ovn-vpc/engine"
-	_ "github.com/ovn-vpc/ovn-vpc/internal/testflag"
+	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/lab"
 	"github.com/ovn-vpc/ovn-vpc/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -40,6 +40,7 @@ func connect(t *testing.T, s *lab.Sandbox, owner string) *fixture {
 	require.NoError(t, err)
 	t.Cleanup(c.Close)
 	e := engine.New(c, owner, "cli")
+	e.Rand = testflag.Rand(t.Name()).Uint64
 	e.SchemaVersion = c.Schema().Version
 	return &fixture{Engine: e, t: t, ctx: ctx, sandbox: s}
 }

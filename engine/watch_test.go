@@ -19,6 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/engine"
+	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/lab"
 	"github.com/ovn-vpc/ovn-vpc/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -237,7 +238,7 @@ func TestWatchWhatIsDoneByHand(t *testing.T) {
 
 // jumble changes a VPC at random for a while.
 func (f *fixture) jumble(name string, seed uint64) {
-	r := rand.New(rand.NewPCG(seed, 1))
+	r := rand.New(rand.NewPCG(seed, testflag.Seed()))
 	text := vpc(name, "10.0.0.0/16") + tier(name, "web", "10.0.0.0/24") + tier(name, "app", "10.0.1.0/24")
 	f.apply(text)
 	for i := range 60 {

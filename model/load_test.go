@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/tools/txtar"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
 )
 
@@ -62,7 +63,7 @@ func BenchmarkCheck10000Attachments(b *testing.B) {
 // few clear lines, quickly.
 func TestNonsense(t *testing.T) {
 	const size = 10 << 20
-	random := rand.New(rand.NewPCG(1, 2))
+	random := rand.New(rand.NewPCG(testflag.Seed(), 2))
 	noise := func(alphabet string) []byte {
 		data := make([]byte, size)
 		for i := range data {

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 )
 
 // follower is a sink that keeps what it is given, and holds Follow to what it
@@ -169,7 +171,7 @@ func followed() []Query {
 
 // scribble changes rows at random for a while.
 func scribble(t *testing.T, c *Client, seed int) {
-	r := rand.New(rand.NewPCG(uint64(seed), 1))
+	r := rand.New(rand.NewPCG(uint64(seed), testflag.Seed()))
 	have := Fragment{}
 	for i := range 60 {
 		sw := &LogicalSwitch{UUID: uid(seed << 16), Name: fmt.Sprint(seed), OtherConfig: map[string]string{"n": fmt.Sprint(r.IntN(3))}, ExternalIDs: ids("s")}

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"io"
 	"log/slog"
-	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -18,7 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/engine"
-	_ "github.com/ovn-vpc/ovn-vpc/internal/testflag"
+	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/lab"
 	"github.com/ovn-vpc/ovn-vpc/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -60,6 +59,7 @@ func serve(t testing.TB, s *lab.Sandbox, o server.Options) *fixture {
 	t.Cleanup(client.Close)
 	nb := &counted{Client: client}
 	e := engine.New(nb, "default", "server")
+	e.Rand = testflag.Rand(t.Name()).Uint64
 	if s.SB() != "" {
 		sb, err := nbdb.Dial(t.Context(), nbdb.Options{Remotes: s.SB(), Database: nbdb.Southbound})
 		require.NoError(t, err)
@@ -72,7 +72,7 @@ func serve(t testing.TB, s *lab.Sandbox, o server.Options) *fixture {
 	}
 	o.Engine, o.Metrics, o.Version = e, prometheus.NewRegistry(), map[string]string{"version": "test"}
 	o.Log = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: level}))
-	o.Now, o.Rand = time.Now, rand.Uint64
+	o.Now, o.Rand = time.Now, testflag.Rand(t.Name()).Uint64
 	handler, err := server.New(o)
 	require.NoError(t, err)
 	ctx, stop := context.WithCancel(t.Context())

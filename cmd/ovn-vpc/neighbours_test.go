@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"flag"
 	"fmt"
 	"io"
 	"net/http"
@@ -19,6 +18,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/ovn-vpc/ovn-vpc/engine"
+	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/lab"
 	"github.com/ovn-vpc/ovn-vpc/lab/labtest"
 )
@@ -63,15 +63,7 @@ func TestBadNeighbours(t *testing.T) {
 	n := &neighbourhood{nb: s.NB(), file: filepath.Join(t.TempDir(), "ours.yaml"), good: filepath.Join(t.TempDir(), "good.yaml")}
 	require.NoError(t, os.WriteFile(n.file, []byte(ours), 0o600))
 	n.url, _ = serve(t, s, "--insecure")
-	// A case takes a second. Unless the flags are given, they are few, and the same
-	// each time.
-	for name, few := range map[string]string{"rapid.checks": "30", "rapid.seed": "1"} {
-		if f := flag.Lookup(name); f.Value.String() == f.DefValue {
-			require.NoError(t, f.Value.Set(few))
-			t.Cleanup(func() { require.NoError(t, f.Value.Set(f.DefValue)) })
-		}
-	}
-	rapid.Check(t, func(t *rapid.T) {
+	testflag.Check(t, 5, 30, func(t *rapid.T) {
 		db := dialRaw(t, n.nb)
 		defer db.Close()
 		db.empty(t)

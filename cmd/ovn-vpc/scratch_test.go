@@ -1,7 +1,6 @@
 package main
 
 import (
-	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/lab/labtest"
 )
 
@@ -83,7 +83,7 @@ func keeperOf(t *testing.T, dir string) int {
 // Where the keeper is killed, at whatever moment, its processes end too, and the
 // next one purges what files it has left.
 func TestKeeperKilledAtRandomMoments(t *testing.T) {
-	random := rand.New(rand.NewPCG(uint64(time.Now().UnixNano()), 0))
+	random := testflag.Rand(t.Name())
 	dir := labtest.TempDir(t)
 	for range 12 {
 		cmd := scratchTrace(t, dir)

@@ -76,7 +76,7 @@ func libraries() map[string][]string {
 		"github.com/urfave/negroni":          {"server"},
 		"github.com/insomniacslk/dhcp":       {"agent"},
 		"os/exec":                            {"lab", "lab/scene", "trace", "hack", "hack/bench", "agent", "test/program"},
-		"testing":                            {"lab/labtest", "test/program", "test/faults", "internal/golden"},
+		"testing":                            {"lab/labtest", "test/program", "test/faults", "internal/golden", "internal/testflag"},
 		"github.com/stretchr/testify":        {"lab/labtest", "test/program", "test/faults", "internal/golden"},
 	}
 }

@@ -11,12 +11,36 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"pgregory.net/rapid"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 )
 
-func TestCases(t *testing.T) {
-	require.Positive(t, testflag.Cases(7))
+func TestLongModeSelectsSize(t *testing.T) {
+	for value, want := range map[string]string{"": "short", "0": "short", "1": "long"} {
+		t.Setenv("OVN_VPC_TEST_LONG", value)
+		require.Equal(t, want, testflag.Size("short", "long"))
+	}
+	t.Setenv("OVN_VPC_TEST_LONG", "yes")
+	require.Panics(t, func() { testflag.Long() })
+}
+
+func TestSeedComesFromEnvironment(t *testing.T) {
+	for value, want := range map[string]uint64{"": 1, "42": 42} {
+		t.Setenv("OVN_VPC_TEST_SEED", value)
+		require.Equal(t, want, testflag.Seed())
+	}
+	// rapid would replace 0 with a seed that nobody can replay.
+	t.Setenv("OVN_VPC_TEST_SEED", "0")
+	require.Panics(t, func() { testflag.Seed() })
+}
+
+func TestRapidIsRepeatable(t *testing.T) {
+	draw := func() (values []int) {
+		testflag.Check(t, 20, 30, func(t *rapid.T) { values = append(values, rapid.Int().Draw(t, "value")) })
+		return values
+	}
+	require.Equal(t, draw(), draw())
 }
 
 // Otherwise `go test ./... -cases 2000` fails.

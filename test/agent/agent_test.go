@@ -3,7 +3,6 @@ package agent_test
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"net/netip"
 	"path/filepath"
 	"regexp"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/lab"
 )
 
@@ -184,9 +184,7 @@ func (r *rig) killedDuringPing(t *testing.T) {
 		out, err := r.inside(t.Context(), 1, "k1", "ping", "-n", "-q", "-i", "0.01", "-W", "2", "-c", strconv.Itoa(count), to)
 		done <- answer{out, err}
 	}()
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
-	random := rand.New(rand.NewPCG(seed, 0))
+	random := testflag.Rand(t.Name())
 	kills := 0
 	for {
 		select {
@@ -248,7 +246,7 @@ func (r *rig) killSome(t *testing.T) {
 	t.Helper()
 	for range 4 {
 		for hv := 1; hv <= 2; hv++ {
-			time.Sleep(time.Duration(50+rand.IntN(250)) * time.Millisecond)
+			time.Sleep(time.Duration(50+testflag.Rand(t.Name()).IntN(250)) * time.Millisecond)
 			r.agents[r.hv(hv).Name].kill(t)
 			r.agent(t, hv)
 		}

@@ -25,7 +25,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ovn-vpc/ovn-vpc/engine"
-	_ "github.com/ovn-vpc/ovn-vpc/internal/testflag"
+	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/lab"
 	"github.com/ovn-vpc/ovn-vpc/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -61,6 +61,7 @@ func newRig(t *testing.T) *rig {
 	require.NoError(t, err)
 	t.Cleanup(nb.Close)
 	r.engine = engine.New(nb, "default", "test")
+	r.engine.Rand = testflag.Rand(t.Name()).Uint64
 	r.engine.Log = slog.New(slog.NewTextHandler(t.Output(), nil))
 	r.dir = filepath.Join(os.TempDir(), fmt.Sprintf("%s%d", dirPrefix, os.Getpid()))
 	require.NoError(t, os.Mkdir(r.dir, 0o755))

@@ -5,7 +5,6 @@ package api_test
 import (
 	"bufio"
 	"bytes"
-	"cmp"
 	"compress/gzip"
 	"context"
 	"encoding/base64"
@@ -27,16 +26,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	_ "github.com/ovn-vpc/ovn-vpc/internal/testflag"
+	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/lab"
 	"github.com/ovn-vpc/ovn-vpc/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/test/program"
 )
 
-var (
-	requests = flag.Int("requests", 3000, "number of random requests")
-	seed     = flag.Uint64("seed", 1, "where chance begins, the same each time; 0: anew")
-)
+var requests = flag.Int("requests", testflag.Size(1000, 3000), "number of random requests")
 
 const (
 	// callers send requests at the same time.
@@ -68,7 +64,7 @@ type run struct {
 func newRun(t *testing.T) *run {
 	// Without an ovn-northd: what a call waits for never comes.
 	box := labtest.NewTestSandbox(t, lab.SandboxOptions{NoNorthd: true})
-	r := &run{t: t, server: program.Serve(t, program.Build(t, "../.."), "--nb", box.NB()), seed: cmp.Or(*seed, rand.Uint64()), statuses: map[string]map[int]int{},
+	r := &run{t: t, server: program.Serve(t, program.Build(t, "../.."), "--nb", box.NB()), seed: testflag.Seed(), statuses: map[string]map[int]int{},
 		client: &http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}}
 	data, err := r.server.Get(t.Context(), "/openapi.json")
 	require.NoError(t, err)
@@ -177,7 +173,7 @@ func (r *run) finish() {
 	for _, op := range slices.Sorted(maps.Keys(r.statuses)) {
 		r.t.Logf("%-50s %v", op, r.statuses[op])
 	}
-	require.Zero(r.t, r.failures.Load(), "failures; again with -seed %d", r.seed)
+	require.Zero(r.t, r.failures.Load(), "failures; replay with OVN_VPC_TEST_SEED=%d", r.seed)
 	_, err := r.server.Get(r.t.Context(), "/healthz")
 	require.NoError(r.t, err)
 	require.Empty(r.t, r.server.Complaints(), "the server's log, seed %d", r.seed)

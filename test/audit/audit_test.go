@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/engine"
-	_ "github.com/ovn-vpc/ovn-vpc/internal/testflag"
+	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/lab"
 	"github.com/ovn-vpc/ovn-vpc/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -36,7 +36,9 @@ func newDatabase(t *testing.T, o lab.SandboxOptions) *database {
 	c, err := nbdb.Dial(ctx, nbdb.Options{Remotes: box.NB(), LeaderOnly: true})
 	require.NoError(t, err)
 	t.Cleanup(c.Close)
-	return &database{Engine: engine.New(c, "default", "cli"), t: t, ctx: ctx, box: box}
+	e := engine.New(c, "default", "cli")
+	e.Rand = testflag.Rand(t.Name()).Uint64
+	return &database{Engine: e, t: t, ctx: ctx, box: box}
 }
 
 func load(t *testing.T, text string) *model.Set {

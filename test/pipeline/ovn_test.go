@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/engine"
+	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/lab"
 	"github.com/ovn-vpc/ovn-vpc/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -45,6 +46,7 @@ func newOVN(t *testing.T) *ovn {
 	require.NoError(t, err)
 	t.Cleanup(o.client.Close)
 	o.engine = engine.New(o.client, "default", "cli")
+	o.engine.Rand = testflag.Rand(t.Name()).Uint64
 	o.engine.OverrideExpectations = true
 	return o
 }

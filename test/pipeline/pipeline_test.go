@@ -5,9 +5,7 @@ package pipeline_test
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -22,11 +20,8 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
-var seed = flag.Uint64("seed", 1, "seed of the first random case; 0 chooses one")
-
 const (
-	manyCases = 300
-	fewCases  = 20 // with -short
+	fewCases  = 20 // the fewest cases in which every outcome must occur
 	probes    = 40 // packets tried in each case
 	questions = 40 // and packets that trace, reach and OVN are asked about
 )
@@ -36,23 +31,15 @@ const (
 // what trace, reach and verify tell.
 func TestPipeline(t *testing.T) {
 	o := newOVN(t)
-	cases := manyCases
-	if testing.Short() {
-		cases = fewCases
-	}
-	first := *seed
-	if first == 0 {
-		first = rand.Uint64()
-	}
+	cases, first := testflag.Cases(30, 300), testflag.Seed()
 	tally := map[trace.Outcome]int{}
-	cases = testflag.Cases(cases)
 	for i := range cases {
 		c := newCase(first + uint64(i))
 		f, err := c.run(t.Context(), o, tally)
 		require.NoErrorf(t, err, "seed %d", first+uint64(i))
 		if f != nil {
 			f = c.shrink(t.Context(), o, f)
-			t.Fatalf("seed %d fails; to replay it: go test ./test/pipeline -run Pipeline -cases 1 -seed %d\n%s\nspec:\n%s",
+			t.Fatalf("seed %d fails; to replay it: OVN_VPC_TEST_SEED=%d go test ./test/pipeline -run Pipeline -cases 1\n%s\nspec:\n%s",
 				first+uint64(i), first+uint64(i), f, f.spec)
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"math/rand/v2"
 	"net/http"
 	"os/exec"
 	"slices"
@@ -18,10 +17,13 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/client"
 	"github.com/ovn-vpc/ovn-vpc/engine"
+	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/lab"
 	"github.com/ovn-vpc/ovn-vpc/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/test/program"
 )
+
+var random = testflag.Rand("server")
 
 // fleet is an OVN with several servers on it, and the program for commands.
 type fleet struct {
@@ -59,8 +61,8 @@ func newFleet(t *testing.T, servers int, o lab.SandboxOptions) *fleet {
 // settles it, the same call on another one, until it is settled. One answer in
 // so many is treated as lost.
 func (f *fleet) call(ctx context.Context, do func(*client.Client) error) error {
-	lost := rand.IntN(lossy) == 0
-	for i := rand.IntN(len(f.clients)); ; i++ {
+	lost := random.IntN(lossy) == 0
+	for i := random.IntN(len(f.clients)); ; i++ {
 		err := do(f.clients[i%len(f.clients)])
 		switch {
 		case err == nil && lost:
@@ -94,7 +96,7 @@ func unsettled(err error) bool {
 func (f *fleet) kill(ctx context.Context) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	s := f.servers[rand.IntN(len(f.servers))]
+	s := f.servers[random.IntN(len(f.servers))]
 	counts, err := s.Metrics(ctx)
 	if err != nil {
 		return err

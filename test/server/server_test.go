@@ -7,7 +7,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"math/rand/v2"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -130,7 +129,7 @@ func (l *load) work(ctx context.Context) error {
 			}
 			l.changes.Add(1)
 		}
-		if len(mine) < most && (len(mine) == 0 || rand.IntN(100) < 55) {
+		if len(mine) < most && (len(mine) == 0 || random.IntN(100) < 55) {
 			h, err := l.attach(ctx, fmt.Sprintf("call-%d", n))
 			if err != nil {
 				return fmt.Errorf("attach %d: %w", n, err)
@@ -138,7 +137,7 @@ func (l *load) work(ctx context.Context) error {
 			mine = append(mine, h)
 			continue
 		}
-		i := rand.IntN(len(mine))
+		i := random.IntN(len(mine))
 		if err := l.detach(ctx, mine[i]); err != nil {
 			return fmt.Errorf("detach %s: %w", mine[i].name, err)
 		}
@@ -150,7 +149,7 @@ func (l *load) work(ctx context.Context) error {
 // is what keeps it one, whichever servers are asked.
 func (l *load) attach(ctx context.Context, key string) (*holding, error) {
 	spec := model.NewSpec(model.KindAttachment).(*model.AttachmentSpec)
-	spec.Tier = tiers()[rand.IntN(len(tiers()))]
+	spec.Tier = tiers()[random.IntN(len(tiers()))]
 	r := &model.Resource{Kind: model.KindAttachment, Metadata: model.Metadata{VPC: vpc}, Spec: spec}
 	var got *client.Stored
 	err := l.call(ctx, func(c *client.Client) (err error) {

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -20,12 +19,14 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/client"
 	"github.com/ovn-vpc/ovn-vpc/engine"
-	_ "github.com/ovn-vpc/ovn-vpc/internal/testflag"
+	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/lab"
 	"github.com/ovn-vpc/ovn-vpc/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/test/program"
 )
+
+var random = testflag.Rand("soak")
 
 var (
 	duration = flag.Duration("duration", 10*time.Second, "how long to churn; memory is judged from 10m on")
@@ -123,19 +124,19 @@ func repeat(ctx context.Context, every time.Duration, do func(n int) error) erro
 // attach creates, changes or deletes one of an attacher's own attachments.
 func (s *soak) attach(ctx context.Context, i, of int) error {
 	s.done.Add(1)
-	id := model.ID{Kind: model.KindAttachment, VPC: vpc, Name: fmt.Sprintf("a%d", rand.IntN(names/of)*of+i)}
+	id := model.ID{Kind: model.KindAttachment, VPC: vpc, Name: fmt.Sprintf("a%d", random.IntN(names/of)*of+i)}
 	stored, err := s.client.GetOne(ctx, id)
 	var missing *engine.NotFoundError
 	switch {
 	case errors.As(err, &missing):
 		spec := model.NewSpec(model.KindAttachment).(*model.AttachmentSpec)
-		spec.Tier = fmt.Sprintf("t%d", rand.IntN(4))
+		spec.Tier = fmt.Sprintf("t%d", random.IntN(4))
 		_, err = s.client.Put(ctx, &model.Resource{Kind: id.Kind, Metadata: model.Metadata{Name: id.Name, VPC: id.VPC}, Spec: spec}, client.WriteOptions{})
 	case err != nil:
-	case rand.IntN(2) == 0:
+	case random.IntN(2) == 0:
 		_, err = s.client.DeleteOne(ctx, id, client.WriteOptions{})
 	default:
-		_, err = s.client.Patch(ctx, stored.Resource.ID(), map[string]any{"metadata": map[string]any{"labels": map[string]string{"n": fmt.Sprint(rand.IntN(1000))}}}, client.WriteOptions{})
+		_, err = s.client.Patch(ctx, stored.Resource.ID(), map[string]any{"metadata": map[string]any{"labels": map[string]string{"n": fmt.Sprint(random.IntN(1000))}}}, client.WriteOptions{})
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", id, err)
@@ -145,7 +146,7 @@ func (s *soak) attach(ctx context.Context, i, of int) error {
 
 // replace exchanges the list of a tier.
 func (s *soak) replace(ctx context.Context, n int) error {
-	_, err := s.client.ReplaceACL(ctx, vpc, fmt.Sprintf("t%d", n%4), fmt.Sprintf("l%d", rand.IntN(2)), engine.WaitNone)
+	_, err := s.client.ReplaceACL(ctx, vpc, fmt.Sprintf("t%d", n%4), fmt.Sprintf("l%d", random.IntN(2)), engine.WaitNone)
 	var conflict *engine.ConflictError
 	if errors.As(err, &conflict) {
 		return nil // an apply beside it
@@ -171,7 +172,7 @@ func (s *soak) apply(ctx context.Context, n int) error {
 
 // watch is a client that comes and goes.
 func (s *soak) watch(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, time.Duration(rand.IntN(10_000))*time.Millisecond)
+	ctx, cancel := context.WithTimeout(ctx, time.Duration(random.IntN(10_000))*time.Millisecond)
 	defer cancel()
 	for _, err := range s.client.Watch(ctx, client.WatchOptions{}) {
 		if err != nil && ctx.Err() == nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/engine"
+	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/lab"
 	"github.com/ovn-vpc/ovn-vpc/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -75,6 +76,7 @@ func newWire(t *testing.T) *wire {
 	require.NoError(t, err)
 	t.Cleanup(sb.Close)
 	w.engine = engine.New(nb, "wire", "test")
+	w.engine.Rand = testflag.Rand(t.Name()).Uint64
 	w.engine.SB, w.engine.Log = sb, slog.New(slog.NewTextHandler(t.Output(), nil))
 	out, err := w.lab.Sandbox().NBCtl(ctx, "--version")
 	require.NoError(t, err)

@@ -133,8 +133,8 @@ const (
 func TestOVNAgrees(t *testing.T) {
 	tr := newTracer(t)
 	var texts []string
-	for i := range testflag.Cases(defaultCases) {
-		texts = append(texts, Render(exprs(3, switchPort(i, "a"), switchPort(i, "b"), "nosuch").Example(i)))
+	for i := range testflag.Cases(defaultCases, 2*defaultCases) {
+		texts = append(texts, Render(exprs(3, switchPort(i, "a"), switchPort(i, "b"), "nosuch").Example(int(testflag.Seed())+i)))
 	}
 	tr.load(texts)
 	require.Empty(t, tr.complaints())
@@ -186,7 +186,7 @@ func (tr *tracer) agrees(n int) {
 			continue
 		}
 		for k := range n {
-			p := packets(switchPort(i, "a"), switchPort(i, "b")).Example(i*n + k)
+			p := packets(switchPort(i, "a"), switchPort(i, "b")).Example(int(testflag.Seed()) + i*n + k)
 			want := tr.holds(i, p)
 			require.Equalf(tr, want, Eval(e, p), "match %s\npacket %s", s, microflow(p))
 			tr.tried++
@@ -210,9 +210,9 @@ func TestOVNTakesWhatParseTakes(t *testing.T) {
 		return s
 	})
 	var texts []string
-	refused, cases := 0, testflag.Cases(defaultCases)
+	refused, cases := 0, testflag.Cases(defaultCases, 2*defaultCases)
 	for i := 0; len(texts) < cases && i < 100*cases; i++ {
-		s := damaged.Example(i)
+		s := damaged.Example(int(testflag.Seed()) + i)
 		if _, err := Parse(s); err != nil {
 			refused++
 		} else {

@@ -29,9 +29,7 @@ import (
 )
 
 const (
-	// byDefault is how many kills there are in all.
-	byDefault = 36
-	// ordinary is how many scenarios share them.
+	// ordinary is the number of scenarios that share the kills.
 	ordinary = 9
 	// few is how many of them come to one of a large scenario.
 	few = 40
@@ -71,12 +69,13 @@ type run struct {
 }
 
 func newRun(t *testing.T, binary string, s scenario) *run {
-	r := &run{scenario: s, t: t, binary: binary, dice: rand.New(rand.NewPCG(1, uint64(len(s.name))))}
+	r := &run{scenario: s, t: t, binary: binary, dice: rand.New(rand.NewPCG(testflag.Seed(), uint64(len(s.name))))}
 	r.box = labtest.NewTestSandbox(t, lab.SandboxOptions{NoNorthd: !s.northd})
 	c, err := nbdb.Dial(t.Context(), nbdb.Options{Remotes: r.box.NB()})
 	require.NoError(t, err)
 	t.Cleanup(c.Close)
 	r.engine = engine.New(c, "default", "cli")
+	r.engine.Rand = testflag.Rand(t.Name()).Uint64
 	r.way, r.remote = newWay(t, labtest.TempDir(t), r.box.NB())
 	file := filepath.Join(t.TempDir(), "spec.yaml")
 	require.NoError(t, os.WriteFile(file, []byte(s.spec), 0o600))
@@ -88,7 +87,7 @@ func newRun(t *testing.T, binary string, s scenario) *run {
 
 // kills is how many a scenario has.
 func (s scenario) kills() int {
-	all := testflag.Cases(byDefault)
+	all := testflag.Cases(18, 40)
 	switch {
 	case s.rare:
 		return all / few

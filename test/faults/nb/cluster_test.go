@@ -2,7 +2,6 @@ package nb_test
 
 import (
 	"context"
-	"math/rand/v2"
 	"slices"
 	"syscall"
 	"testing"
@@ -57,14 +56,14 @@ func TestCluster(t *testing.T) {
 	s, ctx := newStage(t, c.NB()), t.Context()
 	s.found()
 	l, r := s.begin(), s.ask()
-	tried := testflag.Cases(4)
+	tried := testflag.Cases(4, 4)
 	var outages []outage
 	for n := range tried {
 		x, servers := troubles()[n%3], []string{leader(ctx, t, c)}
-		lasts := time.Second + time.Duration(rand.IntN(int(4*time.Second)))
+		lasts := time.Second + time.Duration(random.IntN(int(4*time.Second)))
 		if n%4 == 3 { // the majority
 			rest := slices.DeleteFunc(c.Servers(), func(name string) bool { return name == servers[0] })
-			servers, lasts = append(servers, rest[rand.IntN(2)]), detection+slack+2*time.Second
+			servers, lasts = append(servers, rest[random.IntN(2)]), detection+slack+2*time.Second
 		}
 		o := outage{what: "a cluster without a majority", from: time.Now()}
 		for _, server := range servers {

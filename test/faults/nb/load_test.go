@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"math/rand/v2"
 	"net/netip"
 	"slices"
 	"strings"
@@ -101,7 +100,7 @@ func (l *load) write(ctx context.Context, who int) error {
 			}
 			mine = mine[1:]
 		}
-		<-time.After(time.Duration(rand.IntN(int(pause)))) // the VPC is to stay small
+		<-time.After(time.Duration(random.IntN(int(pause)))) // the VPC is to stay small
 	}
 	return nil
 }
@@ -214,7 +213,7 @@ func (l *load) pick() (name string, since time.Time, there bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for name, a := range l.live { // by chance
-		if since = a.at; rand.IntN(2) == 0 {
+		if since = a.at; random.IntN(2) == 0 {
 			return name, since, true
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"io"
 	"math"
-	"math/rand/v2"
 	"net"
 	"path/filepath"
 	"sync"
@@ -70,7 +69,7 @@ func (p *proxy) lasts() int {
 	if p.worst == 0 {
 		return math.MaxInt
 	}
-	return rand.IntN(p.worst)
+	return random.IntN(p.worst)
 }
 
 func (p *proxy) broken() {

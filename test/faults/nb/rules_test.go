@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"math/rand/v2"
 	"net/http"
 	"slices"
 	"sync"
@@ -109,11 +108,11 @@ func isStatus(err error, status int) bool {
 
 func newRule(number int, text string) model.Rule {
 	r := model.Rule{Number: number, Action: model.Allow, Direction: model.Ingress, Protocol: "tcp", Description: text,
-		Ports: []model.PortRange{{First: uint16(1 + rand.IntN(60000)), Last: 60001}}}
-	if rand.IntN(4) == 0 {
+		Ports: []model.PortRange{{First: uint16(1 + random.IntN(60000)), Last: 60001}}}
+	if random.IntN(4) == 0 {
 		r.Tiers = []string{"t0", "t2"}
 	}
-	if rand.IntN(4) == 0 {
+	if random.IntN(4) == 0 {
 		r.Direction = model.Egress
 	}
 	return r
@@ -123,22 +122,22 @@ func newRule(number int, text string) model.Rule {
 func (l *ruleLoad) write(ctx context.Context, who int) error {
 	mine := map[string][]int{}
 	for n := 0; !l.over.Load(); n++ {
-		list := ruleLists()[rand.IntN(len(ruleLists()))]
+		list := ruleLists()[random.IntN(len(ruleLists()))]
 		var err error
-		switch x := rand.IntN(10); {
+		switch x := random.IntN(10); {
 		case len(mine[list]) > 0 && (x < 2 || len(mine[list]) > mostRules):
-			i := rand.IntN(len(mine[list]))
+			i := random.IntN(len(mine[list]))
 			err = l.remove(ctx, list, mine[list][i])
 			mine[list] = slices.Delete(mine[list], i, i+1)
 		case len(mine[list]) > 0 && x < 4:
-			r := newRule(mine[list][rand.IntN(len(mine[list]))], fmt.Sprintf("put %d-%d", who, n))
+			r := newRule(mine[list][random.IntN(len(mine[list]))], fmt.Sprintf("put %d-%d", who, n))
 			err = l.put(ctx, list, r)
 		case x == 5:
 			err = l.append(ctx, "tail", fmt.Sprintf("appended %d-%d", who, n))
 		case x == 6:
 			err = l.wrong(ctx, list, who, n)
 		default:
-			r := newRule((1+rand.IntN(300))*rulers+who, fmt.Sprintf("added %d-%d", who, n))
+			r := newRule((1+random.IntN(300))*rulers+who, fmt.Sprintf("added %d-%d", who, n))
 			if slices.Contains(mine[list], r.Number) {
 				continue
 			}
@@ -223,7 +222,7 @@ func (l *ruleLoad) append(ctx context.Context, list, mark string) error {
 	r := newRule(0, mark)
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	got, err := l.clients[rand.IntN(2)].AddRule(ctx, listID(list), r, engine.WaitNone)
+	got, err := l.clients[random.IntN(2)].AddRule(ctx, listID(list), r, engine.WaitNone)
 	l.calls.Add(1)
 	switch {
 	case err == nil:
@@ -328,7 +327,7 @@ func (l *ruleLoad) stamp(ctx context.Context, list string, n int) error {
 func (l *ruleLoad) attach(ctx context.Context, who int) error {
 	var mine []string
 	for n := 0; !l.over.Load(); n++ {
-		if len(mine) > 2 || len(mine) > 0 && rand.IntN(2) == 0 {
+		if len(mine) > 2 || len(mine) > 0 && random.IntN(2) == 0 {
 			name := mine[0]
 			mine = mine[1:]
 			l.hold(name, false)
@@ -342,7 +341,7 @@ func (l *ruleLoad) attach(ctx context.Context, who int) error {
 			continue
 		}
 		spec := model.NewSpec(model.KindAttachment).(*model.AttachmentSpec)
-		spec.Tier = fmt.Sprintf("t%d", rand.IntN(3))
+		spec.Tier = fmt.Sprintf("t%d", random.IntN(3))
 		r := &model.Resource{Kind: model.KindAttachment, Metadata: model.Metadata{VPC: ruleVPC}, Spec: spec}
 		var got *client.Stored
 		_, err := l.settle(ctx, func(ctx context.Context, c *client.Client) (err error) {
@@ -417,7 +416,7 @@ func TestRulesWhileStoppedAndRestarted(t *testing.T) {
 	s, ctx := newStage(t, box.NB()), t.Context()
 	s.found()
 	l := s.foundRules()
-	tried := testflag.Cases(4)
+	tried := testflag.Cases(4, 4)
 	for n := range tried {
 		<-time.After(2 * time.Second)
 		switch n % 3 {
@@ -430,7 +429,7 @@ func TestRulesWhileStoppedAndRestarted(t *testing.T) {
 			<-time.After(time.Second)
 			require.NoError(t, box.Start(ctx))
 		case 2:
-			server := s.servers[rand.IntN(len(s.servers))]
+			server := s.servers[random.IntN(len(s.servers))]
 			require.NoError(t, server.Kill())
 			require.NoError(t, server.Start(ctx))
 		}
@@ -447,7 +446,7 @@ func TestRulesInACluster(t *testing.T) {
 	s, ctx := newStage(t, c.NB()), t.Context()
 	s.found()
 	l := s.foundRules()
-	tried := testflag.Cases(2)
+	tried := testflag.Cases(2, 2)
 	for n := range tried {
 		<-time.After(2 * time.Second)
 		require.NoError(t, c.Signal(ctx, leader(ctx, t, c), syscall.SIGKILL))

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net/http"
 	"os"
 	"os/exec"
@@ -20,10 +19,12 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/client"
 	"github.com/ovn-vpc/ovn-vpc/engine"
-	_ "github.com/ovn-vpc/ovn-vpc/internal/testflag"
+	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/test/program"
 )
+
+var random = testflag.Rand("faults")
 
 const (
 	vpc = "shop"
@@ -114,7 +115,7 @@ func attachment(name string) *model.Resource {
 // settled makes a call on one server, and where there is no answer that settles
 // it, the same on the other, until it is settled. It tells how often it was made.
 func (s *stage) settled(ctx context.Context, do func(context.Context, *client.Client) error) (tried int, err error) {
-	for i := rand.IntN(len(s.clients)); ; i++ {
+	for i := random.IntN(len(s.clients)); ; i++ {
 		tried++
 		err := do(ctx, s.clients[i%len(s.clients)])
 		if err == nil || !unsettled(err) {
@@ -151,7 +152,7 @@ func (s *stage) serves(ctx context.Context) time.Duration {
 	defer cancel()
 	for i, c := range s.clients {
 		for n := 0; ; n++ {
-			patch := map[string]any{"metadata": map[string]any{"labels": map[string]string{"round": fmt.Sprintf("%d-%d", i, rand.IntN(1<<30))}}}
+			patch := map[string]any{"metadata": map[string]any{"labels": map[string]string{"round": fmt.Sprintf("%d-%d", i, random.IntN(1<<30))}}}
 			_, err := c.Patch(ctx, model.ID{Kind: model.KindVPC, Name: vpc}, patch, client.WriteOptions{})
 			if err == nil {
 				_, err = s.servers[i].Get(ctx, "/readyz")

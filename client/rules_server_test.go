@@ -126,3 +126,23 @@ func TestAnswersToRulesAreLost(t *testing.T) {
 	require.Equal(t, 404, gone.Status)
 	require.Len(t, f.rulesOf(dbList), len(before)+1)
 }
+
+func TestEmptySelectorIsNotOmitted(t *testing.T) {
+	f := newFixture(t)
+	c := f.client()
+	set := f.load("../examples/three-tier/")
+	_, err := c.Apply(f.ctx, set, false, engine.WaitNone)
+	require.NoError(t, err)
+	before := f.rulesOf(dbList)
+
+	rule := ssh(77)
+	rule.CIDRs, rule.Tiers = []netip.Prefix{}, nil
+	set.Get(dbList).Spec.(*model.ACLSpec).Rules = []model.Rule{rule}
+	_, err = c.AddRule(f.ctx, dbList, rule, engine.WaitNone)
+	require.ErrorContains(t, err, "cidrs: must not be empty")
+	_, err = c.Put(f.ctx, set.Get(dbList), client.WriteOptions{})
+	require.ErrorContains(t, err, "cidrs: must not be empty")
+	_, err = c.Apply(f.ctx, set, false, engine.WaitNone)
+	require.ErrorContains(t, err, "cidrs: must not be empty")
+	require.Equal(t, before, f.rulesOf(dbList))
+}

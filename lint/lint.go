@@ -169,10 +169,25 @@ func (l *linter) list(r *model.Resource, spec *model.ACLSpec) error {
 	if err := l.farSides(rs, users, reached); err != nil {
 		return err
 	}
+	l.checkAllowOnly(r, spec, model.Ingress, spec.Defaults.Ingress)
+	l.checkAllowOnly(r, spec, model.Egress, spec.Defaults.Egress)
 	if len(users) > 0 {
 		l.unanswered(rs, users)
 	}
 	return nil
+}
+
+// checkAllowOnly warns about a direction that has only allow rules and allows
+// by default. The author probably expects all other traffic to be denied, as it
+// is in CloudStack and AWS. Rules that log have an effect and are not reported.
+func (l *linter) checkAllowOnly(r *model.Resource, spec *model.ACLSpec, direction model.Direction, byDefault model.Action) {
+	denies := slices.ContainsFunc(spec.Rules, func(rule model.Rule) bool { return rule.Direction == direction && rule.Action != model.Allow })
+	first := slices.IndexFunc(spec.Rules, func(rule model.Rule) bool { return rule.Direction == direction && rule.Log == "" })
+	if byDefault != model.Allow || denies || first < 0 {
+		return
+	}
+	l.warn(r, field(first), fmt.Sprintf("%[1]s allow rules have no effect: the %[1]s default is allow and no rule denies", direction),
+		fmt.Sprintf("set spec.defaults.%s to deny to allow only this traffic", direction))
 }
 
 func (l *linter) prefixes(tier string) []netip.Prefix {

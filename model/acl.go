@@ -24,7 +24,7 @@ const unnumbered = math.MinInt
 
 // ACLSpec is the spec of an ACL: a numbered list.
 type ACLSpec struct {
-	Rules     []Rule      `json:"rules" doc:"the lowest number that matches decides"` // ascending by number
+	Rules     []Rule      `json:"rules,omitzero" nullable:"false" doc:"the lowest number that matches decides"` // ascending by number
 	Defaults  ACLDefaults `json:"defaults" doc:"the verdicts when no rule of a direction matches"`
 	Stateless bool        `json:"stateless" doc:"false (default): replies to allowed traffic pass; true: each packet is judged alone"`
 }
@@ -35,17 +35,18 @@ type ACLDefaults struct {
 	Egress  Action `json:"egress" doc:"allow, deny or reject; default allow"`
 }
 
-// Rule is one rule of a list. The far side is the union of CIDRs and Tiers;
-// both empty: any. Ports are ascending and disjoint.
+// Rule is one rule of an ACL. Its remote side is the union of CIDRs and Tiers,
+// or any address if both are nil. Ports are ascending and disjoint; nil means all
+// ports. A slice that is empty but not nil is invalid.
 type Rule struct {
 	Number      int            `json:"number" doc:"1 or more, unique in the list; default the previous rule's + 1, the first 1"`
 	Action      Action         `json:"action" doc:"allow (default), deny or reject"`
 	Direction   Direction      `json:"direction" doc:"ingress (default) or egress, seen from the tier"`
 	Protocol    Protocol       `json:"protocol" doc:"all (default), tcp, udp, sctp, icmp, icmpv6 or 0 to 255"`
-	Ports       []PortRange    `json:"ports,omitempty" doc:"destination ports 80 or 8000-9000, tcp, udp and sctp only; default all"`
+	Ports       []PortRange    `json:"ports,omitzero" minItems:"1" nullable:"false" doc:"destination ports 80 or 8000-9000, tcp, udp and sctp only; default all"`
 	ICMP        *ICMP          `json:"icmp,omitempty" doc:"narrows a rule for icmp or icmpv6 to a type and code"`
-	CIDRs       []netip.Prefix `json:"cidrs,omitempty" doc:"the far side: source of ingress, destination of egress; default any"`
-	Tiers       []string       `json:"tiers,omitempty" doc:"tiers of this VPC on the far side; with cidrs: the union"`
+	CIDRs       []netip.Prefix `json:"cidrs,omitzero" minItems:"1" nullable:"false" doc:"the far side: source of ingress, destination of egress; default any"`
+	Tiers       []string       `json:"tiers,omitzero" minItems:"1" nullable:"false" doc:"tiers of this VPC on the far side; with cidrs: the union"`
 	Log         Severity       `json:"log,omitempty" doc:"true (info), false (default), or alert, warning, notice, info, debug"` // "" no log
 	Description string         `json:"description,omitempty" doc:"one line of at most 255 characters"`
 }
@@ -162,14 +163,32 @@ func (r *Rule) check(c *checker, field string) {
 	if len(r.Ports) > 0 && !r.Protocol.HasPorts() {
 		c.fault(member(field, "ports"), fmt.Sprintf("are refused with protocol %s", r.Protocol), "set protocol to tcp, udp or sctp, or remove the ports")
 	}
+	for _, name := range r.emptySelectors() {
+		c.fault(member(field, name), "must not be empty", "give at least one value or remove the rule; remove only the field if the rule should not be restricted by it")
+	}
 	r.checkICMP(c, field)
 	r.checkFamily(c, field)
 	twice(c, member(field, "cidrs"), r.CIDRs)
 	twice(c, member(field, "tiers"), r.Tiers)
 	for i, tier := range r.Tiers {
-		c.optional(index(member(field, "tiers"), i), tier, dnsLabel)
+		c.required(index(member(field, "tiers"), i), tier, dnsLabel)
 	}
 	c.optional(member(field, "description"), r.Description, sentence)
+}
+
+// emptySelectors returns the names of the selectors that are present but empty.
+func (r *Rule) emptySelectors() []string {
+	var names []string
+	if r.Ports != nil && len(r.Ports) == 0 {
+		names = append(names, "ports")
+	}
+	if r.CIDRs != nil && len(r.CIDRs) == 0 {
+		names = append(names, "cidrs")
+	}
+	if r.Tiers != nil && len(r.Tiers) == 0 {
+		names = append(names, "tiers")
+	}
+	return names
 }
 
 func (r *Rule) checkICMP(c *checker, field string) {

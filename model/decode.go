@@ -24,6 +24,7 @@ type decoder struct {
 	report   func(Diagnostic)
 	faulty   []string // paths of this document's faults
 	types    map[reflect.Type][]property
+	strict   bool // see kindInfo.strict
 }
 
 // property is one field of a struct by its name in documents.
@@ -126,7 +127,11 @@ func (d *decoder) entries(n *yaml.Node, path string) []entry {
 // object reads a mapping into a struct whose defaults are set.
 func (d *decoder) object(n *yaml.Node, path string, v reflect.Value) {
 	properties := d.properties(v.Type())
-	for _, e := range d.entries(n, path) {
+	entries := d.entries(n, path)
+	if v.Type() == reflect.TypeFor[ICMP]() && n.Kind == yaml.MappingNode && len(entries) == 0 {
+		d.fault(n, path, "must not be empty", "give a type, or remove the field to match all ICMP types")
+	}
+	for _, e := range entries {
 		name := target(e.key).Value
 		at := -1
 		for _, p := range properties {
@@ -164,9 +169,13 @@ func (d *decoder) properties(t reflect.Type) []property {
 	return list
 }
 
-// value reads a node into a field; null leaves the default.
+// value reads a node into a field. Null leaves the default, unless the decoder
+// is strict.
 func (d *decoder) value(n *yaml.Node, path string, v reflect.Value) {
 	if n = target(n); isNull(n) {
+		if d.strict {
+			d.fault(n, path, "must not be null", "give a value, or remove the field to use its default")
+		}
 		return
 	}
 	switch p := v.Addr().Interface().(type) {
@@ -255,7 +264,7 @@ func (d *decoder) list(n *yaml.Node, path string, v reflect.Value) {
 		d.fault(n, path, fmt.Sprintf("has %d elements", len(n.Content)), fmt.Sprintf("at most %d", most))
 		return
 	}
-	if len(n.Content) == 0 {
+	if len(n.Content) == 0 && !d.strict {
 		v.SetZero()
 		return
 	}

@@ -172,7 +172,7 @@ func (l *loader) envelope(d *decoder, root *yaml.Node) {
 			d.unknown(e.key, "", name, known)
 			continue
 		}
-		if value := target(e.value); !isNull(value) {
+		if value := target(e.value); name == "spec" || !isNull(value) {
 			parts[name] = value
 		}
 	}
@@ -192,6 +192,8 @@ func (l *loader) envelope(d *decoder, root *yaml.Node) {
 	if r.Kind == "" {
 		return
 	}
+	info, _ := r.Kind.info()
+	d.strict = info.strict
 	if r.Spec = NewSpec(r.Kind); parts["spec"] != nil {
 		d.value(parts["spec"], "spec", reflect.ValueOf(r.Spec).Elem())
 	}

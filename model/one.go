@@ -50,7 +50,7 @@ func LoadRule(input Input, list ID) (*Rule, Diagnostics) {
 	if root == nil {
 		return nil, found
 	}
-	d := &decoder{file: input.Name, offset: offset, resource: list.String(), report: l.report, types: l.types}
+	d := &decoder{file: input.Name, offset: offset, resource: list.String(), report: l.report, types: l.types, strict: true}
 	rule := &Rule{}
 	rule.setDefaults()
 	if d.bounded(root) {

@@ -151,6 +151,10 @@ type kindInfo struct {
 	plural  string
 	aliases []string // further words a command line may use
 	global  bool     // not within a VPC
+	// strict is set for kinds in which an absent field means "all" or "no limit".
+	// Their specs reject null, and keep an empty list distinct from an absent
+	// one, so that an unset template variable cannot widen a policy.
+	strict  bool
 	newSpec func() Spec
 }
 
@@ -160,12 +164,13 @@ func registry() []kindInfo { return registryOnce() }
 
 var registryOnce = sync.OnceValue(func() []kindInfo {
 	return []kindInfo{
-		{KindVPCOffering, "vpcofferings", []string{"offering", "offerings"}, true, func() Spec { return new(VPCOfferingSpec) }},
-		{KindVPC, "vpcs", nil, true, func() Spec { return new(VPCSpec) }},
-		{KindACL, "acls", nil, false, func() Spec { return new(ACLSpec) }},
-		{KindTier, "tiers", nil, false, func() Spec { return new(TierSpec) }},
-		{KindAttachment, "attachments", nil, false, func() Spec { return new(AttachmentSpec) }},
-		{KindExpectation, "expectations", nil, false, func() Spec { return new(ExpectationSpec) }},
+		{kind: KindVPCOffering, plural: "vpcofferings", aliases: []string{"offering", "offerings"}, global: true, strict: true,
+			newSpec: func() Spec { return new(VPCOfferingSpec) }},
+		{kind: KindVPC, plural: "vpcs", global: true, newSpec: func() Spec { return new(VPCSpec) }},
+		{kind: KindACL, plural: "acls", strict: true, newSpec: func() Spec { return new(ACLSpec) }},
+		{kind: KindTier, plural: "tiers", newSpec: func() Spec { return new(TierSpec) }},
+		{kind: KindAttachment, plural: "attachments", newSpec: func() Spec { return new(AttachmentSpec) }},
+		{kind: KindExpectation, plural: "expectations", strict: true, newSpec: func() Spec { return new(ExpectationSpec) }},
 	}
 })
 

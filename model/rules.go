@@ -86,6 +86,10 @@ const ruleSize = 160
 
 // appendRule appends compactJSON of a rule.
 func appendRule(b []byte, r *Rule) (_ []byte, err error) {
+	if len(r.emptySelectors()) > 0 { // the receiver must see them to reject them
+		data, err := compactJSON(r)
+		return append(b, data...), err
+	}
 	text := func(name, value string) {
 		if b = append(append(b, name...), '"'); err == nil {
 			b, err = appendText(b, value)

@@ -43,7 +43,7 @@ func (m *Mirror) rulesOf(x Edit) *rulesEdit {
 		return nil
 	}
 	then := r.world.context(r.desire.resources)
-	if r.limited() {
+	if r.limited() || m.exceedsMatchLimits(n, r.after) {
 		return nil
 	}
 	a, err := translate.AmendList(r.before, r.after, home.ExternalIDs, then)
@@ -51,6 +51,21 @@ func (m *Mirror) rulesOf(x Edit) *rulesEdit {
 		return nil
 	}
 	return r
+}
+
+// exceedsMatchLimits reports whether the edited ACL makes its VPC too large.
+func (m *Mirror) exceedsMatchLimits(n *network, edited *model.Resource) bool {
+	byKind := map[model.Kind][]*model.Resource{model.KindACL: {edited}}
+	for id := range n.structure {
+		row := translate.PortGroupUUID(m.owner, id.VPC, id.Name)
+		if id.Kind == model.KindTier {
+			row = translate.SwitchUUID(m.owner, id.VPC, id.Name)
+		}
+		if r := n.stored[row].resource; r != nil && id != edited.ID() {
+			byKind[id.Kind] = append(byKind[id.Kind], r)
+		}
+	}
+	return model.CheckMatchLimits(byKind[model.KindTier], byKind[model.KindACL]).HasErrors()
 }
 
 // limited tells whether the VPC's offering bounds the rules of all its lists.

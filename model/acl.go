@@ -166,6 +166,7 @@ func (r *Rule) check(c *checker, field string) {
 	for _, name := range r.emptySelectors() {
 		c.fault(member(field, name), "must not be empty", "give at least one value or remove the rule; remove only the field if the rule should not be restricted by it")
 	}
+	c.checkSize(member(field, "ports"), len(r.Ports), MaxRulePorts, "ports or ranges")
 	r.checkICMP(c, field)
 	r.checkFamily(c, field)
 	twice(c, member(field, "cidrs"), r.CIDRs)

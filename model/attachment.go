@@ -37,6 +37,8 @@ func (s *AttachmentSpec) complete(r *Resource) {
 
 func (s *AttachmentSpec) check(c *checker) {
 	c.required("spec.tier", s.Tier, dnsLabel)
+	c.checkSize("spec.addresses", len(s.Addresses), MaxAddresses, "addresses")
+	c.checkSize("spec.allowedAddresses", len(s.AllowedAddresses), MaxAllowedAddresses, "entries")
 	for i, addr := range s.Addresses {
 		if !addr.IsValid() {
 			continue
@@ -98,5 +100,5 @@ func interfaceID(text string) *fault {
 	if len(parts) == 3 && isLabel(parts[0]) && isLabel(parts[1]) && (parts[2] == "gw" || parts[2] == "rtr") {
 		return &fault{quote(text) + " is the form of a router port's name", "choose another"}
 	}
-	return nil
+	return rejectReservedPortName(text)
 }

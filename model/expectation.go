@@ -43,6 +43,7 @@ func (s *ExpectationSpec) check(c *checker) {
 	if s.Traffic.Empty() {
 		c.fault("spec.traffic", "is no traffic", "give some, such as tcp/443, or remove it for all")
 	}
+	c.checkSize("spec.traffic", len(s.Traffic.String()), MaxTrafficBytes, "bytes")
 	switch s.Expect {
 	case Allow, Deny:
 	case "":

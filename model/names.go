@@ -130,6 +130,7 @@ func (c *checker) metadata() {
 	if !c.resource.Kind.Global() {
 		c.required("metadata.vpc", meta.VPC, dnsLabel)
 	}
+	c.checkSize("metadata.labels", len(meta.Labels), MaxLabels, "labels")
 	for _, key := range sortedKeys(meta.Labels) {
 		field := member("metadata.labels", key)
 		if f := labelKey(key); f != nil {

@@ -115,6 +115,7 @@ func plugName(what string, longest int) syntax {
 
 // checkHook holds the arguments of a hook, which no shell sees.
 func checkHook(c *checker, field string, argv []string) {
+	c.checkSize(field, len(strings.Join(argv, " ")), MaxHookBytes, "bytes")
 	variable := regexp.MustCompile(`\$\{[^}]*\}?`)
 	for i, arg := range argv {
 		at := index(field, i)

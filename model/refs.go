@@ -45,6 +45,7 @@ func CheckPart(set []*Resource, before func(ID) *Resource, complete func(vpc str
 	}
 	for _, name := range sortedKeys(c.state.vpcs) {
 		c.overlaps(c.state.vpcs[name])
+		c.checkVPCSize(c.state.vpcs[name])
 	}
 	c.found.Sort()
 	return c.found
@@ -58,8 +59,8 @@ type state struct {
 
 // members are the resources of one VPC, in the order of the set.
 type members struct {
-	tiers, acls, attachments []*Resource
-	byTier                   map[string][]*Resource // attachments
+	tiers, acls, attachments, expectations []*Resource
+	byTier                                 map[string][]*Resource // attachments
 }
 
 func newState(set []*Resource) *state {
@@ -79,6 +80,8 @@ func newState(set []*Resource) *state {
 			m.tiers = append(m.tiers, r)
 		case *ACLSpec:
 			m.acls = append(m.acls, r)
+		case *ExpectationSpec:
+			m.expectations = append(m.expectations, r)
 		case *AttachmentSpec:
 			m.attachments = append(m.attachments, r)
 			m.byTier[spec.Tier] = append(m.byTier[spec.Tier], r)
@@ -256,8 +259,10 @@ func (c *crossChecker) quota(vpc, offering *Resource, q quota) {
 	switch {
 	case c.narrowed(offering, q):
 		at, code = spot{offering, q.field}, CodeInUse
-	case last != nil && q.kind == KindACL:
+	case last != nil && last.Kind == KindACL:
 		at = spot{last, "spec.rules"}
+	case last != nil && q.kind == KindACL:
+		at = spot{last, "spec.cidrs"}
 	case last != nil:
 		at = spot{last, "metadata.name"}
 	case !fromInput(vpc):
@@ -286,23 +291,19 @@ func (c *crossChecker) narrowed(offering *Resource, q quota) bool {
 // usage counts what a VPC has, and finds the last of the input among it.
 func (c *crossChecker) usage(vpc string, kind Kind) (used int, last *Resource) {
 	m := c.state.vpcs[vpc]
-	list := map[Kind][]*Resource{KindTier: m.tiers, KindACL: m.acls, KindAttachment: m.attachments}[kind]
-	used = len(list)
 	switch kind {
-	case KindACL:
-		used = 0
+	case KindTier:
+		return len(m.tiers), lastFromInput(m.tiers)
 	case KindAttachment:
-		used += c.others(vpc)
+		return len(m.attachments) + c.others(vpc), lastFromInput(m.attachments)
 	}
-	for _, r := range list {
-		if acl, ok := r.Spec.(*ACLSpec); ok {
-			used += len(acl.Rules)
-		}
-		if fromInput(r) {
-			last = r
+	tierPrefixes := prefixCounts(m.tiers)
+	for _, acl := range m.acls {
+		for _, rule := range acl.Spec.(*ACLSpec).Rules {
+			used += rule.prefixCount(tierPrefixes)
 		}
 	}
-	return used, last
+	return used, lastFromInput(m.tiers, m.acls)
 }
 
 // keepsTiers reports stored tiers that the VPC's prefixes no longer cover.

@@ -77,6 +77,7 @@ func (s *TierSpec) check(c *checker) {
 	}
 	c.networks(s.CIDRs, minTierV4, minTierV6)
 	s.checkGateways(c)
+	c.checkSize("spec.reserved", len(s.Reserved), MaxReserved, "entries")
 	for i, reserved := range s.Reserved {
 		s.checkReserved(c, index("spec.reserved", i), reserved)
 	}

@@ -3,6 +3,7 @@ package model
 import (
 	"fmt"
 	"net/netip"
+	"strings"
 )
 
 // VPCSpec is the spec of a VPC.
@@ -41,7 +42,11 @@ func (s *VPCSpec) check(c *checker) {
 	if len(s.CIDRs) == 0 {
 		c.fault("spec.cidrs", "is missing", "give at least one prefix, such as 10.0.0.0/16")
 	}
+	c.checkSize("spec.cidrs", len(s.CIDRs), MaxVPCPrefixes, "prefixes")
 	c.networks(s.CIDRs, 1, 1)
+	if strings.HasPrefix(c.resource.Metadata.Name, "cr-") {
+		c.fault("metadata.name", `must not start with "cr-": port names start with the VPC's name, and OVN reserves this prefix`, "choose another name")
+	}
 	if s.DistributedRouting && s.Chassis != "" {
 		c.fault("spec.chassis", "is refused when distributedRouting is true", "remove it, or set distributedRouting to false")
 	}

@@ -1,11 +1,14 @@
 package server_test
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/lab"
+	"github.com/ovn-vpc/ovn-vpc/model"
 )
 
 // requireRuleRejected sends a rule by every route that accepts rules, and
@@ -40,4 +43,33 @@ func TestEveryRouteRejectsEmptySelectors(t *testing.T) {
 	}
 	f.requireRuleRejected(`{"protocol":"icmp","icmp":{}}`, "must not be empty")
 	f.requireRuleRejected(`{"action":null}`, "must not be null")
+}
+
+// ruleWithMatches returns a rule with the given number of prefixes and 100 ports.
+func ruleWithMatches(prefixes int) string {
+	var cidrs, ports []string
+	for i := range prefixes {
+		cidrs = append(cidrs, fmt.Sprintf(`"172.16.%d.0/25"`, i))
+	}
+	for i := range 100 {
+		ports = append(ports, fmt.Sprint(2*i+1))
+	}
+	return fmt.Sprintf(`{"protocol":"tcp","cidrs":[%s],"ports":[%s]}`, strings.Join(cidrs, ","), strings.Join(ports, ","))
+}
+
+func TestEveryRouteEnforcesMatchLimits(t *testing.T) {
+	f := newFixture(t, lab.SandboxOptions{NoNorthd: true})
+	f.shop()
+	f.requireRuleRejected(ruleWithMatches(101), "needs 10100 matches")
+
+	f.call("PUT", open, `{"spec":{}}`).is(200)
+	f.call("PUT", "/v1/vpcs/shop/acls/large", `{"spec":{}}`).is(201)
+	for range model.MaxVPCMatches / model.MaxRuleMatches {
+		f.call("POST", "/v1/vpcs/shop/acls/large/rules", ruleWithMatches(100)).is(201)
+	}
+	f.requireRuleRejected(`{"protocol":"tcp"}`, "the limit is 100000")
+
+	f.call("PATCH", "/v1/vpcs/shop/tiers/web", `{"spec":{"acl":"large"}}`).is(200)
+	second := f.call("PUT", "/v1/vpcs/shop/tiers/second", `{"spec":{"cidrs":["10.10.77.0/24"],"acl":"large"}}`)
+	require.Contains(t, second.is(422).text, "need 200000 matches")
 }

@@ -1,0 +1,139 @@
+package model
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Size limits that apply with or without an offering. All tenants share OVN's
+// databases and the hypervisors, so nothing that reaches them is unbounded.
+const (
+	MaxLabels           = 64   // per resource
+	MaxVPCPrefixes      = 256  // per VPC
+	MaxTiers            = 1000 // per VPC
+	MaxACLs             = 1000 // per VPC
+	MaxExpectations     = 1000 // per VPC
+	MaxReserved         = 1024 // addresses or ranges per tier
+	MaxAddresses        = 64   // per attachment
+	MaxAllowedAddresses = 256  // per attachment
+	MaxHookBytes        = 4096 // a hook's arguments, joined by spaces
+	MaxTrafficBytes     = 1024 // an expectation's traffic, in canonical form
+	MaxRulePorts        = 256  // ports or ranges per rule
+
+	// MaxRuleMatches limits a rule's prefixes multiplied by its ports.
+	// ovn-controller can expand each combination into OpenFlow flows of its own.
+	MaxRuleMatches = 10_000
+	// MaxVPCMatches limits the sum over a VPC's rules. An ACL counts once for
+	// each tier that uses it, because flows are per logical switch.
+	MaxVPCMatches = 100_000
+	// PortRangeMatches is the weight of a port range. OpenFlow has no ranges, so
+	// OVN uses several bitwise matches for one (ovs-fields(7), "Range matching").
+	PortRangeMatches = 16
+)
+
+// checkSize reports a field whose size, in the given unit, exceeds limit.
+func (c *checker) checkSize(field string, size, limit int, unit string) {
+	if size > limit {
+		c.fault(field, fmt.Sprintf("has %d %s", size, unit), fmt.Sprintf("use at most %d", limit))
+	}
+}
+
+// rejectReservedPortName rejects names that OVN uses itself: "cr-" starts a
+// chassis-redirect port, "_MC_" a multicast group, and "none" is the output port
+// for unknown destinations (ovn-northd(8)).
+func rejectReservedPortName(name string) *fault {
+	if name == "none" || strings.HasPrefix(name, "cr-") || strings.HasPrefix(name, "_MC_") {
+		return &fault{"port name " + quote(name) + " is reserved by OVN", `choose a name that is not "none" and does not start with "cr-" or "_MC_"`}
+	}
+	return nil
+}
+
+// prefixCount returns the number of prefixes that the rule names, directly or
+// through tiers, and at least 1. An unknown tier counts as one prefix.
+func (r *Rule) prefixCount(tierPrefixes map[string]int) int {
+	count := len(r.CIDRs)
+	for _, tier := range r.Tiers {
+		count += max(tierPrefixes[tier], 1)
+	}
+	return max(count, 1)
+}
+
+// portCount returns the number of port matches in the rule, at least 1.
+func (r *Rule) portCount() int {
+	count := 0
+	for _, ports := range r.Ports {
+		count += min(int(ports.Last)-int(ports.First)+1, PortRangeMatches)
+	}
+	return max(count, 1)
+}
+
+// prefixCounts returns the number of prefixes of each tier, by name.
+func prefixCounts(tiers []*Resource) map[string]int {
+	counts := make(map[string]int, len(tiers))
+	for _, tier := range tiers {
+		counts[tier.Metadata.Name] = len(tier.Spec.(*TierSpec).CIDRs)
+	}
+	return counts
+}
+
+// lastFromInput returns the last resource that comes from the input, or nil.
+func lastFromInput(lists ...[]*Resource) *Resource {
+	for _, r := range slices.Backward(slices.Concat(lists...)) {
+		if fromInput(r) {
+			return r
+		}
+	}
+	return nil
+}
+
+// checkVPCSize checks the limits that span the resources of one VPC.
+func (c *crossChecker) checkVPCSize(m *members) {
+	checkCount := func(resources []*Resource, limit int, what string) {
+		if last := lastFromInput(resources); last != nil && len(resources) > limit {
+			c.fault(spot{last, "metadata.name"}, CodeLimit, fmt.Sprintf("the VPC would have %d %s", len(resources), what),
+				fmt.Sprintf("use at most %d", limit))
+		}
+	}
+	checkCount(m.tiers, MaxTiers, "tiers")
+	checkCount(m.acls, MaxACLs, "ACLs")
+	checkCount(m.expectations, MaxExpectations, "expectations")
+	c.found = append(c.found, CheckMatchLimits(m.tiers, m.acls)...)
+}
+
+// CheckMatchLimits checks all tiers and ACLs of one VPC against MaxRuleMatches
+// and MaxVPCMatches. It is part of Check, and likewise reports errors only on
+// resources from the input.
+func CheckMatchLimits(tiers, acls []*Resource) Diagnostics {
+	changed := lastFromInput(tiers, acls)
+	if changed == nil {
+		return nil
+	}
+	tierPrefixes, users := prefixCounts(tiers), map[string]int{}
+	for _, tier := range tiers {
+		users[tier.Spec.(*TierSpec).ACL]++
+	}
+	var found Diagnostics
+	total := 0
+	for _, acl := range acls {
+		for i, rule := range acl.Spec.(*ACLSpec).Rules {
+			prefixes, ports := rule.prefixCount(tierPrefixes), rule.portCount()
+			if prefixes*ports <= MaxRuleMatches {
+				total += prefixes * ports * max(users[acl.Metadata.Name], 1)
+				continue
+			}
+			at := spot{acl, index("spec.rules", i)}
+			if !fromInput(acl) {
+				at = spot{changed, "spec"}
+			}
+			problem := fmt.Sprintf("rule %d of %s needs %d matches (%d prefixes x %d port matches), the limit is %d",
+				rule.Number, acl.ID(), prefixes*ports, prefixes, ports, MaxRuleMatches)
+			found = append(found, at.r.Fault(at.field, problem, "use fewer prefixes or ports, or split the rule").Coded(CodeLimit))
+		}
+	}
+	if total > MaxVPCMatches {
+		problem := fmt.Sprintf("the VPC's rules need %d matches (prefixes x ports, for each tier that uses the ACL), the limit is %d", total, MaxVPCMatches)
+		found = append(found, changed.Fault("spec", problem, "use fewer rules, prefixes or ports").Coded(CodeLimit))
+	}
+	return found
+}

@@ -1,0 +1,215 @@
+// Package limits_test applies specs at each size limit to a real ovn-controller,
+// and checks that one element more is rejected.
+package limits_test
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/engine"
+	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
+	"github.com/ovn-vpc/ovn-vpc/lab"
+	"github.com/ovn-vpc/ovn-vpc/lab/labtest"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+)
+
+// sizes holds the size of each bounded part of the test VPC, by name.
+type sizes map[string]int
+
+// limit is a size limit with a part of the error that exceeding it causes.
+type limit struct {
+	name    string
+	maximum int
+	message string
+}
+
+// fieldLimits are cheap enough to be at their maximum all at once.
+func fieldLimits() []limit {
+	return []limit{
+		{"labels", model.MaxLabels, "metadata.labels: has"},
+		{"vpcPrefixes", model.MaxVPCPrefixes, "spec.cidrs: has"},
+		{"reserved", model.MaxReserved, "spec.reserved: has"},
+		{"addresses", model.MaxAddresses, "spec.addresses: has"},
+		{"allowedAddresses", model.MaxAllowedAddresses, "spec.allowedAddresses: has"},
+		{"interfaceID", 255, "is not an interface ID"},
+		{"chassis", 255, "is not a chassis name"},
+		{"description", 255, "description: has"},
+		{"hook", model.MaxHookBytes, "postCreateExec: has"},
+		{"trafficPorts", (model.MaxTrafficBytes - len("tcp 9")) / len(", 1001"), "spec.traffic: has"},
+		{"rulePorts", model.MaxRulePorts, "ports: has"},
+		{"prefixesWith100Ports", model.MaxRuleMatches / 100, "the limit is 10000 "},
+	}
+}
+
+// costlyLimits are at their maximum one at a time.
+func costlyLimits() []limit {
+	return []limit{
+		{"rulePrefixes", model.MaxRuleMatches, "cidrs: has"},
+		{"ruleRanges", model.MaxRulePorts, "ports: has"},
+		{"rules", model.MaxRules, "of a direction"},
+		{"vpcMatches", model.MaxVPCMatches, "the limit is 100000 "},
+		{"tiers", model.MaxTiers, "tiers (use at most"},
+		{"acls", model.MaxACLs, "ACLs (use at most"},
+		{"expectations", model.MaxExpectations, "expectations (use at most"},
+	}
+}
+
+// repeat formats n list elements. Their numbers are not adjacent, so that ports
+// and prefixes are not merged.
+func repeat(n int, format string) string {
+	var out strings.Builder
+	for i := range n {
+		fmt.Fprintf(&out, format+", ", 1001+2*i)
+	}
+	return out.String()
+}
+
+// rules returns an ACL that rejects TCP port 1001 from the client, with large
+// rules if the sizes ask for them.
+func (s sizes) rules() string {
+	reject := func(prefixes, ports int) string {
+		return fmt.Sprintf("{action: reject, protocol: tcp, log: true, description: %q, cidrs: [%s'fd00:1::2/128'], ports: [%s]}, ",
+			strings.Repeat("é", s["description"]), repeat(prefixes-1, "'2001:db8::%x/128'"), repeat(max(ports, 1), "%d"))
+	}
+	rules := ""
+	if n := s["prefixesWith100Ports"]; n > 0 {
+		rules += reject(n, 100)
+	}
+	if n := s["ruleRanges"]; n > 0 {
+		ranges := ""
+		for i := range n {
+			ranges += fmt.Sprintf("%d-%d, ", 250*i+1, 250*i+249)
+		}
+		rules += "{action: deny, protocol: udp, ports: [" + ranges + "]}, "
+	}
+	if n := s["vpcMatches"]; n > 0 {
+		return strings.Repeat(reject(100, 100), n/10_000) + strings.Repeat(reject(1, 1), n%10_000)
+	}
+	return rules + repeat(s["rules"]-1, "{cidrs: ['2001:db8:%[1]x::/48']}") + reject(s["rulePrefixes"], s["rulePorts"])
+}
+
+// load builds and validates a VPC with the attachments "client" and "server".
+func (s sizes) load() (*model.Set, model.Diagnostics) {
+	var yaml strings.Builder
+	vpc := strings.Repeat("v", 63)
+	labels := repeat(s["labels"], strings.Repeat("k.", 126)+"k/%063[1]d: 'v%062[1]d'")
+	fmt.Fprintf(&yaml, "{apiVersion: ovn-vpc/v1, kind: VPC, metadata: {name: %s, labels: {%s}}, spec: {cidrs: [%s'fd00::/16']}}\n",
+		vpc, labels, repeat(s["vpcPrefixes"]-1, "'fd01:%x::/32'"))
+	add := func(kind, name, spec string, args ...any) {
+		fmt.Fprintf(&yaml, "---\n{apiVersion: ovn-vpc/v1, kind: %s, metadata: {name: %s, vpc: %s, labels: {%s}}, spec: {%s}}\n",
+			kind, name, vpc, labels, fmt.Sprintf(spec, args...))
+	}
+	add("ACL", "rules", "rules: [%s], defaults: {ingress: allow}", s.rules())
+	add("Tier", "front", "cidrs: ['fd00:1::/64'], acl: default-allow")
+	add("Tier", "back", "cidrs: ['fd00:2::/64'], acl: rules, reserved: [%s]", repeat(s["reserved"], "'fd00:2::%[1]x:0-fd00:2::%[1]x:ff'"))
+	add("Attachment", "client", "tier: front, mac: '02:00:00:00:00:01', addresses: ['fd00:1::2']")
+	const punctuation = "^a$b@c/*d//e%s#!&|<=>[]?~:"
+	add("Attachment", "server", "tier: back, mac: '02:00:00:00:00:02', addresses: ['fd00:2::2', %s], allowedAddresses: [%s], interfaceID: %q",
+		repeat(s["addresses"]-1, "'fd00:2::%x'"), repeat(s["allowedAddresses"], "'2001:db8:%x::/48'"), pad(punctuation, s["interfaceID"]))
+	add("Attachment", "remote", "tier: back, chassis: %s, migratingTo: %s, plug: {type: netns, postCreateExec: [%s]}",
+		pad("a", s["chassis"]), pad("b", s["chassis"]), pad("/hook", s["hook"]))
+	if n := s["trafficPorts"]; n > 0 {
+		add("Expectation", "ports", "from: back, to: front, traffic: 'tcp %s9', expect: allow", repeat(n, "%d"))
+	}
+	for i := 2; i < s["tiers"]; i++ {
+		add("Tier", fmt.Sprint("t", i), "cidrs: ['fd00:3:%x::/64']", i)
+	}
+	for i := 1; i < s["acls"]; i++ {
+		add("ACL", fmt.Sprint("a", i), "")
+	}
+	for i := range s["expectations"] {
+		add("Expectation", fmt.Sprint("e", i), "from: back, to: front, traffic: tcp/9, expect: allow")
+	}
+	set, found := model.Load(model.Input{Name: "limits", Data: []byte(yaml.String())})
+	found = append(found, model.Check(set.Resources, func(model.ID) *model.Resource { return nil }, func(string) bool { return true })...)
+	return set, found.Errors()
+}
+
+func pad(text string, length int) string {
+	return text + strings.Repeat("x", max(length-len(text), 0))
+}
+
+func TestOneAboveEachLimitIsRejected(t *testing.T) {
+	for _, l := range append(fieldLimits(), costlyLimits()...) {
+		t.Run(l.name, func(t *testing.T) {
+			_, found := sizes{l.name: l.maximum + 1}.load()
+			require.Contains(t, found.String(), l.message)
+			require.NotZero(t, found[0].Line)
+		})
+	}
+}
+
+func TestOVNHandlesFieldsAtTheirLimits(t *testing.T) {
+	all := sizes{}
+	for _, l := range fieldLimits() {
+		all[l.name] = l.maximum
+	}
+	requireOVNHandles(t, all)
+}
+
+func TestOVNHandlesLargestVPCs(t *testing.T) {
+	testflag.LongOnly(t)
+	for _, l := range costlyLimits() {
+		t.Run(l.name, func(t *testing.T) { requireOVNHandles(t, sizes{l.name: l.maximum}) })
+	}
+}
+
+// requireOVNHandles applies the VPC in a new lab. It requires allowed traffic to
+// pass, denied traffic to be rejected, and no errors in ovn-controller's log.
+func requireOVNHandles(t *testing.T, s sizes) {
+	set, found := s.load()
+	require.Empty(t, found)
+	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
+	defer cancel()
+	l := labtest.NewTestLab(t, lab.Options{Hypervisors: 1, Encap: "vxlan"})
+	hypervisor := l.Hypervisors[0]
+	client, server := plug(t, hypervisor, set, "client"), plug(t, hypervisor, set, "server")
+	const allowedPort, rejectedPort = 80, 1001
+	for _, port := range []uint16{allowedPort, rejectedPort} {
+		_, err := server.Listen("tcp", port)
+		require.NoError(t, err)
+	}
+
+	nb, err := nbdb.Dial(ctx, nbdb.Options{Remotes: l.NB()})
+	require.NoError(t, err)
+	defer nb.Close()
+	_, err = engine.New(nb, "limits", "test").Apply(ctx, set, false, engine.WaitHV)
+	require.NoError(t, err)
+
+	for port, want := range map[uint16]lab.Outcome{allowedPort: lab.Answered, rejectedPort: lab.Refused} {
+		require.EventuallyWithT(t, func(t *assert.CollectT) {
+			got, err := client.Probe(ctx, "tcp", netip.AddrPortFrom(server.Spec.Addresses[0].Addr(), port))
+			require.NoError(t, err)
+			require.Equal(t, want, got, "port %d", port)
+		}, 5*time.Minute, 100*time.Millisecond)
+	}
+	flows, err := hypervisor.Flows(ctx)
+	require.NoError(t, err)
+	t.Logf("%d OpenFlow flows", flows)
+	log, err := os.ReadFile(filepath.Join(l.Dir(), hypervisor.Name, "controller.log"))
+	require.NoError(t, err)
+	require.Empty(t, regexp.MustCompile(`(\|EMER\||error parsing|OpenFlow error|too big).{0,200}`).FindAllString(string(log), 5))
+}
+
+// plug starts the guest of an attachment.
+func plug(t *testing.T, hypervisor *lab.Hypervisor, set *model.Set, name string) *lab.Guest {
+	spec := set.Get(model.ID{Kind: model.KindAttachment, VPC: set.VPCs()[0], Name: name}).Spec.(*model.AttachmentSpec)
+	address := netip.PrefixFrom(spec.Addresses[0], 64)
+	guest, err := hypervisor.Plug(t.Context(), lab.GuestSpec{
+		Name: name, InterfaceID: spec.InterfaceID, MAC: string(spec.MAC),
+		Addresses: []netip.Prefix{address}, Gateways: []netip.Addr{model.FirstUsable(address.Masked())},
+	})
+	require.NoError(t, err)
+	return guest
+}

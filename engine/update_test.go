@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"reflect"
 	"regexp"
 	"slices"
 	"strings"
@@ -346,6 +347,11 @@ func (d *specDrawer) rule(number int) map[string]any {
 		rule["tiers"] = []string{rapid.SampledFrom(d.tiers).Draw(d.T, "far tier")}
 	}
 	rule["log"] = pick[any](d, "log", false, false, true, "alert")
+	for _, selector := range []string{"ports", "icmp", "cidrs"} {
+		if value, ok := rule[selector]; ok && reflect.ValueOf(value).Len() == 0 {
+			delete(rule, selector) // an empty selector is invalid
+		}
+	}
 	return rule
 }
 

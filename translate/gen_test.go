@@ -3,6 +3,7 @@ package translate_test
 import (
 	"encoding/json"
 	"fmt"
+	"reflect"
 	"strings"
 
 	"pgregory.net/rapid"
@@ -123,6 +124,11 @@ func genRule(t *rapid.T, number, tiers int) object {
 		names = append(names, tierName(i))
 	}
 	rule["tiers"] = rapid.SliceOfNDistinct(rapid.SampledFrom(names), 0, len(names), rapid.ID).Draw(t, "far tiers")
+	for _, selector := range []string{"ports", "cidrs", "tiers"} {
+		if value, ok := rule[selector]; ok && reflect.ValueOf(value).Len() == 0 {
+			delete(rule, selector) // an empty selector is invalid
+		}
+	}
 	if rapid.Bool().Draw(t, "log") {
 		rule["log"] = "warning"
 	}

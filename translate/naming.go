@@ -178,6 +178,10 @@ func tierACLKey(vpc, tier, direction string, priority int) string {
 	return fmt.Sprintf("tier-acl/%s/%s/%s/%d", vpc, tier, direction, priority)
 }
 
+func tierPolicyKey(vpc, tier, name string) string {
+	return "tier-policy/" + vpc + "/" + tier + "/" + name
+}
+
 func tierDHCPKey(vpc, tier string, p netip.Prefix) string {
 	return "tier-dhcp/" + vpc + "/" + tier + "/" + p.String()
 }
@@ -296,7 +300,7 @@ func ResourceOf(key string) (id model.ID, ok bool) {
 	switch what {
 	case "vpc", "vpc-policy":
 		return model.ID{Kind: model.KindVPC, Name: vpc}, true
-	case "tier", "tier-gateway", "tier-router-port", "tier-registry", "tier-acl", "tier-dhcp":
+	case "tier", "tier-gateway", "tier-router-port", "tier-registry", "tier-acl", "tier-policy", "tier-dhcp":
 		return model.ID{Kind: model.KindTier, VPC: vpc, Name: name}, name != ""
 	case "acl", "acl-rule", "acl-default":
 		if model.BuiltinACL(name) != nil {

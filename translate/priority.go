@@ -23,6 +23,10 @@ const (
 	prioDefault = 100
 	// A VPC's router policy against routed link-local sources.
 	prioLinkLocalPolicy = 32000
+	// Each tier's router policies: see addGatewayPolicies. Their matches are
+	// disjoint between tiers.
+	prioSameTierPolicy      = 31502
+	prioGatewaySourcePolicy = 31501
 )
 
 // bandOfRules is how many priorities the rules have.

@@ -26,6 +26,7 @@ func (b *builder) tierRows(spec *model.TierSpec) error {
 	b.row(sw)
 	b.registry(spec, ids)
 	b.routerPort(spec, vpc)
+	b.addGatewayPolicies(spec, vpc)
 	b.switchRouterPort(sw.UUID)
 	for _, r := range b.systemRows(spec, list.Stateless) {
 		b.row(r)
@@ -130,10 +131,8 @@ func (b *builder) systemRows(spec *model.TierSpec, stateless bool) []*nbdb.ACL {
 	for i, m := range toGateway(b.resource.Metadata.VPC, spec, stateless) {
 		rows = append(rows, b.systemRow(fromLport, prioSystem-i, match.And(crossing(fromLport), m), allow))
 	}
-	if stateless {
-		for i, m := range b.routerAnswers(spec) {
-			rows = append(rows, b.systemRow(toLport, prioSystem-i, match.And(crossing(toLport), m), allow))
-		}
+	for i, m := range b.routerAnswers(spec, stateless) {
+		rows = append(rows, b.systemRow(toLport, prioSystem-i, match.And(crossing(toLport), m), allow))
 	}
 	return rows
 }
@@ -166,16 +165,20 @@ func toGateway(vpc string, spec *model.TierSpec, stateless bool) []match.Expr {
 	return out
 }
 
-// routerAnswers is what the router itself sends back past a stateless list,
-// from any of its addresses: echo replies and errors, and neighbour and router
-// discovery from the tier's own gateway.
-func (b *builder) routerAnswers(spec *model.TierSpec) []match.Expr {
+// routerAnswers matches the router's echo replies, ICMP errors and neighbour
+// and router discovery. Stateful tiers need these rows too, because the kernel
+// datapath does not recognise the router's packets as replies. Their rows name
+// only the tier's own gateways, so that adding a tier does not change them.
+func (b *builder) routerAnswers(spec *model.TierSpec, stateless bool) []match.Expr {
 	vpc := b.resource.Metadata.VPC
-	var all []netip.Addr
-	for _, t := range b.Tiers(vpc) {
-		all = append(all, t.Spec.(*model.TierSpec).Gateways...)
+	gateways := spec.Gateways
+	if stateless {
+		gateways = nil
+		for _, t := range b.Tiers(vpc) {
+			gateways = append(gateways, t.Spec.(*model.TierSpec).Gateways...)
+		}
 	}
-	v4, v6 := hosts(all)
+	v4, v6 := hosts(gateways)
 	var out []match.Expr
 	if len(v4) > 0 {
 		out = append(out, match.And(match.Addrs(match.IP4Src, v4...), match.Is(match.ICMP4),
@@ -187,6 +190,24 @@ func (b *builder) routerAnswers(spec *model.TierSpec) []match.Expr {
 			match.Num(match.ICMP6Type, match.Range{Lo: 1, Hi: 3}, match.Range{Lo: 129, Hi: 129}, match.Range{Lo: 134, Hi: 136})))
 	}
 	return out
+}
+
+// addGatewayPolicies keeps packets with a gateway's source address from
+// crossing between tiers. Otherwise a guest that can forge its source could
+// bypass the ACLs through the rows of toGateway and routerAnswers: by posing as
+// a gateway, or by making the router reply to a victim in another tier.
+//
+// A reply keeps the inport of its request. OVN cannot negate inport, so the
+// exception for packets that return to their own tier is a separate policy.
+func (b *builder) addGatewayPolicies(spec *model.TierSpec, vpc *model.VPCSpec) {
+	m := b.resource.Metadata
+	toTier := match.Or(match.Addrs(match.IP4Dst, spec.CIDRs...), match.Addrs(match.IP6Dst, spec.CIDRs...))
+	b.addPolicy(m.VPC, tierPolicyKey(m.VPC, m.Name, "same-tier"), prioSameTierPolicy, "allow",
+		match.And(match.Port(match.Inport, RouterPortName(m.VPC, m.Name)), toTier))
+	v4, v6 := hosts(spec.Gateways)
+	b.addPolicy(m.VPC, tierPolicyKey(m.VPC, m.Name, "gateway-source"), prioGatewaySourcePolicy, "drop", match.Or(
+		match.And(match.Addrs(match.IP4Src, v4...), match.Addrs(match.IP4Dst, vpc.CIDRs...)),
+		match.And(match.Addrs(match.IP6Src, v6...), match.Addrs(match.IP6Dst, vpc.CIDRs...))))
 }
 
 // hosts are the addresses as host prefixes, by family.

@@ -23,7 +23,7 @@ func (b *builder) vpcRows(spec *model.VPCSpec) error {
 	}
 	b.row(router)
 	if hasIPv6(spec.CIDRs) {
-		b.linkLocalPolicy(router.UUID)
+		b.linkLocalPolicy(name)
 	}
 	for _, list := range []string{model.ACLDefaultAllow, model.ACLDefaultDeny} {
 		home := b.ids(aclKey(name, list))
@@ -39,20 +39,23 @@ func (b *builder) vpcRows(spec *model.VPCSpec) error {
 // linkLocalPolicy keeps the router from forwarding packets with a link-local
 // source (RFC 4291, 2.5.6): northd lets MLD past the lists, and old routers
 // then pass it on to another tier.
-func (b *builder) linkLocalPolicy(router nbdb.UUID) {
-	key := vpcPolicyKey(b.resource.Metadata.Name, "link-local")
+func (b *builder) linkLocalPolicy(vpc string) {
 	linkLocal := netip.MustParsePrefix("fe80::/10")
+	b.addPolicy(vpc, vpcPolicyKey(vpc, "link-local"), prioLinkLocalPolicy, "drop",
+		match.And(match.Addrs(match.IP6Src, linkLocal), match.Not(match.Addrs(match.IP6Dst, linkLocal))))
+}
+
+// addPolicy adds a policy to the VPC's router.
+func (b *builder) addPolicy(vpc, key string, priority int, action string, m match.Expr) {
 	policy := &nbdb.LogicalRouterPolicy{
-		UUID:     b.uuid(nbdb.TableLogicalRouterPolicy, key),
-		Priority: prioLinkLocalPolicy,
-		Match: match.Render(match.And(
-			match.Addrs(match.IP6Src, linkLocal),
-			match.Not(match.Addrs(match.IP6Dst, linkLocal)))),
-		Action:      "drop",
+		UUID:        b.uuid(nbdb.TableLogicalRouterPolicy, key),
+		Priority:    priority,
+		Match:       match.Render(m),
+		Action:      action,
 		ExternalIDs: b.ids(key),
 	}
 	b.row(policy)
-	b.edge(nbdb.TableLogicalRouter, router, "policies", policy.UUID)
+	b.edge(nbdb.TableLogicalRouter, RouterUUID(b.Owner, vpc), "policies", policy.UUID)
 }
 
 func hasIPv6(prefixes []netip.Prefix) bool {

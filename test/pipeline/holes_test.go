@@ -146,7 +146,7 @@ func holes(linkLocals map[string]netip.Addr) []hole {
 		{"in-tier traffic opens a way back", probe{From: "a2", Frame: toNeighbour, Neighbour: "a1", Src: b[0], Dst: a[0], TTL: 64, Proto: 17, SrcPort: 1, DstPort: 2},
 			func(_ verdict, account string) bool { return strings.Contains(account, "ct_next(") }, withoutACLs("v/a", 32009, 2), false},
 		{"listener reports are routed", probe{From: "a1", Frame: toRouter, Src: linkLocals["a1"], Dst: b[1], TTL: 64, Proto: 58, Type: 131},
-			delivered, withoutPolicies, true},
+			delivered, withoutLinkLocalPolicy, true},
 		{"fragments pass a deny with ports", probe{From: "a", Frame: fromOutside, Src: parse("192.0.2.7")[0], Dst: b[0], TTL: 64, Proto: 6, Frag: true},
 			delivered, withoutFragments("acl-rule/v/open/ingress/1"), false},
 		{"fragments pass a reject with ICMP types", probe{From: "a", Frame: fromOutside, Src: parse("192.0.2.7")[0], Dst: b[0], TTL: 64, Proto: 1, Frag: true},
@@ -170,10 +170,8 @@ func withoutACLs(sw string, priority, n int) func(*testing.T, *nbdb.State) []str
 	}
 }
 
-func withoutPolicies(t *testing.T, state *nbdb.State) []string {
-	t.Helper()
-	require.Len(t, nbdb.All[*nbdb.LogicalRouterPolicy](state), 1)
-	return []string{"lr-policy-del", "v"}
+func withoutLinkLocalPolicy(*testing.T, *nbdb.State) []string {
+	return []string{"lr-policy-del", "v", "32000"}
 }
 
 // withoutFragments takes the words about fragments out of a row.

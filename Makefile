@@ -4,6 +4,7 @@ SHELL := bash
 
 MODULE := github.com/ovn-vpc/ovn-vpc
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
+GOTESTSUM := gotest.tools/gotestsum@v1.13.0
 # Where `make setup-compat` unpacks other versions of Debian.
 OVN_VPC_CACHE ?= $(HOME)/.cache/ovn-vpc
 export OVN_VPC_CACHE
@@ -16,12 +17,28 @@ SUITES := trixie sid
 COMPAT = $$(go list -test -f '{{.ImportPath}} {{join .Deps " "}} ' ./... | \
 	awk '$$1 ~ /\.test$$/ && index($$0, " $(MODULE)/lab/labtest ") {sub(/\.test$$/, "", $$1); print $$1}')
 
-# gotest runs the tests of the packages $(1) and sums them up in the last line.
-gotest = go test -json -count=1 -timeout 15m $(1) | bin/testsum
+# The packages that depend most on the OVN version.
+COMPAT_SHORT := ./test/wire ./test/agent ./test/pipeline ./translate/... ./nbdb ./trace ./examples
+# The packages with concurrent code.
+RACE := ./engine ./server ./nbdb ./client ./agent ./test/server
+# These packages mostly wait. They start first, so that the others run meanwhile.
+SLOW := ./test/faults/nb ./test/wire ./test/agent
+
+# SEED=N and LONG=1 apply to all test targets: see internal/testflag.
+SEED := $(OVN_VPC_TEST_SEED)
+LONG := $(OVN_VPC_TEST_LONG)
+export OVN_VPC_TEST_SEED := $(SEED)
+export OVN_VPC_TEST_LONG := $(LONG)
+
+# gotest runs `go test $(1)`. The tests share one build of the program, and
+# `make lint` runs vet.
+PROGRAM := $(CURDIR)/bin/ovn-vpc
+gotest = OVN_VPC_TEST_PROGRAM='$(PROGRAM)' bin/gotestsum --format-hide-empty-pkg --jsonfile bin/$@.json -- \
+	-count=1 -vet=off -timeout 20m -p $$(($$(nproc) + 1)) $(1)
 
 .PHONY: help
 help: ## show the targets
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-18s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 .PHONY: setup
 setup: ## install the Debian packages that are missing (uses sudo when not root)
@@ -29,15 +46,14 @@ setup: ## install the Debian packages that are missing (uses sudo when not root)
 
 .PHONY: setup-compat
 setup-compat: ## setup, and unpack OVN 25.03 and 26.03 into OVN_VPC_CACHE (root)
-	@hack/setup.sh compat
+	@hack/setup.sh compat $(SUITES)
 
 .PHONY: build
 build: ## build bin/ovn-vpc
 	go build -o bin/ovn-vpc ./cmd/ovn-vpc
 
-.PHONY: bin/testsum
-bin/testsum:
-	@go build -o $@ ./hack/testsum
+bin/gotestsum:
+	GOBIN='$(CURDIR)/bin' go install $(GOTESTSUM)
 
 .PHONY: demo
 demo: setup build ## three tiers on hypervisors in namespaces: who reaches whom, a list replaced, a migration, the underlay
@@ -53,7 +69,7 @@ lab-demo: ## play the scenes of `make demo` there
 	@hack/lab.sh demo
 
 .PHONY: lab-test
-lab-test: bin/testsum ## restart and kill a hypervisor, then play them and check what they come to
+lab-test: bin/gotestsum ## restart and kill a hypervisor, then play them and check what they come to
 	@hack/lab.sh test
 
 .PHONY: lab-down
@@ -65,27 +81,43 @@ lab-purge: ## stop the lab and forget it: volumes, image, and the engine of its 
 	@hack/lab.sh purge
 
 .PHONY: test
-test: setup bin/testsum ## set up and run all tests on this machine's OVN (root)
+test: setup build bin/gotestsum ## set up and test on the installed OVN with a fixed seed; LONG=1 for all cases, SEED=N for other ones (root)
 	@[ "$$(id -u)" = 0 ] || echo "make test: not root: the tests with hypervisors need it and will fail. Run it as root, or make test-unit." >&2
-	@$(call gotest,./...)
+	@$(call gotest,$(SLOW) ./...)
+
+STAGES := lint test test-compat test-kernel test-lab test-race fuzz
+
+.PHONY: test-all
+test-all: ## every stage in long mode with a fresh seed; SEED=N replays, STAGES=... selects (root)
+	@SEED='$(SEED)' hack/test-all.sh $(STAGES)
+
+.PHONY: test-lab
+test-lab: ## lab-up, lab-test and lab-down
+	@trap 'hack/lab.sh down' EXIT; make lab-up; make lab-test
+
+.PHONY: test-compat-short
+test-compat-short: ## the tests that depend most on the OVN version, on 26.03 (root)
+	@$(MAKE) --no-print-directory test-compat SUITES=sid COMPAT='$(COMPAT_SHORT)'
 
 .PHONY: test-unit
-test-unit: bin/testsum ## all tests that need no root: without hypervisors
+test-unit: build bin/gotestsum ## all tests that need no root: without hypervisors
 	@$(call gotest,$$(go list ./... | grep -Ev '$(WIRE)'))
 
 .PHONY: test-compat
-test-compat: setup-compat bin/testsum ## database, pipeline and wire tests on OVN 25.03 and 26.03 (root)
+test-compat: setup-compat build bin/gotestsum ## database, pipeline and wire tests on OVN 25.03 and 26.03 (root)
 	@failed=; for suite in $(SUITES); do \
 		echo "== OVN of Debian $$suite"; \
 		OVN_VPC_TEST_ROOT="$$OVN_VPC_CACHE/$$suite" $(call gotest,$(COMPAT)) || failed="$$failed $$suite"; \
 	done; [ -z "$$failed" ] || { echo "make test-compat: failed on$$failed" >&2; exit 1; }
 
 .PHONY: test-faults
-test-faults: setup bin/testsum ## the tests that kill writers and databases alone, COUNT of each fault, and what the audit of all committed states says
+test-faults: setup build bin/gotestsum ## the tests that kill writers and databases alone, COUNT of each fault, and what the audit of all committed states says
 	@$(call gotest,./test/audit/... ./test/faults/... -timeout 2h $(if $(COUNT),-cases $(COUNT)))
+	@grep -oE 'faults: [0-9]+ tried, [0-9]+ states checked, [0-9]+' bin/$@.json | \
+		awk '{t += $$2; s += $$4; v += $$7} END {print "faults: " t " tried, " s " states checked, " v " violations"}'
 
 # go test -fuzz takes one target at a time.
-FUZZ := model:FuzzLoad translate/match:FuzzParse nbdb:FuzzParseDump trace:FuzzReadSummary engine:FuzzExplain server:FuzzCall
+FUZZ := model:FuzzLoad translate/match:FuzzParse nbdb:FuzzParseDump nbdb:FuzzScanner trace:FuzzReadSummary engine:FuzzExplain server:FuzzCall
 FUZZTIME ?= 30s
 
 .PHONY: fuzz
@@ -96,8 +128,9 @@ fuzz: ## feed the readers made-up input, FUZZTIME=30s each
 	done; [ -z "$$failed" ] || { echo "make fuzz: failed:$$failed" >&2; exit 1; }
 
 .PHONY: test-race
-test-race: setup bin/testsum ## all tests and the programs that they build with the race detector, random ones with fewer cases (root)
-	@GOFLAGS=-race go test -short -json -count=1 -timeout 60m ./... -cases 20 | bin/testsum
+test-race: PROGRAM :=
+test-race: setup bin/gotestsum ## the concurrent packages with the race detector, always on the default cases; RACE=./... for all (root)
+	@GOFLAGS=-race OVN_VPC_TEST_LONG=0 OVN_VPC_TEST_SEED=1 $(call gotest,$(RACE) -timeout 60m)
 
 DURATION ?= 20m
 

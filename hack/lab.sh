@@ -106,7 +106,7 @@ programs() {
 	local arch
 	arch=$(docker version --format '{{.Server.Arch}}')
 	mkdir -p "bin/linux-$arch"
-	CGO_ENABLED=0 GOOS=linux GOARCH=$arch go build -trimpath -o "bin/linux-$arch/" ./cmd/ovn-vpc ./lab/docker/lab-node
+	CGO_ENABLED=0 GOOS=linux GOARCH=$arch go build -o "bin/linux-$arch/" ./cmd/ovn-vpc ./lab/docker/lab-node
 	export LAB_BUILDER=$base
 }
 
@@ -156,7 +156,7 @@ use
 case ${1:-} in
 up) up ;;
 demo) go run ./hack/demo -compose ;;
-test) go test -count=1 -json ./test/scene -compose | bin/testsum ;;
+test) bin/gotestsum -- -count=1 -vet=off ./test/scene -compose ;;
 down) down ;;
 purge) purge ;;
 env) [ -z "${DOCKER_HOST:-}" ] || echo "export DOCKER_HOST=$DOCKER_HOST" ;;

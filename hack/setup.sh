@@ -15,11 +15,14 @@ export LC_ALL=C DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1
 
 packages=(ovn-central ovn-host openvswitch-switch iproute2 iputils-ping tcpdump ethtool curl)
 suites=(trixie sid)
+# `compat SUITE...` unpacks only the given suites.
+if [ "${1:-}" = compat ] && [ $# -gt 1 ]; then suites=("${@:2}"); fi
 included=ovn-central,ovn-host,openvswitch-switch,iproute2,iputils-ping,ethtool
 cache=${OVN_VPC_CACHE:-$HOME/.cache/ovn-vpc}
 extra=${1:-}
 case "$*" in
 '' | compat | engine) ;;
+'compat trixie' | 'compat sid' | 'compat trixie sid') ;;
 *) echo "usage: $0 [compat|engine]" >&2; exit 1 ;;
 esac
 policy=/usr/sbin/policy-rc.d

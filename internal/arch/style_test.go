@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 )
 
 const (
@@ -45,6 +47,20 @@ func TestMatchTextIsWrittenInOnePlace(t *testing.T) {
 		})
 	}
 	require.Positive(t, found, "not even translate/match has a match")
+}
+
+// A test that lacks a prerequisite must fail, or it might never run anywhere.
+func TestOnlyLongTestsAreSkipped(t *testing.T) {
+	for _, s := range sources(t) {
+		if s.room == "internal/testflag" {
+			continue
+		}
+		inspect(s, func(call *ast.CallExpr) {
+			if method, ok := call.Fun.(*ast.SelectorExpr); ok {
+				require.NotContainsf(t, []string{"Skip", "Skipf", "SkipNow"}, method.Sel.Name, "%s: fail, or use testflag.LongOnly", s.at(call))
+			}
+		})
+	}
 }
 
 func TestNoInitAndNoMutableGlobals(t *testing.T) {

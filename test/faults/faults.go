@@ -14,7 +14,7 @@ import (
 
 // Audit demands that no committed state in the log of any of the database files
 // breaks a promise, but by transactions of ovn-nbctl, and gives what was found in
-// each. The line that it logs is what hack/testsum adds up over all tests: tried
+// each. The line that it logs is what `make test-faults` adds up over all tests: tried
 // is how many faults the test has brought about.
 func Audit(t testing.TB, tried int, files ...string) []*audit.Report {
 	t.Helper()

@@ -25,10 +25,13 @@ import (
 // patience bounds the start and the end of a process.
 const patience = time.Minute
 
-// Build is the path of the program, built for this test from the folder of the
-// module.
+// Build returns the path of the program. That is OVN_VPC_TEST_PROGRAM, which
+// the Makefile sets, or else a new build of the module in the directory root.
 func Build(t testing.TB, root string) string {
 	t.Helper()
+	if path := os.Getenv("OVN_VPC_TEST_PROGRAM"); path != "" {
+		return path
+	}
 	path := filepath.Join(t.TempDir(), "ovn-vpc")
 	build := exec.CommandContext(t.Context(), "go", "build", "-o", path, "./cmd/ovn-vpc")
 	build.Dir = root

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/engine"
+	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
 )
 
@@ -317,6 +318,7 @@ func TestCapacity(t *testing.T) {
 
 // More rows than one transaction takes.
 func TestManyTransactions(t *testing.T) {
+	testflag.LongOnly(t)
 	f := newFixture(t, false)
 	f.nbctl("set", "NB_Global", ".", "options:max_tunid=16711680")
 	var text strings.Builder

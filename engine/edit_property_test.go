@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/ovn-vpc/ovn-vpc/engine"
+	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
 )
 
@@ -31,7 +32,7 @@ func TestAnyEditsFromTheMirror(t *testing.T) {
 
 func (f *fixture) anyEdits() {
 	t := f.t
-	rapid.Check(t, func(r *rapid.T) {
+	testflag.Check(t, 25, 100, func(r *rapid.T) {
 		before := f.everything()
 		var edits []engine.Edit
 		for range rapid.IntRange(1, 8).Draw(r, "edits") {

@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/ovn-vpc/ovn-vpc/engine"
+	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/reach"
 )
@@ -24,7 +25,7 @@ func TestEditsBesideExpectations(t *testing.T) {
 	}
 	some.mirror()
 	refused, landed := 0, 0
-	rapid.Check(t, func(r *rapid.T) {
+	testflag.Check(t, 25, 100, func(r *rapid.T) {
 		name := rapid.SampledFrom([]string{"a-0", "a-1", "a-2", "app"})
 		for range rapid.IntRange(1, 5).Draw(r, "steps") {
 			x, rule := edit(t, r, name)

@@ -16,6 +16,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/ovn-vpc/ovn-vpc/engine"
+	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/translate"
@@ -128,7 +129,7 @@ func TestHastyRules(t *testing.T) {
 	f.mirror()
 	other := connect(t, f.sandbox, "default") // reads the database
 	narrow, back := 0, 0
-	rapid.Check(t, func(r *rapid.T) {
+	testflag.Check(t, 25, 100, func(r *rapid.T) {
 		want, states := ruleModel{}, map[int]string{}
 		want.read(other)
 		for range rapid.IntRange(1, 6).Draw(r, "steps") {
@@ -191,7 +192,7 @@ func TestHastyRulesTellTheSame(t *testing.T) {
 	store := &counted{Store: f.NB}
 	f.NB = store
 	narrow := 0
-	rapid.Check(t, func(r *rapid.T) {
+	testflag.Check(t, 25, 100, func(r *rapid.T) {
 		x := drawRuleEdit(r)
 		if rapid.IntRange(0, 9).Draw(r, "wrong") == 0 && x.rule != nil {
 			x.rule.Tiers = []string{"nosuch"}
@@ -220,7 +221,7 @@ func TestHastyRulesMendTheirRows(t *testing.T) {
 	f.mirror()
 	other := connect(t, f.sandbox, "default")
 	tampered, left := 0, 0
-	rapid.Check(t, func(r *rapid.T) {
+	testflag.Check(t, 25, 100, func(r *rapid.T) {
 		for range 3 {
 			f.edit(drawRuleEdit(r).edit(true))
 		}

@@ -7,6 +7,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/ovn-vpc/ovn-vpc/engine"
+	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
 )
 
@@ -34,7 +35,7 @@ func TestMirrorIsTheDatabase(t *testing.T) {
 	}
 	compare(t)
 	seen := 0
-	rapid.Check(t, func(r *rapid.T) {
+	testflag.Check(t, 25, 100, func(r *rapid.T) {
 		switch rapid.IntRange(0, 5).Draw(r, "what") {
 		case 0:
 			f.tamper(r)

@@ -7,6 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 )
 
 // Rules whose rows are known from earlier edits are held against the database all
@@ -18,7 +20,7 @@ func TestKnownRulesAreHeldAgainstTheDatabase(t *testing.T) {
 	f.Engine = f.Repairing()                  // also what can't be read any more
 	other := connect(t, f.sandbox, "default") // reads the database
 	mended := 0
-	rapid.Check(t, func(r *rapid.T) {
+	testflag.Check(t, 25, 100, func(r *rapid.T) {
 		f.putRules(r)
 		if rapid.Bool().Draw(r, "other") {
 			other.putRules(r)

@@ -14,6 +14,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/ovn-vpc/ovn-vpc/engine"
+	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
 )
 
@@ -26,7 +27,7 @@ import (
 func TestAnUpdateMakesWhatAFreshApplyMakes(t *testing.T) {
 	updated, fresh := newFixture(t, false), newFixture(t, false)
 	refused, cases := 0, 0
-	rapid.Check(t, func(rt *rapid.T) {
+	testflag.Check(t, 25, 100, func(rt *rapid.T) {
 		updated.clear()
 		fresh.clear()
 		shapes := []shape{drawShape(rt, "a"), drawShape(rt, "b")}

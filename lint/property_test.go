@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/lint"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/reach"
@@ -64,10 +65,8 @@ func genRule(t *rapid.T, number int) model.Rule {
 // that is said to be none: what reaches what stays as it is.
 func TestWhatIsWarnedOfCanGo(t *testing.T) {
 	said := map[string]int{}
-	// Chance may pass over one of the three.
-	for rounds := 0; rounds < 20 && len(said) < 3; rounds++ {
-		rapid.Check(t, func(t *rapid.T) { tryWarnings(t, said) })
-	}
+	// With the usual 100 cases, one of the three warnings may not occur.
+	testflag.Check(t, 500, 2000, func(t *rapid.T) { tryWarnings(t, said) })
 	require.NotZero(t, said["rule"])
 	require.NotZero(t, said["prefix"])
 	require.NotZero(t, said["fragments"])

@@ -20,6 +20,7 @@ import (
 	"github.com/urfave/negroni/v3"
 
 	"github.com/ovn-vpc/ovn-vpc/engine"
+	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
 )
 
@@ -337,6 +338,7 @@ func TestSlowReadersAreDisconnected(t *testing.T) {
 
 // After many watches nothing is left of them.
 func TestWatchesLeaveNothing(t *testing.T) {
+	testflag.LongOnly(t)
 	s := newWatchServer(t)
 	for i := range 20 {
 		s.put("shop", fmt.Sprintf("a%02d", i), "h1", "1")

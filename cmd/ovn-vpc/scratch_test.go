@@ -85,7 +85,7 @@ func keeperOf(t *testing.T, dir string) int {
 func TestKeeperKilledAtRandomMoments(t *testing.T) {
 	random := testflag.Rand(t.Name())
 	dir := labtest.TempDir(t)
-	for range 12 {
+	for range testflag.Cases(4, 12) {
 		cmd := scratchTrace(t, dir)
 		keeper := 0
 		require.Eventually(t, func() bool {

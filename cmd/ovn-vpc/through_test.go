@@ -17,6 +17,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/lab"
 	"github.com/ovn-vpc/ovn-vpc/server"
 )
@@ -32,6 +33,9 @@ func TestScriptThroughServer(t *testing.T) {
 			continue
 		}
 		t.Run(name, func(t *testing.T) {
+			if name == "here-ovn" { // It is slow, and most of its commands bypass the server.
+				testflag.LongOnly(t)
+			}
 			t.Parallel()
 			s := scriptSandbox(t, name)
 			url, calls := serve(t, s, "--insecure")

@@ -8,13 +8,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	_ "github.com/ovn-vpc/ovn-vpc/internal/testflag"
+	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/lab"
 	"github.com/ovn-vpc/ovn-vpc/test/program"
 )
 
 // Every case can be measured; what comes out is nobody's business here.
 func TestEveryCase(t *testing.T) {
+	testflag.LongOnly(t)
 	path := program.Build(t, "../..")
 	for _, m := range measures() {
 		t.Run(m.name, func(t *testing.T) {
@@ -33,6 +34,7 @@ func TestEveryCase(t *testing.T) {
 
 // Interfaces come and go, and how long that takes is told for both ways of coming.
 func TestChurn(t *testing.T) {
+	testflag.LongOnly(t)
 	var out strings.Builder
 	err := run(t.Context(), options{program: program.Build(t, "../.."), quick: true, churns: true,
 		churn: churnOptions{length: 3 * time.Second, rate: 2, tiers: 2, population: 3, hypervisors: 2, seed: 1}}, &out)

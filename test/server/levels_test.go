@@ -15,6 +15,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/client"
 	"github.com/ovn-vpc/ovn-vpc/engine"
+	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/lab"
 	"github.com/ovn-vpc/ovn-vpc/model"
 )
@@ -34,6 +35,7 @@ const (
 
 // A server is as before when those who watched have gone, however they went.
 func TestWatchesLeaveNothing(t *testing.T) {
+	testflag.LongOnly(t)
 	t.Setenv("GOGC", "100") // a server collects garbage seldom by itself, which hides a leak
 	f := newFleet(t, 1, lab.SandboxOptions{NoNorthd: true})
 	s, c, ctx := f.servers[0], f.clients[0], t.Context()

@@ -21,14 +21,14 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/client"
 	"github.com/ovn-vpc/ovn-vpc/engine"
-	_ "github.com/ovn-vpc/ovn-vpc/internal/testflag"
+	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/lab"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/test/faults"
 	"github.com/ovn-vpc/ovn-vpc/test/mirror"
 )
 
-var calls = flag.Int("calls", 1500, "number of calls that attach or detach; the whole is go test ./test/server -calls 5000")
+var calls = flag.Int("calls", testflag.Size(600, 1500), "number of calls that attach or detach; the whole is go test ./test/server -calls 5000")
 
 const (
 	vpc = "shop"

@@ -45,10 +45,12 @@ const (
 func TestWritersKilled(t *testing.T) {
 	binary := program.Build(t, "../../..")
 	for _, s := range scenarios() {
-		if s.kills() == 0 {
-			continue
-		}
-		t.Run(s.name, func(t *testing.T) { newRun(t, binary, s).play() })
+		t.Run(s.name, func(t *testing.T) {
+			if s.large {
+				testflag.LongOnly(t)
+			}
+			newRun(t, binary, s).play()
+		})
 	}
 }
 
@@ -90,7 +92,7 @@ func (s scenario) kills() int {
 	all := testflag.Cases(18, 40)
 	switch {
 	case s.rare:
-		return all / few
+		return max(1, all/few)
 	case s.large:
 		return max(2, all/few)
 	}

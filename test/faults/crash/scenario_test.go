@@ -18,7 +18,7 @@ type scenario struct {
 	gone int
 	// northd says that ovn-northd runs, and is waited for.
 	northd bool
-	// large ones have one kill in so many, and not by default where rare.
+	// Large scenarios run only in long mode, with few kills; rare ones with even fewer.
 	large, rare bool
 }
 

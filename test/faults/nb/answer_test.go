@@ -25,7 +25,7 @@ func TestAnswerCut(t *testing.T) {
 	p := newProxy(t, strings.TrimPrefix(box.NB(), "unix:"))
 	s, ctx := newStage(t, p.remote()), t.Context()
 	s.found()
-	tried, want := testflag.Cases(36, 36), map[string]bool{}
+	tried, want := testflag.Cases(12, 36), map[string]bool{}
 	for n := range tried {
 		c, name := s.clients[n%2], fmt.Sprintf("a%d", n)
 		p.cut(n * 7 / 5 * (n % 3)) // every third time not a byte of it comes
@@ -82,7 +82,7 @@ func TestConnectionsCut(t *testing.T) {
 	s := newStage(t, p.remote())
 	s.found()
 	l := s.begin()
-	for range testflag.Cases(5, 5) {
+	for range testflag.Cases(2, 5) {
 		p.spoil(100_000) // of which the schema is 20,000
 		<-time.After(2 * time.Second)
 		p.spoil(0)

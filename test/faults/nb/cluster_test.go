@@ -56,7 +56,7 @@ func TestCluster(t *testing.T) {
 	s, ctx := newStage(t, c.NB()), t.Context()
 	s.found()
 	l, r := s.begin(), s.ask()
-	tried := testflag.Cases(4, 4)
+	tried := testflag.Cases(1, 4)
 	var outages []outage
 	for n := range tried {
 		x, servers := troubles()[n%3], []string{leader(ctx, t, c)}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/lab"
 	"github.com/ovn-vpc/ovn-vpc/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/test/faults"
@@ -24,6 +25,7 @@ import (
 // nothing that was acknowledged is lost. A command for which the one that gave up is
 // the only one that is named is told so. Started again with room it takes part again.
 func TestFullDiskOfALeader(t *testing.T) {
+	testflag.LongOnly(t)
 	t.Parallel() // it waits most of the time
 	c := labtest.NewTestCluster(t, lab.SandboxOptions{NoNorthd: true})
 	ctx := t.Context()

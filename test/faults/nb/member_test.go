@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/lab"
 	"github.com/ovn-vpc/ovn-vpc/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/test/program"
@@ -16,6 +17,7 @@ import (
 // for which it is the only one that is named is told so instead, whether it led or
 // not, as soon as the server knows it, and hears the truth when the link is up.
 func TestMemberThatIsCutOff(t *testing.T) {
+	testflag.LongOnly(t)
 	t.Parallel() // it waits most of the time
 	c := labtest.NewTestCluster(t, lab.SandboxOptions{NoNorthd: true})
 	ctx := t.Context()

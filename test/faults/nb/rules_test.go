@@ -416,7 +416,7 @@ func TestRulesWhileStoppedAndRestarted(t *testing.T) {
 	s, ctx := newStage(t, box.NB()), t.Context()
 	s.found()
 	l := s.foundRules()
-	tried := testflag.Cases(4, 4)
+	tried := testflag.Cases(3, 4)
 	for n := range tried {
 		<-time.After(2 * time.Second)
 		switch n % 3 {
@@ -441,6 +441,7 @@ func TestRulesWhileStoppedAndRestarted(t *testing.T) {
 
 // In a cluster whose leader is killed they do too.
 func TestRulesInACluster(t *testing.T) {
+	testflag.LongOnly(t)
 	t.Parallel() // it waits most of the time
 	c := labtest.NewTestCluster(t, lab.SandboxOptions{NoNorthd: true})
 	s, ctx := newStage(t, c.NB()), t.Context()

@@ -20,7 +20,7 @@ func TestStoppedAndRestarted(t *testing.T) {
 	s, ctx := newStage(t, box.NB()), t.Context()
 	s.found()
 	l, r := s.begin(), s.ask()
-	tried := testflag.Cases(4, 4)
+	tried := testflag.Cases(2, 4)
 	for n := range tried {
 		switch n % 2 {
 		case 0:

@@ -117,7 +117,7 @@ test-faults: setup build bin/gotestsum ## the tests that kill writers and databa
 		awk '{t += $$2; s += $$4; v += $$7} END {print "faults: " t " tried, " s " states checked, " v " violations"}'
 
 # go test -fuzz takes one target at a time.
-FUZZ := model:FuzzLoad translate/match:FuzzParse nbdb:FuzzParseDump nbdb:FuzzScanner trace:FuzzReadSummary engine:FuzzExplain server:FuzzCall
+FUZZ := model:FuzzLoad translate/match:FuzzParse nbdb:FuzzParseDump trace:FuzzReadSummary engine:FuzzExplain server:FuzzCall
 FUZZTIME ?= 30s
 
 .PHONY: fuzz

@@ -143,6 +143,7 @@ func indexIn(field string) (i int, rest string, ok bool) {
 
 // It ends on a list of 5000 rules.
 func TestLarge(t *testing.T) {
+	testflag.LongOnly(t)
 	var rules []model.Rule
 	for i := range 5000 {
 		port := uint16(1 + i%3000)

@@ -59,10 +59,10 @@ func BenchmarkCheck10000Attachments(b *testing.B) {
 	}
 }
 
-// TestNonsense gives texts of 10 MB that are no input: each is refused with a
-// few clear lines, quickly.
+// TestNonsense checks that large invalid texts (10 MB in long mode) are rejected
+// quickly and with a short message.
 func TestNonsense(t *testing.T) {
-	const size = 10 << 20
+	size := testflag.Size(256<<10, 10<<20)
 	random := rand.New(rand.NewPCG(testflag.Seed(), 2))
 	noise := func(alphabet string) []byte {
 		data := make([]byte, size)

@@ -4,12 +4,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/lab"
 )
 
 // Bodies just within the limit that hold as much as they can are refused, as any
 // other; not by the deadline.
 func TestHugeBodies(t *testing.T) {
+	testflag.LongOnly(t)
 	f := newFixture(t, lab.SandboxOptions{NoNorthd: true})
 	f.shop()
 	for name, c := range map[string]struct {

@@ -118,6 +118,7 @@ func (p plugged) mine() map[string]string {
 func (p plugged) remade(w *wanted) bool {
 	was, is := p.record, w.record
 	return was.Plug.Type != is.Plug.Type || was.Plug.Name != is.Plug.Name || was.Plug.Configure != is.Plug.Configure || was.Attachment != is.Attachment || was.Chassis != is.Chassis ||
+		is.Plug.Configure == model.PlugDHCP && was.Net.SLAAC != is.Net.SLAAC ||
 		is.Plug.Type == model.PlugInternal && (was.MAC != is.MAC || was.Net.MTU != is.Net.MTU)
 }
 

@@ -18,6 +18,8 @@ import (
 	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
 )
 
 const (
@@ -140,15 +142,31 @@ func (l *Lease) ask6(ctx context.Context, ns netns.NsHandle, r record) error {
 	if err := until(ctx, func() (bool, error) { return linkLocal(h, link) }); err != nil {
 		return fmt.Errorf("waiting for the link-local address: %w", err)
 	}
+	if r.Net.SLAAC {
+		i := slices.IndexFunc(r.Net.Addresses, func(p netip.Prefix) bool { return p.Addr().Is6() })
+		err = l.give(r, r.Net.Addresses[i], string(model.IPv6SLAAC), forever)
+	} else {
+		err = l.request6(ctx, ns, r, link.Attrs().HardwareAddr)
+	}
+	if err != nil {
+		return err
+	}
+	if err := until(ctx, func() (bool, error) { return advertised(h, link) }); err != nil {
+		return fmt.Errorf("no router advertisement: %w", err)
+	}
+	return nil
+}
+
+// request6 obtains an address from the DHCPv6 server.
+func (l *Lease) request6(ctx context.Context, ns netns.NsHandle, r record, mac net.HardwareAddr) error {
 	var conn net.PacketConn
-	err = inside(ns, func() (err error) {
+	err := inside(ns, func() (err error) {
 		conn, err = listen6(ctx)
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	mac := link.Attrs().HardwareAddr
 	client, err := nclient6.NewWithConn(conn, mac, nclient6.WithTimeout(dhcpFirst), nclient6.WithRetry(dhcpTries))
 	if err != nil {
 		return errors.Join(err, conn.Close())
@@ -162,13 +180,7 @@ func (l *Lease) ask6(ctx context.Context, ns netns.NsHandle, r record) error {
 	if err != nil {
 		return unanswered(err)
 	}
-	if err := l.take6(r, reply); err != nil {
-		return err
-	}
-	if err := until(ctx, func() (bool, error) { return advertised(h, link) }); err != nil {
-		return fmt.Errorf("no router advertisement: %w", err)
-	}
-	return nil
+	return l.take6(r, reply)
 }
 
 // take6 reads an answer (RFC 8415).

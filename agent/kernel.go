@@ -216,7 +216,7 @@ const (
 func own(name, ra string) error {
 	dir := "net/ipv6/conf/" + name
 	return sysctls([2]string{dir + "/disable_ipv6", "0"}, [2]string{dir + "/accept_ra", ra},
-		[2]string{dir + "/addr_gen_mode", "0"}, [2]string{dir + "/accept_dad", "0"},
+		[2]string{dir + "/addr_gen_mode", "0"}, [2]string{dir + "/accept_dad", "0"}, [2]string{dir + "/accept_ra_rt_info_max_plen", "128"},
 		[2]string{dir + "/router_solicitation_delay", "0"}, [2]string{dir + "/router_solicitation_interval", "1"})
 }
 
@@ -322,11 +322,17 @@ type route struct {
 	Via netip.Addr   `json:"via,omitzero"`
 }
 
-// guestRoutes are those of a namespace: everything goes by the gateways.
+// guestRoutes returns the routes of a statically configured namespace.
 func guestRoutes(r record) []route {
 	var out []route
 	for _, p := range r.Net.OnLink {
 		out = append(out, route{To: p})
+	}
+	for _, extra := range r.Net.Routes {
+		out = append(out, route{To: extra.Destination, Via: extra.NextHop})
+	}
+	if r.Net.NoDefaultRoute {
+		return out
 	}
 	for _, g := range r.Net.Gateways {
 		everywhere := netip.PrefixFrom(netip.IPv4Unspecified(), 0)

@@ -53,6 +53,7 @@ func (e *Engine) allocate(d *desire, attempt int) {
 	}
 	for _, r := range open {
 		a.fill(r, automatic[r])
+		a.assignSLAAC(r, automatic[r])
 	}
 }
 
@@ -186,6 +187,26 @@ func (a *allocator) fill(r *model.Resource, automatic bool) {
 	}
 }
 
+// assignSLAAC gives an attachment of a SLAAC tier the address that its guest
+// forms from the MAC. An allocated IPv6 address only served to derive the MAC
+// and is replaced. A fixed one is left for model.Check to validate.
+func (a *allocator) assignSLAAC(r *model.Resource, automatic bool) {
+	spec := r.Spec.(*model.AttachmentSpec)
+	t := a.tier(r.Metadata.VPC, spec.Tier)
+	if t == nil {
+		return
+	}
+	addr, ok := t.spec.SLAACAddress(spec.MAC)
+	if !ok {
+		return
+	}
+	if i := slices.IndexFunc(spec.Addresses, netip.Addr.Is6); i < 0 {
+		spec.Addresses = append(slices.Clone(spec.Addresses), addr)
+	} else if automatic {
+		spec.Addresses[i] = addr
+	}
+}
+
 func (a *allocator) fillFamily(r *model.Resource, spec *model.AttachmentSpec, t *tierState, family func(netip.Addr) bool) {
 	if slices.ContainsFunc(spec.Addresses, family) {
 		return
@@ -316,6 +337,9 @@ func lockedByRow(vpc string, tier *model.TierSpec, spec *model.AttachmentSpec) b
 	if first.Is6() {
 		return len(spec.Addresses) == 1 && ipam.InBlock(tier.CIDRs[0], first) &&
 			!slices.ContainsFunc(tier.CIDRs, func(p netip.Prefix) bool { return p.Addr().Is4() })
+	}
+	if tier.DHCP.IPv6Mode == model.IPv6SLAAC { // the IPv6 address follows from the MAC
+		return !slices.ContainsFunc(spec.Addresses[1:], netip.Addr.Is4)
 	}
 	for _, x := range spec.Addresses[1:] {
 		if e, ok := embedded(tier, first); !ok || x != e {

@@ -375,7 +375,10 @@ func TestOldOVN(t *testing.T) {
 	f.SchemaVersion = func() string { return "6.1.0" } // OVN 22.03
 	migrating := document("Attachment", "shop", "a", "tier: web, chassis: h1, migratingTo: h2")
 	f.refused(migrating, "spec.migratingTo", "22.09", "6.1.0")
+	pxe := document("Tier", "shop", "pxe", "cidrs: [10.0.1.0/24], dhcp: {options: {next_server: 10.0.1.9}}")
+	f.refused(pxe, "spec.dhcp.options.next_server", "22.06", "6.1.0")
 	f.SchemaVersion = func() string { return "6.3.0" }
+	f.apply(pxe)
 	f.apply(migrating)
 	require.Contains(t, f.nbctl("list", "Logical_Switch_Port", "shop/a"), "activation-strategy=rarp")
 }

@@ -340,6 +340,10 @@ func (e *Engine) checkVersion(d *desire) {
 			d.found = append(d.found, r.Fault("spec.migratingTo",
 				"live migration needs OVN 22.09 or newer; the database has schema "+version, "upgrade OVN, or change spec.chassis"))
 		}
+		if spec, ok := r.Spec.(*model.TierSpec); ok && spec.DHCP.Options["next_server"] != "" {
+			d.found = append(d.found, r.Fault("spec.dhcp.options.next_server",
+				"needs OVN 22.06 or newer; the database has schema "+version, "upgrade OVN, or use tftp_server"))
+		}
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"net/netip"
+	"reflect"
 	"slices"
 	"strconv"
 
@@ -81,6 +82,13 @@ func claims(c *change) bool {
 	}
 	was, is := c.before.Spec.(*model.AttachmentSpec), c.after.Spec.(*model.AttachmentSpec)
 	return was.MAC != is.MAC || slices.ContainsFunc(is.Addresses, func(a netip.Addr) bool { return !slices.Contains(was.Addresses, a) })
+}
+
+// sameForAttachments reports whether two specs of a tier agree in all that attachments depend on.
+func sameForAttachments(a, b *model.TierSpec) bool {
+	dhcp := a.DHCP
+	dhcp.LeaseTime = b.DHCP.LeaseTime
+	return slices.Equal(a.CIDRs, b.CIDRs) && slices.Equal(a.Gateways, b.Gateways) && reflect.DeepEqual(dhcp, b.DHCP)
 }
 
 func tiersOf(c *change) []string {

@@ -274,7 +274,7 @@ func (g *guarder) tier(c *change) {
 		is = c.after.Spec.(*model.TierSpec)
 		g.listDigest(is.ACL)
 	}
-	if was != nil && is != nil && onlyList(was, is) && onlyEdges(c) {
+	if was != nil && is != nil && sameForAttachments(was, is) && onlyEdges(c) {
 		return
 	}
 	g.everyTier()
@@ -282,7 +282,7 @@ func (g *guarder) tier(c *change) {
 		return
 	}
 	g.digest(c.id)
-	if is == nil || !slices.Equal(was.CIDRs, is.CIDRs) || !slices.Equal(was.Gateways, is.Gateways) {
+	if is == nil || !sameForAttachments(was, is) {
 		g.switchPorts(c.id.Name)
 		g.everyList()
 	}
@@ -292,11 +292,6 @@ func (g *guarder) listDigest(name string) {
 	if model.BuiltinACL(name) == nil {
 		g.digest(model.ID{Kind: model.KindACL, VPC: g.vpc, Name: name})
 	}
-}
-
-// onlyList tells whether two specs of a tier differ in nothing but the list.
-func onlyList(a, b *model.TierSpec) bool {
-	return slices.Equal(a.CIDRs, b.CIDRs) && slices.Equal(a.Gateways, b.Gateways) && a.DHCP.Enabled == b.DHCP.Enabled
 }
 
 // onlyEdges tells whether of a tier's rows only the two that hold its spec

@@ -13,7 +13,7 @@
 set -euo pipefail
 export LC_ALL=C DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1
 
-packages=(ovn-central ovn-host openvswitch-switch iproute2 iputils-ping tcpdump ethtool curl)
+packages=(ovn-central ovn-host openvswitch-switch iproute2 iputils-ping tcpdump ethtool curl isc-dhcp-client busybox)
 suites=(trixie sid)
 # `compat SUITE...` unpacks only the given suites.
 if [ "${1:-}" = compat ] && [ $# -gt 1 ]; then suites=("${@:2}"); fi
@@ -28,7 +28,7 @@ esac
 policy=/usr/sbin/policy-rc.d
 
 command -v dpkg-query >/dev/null || {
-	echo "setup: this is not Debian (no dpkg-query): install OVN, Open vSwitch, iproute2, ping, tcpdump, ethtool and curl by your system's own means" >&2
+	echo "setup: this is not Debian (no dpkg-query): install OVN, Open vSwitch, iproute2, ping, tcpdump, ethtool, dhclient, busybox and curl by your system's own means" >&2
 	exit 1
 }
 

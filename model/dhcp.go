@@ -20,16 +20,12 @@ const (
 	DHCPAddressPairs DHCPOptionType = "list of IPv4 addresses, an even number"
 	DHCPBool         DHCPOptionType = "true or false"
 	DHCPUint8        DHCPOptionType = "integer 0 to 255"
+	DHCPUint32       DHCPOptionType = "integer 0 to 4294967295"
 	DHCPTTL          DHCPOptionType = "integer 1 to 255"
 	DHCPSeconds      DHCPOptionType = "integer 68 to 4294967295"
 	DHCPString       DHCPOptionType = "string"
 	DHCPHost         DHCPOptionType = "IPv4 address or DNS name"
 	DHCPDomains      DHCPOptionType = "list of DNS names"
-)
-
-const (
-	maxOptionValues = 16
-	maxOptionString = 128
 )
 
 // DHCPOption is one option as it is written into the database.
@@ -44,17 +40,14 @@ type dhcpOption struct {
 	kind DHCPOptionType
 }
 
-// dhcpOptions is the table: the DHCPv4 options that every OVN since 22.03
-// knows (one that a release doesn't know removes DHCP altogether), without
-// those that follow from other fields (server_id, server_mac, router, netmask,
-// broadcast_address, lease_time, mtu, dns_server, domain_name, hostname, the
-// classless static routes) or change how addresses are given (offerip,
-// next_server, dhcpv6_stateless). No DHCPv6 option is left.
+// dhcpOptions returns the DHCPv4 options that a tier may set. Options that
+// follow from other fields are left out. An option that OVN does not know
+// disables DHCP for the tier: next_server needs OVN 22.06, the others 22.03.
 func dhcpOptions() []dhcpOption {
 	return []dhcpOption{
 		{"T1", DHCPSeconds},
 		{"T2", DHCPSeconds},
-		{"arp_cache_timeout", DHCPUint8},
+		{"arp_cache_timeout", DHCPUint32},
 		{"bootfile_name", DHCPString},
 		{"bootfile_name_alt", DHCPString},
 		{"default_ttl", DHCPTTL},
@@ -65,6 +58,7 @@ func dhcpOptions() []dhcpOption {
 		{"lpr_server", DHCPAddresses},
 		{"netbios_name_server", DHCPAddresses},
 		{"netbios_node_type", DHCPUint8},
+		{"next_server", DHCPAddress},
 		{"nis_server", DHCPAddresses},
 		{"ntp_server", DHCPAddresses},
 		{"path_prefix", DHCPString},
@@ -72,7 +66,7 @@ func dhcpOptions() []dhcpOption {
 		{"router_discovery", DHCPBool},
 		{"router_solicitation", DHCPAddress},
 		{"swap_server", DHCPAddress},
-		{"tcp_keepalive_interval", DHCPUint8},
+		{"tcp_keepalive_interval", DHCPUint32},
 		{"tcp_ttl", DHCPTTL},
 		{"tftp_server", DHCPHost},
 		{"tftp_server_address", DHCPAddresses},
@@ -98,10 +92,11 @@ func dhcpOptionType(name string) (DHCPOptionType, *fault) {
 		names = append(names, option.name)
 	}
 	owned := map[string]string{
-		"router": "spec.gateways", "mtu": "the VPC's spec.mtu", "lease_time": "spec.dhcp.leaseTime", "dns_server": "spec.dhcp.dnsServers",
+		"router": "spec.gateways and spec.dhcp.defaultRoute", "dhcpv6_stateless": "spec.dhcp.ipv6Mode",
+		"mtu": "the VPC's spec.mtu", "lease_time": "spec.dhcp.leaseTime", "dns_server": "spec.dhcp.dnsServers",
 		"domain_name": "spec.dhcp.domain", "domain_search": "spec.dhcp.domain", "hostname": "the attachment's spec.hostname",
 		"netmask": "spec.cidrs", "broadcast_address": "spec.cidrs",
-		"classless_static_route": "spec.cidrs", "ms_classless_static_route": "spec.cidrs",
+		"classless_static_route": "spec.dhcp.routes", "ms_classless_static_route": "spec.dhcp.routes",
 	}
 	if from := owned[name]; from != "" {
 		return "", &fault{"option " + name + " can't be set here", "it follows from " + from}
@@ -120,9 +115,12 @@ func canonicalOption(name, text string) (string, *fault) {
 	if !ok {
 		fix := string(kind)
 		if kind == DHCPString {
-			fix = fmt.Sprintf("1 to %d characters of letters, digits and %s", maxOptionString, stringAlphabet)
+			fix = fmt.Sprintf("1 to %d characters of letters, digits and %s", maxOptionSize, stringAlphabet)
 		}
 		return "", &fault{quote(text) + " is no value for " + name, fix}
+	}
+	if size := kind.size(canonical); size > maxOptionSize {
+		return "", &fault{fmt.Sprintf("takes %d bytes, but a DHCP option holds at most %d", size, maxOptionSize), "shorten the value"}
 	}
 	return canonical, nil
 }
@@ -140,17 +138,19 @@ func (t DHCPOptionType) canonical(text string) (string, bool) {
 		return value, value != ""
 	case DHCPUint8:
 		return canonicalInteger(text, 0, 255)
+	case DHCPUint32:
+		return canonicalInteger(text, 0, 1<<32-1)
 	case DHCPTTL:
 		return canonicalInteger(text, 1, 255)
 	case DHCPSeconds:
 		return canonicalInteger(text, 68, 1<<32-1)
 	case DHCPString:
-		return text, text != "" && len(text) <= maxOptionString && only(text, stringAlphabet)
+		return text, text != "" && only(text, stringAlphabet)
 	case DHCPHost:
 		if addr, ok := canonicalAddresses(DHCPAddress, text); ok {
 			return addr, true
 		}
-		// All digits and dots but no address: OVN would take it for a number.
+		// A name without a letter is a mistyped address.
 		return text, dnsName(text) == nil && strings.IndexFunc(text, letter) >= 0
 	case DHCPDomains:
 		names := strings.Split(text, ",")
@@ -160,8 +160,7 @@ func (t DHCPOptionType) canonical(text string) (string, bool) {
 				return "", false
 			}
 		}
-		joined := strings.Join(names, ",")
-		return joined, len(joined) <= maxOptionString
+		return strings.Join(names, ","), true
 	}
 	return "", false
 }
@@ -173,7 +172,7 @@ func canonicalInteger(text string, least, most uint64) (string, bool) {
 
 func canonicalAddresses(t DHCPOptionType, text string) (string, bool) {
 	addrs := strings.Split(text, ",")
-	if len(addrs) > maxOptionValues || t == DHCPAddress && len(addrs) != 1 || t == DHCPAddressPairs && len(addrs)%2 != 0 {
+	if t == DHCPAddress && len(addrs) != 1 || t == DHCPAddressPairs && len(addrs)%2 != 0 {
 		return "", false
 	}
 	for i, text := range addrs {
@@ -197,14 +196,30 @@ func (t DHCPOptionType) render(value string) string {
 		return value
 	case DHCPBool:
 		return map[string]string{"true": "1", "false": "0"}[value]
-	case DHCPString, DHCPDomains:
+	case DHCPString, DHCPHost:
+		// Option 66 is text (RFC 2132, 9.4). OVN would send an unquoted address as four bytes.
 		return `"` + value + `"`
-	case DHCPHost:
-		if _, err := netip.ParseAddr(value); err != nil {
-			return `"` + value + `"`
-		}
+	case DHCPDomains:
+		// OVN ignores the last character of each name when it compresses the
+		// list: without the final dots, "a.de,b.dk" arrives as "a.de,b.de".
+		return `"` + strings.ReplaceAll(value, ",", ".,") + `."`
 	}
 	return value
+}
+
+// size returns the number of bytes that a canonical value takes in a reply.
+// Search lists are counted without compression.
+func (t DHCPOptionType) size(value string) int {
+	items := strings.Count(value, ",") + 1
+	switch t {
+	case DHCPBool, DHCPUint8, DHCPTTL:
+		return 1
+	case DHCPString, DHCPHost:
+		return len(value)
+	case DHCPDomains:
+		return len(value) + items + 1
+	}
+	return 4 * items
 }
 
 // DHCPOptions are the options of a tier as OVN takes them, by name. Every

@@ -250,7 +250,7 @@ func TestDHCPOptionsRendered(t *testing.T) {
 	}
 	require.Equal(t, map[string]string{
 		"ntp_server": "{10.0.0.1, 10.0.0.2}", "log_server": "10.0.0.1", "wpad": `"http://x/y"`, "ip_forward_enable": "0",
-		"tftp_server": `"boot.example.org"`, "tftp_server_address": "10.0.0.3", "T1": "100", "domain_search_list": `"a.org,b.org"`,
+		"tftp_server": `"boot.example.org"`, "tftp_server_address": "10.0.0.3", "T1": "100", "domain_search_list": `"a.org.,b.org."`,
 	}, got)
 }
 

@@ -122,6 +122,8 @@ func (c *crossChecker) attachment(r *Resource, spec *AttachmentSpec) {
 	tier := c.refer(spot{r, "spec.tier"}, tierID)
 	if sound(tier, "spec.dhcp") {
 		c.asksDHCP(r, spec, tier)
+		c.checkHostnameFits(r, spec, tier)
+		c.checkSLAACAddress(r, spec, tier)
 	}
 	if spec.MAC != "" && sound(r, "spec.mac") {
 		claim(c, c.macs, macKey{tierID, spec.MAC}, spot{r, "spec.mac"}, func() string { return string(spec.MAC) + " is the MAC of" }, "give one of them another")

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"net/netip"
+	"slices"
 	"strings"
 )
 
@@ -14,15 +15,6 @@ type TierSpec struct {
 	Reserved []AddrRange    `json:"reserved,omitempty" doc:"addresses or ranges a-b that are never allocated automatically"`
 	ACL      string         `json:"acl" doc:"the list in force at this tier's boundary; default default-deny"`
 	DHCP     DHCPSpec       `json:"dhcp" doc:"what DHCP and router advertisements say"`
-}
-
-// DHCPSpec is what OVN's DHCP servers and router advertisements say.
-type DHCPSpec struct {
-	Enabled    bool              `json:"enabled" doc:"serve DHCPv4, DHCPv6 and router advertisements; default true"`
-	LeaseTime  int               `json:"leaseTime" doc:"seconds; default 3600"`
-	DNSServers []netip.Addr      `json:"dnsServers,omitempty" doc:"name servers that guests are told"`
-	Domain     string            `json:"domain,omitempty" doc:"domain name that guests are told"`
-	Options    map[string]string `json:"options,omitempty" doc:"further DHCPv4 options by the names of ovn-nb(5), from a closed table"` // checked against DHCPOptionTypes; canonical text
 }
 
 // Bounds of a lease in seconds: below the first, guests do little but renew;
@@ -42,12 +34,7 @@ func (s *TierSpec) setDefaults() {
 // ones filled in. Those that belong to no prefix, or are too many, follow:
 // check refuses them.
 func (s *TierSpec) complete(r *Resource) {
-	s.DHCP.Domain = strings.ToLower(s.DHCP.Domain)
-	for name, text := range s.DHCP.Options {
-		if canonical, err := canonicalOption(name, text); err == nil {
-			s.DHCP.Options[name] = canonical
-		}
-	}
+	s.DHCP.normalize()
 	given := s.Gateways
 	gateways := make([]netip.Addr, len(s.CIDRs))
 	order := make([]int, len(s.CIDRs))
@@ -75,7 +62,9 @@ func (s *TierSpec) check(c *checker) {
 	if len(s.CIDRs) == 0 {
 		c.fault("spec.cidrs", "is missing", "give at least one prefix, such as 10.0.1.0/24")
 	}
-	c.networks(s.CIDRs, minTierV4, minTierV6)
+	if c.limitFamilies("spec.cidrs", "prefixes", networkAddrs(s.CIDRs), maxTierPrefixesV4, maxTierPrefixesV6) {
+		c.networks(s.CIDRs, minTierV4, minTierV6)
+	}
 	s.checkGateways(c)
 	c.checkSize("spec.reserved", len(s.Reserved), MaxReserved, "entries")
 	for i, reserved := range s.Reserved {
@@ -130,29 +119,6 @@ func (s *TierSpec) checkReserved(c *checker, field string, r AddrRange) {
 	}
 }
 
-func (s *TierSpec) checkDHCP(c *checker) {
-	d := s.DHCP
-	if d.LeaseTime < minLeaseTime || d.LeaseTime > maxLeaseTime {
-		c.fault("spec.dhcp.leaseTime", fmt.Sprintf("%d is out of range", d.LeaseTime),
-			fmt.Sprintf("between %d and %d seconds", minLeaseTime, maxLeaseTime))
-	}
-	for i, server := range d.DNSServers {
-		if server.IsValid() && (server.IsUnspecified() || server.IsMulticast()) {
-			c.fault(index("spec.dhcp.dnsServers", i), fmt.Sprintf("%s can't be a server's address", server), "give a unicast address")
-		}
-	}
-	twice(c, "spec.dhcp.dnsServers", d.DNSServers)
-	c.optional("spec.dhcp.domain", d.Domain, dnsName)
-	for _, name := range sortedKeys(d.Options) {
-		if _, err := canonicalOption(name, d.Options[name]); err != nil {
-			c.fault(member("spec.dhcp.options", name), err.problem, err.fix)
-		}
-	}
-	if len(d.Options) > 0 && s.readable() && !s.hasIPv4() {
-		c.warn("spec.dhcp.options", "has no effect: the options are of DHCPv4 and the tier has no IPv4 prefix", "remove it")
-	}
-}
-
 func (s *TierSpec) hasIPv4() bool {
 	for _, p := range s.CIDRs {
 		if p.Addr().Is4() {
@@ -160,6 +126,10 @@ func (s *TierSpec) hasIPv4() bool {
 		}
 	}
 	return false
+}
+
+func (s *TierSpec) ipv6Prefixes() []netip.Prefix {
+	return slices.DeleteFunc(slices.Clone(s.CIDRs), func(p netip.Prefix) bool { return !p.Addr().Is6() })
 }
 
 func join[T fmt.Stringer](list []T) string {

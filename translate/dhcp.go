@@ -30,20 +30,16 @@ func (b *builder) dhcpv4(spec *model.TierSpec, prefix, mtu int) map[string]strin
 		"server_id":  gateway,
 		"server_mac": string(RouterMAC(b.resource.Metadata.VPC, spec.Gateways)),
 		"lease_time": strconv.Itoa(spec.DHCP.LeaseTime),
-		"router":     gateway,
 		"mtu":        strconv.Itoa(mtu),
 	}
-	// The tier's other prefixes are on the same link (RFC 3442: router
-	// 0.0.0.0). A client that takes option 121 ignores option 3, so the default
-	// route stands here too.
+	if spec.DHCP.HasDefaultRoute() {
+		o["router"] = gateway
+	}
 	var routes []string
-	for i, p := range spec.CIDRs {
-		if i != prefix && p.Addr().Is4() {
-			routes = append(routes, p.String()+",0.0.0.0")
-		}
+	for _, r := range spec.ClasslessRoutes(prefix) {
+		routes = append(routes, r.Destination.String()+","+r.NextHop.String())
 	}
 	if len(routes) > 0 {
-		routes = append(routes, "0.0.0.0/0,"+gateway)
 		o["classless_static_route"] = "{" + strings.Join(routes, ", ") + "}"
 	}
 	if s := addrList(spec.DHCP.DNSServers, netip.Addr.Is4); s != "" {
@@ -61,8 +57,13 @@ func (b *builder) dhcpv6(spec *model.TierSpec) map[string]string {
 	if s := addrList(spec.DHCP.DNSServers, netip.Addr.Is6); s != "" {
 		o["dns_server"] = s
 	}
-	if spec.DHCP.Domain != "" {
-		o["domain_search"] = quote(spec.DHCP.Domain)
+	// OVN encodes the whole name as one label, which corrupts a name with dots.
+	// Router advertisements carry every name correctly.
+	if domain := spec.DHCP.Domain; domain != "" && !strings.Contains(domain, ".") {
+		o["domain_search"] = quote(domain)
+	}
+	if spec.DHCP.IPv6Mode == model.IPv6SLAAC {
+		o["dhcpv6_stateless"] = "true"
 	}
 	b.extraOptions(spec.DHCP, 6, o)
 	return o
@@ -76,11 +77,26 @@ func (b *builder) extraOptions(spec model.DHCPSpec, family int, o map[string]str
 	}
 }
 
-// routerAdvertisement is the router port's ipv6_ra_configs (ovn-nb(5)):
-// prefixes on-link, addresses by DHCPv6, since port security lets a guest use
-// no address of its own making.
+// routerAdvertisement returns the router port's ipv6_ra_configs (ovn-nb(5)).
 func routerAdvertisement(spec model.DHCPSpec, mtu int) map[string]string {
 	o := map[string]string{"address_mode": "dhcpv6_stateful", "send_periodic": "true", "mtu": strconv.Itoa(mtu)}
+	if spec.IPv6Mode == model.IPv6SLAAC {
+		// An advertisement holds one DNS server; stateless DHCPv6 has them all.
+		o["address_mode"] = "dhcpv6_stateless"
+	}
+	if !spec.HasDefaultRoute() {
+		// OVN cannot advertise a router lifetime of zero.
+		o["router_preference"] = "LOW"
+	}
+	var routes []string
+	for _, r := range spec.Routes {
+		if r.Destination.Addr().Is6() {
+			routes = append(routes, "MEDIUM-"+r.Destination.String())
+		}
+	}
+	if len(routes) > 0 {
+		o["route_info"] = strings.Join(routes, ",")
+	}
 	for _, a := range spec.DNSServers {
 		if a.Is6() {
 			o["rdnss"] = a.String()

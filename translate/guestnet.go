@@ -21,6 +21,12 @@ type GuestNet struct {
 	OnLink []netip.Prefix `json:"onLink,omitempty"`
 	// VPC are the prefixes that are reached through the gateways.
 	VPC []netip.Prefix `json:"vpc"`
+	// Routes are the tier's extra routes, each with its next hop.
+	Routes []model.DHCPRoute `json:"routes,omitempty"`
+	// NoDefaultRoute is true if the gateways are not default routers.
+	NoDefaultRoute bool `json:"noDefaultRoute,omitempty"`
+	// SLAAC is true if DHCPv6 assigns no addresses.
+	SLAAC bool `json:"slaac,omitempty"`
 	// MTU in bytes.
 	MTU int `json:"mtu"`
 }
@@ -30,7 +36,7 @@ func (b *builder) guestNet(spec *model.AttachmentSpec, tier *model.TierSpec) (st
 	if vpc == nil {
 		return "", fmt.Errorf("its VPC is unknown")
 	}
-	net := GuestNet{VPC: vpc.CIDRs, MTU: vpc.MTU}
+	net := GuestNet{VPC: vpc.CIDRs, MTU: vpc.MTU, NoDefaultRoute: !tier.DHCP.HasDefaultRoute(), SLAAC: tier.DHCP.IPv6Mode == model.IPv6SLAAC}
 	for i, p := range tier.CIDRs {
 		own := false
 		for _, a := range spec.Addresses {
@@ -44,6 +50,11 @@ func (b *builder) guestNet(spec *model.AttachmentSpec, tier *model.TierSpec) (st
 			net.Gateways = append(net.Gateways, tier.Gateways[i])
 		case slices.ContainsFunc(spec.Addresses, func(a netip.Addr) bool { return a.Is4() == p.Addr().Is4() }):
 			net.OnLink = append(net.OnLink, p)
+		}
+	}
+	for _, family := range []func(netip.Addr) bool{netip.Addr.Is4, netip.Addr.Is6} {
+		if i := slices.IndexFunc(net.Gateways, family); i >= 0 {
+			net.Routes = append(net.Routes, tier.DHCP.RoutesVia(net.Gateways[i])...)
 		}
 	}
 	text, err := json.Marshal(net)

@@ -352,11 +352,5 @@ func RouterMAC(vpc string, gateways []netip.Addr) model.MAC {
 
 // LinkLocal is the EUI-64 link-local address of a MAC (RFC 4291, appendix A).
 func LinkLocal(mac model.MAC) netip.Addr {
-	var b [6]byte
-	for i := range b {
-		v, _ := strconv.ParseUint(string(mac[3*i:3*i+2]), 16, 8)
-		b[i] = byte(v)
-	}
-	return netip.AddrFrom16([16]byte{0: 0xfe, 1: 0x80,
-		8: b[0] ^ 2, 9: b[1], 10: b[2], 11: 0xff, 12: 0xfe, 13: b[3], 14: b[4], 15: b[5]})
+	return mac.EUI64(netip.AddrFrom16([16]byte{0xfe, 0x80}))
 }

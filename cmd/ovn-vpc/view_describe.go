@@ -115,6 +115,12 @@ func (a *app) showTier(facts [][]string, o engine.Object, spec *model.TierSpec, 
 		facts = append(facts, []string{"Lease time:", strconv.Itoa(d.LeaseTime) + " s"}, []string{"DNS servers:", list(d.DNSServers)},
 			[]string{"Domain:", d.Domain}, []string{"DHCP options:", pairs(d.Options)})
 	}
+	if !d.HasDefaultRoute() || len(d.Routes) > 0 {
+		facts = append(facts, []string{"Default route:", yes(d.HasDefaultRoute())}, []string{"Routes:", list(d.Routes)})
+	}
+	if d.IPv6Mode != "" {
+		facts = append(facts, []string{"IPv6 mode:", string(d.IPv6Mode)})
+	}
 	if st, ok := o.Status.(*engine.TierStatus); ok {
 		facts = append(facts, []string{"Router MAC:", string(st.RouterMAC)})
 	}

@@ -31,6 +31,7 @@ func TestAgent(t *testing.T) {
 		{"DHCPKilled", r.dhcpKilled},
 		{"DHCPSilent", r.dhcpSilent},
 		{"DHCPRefused", r.dhcpRefused},
+		{"RoutesAndSLAAC", r.routesAndSLAAC},
 		{"DownByHand", r.downByHand},
 		{"Internal", r.internal},
 		{"Tap", r.tap},

@@ -1,0 +1,103 @@
+package model
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+)
+
+// DHCPRoute is a route that is announced to guests.
+type DHCPRoute struct {
+	Destination netip.Prefix `json:"destination" doc:"an IPv4 or IPv6 prefix outside the tier"`
+	NextHop     netip.Addr   `json:"nextHop,omitzero" doc:"IPv4 only: an address in the tier; default the guest's gateway"`
+}
+
+// String formats the route as ip-route(8) does.
+func (r DHCPRoute) String() string {
+	if !r.NextHop.IsValid() {
+		return r.Destination.String()
+	}
+	return fmt.Sprintf("%s via %s", r.Destination, r.NextHop)
+}
+
+// HasDefaultRoute reports whether the gateway is announced as the default router.
+func (d *DHCPSpec) HasDefaultRoute() bool { return d.DefaultRoute == nil || *d.DefaultRoute }
+
+// RoutesVia returns the extra routes of the gateway's address family. Routes
+// without a next hop get the gateway.
+func (d *DHCPSpec) RoutesVia(gateway netip.Addr) []DHCPRoute {
+	var routes []DHCPRoute
+	for _, r := range d.Routes {
+		if r.Destination.Addr().Is4() == gateway.Is4() {
+			routes = append(routes, DHCPRoute{r.Destination, cmp.Or(r.NextHop, gateway)})
+		}
+	}
+	return routes
+}
+
+// ClasslessRoutes returns DHCP option 121 (RFC 3442) for guests in the IPv4
+// prefix CIDRs[prefix], or nil if they need none. The tier's other prefixes
+// come first, on-link (next hop 0.0.0.0), because later next hops may lie in
+// them. The default route is repeated, because the option overrides option 3.
+func (s *TierSpec) ClasslessRoutes(prefix int) []DHCPRoute {
+	var routes []DHCPRoute
+	for i, p := range s.CIDRs {
+		if i != prefix && p.Addr().Is4() {
+			routes = append(routes, DHCPRoute{p, netip.IPv4Unspecified()})
+		}
+	}
+	routes = append(routes, s.DHCP.RoutesVia(s.Gateways[prefix])...)
+	if len(routes) > 0 && s.DHCP.HasDefaultRoute() {
+		routes = append(routes, DHCPRoute{netip.PrefixFrom(netip.IPv4Unspecified(), 0), s.Gateways[prefix]})
+	}
+	return routes
+}
+
+// checkRoutes validates the routes and reports whether their number is within the limits.
+func (s *TierSpec) checkRoutes(c *checker) bool {
+	const field = "spec.dhcp.routes"
+	if s.DHCP.Enabled && !s.DHCP.HasDefaultRoute() && len(s.ipv6Prefixes()) > 0 {
+		c.warn("spec.dhcp.defaultRoute", "OVN still advertises an IPv6 default route, with low preference",
+			"to ignore it, set accept_ra_defrtr=0 in the guest")
+	}
+	var destinations []netip.Prefix
+	for _, r := range s.DHCP.Routes {
+		destinations = append(destinations, r.Destination)
+	}
+	if !c.limitFamilies(field, "routes", networkAddrs(destinations), maxRoutesV4, maxRoutesV6) {
+		return false
+	}
+	twice(c, field, destinations)
+	for i, r := range s.DHCP.Routes {
+		if !r.Destination.IsValid() {
+			c.fault(index(field, i)+".destination", "is missing", "give a prefix, such as 172.16.0.0/16")
+		} else if s.readable() {
+			s.checkDestination(c, index(field, i)+".destination", r.Destination)
+			s.checkNextHop(c, index(field, i)+".nextHop", r)
+		}
+	}
+	return true
+}
+
+func (s *TierSpec) checkDestination(c *checker, field string, p netip.Prefix) {
+	switch is4 := p.Addr().Is4(); {
+	case is4 && !s.hasIPv4(), !is4 && len(s.ipv6Prefixes()) == 0:
+		c.fault(field, fmt.Sprintf("the tier has no prefix in the address family of %s", p), "remove the route, or add a prefix")
+	case coveredBy(p, s.CIDRs):
+		c.fault(field, fmt.Sprintf("%s is inside the tier, which guests reach directly", p), "remove the route")
+	case p.Bits() == 0 && s.DHCP.HasDefaultRoute():
+		c.fault(field, fmt.Sprintf("%s is a second default route", p), "set spec.dhcp.defaultRoute to false, or remove the route")
+	}
+}
+
+func (s *TierSpec) checkNextHop(c *checker, field string, r DHCPRoute) {
+	switch at := prefixOf(s.CIDRs, r.NextHop); {
+	case !r.NextHop.IsValid():
+	case r.Destination.Addr().Is6():
+		c.fault(field, "an IPv6 route cannot have a next hop: router advertisements carry none", "remove it to route through the gateway")
+	case at < 0 || !r.NextHop.Is4():
+		c.fault(field, fmt.Sprintf("%s is not an IPv4 address of the tier", r.NextHop), "give an address in spec.cidrs, or remove it to route through the gateway")
+	case unusable(s.CIDRs[at], r.NextHop) != "":
+		c.fault(field, fmt.Sprintf("%s is %s of %s", r.NextHop, unusable(s.CIDRs[at], r.NextHop), s.CIDRs[at]), "give a host's address")
+	}
+}

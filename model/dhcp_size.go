@@ -1,0 +1,144 @@
+package model
+
+import (
+	"fmt"
+	"net/netip"
+)
+
+// OVN checks none of these sizes, never splits an option and never fragments a reply.
+const (
+	optionHeaderSize = 2   // code and length
+	maxOptionSize    = 255 // the length is one byte
+	// maxReplySize is the largest IP packet that every DHCPv4 client accepts
+	// (RFC 2131, 2). It is also the smallest MTU of a VPC.
+	maxReplySize = 576
+	// minReplySize covers the IP, UDP and BOOTP headers; the cookie, message type,
+	// end and padding; and the netmask, server ID, lease time and MTU options.
+	minReplySize = 20 + 8 + 236 + 16 + 22
+
+	maxTierPrefixesV4 = 64
+	maxRoutesV4       = 64
+	maxDNSServersV4   = maxOptionSize / 4
+
+	// With all of these at their maximum a router advertisement has 1248 bytes,
+	// which fits the smallest IPv6 MTU, 1280. A DHCPv6 reply is smaller.
+	maxTierPrefixesV6 = 16
+	maxRoutesV6       = 16
+	maxDNSServersV6   = 16
+	maxDomainLength   = 245 // OVN omits a DNSSL option above 255 bytes
+)
+
+func domainName(text string) *fault {
+	if len(text) > maxDomainLength {
+		return &fault{fmt.Sprintf("has %d characters", len(text)), fmt.Sprintf("use at most %d", maxDomainLength)}
+	}
+	return dnsName(text)
+}
+
+func networkAddrs(prefixes []netip.Prefix) []netip.Addr {
+	addrs := make([]netip.Addr, len(prefixes))
+	for i, p := range prefixes {
+		addrs[i] = p.Addr()
+	}
+	return addrs
+}
+
+func countFamilies(addrs []netip.Addr) (v4, v6 int) {
+	for _, a := range addrs {
+		if a.Is4() {
+			v4++
+		} else if a.Is6() {
+			v6++
+		}
+	}
+	return v4, v6
+}
+
+// limitFamilies limits the length of a list per address family and reports whether it fits.
+func (c *checker) limitFamilies(field, noun string, addrs []netip.Addr, maxV4, maxV6 int) bool {
+	v4, v6 := countFamilies(addrs)
+	if v4 > maxV4 {
+		c.fault(field, fmt.Sprintf("has %d IPv4 %s", v4, noun), fmt.Sprintf("use at most %d", maxV4))
+	}
+	if v6 > maxV6 {
+		c.fault(field, fmt.Sprintf("has %d IPv6 %s", v6, noun), fmt.Sprintf("use at most %d", maxV6))
+	}
+	return v4 <= maxV4 && v6 <= maxV6
+}
+
+// routeOptionSize returns the size of the tier's largest option 121. Guests in
+// the shortest prefix get it, because a guest's own prefix is not in the option.
+func (s *TierSpec) routeOptionSize() int {
+	shortest := -1
+	for i, p := range s.CIDRs {
+		if p.Addr().Is4() && (shortest < 0 || p.Bits() < s.CIDRs[shortest].Bits()) {
+			shortest = i
+		}
+	}
+	if shortest < 0 || shortest >= len(s.Gateways) {
+		return 0
+	}
+	size := 0
+	for _, r := range s.ClasslessRoutes(shortest) {
+		size += 1 + (r.Destination.Bits()+7)/8 + 4
+	}
+	return size
+}
+
+// replySize returns the size of the largest IP packet that the tier's DHCPv4
+// server sends to a guest with this host name, or 0 if there is no server.
+func (s *TierSpec) replySize(hostname string) int {
+	d := s.DHCP
+	if !d.Enabled || !s.hasIPv4() {
+		return 0
+	}
+	servers, _ := countFamilies(d.DNSServers)
+	sizes := map[string]int{"dns_server": 4 * servers, "domain_name": len(d.Domain), "hostname": len(hostname), "routes": s.routeOptionSize()}
+	if d.HasDefaultRoute() {
+		sizes["router"] = 4
+	}
+	for _, option := range dhcpOptions() {
+		if value := d.Options[option.name]; value != "" {
+			sizes[option.name] = option.kind.size(value)
+		}
+	}
+	if sizes["bootfile_name_alt"] > 0 { // a reply has one of the two, and this is the longer
+		delete(sizes, "bootfile_name")
+	}
+	total := minReplySize
+	for _, size := range sizes {
+		if size > 0 {
+			total += optionHeaderSize + size
+		}
+	}
+	return total
+}
+
+func (s *TierSpec) checkReplySize(c *checker) {
+	if size := s.routeOptionSize(); s.DHCP.Enabled && size > maxOptionSize {
+		field := "spec.cidrs"
+		if len(s.DHCP.Routes) > 0 {
+			field = "spec.dhcp.routes"
+		}
+		c.fault(field, fmt.Sprintf("the tier's IPv4 prefixes and routes take %d bytes in DHCP option 121, which holds at most %d", size, maxOptionSize),
+			"use fewer prefixes or routes")
+	} else if size := s.replySize(""); size > maxReplySize {
+		c.fault("spec.dhcp", "the DHCP reply "+describeOversize(size), "use fewer or shorter options, DNS servers, routes or prefixes")
+	}
+}
+
+func (c *crossChecker) checkHostnameFits(r *Resource, spec *AttachmentSpec, tier *Resource) {
+	if spec.Hostname == "" || !sound(r, "spec.hostname") || !sound(tier, "spec.cidrs") {
+		return
+	}
+	if size := tier.Spec.(*TierSpec).replySize(spec.Hostname); size > maxReplySize {
+		c.blame(
+			spot{r, "spec.hostname"}, "", fmt.Sprintf("with the options of %s the DHCP reply %s", tier.ID(), describeOversize(size)),
+			spot{tier, "spec.dhcp"}, CodeInUse, fmt.Sprintf("with the hostname of %s the DHCP reply %s", r.ID(), describeOversize(size)),
+			"shorten the hostname or the tier's DHCP options")
+	}
+}
+
+func describeOversize(size int) string {
+	return fmt.Sprintf("takes %d bytes, but clients may drop a reply above %d", size, maxReplySize)
+}

@@ -1,0 +1,63 @@
+package model
+
+import (
+	"fmt"
+	"net/netip"
+)
+
+// IPv6Mode selects how the guests of a tier get their IPv6 address.
+type IPv6Mode string
+
+// The IPv6 modes. The default is IPv6DHCP.
+const (
+	IPv6DHCP  IPv6Mode = "dhcpv6"
+	IPv6SLAAC IPv6Mode = "slaac"
+)
+
+// EUI64 returns the first 64 bits of network followed by the MAC's modified
+// EUI-64 interface identifier (RFC 4291, appendix A).
+func (m MAC) EUI64(network netip.Addr) netip.Addr {
+	addr, hw := network.As16(), m.bytes()
+	copy(addr[8:], []byte{hw[0] ^ 2, hw[1], hw[2], 0xff, 0xfe, hw[3], hw[4], hw[5]})
+	return netip.AddrFrom16(addr)
+}
+
+// SLAACAddress returns the address that a guest with this MAC forms (RFC 4862).
+// It returns false if the tier does not use SLAAC or the MAC is empty.
+func (s *TierSpec) SLAACAddress(mac MAC) (netip.Addr, bool) {
+	if s.DHCP.IPv6Mode == IPv6SLAAC && mac != "" {
+		if prefixes := s.ipv6Prefixes(); len(prefixes) > 0 {
+			return mac.EUI64(prefixes[0].Addr()), true
+		}
+	}
+	return netip.Addr{}, false
+}
+
+func (s *TierSpec) checkIPv6Mode(c *checker) {
+	const field = "spec.dhcp.ipv6Mode"
+	switch mode, prefixes := s.DHCP.IPv6Mode, s.ipv6Prefixes(); {
+	case mode == "" || mode == IPv6DHCP:
+	case mode != IPv6SLAAC:
+		c.fault(field, "unknown IPv6 mode "+quote(string(mode)), "use dhcpv6 or slaac")
+	case !s.DHCP.Enabled:
+		c.fault(field, "SLAAC needs router advertisements", "set spec.dhcp.enabled to true, or remove the mode")
+	case s.readable() && (len(prefixes) != 1 || prefixes[0].Bits() != 64):
+		c.fault(field, "SLAAC needs exactly one IPv6 prefix, of length 64", "change spec.cidrs, or use dhcpv6")
+	}
+}
+
+// checkSLAACAddress rejects IPv6 addresses that the guest would not form.
+func (c *crossChecker) checkSLAACAddress(r *Resource, spec *AttachmentSpec, tier *Resource) {
+	formed, ok := tier.Spec.(*TierSpec).SLAACAddress(spec.MAC)
+	if !ok || !sound(r, "spec.mac") || !sound(tier, "spec.cidrs") {
+		return
+	}
+	for i, addr := range spec.Addresses {
+		if addr.Is6() && addr != formed {
+			c.blame(
+				spot{r, index("spec.addresses", i)}, "", fmt.Sprintf("%s uses SLAAC: a guest with MAC %s forms %s, not %s", tier.ID(), spec.MAC, formed, addr),
+				spot{tier, "spec.dhcp.ipv6Mode"}, CodeInUse, fmt.Sprintf("%s has %s, but would form %s with SLAAC", r.ID(), addr, formed),
+				"apply the attachment without an IPv6 address together with the tier, or use ipv6Mode dhcpv6")
+		}
+	}
+}

@@ -253,7 +253,7 @@ func allowed(r *model.Resource) []string {
 		return nil
 	}
 	var out []string
-	for _, p := range r.Spec.(*model.AttachmentSpec).AllowedAddresses {
+	for _, p := range r.Spec.(*model.AttachmentSpec).AllowedPrefixes() {
 		out = append(out, p.String())
 	}
 	return out

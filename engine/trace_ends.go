@@ -220,7 +220,7 @@ func (t *tracing) hostAt(a netip.Addr) host {
 		return owner
 	}
 	for _, r := range t.guests {
-		if slices.ContainsFunc(r.Spec.(*model.AttachmentSpec).AllowedAddresses, func(p netip.Prefix) bool { return p.Contains(a) }) {
+		if slices.ContainsFunc(r.Spec.(*model.AttachmentSpec).AllowedPrefixes(), func(p netip.Prefix) bool { return p.Contains(a) }) {
 			return t.host(r, a)
 		}
 	}

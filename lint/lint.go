@@ -82,7 +82,7 @@ func Check(vpc string, resources []*model.Resource, used Used) (model.Diagnostic
 		case *model.ACLSpec:
 			lists = append(lists, r)
 		case *model.AttachmentSpec:
-			l.allowed = append(l.allowed, spec.AllowedAddresses...)
+			l.allowed = append(l.allowed, spec.AllowedPrefixes()...)
 		}
 	}
 	for _, r := range lists {

@@ -9,16 +9,16 @@ import (
 // AttachmentSpec is the spec of an Attachment. Addresses and MAC may be empty
 // as written; the engine fills them in before they are stored.
 type AttachmentSpec struct {
-	Tier             string         `json:"tier" doc:"the tier of the interface; can't be changed"`
-	Addresses        []netip.Addr   `json:"addresses,omitempty" doc:"fixed addresses inside the tier; default one allocated for each address family of the tier"`
-	MAC              MAC            `json:"mac,omitempty" doc:"Ethernet address, unique in the tier; default derived from the address"`
-	InterfaceID      string         `json:"interfaceID" doc:"external_ids:iface-id of the interface on the hypervisor, unique; default <vpc>/<name>"`
-	Chassis          string         `json:"chassis,omitempty" doc:"the hypervisor that may bind the interface; default any"`
-	MigratingTo      string         `json:"migratingTo,omitempty" doc:"live migration: a second chassis that may bind the interface"`
-	PortSecurity     bool           `json:"portSecurity" doc:"true (default): the guest sends from its own addresses only; false trusts it"`
-	AllowedAddresses []netip.Prefix `json:"allowedAddresses,omitempty" doc:"further addresses or prefixes the guest may use"`
-	Hostname         string         `json:"hostname,omitempty" doc:"host name that DHCP tells the guest"`
-	Enabled          bool           `json:"enabled" doc:"true (default); false: the interface passes nothing"`
+	Tier             string           `json:"tier" doc:"the tier of the interface; can't be changed"`
+	Addresses        []netip.Addr     `json:"addresses,omitempty" doc:"fixed addresses inside the tier; default one allocated for each address family of the tier"`
+	MAC              MAC              `json:"mac,omitempty" doc:"Ethernet address, unique in the tier; default derived from the address"`
+	InterfaceID      string           `json:"interfaceID" doc:"external_ids:iface-id of the interface on the hypervisor, unique; default <vpc>/<name>"`
+	Chassis          string           `json:"chassis,omitempty" doc:"the hypervisor that may bind the interface; default any"`
+	MigratingTo      string           `json:"migratingTo,omitempty" doc:"live migration: a second chassis that may bind the interface"`
+	PortSecurity     bool             `json:"portSecurity" doc:"true (default): the guest sends from its own addresses only; false: it may use any MAC and address"`
+	AllowedAddresses []AllowedAddress `json:"allowedAddresses,omitempty" doc:"further addresses or prefixes the guest may use; write MAC ADDRESS to allow a second MAC, fe80::/64 for RFC 7217 link-local addresses"`
+	Hostname         string           `json:"hostname,omitempty" doc:"host name that DHCP tells the guest"`
+	Enabled          bool             `json:"enabled" doc:"true (default); false: the interface passes nothing"`
 	// Plug is nil where no agent is asked for the interface.
 	Plug *PlugSpec `json:"plug,omitempty" doc:"asks the agent of the chassis to make the interface; default: somebody else plugs it by its ID"`
 }
@@ -49,7 +49,8 @@ func (s *AttachmentSpec) check(c *checker) {
 	}
 	twice(c, "spec.addresses", s.Addresses)
 	twice(c, "spec.allowedAddresses", s.AllowedAddresses)
-	s.checkMAC(c)
+	checkGuestMAC(c, "spec.mac", s.MAC)
+	s.checkAllowedMACs(c)
 	c.optional("spec.interfaceID", s.InterfaceID, interfaceID)
 	c.optional("spec.chassis", s.Chassis, chassisName)
 	c.optional("spec.migratingTo", s.MigratingTo, chassisName)
@@ -68,18 +69,18 @@ func (s *AttachmentSpec) check(c *checker) {
 	}
 }
 
-func (s *AttachmentSpec) checkMAC(c *checker) {
-	if s.MAC == "" {
+func checkGuestMAC(c *checker, field string, mac MAC) {
+	if mac == "" {
 		return
 	}
-	hw := s.MAC.bytes()
+	hw := mac.bytes()
 	switch {
 	case hw[0]&1 != 0:
-		c.fault("spec.mac", string(s.MAC)+" is a multicast address", "make the first byte even")
-	case s.MAC == "00:00:00:00:00:00":
-		c.fault("spec.mac", "an interface can't have address zero", "give a unicast address, or remove it for a derived one")
-	case RouterMAC(s.MAC):
-		c.fault("spec.mac", string(s.MAC)+" lies in the routers' range 0e:58:00:00:00:00/ff:fe:00:00:00:00", "choose another, or remove it for a derived one")
+		c.fault(field, string(mac)+" is a multicast address", "make the first byte even")
+	case mac == "00:00:00:00:00:00":
+		c.fault(field, "an interface can't have address zero", "give a unicast address, or omit the MAC")
+	case RouterMAC(mac):
+		c.fault(field, string(mac)+" lies in the routers' range 0e:58:00:00:00:00/ff:fe:00:00:00:00", "choose another, or omit the MAC")
 	}
 }
 

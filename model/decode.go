@@ -180,11 +180,10 @@ func (d *decoder) value(n *yaml.Node, path string, v reflect.Value) {
 	}
 	switch p := v.Addr().Interface().(type) {
 	case *netip.Prefix:
-		parse := ParsePrefix
-		if strings.HasPrefix(path, "spec.allowedAddresses") {
-			parse = parseHostPrefix
-		}
-		text(d, n, path, p, parse)
+		text(d, n, path, p, ParsePrefix)
+		return
+	case *AllowedAddress:
+		text(d, n, path, p, ParseAllowedAddress)
 		return
 	case *netip.Addr:
 		text(d, n, path, p, ParseAddr)

@@ -56,6 +56,8 @@ func typeName(t reflect.Type) string {
 		return "prefix"
 	case reflect.TypeFor[netip.Addr]():
 		return "address"
+	case reflect.TypeFor[AllowedAddress]():
+		return "prefix with optional MAC"
 	case reflect.TypeFor[AddrRange]():
 		return "address or range"
 	case reflect.TypeFor[PortRange]():

@@ -150,7 +150,7 @@ func drawAttachment(t *rapid.T, i int) *model.AttachmentSpec {
 		spec.MAC = model.MAC(fmt.Sprintf("0a:00:00:00:00:%02x", rapid.IntRange(0, 255).Draw(t, "mac")))
 	}
 	if spec.PortSecurity && rapid.Bool().Draw(t, "allowed") {
-		spec.AllowedAddresses = []netip.Prefix{netip.MustParsePrefix("10.9.9.9/32"), netip.MustParsePrefix("fd00::/8")}
+		spec.AllowedAddresses = []model.AllowedAddress{{Prefix: netip.MustParsePrefix("10.9.9.9/32"), MAC: "00:00:5e:00:01:07"}, {Prefix: netip.MustParsePrefix("fd00::/8")}}
 	}
 	return spec
 }

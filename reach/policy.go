@@ -140,7 +140,7 @@ func New(vpc string, resources []*model.Resource) (*Policy, error) {
 		case *model.AttachmentSpec:
 			attachments = append(attachments, r)
 			if spec.Enabled {
-				b.allowed[spec.Tier] = append(b.allowed[spec.Tier], spec.AllowedAddresses...)
+				b.allowed[spec.Tier] = append(b.allowed[spec.Tier], spec.AllowedPrefixes()...)
 			}
 		}
 	}
@@ -282,7 +282,7 @@ func (b *reader) attachment(r *model.Resource) error {
 	p.hosts = rangesOf(own)
 	p.free, b.hosts[spec.Tier] = p.hosts, append(b.hosts[spec.Tier], own...)
 	var err error
-	if p.sends, err = newSpace(append(own, spec.AllowedAddresses...)); err != nil {
+	if p.sends, err = newSpace(append(own, spec.AllowedPrefixes()...)); err != nil {
 		return fmt.Errorf("attachment %s: %w", name, err)
 	}
 	if p.receives, err = newSpace(intersect(p.sends.all, tier.receives.all).Prefixes()); err != nil {

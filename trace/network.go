@@ -6,7 +6,7 @@
 // policies and connected networks, for the first packet of a connection and
 // for the multicast frames of OVN 23.03. It does not know ARP, neighbour
 // discovery and DHCP as services, port groups with ports, address sets, load
-// balancers, NAT, static routes, unknown and dynamic addresses, and ports of
+// balancers, NAT, static routes, learned MACs, dynamic addresses, and ports of
 // other types than a guest's and a router's.
 package trace
 

@@ -44,6 +44,9 @@ func (l *lab) state() *nbdb.State {
 			name := fmt.Sprintf("%s%d", sw, k)
 			text := fmt.Sprintf("0a:00:00:00:%02x:%02x 10.0.%d.1%d fd00:%d::1%d", n, k, n, k, n, k)
 			p := &nbdb.LogicalSwitchPort{UUID: nbdb.UUID(name), Name: name, Addresses: []string{text}, PortSecurity: []string{text + " 172.16.0.0/24"}, Enabled: &yes}
+			if sw == "b" { // both ports share a virtual MAC
+				p.Addresses, p.PortSecurity = append(p.Addresses, "unknown"), append(p.PortSecurity, "00:00:5e:00:01:07 10.0.2.77")
+			}
 			if name == l.disable {
 				p.Enabled = &no
 			}
@@ -105,6 +108,8 @@ func TestWalk(t *testing.T) {
 		"reject": {lab: newLab().acl("a", from, 1, "udp", "reject"), packet: udp("a1", "b1"), want: trace.Rejected, steps: []string{"a-from-lport-1"}},
 		"rows see the MAC of the router": {lab: newLab().acl("b", to, 1, "eth.src == 0e:58:00:00:00:00/ff:fe:00:00:00:00", "drop"),
 			packet: udp("a1", "b1"), want: trace.Dropped, steps: []string{"b-to-lport-1"}},
+		"a virtual MAC": {lab: newLab(), start: "b1", packet: with(udp("b1", "10.0.2.77"), func(p *match.Packet) { p.EthDst = [6]byte{0, 0, 0x5e, 0, 1, 7} }),
+			want: trace.Delivered, ports: []string{"b2"}},
 		"a neighbour": {lab: newLab(), packet: with(udp("a1", "a2"), func(p *match.Packet) { p.EthDst, _ = guest("a2") }),
 			want: trace.Delivered, ports: []string{"a2"}},
 		"nobody's MAC":         {lab: newLab(), packet: with(udp("a1", "a2"), func(p *match.Packet) { p.EthDst[5] = 9 }), want: trace.NoHost},

@@ -129,13 +129,16 @@ func (w *walk) send(from *port, p match.Packet) Outcome {
 // port where replies will be known, nil for none.
 func (w *walk) lookup(from *port, p match.Packet, tracked *port) Outcome {
 	flood := predicate(match.EthMcast, p)
+	unknown := !slices.ContainsFunc(from.sw.ports, func(to *port) bool {
+		return to.hasMAC(p.EthDst) || to.gateway != nil && to.gateway.mac == p.EthDst
+	})
 	outcomes := map[Outcome]bool{}
 	for _, to := range from.sw.ports {
 		switch {
 		case to == from:
 		case to.gateway != nil && (flood || to.gateway.mac == p.EthDst):
 			outcomes[w.toRouter(to, p, tracked)] = true
-		case to.gateway == nil && (flood || to.hasMAC(p.EthDst)):
+		case to.gateway == nil && (flood || to.hasMAC(p.EthDst) || unknown && slices.Contains(to.row.Addresses, "unknown")):
 			outcomes[w.deliver(to, p)] = true
 		}
 	}

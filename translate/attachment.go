@@ -32,12 +32,14 @@ func (b *builder) attachmentRows(spec *model.AttachmentSpec) error {
 	port := &nbdb.LogicalSwitchPort{
 		UUID:        PortUUID(b.Owner, m.VPC, spec.Addresses[0]),
 		Name:        spec.InterfaceID,
-		Addresses:   []string{spaced(spec.MAC, spec.Addresses)},
+		Addresses:   portAddresses(spec),
 		Options:     portOptions(spec),
 		ExternalIDs: ids,
 	}
 	if spec.PortSecurity {
-		port.PortSecurity = []string{portSecurity(spec)}
+		if port.PortSecurity, err = portSecurity(spec, RouterMAC(m.VPC, tier.Gateways)); err != nil {
+			return err
+		}
 	}
 	if !spec.Enabled {
 		disabled := false
@@ -87,21 +89,6 @@ func portOptions(spec *model.AttachmentSpec) map[string]string {
 		o["hostname"] = quote(spec.Hostname)
 	}
 	return o
-}
-
-// portSecurity names what the guest may use as a source: also the EUI-64
-// link-local address, without which OVN drops a guest's own neighbour
-// advertisements.
-func portSecurity(spec *model.AttachmentSpec) string {
-	s := spaced(spec.MAC, append(append([]netip.Addr{}, spec.Addresses...), LinkLocal(spec.MAC)))
-	for _, p := range spec.AllowedAddresses {
-		if p.IsSingleIP() {
-			s += " " + p.Addr().String()
-		} else {
-			s += " " + p.String()
-		}
-	}
-	return s
 }
 
 func spaced(mac model.MAC, addrs []netip.Addr) string {

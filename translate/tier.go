@@ -23,6 +23,7 @@ func (b *builder) tierRows(spec *model.TierSpec) error {
 		return err
 	}
 	sw := &nbdb.LogicalSwitch{UUID: SwitchUUID(b.Owner, m.VPC, m.Name), Name: SwitchName(m.VPC, m.Name), ExternalIDs: ids}
+	sw.OtherConfig = map[string]string{"fdb_age_threshold": learnedMACSeconds}
 	b.row(sw)
 	b.registry(spec, ids)
 	b.routerPort(spec, vpc)

@@ -8,6 +8,10 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
+// learnedMACSeconds is the lifetime of a MAC that a router (OVN 22.09 and later)
+// or a switch (23.09 and later) has learned. Older versions ignore the options.
+const learnedMACSeconds = "300"
+
 func (b *builder) vpcRows(spec *model.VPCSpec) error {
 	name := b.resource.Metadata.Name
 	ids, err := b.principal(VPCKey(name))
@@ -18,8 +22,9 @@ func (b *builder) vpcRows(spec *model.VPCSpec) error {
 	if spec.Offering != "" {
 		ids[KeyOffering] = spec.Offering
 	}
+	router.Options = map[string]string{"mac_binding_age_threshold": learnedMACSeconds}
 	if !spec.DistributedRouting {
-		router.Options = map[string]string{"chassis": spec.Chassis}
+		router.Options["chassis"] = spec.Chassis
 	}
 	b.row(router)
 	if hasIPv6(spec.CIDRs) {

@@ -56,7 +56,7 @@ func (w *walker) questions(n int) []question {
 func (w *walker) borders(prefixes []netip.Prefix) (out []netip.Addr) {
 	inside := []netip.Prefix{netip.MustParsePrefix("0.0.0.0/8"), netip.MustParsePrefix("224.0.0.0/3"), netip.MustParsePrefix("::/8")}
 	for _, g := range w.specs.guests {
-		inside = append(inside, g.AllowedAddresses...)
+		inside = append(inside, g.AllowedPrefixes()...)
 	}
 	for _, t := range w.specs.tiers {
 		inside = append(inside, t.CIDRs...)
@@ -85,8 +85,8 @@ func (w *walker) question(beyond []netip.Addr) (q question, ok bool) {
 	}
 	if p.Src = pick(r, beyond...); from == outside {
 		p.From, p.Frame = pick(r, r.tiers...), fromOutside
-	} else if g := w.specs.guests[from]; len(g.AllowedAddresses) > 0 && r.chance(30) {
-		p.Src = pick(r, g.AllowedAddresses...).Addr()
+	} else if g := w.specs.guests[from]; len(g.AllowedPrefixes()) > 0 && r.chance(30) {
+		p.Src = pick(r, g.AllowedPrefixes()...).Addr()
 	} else {
 		p.Src = pick(r, g.Addresses...)
 	}

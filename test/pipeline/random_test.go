@@ -172,6 +172,8 @@ func (r *random) guest(name, tier string, taken map[netip.Addr]bool) document {
 		spec["portSecurity"] = false
 	} else if r.chance(10) {
 		spec["allowedAddresses"] = r.families("172.16.0.0/24", "fd99::7")
+	} else if r.chance(10) {
+		spec["allowedAddresses"] = r.families("00:00:5e:00:01:07 172.16.0.0/24", "00:00:5e:00:02:07 fd99::7")
 	}
 	if r.chance(7) {
 		spec["enabled"] = false
@@ -378,8 +380,8 @@ func (r *random) aim(p *probe, to string, s *specs) bool {
 		p.Src = p.linkLocals[p.From]
 	case r.chance(8):
 		p.Src = pick(r, r.hosts...) // forged: port security stands against it
-	case len(from.AllowedAddresses) > 0 && r.chance(50):
-		p.Src = pick(r, from.AllowedAddresses...).Addr()
+	case len(from.AllowedPrefixes()) > 0 && r.chance(50):
+		p.Src = pick(r, from.AllowedPrefixes()...).Addr()
 	}
 	return true
 }

@@ -97,7 +97,7 @@ const outside = "" // in the place of an attachment's name
 
 func (w *walker) isAllowed(from string, a netip.Addr) bool {
 	g := w.specs.guests[from]
-	return g != nil && within(g.AllowedAddresses, a)
+	return g != nil && within(g.AllowedPrefixes(), a)
 }
 
 func sortedNames[V any](m map[string]V) []string {

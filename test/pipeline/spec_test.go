@@ -111,7 +111,9 @@ func (s *specs) maySend(from *model.AttachmentSpec, p probe) bool {
 }
 
 func (s *specs) mayUse(g *model.AttachmentSpec, name string, a netip.Addr, p probe) bool {
-	return slices.Contains(g.Addresses, a) || a == p.linkLocals[name] || within(g.AllowedAddresses, a)
+	hasIPv6 := slices.ContainsFunc(g.Addresses, netip.Addr.Is6) ||
+		slices.ContainsFunc(g.AllowedPrefixes(), func(p netip.Prefix) bool { return p.Addr().Is6() })
+	return slices.Contains(g.Addresses, a) || hasIPv6 && a == p.linkLocals[name] || within(g.AllowedPrefixes(), a)
 }
 
 // leaves is a packet that a guest sends to its gateway's MAC.

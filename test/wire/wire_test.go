@@ -21,6 +21,11 @@ func TestWire(t *testing.T) {
 		test func(*testing.T)
 	}{
 		{"PortSecurity", w.portSecurity},
+		{"NestedGuest", w.nestedGuest},
+		{"SharedVirtualMAC", w.sharedVirtualMAC},
+		{"OpaqueLinkLocal", w.opaqueLinkLocal},
+		{"SingleFamilyPorts", w.singleFamilyPorts},
+		{"MACBindingAgeing", w.macBindingAgeing},
 		{"TierInsideIsNotJudged", w.tierInside},
 		{"PrefixesOfATier", w.prefixes},
 		{"AcrossTiersByRuleOfBothLists", w.acrossTiers},

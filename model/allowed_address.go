@@ -1,0 +1,88 @@
+package model
+
+import (
+	"fmt"
+	"net/netip"
+	"strings"
+)
+
+// AllowedAddress is an additional address or prefix that port security lets a
+// guest use. It is written "PREFIX" or, as in ovn-nb(5), "MAC PREFIX".
+type AllowedAddress struct {
+	Prefix netip.Prefix
+	// MAC may be used with Prefix, besides the attachment's own MAC. It is optional.
+	MAC MAC
+}
+
+// ParseAllowedAddress parses an address or prefix with an optional MAC before it.
+func ParseAllowedAddress(text string) (AllowedAddress, error) {
+	const fix = `write an address or prefix, optionally after a MAC, as in "00:00:5e:00:01:07 10.0.1.77"`
+	first, rest, hasSpace := strings.Cut(text, " ")
+	mac, err := ParseMAC(first)
+	switch {
+	case err == nil && rest == "":
+		return AllowedAddress{}, &fault{quote(text) + " is a MAC without an IP address", fix}
+	case err == nil:
+		text = strings.TrimSpace(rest)
+	case hasSpace:
+		return AllowedAddress{}, &fault{quote(text) + " contains a space but does not start with a MAC", fix}
+	}
+	prefix, err := parseHostPrefix(text)
+	return AllowedAddress{Prefix: prefix, MAC: mac}, err
+}
+
+// String returns the form that ParseAllowedAddress accepts.
+func (a AllowedAddress) String() string {
+	if a.MAC == "" {
+		return a.Prefix.String()
+	}
+	return string(a.MAC) + " " + a.Prefix.String()
+}
+
+// MarshalText implements encoding.TextMarshaler.
+func (a AllowedAddress) MarshalText() ([]byte, error) { return []byte(a.String()), nil }
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (a *AllowedAddress) UnmarshalText(text []byte) (err error) {
+	*a, err = ParseAllowedAddress(string(text))
+	return err
+}
+
+// IsLinkLocalRange reports whether the entry is a range of IPv6 link-local
+// addresses, such as fe80::/64, rather than a single address.
+func (a AllowedAddress) IsLinkLocalRange() bool {
+	return a.Prefix.Addr().Is6() && a.Prefix.Addr().IsLinkLocalUnicast() && !a.Prefix.IsSingleIP()
+}
+
+// MaxAllowedMACs limits the distinct MACs in an attachment's allowedAddresses.
+// Each of them repeats the port security flows of the attachment's own addresses.
+const MaxAllowedMACs = 16
+
+func (s *AttachmentSpec) checkAllowedMACs(c *checker) {
+	macs := map[MAC]bool{}
+	for i, a := range s.AllowedAddresses {
+		if a.MAC == "" {
+			continue
+		}
+		macs[a.MAC] = true
+		field := index("spec.allowedAddresses", i)
+		checkGuestMAC(c, field, a.MAC)
+		// Excluding the router's address splits a range into dozens of prefixes,
+		// which would cost hundreds of flows for every MAC.
+		if a.IsLinkLocalRange() {
+			c.fault(field, "a link-local prefix cannot be combined with a MAC", "give the single link-local address that this MAC uses")
+		}
+	}
+	if len(macs) > MaxAllowedMACs {
+		c.fault("spec.allowedAddresses", fmt.Sprintf("has %d different MACs", len(macs)), fmt.Sprintf("use at most %d, or set portSecurity to false", MaxAllowedMACs))
+	}
+}
+
+// AllowedPrefixes returns the prefixes of AllowedAddresses without their MACs.
+func (s *AttachmentSpec) AllowedPrefixes() []netip.Prefix {
+	var prefixes []netip.Prefix
+	for _, a := range s.AllowedAddresses {
+		prefixes = append(prefixes, a.Prefix)
+	}
+	return prefixes
+}

@@ -16,8 +16,8 @@
 package client
 
 import (
+	"cmp"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -30,6 +30,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/tlsfiles"
 	"github.com/ovn-vpc/ovn-vpc/model"
 )
 
@@ -44,6 +45,7 @@ type Options struct {
 	// come from; "": those that the system trusts.
 	CACert string
 	// Certificate and Key are the PEM files of the client's own certificate.
+	// Like CACert, they are read at each connection.
 	Certificate, Key string
 	// Insecure sends the token also over plain http to another machine.
 	Insecure bool
@@ -124,7 +126,7 @@ func New(o Options) (*Client, error) {
 			return nil, err
 		}
 	}
-	secure, err := tlsConfig(o)
+	secure, err := tlsConfig(o, base.Hostname())
 	if err != nil {
 		return nil, err
 	}
@@ -156,7 +158,7 @@ func parseURL(text string) (*url.URL, error) {
 		return nil, errors.New("the server's URL can't be read: write it like https://192.0.2.1:8443") // the text may hold a password
 	case base.User != nil:
 		return nil, fmt.Errorf("the server's URL %s holds a user or password: give a token instead", base.Redacted())
-	case base.Scheme != "http" && base.Scheme != "https" || base.Host == "" || base.RawQuery != "" || base.Fragment != "":
+	case base.Scheme != "http" && base.Scheme != "https" || base.Hostname() == "" || base.RawQuery != "" || base.Fragment != "":
 		return nil, fmt.Errorf("%q is not a server's URL: it reads https://HOST:PORT", text)
 	}
 	return base, nil
@@ -167,27 +169,23 @@ func loopback(host string) bool {
 	return err == nil && addr.Unmap().IsLoopback() || host == "localhost"
 }
 
-func tlsConfig(o Options) (*tls.Config, error) {
+func tlsConfig(o Options, host string) (*tls.Config, error) {
 	config := &tls.Config{MinVersion: tls.VersionTLS12}
 	if o.CACert != "" {
-		data, err := os.ReadFile(o.CACert)
-		if err != nil {
-			return nil, fmt.Errorf("reading the CA's certificate: %w", err)
+		if _, err := tlsfiles.ReadPool(o.CACert); err != nil {
+			return nil, err
 		}
-		config.RootCAs = x509.NewCertPool()
-		if !config.RootCAs.AppendCertsFromPEM(data) {
-			return nil, fmt.Errorf("reading the CA's certificate: %s holds none in PEM", o.CACert)
+		// RootCAs cannot change, so VerifyConnection replaces the built-in check.
+		// ServerName is empty if the host is an IP address.
+		config.InsecureSkipVerify = true
+		config.VerifyConnection = func(state tls.ConnectionState) error {
+			return tlsfiles.VerifyServer(state, o.CACert, cmp.Or(state.ServerName, host))
 		}
 	}
 	if o.Certificate == "" && o.Key == "" {
 		return config, nil
 	}
-	pair, err := tls.LoadX509KeyPair(o.Certificate, o.Key)
-	if err != nil {
-		return nil, fmt.Errorf("reading the client's certificate and key: %w", err)
-	}
-	config.Certificates = []tls.Certificate{pair}
-	return config, nil
+	return config, tlsfiles.SetClientCertificate(config, o.Certificate, o.Key)
 }
 
 // errTooLarge is an answer or event that is not read to its end.

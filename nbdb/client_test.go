@@ -340,6 +340,28 @@ func TestSSL(t *testing.T) {
 	}
 }
 
+func TestTLSFilesAreReadAtEachConnection(t *testing.T) {
+	old, next := newAuthority(t), newAuthority(t)
+	old.issue("client", false, old.cert, old.key)
+	next.issue("client", false, next.cert, next.key)
+	next.issue("server", false, next.cert, next.key)
+	port := freePort(t, "127.0.0.1")
+	startServer(t, packagedSchema, "--remote=pssl:"+port+":127.0.0.1", "--private-key="+next.file("server-key"),
+		"--certificate="+next.file("server"), "--ca-cert="+next.file("ca"))
+	c, err := New(Options{Remotes: "ssl:127.0.0.1:" + port, PrivateKey: old.file("client-key"), Certificate: old.file("client"), CACert: old.file("ca")})
+	require.NoError(t, err)
+	t.Cleanup(c.Close)
+	for _, name := range []string{"ca", "client", "client-key"} {
+		_, err := c.connected(testContext(t))
+		require.ErrorAs(t, err, new(*UnreachableError), "before %s is replaced", name)
+		data, err := os.ReadFile(next.file(name))
+		require.NoError(t, err)
+		require.NoError(t, os.WriteFile(old.file(name), data, 0o600))
+	}
+	commit(t, c, Diff(Fragment{}, sample()))
+	(&follower{t: t}).follow(c, followed()...).sees(c, followed()...)
+}
+
 // TestOneClientManyUsers commits from several goroutines at once.
 func TestOneClientManyUsers(t *testing.T) {
 	c := startServer(t, packagedSchema).dial()

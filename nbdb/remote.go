@@ -9,10 +9,11 @@ import (
 	"log/slog"
 	"net"
 	"net/url"
-	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/tlsfiles"
 )
 
 // Options say which database to connect to and how.
@@ -26,7 +27,7 @@ type Options struct {
 	// PrivateKey, Certificate and CACert are PEM files for ssl remotes, as
 	// ovn-nbctl's -p, -c and -C (ovs-ssl options). The server's certificate
 	// must be signed by CACert; its name is not checked, as in OVS. The
-	// CACert "none" switches the check off.
+	// CACert "none" switches the check off. The files are read at each connection.
 	PrivateKey, Certificate, CACert string
 	// LeaderOnly makes a clustered server that isn't the leader count as
 	// unreachable. With several remotes it is always on.
@@ -124,30 +125,20 @@ func (o Options) tlsConfig(remotes []string) (*tls.Config, error) {
 	if o.PrivateKey == "" || o.Certificate == "" || o.CACert == "" {
 		return nil, &RemoteError{errors.New("an ssl remote needs -p KEY, -c CERTIFICATE and -C CACERT (or -C none)")}
 	}
-	pair, err := tls.LoadX509KeyPair(o.Certificate, o.PrivateKey)
-	if err != nil {
-		return nil, &RemoteError{fmt.Errorf("reading certificate %s and its private key: %w", o.Certificate, err)}
-	}
 	// The host's name isn't checked, so Go's own verification is off and the
 	// chain is verified by hand.
-	config := &tls.Config{Certificates: []tls.Certificate{pair}, InsecureSkipVerify: true, MinVersion: tls.VersionTLS12}
+	config := &tls.Config{InsecureSkipVerify: true, MinVersion: tls.VersionTLS12}
+	if err := tlsfiles.SetClientCertificate(config, o.Certificate, o.PrivateKey); err != nil {
+		return nil, &RemoteError{err}
+	}
 	if o.CACert == "none" {
 		return config, nil
 	}
-	pem, err := os.ReadFile(o.CACert)
-	if err != nil {
-		return nil, &RemoteError{fmt.Errorf("reading the CA certificate: %w", err)}
-	}
-	pool := x509.NewCertPool()
-	if !pool.AppendCertsFromPEM(pem) {
-		return nil, &RemoteError{fmt.Errorf("no certificate in %s", o.CACert)}
+	if _, err := tlsfiles.ReadPool(o.CACert); err != nil {
+		return nil, &RemoteError{err}
 	}
 	config.VerifyConnection = func(state tls.ConnectionState) error {
-		chain := x509.VerifyOptions{Roots: pool, Intermediates: x509.NewCertPool()}
-		for _, c := range state.PeerCertificates[1:] {
-			chain.Intermediates.AddCert(c)
-		}
-		_, err := state.PeerCertificates[0].Verify(chain)
+		err := tlsfiles.VerifyServer(state, o.CACert, "")
 		if errors.As(err, new(x509.UnknownAuthorityError)) {
 			err = fmt.Errorf("%w (give the certificate of its CA by -C)", err)
 		}

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -11,7 +10,6 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
-	"os"
 	"runtime"
 	"time"
 
@@ -19,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ovn-vpc/ovn-vpc/engine"
+	"github.com/ovn-vpc/ovn-vpc/internal/tlsfiles"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/server"
 )
@@ -115,33 +114,31 @@ func (f *serveFlags) check() error {
 	return nil
 }
 
-// tlsConfig is nil without a certificate. The certificate is read for each
-// connection, so that a new one needs no restart.
+// tlsConfig returns nil without a certificate. All files are read at each
+// connection, so that rotating them needs no restart.
 func (f *serveFlags) tlsConfig() (*tls.Config, error) {
 	if f.cert == "" {
 		return nil, nil
 	}
-	load := func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
-		c, err := tls.LoadX509KeyPair(f.cert, f.key)
-		if err != nil {
-			return nil, fmt.Errorf("reading the server's certificate: %w", err)
-		}
-		return &c, nil
-	}
-	if _, err := load(nil); err != nil {
+	if _, err := f.readTLSConfig(nil); err != nil {
 		return nil, &usageError{err}
 	}
-	config := &tls.Config{MinVersion: tls.VersionTLS12, GetCertificate: load}
+	return &tls.Config{MinVersion: tls.VersionTLS12, GetConfigForClient: f.readTLSConfig}, nil
+}
+
+func (f *serveFlags) readTLSConfig(*tls.ClientHelloInfo) (*tls.Config, error) {
+	pair, err := tls.LoadX509KeyPair(f.cert, f.key)
+	if err != nil {
+		return nil, fmt.Errorf("reading the server's certificate: %w", err)
+	}
+	config := &tls.Config{MinVersion: tls.VersionTLS12, Certificates: []tls.Certificate{pair}, NextProtos: []string{"h2", "http/1.1"}}
 	if f.clientCA == "" {
 		return config, nil
 	}
-	pem, err := os.ReadFile(f.clientCA)
-	if err != nil {
-		return nil, usagef("reading the clients' CAs: %w", err)
-	}
-	config.ClientCAs, config.ClientAuth = x509.NewCertPool(), tls.VerifyClientCertIfGiven
-	if !config.ClientCAs.AppendCertsFromPEM(pem) {
-		return nil, usagef("--client-ca %s holds no certificate", f.clientCA)
+	// A resumed session must not outlive the CA that signed its client certificate.
+	config.ClientAuth, config.SessionTicketsDisabled = tls.VerifyClientCertIfGiven, true
+	if config.ClientCAs, err = tlsfiles.ReadPool(f.clientCA); err != nil {
+		return nil, fmt.Errorf("--client-ca: %w", err)
 	}
 	return config, nil
 }

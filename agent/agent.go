@@ -16,6 +16,7 @@ import (
 	"maps"
 	"os"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -28,6 +29,12 @@ type Options struct {
 	// Southbound is how to reach the southbound database; empty Remotes are
 	// those of ovn-controller (external_ids:ovn-remote of Open vSwitch).
 	Southbound nbdb.Options
+	// Northbound optionally lists the remotes of the northbound database. The
+	// agent does not connect to them; it keeps internal plugs off their addresses.
+	Northbound string
+	// AllowInternalPlugs permits plugs of type internal, which connect the
+	// hypervisor's own network stack to a VPC.
+	AllowInternalPlugs bool
 	// OVS is the remote of the hypervisor's Open vSwitch database.
 	OVS string
 	// Bridge is the integration bridge; "" is ovn-controller's
@@ -76,6 +83,8 @@ type Agent struct {
 	metrics *metrics
 	hooks   hooks
 	queue   *queue
+
+	hostRouting sync.Mutex // held while an internal plug is checked and configured
 
 	// The connections, of which nbdb makes anew what breaks; sb is to sbRemotes.
 	ovs, sb   *nbdb.Client

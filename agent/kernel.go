@@ -364,18 +364,21 @@ func hostRoutes(r record) []route {
 	return out
 }
 
-func setRoutes(h *netlink.Handle, link netlink.Link, routes, old []route) error {
-	of := func(r route) *netlink.Route {
-		x := &netlink.Route{LinkIndex: link.Attrs().Index, Dst: ipNet(r.To)}
-		if r.Via.IsValid() {
-			x.Gw = r.Via.AsSlice()
-		} else {
-			x.Scope = netlink.SCOPE_LINK
-		}
-		return x
+func (r route) toNetlink(link netlink.Link) *netlink.Route {
+	x := &netlink.Route{LinkIndex: link.Attrs().Index, Dst: ipNet(r.To)}
+	if r.Via.IsValid() {
+		x.Gw = r.Via.AsSlice()
+	} else {
+		x.Scope = netlink.SCOPE_LINK
 	}
+	return x
+}
+
+// setRoutes replaces routes, so it is only for namespaces that the agent owns.
+// See setHostRoutes for the hypervisor's namespace.
+func setRoutes(h *netlink.Handle, link netlink.Link, routes, old []route) error {
 	for _, r := range routes {
-		if err := h.RouteReplace(of(r)); err != nil {
+		if err := h.RouteReplace(r.toNetlink(link)); err != nil {
 			return fmt.Errorf("giving %s the route to %s: %w", link.Attrs().Name, r.To, err)
 		}
 	}
@@ -383,7 +386,7 @@ func setRoutes(h *netlink.Handle, link netlink.Link, routes, old []route) error 
 		if slices.ContainsFunc(routes, func(x route) bool { return x.To == r.To }) {
 			continue
 		}
-		if err := h.RouteDel(of(r)); err != nil && !errors.Is(err, unix.ESRCH) {
+		if err := h.RouteDel(r.toNetlink(link)); err != nil && !errors.Is(err, unix.ESRCH) {
 			return fmt.Errorf("taking the route to %s from %s: %w", r.To, link.Attrs().Name, err)
 		}
 	}

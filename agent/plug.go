@@ -269,17 +269,21 @@ func (k kernel) makeInternal(ctx context.Context, r record, ifname string, old *
 	if err != nil {
 		return fmt.Errorf("waiting for ovs-vswitchd to make the port %s: %w", ifname, err)
 	}
-	if err := errors.Join(own(ifname, ignoreRA), k.offload(ifname)); err != nil {
+	if err := errors.Join(own(ifname, ignoreRA), restrictInternal(ifname), k.offload(ifname)); err != nil {
 		return fmt.Errorf("preparing the interface %s: %w", ifname, err)
 	}
-	if err := configure(&netlink.Handle{}, ifname, r.MAC, r.static(hostRoutes), old.static(hostRoutes)); err != nil {
+	noRoutes := func(record) []route { return nil }
+	if err := configure(&netlink.Handle{}, ifname, r.MAC, r.static(noRoutes), old.static(noRoutes)); err != nil {
 		return err
 	}
 	link, err := netlink.LinkByName(ifname)
-	if err == nil {
-		err = netlink.LinkSetAlias(link, k.mark(r))
-	}
 	if err != nil {
+		return fmt.Errorf("looking for the interface %s: %w", ifname, err)
+	}
+	if err := setHostRoutes(link, hostRoutes(r)); err != nil {
+		return err
+	}
+	if err := netlink.LinkSetAlias(link, k.mark(r)); err != nil {
 		return fmt.Errorf("marking the interface %s: %w", ifname, err)
 	}
 	return nil
@@ -320,6 +324,8 @@ func (k kernel) remove(r record, ifname string) error {
 			ignoreForeign(removeNetns(path, mark)))
 	case model.PlugTap:
 		return errors.Join(k.markTap(ifname, mark), ignoreForeign(removeLink(&netlink.Handle{}, ifname, mark)))
+	case model.PlugInternal:
+		return shutDownInternal(ifname, mark)
 	}
 	return nil
 }

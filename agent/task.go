@@ -63,6 +63,9 @@ func (t *task) run(ctx context.Context, release func()) (changed bool, err error
 }
 
 func (t *task) reconcile(ctx context.Context, release func()) (changed bool, err error) {
+	if removed, err := t.admit(ctx, release); removed || err != nil {
+		return removed, err
+	}
 	switch {
 	case t.want == nil:
 		if err := t.confirm(ctx); err != nil {
@@ -236,7 +239,7 @@ func (t *task) make(ctx context.Context, p plugged, old *record, release func())
 			return err
 		}
 	}
-	if err := t.kernel.make(ctx, t.want.record, p.Name, old); err != nil {
+	if err := t.configureInterface(ctx, p.Name, old); err != nil {
 		return err
 	}
 	if err := t.opened(ctx, p); err != nil {
@@ -288,7 +291,7 @@ func (t *task) opened(ctx context.Context, p plugged) error {
 
 // change gives an interface that stays what has changed of its spec.
 func (t *task) change(ctx context.Context, p plugged, release func()) error {
-	if err := t.kernel.make(ctx, t.want.record, p.Name, &p.record); err != nil {
+	if err := t.configureInterface(ctx, p.Name, &p.record); err != nil {
 		return err
 	}
 	ids, err := t.ids()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"net/netip"
 	"reflect"
 	"slices"
 	"strings"
@@ -45,6 +46,7 @@ type chassisRow struct {
 type encapRow struct {
 	UUID UUID   `ovsdb:"_uuid"`
 	Type string `ovsdb:"type"`
+	IP   string `ovsdb:"ip"`
 }
 
 // manyPorts is from how many ports on the whole table is read at once: a
@@ -141,6 +143,30 @@ func (c *Client) ReadChassis(ctx context.Context) ([]Chassis, error) {
 	}
 	slices.SortFunc(all, func(a, b Chassis) int { return strings.Compare(a.Name, b.Name) })
 	return all, nil
+}
+
+// ReadTunnelAddresses returns the sorted tunnel endpoints of all chassis. It
+// needs a client of the southbound database.
+func (c *Client) ReadTunnelAddresses(ctx context.Context) ([]netip.Addr, error) {
+	encaps := southboundType[encapRow]("Encap")
+	results, err := c.selects(ctx, func(s *Schema) ([]ovsdb.Operation, error) {
+		return []ovsdb.Operation{selectAll(s, encaps)}, nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	rows, err := decodeAll[encapRow](encaps, results[0].Rows)
+	if err != nil {
+		return nil, err
+	}
+	var addresses []netip.Addr
+	for _, row := range rows {
+		if a, err := netip.ParseAddr(row.IP); err == nil {
+			addresses = append(addresses, a)
+		}
+	}
+	slices.SortFunc(addresses, netip.Addr.Compare)
+	return addresses, nil
 }
 
 // progressRow says how far a chassis has come: a row of Chassis_Private, or of

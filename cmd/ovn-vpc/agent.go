@@ -30,7 +30,10 @@ ports that are requested for its chassis. --timeout bounds each exchange with a
 database.
 
 Hooks (spec.plug.postCreateExec and postDeleteExec) run only programs that
---allowed-programs names, and run as the agent's user.`
+--allowed-programs names, and run as the agent's user.
+
+Plugs of type internal need --allow-internal-plugs. Their prefixes must not
+overlap a host route, a tunnel address or a database address.`
 
 	defaultOVS         = "unix:/var/run/openvswitch/db.sock"
 	defaultNetnsDir    = "/run/netns"
@@ -56,6 +59,7 @@ func (a *app) agentCommand() *cobra.Command {
 	flags.StringVar(&o.Chassis, "chassis", "", "name of this hypervisor in OVN (default external_ids:system-id of Open vSwitch)")
 	flags.StringVar(&o.NetnsDir, "netns-dir", defaultNetnsDir, "folder of named network namespaces")
 	flags.StringSliceVar(&o.AllowedPrograms, "allowed-programs", nil, "absolute paths of programs that hooks may run, separated by commas; may be repeated")
+	flags.BoolVar(&o.AllowInternalPlugs, "allow-internal-plugs", false, "create plugs of type internal, which let a VPC's guests reach this hypervisor's services")
 	flags.DurationVar(&o.HookTimeout, "hook-timeout", defaultHookTimeout, "how long a hook may run before it is killed")
 	flags.StringVar(&metrics, "metrics-listen", "", "address for Prometheus metrics, such as 127.0.0.1:9476, path /metrics (default none)")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
@@ -86,6 +90,7 @@ func checkAgent(o agent.Options) error {
 func (a *app) runAgent(ctx context.Context, o agent.Options, metrics string) error {
 	registry := prometheus.NewRegistry()
 	o.Southbound = nbdb.Options{Remotes: a.southbound(), PrivateKey: a.flags.key, Certificate: a.flags.certificate, CACert: a.flags.caCert}
+	o.Northbound = a.northbound(nil).Remotes
 	o.Owner, o.Timeout, o.Registerer, o.Now = a.flags.owner, a.flags.timeout, registry, time.Now
 	// One level more than of commands: nobody looks over a service's shoulder.
 	o.Log = slog.New(slog.NewTextHandler(a.stderr, &slog.HandlerOptions{Level: slog.LevelInfo - slog.Level(4*min(a.flags.verbose, 1))}))

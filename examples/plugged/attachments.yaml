@@ -32,6 +32,7 @@ spec:
     postDeleteExec: [/usr/local/bin/guest-down, "${ifname}"]
 ---
 # An interface of the hypervisor itself, such as for a monitor that watches the VPC.
+# Guests can reach the hypervisor through it, so the agent needs --allow-internal-plugs.
 apiVersion: ovn-vpc/v1
 kind: Attachment
 metadata: {name: monitor, vpc: edge}

@@ -34,6 +34,9 @@ func TestAgent(t *testing.T) {
 		{"RoutesAndSLAAC", r.routesAndSLAAC},
 		{"DownByHand", r.downByHand},
 		{"Internal", r.internal},
+		{"InternalNeedsOptIn", r.internalNeedsOptIn},
+		{"InternalPrefixConflicts", r.internalPrefixConflicts},
+		{"InternalIgnoresGuests", r.internalIgnoresGuests},
 		{"Tap", r.tap},
 		{"ChangedInPlace", r.changedInPlace},
 		{"KilledDuringPing", r.killedDuringPing},
@@ -115,8 +118,8 @@ func (r *rig) stack(t *testing.T, hv int, ifname string) string {
 // internal: a port of the hypervisor itself, which reaches other tiers and
 // keeps its own default route.
 func (r *rig) internal(t *testing.T) {
-	r.agent(t, 1)
-	r.agent(t, 2)
+	r.agent(t, 1, allowInternal)
+	r.agent(t, 2, allowInternal)
 	r.apply(t, attachment("i1", "web", "hv1", "plug: {type: internal, name: vpc-i1}")+attachment("i2", "db", "hv2", "plug: {type: netns}"))
 	require.Equal(t, "vpc-i1", r.plugged(t, 1, "i1").Name)
 	r.plugged(t, 2, "i2")
@@ -218,8 +221,8 @@ func (r *rig) fiftyAtOnce(t *testing.T) {
 		names = append(names, fmt.Sprintf("f%d", n))
 		docs.WriteString(attachment(names[n], "web", fmt.Sprintf("hv%d", 1+n%2), "plug: {type: "+types[n/2%4]+"}"))
 	}
-	r.agent(t, 1)
-	r.agent(t, 2)
+	r.agent(t, 1, allowInternal)
+	r.agent(t, 2, allowInternal)
 	before := map[int]string{1: r.links(t, 1), 2: r.links(t, 2)}
 	began := time.Now()
 	r.apply(t, docs.String())
@@ -353,7 +356,7 @@ func (r *rig) foreignStays(t *testing.T) {
 	vsctl("add-port", "br-int", "other", "--", "set", "Interface", "other", "type=internal", "external_ids:iface-id=shop/g1")
 	before := vsctl("--columns=name,type,external_ids,error", "find", "Interface", `external_ids:iface-id!=""`)
 
-	p := r.agent(t, 1)
+	p := r.agent(t, 1, allowInternal)
 	r.apply(t, attachment("g1", "web", "hv1", "plug: {type: netns}")+attachment("g2", "web", "hv1", "plug: {type: tap, name: vpc-taken}")+
 		attachment("g3", "web", "hv1", "plug: {type: internal, name: other}")+attachment("g4", "web", "hv1", "plug: {type: netns}"))
 	r.plugged(t, 1, "g4")

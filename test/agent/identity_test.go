@@ -115,7 +115,7 @@ func (r *rig) killedBeforePlugged(t *testing.T) {
 // ovs-vswitchd is away. It stays as it is.
 func (r *rig) foreignInPlace(t *testing.T) {
 	ctx := t.Context()
-	p := r.agent(t, 1, "--sb", r.lab.SB())
+	p := r.agent(t, 1, allowInternal, "--sb", r.lab.SB())
 	r.apply(t, attachment("fp", "web", "hv1", "plug: {type: internal, name: vpc-fp}"))
 	r.plugged(t, 1, "fp")
 	p.kill(t)
@@ -128,7 +128,7 @@ func (r *rig) foreignInPlace(t *testing.T) {
 	ip("link", "del", "vpc-fp")
 	ip("link", "add", "vpc-fp", "type", "bridge")
 	before := ip("-o", "address", "show", "vpc-fp") + ip("-o", "link", "show", "vpc-fp")
-	r.agent(t, 1, "--sb", r.lab.SB())
+	r.agent(t, 1, allowInternal, "--sb", r.lab.SB())
 	require.True(t, waits(func() bool {
 		return strings.Contains(r.interfaces(t, 1)["fp"].ExternalIDs["ovn-vpc:error"], "this agent has not made it")
 	}))

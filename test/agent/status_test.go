@@ -50,7 +50,7 @@ func (r *rig) status(t *testing.T) {
 		`external_ids:"ovn-vpc:failed/shop/theirs"=`+theirs)
 	vsctl("add-port", "br-int", "taken", "--", "set", "Interface", "taken", "type=internal")
 	script := r.script(t, "status", "echo first; echo \"it is $1\"; exit $2\n")
-	p := r.agent(t, 1, "--allowed-programs", script)
+	p := r.agent(t, 1, allowInternal, "--allowed-programs", script)
 	r.apply(t, attachment("y1", "web", "hv1", "plug: {type: netns, postCreateExec: ["+script+", bad, '3']}")+
 		attachment("y2", "web", "hv1", "plug: {type: internal, name: taken}")+attachment("y3", "web", "hv1", "plug: {type: internal, name: taken}")+
 		attachment("y4", "web", "hv1", "plug: {type: tap, name: tap-y4, postDeleteExec: ["+script+", done, '0']}")+attachment("y5", "web", "hv1", byDHCP))
@@ -82,7 +82,7 @@ func (r *rig) status(t *testing.T) {
 	require.NotEmpty(t, y4.PostDelete.Started)
 
 	p.kill(t)
-	r.agent(t, 1)
+	r.agent(t, 1, allowInternal)
 	require.Equal(t, since, r.said(t, 1, "y3")["failed"].Since)
 	vsctl("del-port", "br-int", "taken")
 	r.plugged(t, 1, "y3")
@@ -134,7 +134,7 @@ func (r *rig) example(t *testing.T) {
 		require.NoError(t, err)
 		r.apply(t, strings.NewReplacer("chassis: h1", "chassis: hv1", "/usr/local/bin/guest-up", up, "/usr/local/bin/guest-down", down).Replace(string(text)))
 	}
-	r.agent(t, 1, "--allowed-programs", up, "--allowed-programs", down)
+	r.agent(t, 1, allowInternal, "--allowed-programs", up, "--allowed-programs", down)
 	state := func(attachment, state string) (found agent.Status) {
 		require.True(t, waits(func() bool {
 			for _, s := range r.saidOfAll(t, 1) {

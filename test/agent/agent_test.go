@@ -252,7 +252,7 @@ func (r *rig) killSome(t *testing.T) {
 		for hv := 1; hv <= 2; hv++ {
 			time.Sleep(time.Duration(50+testflag.Rand(t.Name()).IntN(250)) * time.Millisecond)
 			r.agents[r.hv(hv).Name].kill(t)
-			r.agent(t, hv)
+			r.agent(t, hv, allowInternal)
 		}
 	}
 }

@@ -203,9 +203,9 @@ func (w *wire) macBindingAgeing(t *testing.T) {
 	central := w.lab.Sandbox()
 	row, err := central.SBCtl(t.Context(), "--bare", "--columns=_uuid", "find", "MAC_Binding", "ip="+vip.String())
 	require.NoError(t, err)
-	require.NoError(t, central.Kill(t.Context(), "northd"))
+	require.NoError(t, central.Stop(t.Context(), "northd"))
 	_, err = central.SBCtl(t.Context(), "set", "MAC_Binding", strings.TrimSpace(row), fmt.Sprint("timestamp=", time.Now().Add(-300*time.Second).UnixMilli()))
 	require.NoError(t, err)
-	require.NoError(t, central.Start(t.Context(), "northd"))
+	require.NoError(t, central.Start(t.Context()))
 	require.NoError(t, w.app1.WaitPing(t.Context(), vip))
 }

@@ -209,7 +209,10 @@ func (j *judges) compare(p probe, tally map[trace.Outcome]int) (*failure, error)
 	if isReport(p) && promised.outcome != trace.Delivered && byRows.outcome != trace.Delivered && traced.outcome != trace.Delivered {
 		return nil, nil // where one is lost differs with OVN's version
 	}
-	if same(promised, byRows) && same(coarse(promised), coarse(traced)) {
+	// ovn-trace accepts the link-local source of an IPv4-only port, which
+	// ovn-controller drops (TestWire/SingleFamilyPorts).
+	traceIsWrong := !p.outside() && p.Src == p.linkLocals[p.From] && !j.specs.maySend(j.specs.guests[p.From], p)
+	if same(promised, byRows) && (traceIsWrong || same(coarse(promised), coarse(traced))) {
 		return nil, nil
 	}
 	var steps []string

@@ -10,8 +10,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 )
 
 const (

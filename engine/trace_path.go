@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -86,6 +87,12 @@ func (t *tracing) note(q TraceQuery, from, to []host) {
 			break
 		}
 	}
+	if slices.ContainsFunc(t.report.Paths, func(p TracePath) bool { return p.frame.Frag }) {
+		add("on the kernel datapath, stateful ACLs see the reassembled packet: trace its port or ICMP type instead")
+	}
+	if slices.ContainsFunc(t.report.Paths, isTrackedPingToOtherGateway) {
+		add("on the kernel datapath, the echo reply from another tier's gateway arrives only if the sender's ingress rules allow it")
+	}
 	for _, h := range to {
 		if h.tier == "" {
 			add("to outside passes what the lists let out: the VPC has no way out of its own")
@@ -98,6 +105,14 @@ func (t *tracing) note(q TraceQuery, from, to []host) {
 			return
 		}
 	}
+}
+
+// isTrackedPingToOtherGateway reports whether p is an answered ping from a
+// stateful tier to another tier's gateway.
+func isTrackedPingToOtherGateway(p TracePath) bool {
+	ping := p.frame.Proto == traffic.ICMP && p.frame.ICMPType == 8 || p.frame.Proto == traffic.ICMPv6 && p.frame.ICMPType == 128
+	return ping && p.Outcome == trace.Answered && p.From.Tier != p.To.Tier &&
+		slices.ContainsFunc(p.verdict.Steps, func(s trace.Step) bool { return s.Action == "allow-related" })
 }
 
 // signature is the same for packets that are judged alike.

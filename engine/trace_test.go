@@ -183,6 +183,21 @@ func TestTraceRefuses(t *testing.T) {
 	require.ErrorContains(t, err, "there is no VPC to trace in")
 }
 
+func TestTraceNotesKernelDifferences(t *testing.T) {
+	for _, c := range []struct{ to, traffic, want string }{
+		{"b1", "udp fragments", "reassembled"},
+		{"10.0.2.1", "icmp", "another tier's gateway"},
+		{"fd00:0:0:2::1", "icmpv6", "another tier's gateway"},
+		{"10.0.2.1", "udp/53", "^$"},
+		{"10.0.1.1", "icmp", "^$"},
+	} {
+		query := engine.TraceQuery{From: "a1", To: c.to, Traffic: c.traffic, Set: load(t, traced)}
+		r, err := engine.New(engine.Nowhere{}, "default", "cli").Trace(t.Context(), query)
+		require.NoError(t, err)
+		require.Regexp(t, c.want, strings.Join(r.Notes, "\n"), "%s to %s", c.traffic, c.to)
+	}
+}
+
 // ovn-trace's word on neighbour advertisements isn't one on the lists.
 func TestOVNIsNotAskedAboutAdvertisements(t *testing.T) {
 	r, err := engine.New(engine.Nowhere{}, "default", "cli").Trace(t.Context(), engine.TraceQuery{From: "a1", To: "b1", Traffic: "icmpv6 135-136", Set: load(t, traced)})

@@ -110,6 +110,14 @@ test-compat: setup-compat build bin/gotestsum ## database, pipeline and wire tes
 		OVN_VPC_TEST_ROOT="$$OVN_VPC_CACHE/$$suite" $(call gotest,$(COMPAT)) || failed="$$failed $$suite"; \
 	done; [ -z "$$failed" ] || { echo "make test-compat: failed on$$failed" >&2; exit 1; }
 
+.PHONY: test-kernel
+test-kernel: ## all wire tests on the kernel datapath, in a qemu VM; RUN=pattern selects tests
+	@hack/kernel/run.sh 40 '$(value RUN)'
+
+.PHONY: test-kernel-short
+test-kernel-short: ## gateway ping, ICMP errors, reflection, fragments and basic ACLs on the kernel datapath
+	@hack/kernel/run.sh 15 '^TestWire$$/^(AcrossTiers|AlwaysWorks|Router|Fragments)'
+
 .PHONY: test-faults
 test-faults: setup build bin/gotestsum ## the tests that kill writers and databases alone, COUNT of each fault, and what the audit of all committed states says
 	@$(call gotest,./test/audit/... ./test/faults/... -timeout 2h $(if $(COUNT),-cases $(COUNT)))

@@ -5,6 +5,7 @@
 #   hack/setup.sh compat   also unpacks Debian trixie and sid, with their OVN,
 #                          into ${OVN_VPC_CACHE:-$HOME/.cache/ovn-vpc}
 #   hack/setup.sh engine   a Docker engine and Compose, unless one answers
+#   hack/setup.sh kernel   also qemu, and unpacks Debian's kernel into the same cache
 #
 # A system's own OVN and Open vSwitch are left alone: no service is started or
 # stopped, OVN's and Open vSwitch's packages are never upgraded, and what newly
@@ -21,9 +22,9 @@ included=ovn-central,ovn-host,openvswitch-switch,iproute2,iputils-ping,ethtool
 cache=${OVN_VPC_CACHE:-$HOME/.cache/ovn-vpc}
 extra=${1:-}
 case "$*" in
-'' | compat | engine) ;;
+'' | compat | engine | kernel) ;;
 'compat trixie' | 'compat sid' | 'compat trixie sid') ;;
-*) echo "usage: $0 [compat|engine]" >&2; exit 1 ;;
+*) echo "usage: $0 [compat|engine|kernel]" >&2; exit 1 ;;
 esac
 policy=/usr/sbin/policy-rc.d
 
@@ -71,6 +72,11 @@ case $extra in
 compat)
 	for suite in "${suites[@]}"; do complete "$suite" || wanting+=("$suite"); done
 	[ ${#wanting[@]} = 0 ] || packages+=(debootstrap debian-archive-keyring)
+	;;
+kernel)
+	[ "$(dpkg --print-architecture)" = amd64 ] || { echo "setup: the kernel datapath tests need an amd64 host" >&2; exit 1; }
+	packages+=(qemu-system-x86 cpio kmod)
+	[ -d "$cache/kernel" ] || wanting+=(kernel)
 	;;
 engine)
 	# Only what is missing: nobody's engine is replaced. The hypervisors are in
@@ -178,6 +184,38 @@ unpack() {
 	echo "setup: can't unpack Debian $suite into $root: see $root/debootstrap/debootstrap.log" >&2
 	return 1
 }
+
+# download_kernel fetches the current kernel and a static busybox into the
+# working directory.
+download_kernel() {
+	local image
+	image=$(apt-cache depends linux-image-amd64 | awk '$1 == "Depends:" && $2 ~ /^linux-image-/ {print $2}')
+	[ -n "$image" ] && apt-get download -q -o APT::Sandbox::User=root "$image" busybox-static
+}
+
+# unpack_kernel extracts those packages. Installing them would change how the
+# host boots.
+unpack_kernel() (
+	rm -rf "$cache/kernel.partial"
+	mkdir -p "$cache/kernel.partial"
+	cd "$cache/kernel.partial"
+	download_kernel || {
+		rm -f ./*.deb
+		apt-get update -q
+		download_kernel
+	}
+	for deb in *.deb; do dpkg-deb -x "$deb" .; done
+	rm ./*.deb
+	# Debian 13 ships these directories under /usr.
+	for dir in bin lib; do [ -e $dir ] || ln -s usr/$dir $dir; done
+	PATH=$PATH:/usr/sbin depmod -b . "$(ls lib/modules)"
+	mv -T "$PWD" ../kernel
+)
+
+if [ "$extra" = kernel ]; then
+	[ -d "$cache/kernel" ] || unpack_kernel
+	exit
+fi
 
 for suite in "${wanting[@]}"; do
 	echo "setup: unpacking Debian $suite with its OVN (some minutes, once)"

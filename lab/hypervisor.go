@@ -12,8 +12,8 @@ import (
 	"strconv"
 )
 
-// Hypervisor is one chassis: Open vSwitch with the userspace datapath and
-// ovn-controller, in a network namespace.
+// Hypervisor is one chassis: Open vSwitch and ovn-controller in a network
+// namespace.
 type Hypervisor struct {
 	// Name is the chassis' name, as requested-chassis takes it.
 	Name string
@@ -46,6 +46,10 @@ func (l *Lab) newHypervisor(number int) *Hypervisor {
 func (h *Hypervisor) daemons() []daemon {
 	db, remote := filepath.Join(h.dir, "ovsdb.db"), h.db
 	none := func(context.Context) error { return nil }
+	vswitchdArgs := []string{remote}
+	if !h.lab.options.KernelDatapath {
+		vswitchdArgs = []string{"--disable-system", remote}
+	}
 	return []daemon{
 		{
 			name: "ovsdb", program: "ovsdb-server", args: []string{"--remote=p" + remote, db}, dir: h.dir, bin: h.lab.bin,
@@ -57,8 +61,7 @@ func (h *Hypervisor) daemons() []daemon {
 				return err
 			},
 		},
-		// The kernel's datapath is not for it to look at.
-		{name: "vswitchd", program: "ovs-vswitchd", args: []string{"--disable-system", remote}, dir: h.dir, bin: h.lab.bin, prepare: none},
+		{name: "vswitchd", program: "ovs-vswitchd", args: vswitchdArgs, dir: h.dir, bin: h.lab.bin, prepare: none},
 		{name: "controller", program: "ovn-controller", args: []string{remote}, noUnixctl: true, dir: h.dir, bin: h.lab.bin, prepare: none},
 	}
 }
@@ -70,21 +73,22 @@ func (h *Hypervisor) start(ctx context.Context) error {
 	if err := h.Start(ctx, "ovsdb"); err != nil {
 		return err
 	}
+	datapath := "netdev"
+	if h.lab.options.KernelDatapath {
+		datapath = "system"
+	}
 	id := func(key, value string) string { return "external_ids:" + key + "=" + strconv.Quote(value) }
 	if _, err := h.Vsctl(ctx, "--no-wait", "init", "--", "set", "Open_vSwitch", ".",
 		id("system-id", h.Name), id("hostname", h.Name),
 		id("ovn-remote", fmt.Sprintf("tcp:%s:%d", underlayAddr(0).Addr(), sbPort)),
 		id("ovn-encap-type", h.lab.options.Encap), id("ovn-encap-ip", h.underlay.Addr().String()),
-		id("ovn-bridge-datapath-type", "netdev")); err != nil {
+		id("ovn-bridge-datapath-type", datapath)); err != nil {
 		return fmt.Errorf("start %s: %w", h.Name, err)
 	}
 	if err := h.Start(ctx, "vswitchd"); err != nil {
 		return err
 	}
-	if _, err := h.Vsctl(ctx, "add-br", "br-phy", "--", "set", "Bridge", "br-phy", "datapath_type=netdev", "--", "add-port", "br-phy", h.port); err != nil {
-		return fmt.Errorf("start %s: %w", h.Name, err)
-	}
-	if err := errors.Join(h.ns.checksums(ctx, "br-phy"), h.ns.address("br-phy", h.underlay), h.ns.up("br-phy")); err != nil {
+	if err := h.configureUnderlay(ctx); err != nil {
 		return fmt.Errorf("start %s: %w", h.Name, err)
 	}
 	if err := h.Start(ctx, "controller"); err != nil {
@@ -94,6 +98,18 @@ func (h *Hypervisor) start(ctx context.Context) error {
 		return fmt.Errorf("start %s: wait for the chassis to register: %w", h.Name, err)
 	}
 	return nil
+}
+
+// configureUnderlay assigns the tunnel address. The userspace datapath sends
+// tunnel packets only through one of its own bridges.
+func (h *Hypervisor) configureUnderlay(ctx context.Context) error {
+	if h.lab.options.KernelDatapath {
+		return h.ns.address(h.port, h.underlay)
+	}
+	if _, err := h.Vsctl(ctx, "add-br", "br-phy", "--", "set", "Bridge", "br-phy", "datapath_type=netdev", "--", "add-port", "br-phy", h.port); err != nil {
+		return err
+	}
+	return errors.Join(h.ns.checksums(ctx, "br-phy"), h.ns.address("br-phy", h.underlay), h.ns.up("br-phy"))
 }
 
 // attach makes the hypervisor's folder and namespace, and its cable to the

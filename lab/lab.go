@@ -29,6 +29,9 @@ type Options struct {
 	// Root takes the programs of OVN and Open vSwitch from an unpacked Debian;
 	// see Binaries.
 	Root string
+	// KernelDatapath selects the kernel's openvswitch module, which must be
+	// loaded, instead of the userspace datapath.
+	KernelDatapath bool
 }
 
 // Lab is an OVN with hypervisors on this machine, for root alone: a network

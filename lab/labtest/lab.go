@@ -2,6 +2,7 @@ package labtest
 
 import (
 	"context"
+	"os"
 	"path/filepath"
 	"testing"
 	"time"
@@ -10,6 +11,10 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/lab"
 )
+
+// KernelDatapath reports whether test labs use the kernel datapath.
+// `make test-kernel` selects it by setting OVN_VPC_TEST_DATAPATH=kernel.
+func KernelDatapath() bool { return os.Getenv("OVN_VPC_TEST_DATAPATH") == "kernel" }
 
 // NewTestLab starts a lab that goes with the test, after it has removed what
 // killed ones left. Root defaults to that of RootEnv. The test fails if the lab
@@ -20,6 +25,7 @@ func NewTestLab(t testing.TB, o lab.Options) *lab.Lab {
 	if o.Root == "" {
 		o.Root = Root()
 	}
+	o.KernelDatapath = o.KernelDatapath || KernelDatapath()
 	l, err := lab.Up(t.Context(), o)
 	require.NoError(t, err)
 	dir := l.Dir()

@@ -5,9 +5,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/stretchr/testify/require"
+	"github.com/stretchr/testify/assert"
 
 	"github.com/ovn-vpc/ovn-vpc/lab"
+	"github.com/ovn-vpc/ovn-vpc/lab/labtest"
 )
 
 // fragmentSize is what the userspace datapath's connection tracking takes: it
@@ -38,6 +39,9 @@ func (w *wire) split(from, to *guest, f family, kind string, port uint16) []lab.
 // have no protocol either for Open vSwitch (nw_proto is 44): they pass only by
 // rules for all protocols, and a deny with ports stops the first one, without
 // which the rest is nothing.
+//
+// The exception is a stateful ACL on the kernel datapath. It sees the reassembled
+// packet, which every case here allows.
 func (w *wire) fragments(t *testing.T) {
 	for _, stateless := range []bool{false, true} {
 		for _, c := range []struct {
@@ -62,7 +66,33 @@ func (w *wire) fragments(t *testing.T) {
 					for f, pass := range map[family]string{ipv4: c.pass4, ipv6: c.pass6} {
 						parts := w.split(w.web1, to, f, kind, 80)
 						complete := w.arrived(t, w.web1, to, parts...) == len(parts)
-						require.Equal(t, strings.Contains(pass, kind), complete, "stateless %t, %s: %s IPv%d to %s", stateless, c.name, kind, f, to.Spec.Name)
+						want := strings.Contains(pass, kind) || labtest.KernelDatapath() && !stateless
+						assert.Equal(t, want, complete, "stateless %t, %s: %s IPv%d to %s", stateless, c.name, kind, f, to.Spec.Name)
+					}
+				}
+			}
+		}
+	}
+}
+
+// fragmentsToDeniedPort checks that fragmenting a datagram does not get it to a
+// denied port, whichever of the two ACLs is stateless.
+func (w *wire) fragmentsToDeniedPort(t *testing.T) {
+	for _, app := range []list{
+		{rules: []string{"{number: 10, protocol: udp, ports: [80]}"}},
+		{ingress: "allow", rules: []string{"{number: 10, action: deny, protocol: udp, ports: [22]}"}},
+	} {
+		for _, stateless := range []bool{false, true} {
+			app.stateless = stateless
+			w.lists(t, list{egress: "allow"}, app, list{stateless: true, egress: "allow"})
+			for _, from := range []*guest{w.web1, w.db1} {
+				for _, to := range []*guest{w.app1, w.app2} {
+					if stateless && from == w.web1 && to == w.app1 && !labtest.KernelDatapath() {
+						continue // a known leak of the userspace datapath: see docs/packets.md
+					}
+					for _, f := range []family{ipv4, ipv6} {
+						parts := w.split(from, to, f, "udp", 22)
+						assert.Less(t, w.arrived(t, from, to, parts...), len(parts), "%s: IPv%d from %s to %s", app.yaml(), f, from.Spec.Name, to.Spec.Name)
 					}
 				}
 			}

@@ -26,6 +26,8 @@ func TestRealGuests(t *testing.T) {
 	require.NoError(t, err)
 	t.Cleanup(nb.Close)
 	w.engine = engine.New(nb, "wire", "test")
+	require.NoError(t, w.lab.WaitHV(t.Context()))
+	w.requireDatapath(t)
 
 	t.Run("EveryOption", w.testEveryOption)
 	t.Run("Leases", w.testLeases)

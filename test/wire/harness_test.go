@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -99,7 +100,41 @@ func newWire(t *testing.T) *wire {
 		require.NoError(t, g.WaitInstalled(ctx))
 	}
 	require.NoError(t, w.lab.WaitHV(ctx))
+	w.requireDatapath(t)
+	if labtest.KernelDatapath() {
+		w.prioritizeUpcalls(t)
+	}
 	return w
+}
+
+// prioritizeUpcalls gives the packet-handling daemons real-time priority. On the
+// kernel datapath, a marker with a cached flow could overtake a probe that needs
+// an upcall. This way, the VM's single CPU finishes with each packet before the
+// test can send the next.
+func (w *wire) prioritizeUpcalls(t *testing.T) {
+	t.Helper()
+	for _, h := range w.lab.Hypervisors {
+		for _, daemon := range []string{"vswitchd", "controller"} {
+			pid, err := os.ReadFile(filepath.Join(w.lab.Dir(), h.Name, daemon+".pid"))
+			require.NoError(t, err)
+			out, err := exec.CommandContext(t.Context(), "chrt", "--all-tasks", "--rr", "--pid", "1", strings.TrimSpace(string(pid))).CombinedOutput()
+			require.NoError(t, err, "%s", out)
+		}
+	}
+}
+
+// requireDatapath checks that every hypervisor uses only the selected datapath.
+// hack/kernel/run.sh looks for the logged line.
+func (w *wire) requireDatapath(t *testing.T) {
+	t.Helper()
+	want := "netdev@ovs-netdev"
+	if labtest.KernelDatapath() {
+		want = "system@ovs-system"
+	}
+	for _, h := range w.lab.Hypervisors {
+		require.Equal(t, want, strings.TrimSpace(w.appctl(t, h, "dpctl/dump-dps")), h.Name)
+	}
+	t.Log("datapath", want)
 }
 
 // apply applies documents and waits for the hypervisors.

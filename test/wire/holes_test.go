@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/lab"
+	"github.com/ovn-vpc/ovn-vpc/lab/labtest"
 )
 
 // without runs arrives, which reports whether a packet gets through a hole,
@@ -126,7 +127,9 @@ func (w *wire) holeFragments(t *testing.T) {
 		if c.protocol == "icmp" {
 			detail = "icmp: {type: 13}"
 		}
-		w.lists(t, open(), list{ingress: "allow", rules: []string{"{number: 10, action: deny, protocol: " + c.protocol + ", " + detail + "}"}}, list{})
+		// On the kernel datapath, only stateless ACLs see fragments.
+		stateless := labtest.KernelDatapath()
+		w.lists(t, list{stateless: stateless, ingress: "allow", egress: "allow"}, list{stateless: stateless, ingress: "allow", rules: []string{"{number: 10, action: deny, protocol: " + c.protocol + ", " + detail + "}"}}, list{})
 		for _, to := range []*guest{w.app1, w.app2} {
 			w.without(t, true, func() bool {
 				return w.arrived(t, w.web1, to, w.split(w.web1, to, ipv4, c.kind, 22)...) > 0

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/lab"
+	"github.com/ovn-vpc/ovn-vpc/lab/labtest"
 )
 
 const (
@@ -16,6 +17,8 @@ const (
 	replacements = 8
 	// pace is the time between two packets of a stream.
 	pace = 4 * time.Millisecond
+	// emulatedPace replaces pace in the VM, where pace would use up the CPU.
+	emulatedPace = 100 * time.Millisecond
 )
 
 // replacedUnderTraffic: while a tier's list is exchanged, again and again,
@@ -95,6 +98,9 @@ func (w *wire) run(t *testing.T, streams []*stream) (stop func()) {
 		defer close(done)
 		ticker := time.NewTicker(pace)
 		defer ticker.Stop()
+		if labtest.KernelDatapath() {
+			ticker.Reset(emulatedPace)
+		}
 		for ctx.Err() == nil {
 			for _, s := range streams {
 				if s.err = w.web1.Send(s.next(w).Frame()); s.err != nil {

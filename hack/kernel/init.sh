@@ -1,0 +1,44 @@
+#!/bin/busybox sh
+# Process 1 of the machine that run.sh starts. If it fails, the kernel panics
+# and qemu exits.
+set -eu
+/bin/busybox --install -s /bin
+. /settings
+for module in $(cat /modules/order); do insmod "/modules/$module"; done
+
+# The new root is the host's, with all writes kept in memory.
+mkdir /host /memory /new
+mount -t 9p -o ro,trans=virtio,version=9p2000.L,cache=loose,msize=512000 host /host
+mount -t tmpfs tmpfs /memory
+mkdir /memory/upper /memory/work
+mount -t overlay -o lowerdir=/host,upperdir=/memory/upper,workdir=/memory/work overlay /new
+mount -t proc proc /new/proc
+mount -t sysfs sysfs /new/sys
+mount -t devtmpfs devtmpfs /new/dev
+mount -t tmpfs tmpfs /new/run
+
+# Bind these directories before /tmp is covered: any of them may be inside it.
+mkdir -p /new/lib/modules /new/run/source /new/run/ovn-root
+mount --bind "/host$kernel/lib/modules" /new/lib/modules
+mount --bind "/new$source" /new/run/source
+if [ "$ovn_root" != / ]; then
+	mount --bind "/new$ovn_root" /new/run/ovn-root
+	export OVN_VPC_TEST_ROOT=/run/ovn-root
+fi
+mount -t tmpfs tmpfs /new/tmp
+cp /wire.test /bin/busybox /new/run/
+ip link set lo up
+stty -onlcr
+
+# Packet processing always runs before the tests: see prioritizeUpcalls in test/wire.
+echo -1 >/new/proc/sys/kernel/sched_rt_runtime_us
+chroot /new chrt --fifo --pid 2 "$(grep -ls ksoftirqd /new/proc/[0-9]*/comm | cut -d / -f 4)"
+
+export OVN_VPC_TEST_DATAPATH=kernel PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/root GOGC=400 pattern
+exec switch_root /new /bin/sh -c '
+	modprobe -C /dev/null -a openvswitch vport-vxlan vport-geneve nf_conntrack_netlink veth macvlan &&
+		cd /run/source/test/wire &&
+		/run/wire.test -test.v -test.run "$pattern"
+	echo "test-kernel: exit status $?"
+	/run/busybox stty onlcr # waits until the console has sent all output
+	/run/busybox poweroff -f'

@@ -77,7 +77,7 @@ func failure(a *answer) error {
 	slug, ours := strings.CutPrefix(p.Type, problemURN)
 	conflict := &engine.ConflictError{Err: errors.New(p.Detail)}
 	switch {
-	case !ours:
+	case !ours, a.status == http.StatusForbidden:
 	case p.Diagnostics.HasErrors():
 		return &engine.InvalidError{Diagnostics: p.Diagnostics}
 	case a.status == http.StatusPreconditionFailed:

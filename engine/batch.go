@@ -340,8 +340,9 @@ func (b *batch) fresh(open []int) []*model.Resource {
 
 // wish joins what edits want.
 func (b *batch) wish(open []int) wish {
-	all := wish{through: ThroughEdit}
+	all := wish{through: ThroughEdit, gates: map[model.ID]Gate{}}
 	for _, i := range open {
+		all.gates[b.edits[i].ID] = b.edits[i].Gate
 		o := &b.outcomes[i]
 		if o.put != nil {
 			all.put = append(all.put, o.put)

@@ -278,7 +278,8 @@ func (p *Plan) unhindered(w *world) error {
 // takeBack takes a change back that nobody has confirmed. That may break
 // expectations.
 func (e *Engine) takeBack(ctx context.Context, u *Unconfirmed) error {
-	_, err := e.Overriding().Rollback(ctx, u.VPC, RollbackOptions{Unconfirmed: u.Number}, WaitNone)
+	// The caller that happens to trigger the expiry is not its author.
+	_, err := e.WithGate(nil).Overriding().Rollback(ctx, u.VPC, RollbackOptions{Unconfirmed: u.Number}, WaitNone)
 	if err != nil {
 		return fmt.Errorf("VPC %s: %s, and can't be taken back: %w", u.VPC, u, err)
 	}
@@ -336,7 +337,7 @@ func (e *Engine) Confirm(ctx context.Context, vpc string) (*Unconfirmed, error) 
 		}
 		p := e.newPlan(w)
 		p.VPCs = []VPCPlan{{VPC: vpc, Transactions: []nbdb.Plan{{Entries: []nbdb.EntryChange{u.removal(w)}}}}}
-		return p, nil
+		return p, e.authorizeConfirm(ctx, vpc)
 	})
 	return first, err
 }

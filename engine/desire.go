@@ -25,6 +25,8 @@ type wish struct {
 	// reckoning says whether the plan tells what it opens.
 	reckoning reckoning
 	judging   judging
+	// gates replace the engine's gate for single resources.
+	gates map[model.ID]Gate
 
 	// For the history of the VPCs:
 	through Through
@@ -82,7 +84,7 @@ func (e *Engine) desire(w *world, wish wish, attempt int) *desire {
 	d := &desire{world: w, resources: maps.Clone(w.resources), wish: wish, haves: make([]nbdb.Fragment, len(wish.put))}
 	finish := begin(len(d.haves), func(i int) { d.haves[i] = w.have(wish.put[i].ID()) })
 	for _, r := range wish.put {
-		put := asInput(r)
+		put := asInput(e.withDefaults(d, r))
 		put.Manager = cmp.Or(put.Manager, e.Manager) // one that was there before has its own
 		if old := w.before(r.ID()); old != nil {
 			put.Manager, put.Request = old.Manager, old.Request
@@ -102,6 +104,7 @@ func (e *Engine) desire(w *world, wish wish, attempt int) *desire {
 		return d.resources[id] != nil || slices.ContainsFunc(d.removed, func(r *model.Resource) bool { return r.ID() == id })
 	})
 	finish()
+	e.authorizeSpecs(d)
 	return d
 }
 

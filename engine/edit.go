@@ -34,6 +34,9 @@ type Edit struct {
 	// Rules says that Change changes nothing of a list but its rules: what others did
 	// by hand to the rows of those that stay is left.
 	Rules bool
+	// Gate, if not nil, replaces the engine's gate for this resource, so that edits of
+	// different callers can share a transaction.
+	Gate Gate
 }
 
 // Edited is what became of an Edit.

@@ -66,6 +66,7 @@ type Engine struct {
 	// Observer is told of plans and transactions; nil for nobody.
 	Observer Observer
 
+	gate    Gate       // nil: no restrictions
 	packers *sync.Pool // of *flate.Writer, which are large
 }
 

@@ -31,6 +31,7 @@ func (e *Engine) touched(ctx context.Context, d *desire) (map[string][]*change, 
 	if err != nil {
 		return nil, d.world.explained(err)
 	}
+	e.authorizeRows(d, touched)
 	return touched, e.checkNames(ctx, d, d.mended)
 }
 

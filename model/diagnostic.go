@@ -28,7 +28,7 @@ type Diagnostic struct {
 	Field    string `json:"field,omitempty"`    // path such as spec.rules[2].ports[0]
 	Problem  string `json:"problem"`
 	Fix      string `json:"fix,omitempty"`
-	Code     Code   `json:"code,omitempty" doc:"what a program may decide by: in-use, taken, immutable, expectation, damaged, limit or syntax"`
+	Code     Code   `json:"code,omitempty" doc:"what a program may decide by: in-use, taken, immutable, expectation, damaged, limit, forbidden or syntax"`
 	// Against is another resource of the input without which there were no
 	// fault, if it is one such.
 	Against ID `json:"-"`
@@ -71,7 +71,13 @@ const (
 	CodeExpectation Code = "expectation" // an expectation that would not hold
 	CodeDamaged     Code = "damaged"     // a row stores what can't be read: a change overwrites it, or a list leaves it out
 	CodeLimit       Code = "limit"       // an offering's limit, OVN's, or a tier without a free address
+	CodeForbidden   Code = "forbidden"   // the caller lacks the role for the change
 )
+
+// WithCode returns the diagnostics that have the code.
+func (ds Diagnostics) WithCode(code Code) Diagnostics {
+	return slices.DeleteFunc(slices.Clone(ds), func(d Diagnostic) bool { return d.Code != code })
+}
 
 // String is one line: `file:line:col: error: Tier shop/web: spec.cidrs[0]:
 // problem (fix)`, without the parts that are empty.

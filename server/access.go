@@ -13,8 +13,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
-
-	"github.com/ovn-vpc/ovn-vpc/model"
 )
 
 // Role is what a caller may do in the VPCs that are its own.
@@ -22,19 +20,22 @@ type Role string
 
 // The roles; each may also do what those before it may.
 const (
-	Viewer Role = "viewer" // read, watch, plan
-	Editor Role = "editor" // change VPCs and all that is in them
-	Admin  Role = "admin"  // repair drift, apply plan files; with the pattern * offerings too
+	Viewer   Role = "viewer"   // read, watch, plan
+	Editor   Role = "editor"   // change VPCs and their contents, except for restricted fields
+	Operator Role = "operator" // set fields that reach a hypervisor or a shared namespace
+	Admin    Role = "admin"    // repair drift; with the pattern *: offerings, internal plugs, plan files
 )
 
 // Roles are the roles, the least first.
-func Roles() []Role { return []Role{Viewer, Editor, Admin} }
+func Roles() []Role { return []Role{Viewer, Editor, Operator, Admin} }
 
 // Principal is who calls.
 type Principal struct {
 	Name string // of the token or the certificate
 	Role Role
 	VPCs []string // patterns of names, path.Match's
+	// Offering is given to every VPC that the principal creates; "" for none.
+	Offering string
 }
 
 // everywhere is the pattern of those who may see all VPCs.
@@ -85,29 +86,6 @@ func may(ctx context.Context, role Role, vpc string) bool { return principalOf(c
 func mayEverywhere(ctx context.Context, role Role) bool {
 	p := principalOf(ctx)
 	return p.Role.has(role) && slices.Contains(p.VPCs, everywhere)
-}
-
-// mayClaim is an error where a resource gets an interface ID that reads VPC/NAME,
-// as an attachment of that VPC has it by default, and the caller lacks the role
-// there: a hypervisor would plug that VPC's guest into this one. now is the resource
-// as it is, nil for none.
-func mayClaim(ctx context.Context, role Role, now, r *model.Resource) error {
-	interfaceID := func(r *model.Resource) string {
-		if r == nil {
-			return ""
-		}
-		spec, ok := r.Spec.(*model.AttachmentSpec)
-		if !ok {
-			return ""
-		}
-		return spec.InterfaceID
-	}
-	id := interfaceID(r)
-	vpc, _, form := strings.Cut(id, "/")
-	if form && vpc != r.Metadata.VPC && id != interfaceID(now) && labels().MatchString(vpc) && !may(ctx, role, vpc) {
-		return newProblem(slugForbidden, "the interface ID %q has the form of another VPC's: the role %s is needed there", id, role)
-	}
-	return nil
 }
 
 // lacking is the answer to a caller without a role in a VPC, or with "" in all

@@ -237,7 +237,10 @@ func TestBrokenTokens(t *testing.T) {
 	for _, c := range []struct{ line, fault string }{
 		{"alice viewer *", "3 fields"},
 		{token, "1 fields"},
-		{"alice viewer * " + hash + " 2030-01-01T00:00:00Z more", "6 fields"},
+		{"alice viewer * " + hash + " 2030-01-01T00:00:00Z offering=a more", "7 fields"},
+		{"alice viewer * " + hash + " offering=", "field 5 is invalid"},
+		{"alice viewer * " + hash + " offering=a offering=b", "field 6 is invalid"},
+		{"alice viewer * cert:CN=alice offering=A 2030-01-01T00:00:00Z", "invalid offering name"},
 		{"alice viewer * " + token, "a token itself"},
 		{"alice viewer * " + hash[1:], "the credential can't be read"},
 		{"alice viewer * " + hash + "ab", "the credential can't be read"},
@@ -248,7 +251,7 @@ func TestBrokenTokens(t *testing.T) {
 		{"alice viewer shop,, " + hash, "a pattern of VPC names can't be used"},
 		{"alice viewer [a " + hash, "a pattern of VPC names can't be used"},
 		{"alice viewer Shop " + hash, "a pattern of VPC names can't be used"},
-		{"alice viewer * " + hash + " tomorrow", "the fifth field is no time"},
+		{"alice viewer * " + hash + " tomorrow", "field 5 is invalid"},
 		{good + "\nbob admin * " + strings.ToUpper(hash), "line 2 has the same credential"},
 	} {
 		path := filepath.Join(t.TempDir(), "tokens")

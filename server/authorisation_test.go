@@ -54,6 +54,7 @@ func TestAuthorisation(t *testing.T) {
 	principals := []server.Principal{
 		{Name: "viewer of shop", Role: server.Viewer, VPCs: []string{"shop"}},
 		{Name: "editor of shop", Role: server.Editor, VPCs: []string{"sh*"}},
+		{Name: "operator of shop", Role: server.Operator, VPCs: []string{"shop"}},
 		{Name: "admin of shop", Role: server.Admin, VPCs: []string{"other", "shop"}},
 		{Name: "editor of another", Role: server.Editor, VPCs: []string{"other"}},
 		{Name: "viewer of all", Role: server.Viewer, VPCs: []string{"*"}},
@@ -63,8 +64,8 @@ func TestAuthorisation(t *testing.T) {
 	for i := range principals {
 		principals[i].Name = strings.ReplaceAll(principals[i].Name, " ", "-")
 	}
-	viewers := []string{"viewer-of-shop", "editor-of-shop", "admin-of-shop", "viewer-of-all", "editor-of-all", "admin-of-all"}
-	editors := []string{"editor-of-shop", "admin-of-shop", "editor-of-all", "admin-of-all"}
+	viewers := []string{"viewer-of-shop", "editor-of-shop", "operator-of-shop", "admin-of-shop", "viewer-of-all", "editor-of-all", "admin-of-all"}
+	editors := []string{"editor-of-shop", "operator-of-shop", "admin-of-shop", "editor-of-all", "admin-of-all"}
 	admins := []string{"admin-of-shop", "admin-of-all"}
 	changers := append([]string{"editor-of-another"}, editors...)
 	watchers := []string{"viewer-of-all", "editor-of-all", "admin-of-all"}
@@ -94,7 +95,7 @@ func TestAuthorisation(t *testing.T) {
 		"PATCH /v1/offerings/{name}":  {{"", `{"spec": {}}`, []string{"admin-of-all"}}},
 		"DELETE /v1/offerings/{name}": {{"", "", []string{"admin-of-all"}}},
 		"POST /v1/vpcs":               {{"", vpc, editors}},
-		"POST /v1/validate":           {{"", vpc, viewers}, {"", offering, anybody}},
+		"POST /v1/validate":           {{"", vpc, viewers}, {"", offering, watchers}},
 		"POST /v1/plan":               {{"", vpc, viewers}},
 		"POST /v1/apply":              {{"", vpc, editors}, {"", offering, []string{"admin-of-all"}}, {"/v1/apply?wait=sb&timeout=1ms", `{"items": []}`, changers}},
 		"POST /v1/delete":             {{"/v1/delete?wait=sb&timeout=1ms", `{"items": []}`, changers}, {"", `{"items": [{"kind": "VPC", "name": "shop"}]}`, editors}, {"", `{"items": [{"kind": "VPCOffering", "name": "shop"}]}`, []string{"admin-of-all"}}},
@@ -178,7 +179,7 @@ func TestAuthorisation(t *testing.T) {
 
 // What a caller may not see does not show, not even whether it is there.
 func TestOthersVPCsDoNotShow(t *testing.T) {
-	f, tokens := restricted(t, server.Principal{Name: "all", Role: server.Admin, VPCs: []string{"*"}}, server.Principal{Name: "mine", Role: server.Editor, VPCs: []string{"mine*"}})
+	f, tokens := restricted(t, server.Principal{Name: "all", Role: server.Admin, VPCs: []string{"*"}}, server.Principal{Name: "mine", Role: server.Operator, VPCs: []string{"mine*"}})
 	all, mine := []string{"Authorization", "Bearer " + tokens["all"]}, []string{"Authorization", "Bearer " + tokens["mine"]}
 	for _, vpc := range []string{"mine", "theirs"} {
 		f.call("PUT", "/v1/vpcs/"+vpc, `{"spec": {"cidrs": ["10.10.0.0/16"]}}`, all...).is(201)
@@ -219,7 +220,7 @@ func TestOthersVPCsDoNotShow(t *testing.T) {
 		claim := `{"spec": {"tier": "web", "interfaceID": "` + id + `"}}`
 		f.call("PUT", "/v1/vpcs/mine/attachments/vm", claim, mine...).problem(403, "forbidden")
 		f.call("POST", "/v1/vpcs/mine/attachments", claim, mine...).problem(403, "forbidden")
-		for _, path := range []string{"/v1/apply", "/v1/plan", "/v1/validate"} {
+		for _, path := range []string{"/v1/apply", "/v1/plan", "/v1/reach"} {
 			f.call("POST", path, `{"apiVersion": "ovn-vpc/v1", "kind": "Attachment", "metadata": {"name": "vm", "vpc": "mine"}, `+claim[1:], mine...).problem(403, "forbidden")
 		}
 	}

@@ -109,11 +109,15 @@ func (c *exchange) set(role Role, data []byte) (*model.Set, model.Diagnostics, e
 		return nil, nil, unread(found)
 	}
 	for _, r := range set.Resources {
+		if r.Kind == model.KindVPCOffering && !may(c, role, "") {
+			return nil, nil, newProblem(slugForbidden, "%s: the role %s is needed in all VPCs", r.ID(), Admin)
+		}
 		if !may(c, role, r.Scope()) {
 			return nil, nil, newProblem(slugForbidden, "%s: the role %s is needed in every VPC of the documents", r.ID(), role)
 		}
-		if err := mayClaim(c, role, nil, r); err != nil {
-			return nil, nil, err
+		// An offering is validated against all VPCs, and the diagnostics name them.
+		if r.Kind == model.KindVPCOffering && !mayEverywhere(c, role) {
+			return nil, nil, newProblem(slugForbidden, "%s: the role %s is needed in all VPCs (remove the offering from the documents)", r.ID(), role)
 		}
 	}
 	return set, found, nil
@@ -155,14 +159,6 @@ func (s *Server) validate(c *exchange) (*answer, error) {
 	return &answer{body: validationBody{found}}, nil
 }
 
-// managed is the engine with the manager of the query.
-func (s *Server) managed(c *exchange) *engine.Engine {
-	if manager := c.text("manager"); manager != "" {
-		return s.engine.As(manager)
-	}
-	return s.engine
-}
-
 // sound reads documents without a fault; found are warnings. An error tells all
 // faults at once.
 func (s *Server) sound(c *exchange, role Role) (set *model.Set, found model.Diagnostics, err error) {
@@ -180,7 +176,7 @@ func (s *Server) plan(c *exchange) (*answer, error) {
 	if err != nil {
 		return nil, err
 	}
-	e := s.managed(c)
+	e := s.planEngine(c)
 	if c.flag("repair") {
 		e = e.Repairing()
 	}
@@ -199,7 +195,7 @@ func (s *Server) apply(c *exchange) (*answer, error) {
 	if kind, _, _ := mime.ParseMediaType(c.request.Header.Get("Content-Type")); kind == planType {
 		return s.applyPlan(c)
 	}
-	e, err := c.gated(s.managed(c))
+	e, err := c.gated(s.callerEngine(c))
 	if err != nil {
 		return nil, err
 	}
@@ -301,7 +297,7 @@ func (s *Server) delete(c *exchange) (*answer, error) {
 	if len(ids) == 0 {
 		return s.result(c, &engine.Result{VPCs: []engine.VPCResult{}}, nil)
 	}
-	e, err := c.gated(s.managed(c))
+	e, err := c.gated(s.callerEngine(c))
 	if err != nil {
 		return nil, err
 	}
@@ -374,7 +370,7 @@ func (s *Server) replaceACL(c *exchange) (*answer, error) {
 	if request.ACL == "" {
 		return nil, newProblem(slugInvalid, "acl is missing: name the list that is to be in force")
 	}
-	e, err := c.gated(s.managed(c))
+	e, err := c.gated(s.callerEngine(c))
 	if err != nil {
 		return nil, err
 	}

@@ -58,9 +58,6 @@ func (s *Server) create(c *exchange, col collection) (*answer, error) {
 	if !may(c, Editor, r.Scope()) {
 		return nil, lacking(Editor, r.Scope())
 	}
-	if err := mayClaim(c, Editor, nil, r); err != nil {
-		return nil, err
-	}
 	if r.Request, err = requestOf(key, r); err != nil {
 		return nil, err
 	}

@@ -46,7 +46,7 @@ func (s *Server) explain(c *exchange) (*answer, error) {
 	if err != nil {
 		return nil, err
 	}
-	found, err := s.engine.Explain(c, request.Text, set)
+	found, err := s.previewEngine(c).Explain(c, request.Text, set)
 	if err != nil {
 		return nil, err
 	}

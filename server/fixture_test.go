@@ -29,10 +29,15 @@ import (
 type counted struct {
 	*nbdb.Client
 	commits atomic.Int64
+	// beforeCommit, if set, runs once before the next transaction.
+	beforeCommit atomic.Pointer[func()]
 }
 
 func (c *counted) Commit(ctx context.Context, p nbdb.Plan, bump bool) (int, error) {
 	c.commits.Add(1)
+	if hook := c.beforeCommit.Swap(nil); hook != nil {
+		(*hook)()
+	}
 	return c.Client.Commit(ctx, p, bump)
 }
 

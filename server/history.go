@@ -78,7 +78,7 @@ func (s *Server) historyState(c *exchange) (*answer, error) {
 }
 
 func (s *Server) planRollback(c *exchange) (*answer, error) {
-	p, err := s.engine.PlanRollback(c, c.path("vpc"), engine.RollbackOptions{To: c.number("to"), Cascade: c.flag("cascade")})
+	p, err := s.planEngine(c).PlanRollback(c, c.path("vpc"), engine.RollbackOptions{To: c.number("to"), Cascade: c.flag("cascade")})
 	if err != nil {
 		return nil, err
 	}
@@ -86,7 +86,7 @@ func (s *Server) planRollback(c *exchange) (*answer, error) {
 }
 
 func (s *Server) rollback(c *exchange) (*answer, error) {
-	e, err := c.gated(s.managed(c))
+	e, err := c.gated(s.callerEngine(c))
 	if err != nil {
 		return nil, err
 	}
@@ -96,7 +96,7 @@ func (s *Server) rollback(c *exchange) (*answer, error) {
 }
 
 func (s *Server) confirm(c *exchange) (*answer, error) {
-	confirmed, err := s.engine.Confirm(c, c.path("vpc"))
+	confirmed, err := s.callerEngine(c).Confirm(c, c.path("vpc"))
 	if err != nil {
 		return nil, err
 	}

@@ -152,6 +152,12 @@ func problemOf(err error) *Problem {
 // invalidProblem is about an input that was refused. Where nothing but others
 // stands in its way, that is a conflict.
 func invalidProblem(found model.Diagnostics) *Problem {
+	// Other diagnostics could reveal the outcome of a change that the caller may not make.
+	if denied := found.WithCode(model.CodeForbidden); len(denied) > 0 {
+		p := newProblem(slugForbidden, "%s", &engine.InvalidError{Diagnostics: denied})
+		p.Diagnostics = denied
+		return p
+	}
 	has := func(codes ...model.Code) func(model.Diagnostic) bool {
 		return func(d model.Diagnostic) bool { return slices.Contains(codes, d.Code) }
 	}

@@ -47,7 +47,7 @@ func (s *Server) reach(c *exchange) (*answer, error) {
 			return nil, err
 		}
 	}
-	report, err := s.engine.Reach(c, set, o)
+	report, err := s.previewEngine(c).Reach(c, set, o)
 	if err != nil {
 		return nil, err
 	}

@@ -159,7 +159,7 @@ func (s *Server) put(c *exchange, col collection) (*answer, error) {
 		if err := conditions.check(now); err != nil {
 			return nil, err
 		}
-		return r, mayClaim(c, Editor, now, r)
+		return r, nil
 	}})
 }
 
@@ -210,10 +210,11 @@ func (s *Server) edit(c *exchange, e engine.Edit) (engine.Edited, *engine.Pendin
 	var edited engine.Edited
 	var nbCfg int
 	if e.ID.Kind == model.KindAttachment && by == s.engine {
+		e.Gate = principalOf(c)
 		edited, nbCfg, err = s.groups.edit(c, e.ID.VPC, e, bump)
 	} else {
 		var all []engine.Edited
-		all, nbCfg, err = s.editInTurn(c, by, e, bump)
+		all, nbCfg, err = s.editInTurn(c, by.WithGate(principalOf(c)), e, bump)
 		if all != nil { // what became of the edit says more
 			edited, err = all[0], nil
 		}
@@ -270,11 +271,7 @@ func (s *Server) patch(c *exchange, col collection) (*answer, error) {
 		if now == nil {
 			return nil, &engine.NotFoundError{ID: id}
 		}
-		r, err := patched(now, patch)
-		if err != nil {
-			return nil, err
-		}
-		return r, mayClaim(c, Editor, now, r)
+		return patched(now, patch)
 	}})
 }
 
@@ -332,7 +329,7 @@ func (s *Server) remove(c *exchange, col collection) (*answer, error) {
 // removeDamaged deletes a resource that isn't known, because what is stored of it
 // can't be read.
 func (s *Server) removeDamaged(c *exchange, id model.ID) (*answer, error) {
-	e, err := c.gated(s.engine)
+	e, err := c.gated(s.callerEngine(c))
 	if err != nil {
 		return nil, err
 	}

@@ -20,10 +20,11 @@ import (
 // proves who it is. Fields are separated by blanks; a line that is empty or begins
 // with # says nothing:
 //
-//	NAME ROLE PATTERN[,PATTERN...] CREDENTIAL [EXPIRES]
+//	NAME ROLE PATTERN[,PATTERN...] CREDENTIAL [EXPIRES] [offering=NAME]
 //
 // Several lines may have one name: so a token is exchanged without a pause. A
-// credential stands in one line alone. EXPIRES is a time of RFC 3339.
+// credential stands in one line alone. EXPIRES is a time of RFC 3339. The optional
+// fields may come in either order.
 type Grant struct {
 	Principal
 	// Credential is one of
@@ -43,6 +44,7 @@ const (
 	tokenBytes        = 32
 	fingerprintPrefix = "cert:sha256:"
 	commonNamePrefix  = "cert:CN="
+	offeringPrefix    = "offering="
 )
 
 // NewToken makes a bearer token, and the credential that a Grant has of it.
@@ -61,6 +63,9 @@ func (g Grant) String() string {
 	fields := []string{g.Name, string(g.Role), strings.Join(g.VPCs, ","), g.Credential}
 	if !g.Expires.IsZero() {
 		fields = append(fields, g.Expires.UTC().Format(time.RFC3339))
+	}
+	if g.Offering != "" {
+		fields = append(fields, offeringPrefix+g.Offering)
 	}
 	return strings.Join(fields, " ")
 }
@@ -93,14 +98,20 @@ func ParseGrants(file string, data []byte) ([]Grant, error) {
 }
 
 func parseGrant(fields []string) (Grant, error) {
-	if len(fields) < 4 || len(fields) > 5 {
-		return Grant{}, fmt.Errorf("%d fields (write NAME ROLE PATTERN[,PATTERN...] CREDENTIAL [EXPIRES]; `ovn-vpc token new` prints such a line)", len(fields))
+	if len(fields) < 4 || len(fields) > 6 {
+		return Grant{}, fmt.Errorf("%d fields (write NAME ROLE PATTERN[,PATTERN...] CREDENTIAL [EXPIRES] [offering=NAME]; `ovn-vpc token new` prints such a line)", len(fields))
 	}
 	g := Grant{Principal: Principal{Name: fields[0], Role: Role(fields[1]), VPCs: strings.Split(fields[2], ",")}, Credential: canonical(fields[3])}
-	if len(fields) == 5 {
-		var err error
-		if g.Expires, err = time.Parse(time.RFC3339, fields[4]); err != nil {
-			return Grant{}, errors.New("the fifth field is no time (write it as RFC 3339 has it: 2030-12-31T23:59:59Z)")
+	for i, field := range fields[4:] {
+		offering, isOffering := strings.CutPrefix(field, offeringPrefix)
+		expires, err := time.Parse(time.RFC3339, field)
+		switch {
+		case isOffering && offering != "" && g.Offering == "":
+			g.Offering = offering
+		case err == nil && g.Expires.IsZero():
+			g.Expires = expires
+		default:
+			return Grant{}, fmt.Errorf("field %d is invalid (give at most one RFC 3339 time, such as 2030-12-31T23:59:59Z, and one offering=NAME)", i+5)
 		}
 	}
 	return g, g.Check()
@@ -128,7 +139,10 @@ func (g Grant) Check() error {
 		faults = append(faults, errors.New("the name can't be used (use 1 to 63 letters, digits and . _ @ : -, a letter or digit first)"))
 	}
 	if !slices.Contains(Roles(), g.Role) {
-		faults = append(faults, errors.New("there is no such role (viewer, editor or admin)"))
+		faults = append(faults, errors.New("there is no such role (viewer, editor, operator or admin)"))
+	}
+	if g.Offering != "" && !labels().MatchString(g.Offering) {
+		faults = append(faults, errors.New("invalid offering name (use 1 to 63 lower-case letters, digits and hyphens)"))
 	}
 	pattern := regexp.MustCompile(`^[]a-z0-9*?[^-]+$`)
 	if len(g.VPCs) == 0 || slices.ContainsFunc(g.VPCs, func(p string) bool {

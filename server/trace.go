@@ -45,7 +45,7 @@ func (s *Server) trace(c *exchange) (*answer, error) {
 		return nil, newProblem(slugForbidden, "the role %s is needed in the VPC", Viewer)
 	}
 	request.Set = set
-	r, err := s.engine.Trace(c, request.TraceQuery)
+	r, err := s.previewEngine(c).Trace(c, request.TraceQuery)
 	if err != nil {
 		return nil, err
 	}

@@ -34,7 +34,7 @@ func (s *Server) verify(c *exchange) (*answer, error) {
 			return nil, err
 		}
 	}
-	report, err := s.engine.Verify(c, set, c.text("vpc"))
+	report, err := s.previewEngine(c).Verify(c, set, c.text("vpc"))
 	if err != nil {
 		return nil, err
 	}

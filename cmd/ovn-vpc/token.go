@@ -21,15 +21,19 @@ standard error, or with --append into the file; it holds the token's SHA-256 alo
 
 Each line of the file is
 
-    NAME ROLE PATTERN[,PATTERN...] CREDENTIAL [EXPIRES]
+    NAME ROLE PATTERN[,PATTERN...] CREDENTIAL [EXPIRES] [offering=NAME]
 
-A viewer reads, watches and plans; an editor changes VPCs and all that is in
-them; an admin repairs drift and applies plan files too. Patterns choose VPCs by
-their names, the last of these all:
+A viewer reads, watches and plans. An editor also changes VPCs and their
+contents. An operator also sets chassis, migratingTo, plug and interfaceID. An
+admin also repairs drift. Patterns select VPCs by name; the last one selects all:
 
     shop    shop-*    team[12]-?    *
 
-Everybody may read offerings; it takes an admin of all to change them.
+Only an admin of all VPCs may write offerings, change a VPC's offering, use
+internal plugs and apply plan files.
+
+To limit a tenant, give it an editor token with --offering: every VPC that the
+token creates gets that offering.
 
 In place of a token's SHA-256 a line may have cert:CN=NAME or cert:sha256:FINGERPRINT,
 which stands for a client certificate that the server's --client-ca has signed.
@@ -44,12 +48,13 @@ type newToken struct {
 }
 
 func (a *app) tokenCommand() *cobra.Command {
-	var name, role, file string
+	var name, role, offering, file string
 	var vpcs []string
 	var validFor time.Duration
 	cmd := &cobra.Command{
 		Use: "new", Short: "Make a bearer token", Long: tokenLong,
 		Example: `  ovn-vpc token new --name ci --role editor --vpc 'shop-*' --append tokens > ci.token
+  ovn-vpc token new --name red --role editor --vpc red --offering small
   ovn-vpc token new --name monitor --role viewer --vpc '*' --valid-for 2160h -o json`,
 		Args: a.noArgs(),
 	}
@@ -61,14 +66,19 @@ func (a *app) tokenCommand() *cobra.Command {
 	}
 	flags.Var(&choice{&role, allowed}, "role", "what it permits")
 	flags.StringArrayVar(&vpcs, "vpc", nil, "pattern of the names of VPCs in which; may be repeated")
+	flags.StringVar(&offering, "offering", "", "offering of every VPC that the token creates")
 	flags.DurationVar(&validFor, "valid-for", 0, "how long, such as 2160h; 0: for ever")
 	flags.StringVar(&file, "append", "", "file of tokens to append the line to; made if it is not there")
 	complete(cmd, "name", cobra.NoFileCompletions)
+	complete(cmd, "offering", cobra.NoFileCompletions)
 	complete(cmd, "role", cobra.FixedCompletions(allowed, cobra.ShellCompDirectiveNoFileComp))
 	complete(cmd, "vpc", a.completeVPCs)
 	a.outputFlag(cmd, outputText, outputJSON)
 	cmd.RunE = a.action(func(context.Context, *cobra.Command, []string) error {
-		grant := server.Grant{Principal: server.Principal{Name: name, Role: server.Role(role), VPCs: vpcs}}
+		grant := server.Grant{Principal: server.Principal{Name: name, Role: server.Role(role), VPCs: vpcs, Offering: offering}}
+		if flags.Changed("offering") && offering == "" {
+			return usagef("--offering is empty: name an offering, or omit the flag for a token without limits")
+		}
 		if validFor < 0 {
 			return usagef("--valid-for %s: give more than 0, such as 2160h", validFor)
 		}
@@ -81,7 +91,7 @@ func (a *app) tokenCommand() *cobra.Command {
 		}
 		grant.Credential = credential
 		if err := grant.Check(); err != nil {
-			return usagef("--name, --role, --vpc: %w", err)
+			return usagef("--name, --role, --vpc, --offering: %w", err)
 		}
 		return a.handOut(newToken{token, grant.String()}, file)
 	})

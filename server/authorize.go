@@ -1,0 +1,189 @@
+package server
+
+import (
+	"cmp"
+	"fmt"
+	"reflect"
+	"strings"
+
+	"github.com/ovn-vpc/ovn-vpc/engine"
+	"github.com/ovn-vpc/ovn-vpc/model"
+)
+
+// requirement is a role that one part of a change needs.
+type requirement struct {
+	field  string
+	action string // subject of the error message, such as "changing this field"
+	role   Role
+	vpc    string // where the role is needed; "" for all VPCs
+	fix    string // an alternative to obtaining the role, if there is one
+}
+
+// Authorize returns an error for each part of a change that the principal may not make.
+// It implements engine.Gate and depends on nothing but its receiver and arguments.
+// docs/security.md explains the rules.
+func (p Principal) Authorize(before, after *model.Resource) model.Diagnostics {
+	r := cmp.Or(after, before)
+	needs := []requirement{{action: "changing this resource", role: Editor, vpc: r.Scope()}}
+	switch r.Kind {
+	case model.KindVPCOffering:
+		needs[0].role = Admin
+	case model.KindVPC:
+		needs = append(needs, offeringRequirements(p.Offering, before, after)...)
+	case model.KindAttachment:
+		needs = append(needs, nameRequirements(Operator, before, after)...)
+		if hasInternalPlug(before) || hasInternalPlug(after) {
+			needs = append(needs, requirement{field: "spec.plug.type", role: Admin,
+				action: "creating, changing or deleting an attachment with an internal plug, also through its tier or VPC,"})
+		}
+	}
+	return p.checkRequirements(r, append(needs, operatorRequirements(before, after)...))
+}
+
+// Default gives the principal's offering to a VPC that names none. It never changes the
+// offering of an existing VPC. It implements engine.Gate.
+func (p Principal) Default(before, after *model.Resource) *model.Resource {
+	if after.Kind != model.KindVPC {
+		return after
+	}
+	r, spec := *after, specOf[model.VPCSpec](after)
+	if before == nil || specOf[model.VPCSpec](before).Offering == p.Offering {
+		spec.Offering = cmp.Or(spec.Offering, p.Offering)
+	}
+	r.Spec = &spec
+	return &r
+}
+
+// checkRequirements returns an error for each requirement that the principal does not meet.
+func (p Principal) checkRequirements(r *model.Resource, needs []requirement) model.Diagnostics {
+	var denied model.Diagnostics
+	for _, n := range needs {
+		if p.may(n.role, n.vpc) {
+			continue
+		}
+		scope := "all VPCs"
+		if n.vpc != "" {
+			scope = fmt.Sprintf("VPC %q", n.vpc)
+		}
+		problem := fmt.Sprintf("%s needs the role %s in %s", n.action, n.role, scope)
+		denied = append(denied, r.Fault(n.field, problem, cmp.Or(n.fix, "use a credential with that role")).Coded(model.CodeForbidden))
+	}
+	return denied
+}
+
+// operatorRequirements covers the fields that reach a hypervisor or a shared namespace.
+// Deletion counts as a change: deleting and recreating a resource would remove the field.
+func operatorRequirements(before, after *model.Resource) []requirement {
+	r, action := after, "setting, changing or removing this field"
+	if after == nil {
+		r, action = before, "deleting a resource with this field"
+	}
+	var needs []requirement
+	restrict := func(field string, changed bool) {
+		if changed {
+			needs = append(needs, requirement{field: field, action: action, role: Operator, vpc: r.Scope()})
+		}
+	}
+	switch r.Kind {
+	case model.KindVPC:
+		restrict("spec.chassis", specOf[model.VPCSpec](before).Chassis != specOf[model.VPCSpec](after).Chassis)
+	case model.KindAttachment:
+		old, next := specOf[model.AttachmentSpec](before), specOf[model.AttachmentSpec](after)
+		defaultID := r.Metadata.VPC + "/" + r.Metadata.Name
+		restrict("spec.chassis", old.Chassis != next.Chassis)
+		restrict("spec.migratingTo", old.MigratingTo != next.MigratingTo)
+		restrict("spec.interfaceID", cmp.Or(old.InterfaceID, defaultID) != cmp.Or(next.InterfaceID, defaultID))
+		restrict("spec.plug", !reflect.DeepEqual(old.Plug, next.Plug))
+	}
+	return needs
+}
+
+// offeringRequirements covers a VPC's offering. granted is the offering that the caller's
+// credential names, if any.
+func offeringRequirements(granted string, before, after *model.Resource) []requirement {
+	old, next := specOf[model.VPCSpec](before).Offering, specOf[model.VPCSpec](after).Offering
+	n := requirement{field: "spec.offering", role: Admin}
+	switch {
+	case before != nil && after != nil && old != next:
+		n.action, n.fix = "changing or removing the offering", fmt.Sprintf("keep it set to %q", old)
+		return []requirement{n}
+	case before == nil && next != granted:
+		n.action, n.fix = "choosing an offering that the credential does not name", "omit the field"
+	case after == nil && old != "" && old != granted: // the VPC could be recreated with other limits
+		n.action = "deleting a VPC with an offering that the credential does not name"
+	default:
+		return nil
+	}
+	if granted == "" { // orchestrators create and delete VPCs of any offering
+		n.role, n.vpc = Operator, cmp.Or(after, before).Scope()
+	}
+	return []requirement{n}
+}
+
+// nameRequirements covers the names that attachments of another VPC get by default: the
+// interface ID VPC/NAME and the network namespace VPC.NAME. Taking such a name would
+// capture or block a guest of that VPC, so it needs the role there.
+func nameRequirements(role Role, before, after *model.Resource) []requirement {
+	var needs []requirement
+	restrict := func(field, separator, old, next string) {
+		vpc, _, found := strings.Cut(next, separator)
+		if found && next != old && vpc != after.Scope() && labels().MatchString(vpc) {
+			needs = append(needs, requirement{field: field, role: role, vpc: vpc, fix: "choose another name",
+				action: fmt.Sprintf("using %q, which has the form of another VPC's default name,", next)})
+		}
+	}
+	old, next := specOf[model.AttachmentSpec](before), specOf[model.AttachmentSpec](after)
+	restrict("spec.interfaceID", "/", old.InterfaceID, next.InterfaceID)
+	restrict("spec.plug.name", ".", namespaceName(old.Plug), namespaceName(next.Plug))
+	return needs
+}
+
+func namespaceName(plug *model.PlugSpec) string {
+	if plug == nil || plug.Type != model.PlugNetns {
+		return ""
+	}
+	return plug.Name
+}
+
+func hasInternalPlug(r *model.Resource) bool {
+	plug := specOf[model.AttachmentSpec](r).Plug
+	return plug != nil && plug.Type == model.PlugInternal
+}
+
+// specOf returns a copy of r's spec, or the zero spec if r is nil or of another kind.
+func specOf[S any](r *model.Resource) (zero S) {
+	if r != nil {
+		if spec, ok := any(r.Spec).(*S); ok {
+			return *spec
+		}
+	}
+	return zero
+}
+
+// previewGate is the gate of requests that analyze documents without applying them.
+type previewGate struct{ Principal }
+
+// Authorize only prevents probing for the names in use in other VPCs.
+func (g previewGate) Authorize(before, after *model.Resource) model.Diagnostics {
+	return g.checkRequirements(after, nameRequirements(Viewer, before, after))
+}
+
+// previewEngine returns the engine for requests that analyze documents.
+func (s *Server) previewEngine(c *exchange) *engine.Engine {
+	return s.engine.WithGate(previewGate{principalOf(c)})
+}
+
+// planEngine returns the engine for plans. A plan fails if the caller could not apply it,
+// except that viewers, who can apply nothing, may plan on behalf of others.
+func (s *Server) planEngine(c *exchange) *engine.Engine {
+	if p := principalOf(c); p.Role == Viewer {
+		return s.callerEngine(c).WithGate(previewGate{p})
+	}
+	return s.callerEngine(c)
+}
+
+// callerEngine returns the engine for writes, with the caller's permissions and the
+// manager that the query names.
+func (s *Server) callerEngine(c *exchange) *engine.Engine {
+	return s.engine.WithGate(principalOf(c)).As(cmp.Or(c.text("manager"), s.engine.Manager))
+}

@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// markerPort is the UDP port, source and destination, of markers: packets
+	// markerPort is the UDP destination port of markers: packets
 	// that every list lets through. One that arrives after a probe tells that
 	// the probe would have arrived by then.
 	markerPort = 4444
@@ -172,8 +172,9 @@ func all(lab.Frame) bool { return true }
 // marker sends a marker and waits for it; one that is lost is sent again.
 func (w *wire) marker(t *testing.T, from, to *guest) {
 	t.Helper()
-	at := func(g *guest) netip.AddrPort { return netip.AddrPortFrom(g.v4, markerPort) }
-	marker := from.to(to, lab.UDP(at(from), at(to), w.token()))
+	// Each marker is a new connection. The userspace datapath of Open vSwitch 3.1
+	// aborts in conn_update_state if a packet matches one that has just expired.
+	marker := w.udp(from, to, ipv4, markerPort)
 	capture, err := to.Capture(incoming(same(marker)))
 	require.NoError(t, err)
 	for tries := 0; ; tries++ {

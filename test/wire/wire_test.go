@@ -56,5 +56,9 @@ func TestWire(t *testing.T) {
 	} {
 		t.Run(point.name, point.test)
 		require.Empty(t, w.emergencies(t), "a process of a hypervisor has ended")
+		// A later subtest must not hit an expired connection: see marker.
+		for _, h := range w.lab.Hypervisors {
+			w.appctl(t, h, "dpctl/flush-conntrack")
+		}
 	}
 }

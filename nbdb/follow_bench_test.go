@@ -11,6 +11,8 @@ import (
 	ovsclient "github.com/ovn-kubernetes/libovsdb/client"
 	"github.com/ovn-kubernetes/libovsdb/model"
 	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 )
 
 // fill fills a switch with ports such as attachments have.
@@ -41,6 +43,7 @@ func wantedPorts() Query {
 }
 
 func TestFollowManyPorts(t *testing.T) {
+	testflag.LongOnly(t)
 	s := startServer(t, packagedSchema)
 	c := s.dial()
 	fill(t, c, 20000)

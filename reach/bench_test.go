@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/reach"
 	"github.com/ovn-vpc/ovn-vpc/traffic"
@@ -73,6 +74,7 @@ func reachLarge(t require.TestingT, resources []*model.Resource) *reach.Result {
 
 // It ends, and says something of each tier.
 func TestLarge(t *testing.T) {
+	testflag.LongOnly(t)
 	r := reachLarge(t, large(1))
 	require.Greater(t, len(r.Paths), manyTiers)
 	require.NotEmpty(t, r.Table())

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/reach"
 	"github.com/ovn-vpc/ovn-vpc/traffic"
@@ -252,7 +253,7 @@ func TestJudgeAgainstBruteForce(t *testing.T) {
 }
 
 func TestDiffAgainstBruteForce(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	testflag.Check(t, 30, 100, func(t *rapid.T) {
 		before, after := genSmall(t), genSmall(t)
 		if rapid.Bool().Draw(t, "one list alone") {
 			after.lists = map[string]*model.ACLSpec{"a": before.lists["a"], "b": after.lists["b"]}

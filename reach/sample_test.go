@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/reach"
 	"github.com/ovn-vpc/ovn-vpc/traffic"
@@ -33,7 +34,7 @@ func samples(p *reach.Policy, from, to string, wanted traffic.Set, free bool, li
 // whatever becomes of some packet becomes of some sample, too.
 func TestSamplesAgainstBruteForce(t *testing.T) {
 	wanted := traffic.All().Minus(traffic.Ports(traffic.TCP, 3, 4))
-	rapid.Check(t, func(t *rapid.T) {
+	testflag.Check(t, 30, 100, func(t *rapid.T) {
 		s := genSmall(t)
 		free := rapid.Bool().Draw(t, "free")
 		p := s.policy(t, attachments()...)

@@ -126,14 +126,14 @@ func microflow(p Packet) string {
 }
 
 const (
-	defaultCases    = 60 // random matches to try on a real OVN
+	longCases       = 60 // random matches to try on a real OVN
 	packetsPerMatch = 12 // random packets to try on each match
 )
 
 func TestOVNAgrees(t *testing.T) {
 	tr := newTracer(t)
 	var texts []string
-	for i := range testflag.Cases(defaultCases, 2*defaultCases) {
+	for i := range testflag.Cases(longCases/2, longCases) {
 		texts = append(texts, Render(exprs(3, switchPort(i, "a"), switchPort(i, "b"), "nosuch").Example(int(testflag.Seed())+i)))
 	}
 	tr.load(texts)
@@ -210,7 +210,7 @@ func TestOVNTakesWhatParseTakes(t *testing.T) {
 		return s
 	})
 	var texts []string
-	refused, cases := 0, testflag.Cases(defaultCases, 2*defaultCases)
+	refused, cases := 0, testflag.Cases(longCases/2, longCases)
 	for i := 0; len(texts) < cases && i < 100*cases; i++ {
 		s := damaged.Example(int(testflag.Seed()) + i)
 		if _, err := Parse(s); err != nil {

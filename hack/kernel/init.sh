@@ -34,6 +34,10 @@ stty -onlcr
 echo -1 >/new/proc/sys/kernel/sched_rt_runtime_us
 chroot /new chrt --fifo --pid 2 "$(grep -ls ksoftirqd /new/proc/[0-9]*/comm | cut -d / -f 4)"
 
+# Open vSwitch 3.1 counts no CPUs in the first 10 seconds after boot. If it
+# starts that early, it never handles an upcall.
+until [ "$(cut -d . -f 1 /new/proc/uptime)" -ge 10 ]; do sleep 1; done
+
 export OVN_VPC_TEST_DATAPATH=kernel PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/root GOGC=400 pattern
 exec switch_root /new /bin/sh -c '
 	modprobe -C /dev/null -a openvswitch vport-vxlan vport-geneve nf_conntrack_netlink veth macvlan &&

@@ -50,7 +50,7 @@ func (w *wire) flows(t *testing.T) {
 	w.apply(t, open.String())
 	_, err := h.Vsctl(t.Context(), plug...)
 	require.NoError(t, err)
-	_, err = w.lab.Sandbox().NBCtl(t.Context(), "--timeout=60", "wait-until", "Logical_Switch_Port", "many/a9-19", "up=true")
+	_, err = w.lab.Sandbox().NBCtl(t.Context(), "--timeout=120", "wait-until", "Logical_Switch_Port", "many/a9-19", "up=true")
 	require.NoError(t, err)
 	require.NoError(t, w.lab.WaitHV(t.Context()))
 	allowed := w.flowCounts(t)

@@ -43,6 +43,7 @@ kernel=${kernel@Q}
 source=${PWD@Q}
 ovn_root=${ovn_root@Q}
 pattern=${pattern@Q}
+export OVN_VPC_TEST_SEED=${OVN_VPC_TEST_SEED:-} OVN_VPC_TEST_LONG=${OVN_VPC_TEST_LONG:-}
 END
 (cd "$initramfs" && find . | cpio --quiet -o -H newc) >"$work/initrd"
 

@@ -10,7 +10,7 @@ OVN_VPC_CACHE ?= $(HOME)/.cache/ovn-vpc
 export OVN_VPC_CACHE
 
 # Tests with hypervisors in network namespaces: for root alone.
-WIRE := ^$(MODULE)/(lab|test/(wire|scene|agent|faults/nb).*)$$
+WIRE := ^$(MODULE)/(lab|test/(wire|scene|agent|limits|faults/nb).*)$$
 # Other OVN versions, by Debian's names: 25.03 and 26.03.
 SUITES := trixie sid
 # The tests whose OVN comes from lab/labtest run on every version.
@@ -18,7 +18,7 @@ COMPAT = $$(go list -test -f '{{.ImportPath}} {{join .Deps " "}} ' ./... | \
 	awk '$$1 ~ /\.test$$/ && index($$0, " $(MODULE)/lab/labtest ") {sub(/\.test$$/, "", $$1); print $$1}')
 
 # The packages that depend most on the OVN version.
-COMPAT_SHORT := ./test/wire ./test/agent ./test/pipeline ./translate/... ./nbdb ./trace ./examples
+COMPAT_SHORT := ./test/wire ./test/agent ./test/limits ./test/pipeline ./translate/... ./nbdb ./trace ./examples
 # The packages with concurrent code.
 RACE := ./engine ./server ./nbdb ./client ./agent ./test/server
 # These packages mostly wait. They start first, so that the others run meanwhile.

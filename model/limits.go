@@ -10,7 +10,8 @@ import (
 // databases and the hypervisors, so nothing that reaches them is unbounded.
 const (
 	MaxLabels           = 64   // per resource
-	MaxVPCPrefixes      = 256  // per VPC
+	MaxVPCPrefixes      = 64   // per VPC
+	MaxVPCTierPrefixes  = 2000 // of all tiers of a VPC together
 	MaxTiers            = 1000 // per VPC
 	MaxACLs             = 1000 // per VPC
 	MaxExpectations     = 1000 // per VPC
@@ -77,6 +78,14 @@ func prefixCounts(tiers []*Resource) map[string]int {
 	return counts
 }
 
+func totalPrefixes(tiers []*Resource) int {
+	total := 0
+	for _, tier := range tiers {
+		total += len(tier.Spec.(*TierSpec).CIDRs)
+	}
+	return total
+}
+
 // lastFromInput returns the last resource that comes from the input, or nil.
 func lastFromInput(lists ...[]*Resource) *Resource {
 	for _, r := range slices.Backward(slices.Concat(lists...)) {
@@ -89,15 +98,16 @@ func lastFromInput(lists ...[]*Resource) *Resource {
 
 // checkVPCSize checks the limits that span the resources of one VPC.
 func (c *crossChecker) checkVPCSize(m *members) {
-	checkCount := func(resources []*Resource, limit int, what string) {
-		if last := lastFromInput(resources); last != nil && len(resources) > limit {
-			c.fault(spot{last, "metadata.name"}, CodeLimit, fmt.Sprintf("the VPC would have %d %s", len(resources), what),
+	checkCount := func(resources []*Resource, count, limit int, what string) {
+		if last := lastFromInput(resources); last != nil && count > limit {
+			c.fault(spot{last, "metadata.name"}, CodeLimit, fmt.Sprintf("the VPC would have %d %s", count, what),
 				fmt.Sprintf("use at most %d", limit))
 		}
 	}
-	checkCount(m.tiers, MaxTiers, "tiers")
-	checkCount(m.acls, MaxACLs, "ACLs")
-	checkCount(m.expectations, MaxExpectations, "expectations")
+	checkCount(m.tiers, len(m.tiers), MaxTiers, "tiers")
+	checkCount(m.tiers, totalPrefixes(m.tiers), MaxVPCTierPrefixes, "tier prefixes")
+	checkCount(m.acls, len(m.acls), MaxACLs, "ACLs")
+	checkCount(m.expectations, len(m.expectations), MaxExpectations, "expectations")
 	c.found = append(c.found, CheckMatchLimits(m.tiers, m.acls)...)
 }
 
@@ -114,9 +124,13 @@ func CheckMatchLimits(tiers, acls []*Resource) Diagnostics {
 		users[tier.Spec.(*TierSpec).ACL]++
 	}
 	var found Diagnostics
-	total := 0
+	total, gateways := 0, totalPrefixes(tiers)
 	for _, acl := range acls {
-		for i, rule := range acl.Spec.(*ACLSpec).Rules {
+		spec := acl.Spec.(*ACLSpec)
+		if spec.Stateless { // its tiers have a built-in rule that names every gateway
+			total += gateways * users[acl.Metadata.Name]
+		}
+		for i, rule := range spec.Rules {
 			prefixes, ports := rule.prefixCount(tierPrefixes), rule.portCount()
 			if prefixes*ports <= MaxRuleMatches {
 				total += prefixes * ports * max(users[acl.Metadata.Name], 1)

@@ -60,6 +60,8 @@ func costlyLimits() []limit {
 		{"rules", model.MaxRules, "of a direction"},
 		{"vpcMatches", model.MaxVPCMatches, "the limit is 100000 "},
 		{"tiers", model.MaxTiers, "tiers (use at most"},
+		{"tierPrefixes", model.MaxVPCTierPrefixes, "tier prefixes (use at most"},
+		{"statelessTiers", 315, "the limit is 100000 "}, // 315 x 317 gateways
 		{"acls", model.MaxACLs, "ACLs (use at most"},
 		{"expectations", model.MaxExpectations, "expectations (use at most"},
 	}
@@ -125,6 +127,13 @@ func (s sizes) load() (*model.Set, model.Diagnostics) {
 	for i := 2; i < s["tiers"]; i++ {
 		add("Tier", fmt.Sprint("t", i), "cidrs: ['fd00:3:%x::/64']", i)
 	}
+	for i := 2; i < s["tierPrefixes"]; i += 16 {
+		add("Tier", fmt.Sprint("t", i), "cidrs: [%s]", repeat(min(16, s["tierPrefixes"]-i), fmt.Sprintf("'fd00:3:%x:%%x::/64'", i)))
+	}
+	for i := range s["statelessTiers"] {
+		add("ACL", fmt.Sprint("a", i), "stateless: true")
+		add("Tier", fmt.Sprint("t", i), "cidrs: ['fd00:3:%[1]x::/64'], acl: a%[1]d", i)
+	}
 	for i := 1; i < s["acls"]; i++ {
 		add("ACL", fmt.Sprint("a", i), "")
 	}
@@ -174,6 +183,9 @@ func requireOVNHandles(t *testing.T, s sizes) {
 	defer cancel()
 	l := labtest.NewTestLab(t, lab.Options{Hypervisors: 1, Encap: "vxlan"})
 	hypervisor := l.Hypervisors[0]
+	// A busy southbound database would otherwise be disconnected again and again.
+	_, err := hypervisor.Vsctl(ctx, "set", "Open_vSwitch", ".", "external_ids:ovn-remote-probe-interval=180000")
+	require.NoError(t, err)
 	client, server := plug(t, hypervisor, set, "client"), plug(t, hypervisor, set, "server")
 	const allowedPort, rejectedPort = 80, 1001
 	for _, port := range []uint16{allowedPort, rejectedPort} {

@@ -259,6 +259,8 @@ func (c *crossChecker) quota(vpc, offering *Resource, q quota) {
 	switch {
 	case c.narrowed(offering, q):
 		at, code = spot{offering, q.field}, CodeInUse
+	case q.kind == KindACL && used <= c.previousRuleUsage(vpc):
+		return // a VPC that is already over its quota must be able to remove rules
 	case last != nil && last.Kind == KindACL:
 		at = spot{last, "spec.rules"}
 	case last != nil && q.kind == KindACL:
@@ -297,13 +299,36 @@ func (c *crossChecker) usage(vpc string, kind Kind) (used int, last *Resource) {
 	case KindAttachment:
 		return len(m.attachments) + c.others(vpc), lastFromInput(m.attachments)
 	}
-	tierPrefixes := prefixCounts(m.tiers)
-	for _, acl := range m.acls {
+	return ruleUsage(m.tiers, m.acls), lastFromInput(m.tiers, m.acls)
+}
+
+// ruleUsage returns how much of the rule quota the ACLs use.
+func ruleUsage(tiers, acls []*Resource) int {
+	used, tierPrefixes := 0, prefixCounts(tiers)
+	for _, acl := range acls {
 		for _, rule := range acl.Spec.(*ACLSpec).Rules {
 			used += rule.prefixCount(tierPrefixes)
 		}
 	}
-	return used, lastFromInput(m.tiers, m.acls)
+	return used
+}
+
+// previousRuleUsage returns the stored ruleUsage of a VPC, or 0 if the VPC is
+// new or changes its offering.
+func (c *crossChecker) previousRuleUsage(vpc *Resource) int {
+	if old := c.before(vpc.ID()); old == nil || old.Spec.(*VPCSpec).Offering != vpc.Spec.(*VPCSpec).Offering {
+		return 0
+	}
+	stored := func(resources []*Resource) (previous []*Resource) {
+		for _, r := range resources {
+			if old := c.before(r.ID()); old != nil {
+				previous = append(previous, old)
+			}
+		}
+		return previous
+	}
+	m := c.state.vpcs[vpc.Metadata.Name]
+	return ruleUsage(stored(m.tiers), stored(m.acls))
 }
 
 // keepsTiers reports stored tiers that the VPC's prefixes no longer cover.

@@ -3,6 +3,7 @@ package model
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 )
 
 // IPv6Mode selects how the guests of a tier get their IPv6 address.
@@ -52,12 +53,16 @@ func (c *crossChecker) checkSLAACAddress(r *Resource, spec *AttachmentSpec, tier
 	if !ok || !sound(r, "spec.mac") || !sound(tier, "spec.cidrs") {
 		return
 	}
+	if fromInput(tier) && !fromInput(r) && !slices.ContainsFunc(spec.Addresses, netip.Addr.Is6) {
+		c.fault(spot{tier, "spec.dhcp.ipv6Mode"}, CodeInUse, fmt.Sprintf("%s has no IPv6 address, but would form %s with SLAAC", r.ID(), formed),
+			"apply the attachment together with the tier")
+	}
 	for i, addr := range spec.Addresses {
 		if addr.Is6() && addr != formed {
 			c.blame(
 				spot{r, index("spec.addresses", i)}, "", fmt.Sprintf("%s uses SLAAC: a guest with MAC %s forms %s, not %s", tier.ID(), spec.MAC, formed, addr),
 				spot{tier, "spec.dhcp.ipv6Mode"}, CodeInUse, fmt.Sprintf("%s has %s, but would form %s with SLAAC", r.ID(), addr, formed),
-				"apply the attachment without an IPv6 address together with the tier, or use ipv6Mode dhcpv6")
+				"remove the IPv6 address from the attachment's spec.addresses in the same change, or use ipv6Mode dhcpv6")
 		}
 	}
 }

@@ -20,7 +20,7 @@ COMPAT = $$(go list -test -f '{{.ImportPath}} {{join .Deps " "}} ' ./... | \
 # The packages that depend most on the OVN version.
 COMPAT_SHORT := ./test/wire ./test/agent ./test/limits ./test/pipeline ./translate/... ./nbdb ./trace ./examples
 # The packages with concurrent code.
-RACE := ./engine ./server ./nbdb ./client ./agent ./test/server
+RACE := ./engine ./server ./nbdb ./client ./agent ./test/agent ./test/server
 # These packages mostly wait. They start first, so that the others run meanwhile.
 SLOW := ./test/faults/nb ./test/wire ./test/agent
 
@@ -52,7 +52,7 @@ setup-compat: ## setup, and unpack OVN 25.03 and 26.03 into OVN_VPC_CACHE (root)
 build: ## build bin/ovn-vpc
 	go build -o bin/ovn-vpc ./cmd/ovn-vpc
 
-bin/gotestsum:
+bin/gotestsum: Makefile
 	GOBIN='$(CURDIR)/bin' go install $(GOTESTSUM)
 
 .PHONY: demo

@@ -40,10 +40,10 @@ func reserveAddress(kind string, a netip.Addr) reservation {
 	return reservation{netip.PrefixFrom(a, a.BitLen()), kind + " " + a.String()}
 }
 
-// admit returns an error if the wanted plug is not acceptable on this host. An
+// enforceHostPolicy returns an error if the wanted plug is not acceptable on this host. An
 // existing interface keeps its settings, unless they are rejected too: then it
 // is removed, and the next pass reports the reason.
-func (t *task) admit(ctx context.Context, release func()) (removed bool, err error) {
+func (t *task) enforceHostPolicy(ctx context.Context, release func()) (removed bool, err error) {
 	if t.want == nil || t.want.err != nil {
 		return false, nil
 	}

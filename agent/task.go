@@ -63,7 +63,7 @@ func (t *task) run(ctx context.Context, release func()) (changed bool, err error
 }
 
 func (t *task) reconcile(ctx context.Context, release func()) (changed bool, err error) {
-	if removed, err := t.admit(ctx, release); removed || err != nil {
+	if removed, err := t.enforceHostPolicy(ctx, release); removed || err != nil {
 		return removed, err
 	}
 	switch {

@@ -14,7 +14,9 @@
 set -euo pipefail
 export LC_ALL=C DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1
 
-packages=(ovn-central ovn-host openvswitch-switch iproute2 iputils-ping tcpdump ethtool curl isc-dhcp-client busybox)
+packages=(ovn-central ovn-host openvswitch-switch iproute2 iputils-ping tcpdump ethtool curl isc-dhcp-client)
+# busybox-static works too, and conflicts with busybox.
+command -v busybox >/dev/null || packages+=(busybox)
 suites=(trixie sid)
 # `compat SUITE...` unpacks only the given suites.
 if [ "${1:-}" = compat ] && [ $# -gt 1 ]; then suites=("${@:2}"); fi

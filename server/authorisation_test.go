@@ -223,6 +223,8 @@ func TestOthersVPCsDoNotShow(t *testing.T) {
 		for _, path := range []string{"/v1/apply", "/v1/plan", "/v1/reach"} {
 			f.call("POST", path, `{"apiVersion": "ovn-vpc/v1", "kind": "Attachment", "metadata": {"name": "vm", "vpc": "mine"}, `+claim[1:], mine...).problem(403, "forbidden")
 		}
+		validated := f.call("POST", "/v1/validate", `{"apiVersion": "ovn-vpc/v1", "kind": "Attachment", "metadata": {"name": "vm", "vpc": "mine"}, `+claim[1:], mine...)
+		require.NotContains(t, validated.is(200).text, "interfaceID", "validation must not reveal whether the ID exists")
 	}
 	f.call("PUT", "/v1/vpcs/mine/attachments/vm", `{"spec": {"tier": "web", "interfaceID": "mine/other"}}`, mine...).is(201)
 	f.call("PATCH", "/v1/vpcs/mine/attachments/vm", `{"spec": {"interfaceID": "theirs/absent"}}`, mine...).problem(403, "forbidden")

@@ -42,6 +42,7 @@ func fieldLimits() []limit {
 		{"reserved", model.MaxReserved, "spec.reserved: has"},
 		{"addresses", model.MaxAddresses, "spec.addresses: has"},
 		{"allowedAddresses", model.MaxAllowedAddresses, "spec.allowedAddresses: has"},
+		{"allowedMACs", model.MaxAllowedMACs, "different MACs"},
 		{"interfaceID", 255, "is not an interface ID"},
 		{"chassis", 255, "is not a chassis name"},
 		{"description", 255, "description: has"},
@@ -116,9 +117,10 @@ func (s sizes) load() (*model.Set, model.Diagnostics) {
 	add("Tier", "front", "cidrs: ['fd00:1::/64'], acl: default-allow")
 	add("Tier", "back", "cidrs: ['fd00:2::/64'], acl: rules, reserved: [%s]", repeat(s["reserved"], "'fd00:2::%[1]x:0-fd00:2::%[1]x:ff'"))
 	add("Attachment", "client", "tier: front, mac: '02:00:00:00:00:01', addresses: ['fd00:1::2']")
+	allowed := repeat(s["allowedAddresses"]-s["allowedMACs"], "'2001:db8:%x::/48'") + repeat(s["allowedMACs"], "'0200.0001.%04[1]x fd00:2::1:%[1]x'")
 	const punctuation = "^a$b@c/*d//e%s#!&|<=>[]?~:"
 	add("Attachment", "server", "tier: back, mac: '02:00:00:00:00:02', addresses: ['fd00:2::2', %s], allowedAddresses: [%s], interfaceID: %q",
-		repeat(s["addresses"]-1, "'fd00:2::%x'"), repeat(s["allowedAddresses"], "'2001:db8:%x::/48'"), pad(punctuation, s["interfaceID"]))
+		repeat(s["addresses"]-1, "'fd00:2::%x'"), allowed, pad(punctuation, s["interfaceID"]))
 	add("Attachment", "remote", "tier: back, chassis: %s, migratingTo: %s, plug: {type: netns, postCreateExec: [%s]}",
 		pad("a", s["chassis"]), pad("b", s["chassis"]), pad("/hook", s["hook"]))
 	if n := s["trafficPorts"]; n > 0 {
@@ -170,7 +172,7 @@ func TestOVNHandlesFieldsAtTheirLimits(t *testing.T) {
 func TestOVNHandlesLargestVPCs(t *testing.T) {
 	testflag.LongOnly(t)
 	for _, l := range costlyLimits() {
-		t.Run(l.name, func(t *testing.T) { requireOVNHandles(t, sizes{l.name: l.maximum}) })
+		t.Run(l.name, func(t *testing.T) { requireOVNHandles(t, sizes{l.name: l.maximum, "vpcPrefixes": model.MaxVPCPrefixes}) })
 	}
 }
 

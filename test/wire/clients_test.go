@@ -93,7 +93,11 @@ func (g bareGuest) dhclient(t *testing.T, args ...string) map[string]string {
 	config, leases := filepath.Join(dir, "config"), filepath.Join(dir, "leases")
 	require.NoError(t, os.WriteFile(config, []byte(dhclientConfig), 0o644))
 	require.NoError(t, os.WriteFile(leases, nil, 0o644))
-	return g.runClient(t, "dhclient", append(args, "-d", "--no-pid", "-cf", config, "-lf", leases, "eth0", "-sf")...)
+	// Debian's AppArmor profile for the installed path allows only the system's
+	// own script and lease files, which a test must not touch. Run a private copy.
+	out, err := g.Exec(t.Context(), "sh", "-ec", `cp "$(command -v dhclient)" "$0"`, dir)
+	require.NoError(t, err, out)
+	return g.runClient(t, filepath.Join(dir, "dhclient"), append(args, "-d", "--no-pid", "-cf", config, "-lf", leases, "eth0", "-sf")...)
 }
 
 func (g bareGuest) udhcpc(t *testing.T, args ...string) map[string]string {

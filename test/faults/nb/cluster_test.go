@@ -49,7 +49,7 @@ func leader(ctx context.Context, t *testing.T, c *lab.Cluster) string {
 
 // In a cluster whose leader is killed, stopped or cut off again and again nothing
 // that was acknowledged is lost, and the servers go on as soon as it does. As long
-// as it has no majority they say so.
+// as it has no majority they say so. Outside long mode the leader is only killed, once.
 func TestCluster(t *testing.T) {
 	t.Parallel() // it waits most of the time
 	c := labtest.NewTestCluster(t, lab.SandboxOptions{NoNorthd: true})

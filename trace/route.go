@@ -97,8 +97,18 @@ func (w *walk) expired(in *gateway, p match.Packet, tracked *port) Outcome {
 	reply.Proto, reply.ICMPType, reply.ICMPCode = protoICMP, 11, 0
 	if p.Src.Is6() {
 		reply.Proto, reply.ICMPType = protoICMPv6, 3
+		return w.reply(in, reply, tracked)
 	}
-	return w.reply(in, reply, tracked)
+	// The IPv4 error is not routed: it returns to the sender's MAC.
+	reply.EthSrc, reply.EthDst, reply.TTL = in.mac, p.EthSrc, 254
+	if in.peer != nil {
+		for _, to := range in.peer.sw.ports {
+			if to.hasMAC(reply.EthDst) {
+				return w.deliverReply(in, to, reply, tracked)
+			}
+		}
+	}
+	return w.drop("its TTL has run out")
 }
 
 // answer is what the router says to a packet for one of its own addresses: to
@@ -148,10 +158,15 @@ func (w *walk) reply(in *gateway, p match.Packet, tracked *port) Outcome {
 	if to == nil {
 		return w.drop("nobody has the address that the router answers to")
 	}
+	p.EthDst = to.macOf(p.Dst)
+	return w.deliverReply(out, to, p, tracked)
+}
+
+// deliverReply passes a packet that the router generated to a guest.
+func (w *walk) deliverReply(out *gateway, to *port, p match.Packet, tracked *port) Outcome {
 	if tracked == to {
 		return Answered
 	}
-	p.EthDst = to.macOf(p.Dst)
 	outcome := w.fromRouter(out, to, p)
 	w.verdict.Ports = nil
 	if outcome == Delivered {

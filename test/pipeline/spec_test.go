@@ -174,9 +174,6 @@ func (s *specs) routersOwn(p probe, tier *model.TierSpec, list *model.ACLSpec) (
 	if p.Frag || mine && isLinkLocal(p.Dst) && !isLinkLocal(p.Src) || s.hostOf(p.Src) == "" || expired && p.v6() && !within(tier.CIDRs, p.Src) {
 		return dropped, true
 	}
-	if s.tiers[s.tierOf(p.Src)] != tier {
-		return dropped, true // the router does not reply into another tier
-	}
 	// Bound to one chassis, the router answers nothing but ping.
 	ping := p.v4() && p.Proto == 1 && p.Type == 8 || p.v6() && p.Proto == 58 && p.Type == 128
 	if mine && s.central && !(ping && p.Code == 0) {

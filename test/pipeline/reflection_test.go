@@ -1,0 +1,47 @@
+package pipeline_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/engine"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/trace"
+)
+
+// The random probes never combine a forged source with a reply by the router.
+func TestRouterDoesNotReplyIntoAnotherTier(t *testing.T) {
+	o := newOVN(t)
+	spec, err := text(append(fixed(), resource("Attachment", "v", "rogue",
+		document{"tier": "b", "addresses": []string{"10.0.2.9", "fd00:0:0:2::9"}, "portSecurity": false})))
+	require.NoError(t, err)
+	set, found := model.Load(model.Input{Name: "reflection", Data: spec})
+	require.False(t, found.HasErrors(), found.String())
+	_, err = o.engine.Apply(t.Context(), set, false, engine.WaitSB)
+	require.NoError(t, err)
+	j := o.judgesOf(t, "v", set)
+
+	victim, gateway, host := parse("10.0.3.5", "fd00:0:0:3::5"), parse("10.0.3.1", "fd00:0:0:3::1"), parse("10.0.1.5", "fd00:0:0:1::5")
+	for name, p := range map[string]probe{
+		"IPv4 ping":           {Src: victim[0], Dst: gateway[0], TTL: 64, Proto: 1, Type: 8},
+		"IPv6 ping":           {Src: victim[1], Dst: gateway[1], TTL: 64, Proto: 58, Type: 128},
+		"closed UDP port":     {Src: victim[0], Dst: gateway[0], TTL: 64, Proto: 17, SrcPort: 1, DstPort: 2},
+		"closed TCP port":     {Src: victim[0], Dst: gateway[0], TTL: 64, Proto: 6, SrcPort: 1, DstPort: 2},
+		"IPv4 TTL expiry":     {Src: victim[0], Dst: host[0], TTL: 1, Proto: 17, SrcPort: 1, DstPort: 2},
+		"IPv6 TTL expiry":     {Src: victim[1], Dst: host[1], TTL: 1, Proto: 17, SrcPort: 1, DstPort: 2},
+		"forged IPv6 gateway": {Src: gateway[1], Dst: victim[1], TTL: 64, Proto: 58, Type: 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p.From, p.Frame = "rogue", toRouter
+			got, account := o.judge(t, j, p)
+			want := trace.Dropped
+			if p.v4() && p.TTL == 1 {
+				want = trace.Answered // to the sender's MAC
+			}
+			assert.Equal(t, want, got.outcome, account)
+			assert.NotContains(t, account, `dp="v/c"`)
+		})
+	}
+}

@@ -30,8 +30,8 @@ cp /wire.test /bin/busybox /new/run/
 ip link set lo up
 stty -onlcr
 
-# Packet processing always runs before the tests: see prioritizeUpcalls in test/wire.
-echo -1 >/new/proc/sys/kernel/sched_rt_runtime_us
+# Packet processing runs before the tests: see prioritizeUpcalls in test/wire.
+# Real-time throttling stays on, so a daemon that spins cannot hang the machine.
 chroot /new chrt --fifo --pid 2 "$(grep -ls ksoftirqd /new/proc/[0-9]*/comm | cut -d / -f 4)"
 
 # Open vSwitch 3.1 counts no CPUs in the first 10 seconds after boot. If it

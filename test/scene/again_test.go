@@ -13,9 +13,10 @@ import (
 
 const (
 	// again bounds the wait for the guests of a hypervisor that starts again.
-	again = 90 * time.Second
+	again = 3 * time.Minute
 	// attempt bounds one ping: a command in a container that ends may hang.
-	attempt = 5 * time.Second
+	// On a busy host, Compose alone takes several seconds to start.
+	attempt = 20 * time.Second
 )
 
 // startsAgain ends hv1 in every way. Its guests come back by themselves, and

@@ -27,10 +27,12 @@ const (
 	MaxRuleMatches = 10_000
 	// MaxVPCMatches limits the sum over a VPC's rules. An ACL counts once for
 	// each tier that uses it, because flows are per logical switch.
-	MaxVPCMatches = 100_000
+	MaxVPCMatches = 50_000
 	// PortRangeMatches is the weight of a port range. OpenFlow has no ranges, so
 	// OVN uses several bitwise matches for one (ovs-fields(7), "Range matching").
 	PortRangeMatches = 16
+	// portsPerQuotaRule is how many port matches count as one rule in a quota.
+	portsPerQuotaRule = 32
 )
 
 // checkSize reports a field whose size, in the given unit, exceeds limit.

@@ -17,7 +17,7 @@ type Capabilities struct {
 type Limits struct {
 	Tiers       *int `json:"tiers,omitempty" doc:"tiers of one VPC; absent: no limit"`
 	Attachments *int `json:"attachments,omitempty" doc:"attachments of one VPC; absent: no limit"`
-	ACLRules    *int `json:"aclRules,omitempty" doc:"rules of all ACLs of one VPC; a rule counts once for each prefix in its cidrs and tiers; absent: no limit"` // defaults not counted
+	ACLRules    *int `json:"aclRules,omitempty" doc:"rules of all ACLs of one VPC; a rule counts once for each prefix in its cidrs and tiers, and more if it has many ports; absent: no limit"` // defaults not counted
 }
 
 func (s *VPCOfferingSpec) setDefaults() {}
@@ -44,6 +44,6 @@ func (l Limits) quotas() []quota {
 	return []quota{
 		{"spec.limits.tiers", "tiers", KindTier, l.Tiers},
 		{"spec.limits.attachments", "attachments", KindAttachment, l.Attachments},
-		{"spec.limits.aclRules", "ACL rules (counting each prefix)", KindACL, l.ACLRules},
+		{"spec.limits.aclRules", "ACL rules (counting prefixes and long port lists)", KindACL, l.ACLRules},
 	}
 }

@@ -307,7 +307,7 @@ func ruleUsage(tiers, acls []*Resource) int {
 	used, tierPrefixes := 0, prefixCounts(tiers)
 	for _, acl := range acls {
 		for _, rule := range acl.Spec.(*ACLSpec).Rules {
-			used += rule.prefixCount(tierPrefixes)
+			used += rule.prefixCount(tierPrefixes) * ((rule.portCount() + portsPerQuotaRule - 1) / portsPerQuotaRule)
 		}
 	}
 	return used

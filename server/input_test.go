@@ -67,9 +67,9 @@ func TestEveryRouteEnforcesMatchLimits(t *testing.T) {
 	for range model.MaxVPCMatches / model.MaxRuleMatches {
 		f.call("POST", "/v1/vpcs/shop/acls/large/rules", ruleWithMatches(100)).is(201)
 	}
-	f.requireRuleRejected(`{"protocol":"tcp"}`, "the limit is 100000")
+	f.requireRuleRejected(`{"protocol":"tcp"}`, "the limit is 50000")
 
 	f.call("PATCH", "/v1/vpcs/shop/tiers/web", `{"spec":{"acl":"large"}}`).is(200)
 	second := f.call("PUT", "/v1/vpcs/shop/tiers/second", `{"spec":{"cidrs":["10.10.77.0/24"],"acl":"large"}}`)
-	require.Contains(t, second.is(422).text, "need 200000 matches")
+	require.Contains(t, second.is(422).text, "need 100000 matches")
 }

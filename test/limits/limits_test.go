@@ -57,12 +57,12 @@ func fieldLimits() []limit {
 func costlyLimits() []limit {
 	return []limit{
 		{"rulePrefixes", model.MaxRuleMatches, "cidrs: has"},
-		{"ruleRanges", model.MaxRulePorts, "ports: has"},
+		{"rangeRules", model.MaxVPCMatches / (model.MaxRulePorts * model.PortRangeMatches), "the limit is 50000 "},
 		{"rules", model.MaxRules, "of a direction"},
-		{"vpcMatches", model.MaxVPCMatches, "the limit is 100000 "},
+		{"vpcMatches", model.MaxVPCMatches, "the limit is 50000 "},
 		{"tiers", model.MaxTiers, "tiers (use at most"},
 		{"tierPrefixes", model.MaxVPCTierPrefixes, "tier prefixes (use at most"},
-		{"statelessTiers", 315, "the limit is 100000 "}, // 315 x 317 gateways
+		{"statelessTiers", 222, "the limit is 50000 "}, // 222 x 224 gateways
 		{"acls", model.MaxACLs, "ACLs (use at most"},
 		{"expectations", model.MaxExpectations, "expectations (use at most"},
 	}
@@ -89,13 +89,11 @@ func (s sizes) rules() string {
 	if n := s["prefixesWith100Ports"]; n > 0 {
 		rules += reject(n, 100)
 	}
-	if n := s["ruleRanges"]; n > 0 {
-		ranges := ""
-		for i := range n {
-			ranges += fmt.Sprintf("%d-%d, ", 250*i+1, 250*i+249)
-		}
-		rules += "{action: deny, protocol: udp, ports: [" + ranges + "]}, "
+	ranges := ""
+	for i := range model.MaxRulePorts {
+		ranges += fmt.Sprintf("%d-%d, ", 256*i+1, 256*i+254)
 	}
+	rules += strings.Repeat("{action: deny, protocol: udp, ports: ["+ranges+"]}, ", s["rangeRules"])
 	if n := s["vpcMatches"]; n > 0 {
 		return strings.Repeat(reject(100, 100), n/10_000) + strings.Repeat(reject(1, 1), n%10_000)
 	}
@@ -172,7 +170,9 @@ func TestOVNHandlesFieldsAtTheirLimits(t *testing.T) {
 func TestOVNHandlesLargestVPCs(t *testing.T) {
 	testflag.LongOnly(t)
 	for _, l := range costlyLimits() {
-		t.Run(l.name, func(t *testing.T) { requireOVNHandles(t, sizes{l.name: l.maximum, "vpcPrefixes": model.MaxVPCPrefixes}) })
+		t.Run(l.name, func(t *testing.T) {
+			requireOVNHandles(t, sizes{l.name: l.maximum, "vpcPrefixes": model.MaxVPCPrefixes})
+		})
 	}
 }
 

@@ -149,6 +149,9 @@ func (d *desire) unconfirmed(overdue *Unconfirmed, now time.Time) {
 	for _, r := range d.input {
 		spec, ok := r.Spec.(*model.AttachmentSpec)
 		u := waiting[r.Metadata.VPC]
+		if ok && u != nil && d.notes[u.raw] == nil && spec.Plug != nil && spec.Plug.Type == model.PlugInternal && !same(d.world.before(r.ID()), r) {
+			d.found = append(d.found, fault(r, "a rollback could change the host routes of its internal plug: %s", "confirm or roll back that change first", u).Coded(model.CodeInUse))
+		}
 		if !ok || d.settles != nil || u == nil && d.within == 0 || u != nil && u.overdue(now) {
 			continue
 		}

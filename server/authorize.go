@@ -72,24 +72,24 @@ func (p Principal) checkRequirements(r *model.Resource, needs []requirement) mod
 }
 
 // operatorRequirements covers the fields that reach a hypervisor or a shared namespace.
-// Deletion counts as a change: deleting and recreating a resource would remove the field.
+// Deleting the resource gives a tenant nothing new, so it needs no operator.
 func operatorRequirements(before, after *model.Resource) []requirement {
-	r, action := after, "setting, changing or removing this field"
 	if after == nil {
-		r, action = before, "deleting a resource with this field"
+		return nil
 	}
+	const action = "setting, changing or removing this field"
 	var needs []requirement
 	restrict := func(field string, changed bool) {
 		if changed {
-			needs = append(needs, requirement{field: field, action: action, role: Operator, vpc: r.Scope()})
+			needs = append(needs, requirement{field: field, action: action, role: Operator, vpc: after.Scope()})
 		}
 	}
-	switch r.Kind {
+	switch after.Kind {
 	case model.KindVPC:
 		restrict("spec.chassis", specOf[model.VPCSpec](before).Chassis != specOf[model.VPCSpec](after).Chassis)
 	case model.KindAttachment:
 		old, next := specOf[model.AttachmentSpec](before), specOf[model.AttachmentSpec](after)
-		defaultID := r.Metadata.VPC + "/" + r.Metadata.Name
+		defaultID := after.Metadata.VPC + "/" + after.Metadata.Name
 		restrict("spec.chassis", old.Chassis != next.Chassis)
 		restrict("spec.migratingTo", old.MigratingTo != next.MigratingTo)
 		restrict("spec.interfaceID", cmp.Or(old.InterfaceID, defaultID) != cmp.Or(next.InterfaceID, defaultID))
@@ -107,14 +107,14 @@ func offeringRequirements(granted string, before, after *model.Resource) []requi
 	case before != nil && after != nil && old != next:
 		n.action, n.fix = "changing or removing the offering", fmt.Sprintf("keep it set to %q", old)
 		return []requirement{n}
-	case before == nil && next != granted:
+	case before == nil && granted != "" && next != granted:
 		n.action, n.fix = "choosing an offering that the credential does not name", "omit the field"
 	case after == nil && old != "" && old != granted: // the VPC could be recreated with other limits
 		n.action = "deleting a VPC with an offering that the credential does not name"
 	default:
 		return nil
 	}
-	if granted == "" { // orchestrators create and delete VPCs of any offering
+	if granted == "" { // orchestrators delete VPCs of any offering
 		n.role, n.vpc = Operator, cmp.Or(after, before).Scope()
 	}
 	return []requirement{n}
@@ -128,7 +128,7 @@ func nameRequirements(role Role, before, after *model.Resource) []requirement {
 	restrict := func(field, separator, old, next string) {
 		vpc, _, found := strings.Cut(next, separator)
 		if found && next != old && vpc != after.Scope() && labels().MatchString(vpc) {
-			needs = append(needs, requirement{field: field, role: role, vpc: vpc, fix: "choose another name",
+			needs = append(needs, requirement{field: field, role: role, vpc: vpc, fix: fmt.Sprintf("choose a name without %q", separator),
 				action: fmt.Sprintf("using %q, which has the form of another VPC's default name,", next)})
 		}
 	}

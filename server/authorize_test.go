@@ -14,10 +14,10 @@ import (
 )
 
 const (
-	redPath  = "/v1/vpcs/red"
-	vmPath   = redPath + "/attachments/vm"
-	redCIDRs = `"cidrs": ["10.0.0.0/16"]`
-	pinPatch = `{"spec": {"chassis": "hv1"}}`
+	redPath   = "/v1/vpcs/red"
+	vmPath    = redPath + "/attachments/vm"
+	redCIDRs  = `"cidrs": ["10.0.0.0/16"]`
+	plugPatch = `{"spec": {"chassis": "hv1", "plug": {"type": "internal"}}}`
 )
 
 // tenancy is a server with the offerings small and large, the VPC red (small) with the
@@ -106,8 +106,12 @@ func TestRestrictedAttachmentFields(t *testing.T) {
 			f.as(c.denied, "PUT", vmPath, vmDocument(c.fields+`, "hostname": "vm"`)).is(200)
 		}
 
-		// Every way to remove the field does.
+		// Removing the field does. Deleting the attachment does only for an internal plug.
 		f.requireForbidden(c.denied, vmPath, vmDocument(""), c.field, c.role)
+		if c.role == server.Operator {
+			f.as(c.denied, "DELETE", vmPath, "").is(200)
+			continue
+		}
 		for _, path := range []string{vmPath, redPath + "/tiers/a?cascade=true", redPath + "?cascade=true"} {
 			f.as(c.denied, "DELETE", path, "").forbids(c.field, c.role)
 		}
@@ -177,14 +181,13 @@ func TestTokenOfferingAppliesToNewVPCs(t *testing.T) {
 	for _, route := range [][2]string{{"PUT", path}, {"POST", "/v1/vpcs"}, {"POST", "/v1/apply"}} {
 		f.as("tenant", route[0], route[1], large).forbids("spec.offering", server.Admin)
 		f.as("limited-operator", route[0], route[1], large).forbids("spec.offering", server.Admin)
-		f.as("editor", route[0], route[1], large).forbids("spec.offering", server.Operator)
 		f.as("tenant", route[0], route[1], plain)
 		require.Equal(t, "small", f.as("tenant", "GET", path, "").is(200).document().Spec["offering"])
 		require.JSONEq(t, `{"vpcs": []}`, f.as("tenant", "POST", "/v1/apply", plain).is(200).text)
 		f.as("editor", "DELETE", path, "").forbids("spec.offering", server.Operator)
 		f.as("tenant", "DELETE", path, "").is(200)
 	}
-	f.as("operator", "PUT", path, large).is(201)
+	f.as("editor", "PUT", path, large).is(201)
 	f.as("tenant", "POST", "/v1/apply", plain).forbids("spec.offering", server.Admin)
 	f.as("tenant", "DELETE", path, "").forbids("spec.offering", server.Admin)
 	f.as("operator", "DELETE", path, "").is(200)
@@ -197,7 +200,8 @@ func TestUnconfirmedChangesKeepRestrictions(t *testing.T) {
 	f := newTenancy(t)
 	large := vpcDocument("red", `, "offering": "large"`)
 	f.as("tenant", "POST", "/v1/apply?confirmWithin=1h", vpcDocument("red", `, "mtu": 1300`)).is(200)
-	f.as("root", "PUT", redPath, large).is(409) // otherwise the expiry would undo it
+	f.as("root", "PUT", redPath, large).is(409)                                       // otherwise the expiry would undo it
+	f.as("root", "PUT", vmPath, vmDocument(`, "plug": {"type": "internal"}`)).is(409) // or reconfigure the host
 	f.as("tenant", "POST", redPath+"/confirm", "").is(200)
 
 	f.as("root", "POST", "/v1/apply?confirmWithin=1h", large).is(200)
@@ -234,7 +238,7 @@ func TestAuthorizationSeesConcurrentWrites(t *testing.T) {
 		{"DELETE", redPath + "/tiers/a?cascade=true"},
 		{"DELETE", redPath + "?cascade=true"},
 	} {
-		race(vmPath, pinPatch, request).forbids("spec.chassis", server.Operator)
+		race(vmPath, plugPatch, request).forbids("spec.plug.type", server.Admin)
 		f.as("root", "PUT", vmPath, vmDocument("")).is(200)
 	}
 	for _, request := range [][3]string{

@@ -110,7 +110,7 @@ func (c *exchange) set(role Role, data []byte) (*model.Set, model.Diagnostics, e
 	}
 	for _, r := range set.Resources {
 		if r.Kind == model.KindVPCOffering && !may(c, role, "") {
-			return nil, nil, newProblem(slugForbidden, "%s: the role %s is needed in all VPCs", r.ID(), Admin)
+			return nil, nil, newProblem(slugForbidden, "%s: the role %s is needed in all VPCs (remove the offering from the documents)", r.ID(), Admin)
 		}
 		if !may(c, role, r.Scope()) {
 			return nil, nil, newProblem(slugForbidden, "%s: the role %s is needed in every VPC of the documents", r.ID(), role)

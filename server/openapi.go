@@ -45,7 +45,7 @@ func newDocument() *document {
 		Info: &huma.Info{Title: "ovn-vpc", Version: "v1",
 			Description: "Declarative VPCs on OVN. Every error is a problem (RFC 9457) whose diagnostics are those of the command line.\n\n" +
 				"The roles are viewer, editor, operator and admin. Setting, changing or removing spec.chassis, spec.migratingTo, spec.plug or a custom " +
-				"spec.interfaceID needs an operator, and so does deleting a resource that has one of them. Changing a VPC's spec.offering or an attachment " +
+				"spec.interfaceID needs an operator. Changing a VPC's spec.offering or an attachment " +
 				"with spec.plug.type internal needs an admin of all VPCs. Otherwise the response is 403, with diagnostics that name the field and the role. " +
 				"A credential can name the offering of every VPC that it creates."},
 		Components: &huma.Components{Schemas: registry, SecuritySchemes: map[string]*huma.SecurityScheme{

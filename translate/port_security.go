@@ -20,7 +20,8 @@ import (
 func portAddresses(spec *model.AttachmentSpec) []string {
 	addresses := []string{spaced(spec.MAC, spec.Addresses)}
 	hasOtherMAC := func(a model.AllowedAddress) bool { return a.MAC != "" && a.MAC != spec.MAC }
-	if !spec.PortSecurity || slices.ContainsFunc(spec.AllowedAddresses, hasOtherMAC) {
+	// For a disabled port, ovn-northd would refer to a multicast group that it does not create.
+	if spec.Enabled && (!spec.PortSecurity || slices.ContainsFunc(spec.AllowedAddresses, hasOtherMAC)) {
 		addresses = append(addresses, "unknown")
 	}
 	return addresses

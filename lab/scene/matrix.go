@@ -46,17 +46,16 @@ func (p *play) matrix(ctx context.Context) ([]Reach, error) {
 
 func (p *play) reach(ctx context.Context, from, to *guest) (Reach, error) {
 	r := Reach{From: from.Name, To: to.Name, TCP: map[uint16]lab.Outcome{}}
-	received, err := from.hv.Ping(ctx, from.Name, to.address(), 3)
-	if err != nil {
-		return r, err
-	}
-	r.Ping = received > 0
+	var err error
 	for _, port := range p.net.ports {
 		if r.TCP[port], err = from.hv.Probe(ctx, from.Name, netip.AddrPortFrom(to.address(), port)); err != nil {
 			return r, err
 		}
 	}
-	return r, nil
+	// Ping last: unlike TCP it does not retransmit while neighbours are resolved.
+	received, err := from.hv.Ping(ctx, from.Name, to.address(), 3)
+	r.Ping = received > 0
+	return r, err
 }
 
 func (p *play) printMatrix(all []Reach) error {

@@ -11,8 +11,8 @@ import (
 const (
 	MaxLabels           = 64   // per resource
 	MaxVPCPrefixes      = 64   // per VPC
-	MaxVPCTierPrefixes  = 2000 // of all tiers of a VPC together
-	MaxTiers            = 1000 // per VPC
+	MaxVPCTierPrefixes  = 1024 // of all tiers of a VPC together
+	MaxTiers            = 256  // per VPC
 	MaxACLs             = 1000 // per VPC
 	MaxExpectations     = 1000 // per VPC
 	MaxReserved         = 1024 // addresses or ranges per tier

@@ -56,12 +56,12 @@ func (n network) tierDoc(i int) string {
 
 func (n network) listDoc(i int) string {
 	var text strings.Builder
-	fmt.Fprintf(&text, "---\napiVersion: ovn-vpc/v1\nkind: ACL\nmetadata: {name: list-%d, vpc: %s}\nspec:\n  rules:\n", i, n.vpc)
+	fmt.Fprintf(&text, "---\napiVersion: ovn-vpc/v1\nkind: ACL\nmetadata: {name: list-%d, vpc: %s}\nspec:\n  rules: [\n", i, n.vpc)
 	for k := range n.rules {
 		r := ruleOf(k)
-		fmt.Fprintf(&text, "    - {number: %d, protocol: %s, ports: [%s], cidrs: [%s]}\n", r.Number, r.Protocol, r.Ports[0], r.CIDRs[0])
+		fmt.Fprintf(&text, "    {number: %d, protocol: %s, ports: [%s], cidrs: [%s]},\n", r.Number, r.Protocol, r.Ports[0], r.CIDRs[0])
 	}
-	return text.String()
+	return text.String() + "    ]\n"
 }
 
 // ruleOf is a list's rule at a place, counted from 0.

@@ -9,6 +9,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/trace"
+	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
 // The random probes never combine a forged source with a reply by the router.
@@ -35,6 +36,13 @@ func TestRouterDoesNotReplyIntoAnotherTier(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			p.From, p.Frame = "rogue", toRouter
+			if !p.v4() && p.TTL == 1 {
+				// Depending on its version, OVN drops this error or returns it to the sender's MAC.
+				account := o.trace(t, match.Microflow(j.names.packet(p, j.tierOf)), "new", "new")
+				assert.Contains(t, account, `dp="v"`)
+				assert.NotContains(t, account, `dp="v/c"`)
+				return
+			}
 			got, account := o.judge(t, j, p)
 			want := trace.Dropped
 			if p.v4() && p.TTL == 1 {

@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -47,6 +48,7 @@ type way struct {
 	messages []message
 	writes   map[string]bool // transactions that write and have no answer yet, by id
 	cut      *cut
+	severed  atomic.Bool // the cut was reached
 	// fire is called at the cut, with the connection still open; then it breaks.
 	fire func()
 	// landed is called when a transaction that writes is answered, before the
@@ -81,6 +83,7 @@ func (w *way) begin(at *cut, fire, landed func()) {
 	defer w.mu.Unlock()
 	w.counts, w.messages, w.writes = map[bool]int{}, nil, map[string]bool{}
 	w.cut, w.fire, w.landed = at, fire, landed
+	w.severed.Store(false)
 }
 
 func (w *way) opened(by int) {
@@ -123,9 +126,13 @@ func (w *way) pass(to, from net.Conn, answer bool) {
 			return
 		}
 		if part, on := w.look(text, answer); !on {
+			w.severed.Store(true)
 			_, _ = to.Write(text[:part])
 			w.fire()
 			return
+		}
+		if w.severed.Load() {
+			continue // a response would let the command finish before it is killed
 		}
 		if _, err := to.Write(text); err != nil {
 			return

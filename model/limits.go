@@ -31,6 +31,9 @@ const (
 	// PortRangeMatches is the weight of a port range. OpenFlow has no ranges, so
 	// OVN uses several bitwise matches for one (ovs-fields(7), "Range matching").
 	PortRangeMatches = 16
+	// gatewayMatches is the weight of one gateway in a stateless tier's built-in
+	// rule, which admits several ICMP types from every gateway of the VPC.
+	gatewayMatches = 4
 	// portsPerQuotaRule is how many port matches count as one rule in a quota.
 	portsPerQuotaRule = 32
 )
@@ -129,8 +132,8 @@ func CheckMatchLimits(tiers, acls []*Resource) Diagnostics {
 	total, gateways := 0, totalPrefixes(tiers)
 	for _, acl := range acls {
 		spec := acl.Spec.(*ACLSpec)
-		if spec.Stateless { // its tiers have a built-in rule that names every gateway
-			total += gateways * users[acl.Metadata.Name]
+		if spec.Stateless {
+			total += gatewayMatches * gateways * users[acl.Metadata.Name]
 		}
 		for i, rule := range spec.Rules {
 			prefixes, ports := rule.prefixCount(tierPrefixes), rule.portCount()

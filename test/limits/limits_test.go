@@ -62,7 +62,7 @@ func costlyLimits() []limit {
 		{"vpcMatches", model.MaxVPCMatches, "the limit is 50000 "},
 		{"tiers", model.MaxTiers, "tiers (use at most"},
 		{"tierPrefixes", model.MaxVPCTierPrefixes, "tier prefixes (use at most"},
-		{"statelessTiers", 222, "the limit is 50000 "}, // 222 x 224 gateways
+		{"statelessTiers", 110, "the limit is 50000 "}, // 110 x 112 gateways x 4
 		{"acls", model.MaxACLs, "ACLs (use at most"},
 		{"expectations", model.MaxExpectations, "expectations (use at most"},
 	}

@@ -133,17 +133,20 @@ func TestPlanTellsWhatOpens(t *testing.T) {
 func TestPlanOfALargeVPCIsNotHeldUp(t *testing.T) {
 	f := newFixture(t, false)
 	text := vpc("big", "10.0.0.0/8")
-	for i := range 520 {
+	for i := range model.MaxTiers {
 		list := "default-deny"
 		if i == 0 {
 			list = "default-allow"
 		}
 		text += tierWith("big", fmt.Sprintf("t%d", i), fmt.Sprintf("cidrs: [10.%d.%d.0/24], acl: %s", i/256, i%256, list))
 	}
-	part := f.part(text)
-	require.Nil(t, part.Reach)
-	require.Contains(t, part.ReachSkipped, "it would take long")
-	_, err := f.ApplyConfirmed(f.ctx, load(t, text), false, nil, engine.WaitNone)
+	// Replacing every tier doubles the number of tiers to compare.
+	f.apply(strings.ReplaceAll(text, "name: t", "name: old"))
+	plan, err := f.Plan(f.ctx, load(t, text), true)
+	require.NoError(t, err)
+	require.Nil(t, plan.VPCs[0].Reach)
+	require.Contains(t, plan.VPCs[0].ReachSkipped, "it would take long")
+	_, err = f.ApplyConfirmed(f.ctx, load(t, text), true, nil, engine.WaitNone)
 	var invalid *engine.InvalidError
 	require.ErrorAs(t, err, &invalid)
 	require.Contains(t, err.Error(), "the plan opens t0 -> outside all")

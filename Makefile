@@ -10,17 +10,17 @@ OVN_VPC_CACHE ?= $(HOME)/.cache/ovn-vpc
 export OVN_VPC_CACHE
 
 # Tests with hypervisors in network namespaces: for root alone.
-WIRE := ^$(MODULE)/(lab|test/(wire|scene|agent|limits|faults/nb).*)$$
+WIRE := ^$(MODULE)/(internal/lab|test/(wire|scene|agent|limits|faults/nb).*)$$
 # Other OVN versions, by Debian's names: 25.03 and 26.03.
 SUITES := trixie sid
-# The tests whose OVN comes from lab/labtest run on every version.
+# The tests whose OVN comes from internal/lab/labtest run on every version.
 COMPAT = $$(go list -test -f '{{.ImportPath}} {{join .Deps " "}} ' ./... | \
-	awk '$$1 ~ /\.test$$/ && index($$0, " $(MODULE)/lab/labtest ") {sub(/\.test$$/, "", $$1); print $$1}')
+	awk '$$1 ~ /\.test$$/ && index($$0, " $(MODULE)/internal/lab/labtest ") {sub(/\.test$$/, "", $$1); print $$1}')
 
 # The packages that depend most on the OVN version.
-COMPAT_SHORT := ./test/wire ./test/agent ./test/limits ./test/pipeline ./translate/... ./nbdb ./trace ./examples
+COMPAT_SHORT := ./test/wire ./test/agent ./test/limits ./test/pipeline ./translate/... ./nbdb ./internal/analysis/trace ./examples
 # The packages with concurrent code.
-RACE := ./engine ./server ./nbdb ./client ./agent ./test/agent ./test/server
+RACE := ./internal/engine ./server/... ./nbdb ./internal/agent ./test/agent ./test/server
 # These packages mostly wait. They start first, so that the others run meanwhile.
 SLOW := ./test/faults/nb ./test/wire ./test/agent
 
@@ -125,7 +125,7 @@ test-faults: setup build bin/gotestsum ## the tests that kill writers and databa
 		awk '{t += $$2; s += $$4; v += $$7} END {print "faults: " t " tried, " s " states checked, " v " violations"}'
 
 # go test -fuzz takes one target at a time.
-FUZZ := model:FuzzLoad translate/match:FuzzParse nbdb:FuzzParseDump trace:FuzzReadSummary engine:FuzzExplain server:FuzzCall
+FUZZ := model:FuzzLoad translate/match:FuzzParse nbdb:FuzzParseDump internal/analysis/trace:FuzzReadSummary internal/engine:FuzzExplain server:FuzzCall
 FUZZTIME ?= 30s
 
 .PHONY: fuzz

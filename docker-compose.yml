@@ -59,7 +59,7 @@ services:
     <<: *central
     build:
       context: .
-      dockerfile: lab/docker/Dockerfile
+      dockerfile: internal/lab/docker/Dockerfile
       network: "${LAB_BUILD_NETWORK:-default}"
       args:
         DEBIAN: "${LAB_DEBIAN:-bookworm}"

@@ -14,9 +14,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/lab"
+	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
 	_ "github.com/ovn-vpc/ovn-vpc/internal/testflag"
-	"github.com/ovn-vpc/ovn-vpc/lab"
-	"github.com/ovn-vpc/ovn-vpc/lab/labtest"
 )
 
 func TestExamples(t *testing.T) {

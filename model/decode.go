@@ -11,7 +11,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
-	"github.com/ovn-vpc/ovn-vpc/traffic"
+	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
 // decoder reads YAML nodes into specs. Unlike yaml.Unmarshal it knows the

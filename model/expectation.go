@@ -4,7 +4,7 @@ import (
 	"net/netip"
 	"strings"
 
-	"github.com/ovn-vpc/ovn-vpc/traffic"
+	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
 // ExpectationSpec is the spec of an Expectation: what the lists of its VPC are

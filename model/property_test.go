@@ -11,7 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
-	"github.com/ovn-vpc/ovn-vpc/traffic"
+	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
 // TestRoundTrip: what is written is read as it was, and once read it stays as

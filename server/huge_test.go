@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/lab"
 	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
-	"github.com/ovn-vpc/ovn-vpc/lab"
 )
 
 // Bodies just within the limit that hold as much as they can are refused, as any

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ovn-vpc/ovn-vpc/engine"
+	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"net/http"
 
-	"github.com/ovn-vpc/ovn-vpc/engine"
+	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 )
 
 // await waits for a change that was committed with nbCfg as long as the call

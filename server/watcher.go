@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/ovn-vpc/ovn-vpc/engine"
+	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/lab"
+	"github.com/ovn-vpc/ovn-vpc/internal/lab"
 )
 
 // raw sends bytes as they are and, if they are cut off there, no more. It reads

@@ -13,10 +13,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ovn-vpc/ovn-vpc/client"
-	"github.com/ovn-vpc/ovn-vpc/engine"
-	"github.com/ovn-vpc/ovn-vpc/lab"
+	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/ovn-vpc/ovn-vpc/internal/lab"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/client"
 )
 
 // churnOptions say how interfaces come and go.

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/ovn-vpc/ovn-vpc/lab"
+	"github.com/ovn-vpc/ovn-vpc/internal/lab"
 )
 
 // command is one of ovn-nbctl's, with its arguments.

@@ -12,9 +12,9 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/ovn-vpc/ovn-vpc/client"
-	"github.com/ovn-vpc/ovn-vpc/engine"
+	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/client"
 )
 
 // single are requests that insert one row, which nobody refers to and nobody

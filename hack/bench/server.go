@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/ovn-vpc/ovn-vpc/client"
+	"github.com/ovn-vpc/ovn-vpc/server/client"
 )
 
 const (

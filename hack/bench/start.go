@@ -17,7 +17,7 @@ import (
 	ovsclient "github.com/ovn-kubernetes/libovsdb/client"
 	ovsmodel "github.com/ovn-kubernetes/libovsdb/model"
 
-	"github.com/ovn-vpc/ovn-vpc/lab"
+	"github.com/ovn-vpc/ovn-vpc/internal/lab"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 

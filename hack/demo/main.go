@@ -16,9 +16,9 @@ import (
 	"path/filepath"
 	"syscall"
 
-	"github.com/ovn-vpc/ovn-vpc/lab"
-	"github.com/ovn-vpc/ovn-vpc/lab/compose"
-	"github.com/ovn-vpc/ovn-vpc/lab/scene"
+	"github.com/ovn-vpc/ovn-vpc/internal/lab"
+	"github.com/ovn-vpc/ovn-vpc/internal/lab/compose"
+	"github.com/ovn-vpc/ovn-vpc/internal/lab/scene"
 )
 
 func main() {

@@ -14,7 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/lab/labtest"
+	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
 )
 
 // relevance: while another VPC churns on other hypervisors, this one hears

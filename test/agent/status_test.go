@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/agent"
+	"github.com/ovn-vpc/ovn-vpc/internal/agent"
 )
 
 func (r *rig) saidOfAll(t *testing.T, hv int) []agent.Status {

@@ -26,9 +26,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/lab"
+	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
-	"github.com/ovn-vpc/ovn-vpc/lab"
-	"github.com/ovn-vpc/ovn-vpc/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/test/program"
 )
 

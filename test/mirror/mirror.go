@@ -9,9 +9,9 @@ import (
 	"maps"
 	"sync"
 
-	"github.com/ovn-vpc/ovn-vpc/client"
-	"github.com/ovn-vpc/ovn-vpc/engine"
+	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/client"
 )
 
 // Mirror is what somebody knows who watches all the time.

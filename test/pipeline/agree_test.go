@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/ovn-vpc/ovn-vpc/engine"
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/trace"
+	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
-	"github.com/ovn-vpc/ovn-vpc/reach"
-	"github.com/ovn-vpc/ovn-vpc/trace"
-	"github.com/ovn-vpc/ovn-vpc/traffic"
+	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
 const (

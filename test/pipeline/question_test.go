@@ -9,7 +9,7 @@ import (
 	"go4.org/netipx"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
-	"github.com/ovn-vpc/ovn-vpc/traffic"
+	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
 // question is a packet from an attachment or outside to another or outside.

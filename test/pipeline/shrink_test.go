@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/ovn-vpc/ovn-vpc/trace"
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/trace"
 )
 
 // manyTries bounds how often a failing case is run again to make it smaller.

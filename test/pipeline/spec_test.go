@@ -6,8 +6,8 @@ import (
 	"sort"
 	"strconv"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/trace"
 	"github.com/ovn-vpc/ovn-vpc/model"
-	"github.com/ovn-vpc/ovn-vpc/trace"
 )
 
 // verdict is what becomes of a packet.

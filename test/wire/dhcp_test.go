@@ -6,7 +6,7 @@ import (
 	"net"
 	"net/netip"
 
-	"github.com/ovn-vpc/ovn-vpc/lab"
+	"github.com/ovn-vpc/ovn-vpc/internal/lab"
 )
 
 // The types of messages of DHCP (RFC 2132, 9.6) and DHCPv6 (RFC 8415, 7.3).

@@ -7,8 +7,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"github.com/ovn-vpc/ovn-vpc/lab"
-	"github.com/ovn-vpc/ovn-vpc/lab/labtest"
+	"github.com/ovn-vpc/ovn-vpc/internal/lab"
+	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
 )
 
 // fragmentSize is what the userspace datapath's connection tracking takes: it

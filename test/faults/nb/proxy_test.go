@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/lab/labtest"
+	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
 )
 
 // proxy stands between clients and a server of OVSDB, and breaks a connection

@@ -18,7 +18,7 @@ COMPAT = $$(go list -test -f '{{.ImportPath}} {{join .Deps " "}} ' ./... | \
 	awk '$$1 ~ /\.test$$/ && index($$0, " $(MODULE)/internal/lab/labtest ") {sub(/\.test$$/, "", $$1); print $$1}')
 
 # The packages that depend most on the OVN version.
-COMPAT_SHORT := ./test/wire ./test/agent ./test/limits ./test/pipeline ./translate/... ./nbdb ./internal/analysis/trace ./examples
+COMPAT_SHORT := ./test/wire ./test/agent ./test/limits ./test/cost ./test/pipeline ./translate/... ./nbdb ./internal/analysis/trace ./examples
 # The packages with concurrent code.
 RACE := ./internal/engine ./server/... ./nbdb ./internal/agent ./test/agent ./test/server
 # These packages mostly wait. They start first, so that the others run meanwhile.
@@ -51,6 +51,11 @@ setup-compat: ## setup, and unpack OVN 25.03 and 26.03 into OVN_VPC_CACHE (root)
 .PHONY: build
 build: ## build bin/ovn-vpc
 	go build -o bin/ovn-vpc ./cmd/ovn-vpc
+
+.PHONY: generate
+generate: ## regenerate the database models from nbdb/ovn-nb.ovsschema
+	rm -f nbdb/*.gen.go
+	go generate ./nbdb
 
 bin/gotestsum: Makefile
 	GOBIN='$(CURDIR)/bin' go install $(GOTESTSUM)
@@ -85,7 +90,7 @@ test: setup build bin/gotestsum ## set up and test on the installed OVN with a f
 	@[ "$$(id -u)" = 0 ] || echo "make test: not root: the tests with hypervisors need it and will fail. Run it as root, or make test-unit." >&2
 	@$(call gotest,$(SLOW) ./...)
 
-STAGES := lint test test-compat test-kernel test-lab test-race fuzz
+STAGES := lint test test-compat test-bench test-kernel test-lab test-race fuzz
 
 .PHONY: test-all
 test-all: ## every stage in long mode with a fresh seed; SEED=N replays, STAGES=... selects (root)
@@ -125,7 +130,7 @@ test-faults: setup build bin/gotestsum ## the tests that kill writers and databa
 		awk '{t += $$2; s += $$4; v += $$7} END {print "faults: " t " tried, " s " states checked, " v " violations"}'
 
 # go test -fuzz takes one target at a time.
-FUZZ := model:FuzzLoad translate/match:FuzzParse nbdb:FuzzParseDump internal/analysis/trace:FuzzReadSummary internal/engine:FuzzExplain server:FuzzCall
+FUZZ := model:FuzzLoad translate/match:FuzzParse internal/analysis/trace:FuzzReadSummary internal/analysis:FuzzExplain server:FuzzCall
 FUZZTIME ?= 30s
 
 .PHONY: fuzz
@@ -140,34 +145,27 @@ test-race: PROGRAM :=
 test-race: setup bin/gotestsum ## the concurrent packages with the race detector, always on the default cases; RACE=./... for all (root)
 	@GOFLAGS=-race OVN_VPC_TEST_LONG=0 OVN_VPC_TEST_SEED=1 $(call gotest,$(RACE) -timeout 60m)
 
-DURATION ?= 20m
-
-.PHONY: soak
-soak: setup ## churn on a server for DURATION=20m, and see whether what it uses stays level
-	go test -v -count=1 -timeout 0 ./test/soak -run TestSoak -duration $(DURATION)
-
 .PHONY: lint
 lint: ## gofmt, go vet and staticcheck
 	@unformatted=$$(gofmt -l .); [ -z "$$unformatted" ] || { echo "gofmt -w these:"$$'\n'"$$unformatted" >&2; exit 1; }
 	go vet ./...
 	go run $(STATICCHECK) ./...
 
-# Rounds of each case, and the cases, with commas between: all if empty.
-BENCH_RUNS ?= 5
-CASE ?=
-.PHONY: bench
-bench: setup build ## measure against what the database can do: a table with ratios and targets
-	@go build -o bin/bench ./hack/bench
-	@bin/bench -runs $(BENCH_RUNS) -case '$(CASE)' $(BENCH_FLAGS)
+SCALE ?= 1
 
-.PHONY: churn
-churn: setup build ## interfaces come and go on hypervisors in namespaces: how long until addressed, bound, reached (root)
-	@go build -o bin/bench ./hack/bench
-	@bin/bench -churn $(BENCH_FLAGS)
+.PHONY: bench
+bench: setup build ## measure the performance targets on OVN 26.03; CASE=apply,start selects, SCALE=0.1 shrinks (root)
+	@hack/setup.sh compat sid
+	@OVN_VPC_TEST_PROGRAM='$(PROGRAM)' OVN_VPC_TEST_ROOT="$$OVN_VPC_CACHE/sid" go test ./hack/bench -vet=off -timeout 1h \
+		-bench "Targets/($$(tr , '|' <<<'$(CASE)'))" -benchtime 1x -scale $(SCALE)
+
+.PHONY: test-bench
+test-bench: ## check at a small scale that the benchmark works (root)
+	@$(MAKE) --no-print-directory bench SCALE=0.02
 
 .PHONY: microbench
-microbench: ## run Go's benchmarks
-	go test -run '^$$' -bench . -benchmem ./...
+microbench: ## run the Go benchmarks of single packages
+	go test -run '^$$' -bench . -benchmem $$(go list ./... | grep -v /hack/bench)
 
 .PHONY: clean
 clean: ## remove what was built (not OVN_VPC_CACHE)

@@ -3,7 +3,6 @@ package model
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"math"
 	"net/netip"
 	"slices"
@@ -229,15 +228,6 @@ func (r *Rule) checkFamily(c *checker, field string) {
 		fmt.Sprintf("set it to %s, or change the cidrs", other))
 }
 
-// SameButRules tells whether two resources are lists of the same metadata that differ in
-// nothing but their rules, if at all.
-func SameButRules(a, b *Resource) bool {
-	x, ok := a.Spec.(*ACLSpec)
-	y, list := b.Spec.(*ACLSpec)
-	return ok && list && x.Defaults == y.Defaults && x.Stateless == y.Stateless &&
-		a.Metadata.Name == b.Metadata.Name && a.Metadata.VPC == b.Metadata.VPC && maps.Equal(a.Metadata.Labels, b.Metadata.Labels)
-}
-
 // RuleAt is where the rule of a number stands among a list's rules, or would stand.
 func RuleAt(rules []Rule, number int) (at int, there bool) {
 	return slices.BinarySearchFunc(rules, number, func(r Rule, n int) int { return cmp.Compare(r.Number, n) })
@@ -257,4 +247,63 @@ func BuiltinACL(name string) *ACLSpec {
 		return &ACLSpec{Rules: []Rule{}, Defaults: ACLDefaults{Ingress: Deny, Egress: Deny}}
 	}
 	return nil
+}
+
+// Builtins returns the resources that every VPC has without a record.
+func Builtins(vpc string) []*Resource {
+	var builtins []*Resource
+	for _, name := range []string{ACLDefaultAllow, ACLDefaultDeny} {
+		builtins = append(builtins, Placeholder(ID{KindACL, vpc, name}).WithSpec(BuiltinACL(name)))
+	}
+	return builtins
+}
+
+func (s *ACLSpec) refs(r *Resource) (refs []Ref) {
+	for i, rule := range s.Rules {
+		for j, tier := range rule.Tiers {
+			refs = append(refs, Ref{To: r.sibling(KindTier, tier), Field: index(index("spec.rules", i)+".tiers", j)})
+		}
+	}
+	return refs
+}
+
+// without removes a tier from the rules. A rule that has no other remote side
+// is removed too, because it would match every address.
+func (s *ACLSpec) without(target ID) Spec {
+	if target.Kind != KindTier {
+		return nil
+	}
+	spec := *s
+	spec.Rules = []Rule{}
+	for _, rule := range s.Rules {
+		if i := slices.Index(rule.Tiers, target.Name); i >= 0 {
+			rule.Tiers = slices.Concat(rule.Tiers[:i], rule.Tiers[i+1:]) // nil if empty
+			if len(rule.Tiers)+len(rule.CIDRs) == 0 {
+				continue
+			}
+		}
+		spec.Rules = append(spec.Rules, rule)
+	}
+	return &spec
+}
+
+func (s *ACLSpec) validate(*Validator, *Resource) {}
+
+// ACLStatus is the status of an ACL.
+type ACLStatus struct {
+	Ingress int      `json:"ingress"` // number of rules
+	Egress  int      `json:"egress"`
+	UsedBy  []string `json:"usedBy"` // names of tiers
+}
+
+func (s *ACLSpec) status(r *Resource, v View, _ PortState) any {
+	status := &ACLStatus{UsedBy: namesOf(v.Referrers(r.ID(), IndexOf(KindTier)))}
+	for _, rule := range s.Rules {
+		if rule.Direction == Ingress {
+			status.Ingress++
+		} else {
+			status.Egress++
+		}
+	}
+	return status
 }

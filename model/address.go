@@ -108,13 +108,6 @@ func (r *AddrRange) UnmarshalText(text []byte) (err error) {
 // have: the default gateway.
 func FirstUsable(p netip.Prefix) netip.Addr { return p.Masked().Addr().Next() }
 
-// Usable tells whether a host or router may have the address in a prefix that
-// contains it: not the network or broadcast address in IPv4 (RFC 1122,
-// 3.2.1.3), not the subnet-router anycast address in IPv6 (RFC 4291, 2.6.1).
-func Usable(p netip.Prefix, addr netip.Addr) bool {
-	return unusable(p, addr) == ""
-}
-
 // unusable says what an address of a prefix is, if hosts can't have it.
 func unusable(p netip.Prefix, addr netip.Addr) string {
 	switch {

@@ -343,7 +343,7 @@ func (d *decoder) severity(n *yaml.Node, path string, into *Severity) {
 }
 
 // texts reads a mapping of texts. Numbers, booleans and lists are taken as
-// they are written, for the values of DHCP options; labels want texts.
+// they are written, for the values of DHCP options; labels and annotations must be strings.
 func (d *decoder) texts(n *yaml.Node, path string, into *map[string]string) {
 	entries := d.entries(n, path)
 	if len(entries) == 0 {
@@ -353,7 +353,7 @@ func (d *decoder) texts(n *yaml.Node, path string, into *map[string]string) {
 	for _, e := range entries {
 		name := target(e.key).Value
 		at := member(path, name)
-		if path != "metadata.labels" {
+		if !strings.HasPrefix(path, "metadata.") {
 			if value, ok := d.scalars(target(e.value), at); ok {
 				(*into)[name] = value
 			}

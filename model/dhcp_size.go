@@ -127,14 +127,14 @@ func (s *TierSpec) checkReplySize(c *checker) {
 	}
 }
 
-func (c *crossChecker) checkHostnameFits(r *Resource, spec *AttachmentSpec, tier *Resource) {
-	if spec.Hostname == "" || !sound(r, "spec.hostname") || !sound(tier, "spec.cidrs") {
+func (v *Validator) checkHostnameFits(r *Resource, spec *AttachmentSpec, tier *Resource) {
+	if spec.Hostname == "" || !isValid(r, "spec.hostname") || !isValid(tier, "spec.cidrs") {
 		return
 	}
 	if size := tier.Spec.(*TierSpec).replySize(spec.Hostname); size > maxReplySize {
-		c.blame(
-			spot{r, "spec.hostname"}, "", fmt.Sprintf("with the options of %s the DHCP reply %s", tier.ID(), describeOversize(size)),
-			spot{tier, "spec.dhcp"}, CodeInUse, fmt.Sprintf("with the hostname of %s the DHCP reply %s", r.ID(), describeOversize(size)),
+		v.rejectEither(
+			fieldRef{r, "spec.hostname"}, "", fmt.Sprintf("with the options of %s the DHCP reply %s", tier.ID(), describeOversize(size)),
+			fieldRef{tier, "spec.dhcp"}, CodeInUse, fmt.Sprintf("with the hostname of %s the DHCP reply %s", r.ID(), describeOversize(size)),
 			"shorten the hostname or the tier's DHCP options")
 	}
 }

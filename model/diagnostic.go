@@ -29,9 +29,6 @@ type Diagnostic struct {
 	Problem  string `json:"problem"`
 	Fix      string `json:"fix,omitempty"`
 	Code     Code   `json:"code,omitempty" doc:"what a program may decide by: in-use, taken, immutable, expectation, damaged, limit, forbidden or syntax"`
-	// Against is another resource of the input without which there were no
-	// fault, if it is one such.
-	Against ID `json:"-"`
 	// Reveals is another VPC that the problem names, "" for none: not everybody
 	// may know of it.
 	Reveals string `json:"-"`
@@ -49,14 +46,6 @@ func (d Diagnostic) Discreet() Diagnostic {
 // Coded is the diagnostic with a code.
 func (d Diagnostic) Coded(code Code) Diagnostic {
 	d.Code = code
-	return d
-}
-
-// With is the diagnostic of a fault that another resource has a part in.
-func (d Diagnostic) With(other *Resource) Diagnostic {
-	if other.Source != nil {
-		d.Against = other.ID()
-	}
 	return d
 }
 

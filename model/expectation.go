@@ -96,40 +96,28 @@ func SplitEnd(text string) (kind, name string, ok bool) {
 	return kind, name, name != "" && !strings.ContainsAny(name, "/, ")
 }
 
-// ends are the resources that the two ends are, of those that there may be by
-// their names the first that exists. An address and outside are none.
-func (s *ExpectationSpec) ends(vpc string, exists func(ID) bool) (ends [2]ID) {
-	for i, text := range []string{s.From, s.To} {
-		kind, name, ok := SplitEnd(text)
-		if _, err := netip.ParseAddr(text); err == nil || !ok || kind == endOutside {
+// refs resolves a bare name to the tier if that exists, and otherwise to the attachment.
+func (s *ExpectationSpec) refs(r *Resource) (refs []Ref) {
+	for _, endpoint := range []struct{ field, text string }{{"spec.from", s.From}, {"spec.to", s.To}} {
+		kind, name, ok := SplitEnd(endpoint.text)
+		if _, err := netip.ParseAddr(endpoint.text); err == nil || !ok {
 			continue
 		}
-		tier, attachment := ID{KindTier, vpc, name}, ID{KindAttachment, vpc, name}
-		ends[i] = tier
-		if kind == endAttachment || kind == "" && !exists(tier) && exists(attachment) {
-			ends[i] = attachment
+		tier := Ref{To: r.sibling(KindTier, name), Field: endpoint.field}
+		attachment := Ref{To: r.sibling(KindAttachment, name), Field: endpoint.field}
+		switch kind {
+		case endTier:
+			refs = append(refs, tier)
+		case endAttachment:
+			refs = append(refs, attachment)
+		case "":
+			tier.Optional, attachment.ShadowedBy = true, tier.To
+			refs = append(refs, tier, attachment)
 		}
 	}
-	return ends
+	return refs
 }
 
-// Attachments are the names that the ends give of what may be attachments.
-func (s *ExpectationSpec) Attachments() []string {
-	var names []string
-	for _, end := range s.ends("", func(id ID) bool { return id.Kind == KindAttachment }) {
-		if end.Kind == KindAttachment {
-			names = append(names, end.Name)
-		}
-	}
-	return names
-}
+func (s *ExpectationSpec) claims(r *Resource) []Claim { return []Claim{nameClaim(r)} }
 
-func (c *crossChecker) expectation(r *Resource, spec *ExpectationSpec) {
-	exists := func(id ID) bool { return c.state.byID[id] != nil }
-	for i, id := range spec.ends(r.Metadata.VPC, exists) {
-		at := spot{r, [...]string{"spec.from", "spec.to"}[i]}
-		if id != (ID{}) && sound(r, at.field) {
-			c.refer(at, id)
-		}
-	}
-}
+func (s *ExpectationSpec) validate(*Validator, *Resource) {}

@@ -2,25 +2,25 @@ package model
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 )
 
 // Size limits that apply with or without an offering. All tenants share OVN's
 // databases and the hypervisors, so nothing that reaches them is unbounded.
 const (
-	MaxLabels           = 64   // per resource
-	MaxVPCPrefixes      = 64   // per VPC
-	MaxVPCTierPrefixes  = 1024 // of all tiers of a VPC together
-	MaxTiers            = 256  // per VPC
-	MaxACLs             = 1000 // per VPC
-	MaxExpectations     = 1000 // per VPC
-	MaxReserved         = 1024 // addresses or ranges per tier
-	MaxAddresses        = 64   // per attachment
-	MaxAllowedAddresses = 256  // per attachment
-	MaxHookBytes        = 4096 // a hook's arguments, joined by spaces
-	MaxTrafficBytes     = 1024 // an expectation's traffic, in canonical form
-	MaxRulePorts        = 256  // ports or ranges per rule
+	MaxLabels           = 64       // per resource
+	MaxAnnotationBytes  = 16 << 10 // keys and values of one resource
+	MaxVPCPrefixes      = 64       // per VPC
+	MaxVPCTierPrefixes  = 1024     // of all tiers of a VPC together
+	MaxTiers            = 256      // per VPC
+	MaxACLs             = 1000     // per VPC
+	MaxExpectations     = 1000     // per VPC
+	MaxReserved         = 1024     // addresses or ranges per tier
+	MaxAddresses        = 64       // per attachment
+	MaxAllowedAddresses = 256      // per attachment
+	MaxHookBytes        = 4096     // a hook's arguments, joined by spaces
+	MaxTrafficBytes     = 1024     // an expectation's traffic, in canonical form
+	MaxRulePorts        = 256      // ports or ranges per rule
 
 	// MaxRuleMatches limits a rule's prefixes multiplied by its ports.
 	// ovn-controller can expand each combination into OpenFlow flows of its own.
@@ -91,39 +91,30 @@ func totalPrefixes(tiers []*Resource) int {
 	return total
 }
 
-// lastFromInput returns the last resource that comes from the input, or nil.
-func lastFromInput(lists ...[]*Resource) *Resource {
-	for _, r := range slices.Backward(slices.Concat(lists...)) {
-		if fromInput(r) {
-			return r
-		}
+func (v *Validator) checkTotal(r *Resource, total, limit int, noun string) {
+	if total > limit {
+		v.reject(fieldRef{r, "metadata.name"}, CodeLimit, fmt.Sprintf("the VPC would have %d %s", total, noun), fmt.Sprintf("use at most %d", limit))
 	}
-	return nil
 }
 
 // checkVPCSize checks the limits that span the resources of one VPC.
-func (c *crossChecker) checkVPCSize(m *members) {
-	checkCount := func(resources []*Resource, count, limit int, what string) {
-		if last := lastFromInput(resources); last != nil && count > limit {
-			c.fault(spot{last, "metadata.name"}, CodeLimit, fmt.Sprintf("the VPC would have %d %s", count, what),
-				fmt.Sprintf("use at most %d", limit))
+func (v *Validator) checkVPCSize(vpc string) {
+	for _, info := range registry() {
+		if r := v.lastCreated(vpc, info.Kind); r != nil && info.maxPerVPC > 0 {
+			v.checkTotal(r, v.view.Count(VPCID(vpc), IndexOf(info.Kind)), info.maxPerVPC, info.Plural)
 		}
 	}
-	checkCount(m.tiers, len(m.tiers), MaxTiers, "tiers")
-	checkCount(m.tiers, totalPrefixes(m.tiers), MaxVPCTierPrefixes, "tier prefixes")
-	checkCount(m.acls, len(m.acls), MaxACLs, "ACLs")
-	checkCount(m.expectations, len(m.expectations), MaxExpectations, "expectations")
-	c.found = append(c.found, CheckMatchLimits(m.tiers, m.acls)...)
+	if tier := v.lastInput(vpc, KindTier); tier != nil {
+		v.checkTotal(tier, totalPrefixes(List(v.view, vpc, KindTier)), MaxVPCTierPrefixes, "tier prefixes")
+	}
+	if changed := v.lastInput(vpc, KindACL, KindTier); changed != nil {
+		v.found = append(v.found, checkMatchLimits(changed, List(v.view, vpc, KindTier), List(v.view, vpc, KindACL))...)
+	}
 }
 
-// CheckMatchLimits checks all tiers and ACLs of one VPC against MaxRuleMatches
-// and MaxVPCMatches. It is part of Check, and likewise reports errors only on
-// resources from the input.
-func CheckMatchLimits(tiers, acls []*Resource) Diagnostics {
-	changed := lastFromInput(tiers, acls)
-	if changed == nil {
-		return nil
-	}
+// checkMatchLimits checks all tiers and ACLs of one VPC against MaxRuleMatches and
+// MaxVPCMatches. Errors about stored resources are reported on changed.
+func checkMatchLimits(changed *Resource, tiers, acls []*Resource) Diagnostics {
 	tierPrefixes, users := prefixCounts(tiers), map[string]int{}
 	for _, tier := range tiers {
 		users[tier.Spec.(*TierSpec).ACL]++
@@ -141,9 +132,9 @@ func CheckMatchLimits(tiers, acls []*Resource) Diagnostics {
 				total += prefixes * ports * max(users[acl.Metadata.Name], 1)
 				continue
 			}
-			at := spot{acl, index("spec.rules", i)}
+			at := fieldRef{acl, index("spec.rules", i)}
 			if !fromInput(acl) {
-				at = spot{changed, "spec"}
+				at = fieldRef{changed, "spec"}
 			}
 			problem := fmt.Sprintf("rule %d of %s needs %d matches (%d prefixes x %d port matches), the limit is %d",
 				rule.Number, acl.ID(), prefixes*ports, prefixes, ports, MaxRuleMatches)

@@ -45,7 +45,6 @@ type loader struct {
 	set   *Set
 	found Diagnostics
 	types map[reflect.Type][]property
-	idle  <-chan struct{} // closed when all processors may be used
 }
 
 func newLoader() *loader {
@@ -64,16 +63,7 @@ func (l *loader) full() bool { return len(l.found) >= maxFaults }
 // reports all faults, sorted by place; with an error among them the Set is
 // good for further checks (Check) only.
 func Load(inputs ...Input) (*Set, Diagnostics) {
-	idle := make(chan struct{})
-	close(idle)
-	return LoadBeside(idle, inputs...)
-}
-
-// LoadBeside is Load, but leaves one of several processors alone until idle is
-// closed.
-func LoadBeside(idle <-chan struct{}, inputs ...Input) (*Set, Diagnostics) {
 	l := newLoader()
-	l.idle = idle
 	for _, input := range inputs {
 		l.input(input)
 	}
@@ -90,25 +80,21 @@ func (l *loader) input(input Input) {
 		return
 	}
 	before := len(l.set.Resources) + len(l.found)
-	for parts := range slices.Chunk(split(input.Data), parsedAhead) {
+	for _, p := range split(input.Data) {
 		if l.full() {
 			return
 		}
-		for _, parsed := range parseAll(input.Name, parts, l.idle) {
-			if l.full() {
-				return
-			}
-			l.part(input.Name, parsed)
-		}
+		l.loadPart(input.Name, p)
 	}
 	if len(l.set.Resources)+len(l.found) == before {
 		l.report(Diagnostic{Severity: LevelWarning, File: input.Name, Line: 1, Column: 1, Problem: "holds no resource", Fix: "is it the right file?"})
 	}
 }
 
-// part reads the documents of one part.
-func (l *loader) part(file string, part parsedPart) {
-	for _, node := range part.nodes {
+// loadPart reads the documents of one part.
+func (l *loader) loadPart(file string, part part) {
+	nodes, syntaxError := parse(file, part)
+	for _, node := range nodes {
 		if l.full() {
 			return
 		}
@@ -122,8 +108,8 @@ func (l *loader) part(file string, part parsedPart) {
 		}
 		l.document(d, target(root))
 	}
-	if part.fault != nil {
-		l.report(*part.fault)
+	if syntaxError != nil {
+		l.report(*syntaxError)
 	}
 }
 
@@ -192,7 +178,7 @@ func (l *loader) envelope(d *decoder, root *yaml.Node) {
 	if r.Kind == "" {
 		return
 	}
-	info, _ := r.Kind.info()
+	info, _ := r.Kind.Info()
 	d.strict = info.strict
 	if r.Spec = NewSpec(r.Kind); parts["spec"] != nil {
 		d.value(parts["spec"], "spec", reflect.ValueOf(r.Spec).Elem())
@@ -230,7 +216,7 @@ func (d *decoder) kind(root, n *yaml.Node, r *Resource) {
 	if n != nil {
 		d.value(n, "kind", reflect.ValueOf(&name).Elem())
 	}
-	if _, ok := Kind(name).info(); ok {
+	if _, ok := Kind(name).Info(); ok {
 		r.Kind = Kind(name)
 		return
 	}

@@ -253,10 +253,14 @@ items:
 `)
 	require.Equal(t, []string{"other", "shop"}, set.VPCs())
 	users := func(kind model.Kind, vpc, name string) string {
-		return fmt.Sprint(model.Users(set.Resources)[model.ID{Kind: kind, VPC: vpc, Name: name}])
+		var ids []model.ID
+		for _, user := range model.Users(model.NewGraph(set.Resources...), model.ID{Kind: kind, VPC: vpc, Name: name}) {
+			ids = append(ids, user.ID())
+		}
+		return fmt.Sprint(ids)
 	}
 	require.Equal(t, "[VPC shop]", users(model.KindVPCOffering, "", "gold"))
-	require.Equal(t, "[Tier shop/web ACL shop/l Attachment shop/a Expectation shop/e]", users(model.KindVPC, "", "shop"))
+	require.Equal(t, "[ACL shop/l Tier shop/web Attachment shop/a Expectation shop/e]", users(model.KindVPC, "", "shop"))
 	require.Equal(t, "[ACL shop/l Attachment shop/a Expectation shop/e]", users(model.KindTier, "shop", "web"))
 	require.Equal(t, "[Expectation shop/e]", users(model.KindAttachment, "shop", "a"))
 	require.Equal(t, "[Tier shop/web]", users(model.KindACL, "shop", "l"))
@@ -383,27 +387,4 @@ func TestByteOrderMarks(t *testing.T) {
 	_, found = model.Load(model.Input{Name: "x", Data: []byte(text + "---\n" + mark + "kind: VCP\n")})
 	require.Equal(t, []int{16, 16}, []int{found[0].Line, found[1].Line})
 	require.Equal(t, []int{1, 7}, []int{found[0].Column, found[1].Column})
-}
-
-// With a processor left alone, to the end or until it is idle, the same is read.
-func TestLoadBeside(t *testing.T) {
-	var text strings.Builder
-	for i := range 3000 {
-		kind := "Attachment"
-		if i%7 == 0 {
-			kind = "Attachmint"
-		}
-		fmt.Fprintf(&text, "---\napiVersion: ovn-vpc/v1\nkind: %s\nmetadata: {name: a-%d, vpc: shop}\nspec: {tier: web}\n", kind, i)
-	}
-	input := model.Input{Name: "many.yaml", Data: []byte(text.String())}
-	want, faults := model.Load(input)
-	require.Len(t, faults, 429)
-	require.Len(t, want.Resources, 3000-429)
-	soon := make(chan struct{})
-	go close(soon)
-	for _, idle := range []chan struct{}{soon, make(chan struct{}), nil} {
-		got, found := model.LoadBeside(idle, input)
-		require.Equal(t, faults, found)
-		require.Equal(t, len(want.Resources), len(got.Resources))
-	}
 }

@@ -130,6 +130,8 @@ func (c *checker) metadata() {
 	if !c.resource.Kind.Global() {
 		c.required("metadata.vpc", meta.VPC, dnsLabel)
 	}
+	c.optional("metadata.description", meta.Description, sentence)
+	c.checkAnnotations(meta.Annotations)
 	c.checkSize("metadata.labels", len(meta.Labels), MaxLabels, "labels")
 	for _, key := range sortedKeys(meta.Labels) {
 		field := member("metadata.labels", key)
@@ -139,6 +141,17 @@ func (c *checker) metadata() {
 			c.fault(field, f.problem, f.fix)
 		}
 	}
+}
+
+func (c *checker) checkAnnotations(annotations map[string]string) {
+	size := 0
+	for _, key := range sortedKeys(annotations) {
+		size += len(key) + len(annotations[key])
+		if f := labelKey(key); f != nil {
+			c.fault(member("metadata.annotations", key), quote(key)+" is not an annotation key", f.fix)
+		}
+	}
+	c.checkSize("metadata.annotations", size, MaxAnnotationBytes, "bytes")
 }
 
 // twice reports the elements of a list that stand in it before.

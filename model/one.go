@@ -13,9 +13,6 @@ import (
 // nil where the text holds none.
 func LoadOne(input Input, id ID) (*Resource, Diagnostics) {
 	l := newLoader()
-	if r := readOwn(input, id); r != nil {
-		return r, nil
-	}
 	root, offset, found := single(input)
 	if root == nil {
 		return nil, found
@@ -39,12 +36,6 @@ func LoadOne(input Input, id ID) (*Resource, Diagnostics) {
 // LoadRule reads a single rule for a list. One that has no number is left with 0.
 func LoadRule(input Input, list ID) (*Rule, Diagnostics) {
 	r := &Resource{Kind: list.Kind, Metadata: Metadata{Name: list.Name, VPC: list.VPC}}
-	if rule, ok := ParseRule(string(input.Data)); ok { // as this program writes them, and most others: at once
-		c := &checker{resource: r}
-		if rule.check(c, ""); len(c.found) == 0 {
-			return &rule, nil
-		}
-	}
 	l := newLoader()
 	root, offset, found := single(input)
 	if root == nil {

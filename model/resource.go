@@ -1,37 +1,27 @@
-// Package model holds the kinds: what a user writes, with defaults and
-// checks. It knows nothing of OVN's tables.
+// Package model defines the resource kinds: their fields, defaults, references,
+// unique values, validation and status. It knows nothing of OVN's tables.
 package model
 
 import (
+	"cmp"
+	"slices"
 	"strings"
-	"sync"
 )
 
-// APIVersion is the only version of the envelope.
+// APIVersion is the only version of the document format.
 const APIVersion = "ovn-vpc/v1"
 
-// Kind names a kind of resource as it stands in an envelope.
-type Kind string
-
-// The kinds.
-const (
-	KindVPC         Kind = "VPC"
-	KindVPCOffering Kind = "VPCOffering"
-	KindTier        Kind = "Tier"
-	KindACL         Kind = "ACL"
-	KindAttachment  Kind = "Attachment"
-	KindExpectation Kind = "Expectation"
-)
-
-// ID identifies a resource within an installation. VPC is empty for the
-// global kinds (VPC, VPCOffering).
+// ID identifies a resource within an installation. VPC is empty for global kinds.
 type ID struct {
 	Kind Kind
 	VPC  string
 	Name string
 }
 
-// String is the form of messages: "Tier shop/web", "VPC shop".
+// VPCID returns the ID of the named VPC.
+func VPCID(name string) ID { return ID{Kind: KindVPC, Name: name} }
+
+// String returns the form used in messages: "Tier shop/web", "VPC shop".
 func (id ID) String() string {
 	switch {
 	case id.Name == "":
@@ -42,29 +32,10 @@ func (id ID) String() string {
 	return string(id.Kind) + " " + id.VPC + "/" + id.Name
 }
 
-// Nameable tells whether there can be such a resource, by its name and its VPC's.
-func (id ID) Nameable() bool {
-	return dnsLabel(id.Name) == nil && (id.VPC == "" || dnsLabel(id.VPC) == nil)
-}
-
-// ByVPC parts resources by the VPC that they are or belong to, "" for offerings, in
-// their order.
-func ByVPC(resources []*Resource) map[string][]*Resource {
-	parts := map[string][]*Resource{}
-	for _, r := range resources {
-		vpc := r.Metadata.VPC
-		if r.Kind == KindVPC {
-			vpc = r.Metadata.Name
-		}
-		parts[vpc] = append(parts[vpc], r)
-	}
-	return parts
-}
-
-// ParseID reads what ID.String has written.
+// ParseID parses the result of ID.String. It returns false for an unknown kind.
 func ParseID(text string) (ID, bool) {
 	kind, path, ok := strings.Cut(text, " ")
-	if _, known := Kind(kind).info(); !known || !ok {
+	if _, known := Kind(kind).Info(); !known || !ok {
 		return ID{}, false
 	}
 	if vpc, name, scoped := strings.Cut(path, "/"); scoped {
@@ -73,71 +44,101 @@ func ParseID(text string) (ID, bool) {
 	return ID{Kind: Kind(kind), Name: path}, true
 }
 
-// Metadata names a resource.
-type Metadata struct {
-	Name   string            `json:"name" doc:"DNS label (RFC 1123): 1 to 63 lower-case letters, digits and hyphens"`
-	VPC    string            `json:"vpc,omitempty" doc:"the VPC the resource belongs to; not for VPC and VPCOffering"`
-	Labels map[string]string `json:"labels,omitempty" doc:"free keys and values, in the syntax of Kubernetes labels"`
+// Nameable reports whether the names in the ID are syntactically valid.
+func (id ID) Nameable() bool {
+	return dnsLabel(id.Name) == nil && (id.VPC == "" || dnsLabel(id.VPC) == nil)
 }
 
-// Resource is one document: an envelope with the spec of its kind, defaults
-// filled in. Spec is one of *VPCSpec, *VPCOfferingSpec, *TierSpec, *ACLSpec,
-// *AttachmentSpec, *ExpectationSpec.
+// Scope returns the VPC that the resource is or belongs to, or "" for a Shared kind.
+func (id ID) Scope() string {
+	if id.Kind == KindVPC {
+		return id.Name
+	}
+	return id.VPC
+}
+
+// CompareIDs orders IDs by kind, VPC and name.
+func CompareIDs(a, b ID) int {
+	if a.Kind != b.Kind {
+		return cmp.Compare(a.Kind.rank(), b.Kind.rank())
+	}
+	return cmp.Or(strings.Compare(a.VPC, b.VPC), strings.Compare(a.Name, b.Name))
+}
+
+// Metadata holds the fields that all kinds share.
+type Metadata struct {
+	Name        string            `json:"name" doc:"DNS label (RFC 1123): 1 to 63 lower-case letters, digits and hyphens"`
+	VPC         string            `json:"vpc,omitempty" doc:"the VPC the resource belongs to; not for VPC and VPCOffering"`
+	Description string            `json:"description,omitempty" doc:"one line of at most 255 characters"`
+	Labels      map[string]string `json:"labels,omitempty" doc:"free keys and values, in the syntax of Kubernetes labels"`
+	Annotations map[string]string `json:"annotations,omitempty" doc:"data for other tools: keys like those of labels, any text as values, at most 16 KiB in total"`
+}
+
+// Resource is one document, with defaults filled in. A resource that is part of
+// a Graph is shared and must not be modified.
 type Resource struct {
 	Kind     Kind
 	Metadata Metadata
-	Spec     Spec
-	// Manager is who brought the resource (`apply --manager`). It is kept
-	// beside the spec, not in it, and no part of documents.
+	// Spec is a pointer to the kind's spec type, such as *TierSpec.
+	Spec Spec
+	// Manager created the resource (apply --manager). It is not part of the document.
 	Manager string
-	// Request marks the request that created the resource, so that it is known
-	// when it comes again ("" for none; ValidRequest). It is kept beside the spec,
-	// like Manager, and never changes.
+	// Request identifies the request that created the resource: an idempotency
+	// key, a space and a digest of the body. It is optional and never changes.
 	Request string
-	// Source is where the resource was read, nil for one from the database.
+	// Source is the position in the input. It is nil for a stored resource.
 	Source *Source
 }
 
-// Spec is what a kind says about itself. The methods are for this package;
-// others switch on the type.
+// Spec is the behaviour that every kind implements. The optional parts are
+// claimer, detacher, dependencyFilter, allocating, statusReporter and HostConfigurer.
 type Spec interface {
 	defaulter
-	// complete fills in what follows from other fields and brings lists into
-	// their canonical order. It is idempotent.
+	// complete derives fields from others and sorts lists. It is idempotent.
 	complete(r *Resource)
-	// check reports what can be seen to be wrong within the one resource.
+	// check validates the resource by itself.
 	check(c *checker)
+	// refs returns the references to resources other than the resource's VPC.
+	refs(r *Resource) []Ref
+	// validate checks the resource against others. Missing references and
+	// duplicate claims are reported without it.
+	validate(v *Validator, r *Resource)
 }
 
-// defaulter sets the defaults of fields before a document is read over them.
+// defaulter sets the defaults of fields before a document is decoded over them.
 type defaulter interface{ setDefaults() }
 
-// ID is the resource's identity.
-func (r *Resource) ID() ID {
-	return ID{Kind: r.Kind, VPC: r.Metadata.VPC, Name: r.Metadata.Name}
+// HostConfigurer is a Spec that may change the network configuration of a hypervisor.
+type HostConfigurer interface{ ConfiguresHost() bool }
+
+// Placeholder returns a resource without a spec, for diagnostics about an ID.
+func Placeholder(id ID) *Resource {
+	return &Resource{Kind: id.Kind, Metadata: Metadata{Name: id.Name, VPC: id.VPC}}
 }
 
-// Scope is the name of the VPC the resource is part of: its own name for a
-// VPC, empty for a VPCOffering.
-func (r *Resource) Scope() string {
-	if r.Kind == KindVPC {
-		return r.Metadata.Name
+// ID returns the resource's identity.
+func (r *Resource) ID() ID { return ID{Kind: r.Kind, VPC: r.Metadata.VPC, Name: r.Metadata.Name} }
+
+// Scope returns r.ID().Scope().
+func (r *Resource) Scope() string { return r.ID().Scope() }
+
+// WithSpec returns a copy of the resource that has another spec.
+func (r *Resource) WithSpec(spec Spec) *Resource {
+	changed := *r
+	changed.Spec = spec
+	return &changed
+}
+
+// AsInput returns a copy of the resource on which a Validator reports errors.
+func (r *Resource) AsInput() *Resource {
+	input := *r
+	if input.Source == nil {
+		input.Source = &Source{}
 	}
-	return r.Metadata.VPC
+	return &input
 }
 
-// maxRequest bounds Resource.Request.
-const maxRequest = 64
-
-// ValidRequest tells whether a text can mark a request: at most 64 letters,
-// digits, hyphens and spaces.
-func ValidRequest(text string) bool {
-	return len(text) <= maxRequest && strings.Trim(text, "- 0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz") == "" &&
-		strings.TrimSpace(text) == text
-}
-
-// Check reports what is wrong with the resource by itself. Load has done it
-// for what it returns.
+// Check validates the resource by itself. Load has checked the resources it returns.
 func (r *Resource) Check() Diagnostics {
 	c := &checker{resource: r}
 	c.metadata()
@@ -145,90 +146,51 @@ func (r *Resource) Check() Diagnostics {
 	return c.found
 }
 
-// kindInfo is what the registry knows of a kind.
-type kindInfo struct {
-	kind    Kind
-	plural  string
-	aliases []string // further words a command line may use
-	global  bool     // not within a VPC
-	// strict is set for kinds in which an absent field means "all" or "no limit".
-	// Their specs reject null, and keep an empty list distinct from an absent
-	// one, so that an unset template variable cannot widen a policy.
-	strict  bool
-	newSpec func() Spec
+// Sort sorts resources by ID, in place, and returns them.
+func Sort(resources []*Resource) []*Resource {
+	slices.SortFunc(resources, func(a, b *Resource) int { return CompareIDs(a.ID(), b.ID()) })
+	return resources
 }
 
-// registry lists the kinds in the order in which they depend on each other. It
-// is made once and constant from then on.
-func registry() []kindInfo { return registryOnce() }
-
-var registryOnce = sync.OnceValue(func() []kindInfo {
-	return []kindInfo{
-		{kind: KindVPCOffering, plural: "vpcofferings", aliases: []string{"offering", "offerings"}, global: true, strict: true,
-			newSpec: func() Spec { return new(VPCOfferingSpec) }},
-		{kind: KindVPC, plural: "vpcs", global: true, newSpec: func() Spec { return new(VPCSpec) }},
-		{kind: KindACL, plural: "acls", strict: true, newSpec: func() Spec { return new(ACLSpec) }},
-		{kind: KindTier, plural: "tiers", newSpec: func() Spec { return new(TierSpec) }},
-		{kind: KindAttachment, plural: "attachments", newSpec: func() Spec { return new(AttachmentSpec) }},
-		{kind: KindExpectation, plural: "expectations", strict: true, newSpec: func() Spec { return new(ExpectationSpec) }},
+// ByVPC groups resources by scope and preserves their order.
+func ByVPC(resources []*Resource) map[string][]*Resource {
+	groups := map[string][]*Resource{}
+	for _, r := range resources {
+		groups[r.Scope()] = append(groups[r.Scope()], r)
 	}
-})
+	return groups
+}
 
-func (k Kind) info() (kindInfo, bool) {
-	for _, info := range registry() {
-		if info.kind == k {
-			return info, true
-		}
+// PortState is what OVN reports about a resource's logical switch port.
+type PortState struct {
+	Missing bool  // the northbound database has no such port
+	Up      *bool // nil until ovn-northd has processed the port
+
+	// The remaining fields are valid only if SouthboundKnown is set.
+	SouthboundKnown  bool
+	HasBinding       bool
+	Chassis          string // has claimed the port
+	RequestedChassis string // empty unless the requested chassis is registered
+}
+
+// statusReporter is a Spec whose kind has a status.
+type statusReporter interface {
+	status(r *Resource, v View, port PortState) any
+}
+
+// Status returns a value of the type of KindInfo.NewStatus, or nil.
+// Kinds without a port ignore the port state.
+func (r *Resource) Status(v View, port PortState) any {
+	if spec, ok := r.Spec.(statusReporter); ok {
+		return spec.status(r, v, port)
 	}
-	return kindInfo{}, false
+	return nil
 }
 
-// Kinds lists the kinds so that none stands before one it may refer to.
-func Kinds() []Kind {
-	var kinds []Kind
-	for _, info := range registry() {
-		kinds = append(kinds, info.kind)
+func namesOf(resources []*Resource) []string {
+	names := []string{}
+	for _, r := range resources {
+		names = append(names, r.Metadata.Name)
 	}
-	return kinds
-}
-
-// Plural is the kind's lower-case plural, as in `get tiers`.
-func (k Kind) Plural() string {
-	info, _ := k.info()
-	return info.plural
-}
-
-// Global tells whether the kind stands outside of VPCs (no metadata.vpc).
-func (k Kind) Global() bool {
-	info, _ := k.info()
-	return info.global
-}
-
-// ParseKind reads a kind as a user types it on a command line: singular or
-// plural, in any case.
-func ParseKind(word string) (Kind, bool) {
-	lower := strings.ToLower(word)
-	for _, info := range registry() {
-		if lower == strings.ToLower(string(info.kind)) || lower == info.plural {
-			return info.kind, true
-		}
-		for _, alias := range info.aliases {
-			if lower == alias {
-				return info.kind, true
-			}
-		}
-	}
-	return "", false
-}
-
-// NewSpec is an empty spec of the kind with its defaults, nil for an unknown
-// kind.
-func NewSpec(kind Kind) Spec {
-	info, ok := kind.info()
-	if !ok {
-		return nil
-	}
-	spec := info.newSpec()
-	spec.setDefaults()
-	return spec
+	return names
 }

@@ -48,20 +48,20 @@ func (s *TierSpec) checkIPv6Mode(c *checker) {
 }
 
 // checkSLAACAddress rejects IPv6 addresses that the guest would not form.
-func (c *crossChecker) checkSLAACAddress(r *Resource, spec *AttachmentSpec, tier *Resource) {
+func (v *Validator) checkSLAACAddress(r *Resource, spec *AttachmentSpec, tier *Resource) {
 	formed, ok := tier.Spec.(*TierSpec).SLAACAddress(spec.MAC)
-	if !ok || !sound(r, "spec.mac") || !sound(tier, "spec.cidrs") {
+	if !ok || !isValid(r, "spec.mac") || !isValid(tier, "spec.cidrs") {
 		return
 	}
 	if fromInput(tier) && !fromInput(r) && !slices.ContainsFunc(spec.Addresses, netip.Addr.Is6) {
-		c.fault(spot{tier, "spec.dhcp.ipv6Mode"}, CodeInUse, fmt.Sprintf("%s has no IPv6 address, but would form %s with SLAAC", r.ID(), formed),
+		v.reject(fieldRef{tier, "spec.dhcp.ipv6Mode"}, CodeInUse, fmt.Sprintf("%s has no IPv6 address, but would form %s with SLAAC", r.ID(), formed),
 			"apply the attachment together with the tier")
 	}
 	for i, addr := range spec.Addresses {
 		if addr.Is6() && addr != formed {
-			c.blame(
-				spot{r, index("spec.addresses", i)}, "", fmt.Sprintf("%s uses SLAAC: a guest with MAC %s forms %s, not %s", tier.ID(), spec.MAC, formed, addr),
-				spot{tier, "spec.dhcp.ipv6Mode"}, CodeInUse, fmt.Sprintf("%s has %s, but would form %s with SLAAC", r.ID(), addr, formed),
+			v.rejectEither(
+				fieldRef{r, index("spec.addresses", i)}, "", fmt.Sprintf("%s uses SLAAC: a guest with MAC %s forms %s, not %s", tier.ID(), spec.MAC, formed, addr),
+				fieldRef{tier, "spec.dhcp.ipv6Mode"}, CodeInUse, fmt.Sprintf("%s has %s, but would form %s with SLAAC", r.ID(), addr, formed),
 				"remove the IPv6 address from the attachment's spec.addresses in the same change, or use ipv6Mode dhcpv6")
 		}
 	}

@@ -10,11 +10,10 @@ import (
 // Source is the document a resource was read from.
 type Source struct {
 	File string
-	Node *yaml.Node // the envelope's mapping; nil where there is none, or read has it
+	Node *yaml.Node // the envelope's mapping; nil where there is none
 
-	read   func() *yaml.Node // for a document of which nodes are made only where a place is asked for
-	offset int               // lines before the text that Node counts from
-	faulty []string          // paths of fields with faults, as written
+	offset int      // lines before the text that Node counts from
+	faulty []string // paths of fields with faults, as written
 	// order maps the canonical order of a list to the written one: the
 	// element i of the list at a path was written at order[path][i], or
 	// nowhere (-1).
@@ -25,9 +24,6 @@ type Source struct {
 // metadata.labels["a/b"]), or of the closest parent that was written.
 func (s *Source) Pos(field string) (line, column int) {
 	node := s.Node
-	if node == nil && s.read != nil {
-		node = s.read()
-	}
 	if node == nil {
 		return 0, 0
 	}

@@ -2,11 +2,12 @@ package model
 
 import (
 	"bytes"
+	"crypto/sha256"
+	"encoding/hex"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
-	"net/netip"
-	"strings"
 
 	"gopkg.in/yaml.v3"
 )
@@ -17,35 +18,22 @@ type stored struct {
 	Spec     Spec     `json:"spec"`
 }
 
-// MarshalStored is the resource's metadata and spec as compact JSON: equal
-// for equal resources, byte for byte.
+// MarshalStored returns the resource's metadata and spec as canonical JSON.
 func MarshalStored(r *Resource) ([]byte, error) {
-	data, err := marshalSpec(r.Spec, func(spec Spec) any { return stored{r.Metadata, spec} })
+	data, err := compactJSON(stored{r.Metadata, r.Spec})
 	if err != nil {
 		return nil, fmt.Errorf("encode %s: %w", r.ID(), err)
 	}
 	return data, nil
 }
 
-// ParseStored reads what MarshalStored has written. It refuses unknown fields
-// and values that can't be read, but does not check the whole; Resource.Check
-// does.
+// ParseStored parses the result of MarshalStored. It rejects unknown fields, but
+// does not validate the resource.
 func ParseStored(kind Kind, data []byte) (*Resource, error) {
-	var r *Resource
-	switch kind {
-	case KindACL:
-		r = parseList(data)
-	case KindAttachment:
-		r = parseAttachment(string(data))
-	}
-	if r != nil {
-		return r, nil
-	}
-	spec := NewSpec(kind)
-	if spec == nil {
+	document := stored{Spec: NewSpec(kind)}
+	if document.Spec == nil {
 		return nil, fmt.Errorf("decode stored resource: there is no kind %s", quote(string(kind)))
 	}
-	document := stored{Spec: spec}
 	decoder := json.NewDecoder(bytes.NewReader(data))
 	decoder.DisallowUnknownFields()
 	if err := decoder.Decode(&document); err != nil {
@@ -57,72 +45,59 @@ func ParseStored(kind Kind, data []byte) (*Resource, error) {
 	if _, err := decoder.Token(); err != io.EOF {
 		return nil, fmt.Errorf("decode stored %s: more follows the document", kind)
 	}
-	r = &Resource{Kind: kind, Metadata: document.Metadata, Spec: document.Spec}
+	r := &Resource{Kind: kind, Metadata: document.Metadata, Spec: document.Spec}
 	r.Spec.complete(r)
 	return r, nil
 }
 
-// parseList is ParseStored of a list of which the rules are written as by
-// MarshalStored, nil else: it is written again to be sure.
-func parseList(data []byte) *Resource {
-	bare, rules, ok := splitList(string(data))
-	if !ok || len(rules) == 0 {
-		return nil
-	}
-	r, err := ParseStored(KindACL, []byte(bare))
+// ParseRecord is ParseStored for data that may have been edited by hand. It
+// fails unless the data is a valid resource with that ID and all allocated values.
+func ParseRecord(id ID, data []byte) (*Resource, error) {
+	r, err := ParseStored(id.Kind, data)
 	if err != nil {
-		return nil
+		return nil, errors.New(Brief(err.Error()))
 	}
-	spec := r.Spec.(*ACLSpec)
-	spec.Rules = rules
-	if again, err := MarshalStored(r); err != nil || !bytes.Equal(again, data) {
-		return nil
+	if r.ID() != id {
+		return nil, fmt.Errorf("it holds %s", Brief(r.ID().String()))
 	}
-	spec.complete(r)
-	return r
+	if found := r.Check().Errors(); len(found) > 0 {
+		return nil, errors.New(Brief(found[0].Field + ": " + found[0].Problem))
+	}
+	if spec, ok := r.Spec.(allocating); ok && !spec.isAllocated() {
+		return nil, errors.New("it lacks its allocated addresses")
+	}
+	return r, nil
 }
 
-// parseAttachment is ParseStored of an attachment as most are, of which there are
-// many: as MarshalStored writes one that has nothing but a tier, addresses and an
-// interface. It is nil for another.
-func parseAttachment(text string) *Resource {
-	t := &storedText{rest: text}
-	r := &Resource{Kind: KindAttachment}
-	spec := NewSpec(KindAttachment).(*AttachmentSpec)
-	r.Spec = spec
-	r.Metadata.Name = t.after(`{"metadata":{"name":"`)
-	r.Metadata.VPC = t.after(`,"vpc":"`)
-	spec.Tier = t.after(`},"spec":{"tier":"`)
-	for first := `,"addresses":["`; strings.HasPrefix(t.rest, first); first = `,"` {
-		addr, err := netip.ParseAddr(t.after(first))
-		if err != nil {
-			return nil
-		}
-		spec.Addresses = append(spec.Addresses, addr)
-	}
-	mac, err := ParseMAC(t.after(`],"mac":"`))
-	spec.MAC, spec.InterfaceID = mac, t.after(`,"interfaceID":"`)
-	if err != nil || len(spec.Addresses) == 0 || r.Metadata.Name == "" || t.rest != `,"portSecurity":true,"enabled":true}}` {
-		return nil
-	}
-	spec.complete(r)
-	return r
+// Version returns a hash of the resource's metadata and spec. It serves as an
+// entity tag (RFC 9110, 8.8.3).
+func Version(r *Resource) string {
+	data, _ := MarshalStored(r) // specs hold only values that JSON can encode
+	sum := sha256.Sum256(data)
+	return hex.EncodeToString(sum[:8])
 }
 
-// storedText is what is left of a text that is read from front to back, nothing
-// after the first part that is not as it is expected.
-type storedText struct{ rest string }
-
-// after is the text in quotes that follows what ends with the first of them.
-func (t *storedText) after(head string) (text string) {
-	rest, ok := strings.CutPrefix(t.rest, head)
-	end := strings.IndexFunc(rest, func(r rune) bool { return r < ' ' || r > '~' || r == '"' || r == '\\' })
-	if !ok || end < 0 || rest[end] != '"' {
-		t.rest = ""
-		return ""
+// Equal reports whether two resources have the same stored form. Either may be nil.
+func Equal(a, b *Resource) bool {
+	if a == nil || b == nil || a == b {
+		return a == b
 	}
-	t.rest = rest[end+1:]
-	return rest[:end]
+	x, errX := MarshalStored(a)
+	y, errY := MarshalStored(b)
+	return errX == nil && errY == nil && bytes.Equal(x, y) && a.Manager == b.Manager && a.Request == b.Request
+}
+
+// MarshalDocument returns the resource's document as JSON. It omits an empty
+// name, so that the server generates one.
+func MarshalDocument(r *Resource) ([]byte, error) {
+	type metadata struct {
+		Name string `json:"name,omitempty"`
+		Metadata
+	}
+	return compactJSON(struct {
+		Document
+		Metadata metadata `json:"metadata"`
+	}{Envelope(r, nil), metadata{r.Metadata.Name, r.Metadata}})
 }
 
 // Document is a resource as it is printed, and read by Load.
@@ -142,12 +117,12 @@ func Envelope(r *Resource, status any) Document {
 // EncodeYAML writes documents, or other values that json.Marshal takes, as one
 // YAML stream, fields in the order of JSON. Load reads the same resources from it.
 func EncodeYAML[T any](w io.Writer, documents ...T) error {
-	if len(documents) == 0 {
-		return nil // yaml.v3 can't close a stream without a document
-	}
-	encoder := yaml.NewEncoder(w)
-	encoder.SetIndent(2)
-	for _, document := range documents {
+	for i, document := range documents {
+		if i > 0 {
+			if _, err := io.WriteString(w, "---\n"); err != nil {
+				return fmt.Errorf("write YAML: %w", err)
+			}
+		}
 		data, err := compactJSON(document)
 		if err != nil {
 			return fmt.Errorf("encode YAML: %w", err)
@@ -156,12 +131,12 @@ func EncodeYAML[T any](w io.Writer, documents ...T) error {
 		if err != nil {
 			return fmt.Errorf("encode YAML: %w", err)
 		}
-		if err := encoder.Encode(node); err != nil {
+		// An encoder retains everything that it has written, so each document gets its own.
+		encoder := yaml.NewEncoder(w)
+		encoder.SetIndent(2)
+		if err := errors.Join(encoder.Encode(node), encoder.Close()); err != nil {
 			return fmt.Errorf("write YAML: %w", err)
 		}
-	}
-	if err := encoder.Close(); err != nil {
-		return fmt.Errorf("write YAML: %w", err)
 	}
 	return nil
 }

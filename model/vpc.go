@@ -3,6 +3,7 @@ package model
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 )
 
@@ -69,4 +70,71 @@ func (s *VPCSpec) checkMTU(c *checker) {
 		c.fault("spec.mtu", fmt.Sprintf("%d is out of range", s.MTU),
 			fmt.Sprintf("between %d (%s) and %d", least, why, maxMTU))
 	}
+}
+
+func (s *VPCSpec) offeringID() ID { return ID{Kind: KindVPCOffering, Name: s.Offering} }
+
+func (s *VPCSpec) refs(*Resource) []Ref {
+	if s.Offering == "" {
+		return nil
+	}
+	return []Ref{{To: s.offeringID(), Field: "spec.offering"}}
+}
+
+// affectsReferrers compares the fields that the agent configures in guests.
+func (s *VPCSpec) affectsReferrers(old Spec) bool {
+	previous := old.(*VPCSpec)
+	return s.MTU != previous.MTU || !slices.Equal(s.CIDRs, previous.CIDRs)
+}
+
+func (s *VPCSpec) validate(v *Validator, r *Resource) {
+	v.checkChassis(fieldRef{r, "spec.chassis"}, s.Chassis)
+	if fromInput(r) && isValid(r, "spec.cidrs") {
+		s.checkCoversTiers(v, r)
+	}
+	if s.Offering == "" || !s.DistributedRouting || !isValid(r, "spec.distributedRouting") {
+		return
+	}
+	offering := v.view.Get(s.offeringID())
+	if isValid(offering, "spec.capabilities") && !offering.Spec.(*VPCOfferingSpec).Capabilities.DistributedRouting {
+		v.rejectEither(
+			fieldRef{r, "spec.distributedRouting"}, CodeLimit, fmt.Sprintf("%s does not permit distributed routing", offering.ID()),
+			fieldRef{offering, "spec.capabilities.distributedRouting"}, CodeInUse, fmt.Sprintf("%s uses distributed routing", r.ID()),
+			"set distributedRouting to false and name a chassis in the VPC, or permit it in the offering")
+	}
+}
+
+// checkCoversTiers reports stored tiers outside the VPC's prefixes. Input tiers report themselves.
+func (s *VPCSpec) checkCoversTiers(v *Validator, r *Resource) {
+	var uncovered []string
+	for _, tier := range List(v.view, r.Metadata.Name, KindTier) {
+		for _, p := range tier.Spec.(*TierSpec).CIDRs {
+			if !fromInput(tier) && !coveredBy(p, s.CIDRs) {
+				uncovered = append(uncovered, fmt.Sprintf("%s of tier %s", p, tier.Metadata.Name))
+			}
+		}
+	}
+	if len(uncovered) == 0 {
+		return
+	}
+	fix := "add prefixes that cover them, or delete the tiers first"
+	if old := v.Previous(r.ID()); old != nil {
+		fix = "keep those of " + join(old.Spec.(*VPCSpec).CIDRs) + " that cover them, or delete the tiers first"
+	}
+	v.reject(fieldRef{r, "spec.cidrs"}, CodeInUse, "no longer cover "+Abbreviate(uncovered), fix)
+}
+
+// VPCStatus counts the resources of a VPC.
+type VPCStatus struct {
+	Tiers        int `json:"tiers"`
+	ACLs         int `json:"acls"` // without the built-in ones
+	Attachments  int `json:"attachments"`
+	Expectations int `json:"expectations,omitempty"`
+	// ExpectationsHeld is set only when a single VPC is requested.
+	ExpectationsHeld *int `json:"expectationsHeld,omitempty"`
+}
+
+func (s *VPCSpec) status(r *Resource, v View, _ PortState) any {
+	count := func(kind Kind) int { return v.Count(r.ID(), IndexOf(kind)) }
+	return &VPCStatus{Tiers: count(KindTier), ACLs: count(KindACL), Attachments: count(KindAttachment), Expectations: count(KindExpectation)}
 }

@@ -1,8 +1,10 @@
 package nbdb
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -11,61 +13,67 @@ import (
 	"sync"
 	"time"
 
-	"github.com/cenkalti/rpc2"
+	"github.com/cenkalti/backoff/v4"
 	"github.com/ovn-kubernetes/libovsdb/ovsdb"
+
+	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
 )
 
-// The databases of OVN.
+// The names of the databases, for Options.Database.
 const (
-	Northbound = "OVN_Northbound"
-	Southbound = "OVN_Southbound"
+	Northbound  = "OVN_Northbound"
+	Southbound  = "OVN_Southbound"
+	OpenVSwitch = "Open_vSwitch"
 )
 
 const (
-	// remoteTimeout is how long one of several remotes may take to answer
-	// before the next is tried.
+	// remoteTimeout limits the connection attempt to one of several remotes.
 	remoteTimeout = 5 * time.Second
-	// electionPause is the time between two rounds over the remotes of a
-	// cluster that is without a leader; an election takes 1 to 2 seconds.
-	electionPause = 100 * time.Millisecond
+	// electionRetryDelay separates searches for a leader. An election takes 1 to 2 seconds.
+	electionRetryDelay = 100 * time.Millisecond
+
+	defaultInactivityTimeout = 10 * time.Second
 )
 
-// Client is a connection to one database. It connects again by itself where
-// the server has gone or, in a cluster, has lost the lead. It may be used
-// from several goroutines.
-type Client struct {
-	remotes    []string
-	shown      string // the remotes as they were given
-	database   string
-	leaderOnly bool
-	tls        *tls.Config
-	log        *slog.Logger
-	patience   time.Duration // with a server that is silent
+var errUnavailable = errors.New("no server responds, or the server has lost its cluster; reconnecting")
 
-	connecting chan struct{} // holds an element while somebody connects
-
-	mu     sync.Mutex // guards what follows
-	conn   *session
-	schema *Schema
-	heard  context.Context // ended while those who follow find nobody who answers
-	hush   context.CancelCauseFunc
+// Database is the interface of Client, which documents the methods.
+type Database interface {
+	Select(ctx context.Context, queries ...Query) ([][]Row, error)
+	Commit(ctx context.Context, t txn.Transaction, bump bool) (nbCfg int, err error)
+	WaitCfg(ctx context.Context, column string, target int) error
+	Monitor(ctx context.Context, h Handler, queries ...Query) error
+	SchemaVersion() string
 }
 
-// Dial connects to the first remote that answers, within ctx's deadline.
-// Where all refuse it fails at once; a cluster that is electing a leader is
-// waited for until the deadline.
+// Client accesses one database. It reconnects on demand, and is safe for
+// concurrent use. Every call returns when its context ends.
+type Client struct {
+	options    Options
+	remotes    []string
+	tls        *tls.Config
+	connecting chan struct{} // held by the goroutine that connects
+
+	mu        sync.Mutex
+	session   *session        // the most recent session, which may have ended
+	available context.Context // canceled while a monitor knows that no server responds
+	failCalls context.CancelFunc
+}
+
+// Dial connects to the first usable remote. It fails immediately if all remotes
+// refuse the connection, but waits for an election until ctx ends.
 func Dial(ctx context.Context, o Options) (*Client, error) {
 	c, err := New(o)
 	if err != nil {
 		return nil, err
 	}
-	if _, err := c.connected(ctx); err != nil {
+	if _, err := c.connect(ctx); err != nil {
 		return nil, err
 	}
 	return c, nil
 }
 
-// New is a client that connects when it is first used.
+// New returns a client that connects when it is first used.
 func New(o Options) (*Client, error) {
 	remotes, err := parseRemotes(o.Remotes)
 	if err != nil {
@@ -75,188 +83,232 @@ func New(o Options) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &Client{
-		remotes: remotes, shown: o.Remotes, database: o.Database, tls: config,
-		leaderOnly: o.LeaderOnly || len(remotes) > 1, log: o.Logger, patience: followPatience,
-		connecting: make(chan struct{}, 1),
-	}
-	if c.database == "" {
-		c.database = Northbound
-	}
-	if c.log == nil {
-		c.log = slog.New(slog.DiscardHandler)
-	}
-	c.heard, c.hush = context.WithCancelCause(context.Background())
+	o.Database = cmp.Or(o.Database, Northbound)
+	o.LeaderOnly = o.LeaderOnly || len(remotes) > 1
+	o.InactivityTimeout = cmp.Or(o.InactivityTimeout, defaultInactivityTimeout)
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
+	c := &Client{options: o, remotes: remotes, tls: config, connecting: make(chan struct{}, 1)}
+	c.markAvailable()
 	return c, nil
 }
 
-// Close ends the connection.
-func (c *Client) Close() { c.swap(nil) }
+// Close closes the connection and returns the client to its initial state: a
+// later call reconnects. It does not end monitors.
+func (c *Client) Close() {
+	if s := c.lastSession(); s != nil {
+		s.end(errClosedByClient)
+	}
+	c.markAvailable()
+}
 
-// Schema is the schema of the server that was last connected to, nil before
-// the first.
-func (c *Client) Schema() *Schema {
+// SchemaVersion returns the schema version of the most recent server, such as
+// 7.0.0, or "" before the first connection.
+func (c *Client) SchemaVersion() string {
+	if s := c.lastSession(); s != nil {
+		return s.schema.Version
+	}
+	return ""
+}
+
+func (c *Client) lastSession() *session {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.schema
+	return c.session
 }
 
-// connect goes round the remotes until one takes us or there is no hope.
+// markUnavailable fails pending and future calls, unless the client has
+// connected to another remote in the meantime.
+func (c *Client) markUnavailable(remote string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if s := c.session; s != nil {
+		if s.ctx.Err() == nil && s.remote != remote {
+			return
+		}
+		s.end(errUnavailable)
+	}
+	c.failCalls()
+}
+
+func (c *Client) markAvailable() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.available == nil || c.available.Err() != nil {
+		c.available, c.failCalls = context.WithCancel(context.Background())
+	}
+}
+
+// connectIfAvailable is like connect, but fails as soon as markUnavailable is called.
+func (c *Client) connectIfAvailable(ctx context.Context) (*session, error) {
+	c.mu.Lock()
+	available := c.available
+	c.mu.Unlock()
+	if available.Err() != nil {
+		return nil, c.wrapConnectError(errUnavailable)
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	defer context.AfterFunc(available, func() { cancel(errUnavailable) })()
+	return c.connect(ctx)
+}
+
+// connect returns the session for transactions, and opens it if necessary.
 func (c *Client) connect(ctx context.Context) (*session, error) {
-	var before error // why the round before the present one failed
-	for {
-		conn, electing, err := c.round(ctx)
-		if err == nil {
-			return conn, nil
-		}
-		if ctx.Err() != nil {
-			if before != nil {
-				err = before // it says more than that the time is up
-			}
-			return nil, fmt.Errorf("%w (%w)", err, context.Cause(ctx))
-		}
-		if !electing {
-			return nil, err
-		}
-		before = err
-		select {
-		case <-ctx.Done():
-		case <-time.After(electionPause):
-		}
+	select {
+	case c.connecting <- struct{}{}:
+		defer func() { <-c.connecting }()
+	case <-ctx.Done():
 	}
+	if ctx.Err() != nil {
+		return nil, c.wrapConnectError(context.Cause(ctx))
+	}
+	if s := c.lastSession(); s != nil {
+		if s.ctx.Err() == nil {
+			return s, nil
+		}
+		c.options.Logger.DebugContext(ctx, "reconnecting", "remote", s.remote, "error", context.Cause(s.ctx))
+	}
+	s, err := c.findServer(ctx)
+	if err != nil {
+		return nil, c.wrapConnectError(err)
+	}
+	if c.options.LeaderOnly { // A single server may just be busy, and there is no alternative to it.
+		go s.sendKeepalives()
+		s.conn.setTimeout(c.options.InactivityTimeout)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.session = s
+	return s, nil
 }
 
-// round tries each remote once. electing says whether one answered that it
-// is not the leader of its cluster, or one of several did not answer: then
-// another round may find one.
-func (c *Client) round(ctx context.Context) (conn *session, electing bool, err error) {
+func (c *Client) wrapConnectError(err error) error {
+	return &UnreachableError{fmt.Errorf("connecting to %s at %s: %w", c.options.Database, c.options.Remotes, err)}
+}
+
+// findServer tries the remotes repeatedly while an election may be in progress.
+func (c *Client) findServer(ctx context.Context) (*session, error) {
+	var lastErr error
+	s, err := backoff.RetryWithData(func() (*session, error) {
+		s, err := c.tryRemotes(ctx)
+		if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) <= 0 {
+			<-ctx.Done() // Package net can notice the deadline before ctx does.
+		}
+		if lastErr == nil || ctx.Err() == nil { // An interrupted round explains less than a complete one.
+			lastErr = err
+		}
+		return s, err
+	}, backoff.WithContext(backoff.NewConstantBackOff(electionRetryDelay), ctx))
+	if err != nil && ctx.Err() != nil {
+		return nil, fmt.Errorf("%w (%w)", lastErr, context.Cause(ctx))
+	}
+	return s, err
+}
+
+func (c *Client) tryRemotes(ctx context.Context) (*session, error) {
 	var causes []string
+	retryable := false
 	for i, remote := range c.remotes {
-		conn, err := c.try(ctx, remote, len(c.remotes)-i)
+		s, err := c.tryRemote(ctx, remote, len(c.remotes)-i)
 		if err == nil {
-			return conn, false, nil
+			return s, nil
 		}
-		electing = electing || errors.Is(err, errNotLeader) || errors.Is(err, errNoCluster) ||
-			len(c.remotes) > 1 && errors.Is(err, context.DeadlineExceeded)
-		cause := causeOf(err)
+		retryable = retryable || errors.Is(err, errNotLeader) || errors.Is(err, errNoCluster) || errors.Is(err, errNoResponse)
 		if len(c.remotes) > 1 {
-			cause = remote + ": " + cause
+			err = fmt.Errorf("%s: %w", remote, err)
 		}
-		causes = append(causes, cause)
+		causes = append(causes, err.Error())
 	}
-	return nil, electing, errors.New(strings.Join(causes, "; "))
+	err := errors.New(strings.Join(causes, "; "))
+	if !retryable {
+		err = backoff.Permanent(err)
+	}
+	return nil, err
 }
 
-// try connects to one remote, the first of left that are still to be tried:
-// one that is silent may not use up the time of the others.
-func (c *Client) try(ctx context.Context, remote string, left int) (*session, error) {
-	if left > 1 {
+// tryRemote gives a remote only its share of the time, so that an unresponsive
+// server does not keep the remaining ones from being tried.
+func (c *Client) tryRemote(ctx context.Context, remote string, remaining int) (*session, error) {
+	if len(c.remotes) > 1 {
 		timeout := remoteTimeout
 		if deadline, ok := ctx.Deadline(); ok {
-			timeout = min(timeout, time.Until(deadline)/time.Duration(left))
+			timeout = min(timeout, time.Until(deadline)/time.Duration(remaining))
 		}
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, timeout)
 		defer cancel()
 	}
-	conn, err := openSession(ctx, remote, c.database, c.leaderOnly, c.tls)
-	if err != nil && ctx.Err() != nil {
-		err = ctx.Err() // net has words of its own for it
-	}
-	return conn, err
+	return openSession(ctx, remote, c.options, c.tls)
 }
 
-// causeOf is why a remote could not be connected to.
-func causeOf(err error) string {
-	if errors.Is(err, context.DeadlineExceeded) {
-		return "no answer"
-	}
-	return err.Error()
+// result is like ovsdb.OperationResult, but leaves the rows to be decoded one at a time.
+type result struct {
+	Error, Details string
+	Rows           []json.RawMessage
 }
 
-// transact asks the server for operations, anew on a new connection where the one
-// there was has turned out to be broken. sent is false where certainly nothing was sent.
-func (c *Client) transact(ctx context.Context, build func(*Schema) ([]ovsdb.Operation, error)) (results []result, sent bool, err error) {
-	for again := true; ; again = false {
-		conn, err := c.connected(ctx)
+// findFailure returns the index of the first failed result, or -1.
+func findFailure(results []result) int {
+	return slices.IndexFunc(results, func(r result) bool { return r.Error != "" })
+}
+
+// buildFunc returns operations for a server. It is called again after a reconnection.
+type buildFunc func(*schema) ([]ovsdb.Operation, error)
+
+// transact executes operations. It retries once if the connection broke before
+// they were sent. sent is false if the server cannot have received them.
+func (c *Client) transact(ctx context.Context, build buildFunc) (results []result, sent bool, err error) {
+	for retried := false; ; retried = true {
+		s, err := c.connectIfAvailable(ctx)
 		if err != nil {
 			return nil, false, err
 		}
-		results, sent, err := c.ask(ctx, conn, build)
-		if err == nil || sent || !again || !conn.broken() || ctx.Err() != nil {
+		results, sent, err := c.transactOn(ctx, s, build)
+		if err == nil || sent || retried || s.ctx.Err() == nil {
 			return results, sent, err
 		}
-		c.log.DebugContext(ctx, "asking again: the connection was broken", "error", err)
 	}
 }
 
-// ask is the one place that talks to the server.
-func (c *Client) ask(ctx context.Context, conn *session, build func(*Schema) ([]ovsdb.Operation, error)) (results []result, sent bool, err error) {
-	ops, err := build(conn.schema)
+func (c *Client) transactOn(ctx context.Context, s *session, build buildFunc) ([]result, bool, error) {
+	ops, err := build(s.schema)
 	if err != nil || len(ops) == 0 {
 		return nil, false, err
 	}
-	// The same is looked at in Transact, whose error looks like a lost answer.
-	if !conn.schema.db.ValidateOperations(ops...) {
-		return nil, false, fmt.Errorf("the schema of %s has no such tables or columns as the operations name", c.database)
-	}
-	if err := ctx.Err(); err != nil {
-		return nil, false, err
-	}
-	asked, err := conn.Transact(ops...)
+	params, err := json.Marshal(ovsdb.NewTransactArgs(c.options.Database, ops...))
 	if err != nil {
 		return nil, false, err
 	}
-	sent = true
-	select {
-	case call := <-asked.done:
-		results, err = asked.results(call)
-		sent = !errors.Is(call.Error, rpc2.ErrShutdown) && !errors.As(call.Error, new(*unsentError))
-		if unsendable := (*unsendableError)(nil); errors.As(err, &unsendable) {
-			return nil, false, unsendable
-		}
-		if err == nil && c.leaderOnly && refused(results) {
-			err = conn.stands(ctx)
-		}
-		if err != nil {
-			c.drop(conn)
-		}
-	case <-conn.ended.Done():
-		err = errLost
-	case <-ctx.Done():
-		err = ctx.Err()
-		go c.outlive(conn, asked.done)
+	if HoldsNUL(params) {
+		return nil, false, errors.New("a string contains the character U+0000, which the database cannot store")
+	}
+	var results []result
+	sent, err := s.call(ctx, "transact", json.RawMessage(params), &results)
+	if err == nil && c.options.LeaderOnly && findFailure(results) >= 0 {
+		// A deposed leader runs its pending transactions again, and can then reject
+		// one that has committed (ovsdb/trigger.c). Only a current leader is reliable.
+		err = s.sync(ctx)
+	}
+	if err == nil && len(results) < len(ops) {
+		err = fmt.Errorf("%d results for %d operations", len(results), len(ops))
 	}
 	if err != nil {
-		return nil, sent, &UnreachableError{fmt.Errorf("%s at %s: %w", c.database, c.shown, err)}
-	}
-	if len(results) < len(ops) {
-		return nil, true, fmt.Errorf("%s at %s: %d results for %d operations", c.database, c.shown, len(results), len(ops))
+		return nil, sent, &UnreachableError{fmt.Errorf("%s at %s: %w", c.options.Database, c.options.Remotes, err)}
 	}
 	return results, true, nil
 }
 
-// refused tells whether an operation or the commit failed.
-func refused(results []result) bool {
-	return slices.ContainsFunc(results, func(r result) bool { return r.Error != "" })
-}
-
-// errLost says that a connection was given up while a call was under way.
-var errLost = errors.New("the connection was given up: the server is silent, or it was closed")
-
-// outlive waits for an answer that its caller no longer wants. Others use the
-// connection too: only a server that stays silent loses it.
-func (c *Client) outlive(conn *session, done <-chan *rpc2.Call) {
-	timer := time.NewTimer(c.patience)
-	defer timer.Stop()
-	select {
-	case call := <-done:
-		if call.Error == nil {
-			return
-		}
-	case <-conn.ended.Done():
-		return
-	case <-timer.C:
+// transactReadOnly executes operations that are safe to repeat after a lost response.
+func (c *Client) transactReadOnly(ctx context.Context, build buildFunc) ([]result, error) {
+	results, sent, err := c.transact(ctx, build)
+	if err != nil && sent && ctx.Err() == nil {
+		results, _, err = c.transact(ctx, build)
 	}
-	c.drop(conn)
+	if i := findFailure(results); i >= 0 {
+		err = fmt.Errorf("%s: %s", results[i].Error, results[i].Details)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("reading %s: %w", c.options.Database, err)
+	}
+	return results, nil
 }

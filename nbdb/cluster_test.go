@@ -6,10 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
-	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -17,7 +16,6 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// startCluster runs three servers of one clustered database.
 func startCluster(t *testing.T) []*server {
 	dir := newDir(t)
 	raft := func(i int) string { return fmt.Sprintf("unix:%s/%d.raft", dir, i) }
@@ -26,7 +24,7 @@ func startCluster(t *testing.T) []*server {
 		s := &server{t: t, dir: newDir(t)}
 		db := filepath.Join(s.dir, "nb.db")
 		if i == 0 {
-			run(t, "ovsdb-tool", "create-cluster", db, packagedSchema, raft(0))
+			run(t, "ovsdb-tool", "create-cluster", db, copySchema(t, installedSchema()), raft(0))
 		} else {
 			run(t, "ovsdb-tool", "join-cluster", db, Northbound, raft(i), raft(0))
 		}
@@ -38,13 +36,12 @@ func startCluster(t *testing.T) []*server {
 	return servers
 }
 
-// status is empty while the server can't be asked.
 func (s *server) status() string {
-	out, _ := exec.CommandContext(testContext(s.t), "ovs-appctl", "-t", s.dir+"/ctl", "cluster/status", Northbound).Output()
+	out, _ := newCommand(testContext(s.t), "ovs-appctl", "-t", s.dir+"/ctl", "cluster/status", Northbound).Output()
 	return string(out)
 }
 
-func leaderOf(t *testing.T, servers []*server) *server {
+func waitForLeader(t *testing.T, servers []*server) *server {
 	var leader *server
 	require.Eventually(t, func() bool {
 		for _, s := range servers {
@@ -57,22 +54,20 @@ func leaderOf(t *testing.T, servers []*server) *server {
 	return leader
 }
 
-// persist commits as a careful caller does: after an unknown outcome it looks
-// whether the row is there.
-func persist(t *testing.T, c *Client, f Fragment) {
+func commitWithRetry(t *testing.T, c *Client, f Fragment) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 40*time.Second)
 	defer cancel()
 	for {
 		attempt, stop := context.WithTimeout(ctx, 3*time.Second)
-		_, err := c.Commit(attempt, Diff(Fragment{}, f), false)
+		_, err := c.Commit(attempt, insertAll(f), false)
 		stop()
 		if err == nil {
 			return
 		}
 		var unknown *UnknownOutcomeError
 		require.True(t, errors.As(err, &unknown), "%v", err)
-		s, err := c.Read(ctx, Query{Table: f.Rows[0].Table()})
+		s, err := Read(ctx, c, Query{Table: f.Rows[0].Table()})
 		require.NoError(t, err)
 		if s.Get(f.Rows[0].Table(), f.Rows[0].ID()) != nil {
 			return
@@ -81,34 +76,27 @@ func persist(t *testing.T, c *Client, f Fragment) {
 }
 
 func TestClusterFailover(t *testing.T) {
+	t.Parallel()
 	servers := startCluster(t)
-	var remotes []string
-	for _, s := range servers {
-		remotes = append(remotes, s.remote())
-	}
-	all := strings.Join(remotes, ",")
+	all := joinRemotes(servers)
 	c := dial(t, Options{Remotes: all})
-	require.Equal(t, leaderOf(t, servers).remote(), c.current().remote)
+	require.Equal(t, waitForLeader(t, servers).remote(), c.lastSession().remote)
 	row := func(n int) Fragment {
 		return Fragment{Rows: []Row{&LogicalSwitch{UUID: uid(n), Name: fmt.Sprint(n), ExternalIDs: ids(fmt.Sprint(n))}}}
 	}
-	persist(t, c, row(1))
-
-	// The leader hangs; then it is back, as a follower.
-	old := leaderOf(t, servers)
-	require.NoError(t, old.cmd.Process.Signal(syscall.SIGSTOP))
-	persist(t, c, row(2))
-	require.NotEqual(t, old.remote(), c.current().remote)
+	commitWithRetry(t, c, row(1))
+	old := waitForLeader(t, servers)
+	old.signal(syscall.SIGSTOP)
+	commitWithRetry(t, c, row(2))
+	require.NotEqual(t, old.remote(), c.lastSession().remote)
 	require.NoError(t, old.cmd.Process.Signal(syscall.SIGCONT))
 
-	leaderOf(t, servers).stop()
-	persist(t, c, row(3))
-	persist(t, dial(t, Options{Remotes: all}), row(4))
-	have := read(t, c, Query{Table: TableLogicalSwitch})
-	require.Len(t, have.Rows(TableLogicalSwitch), 4)
-
-	// One of three has no majority: the deadline ends the search for a leader.
-	leaderOf(t, servers).stop()
+	waitForLeader(t, servers).stop()
+	commitWithRetry(t, c, row(3))
+	commitWithRetry(t, dial(t, Options{Remotes: all}), row(4))
+	have := read(t, c, Query{Table: LogicalSwitchTable})
+	require.Len(t, have.Rows(LogicalSwitchTable), 4)
+	waitForLeader(t, servers).stop()
 	ctx, cancel := context.WithTimeout(context.Background(), 4*time.Second)
 	defer cancel()
 	_, err := Dial(ctx, Options{Remotes: all})
@@ -117,14 +105,15 @@ func TestClusterFailover(t *testing.T) {
 	require.ErrorIs(t, err, context.DeadlineExceeded)
 }
 
-func TestFollowerIsNotLeader(t *testing.T) {
+func TestLeaderOnlyRejectsFollowers(t *testing.T) {
+	t.Parallel()
 	servers := startCluster(t)
-	leader := leaderOf(t, servers)
+	leader := waitForLeader(t, servers)
 	for _, s := range servers {
 		if s == leader {
 			continue
 		}
-		dial(t, Options{Remotes: s.remote()}) // one remote: any server will do
+		dial(t, Options{Remotes: s.remote()})
 		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 		_, err := Dial(ctx, Options{Remotes: s.remote(), LeaderOnly: true})
 		cancel()
@@ -132,12 +121,11 @@ func TestFollowerIsNotLeader(t *testing.T) {
 	}
 }
 
-// A server that has lost its cluster goes on to answer reads: it is not believed,
-// also where it is the only one that was named.
-func TestMemberWithoutItsCluster(t *testing.T) {
+func TestIsolatedMemberIsRejected(t *testing.T) {
+	t.Parallel()
 	servers := startCluster(t)
-	leader := leaderOf(t, servers)
-	commit(t, dial(t, Options{Remotes: leader.remote()}), Diff(Fragment{}, counting(1)))
+	leader := waitForLeader(t, servers)
+	commit(t, dial(t, Options{Remotes: leader.remote()}), insertAll(numberedSwitch(1)))
 	var alone *server
 	for _, s := range servers {
 		if s != leader {
@@ -145,144 +133,98 @@ func TestMemberWithoutItsCluster(t *testing.T) {
 		}
 	}
 	before := dial(t, Options{Remotes: alone.remote()})
-	look := func(c *Client) error {
+	tryRead := func(c *Client) error {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
-		_, err := c.Read(ctx, Query{Table: TableLogicalSwitch})
+		_, err := Read(ctx, c, Query{Table: LogicalSwitchTable})
 		return err
 	}
-	require.NoError(t, look(before))
-	signal := func(s syscall.Signal) {
-		for _, other := range servers {
-			if other != alone {
-				require.NoError(t, other.cmd.Process.Signal(s))
-			}
-		}
-	}
-	signal(syscall.SIGSTOP)
-	// It finds out within some elections' time.
-	require.Eventually(t, func() bool { return look(before) != nil }, time.Minute, 50*time.Millisecond)
-	require.ErrorContains(t, look(before), errNoCluster.Error())
-	require.ErrorContains(t, look(dialer(t, alone.remote())), errNoCluster.Error())
+	require.NoError(t, tryRead(before))
+	signalOthers(servers, alone, syscall.SIGSTOP)
+	require.Eventually(t, func() bool { return tryRead(before) != nil }, time.Minute, 50*time.Millisecond)
+	require.ErrorContains(t, tryRead(before), errNoCluster.Error())
+	require.ErrorContains(t, tryRead(newClient(t, Options{Remotes: alone.remote()})), errNoCluster.Error())
 
-	signal(syscall.SIGCONT)
-	for _, c := range []*Client{before, dialer(t, alone.remote())} {
-		require.Eventually(t, func() bool { return look(c) == nil }, time.Minute, 50*time.Millisecond)
+	signalOthers(servers, alone, syscall.SIGCONT)
+	for _, c := range []*Client{before, newClient(t, Options{Remotes: alone.remote()})} {
+		require.Eventually(t, func() bool { return tryRead(c) == nil }, time.Minute, 50*time.Millisecond)
 	}
 }
 
-// dialer is a client that connects when it is first used.
-func dialer(t *testing.T, remote string) *Client {
-	c, err := New(Options{Remotes: remote})
-	require.NoError(t, err)
-	t.Cleanup(c.Close)
-	return c
-}
-
-// A leader that loses its cluster answers nothing that was asked of it before:
-// calls end all the same, by what it says of itself.
-func TestCallsEndWithTheLead(t *testing.T) {
-	servers := startCluster(t)
+func joinRemotes(servers []*server) string {
 	var remotes []string
 	for _, s := range servers {
 		remotes = append(remotes, s.remote())
 	}
-	for n, several := range []bool{true, false} {
-		leader := leaderOf(t, servers)
-		c := dial(t, Options{Remotes: strings.Join(remotes, ",")})
-		if !several {
-			c = dial(t, Options{Remotes: leader.remote()})
-			(&follower{t: t}).follow(c, Query{Table: TableLogicalSwitch}) // tells
+	return strings.Join(remotes, ",")
+}
+
+func signalOthers(servers []*server, except *server, signal syscall.Signal) {
+	for _, s := range servers {
+		if s != except {
+			s.signal(signal)
 		}
-		for _, s := range servers {
-			if s != leader {
-				require.NoError(t, s.cmd.Process.Signal(syscall.SIGSTOP))
-			}
-		}
-		row := Fragment{Rows: []Row{&LogicalSwitch{UUID: uid(n + 1), Name: fmt.Sprint(n), ExternalIDs: ids(fmt.Sprint(n))}}}
-		_, err := c.Commit(testContext(t), Diff(Fragment{}, row), false)
-		var unknown *UnknownOutcomeError
-		require.ErrorAs(t, err, &unknown)
-		require.ErrorIs(t, err, errLost)
-		if !several { // what it still has may be out of date
-			_, err = c.Read(testContext(t), Query{Table: TableLogicalSwitch})
-			require.ErrorIs(t, err, errSilent)
-		}
-		for _, s := range servers {
-			if s != leader {
-				require.NoError(t, s.cmd.Process.Signal(syscall.SIGCONT))
-			}
-		}
-		leader = leaderOf(t, servers)
-		require.Eventually(t, func() bool { return strings.Contains(leader.status(), "Status: cluster member") }, time.Minute, 50*time.Millisecond)
-		followAgain(t, c, Query{Table: TableLogicalSwitch}).sees(c, Query{Table: TableLogicalSwitch})
 	}
 }
 
-// startDeposed is a proxy in front of a server that carries transactions out,
-// says that it has refused them, and hangs up at the next message: as a leader
-// may that has lost the lead in the middle of one.
-func startDeposed(t *testing.T, s *server) (remote string) {
-	path := filepath.Join(newDir(t), "d.sock")
-	l, err := net.Listen("unix", path)
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, l.Close()) })
-	between := func(client, server net.Conn) {
-		defer client.Close()
-		defer server.Close()
-		var deposed atomic.Bool
-		go func() {
-			defer client.Close()
-			for d := json.NewDecoder(client); ; {
-				var message json.RawMessage
-				if d.Decode(&message) != nil || deposed.Load() {
-					return
-				}
-				_, _ = server.Write(message)
-			}
-		}()
-		for d := json.NewDecoder(server); ; {
-			var message map[string]any
-			if d.Decode(&message) != nil {
-				return
-			}
-			refuse := false
-			results, _ := message["result"].([]any)
-			for _, result := range results {
-				fields, _ := result.(map[string]any)
-				refuse = refuse || fields["count"] != nil
-			}
-			if refuse {
-				deposed.Store(true)
-				clear(results)
-				results[0] = map[string]any{"error": timedOut, "details": "the row is not as it was"}
-			}
-			if json.NewEncoder(client).Encode(message) != nil {
-				return
-			}
+func TestCallsEndWhenLeaderIsDeposed(t *testing.T) {
+	t.Parallel()
+	for _, leaderOnly := range []bool{true, false} {
+		servers := startCluster(t)
+		leader := waitForLeader(t, servers)
+		c := dial(t, Options{Remotes: leader.remote(), LeaderOnly: leaderOnly, InactivityTimeout: time.Hour})
+		r := startRecorder(t, c, allTables()...)
+		signalOthers(servers, leader, syscall.SIGSTOP)
+		err := tryCommit(t, c, insertAll(numberedSwitch(1)))
+		require.ErrorAs(t, err, new(*UnknownOutcomeError))
+		require.ErrorContains(t, err, "its cluster")
+		require.ErrorContains(t, r.waitForEnd(), "its cluster")
+		if !leaderOnly {
+			_, err = c.Select(testContext(t), allTables()...)
+			require.ErrorIs(t, err, errUnavailable)
 		}
 	}
-	go func() {
-		for {
-			client, err := l.Accept()
-			if err != nil {
-				return
-			}
-			if server, err := net.Dial("unix", s.dir+"/db.sock"); err == nil {
-				go between(client, server)
-			}
-		}
-	}()
-	return "unix:" + path
 }
 
-func TestRefusalOfADeposedLeader(t *testing.T) {
-	s := startServer(t, packagedSchema)
-	commit(t, s.dial(), Diff(Fragment{}, counting(1)))
-	c := dial(t, Options{Remotes: startDeposed(t, s), LeaderOnly: true})
-	_, err := c.Commit(testContext(t), Diff(counting(1), counting(2)), false)
-	var unknown *UnknownOutcomeError
-	require.ErrorAs(t, err, &unknown)
-	have := read(t, s.dial(), Query{Table: TableLogicalSwitch})
-	require.Equal(t, "000002", Lookup[*LogicalSwitch](have, uid(1)).ExternalIDs["ovn-vpc:n"])
+func TestMonitorMovesToNewLeader(t *testing.T) {
+	t.Parallel()
+	servers := startCluster(t)
+	c := dial(t, Options{Remotes: joinRemotes(servers), InactivityTimeout: time.Hour})
+	r := startRecorder(t, c, allTables()...)
+	old, session := waitForLeader(t, servers), c.lastSession()
+	old.signal(syscall.SIGSTOP)
+	waitForLeader(t, slices.DeleteFunc(servers, func(s *server) bool { return s == old }))
+	old.signal(syscall.SIGCONT)
+	require.ErrorIs(t, r.waitForEnd(), errNotLeader)
+	<-session.ctx.Done()
+	r = startRecorder(t, c, allTables()...)
+	commitWithRetry(t, c, numberedSwitch(1))
+	r.requireCurrent()
+}
+
+// The proxy commits a transaction, reports a conflict and disconnects, as a deposed leader can.
+func TestRejectionByDeposedLeaderHasUnknownOutcome(t *testing.T) {
+	s := startServer(t, installedSchema())
+	remote := startStub(t, func(conn net.Conn) {
+		backend, err := net.Dial("unix", s.dir+"/db.sock")
+		if err != nil {
+			return
+		}
+		defer backend.Close()
+		for requests, responses := json.NewDecoder(conn), json.NewDecoder(backend); ; {
+			var request, response map[string]any
+			if requests.Decode(&request) != nil || json.NewEncoder(backend).Encode(request) != nil || responses.Decode(&response) != nil {
+				return
+			}
+			if request["method"] == "transact" {
+				response["result"] = []any{pairs{"error": waitTimedOut}}
+			}
+			if json.NewEncoder(conn).Encode(response) != nil || request["method"] == "transact" {
+				return
+			}
+		}
+	})
+	err := tryCommit(t, dial(t, Options{Remotes: remote, LeaderOnly: true}), insertAll(numberedSwitch(1)))
+	require.ErrorAs(t, err, new(*UnknownOutcomeError))
+	require.Equal(t, 1, read(t, s.dial()).Len(LogicalSwitchTable))
 }

@@ -3,48 +3,31 @@ package nbdb
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
+	"time"
 
 	"github.com/ovn-kubernetes/libovsdb/ovsdb"
+
+	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
 )
 
-// OVSDB's names of errors (RFC 7047, 3.1 and 4.1.3; ovsdb-server(7) for
-// "duplicate uuid"; ovsdb/execution.c, ovsdb/log.c and ovsdb/rbac.c for the last
-// three).
-const (
-	timedOut             = "timed out"
-	duplicateUUID        = "duplicate uuid"
-	constraintViolation  = "constraint violation"
-	referentialIntegrity = "referential integrity violation"
-	rangeError           = "range error"
-	domainError          = "domain error"
-	notAllowed           = "not allowed"
-	ioError              = "I/O error"
-	permissionError      = "permission error"
-)
-
-// Commit carries out a plan in one transaction. With bump it also raises
-// NB_Global's nb_cfg by one and returns the new value, for WaitCfg. A plan
-// without changes and without bump sends nothing.
+// Commit executes a transaction. With bump it also increments nb_cfg in
+// NB_Global and returns the new value, for WaitCfg. It sends nothing for an
+// empty transaction without bump, not even the guards.
 //
-// Errors: *FeatureError, *ConflictError, *ConstraintError and *RefusedError, all
-// of them with nothing written; *UnknownOutcomeError where the answer never came; others
-// where nothing was sent.
-func (c *Client) Commit(ctx context.Context, p Plan, bump bool) (nbCfg int, err error) {
-	if p.Empty() && !bump {
+// After an UnknownOutcomeError the transaction may have committed. After a
+// FeatureError, ConflictError, ConstraintError or RejectedError it has not.
+func (c *Client) Commit(ctx context.Context, t txn.Transaction, bump bool) (nbCfg int, err error) {
+	if t.Empty() && !bump {
 		return 0, nil
 	}
-	var steps []step
-	results, sent, err := c.transact(ctx, func(s *Schema) ([]ovsdb.Operation, error) {
-		var err error
-		if steps, err = p.steps(s); err != nil {
-			return nil, err
-		}
+	var labels []string
+	results, sent, err := c.transact(ctx, func(s *schema) (ops []ovsdb.Operation, err error) {
+		ops, labels, err = buildOperations(s, t)
 		if bump {
-			steps = append(steps, bumpSteps()...)
+			ops = append(ops, incrementCfg(), selectCfg("nb_cfg"))
 		}
-		return operations(steps), nil
+		return ops, err
 	})
 	if err != nil && sent {
 		return 0, &UnknownOutcomeError{Err: err}
@@ -52,62 +35,86 @@ func (c *Client) Commit(ctx context.Context, p Plan, bump bool) (nbCfg int, err 
 	if err != nil {
 		return 0, err
 	}
-	for i, r := range results {
-		if r.Error == "" {
-			continue
-		}
-		what := ""
-		if i < len(steps) {
-			what = steps[i].what.String()
-		}
-		return 0, refusal(r, what)
+	if i := findFailure(results); i >= len(labels) {
+		return 0, classifyFailure(results[i], "")
+	} else if i >= 0 {
+		return 0, classifyFailure(results[i], labels[i])
 	}
 	if !bump {
 		return 0, nil
 	}
-	nbCfg, err = intOf(results[len(steps)-1].Rows, "nb_cfg")
-	if err != nil {
-		return 0, fmt.Errorf("committed, but without raising nb_cfg: %w", err)
+	if nbCfg, err = decodeCfg(results[len(results)-1], "nb_cfg"); err != nil {
+		return 0, fmt.Errorf("committed, but nb_cfg was not incremented: %w", err)
 	}
 	return nbCfg, nil
 }
 
-// refusal is the error for a result that says the transaction was refused.
-func refusal(r result, what string) error {
-	switch r.Error {
-	case timedOut:
-		return &ConflictError{What: what}
-	case duplicateUUID:
-		return &ConflictError{What: what + " exists by now"}
-	case constraintViolation, referentialIntegrity, rangeError, domainError:
-		return &ConstraintError{Kind: r.Error, Details: r.Details, What: what}
-	case notAllowed, ioError, permissionError:
-		return &RefusedError{Kind: r.Error, Details: r.Details, What: what}
-	}
-	return errors.New(refusalText(r.Error, r.Details, what))
-}
-
-// bumpSteps raise nb_cfg and read it. libovsdb leaves an empty condition out
-// of the message, so the one row is picked by a condition that always holds.
-func bumpSteps() []step {
-	what := meaning{then: "NB_Global, column nb_cfg"}
-	theRow := []ovsdb.Condition{{Column: columnUUID, Function: ovsdb.ConditionNotEqual,
-		Value: ref("00000000-0000-0000-0000-000000000000")}}
-	return []step{
-		{what: what, op: ovsdb.Operation{Op: ovsdb.OperationMutate, Table: TableNBGlobal, Where: theRow,
-			Mutations: []ovsdb.Mutation{{Column: "nb_cfg", Mutator: ovsdb.MutateOperationAdd, Value: 1}}}},
-		{what: what, op: ovsdb.Operation{Op: ovsdb.OperationSelect, Table: TableNBGlobal, Columns: []string{"nb_cfg"}}},
+func incrementCfg() ovsdb.Operation {
+	// libovsdb omits an empty list of conditions, but the server requires one.
+	always := ovsdb.NewCondition(columnExternalIDs, ovsdb.ConditionIncludes, ovsdb.OvsMap{})
+	return ovsdb.Operation{
+		Op: ovsdb.OperationMutate, Table: NBGlobalTable, Where: []ovsdb.Condition{always},
+		Mutations: []ovsdb.Mutation{*ovsdb.NewMutation("nb_cfg", ovsdb.MutateOperationAdd, 1)},
 	}
 }
 
-// intOf is an integer column of the only row of a result.
-func intOf(raw json.RawMessage, column string) (int, error) {
-	var rows []map[string]int
-	if err := json.Unmarshal(raw, &rows); err != nil {
-		return 0, fmt.Errorf("NB_Global, column %s: %w", column, err)
+func selectCfg(column string) ovsdb.Operation {
+	return ovsdb.Operation{Op: ovsdb.OperationSelect, Table: NBGlobalTable, Columns: []string{column}}
+}
+
+func decodeCfg(r result, column string) (int, error) {
+	if len(r.Rows) != 1 {
+		return 0, fmt.Errorf("table NB_Global has %d rows instead of one: the database is not initialised", len(r.Rows))
 	}
-	if len(rows) != 1 {
-		return 0, fmt.Errorf("table NB_Global has %d rows instead of one: the database is not initialised", len(rows))
+	var row map[string]int
+	err := json.Unmarshal(r.Rows[0], &row)
+	return row[column], err
+}
+
+// WaitCfg waits until sb_cfg or hv_cfg in NB_Global reaches target. The
+// southbound database, or every hypervisor, then has the changes that were
+// committed with that nb_cfg (ovn-nb(5)).
+func (c *Client) WaitCfg(ctx context.Context, column string, target int) error {
+	last := 0
+	for {
+		value, err := c.readCfg(ctx, column)
+		if err == nil && value >= target {
+			return nil
+		}
+		if err == nil {
+			last, err = value, c.waitForCfgChange(ctx, column, value)
+		}
+		if err != nil {
+			return fmt.Errorf("waiting for %s to reach %d, at %d: %w", column, target, last, err)
+		}
 	}
-	return rows[0][column], nil
+}
+
+func (c *Client) readCfg(ctx context.Context, column string) (int, error) {
+	results, err := c.transactReadOnly(ctx, func(*schema) ([]ovsdb.Operation, error) {
+		return []ovsdb.Operation{selectCfg(column)}, nil
+	})
+	if err != nil {
+		return 0, err
+	}
+	return decodeCfg(results[0], column)
+}
+
+// waitForCfgChange returns when the column may no longer have the value. The
+// server ends the wait before an abandoned call would make it look unresponsive.
+func (c *Client) waitForCfgChange(ctx context.Context, column string, value int) error {
+	results, sent, err := c.transact(ctx, func(*schema) ([]ovsdb.Operation, error) {
+		return []ovsdb.Operation{{
+			Op: ovsdb.OperationWait, Table: NBGlobalTable, Timeout: new(int(c.options.InactivityTimeout / 2 / time.Millisecond)),
+			Where:   []ovsdb.Condition{ovsdb.NewCondition(column, ovsdb.ConditionEqual, value)},
+			Columns: []string{column}, Until: string(ovsdb.WaitConditionNotEqual), Rows: []ovsdb.Row{{column: value}},
+		}}, nil
+	})
+	switch {
+	case err != nil && !sent:
+		return err
+	case err == nil && results[0].Error != "" && results[0].Error != waitTimedOut:
+		return classifyFailure(results[0], "")
+	}
+	return nil // If the connection was lost, the next read reconnects.
 }

@@ -6,276 +6,154 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+
+	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
 )
 
-// KeyPrefix starts the keys of external_ids that are ours. Only they are
-// compared, and on a row that exists they are written one by one, so that
-// foreign keys stay. Other keys of a row that we insert are written with it
-// and never looked at again: notes of a run ("ovn-vpc-run:...").
-const KeyPrefix = "ovn-vpc:"
+// Managed lists the data that Diff compares: by table and column, the managed
+// keys of a map, or nil for the whole column. The external_ids keys that start
+// with KeyPrefix are always managed.
+type Managed map[string]map[string][]string
 
-// keyKey is the external_ids key with what the row realises.
-const keyKey = KeyPrefix + "key"
-
-// keyDigest is that with the digest of all that the row stores of its resource.
-const keyDigest = KeyPrefix + "digest"
-
-type rowID struct {
-	table string
-	uuid  UUID
-}
-
-func idOf(r Row) rowID { return rowID{r.Table(), r.ID()} }
-
-// Diff is the plan that turns one fragment into another. Edges are compared
-// as they stand in the fragments; what rows hold in their role:"edges" columns
-// is not looked at (EdgesOf gives it as edges). The result doesn't depend on
-// the order of rows, edges and entries.
-func Diff(have, want Fragment) Plan {
-	var p Plan
-	left := byID(have.Rows)
-	inserted := map[rowID]*RowChange{}
-	deleted := map[rowID]bool{}
-	p.Rows = make([]RowChange, 0, len(want.Rows)) // never grown: inserted points into it
-	for _, w := range want.Rows {
-		id := idOf(w)
-		h, ok := left[id]
-		if !ok {
-			p.Rows = append(p.Rows, insertOf(w))
-			inserted[id] = &p.Rows[len(p.Rows)-1]
-			continue
-		}
-		delete(left, id)
-		if c, changed := updateOf(h, w); changed {
-			p.Rows = append(p.Rows, c)
-		}
-	}
-	for id := range left {
-		deleted[id] = true
-	}
-	p.Edges = diffEdges(have.Edges, want.Edges, inserted, deleted)
-	p.Entries = diffEntries(have.Entries, want.Entries)
-	for _, h := range left {
-		p.Rows = append(p.Rows, deleteOf(h))
-	}
-	if len(p.Rows) == 0 {
-		p.Rows = nil
-	}
-	p.sort()
-	return p
-}
-
-// Same tells whether a plan that turns one fragment into another is empty.
-func Same(have, want Fragment) bool {
-	single := func(f Fragment) bool { return len(f.Rows) == 1 && len(f.Edges) < 2 && len(f.Entries) < 2 }
+// managedValue returns the managed part of a column, or nil if there is none.
+// If partial is true, the value is a new map with only the managed keys.
+func (m Managed) managedValue(r Row, column string) (value any, partial bool) {
+	keys, listed := m[r.Table()][column]
 	switch {
-	case len(have.Rows) != len(want.Rows):
-		return false
-	case !single(have) || !single(want):
-		return Diff(have, want).Empty()
-	case idOf(have.Rows[0]) != idOf(want.Rows[0]):
-		return false
+	case listed && keys == nil:
+		return columnValue(r, column), false
+	case !listed && column != columnExternalIDs:
+		return nil, false
 	}
-	_, changed := updateOf(have.Rows[0], want.Rows[0])
-	return !changed && slices.Equal(have.Edges, want.Edges) && slices.Equal(have.Entries, want.Entries)
-}
-
-func byID(rows []Row) map[rowID]Row {
-	m := make(map[rowID]Row, len(rows))
-	for _, r := range rows {
-		m[idOf(r)] = r
-	}
-	return m
-}
-
-func changeOf(op Op, r Row) RowChange {
-	return RowChange{Op: op, Table: r.Table(), UUID: r.ID(), Key: r.IDs()[keyKey], Name: NameOf(r)}
-}
-
-// NameOf is the name of a row, "" where its table has none.
-func NameOf(r Row) string {
-	t := typeOf(r)
-	i, ok := t.named["name"]
-	if !ok {
-		return ""
-	}
-	name, _ := t.fields[i].get(reflect.ValueOf(r).Elem()).(string)
-	return name
-}
-
-// owned calls f for each owned column of a row but the UUID.
-func owned(r Row, f func(field, reflect.Value)) {
-	v := reflect.ValueOf(r).Elem()
-	for _, fd := range typeOf(r).fields {
-		if fd.role == roleOwned && fd.column != columnUUID {
-			f(fd, v)
-		}
-	}
-}
-
-func insertOf(r Row) RowChange {
-	c := changeOf(Insert, r)
-	owned(r, func(f field, v reflect.Value) {
-		if value := f.get(v); f.matters(value) {
-			c.Columns = append(c.Columns, ColumnChange{Column: f.column, New: value})
-		}
+	all, _ := columnValue(r, column).(map[string]string)
+	pairs := maps.Clone(all)
+	maps.DeleteFunc(pairs, func(key, _ string) bool {
+		return !slices.Contains(keys, key) && (column != columnExternalIDs || !strings.HasPrefix(key, KeyPrefix))
 	})
-	return c
+	return pairs, true
 }
 
-func deleteOf(r Row) RowChange {
-	c := changeOf(Delete, r)
-	owned(r, func(f field, v reflect.Value) {
-		if value := f.get(v); f.matters(value) {
-			c.Columns = append(c.Columns, ColumnChange{Column: f.column, Old: value})
+// Diff returns the transaction that turns have into want, without Guards or
+// Children. The result does not depend on the order of rows and edges.
+//
+// An insert has all non-default columns, including the row's edges. Updates and
+// deletions have only managed data. Edges are compared as the fragments list
+// them; use EdgesOf to list those of a row that was read.
+func Diff(have, want Fragment, m Managed) txn.Transaction {
+	var t txn.Transaction
+	haveRows, wantRows := indexRows(have.Rows), indexRows(want.Rows)
+	haveEdges, wantEdges := groupEdges(have.Edges), groupEdges(want.Edges)
+	addChange := func(op txn.Op, r Row, columns []txn.ColumnChange) {
+		t.Rows = append(t.Rows, txn.RowChange{
+			Op: op, Table: r.Table(), UUID: r.ID(), Key: r.IDs()[keyLabel], Name: NameOf(r), Columns: columns,
+		})
+		if op != txn.Update {
+			delete(haveEdges, idOf(r))
+			delete(wantEdges, idOf(r))
 		}
+	}
+	for id, r := range wantRows {
+		if old := haveRows[id]; old == nil {
+			addChange(txn.Insert, r, insertedColumns(r, wantEdges[id]))
+		} else if columns := updatedColumns(old, r, m); len(columns) > 0 {
+			addChange(txn.Update, r, columns)
+		}
+	}
+	for id, r := range haveRows {
+		if wantRows[id] == nil {
+			addChange(txn.Delete, r, deletedColumns(r, m))
+		}
+	}
+	slices.SortFunc(t.Rows, func(a, b txn.RowChange) int {
+		return cmp.Or(compareTables(a.Table, b.Table), cmp.Compare(a.Key, b.Key), cmp.Compare(a.UUID, b.UUID))
 	})
-	return c
+	t.Edges = diffEdges(haveEdges, wantEdges)
+	return t
 }
 
-func updateOf(have, want Row) (RowChange, bool) {
-	c := changeOf(Update, want)
-	h := reflect.ValueOf(have).Elem()
-	owned(want, func(f field, w reflect.Value) {
-		if f.same(h, w) {
-			return
-		}
-		was, is := f.get(h), f.get(w)
-		if f.column == columnExternalIDs {
-			was, is = ownKeys(was.(map[string]string), is.(map[string]string))
-		}
-		if !equalValues(was, is) {
-			c.Columns = append(c.Columns, ColumnChange{Column: f.column, Old: was, New: is})
-		}
-	})
-	return c, len(c.Columns) > 0
-}
-
-// same tells cheaply whether a column of two rows is the same; false does not
-// mean that it isn't.
-func (f field) same(a, b reflect.Value) bool {
-	x, y := a.Field(f.index), b.Field(f.index)
-	switch f.kind {
-	case kindString:
-		return x.String() == y.String()
-	case kindInt:
-		return x.Int() == y.Int()
-	case kindBool:
-		return x.Bool() == y.Bool()
-	case kindSet:
-		if x.Len() != y.Len() {
-			return false
-		}
-		for i := range x.Len() {
-			if x.Index(i).String() != y.Index(i).String() {
-				return false
-			}
-		}
-		return true
-	case kindMap:
-		return maps.Equal(x.Interface().(map[string]string), y.Interface().(map[string]string))
-	}
-	if x.IsNil() || y.IsNil() {
-		return x.IsNil() && y.IsNil()
-	}
-	return x.Elem().Equal(y.Elem())
-}
-
-// ownKeys are those of our keys whose values differ.
-func ownKeys(have, want map[string]string) (was, is any) {
-	old, fresh := map[string]string{}, map[string]string{}
-	for k, v := range have {
-		if w, ok := want[k]; strings.HasPrefix(k, KeyPrefix) && (!ok || w != v) {
-			old[k] = v
+func insertedColumns(r Row, edges map[string][]string) []txn.ColumnChange {
+	values := Columns(r)
+	for column, targets := range edges {
+		set := sortedSet(append(elementsOf(values[column]), targets...))
+		values[column] = set
+		if len(set) == 1 && fieldOf(r, column).Kind() == reflect.Pointer {
+			values[column] = set[0]
 		}
 	}
-	for k, v := range want {
-		if h, ok := have[k]; strings.HasPrefix(k, KeyPrefix) && (!ok || h != v) {
-			fresh[k] = v
-		}
-	}
-	return old, fresh
-}
-
-func diffEdges(have, want []Edge, inserted map[rowID]*RowChange, deleted map[rowID]bool) []EdgeChange {
-	left := make(map[Edge]bool, len(have)) // of have; false for what is wanted
-	for _, e := range have {
-		left[e] = true
-	}
-	changes := map[Edge]*EdgeChange{} // by the edge without its target
-	change := func(e Edge) *EdgeChange {
-		e.Target = ""
-		c := changes[e]
-		if c == nil {
-			c = &EdgeChange{Table: e.Table, From: e.From, Column: e.Column}
-			changes[e] = c
-		}
-		return c
-	}
-	for _, e := range want {
-		had, known := left[e]
-		if _, ok := inserted[rowID{e.Table, e.From}]; !known || ok && had {
-			c := change(e)
-			c.Add = append(c.Add, e.Target)
-		}
-		left[e] = false
-	}
-	for e, goes := range left {
-		if _, ok := inserted[rowID{e.Table, e.From}]; !ok && goes {
-			c := change(e)
-			c.Remove = append(c.Remove, e.Target)
-		}
-	}
-	var edges []EdgeChange
-	for _, set := range slices.SortedFunc(maps.Keys(changes), compareEdges) {
-		c, id := changes[set], rowID{set.Table, set.From}
-		slices.Sort(c.Add)
-		c.Add = slices.Compact(c.Add)
-		slices.Sort(c.Remove)
-		if row, ok := inserted[id]; ok {
-			row.Columns = append(row.Columns, ColumnChange{Column: c.Column, New: toStrings(c.Add)})
-		} else if !deleted[id] {
-			edges = append(edges, *c)
-		}
-	}
-	return edges
-}
-
-func compareEdges(a, b Edge) int {
-	return cmp.Or(compareTables(a.Table, b.Table), cmp.Compare(a.From, b.From),
-		cmp.Compare(a.Column, b.Column), cmp.Compare(a.Target, b.Target))
-}
-
-func toStrings(uuids []UUID) []string {
-	s := make([]string, len(uuids))
-	for i, u := range uuids {
-		s[i] = string(u)
-	}
-	return s
-}
-
-func diffEntries(have, want []Entry) []EntryChange {
-	left := make(map[Entry]string, len(have)) // by the entry without its value
-	for _, e := range have {
-		value := e.Value
-		e.Value = ""
-		left[e] = value
-	}
-	var changes []EntryChange
-	for _, e := range want {
-		is := e.Value
-		e.Value = ""
-		c := EntryChange{Table: e.Table, Row: e.Row, Key: e.Key, New: &is}
-		was, there := left[e]
-		if delete(left, e); there {
-			c.Old = &was
-		}
-		if !there || was != is {
-			changes = append(changes, c)
-		}
-	}
-	for e, was := range left {
-		changes = append(changes, EntryChange{Table: e.Table, Row: e.Row, Key: e.Key, Old: &was})
+	var changes []txn.ColumnChange
+	for _, column := range sortedColumns(values) {
+		changes = append(changes, txn.ColumnChange{Column: column, New: values[column]})
 	}
 	return changes
+}
+
+func updatedColumns(have, want Row, m Managed) []txn.ColumnChange {
+	var changes []txn.ColumnChange
+	for _, column := range layoutOf(want).columns {
+		before, partial := m.managedValue(have, column)
+		after, _ := m.managedValue(want, column)
+		if reflect.DeepEqual(before, after) {
+			continue
+		}
+		if partial {
+			removeCommonPairs(before.(map[string]string), after.(map[string]string))
+		}
+		changes = append(changes, txn.ColumnChange{Column: column, Old: before, New: after, Partial: partial})
+	}
+	return changes
+}
+
+func removeCommonPairs(a, b map[string]string) {
+	for key, value := range a {
+		if other, ok := b[key]; ok && other == value {
+			delete(a, key)
+			delete(b, key)
+		}
+	}
+}
+
+func deletedColumns(r Row, m Managed) []txn.ColumnChange {
+	var changes []txn.ColumnChange
+	for _, column := range layoutOf(r).columns {
+		if value, _ := m.managedValue(r, column); !isDefault(r.Table(), column, value) {
+			changes = append(changes, txn.ColumnChange{Column: column, Old: value})
+		}
+	}
+	return changes
+}
+
+func diffEdges(have, want edgeSets) []txn.EdgeChange {
+	var changes []txn.EdgeChange
+	addChange := func(id rowID, column string, add, remove []string) {
+		if len(add)+len(remove) > 0 {
+			changes = append(changes, txn.EdgeChange{Table: id.table, From: id.uuid, Column: column, Add: add, Remove: remove})
+		}
+	}
+	for id, columns := range want {
+		for column, targets := range columns {
+			addChange(id, column, subtractSet(targets, have[id][column]), subtractSet(have[id][column], targets))
+		}
+	}
+	for id, columns := range have {
+		for column, targets := range columns {
+			if want[id][column] == nil {
+				addChange(id, column, nil, targets)
+			}
+		}
+	}
+	slices.SortFunc(changes, func(a, b txn.EdgeChange) int {
+		return cmp.Or(compareTables(a.Table, b.Table), cmp.Compare(a.From, b.From), cmp.Compare(a.Column, b.Column))
+	})
+	return changes
+}
+
+// subtractSet returns the elements of a that are not in the sorted set b.
+func subtractSet(a, b []string) []string {
+	var rest []string
+	for _, element := range a {
+		if _, found := slices.BinarySearch(b, element); !found {
+			rest = append(rest, element)
+		}
+	}
+	return rest
 }

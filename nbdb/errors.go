@@ -1,47 +1,58 @@
 package nbdb
 
-import "fmt"
+import (
+	"errors"
+	"fmt"
+)
 
-// FeatureError says that the server's schema is too old for a value.
+// FeatureError reports that the server's schema is too old for a transaction.
 type FeatureError struct {
 	Table  string
-	Column string
+	Column string // "" if the table is missing
 	Schema string // the server's schema version
-	Since  string // the OVN version that brought it, "" if unknown
+	Since  string // the OVN release that added the column, or "" if unknown
 }
 
 func (e *FeatureError) Error() string {
-	what := "table " + e.Table
+	missing, needed := "table "+e.Table, "a newer OVN"
 	if e.Column != "" {
-		what = "column " + e.Table + "." + e.Column
+		missing = "column " + e.Table + "." + e.Column
 	}
-	if e.Since == "" {
-		return fmt.Sprintf("the database (schema %s) has no %s: this needs a newer OVN", e.Schema, what)
+	if e.Since != "" {
+		needed = "OVN " + e.Since + " or newer"
 	}
-	return fmt.Sprintf("the database (schema %s) has no %s: this needs OVN %s or newer", e.Schema, what, e.Since)
+	return fmt.Sprintf("the database (schema %s) has no %s: this needs %s", e.Schema, missing, needed)
 }
 
-// ConflictError says that the database is not as the plan assumed: the server
-// refused the whole transaction, nothing was written. Plan again from fresh rows.
+// ConflictError reports a failed precondition. Nothing was written; plan again.
 type ConflictError struct {
-	What string // the row or precondition that doesn't hold
+	What string // describes the precondition
 }
 
 func (e *ConflictError) Error() string { return "the database has changed meanwhile: " + e.What }
 
-// ConstraintError says that the transaction breaks a rule of the schema: a
-// name that is taken, a reference to a row that is not there or is still in
-// use, a value out of range. Nothing was written.
+// ConstraintError reports that a transaction violates the schema, for example
+// with a duplicate name or a dangling reference. Nothing was written.
 type ConstraintError struct {
-	Kind    string // OVSDB's name of the rule, such as "constraint violation"
+	Kind    string // OVSDB's name of the error, such as "constraint violation"
 	Details string
-	What    string // the row concerned, "" where only the commit failed
+	What    string // describes the row, or "" if no single operation failed
 }
 
-func (e *ConstraintError) Error() string { return refusalText(e.Kind, e.Details, e.What) }
+func (e *ConstraintError) Error() string { return formatRejection(e.Kind, e.Details, e.What) }
 
-func refusalText(kind, details, what string) string {
-	s := "the database refused the transaction: " + kind
+// RejectedError reports that the server is read-only, cannot write to its disk,
+// or denies the client's role. Nothing was written, and a retry will not help.
+type RejectedError struct {
+	Kind    string // OVSDB's name of the error, such as "not allowed"
+	Details string
+	What    string // describes the row, or "" if no single operation failed
+}
+
+func (e *RejectedError) Error() string { return formatRejection(e.Kind, e.Details, e.What) }
+
+func formatRejection(kind, details, what string) string {
+	s := "the database rejected the transaction: " + kind
 	if what != "" {
 		s += " (" + what + ")"
 	}
@@ -51,43 +62,42 @@ func refusalText(kind, details, what string) string {
 	return s
 }
 
-// RefusedError says that the server takes no such transaction at all: it serves
-// a copy that can only be read, it can't write to its disk, or the client's role
-// does not allow it. Nothing was written, and it is of no use to try again soon.
-type RefusedError struct {
-	Kind    string // OVSDB's name of the error, such as "not allowed"
-	Details string
-	What    string // the row concerned, "" where only the commit failed
+// waitTimedOut is OVSDB's error for a wait operation whose condition is false.
+const waitTimedOut = "timed out"
+
+// classifyFailure converts an OVSDB error (RFC 7047, 4.1.3; ovsdb-server(7)).
+func classifyFailure(r result, what string) error {
+	switch r.Error {
+	case waitTimedOut:
+		return &ConflictError{What: what}
+	case "duplicate uuid":
+		return &ConflictError{What: what + " already exists"}
+	case "constraint violation", "referential integrity violation", "range error", "domain error":
+		return &ConstraintError{Kind: r.Error, Details: r.Details, What: what}
+	case "not allowed", "I/O error", "permission error":
+		return &RejectedError{Kind: r.Error, Details: r.Details, What: what}
+	}
+	return errors.New(formatRejection(r.Error, r.Details, what))
 }
 
-func (e *RefusedError) Error() string { return refusalText(e.Kind, e.Details, e.What) }
-
-// UnknownOutcomeError says that the answer to a transaction never came: it
-// may have been committed or not. Read again before anything else.
-type UnknownOutcomeError struct {
-	Err error
-}
+// UnknownOutcomeError reports that a transaction was sent but no reliable
+// response arrived. The transaction may have committed, or may still commit.
+type UnknownOutcomeError struct{ Err error }
 
 func (e *UnknownOutcomeError) Error() string {
-	return "no answer to the transaction, it may or may not have been committed: " + e.Err.Error()
+	return "no response to the transaction, it may or may not have been committed: " + e.Err.Error()
 }
 
 func (e *UnknownOutcomeError) Unwrap() error { return e.Err }
 
-// RemoteError says that a remote is not written as it has to be, or that what it
-// is reached with can't be read.
-type RemoteError struct {
-	Err error
-}
+// RemoteError reports an invalid remote or unusable TLS files.
+type RemoteError struct{ Err error }
 
 func (e *RemoteError) Error() string { return e.Err.Error() }
 func (e *RemoteError) Unwrap() error { return e.Err }
 
-// UnreachableError says that no server answers: nothing was sent, or what was
-// sent got no answer.
-type UnreachableError struct {
-	Err error
-}
+// UnreachableError reports that connecting failed, or that a request got no response.
+type UnreachableError struct{ Err error }
 
 func (e *UnreachableError) Error() string { return e.Err.Error() }
 func (e *UnreachableError) Unwrap() error { return e.Err }

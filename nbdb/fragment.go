@@ -1,77 +1,62 @@
 package nbdb
 
-import (
-	"fmt"
-	"reflect"
-)
+// Edge is one element of a set column: the row From of Table holds Target in
+// Column. Edges are written as mutations, so that writers of one set do not conflict.
+type Edge struct{ Table, From, Column, Target string }
 
-// Edge is one reference in a set column of a row that somebody else owns:
-// Target stands in Column of the row From of Table. Two fragments that add
-// edges to one set don't collide: an edge is written by `mutate`.
-type Edge struct {
-	Table  string
-	From   UUID
-	Column string
-	Target UUID
-}
+// TargetTable returns the table of Target, or "" if the column holds no references.
+func (e Edge) TargetTable() string { return findReference(e.Table, e.Column).Target }
 
-// Entry is one key of the external_ids of a row that somebody else owns.
-type Entry struct {
-	Table string
-	Row   UUID
-	Key   string
-	Value string
-}
-
-// Fragment is what one resource contributes to the database: rows that it
-// alone owns, edges that it adds to the sets of others, and keys that it adds
-// to the external_ids of others. Every row, edge and entry belongs to exactly
-// one resource; a state is the union of its fragments.
-type Fragment struct {
-	Rows    []Row
-	Edges   []Edge
-	Entries []Entry
-}
-
-// StateOf is the state that fragments make together: their rows, with their
-// edges in the columns. The rows are the fragments' own, and changed. It fails on
-// an edge from a row that is in none of them.
-func StateOf(fragments ...Fragment) (*State, error) {
-	state := NewState()
-	for _, f := range fragments {
-		for _, r := range f.Rows {
-			state.Put(r)
-		}
-	}
-	for _, f := range fragments {
-		for _, e := range f.Edges {
-			row := state.Get(e.Table, e.From)
-			if row == nil {
-				return nil, fmt.Errorf("no row %s %s to refer to %s", e.Table, e.From, e.Target)
+// EdgesOf returns the elements of the row's reference columns that are Set or Owning.
+func EdgesOf(r Row) []Edge {
+	var edges []Edge
+	for _, ref := range referencesByTable()[r.Table()] {
+		if ref.Set || ref.Owning {
+			for _, target := range ref.Targets(r) {
+				edges = append(edges, Edge{Table: ref.Table, From: r.ID(), Column: ref.Column, Target: target})
 			}
-			t := typeOf(row)
-			column := reflect.ValueOf(row).Elem().Field(t.fields[t.named[e.Column]].index)
-			column.Set(reflect.Append(column, reflect.ValueOf(e.Target)))
 		}
 	}
-	return state, nil
+	return edges
 }
 
-// Guard is a precondition of a transaction (RFC 7047, 5.2.6 `wait`, timeout
-// 0): where it doesn't hold, the server refuses the whole transaction.
-//
-// With Row set, that row must exist, hold every pair of Includes in its
-// external_ids, and have exactly the values of Columns.
-//
-// With Row empty, exactly the given Rows must meet the conditions, no row at all
-// where there are none: their Match column (references) includes Ref, and their
-// external_ids hold Includes, each where it is given.
-type Guard struct {
-	Table    string            `json:"table"`
-	Row      UUID              `json:"row,omitempty"`
-	Includes map[string]string `json:"includes,omitempty"`
-	Columns  map[string]any    `json:"columns,omitempty"`
-	Match    string            `json:"match,omitempty"`
-	Ref      UUID              `json:"ref,omitempty"`
-	Rows     []UUID            `json:"rows,omitempty"`
+// Fragment is a part of the database: the rows that a resource owns, and the
+// elements that it adds to the sets of any row.
+type Fragment struct {
+	Rows  []Row
+	Edges []Edge
+}
+
+// Add appends the rows and edges of another fragment.
+func (f *Fragment) Add(other Fragment) {
+	f.Rows = append(f.Rows, other.Rows...)
+	f.Edges = append(f.Edges, other.Edges...)
+}
+
+// edgeSets holds the targets of edges by row and column, sorted and without duplicates.
+type edgeSets map[rowID]map[string][]string
+
+func groupEdges(edges []Edge) edgeSets {
+	sets := edgeSets{}
+	for _, e := range edges {
+		id := rowID{e.Table, e.From}
+		if sets[id] == nil {
+			sets[id] = map[string][]string{}
+		}
+		sets[id][e.Column] = append(sets[id][e.Column], e.Target)
+	}
+	for _, columns := range sets {
+		for column, targets := range columns {
+			columns[column] = sortedSet(targets)
+		}
+	}
+	return sets
+}
+
+func indexRows(rows []Row) map[rowID]Row {
+	index := make(map[rowID]Row, len(rows))
+	for _, r := range rows {
+		index[idOf(r)] = r
+	}
+	return index
 }

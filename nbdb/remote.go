@@ -10,36 +10,37 @@ import (
 	"net"
 	"net/url"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/tlsfiles"
 )
 
-// Options say which database to connect to and how.
+// Options configures a Client.
 type Options struct {
-	// Remotes are one or more servers, separated by commas, in OVSDB's
-	// notation (ovsdb(7), «Active Connection Methods»): unix:FILE,
-	// tcp:HOST:PORT or ssl:HOST:PORT, IPv6 addresses in brackets.
+	// Remotes lists servers, separated by commas: unix:FILE, tcp:HOST:PORT or
+	// ssl:HOST:PORT, with IPv6 addresses in brackets (ovsdb(7)).
 	Remotes string
-	// Database is the database's name, default OVN_Northbound.
+	// Database is the name of the database. The default is Northbound.
 	Database string
-	// PrivateKey, Certificate and CACert are PEM files for ssl remotes, as
-	// ovn-nbctl's -p, -c and -C (ovs-ssl options). The server's certificate
-	// must be signed by CACert; its name is not checked, as in OVS. The
-	// CACert "none" switches the check off. The files are read at each connection.
+	// PrivateKey, Certificate and CACert are PEM files for ssl remotes, like
+	// ovn-nbctl's -p, -c and -C. They are read for each connection. As in OVS, the
+	// server's name is not verified. The CACert "none" disables all verification.
 	PrivateKey, Certificate, CACert string
-	// LeaderOnly makes a clustered server that isn't the leader count as
-	// unreachable. With several remotes it is always on.
+	// LeaderOnly rejects cluster members other than the leader. Several remotes imply it.
 	LeaderOnly bool
-	// Logger gets the connection's doings at debug level; nil for none.
+	// InactivityTimeout is the time after which a server that sends nothing counts
+	// as unresponsive. The default is 10 seconds.
+	InactivityTimeout time.Duration
+	// Logger receives debug messages. It may be nil.
 	Logger *slog.Logger
 }
 
 const formHint = "a remote reads unix:FILE, tcp:HOST:PORT or ssl:HOST:PORT, IPv6 addresses in brackets; separate several by commas"
 
-// parseRemotes splits and checks remotes. The result is in libovsdb's
-// notation: as OVSDB's, but unix paths absolute and escaped as in a URL.
+// parseRemotes splits and validates remotes, and makes socket paths absolute.
 func parseRemotes(remotes string) ([]string, error) {
 	var parsed []string
 	for remote := range strings.SplitSeq(remotes, ",") {
@@ -70,10 +71,7 @@ func parseRemote(remote string) (string, error) {
 			return "", errors.New("no file")
 		}
 		path, err := filepath.Abs(rest)
-		if err != nil {
-			return "", err
-		}
-		return "unix:" + (&url.URL{Path: path}).EscapedPath(), nil
+		return "unix:" + path, err
 	case "tcp", "ssl":
 		host, port, err := net.SplitHostPort(rest)
 		if err != nil {
@@ -98,28 +96,15 @@ func parseRemote(remote string) (string, error) {
 // dialRemote opens a connection to a remote as parseRemotes returns it.
 func dialRemote(ctx context.Context, remote string, config *tls.Config) (net.Conn, error) {
 	method, address, _ := strings.Cut(remote, ":")
-	var dialer net.Dialer
-	switch method {
-	case "unix":
-		path, err := url.PathUnescape(address)
-		if err != nil {
-			return nil, err
-		}
-		return dialer.DialContext(ctx, "unix", path)
-	case "ssl":
-		secure := tls.Dialer{Config: config}
-		return secure.DialContext(ctx, "tcp", address)
+	if method == "ssl" {
+		return (&tls.Dialer{Config: config}).DialContext(ctx, "tcp", address)
 	}
-	return dialer.DialContext(ctx, "tcp", address)
+	return new(net.Dialer).DialContext(ctx, method, address)
 }
 
-// tlsConfig is nil where no remote needs one.
+// tlsConfig returns nil if no remote uses TLS.
 func (o Options) tlsConfig(remotes []string) (*tls.Config, error) {
-	needed := false
-	for _, r := range remotes {
-		needed = needed || strings.HasPrefix(r, "ssl:")
-	}
-	if !needed {
+	if !slices.ContainsFunc(remotes, func(r string) bool { return strings.HasPrefix(r, "ssl:") }) {
 		return nil, nil
 	}
 	if o.PrivateKey == "" || o.Certificate == "" || o.CACert == "" {
@@ -145,4 +130,16 @@ func (o Options) tlsConfig(remotes []string) (*tls.Config, error) {
 		return err
 	}
 	return config, nil
+}
+
+// RemoteHosts returns the host names and addresses of the tcp and ssl remotes in
+// comma-separated lists. As in ovn-controller's ovn-remote, ports are optional.
+func RemoteHosts(lists ...string) []string {
+	var hosts []string
+	for _, remote := range strings.Fields(strings.ReplaceAll(strings.Join(lists, " "), ",", " ")) {
+		if method, address, _ := strings.Cut(remote, ":"); method == "tcp" || method == "ssl" {
+			hosts = append(hosts, (&url.URL{Host: address}).Hostname())
+		}
+	}
+	return hosts
 }

@@ -1,118 +1,170 @@
 package nbdb
 
 import (
+	_ "embed"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"reflect"
+	"slices"
+	"sync"
 
 	"github.com/ovn-kubernetes/libovsdb/ovsdb"
 )
 
-// Schema is what a server's database has: OVN adds columns and tables from
-// version to version, and only what the server has may be written.
-type Schema struct {
-	db ovsdb.DatabaseSchema
-}
+//go:embed ovn-nb.ovsschema
+var modelSchemaJSON []byte
 
-// ParseSchema reads a schema in its JSON form (RFC 7047, 3.2), the form of
-// the *.ovsschema files.
-func ParseSchema(text []byte) (*Schema, error) {
-	var db ovsdb.DatabaseSchema
-	if err := json.Unmarshal(text, &db); err != nil {
-		return nil, fmt.Errorf("parsing a database schema: %w", err)
+// modelSchema returns the schema that the models were generated from.
+var modelSchema = sync.OnceValue(func() *schema {
+	s := &schema{}
+	if err := json.Unmarshal(modelSchemaJSON, s); err != nil {
+		panic(err) // The generator has parsed the same file.
 	}
-	return &Schema{db: db}, nil
+	return s
+})
+
+// Reference describes a column that refers to rows of the table Target.
+type Reference struct {
+	Table, Column, Target string
+	// Set is true if the column can hold more than one reference.
+	Set bool
+	// Owning is true for a strong reference to a non-root table. OVSDB deletes
+	// the target when the last such reference is removed.
+	Owning bool
 }
 
-// Name is the database's name, such as OVN_Northbound.
-func (s *Schema) Name() string { return s.db.Name }
+// Targets returns the sorted UUIDs that a row has in the column.
+func (ref Reference) Targets(r Row) []string { return elementsOf(columnValue(r, ref.Column)) }
 
-// Version is the schema's version, such as 7.0.0; not the version of OVN. Of
-// no schema it is "".
-func (s *Schema) Version() string {
-	if s == nil {
-		return ""
+// References returns the reference columns of a table, sorted by name. A target
+// may have no model, and an older server may lack a column.
+func References(table string) []Reference { return slices.Clone(referencesByTable()[table]) }
+
+var referencesByTable = sync.OnceValue(func() map[string][]Reference {
+	tables := modelSchema().Tables
+	references := map[string][]Reference{}
+	for name, table := range tables {
+		for _, column := range slices.Sorted(maps.Keys(table.Columns)) {
+			typ := table.Columns[column].TypeObj
+			if target, _ := typ.Key.RefTable(); target != "" {
+				strength, _ := typ.Key.RefType()
+				references[name] = append(references[name], Reference{
+					Table: name, Column: column, Target: target,
+					Set: typ.Max() != 1, Owning: strength == ovsdb.Strong && !tables[target].IsRoot,
+				})
+			}
+		}
 	}
-	return s.db.Version
-}
+	return references
+})
 
-// Has says whether the server has the column, or with an empty column the table.
-func (s *Schema) Has(table, column string) bool {
-	return s.column(table, column) != nil || column == "" && s.db.Table(table) != nil
-}
-
-func (s *Schema) column(table, column string) *ovsdb.ColumnSchema {
-	t, ok := s.db.Tables[table]
-	if !ok {
-		return nil
+// findReference returns the zero Reference if the column holds no references.
+func findReference(table, column string) Reference {
+	for _, ref := range referencesByTable()[table] {
+		if ref.Column == column {
+			return ref
+		}
 	}
-	if column == columnUUID {
-		return &ovsdb.UUIDColumn
-	}
-	return t.Columns[column]
+	return Reference{}
 }
 
-// encode is the value on the wire; ok is false where the server lacks the
-// column and the value is its default, so that there is nothing to write.
-func (s *Schema) encode(table, column string, value any) (wire any, ok bool, err error) {
-	c := s.column(table, column)
+// schema is the schema of one database.
+type schema struct{ ovsdb.DatabaseSchema }
+
+// findColumn returns nil if the table or the column is missing.
+func (s *schema) findColumn(table, column string) *ovsdb.ColumnSchema {
+	return s.Tables[table].Column(column)
+}
+
+// checkTable returns a FeatureError if the table is missing.
+func (s *schema) checkTable(table string) error {
+	if _, ok := s.Tables[table]; !ok {
+		return &FeatureError{Table: table, Schema: s.Version}
+	}
+	return nil
+}
+
+// introducedIn holds the OVN release that added a column, from OVN's NEWS file.
+var introducedIn = map[string]string{
+	"ACL.label":         "21.09",
+	"ACL.options":       "22.03",
+	"Copp.name":         "22.03",
+	"Copp.external_ids": "22.03",
+	"ACL.tier":          "23.06",
+	"ACL.sample_new":    "24.09",
+	"ACL.sample_est":    "24.09",
+}
+
+// encodeValue converts a value from its txn form to libovsdb's notation. For a
+// missing column it returns nil if the value is the default, and else a FeatureError.
+func (s *schema) encodeValue(table, column string, value any) (any, error) {
+	c := s.findColumn(table, column)
 	if c == nil {
-		if isDefault(value) && s.Has(table, "") {
-			return nil, false, nil
+		if isDefault(table, column, value) {
+			return nil, nil
 		}
-		if !s.Has(table, "") {
-			column = ""
+		return nil, &FeatureError{Table: table, Column: column, Schema: s.Version, Since: introducedIn[table+"."+column]}
+	}
+	atom := c.Type
+	if c.TypeObj != nil {
+		atom = c.TypeObj.Key.Type
+	}
+	var encoded any
+	var err error
+	switch v := value.(type) {
+	case nil:
+		encoded, err = ovsdb.NativeToOvs(c, reflect.Zero(ovsdb.NativeType(c)).Interface())
+	case map[string]string:
+		encoded, err = ovsdb.NativeToOvs(c, v)
+	case []string: // NativeToOvs rejects a set of map keys, or a set for an optional column.
+		set := make([]any, len(v))
+		for i := 0; i < len(v) && err == nil; i++ {
+			set[i], err = ovsdb.NativeToOvsAtomic(atom, v[i])
 		}
-		return nil, false, &FeatureError{Table: table, Column: column, Schema: s.Version(), Since: since(table, column)}
-	}
-	wire, err = toWire(c, value)
-	if err != nil {
-		return nil, false, fmt.Errorf("table %s, column %s: %w", table, column, err)
-	}
-	return wire, true, nil
-}
-
-// present are those of a type's columns that the server has.
-func (s *Schema) present(t *rowType) []string {
-	var columns []string
-	for _, f := range t.fields {
-		if s.Has(t.table, f.column) {
-			columns = append(columns, f.column)
-		}
-	}
-	return columns
-}
-
-// since is the OVN version that brought a column or a table, as the release
-// notes (NEWS in OVN's source) say; empty where it is older than those here.
-func since(table, column string) string {
-	switch table {
-	case "Load_Balancer_Group":
-		return "21.12"
-	case "Sample", "Sample_Collector", "Sampling_App":
-		return "24.09"
-	}
-	switch table + "." + column {
-	case "ACL.label":
-		return "21.09"
-	case "Logical_Switch.load_balancer_group", "Logical_Router.load_balancer_group":
-		return "21.12"
-	case "ACL.options":
-		return "22.03"
-	case "ACL.tier":
-		return "23.06"
-	case "ACL.sample_new", "ACL.sample_est":
-		return "24.09"
-	}
-	return ""
-}
-
-// equalValues compares two canonical values.
-func equalValues(a, b any) bool {
-	switch x := a.(type) {
-	case []string, map[string]string:
-		return reflect.DeepEqual(a, b)
+		encoded = ovsdb.OvsSet{GoSet: set}
 	default:
-		return x == b
+		encoded, err = ovsdb.NativeToOvsAtomic(atom, v)
 	}
+	if err != nil {
+		return nil, fmt.Errorf("column %s.%s: %w", table, column, err)
+	}
+	return encoded, nil
+}
+
+// isDefault reports whether a value in its txn form is the default of the column.
+func isDefault(table, column string, value any) bool {
+	switch value.(type) {
+	case string, int, bool:
+		if c := modelSchema().findColumn(table, column); c != nil && c.Type == ovsdb.TypeSet {
+			return false // An optional column that holds a zero is not empty.
+		}
+	}
+	return isEmpty(reflect.ValueOf(value))
+}
+
+// condition is an OVSDB condition with a value in its txn form.
+type condition struct {
+	column   string
+	function ovsdb.ConditionFunction
+	value    any
+}
+
+// encodeConditions omits conditions that always hold: those that include or
+// exclude nothing, and those that expect the default in a missing column.
+func (s *schema) encodeConditions(table string, conditions []condition) ([]ovsdb.Condition, error) {
+	var where []ovsdb.Condition
+	for _, c := range conditions {
+		if c.function != ovsdb.ConditionEqual && isEmpty(reflect.ValueOf(c.value)) {
+			continue
+		}
+		value, err := s.encodeValue(table, c.column, c.value)
+		if err != nil {
+			return nil, err
+		}
+		if value != nil {
+			where = append(where, ovsdb.NewCondition(c.column, c.function, value))
+		}
+	}
+	return where, nil
 }

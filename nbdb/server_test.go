@@ -2,22 +2,49 @@ package nbdb
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"go.uber.org/goleak"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/lab"
+	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
+	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
 )
 
-const packagedSchema = "/usr/share/ovn/ovn-nb.ovsschema"
+// tempRoot contains all test directories, so that the programs of another OVN
+// version can see them. Its path is short enough for unix sockets.
+var tempRoot string
 
-// server is an ovsdb-server of a test's own, ended with the test.
+func TestMain(m *testing.M) {
+	var err error
+	if tempRoot = os.Getenv(childEnv); tempRoot != "" {
+		os.Exit(m.Run())
+	}
+	if tempRoot, err = os.MkdirTemp("/tmp", "nbdb"); err != nil {
+		panic(err)
+	}
+	goleak.VerifyTestMain(m, goleak.Cleanup(func(code int) {
+		_ = os.RemoveAll(tempRoot)
+		os.Exit(code)
+	}))
+}
+
+func installedSchema() string { return labtest.Root() + "/usr/share/ovn/ovn-nb.ovsschema" }
+
+func newCommand(ctx context.Context, program string, args ...string) *exec.Cmd {
+	return (&lab.Binaries{Root: labtest.Root(), Dir: tempRoot}).Command(ctx, program, args...)
+}
+
+// server is an ovsdb-server that ends with the test.
 type server struct {
 	t    testing.TB
 	dir  string
@@ -25,9 +52,8 @@ type server struct {
 	cmd  *exec.Cmd
 }
 
-// newDir is a folder whose path is short enough for unix sockets.
 func newDir(t testing.TB) string {
-	dir, err := os.MkdirTemp("/tmp", "nbdb")
+	dir, err := os.MkdirTemp(tempRoot, "")
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, os.RemoveAll(dir)) })
 	return dir
@@ -35,7 +61,7 @@ func newDir(t testing.TB) string {
 
 func run(t testing.TB, program string, args ...string) string {
 	t.Helper()
-	out, err := exec.CommandContext(testContext(t), program, args...).CombinedOutput()
+	out, err := newCommand(testContext(t), program, args...).CombinedOutput()
 	require.NoError(t, err, "%s %v: %s", program, args, out)
 	return string(out)
 }
@@ -46,23 +72,20 @@ func testContext(t testing.TB) context.Context {
 	return ctx
 }
 
-// startServer runs a standalone server with the schema and one NB_Global row.
 func startServer(t testing.TB, schema string, args ...string) *server {
 	s := &server{t: t, dir: newDir(t)}
 	db := filepath.Join(s.dir, "nb.db")
-	run(t, "ovsdb-tool", "create", db, schema)
+	run(t, "ovsdb-tool", "create", db, copySchema(t, schema))
 	s.args = append([]string{"--unixctl=" + s.dir + "/ctl", "--remote=punix:" + s.dir + "/db.sock"}, args...)
 	s.args = append(s.args, db)
 	s.start()
-	if strings.Contains(schema, "ovn-nb") {
-		s.transact(`["OVN_Northbound",{"op":"insert","table":"NB_Global","row":{}}]`)
-	}
+	s.transact(`["OVN_Northbound",{"op":"insert","table":"NB_Global","row":{}}]`)
 	return s
 }
 
 func (s *server) start() {
 	s.t.Helper()
-	s.cmd = exec.Command("ovsdb-server", s.args...)
+	s.cmd = newCommand(context.Background(), "ovsdb-server", s.args...)
 	s.cmd.Env = append(os.Environ(), "OVS_RUNDIR="+s.dir)
 	log, err := os.OpenFile(filepath.Join(s.dir, "log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	require.NoError(s.t, err)
@@ -75,18 +98,17 @@ func (s *server) start() {
 		if err == nil {
 			err = conn.Close()
 		}
-		_, ctl := os.Stat(s.dir + "/ctl") // it comes last
+		_, ctl := os.Stat(s.dir + "/ctl")
 		return err == nil && ctl == nil
 	}, 20*time.Second, 10*time.Millisecond, "the server doesn't listen")
 }
 
-// stop kills the server, as a crash would.
 func (s *server) stop() {
 	if s.cmd == nil {
 		return
 	}
 	require.NoError(s.t, s.cmd.Process.Kill())
-	_ = s.cmd.Wait() // says that it was killed
+	_ = s.cmd.Wait()
 	s.cmd = nil
 }
 
@@ -104,6 +126,21 @@ func (s *server) dial() *Client {
 	return dial(s.t, Options{Remotes: s.remote()})
 }
 
+func (s *server) signal(signal syscall.Signal) {
+	require.NoError(s.t, s.cmd.Process.Signal(signal))
+	if signal == syscall.SIGSTOP { // The signal is delivered asynchronously.
+		_, err := syscall.Wait4(s.cmd.Process.Pid, nil, syscall.WUNTRACED, nil)
+		require.NoError(s.t, err)
+	}
+}
+
+func newClient(t testing.TB, o Options) *Client {
+	c, err := New(o)
+	require.NoError(t, err)
+	t.Cleanup(c.Close)
+	return c
+}
+
 func dial(t testing.TB, o Options) *Client {
 	t.Helper()
 	c, err := Dial(testContext(t), o)
@@ -112,99 +149,131 @@ func dial(t testing.TB, o Options) *Client {
 	return c
 }
 
-// editSchema writes a variant of the packaged schema.
-func editSchema(t *testing.T, edit func(tables map[string]any)) string {
-	t.Helper()
-	return editSchemaOf(t, packagedSchema, edit)
-}
-
-func editSchemaOf(t *testing.T, path string, edit func(tables map[string]any)) string {
-	t.Helper()
-	text, err := os.ReadFile(path)
+// copySchema copies a schema to a test directory and replaces pairs of strings in it.
+func copySchema(t testing.TB, path string, replacements ...string) string {
+	data, err := os.ReadFile(path)
 	require.NoError(t, err)
-	var schema map[string]any
-	require.NoError(t, json.Unmarshal(text, &schema))
-	edit(schema["tables"].(map[string]any))
-	delete(schema, "cksum")
-	text, err = json.Marshal(schema)
+	path = filepath.Join(newDir(t), "schema")
+	require.NoError(t, os.WriteFile(path, []byte(strings.NewReplacer(replacements...).Replace(string(data))), 0o600))
+	return path
+}
+
+// startStub serves each connection with handle and returns the remote.
+func startStub(t *testing.T, handle func(net.Conn)) string {
+	path := filepath.Join(newDir(t), "stub.sock")
+	l, err := net.Listen("unix", path)
 	require.NoError(t, err)
-	edited := filepath.Join(newDir(t), filepath.Base(path))
-	require.NoError(t, os.WriteFile(edited, text, 0o600))
-	return edited
+	t.Cleanup(func() { _ = l.Close() })
+	go func() {
+		for {
+			conn, err := l.Accept()
+			if err != nil {
+				return
+			}
+			go func() {
+				defer conn.Close()
+				handle(conn)
+			}()
+		}
+	}()
+	return "unix:" + path
 }
 
-func uid(n int) UUID { return UUID(fmt.Sprintf("%08x-0000-5000-8000-000000000000", n)) }
+type pairs = map[string]string
 
-func ptr[T any](v T) *T { return &v }
+func uid(n int) string { return fmt.Sprintf("%08x-0000-5000-8000-000000000000", n) }
 
-func ids(key string) map[string]string {
-	return map[string]string{"ovn-vpc:owner": "default", "ovn-vpc:key": key}
-}
+func ids(key string) pairs { return pairs{keyLabel: key} }
 
-// sample has a row of every type, with a value in every column that is ours.
+// sample returns rows with every form of value.
 func sample() Fragment {
 	return Fragment{
 		Rows: []Row{
 			&LogicalSwitch{UUID: uid(1), Name: "shop/web", OtherConfig: map[string]string{"mcast_snoop": "false"}, ExternalIDs: ids("tier/shop/web")},
 			&LogicalSwitchPort{UUID: uid(2), Name: "shop/a", Type: "", Addresses: []string{"0a:58:0a:0a:01:05 10.10.1.5", "unknown"},
-				PortSecurity: []string{"0a:58:0a:0a:01:05 10.10.1.5"}, Enabled: ptr(false), Dhcpv4Options: ptr(uid(7)), Dhcpv6Options: ptr(uid(8)),
+				PortSecurity: []string{"0a:58:0a:0a:01:05 10.10.1.5"}, Enabled: new(false), Dhcpv4Options: new(uid(7)), Dhcpv6Options: new(uid(8)),
 				Options: map[string]string{"requested-chassis": "h1"}, ExternalIDs: ids("address/shop/10.10.1.5")},
-			&LogicalRouter{UUID: uid(3), Name: "shop", Enabled: ptr(true), Options: map[string]string{"chassis": "h3"}, ExternalIDs: ids("vpc/shop")},
-			&LogicalRouterPort{UUID: uid(4), Name: "shop/web/gw", MAC: "0e:58:0a:0a:01:01", Networks: []string{"10.10.1.1/24", "fd00::1/64"}, Enabled: ptr(true),
+			&LogicalRouter{UUID: uid(3), Name: "shop", Enabled: new(true), Options: map[string]string{"chassis": "h3"}, ExternalIDs: ids("vpc/shop")},
+			&LogicalRouterPort{UUID: uid(4), Name: "shop/web/gw", MAC: "0e:58:0a:0a:01:01", Networks: []string{"10.10.1.1/24", "fd00::1/64"}, Enabled: new(true),
 				Ipv6RaConfigs: map[string]string{"address_mode": "slaac"}, Options: map[string]string{"gateway_mtu": "1442"}, ExternalIDs: ids("gateway/shop/web")},
 			&LogicalRouterPolicy{UUID: uid(5), Priority: 32000, Match: "ip6.src == fe80::/10", Action: "drop", ExternalIDs: ids("mld/shop")},
-			&ACL{UUID: uid(6), Name: ptr("web-10"), Priority: 29999, Direction: "to-lport", Match: `ip4.src == {10.0.0.0/8, 192.168.0.0/16}`, Action: "allow-related",
-				Log: true, Severity: ptr("info"), Meter: ptr("m"), Options: map[string]string{"log-related": "true"}, ExternalIDs: ids("acl-rule/shop/web/ingress/10")},
+			&ACL{UUID: uid(6), Name: new("web-10"), Priority: 29999, Direction: "to-lport", Match: `ip4.src == {10.0.0.0/8, 192.168.0.0/16}`, Action: "allow-related",
+				Log: true, Severity: new("info"), Meter: new("m"), Options: map[string]string{"log-related": "true"}, ExternalIDs: ids("acl-rule/shop/web/ingress/10")},
 			&DHCPOptions{UUID: uid(7), Cidr: "10.10.1.0/24", Options: map[string]string{"lease_time": "3600", "domain_name": `"a.b"`}, ExternalIDs: ids("dhcp/shop/web/4")},
 			&DHCPOptions{UUID: uid(8), Cidr: "fd00::/64", Options: map[string]string{"server_id": "0e:58:0a:0a:01:01"}, ExternalIDs: ids("dhcp/shop/web/6")},
-			&PortGroup{UUID: uid(9), Name: "ovnvpc.shop.web", Ports: []UUID{uid(2)}, ExternalIDs: ids("acl/shop/web")},
+			&PortGroup{UUID: uid(9), Name: "ovnvpc.shop.web", ExternalIDs: ids("acl/shop/web")},
+			&Meter{UUID: uid(10), Name: "m", Unit: "pktps"},
+			&MeterBand{UUID: uid(11), Action: "drop", Rate: 10},
+			&Copp{UUID: uid(12), Name: "record", ExternalIDs: pairs{"text": "<\"\\u0000\n\u00e9>"}},
+			&NAT{UUID: uid(13), Type: "snat", ExternalIP: "192.0.2.1", LogicalIP: "10.0.0.0/8"},
+			&LogicalRouterStaticRoute{UUID: uid(14), IPPrefix: "0.0.0.0/0", Nexthop: "discard"},
 		},
 		Edges: []Edge{
-			{Table: TableLogicalSwitch, From: uid(1), Column: "ports", Target: uid(2)},
-			{Table: TableLogicalSwitch, From: uid(1), Column: "acls", Target: uid(6)},
-			{Table: TablePortGroup, From: uid(9), Column: "acls", Target: uid(6)},
-			{Table: TableLogicalRouter, From: uid(3), Column: "ports", Target: uid(4)},
-			{Table: TableLogicalRouter, From: uid(3), Column: "policies", Target: uid(5)},
+			{Table: MeterTable, From: uid(10), Column: "bands", Target: uid(11)},
+			{Table: LogicalRouterTable, From: uid(3), Column: "nat", Target: uid(13)},
+			{Table: LogicalRouterTable, From: uid(3), Column: "static_routes", Target: uid(14)},
+			{Table: PortGroupTable, From: uid(9), Column: "ports", Target: uid(2)},
+			{Table: LogicalSwitchTable, From: uid(1), Column: "ports", Target: uid(2)},
+			{Table: LogicalSwitchTable, From: uid(1), Column: "acls", Target: uid(6)},
+			{Table: PortGroupTable, From: uid(9), Column: "acls", Target: uid(6)},
+			{Table: LogicalRouterTable, From: uid(3), Column: "ports", Target: uid(4)},
+			{Table: LogicalRouterTable, From: uid(3), Column: "policies", Target: uid(5)},
 		},
 	}
 }
 
-// everything is a query for each table.
-func everything() []Query {
-	var queries []Query
-	for table := range rowTypes() {
-		queries = append(queries, Query{Table: table})
-	}
-	return queries
+func numberedSwitch(n int) Fragment {
+	return Fragment{Rows: []Row{&LogicalSwitch{UUID: uid(1), ExternalIDs: pairs{"ovn-vpc:n": fmt.Sprintf("%06d", n)}}}}
 }
 
-// asFragment is a state as one fragment, NB_Global left away.
-func asFragment(s *State) Fragment {
-	var f Fragment
-	for table := range rowTypes() {
-		if table == TableNBGlobal {
-			continue
-		}
-		for _, r := range s.Rows(table) {
-			f.Rows = append(f.Rows, r)
-			f.Edges = append(f.Edges, EdgesOf(r)...)
-		}
+func manyRecords(n int) (f Fragment) {
+	for i := range n {
+		f.Rows = append(f.Rows, &Copp{UUID: uid(i + 1), Name: fmt.Sprint(i)})
 	}
 	return f
 }
 
-func commit(t testing.TB, c *Client, p Plan) {
+func insertAll(f Fragment) txn.Transaction { return Diff(Fragment{}, f, nil) }
+
+// allTables returns a query for each table except NB_Global.
+func allTables() (queries []Query) {
+	for _, m := range models[1:] {
+		queries = append(queries, Query{Table: m.Table()})
+	}
+	return queries
+}
+
+// listColumns returns a form of the state that does not depend on the order of sets.
+func listColumns(s *State) map[rowID]map[string]any {
+	rows := map[rowID]map[string]any{}
+	for table := range s.tables {
+		s.Each(table, func(r Row) { rows[idOf(r)] = Columns(r) })
+	}
+	return rows
+}
+
+func commit(t testing.TB, c *Client, tx txn.Transaction) {
 	t.Helper()
-	_, err := c.Commit(testContext(t), p, false)
-	require.NoError(t, err)
+	require.NoError(t, tryCommit(t, c, tx))
+}
+
+func tryCommit(t testing.TB, c *Client, tx txn.Transaction) error {
+	_, err := c.Commit(testContext(t), tx, false)
+	return err
 }
 
 func read(t testing.TB, c *Client, queries ...Query) *State {
 	t.Helper()
 	if len(queries) == 0 {
-		queries = everything()
+		queries = allTables()
 	}
-	s, err := c.Read(testContext(t), queries...)
+	s, err := Read(testContext(t), c, queries...)
 	require.NoError(t, err)
 	return s
+}
+
+func startWithSample(t *testing.T) *Client {
+	c := startServer(t, installedSchema()).dial()
+	commit(t, c, insertAll(sample()))
+	return c
 }

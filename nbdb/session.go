@@ -1,150 +1,226 @@
 package nbdb
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
+	"encoding/json"
 	"errors"
 	"fmt"
-	"net"
+	"os"
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/cenkalti/rpc2"
+	"github.com/cenkalti/rpc2/jsonrpc"
 	"github.com/ovn-kubernetes/libovsdb/ovsdb"
 )
 
+// serverDatabase describes the other databases of a server (ovsdb-server(5)).
+const serverDatabase = "_Server"
+
 var (
-	errClosed    = errors.New("the server has closed the connection")
-	errNotLeader = errors.New("the server is not the leader of its cluster")
-	errNoCluster = errors.New("the server has lost its cluster")
+	errClosedByServer = errors.New("the server has closed the connection")
+	errClosedByClient = errors.New("the client has closed the connection")
+	errNoResponse     = errors.New("no response")
+	errNotLeader      = errors.New("the server is not the leader of its cluster")
+	errNoCluster      = errors.New("the server has lost its cluster")
 )
 
-// session is a connection to one server of a database. It ends when the server
-// closes it, has lost its cluster or, where only the leader will do, is the leader
-// no more.
-//
-// It is not libovsdb's client since a connection that breaks while that one is
-// at the end of Connect brings the program down: the goroutine that cleans up
-// is started before those that it waits for are counted, and takes the cache
-// away that they, or the watch for the leader, go on to use. Besides, that
-// watch is never ended.
+// session is one JSON-RPC connection. It ends, together with its pending calls,
+// when the server can no longer be trusted. docs/design/libovsdb.md explains why
+// it replaces libovsdb's client.
 type session struct {
-	remote, database string
-	schema           *Schema
-	rpc              *rpc2.Client
-	spaces           sync.Pool       // of *[]byte, to write transactions into
-	ended            context.Context // its cause says why
-	end              context.CancelCauseFunc
+	remote   string
+	options  Options
+	schema   *schema
+	conn     *timeoutConn
+	rpc      *rpc2.Client
+	monitors sync.Map        // database name to *updateReceiver
+	ctx      context.Context // its cause is the reason why the session ended
+	end      context.CancelCauseFunc
 }
 
-// openSession opens a session with a remote as parseRemotes returns it.
-func openSession(ctx context.Context, remote, database string, leaderOnly bool, config *tls.Config) (*session, error) {
+// openSession connects to a remote. ctx limits only the connection attempt.
+func openSession(ctx context.Context, remote string, o Options, config *tls.Config) (_ *session, err error) {
+	defer func() {
+		if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded) {
+			err = errNoResponse
+		}
+	}()
 	conn, err := dialRemote(ctx, remote, config)
 	if err != nil {
 		return nil, err
 	}
-	s := &session{remote: remote, database: database}
-	s.ended, s.end = context.WithCancelCause(context.Background())
-	// Closing the connection ends a read or a write that hangs.
-	context.AfterFunc(s.ended, func() { _ = conn.Close() })
-	defer context.AfterFunc(ctx, func() { s.end(ctx.Err()) })()
-	if err := s.begin(ctx, conn, leaderOnly); err != nil {
+	s := &session{remote: remote, options: o, schema: &schema{}, conn: &timeoutConn{Conn: conn}}
+	s.ctx, s.end = context.WithCancelCause(context.Background())
+	context.AfterFunc(s.ctx, func() { _ = conn.Close() }) // This interrupts reads and writes.
+	s.rpc = rpc2.NewClientWithCodec(&sessionCodec{Codec: jsonrpc.NewJSONCodec(s.conn), end: s.end})
+	s.rpc.SetBlocking(true) // One goroutine handles notifications and responses in order.
+	s.rpc.Handle("update2", s.handleUpdate)
+	s.rpc.Handle("echo", func(_ *rpc2.Client, params []any, reply *[]any) error {
+		*reply = params
+		return nil
+	})
+	go func() {
+		s.rpc.Run()
+		s.end(errors.New("the server sent an invalid message")) // All other causes are already set.
+	}()
+	if err := s.handshake(ctx); err != nil {
 		s.end(err)
-		return nil, context.Cause(s.ended)
+		return nil, err
 	}
 	return s, nil
 }
 
-func (s *session) begin(ctx context.Context, conn net.Conn, leaderOnly bool) error {
-	server := heeded(s.end, (&membership{leaderOnly: leaderOnly, rows: southboundType[databaseRow]("Database")}).update)
-	s.rpc = serve(conn, s.end, map[string]*updates{monitorOfServer: server})
+func (s *session) handshake(ctx context.Context) error {
 	var names []string
-	if err := s.call(ctx, "list_dbs", nil, &names); err != nil {
-		if ctx.Err() == nil && strings.HasPrefix(s.remote, "ssl:") { // it says no more to whom it doesn't trust
+	if _, err := s.call(ctx, "list_dbs", []any{}, &names); err != nil {
+		if ctx.Err() == nil && strings.HasPrefix(s.remote, "ssl:") { // TLS 1.3 rejects a client only now.
 			err = fmt.Errorf("%w (does it know the CA of the certificate of -c?)", err)
 		}
 		return err
 	}
-	if !slices.Contains(names, s.database) {
-		return fmt.Errorf("target database %s not found", s.database)
+	if !slices.Contains(names, s.options.Database) {
+		return fmt.Errorf("target database %s not found", s.options.Database)
 	}
-	s.schema = &Schema{}
-	if err := s.call(ctx, "get_schema", []any{s.database}, &s.schema.db); err != nil {
-		return err
+	// This comes first, because a server that is joining its cluster has no schema.
+	if s.options.LeaderOnly || slices.Contains(names, serverDatabase) {
+		if err := s.monitorClusterStatus(ctx); err != nil {
+			return err
+		}
 	}
-	// One that has lost its cluster goes on to answer from what it has.
-	if !leaderOnly && !slices.Contains(names, serverDatabase) {
+	_, err := s.call(ctx, "get_schema", ovsdb.NewGetSchemaArgs(s.options.Database), s.schema)
+	return err
+}
+
+// monitorClusterStatus ends the session when the server loses its cluster or a
+// required leadership. Such a server returns stale data and never completes a write.
+func (s *session) monitorClusterStatus(ctx context.Context) error {
+	type status struct {
+		Model             string
+		Connected, Leader bool
+	}
+	var current status
+	requests := map[string]ovsdb.MonitorRequest{"Database": {
+		Columns: []string{"model", "connected", "leader"},
+		Where:   []ovsdb.Condition{ovsdb.NewCondition("name", ovsdb.ConditionEqual, s.options.Database)},
+	}}
+	return s.startMonitor(ctx, serverDatabase, requests, func(tables tableUpdates) error {
+		for _, data := range tables["Database"] {
+			update := struct {
+				Initial, Insert, Modify *status
+				Delete                  json.RawMessage
+			}{Initial: &current, Insert: &current, Modify: &current}
+			if err := json.Unmarshal(data, &update); err != nil {
+				return err
+			}
+			if update.Delete != nil {
+				return errNoCluster
+			}
+		}
+		switch {
+		case !current.Connected:
+			return errNoCluster
+		case s.options.LeaderOnly && current.Model == "clustered" && !current.Leader:
+			return errNotLeader
+		}
 		return nil
-	}
-	return s.call(ctx, "monitor_cond", []any{serverDatabase, monitorOfServer, membershipRequest(s.database)}, server)
+	})
 }
 
-// call asks the server. It doesn't heed ctx while the request is sent.
-func (s *session) call(ctx context.Context, method string, args, reply any) error {
-	err := s.rpc.CallWithContext(ctx, method, args, reply)
-	if err == nil || ctx.Err() != nil && context.Cause(s.ended) == nil {
-		return err
+// call sends a request and decodes the response into reply, which must not be
+// used after an error. sent is false if the server cannot have received the request.
+func (s *session) call(ctx context.Context, method string, params, reply any) (sent bool, err error) {
+	if err := cmp.Or(ctx.Err(), context.Cause(s.ctx)); err != nil {
+		return false, err
 	}
-	return s.failure(err)
+	done := make(chan *rpc2.Call, 1)
+	go s.rpc.Go(method, params, reply, done) // Go blocks while it writes.
+	select {
+	case call := <-done:
+		if call.Error == nil {
+			return true, nil
+		}
+		s.end(call.Error)
+		return !errors.Is(call.Error, rpc2.ErrShutdown), context.Cause(s.ctx)
+	case <-ctx.Done():
+		go s.expectResponse(done)
+		return true, ctx.Err()
+	}
 }
 
-// failure is why a call has failed.
-func (s *session) failure(err error) error {
-	if cause := context.Cause(s.ended); cause != nil {
-		return cause
+// expectResponse ends the session if an abandoned call gets no response. Ending
+// it immediately would fail the calls of other goroutines.
+func (s *session) expectResponse(done <-chan *rpc2.Call) {
+	select {
+	case <-done:
+	case <-time.After(s.options.InactivityTimeout):
+		s.end(errNoResponse)
 	}
-	if s.broken() {
-		return errClosed
+}
+
+// sync waits for all pending monitor updates. The server sends them before the
+// response to any request except echo.
+func (s *session) sync(ctx context.Context) error {
+	_, err := s.call(ctx, "list_dbs", []any{}, nil)
+	return cmp.Or(err, context.Cause(s.ctx))
+}
+
+// sendKeepalives sends echo requests until the session ends.
+func (s *session) sendKeepalives() {
+	for {
+		select {
+		case <-s.ctx.Done():
+			return
+		case <-time.After(s.options.InactivityTimeout / 2):
+			s.rpc.Go("echo", []any{}, nil, nil)
+		}
+	}
+}
+
+// tableUpdates holds row updates by table and UUID (ovsdb-server(7), 4.1.14). They
+// are decoded one at a time, because libovsdb's generic rows are large.
+type tableUpdates map[string]map[string]json.RawMessage
+
+// updateReceiver applies monitor updates while the reading goroutine decodes
+// them, so that no notification can overtake the initial rows.
+type updateReceiver struct {
+	session *session
+	apply   func(tableUpdates) error
+}
+
+func (r *updateReceiver) UnmarshalJSON(data []byte) error {
+	var tables tableUpdates
+	// Updates that follow a failed one would give an inconsistent state.
+	err := cmp.Or(context.Cause(r.session.ctx), json.Unmarshal(data, &tables))
+	if err == nil {
+		err = r.apply(tables)
+	}
+	if err != nil {
+		r.session.end(err)
 	}
 	return err
 }
 
-// asked is a transaction that the server was asked for.
-type asked struct {
-	session *session
-	done    chan *rpc2.Call
-	answer  scanner
+// startMonitor returns after apply has received the initial rows. An error from
+// apply ends the session.
+func (s *session) startMonitor(ctx context.Context, database string, requests map[string]ovsdb.MonitorRequest, apply func(tableUpdates) error) error {
+	receiver := &updateReceiver{session: s, apply: apply}
+	s.monitors.Store(database, receiver)
+	_, err := s.call(ctx, "monitor_cond", ovsdb.NewMonitorArgs(database, database, requests), receiver)
+	return err
 }
 
-// Transact asks for operations. The request is written beside us: that heeds no
-// context, and an answer that is there before the write has returned need not
-// wait for it.
-func (s *session) Transact(ops ...ovsdb.Operation) (*asked, error) {
-	space, _ := s.spaces.Get().(*[]byte)
-	if space == nil {
-		made := make([]byte, 0, chunk)
-		space = &made
+func (s *session) handleUpdate(_ *rpc2.Client, params []json.RawMessage, _ *[]any) error {
+	var database string
+	if len(params) == 2 && json.Unmarshal(params[0], &database) == nil {
+		if receiver, ok := s.monitors.Load(database); ok {
+			return receiver.(*updateReceiver).UnmarshalJSON(params[1])
+		}
 	}
-	params, err := transaction(*space, s.database, ops)
-	if err != nil {
-		return nil, &unsendableError{err}
-	}
-	a := &asked{session: s, done: make(chan *rpc2.Call, 1)}
-	go func() {
-		s.rpc.Go("transact", params, &a.answer, a.done)
-		s.spaces.Put(space)
-	}()
-	return a, nil
+	s.end(errors.New("the server sent an update for an unknown monitor"))
+	return nil
 }
-
-// results are what a call that is done has come to.
-func (a *asked) results(call *rpc2.Call) ([]result, error) {
-	if call.Error != nil {
-		return nil, a.session.failure(call.Error)
-	}
-	return readResults(&a.answer)
-}
-
-// broken tells whether the session has ended.
-func (s *session) broken() bool {
-	select {
-	case <-s.rpc.DisconnectNotify():
-		return true
-	default:
-		return s.ended.Err() != nil
-	}
-}
-
-// close ends the session and its calls.
-func (s *session) close() { s.end(errLost) }

@@ -2,79 +2,100 @@ package nbdb
 
 import (
 	"cmp"
+	"fmt"
+	"maps"
+	"reflect"
 	"slices"
+
+	"github.com/ovn-kubernetes/libovsdb/model"
 )
 
-// State holds rows by table and UUID, as they were at one moment.
+// State is a snapshot of rows by table and UUID.
 type State struct {
-	tables map[string]map[UUID]Row
+	tables map[string]map[string]Row
 }
 
-// NewState makes a state of rows; of two rows with one UUID the last stays.
+// NewState returns a State with the rows. Of two rows with one UUID, the last wins.
 func NewState(rows ...Row) *State {
-	s := &State{tables: map[string]map[UUID]Row{}}
+	s := &State{tables: map[string]map[string]Row{}}
 	for _, r := range rows {
 		s.Put(r)
 	}
 	return s
 }
 
-// Put adds a row, in the place of one with its UUID.
-func (s *State) Put(r Row) {
-	table := s.tables[r.Table()]
-	if table == nil {
-		table = map[UUID]Row{}
-		s.tables[r.Table()] = table
+// StateOf returns the rows of the fragments with the edges in their columns. It
+// does not modify the fragments. It fails if an edge starts at a missing row.
+func StateOf(fragments ...Fragment) (*State, error) {
+	var all Fragment
+	for _, f := range fragments {
+		all.Add(f)
 	}
-	table[r.ID()] = r
+	s := NewState(all.Rows...)
+	for id, columns := range groupEdges(all.Edges) {
+		row := s.Get(id.table, id.uuid)
+		if row == nil {
+			return nil, fmt.Errorf("an edge starts at the missing row %s %s", id.table, id.uuid)
+		}
+		row = model.Clone(row).(Row)
+		for column, targets := range columns {
+			targets = sortedSet(append(targets, elementsOf(columnValue(row, column))...))
+			switch field := fieldOf(row, column); {
+			case field.Kind() == reflect.Slice:
+				field.Set(reflect.ValueOf(targets))
+			case field.Kind() == reflect.Pointer && len(targets) == 1:
+				field.Set(reflect.ValueOf(&targets[0]))
+			default:
+				return nil, fmt.Errorf("column %s.%s cannot hold %v", id.table, column, targets)
+			}
+		}
+		s.Put(row)
+	}
+	return s, nil
 }
 
-// Remove takes a row out.
+// Put adds or replaces a row.
+func (s *State) Put(r Row) {
+	if s.tables[r.Table()] == nil {
+		s.tables[r.Table()] = map[string]Row{}
+	}
+	s.tables[r.Table()][r.ID()] = r
+}
+
+// Remove removes a row.
 func (s *State) Remove(r Row) { delete(s.tables[r.Table()], r.ID()) }
 
-// Len is the number of rows of a table.
+// Len returns the number of rows in a table.
 func (s *State) Len(table string) int { return len(s.tables[table]) }
 
-// Each visits the rows of a table, in no order.
+// Each calls visit for each row of a table, in no particular order.
 func (s *State) Each(table string, visit func(Row)) {
 	for _, r := range s.tables[table] {
 		visit(r)
 	}
 }
 
-// Get is the row, or nil.
-func (s *State) Get(table string, uuid UUID) Row {
-	return s.tables[table][uuid]
+// Get returns a row, or nil if it is missing.
+func (s *State) Get(table, uuid string) Row { return s.tables[table][uuid] }
+
+// Rows returns the rows of a table, sorted by UUID.
+func (s *State) Rows(table string) []Row {
+	return slices.SortedFunc(maps.Values(s.tables[table]), func(a, b Row) int { return cmp.Compare(a.ID(), b.ID()) })
 }
 
-// Rows are the rows of a table, ordered by UUID.
-func (s *State) Rows(table string) []Row {
-	rows := make([]Row, 0, len(s.tables[table]))
-	for _, r := range s.tables[table] {
-		rows = append(rows, r)
+// All returns the rows of one type, sorted by UUID: All[*ACL](state).
+func All[T Row](s *State) []T {
+	var none T
+	rows := make([]T, s.Len(none.Table()))
+	for i, r := range s.Rows(none.Table()) {
+		rows[i] = r.(T)
 	}
-	slices.SortFunc(rows, func(a, b Row) int { return cmp.Compare(a.ID(), b.ID()) })
 	return rows
 }
 
-// All are the rows of one type, ordered by UUID: All[*ACL](state).
-func All[T Row](s *State) []T {
-	var none T
-	// Table doesn't look at its receiver, so a nil pointer will do.
-	rows := s.Rows(none.Table())
-	typed := make([]T, len(rows))
-	for i, r := range rows {
-		typed[i] = r.(T)
-	}
-	return typed
-}
-
-// Lookup is the row of one type, or nil: Lookup[*ACL](state, uuid).
-func Lookup[T Row](s *State, uuid UUID) T {
-	var none T
-	r, ok := s.Get(none.Table(), uuid).(T)
-	if !ok {
-		return none
-	}
-	return r
+// Lookup returns a row of one type, or nil if it is missing: Lookup[*ACL](state, uuid).
+func Lookup[T Row](s *State, uuid string) T {
+	var row T
+	row, _ = s.Get(row.Table(), uuid).(T)
+	return row
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/lab"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
+	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/server"
 )
 
@@ -49,8 +50,8 @@ func (f *fixture) begin(path string, headers ...string) int {
 	return response.StatusCode
 }
 
-// TestAuthorisation holds every operation that is documented against who may do it.
-func TestAuthorisation(t *testing.T) {
+// TestEveryRouteRequiresItsRole holds every operation that is documented against who may do it.
+func TestEveryRouteRequiresItsRole(t *testing.T) {
 	principals := []server.Principal{
 		{Name: "viewer of shop", Role: server.Viewer, VPCs: []string{"shop"}},
 		{Name: "editor of shop", Role: server.Editor, VPCs: []string{"sh*"}},
@@ -86,20 +87,14 @@ func TestAuthorisation(t *testing.T) {
 		"GET /metrics":      {{"", "", watchers}},
 		"GET /v1/watch":     {{"/v1/watch?vpc=shop", "", viewers}},
 
-		"GET /v1/vpcs":                {{"", "", anybody}},
-		"GET /v1/resources":           {{"", "", anybody}, {"/v1/resources?vpc=shop", "", viewers}},
-		"GET /v1/offerings":           {{"", "", anybody}},
-		"GET /v1/offerings/{name}":    {{"", "", anybody}},
-		"POST /v1/offerings":          {{"", `{"spec": {}}`, []string{"admin-of-all"}}},
-		"PUT /v1/offerings/{name}":    {{"", `{"spec": {}}`, []string{"admin-of-all"}}},
-		"PATCH /v1/offerings/{name}":  {{"", `{"spec": {}}`, []string{"admin-of-all"}}},
-		"DELETE /v1/offerings/{name}": {{"", "", []string{"admin-of-all"}}},
-		"POST /v1/vpcs":               {{"", vpc, editors}},
-		"POST /v1/validate":           {{"", vpc, viewers}, {"", offering, watchers}},
-		"POST /v1/plan":               {{"", vpc, viewers}},
-		"POST /v1/apply":              {{"", vpc, editors}, {"", offering, []string{"admin-of-all"}}, {"/v1/apply?wait=sb&timeout=1ms", `{"items": []}`, changers}},
-		"POST /v1/delete":             {{"/v1/delete?wait=sb&timeout=1ms", `{"items": []}`, changers}, {"", `{"items": [{"kind": "VPC", "name": "shop"}]}`, editors}, {"", `{"items": [{"kind": "VPCOffering", "name": "shop"}]}`, []string{"admin-of-all"}}},
-		"POST /v1/explain":            {{"", `{"text": "x"}`, anybody}, {"", `{"text": "x", "items": [` + vpc + `]}`, viewers}},
+		"GET /v1/vpcs":      {{"", "", anybody}},
+		"GET /v1/resources": {{"", "", anybody}, {"/v1/resources?vpc=shop", "", viewers}},
+		"POST /v1/vpcs":     {{"", vpc, editors}},
+		"POST /v1/validate": {{"", vpc, viewers}, {"", offering, watchers}},
+		"POST /v1/plan":     {{"", vpc, viewers}},
+		"POST /v1/apply":    {{"", vpc, editors}, {"", offering, []string{"admin-of-all"}}, {"/v1/apply?wait=sb&timeout=1ms", `{"items": []}`, changers}},
+		"POST /v1/delete":   {{"/v1/delete?wait=sb&timeout=1ms", `{"items": []}`, changers}, {"", `{"items": [{"kind": "VPC", "name": "shop"}]}`, editors}, {"", `{"items": [{"kind": "VPCOffering", "name": "shop"}]}`, []string{"admin-of-all"}}},
+		"POST /v1/explain":  {{"", `{"text": "x"}`, anybody}, {"", `{"text": "x", "items": [` + vpc + `]}`, viewers}},
 		"POST /v1/trace": {{"", `{"vpc": "shop", "from": "a", "to": "b"}`, viewers}, {"", `{"from": "a", "to": "b"}`, watchers},
 			{"", `{"from": "a", "to": "b", "items": [` + vpc + `]}`, viewers}},
 		"GET /v1/export":                       {{"", "", watchers}, {"/v1/export?vpc=shop", "", viewers}},
@@ -120,13 +115,20 @@ func TestAuthorisation(t *testing.T) {
 		"POST /v1/vpcs/{vpc}/rollback":         {{"", "", editors}},
 		"POST /v1/vpcs/{vpc}/confirm":          {{"", "", editors}},
 	}
-	for _, word := range []string{"tiers", "acls", "attachments", "expectations"} {
-		table["GET /v1/vpcs/{vpc}/"+word] = []expectation{{"", "", viewers}}
-		table["POST /v1/vpcs/{vpc}/"+word] = []expectation{{"", `{"spec": {}}`, editors}}
-		table["GET /v1/vpcs/{vpc}/"+word+"/{name}"] = []expectation{{"", "", viewers}}
-		table["PUT /v1/vpcs/{vpc}/"+word+"/{name}"] = []expectation{{"", `{"spec": {}}`, editors}}
-		table["PATCH /v1/vpcs/{vpc}/"+word+"/{name}"] = []expectation{{"", `{}`, editors}}
-		table["DELETE /v1/vpcs/{vpc}/"+word+"/{name}"] = []expectation{{"", "", editors}}
+	for _, kind := range model.Kinds() {
+		info, _ := kind.Info()
+		path, readers, writers := " /v1/vpcs/{vpc}/"+info.Path, viewers, editors
+		if kind == model.KindVPC {
+			continue
+		} else if info.Global {
+			path, readers, writers = " /v1/"+info.Path, anybody, []string{"admin-of-all"}
+		}
+		table["GET"+path] = []expectation{{"", "", readers}}
+		table["POST"+path] = []expectation{{"", `{"spec": {}}`, writers}}
+		table["GET"+path+"/{name}"] = []expectation{{"", "", readers}}
+		table["PUT"+path+"/{name}"] = []expectation{{"", `{"spec": {}}`, writers}}
+		table["PATCH"+path+"/{name}"] = []expectation{{"", `{}`, writers}}
+		table["DELETE"+path+"/{name}"] = []expectation{{"", "", writers}}
 	}
 	const rules = " /v1/vpcs/{vpc}/acls/{name}/rules"
 	for _, operation := range []string{"GET" + rules, "GET" + rules + "/{number}"} {
@@ -178,7 +180,7 @@ func TestAuthorisation(t *testing.T) {
 }
 
 // What a caller may not see does not show, not even whether it is there.
-func TestOthersVPCsDoNotShow(t *testing.T) {
+func TestOtherVPCsAreHidden(t *testing.T) {
 	f, tokens := restricted(t, server.Principal{Name: "all", Role: server.Admin, VPCs: []string{"*"}}, server.Principal{Name: "mine", Role: server.Operator, VPCs: []string{"mine*"}})
 	all, mine := []string{"Authorization", "Bearer " + tokens["all"]}, []string{"Authorization", "Bearer " + tokens["mine"]}
 	for _, vpc := range []string{"mine", "theirs"} {
@@ -195,6 +197,15 @@ func TestOthersVPCsDoNotShow(t *testing.T) {
 	require.Equal(t, absent, there)
 	f.call("POST", "/v1/vpcs", `{"spec": {"cidrs": ["10.0.0.0/8"]}}`, mine...).problem(403, "forbidden")
 	f.call("POST", "/v1/vpcs", `{"metadata": {"name": "mine-2"}, "spec": {"cidrs": ["10.0.0.0/8"]}}`, mine...).is(201)
+
+	// The cache holds all VPCs, but an analysis covers only those of its documents.
+	f.ready()
+	f.call("PUT", "/v1/vpcs/theirs/expectations/e", `{"spec": {"from": "outside", "to": "web", "expect": "deny"}}`, all...).is(201)
+	for _, route := range []string{"reach", "verify", "validate", "plan"} {
+		for _, body := range []string{`{"items": []}`, vpcDocument("mine-3", "")} {
+			require.NotContains(t, f.call("POST", "/v1/"+route, body, mine...).text, "theirs", route)
+		}
+	}
 
 	// Of many at once, the one that the caller may not change is named.
 	tier := `{"apiVersion": "ovn-vpc/v1", "kind": "Tier", "metadata": {"name": "web", "vpc": "theirs"}, "spec": {"cidrs": ["10.10.1.0/24"]}}`

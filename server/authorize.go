@@ -6,7 +6,9 @@ import (
 	"reflect"
 	"strings"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/ovn-vpc/ovn-vpc/internal/plan"
 	"github.com/ovn-vpc/ovn-vpc/model"
 )
 
@@ -20,14 +22,19 @@ type requirement struct {
 }
 
 // Authorize returns an error for each part of a change that the principal may not make.
-// It implements engine.Gate and depends on nothing but its receiver and arguments.
+// It implements plan.Authorizer and depends on nothing but its receiver and arguments.
 // docs/security.md explains the rules.
 func (p Principal) Authorize(before, after *model.Resource) model.Diagnostics {
 	r := cmp.Or(after, before)
 	needs := []requirement{{action: "changing this resource", role: Editor, vpc: r.Scope()}}
-	switch r.Kind {
-	case model.KindVPCOffering:
+	if r.Kind.Lifecycle() == model.Shared {
 		needs[0].role = Admin
+	}
+	if before != nil && before.Spec == nil && (r.Kind == model.KindVPC || r.Kind == model.KindAttachment) {
+		// The record may have had an offering or an internal plug.
+		return p.checkRequirements(r, []requirement{{action: "replacing or deleting a lost or corrupt record of this kind", role: Admin}})
+	}
+	switch r.Kind {
 	case model.KindVPC:
 		needs = append(needs, offeringRequirements(p.Offering, before, after)...)
 	case model.KindAttachment:
@@ -41,7 +48,7 @@ func (p Principal) Authorize(before, after *model.Resource) model.Diagnostics {
 }
 
 // Default gives the principal's offering to a VPC that names none. It never changes the
-// offering of an existing VPC. It implements engine.Gate.
+// offering of an existing VPC. It implements plan.Authorizer.
 func (p Principal) Default(before, after *model.Resource) *model.Resource {
 	if after.Kind != model.KindVPC {
 		return after
@@ -160,30 +167,45 @@ func specOf[S any](r *model.Resource) (zero S) {
 	return zero
 }
 
-// previewGate is the gate of requests that analyze documents without applying them.
-type previewGate struct{ Principal }
+// previewAuthorizer authorizes requests that analyze documents without applying them.
+type previewAuthorizer struct{ Principal }
 
 // Authorize only prevents probing for the names in use in other VPCs.
-func (g previewGate) Authorize(before, after *model.Resource) model.Diagnostics {
+func (g previewAuthorizer) Authorize(before, after *model.Resource) model.Diagnostics {
 	return g.checkRequirements(after, nameRequirements(Viewer, before, after))
 }
 
-// previewEngine returns the engine for requests that analyze documents.
-func (s *Server) previewEngine(c *exchange) *engine.Engine {
-	return s.engine.WithGate(previewGate{principalOf(c)})
+// analyzer returns the analyzer for requests that may include documents.
+func (s *Server) analyzer(c *exchange) *analysis.Analyzer {
+	return s.engine.With(s.engineOptions(c, previewAuthorizer{principalOf(c)})).Analyzer()
 }
 
 // planEngine returns the engine for plans. A plan fails if the caller could not apply it,
 // except that viewers, who can apply nothing, may plan on behalf of others.
 func (s *Server) planEngine(c *exchange) *engine.Engine {
-	if p := principalOf(c); p.Role == Viewer {
-		return s.callerEngine(c).WithGate(previewGate{p})
+	p := principalOf(c)
+	if p.Role == Viewer {
+		return s.engine.With(s.engineOptions(c, previewAuthorizer{p}))
 	}
-	return s.callerEngine(c)
+	return s.engine.With(s.engineOptions(c, p))
 }
 
-// callerEngine returns the engine for writes, with the caller's permissions and the
-// manager that the query names.
-func (s *Server) callerEngine(c *exchange) *engine.Engine {
-	return s.engine.WithGate(principalOf(c)).As(cmp.Or(c.text("manager"), s.engine.Manager))
+// writeEngine returns the engine for writes, with the caller's permissions and the
+// options of the query.
+func (s *Server) writeEngine(c *exchange) (*engine.Engine, error) {
+	o := s.engineOptions(c, principalOf(c))
+	openings, err := c.openings()
+	if err != nil {
+		return nil, err
+	}
+	if c.flag("confirmOpens") {
+		o.Openings = &openings
+	}
+	o.ConfirmWithin, err = c.confirmWithin()
+	return s.engine.With(o), err
+}
+
+func (s *Server) engineOptions(c *exchange, a plan.Authorizer) engine.Options {
+	return engine.Options{Manager: cmp.Or(c.text("manager"), s.engine.Manager), Authorizer: a,
+		OverrideExpectations: c.flag("overrideExpectations"), Repair: c.flag("repair")}
 }

@@ -6,11 +6,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/server"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 const (
@@ -208,9 +210,10 @@ func TestUnconfirmedChangesKeepRestrictions(t *testing.T) {
 	f.as("tenant", "POST", redPath+"/confirm", "").forbids("spec.offering", server.Admin)
 
 	// The change expires even if an editor's request triggers the expiry.
-	later := f.engine.WithGate(server.Principal{Role: server.Editor, VPCs: []string{"red"}})
+	later := f.engine.With(engine.Options{Authorizer: server.Principal{Role: server.Editor, VPCs: []string{"red"}}})
 	later.Now = func() time.Time { return time.Now().Add(2 * time.Hour) }
-	_, err := later.ReplaceACL(t.Context(), "red", "a", model.ACLDefaultAllow, engine.WaitNone)
+	_, err := later.Update(t.Context(), model.ID{Kind: model.KindTier, VPC: "red", Name: "a"}, api.OperationReplaceACL,
+		func(tier *model.Resource) *model.Resource { return model.WithACL(tier, model.ACLDefaultAllow) }, api.WaitNone)
 	require.NoError(t, err)
 	require.Equal(t, "small", f.as("tenant", "GET", redPath, "").document().Spec["offering"])
 }
@@ -250,30 +253,91 @@ func TestAuthorizationSeesConcurrentWrites(t *testing.T) {
 	}
 }
 
-func TestGroupCommitAuthorizesEachCaller(t *testing.T) {
+func TestBatchAuthorizesEachCallerByItsOwnToken(t *testing.T) {
 	f := newTenancy(t)
-	roles := []server.Role{server.Operator, server.Editor, server.Admin}
-	var edits []engine.Edit
-	for _, role := range roles {
-		set, found := model.Load(model.Input{Data: []byte(strings.Replace(vmDocument(`, "chassis": "hv1"`), "vm", string(role), 1))})
-		require.Empty(t, found)
-		r := set.Resources[0]
-		edits = append(edits, engine.Edit{ID: r.ID(), Hasty: true, Gate: server.Principal{Role: role, VPCs: []string{"red"}},
-			Change: func(*model.Resource) (*model.Resource, error) { return r, nil }})
+	const callers = 24
+	// The first request's commit waits until the others have arrived.
+	committing := make(chan struct{})
+	hold := func() {
+		close(committing)
+		assert.Eventually(t, func() bool {
+			r, _ := f.try("GET", "/metrics", "", "Authorization", "Bearer "+f.tokens["root"])
+			return strings.Contains(r.text, fmt.Sprintln("ovn_vpc_http_requests_in_flight", callers+1))
+		}, 20*time.Second, 5*time.Millisecond)
 	}
-	edited, _, err := f.engine.Edit(t.Context(), edits, false)
-	require.NoError(t, err)
-	require.ErrorContains(t, edited[1].Err, "needs the role operator")
-	require.Equal(t, []string{"admin", "operator"}, f.as("root", "GET", redPath+"/attachments", "").names())
+	f.nb.beforeCommit.Store(&hold)
+	parallel(t, callers, func(i int) error {
+		if i > 0 {
+			<-committing
+		}
+		caller, want := "operator", 201
+		if i%2 == 1 {
+			caller, want = "editor", 403
+		}
+		r, err := f.try("PUT", fmt.Sprint(vmPath, i), `{"spec": {"tier": "a", "chassis": "hv1"}}`, "Authorization", "Bearer "+f.tokens[caller])
+		assert.Equal(t, want, r.status, r.text)
+		return err
+	})
+	require.Len(t, f.as("root", "GET", redPath+"/attachments", "").names(), callers/2)
+	metrics := f.as("root", "GET", "/metrics", "").text
+	require.Contains(t, metrics, fmt.Sprintln("ovn_vpc_group_commit_calls_sum", callers))
+	require.NotContains(t, metrics, fmt.Sprintln("ovn_vpc_group_commit_calls_count", callers), "no requests were batched")
 }
 
 func TestRepairKeepsRestrictedFields(t *testing.T) {
 	f := newTenancy(t)
 	f.as("operator", "PUT", vmPath, vmDocument(`, "chassis": "hv1"`)).is(201)
-	_, err := f.sandbox.NBCtl(t.Context(), "lsp-del", "red/vm")
-	require.NoError(t, err)
+	f.nbctl("lsp-del", "red/vm")
 	f.requireForbidden("editor", vmPath, vmDocument(""), "spec.chassis", server.Operator)
-	_, err = f.sandbox.NBCtl(t.Context(), "set", "Logical_Router", "red", `external_ids:"ovn-vpc:spec"=nonsense`)
-	require.NoError(t, err)
-	f.requireForbidden("editor", redPath, vpcDocument("red", ""), "spec.offering", server.Admin)
+}
+
+// Nobody knows which restricted fields an unreadable record had.
+func TestUnreadableRecordsDoNotLiftRestrictions(t *testing.T) {
+	f := newTenancy(t)
+	f.as("root", "PUT", vmPath, vmDocument(`, "plug": {"type": "internal"}`)).is(201)
+	for _, c := range []struct{ key, path, document string }{
+		{"Attachment/red/vm", vmPath, vmDocument("")},
+		{"VPC/red", redPath, vpcDocument("red", "")},
+	} {
+		for _, damage := range []func(string){f.corruptRecord, f.deleteRecord} {
+			damage(c.key)
+			f.as("admin", "PUT", c.path+"?repair=true", c.document).forbids("", server.Admin)
+			f.as("admin", "POST", "/v1/apply?repair=true", c.document).forbids("", server.Admin)
+			f.as("admin", "DELETE", c.path+"?repair=true&cascade=true", "").forbids("", server.Admin)
+			f.as("admin", "DELETE", redPath+"?repair=true&cascade=true", "").forbids("", server.Admin)
+			f.as("root", "PUT", c.path+"?repair=true", c.document).is(200)
+		}
+	}
+}
+
+// Without the limit, one tenant could use up all of OVN's datapaths.
+func TestTokenOfferingLimitsTheNumberOfVPCs(t *testing.T) {
+	f := newTenancy(t)
+	f.as("root", "PATCH", "/v1/offerings/small", `{"spec": {"limits": {"vpcs": 4}}}`).is(200)
+	parallel(t, 16, func(i int) error {
+		name := fmt.Sprint("red", i)
+		route := [][2]string{{"PUT", "/v1/vpcs/" + name}, {"POST", "/v1/vpcs"}, {"POST", "/v1/apply"}}[i%3]
+		r, err := f.try(route[0], route[1], vpcDocument(name, ""), "Authorization", "Bearer "+f.tokens["tenant"])
+		if r.status >= 300 {
+			assert.Equal(t, 422, r.status)
+			assert.Contains(t, r.text, "5 VPCs would use the offering")
+		}
+		return err
+	})
+	require.Len(t, f.as("tenant", "GET", "/v1/vpcs", "").names(), 4)
+	f.as("global-operator", "PUT", "/v1/vpcs/blue", vpcDocument("blue", `, "offering": "large"`)).is(201)
+
+	// A deletion frees one place, which two VPCs of one request cannot share.
+	f.as("tenant", "DELETE", redPath+"?cascade=true", "").is(200)
+	first, second := vpcDocument("red-a", ""), vpcDocument("red-b", "")
+	f.as("tenant", "POST", "/v1/apply", `{"items": [`+first+`,`+second+`]}`).problem(422, "invalid")
+
+	// Another request takes that place between planning and committing.
+	overtake := func() {
+		_, err := f.try("POST", "/v1/vpcs", second, "Authorization", "Bearer "+f.tokens["tenant"])
+		assert.NoError(t, err)
+	}
+	f.nb.beforeCommit.Store(&overtake)
+	f.as("tenant", "POST", "/v1/vpcs", first).problem(422, "invalid")
+	require.Len(t, f.as("tenant", "GET", "/v1/vpcs", "").names(), 4)
 }

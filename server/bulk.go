@@ -9,8 +9,9 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 const managerPattern = `^[A-Za-z0-9][A-Za-z0-9._/@:-]{0,62}$`
@@ -22,8 +23,8 @@ type validationBody struct {
 
 // driftBody is a report of drift, as it is answered.
 type driftBody struct {
-	engine.DriftReport
-	Pending *engine.Pending `json:"pending,omitempty"`
+	api.DriftReport
+	Pending *api.Pending `json:"pending,omitempty"`
 }
 
 // reference names a resource.
@@ -48,7 +49,7 @@ func (s *Server) bulkRoutes(rs *routes) {
 	report := schemaOf[driftBody](rs.doc)
 	documents := &huma.Schema{OneOf: []*huma.Schema{{Ref: schemaPrefix + "ResourceList"}, {Ref: schemaPrefix + "Resource"}}}
 	inputs := map[string]*huma.Schema{jsonType: documents, yamlType: documents}
-	withPlan := map[string]*huma.Schema{jsonType: documents, yamlType: documents, planType: schemaOf[engine.Plan](rs.doc)}
+	withPlan := map[string]*huma.Schema{jsonType: documents, yamlType: documents, planType: schemaOf[api.Plan](rs.doc)}
 	planParams := []*huma.Param{
 		query("prune", "also remove what the manager brought into the VPCs of the documents and they no longer hold. What calls for one resource make is the manager server's", flag()),
 		managerParam("who brings the documents"),
@@ -64,7 +65,7 @@ func (s *Server) bulkRoutes(rs *routes) {
 			params:      []*huma.Param{query("strict", "take for an error what is most likely not meant", flag())},
 			body:        inputs, responses: map[int]*huma.Schema{http.StatusOK: schemaOf[validationBody](rs.doc)}, problems: problemStatuses(bodyProblems()...), handle: s.validate},
 		{method: http.MethodPost, path: "/v1/plan", id: "plan", summary: "Show what applying documents would change", params: slices.Concat(planParams, []*huma.Param{repairParam()}),
-			body: inputs, responses: map[int]*huma.Schema{http.StatusOK: schemaOf[engine.Plan](rs.doc)}, problems: problemStatuses(clash...), handle: s.plan},
+			body: inputs, responses: map[int]*huma.Schema{http.StatusOK: schemaOf[api.Plan](rs.doc)}, problems: problemStatuses(clash...), handle: s.plan},
 		{method: http.MethodPost, path: "/v1/apply", id: "apply", summary: "Bring the database to what documents say, or carry out a plan",
 			description: "One transaction for each VPC, all or nothing. A problem tells in vpcs how far it came.",
 			params:      slices.Concat(planParams, confirmParams, gateParams(), waitParams()), body: withPlan, responses: changed, problems: problemStatuses(clash...), handle: s.apply},
@@ -74,7 +75,7 @@ func (s *Server) bulkRoutes(rs *routes) {
 		{method: http.MethodGet, path: "/v1/export", id: "export", summary: "The documents that bring an empty database to the same state",
 			description: "As YAML it is a stream of documents.", params: []*huma.Param{vpcParam()},
 			responses: map[int]*huma.Schema{http.StatusOK: {Ref: schemaPrefix + "ResourceList"}}, problems: problemStatuses(http.StatusNotFound), handle: s.export},
-		{method: http.MethodGet, path: "/v1/drift", id: "drift", summary: "Compare the rows with the specs stored in them", params: []*huma.Param{vpcParam()},
+		{method: http.MethodGet, path: "/v1/drift", id: "drift", summary: "Compare the rows with the stored specs", params: []*huma.Param{vpcParam()},
 			responses: map[int]*huma.Schema{http.StatusOK: report}, problems: problemStatuses(http.StatusNotFound), handle: s.drift},
 		{method: http.MethodPost, path: "/v1/drift/repair", id: "repair-drift", summary: "Bring the rows back to what the specs say", params: append(waitParams(), vpcParam()),
 			responses: map[int]*huma.Schema{http.StatusOK: report, http.StatusAccepted: report},
@@ -109,15 +110,15 @@ func (c *exchange) set(role Role, data []byte) (*model.Set, model.Diagnostics, e
 		return nil, nil, unread(found)
 	}
 	for _, r := range set.Resources {
-		if r.Kind == model.KindVPCOffering && !may(c, role, "") {
-			return nil, nil, newProblem(slugForbidden, "%s: the role %s is needed in all VPCs (remove the offering from the documents)", r.ID(), Admin)
+		if r.Kind.Lifecycle() == model.Shared && !may(c, role, "") {
+			return nil, nil, newProblem(slugForbidden, "%s: the role %s is needed in all VPCs (remove it from the documents)", r.ID(), Admin)
 		}
 		if !may(c, role, r.Scope()) {
 			return nil, nil, newProblem(slugForbidden, "%s: the role %s is needed in every VPC of the documents", r.ID(), role)
 		}
-		// An offering is validated against all VPCs, and the diagnostics name them.
-		if r.Kind == model.KindVPCOffering && !mayEverywhere(c, role) {
-			return nil, nil, newProblem(slugForbidden, "%s: the role %s is needed in all VPCs (remove the offering from the documents)", r.ID(), role)
+		// A Shared resource is validated against all VPCs, and the diagnostics name them.
+		if r.Kind.Lifecycle() == model.Shared && !mayEverywhere(c, role) {
+			return nil, nil, newProblem(slugForbidden, "%s: the role %s is needed in all VPCs (remove it from the documents)", r.ID(), role)
 		}
 	}
 	return set, found, nil
@@ -125,10 +126,12 @@ func (c *exchange) set(role Role, data []byte) (*model.Set, model.Diagnostics, e
 
 // faults are what is wrong with documents, by themselves and beside what is stored.
 func (s *Server) faults(c *exchange, set *model.Set, found model.Diagnostics) (model.Diagnostics, error) {
-	stored, err := s.engine.Faults(c, set)
+	stored, err := s.engine.Validate(c, set)
 	if err != nil {
 		return nil, err
 	}
+	// Validation has no authorizer, so it must not allow probing for the names in other VPCs.
+	stored = slices.DeleteFunc(stored, func(d model.Diagnostic) bool { return d.Reveals != "" && !may(c, Viewer, d.Reveals) })
 	if found.HasErrors() {
 		stored = stored.Errors()
 	}
@@ -146,7 +149,7 @@ func (s *Server) validate(c *exchange) (*answer, error) {
 		return nil, err
 	}
 	if !found.HasErrors() {
-		doubts, err := s.engine.Lint(c, set)
+		doubts, err := s.engine.Analyzer().Lint(c, set)
 		if err != nil {
 			return nil, err
 		}
@@ -165,7 +168,7 @@ func (s *Server) sound(c *exchange, role Role) (set *model.Set, found model.Diag
 	set, found, err = c.documents(role)
 	if err == nil && found.HasErrors() {
 		if found, err = s.faults(c, set, found); err == nil {
-			err = &engine.InvalidError{Diagnostics: found}
+			err = &api.InvalidError{Diagnostics: found}
 		}
 	}
 	return set, found, err
@@ -176,11 +179,7 @@ func (s *Server) plan(c *exchange) (*answer, error) {
 	if err != nil {
 		return nil, err
 	}
-	e := s.planEngine(c)
-	if c.flag("repair") {
-		e = e.Repairing()
-	}
-	p, err := e.Plan(c, set, c.flag("prune"))
+	p, err := s.planEngine(c).Plan(c, set, c.flag("prune"))
 	if err != nil {
 		return nil, err
 	}
@@ -195,11 +194,7 @@ func (s *Server) apply(c *exchange) (*answer, error) {
 	if kind, _, _ := mime.ParseMediaType(c.request.Header.Get("Content-Type")); kind == planType {
 		return s.applyPlan(c)
 	}
-	e, err := c.gated(s.callerEngine(c))
-	if err != nil {
-		return nil, err
-	}
-	within, err := c.confirmWithin()
+	e, err := s.writeEngine(c)
 	if err != nil {
 		return nil, err
 	}
@@ -207,7 +202,7 @@ func (s *Server) apply(c *exchange) (*answer, error) {
 	if err != nil {
 		return nil, err
 	}
-	result, err := e.Provisional(within).Apply(c, set, c.flag("prune"), engine.WaitNone)
+	result, err := e.Apply(c, set, c.flag("prune"), api.WaitNone)
 	if result != nil {
 		result.Diagnostics = append(found, result.Diagnostics...)
 	}
@@ -224,25 +219,27 @@ func (s *Server) applyPlan(c *exchange) (*answer, error) {
 	if err != nil {
 		return nil, err
 	}
-	var p engine.Plan
+	var p api.Plan
 	if err := decodeStrictly(data, &p); err != nil {
 		return nil, err
 	}
-	named, err := c.openings()
-	if err == nil && c.text("confirmWithin") != "" {
-		err = newProblem(slugMalformed, "confirmWithin is for documents, not for plans")
-	}
-	if err == nil && c.flag("confirmOpens") {
-		err = p.Confirm(named)
-	}
+	e, err := s.writeEngine(c)
 	if err != nil {
 		return nil, err
 	}
-	e := s.engine
-	if c.flag("repair") {
-		e = e.Repairing()
+	if e.ConfirmWithin != 0 {
+		return nil, newProblem(slugMalformed, "confirmWithin is for documents, not for plans")
 	}
-	result, err := e.ApplyPlan(c, &p, engine.WaitNone)
+	if e.Openings != nil {
+		var found model.Diagnostics
+		for _, part := range p.VPCs {
+			found = append(found, analysis.CheckOpenings(part, nil, *e.Openings)...)
+		}
+		if err := api.Invalid(found); err != nil {
+			return nil, err
+		}
+	}
+	result, err := e.ApplyPlan(c, &p, api.WaitNone)
 	if err != nil && problemOf(err).Status == http.StatusInternalServerError {
 		// What the database does not take is a fault of the plan, which may have
 		// been written by anybody.
@@ -252,7 +249,7 @@ func (s *Server) applyPlan(c *exchange) (*answer, error) {
 }
 
 // result is the answer to a change, or the problem with how far it came.
-func (s *Server) result(c *exchange, result *engine.Result, err error) (*answer, error) {
+func (s *Server) result(c *exchange, result *api.Result, err error) (*answer, error) {
 	if err != nil {
 		return nil, withResult(err, result)
 	}
@@ -261,7 +258,7 @@ func (s *Server) result(c *exchange, result *engine.Result, err error) (*answer,
 }
 
 // withResult is an error that tells how far the change came.
-func withResult(err error, result *engine.Result) error {
+func withResult(err error, result *api.Result) error {
 	if result == nil || len(result.VPCs) == 0 {
 		return err
 	}
@@ -288,21 +285,16 @@ func (s *Server) delete(c *exchange) (*answer, error) {
 		if !may(c, Editor, r.Scope()) {
 			return nil, newProblem(slugForbidden, "%s: the role %s is needed in every VPC concerned", r.ID(), Editor)
 		}
-		if kind == model.KindACL && model.BuiltinName(item.Name) {
+		if isBuiltin(r.ID()) {
 			return nil, newProblem(slugInvalid, "%s is built in and can't be deleted", r.ID())
 		}
 		named[r.ID()] = true
 	}
-	ids := slices.SortedFunc(maps.Keys(named), compareIDs)
+	ids := slices.SortedFunc(maps.Keys(named), model.CompareIDs)
 	if len(ids) == 0 {
-		return s.result(c, &engine.Result{VPCs: []engine.VPCResult{}}, nil)
+		return s.result(c, &api.Result{VPCs: []api.VPCResult{}}, nil)
 	}
-	e, err := c.gated(s.callerEngine(c))
-	if err != nil {
-		return nil, err
-	}
-	result, err := e.Delete(c, ids, c.flag("cascade"), engine.WaitNone)
-	return s.result(c, result, err)
+	return s.deleteResources(c, ids...)
 }
 
 // has is an error for a caller that has the role nowhere: even nothing to do may
@@ -328,12 +320,12 @@ func (s *Server) export(c *exchange) (*answer, error) {
 		return nil, err
 	}
 	list := listBody{Items: []model.Document{}}
-	resources, err := s.telling(c, &list.Diagnostics).Export(c, c.text("vpc"))
+	resources, err := s.listEngine(c, &list.Diagnostics).Export(c, c.text("vpc"))
 	if err != nil {
 		return nil, err
 	}
 	if vpc := c.text("vpc"); vpc != "" && len(resources) == 0 {
-		return nil, &engine.NotFoundError{ID: model.ID{Kind: model.KindVPC, Name: vpc}}
+		return nil, &api.NotFoundError{ID: model.ID{Kind: model.KindVPC, Name: vpc}}
 	}
 	for _, r := range resources {
 		list.Items = append(list.Items, model.Envelope(r, nil))
@@ -349,11 +341,11 @@ func (s *Server) driftReport(c *exchange, role Role, repair bool) (*answer, erro
 	if err := c.inScope(role); err != nil {
 		return nil, err
 	}
-	report, err := s.engine.Drift(c, c.text("vpc"), repair, engine.WaitNone)
+	report, err := s.engine.Drift(c, c.text("vpc"), repair, api.WaitNone)
 	if err != nil {
 		return nil, err
 	}
-	if vpc := c.text("vpc"); vpc != "" && len(report.Faults) == 0 {
+	if vpc := c.text("vpc"); vpc != "" && len(report.Findings) == 0 {
 		if err := s.exists(c, vpc); err != nil {
 			return nil, err
 		}
@@ -370,10 +362,11 @@ func (s *Server) replaceACL(c *exchange) (*answer, error) {
 	if request.ACL == "" {
 		return nil, newProblem(slugInvalid, "acl is missing: name the list that is to be in force")
 	}
-	e, err := c.gated(s.callerEngine(c))
+	e, err := s.writeEngine(c)
 	if err != nil {
 		return nil, err
 	}
-	result, err := e.ReplaceACL(c, c.path("vpc"), c.path("tier"), request.ACL, engine.WaitNone)
+	id := model.ID{Kind: model.KindTier, VPC: c.path("vpc"), Name: c.path("tier")}
+	result, err := e.Update(c, id, api.OperationReplaceACL, func(tier *model.Resource) *model.Resource { return model.WithACL(tier, request.ACL) }, api.WaitNone)
 	return s.result(c, result, err)
 }

@@ -8,9 +8,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 const yamlType = "application/yaml"
@@ -37,13 +37,13 @@ func TestPlanApplyExportDrift(t *testing.T) {
 	f.call("POST", "/v1/validate", docs, "Content-Type", yamlType).is(200).into(&found)
 	require.Empty(t, found.Diagnostics.Errors())
 
-	var plan engine.Plan
+	var plan api.Plan
 	planned := f.call("POST", "/v1/plan", docs, "Content-Type", yamlType).is(200)
 	planned.into(&plan)
 	require.Len(t, plan.VPCs, 1)
 	require.Equal(t, []string{}, f.call("GET", "/v1/vpcs", "").names(), "a plan writes nothing")
 
-	var result engine.Result
+	var result api.Result
 	f.call("POST", "/v1/apply", planned.text, "Content-Type", "application/vnd.ovn-vpc.plan+json").is(200).into(&result)
 	require.True(t, result.VPCs[0].Done)
 	f.call("POST", "/v1/apply", planned.text, "Content-Type", "application/vnd.ovn-vpc.plan+json").problem(409, "conflict")
@@ -58,9 +58,9 @@ func TestPlanApplyExportDrift(t *testing.T) {
 
 	_, err := f.sandbox.NBCtl(t.Context(), "acl-del", "shop/db")
 	require.NoError(t, err)
-	var report engine.DriftReport
+	var report api.DriftReport
 	f.call("GET", "/v1/drift", "").is(200).into(&report)
-	require.NotEmpty(t, report.Faults)
+	require.NotEmpty(t, report.Findings)
 	f.call("POST", "/v1/drift/repair?vpc=shop", "").is(200).into(&report)
 	require.True(t, report.Repaired)
 	f.noDrift()
@@ -78,7 +78,7 @@ func TestApplyPrunesByManager(t *testing.T) {
 	f.call("POST", "/v1/apply?manager=~", one).problem(400, "malformed")
 }
 
-func TestBulkRefuses(t *testing.T) {
+func TestBulkRoutesRejectInvalidInput(t *testing.T) {
 	f := newFixture(t, lab.SandboxOptions{NoNorthd: true})
 	f.shop()
 	bad := `{"items": [{"apiVersion": "ovn-vpc/v1", "kind": "Tier", "metadata": {"name": "x", "vpc": "shop"}, "spec": {"cidrs": ["10.10.1.0/25"], "acl": "none", "mtu": 9}}]}`
@@ -115,7 +115,7 @@ func TestReplaceACL(t *testing.T) {
 	f := newFixture(t, lab.SandboxOptions{NoNorthd: true})
 	f.shop()
 	const path = "/v1/vpcs/shop/tiers/web/acl"
-	var result engine.Result
+	var result api.Result
 	f.call("POST", path, `{"acl": "default-allow"}`).is(200).into(&result)
 	require.Equal(t, "spec.acl", result.VPCs[0].Changes[0].Fields[0].Field)
 	require.Equal(t, "default-allow", f.call("GET", "/v1/vpcs/shop/tiers/web", "").document().Spec["acl"])

@@ -24,13 +24,13 @@ const (
 )
 
 func (s *Server) createRoute(rs *routes, col collection) {
-	documents := map[string]*huma.Schema{jsonType: kindSchema(col.kind), yamlType: kindSchema(col.kind)}
-	created := map[int]*huma.Schema{http.StatusCreated: kindSchema(col.kind), http.StatusAccepted: kindSchema(col.kind)}
+	documents := map[string]*huma.Schema{jsonType: kindSchema(col.Kind), yamlType: kindSchema(col.Kind)}
+	created := map[int]*huma.Schema{http.StatusCreated: kindSchema(col.Kind), http.StatusAccepted: kindSchema(col.Kind)}
 	var role Role // for a VPC known only when its name is
-	if col.kind != model.KindVPC {
+	if col.Kind != model.KindVPC {
 		role = Editor
 	}
-	rs.add(route{method: http.MethodPost, path: col.pattern(), id: "create-" + col.word, tag: col.word, summary: "Create one " + string(col.kind), role: role,
+	rs.add(route{method: http.MethodPost, path: col.pattern(), id: "create-" + col.Path, tag: col.Path, summary: "Create one " + string(col.Kind), role: role,
 		description: "Without metadata.name a name is chosen. With an Idempotency-Key the same request again is answered with the resource that it " +
 			"created, by any server, as long as that exists.",
 		params: append([]*huma.Param{header(keyHeader, "1 to 255 printable characters of the caller's choice, new for each resource")}, append(gateParams(), waitParams()...)...),
@@ -46,7 +46,7 @@ func (s *Server) create(c *exchange, col collection) (*answer, error) {
 	if err != nil {
 		return nil, err
 	}
-	id.Name = col.letter + "-" + s.suffix(key)
+	id.Name = col.NamePrefix + "-" + s.suffix(key)
 	data, _, err := c.body(jsonType, yamlType)
 	if err != nil {
 		return nil, err
@@ -61,7 +61,7 @@ func (s *Server) create(c *exchange, col collection) (*answer, error) {
 	if r.Request, err = requestOf(key, r); err != nil {
 		return nil, err
 	}
-	edited, pending, err := s.edit(c, engine.Edit{ID: r.ID(), Hasty: true, Change: func(now *model.Resource) (*model.Resource, error) {
+	edited, pending, err := s.edit(c, engine.Edit{ID: r.ID(), Change: func(now *model.Resource) (*model.Resource, error) {
 		return created(now, r)
 	}})
 	if err != nil {

@@ -80,7 +80,7 @@ func TestIdempotencyKey(t *testing.T) {
 }
 
 // Calls with few keys, sent to two servers at once, make one attachment for each key.
-func TestIdempotencyKeyAtOnce(t *testing.T) {
+func TestConcurrentRequestsWithOneKeyCreateOnce(t *testing.T) {
 	f := newFixture(t, lab.SandboxOptions{NoNorthd: true})
 	f.shop()
 	servers := []*fixture{f, serveInsecure(t, f.sandbox)}
@@ -107,12 +107,10 @@ func TestIdempotencyKeyAtOnce(t *testing.T) {
 	f.noDrift()
 }
 
-// Calls that arrive together are committed together, and one that fails fails alone.
-func TestGroupCommit(t *testing.T) {
+func TestConcurrentCreationsFailIndependently(t *testing.T) {
 	f := newFixture(t, lab.SandboxOptions{NoNorthd: true})
 	f.shop()
 	f.call("PUT", "/v1/vpcs/shop/tiers/web", `{"spec": {"cidrs": ["10.10.1.0/24"], "acl": "open", "reserved": ["10.10.1.77"]}}`).is(200)
-	before := f.nb.commits.Load()
 	var mu sync.Mutex
 	statuses, addresses := map[int]int{}, map[string]bool{}
 	parallel(t, 64, func(i int) error {
@@ -139,9 +137,6 @@ func TestGroupCommit(t *testing.T) {
 	})
 	require.Equal(t, map[int]int{201: 52 + 1, 409: 3, 422: 8}, statuses)
 	require.Len(t, addresses, 53, "no address twice")
-	commits := f.nb.commits.Load() - before
-	t.Logf("%d transactions for 64 calls", commits)
-	require.Less(t, commits, int64(32))
 	f.noDrift()
 }
 

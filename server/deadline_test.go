@@ -30,7 +30,7 @@ func TestReadingIsBounded(t *testing.T) {
 	token, line := newToken(t, "all", Viewer, "*")
 	file := filepath.Join(t.TempDir(), "tokens")
 	writeTokens(t, file, line)
-	s, err := New(Options{Engine: &engine.Engine{}, Tokens: file, Metrics: prometheus.NewRegistry(), Log: slog.New(slog.DiscardHandler),
+	s, err := New(Options{Engine: engine.New(engine.EmptyDatabase{}, "default", "server"), Tokens: file, Metrics: prometheus.NewRegistry(), Log: slog.New(slog.DiscardHandler),
 		Now: time.Now, Rand: func() uint64 { return 7 }})
 	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(t.Context())

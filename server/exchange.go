@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"mime"
 	"net/http"
 	"net/url"
@@ -19,8 +20,8 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/munnerz/goautoneg"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // The media types that are read and written.
@@ -71,7 +72,7 @@ func (c *exchange) number(name string) int {
 
 // labels is the selector of the query.
 func (c *exchange) labels() (map[string]string, error) {
-	labels, err := engine.ParseLabels(c.text("labels"))
+	labels, err := api.ParseLabels(c.text("labels"))
 	if err != nil {
 		return nil, newProblem(slugMalformed, "%s", err)
 	}
@@ -187,7 +188,7 @@ func (c *exchange) write(w http.ResponseWriter, a *answer) error {
 // body reads the body, which has to be of one of the types.
 func (c *exchange) body(types ...string) (data []byte, kind string, err error) {
 	kind = jsonType
-	if header := c.request.Header.Get("Content-Type"); header != "" && header != jsonType {
+	if header := c.request.Header.Get("Content-Type"); header != "" {
 		if kind, _, err = mime.ParseMediaType(header); err != nil {
 			return nil, "", newProblem(slugUnsupportedMedia, "the Content-Type %q can't be read: %s", header, err)
 		}
@@ -201,10 +202,7 @@ func (c *exchange) body(types ...string) (data []byte, kind string, err error) {
 	if c.request.Header.Get("Content-Encoding") != "" {
 		return nil, "", newProblem(slugUnsupportedMedia, "a body with a Content-Encoding is not read")
 	}
-	var b bytes.Buffer
-	b.Grow(int(min(max(c.request.ContentLength, 0), 64<<10)) + bytes.MinRead)
-	_, err = b.ReadFrom(c.request.Body)
-	data = b.Bytes()
+	data, err = io.ReadAll(c.request.Body)
 	var large *http.MaxBytesError
 	switch {
 	case errors.As(err, &large):
@@ -299,17 +297,17 @@ const (
 )
 
 // wait is how far the caller wants a change to have come.
-func (c *exchange) wait() engine.Wait {
-	if wait := engine.Wait(c.text("wait")); wait != "" {
+func (c *exchange) wait() api.Wait {
+	if wait := api.Wait(c.text("wait")); wait != "" {
 		return wait
 	}
-	return engine.WaitNone
+	return api.WaitNone
 }
 
 // waitTimeout is how long a call was asked to wait for its change, as far as the
 // query can be read.
 func waitTimeout(query url.Values) time.Duration {
-	if wait := query.Get("wait"); wait == "" || wait == string(engine.WaitNone) {
+	if wait := query.Get("wait"); wait == "" || wait == string(api.WaitNone) {
 		return 0
 	}
 	timeout, err := time.ParseDuration(query.Get("timeout"))

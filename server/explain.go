@@ -7,7 +7,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // explainRequest asks what is behind a text of OVN's.
@@ -18,7 +18,7 @@ type explainRequest struct {
 
 // explainBody is what is behind it.
 type explainBody struct {
-	Items []engine.Explanation `json:"items"`
+	Items []api.Explanation `json:"items"`
 }
 
 func (s *Server) explainRoute(rs *routes) route {
@@ -46,10 +46,10 @@ func (s *Server) explain(c *exchange) (*answer, error) {
 	if err != nil {
 		return nil, err
 	}
-	found, err := s.previewEngine(c).Explain(c, request.Text, set)
+	found, err := s.analyzer(c).Explain(c, request.Text, set)
 	if err != nil {
 		return nil, err
 	}
-	found = slices.DeleteFunc(found, func(x engine.Explanation) bool { return !may(c, Viewer, x.VPC) })
+	found = slices.DeleteFunc(found, func(x api.Explanation) bool { return !may(c, Viewer, x.VPC) })
 	return &answer{body: explainBody{found}}, nil
 }

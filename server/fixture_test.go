@@ -19,26 +19,38 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
+	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
 	"github.com/ovn-vpc/ovn-vpc/server"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
-// counted is a database that counts transactions.
+// counted is a database that counts transactions and table scans.
 type counted struct {
 	*nbdb.Client
-	commits atomic.Int64
+	commits, scans atomic.Int64
 	// beforeCommit, if set, runs once before the next transaction.
 	beforeCommit atomic.Pointer[func()]
 }
 
-func (c *counted) Commit(ctx context.Context, p nbdb.Plan, bump bool) (int, error) {
+func (c *counted) Commit(ctx context.Context, p txn.Transaction, bump bool) (int, error) {
 	c.commits.Add(1)
 	if hook := c.beforeCommit.Swap(nil); hook != nil {
 		(*hook)()
 	}
 	return c.Client.Commit(ctx, p, bump)
+}
+
+func (c *counted) Select(ctx context.Context, queries ...nbdb.Query) ([][]nbdb.Row, error) {
+	for _, q := range queries {
+		if q.UUID == "" && q.Table != nbdb.NBGlobalTable {
+			c.scans.Add(1)
+		}
+	}
+	return c.Client.Select(ctx, queries...)
 }
 
 // fixture is a server on a real database.
@@ -69,7 +81,7 @@ func serve(t testing.TB, s *lab.Sandbox, o server.Options) *fixture {
 		sb, err := nbdb.Dial(t.Context(), nbdb.Options{Remotes: s.SB(), Database: nbdb.Southbound})
 		require.NoError(t, err)
 		t.Cleanup(sb.Close)
-		e.SB = sb
+		e.SB = ovs.Southbound{Client: sb}
 	}
 	var level slog.Level = slog.LevelError + 1
 	if testing.Verbose() && os.Getenv("SERVER_LOG") != "" {
@@ -173,12 +185,12 @@ func (r reply) into(value any) {
 
 // document is a resource as a client sees it.
 type document struct {
-	APIVersion string          `json:"apiVersion"`
-	Kind       model.Kind      `json:"kind"`
-	Metadata   model.Metadata  `json:"metadata"`
-	Spec       map[string]any  `json:"spec"`
-	Status     map[string]any  `json:"status"`
-	Pending    *engine.Pending `json:"pending"`
+	APIVersion string         `json:"apiVersion"`
+	Kind       model.Kind     `json:"kind"`
+	Metadata   model.Metadata `json:"metadata"`
+	Spec       map[string]any `json:"spec"`
+	Status     map[string]any `json:"status"`
+	Pending    *api.Pending   `json:"pending"`
 }
 
 func (r reply) document() document {
@@ -215,9 +227,9 @@ func (f *fixture) shop() {
 
 func (f *fixture) noDrift() {
 	f.t.Helper()
-	report, err := f.engine.Drift(f.t.Context(), "", false, engine.WaitNone)
+	report, err := f.engine.Drift(f.t.Context(), "", false, api.WaitNone)
 	require.NoError(f.t, err)
-	require.Empty(f.t, report.Faults)
+	require.Empty(f.t, report.Findings)
 }
 
 // serveInsecure is a further server on the same database.

@@ -9,9 +9,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab"
+	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
 // fuzzed is what is stored when a call comes.
@@ -86,12 +88,12 @@ func FuzzCall(f *testing.F) {
 // restore brings the database to a state, whatever it holds.
 func (f *fixture) restore(set *model.Set) {
 	f.t.Helper()
-	args := []string{"clear", "NB_Global", ".", "external_ids"}
-	for _, table := range []string{"Logical_Router", "Logical_Switch", "Port_Group", "DHCP_Options"} {
+	var args []string
+	for _, table := range append([]string{store.Table}, translate.Tables()...) {
 		args = append(args, "--", "--all", "destroy", table)
 	}
 	_, err := f.sandbox.NBCtl(f.t.Context(), args...)
 	require.NoError(f.t, err)
-	_, err = f.engine.Apply(f.t.Context(), set, false, engine.WaitNone)
+	_, err = f.engine.Apply(f.t.Context(), set, false, api.WaitNone)
 	require.NoError(f.t, err)
 }

@@ -1,9 +1,10 @@
 package server
 
 import (
-	"cmp"
+	"context"
 	"encoding/json"
 	"net/http"
+	"time"
 )
 
 // healthz answers while the process serves at all.
@@ -11,11 +12,22 @@ func healthz(w http.ResponseWriter, _ *http.Request) {
 	answerJSON(w, map[string]string{"status": "ok"})
 }
 
-// readyz tells whether calls can be served: 503 with the reason while the
-// northbound database isn't followed or was not set up, and from the beginning of the
-// stop on.
-func (s *Server) readyz(w http.ResponseWriter, _ *http.Request) {
-	if err := cmp.Or(s.hub.ready(), s.engine.Mirror.Prepared()); err != nil {
+// readyTimeout limits the database read of a readiness check.
+const readyTimeout = 5 * time.Second
+
+// checkReady returns an error while the server is stopping, or the northbound
+// database is not monitored, not initialized or in an unreadable storage format.
+func (s *Server) checkReady(ctx context.Context) error {
+	if err := s.hub.ready(); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
+	defer cancel()
+	return s.engine.CheckReadable(ctx)
+}
+
+func (s *Server) readyz(w http.ResponseWriter, r *http.Request) {
+	if err := s.checkReady(r.Context()); err != nil {
 		writeProblem(w, newProblem(slugUnavailable, "%s", err))
 		return
 	}

@@ -12,8 +12,8 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // bounds are what a hub spends on those who watch.
@@ -44,7 +44,7 @@ type hub struct {
 	params  []*huma.Param // of the watch
 
 	mu       sync.Mutex
-	state    map[model.ID]*engine.Object
+	state    map[model.ID]*api.Object
 	sequence uint64   // number of the last change
 	recent   []change // number n is at n modulo its length
 	watchers map[*watcher]struct{}
@@ -56,21 +56,21 @@ type hub struct {
 // change is one change of one resource, from a state to the next; nil: not there.
 type change struct {
 	number        uint64
-	before, after *engine.Object
+	before, after *api.Object
 }
 
 func newHub(o Options, m *metrics) *hub {
 	b := defaultBounds()
 	h := &hub{bounds: b, epoch: fmt.Sprintf("%016x", o.Rand()), metrics: m, log: o.Log, now: o.Now, done: make(chan struct{}), params: watchParams(),
-		state: map[model.ID]*engine.Object{}, recent: make([]change, b.changes), watchers: map[*watcher]struct{}{}, watching: map[string]int{},
+		state: map[model.ID]*api.Object{}, recent: make([]change, b.changes), watchers: map[*watcher]struct{}{}, watching: map[string]int{},
 		fault: errors.New("the northbound database has not been read yet")}
 	m.levels.of(h, o.Engine)
 	return h
 }
 
-// Reset is engine.Feed's. What differs from the state before is handed on as
+// Reset implements engine.EventHandler. What differs from the state before is handed on as
 // changes: so a lost connection to the database goes unnoticed by those who watch.
-func (h *hub) Reset(all []engine.Object) {
+func (h *hub) Reset(all []api.Object) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	gone := maps.Clone(h.state)
@@ -89,13 +89,13 @@ func (h *hub) Reset(all []engine.Object) {
 }
 
 // same tells whether those who watch would see no difference.
-func same(a, b *engine.Object) bool {
+func same(a, b *api.Object) bool {
 	return reflect.DeepEqual(a.Resource.Metadata, b.Resource.Metadata) && reflect.DeepEqual(a.Resource.Spec, b.Resource.Spec) &&
 		reflect.DeepEqual(a.Status, b.Status)
 }
 
-// Change is engine.Feed's.
-func (h *hub) Change(events []engine.Event) {
+// Change implements engine.EventHandler.
+func (h *hub) Change(events []api.Event) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, e := range events {
@@ -108,7 +108,7 @@ func (h *hub) Change(events []engine.Event) {
 }
 
 // change notes what a resource is from now on. The caller holds the lock.
-func (h *hub) change(id model.ID, after *engine.Object) {
+func (h *hub) change(id model.ID, after *api.Object) {
 	before := h.state[id]
 	if after == nil {
 		delete(h.state, id)
@@ -126,7 +126,7 @@ func (h *hub) change(id model.ID, after *engine.Object) {
 	}
 }
 
-// Lost is engine.Feed's.
+// Lost implements engine.EventHandler.
 func (h *hub) Lost(err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -171,9 +171,9 @@ type place struct {
 // joined is how a watch begins.
 type joined struct {
 	*watcher
-	state []*engine.Object // to be told first, in no order
-	reset string           // why it can't go on where it was, "" if it can
-	rest  []notice         // of the batch in which it was interrupted
+	state []*api.Object // to be told first, in no order
+	reset string        // why it can't go on where it was, "" if it can
+	rest  []notice      // of the batch in which it was interrupted
 }
 
 // join begins a watch: with the state as it is now, or where one that was

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // What a hub remembers takes memory until as many changes have been made as it
@@ -27,9 +27,9 @@ func TestRememberedChangesAreBounded(t *testing.T) {
 		for range h.changes {
 			after := attachment("shop", fmt.Sprintf("a%d", n%200), "web", "hv1", fmt.Sprint(n))
 			if n++; n%3 == 0 {
-				h.Change([]engine.Event{{Before: after}})
+				h.Change([]api.Event{{Before: after}})
 			} else {
-				h.Change([]engine.Event{{After: after}})
+				h.Change([]api.Event{{After: after}})
 			}
 		}
 		return live() - before

@@ -13,8 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // newTestHub is a hub that has read an empty database.
@@ -29,11 +29,11 @@ func newTestHub(t require.TestingT) *hub {
 }
 
 // attachment is an object to watch.
-func attachment(vpc, name, tier, chassis, label string) *engine.Object {
-	return &engine.Object{
+func attachment(vpc, name, tier, chassis, label string) *api.Object {
+	return &api.Object{
 		Resource: &model.Resource{Kind: model.KindAttachment, Metadata: model.Metadata{VPC: vpc, Name: name, Labels: map[string]string{"l": label}},
 			Spec: &model.AttachmentSpec{Tier: tier, Chassis: chassis}},
-		Status: &engine.AttachmentStatus{InterfaceID: vpc + "/" + name},
+		Status: &model.AttachmentStatus{InterfaceID: vpc + "/" + name},
 	}
 }
 
@@ -46,7 +46,7 @@ type client struct {
 	c     criteria
 	j     *joined
 	queue []notice // sent, and not received yet
-	view  map[model.ID]*engine.Object
+	view  map[model.ID]*api.Object
 	id    string // of the last event
 	last  uint64 // its number, in the hub's life
 	whole int    // times that it had to take the whole state again
@@ -66,7 +66,7 @@ func (c *client) connect() {
 		return
 	}
 	c.whole++
-	c.view = map[model.ID]*engine.Object{}
+	c.view = map[model.ID]*api.Object{}
 	for _, o := range j.state {
 		c.view[o.Resource.ID()] = o
 	}
@@ -116,7 +116,7 @@ func (c *client) settled() {
 		c.send()
 	}
 	c.receive(len(c.queue))
-	want := map[model.ID]*engine.Object{}
+	want := map[model.ID]*api.Object{}
 	for id, o := range c.hub.state {
 		if c.c.sees(o) {
 			want[id] = o
@@ -142,7 +142,7 @@ func TestWatchersSeeTheState(t *testing.T) {
 			clients = append(clients, &client{t: t, hub: h, c: c})
 			clients[len(clients)-1].connect()
 		}
-		one := func(t *rapid.T) *engine.Object {
+		one := func(t *rapid.T) *api.Object {
 			pick := func(what string, from ...string) string { return rapid.SampledFrom(from).Draw(t, what) }
 			o := attachment(pick("vpc", "a", "b"), pick("name", "n1", "n2", "n3"), pick("tier", "t1", "t2"), pick("chassis", "", "h1", "h2"), pick("label", "x", "y"))
 			o.Resource.Spec.(*model.AttachmentSpec).MigratingTo = pick("to", "", "h1")
@@ -150,13 +150,13 @@ func TestWatchersSeeTheState(t *testing.T) {
 		}
 		t.Repeat(map[string]func(*rapid.T){
 			"change": func(t *rapid.T) {
-				var events []engine.Event
+				var events []api.Event
 				for range rapid.IntRange(1, 4).Draw(t, "changes") {
 					o := one(t)
 					if rapid.Bool().Draw(t, "goes") {
-						events = append(events, engine.Event{Before: o})
+						events = append(events, api.Event{Before: o})
 					} else {
-						events = append(events, engine.Event{After: o})
+						events = append(events, api.Event{After: o})
 					}
 				}
 				h.Change(events)
@@ -170,10 +170,10 @@ func TestWatchersSeeTheState(t *testing.T) {
 					state[o.Resource.ID()] = o
 				}
 				if len(state) > 0 && rapid.Bool().Draw(t, "goes") {
-					delete(state, slices.SortedFunc(maps.Keys(state), compareIDs)[0])
+					delete(state, slices.SortedFunc(maps.Keys(state), model.CompareIDs)[0])
 				}
 				before := h.sequence
-				var all []engine.Object
+				var all []api.Object
 				for _, o := range state {
 					all = append(all, *o)
 				}
@@ -218,9 +218,9 @@ func TestOnlyTheNewestStateWaits(t *testing.T) {
 	j, err := h.join(criteria{who: everybody(), chassis: "h1"}, true, nil)
 	require.NoError(t, err)
 	put := func(name, chassis, label string) {
-		h.Change([]engine.Event{{After: attachment("a", name, "t", chassis, label)}})
+		h.Change([]api.Event{{After: attachment("a", name, "t", chassis, label)}})
 	}
-	remove := func(name string) { h.Change([]engine.Event{{Before: attachment("a", name, "t", "", "")}}) }
+	remove := func(name string) { h.Change([]api.Event{{Before: attachment("a", name, "t", "", "")}}) }
 
 	for i := range 1000 {
 		put("one", "h1", strconv.Itoa(i))
@@ -260,12 +260,12 @@ func TestTooMuchWaits(t *testing.T) {
 	for range 3 {
 		_, ok := j.take()
 		require.True(t, ok)
-		h.Change([]engine.Event{{After: attachment("a", "x", "t", "", "")}, {After: attachment("a", "y", "t", "", "")}})
+		h.Change([]api.Event{{After: attachment("a", "x", "t", "", "")}, {After: attachment("a", "y", "t", "", "")}})
 	}
-	h.Change([]engine.Event{{After: attachment("a", "z", "t", "", "")}})
+	h.Change([]api.Event{{After: attachment("a", "z", "t", "", "")}})
 	_, ok := j.take()
 	require.False(t, ok)
-	h.Change([]engine.Event{{After: attachment("a", "z", "t", "", "")}})
+	h.Change([]api.Event{{After: attachment("a", "z", "t", "", "")}})
 	require.Nil(t, j.waiting, "nothing is kept for it any more")
 }
 
@@ -290,7 +290,7 @@ func TestResumptions(t *testing.T) {
 	h := newTestHub(t)
 	h.recent = make([]change, 3)
 	for i := range 10 {
-		h.Change([]engine.Event{{After: attachment("a", "n"+strconv.Itoa(i), "t", "", "")}})
+		h.Change([]api.Event{{After: attachment("a", "n"+strconv.Itoa(i), "t", "", "")}})
 	}
 	for id, reset := range map[string]string{
 		"0000000000000007-10": "", "0000000000000007-7": "", "0000000000000007-8.7.9": "",

@@ -10,7 +10,7 @@ import (
 
 // Bodies just within the limit that hold as much as they can are refused, as any
 // other; not by the deadline.
-func TestHugeBodies(t *testing.T) {
+func TestHugeBodiesAreRejected(t *testing.T) {
 	testflag.LongOnly(t)
 	f := newFixture(t, lab.SandboxOptions{NoNorthd: true})
 	f.shop()

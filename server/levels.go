@@ -72,7 +72,7 @@ func (l *levels) tiers() []prometheus.Metric {
 	var metrics []prometheus.Metric
 	tiers, attached := l.hub.tiers()
 	for id, spec := range tiers {
-		for _, p := range engine.Occupancy(spec, attached[id]) {
+		for _, p := range model.Occupancy(spec, attached[id]) {
 			metrics = append(metrics, prometheus.MustNewConstMetric(l.free, prometheus.GaugeValue, float64(p.Free), id.VPC, id.Name, p.CIDR.String()))
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 const maxLimit = 1000
@@ -24,22 +25,23 @@ type listBody struct {
 }
 
 func (s *Server) listRoutes(rs *routes) {
-	for _, col := range collections() {
+	for _, kind := range model.Kinds() {
+		col := collectionOf(kind)
 		params := pageParams()
 		var role Role // VPCs are shown as far as each may be viewed
-		if col.kind != model.KindVPC {
+		if col.Kind != model.KindVPC {
 			role = Viewer
 		}
 		problems := problemStatuses()
-		if !col.kind.Global() {
+		if !col.Global {
 			problems = problemStatuses(http.StatusNotFound)
 		}
-		if col.kind == model.KindAttachment {
+		if col.Kind == model.KindAttachment {
 			params = append(params, attachmentParams()...)
 		}
-		rs.add(route{method: http.MethodGet, path: col.pattern(), id: "list-" + col.word, tag: col.word, summary: "List " + col.word, role: role,
+		rs.add(route{method: http.MethodGet, path: col.pattern(), id: "list-" + col.Path, tag: col.Path, summary: "List " + col.Path, role: role,
 			description: "Built-in lists are left out.", params: params, problems: problems,
-			responses: map[int]*huma.Schema{http.StatusOK: listSchema(kindSchema(col.kind))},
+			responses: map[int]*huma.Schema{http.StatusOK: listSchema(kindSchema(col.Kind))},
 			handle:    func(c *exchange) (*answer, error) { return s.list(c, col) }})
 	}
 	params := append(pageParams(), attachmentParams()...)
@@ -74,8 +76,8 @@ func vpcParam() *huma.Param {
 }
 
 // filter is what the query of a list chooses.
-func (c *exchange) filter() (engine.Filter, error) {
-	f := engine.Filter{VPC: c.text("vpc"), Name: c.text("name"), Tier: c.text("tier"), Chassis: c.text("chassis")}
+func (c *exchange) filter() (api.Filter, error) {
+	f := api.Filter{VPC: c.text("vpc"), Name: c.text("name"), Tier: c.text("tier"), Chassis: c.text("chassis")}
 	if up, ok := c.query["up"].(bool); ok {
 		f.Up = &up
 	}
@@ -97,9 +99,9 @@ func (s *Server) list(c *exchange, col collection) (*answer, error) {
 	if err != nil {
 		return nil, err
 	}
-	f.Kind, f.VPC = col.kind, c.path("vpc")
+	f.Kind, f.VPC = col.Kind, c.path("vpc")
 	var found model.Diagnostics
-	objects, err := s.telling(c, &found).Get(c, f)
+	objects, err := s.listEngine(c, &found).Get(c, f)
 	if err != nil {
 		return nil, err
 	}
@@ -111,22 +113,21 @@ func (s *Server) list(c *exchange, col collection) (*answer, error) {
 	return s.page(c, objects, found, false)
 }
 
-// telling is the engine that adds to found what it leaves out and the caller may know of.
-func (s *Server) telling(c *exchange, found *model.Diagnostics) *engine.Engine {
-	e := *s.engine
-	e.LeftOut = func(vpc string, d model.Diagnostic) {
+// listEngine returns an engine that adds a warning to found for each corrupt record
+// that it skips and the caller may view.
+func (s *Server) listEngine(c *exchange, found *model.Diagnostics) *engine.Engine {
+	return s.engine.With(engine.Options{Skipped: func(vpc string, d model.Diagnostic) {
 		if may(c, Viewer, vpc) {
 			*found = append(*found, d)
 		}
-	}
-	return &e
+	}})
 }
 
 // exists is nil if the VPC does.
 func (s *Server) exists(c *exchange, vpc string) error {
-	found, err := s.engine.Get(c, engine.Filter{Kind: model.KindVPC, VPC: vpc})
+	found, err := s.engine.Get(c, api.Filter{Kind: model.KindVPC, VPC: vpc})
 	if err == nil && len(found) == 0 {
-		err = &engine.NotFoundError{ID: model.ID{Kind: model.KindVPC, Name: vpc}}
+		err = &api.NotFoundError{ID: model.ID{Kind: model.KindVPC, Name: vpc}}
 	}
 	return err
 }
@@ -141,7 +142,7 @@ func (s *Server) resources(c *exchange) (*answer, error) {
 		return nil, lacking(Viewer, f.VPC)
 	}
 	var found model.Diagnostics
-	objects, err := s.telling(c, &found).Get(c, f)
+	objects, err := s.listEngine(c, &found).Get(c, f)
 	if err != nil {
 		return nil, err
 	}
@@ -149,7 +150,7 @@ func (s *Server) resources(c *exchange) (*answer, error) {
 }
 
 // page is the part of a list that the caller may see and asks for.
-func (s *Server) page(c *exchange, objects []engine.Object, found model.Diagnostics, builtins bool) (*answer, error) {
+func (s *Server) page(c *exchange, objects []api.Object, found model.Diagnostics, builtins bool) (*answer, error) {
 	after, err := c.after()
 	if err != nil {
 		return nil, err
@@ -161,8 +162,8 @@ func (s *Server) page(c *exchange, objects []engine.Object, found model.Diagnost
 	limit := c.number("limit")
 	for _, o := range objects {
 		id := o.Resource.ID()
-		hidden := id.Kind == model.KindACL && model.BuiltinName(id.Name) && !builtins
-		if hidden || !may(c, Viewer, o.Resource.Scope()) || after != nil && compareIDs(id, *after) <= 0 {
+		hidden := isBuiltin(id) && !builtins
+		if hidden || !may(c, Viewer, o.Resource.Scope()) || after != nil && model.CompareIDs(id, *after) <= 0 {
 			continue
 		}
 		if limit > 0 && len(list.Items) == limit {

@@ -13,6 +13,7 @@ import (
 	"github.com/urfave/negroni/v3"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // space is what the names of all metrics begin with.
@@ -71,7 +72,7 @@ func newMetrics(r *prometheus.Registry) (*metrics, error) {
 		watchers:  gauge("watch_subscribers", "Watches that are open."),
 		levels:    newLevels(),
 	}
-	for _, o := range engine.CommitResults() {
+	for _, o := range []engine.CommitResult{engine.CommitSucceeded, engine.CommitConflict, engine.CommitUnknown, engine.CommitFailed} {
 		m.transactions.WithLabelValues(string(o))
 	}
 	var errs []error
@@ -118,13 +119,12 @@ func knownMethod(method string) string {
 	return "other"
 }
 
-// committed notes a transaction of a group of calls.
-func (m *metrics) committed(calls int, took time.Duration) {
+// Batched and the following methods implement engine.Observer.
+func (m *metrics) Batched(calls int, took time.Duration) {
 	m.groupCalls.Observe(float64(calls))
 	m.groupTime.Observe(took.Seconds())
 }
 
-// Planned is engine.Observer's, as are those that follow.
 func (m *metrics) Planned(attempt int) {
 	m.plans.Inc()
 	if attempt > 0 {
@@ -132,15 +132,15 @@ func (m *metrics) Planned(attempt int) {
 	}
 }
 
-func (m *metrics) Committed(t engine.Transaction) {
-	m.transactions.WithLabelValues(string(t.Result)).Inc()
-	m.operations.Observe(float64(t.Size))
-	m.commitTime.Observe(t.Took.Seconds())
-	if t.Result == engine.CommitConflict {
+func (m *metrics) Committed(result engine.CommitResult, size int, took time.Duration) {
+	m.transactions.WithLabelValues(string(result)).Inc()
+	m.operations.Observe(float64(size))
+	m.commitTime.Observe(took.Seconds())
+	if result == engine.CommitConflict {
 		m.conflicts.Inc()
 	}
 }
 
-func (m *metrics) Realised(stage engine.Wait, took time.Duration) {
+func (m *metrics) Propagated(stage api.Wait, took time.Duration) {
 	m.realised.WithLabelValues(string(stage)).Observe(took.Seconds())
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // scrape are the lines that a registry tells of the server's own metrics.
@@ -80,17 +81,17 @@ func TestRequestsAreCounted(t *testing.T) {
 	require.NotContains(t, all, `duration_seconds_count{method="GET",route="/v1/watch"}`)
 }
 
-func TestWorkIsCounted(t *testing.T) {
+func TestEngineMeasurementsAreExported(t *testing.T) {
 	registry := prometheus.NewRegistry()
 	m, err := newMetrics(registry)
 	require.NoError(t, err)
 	var _ engine.Observer = m
 	m.Planned(0)
 	m.Planned(1)
-	m.Committed(engine.Transaction{Result: engine.CommitConflict, Size: 3, Took: time.Second})
-	m.Committed(engine.Transaction{Result: engine.CommitLanded, Size: 4, Took: time.Second})
-	m.Realised(engine.WaitHV, time.Second)
-	m.committed(7, time.Second)
+	m.Committed(engine.CommitConflict, 3, time.Second)
+	m.Committed(engine.CommitSucceeded, 4, time.Second)
+	m.Propagated(api.WaitHV, time.Second)
+	m.Batched(7, time.Second)
 	lines := scrape(t, registry)
 	for _, want := range []string{
 		"ovn_vpc_plans_total 2", "ovn_vpc_replans_total 1", "ovn_vpc_conflicts_total 1",
@@ -119,13 +120,13 @@ func TestLevels(t *testing.T) {
 	tier := &model.TierSpec{CIDRs: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/29")}, Gateways: []netip.Addr{netip.MustParseAddr("10.0.0.1")}}
 	web := attachment("shop", "a", "web", "", "")
 	web.Resource.Spec.(*model.AttachmentSpec).Addresses = []netip.Addr{netip.MustParseAddr("10.0.0.2")}
-	h.Reset([]engine.Object{{Resource: &model.Resource{Kind: model.KindTier, Metadata: model.Metadata{Name: "web", VPC: "shop"}, Spec: tier}}, *web})
+	h.Reset([]api.Object{{Resource: &model.Resource{Kind: model.KindTier, Metadata: model.Metadata{Name: "web", VPC: "shop"}, Spec: tier}}, *web})
 	const free = `ovn_vpc_tier_addresses_free{cidr="10.0.0.0/29",tier="web",vpc="shop"} `
 	lines := scrape(t, registry)
 	for _, want := range []string{free + "4", "ovn_vpc_vxlan_datapaths_used 0", "ovn_vpc_vxlan_datapaths_limit 4095", "ovn_vpc_nb_connected 1"} {
 		require.Contains(t, lines, want)
 	}
-	h.Change([]engine.Event{{Before: web}})
+	h.Change([]api.Event{{Before: web}})
 	require.Contains(t, scrape(t, registry), free+"4", "counted a moment ago")
 	now = now.Add(levelsAge)
 	require.Contains(t, scrape(t, registry), free+"5")
@@ -135,7 +136,7 @@ func TestLevels(t *testing.T) {
 	require.NotContains(t, lines, free+"5")
 }
 
-func TestHealth(t *testing.T) {
+func TestReadinessFollowsTheMonitor(t *testing.T) {
 	m, err := newMetrics(prometheus.NewRegistry())
 	require.NoError(t, err)
 	h := newHub(Options{Now: time.Now, Rand: func() uint64 { return 7 }}, m)
@@ -148,7 +149,7 @@ func TestHealth(t *testing.T) {
 	}
 	ready := func(status int, reason string) {
 		t.Helper()
-		code, body := get((&Server{hub: h, engine: &engine.Engine{}}).readyz)
+		code, body := get((&Server{hub: h, engine: engine.New(engine.EmptyDatabase{}, "default", "server")}).readyz)
 		require.Equal(t, status, code)
 		if reason != "" {
 			require.Contains(t, body["detail"], reason)

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
-	"path"
 	"reflect"
 	"slices"
 	"strconv"
@@ -14,9 +13,9 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 const openAPIType = "application/openapi+json"
@@ -57,20 +56,9 @@ func newDocument() *document {
 	return d
 }
 
-// schemaName is the name of a type's component. Those of the rows' package and of
-// reach are marked: others have the same names.
+// schemaName returns the name of a type's component.
 func schemaName(t reflect.Type, hint string) string {
-	name := strings.TrimSuffix(huma.DefaultSchemaNamer(t, hint), "Body")
-	if t.Kind() == reflect.Pointer {
-		t = t.Elem()
-	}
-	switch path.Base(t.PkgPath()) {
-	case "nbdb":
-		return "Row" + name
-	case "reach":
-		return "Reach" + name
-	}
-	return name
+	return strings.TrimSuffix(huma.DefaultSchemaNamer(t, hint), "Body")
 }
 
 // Types of which JSON knows more than Go's types tell.
@@ -113,12 +101,7 @@ func (d *document) addKinds() {
 	for _, s := range schemas {
 		s.Required = nil
 	}
-	statuses := map[model.Kind]*huma.Schema{
-		model.KindVPC: schemaOf[engine.VPCStatus](d), model.KindVPCOffering: schemaOf[engine.OfferingStatus](d),
-		model.KindTier: schemaOf[engine.TierStatus](d), model.KindACL: schemaOf[engine.ACLStatus](d),
-		model.KindAttachment: schemaOf[engine.AttachmentStatus](d),
-	}
-	pending := schemaOf[engine.Pending](d)
+	pending := schemaOf[api.Pending](d)
 	var all []*huma.Schema
 	for i, kind := range model.Kinds() {
 		d.registry.SchemaFromRef(specs[i].Ref).Required = required(kind)
@@ -132,8 +115,8 @@ func (d *document) addKinds() {
 				"pending":    pending,
 			},
 		}
-		if status := statuses[kind]; status != nil {
-			schemas[string(kind)].Properties["status"] = status
+		if info, _ := kind.Info(); info.NewStatus != nil {
+			schemas[string(kind)].Properties["status"] = d.of(reflect.TypeOf(info.NewStatus()).Elem())
 		}
 		all = append(all, kindSchema(kind))
 	}
@@ -265,7 +248,7 @@ func waitParams() []*huma.Param {
 	timeout.Pattern, timeout.Examples = `^[0-9]{1,5}(ms|s|m)$`, []any{"10s"}
 	return []*huma.Param{
 		query("wait", "answer when ovn-northd (sb) or every hypervisor (hv) has the change; 202 where that takes longer than timeout",
-			oneOf(engine.WaitNone, engine.WaitSB, engine.WaitHV)),
+			oneOf(api.WaitNone, api.WaitSB, api.WaitHV)),
 		query("timeout", "how long to wait, at most 60s; default 10s", timeout),
 	}
 }

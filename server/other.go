@@ -7,6 +7,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"github.com/urfave/negroni/v3"
+
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // otherRoutes are those that answer with something else than resources: they
@@ -26,7 +28,7 @@ func (s *Server) otherRoutes(rs *routes, o Options) {
 		{route{path: "/docs", summary: "This document, to be read", responses: ok(text()), media: []string{"text/html"}, open: true}, http.HandlerFunc(serveDocs)},
 		{route{path: "/metrics", summary: "Metrics in a format of Prometheus, for viewers of all VPCs", responses: ok(text()), media: []string{"text/plain"},
 			problems: []int{http.StatusUnauthorized, http.StatusForbidden}}, viewersOfAll(metricsHandler(o.Metrics))},
-		{watchRoute(s.hub.params), s.hub},
+		{watchRoute(s.hub.params), http.HandlerFunc(s.watch)},
 	} {
 		rt.method, rt.tag = http.MethodGet, "server"
 		if rt.id == "" {
@@ -35,6 +37,15 @@ func (s *Server) otherRoutes(rs *routes, o Options) {
 		rs.doc.add(rt.route)
 		rs.mux.Handle("GET "+rt.path, rt.handler)
 	}
+}
+
+// watch keeps the hub from presenting an unreadable database as an empty one.
+func (s *Server) watch(w http.ResponseWriter, r *http.Request) {
+	if err := s.checkReady(r.Context()); is[*api.FormatError](err) {
+		s.fail(w, r, err)
+		return
+	}
+	s.hub.ServeHTTP(w, r)
 }
 
 // watchParams are those of the watch.
@@ -55,7 +66,7 @@ func watchRoute(params []*huma.Param) route {
 		description: "Events added, modified and deleted have the whole resource. The state comes first, as added, then synced. " +
 			"After reset all comes again: the server could not go on after Last-Event-ID. A client that reads too slowly is disconnected.",
 		params: params, responses: map[int]*huma.Schema{http.StatusOK: text()}, media: []string{"text/event-stream"},
-		problems: []int{http.StatusBadRequest, http.StatusUnauthorized, http.StatusForbidden, http.StatusTooManyRequests, http.StatusServiceUnavailable}}
+		problems: []int{http.StatusBadRequest, http.StatusUnauthorized, http.StatusForbidden, http.StatusConflict, http.StatusTooManyRequests, http.StatusServiceUnavailable}}
 }
 
 func metricsHandler(r *prometheus.Registry) http.Handler {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
 )
 
@@ -66,7 +65,7 @@ func preconditionsOf(h http.Header) (p preconditions, err error) {
 
 // names tells whether a condition names the resource.
 func (c condition) names(now *model.Resource) bool {
-	return now != nil && (c.any || slices.Contains(c.tags, engine.Version(now)))
+	return now != nil && (c.any || slices.Contains(c.tags, model.Version(now)))
 }
 
 // check is nil if the resource is as assumed. now is nil where there is none.
@@ -75,9 +74,9 @@ func (p preconditions) check(now *model.Resource) error {
 	case p.match.given && now == nil:
 		return newProblem(slugPrecondition, "If-Match: there is no such resource")
 	case p.match.given && !p.match.names(now):
-		return newProblem(slugPrecondition, "If-Match: the resource is at %q", engine.Version(now))
+		return newProblem(slugPrecondition, "If-Match: the resource is at %q", model.Version(now))
 	case p.noneMatch.given && p.noneMatch.names(now):
-		return newProblem(slugPrecondition, "If-None-Match: the resource is there, at %q", engine.Version(now))
+		return newProblem(slugPrecondition, "If-None-Match: the resource is there, at %q", model.Version(now))
 	}
 	return nil
 }

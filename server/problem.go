@@ -9,8 +9,9 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // slug is the last part of a problem's type.
@@ -29,6 +30,7 @@ const (
 	slugExists           slug = "exists"
 	slugConflict         slug = "conflict"
 	slugDamaged          slug = "damaged"
+	slugStorageFormat    slug = "storage-format"
 	slugPrecondition     slug = "precondition"
 	slugTooLarge         slug = "too-large"
 	slugUnsupportedMedia slug = "unsupported-media-type"
@@ -70,6 +72,8 @@ func (s slug) kind() (status int, title string) {
 		return http.StatusConflict, "What is stored doesn't allow it now"
 	case slugDamaged:
 		return http.StatusConflict, "What is stored is damaged"
+	case slugStorageFormat:
+		return http.StatusConflict, "The storage format is not supported"
 	case slugPrecondition:
 		return http.StatusPreconditionFailed, "The resource is not as the request assumes"
 	case slugTooLarge:
@@ -94,13 +98,13 @@ func (s slug) kind() (status int, title string) {
 
 // Problem is an error as it is answered (RFC 9457).
 type Problem struct {
-	Type        string             `json:"type" doc:"urn:ovn-vpc:problem:<kind>: what a program decides by"`
-	Title       string             `json:"title" doc:"what the kind means"`
-	Status      int                `json:"status" doc:"the HTTP status"`
-	Detail      string             `json:"detail,omitempty" doc:"what happened this time"`
-	Instance    string             `json:"instance,omitempty" doc:"the id of the request, as in X-Request-Id"`
-	Diagnostics model.Diagnostics  `json:"diagnostics,omitempty" doc:"the faults of the input, all of them"`
-	VPCs        []engine.VPCResult `json:"vpcs,omitempty" doc:"how far a change of several VPCs came"`
+	Type        string            `json:"type" doc:"urn:ovn-vpc:problem:<kind>: what a program decides by"`
+	Title       string            `json:"title" doc:"what the kind means"`
+	Status      int               `json:"status" doc:"the HTTP status"`
+	Detail      string            `json:"detail,omitempty" doc:"what happened this time"`
+	Instance    string            `json:"instance,omitempty" doc:"the id of the request, as in X-Request-Id"`
+	Diagnostics model.Diagnostics `json:"diagnostics,omitempty" doc:"the faults of the input, all of them"`
+	VPCs        []api.VPCResult   `json:"vpcs,omitempty" doc:"how far a change of several VPCs came"`
 }
 
 func (p *Problem) Error() string { return p.Title + ": " + p.Detail }
@@ -117,14 +121,13 @@ func keyReused(id model.ID) *Problem {
 // problemOf is the problem that an error of the engine, or one of our own, comes to.
 func problemOf(err error) *Problem {
 	var problem *Problem
-	var invalid *engine.InvalidError
-	var missing *engine.NotFoundError
-	var repeated *engine.RepeatedError
-	var conflict *engine.ConflictError
-	var damaged *engine.DamagedError
-	var unprepared *engine.UnpreparedError
+	var invalid *api.InvalidError
+	var missing *api.NotFoundError
+	var repeated *api.RepeatedError
+	var conflict *api.ConflictError
+	var damaged *api.CorruptError
 	switch {
-	case engine.UnknownOutcome(err): // whatever is said of the resource as it is by now
+	case is[*nbdb.UnknownOutcomeError](err): // whatever is said of the resource as it is by now
 		return newProblem(slugTimeout, "%s", err)
 	case errors.As(err, &problem):
 		answer := *problem
@@ -139,9 +142,11 @@ func problemOf(err error) *Problem {
 		return keyReused(repeated.ID)
 	case errors.As(err, &conflict):
 		return newProblem(slugConflict, "%s", conflict)
-	case engine.Refused(err):
+	case is[*api.FormatError](err):
+		return newProblem(slugStorageFormat, "%s", err)
+	case is[*nbdb.RejectedError](err):
 		return newProblem(slugRefused, "%s", err)
-	case engine.Unreachable(err), errors.As(err, &unprepared):
+	case is[*nbdb.UnreachableError](err), is[*api.UninitializedError](err):
 		return newProblem(slugUnavailable, "%s", err)
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
 		return newProblem(slugTimeout, "%s", err)
@@ -149,12 +154,18 @@ func problemOf(err error) *Problem {
 	return newProblem(slugInternal, "the server's log tells more under the request's id")
 }
 
+// is reports whether an error in err's tree has the type T.
+func is[T error](err error) bool {
+	_, ok := errors.AsType[T](err)
+	return ok
+}
+
 // invalidProblem is about an input that was refused. Where nothing but others
 // stands in its way, that is a conflict.
 func invalidProblem(found model.Diagnostics) *Problem {
 	// Other diagnostics could reveal the outcome of a change that the caller may not make.
 	if denied := found.WithCode(model.CodeForbidden); len(denied) > 0 {
-		p := newProblem(slugForbidden, "%s", &engine.InvalidError{Diagnostics: denied})
+		p := newProblem(slugForbidden, "%s", &api.InvalidError{Diagnostics: denied})
 		p.Diagnostics = denied
 		return p
 	}
@@ -170,7 +181,7 @@ func invalidProblem(found model.Diagnostics) *Problem {
 	case len(faults) > 0:
 		kind = slugTaken
 	}
-	p := newProblem(kind, "%s", (&engine.InvalidError{Diagnostics: found}).Error())
+	p := newProblem(kind, "%s", (&api.InvalidError{Diagnostics: found}).Error())
 	p.Diagnostics = found
 	return p
 }
@@ -187,7 +198,7 @@ func (p *Problem) discreet(known func(vpc string) bool) {
 			p.Diagnostics[i] = d.Discreet()
 		}
 	}
-	p.Detail = (&engine.InvalidError{Diagnostics: p.Diagnostics}).Error()
+	p.Detail = (&api.InvalidError{Diagnostics: p.Diagnostics}).Error()
 }
 
 func writeProblem(w http.ResponseWriter, p *Problem) {

@@ -6,23 +6,22 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 func (s *Server) reachRoutes(rs *routes) {
 	documents := &huma.Schema{OneOf: []*huma.Schema{{Ref: schemaPrefix + "ResourceList"}, {Ref: schemaPrefix + "Resource"}}}
 	params := []*huma.Param{
 		vpcParam(),
-		query("by", "between what; default tier", oneOf(reach.Tier, reach.Attachment)),
+		query("by", "between what; default tier", oneOf(api.EndpointTier, api.EndpointAttachment)),
 		query("from", "only from these: NAME, tier/NAME, attachment/NAME or outside, with commas between them", text()),
 		query("to", "only to these", text()),
 		query("port", "only this traffic, such as tcp/22 or icmp", text()),
 		query("rules", "by which rules too", flag()),
 	}
-	answers := map[int]*huma.Schema{http.StatusOK: schemaOf[engine.ReachReport](rs.doc)}
+	answers := map[int]*huma.Schema{http.StatusOK: schemaOf[api.ReachReport](rs.doc)}
 	rs.add(route{method: http.MethodGet, path: "/v1/reach", id: "reach", tag: "many", summary: "Tell who reaches whom by what is stored", params: params,
 		responses: answers, problems: problemStatuses(http.StatusNotFound, http.StatusConflict, http.StatusUnprocessableEntity), handle: s.reach})
 	rs.add(route{method: http.MethodPost, path: "/v1/reach", id: "reach-documents", tag: "many", summary: "Tell who would reach whom when documents were applied",
@@ -47,7 +46,7 @@ func (s *Server) reach(c *exchange) (*answer, error) {
 			return nil, err
 		}
 	}
-	report, err := s.previewEngine(c).Reach(c, set, o)
+	report, err := s.analyzer(c).Reach(c, set, o)
 	if err != nil {
 		return nil, err
 	}
@@ -55,14 +54,14 @@ func (s *Server) reach(c *exchange) (*answer, error) {
 	return &answer{body: report}, nil
 }
 
-func (c *exchange) reachOptions() (engine.ReachOptions, error) {
-	o := engine.ReachOptions{VPC: c.text("vpc"), By: reach.Kind(c.text("by")), Rules: c.flag("rules")}
-	for name, ends := range map[string]*[]reach.End{"from": &o.From, "to": &o.To} {
+func (c *exchange) reachOptions() (api.ReachOptions, error) {
+	o := api.ReachOptions{VPC: c.text("vpc"), By: api.EndpointKind(c.text("by")), Rules: c.flag("rules")}
+	for name, ends := range map[string]*[]api.Endpoint{"from": &o.From, "to": &o.To} {
 		if c.text(name) == "" {
 			continue
 		}
 		for word := range strings.SplitSeq(c.text(name), ",") {
-			end, err := reach.ParseEnd(word)
+			end, err := api.ParseEndpoint(word)
 			if err != nil {
 				return o, newProblem(slugMalformed, "the query parameter %s: %s", name, err)
 			}
@@ -80,10 +79,10 @@ func (c *exchange) reachOptions() (engine.ReachOptions, error) {
 }
 
 // openings are those that the query names.
-func (c *exchange) openings() ([]reach.Opening, error) {
-	var named []reach.Opening
+func (c *exchange) openings() ([]api.Opening, error) {
+	var named []api.Opening
 	for line := range strings.Lines(c.text("allowOpen")) {
-		o, err := reach.ParseOpening(strings.TrimSpace(line))
+		o, err := api.ParseOpening(strings.TrimSpace(line))
 		if err != nil {
 			return nil, newProblem(slugMalformed, "the query parameter allowOpen: %s", err)
 		}
@@ -104,27 +103,9 @@ func gateParams() []*huma.Param {
 
 // breakParams are those of a removal, which opens nothing.
 func breakParams() []*huma.Param {
-	return []*huma.Param{query("overrideExpectations", "break expectations, and note it with the VPC", flag()), repairParam()}
+	return []*huma.Param{query("overrideExpectations", "break expectations, and record that in the history", flag()), repairParam()}
 }
 
 func repairParam() *huma.Param {
-	return query("repair", "overwrite, or delete, rows whose stored spec is damaged, instead of a 409", flag())
-}
-
-// gated is an engine with what the query says that a change may break and open.
-func (c *exchange) gated(e *engine.Engine) (*engine.Engine, error) {
-	named, err := c.openings()
-	if err != nil {
-		return nil, err
-	}
-	if c.flag("overrideExpectations") {
-		e = e.Overriding()
-	}
-	if c.flag("repair") {
-		e = e.Repairing()
-	}
-	if c.flag("confirmOpens") {
-		e = e.Confirming(named)
-	}
-	return e, nil
+	return query("repair", "overwrite or delete a corrupt record instead of responding with 409; DELETE of an attachment also needs it if the record is lost", flag())
 }

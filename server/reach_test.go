@@ -1,16 +1,19 @@
 package server_test
 
 import (
+	"encoding/json"
 	"net/url"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/ovn-vpc/ovn-vpc/internal/history"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab"
+	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 const openToWorld = `{"apiVersion": "ovn-vpc/v1", "kind": "ACL", "metadata": {"name": "db", "vpc": "shop"},
@@ -20,16 +23,16 @@ func TestReach(t *testing.T) {
 	f := newFixture(t, lab.SandboxOptions{NoNorthd: true})
 	f.call("GET", "/v1/reach?vpc=shop", "").problem(404, "not-found")
 	f.call("POST", "/v1/apply", example(t, "three-tier"), "Content-Type", yamlType).is(200)
-	var r engine.ReachReport
+	var r api.ReachReport
 	f.call("GET", "/v1/reach?to=db&port=tcp/5432&from=app,outside", "").is(200).into(&r)
 	require.Len(t, r.VPCs[0].Paths, 1)
-	app, db, outside := reach.End{Kind: reach.Tier, Name: "app"}, reach.End{Kind: reach.Tier, Name: "db"}, reach.End{Kind: reach.Outside}
+	app, db, outside := api.Endpoint{Kind: api.EndpointTier, Name: "app"}, api.Endpoint{Kind: api.EndpointTier, Name: "db"}, api.Endpoint{Kind: api.EndpointOutside}
 	require.Equal(t, "tcp 5432", r.VPCs[0].Find(app, db).Traffic)
 	f.call("POST", "/v1/reach?rules=true", openToWorld).is(200).into(&r)
 	require.Equal(t, "tcp 5432", r.VPCs[0].Find(outside, db).Traffic)
 	require.Equal(t, 10, r.VPCs[0].Find(outside, db).Parts[0].Ingress.Rule)
 	f.call("GET", "/v1/reach?by=attachment&to=tier/db", "").is(200).into(&r)
-	require.Equal(t, reach.Attachment, r.VPCs[0].Paths[0].From.Kind)
+	require.Equal(t, api.EndpointAttachment, r.VPCs[0].Paths[0].From.Kind)
 
 	f.call("GET", "/v1/reach?to=nosuch", "").problem(404, "not-found")
 	for _, query := range []string{"by=vpc", "to=a/b", "from=app,,db", "port=ssh", "more=1", "rules=x"} {
@@ -43,7 +46,7 @@ func TestConfirmOpensAndStrict(t *testing.T) {
 	f.call("POST", "/v1/apply", example(t, "three-tier"), "Content-Type", yamlType).is(200)
 	f.call("DELETE", "/v1/vpcs/shop/expectations/db-is-private", "").is(200) // which stands against it
 	planned := f.call("POST", "/v1/plan", openToWorld).is(200)
-	var plan engine.Plan
+	var plan api.Plan
 	planned.into(&plan)
 	require.Contains(t, plan.VPCs[0].Reach.String(), "+ outside -> db tcp 5432   by db/rule 10   OUTSIDE\n")
 
@@ -55,7 +58,7 @@ func TestConfirmOpensAndStrict(t *testing.T) {
 	f.call("POST", "/v1/apply?confirmOpens=true&allowOpen=db", openToWorld).problem(400, "malformed")
 	f.call("POST", "/v1/apply?confirmOpens=true&allowOpen=db", planned.text, "Content-Type", media).problem(400, "malformed")
 	named := "/v1/apply?confirmOpens=true&allowOpen=" + url.QueryEscape("outside -> db tcp 5432\nweb -> db tcp 5432")
-	var result engine.Result
+	var result api.Result
 	f.call("POST", named, planned.text, "Content-Type", media).is(200).into(&result)
 	require.True(t, result.VPCs[0].Done)
 	f.call("POST", named, openToWorld).is(200)
@@ -71,18 +74,12 @@ func TestConfirmOpensAndStrict(t *testing.T) {
 
 // A single write and a removal may break expectations where that is asked for, and
 // the VPC keeps a note of it; a single write can be held to what it may open.
-func TestSingleWritesAreGated(t *testing.T) {
+func TestSingleWritesCheckExpectationsAndOpenings(t *testing.T) {
 	f := newFixture(t, lab.SandboxOptions{NoNorthd: true})
 	const vpc = "/v1/vpcs/shop"
 	f.call("POST", "/v1/apply", example(t, "three-tier"), "Content-Type", yamlType).is(200)
 	f.call("PUT", vpc+"/expectations/closed", `{"spec": {"from": "outside", "to": "db", "expect": "deny"}}`).is(201)
 	f.call("PUT", vpc+"/expectations/served", `{"spec": {"from": "db-1", "to": "web", "expect": "deny"}}`).is(201)
-	note := func(word string) {
-		t.Helper()
-		text, err := f.sandbox.NBCtl(t.Context(), "get", "Logical_Router", "shop", `external_ids:ovn-vpc-run\:overridden`)
-		require.NoError(t, err)
-		require.Regexp(t, `\\"expectations\\":\[[^]]*\\"`+word+`\\"`, text)
-	}
 	const gate, allow = "?confirmOpens=true", "&allowOpen="
 	all := allow + "outside+-%3E+db+all%0Aweb+-%3E+db+all%0Aapp+-%3E+db+all%0Adb+-%3E+outside+all%0Adb+-%3E+web+all%0Adb+-%3E+app+all"
 	for _, c := range []struct{ method, path, body, noted string }{
@@ -95,7 +92,7 @@ func TestSingleWritesAreGated(t *testing.T) {
 		refused := f.call(c.method, c.path+gate+"&overrideExpectations=true", c.body).problem(422, "invalid")
 		require.Contains(t, refused.Detail, "the plan opens", c.path)
 		f.call(c.method, c.path+gate+all+"&overrideExpectations=true", c.body).is(200)
-		note(c.noted)
+		require.Contains(t, f.lastOverridden(), c.noted)
 		f.call("POST", "/v1/apply", example(t, "three-tier"), "Content-Type", yamlType).is(200)
 	}
 	f.call("PUT", vpc+"/acls/db?allowOpen=x", `{"spec": {}}`).problem(400, "malformed")
@@ -107,7 +104,7 @@ func TestSingleWritesAreGated(t *testing.T) {
 	f.call("PUT", vpc+"/expectations/way", `{"spec": {"from": "192.0.2.1", "to": "outside", "expect": "deny"}}`).problem(422, "invalid")
 	noted := f.call("POST", vpc+"/expectations?overrideExpectations=true", `{"metadata": {"name": "way"}, "spec": {"from": "app", "to": "app-1", "expect": "deny"}}`).is(201)
 	require.NotEmpty(t, noted.text)
-	note("way")
+	require.Contains(t, f.lastOverridden(), "way")
 	for _, c := range [][3]string{{"DELETE", vpc + "/attachments/vpn?overrideExpectations=true", ""},
 		{"POST", "/v1/delete?overrideExpectations=true", `{"items": [{"kind": "Expectation", "vpc": "shop", "name": "way"}]}`}} {
 		f.call(c[0], c[1], c[2]).is(200)
@@ -132,9 +129,7 @@ func TestRemovalsBreakExpectations(t *testing.T) {
 			require.Contains(t, f.call(c.method, c.path, c.body).problem(422, "invalid").Detail, broken+c.by)
 			require.Equal(t, before, f.call("GET", "/v1/export", "").is(200).text)
 			f.call(c.method, c.path+"&overrideExpectations=true", c.body).is(200)
-			text, err := f.sandbox.NBCtl(t.Context(), "get", "Logical_Router", "shop", `external_ids:ovn-vpc-run\:overridden`)
-			require.NoError(t, err)
-			require.Contains(t, text, `\"expectations\":[\"reserved\"]`)
+			require.Equal(t, []string{"reserved"}, f.lastOverridden())
 			f.noDrift()
 		})
 	}
@@ -142,7 +137,7 @@ func TestRemovalsBreakExpectations(t *testing.T) {
 
 // What an expectation names stays, or takes it along; breaking expectations has no
 // part in that.
-func TestWhatExpectationsNameIsInUse(t *testing.T) {
+func TestResourcesNamedByExpectationsAreInUse(t *testing.T) {
 	f := newFixture(t, lab.SandboxOptions{NoNorthd: true})
 	const db1 = "/v1/vpcs/shop/attachments/db-1"
 	f.call("POST", "/v1/apply", example(t, "three-tier"), "Content-Type", yamlType).is(200)
@@ -155,47 +150,49 @@ func TestWhatExpectationsNameIsInUse(t *testing.T) {
 	f.noDrift()
 }
 
-// Where rows are gone that a question needs, the answer names them, or is of what
-// is left: it is no fault of the server.
-func TestMissingRowsAreNamed(t *testing.T) {
-	for table, find := range map[string]string{
-		"Port_Group":          `external_ids:ovn-vpc\:key=acl/shop/db`,
-		"Logical_Switch":      "name=shop/db",
-		"Logical_Router":      "name=shop",
-		"Logical_Router_Port": "name=shop/db/gw",
-		"Logical_Switch_Port": "name=shop/db/rtr",
-		"ACL":                 `external_ids:ovn-vpc\:key=acl-rule/shop/db/ingress/10`,
-	} {
-		t.Run(table, func(t *testing.T) {
-			f := newFixture(t, lab.SandboxOptions{NoNorthd: true})
-			f.call("POST", "/v1/apply", example(t, "three-tier"), "Content-Type", yamlType).is(200)
-			f.call("PUT", "/v1/vpcs/shop/expectations/closed", `{"spec": {"from": "outside", "to": "db", "expect": "deny"}}`).is(201)
-			row, err := f.sandbox.NBCtl(t.Context(), "--bare", "--columns=_uuid", "find", table, find)
-			require.NoError(t, err)
-			require.NotEmpty(t, row)
-			switch table {
-			case "Logical_Switch_Port":
-				_, err = f.sandbox.NBCtl(t.Context(), "lsp-del", "shop/db/rtr")
-			case "Logical_Router_Port":
-				_, err = f.sandbox.NBCtl(t.Context(), "lrp-del", "shop/db/gw")
-			case "ACL":
-				_, err = f.sandbox.NBCtl(t.Context(), "acl-del", "shop/db")
-			default:
-				_, err = f.sandbox.NBCtl(t.Context(), "destroy", table, strings.TrimSpace(row))
+// lastOverridden returns the expectations of the VPC shop that were last overridden.
+func (f *fixture) lastOverridden() []string {
+	f.t.Helper()
+	rows, err := f.nb.Select(f.t.Context(), nbdb.Query{Table: store.Table, Where: map[string]any{"name": "ovn-vpc/default/override/shop"}})
+	require.NoError(f.t, err)
+	require.Len(f.t, rows[0], 1)
+	var override history.Override
+	require.NoError(f.t, json.Unmarshal([]byte(rows[0][0].IDs()["data"]), &override))
+	return override.Expectations
+}
+
+func TestAnalysisReportsUnreadableRecords(t *testing.T) {
+	f := newFixture(t, lab.SandboxOptions{NoNorthd: true})
+	requests := [][3]string{
+		{"GET", "/v1/reach"}, {"GET", "/v1/reach?vpc=shop&by=attachment"}, {"GET", "/v1/verify"}, {"GET", "/v1/verify?vpc=shop"},
+		{"POST", "/v1/trace", `{"vpc": "shop", "from": "app-1", "to": "db-1", "traffic": "tcp/5432"}`},
+	}
+	for _, key := range []string{"ACL/shop/db", "Tier/shop/db", "VPC/shop"} {
+		f.call("POST", "/v1/apply", example(t, "three-tier"), "Content-Type", yamlType).is(200)
+		f.corruptRecord(key)
+		for _, c := range requests {
+			f.call(c[0], c[1], c[2]).problem(409, "damaged")
+		}
+		f.deleteRecord(key)
+		for _, c := range requests {
+			r := f.call(c[0], c[1], c[2])
+			require.Less(t, r.status, 500, r.text)
+			if key == "ACL/shop/db" && c[0] == "GET" { // a trace follows the rows, which remain
+				require.Regexp(t, "ACL shop/db.*ovn-vpc drift", r.problem(422, "invalid").Detail)
 			}
-			require.NoError(t, err)
-			const trace = `{"vpc": "shop", "from": "app-1", "to": "db-1", "traffic": "tcp/5432"`
-			for path, body := range map[string]string{"/v1/reach": "", "/v1/reach?by=attachment": "", "/v1/reach?vpc=shop": "", "/v1/verify": "", "/v1/verify?vpc=shop": "",
-				"/v1/trace": trace + "}", "/v1/trace?": trace + `, "items": [` + openToWorld + "]}"} {
-				a := f.call(map[bool]string{true: "GET", false: "POST"}[body == ""], path, body)
-				require.Less(t, a.status, 500, "%s: %s", path, a.text)
-				if a.status >= 400 && path != "/v1/trace?" { // an input is refused by itself
-					require.Contains(t, a.text, "ovn-vpc drift", "%s: %s", path, a.text)
-				}
-				if table == "Port_Group" && body == "" {
-					require.Contains(t, a.problem(422, "invalid").Detail, "ACL shop/db is not there", path)
-				}
-			}
-		})
+		}
+	}
+}
+
+func TestAnalysisSurvivesMissingRows(t *testing.T) {
+	f := newFixture(t, lab.SandboxOptions{NoNorthd: true})
+	for _, command := range []string{"ls-del shop/db", "lr-del shop", "lrp-del shop/db/gw", "lsp-del shop/db/rtr", "acl-del shop/db"} {
+		f.call("POST", "/v1/apply", example(t, "three-tier"), "Content-Type", yamlType).is(200)
+		f.nbctl(strings.Fields(command)...)
+		f.call("GET", "/v1/reach", "").is(200)
+		f.call("GET", "/v1/verify", "").is(200)
+		if r := f.call("POST", "/v1/trace", `{"vpc": "shop", "from": "app-1", "to": "db-1", "traffic": "tcp/5432"}`); r.status != 200 {
+			require.Contains(t, r.text, "ovn-vpc drift", command)
+		}
 	}
 }

@@ -1,9 +1,6 @@
 package server
 
 import (
-	"bytes"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -12,43 +9,28 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
-// collection is where the resources of a kind are.
-type collection struct {
-	kind   model.Kind
-	word   string // in paths
-	letter string // what names that the server chooses begin with
-}
-
-func collections() []collection {
-	return []collection{
-		{model.KindVPCOffering, "offerings", "o"}, {model.KindVPC, "vpcs", "v"}, {model.KindACL, "acls", "l"},
-		{model.KindTier, "tiers", "t"}, {model.KindAttachment, "attachments", "a"},
-		{model.KindExpectation, "expectations", "e"},
-	}
-}
+// collection provides the REST paths of a kind.
+type collection struct{ model.KindInfo }
 
 func collectionOf(kind model.Kind) collection {
-	for _, c := range collections() {
-		if c.kind == kind {
-			return c
-		}
-	}
-	return collection{}
+	info, _ := kind.Info()
+	return collection{info}
 }
 
 // pattern is the route of a collection.
 func (c collection) pattern() string {
-	if c.kind.Global() {
-		return "/v1/" + c.word
+	if c.Global {
+		return "/v1/" + c.Path
 	}
-	return "/v1/vpcs/{vpc}/" + c.word
+	return "/v1/vpcs/{vpc}/" + c.Path
 }
 
 // one is the route of a single resource.
 func (c collection) one() string {
-	if c.kind == model.KindVPC {
+	if c.Kind == model.KindVPC {
 		return c.pattern() + "/{vpc}"
 	}
 	return c.pattern() + "/{name}"
@@ -57,42 +39,42 @@ func (c collection) one() string {
 // location is the path of a resource.
 func location(id model.ID) string {
 	c := collectionOf(id.Kind)
-	if c.kind.Global() {
-		return "/v1/" + c.word + "/" + id.Name
+	if c.Global {
+		return "/v1/" + c.Path + "/" + id.Name
 	}
-	return "/v1/vpcs/" + id.VPC + "/" + c.word + "/" + id.Name
+	return "/v1/vpcs/" + id.VPC + "/" + c.Path + "/" + id.Name
 }
 
 // id is the resource that a call to a route of the collection is about, without
 // a name where the route has none.
 func (c collection) id(x *exchange) model.ID {
-	if c.kind == model.KindVPC {
-		return model.ID{Kind: c.kind, Name: x.path("vpc")}
+	if c.Kind == model.KindVPC {
+		return model.ID{Kind: c.Kind, Name: x.path("vpc")}
 	}
-	return model.ID{Kind: c.kind, VPC: x.path("vpc"), Name: x.path("name")}
+	return model.ID{Kind: c.Kind, VPC: x.path("vpc"), Name: x.path("name")}
 }
 
 // resourceBody is a resource as it is answered.
 type resourceBody struct {
 	model.Document
-	Pending *engine.Pending `json:"pending,omitempty"`
+	Pending *api.Pending `json:"pending,omitempty"`
 }
 
 // resultBody is what was done, as it is answered.
 type resultBody struct {
-	engine.Result
-	Pending *engine.Pending `json:"pending,omitempty"`
+	api.Result
+	Pending *api.Pending `json:"pending,omitempty"`
 }
 
 // resourceRoutes are those of a kind.
 func (s *Server) resourceRoutes(rs *routes, col collection) {
-	documents := map[string]*huma.Schema{jsonType: kindSchema(col.kind), yamlType: kindSchema(col.kind)}
-	patch := &huma.Schema{Type: huma.TypeObject, Description: "a JSON merge patch (RFC 7396) of the resource: metadata.labels and spec"}
-	found := map[int]*huma.Schema{http.StatusOK: kindSchema(col.kind)}
-	changed := map[int]*huma.Schema{http.StatusOK: kindSchema(col.kind), http.StatusAccepted: kindSchema(col.kind)}
-	put := map[int]*huma.Schema{http.StatusOK: kindSchema(col.kind), http.StatusCreated: kindSchema(col.kind), http.StatusAccepted: kindSchema(col.kind)}
+	documents := map[string]*huma.Schema{jsonType: kindSchema(col.Kind), yamlType: kindSchema(col.Kind)}
+	patch := &huma.Schema{Type: huma.TypeObject, Description: "a JSON merge patch (RFC 7396) of the resource: metadata.labels, metadata.description, metadata.annotations and spec"}
+	found := map[int]*huma.Schema{http.StatusOK: kindSchema(col.Kind)}
+	changed := map[int]*huma.Schema{http.StatusOK: kindSchema(col.Kind), http.StatusAccepted: kindSchema(col.Kind)}
+	put := map[int]*huma.Schema{http.StatusOK: kindSchema(col.Kind), http.StatusCreated: kindSchema(col.Kind), http.StatusAccepted: kindSchema(col.Kind)}
 	result := schemaOf[resultBody](rs.doc)
-	name, kind := col.word, string(col.kind)
+	name, kind := col.Path, string(col.Kind)
 	clash := []int{http.StatusNotFound, http.StatusConflict, http.StatusPreconditionFailed}
 	rs.add(route{method: http.MethodGet, path: col.one(), id: "get-" + name, tag: name, summary: "Read one " + kind, role: Viewer,
 		responses: found, headers: []string{"ETag"}, problems: problemStatuses(http.StatusNotFound, http.StatusConflict),
@@ -117,30 +99,30 @@ func (s *Server) resourceRoutes(rs *routes, col collection) {
 // get answers with one resource.
 func (s *Server) get(c *exchange, col collection) (*answer, error) {
 	id := col.id(c)
-	found, err := s.engine.Get(c, engine.Filter{Kind: id.Kind, VPC: c.path("vpc"), Name: id.Name})
+	found, err := s.engine.Get(c, api.Filter{Kind: id.Kind, VPC: c.path("vpc"), Name: id.Name})
 	if err != nil {
 		return nil, err
 	}
 	if len(found) == 0 {
-		return nil, &engine.NotFoundError{ID: id}
+		return nil, &api.NotFoundError{ID: id}
 	}
 	return s.resource(c, found[0], http.StatusOK, nil), nil
 }
 
 // shown is a resource as somebody may see it: of the VPCs that use an offering
 // those alone that they may view.
-func shown(who Principal, o *engine.Object) model.Document {
+func shown(who Principal, o *api.Object) model.Document {
 	status := o.Status
-	if offering, ok := status.(*engine.OfferingStatus); ok {
+	if offering, ok := status.(*model.OfferingStatus); ok {
 		users := slices.DeleteFunc(slices.Clone(offering.UsedBy), func(vpc string) bool { return !who.may(Viewer, vpc) })
-		status = &engine.OfferingStatus{UsedBy: users}
+		status = &model.OfferingStatus{UsedBy: users}
 	}
 	return model.Envelope(o.Resource, status)
 }
 
 // resource is the answer that shows a resource.
-func (s *Server) resource(c *exchange, o engine.Object, status int, pending *engine.Pending) *answer {
-	return &answer{status: statusOf(pending, status), header: map[string]string{"ETag": `"` + engine.Version(o.Resource) + `"`},
+func (s *Server) resource(c *exchange, o api.Object, status int, pending *api.Pending) *answer {
+	return &answer{status: statusOf(pending, status), header: map[string]string{"ETag": `"` + model.Version(o.Resource) + `"`},
 		body: resourceBody{shown(principalOf(c), &o), pending}}
 }
 
@@ -169,7 +151,7 @@ func (s *Server) write(c *exchange, e engine.Edit) (*answer, error) {
 	if err != nil {
 		return nil, err
 	}
-	if edited.Existed || edited.Repaired() {
+	if edited.Existed || hasAdoptedRows(edited) {
 		return s.resource(c, edited.Object, http.StatusOK, pending), nil
 	}
 	a := s.resource(c, edited.Object, http.StatusCreated, pending)
@@ -177,128 +159,55 @@ func (s *Server) write(c *exchange, e engine.Edit) (*answer, error) {
 	return a, nil
 }
 
-// refresh gives an attachment the status that it has after the wait. Where that
-// can't be read it stays as it was when it was written.
-func (s *Server) refresh(c *exchange, o *engine.Object) {
+// hasAdoptedRows reports whether an edit restored the lost record of existing rows.
+func hasAdoptedRows(edited engine.Edited) bool {
+	return slices.ContainsFunc(edited.Result.VPCs, func(v api.VPCResult) bool {
+		return slices.ContainsFunc(v.Changes, func(c api.ResourceChange) bool {
+			return c.Action == api.ActionRepair && c.ID() == edited.Object.Resource.ID()
+		})
+	})
+}
+
+// refreshStatus reads a Runtime resource's status again after a wait. If the read
+// fails, the earlier status stays.
+func (s *Server) refreshStatus(c *exchange, o *api.Object) {
 	id := o.Resource.ID()
-	if id.Kind != model.KindAttachment {
+	if id.Kind.Lifecycle() != model.Runtime {
 		return
 	}
-	now, err := s.engine.Get(c, engine.Filter{Kind: id.Kind, VPC: id.VPC, Name: id.Name})
+	now, err := s.engine.Get(c, api.Filter{Kind: id.Kind, VPC: id.VPC, Name: id.Name})
 	if err != nil {
 		s.log.InfoContext(c, "the status is that of before the wait", "request", c.id, "error", err)
 		return
 	}
-	if len(now) == 1 && engine.Version(now[0].Resource) == engine.Version(o.Resource) {
+	if len(now) == 1 && model.Version(now[0].Resource) == model.Version(o.Resource) {
 		*o = now[0]
 	}
 }
 
-// edit carries out an edit: those of attachments with others of their VPC, unless
-// it says by itself what it may break or open.
-func (s *Server) edit(c *exchange, e engine.Edit) (engine.Edited, *engine.Pending, error) {
-	if e.ID.Kind == model.KindACL && model.BuiltinName(e.ID.Name) {
-		r := &model.Resource{Kind: e.ID.Kind, Metadata: model.Metadata{Name: e.ID.Name, VPC: e.ID.VPC}}
-		return engine.Edited{}, nil, &engine.InvalidError{Diagnostics: model.Diagnostics{
-			r.Fault("metadata.name", "is built in and can't be changed", "choose another name")}}
+// edit executes an edit for the caller, and waits as long as the request asks.
+func (s *Server) edit(c *exchange, edit engine.Edit) (engine.Edited, *api.Pending, error) {
+	if isBuiltin(edit.ID) {
+		return engine.Edited{}, nil, api.Invalid(model.Diagnostics{
+			model.Placeholder(edit.ID).Fault("metadata.name", "is built in and can't be changed", "choose another name")})
 	}
-	by, err := c.gated(s.engine)
+	e, err := s.writeEngine(c)
 	if err != nil {
 		return engine.Edited{}, nil, err
 	}
-	bump := c.wait() != engine.WaitNone
-	var edited engine.Edited
-	var nbCfg int
-	if e.ID.Kind == model.KindAttachment && by == s.engine {
-		e.Gate = principalOf(c)
-		edited, nbCfg, err = s.groups.edit(c, e.ID.VPC, e, bump)
-	} else {
-		var all []engine.Edited
-		all, nbCfg, err = s.editInTurn(c, by.WithGate(principalOf(c)), e, bump)
-		if all != nil { // what became of the edit says more
-			edited, err = all[0], nil
-		}
-	}
-	if err == nil {
-		err = edited.Err
-	}
+	edit.Bump = c.wait().Enabled()
+	edited, err := e.Edit(c, edit)
 	if err != nil {
 		return edited, nil, withResult(err, &edited.Result)
 	}
-	pending := s.await(c, nbCfg)
-	if bump {
-		s.refresh(c, &edited.Object)
+	pending := s.await(c, edited.NBCfg)
+	if edit.Bump {
+		s.refreshStatus(c, &edited.Object)
 	}
 	return edited, pending, nil
 }
 
-// editInTurn commits an edit after those of the VPC that came before, unless it is of
-// an attachment.
-func (s *Server) editInTurn(c *exchange, by *engine.Engine, e engine.Edit, bump bool) ([]engine.Edited, int, error) {
-	if e.ID.VPC != "" && e.ID.Kind != model.KindAttachment {
-		waited, done, err := s.turns.take(c, e.ID.VPC)
-		if err != nil {
-			return nil, 0, err
-		}
-		defer done()
-		e.Hasty = e.Hasty && !waited // the mirror may not have yet what those before it commit
-	}
-	return by.Edit(c, []engine.Edit{e}, bump)
-}
-
-// patch merges a patch into a resource.
-func (s *Server) patch(c *exchange, col collection) (*answer, error) {
-	id := col.id(c)
-	conditions, err := preconditionsOf(c.request.Header)
-	if err != nil {
-		return nil, err
-	}
-	data, _, err := c.body(mergePatchType, jsonType)
-	if err != nil {
-		return nil, err
-	}
-	patch, err := decodeJSON(data)
-	if _, object := patch.(map[string]any); err != nil || !object {
-		return nil, newProblem(slugMalformed, "the patch is not a JSON object")
-	}
-	if err := unambiguous(data); err != nil {
-		return nil, err
-	}
-	return s.write(c, engine.Edit{ID: id, Change: func(now *model.Resource) (*model.Resource, error) {
-		if err := conditions.check(now); err != nil {
-			return nil, err
-		}
-		if now == nil {
-			return nil, &engine.NotFoundError{ID: id}
-		}
-		return patched(now, patch)
-	}})
-}
-
-// patched is a resource with a patch merged into it.
-func patched(now *model.Resource, patch any) (*model.Resource, error) {
-	document, err := json.Marshal(model.Envelope(now, nil))
-	if err != nil {
-		return nil, fmt.Errorf("encoding %s: %w", now.ID(), err)
-	}
-	target, err := decodeJSON(document)
-	if err != nil {
-		return nil, fmt.Errorf("decoding %s: %w", now.ID(), err)
-	}
-	result, err := json.Marshal(model.MergePatch(target, patch))
-	if err != nil {
-		return nil, fmt.Errorf("encoding %s: %w", now.ID(), err)
-	}
-	return parse(result, now.ID(), true)
-}
-
-// decodeJSON keeps numbers as they are written.
-func decodeJSON(data []byte) (value any, err error) {
-	decoder := json.NewDecoder(bytes.NewReader(data))
-	decoder.UseNumber()
-	err = decoder.Decode(&value)
-	return value, err
-}
+func isBuiltin(id model.ID) bool { return id.Kind == model.KindACL && model.BuiltinName(id.Name) }
 
 // remove deletes a resource.
 func (s *Server) remove(c *exchange, col collection) (*answer, error) {
@@ -307,18 +216,19 @@ func (s *Server) remove(c *exchange, col collection) (*answer, error) {
 	if err != nil {
 		return nil, err
 	}
-	edited, pending, err := s.edit(c, engine.Edit{ID: id, Hasty: id.Kind == model.KindAttachment, Cascade: c.flag("cascade"), Lost: true, Change: func(now *model.Resource) (*model.Resource, error) {
+	edited, pending, err := s.edit(c, engine.Edit{ID: id, Cascade: c.flag("cascade"), Change: func(now *model.Resource) (*model.Resource, error) {
 		if err := conditions.check(now); err != nil {
 			return nil, err
 		}
 		if now == nil {
-			return nil, &engine.NotFoundError{ID: id}
+			return nil, &api.NotFoundError{ID: id}
 		}
 		return nil, nil
 	}})
-	var missing *engine.NotFoundError
-	if errors.As(err, &missing) && (col.kind != model.KindAttachment || c.flag("repair")) {
-		return s.removeDamaged(c, id)
+	// Finding the rows of a lost record takes table scans. Repeated deletions of
+	// Runtime resources are routine, so they scan only on request.
+	if is[*api.NotFoundError](err) && (col.Lifecycle != model.Runtime || c.flag("repair")) {
+		return s.deleteResources(c, id)
 	}
 	if err != nil {
 		return nil, err
@@ -326,14 +236,13 @@ func (s *Server) remove(c *exchange, col collection) (*answer, error) {
 	return &answer{status: statusOf(pending, http.StatusOK), body: resultBody{edited.Result, pending}}, nil
 }
 
-// removeDamaged deletes a resource that isn't known, because what is stored of it
-// can't be read.
-func (s *Server) removeDamaged(c *exchange, id model.ID) (*answer, error) {
-	e, err := c.gated(s.callerEngine(c))
+// deleteResources also deletes resources whose record is lost or corrupt.
+func (s *Server) deleteResources(c *exchange, ids ...model.ID) (*answer, error) {
+	e, err := s.writeEngine(c)
 	if err != nil {
 		return nil, err
 	}
-	result, err := e.Delete(c, []model.ID{id}, c.flag("cascade"), engine.WaitNone)
+	result, err := e.Delete(c, ids, c.flag("cascade"), api.WaitNone)
 	return s.result(c, result, err)
 }
 
@@ -381,5 +290,5 @@ func unread(found model.Diagnostics) error {
 			return p
 		}
 	}
-	return &engine.InvalidError{Diagnostics: found}
+	return &api.InvalidError{Diagnostics: found}
 }

@@ -8,9 +8,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 func TestPutGetDelete(t *testing.T) {
@@ -36,9 +36,9 @@ func TestPutGetDelete(t *testing.T) {
 	require.NotEqual(t, first.header.Get("ETag"), changed.header.Get("ETag"))
 	require.Empty(t, changed.document().Metadata.Labels)
 
-	var result engine.Result
+	var result api.Result
 	f.call("DELETE", "/v1/vpcs/shop", "").is(200).into(&result)
-	require.Equal(t, engine.Remove, result.VPCs[0].Changes[0].Action)
+	require.Equal(t, api.ActionDelete, result.VPCs[0].Changes[0].Action)
 	f.call("DELETE", "/v1/vpcs/shop", "").problem(404, "not-found")
 	f.call("GET", "/v1/vpcs/shop", "").problem(404, "not-found")
 	f.noDrift()
@@ -83,7 +83,7 @@ func TestBuiltinLists(t *testing.T) {
 }
 
 // A document that says otherwise than the path, and those that are wrong.
-func TestRefusedBodies(t *testing.T) {
+func TestInvalidBodiesAreRejected(t *testing.T) {
 	f := newFixture(t, lab.SandboxOptions{NoNorthd: true})
 	f.shop()
 	const tiers = "/v1/vpcs/shop/tiers/db"
@@ -253,10 +253,39 @@ func TestPatch(t *testing.T) {
 	f.call("PATCH", path, `{"spec": {"hostnam": "a"}}`).problem(422, "invalid")
 	f.call("PATCH", path, `{"spec": null}`).problem(422, "invalid")
 	f.call("PATCH", path, `{"spec": {"tier": "other"}}`).problem(422, "invalid")
-	f.call("PATCH", path, `{"spec": `+strings.Repeat(`{"plug":`, 9000)+"1"+strings.Repeat("}", 9000)+`}`).problem(422, "invalid")
 	f.call("PATCH", path, `[]`).problem(400, "malformed")
 	f.call("PATCH", path, `"x"`).problem(400, "malformed")
 	f.call("PATCH", path, `{"spec"`).problem(400, "malformed")
 	f.call("PATCH", path, `{}`, "Content-Type", "application/yaml").problem(415, "unsupported-media-type")
 	require.Equal(t, d.Spec, f.call("GET", path, "").document().Spec)
+}
+
+func TestPatchRejectsNullInsideARule(t *testing.T) {
+	f := newShop(t)
+	for rule, field := range map[string]string{`{"cidrs": null}`: ".cidrs", `{"protocol": "icmp", "icmp": {"type": null}}`: ".icmp.type", `null`: ""} {
+		p := f.call("PATCH", open, `{"spec": {"rules": [`+rule+`]}}`).problem(422, "invalid")
+		require.Equal(t, "spec.rules[0]"+field, p.Diagnostics[0].Field)
+	}
+}
+
+func TestPatchRejectsExcessiveNestingAndWidth(t *testing.T) {
+	f := newShop(t)
+	var keys []string
+	for i := range 1001 {
+		keys = append(keys, fmt.Sprintf(`"k%d": null`, i))
+	}
+	for _, spec := range []string{strings.Repeat(`{"plug":`, 9000) + "1" + strings.Repeat("}", 9000),
+		strings.Repeat("[", 9000) + strings.Repeat("]", 9000), "{" + strings.Join(keys, ",") + "}"} {
+		require.Contains(t, f.call("PATCH", webPath, `{"spec": `+spec+`}`).problem(422, "invalid").Detail, "the patch has more than")
+	}
+}
+
+func TestDescriptionAndAnnotationsCanBeWritten(t *testing.T) {
+	f := newShop(t)
+	put := f.call("PUT", webPath, `{"metadata": {"description": "<a> & b", "annotations": {"a": "1", "b": "{\"x\": null}"}}, "spec": {"tier": "web"}}`).is(200)
+	patched := f.call("PATCH", webPath, `{"metadata": {"annotations": {"a": null, "c": "3"}}}`).is(200)
+	require.NotEqual(t, put.header.Get("ETag"), patched.header.Get("ETag"))
+	require.Equal(t, model.Metadata{Name: "web-1", VPC: "shop", Description: "<a> & b", Annotations: map[string]string{"b": `{"x": null}`, "c": "3"}},
+		f.call("GET", webPath, "").document().Metadata)
+	require.Empty(t, f.call("PATCH", webPath, `{"metadata": {"description": null}}`).is(200).document().Metadata.Description)
 }

@@ -12,6 +12,8 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
 )
 
 // route is one operation: what is documented of it is what is checked.
@@ -45,8 +47,8 @@ type routes struct {
 func (s *Server) routes(o Options) *routes {
 	mux := http.NewServeMux()
 	rs := &routes{mux: mux, adapter: humago.NewAdapter(mux, ""), doc: newDocument(), fail: s.fail}
-	for _, c := range collections() {
-		s.resourceRoutes(rs, c)
+	for _, kind := range model.Kinds() {
+		s.resourceRoutes(rs, collectionOf(kind))
 	}
 	s.ruleRoutes(rs)
 	s.listRoutes(rs)
@@ -156,7 +158,7 @@ func (s *Server) fail(w http.ResponseWriter, r *http.Request, err error) {
 
 // problemStatuses are those that all routes below /v1 may answer.
 func problemStatuses(more ...int) []int {
-	all := append([]int{http.StatusBadRequest, http.StatusUnauthorized, http.StatusForbidden, http.StatusNotAcceptable,
+	all := append([]int{http.StatusBadRequest, http.StatusUnauthorized, http.StatusForbidden, http.StatusNotAcceptable, http.StatusConflict,
 		http.StatusInternalServerError, http.StatusServiceUnavailable, http.StatusGatewayTimeout}, more...)
 	slices.Sort(all)
 	return slices.Compact(all)

@@ -14,12 +14,13 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // storedRule is a rule as it is answered.
 type storedRule struct {
 	model.Rule
-	Pending *engine.Pending `json:"pending,omitempty"`
+	Pending *api.Pending `json:"pending,omitempty"`
 }
 
 // ruleList are the rules of a list.
@@ -85,12 +86,12 @@ func noRule(id model.ID, number int) *Problem {
 // rules are those of the list that the path names.
 func (s *Server) rules(c *exchange) ([]model.Rule, error) {
 	id := listID(c)
-	found, err := s.engine.Get(c, engine.Filter{Kind: id.Kind, VPC: id.VPC, Name: id.Name})
+	found, err := s.engine.Get(c, api.Filter{Kind: id.Kind, VPC: id.VPC, Name: id.Name})
 	if err != nil {
 		return nil, err
 	}
 	if len(found) == 0 {
-		return nil, &engine.NotFoundError{ID: id}
+		return nil, &api.NotFoundError{ID: id}
 	}
 	return found[0].Resource.Spec.(*model.ACLSpec).Rules, nil
 }
@@ -161,11 +162,6 @@ func (s *Server) createRule(c *exchange) (*answer, error) {
 		spec.Rules = slices.Insert(spec.Rules, at, rule)
 		place = at
 		return nil
-	}, func(spec *model.ACLSpec) error {
-		if at, there := model.RuleAt(spec.Rules, rule.Number); there && given.Number == 0 && spec.Rules[at].Equal(rule) {
-			return newProblem(slugExists, "%s has such a rule %d by now", listID(c), rule.Number)
-		}
-		return nil
 	})
 	if err != nil {
 		return nil, ofRule(err, place)
@@ -192,7 +188,7 @@ func (s *Server) putRule(c *exchange) (*answer, error) {
 		}
 		status, spec.Rules = http.StatusCreated, slices.Insert(spec.Rules, at, *rule)
 		return nil
-	}, nil)
+	})
 	if err != nil {
 		return nil, ofRule(err, place)
 	}
@@ -202,7 +198,7 @@ func (s *Server) putRule(c *exchange) (*answer, error) {
 // ofRule tells of the faults of one rule by their places in that, which is all that
 // was sent, not in the list.
 func ofRule(err error, place int) error {
-	var invalid *engine.InvalidError
+	var invalid *api.InvalidError
 	if !errors.As(err, &invalid) || errors.As(err, new(*Problem)) {
 		return err
 	}
@@ -210,11 +206,11 @@ func ofRule(err error, place int) error {
 	for i := range found {
 		found[i].Field = strings.TrimPrefix(found[i].Field, fmt.Sprintf("spec.rules[%d].", place))
 	}
-	return &engine.InvalidError{Diagnostics: found}
+	return &api.InvalidError{Diagnostics: found}
 }
 
 // rule is the answer that shows a rule.
-func (c *exchange) rule(r *model.Rule, status int, pending *engine.Pending) *answer {
+func (c *exchange) rule(r *model.Rule, status int, pending *api.Pending) *answer {
 	a := &answer{status: statusOf(pending, status), body: storedRule{*r, pending}}
 	if status == http.StatusCreated {
 		a.header = map[string]string{"Location": location(listID(c)) + "/rules/" + strconv.Itoa(r.Number)}
@@ -234,7 +230,7 @@ func (s *Server) deleteRule(c *exchange) (*answer, error) {
 		}
 		spec.Rules = slices.Delete(spec.Rules, at, at+1)
 		return nil
-	}, nil)
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -242,39 +238,29 @@ func (s *Server) deleteRule(c *exchange) (*answer, error) {
 }
 
 // editRules changes the rules of the list that the path names; change may alter the
-// spec's slice, and be called several times. again is that of an engine.Edit.
-func (s *Server) editRules(c *exchange, change, again func(*model.ACLSpec) error) (engine.Edited, *engine.Pending, error) {
+// spec's slice, and be called several times.
+func (s *Server) editRules(c *exchange, change func(*model.ACLSpec) error) (engine.Edited, *api.Pending, error) {
 	id := listID(c)
 	for _, name := range []string{"If-Match", "If-None-Match"} {
 		if c.request.Header.Get(name) != "" {
 			return engine.Edited{}, nil, newProblem(slugMalformed, "%s is about a list as a whole: put that, or leave it out", name)
 		}
 	}
-	x := engine.Edit{ID: id, Hasty: true, Rules: true}
-	if again != nil {
-		x.Again = func(now *model.Resource) error {
-			if now == nil {
-				return nil
-			}
-			return again(now.Spec.(*model.ACLSpec))
-		}
-	}
-	x.Change = func(now *model.Resource) (*model.Resource, error) {
+	return s.edit(c, engine.Edit{ID: id, SkipRepair: true, Change: func(now *model.Resource) (*model.Resource, error) {
 		if now == nil {
-			return nil, &engine.NotFoundError{ID: id}
+			return nil, &api.NotFoundError{ID: id}
 		}
 		next, spec := *now, *now.Spec.(*model.ACLSpec)
-		spec.Rules = append(make([]model.Rule, 0, len(spec.Rules)+1), spec.Rules...)
+		spec.Rules = slices.Clone(spec.Rules)
 		next.Spec = &spec
 		if err := change(&spec); err != nil {
 			return nil, err
 		}
 		if len(spec.Rules) > model.MaxRules { // of one direction, perhaps
 			if found := next.Check(); found.HasErrors() {
-				return nil, &engine.InvalidError{Diagnostics: found}
+				return nil, &api.InvalidError{Diagnostics: found}
 			}
 		}
 		return &next, nil
-	}
-	return s.edit(c, x)
+	}})
 }

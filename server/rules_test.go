@@ -2,17 +2,15 @@ package server_test
 
 import (
 	"fmt"
-	"maps"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
-	"github.com/ovn-vpc/ovn-vpc/translate"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // open is the list of shop.
@@ -45,30 +43,26 @@ func (f *fixture) whole() {
 	require.Equal(f.t, other.rows(), f.rows())
 }
 
-// rows are those of lists, and those that refer to them, without what has happened
-// to them.
-func (f *fixture) rows() map[nbdb.UUID]nbdb.Row {
+// rows returns the rows of ACLs and the rows that refer to them.
+func (f *fixture) rows() map[string]nbdb.Row {
 	f.t.Helper()
-	tables := []string{nbdb.TableACL, nbdb.TablePortGroup, nbdb.TableLogicalSwitch}
+	tables := []string{nbdb.ACLTable, nbdb.PortGroupTable, nbdb.LogicalSwitchTable}
 	var queries []nbdb.Query
 	for _, table := range tables {
 		queries = append(queries, nbdb.Query{Table: table})
 	}
-	state, err := f.nb.Read(f.t.Context(), queries...)
+	state, err := nbdb.Read(f.t.Context(), f.nb, queries...)
 	require.NoError(f.t, err)
-	rows := map[nbdb.UUID]nbdb.Row{}
+	rows := map[string]nbdb.Row{}
 	for _, table := range tables {
 		for _, r := range state.Rows(table) {
-			maps.DeleteFunc(r.IDs(), func(key, _ string) bool {
-				return strings.HasPrefix(key, translate.KeyHistoryPrefix) || strings.HasPrefix(key, "ovn-vpc-run:")
-			})
 			rows[r.ID()] = r
 		}
 	}
 	return rows
 }
 
-func TestRules(t *testing.T) {
+func TestRuleEditsMatchAFullApply(t *testing.T) {
 	f := newFixture(t, lab.SandboxOptions{NoNorthd: true})
 	f.shop()
 	f.ready()
@@ -105,9 +99,9 @@ func TestRules(t *testing.T) {
 
 	// Away: the first, one between and the last.
 	for _, number := range []int{1, 10, 30} {
-		var result engine.Result
+		var result api.Result
 		f.call("DELETE", fmt.Sprintf("%s/rules/%d", open, number), "").is(200).into(&result)
-		require.Equal(t, engine.Change, result.VPCs[0].Changes[0].Action)
+		require.Equal(t, api.ActionUpdate, result.VPCs[0].Changes[0].Action)
 		f.call("DELETE", fmt.Sprintf("%s/rules/%d", open, number), "").problem(404, "not-found")
 	}
 	require.Equal(t, []string{"2 22", "5"}, f.rules(open))
@@ -122,7 +116,7 @@ func TestRules(t *testing.T) {
 }
 
 // What rules are about, and who uses their list.
-func TestRulesOfAnyList(t *testing.T) {
+func TestRuleEditsWorkOnSharedStatelessAndUnusedACLs(t *testing.T) {
 	f := newFixture(t, lab.SandboxOptions{NoNorthd: true})
 	f.shop()
 	f.call("PATCH", "/v1/vpcs/shop", `{"spec": {"cidrs": ["10.10.0.0/16", "fd00:10::/48"]}}`).is(200)
@@ -158,7 +152,7 @@ func TestRulesOfAnyList(t *testing.T) {
 }
 
 // Rules that nothing comes of, and what is said of them.
-func TestRefusedRules(t *testing.T) {
+func TestInvalidRulesAreRejected(t *testing.T) {
 	f := newFixture(t, lab.SandboxOptions{NoNorthd: true})
 	f.shop()
 	f.ready()
@@ -231,7 +225,7 @@ func TestRefusedRules(t *testing.T) {
 }
 
 // Faults of a rule come together, each with its place in the body.
-func TestFaultsOfARule(t *testing.T) {
+func TestRuleErrorsHavePositions(t *testing.T) {
 	f := newFixture(t, lab.SandboxOptions{NoNorthd: true})
 	f.shop()
 	for _, c := range []struct {
@@ -258,7 +252,7 @@ func TestFaultsOfARule(t *testing.T) {
 }
 
 // An offering and the number of priorities bound the rules.
-func TestRulesAreBounded(t *testing.T) {
+func TestRuleEditsEnforceLimits(t *testing.T) {
 	f := newFixture(t, lab.SandboxOptions{NoNorthd: true})
 	f.shop()
 	f.call("PUT", "/v1/offerings/small", `{"spec": {"capabilities": {"distributedRouting": true}, "limits": {"aclRules": 2}}}`).is(201)
@@ -275,7 +269,7 @@ func TestRulesAreBounded(t *testing.T) {
 
 	f.call("PATCH", "/v1/vpcs/shop", `{"spec": {"offering": null}}`).is(200)
 	f.call("PUT", open, `{"spec": {}}`).is(200)
-	f.stuff(model.MaxRules)
+	f.storeRules(model.MaxRules)
 	require.Len(t, f.rules(open), model.MaxRules)
 	for _, c := range [][2]string{{"POST", ""}, {"PUT", "/40000"}} {
 		p := f.call(c[0], open+"/rules"+c[1], `{}`).problem(422, "invalid")
@@ -283,22 +277,20 @@ func TestRulesAreBounded(t *testing.T) {
 	}
 }
 
-// stuff stores so many rules with the list of shop, without their rows.
-func (f *fixture) stuff(rules int) {
+// storeRules writes rules into the record of the ACL open, without creating their rows.
+func (f *fixture) storeRules(count int) {
 	f.t.Helper()
-	var is nbdb.Fragment
-	for n := range rules {
-		text, err := model.MarshalRule(&model.Rule{Number: n + 1, Action: model.Allow, Direction: model.Ingress, Protocol: model.ProtoAll})
-		require.NoError(f.t, err)
-		is.Entries = append(is.Entries, nbdb.Entry{Table: nbdb.TablePortGroup, Row: translate.PortGroupUUID("default", "shop", "open"),
-			Key: fmt.Sprint(translate.KeyRulePrefix, n+1), Value: text})
+	spec := model.NewSpec(model.KindACL).(*model.ACLSpec)
+	for n := range count {
+		spec.Rules = append(spec.Rules, model.Rule{Number: n + 1, Action: model.Allow, Direction: model.Ingress, Protocol: model.ProtoAll})
 	}
-	_, err := f.nb.Commit(f.t.Context(), nbdb.Diff(nbdb.Fragment{}, is), false)
+	data, err := model.MarshalStored(model.Placeholder(model.ID{Kind: model.KindACL, VPC: "shop", Name: "open"}).WithSpec(spec))
 	require.NoError(f.t, err)
+	f.overwriteRecord("ACL/shop/open", string(data))
 }
 
 // A rule is held to expectations, and to what it may open, as a list is.
-func TestRulesAreGated(t *testing.T) {
+func TestRuleEditsCheckExpectationsAndOpenings(t *testing.T) {
 	f := newFixture(t, lab.SandboxOptions{NoNorthd: true})
 	f.call("POST", "/v1/apply", example(t, "three-tier"), "Content-Type", yamlType).is(200)
 	f.ready()
@@ -310,9 +302,7 @@ func TestRulesAreGated(t *testing.T) {
 	}
 	require.Equal(t, before, f.call("GET", "/v1/export", "").text)
 	f.call("POST", rules+"?overrideExpectations=true", wide).is(201)
-	text, err := f.sandbox.NBCtl(t.Context(), "get", "Logical_Router", "shop", `external_ids:ovn-vpc-run\:overridden`)
-	require.NoError(t, err)
-	require.Contains(t, text, "db-is-private")
+	require.Contains(t, f.lastOverridden(), "db-is-private")
 	f.call("DELETE", rules+"/5", "").is(200)
 	f.whole()
 
@@ -327,7 +317,7 @@ func TestRulesAreGated(t *testing.T) {
 }
 
 // A change of the VPC that waits for its confirmation stands in the way.
-func TestRulesWhileAChangeWaits(t *testing.T) {
+func TestUnconfirmedChangeBlocksRuleEdits(t *testing.T) {
 	f := newFixture(t, lab.SandboxOptions{NoNorthd: true})
 	f.shop()
 	f.ready()
@@ -350,7 +340,7 @@ func TestRulesWhileAChangeWaits(t *testing.T) {
 	f.whole()
 }
 
-func TestRulesWait(t *testing.T) {
+func TestRuleEditsWaitForPropagation(t *testing.T) {
 	f := newFixture(t, lab.SandboxOptions{})
 	f.shop()
 	f.call("POST", open+"/rules?wait=sb&timeout=60s", `{"protocol": "tcp", "ports": [22]}`).is(201)
@@ -370,7 +360,7 @@ func TestRulesWait(t *testing.T) {
 }
 
 // The same rule without a number is another one each time, however fast they come.
-func TestSameRuleAgain(t *testing.T) {
+func TestUnnumberedRuleIsAppendedEachTime(t *testing.T) {
 	f := newFixture(t, lab.SandboxOptions{NoNorthd: true})
 	f.shop()
 	f.ready()
@@ -383,7 +373,7 @@ func TestSameRuleAgain(t *testing.T) {
 
 // Many callers of two servers write rules of a list at the same time: none is lost,
 // none is told to repeat it, and those of one server don't overtake each other.
-func TestRulesTogether(t *testing.T) {
+func TestConcurrentRuleEditsAreNotLost(t *testing.T) {
 	f := newFixture(t, lab.SandboxOptions{NoNorthd: true})
 	f.shop()
 	other := serveInsecure(t, f.sandbox)

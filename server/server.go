@@ -12,6 +12,7 @@ import (
 	"github.com/urfave/negroni/v3"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/ovn-vpc/ovn-vpc/internal/store"
 )
 
 // Options say what a server works with.
@@ -40,8 +41,6 @@ type Server struct {
 	rand   func() uint64
 	hub    *hub
 	auth   *authenticator
-	groups *groups
-	turns  *turns
 
 	metrics *prometheus.Registry
 	version any
@@ -59,10 +58,9 @@ func New(o Options) (*Server, error) {
 	}
 	observed := *o.Engine
 	observed.Observer = m
-	observed.Mirror = engine.NewMirror(observed.Owner)
+	observed.Cache = &store.Cache{}
 	o.Engine = &observed
-	s := &Server{engine: o.Engine, log: o.Log, rand: o.Rand, auth: auth, hub: newHub(o, m),
-		groups: newGroups(o.Engine.Edit, m.committed, o.Now), turns: newTurns(), metrics: o.Metrics, version: o.Version}
+	s := &Server{engine: o.Engine, log: o.Log, rand: o.Rand, auth: auth, hub: newHub(o, m), metrics: o.Metrics, version: o.Version}
 	routes := s.routes(o)
 	s.Handler = negroni.New(
 		&front{log: o.Log, now: o.Now, rand: o.Rand},
@@ -78,7 +76,7 @@ func New(o Options) (*Server, error) {
 // confirmed in time, until ctx ends; then it ends watches.
 func (s *Server) Run(ctx context.Context) error {
 	go s.auth.run(ctx)
-	go s.engine.TakeBackOverdue(ctx)
+	go s.engine.RollBackExpired(ctx)
 	defer s.hub.close()
 	return s.engine.Watch(ctx, s.hub)
 }

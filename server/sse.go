@@ -14,8 +14,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // ServeHTTP is GET /v1/watch: server-sent events (HTML Living Standard, 9.2).
@@ -179,7 +179,7 @@ func (s *stream) begin(j *joined, resumed bool) error {
 			return err
 		}
 	}
-	slices.SortFunc(j.state, func(a, b *engine.Object) int { return compareIDs(a.Resource.ID(), b.Resource.ID()) })
+	slices.SortFunc(j.state, func(a, b *api.Object) int { return model.CompareIDs(a.Resource.ID(), b.Resource.ID()) })
 	for _, o := range j.state {
 		if err := s.event(added, "", shown(j.who, o)); err != nil {
 			return err
@@ -190,11 +190,6 @@ func (s *stream) begin(j *joined, resumed bool) error {
 		return err
 	}
 	return s.flush()
-}
-
-// compareIDs orders resources so that none comes before one it may refer to.
-func compareIDs(a, b model.ID) int {
-	return cmp.Or(cmp.Compare(slices.Index(model.Kinds(), a.Kind), slices.Index(model.Kinds(), b.Kind)), cmp.Compare(a.VPC, b.VPC), cmp.Compare(a.Name, b.Name))
 }
 
 func (s *stream) notices(batch []notice) error {

@@ -19,9 +19,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/urfave/negroni/v3"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // watchServer serves a hub behind tokens.
@@ -58,11 +58,11 @@ func (h *hub) open() int {
 
 // put and remove change the state.
 func (s *watchServer) put(vpc, name, chassis, label string) {
-	s.hub.Change([]engine.Event{{After: attachment(vpc, name, "t", chassis, label)}})
+	s.hub.Change([]api.Event{{After: attachment(vpc, name, "t", chassis, label)}})
 }
 
 func (s *watchServer) remove(vpc, name string) {
-	s.hub.Change([]engine.Event{{Before: attachment(vpc, name, "t", "", "")}})
+	s.hub.Change([]api.Event{{Before: attachment(vpc, name, "t", "", "")}})
 }
 
 // event is one that a client reads.
@@ -244,7 +244,7 @@ func TestWatchLivesThroughALostDatabase(t *testing.T) {
 	w := s.open(t, s.token, "", "")
 	w.expect("added a 1", "added b 1", "synced")
 	s.hub.Lost(io.ErrUnexpectedEOF)
-	s.hub.Reset([]engine.Object{*attachment("shop", "a", "t", "h1", "1"), *attachment("shop", "c", "t", "h1", "1")})
+	s.hub.Reset([]api.Object{*attachment("shop", "a", "t", "h1", "1"), *attachment("shop", "c", "t", "h1", "1")})
 	w.expect("added c 1", "deleted b 1")
 }
 

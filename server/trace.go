@@ -6,26 +6,26 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // traceRequest asks what becomes of traffic, in the state after an apply of
 // items where there are any.
 type traceRequest struct {
-	engine.TraceQuery
+	api.TraceQuery
 	Items json.RawMessage `json:"items,omitempty"`
 }
 
 func (s *Server) traceRoute(rs *routes) route {
-	list := schemaOf[engine.TraceQuery](rs.doc)
+	list := schemaOf[api.TraceQuery](rs.doc)
 	body := &huma.Schema{AllOf: []*huma.Schema{list, {Type: huma.TypeObject, Properties: map[string]*huma.Schema{
 		"items": documentsSchema("documents: the state is traced as it would be after applying them"),
 	}}}}
 	return route{method: http.MethodPost, path: "/v1/trace", id: "trace", summary: "Tell what becomes of a packet, and which rules decide",
 		description: "Ends are an attachment or a tier (attachment/NAME, tier/NAME where both have the name), an address, or outside. " +
 			"Traffic is such as tcp/443; without it, ping. The VPC may be left away by those who may view all, where there is one.",
-		body: map[string]*huma.Schema{jsonType: body}, responses: map[int]*huma.Schema{http.StatusOK: schemaOf[engine.TraceReport](rs.doc)},
+		body: map[string]*huma.Schema{jsonType: body}, responses: map[int]*huma.Schema{http.StatusOK: schemaOf[api.TraceReport](rs.doc)},
 		problems: problemStatuses(bodyProblems(http.StatusNotFound, http.StatusConflict)...), handle: s.trace}
 }
 
@@ -45,7 +45,7 @@ func (s *Server) trace(c *exchange) (*answer, error) {
 		return nil, newProblem(slugForbidden, "the role %s is needed in the VPC", Viewer)
 	}
 	request.Set = set
-	r, err := s.previewEngine(c).Trace(c, request.TraceQuery)
+	r, err := s.analyzer(c).Trace(c, request.TraceQuery)
 	if err != nil {
 		return nil, err
 	}
@@ -66,7 +66,7 @@ func (s *Server) items(c *exchange, items json.RawMessage) (*model.Set, model.Di
 	set, found, err := c.set(Viewer, list)
 	if err == nil && found.HasErrors() {
 		if found, err = s.faults(c, set, found); err == nil {
-			err = &engine.InvalidError{Diagnostics: found}
+			err = &api.InvalidError{Diagnostics: found}
 		}
 	}
 	return set, found, err

@@ -6,16 +6,16 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 func TestTrace(t *testing.T) {
 	f := newFixture(t, lab.SandboxOptions{NoNorthd: true})
 	f.shop()
 	f.call("PUT", "/v1/vpcs/shop/attachments/web-1", `{"spec": {"tier": "web"}}`).is(201)
-	ask := func(body string) engine.TraceReport {
-		var r engine.TraceReport
+	ask := func(body string) api.TraceReport {
+		var r api.TraceReport
 		f.call("POST", "/v1/trace", body).is(200).into(&r)
 		return r
 	}

@@ -5,14 +5,14 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 func (s *Server) verifyRoutes(rs *routes) {
 	documents := &huma.Schema{OneOf: []*huma.Schema{{Ref: schemaPrefix + "ResourceList"}, {Ref: schemaPrefix + "Resource"}}}
 	params := []*huma.Param{vpcParam()}
-	answers := map[int]*huma.Schema{http.StatusOK: schemaOf[engine.VerifyReport](rs.doc)}
+	answers := map[int]*huma.Schema{http.StatusOK: schemaOf[api.VerifyReport](rs.doc)}
 	rs.add(route{method: http.MethodGet, path: "/v1/verify", id: "verify", tag: "many", summary: "Tell which expectations hold by what is stored", params: params,
 		responses: answers, problems: problemStatuses(http.StatusNotFound, http.StatusConflict, http.StatusUnprocessableEntity), handle: s.verify})
 	rs.add(route{method: http.MethodPost, path: "/v1/verify", id: "verify-documents", tag: "many", summary: "Tell which expectations would hold when documents were applied",
@@ -34,7 +34,7 @@ func (s *Server) verify(c *exchange) (*answer, error) {
 			return nil, err
 		}
 	}
-	report, err := s.previewEngine(c).Verify(c, set, c.text("vpc"))
+	report, err := s.analyzer(c).Verify(c, set, c.text("vpc"))
 	if err != nil {
 		return nil, err
 	}

@@ -8,9 +8,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 func TestWait(t *testing.T) {
@@ -30,7 +30,7 @@ func TestWait(t *testing.T) {
 	put := f.call("PUT", attachments+"/web-2?wait=hv&timeout=2s", `{"spec": {"tier": "web"}}`).is(202)
 	require.NotEmpty(t, put.header.Get("Location"))
 	pending := put.document().Pending
-	require.Equal(t, engine.WaitHV, pending.For)
+	require.Equal(t, api.WaitHV, pending.For)
 	require.Greater(t, pending.Target, pending.Reached)
 	require.Equal(t, []string{"hv9"}, pending.Chassis)
 	f.call("GET", attachments+"/web-2", "").is(200)

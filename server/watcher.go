@@ -5,8 +5,8 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // criteria say which resources a watch is about; empty fields choose all.
@@ -21,7 +21,7 @@ type criteria struct {
 }
 
 // sees tells whether a watch is about a resource in this state.
-func (c *criteria) sees(o *engine.Object) bool {
+func (c *criteria) sees(o *api.Object) bool {
 	if o == nil {
 		return false
 	}
@@ -53,7 +53,7 @@ const (
 // notice is what a client is told of a resource.
 type notice struct {
 	event  string
-	object *engine.Object // as it is; of a deleted one, as the client should have known it last
+	object *api.Object // as it is; of a deleted one, as the client should have known it last
 	place
 }
 
@@ -72,10 +72,10 @@ type watcher struct {
 
 // waiting is what a client is to be told of one resource.
 type waiting struct {
-	known  bool           // the client has been told that it is there
-	last   *engine.Object // as the client saw it, or would have seen it, last
-	after  *engine.Object // nil: out of its sight
-	number uint64         // of the last change
+	known  bool        // the client has been told that it is there
+	last   *api.Object // as the client saw it, or would have seen it, last
+	after  *api.Object // nil: out of its sight
+	number uint64      // of the last change
 }
 
 func newWatcher(c criteria, most int, seen uint64) *watcher {

@@ -2,6 +2,7 @@ package translate
 
 import (
 	"net/netip"
+	"slices"
 	"strconv"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -59,35 +60,55 @@ func verdict(a model.Action, stateless bool) string {
 	return "allow-related"
 }
 
-func (b *builder) aclRows(spec *model.ACLSpec) error {
-	m := b.resource.Metadata
-	ids, err := b.principal(aclKey(m.VPC, m.Name))
-	if err != nil {
-		return err
+// logRate limits the log messages of one ACL on one hypervisor, per second.
+// The meter does not affect forwarding.
+const logRate = 100
+
+// addACL adds an ACL's rows. They are not root rows, so a port group without
+// ports keeps them alive while no switch refers to them.
+func (b *builder) addACL(name string, spec *model.ACLSpec) {
+	vpc := b.resource.Scope()
+	group := &nbdb.PortGroup{UUID: PortGroupUUID(b.owner, vpc, name), Name: PortGroupName(vpc, name), ExternalIDs: b.labels(aclKey(vpc, name))}
+	b.addRow(group)
+	var uuids []string
+	for _, r := range b.buildACLRows(vpc, name, spec) {
+		b.addRow(r)
+		b.addEdge(nbdb.PortGroupTable, group.UUID, "acls", r.UUID)
+		uuids = append(uuids, r.UUID)
 	}
-	b.listRows(m.VPC, m.Name, ids, spec)
-	return nil
-}
-
-// listRows are a list's home and its rows.
-func (b *builder) listRows(vpc, name string, ids map[string]string, spec *model.ACLSpec) {
-	home := &nbdb.PortGroup{UUID: PortGroupUUID(b.Owner, vpc, name), Name: PortGroupName(vpc, name), ExternalIDs: ids}
-	b.row(home)
-	for _, r := range b.rowsOfList(vpc, name, spec) {
-		b.row(r)
-		b.edge(nbdb.TablePortGroup, home.UUID, "acls", r.UUID)
+	b.aclUUIDs[model.ID{VPC: vpc, Name: name}] = uuids
+	if slices.ContainsFunc(spec.Rules, func(r model.Rule) bool { return r.Log != "" }) {
+		b.addLogMeter(vpc, name)
 	}
 }
 
-// rowsOfList are the ACL rows of a list, rules first, then the defaults.
-func (b *builder) rowsOfList(vpc, name string, spec *model.ACLSpec) []*nbdb.ACL {
-	return b.Lists.of(model.ID{Kind: model.KindACL, VPC: vpc, Name: name}, func() []*nbdb.ACL { return b.makeList(vpc, name, spec) })
+func (b *builder) addLogMeter(vpc, acl string) {
+	meterKey, bandKey := "acl-meter/"+vpc+"/"+acl, "acl-meter-band/"+vpc+"/"+acl
+	meter := &nbdb.Meter{UUID: b.rowUUID(nbdb.MeterTable, meterKey), Name: logMeterName(vpc, acl), Unit: "pktps", ExternalIDs: b.labels(meterKey)}
+	band := &nbdb.MeterBand{UUID: b.rowUUID(nbdb.MeterBandTable, bandKey), Action: "drop", Rate: logRate, ExternalIDs: b.labels(bandKey)}
+	b.addRow(meter)
+	b.addRow(band)
+	b.addEdge(nbdb.MeterTable, meter.UUID, "bands", band.UUID)
 }
 
-func (b *builder) makeList(vpc, name string, spec *model.ACLSpec) []*nbdb.ACL {
+func logMeterName(vpc, acl string) string { return PortGroupName(vpc, acl) + ".log" }
+
+// aclRowUUIDs returns the rows of an ACL that another resource owns.
+func (b *builder) aclRowUUIDs(name string, spec *model.ACLSpec) []string {
+	id := model.ID{VPC: b.resource.Scope(), Name: name}
+	if b.aclUUIDs[id] == nil {
+		scratch := &builder{Translator: b.Translator, resource: b.resource}
+		scratch.addACL(name, spec)
+	}
+	return b.aclUUIDs[id]
+}
+
+// buildACLRows returns the rows of the rules, followed by those of the defaults.
+func (b *builder) buildACLRows(vpc, name string, spec *model.ACLSpec) []*nbdb.ACL {
 	var rows []*nbdb.ACL
-	for _, rule := range b.rulesOf(vpc, name, spec) {
-		rows = append(rows, rule.rows...)
+	ranks := rankRules(spec.Rules)
+	for i, rule := range spec.Rules {
+		rows = append(rows, b.ruleRows(vpc, name, rule, b.tierPrefixes(rule.Tiers), prioRules-ranks[i], verdict(rule.Action, spec.Stateless))...)
 	}
 	for _, d := range []model.Direction{model.Ingress, model.Egress} {
 		action := spec.Defaults.Ingress
@@ -107,7 +128,7 @@ func (b *builder) ruleRows(vpc, name string, rule model.Rule, tiers []netip.Pref
 	for _, half := range b.halves(rule, tiers) {
 		row := b.aclRow(ruleKey(vpc, name, rule, half.family), pipeline(rule.Direction), priority, half.match, action)
 		if rule.Log != "" {
-			row.Log = true
+			row.Log, row.Meter = true, new(logMeterName(vpc, name))
 			severity := string(rule.Log)
 			row.Severity = &severity
 			if row.Action == "allow-related" {
@@ -140,13 +161,13 @@ func rankedWhole(rules []model.Rule) bool { return len(rules) <= bandOfRules }
 func (b *builder) aclRow(key, direction string, priority int, m match.Expr, action string) *nbdb.ACL {
 	name := ACLName(key)
 	return &nbdb.ACL{
-		UUID:        b.uuid(nbdb.TableACL, key),
+		UUID:        b.rowUUID(nbdb.ACLTable, key),
 		Name:        &name,
 		Priority:    priority,
 		Direction:   direction,
 		Match:       match.Render(m),
 		Action:      action,
-		ExternalIDs: b.ids(key),
+		ExternalIDs: b.labels(key),
 	}
 }
 
@@ -220,13 +241,10 @@ func farSide(r model.Rule, tiers []netip.Prefix) (v4, v6 []netip.Prefix, anywher
 	return v4, v6, false
 }
 
-// tierPrefixes are those of tiers.
-func (b *builder) tierPrefixes(vpc string, tiers []string) []netip.Prefix {
+func (b *builder) tierPrefixes(tiers []string) []netip.Prefix {
 	var prefixes []netip.Prefix
-	for _, t := range tiers {
-		if spec := b.tier(vpc, t); spec != nil {
-			prefixes = append(prefixes, spec.CIDRs...)
-		}
+	for _, name := range tiers {
+		prefixes = append(prefixes, b.tierSpec(name).CIDRs...)
 	}
 	return prefixes
 }

@@ -1,7 +1,8 @@
 package translate
 
 import (
-	"fmt"
+	"errors"
+	"maps"
 	"net/netip"
 	"strings"
 
@@ -9,70 +10,44 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
-// attachmentRows needs an attachment with its addresses and MAC filled in.
-func (b *builder) attachmentRows(spec *model.AttachmentSpec) error {
-	m := b.resource.Metadata
-	tier := b.tier(m.VPC, spec.Tier)
-	if tier == nil {
-		return fmt.Errorf("its tier %q is unknown", spec.Tier)
-	}
+func (b *builder) addAttachment(spec *model.AttachmentSpec) {
 	if len(spec.Addresses) == 0 || spec.MAC == "" {
-		return fmt.Errorf("it has no address or no MAC yet")
+		b.fail("it has no address or no MAC yet")
+		return
 	}
-	key := AddressKey(m.VPC, spec.Addresses[0])
-	ids, err := b.principal(key)
-	if err != nil {
-		return err
-	}
-	if spec.Plug != nil {
-		if ids[KeyNet], err = b.guestNet(spec, tier); err != nil {
-			return err
-		}
-	}
+	m, tier := b.resource.Metadata, b.tierSpec(spec.Tier)
 	port := &nbdb.LogicalSwitchPort{
-		UUID:        PortUUID(b.Owner, m.VPC, spec.Addresses[0]),
+		UUID:        PortUUID(b.owner, m.VPC, spec.Addresses[0]),
 		Name:        spec.InterfaceID,
 		Addresses:   portAddresses(spec),
 		Options:     portOptions(spec),
-		ExternalIDs: ids,
+		ExternalIDs: b.labels(AddressKey(m.VPC, spec.Addresses[0])),
 	}
 	if spec.PortSecurity {
-		if port.PortSecurity, err = portSecurity(spec, RouterMAC(m.VPC, tier.Gateways)); err != nil {
-			return err
-		}
+		port.PortSecurity, b.err = portSecurity(spec, RouterMAC(m.VPC, tier.Gateways))
+	}
+	if spec.Plug != nil {
+		b.addAgentData(port, spec, tier)
 	}
 	if !spec.Enabled {
-		disabled := false
-		port.Enabled = &disabled
+		port.Enabled = new(false)
 	}
 	if tier.DHCP.Enabled {
 		port.Dhcpv4Options = b.dhcpOf(spec, tier, netip.Addr.Is4)
 		port.Dhcpv6Options = b.dhcpOf(spec, tier, netip.Addr.Is6)
 	}
-	b.row(port)
-	b.edge(nbdb.TableLogicalSwitch, SwitchUUID(b.Owner, m.VPC, spec.Tier), "ports", port.UUID)
-	b.Entries = append(b.Entries, nbdb.Entry{Table: nbdb.TablePortGroup, Row: CopyUUID(b.Owner, m.VPC, spec.Tier, tier, m.Name),
-		Key: KeyAttachmentPrefix + m.Name, Value: registryValue(ids)})
-	return nil
+	b.addRow(port)
+	b.addEdge(nbdb.LogicalSwitchTable, SwitchUUID(b.owner, m.VPC, spec.Tier), "ports", port.UUID)
 }
 
-// registryValue is an attachment's second copy: manager, request if any and
-// spec, with spaces between them.
-func registryValue(ids map[string]string) string {
-	if request := ids[KeyRequest]; request != "" {
-		return ids[KeyManager] + " " + request + " " + ids[KeySpec]
-	}
-	return ids[KeyManager] + " " + ids[KeySpec]
-}
-
-// ParseRegistry takes an attachment's second copy apart. Only the spec begins
-// with a brace (model.ValidRequest).
-func ParseRegistry(value string) (manager, request, spec string) {
-	manager, spec, _ = strings.Cut(value, " ")
-	if head, tail, ok := strings.Cut(spec, " {"); ok && !strings.HasPrefix(spec, "{") {
-		request, spec = head, "{"+tail
-	}
-	return manager, request, spec
+// addAgentData adds the data that the agent needs to plug the port. It omits
+// labels and annotations, so that they do not reach the southbound database.
+func (b *builder) addAgentData(port *nbdb.LogicalSwitchPort, spec *model.AttachmentSpec, tier *model.TierSpec) {
+	bare := model.Placeholder(b.resource.ID()).WithSpec(spec)
+	stored, specErr := model.MarshalStored(bare)
+	network, netErr := b.guestNet(spec, tier)
+	b.err = errors.Join(b.err, specErr, netErr)
+	maps.Copy(port.ExternalIDs, map[string]string{KeySpec: string(stored), KeyDigest: model.Version(bare), KeyNet: network})
 }
 
 // portOptions are options of ovn-nb(5), Logical_Switch_Port.
@@ -101,14 +76,14 @@ func spaced(mac model.MAC, addrs []netip.Addr) string {
 
 // dhcpOf is the DHCP_Options row of the prefix that holds the attachment's
 // first address of a family.
-func (b *builder) dhcpOf(spec *model.AttachmentSpec, tier *model.TierSpec, family func(netip.Addr) bool) *nbdb.UUID {
+func (b *builder) dhcpOf(spec *model.AttachmentSpec, tier *model.TierSpec, family func(netip.Addr) bool) *string {
 	for _, a := range spec.Addresses {
 		if !family(a) {
 			continue
 		}
 		for _, p := range tier.CIDRs {
 			if p.Contains(a) {
-				u := b.uuid(nbdb.TableDHCPOptions, tierDHCPKey(b.resource.Metadata.VPC, spec.Tier, p))
+				u := b.rowUUID(nbdb.DHCPOptionsTable, tierDHCPKey(b.resource.Metadata.VPC, spec.Tier, p))
 				return &u
 			}
 		}

@@ -1,7 +1,9 @@
 package translate
 
 import (
+	"maps"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -14,13 +16,13 @@ func (b *builder) dhcpRows(spec *model.TierSpec, vpc *model.VPCSpec) {
 	m := b.resource.Metadata
 	for i, p := range spec.CIDRs {
 		key := tierDHCPKey(m.VPC, m.Name, p)
-		row := &nbdb.DHCPOptions{UUID: b.uuid(nbdb.TableDHCPOptions, key), Cidr: p.String(), ExternalIDs: b.ids(key)}
+		row := &nbdb.DHCPOptions{UUID: b.rowUUID(nbdb.DHCPOptionsTable, key), Cidr: p.String(), ExternalIDs: b.labels(key)}
 		if p.Addr().Is4() {
 			row.Options = b.dhcpv4(spec, i, vpc.MTU)
 		} else {
 			row.Options = b.dhcpv6(spec)
 		}
-		b.row(row)
+		b.addRow(row)
 	}
 }
 
@@ -126,3 +128,9 @@ func addrList(addrs []netip.Addr, family func(netip.Addr) bool) string {
 // quote makes an OVN string constant of a text that model has checked to hold
 // neither quotes nor backslashes.
 func quote(s string) string { return `"` + s + `"` }
+
+// dhcpOptionNames returns every option that a spec can produce.
+func dhcpOptionNames() []string {
+	return slices.AppendSeq([]string{"server_id", "server_mac", "lease_time", "mtu", "router", "classless_static_route",
+		"dns_server", "domain_name", "domain_search", "dhcpv6_stateless"}, maps.Keys(model.DHCPOptionTypes()))
+}

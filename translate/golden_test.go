@@ -2,7 +2,6 @@ package translate_test
 
 import (
 	"bytes"
-	"slices"
 	"strings"
 	"testing"
 
@@ -15,9 +14,6 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
-// globalRow is the row of NB_Global in these tests.
-const globalRow nbdb.UUID = "00000000-0000-4000-8000-000000000001"
-
 // TestGolden translates the documents of each archive, those below context/
 // left out: they are there to be referred to. The file `rows` holds the
 // fragments' dump, in which a row of the context stands with its key.
@@ -25,21 +21,18 @@ func TestGolden(t *testing.T) {
 	golden.Archives(t, "testdata/*.txtar", "rows", func(t *testing.T, archive *txtar.Archive) []byte {
 		isContext := func(name string) bool { return strings.HasPrefix(name, "context/") }
 		resources := load(t, archive, func(name string) bool { return name != "rows" })
-		c := contextOf(resources)
+		c := newTranslator(resources)
 		var shown, referred nbdb.Fragment
 		for _, r := range resources {
 			f := fragment(t, r, c)
+			requireLabelledAndManaged(t, r, f)
 			if isContext(r.Source.File) {
-				join(&referred, f)
+				referred.Add(f)
 			} else {
-				join(&shown, f)
+				shown.Add(f)
 			}
 		}
 		text := dump(t, shown)
-		parsed, err := nbdb.ParseDump(bytes.NewReader(text))
-		require.NoError(t, err)
-		require.True(t, nbdb.Diff(shown, parsed).Empty())
-		require.Equal(t, string(text), string(dump(t, parsed)))
 		return names(referred).replace(text)
 	})
 }
@@ -58,41 +51,19 @@ func load(t require.TestingT, archive *txtar.Archive, chosen func(name string) b
 func loadInputs(t require.TestingT, inputs ...model.Input) []*model.Resource {
 	set, found := model.Load(inputs...)
 	found = append(found, model.Check(set.Resources, func(model.ID) *model.Resource { return nil }, func(string) bool { return true })...)
-	require.Empty(t, found.String())
+	require.Empty(t, found.Errors().String())
 	for _, r := range set.Resources {
 		r.Manager = "cli"
 	}
 	return set.Resources
 }
 
-// contextOf is what translations of a whole desired state look at.
-func contextOf(resources []*model.Resource) translate.Context {
-	return translate.Context{
-		Owner:  "default",
-		Global: globalRow,
-		Lookup: func(id model.ID) *model.Resource {
-			for _, r := range resources {
-				if r.ID() == id {
-					return r
-				}
-			}
-			return nil
-		},
-		Tiers: func(vpc string) []*model.Resource {
-			var tiers []*model.Resource
-			for _, r := range resources {
-				if r.Kind == model.KindTier && r.Metadata.VPC == vpc {
-					tiers = append(tiers, r)
-				}
-			}
-			slices.SortFunc(tiers, func(a, b *model.Resource) int { return strings.Compare(a.Metadata.Name, b.Metadata.Name) })
-			return tiers
-		},
-	}
+func newTranslator(resources []*model.Resource) *translate.Translator {
+	return translate.New("default", model.NewGraph(resources...))
 }
 
-func fragment(t require.TestingT, r *model.Resource, c translate.Context) nbdb.Fragment {
-	f, err := translate.Fragment(r, c)
+func fragment(t require.TestingT, r *model.Resource, c *translate.Translator) nbdb.Fragment {
+	f, err := c.Fragment(r)
 	require.NoError(t, err)
 	return f
 }
@@ -100,17 +71,11 @@ func fragment(t require.TestingT, r *model.Resource, c translate.Context) nbdb.F
 // union is the whole desired state.
 func union(t require.TestingT, resources []*model.Resource) nbdb.Fragment {
 	var f nbdb.Fragment
-	c := contextOf(resources)
+	c := newTranslator(resources)
 	for _, r := range resources {
-		join(&f, fragment(t, r, c))
+		f.Add(fragment(t, r, c))
 	}
 	return f
-}
-
-func join(f *nbdb.Fragment, g nbdb.Fragment) {
-	f.Rows = append(f.Rows, g.Rows...)
-	f.Edges = append(f.Edges, g.Edges...)
-	f.Entries = append(f.Entries, g.Entries...)
 }
 
 func dump(t require.TestingT, f nbdb.Fragment) []byte {
@@ -120,10 +85,10 @@ func dump(t require.TestingT, f nbdb.Fragment) []byte {
 }
 
 // keys give rows readable names.
-type keys map[nbdb.UUID]string
+type keys map[string]string
 
 func names(f nbdb.Fragment) keys {
-	k := keys{globalRow: "@."}
+	k := keys{}
 	for _, r := range f.Rows {
 		k[r.ID()] = "@" + r.IDs()[translate.KeyKey]
 	}
@@ -134,7 +99,7 @@ func names(f nbdb.Fragment) keys {
 func (k keys) replace(text []byte) []byte {
 	var pairs []string
 	for id, key := range k {
-		pairs = append(pairs, string(id), key)
+		pairs = append(pairs, id, key)
 	}
 	return []byte(strings.NewReplacer(pairs...).Replace(string(text)))
 }

@@ -32,10 +32,7 @@ type GuestNet struct {
 }
 
 func (b *builder) guestNet(spec *model.AttachmentSpec, tier *model.TierSpec) (string, error) {
-	vpc := b.vpc(b.resource.Metadata.VPC)
-	if vpc == nil {
-		return "", fmt.Errorf("its VPC is unknown")
-	}
+	vpc := b.vpcSpec()
 	net := GuestNet{VPC: vpc.CIDRs, MTU: vpc.MTU, NoDefaultRoute: !tier.DHCP.HasDefaultRoute(), SLAAC: tier.DHCP.IPv6Mode == model.IPv6SLAAC}
 	for i, p := range tier.CIDRs {
 		own := false

@@ -1,6 +1,8 @@
 package translate_test
 
 import (
+	"maps"
+	"slices"
 	"strings"
 	"testing"
 
@@ -30,7 +32,7 @@ func TestPriorities(t *testing.T) {
 		f := union(t, loadInputs(t, inputOf(genDocuments(t), "shop")))
 		rows := rowsOf[*nbdb.ACL](f)
 		type place struct {
-			from      nbdb.UUID
+			from      string
 			direction string
 			priority  int
 		}
@@ -85,7 +87,7 @@ func TestIdentity(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		docs := genDocuments(t)
 		resources := loadInputs(t, inputOf(docs, "shop"), inputOf(docs, "shop-2"))
-		rows, uniqueKeys, uniqueNames := map[nbdb.UUID]bool{}, map[string]bool{}, map[string]bool{}
+		rows, uniqueKeys, uniqueNames := map[string]bool{}, map[string]bool{}, map[string]bool{}
 		once := func(set map[string]bool, s string) {
 			require.False(t, set[s], "twice: %s", s)
 			set[s] = true
@@ -95,7 +97,7 @@ func TestIdentity(t *testing.T) {
 			rows[r.ID()] = true
 			require.Equal(t, translate.RowUUID("default", r.Table(), r.IDs()[translate.KeyKey]), r.ID())
 			once(uniqueKeys, r.IDs()[translate.KeyKey])
-			if name, ok := nbdb.Columns(r)["name"].(string); ok && r.Table() != nbdb.TableACL {
+			if name, ok := nbdb.Columns(r)["name"].(string); ok && r.Table() != nbdb.ACLTable {
 				once(uniqueNames, space(r.Table())+name)
 			}
 		}
@@ -105,43 +107,34 @@ func TestIdentity(t *testing.T) {
 // space is where a name has to be unique. Ports of switches and routers share
 // one: ovn-northd makes a Port_Binding of each.
 func space(table string) string {
-	if table == nbdb.TableLogicalRouterPort || table == nbdb.TableLogicalSwitchPort {
+	if table == nbdb.LogicalRouterPortTable || table == nbdb.LogicalSwitchPortTable {
 		return "port "
 	}
 	return table + " "
 }
 
-// A row tells which resource made it, by its key or, an attachment's port, by
-// the spec that it stores; so does its digest of what was stored.
-func TestRowsTellTheirResource(t *testing.T) {
+// A column or key that is written but not managed would never be updated or repaired.
+func TestRowsAreLabelledAndManaged(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		resources := loadInputs(t, inputOf(genDocuments(t), "shop"))
-		c := contextOf(resources)
+		translator := newTranslator(resources)
 		for _, r := range resources {
-			principals := 0
-			for _, row := range fragment(t, r, c).Rows {
-				ids := row.IDs()
-				require.Equal(t, "default", ids[translate.KeyOwner])
-				require.Equal(t, "shop", ids[translate.KeyVPC])
-				id, ok := translate.ResourceOf(ids[translate.KeyKey])
-				require.Equal(t, r.Kind != model.KindAttachment, ok)
-				if ok {
-					require.Equal(t, r.ID(), id)
-				}
-				_, stored := ids[translate.KeySpec]
-				if !stored {
-					continue
-				}
-				principals++
-				read, err := model.ParseStored(r.Kind, []byte(translate.StoredSpec(ids)))
-				require.NoError(t, err)
-				require.Equal(t, r.ID(), read.ID())
-				require.Equal(t, r.Spec, read.Spec)
-				require.Equal(t, translate.Digest([]byte(translate.StoredSpec(ids)), "cli"), ids[translate.KeyDigest])
-			}
-			require.Equal(t, 1, principals, "rows of %s with a spec", r.ID())
+			requireLabelledAndManaged(t, r, fragment(t, r, translator))
 		}
 	})
+}
+
+func requireLabelledAndManaged(t require.TestingT, r *model.Resource, f nbdb.Fragment) {
+	for _, row := range f.Rows {
+		require.Subset(t, row.IDs(), map[string]string{translate.KeyOwner: "default", translate.KeyVPC: r.Scope(), translate.KeyResource: r.ID().String()})
+		for column, value := range nbdb.Columns(row) {
+			keys, managed := translate.Managed()[row.Table()][column]
+			require.True(t, managed || column == "external_ids", "%s.%s is not managed", row.Table(), column)
+			if keys != nil {
+				require.Subset(t, keys, slices.Collect(maps.Keys(value.(map[string]string))))
+			}
+		}
+	}
 }
 
 // What fragments refer to is there, and every row but roots is referred to:
@@ -149,7 +142,7 @@ func TestRowsTellTheirResource(t *testing.T) {
 func TestReferences(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		f := union(t, loadInputs(t, inputOf(genDocuments(t), "shop")))
-		there, referred := map[nbdb.UUID]string{}, map[nbdb.UUID]bool{}
+		there, referred := map[string]string{}, map[string]bool{}
 		for _, r := range f.Rows {
 			there[r.ID()] = r.Table()
 		}
@@ -158,19 +151,16 @@ func TestReferences(t *testing.T) {
 			require.Contains(t, there, e.Target)
 			referred[e.Target] = true
 		}
-		for _, e := range f.Entries {
-			require.Equal(t, e.Table, there[e.Row])
-		}
 		for _, p := range rowsOf[*nbdb.LogicalSwitchPort](f) {
-			for _, options := range []*nbdb.UUID{p.Dhcpv4Options, p.Dhcpv6Options} {
+			for _, options := range []*string{p.Dhcpv4Options, p.Dhcpv6Options} {
 				if options != nil {
-					require.Equal(t, nbdb.TableDHCPOptions, there[*options])
+					require.Equal(t, nbdb.DHCPOptionsTable, there[*options])
 				}
 			}
 		}
 		for id, table := range there {
 			switch table {
-			case nbdb.TableACL, nbdb.TableLogicalSwitchPort, nbdb.TableLogicalRouterPort, nbdb.TableLogicalRouterPolicy:
+			case nbdb.ACLTable, nbdb.LogicalSwitchPortTable, nbdb.LogicalRouterPortTable, nbdb.LogicalRouterPolicyTable:
 				require.True(t, referred[id], "a row of %s without a reference", table)
 			}
 		}
@@ -189,8 +179,8 @@ func TestFragmentsAreDisjoint(t *testing.T) {
 	})
 }
 
-func rowsOf[T nbdb.Row](f nbdb.Fragment) map[nbdb.UUID]T {
-	rows := map[nbdb.UUID]T{}
+func rowsOf[T nbdb.Row](f nbdb.Fragment) map[string]T {
+	rows := map[string]T{}
 	for _, r := range f.Rows {
 		if typed, ok := r.(T); ok {
 			rows[r.ID()] = typed

@@ -1,9 +1,6 @@
 package translate
 
 import (
-	"fmt"
-	"hash/fnv"
-	"math"
 	"net/netip"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -11,87 +8,42 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
-func (b *builder) tierRows(spec *model.TierSpec) error {
-	m := b.resource.Metadata
-	vpc := b.vpc(m.VPC)
-	list := b.acl(m.VPC, spec.ACL)
-	if vpc == nil || list == nil {
-		return fmt.Errorf("its VPC or its list %q is unknown", spec.ACL)
+func (b *builder) addTier(spec *model.TierSpec) {
+	m, vpc := b.resource.Metadata, b.vpcSpec()
+	acl := model.BuiltinACL(spec.ACL)
+	if acl == nil {
+		r := b.get(model.KindACL, spec.ACL)
+		if !b.requireRefs(r) {
+			return
+		}
+		acl = r.Spec.(*model.ACLSpec)
 	}
-	ids, err := b.principal(TierKey(m.VPC, m.Name))
-	if err != nil {
-		return err
-	}
-	sw := &nbdb.LogicalSwitch{UUID: SwitchUUID(b.Owner, m.VPC, m.Name), Name: SwitchName(m.VPC, m.Name), ExternalIDs: ids}
+	sw := &nbdb.LogicalSwitch{UUID: SwitchUUID(b.owner, m.VPC, m.Name), Name: SwitchName(m.VPC, m.Name), ExternalIDs: b.labels(TierKey(m.VPC, m.Name))}
 	sw.OtherConfig = map[string]string{"fdb_age_threshold": learnedMACSeconds}
-	b.row(sw)
-	b.registry(spec, ids)
+	b.addRow(sw)
 	b.routerPort(spec, vpc)
 	b.addGatewayPolicies(spec, vpc)
 	b.switchRouterPort(sw.UUID)
-	for _, r := range b.systemRows(spec, list.Stateless) {
-		b.row(r)
-		b.edge(nbdb.TableLogicalSwitch, sw.UUID, "acls", r.UUID)
+	for _, r := range b.systemRows(spec, acl.Stateless) {
+		b.addRow(r)
+		b.addEdge(nbdb.LogicalSwitchTable, sw.UUID, "acls", r.UUID)
 	}
-	for _, r := range b.rowsOfList(m.VPC, spec.ACL, list) {
-		b.edge(nbdb.TableLogicalSwitch, sw.UUID, "acls", r.UUID)
+	for _, uuid := range b.aclRowUUIDs(spec.ACL, acl) {
+		b.addEdge(nbdb.LogicalSwitchTable, sw.UUID, "acls", uuid)
 	}
 	if spec.DHCP.Enabled {
 		b.dhcpRows(spec, vpc)
 	}
-	return nil
-}
-
-func (b *builder) registry(spec *model.TierSpec, principal map[string]string) {
-	m := b.resource.Metadata
-	for page, name := range PageNames(m.VPC, m.Name, spec) {
-		key := pageKey(m.VPC, m.Name, page)
-		ids := b.ids(key)
-		if page == 0 {
-			ids[KeyTierSpec] = principal[KeySpec]
-			b.brought(ids)
-			ids[NoteEpoch] = "0"
-		}
-		b.row(&nbdb.PortGroup{UUID: b.uuid(nbdb.TablePortGroup, key), Name: name, ExternalIDs: ids})
-	}
-}
-
-// The database copies a row's external_ids whenever one of them changes: the second
-// copies of a tier that has room for many attachments are divided among several rows.
-const (
-	manyAttachments = 1 << 10
-	manyPages       = 8
-)
-
-// pagesOf is how many rows a tier's registry has.
-func pagesOf(spec *model.TierSpec) int {
-	room := map[bool]float64{} // by family: an attachment has an address of each
-	for _, p := range spec.CIDRs {
-		room[p.Addr().Is4()] += math.Exp2(float64(p.Addr().BitLen() - p.Bits()))
-	}
-	for _, addresses := range room {
-		if addresses <= manyAttachments {
-			return 1
-		}
-	}
-	return manyPages
-}
-
-// pageOf is the one among them that has an attachment's second copy.
-func pageOf(spec *model.TierSpec, attachment string) int {
-	h := fnv.New32a()
-	h.Write([]byte(attachment))
-	return int(h.Sum32() % uint32(pagesOf(spec)))
 }
 
 func (b *builder) routerPort(spec *model.TierSpec, vpc *model.VPCSpec) {
 	m := b.resource.Metadata
 	key := tierGatewayKey(m.VPC, m.Name)
 	port := &nbdb.LogicalRouterPort{
-		UUID:        b.uuid(nbdb.TableLogicalRouterPort, key),
+		UUID:        b.rowUUID(nbdb.LogicalRouterPortTable, key),
 		Name:        RouterPortName(m.VPC, m.Name),
 		MAC:         string(RouterMAC(m.VPC, spec.Gateways)),
-		ExternalIDs: b.ids(key),
+		ExternalIDs: b.labels(key),
 	}
 	for i, p := range spec.CIDRs {
 		port.Networks = append(port.Networks, netip.PrefixFrom(spec.Gateways[i], p.Bits()).String())
@@ -99,23 +51,23 @@ func (b *builder) routerPort(spec *model.TierSpec, vpc *model.VPCSpec) {
 	if spec.DHCP.Enabled && hasIPv6(spec.CIDRs) {
 		port.Ipv6RaConfigs = routerAdvertisement(spec.DHCP, vpc.MTU)
 	}
-	b.row(port)
-	b.edge(nbdb.TableLogicalRouter, RouterUUID(b.Owner, m.VPC), "ports", port.UUID)
+	b.addRow(port)
+	b.addEdge(nbdb.LogicalRouterTable, RouterUUID(b.owner, m.VPC), "ports", port.UUID)
 }
 
-func (b *builder) switchRouterPort(sw nbdb.UUID) {
+func (b *builder) switchRouterPort(sw string) {
 	m := b.resource.Metadata
 	key := tierRouterPortKey(m.VPC, m.Name)
 	port := &nbdb.LogicalSwitchPort{
-		UUID:        b.uuid(nbdb.TableLogicalSwitchPort, key),
+		UUID:        b.rowUUID(nbdb.LogicalSwitchPortTable, key),
 		Name:        SwitchRouterPortName(m.VPC, m.Name),
 		Type:        RouterPortType,
 		Addresses:   []string{"router"},
 		Options:     map[string]string{"router-port": RouterPortName(m.VPC, m.Name)},
-		ExternalIDs: b.ids(key),
+		ExternalIDs: b.labels(key),
 	}
-	b.row(port)
-	b.edge(nbdb.TableLogicalSwitch, sw, "ports", port.UUID)
+	b.addRow(port)
+	b.addEdge(nbdb.LogicalSwitchTable, sw, "ports", port.UUID)
 }
 
 // systemRows are the rows that a tier has whatever its list says.
@@ -175,7 +127,7 @@ func (b *builder) routerAnswers(spec *model.TierSpec, stateless bool) []match.Ex
 	gateways := spec.Gateways
 	if stateless {
 		gateways = nil
-		for _, t := range b.Tiers(vpc) {
+		for _, t := range model.List(b.view, vpc, model.KindTier) {
 			gateways = append(gateways, t.Spec.(*model.TierSpec).Gateways...)
 		}
 	}

@@ -1,154 +1,81 @@
+// Package translate turns resources into rows of OVN's northbound database.
+// It has one file per kind and performs no I/O.
 package translate
 
 import (
-	"errors"
 	"fmt"
-	"sync"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
-// Context is what a translation may look at besides the resource itself.
-type Context struct {
-	// Owner is the installation that owns the rows.
-	Owner string
-	// Global is the UUID of the row of NB_Global.
-	Global nbdb.UUID
-	// Lookup finds another resource of the same desired state, nil if there is
-	// none.
-	Lookup func(model.ID) *model.Resource
-	// Tiers lists the tiers of a VPC, in the order of their names.
-	Tiers func(vpc string) []*model.Resource
-	// Lists remembers the rows of lists, which a list and the tiers that use it all
-	// refer to; nil to make them each time.
-	Lists *Lists
+// Translator translates the resources of one state. It is not safe for concurrent use.
+type Translator struct {
+	owner string
+	view  model.View
+	// aclUUIDs memoizes the rows of each ACL, to which all of its tiers refer.
+	aclUUIDs map[model.ID][]string
 }
 
-// Lists are rows of lists of one state, by name. They may be used at the same
-// time.
-type Lists struct {
-	Rules *Rules // what is known from other states; nil for nothing
-
-	mu   sync.Mutex
-	rows map[model.ID][]*nbdb.ACL
+// New returns a translator for an installation. The view must not change.
+func New(owner string, v model.View) *Translator {
+	return &Translator{owner: owner, view: v, aclUUIDs: map[model.ID][]string{}}
 }
 
-// of are the rows of a list, made by make if they are not known.
-func (l *Lists) of(id model.ID, make func() []*nbdb.ACL) []*nbdb.ACL {
-	if l == nil {
-		return make()
+// Fragment returns the rows that a valid, allocated resource owns, and the elements
+// that it adds to sets. It fails if the view lacks a resource that the rows depend on.
+func (t *Translator) Fragment(r *model.Resource) (nbdb.Fragment, error) {
+	b := &builder{Translator: t, resource: r}
+	if b.requireRefs(r) {
+		b.build()
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	rows, ok := l.rows[id]
-	if !ok {
-		if rows = make(); l.rows == nil {
-			l.rows = map[model.ID][]*nbdb.ACL{}
-		}
-		l.rows[id] = rows
+	if b.err != nil {
+		return nbdb.Fragment{}, fmt.Errorf("cannot translate %s: %w", r.ID(), b.err)
 	}
-	return rows
-}
-
-func (c Context) tier(vpc, name string) *model.TierSpec {
-	r := c.Lookup(model.ID{Kind: model.KindTier, VPC: vpc, Name: name})
-	if r == nil {
-		return nil
-	}
-	return r.Spec.(*model.TierSpec)
-}
-
-func (c Context) vpc(name string) *model.VPCSpec {
-	r := c.Lookup(model.ID{Kind: model.KindVPC, Name: name})
-	if r == nil {
-		return nil
-	}
-	return r.Spec.(*model.VPCSpec)
-}
-
-// acl finds a list, the built-in ones included.
-func (c Context) acl(vpc, name string) *model.ACLSpec {
-	if b := model.BuiltinACL(name); b != nil {
-		return b
-	}
-	r := c.Lookup(model.ID{Kind: model.KindACL, VPC: vpc, Name: name})
-	if r == nil {
-		return nil
-	}
-	return r.Spec.(*model.ACLSpec)
-}
-
-// Fragment translates one resource. Its references must have been checked
-// (model.Check): one that is missing is an error of the caller's.
-func Fragment(r *model.Resource, c Context) (nbdb.Fragment, error) {
-	b := &builder{Context: c, resource: r}
-	var err error
-	switch spec := r.Spec.(type) {
-	case *model.VPCSpec:
-		err = b.vpcRows(spec)
-	case *model.VPCOfferingSpec:
-		err = b.entry(nbdb.TableNBGlobal, b.Global, KeyOfferingPrefix)
-	case *model.TierSpec:
-		err = b.tierRows(spec)
-	case *model.ACLSpec:
-		err = b.aclRows(spec)
-	case *model.AttachmentSpec:
-		err = b.attachmentRows(spec)
-	case *model.ExpectationSpec:
-		err = errors.Join(b.entry(nbdb.TableLogicalRouter, RouterUUID(b.Owner, r.Metadata.VPC), KeyExpectationPrefix),
-			b.entry(nbdb.TablePortGroup, HistoryUUID(b.Owner, r.Metadata.VPC), KeyExpectationPrefix))
-	default:
-		err = fmt.Errorf("no translation for kind %s", r.Kind)
-	}
-	if err != nil {
-		return nbdb.Fragment{}, fmt.Errorf("translating %s: %w", r.ID(), err)
-	}
-	return b.Fragment, nil
+	return b.fragment, nil
 }
 
 // builder collects the fragment of one resource.
 type builder struct {
-	Context
-	nbdb.Fragment
+	*Translator
 	resource *model.Resource
+	fragment nbdb.Fragment
+	err      error
 }
 
-// ids are the external_ids of a row that realises key.
-func (b *builder) ids(key string) map[string]string {
-	m := b.resource.Metadata
-	vpc := m.VPC
-	if b.resource.Kind == model.KindVPC {
-		vpc = m.Name
+func (b *builder) fail(format string, args ...any) { b.err = fmt.Errorf(format, args...) }
+
+// requireRefs reports whether the references of r exist, and fails the builder otherwise.
+func (b *builder) requireRefs(r *model.Resource) bool {
+	id, missing := r.MissingRef(b.view)
+	if missing {
+		b.fail("the record of %s is missing or corrupt", id)
 	}
-	return map[string]string{KeyOwner: b.Owner, KeyKey: key, KeyVPC: vpc}
+	return !missing
 }
 
-// principal are the external_ids of the resource's principal row.
-func (b *builder) principal(key string) (map[string]string, error) {
-	ids := b.ids(key)
-	stored, err := store(ids, b.resource)
-	if err != nil {
-		return nil, err
-	}
-	ids[KeyDigest] = Digest([]byte(stored), b.resource.Manager)
-	b.brought(ids)
-	return ids, nil
+// get returns another resource of the same VPC.
+func (b *builder) get(kind model.Kind, name string) *model.Resource {
+	return b.view.Get(model.ID{Kind: kind, VPC: b.resource.Scope(), Name: name})
 }
 
-// brought notes with a resource or its second copy who brought it, and by
-// which request.
-func (b *builder) brought(ids map[string]string) {
-	ids[KeyManager] = b.resource.Manager
-	if b.resource.Request != "" {
-		ids[KeyRequest] = b.resource.Request
-	}
+func (b *builder) tierSpec(name string) *model.TierSpec {
+	return b.get(model.KindTier, name).Spec.(*model.TierSpec)
 }
 
-func (b *builder) row(r nbdb.Row) { b.Rows = append(b.Rows, r) }
-
-func (b *builder) edge(table string, from nbdb.UUID, column string, target nbdb.UUID) {
-	b.Edges = append(b.Edges, nbdb.Edge{Table: table, From: from, Column: column, Target: target})
+func (b *builder) vpcSpec() *model.VPCSpec {
+	return b.view.Get(model.VPCID(b.resource.Scope())).Spec.(*model.VPCSpec)
 }
 
-func (b *builder) uuid(table, key string) nbdb.UUID { return RowUUID(b.Owner, table, key) }
+// labels returns the ownership labels of the row with this key.
+func (b *builder) labels(key string) map[string]string {
+	return map[string]string{KeyOwner: b.owner, KeyVPC: b.resource.Scope(), KeyResource: b.resource.ID().String(), KeyKey: key}
+}
+
+func (b *builder) addRow(r nbdb.Row) { b.fragment.Rows = append(b.fragment.Rows, r) }
+
+func (b *builder) addEdge(table, from, column, target string) {
+	b.fragment.Edges = append(b.fragment.Edges, nbdb.Edge{Table: table, From: from, Column: column, Target: target})
+}
+
+func (b *builder) rowUUID(table, key string) string { return RowUUID(b.owner, table, key) }

@@ -23,15 +23,14 @@ func TestFragmentRefuses(t *testing.T) {
 		spec    model.Spec
 		problem string
 	}{
-		{&model.AttachmentSpec{Tier: "nope", MAC: "0a:58:0a:00:01:05", Addresses: address}, `its tier "nope" is unknown`},
+		{&model.AttachmentSpec{Tier: "nope", MAC: "0a:58:0a:00:01:05", Addresses: address}, "the record of Tier shop/nope is missing"},
 		{&model.AttachmentSpec{Tier: "web", MAC: "0a:58:0a:00:01:05"}, "it has no address or no MAC yet"},
 		{&model.AttachmentSpec{Tier: "web", Addresses: address}, "it has no address or no MAC yet"},
-		{tier, `its VPC or its list "nope" is unknown`},
-		{nil, "no translation for kind Tier"},
+		{tier, "the record of ACL shop/nope is missing"},
 	} {
 		r := &model.Resource{Kind: model.KindTier, Metadata: model.Metadata{Name: "x", VPC: "shop"}, Spec: c.spec}
-		f, err := translate.Fragment(r, contextOf([]*model.Resource{there, network}))
-		require.ErrorContains(t, err, "translating Tier shop/x: "+c.problem)
+		f, err := newTranslator([]*model.Resource{there, network}).Fragment(r)
+		require.ErrorContains(t, err, "cannot translate Tier shop/x: "+c.problem)
 		require.Empty(t, f)
 	}
 }
@@ -50,7 +49,7 @@ func TestLargestList(t *testing.T) {
 	r := &model.Resource{Kind: model.KindACL, Metadata: model.Metadata{Name: "large", VPC: "shop"}, Spec: spec}
 	require.Empty(t, r.Check())
 	last := map[string]int{"from-lport": 30001, "to-lport": 30001}
-	for _, row := range fragment(t, r, contextOf(nil)).Rows {
+	for _, row := range fragment(t, r, newTranslator([]*model.Resource{model.Placeholder(model.VPCID("shop")).WithSpec(&model.VPCSpec{})})).Rows {
 		if acl, ok := row.(*nbdb.ACL); ok {
 			require.Less(t, acl.Priority, last[acl.Direction])
 			require.GreaterOrEqual(t, acl.Priority, 100)

@@ -12,33 +12,20 @@ import (
 // or a switch (23.09 and later) has learned. Older versions ignore the options.
 const learnedMACSeconds = "300"
 
-func (b *builder) vpcRows(spec *model.VPCSpec) error {
+func (b *builder) addVPC(spec *model.VPCSpec) {
 	name := b.resource.Metadata.Name
-	ids, err := b.principal(VPCKey(name))
-	if err != nil {
-		return err
-	}
-	router := &nbdb.LogicalRouter{UUID: RouterUUID(b.Owner, name), Name: RouterName(name), ExternalIDs: ids}
-	if spec.Offering != "" {
-		ids[KeyOffering] = spec.Offering
-	}
+	router := &nbdb.LogicalRouter{UUID: RouterUUID(b.owner, name), Name: RouterName(name), ExternalIDs: b.labels(VPCKey(name))}
 	router.Options = map[string]string{"mac_binding_age_threshold": learnedMACSeconds}
 	if !spec.DistributedRouting {
 		router.Options["chassis"] = spec.Chassis
 	}
-	b.row(router)
+	b.addRow(router)
 	if hasIPv6(spec.CIDRs) {
 		b.linkLocalPolicy(name)
 	}
-	for _, list := range []string{model.ACLDefaultAllow, model.ACLDefaultDeny} {
-		home := b.ids(aclKey(name, list))
-		if list == model.ACLDefaultDeny {
-			home[KeyVPCSpec] = ids[KeySpec]
-			b.brought(home)
-		}
-		b.listRows(name, list, home, model.BuiltinACL(list))
+	for _, acl := range []string{model.ACLDefaultAllow, model.ACLDefaultDeny} {
+		b.addACL(acl, model.BuiltinACL(acl))
 	}
-	return nil
 }
 
 // linkLocalPolicy keeps the router from forwarding packets with a link-local
@@ -53,14 +40,14 @@ func (b *builder) linkLocalPolicy(vpc string) {
 // addPolicy adds a policy to the VPC's router.
 func (b *builder) addPolicy(vpc, key string, priority int, action string, m match.Expr) {
 	policy := &nbdb.LogicalRouterPolicy{
-		UUID:        b.uuid(nbdb.TableLogicalRouterPolicy, key),
+		UUID:        b.rowUUID(nbdb.LogicalRouterPolicyTable, key),
 		Priority:    priority,
 		Match:       match.Render(m),
 		Action:      action,
-		ExternalIDs: b.ids(key),
+		ExternalIDs: b.labels(key),
 	}
-	b.row(policy)
-	b.edge(nbdb.TableLogicalRouter, RouterUUID(b.Owner, vpc), "policies", policy.UUID)
+	b.addRow(policy)
+	b.addEdge(nbdb.LogicalRouterTable, RouterUUID(b.owner, vpc), "policies", policy.UUID)
 }
 
 func hasIPv6(prefixes []netip.Prefix) bool {

@@ -1,7 +1,7 @@
 // Command demo shows the whole way of a spec: it starts an OVN with three
 // hypervisors in network namespaces, applies the three-tier example with
 // bin/ovn-vpc, plugs a guest for every attachment, and plays the scenes of
-// lab/scene. It needs root, and removes all it made. With -compose it plays on
+// internal/lab/scene. It needs root, and removes all it made. With -compose it plays on
 // the containers that docker-compose.yml has brought up, where the guests
 // stay.
 package main

@@ -21,6 +21,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
@@ -179,8 +180,9 @@ func pause(ctx context.Context, d time.Duration) error {
 // watch is what the agent has open while it watches.
 type watch struct {
 	*Agent
-	ovs, sb  *nbdb.Client
-	requests *nbdb.Requests
+	ovs      ovs.OpenVSwitch
+	sb       ovs.Southbound
+	requests *ovs.Requests
 	kernel   kernel
 	bridge   string
 	chassis  string
@@ -194,17 +196,17 @@ func (a *Agent) begin(ctx context.Context) (*watch, error) {
 	ctx, cancel := context.WithTimeout(ctx, a.o.Timeout)
 	defer cancel()
 	if a.ovs == nil {
-		ovs, err := nbdb.Dial(ctx, nbdb.Options{Remotes: a.o.OVS, Database: nbdb.OpenVSwitch, Logger: a.o.Log})
+		client, err := nbdb.Dial(ctx, nbdb.Options{Remotes: a.o.OVS, Database: nbdb.OpenVSwitch, Logger: a.o.Log})
 		if err != nil {
 			return nil, err
 		}
-		a.ovs = ovs
+		a.ovs = client
 	}
-	vs, err := a.ovs.ReadVSwitch(ctx)
+	s := &watch{Agent: a, ovs: ovs.OpenVSwitch{Client: a.ovs}, poke: make(chan struct{}, 1), began: a.o.Now()}
+	vs, err := s.ovs.ReadVSwitch(ctx)
 	if err != nil {
 		return nil, err
 	}
-	s := &watch{Agent: a, ovs: a.ovs, poke: make(chan struct{}, 1), began: a.o.Now()}
 	if err := s.identify(vs); err != nil {
 		return nil, err
 	}
@@ -214,7 +216,7 @@ func (a *Agent) begin(ctx context.Context) (*watch, error) {
 	if err := a.southbound(ctx, vs.ExternalIDs["ovn-remote"]); err != nil {
 		return nil, err
 	}
-	s.sb = a.sb
+	s.sb = ovs.Southbound{Client: a.sb}
 	s.requests, err = s.sb.WatchRequests(ctx, s.chassis, s.changed)
 	return s, err
 }
@@ -224,6 +226,7 @@ func (a *Agent) begin(ctx context.Context) (*watch, error) {
 func (a *Agent) southbound(ctx context.Context, controller string) error {
 	o := a.o.Southbound
 	o.Database, o.Logger = nbdb.Southbound, a.o.Log
+	o.InactivityTimeout = 30 * time.Second // A busy server must not make all agents reconnect.
 	if o.Remotes == "" {
 		o.Remotes = controller
 	}
@@ -254,7 +257,7 @@ func (a *Agent) close() {
 }
 
 // identify finds out which chassis and bridge are meant.
-func (s *watch) identify(vs *nbdb.VSwitch) error {
+func (s *watch) identify(vs *ovs.VSwitch) error {
 	or := func(values ...string) string {
 		for _, v := range values {
 			if v != "" {
@@ -293,7 +296,7 @@ func (s *watch) changed() {
 func (s *watch) pass(ctx context.Context, full bool) (time.Duration, error) {
 	limited, cancel := context.WithTimeout(ctx, s.o.Timeout)
 	defer cancel()
-	requests, err := s.requests.List(limited)
+	requests, err := s.requests.List()
 	if err != nil {
 		return 0, err
 	}
@@ -374,7 +377,7 @@ func (s *watch) start(ctx context.Context, t *task, full, busy bool) time.Durati
 
 // have are the interfaces that the agent has made, by port. There is more than
 // one of a port only where Open vSwitch's database was changed by hand.
-func (s *watch) have(vs *nbdb.VSwitch) map[string][]plugged {
+func (s *watch) have(vs *ovs.VSwitch) map[string][]plugged {
 	out := map[string][]plugged{}
 	for _, name := range slices.Sorted(maps.Keys(vs.Bridges)) {
 		for _, i := range vs.Bridges[name].Interfaces {

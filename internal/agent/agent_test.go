@@ -13,9 +13,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	_ "github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
-	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
@@ -44,8 +44,8 @@ func TestInterfaceNames(t *testing.T) {
 }
 
 func TestWanted(t *testing.T) {
-	ids := func(pairs ...string) nbdb.Request {
-		r := nbdb.Request{LogicalPort: "shop/web-1", ExternalIDs: map[string]string{translate.KeyOwner: "default",
+	ids := func(pairs ...string) ovs.Request {
+		r := ovs.Request{LogicalPort: "shop/web-1", ExternalIDs: map[string]string{translate.KeyOwner: "default",
 			translate.KeySpec: `{"metadata":{"name":"web-1","vpc":"shop"},"spec":{"tier":"web","chassis":"hv1","plug":{"type":"netns"}}}`,
 			translate.KeyNet:  `{"addresses":["10.10.1.5/24"],"gateways":["10.10.1.1"],"vpc":["10.10.0.0/16"],"mtu":1442}`}}
 		for i := 0; i < len(pairs); i += 2 {
@@ -59,7 +59,7 @@ func TestWanted(t *testing.T) {
 	require.Nil(t, wantedOf(ids(), "other", "hv1"), "another installation's")
 	require.Nil(t, wantedOf(ids(translate.KeySpec, ""), "default", "hv1"), "somebody else's port")
 	require.Nil(t, wantedOf(ids(translate.KeySpec, `{"metadata":{"name":"web-1","vpc":"shop"},"spec":{"tier":"web"}}`), "default", "hv1"))
-	for _, broken := range []nbdb.Request{
+	for _, broken := range []ovs.Request{
 		ids(translate.KeySpec, `{"metadata":{"name":"web-1","vpc":"shop"},"spec":{"fieldOfTomorrow":1}}`),
 		ids(translate.KeyNet, ""), ids(translate.KeyNet, `{"mtu":1442}`),
 	} {

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"reflect"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/translate"
@@ -58,7 +59,7 @@ type wanted struct {
 }
 
 // wantedOf is nil for a port that the agent has nothing to do with.
-func wantedOf(r nbdb.Request, owner, chassis string) *wanted {
+func wantedOf(r ovs.Request, owner, chassis string) *wanted {
 	ids := r.ExternalIDs
 	if ids[translate.KeyOwner] != owner || ids[translate.KeySpec] == "" {
 		return nil
@@ -90,13 +91,13 @@ func wantedOf(r nbdb.Request, owner, chassis string) *wanted {
 
 // plugged is an interface that the agent has made.
 type plugged struct {
-	nbdb.Interface
+	ovs.Interface
 	record record
 	bridge string
 }
 
 // pluggedOf is false for an interface of somebody else.
-func pluggedOf(i nbdb.Interface, bridge, owner string) (plugged, bool) {
+func pluggedOf(i ovs.Interface, bridge, owner string) (plugged, bool) {
 	p := plugged{Interface: i, bridge: bridge}
 	if i.ExternalIDs[translate.KeyOwner] != owner || i.ExternalIDs[idAttachment] == "" {
 		return p, false

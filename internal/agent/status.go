@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/model"
-	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
 // Status is what an agent has noted of an attachment.
@@ -34,7 +34,7 @@ const (
 
 // StatusOf reads all that the agent of an installation has noted in a
 // hypervisor's Open vSwitch, ordered by attachment, the latest first.
-func StatusOf(vs *nbdb.VSwitch, owner string) []Status {
+func StatusOf(vs *ovs.VSwitch, owner string) []Status {
 	all := []Status{}
 	for name, bridge := range vs.Bridges {
 		for _, i := range bridge.Interfaces {

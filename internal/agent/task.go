@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/model"
-	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
@@ -21,7 +21,7 @@ type task struct {
 	port   string
 	want   *wanted   // nil: nothing
 	have   []plugged // the first is the one to keep
-	vs     *nbdb.VSwitch
+	vs     *ovs.VSwitch
 }
 
 // version tells apart what is worth a new attempt at once.
@@ -174,7 +174,7 @@ func (t *task) add(ctx context.Context) (plugged, error) {
 		return plugged{}, err
 	}
 	ids[idState], ids[idSince] = statePlugging, t.now()
-	i := nbdb.NewInterface{Name: name, ExternalIDs: ids}
+	i := ovs.NewInterface{Name: name, ExternalIDs: ids}
 	if t.want.Plug.Type == model.PlugInternal {
 		i.Type, i.MAC, i.MTU = "internal", string(t.want.MAC), t.want.Net.MTU
 	}
@@ -279,7 +279,7 @@ func (t *task) opened(ctx context.Context, p plugged) error {
 		if err != nil {
 			return false, err
 		}
-		return slices.ContainsFunc(vs.Bridges[p.bridge].Interfaces, func(i nbdb.Interface) bool {
+		return slices.ContainsFunc(vs.Bridges[p.bridge].Interfaces, func(i ovs.Interface) bool {
 			return i.UUID == p.UUID && i.OFPort != 0
 		}), nil
 	})

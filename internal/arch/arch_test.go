@@ -1,4 +1,4 @@
-// Package arch_test holds the project to its plan: which room may import
+// Package arch_test holds the project to its plan: which layer may import
 // which, what stands in one place alone, and what every kind has.
 package arch_test
 
@@ -20,6 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	_ "github.com/ovn-vpc/ovn-vpc/internal/testflag"
+	"github.com/ovn-vpc/ovn-vpc/model"
 )
 
 const (
@@ -27,72 +28,33 @@ const (
 	root   = "../.."
 )
 
-// rooms lists for each folder of Go code the rooms that it may import, itself
-// not named. Tests are free.
-func rooms() map[string][]string {
-	return map[string][]string{
-		"model":             {"traffic"},
-		"ipam":              {"model"},
-		"nbdb":              {"internal/tlsfiles"},
-		"translate/match":   {},
-		"translate":         {"model", "nbdb", "translate/match"},
-		"engine":            {"model", "ipam", "nbdb", "translate", "translate/match", "trace", "traffic", "reach", "lint"},
-		"trace":             {"model", "nbdb", "translate/match"},
-		"traffic":           {},
-		"reach":             {"model", "traffic"},
-		"lint":              {"model", "ipam", "traffic", "reach"},
-		"server":            {"engine", "trace", "model", "traffic", "reach"},
-		"lab":               {},
-		"lab/labtest":       {"lab"},
-		"lab/scene":         {"lab", "model"},
-		"agent":             {"model", "nbdb", "translate"},
-		"client":            {"engine", "model", "reach", "internal/tlsfiles"},
-		"cmd/ovn-vpc":       {"engine", "server", "client", "trace", "lab", "model", "nbdb", "agent", "traffic", "reach", "lint", "internal/tlsfiles"},
-		"internal/tlsfiles": {},
-		"internal/testflag": {},
-		"internal/golden":   {"internal/testflag"},
-		"internal/arch":     {},
-		"hack":              {"lab", "lab/scene"},
-		"hack/bench":        {"lab", "client", "engine", "model", "nbdb"},
-		"test":              {},
-		"test/program":      {},
-		"test/mirror":       {"client", "engine", "model"},
-		"test/audit":        {"model", "nbdb", "translate"},
-		"test/faults":       {"test/audit"},
-		"examples":          {},
+// layers lists the directories from the bottom up. Code other than tests imports
+// only from its own directory and from earlier ones.
+func layers() []string {
+	return []string{
+		"internal/tlsfiles", "internal/testflag", "internal/golden", "internal/ipam", "model", "nbdb/txn", "server/api", "server/client",
+		"nbdb", "internal/ovs", "translate/match", "translate", "internal/agent",
+		"internal/store", "internal/history", "internal/plan", "internal/drift", "internal/analysis", "internal/engine",
+		"server", "internal/lab", "internal/cli", "cmd", "examples", "test", "hack", "internal/arch",
 	}
 }
 
-// libraries lists the rooms that may use a library which stands for
-// something: the connection, the command line, the network.
+// libraries lists the layers that may use a library.
 func libraries() map[string][]string {
 	return map[string][]string{
-		"github.com/ovn-kubernetes/libovsdb": {"nbdb", "hack/bench"},
-		"github.com/cenkalti/rpc2":           {"nbdb"},
-		"github.com/spf13/cobra":             {"cmd/ovn-vpc"},
+		"github.com/ovn-kubernetes/libovsdb": {"nbdb", "hack", "test"},
+		"github.com/cenkalti/rpc2":           {"nbdb", "hack", "test"},
+		"github.com/spf13/cobra":             {"internal/cli"},
 		"gopkg.in/yaml.v3":                   {"model"},
-		"github.com/vishvananda/":            {"lab", "agent"},
-		"net/http":                           {"server", "client", "cmd/ovn-vpc", "hack/bench", "test/program"},
+		"github.com/vishvananda/":            {"internal/lab", "internal/agent"},
+		"net/http":                           {"server", "server/client", "internal/cli", "hack", "test"},
 		"github.com/danielgtaylor/huma":      {"server"},
 		"github.com/urfave/negroni":          {"server"},
-		"github.com/insomniacslk/dhcp":       {"agent"},
-		"os/exec":                            {"lab", "lab/scene", "trace", "hack", "hack/bench", "agent", "test/program"},
-		"testing":                            {"lab/labtest", "test/program", "test/faults", "internal/golden", "internal/testflag"},
-		"github.com/stretchr/testify":        {"lab/labtest", "test/program", "test/faults", "internal/golden"},
-	}
-}
-
-// borrowed lists what a room may use of another one where that is not all:
-// value types, and rows without the database around them.
-func borrowed() map[[2]string][]string {
-	return map[[2]string][]string{
-		{"ipam", "model"}: {"MAC", "AddrRange"},
-		{"translate", "nbdb"}: {
-			"UUID", "Row", "Fragment", "Edge", "Entry", "KeyPrefix", "LogicalSwitch", "LogicalSwitchPort", "LogicalRouter",
-			"LogicalRouterPort", "LogicalRouterPolicy", "ACL", "PortGroup", "DHCPOptions", "TableNBGlobal", "TableLogicalSwitch",
-			"TableLogicalSwitchPort", "TableLogicalRouter", "TableLogicalRouterPort", "TableLogicalRouterPolicy", "TableACL",
-			"TablePortGroup", "TableDHCPOptions",
-		},
+		"github.com/prometheus/":             {"server", "internal/agent", "internal/cli"},
+		"github.com/insomniacslk/dhcp":       {"internal/agent"},
+		"os/exec":                            {"internal/lab", "internal/analysis", "internal/agent", "hack", "test"},
+		"testing":                            {"internal/lab", "internal/golden", "internal/testflag", "test"},
+		"github.com/stretchr/testify":        {"internal/lab", "internal/golden", "test"},
 	}
 }
 
@@ -119,13 +81,12 @@ func dependencies(t *testing.T) []listed {
 	}
 }
 
-// roomOf is the room that a package of the module belongs to: the longest
-// that it lies in.
-func roomOf(path string) string {
+// layerOf returns the innermost layer that contains a package.
+func layerOf(path string) string {
 	found := ""
-	for room := range rooms() {
-		if (path == room || strings.HasPrefix(path, room+"/")) && len(room) > len(found) {
-			found = room
+	for _, layer := range layers() {
+		if (path == layer || strings.HasPrefix(path, layer+"/")) && len(layer) > len(found) {
+			found = layer
 		}
 	}
 	return found
@@ -139,16 +100,16 @@ func TestImportsRunOneWay(t *testing.T) {
 			continue
 		}
 		seen++
-		room := roomOf(path)
-		require.NotEmptyf(t, room, "%s lies in no room: give it one in rooms, with what it may import", path)
+		layer := layerOf(path)
+		require.NotEmptyf(t, layer, "%s is missing from layers", path)
 		for _, imported := range p.Imports {
 			if other, ours := strings.CutPrefix(imported, module); ours {
-				require.Truef(t, roomOf(other) == room || slices.Contains(rooms()[room], roomOf(other)), "%s may not import %s", path, other)
+				require.LessOrEqualf(t, slices.Index(layers(), layerOf(other)), slices.Index(layers(), layer), "%s may not import %s", path, other)
 				continue
 			}
 			for library, users := range libraries() {
 				if strings.HasPrefix(imported, library) {
-					require.Containsf(t, users, room, "%s may not import %s", path, imported)
+					require.Containsf(t, users, layer, "%s may not import %s", path, imported)
 				}
 			}
 		}
@@ -159,7 +120,7 @@ func TestImportsRunOneWay(t *testing.T) {
 // source is one Go file.
 type source struct {
 	path  string // from the module's root
-	room  string
+	layer string
 	test  bool
 	fset  *token.FileSet
 	file  *ast.File
@@ -186,39 +147,20 @@ func sources(t *testing.T) []source {
 		if err != nil {
 			return err
 		}
+		if ast.IsGenerated(file) {
+			return nil
+		}
 		name, err := filepath.Rel(root, path)
 		if err != nil {
 			return err
 		}
-		all = append(all, source{path: name, room: roomOf(filepath.ToSlash(filepath.Dir(name))), test: strings.HasSuffix(path, "_test.go"),
+		all = append(all, source{path: name, layer: layerOf(filepath.ToSlash(filepath.Dir(name))), test: strings.HasSuffix(path, "_test.go"),
 			fset: fset, file: file, lines: fset.File(file.Pos()).LineCount()})
 		return nil
 	})
 	require.NoError(t, err)
 	require.Greater(t, len(all), 100)
 	return all
-}
-
-func TestBorrowedNames(t *testing.T) {
-	used := map[[2]string]bool{}
-	for _, s := range sources(t) {
-		for _, imported := range s.file.Imports {
-			other, ours := strings.CutPrefix(strings.Trim(imported.Path.Value, `"`), module)
-			pair := [2]string{s.room, other}
-			names, limited := borrowed()[pair]
-			if s.test || !ours || !limited {
-				continue
-			}
-			used[pair] = true
-			require.Nilf(t, imported.Name, "%s renames %s", s.path, other)
-			inspect(s, func(n *ast.SelectorExpr) {
-				if of, ok := n.X.(*ast.Ident); ok && of.Name == filepath.Base(other) {
-					require.Containsf(t, names, n.Sel.Name, "%s: %s.%s", s.at(n), of.Name, n.Sel.Name)
-				}
-			})
-		}
-	}
-	require.Len(t, used, len(borrowed()))
 }
 
 func inspect[N ast.Node](s source, visit func(N)) {
@@ -230,27 +172,18 @@ func inspect[N ast.Node](s source, visit func(N)) {
 	})
 }
 
-// One call of transact, asked for in one place: what is written goes one way, with
-// its preconditions.
-func TestTransactIsCalledOnce(t *testing.T) {
-	var calls, asked []string
-	for _, s := range sources(t) {
-		if s.test || strings.HasPrefix(s.room, "hack/") {
-			continue
+// The VPC is exempt, because it is the scope of transactions and history.
+func TestCoreNamesNoKind(t *testing.T) {
+	core := []string{"internal/store", "internal/history", "internal/plan", "internal/drift", "internal/engine"}
+	var forbidden []string
+	for _, kind := range model.Kinds() {
+		if forbidden = append(forbidden, string(kind)+"Spec"); kind != model.KindVPC {
+			forbidden = append(forbidden, "Kind"+string(kind))
 		}
-		inspect(s, func(call *ast.CallExpr) {
-			if f, ok := call.Fun.(*ast.SelectorExpr); ok && f.Sel.Name == "Transact" {
-				require.Equal(t, "nbdb", s.room, s.at(call))
-				asked = append(asked, s.at(call))
-			}
-			for _, arg := range call.Args {
-				if text, ok := arg.(*ast.BasicLit); ok && text.Value == `"transact"` {
-					require.Equal(t, "nbdb", s.room, s.at(call))
-					calls = append(calls, s.at(call))
-				}
-			}
-		})
 	}
-	require.Len(t, asked, 1, "%v", asked)
-	require.Len(t, calls, 1, "%v", calls)
+	for _, s := range sources(t) {
+		if !s.test && slices.Contains(core, s.layer) {
+			inspect(s, func(n *ast.SelectorExpr) { require.NotContains(t, forbidden, n.Sel.Name, s.at(n)) })
+		}
+	}
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // TestKindsAreComplete fails when a kind lacks one of what each must have: a
-// good and a bad golden of its documents, a golden of its rows, an example,
+// good and a bad golden of its documents, an example,
 // and a word on each of its fields.
 func TestKindsAreComplete(t *testing.T) {
 	shown := examples(t)
@@ -24,8 +24,6 @@ func TestKindsAreComplete(t *testing.T) {
 			require.Contains(t, "\n"+want, "\n"+string(kind)+" {", "the good golden has none")
 			want = golden(t, "model/testdata/"+name+"-bad.txtar", "want")
 			require.Contains(t, want, ": error: "+string(kind)+" ", "the bad golden has no fault of one")
-			rows := golden(t, "translate/testdata/"+name+".txtar", "rows")
-			require.Contains(t, rows, `"metadata":{`, "no spec is stored")
 			require.NotEmpty(t, shown[kind], "no folder below examples/ has one")
 			docs := model.FieldDocs(kind)
 			require.NotEmpty(t, docs)

@@ -41,7 +41,7 @@ func TestMatchTextIsWrittenInOnePlace(t *testing.T) {
 				return
 			}
 			found++
-			require.Equal(t, "translate/match", s.room, "%s: %q looks like a match", s.at(literal), text)
+			require.Equal(t, "translate/match", s.layer, "%s: %q looks like a match", s.at(literal), text)
 		})
 	}
 	require.Positive(t, found, "not even translate/match has a match")
@@ -50,7 +50,7 @@ func TestMatchTextIsWrittenInOnePlace(t *testing.T) {
 // A test that lacks a prerequisite must fail, or it might never run anywhere.
 func TestOnlyLongTestsAreSkipped(t *testing.T) {
 	for _, s := range sources(t) {
-		if s.room == "internal/testflag" {
+		if s.layer == "internal/testflag" {
 			continue
 		}
 		inspect(s, func(call *ast.CallExpr) {
@@ -63,7 +63,7 @@ func TestOnlyLongTestsAreSkipped(t *testing.T) {
 
 func TestNoInitAndNoMutableGlobals(t *testing.T) {
 	for _, s := range sources(t) {
-		if s.test || s.room == "internal/testflag" {
+		if s.test || s.layer == "internal/testflag" {
 			continue
 		}
 		for _, d := range s.file.Decls {

@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 func (a *app) aclCommand() *cobra.Command {
@@ -36,9 +36,9 @@ unless --override-expectations is given: both as of apply.`,
 		}
 		defer done()
 		if o.confirm {
-			return a.showResult(b.ReplaceACLConfirmed(ctx, args[0], args[1], args[2], o.named, engine.Wait(*wait)))
+			return a.showResult(b.ReplaceACLConfirmed(ctx, args[0], args[1], args[2], o.named, api.Wait(*wait)))
 		}
-		return a.showResult(b.ReplaceACL(ctx, args[0], args[1], args[2], engine.Wait(*wait)))
+		return a.showResult(b.ReplaceACL(ctx, args[0], args[1], args[2], api.Wait(*wait)))
 	})
 	return a.group("acl", "Work with access lists", replace)
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/agent"
+	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
@@ -25,15 +26,15 @@ func (a *app) agentStatus() *cobra.Command {
   ovn-vpc agent status -o json`,
 		Args: a.noArgs(),
 	}
-	ovs := ovsFlag(cmd)
+	remote := ovsFlag(cmd)
 	a.outputFlag(cmd, outputTable, outputJSON, outputYAML)
 	cmd.RunE = a.action(func(ctx context.Context, _ *cobra.Command, _ []string) error {
-		c, err := nbdb.Dial(ctx, nbdb.Options{Remotes: *ovs, Database: nbdb.OpenVSwitch, Logger: a.logger()})
+		c, err := nbdb.Dial(ctx, nbdb.Options{Remotes: *remote, Database: nbdb.OpenVSwitch, Logger: a.logger()})
 		if err != nil {
 			return err
 		}
 		defer c.Close()
-		vs, err := c.ReadVSwitch(ctx)
+		vs, err := ovs.OpenVSwitch{Client: c}.ReadVSwitch(ctx)
 		if err != nil {
 			return err
 		}
@@ -43,9 +44,9 @@ func (a *app) agentStatus() *cobra.Command {
 }
 
 func ovsFlag(cmd *cobra.Command) *string {
-	ovs := cmd.Flags().String("ovs", defaultOVS, "the hypervisor's Open vSwitch database")
+	remote := cmd.Flags().String("ovs", defaultOVS, "the hypervisor's Open vSwitch database")
 	complete(cmd, "ovs", cobra.NoFileCompletions)
-	return ovs
+	return remote
 }
 
 // showStatus prints in the format of -o.

@@ -9,7 +9,6 @@ import (
 	"io"
 	"log/slog"
 	"os"
-	"runtime/debug"
 	"slices"
 	"strings"
 	"time"
@@ -33,8 +32,7 @@ type app struct {
 	output  string            // -o of the command that runs
 	help    string            // the command that runs, for a hint at its help
 	started bool              // the command line was understood
-	early   *ahead            // a connection that nobody has taken yet
-	left    model.Diagnostics // tell what was left out since what is stored of it is damaged
+	left    model.Diagnostics // the corrupt records that were skipped
 }
 
 const (
@@ -56,7 +54,7 @@ func isTerminal(w io.Writer) bool {
 	return ok && term.IsTerminal(int(f.Fd()))
 }
 
-const rootLong = `ovn-vpc turns specs of VPCs, tiers, access lists and attachments into rows of
+const rootLong = `ovn-vpc turns specs of VPCs and their resources into rows of
 OVN's northbound database: all changes of a VPC in one guarded transaction.
 
 Specs are YAML or JSON documents. The database is the only store: get and
@@ -127,22 +125,9 @@ func (a *app) action(do func(ctx context.Context, cmd *cobra.Command, args []str
 		if err := cmp.Or(a.flags.check(), checkEmpty(cmd)); err != nil {
 			return err
 		}
-		a.collectSeldom()
 		ctx, cancel := context.WithTimeout(cmd.Context(), a.flags.timeout)
 		defer cancel()
 		return do(ctx, cmd, args)
-	}
-}
-
-// collectSeldom lets a command that is soon over leave its garbage alone until it
-// has much memory, unless the environment says how much (Go's package runtime).
-func (a *app) collectSeldom() {
-	const never, limit = -1, 2 << 30
-	if a.getenv("GOGC") == "" {
-		debug.SetGCPercent(never)
-	}
-	if a.getenv("GOMEMLIMIT") == "" {
-		debug.SetMemoryLimit(limit)
 	}
 }
 

@@ -7,8 +7,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 const applyLong = `Bring the database to what specs say: one transaction per VPC, all or nothing.
@@ -26,10 +27,9 @@ A change after which an expectation of the VPC holds no more is refused (exit 3)
 and so is a new expectation that doesn't hold. --override-expectations lets it
 pass, and notes with the VPC who did so, when, and with which expectations.
 
-A change that would overwrite a row of ours whose stored spec is damaged is refused
-(exit 1), and the row named: nothing of that VPC is written, other VPCs of the input
-go on. --repair overwrites the row; "ovn-vpc drift --repair" restores what has a
-second copy.
+A corrupt record blocks changes to its resource and to the structure of its VPC
+(exit 1). The other VPCs of the input are still applied. --repair replaces the
+record with the spec from the input.
 
 With --confirm-within, what changes of the structure of VPCs (all but attachments)
 is taken back unless "ovn-vpc confirm" comes within that time. The command waits
@@ -53,7 +53,7 @@ func (a *app) applyCommand() *cobra.Command {
 	paths := fileFlag(cmd)
 	prune := cmd.Flags().Bool("prune", false, "also remove what an earlier apply brought into the VPCs of the input and the input lacks")
 	file := cmd.Flags().String("plan", "", "carry out a plan kept by plan --out")
-	a.repairFlag(cmd, "overwrite rows whose stored spec is damaged")
+	a.repairFlag(cmd, "overwrite corrupt records")
 	opens := a.gateFlags(cmd)
 	cmd.Flags().Var((*confirmTime)(&a.flags.within), "confirm-within", "take the change back unless it is confirmed within this time, such as 60s (default: it stays)")
 	complete(cmd, "confirm-within", cobra.NoFileCompletions)
@@ -73,9 +73,9 @@ func (a *app) applyCommand() *cobra.Command {
 		case *file != "" && a.flags.override:
 			return usagef("--plan and --override-expectations exclude each other: apply the files with -f")
 		case *file != "":
-			return a.applyPlan(ctx, *file, o, engine.Wait(*wait))
+			return a.applyPlan(ctx, *file, o, api.Wait(*wait))
 		}
-		return a.apply(ctx, cmd.Context(), *paths, *prune, o, engine.Wait(*wait))
+		return a.apply(ctx, cmd.Context(), *paths, *prune, o, api.Wait(*wait))
 	})
 	return cmd
 }
@@ -83,7 +83,7 @@ func (a *app) applyCommand() *cobra.Command {
 // openings are what an apply may open.
 type openings struct {
 	confirm bool // or else anything
-	named   []reach.Opening
+	named   []api.Opening
 }
 
 // openingFlags gives a command the flags about what it may open; read reads them.
@@ -108,7 +108,7 @@ func newOpenings(confirm bool, allowed []string) (openings, error) {
 		return o, usagef("--allow-open is for --confirm-opens")
 	}
 	for _, text := range allowed {
-		named, err := reach.ParseOpening(text)
+		named, err := api.ParseOpening(text)
 		if err != nil {
 			return o, usagef("--allow-open: %w", err)
 		}
@@ -125,26 +125,20 @@ func (a *app) gateFlags(cmd *cobra.Command) (read func() (openings, error)) {
 
 // apply applies files. unbounded is the context of what goes on when it is done:
 // waiting for a confirmation.
-func (a *app) apply(ctx, unbounded context.Context, paths []string, prune bool, o openings, wait engine.Wait) error {
-	inputs, found, err := a.inputs(paths)
-	if err != nil {
-		return err
-	}
-	over, drop := a.lookAhead(ctx, inputs)
-	defer drop()
-	set, found, err := parse(over, inputs, found, a.online(ctx))
+func (a *app) apply(ctx, unbounded context.Context, paths []string, prune bool, o openings, wait api.Wait) error {
+	set, found, err := a.load(paths, a.online(ctx))
 	if err != nil {
 		return err
 	}
 	if len(set.Resources) == 0 {
-		return a.showResult(&engine.Result{VPCs: []engine.VPCResult{}, Diagnostics: found}, nil)
+		return a.showResult(&api.Result{VPCs: []api.VPCResult{}, Diagnostics: found}, nil)
 	}
 	b, done, err := a.connect(ctx, true)
 	if err != nil {
 		return err
 	}
 	defer done()
-	var result *engine.Result
+	var result *api.Result
 	if o.confirm {
 		result, err = b.ApplyConfirmed(ctx, set, prune, o.named, wait)
 	} else {
@@ -165,10 +159,14 @@ func (a *app) apply(ctx, unbounded context.Context, paths []string, prune bool, 
 	return cmp.Or(back, err)
 }
 
-func (a *app) applyPlan(ctx context.Context, path string, o openings, wait engine.Wait) error {
+func (a *app) applyPlan(ctx context.Context, path string, o openings, wait api.Wait) error {
 	p, err := readPlan(path)
 	if err == nil && o.confirm {
-		err = p.Confirm(o.named)
+		var found model.Diagnostics
+		for _, part := range p.VPCs {
+			found = append(found, analysis.CheckOpenings(part, nil, o.named)...)
+		}
+		err = api.Invalid(found)
 	}
 	if err != nil {
 		return err

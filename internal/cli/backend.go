@@ -7,37 +7,37 @@ import (
 	"log/slog"
 	"slices"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/server/client"
 )
 
 // backend is what commands work with: an engine on the databases, or a client
 // of a server that has one.
 type backend interface {
-	Get(ctx context.Context, f engine.Filter) ([]engine.Object, error)
-	Names(ctx context.Context, kind model.Kind, vpc string) ([]string, error)
+	Get(ctx context.Context, f api.Filter) ([]api.Object, error)
 	Export(ctx context.Context, vpc string) ([]*model.Resource, error)
 	Faults(ctx context.Context, set *model.Set) (model.Diagnostics, error)
-	Plan(ctx context.Context, set *model.Set, prune bool) (*engine.Plan, error)
-	Apply(ctx context.Context, set *model.Set, prune bool, wait engine.Wait) (*engine.Result, error)
-	ApplyConfirmed(ctx context.Context, set *model.Set, prune bool, named []reach.Opening, wait engine.Wait) (*engine.Result, error)
-	ApplyPlan(ctx context.Context, p *engine.Plan, wait engine.Wait) (*engine.Result, error)
-	Delete(ctx context.Context, ids []model.ID, cascade bool, wait engine.Wait) (*engine.Result, error)
-	ReplaceACL(ctx context.Context, vpc, tier, acl string, wait engine.Wait) (*engine.Result, error)
-	ReplaceACLConfirmed(ctx context.Context, vpc, tier, acl string, named []reach.Opening, wait engine.Wait) (*engine.Result, error)
-	History(ctx context.Context, vpc string) (*engine.History, error)
+	Plan(ctx context.Context, set *model.Set, prune bool) (*api.Plan, error)
+	Apply(ctx context.Context, set *model.Set, prune bool, wait api.Wait) (*api.Result, error)
+	ApplyConfirmed(ctx context.Context, set *model.Set, prune bool, named []api.Opening, wait api.Wait) (*api.Result, error)
+	ApplyPlan(ctx context.Context, p *api.Plan, wait api.Wait) (*api.Result, error)
+	Delete(ctx context.Context, ids []model.ID, cascade bool, wait api.Wait) (*api.Result, error)
+	ReplaceACL(ctx context.Context, vpc, tier, acl string, wait api.Wait) (*api.Result, error)
+	ReplaceACLConfirmed(ctx context.Context, vpc, tier, acl string, named []api.Opening, wait api.Wait) (*api.Result, error)
+	History(ctx context.Context, vpc string) (*api.History, error)
 	HistoryState(ctx context.Context, vpc string, number int) ([]*model.Resource, error)
-	PlanRollback(ctx context.Context, vpc string, o engine.RollbackOptions) (*engine.Plan, error)
-	Rollback(ctx context.Context, vpc string, o engine.RollbackOptions, wait engine.Wait) (*engine.Result, error)
-	Confirm(ctx context.Context, vpc string) (*engine.Unconfirmed, error)
-	Reach(ctx context.Context, set *model.Set, o engine.ReachOptions) (*engine.ReachReport, error)
-	Verify(ctx context.Context, set *model.Set, vpc string) (*engine.VerifyReport, error)
-	Drift(ctx context.Context, vpc string, repair bool, wait engine.Wait) (*engine.DriftReport, error)
-	Trace(ctx context.Context, q engine.TraceQuery) (*engine.TraceReport, error)
-	Explain(ctx context.Context, text string, set *model.Set) ([]engine.Explanation, error)
+	PlanRollback(ctx context.Context, vpc string, o api.RollbackOptions) (*api.Plan, error)
+	Rollback(ctx context.Context, vpc string, o api.RollbackOptions, wait api.Wait) (*api.Result, error)
+	Confirm(ctx context.Context, vpc string) (*api.Unconfirmed, error)
+	Reach(ctx context.Context, set *model.Set, o api.ReachOptions) (*api.ReachReport, error)
+	Verify(ctx context.Context, set *model.Set, vpc string) (*api.VerifyReport, error)
+	Drift(ctx context.Context, vpc string, repair bool, wait api.Wait) (*api.DriftReport, error)
+	Trace(ctx context.Context, q api.TraceQuery) (*api.TraceReport, error)
+	Explain(ctx context.Context, text string, set *model.Set) ([]api.Explanation, error)
 }
 
 // connect is the way to the databases: through a server where one is named. A
@@ -51,7 +51,11 @@ func (a *app) connect(ctx context.Context, southbound bool) (b backend, close fu
 		}
 		return c, c.Close, nil
 	}
-	return a.engine(ctx, southbound)
+	e, close, err := a.engine(ctx, southbound)
+	if err != nil {
+		return nil, nil, err
+	}
+	return newLocalBackend(e), close, nil
 }
 
 // connectOr is connect for a question about an input: without a server, and where
@@ -67,7 +71,7 @@ func (a *app) connectOr(ctx context.Context, input, southbound bool) (b backend,
 		return b, close, nil
 	}
 	a.logger().Info("no database answers: the input is taken for all there is", "error", err)
-	return engine.New(engine.Nowhere{}, a.flags.owner, a.flags.manager), func() {}, nil
+	return newLocalBackend(engine.New(engine.EmptyDatabase{}, a.flags.owner, a.flags.manager)), func() {}, nil
 }
 
 // server is the URL of the server to work through, "" for none. A flag is
@@ -111,18 +115,17 @@ func (a *app) southbound() string {
 func (a *app) engine(ctx context.Context, southbound bool) (e *engine.Engine, close func(), err error) {
 	log := a.logger()
 	options := a.northbound(log)
-	nb, store, err := a.dial(ctx, options)
+	nb, err := nbdb.Dial(ctx, options)
 	if err != nil && !a.named() {
 		err = fmt.Errorf("%w (name the database by --nb or $OVN_NB_DB, or a server by --server)", err)
 	}
 	if err != nil {
 		return nil, nil, err
 	}
-	e = engine.New(store, a.flags.owner, a.flags.manager)
+	e = engine.New(nb, a.flags.owner, a.flags.manager)
 	e.Log, e.Progress, e.OverrideExpectations = log, a.progress(), a.flags.override
-	e.LeftOut = func(_ string, d model.Diagnostic) { a.leaveOut(d) }
-	e.ConfirmWithin, e.RepairDamaged = a.flags.within, a.flags.repair
-	e.SchemaVersion = func() string { return nb.Schema().Version() }
+	e.Skipped = func(_ string, d model.Diagnostic) { a.leaveOut(d) }
+	e.ConfirmWithin, e.Repair = a.flags.within, a.flags.repair
 	close = nb.Close
 	options.Remotes, options.Database = a.southbound(), nbdb.Southbound
 	if !southbound || options.Remotes == "" {
@@ -135,6 +138,6 @@ func (a *app) engine(ctx context.Context, southbound bool) (e *engine.Engine, cl
 		fmt.Fprintf(a.stderr, "warning: going on without the southbound database: %s\n", a.message(err))
 		return e, close, nil
 	}
-	e.SB = sb
+	e.SB = ovs.Southbound{Client: sb}
 	return e, func() { nb.Close(); sb.Close() }, nil
 }

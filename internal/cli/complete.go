@@ -2,12 +2,15 @@ package cli
 
 import (
 	"context"
+	"io"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // completionPatience is how long a shell waits for names from the database.
@@ -27,11 +30,17 @@ func (a *app) names(cmd *cobra.Command, kind model.Kind, vpc string) []string {
 		return nil
 	}
 	defer done()
-	names, err := b.Names(ctx, kind, vpc)
+	a.stderr = io.Discard
+	objects, err := b.Get(ctx, api.Filter{Kind: kind, VPC: vpc})
 	if err != nil {
 		return nil
 	}
-	return names
+	var names []string
+	for _, o := range objects {
+		names = append(names, o.Resource.Metadata.Name)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 func (a *app) completeVPCs(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {

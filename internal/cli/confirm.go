@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // confirmPause is how often a waiting command looks whether it is confirmed.
@@ -31,8 +31,8 @@ func (t *confirmTime) String() string {
 
 func (t *confirmTime) Set(text string) error {
 	d, err := time.ParseDuration(text)
-	if err != nil || d < engine.MinConfirm || d > engine.MaxConfirm || d%time.Second != 0 {
-		return fmt.Errorf("give whole seconds, from %s to %s", engine.MinConfirm, engine.MaxConfirm)
+	if err != nil || d < api.MinConfirm || d > api.MaxConfirm || d%time.Second != 0 {
+		return fmt.Errorf("give whole seconds, from %s to %s", api.MinConfirm, api.MaxConfirm)
 	}
 	*t = confirmTime(d)
 	return nil
@@ -75,7 +75,7 @@ func (a *app) completeVPC(cmd *cobra.Command, args []string, typed string) ([]st
 }
 
 // unconfirmed are the changes of a result that have to be confirmed.
-func unconfirmed(r *engine.Result) []engine.Unconfirmed {
+func unconfirmed(r *api.Result) []api.Unconfirmed {
 	if r == nil {
 		return nil
 	}
@@ -84,7 +84,7 @@ func unconfirmed(r *engine.Result) []engine.Unconfirmed {
 
 // awaitConfirmation waits until changes are confirmed, and takes them back when
 // their time is over or ctx ends. What was taken back is an error.
-func (a *app) awaitConfirmation(ctx context.Context, b backend, waiting []engine.Unconfirmed) error {
+func (a *app) awaitConfirmation(ctx context.Context, b backend, waiting []api.Unconfirmed) error {
 	if len(waiting) == 0 {
 		fmt.Fprintln(a.stderr, "Nothing waits for a confirmation: no VPC's structure has changed.")
 		return nil
@@ -106,7 +106,7 @@ func (a *app) awaitConfirmation(ctx context.Context, b backend, waiting []engine
 }
 
 // awaitOne waits for one confirmation until ctx ends.
-func (a *app) awaitOne(ctx context.Context, b backend, u engine.Unconfirmed) error {
+func (a *app) awaitOne(ctx context.Context, b backend, u api.Unconfirmed) error {
 	ticker := time.NewTicker(confirmPause)
 	defer ticker.Stop()
 	for ctx.Err() == nil {
@@ -120,7 +120,7 @@ func (a *app) awaitOne(ctx context.Context, b backend, u engine.Unconfirmed) err
 	}
 	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), a.flags.timeout)
 	defer cancel()
-	_, err := b.Rollback(last, u.VPC, engine.RollbackOptions{Unconfirmed: u.Number}, engine.WaitNone)
+	_, err := b.Rollback(last, u.VPC, api.RollbackOptions{Unconfirmed: u.Number}, api.WaitNone)
 	if err == nil {
 		return takenBack(u)
 	}
@@ -133,9 +133,9 @@ func (a *app) awaitOne(ctx context.Context, b backend, u engine.Unconfirmed) err
 
 // settled tells whether a change waits no more, and with an error that it was
 // taken back. Where that can't be read it counts as waiting.
-func (a *app) settled(ctx context.Context, b backend, u engine.Unconfirmed) (bool, error) {
+func (a *app) settled(ctx context.Context, b backend, u api.Unconfirmed) (bool, error) {
 	h, err := b.History(ctx, u.VPC)
-	var missing *engine.NotFoundError
+	var missing *api.NotFoundError
 	switch {
 	case errors.As(err, &missing):
 		return true, takenBack(u) // with the VPC, which was new
@@ -144,13 +144,13 @@ func (a *app) settled(ctx context.Context, b backend, u engine.Unconfirmed) (boo
 		return false, nil
 	case h.Unconfirmed != nil && h.Unconfirmed.ID == u.ID:
 		return false, nil
-	case h.TakenBack(&u):
+	case h.RolledBack(&u):
 		return true, takenBack(u)
 	}
 	fmt.Fprintf(a.stderr, "VPC %s: the change %d is confirmed.\n", u.VPC, u.Number)
 	return true, nil
 }
 
-func takenBack(u engine.Unconfirmed) error {
+func takenBack(u api.Unconfirmed) error {
 	return fmt.Errorf("VPC %s: the change %d was not confirmed and is taken back", u.VPC, u.Number)
 }

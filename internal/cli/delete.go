@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 func (a *app) deleteCommand() *cobra.Command {
@@ -21,10 +21,9 @@ A deletion after which an expectation of the VPC holds no more, and that doesn't
 take it along, is refused (exit 3), unless --override-expectations is given.
 
 A NAME that is not there is a failure; of files, what is not there is passed
-over with a warning. What somebody has deleted by hand, and "ovn-vpc drift --repair"
-would bring back, is deleted by its full NAME, such as shop/web-1. So is, with
---repair, what stores a spec that can't be read and has no second copy; without, it
-is refused (exit 1), and the row named, also where it would go along with another.
+over with a warning. If a resource's record is missing, give its full NAME, such as
+shop/web-1, to delete its remaining rows. Deleting a corrupt record requires
+--repair, also with --cascade (exit 1).
 
 Thousands of attachments take longer than the default of --timeout: give more,
 such as --timeout 5m.`,
@@ -37,7 +36,7 @@ such as --timeout 5m.`,
 	vpc := a.vpcFlag(cmd, "the VPC of the resource")
 	cascade := cmd.Flags().Bool("cascade", false, "delete its users too")
 	a.overrideFlag(cmd)
-	a.repairFlag(cmd, "delete rows whose stored spec is damaged, too")
+	a.repairFlag(cmd, "also delete corrupt records")
 	wait := waitFlag(cmd)
 	a.outputFlag(cmd, outputText, outputJSON)
 	cmd.RunE = a.action(func(ctx context.Context, _ *cobra.Command, args []string) error {
@@ -47,7 +46,7 @@ such as --timeout 5m.`,
 		case len(*paths) > 0 && *vpc != "":
 			return usagef("-f and --vpc exclude each other")
 		case len(*paths) > 0:
-			return a.deleteFiles(ctx, *paths, *cascade, engine.Wait(*wait))
+			return a.deleteFiles(ctx, *paths, *cascade, api.Wait(*wait))
 		case len(args) == 0:
 			return usagef("say what to delete: KIND NAME, or -f FILE")
 		}
@@ -55,19 +54,19 @@ such as --timeout 5m.`,
 		if err != nil {
 			return err
 		}
-		return a.deleteOne(ctx, f, *cascade, engine.Wait(*wait))
+		return a.deleteOne(ctx, f, *cascade, api.Wait(*wait))
 	})
 	return cmd
 }
 
-func (a *app) deleteOne(ctx context.Context, f engine.Filter, cascade bool, wait engine.Wait) error {
+func (a *app) deleteOne(ctx context.Context, f api.Filter, cascade bool, wait api.Wait) error {
 	b, done, err := a.connect(ctx, false)
 	if err != nil {
 		return err
 	}
 	defer done()
 	id := wanted(f)
-	var missing *engine.NotFoundError
+	var missing *api.NotFoundError
 	object, _, err := one(ctx, b, f)
 	switch {
 	case err == nil:
@@ -78,7 +77,7 @@ func (a *app) deleteOne(ctx context.Context, f engine.Filter, cascade bool, wait
 	if id.Kind == model.KindACL && model.BuiltinName(id.Name) {
 		return usagef("%s is built in and can't be deleted", id)
 	}
-	// What is not there may have a second copy, or a row that can't be read.
+	// A resource that is not listed may still have rows or a corrupt record.
 	result, failed := b.Delete(ctx, []model.ID{id}, cascade, wait)
 	if err != nil && errors.As(failed, &missing) {
 		return err // which tells what there is
@@ -86,27 +85,27 @@ func (a *app) deleteOne(ctx context.Context, f engine.Filter, cascade bool, wait
 	return a.showResult(result, failed)
 }
 
-func (a *app) deleteFiles(ctx context.Context, paths []string, cascade bool, wait engine.Wait) error {
+func (a *app) deleteFiles(ctx context.Context, paths []string, cascade bool, wait api.Wait) error {
 	set, found, err := a.load(paths, offline)
 	if err != nil {
 		return err
 	}
 	if len(set.Resources) == 0 {
-		return a.showResult(&engine.Result{VPCs: []engine.VPCResult{}, Diagnostics: found}, nil)
+		return a.showResult(&api.Result{VPCs: []api.VPCResult{}, Diagnostics: found}, nil)
 	}
 	b, done, err := a.connect(ctx, false)
 	if err != nil {
 		return err
 	}
 	defer done()
-	there, err := b.Get(ctx, engine.Filter{})
+	there, err := b.Get(ctx, api.Filter{})
 	if err != nil {
 		return err
 	}
 	var ids []model.ID
 	for _, r := range set.Resources {
-		damaged := slices.ContainsFunc(a.left, func(d model.Diagnostic) bool { return d.Resource == r.ID().String() })
-		if damaged || slices.ContainsFunc(there, func(o engine.Object) bool { return o.Resource.ID() == r.ID() }) {
+		corrupt := slices.ContainsFunc(a.left, func(d model.Diagnostic) bool { return d.Resource == r.ID().String() })
+		if corrupt || slices.ContainsFunc(there, func(o api.Object) bool { return o.Resource.ID() == r.ID() }) {
 			ids = append(ids, r.ID())
 		} else {
 			found = append(found, r.Warning("metadata.name", "is not in the database", "nothing to delete"))

@@ -6,8 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 func (a *app) describeCommand() *cobra.Command {
@@ -41,7 +41,7 @@ NAME may be written VPC/NAME, which it has to where several VPCs have the name.`
 		}
 		if object.Resource.Kind == model.KindVPC {
 			// Read by itself, its status says which expectations hold.
-			alone, err := b.Get(ctx, engine.Filter{Kind: f.Kind, Name: f.Name})
+			alone, err := b.Get(ctx, api.Filter{Kind: f.Kind, Name: f.Name})
 			if err != nil {
 				return err
 			}
@@ -52,13 +52,13 @@ NAME may be written VPC/NAME, which it has to where several VPCs have the name.`
 		if a.output == outputText {
 			return a.showObject(object, all)
 		}
-		return a.printObjects([]engine.Object{*object}, f)
+		return a.printObjects([]api.Object{*object}, f)
 	})
 	return cmd
 }
 
 // named is selection for a command that needs a name.
-func named(args []string, vpc string) (engine.Filter, error) {
+func named(args []string, vpc string) (api.Filter, error) {
 	f, err := selection(args, vpc, kindsUsage())
 	if err == nil && f.Name == "" {
 		err = usagef("say which %s: give its name", args[0])

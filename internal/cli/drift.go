@@ -2,31 +2,33 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 func (a *app) driftCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "drift", Short: "Compare the rows with the specs stored in them, and repair",
-		Long: `Compare the rows of the database with the specs that are stored with them, in
-both directions: rows that are missing, that were changed, and that no spec
-explains. Rows that somebody else put on ours are noted, and never touched.
+		Use: "drift", Short: "Find and repair differences between OVN rows and stored specs",
+		Long: `Compare OVN's rows with the stored specs, and report missing, changed and leftover
+rows. Unmanaged rows that are attached to managed ones are noted and never changed.
 
-With --repair the rows are mended in one transaction; what can't be mended is a
-failure (exit 1). Where somebody else's row has the name of one that is gone, nothing
-is mended, and the error says whose it is (exit 3).`,
+--repair rebuilds the rows from the specs, in one transaction per VPC. It cannot
+restore a missing or corrupt record, and keeps rows that name no known resource.
+If findings remain, they are listed with the exit code 1. If an unmanaged row
+blocks the repair of a VPC, the error names that row (exit 3).`,
 		Example: `  ovn-vpc drift
   ovn-vpc drift --exit-code                  # 0: none, 2: drift
   ovn-vpc drift --vpc shop --repair --wait sb`,
 		Args: a.noArgs(),
 	}
 	vpc := a.vpcFlag(cmd, "only this VPC")
-	repair := cmd.Flags().Bool("repair", false, "mend the rows")
+	repair := cmd.Flags().Bool("repair", false, "rebuild the rows from the stored specs")
 	pending := cmd.Flags().Bool("exit-code", false, "exit with 2 when there is drift that is not repaired")
 	wait := waitFlag(cmd)
 	a.outputFlag(cmd, outputText, outputJSON)
@@ -36,52 +38,59 @@ is mended, and the error says whose it is (exit 3).`,
 			return err
 		}
 		defer done()
-		report, err := b.Drift(ctx, *vpc, *repair, engine.Wait(*wait))
+		report, err := b.Drift(ctx, *vpc, *repair, api.Wait(*wait))
 		if err != nil {
 			return err
 		}
-		if *vpc != "" && len(report.Faults) == 0 {
+		if *vpc != "" && len(report.Findings) == 0 {
 			if err := exists(ctx, b, model.ID{Kind: model.KindVPC, Name: *vpc}); err != nil {
 				return err
 			}
 		}
-		return a.drift(report, *repair, *pending)
+		switch unresolved := len(report.Findings) > 0 && !report.Repaired; {
+		case unresolved && *repair:
+			return a.reportIncompleteRepair(ctx, b, *vpc, report)
+		case unresolved && *pending:
+			err = errPending
+		}
+		a.showDrift(report)
+		return err
 	})
 	return cmd
 }
 
-// drift prints a report and says what it comes to.
-func (a *app) drift(report *engine.DriftReport, repair, pending bool) error {
-	if a.output != outputJSON {
-		a.showDrift(report)
+// reportIncompleteRepair prints the repaired findings apart from the remaining
+// ones. It always returns an error.
+func (a *app) reportIncompleteRepair(ctx context.Context, b backend, vpc string, before *api.DriftReport) error {
+	incomplete := errors.New("some findings cannot be repaired automatically")
+	if a.output == outputJSON {
+		a.printJSON(before)
+		a.output = "" // the report is the only object on stdout
+		return incomplete
 	}
-	faults := len(report.Faults)
-	switch {
-	case repair && faults > 0 && !report.Repaired:
-		// With -o json the object on stdout is the report, not the failure.
-		err := fmt.Errorf("not all of it could be repaired: see what drift says now, and apply the specs again")
-		if a.output == outputJSON {
-			a.printJSON(report)
-			a.output = ""
-		}
-		return err
-	case a.output == outputJSON:
-		a.printJSON(report)
+	after, err := b.Drift(ctx, vpc, false, api.WaitNone)
+	if err != nil {
+		return errors.Join(incomplete, err)
 	}
-	if pending && faults > 0 && !report.Repaired {
-		return errPending
+	remains := map[string]bool{}
+	for _, f := range after.Findings {
+		remains[fmt.Sprint(f)] = true
 	}
-	return nil
+	if repaired := slices.DeleteFunc(before.Findings, func(f api.DriftFinding) bool { return remains[fmt.Sprint(f)] }); len(repaired) > 0 {
+		a.showDrift(&api.DriftReport{Findings: repaired, Repaired: true})
+	}
+	a.showDrift(after)
+	return incomplete
 }
 
 // exists is nil if the resource does, and else a NotFoundError.
 func exists(ctx context.Context, b backend, id model.ID) error {
-	found, err := b.Get(ctx, engine.Filter{Kind: id.Kind, VPC: id.VPC, Name: id.Name})
+	found, err := b.Get(ctx, api.Filter{Kind: id.Kind, VPC: id.VPC, Name: id.Name})
 	if err != nil {
 		return err
 	}
 	if len(found) == 0 {
-		return &engine.NotFoundError{ID: id}
+		return &api.NotFoundError{ID: id}
 	}
 	return nil
 }

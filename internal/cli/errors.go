@@ -9,9 +9,9 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/server/client"
 )
 
@@ -45,16 +45,16 @@ func usagef(format string, args ...any) error { return &usageError{fmt.Errorf(fo
 // partialError is a failure of what may have come a part of the way.
 type partialError struct {
 	error
-	result *engine.Result
+	result *api.Result
 }
 
 func (e *partialError) Unwrap() error { return e.error }
 
 // exitCode is what an error comes to.
 func exitCode(err error) int {
-	var invalid *engine.InvalidError
+	var invalid *api.InvalidError
 	var usage *usageError
-	var conflict *engine.ConflictError
+	var conflict *api.ConflictError
 	var remote *nbdb.RemoteError
 	switch {
 	case err == nil:
@@ -73,9 +73,9 @@ func exitCode(err error) int {
 
 // failure is what -o json prints of a command that failed.
 type failure struct {
-	Error       string             `json:"error"`
-	Diagnostics model.Diagnostics  `json:"diagnostics"`
-	VPCs        []engine.VPCResult `json:"vpcs,omitempty"` // how far it came
+	Error       string            `json:"error"`
+	Diagnostics model.Diagnostics `json:"diagnostics"`
+	VPCs        []api.VPCResult   `json:"vpcs,omitempty"` // how far it came
 }
 
 // finish reports an error, flushes the output and returns the exit code.
@@ -92,7 +92,7 @@ func (a *app) finish(err error) int {
 }
 
 func (a *app) fail(err error) {
-	var invalid *engine.InvalidError
+	var invalid *api.InvalidError
 	var partial *partialError
 	message := a.message(err)
 	f := failure{Error: message, Diagnostics: model.Diagnostics{}}
@@ -117,7 +117,7 @@ func (a *app) fail(err error) {
 
 // message is an error in one line.
 func (a *app) message(err error) string {
-	var invalid *engine.InvalidError
+	var invalid *api.InvalidError
 	if errors.As(err, &invalid) {
 		return "the input is invalid: " + counted(invalid.Diagnostics)
 	}

@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 const explainLong = `Tell which resource and rule are behind something that OVN shows: a row's UUID in
@@ -51,7 +51,7 @@ func (a *app) explainCommand() *cobra.Command {
 	return cmd
 }
 
-func (a *app) explain(ctx context.Context, text string, paths []string) ([]engine.Explanation, error) {
+func (a *app) explain(ctx context.Context, text string, paths []string) ([]api.Explanation, error) {
 	var set *model.Set
 	if len(paths) > 0 {
 		loaded, found, err := a.load(paths, a.online(ctx))
@@ -69,7 +69,7 @@ func (a *app) explain(ctx context.Context, text string, paths []string) ([]engin
 	return b.Explain(ctx, text, set)
 }
 
-func (a *app) showExplanations(found []engine.Explanation) error {
+func (a *app) showExplanations(found []api.Explanation) error {
 	if a.output == outputJSON {
 		a.printJSON(found)
 		return nil
@@ -81,7 +81,7 @@ func (a *app) showExplanations(found []engine.Explanation) error {
 			what = x.Key
 		}
 		if x.Decision != nil {
-			what = x.Decision.Named() + ": " + string(x.Decision.Action)
+			what = x.Decision.Name() + ": " + string(x.Decision.Action)
 		}
 		if x.File != "" {
 			place = fmt.Sprintf("%s:%d", x.File, x.Line)

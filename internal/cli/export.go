@@ -5,8 +5,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 func (a *app) exportCommand() *cobra.Command {
@@ -32,7 +32,7 @@ included, status and built-in lists left out.`,
 			return err
 		}
 		if *vpc != "" && len(resources) == 0 {
-			return &engine.NotFoundError{ID: model.ID{Kind: model.KindVPC, Name: *vpc}}
+			return &api.NotFoundError{ID: model.ID{Kind: model.KindVPC, Name: *vpc}}
 		}
 		documents := make([]model.Document, len(resources))
 		for i, r := range resources {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // globalFlags are the flags that all commands have.
@@ -17,7 +17,7 @@ type globalFlags struct {
 	nb, sb                   string
 	owner, manager           string
 	override                 bool          // expectations
-	repair                   bool          // rows whose stored spec is damaged
+	repair                   bool          // overwrite or delete corrupt records
 	within                   time.Duration // of apply: in which it has to be confirmed
 	timeout                  time.Duration
 	verbose                  int
@@ -134,7 +134,7 @@ func (a *app) outputFlag(cmd *cobra.Command, formats ...string) {
 
 // waitFlag gives a command --wait.
 func waitFlag(cmd *cobra.Command) *string {
-	wait, allowed := string(engine.WaitNone), []string{string(engine.WaitNone), string(engine.WaitSB), string(engine.WaitHV)}
+	wait, allowed := string(api.WaitNone), []string{string(api.WaitNone), string(api.WaitSB), string(api.WaitHV)}
 	cmd.Flags().Var(&choice{&wait, allowed}, "wait", "return when ovn-northd (sb) or every hypervisor (hv) has the change")
 	complete(cmd, "wait", cobra.FixedCompletions(allowed, cobra.ShellCompDirectiveNoFileComp))
 	return &wait

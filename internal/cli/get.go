@@ -5,8 +5,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 func (a *app) getCommand() *cobra.Command {
@@ -32,7 +32,7 @@ where they are asked for by name.`,
 		if err != nil {
 			return err
 		}
-		if f.Labels, err = engine.ParseLabels(*labels); err != nil {
+		if f.Labels, err = api.ParseLabels(*labels); err != nil {
 			return &usageError{err}
 		}
 		b, done, err := a.connect(ctx, true)
@@ -46,7 +46,7 @@ where they are asked for by name.`,
 }
 
 // get prints what a filter chooses.
-func (a *app) get(ctx context.Context, b backend, f engine.Filter) error {
+func (a *app) get(ctx context.Context, b backend, f api.Filter) error {
 	objects, err := b.Get(ctx, f)
 	if err != nil {
 		return err
@@ -64,25 +64,25 @@ func (a *app) get(ctx context.Context, b backend, f engine.Filter) error {
 
 // absent is the error for a filter that chooses nothing since what it names isn't
 // there: the resource, or else its VPC.
-func absent(ctx context.Context, b backend, f engine.Filter) error {
+func absent(ctx context.Context, b backend, f api.Filter) error {
 	if f.Name == "" {
 		if f.VPC == "" {
 			return nil
 		}
-		f = engine.Filter{Kind: model.KindVPC, Name: f.VPC}
+		f = api.Filter{Kind: model.KindVPC, Name: f.VPC}
 		if vpc, err := b.Get(ctx, f); err != nil || len(vpc) != 0 {
 			return err
 		}
 	}
-	all, err := b.Get(ctx, engine.Filter{Kind: f.Kind})
+	all, err := b.Get(ctx, api.Filter{Kind: f.Kind})
 	if err != nil {
 		return err
 	}
 	return missing(f, all)
 }
 
-func withoutBuiltins(objects []engine.Object) []engine.Object {
-	var out []engine.Object
+func withoutBuiltins(objects []api.Object) []api.Object {
+	var out []api.Object
 	for _, o := range objects {
 		if o.Resource.Kind != model.KindACL || !model.BuiltinName(o.Resource.Metadata.Name) {
 			out = append(out, o)
@@ -93,7 +93,7 @@ func withoutBuiltins(objects []engine.Object) []engine.Object {
 
 // printObjects prints resources in the format of -o: a single one that was
 // named as a document, others as a list.
-func (a *app) printObjects(objects []engine.Object, f engine.Filter) error {
+func (a *app) printObjects(objects []api.Object, f api.Filter) error {
 	switch a.output {
 	case outputJSON, outputYAML:
 		documents := make([]model.Document, len(objects))

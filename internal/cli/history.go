@@ -8,16 +8,16 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 func (a *app) historyCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "history VPC", Short: "Show what was changed in a VPC, by whom and when",
-		Long: `Show the last 20 changes of a VPC's structure: of the VPC, its tiers, lists and
-expectations. Attachments leave no trace. Each change has the number of the state
-that it led to; --show prints the specs of one, as "apply -f -" takes them.`,
+		Long: `Show the last 20 changes of a VPC's structure: all its resources except attachments.
+Each change has the number of the resulting state. --show prints the specs of a
+state, in a form that "apply -f -" accepts.`,
 		Example: `  ovn-vpc history shop
   ovn-vpc history shop --show 12 > shop-12.yaml`,
 		Args: a.args(1, 1, "give VPC"), ValidArgsFunction: a.completeVPC,
@@ -54,7 +54,7 @@ that it led to; --show prints the specs of one, as "apply -f -" takes them.`,
 	return cmd
 }
 
-func (a *app) showHistory(h *engine.History) error {
+func (a *app) showHistory(h *api.History) error {
 	switch a.output {
 	case outputJSON:
 		a.printJSON(h)
@@ -74,14 +74,14 @@ func (a *app) showHistory(h *engine.History) error {
 		return err
 	}
 	if u := h.Unconfirmed; u != nil {
-		a.printf("%s, as of the clock of who made it.\n", u)
+		a.printf("%s (by its author's clock).\n", u)
 	}
 	return nil
 }
 
 // through says by what a VPC was changed.
-func through(x engine.HistoryEntry) string {
-	words := string(x.Through)
+func through(x api.HistoryEntry) string {
+	words := string(x.Operation)
 	if x.To != nil {
 		words += " to " + strconv.Itoa(*x.To)
 	}
@@ -91,7 +91,7 @@ func through(x engine.HistoryEntry) string {
 	return words
 }
 
-func changed(x engine.HistoryEntry) string {
+func changed(x api.HistoryEntry) string {
 	parts := []string{x.Summary}
 	if x.Part > 0 {
 		parts = append(parts, "(goes with the one before)")
@@ -105,10 +105,9 @@ func changed(x engine.HistoryEntry) string {
 func (a *app) rollbackCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "rollback VPC", Short: "Bring a VPC back to what it was",
-		Long: `Bring the VPC, its tiers, lists and expectations back to what they were: before the
-newest change, or with --to as they were after the change of that number (see the
-history command). It is one plan, as an apply makes it, with the same gates, and a
-change in the history itself.
+		Long: `Restore a VPC's structure to the state before the newest change, or with --to to
+the state after the change with that number (see the history command). A rollback
+is checked like an apply, and is recorded in the history.
 
 Attachments stay as they are. Where one stands in a tier that the older state lacks,
 the rollback is refused (exit 3), or with --cascade the attachment goes too. Where
@@ -118,7 +117,7 @@ a change waits for its confirmation, that ends the waiting.`,
   ovn-vpc rollback shop --to 12 --wait hv`,
 		Args: a.args(1, 1, "give VPC"), ValidArgsFunction: a.completeVPC,
 	}
-	var o engine.RollbackOptions
+	var o api.RollbackOptions
 	cmd.Flags().IntVar(&o.To, "to", 0, "number of the state (default the one before the newest change)")
 	complete(cmd, "to", cobra.NoFileCompletions)
 	dry := cmd.Flags().Bool("dry-run", false, "show what would change, and write nothing")
@@ -141,7 +140,7 @@ a change waits for its confirmation, that ends the waiting.`,
 		}
 		defer done()
 		if !*dry {
-			return a.showResult(b.Rollback(ctx, args[0], o, engine.Wait(*wait)))
+			return a.showResult(b.Rollback(ctx, args[0], o, api.Wait(*wait)))
 		}
 		p, err := b.PlanRollback(ctx, args[0], o)
 		if err != nil {

@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // check holds the resources of an input against each other and what else it
@@ -16,33 +16,16 @@ type check func(*model.Set) model.Diagnostics
 // InvalidError that holds also what further says, so that all faults of an
 // input are told at once. found are the warnings.
 func (a *app) load(paths []string, further check) (set *model.Set, found model.Diagnostics, err error) {
-	inputs, found, err := a.inputs(paths)
-	if err != nil {
-		return nil, nil, err
-	}
-	over := make(chan struct{})
-	close(over)
-	return parse(over, inputs, found, further)
-}
-
-// inputs reads files; found is what can't be read of them.
-func (a *app) inputs(paths []string) (inputs []model.Input, found model.Diagnostics, err error) {
 	if len(paths) == 0 || slices.Contains(paths, "") {
 		return nil, nil, usagef("say what to read: -f FILE, where FILE is a file, a folder, or - for standard input")
 	}
-	inputs, found = model.ReadPaths(paths, a.stdin)
-	return inputs, found, nil
-}
-
-// parse is load of what has been read, where found was found. Until over is closed a
-// processor is left to a database that works meanwhile, perhaps on this machine.
-func parse(over <-chan struct{}, inputs []model.Input, found model.Diagnostics, further check) (*model.Set, model.Diagnostics, error) {
-	set, faults := model.LoadBeside(over, inputs...)
+	inputs, found := model.ReadPaths(paths, a.stdin)
+	set, faults := model.Load(inputs...)
 	found = append(found, faults...)
 	if found.HasErrors() {
 		found = append(found, further(set).Errors()...)
 		found.Sort()
-		return nil, nil, &engine.InvalidError{Diagnostics: found}
+		return nil, nil, &api.InvalidError{Diagnostics: found}
 	}
 	if len(set.Resources) == 0 {
 		found = append(found, model.Diagnostic{Severity: model.LevelWarning, Problem: "no document in the input: nothing is changed"})
@@ -90,8 +73,8 @@ func (a *app) faults(ctx context.Context, set *model.Set) (model.Diagnostics, er
 
 // joined puts the warnings of the input before what an engine's error says.
 func joined(found model.Diagnostics, err error) error {
-	if invalid, ok := err.(*engine.InvalidError); ok {
-		return &engine.InvalidError{Diagnostics: union(found, invalid.Diagnostics)}
+	if invalid, ok := err.(*api.InvalidError); ok {
+		return &api.InvalidError{Diagnostics: union(found, invalid.Diagnostics)}
 	}
 	return err
 }

@@ -17,10 +17,12 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
+	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
 // ours is what is stored before others lay hands on it.
@@ -54,11 +56,10 @@ type neighbourhood struct {
 	good string // the documents with all that was left open, a file too
 }
 
-// Whatever others do to our rows and put beside them, every command and every
-// route ends in a result or a word on what is wrong. None that only reads
-// writes, and none touches what belongs to others. What is wrong with a row of
-// ours drift names; a repair, and applying the specs again, mends it.
-func TestBadNeighbours(t *testing.T) {
+// After random changes to rows and records, every command and route returns a result
+// or an error. Reads write nothing, and unmanaged rows never change. Drift reports
+// changed labels, and a repair followed by an apply restores the rows.
+func TestCommandsSurviveArbitraryDamage(t *testing.T) {
 	s := labtest.NewTestSandbox(t, lab.SandboxOptions{NoNorthd: true})
 	n := &neighbourhood{nb: s.NB(), file: filepath.Join(t.TempDir(), "ours.yaml"), good: filepath.Join(t.TempDir(), "good.yaml")}
 	require.NoError(t, os.WriteFile(n.file, []byte(ours), 0o600))
@@ -133,33 +134,35 @@ func (n *neighbourhood) checkWriting(t *rapid.T, db *rawNB) {
 	}
 	n.command(t, anyExit, "drift", "--repair")
 	n.call(t, http.MethodPost, "/v1/drift/repair", "")
-	n.checkSparing(t, db)
+	n.checkCorruptRecordsPreserved(t, db)
 	if run([]string{"--nb", n.nb, "apply", "--repair", "-f", n.good}, strings.NewReader(""), io.Discard, io.Discard) == exitDone {
 		n.command(t, anyExit, "drift", "--repair")
-		var left engine.DriftReport
+		var left api.DriftReport
 		require.NoError(t, json.Unmarshal([]byte(n.command(t, exitDone, "drift", "-o", "json")), &left))
-		for _, fault := range left.Faults {
-			if !strings.Contains(fault.Problem, "it stays: it holds what somebody else made") {
-				require.Equal(t, engine.DriftUnreadable, fault.Kind, "not mended: %+v", fault)
+		for _, fault := range left.Findings {
+			if !strings.Contains(fault.Problem, "names no known resource") {
+				require.Equal(t, api.DriftUnreadable, fault.Kind, "not mended: %+v", fault)
 			}
 		}
 	}
 	require.Equal(t, foreign, db.foreign(t), "rows of others have changed")
 }
 
-// checkSparing applies without leave to overwrite what can't be read.
-func (n *neighbourhood) checkSparing(t *rapid.T, db *rawNB) {
-	var found engine.DriftReport
+// checkCorruptRecordsPreserved checks that a plain apply overwrites no corrupt record.
+func (n *neighbourhood) checkCorruptRecordsPreserved(t *rapid.T, db *rawNB) {
+	var found api.DriftReport
 	require.NoError(t, json.Unmarshal([]byte(n.command(t, exitDone, "drift", "-o", "json")), &found))
 	damaged := map[string]bool{}
-	for _, fault := range found.Faults {
-		damaged[string(fault.Row)] = fault.Kind == engine.DriftUnreadable && fault.Table != "NB_Global"
+	for _, fault := range found.Findings {
+		if strings.Contains(fault.Problem, "record is corrupt") {
+			damaged["ovn-vpc/default/record/"+strings.Replace(fault.Resource, " ", "/", 1)] = true
+		}
 	}
 	specs := func() map[string]string {
 		all := map[string]string{}
 		for _, r := range db.all(t) {
-			if damaged[r.id] {
-				all[r.id] = r.ids["ovn-vpc:spec"]
+			if damaged[r.name] {
+				all[r.id] = r.ids["spec"]
 			}
 		}
 		return all
@@ -226,7 +229,7 @@ func keysOf[V any](m map[string]V) []string {
 }
 
 func tables() []string {
-	return []string{"Logical_Router", "Logical_Router_Port", "Logical_Router_Policy", "Logical_Switch", "Logical_Switch_Port", "ACL", "Port_Group", "DHCP_Options"}
+	return append(translate.Tables(), store.Table)
 }
 
 // jsonText is a value as JSON.

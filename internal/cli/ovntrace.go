@@ -17,6 +17,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/lab"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // keepCommand is the command, for this program alone, that keeps a scratch OVN.
@@ -42,16 +43,9 @@ func (a *app) hereOnly(ovn bool) error {
 	return nil
 }
 
-// question is what OVN is asked about: packets, and the resources that they are
-// about.
-type question interface {
-	AskOVN(ask func(microflow string) (string, error)) error
-	Resources() []*model.Resource
-}
-
 // askOVN lets ovn-trace judge packets: of a plan by a scratch OVN that has its
 // resources alone, else by the southbound database.
-func (a *app) askOVN(ctx context.Context, planned bool, q question) (err error) {
+func (a *app) askOVN(ctx context.Context, planned bool, q api.CrossChecker) (err error) {
 	var args []string
 	switch {
 	case planned:
@@ -117,7 +111,7 @@ func (a *app) fill(ctx context.Context, s *lab.Scratch, resources []*model.Resou
 	defer nb.Close()
 	e := engine.New(nb, a.flags.owner, a.flags.manager)
 	e.OverrideExpectations = true
-	if _, err = e.Apply(ctx, &model.Set{Resources: resources}, false, engine.WaitSB); err != nil {
+	if _, err = e.Apply(ctx, &model.Set{Resources: resources}, false, api.WaitSB); err != nil {
 		return fmt.Errorf("filling the scratch OVN: %w", err)
 	}
 	return nil

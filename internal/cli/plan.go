@@ -10,8 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 func (a *app) planCommand() *cobra.Command {
@@ -20,8 +20,8 @@ func (a *app) planCommand() *cobra.Command {
 		Long: `Show what apply would change, resource by resource; nothing is written.
 
 A plan kept with --out can be carried out with apply --plan, as long as the
-database stays as it was. Where it would overwrite a row whose stored spec is
-damaged it warns, and apply --plan refuses it, unless --repair is given to either.`,
+database stays as it was. A plan that overwrites a corrupt record has a warning,
+and apply --plan rejects it, unless either command is given --repair.`,
 		Example: `  ovn-vpc plan -f examples/three-tier/
   ovn-vpc plan -f shop.yaml --rows               # every row and column too
   ovn-vpc plan -f shop.yaml --exit-code          # 0: nothing to do, 2: changes
@@ -32,8 +32,8 @@ damaged it warns, and apply --plan refuses it, unless --repair is given to eithe
 	prune := cmd.Flags().Bool("prune", false, "also remove what an earlier apply brought into the VPCs of the input and the input lacks")
 	out := cmd.Flags().String("out", "", "keep the plan in this file, for apply --plan")
 	pending := cmd.Flags().Bool("exit-code", false, "exit with 2 when there are changes")
-	a.repairFlag(cmd, "plan to overwrite rows whose stored spec is damaged, as apply --repair does")
-	rows := cmd.Flags().Bool("rows", false, "show the database's rows and columns too")
+	a.repairFlag(cmd, "plan to overwrite corrupt records, as apply --repair does")
+	rows := cmd.Flags().Bool("rows", false, "also show the changes to OVN's rows and columns")
 	a.outputFlag(cmd, outputText, outputJSON)
 	cmd.RunE = a.action(func(ctx context.Context, _ *cobra.Command, _ []string) error {
 		p, err := a.plan(ctx, *paths, *prune)
@@ -61,14 +61,8 @@ damaged it warns, and apply --plan refuses it, unless --repair is given to eithe
 
 // plan is the plan for files; without a document in them, one that changes
 // nothing.
-func (a *app) plan(ctx context.Context, paths []string, prune bool) (*engine.Plan, error) {
-	inputs, found, err := a.inputs(paths)
-	if err != nil {
-		return nil, err
-	}
-	over, drop := a.lookAhead(ctx, inputs)
-	defer drop()
-	set, found, err := parse(over, inputs, found, a.online(ctx))
+func (a *app) plan(ctx context.Context, paths []string, prune bool) (*api.Plan, error) {
+	set, found, err := a.load(paths, a.online(ctx))
 	if err != nil {
 		return nil, err
 	}
@@ -86,7 +80,7 @@ func (a *app) plan(ctx context.Context, paths []string, prune bool) (*engine.Pla
 }
 
 // writePlan keeps a plan in a file, for its owner's eyes.
-func writePlan(path string, p *engine.Plan) error {
+func writePlan(path string, p *api.Plan) error {
 	data, err := json.Marshal(p)
 	if err != nil {
 		return fmt.Errorf("encoding the plan: %w", err)
@@ -98,7 +92,7 @@ func writePlan(path string, p *engine.Plan) error {
 }
 
 // readPlan reads what writePlan has written.
-func readPlan(path string) (*engine.Plan, error) {
+func readPlan(path string) (*api.Plan, error) {
 	data, err := os.ReadFile(path)
 	if err != nil {
 		return nil, usagef("reading the plan: %w", err)
@@ -106,7 +100,7 @@ func readPlan(path string) (*engine.Plan, error) {
 	if nbdb.HoldsNUL(data) {
 		return nil, usagef("%s is not a plan: a text in it holds the character U+0000", path)
 	}
-	p := &engine.Plan{}
+	p := &api.Plan{}
 	decoder := json.NewDecoder(bytes.NewReader(data))
 	decoder.DisallowUnknownFields()
 	if err := decoder.Decode(p); err != nil {

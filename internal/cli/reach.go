@@ -8,9 +8,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 func (a *app) reachCommand() *cobra.Command {
@@ -37,7 +37,7 @@ or "tcp; icmp echo".`,
 	}
 	paths := fileFlag(cmd)
 	vpc := a.vpcFlag(cmd, "only this VPC (default all, with -f those of the files)")
-	by, allowed := string(reach.Tier), []string{string(reach.Tier), string(reach.Attachment)}
+	by, allowed := string(api.EndpointTier), []string{string(api.EndpointTier), string(api.EndpointAttachment)}
 	cmd.Flags().Var(&choice{&by, allowed}, "by", "between what")
 	complete(cmd, "by", cobra.FixedCompletions(allowed, cobra.ShellCompDirectiveNoFileComp))
 	from := cmd.Flags().StringSlice("from", nil, "only from this end; may be repeated")
@@ -49,7 +49,7 @@ or "tcp; icmp echo".`,
 	complete(cmd, "port", cobra.NoFileCompletions)
 	a.outputFlag(cmd, outputTable, outputJSON, outputMermaid, outputDOT)
 	cmd.RunE = a.action(func(ctx context.Context, cmd *cobra.Command, _ []string) error {
-		o := engine.ReachOptions{VPC: *vpc, By: reach.Kind(by), Rules: *rules}
+		o := api.ReachOptions{VPC: *vpc, By: api.EndpointKind(by), Rules: *rules}
 		var err error
 		if o.From, err = ends(cmd, "from", *from); err != nil {
 			return err
@@ -74,13 +74,13 @@ or "tcp; icmp echo".`,
 	return cmd
 }
 
-func ends(cmd *cobra.Command, flag string, words []string) ([]reach.End, error) {
+func ends(cmd *cobra.Command, flag string, words []string) ([]api.Endpoint, error) {
 	if cmd.Flags().Changed(flag) && len(words) == 0 {
 		return nil, usagef("--%s: name an end", flag)
 	}
-	var out []reach.End
+	var out []api.Endpoint
 	for _, w := range words {
-		e, err := reach.ParseEnd(w)
+		e, err := api.ParseEndpoint(w)
 		if err != nil {
 			return nil, usagef("--%s: %w", flag, err)
 		}
@@ -89,7 +89,7 @@ func ends(cmd *cobra.Command, flag string, words []string) ([]reach.End, error) 
 	return out, nil
 }
 
-func (a *app) reach(ctx context.Context, paths []string, o engine.ReachOptions) (*engine.ReachReport, error) {
+func (a *app) reach(ctx context.Context, paths []string, o api.ReachOptions) (*api.ReachReport, error) {
 	set, found, err := a.loadIfAny(ctx, paths)
 	if err != nil {
 		return nil, err
@@ -117,7 +117,7 @@ func (a *app) loadIfAny(ctx context.Context, paths []string) (*model.Set, model.
 
 // showReach shows the VPCs one after the other, each under its name where there
 // are several, or all in one picture.
-func (a *app) showReach(r *engine.ReachReport, rules bool) {
+func (a *app) showReach(r *api.ReachReport, rules bool) {
 	if a.output == outputJSON {
 		a.printJSON(r)
 		return
@@ -142,14 +142,14 @@ func (a *app) showReach(r *engine.ReachReport, rules bool) {
 	}
 }
 
-func (a *app) showPaths(v *reach.Result, rules bool) {
+func (a *app) showPaths(v *api.ReachResult, rules bool) {
 	switch {
 	case len(v.Paths) == 0:
 		a.printf("Nothing passes.\n")
 	case rules:
-		a.printf("%s", v.Rules())
+		a.printf("%s", reach.RuleTable(v))
 	default:
-		a.printf("%s", v.Table())
+		a.printf("%s", reach.Table(v))
 	}
 	for _, n := range v.Notes {
 		a.printf("note: %s\n", n)

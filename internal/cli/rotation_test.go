@@ -10,8 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/server/client"
 )
 
@@ -45,7 +45,7 @@ func TestServerAndClientRereadTLSFiles(t *testing.T) {
 	c, err := client.New(options)
 	require.NoError(t, err)
 	for range 2 {
-		_, err = c.Get(t.Context(), engine.Filter{Kind: model.KindVPC})
+		_, err = c.Get(t.Context(), api.Filter{Kind: model.KindVPC})
 		require.NoError(t, err)
 		require.Equal(t, 2, last.Load().ProtoMajor)
 		require.True(t, ca.cert.Equal(last.Load().TLS.VerifiedChains[0][1]))
@@ -56,6 +56,6 @@ func TestServerAndClientRereadTLSFiles(t *testing.T) {
 	options.URL = strings.Replace(options.URL, "127.0.0.1", "localhost", 1)
 	c, err = client.New(options)
 	require.NoError(t, err)
-	_, err = c.Get(t.Context(), engine.Filter{Kind: model.KindVPC})
+	_, err = c.Get(t.Context(), api.Filter{Kind: model.KindVPC})
 	require.ErrorContains(t, err, "wanted to match localhost")
 }

@@ -6,6 +6,7 @@ import (
 	"net"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/lab"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
+	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 )
 
@@ -31,6 +33,7 @@ func TestMain(m *testing.M) {
 //	exits CODE PROGRAM...  runs a program that has to end with the code
 //	eventually PROGRAM...  runs a program again and again until it succeeds
 //	nbctl ...              ovn-nbctl on the database
+//	entry VARIABLE REGEXP  sets it to the UUID of the store entry with a matching key
 //	silent SOCKET          listens on a unix socket and never answers
 //	connected SOCKET       waits until somebody has connected to it
 //	freeport VARIABLE      sets it to a port that nobody listens on
@@ -79,7 +82,7 @@ func runScript(t *testing.T, file string, s *lab.Sandbox, vars ...string) {
 	if s != nil {
 		vars = append(vars, s.Env()...)
 		vars = append(vars, "NB="+s.NB(), "SB="+s.SB())
-		commands["nbctl"] = nbctl(s)
+		commands["nbctl"], commands["entry"] = nbctl(s), findEntry(s)
 	}
 	testscript.Run(t, testscript.Params{
 		Files: []string{file}, Cmds: commands, UpdateScripts: testflag.Update(), RequireExplicitExec: true, RequireUniqueNames: true,
@@ -129,6 +132,21 @@ func nbctl(s *lab.Sandbox) func(*testscript.TestScript, bool, []string) {
 		if err := ts.Exec(argv[0], argv[1:]...); (err != nil) != neg {
 			ts.Fatalf("ovn-nbctl %s: %v", strings.Join(args, " "), err)
 		}
+	}
+}
+
+// findEntry exists because ovn-nbctl cannot address the store's rows by name.
+func findEntry(s *lab.Sandbox) func(*testscript.TestScript, bool, []string) {
+	return func(ts *testscript.TestScript, neg bool, args []string) {
+		if neg || len(args) != 2 {
+			ts.Fatalf("usage: entry VARIABLE REGEXP")
+		}
+		nbctl(s)(ts, false, []string{"--bare", "--columns=_uuid,name", "list", store.Table})
+		match := regexp.MustCompile(`(\S+)\novn-vpc/default/` + args[1] + `\n`).FindStringSubmatch(ts.ReadFile("stdout"))
+		if match == nil {
+			ts.Fatalf("no entry matches %s", args[1])
+		}
+		ts.Setenv(args[0], match[1])
 	}
 }
 

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // kindAll is the word for every kind.
@@ -25,15 +25,15 @@ func kindsUsage() string {
 // selection reads the arguments KIND NAME, KIND VPC/NAME, or KIND/NAME and
 // KIND/VPC/NAME as -o name prints them. The name is empty if it isn't given,
 // the kind if it is the word all, which has to be among words.
-func selection(args []string, vpc string, words ...string) (engine.Filter, error) {
+func selection(args []string, vpc string, words ...string) (api.Filter, error) {
 	word, name, joined := strings.Cut(args[0], "/")
 	if joined && len(args) > 1 {
-		return engine.Filter{}, usagef("%q names a resource already: remove %q", args[0], args[1])
+		return api.Filter{}, usagef("%q names a resource already: remove %q", args[0], args[1])
 	}
 	if len(args) > 1 {
 		name = args[1]
 	}
-	f := engine.Filter{VPC: vpc, Name: name}
+	f := api.Filter{VPC: vpc, Name: name}
 	if word != kindAll || !slices.Contains(words, kindAll) {
 		kind, ok := model.ParseKind(word)
 		if !ok {
@@ -59,16 +59,16 @@ func selection(args []string, vpc string, words ...string) (engine.Filter, error
 }
 
 // id is what a filter with a name asks for, as far as it says.
-func wanted(f engine.Filter) model.ID { return model.ID{Kind: f.Kind, VPC: f.VPC, Name: f.Name} }
+func wanted(f api.Filter) model.ID { return model.ID{Kind: f.Kind, VPC: f.VPC, Name: f.Name} }
 
 // one finds the single resource that a filter with a name asks for, and all
 // that was read on the way.
-func one(ctx context.Context, b backend, f engine.Filter) (*engine.Object, []engine.Object, error) {
-	all, err := b.Get(ctx, engine.Filter{VPC: f.VPC})
+func one(ctx context.Context, b backend, f api.Filter) (*api.Object, []api.Object, error) {
+	all, err := b.Get(ctx, api.Filter{VPC: f.VPC})
 	if err != nil {
 		return nil, nil, err
 	}
-	var found []*engine.Object
+	var found []*api.Object
 	for i, o := range all {
 		if o.Resource.Kind == f.Kind && o.Resource.Metadata.Name == f.Name {
 			found = append(found, &all[i])
@@ -89,9 +89,9 @@ func one(ctx context.Context, b backend, f engine.Filter) (*engine.Object, []eng
 
 // missing is the error for a name that is not there, with those that are
 // most alike.
-func missing(f engine.Filter, all []engine.Object) error {
+func missing(f api.Filter, all []api.Object) error {
 	const few = 5
-	err := fmt.Errorf("%w", &engine.NotFoundError{ID: wanted(f)})
+	err := fmt.Errorf("%w", &api.NotFoundError{ID: wanted(f)})
 	var names []string
 	for _, o := range all {
 		if id := o.Resource.ID(); id.Kind == f.Kind && (f.VPC == "" || id.Kind.Global() || id.VPC == f.VPC) {

@@ -10,13 +10,13 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
-	"runtime"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/spf13/cobra"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/internal/tlsfiles"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/server"
@@ -161,7 +161,7 @@ func (a *app) late(log *slog.Logger) (e *engine.Engine, close func(), err error)
 		return nil, nil, err
 	}
 	e = engine.New(nb, a.flags.owner, a.flags.manager)
-	e.Log, e.SchemaVersion = log, func() string { return nb.Schema().Version() }
+	e.Log = log
 	options.Remotes, options.Database = a.southbound(), nbdb.Southbound
 	if options.Remotes == "" {
 		return e, nb.Close, nil
@@ -170,7 +170,7 @@ func (a *app) late(log *slog.Logger) (e *engine.Engine, close func(), err error)
 	if err != nil {
 		return nil, nil, err
 	}
-	e.SB = sb
+	e.SB = ovs.Southbound{Client: sb}
 	return e, func() { nb.Close(); sb.Close() }, nil
 }
 
@@ -206,19 +206,8 @@ func (a *app) serve(ctx context.Context, f serveFlags) error {
 		}
 		services = append(services, probes)
 	}
-	defer runtime.KeepAlive(a.ballast())
 	log.Info("listening", "address", main.listener.Addr().String(), "tls", config != nil)
 	return runServices(ctx, s.Run, services)
-}
-
-// ballast is memory that is never touched, and so is none. The garbage collector
-// takes it for use, and so runs every 64 MB where a server holds little, instead of
-// every few calls, unless the environment says how often (Go's package runtime).
-func (a *app) ballast() []byte {
-	if a.getenv("GOGC") != "" || a.getenv("GOMEMLIMIT") != "" {
-		return nil
-	}
-	return make([]byte, 64<<20)
 }
 
 // service is an HTTP server on a listener.

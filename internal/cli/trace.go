@@ -6,8 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 const traceLong = `Tell what becomes of a packet, and which rules decide.
@@ -46,7 +46,7 @@ func (a *app) traceCommand() *cobra.Command {
 	ovn := cmd.Flags().Bool("ovn", false, "let OVN itself judge too, and fail where it says otherwise")
 	a.outputFlag(cmd, outputTable, outputJSON)
 	cmd.RunE = a.action(func(ctx context.Context, _ *cobra.Command, args []string) error {
-		q := engine.TraceQuery{VPC: *vpc, From: args[0], To: args[1]}
+		q := api.TraceQuery{VPC: *vpc, From: args[0], To: args[1]}
 		if len(args) > 2 {
 			q.Traffic = args[2]
 		}
@@ -55,7 +55,7 @@ func (a *app) traceCommand() *cobra.Command {
 		}
 		r, err := a.trace(ctx, q, *paths)
 		if err == nil && *ovn {
-			err = a.askOVN(ctx, r.Planned, r)
+			err = a.askOVN(ctx, r.Planned, r.CrossCheck)
 		}
 		if err != nil {
 			return err
@@ -68,7 +68,7 @@ func (a *app) traceCommand() *cobra.Command {
 				return err
 			}
 		}
-		agreed := func(p engine.TracePath) bool { return p.OVN == nil || p.OVN.Agrees }
+		agreed := func(p api.TracePath) bool { return p.OVN == nil || p.OVN.Agrees }
 		switch otherwise := slices.DeleteFunc(slices.Clone(r.Paths), agreed); {
 		case len(otherwise) > 0:
 			return a.differs(len(otherwise), len(r.Paths), r.Planned)
@@ -80,7 +80,7 @@ func (a *app) traceCommand() *cobra.Command {
 	return cmd
 }
 
-func (a *app) trace(ctx context.Context, q engine.TraceQuery, paths []string) (*engine.TraceReport, error) {
+func (a *app) trace(ctx context.Context, q api.TraceQuery, paths []string) (*api.TraceReport, error) {
 	var found model.Diagnostics
 	if len(paths) > 0 {
 		var err error

@@ -6,8 +6,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/lint"
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // validation is what validate prints with -o json.
@@ -60,7 +60,7 @@ addresses. With --strict these are errors.`,
 		}
 		found.Sort()
 		if found.HasErrors() {
-			return &engine.InvalidError{Diagnostics: found}
+			return &api.InvalidError{Diagnostics: found}
 		}
 		if a.output == outputJSON {
 			a.printJSON(newValidation(set, found))

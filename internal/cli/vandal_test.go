@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
-	"github.com/ovn-vpc/ovn-vpc/translate"
+	"github.com/ovn-vpc/ovn-vpc/internal/store"
 )
 
 // rawNB talks to the northbound database as any program might.
@@ -134,6 +134,9 @@ func (d *vandal) act() {
 	if len(rows) == 0 {
 		return
 	}
+	if entries := d.db.rows(d, store.Table); len(entries) > 0 && draw(d, "in the store", true, false) {
+		rows = entries
+	}
 	r := rows[rapid.IntRange(0, len(rows)-1).Draw(d.T, "row")]
 	ways := map[string]func(row){"deface": d.deface, "strip": d.strip, "destroy": d.destroy, "scribble": d.scribble, "copy": d.copy, "note": d.note, "refer": d.refer}
 	how := draw(d, "how", "deface", "deface", "deface", "deface", "strip", "destroy", "scribble", "copy", "copy", "note", "refer")
@@ -143,19 +146,14 @@ func (d *vandal) act() {
 
 // deface gives one of a row's keys another value.
 func (d *vandal) deface(r row) {
-	keys := slices.DeleteFunc(keysOf(r.ids), func(k string) bool { return !strings.HasPrefix(k, "ovn-vpc") })
+	keys := slices.DeleteFunc(keysOf(r.ids), func(k string) bool { return k == "note" })
 	if len(keys) == 0 {
 		return
 	}
-	key := draw(d, "key", append(keys, "ovn-vpc:spec", "ovn-vpc:unknown", "ovn-vpc:offering/gold", "ovn-vpc-expectation:f", "ovn-vpc-attachment:x", "ovn-vpc-run:freed/10.0.1.4", "ovn-vpc-run:freed/x",
-		"ovn-vpc-run:epoch", "ovn-vpc-run:overridden")...)
+	key := draw(d, "key", append(keys, "spec", "ovn-vpc:unknown", "released/10.0.1.4", "released/x", "index/Tier")...)
 	ids := maps.Clone(r.ids)
 	ids[key] = d.value(ids[key])
-	if key == "ovn-vpc:spec" && draw(d, "digest too", true, false) {
-		ids["ovn-vpc:digest"] = translate.Digest([]byte(ids[key]), ids["ovn-vpc:manager"])
-	}
-	noted := strings.HasPrefix(key, "ovn-vpc-run:") || key == "ovn-vpc:unknown" || key == "ovn-vpc:offering/gold"
-	if d.write(r, map[string]any{"external_ids": ovsMap(ids)}) && r.ours() && !noted && r.ids[key] != ids[key] && r.ids[key] != "" {
+	if d.write(r, map[string]any{"external_ids": ovsMap(ids)}) && r.ours() && r.table != store.Table && r.ids[key] != ids[key] && r.ids[key] != "" {
 		d.blamed = append(d.blamed, r)
 	}
 }
@@ -170,8 +168,7 @@ func (d *vandal) value(was string) string {
 		return jsonText(tree)
 	}
 	return draw(d, "value", "", "nonsense", "null", "{}", "[]", `{"metadata":{"name":"web","vpc":"shop"},"spec":{}}`, `{"metadata":{"name":"x","vpc":"other"},"spec":{"cidrs":["10.0.0.0/8"]}}`,
-		`{"metadata":{"name":"a\u0000b","vpc":"\u0000"},"spec":{"tier":"web"}}`, `{"owner":"default","manager":"cli","stored":{}}`, `{"owner":"default","stored":{"metadata":{"name":"gold"},"spec":{"limits":{"tiers":-1}}}}`,
-		`{"owner":"default","stored":{"metadata":{"name":"f","vpc":"shop"},"spec":{"from":"x","to":"y","traffic":"tcp 80","expect":"allow"}}}`,
+		`{"metadata":{"name":"a\u0000b","vpc":"\u0000"},"spec":{"tier":"web"}}`,
 		"\ufffd", strings.Repeat("x", 1<<20), was+was, "default", "other", "acl-rule/shop/db/ingress/99999999999999999999", "tier/shop/web", "/////", "9999999999999999999999", "-1")
 }
 

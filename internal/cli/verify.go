@@ -9,8 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 func (a *app) verifyCommand() *cobra.Command {
@@ -51,7 +50,7 @@ It is about the first packets of connections, as the reach command is.`,
 		if err := a.showVerdicts(r); err != nil {
 			return err
 		}
-		switch otherwise, all := r.Otherwise(); {
+		switch otherwise, all := r.Mismatches(); {
 		case otherwise > 0:
 			return a.differs(otherwise, all, len(*paths) > 0)
 		case !r.Holds():
@@ -62,7 +61,7 @@ It is about the first packets of connections, as the reach command is.`,
 	return cmd
 }
 
-func (a *app) verify(ctx context.Context, paths []string, vpc string, ovn bool) (*engine.VerifyReport, error) {
+func (a *app) verify(ctx context.Context, paths []string, vpc string, ovn bool) (*api.VerifyReport, error) {
 	set, found, err := a.loadIfAny(ctx, paths)
 	if err != nil {
 		return nil, err
@@ -77,8 +76,8 @@ func (a *app) verify(ctx context.Context, paths []string, vpc string, ovn bool) 
 		return nil, joined(found, err)
 	}
 	r.Diagnostics = union(found, r.Diagnostics)
-	if e, ok := b.(*engine.Engine); ok && ovn && len(r.Expectations) > 0 {
-		c, err := e.Challenge(ctx, set, r)
+	if e, ok := b.(localBackend); ok && ovn && len(r.Expectations) > 0 {
+		c, err := e.CrossCheck(ctx, set, r)
 		if err != nil {
 			return nil, err
 		}
@@ -87,7 +86,7 @@ func (a *app) verify(ctx context.Context, paths []string, vpc string, ovn bool) 
 	return r, nil
 }
 
-func (a *app) showVerdicts(r *engine.VerifyReport) error {
+func (a *app) showVerdicts(r *api.VerifyReport) error {
 	if a.output == outputJSON {
 		a.printJSON(r)
 		return nil
@@ -120,7 +119,7 @@ func (a *app) showVerdicts(r *engine.VerifyReport) error {
 		for _, reason := range v.Reasons() {
 			a.printf("%s/%s: %s\n", v.VPC, v.Name, reason)
 		}
-		for _, difference := range v.Otherwise() {
+		for _, difference := range v.Mismatches() {
 			a.printf("%s\n", a.colored(red, fmt.Sprintf("%s/%s: %s", v.VPC, v.Name, difference)))
 		}
 	}
@@ -128,7 +127,7 @@ func (a *app) showVerdicts(r *engine.VerifyReport) error {
 }
 
 // askedText says what OVN says of packets, and of how many where not of all.
-func askedText(asked *reach.Asked) string {
+func askedText(asked *api.CrossCheckResult) string {
 	text := fmt.Sprintf("agrees (%d)", asked.Packets)
 	switch differ := len(asked.Differs); {
 	case asked.Packets == 0:
@@ -168,7 +167,7 @@ type (
 	}
 )
 
-func (a *app) printJUnit(verdicts []reach.Verdict) error {
+func (a *app) printJUnit(verdicts []api.Verdict) error {
 	all := junitSuites{Tests: len(verdicts)}
 	for _, v := range verdicts {
 		at := slices.IndexFunc(all.Suites, func(s junitSuite) bool { return s.Name == v.VPC })
@@ -178,8 +177,8 @@ func (a *app) printJUnit(verdicts []reach.Verdict) error {
 		}
 		suite := &all.Suites[at]
 		one := junitCase{Class: v.VPC, Name: v.Name, File: v.File, Line: v.Line}
-		if otherwise := v.Otherwise(); !v.Holds || len(otherwise) > 0 {
-			one.Failure = &junitFailure{Message: v.What(), Text: strings.Join(append(v.Reasons(), otherwise...), "\n")}
+		if otherwise := v.Mismatches(); !v.Holds || len(otherwise) > 0 {
+			one.Failure = &junitFailure{Message: v.Summary(), Text: strings.Join(append(v.Reasons(), otherwise...), "\n")}
 			suite.Failures++
 			all.Failures++
 		}

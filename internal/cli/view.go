@@ -1,14 +1,15 @@
 package cli
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // printf writes to the results. An error of the writer stays with it, and is
@@ -78,22 +79,28 @@ func inventory(set *model.Set) string {
 	for _, r := range set.Resources {
 		count[r.Kind]++
 	}
-	words := map[model.Kind]string{model.KindTier: "tier", model.KindAttachment: "attachment", model.KindVPCOffering: "offering",
-		model.KindExpectation: "expectation"}
 	var parts []string
 	for _, k := range model.Kinds() {
 		if n := count[k]; n > 0 {
-			word := words[k]
-			if word == "" {
-				word = string(k)
-			}
-			parts = append(parts, plural(n, word))
+			parts = append(parts, countKind(n, k))
 		}
 	}
 	if len(parts) == 0 {
 		return "no resource"
 	}
 	return strings.Join(parts, ", ")
+}
+
+// countKind returns a text such as "1 VPC" or "3 tiers".
+func countKind(n int, kind model.Kind) string {
+	word := title(kind)
+	if n == 1 {
+		word = string(kind)
+	}
+	if strings.ToLower(word[1:]) == word[1:] { // abbreviations keep their capitals
+		word = strings.ToLower(word)
+	}
+	return strconv.Itoa(n) + " " + word
 }
 
 // colored wraps a text in a colour (ECMA-48, SGR) where results may have one.
@@ -119,15 +126,15 @@ type verb struct {
 	plan, result string
 }
 
-func verbOf(action engine.Action) verb {
+func verbOf(action api.Action) verb {
 	switch action {
-	case engine.Create:
+	case api.ActionCreate:
 		return verb{"+", green, "to create", "created"}
-	case engine.Change:
+	case api.ActionUpdate:
 		return verb{"~", yellow, "to update", "updated"}
-	case engine.Remove:
+	case api.ActionDelete:
 		return verb{"-", red, "to delete", "deleted"}
-	case engine.Repair:
+	case api.ActionRepair:
 		return verb{"!", magenta, "to repair", "repaired"}
 	}
 	return verb{">", cyan, "to follow", "followed"}
@@ -135,12 +142,12 @@ func verbOf(action engine.Action) verb {
 
 // tally counts changes by what is done: those of the first three actions
 // always, the others where there are any.
-func tally(changes []engine.ResourceChange, word func(verb) string) string {
-	count := map[engine.Action]int{}
+func tally(changes []api.ResourceChange, word func(verb) string) string {
+	count := map[api.Action]int{}
 	for _, c := range changes {
 		count[c.Action]++
 	}
-	actions := []engine.Action{engine.Create, engine.Change, engine.Remove, engine.Repair, engine.Follow}
+	actions := []api.Action{api.ActionCreate, api.ActionUpdate, api.ActionDelete, api.ActionRepair, api.ActionDependent}
 	var parts []string
 	for i, action := range actions {
 		if n := count[action]; i < 3 || n > 0 {
@@ -156,10 +163,7 @@ func value(v any) string {
 	case nil:
 		return "(none)"
 	case string:
-		if x == "" || strings.ContainsAny(x, "\n\t") || strings.TrimSpace(x) != x {
-			return strconv.Quote(x)
-		}
-		return x
+		return cmp.Or(quoteIfNeeded(x), `""`)
 	case float64:
 		return strconv.FormatFloat(x, 'f', -1, 64)
 	case []any:

@@ -3,17 +3,18 @@ package cli
 import (
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // cell makes a column's cell of a kind's spec and status.
-func cell[Spec, Status any](text func(*Spec, *Status) string) func(engine.Object) string {
-	return func(o engine.Object) string {
+func cell[Spec, Status any](text func(*Spec, *Status) string) func(api.Object) string {
+	return func(o api.Object) string {
 		spec, isSpec := any(o.Resource.Spec).(*Spec)
 		status, isStatus := o.Status.(*Status)
 		if !isSpec || !isStatus || status == nil {
@@ -25,7 +26,7 @@ func cell[Spec, Status any](text func(*Spec, *Status) string) func(engine.Object
 
 func vpcColumns() []column {
 	type spec = model.VPCSpec
-	type status = engine.VPCStatus
+	type status = model.VPCStatus
 	return []column{
 		{"CIDRS", false, cell(func(s *spec, _ *status) string { return list(s.CIDRs) })},
 		{"ROUTING", false, cell(func(s *spec, _ *status) string { return routing(s) })},
@@ -40,29 +41,27 @@ func vpcColumns() []column {
 
 func offeringColumns() []column {
 	type spec = model.VPCOfferingSpec
-	type status = engine.OfferingStatus
-	return []column{
-		{"DISTRIBUTED", false, cell(func(s *spec, _ *status) string { return yes(s.Capabilities.DistributedRouting) })},
-		{"TIERS", false, cell(func(s *spec, _ *status) string { return limit(s.Limits.Tiers) })},
-		{"ATTACHMENTS", false, cell(func(s *spec, _ *status) string { return limit(s.Limits.Attachments) })},
-		{"ACL-RULES", false, cell(func(s *spec, _ *status) string { return limit(s.Limits.ACLRules) })},
-		{"USED-BY", false, cell(func(_ *spec, s *status) string { return strings.Join(s.UsedBy, ",") })},
-	}
+	type status = model.OfferingStatus
+	return slices.Concat(
+		[]column{{"DISTRIBUTED", false, cell(func(s *spec, _ *status) string { return yes(s.Capabilities.DistributedRouting) })}},
+		fieldColumns(reflect.TypeFor[model.Limits](), "unlimited", func(s model.Spec) any { return s.(*spec).Limits }),
+		[]column{{"USED-BY", false, cell(func(_ *spec, s *status) string { return strings.Join(s.UsedBy, ",") })}},
+	)
 }
 
 func tierColumns() []column {
 	type spec = model.TierSpec
-	type status = engine.TierStatus
+	type status = model.TierStatus
 	return []column{
 		{"CIDRS", false, cell(func(s *spec, _ *status) string { return list(s.CIDRs) })},
 		{"ACL", false, cell(func(s *spec, _ *status) string { return s.ACL })},
 		{"ATTACHMENTS", false, cell(func(_ *spec, s *status) string { return strconv.Itoa(s.Attachments) })},
 		{"GATEWAYS", true, cell(func(s *spec, _ *status) string { return list(s.Gateways) })},
 		{"USED", true, cell(func(_ *spec, s *status) string {
-			return each(s.Prefixes, func(p engine.PrefixStatus) string { return amount(p.Used) })
+			return each(s.Prefixes, func(p model.PrefixStatus) string { return amount(p.Used) })
 		})},
 		{"FREE", true, cell(func(_ *spec, s *status) string {
-			return each(s.Prefixes, func(p engine.PrefixStatus) string { return amount(p.Free) })
+			return each(s.Prefixes, func(p model.PrefixStatus) string { return amount(p.Free) })
 		})},
 		{"ROUTER-MAC", true, cell(func(_ *spec, s *status) string { return string(s.RouterMAC) })},
 		{"DHCP", true, cell(func(s *spec, _ *status) string { return yes(s.DHCP.Enabled) })},
@@ -71,7 +70,7 @@ func tierColumns() []column {
 
 func aclColumns() []column {
 	type spec = model.ACLSpec
-	type status = engine.ACLStatus
+	type status = model.ACLStatus
 	return []column{
 		{"INGRESS", false, cell(func(s *spec, st *status) string { return rules(st.Ingress, s.Defaults.Ingress) })},
 		{"EGRESS", false, cell(func(s *spec, st *status) string { return rules(st.Egress, s.Defaults.Egress) })},
@@ -82,7 +81,7 @@ func aclColumns() []column {
 
 func attachmentColumns() []column {
 	type spec = model.AttachmentSpec
-	type status = engine.AttachmentStatus
+	type status = model.AttachmentStatus
 	return []column{
 		{"TIER", false, cell(func(s *spec, _ *status) string { return s.Tier })},
 		{"ADDRESSES", false, cell(func(_ *spec, s *status) string { return list(s.Addresses) })},
@@ -91,20 +90,6 @@ func attachmentColumns() []column {
 		{"MAC", true, cell(func(_ *spec, s *status) string { return string(s.MAC) })},
 		{"INTERFACE-ID", true, cell(func(_ *spec, s *status) string { return s.InterfaceID })},
 		{"REASON", true, cell(func(_ *spec, s *status) string { return s.Reason })},
-	}
-}
-
-func expectationColumns() []column {
-	type spec = model.ExpectationSpec
-	text := func(of func(*spec) string) func(engine.Object) string {
-		return func(o engine.Object) string { return of(o.Resource.Spec.(*spec)) }
-	}
-	return []column{
-		{"EXPECT", false, text(func(s *spec) string { return string(s.Expect) })},
-		{"FROM", false, text(func(s *spec) string { return s.From })},
-		{"TO", false, text(func(s *spec) string { return s.To })},
-		{"TRAFFIC", false, text(func(s *spec) string { return s.Traffic.String() })},
-		{"DESCRIPTION", true, text(func(s *spec) string { return s.Description })},
 	}
 }
 
@@ -145,13 +130,6 @@ func up(b *bool) string {
 		return "unknown"
 	}
 	return yes(*b)
-}
-
-func limit(n *int) string {
-	if n == nil {
-		return "unlimited"
-	}
-	return strconv.Itoa(*n)
 }
 
 // amount is a number, in powers of ten where it is one of IPv6.

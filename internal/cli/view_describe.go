@@ -1,27 +1,34 @@
 package cli
 
 import (
+	"maps"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // showObject shows one resource, and of all that was read what belongs to it.
-func (a *app) showObject(o *engine.Object, all []engine.Object) error {
+func (a *app) showObject(o *api.Object, all []api.Object) error {
 	r := o.Resource
 	facts := [][]string{{"Kind:", string(r.Kind)}, {"Name:", r.Metadata.Name}}
 	if r.Metadata.VPC != "" {
 		facts = append(facts, []string{"VPC:", r.Metadata.VPC})
 	}
-	facts = append(facts, []string{"Labels:", pairs(r.Metadata.Labels)}, []string{"Manager:", r.Manager})
+	if r.Metadata.Description != "" {
+		facts = append(facts, []string{"Description:", quoteIfNeeded(r.Metadata.Description)})
+	}
+	facts = append(facts, []string{"Labels:", pairs(r.Metadata.Labels)})
+	for _, key := range slices.Sorted(maps.Keys(r.Metadata.Annotations)) {
+		facts = append(facts, []string{"Annotation:", quoteIfNeeded(key) + "=" + strconv.Quote(r.Metadata.Annotations[key])})
+	}
+	facts = append(facts, []string{"Manager:", quoteIfNeeded(r.Manager)})
 	switch spec := r.Spec.(type) {
 	case *model.VPCSpec:
-		return a.showVPC(facts, r, spec, all)
-	case *model.VPCOfferingSpec, *model.ExpectationSpec:
-		return a.showColumnsOf(facts, *o)
+		return a.showVPC(facts, *o, all)
 	case *model.TierSpec:
 		return a.showTier(facts, *o, spec, all)
 	case *model.ACLSpec:
@@ -29,11 +36,11 @@ func (a *app) showObject(o *engine.Object, all []engine.Object) error {
 	case *model.AttachmentSpec:
 		return a.showAttachment(facts, *o, spec)
 	}
-	return nil
+	return a.showColumnsOf(facts, *o)
 }
 
 // showColumnsOf shows the facts and the columns of the kind's widest table.
-func (a *app) showColumnsOf(facts [][]string, o engine.Object) error {
+func (a *app) showColumnsOf(facts [][]string, o api.Object) error {
 	known := []string{"NAME", "VPC", "LABELS"}
 	for _, c := range columnsOf(o.Resource.Kind) {
 		if !slices.Contains(known, c.title) {
@@ -48,9 +55,9 @@ func heading(title string) string {
 	words := strings.Split(title, "-")
 	for i, w := range words {
 		switch w {
-		case "ACL", "ACLS", "MAC", "CIDRS", "DHCP", "MTU", "ID":
-			words[i] = strings.Replace(w, "RS", "Rs", 1)
-			words[i] = strings.Replace(words[i], "LS", "Ls", 1)
+		case "ACL", "CIDR", "DHCP", "ID", "IP", "MAC", "MTU", "NAT", "VPC":
+		case "ACLS", "CIDRS", "IPS", "VPCS":
+			words[i] = strings.TrimSuffix(w, "S") + "s"
 		default:
 			w = strings.ToLower(w)
 			if i == 0 {
@@ -62,19 +69,23 @@ func heading(title string) string {
 	return strings.Join(words, " ") + ":"
 }
 
-func (a *app) showVPC(facts [][]string, r *model.Resource, _ *model.VPCSpec, all []engine.Object) error {
-	for _, o := range all {
-		if o.Resource == r {
-			if st, ok := o.Status.(*engine.VPCStatus); ok && st.Expectations > 0 {
-				facts = append(facts, []string{"Expectations:", expectations(st)})
-			}
-			if err := a.showColumnsOf(facts, o); err != nil {
-				return err
-			}
+// showVPC lists the VPC's tiers and ACLs, then any other resources of its structure.
+func (a *app) showVPC(facts [][]string, o api.Object, all []api.Object) error {
+	if st, ok := o.Status.(*model.VPCStatus); ok && st.Expectations > 0 {
+		facts = append(facts, []string{"Expectations:", expectations(st)})
+	}
+	if err := a.showColumnsOf(facts, o); err != nil {
+		return err
+	}
+	belongs := func(r *model.Resource) bool { return r.Metadata.VPC == o.Resource.Metadata.Name }
+	kinds := []model.Kind{model.KindTier, model.KindACL}
+	for _, member := range all {
+		if r := member.Resource; belongs(r) && r.Kind.Lifecycle() == model.Versioned && !slices.Contains(kinds, r.Kind) {
+			kinds = append(kinds, r.Kind)
 		}
 	}
-	for _, kind := range []model.Kind{model.KindTier, model.KindACL} {
-		if err := a.showMembers(kind, all, func(m *model.Resource) bool { return m.Metadata.VPC == r.Metadata.Name }); err != nil {
+	for _, kind := range kinds {
+		if err := a.showMembers(kind, all, belongs); err != nil {
 			return err
 		}
 	}
@@ -82,7 +93,7 @@ func (a *app) showVPC(facts [][]string, r *model.Resource, _ *model.VPCSpec, all
 }
 
 // expectations is such as "3, 2 hold".
-func expectations(st *engine.VPCStatus) string {
+func expectations(st *model.VPCStatus) string {
 	text := strconv.Itoa(st.Expectations)
 	if st.ExpectationsHeld != nil {
 		text += ", " + strconv.Itoa(*st.ExpectationsHeld) + " hold"
@@ -91,8 +102,8 @@ func expectations(st *engine.VPCStatus) string {
 }
 
 // showMembers shows a table of those resources of a kind that belong.
-func (a *app) showMembers(kind model.Kind, all []engine.Object, belongs func(*model.Resource) bool) error {
-	var members []engine.Object
+func (a *app) showMembers(kind model.Kind, all []api.Object, belongs func(*model.Resource) bool) error {
+	var members []api.Object
 	for _, o := range withoutBuiltins(all) {
 		if o.Resource.Kind == kind && belongs(o.Resource) {
 			members = append(members, o)
@@ -108,7 +119,7 @@ func (a *app) showMembers(kind model.Kind, all []engine.Object, belongs func(*mo
 	return a.showTable(columns, members, false)
 }
 
-func (a *app) showTier(facts [][]string, o engine.Object, spec *model.TierSpec, all []engine.Object) error {
+func (a *app) showTier(facts [][]string, o api.Object, spec *model.TierSpec, all []api.Object) error {
 	meta, d := o.Resource.Metadata, spec.DHCP
 	facts = append(facts, []string{"ACL:", spec.ACL}, []string{"Reserved:", list(spec.Reserved)}, []string{"DHCP:", yes(d.Enabled)})
 	if d.Enabled {
@@ -121,13 +132,13 @@ func (a *app) showTier(facts [][]string, o engine.Object, spec *model.TierSpec, 
 	if d.IPv6Mode != "" {
 		facts = append(facts, []string{"IPv6 mode:", string(d.IPv6Mode)})
 	}
-	if st, ok := o.Status.(*engine.TierStatus); ok {
+	if st, ok := o.Status.(*model.TierStatus); ok {
 		facts = append(facts, []string{"Router MAC:", string(st.RouterMAC)})
 	}
 	if err := a.align("", facts); err != nil {
 		return err
 	}
-	if st, ok := o.Status.(*engine.TierStatus); ok {
+	if st, ok := o.Status.(*model.TierStatus); ok {
 		rows := [][]string{{"PREFIX", "GATEWAY", "USED", "FREE"}}
 		for i, p := range st.Prefixes {
 			rows = append(rows, []string{p.CIDR.String(), spec.Gateways[i].String(), amount(p.Used), amount(p.Free)})
@@ -143,8 +154,8 @@ func (a *app) showTier(facts [][]string, o engine.Object, spec *model.TierSpec, 
 	})
 }
 
-func (a *app) showACL(facts [][]string, o engine.Object, spec *model.ACLSpec) error {
-	if st, ok := o.Status.(*engine.ACLStatus); ok {
+func (a *app) showACL(facts [][]string, o api.Object, spec *model.ACLSpec) error {
+	if st, ok := o.Status.(*model.ACLStatus); ok {
 		facts = append(facts, []string{"Used by:", strings.Join(st.UsedBy, ",")})
 	}
 	facts = append(facts, []string{"Stateless:", yes(spec.Stateless)})
@@ -190,10 +201,11 @@ func ruleCells(r model.Rule) []string {
 		strings.Join(far, ","), string(r.Log), r.Description}
 }
 
-func (a *app) showAttachment(facts [][]string, o engine.Object, spec *model.AttachmentSpec) error {
+func (a *app) showAttachment(facts [][]string, o api.Object, spec *model.AttachmentSpec) error {
 	facts = append(facts,
 		[]string{"Asked chassis:", spec.Chassis}, []string{"Migrating to:", spec.MigratingTo},
 		[]string{"Port security:", yes(spec.PortSecurity)}, []string{"Allowed addresses:", list(spec.AllowedAddresses)},
+		[]string{"IP families:", formatField(reflect.ValueOf(spec.IPFamilies))},
 		[]string{"Hostname:", spec.Hostname}, []string{"Enabled:", yes(spec.Enabled)})
 	return a.showColumnsOf(facts, o)
 }

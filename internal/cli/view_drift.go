@@ -1,28 +1,30 @@
 package cli
 
-import (
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
-)
+import "github.com/ovn-vpc/ovn-vpc/server/api"
 
-// showDrift shows each fault with its row, then the notes.
-func (a *app) showDrift(r *engine.DriftReport) {
-	for _, f := range r.Faults {
-		a.showFault(string(f.Kind), red, f)
+// showDrift prints the findings, the notes and a summary.
+func (a *app) showDrift(r *api.DriftReport) {
+	if a.output == outputJSON {
+		a.printJSON(r)
+		return
+	}
+	for _, f := range r.Findings {
+		a.showFinding(string(f.Kind), red, f)
 	}
 	for _, f := range r.Notes {
-		a.showFault("note: "+string(f.Kind), cyan, f)
+		a.showFinding("note: "+string(f.Kind), cyan, f)
 	}
-	switch n := len(r.Faults); {
+	switch n := len(r.Findings); {
 	case n == 0:
 		a.printf("No drift.\n")
 	case r.Repaired:
-		a.printf("Repaired: %s.\n", plural(n, "fault"))
+		a.printf("Repaired: %s.\n", plural(n, "finding"))
 	default:
-		a.printf("Drift: %s.\n", plural(n, "fault"))
+		a.printf("Drift: %s.\n", plural(n, "finding"))
 	}
 }
 
-func (a *app) showFault(word, color string, f engine.DriftFault) {
+func (a *app) showFinding(word, color string, f api.DriftFinding) {
 	a.printf("%s", a.colored(color, word))
 	if f.Resource != "" {
 		a.printf("  %s", printable(f.Resource))
@@ -32,7 +34,7 @@ func (a *app) showFault(word, color string, f engine.DriftFault) {
 	}
 	a.printf(": %s", printable(oneLine(f.Problem)))
 	if len(f.Columns) > 0 {
-		a.printf("; to mend it:")
+		a.printf("; to repair it:")
 	}
 	a.printf("\n")
 	for _, c := range f.Columns {

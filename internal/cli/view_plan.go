@@ -5,16 +5,16 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // showPlan shows a plan by VPC and resource, with rows by row and column too.
-func (a *app) showPlan(p *engine.Plan, rows bool) {
+func (a *app) showPlan(p *api.Plan, rows bool) {
 	if p.Empty() {
 		a.printf("No changes.\n")
 		return
 	}
-	var all []engine.ResourceChange
+	var all []api.ResourceChange
 	for _, part := range p.VPCs {
 		a.printf("%s:\n", scopeName(part.VPC))
 		for _, c := range part.Changes {
@@ -38,7 +38,7 @@ func (a *app) showPlan(p *engine.Plan, rows bool) {
 const longReach = 100
 
 // showOpening shows what a part of a plan opens and closes between tiers.
-func (a *app) showOpening(part engine.VPCPlan) {
+func (a *app) showOpening(part api.VPCPlan) {
 	switch {
 	case part.ReachSkipped != "":
 		a.printf("What opens in VPC %s was not reckoned: %s. See ovn-vpc reach.\n", part.VPC, part.ReachSkipped)
@@ -68,7 +68,7 @@ func scopeName(vpc string) string {
 	return "VPC " + vpc
 }
 
-func (a *app) showChange(c engine.ResourceChange, word string) {
+func (a *app) showChange(c api.ResourceChange, word string) {
 	a.printf("  %s %s\n", a.colored(verbOf(c.Action).color, word), c.ID())
 	for _, f := range c.Fields {
 		old, _ := f.Old.([]any)

@@ -5,13 +5,14 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/server/client"
 )
 
 // showResult shows what was done, also where it failed on the way, and
 // returns the failure.
-func (a *app) showResult(r *engine.Result, err error) error {
+func (a *app) showResult(r *api.Result, err error) error {
 	if err != nil && (r == nil || len(r.VPCs) == 0) {
 		return err
 	}
@@ -32,14 +33,14 @@ func (a *app) showResult(r *engine.Result, err error) error {
 
 // showDone shows what was done and, with the failure that ended it, how far it
 // came.
-func (a *app) showDone(r *engine.Result, err error) {
+func (a *app) showDone(r *api.Result, err error) {
 	var unknown *client.UnknownOutcomeError
-	var done []engine.ResourceChange
+	var done []api.ResourceChange
 	failed := false
 	for _, v := range r.VPCs {
 		a.printf("%s: %s\n", scopeName(v.VPC), a.outcome(v))
 		failed = failed || !v.Done
-		if !v.Done && v.Landed == 0 {
+		if !v.Done && v.Committed == 0 {
 			continue
 		}
 		for _, c := range v.Changes {
@@ -54,7 +55,7 @@ func (a *app) showDone(r *engine.Result, err error) {
 		}
 	}
 	switch {
-	case failed && (engine.UnknownOutcome(err) || errors.As(err, &unknown)):
+	case failed && (errors.As(err, new(*nbdb.UnknownOutcomeError)) || errors.As(err, &unknown)):
 		a.printf("It is not known whether the last transaction was committed. Run it again to complete it.\n")
 	case failed && !r.Changed():
 		a.printf("Nothing was changed.\n")
@@ -68,12 +69,12 @@ func (a *app) showDone(r *engine.Result, err error) {
 }
 
 // outcome is what became of a VPC's part.
-func (a *app) outcome(v engine.VPCResult) string {
+func (a *app) outcome(v api.VPCResult) string {
 	switch {
 	case v.Done:
 		return a.colored(green, "done")
-	case v.Landed > 0:
-		return a.colored(red, "partly done") + ", " + strconv.Itoa(v.Landed) + " of " + plural(v.Planned, "transaction") + ": " + oneLine(v.Error)
+	case v.Committed > 0:
+		return a.colored(red, "partly done") + ", " + strconv.Itoa(v.Committed) + " of " + plural(v.Planned, "transaction") + ": " + oneLine(v.Error)
 	}
 	return a.colored(red, "not done") + ": " + oneLine(v.Error)
 }

@@ -1,30 +1,31 @@
 package cli
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
-	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/internal/store"
+	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
-// showTransactions shows every row, reference and key that a plan changes.
-func (a *app) showTransactions(transactions []nbdb.Plan) {
-	names := map[nbdb.UUID]string{}
+// showTransactions prints the changes to OVN's rows, without the store's bookkeeping.
+func (a *app) showTransactions(transactions []txn.Transaction) {
+	names := map[string]string{}
 	for _, tx := range transactions {
+		for _, g := range tx.Guards { // the only mention of a row whose sets change
+			names[g.Row] = cmp.Or(names[g.Row], g.Name)
+		}
 		for _, r := range tx.Rows {
 			names[r.UUID] = rowName(r.Key, r.Name, r.UUID)
 		}
 	}
 	for i, tx := range transactions {
-		further := ""
-		if n := len(tx.Guards); n > 0 {
-			further = " and " + plural(n, "further precondition")
-		}
-		a.printf("  Transaction %d of %d: %s, checked against the old values%s\n", i+1, len(transactions),
-			plural(len(tx.Rows)+len(tx.Edges)+len(tx.Entries), "change"), further)
+		tx.Rows = slices.DeleteFunc(slices.Clone(tx.Rows), func(r txn.RowChange) bool { return r.Table == store.Table })
+		a.printf("  Transaction %d of %d: %s\n", i+1, len(transactions), plural(len(tx.Rows)+len(tx.Edges), "row change"))
 		a.showRows(tx, func(uuid string) string {
-			if name := names[nbdb.UUID(uuid)]; name != "" {
+			if name := names[uuid]; name != "" {
 				return name
 			}
 			return uuid
@@ -33,47 +34,29 @@ func (a *app) showTransactions(transactions []nbdb.Plan) {
 }
 
 // showRows shows one transaction; name is what stands for a row.
-func (a *app) showRows(tx nbdb.Plan, name func(uuid string) string) {
-	actions := map[nbdb.Op]engine.Action{nbdb.Insert: engine.Create, nbdb.Update: engine.Change, nbdb.Delete: engine.Remove}
+func (a *app) showRows(tx txn.Transaction, name func(uuid string) string) {
+	actions := map[txn.Op]api.Action{txn.Insert: api.ActionCreate, txn.Update: api.ActionUpdate, txn.Delete: api.ActionDelete}
 	for _, r := range tx.Rows {
 		v := verbOf(actions[r.Op])
-		a.printf("    %s %s %s\n", a.colored(v.color, v.mark), r.Table, name(string(r.UUID)))
+		a.printf("    %s %s %s\n", a.colored(v.color, v.mark), r.Table, name(r.UUID))
 		for _, c := range r.Columns {
-			if r.Op != nbdb.Delete { // then the row's name says enough
-				a.showColumn("        ", c, r.Op == nbdb.Insert, name)
+			if r.Op != txn.Delete { // then the row's name says enough
+				a.showColumn("        ", c, r.Op == txn.Insert, name)
 			}
 		}
 	}
 	update := a.colored(yellow, "~")
 	for _, x := range tx.Edges {
-		a.printf("    %s %s %s\n", update, x.Table, name(string(x.From)))
-		a.showSet("        "+x.Column, asTexts(x.Remove), asTexts(x.Add), name)
+		a.printf("    %s %s %s\n", update, x.Table, name(x.From))
+		a.showSet("        "+x.Column, x.Remove, x.Add, name)
 	}
-	for _, x := range tx.Entries {
-		a.printf("    %s %s %s\n        external_ids:%s: %s -> %s\n", update, x.Table, name(string(x.Row)), x.Key, pointed(x.Old), pointed(x.New))
-	}
-}
-
-func asTexts(uuids []nbdb.UUID) []string {
-	texts := make([]string, len(uuids))
-	for i, u := range uuids {
-		texts[i] = string(u)
-	}
-	return texts
-}
-
-func pointed(s *string) string {
-	if s == nil {
-		return value(nil)
-	}
-	return value(*s)
 }
 
 // rowName is a row's name and what it realises, as far as there is either.
-func rowName(key, name string, uuid nbdb.UUID) string {
+func rowName(key, name string, uuid string) string {
 	switch {
 	case key == "" && name == "":
-		return string(uuid)
+		return uuid
 	case key == "":
 		return name
 	case name == "" || name == key:
@@ -84,7 +67,7 @@ func rowName(key, name string, uuid nbdb.UUID) string {
 
 // showColumn shows what changes in a column: the elements of a set, the pairs
 // of a map, or the value.
-func (a *app) showColumn(indent string, c nbdb.ColumnChange, fresh bool, name func(string) string) {
+func (a *app) showColumn(indent string, c txn.ColumnChange, fresh bool, name func(string) string) {
 	oldSet, wasSet := c.Old.([]string)
 	newSet, isSet := c.New.([]string)
 	oldMap, wasMap := c.Old.(map[string]string)

@@ -6,20 +6,20 @@ import (
 	"strings"
 	"text/tabwriter"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // column is one column of a kind's table.
 type column struct {
 	title string
 	wide  bool // with -o wide only
-	cell  func(o engine.Object) string
+	cell  func(o api.Object) string
 }
 
 // showTables shows resources in a table for each kind, under a title where
 // they were asked for whatever their kind.
-func (a *app) showTables(objects []engine.Object, wide, titled bool) error {
+func (a *app) showTables(objects []api.Object, wide, titled bool) error {
 	if len(objects) == 0 {
 		fmt.Fprintln(a.stderr, "No resource found.")
 		return nil
@@ -43,17 +43,13 @@ func (a *app) showTables(objects []engine.Object, wide, titled bool) error {
 	return nil
 }
 
-// title is what stands above resources of a kind.
+// title returns the kind's plural with the kind's capitalization, such as "ACLs".
 func title(kind model.Kind) string {
-	switch kind {
-	case model.KindVPC, model.KindACL, model.KindVPCOffering:
-		return string(kind) + "s"
-	}
-	plural := kind.Plural()
-	return strings.ToUpper(plural[:1]) + plural[1:]
+	n := likeness(strings.ToLower(string(kind)), kind.Plural())
+	return string(kind[:n]) + kind.Plural()[n:]
 }
 
-func (a *app) showTable(columns []column, objects []engine.Object, wide bool) error {
+func (a *app) showTable(columns []column, objects []api.Object, wide bool) error {
 	columns = slices.DeleteFunc(columns, func(c column) bool { return c.wide && !wide })
 	rows := make([][]string, 1, len(objects)+1)
 	for _, c := range columns {
@@ -85,11 +81,11 @@ func (a *app) align(indent string, rows [][]string) error {
 }
 
 func columnsOf(kind model.Kind) []column {
-	name := column{title: "NAME", cell: func(o engine.Object) string { return o.Resource.Metadata.Name }}
-	labels := column{"LABELS", true, func(o engine.Object) string { return pairs(o.Resource.Metadata.Labels) }}
+	name := column{title: "NAME", cell: func(o api.Object) string { return o.Resource.Metadata.Name }}
+	labels := column{"LABELS", true, func(o api.Object) string { return pairs(o.Resource.Metadata.Labels) }}
 	columns := []column{name}
 	if !kind.Global() {
-		columns = []column{{title: "VPC", cell: func(o engine.Object) string { return o.Resource.Metadata.VPC }}, name}
+		columns = []column{{title: "VPC", cell: func(o api.Object) string { return o.Resource.Metadata.VPC }}, name}
 	}
 	switch kind {
 	case model.KindVPC:
@@ -102,8 +98,8 @@ func columnsOf(kind model.Kind) []column {
 		columns = append(columns, aclColumns()...)
 	case model.KindAttachment:
 		columns = append(columns, attachmentColumns()...)
-	case model.KindExpectation:
-		columns = append(columns, expectationColumns()...)
+	default:
+		columns = append(columns, specColumns(kind)...)
 	}
 	return append(columns, labels)
 }

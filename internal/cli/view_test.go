@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"encoding/json"
 	"io"
+	"net/netip"
 	"os"
 	"path/filepath"
+	"reflect"
 	"strings"
 	"testing"
 
@@ -13,9 +15,10 @@ import (
 	"golang.org/x/tools/txtar"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/agent"
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
+	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // shown runs a view and returns what it writes.
@@ -62,15 +65,15 @@ func viewOf(t *testing.T, f txtar.File) func(a *app, rows bool) {
 	}
 	switch f.Name {
 	case "plan.json":
-		p := &engine.Plan{}
+		p := &api.Plan{}
 		decode(p)
 		return func(a *app, rows bool) { a.showPlan(p, rows) }
 	case "result.json":
-		r := &engine.Result{}
+		r := &api.Result{}
 		decode(r)
 		return func(a *app, _ bool) { a.showDone(r, nil) }
 	case "drift.json":
-		r := &engine.DriftReport{}
+		r := &api.DriftReport{}
 		decode(r)
 		return func(a *app, _ bool) { a.showDrift(r) }
 	case "status.json":
@@ -106,7 +109,7 @@ func TestPartialFailure(t *testing.T) {
 	var out, errs bytes.Buffer
 	a := newApp(nil, &out, &errs, func(string) string { return "" })
 	a.started, a.output = true, outputJSON
-	result := &engine.Result{VPCs: []engine.VPCResult{{VPC: "a", Landed: 1, Planned: 1, Done: true}, {VPC: "b", Planned: 1, Error: "gone"}}}
+	result := &api.Result{VPCs: []api.VPCResult{{VPC: "a", Committed: 1, Planned: 1, Done: true}, {VPC: "b", Planned: 1, Error: "gone"}}}
 	require.Equal(t, exitFailure, a.finish(a.showResult(result, io.ErrUnexpectedEOF)))
 	var got failure
 	require.NoError(t, json.Unmarshal(out.Bytes(), &got))
@@ -118,8 +121,8 @@ func TestPartialFailure(t *testing.T) {
 // TestUnknownOutcome: where no answer came, nothing is said about what the
 // database holds.
 func TestUnknownOutcome(t *testing.T) {
-	result := &engine.Result{VPCs: []engine.VPCResult{{VPC: "a", Planned: 1, Error: "no answer"}}}
-	err := &engine.ConflictError{Err: &nbdb.UnknownOutcomeError{Err: io.EOF}}
+	result := &api.Result{VPCs: []api.VPCResult{{VPC: "a", Planned: 1, Error: "no answer"}}}
+	err := &api.ConflictError{Err: &nbdb.UnknownOutcomeError{Err: io.EOF}}
 	got := string(shown(t, false, func(a *app) { a.showDone(result, err) }))
 	require.Contains(t, got, "not known")
 	require.NotContains(t, got, "Nothing")
@@ -127,13 +130,41 @@ func TestUnknownOutcome(t *testing.T) {
 
 func TestExitCodes(t *testing.T) {
 	for want, err := range map[int]error{
-		exitDone: nil, exitFailure: &engine.NotFoundError{}, exitPending: errPending,
-		exitInvalid: usagef("x"), exitConflict: &engine.ConflictError{Err: io.EOF},
+		exitDone: nil, exitFailure: &api.NotFoundError{}, exitPending: errPending,
+		exitInvalid: usagef("x"), exitConflict: &api.ConflictError{Err: io.EOF},
 	} {
 		require.Equal(t, want, exitCode(err))
 		if err != nil {
-			require.Equal(t, want, exitCode(&partialError{err, &engine.Result{}}))
+			require.Equal(t, want, exitCode(&partialError{err, &api.Result{}}))
 		}
 	}
-	require.Equal(t, exitInvalid, exitCode(&engine.InvalidError{}))
+	require.Equal(t, exitInvalid, exitCode(&api.InvalidError{}))
+}
+
+type namedHop struct{ name string }
+
+func (h *namedHop) String() string { return "via " + h.name }
+
+func TestFieldColumnsFormatAnySpec(t *testing.T) {
+	type hop struct {
+		Attachment string `json:"attachment"`
+		Weight     int    `json:"weight,omitempty"`
+	}
+	spec := struct {
+		Destination netip.Prefix      `json:"destination"`
+		Source      netip.Prefix      `json:"source,omitzero"`
+		NextHops    []hop             `json:"nextHops"`
+		Named       []namedHop        `json:"named"`
+		Blackhole   bool              `json:"blackhole"`
+		Limit       *int              `json:"limit"`
+		Options     map[string]string `json:"options"`
+		Hidden      string            `json:"-"`
+	}{Destination: netip.MustParsePrefix("0.0.0.0/0"), NextHops: []hop{{"a", 0}, {"b", 2}}, Named: []namedHop{{"c"}},
+		Limit: new(0), Options: map[string]string{"b": "\x1b", "a": "1"}}
+	var got []string
+	for _, c := range fieldColumns(reflect.TypeOf(spec), "unset", func(model.Spec) any { return spec }) {
+		got = append(got, heading(c.title)+" "+c.cell(api.Object{Resource: &model.Resource{}}))
+	}
+	require.Equal(t, []string{"Destination: 0.0.0.0/0", "Source: unset", "Next hops: attachment=a,attachment=b weight=2",
+		"Named: via c", "Blackhole: no", "Limit: 0", `Options: a=1,b="\x1b"`}, got)
 }

@@ -3,12 +3,11 @@ package cli
 import (
 	"fmt"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/analysis/trace"
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // showTrace shows the verdict, then each packet's way.
-func (a *app) showTrace(r *engine.TraceReport) error {
+func (a *app) showTrace(r *api.TraceReport) error {
 	passing := 0
 	for _, p := range r.Paths {
 		if p.Passes {
@@ -37,7 +36,7 @@ func (a *app) showTrace(r *engine.TraceReport) error {
 	return nil
 }
 
-func (a *app) showPath(p engine.TracePath) error {
+func (a *app) showPath(p api.TracePath) error {
 	color := red
 	if p.Passes {
 		color = green
@@ -48,7 +47,7 @@ func (a *app) showPath(p engine.TracePath) error {
 	}
 	a.printf("\n")
 	rows := [][]string{{"", "WHERE", "HYPERVISOR", "VERDICT", "BY"}}
-	add := func(way string, hops []engine.TraceHop) {
+	add := func(way string, hops []api.TraceHop) {
 		for _, h := range hops {
 			by := h.Text
 			if h.Decision != nil {
@@ -67,9 +66,9 @@ func (a *app) showPath(p engine.TracePath) error {
 	}
 	said := string(p.OVN.Outcome)
 	switch {
-	case p.OVN.Agrees && p.Passes && p.Outcome == trace.NoRoute:
+	case p.OVN.Agrees && p.Passes && p.Outcome == api.OutcomeNoRoute:
 		said = "it comes to the router"
-	case p.OVN.Outcome == trace.Dropped && p.OVN.Routed:
+	case p.OVN.Outcome == api.OutcomeDropped && p.OVN.Routed:
 		said += " by the router or beyond it"
 	}
 	if !p.OVN.Agrees {
@@ -82,9 +81,9 @@ func (a *app) showPath(p engine.TracePath) error {
 
 // outcomeText is what became of a packet; what passes beyond the router is told
 // with its reply.
-func outcomeText(p engine.TracePath) string {
+func outcomeText(p api.TracePath) string {
 	text := string(p.Outcome)
-	if p.Passes && p.Outcome == trace.NoRoute {
+	if p.Passes && p.Outcome == api.OutcomeNoRoute {
 		text = "let out"
 	}
 	if p.Reply != nil && !p.Reply.Passes {
@@ -93,7 +92,7 @@ func outcomeText(p engine.TracePath) string {
 	return text
 }
 
-func endText(e engine.TraceEnd) string {
+func endText(e api.TraceEnd) string {
 	switch {
 	case e.Attachment != "":
 		return fmt.Sprintf("%s %s", e.Attachment, e.Address)

@@ -2,10 +2,9 @@ package engine_test
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"math"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -13,451 +12,280 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
-	"github.com/ovn-vpc/ovn-vpc/model"
-	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
-// later moves the engine's clock on.
-func (f *fixture) later(d time.Duration) {
-	now := f.Now
-	f.Now = func() time.Time { return now().Add(d) }
+func (f *fixture) provisional() *fixture { return f.with(engine.Options{ConfirmWithin: time.Hour}) }
+
+func provisionally(text string) action {
+	return func(f *fixture) error { return f.provisional().tryApply(text) }
 }
 
-// provisional applies a change that has to be confirmed within a minute.
-func (f *fixture) provisional(text string) engine.Unconfirmed {
+func (f *fixture) applyProvisional(text string) *api.Unconfirmed {
 	f.t.Helper()
-	r, err := f.Provisional(time.Minute).Apply(f.ctx, load(f.t, text), false, engine.WaitNone)
-	require.NoError(f.t, err)
-	require.Len(f.t, r.Unconfirmed, 1)
-	return r.Unconfirmed[0]
+	result := f.provisional().apply(text)
+	require.Len(f.t, result.Unconfirmed, 1)
+	return &result.Unconfirmed[0]
 }
 
-// conflicts is an error that says that something else stands in the way.
-func conflicts(t *testing.T, err error, words string) {
-	t.Helper()
-	var conflict *engine.ConflictError
-	require.ErrorAs(t, err, &conflict)
-	require.ErrorContains(t, err, words)
+// passDeadline advances the engine's clock until all provisional changes have expired.
+func (f *fixture) passDeadline() {
+	now := f.Now
+	f.Now = func() time.Time { return now().Add(2 * time.Hour) }
 }
 
-// A change that waits for its confirmation stands in the way of others of the
-// VPC's structure, and of nothing else; once confirmed it stays.
-func TestConfirmInTime(t *testing.T) {
-	f := newFixture(t, false)
-	f.apply(guarded())
-	_, err := f.Confirm(f.ctx, "shop")
-	conflicts(t, err, "VPC shop: no change waits for its confirmation")
-	_, err = f.Confirm(f.ctx, "nosuch")
-	require.EqualError(t, err, "VPC nosuch not found")
-	f.Manager = "ops"
-	u := f.provisional(tier("shop", "web", "10.0.3.0/24"))
-	require.Equal(t, []string{"web"}, u.Tiers)
-	require.Equal(t, 2, u.Number)
-	require.WithinDuration(t, time.Now().Add(time.Minute), u.Until, 30*time.Second)
-	require.Equal(t, u.ID, f.history("shop").Unconfirmed.ID)
+func confirm(f *fixture) error { return errorOf(f.Confirm(f.ctx, "shop")) }
 
-	const waits = "VPC shop: the change 2 of ops waits for its confirmation until "
-	other := acl("shop", "other", "")
-	_, err = f.Apply(f.ctx, load(t, other), false, engine.WaitNone)
-	conflicts(t, err, waits)
-	_, err = f.Provisional(time.Minute).Apply(f.ctx, load(t, other), false, engine.WaitNone)
-	conflicts(t, err, waits)
-	_, err = f.Delete(f.ctx, []model.ID{{Kind: model.KindVPC, Name: "shop"}}, true, engine.WaitNone)
-	conflicts(t, err, waits)
-	edited, _, err := f.Edit(f.ctx, []engine.Edit{{ID: aclID("shop", "other"),
-		Change: func(*model.Resource) (*model.Resource, error) { return load(t, other).Resources[0], nil }}}, false)
-	require.Nil(t, edited)
-	conflicts(t, err, waits)
-	p, err := f.Plan(f.ctx, load(t, other), false)
-	require.NoError(t, err)
-	require.Contains(t, p.Diagnostics[0].Problem, "the change 2 of ops waits for its confirmation until ")
-	_, err = f.ApplyPlan(f.ctx, p, engine.WaitNone)
-	conflicts(t, err, waits)
+func TestUnconfirmedChangeBlocksOnlyItsStructure(t *testing.T) {
+	f := newFixture(t, shop)
+	requireError[*api.ConflictError](t, confirm(f), "no change awaits confirmation")
+	require.EqualError(t, errorOf(f.Confirm(f.ctx, "none")), "VPC none not found")
+	now := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
+	f.Now = func() time.Time { return now }
+	u := f.applyProvisional(webTier)
+	require.Equal(t, u, f.history().Unconfirmed)
 
-	f.apply(guarded()) // changes nothing
-	f.apply(att("shop", "app-1", "app"))
-	f.apply(vpc("lab", "10.0.0.0/8"))
-	f.refused(att("shop", "web-1", "web"), `Attachment shop/web-1: its tier "web" may be taken back: `, "attach when it is confirmed")
-	_, err = f.Drift(f.ctx, "", true, engine.WaitNone)
-	require.NoError(t, err)
-
-	done, err := f.Confirm(f.ctx, "shop")
-	require.NoError(t, err)
-	require.Equal(t, u.ID, done.ID)
-	require.Nil(t, f.history("shop").Unconfirmed)
-	require.False(t, f.history("shop").TakenBack(&u))
-	f.apply(other + att("shop", "web-1", "web"))
-	f.later(time.Hour)
-	f.apply(acl("shop", "third", ""))
-	require.Len(t, f.history("shop").Entries, 4)
-	require.NotContains(t, f.nbctl("list", "NB_Global"), "unconfirmed")
-	f.noDrift()
-}
-
-// What is not confirmed in time is taken back by the next command that changes
-// the VPC, which says so; and by a confirmation that comes too late.
-func TestConfirmTooLate(t *testing.T) {
-	f := newFixture(t, false)
-	f.apply(guarded())
-	before := f.structure("shop")
-	u := f.provisional(tier("shop", "web", "10.0.3.0/24") + att("shop", "web-1", "web") + acl("shop", "db", ""))
-	f.later(time.Hour)
-	_, err := f.Confirm(f.ctx, "shop")
-	conflicts(t, err, "the confirmation comes too late, the change 2 was taken back")
-	require.Equal(t, before, f.structure("shop"))
-	require.Empty(t, f.attachments("shop"), "what the change attached goes with its tier")
-	require.True(t, f.history("shop").TakenBack(&u))
-	_, err = f.Confirm(f.ctx, "shop")
-	conflicts(t, err, "the last one came too late: at ")
-
-	for _, next := range []string{acl("shop", "more", ""), att("shop", "app-1", "app")} {
-		before = f.structure("shop")
-		u = f.provisional(acl("shop", "db", "{number: 7}") + expectation("shop", "e", "from: app, to: db, expect: allow"))
-		f.later(time.Hour)
-		r := f.apply(next)
-		require.Contains(t, r.Diagnostics.String(), "was not confirmed until ")
-		require.NotContains(t, f.structure("shop"), `"number":7`)
-		require.True(t, f.history("shop").TakenBack(&u))
-		f.noDrift()
+	const message = "change 2 by cli awaits confirmation until 2030-01-01T01:00:00Z"
+	other := acl("other")
+	p := f.plan(other)
+	require.Contains(t, p.Diagnostics.String(), message)
+	for _, err := range []error{f.tryApply(other), provisionally(other)(f), editing(put(other))(f), f.tryCascade("VPC shop"), f.applyPlan(p)} {
+		requireError[*api.ConflictError](t, err, message)
 	}
-	require.Equal(t, before, f.structure("shop"))
-	require.Equal(t, "8 cli expiry: ~1 acl -1 expectation (to 6)", lines(f.history("shop"))[0])
+	f.apply(shop + attachment("a", "app") + vpc("lab", "10.0.0.0/8"))
+	f.requireRejected(attachment("b", "web"), "a rollback would delete Tier shop/web")
+	f.nbctl("lr-del", "shop")
+	f.repair()
 
-	// A new VPC goes as a whole.
-	u = f.provisional(vpc("lab", "10.0.0.0/8") + tier("lab", "a", "10.1.0.0/24") + att("lab", "a-1", "a"))
-	require.Equal(t, 1, u.Number)
-	f.later(time.Hour)
-	_, err = f.Confirm(f.ctx, "lab")
-	conflicts(t, err, "too late")
-	_, err = f.History(f.ctx, "lab")
-	require.EqualError(t, err, "VPC lab not found")
-	require.NotContains(t, f.nbctl("list", "NB_Global"), "unconfirmed")
-}
-
-// A rollback ends the waiting, to the state before or to another one.
-func TestRollbackOfWhatIsUnconfirmed(t *testing.T) {
-	f := newFixture(t, false)
-	f.apply(guarded())
-	f.apply(acl("shop", "more", ""))
-	before := f.structure("shop")
-	u := f.provisional(tier("shop", "web", "10.0.3.0/24") + att("shop", "web-1", "web"))
-	f.rollback("shop", engine.RollbackOptions{Unconfirmed: u.Number})
-	require.Equal(t, before, f.structure("shop"))
-	require.Equal(t, "4 cli rollback: -1 tier (to 2)", lines(f.history("shop"))[0])
-	_, err := f.Rollback(f.ctx, "shop", engine.RollbackOptions{Unconfirmed: u.Number}, engine.WaitNone)
-	conflicts(t, err, "the change 3 doesn't wait for its confirmation")
-	f.provisional(acl("shop", "db", ""))
-	f.rollback("shop", engine.RollbackOptions{To: 1})
-	require.Nil(t, f.history("shop").Unconfirmed)
-	require.Equal(t, f.state("shop", 1), f.structure("shop"))
-}
-
-// What can't be taken back is not begun.
-func TestProvisionalRefuses(t *testing.T) {
-	f := newFixture(t, false)
-	f.apply(guarded())
-	const gold = "---\n{apiVersion: ovn-vpc/v1, kind: VPCOffering, metadata: {name: gold}, spec: {limits: {tiers: %d}}}\n"
-	f.apply(fmt.Sprintf(gold, 7))
-	_, err := f.Provisional(time.Minute).Apply(f.ctx, load(t, fmt.Sprintf(gold, 8)), false, engine.WaitNone)
-	require.ErrorContains(t, err, "VPCOffering gold: its change could not be taken back")
-	r, err := f.Provisional(time.Minute).Apply(f.ctx, load(t, att("shop", "app-1", "app")), false, engine.WaitNone)
+	confirmed, err := f.Confirm(f.ctx, "shop")
 	require.NoError(t, err)
-	require.Empty(t, r.Unconfirmed, "new attachments need no confirmation")
+	require.Equal(t, u, confirmed)
+	f.passDeadline()
+	f.apply(other + attachment("b", "web"))
+	require.Nil(t, f.history().Unconfirmed)
+	require.False(t, f.history().RolledBack(u))
+	f.requireConsistent()
+}
 
-	for _, attachments := range []struct {
-		text  string
-		prune bool
-	}{{document("Attachment", "shop", "app-1", "tier: app, hostname: x"), false}, {tier("shop", "web", "10.0.3.0/24"), true}} {
-		_, err = f.Provisional(time.Minute).Apply(f.ctx, load(t, attachments.text), attachments.prune, engine.WaitNone)
-		require.ErrorContains(t, err, "Attachment shop/app-1: its change could not be taken back")
+func TestLateConfirmationRollsBack(t *testing.T) {
+	f := newFixture(t, "")
+	u := f.applyProvisional(shop + vpnGateway)
+	f.passDeadline()
+	requireError[*api.ConflictError](t, confirm(f), "too late: change 1 was rolled back")
+	f.requireEmpty()
+	f.apply(shop)
+	require.True(t, f.history().RolledBack(u), "also in a new VPC of the same name")
+
+	f.applyProvisional(webTier + attachment("a", "web") + leakyACL)
+	f.passDeadline()
+	requireError[*api.ConflictError](t, confirm(f), "too late: change 2 was rolled back")
+	requireError[*api.ConflictError](t, confirm(f), "the last one expired")
+	require.Equal(t, f.state(1), f.structure())
+	f.requireConsistent()
+}
+
+func TestNextWriteRollsBackExpiredChange(t *testing.T) {
+	f := newFixture(t, "")
+	for name, next := range map[string]string{"structure": acl("more"), "no change": shop, "attachment to restored tier": attachment("a", "web")} {
+		f.runFromEachSource(name, shop+webTier, func(t *testing.T, f *fixture) {
+			require.NoError(t, f.provisional().tryPrune(shop))
+			f.passDeadline()
+			require.Contains(t, f.plan(shop).Diagnostics.String(), "it will be rolled back first")
+			require.NotNil(t, f.history().Unconfirmed)
+			require.Contains(t, f.with(engine.Options{Manager: "other"}).apply(next).Diagnostics.String(), "was rolled back first")
+			require.Contains(t, f.historyLines(), "3 cli expiry: +1 tier (to 1)")
+			f.requireConsistent()
+		})
 	}
-
-	// Nor does what can't be read stand in anybody's way.
-	f.nbctl("set", "NB_Global", ".", `external_ids:"ovn-vpc-run:unconfirmed/default/shop"="{}x"`)
-	f.apply(acl("shop", "more", ""))
-	f.provisional(acl("shop", "more", "{number: 7}"))
-	_, err = f.Confirm(f.ctx, "shop")
-	require.NoError(t, err)
+	f.run("rejected write", shop, func(t *testing.T, f *fixture) {
+		f.applyProvisional(webTier)
+		f.passDeadline()
+		invalid := requireError[*api.InvalidError](t, f.tryApply(attachment("a", "web")), "there is no Tier shop/web")
+		require.Contains(t, invalid.Diagnostics.String(), "was rolled back first")
+	})
 }
 
-// A change that can't be taken back stays until somebody decides; attachments go on.
-func TestOverdueChangeThatStays(t *testing.T) {
-	f := newFixture(t, false)
-	f.apply(guarded())
-	u := f.provisional(acl("shop", "db", "{number: 7}"))
-	f.nbctl("remove", "Port_Group", "ovnvpc.shop.default_deny", "external_ids", "ovn-vpc-history\\:2")
-	f.later(time.Hour)
-	_, err := f.Apply(f.ctx, load(t, acl("shop", "more", "")), false, engine.WaitNone)
-	conflicts(t, err, "and can't be taken back: ")
-	f.apply(att("shop", "app-1", "app"))
-	done, err := f.Confirm(f.ctx, "shop")
-	require.NoError(t, err)
-	require.Equal(t, u.ID, done.ID)
-	f.apply(acl("shop", "more", ""))
-}
-
-// A plan that is shown tells of what is taken back before it is carried out, also
-// where it would change nothing else.
-func TestPlanBeforeTakingBack(t *testing.T) {
-	f := newFixture(t, false)
-	f.apply(guarded() + att("shop", "a", "app"))
-	f.provisional(acl("shop", "db", "{number: 7}"))
-	f.later(time.Hour)
-	for _, text := range []string{acl("shop", "db", "{number: 7}"), acl("shop", "db", ""), att("shop", "a", "app"), att("shop", "b", "app")} {
-		p, err := f.Plan(f.ctx, load(t, text), false)
-		require.NoError(t, err)
-		require.Contains(t, p.Diagnostics.String(), "VPC shop: the change 2 of cli was not confirmed until ")
-		require.Contains(t, p.Diagnostics.String(), "it is taken back before this one")
-		require.NotContains(t, p.Diagnostics.String(), "until then")
+func TestRollbackEndsWaitForConfirmation(t *testing.T) {
+	f := newFixture(t, "")
+	for to := 1; to <= 3; to++ {
+		f.run(fmt.Sprint("to ", to), shop, func(t *testing.T, f *fixture) {
+			f.apply(webTier)
+			u := f.applyProvisional(leakyACL)
+			f.rollBack(to)
+			require.Equal(t, f.state(to), f.structure())
+			require.Equal(t, to < u.Number, f.history().RolledBack(u))
+			requireError[*api.ConflictError](t, f.tryRollback(api.RollbackOptions{Unconfirmed: u.Number}), "does not await confirmation")
+		})
 	}
-	require.NotNil(t, f.history("shop").Unconfirmed, "a plan takes nothing back")
 }
 
-// Of several that take back what is overdue one does, once.
-func TestTakeBackByOneOfSeveral(t *testing.T) {
-	f := newFixture(t, false)
-	f.apply(guarded())
-	before := f.structure("shop")
-	f.provisional(acl("shop", "db", "{number: 7}"))
+func TestProvisionalApplyRejectsChangesOutsideHistory(t *testing.T) {
+	f := newFixture(t, shop+offering("o", "")).provisional()
+	require.Empty(t, f.apply(attachment("a", "app")).Unconfirmed)
+	f.requireRejected(offering("o", "tiers: 8"), "VPCOffering o: this change cannot be rolled back")
+	f.requireRejected(attachment("a", "app", "hostname: h"), "Attachment shop/a: this change cannot be rolled back")
+	require.ErrorContains(t, f.tryPrune(shop+webTier), "Attachment shop/a: this change cannot be rolled back")
+}
+
+func TestAttachmentsMustNotPreventRollback(t *testing.T) {
+	const message = "it would prevent a rollback"
+	f := newFixture(t, shopWith("")+tier("app", "10.0.1.0/24", "dhcp: {enabled: false}")+attachment("old", "app"))
+	grown := dualStackVPC + tier("app", "10.0.1.0/24, 10.0.2.0/24, fd00::/64", "gateways: [10.0.1.254]")
+	f.provisional().requireRejected(grown+attachment("new", "app"), message)
+	f.intercept(f.preempt(provisionally(grown)))
+	for _, fields := range []string{"", "addresses: [10.0.2.7]", "addresses: [10.0.1.1]", "addresses: [10.0.1.7], plug: {type: netns, configure: dhcp}"} {
+		f.requireRejected(attachment("new", "app", fields), message)
+	}
+	f.requireRejected(attachment("old", "app"), message)
+	outcomes := f.editTogether(create(attachment("new", "app")), create(attachment("fixed", "app", "addresses: [10.0.1.7]")))
+	require.ErrorContains(t, outcomes[0].err, message)
+	require.NoError(t, outcomes[1].err)
+	f.rollBack(0)
+
+	f.applyProvisional(grown)
+	require.NoError(t, confirm(f))
+	f.apply(attachment("old", "app"))
+	require.Len(t, f.attachment("old").Addresses, 2)
+	f.requireConsistent()
+}
+
+func TestAttachmentsStayWithinQuotaThatRollbackRestores(t *testing.T) {
+	f := newFixture(t, shop+vpnGateway)
+	f.apply(offering("small", "attachments: 2") + shopWith("offering: small"))
+	f.applyProvisional(shopWith(""))
+	f.intercept(f.preempt(attaching("a", "app")))
+	f.requireRejected(attachment("b", "db"), "it would prevent a rollback", "permits 2")
+	f.rollBack(0)
+}
+
+func TestExpiryDropsExpectationsOfDeletedAttachments(t *testing.T) {
+	deny := func(name, from string) string { return expectation(name, from, "db", "udp", "deny") }
+	f := newFixture(t, shop+attachments("a", "app", 2)+deny("x", "attachment/a0")+deny("y", "a1"))
+	f.applyProvisional(leakyACL + deny("x", "app") + deny("y", "app"))
+	f.delete("Attachment a0", "Attachment a1")
+	f.passDeadline()
+	requireError[*api.ConflictError](t, confirm(f), "too late")
+	require.Equal(t, "3 cli expiry: ~1 acl -2 expectations (to 1)", f.historyLines()[0])
+	f.requireConsistent()
+}
+
+func TestChangeThatCannotBeRolledBackStaysConfirmable(t *testing.T) {
+	f := newFixture(t, "")
+	renumber := func(number int) func(*fixture) {
+		return func(f *fixture) {
+			f.setEntry("pending/shop", "data", fmt.Sprintf(`{"vpc":"shop","number":%d,"id":"x"}`, number))
+		}
+	}
+	for name, corrupt := range map[string]func(*fixture){
+		"lost revision": func(f *fixture) { f.destroyEntry("revision/shop/*/4") },
+		"lost head":     func(f *fixture) { f.destroyEntry("head/shop") },
+		"older number":  renumber(1),
+		"future number": renumber(math.MaxInt),
+	} {
+		f.run(name, shop, func(t *testing.T, f *fixture) {
+			f.apply(webTier)
+			f.rollBack(0)
+			f.applyProvisional(leakyACL)
+			before := f.structure()
+			corrupt(f)
+			f.passDeadline()
+			requireError[*api.ConflictError](t, f.tryApply(webTier), "confirm it")
+			f.apply(vpnGateway)
+			require.NoError(t, confirm(f))
+			require.Equal(t, before, f.structure())
+			f.apply(webTier)
+		})
+	}
+}
+
+func TestCorruptPendingEntryBlocksNothing(t *testing.T) {
+	f := newFixture(t, shop)
+	f.applyProvisional(leakyACL)
+	f.setEntry("pending/shop", "data", "junk")
+	f.applyProvisional(webTier)
+	require.NoError(t, confirm(f))
+}
+
+func TestUnconfirmedChangeSurvivesLossOfOVNRows(t *testing.T) {
+	f := newFixture(t, "")
+	for name, change := range map[string]string{"tier": webTier, "rules": leakyACL} {
+		f.run(name, shop, func(t *testing.T, f *fixture) {
+			f.applyProvisional(change)
+			for _, table := range []string{"Logical_Router", "Logical_Switch", "Port_Group", "DHCP_Options"} {
+				f.nbctl("--all", "destroy", table)
+			}
+			f.passDeadline()
+			f.repair()
+			requireError[*api.ConflictError](t, confirm(f), "too late")
+			require.Equal(t, f.state(1), f.structure())
+			f.requireConsistent()
+		})
+	}
+}
+
+func TestProvisionalChangeBlocksTransactionInFlight(t *testing.T) {
+	f := newFixture(t, "")
+	for name, change := range map[string]string{
+		"VPC": shopWith("mtu: 1400"), "tier": webTier, "ACL": acl("more"), "rules": leakyACL, "expectation": expectClosed,
+	} {
+		for slowName, slow := range map[string]action{"deletion": cascading("VPC shop"), "rule edit": editing(appendRule("app", "protocol: tcp"))} {
+			f.run(name+"/"+slowName, shop+expectServed, func(t *testing.T, f *fixture) {
+				f.intercept(f.preempt(provisionally(change)))
+				requireError[*api.ConflictError](t, slow(f), "awaits confirmation")
+				f.passDeadline()
+				f.delete("VPC shop")
+				f.requireEmpty()
+			})
+		}
+	}
+}
+
+func TestOnlyOneOfConfirmationAndExpiryCommits(t *testing.T) {
+	f := newFixture(t, "")
+	expire := func(f *fixture) error {
+		f.passDeadline()
+		return f.tryRollback(api.RollbackOptions{Unconfirmed: 2})
+	}
+	for name, c := range map[string]struct {
+		fast, slow action
+		entries    int
+	}{"confirmation wins": {confirm, expire, 2}, "expiry wins": {expire, confirm, 3}, "two expiries": {expire, expire, 3}} {
+		f.runFromEachSource(name, shop, func(t *testing.T, f *fixture) {
+			f.applyProvisional(leakyACL)
+			f.intercept(f.preempt(c.fast))
+			requireError[*api.ConflictError](t, c.slow(f))
+			require.Len(t, f.history().Entries, c.entries)
+			require.Nil(t, f.history().Unconfirmed)
+		})
+	}
+}
+
+func TestRollBackExpiredActsOnceAmongServers(t *testing.T) {
+	f := newFixture(t, shop)
+	f.applyProvisional(leakyACL)
+	f.with(engine.Options{ConfirmWithin: 3 * time.Hour}).apply(vpc("lab", "10.0.0.0/8"))
 	ctx, stop := context.WithCancel(f.ctx)
 	var servers sync.WaitGroup
 	for range 3 {
-		server := connect(t, f.sandbox, "default")
-		servers.Go(func() { server.TakeBackOverdue(ctx) })
-		late := connect(t, f.sandbox, "default")
-		late.later(time.Hour)
-		servers.Go(func() { late.TakeBackOverdue(ctx) })
+		server := f.newPeer()
+		server.passDeadline()
+		server.startCache()
+		servers.Go(func() { server.RollBackExpired(ctx) })
 	}
-	require.Eventually(t, func() bool { return f.history("shop").Unconfirmed == nil }, time.Minute, 50*time.Millisecond)
-	for range 3 { // those that came second have had time to do harm
-		f.apply(att("shop", "app-1", "app"))
-	}
+	f.waitUntil(func() bool { return f.history().Unconfirmed == nil })
 	stop()
 	servers.Wait()
-	require.Equal(t, before, f.structure("shop"))
-	require.Len(t, f.history("shop").Entries, 3)
+	require.Equal(t, "3 cli expiry: ~1 acl (to 1)", f.historyLines()[0])
+	require.NoError(t, errorOf(f.Confirm(f.ctx, "lab")))
 }
 
-// A confirmation and the end of its time at once: one of both holds, whole.
-func TestConfirmationAgainstExpiry(t *testing.T) {
-	f := newFixture(t, false)
-	f.apply(guarded())
-	late := connect(t, f.sandbox, "default")
-	late.later(time.Hour)
-	for range 10 {
-		before := f.structure("shop")
-		u := f.provisional(acl("shop", "db", "{number: 7}"))
-		var both sync.WaitGroup
-		var confirmed, back error
-		both.Go(func() { _, confirmed = f.Confirm(f.ctx, "shop") })
-		both.Go(func() {
-			_, back = late.Rollback(f.ctx, "shop", engine.RollbackOptions{Unconfirmed: u.Number}, engine.WaitNone)
-		})
-		both.Wait()
-		require.NotEqual(t, confirmed == nil, back == nil, "%v, %v", confirmed, back)
-		require.Equal(t, back == nil, f.history("shop").TakenBack(&u))
-		require.Equal(t, back == nil, before == f.structure("shop"))
-		f.apply(acl("shop", "db", ""))
-	}
-}
-
-// mute is a store whose first answer is lost on the way.
-type mute struct {
-	engine.Store
-	lost bool
-}
-
-func (m *mute) Commit(ctx context.Context, p nbdb.Plan, bump bool) (int, error) {
-	n, err := m.Store.Commit(ctx, p, bump)
-	if !m.lost && err == nil {
-		m.lost = true
-		return 0, &nbdb.UnknownOutcomeError{Err: io.ErrUnexpectedEOF}
-	}
-	return n, err
-}
-
-// What landed although the answer was lost is known for what it is.
-func TestLostAnswersAboutConfirmation(t *testing.T) {
-	f := newFixture(t, false)
-	f.apply(guarded())
-	nb := f.NB
-	before := f.structure("shop")
-	for _, settle := range []func(u engine.Unconfirmed){
-		func(u engine.Unconfirmed) {
-			done, err := f.Confirm(f.ctx, "shop")
-			require.NoError(t, err)
-			require.Equal(t, u.ID, done.ID)
-			require.False(t, f.history("shop").TakenBack(&u))
-			f.rollback("shop", engine.RollbackOptions{})
-		},
-		func(u engine.Unconfirmed) {
-			f.rollback("shop", engine.RollbackOptions{})
-			require.True(t, f.history("shop").TakenBack(&u))
-		},
-	} {
-		f.NB = &mute{Store: nb}
-		u := f.provisional(acl("shop", "db", "{number: 7}"))
-		f.NB = &mute{Store: nb}
-		settle(u)
-		require.Equal(t, before, f.structure("shop"))
-		require.Nil(t, f.history("shop").Unconfirmed)
-		f.NB = nb
-	}
-	require.Len(t, f.history("shop").Entries, 5, "nothing was done twice")
-}
-
-// A rollback of the newest change doesn't undo one that comes meanwhile.
-func TestRollbackIsOvertaken(t *testing.T) {
-	f := newFixture(t, false)
-	f.apply(guarded())
-	f.apply(acl("shop", "one", ""))
-	other := connect(t, f.sandbox, "default")
-	nb := f.NB
-	f.NB = &meanwhile{Store: nb, commits: []func(){func() { other.apply(acl("shop", "two", "")) }}}
-	_, err := f.Rollback(f.ctx, "shop", engine.RollbackOptions{}, engine.WaitNone)
-	conflicts(t, err, "VPC shop has changed meanwhile, to the state 3")
-	require.Equal(t, []string{"3 cli apply: +1 acl", "2 cli apply: +1 acl"}, lines(f.history("shop"))[:2])
-
-	// Where a state is asked for, it is that state.
-	f.NB = &meanwhile{Store: nb, commits: []func(){func() { other.apply(acl("shop", "three", "")) }}}
-	f.rollback("shop", engine.RollbackOptions{To: 1})
-	require.Equal(t, f.state("shop", 1), f.structure("shop"))
-}
-
-// A change in several transactions is one for its confirmation: what has landed of
-// it when its writer is killed is taken back.
-func TestProvisionalInPart(t *testing.T) {
-	f := newFixture(t, false)
-	f.apply(guarded() + tier("shop", "old", "10.0.9.0/24"))
-	before := f.structure("shop")
-	set := load(t, guarded()+tier("shop", "new", "10.0.8.0/24")+att("shop", "new-1", "new"))
-	nb := f.NB
-	broken := errors.New("broken")
-	f.NB = &meanwhile{Store: nb, refusals: []error{nil, broken}}
-	r, err := f.Provisional(time.Minute).Apply(f.ctx, set, true, engine.WaitNone)
-	require.ErrorIs(t, err, broken)
-	require.Len(t, r.Unconfirmed, 1)
-	f.NB = nb
-	require.Equal(t, "2 cli apply: -1 tier", lines(f.history("shop"))[0])
-	f.later(time.Hour)
-	f.Manager = "guests" // whom prune leaves alone
-	f.apply(att("shop", "app-1", "app"))
-	f.Manager = "cli"
-	require.Equal(t, before, f.structure("shop"))
-
-	// Overtaken between its transactions, it goes on.
-	f.NB = &meanwhile{Store: nb, refusals: []error{nil, &nbdb.ConflictError{What: "the test"}}}
-	u, err := f.Provisional(2*time.Hour).Apply(f.ctx, set, true, engine.WaitNone)
-	require.NoError(t, err)
-	require.Len(t, u.Unconfirmed, 1)
-	require.Equal(t, u.Unconfirmed[0].Number+1, f.history("shop").Entries[0].Number)
-	f.rollback("shop", engine.RollbackOptions{})
-	require.Equal(t, before, f.structure("shop"))
-	require.Len(t, f.attachments("shop"), 1)
-	f.noDrift()
-
-	// In two transactions it is one change for a rollback too.
-	f.NB = nb
-	_, err = f.Apply(f.ctx, set, true, engine.WaitNone)
-	require.NoError(t, err)
-	require.Equal(t, 1, f.history("shop").Entries[0].Part)
-	f.rollback("shop", engine.RollbackOptions{Cascade: true})
-	require.Equal(t, before, f.structure("shop"))
-}
-
-// note makes a change wait for its confirmation that somebody has noted by hand.
-func (f *fixture) note(number int, until string) {
-	f.t.Helper()
-	f.nbctl("set", "NB_Global", ".", fmt.Sprintf(`external_ids:ovn-vpc-run\:unconfirmed/default/shop=%q`,
-		fmt.Sprintf(`{"vpc":"shop","number":%d,"until":%q,"manager":"ops","id":"x"}`, number, until)))
-}
-
-// A note that does not fit the history takes nothing back: by one of the change 1 a
-// VPC of many changes would go with all that is in it.
-func TestConfirmationOfAnotherHistory(t *testing.T) {
-	f := newFixture(t, false)
-	f.apply(guarded() + att("shop", "a-1", "app"))
-	f.apply(acl("shop", "db", ""))
-	before := f.structure("shop")
-	for _, number := range []int{1, 99, math.MaxInt} {
-		f.note(number, "2020-01-01T00:00:00Z")
-		_, err := f.Apply(f.ctx, load(t, acl("shop", "other", "")), false, engine.WaitNone)
-		conflicts(t, err, fmt.Sprintf("the change %d is not the newest in its history (ovn-vpc confirm shop lets stand what is there)", number))
-		f.apply(att("shop", fmt.Sprintf("b-%d", number%9), "app"))
-		_, err = f.Confirm(f.ctx, "shop")
-		require.NoError(t, err)
-	}
-	require.Equal(t, before, f.structure("shop"))
-	require.Len(t, f.attachments("shop"), 4)
-}
-
-// Where the row that keeps the history has lost its marks, a repair is the way back.
-func TestTakingBackNeedsTheHistory(t *testing.T) {
-	f := newFixture(t, false)
-	f.apply(guarded())
-	before := f.structure("shop")
-	f.provisional(acl("shop", "db", ""))
-	f.nbctl("remove", "Port_Group", "ovnvpc.shop.default_deny", "external_ids", `ovn-vpc\:owner`)
-	_, err := f.Rollback(f.ctx, "shop", engine.RollbackOptions{}, engine.WaitNone)
-	require.ErrorContains(t, err, "the row that keeps its history is gone, or has lost its marks (run ovn-vpc drift --repair)")
-	_, err = f.Drift(f.ctx, "", true, engine.WaitNone)
-	require.NoError(t, err)
-	f.rollback("shop", engine.RollbackOptions{})
-	require.Equal(t, before, f.structure("shop"))
-}
-
-// Taken back is what a rollback to any state before it has ended, and what went with
-// a VPC that somebody has made anew.
-func TestTakenBack(t *testing.T) {
-	f := newFixture(t, false)
-	f.apply(guarded())
-	f.apply(acl("shop", "db", ""))
-	u := f.provisional(acl("shop", "db", "{number: 7}"))
-	f.rollback("shop", engine.RollbackOptions{To: 1})
-	require.True(t, f.history("shop").TakenBack(&u), "two states back")
-	u = f.provisional(acl("shop", "db", "{number: 7}"))
-	f.rollback("shop", engine.RollbackOptions{To: u.Number})
-	require.False(t, f.history("shop").TakenBack(&u), "to itself")
-
-	u = f.provisional(vpc("new", "10.0.0.0/8"))
-	f.later(time.Minute)
-	_, err := f.Confirm(f.ctx, "new")
-	conflicts(t, err, "the change 1 was taken back")
-	f.apply(vpc("new", "10.0.0.0/8"))
-	require.True(t, f.history("new").TakenBack(&u))
-	u = f.provisional(vpc("newer", "10.0.0.0/8"))
-	_, err = f.Confirm(f.ctx, "newer")
-	require.NoError(t, err)
-	require.False(t, f.history("newer").TakenBack(&u))
-}
-
-// So it is where it was planned again between its transactions, by an apply and by a
-// rollback; but not where somebody else's change has come between them.
-func TestChangeInPartsPlannedAgain(t *testing.T) {
-	f := newFixture(t, false)
-	f.apply(guarded() + tier("shop", "old", "10.0.9.0/24"))
-	before := f.structure("shop")
-	set := load(t, guarded()+tier("shop", "new", "10.0.8.0/24"))
-	nb := f.NB
-	overtaken := func() { f.NB = &meanwhile{Store: nb, refusals: []error{nil, &nbdb.ConflictError{What: "the test"}}} }
-	overtaken()
-	_, err := f.Apply(f.ctx, set, true, engine.WaitNone)
-	require.NoError(t, err)
-	after := f.structure("shop")
-	require.Equal(t, 1, f.history("shop").Entries[0].Part)
-	overtaken()
-	f.rollback("shop", engine.RollbackOptions{})
-	require.Equal(t, before, f.structure("shop"))
-	require.Equal(t, 1, f.history("shop").Entries[0].Part)
-	f.NB = nb
-	f.rollback("shop", engine.RollbackOptions{})
-	require.Equal(t, after, f.structure("shop"))
-
-	f.rollback("shop", engine.RollbackOptions{})
-	other := connect(t, f.sandbox, "default")
-	f.NB = &meanwhile{Store: nb, commits: []func(){func() {}, func() { other.apply(acl("shop", "more", "")) }}}
-	other.Manager = "other"
-	_, err = f.Apply(f.ctx, set, true, engine.WaitNone)
-	require.NoError(t, err)
-	require.Equal(t, 0, f.history("shop").Entries[0].Part)
+func TestConfirmAndRollbackSurviveLostReplies(t *testing.T) {
+	f := newFixture(t, shop)
+	f.intercept(slices.Repeat([]hook{loseReply}, 5)...)
+	f.applyProvisional(leakyACL)
+	require.NoError(t, confirm(f))
+	f.rollBack(0)
+	require.NoError(t, f.tryRollback(api.RollbackOptions{Unconfirmed: f.applyProvisional(leakyACL).Number}))
+	require.Equal(t, f.state(1), f.structure())
+	require.Len(t, f.history().Entries, 5)
 }

@@ -1,176 +1,213 @@
 package engine
 
 import (
-	"bytes"
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
+	"slices"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/plan"
+	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
-// Edit changes one resource, starting from what it is now.
+// Edit is an atomic read-modify-write of one resource.
 type Edit struct {
 	ID model.ID
-	// Change returns what the resource is to be, nil to remove it. now is the
-	// resource as it is stored, nil if it is not there; returned as it was, it stays.
-	// An error fails this edit alone. It may be called several times, must not
-	// change now, and must return at once.
-	Change func(now *model.Resource) (*model.Resource, error)
-	// Again, if not nil, is asked before Change where an earlier attempt may have
-	// landed, and fails where it seems so.
-	Again func(now *model.Resource) error
-	// Cascade removes the users of what is removed too.
-	Cascade bool
-	// Lost says that now is what the second copy tells, where somebody has deleted
-	// the rows: that can be removed too.
-	Lost bool
-	// Hasty lets the first attempt start from what the mirror holds, without asking
-	// whether that is everything: what others did to rows by hand lately may stay as
-	// it is.
-	Hasty bool
-	// Rules says that Change changes nothing of a list but its rules: what others did
-	// by hand to the rows of those that stay is left.
-	Rules bool
-	// Gate, if not nil, replaces the engine's gate for this resource, so that edits of
-	// different callers can share a transaction.
-	Gate Gate
+	// Change receives the stored resource, or nil, and returns the new version.
+	// Returning nil deletes the resource, and returning the argument changes nothing.
+	// It may be called several times, and must not block or modify its argument.
+	Change func(stored *model.Resource) (*model.Resource, error)
+	// Operation names the change in the history. The default is api.OperationEdit.
+	Operation api.Operation
+	// Cascade and SkipRepair are as in plan.Mutation.
+	Cascade, SkipRepair bool
+	// Bump requests Edited.NBCfg.
+	Bump bool
 }
 
-// Edited is what became of an Edit.
+// Edited is the outcome of an Edit.
 type Edited struct {
-	// Object is the resource as it is now, with its status; of a removed one, as
-	// it was before. Existed tells whether it was there before.
-	Object  Object
+	// Object is the resource after the edit, or before it if it was deleted.
+	Object api.Object
+	// Existed reports whether the resource had a record before the edit.
 	Existed bool
-	// Result is what was done for this edit.
-	Result Result
-	// Err is Change's error, or why the edit was refused: *InvalidError,
-	// *ConflictError, or what the database said. Nothing of it was written then.
-	Err error
+	Result  api.Result
+	// NBCfg is the argument for Await.
+	NBCfg int
 }
 
-// Edit carries out edits of one VPC together, in one transaction where they
-// allow it. An edit that fails does so alone: of several that don't fit
-// together the earlier win. Removals of what others may use come after the rest,
-// each by itself. No two may be of the same resource. What Change saw
-// still holds when the edit is committed; where nothing changes it held when it
-// was read. With bump, nb_cfg is raised and returned, for Await. The error is
-// one that befell all; edited is then nil, or where several transactions were
-// needed tells how far they came.
-//
-// Where the answer to a transaction was lost, it counts as landed if the
-// resources are as it would have made them. If somebody else has changed a
-// resource since, so that this can't be told, and Change now refuses it, Err is
-// a *nbdb.UnknownOutcomeError.
-func (e *Engine) Edit(ctx context.Context, edits []Edit, bump bool) (edited []Edited, nbCfg int, err error) {
-	if err := oneVPC(edits); err != nil {
-		return nil, 0, err
+// editOutcome is the outcome of an edit in one attempt.
+type editOutcome struct {
+	Edited
+	before, after *model.Resource
+	snap          *store.Snapshot
+	desired       *model.Graph
+	err           error
+}
+
+// Edit executes an edit. Concurrent edits of a VPC are queued, and those of
+// Runtime resources share transactions. An edit is applied at most once: if a lost
+// reply leaves that unclear, the error is an *nbdb.UnknownOutcomeError.
+func (e *Engine) Edit(ctx context.Context, edit Edit) (Edited, error) {
+	o := e.queues.submit(ctx, e, edit)
+	if o.err != nil || o.before == nil && o.after == nil {
+		return o.Edited, o.err
 	}
-	b := &batch{engine: e, edits: edits, runner: e.newRunner(bump), outcomes: make([]outcome, len(edits))}
-	err = b.runner.land(ctx, b.plan)
-	if err != nil && !b.runner.result.Changed() {
-		if refused(err) && ctx.Err() == nil {
-			return e.editEach(ctx, edits, bump, err)
-		}
-		return nil, 0, err
+	r, graph := *cmp.Or(o.after, o.before), o.desired
+	if r.Source = nil; o.after == nil {
+		graph = o.snap.Graph
 	}
-	edited = b.edited(ctx, err)
-	if err == nil && bump && len(b.live()) > 0 {
-		nbCfg, err = b.runner.target(ctx)
-	}
-	for i, x := range edited {
-		if errors.Is(x.Err, errLater) {
-			one, n := e.editOne(ctx, edits[i], bump)
-			edited[i], nbCfg = one, max(nbCfg, n)
+	var port model.PortState
+	if o.before != nil && o.after != nil && e.portUUID(o.before) == e.portUUID(o.after) {
+		// The change has committed, so a failed read only leaves the status incomplete.
+		if ports, err := e.readPortStates(ctx, o.snap, []*model.Resource{&r}, e.SB); err == nil && !ports[0].Missing {
+			port = ports[0]
 		}
 	}
-	return edited, nbCfg, err
+	o.Object = api.Object{Resource: &r, Status: r.Status(graph, port)}
+	return o.Edited, nil
 }
 
-// editOne is Edit of one edit that was tried with others, whose error befalls it
-// alone.
-func (e *Engine) editOne(ctx context.Context, x Edit, bump bool) (Edited, int) {
-	x.Hasty = false // the others may have landed since
-	one, nbCfg, err := e.Edit(ctx, []Edit{x}, bump)
-	switch {
-	case one == nil:
-		return Edited{Err: err}, 0
-	case one[0].Err == nil:
-		one[0].Err = err
-	}
-	return one[0], nbCfg
+func (e *Engine) portUUID(r *model.Resource) string {
+	uuid, _, _ := translate.StatusPort(e.Owner, r)
+	return uuid
 }
 
-// oneVPC refuses edits that can't be carried out together.
-func oneVPC(edits []Edit) error {
-	seen := map[model.ID]bool{}
-	for _, x := range edits {
-		if vpcOf(x.ID) != vpcOf(edits[0].ID) {
-			return fmt.Errorf("edits of %s and %s together: they are of two VPCs", edits[0].ID, x.ID)
+// Update replaces an existing resource with change(stored), and waits for propagation.
+func (e *Engine) Update(ctx context.Context, id model.ID, kind api.Operation, change func(*model.Resource) *model.Resource, wait api.Wait) (*api.Result, error) {
+	o := e.queues.submit(ctx, e, Edit{ID: id, Operation: kind, Bump: wait.Enabled(), Change: func(stored *model.Resource) (*model.Resource, error) {
+		if stored == nil {
+			return nil, &api.NotFoundError{ID: id}
 		}
-		if seen[x.ID] {
-			return fmt.Errorf("two edits of %s together", x.ID)
+		return change(stored), nil
+	}})
+	if o.err != nil {
+		return &o.Result, o.err
+	}
+	return &o.Result, e.waitFor(ctx, wait, o.NBCfg)
+}
+
+// editBatch is an operation that executes edits of distinct resources together.
+type editBatch struct {
+	*operation
+	edits    []*queuedEdit
+	outcomes map[*plan.Plan][]editOutcome
+}
+
+// executeEdits returns one outcome for each edit. If the edits are rejected
+// together, it executes them one by one, so that each fails only by itself.
+func executeEdits(ctx context.Context, edits []*queuedEdit) []editOutcome {
+	first := edits[0]
+	b := &editBatch{edits: edits, outcomes: map[*plan.Plan][]editOutcome{}}
+	b.operation = first.engine.newOperation(cmp.Or(first.Operation, api.OperationEdit), []model.ID{first.ID}, b.buildPlan)
+	b.selection.All = first.ID.Scope() == "" // for the status
+	b.request.Checks.Tables, b.request.Authorizers = false, nil
+	for _, edit := range edits {
+		b.bump, b.request.Authorizers = b.bump || edit.Bump, append(b.request.Authorizers, edit.engine.Authorizer)
+	}
+	err := b.execute(ctx)
+	if err == nil && b.bump && b.nbCfg == 0 && slices.ContainsFunc(b.outcomes[b.final], func(o editOutcome) bool { return o.err == nil }) {
+		b.nbCfg, err = b.Bump(ctx)
+	}
+	rejected := is[*api.InvalidError](err) || is[*api.CorruptError](err) || is[*nbdb.FeatureError](err) ||
+		b.violations > 0 && is[*api.ConflictError](err)
+	outcomes := make([]editOutcome, len(edits))
+	for i, edit := range edits {
+		switch {
+		case rejected && len(edits) > 1:
+			outcomes[i] = executeEdits(ctx, edits[i:i+1])[0]
+		case err != nil:
+			outcomes[i] = editOutcome{Edited: Edited{Result: b.resultFor(edit.ID)}, err: err}
+		default:
+			outcomes[i] = b.outcomes[b.final][i]
+			outcomes[i].Result, outcomes[i].NBCfg = b.resultFor(edit.ID), b.nbCfg
 		}
-		seen[x.ID] = true
 	}
-	return nil
+	return outcomes
 }
 
-// refused tells whether the database itself does not take a change, however
-// often it is planned.
-func refused(err error) bool {
-	var feature *nbdb.FeatureError
-	var constraint *nbdb.ConstraintError
-	return errors.As(err, &feature) || errors.As(err, &constraint)
-}
-
-// editEach is for edits of which the database refuses some, and doesn't say
-// which: each goes alone.
-func (e *Engine) editEach(ctx context.Context, edits []Edit, bump bool, cause error) ([]Edited, int, error) {
-	if len(edits) == 1 {
-		return []Edited{{Err: cause}}, 0, nil
+func (b *editBatch) buildPlan(ctx context.Context, snap *store.Snapshot, r plan.Request) (*plan.Plan, error) {
+	outcomes := make([]editOutcome, len(b.edits))
+	for i, edit := range b.edits {
+		o, stored := &outcomes[i], snap.Graph.Get(edit.ID)
+		if b.resolveLostReply(i, snap, o) {
+			continue
+		}
+		o.before = stored
+		o.after, o.err = edit.apply(snap, stored)
+		if o.err == nil && o.after != stored {
+			r.Mutations = append(r.Mutations, plan.Mutation{ID: edit.ID, Resource: o.after, Cascade: edit.Cascade,
+				SkipRepair: edit.SkipRepair, Authorizer: edit.engine.Authorizer})
+		}
 	}
-	var all []Edited
-	nbCfg := 0
-	for i := range edits {
-		one, n := e.editOne(ctx, edits[i], bump)
-		all, nbCfg = append(all, one), max(nbCfg, n)
-	}
-	return all, nbCfg, nil
-}
-
-// Version changes with a resource's metadata and spec, and with nothing else: an
-// entity tag without its quotes (RFC 9110, 8.8.3).
-func Version(r *model.Resource) string {
-	stored, err := model.MarshalStored(r)
+	p, err := plan.Build(ctx, b.NB, snap, r)
 	if err != nil {
-		return "" // no spec has a value that JSON lacks
+		return nil, err
 	}
-	return translate.Digest(stored, "")
+	for i, edit := range b.edits {
+		o := &outcomes[i]
+		o.snap, o.desired, o.after = snap, p.Desired, p.Desired.Get(edit.ID)
+		o.Existed = o.before != nil || snap.Corrupt[edit.ID] != nil
+	}
+	b.outcomes[p] = outcomes
+	return p, nil
 }
 
-// same tells whether two resources are stored alike; nil is none.
-func same(a, b *model.Resource) bool {
-	if a == nil || b == nil || a == b {
-		return a == b
+// resolveLostReply sets the outcome of an edit that must not be repeated, because
+// its resource has changed since a transaction whose reply was lost.
+func (b *editBatch) resolveLostReply(i int, snap *store.Snapshot, o *editOutcome) (resolved bool) {
+	id := b.edits[i].ID
+	for _, s := range b.uncertain {
+		switch earlier := b.outcomes[s.plan][i]; {
+		case earlier.err != nil || snap.Version(id) == earlier.snap.Version(id):
+		case model.Equal(snap.Graph.Get(id), earlier.after):
+			*o = earlier
+			return true
+		default:
+			o.err, resolved = b.lostReply, true
+		}
 	}
-	if a.Manager != b.Manager || a.Request != b.Request {
-		return false
-	}
-	a, b = differing(a, b)
-	if holdsRules(a) || holdsRules(b) {
-		return false
-	}
-	x, err1 := model.MarshalStored(a)
-	y, err2 := model.MarshalStored(b)
-	return err1 == nil && err2 == nil && bytes.Equal(x, y)
+	return resolved
 }
 
-// holdsRules tells whether a resource is a list with a rule.
-func holdsRules(r *model.Resource) bool {
-	list, ok := r.Spec.(*model.ACLSpec)
-	return ok && len(list.Rules) > 0
+// apply calls Change and checks its result.
+func (q *queuedEdit) apply(snap *store.Snapshot, stored *model.Resource) (*model.Resource, error) {
+	if cause := snap.Corrupt[q.ID]; cause != nil && !q.engine.Repair {
+		return nil, plan.CorruptError(model.Diagnostics{plan.CorruptRecord(q.ID, cause)})
+	}
+	r, err := q.Change(stored)
+	switch {
+	case err != nil || r == nil:
+	case r.ID() != q.ID:
+		err = fmt.Errorf("an edit of %s returned %s", q.ID, r.ID())
+	case stored == nil && r.Request != "":
+		for _, holder := range snap.Graph.Holders(r.RequestClaim()) {
+			err = &api.RepeatedError{ID: holder}
+		}
+	}
+	return r, err
+}
+
+// resultFor returns the result without the parts that concern the other edits of the batch.
+func (b *editBatch) resultFor(id model.ID) api.Result {
+	isOther := func(other model.ID) bool {
+		return other != id && slices.ContainsFunc(b.edits, func(edit *queuedEdit) bool { return edit.ID == other })
+	}
+	result := api.Result{VPCs: []api.VPCResult{}}
+	for _, v := range b.result.VPCs {
+		v.Changes = slices.DeleteFunc(slices.Clone(v.Changes), func(c api.ResourceChange) bool { return isOther(c.ID()) })
+		if len(v.Changes) > 0 {
+			result.VPCs = append(result.VPCs, v)
+		}
+	}
+	for _, d := range b.result.Diagnostics {
+		if about, _ := model.ParseID(d.Resource); !isOther(about) {
+			result.Diagnostics = append(result.Diagnostics, d)
+		}
+	}
+	return result
 }

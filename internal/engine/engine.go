@@ -1,204 +1,136 @@
-// Package engine is the one path that the CLI and the server share: read the
-// database, merge what is asked for, check, allocate, translate, diff,
-// commit, wait.
+// Package engine is the entry point that the CLI and the server share. It reads
+// resources, and plans, commits, retries and batches changes. It knows no resource kind.
 package engine
 
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"math/rand/v2"
-	"strings"
-	"sync"
 	"time"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
+	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/plan"
+	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
-// Store is the northbound database as the engine needs it; *nbdb.Client is one.
-type Store interface {
-	Read(ctx context.Context, queries ...nbdb.Query) (*nbdb.State, error)
-	Commit(ctx context.Context, p nbdb.Plan, bump bool) (nbCfg int, err error)
-	WaitCfg(ctx context.Context, column string, target int) error
-	Follow(ctx context.Context, sink nbdb.Sink, queries ...nbdb.Query) error
+// Engine manages the resources of one installation in one northbound database.
+// Set its fields before use. Its methods are safe for concurrent use, also with
+// engines in other processes.
+type Engine struct {
+	NB    nbdb.Database
+	SB    Southbound // optional
+	Owner string
+	// Cache is optional. It serves reads while Watch is running.
+	Cache    *store.Cache
+	Observer Observer // optional
+	Log      *slog.Logger
+	Now      func() time.Time
+	// Rand varies the allocated addresses after a conflict.
+	Rand func() uint64
+	Options
+
+	queues *queues
 }
 
-// Southbound tells what hypervisors made of the ports; optional.
+// Options are the settings that can differ between callers.
+type Options struct {
+	// Manager is recorded as the creator of resources and the author of changes.
+	Manager string
+	// Authorizer restricts the caller's changes; nil allows all. ApplyPlan and Drift
+	// bypass it, so authorize those calls as a whole.
+	Authorizer plan.Authorizer
+	// OverrideExpectations allows changes that break expectations.
+	OverrideExpectations bool
+	// Repair allows overwriting and deleting corrupt records.
+	Repair bool
+	// Openings, if not nil, lists all the traffic that a change may open.
+	Openings *[]api.Opening
+	// ConfirmWithin, if not zero, is the time after which the structural changes
+	// of Apply are rolled back unless Confirm is called.
+	ConfirmWithin time.Duration
+	// Progress, if not nil, is called after each committed transaction.
+	Progress func(done, total int)
+	// Skipped, if not nil, is called for each corrupt record that Get or Export omits.
+	Skipped func(vpc string, d model.Diagnostic)
+}
+
+// Southbound provides the status that only the southbound database has.
 type Southbound interface {
-	ReadBindings(ctx context.Context, ports ...string) (map[string]nbdb.Binding, error)
-	ReadChassis(ctx context.Context) ([]nbdb.Chassis, error)
+	ReadBindings(ctx context.Context, ports ...string) (map[string]ovs.Binding, error)
+	ReadChassis(ctx context.Context) ([]ovs.Chassis, error)
 	ReadBehind(ctx context.Context, nbCfg int) ([]string, error)
 }
 
-// Engine works on one northbound database for one installation. It keeps no
-// state: the database is the only store. Its methods may run at the same time.
-type Engine struct {
-	NB      Store
-	SB      Southbound // nil: chassis and bindings are not known
-	Mirror  *Mirror    // nil: the database is read each time
-	Owner   string     // the installation
-	Manager string     // who brings resources with this engine
-	// OverrideExpectations lets changes pass that break an expectation, and notes
-	// it (Overridden).
-	OverrideExpectations bool
-	// RepairDamaged lets changes overwrite rows whose stored spec can't be read.
-	RepairDamaged bool
-	// Openings refuse changes that open what they don't name (Plan.Confirm); nil:
-	// anything may be opened.
-	Openings *[]reach.Opening
-	// ConfirmWithin, if not 0, is the time in which what Apply changes of a VPC's
-	// structure has to be confirmed (Confirm), or else it is taken back.
-	ConfirmWithin time.Duration
-
-	Now  func() time.Time
-	Rand func() uint64 // spreads retries
-	Log  *slog.Logger
-	// SchemaVersion tells the server's, such as 7.0.0, "" if not known; nil: it isn't.
-	SchemaVersion func() string
-	// Progress is told of each transaction that landed; nil for nobody.
-	Progress func(done, total int)
-	// LeftOut is told of what Get and Export leave out since it can't be read, and of
-	// which VPC it is; nil: the log is.
-	LeftOut func(vpc string, d model.Diagnostic)
-	// Observer is told of plans and transactions; nil for nobody.
-	Observer Observer
-
-	gate    Gate       // nil: no restrictions
-	packers *sync.Pool // of *flate.Writer, which are large
+// New returns an engine for an installation.
+func New(nb nbdb.Database, owner, manager string) *Engine {
+	return &Engine{NB: nb, Owner: owner, Options: Options{Manager: manager}, Now: time.Now, Rand: rand.Uint64,
+		Log: slog.New(slog.DiscardHandler), queues: &queues{waiting: map[queueKey][]*queuedEdit{}}}
 }
 
-// New makes an engine with the system's clock and randomness.
-func New(nb Store, owner, manager string) *Engine {
-	return &Engine{NB: nb, Owner: owner, Manager: manager, Now: time.Now, Rand: rand.Uint64, Log: slog.New(slog.DiscardHandler), packers: &sync.Pool{}}
-}
-
-// As is the same engine for another manager.
-func (e *Engine) As(manager string) *Engine {
+// With returns an engine with other options that shares everything else.
+func (e *Engine) With(o Options) *Engine {
 	other := *e
-	other.Manager = manager
+	other.Options = o
 	return &other
 }
 
-// Overriding is the same engine, but for changes that may break expectations.
-func (e *Engine) Overriding() *Engine {
-	other := *e
-	other.OverrideExpectations = true
-	return &other
+// Analyzer returns an analyzer for the engine's resources.
+func (e *Engine) Analyzer() *analysis.Analyzer {
+	return &analysis.Analyzer{Source: e, NB: e.NB, Owner: e.Owner}
 }
 
-// Repairing is the same engine, but for changes that may overwrite rows whose
-// stored spec can't be read.
-func (e *Engine) Repairing() *Engine {
-	other := *e
-	other.RepairDamaged = true
-	return &other
+// Capacity returns the number of switches and routers of all owners, and OVN's limit for it.
+func (e *Engine) Capacity(ctx context.Context) (used, limit int, err error) {
+	return plan.Capacity(ctx, e.NB)
 }
 
-// Confirming is the same engine, but for changes that open nothing that isn't
-// named, also where they have to be planned anew.
-func (e *Engine) Confirming(named []reach.Opening) *Engine {
-	other := *e
-	other.Openings = &named
-	return &other
+// CheckReadable returns the error with which every read would fail, if any.
+func (e *Engine) CheckReadable(ctx context.Context) error {
+	return e.store().Read(ctx, store.Selection{}, func(*store.Snapshot) error { return nil })
 }
 
-// Provisional is the same engine, but what Apply changes of a VPC's structure is
-// taken back unless it is confirmed within a time, from MinConfirm to MaxConfirm.
-func (e *Engine) Provisional(within time.Duration) *Engine {
-	other := *e
-	other.ConfirmWithin = within
-	return &other
+func (e *Engine) store() store.Store { return store.Store{DB: e.NB, Owner: e.Owner, Cache: e.Cache} }
+
+// is reports whether an error in err's tree has the type T.
+func is[T error](err error) bool {
+	_, ok := errors.AsType[T](err)
+	return ok
 }
 
-// InvalidError is an input that was refused: all its faults, nothing written.
-type InvalidError struct {
-	Diagnostics model.Diagnostics
+// EmptyDatabase is a read-only nbdb.Database without resources, for analysing files offline.
+type EmptyDatabase struct{}
 
-	overdue *Unconfirmed // a change that should be taken back first: it may be why
-}
+var errNoDatabase = errors.New("there is no database")
 
-func (e *InvalidError) Error() string {
-	return strings.TrimSpace(e.Diagnostics.Errors().String())
-}
-
-// ConflictError says that the database kept changing under the plan, or that
-// a plan file is stale. Nothing of the transaction was written.
-type ConflictError struct {
-	Err error
-}
-
-func (e *ConflictError) Error() string { return e.Err.Error() }
-func (e *ConflictError) Unwrap() error { return e.Err }
-
-// NotFoundError says that a resource does not exist.
-type NotFoundError struct {
-	ID model.ID
-}
-
-func (e *NotFoundError) Error() string { return e.ID.String() + " not found" }
-
-// UnpreparedError says that a database is none that was set up as a northbound one.
-type UnpreparedError struct {
-	Globals int // rows in NB_Global
-}
-
-func (e *UnpreparedError) Error() string {
-	return fmt.Sprintf("the database has %d rows in NB_Global, not 1: is it a northbound database that was set up (ovn-nbctl init)?", e.Globals)
-}
-
-// RepeatedError says that a request has created another resource already, by
-// the first word of its mark (model.Resource.Request).
-type RepeatedError struct {
-	ID model.ID // that one
-}
-
-func (e *RepeatedError) Error() string { return "the same request has created " + e.ID.String() }
-
-// stale tells whether an error of a commit means: read again, plan again. A
-// name or a reference that is refused at the commit was fine when the plan was
-// made, so it has changed too.
-func stale(err error) bool {
-	var conflict *nbdb.ConflictError
-	var constraint *nbdb.ConstraintError
-	return errors.As(err, &conflict) || errors.As(err, &constraint) || unknown(err)
-}
-
-// unknown tells whether a transaction may have been committed or not.
-func unknown(err error) bool {
-	var unknown *nbdb.UnknownOutcomeError
-	return errors.As(err, &unknown)
-}
-
-// invalid is the error for diagnostics that hold an error, else nil.
-func invalid(ds model.Diagnostics) error {
-	if !ds.HasErrors() {
-		return nil
+// Select finds only the NB_Global row.
+func (EmptyDatabase) Select(_ context.Context, queries ...nbdb.Query) ([][]nbdb.Row, error) {
+	results := make([][]nbdb.Row, len(queries))
+	for i, q := range queries {
+		if q.Table == nbdb.NBGlobalTable {
+			results[i] = []nbdb.Row{&nbdb.NBGlobal{}}
+		}
 	}
-	return &InvalidError{Diagnostics: ds}
+	return results, nil
 }
 
-// unfit is the error, in one line, for what is stored of a resource and would be
-// refused as input.
-func unfit(r *model.Resource) error {
-	var problems []string
-	for _, d := range r.Check().Errors() {
-		problems = append(problems, strings.TrimPrefix(d.Field+": "+d.Problem, ": "))
-	}
-	if len(problems) == 0 {
-		return nil
-	}
-	return errors.New(strings.Join(problems, "; "))
+// Commit fails.
+func (EmptyDatabase) Commit(context.Context, txn.Transaction, bool) (int, error) {
+	return 0, errNoDatabase
 }
 
-func sortedDiagnostics(ds model.Diagnostics) model.Diagnostics {
-	ds.Sort()
-	return ds
+// WaitCfg fails.
+func (EmptyDatabase) WaitCfg(context.Context, string, int) error { return errNoDatabase }
+
+// Monitor fails.
+func (EmptyDatabase) Monitor(context.Context, nbdb.Handler, ...nbdb.Query) error {
+	return errNoDatabase
 }
 
-// fault is a diagnostic about a resource that may have no document.
-func fault(r *model.Resource, problem, fix string, args ...any) model.Diagnostic {
-	return r.Fault("", fmt.Sprintf(problem, args...), fix)
-}
+// SchemaVersion returns "".
+func (EmptyDatabase) SchemaVersion() string { return "" }

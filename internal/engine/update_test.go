@@ -1,11 +1,8 @@
 package engine_test
 
 import (
-	"encoding/json"
-	"errors"
+	"cmp"
 	"fmt"
-	"reflect"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -13,413 +10,151 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
-// An update leaves what a fresh start makes: for random specs A and B, A then
-// B with prune gives the rows that the resulting specs give in an empty
-// database, and those specs are B's with addresses filled in; also where rows
-// of A were damaged by hand before B, and where one document of B is applied
-// alone, without prune, so that others have to follow. Where B can't follow A
-// it is refused, and nothing is written.
-func TestAnUpdateMakesWhatAFreshApplyMakes(t *testing.T) {
-	updated, fresh := newFixture(t, false), newFixture(t, false)
-	refused, cases := 0, 0
-	testflag.Check(t, 25, 100, func(rt *rapid.T) {
+// An update from random specs A to B must leave the rows that applying its export
+// to an empty database creates. B is either complete, and then repairs manual
+// changes too, or a single resource, whose dependents must be updated.
+func TestUpdateEqualsFreshApplyOfExport(t *testing.T) {
+	updated, fresh := newFixture(t, ""), newFixture(t, "")
+	accepted, rejected := 0, 0
+	testflag.Check(t, 25, 200, func(t *rapid.T) {
+		updated.t, fresh.t = t, t
 		updated.clear()
 		fresh.clear()
-		shapes := []shape{drawShape(rt, "a"), drawShape(rt, "b")}
-		a := updateSpec(rt, shapes[0])
-		b := updateSpec(rt, rapid.SampledFrom([]shape{shapes[0], shapes[0].grown(rt), shapes[0].grown(rt), shapes[1]}).Draw(rt, "shape of B"))
-		_, err := updated.Apply(updated.ctx, parse(rt, a), false, engine.WaitNone)
-		require.NoError(rt, err, "A:\n%s", a)
-		prune, damaged := true, false
-		switch rapid.SampledFrom([]string{"whole", "damaged", "part", "part"}).Draw(rt, "how") {
-		case "damaged":
-			damaged = true
-			for range rapid.IntRange(1, 3).Draw(rt, "damages") {
-				updated.damage(rt)
-			}
-		case "part":
-			b, prune = part(rt, b), false
+		first := drawLayout(t, "a")
+		updated.apply(strings.Join(drawSpecs(t, first), ""))
+		documents := drawSpecs(t, pick(t, first, first.grow(t), drawLayout(t, "b")))
+		prune := pick(t, true, false)
+		if !prune {
+			documents = []string{pick(t, documents...)}
 		}
-		first := updated.rows()
-		cases++
-		_, err = updated.Apply(updated.ctx, parse(rt, b), prune, engine.WaitNone)
-		if invalid := (*engine.InvalidError)(nil); errors.As(err, &invalid) {
-			refused++
-			require.Equal(rt, first, updated.rows(), "a refused update has written something")
+		for prune && pick(t, false, true) {
+			updated.tamper(t)
+		}
+		text, sent := strings.Join(documents, ""), updated.db.sent.Load()
+		t.Log(encode(t, updated.export()), text)
+		_, err := updated.Apply(updated.ctx, load(text), prune, api.WaitNone)
+		if is[*api.InvalidError](err) {
+			rejected++
+			require.Equal(t, sent, updated.db.sent.Load())
 			return
 		}
-		require.NoError(rt, err, "A:\n%s\nB:\n%s", a, b)
-		drift, err := updated.Drift(updated.ctx, "", false, engine.WaitNone)
-		require.NoError(rt, err)
-		if damaged && len(drift.Faults) > 0 {
-			// A tier that lost its switch and its registry is no resource that a
-			// prune could know of: what is left of it is for the repair.
-			for _, fault := range drift.Faults {
-				require.Equal(rt, engine.DriftLeftover, fault.Kind, "%+v\nA:\n%s\nB:\n%s", fault, a, b)
-				for _, r := range parse(rt, b).Resources {
-					require.NotEqual(rt, r.ID().String(), fault.Resource, "%+v\nA:\n%s\nB:\n%s", fault, a, b)
-				}
-			}
-			drift, err = updated.Drift(updated.ctx, "", true, engine.WaitNone)
-			require.NoError(rt, err)
-			require.True(rt, drift.Repaired)
-		} else {
-			require.Empty(rt, drift.Faults, "A:\n%s\nB:\n%s", a, b)
+		accepted++
+		require.NoError(t, err)
+		updated.requireConsistent()
+		require.True(t, updated.plan(text).Empty())
+		for _, r := range load(text).Resources {
+			requireStoredAsWritten(t, r, updated.get(r.ID()).Resource)
 		}
-		again, err := updated.Plan(updated.ctx, parse(rt, b), prune)
-		require.NoError(rt, err)
-		require.True(rt, again.Empty(), "a second apply of B changes something:\n%s", b)
-
-		exported, err := updated.Export(updated.ctx, "")
-		require.NoError(rt, err)
-		holdsInput(rt, parse(rt, b), exported, prune)
-		_, err = fresh.Apply(fresh.ctx, parse(rt, envelopes(rt, exported)), false, engine.WaitNone)
-		require.NoError(rt, err)
-		require.Equal(rt, fresh.rows(), updated.rows(), "A:\n%s\nB:\n%s", a, b)
+		if prune {
+			require.Len(t, updated.export(), len(documents))
+		}
+		export := encode(t, updated.export())
+		require.True(t, updated.plan(export).Empty())
+		fresh.apply(export)
+		require.Equal(t, export, encode(t, fresh.export()))
+		require.Equal(t, fresh.rows(translate.Tables()...), updated.rows(translate.Tables()...))
 	})
-	require.Less(t, refused, cases/2+1, "most updates were refused: the test proves little")
+	require.Greater(t, accepted, rejected)
 }
 
-// clear empties the database behind the engine's back.
-func (f *fixture) clear() {
-	f.nbctl("--all", "destroy", "Logical_Router", "--", "--all", "destroy", "Logical_Switch", "--", "--all", "destroy", "Port_Group",
-		"--", "--all", "destroy", "DHCP_Options", "--", "clear", "NB_Global", ".", "external_ids")
-}
-
-// damage destroys or changes a row. Homes of lists stay: the second copy of a
-// VPC stands in one, and a list has none.
-func (f *fixture) damage(t *rapid.T) {
-	table := rapid.SampledFrom([]string{"Logical_Router", "Logical_Switch", "Logical_Switch_Port", "Logical_Router_Port",
-		"ACL", "Port_Group", "DHCP_Options"}).Draw(t, "table")
-	ids := strings.Fields(f.nbctl("--bare", "--columns=_uuid", "list", table))
-	if len(ids) == 0 {
-		return
-	}
-	slices.Sort(ids)
-	id, clear := rapid.SampledFrom(ids).Draw(t, "row"), rapid.Bool().Draw(t, "clear")
-	switch {
-	case table == "ACL":
-		f.nbctl("set", table, id, "match=ip4", "priority=7")
-	case table == "Logical_Switch_Port":
-		f.nbctl("set", table, id, "addresses=unknown", "port_security=[]", "name="+id)
-	case table == "Logical_Router_Port":
-		f.nbctl("set", table, id, `mac="02:00:00:00:00:01"`, "networks=192.0.2.1/24")
-	case clear && table == "Port_Group":
-		f.nbctl("clear", table, id, "acls")
-	case clear && table != "DHCP_Options":
-		f.nbctl("clear", table, id, "ports")
-	case table != "Port_Group" || strings.Contains(f.nbctl("get", table, id, "name"), "attachments"):
-		f.nbctl("destroy", table, id)
-	}
-}
-
-// rows is the database as text, without what differs between two databases
-// that hold the same: the global row's UUID, notes of the running engine, and the history.
-func (f *fixture) rows() string {
-	text := regexp.MustCompile(`"ovn-vpc-(run|history):[^"]*"=("([^"\\]|\\.)*"|[^",}]*),? ?`).ReplaceAllString(f.dump(), "")
-	var tables []string
-	for _, table := range regexp.MustCompile(`(?m)^(\w+) table$`).Split(text, -1) {
-		rows := strings.Split(strings.TrimSpace(table), "\n\n")
-		slices.Sort(rows)
-		table = strings.Join(rows, "\n\n")
-		if strings.Contains(table, "nb_cfg_timestamp") {
-			table = regexp.MustCompile(`(?m)^(_uuid|nb_cfg|connections).*`).ReplaceAllString(table, "")
+// requireStoredAsWritten compares two resources, except for allocated values.
+func requireStoredAsWritten(t *rapid.T, written, stored *model.Resource) {
+	if spec, ok := written.Spec.(*model.AttachmentSpec); ok {
+		allocated := stored.Spec.(*model.AttachmentSpec)
+		if spec.MAC = cmp.Or(spec.MAC, allocated.MAC); spec.Addresses == nil {
+			spec.Addresses = allocated.Addresses
 		}
-		tables = append(tables, table)
 	}
-	return strings.Join(tables, "\n\n")
+	require.Equal(t, encode(t, []*model.Resource{written}), encode(t, []*model.Resource{stored}))
 }
 
-func parse(t *rapid.T, text string) *model.Set {
-	set, ds := model.Load(model.Input{Name: "spec.yaml", Data: []byte(text)})
-	require.False(t, ds.HasErrors(), "%s\n%s", ds, text)
-	return set
-}
-
-func envelopes(t *rapid.T, resources []*model.Resource) string {
-	var documents []model.Document
-	for _, r := range resources {
-		documents = append(documents, model.Envelope(r, nil))
+// tamper changes or destroys a random OVN row.
+func (f *fixture) tamper(t *rapid.T) {
+	command := pick(t, "set ACL ROW match=ip4 priority=7", "set Logical_Switch_Port ROW addresses=unknown port_security=[] name=ROW",
+		"set Logical_Router_Port ROW networks=192.0.2.1/24", "clear Port_Group ROW acls", "clear Logical_Switch ROW ports",
+		"clear Logical_Router ROW ports", "destroy Logical_Router ROW", "destroy Logical_Switch ROW", "destroy Port_Group ROW", "destroy DHCP_Options ROW")
+	if rows := f.rows(strings.Fields(command)[1]); len(rows) > 0 {
+		f.nbctl(strings.Fields(strings.ReplaceAll(command, "ROW", pick(t, rows...).ID()))...)
 	}
-	var text strings.Builder
-	require.NoError(t, model.EncodeYAML(&text, documents...))
-	return text.String()
 }
 
-// part is one document of a kind.
-func part(t *rapid.T, text string) string {
-	kind := rapid.SampledFrom([]string{"VPC", "Tier", "Tier", "ACL", "Attachment"}).Draw(t, "kind")
-	documents := slices.DeleteFunc(strings.Split(text, documentEnd), func(d string) bool {
-		return !strings.Contains(d, `"kind":"`+kind+`"`)
-	})
-	if len(documents) == 0 {
-		return text
-	}
-	return rapid.SampledFrom(documents).Draw(t, "part")
-}
+func pick[T any](t *rapid.T, values ...T) T { return rapid.SampledFrom(values).Draw(t, "choice") }
 
-// holdsInput compares what is stored with what was asked for: the same
-// resources, all others only where nothing was pruned, with the same specs, but
-// for addresses and MACs left open.
-func holdsInput(t *rapid.T, input *model.Set, stored []*model.Resource, pruned bool) {
-	got := map[model.ID]string{}
-	for _, r := range stored {
-		put, asked := *r, input.Get(r.ID())
-		if asked == nil && !pruned {
-			continue
-		}
-		if asked != nil && r.Kind == model.KindAttachment {
-			spec, want := *r.Spec.(*model.AttachmentSpec), asked.Spec.(*model.AttachmentSpec)
-			require.NotEmpty(t, spec.Addresses)
-			require.NotEmpty(t, spec.MAC)
-			if len(want.Addresses) == 0 {
-				spec.Addresses = nil
-			}
-			if want.MAC == "" {
-				spec.MAC = ""
-			}
-			put.Spec = &spec
-		}
-		got[r.ID()] = storedText(t, &put)
-	}
-	want := map[model.ID]string{}
-	for _, r := range input.Resources {
-		want[r.ID()] = storedText(t, r)
-	}
-	require.Equal(t, want, got)
-}
+// maybe returns one of the fields, or more often none.
+func maybe(t *rapid.T, fields ...string) string { return pick(t, "", "", pick(t, fields...)) }
 
-func storedText(t *rapid.T, r *model.Resource) string {
-	text, err := model.MarshalStored(r)
-	require.NoError(t, err)
-	return string(text)
-}
-
-// shape is what a specification's prefixes are. A prefix can't be taken from
-// an attachment, so most updates keep it or add to it. In another shape most
-// attachments have other names: they go, and their tiers' prefixes can move.
-type shape struct {
+// layout has the prefixes of each tier, with * for the host part. A prefix cannot be
+// taken from an attachment, so attachments are named after their layout.
+type layout struct {
 	name     string
-	six      bool
-	prefixes [4][][2]string // by tier: the network, without and with the rest
+	prefixes [4][]string
 }
 
-func drawShape(t *rapid.T, name string) shape {
-	s := shape{name: name, six: rapid.Bool().Draw(t, "IPv6")}
-	for i, block := range rapid.Permutation([]int{0, 1, 2, 3}).Draw(t, "blocks") {
-		list := [][2]string{{fmt.Sprintf("10.%d.0.", block), "0/24"}}
-		if rapid.IntRange(0, 3).Draw(t, "second prefix") == 0 {
-			list = append(list, [2]string{fmt.Sprintf("10.%d.1.", block), "0/24"})
-		}
-		if s.six && rapid.Bool().Draw(t, "IPv6 prefix") {
-			list = append(list, [2]string{fmt.Sprintf("fd00:10:0:%d::", block), "/64"})
-		}
-		s.prefixes[i] = list
+func drawLayout(t *rapid.T, name string) layout {
+	l := layout{name: name}
+	for i, block := range rapid.Permutation([]string{"1", "2", "3", "4"}).Draw(t, "blocks") {
+		l.prefixes[i] = strings.Fields("10." + block + ".0.*/24" + maybe(t, " 10."+block+".1.*/24") + maybe(t, " fd00:"+block+"::*/64"))
 	}
-	return s
+	return l
 }
 
-// grown has one more prefix in some tiers, in the first place or the last.
-func (s shape) grown(t *rapid.T) shape {
-	for i := range s.prefixes {
-		more := [2]string{fmt.Sprintf("10.%d.0.", 10+i), "0/24"}
-		switch rapid.IntRange(0, 2).Draw(t, "growth") {
-		case 1:
-			s.prefixes[i] = append([][2]string{more}, s.prefixes[i]...)
-		case 2:
-			s.prefixes[i] = append(slices.Clone(s.prefixes[i]), more)
-		}
+func (l layout) grow(t *rapid.T) layout {
+	for i, prefixes := range l.prefixes {
+		l.prefixes[i] = slices.Concat(prefixes, strings.Fields(maybe(t, fmt.Sprintf("10.%d.0.*/24", 10+i))))
 	}
-	return s
+	return l
 }
 
-// specDrawer draws the documents of one VPC, over few names, prefixes and
-// addresses, so that two specs have much in common.
-type specDrawer struct {
-	*rapid.T
-	shape shape
-	docs  []string
-	lists []string
-	tiers []string
-	hosts []int // host numbers that are not given yet
-	ids   []int // interface IDs that are not given yet
+// hostsIn returns a YAML list with one address from each prefix.
+func hostsIn(prefixes []string, host int) string {
+	return "[" + strings.NewReplacer("*/24", fmt.Sprint(host), "*/64", fmt.Sprint(host)).Replace(strings.Join(prefixes, ", ")) + "]"
 }
 
-func updateSpec(t *rapid.T, shape shape) string {
-	d := &specDrawer{T: t, shape: shape, lists: []string{"default-allow", "default-deny"}}
-	d.hosts = rapid.Permutation(numbers(5, 40)).Draw(t, "hosts")
-	d.ids = rapid.Permutation(numbers(1, 12)).Draw(t, "interface IDs")
-	d.network()
-	drawn := []int{}
-	for i := range 4 {
-		if d.often("tier") {
-			drawn = append(drawn, i)
-			d.tiers = append(d.tiers, fmt.Sprintf("t%d", i))
+func drawSpecs(t *rapid.T, l layout) []string {
+	documents := []string{offering("o", maybe(t, "tiers: 4", "attachments: 50")), vpc("shop", "10.0.0.0/8, fd00::/16",
+		maybe(t, "mtu: 1400"), maybe(t, "offering: o"), maybe(t, "distributedRouting: false, chassis: "+pick(t, "h1", "h2")))}
+	tiers := rapid.Permutation([]int{0, 1, 2, 3}).Draw(t, "tiers")[pick(t, 1, 0, 2):]
+	acls := []string{"l0", "l1", "l2"}[:pick(t, 3, 2, 1)]
+	for _, name := range acls {
+		documents = append(documents, drawACL(t, name, tiers))
+	}
+	hosts := rapid.Permutation([]int{10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21}).Draw(t, "hosts")
+	for _, i := range tiers {
+		name, prefixes := fmt.Sprint("t", i), rapid.Permutation(l.prefixes[i]).Draw(t, "prefixes")
+		documents = append(documents, tier(name, strings.ReplaceAll(strings.Join(prefixes, ", "), "*", "0"),
+			"acl: "+pick(t, pick(t, acls...), "default-allow", "default-deny"),
+			maybe(t, "gateways: "+hostsIn(prefixes, 99)), maybe(t, "reserved: "+hostsIn(prefixes, 60)),
+			maybe(t, "dhcp: {enabled: false}", "dhcp: {leaseTime: 600}", "dhcp: {dnsServers: [10.0.0.3, fd00::53], domain: shop.example, options: {ntp_server: 192.0.2.1}}")))
+		for k, host := range hosts[3*i:][:pick(t, 2, 3, 0)] {
+			documents = append(documents, attachment(fmt.Sprint(name, l.name, k), name,
+				maybe(t, "addresses: "+hostsIn(pick(t, prefixes, prefixes[:1]), host)),
+				maybe(t, fmt.Sprintf(`mac: "02:00:00:00:00:%d"`, host)), maybe(t, fmt.Sprint("interfaceID: i", host)),
+				maybe(t, "chassis: h1", "chassis: h1, migratingTo: h2"), maybe(t, "enabled: false"), maybe(t, "hostname: guest"),
+				maybe(t, "portSecurity: false", "allowedAddresses: [10.9.9.9, 192.0.2.0/24]")))
 		}
 	}
-	for i := range 3 {
-		if d.often("list") {
-			d.list(fmt.Sprintf("l%d", i))
-		}
+	for i, text := range documents {
+		documents[i] = strings.Replace(text, "metadata: {", "metadata: {"+maybe(t, "labels: {env: prod}, "), 1)
 	}
-	for k, name := range d.tiers {
-		d.tier(name, shape.prefixes[drawn[k]])
-	}
-	return strings.Join(d.docs, documentEnd)
+	return documents
 }
 
-const documentEnd = "\n---\n"
-
-func numbers(first, last int) []int {
-	var list []int
-	for n := first; n <= last; n++ {
-		list = append(list, n)
+func drawACL(t *rapid.T, name string, tiers []int) string {
+	action := func() string { return pick(t, "allow", "deny", "reject") }
+	rules, number := make([]string, pick(t, 2, 0, 1, 4)), 0
+	for i := range rules {
+		number += pick(t, 1, 10, 100000)
+		rules[i] = fmt.Sprintf("{number: %d, action: %s, %s%s%s%s}", number, action(),
+			pick(t, "protocol: tcp", "protocol: udp, ports: [443, 8000-9000]", "protocol: icmp, icmp: {type: 3, code: 1}",
+				"protocol: icmpv6", "protocol: 47", "cidrs: [192.0.2.0/24, 2001:db8::/32]"),
+			pick(t, fmt.Sprintf(", tiers: [t%d]", pick(t, tiers...)), ""), maybe(t, ", direction: egress"), maybe(t, ", log: true", ", log: alert"))
 	}
-	return list
-}
-
-func (d *specDrawer) often(what string) bool { return rapid.IntRange(0, 3).Draw(d.T, what) > 0 }
-func (d *specDrawer) rarely(what string) bool {
-	return !d.often(what)
-}
-
-func pick[T any](d *specDrawer, what string, from ...T) T {
-	return rapid.SampledFrom(from).Draw(d.T, what)
-}
-
-func (d *specDrawer) add(kind, name string, spec map[string]any) {
-	meta := map[string]any{"name": name}
-	if kind != "VPC" && kind != "VPCOffering" {
-		meta["vpc"] = "shop"
-	}
-	if d.rarely("labels") {
-		meta["labels"] = map[string]any{"env": pick(d, "label", "prod", "test")}
-	}
-	text, err := json.Marshal(map[string]any{"apiVersion": model.APIVersion, "kind": kind, "metadata": meta, "spec": spec})
-	require.NoError(d.T, err)
-	d.docs = append(d.docs, string(text))
-}
-
-func (d *specDrawer) network() {
-	spec := map[string]any{"cidrs": []string{"10.0.0.0/8"}, "mtu": pick(d, "mtu", 1442, 1442, 1400)}
-	if d.shape.six {
-		spec["cidrs"] = []string{"10.0.0.0/8", "fd00:10::/32"}
-	}
-	if d.rarely("central") {
-		spec["distributedRouting"], spec["chassis"] = false, pick(d, "chassis", "h1", "h2")
-	}
-	// Offerings are never pruned: one is always there.
-	d.add("VPCOffering", "small", map[string]any{"capabilities": map[string]any{"distributedRouting": true},
-		"limits": map[string]any{"tiers": pick(d, "limit", 4, 5), "attachments": pick(d, "limit", 100, 50)}})
-	if d.rarely("offering") {
-		spec["offering"] = "small"
-	}
-	d.add("VPC", "shop", spec)
-}
-
-func (d *specDrawer) list(name string) {
-	rules, number := []any{}, 0
-	for range rapid.IntRange(0, 4).Draw(d.T, "rules") {
-		number += pick(d, "gap", 1, 10, 100000)
-		rules = append(rules, d.rule(number))
-	}
-	d.lists = append(d.lists, name)
-	d.add("ACL", name, map[string]any{"rules": rules, "stateless": d.rarely("stateless"),
-		"defaults": map[string]any{"ingress": pick(d, "default", "deny", "allow", "reject"), "egress": pick(d, "default", "deny", "allow", "reject")}})
-}
-
-func (d *specDrawer) rule(number int) map[string]any {
-	rule := map[string]any{"number": number, "action": pick(d, "action", "allow", "deny", "reject"), "direction": pick(d, "direction", "ingress", "egress")}
-	switch protocol := pick(d, "protocol", "all", "tcp", "udp", "icmp", "icmpv6", "47"); protocol {
-	case "tcp", "udp":
-		rule["protocol"], rule["ports"] = protocol, pick(d, "ports", []any{}, []any{80}, []any{443, "8000-9000"})
-	case "icmp", "icmpv6":
-		rule["protocol"], rule["icmp"] = protocol, pick(d, "icmp", map[string]any{"type": 8}, map[string]any{"type": 3, "code": 1}, map[string]any{})
-	default:
-		rule["protocol"] = protocol
-		rule["cidrs"] = pick(d, "cidrs", []string{}, []string{"192.0.2.0/24"}, []string{"192.0.2.0/24", "2001:db8::/32"}, []string{"::/0"})
-	}
-	if len(d.tiers) > 0 && d.often("far tiers") {
-		rule["tiers"] = []string{rapid.SampledFrom(d.tiers).Draw(d.T, "far tier")}
-	}
-	rule["log"] = pick[any](d, "log", false, false, true, "alert")
-	for _, selector := range []string{"ports", "icmp", "cidrs"} {
-		if value, ok := rule[selector]; ok && reflect.ValueOf(value).Len() == 0 {
-			delete(rule, selector) // an empty selector is invalid
-		}
-	}
-	return rule
-}
-
-func (d *specDrawer) tier(name string, prefixes [][2]string) {
-	if d.rarely("turned round") {
-		prefixes = slices.Clone(prefixes)
-		slices.Reverse(prefixes)
-	}
-	var cidrs, gateways []string
-	for _, p := range prefixes {
-		cidrs = append(cidrs, p[0]+p[1])
-		gateways = append(gateways, p[0]+"99")
-	}
-	spec := map[string]any{"cidrs": cidrs, "acl": rapid.SampledFrom(d.lists).Draw(d.T, "acl"), "dhcp": d.dhcp()}
-	if d.rarely("gateways") {
-		spec["gateways"] = gateways
-	}
-	if d.rarely("reserved") {
-		spec["reserved"] = []string{prefixes[0][0] + "60-" + prefixes[0][0] + "90"}
-	}
-	d.add("Tier", name, spec)
-	for k := range 3 {
-		if d.often("attachment") {
-			d.attachment(fmt.Sprintf("%s-%s-%d", name, d.shape.name, k), name, prefixes)
-		}
-	}
-}
-
-func (d *specDrawer) dhcp() map[string]any {
-	spec := map[string]any{"enabled": d.often("dhcp")}
-	if d.rarely("DHCP settings") {
-		spec["leaseTime"] = 600
-		spec["dnsServers"] = []string{"10.0.0.3", "fd00:10::53"}
-		spec["domain"] = "shop.example"
-		spec["options"] = map[string]any{"ntp_server": "192.0.2.1"}
-	}
-	return spec
-}
-
-func (d *specDrawer) attachment(name, tier string, prefixes [][2]string) {
-	spec := map[string]any{"tier": tier, "portSecurity": d.often("port security"), "enabled": d.often("enabled")}
-	if d.rarely("fixed address") {
-		addresses := []string{}
-		for _, p := range prefixes[:rapid.IntRange(1, len(prefixes)).Draw(d.T, "addresses")] {
-			addresses = append(addresses, fmt.Sprint(p[0], d.hosts[0]))
-		}
-		d.hosts, spec["addresses"] = d.hosts[1:], addresses
-	}
-	if d.rarely("fixed MAC") {
-		spec["mac"] = fmt.Sprintf("02:00:00:00:00:%02x", d.hosts[0])
-		d.hosts = d.hosts[1:]
-	}
-	if d.rarely("interface ID") {
-		spec["interfaceID"] = fmt.Sprintf("if-%d", d.ids[0])
-		d.ids = d.ids[1:]
-	}
-	if d.rarely("on a chassis") {
-		spec["chassis"] = "h1"
-		if d.rarely("migrating") {
-			spec["migratingTo"] = "h2"
-		}
-	}
-	if d.rarely("allowed") {
-		spec["allowedAddresses"] = []string{"10.9.9.9", "192.0.2.0/24"}
-	}
-	if d.rarely("hostname") {
-		spec["hostname"] = "guest"
-	}
-	d.add("Attachment", name, spec)
+	return document("ACL "+name, "rules: ["+strings.Join(rules, ", ")+"]", maybe(t, "stateless: true"),
+		"defaults: {ingress: "+action()+", egress: "+action()+"}")
 }

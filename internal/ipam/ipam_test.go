@@ -5,18 +5,16 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"go4.org/netipx"
 	"pgregory.net/rapid"
 
 	_ "github.com/ovn-vpc/ovn-vpc/internal/testflag"
-	"github.com/ovn-vpc/ovn-vpc/model"
 )
 
 func addr(s string) netip.Addr { return netip.MustParseAddr(s) }
 
 func TestPoolLeavesOutWhatNobodyMayGet(t *testing.T) {
-	p, err := NewPool(netip.MustParsePrefix("10.0.0.0/29"), []netip.Addr{addr("10.0.0.1")},
-		[]model.AddrRange{{First: addr("10.0.0.3"), Last: addr("10.0.0.4")}})
-	require.NoError(t, err)
+	p := NewPool(netip.MustParsePrefix("10.0.0.0/29"), []netipx.IPRange{netipx.MustParseIPRange("10.0.0.1-10.0.0.1"), netipx.MustParseIPRange("10.0.0.3-10.0.0.4")})
 	require.EqualValues(t, 3, p.Size())
 	var got []string
 	taken := map[netip.Addr]bool{}
@@ -32,14 +30,12 @@ func TestPoolLeavesOutWhatNobodyMayGet(t *testing.T) {
 }
 
 func TestPoolOfIPv6(t *testing.T) {
-	p, err := NewPool(netip.MustParsePrefix("2001:db8::/64"), []netip.Addr{addr("2001:db8::1")}, nil)
-	require.NoError(t, err)
+	p := NewPool(netip.MustParsePrefix("2001:db8::/64"), []netipx.IPRange{netipx.MustParseIPRange("2001:db8::1-2001:db8::1")})
 	require.EqualValues(t, 1<<32-2, p.Size())
 	a, ok := p.Pick(1<<32-3, func(netip.Addr) bool { return false })
 	require.True(t, ok)
 	require.Equal(t, "2001:db8::ffff:ffff", a.String())
-	small, err := NewPool(netip.MustParsePrefix("2001:db8::8/126"), nil, nil)
-	require.NoError(t, err)
+	small := NewPool(netip.MustParsePrefix("2001:db8::8/126"), nil)
 	require.EqualValues(t, 3, small.Size())
 }
 
@@ -57,8 +53,7 @@ func TestPickNeverGivesAnAddressTwice(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		bits := rapid.IntRange(24, 30).Draw(t, "bits")
 		prefix, _ := addr("10.1.2.0").Prefix(bits)
-		p, err := NewPool(prefix, []netip.Addr{addr("10.1.2.1")}, nil)
-		require.NoError(t, err)
+		p := NewPool(prefix, []netipx.IPRange{netipx.MustParseIPRange("10.1.2.1-10.1.2.1")})
 		taken := map[netip.Addr]bool{}
 		for range p.Size() {
 			a, ok := p.Pick(rapid.Uint64().Draw(t, "seed"), func(a netip.Addr) bool { return taken[a] })
@@ -73,7 +68,7 @@ func TestPickNeverGivesAnAddressTwice(t *testing.T) {
 }
 
 func TestMACIsInjectiveWithinABlock(t *testing.T) {
-	require.Equal(t, model.MAC("0a:58:0a:0a:01:05"), MAC("shop", addr("10.10.1.5"), 0))
+	require.Equal(t, "0a:58:0a:0a:01:05", MAC("shop", addr("10.10.1.5"), 0))
 	rapid.Check(t, func(t *rapid.T) {
 		base := addr("2001:db8:1::")
 		a := withLow32(base, rapid.Uint32().Draw(t, "a"))

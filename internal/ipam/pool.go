@@ -5,13 +5,11 @@ package ipam
 
 import (
 	"encoding/binary"
-	"fmt"
 	"math"
 	"net/netip"
+	"slices"
 
 	"go4.org/netipx"
-
-	"github.com/ovn-vpc/ovn-vpc/model"
 )
 
 // Pool is the set of addresses of one prefix that may be handed out without
@@ -23,8 +21,8 @@ type Pool struct {
 	ends   []uint64 // cumulated sizes
 }
 
-// NewPool makes the pool of a prefix.
-func NewPool(prefix netip.Prefix, gateways []netip.Addr, reserved []model.AddrRange) (*Pool, error) {
+// NewPool returns the pool of a valid prefix without the excluded ranges.
+func NewPool(prefix netip.Prefix, excluded []netipx.IPRange) *Pool {
 	var b netipx.IPSetBuilder
 	whole := netipx.RangeOfPrefix(prefix)
 	if prefix.Addr().Is6() {
@@ -35,16 +33,10 @@ func NewPool(prefix netip.Prefix, gateways []netip.Addr, reserved []model.AddrRa
 	if prefix.Addr().Is4() {
 		b.Remove(whole.To())
 	}
-	for _, g := range gateways {
-		b.Remove(g)
+	for _, r := range excluded {
+		b.RemoveRange(r)
 	}
-	for _, r := range reserved {
-		b.RemoveRange(netipx.IPRangeFrom(r.First, r.Last))
-	}
-	set, err := b.IPSet()
-	if err != nil {
-		return nil, fmt.Errorf("making the pool of %s: %w", prefix, err)
-	}
+	set, _ := b.IPSet() // invalid ranges are ignored
 	p := &Pool{Prefix: prefix}
 	var end uint64
 	for _, r := range set.Ranges() {
@@ -52,7 +44,12 @@ func NewPool(prefix netip.Prefix, gateways []netip.Addr, reserved []model.AddrRa
 		p.ranges = append(p.ranges, r)
 		p.ends = append(p.ends, end)
 	}
-	return p, nil
+	return p
+}
+
+// Contains reports whether the address is part of the pool.
+func (p *Pool) Contains(a netip.Addr) bool {
+	return slices.ContainsFunc(p.ranges, func(r netipx.IPRange) bool { return r.Contains(a) })
 }
 
 // Size is the number of addresses in the pool.
@@ -129,10 +126,4 @@ func withLow32(a netip.Addr, n uint32) netip.Addr {
 	b := a.As16()
 	binary.BigEndian.PutUint32(b[12:], n)
 	return netip.AddrFrom16(b)
-}
-
-// InBlock tells whether an IPv6 address is one of those that the pool of
-// prefix hands out: within it, MAC never collides on its first try.
-func InBlock(prefix netip.Prefix, a netip.Addr) bool {
-	return prefix.Addr().Is6() && prefix.Contains(a) && a.Compare(lastOfBlock(prefix)) <= 0
 }

@@ -12,8 +12,10 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/cenkalti/backoff/v4"
+
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // call is one request.
@@ -23,7 +25,7 @@ type call struct {
 	header       http.Header
 	body         []byte
 	media        string // of the body, JSON if it is empty
-	wait         engine.Wait
+	wait         api.Wait
 	// reads tells that the server changes nothing, again that the request may
 	// be sent again when its answer is lost.
 	reads, again bool
@@ -42,8 +44,8 @@ const (
 	mediaPatch = "application/merge-patch+json"
 	mediaPlan  = "application/vnd.ovn-vpc.plan+json"
 
-	// maxPause bounds what a server can make us wait before the next.
-	maxPause = 5 * time.Second
+	// maxRetryDelay limits Retry-After, and the backoff before jitter.
+	maxRetryDelay = 5 * time.Second
 	// maxWait is the longest that the server waits for hypervisors.
 	maxWait = 60 * time.Second
 	// leastWait is worth asking for once more.
@@ -64,7 +66,7 @@ func encode(v any) ([]byte, error) {
 // after a broken connection or where the server has no database at the moment.
 func (c *Client) do(ctx context.Context, req call) (*answer, error) {
 	if !scoped(req.query) {
-		return nil, &engine.NotFoundError{ID: model.ID{Kind: model.KindVPC, Name: req.query.Get("vpc")}}
+		return nil, &api.NotFoundError{ID: model.ID{Kind: model.KindVPC, Name: req.query.Get("vpc")}}
 	}
 	if c.options.Timeout > 0 {
 		bounded, cancel := context.WithTimeout(ctx, c.options.Timeout)
@@ -72,6 +74,7 @@ func (c *Client) do(ctx context.Context, req call) (*answer, error) {
 		ctx = bounded
 	}
 	lost := false // a change was sent, and may have been made: no answer came
+	delays := c.newBackOff()
 	for attempt := 1; ; attempt++ {
 		r, err := c.request(ctx, req)
 		if err != nil {
@@ -96,7 +99,7 @@ func (c *Client) do(ctx context.Context, req call) (*answer, error) {
 		if lost {
 			err = &UnknownOutcomeError{err}
 		}
-		if lost && !req.again || attempt >= c.options.Attempts || !c.pause(ctx, attempt, least) {
+		if lost && !req.again || attempt >= c.options.Attempts || !sleep(ctx, max(least, delays.NextBackOff())) {
 			return a, err
 		}
 		c.log.Info("asking again", "method", req.method, "path", req.path, "error", err)
@@ -108,14 +111,18 @@ func retryAfter(h http.Header) time.Duration {
 	if err != nil || seconds < 0 {
 		return 0
 	}
-	return min(time.Duration(seconds)*time.Second, maxPause)
+	return min(time.Duration(seconds)*time.Second, maxRetryDelay)
 }
 
-// pause waits before another attempt, longer each time and by chance; false if
-// the context ends before.
-func (c *Client) pause(ctx context.Context, attempt int, least time.Duration) bool {
-	most := min(c.unit<<min(attempt, 10), maxPause)
-	wait := max(least, most/2+time.Duration(c.rand()%uint64(most/2)))
+// newBackOff returns an endless sequence of growing retry delays with jitter.
+func (c *Client) newBackOff() backoff.BackOff {
+	return backoff.NewExponentialBackOff(backoff.WithInitialInterval(c.retryDelay), backoff.WithMultiplier(2),
+		backoff.WithMaxInterval(maxRetryDelay), backoff.WithMaxElapsedTime(0))
+}
+
+// sleep waits and reports whether the context is still active. It returns false
+// immediately if the context's deadline would pass first.
+func sleep(ctx context.Context, wait time.Duration) bool {
 	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) < wait {
 		return false
 	}
@@ -163,7 +170,7 @@ func (c *Client) request(ctx context.Context, req call) (*http.Request, error) {
 	if req.breaks && c.options.OverrideExpectations {
 		query.Set("overrideExpectations", "true")
 	}
-	if waits(req.wait) {
+	if req.wait.Enabled() {
 		query.Set("wait", string(req.wait))
 		query.Set("timeout", strconv.FormatInt(patience(ctx).Milliseconds(), 10)+"ms")
 	}
@@ -195,8 +202,6 @@ func (c *Client) request(ctx context.Context, req call) (*http.Request, error) {
 	}
 	return r, nil
 }
-
-func waits(w engine.Wait) bool { return w != "" && w != engine.WaitNone }
 
 // patience is how long the server may wait before it says what is pending: so
 // long that its answer still comes in time.

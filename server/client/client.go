@@ -1,16 +1,17 @@
 // Package client calls the REST interface of `ovn-vpc serve`.
 //
-// The methods that engine.Engine has too do the same, with the same results
-// and errors, but on the server. The others are for orchestrators: one call
-// for one resource, with versions, idempotency keys and waiting, and Watch.
+// Methods such as Plan, Apply and Trace correspond to commands of the CLI. The
+// others are for orchestrators: they change single resources, with versions and
+// idempotency keys, or watch them. Package api defines the queries and results.
 //
 // Make specs with model.NewSpec, which has the defaults: an attachment without
 // them is disabled, and its guest may send from any address.
 //
 // Every method ends with its context, and may run at the same time as others.
-// Errors are *engine.InvalidError (the input is refused, or what it wants is in
-// use or taken), *engine.ConflictError (the database kept changing, or a plan
-// is stale), *PreconditionError (another version is stored), *engine.NotFoundError,
+// Errors are *api.InvalidError (the input is refused, or what it wants is in
+// use or taken), *api.ConflictError (the database kept changing, or a plan
+// is stale), *PreconditionError (another version is stored), *api.NotFoundError,
+// *api.FormatError (the storage format prevents the operation),
 // *UnknownOutcomeError (it may have been done, or not), *Error (whatever else
 // the server answers, such as 401, 403 and 503), and those of the network.
 package client
@@ -21,7 +22,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"net"
 	"net/http"
 	"net/netip"
@@ -77,19 +77,18 @@ type Options struct {
 
 // Client calls one server. Make it with New.
 type Client struct {
-	options Options
-	base    *url.URL
-	http    *http.Client
-	log     *slog.Logger
-	rand    func() uint64 // spreads repetitions
-	unit    time.Duration // of the pause between them
-	silence time.Duration // after which a watch counts as broken
+	options    Options
+	base       *url.URL
+	http       *http.Client
+	log        *slog.Logger
+	retryDelay time.Duration // before the first retry
+	silence    time.Duration // after which a watch counts as broken
 }
 
 const (
 	defaultUserAgent = "ovn-vpc-client"
 	defaultAttempts  = 4
-	retryUnit        = 200 * time.Millisecond
+	firstRetryDelay  = 300 * time.Millisecond
 	// maxSilence is three heartbeats of a watch.
 	maxSilence = 45 * time.Second
 	// maxAnswer bounds an answer and an event, in bytes.
@@ -141,7 +140,7 @@ func New(o Options) (*Client, error) {
 	}
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.TLSClientConfig = secure
-	return &Client{options: o, base: base, log: o.Log, rand: rand.Uint64, unit: retryUnit, silence: maxSilence,
+	return &Client{options: o, base: base, log: o.Log, retryDelay: firstRetryDelay, silence: maxSilence,
 		http: &http.Client{Transport: transport, CheckRedirect: noRedirect}}, nil
 }
 

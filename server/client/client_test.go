@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"log"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -19,9 +20,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	_ "github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // serve is a server with one handler, and a client of it that loses no time.
@@ -32,7 +33,7 @@ func serve(t *testing.T, o Options, handle http.HandlerFunc) *Client {
 	o.URL = s.URL
 	c, err := New(o)
 	require.NoError(t, err)
-	c.unit = 2 * time.Millisecond
+	c.retryDelay = 2 * time.Millisecond
 	t.Cleanup(c.Close)
 	return c
 }
@@ -107,7 +108,7 @@ func calls() map[string]struct {
 		"get":  {true, func(ctx context.Context, c *Client) error { _, err := c.GetOne(ctx, nic); return err }},
 		"plan": {true, func(ctx context.Context, c *Client) error { _, err := c.Plan(ctx, &model.Set{}, false); return err }},
 		"reach": {true, func(ctx context.Context, c *Client) error {
-			_, err := c.Reach(ctx, &model.Set{}, engine.ReachOptions{})
+			_, err := c.Reach(ctx, &model.Set{}, api.ReachOptions{})
 			return err
 		}},
 		"put":             {true, put(WriteOptions{})},
@@ -120,19 +121,19 @@ func calls() map[string]struct {
 		"patch":           {true, patch(WriteOptions{})},
 		"patch version":   {false, patch(WriteOptions{Version: "v0"})},
 		"add rule": {false, func(ctx context.Context, c *Client) error {
-			_, err := c.AddRule(ctx, webList, model.Rule{}, engine.WaitNone)
+			_, err := c.AddRule(ctx, webList, model.Rule{}, api.WaitNone)
 			return err
 		}},
 		"put rule": {true, func(ctx context.Context, c *Client) error {
-			_, err := c.PutRule(ctx, webList, model.Rule{Number: 7}, engine.WaitNone)
+			_, err := c.PutRule(ctx, webList, model.Rule{Number: 7}, api.WaitNone)
 			return err
 		}},
 		"delete rule": {true, func(ctx context.Context, c *Client) error {
-			_, err := c.DeleteRule(ctx, webList, 7, engine.WaitNone)
+			_, err := c.DeleteRule(ctx, webList, 7, api.WaitNone)
 			return err
 		}},
 		"apply": {false, func(ctx context.Context, c *Client) error {
-			_, err := c.Apply(ctx, &model.Set{}, false, engine.WaitNone)
+			_, err := c.Apply(ctx, &model.Set{}, false, api.WaitNone)
 			return err
 		}},
 	}
@@ -204,16 +205,15 @@ func TestNobodyListens(t *testing.T) {
 	for name, call := range calls() {
 		s := httptest.NewServer(http.NotFoundHandler())
 		s.Close()
-		c, err := New(Options{URL: s.URL})
+		var log strings.Builder
+		c, err := New(Options{URL: s.URL, Log: slog.New(slog.NewTextHandler(&log, nil))})
 		require.NoError(t, err)
-		c.unit = 2 * time.Millisecond
-		var random atomic.Int32
-		c.rand = func() uint64 { random.Add(1); return 0 }
+		c.retryDelay = 2 * time.Millisecond
 		err = call.do(ctx(t), c)
 		require.ErrorContains(t, err, "connection refused", name)
 		var unknown *UnknownOutcomeError
 		require.False(t, errors.As(err, &unknown), name)
-		require.EqualValues(t, defaultAttempts-1, random.Load(), name)
+		require.EqualValues(t, defaultAttempts-1, strings.Count(log.String(), "asking again"), name)
 	}
 }
 
@@ -256,7 +256,7 @@ func TestContextEndsRepetition(t *testing.T) {
 		w.Header().Set("Retry-After", "3600")
 		answerWith(w, http.StatusServiceUnavailable, "{}")
 	})
-	c.unit = time.Hour
+	c.retryDelay = time.Hour
 	_, err := c.GetOne(brief, nic)
 	require.Error(t, err)
 
@@ -272,17 +272,17 @@ func TestContextEndsRepetition(t *testing.T) {
 }
 
 func TestRetryAfter(t *testing.T) {
-	for text, want := range map[string]time.Duration{"": 0, "2": 2 * time.Second, "3600": maxPause, "-1": 0, "Wed, 21 Oct 2026 07:28:00 GMT": 0} {
+	for text, want := range map[string]time.Duration{"": 0, "2": 2 * time.Second, "3600": maxRetryDelay, "-1": 0, "Wed, 21 Oct 2026 07:28:00 GMT": 0} {
 		require.Equal(t, want, retryAfter(http.Header{"Retry-After": {text}}), text)
 	}
 }
 
 func TestErrors(t *testing.T) {
 	const urn = `"type":"urn:ovn-vpc:problem:`
-	var invalid *engine.InvalidError
-	var conflict *engine.ConflictError
+	var invalid *api.InvalidError
+	var conflict *api.ConflictError
 	var precondition *PreconditionError
-	var missing *engine.NotFoundError
+	var missing *api.NotFoundError
 	var unknown *UnknownOutcomeError
 	var other *Error
 	for _, test := range []struct {
@@ -392,7 +392,7 @@ func TestTLS(t *testing.T) {
 	for _, url := range []string{s.URL, strings.Replace(s.URL, "https", "http", 1)} {
 		c, err = New(Options{URL: url})
 		require.NoError(t, err)
-		c.unit = time.Hour // not even once again
+		c.retryDelay = time.Hour // not even once again
 		_, err = c.Put(ctx(t), attachment(), WriteOptions{})
 		require.Error(t, err)
 	}
@@ -400,7 +400,7 @@ func TestTLS(t *testing.T) {
 	defer plain.Close()
 	c, err = New(Options{URL: strings.Replace(plain.URL, "http", "https", 1)})
 	require.NoError(t, err)
-	c.unit = time.Hour
+	c.retryDelay = time.Hour
 	_, err = c.Create(ctx(t), attachment(), CreateOptions{})
 	require.ErrorIs(t, err, http.ErrSchemeMismatch)
 }
@@ -423,5 +423,17 @@ func TestOptions(t *testing.T) {
 	} {
 		_, err := New(o)
 		require.NoError(t, err, o.URL)
+	}
+}
+
+func TestStorageFormatProblemIsAFormatError(t *testing.T) {
+	c := serve(t, Options{}, func(w http.ResponseWriter, _ *http.Request) {
+		answerWith(w, http.StatusConflict, `{"type":"urn:ovn-vpc:problem:storage-format","detail":"format 3 is too new"}`)
+	})
+	want := &api.FormatError{Err: errors.New("format 3 is too new")}
+	_, err := c.GetOne(ctx(t), nic)
+	require.Equal(t, want, err)
+	for _, err = range c.Watch(ctx(t), WatchOptions{}) {
+		require.Equal(t, want, err, "a watch must not retry")
 	}
 }

@@ -4,8 +4,8 @@ import (
 	"encoding/json"
 	"fmt"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // document is a resource as the server writes it.
@@ -17,39 +17,24 @@ type document struct {
 }
 
 // object reads a document into the types of its kind.
-func (d *document) object() (engine.Object, error) {
-	spec := model.NewSpec(d.Kind)
-	if spec == nil {
-		return engine.Object{}, fmt.Errorf("reading the server's answer: there is no kind %q", d.Kind)
+func (d *document) object() (api.Object, error) {
+	info, ok := d.Kind.Info()
+	if !ok {
+		return api.Object{}, fmt.Errorf("reading the server's answer: there is no kind %q", d.Kind)
 	}
-	o := engine.Object{Resource: &model.Resource{Kind: d.Kind, Metadata: d.Metadata, Spec: spec}}
+	spec := info.NewSpec()
+	o := api.Object{Resource: &model.Resource{Kind: d.Kind, Metadata: d.Metadata, Spec: spec}}
 	if err := json.Unmarshal(d.Spec, spec); err != nil {
 		return o, fmt.Errorf("reading the spec of %s: %w", o.Resource.ID(), err)
 	}
-	if len(d.Status) == 0 {
+	if len(d.Status) == 0 || info.NewStatus == nil {
 		return o, nil
 	}
-	o.Status = newStatus(d.Kind)
+	o.Status = info.NewStatus()
 	if err := json.Unmarshal(d.Status, o.Status); err != nil {
 		return o, fmt.Errorf("reading the status of %s: %w", o.Resource.ID(), err)
 	}
 	return o, nil
-}
-
-func newStatus(kind model.Kind) any {
-	switch kind {
-	case model.KindVPC:
-		return new(engine.VPCStatus)
-	case model.KindVPCOffering:
-		return new(engine.OfferingStatus)
-	case model.KindTier:
-		return new(engine.TierStatus)
-	case model.KindACL:
-		return new(engine.ACLStatus)
-	case model.KindAttachment:
-		return new(engine.AttachmentStatus)
-	}
-	return new(map[string]any)
 }
 
 // list is a list of resources, one page of it.

@@ -10,14 +10,13 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // Get reads resources back, the built-in lists among them, sorted by kind, VPC
 // and name, with the status of their kind.
-func (c *Client) Get(ctx context.Context, f engine.Filter) ([]engine.Object, error) {
+func (c *Client) Get(ctx context.Context, f api.Filter) ([]api.Object, error) {
 	query := filterQuery(f)
 	query.Set("builtins", "true")
 	query.Set("managers", "true")
@@ -34,7 +33,7 @@ func (c *Client) leftOut(found model.Diagnostics) {
 	}
 }
 
-func filterQuery(f engine.Filter) url.Values {
+func filterQuery(f api.Filter) url.Values {
 	query := url.Values{}
 	set := func(name, value string) {
 		if value != "" {
@@ -58,7 +57,7 @@ func filterQuery(f engine.Filter) url.Values {
 }
 
 // list reads all pages of a list, and what is told of it.
-func (c *Client) list(ctx context.Context, query url.Values) (out []engine.Object, found model.Diagnostics, err error) {
+func (c *Client) list(ctx context.Context, query url.Values) (out []api.Object, found model.Diagnostics, err error) {
 	if !scoped(query) {
 		return nil, nil, nil
 	}
@@ -87,20 +86,6 @@ func (c *Client) list(ctx context.Context, query url.Values) (out []engine.Objec
 		}
 		query.Set("continue", page.Continue)
 	}
-}
-
-// Names are the names of a kind's resources, for completion.
-func (c *Client) Names(ctx context.Context, kind model.Kind, vpc string) ([]string, error) {
-	objects, err := c.Get(ctx, engine.Filter{Kind: kind, VPC: vpc})
-	if err != nil {
-		return nil, err
-	}
-	var names []string
-	for _, o := range objects {
-		names = append(names, o.Resource.Metadata.Name)
-	}
-	slices.Sort(names)
-	return slices.Compact(names), nil
 }
 
 // Export are the resources that bring an empty database to the same state.
@@ -135,12 +120,17 @@ func scoped(query url.Values) bool {
 // beside what is stored. The input may have faults of its own already, so it
 // is held against the stored resources here and not sent.
 func (c *Client) Faults(ctx context.Context, set *model.Set) (model.Diagnostics, error) {
-	filters := []engine.Filter{{Kind: model.KindVPCOffering}}
-	for _, vpc := range set.VPCs() {
-		filters = append(filters, engine.Filter{VPC: vpc})
+	var filters []api.Filter
+	for _, kind := range model.Kinds() {
+		if kind.Lifecycle() == model.Shared {
+			filters = append(filters, api.Filter{Kind: kind})
+		}
 	}
-	if slices.ContainsFunc(set.Resources, func(r *model.Resource) bool { return r.Kind == model.KindVPCOffering }) {
-		filters = []engine.Filter{{}} // it concerns every VPC that uses it
+	for _, vpc := range set.VPCs() {
+		filters = append(filters, api.Filter{VPC: vpc})
+	}
+	if slices.ContainsFunc(set.Resources, func(r *model.Resource) bool { return r.Kind.Lifecycle() == model.Shared }) {
+		filters = []api.Filter{{}} // it concerns every VPC that uses it
 	}
 	all := slices.Clone(set.Resources)
 	stored := map[model.ID]*model.Resource{}
@@ -177,7 +167,7 @@ func (c *Client) asManager(query url.Values) {
 }
 
 // confirmOpens refuses to open what is not named.
-func confirmOpens(query url.Values, named []reach.Opening) {
+func confirmOpens(query url.Values, named []api.Opening) {
 	query.Set("confirmOpens", "true")
 	var lines []string
 	for _, o := range named {
@@ -190,7 +180,7 @@ func confirmOpens(query url.Values, named []reach.Opening) {
 
 // Plan is what Apply would do. Diagnostics, in the error too, stand at the
 // places at which the set's resources were read.
-func (c *Client) Plan(ctx context.Context, set *model.Set, prune bool) (*engine.Plan, error) {
+func (c *Client) Plan(ctx context.Context, set *model.Set, prune bool) (*api.Plan, error) {
 	body, err := encode(documentsOf(set.Resources))
 	if err != nil {
 		return nil, err
@@ -199,14 +189,14 @@ func (c *Client) Plan(ctx context.Context, set *model.Set, prune bool) (*engine.
 	if err != nil {
 		return nil, placedError(set, err)
 	}
-	p := &engine.Plan{}
+	p := &api.Plan{}
 	if err := decode(a, p); err != nil {
 		return nil, err
 	}
 	p.Diagnostics = place(set, p.Diagnostics)
 	for _, part := range p.VPCs {
 		if part.Reach != nil {
-			part.Reach.Place(lists(set, part.VPC))
+			part.Reach.Locate(lists(set, part.VPC))
 		}
 	}
 	return p, nil
@@ -219,12 +209,12 @@ func lists(set *model.Set, vpc string) func(name string) *model.Resource {
 
 // Reach tells who reaches whom by what is stored, or with a set as it would be
 // when that were applied.
-func (c *Client) Reach(ctx context.Context, set *model.Set, o engine.ReachOptions) (*engine.ReachReport, error) {
+func (c *Client) Reach(ctx context.Context, set *model.Set, o api.ReachOptions) (*api.ReachReport, error) {
 	query := scope(o.VPC)
 	if query == nil {
 		query = url.Values{}
 	}
-	for name, ends := range map[string][]reach.End{"from": o.From, "to": o.To} {
+	for name, ends := range map[string][]api.Endpoint{"from": o.From, "to": o.To} {
 		var words []string
 		for _, e := range ends {
 			words = append(words, e.Reference())
@@ -242,29 +232,29 @@ func (c *Client) Reach(ctx context.Context, set *model.Set, o engine.ReachOption
 	if o.Rules {
 		query.Set("rules", "true")
 	}
-	r := &engine.ReachReport{}
+	r := &api.ReachReport{}
 	set, err := c.foresee(ctx, "/v1/reach", query, set, r)
 	if err != nil {
 		return nil, err
 	}
 	r.Diagnostics = place(set, r.Diagnostics)
 	for _, result := range r.VPCs {
-		result.Place(lists(set, result.VPC))
+		result.Locate(lists(set, result.VPC))
 	}
 	return r, nil
 }
 
 // Verify holds expectations against what is stored, or with a set against what
 // would be when that were applied.
-func (c *Client) Verify(ctx context.Context, set *model.Set, vpc string) (*engine.VerifyReport, error) {
-	r := &engine.VerifyReport{}
+func (c *Client) Verify(ctx context.Context, set *model.Set, vpc string) (*api.VerifyReport, error) {
+	r := &api.VerifyReport{}
 	set, err := c.foresee(ctx, "/v1/verify", scope(vpc), set, r)
 	if err != nil {
 		return nil, err
 	}
 	r.Diagnostics = place(set, r.Diagnostics)
 	for i := range r.Expectations {
-		r.Expectations[i].Place(set.Get)
+		r.Expectations[i].Locate(set.Get)
 	}
 	return r, nil
 }
@@ -291,19 +281,19 @@ func (c *Client) foresee(ctx context.Context, path string, query url.Values, set
 
 // Apply brings the database to what the set says. With an error too the result
 // tells how far it came.
-func (c *Client) Apply(ctx context.Context, set *model.Set, prune bool, wait engine.Wait) (*engine.Result, error) {
+func (c *Client) Apply(ctx context.Context, set *model.Set, prune bool, wait api.Wait) (*api.Result, error) {
 	return c.apply(ctx, set, c.changeQuery(prune), wait)
 }
 
 // ApplyConfirmed is Apply, but a plan that opens anything which is not named is
 // refused.
-func (c *Client) ApplyConfirmed(ctx context.Context, set *model.Set, prune bool, named []reach.Opening, wait engine.Wait) (*engine.Result, error) {
+func (c *Client) ApplyConfirmed(ctx context.Context, set *model.Set, prune bool, named []api.Opening, wait api.Wait) (*api.Result, error) {
 	query := c.changeQuery(prune)
 	confirmOpens(query, named)
 	return c.apply(ctx, set, query, wait)
 }
 
-func (c *Client) apply(ctx context.Context, set *model.Set, query url.Values, wait engine.Wait) (*engine.Result, error) {
+func (c *Client) apply(ctx context.Context, set *model.Set, query url.Values, wait api.Wait) (*api.Result, error) {
 	body, err := encode(documentsOf(set.Resources))
 	if err != nil {
 		return nil, err
@@ -317,8 +307,8 @@ func (c *Client) apply(ctx context.Context, set *model.Set, query url.Values, wa
 }
 
 // ApplyPlan commits a plan that was made before. When the database has moved
-// on, it is stale, an *engine.ConflictError.
-func (c *Client) ApplyPlan(ctx context.Context, p *engine.Plan, wait engine.Wait) (*engine.Result, error) {
+// on, it is stale, an *api.ConflictError.
+func (c *Client) ApplyPlan(ctx context.Context, p *api.Plan, wait api.Wait) (*api.Result, error) {
 	body, err := encode(p)
 	if err != nil {
 		return nil, err
@@ -336,7 +326,7 @@ func (c *Client) repair(query url.Values) {
 
 // Delete removes resources. What others use is refused, or with cascade its
 // users go too.
-func (c *Client) Delete(ctx context.Context, ids []model.ID, cascade bool, wait engine.Wait) (*engine.Result, error) {
+func (c *Client) Delete(ctx context.Context, ids []model.ID, cascade bool, wait api.Wait) (*api.Result, error) {
 	type name struct {
 		Kind model.Kind `json:"kind"`
 		VPC  string     `json:"vpc,omitempty"`
@@ -358,19 +348,19 @@ func (c *Client) Delete(ctx context.Context, ids []model.ID, cascade bool, wait 
 
 // ReplaceACL exchanges the list in force at a tier's boundary, in one
 // transaction.
-func (c *Client) ReplaceACL(ctx context.Context, vpc, tier, acl string, wait engine.Wait) (*engine.Result, error) {
+func (c *Client) ReplaceACL(ctx context.Context, vpc, tier, acl string, wait api.Wait) (*api.Result, error) {
 	return c.replaceACL(ctx, vpc, tier, acl, url.Values{}, wait)
 }
 
 // ReplaceACLConfirmed is ReplaceACL, but refused where it opens anything which is
 // not named.
-func (c *Client) ReplaceACLConfirmed(ctx context.Context, vpc, tier, acl string, named []reach.Opening, wait engine.Wait) (*engine.Result, error) {
+func (c *Client) ReplaceACLConfirmed(ctx context.Context, vpc, tier, acl string, named []api.Opening, wait api.Wait) (*api.Result, error) {
 	query := url.Values{}
 	confirmOpens(query, named)
 	return c.replaceACL(ctx, vpc, tier, acl, query, wait)
 }
 
-func (c *Client) replaceACL(ctx context.Context, vpc, tier, acl string, query url.Values, wait engine.Wait) (*engine.Result, error) {
+func (c *Client) replaceACL(ctx context.Context, vpc, tier, acl string, query url.Values, wait api.Wait) (*api.Result, error) {
 	path, err := pathTo(model.ID{Kind: model.KindTier, VPC: vpc, Name: tier})
 	if err != nil {
 		return nil, err
@@ -384,10 +374,10 @@ func (c *Client) replaceACL(ctx context.Context, vpc, tier, acl string, query ur
 }
 
 // change sends a change. The result is never nil.
-func (c *Client) change(ctx context.Context, req call) (*engine.Result, error) {
+func (c *Client) change(ctx context.Context, req call) (*api.Result, error) {
 	var r struct {
-		engine.Result
-		Pending *engine.Pending `json:"pending"`
+		api.Result
+		Pending *api.Pending `json:"pending"`
 	}
 	a, err := c.do(ctx, req)
 	switch {
@@ -398,12 +388,12 @@ func (c *Client) change(ctx context.Context, req call) (*engine.Result, error) {
 	case a != nil:
 		// A problem tells in the same member how far the change came.
 		if decode(a, &r) != nil {
-			r.Result = engine.Result{}
+			r.Result = api.Result{}
 		}
 		r.Diagnostics = nil
 	}
 	if r.VPCs == nil {
-		r.VPCs = []engine.VPCResult{}
+		r.VPCs = []api.VPCResult{}
 	}
 	return &r.Result, err
 }
@@ -411,9 +401,9 @@ func (c *Client) change(ctx context.Context, req call) (*engine.Result, error) {
 // arrive waits until a change has arrived that had not when the server
 // answered, as the engine does: as long as the context lasts. The server waits a
 // while at a time, with a change of nothing.
-func (c *Client) arrive(ctx context.Context, wait engine.Wait, p *engine.Pending) error {
+func (c *Client) arrive(ctx context.Context, wait api.Wait, p *api.Pending) error {
 	for p != nil {
-		if patience(ctx) < leastWait || !c.pause(ctx, 1, 0) {
+		if patience(ctx) < leastWait || !sleep(ctx, c.retryDelay) {
 			return fmt.Errorf("the change is in the northbound database, but waiting for %s failed: waiting for %s_cfg to reach %d, at %d: %w",
 				p.For, p.For, p.Target, p.Reached, context.DeadlineExceeded)
 		}
@@ -426,7 +416,7 @@ func (c *Client) arrive(ctx context.Context, wait engine.Wait, p *engine.Pending
 			return fmt.Errorf("the change is in the northbound database, but waiting for %s failed: %w", wait, err)
 		}
 		var r struct {
-			Pending *engine.Pending `json:"pending"`
+			Pending *api.Pending `json:"pending"`
 		}
 		if err := decode(a, &r); err != nil {
 			return err
@@ -436,10 +426,9 @@ func (c *Client) arrive(ctx context.Context, wait engine.Wait, p *engine.Pending
 	return nil
 }
 
-// Drift compares the owned rows of a VPC ("" for all) with the specs that are
-// stored with them, in both directions; with repair it mends the rows in one
-// transaction.
-func (c *Client) Drift(ctx context.Context, vpc string, repair bool, wait engine.Wait) (*engine.DriftReport, error) {
+// Drift compares the rows of a VPC, or of all for "", with their records. With
+// repair it corrects them, VPC by VPC.
+func (c *Client) Drift(ctx context.Context, vpc string, repair bool, wait api.Wait) (*api.DriftReport, error) {
 	req := call{method: http.MethodGet, path: "/v1/drift", query: scope(vpc), reads: true}
 	if repair {
 		req = call{method: http.MethodPost, path: "/v1/drift/repair", query: scope(vpc), wait: wait}
@@ -449,13 +438,13 @@ func (c *Client) Drift(ctx context.Context, vpc string, repair bool, wait engine
 		return nil, err
 	}
 	var r struct {
-		engine.DriftReport
-		Pending *engine.Pending `json:"pending"`
+		api.DriftReport
+		Pending *api.Pending `json:"pending"`
 	}
 	if err := decode(a, &r); err != nil {
 		return nil, err
 	}
-	if !repair && waits(wait) {
+	if !repair && wait.Enabled() {
 		_, err = c.Apply(ctx, &model.Set{}, false, wait)
 		return &r.DriftReport, err
 	}
@@ -472,8 +461,8 @@ func place(set *model.Set, found model.Diagnostics) model.Diagnostics {
 }
 
 func placedError(set *model.Set, err error) error {
-	if invalid, ok := err.(*engine.InvalidError); ok {
-		return &engine.InvalidError{Diagnostics: place(set, invalid.Diagnostics)}
+	if invalid, ok := err.(*api.InvalidError); ok {
+		return &api.InvalidError{Diagnostics: place(set, invalid.Diagnostics)}
 	}
 	return err
 }

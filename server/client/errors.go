@@ -8,8 +8,8 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // Error is a refusal or failure for which there is no type of its own.
@@ -37,7 +37,7 @@ func (e *Error) Error() string {
 
 // PreconditionError says that a resource is not stored in the version that was
 // asked for, or that it is there and must not be. It is a conflict.
-type PreconditionError struct{ *engine.ConflictError }
+type PreconditionError struct{ *api.ConflictError }
 
 func (e *PreconditionError) Unwrap() error { return e.ConflictError }
 
@@ -75,11 +75,13 @@ func failure(a *answer) error {
 		}
 	}
 	slug, ours := strings.CutPrefix(p.Type, problemURN)
-	conflict := &engine.ConflictError{Err: errors.New(p.Detail)}
+	conflict := &api.ConflictError{Err: errors.New(p.Detail)}
 	switch {
 	case !ours, a.status == http.StatusForbidden:
+	case slug == "storage-format":
+		return &api.FormatError{Err: errors.New(p.Detail)}
 	case p.Diagnostics.HasErrors():
-		return &engine.InvalidError{Diagnostics: p.Diagnostics}
+		return &api.InvalidError{Diagnostics: p.Diagnostics}
 	case a.status == http.StatusPreconditionFailed:
 		return &PreconditionError{conflict}
 	case slug == "conflict":
@@ -87,7 +89,7 @@ func failure(a *answer) error {
 	case slug == "not-found":
 		if name, whole := strings.CutSuffix(p.Detail, " not found"); whole {
 			if id, ok := model.ParseID(name); ok {
-				return &engine.NotFoundError{ID: id}
+				return &api.NotFoundError{ID: id}
 			}
 		}
 	}

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"log"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/server/client"
 )
 
@@ -23,8 +23,8 @@ func Example() {
 	spec.Tier, spec.Chassis = "web", "hv1"
 	nic := &model.Resource{Kind: model.KindAttachment, Metadata: model.Metadata{VPC: "shop"}, Spec: spec}
 
-	made, err := c.Create(context.Background(), nic, client.CreateOptions{IdempotencyKey: "vm-42/nic-0", Wait: engine.WaitHV})
-	var invalid *engine.InvalidError
+	made, err := c.Create(context.Background(), nic, client.CreateOptions{IdempotencyKey: "vm-42/nic-0", Wait: api.WaitHV})
+	var invalid *api.InvalidError
 	switch {
 	case errors.As(err, &invalid):
 		fmt.Println("the request is at fault:", invalid.Diagnostics)
@@ -33,7 +33,7 @@ func Example() {
 	case made.Pending != nil:
 		fmt.Println("it is stored, and not everywhere yet:", made.Pending.Chassis)
 	}
-	status := made.Status.(*engine.AttachmentStatus)
+	status := made.Status.(*model.AttachmentStatus)
 	fmt.Println(status.Addresses, status.MAC, status.InterfaceID)
 }
 
@@ -44,8 +44,8 @@ func ExampleClient_Watch() {
 		log.Fatal(err)
 	}
 	defer c.Close()
-	known := map[model.ID]engine.Object{}
-	for event, err := range c.Watch(context.Background(), client.WatchOptions{Filter: engine.Filter{Chassis: "hv1"}}) {
+	known := map[model.ID]api.Object{}
+	for event, err := range c.Watch(context.Background(), client.WatchOptions{Filter: api.Filter{Chassis: "hv1"}}) {
 		if err != nil {
 			log.Fatal(err)
 		}

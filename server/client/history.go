@@ -6,13 +6,13 @@ import (
 	"net/url"
 	"strconv"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // History tells of the last changes of a VPC's structure.
-func (c *Client) History(ctx context.Context, vpc string) (*engine.History, error) {
-	h := &engine.History{}
+func (c *Client) History(ctx context.Context, vpc string) (*api.History, error) {
+	h := &api.History{}
 	return h, c.about(ctx, vpc, call{method: http.MethodGet, path: "/history", reads: true}, h)
 }
 
@@ -27,14 +27,14 @@ func (c *Client) HistoryState(ctx context.Context, vpc string, number int) ([]*m
 }
 
 // PlanRollback is what Rollback would do.
-func (c *Client) PlanRollback(ctx context.Context, vpc string, o engine.RollbackOptions) (*engine.Plan, error) {
-	p := &engine.Plan{}
+func (c *Client) PlanRollback(ctx context.Context, vpc string, o api.RollbackOptions) (*api.Plan, error) {
+	p := &api.Plan{}
 	return p, c.about(ctx, vpc, call{method: http.MethodGet, path: "/rollback", query: rollbackQuery(o), reads: true}, p)
 }
 
 // Rollback brings a VPC's structure back to what it was. Its attachments stay as
 // they are.
-func (c *Client) Rollback(ctx context.Context, vpc string, o engine.RollbackOptions, wait engine.Wait) (*engine.Result, error) {
+func (c *Client) Rollback(ctx context.Context, vpc string, o api.RollbackOptions, wait api.Wait) (*api.Result, error) {
 	path, err := pathTo(model.ID{Kind: model.KindVPC, Name: vpc})
 	if err != nil {
 		return nil, err
@@ -50,7 +50,7 @@ func (c *Client) Rollback(ctx context.Context, vpc string, o engine.RollbackOpti
 	return c.change(ctx, call{method: http.MethodPost, path: path + "/rollback", query: query, wait: wait, breaks: true})
 }
 
-func rollbackQuery(o engine.RollbackOptions) url.Values {
+func rollbackQuery(o api.RollbackOptions) url.Values {
 	query := url.Values{}
 	if o.To != 0 {
 		query.Set("to", strconv.Itoa(o.To))
@@ -62,9 +62,9 @@ func rollbackQuery(o engine.RollbackOptions) url.Values {
 }
 
 // Confirm lets the change of a VPC that waits for its confirmation stand. One
-// that comes too late is an *engine.ConflictError.
-func (c *Client) Confirm(ctx context.Context, vpc string) (*engine.Unconfirmed, error) {
-	u := &engine.Unconfirmed{}
+// that comes too late is an *api.ConflictError.
+func (c *Client) Confirm(ctx context.Context, vpc string) (*api.Unconfirmed, error) {
+	u := &api.Unconfirmed{}
 	return u, c.about(ctx, vpc, call{method: http.MethodPost, path: "/confirm"}, u)
 }
 

@@ -11,8 +11,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // recorded answers every request with the same, and keeps the last one.
@@ -41,12 +41,12 @@ func TestOneResource(t *testing.T) {
 	spec := got.Resource.Spec.(*model.AttachmentSpec)
 	require.Equal(t, []netip.Addr{netip.MustParseAddr("10.0.1.5")}, spec.Addresses)
 	require.False(t, spec.PortSecurity)
-	require.True(t, *got.Status.(*engine.AttachmentStatus).Up)
+	require.True(t, *got.Status.(*model.AttachmentStatus).Up)
 	require.Equal(t, "v1", got.Version)
 	require.False(t, got.Created)
 	require.Equal(t, "GET /v1/vpcs/shop/attachments/web-1", last.Method+" "+last.RequestURI)
 
-	_, err = c.Put(ctx(t), attachment(), WriteOptions{Version: `a"b`, New: true, Wait: engine.WaitHV})
+	_, err = c.Put(ctx(t), attachment(), WriteOptions{Version: `a"b`, New: true, Wait: api.WaitHV})
 	require.NoError(t, err)
 	require.Equal(t, `"a\"b"`, last.Header.Get("If-Match"))
 	require.Equal(t, "*", last.Header.Get("If-None-Match"))
@@ -84,33 +84,33 @@ func TestOneRule(t *testing.T) {
 	c, last := record(t, Options{OverrideExpectations: true}, http.StatusAccepted, body)
 	rule := model.Rule{Action: model.Deny, Direction: model.Egress, Protocol: model.ProtoTCP, Ports: []model.PortRange{{First: 22, Last: 22}, {First: 80, Last: 90}}}
 	const sent = `"action":"deny","direction":"egress","protocol":"tcp","ports":[22,"80-90"]}`
-	got, err := c.AddRule(ctx(t), webList, rule, engine.WaitSB)
+	got, err := c.AddRule(ctx(t), webList, rule, api.WaitSB)
 	require.NoError(t, err)
 	require.Equal(t, "POST /v1/vpcs/shop/acls/web/rules", last.Method+" "+last.URL.Path)
 	require.JSONEq(t, "{"+sent, last.body)
 	require.Equal(t, "sb", last.URL.Query().Get("wait"))
 	require.Equal(t, "true", last.URL.Query().Get("overrideExpectations"))
-	require.Equal(t, &engine.Pending{For: engine.WaitSB, Target: 7, Reached: 5}, got.Pending)
+	require.Equal(t, &api.Pending{For: api.WaitSB, Target: 7, Reached: 5}, got.Pending)
 	require.False(t, got.Created)
 	rule.Number = 7
 	require.Equal(t, rule, got.Rule)
 
-	_, err = c.PutRule(ctx(t), webList, rule, engine.WaitNone)
+	_, err = c.PutRule(ctx(t), webList, rule, api.WaitNone)
 	require.NoError(t, err)
 	require.Equal(t, "PUT /v1/vpcs/shop/acls/web/rules/7?overrideExpectations=true", last.Method+" "+last.RequestURI)
 	require.JSONEq(t, `{"number":7,`+sent, last.body)
 	c, last = record(t, Options{OverrideExpectations: true}, http.StatusOK, `{"vpcs":[]}`)
-	_, err = c.DeleteRule(ctx(t), webList, 7, engine.WaitNone)
+	_, err = c.DeleteRule(ctx(t), webList, 7, api.WaitNone)
 	require.NoError(t, err)
 	require.Equal(t, "DELETE /v1/vpcs/shop/acls/web/rules/7?overrideExpectations=true", last.Method+" "+last.RequestURI)
 
 	last.Request = nil
 	for _, id := range []model.ID{nic, {}, {Kind: model.KindACL, Name: "web"}, {Kind: model.KindACL, VPC: "shop"}} {
-		_, err = c.AddRule(ctx(t), id, rule, engine.WaitNone)
+		_, err = c.AddRule(ctx(t), id, rule, api.WaitNone)
 		require.Error(t, err)
-		_, err = c.PutRule(ctx(t), id, rule, engine.WaitNone)
+		_, err = c.PutRule(ctx(t), id, rule, api.WaitNone)
 		require.Error(t, err)
-		_, err = c.DeleteRule(ctx(t), id, 7, engine.WaitNone)
+		_, err = c.DeleteRule(ctx(t), id, 7, api.WaitNone)
 		require.Error(t, err)
 	}
 	require.Nil(t, last.Request)
@@ -128,9 +128,9 @@ func TestPathBefore(t *testing.T) {
 func TestPending(t *testing.T) {
 	const pending = `,"pending":{"for":"hv","target":7,"reached":5,"chassis":["h1"]}}`
 	c, _ := record(t, Options{}, http.StatusAccepted, nicBody[:len(nicBody)-1]+pending)
-	got, err := c.Put(ctx(t), attachment(), WriteOptions{Wait: engine.WaitHV})
+	got, err := c.Put(ctx(t), attachment(), WriteOptions{Wait: api.WaitHV})
 	require.NoError(t, err)
-	require.Equal(t, &engine.Pending{For: engine.WaitHV, Target: 7, Reached: 5, Chassis: []string{"h1"}}, got.Pending)
+	require.Equal(t, &api.Pending{For: api.WaitHV, Target: 7, Reached: 5, Chassis: []string{"h1"}}, got.Pending)
 }
 
 // The engine's methods wait as long as their context lasts, with an empty change.
@@ -149,7 +149,7 @@ func TestArrival(t *testing.T) {
 		}
 		answerWith(w, http.StatusOK, `{"vpcs":[]}`)
 	})
-	r, err := c.ReplaceACL(ctx(t), "shop", "web", "open", engine.WaitSB)
+	r, err := c.ReplaceACL(ctx(t), "shop", "web", "open", api.WaitSB)
 	require.NoError(t, err)
 	require.True(t, r.Changed())
 	require.Equal(t, []string{`/v1/vpcs/shop/tiers/web/acl {"acl":"open"}`, `/v1/apply {"items":[]}`, `/v1/apply {"items":[]}`}, asked)
@@ -157,7 +157,7 @@ func TestArrival(t *testing.T) {
 	brief, cancel := context.WithTimeout(t.Context(), leastWait)
 	defer cancel()
 	asked = nil
-	r, err = c.ReplaceACL(brief, "shop", "web", "open", engine.WaitSB)
+	r, err = c.ReplaceACL(brief, "shop", "web", "open", api.WaitSB)
 	require.ErrorIs(t, err, context.DeadlineExceeded)
 	require.EqualError(t, err, "the change is in the northbound database, but waiting for sb failed: waiting for sb_cfg to reach 7, at 5: context deadline exceeded")
 	require.True(t, r.Changed())
@@ -183,7 +183,7 @@ spec:
 	_, err := c.Plan(ctx(t), set, true)
 	require.EqualError(t, err, want)
 	require.Equal(t, "manager=robot&prune=true", last.URL.RawQuery)
-	r, err := c.Apply(ctx(t), set, false, engine.WaitNone)
+	r, err := c.Apply(ctx(t), set, false, api.WaitNone)
 	require.EqualError(t, err, want)
 	require.Equal(t, "x", r.VPCs[0].Error)
 	require.Empty(t, r.Diagnostics)
@@ -201,7 +201,7 @@ func TestListsArePaged(t *testing.T) {
 		}
 		answerWith(w, http.StatusOK, `{"items":[`+nicBody+`]}`)
 	})
-	got, err := c.Get(ctx(t), engine.Filter{Kind: model.KindAttachment, VPC: "shop", Labels: map[string]string{"b": "2", "a": "1"}, Up: &up, Tier: "web", Chassis: "h1"})
+	got, err := c.Get(ctx(t), api.Filter{Kind: model.KindAttachment, VPC: "shop", Labels: map[string]string{"b": "2", "a": "1"}, Up: &up, Tier: "web", Chassis: "h1"})
 	require.NoError(t, err)
 	require.Len(t, got, 2)
 	require.Equal(t, "robot", got[0].Resource.Manager)

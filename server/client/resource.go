@@ -8,13 +8,13 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // Stored is a resource as it stands on the server.
 type Stored struct {
-	engine.Object
+	api.Object
 	// Version changes with the metadata and spec: for WriteOptions.
 	Version string
 	// Created tells that the call has made the resource, Replayed that an
@@ -22,7 +22,7 @@ type Stored struct {
 	Created, Replayed bool
 	// Pending is what the change has not reached in the time that was waited,
 	// nil where it has arrived or nobody waited. The change is stored all the same.
-	Pending *engine.Pending
+	Pending *api.Pending
 }
 
 // CreateOptions say how to create.
@@ -31,7 +31,7 @@ type CreateOptions struct {
 	// machine: with the same key and resource it returns what was made first. 1
 	// to 255 printable characters; "" for none.
 	IdempotencyKey string
-	Wait           engine.Wait
+	Wait           api.Wait
 }
 
 // WriteOptions say on what condition to write.
@@ -43,7 +43,7 @@ type WriteOptions struct {
 	New bool
 	// Cascade deletes the users of what is deleted too.
 	Cascade bool
-	Wait    engine.Wait
+	Wait    api.Wait
 }
 
 func (o WriteOptions) header() http.Header {
@@ -119,9 +119,9 @@ func (c *Client) GetOne(ctx context.Context, id model.ID) (*Stored, error) {
 }
 
 // DeleteOne removes one resource. Without a version it is sent again where its
-// answer is lost: then *engine.NotFoundError may mean that the first call has
+// answer is lost: then *api.NotFoundError may mean that the first call has
 // removed it.
-func (c *Client) DeleteOne(ctx context.Context, id model.ID, o WriteOptions) (*engine.Result, error) {
+func (c *Client) DeleteOne(ctx context.Context, id model.ID, o WriteOptions) (*api.Result, error) {
 	path, err := pathOf(id)
 	if err != nil {
 		return nil, err
@@ -141,7 +141,7 @@ func (c *Client) stored(ctx context.Context, req call) (*Stored, error) {
 	}
 	var body struct {
 		document
-		Pending *engine.Pending `json:"pending"`
+		Pending *api.Pending `json:"pending"`
 	}
 	if err := decode(a, &body); err != nil {
 		return nil, err
@@ -166,18 +166,15 @@ func encodeResource(r *model.Resource) ([]byte, error) {
 
 // collectionOf is the path of the list in which a resource stands.
 func collectionOf(id model.ID) (string, error) {
-	word := id.Kind.Plural()
-	if id.Kind == model.KindVPCOffering {
-		word = "offerings"
-	}
+	info, ok := id.Kind.Info()
 	switch {
-	case word == "":
+	case !ok:
 		return "", fmt.Errorf("there is no kind %q", id.Kind)
-	case id.Kind.Global():
-		return "/v1/" + word, nil
+	case info.Global:
+		return "/v1/" + info.Path, nil
 	}
 	vpc, err := segment(id.VPC)
-	return "/v1/vpcs/" + vpc + "/" + word, err
+	return "/v1/vpcs/" + vpc + "/" + info.Path, err
 }
 
 // pathOf is the path of a resource.
@@ -194,7 +191,7 @@ func pathOf(id model.ID) (string, error) {
 // be that it is not found, the server that it is none.
 func pathTo(id model.ID) (string, error) {
 	if !id.Nameable() {
-		return "", &engine.NotFoundError{ID: id}
+		return "", &api.NotFoundError{ID: id}
 	}
 	return pathOf(id)
 }

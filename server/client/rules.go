@@ -7,8 +7,8 @@ import (
 	"net/http"
 	"strconv"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // StoredRule is a rule as it stands on the server.
@@ -17,23 +17,23 @@ type StoredRule struct {
 	// Created tells that the call has made the rule.
 	Created bool `json:"-"`
 	// Pending is as that of Stored.
-	Pending *engine.Pending `json:"pending"`
+	Pending *api.Pending `json:"pending"`
 }
 
 // AddRule adds a rule to a list: with the number 0 behind the others, else in the
 // place of its number, which no other rule may have.
-func (c *Client) AddRule(ctx context.Context, list model.ID, rule model.Rule, wait engine.Wait) (*StoredRule, error) {
+func (c *Client) AddRule(ctx context.Context, list model.ID, rule model.Rule, wait api.Wait) (*StoredRule, error) {
 	return c.rule(ctx, list, call{method: http.MethodPost, wait: wait, breaks: true}, "", rule)
 }
 
 // PutRule creates the rule of a number, or replaces it.
-func (c *Client) PutRule(ctx context.Context, list model.ID, rule model.Rule, wait engine.Wait) (*StoredRule, error) {
+func (c *Client) PutRule(ctx context.Context, list model.ID, rule model.Rule, wait api.Wait) (*StoredRule, error) {
 	return c.rule(ctx, list, call{method: http.MethodPut, wait: wait, again: true, breaks: true}, "/"+strconv.Itoa(rule.Number), rule)
 }
 
 // DeleteRule removes the rule of a number. It is sent again where its answer is
 // lost: then an *Error of status 404 may mean that the first call has removed it.
-func (c *Client) DeleteRule(ctx context.Context, list model.ID, number int, wait engine.Wait) (*engine.Result, error) {
+func (c *Client) DeleteRule(ctx context.Context, list model.ID, number int, wait api.Wait) (*api.Result, error) {
 	path, err := rulesPath(list)
 	if err != nil {
 		return nil, err

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -20,6 +21,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/server"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/server/client"
 )
 
@@ -93,15 +95,17 @@ func same[T any](t *testing.T, theirs func() (T, error)) func(T, error) {
 	}
 }
 
+// asJSON masks the parts that differ between two equal plans: version tokens, and the
+// UUID of a revision, which is derived from such a token.
 func asJSON(t *testing.T, v any) string {
 	data, err := json.MarshalIndent(v, "", " ")
 	require.NoError(t, err)
-	return string(data)
+	return regexp.MustCompile(`\b[A-Z2-7]{16}\b|"uuid": "[^"]+",\s+"key": "revision/`).ReplaceAllString(string(data), "RANDOM")
 }
 
 // The client returns what the engine returns, to the last field, for every
 // example and for inputs that are refused.
-func TestSameAsEngine(t *testing.T) {
+func TestClientResultsMatchTheEngine(t *testing.T) {
 	for _, example := range []string{"three-tier", "dual-stack", "shared-acl", "centralised", "migration", "offering"} {
 		t.Run(example, func(t *testing.T) {
 			t.Parallel()
@@ -111,16 +115,15 @@ func TestSameAsEngine(t *testing.T) {
 			f.engine.Now = func() time.Time { return now }
 			c, e, ctx := f.client(), f.engine, f.ctx
 			set := f.load("../../examples/" + example)
-			same(t, func() (*engine.Plan, error) { return e.Plan(ctx, set, false) })(c.Plan(ctx, set, false))
-			done, err := c.Apply(ctx, set, false, engine.WaitNone)
+			same(t, func() (*api.Plan, error) { return e.Plan(ctx, set, false) })(c.Plan(ctx, set, false))
+			done, err := c.Apply(ctx, set, false, api.WaitNone)
 			require.NoError(t, err)
 			require.True(t, done.Changed())
-			same(t, func() (*engine.Result, error) { return e.Apply(ctx, set, true, engine.WaitNone) })(c.Apply(ctx, set, true, engine.WaitNone))
-			for _, filter := range []engine.Filter{{}, {Kind: model.KindTier}, {VPC: set.VPCs()[0]}, {Kind: model.KindAttachment, Labels: map[string]string{"no": "where"}}} {
-				same(t, func() ([]engine.Object, error) { return e.Get(ctx, filter) })(c.Get(ctx, filter))
+			same(t, func() (*api.Result, error) { return e.Apply(ctx, set, true, api.WaitNone) })(c.Apply(ctx, set, true, api.WaitNone))
+			for _, filter := range []api.Filter{{}, {Kind: model.KindTier}, {VPC: set.VPCs()[0]}, {Kind: model.KindAttachment, Labels: map[string]string{"no": "where"}}} {
+				same(t, func() ([]api.Object, error) { return e.Get(ctx, filter) })(c.Get(ctx, filter))
 			}
-			same(t, func() ([]string, error) { return e.Names(ctx, model.KindTier, "") })(c.Names(ctx, model.KindTier, ""))
-			same(t, func() (*engine.DriftReport, error) { return e.Drift(ctx, "", false, engine.WaitNone) })(c.Drift(ctx, "", false, engine.WaitNone))
+			same(t, func() (*api.DriftReport, error) { return e.Drift(ctx, "", false, api.WaitNone) })(c.Drift(ctx, "", false, api.WaitNone))
 			exported, err := c.Export(ctx, "")
 			require.NoError(t, err)
 			want, err := e.Export(ctx, "")
@@ -130,12 +133,13 @@ func TestSameAsEngine(t *testing.T) {
 				require.Equal(t, model.Envelope(r, nil), model.Envelope(exported[i], nil))
 			}
 			used := []model.ID{{Kind: model.KindVPC, Name: set.VPCs()[0]}}
-			same(t, func() (*engine.Result, error) { return e.Delete(ctx, used, false, engine.WaitNone) })(c.Delete(ctx, used, false, engine.WaitNone))
-			done, err = c.Delete(ctx, used, true, engine.WaitNone)
+			same(t, func() (*api.Result, error) { return e.Delete(ctx, used, false, api.WaitNone) })(c.Delete(ctx, used, false, api.WaitNone))
+			done, err = c.Delete(ctx, used, true, api.WaitNone)
 			require.NoError(t, err)
 			require.True(t, done.Changed())
-			same(t, func() (*engine.Result, error) { return e.Delete(ctx, used, false, engine.WaitNone) })(c.Delete(ctx, used, false, engine.WaitNone))
-			same(t, func() (*engine.Result, error) { return e.ReplaceACL(ctx, "a", "b", "c", engine.WaitNone) })(c.ReplaceACL(ctx, "a", "b", "c", engine.WaitNone))
+			same(t, func() (*api.Result, error) { return e.Delete(ctx, used, false, api.WaitNone) })(c.Delete(ctx, used, false, api.WaitNone))
+			_, err = c.ReplaceACL(ctx, "a", "b", "c", api.WaitNone)
+			require.ErrorAs(t, err, new(*api.NotFoundError))
 		})
 	}
 }
@@ -174,14 +178,14 @@ spec: {tier: web}
 
 // Faults stand at the same places, those that name another resource of the
 // input too.
-func TestSameFaults(t *testing.T) {
+func TestClientDiagnosticsMatchTheEngine(t *testing.T) {
 	f := newFixture(t)
 	c, e, ctx := f.client(), f.engine, f.ctx
-	_, err := e.Apply(ctx, f.load("../../examples/three-tier"), false, engine.WaitNone)
+	_, err := e.Apply(ctx, f.load("../../examples/three-tier"), false, api.WaitNone)
 	require.NoError(t, err)
 	set := f.text(refused)
 	_, err = e.Plan(ctx, set, false)
-	var want, got *engine.InvalidError
+	var want, got *api.InvalidError
 	require.ErrorAs(t, err, &want)
 	require.Greater(t, len(want.Diagnostics), 4)
 	require.Contains(t, err.Error(), "(a.yaml:")
@@ -189,12 +193,12 @@ func TestSameFaults(t *testing.T) {
 	require.ErrorAs(t, err, &got)
 	// The server has also read the input: its warnings come with the faults.
 	require.Equal(t, asJSON(t, want.Diagnostics.Errors()), asJSON(t, got.Diagnostics.Errors()))
-	_, err = c.Apply(ctx, set, false, engine.WaitNone)
+	_, err = c.Apply(ctx, set, false, api.WaitNone)
 	require.EqualError(t, err, want.Error())
 
 	broken := f.text(refused + "---\napiVersion: ovn-vpc/v1\nkind: VPC\nmetadata: {name: shop}\nspec: {cidrs: [x, 10.0.0.0/24]}\n")
 	for _, set := range []*model.Set{set, broken, f.text("apiVersion: ovn-vpc/v1\nkind: VPCOffering\nmetadata: {name: small}\nspec: {}\n")} {
-		same(t, func() (model.Diagnostics, error) { return e.Faults(ctx, set) })(c.Faults(ctx, set))
+		same(t, func() (model.Diagnostics, error) { return e.Validate(ctx, set) })(c.Faults(ctx, set))
 	}
 }
 
@@ -202,7 +206,7 @@ func TestSameFaults(t *testing.T) {
 func TestLifeOfAnAttachment(t *testing.T) {
 	f := newFixture(t)
 	one, two, ctx := f.client(), f.client(), f.ctx
-	_, err := one.Apply(ctx, f.load("../../examples/three-tier/"), false, engine.WaitNone)
+	_, err := one.Apply(ctx, f.load("../../examples/three-tier/"), false, api.WaitNone)
 	require.NoError(t, err)
 	spec := model.NewSpec(model.KindAttachment).(*model.AttachmentSpec)
 	spec.Tier = "web"
@@ -213,7 +217,7 @@ func TestLifeOfAnAttachment(t *testing.T) {
 	require.True(t, made.Created)
 	id := made.Resource.ID()
 	require.NotEmpty(t, id.Name)
-	require.Len(t, made.Status.(*engine.AttachmentStatus).Addresses, 1)
+	require.Len(t, made.Status.(*model.AttachmentStatus).Addresses, 1)
 	again, err := two.Create(ctx, nic, client.CreateOptions{IdempotencyKey: "vm 7 nic 0"})
 	require.NoError(t, err)
 	require.True(t, again.Replayed)
@@ -250,9 +254,9 @@ func TestLifeOfAnAttachment(t *testing.T) {
 
 	waiting, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	late, err := one.Patch(waiting, id, map[string]any{"spec": map[string]any{"chassis": nil}}, client.WriteOptions{Wait: engine.WaitHV})
+	late, err := one.Patch(waiting, id, map[string]any{"spec": map[string]any{"chassis": nil}}, client.WriteOptions{Wait: api.WaitHV})
 	require.NoError(t, err)
-	require.Equal(t, engine.WaitHV, late.Pending.For, "nobody brings it to hypervisors")
+	require.Equal(t, api.WaitHV, late.Pending.For, "nobody brings it to hypervisors")
 	require.NotEqual(t, patched.Version, late.Version)
 
 	_, err = two.DeleteOne(ctx, id, client.WriteOptions{Version: patched.Version})
@@ -261,11 +265,11 @@ func TestLifeOfAnAttachment(t *testing.T) {
 	require.NoError(t, err)
 	require.True(t, done.Changed())
 	_, err = two.DeleteOne(ctx, id, client.WriteOptions{})
-	var missing *engine.NotFoundError
+	var missing *api.NotFoundError
 	require.ErrorAs(t, err, &missing)
 	require.Equal(t, id, missing.ID)
 	_, err = one.DeleteOne(ctx, model.ID{Kind: model.KindVPC, Name: "shop"}, client.WriteOptions{})
-	var invalid *engine.InvalidError
+	var invalid *api.InvalidError
 	require.ErrorAs(t, err, &invalid)
 	require.Equal(t, model.CodeInUse, invalid.Diagnostics[0].Code)
 	_, err = one.DeleteOne(ctx, model.ID{Kind: model.KindVPC, Name: "shop"}, client.WriteOptions{Cascade: true})

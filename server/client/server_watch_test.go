@@ -13,10 +13,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/server"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/server/client"
 )
 
@@ -41,7 +41,7 @@ func (f *fixture) running() http.Handler {
 // where another server has taken over.
 func TestWatchThroughServers(t *testing.T) {
 	f := newFixture(t)
-	_, err := f.engine.Apply(f.ctx, f.load("../../examples/three-tier"), false, engine.WaitNone)
+	_, err := f.engine.Apply(f.ctx, f.load("../../examples/three-tier"), false, api.WaitNone)
 	require.NoError(t, err)
 	var current atomic.Value
 	current.Store(f.running())
@@ -51,7 +51,7 @@ func TestWatchThroughServers(t *testing.T) {
 	require.NoError(t, err)
 	defer c.Close()
 
-	next, stop := iter.Pull2(c.Watch(f.ctx, client.WatchOptions{Filter: engine.Filter{Kind: model.KindAttachment, VPC: "shop", Tier: "web"}}))
+	next, stop := iter.Pull2(c.Watch(f.ctx, client.WatchOptions{Filter: api.Filter{Kind: model.KindAttachment, VPC: "shop", Tier: "web"}}))
 	defer stop()
 	want := func(kind client.EventType, name string) client.Event {
 		t.Helper()
@@ -61,12 +61,12 @@ func TestWatchThroughServers(t *testing.T) {
 		require.Equal(t, kind, e.Type)
 		if name != "" {
 			require.Equal(t, model.ID{Kind: model.KindAttachment, VPC: "shop", Name: name}, e.Object.Resource.ID())
-			require.NotEmpty(t, e.Object.Status.(*engine.AttachmentStatus).Addresses)
+			require.NotEmpty(t, e.Object.Status.(*model.AttachmentStatus).Addresses)
 		}
 		return e
 	}
 	attach := func(name, tier string) {
-		_, err := f.engine.Apply(f.ctx, f.text("apiVersion: ovn-vpc/v1\nkind: Attachment\nmetadata: {name: "+name+", vpc: shop}\nspec: {tier: "+tier+"}\n"), false, engine.WaitNone)
+		_, err := f.engine.Apply(f.ctx, f.text("apiVersion: ovn-vpc/v1\nkind: Attachment\nmetadata: {name: "+name+", vpc: shop}\nspec: {tier: "+tier+"}\n"), false, api.WaitNone)
 		require.NoError(t, err)
 	}
 	want(client.Added, "web-1")
@@ -83,7 +83,7 @@ func TestWatchThroughServers(t *testing.T) {
 	require.NoError(t, err)
 	want(client.Deleted, "web-3")
 
-	for e, err := range c.Watch(f.ctx, client.WatchOptions{Filter: engine.Filter{VPC: "shop", Tier: "web"}, LastEventID: seen.ID}) {
+	for e, err := range c.Watch(f.ctx, client.WatchOptions{Filter: api.Filter{VPC: "shop", Tier: "web"}, LastEventID: seen.ID}) {
 		require.NoError(t, err)
 		require.Equal(t, client.Added, e.Type, "what came after the event that was seen")
 		require.Equal(t, "web-4", e.Object.Resource.Metadata.Name)

@@ -5,16 +5,16 @@ import (
 	"context"
 	"net/http"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // Trace tells what becomes of traffic. Rules of the set are told with their
 // places in its files.
-func (c *Client) Trace(ctx context.Context, q engine.TraceQuery) (*engine.TraceReport, error) {
+func (c *Client) Trace(ctx context.Context, q api.TraceQuery) (*api.TraceReport, error) {
 	set := cmp.Or(q.Set, &model.Set{})
 	request := struct {
-		engine.TraceQuery
+		api.TraceQuery
 		Items []model.Document `json:"items,omitempty"`
 	}{q, documentsOf(set.Resources).Items}
 	body, err := encode(request)
@@ -25,7 +25,7 @@ func (c *Client) Trace(ctx context.Context, q engine.TraceQuery) (*engine.TraceR
 	if err != nil {
 		return nil, placedError(set, err)
 	}
-	r := &engine.TraceReport{}
+	r := &api.TraceReport{}
 	if err := decode(a, r); err != nil {
 		return nil, err
 	}
@@ -35,7 +35,7 @@ func (c *Client) Trace(ctx context.Context, q engine.TraceQuery) (*engine.TraceR
 }
 
 // Explain finds the rows that a text speaks of, and what is behind them.
-func (c *Client) Explain(ctx context.Context, text string, set *model.Set) ([]engine.Explanation, error) {
+func (c *Client) Explain(ctx context.Context, text string, set *model.Set) ([]api.Explanation, error) {
 	set = cmp.Or(set, &model.Set{})
 	body, err := encode(struct {
 		Text  string           `json:"text"`
@@ -48,7 +48,7 @@ func (c *Client) Explain(ctx context.Context, text string, set *model.Set) ([]en
 	if err != nil {
 		return nil, placedError(set, err)
 	}
-	var found struct{ Items []engine.Explanation }
+	var found struct{ Items []api.Explanation }
 	if err := decode(a, &found); err != nil {
 		return nil, err
 	}

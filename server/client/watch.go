@@ -10,7 +10,9 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/cenkalti/backoff/v4"
+
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // EventType is what an Event tells.
@@ -29,7 +31,7 @@ const (
 type Event struct {
 	Type EventType
 	// Object is the resource of Added, Modified and Deleted; attachments have a status.
-	Object engine.Object
+	Object api.Object
 	// ID is for WatchOptions.LastEventID: what comes after this event. It is
 	// empty while there is no such place, as in the middle of the first list.
 	ID string
@@ -40,7 +42,7 @@ type Event struct {
 // WatchOptions say what to watch.
 type WatchOptions struct {
 	// Filter chooses by Kind, VPC, Tier, Chassis and Labels.
-	Filter engine.Filter
+	Filter api.Filter
 	// LastEventID goes on after an event that was seen before; "": the present
 	// state comes first, as Added events.
 	LastEventID string
@@ -52,9 +54,9 @@ type WatchOptions struct {
 // again.
 func (c *Client) Watch(ctx context.Context, o WatchOptions) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
-		w := &watch{client: c, filter: o.Filter, last: o.LastEventID, settled: o.LastEventID != ""}
+		w := &watch{client: c, delays: c.newBackOff(), filter: o.Filter, last: o.LastEventID, settled: o.LastEventID != ""}
 		w.yield = func(e Event) bool { return yield(e, nil) }
-		for w.attempt = 1; ; w.attempt++ {
+		for {
 			err := w.follow(ctx)
 			switch {
 			case errors.Is(err, errStopped):
@@ -67,7 +69,7 @@ func (c *Client) Watch(ctx context.Context, o WatchOptions) iter.Seq2[Event, err
 				return
 			}
 			c.log.Info("watching again", "error", err)
-			if !c.pause(ctx, w.attempt, 0) {
+			if !sleep(ctx, w.delays.NextBackOff()) {
 				<-ctx.Done()
 			}
 		}
@@ -86,17 +88,18 @@ func final(err error) bool {
 	if errors.As(err, &answered) {
 		return answered.Status < 500 && answered.Status != http.StatusTooManyRequests
 	}
-	var invalid *engine.InvalidError
-	var missing *engine.NotFoundError
-	return hopeless(err) || errors.Is(err, errEvent) || errors.As(err, &invalid) || errors.As(err, &missing)
+	var invalid *api.InvalidError
+	var missing *api.NotFoundError
+	return hopeless(err) || errors.Is(err, errEvent) || errors.As(err, &invalid) || errors.As(err, &missing) ||
+		errors.As(err, new(*api.FormatError))
 }
 
 // watch is one Watch.
 type watch struct {
 	client  *Client
-	filter  engine.Filter
+	filter  api.Filter
 	yield   func(Event) bool
-	attempt int
+	delays  backoff.BackOff
 	last    string // the ID of the last event, from which to go on
 	settled bool   // the first list is complete: IDs count
 	told    bool   // of anything since the last Reset
@@ -184,7 +187,8 @@ func (w *watch) tell(f frame) error {
 	if w.settled {
 		e.ID = f.id
 	}
-	w.told, w.attempt = e.Type != Reset, 0
+	w.told = e.Type != Reset
+	w.delays.Reset()
 	if !w.yield(e) {
 		return errStopped
 	}

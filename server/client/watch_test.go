@@ -15,8 +15,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 func event(kind EventType, id string) string {
@@ -93,7 +93,7 @@ func TestWatchGoesOn(t *testing.T) {
 		"event: later\ndata: {}\n\n"+event(Deleted, "4"),
 		event(Reset, "")+event(Added, "8")+event(Synced, "9"),
 		event(Added, "10"))
-	got := watched(t, c, WatchOptions{Filter: engine.Filter{Kind: model.KindAttachment}}, 8)
+	got := watched(t, c, WatchOptions{Filter: api.Filter{Kind: model.KindAttachment}}, 8)
 	require.Equal(t, []string{"added  nic-1", "synced 2", "modified 3 nic-3", "deleted 4 nic-4", "reset ", "added  nic-8", "synced 9", "added 10 nic-10"}, got)
 	require.Equal(t, []string{"-", "3", "3", "3", "4", "9"}, asked())
 }
@@ -173,7 +173,7 @@ func TestWatchEnds(t *testing.T) {
 	brief, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	c, _ = script(t, "503", "503", "503")
-	c.unit = time.Hour
+	c.retryDelay = time.Hour
 	for _, err := range c.Watch(brief, WatchOptions{}) {
 		last = err
 	}

@@ -13,8 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/agent"
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 const dhcpTiers = `
@@ -202,8 +202,8 @@ func (r *rig) dhcpRefused(t *testing.T) {
 	refused := func(yaml, say string) {
 		set, faults := model.Load(model.Input{Name: "test", Data: []byte(yaml)})
 		require.Empty(t, faults)
-		_, err := r.engine.Apply(t.Context(), set, false, engine.WaitSB)
-		var invalid *engine.InvalidError
+		_, err := r.engine.Apply(t.Context(), set, false, api.WaitSB)
+		var invalid *api.InvalidError
 		require.ErrorAs(t, err, &invalid)
 		require.Contains(t, invalid.Diagnostics.String(), say)
 	}

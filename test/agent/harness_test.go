@@ -27,9 +27,11 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
+	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // patience bounds the wait for anything that has to happen.
@@ -149,7 +151,7 @@ func (p *process) kill(t *testing.T) {
 func (r *rig) clean(t *testing.T) {
 	t.Helper()
 	if t.Failed() {
-		objects, err := r.engine.Get(context.WithoutCancel(t.Context()), engine.Filter{Kind: model.KindAttachment, VPC: "shop"})
+		objects, err := r.engine.Get(context.WithoutCancel(t.Context()), api.Filter{Kind: model.KindAttachment, VPC: "shop"})
 		require.NoError(t, err)
 		for _, o := range objects {
 			r.delete(t, o.Resource.Metadata.Name)
@@ -172,7 +174,7 @@ func (r *rig) deleteVPC(t *testing.T, name string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), time.Minute)
 	defer cancel()
-	_, err := r.engine.Delete(ctx, []model.ID{{Kind: model.KindVPC, Name: name}}, true, engine.WaitSB)
+	_, err := r.engine.Delete(ctx, []model.ID{{Kind: model.KindVPC, Name: name}}, true, api.WaitSB)
 	require.NoError(t, err)
 }
 
@@ -227,7 +229,7 @@ func (r *rig) apply(t *testing.T, yaml string) {
 	defer cancel()
 	set, faults := model.Load(model.Input{Name: "test", Data: []byte(yaml)})
 	require.False(t, faults.HasErrors(), faults.String())
-	_, err := r.engine.Apply(ctx, set, false, engine.WaitSB)
+	_, err := r.engine.Apply(ctx, set, false, api.WaitSB)
 	require.NoError(t, err)
 }
 
@@ -239,7 +241,7 @@ func (r *rig) delete(t *testing.T, names ...string) {
 	for _, name := range names {
 		ids = append(ids, model.ID{Kind: model.KindAttachment, VPC: "shop", Name: name})
 	}
-	_, err := r.engine.Delete(ctx, ids, false, engine.WaitSB)
+	_, err := r.engine.Delete(ctx, ids, false, api.WaitSB)
 	require.NoError(t, err)
 }
 
@@ -251,10 +253,10 @@ func attachment(name, tier, hv, more string) string {
 // address is an attachment's first address.
 func (r *rig) address(t *testing.T, name string) netip.Addr {
 	t.Helper()
-	objects, err := r.engine.Get(t.Context(), engine.Filter{Kind: model.KindAttachment, VPC: "shop", Name: name})
+	objects, err := r.engine.Get(t.Context(), api.Filter{Kind: model.KindAttachment, VPC: "shop", Name: name})
 	require.NoError(t, err)
 	require.Len(t, objects, 1)
-	return objects[0].Status.(*engine.AttachmentStatus).Addresses[0]
+	return objects[0].Status.(*model.AttachmentStatus).Addresses[0]
 }
 
 // up waits until the CLI says that attachments are up.
@@ -263,11 +265,11 @@ func (r *rig) up(t *testing.T, names ...string) {
 	var missing []string
 	ok := waits(func() bool {
 		missing = nil
-		objects, err := r.engine.Get(t.Context(), engine.Filter{Kind: model.KindAttachment, VPC: "shop"})
+		objects, err := r.engine.Get(t.Context(), api.Filter{Kind: model.KindAttachment, VPC: "shop"})
 		require.NoError(t, err)
 		state := map[string]bool{}
 		for _, o := range objects {
-			up := o.Status.(*engine.AttachmentStatus).Up
+			up := o.Status.(*model.AttachmentStatus).Up
 			state[o.Resource.Metadata.Name] = up != nil && *up
 		}
 		for _, name := range names {
@@ -293,16 +295,16 @@ func waits(ok func() bool) bool {
 
 // interfaces are the interfaces of a hypervisor's integration bridge that its
 // agent has made, by attachment.
-func (r *rig) interfaces(t *testing.T, hv int) map[string]nbdb.Interface {
+func (r *rig) interfaces(t *testing.T, hv int) map[string]ovs.Interface {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), patience)
 	defer cancel()
 	c, err := nbdb.Dial(ctx, nbdb.Options{Remotes: r.ovs(hv), Database: nbdb.OpenVSwitch})
 	require.NoError(t, err)
 	defer c.Close()
-	vs, err := c.ReadVSwitch(ctx)
+	vs, err := ovs.OpenVSwitch{Client: c}.ReadVSwitch(ctx)
 	require.NoError(t, err)
-	out := map[string]nbdb.Interface{}
+	out := map[string]ovs.Interface{}
 	for _, i := range vs.Bridges["br-int"].Interfaces {
 		if name, ok := strings.CutPrefix(i.ExternalIDs["ovn-vpc:attachment"], "shop/"); ok {
 			require.NotContains(t, out, name, "two interfaces of one attachment")
@@ -313,9 +315,9 @@ func (r *rig) interfaces(t *testing.T, hv int) map[string]nbdb.Interface {
 }
 
 // plugged waits for an interface that is as it should be, hook included.
-func (r *rig) plugged(t *testing.T, hv int, name string) nbdb.Interface {
+func (r *rig) plugged(t *testing.T, hv int, name string) ovs.Interface {
 	t.Helper()
-	var i nbdb.Interface
+	var i ovs.Interface
 	ok := waits(func() bool {
 		i = r.interfaces(t, hv)[name]
 		hook := execution(t, i.ExternalIDs["ovn-vpc:post-create"]).State

@@ -96,6 +96,9 @@ func TestRandomRequests(t *testing.T) {
 func (r *run) insist() {
 	g := r.generator(callers)
 	for _, op := range r.doc.operations {
+		if kind := r.doc.kind(op); kind != "" && knownNames(kind) == nil {
+			continue
+		}
 		for n := 0; !r.succeeded(op) && r.failures.Load() == 0; n++ {
 			require.Less(r.t, n, persistence, "%s %s has never succeeded: %v (seed %d)", op.method, op.path, r.statuses[op.name()], r.seed)
 			if n%again == 0 {

@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	"gopkg.in/yaml.v3"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
 )
 
 // generator makes requests, by chance. What it has seen of answers it uses again.
@@ -40,8 +42,17 @@ func (r *request) target() string {
 	return r.path + "?" + strings.Join(r.query, "&")
 }
 
-// names are the few that resources of a kind have, so that they meet.
+// names returns a few names for a kind, so that requests often concern the same resource.
 func names(kind string) []string {
+	if known := knownNames(kind); known != nil {
+		return known
+	}
+	return []string{"x1", "x2"}
+}
+
+// knownNames returns nil for a kind for which words has no values. Such a kind
+// gets random requests too, but they need not succeed.
+func knownNames(kind string) []string {
 	return map[string][]string{
 		"VPC": {"v1", "v2"}, "VPCOffering": {"gold", "small"}, "Tier": {"web", "app", "db"},
 		"ACL": {"open", "closed", "default-allow", "default-deny"}, "Attachment": {"n1", "n2", "n3", "n4", "n5", "n6"}, "Expectation": {"e1", "e2"},
@@ -94,6 +105,7 @@ func words() map[string][]any {
 		"tier":                    tiers,
 		"addresses":               texts("10.10.1.5", "10.10.1.6", "10.10.2.5", "10.10.3.5", "10.10.4.9"),
 		"allowedAddresses":        texts("10.10.1.77", "10.99.0.0/24"),
+		"ipFamilies":              texts("IPv4", "IPv6"),
 		"mac":                     texts("02:00:00:00:00:01", "02:00:00:00:00:02"),
 		"interfaceID":             texts("if-1", "if-2", "if-3"),
 		"chassis":                 texts("hv1", "hv2"),
@@ -266,7 +278,7 @@ func (g *generator) fill(r *request, kind string, id map[string]string) {
 	case s.Ref == "" && len(s.OneOf) > 0: // many documents, or one
 		items := []any{}
 		for range g.IntN(4) {
-			items = append(items, g.resource(one(g, "VPC", "Tier", "ACL", "Attachment", "VPCOffering"), nil))
+			items = append(items, g.resource(string(one(g, model.Kinds()...)), nil))
 		}
 		body = map[string]any{"items": items}
 		if media == yamlType {
@@ -308,12 +320,13 @@ func (g *generator) resource(kind string, id map[string]string) map[string]any {
 	metadata, document := map[string]any{}, map[string]any{}
 	if g.chance(20) {
 		metadata["labels"] = g.value(nil, "", "labels")
+		metadata["annotations"], metadata["description"] = metadata["labels"], g.text("description")
 	}
 	if id == nil || g.chance(30) {
 		document["apiVersion"], document["kind"] = "ovn-vpc/v1", kind
 	}
 	for field, from := range map[string]string{"name": kind, "vpc": "VPC"} {
-		global := field == "vpc" && (kind == "VPC" || kind == "VPCOffering")
+		global := field == "vpc" && model.Kind(kind).Global()
 		switch {
 		case global:
 		case id == nil:
@@ -331,9 +344,9 @@ func (g *generator) resource(kind string, id map[string]string) map[string]any {
 
 // reference names a resource.
 func (g *generator) reference() any {
-	kind := one(g, "VPC", "VPCOffering", "ACL", "Tier", "Attachment", "Attachment")
+	kind := string(one(g, model.Kinds()...))
 	r := map[string]any{"kind": kind, "name": one(g, names(kind)...)}
-	if kind != "VPC" && kind != "VPCOffering" {
+	if !model.Kind(kind).Global() {
 		r["vpc"] = one(g, names("VPC")...)
 	}
 	return r

@@ -1,3 +1,9 @@
+// Package audit replays the transaction log of a northbound database and checks
+// the project's invariants in every committed state.
+//
+// It is an oracle for the core, so it shares only the model and the translation
+// with it. It has its own definition of the storage format, and decodes and
+// compares rows by itself. A new kind needs no change here.
 package audit
 
 import (
@@ -7,184 +13,153 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
-// Kind is what is promised of every committed state.
+// Kind names an invariant.
 type Kind string
 
-// The kinds of violations.
+// The invariants.
 const (
-	Address     Kind = "address"     // an address is held twice in a VPC
-	Overlap     Kind = "overlap"     // two tiers of a VPC overlap
-	Place       Kind = "place"       // a port is not on its tier's switch alone
-	List        Kind = "list"        // a tier's switch has not the rows of its list and its own
-	Unexplained Kind = "unexplained" // the owned rows are not what the stored specs translate to
-	Foreign     Kind = "foreign"     // one who changed owned rows has changed somebody else's too
+	Record     Kind = "record"     // every record is valid
+	Reference  Kind = "reference"  // every resource that a record requires exists
+	Quota      Kind = "quota"      // no limit of an offering is exceeded
+	Claim      Kind = "claim"      // the claim rows equal the records' claims, and each has one holder
+	Rows       Kind = "rows"       // the owned OVN rows equal the translation of the records
+	Membership Kind = "membership" // owned rows are in exactly the sets that the translation puts them in
+	Address    Kind = "address"    // no two ports of a VPC have the same IP address
+	Overlap    Kind = "overlap"    // no two router ports of a VPC have overlapping networks
+	Unmanaged  Kind = "unmanaged"  // a transaction that changes managed data changes nothing else
 )
 
-// Violation is a promise that a committed state breaks.
+// Violation is a broken invariant.
 type Violation struct {
-	Transaction Transaction // the one that broke it
+	Transaction Transaction // that introduced it
 	Kind        Kind
-	Table       string // of the row that tells, if it is one
-	Row         nbdb.UUID
-	Key         string // what that row realises
 	Problem     string
 }
 
 func (v Violation) String() string {
-	row := ""
-	if v.Row != "" {
-		row = strings.TrimSpace(fmt.Sprintf("%s %s %s", v.Table, v.Row, v.Key)) + ": "
-	}
-	return fmt.Sprintf("%s: %s: %s%s", v.Transaction, v.Kind, row, v.Problem)
+	return fmt.Sprintf("%s: %s: %s", v.Transaction, v.Kind, v.Problem)
 }
 
-// Report is what an audit has found.
+// Report is the result of an audit.
 type Report struct {
-	States int // committed states that were checked
-	// Violations are those that a transaction brought, each once, however long it
-	// lasted.
+	States int // the number of committed states
+	// Violations lists each violation once, however long it lasted. It excludes Damage.
 	Violations []Violation
-	// Damage are those that came by transactions that Options names.
+	// Damage lists the violations that ovn-nbctl introduced. Tests use it to break things on purpose.
 	Damage []Violation
-	// Standing are all that the last state has.
+	// Standing lists all violations in the last state.
 	Standing []Violation
 }
 
-// Options of an audit.
-type Options struct {
-	// Damages tells which transactions are somebody's who breaks things on purpose;
-	// nil: none is.
-	Damages func(Transaction) bool
-}
-
-// ByHand tells whether ovn-nbctl has made a transaction: it says so, and ovn-vpc
-// writes no comment.
-func ByHand(tx Transaction) bool { return strings.HasPrefix(tx.Comment, "ovn-nbctl:") }
-
-// Check audits the log of a northbound database file.
-func Check(path string, o Options) (*Report, error) {
-	c := NewChecker(o)
-	if err := ReadLog(path, c.Apply); err != nil {
-		return nil, fmt.Errorf("auditing %s: %w", path, err)
+// Check audits the log in a northbound database file.
+func Check(path string) (*Report, error) {
+	c := &checker{
+		state:  state{rows: map[string]*row{}},
+		graphs: map[string]*model.Graph{}, fragments: map[resourceKey]*fragment{}, readers: index[readKey, model.ID]{},
+		wantRows: index[string, *row]{}, wantEdges: index[string, *nbdb.Edge]{},
+		holders: index[addressKey, string]{}, routerPorts: index[scope, string]{},
+		standing: map[any]map[finding]Violation{},
 	}
-	return c.Report(), nil
+	if err := ReadLog(path, c.checkTransaction); err != nil {
+		return nil, err
+	}
+	for _, violations := range c.standing {
+		c.report.Standing = slices.AppendSeq(c.report.Standing, maps.Values(violations))
+	}
+	slices.SortFunc(c.report.Standing, func(a, b Violation) int { return cmp.Compare(a.String(), b.String()) })
+	return &c.report, nil
 }
 
-// fault is a violation that lasts until the state changes.
-type fault struct {
+// checker checks successive states. It repeats only the checks whose input has changed.
+type checker struct {
+	state
+	tx Transaction // the current one
+
+	graphs    map[string]*model.Graph // the records, by owner
+	fragments map[resourceKey]*fragment
+	readers   index[readKey, model.ID]
+	wantRows  index[string, *row]       // by UUID
+	wantEdges index[string, *nbdb.Edge] // by the UUID of the row with the set
+	dirty     map[string]bool           // UUIDs of the rows to compare in this state
+
+	holders     index[addressKey, string] // UUIDs of ports
+	routerPorts index[scope, string]
+
+	standing map[any]map[finding]Violation // by subject
+	report   Report
+}
+
+func (c *checker) checkTransaction(tx Transaction) error {
+	changes, err := c.replay(tx)
+	if err != nil {
+		return fmt.Errorf("%s: %w", tx, err)
+	}
+	tx.rows, tx.schema = nil, nil // violations keep the transaction
+	c.tx, c.dirty = tx, map[string]bool{}
+	c.report.States++
+	c.checkRecords(changes)
+	for _, x := range changes {
+		c.dirty[cmp.Or(x.before, x.after).uuid] = true
+	}
+	for _, uuid := range sortedKeys(c.dirty) {
+		c.setFindings(uuid, append(c.compareRow(uuid), c.compareSets(c.rows[uuid])...))
+	}
+	c.checkPorts(changes)
+	c.checkUnmanaged(changes)
+	return nil
+}
+
+// finding is a violation without its transaction.
+type finding struct {
 	kind    Kind
 	problem string
 }
 
-// Checker checks the states of one database one after another. What a
-// transaction did not touch, and what does not depend on that, is not looked at
-// again.
-type Checker struct {
-	options  Options
-	state    state
-	index    index
-	desire   desire
-	faults   map[string]map[fault]Violation // by what they are faults of
-	residual map[nbdb.UUID]*wanted          // what rows may be too, see deletes
-	report   Report
+type findings []finding
+
+func (f *findings) add(kind Kind, format string, args ...any) {
+	*f = append(*f, finding{kind, fmt.Sprintf(format, args...)})
 }
 
-// NewChecker begins with an empty database.
-func NewChecker(o Options) *Checker {
-	return &Checker{options: o,
-		state:    state{rows: map[nbdb.UUID]nbdb.Row{}, others: set[nbdb.UUID]{}},
-		index:    index{holders: multimap[held, nbdb.UUID]{}, routed: multimap[scope, nbdb.UUID]{}, switches: multimap[nbdb.UUID, nbdb.UUID]{}},
-		desire:   newDesire(),
-		faults:   map[string]map[fault]Violation{},
-		residual: map[nbdb.UUID]*wanted{},
+// setFindings replaces the findings about a subject, and reports those that are new.
+func (c *checker) setFindings(subject any, found findings) {
+	previous := c.standing[subject]
+	if delete(c.standing, subject); len(found) == 0 {
+		return
 	}
-}
-
-// Report is what was found so far.
-func (c *Checker) Report() *Report {
-	r := c.report
-	for _, faults := range c.faults {
-		r.Standing = slices.AppendSeq(r.Standing, maps.Values(faults))
-	}
-	slices.SortFunc(r.Standing, func(a, b Violation) int { return cmp.Compare(a.String(), b.String()) })
-	return &r
-}
-
-// Apply carries out a transaction and checks the state that it leaves.
-func (c *Checker) Apply(tx Transaction) error {
-	changes, err := c.state.apply(tx)
-	if err != nil {
-		return fmt.Errorf("%s: %w", tx, err)
-	}
-	tx.rows = nil // a violation keeps the rest
-	c.report.States++
-	c.index.touched = newTouched()
-	dirty := set[nbdb.UUID]{}
-	var changed []resourceID
-	for _, x := range changes {
-		dirty[x.uuid] = struct{}{}
-		c.index.update(x)
-		changed = append(changed, c.desire.update(x)...)
-	}
-	ahead := deletes(changes)
-	resources := c.desire.dependents(changed)
-	concerned := c.desire.translate(resources, ahead)
-	c.excuse(dirty, changed, concerned, ahead)
-	for id := range concerned {
-		dirty[id] = struct{}{}
-	}
-	for _, id := range sortedKeys(dirty) {
-		c.explained(tx, id)
-	}
-	for _, id := range resources {
-		c.translated(tx, id)
-	}
-	c.unique(tx)
-	c.apart(tx)
-	c.placed(tx)
-	c.foreign(tx, changes)
-	return nil
-}
-
-// settle says what is wrong with a subject in this state. What was not wrong
-// with it before, this transaction has brought.
-func (c *Checker) settle(tx Transaction, subject string, at Violation, found []fault) {
-	now := map[fault]Violation{}
+	c.standing[subject] = map[finding]Violation{}
 	for _, f := range found {
-		v, lasting := c.faults[subject][f]
-		if !lasting {
-			v = at
-			v.Transaction, v.Kind, v.Problem = tx, f.kind, f.problem
-			c.record(v)
+		v, known := previous[f]
+		if !known {
+			v = c.addViolation(f)
 		}
-		now[f] = v
-	}
-	if c.faults[subject] = now; len(now) == 0 {
-		delete(c.faults, subject)
+		c.standing[subject][f] = v
 	}
 }
 
-func (c *Checker) record(v Violation) {
-	if c.options.Damages != nil && c.options.Damages(v.Transaction) {
+func (c *checker) addViolation(f finding) Violation {
+	v := Violation{c.tx, f.kind, f.problem}
+	if strings.HasPrefix(c.tx.Comment, "ovn-nbctl:") {
 		c.report.Damage = append(c.report.Damage, v)
 	} else {
 		c.report.Violations = append(c.report.Violations, v)
 	}
+	return v
 }
 
-// row is where a row's violations point.
-func (c *Checker) row(id nbdb.UUID) Violation {
-	v := Violation{Row: id}
-	r := c.state.rows[id]
-	if w := c.desire.rows[id]; r == nil && w != nil {
-		r = w.row
+func (r *row) String() string {
+	return r.table + " " + cmp.Or(r.label(translate.KeyKey), r.name(), r.uuid)
+}
+
+// describe names an expected or existing row.
+func (c *checker) describe(uuid string) string {
+	if r := cmp.Or(c.wantedRow(uuid), c.rows[uuid]); r != nil {
+		return r.String()
 	}
-	if r != nil {
-		v.Table, v.Key = r.Table(), r.IDs()[translate.KeyKey]
-	}
-	return v
+	return uuid
 }

@@ -17,10 +17,11 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/test/audit"
 )
 
-// database is a real one with an engine on it.
+// database is an ovsdb-server with an engine.
 type database struct {
 	*engine.Engine
 	t   *testing.T
@@ -59,20 +60,20 @@ func example(t *testing.T, name string) *model.Set {
 
 func (d *database) apply(set *model.Set, prune bool) {
 	d.t.Helper()
-	_, err := d.Apply(d.ctx, set, prune, engine.WaitNone)
+	_, err := d.Apply(d.ctx, set, prune, api.WaitNone)
 	require.NoError(d.t, err)
 }
 
 // check audits the log of one of the servers.
 func (d *database) check(name string) *audit.Report {
 	d.t.Helper()
-	r, err := audit.Check(filepath.Join(d.box.Dir(), name+".db"), audit.Options{Damages: audit.ByHand})
+	r, err := audit.Check(filepath.Join(d.box.Dir(), name+".db"))
 	require.NoError(d.t, err)
 	return r
 }
 
-// work is some of everything that is done to a database.
-func (d *database) work() {
+// runWorkload makes every type of change.
+func (d *database) runWorkload() {
 	for _, name := range []string{"three-tier", "dual-stack", "shared-acl", "centralised", "offering", "plugged", "expectations", "migration"} {
 		d.apply(example(d.t, name), false)
 	}
@@ -83,26 +84,27 @@ func (d *database) work() {
 	for i := range 20 {
 		d.apply(load(d.t, document("Attachment", "shop", fmt.Sprintf("guest-%d", i), "tier: web")), false)
 	}
-	_, err = d.ReplaceACL(d.ctx, "shop", "web", "default-allow", engine.WaitNone)
+	_, err = d.Update(d.ctx, model.ID{Kind: model.KindTier, VPC: "shop", Name: "web"}, api.OperationReplaceACL,
+		func(r *model.Resource) *model.Resource { return model.WithACL(r, "default-allow") }, api.WaitNone)
 	require.NoError(d.t, err)
-	// What is pruned is named by what stays: that changes in a second transaction.
+	// Replacing a tier takes two transactions, and the state between them must be valid.
 	d.apply(load(d.t, renumbered), true)
-	_, err = d.Delete(d.ctx, []model.ID{{Kind: model.KindTier, VPC: "shop", Name: "db"}}, true, engine.WaitNone)
+	_, err = d.Delete(d.ctx, []model.ID{{Kind: model.KindTier, VPC: "shop", Name: "db"}}, true, api.WaitNone)
 	require.NoError(d.t, err)
 	_, err = d.box.NBCtl(d.ctx, "acl-del", "ward/new")
 	require.NoError(d.t, err)
-	_, err = d.Drift(d.ctx, "", true, engine.WaitNone)
+	_, err = d.Drift(d.ctx, "", true, api.WaitNone)
 	require.NoError(d.t, err)
 }
 
-// network has a list that names a tier, and a stateless one that all gateways
-// are named in; renumbered has another tier instead of one of them, and its
-// addresses are others'.
+// network has ACLs whose rows depend on its tiers. renumbered replaces one tier
+// and moves two addresses to other attachments.
 var (
-	network = document("VPC", "", "ward", "cidrs: [10.9.0.0/16, 'fd09::/48']") +
+	network = document("VPCOffering", "", "exact", "capabilities: {distributedRouting: true}, limits: {vpcs: 1, tiers: 2, attachments: 4, aclRules: 5}") +
+		document("VPC", "", "ward", "cidrs: [10.9.0.0/16, 'fd09::/48'], offering: exact") +
 		document("Tier", "ward", "old", "cidrs: [10.9.1.0/24], acl: loose") +
 		document("Tier", "ward", "stay", "cidrs: [10.9.2.0/24, 'fd09:0:0:2::/64'], acl: named") +
-		document("ACL", "ward", "loose", "stateless: true, rules: [{protocol: tcp, ports: [22]}]") +
+		document("ACL", "ward", "loose", "stateless: true, rules: [{protocol: tcp, ports: [22], log: info}]") +
 		document("ACL", "ward", "named", "stateless: true, rules: [{tiers: [old, stay]}, {cidrs: [192.0.2.0/24]}]") +
 		document("Attachment", "ward", "one", "tier: old") + document("Attachment", "ward", "two", "tier: stay") +
 		document("Attachment", "ward", "ant", "tier: stay, addresses: [10.9.2.50]") + document("Attachment", "ward", "zebra", "tier: stay, addresses: [10.9.2.51]")
@@ -121,9 +123,9 @@ func document(kind, vpc, name, spec string) string {
 	return "---\n{apiVersion: ovn-vpc/v1, kind: " + kind + ", metadata: {name: " + name + vpc + "}, spec: {" + spec + "}}\n"
 }
 
-func TestCleanRun(t *testing.T) {
+func TestCheckAcceptsValidChanges(t *testing.T) {
 	d := newDatabase(t, lab.SandboxOptions{})
-	d.work()
+	d.runWorkload()
 	_, err := d.box.NBCtl(d.ctx, "--wait=sb", "sync")
 	require.NoError(t, err)
 	r := d.check("nb")
@@ -133,10 +135,9 @@ func TestCleanRun(t *testing.T) {
 	require.Greater(t, r.States, 30)
 }
 
-// A cluster keeps a log on each server, Raft's.
-func TestCleanRunOfCluster(t *testing.T) {
+func TestCheckAcceptsValidChangesInCluster(t *testing.T) {
 	d := newDatabase(t, lab.SandboxOptions{NBServers: 3, NoNorthd: true})
-	d.work()
+	d.runWorkload()
 	states := 0
 	require.Eventually(t, func() bool {
 		all := 0
@@ -151,12 +152,12 @@ func TestCleanRunOfCluster(t *testing.T) {
 	require.Greater(t, states, 30)
 }
 
-// transact carries out operations as nobody of ours would.
-func (d *database) transact(operations ...any) {
-	d.t.Helper()
-	text, err := json.Marshal(append([]any{"OVN_Northbound"}, operations...))
-	require.NoError(d.t, err)
-	out, err := d.box.Binaries().Run(d.ctx, "ovsdb-client", "transact", d.box.NB(), string(text))
-	require.NoError(d.t, err)
-	require.NotContains(d.t, out, "error", "%s", text)
+// transactOn commits raw operations with ovsdb-client to a server, or with ovsdb-tool to a file.
+func (d *database) transactOn(t *testing.T, program, target string, operations ...any) {
+	t.Helper()
+	text, err := json.Marshal(append([]any{nbdb.Northbound}, operations...))
+	require.NoError(t, err)
+	out, err := d.box.Binaries().Run(d.ctx, program, "transact", target, string(text))
+	require.NoError(t, err)
+	require.NotContains(t, out, "error", "%s", text)
 }

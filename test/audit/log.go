@@ -1,7 +1,3 @@
-// Package audit reads the log that an ovsdb-server keeps of its transactions,
-// and proves of every state that was ever committed what the project promises
-// of all of them. It replays rows and translates the specs that are stored in
-// them; it knows nothing of plans, and does not ask the server.
 package audit
 
 import (
@@ -24,13 +20,12 @@ type Transaction struct {
 	Number  int
 	Date    time.Time
 	Comment string
-	// Whole says that the state begins anew with it: a snapshot.
-	Whole bool
-	// rows are the columns as the record has them, by table and UUID; null is a
-	// row that was deleted.
-	rows map[string]map[string]json.RawMessage
-	// difference says that sets and maps stand there as what differs.
-	difference bool
+	// Snapshot is set if the transaction replaces the whole database.
+	Snapshot bool
+
+	schema *schema
+	rows   map[string]map[string]json.RawMessage // by table and UUID; null for a deleted row
+	isDiff bool                                  // sets and maps are given as differences
 }
 
 func (t Transaction) String() string {
@@ -43,8 +38,8 @@ func (t Transaction) String() string {
 
 // ReadLog calls visit for each committed transaction of a database file, of a
 // standalone or a clustered server (ovsdb(5), Database File Format), in order.
-// The file may be in use: a record that is not written whole yet is left out.
-// What was compacted away is one transaction: the snapshot.
+// The file may be in use; an incomplete last record is ignored. A compacted
+// file starts with one transaction that holds a snapshot.
 func ReadLog(path string, visit func(Transaction) error) error {
 	file, err := os.Open(path)
 	if err != nil {
@@ -54,12 +49,12 @@ func ReadLog(path string, visit func(Transaction) error) error {
 	l := &logReader{visit: visit}
 	records := bufio.NewReaderSize(file, 1<<20)
 	for {
-		magic, data, err := record(records)
+		magic, data, err := readRecord(records)
 		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 			return nil
 		}
 		if err == nil {
-			err = l.take(magic, data)
+			err = l.handleRecord(magic, data)
 		}
 		if err != nil {
 			return fmt.Errorf("reading record %d of %s: %w", l.number, path, err)
@@ -68,19 +63,19 @@ func ReadLog(path string, visit func(Transaction) error) error {
 	}
 }
 
-// record is the next one: its header's magic, and its JSON.
-func record(r *bufio.Reader) (magic string, data []byte, err error) {
+// readRecord returns the magic word and the JSON of the next log record.
+func readRecord(r *bufio.Reader) (magic string, data []byte, err error) {
 	header, err := r.ReadString('\n')
 	if err != nil {
 		return "", nil, err
 	}
 	fields := strings.Fields(header)
 	if len(fields) != 4 || fields[0] != "OVSDB" {
-		return "", nil, fmt.Errorf("%q is no header", header)
+		return "", nil, fmt.Errorf("%q is not a record header", header)
 	}
 	length, err := strconv.Atoi(fields[2])
 	if err != nil {
-		return "", nil, fmt.Errorf("its length: %w", err)
+		return "", nil, fmt.Errorf("record length: %w", err)
 	}
 	data = make([]byte, length)
 	_, err = io.ReadFull(r, data)
@@ -89,34 +84,35 @@ func record(r *bufio.Reader) (magic string, data []byte, err error) {
 
 type logReader struct {
 	visit  func(Transaction) error
+	schema *schema
 	number int     // of the record
 	log    []entry // of Raft, not known to be committed yet
 }
 
-// entry is one of Raft's log. Its data are a schema or null, and a transaction.
+// entry is a Raft log entry. Its data are a schema or null, and a transaction.
 type entry struct {
 	Index int               `json:"index"`
 	Data  []json.RawMessage `json:"data"`
 }
 
-func (l *logReader) take(magic string, data []byte) error {
+func (l *logReader) handleRecord(magic string, data []byte) error {
 	if magic == "CLUSTER" {
-		return l.clustered(data)
+		return l.handleRaftRecord(data)
 	}
 	if l.number == 0 {
-		return nil // the schema
+		return json.Unmarshal(data, &l.schema)
 	}
 	tx, err := parse(data)
 	if err != nil {
 		return err
 	}
-	tx.Number = l.number
+	tx.Number, tx.schema = l.number, l.schema
 	return l.visit(tx)
 }
 
-// clustered takes a record of Raft's. An entry takes the place of those from its
-// index on, and is committed when a later record says so.
-func (l *logReader) clustered(data []byte) error {
+// handleRaftRecord handles a record of a clustered database. An entry replaces
+// those from its index on, and is committed by a later record.
+func (l *logReader) handleRaftRecord(data []byte) error {
 	var r struct {
 		entry
 		CommitIndex  int               `json:"commit_index"`
@@ -146,18 +142,24 @@ func (l *logReader) clustered(data []byte) error {
 
 func (l *logReader) commit(e entry) error {
 	if len(e.Data) != 2 {
-		return nil // of Raft's own: a new term, new servers
+		return nil // a change of term or membership
 	}
 	tx, err := parse(e.Data[1])
 	if err != nil {
 		return err
 	}
-	tx.Number, tx.Whole = e.Index, !bytes.Equal(e.Data[0], []byte("null"))
+	tx.Number, tx.Snapshot = e.Index, !bytes.Equal(e.Data[0], []byte("null"))
+	if tx.Snapshot {
+		if err := json.Unmarshal(e.Data[0], &l.schema); err != nil {
+			return err
+		}
+	}
+	tx.schema = l.schema
 	return l.visit(tx)
 }
 
 // parse reads the JSON of a transaction. Members that begin with an underscore
-// are none of tables.
+// are not tables.
 func parse(data []byte) (Transaction, error) {
 	var members map[string]json.RawMessage
 	if err := json.Unmarshal(data, &members); err != nil {
@@ -171,7 +173,7 @@ func parse(data []byte) (Transaction, error) {
 	if err := json.Unmarshal(data, &special); err != nil {
 		return Transaction{}, err
 	}
-	tx := Transaction{Date: time.UnixMilli(special.Date), Comment: special.Comment, difference: special.Difference,
+	tx := Transaction{Date: time.UnixMilli(special.Date), Comment: special.Comment, isDiff: special.Difference,
 		rows: map[string]map[string]json.RawMessage{}}
 	for table, rows := range members {
 		if strings.HasPrefix(table, "_") {

@@ -15,8 +15,8 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/test/audit"
 )
 
-// written is a file with records as ovsdb-server writes them.
-func written(t *testing.T, magic string, records ...string) string {
+// writeLog writes records in the format of ovsdb-server and returns the path.
+func writeLog(t *testing.T, magic string, records ...string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "db")
 	var text strings.Builder
@@ -27,8 +27,8 @@ func written(t *testing.T, magic string, records ...string) string {
 	return path
 }
 
-// seen are the numbers and comments of a log's transactions.
-func seen(t *testing.T, path string) []string {
+// listTransactions returns the numbers and comments of a log's transactions.
+func listTransactions(t *testing.T, path string) []string {
 	t.Helper()
 	var found []string
 	require.NoError(t, audit.ReadLog(path, func(tx audit.Transaction) error {
@@ -38,8 +38,7 @@ func seen(t *testing.T, path string) []string {
 	return found
 }
 
-// A server that lost the lead takes back entries that it could not commit.
-func TestRaftLog(t *testing.T) {
+func TestReadLogSkipsUncommittedRaftEntries(t *testing.T) {
 	entry := func(index, term int, comment string) string {
 		return fmt.Sprintf(`{"term":%d,"index":%d,"data":[null,{"_comment":%q}]}`, term, index, comment)
 	}
@@ -50,28 +49,26 @@ func TestRaftLog(t *testing.T) {
 		entry(4, 1, "lost"), entry(5, 1, "lost"),
 		entry(4, 2, "four"), `{"commit_index":4}`, entry(5, 2, "five"), entry(6, 2, "six"), `{"note":"x"}`, `{"commit_index":5}`,
 	}
-	require.Equal(t, []string{"1 snapshot", "3 three", "4 four", "5 five"}, seen(t, written(t, "CLUSTER", records...)))
+	require.Equal(t, []string{"1 snapshot", "3 three", "4 four", "5 five"}, listTransactions(t, writeLog(t, "CLUSTER", records...)))
 }
 
-// The end of a file that is being written is left out, wherever it ends.
-func TestUnfinishedLog(t *testing.T) {
-	path := written(t, "JSON", `{"name":"x"}`, `{"_comment":"one\n"}`, `{"_comment":"two"}`)
+func TestReadLogIgnoresIncompleteLastRecord(t *testing.T) {
+	path := writeLog(t, "JSON", `{"name":"x"}`, `{"_comment":"one\n"}`, `{"_comment":"two"}`)
 	whole, err := os.ReadFile(path)
 	require.NoError(t, err)
 	before := 0
 	for n := range whole {
 		require.NoError(t, os.WriteFile(path, whole[:n], 0o600))
-		now := len(seen(t, path))
+		now := len(listTransactions(t, path))
 		require.GreaterOrEqual(t, now, before)
 		before = now
 	}
 	require.Equal(t, 1, before)
 	require.NoError(t, os.WriteFile(path, append(whole, "garbage\n"...), 0o600))
-	require.ErrorContains(t, audit.ReadLog(path, func(audit.Transaction) error { return nil }), "is no header")
+	require.ErrorContains(t, audit.ReadLog(path, func(audit.Transaction) error { return nil }), "is not a record header")
 }
 
-// What was compacted is one state, the faults in it too.
-func TestCompactedLog(t *testing.T) {
+func TestCheckAuditsCompactedLog(t *testing.T) {
 	for _, servers := range []int{1, 3} {
 		d := newDatabase(t, lab.SandboxOptions{NBServers: servers, NoNorthd: true})
 		name := "nb"
@@ -92,9 +89,9 @@ func TestCompactedLog(t *testing.T) {
 		_, err := d.box.NBCtl(d.ctx, "acl-del", "ward/stay")
 		require.NoError(t, err)
 		compact()
-		r, err = audit.Check(filepath.Join(d.box.Dir(), name+".db"), audit.Options{})
+		r, err = audit.Check(filepath.Join(d.box.Dir(), name+".db"))
 		require.NoError(t, err)
 		require.ElementsMatch(t, r.Violations, r.Standing)
-		require.True(t, slices.ContainsFunc(r.Violations, func(v audit.Violation) bool { return v.Kind == audit.List }))
+		require.True(t, slices.ContainsFunc(r.Violations, func(v audit.Violation) bool { return v.Kind == audit.Membership }))
 	}
 }

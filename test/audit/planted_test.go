@@ -1,6 +1,11 @@
 package audit_test
 
 import (
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -8,6 +13,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/test/audit"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
@@ -16,9 +22,9 @@ type object = map[string]any
 
 func named(name string) []any { return []any{[]any{"name", "==", name}} }
 
-func row(id nbdb.UUID) []any { return []any{[]any{"_uuid", "==", reference(id)}} }
+func row(id string) []any { return []any{[]any{"_uuid", "==", reference(id)}} }
 
-func reference(id nbdb.UUID) []any { return []any{"uuid", string(id)} }
+func reference(id string) []any { return []any{"uuid", string(id)} }
 
 func update(table string, where []any, columns object) object {
 	return object{"op": "update", "table": table, "where": where, "row": columns}
@@ -30,161 +36,163 @@ func mutate(table string, where []any, column, mutator string, value any) object
 
 func pair(key, value string) []any { return []any{"map", []any{[]any{key, value}}} }
 
-// marks are the external_ids of an owned row.
-func marks(key string) []any {
-	return []any{"map", []any{[]any{"ovn-vpc:owner", "default"}, []any{"ovn-vpc:key", key}, []any{"ovn-vpc:vpc", "ward"}}}
+func remove(table string, where []any) object {
+	return object{"op": "delete", "table": table, "where": where}
 }
 
-// plant is a fault as a transaction makes it, and what kinds of violations it is.
+func setOf(elements ...any) []any { return []any{"set", append([]any{}, elements...)} }
+
+const (
+	switches    = nbdb.LogicalSwitchTable
+	ports       = nbdb.LogicalSwitchPortTable
+	neighbour   = "11111111-1111-4111-8111-111111111111" // an unmanaged port on an owned switch
+	entryPrefix = "ovn-vpc/default/"
+)
+
+// plant is a raw transaction that violates an invariant.
 type plant struct {
 	name       string
-	operations func(d *database) []any
-	kinds      []audit.Kind
-	about      string // is in the first violation of the first kind
+	operations []any
+	want       string       // part of a violation of kinds[0]
+	kinds      []audit.Kind // all that are reported
 }
 
-func plants() []plant {
-	const switches, ports = nbdb.TableLogicalSwitch, nbdb.TableLogicalSwitchPort
-	list := func(name string) nbdb.UUID { return translate.DefaultUUID("default", "ward", name, "ingress") }
-	do := func(operations ...any) func(*database) []any {
-		return func(*database) []any { return operations }
+func ops(operations ...any) []any { return operations }
+
+func kinds(all ...audit.Kind) []audit.Kind { return all }
+
+func (d *database) rowPlants() []plant {
+	defaultRule := func(acl string) string {
+		return translate.RowUUID("default", nbdb.ACLTable, "acl-default/ward/"+acl+"/ingress")
 	}
-	// own is a change that somebody may make of his own row.
-	own := update(nbdb.TableDHCPOptions, []any{[]any{"cidr", "==", "10.9.1.0/24"}}, object{"options": pair("mtu", "9")})
+	port, dhcp := reference(d.find(ports, "ward/one").ID()), []any{[]any{"cidr", "==", "10.9.2.0/24"}}
 	return []plant{
-		{"an address twice", func(d *database) []any {
-			return []any{update(ports, named("ward/two"), object{"addresses": "0a:58:0a:09:02:03 " + d.address("ward/one")})}
-		}, []audit.Kind{audit.Address, audit.Unexplained}, "is held by"},
-		{"a gateway's address", do(update(ports, named("ward/two"), object{"addresses": "0a:58:0a:09:02:03 10.9.2.1"})),
-			[]audit.Kind{audit.Address, audit.Unexplained}, "10.9.2.1 of the VPC ward is held by"},
-		{"tiers that overlap", do(update(nbdb.TableLogicalRouterPort, named("ward/old/gw"), object{"networks": "10.9.3.1/22"})),
-			[]audit.Kind{audit.Overlap, audit.Unexplained}, "10.9.3.1/22 of tier-gateway/ward/old"},
-		{"a port on two switches", func(d *database) []any {
-			return []any{mutate(switches, named("ward/stay"), "ports", "insert", reference(d.port("ward/one")))}
-		}, []audit.Kind{audit.Place}, "belongs on tier/ward/old"},
-		{"a port on another switch", func(d *database) []any {
-			return []any{
-				mutate(switches, named("ward/old"), "ports", "delete", reference(d.port("ward/one"))),
-				mutate(switches, named("ward/stay"), "ports", "insert", reference(d.port("ward/one"))),
-			}
-		}, []audit.Kind{audit.Place}, "it is on tier/ward/stay"},
-		{"a port on a foreign switch", func(d *database) []any {
-			return []any{mutate(switches, named("elsewhere"), "ports", "insert", reference(d.port("ward/one")))}
-		}, []audit.Kind{audit.Place}, "belongs on tier/ward/old"},
-		{"a list's row away", do(mutate(switches, named("ward/old"), "acls", "delete", reference(list("loose")))),
-			[]audit.Kind{audit.List}, "do not refer to acl-default/ward/loose/ingress"},
-		{"another list's row", do(mutate(switches, named("ward/old"), "acls", "insert", reference(list("named")))),
-			[]audit.Kind{audit.List}, "refer to acl-default/ward/named/ingress, by no stored spec"},
-		{"no list", do(update(switches, named("ward/old"), object{"acls": []any{"set", []any{}}})),
-			[]audit.Kind{audit.List, audit.Unexplained}, "do not refer to"},
-		{"a list's home empty", do(update(nbdb.TablePortGroup, named("ovnvpc.ward.loose"), object{"acls": []any{"set", []any{}}})),
-			[]audit.Kind{audit.Unexplained}, "acls do not refer to"},
-		{"a rule with another match", do(update(nbdb.TableACL, row(list("loose")), object{"match": "ip"})),
-			[]audit.Kind{audit.Unexplained}, "match is ip"},
-		{"a row of no spec", do(
-			object{"op": "insert", "table": ports, "uuid-name": "p", "row": object{"name": "stray", "external_ids": marks("address/ward/10.9.2.77")}},
+		{"duplicate address", ops(update(ports, named("ward/two"), object{"addresses": "0a:58:0a:09:02:03 10.9.2.50"})),
+			"10.9.2.50 is held by", kinds(audit.Address, audit.Rows)},
+		{"gateway address", ops(update(ports, named("ward/two"), object{"addresses": "0a:58:0a:09:02:03 10.9.2.1"})),
+			"10.9.2.1 is held by", kinds(audit.Address, audit.Rows)},
+		{"overlapping tiers", ops(update(nbdb.LogicalRouterPortTable, named("ward/old/gw"), object{"networks": "10.9.3.1/22"})),
+			"10.9.3.1/22 of Logical_Router_Port tier-gateway/ward/old", kinds(audit.Overlap, audit.Rows)},
+		{"port on two switches", ops(mutate(switches, named("ward/stay"), "ports", "insert", port)),
+			"tier/ward/stay: ports must not contain", kinds(audit.Membership)},
+		{"port on the wrong switch", ops(mutate(switches, named("ward/old"), "ports", "delete", port), mutate(switches, named("ward/stay"), "ports", "insert", port)),
+			"tier/ward/old: ports lacks", kinds(audit.Membership)},
+		{"port on an unmanaged switch", ops(mutate(switches, named("elsewhere"), "ports", "insert", port)),
+			"elsewhere: ports must not contain", kinds(audit.Membership)},
+		{"rule not applied", ops(mutate(switches, named("ward/old"), "acls", "delete", reference(defaultRule("loose")))),
+			"acls lacks ACL acl-default/ward/loose/ingress", kinds(audit.Membership)},
+		{"rule of another ACL", ops(mutate(switches, named("ward/old"), "acls", "insert", reference(defaultRule("named")))),
+			"must not contain ACL acl-default/ward/named/ingress", kinds(audit.Membership)},
+		{"switch without rules", ops(update(switches, named("ward/old"), object{"acls": setOf()})), "acls lacks", kinds(audit.Membership, audit.Rows)},
+		{"empty port group", ops(update(nbdb.PortGroupTable, named("ovnvpc.ward.loose"), object{"acls": setOf()})), "acls lacks", kinds(audit.Membership)},
+		{"changed match", ops(update(nbdb.ACLTable, row(defaultRule("loose")), object{"match": "ip"})), "match is [ip]", kinds(audit.Rows)},
+		{"changed meter", ops(update(nbdb.MeterBandTable, []any{}, object{"rate": 7})), "rate is [7]", kinds(audit.Rows)},
+		{"orphan row", ops(
+			object{"op": "insert", "table": ports, "uuid-name": "p", "row": object{"name": "orphan", "external_ids": pair(translate.KeyOwner, "default")}},
 			mutate(switches, named("ward/stay"), "ports", "insert", []any{"named-uuid", "p"})),
-			[]audit.Kind{audit.Unexplained}, "no stored spec explains the row"},
-		{"a row away", do(object{"op": "delete", "table": nbdb.TableDHCPOptions, "where": []any{[]any{"cidr", "==", "10.9.2.0/24"}}}),
-			[]audit.Kind{audit.Unexplained}, "it is not there"},
-		{"marks away", do(update(nbdb.TableDHCPOptions, []any{[]any{"cidr", "==", "10.9.2.0/24"}}, object{"external_ids": []any{"map", []any{}}})),
-			[]audit.Kind{audit.Unexplained}, "it is not there"},
-		{"a spec without its rows", func(d *database) []any {
-			return []any{mutate(ports, named("ward/two"), "external_ids", "delete", pair("ovn-vpc:manager", "cli")),
-				mutate(ports, named("ward/two"), "external_ids", "insert", pair("ovn-vpc:manager", "another"))}
-		}, []audit.Kind{audit.Unexplained}, "external_ids:ovn-vpc-attachment:two is not"},
-		{"no second copy", do(mutate(nbdb.TablePortGroup, named("ovnvpc.ward.stay.attachments"), "external_ids", "delete", []any{"set", []any{"ovn-vpc-attachment:two"}})),
-			[]audit.Kind{audit.Unexplained}, "external_ids:ovn-vpc-attachment:two is not"},
-		{"a spec that can't be read", func(d *database) []any {
-			return []any{mutate(ports, named("ward/two"), "external_ids", "delete", []any{"set", []any{"ovn-vpc:spec"}}),
-				mutate(ports, named("ward/two"), "external_ids", "insert", pair("ovn-vpc:spec", "{"))}
-		}, []audit.Kind{audit.Unexplained}, ""},
-		{"a foreign row along", do(own, update(switches, named("elsewhere"), object{"other_config": pair("a", "b")})),
-			[]audit.Kind{audit.Foreign, audit.Unexplained}, "in other_config is changed"},
-		{"a foreign row deleted along", do(own, object{"op": "delete", "table": switches, "where": named("elsewhere")}),
-			[]audit.Kind{audit.Foreign, audit.Unexplained}, "somebody else's row is deleted"},
-		{"a row of another table along", do(own, update("Address_Set", named("friends"), object{"addresses": "192.0.2.1"})),
-			[]audit.Kind{audit.Foreign, audit.Unexplained}, "columns [addresses] of somebody else's row"},
-		{"a foreign key on an owned row", do(own, mutate(switches, named("ward/old"), "external_ids", "delete", []any{"set", []any{"colour"}})),
-			[]audit.Kind{audit.Foreign, audit.Unexplained}, "in external_ids is changed"},
-		{"a foreign reference on an owned row", do(own, mutate(switches, named("ward/old"), "ports", "delete", reference("11111111-1111-4111-8111-111111111111"))),
-			[]audit.Kind{audit.Foreign, audit.Unexplained}, "in ports is changed"},
-		{"a foreign column on an owned row", do(own, update(switches, named("ward/old"), object{"load_balancer_group": []any{"set", []any{}}, "copp": []any{"set", []any{}}, "dns_records": []any{"set", []any{}}})),
-			[]audit.Kind{audit.Foreign, audit.Unexplained}, "in dns_records is changed"},
-		{"two owners at once", do(own, update(ports, named("other/x"), object{"enabled": false})),
-			[]audit.Kind{audit.Foreign, audit.Unexplained}, "rows of the owners [default other] are changed at once"},
+			"orphan belongs to no record", kinds(audit.Rows, audit.Membership)},
+		{"missing row", ops(remove(nbdb.DHCPOptionsTable, dhcp)), "is missing", kinds(audit.Rows)},
+		{"missing labels", ops(update(nbdb.DHCPOptionsTable, dhcp, object{"external_ids": []any{"map", []any{}}})), "external_ids is []", kinds(audit.Rows)},
 	}
 }
 
-func (d *database) port(name string) nbdb.UUID {
-	s, err := d.NB.Read(d.ctx, nbdb.Query{Table: nbdb.TableLogicalSwitchPort, Where: object{"name": name}})
-	require.NoError(d.t, err)
-	return s.Rows(nbdb.TableLogicalSwitchPort)[0].ID()
+func (d *database) storePlants() []plant {
+	const claim, offering = "claim/port/ward/two", "record/VPCOffering/exact"
+	deleteEntry := func(key string) []any { return ops(remove(nbdb.CoppTable, named(entryPrefix+key))) }
+	return []plant{
+		{"corrupt record", d.editEntry("record/Attachment/ward/two", "spec", "}", ""), "ward/two", kinds(audit.Record, audit.Rows, audit.Membership, audit.Claim)},
+		{"mislabelled record", d.editEntry("record/Attachment/ward/two", translate.KeyVPC, "ward", "x"), "labels", kinds(audit.Record, audit.Rows, audit.Membership, audit.Claim)},
+		{"missing record", deleteEntry("record/Attachment/ward/two"), "port/ward/two belongs to no record", kinds(audit.Claim, audit.Rows, audit.Membership)},
+		{"record changed without its rows", d.editEntry("record/ACL/ward/loose", "spec", "22", "23"), "== 23", kinds(audit.Rows)},
+		{"dependent rows not updated", d.editEntry("record/Tier/ward/old", "spec", "/24", "/25"), "ward/named", kinds(audit.Rows)},
+		{"dangling reference", deleteEntry("record/ACL/ward/loose"), "Tier ward/old refers to the missing ACL ward/loose", kinds(audit.Reference, audit.Rows, audit.Membership)},
+		{"missing claim", deleteEntry(claim), claim + " is missing", kinds(audit.Claim)},
+		{"claim with the wrong holder", d.editEntry(claim, "holder", "two", "one"), "holder=Attachment ward/one", kinds(audit.Claim)},
+		{"value claimed twice", d.editEntry("record/Attachment/ward/one", "spec", "ward/one", "ward/two"), "belongs to several records", kinds(audit.Claim, audit.Rows)},
+		{"too many VPCs", d.editEntry(offering, "spec", `"vpcs":1`, `"vpcs":0`), "0 vpcs", kinds(audit.Quota)},
+		{"too many attachments", d.editEntry(offering, "spec", `"attachments":4`, `"attachments":3`), "3 attachments", kinds(audit.Quota)},
+		{"too many rules", d.editEntry("record/ACL/ward/named", "spec", `"192.0.2.0/24"`, `"192.0.2.0/24","198.51.100.0/24"`), "5 aclRules", kinds(audit.Quota, audit.Rows)},
+	}
 }
 
-func (d *database) address(port string) string {
-	s, err := d.NB.Read(d.ctx, nbdb.Query{Table: nbdb.TableLogicalSwitchPort, Where: object{"name": port}})
-	require.NoError(d.t, err)
-	text := s.Rows(nbdb.TableLogicalSwitchPort)[0].(*nbdb.LogicalSwitchPort).Addresses[0]
-	return text[len("00:00:00:00:00:00 "):]
+func unmanagedPlants() []plant {
+	// This valid change makes a transaction count as one of ovn-vpc.
+	own := mutate(nbdb.CoppTable, named(entryPrefix+"record/VPC/ward"), "external_ids", "insert", pair("index/planted", "1"))
+	only := kinds(audit.Unmanaged)
+	return []plant{
+		{"unmanaged row changed", ops(own, update(switches, named("elsewhere"), object{"other_config": pair("a", "b")})), "in other_config", only},
+		{"unmanaged row deleted", ops(own, remove(switches, named("elsewhere"))), "elsewhere was deleted", only},
+		{"unmanaged row garbage-collected", ops(remove(switches, named("ward/old"))), "neighbour was deleted", kinds(audit.Unmanaged, audit.Rows)},
+		{"unmanaged table", ops(own, update("Address_Set", named("friends"), object{"addresses": "192.0.2.1"})), "in addresses", only},
+		{"unmanaged label", ops(own, mutate(switches, named("ward/old"), "external_ids", "delete", setOf("colour"))), "in external_ids", only},
+		{"unmanaged option", ops(own, mutate(switches, named("ward/old"), "other_config", "delete", setOf("mcast_snoop"))), "in other_config", only},
+		{"unmanaged reference", ops(own, mutate(switches, named("ward/old"), "ports", "delete", reference(neighbour))), "in ports", only},
+		{"unmanaged column", ops(own, update(switches, named("ward/old"), object{"dns_records": setOf()})), "in dns_records", only},
+		{"two owners", ops(own, update(ports, named("other/x"), object{"enabled": false})), "owners [default other]", kinds(audit.Unmanaged, audit.Rows)},
+	}
 }
 
-// prepare has rows of all who may be met: of an owner, of another, of nobody.
+func (d *database) find(table, name string) nbdb.Row {
+	results, err := d.NB.Select(d.ctx, nbdb.Query{Table: table, Where: object{"name": name}})
+	require.NoError(d.t, err)
+	require.Len(d.t, results[0], 1, name)
+	return results[0][0]
+}
+
+// editEntry returns operations that replace text in a field of a store row.
+func (d *database) editEntry(key, field, old, replacement string) []any {
+	entry := d.find(nbdb.CoppTable, entryPrefix+key)
+	require.Contains(d.t, entry.IDs()[field], old)
+	return ops(mutate(nbdb.CoppTable, row(entry.ID()), "external_ids", "delete", setOf(field)),
+		mutate(nbdb.CoppTable, row(entry.ID()), "external_ids", "insert", pair(field, strings.Replace(entry.IDs()[field], old, replacement, 1))))
+}
+
+// prepare creates the rows of two installations, and unmanaged data.
 func (d *database) prepare() {
 	d.apply(load(d.t, network), false)
 	other := engine.New(d.NB, "other", "cli")
 	_, err := other.Apply(d.ctx, load(d.t, document("VPC", "", "other", "cidrs: [10.9.0.0/16]")+
-		document("Tier", "other", "t", "cidrs: [10.9.1.0/24]")+document("Attachment", "other", "x", "tier: t")), false, engine.WaitNone)
+		document("Tier", "other", "t", "cidrs: [10.9.1.0/24]")+document("Attachment", "other", "x", "tier: t")), false, api.WaitNone)
 	require.NoError(d.t, err)
-	const neighbour = "11111111-1111-4111-8111-111111111111"
-	d.transact(
-		object{"op": "insert", "table": nbdb.TableLogicalSwitch, "row": object{"name": "elsewhere"}},
+	d.transactOn(d.t, "ovsdb-client", d.box.NB(),
+		object{"op": "insert", "table": nbdb.LogicalSwitchTable, "row": object{"name": "elsewhere"}},
 		object{"op": "insert", "table": "Address_Set", "row": object{"name": "friends"}},
-		object{"op": "insert", "table": nbdb.TableLogicalSwitchPort, "uuid": neighbour, "row": object{"name": "neighbour"}},
+		object{"op": "insert", "table": nbdb.LogicalSwitchPortTable, "uuid": neighbour, "row": object{"name": "neighbour"}},
 		object{"op": "insert", "table": "DNS", "uuid-name": "dns", "row": object{"records": pair("a", "10.9.1.9")}},
-		mutate(nbdb.TableLogicalSwitch, named("ward/old"), "dns_records", "insert", []any{"named-uuid", "dns"}),
-		mutate(nbdb.TableLogicalSwitch, named("ward/old"), "external_ids", "insert", pair("colour", "blue")),
-		mutate(nbdb.TableLogicalSwitch, named("ward/old"), "ports", "insert", reference(neighbour)),
-		object{"op": "comment", "comment": "ovn-nbctl: of somebody else"},
+		mutate(nbdb.LogicalSwitchTable, named("ward/old"), "dns_records", "insert", []any{"named-uuid", "dns"}),
+		mutate(nbdb.LogicalSwitchTable, named("ward/old"), "external_ids", "insert", pair("colour", "blue")),
+		mutate(nbdb.LogicalSwitchTable, named("ward/old"), "ports", "insert", reference(neighbour)),
+		mutate(switches, named("ward/old"), "other_config", "insert", pair("mcast_snoop", "true")),
+		object{"op": "comment", "comment": "ovn-nbctl: add unmanaged data"},
 	)
 }
 
-func TestPlantedFaults(t *testing.T) {
-	for _, p := range plants() {
+func TestCheckDetectsPlantedViolations(t *testing.T) {
+	d := newDatabase(t, lab.SandboxOptions{NoNorthd: true})
+	d.prepare()
+	before := d.check("nb")
+	require.Equal(t, &audit.Report{States: before.States}, before)
+	clean, err := os.ReadFile(filepath.Join(d.box.Dir(), "nb.db"))
+	require.NoError(t, err)
+	for _, p := range slices.Concat(d.rowPlants(), d.storePlants(), unmanagedPlants()) {
 		t.Run(p.name, func(t *testing.T) {
-			t.Parallel()
-			d := newDatabase(t, lab.SandboxOptions{NoNorthd: true})
-			d.prepare()
-			before := d.check("nb")
-			require.Empty(t, before.Violations)
-			d.transact(p.operations(d)...)
-			// A later state has no new violation; the old ones stand.
-			_, err := d.box.NBCtl(d.ctx, "ls-add", "later")
+			file := filepath.Join(t.TempDir(), "nb.db")
+			require.NoError(t, os.WriteFile(file, clean, 0o600))
+			d.transactOn(t, "ovsdb-tool", file, p.operations...)
+			// A later transaction must not be blamed, even if it touches the same rows.
+			d.transactOn(t, "ovsdb-tool", file, mutate(switches, []any{}, "external_ids", "insert", pair("later", "yes")))
+			after, err := audit.Check(file)
 			require.NoError(t, err)
-			after := d.check("nb")
 			require.Equal(t, before.States+2, after.States)
-			kinds := map[audit.Kind]audit.Violation{}
+			problems := map[audit.Kind]string{}
 			for _, v := range after.Violations {
 				require.Equal(t, before.States+1, v.Transaction.Number, v.String())
-				if _, seen := kinds[v.Kind]; !seen || v.Kind == audit.Unexplained {
-					kinds[v.Kind] = v
-				}
+				problems[v.Kind] += v.Problem + "\n"
 			}
-			require.Len(t, kinds, len(p.kinds), "%v", after.Violations)
-			for _, k := range p.kinds {
-				require.Contains(t, kinds, k)
-			}
-			found := ""
-			for _, v := range after.Violations {
-				if v.Kind == p.kinds[0] {
-					found += v.String() + "\n"
-				}
-			}
-			require.Contains(t, found, p.about)
+			require.ElementsMatch(t, p.kinds, slices.Collect(maps.Keys(problems)), "%v", problems)
+			require.Contains(t, problems[p.kinds[0]], p.want)
 			require.Empty(t, after.Damage)
-			if p.kinds[0] != audit.Foreign {
-				require.NotEmpty(t, after.Standing)
-			}
+			require.ElementsMatch(t, slices.DeleteFunc(after.Violations, func(v audit.Violation) bool { return v.Kind == audit.Unmanaged }), after.Standing)
 		})
 	}
 }

@@ -2,102 +2,202 @@ package audit
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/json"
+	"fmt"
 	"maps"
 	"slices"
 
-	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
-// change is what a transaction makes of a row.
-type change struct {
-	table    string
-	uuid     nbdb.UUID
-	old, now nbdb.Row // nil where there is none, and in tables of no row type
-	// columns are those that the record names; none of a row that is deleted.
-	columns []string
-	deleted bool
-	fresh   bool // in a table of no row type: it was not there
+// value is the content of any column. The elements of a set are keys with empty
+// values, and a scalar is a set of one element, or of none if it is the default.
+type value map[string]string
+
+func (v value) String() string {
+	var elements []string
+	for _, key := range sortedKeys(v) {
+		if v[key] != "" {
+			key += "=" + v[key]
+		}
+		elements = append(elements, key)
+	}
+	return fmt.Sprint(elements)
 }
 
-// state are the rows as the transactions so far leave them.
+// filter returns the elements whose keys satisfy keep.
+func (v value) filter(keep func(key string) bool) value {
+	kept := maps.Clone(v)
+	maps.DeleteFunc(kept, func(key, _ string) bool { return !keep(key) })
+	return kept
+}
+
+// row is an immutable row of any table. Its methods accept nil.
+type row struct {
+	table, uuid string
+	columns     map[string]value
+}
+
+func (r *row) get(column string) value {
+	if r == nil {
+		return nil
+	}
+	return r.columns[column]
+}
+
+func (r *row) name() string {
+	for name := range r.get("name") {
+		return name
+	}
+	return ""
+}
+
+func (r *row) label(key string) string { return r.get("external_ids")[key] }
+
+func (r *row) owner() string { return r.label(translate.KeyOwner) }
+
+// change is the effect of a transaction on one row. A missing row is nil.
+type change struct{ before, after *row }
+
+// schema is the part of a database schema that replaying needs (RFC 7047, 3.2).
+type schema struct {
+	Tables map[string]struct {
+		IsRoot  bool
+		Columns map[string]struct{ Type columnType }
+	}
+}
+
+type columnType struct {
+	optional, multiple bool
+	target             string // the table that the column refers to, if any
+	weak               bool
+}
+
+func (t *columnType) UnmarshalJSON(data []byte) error {
+	var decoded any
+	err := json.Unmarshal(data, &decoded)
+	members, _ := decoded.(map[string]any) // an atomic type is a string
+	key, _ := members["key"].(map[string]any)
+	t.optional, t.multiple = members["min"] == 0.0, members["max"] != nil && members["max"] != 1.0
+	t.target, _ = key["refTable"].(string)
+	t.weak = key["refType"] == "weak"
+	return err
+}
+
+// state is the content of a database.
 type state struct {
-	rows map[nbdb.UUID]nbdb.Row
-	// others are the rows of tables without a row type.
-	others set[nbdb.UUID]
+	schema *schema
+	rows   map[string]*row // by UUID
 }
 
-// apply carries out a transaction, and gives its changes by table and UUID. Rows
-// that a snapshot no longer has are deleted.
-func (s *state) apply(tx Transaction) ([]change, error) {
-	var changes []change
-	seen := map[nbdb.UUID]bool{}
+func (s *state) typeOf(table, column string) columnType {
+	return s.schema.Tables[table].Columns[column].Type
+}
+
+// replay applies a transaction and returns its changes.
+func (s *state) replay(tx Transaction) ([]change, error) {
+	s.schema = tx.schema
+	written := map[string]*row{}
+	if tx.Snapshot {
+		for uuid := range s.rows {
+			written[uuid] = nil
+		}
+	}
 	for table, rows := range tx.rows {
-		for id, columns := range rows {
-			c, err := s.change(table, nbdb.UUID(id), columns, tx.difference)
-			if err != nil {
-				return nil, err
+		for uuid, data := range rows {
+			var columns map[string]any
+			decoder := json.NewDecoder(bytes.NewReader(data))
+			decoder.UseNumber()
+			if err := decoder.Decode(&columns); err != nil {
+				return nil, fmt.Errorf("%s row %s: %w", table, uuid, err)
 			}
-			seen[c.uuid] = true
-			changes = append(changes, c)
-		}
-	}
-	if tx.Whole {
-		for id, row := range s.rows {
-			if !seen[id] {
-				changes = append(changes, change{table: row.Table(), uuid: id, old: row, deleted: true})
-				delete(s.rows, id)
+			if written[uuid] = nil; columns != nil {
+				written[uuid] = s.buildRow(tx, table, uuid, columns)
 			}
 		}
 	}
-	slices.SortFunc(changes, func(a, b change) int { return cmp.Or(cmp.Compare(a.table, b.table), cmp.Compare(a.uuid, b.uuid)) })
+	var changes []change
+	for _, uuid := range sortedKeys(written) {
+		if s.rows[uuid] != written[uuid] {
+			changes = append(changes, change{s.rows[uuid], written[uuid]})
+		}
+		if s.rows[uuid] = written[uuid]; written[uuid] == nil {
+			delete(s.rows, uuid)
+		}
+	}
 	return changes, nil
 }
 
-func (s *state) change(table string, id nbdb.UUID, columns json.RawMessage, difference bool) (change, error) {
-	c := change{table: table, uuid: id, old: s.rows[id]}
-	if bytes.Equal(columns, []byte("null")) {
-		c.deleted = true
-		delete(s.rows, id)
-		delete(s.others, id)
-		return c, nil
+// buildRow returns a row after a transaction has written some of its columns.
+func (s *state) buildRow(tx Transaction, table, uuid string, columns map[string]any) *row {
+	r := &row{table, uuid, map[string]value{}}
+	if old := s.rows[uuid]; old != nil && !tx.Snapshot {
+		maps.Copy(r.columns, old.columns)
 	}
-	var named map[string]json.RawMessage
-	if err := json.Unmarshal(columns, &named); err != nil {
-		return c, err
+	for column, data := range columns {
+		v, typ := parseValue(data), s.typeOf(table, column)
+		switch {
+		case typ.multiple && tx.isDiff:
+			v = applyDiff(r.columns[column], v)
+		case !typ.multiple && !typ.optional && (data == "" || data == false || data == json.Number("0")):
+			v = nil
+		}
+		r.columns[column] = v
 	}
-	c.columns = slices.Sorted(maps.Keys(named))
-	now, err := nbdb.Revise(c.old, table, id, columns, difference)
-	if err != nil {
-		return c, err
-	}
-	if now != nil {
-		c.now = now
-		s.rows[id] = now
-		return c, nil
-	}
-	_, there := s.others[id]
-	c.fresh = !there
-	s.others[id] = struct{}{}
-	return c, nil
+	return r
 }
 
-// scope is a VPC of an owner.
-type scope struct{ owner, vpc string }
-
-// scopeOf is where an owned row belongs; ok is false of one that nobody owns.
-func scopeOf(r nbdb.Row) (s scope, ok bool) {
-	if r == nil {
-		return scope{}, false
+// parseValue converts a value in the notation of RFC 7047, 5.1.
+func parseValue(data any) value {
+	tagged, ok := data.([]any)
+	if !ok || tagged[0] == "uuid" {
+		return value{parseAtom(data): ""}
 	}
-	ids := r.IDs()
-	owner, ok := ids[translate.KeyOwner]
-	return scope{owner, ids[translate.KeyVPC]}, ok
+	v := value{}
+	for _, element := range tagged[1].([]any) {
+		if pair, _ := element.([]any); tagged[0] == "map" {
+			v[parseAtom(pair[0])] = parseAtom(pair[1])
+		} else {
+			v[parseAtom(element)] = ""
+		}
+	}
+	return v
 }
 
-func owned(r nbdb.Row) bool {
-	_, ok := scopeOf(r)
-	return ok
+func parseAtom(data any) string {
+	if uuid, ok := data.([]any); ok {
+		data = uuid[1]
+	}
+	return fmt.Sprint(data)
+}
+
+// applyDiff applies a difference as defined for update2 in ovsdb-server(7).
+func applyDiff(old, diff value) value {
+	v := make(value, len(old))
+	maps.Copy(v, old)
+	for key, text := range diff {
+		if previous, ok := v[key]; ok && previous == text {
+			delete(v, key)
+		} else {
+			v[key] = text
+		}
+	}
+	return v
+}
+
+func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
+
+// index maps each key to a set of values.
+type index[K, V comparable] map[K]map[V]bool
+
+// set adds or removes a value.
+func (x index[K, V]) set(key K, v V, present bool) {
+	if !present {
+		delete(x[key], v)
+		return
+	}
+	if x[key] == nil {
+		x[key] = map[V]bool{}
+	}
+	x[key][v] = true
 }

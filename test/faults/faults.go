@@ -1,5 +1,4 @@
-// Package faults ends tests that let things fail: it has the logs of the
-// databases audited, and counts for `make test-faults`.
+// Package faults audits the database logs at the end of a fault injection test.
 package faults
 
 import (
@@ -12,16 +11,15 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/test/audit"
 )
 
-// Audit demands that no committed state in the log of any of the database files
-// breaks a promise, but by transactions of ovn-nbctl, and gives what was found in
-// each. The line that it logs is what `make test-faults` adds up over all tests: tried
-// is how many faults the test has brought about.
+// Audit fails the test if a committed state in a database file violates an
+// invariant, unless ovn-nbctl caused it. It returns a report for each file, and logs
+// a line that `make test-faults` adds up; tried is the number of injected faults.
 func Audit(t testing.TB, tried int, files ...string) []*audit.Report {
 	t.Helper()
 	reports := make([]*audit.Report, len(files))
 	states, found := 0, []string{}
 	for i, file := range files {
-		r, err := audit.Check(file, audit.Options{Damages: audit.ByHand})
+		r, err := audit.Check(file)
 		require.NoError(t, err)
 		reports[i] = r
 		states += r.States
@@ -31,6 +29,6 @@ func Audit(t testing.TB, tried int, files ...string) []*audit.Report {
 	}
 	t.Logf("faults: %d tried, %d states checked, %d violations", tried, states, len(found))
 	const most = 20
-	require.Empty(t, found, "%s", strings.Join(found[:min(most, len(found))], "\n"))
+	require.Zero(t, len(found), "%s", strings.Join(found[:min(most, len(found))], "\n"))
 	return reports
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // sizes holds the size of each bounded part of the test VPC, by name.
@@ -63,7 +64,7 @@ func costlyLimits() []limit {
 		{"tiers", model.MaxTiers, "tiers (use at most"},
 		{"tierPrefixes", model.MaxVPCTierPrefixes, "tier prefixes (use at most"},
 		{"statelessTiers", 110, "the limit is 50000 "}, // 110 x 112 gateways x 4
-		{"acls", model.MaxACLs, "ACLs (use at most"},
+		{"acls", model.MaxACLs, "acls (use at most"},
 		{"expectations", model.MaxExpectations, "expectations (use at most"},
 	}
 }
@@ -198,7 +199,7 @@ func requireOVNHandles(t *testing.T, s sizes) {
 	nb, err := nbdb.Dial(ctx, nbdb.Options{Remotes: l.NB()})
 	require.NoError(t, err)
 	defer nb.Close()
-	_, err = engine.New(nb, "limits", "test").Apply(ctx, set, false, engine.WaitHV)
+	_, err = engine.New(nb, "limits", "test").Apply(ctx, set, false, api.WaitHV)
 	require.NoError(t, err)
 
 	for port, want := range map[uint16]lab.Outcome{allowedPort: lab.Answered, rejectedPort: lab.Refused} {

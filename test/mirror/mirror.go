@@ -9,8 +9,8 @@ import (
 	"maps"
 	"sync"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/server/client"
 )
 
@@ -76,7 +76,7 @@ func (m *Mirror) take(e client.Event) bool {
 	if _, known := m.known[id]; known == (e.Type == client.Added) {
 		m.fault = errors.Join(m.fault, fmt.Errorf("event %s: %s %s, known: %t", e.ID, e.Type, id, known))
 	}
-	m.known[id] = engine.Version(e.Object.Resource)
+	m.known[id] = model.Version(e.Object.Resource)
 	if e.Type == client.Deleted {
 		delete(m.known, id)
 	}
@@ -113,14 +113,14 @@ func (m *Mirror) Differs(listed map[model.ID]string) error {
 
 // List is all that a server has, by versions.
 func List(ctx context.Context, c *client.Client) (map[model.ID]string, error) {
-	objects, err := c.Get(ctx, engine.Filter{})
+	objects, err := c.Get(ctx, api.Filter{})
 	if err != nil {
 		return nil, err
 	}
 	listed := map[model.ID]string{}
 	for _, o := range objects {
 		if id := o.Resource.ID(); id.Kind != model.KindACL || !model.BuiltinName(id.Name) {
-			listed[id] = engine.Version(o.Resource)
+			listed[id] = model.Version(o.Resource)
 		}
 	}
 	return listed, nil

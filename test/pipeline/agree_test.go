@@ -5,11 +5,10 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
-	"github.com/ovn-vpc/ovn-vpc/internal/analysis/trace"
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 const (
@@ -20,18 +19,18 @@ const (
 // agree asks three about a packet: trace, of what is stored and now and then of
 // the plan for an empty database, which takes longer, reach by tier and by
 // attachment, and OVN.
-func (w *walker) agree(ctx context.Context, o *ovn, set *model.Set, q question, tally map[trace.Outcome]int) (*failure, error) {
-	query := engine.TraceQuery{VPC: w.vpc, From: q.Src.String(), To: q.Dst.String(), Traffic: textOf(headerOf(q.probe))}
+func (w *walker) agree(ctx context.Context, o *ovn, set *model.Set, q question, tally map[api.Outcome]int) (*failure, error) {
+	query := api.TraceQuery{VPC: w.vpc, From: q.Src.String(), To: q.Dst.String(), Traffic: textOf(headerOf(q.probe))}
 	e := o.engine
 	if w.turn++; w.turn%8 == 0 {
-		e, query.Set = engine.New(engine.Nowhere{}, "default", "cli"), set
+		e, query.Set = engine.New(engine.EmptyDatabase{}, "default", "cli"), set
 	}
-	r, err := e.Trace(ctx, query)
+	r, err := e.Analyzer().Trace(ctx, query)
 	if err != nil {
 		return nil, fmt.Errorf("tracing %+v: %w", query, err)
 	}
 	account := ""
-	if err = r.AskOVN(func(flow string) (string, error) {
+	if err = r.CrossCheck.AskOVN(func(flow string) (string, error) {
 		account, err = w.tracer.summary(flow)
 		return account, err
 	}); err != nil {
@@ -53,7 +52,7 @@ func (w *walker) agree(ctx context.Context, o *ovn, set *model.Set, q question, 
 }
 
 // reached says what reach tells otherwise than a trace.
-func (w *walker) reached(q question, path engine.TracePath) string {
+func (w *walker) reached(q question, path api.TracePath) string {
 	from, to := path.From.Attachment, path.To.Attachment
 	_, fromOwn := w.end(from)
 	_, toOwn := w.end(to)
@@ -86,26 +85,26 @@ func (w *walker) reached(q question, path engine.TracePath) string {
 }
 
 // challenge has OVN asked about the traffic of the VPC's expectations.
-func (w *walker) challenge(ctx context.Context, o *ovn, tally map[trace.Outcome]int) (*failure, error) {
-	r, err := o.engine.Verify(ctx, nil, w.vpc)
+func (w *walker) challenge(ctx context.Context, o *ovn, tally map[api.Outcome]int) (*failure, error) {
+	r, err := o.engine.Analyzer().Verify(ctx, nil, w.vpc)
 	if err != nil {
 		return nil, err
 	}
-	c, err := o.engine.Challenge(ctx, nil, r)
+	c, err := o.engine.Analyzer().CrossCheck(ctx, nil, r)
 	if err != nil {
 		return nil, err
 	}
 	if err := c.AskOVN(w.tracer.summary); err != nil {
 		return nil, err
 	}
-	n, all := r.Otherwise()
+	n, all := r.Mismatches()
 	tally[verified] += all
 	if n == 0 {
 		return nil, nil
 	}
 	var otherwise []string
 	for _, v := range r.Expectations {
-		otherwise = append(otherwise, v.Otherwise()...)
+		otherwise = append(otherwise, v.Mismatches()...)
 	}
 	return &failure{verify: true, text: strings.Join(otherwise, "\n")}, nil
 }
@@ -135,7 +134,7 @@ func textOf(h traffic.Packet) string {
 	return set.String()
 }
 
-func decisions(hops []engine.TraceHop) (out []*reach.Decision) {
+func decisions(hops []api.TraceHop) (out []*api.Decision) {
 	for _, h := range hops {
 		out = append(out, h.Decision)
 	}
@@ -143,11 +142,11 @@ func decisions(hops []engine.TraceHop) (out []*reach.Decision) {
 }
 
 // ruling are the decisions that there are, in one line.
-func ruling(by ...*reach.Decision) string {
+func ruling(by ...*api.Decision) string {
 	var texts []string
 	for _, d := range by {
 		if d != nil {
-			texts = append(texts, d.Named())
+			texts = append(texts, d.Name())
 		}
 	}
 	return strings.Join(texts, ", ")

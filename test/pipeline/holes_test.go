@@ -13,9 +13,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/trace"
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
@@ -69,7 +69,7 @@ func TestMatchesParse(t *testing.T) {
 		require.False(t, found.HasErrors(), found.String())
 		set, found := model.Load(inputs...)
 		require.False(t, found.HasErrors(), found.String())
-		_, err = o.engine.Apply(t.Context(), set, false, engine.WaitSB)
+		_, err = o.engine.Apply(t.Context(), set, false, api.WaitSB)
 		require.NoErrorf(t, err, dir)
 		tr, err := o.startTracer(t.Context())
 		require.NoError(t, err)
@@ -122,7 +122,7 @@ func (o *ovn) applyFixed(t *testing.T) *judges {
 	require.NoError(t, err)
 	set, found := model.Load(model.Input{Name: "fixed", Data: spec})
 	require.False(t, found.HasErrors(), found.String())
-	_, err = o.engine.Apply(t.Context(), set, false, engine.WaitSB)
+	_, err = o.engine.Apply(t.Context(), set, false, api.WaitSB)
 	require.NoError(t, err)
 	return o.judgesOf(t, "v", set)
 }
@@ -136,7 +136,7 @@ type hole struct {
 	old    bool // OVN after 23.03 has closed it too
 }
 
-func delivered(v verdict, _ string) bool { return v.outcome == trace.Delivered }
+func delivered(v verdict, _ string) bool { return v.outcome == api.OutcomeDelivered }
 
 func holes(linkLocals map[string]netip.Addr) []hole {
 	a, b := parse("10.0.1.5", "fd00:0:0:1::5"), parse("10.0.2.5", "fd00:0:0:2::5")
@@ -208,7 +208,7 @@ func TestHoles(t *testing.T) {
 				v, account = o.judge(t, j, h.packet)
 				require.True(t, h.passes(v, account), account)
 			}
-			_, err = o.engine.Drift(t.Context(), "", true, engine.WaitSB)
+			_, err = o.engine.Drift(t.Context(), "", true, api.WaitSB)
 			require.NoError(t, err)
 			v, account = o.judge(t, j, h.packet)
 			require.False(t, h.passes(v, account), account)

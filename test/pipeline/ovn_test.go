@@ -21,6 +21,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // patience bounds what one case waits for OVN.
@@ -54,16 +55,16 @@ func newOVN(t *testing.T) *ovn {
 // rows are all rows of the tables that decide about packets.
 func (o *ovn) rows(ctx context.Context) (*nbdb.State, error) {
 	var queries []nbdb.Query
-	for _, table := range []string{nbdb.TableLogicalSwitch, nbdb.TableLogicalSwitchPort, nbdb.TableLogicalRouter,
-		nbdb.TableLogicalRouterPort, nbdb.TableLogicalRouterPolicy, nbdb.TableACL} {
+	for _, table := range []string{nbdb.LogicalSwitchTable, nbdb.LogicalSwitchPortTable, nbdb.LogicalRouterTable,
+		nbdb.LogicalRouterPortTable, nbdb.LogicalRouterPolicyTable, nbdb.ACLTable} {
 		queries = append(queries, nbdb.Query{Table: table})
 	}
-	return o.client.Read(ctx, queries...)
+	return nbdb.Read(ctx, o.client, queries...)
 }
 
 // remove deletes a VPC with all that is in it.
 func (o *ovn) remove(ctx context.Context, vpc string) error {
-	_, err := o.engine.Delete(ctx, []model.ID{{Kind: model.KindVPC, Name: vpc}}, true, engine.WaitNone)
+	_, err := o.engine.Delete(ctx, []model.ID{{Kind: model.KindVPC, Name: vpc}}, true, api.WaitNone)
 	return err
 }
 

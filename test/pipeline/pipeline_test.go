@@ -13,10 +13,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/trace"
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
@@ -32,7 +32,7 @@ const (
 func TestPipeline(t *testing.T) {
 	o := newOVN(t)
 	cases, first := testflag.Cases(30, 300), testflag.Seed()
-	tally := map[trace.Outcome]int{}
+	tally := map[api.Outcome]int{}
 	for i := range cases {
 		c := newCase(first + uint64(i))
 		f, err := c.run(t.Context(), o, tally)
@@ -47,8 +47,8 @@ func TestPipeline(t *testing.T) {
 	if cases < fewCases {
 		return
 	}
-	for _, outcome := range []trace.Outcome{trace.Delivered, trace.Answered, trace.Dropped, trace.Rejected, trace.NoRoute, trace.NoHost,
-		asked + trace.Delivered, asked + trace.Dropped, asked + trace.Rejected, asked + trace.NoRoute, verified} {
+	for _, outcome := range []api.Outcome{api.OutcomeDelivered, api.OutcomeAnswered, api.OutcomeDropped, api.OutcomeRejected, api.OutcomeNoRoute, api.OutcomeNoHost,
+		asked + api.OutcomeDelivered, asked + api.OutcomeDropped, asked + api.OutcomeRejected, asked + api.OutcomeNoRoute, verified} {
 		require.NotZerof(t, tally[outcome], "no packet was %s: the cases prove too little", outcome)
 	}
 }
@@ -89,7 +89,7 @@ func (f *failure) String() string {
 
 // run applies the VPC and tries the packets; the result is nil where all
 // agree.
-func (c *testCase) run(parent context.Context, o *ovn, tally map[trace.Outcome]int) (f *failure, err error) {
+func (c *testCase) run(parent context.Context, o *ovn, tally map[api.Outcome]int) (f *failure, err error) {
 	ctx, cancel := context.WithTimeout(parent, patience)
 	defer cancel()
 	spec, err := text(c.docs)
@@ -100,7 +100,7 @@ func (c *testCase) run(parent context.Context, o *ovn, tally map[trace.Outcome]i
 	if found.HasErrors() {
 		return nil, fmt.Errorf("the spec is refused: %s\n%s", found, spec)
 	}
-	if _, err := o.engine.Apply(ctx, set, false, engine.WaitSB); err != nil {
+	if _, err := o.engine.Apply(ctx, set, false, api.WaitSB); err != nil {
 		return nil, fmt.Errorf("%w\n%s", err, spec)
 	}
 	f, err = c.try(ctx, o, set, tally)
@@ -120,7 +120,7 @@ func (c *testCase) run(parent context.Context, o *ovn, tally map[trace.Outcome]i
 	return f, nil
 }
 
-func (c *testCase) try(ctx context.Context, o *ovn, set *model.Set, tally map[trace.Outcome]int) (*failure, error) {
+func (c *testCase) try(ctx context.Context, o *ovn, set *model.Set, tally map[api.Outcome]int) (*failure, error) {
 	state, err := o.rows(ctx)
 	if err != nil {
 		return nil, err
@@ -146,7 +146,7 @@ func (c *testCase) try(ctx context.Context, o *ovn, set *model.Set, tally map[tr
 }
 
 // tryAll ends with the first disagreement.
-func (c *testCase) tryAll(ctx context.Context, o *ovn, w *walker, set *model.Set, tally map[trace.Outcome]int) (*failure, error) {
+func (c *testCase) tryAll(ctx context.Context, o *ovn, w *walker, set *model.Set, tally map[api.Outcome]int) (*failure, error) {
 	for _, p := range c.probes {
 		if !w.specs.knows(p) {
 			continue
@@ -192,7 +192,7 @@ func newJudges(vpc string, set *model.Set, state *nbdb.State) (j *judges, err er
 	return j, err
 }
 
-func (j *judges) compare(p probe, tally map[trace.Outcome]int) (*failure, error) {
+func (j *judges) compare(p probe, tally map[api.Outcome]int) (*failure, error) {
 	p.linkLocals = j.names.linkLocals
 	packet := j.names.packet(p, j.tierOf)
 	promised := j.portsOf(j.specs.judge(p))
@@ -206,7 +206,7 @@ func (j *judges) compare(p probe, tally map[trace.Outcome]int) (*failure, error)
 	}
 	tally[promised.outcome]++
 	byRows := verdict{walked.Outcome, walked.Ports}
-	if isReport(p) && promised.outcome != trace.Delivered && byRows.outcome != trace.Delivered && traced.outcome != trace.Delivered {
+	if isReport(p) && promised.outcome != api.OutcomeDelivered && byRows.outcome != api.OutcomeDelivered && traced.outcome != api.OutcomeDelivered {
 		return nil, nil // where one is lost differs with OVN's version
 	}
 	// ovn-trace accepts the link-local source of an IPv4-only port, which
@@ -237,7 +237,7 @@ func same(a, b verdict) bool { return a.outcome == b.outcome && slices.Equal(a.t
 
 // coarse is a verdict as far as ovn-trace tells them apart.
 func coarse(v verdict) verdict {
-	if v.outcome == trace.NoRoute || v.outcome == trace.NoHost {
+	if v.outcome == api.OutcomeNoRoute || v.outcome == api.OutcomeNoHost {
 		return dropped
 	}
 	return v

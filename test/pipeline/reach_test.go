@@ -17,6 +17,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
@@ -51,7 +52,7 @@ type walker struct {
 	*judges
 	random       *random
 	lists        map[string]*model.ACLSpec // of tiers
-	byTier, byOf *reach.Result
+	byTier, byOf *api.ReachResult
 	turn         int
 }
 
@@ -70,21 +71,19 @@ func newWalker(c *testCase, set *model.Set, state *nbdb.State) (w *walker, err e
 	if w.byTier, err = p.Reach(reach.Options{Rules: true}); err != nil {
 		return nil, err
 	}
-	w.byOf, err = p.Reach(reach.Options{By: reach.Attachment, Rules: true})
+	w.byOf, err = p.Reach(reach.Options{By: api.EndpointAttachment, Rules: true})
 	return w, err
 }
 
 // rowsOf are a VPC's rows as they would be applied.
 func rowsOf(set *model.Set) (*nbdb.State, error) {
-	tiers := slices.DeleteFunc(slices.Clone(set.Resources), func(r *model.Resource) bool { return r.Kind != model.KindTier })
-	slices.SortFunc(tiers, func(a, b *model.Resource) int { return strings.Compare(a.Metadata.Name, b.Metadata.Name) })
-	c := translate.Context{Owner: "default", Lookup: set.Get, Tiers: func(string) []*model.Resource { return tiers }}
+	translator := translate.New("default", model.NewGraph(set.Resources...))
 	var fragments []nbdb.Fragment
 	for _, r := range set.Resources {
 		if spec, ok := r.Spec.(*model.AttachmentSpec); ok && spec.MAC == "" {
-			spec.MAC = ipam.MAC(r.Metadata.VPC, spec.Addresses[0], 0)
+			spec.MAC = model.MAC(ipam.MAC(r.Metadata.VPC, spec.Addresses[0], 0))
 		}
-		f, err := translate.Fragment(r, c)
+		f, err := translator.Fragment(r)
 		if err != nil {
 			return nil, err
 		}
@@ -109,11 +108,11 @@ func sortedNames[V any](m map[string]V) []string {
 	return names
 }
 
-func (w *walker) end(name string) (tier, own reach.End) {
+func (w *walker) end(name string) (tier, own api.Endpoint) {
 	if name == outside {
-		return reach.End{Kind: reach.Outside}, reach.End{Kind: reach.Outside}
+		return api.Endpoint{Kind: api.EndpointOutside}, api.Endpoint{Kind: api.EndpointOutside}
 	}
-	return reach.End{Kind: reach.Tier, Name: w.tierOf[name]}, reach.End{Kind: reach.Attachment, Name: name}
+	return api.Endpoint{Kind: api.EndpointTier, Name: w.tierOf[name]}, api.Endpoint{Kind: api.EndpointAttachment, Name: name}
 }
 
 // compare says what doesn't agree, nothing if all does.
@@ -127,7 +126,7 @@ func (w *walker) compare(p probe, to string, tally map[string]int) (string, erro
 	if err != nil {
 		return "", err
 	}
-	passes := walked.Outcome == trace.Delivered || to == outside && walked.Outcome == trace.NoRoute
+	passes := walked.Outcome == api.OutcomeDelivered || to == outside && walked.Outcome == api.OutcomeNoRoute
 	header := headerOf(p)
 	fromTier, fromOwn := w.end(from)
 	toTier, toOwn := w.end(to)
@@ -180,7 +179,7 @@ func headerOf(p probe) traffic.Packet {
 }
 
 // keyOf is the key of the row that a decision stands for.
-func keyOf(vpc string, d *reach.Decision) string {
+func keyOf(vpc string, d *api.Decision) string {
 	switch {
 	case d == nil:
 		return "-"

@@ -6,9 +6,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/analysis/trace"
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
@@ -20,7 +19,7 @@ func TestRouterDoesNotReplyIntoAnotherTier(t *testing.T) {
 	require.NoError(t, err)
 	set, found := model.Load(model.Input{Name: "reflection", Data: spec})
 	require.False(t, found.HasErrors(), found.String())
-	_, err = o.engine.Apply(t.Context(), set, false, engine.WaitSB)
+	_, err = o.engine.Apply(t.Context(), set, false, api.WaitSB)
 	require.NoError(t, err)
 	j := o.judgesOf(t, "v", set)
 
@@ -44,9 +43,9 @@ func TestRouterDoesNotReplyIntoAnotherTier(t *testing.T) {
 				return
 			}
 			got, account := o.judge(t, j, p)
-			want := trace.Dropped
+			want := api.OutcomeDropped
 			if p.v4() && p.TTL == 1 {
-				want = trace.Answered // to the sender's MAC
+				want = api.OutcomeAnswered // to the sender's MAC
 			}
 			assert.Equal(t, want, got.outcome, account)
 			assert.NotContains(t, account, `dp="v/c"`)

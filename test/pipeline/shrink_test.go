@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/analysis/trace"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // manyTries bounds how often a failing case is run again to make it smaller.
@@ -31,7 +31,7 @@ func (c *testCase) shrink(ctx context.Context, o *ovn, f *failure) *failure {
 			return false
 		}
 		// What is refused, or misses the packet's ends, is no smaller case.
-		g, err := small.run(ctx, o, map[trace.Outcome]int{})
+		g, err := small.run(ctx, o, map[api.Outcome]int{})
 		if err != nil || g == nil || (g.complaint == "") != (f.complaint == "") {
 			return false
 		}

@@ -6,17 +6,17 @@ import (
 	"sort"
 	"strconv"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/analysis/trace"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // verdict is what becomes of a packet.
 type verdict struct {
-	outcome trace.Outcome
+	outcome api.Outcome
 	to      []string // names of the attachments that get it, sorted
 }
 
-var dropped = verdict{outcome: trace.Dropped}
+var dropped = verdict{outcome: api.OutcomeDropped}
 
 // specs judges packets by the specs alone: what the documentation promises,
 // read without a thought of how it is brought about. It must share no code
@@ -88,8 +88,8 @@ func (s *specs) flooded(p probe) verdict {
 		if name == p.From || g.Tier != s.guests[p.From].Tier {
 			continue
 		}
-		if s.received(p, name).outcome == trace.Delivered {
-			v = verdict{trace.Delivered, append(v.to, name)}
+		if s.received(p, name).outcome == api.OutcomeDelivered {
+			v = verdict{api.OutcomeDelivered, append(v.to, name)}
 		}
 	}
 	sort.Strings(v.to)
@@ -103,7 +103,7 @@ func (s *specs) received(p probe, name string) verdict {
 	if !g.Enabled || g.PortSecurity && !everybody && !s.mayUse(g, name, p.Dst, p) {
 		return dropped
 	}
-	return verdict{trace.Delivered, []string{name}}
+	return verdict{api.OutcomeDelivered, []string{name}}
 }
 
 func (s *specs) maySend(from *model.AttachmentSpec, p probe) bool {
@@ -187,18 +187,18 @@ func (s *specs) routersOwn(p probe, tier *model.TierSpec, list *model.ACLSpec) (
 			return refused(action), true
 		}
 	}
-	return verdict{outcome: trace.Answered}, true
+	return verdict{outcome: api.OutcomeAnswered}, true
 }
 
 // arrives is a packet that the router takes on.
 func (s *specs) arrives(p probe) verdict {
 	tier := s.tierOf(p.Dst)
 	if tier == "" && !isLinkLocal(p.Dst) {
-		return verdict{outcome: trace.NoRoute}
+		return verdict{outcome: api.OutcomeNoRoute}
 	}
 	host := s.hostOf(p.Dst)
 	if host == "" {
-		return verdict{outcome: trace.NoHost}
+		return verdict{outcome: api.OutcomeNoHost}
 	}
 	if action := s.decide(s.lists[s.tiers[tier].ACL], model.Ingress, p, p.Src); action != model.Allow {
 		return refused(action)
@@ -237,7 +237,7 @@ func (s *specs) isGateway(a netip.Addr, p probe) bool {
 
 func refused(a model.Action) verdict {
 	if a == model.Reject {
-		return verdict{outcome: trace.Rejected}
+		return verdict{outcome: api.OutcomeRejected}
 	}
 	return dropped
 }

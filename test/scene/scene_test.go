@@ -1,4 +1,4 @@
-// Package scene_test plays the scenes of lab/scene and holds them to what they
+// Package scene_test plays the scenes of internal/lab/scene and holds them to what they
 // have to come to: on hypervisors in network namespaces, or with -compose on the
 // containers of docker-compose.yml.
 package scene_test

@@ -15,10 +15,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/server/client"
 	"github.com/ovn-vpc/ovn-vpc/test/program"
 )
@@ -80,8 +80,8 @@ const lossy = 20
 
 // unsettled tells whether the same call may do on another server, or later.
 func unsettled(err error) bool {
-	var invalid *engine.InvalidError
-	var missing *engine.NotFoundError
+	var invalid *api.InvalidError
+	var missing *api.NotFoundError
 	var refused *client.Error
 	switch {
 	case errors.As(err, &invalid), errors.As(err, &missing):

@@ -13,10 +13,10 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab"
 	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/server/client"
 )
 
@@ -118,7 +118,7 @@ func watchOnce(ctx context.Context, transport *http.Transport, url string, synce
 
 // Who watches a chassis hears of what comes to it, changes there and leaves it,
 // and of nothing else.
-func TestChassisHearsItsOwn(t *testing.T) {
+func TestWatchFiltersByChassis(t *testing.T) {
 	f := newFleet(t, 1, lab.SandboxOptions{NoNorthd: true})
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
@@ -142,7 +142,7 @@ func TestChassisHearsItsOwn(t *testing.T) {
 	heard := make(chan string)
 	go func() {
 		defer close(heard)
-		for event, err := range c.Watch(ctx, client.WatchOptions{Filter: engine.Filter{Chassis: "hv1"}}) {
+		for event, err := range c.Watch(ctx, client.WatchOptions{Filter: api.Filter{Chassis: "hv1"}}) {
 			if err != nil {
 				return
 			}
@@ -168,7 +168,7 @@ func TestChassisHearsItsOwn(t *testing.T) {
 	put("n3", "hv3", "", "")
 	put("n4", "hv2", "hv3", "")
 	remove("n4")
-	_, err := c.ReplaceACL(ctx, vpc, "web", "default-allow", engine.WaitNone)
+	_, err := c.ReplaceACL(ctx, vpc, "web", "default-allow", api.WaitNone)
 	require.NoError(t, err)
 	put("n1", "hv1", "", "one")
 	hears("modified n1")

@@ -19,10 +19,10 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab"
 	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/server/client"
 	"github.com/ovn-vpc/ovn-vpc/test/faults"
 	"github.com/ovn-vpc/ovn-vpc/test/mirror"
@@ -174,7 +174,7 @@ func (l *load) detach(ctx context.Context, h *holding) error {
 		_, err := c.DeleteOne(ctx, model.ID{Kind: model.KindAttachment, VPC: vpc, Name: h.name}, client.WriteOptions{})
 		return err
 	})
-	var missing *engine.NotFoundError
+	var missing *api.NotFoundError
 	if tried > 1 && errors.As(err, &missing) {
 		err = nil // a server that gave no answer had done it
 	}
@@ -195,7 +195,7 @@ func (l *load) alter(ctx context.Context, n int) error {
 		return l.command(ctx, "acl", "replace", vpc, tier, acl, "--nb", l.box.NB())
 	case 2:
 		return l.call(ctx, func(c *client.Client) error {
-			_, err := c.ReplaceACL(ctx, vpc, tier, "default-allow", engine.WaitNone)
+			_, err := c.ReplaceACL(ctx, vpc, tier, "default-allow", api.WaitNone)
 			return err
 		})
 	case 3:
@@ -220,7 +220,7 @@ func (l *load) alter(ctx context.Context, n int) error {
 		_, err := c.DeleteOne(ctx, model.ID{Kind: model.KindTier, VPC: vpc, Name: "extra"}, client.WriteOptions{})
 		return err
 	})
-	var missing *engine.NotFoundError
+	var missing *api.NotFoundError
 	if errors.As(err, &missing) {
 		return nil // another caller's turn to make it has not come
 	}
@@ -247,7 +247,7 @@ func (l *load) tell(took time.Duration) {
 // verify holds the databases against what was acknowledged.
 func (l *load) verify() {
 	require.NoError(l.t, l.ledger.overlap())
-	objects, err := l.clients[0].Get(l.t.Context(), engine.Filter{Kind: model.KindAttachment})
+	objects, err := l.clients[0].Get(l.t.Context(), api.Filter{Kind: model.KindAttachment})
 	require.NoError(l.t, err)
 	owners, ids := map[netip.Addr]string{}, []string{}
 	for _, o := range objects {

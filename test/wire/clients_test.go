@@ -12,9 +12,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // clientTimeout is long enough for an emulated machine.
@@ -55,7 +55,7 @@ func (w *wire) bootGuest(t *testing.T, tier, attachment string) bareGuest {
 {apiVersion: ovn-vpc/v1, kind: Tier, metadata: {name: a, vpc: %[1]s}, spec: {%[2]s}}
 ---
 {apiVersion: ovn-vpc/v1, kind: Attachment, metadata: {name: x, vpc: %[1]s}, spec: {tier: a, %[3]s}}`, g.vpc, tier, attachment))
-	objects, err := w.engine.Get(t.Context(), engine.Filter{Kind: model.KindAttachment, VPC: g.vpc})
+	objects, err := w.engine.Get(t.Context(), api.Filter{Kind: model.KindAttachment, VPC: g.vpc})
 	require.NoError(t, err)
 	g.attachment = objects[0].Resource.Spec.(*model.AttachmentSpec)
 	g.Guest, err = w.lab.Hypervisors[0].Plug(t.Context(),

@@ -8,9 +8,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // foreignRows: a switch that somebody else made beside the VPCs, and a row of
@@ -62,11 +62,11 @@ func (w *wire) foreignRows(t *testing.T) {
 	unchanged("repair")
 	set, faults := model.Load(model.Input{Name: "test", Data: []byte(`{apiVersion: ovn-vpc/v1, kind: VPC, metadata: {name: mirror}, spec: {cidrs: [10.10.0.0/16, "fd00:10::/32"]}}`)})
 	require.False(t, faults.HasErrors(), faults.String())
-	result, err := w.engine.Apply(ctx, set, true, engine.WaitHV)
+	result, err := w.engine.Apply(ctx, set, true, api.WaitHV)
 	require.NoError(t, err)
 	require.True(t, result.Changed())
 	unchanged("prune")
-	_, err = w.engine.Delete(ctx, []model.ID{{Kind: model.KindVPC, Name: "mirror"}}, true, engine.WaitHV)
+	_, err = w.engine.Delete(ctx, []model.ID{{Kind: model.KindVPC, Name: "mirror"}}, true, api.WaitHV)
 	require.NoError(t, err)
 	unchanged("delete")
 	require.NotContains(t, run("show"), "mirror")

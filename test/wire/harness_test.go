@@ -20,9 +20,11 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
+	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
@@ -78,7 +80,7 @@ func newWire(t *testing.T) *wire {
 	t.Cleanup(sb.Close)
 	w.engine = engine.New(nb, "wire", "test")
 	w.engine.Rand = testflag.Rand(t.Name()).Uint64
-	w.engine.SB, w.engine.Log = sb, slog.New(slog.NewTextHandler(t.Output(), nil))
+	w.engine.SB, w.engine.Log = ovs.Southbound{Client: sb}, slog.New(slog.NewTextHandler(t.Output(), nil))
 	out, err := w.lab.Sandbox().NBCtl(ctx, "--version")
 	require.NoError(t, err)
 	w.version = regexp.MustCompile(`\d\d\.\d\d`).FindString(out)
@@ -144,7 +146,7 @@ func (w *wire) apply(t *testing.T, yaml string) {
 	defer cancel()
 	set, faults := model.Load(model.Input{Name: "test", Data: []byte(yaml)})
 	require.False(t, faults.HasErrors(), faults.String())
-	_, err := w.engine.Apply(ctx, set, false, engine.WaitHV)
+	_, err := w.engine.Apply(ctx, set, false, api.WaitHV)
 	require.NoError(t, err)
 	w.revalidate(t)
 }
@@ -234,8 +236,8 @@ func (w *wire) plug(t *testing.T, hypervisor int, vpc, tier, name, v4, v6, more 
 // start starts the guest of an attachment under a name.
 func (w *wire) start(t *testing.T, hypervisor int, vpc, attachment, name string) *guest {
 	t.Helper()
-	get := func(kind model.Kind, name string) engine.Object {
-		objects, err := w.engine.Get(t.Context(), engine.Filter{Kind: kind, VPC: vpc, Name: name})
+	get := func(kind model.Kind, name string) api.Object {
+		objects, err := w.engine.Get(t.Context(), api.Filter{Kind: kind, VPC: vpc, Name: name})
 		require.NoError(t, err)
 		require.Len(t, objects, 1)
 		return objects[0]
@@ -246,7 +248,7 @@ func (w *wire) start(t *testing.T, hypervisor int, vpc, attachment, name string)
 	var err error
 	g.mac, err = net.ParseMAC(string(spec.MAC))
 	require.NoError(t, err)
-	g.gwMAC, err = net.ParseMAC(string(tier.Status.(*engine.TierStatus).RouterMAC))
+	g.gwMAC, err = net.ParseMAC(string(tier.Status.(*model.TierStatus).RouterMAC))
 	require.NoError(t, err)
 	plugged := lab.GuestSpec{Name: name, InterfaceID: spec.InterfaceID, MAC: string(spec.MAC)}
 	prefixes := tier.Resource.Spec.(*model.TierSpec)
@@ -286,7 +288,7 @@ func (w *wire) start(t *testing.T, hypervisor int, vpc, attachment, name string)
 func (w *wire) nbctl(t *testing.T, args ...string) {
 	t.Helper()
 	t.Cleanup(func() {
-		_, err := w.engine.Drift(context.WithoutCancel(t.Context()), "shop", true, engine.WaitHV)
+		_, err := w.engine.Drift(context.WithoutCancel(t.Context()), "shop", true, api.WaitHV)
 		require.NoError(t, err)
 	})
 	_, err := w.lab.Sandbox().NBCtl(t.Context(), append([]string{"--wait=hv"}, args...)...)
@@ -306,9 +308,9 @@ func (w *wire) row(t *testing.T, table, key string) string {
 // repair lets the engine mend what nbctl has broken.
 func (w *wire) repair(t *testing.T) {
 	t.Helper()
-	report, err := w.engine.Drift(t.Context(), "shop", true, engine.WaitHV)
+	report, err := w.engine.Drift(t.Context(), "shop", true, api.WaitHV)
 	require.NoError(t, err)
-	require.NotEmpty(t, report.Faults)
+	require.NotEmpty(t, report.Findings)
 	require.True(t, report.Repaired)
 	w.revalidate(t)
 }

@@ -8,9 +8,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // attachment applies an attachment of the tier app with more fields.
@@ -20,18 +20,18 @@ func (w *wire) attachment(t *testing.T, name, fields string) {
 }
 
 // attached is an attachment's status.
-func (w *wire) attached(t *testing.T, name string) *engine.AttachmentStatus {
+func (w *wire) attached(t *testing.T, name string) *model.AttachmentStatus {
 	t.Helper()
-	objects, err := w.engine.Get(t.Context(), engine.Filter{Kind: model.KindAttachment, VPC: "shop", Name: name})
+	objects, err := w.engine.Get(t.Context(), api.Filter{Kind: model.KindAttachment, VPC: "shop", Name: name})
 	require.NoError(t, err)
 	require.Len(t, objects, 1)
-	return objects[0].Status.(*engine.AttachmentStatus)
+	return objects[0].Status.(*model.AttachmentStatus)
 }
 
 // waitStatus waits for a status.
 func (w *wire) waitStatus(t *testing.T, name string, up bool, chassis, reason string) {
 	t.Helper()
-	var st *engine.AttachmentStatus
+	var st *model.AttachmentStatus
 	ok := func() bool {
 		st = w.attached(t, name)
 		return st.Up != nil && *st.Up == up && st.Chassis == chassis && regexp.MustCompile("^("+reason+")$").MatchString(st.Reason)

@@ -10,9 +10,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 const virtualMAC = "00:00:5e:00:01:07"
@@ -29,7 +29,7 @@ func (w *wire) startWebGuest(t *testing.T, hypervisor int, name, fields string) 
 	return g, func() {
 		require.NoError(t, g.Unplug(t.Context()))
 		require.NoError(t, w.lab.WaitHV(t.Context()))
-		_, err := w.engine.Delete(t.Context(), []model.ID{{Kind: model.KindAttachment, VPC: "shop", Name: name}}, false, engine.WaitHV)
+		_, err := w.engine.Delete(t.Context(), []model.ID{{Kind: model.KindAttachment, VPC: "shop", Name: name}}, false, api.WaitHV)
 		require.NoError(t, err)
 	}
 }

@@ -9,8 +9,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // portSecurity: a guest sends only from its own MAC and addresses, in ARP and
@@ -130,10 +131,11 @@ func (w *wire) tierInside(t *testing.T) {
 	}
 }
 
-// replace is the engine's exchange of a tier's list.
+// replace assigns another ACL to a tier.
 func (w *wire) replace(t *testing.T, tier, acl string) {
 	t.Helper()
-	_, err := w.engine.ReplaceACL(t.Context(), "shop", tier, acl, engine.WaitHV)
+	_, err := w.engine.Update(t.Context(), model.ID{Kind: model.KindTier, VPC: "shop", Name: tier}, api.OperationReplaceACL,
+		func(r *model.Resource) *model.Resource { return model.WithACL(r, acl) }, api.WaitHV)
 	require.NoError(t, err)
 	w.revalidate(t)
 }

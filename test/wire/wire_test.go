@@ -35,6 +35,7 @@ func TestWire(t *testing.T) {
 		{"DenyStopsEstablished", w.denyStopsEstablished},
 		{"RejectOnEstablished", w.rejectOnEstablished},
 		{"ListReplacedUnderTraffic", w.replacedUnderTraffic},
+		{"LoggingIsRateLimited", w.testLoggingIsRateLimited},
 		{"Fragments", w.fragments},
 		{"FragmentsToDeniedPort", w.fragmentsToDeniedPort},
 		{"AlwaysWorks", w.alwaysWorks},
@@ -53,6 +54,7 @@ func TestWire(t *testing.T) {
 		{"Status", w.status},
 		{"Flows", w.flows},
 		{"ForeignRowsStay", w.foreignRows},
+		{"RecoveryAfterRestore", w.recoveryAfterRestore},
 	} {
 		t.Run(point.name, point.test)
 		require.Empty(t, w.emergencies(t), "a process of a hypervisor has ended")

@@ -14,7 +14,6 @@ import (
 	"go4.org/netipx"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
-	"github.com/ovn-vpc/ovn-vpc/internal/ipam"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
@@ -75,9 +74,7 @@ func Check(vpc string, resources []*model.Resource, used Used) (model.Diagnostic
 			l.tiers[r.Metadata.Name] = spec
 			l.users[spec.ACL] = append(l.users[spec.ACL], r.Metadata.Name)
 			if used != nil {
-				if err := l.room(r, spec, used); err != nil {
-					return nil, err
-				}
+				l.room(r, spec, used)
 			}
 		case *model.ACLSpec:
 			lists = append(lists, r)
@@ -108,18 +105,14 @@ func (l *linter) warn(r *model.Resource, field, problem, fix string) {
 }
 
 // room warns of a tier of whose addresses a tenth or less is left.
-func (l *linter) room(r *model.Resource, spec *model.TierSpec, used Used) error {
+func (l *linter) room(r *model.Resource, spec *model.TierSpec, used Used) {
 	for _, f := range traffic.Families() {
 		var size uint64
 		for _, p := range spec.CIDRs {
 			if familyOf(p) != f {
 				continue
 			}
-			pool, err := ipam.NewPool(p, spec.Gateways, spec.Reserved)
-			if err != nil {
-				return fmt.Errorf("checking %s: %w", r.ID(), err)
-			}
-			size += pool.Size()
+			size += spec.Pool(p).Size()
 		}
 		taken := used(r.Metadata.Name, f)
 		left := size - min(taken, size)
@@ -127,7 +120,6 @@ func (l *linter) room(r *model.Resource, spec *model.TierSpec, used Used) error 
 			l.warn(r, "spec.cidrs", fmt.Sprintf("%d of the %d %s addresses that can be handed out are left", left, size, title(f)), "add a prefix")
 		}
 	}
-	return nil
 }
 
 // rules is a list with what its rules match.

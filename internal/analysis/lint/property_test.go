@@ -15,6 +15,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
 	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // vpc is a VPC whose tier a uses the list; b has all open.
@@ -114,11 +115,11 @@ func differences(t require.TestingT, before, after []model.Rule, stateless bool)
 	require.NoError(t, err)
 	b, err := reach.New("v", vpc(after, stateless))
 	require.NoError(t, err)
-	d := reach.Diff(a, b, reach.Tier)
+	d := reach.Diff(a, b, api.EndpointTier)
 	var out []string
 	for _, c := range slices.Concat(d.Opens, d.Closes) {
 		far := c.From
-		if c.ToEnd.Kind == reach.Outside {
+		if c.ToEnd.Kind == api.EndpointOutside {
 			far = c.To
 		}
 		if c.Outside && far != nil && far.Except == nil && !slices.ContainsFunc(far.In, possible) {

@@ -4,39 +4,13 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
-	"strings"
 
 	"go4.org/netipx"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
-
-// Addresses are those in one list of prefixes and not in the other.
-type Addresses struct {
-	In     []netip.Prefix `json:"in"`
-	Except []netip.Prefix `json:"except,omitempty"`
-}
-
-// String is such as "10.1.0.0/24, 10.2.0.0/24 but 10.1.0.7".
-func (a Addresses) String() string {
-	text := join(a.In)
-	if len(a.Except) > 0 {
-		text += " but " + join(a.Except)
-	}
-	return text
-}
-
-func join(prefixes []netip.Prefix) string {
-	texts := make([]string, len(prefixes))
-	for i, p := range prefixes {
-		texts[i] = p.String()
-		if p.IsSingleIP() {
-			texts[i] = p.Addr().String()
-		}
-	}
-	return strings.Join(texts, ", ")
-}
 
 // space is the addresses that an end can have, and the prefixes by which they
 // are named: those may hold others too that no packet has.
@@ -72,8 +46,8 @@ func (s space) meet(t space) space {
 
 // describe names some of the addresses in the shorter way, families one by one:
 // what there is, or what is left out of the whole.
-func (s space) describe(some *netipx.IPSet) Addresses {
-	var a Addresses
+func (s space) describe(some *netipx.IPSet) api.Addresses {
+	var a api.Addresses
 	for _, f := range traffic.Families() {
 		in, out := s.prefixes(some, f), s.prefixes(minus(s.all, some), f)
 		whole := slices.DeleteFunc(slices.Clone(s.named), func(p netip.Prefix) bool { return familyOf(p.Addr()) != f })

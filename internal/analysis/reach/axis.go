@@ -8,6 +8,7 @@ import (
 	"go4.org/netipx"
 
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // axis is all that is said of the addresses of one end, by the list of the other.
@@ -37,7 +38,7 @@ type pick [2]int
 // chosen are the addresses of a pick.
 type chosen struct {
 	set   *netipx.IPSet
-	names Addresses
+	names api.Addresses
 }
 
 // pieceSets are sets of pieces, numbered by their content from 1 on: 0 is all.

@@ -12,6 +12,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 const (
@@ -64,7 +65,7 @@ func large(share int) []*model.Resource {
 	return all
 }
 
-func reachLarge(t require.TestingT, resources []*model.Resource) *reach.Result {
+func reachLarge(t require.TestingT, resources []*model.Resource) *api.ReachResult {
 	p, err := reach.New("v", resources)
 	require.NoError(t, err)
 	r, err := p.Reach(reach.Options{})
@@ -77,7 +78,7 @@ func TestLarge(t *testing.T) {
 	testflag.LongOnly(t)
 	r := reachLarge(t, large(1))
 	require.Greater(t, len(r.Paths), manyTiers)
-	require.NotEmpty(t, r.Table())
+	require.NotEmpty(t, reach.Table(r))
 }
 
 // shapes are how many tiers share a list.
@@ -112,9 +113,8 @@ func BenchmarkDiff(b *testing.B) {
 		}
 		after, err := reach.New("v", changed)
 		require.NoError(b, err)
-		b.ReportMetric(float64(reach.Work(before, after)), "work")
 		for b.Loop() {
-			reach.Diff(before, after, reach.Tier)
+			reach.Diff(before, after, api.EndpointTier)
 		}
 	})
 }

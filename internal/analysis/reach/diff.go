@@ -1,65 +1,10 @@
 package reach
 
 import (
-	"net/netip"
-	"strings"
-
-	"go4.org/netipx"
-
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
-
-// Difference is what a change of a VPC opens and closes. What stays in a tier
-// is no part of it: it always passes.
-type Difference struct {
-	Opens   []Change `json:"opens"`
-	Closes  []Change `json:"closes"`
-	Replies []Change `json:"replies"` // what passes as before, with other replies
-}
-
-// Change is traffic that passes now and didn't before, or the other way round.
-type Change struct {
-	FromEnd End        `json:"from"`
-	ToEnd   End        `json:"to"`
-	Traffic string     `json:"traffic"`
-	From    *Addresses `json:"fromAddresses,omitempty"` // nil: all of the end
-	To      *Addresses `json:"toAddresses,omitempty"`
-	Outside bool       `json:"outside,omitempty"` // one end is outside the VPC
-	// By are the rules, as they are after the change, of the lists that stood
-	// against the traffic before, or do now. None where an end is gone.
-	By []Decision `json:"by,omitempty"`
-	// Replies is as in Part, as it is after the change.
-	Replies string `json:"replies,omitempty"`
-
-	set      traffic.Set
-	possible traffic.Set // of which Traffic tells; empty where it comes from a file
-	from, to *netipx.IPSet
-}
-
-// String is such as "app -> db tcp 3306   by db/rule 20 (db.yaml:14)".
-func (c Change) String() string {
-	text := c.What()
-	var by []string
-	for _, d := range c.By {
-		by = append(by, d.String())
-	}
-	if len(by) > 0 {
-		text += "   by " + strings.Join(by, ", ")
-	}
-	if c.Replies != "" {
-		text += ", replies " + c.Replies
-	}
-	return text
-}
-
-// Set is the traffic, its addresses left out.
-func (c Change) Set() traffic.Set { return c.set }
-
-// Covers tells whether a packet from the one end to the other is among it.
-func (c Change) Covers(src, dst netip.Addr, packet traffic.Packet) bool {
-	return covers(c.set, c.from, c.to, src, dst, packet)
-}
 
 // change is what becomes of a packet's fate, and by which rules of the lists as
 // they are after it.
@@ -100,8 +45,9 @@ func changed(before, after fate) change {
 
 // Diff tells what a VPC's change opens and closes between tiers or attachments.
 // A policy is nil where there was or will be no VPC.
-func Diff(before, after *Policy, by Kind) *Difference {
-	d := &differ{newJoiner(true), newJoiner(true), map[[2]*voice]*axis[[2]said]{}, map[[2]*voice]*axis[[2]said]{}, &Difference{[]Change{}, []Change{}, []Change{}}}
+func Diff(before, after *Policy, by api.EndpointKind) *api.Difference {
+	d := &differ{newJoiner(true), newJoiner(true), map[[2]*voice]*axis[[2]said]{}, map[[2]*voice]*axis[[2]said]{},
+		&api.Difference{Opens: []api.ReachChange{}, Closes: []api.ReachChange{}, Replies: []api.ReachChange{}}}
 	ends := both(before.ends(by), after.ends(by))
 	if before != nil && after != nil {
 		// An address that moves between outside and a tier hasn't opened anything
@@ -126,11 +72,11 @@ func Diff(before, after *Policy, by Kind) *Difference {
 }
 
 // ends are all of a kind, and outside.
-func (p *Policy) ends(by Kind) []*place {
+func (p *Policy) ends(by api.EndpointKind) []*place {
 	switch {
 	case p == nil:
 		return nil
-	case by == Attachment:
+	case by == api.EndpointAttachment:
 		return append(p.attachments[:len(p.attachments):len(p.attachments)], p.outside)
 	}
 	return append(p.tiers[:len(p.tiers):len(p.tiers)], p.outside)
@@ -159,8 +105,8 @@ func both(before, after []*place) []*pair {
 }
 
 func precedes(a, b *place) bool {
-	if a.Kind == Outside || b.Kind == Outside {
-		return a.Kind != Outside
+	if a.Kind == api.EndpointOutside || b.Kind == api.EndpointOutside {
+		return a.Kind != api.EndpointOutside
 	}
 	return a.Name < b.Name
 }
@@ -176,7 +122,7 @@ func (p *pair) any() *place {
 type differ struct {
 	before, after *joiner
 	rows, columns map[[2]*voice]*axis[[2]said]
-	found         *Difference
+	found         *api.Difference
 }
 
 func (d *differ) pair(from, to *pair) {
@@ -187,9 +133,9 @@ func (d *differ) pair(from, to *pair) {
 	g := d.grid(from, to)
 	possible := g.possible()
 	for _, f := range g.flows(func(c change) bool { return c.opens || c.closes || c.answers }) {
-		c := Change{FromEnd: from.any().End, ToEnd: to.any().End, Traffic: f.traffic.Text(possible),
-			Replies: f.value.replies, set: f.traffic, possible: possible, from: f.from.addresses(), to: f.to.addresses()}
-		c.Outside = c.FromEnd.Kind == Outside || c.ToEnd.Kind == Outside
+		c := api.ReachChange{FromEnd: from.any().Endpoint, ToEnd: to.any().Endpoint, Traffic: f.traffic.Text(possible),
+			Replies: f.value.replies, Packets: f.packets(), Possible: possible}
+		c.Outside = c.FromEnd.Kind == api.EndpointOutside || c.ToEnd.Kind == api.EndpointOutside
 		c.From, c.To = f.from.named(), f.to.named()
 		if f.value.egress != silent && from.after.list != nil {
 			c.By = append(c.By, *from.after.list.decision(f.value.egress, model.Egress))

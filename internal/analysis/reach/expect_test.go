@@ -9,9 +9,10 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
-func verify(t *testing.T, p *reach.Policy, vpc, from, to, text string, expect model.Action) reach.Verdict {
+func verify(t *testing.T, p *reach.Policy, vpc, from, to, text string, expect model.Action) api.Verdict {
 	set, err := traffic.Parse(text)
 	require.NoError(t, err)
 	spec := &model.ExpectationSpec{From: from, To: to, Traffic: set, Expect: expect}
@@ -29,17 +30,17 @@ func TestVerdictsAgreeWithReach(t *testing.T) {
 	require.NoError(t, err)
 	for _, from := range []string{"web", "app", "outside"} {
 		for _, to := range []string{"tier/web", "app", "outside"} {
-			a, err := reach.ParseEnd(from)
+			a, err := api.ParseEndpoint(from)
 			require.NoError(t, err)
-			b, err := reach.ParseEnd(to)
+			b, err := api.ParseEndpoint(to)
 			require.NoError(t, err)
 			if a.Kind == "" {
-				a.Kind = reach.Tier
+				a.Kind = api.EndpointTier
 			}
 			if b.Kind == "" {
-				b.Kind = reach.Tier
+				b.Kind = api.EndpointTier
 			}
-			if a == b && a.Kind == reach.Outside {
+			if a == b && a.Kind == api.EndpointOutside {
 				require.Equal(t, "both ends are outside: no list decides", verify(t, p, "v", from, to, "all", model.Deny).Problem)
 				continue
 			}
@@ -77,6 +78,6 @@ func TestVerdicts(t *testing.T) {
 		{"attachments", "a4", "b", "all", "allow", "an attachment is disabled: nothing reaches it, and it reaches nothing"},
 	} {
 		v := verify(t, fromArchive(t, c.archive), "v", c.from, c.to, c.traffic, model.Action(c.expect))
-		require.Equal(t, c.want, strings.Join(v.Reasons(), "; "), v.What())
+		require.Equal(t, c.want, strings.Join(v.Reasons(), "; "), v.Summary())
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"go4.org/netipx"
 
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // grid is what becomes of traffic from the addresses of one end, the rows, to
@@ -26,7 +27,11 @@ type flow[V comparable] struct {
 	from, to *chosen
 }
 
-// set are the addresses, nil for all.
+func (f flow[V]) packets() api.PacketSet {
+	return api.PacketSet{Traffic: f.traffic, From: f.from.addresses(), To: f.to.addresses()}
+}
+
+// addresses returns the addresses, nil for all.
 func (c *chosen) addresses() *netipx.IPSet {
 	if c == nil {
 		return nil
@@ -35,7 +40,7 @@ func (c *chosen) addresses() *netipx.IPSet {
 }
 
 // named is what they are called, nil for all.
-func (c *chosen) named() *Addresses {
+func (c *chosen) named() *api.Addresses {
 	if c == nil {
 		return nil
 	}

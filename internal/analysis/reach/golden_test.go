@@ -11,6 +11,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
 	"github.com/ovn-vpc/ovn-vpc/internal/golden"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // TestGolden asks of each archive's VPC v who reaches whom, and what the change
@@ -24,22 +25,22 @@ func outcome(t *testing.T, archive *txtar.Archive) []byte {
 	asked := func(word string) bool { return strings.Contains(string(archive.Comment), word) }
 	if asked("diff") {
 		before, after := policy(t, archive, "before/"), policy(t, archive, "after/")
-		d := reach.Diff(before, after, reach.Tier)
-		require.Empty(t, reach.Diff(after, after, reach.Tier).String())
-		return []byte(d.String() + "== by attachment\n" + reach.Diff(before, after, reach.Attachment).String())
+		d := reach.Diff(before, after, api.EndpointTier)
+		require.Empty(t, reach.Diff(after, after, api.EndpointTier).String())
+		return []byte(d.String() + "== by attachment\n" + reach.Diff(before, after, api.EndpointAttachment).String())
 	}
 	p := policy(t, archive, "")
 	o := reach.Options{Rules: true}
 	if asked("attachments") {
-		o.By = reach.Attachment
+		o.By = api.EndpointAttachment
 	}
 	r, err := p.Reach(o)
 	require.NoError(t, err)
 	o.Rules = false
 	short, err := p.Reach(o)
 	require.NoError(t, err)
-	require.Equal(t, r.Table(), short.Table())
-	out := r.Table() + "\n" + r.Rules()
+	require.Equal(t, reach.Table(r), reach.Table(short))
+	out := reach.Table(r) + "\n" + reach.RuleTable(r)
 	for _, note := range r.Notes {
 		out += "note: " + note + "\n"
 	}

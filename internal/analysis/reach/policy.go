@@ -20,6 +20,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // MissingError is a resource that others name and that isn't there.
@@ -45,34 +46,6 @@ func (e *IntricateError) Problem() string {
 	return "its rules part addresses and ports in too many ways to be reckoned with"
 }
 
-// Kind says what an end is.
-type Kind string
-
-// The kinds of ends.
-const (
-	Tier       Kind = "tier"
-	Attachment Kind = "attachment"
-	Outside    Kind = "outside" // all addresses that are in no tier
-)
-
-// End is where traffic comes from or goes to.
-type End struct {
-	Kind Kind   `json:"kind"`
-	Name string `json:"name,omitempty"` // empty for outside
-}
-
-// String is the end's name, "outside" for outside and "tier/outside" for a tier
-// of that name.
-func (e End) String() string {
-	switch {
-	case e.Kind == Outside:
-		return string(Outside)
-	case e.Name == string(Outside):
-		return string(e.Kind) + "/" + e.Name
-	}
-	return e.Name
-}
-
 // Policy is the lists of a VPC and where they are in force.
 type Policy struct {
 	vpc         string
@@ -85,33 +58,9 @@ type Policy struct {
 	notes       []string
 }
 
-// ParseEnd reads outside, tier/NAME, attachment/NAME, or NAME alone, which leaves
-// the kind open.
-func ParseEnd(text string) (End, error) {
-	if _, err := netip.ParseAddr(text); err == nil {
-		return End{}, fmt.Errorf("%s is an address, not outside, NAME, tier/NAME or attachment/NAME (trace tells of one)", text)
-	}
-	kind, name, ok := model.SplitEnd(text)
-	if !ok {
-		return End{}, fmt.Errorf("%q is none of outside, NAME, tier/NAME and attachment/NAME", text)
-	}
-	return End{Kind(kind), name}, nil
-}
-
-// Reference is what ParseEnd reads.
-func (e End) Reference() string {
-	switch {
-	case e.Kind == Outside:
-		return string(Outside)
-	case e.Kind == "":
-		return e.Name
-	}
-	return string(e.Kind) + "/" + e.Name
-}
-
 // place is an end with the list in force there.
 type place struct {
-	End
+	api.Endpoint
 	tier     string        // empty for outside
 	list     *list         // nil for outside
 	sends    space         // the addresses that it sends from
@@ -185,7 +134,7 @@ func (b *reader) everything(attachments []*model.Resource) error {
 		return err
 	}
 	unicast := minus(beyond.all, rangesOf(NotUnicast()))
-	p.outside = &place{End: End{Kind: Outside}, sends: beyond, receives: beyond, hosts: unicast, free: unicast}
+	p.outside = &place{Endpoint: api.Endpoint{Kind: api.EndpointOutside}, sends: beyond, receives: beyond, hosts: unicast, free: unicast}
 	for _, r := range attachments {
 		if err := b.attachment(r); err != nil {
 			return err
@@ -239,7 +188,7 @@ func (b *reader) tier(name string, spec *model.TierSpec) error {
 		return fmt.Errorf("tier %s: %w", name, err)
 	}
 	never := neverHosts(spec)
-	place := &place{End: End{Tier, name}, tier: name, list: l, hosts: &netipx.IPSet{}}
+	place := &place{Endpoint: api.Endpoint{Kind: api.EndpointTier, Name: name}, tier: name, list: l, hosts: &netipx.IPSet{}}
 	if place.receives, err = newSpace(spec.CIDRs, never...); err != nil {
 		return fmt.Errorf("tier %s: %w", name, err)
 	}
@@ -274,7 +223,7 @@ func (b *reader) attachment(r *model.Resource) error {
 	if !spec.PortSecurity {
 		b.policy.note("attachment %s has portSecurity false: it can send from any address, and past the egress rules of list %s", name, tier.list.name)
 	}
-	p := &place{End: End{Attachment, name}, tier: spec.Tier, list: tier.list, sends: tier.receives, receives: tier.receives, hosts: &netipx.IPSet{}, free: &netipx.IPSet{}}
+	p := &place{Endpoint: api.Endpoint{Kind: api.EndpointAttachment, Name: name}, tier: spec.Tier, list: tier.list, sends: tier.receives, receives: tier.receives, hosts: &netipx.IPSet{}, free: &netipx.IPSet{}}
 	if len(spec.Addresses) == 0 {
 		b.policy.attachments = append(b.policy.attachments, p)
 		return nil

@@ -14,6 +14,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 type object = map[string]any
@@ -172,11 +173,11 @@ func matches(r model.Rule, k traffic.Packet) bool {
 	return slices.ContainsFunc(r.Ports, func(p model.PortRange) bool { return p.First <= k.Port && k.Port <= p.Last })
 }
 
-func endOf(tier string) reach.End {
+func endOf(tier string) api.Endpoint {
 	if tier == "" {
-		return reach.End{Kind: reach.Outside}
+		return api.Endpoint{Kind: api.EndpointOutside}
 	}
-	return reach.End{Kind: reach.Tier, Name: tier}
+	return api.Endpoint{Kind: api.EndpointTier, Name: tier}
 }
 
 // every visits each packet between two different ends.
@@ -209,8 +210,8 @@ func TestReachAgainstBruteForce(t *testing.T) {
 		require.NoError(t, err)
 		every(func(from, to string, src, dst netip.Addr, k traffic.Packet) {
 			want := s.allows(from, model.Egress, dst, k) && s.allows(to, model.Ingress, src, k)
-			if got := r.Find(endOf(from), endOf(to)).Allows(src, dst, k); got != want {
-				t.Fatalf("%s -> %s, %s -> %s %+v: passes %v, should %v\n%s", from, to, src, dst, k, got, want, r.Rules())
+			if _, got := r.Find(endOf(from), endOf(to)).Part(src, dst, k); got != want {
+				t.Fatalf("%s -> %s, %s -> %s %+v: passes %v, should %v\n%s", from, to, src, dst, k, got, want, reach.RuleTable(r))
 			}
 		})
 		// Parts don't overlap: each packet has its one pair of rules.
@@ -258,7 +259,7 @@ func TestDiffAgainstBruteForce(t *testing.T) {
 		if rapid.Bool().Draw(t, "one list alone") {
 			after.lists = map[string]*model.ACLSpec{"a": before.lists["a"], "b": after.lists["b"]}
 		}
-		d := reach.Diff(before.policy(t), after.policy(t), reach.Tier)
+		d := reach.Diff(before.policy(t), after.policy(t), api.EndpointTier)
 		old, err := before.policy(t).Reach(reach.Options{})
 		require.NoError(t, err)
 		now, err := after.policy(t).Reach(reach.Options{})
@@ -268,10 +269,10 @@ func TestDiffAgainstBruteForce(t *testing.T) {
 		}
 		every(func(from, to string, src, dst netip.Addr, k traffic.Packet) {
 			was, is := passes(before, from, to, src, dst, k), passes(after, from, to, src, dst, k)
-			told := func(changes []reach.Change, by bool) int {
+			told := func(changes []api.ReachChange, by bool) int {
 				n := 0
 				for _, c := range changes {
-					if c.FromEnd == endOf(from) && c.ToEnd == endOf(to) && c.Covers(src, dst, k) {
+					if c.FromEnd == endOf(from) && c.ToEnd == endOf(to) && c.Packets.Contains(src, dst, k) {
 						require.Equal(t, by, len(c.By) > 0)
 						require.Equal(t, from == "" || to == "", c.Outside)
 						n++
@@ -318,7 +319,7 @@ func TestTextFollowsFromWhatPasses(t *testing.T) {
 		require.NoError(t, err)
 		got, err := again.policy(t).Reach(reach.Options{})
 		require.NoError(t, err)
-		require.Equal(t, want.Table(), got.Table())
-		require.Empty(t, reach.Diff(s.policy(t), again.policy(t), reach.Tier).String())
+		require.Equal(t, reach.Table(want), reach.Table(got))
+		require.Empty(t, reach.Diff(s.policy(t), again.policy(t), api.EndpointTier).String())
 	})
 }

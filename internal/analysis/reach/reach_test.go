@@ -9,6 +9,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 func fromArchive(t *testing.T, name string) *reach.Policy {
@@ -21,33 +22,33 @@ func TestFilters(t *testing.T) {
 	p := fromArchive(t, "tiers")
 	ssh, err := traffic.Parse("tcp 22")
 	require.NoError(t, err)
-	r, err := p.Reach(reach.Options{To: []reach.End{{Kind: reach.Tier, Name: "app"}}, Traffic: &ssh})
+	r, err := p.Reach(reach.Options{To: []api.Endpoint{{Kind: api.EndpointTier, Name: "app"}}, Traffic: &ssh})
 	require.NoError(t, err)
 	require.Equal(t, ""+
 		"FROM  TO   TRAFFIC\n"+
 		"app   app  tcp 22 (in the tier, not filtered)\n"+
-		"web   app  tcp 22 from 10.0.1.0/25\n", r.Table())
-	r, err = p.Reach(reach.Options{From: []reach.End{{Kind: reach.Outside}}})
+		"web   app  tcp 22 from 10.0.1.0/25\n", reach.Table(r))
+	r, err = p.Reach(reach.Options{From: []api.Endpoint{{Kind: api.EndpointOutside}}})
 	require.NoError(t, err)
 	require.Len(t, r.Paths, 1)
 	require.Equal(t, "tcp 80, 443; icmp echo", r.Paths[0].Traffic)
 	require.Len(t, r.Notes, 1)
 	// Ends of several kinds may be mixed.
 	p = fromArchive(t, "attachments")
-	r, err = p.Reach(reach.Options{From: []reach.End{{Kind: reach.Attachment, Name: "a1"}}, To: []reach.End{{Kind: reach.Tier, Name: "b"}}})
+	r, err = p.Reach(reach.Options{From: []api.Endpoint{{Kind: api.EndpointAttachment, Name: "a1"}}, To: []api.Endpoint{{Kind: api.EndpointTier, Name: "b"}}})
 	require.NoError(t, err)
 	require.Equal(t, "tcp 22 from 10.0.1.5", r.Paths[0].Traffic)
-	require.Equal(t, "none", r.Find(reach.End{Kind: reach.Outside}, reach.End{Kind: reach.Outside}).Traffic)
+	require.Equal(t, "none", r.Find(api.Endpoint{Kind: api.EndpointOutside}, api.Endpoint{Kind: api.EndpointOutside}).Traffic)
 }
 
 func TestWhatIsNotThere(t *testing.T) {
 	p := fromArchive(t, "attachments")
-	for _, e := range []reach.End{{Kind: reach.Tier, Name: "c"}, {Kind: reach.Attachment, Name: "a9"}} {
-		_, err := p.Reach(reach.Options{To: []reach.End{e}})
+	for _, e := range []api.Endpoint{{Kind: api.EndpointTier, Name: "c"}, {Kind: api.EndpointAttachment, Name: "a9"}} {
+		_, err := p.Reach(reach.Options{To: []api.Endpoint{e}})
 		require.ErrorContains(t, err, e.Name)
 	}
 	// One that is disabled is there, and reaches nothing.
-	r, err := p.Reach(reach.Options{From: []reach.End{{Kind: reach.Attachment, Name: "a4"}}})
+	r, err := p.Reach(reach.Options{From: []api.Endpoint{{Kind: api.EndpointAttachment, Name: "a4"}}})
 	require.NoError(t, err)
 	require.Empty(t, r.Paths)
 	tier := &model.Resource{Kind: model.KindTier, Metadata: model.Metadata{Name: "t", VPC: "v"}, Spec: &model.TierSpec{ACL: "x"}}

@@ -3,7 +3,6 @@ package reach
 import (
 	"cmp"
 	"fmt"
-	"net/netip"
 	"slices"
 	"strings"
 
@@ -11,158 +10,25 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // Options say what is asked. The zero value asks for all between tiers.
 type Options struct {
-	By       Kind         // Tier (also if empty) or Attachment
-	Rules    bool         // by which rules too
-	From, To []End        // none: any
-	Traffic  *traffic.Set // nil: any
-}
-
-// Result is who reaches whom. What isn't listed doesn't pass.
-type Result struct {
-	VPC   string   `json:"vpc"`
-	By    Kind     `json:"by"`
-	Paths []Path   `json:"paths"`
-	Notes []string `json:"notes,omitempty"`
-}
-
-// Path is the traffic that passes from one end to another.
-type Path struct {
-	From    End    `json:"from"`
-	To      End    `json:"to"`
-	Traffic string `json:"traffic"`          // all of it in one text, the same for the same traffic
-	InTier  bool   `json:"inTier,omitempty"` // not filtered: it stays in one tier
-	Parts   []Part `json:"parts"`
-}
-
-// Part is traffic that passes alike: where they are asked for, by the same
-// rules.
-type Part struct {
-	Traffic string     `json:"traffic"`
-	From    *Addresses `json:"fromAddresses,omitempty"` // nil: all of the end
-	To      *Addresses `json:"toAddresses,omitempty"`
-	Egress  *Decision  `json:"egress,omitempty"`  // nil unless asked for, from outside, and in a tier
-	Ingress *Decision  `json:"ingress,omitempty"` // nil unless asked for, to outside, and in a tier
-	// Replies is empty where replies come back, or "dropped", or "to ports
-	// 1024-65535": those from which the connection has to come.
-	Replies string `json:"replies,omitempty"`
-
-	set      traffic.Set
-	from, to *netipx.IPSet
-}
-
-// Decision is a rule's word, or that of a list's default.
-type Decision struct {
-	List      string          `json:"list"`
-	Direction model.Direction `json:"direction"`
-	Rule      int             `json:"rule,omitempty"` // its number; 0 for the default
-	Action    model.Action    `json:"action"`
-	File      string          `json:"file,omitempty"`
-	Line      int             `json:"line,omitempty"`
-}
-
-// String is such as "db/rule 20 (db.yaml:14)" and "web/egress default".
-func (d Decision) String() string {
-	text := d.Named()
-	if d.File != "" {
-		text += fmt.Sprintf(" (%s:%d)", d.File, d.Line)
-	}
-	return text
-}
-
-// Named is the same without the place in a file.
-func (d Decision) Named() string {
-	if d.Rule == 0 {
-		return fmt.Sprintf("%s/%s default", d.List, d.Direction)
-	}
-	return fmt.Sprintf("%s/rule %d", d.List, d.Rule)
+	By       api.EndpointKind // Tier (also if empty) or Attachment
+	Rules    bool             // by which rules too
+	From, To []api.Endpoint   // none: any
+	Traffic  *traffic.Set     // nil: any
 }
 
 // decision is a rule by its index in the list.
-func (l *list) decision(rule int, d model.Direction) *Decision {
-	out := &Decision{List: l.name, Direction: d, Action: l.action(rule, d)}
+func (l *list) decision(rule int, d model.Direction) *api.Decision {
+	out := &api.Decision{List: l.name, Direction: d, Action: l.action(rule, d)}
 	if rule >= 0 {
 		out.Rule = l.spec.Rules[rule].Number
 	}
-	out.Place(l.resource)
+	out.Locate(l.resource)
 	return out
-}
-
-// Place tells where the rule was read, given its list, or nil where that was read
-// from no document.
-func (d *Decision) Place(list *model.Resource) {
-	d.File, d.Line = "", 0
-	if list != nil && list.Source != nil {
-		d.File = list.Source.File
-		d.Line, _ = list.Source.Pos(d.Field(list))
-	}
-}
-
-// Field is the path of the rule in its list.
-func (d *Decision) Field(list *model.Resource) string {
-	rules := list.Spec.(*model.ACLSpec).Rules
-	if i := slices.IndexFunc(rules, func(r model.Rule) bool { return r.Number == d.Rule }); i >= 0 {
-		return fmt.Sprintf("spec.rules[%d]", i)
-	}
-	return "spec.defaults." + string(d.Direction)
-}
-
-// Place tells of all rules where they were read, by the lists of an input.
-func (d *Difference) Place(list func(name string) *model.Resource) {
-	for _, changes := range [][]Change{d.Opens, d.Closes, d.Replies} {
-		for _, c := range changes {
-			for i := range c.By {
-				c.By[i].Place(list(c.By[i].List))
-			}
-		}
-	}
-}
-
-// Place is the same of a Result.
-func (r *Result) Place(list func(name string) *model.Resource) {
-	for _, p := range r.Paths {
-		for _, part := range p.Parts {
-			for _, d := range []*Decision{part.Egress, part.Ingress} {
-				if d != nil {
-					d.Place(list(d.List))
-				}
-			}
-		}
-	}
-}
-
-// Allows tells whether a packet passes, which goes from the one end to the
-// other.
-func (p Path) Allows(src, dst netip.Addr, packet traffic.Packet) bool {
-	_, ok := p.Part(src, dst, packet)
-	return ok
-}
-
-// Part is the part that a packet belongs to.
-func (p Path) Part(src, dst netip.Addr, packet traffic.Packet) (Part, bool) {
-	for _, part := range p.Parts {
-		if covers(part.set, part.from, part.to, src, dst, packet) {
-			return part, true
-		}
-	}
-	return Part{}, false
-}
-
-// covers tells whether a packet is of the traffic; from and to are nil for all.
-func covers(set traffic.Set, from, to *netipx.IPSet, src, dst netip.Addr, packet traffic.Packet) bool {
-	return set.Contains(packet) && (from == nil || from.Contains(src)) && (to == nil || to.Contains(dst))
-}
-
-// Find is the path between two ends, with nothing on it where nothing passes.
-func (r *Result) Find(from, to End) Path {
-	i := slices.IndexFunc(r.Paths, func(p Path) bool { return p.From == from && p.To == to })
-	if i < 0 {
-		return Path{From: from, To: to, Traffic: traffic.Set{}.String(), Parts: []Part{}}
-	}
-	return r.Paths[i]
 }
 
 // maxPairs bounds what Reach tells of: 2000 ends and as many, some seconds and two
@@ -178,9 +44,9 @@ func (e *TooManyError) Error() string {
 
 // Reach tells who reaches whom. It fails where an end is asked for that there
 // isn't, and with a *TooManyError.
-func (p *Policy) Reach(o Options) (*Result, error) {
+func (p *Policy) Reach(o Options) (*api.ReachResult, error) {
 	if o.By == "" {
-		o.By = Tier
+		o.By = api.EndpointTier
 	}
 	from, err := p.places(o.By, o.From)
 	if err != nil {
@@ -193,12 +59,12 @@ func (p *Policy) Reach(o Options) (*Result, error) {
 	if len(from)*len(to) > maxPairs {
 		return nil, &TooManyError{len(from), len(to)}
 	}
-	r := &Result{VPC: p.vpc, By: o.By, Paths: []Path{}, Notes: slices.Clone(p.notes)}
+	r := &api.ReachResult{VPC: p.vpc, By: o.By, Paths: []api.ReachPath{}, Notes: slices.Clone(p.notes)}
 	j := newJoiner(o.Rules)
 	for _, a := range from {
 		j.forget()
 		for _, b := range to {
-			if a.Kind == Outside && b.Kind == Outside || a.Kind == Attachment && a == b {
+			if a.Kind == api.EndpointOutside && b.Kind == api.EndpointOutside || a.Kind == api.EndpointAttachment && a == b {
 				continue
 			}
 			if path := j.path(a, b, o.Traffic); len(path.Parts) > 0 {
@@ -206,16 +72,18 @@ func (p *Policy) Reach(o Options) (*Result, error) {
 			}
 		}
 	}
-	if slices.ContainsFunc(r.Paths, func(p Path) bool { return p.From.Kind == Outside || p.To.Kind == Outside }) {
+	if slices.ContainsFunc(r.Paths, func(p api.ReachPath) bool {
+		return p.From.Kind == api.EndpointOutside || p.To.Kind == api.EndpointOutside
+	}) {
 		r.Notes = append(r.Notes, "outside is what the lists would let pass: the VPC has no way in or out of its own")
 	}
 	return r, nil
 }
 
 // places are the ends that are asked for, all of a kind and outside if none is.
-func (p *Policy) places(by Kind, wanted []End) ([]*place, error) {
+func (p *Policy) places(by api.EndpointKind, wanted []api.Endpoint) ([]*place, error) {
 	all := p.tiers
-	if by == Attachment {
+	if by == api.EndpointAttachment {
 		all = p.attachments
 	}
 	if len(wanted) == 0 {
@@ -225,14 +93,14 @@ func (p *Policy) places(by Kind, wanted []End) ([]*place, error) {
 	for _, e := range wanted {
 		var found *place
 		switch e.Kind {
-		case Outside:
+		case api.EndpointOutside:
 			found = p.outside
-		case Tier:
+		case api.EndpointTier:
 			found = p.find(p.tiers, e.Name)
-		case Attachment:
+		case api.EndpointAttachment:
 			found = p.find(p.attachments, e.Name)
 		}
-		if found == nil && e.Kind == Attachment && slices.Contains(p.disabled, e.Name) {
+		if found == nil && e.Kind == api.EndpointAttachment && slices.Contains(p.disabled, e.Name) {
 			continue
 		}
 		if found == nil {
@@ -244,8 +112,8 @@ func (p *Policy) places(by Kind, wanted []End) ([]*place, error) {
 }
 
 // path is the traffic between two places, as far as it is wanted.
-func (j *joiner) path(from, to *place, wanted *traffic.Set) Path {
-	path := Path{From: from.End, To: to.End, Parts: []Part{}}
+func (j *joiner) path(from, to *place, wanted *traffic.Set) api.ReachPath {
+	path := api.ReachPath{From: from.Endpoint, To: to.Endpoint, Parts: []api.ReachPart{}}
 	if from.tier != "" && from.tier == to.tier {
 		set := traffic.All()
 		if wanted != nil {
@@ -254,18 +122,18 @@ func (j *joiner) path(from, to *place, wanted *traffic.Set) Path {
 		if set = set.Intersect(common(from, to)); !set.Empty() {
 			path.InTier = true
 			path.Traffic = set.Text(common(from, to))
-			path.Parts = append(path.Parts, Part{Traffic: path.Traffic, set: set})
+			path.Parts = append(path.Parts, api.ReachPart{Traffic: path.Traffic, Packets: api.PacketSet{Traffic: set}})
 		}
 		return path
 	}
 	g := j.grid(from, to)
 	possible := g.possible()
 	path.Parts = j.parts(g, possible, from, to, wanted)
-	alike := func(p Part) bool { return p.Replies == path.Parts[0].Replies }
+	alike := func(p api.ReachPart) bool { return p.Replies == path.Parts[0].Replies }
 	var texts []string
-	if len(path.Parts) == 1 || !j.rules && !slices.ContainsFunc(path.Parts, func(p Part) bool { return !alike(p) }) {
+	if len(path.Parts) == 1 || !j.rules && !slices.ContainsFunc(path.Parts, func(p api.ReachPart) bool { return !alike(p) }) {
 		for _, p := range path.Parts {
-			texts = append(texts, p.text())
+			texts = append(texts, p.String())
 		}
 		path.Traffic = strings.Join(texts, " + ")
 		return path
@@ -276,25 +144,25 @@ func (j *joiner) path(from, to *place, wanted *traffic.Set) Path {
 			set = set.Intersect(*wanted)
 		}
 		if !set.Empty() {
-			part := Part{Traffic: set.Text(possible), From: f.from.named(), To: f.to.named()}
-			texts = append(texts, part.text())
+			part := api.ReachPart{Traffic: set.Text(possible), From: f.from.named(), To: f.to.named()}
+			texts = append(texts, part.String())
 		}
 	}
 	path.Traffic = strings.Join(texts, " + ")
 	return path
 }
 
-func (j *joiner) parts(g *grid[said, fate], possible traffic.Set, from, to *place, wanted *traffic.Set) []Part {
-	out := []Part{}
+func (j *joiner) parts(g *grid[said, fate], possible traffic.Set, from, to *place, wanted *traffic.Set) []api.ReachPart {
+	out := []api.ReachPart{}
 	for _, f := range g.flows(fate.passes) {
-		part := Part{set: f.traffic, from: f.from.addresses(), to: f.to.addresses(), Replies: f.value.replies}
+		part := api.ReachPart{Packets: f.packets(), Replies: f.value.replies}
 		if wanted != nil {
-			part.set = part.set.Intersect(*wanted)
+			part.Packets.Traffic = part.Packets.Traffic.Intersect(*wanted)
 		}
-		if part.set.Empty() {
+		if part.Packets.Traffic.Empty() {
 			continue
 		}
-		part.Traffic = part.set.Text(possible)
+		part.Traffic = part.Packets.Traffic.Text(possible)
 		part.From, part.To = f.from.named(), f.to.named()
 		if j.rules && from.list != nil {
 			part.Egress = from.list.decision(f.value.egress.rule(), model.Egress)
@@ -304,28 +172,18 @@ func (j *joiner) parts(g *grid[said, fate], possible traffic.Set, from, to *plac
 		}
 		out = append(out, part)
 	}
-	slices.SortStableFunc(out, func(a, b Part) int { return cmp.Or(a.Ingress.compare(b.Ingress), a.Egress.compare(b.Egress)) })
+	slices.SortStableFunc(out, func(a, b api.ReachPart) int {
+		return cmp.Or(compareDecisions(a.Ingress, b.Ingress), compareDecisions(a.Egress, b.Egress))
+	})
 	return out
 }
 
-// compare brings rules in their order, the default last.
-func (d *Decision) compare(e *Decision) int {
+// compareDecisions orders decisions by rule number, with the default last.
+func compareDecisions(d, e *api.Decision) int {
 	if d == nil || e == nil {
 		return 0
 	}
 	return cmp.Compare(uint(d.Rule-1), uint(e.Rule-1))
-}
-
-// text is the part's traffic with its addresses.
-func (p Part) text() string {
-	text := p.Traffic
-	if p.From != nil {
-		text += " from " + p.From.String()
-	}
-	if p.To != nil {
-		text += " to " + p.To.String()
-	}
-	return text
 }
 
 // common is the traffic of the families that both ends have.

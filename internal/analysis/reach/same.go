@@ -1,6 +1,8 @@
 package reach
 
-import "slices"
+import (
+	"slices"
+)
 
 // unchanged tells whether an end is there before and after, with the same
 // addresses and a list that says the same.
@@ -24,26 +26,4 @@ func (l *list) says(m *list) bool {
 		}
 	}
 	return true
-}
-
-// Work is how much Diff has to do about tiers, in pairs of tiers and the rules
-// of their lists.
-func Work(before, after *Policy) int {
-	ends := both(before.ends(Tier), after.ends(Tier))
-	rules, changed, ofChanged := 0, 0, 0
-	for _, p := range ends {
-		n := 0
-		if l := p.any().list; l != nil {
-			n = len(l.rules)
-		}
-		rules += n
-		if !p.unchanged() {
-			changed++
-			ofChanged += n
-		}
-	}
-	const pairAlone = 2400 // what a pair costs, in rules
-	same := len(ends) - changed
-	// Of the pairs with a changed end each end is in as many as it has others.
-	return (len(ends)*len(ends)-same*same)*pairAlone + 2*(ofChanged*len(ends)+(rules-ofChanged)*changed)
 }

@@ -5,10 +5,12 @@ import (
 	"strconv"
 	"strings"
 	"text/tabwriter"
+
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
-// Table is the paths in columns: from, to, traffic.
-func (r *Result) Table() string {
+// Table formats the paths in columns: from, to, traffic.
+func Table(r *api.ReachResult) string {
 	rows := [][]string{{"FROM", "TO", "TRAFFIC"}}
 	for _, p := range r.Paths {
 		text := p.Traffic
@@ -20,8 +22,8 @@ func (r *Result) Table() string {
 	return columns(rows)
 }
 
-// Rules is the table with a line for each part, and the rules that let it pass.
-func (r *Result) Rules() string {
+// RuleTable formats one line for each part, with the rules that allow it.
+func RuleTable(r *api.ReachResult) string {
 	rows := [][]string{{"FROM", "TO", "TRAFFIC", "OUT BY", "IN BY", "REPLIES"}}
 	for _, p := range r.Paths {
 		for _, part := range p.Parts {
@@ -29,13 +31,13 @@ func (r *Result) Rules() string {
 			if replies == "" {
 				replies = "pass"
 			}
-			rows = append(rows, []string{p.From.String(), p.To.String(), part.text(), by(part.Egress), by(part.Ingress), replies})
+			rows = append(rows, []string{p.From.String(), p.To.String(), part.String(), by(part.Egress), by(part.Ingress), replies})
 		}
 	}
 	return columns(rows)
 }
 
-func by(d *Decision) string {
+func by(d *api.Decision) string {
 	if d == nil {
 		return "-"
 	}
@@ -54,14 +56,14 @@ func columns(rows [][]string) string {
 
 // Mermaid is a flowchart (https://mermaid.js.org/syntax/flowchart.html), of several
 // VPCs with a box for each. What stays in a tier is left out.
-func Mermaid(results ...*Result) string {
+func Mermaid(results ...*api.ReachResult) string {
 	var b strings.Builder
 	b.WriteString("flowchart LR\n")
 	for i, r := range results {
 		if len(results) > 1 {
 			fmt.Fprintf(&b, "  subgraph v%d[\"%s\"]\n", i, r.VPC)
 		}
-		names := r.nodes(prefix(i, results), func(id string, e End) { fmt.Fprintf(&b, "  %s[\"%s\"]\n", id, e) })
+		names := declareNodes(r, prefix(i, results), func(id string, e api.Endpoint) { fmt.Fprintf(&b, "  %s[\"%s\"]\n", id, e) })
 		for _, p := range r.Paths {
 			if !p.InTier {
 				fmt.Fprintf(&b, "  %s -->|\"%s\"| %s\n", names[p.From], p.Traffic, names[p.To])
@@ -76,7 +78,7 @@ func Mermaid(results ...*Result) string {
 
 // DOT is a graph for Graphviz (https://graphviz.org/doc/info/lang.html), of several
 // VPCs with a box for each. What stays in a tier is left out.
-func DOT(results ...*Result) string {
+func DOT(results ...*api.ReachResult) string {
 	var b strings.Builder
 	name := "VPCs"
 	if len(results) == 1 {
@@ -87,7 +89,7 @@ func DOT(results ...*Result) string {
 		if len(results) > 1 {
 			fmt.Fprintf(&b, "  subgraph %q {\n  label=%q;\n", "cluster_"+r.VPC, r.VPC)
 		}
-		names := r.nodes(prefix(i, results), func(id string, e End) { fmt.Fprintf(&b, "  %s [label=%q];\n", id, e) })
+		names := declareNodes(r, prefix(i, results), func(id string, e api.Endpoint) { fmt.Fprintf(&b, "  %s [label=%q];\n", id, e) })
 		for _, p := range r.Paths {
 			if !p.InTier {
 				fmt.Fprintf(&b, "  %s -> %s [label=%q];\n", names[p.From], names[p.To], p.Traffic)
@@ -102,18 +104,18 @@ func DOT(results ...*Result) string {
 }
 
 // prefix begins the names of a result's nodes.
-func prefix(i int, results []*Result) string {
+func prefix(i int, results []*api.ReachResult) string {
 	if len(results) == 1 {
 		return "n"
 	}
 	return fmt.Sprintf("v%dn", i)
 }
 
-// nodes gives each end an identifier, in the order in which they come up.
-func (r *Result) nodes(prefix string, declare func(id string, e End)) map[End]string {
-	names := map[End]string{}
+// declareNodes gives each end an identifier, in the order in which they come up.
+func declareNodes(r *api.ReachResult, prefix string, declare func(id string, e api.Endpoint)) map[api.Endpoint]string {
+	names := map[api.Endpoint]string{}
 	for _, p := range r.Paths {
-		for _, e := range []End{p.From, p.To} {
+		for _, e := range []api.Endpoint{p.From, p.To} {
 			if names[e] == "" {
 				names[e] = prefix + strconv.Itoa(len(names))
 				declare(names[e], e)
@@ -121,29 +123,4 @@ func (r *Result) nodes(prefix string, declare func(id string, e End)) map[End]st
 		}
 	}
 	return names
-}
-
-// Empty tells that nothing changes.
-func (d *Difference) Empty() bool { return len(d.Opens)+len(d.Closes)+len(d.Replies) == 0 }
-
-// String is a line for each change: + opens, - closes, ~ has other replies. What
-// opens to or from outside is marked.
-func (d *Difference) String() string {
-	var b strings.Builder
-	for _, list := range []struct {
-		sign    string
-		changes []Change
-	}{{"+", d.Opens}, {"-", d.Closes}, {"~", d.Replies}} {
-		for _, c := range list.changes {
-			b.WriteString(list.sign + " " + c.String())
-			if c.Outside && list.sign == "+" {
-				b.WriteString("   OUTSIDE")
-			}
-			if list.sign == "~" && c.Replies == "" {
-				b.WriteString(", replies pass")
-			}
-			b.WriteByte('\n')
-		}
-	}
-	return b.String()
 }

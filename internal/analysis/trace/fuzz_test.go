@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/trace"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // summary is what ovn-trace says of a packet from one tier to another.
@@ -41,8 +42,8 @@ func FuzzReadSummary(f *testing.F) {
 	f.Add("ingress(dp=\"v\") {\narp {\n", "v", "")
 	f.Fuzz(func(t *testing.T, account, router, sender string) {
 		v := trace.ReadSummary(account, router, sender)
-		require.Contains(t, []trace.Outcome{trace.Delivered, trace.Dropped, trace.Rejected, trace.Answered, trace.NoHost}, v.Outcome)
-		require.Equal(t, v.Outcome == trace.Delivered, len(v.Ports) > 0)
+		require.Contains(t, []api.Outcome{api.OutcomeDelivered, api.OutcomeDropped, api.OutcomeRejected, api.OutcomeAnswered, api.OutcomeNoHost}, v.Outcome)
+		require.Equal(t, v.Outcome == api.OutcomeDelivered, len(v.Ports) > 0)
 		require.True(t, v.Agrees(v))
 	})
 }

@@ -4,17 +4,19 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // Agrees tells whether a verdict is that of ovn-trace, which does not tell apart
 // why a packet is dropped, but where.
 func (v Verdict) Agrees(ovn Verdict) bool {
-	return v.Outcome.coarse() == ovn.Outcome.coarse() && v.Routed == ovn.Routed && slices.Equal(v.Ports, ovn.Ports)
+	return coarsen(v.Outcome) == coarsen(ovn.Outcome) && v.Routed == ovn.Routed && slices.Equal(v.Ports, ovn.Ports)
 }
 
-func (o Outcome) coarse() Outcome {
-	if o == NoRoute || o == NoHost {
-		return Dropped
+func coarsen(o api.Outcome) api.Outcome {
+	if o == api.OutcomeNoRoute || o == api.OutcomeNoHost {
+		return api.OutcomeDropped
 	}
 	return o
 }
@@ -32,17 +34,17 @@ func ReadSummary(account, router, sender string) (v Verdict) {
 		v.Routed = v.Routed || inRouter
 		switch {
 		case strings.HasPrefix(line, "reject {"):
-			v.Outcome = Rejected
+			v.Outcome = api.OutcomeRejected
 			return v
 		case strings.HasPrefix(line, "ct_next(ct_state="):
 			tracked = tracked || !answered
 		case opens && (strings.HasPrefix(line, "arp {") || strings.HasPrefix(line, "nd_ns {")):
-			v.Outcome = NoHost
+			v.Outcome = api.OutcomeNoHost
 			return v
 		case inRouter && (opens && isAnswer(line) || isEchoReply(line)):
 			answered = true
 		case answered && tracked && strings.HasPrefix(line, "egress(") && strings.Contains(line, fmt.Sprintf("outport=%q", sender)):
-			v.Outcome = Answered
+			v.Outcome = api.OutcomeAnswered
 			return v
 		case strings.HasPrefix(line, "/* output to ") && strings.Contains(line, `type "" */`):
 			outputs = append(outputs, quoted(line))
@@ -57,11 +59,11 @@ func ReadSummary(account, router, sender string) (v Verdict) {
 	slices.Sort(outputs)
 	switch {
 	case len(outputs) == 0:
-		v.Outcome = Dropped
+		v.Outcome = api.OutcomeDropped
 	case answered:
-		v.Outcome = Answered
+		v.Outcome = api.OutcomeAnswered
 	default:
-		v.Outcome, v.Ports = Delivered, outputs
+		v.Outcome, v.Ports = api.OutcomeDelivered, outputs
 	}
 	return v
 }

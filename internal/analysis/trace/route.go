@@ -5,6 +5,7 @@ import (
 	"net/netip"
 
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
@@ -20,7 +21,7 @@ const (
 
 // route is a packet in the router (ovn-northd(8), Logical Router Datapaths).
 // tracked is the port where replies will be known, nil for none.
-func (w *walk) route(in *gateway, p match.Packet, tracked *port) Outcome {
+func (w *walk) route(in *gateway, p match.Packet, tracked *port) api.Outcome {
 	w.verdict.Routed = true
 	if in.router.disabled || in.disabled {
 		return w.drop("the router is disabled")
@@ -51,20 +52,20 @@ func (w *walk) route(in *gateway, p match.Packet, tracked *port) Outcome {
 }
 
 // forward is the way on to a connected network.
-func (w *walk) forward(in *gateway, p match.Packet) Outcome {
+func (w *walk) forward(in *gateway, p match.Packet) api.Outcome {
 	out := in.router.connected(in, p.Dst)
 	if out == nil {
-		return NoRoute
+		return api.OutcomeNoRoute
 	}
 	p.TTL--
 	p.EthSrc = out.mac
 	p.Inport, p.Outport = in.name, out.name
 	if !w.policies(in.router, in.name, p) {
-		return Dropped
+		return api.OutcomeDropped
 	}
 	to := out.host(p.Dst)
 	if to == nil {
-		return NoHost
+		return api.OutcomeNoHost
 	}
 	p.EthDst = to.macOf(p.Dst)
 	return w.fromRouter(out, to, p)
@@ -87,7 +88,7 @@ func (w *walk) policies(r *lrouter, in string, p match.Packet) bool {
 
 // expired is the ICMP error for a packet whose TTL runs out. Fragments get
 // none, and over IPv6 only sources of the port's own networks do.
-func (w *walk) expired(in *gateway, p match.Packet, tracked *port) Outcome {
+func (w *walk) expired(in *gateway, p match.Packet, tracked *port) api.Outcome {
 	from, own := in.address(p.Src)
 	if p.Frag || p.Src.Is6() && !own {
 		return w.drop("its TTL has run out")
@@ -113,7 +114,7 @@ func (w *walk) expired(in *gateway, p match.Packet, tracked *port) Outcome {
 
 // answer is what the router says to a packet for one of its own addresses: to
 // ping an answer, to anything else that nobody listens.
-func (w *walk) answer(in *gateway, p match.Packet, tracked *port) Outcome {
+func (w *walk) answer(in *gateway, p match.Packet, tracked *port) api.Outcome {
 	if p.Frag {
 		return w.drop("a fragment for the router")
 	}
@@ -144,7 +145,7 @@ func (w *walk) answer(in *gateway, p match.Packet, tracked *port) Outcome {
 
 // reply is the router's answer on its way back. A port that has tracked the
 // packet lets it pass.
-func (w *walk) reply(in *gateway, p match.Packet, tracked *port) Outcome {
+func (w *walk) reply(in *gateway, p match.Packet, tracked *port) api.Outcome {
 	p.TTL = 255
 	out := in.router.connected(in, p.Dst)
 	if out == nil {
@@ -152,7 +153,7 @@ func (w *walk) reply(in *gateway, p match.Packet, tracked *port) Outcome {
 	}
 	p.EthSrc, p.Inport, p.Outport = out.mac, in.name, out.name
 	if !w.policies(in.router, in.name, p) {
-		return Dropped
+		return api.OutcomeDropped
 	}
 	to := out.host(p.Dst)
 	if to == nil {
@@ -163,14 +164,14 @@ func (w *walk) reply(in *gateway, p match.Packet, tracked *port) Outcome {
 }
 
 // deliverReply passes a packet that the router generated to a guest.
-func (w *walk) deliverReply(out *gateway, to *port, p match.Packet, tracked *port) Outcome {
+func (w *walk) deliverReply(out *gateway, to *port, p match.Packet, tracked *port) api.Outcome {
 	if tracked == to {
-		return Answered
+		return api.OutcomeAnswered
 	}
 	outcome := w.fromRouter(out, to, p)
 	w.verdict.Ports = nil
-	if outcome == Delivered {
-		return Answered
+	if outcome == api.OutcomeDelivered {
+		return api.OutcomeAnswered
 	}
 	return outcome
 }

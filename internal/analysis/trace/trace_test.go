@@ -10,6 +10,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/trace"
 	_ "github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
@@ -17,19 +18,19 @@ import (
 // a1, a2 and b1, b2.
 type lab struct {
 	rows    []nbdb.Row
-	acls    map[string][]nbdb.UUID
+	acls    map[string][]string
 	router  nbdb.LogicalRouter
 	disable string // a guest
 }
 
 func newLab() *lab {
-	return &lab{acls: map[string][]nbdb.UUID{}, router: nbdb.LogicalRouter{UUID: "r", Name: "r"}}
+	return &lab{acls: map[string][]string{}, router: nbdb.LogicalRouter{UUID: "r", Name: "r"}}
 }
 
 func (l *lab) acl(sw, direction string, priority int, text, action string) *lab {
-	id := nbdb.UUID(fmt.Sprintf("%s-%s-%d", sw, direction, priority))
+	id := fmt.Sprintf("%s-%s-%d", sw, direction, priority)
 	l.rows = append(l.rows, &nbdb.ACL{UUID: id, Priority: priority, Direction: direction, Match: text, Action: action,
-		ExternalIDs: map[string]string{"ovn-vpc:key": string(id)}})
+		ExternalIDs: map[string]string{"ovn-vpc:key": id}})
 	l.acls[sw] = append(l.acls[sw], id)
 	return l
 }
@@ -39,11 +40,11 @@ func (l *lab) state() *nbdb.State {
 	rows := append([]nbdb.Row{}, l.rows...)
 	for i, sw := range []string{"a", "b"} {
 		n := i + 1
-		s := &nbdb.LogicalSwitch{UUID: nbdb.UUID(sw), Name: sw, ACLs: l.acls[sw]}
+		s := &nbdb.LogicalSwitch{UUID: sw, Name: sw, ACLs: l.acls[sw]}
 		for k := 1; k <= 2; k++ {
 			name := fmt.Sprintf("%s%d", sw, k)
 			text := fmt.Sprintf("0a:00:00:00:%02x:%02x 10.0.%d.1%d fd00:%d::1%d", n, k, n, k, n, k)
-			p := &nbdb.LogicalSwitchPort{UUID: nbdb.UUID(name), Name: name, Addresses: []string{text}, PortSecurity: []string{text + " 172.16.0.0/24"}, Enabled: &yes}
+			p := &nbdb.LogicalSwitchPort{UUID: name, Name: name, Addresses: []string{text}, PortSecurity: []string{text + " 172.16.0.0/24"}, Enabled: &yes}
 			if sw == "b" { // both ports share a virtual MAC
 				p.Addresses, p.PortSecurity = append(p.Addresses, "unknown"), append(p.PortSecurity, "00:00:5e:00:01:07 10.0.2.77")
 			}
@@ -53,10 +54,10 @@ func (l *lab) state() *nbdb.State {
 			rows = append(rows, p)
 			s.Ports = append(s.Ports, p.UUID)
 		}
-		up := &nbdb.LogicalSwitchPort{UUID: nbdb.UUID(sw + "-rtr"), Name: sw + "-rtr", Type: "router", Addresses: []string{"router"},
+		up := &nbdb.LogicalSwitchPort{UUID: sw + "-rtr", Name: sw + "-rtr", Type: "router", Addresses: []string{"router"},
 			Options: map[string]string{"router-port": sw + "-gw"}}
 		s.Ports = append(s.Ports, up.UUID)
-		gw := &nbdb.LogicalRouterPort{UUID: nbdb.UUID(sw + "-gw"), Name: sw + "-gw", MAC: fmt.Sprintf("0e:58:00:00:00:%02x", n),
+		gw := &nbdb.LogicalRouterPort{UUID: sw + "-gw", Name: sw + "-gw", MAC: fmt.Sprintf("0e:58:00:00:00:%02x", n),
 			Networks: []string{fmt.Sprintf("10.0.%d.1/24", n), fmt.Sprintf("fd00:%d::1/64", n)}}
 		l.router.Ports = append(l.router.Ports, gw.UUID)
 		rows = append(rows, s, up, gw)
@@ -96,50 +97,50 @@ func TestWalk(t *testing.T) {
 		lab    *lab
 		start  string // default a1
 		packet match.Packet
-		want   trace.Outcome
+		want   api.Outcome
 		ports  []string
 		reason string
 		steps  []string // keys
 	}{
-		"without a row everything passes": {lab: newLab(), packet: udp("a1", "b1"), want: trace.Delivered, ports: []string{"b1"}},
+		"without a row everything passes": {lab: newLab(), packet: udp("a1", "b1"), want: api.OutcomeDelivered, ports: []string{"b1"}},
 		"the highest priority decides": {lab: newLab().acl("b", to, 1, "ip4", "drop").acl("b", to, 2, "udp.dst == 53", "allow-related"),
-			packet: udp("a1", "b1"), want: trace.Delivered, ports: []string{"b1"}, steps: []string{"b-to-lport-2"}},
-		"drop":   {lab: newLab().acl("b", to, 1, "ip4", "drop"), packet: udp("a1", "b1"), want: trace.Dropped, steps: []string{"b-to-lport-1"}},
-		"reject": {lab: newLab().acl("a", from, 1, "udp", "reject"), packet: udp("a1", "b1"), want: trace.Rejected, steps: []string{"a-from-lport-1"}},
+			packet: udp("a1", "b1"), want: api.OutcomeDelivered, ports: []string{"b1"}, steps: []string{"b-to-lport-2"}},
+		"drop":   {lab: newLab().acl("b", to, 1, "ip4", "drop"), packet: udp("a1", "b1"), want: api.OutcomeDropped, steps: []string{"b-to-lport-1"}},
+		"reject": {lab: newLab().acl("a", from, 1, "udp", "reject"), packet: udp("a1", "b1"), want: api.OutcomeRejected, steps: []string{"a-from-lport-1"}},
 		"rows see the MAC of the router": {lab: newLab().acl("b", to, 1, "eth.src == 0e:58:00:00:00:00/ff:fe:00:00:00:00", "drop"),
-			packet: udp("a1", "b1"), want: trace.Dropped, steps: []string{"b-to-lport-1"}},
+			packet: udp("a1", "b1"), want: api.OutcomeDropped, steps: []string{"b-to-lport-1"}},
 		"a virtual MAC": {lab: newLab(), start: "b1", packet: with(udp("b1", "10.0.2.77"), func(p *match.Packet) { p.EthDst = [6]byte{0, 0, 0x5e, 0, 1, 7} }),
-			want: trace.Delivered, ports: []string{"b2"}},
+			want: api.OutcomeDelivered, ports: []string{"b2"}},
 		"a neighbour": {lab: newLab(), packet: with(udp("a1", "a2"), func(p *match.Packet) { p.EthDst, _ = guest("a2") }),
-			want: trace.Delivered, ports: []string{"a2"}},
-		"nobody's MAC":         {lab: newLab(), packet: with(udp("a1", "a2"), func(p *match.Packet) { p.EthDst[5] = 9 }), want: trace.NoHost},
-		"nobody's address":     {lab: newLab(), packet: udp("a1", "10.0.2.99"), want: trace.NoHost},
-		"no route":             {lab: newLab(), packet: udp("a1", "192.0.2.1"), want: trace.NoRoute},
-		"from beyond":          {lab: newLab(), start: "a-gw", packet: udp("a1", "b2"), want: trace.Delivered, ports: []string{"b2"}},
-		"port security":        {lab: newLab(), packet: with(udp("a1", "b1"), func(p *match.Packet) { _, p.Src = guest("a2") }), want: trace.Dropped, reason: trace.PortSecurity},
-		"an allowed prefix":    {lab: newLab(), packet: with(udp("a1", "b1"), func(p *match.Packet) { p.Src = netip.MustParseAddr("172.16.0.9") }), want: trace.Delivered, ports: []string{"b1"}},
-		"not for the receiver": {lab: newLab(), packet: with(udp("a1", "b1"), func(p *match.Packet) { p.EthDst, _ = guest("a2") }), want: trace.Dropped, reason: trace.PortSecurity},
-		"a disabled sender":    {lab: &lab{disable: "a1"}, packet: udp("a1", "b1"), want: trace.Dropped, reason: "the port is disabled"},
-		"a disabled receiver":  {lab: &lab{disable: "b1"}, packet: udp("a1", "b1"), want: trace.NoHost},
+			want: api.OutcomeDelivered, ports: []string{"a2"}},
+		"nobody's MAC":         {lab: newLab(), packet: with(udp("a1", "a2"), func(p *match.Packet) { p.EthDst[5] = 9 }), want: api.OutcomeNoHost},
+		"nobody's address":     {lab: newLab(), packet: udp("a1", "10.0.2.99"), want: api.OutcomeNoHost},
+		"no route":             {lab: newLab(), packet: udp("a1", "192.0.2.1"), want: api.OutcomeNoRoute},
+		"from beyond":          {lab: newLab(), start: "a-gw", packet: udp("a1", "b2"), want: api.OutcomeDelivered, ports: []string{"b2"}},
+		"port security":        {lab: newLab(), packet: with(udp("a1", "b1"), func(p *match.Packet) { _, p.Src = guest("a2") }), want: api.OutcomeDropped, reason: trace.PortSecurity},
+		"an allowed prefix":    {lab: newLab(), packet: with(udp("a1", "b1"), func(p *match.Packet) { p.Src = netip.MustParseAddr("172.16.0.9") }), want: api.OutcomeDelivered, ports: []string{"b1"}},
+		"not for the receiver": {lab: newLab(), packet: with(udp("a1", "b1"), func(p *match.Packet) { p.EthDst, _ = guest("a2") }), want: api.OutcomeDropped, reason: trace.PortSecurity},
+		"a disabled sender":    {lab: &lab{disable: "a1"}, packet: udp("a1", "b1"), want: api.OutcomeDropped, reason: "the port is disabled"},
+		"a disabled receiver":  {lab: &lab{disable: "b1"}, packet: udp("a1", "b1"), want: api.OutcomeNoHost},
 		"broadcast": {lab: newLab(), packet: with(udp("a1", "b1"), func(p *match.Packet) { p.EthDst = [6]byte{255, 255, 255, 255, 255, 255} }),
-			want: trace.Delivered, ports: []string{"a2"}},
+			want: api.OutcomeDelivered, ports: []string{"a2"}},
 		"a multicast frame is routed": {lab: newLab(), packet: with(udp("a1", "b1"), func(p *match.Packet) { p.EthDst = [6]byte{1, 0, 0x5e, 0, 0, 1} }),
-			want: trace.Delivered, ports: []string{"a2", "b1"}},
-		"ping of the gateway": {lab: newLab(), packet: with(udp("a1", "10.0.1.1"), ping), want: trace.Answered},
+			want: api.OutcomeDelivered, ports: []string{"a2", "b1"}},
+		"ping of the gateway": {lab: newLab(), packet: with(udp("a1", "10.0.1.1"), ping), want: api.OutcomeAnswered},
 		"its answer is judged where nothing is tracked": {lab: newLab().acl("a", to, 7, "icmp4", "drop"),
-			packet: with(udp("a1", "10.0.1.1"), ping), want: trace.Dropped, steps: []string{"a-to-lport-7"}},
+			packet: with(udp("a1", "10.0.1.1"), ping), want: api.OutcomeDropped, steps: []string{"a-to-lport-7"}},
 		"and a reply where it is": {lab: newLab().acl("a", from, 8, "ip", "allow-related").acl("a", to, 7, "ip4 && eth.src == 0e:58:00:00:00:01", "drop"),
-			packet: with(udp("a1", "10.0.1.1"), ping), want: trace.Answered, steps: []string{"a-from-lport-8"}},
-		"a port nobody listens on": {lab: newLab(), packet: udp("a1", "10.0.2.1"), want: trace.Answered},
+			packet: with(udp("a1", "10.0.1.1"), ping), want: api.OutcomeAnswered, steps: []string{"a-from-lport-8"}},
+		"a port nobody listens on": {lab: newLab(), packet: udp("a1", "10.0.2.1"), want: api.OutcomeAnswered},
 		"a fragment for the router": {lab: newLab(), packet: with(udp("a1", "10.0.2.1"), func(p *match.Packet) { p.Frag = true }),
-			want: trace.Dropped, reason: "a fragment for the router"},
+			want: api.OutcomeDropped, reason: "a fragment for the router"},
 		"a gateway router": {lab: &lab{router: nbdb.LogicalRouter{UUID: "r", Name: "r", Options: map[string]string{"chassis": "h"}}},
-			packet: udp("a1", "10.0.2.1"), want: trace.Dropped, reason: "a gateway router answers ping alone"},
-		"TTL": {lab: newLab(), packet: with(udp("a1", "b1"), func(p *match.Packet) { p.TTL = 1 }), want: trace.Answered},
-		"a policy": {lab: &lab{router: nbdb.LogicalRouter{UUID: "r", Name: "r", Policies: []nbdb.UUID{"p"}},
+			packet: udp("a1", "10.0.2.1"), want: api.OutcomeDropped, reason: "a gateway router answers ping alone"},
+		"TTL": {lab: newLab(), packet: with(udp("a1", "b1"), func(p *match.Packet) { p.TTL = 1 }), want: api.OutcomeAnswered},
+		"a policy": {lab: &lab{router: nbdb.LogicalRouter{UUID: "r", Name: "r", Policies: []string{"p"}},
 			rows: []nbdb.Row{&nbdb.LogicalRouterPolicy{UUID: "p", Priority: 1, Match: "ip4.dst == 10.0.2.0/24", Action: "drop",
 				ExternalIDs: map[string]string{"ovn-vpc:key": "policy"}}}},
-			packet: udp("a1", "b1"), want: trace.Dropped, steps: []string{"policy"}},
+			packet: udp("a1", "b1"), want: api.OutcomeDropped, steps: []string{"policy"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			start := c.start
@@ -166,7 +167,7 @@ func TestWalkFails(t *testing.T) {
 	_, err = trace.Walk(newLab().acl("b", "to-lport", 1, "ip4.src == $set", "drop").state(), trace.Endpoint{Port: "a1"}, udp("a1", "b1"))
 	require.ErrorContains(t, err, "b-to-lport-1")
 	broken := newLab()
-	broken.rows = append(broken.rows, &nbdb.LogicalSwitch{UUID: "x", Name: "x", Ports: []nbdb.UUID{"x1"}},
+	broken.rows = append(broken.rows, &nbdb.LogicalSwitch{UUID: "x", Name: "x", Ports: []string{"x1"}},
 		&nbdb.LogicalSwitchPort{UUID: "x1", Name: "x1", Addresses: []string{"unknown", "0a:00 10.0.0.1"}})
 	_, err = trace.NewNetwork(broken.state())
 	require.ErrorContains(t, err, "addresses of port x1")

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
@@ -16,38 +17,25 @@ type Endpoint struct {
 	Port string `json:"port"`
 }
 
-// Outcome is what becomes of a packet.
-type Outcome string
-
-// The outcomes.
-const (
-	Delivered Outcome = "delivered" // to the guests of Verdict.Ports
-	Answered  Outcome = "answered"  // by the router itself, and the answer comes back
-	Dropped   Outcome = "dropped"   // without a word
-	Rejected  Outcome = "rejected"  // by RST or ICMP unreachable
-	NoRoute   Outcome = "no route"  // the router has no network for the destination
-	NoHost    Outcome = "no host"   // nobody has the destination
-)
-
 // Step is a row that matched, in the order of the packet's way.
 type Step struct {
-	Datapath  string    `json:"datapath"`      // the switch or router
-	Direction string    `json:"direction"`     // from-lport, to-lport or policy
-	Port      string    `json:"port"`          // where the packet came in, or was to go out
-	Key       string    `json:"key,omitempty"` // what the row realises, for rows of this project
-	Priority  int       `json:"priority"`
-	Match     string    `json:"match"`
-	Action    string    `json:"action"`
-	Row       nbdb.UUID `json:"row"`
+	Datapath  string `json:"datapath"`      // the switch or router
+	Direction string `json:"direction"`     // from-lport, to-lport or policy
+	Port      string `json:"port"`          // where the packet came in, or was to go out
+	Key       string `json:"key,omitempty"` // what the row realises, for rows of this project
+	Priority  int    `json:"priority"`
+	Match     string `json:"match"`
+	Action    string `json:"action"`
+	Row       string `json:"row"`
 }
 
 // Verdict is what becomes of a packet and why.
 type Verdict struct {
-	Outcome Outcome  `json:"outcome"`
-	Ports   []string `json:"ports,omitempty"`  // of guests that get it, sorted
-	Reason  string   `json:"reason,omitempty"` // where no row decided
-	Routed  bool     `json:"routed,omitempty"` // a router has got it
-	Steps   []Step   `json:"steps"`
+	Outcome api.Outcome `json:"outcome"`
+	Ports   []string    `json:"ports,omitempty"`  // of guests that get it, sorted
+	Reason  string      `json:"reason,omitempty"` // where no row decided
+	Routed  bool        `json:"routed,omitempty"` // a router has got it
+	Steps   []Step      `json:"steps"`
 }
 
 // PortSecurity is the Reason where a port's port_security stands against a
@@ -76,7 +64,7 @@ func Walk(state *nbdb.State, from Endpoint, p match.Packet) (Verdict, error) {
 // Inport and Outport.
 func (n *Network) Walk(from Endpoint, p match.Packet) (Verdict, error) {
 	w := &walk{}
-	var outcome Outcome
+	var outcome api.Outcome
 	if at, ok := n.guests[from.Port]; ok {
 		outcome = w.send(at, p)
 	} else if g, ok := n.gateways[from.Port]; ok {
@@ -89,7 +77,7 @@ func (n *Network) Walk(from Endpoint, p match.Packet) (Verdict, error) {
 	}
 	slices.Sort(w.verdict.Ports)
 	w.verdict.Outcome = outcome
-	if outcome != Dropped {
+	if outcome != api.OutcomeDropped {
 		w.verdict.Reason = "" // of a copy
 	}
 	return w.verdict, nil
@@ -101,13 +89,13 @@ type walk struct {
 	err     error
 }
 
-func (w *walk) drop(reason string) Outcome {
+func (w *walk) drop(reason string) api.Outcome {
 	w.verdict.Reason = reason
-	return Dropped
+	return api.OutcomeDropped
 }
 
 // send is a guest's packet on its way into the switch.
-func (w *walk) send(from *port, p match.Packet) Outcome {
+func (w *walk) send(from *port, p match.Packet) api.Outcome {
 	if isFalse(from.row.Enabled) {
 		return w.drop("the port is disabled")
 	}
@@ -127,12 +115,12 @@ func (w *walk) send(from *port, p match.Packet) Outcome {
 
 // lookup finds the ports of the switch that the frame is for. tracked is the
 // port where replies will be known, nil for none.
-func (w *walk) lookup(from *port, p match.Packet, tracked *port) Outcome {
+func (w *walk) lookup(from *port, p match.Packet, tracked *port) api.Outcome {
 	flood := predicate(match.EthMcast, p)
 	unknown := !slices.ContainsFunc(from.sw.ports, func(to *port) bool {
 		return to.hasMAC(p.EthDst) || to.gateway != nil && to.gateway.mac == p.EthDst
 	})
-	outcomes := map[Outcome]bool{}
+	outcomes := map[api.Outcome]bool{}
 	for _, to := range from.sw.ports {
 		switch {
 		case to == from:
@@ -143,16 +131,16 @@ func (w *walk) lookup(from *port, p match.Packet, tracked *port) Outcome {
 		}
 	}
 	// What happened to a copy is of less interest than who got one.
-	for _, o := range []Outcome{Delivered, Answered, Rejected, NoHost, NoRoute, Dropped} {
+	for _, o := range []api.Outcome{api.OutcomeDelivered, api.OutcomeAnswered, api.OutcomeRejected, api.OutcomeNoHost, api.OutcomeNoRoute, api.OutcomeDropped} {
 		if outcomes[o] {
 			return o
 		}
 	}
-	return NoHost
+	return api.OutcomeNoHost
 }
 
 // deliver is the way out of the switch to a guest.
-func (w *walk) deliver(to *port, p match.Packet) Outcome {
+func (w *walk) deliver(to *port, p match.Packet) api.Outcome {
 	if isFalse(to.row.Enabled) {
 		return w.drop("the port is disabled")
 	}
@@ -164,11 +152,11 @@ func (w *walk) deliver(to *port, p match.Packet) Outcome {
 		return w.drop(PortSecurity)
 	}
 	w.verdict.Ports = append(w.verdict.Ports, to.row.Name)
-	return Delivered
+	return api.OutcomeDelivered
 }
 
 // toRouter is the way out of the switch to a router.
-func (w *walk) toRouter(to *port, p match.Packet, tracked *port) Outcome {
+func (w *walk) toRouter(to *port, p match.Packet, tracked *port) api.Outcome {
 	p.Outport = to.row.Name
 	if outcome, stopped := stops(w.acls(to.sw, toLport, to.row.Name, p)); stopped {
 		return outcome
@@ -177,7 +165,7 @@ func (w *walk) toRouter(to *port, p match.Packet, tracked *port) Outcome {
 }
 
 // fromRouter is the way into the switch from a router.
-func (w *walk) fromRouter(g *gateway, to *port, p match.Packet) Outcome {
+func (w *walk) fromRouter(g *gateway, to *port, p match.Packet) api.Outcome {
 	p.Inport, p.Outport = g.peer.row.Name, ""
 	if outcome, stopped := stops(w.acls(g.peer.sw, fromLport, g.peer.row.Name, p)); stopped {
 		return outcome
@@ -201,7 +189,7 @@ func (w *walk) acls(sw *lswitch, direction, at string, p match.Packet) (action s
 
 func (w *walk) step(s Step) { w.verdict.Steps = append(w.verdict.Steps, s) }
 
-func (w *walk) matches(text string, p match.Packet, what string, row nbdb.UUID) bool {
+func (w *walk) matches(text string, p match.Packet, what string, row string) bool {
 	e, err := match.Parse(text)
 	if err != nil {
 		w.err = fmt.Errorf("the match of %s %s can't be read: %w", what, row, err)
@@ -211,12 +199,12 @@ func (w *walk) matches(text string, p match.Packet, what string, row nbdb.UUID) 
 }
 
 // stops tells whether an ACL's action ends a packet's way.
-func stops(action string) (Outcome, bool) {
+func stops(action string) (api.Outcome, bool) {
 	switch action {
 	case "drop":
-		return Dropped, true
+		return api.OutcomeDropped, true
 	case "reject":
-		return Rejected, true
+		return api.OutcomeRejected, true
 	}
 	return "", false
 }

@@ -1,5 +1,4 @@
-// Package crash_test kills commands that write, at moments spread over all of
-// what they do, and looks at what they leave.
+// Package crash_test kills commands while they write and checks the database.
 package crash_test
 
 import (
@@ -7,6 +6,8 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"os/exec"
@@ -21,11 +22,14 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
+	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/test/faults"
 	"github.com/ovn-vpc/ovn-vpc/test/program"
+	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
 const (
@@ -37,12 +41,10 @@ const (
 	patience = 3 * time.Minute
 )
 
-// TestWritersKilled kills commands with SIGKILL: most when a given part of
-// a message to or from the database has passed, the others by the clock. The
-// database then is as it was, or as it is to be, or, where the command takes
-// several transactions, as it is after some of them; and the same command again
-// completes what it had begun.
-func TestWritersKilled(t *testing.T) {
+// Commands are killed after a chosen part of an OVSDB message, or after a delay.
+// The database must then be in a state that an undisturbed run passes through,
+// and repeating the command must complete the change.
+func TestKilledCommandCanBeRepeated(t *testing.T) {
 	binary := program.Build(t, "../../..")
 	for _, s := range scenarios() {
 		t.Run(s.name, func(t *testing.T) {
@@ -140,10 +142,9 @@ func (r *run) rehearse() {
 // reset makes the database what it is before the command. It says that ovn-nbctl
 // has done it, so that the audit takes it for damage.
 func (r *run) reset() {
-	operations := []any{nbdb.Northbound, map[string]any{"op": "comment", "comment": "ovn-nbctl: reset"},
-		map[string]any{"op": "update", "table": nbdb.TableNBGlobal, "where": []any{}, "row": map[string]any{"external_ids": []any{"map", []any{}}}}}
+	operations := []any{nbdb.Northbound, map[string]any{"op": "comment", "comment": "ovn-nbctl: reset"}}
 	ours := []any{[]any{"external_ids", "includes", []any{"map", []any{[]any{"ovn-vpc:owner", r.engine.Owner}}}}}
-	for _, table := range []string{nbdb.TableLogicalSwitch, nbdb.TableLogicalRouter, nbdb.TablePortGroup, nbdb.TableDHCPOptions} {
+	for _, table := range tables() {
 		operations = append(operations, map[string]any{"op": "delete", "table": table, "where": ours})
 	}
 	text, err := json.Marshal(operations)
@@ -156,7 +157,7 @@ func (r *run) reset() {
 	}
 	set, found := model.Load(model.Input{Name: "spec.yaml", Data: []byte(r.before)})
 	require.False(r.t, found.HasErrors(), found.String())
-	_, err = r.engine.Apply(r.t.Context(), set, false, engine.WaitNone)
+	_, err = r.engine.Apply(r.t.Context(), set, false, api.WaitNone)
 	require.NoError(r.t, err)
 	for _, args := range r.hand {
 		r.nbctl(args...)
@@ -234,43 +235,39 @@ func (r *run) killed(err error, moment string) {
 	require.Equal(r.t, r.states[r.steps], r.dump(), "killed %s, and done again", moment)
 }
 
-// dump is the whole database as text, but for what no spec says: counters, what
-// OVN reports, and notes of a run. Of many ports the names have to do; the audit
-// looks at them all.
+// dump returns the database as text, without the values that differ between runs.
+// For large scenarios it has only the names of ports and store rows; the audit checks the rest.
 func (r *run) dump() string {
 	var queries []nbdb.Query
 	for _, table := range tables() {
 		q := nbdb.Query{Table: table}
-		if r.large && (table == nbdb.TableLogicalSwitchPort || table == nbdb.TablePortGroup) {
+		if r.large && (table == nbdb.LogicalSwitchPortTable || table == store.Table) {
 			q.Columns = []string{"name"}
 		}
 		queries = append(queries, q)
 	}
-	state, err := r.engine.NB.Read(r.t.Context(), queries...)
+	results, err := r.engine.NB.Select(r.t.Context(), queries...)
 	require.NoError(r.t, err)
-	var f nbdb.Fragment
-	for _, table := range tables() {
-		for _, row := range state.Rows(table) {
-			for key := range row.IDs() {
-				if strings.HasPrefix(key, "ovn-vpc-") && !strings.HasPrefix(key, "ovn-vpc-attachment:") && !strings.HasPrefix(key, "ovn-vpc-expectation:") {
-					delete(row.IDs(), key)
-				}
-			}
-			switch of := row.(type) {
-			case *nbdb.NBGlobal:
-				row = &nbdb.NBGlobal{UUID: of.UUID, ExternalIDs: of.ExternalIDs}
-			case *nbdb.LogicalSwitchPort:
-				of.Up = nil
-			}
-			f.Rows = append(f.Rows, row)
+	rows := slices.Concat(results...)
+	var text bytes.Buffer
+	// Revisions have random names, so they are only counted.
+	fmt.Fprintln(&text, len(rows), "rows")
+	rows = slices.DeleteFunc(rows, func(row nbdb.Row) bool { return strings.Contains(nbdb.NameOf(row), "/revision/") })
+	for _, row := range rows {
+		switch row := row.(type) {
+		case *nbdb.Copp:
+			// Versions, tokens and the history contain random IDs and times.
+			maps.DeleteFunc(row.ExternalIDs, func(key, _ string) bool {
+				field, _, _ := strings.Cut(key, "/")
+				return slices.Contains([]string{"version", "index", "released", "data"}, field)
+			})
+		case *nbdb.LogicalSwitchPort:
+			row.Up = nil
 		}
 	}
-	var text bytes.Buffer
-	require.NoError(r.t, nbdb.Dump(&text, f))
+	require.NoError(r.t, nbdb.Dump(&text, nbdb.Fragment{Rows: rows}))
 	return text.String()
 }
 
-func tables() []string {
-	return []string{nbdb.TableNBGlobal, nbdb.TableLogicalRouter, nbdb.TableLogicalRouterPort, nbdb.TableLogicalRouterPolicy, nbdb.TableLogicalSwitch,
-		nbdb.TableLogicalSwitchPort, nbdb.TableACL, nbdb.TablePortGroup, nbdb.TableDHCPOptions}
-}
+// tables returns the tables in which ovn-vpc owns rows.
+func tables() []string { return append(translate.Tables(), store.Table) }

@@ -85,7 +85,7 @@ func scenarios() []scenario {
 		{name: "repair", before: shop(), args: []string{"drift", "--repair"}, steps: 1, hand: [][]string{
 			{"acl-del", "shop/web"}, {"lsp-del", "shop/w1"}, {"ls-del", "shop/db"}, {"set", "Logical_Router_Port", "shop/web/gw", `mac="0e:58:00:00:00:09"`},
 		}},
-		{name: "apply, large", spec: crowd(), args: apply, steps: 2, large: true},
-		{name: "delete, large", before: crowd(), args: []string{"delete", "vpc", "crowd", "--cascade"}, steps: 12, large: true, rare: true},
+		{name: "apply, large", spec: crowd(), args: apply, steps: 12, large: true},
+		{name: "delete, large", before: crowd(), args: []string{"delete", "vpc", "crowd", "--cascade"}, steps: 12, gone: 1, large: true, rare: true},
 	}
 }

@@ -8,18 +8,18 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/server/client"
 	"github.com/ovn-vpc/ovn-vpc/test/faults"
 )
 
-// Where the connection breaks in the middle of the answer to a transaction, the
-// change has been made, once, and who called is told so: by servers and commands.
-func TestAnswerCut(t *testing.T) {
+// The connection breaks during the reply to a transaction. Servers and commands
+// must make the change once and report success.
+func TestLostReplyCommitsOnce(t *testing.T) {
 	t.Parallel() // it waits most of the time
 	box := labtest.NewTestSandbox(t, lab.SandboxOptions{NoNorthd: true})
 	p := newProxy(t, strings.TrimPrefix(box.NB(), "unix:"))
@@ -60,7 +60,7 @@ func TestAnswerCut(t *testing.T) {
 		}
 		require.Equal(t, n+1, p.done(), "no answer was cut")
 	}
-	objects, err := s.clients[0].Get(ctx, engine.Filter{Kind: model.KindAttachment})
+	objects, err := s.clients[0].Get(ctx, api.Filter{Kind: model.KindAttachment})
 	require.NoError(t, err)
 	have := map[string]bool{}
 	for _, o := range objects {
@@ -73,9 +73,7 @@ func TestAnswerCut(t *testing.T) {
 	faults.Audit(t, tried, database(box.Dir(), "nb"))
 }
 
-// Connections that break anywhere, again and again, answers and monitors alike,
-// cost time and nothing else.
-func TestConnectionsCut(t *testing.T) {
+func TestWritesSurviveBrokenConnections(t *testing.T) {
 	t.Parallel() // it waits most of the time
 	box := labtest.NewTestSandbox(t, lab.SandboxOptions{NoNorthd: true})
 	p := newProxy(t, strings.TrimPrefix(box.NB(), "unix:"))

@@ -11,18 +11,19 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/server/client"
+	"github.com/ovn-vpc/ovn-vpc/test/audit"
 	"github.com/ovn-vpc/ovn-vpc/test/faults"
 	"github.com/ovn-vpc/ovn-vpc/test/mirror"
 )
 
-// After an older backup has taken the database's place, what there is, is what
-// the backup has: for servers, for those who watch, and for what is made anew.
-func TestOlderBackup(t *testing.T) {
+// After the database file is replaced by an older one, reads, watches and new
+// allocations must reflect the backup.
+func TestServersFollowRestoredBackup(t *testing.T) {
 	t.Parallel() // it waits most of the time
 	box := labtest.NewTestSandbox(t, lab.SandboxOptions{NoNorthd: true})
 	s, ctx := newStage(t, box.NB()), t.Context()
@@ -89,21 +90,57 @@ func TestOlderBackup(t *testing.T) {
 	faults.Audit(t, 1, file, later)
 }
 
+// ovsdb-client restore gives every row a new UUID while the servers stay connected.
+func TestServersRecoverFromRestoreWithNewUUIDs(t *testing.T) {
+	t.Parallel()
+	box := labtest.NewTestSandbox(t, lab.SandboxOptions{NoNorthd: true})
+	s, ctx := newStage(t, box.NB()), t.Context()
+	s.found()
+	kept, err := s.clients[0].Put(ctx, attachment("kept"), client.WriteOptions{})
+	require.NoError(t, err)
+	file := filepath.Join(t.TempDir(), "backup.db")
+	duplicate(t, database(box.Dir(), "nb"), file)
+	backup, err := os.Open(file)
+	require.NoError(t, err)
+	defer backup.Close()
+	restore := box.Binaries().Command(ctx, "ovsdb-client", "restore", box.NB())
+	restore.Stdin = backup
+	out, err := restore.CombinedOutput()
+	require.NoError(t, err, "%s", out)
+	for _, c := range s.clients {
+		_, err = c.Put(ctx, attachment("rejected"), client.WriteOptions{})
+		require.ErrorContains(t, err, "drift --repair")
+	}
+
+	_, err = s.command(ctx, "drift", "--repair")
+	require.NoError(t, err)
+	s.serves(ctx)
+	for _, c := range s.clients {
+		got, err := c.GetOne(ctx, attachmentID("kept"))
+		require.NoError(t, err)
+		require.Equal(t, kept.Version, got.Version)
+	}
+	// The invariants do not hold between the restore and the end of the repair.
+	report, err := audit.Check(database(box.Dir(), "nb"))
+	require.NoError(t, err)
+	require.Empty(t, report.Standing)
+}
+
 // restored demands that the servers show what the backup has from their first
 // answers on: what was kept, with the one that was gone since, and nothing lost.
 func (s *stage) restored(kept, lost []*client.Stored, gone model.ID) {
 	t, ctx := s.t, s.t.Context()
 	t.Helper()
 	for i, c := range s.clients {
-		var objects []engine.Object
+		var objects []api.Object
 		require.Eventually(t, func() bool {
 			var err error
-			objects, err = c.Get(ctx, engine.Filter{Kind: model.KindAttachment})
+			objects, err = c.Get(ctx, api.Filter{Kind: model.KindAttachment})
 			return err == nil
 		}, patience, pause)
 		require.Len(t, objects, len(kept), "server %d", i)
 		_, err := c.GetOne(ctx, lost[0].Resource.ID())
-		var missing *engine.NotFoundError
+		var missing *api.NotFoundError
 		require.ErrorAs(t, err, &missing)
 		back, err := c.GetOne(ctx, gone)
 		require.NoError(t, err)

@@ -47,10 +47,9 @@ func leader(ctx context.Context, t *testing.T, c *lab.Cluster) string {
 	return found
 }
 
-// In a cluster whose leader is killed, stopped or cut off again and again nothing
-// that was acknowledged is lost, and the servers go on as soon as it does. As long
-// as it has no majority they say so. Outside long mode the leader is only killed, once.
-func TestCluster(t *testing.T) {
+// The leader is killed, stopped or partitioned, and then the quorum is lost.
+// Outside long mode the leader is only killed, once.
+func TestWritesSurviveLeaderFailures(t *testing.T) {
 	t.Parallel() // it waits most of the time
 	c := labtest.NewTestCluster(t, lab.SandboxOptions{NoNorthd: true})
 	s, ctx := newStage(t, c.NB()), t.Context()

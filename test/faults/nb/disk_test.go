@@ -21,10 +21,8 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/test/faults"
 )
 
-// In a cluster the leader whose disk is full gives up, and another one carries on:
-// nothing that was acknowledged is lost. A command for which the one that gave up is
-// the only one that is named is told so. Started again with room it takes part again.
-func TestFullDiskOfALeader(t *testing.T) {
+// Another member takes over, and the old leader rejoins once it has space.
+func TestWritesSurviveFullLeaderDisk(t *testing.T) {
 	testflag.LongOnly(t)
 	t.Parallel() // it waits most of the time
 	c := labtest.NewTestCluster(t, lab.SandboxOptions{NoNorthd: true})

@@ -14,8 +14,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/server/client"
 	"github.com/ovn-vpc/ovn-vpc/test/mirror"
 )
@@ -153,7 +153,7 @@ func (l *load) detach(ctx context.Context, name string) error {
 	})
 	l.calls.Add(1)
 	l.again.Add(int64(tried - 1))
-	var missing *engine.NotFoundError
+	var missing *api.NotFoundError
 	if errors.As(err, &missing) && tried > 1 {
 		err = nil // the call that had no answer has done it
 	}
@@ -195,7 +195,7 @@ func (l *load) read(ctx context.Context, i int) error {
 			bound, cancel := context.WithTimeout(ctx, patience)
 			_, err := l.clients[i].GetOne(bound, attachmentID(name))
 			cancel()
-			var missing *engine.NotFoundError
+			var missing *api.NotFoundError
 			shown := err == nil
 			if (shown || errors.As(err, &missing)) && shown != there {
 				if err := l.stale(name, there, since); err != nil {
@@ -247,7 +247,7 @@ func (l *load) end(nbctl func(context.Context, ...string) (string, error)) {
 	l.all.Wait()
 	ctx := l.t.Context()
 	for i, c := range l.clients {
-		objects, err := c.Get(ctx, engine.Filter{Kind: model.KindAttachment, VPC: vpc})
+		objects, err := c.Get(ctx, api.Filter{Kind: model.KindAttachment, VPC: vpc})
 		require.NoError(l.t, err)
 		l.compare(i, objects)
 		tier, err := c.GetOne(ctx, model.ID{Kind: model.KindTier, VPC: "cli", Name: "t"})
@@ -270,7 +270,7 @@ func (l *load) end(nbctl func(context.Context, ...string) (string, error)) {
 }
 
 // compare holds a server's attachments against what was acknowledged.
-func (l *load) compare(server int, objects []engine.Object) {
+func (l *load) compare(server int, objects []api.Object) {
 	l.t.Helper()
 	have, owners := map[string]netip.Addr{}, map[netip.Addr]string{}
 	for _, o := range objects {

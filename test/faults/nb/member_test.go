@@ -13,10 +13,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/test/program"
 )
 
-// A server of a cluster whose link is down tells what it knew, to its end. A command
-// for which it is the only one that is named is told so instead, whether it led or
-// not, as soon as the server knows it, and hears the truth when the link is up.
-func TestMemberThatIsCutOff(t *testing.T) {
+// A partitioned member has stale data. A command that names only this member must
+// fail once the member has noticed the partition.
+func TestCommandRejectsPartitionedMember(t *testing.T) {
 	testflag.LongOnly(t)
 	t.Parallel() // it waits most of the time
 	c := labtest.NewTestCluster(t, lab.SandboxOptions{NoNorthd: true})

@@ -13,10 +13,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/server/client"
 	"github.com/ovn-vpc/ovn-vpc/test/faults"
 )
@@ -43,7 +43,7 @@ func (s *stage) refuses(reason string) {
 		_, err = c.GetOne(ctx, attachmentID("there"))
 		require.NoError(t, err)
 		_, err = c.GetOne(ctx, attachmentID("refused"))
-		var missing *engine.NotFoundError
+		var missing *api.NotFoundError
 		require.ErrorAs(t, err, &missing)
 	}
 	err := s.apply(ctx, document("Attachment", "refused", vpc, "tier: web"))
@@ -89,8 +89,7 @@ func start(t *testing.T, visible, dir, script string, args ...string) *os.Proces
 	return cmd.Process
 }
 
-// A full disk is told as that, and all goes on when there is room again.
-func TestFullDisk(t *testing.T) {
+func TestFullDiskIsReported(t *testing.T) {
 	t.Parallel() // it waits most of the time
 	dir := labtest.TempDir(t)
 	require.NoError(t, os.Mkdir(filepath.Join(dir, "disk"), 0o700))
@@ -115,11 +114,11 @@ func TestFullDisk(t *testing.T) {
 			}
 		}
 		s.refuses("I/O error")
-		objects, err := s.clients[1].Get(ctx, engine.Filter{Kind: model.KindAttachment})
+		objects, err := s.clients[1].Get(ctx, api.Filter{Kind: model.KindAttachment})
 		require.NoError(t, err)
 		require.NoError(t, os.Remove(filepath.Join(disk, "filler")))
 		s.takes("there")
-		again, err := s.clients[1].Get(ctx, engine.Filter{Kind: model.KindAttachment})
+		again, err := s.clients[1].Get(ctx, api.Filter{Kind: model.KindAttachment})
 		require.NoError(t, err)
 		require.Len(t, again, len(objects))
 		require.Greater(t, len(objects), acknowledged)
@@ -143,9 +142,7 @@ func fill(t *testing.T, path string) {
 	require.True(t, errors.Is(err, syscall.ENOSPC), "%v", err)
 }
 
-// A server that mirrors another one can be read, and says that it takes no
-// changes until it is made the active one.
-func TestReadOnly(t *testing.T) {
+func TestReadOnlyDatabaseIsReported(t *testing.T) {
 	t.Parallel() // it waits most of the time
 	box := labtest.NewTestSandbox(t, lab.SandboxOptions{NoNorthd: true})
 	active := newStage(t, box.NB())

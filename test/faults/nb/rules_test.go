@@ -16,11 +16,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/server/client"
 	"github.com/ovn-vpc/ovn-vpc/test/faults"
 )
@@ -102,7 +102,7 @@ func (l *ruleLoad) settle(ctx context.Context, do func(context.Context, *client.
 
 func isStatus(err error, status int) bool {
 	var refused *client.Error
-	var missing *engine.NotFoundError
+	var missing *api.NotFoundError
 	return errors.As(err, &refused) && refused.Status == status || status == http.StatusNotFound && errors.As(err, &missing)
 }
 
@@ -163,7 +163,7 @@ func (l *ruleLoad) note(list string, number int, r *model.Rule) {
 
 func (l *ruleLoad) add(ctx context.Context, list string, r model.Rule) error {
 	tried, err := l.settle(ctx, func(ctx context.Context, c *client.Client) error {
-		_, err := c.AddRule(ctx, listID(list), r, engine.WaitNone)
+		_, err := c.AddRule(ctx, listID(list), r, api.WaitNone)
 		if isStatus(err, http.StatusConflict) { // taken: by the call before, or the database kept changing
 			if is, missing := l.ruleOf(ctx, c, list, r.Number); missing == nil && is.Equal(r) {
 				return nil
@@ -193,7 +193,7 @@ func (l *ruleLoad) ruleOf(ctx context.Context, c *client.Client, list string, nu
 
 func (l *ruleLoad) put(ctx context.Context, list string, r model.Rule) error {
 	_, err := l.settle(ctx, func(ctx context.Context, c *client.Client) error {
-		got, err := c.PutRule(ctx, listID(list), r, engine.WaitNone)
+		got, err := c.PutRule(ctx, listID(list), r, api.WaitNone)
 		if err == nil && got.Created {
 			return fmt.Errorf("rule %d was not there", r.Number)
 		}
@@ -207,7 +207,7 @@ func (l *ruleLoad) put(ctx context.Context, list string, r model.Rule) error {
 
 func (l *ruleLoad) remove(ctx context.Context, list string, number int) error {
 	tried, err := l.settle(ctx, func(ctx context.Context, c *client.Client) error {
-		_, err := c.DeleteRule(ctx, listID(list), number, engine.WaitNone)
+		_, err := c.DeleteRule(ctx, listID(list), number, api.WaitNone)
 		return err
 	})
 	if err != nil && !(tried > 1 && isStatus(err, http.StatusNotFound)) {
@@ -222,7 +222,7 @@ func (l *ruleLoad) append(ctx context.Context, list, mark string) error {
 	r := newRule(0, mark)
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	got, err := l.clients[random.IntN(2)].AddRule(ctx, listID(list), r, engine.WaitNone)
+	got, err := l.clients[random.IntN(2)].AddRule(ctx, listID(list), r, api.WaitNone)
 	l.calls.Add(1)
 	switch {
 	case err == nil:
@@ -250,7 +250,7 @@ func (l *ruleLoad) wrong(ctx context.Context, list string, who, n int) error {
 	r := newRule(2_000_000+n*rulers+who, "wrong")
 	r.Tiers = []string{"nowhere"}
 	_, err := l.settle(ctx, func(ctx context.Context, c *client.Client) error {
-		_, err := c.AddRule(ctx, listID(list), r, engine.WaitNone)
+		_, err := c.AddRule(ctx, listID(list), r, api.WaitNone)
 		return err
 	})
 	if err == nil {
@@ -268,7 +268,7 @@ func (l *ruleLoad) shift(ctx context.Context) error {
 		switch n % 5 {
 		case 0:
 			_, err = l.settle(ctx, func(ctx context.Context, c *client.Client) error {
-				_, err := c.ReplaceACL(ctx, ruleVPC, "t1", list, engine.WaitNone)
+				_, err := c.ReplaceACL(ctx, ruleVPC, "t1", list, api.WaitNone)
 				return err
 			})
 		case 1, 2:
@@ -313,7 +313,7 @@ func (l *ruleLoad) stamp(ctx context.Context, list string, n int) error {
 		}
 		r := *o.Resource
 		r.Metadata.Labels = map[string]string{"stamp": fmt.Sprint(n)}
-		_, err = c.Put(ctx, &r, client.WriteOptions{Version: engine.Version(o.Resource)})
+		_, err = c.Put(ctx, &r, client.WriteOptions{Version: model.Version(o.Resource)})
 		var changed *client.PreconditionError
 		if errors.As(err, &changed) {
 			return nil
@@ -348,7 +348,7 @@ func (l *ruleLoad) attach(ctx context.Context, who int) error {
 			got, err = c.Create(ctx, r, client.CreateOptions{IdempotencyKey: fmt.Sprintf("q%d-%d", who, n)})
 			return err
 		})
-		var full *engine.InvalidError
+		var full *api.InvalidError
 		switch {
 		case errors.As(err, &full):
 		case err != nil:
@@ -388,7 +388,7 @@ func (l *ruleLoad) end() {
 			have := slices.DeleteFunc(slices.Clone(o.Resource.Spec.(*model.ACLSpec).Rules), func(r model.Rule) bool { return l.marks[r.Description] })
 			require.True(l.t, slices.EqualFunc(want, have, model.Rule.Equal), "server %d: %s has %v, not %v", i, list, have, want)
 		}
-		objects, err := c.Get(ctx, engine.Filter{Kind: model.KindAttachment, VPC: ruleVPC})
+		objects, err := c.Get(ctx, api.Filter{Kind: model.KindAttachment, VPC: ruleVPC})
 		require.NoError(l.t, err)
 		names := map[string]bool{}
 		for _, o := range objects {
@@ -408,9 +408,7 @@ func (l *ruleLoad) end() {
 		len(l.rules["day"]), len(l.rules["night"]), len(l.rules["spare"]), len(l.marks), l.most)
 }
 
-// Rules of which the change was acknowledged stay so, and no others come, whatever
-// befalls the database and the servers.
-func TestRulesWhileStoppedAndRestarted(t *testing.T) {
+func TestRuleEditsSurviveRestarts(t *testing.T) {
 	t.Parallel() // it waits most of the time
 	box := labtest.NewTestSandbox(t, lab.SandboxOptions{NoNorthd: true})
 	s, ctx := newStage(t, box.NB()), t.Context()
@@ -439,8 +437,7 @@ func TestRulesWhileStoppedAndRestarted(t *testing.T) {
 	faults.Audit(t, tried, database(box.Dir(), "nb"))
 }
 
-// In a cluster whose leader is killed they do too.
-func TestRulesInACluster(t *testing.T) {
+func TestRuleEditsSurviveLeaderFailures(t *testing.T) {
 	testflag.LongOnly(t)
 	t.Parallel() // it waits most of the time
 	c := labtest.NewTestCluster(t, lab.SandboxOptions{NoNorthd: true})

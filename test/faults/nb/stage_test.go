@@ -17,9 +17,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/server/client"
 	"github.com/ovn-vpc/ovn-vpc/test/program"
 )
@@ -131,8 +131,8 @@ func (s *stage) settled(ctx context.Context, do func(context.Context, *client.Cl
 
 // unsettled tells whether the same call may do on another server, or later.
 func unsettled(err error) bool {
-	var invalid *engine.InvalidError
-	var missing *engine.NotFoundError
+	var invalid *api.InvalidError
+	var missing *api.NotFoundError
 	var refused *client.Error
 	switch {
 	case errors.As(err, &invalid), errors.As(err, &missing):

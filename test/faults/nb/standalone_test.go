@@ -13,8 +13,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/test/faults"
 )
 
-// A database that hangs for a while, or is killed, costs time and nothing else.
-func TestStoppedAndRestarted(t *testing.T) {
+func TestWritesSurviveDatabaseRestarts(t *testing.T) {
 	t.Parallel() // it waits most of the time
 	box := labtest.NewTestSandbox(t, lab.SandboxOptions{NoNorthd: true})
 	s, ctx := newStage(t, box.NB()), t.Context()

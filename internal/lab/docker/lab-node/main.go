@@ -1,6 +1,6 @@
 // Command lab-node lets the guests of its container's hypervisor talk, which an
 // agent has plugged. With the argument serve it does so, for as long as the
-// container runs; without, it carries calls of lab/node from its standard input
+// container runs; without, it carries calls of internal/lab/node from its standard input
 // to the one that serves, and the answers to its standard output.
 package main
 

@@ -1,0 +1,61 @@
+// Package analysis answers queries about the traffic of stored or planned VPCs,
+// and provides the gates that check how a change affects that traffic. It never
+// writes. The algorithms are in the subpackages reach, trace and lint.
+package analysis
+
+import (
+	"context"
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+)
+
+// Source provides the resources to analyze.
+type Source interface {
+	// Preview returns a graph with at least the given VPC and the VPCs of the set,
+	// as they would be after applying the set, and warnings. With a nil set it
+	// returns the stored state, and an empty vpc means all VPCs.
+	Preview(ctx context.Context, set *model.Set, vpc string) (*model.Graph, model.Diagnostics, error)
+	// Get returns stored resources with their status.
+	Get(ctx context.Context, f api.Filter) ([]api.Object, error)
+}
+
+// Analyzer runs queries for one installation. It is safe for concurrent use.
+//
+// Reach, Verify and Trace analyze the state that applying a set would produce, or
+// the stored state if the set is nil.
+type Analyzer struct {
+	Source Source
+	NB     nbdb.Database
+	Owner  string
+}
+
+// selectVPCs returns the VPCs that a query covers: the named VPC, or else those
+// of the set, or else all.
+func selectVPCs(g *model.Graph, set *model.Set, vpc string) ([]string, error) {
+	if vpc != "" {
+		if id := model.VPCID(vpc); g.Get(id) == nil {
+			return nil, &api.NotFoundError{ID: id}
+		}
+		return []string{vpc}, nil
+	}
+	var names []string
+	for _, r := range g.All() {
+		if r.Kind == model.KindVPC && (set == nil || slices.Contains(set.VPCs(), r.Metadata.Name)) {
+			names = append(names, r.Metadata.Name)
+		}
+	}
+	return names, nil
+}
+
+// rejectQuery returns the error for a query that cannot be answered.
+func rejectQuery(problem, fix string) error {
+	return api.Invalid(model.Diagnostics{{Severity: model.LevelError, Problem: problem, Fix: fix}})
+}
+
+// rejectResource returns the error for a resource that cannot be analyzed.
+func rejectResource(id model.ID, field, problem, fix string) error {
+	return api.Invalid(model.Diagnostics{model.Placeholder(id).Fault(field, problem, fix)})
+}

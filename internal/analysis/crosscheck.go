@@ -1,0 +1,171 @@
+package analysis
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/trace"
+	"github.com/ovn-vpc/ovn-vpc/internal/ipam"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/traffic"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/translate"
+	"github.com/ovn-vpc/ovn-vpc/translate/match"
+)
+
+// maxSamples limits the packets that are cross-checked for one expectation.
+const maxSamples = 100
+
+// CrossCheck is the api.CrossChecker for a verify report.
+type CrossCheck struct {
+	probes    []probe
+	resources []*model.Resource
+}
+
+// probe is one sample packet of an expectation.
+type probe struct {
+	verdict *api.Verdict
+	sample  reach.Sample
+	packet  match.Packet
+	dstPort string // logical port; empty for outside
+}
+
+// CrossCheck selects sample packets for a report that Verify returned for the same
+// set. With a set, samples may use free addresses, which get placeholder attachments.
+func (a *Analyzer) CrossCheck(ctx context.Context, set *model.Set, r *api.VerifyReport) (*CrossCheck, error) {
+	c := &CrossCheck{}
+	var t *tracer
+	var policy *reach.Policy
+	for i := range r.Expectations {
+		v := &r.Expectations[i]
+		if t == nil || t.vpc != v.VPC {
+			var err error
+			if t, err = a.newTracer(ctx, set, v.VPC); err != nil {
+				return nil, err
+			}
+			if policy, err = buildPolicy(t.graph, v.VPC, t.attachments...); err != nil {
+				return nil, err
+			}
+			c.resources = append(c.resources, t.Resources()...)
+		}
+		v.OVN = &api.CrossCheckResult{}
+		expectation := t.graph.Get(model.ID{Kind: model.KindExpectation, VPC: v.VPC, Name: v.Name})
+		if expectation == nil {
+			continue // deleted since Verify
+		}
+		var samples []reach.Sample
+		samples, v.OVN.Of = policy.Samples(expectation, set != nil, maxSamples)
+		for _, s := range samples {
+			if src, dst := c.ensureHost(t, s.Src), c.ensureHost(t, s.Dst); src.port == "" || src.port != dst.port {
+				c.probes = append(c.probes, probe{v, s, t.buildPacket(src, dst, s.Header), dst.port})
+			}
+		}
+	}
+	c.resources = sortUnique(c.resources)
+	return c, nil
+}
+
+// ensureHost returns the host for an address. It adds a placeholder attachment if
+// the address is in a tier and free.
+func (c *CrossCheck) ensureHost(t *tracer, a netip.Addr) host {
+	owner := t.findOwner(a)
+	if owner.port != "" || owner.tier == "" {
+		return owner
+	}
+	var name string
+	taken := func(r *model.Resource) bool { return r.Metadata.Name == name }
+	for n := len(t.attachments); name == "" || slices.ContainsFunc(t.attachments, taken); n++ {
+		name = fmt.Sprintf("placeholder-%d", n)
+	}
+	r := model.Placeholder(endpointID(t.vpc, api.EndpointAttachment, name))
+	r.Spec = &model.AttachmentSpec{Tier: owner.tier, Addresses: []netip.Addr{a}, MAC: model.MAC(ipam.MAC(t.vpc, a, 0)),
+		InterfaceID: t.vpc + "/" + name, PortSecurity: true, Enabled: true}
+	t.attachments, c.resources = append(t.attachments, r), append(c.resources, r)
+	return newHost(r, a)
+}
+
+// Resources implements api.CrossChecker.
+func (c *CrossCheck) Resources() []*model.Resource { return c.resources }
+
+// AskOVN implements api.CrossChecker.
+func (c *CrossCheck) AskOVN(run func(microflow string) (string, error)) error {
+	cache := map[string]trace.Verdict{}
+	for _, p := range c.probes {
+		flow := match.Microflow(p.packet)
+		got, ok := cache[flow]
+		if !ok {
+			var err error
+			if got, err = runOVNTrace(run, p.verdict.VPC, p.packet); err != nil {
+				return err
+			}
+			cache[flow] = got
+		}
+		result := p.verdict.OVN
+		result.Packets++
+		if p.arrived(got) != p.sample.Passes {
+			want := map[bool]string{true: "passes", false: "is stopped"}[p.sample.Passes]
+			result.Differs = append(result.Differs, fmt.Sprintf("%s -> %s %s %s by the lists, OVN says %s",
+				p.sample.Src, p.sample.Dst, formatHeader(p.sample.Header), want, got.Outcome))
+		}
+	}
+	return nil
+}
+
+// arrived reports whether the packet reached its destination, or the router if the
+// destination is outside.
+func (p probe) arrived(v trace.Verdict) bool {
+	if p.dstPort == "" {
+		return v.Routed && v.Outcome != api.OutcomeRejected
+	}
+	return v.Outcome == api.OutcomeDelivered && slices.Equal(v.Ports, []string{p.dstPort})
+}
+
+// traceCheck is the api.CrossChecker for a trace report.
+type traceCheck struct {
+	*tracer
+	report *api.TraceReport
+	walks  []*walk // parallel to report.Paths
+}
+
+// AskOVN skips neighbor advertisements from attachments, which ovn-trace always
+// treats as forged.
+func (c *traceCheck) AskOVN(run func(microflow string) (string, error)) error {
+	for i, w := range c.walks {
+		if p := w.packet; w.From.Attachment != "" && p.Proto == traffic.ICMPv6 && p.ICMPType == neighborAdvertisement && !p.Frag {
+			c.report.Notes = append(c.report.Notes, "OVN isn't asked about ICMPv6 136 of an attachment: ovn-trace drops that always")
+			continue
+		}
+		got, err := runOVNTrace(run, c.vpc, w.packet)
+		if err != nil {
+			return err
+		}
+		c.report.Paths[i].OVN = &api.OVNVerdict{Outcome: got.Outcome, Routed: got.Routed, Agrees: w.verdict.Agrees(got)}
+	}
+	return nil
+}
+
+// Resources returns the VPC's resources for a scratch database. The VPC has no
+// offering, so that placeholders cannot exceed a quota.
+func (t *tracer) Resources() []*model.Resource {
+	resources := t.graph.InScope(t.vpc)
+	for i, r := range resources {
+		if spec, ok := r.Spec.(*model.VPCSpec); ok {
+			unlimited := *spec
+			unlimited.Offering = ""
+			resources[i] = r.WithSpec(&unlimited)
+		}
+	}
+	return resources
+}
+
+func runOVNTrace(run func(microflow string) (string, error), vpc string, p match.Packet) (trace.Verdict, error) {
+	flow := match.Microflow(p)
+	summary, err := run(flow)
+	if err != nil {
+		return trace.Verdict{}, fmt.Errorf("asking OVN about %s: %w", flow, err)
+	}
+	return trace.ReadSummary(summary, translate.RouterName(vpc), p.Inport), nil
+}

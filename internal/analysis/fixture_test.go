@@ -1,0 +1,133 @@
+package analysis_test
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"go.uber.org/goleak"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
+	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/ovn-vpc/ovn-vpc/internal/lab"
+	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+)
+
+// fixture is an engine on a real database.
+type fixture struct {
+	*engine.Engine
+	t       *testing.T
+	ctx     context.Context
+	sandbox *lab.Sandbox
+}
+
+func newFixture(t *testing.T) *fixture {
+	t.Helper()
+	s := labtest.NewTestSandbox(t, lab.SandboxOptions{NoNorthd: true})
+	return connect(t, s)
+}
+
+func connect(t *testing.T, s *lab.Sandbox) *fixture {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	t.Cleanup(cancel)
+	c, err := nbdb.Dial(ctx, nbdb.Options{Remotes: s.NB()})
+	require.NoError(t, err)
+	t.Cleanup(c.Close)
+	e := engine.New(c, "default", "cli")
+	return &fixture{Engine: e, t: t, ctx: ctx, sandbox: s}
+}
+
+func load(t *testing.T, text string) *model.Set {
+	t.Helper()
+	set, ds := model.Load(model.Input{Name: "spec.yaml", Data: []byte(text)})
+	require.False(t, ds.HasErrors(), ds.String())
+	return set
+}
+
+func (f *fixture) apply(text string) *api.Result {
+	f.t.Helper()
+	r, err := f.Apply(f.ctx, load(f.t, text), false, api.WaitNone)
+	require.NoError(f.t, err)
+	return r
+}
+
+// refused applies what must be refused, with all the words in its diagnostics.
+func (f *fixture) refused(text string, words ...string) {
+	f.t.Helper()
+	before := f.dump()
+	_, err := f.Apply(f.ctx, load(f.t, text), false, api.WaitNone)
+	var invalid *api.InvalidError
+	require.ErrorAs(f.t, err, &invalid)
+	for _, w := range words {
+		require.Contains(f.t, err.Error(), w)
+	}
+	require.Equal(f.t, before, f.dump(), "a refused input has written something")
+}
+
+func (f *fixture) nbctl(args ...string) string {
+	f.t.Helper()
+	out, err := f.sandbox.Binaries().Run(f.ctx, "ovn-nbctl", append([]string{"--db=" + f.sandbox.NB(), "--no-leader-only"}, args...)...)
+	require.NoError(f.t, err, out)
+	return out
+}
+
+// dump is the whole database as text.
+func (f *fixture) dump() string {
+	f.t.Helper()
+	out, err := f.sandbox.Binaries().Run(f.ctx, "ovsdb-client", "--format=list", "dump", f.sandbox.NB(), nbdb.Northbound)
+	require.NoError(f.t, err, out)
+	return out
+}
+
+func (f *fixture) noDrift() {
+	f.t.Helper()
+	d, err := f.Drift(f.ctx, "", false, api.WaitNone)
+	require.NoError(f.t, err)
+	require.Empty(f.t, d.Findings)
+}
+
+func TestMain(m *testing.M) {
+	goleak.VerifyTestMain(m)
+}
+
+// vpc, tier and att are documents.
+func vpc(name, cidrs string) string {
+	return "---\n{apiVersion: ovn-vpc/v1, kind: VPC, metadata: {name: " + name + "}, spec: {cidrs: [" + cidrs + "]}}\n"
+}
+
+func tier(vpc, name, cidrs string) string { return tierWith(vpc, name, "cidrs: ["+cidrs+"]") }
+
+func tierWith(vpc, name, spec string) string { return document("Tier", vpc, name, spec) }
+
+func att(vpc, name, tier string) string { return document("Attachment", vpc, name, "tier: "+tier) }
+
+func document(kind, vpc, name, spec string) string {
+	return "---\n{apiVersion: ovn-vpc/v1, kind: " + kind + ", metadata: {name: " + name + ", vpc: " + vpc + "}, spec: {" + spec + "}}\n"
+}
+
+func expectation(vpc, name, spec string) string { return document("Expectation", vpc, name, spec) }
+
+// offlineAnalyzer returns an analyzer on an empty store.
+func offlineAnalyzer() *analysis.Analyzer {
+	return engine.New(engine.EmptyDatabase{}, "default", "cli").Analyzer()
+}
+
+// commitHook calls a function before the first commit.
+type commitHook struct {
+	nbdb.Database
+	before func()
+}
+
+func (h *commitHook) Commit(ctx context.Context, tx txn.Transaction, bump bool) (int, error) {
+	if before := h.before; before != nil {
+		h.before = nil
+		before()
+	}
+	return h.Database.Commit(ctx, tx, bump)
+}

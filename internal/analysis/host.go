@@ -1,0 +1,226 @@
+package analysis
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"go4.org/netipx"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+)
+
+// host is the source or destination of a packet.
+type host struct {
+	addr             netip.Addr
+	tier             string // empty outside the VPC
+	attachment, port string // empty if no attachment has the address
+	mac              [6]byte
+	others           []host // equivalent hosts, which this host represents
+}
+
+func newHost(attachment *model.Resource, a netip.Addr) host {
+	spec := attachmentSpec(attachment)
+	return host{addr: a, tier: spec.Tier, attachment: attachment.Metadata.Name, port: spec.InterfaceID, mac: parseMAC(string(spec.MAC))}
+}
+
+func attachmentSpec(r *model.Resource) *model.AttachmentSpec { return r.Spec.(*model.AttachmentSpec) }
+
+func (h host) traceEnd() api.TraceEnd {
+	return api.TraceEnd{Attachment: h.attachment, Tier: h.tier, Address: h.addr.String()}
+}
+
+// pickPair returns one of the n pairs of distinct addresses that two hosts represent.
+func pickPair(s, d host) (from, to host, n int) {
+	if s.tier != d.tier {
+		return s, d, (1 + len(s.others)) * (1 + len(d.others))
+	}
+	for _, a := range append([]host{s}, s.others...) {
+		for _, b := range append([]host{d}, d.others...) {
+			if a.addr == b.addr {
+				continue
+			}
+			if n == 0 {
+				from, to = a, b
+			}
+			n++
+		}
+	}
+	return from, to, n
+}
+
+// resolveHosts returns the hosts for an endpoint of a trace query.
+func (t *tracer) resolveHosts(text string) ([]host, error) {
+	const forms = "attachment/NAME, tier/NAME, NAME alone, an address, or outside"
+	switch text {
+	case string(api.EndpointOutside):
+		return t.pickOutsideHosts(), nil
+	case "":
+		return nil, rejectQuery("an end is missing", "name two: "+forms)
+	}
+	if a, err := netip.ParseAddr(text); err == nil {
+		a = a.Unmap()
+		if containsAddr(model.Unrouted(), a.WithZone("")) {
+			return nil, rejectQuery(fmt.Sprintf("%s is an address that no router forwards", a), "name a host: broadcast, multicast and link-local packets stay in their tier")
+		}
+		return []host{t.findHost(a)}, nil
+	}
+	kind, name, qualified := strings.Cut(text, "/")
+	if !qualified {
+		kind, name = "", text
+	}
+	tier := t.graph.Get(model.ID{Kind: model.KindTier, VPC: t.vpc, Name: name})
+	attachment := t.graph.Get(model.ID{Kind: model.KindAttachment, VPC: t.vpc, Name: name})
+	switch {
+	case kind != "" && kind != "tier" && kind != "attachment":
+		return nil, rejectQuery(fmt.Sprintf("%q is no end", text), "write "+forms+"; the VPC is named with --vpc")
+	case kind == "" && tier != nil && attachment != nil:
+		return nil, rejectQuery(fmt.Sprintf("%q is a tier and an attachment", text), "write tier/"+name+" or attachment/"+name)
+	case attachment != nil && kind != "tier":
+		return pickAttachmentHosts(attachment), nil
+	case tier != nil && kind != "attachment":
+		return t.pickTierHosts(tier)
+	}
+	missing := model.ID{Kind: model.KindAttachment, VPC: t.vpc, Name: name}
+	if kind == "tier" {
+		missing.Kind = model.KindTier
+	}
+	return nil, &api.NotFoundError{ID: missing}
+}
+
+// pickAttachmentHosts returns an attachment's first address of each family.
+func pickAttachmentHosts(r *model.Resource) []host {
+	spec := attachmentSpec(r)
+	var out []host
+	for _, a := range spec.Addresses {
+		if !slices.ContainsFunc(out, func(h host) bool { return h.addr.BitLen() == a.BitLen() }) {
+			out = append(out, newHost(r, a))
+		}
+	}
+	return out
+}
+
+// pickTierHosts returns one host for each class of a tier's addresses that no rule distinguishes.
+func (t *tracer) pickTierHosts(tier *model.Resource) ([]host, error) {
+	prefixes := t.rulePrefixes()
+	var out []host
+	classes := map[string]int{}
+	for _, r := range t.attachments {
+		spec := attachmentSpec(r)
+		if spec.Tier != tier.Metadata.Name {
+			continue
+		}
+		for _, a := range spec.Addresses {
+			class := fmt.Append(nil, a.Is4(), spec.Enabled, spec.PortSecurity)
+			for i, p := range prefixes {
+				if p.Contains(a) {
+					class = fmt.Append(class, " ", i)
+				}
+			}
+			if i, ok := classes[string(class)]; ok {
+				out[i].others = append(out[i].others, newHost(r, a))
+				continue
+			}
+			classes[string(class)] = len(out)
+			out = append(out, newHost(r, a))
+		}
+	}
+	if len(out) == 0 {
+		return nil, rejectQuery(fmt.Sprintf("tier %s has no attachment", tier.Metadata.Name), "name an address; reach tells about tiers without attachments too")
+	}
+	return out, nil
+}
+
+// rulePrefixes returns the prefixes in the VPC's rules and the extra ones, sorted and unique.
+func (t *tracer) rulePrefixes(extra ...netip.Prefix) []netip.Prefix {
+	prefixes := slices.Clone(extra)
+	for _, acl := range model.List(t.graph, t.vpc, model.KindACL) {
+		for _, rule := range acl.Spec.(*model.ACLSpec).Rules {
+			prefixes = append(prefixes, rule.CIDRs...)
+		}
+	}
+	slices.SortFunc(prefixes, netip.Prefix.Compare)
+	return slices.Compact(prefixes)
+}
+
+// pickOutsideHosts returns one host for each class of external addresses that no
+// rule distinguishes.
+func (t *tracer) pickOutsideHosts() []host {
+	excluded := reach.NotUnicast()
+	for _, tier := range t.tiers {
+		excluded = append(excluded, tier.Spec.(*model.TierSpec).CIDRs...)
+	}
+	prefixes := t.rulePrefixes(netip.MustParsePrefix("0.0.0.0/0"), netip.MustParsePrefix("::/0"))
+	var hosts []host
+	for _, p := range prefixes {
+		var b netipx.IPSetBuilder
+		b.AddPrefix(p)
+		for _, other := range prefixes {
+			if other.Bits() > p.Bits() && p.Overlaps(other) {
+				b.RemovePrefix(other)
+			}
+		}
+		for _, other := range excluded {
+			b.RemovePrefix(other)
+		}
+		if set, err := b.IPSet(); err == nil && len(set.Ranges()) > 0 {
+			hosts = append(hosts, host{addr: pickAddress(set)})
+		}
+	}
+	return hosts
+}
+
+// pickAddress prefers documentation addresses (RFC 5737, 3849 and 9637), and avoids
+// the set's first address, which may be a network address.
+func pickAddress(set *netipx.IPSet) netip.Addr {
+	for _, text := range []string{"192.0.2.1", "198.51.100.1", "203.0.113.1", "2001:db8::1", "3fff::1"} {
+		if a := netip.MustParseAddr(text); set.Contains(a) {
+			return a
+		}
+	}
+	first := set.Ranges()[0].From()
+	if set.Contains(first.Next()) {
+		return first.Next()
+	}
+	return first
+}
+
+// findOwner returns the host for an address, ignoring allowedAddresses.
+func (t *tracer) findOwner(a netip.Addr) host {
+	for _, r := range t.attachments {
+		if slices.Contains(attachmentSpec(r).Addresses, a) {
+			return newHost(r, a)
+		}
+	}
+	for _, r := range t.tiers {
+		if containsAddr(r.Spec.(*model.TierSpec).CIDRs, a) {
+			return host{addr: a, tier: r.Metadata.Name}
+		}
+	}
+	return host{addr: a}
+}
+
+// findHost is like findOwner, but falls back to an attachment that may use the address.
+func (t *tracer) findHost(a netip.Addr) host {
+	owner := t.findOwner(a)
+	for _, r := range t.attachments {
+		if owner.port == "" && containsAddr(attachmentSpec(r).AllowedPrefixes(), a) {
+			return newHost(r, a)
+		}
+	}
+	return owner
+}
+
+// staysInTier reports whether a packet is switched without reaching the router.
+func (t *tracer) staysInTier(src, dst host) bool {
+	return src.tier == dst.tier && !slices.ContainsFunc(t.tiers, func(r *model.Resource) bool {
+		return slices.Contains(r.Spec.(*model.TierSpec).Gateways, dst.addr)
+	})
+}
+
+func containsAddr(prefixes []netip.Prefix, a netip.Addr) bool {
+	return slices.ContainsFunc(prefixes, func(p netip.Prefix) bool { return p.Contains(a) })
+}

@@ -1,0 +1,42 @@
+package analysis
+
+import (
+	"context"
+	"errors"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/lint"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+)
+
+// Lint returns warnings about likely mistakes in a valid set. It takes stored
+// resources into account, but does not warn about them.
+func (a *Analyzer) Lint(ctx context.Context, set *model.Set) (model.Diagnostics, error) {
+	var found model.Diagnostics
+	inputs := model.ByVPC(set.Resources)
+	for _, vpc := range set.VPCs() {
+		stored, _, err := a.Source.Preview(ctx, nil, vpc)
+		if errors.As(err, new(*api.CorruptError)) {
+			stored, err = model.NewGraph(), nil // the set may be meant to repair the VPC
+		}
+		if err != nil {
+			return nil, err
+		}
+		resources := inputs[vpc]
+		for _, r := range stored.InScope(vpc) {
+			if set.Get(r.ID()) == nil {
+				resources = append(resources, r)
+			}
+		}
+		warnings, err := lint.Check(vpc, resources, lint.Attached(vpc, resources))
+		if err != nil {
+			found = append(found, model.Placeholder(model.VPCID(vpc)).Warning("", "cannot lint: "+err.Error(), ""))
+		}
+		for _, d := range warnings {
+			if id, ok := model.ParseID(d.Resource); ok && set.Get(id) != nil {
+				found = append(found, d)
+			}
+		}
+	}
+	return found, nil
+}

@@ -1,0 +1,84 @@
+package analysis
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+)
+
+// modeledKinds lists the kinds whose effect on traffic package reach accounts for.
+var modeledKinds = [...]model.Kind{model.KindTier, model.KindACL, model.KindAttachment}
+
+// isUnmodeled reports whether a kind affects traffic in a way that the analysis
+// would overlook.
+func isUnmodeled(kind model.Kind) bool {
+	info, known := kind.Info()
+	return !known || info.AffectsTraffic && !slices.Contains(modeledKinds[:], kind)
+}
+
+// readPolicyInputs returns the resources that determine a VPC's expectations and
+// its traffic between tiers. It does not list attachments, because a gate would
+// then conflict with every concurrent attachment change.
+func readPolicyInputs(v model.View, vpc string) []*model.Resource {
+	resources := slices.Concat(model.Structure(v, vpc), v.Referrers(model.VPCID(vpc), model.IndexAllowedAddresses))
+	for _, kind := range model.Kinds() {
+		if isUnmodeled(kind) {
+			resources = append(resources, model.List(v, vpc, kind)...)
+		}
+	}
+	for _, r := range resources {
+		for _, ref := range r.Refs() {
+			if ref.To.Kind != model.KindAttachment {
+				continue
+			}
+			if target := v.Get(ref.To); target != nil {
+				resources = append(resources, target)
+			}
+		}
+	}
+	return sortUnique(resources)
+}
+
+// sortUnique sorts resources by ID and removes duplicates, in place.
+func sortUnique(resources []*model.Resource) []*model.Resource {
+	return slices.CompactFunc(model.Sort(resources), func(a, b *model.Resource) bool { return a.ID() == b.ID() })
+}
+
+// buildPolicy builds a VPC's policy from readPolicyInputs and the extra resources.
+// It returns nil if the VPC does not exist.
+func buildPolicy(v model.View, vpc string, extra ...*model.Resource) (*reach.Policy, error) {
+	resources := sortUnique(append(readPolicyInputs(v, vpc), extra...))
+	for _, r := range resources {
+		if isUnmodeled(r.Kind) {
+			return nil, rejectResource(r.ID(), "", fmt.Sprintf("cannot verify the effect of kind %s on traffic", r.Kind), "")
+		}
+	}
+	if v.Get(model.VPCID(vpc)) == nil {
+		return nil, nil
+	}
+	policy, err := reach.New(vpc, resources)
+	if e, ok := errors.AsType[*reach.IntricateError](err); ok {
+		return nil, rejectResource(e.ID, "spec.rules", e.Problem(), "say the same in fewer rules")
+	}
+	if e, ok := errors.AsType[*reach.MissingError](err); ok {
+		return nil, rejectResource(e.User, "", fmt.Sprintf("references %s, which is missing or unreadable", e.ID),
+			fmt.Sprintf("see ovn-vpc drift, and apply %s again", e.ID))
+	}
+	if err != nil {
+		return nil, &api.CorruptError{VPC: vpc, Err: err}
+	}
+	return policy, nil
+}
+
+// describeError splits an error of buildPolicy for use in another message.
+func describeError(err error) (problem, fix string) {
+	if e, ok := errors.AsType[*api.InvalidError](err); ok {
+		d := e.Diagnostics[0]
+		return d.Resource + ": " + d.Problem, d.Fix
+	}
+	return err.Error(), ""
+}

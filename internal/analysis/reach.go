@@ -1,0 +1,87 @@
+package analysis
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+)
+
+// Reach returns the allowed traffic between endpoints. If the query covers several
+// VPCs, it skips those that lack a requested endpoint.
+func (a *Analyzer) Reach(ctx context.Context, set *model.Set, o api.ReachOptions) (*api.ReachReport, error) {
+	g, warnings, err := a.Source.Preview(ctx, set, o.VPC)
+	if err != nil {
+		return nil, err
+	}
+	vpcs, err := selectVPCs(g, set, o.VPC)
+	if err != nil {
+		return nil, err
+	}
+	report := &api.ReachReport{VPCs: []*api.ReachResult{}, Diagnostics: warnings}
+	var missing *api.NotFoundError
+	for _, vpc := range vpcs {
+		result, err := computeReach(g, vpc, o)
+		if errors.As(err, &missing) && len(vpcs) > 1 {
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+		report.VPCs = append(report.VPCs, result)
+	}
+	if len(report.VPCs) == 0 && missing != nil {
+		missing.ID.VPC = ""
+		return nil, missing
+	}
+	return report, nil
+}
+
+func computeReach(g *model.Graph, vpc string, o api.ReachOptions) (*api.ReachResult, error) {
+	from, err := resolveEndpoints(g, vpc, o.From, o.By)
+	if err != nil {
+		return nil, err
+	}
+	to, err := resolveEndpoints(g, vpc, o.To, o.By)
+	if err != nil {
+		return nil, err
+	}
+	policy, err := buildPolicy(g, vpc, g.InScope(vpc)...)
+	if err != nil {
+		return nil, err
+	}
+	result, err := policy.Reach(reach.Options{By: o.By, Rules: o.Rules, From: from, To: to, Traffic: o.Traffic})
+	if errors.As(err, new(*reach.TooManyError)) {
+		return nil, rejectResource(model.VPCID(vpc), "", err.Error(), "name the ends that matter, from or to which")
+	}
+	return result, err
+}
+
+// resolveEndpoints checks that the endpoints exist, and fills in missing kinds.
+func resolveEndpoints(v model.View, vpc string, endpoints []api.Endpoint, preferred api.EndpointKind) ([]api.Endpoint, error) {
+	var resolved []api.Endpoint
+	for _, e := range endpoints {
+		kinds := []api.EndpointKind{e.Kind}
+		if e.Kind == "" {
+			kinds = []api.EndpointKind{preferred, api.EndpointTier, api.EndpointAttachment}
+		}
+		i := slices.IndexFunc(kinds, func(kind api.EndpointKind) bool {
+			return kind == api.EndpointOutside || kind != "" && v.Get(endpointID(vpc, kind, e.Name)) != nil
+		})
+		if i < 0 {
+			return nil, &api.NotFoundError{ID: endpointID(vpc, kinds[0], e.Name)}
+		}
+		resolved = append(resolved, api.Endpoint{Kind: kinds[i], Name: e.Name})
+	}
+	return resolved, nil
+}
+
+func endpointID(vpc string, kind api.EndpointKind, name string) model.ID {
+	if kind == api.EndpointAttachment {
+		return model.ID{Kind: model.KindAttachment, VPC: vpc, Name: name}
+	}
+	return model.ID{Kind: model.KindTier, VPC: vpc, Name: name}
+}

@@ -1,0 +1,257 @@
+package analysis
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/trace"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/traffic"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/translate"
+)
+
+// maxWalks limits the number of packets that one query traces.
+const maxWalks = 4096
+
+// Trace walks packets over the northbound rows, or over the planned rows if the
+// query has a set. It reports one path for all packets that match the same rules.
+func (a *Analyzer) Trace(ctx context.Context, q api.TraceQuery) (*api.TraceReport, error) {
+	vpc, err := a.selectTraceVPC(ctx, q)
+	if err != nil {
+		return nil, err
+	}
+	headers, text, err := parseHeaders(q.Traffic)
+	if err != nil {
+		return nil, err
+	}
+	t, err := a.newTracer(ctx, q.Set, vpc)
+	if err != nil {
+		return nil, err
+	}
+	broken, err := a.warnOfExpectations(ctx, q.Set, t)
+	if err != nil {
+		return nil, err
+	}
+	r := &api.TraceReport{VPC: vpc, From: q.From, To: q.To, Traffic: text, Planned: q.Set != nil, Reachable: true,
+		Diagnostics: slices.Concat(t.warnings, broken)}
+	walks, err := t.traceAll(ctx, r, headers)
+	if err != nil {
+		return nil, err
+	}
+	for _, w := range walks {
+		r.Paths = append(r.Paths, w.TracePath)
+		r.Reachable = r.Reachable && w.Passes
+	}
+	r.Notes = buildNotes(q, walks)
+	r.CrossCheck = &traceCheck{t, r, walks}
+	r.Diagnostics.Sort()
+	r.Locate(q.Set)
+	return r, a.addChassis(ctx, r, t.graph.Get(model.VPCID(vpc)).Spec.(*model.VPCSpec).Chassis)
+}
+
+// selectTraceVPC returns the VPC that the query names, or else the only VPC.
+func (a *Analyzer) selectTraceVPC(ctx context.Context, q api.TraceQuery) (string, error) {
+	var names []string
+	switch {
+	case q.VPC != "" && q.Set != nil && !slices.Contains(q.Set.VPCs(), q.VPC):
+		return "", rejectQuery("the input holds nothing of VPC "+q.VPC, "leave it away to trace what is stored")
+	case q.VPC != "":
+		return q.VPC, nil
+	case q.Set != nil:
+		names = q.Set.VPCs()
+	default:
+		objects, err := a.Source.Get(ctx, api.Filter{Kind: model.KindVPC})
+		if err != nil {
+			return "", err
+		}
+		for _, o := range objects {
+			names = append(names, o.Resource.Metadata.Name)
+		}
+	}
+	switch len(names) {
+	case 0:
+		return "", rejectQuery("there is no VPC to trace in", "apply one")
+	case 1:
+		return names[0], nil
+	}
+	return "", rejectQuery(fmt.Sprintf("there are %d VPCs to trace in", len(names)), "name one with --vpc")
+}
+
+// warnOfExpectations returns a warning for each expectation of the traced VPC that
+// applying the set would break.
+func (a *Analyzer) warnOfExpectations(ctx context.Context, set *model.Set, t *tracer) (model.Diagnostics, error) {
+	if set == nil {
+		return nil, nil
+	}
+	stored, _, err := a.Source.Preview(ctx, nil, t.vpc)
+	if errors.As(err, new(*api.CorruptError)) {
+		stored, err = model.NewGraph(), nil // the set replaces the corrupt records
+	}
+	if err != nil {
+		return nil, err
+	}
+	change := Change{VPC: t.vpc, Before: stored, After: t.graph}
+	for _, r := range model.ByVPC(set.Resources)[t.vpc] {
+		change.Changed = append(change.Changed, r.ID())
+	}
+	found := CheckExpectations(change)
+	for i := range found {
+		found[i].Severity = model.LevelWarning
+	}
+	return found, nil
+}
+
+// tracer holds the resources and rows of one VPC.
+type tracer struct {
+	vpc                string
+	graph              *model.Graph
+	warnings           model.Diagnostics
+	tiers, attachments []*model.Resource
+	rows               map[rowName]nbdb.Row
+	network            *trace.Network
+}
+
+type rowName struct{ table, name string }
+
+func (a *Analyzer) newTracer(ctx context.Context, set *model.Set, vpc string) (*tracer, error) {
+	g, warnings, err := a.Source.Preview(ctx, set, vpc)
+	if err != nil {
+		return nil, err
+	}
+	var state *nbdb.State
+	switch id := model.VPCID(vpc); {
+	case g.Get(id) == nil:
+		err = &api.NotFoundError{ID: id}
+	case set != nil && slices.Contains(set.VPCs(), vpc):
+		state, err = a.translateVPCs(g, vpc)
+	default:
+		state, err = a.readDatapaths(ctx, vpc)
+	}
+	if err != nil {
+		return nil, err
+	}
+	t := &tracer{vpc: vpc, graph: g, warnings: warnings, rows: map[rowName]nbdb.Row{},
+		tiers: model.List(g, vpc, model.KindTier), attachments: model.List(g, vpc, model.KindAttachment)}
+	for _, table := range translate.Tables() {
+		for _, row := range state.Rows(table) {
+			t.rows[rowName{table, nbdb.NameOf(row)}] = row
+		}
+	}
+	if t.network, err = trace.NewNetwork(state); err != nil {
+		return nil, &api.CorruptError{VPC: vpc, Err: fmt.Errorf("tracing: %w", err)}
+	}
+	return t, nil
+}
+
+// traceAll traces each header between each pair of hosts, and merges equivalent paths.
+func (t *tracer) traceAll(ctx context.Context, r *api.TraceReport, headers []traffic.Packet) ([]*walk, error) {
+	from, fromErr := t.resolveHosts(r.From)
+	to, toErr := t.resolveHosts(r.To)
+	if err := cmp.Or(fromErr, toErr); err != nil {
+		return nil, err
+	}
+	if n := len(from) * len(to) * len(headers); n > maxWalks {
+		return nil, rejectQuery(fmt.Sprintf("the lists may judge %d packets from %s to %s differently, %d are traced at most", n, r.From, r.To, maxWalks),
+			"name an attachment or an address; reach tells about all")
+	}
+	var walks []*walk
+	bySignature := map[string]*walk{}
+	for _, s := range from {
+		for _, d := range to {
+			src, dst, pairs := pickPair(s, d)
+			for _, h := range headers {
+				if pairs == 0 || s.addr.Is4() != d.addr.Is4() || s.addr.Is4() != (h.Family == traffic.IPv4) {
+					continue
+				}
+				w, err := t.tracePacket(src, dst, h)
+				if err = cmp.Or(err, ctx.Err()); err != nil {
+					return nil, err
+				}
+				key := w.signature()
+				if bySignature[key] == nil {
+					bySignature[key], walks = w, append(walks, w)
+				}
+				bySignature[key].Alike += pairs
+			}
+		}
+	}
+	if len(walks) == 0 {
+		fix := "name two ends that share a version of IP which has that traffic"
+		if r.From == r.To {
+			fix = "name two ends that differ"
+		}
+		return nil, rejectQuery(fmt.Sprintf("no packet of %s can go from %s to %s", r.Traffic, r.From, r.To), fix)
+	}
+	return walks, nil
+}
+
+// buildNotes returns the caveats that apply to a trace.
+func buildNotes(q api.TraceQuery, walks []*walk) []string {
+	var notes []string
+	add := func(applies func(*walk) bool, text string) {
+		if slices.ContainsFunc(walks, applies) {
+			notes = append(notes, text)
+		}
+	}
+	if q.Traffic == "" {
+		notes = append(notes, "no traffic is named: ping is traced")
+	}
+	add(func(w *walk) bool { return w.Alike > 1 }, "of what is judged alike one packet is traced")
+	add(func(w *walk) bool { return w.packet.Frag }, "on the kernel datapath, stateful ACLs see the reassembled packet: trace its port or ICMP type instead")
+	add(isTrackedPingToOtherGateway, "on the kernel datapath, the echo reply from another tier's gateway arrives only if the sender's ingress rules allow it")
+	add(func(w *walk) bool { return w.To.Tier == "" }, "to outside passes what the lists let out: the VPC has no way out of its own")
+	add(func(w *walk) bool { return w.From.Tier == "" }, "from outside is what would come in at the router: the VPC has no way in of its own")
+	return notes
+}
+
+// isTrackedPingToOtherGateway reports whether w is an answered ping from a
+// stateful tier to another tier's gateway.
+func isTrackedPingToOtherGateway(w *walk) bool {
+	p := w.packet
+	ping := p.Proto == traffic.ICMP && p.ICMPType == echoRequest || p.Proto == traffic.ICMPv6 && p.ICMPType == echoRequestV6
+	return ping && w.Outcome == api.OutcomeAnswered && w.From.Tier != w.To.Tier &&
+		slices.ContainsFunc(w.verdict.Steps, func(s trace.Step) bool { return s.Action == "allow-related" })
+}
+
+// addChassis fills in the chassis of endpoints and hops. routerChassis is empty
+// for a distributed router.
+func (a *Analyzer) addChassis(ctx context.Context, r *api.TraceReport, routerChassis string) error {
+	objects, err := a.Source.Get(ctx, api.Filter{Kind: model.KindAttachment, VPC: r.VPC})
+	if err != nil {
+		return err
+	}
+	chassis := map[string]string{}
+	for _, o := range objects {
+		if status, ok := o.Status.(*model.AttachmentStatus); ok {
+			chassis[o.Resource.Metadata.Name] = status.Chassis
+		}
+	}
+	for i := range r.Paths {
+		p := &r.Paths[i]
+		p.From.Chassis, p.To.Chassis = chassis[p.From.Attachment], chassis[p.To.Attachment]
+		setHopChassis(p.Hops, p.From, p.To, routerChassis)
+		if p.Reply != nil {
+			setHopChassis(p.Reply.Hops, p.To, p.From, routerChassis)
+		}
+	}
+	return nil
+}
+
+func setHopChassis(hops []api.TraceHop, from, to api.TraceEnd, routerChassis string) {
+	for i := range hops {
+		switch h := &hops[i]; {
+		case strings.HasPrefix(h.Where, routerPrefix):
+			h.Chassis = cmp.Or(routerChassis, from.Chassis) // a distributed router runs on the sender's chassis
+		case i == 0 && h.Where == tierLabel(from.Tier):
+			h.Chassis = from.Chassis
+		case h.Where == tierLabel(to.Tier):
+			h.Chassis = to.Chassis
+		}
+	}
+}

@@ -1,0 +1,60 @@
+package analysis
+
+import (
+	"context"
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+)
+
+// Verify evaluates the expectations of a VPC. An empty vpc selects the VPCs of the
+// set, or all VPCs if the set is nil.
+func (a *Analyzer) Verify(ctx context.Context, set *model.Set, vpc string) (*api.VerifyReport, error) {
+	g, warnings, err := a.Source.Preview(ctx, set, vpc)
+	if err != nil {
+		return nil, err
+	}
+	vpcs, err := selectVPCs(g, set, vpc)
+	if err != nil {
+		return nil, err
+	}
+	report := &api.VerifyReport{Expectations: []api.Verdict{}, Diagnostics: warnings}
+	for _, vpc := range vpcs {
+		verdicts, err := verifyVPC(g, vpc)
+		if err != nil {
+			return nil, err
+		}
+		report.Expectations = append(report.Expectations, verdicts...)
+	}
+	return report, nil
+}
+
+// verifyVPC evaluates a VPC's expectations. If there are none, it reads nothing else.
+func verifyVPC(v model.View, vpc string) ([]api.Verdict, error) {
+	expectations := model.List(v, vpc, model.KindExpectation)
+	if len(expectations) == 0 {
+		return nil, nil
+	}
+	policy, err := buildPolicy(v, vpc)
+	if err != nil {
+		return nil, err
+	}
+	if policy == nil {
+		return nil, &api.NotFoundError{ID: model.VPCID(vpc)}
+	}
+	return policy.Verify(expectations), nil
+}
+
+// AddStatus sets ExpectationsHeld in the status of a VPC, if the VPC has
+// expectations and they can be verified. It ignores other kinds.
+func AddStatus(o *api.Object, v model.View) {
+	status, ok := o.Status.(*model.VPCStatus)
+	if !ok {
+		return
+	}
+	if verdicts, err := verifyVPC(v, o.Resource.Metadata.Name); err == nil && len(verdicts) > 0 {
+		held := slices.DeleteFunc(verdicts, func(v api.Verdict) bool { return !v.Holds })
+		status.ExpectationsHeld = new(len(held))
+	}
+}

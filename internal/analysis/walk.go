@@ -1,0 +1,198 @@
+package analysis
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/trace"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/traffic"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/translate"
+	"github.com/ovn-vpc/ovn-vpc/translate/match"
+)
+
+const (
+	routerPrefix = "router " // of TraceHop.Where
+
+	// The directions of ACL rows.
+	fromPort = "from-lport"
+	toPort   = "to-lport"
+)
+
+// walk is a traced path with the details that reports omit.
+type walk struct {
+	api.TracePath
+	packet  match.Packet
+	verdict trace.Verdict
+}
+
+// signature is equal for walks of the same header that match the same rows.
+func (w *walk) signature() string {
+	text := fmt.Sprintln(w.Packet, w.From.Tier, w.To.Tier, w.Outcome, w.Reason)
+	for _, h := range w.AllHops() {
+		text += fmt.Sprintln(h.Where, h.Verdict, h.Row)
+	}
+	return text
+}
+
+// tracePacket traces one packet and its reply.
+func (t *tracer) tracePacket(src, dst host, h traffic.Packet) (*walk, error) {
+	if src.tier == "" && dst.tier == "" {
+		return nil, rejectQuery("both ends are outside the VPC", "name an attachment or a tier of it")
+	}
+	if src.tier != "" && src.port == "" {
+		return nil, rejectQuery(fmt.Sprintf("nobody in tier %s has the address %s to send from", src.tier, src.addr), "")
+	}
+	if err := cmp.Or(t.checkRows(src), t.checkRows(dst)); err != nil {
+		return nil, err
+	}
+	packet := t.buildPacket(src, dst, h)
+	v, err := t.walkRows(packet)
+	if err != nil {
+		return nil, err
+	}
+	leavesVPC := dst.tier == "" && v.Outcome == api.OutcomeNoRoute
+	w := &walk{packet: packet, verdict: v, TracePath: api.TracePath{
+		From: src.traceEnd(), To: dst.traceEnd(), Packet: formatHeader(h), Outcome: v.Outcome, Reason: v.Reason,
+		Passes: v.Outcome == api.OutcomeDelivered || v.Outcome == api.OutcomeAnswered || leavesVPC,
+		Hops:   t.buildHops(src, dst, v),
+	}}
+	if v.Outcome == api.OutcomeDelivered && src.tier != dst.tier || leavesVPC {
+		w.Reply, err = t.traceReply(src, dst, w)
+	}
+	return w, err
+}
+
+// checkRows returns an error if a row between a host and the router is missing.
+func (t *tracer) checkRows(h host) error {
+	tier := endpointID(t.vpc, api.EndpointTier, h.tier)
+	check := func(id model.ID, table, name string) error {
+		if id.Name == "" || t.rows[rowName{table, name}] != nil {
+			return nil
+		}
+		return rejectResource(id, "", fmt.Sprintf("cannot trace: %s %q is missing", table, name), "restore it with ovn-vpc drift --repair")
+	}
+	return cmp.Or(
+		check(model.VPCID(t.vpc), nbdb.LogicalRouterTable, translate.RouterName(t.vpc)),
+		check(tier, nbdb.LogicalSwitchTable, translate.SwitchName(t.vpc, h.tier)),
+		check(tier, nbdb.LogicalRouterPortTable, translate.RouterPortName(t.vpc, h.tier)),
+		check(tier, nbdb.LogicalSwitchPortTable, translate.SwitchRouterPortName(t.vpc, h.tier)),
+		check(endpointID(t.vpc, api.EndpointAttachment, h.attachment), nbdb.LogicalSwitchPortTable, h.port))
+}
+
+func (t *tracer) walkRows(p match.Packet) (trace.Verdict, error) {
+	v, err := t.network.Walk(trace.Endpoint{Port: p.Inport}, p)
+	if err != nil {
+		return v, &api.CorruptError{VPC: t.vpc, Err: fmt.Errorf("tracing: %w", err)}
+	}
+	return v, nil
+}
+
+// buildHops returns a packet's hops, up to the first that blocks it.
+func (t *tracer) buildHops(src, dst host, v trace.Verdict) []api.TraceHop {
+	if t.staysInTier(src, dst) {
+		return []api.TraceHop{{Where: tierLabel(src.tier), Verdict: string(v.Outcome), Text: "in the tier: no list applies"}}
+	}
+	if v.Reason != "" && len(v.Steps) == 0 {
+		return []api.TraceHop{{Where: tierLabel(src.tier), Verdict: string(v.Outcome), Text: v.Reason}}
+	}
+	var hops []api.TraceHop
+	if step, ok := t.findStep(v, src.tier, fromPort); ok {
+		hops = append(hops, buildACLHop(src.tier, step))
+	}
+	hops = append(hops, t.buildRouterHop(src, dst, v))
+	if step, ok := t.findStep(v, dst.tier, toPort); ok && dst.port != "" {
+		hops = append(hops, buildACLHop(dst.tier, step))
+	}
+	for i, h := range hops {
+		if h.Verdict == string(model.Deny) || h.Verdict == string(model.Reject) {
+			return hops[:i+1]
+		}
+	}
+	return hops
+}
+
+// findStep returns the ACL row that matched on a tier's switch in a direction.
+func (t *tracer) findStep(v trace.Verdict, tier, direction string) (trace.Step, bool) {
+	for _, s := range v.Steps {
+		if s.Datapath == translate.SwitchName(t.vpc, tier) && s.Direction == direction {
+			return s, true
+		}
+	}
+	return trace.Step{}, false
+}
+
+func buildACLHop(tier string, s trace.Step) api.TraceHop {
+	hop := api.TraceHop{Where: tierLabel(tier), Verdict: string(ruleAction(s.Action)), Decision: decisionOf(s.Key, s.Action), Row: s.Row, Match: s.Match}
+	switch {
+	case s.Key == "":
+		hop.Text = "a row that somebody else made"
+	case hop.Decision == nil && strings.HasPrefix(s.Key, "tier-acl/"):
+		hop.Text = "a row that every tier has"
+	}
+	return hop
+}
+
+func (t *tracer) buildRouterHop(src, dst host, v trace.Verdict) api.TraceHop {
+	hop := api.TraceHop{Where: routerPrefix + t.vpc, Verdict: string(v.Outcome), Text: v.Reason}
+	drop := slices.IndexFunc(v.Steps, func(s trace.Step) bool { return s.Direction == "policy" && s.Action == "drop" })
+	switch {
+	case drop >= 0:
+		hop.Verdict, hop.Text, hop.Row, hop.Match = string(model.Deny), "a policy of the router", v.Steps[drop].Row, v.Steps[drop].Match
+	case v.Outcome == api.OutcomeAnswered:
+		hop.Text = "by the router itself"
+	case v.Outcome == api.OutcomeNoRoute:
+		hop.Text = "to " + dst.addr.String()
+	case v.Outcome == api.OutcomeNoHost:
+		hop.Text = "nobody has " + dst.addr.String()
+	case v.Reason == "":
+		hop.Verdict, hop.Text = "routed", tierLabel(src.tier)+" to "+tierLabel(dst.tier)
+	}
+	return hop
+}
+
+// traceReply traces the reply to a request, or returns nil if none is expected. A
+// tier that tracked the request allows the reply. Other tiers evaluate it as a new packet.
+func (t *tracer) traceReply(src, dst host, request *walk) (*api.TraceReply, error) {
+	packet, ok := buildReply(request.packet)
+	if !ok {
+		return nil, nil
+	}
+	r := &api.TraceReply{Passes: true}
+	for _, side := range []struct {
+		tier, requestDirection, replyDirection string
+		packet                                 match.Packet
+	}{
+		{dst.tier, toPort, fromPort, t.sendFromHost(packet, dst)},
+		{src.tier, fromPort, toPort, t.sendFromOutside(packet, src.tier)},
+	} {
+		if side.tier == "" || !r.Passes {
+			continue
+		}
+		hop := api.TraceHop{Where: tierLabel(side.tier), Verdict: string(model.Allow), Text: "a reply of its connection"}
+		if step, _ := t.findStep(request.verdict, side.tier, side.requestDirection); step.Action != "allow-related" {
+			v, err := t.walkRows(side.packet)
+			if err != nil {
+				return nil, err
+			}
+			hop.Verdict, hop.Text = string(v.Outcome), v.Reason
+			if step, ok := t.findStep(v, side.tier, side.replyDirection); ok {
+				hop = buildACLHop(side.tier, step)
+			}
+		}
+		r.Hops, r.Passes = append(r.Hops, hop), hop.Verdict == string(model.Allow)
+	}
+	return r, nil
+}
+
+// tierLabel returns TraceHop.Where for a tier, or for outside if tier is empty.
+func tierLabel(tier string) string {
+	if tier == "" {
+		return string(api.EndpointOutside)
+	}
+	return "tier " + tier
+}

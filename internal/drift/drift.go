@@ -1,0 +1,213 @@
+// Package drift classifies the differences between records and rows that the
+// planner finds. It knows no resource kind.
+package drift
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/history"
+	"github.com/ovn-vpc/ovn-vpc/internal/plan"
+	"github.com/ovn-vpc/ovn-vpc/internal/store"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/translate"
+)
+
+// Result is the drift in a snapshot.
+type Result struct {
+	Report api.DriftReport
+	// Repair is the plan that removes the repairable findings.
+	Repair *plan.Plan
+	// Blocked explains why some VPCs are missing from Repair, or is nil.
+	Blocked error
+}
+
+// Detect compares rows with records in the request's scopes, or in all if it
+// has none. The snapshot must be full.
+func Detect(ctx context.Context, db nbdb.Database, snap *store.Snapshot, r plan.Request) (*Result, error) {
+	if len(r.Scopes) == 0 {
+		r.Scopes = allScopes(snap)
+	}
+	d := &detector{snap: snap, db: db, Result: Result{Report: api.DriftReport{Findings: []api.DriftFinding{}}}}
+	repair, err := plan.Reconcile(ctx, db, snap, r, func(c plan.Comparison) error {
+		d.reportRecords(c)
+		d.reportDifferences(c)
+		d.reportBlocked(c)
+		return d.reportUnmanaged(ctx, c)
+	})
+	d.Repair = repair
+	return &d.Result, err
+}
+
+func allScopes(snap *store.Snapshot) []string {
+	scopes := map[string]bool{"": true}
+	for _, r := range snap.Graph.All() {
+		scopes[r.Scope()] = true
+	}
+	for _, id := range slices.AppendSeq(snap.CorruptIDs(), maps.Keys(snap.ClaimRows())) {
+		scopes[id.Scope()] = true
+	}
+	for _, row := range snap.Rows {
+		scopes[plan.ScopeOf(row)] = true
+	}
+	return slices.Collect(maps.Keys(scopes))
+}
+
+type detector struct {
+	Result
+	snap *store.Snapshot
+	db   nbdb.Database
+}
+
+func (d *detector) add(f api.DriftFinding) { d.Report.Findings = append(d.Report.Findings, f) }
+
+func rowFinding(kind api.DriftKind, row nbdb.Row, problem string) api.DriftFinding {
+	return api.DriftFinding{Kind: kind, Resource: model.Brief(row.IDs()[translate.KeyResource]), Table: row.Table(), Row: row.ID(),
+		Key: model.Brief(row.IDs()[translate.KeyKey]), Name: model.Brief(nbdb.NameOf(row)), Problem: problem}
+}
+
+// reportRecords reports missing and corrupt records, which only the user can replace.
+func (d *detector) reportRecords(c plan.Comparison) {
+	const missing = "its record is missing, so its rows are kept: apply the resource again, or delete it"
+	problems := map[model.ID]string{}
+	for _, row := range c.Orphans {
+		if id, ok := translate.ResourceOf(row); ok {
+			problems[id] = missing
+		} else {
+			d.add(rowFinding(api.DriftOrphan, row, "the row names no known resource and is kept: remove it with ovn-nbctl if it is not needed"))
+		}
+	}
+	for id := range c.OrphanedClaims {
+		problems[id] = missing
+	}
+	for id, err := range c.Untranslatable {
+		problems[id] = err.Error() + ": recover that resource first"
+	}
+	for id, err := range d.snap.Corrupt {
+		if corrupt := plan.CorruptRecord(id, err); id.Scope() == c.Scope {
+			problems[id] = corrupt.Problem + " (" + corrupt.Fix + ")"
+		}
+	}
+	if vpc := model.VPCID(c.Scope); history.HasCorruptPending(d.snap, c.Scope) {
+		d.Report.Notes = append(d.Report.Notes, api.DriftFinding{Kind: api.DriftUnreadable, Resource: vpc.String(),
+			Problem: "the deadline of an unconfirmed change is corrupt, so that change will not be rolled back automatically"})
+	}
+	for _, id := range slices.SortedFunc(maps.Keys(problems), model.CompareIDs) {
+		d.add(api.DriftFinding{Kind: api.DriftUnreadable, Resource: model.Brief(id.String()), Problem: problems[id]})
+	}
+}
+
+func (d *detector) reportDifferences(c plan.Comparison) {
+	replaced := map[string]bool{} // the edges of these rows need no findings of their own
+	for _, difference := range c.Differences {
+		resource := difference.ID.String()
+		for _, row := range difference.Repair.Rows {
+			f := api.DriftFinding{Resource: resource, Table: row.Table, Row: row.UUID, Key: model.Brief(row.Key), Name: model.Brief(row.Name)}
+			switch row.Op {
+			case txn.Insert:
+				f.Kind, f.Problem = api.DriftMissing, "the row is missing"
+			case txn.Delete:
+				f.Kind, f.Problem = api.DriftOrphan, "no spec explains the row"
+			default:
+				f.Kind, f.Problem, f.Columns = api.DriftChanged, "the row was changed", row.Columns
+			}
+			d.add(f)
+			replaced[row.UUID] = row.Op != txn.Update
+		}
+		for _, key := range difference.MissingClaims {
+			d.add(api.DriftFinding{Kind: api.DriftMissing, Resource: resource, Table: store.Table, Key: key, Problem: "the claim is missing"})
+		}
+		for _, key := range difference.SurplusClaims {
+			d.add(api.DriftFinding{Kind: api.DriftOrphan, Resource: resource, Table: store.Table, Key: key, Problem: "no spec explains the claim"})
+		}
+	}
+	for _, difference := range c.Differences {
+		for _, e := range difference.Repair.Edges {
+			for i, target := range slices.Concat(e.Add, e.Remove) {
+				if from := c.Rows.Get(e.Table, e.From); from != nil && !replaced[target] {
+					d.reportEdge(c, from, nbdb.Edge{Table: e.Table, Column: e.Column, Target: target}, i < len(e.Add))
+				}
+			}
+		}
+	}
+}
+
+func (d *detector) reportEdge(c plan.Comparison, from nbdb.Row, e nbdb.Edge, missing bool) {
+	target := e.Target
+	if row := c.Rows.Get(e.TargetTable(), e.Target); row != nil {
+		target = model.Brief(row.IDs()[translate.KeyKey])
+	}
+	if missing {
+		d.add(rowFinding(api.DriftMissing, from, fmt.Sprintf("its %s no longer refer to %s", e.Column, target)))
+	} else {
+		d.add(rowFinding(api.DriftOrphan, from, fmt.Sprintf("its %s refer to %s, which no spec explains", e.Column, target)))
+	}
+}
+
+func (d *detector) reportBlocked(c plan.Comparison) {
+	d.Blocked = errors.Join(d.Blocked, c.Blocked)
+	var invalid *api.InvalidError
+	if errors.As(c.Blocked, &invalid) {
+		for _, found := range invalid.Diagnostics.Errors() {
+			d.Report.Notes = append(d.Report.Notes, api.DriftFinding{Kind: api.DriftUnmanaged, Resource: found.Resource,
+				Problem: found.Discreet().Problem + ": this blocks the repair of the VPC"})
+		}
+	}
+}
+
+// reportUnmanaged notes the unmanaged rows to which the scope's rows refer.
+func (d *detector) reportUnmanaged(ctx context.Context, c plan.Comparison) error {
+	var edges []nbdb.Edge
+	for _, table := range translate.Tables() {
+		for _, row := range c.Rows.Rows(table) {
+			edges = append(edges, slices.DeleteFunc(nbdb.EdgesOf(row), func(e nbdb.Edge) bool { return c.Rows.Get(e.TargetTable(), e.Target) != nil })...)
+		}
+	}
+	targets, err := plan.ReadTargets(ctx, d.db, edges)
+	users := map[[2]string]string{} // unmanaged ports by switch and address
+	for _, t := range targets {
+		if t.Row != nil && t.Row.IDs()[translate.KeyOwner] == d.snap.Owner() {
+			continue // a reference into another VPC is a difference
+		}
+		parent := c.Rows.Get(t.Table, t.From)
+		d.Report.Notes = append(d.Report.Notes, rowFinding(api.DriftUnmanaged, parent, fmt.Sprintf("its column %s refers to the unmanaged %s", t.Column, t.Description)))
+		id, _ := translate.ResourceOf(parent)
+		for _, addr := range portAddresses(t.Row) {
+			conflict, key := model.ExplainAddressConflict(d.snap.Graph, id, addr), [2]string{t.From, addr.String()}
+			if other := users[key]; other != "" && other != t.Description {
+				conflict = "a duplicate of the address of " + other
+			}
+			if users[key] = t.Description; conflict != "" {
+				d.add(rowFinding(api.DriftUnmanaged, parent, fmt.Sprintf("the unmanaged %s has the address %s, %s", t.Description, addr, conflict)))
+			}
+		}
+	}
+	return err
+}
+
+// portAddresses returns the IP addresses of a switch port, and none for other rows.
+func portAddresses(row nbdb.Row) (addrs []netip.Addr) {
+	port, ok := row.(*nbdb.LogicalSwitchPort)
+	if !ok {
+		return nil
+	}
+	text := strings.Join(port.Addresses, " ")
+	if port.DynamicAddresses != nil {
+		text += " " + *port.DynamicAddresses
+	}
+	for word := range strings.FieldsSeq(text) {
+		host, _, _ := strings.Cut(word, "/")
+		if addr, err := netip.ParseAddr(host); err == nil && !slices.Contains(addrs, addr) {
+			addrs = append(addrs, addr)
+		}
+	}
+	return addrs
+}

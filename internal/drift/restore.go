@@ -1,0 +1,199 @@
+package drift
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/plan"
+	"github.com/ovn-vpc/ovn-vpc/internal/store"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/translate"
+)
+
+const (
+	// temporarySuffix ends the names that rows have only during a recovery.
+	temporarySuffix = "..restoring"
+	// maxPrepared limits the rows in a preparing transaction.
+	maxPrepared = 1000
+	// maxBytes is the approximate size at which a transaction takes no further moves.
+	maxBytes = 512 << 10
+)
+
+// recovery is the state of the database before one step of a recovery.
+type recovery struct {
+	rows      *nbdb.State            // of all owners
+	misplaced map[string][]nbdb.Row  // by table
+	targets   map[string]string      // the correct UUID by current UUID
+	referrers map[string][]nbdb.Edge // by current UUID
+}
+
+// PlanRecovery returns the next step of the recovery from store.ErrRestored, or
+// nothing if it is complete. The caller must then wait for ovn-northd, commit the
+// transactions in order, and call again. Steps follow from the database alone, so
+// a recovery can be interrupted, and several can run at once.
+//
+// A row moves to its correct UUID atomically, with all its columns and all
+// references to it, so every committed state describes the same network. The
+// store moves last, which keeps other writers out until the end.
+func PlanRecovery(ctx context.Context, s store.Store) ([]txn.Transaction, error) {
+	queries := []nbdb.Query{{Table: store.Table, Columns: []string{"name"}}} // only the last step needs the content
+	for _, table := range nbdb.Tables() {
+		if table != store.Table {
+			queries = append(queries, nbdb.Query{Table: table})
+		}
+	}
+	rows, err := nbdb.Read(ctx, s.DB, queries...)
+	if err != nil {
+		return nil, err
+	}
+	r := &recovery{rows: rows, misplaced: map[string][]nbdb.Row{}, referrers: map[string][]nbdb.Edge{}}
+	if _, r.targets = s.FindMisplaced(rows.Rows(store.Table)); len(r.targets) == 0 {
+		return nil, nil
+	}
+	r.findReferrers()
+	if err := errors.Join(r.findMisplaced(s.Owner), r.checkPortGroups()); err != nil {
+		return nil, &api.FormatError{Err: fmt.Errorf("cannot recover the restored database: %w", err)}
+	}
+	// Rows of one table do not refer to each other, so their moves are independent.
+	for _, table := range translate.Tables() {
+		misplaced := r.misplaced[table]
+		if ready := slices.DeleteFunc(slices.Clone(misplaced), r.needsPreparation); len(ready) > 0 {
+			return r.moveRows(ready), nil
+		}
+		if count := min(len(misplaced), maxPrepared); count > 0 {
+			used, limit, err := plan.Capacity(ctx, s.DB)
+			if plan.IsDatapath(table) {
+				count = min(count, max(limit-used, 1))
+			}
+			return []txn.Transaction{r.prepareRows(misplaced[:count], s.Owner)}, err
+		}
+	}
+	if rows, err = nbdb.Read(ctx, s.DB, nbdb.Query{Table: store.Table}); err != nil {
+		return nil, err
+	}
+	r.misplaced[store.Table], r.targets = s.FindMisplaced(rows.Rows(store.Table))
+	return r.moveRows(r.misplaced[store.Table]), nil
+}
+
+// findMisplaced finds the owner's OVN rows that must move. The error names those that cannot.
+func (r *recovery) findMisplaced(owner string) (err error) {
+	sources := map[string]nbdb.Row{}
+	for _, table := range translate.Tables() {
+		for _, row := range r.rows.Rows(table) {
+			key := row.IDs()[translate.KeyKey]
+			target := translate.RowUUID(owner, table, key)
+			if occupant := r.rows.Get(table, target); row.IDs()[translate.KeyOwner] != owner || key == "" || occupant != nil && !isPlaceholder(occupant) {
+				continue
+			}
+			if other := sources[target]; other != nil {
+				err = errors.Join(err, fmt.Errorf("%s and %s have the same labels: clear the external_ids of the copy", plan.Describe(other), plan.Describe(row)))
+			}
+			sources[target], r.targets[row.ID()], r.misplaced[table] = row, target, append(r.misplaced[table], row)
+		}
+	}
+	return err
+}
+
+// checkPortGroups rejects members whose group or switch must move. Matches on a
+// renamed group fail, and ovn-northd 25.03 aborts after a member changes its switch.
+func (r *recovery) checkPortGroups() (err error) {
+	moves := func(e nbdb.Edge) bool { return r.targets[e.From] != "" }
+	for _, group := range nbdb.All[*nbdb.PortGroup](r.rows) {
+		var names []string
+		for _, port := range group.Ports {
+			if slices.ContainsFunc(r.referrers[port], moves) {
+				names = append(names, nbdb.NameOf(r.rows.Get(nbdb.LogicalSwitchPortTable, port)))
+			}
+		}
+		if len(names) > 0 {
+			err = errors.Join(err, fmt.Errorf("%s contains %s: remove those ports from the group until the recovery is complete", plan.Describe(group), model.Abbreviate(names)))
+		}
+	}
+	return err
+}
+
+func (r *recovery) findReferrers() {
+	for _, table := range nbdb.Tables() {
+		for _, ref := range nbdb.References(table) {
+			r.rows.Each(table, func(row nbdb.Row) {
+				for _, target := range ref.Targets(row) {
+					r.referrers[target] = append(r.referrers[target], nbdb.Edge{Table: table, From: row.ID(), Column: ref.Column})
+				}
+			})
+		}
+	}
+}
+
+func hasTemporaryName(row nbdb.Row) bool { return strings.HasSuffix(nbdb.NameOf(row), temporarySuffix) }
+
+func isPlaceholder(row nbdb.Row) bool {
+	return row.IDs()[translate.KeyKey] == "" && hasTemporaryName(row)
+}
+
+// needsPreparation reports whether ovn-northd 26.03 would mishandle the row's move. It
+// aborts if datapaths are deleted and inserted at once, and loses a port group that
+// is deleted and inserted under one name.
+func (r *recovery) needsPreparation(row nbdb.Row) bool {
+	return plan.IsDatapath(row.Table()) && r.rows.Get(row.Table(), r.targets[row.ID()]) == nil ||
+		row.Table() == nbdb.PortGroupTable && !hasTemporaryName(row)
+}
+
+// prepareRows inserts an empty placeholder for each datapath, and renames port groups.
+func (r *recovery) prepareRows(rows []nbdb.Row, owner string) (t txn.Transaction) {
+	for _, row := range rows {
+		name := nbdb.NameOf(row)
+		c := txn.RowChange{Op: txn.Update, Table: row.Table(), UUID: row.ID(), Name: name,
+			Columns: []txn.ColumnChange{{Column: "name", Old: name, New: name + temporarySuffix}}}
+		if plan.IsDatapath(c.Table) {
+			c.Op, c.UUID = txn.Insert, r.targets[row.ID()]
+			c.Columns = append(c.Columns, txn.ColumnChange{Column: "external_ids", New: map[string]string{translate.KeyOwner: owner}})
+		}
+		t.Guards, t.Rows = append(t.Guards, guardRow(row)), append(t.Rows, c)
+	}
+	return t
+}
+
+func guardRow(row nbdb.Row) txn.Guard {
+	return txn.Guard{Table: row.Table(), Row: row.ID(), Name: nbdb.NameOf(row), Includes: row.IDs()}
+}
+
+func (r *recovery) moveRows(rows []nbdb.Row) (transactions []txn.Transaction) {
+	size := maxBytes
+	for _, row := range rows {
+		if size >= maxBytes {
+			transactions, size = append(transactions, txn.Transaction{}), 0
+		}
+		t, copied := &transactions[len(transactions)-1], r.copyRow(row)
+		t.Guards = append(t.Guards, guardRow(row))
+		t.Rows = append(t.Rows, copied, txn.RowChange{Op: txn.Delete, Table: row.Table(), UUID: row.ID(), Name: nbdb.NameOf(row),
+			Children: plan.ChildrenOf(row.Table(), row)})
+		for _, e := range r.referrers[row.ID()] {
+			t.Edges = append(t.Edges, txn.EdgeChange{Table: e.Table, From: e.From, Column: e.Column, Add: []string{copied.UUID}, Remove: []string{row.ID()}})
+		}
+		size += len(fmt.Sprint(copied, r.referrers[row.ID()]))
+	}
+	return transactions
+}
+
+// copyRow inserts a copy of the row at its correct UUID, or fills the placeholder there.
+func (r *recovery) copyRow(row nbdb.Row) txn.RowChange {
+	c := txn.RowChange{Op: txn.Insert, Table: row.Table(), UUID: r.targets[row.ID()], Name: nbdb.NameOf(row)}
+	columns, old := nbdb.Columns(row), map[string]any{}
+	if plan.IsDatapath(c.Table) {
+		c.Op, old = txn.Update, nbdb.Columns(r.rows.Get(c.Table, c.UUID))
+	} else if c.Table == nbdb.PortGroupTable {
+		c.Name = strings.TrimSuffix(c.Name, temporarySuffix)
+		columns["name"] = c.Name
+	}
+	for _, column := range slices.Sorted(maps.Keys(columns)) {
+		c.Columns = append(c.Columns, txn.ColumnChange{Column: column, Old: old[column], New: columns[column]})
+	}
+	return c
+}

@@ -1,0 +1,87 @@
+package engine_test
+
+import (
+	"fmt"
+	"net/netip"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+)
+
+var dualStackVPC = vpc("shop", "10.0.0.0/16, fd00::/16")
+
+func (f *fixture) addresses(name string) string { return fmt.Sprint(f.attachment(name).Addresses) }
+
+func TestReleasedAddressIsReusedLast(t *testing.T) {
+	f := newFixture(t, dualStackVPC+tier("web", "10.0.0.0/28, fd00::/64")+attachment("a", "web"))
+	released := f.attachment("a").Addresses
+	require.Len(t, released, 2)
+	f.delete("Attachment a")
+	for i := range 12 {
+		f.apply(attachment(fmt.Sprint("b", i), "web"))
+	}
+	f.apply(attachment("last", "web"))
+	require.Equal(t, released[0], f.attachment("last").Addresses[0])
+	requireCode(t, f.tryApply(attachment("surplus", "web")), model.CodeLimit, "shop/web", "13", "10.0.0.0/28")
+	f.requireConsistent()
+}
+
+func TestIPv6OnlyAttachmentsGetDistinctMACs(t *testing.T) {
+	f := newFixture(t, dualStackVPC+tier("web", "fd00::/64")+attachments("a", "web", 20))
+	require.Regexp(t, "^0a:59:", f.attachment("a0").MAC)
+	f.requireConsistent()
+}
+
+func TestAttachmentKeepsAddressWhenTierGrows(t *testing.T) {
+	a := attachment("a", "web")
+	f := newFixture(t, dualStackVPC+tier("web", "10.0.0.0/24")+a)
+	first := f.attachment("a").Addresses[0]
+	f.apply(tier("web", "10.0.0.0/23, fd00::/64") + a)
+	require.Len(t, f.attachment("a").Addresses, 2)
+	require.Equal(t, first, f.attachment("a").Addresses[0])
+	f.requireRejected(tier("web", "fd00::/64"), "10.0.0.0/23", "spec.cidrs")
+	f.requireRejected(tier("web", "fd00::/64")+a, "10.0.0.0/23", "spec.cidrs")
+	f.requireConsistent()
+}
+
+func TestAttachmentsCanSwapAddresses(t *testing.T) {
+	const ten, eleven = "addresses: [10.0.1.10]", "addresses: [10.0.1.11]"
+	f := newFixture(t, shop+attachment("a", "app", ten)+attachment("b", "app", eleven))
+	f.apply(attachment("a", "app", eleven) + attachment("b", "app", ten))
+	require.Equal(t, "[10.0.1.11]", f.addresses("a"))
+	require.EqualValues(t, "0a:58:0a:00:01:0b", f.attachment("a").MAC)
+	f.requireConsistent()
+}
+
+func TestSLAACAddressFollowsMAC(t *testing.T) {
+	const slaac = "dhcp: {ipv6Mode: slaac}"
+	f := newFixture(t, dualStackVPC+tier("six", "fd00:6::/64")+attachment("old", "six"))
+	six := tier("six", "fd00:6::/64", slaac)
+	f.requireRejected(six, "spec.dhcp.ipv6Mode", "shop/old")
+	text := six + attachment("old", "six") + attachment("new", "six") +
+		tier("dual", "10.0.1.0/24, fd00:1::/64", slaac) + attachment("fixed", "dual", "addresses: [10.0.1.5]")
+	f.apply(text)
+	require.Equal(t, "[10.0.1.5 fd00:1::858:aff:fe00:105]", f.addresses("fixed"))
+	for _, spec := range []*model.AttachmentSpec{f.attachment("old"), f.attachment("new")} {
+		require.Equal(t, []netip.Addr{spec.MAC.EUI64(netip.MustParseAddr("fd00:6::"))}, spec.Addresses)
+	}
+	require.False(t, f.apply(text).Changed())
+	f.apply(attachment("new", "six", `mac: "52:54:00:12:34:56"`))
+	require.Equal(t, "[fd00:6::5054:ff:fe12:3456]", f.addresses("new"))
+	f.requireRejected(attachment("other", "six", `addresses: ["fd00:6::50"]`), "spec.addresses[0]", "SLAAC")
+	f.requireConsistent()
+}
+
+func TestDHCPOptionsLeaveRoomForStoredHostnames(t *testing.T) {
+	f := newFixture(t, shop+attachment("a", "app", "hostname: a.example.org"))
+	f.requireRejected(tier("app", "10.0.1.0/24", "dhcp: {options: {wpad: "+strings.Repeat("a", 255)+"}}"), "hostname of Attachment shop/a")
+}
+
+func TestLinkLocalExclusionTracksRouterMAC(t *testing.T) {
+	f := newFixture(t, dualStackVPC+tier("web", "fd00::/64")+attachment("a", "web", `allowedAddresses: ["fe80::/64"]`))
+	f.apply(tier("web", "fd00::/64, 10.0.0.0/24")) // the router becomes fe80::c58:aff:fe00:1
+	require.Contains(t, f.nbctl("lsp-get-port-security", "shop/a"), " fe80::c58:aff:fe00:0 fe80::c58:aff:fe00:2/127 ")
+}

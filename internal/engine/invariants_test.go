@@ -1,0 +1,133 @@
+package engine_test
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/stretchr/testify/require"
+	"pgregory.net/rapid"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+)
+
+// requireConsistent checks what must hold after every transaction. It reads the
+// specs itself, because Refs, Claims and the validator are under test.
+func (f *fixture) requireConsistent() {
+	f.t.Helper()
+	c := &invariants{t: f.t, stored: map[model.ID]*model.Resource{}, holders: map[string]model.ID{},
+		usage: map[string]int{}, subnets: map[string][]netip.Prefix{}}
+	resources := f.export()
+	for _, r := range resources {
+		c.stored[r.ID()] = r
+	}
+	for _, r := range resources {
+		c.check(r)
+	}
+	report, err := f.Drift(f.ctx, "", false, api.WaitNone)
+	require.NoError(f.t, err)
+	require.Empty(f.t, report.Findings, "drift")
+}
+
+func (f *fixture) requireExpectationsHold() {
+	f.t.Helper()
+	report, err := f.Analyzer().Verify(f.ctx, nil, "")
+	require.NoError(f.t, err)
+	for _, verdict := range report.Expectations {
+		require.True(f.t, verdict.Holds, "broken expectation %s", verdict.Name)
+	}
+}
+
+type invariants struct {
+	t       rapid.TB
+	stored  map[model.ID]*model.Resource
+	holders map[string]model.ID
+	usage   map[string]int
+	subnets map[string][]netip.Prefix // by VPC
+}
+
+func (c *invariants) check(r *model.Resource) {
+	if r.Kind == model.KindVPCOffering {
+		return
+	}
+	vpc := c.resolve(r, model.KindVPC, r.Scope()).(*model.VPCSpec)
+	var limits model.Limits
+	if vpc.Offering != "" {
+		limits = c.resolve(r, model.KindVPCOffering, vpc.Offering).(*model.VPCOfferingSpec).Limits
+	}
+	switch spec := r.Spec.(type) {
+	case *model.VPCSpec:
+		c.count("VPCs of "+vpc.Offering, limits.VPCs)
+	case *model.TierSpec:
+		c.count("tiers of "+r.Scope(), limits.Tiers)
+		c.checkTier(r, spec, vpc)
+	case *model.AttachmentSpec:
+		c.count("attachments of "+r.Scope(), limits.Attachments)
+		c.checkAttachment(r, spec)
+	case *model.ACLSpec:
+		for _, rule := range spec.Rules {
+			c.count("rules of "+r.Scope(), limits.ACLRules)
+			for _, name := range rule.Tiers {
+				c.resolve(r, model.KindTier, name)
+			}
+		}
+	case *model.ExpectationSpec:
+		for _, endpoint := range []string{spec.From, spec.To} {
+			word, name, _ := strings.Cut(endpoint, "/")
+			if kind, ok := model.ParseKind(word); ok {
+				c.resolve(r, kind, name)
+			}
+		}
+	default:
+		c.t.Fatalf("no invariants for %s", r.Kind)
+	}
+}
+
+func (c *invariants) checkTier(r *model.Resource, spec *model.TierSpec, vpc *model.VPCSpec) {
+	if !model.BuiltinName(spec.ACL) {
+		c.resolve(r, model.KindACL, spec.ACL)
+	}
+	for i, prefix := range spec.CIDRs {
+		require.False(c.t, slices.ContainsFunc(c.subnets[r.Scope()], prefix.Overlaps), "%s overlaps another tier", r.ID())
+		c.subnets[r.Scope()] = append(c.subnets[r.Scope()], prefix)
+		c.requireInside(r, prefix, vpc.CIDRs)
+		c.claim(r, fmt.Sprintf("address %s in %s", spec.Gateways[i], r.Scope()))
+	}
+}
+
+func (c *invariants) checkAttachment(r *model.Resource, spec *model.AttachmentSpec) {
+	tier := c.resolve(r, model.KindTier, spec.Tier).(*model.TierSpec)
+	c.claim(r, "interface ID "+spec.InterfaceID)
+	c.claim(r, fmt.Sprintf("MAC %s in %s/%s", spec.MAC, r.Scope(), spec.Tier))
+	for _, addr := range spec.Addresses {
+		c.claim(r, fmt.Sprintf("address %s in %s", addr, r.Scope()))
+		c.requireInside(r, netip.PrefixFrom(addr, addr.BitLen()), tier.CIDRs)
+	}
+}
+
+func (c *invariants) resolve(from *model.Resource, kind model.Kind, name string) model.Spec {
+	to := model.ID{Kind: kind, Name: name}
+	if !kind.Global() {
+		to.VPC = from.Scope()
+	}
+	require.NotNil(c.t, c.stored[to], "dangling reference from %s to %s", from.ID(), to)
+	return c.stored[to].Spec
+}
+
+func (c *invariants) claim(r *model.Resource, value string) {
+	require.Zero(c.t, c.holders[value], "%s has the duplicate %s", r.ID(), value)
+	c.holders[value] = r.ID()
+}
+
+func (c *invariants) count(quota string, limit *int) {
+	if c.usage[quota]++; limit != nil {
+		require.LessOrEqual(c.t, c.usage[quota], *limit, "exceeded quota: %s", quota)
+	}
+}
+
+func (c *invariants) requireInside(r *model.Resource, inner netip.Prefix, outer []netip.Prefix) {
+	covers := func(p netip.Prefix) bool { return p.Overlaps(inner) && p.Bits() <= inner.Bits() }
+	require.True(c.t, slices.ContainsFunc(outer, covers), "%s of %s is outside %s", inner, r.ID(), outer)
+}

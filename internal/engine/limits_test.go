@@ -1,0 +1,48 @@
+package engine_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+)
+
+func TestOfferingLimitsAreEnforced(t *testing.T) {
+	f := newFixture(t, shop+attachment("a", "app"))
+	f.apply(offering("small", "vpcs: 1, tiers: 2, attachments: 2, aclRules: 1") + shopWith("offering: small"))
+	for _, text := range []string{webTier, attachments("b", "app", 2), acl("more", "protocol: udp"), vpc("lab", "10.0.0.0/8", "offering: small")} {
+		requireCode(t, f.requireRejected(text), model.CodeLimit, "small permits")
+	}
+	requireCode(t, f.tryApply(offering("small", "tiers: 1")), model.CodeInUse, "spec.limits.tiers")
+	requireCode(t, f.tryApply(document("VPCOffering small")), model.CodeInUse, "distributedRouting")
+	requireCode(t, f.tryDelete("VPCOffering small"), model.CodeInUse, "VPC shop")
+	f.apply(offering("small", "tiers: 3") + webTier)
+	f.requireConsistent()
+	f.delete("VPCOffering small", "VPC shop")
+	f.requireEmpty()
+}
+
+func TestPortLimitDependsOnEncapsulation(t *testing.T) {
+	f := newFixture(t, shop+tier("big", "10.0.128.0/17"))
+	f.requireRejected(attachments("a", "big", 2047), "2048", "2047", "VXLAN")
+	require.Contains(t, f.apply(attachments("a", "big", 2045)).Diagnostics.String(), "at most 2047")
+	f.intercept(f.preempt(applying(attachment("last", "big"))))
+	f.requireRejected(attachment("surplus", "big"), "2048")
+	f.nbctl("set", "NB_Global", ".", "options:max_tunid=16711680")
+	f.apply(attachment("surplus", "big"))
+}
+
+func TestDatapathLimitCountsAllOwners(t *testing.T) {
+	f := newFixture(t, shop)
+	capacity := func() []int {
+		used, limit, err := f.Capacity(f.ctx)
+		require.NoError(t, err)
+		return []int{used, limit}
+	}
+	require.Equal(t, []int{3, 4095}, capacity())
+	f.nbctl("ls-add", "theirs", "--", "lr-add", "theirs", "--", "set", "NB_Global", ".", "options:max_tunid=6")
+	require.Equal(t, []int{5, 6}, capacity())
+	f.apply(webTier)
+	f.requireRejected(tier("surplus", "10.0.4.0/24"), "7 logical switches and routers", "at most 6")
+}

@@ -1,0 +1,213 @@
+package engine
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/cenkalti/backoff/v4"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
+	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/plan"
+	"github.com/ovn-vpc/ovn-vpc/internal/store"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/translate"
+)
+
+// maxAttempts limits how often an operation is planned.
+const maxAttempts = 12
+
+// buildFunc plans one attempt of an operation. It completes the request and calls the planner.
+type buildFunc func(ctx context.Context, snap *store.Snapshot, r plan.Request) (*plan.Plan, error)
+
+// operation is one call that changes resources, across all its attempts.
+type operation struct {
+	*Engine
+	selection store.Selection
+	request   plan.Request
+	build     buildFunc
+	// bump increments nb_cfg in the last transaction, for waiting.
+	bump bool
+	// checkExpiry lists the VPCs in which an expired change is rolled back first.
+	checkExpiry []string
+
+	attempt    int
+	violations int               // constraint violations so far
+	warnings   model.Diagnostics // about rollbacks of expired changes
+	uncertain  []step            // transactions whose reply was lost
+	lostReply  error
+
+	final            *plan.Plan // the plan that completed the operation
+	result           api.Result
+	nbCfg            int  // of the last transaction that incremented it
+	deletedDatapaths bool // ovn-northd may not have seen a deletion yet
+}
+
+// newOperation returns an operation on the scopes of some resources.
+func (e *Engine) newOperation(kind api.Operation, ids []model.ID, build buildFunc) *operation {
+	op := &operation{Engine: e, selection: selectScopes(ids), build: build, result: api.Result{VPCs: []api.VPCResult{}}}
+	op.checkExpiry = slices.Clone(op.selection.Scopes)
+	op.request = plan.Request{OperationID: rand.Text()[:16], Operation: kind, Manager: e.Manager, Authorizers: []plan.Authorizer{e.Authorizer},
+		OverrideExpectations: e.OverrideExpectations, Repair: e.Repair, Gate: op.checkTraffic, Checks: plan.Checks{Tables: true}}
+	return op
+}
+
+// selectScopes selects the scopes of the resources, and the Shared resources that they may refer to.
+func selectScopes(ids []model.ID) store.Selection {
+	scopes := []string{""}
+	for _, id := range ids {
+		scopes = append(scopes, id.Scope())
+	}
+	slices.Sort(scopes)
+	return store.Selection{Scopes: slices.Compact(scopes)}
+}
+
+// checkTraffic is the plan.Gate for expectations and openings.
+func (op *operation) checkTraffic(part *api.VPCPlan, before, after model.View, changed []model.ID) model.Diagnostics {
+	change := analysis.Change{VPC: part.VPC, Before: before, After: after, Changed: changed}
+	if op.request.DryRun || op.Openings != nil {
+		part.Reach, part.ReachSkipped = analysis.DiffReach(change)
+	}
+	found := analysis.CheckExpectations(change)
+	if op.Openings != nil {
+		found = append(found, analysis.CheckOpenings(*part, after, *op.Openings)...)
+	}
+	return found
+}
+
+// chassisChecker returns a plan.Request.UnknownChassis that reads the chassis on first use.
+func (e *Engine) chassisChecker(ctx context.Context) func(string) bool {
+	if e.SB == nil {
+		return nil
+	}
+	read := sync.OnceValues(func() ([]ovs.Chassis, error) {
+		ctx, cancel := context.WithTimeout(ctx, southboundTimeout)
+		defer cancel()
+		chassis, err := e.SB.ReadChassis(ctx)
+		e.logSouthboundError(err)
+		return chassis, err
+	})
+	return func(name string) bool {
+		chassis, err := read()
+		return err == nil && !slices.ContainsFunc(chassis, func(c ovs.Chassis) bool { return c.Name == name || c.Hostname == name })
+	}
+}
+
+// dryRun returns the operation's plan without committing it.
+func (op *operation) dryRun(ctx context.Context) (*api.Plan, error) {
+	op.request.DryRun, op.request.Checks.Claims, op.checkExpiry = true, true, nil
+	if err := op.execute(ctx); err != nil {
+		return nil, err
+	}
+	return &op.final.Plan, nil
+}
+
+// run commits the operation and waits for it to propagate. The result is never nil.
+func (op *operation) run(ctx context.Context, wait api.Wait) (*api.Result, error) {
+	op.bump = wait.Enabled()
+	if err := op.execute(ctx); err != nil {
+		return &op.result, err
+	}
+	return &op.result, op.waitFor(ctx, wait, op.nbCfg)
+}
+
+// execute plans and commits until a plan succeeds or is rejected.
+func (op *operation) execute(ctx context.Context) error {
+	op.request.UnknownChassis = op.chassisChecker(ctx)
+	delays := backoff.NewExponentialBackOff(backoff.WithInitialInterval(20*time.Millisecond), backoff.WithMultiplier(2),
+		backoff.WithMaxInterval(320*time.Millisecond), backoff.WithRandomizationFactor(1), backoff.WithMaxElapsedTime(0))
+	err := backoff.Retry(func() error {
+		if err := op.tryOnce(ctx); err != nil {
+			return op.prepareRetry(err)
+		}
+		return nil
+	}, backoff.WithContext(delays, ctx))
+
+	var invalid *api.InvalidError
+	switch {
+	case err == nil:
+		return nil
+	case op.lostReply != nil && !errors.Is(err, op.lostReply):
+		return fmt.Errorf("%w; the retry failed: %v", op.lostReply, err)
+	case op.result.Changed():
+		return fmt.Errorf("the change was only partly committed: %w", err)
+	case errors.As(err, &invalid):
+		op.clearFailures()
+		invalid.Diagnostics = slices.Concat(op.warnings, invalid.Diagnostics)
+	}
+	return err
+}
+
+// prepareRetry returns err if another attempt may succeed, and otherwise a permanent error.
+func (op *operation) prepareRetry(err error) error {
+	if is[*nbdb.ConstraintError](err) {
+		// The database does not say which row is in the way, so the next plan looks for it.
+		op.request.Checks.Tables, op.request.Checks.Referrers = true, true
+		op.violations++
+	}
+	op.attempt++
+	switch {
+	case commitResult(err) == CommitFailed || is[*api.ConflictError](err):
+		return backoff.Permanent(err)
+	case op.attempt == maxAttempts || op.violations == 3:
+		return backoff.Permanent(&api.ConflictError{Err: fmt.Errorf("transaction conflict: gave up after %d attempts: %w", op.attempt, err)})
+	}
+	op.Log.Info("planning again", "attempt", op.attempt, "reason", err)
+	op.request.Checks.Claims, op.request.Salt = true, op.Rand()
+	return err
+}
+
+func (op *operation) tryOnce(ctx context.Context) error {
+	p, err := op.planOnce(ctx)
+	// This check follows planning, so it sees a late commit whenever the plan does.
+	for _, s := range op.uncertain {
+		committed, readErr := op.store().Committed(ctx, s.transaction())
+		if readErr != nil {
+			return readErr
+		}
+		if committed {
+			op.uncertain, op.lostReply = nil, nil // the others wrote the same records, so they cannot commit
+			op.clearFailures()
+			op.recordCommit(s)
+			return op.commitSteps(ctx, s.plan, s.number+1)
+		}
+	}
+	if err != nil || op.request.DryRun {
+		op.final = p
+		return err
+	}
+	if op.Observer != nil {
+		op.Observer.Planned(op.attempt)
+	}
+	op.clearFailures()
+	return op.commitSteps(ctx, p, 0)
+}
+
+// planOnce plans from a new snapshot, after rolling back expired changes.
+func (op *operation) planOnce(ctx context.Context) (p *plan.Plan, err error) {
+	for {
+		var expired *api.Unconfirmed
+		err := op.store().Read(ctx, op.selection, func(snap *store.Snapshot) (err error) {
+			op.request.Now = op.Now()
+			if expired = op.findExpired(snap); expired == nil {
+				p, err = op.build(ctx, snap, op.request)
+			}
+			return err
+		})
+		switch {
+		case expired != nil:
+			op.rollBackFirst(ctx, expired)
+		case errors.Is(err, plan.ErrNeedFull):
+			op.selection.Tables = translate.Tables()
+		default:
+			return p, err
+		}
+	}
+}

@@ -1,0 +1,136 @@
+package engine
+
+import (
+	"context"
+	"fmt"
+	"runtime/debug"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+)
+
+// maxBatch limits the edits in one transaction.
+const maxBatch = 64
+
+// queues keep the edits of one process from conflicting with each other. They
+// only save work: correctness rests on the guards of each transaction.
+type queues struct {
+	mu      sync.Mutex
+	waiting map[queueKey][]*queuedEdit // has a key for each running worker
+}
+
+// queueKey separates lifecycles, so that a slow policy check does not delay Runtime edits.
+type queueKey struct {
+	scope     string
+	lifecycle model.Lifecycle
+}
+
+type queuedEdit struct {
+	Edit
+	ctx    context.Context
+	engine *Engine
+	done   chan editOutcome
+	// batchSize is 0 until a worker takes the edit. queues.mu guards it.
+	batchSize int
+}
+
+// submit queues an edit and waits for its outcome.
+func (q *queues) submit(ctx context.Context, e *Engine, edit Edit) editOutcome {
+	key := queueKey{edit.ID.Scope(), edit.ID.Kind.Lifecycle()}
+	queued := &queuedEdit{Edit: edit, ctx: ctx, engine: e, done: make(chan editOutcome, 1)}
+	q.mu.Lock()
+	if _, running := q.waiting[key]; !running {
+		go q.work(key)
+	}
+	q.waiting[key] = append(q.waiting[key], queued)
+	q.mu.Unlock()
+
+	select {
+	case o := <-queued.done:
+		return o
+	case <-ctx.Done():
+	}
+	q.mu.Lock()
+	batchSize := queued.batchSize
+	q.mu.Unlock()
+	switch batchSize {
+	case 0:
+		return editOutcome{err: fmt.Errorf("waiting for other changes to the VPC: %w", ctx.Err())}
+	case 1: // the worker stops with the context, and knows the outcome
+		return <-queued.done
+	}
+	return editOutcome{err: &nbdb.UnknownOutcomeError{Err: ctx.Err()}}
+}
+
+func (q *queues) work(key queueKey) {
+	for batch := q.takeBatch(key); len(batch) > 0; batch = q.takeBatch(key) {
+		e := batch[0].engine
+		start := e.Now()
+		outcomes := executeBatch(batch)
+		if e.Observer != nil && key.lifecycle == model.Runtime {
+			e.Observer.Batched(len(batch), e.Now().Sub(start))
+		}
+		for i, edit := range batch {
+			edit.done <- outcomes[i]
+		}
+	}
+}
+
+// takeBatch removes the next edits from a queue. If there are none, the worker must stop.
+func (q *queues) takeBatch(key queueKey) []*queuedEdit {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	waiting := slices.DeleteFunc(q.waiting[key], func(edit *queuedEdit) bool { return edit.ctx.Err() != nil })
+	if len(waiting) == 0 {
+		delete(q.waiting, key)
+		return nil
+	}
+	size := 1
+	for size < min(len(waiting), maxBatch) && waiting[size].canJoin(waiting[:size]) {
+		size++
+	}
+	for _, edit := range waiting[:size] {
+		edit.batchSize = size
+	}
+	q.waiting[key] = slices.Clone(waiting[size:])
+	return waiting[:size]
+}
+
+func (q *queuedEdit) canJoin(batch []*queuedEdit) bool {
+	return q.isBatchable() && batch[0].isBatchable() && q.engine.Manager == batch[0].engine.Manager &&
+		!slices.ContainsFunc(batch, func(other *queuedEdit) bool { return other.ID == q.ID })
+}
+
+// isBatchable excludes the options that apply to a whole plan.
+func (q *queuedEdit) isBatchable() bool {
+	o := q.engine.Options
+	return q.ID.Kind.Lifecycle() == model.Runtime && !q.Cascade && !o.OverrideExpectations && !o.Repair && o.Openings == nil
+}
+
+// executeBatch runs until all callers have given up. It recovers from panics,
+// because the worker is outside the HTTP server's own recovery.
+func executeBatch(batch []*queuedEdit) (outcomes []editOutcome) {
+	defer func() {
+		if cause := recover(); cause != nil {
+			batch[0].engine.Log.Error("panic during an edit", "cause", cause, "stack", string(debug.Stack()))
+			outcomes = slices.Repeat([]editOutcome{{err: fmt.Errorf("internal error: %v", cause)}}, len(batch))
+		}
+	}()
+	if len(batch) == 1 {
+		return executeEdits(batch[0].ctx, batch)
+	}
+	ctx, cancel := context.WithCancel(context.WithoutCancel(batch[0].ctx))
+	defer cancel()
+	var gaveUp atomic.Int64
+	for _, edit := range batch {
+		defer context.AfterFunc(edit.ctx, func() {
+			if gaveUp.Add(1) == int64(len(batch)) {
+				cancel()
+			}
+		})()
+	}
+	return executeEdits(ctx, batch)
+}

@@ -1,0 +1,161 @@
+package engine_test
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/translate"
+)
+
+// randomBase is the state from which random changes start.
+var randomBase = offering("o0", "vpcs: 1, attachments: 4") + offering("o1", "") + shopWith("") + acl("l0") +
+	tier("t0", "10.0.0.0/28", "acl: l0") + tier("t1", "10.0.1.0/28") + vpc("lab", "10.0.0.0/16") + tier("lab/t0", "10.0.0.0/28")
+
+// generator draws changes from so few names and values that they often collide.
+type generator struct{ *rand.Rand }
+
+func (g generator) pick(values ...string) string { return values[g.IntN(len(values))] }
+
+func (g generator) drawDocument(kind model.Kind) string {
+	scope, net := g.pick("shop/", "shop/", "shop/", "lab/"), g.pick("0", "0", "0", "1", "2")
+	switch kind {
+	case model.KindVPCOffering:
+		return offering(g.pick("o0", "o1"), g.pick("", "vpcs: 1", "vpcs: 1, tiers: 2", "attachments: 1", "attachments: 3", "aclRules: 1"))
+	case model.KindVPC:
+		return vpc(g.pick("shop", "lab", "new"), g.pick("10.0.0.0/16", "10.0.0.0/23"), g.pick("", "offering: o0", "offering: o1"), g.pick("", "mtu: 1400"))
+	case model.KindACL:
+		return acl(scope+g.pick("l0", "l1"), g.pick("protocol: tcp", "tiers: [t"+net+"]", "tiers: [t0, t1], log: true", "cidrs: [192.0.2.0/24]"))
+	case model.KindTier:
+		return tier(scope+"t"+g.pick(net, net, "2", "3"), "10.0."+net+g.pick(".0/28", ".0/29"),
+			g.pick("", "acl: l0", "acl: l1", "acl: default-allow"), g.pick("", "", "dhcp: {enabled: false}", "gateways: [10.0."+net+".6]"))
+	case model.KindAttachment:
+		return attachment(fmt.Sprint(scope, "a", g.IntN(5)), "t"+net,
+			g.pick("", fmt.Sprintf("addresses: [10.0.%s.%d, 10.0.%[1]s.6]", net, 8+g.IntN(6))), g.pick("", `mac: "02:00:00:00:00:01"`),
+			g.pick("", "interfaceID: i", "hostname: h", "enabled: false", "allowedAddresses: [192.0.2.0/24]"))
+	case model.KindExpectation:
+		return expectation(scope+g.pick("e0", "e1"), g.pick("outside", "tier/t1", "attachment/a0", "attachment/a1"), "tier/t0", "tcp", g.pick("deny", "deny", "allow"))
+	}
+	panic("no random documents for " + kind)
+}
+
+// drawChange returns a document to apply or to delete.
+func (g generator) drawChange() (text string, deletes, cascade bool) {
+	kinds := append(model.Kinds(), model.KindTier, model.KindAttachment, model.KindAttachment, model.KindAttachment)
+	return g.drawDocument(kinds[g.IntN(len(kinds))]), g.IntN(4) == 0, g.IntN(3) == 0
+}
+
+// drawPlan returns a valid plan that changes something.
+func (g generator) drawPlan(f *fixture) (p *api.Plan) {
+	for {
+		var err error
+		if text, deletes, cascade := g.drawChange(); deletes {
+			p, err = f.PlanDelete(f.ctx, []model.ID{put(text).ID}, cascade)
+		} else {
+			p, err = f.Plan(f.ctx, load(text), false)
+		}
+		if !is[*api.InvalidError](err) && !is[*api.NotFoundError](err) {
+			require.NoError(f.t, err)
+			if !p.Empty() && len(p.Diagnostics.WithCode(model.CodeExpectation)) == 0 {
+				return p
+			}
+		}
+	}
+}
+
+func (g generator) drawEdit() engine.Edit {
+	text, deletes, cascade := g.drawChange()
+	edit := put(text)
+	if deletes {
+		edit = returning(edit.ID, nil)
+	}
+	edit.Cascade, edit.SkipRepair = deletes && cascade, g.IntN(2) == 0
+	return edit
+}
+
+func TestSavedPlansKeepInvariantsInAnyOrder(t *testing.T) {
+	const outstanding, attempts = 8, 30
+	f := newFixture(t, "")
+	for run := range testflag.Cases(8, 150) {
+		f.runFromEachSource(fmt.Sprint(run), randomBase, func(t *testing.T, f *fixture) {
+			f.storeEachKind()
+			g, checker := generator{testflag.Rand(t.Name())}, f.uncached()
+			var plans []*api.Plan
+			for range attempts {
+				for len(plans) < outstanding {
+					plans = append(plans, g.drawPlan(f))
+				}
+				i := g.IntN(outstanding)
+				if err := f.applyPlan(plans[i]); !is[*api.ConflictError](err) {
+					t.Log(plans[i].VPCs[0].Changes)
+					require.NoError(t, err)
+					checker.requireConsistent()
+					checker.requireExpectationsHold()
+				}
+				plans = slices.Delete(plans, i, i+1)
+			}
+			require.Greater(t, f.db.committed.Load(), int64(attempts/6), "too few plans committed to prove anything")
+		})
+	}
+}
+
+func TestCacheAndSelectsGiveSameOutcomes(t *testing.T) {
+	direct, cached := newFixture(t, randomBase), newFixture(t, randomBase)
+	now := time.Now()
+	for _, f := range []*fixture{direct, cached} {
+		f.Now, f.Rand = func() time.Time { return now }, func() uint64 { return 0 }
+	}
+	cached.startCache()
+	g := generator{testflag.Rand(t.Name())}
+	for range testflag.Cases(100, 1000) {
+		edit := g.drawEdit()
+		want, wantErr := direct.Edit(direct.ctx, edit)
+		got, err := cached.Edit(cached.ctx, edit)
+		require.IsType(t, wantErr, err)
+		require.Equal(t, want, got, "%v, %v", wantErr, err)
+		id := edit.ID
+		for _, filter := range []api.Filter{{}, {Kind: id.Kind}, {VPC: id.Scope()}, {Name: id.Name}, {Tier: "t0"}, {Kind: id.Kind, VPC: id.VPC, Name: id.Name}} {
+			require.Equal(t, direct.list(filter), cached.list(filter), filter)
+		}
+	}
+	require.Equal(t, direct.rows(translate.Tables()...), cached.rows(translate.Tables()...))
+	cached.requireConsistent()
+}
+
+func TestConcurrentEditsChangeOnlyWhatTheyReport(t *testing.T) {
+	f := newFixture(t, randomBase)
+	writers := []*fixture{f.newPeer(), f.newPeer()}
+	w, g := writers[0].startCache(), generator{testflag.Rand(t.Name())}
+	for range testflag.Cases(20, 300) {
+		var waits []func() outcome
+		for i := range 10 {
+			waits = append(waits, writers[i%2].submit(f.ctx, g.drawEdit()))
+		}
+		reported := map[string]bool{}
+		for _, wait := range waits {
+			if err := wait().err; err != nil {
+				requireError[*api.InvalidError](t, err)
+				continue
+			}
+			for _, change := range changesOf(wait().Result) {
+				_, resource, _ := strings.Cut(change, " ")
+				reported[resource] = true
+			}
+		}
+		require.True(t, writers[0].Cache.Ready(f.ctx)) // waits for events that cancel each other out
+		for _, event := range w.catchUp() {
+			require.Contains(t, reported, event[1:])
+		}
+		f.requireConsistent()
+		f.requireExpectationsHold()
+	}
+}

@@ -1,0 +1,158 @@
+// Package history records the changes to a VPC's structure, reconstructs earlier
+// states, and tracks changes that await confirmation. It knows no resource kind.
+package history
+
+import (
+	"bytes"
+	"compress/gzip"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"strings"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/store"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+)
+
+const (
+	// maxRevisions is the number of revisions that a VPC keeps.
+	maxRevisions = 20
+	// maxCompressed and maxDecompressed limit the previous versions in one revision, in bytes.
+	maxCompressed   = 512 << 10
+	maxDecompressed = 64 << 20
+)
+
+// head points to the newest revision of a VPC.
+type head struct {
+	Number int `json:"number"`
+	// Epoch is part of the revisions' keys, so that a history can restart if its head is lost.
+	Epoch       string `json:"epoch"`
+	OperationID string `json:"operationID"`
+	Part        int    `json:"part,omitempty"`
+}
+
+func headKey(vpc string) string { return "head/" + vpc }
+
+func (h head) revisionKey(vpc string, number int) string {
+	return fmt.Sprintf("revision/%s/%s/%d", vpc, h.Epoch, number)
+}
+
+// revisionKeys returns the keys of the kept revisions, newest first.
+func (h head) revisionKeys(vpc string) (keys []string) {
+	for number := h.Number; number > 0 && len(keys) < maxRevisions; number-- {
+		keys = append(keys, h.revisionKey(vpc, number))
+	}
+	return keys
+}
+
+// revision is a history entry with the data to undo it.
+type revision struct {
+	api.HistoryEntry
+	Previous []byte `json:"previous,omitempty"` // gzip of a JSON object from IDs to images
+}
+
+// image is the version of a resource before it was updated or deleted.
+type image struct {
+	Stored  json.RawMessage `json:"stored"`
+	Manager string          `json:"manager,omitempty"`
+	Request string          `json:"request,omitempty"`
+}
+
+// Append adds a revision and swaps the VPC's head, which serializes the changes
+// to its structure (rule 4). previous holds the old versions of the updated and
+// deleted resources. Append returns the entry with Number, Part, Summary and NotKept set.
+func Append(b *store.Batch, vpc, operationID string, entry api.HistoryEntry, previous []*model.Resource) (api.HistoryEntry, error) {
+	var h head
+	if !b.Get(headKey(vpc), &h) || h.Number < 1 || h.Number >= math.MaxInt32 {
+		h = head{Epoch: operationID}
+		if first := entry.Changes[0]; first.ID() != model.VPCID(vpc) || first.Action != api.ActionCreate {
+			h.Number = 1 // the existing state needs a number too
+		}
+	}
+	if h.OperationID == operationID {
+		entry.Part = h.Part + 1
+	}
+	entry.Number, entry.Summary = h.Number+1, summarize(entry.Changes)
+	images, err := compress(previous)
+	if err != nil {
+		return entry, fmt.Errorf("encoding a revision: %w", err)
+	}
+	if len(images) > maxCompressed {
+		entry.NotKept = fmt.Sprintf("the previous versions are too large to keep: %d kB, the limit is %d kB", len(images)>>10, maxCompressed>>10)
+		entry.Changes, images = nil, nil
+	}
+	b.Put(headKey(vpc), store.ClassState, vpc, head{entry.Number, h.Epoch, operationID, entry.Part})
+	b.Put(h.revisionKey(vpc, entry.Number), store.ClassArchive, vpc, revision{entry, images})
+	if entry.Number > maxRevisions {
+		b.Delete(h.revisionKey(vpc, entry.Number-maxRevisions), store.ClassArchive)
+	}
+	return entry, nil
+}
+
+// Delete removes all history of a VPC.
+func Delete(b *store.Batch, vpc string) {
+	var h head
+	b.Get(headKey(vpc), &h)
+	for _, key := range h.revisionKeys(vpc) {
+		b.Delete(key, store.ClassArchive)
+	}
+	for _, key := range []string{headKey(vpc), pendingPrefix + vpc, overridePrefix + vpc} {
+		b.Delete(key, store.ClassState)
+	}
+}
+
+// summarize returns a text such as "+2 tiers ~1 acl".
+func summarize(changes []api.ResourceChange) string {
+	var parts []string
+	for i, action := range []api.Action{api.ActionCreate, api.ActionUpdate, api.ActionDelete} {
+		counts := map[model.Kind]int{}
+		for _, c := range changes {
+			if c.Action == action {
+				counts[c.Kind]++
+			}
+		}
+		for _, kind := range model.Kinds() {
+			noun := kind.Plural()
+			if counts[kind] == 1 {
+				noun = strings.ToLower(string(kind))
+			}
+			if counts[kind] > 0 {
+				parts = append(parts, fmt.Sprintf("%c%d %s", "+~-"[i], counts[kind], noun))
+			}
+		}
+	}
+	return strings.Join(parts, " ")
+}
+
+func compress(resources []*model.Resource) ([]byte, error) {
+	if len(resources) == 0 {
+		return nil, nil
+	}
+	images := map[string]image{}
+	for _, r := range resources {
+		stored, err := model.MarshalStored(r)
+		if err != nil {
+			return nil, err
+		}
+		images[r.ID().String()] = image{stored, r.Manager, r.Request}
+	}
+	var buffer bytes.Buffer
+	w := gzip.NewWriter(&buffer)
+	err := errors.Join(json.NewEncoder(w).Encode(images), w.Close())
+	return buffer.Bytes(), err
+}
+
+func decompress(data []byte) (images map[string]image, err error) {
+	if len(data) == 0 {
+		return nil, nil
+	}
+	r, err := gzip.NewReader(bytes.NewReader(data))
+	if err != nil {
+		return nil, err
+	}
+	err = json.NewDecoder(io.LimitReader(r, maxDecompressed)).Decode(&images)
+	return images, err
+}

@@ -1,0 +1,127 @@
+package history
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/store"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+)
+
+// Log is the kept history of one VPC.
+type Log struct {
+	api.History
+	// OperationID identifies the operation that wrote the newest entry.
+	OperationID string
+
+	current  *model.Graph
+	previous [][]byte // for each entry
+}
+
+// Load reads the history of a VPC that the snapshot covers. Entries end at the first missing revision.
+func Load(ctx context.Context, snap *store.Snapshot, vpc string) (*Log, error) {
+	var h head
+	snap.Get(headKey(vpc), &h)
+	archived, err := snap.Fetch(ctx, h.revisionKeys(vpc))
+	if err != nil {
+		return nil, fmt.Errorf("reading the history: %w", err)
+	}
+	l := &Log{History: api.History{VPC: vpc, Entries: []api.HistoryEntry{}, Unconfirmed: Pending(snap, vpc)},
+		OperationID: h.OperationID, current: snap.Graph}
+	for i, a := range archived {
+		if len(a.Data) == 0 {
+			break
+		}
+		var r revision
+		if number := h.Number - i; json.Unmarshal(a.Data, &r) != nil || !r.isValid(vpc, number) {
+			r = revision{HistoryEntry: api.HistoryEntry{Number: number, NotKept: "the revision is corrupt"}}
+		}
+		r.Time = a.Time
+		l.Entries, l.previous = append(l.Entries, r.HistoryEntry), append(l.previous, r.Previous)
+	}
+	return l, nil
+}
+
+func (r revision) isValid(vpc string, number int) bool {
+	for _, c := range r.Changes {
+		if c.Kind.Lifecycle() != model.Versioned || c.ID().Scope() != vpc {
+			return false
+		}
+	}
+	return r.Number == number && r.Part >= 0 && r.Part < number && (len(r.Changes) > 0 || r.NotKept != "")
+}
+
+// Newest returns the newest entry, or the zero entry if there is none.
+func (l *Log) Newest() api.HistoryEntry {
+	if len(l.Entries) == 0 {
+		return api.HistoryEntry{}
+	}
+	return l.Entries[0]
+}
+
+// StateAt returns the snapshot's graph with the VPC's structure as it was after
+// change number. State 0 precedes the VPC. Runtime resources are unchanged. It
+// returns an *api.InvalidError if the state is not available.
+func (l *Log) StateAt(number int) (*model.Graph, error) {
+	undo := l.Newest().Number - number
+	if len(l.Entries) == 0 || undo < 0 || undo > len(l.Entries) {
+		return nil, l.Errorf("there is no state %d in its history", number)
+	}
+	state := l.current.Clone()
+	for i, entry := range l.Entries[:undo] {
+		if err := undoEntry(state, entry, l.previous[i]); err != nil {
+			return nil, l.Errorf("state %d is not available, because change %d cannot be undone: %s", number, entry.Number, err)
+		}
+	}
+	return state, nil
+}
+
+// BeforePending returns the state to which the unconfirmed change would be rolled
+// back. It omits resources that depend on a Runtime resource deleted since.
+func (l *Log) BeforePending() (*model.Graph, error) {
+	if newest := l.Newest(); newest.Number-newest.Part != l.Unconfirmed.Number && newest.To == nil {
+		return nil, l.Errorf("the unconfirmed change %d is not the newest; confirm it to keep the current state", l.Unconfirmed.Number)
+	}
+	state, err := l.StateAt(l.Unconfirmed.Number - 1)
+	if err != nil {
+		return nil, err
+	}
+	for _, r := range model.Structure(state, l.VPC) {
+		if id, missing := r.MissingRef(state); missing && id.Kind.Lifecycle() == model.Runtime {
+			state.Delete(r.ID())
+		}
+	}
+	return state, nil
+}
+
+// Errorf returns an *api.InvalidError about the VPC's history.
+func (l *Log) Errorf(format string, args ...any) error {
+	return api.Invalid(model.Diagnostics{model.Placeholder(model.VPCID(l.VPC)).Fault("", fmt.Sprintf(format, args...), "see ovn-vpc history "+l.VPC)})
+}
+
+func undoEntry(state *model.Graph, entry api.HistoryEntry, previous []byte) error {
+	if entry.NotKept != "" {
+		return errors.New(entry.NotKept)
+	}
+	images, err := decompress(previous)
+	if err != nil {
+		return err
+	}
+	for _, c := range entry.Changes {
+		if c.Action == api.ActionCreate {
+			state.Delete(c.ID())
+			continue
+		}
+		old := images[c.ID().String()]
+		r, err := model.ParseRecord(c.ID(), old.Stored)
+		if err != nil {
+			return err
+		}
+		r.Manager, r.Request = old.Manager, old.Request
+		state.Put(r)
+	}
+	return nil
+}

@@ -1,0 +1,65 @@
+package history
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/store"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+)
+
+const (
+	pendingPrefix  = "pending/"
+	overridePrefix = "override/"
+)
+
+// Reader is a *store.Snapshot, *store.ReadSet or *store.Batch.
+type Reader interface {
+	Get(key string, value any) bool
+}
+
+// Pending returns the VPC's change that awaits confirmation, or nil.
+func Pending(r Reader, vpc string) *api.Unconfirmed {
+	var u api.Unconfirmed
+	if !r.Get(pendingPrefix+vpc, &u) || u.Number < 1 || u.VPC != vpc {
+		return nil
+	}
+	return &u
+}
+
+// Expired returns the changes whose confirmation deadline has passed.
+func Expired(snap *store.Snapshot, now time.Time) (expired []*api.Unconfirmed) {
+	for _, key := range snap.Keys(pendingPrefix) {
+		if u := Pending(snap, strings.TrimPrefix(key, pendingPrefix)); u != nil && u.Expired(now) {
+			expired = append(expired, u)
+		}
+	}
+	return expired
+}
+
+// SetPending records that a change awaits confirmation.
+func SetPending(b *store.Batch, u api.Unconfirmed) {
+	b.Put(pendingPrefix+u.VPC, store.ClassState, u.VPC, u)
+}
+
+// ClearPending ends the wait. Of a concurrent confirmation and rollback, only one commits.
+func ClearPending(b *store.Batch, vpc string) { b.Delete(pendingPrefix+vpc, store.ClassState) }
+
+// Override is the audit note of the last change that knowingly broke expectations.
+// It also covers Runtime changes, which have no revision.
+type Override struct {
+	Manager      string    `json:"manager"`
+	Time         time.Time `json:"time"`
+	Expectations []string  `json:"expectations"`
+}
+
+// SetOverride replaces a VPC's audit note.
+func SetOverride(b *store.Batch, vpc string, o Override) {
+	b.Put(overridePrefix+vpc, store.ClassState, vpc, o)
+}
+
+// HasCorruptPending reports whether the VPC has a pending entry that Pending ignores.
+func HasCorruptPending(snap *store.Snapshot, vpc string) bool {
+	return slices.Contains(snap.Keys(pendingPrefix+vpc), pendingPrefix+vpc) && Pending(snap, vpc) == nil
+}

@@ -1,0 +1,146 @@
+package ovs
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"go.uber.org/goleak"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/lab"
+	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+)
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
+type pairs = map[string]string
+
+// startServer runs an ovsdb-server with a schema in which pairs of strings are
+// replaced. It returns a client, the process, and a function that runs ovsdb-client transact.
+func startServer(t *testing.T, database, schema string, replacements ...string) (*nbdb.Client, *os.Process, func(ops ...string)) {
+	dir := labtest.TempDir(t)
+	bin := &lab.Binaries{Root: labtest.Root(), Dir: dir}
+	data, err := os.ReadFile(labtest.Root() + "/usr/share/" + schema)
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(dir+"/schema", []byte(strings.NewReplacer(replacements...).Replace(string(data))), 0o600))
+	_, err = bin.Run(t.Context(), "ovsdb-tool", "create", dir+"/db", dir+"/schema")
+	require.NoError(t, err)
+	remote := "unix:" + dir + "/sock"
+	cmd := bin.Command(t.Context(), "ovsdb-server", "--unixctl="+dir+"/ctl", "--remote=p"+remote, dir+"/db")
+	require.NoError(t, cmd.Start())
+	t.Cleanup(func() { _ = cmd.Wait() })
+	var c *nbdb.Client
+	require.Eventually(t, func() bool {
+		c, err = nbdb.Dial(t.Context(), nbdb.Options{Remotes: remote, Database: database, InactivityTimeout: 2 * time.Second})
+		return err == nil
+	}, time.Minute, 10*time.Millisecond)
+	t.Cleanup(c.Close)
+	return c, cmd.Process, func(ops ...string) {
+		out, err := bin.Run(t.Context(), "ovsdb-client", "transact", remote, fmt.Sprintf("[%q,%s]", database, strings.Join(ops, ",")))
+		require.NoError(t, err)
+		require.NotContains(t, out, `"error"`)
+	}
+}
+
+func insertRow(table, name, columns string) string {
+	return fmt.Sprintf(`{"op":"insert","table":%q,"uuid-name":%q,"row":{%s}}`, table, name, columns)
+}
+
+// southboundRows has port a, which migrates from h1 to h2, and port b, which is requested on h2.
+var southboundRows = strings.Join([]string{
+	insertRow("Datapath_Binding", "dp", `"tunnel_key":1`),
+	insertRow("Encap", "e1", `"type":"geneve","ip":"192.0.2.1"`),
+	insertRow("Encap", "e2", `"type":"vxlan","ip":"192.0.2.2"`),
+	insertRow("Chassis", "h1", `"name":"h1","hostname":"one","encaps":["named-uuid","e1"]`),
+	insertRow("Chassis", "h2", `"name":"h2","hostname":"two","encaps":["named-uuid","e2"]`),
+	insertRow("Chassis_Private", "p1", `"name":"h1","nb_cfg":5`),
+	insertRow("Chassis_Private", "p2", `"name":"h2","nb_cfg":4`),
+	insertRow("Port_Binding", "a", `"logical_port":"a","tunnel_key":1,"datapath":["named-uuid","dp"],"up":true,
+		"chassis":["named-uuid","h1"],"requested_chassis":["named-uuid","h1"],"options":["map",[["requested-chassis","h1,h2"]]],
+		"additional_chassis":["named-uuid","h2"],"requested_additional_chassis":["named-uuid","h2"]`),
+	insertRow("Port_Binding", "b", `"logical_port":"b","tunnel_key":2,"datapath":["named-uuid","dp"],"requested_chassis":["named-uuid","h2"]`),
+}, ",")
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
+}
+
+func TestSouthboundResolvesChassis(t *testing.T) {
+	c, _, transact := startServer(t, nbdb.Southbound, "ovn/ovn-sb.ovsschema")
+	transact(southboundRows)
+	sb, ctx := Southbound{c}, t.Context()
+	a := Binding{LogicalPort: "a", Chassis: "h1", AdditionalChassis: []string{"h2"}, RequestedChassis: "h1", Up: true}
+	b := Binding{LogicalPort: "b", RequestedChassis: "h2"}
+	require.Equal(t, map[string]Binding{"a": a, "b": b}, must(sb.ReadBindings(ctx)))
+	require.Equal(t, map[string]Binding{"a": a}, must(sb.ReadBindings(ctx, "a", "none")))
+	require.Equal(t, map[string]Binding{"b": b}, must(sb.ReadBindings(ctx, strings.Fields("b c d e f g h i")...)))
+	require.Equal(t, []Chassis{{"h1", "one", []string{"geneve"}}, {"h2", "two", []string{"vxlan"}}}, must(sb.ReadChassis(ctx)))
+	require.Equal(t, []string{"h2"}, must(sb.ReadBehind(ctx, 5)))
+	require.Equal(t, "[192.0.2.1 192.0.2.2]", fmt.Sprint(must(sb.ReadTunnelAddresses(ctx))))
+	_, chassis, err := sb.ReadRequest(ctx, "a")
+	require.NoError(t, err)
+	require.Equal(t, []string{"h1", "h2"}, chassis)
+}
+
+func TestSouthboundWorksWithoutAdditionalChassis(t *testing.T) {
+	c, _, transact := startServer(t, nbdb.Southbound, "ovn/ovn-sb.ovsschema", "additional_chassis", "renamed")
+	transact(strings.ReplaceAll(southboundRows, "additional_chassis", "renamed"))
+	require.Len(t, must(Southbound{c}.ReadBindings(t.Context())), 2)
+	r := must(Southbound{c}.WatchRequests(t.Context(), "h2", func() {}))
+	defer r.Close()
+	require.Equal(t, []Request{{LogicalPort: "b"}}, must(r.List()))
+}
+
+func TestWatchEndsWithServerOrChassis(t *testing.T) {
+	c, server, transact := startServer(t, nbdb.Southbound, "ovn/ovn-sb.ovsschema")
+	transact(southboundRows)
+	sb, changed := Southbound{c}, make(chan struct{}, 10)
+	r := must(sb.WatchRequests(t.Context(), "h1", func() {}))
+	require.Equal(t, []Request{{LogicalPort: "a"}}, must(r.List()))
+	require.NoError(t, server.Signal(syscall.SIGSTOP))
+	<-r.Done()
+	require.NoError(t, server.Signal(syscall.SIGCONT))
+
+	r = must(sb.WatchRequests(t.Context(), "h2", func() { changed <- struct{}{} }))
+	defer r.Close()
+	<-changed
+	transact(`{"op":"update","table":"Port_Binding","where":[],"row":{"external_ids":["map",[["k","v"]]]}}`)
+	<-changed
+	require.Equal(t, []Request{{"a", pairs{"k": "v"}}, {"b", pairs{"k": "v"}}}, must(r.List()))
+
+	transact(`{"op":"delete","table":"Chassis","where":[]}`)
+	<-changed
+	_, err := r.List()
+	require.ErrorIs(t, err, ErrNoChassis)
+	_, err = sb.WatchRequests(t.Context(), "h2", nil)
+	require.ErrorIs(t, err, ErrNoChassis)
+}
+
+func TestInterfaceChangesAreGuarded(t *testing.T) {
+	c, _, transact := startServer(t, nbdb.OpenVSwitch, "openvswitch/vswitch.ovsschema")
+	transact(insertRow("Bridge", "b", `"name":"br"`), insertRow("Open_vSwitch", "o", `"bridges":["named-uuid","b"]`))
+	o, ctx := OpenVSwitch{c}, t.Context()
+	tap := NewInterface{Name: "tap", Type: "internal", MAC: "02:00:00:00:00:01", MTU: 1400, ExternalIDs: pairs{"a": "1", "b": "1"}}
+	require.ErrorAs(t, o.AddInterface(ctx, "none", tap), new(*nbdb.ConflictError))
+	require.NoError(t, o.AddInterface(ctx, "br", tap))
+	require.ErrorAs(t, o.AddInterface(ctx, "br", tap), new(*nbdb.ConstraintError))
+
+	i := must(o.ReadVSwitch(ctx)).Bridges["br"].Interfaces[0]
+	require.NoError(t, o.SetInterface(ctx, i.UUID, pairs{"a": "1"}, pairs{"a": "2", "b": ""}))
+	require.ErrorAs(t, o.SetInterface(ctx, i.UUID, pairs{"a": "1"}, pairs{"a": "3"}), new(*nbdb.ConflictError))
+	require.Equal(t, pairs{"a": "2"}, must(o.ReadInterfaceIDs(ctx, i.UUID)))
+
+	require.NoError(t, o.SetBridge(ctx, "br", pairs{"x": "1"}))
+	require.ErrorAs(t, o.RemoveInterface(ctx, i, pairs{"a": "1"}, "br", nil), new(*nbdb.ConflictError))
+	require.NoError(t, o.RemoveInterface(ctx, i, pairs{"a": "2"}, "br", pairs{"y": "1"}))
+	require.Equal(t, Bridge{ExternalIDs: pairs{"x": "1", "y": "1"}}, must(o.ReadVSwitch(ctx)).Bridges["br"])
+	require.Nil(t, must(o.ReadInterfaceIDs(ctx, i.UUID)))
+}

@@ -1,0 +1,112 @@
+// Package ovs accesses OVN's southbound database (ovn-sb(5)) and the database of
+// a hypervisor's Open vSwitch (ovs-vswitchd.conf.db(5)) through an nbdb.Client.
+package ovs
+
+// The models in this file have only the columns that the package reads.
+
+const (
+	bindingTable   = "Port_Binding"
+	bridgeTable    = "Bridge"
+	portTable      = "Port"
+	interfaceTable = "Interface"
+)
+
+// baseRow implements the common part of nbdb.Row. Monitored models cannot use
+// it, because libovsdb does not look for _uuid in embedded structs.
+type baseRow struct {
+	UUID string `ovsdb:"_uuid"`
+}
+
+func (r *baseRow) ID() string           { return r.UUID }
+func (*baseRow) IDs() map[string]string { return nil }
+
+type bindingRow struct {
+	baseRow
+	LogicalPort string   `ovsdb:"logical_port"`
+	Chassis     *string  `ovsdb:"chassis"`
+	Additional  []string `ovsdb:"additional_chassis"`
+	Requested   *string  `ovsdb:"requested_chassis"`
+	Up          *bool    `ovsdb:"up"`
+}
+
+func (*bindingRow) Table() string { return bindingTable }
+
+type requestRow struct {
+	UUID        string            `ovsdb:"_uuid"`
+	LogicalPort string            `ovsdb:"logical_port"`
+	Options     map[string]string `ovsdb:"options"`
+	ExternalIDs map[string]string `ovsdb:"external_ids"`
+}
+
+func (*requestRow) Table() string            { return bindingTable }
+func (r *requestRow) ID() string             { return r.UUID }
+func (r *requestRow) IDs() map[string]string { return r.ExternalIDs }
+
+type chassisRow struct {
+	UUID     string   `ovsdb:"_uuid"`
+	Name     string   `ovsdb:"name"`
+	Hostname string   `ovsdb:"hostname"`
+	Encaps   []string `ovsdb:"encaps"`
+}
+
+func (*chassisRow) Table() string          { return "Chassis" }
+func (r *chassisRow) ID() string           { return r.UUID }
+func (*chassisRow) IDs() map[string]string { return nil }
+
+type chassisPrivateRow struct {
+	baseRow
+	Name  string `ovsdb:"name"`
+	NbCfg int    `ovsdb:"nb_cfg"`
+}
+
+func (*chassisPrivateRow) Table() string { return "Chassis_Private" }
+
+type encapRow struct {
+	baseRow
+	Type string `ovsdb:"type"`
+	IP   string `ovsdb:"ip"`
+}
+
+func (*encapRow) Table() string { return "Encap" }
+
+type vswitchRow struct {
+	baseRow
+	ExternalIDs map[string]string `ovsdb:"external_ids"`
+}
+
+func (*vswitchRow) Table() string { return "Open_vSwitch" }
+
+type bridgeRow struct {
+	baseRow
+	Name        string            `ovsdb:"name"`
+	Datapath    string            `ovsdb:"datapath_type"`
+	Ports       []string          `ovsdb:"ports"`
+	ExternalIDs map[string]string `ovsdb:"external_ids"`
+}
+
+func (*bridgeRow) Table() string { return bridgeTable }
+
+type portRow struct {
+	baseRow
+	Interfaces []string `ovsdb:"interfaces"`
+}
+
+func (*portRow) Table() string { return portTable }
+
+type interfaceRow struct {
+	baseRow
+	Name        string            `ovsdb:"name"`
+	Type        string            `ovsdb:"type"`
+	OFPort      *int              `ovsdb:"ofport"`
+	Error       *string           `ovsdb:"error"`
+	ExternalIDs map[string]string `ovsdb:"external_ids"`
+}
+
+func (*interfaceRow) Table() string { return interfaceTable }
+
+func valueOrZero[T any](optional *T) (value T) {
+	if optional != nil {
+		value = *optional
+	}
+	return value
+}

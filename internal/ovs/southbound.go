@@ -1,0 +1,124 @@
+package ovs
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+)
+
+// Southbound reads the southbound database. The client's database must be nbdb.Southbound.
+type Southbound struct{ *nbdb.Client }
+
+// Binding describes where a logical port is bound. It identifies chassis by name.
+type Binding struct {
+	LogicalPort       string
+	Chassis           string   // "" if the port is not bound
+	AdditionalChassis []string // set during a migration; sorted
+	RequestedChassis  string   // "" if no chassis or an unknown one was requested
+	Up                bool
+}
+
+// Chassis is a hypervisor or gateway.
+type Chassis struct {
+	Name       string // the system-id
+	Hostname   string
+	EncapTypes []string // such as geneve and vxlan; sorted
+}
+
+// maxPortQueries limits the selects by name, because each one scans the table.
+const maxPortQueries = 7
+
+// ReadBindings returns the bindings of the named logical ports, or of all ports
+// if none is named. It omits ports without a binding.
+func (s Southbound) ReadBindings(ctx context.Context, ports ...string) (map[string]Binding, error) {
+	var queries []nbdb.Query
+	wanted := map[string]bool{}
+	for _, port := range ports {
+		wanted[port] = true
+	}
+	if len(ports) == 0 || len(ports) > maxPortQueries {
+		queries = append(queries, nbdb.Query{Model: &bindingRow{}})
+	} else {
+		for _, port := range ports {
+			queries = append(queries, nbdb.Query{Model: &bindingRow{}, Where: map[string]any{"logical_port": port}})
+		}
+	}
+	state, err := nbdb.Read(ctx, s, append(queries, nbdb.Query{Model: &chassisRow{}, Columns: []string{"name"}})...)
+	if err != nil {
+		return nil, err
+	}
+	chassisName := func(uuid *string) string {
+		return valueOrZero(nbdb.Lookup[*chassisRow](state, valueOrZero(uuid))).Name
+	}
+	bindings := map[string]Binding{}
+	for _, row := range nbdb.All[*bindingRow](state) {
+		if len(ports) > 0 && !wanted[row.LogicalPort] {
+			continue
+		}
+		b := Binding{
+			LogicalPort: row.LogicalPort, Up: valueOrZero(row.Up),
+			Chassis: chassisName(row.Chassis), RequestedChassis: chassisName(row.Requested),
+		}
+		for _, uuid := range row.Additional {
+			b.AdditionalChassis = append(b.AdditionalChassis, chassisName(&uuid))
+		}
+		slices.Sort(b.AdditionalChassis)
+		bindings[row.LogicalPort] = b
+	}
+	return bindings, nil
+}
+
+// ReadChassis returns all chassis, sorted by name.
+func (s Southbound) ReadChassis(ctx context.Context) ([]Chassis, error) {
+	state, err := nbdb.Read(ctx, s, nbdb.Query{Model: &chassisRow{}}, nbdb.Query{Model: &encapRow{}})
+	if err != nil {
+		return nil, err
+	}
+	all := []Chassis{}
+	for _, row := range nbdb.All[*chassisRow](state) {
+		var types []string
+		for _, uuid := range row.Encaps {
+			types = append(types, nbdb.Lookup[*encapRow](state, uuid).Type)
+		}
+		slices.Sort(types)
+		all = append(all, Chassis{Name: row.Name, Hostname: row.Hostname, EncapTypes: slices.Compact(types)})
+	}
+	slices.SortFunc(all, func(a, b Chassis) int { return strings.Compare(a.Name, b.Name) })
+	return all, nil
+}
+
+// ReadTunnelAddresses returns the sorted tunnel endpoints of all chassis.
+func (s Southbound) ReadTunnelAddresses(ctx context.Context) ([]netip.Addr, error) {
+	state, err := nbdb.Read(ctx, s, nbdb.Query{Model: &encapRow{}})
+	if err != nil {
+		return nil, err
+	}
+	var addresses []netip.Addr
+	for _, row := range nbdb.All[*encapRow](state) {
+		if address, err := netip.ParseAddr(row.IP); err == nil {
+			addresses = append(addresses, address)
+		}
+	}
+	slices.SortFunc(addresses, netip.Addr.Compare)
+	return addresses, nil
+}
+
+// ReadBehind returns the sorted names of the chassis that have not yet applied
+// the changes committed with nbCfg.
+func (s Southbound) ReadBehind(ctx context.Context, nbCfg int) ([]string, error) {
+	state, err := nbdb.Read(ctx, s, nbdb.Query{Model: &chassisPrivateRow{}})
+	if err != nil {
+		return nil, err
+	}
+	var names []string
+	for _, row := range nbdb.All[*chassisPrivateRow](state) {
+		if row.NbCfg < nbCfg {
+			names = append(names, row.Name)
+		}
+	}
+	slices.Sort(names)
+	return names, nil
+}

@@ -1,0 +1,184 @@
+package ovs
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/google/uuid"
+
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
+)
+
+// OpenVSwitch reads and changes a hypervisor's Open vSwitch. The client's
+// database must be nbdb.OpenVSwitch.
+type OpenVSwitch struct{ *nbdb.Client }
+
+// VSwitch is a snapshot of the configuration of Open vSwitch.
+type VSwitch struct {
+	ExternalIDs map[string]string // global settings, such as system-id and ovn-remote
+	Bridges     map[string]Bridge // by name
+}
+
+// Bridge is a bridge with its interfaces.
+type Bridge struct {
+	Datapath    string // "" or "system" for the kernel datapath, "netdev" for userspace
+	ExternalIDs map[string]string
+	Interfaces  []Interface
+}
+
+// Interface is an interface of a bridge.
+type Interface struct {
+	UUID        string
+	Port        string // the UUID of its port
+	Name        string
+	Type        string // "" for a kernel device, or "internal"
+	ExternalIDs map[string]string
+	OFPort      int    // 0 until ovs-vswitchd opens the interface; negative if that failed
+	Error       string // the reason for the failure
+}
+
+// ReadVSwitch returns a consistent snapshot.
+func (o OpenVSwitch) ReadVSwitch(ctx context.Context) (*VSwitch, error) {
+	state, err := nbdb.Read(ctx, o, nbdb.Query{Model: &vswitchRow{}}, nbdb.Query{Model: &bridgeRow{}},
+		nbdb.Query{Model: &portRow{}}, nbdb.Query{Model: &interfaceRow{}})
+	if err != nil {
+		return nil, err
+	}
+	roots := nbdb.All[*vswitchRow](state)
+	if len(roots) != 1 {
+		return nil, fmt.Errorf("table Open_vSwitch has %d rows instead of one: Open vSwitch is not initialised", len(roots))
+	}
+	v := &VSwitch{ExternalIDs: roots[0].ExternalIDs, Bridges: map[string]Bridge{}}
+	for _, b := range nbdb.All[*bridgeRow](state) {
+		bridge := Bridge{Datapath: b.Datapath, ExternalIDs: b.ExternalIDs}
+		for _, port := range b.Ports {
+			for _, id := range nbdb.Lookup[*portRow](state, port).Interfaces {
+				row := nbdb.Lookup[*interfaceRow](state, id)
+				bridge.Interfaces = append(bridge.Interfaces, Interface{
+					UUID: id, Port: port, Name: row.Name, Type: row.Type, ExternalIDs: row.ExternalIDs,
+					OFPort: valueOrZero(row.OFPort), Error: valueOrZero(row.Error),
+				})
+			}
+		}
+		v.Bridges[b.Name] = bridge
+	}
+	return v, nil
+}
+
+// ReadInterfaceIDs returns the external_ids of an interface, or nil if it does not exist.
+func (o OpenVSwitch) ReadInterfaceIDs(ctx context.Context, id string) (map[string]string, error) {
+	state, err := nbdb.Read(ctx, o, nbdb.Query{Model: &interfaceRow{}, UUID: id})
+	if err != nil {
+		return nil, err
+	}
+	return valueOrZero(nbdb.Lookup[*interfaceRow](state, id)).ExternalIDs, nil
+}
+
+// NewInterface describes an interface to add to a bridge.
+type NewInterface struct {
+	Name        string
+	Type        string
+	MAC         string // for type internal; "" lets Open vSwitch choose
+	MTU         int    // for type internal, in bytes; 0 lets Open vSwitch choose
+	ExternalIDs map[string]string
+}
+
+// AddInterface adds an interface in a new port. It returns an nbdb.ConstraintError
+// if the name is in use, and an nbdb.ConflictError if the bridge does not exist.
+func (o OpenVSwitch) AddInterface(ctx context.Context, bridge string, i NewInterface) error {
+	bridges, err := o.readBridgeUUIDs(ctx)
+	if err != nil {
+		return err
+	}
+	if bridges[bridge] == "" {
+		return &nbdb.ConflictError{What: "bridge " + bridge + " does not exist"}
+	}
+	name := txn.ColumnChange{Column: "name", New: i.Name}
+	columns := []txn.ColumnChange{name, {Column: "type", New: i.Type}, {Column: "external_ids", New: i.ExternalIDs}}
+	if i.MAC != "" {
+		columns = append(columns, txn.ColumnChange{Column: "mac", New: i.MAC})
+	}
+	if i.MTU > 0 {
+		columns = append(columns, txn.ColumnChange{Column: "mtu_request", New: i.MTU})
+	}
+	id, port := uuid.NewString(), uuid.NewString()
+	return o.commit(ctx, txn.Transaction{
+		Guards: []txn.Guard{{Table: bridgeTable, Row: bridges[bridge], Name: bridge}},
+		Rows: []txn.RowChange{
+			{Op: txn.Insert, Table: interfaceTable, UUID: id, Name: i.Name, Columns: columns},
+			{Op: txn.Insert, Table: portTable, UUID: port, Name: i.Name, Columns: []txn.ColumnChange{name, {Column: "interfaces", New: []string{id}}}},
+		},
+		Edges: []txn.EdgeChange{{Table: bridgeTable, From: bridges[bridge], Column: "ports", Add: []string{port}}},
+	})
+}
+
+// SetInterface sets keys in an interface's external_ids; an empty value removes
+// the key. It returns an nbdb.ConflictError unless the interface has the expected pairs.
+func (o OpenVSwitch) SetInterface(ctx context.Context, id string, expected, set map[string]string) error {
+	return o.commit(ctx, txn.Transaction{
+		Guards:  []txn.Guard{{Table: interfaceTable, Row: id, Includes: expected}},
+		Entries: buildEntries(interfaceTable, id, set),
+	})
+}
+
+// SetBridge sets keys in a bridge's external_ids; an empty value removes the key.
+// It does nothing if the bridge does not exist.
+func (o OpenVSwitch) SetBridge(ctx context.Context, bridge string, set map[string]string) error {
+	bridges, err := o.readBridgeUUIDs(ctx)
+	if err != nil {
+		return err
+	}
+	return o.commit(ctx, txn.Transaction{Entries: buildEntries(bridgeTable, bridges[bridge], set)})
+}
+
+// RemoveInterface removes an interface's port from whichever bridge has it, and
+// does SetBridge in the same transaction. It returns an nbdb.ConflictError unless
+// the interface's external_ids have the expected pairs.
+func (o OpenVSwitch) RemoveInterface(ctx context.Context, i Interface, expected map[string]string, bridge string, set map[string]string) error {
+	bridges, err := o.readBridgeUUIDs(ctx)
+	if err != nil {
+		return err
+	}
+	t := txn.Transaction{
+		Guards:  []txn.Guard{{Table: interfaceTable, Row: i.UUID, Name: i.Name, Includes: expected}},
+		Entries: buildEntries(bridgeTable, bridges[bridge], set),
+	}
+	for _, id := range bridges {
+		t.Edges = append(t.Edges, txn.EdgeChange{Table: bridgeTable, From: id, Column: "ports", Remove: []string{i.Port}})
+	}
+	return o.commit(ctx, t)
+}
+
+func (o OpenVSwitch) readBridgeUUIDs(ctx context.Context) (map[string]string, error) {
+	rows, err := o.Select(ctx, nbdb.Query{Model: &bridgeRow{}, Columns: []string{"name"}})
+	if err != nil {
+		return nil, err
+	}
+	byName := map[string]string{}
+	for _, row := range rows[0] {
+		byName[nbdb.NameOf(row)] = row.ID()
+	}
+	return byName, nil
+}
+
+func (o OpenVSwitch) commit(ctx context.Context, t txn.Transaction) error {
+	_, err := o.Commit(ctx, t, false)
+	return err
+}
+
+// buildEntries returns no change if row is empty.
+func buildEntries(table, row string, set map[string]string) []txn.EntryChange {
+	if row == "" {
+		return nil
+	}
+	change := txn.EntryChange{Table: table, Row: row, Set: map[string]string{}}
+	for key, value := range set {
+		if value == "" {
+			change.Remove = append(change.Remove, key)
+		} else {
+			change.Set[key] = value
+		}
+	}
+	return []txn.EntryChange{change}
+}

@@ -1,0 +1,157 @@
+package plan
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
+	"github.com/ovn-vpc/ovn-vpc/translate"
+)
+
+// The number of tunnel keys for datapaths, and for the ports of one datapath
+// (ovn-architecture(7), "Tunnel Encapsulations"). The database accepts more rows,
+// but they never become active.
+const (
+	vxlanDatapaths  = 4095
+	vxlanPorts      = 2047
+	geneveDatapaths = 1<<24 - 65536 - 1
+	genevePorts     = 32767
+)
+
+// IsDatapath reports whether a table holds logical switches or routers.
+func IsDatapath(table string) bool {
+	return table == nbdb.LogicalSwitchTable || table == nbdb.LogicalRouterTable
+}
+
+// CountDatapaths returns how many switches and routers a transaction inserts or deletes.
+func CountDatapaths(t txn.Transaction, op txn.Op) (count int) {
+	for _, row := range t.Rows {
+		if row.Op == op && IsDatapath(row.Table) {
+			count++
+		}
+	}
+	return count
+}
+
+// datapathLimit assumes VXLAN unless ovn-northd has reported another limit.
+func datapathLimit(global *nbdb.NBGlobal) int {
+	limit, err := strconv.Atoi(global.Options["max_tunid"])
+	if err != nil || limit <= 0 {
+		return vxlanDatapaths
+	}
+	return min(limit, geneveDatapaths)
+}
+
+// Capacity returns the number of switches and routers of all owners, and OVN's limit for it.
+func Capacity(ctx context.Context, db nbdb.Database) (used, limit int, err error) {
+	p := &planner{db: db, plan: &Plan{}}
+	results, err := p.query(ctx, []nbdb.Query{{Table: nbdb.LogicalSwitchTable, Columns: []string{}}, {Table: nbdb.LogicalRouterTable, Columns: []string{}}})
+	if err != nil {
+		return 0, 0, err
+	}
+	return len(results[0]) + len(results[1]), datapathLimit(p.plan.Global), nil
+}
+
+// checkDatapaths checks the whole plan against the datapath limit. It adds no guard.
+func (p *planner) checkDatapaths(ctx context.Context) error {
+	added := 0
+	var cause model.ID
+	for _, part := range p.plan.VPCs {
+		for _, t := range part.Transactions {
+			added += CountDatapaths(t, txn.Insert) - CountDatapaths(t, txn.Delete)
+		}
+		for _, c := range part.Changes {
+			if change := p.changes[c.ID()]; cause == (model.ID{}) && hasDatapath(change.want) && !hasDatapath(change.have) {
+				cause = c.ID()
+			}
+		}
+	}
+	if added <= 0 || cause == (model.ID{}) {
+		return nil
+	}
+	used, limit, err := Capacity(ctx, p.db)
+	if err == nil {
+		p.checkLimit(cause, "logical switches and routers in the database, of all owners", used, added, limit)
+	}
+	return err
+}
+
+func hasDatapath(f nbdb.Fragment) bool {
+	return slices.ContainsFunc(f.Rows, func(row nbdb.Row) bool { return IsDatapath(row.Table()) })
+}
+
+// checkPorts checks the switches that gain ports. The referrers of a switch's
+// resource approximate its ports, so the set is read and guarded only near the limit.
+func (k *rowChecker) checkPorts(ctx context.Context) error {
+	limit := genevePorts
+	if datapathLimit(k.plan.Global) <= vxlanDatapaths {
+		limit = vxlanPorts
+	}
+	added := map[string]int{}
+	for _, c := range k.affected {
+		for i, e := range slices.Concat(c.want.Edges, c.have.Edges) {
+			switch {
+			case e.Table != nbdb.LogicalSwitchTable || e.Column != "ports":
+			case i < len(c.want.Edges):
+				added[e.From]++
+			default:
+				added[e.From]--
+			}
+		}
+	}
+	for _, uuid := range slices.Sorted(maps.Keys(added)) {
+		if added[uuid] <= 0 {
+			continue
+		}
+		owner, used, err := k.countPorts(ctx, uuid, limit)
+		if err != nil {
+			return err
+		}
+		if isNearLimit(used+added[uuid], limit) {
+			k.reads.AddReferrers(owner)
+			k.checkLimit(owner, "ports on its switch, the router's included", used, added[uuid], limit)
+		}
+	}
+	return nil
+}
+
+// countPorts returns a switch's resource and its ports, or 0 if it is far from the limit.
+func (k *rowChecker) countPorts(ctx context.Context, uuid string, limit int) (owner model.ID, used int, err error) {
+	row := k.rows.Get(nbdb.LogicalSwitchTable, uuid)
+	if row == nil {
+		return k.want[uuid].id, 0, nil
+	}
+	owner, labelled := translate.ResourceOf(row)
+	if !labelled {
+		owner = model.VPCID(k.scope)
+	}
+	if !k.Checks.Tables && !isNearLimit(k.plan.Desired.Count(owner, model.IndexAll), limit) {
+		return owner, 0, nil
+	}
+	results, err := k.query(ctx, []nbdb.Query{{Table: nbdb.LogicalSwitchTable, UUID: uuid, Columns: []string{"ports"}}})
+	for _, row := range slices.Concat(results...) {
+		used = len(row.(*nbdb.LogicalSwitch).Ports)
+	}
+	return owner, used, err
+}
+
+func isNearLimit(count, limit int) bool { return count*10 >= limit*8 }
+
+func (p *planner) checkLimit(id model.ID, what string, used, added, limit int) {
+	r, encapsulation := cmp.Or(p.plan.Desired.Get(id), model.Placeholder(id)), "Geneve"
+	if limit <= vxlanDatapaths {
+		encapsulation = "VXLAN"
+	}
+	problem := fmt.Sprintf("%d %s: there are %d and the plan adds %d; OVN supports at most %d with %s", used+added, what, used, added, limit, encapsulation)
+	if used+added > limit {
+		p.report(r.Fault("", problem, "use fewer, or move all hypervisors from VXLAN to Geneve").Coded(model.CodeLimit))
+	} else if isNearLimit(used+added, limit) {
+		p.report(r.Warning("", problem, ""))
+	}
+}

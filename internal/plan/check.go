@@ -1,0 +1,208 @@
+package plan
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/translate"
+)
+
+// rowChecker checks a part's row changes against rows that the part does not own.
+type rowChecker struct {
+	*part
+	diff       txn.Transaction
+	have, want map[string]*change // by row UUID
+}
+
+func (p *part) checkRows(ctx context.Context, t txn.Transaction) error {
+	k := &rowChecker{part: p, diff: t, have: map[string]*change{}, want: map[string]*change{}}
+	for _, c := range p.affected {
+		for _, row := range c.have.Rows {
+			k.have[row.ID()] = c
+			k.checkOwner(c, row)
+		}
+		for _, row := range c.want.Rows {
+			k.want[row.ID()] = c
+		}
+	}
+	if err := k.checkEdges(); err != nil {
+		return err
+	}
+	for _, check := range []func(context.Context) error{k.checkNames, k.checkChildren, k.checkReferrers, k.checkPorts} {
+		if err := check(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Describe names a row in messages, such as `NAT "snat 192.0.2.1 10.0.0.0/24"`.
+func Describe(row nbdb.Row) string {
+	name := cmp.Or(nbdb.NameOf(row), row.IDs()[translate.KeyKey])
+	if name == "" {
+		columns := nbdb.Columns(row)
+		for _, column := range []string{"type", "external_ip", "logical_ip", "ip_prefix", "nexthop", "priority", "match", "action", "cidr"} {
+			if value, ok := columns[column]; ok {
+				name += fmt.Sprint(" ", value)
+			}
+		}
+	}
+	return fmt.Sprintf("%s %q (row %s)", row.Table(), model.Brief(strings.TrimSpace(name)), row.ID())
+}
+
+// checkOwner rejects a row that has been labelled as another installation's.
+func (k *rowChecker) checkOwner(c *change, row nbdb.Row) {
+	if owner := row.IDs()[translate.KeyOwner]; owner != "" && owner != k.snap.Owner() {
+		k.report(c.subject().Fault("", fmt.Sprintf("%s belongs to the installation %q", Describe(row), owner),
+			"delete the row, or restore its external_ids:"+translate.KeyOwner).Coded(model.CodeTaken))
+	}
+}
+
+// checkEdges requires that both ends of every edge exist or will be inserted.
+func (k *rowChecker) checkEdges() error {
+	seen := map[string]bool{}
+	for _, c := range k.affected {
+		if c.action == "" {
+			continue
+		}
+		for i, e := range slices.Concat(c.want.Edges, c.have.Edges) {
+			for _, end := range [][2]string{{e.Table, e.From}, {e.TargetTable(), e.Target}} {
+				table, uuid := end[0], end[1]
+				if table == "" || k.want[uuid] != nil || k.have[uuid] != nil || seen[uuid] {
+					continue
+				}
+				if row := k.rows.Get(table, uuid); row != nil {
+					seen[uuid] = true
+					k.checkOwner(c, row)
+				} else if i < len(c.want.Edges) {
+					return &api.CorruptError{VPC: k.scope, Err: fmt.Errorf("%s needs %s row %s, which is missing: run ovn-vpc drift --repair", c.id, table, uuid)}
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// checkChildren rejects deletions that would make OVSDB garbage-collect rows of others.
+func (k *rowChecker) checkChildren(ctx context.Context) error {
+	explained := map[nbdb.Edge]bool{}
+	for _, c := range k.affected {
+		for _, e := range c.have.Edges {
+			explained[e] = true
+		}
+	}
+	var edges []nbdb.Edge
+	for _, change := range k.diff.Rows {
+		if change.Op != txn.Delete {
+			continue
+		}
+		for column, children := range ChildrenOf(change.Table, k.rows.Get(change.Table, change.UUID)) {
+			for _, child := range children {
+				if e := (nbdb.Edge{Table: change.Table, From: change.UUID, Column: column, Target: child}); !explained[e] {
+					edges = append(edges, e)
+				}
+			}
+		}
+	}
+	targets, err := ReadTargets(ctx, k.db, edges)
+	for _, t := range targets {
+		problem, fix := "deleting it would destroy the unmanaged "+t.Description, "remove that row first, with ovn-nbctl"
+		if t.Row != nil && t.Row.IDs()[translate.KeyOwner] == k.snap.Owner() {
+			if !k.snap.Full() {
+				return ErrNeedFull
+			}
+			problem, fix = "deleting it would destroy the orphaned "+t.Description, "see ovn-vpc drift"
+		}
+		k.report(k.have[t.From].subject().Fault("", problem, fix).Coded(model.CodeInUse))
+	}
+	return err
+}
+
+// ChildrenOf returns, by column, the references that keep other rows alive. row may be nil.
+func ChildrenOf(table string, row nbdb.Row) map[string][]string {
+	children := map[string][]string{}
+	for _, ref := range nbdb.References(table) {
+		if ref.Owning {
+			children[ref.Column] = []string{}
+		}
+	}
+	if row != nil {
+		for _, e := range nbdb.EdgesOf(row) {
+			if children[e.Column] != nil {
+				children[e.Column] = append(children[e.Column], e.Target)
+			}
+		}
+	}
+	return children
+}
+
+// Target is the row to which an edge leads.
+type Target struct {
+	nbdb.Edge
+	Row         nbdb.Row // nil if its table has no model
+	Description string
+}
+
+// ReadTargets reads the targets of edges, sorted by description. It omits rows that no longer exist.
+func ReadTargets(ctx context.Context, db nbdb.Database, edges []nbdb.Edge) ([]Target, error) {
+	var queries []nbdb.Query
+	for _, e := range edges {
+		if nbdb.HasModel(e.TargetTable()) {
+			queries = append(queries, nbdb.Query{Table: e.TargetTable(), UUID: e.Target})
+		}
+	}
+	rows, err := nbdb.Read(ctx, db, queries...)
+	if err != nil {
+		return nil, err
+	}
+	var targets []Target
+	for _, e := range edges {
+		if row := rows.Get(e.TargetTable(), e.Target); row != nil {
+			targets = append(targets, Target{e, row, Describe(row)})
+		} else if !nbdb.HasModel(e.TargetTable()) {
+			targets = append(targets, Target{e, nil, fmt.Sprintf("%s (row %s)", e.TargetTable(), e.Target)})
+		}
+	}
+	slices.SortFunc(targets, func(a, b Target) int { return strings.Compare(a.Description, b.Description) })
+	return targets, nil
+}
+
+// checkReferrers names the rows that prevent a deletion by referring to the deleted row.
+func (k *rowChecker) checkReferrers(ctx context.Context) error {
+	deleted, removed := map[string]bool{}, map[[2]string]bool{}
+	for _, change := range k.diff.Rows {
+		if change.Op == txn.Delete {
+			deleted[change.UUID], deleted[change.Table] = true, true
+		}
+	}
+	for _, change := range k.diff.Edges {
+		for _, target := range change.Remove {
+			removed[[2]string{change.From, target}] = true
+		}
+	}
+	var queries []nbdb.Query
+	for _, table := range translate.Tables() {
+		for _, ref := range nbdb.References(table) {
+			if k.Checks.Referrers && ref.Owning && deleted[ref.Target] {
+				queries = append(queries, nbdb.Query{Table: table, Columns: []string{"name", "external_ids", ref.Column}})
+			}
+		}
+	}
+	results, err := k.query(ctx, queries)
+	for _, row := range slices.Concat(results...) {
+		for _, e := range nbdb.EdgesOf(row) {
+			if deleted[e.Target] && !deleted[e.From] && !removed[[2]string{e.From, e.Target}] {
+				problem := fmt.Sprintf("%s cannot be deleted while %s refers to it", Describe(k.rows.Get(e.TargetTable(), e.Target)), Describe(row))
+				k.report(k.have[e.Target].subject().Fault("", problem, "remove that reference; see ovn-vpc drift").Coded(model.CodeInUse))
+			}
+		}
+	}
+	return err
+}

@@ -1,0 +1,63 @@
+package plan
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+)
+
+// changedFields returns the fields in which two versions of a resource differ, sorted by path.
+func changedFields(before, after *model.Resource) (changes []api.FieldChange) {
+	compareValues("", toTree(before), toTree(after), &changes)
+	slices.SortFunc(changes, func(a, b api.FieldChange) int { return strings.Compare(a.Field, b.Field) })
+	return changes
+}
+
+func toTree(r *model.Resource) (tree any) {
+	if data, err := model.MarshalStored(r); err == nil { // writing the record reports the error
+		_ = json.Unmarshal(data, &tree)
+	}
+	return tree
+}
+
+func compareValues(path string, old, value any, changes *[]api.FieldChange) {
+	if reflect.DeepEqual(old, value) {
+		return
+	}
+	oldMembers, members := membersOf(old), membersOf(value)
+	if len(oldMembers)+len(members) == 0 {
+		*changes = append(*changes, api.FieldChange{Field: strings.TrimPrefix(path, "."), Old: old, New: value})
+	}
+	all := maps.Clone(members)
+	maps.Copy(all, oldMembers)
+	for suffix := range all {
+		compareValues(path+suffix, oldMembers[suffix], members[suffix], changes)
+	}
+}
+
+// membersOf returns the members of an object or a list of objects by path suffix.
+// Objects with a number are keyed by it, so that an insertion does not shift the rest.
+func membersOf(value any) map[string]any {
+	members := map[string]any{}
+	switch value := value.(type) {
+	case map[string]any:
+		for name, member := range value {
+			members["."+name] = member
+		}
+	case []any:
+		for i, element := range value {
+			if object, ok := element.(map[string]any); ok && object["number"] != nil {
+				members[fmt.Sprintf("[number=%.0f]", object["number"])] = object
+			} else if ok {
+				members[fmt.Sprintf("[%d]", i)] = object
+			}
+		}
+	}
+	return members
+}

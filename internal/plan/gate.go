@@ -1,0 +1,109 @@
+package plan
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/history"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+)
+
+func (p *part) runGate() {
+	var changed []model.ID
+	for _, c := range p.affected {
+		if c.modified {
+			changed = append(changed, c.id)
+		}
+	}
+	if p.Gate == nil || p.scope == "" || len(changed) == 0 {
+		return
+	}
+	for _, d := range p.Gate(&p.result, p.before, p.after, changed) {
+		if d.Code == model.CodeExpectation && (p.DryRun || p.OverrideExpectations) {
+			id, _ := model.ParseID(d.Resource)
+			d.Severity, p.overridden = model.LevelWarning, append(p.overridden, id.Name)
+		}
+		p.report(d)
+	}
+}
+
+// PendingError returns the *api.ConflictError for a structural change while u awaits confirmation.
+func PendingError(u *api.Unconfirmed) error {
+	return &api.ConflictError{Err: fmt.Errorf("VPC %s: %s: confirm it or roll it back before changing the VPC's structure", u.VPC, u)}
+}
+
+// checkPending ensures that a change which awaits confirmation can still be rolled back.
+func (p *part) checkPending(ctx context.Context) error {
+	pending := history.Pending(p.reads, p.scope)
+	if p.ConfirmWithin > 0 {
+		p.checkProvisional()
+	}
+	if pending == nil || pending.ID == p.OperationID || p.EndPending {
+		return nil
+	}
+	vpc := model.Placeholder(model.VPCID(p.scope))
+	switch expired := pending.Expired(p.Now); {
+	case p.DryRun && expired:
+		p.report(vpc.Warning("", fmt.Sprintf("%s and has expired: it will be rolled back first, so the result may differ from this plan", pending),
+			"roll it back, and plan again"))
+		return nil
+	case p.changesStructure() && !p.DryRun:
+		return PendingError(pending)
+	case p.changesStructure():
+		p.report(vpc.Warning("", pending.String()+": the VPC's structure cannot change until then", "confirm it, or roll it back"))
+	case expired:
+		return nil // its rollback has already failed
+	}
+	log, err := history.Load(ctx, p.snap, p.scope)
+	if err != nil {
+		return err
+	}
+	previous, err := log.BeforePending()
+	if errors.As(err, new(*api.InvalidError)) {
+		return nil // a rollback is impossible anyway
+	}
+	p.checkFitsRollback(previous, pending)
+	return nil
+}
+
+// checkProvisional checks the resources outside the history in a change that needs confirmation.
+func (p *part) checkProvisional() {
+	for _, c := range p.affected {
+		if c.modified && !c.isVersioned() && c.before != nil {
+			p.report(c.subject().Fault("", "this change cannot be rolled back", "apply it separately, without a confirmation deadline"))
+		}
+	}
+	p.checkFitsRollback(p.snap.Graph.Clone(), nil)
+}
+
+// checkFitsRollback validates the written Runtime resources against the structure
+// that a rollback would restore. pending is nil if this plan is the provisional change.
+func (p *part) checkFitsRollback(previous *model.Graph, pending *api.Unconfirmed) {
+	for _, c := range p.affected {
+		if !c.modified || c.after == nil || c.id.Kind.Lifecycle() != model.Runtime {
+			continue
+		}
+		reject := func(problem string) {
+			if pending != nil {
+				problem += " (" + pending.String() + ")"
+			}
+			p.report(c.after.Fault("", problem, "apply it after the change is confirmed").Coded(model.CodeInUse))
+		}
+		if host, ok := c.after.Spec.(model.HostConfigurer); ok && host.ConfiguresHost() && pending != nil {
+			reject("a rollback could change the host routes that it configures")
+		}
+		if id, missing := c.after.MissingRef(previous); missing {
+			if pending != nil && c.before == nil { // only the provisional change itself may add to what it creates
+				reject(fmt.Sprintf("a rollback would delete %s", id))
+			}
+			continue
+		}
+		previous.Put(c.after)
+		validator := model.NewValidator([]*model.Resource{c.after}, p.snap.Graph.Get)
+		for _, d := range validator.Validate(p.reads.View(previous), append(previous.Referrers(c.id, model.IndexAll), c.after)).Errors() {
+			reject("it would prevent a rollback: " + d.Problem)
+		}
+	}
+}

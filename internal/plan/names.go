@@ -1,0 +1,123 @@
+package plan
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
+	"github.com/ovn-vpc/ovn-vpc/translate"
+)
+
+// maxNameLookups is the number of names above which reading all names is cheaper.
+const maxNameLookups = 64
+
+// tablesSharingNames returns the tables in which a row's name must be unused. Ports
+// of switches and routers share their names: a duplicate stops ovn-northd.
+func (k *rowChecker) tablesSharingNames(table string) []string {
+	var tables []string
+	switch table {
+	case nbdb.ACLTable: // the name is only for logs
+		return nil
+	case nbdb.LogicalSwitchPortTable:
+		tables = []string{nbdb.LogicalRouterPortTable}
+	case nbdb.LogicalRouterPortTable:
+		tables = []string{nbdb.LogicalSwitchPortTable}
+	}
+	if k.Checks.Tables || IsDatapath(table) { // the others have a unique index
+		tables = append(tables, table)
+	}
+	return tables
+}
+
+// checkNames rejects new names that another row has.
+func (k *rowChecker) checkNames(ctx context.Context) error {
+	wanted := map[string]map[string]*change{} // by table and name
+	for _, row := range k.diff.Rows {
+		if row.Op == txn.Delete || !slices.ContainsFunc(row.Columns, func(c txn.ColumnChange) bool { return c.Column == "name" }) {
+			continue
+		}
+		for _, table := range k.tablesSharingNames(row.Table) {
+			if wanted[table] == nil {
+				wanted[table] = map[string]*change{}
+			}
+			wanted[table][row.Name] = k.want[row.UUID]
+		}
+	}
+	var duplicates []nbdb.Query
+	for _, table := range slices.Sorted(maps.Keys(wanted)) {
+		rows, err := k.findByName(ctx, table, slices.Sorted(maps.Keys(wanted[table])))
+		if err != nil {
+			return err
+		}
+		for _, row := range rows {
+			if k.have[row.ID()] == nil && k.want[row.ID()] == nil {
+				duplicates = append(duplicates, nbdb.Query{Table: table, UUID: row.ID(), Columns: []string{"name", "external_ids"}})
+			}
+		}
+	}
+	results, err := k.query(ctx, duplicates)
+	for _, row := range slices.Concat(results...) {
+		c := wanted[row.Table()][nbdb.NameOf(row)]
+		if c == nil {
+			continue // renamed since
+		}
+		if holder, _ := translate.ResourceOf(row); holder == c.id && row.IDs()[translate.KeyOwner] == k.snap.Owner() && !k.snap.Full() {
+			return ErrNeedFull
+		}
+		k.reportTakenName(c, row)
+	}
+	return err
+}
+
+func (p *planner) findByName(ctx context.Context, table string, names []string) (rows []nbdb.Row, err error) {
+	if p.nameLookups += len(names); p.nameLookups <= maxNameLookups {
+		var queries []nbdb.Query
+		for _, name := range names {
+			queries = append(queries, nbdb.Query{Table: table, Where: map[string]any{"name": name}, Columns: []string{}})
+		}
+		results, err := p.query(ctx, queries)
+		return slices.Concat(results...), err
+	}
+	if p.names[table] == nil {
+		results, err := p.query(ctx, []nbdb.Query{{Table: table, Columns: []string{"name"}}})
+		if err != nil {
+			return nil, err
+		}
+		p.names[table] = map[string][]nbdb.Row{}
+		for _, row := range results[0] {
+			name := nbdb.NameOf(row)
+			p.names[table][name] = append(p.names[table][name], row)
+		}
+	}
+	for _, name := range names {
+		rows = append(rows, p.names[table][name]...)
+	}
+	return rows, nil
+}
+
+func (k *rowChecker) reportTakenName(c *change, row nbdb.Row) {
+	name, field := nbdb.NameOf(row), "metadata.name"
+	for _, claim := range c.after.Claims() {
+		if claim.Value == name {
+			field = claim.Field
+		}
+	}
+	d := c.after.Fault(field, fmt.Sprintf("the name %q is taken by a row of %s of ", name, row.Table()),
+		"choose another name, or remove the other row").Coded(model.CodeTaken)
+	switch owner := row.IDs()[translate.KeyOwner]; owner {
+	case "":
+		d.Problem += "another tool"
+	case k.snap.Owner():
+		if holder, ok := translate.ResourceOf(row); ok && holder.Scope() == k.scope {
+			k.before.Get(holder) // a concurrent change of the holder makes this a conflict
+		}
+		d.Problem, d.Reveals = d.Problem+"VPC "+ScopeOf(row), ScopeOf(row)
+	default:
+		d.Problem += fmt.Sprintf("the installation %q", owner)
+	}
+	k.report(d)
+}

@@ -1,0 +1,249 @@
+package plan
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/translate"
+)
+
+// query runs queries in one transaction. The first call also reads NB_Global.
+func (p *planner) query(ctx context.Context, queries []nbdb.Query) ([][]nbdb.Row, error) {
+	if p.plan.Global != nil {
+		return p.db.Select(ctx, queries...)
+	}
+	results, err := p.db.Select(ctx, append(queries, nbdb.Query{Table: nbdb.NBGlobalTable, Columns: []string{"options", "nb_cfg", "sb_cfg"}})...)
+	if err != nil {
+		return nil, err
+	}
+	globals := results[len(queries)]
+	if len(globals) != 1 {
+		return nil, &api.UninitializedError{Globals: len(globals)}
+	}
+	p.plan.Global = globals[0].(*nbdb.NBGlobal)
+	p.plan.Database = p.plan.Global.UUID
+	return results[:len(queries)], nil
+}
+
+// observe reads the rows and edges of the affected resources, and sets change.have.
+func (p *part) observe(ctx context.Context) error {
+	for _, row := range p.labelled {
+		p.rows.Put(row)
+	}
+	rowQueries, edgeQueries := p.rowQueries(), p.edgeQueries()
+	results, err := p.query(ctx, slices.Concat(rowQueries, edgeQueries))
+	if err != nil {
+		return err
+	}
+	for _, row := range slices.Concat(results[:len(rowQueries)]...) {
+		p.rows.Put(row)
+	}
+	edges, err := p.existingEdges(ctx, edgeQueries, results[len(rowQueries):])
+	if err != nil {
+		return err
+	}
+	owners, err := p.assignRows()
+	if err != nil {
+		return err
+	}
+	if err := p.readOtherScopes(ctx, edges); err != nil {
+		return err
+	}
+	p.assignEdges(edges, owners)
+	return nil
+}
+
+// readOtherScopes adds to labelledRows the edges' targets in VPCs that a full snapshot does not cover.
+func (p *part) readOtherScopes(ctx context.Context, edges map[nbdb.Edge]bool) error {
+	var queries []nbdb.Query
+	for e := range edges {
+		if p.snap.Full() && nbdb.HasModel(e.TargetTable()) && p.labelledRows.Get(e.TargetTable(), e.Target) == nil {
+			queries = append(queries, nbdb.Query{Table: e.TargetTable(), UUID: e.Target, Includes: map[string]string{translate.KeyOwner: p.snap.Owner()}})
+		}
+	}
+	results, err := p.query(ctx, queries)
+	for _, row := range slices.Concat(results...) {
+		p.labelledRows.Put(row)
+	}
+	return err
+}
+
+// rowQueries returns point reads for the rows of the fragments and the ends of
+// their edges. Large sets are read only from rows that will be deleted.
+func (p *part) rowQueries() []nbdb.Query {
+	var queries []nbdb.Query
+	seen := map[string]bool{}
+	add := func(table, uuid string, columns []string) {
+		if table != "" && !seen[uuid] && p.rows.Get(table, uuid) == nil {
+			if seen[uuid] = true; p.snap.Full() {
+				columns = nil
+			}
+			queries = append(queries, nbdb.Query{Table: table, UUID: uuid, Columns: columns})
+		}
+	}
+	for _, c := range p.affected {
+		for _, row := range c.want.Rows {
+			add(row.Table(), row.ID(), slices.AppendSeq([]string{"external_ids"}, maps.Keys(translate.Managed()[row.Table()])))
+		}
+	}
+	for _, c := range p.affected {
+		for _, row := range c.old.Rows {
+			add(row.Table(), row.ID(), nil)
+		}
+	}
+	for _, c := range p.affected {
+		for _, e := range slices.Concat(c.old.Edges, c.want.Edges) {
+			add(e.Table, e.From, []string{"external_ids"})
+			add(e.TargetTable(), e.Target, []string{"external_ids"})
+		}
+	}
+	return queries
+}
+
+// edgeQueries returns one query per set, which tests for all the elements that the set should have.
+func (p *part) edgeQueries() (queries []nbdb.Query) {
+	if p.snap.Full() {
+		return nil
+	}
+	sets := map[nbdb.Edge]map[string]bool{}
+	for _, c := range p.affected {
+		for _, e := range c.old.Edges {
+			set := nbdb.Edge{Table: e.Table, From: e.From, Column: e.Column}
+			if sets[set] == nil {
+				sets[set] = map[string]bool{}
+			}
+			sets[set][e.Target] = true
+		}
+	}
+	for set, targets := range sets {
+		queries = append(queries, nbdb.Query{Table: set.Table, UUID: set.From, Columns: []string{},
+			Contains: map[string][]string{set.Column: slices.Collect(maps.Keys(targets))}})
+	}
+	return queries
+}
+
+// existingEdges evaluates the edgeQueries. It reads a whole set only if an element is missing.
+func (p *part) existingEdges(ctx context.Context, queries []nbdb.Query, results [][]nbdb.Row) (map[nbdb.Edge]bool, error) {
+	edges := map[nbdb.Edge]bool{}
+	var incomplete []nbdb.Query
+	for i, q := range queries {
+		for column, targets := range q.Contains {
+			if len(results[i]) == 0 {
+				incomplete = append(incomplete, nbdb.Query{Table: q.Table, UUID: q.UUID, Columns: []string{column}})
+				continue
+			}
+			for _, target := range targets {
+				edges[nbdb.Edge{Table: q.Table, From: q.UUID, Column: column, Target: target}] = true
+			}
+		}
+	}
+	results, err := p.query(ctx, incomplete)
+	if p.snap.Full() {
+		for _, table := range translate.Tables() {
+			results = append(results, p.rows.Rows(table))
+		}
+	}
+	for _, row := range slices.Concat(results...) {
+		maps.Copy(edges, setOf(nbdb.EdgesOf(row)))
+	}
+	return edges, err
+}
+
+// assignRows gives each row to the resource that it belongs to: by the old
+// translation, by the new one, or else by its label. It returns the owners by UUID.
+// A row with a translated UUID is ours even if it has lost its labels.
+func (p *part) assignRows() (map[string]*change, error) {
+	owners := map[string]*change{}
+	assign := func(c *change, row nbdb.Row) {
+		if row != nil && owners[row.ID()] == nil {
+			owners[row.ID()], c.have.Rows = c, append(c.have.Rows, row)
+		}
+	}
+	for _, c := range p.affected {
+		for _, row := range c.old.Rows {
+			assign(c, p.rows.Get(row.Table(), row.ID()))
+		}
+	}
+	for _, c := range p.affected {
+		for _, wanted := range c.want.Rows {
+			if row := p.rows.Get(wanted.Table(), wanted.ID()); row != nil && owners[row.ID()] == nil {
+				if err := p.checkAdoption(c, row); err != nil {
+					return nil, err
+				}
+				assign(c, row)
+			}
+		}
+	}
+	for _, row := range p.labelled {
+		if id, _ := translate.ResourceOf(row); p.changes[id] != nil && p.kept[id] == nil {
+			assign(p.changes[id], row)
+		} else if owners[row.ID()] == nil && p.kept[id] == nil {
+			p.orphans = append(p.orphans, row)
+		}
+	}
+	return owners, nil
+}
+
+// checkAdoption checks an existing row that a resource would insert.
+func (p *part) checkAdoption(c *change, row nbdb.Row) error {
+	switch holder, labelled := translate.ResourceOf(row); {
+	case labelled && holder != c.id && !p.Checks.Claims:
+		return &nbdb.ConflictError{What: fmt.Sprintf("%s was taken by %s", Describe(row), holder)}
+	case labelled && holder != c.id:
+		p.before.Get(holder) // a concurrent change of the holder makes this a conflict
+		p.report(c.subject().Fault("", fmt.Sprintf("%s belongs to %s", Describe(row), holder), "see ovn-vpc drift").Coded(model.CodeTaken))
+	case c.before == nil && !p.snap.Full():
+		return ErrNeedFull
+	}
+	return nil
+}
+
+// assignEdges gives each edge to the resource that translates to it. With a full
+// snapshot, it also assigns the unexplained edges that should be removed.
+func (p *part) assignEdges(edges map[nbdb.Edge]bool, owners map[string]*change) {
+	wanted := map[string]bool{}
+	for _, c := range p.affected {
+		for _, e := range c.old.Edges {
+			c.takeEdge(edges, e)
+		}
+	}
+	for _, c := range p.affected {
+		for _, e := range c.want.Edges {
+			c.takeEdge(edges, e)
+		}
+		for _, row := range c.want.Rows {
+			wanted[row.ID()] = true
+		}
+	}
+	if !p.snap.Full() {
+		return
+	}
+	anchored := map[string]bool{} // rows that a kept row protects from garbage collection
+	for e := range edges {
+		anchored[e.Target] = anchored[e.Target] || owners[e.From] == nil
+	}
+	for e := range edges {
+		_, wholeColumn := translate.Managed()[e.Table][e.Column]
+		target := p.labelledRows.Get(e.TargetTable(), e.Target)
+		switch {
+		case wholeColumn:
+		case owners[e.Target] != nil && !wanted[e.Target]:
+			owners[e.Target].takeEdge(edges, e)
+		case owners[e.From] != nil && (owners[e.Target] != nil || target != nil && (anchored[e.Target] || ScopeOf(target) != p.scope)):
+			owners[e.From].takeEdge(edges, e)
+		}
+	}
+}
+
+// takeEdge moves an edge from the unassigned ones to the change, if it exists.
+func (c *change) takeEdge(unassigned map[nbdb.Edge]bool, e nbdb.Edge) {
+	if unassigned[e] {
+		delete(unassigned, e)
+		c.have.Edges = append(c.have.Edges, e)
+	}
+}

@@ -1,0 +1,267 @@
+// Package plan turns requested changes into guarded transactions. It is the only
+// planner, it never writes, and it knows no resource kind.
+//
+// Build applies mutations to a copy of a snapshot, allocates, validates and
+// authorizes (resolve.go); translates the affected resources (render.go); reads
+// their rows (observe.go); checks limits and ownership (check.go); and encodes
+// the difference (transaction.go).
+package plan
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/store"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+)
+
+// Mutation creates, replaces or deletes one resource.
+type Mutation struct {
+	ID model.ID
+	// Resource is the new version as the user wrote it, or nil for a deletion.
+	Resource *model.Resource
+	// Cascade also deletes the users of a deleted resource.
+	Cascade bool
+	// MustExist makes the deletion of a resource without record and rows an *api.NotFoundError.
+	MustExist bool
+	// SkipRepair leaves rows unread unless their translation changes.
+	SkipRepair bool
+	// Authorizer restricts this mutation. It may be nil.
+	Authorizer Authorizer
+}
+
+// Authorizer applies a caller's defaults and permissions. It sees the stored
+// state that the transaction guards, so a concurrent write cannot invalidate its
+// decision. Its methods must not modify their arguments.
+type Authorizer interface {
+	// Default returns after with the caller's defaults. It is called for new
+	// resources, with a nil before, and for every resource of an apply.
+	Default(before, after *model.Resource) *model.Resource
+	// Authorize returns an error with model.CodeForbidden for each forbidden part of
+	// a change. before is nil for a creation, after for a deletion. They are equal
+	// if only the resource's rows change. before has no Spec if its record is lost or corrupt.
+	Authorize(before, after *model.Resource) model.Diagnostics
+}
+
+// Gate inspects the changed resources of one VPC, and may add to its plan. Reads
+// through the views become preconditions.
+type Gate func(part *api.VPCPlan, before, after model.View, changed []model.ID) model.Diagnostics
+
+// Request describes one planning attempt.
+type Request struct {
+	Mutations []Mutation
+	// Scopes adds VPCs that have no mutation.
+	Scopes []string
+	// Authorizers restrict the changes that follow from the mutations. Elements may be nil.
+	Authorizers []Authorizer
+	Gate        Gate // may be nil
+	// UnknownChassis is passed to model.Validator.
+	UnknownChassis func(name string) bool
+
+	// OperationID is random, and the same in all attempts of an operation.
+	OperationID string
+	Operation   api.Operation
+	Manager     string
+	Now         time.Time
+	// RollbackTo is the state that a rollback restores.
+	RollbackTo *int
+	// ConfirmWithin makes structural changes provisional if it is not zero.
+	ConfirmWithin time.Duration
+	// EndPending ends the wait for confirmation in the request's VPCs.
+	EndPending bool
+
+	// DryRun reports as warnings the obstacles that a user can override or wait out.
+	DryRun bool
+	// OverrideExpectations turns the gate's model.CodeExpectation errors into warnings.
+	OverrideExpectations bool
+	// Repair allows overwriting and deleting corrupt records.
+	Repair bool
+
+	// Salt is passed to model.Allocator.
+	Salt uint64
+	// Checks selects the reads that serve only to explain a failure in advance.
+	Checks Checks
+}
+
+// Checks are optional reads. Without them the database still rejects a duplicate or a
+// dangling reference, but unmanaged ports do not count towards the port limit.
+type Checks struct {
+	// Claims looks for claim rows that the snapshot does not explain.
+	Claims bool
+	// Tables scans for duplicate names even in tables with a unique index, and
+	// counts the ports of a switch even if it seems far from full.
+	Tables bool
+	// Referrers scans for unmanaged rows that refer to deleted ones.
+	Referrers bool
+}
+
+// Plan is the result of Build.
+type Plan struct {
+	api.Plan
+	// Desired is the snapshot's graph after the plan.
+	Desired *model.Graph
+	// Global is the NB_Global row as read during planning.
+	Global *nbdb.NBGlobal
+	// Unconfirmed lists the provisional changes that the plan starts.
+	Unconfirmed []api.Unconfirmed
+}
+
+// ErrNeedFull means that the records do not tell which rows exist. Plan again
+// with a full snapshot, which also repairs all drift in the request's VPCs.
+var ErrNeedFull = errors.New("planning needs a full snapshot")
+
+// planner holds the state of one call of Build.
+type planner struct {
+	Request
+	db        nbdb.Database
+	snap      *store.Snapshot
+	plan      *Plan
+	mutations map[model.ID]*Mutation
+	parts     map[string]*part
+	changes   map[model.ID]*change
+	inputs    []*model.Resource
+
+	names        map[string]map[string][]nbdb.Row // tables that were read completely, by name
+	nameLookups  int
+	labelledRows *nbdb.State // of all scopes of a full snapshot
+}
+
+// part is the portion of a plan for one scope. It has its own transactions.
+type part struct {
+	*planner
+	scope         string
+	reads         *store.ReadSet
+	before, after model.View
+	affected      []*change
+	dependents    []*model.Resource // to validate here, even if another part writes them
+	result        api.VPCPlan
+	overridden    []string
+
+	// rows holds the rows that were read. labelled and claimRows are set only for a full snapshot.
+	rows      *nbdb.State
+	labelled  []nbdb.Row
+	claimRows map[model.ID][]string
+	// kept holds the resources whose rows are left alone, with the reason.
+	kept    map[model.ID]error
+	orphans []nbdb.Row
+}
+
+// change is the effect of a plan on one resource.
+type change struct {
+	id            model.ID
+	before, after *model.Resource // nil if there is no readable record
+	modified      bool            // the record changes
+	repair        bool            // all rows are compared with the database
+
+	old, want nbdb.Fragment // the translations of before and after
+	have      nbdb.Fragment // the rows and edges in the database
+	// missingClaims and surplusClaims are keys of claim rows.
+	missingClaims, surplusClaims []string
+	action                       api.Action // "" if nothing changes
+}
+
+// Build plans a request. The snapshot must include the scopes of the request.
+//
+// A rejected request is an *api.InvalidError, *api.ConflictError, *api.CorruptError,
+// *api.NotFoundError or *api.FormatError. An *nbdb.ConflictError means that the
+// snapshot is out of date. See also ErrNeedFull.
+func Build(ctx context.Context, db nbdb.Database, snap *store.Snapshot, r Request) (*Plan, error) {
+	if err := snap.CheckWritable(); err != nil {
+		return nil, err
+	}
+	p, err := resolve(ctx, db, snap, r)
+	if err == nil {
+		err = p.buildParts(ctx)
+	}
+	if err != nil {
+		return nil, p.confirmRejection(ctx, err)
+	}
+	return p.plan, nil
+}
+
+// Preview returns the state after a request, with warnings. It reads no OVN rows and runs no gate.
+func Preview(ctx context.Context, db nbdb.Database, snap *store.Snapshot, r Request) (*model.Graph, model.Diagnostics, error) {
+	p, err := resolve(ctx, db, snap, r)
+	return p.plan.Desired, p.plan.Diagnostics, err
+}
+
+func newPlanner(db nbdb.Database, snap *store.Snapshot, r Request) *planner {
+	p := &planner{Request: r, db: db, snap: snap, mutations: map[model.ID]*Mutation{}, parts: map[string]*part{},
+		changes: map[model.ID]*change{}, names: map[string]map[string][]nbdb.Row{},
+		plan: &Plan{Plan: api.Plan{Owner: snap.Owner(), VPCs: []api.VPCPlan{}}, Desired: snap.Graph.Clone()}}
+	for i, m := range r.Mutations {
+		p.mutations[m.ID] = &r.Mutations[i]
+	}
+	for _, scope := range r.Scopes {
+		p.partFor(scope)
+	}
+	return p
+}
+
+func (p *planner) partFor(scope string) *part {
+	if p.parts[scope] == nil {
+		reads := p.snap.NewReadSet()
+		p.parts[scope] = &part{planner: p, scope: scope, reads: reads, before: reads.View(p.snap.Graph), after: reads.View(p.plan.Desired),
+			result: api.VPCPlan{VPC: scope}, rows: nbdb.NewState(), claimRows: map[model.ID][]string{}, kept: map[model.ID]error{}}
+	}
+	return p.parts[scope]
+}
+
+// sortedParts returns the parts in commit order. Shared resources come before
+// the VPCs that use them, unless they are deleted.
+func (p *planner) sortedParts() []*part {
+	parts := slices.SortedFunc(maps.Values(p.parts), func(a, b *part) int { return cmp.Compare(a.scope, b.scope) })
+	if shared := p.parts[""]; shared != nil && slices.ContainsFunc(shared.affected, func(c *change) bool { return c.after == nil }) {
+		return append(parts[1:], shared)
+	}
+	return parts
+}
+
+func (p *planner) buildParts(ctx context.Context) error {
+	writer := p.snap.NewWriter(p.Now)
+	for _, part := range p.sortedParts() {
+		if err := part.compare(ctx); err != nil {
+			return err
+		}
+		if err := part.encode(ctx, writer); err != nil {
+			return err
+		}
+	}
+	if _, err := p.query(ctx, nil); err != nil { // an empty plan names its database too
+		return err
+	}
+	if err := p.checkDatapaths(ctx); err != nil {
+		return err
+	}
+	return api.Invalid(p.plan.Diagnostics)
+}
+
+func (p *planner) report(found ...model.Diagnostic) {
+	p.plan.Diagnostics = append(p.plan.Diagnostics, found...)
+}
+
+// confirmRejection returns a conflict instead of err if the snapshot is out of date.
+// Rows are read after the snapshot, so a concurrent change can look like corruption.
+func (p *planner) confirmRejection(ctx context.Context, err error) error {
+	rejected := errors.Is(err, ErrNeedFull) || errors.As(err, new(*api.InvalidError)) || errors.As(err, new(*api.CorruptError))
+	if !rejected || p.snap.Incomplete() || p.plan.Global == nil && len(p.snap.ClaimRows()) == 0 {
+		return err
+	}
+	for _, part := range p.parts {
+		for _, c := range part.affected {
+			if c.modified || p.mutations[c.id] != nil {
+				part.reads.AddRecord(c.id)
+			}
+		}
+		if stale := part.reads.Verify(ctx); stale != nil {
+			return stale
+		}
+	}
+	return err
+}

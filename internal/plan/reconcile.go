@@ -1,0 +1,82 @@
+package plan
+
+import (
+	"context"
+	"errors"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/store"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+)
+
+// Comparison tells how the rows of one scope differ from its records.
+type Comparison struct {
+	Scope       string
+	Differences []Difference
+	// Rows holds the scope's rows, including those that have lost their labels.
+	Rows *nbdb.State
+	// Orphans are the rows of resources without a readable record, and
+	// OrphanedClaims those resources' claim rows. A repair keeps both.
+	Orphans        []nbdb.Row
+	OrphanedClaims map[model.ID][]string
+	// Untranslatable has the reason for each resource that depends on a lost record.
+	Untranslatable map[model.ID]error
+	// Blocked explains why the scope cannot be repaired, or is nil.
+	Blocked error
+}
+
+// Difference is the drift of one resource.
+type Difference struct {
+	ID                           model.ID
+	Repair                       txn.Transaction // without guards
+	MissingClaims, SurplusClaims []string
+}
+
+// Reconcile plans the repair of the request's scopes from a full snapshot. It calls
+// visit for each scope. A scope that cannot be repaired is left out of the plan.
+func Reconcile(ctx context.Context, db nbdb.Database, snap *store.Snapshot, r Request, visit func(Comparison) error) (*Plan, error) {
+	if err := snap.CheckWritable(); err != nil {
+		return nil, err
+	}
+	p, err := resolve(ctx, db, snap, r)
+	if err != nil {
+		return nil, err
+	}
+	writer := snap.NewWriter(r.Now)
+	for _, part := range p.sortedParts() {
+		if err := part.compare(ctx); err != nil {
+			return nil, err
+		}
+		comparison := part.buildComparison()
+		err := part.encode(ctx, writer)
+		if err != nil && !errors.As(err, new(*api.CorruptError)) {
+			return nil, err
+		}
+		comparison.Blocked = errors.Join(err, api.Invalid(p.plan.Diagnostics))
+		if err := visit(comparison); err != nil {
+			return nil, err
+		}
+		p.plan.Diagnostics = nil
+		for _, c := range part.affected {
+			*c = change{id: c.id} // the translations of all VPCs would double the memory
+		}
+	}
+	return p.plan, nil
+}
+
+func (p *part) buildComparison() Comparison {
+	c := Comparison{Scope: p.scope, Rows: p.rows, Orphans: p.orphans, Untranslatable: p.kept, OrphanedClaims: map[model.ID][]string{}}
+	for _, change := range p.affected {
+		if change.action != "" {
+			c.Differences = append(c.Differences, Difference{change.id, diff(change.have, change.want), change.missingClaims, change.surplusClaims})
+		}
+	}
+	for holder, keys := range p.claimRows {
+		if p.changes[holder] == nil {
+			c.OrphanedClaims[holder] = keys
+		}
+	}
+	return c
+}

@@ -1,0 +1,346 @@
+package plan
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/store"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/translate"
+)
+
+// resolve computes and validates the desired state. The planner is never nil.
+func resolve(ctx context.Context, db nbdb.Database, snap *store.Snapshot, r Request) (*planner, error) {
+	for {
+		p := newPlanner(db, snap, r)
+		p.applyPuts()
+		p.applyDeletions()
+		p.allocate()
+		p.addAffected()
+		if r.Checks.Claims || snap.Full() {
+			found, err := snap.Probe(ctx, p.mutatedResources())
+			if err != nil {
+				return p, err
+			}
+			if found {
+				continue // allocation must avoid the claims that were found
+			}
+		}
+		return p, p.validate()
+	}
+}
+
+func (p *planner) mutatedResources() (resources []*model.Resource) {
+	for _, m := range p.Mutations {
+		resources = append(resources, p.changes[m.ID].subject())
+	}
+	for _, c := range p.changes {
+		if len(c.missingClaims) > 0 {
+			resources = append(resources, c.after)
+		}
+	}
+	for _, part := range p.parts {
+		for id := range part.findUnreadable() { // the record may only have lost its labels
+			resources = append(resources, model.Placeholder(id))
+		}
+	}
+	return resources
+}
+
+// subject returns the resource on which to report diagnostics.
+func (c *change) subject() *model.Resource { return cmp.Or(c.after, c.before, model.Placeholder(c.id)) }
+
+// include returns the change for a resource, and adds it to the part if it is new.
+func (p *part) include(id model.ID) *change {
+	if p.changes[id] == nil {
+		stored := p.snap.Graph.Get(id)
+		p.changes[id] = &change{id: id, before: stored, after: stored}
+		p.affected = append(p.affected, p.changes[id])
+	}
+	return p.changes[id]
+}
+
+// set puts a resource into the desired state, or deletes it if r is nil.
+func (p *planner) set(id model.ID, r *model.Resource) {
+	c := p.partFor(id.Scope()).include(id)
+	c.after, c.repair = r, p.mutations[id] == nil || !p.mutations[id].SkipRepair
+	if r == nil {
+		p.plan.Desired.Delete(id)
+	} else {
+		p.plan.Desired.Put(r)
+	}
+}
+
+func (p *planner) applyPuts() {
+	for _, m := range p.Mutations {
+		if m.Resource == nil {
+			continue
+		}
+		r, old := m.Resource, p.snap.Graph.Get(m.ID)
+		if m.Authorizer != nil && (old == nil || p.Operation == api.OperationApply) {
+			r = m.Authorizer.Default(old, r)
+		}
+		r = r.AsInput()
+		r.Manager = cmp.Or(r.Manager, p.Manager)
+		if old != nil {
+			r = r.Inherit(old)
+		}
+		p.set(m.ID, r)
+	}
+}
+
+func (p *planner) applyDeletions() {
+	var deleted []Mutation
+	for _, m := range p.Mutations {
+		if m.Resource == nil {
+			deleted = append(deleted, m)
+		}
+	}
+	// Users are looked up before anything is deleted, because a deletion can
+	// change which resource an ambiguous reference denotes.
+	var blocked [][]*model.Resource
+	for _, m := range deleted {
+		blocked = append(blocked, model.Users(p.partFor(m.ID.Scope()).after, m.ID))
+	}
+	for _, m := range deleted {
+		if m.Cascade {
+			deleteWithUsers(m.ID, func(id model.ID) model.View { return p.partFor(id.Scope()).after }, p.set)
+		} else {
+			p.set(m.ID, nil)
+		}
+	}
+	for i, m := range deleted {
+		var users []string
+		for _, user := range blocked[i] {
+			if !m.Cascade && p.plan.Desired.Get(user.ID()) != nil {
+				users = append(users, user.ID().String())
+			}
+		}
+		if len(users) > 0 {
+			p.report(p.changes[m.ID].subject().Fault("", "it is in use by "+model.Abbreviate(users),
+				"change or delete those first, or delete them too with --cascade").Coded(model.CodeInUse))
+		}
+	}
+}
+
+// deleteWithUsers deletes a resource, and detaches or recursively deletes its users.
+func deleteWithUsers(id model.ID, viewFor func(model.ID) model.View, set func(model.ID, *model.Resource)) {
+	users := model.Users(viewFor(id), id)
+	set(id, nil)
+	for _, listed := range users {
+		user := viewFor(listed.ID()).Get(listed.ID()) // the recursion may have changed it
+		if user == nil {
+			continue
+		}
+		if detached := user.Detach(id); detached != nil {
+			set(user.ID(), detached.AsInput())
+		} else {
+			deleteWithUsers(user.ID(), viewFor, set)
+		}
+	}
+}
+
+// allocate runs after all mutations, so that it avoids their fixed values and can reuse released ones.
+func (p *planner) allocate() {
+	allocator := model.Allocator{Released: p.snap.Released, Held: p.snap.ClaimRows(), Salt: p.Salt}
+	for _, m := range p.Mutations {
+		if r := p.changes[m.ID].after; r != nil {
+			allocator.View = p.parts[r.Scope()].after
+			allocated, found := allocator.Allocate(r, m.Resource)
+			p.set(m.ID, allocated)
+			p.report(found...)
+			p.inputs = append(p.inputs, allocated)
+		}
+	}
+}
+
+// addAffected adds the resources whose validity or rows may depend on the mutations.
+func (p *planner) addAffected() {
+	mutated := map[*part][]*change{}
+	for _, part := range p.parts {
+		mutated[part] = slices.Clone(part.affected)
+		if slices.ContainsFunc(part.affected, (*change).isVersioned) {
+			for _, r := range model.Structure(part.after, part.scope) {
+				part.include(r.ID())
+			}
+		}
+	}
+	if p.snap.Full() {
+		p.addEverything()
+	}
+	for _, part := range p.sortedParts() {
+		for _, c := range mutated[part] {
+			c.modified = !model.Equal(c.before, c.after) || p.snap.Corrupt[c.id] != nil
+			if c.modified && c.before != nil && c.after != nil {
+				for _, r := range model.Dependents(part.after, c.before, c.after) {
+					part.include(r.ID())
+					part.dependents = append(part.dependents, r)
+				}
+			}
+		}
+	}
+}
+
+func (c *change) isVersioned() bool { return c.id.Kind.Lifecycle() == model.Versioned }
+
+// addEverything adds all resources, rows and claims in the scopes of a full snapshot.
+func (p *planner) addEverything() {
+	p.labelledRows = nbdb.NewState(p.snap.Rows...)
+	for _, row := range p.snap.Rows {
+		if part := p.parts[ScopeOf(row)]; part != nil {
+			part.labelled = append(part.labelled, row)
+		}
+	}
+	for holder, keys := range p.snap.ClaimRows() {
+		if part := p.parts[holder.Scope()]; part != nil {
+			part.claimRows[holder] = keys
+		}
+	}
+	for _, part := range p.parts {
+		for _, r := range p.plan.Desired.InScope(part.scope) {
+			part.include(r.ID())
+		}
+		if m := p.mutations[model.VPCID(part.scope)]; m != nil && m.Resource == nil && m.Cascade {
+			part.deleteUnreadable()
+		}
+		for _, c := range part.affected {
+			c.repair = true
+			c.missingClaims, c.surplusClaims = store.DiffClaims(part.claimRows[c.id], c.after)
+		}
+	}
+}
+
+// ScopeOf returns the VPC that a labelled row belongs to.
+func ScopeOf(row nbdb.Row) string {
+	if id, ok := translate.ResourceOf(row); ok {
+		return id.Scope()
+	}
+	return row.IDs()[translate.KeyVPC]
+}
+
+// findUnreadable returns the resources that have rows or claims but no readable record.
+func (p *part) findUnreadable() map[model.ID]bool {
+	ids := setOf(slices.Collect(maps.Keys(p.claimRows)))
+	for _, row := range p.labelled {
+		if id, ok := translate.ResourceOf(row); ok {
+			ids[id] = true
+		}
+	}
+	maps.DeleteFunc(ids, func(id model.ID, _ bool) bool { return p.snap.Graph.Get(id) != nil })
+	return ids
+}
+
+// deleteUnreadable extends a VPC's cascade to the resources without a readable record.
+func (p *part) deleteUnreadable() {
+	for id := range p.findUnreadable() {
+		p.include(id)
+	}
+	for id := range p.snap.Corrupt {
+		if id.Scope() == p.scope {
+			p.include(id).modified = true
+		}
+	}
+}
+
+func (p *planner) validate() error {
+	validator := model.NewValidator(p.inputs, p.snap.Graph.Get)
+	validator.SchemaVersion, validator.UnknownChassis = p.db.SchemaVersion(), p.UnknownChassis
+	seen := map[model.Diagnostic]bool{} // two parts may validate the same dependent
+	for _, part := range p.sortedParts() {
+		resources := part.dependents
+		for _, c := range part.affected {
+			if c.after != nil && (c.after != c.before || c.isVersioned()) {
+				resources = append(resources, c.after)
+			}
+			if c.modified {
+				p.authorize(c, c.before)
+			}
+		}
+		for _, d := range validator.Validate(part.after, resources) {
+			if !seen[d] {
+				seen[d] = true
+				p.report(d)
+			}
+		}
+	}
+	if p.snap.Incomplete() {
+		return errors.New("the snapshot is incomplete") // store.Read calls again
+	}
+	if err := p.checkCorruptRecords(); err != nil {
+		return err
+	}
+	return api.Invalid(p.plan.Diagnostics)
+}
+
+// authorize is the only place where permissions are checked. A change without
+// a mutation of its own must satisfy all of the request's authorizers.
+func (p *planner) authorize(c *change, before *model.Resource) {
+	if before == nil && c.after == nil {
+		return
+	}
+	authorizers := p.Authorizers
+	if m := p.mutations[c.id]; m != nil {
+		authorizers = []Authorizer{m.Authorizer}
+	}
+	for _, a := range authorizers {
+		if a != nil {
+			p.report(a.Authorize(before, c.after)...)
+		}
+	}
+}
+
+// CorruptRecord returns the warning that a resource's record cannot be decoded.
+func CorruptRecord(id model.ID, cause error) model.Diagnostic {
+	return model.Placeholder(id).Warning("", "its record is corrupt: "+cause.Error(),
+		"overwrite it with apply --repair (?repair=true), or remove it with delete --repair").Coded(model.CodeDamaged)
+}
+
+// CorruptError returns an *api.CorruptError for the model.CodeDamaged diagnostics, or nil.
+func CorruptError(found model.Diagnostics) error {
+	corrupt := &api.CorruptError{Diagnostics: found.WithCode(model.CodeDamaged).AsErrors()}
+	for _, d := range corrupt.Diagnostics {
+		id, _ := model.ParseID(d.Resource)
+		corrupt.VPC, corrupt.Err = id.Scope(), errors.Join(corrupt.Err, fmt.Errorf("%s: %s (%s)", d.Resource, d.Problem, d.Fix))
+	}
+	if corrupt.Err == nil {
+		return nil
+	}
+	return corrupt
+}
+
+// checkCorruptRecords protects corrupt records from being overwritten. It also
+// rejects changes that cannot be validated because such a record is unreadable.
+func (p *planner) checkCorruptRecords() error {
+	if p.Repair {
+		return nil
+	}
+	for _, id := range p.snap.CorruptIDs() {
+		part := p.parts[id.Scope()]
+		if p.changes[id] != nil || part != nil && id.Kind.Lifecycle() == model.Versioned && part.changesStructure() ||
+			slices.ContainsFunc(p.inputs, func(r *model.Resource) bool { return refersTo(r, id) }) {
+			d := CorruptRecord(id, p.snap.Corrupt[id])
+			if input := p.plan.Desired.Get(id); input != nil { // adds the file position
+				d = input.Warning("", d.Problem, d.Fix).Coded(d.Code)
+			}
+			p.report(d)
+		}
+	}
+	if p.DryRun {
+		return nil
+	}
+	return CorruptError(p.plan.Diagnostics)
+}
+
+func refersTo(r *model.Resource, id model.ID) bool {
+	return slices.ContainsFunc(r.Refs(), func(ref model.Ref) bool { return ref.To == id })
+}
+
+func (p *part) changesStructure() bool {
+	return slices.ContainsFunc(p.affected, func(c *change) bool { return c.modified && c.isVersioned() })
+}

@@ -1,0 +1,91 @@
+package store
+
+import (
+	"net/url"
+	"strings"
+
+	"github.com/google/uuid"
+
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
+)
+
+// Table holds the store's entries. Copp is a root table with a unique name and
+// external_ids. Its rows never reach the southbound database, and have no effect
+// unless a switch or router refers to them (ovn-nb(5)).
+const Table = nbdb.CoppTable
+
+// The labels by which entries are selected.
+const (
+	labelOwner = nbdb.KeyPrefix + "owner"
+	labelVPC   = nbdb.KeyPrefix + "vpc"
+	labelClass = nbdb.KeyPrefix + "class"
+)
+
+// Class determines when an entry is read.
+type Class string
+
+const (
+	// ClassState entries are part of every snapshot of their VPC.
+	ClassState Class = "state"
+	// ClassArchive entries are read only by Snapshot.Fetch.
+	ClassArchive Class = "archive"
+	// classClaim entries are locks. Their content follows from the records.
+	classClaim Class = "claim"
+)
+
+// entry is one row of Table. It is immutable once it is part of a snapshot.
+type entry struct {
+	key    string
+	uuid   string
+	fields map[string]string // external_ids
+}
+
+// field returns a field of the entry, which may be nil.
+func (e *entry) field(name string) string {
+	if e == nil {
+		return ""
+	}
+	return e.fields[name]
+}
+
+func (s Store) rowName(key string) string { return "ovn-vpc/" + url.PathEscape(s.Owner) + "/" + key }
+
+// rowUUID returns the name-based UUID (RFC 9562, version 5) of an entry.
+func (s Store) rowUUID(key string) string {
+	return uuid.NewSHA1(uuid.NameSpaceURL, []byte(s.rowName(key))).String()
+}
+
+func (s Store) labels(class Class, vpc string) map[string]string {
+	return map[string]string{labelOwner: s.Owner, labelClass: string(class), labelVPC: vpc}
+}
+
+// parseRow returns the entry in a row, or nil if the row is not one of this store.
+func (s Store) parseRow(row nbdb.Row) *entry {
+	copp, ok := row.(*nbdb.Copp)
+	if !ok {
+		return nil
+	}
+	key, ok := strings.CutPrefix(copp.Name, s.rowName(""))
+	if !ok {
+		return nil
+	}
+	return &entry{key: key, uuid: copp.UUID, fields: copp.ExternalIDs}
+}
+
+func (s Store) pointQuery(key string) nbdb.Query {
+	return nbdb.Query{Table: Table, UUID: s.rowUUID(key), Columns: []string{"name", "external_ids"}}
+}
+
+func scanQuery(labels map[string]string) nbdb.Query {
+	return nbdb.Query{Table: Table, Includes: labels, Columns: []string{"name", "external_ids"}}
+}
+
+func (s Store) insertRow(e *entry) txn.RowChange {
+	return txn.RowChange{Op: txn.Insert, Table: Table, UUID: s.rowUUID(e.key), Key: e.key, Columns: []txn.ColumnChange{
+		{Column: "name", New: s.rowName(e.key)}, {Column: "external_ids", New: e.fields}}}
+}
+
+func deleteRow(e *entry) txn.RowChange {
+	return txn.RowChange{Op: txn.Delete, Table: Table, UUID: e.uuid, Key: e.key}
+}

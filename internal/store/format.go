@@ -1,0 +1,116 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+)
+
+const (
+	formatKey = "format"
+	// formatVersion must increase with a release that adds a field to a stored spec.
+	// An older binary would otherwise report such records as corrupt.
+	formatVersion = 1
+)
+
+// format is the entry that keeps an older binary from writing.
+type format struct {
+	Version int          `json:"version"`
+	Kinds   []model.Kind `json:"kinds"` // that have ever been stored
+}
+
+// ErrRestored is the cause of an *api.FormatError if rows do not have the UUIDs
+// that follow from their names, as after ovsdb-client restore.
+var ErrRestored = errors.New("the northbound database was restored with new row UUIDs: run ovn-vpc drift --repair")
+
+// hasFormat reports whether the format entry is where point reads expect it.
+func (s *Snapshot) hasFormat() bool {
+	e := s.entry(formatKey)
+	return e != nil && !s.store.isMisplaced(e)
+}
+
+func (s Store) isMisplaced(e *entry) bool { return e != nil && e.uuid != s.rowUUID(e.key) }
+
+// FindMisplaced returns the rows that cause ErrRestored, and their correct UUIDs by
+// current UUID. The format entry is last, because moving it allows writes again.
+func (s Store) FindMisplaced(rows []nbdb.Row) (misplaced []nbdb.Row, targets map[string]string) {
+	var last []nbdb.Row
+	targets = map[string]string{}
+	for _, row := range rows {
+		if e := s.parseRow(row); s.isMisplaced(e) {
+			if targets[e.uuid] = s.rowUUID(e.key); e.key == formatKey {
+				last = append(last, row)
+			} else {
+				misplaced = append(misplaced, row)
+			}
+		}
+	}
+	return append(misplaced, last...), targets
+}
+
+// CheckWritable returns an *api.FormatError if this binary must not write.
+func (s *Snapshot) CheckWritable() error {
+	var f format
+	exists, err := decodeData(s.entry(formatKey), &f)
+	unknown := slices.IndexFunc(f.Kinds, func(k model.Kind) bool { return k.Lifecycle() == 0 })
+	switch {
+	case err != nil:
+		err = fmt.Errorf("unknown storage format: %w", err)
+	case f.Version > formatVersion:
+		err = fmt.Errorf("the database has storage format %d, but this version supports only %d: upgrade ovn-vpc", f.Version, formatVersion)
+	case unknown >= 0:
+		err = fmt.Errorf("the database uses the kind %q, which this version does not know: upgrade ovn-vpc", f.Kinds[unknown])
+	case s.unknown.Len() > 0:
+		e, _ := s.unknown.Min()
+		err = fmt.Errorf("the database has %q, whose kind this version does not know: upgrade ovn-vpc", e.key)
+	case exists && !s.hasFormat(), s.Full() && slices.ContainsFunc(s.entries.Items(), s.store.isMisplaced):
+		err = ErrRestored
+	default:
+		return nil
+	}
+	return &api.FormatError{Err: err}
+}
+
+// checkUnformatted rejects a database without a format entry if it is not
+// initialized, or stores specs in OVN rows as development versions did.
+func (s Store) checkUnformatted(ctx context.Context) error {
+	results, err := s.DB.Select(ctx, nbdb.Query{Table: nbdb.NBGlobalTable, Columns: []string{}},
+		nbdb.Query{Table: nbdb.LogicalRouterTable, Includes: map[string]string{labelOwner: s.Owner}, Columns: []string{"external_ids"}})
+	switch {
+	case err != nil:
+		return err
+	case len(results[0]) != 1:
+		return &api.UninitializedError{Globals: len(results[0])}
+	case slices.ContainsFunc(results[1], func(r nbdb.Row) bool { return r.IDs()[nbdb.KeyPrefix+"spec"] != "" }):
+		return &api.FormatError{Err: errors.New("the database has the storage format of an earlier development version: " +
+			"export and delete the resources with that version, then apply the export with this one (see docs/upgrade.md)")}
+	}
+	return nil
+}
+
+// useKind adds a kind to the format entry, and creates that entry if necessary.
+func (b *Batch) useKind(kind model.Kind) {
+	if slices.Contains(b.kinds, kind) {
+		return
+	}
+	var f format
+	b.Get(formatKey, &f)
+	if !slices.Contains(f.Kinds, kind) {
+		b.Put(formatKey, ClassState, "", format{formatVersion, append(f.Kinds, kind)})
+	}
+	b.kinds = append(b.kinds, kind)
+}
+
+// CheckKnown returns an *api.FormatError if the store may hold resources that this
+// binary cannot read. An export or an analysis would then be silently incomplete.
+func (s *Snapshot) CheckKnown() error {
+	if err := s.CheckWritable(); !errors.Is(err, ErrRestored) {
+		return err
+	}
+	return nil
+}

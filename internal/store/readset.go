@@ -1,0 +1,119 @@
+package store
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+)
+
+// ReadSet tracks the reads on which a decision depends.
+type ReadSet struct {
+	snap  *Snapshot
+	reads map[string][]string // entry key to fields: the version, or index tokens
+}
+
+// NewReadSet returns an empty read set.
+func (s *Snapshot) NewReadSet() *ReadSet { return &ReadSet{snap: s, reads: map[string][]string{}} }
+
+// View returns a view of the stored resources, for callers that do not write.
+func (s *Snapshot) View() model.View { return s.NewReadSet().View(s.Graph) }
+
+func (r *ReadSet) add(key, field string) {
+	if !slices.Contains(r.reads[key], field) {
+		r.reads[key] = append(r.reads[key], field)
+	}
+}
+
+// Get is Snapshot.Get, but tracks the read.
+func (r *ReadSet) Get(key string, value any) bool {
+	r.add(key, fieldVersion)
+	return r.snap.Get(key, value)
+}
+
+// AddRecord adds a record's version or absence to the set.
+func (r *ReadSet) AddRecord(id model.ID) { r.add(recordKey(id), fieldVersion) }
+
+// AddReferrers adds all referrers of a resource to the set.
+func (r *ReadSet) AddReferrers(to model.ID) { r.add(recordKey(to), tokenPrefix+string(model.IndexAll)) }
+
+// View returns a view that tracks its reads. The graph is the snapshot's, or a modified clone.
+func (r *ReadSet) View(graph *model.Graph) model.View { return trackedView{r, graph} }
+
+// Verify returns an *nbdb.ConflictError if a read is out of date. It serves
+// decisions that combine the snapshot with later reads but commit nothing.
+func (r *ReadSet) Verify(ctx context.Context) error {
+	keys := slices.Sorted(maps.Keys(r.reads))
+	entries, err := r.snap.store.fetch(ctx, keys)
+	if err != nil {
+		return err
+	}
+	for i, key := range keys {
+		seen := r.snap.entry(key)
+		if r.snap.store.isMisplaced(seen) {
+			return &api.FormatError{Err: ErrRestored}
+		}
+		if seen == nil && entries[i].field(labelClass) == "" {
+			continue // a row without labels is invisible to every snapshot
+		}
+		for _, field := range r.reads[key] {
+			if cmp.Or(seen.field(field), initialToken) != cmp.Or(entries[i].field(field), initialToken) {
+				return &nbdb.ConflictError{What: key + " has changed"}
+			}
+		}
+	}
+	return nil
+}
+
+type trackedView struct {
+	set   *ReadSet
+	graph *model.Graph
+}
+
+// Get guards the record's version or absence (rule 1).
+func (v trackedView) Get(id model.ID) *model.Resource {
+	if !slices.Contains(v.set.snap.selected.IDs, id) {
+		v.set.snap.requireScope(id.Scope())
+	}
+	v.set.add(recordKey(id), fieldVersion)
+	return v.graph.Get(id)
+}
+
+// readIndex guards the index token (rule 2). That covers the content of the
+// referrers too, because every write of a referrer replaces the token.
+func (v trackedView) readIndex(to model.ID, index model.Index) {
+	snap := v.set.snap
+	snap.requireScope(to.Scope())
+	if to == (model.ID{}) {
+		return
+	}
+	if to.Scope() == "" && !snap.selected.All { // any VPC may refer to a Shared resource
+		snap.missed.All = true
+	}
+	v.set.add(recordKey(to), tokenPrefix+string(index))
+}
+
+func (v trackedView) Referrers(to model.ID, index model.Index) []*model.Resource {
+	v.readIndex(to, index)
+	return v.graph.Referrers(to, index)
+}
+
+func (v trackedView) Count(to model.ID, index model.Index) int {
+	v.readIndex(to, index)
+	return v.graph.Count(to, index)
+}
+
+// Holders needs no guard, because inserting the claim decides (rule 3). It
+// includes the holder in a claim row if the snapshot lacks that holder's record.
+func (v trackedView) Holders(c model.Claim) []model.ID {
+	snap, holders := v.set.snap, v.graph.Holders(c)
+	id, ok := model.ParseID(snap.entry(claimKey(c)).field(fieldHolder))
+	if ok && !slices.Contains(holders, id) && (snap.Graph.Get(id) == nil || !snap.Full() && len(snap.Graph.Holders(c)) == 0) {
+		holders = append(holders, id)
+	}
+	return holders
+}

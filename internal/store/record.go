@@ -1,0 +1,70 @@
+package store
+
+import (
+	"errors"
+	"strings"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+)
+
+// The fields of entries.
+const (
+	fieldVersion = "version" // the ID of the last transaction that wrote the entry
+	fieldData    = "data"    // JSON, in entries other than records and claims
+	fieldTime    = "time"    // RFC 3339, in archive entries
+	fieldHolder  = "holder"  // in claims
+
+	fieldSpec    = "spec"
+	fieldManager = "manager"
+	fieldRequest = "request"
+	// A record has a token for each index of its referrers, and the Unix time
+	// for each value that was recently released within it.
+	tokenPrefix    = "index/"
+	releasedPrefix = "released/"
+)
+
+const (
+	recordPrefix = "record/"
+	claimPrefix  = "claim/"
+	// initialToken is equivalent to a missing token.
+	initialToken = "0"
+	// maxReleased limits the released values that a record remembers.
+	maxReleased = 64
+)
+
+func recordKey(id model.ID) string { return recordPrefix + strings.Replace(id.String(), " ", "/", 1) }
+
+func claimKey(c model.Claim) string { return claimPrefix + c.Key() }
+
+// recordID returns false if the key is not that of a record of a known kind.
+func recordID(key string) (model.ID, bool) {
+	path, isRecord := strings.CutPrefix(key, recordPrefix)
+	id, ok := model.ParseID(strings.Replace(path, "/", " ", 1))
+	return id, isRecord && ok
+}
+
+func (s Store) decodeRecord(id model.ID, e *entry) (*model.Resource, error) {
+	if !s.hasLabels(e, id.Scope()) {
+		return nil, errors.New("its labels were changed")
+	}
+	r, err := model.ParseRecord(id, []byte(e.field(fieldSpec)))
+	if err != nil {
+		return nil, err
+	}
+	r.Manager, r.Request = e.field(fieldManager), e.field(fieldRequest)
+	return r, nil
+}
+
+func (s Store) hasLabels(e *entry, vpc string) bool {
+	return e.field(labelOwner) == s.Owner && e.field(labelClass) == string(ClassState) && e.field(labelVPC) == vpc
+}
+
+// sameRecord reports whether two entries differ at most in their bookkeeping fields.
+func sameRecord(a, b *entry) bool {
+	for _, name := range []string{fieldSpec, fieldManager, fieldRequest, labelOwner, labelClass, labelVPC} {
+		if a.field(name) != b.field(name) {
+			return false
+		}
+	}
+	return (a == nil) == (b == nil)
+}

@@ -1,0 +1,233 @@
+package store
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/tidwall/btree"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+)
+
+// Snapshot is the store's content at one moment. It is not safe for concurrent use.
+type Snapshot struct {
+	// Graph holds the selected resources and must not be modified. Read it through
+	// a ReadSet unless the selection certainly covers the read.
+	Graph *model.Graph
+	// Corrupt has the reason for each record that cannot be decoded. These resources
+	// are not in Graph. It must not be modified.
+	Corrupt map[model.ID]error
+	// Rows are the rows of Selection.Tables.
+	Rows []nbdb.Row
+
+	store            Store
+	entries          *btree.BTreeG[*entry]
+	unknown          *btree.BTreeG[*entry]                  // records of unknown kinds
+	ports            *btree.BTreeG[*nbdb.LogicalSwitchPort] // only from the cache
+	selected, missed Selection
+}
+
+func newSnapshot(s Store, sel Selection) *Snapshot {
+	byKey := func(a, b *entry) bool { return a.key < b.key }
+	return &Snapshot{Graph: model.NewGraph(), Corrupt: map[model.ID]error{}, store: s, selected: sel,
+		entries: btree.NewBTreeG(byKey), unknown: btree.NewBTreeG(byKey)}
+}
+
+// Owner returns the installation.
+func (s *Snapshot) Owner() string { return s.store.Owner }
+
+// Full reports whether the snapshot includes claims and Rows.
+func (s *Snapshot) Full() bool { return s.selected.Tables != nil }
+
+// Incomplete reports whether a ReadSet has read beyond the selection.
+func (s *Snapshot) Incomplete() bool { return s.missed.All || len(s.missed.Scopes) > 0 }
+
+func (s *Snapshot) requireScope(vpc string) {
+	if !s.selected.All && !slices.Contains(s.selected.Scopes, vpc) && !slices.Contains(s.missed.Scopes, vpc) {
+		s.missed.Scopes = append(s.missed.Scopes, vpc)
+	}
+}
+
+func (s *Snapshot) entry(key string) *entry {
+	e, _ := s.entries.Get(&entry{key: key})
+	return e
+}
+
+func (s *Snapshot) entriesWithPrefix(prefix string) (found []*entry) {
+	s.entries.Ascend(&entry{key: prefix}, func(e *entry) bool {
+		if strings.HasPrefix(e.key, prefix) {
+			found = append(found, e)
+		}
+		return strings.HasPrefix(e.key, prefix)
+	})
+	return found
+}
+
+// setEntry replaces an entry, or removes it if e is nil. It reports whether a resource has changed.
+func (s *Snapshot) setEntry(key string, e *entry) bool {
+	replace := func(tree *btree.BTreeG[*entry]) (old *entry) {
+		if e == nil {
+			old, _ = tree.Delete(&entry{key: key})
+		} else {
+			old, _ = tree.Set(e)
+		}
+		return old
+	}
+	if old := replace(s.entries); !strings.HasPrefix(key, recordPrefix) || sameRecord(old, e) {
+		return false
+	}
+	id, known := recordID(key)
+	if !known {
+		replace(s.unknown)
+		return false
+	}
+	s.Graph.Delete(id)
+	delete(s.Corrupt, id)
+	if e != nil {
+		if r, err := s.store.decodeRecord(id, e); err != nil {
+			s.Corrupt[id] = err
+		} else {
+			s.Graph.Put(r)
+		}
+	}
+	return true
+}
+
+// Version returns a value that changes with every write of a record, or "" if there is none.
+func (s *Snapshot) Version(id model.ID) string { return s.entry(recordKey(id)).field(fieldVersion) }
+
+// CorruptIDs returns the sorted keys of Corrupt.
+func (s *Snapshot) CorruptIDs() []model.ID {
+	return slices.SortedFunc(maps.Keys(s.Corrupt), model.CompareIDs)
+}
+
+// Get decodes a ClassState entry into value. It reports whether a valid entry exists.
+func (s *Snapshot) Get(key string, value any) bool {
+	exists, err := decodeData(s.entry(key), value)
+	return exists && err == nil
+}
+
+// Keys returns the sorted keys of the ClassState entries with a prefix.
+func (s *Snapshot) Keys(prefix string) (keys []string) {
+	for _, e := range s.entriesWithPrefix(prefix) {
+		keys = append(keys, e.key)
+	}
+	return keys
+}
+
+func decodeData(e *entry, value any) (exists bool, err error) {
+	if e == nil {
+		return false, nil
+	}
+	if err := json.Unmarshal([]byte(e.field(fieldData)), value); err != nil {
+		return true, fmt.Errorf("%s row %s: %w", Table, e.uuid, err)
+	}
+	return true, nil
+}
+
+// Archived is a ClassArchive entry. Data is empty if the entry does not exist.
+type Archived struct {
+	Data []byte // JSON
+	Time time.Time
+}
+
+// Fetch reads ClassArchive entries from the database.
+func (s *Snapshot) Fetch(ctx context.Context, keys []string) ([]Archived, error) {
+	entries, err := s.store.fetch(ctx, keys)
+	archived := make([]Archived, len(entries))
+	for i, e := range entries {
+		archived[i].Data = []byte(e.field(fieldData))
+		archived[i].Time, _ = time.Parse(time.RFC3339, e.field(fieldTime)) // zero if corrupt
+	}
+	return archived, err
+}
+
+// Released returns the values that were recently released within a resource, with Unix times.
+func (s *Snapshot) Released(within model.ID) map[string]int64 {
+	return releasedValues(s.entry(recordKey(within)))
+}
+
+func releasedValues(e *entry) map[string]int64 {
+	released := map[string]int64{}
+	if e != nil {
+		for name, text := range e.fields {
+			if value, ok := strings.CutPrefix(name, releasedPrefix); ok {
+				released[value], _ = strconv.ParseInt(text, 10, 64) // a corrupt time counts as oldest
+			}
+		}
+	}
+	return released
+}
+
+// Probe looks for rows that would block writing the resources although the
+// snapshot does not show them: claims of other VPCs or of lost records, and records
+// without labels. It adds them to the snapshot and reports whether there were any.
+func (s *Snapshot) Probe(ctx context.Context, resources []*model.Resource) (bool, error) {
+	var keys []string
+	for _, r := range resources {
+		keys = append(keys, recordKey(r.ID()))
+		if r.Spec != nil {
+			for _, c := range exclusiveClaims(r) {
+				if len(s.Graph.Holders(c)) == 0 || s.Full() {
+					keys = append(keys, claimKey(c))
+				}
+			}
+		}
+	}
+	entries, err := s.store.fetch(ctx, slices.DeleteFunc(keys, func(key string) bool { return s.entry(key) != nil }))
+	found := false
+	for _, e := range entries {
+		if e == nil {
+			continue
+		}
+		if id, isRecord := recordID(e.key); isRecord && s.store.hasLabels(e, id.Scope()) {
+			return false, &nbdb.ConflictError{What: id.String() + " was created"}
+		}
+		s.setEntry(e.key, e)
+		found = true
+	}
+	return found, err
+}
+
+// Ports returns the switch ports with these names, with only name and up set. A
+// missing port is nil. Their UUIDs avoid a scan, except in a restored database.
+func (s *Snapshot) Ports(ctx context.Context, uuids, names []string) ([]*nbdb.LogicalSwitchPort, error) {
+	known := s.ports
+	if known == nil {
+		var queries []nbdb.Query
+		for _, uuid := range uuids {
+			queries = append(queries, nbdb.Query{Table: nbdb.LogicalSwitchPortTable, UUID: uuid, Columns: []string{"name", "up"}})
+		}
+		if len(uuids) > 0 && !s.hasFormat() {
+			queries = []nbdb.Query{s.store.portsQuery()}
+		}
+		results, err := s.store.DB.Select(ctx, queries...)
+		if err != nil {
+			return nil, err
+		}
+		known = newPortTree()
+		for _, row := range slices.Concat(results...) {
+			known.Set(row.(*nbdb.LogicalSwitchPort))
+		}
+	}
+	ports := make([]*nbdb.LogicalSwitchPort, len(names))
+	for i, name := range names {
+		ports[i], _ = known.Get(&nbdb.LogicalSwitchPort{Name: name})
+	}
+	return ports, nil
+}
+
+func (s Store) portsQuery() nbdb.Query {
+	return nbdb.Query{Table: nbdb.LogicalSwitchPortTable, Includes: map[string]string{labelOwner: s.Owner}, Columns: []string{"name", "up"}}
+}
+
+func newPortTree() *btree.BTreeG[*nbdb.LogicalSwitchPort] {
+	return btree.NewBTreeG(func(a, b *nbdb.LogicalSwitchPort) bool { return a.Name < b.Name })
+}

@@ -1,0 +1,289 @@
+package store
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"maps"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+)
+
+// Writer builds a sequence of transactions from one snapshot. The guards of
+// each transaction assume that the earlier ones have committed.
+type Writer struct {
+	snap    *Snapshot
+	now     time.Time
+	written map[string]*entry // by finished batches; nil if deleted
+	kinds   []model.Kind      // known to be in the format entry
+}
+
+// NewWriter returns a writer that uses now for timestamps.
+func (s *Snapshot) NewWriter(now time.Time) *Writer {
+	return &Writer{snap: s, now: now, written: map[string]*entry{}}
+}
+
+// committed returns an entry as it is after the finished batches.
+func (w *Writer) committed(key string) *entry {
+	if e, ok := w.written[key]; ok {
+		return e
+	}
+	return w.snap.entry(key)
+}
+
+// Batch collects the store's part of one transaction.
+type Batch struct {
+	*Writer
+	id      string // random; the new value of all versions and tokens
+	guarded *ReadSet
+	pending map[string]*entry // nil if deleted
+	updates []recordUpdate
+	err     error
+}
+
+type recordUpdate struct{ before, after *model.Resource }
+
+// NewBatch starts the next transaction. The previous batch must be finished.
+func (w *Writer) NewBatch() *Batch {
+	b := &Batch{Writer: w, id: rand.Text()[:16], guarded: w.snap.NewReadSet(), pending: map[string]*entry{}}
+	b.guarded.add(formatKey, fieldVersion)
+	return b
+}
+
+// Guard makes the transaction depend on reads, except on those of skipped resources.
+func (b *Batch) Guard(reads *ReadSet, skip func(model.ID) bool) {
+	for key, fields := range reads.reads {
+		if id, isRecord := recordID(key); !isRecord || !skip(id) {
+			for _, field := range fields {
+				b.guarded.add(key, field)
+			}
+		}
+	}
+}
+
+// GuardRecord makes the transaction depend on a record's version or absence.
+func (b *Batch) GuardRecord(id model.ID) { b.guarded.add(recordKey(id), fieldVersion) }
+
+func (b *Batch) current(key string) *entry {
+	if e, ok := b.pending[key]; ok {
+		return e
+	}
+	return b.committed(key)
+}
+
+// edit returns the modifiable fields of an entry, and creates the entry if necessary.
+func (b *Batch) edit(key string) map[string]string {
+	if b.pending[key] == nil {
+		e := &entry{key: key, uuid: b.snap.store.rowUUID(key), fields: map[string]string{}}
+		if old := b.current(key); old != nil {
+			maps.Copy(e.fields, old.fields)
+		}
+		b.pending[key] = e
+	}
+	return b.pending[key].fields
+}
+
+// swap is edit with a compare-and-swap of the version.
+func (b *Batch) swap(key string, class Class, vpc string) map[string]string {
+	b.guarded.add(key, fieldVersion)
+	fields := b.edit(key)
+	maps.Copy(fields, b.snap.store.labels(class, vpc))
+	fields[fieldVersion] = b.id
+	return fields
+}
+
+// Get is Snapshot.Get, but sees the writer's changes.
+func (b *Batch) Get(key string, value any) bool {
+	exists, err := decodeData(b.current(key), value)
+	return exists && err == nil
+}
+
+// Put stores value as JSON. The transaction fails if the entry has changed since the snapshot.
+func (b *Batch) Put(key string, class Class, vpc string, value any) {
+	data, err := json.Marshal(value)
+	b.err = errors.Join(b.err, err)
+	fields := b.swap(key, class, vpc)
+	fields[fieldData] = string(data)
+	if class == ClassArchive {
+		fields[fieldTime] = b.now.UTC().Format(time.RFC3339)
+	}
+}
+
+// Delete removes an entry. For ClassState, the transaction fails if the entry has changed.
+func (b *Batch) Delete(key string, class Class) {
+	if class == ClassState {
+		b.guarded.add(key, fieldVersion)
+	} else if b.committed(key) == nil { // not read, so assume that it exists
+		b.written[key] = &entry{key: key, uuid: b.snap.store.rowUUID(key)}
+	}
+	b.pending[key] = nil
+}
+
+// PutRecord replaces a resource's record and claims. before is nil if there is
+// no readable record, and after is nil for a deletion.
+func (b *Batch) PutRecord(id model.ID, before, after *model.Resource) {
+	b.updates = append(b.updates, recordUpdate{before, after})
+	if after == nil {
+		b.Delete(recordKey(id), ClassState)
+		return
+	}
+	spec, err := model.MarshalStored(after)
+	b.err = errors.Join(b.err, err)
+	b.useKind(id.Kind)
+	fields := b.swap(recordKey(id), ClassState, id.Scope())
+	fields[fieldSpec], fields[fieldManager] = string(spec), after.Manager
+	if delete(fields, fieldRequest); after.Request != "" {
+		fields[fieldRequest] = after.Request
+	}
+}
+
+// replaceTokens invalidates every read of an index that lists r (rule 2). It adds
+// no guard, so writers of referrers do not conflict with each other.
+func (b *Batch) replaceTokens(r *model.Resource) {
+	if r == nil {
+		return
+	}
+	for _, ref := range r.Refs() {
+		if key := recordKey(ref.To); b.current(key) != nil {
+			fields := b.edit(key)
+			fields[tokenPrefix+string(ref.Index)], fields[tokenPrefix+string(model.IndexAll)] = b.id, b.id
+		}
+	}
+}
+
+// rememberReleased notes the release of a value in the record that it belongs to.
+func (b *Batch) rememberReleased(c model.Claim) {
+	key := recordKey(c.Within)
+	if !c.DelayReuse || b.current(key) == nil {
+		return
+	}
+	fields := b.edit(key)
+	for released := releasedValues(b.current(key)); len(released) >= maxReleased; {
+		oldest := slices.MinFunc(slices.Collect(maps.Keys(released)), func(x, y string) int {
+			return cmp.Or(cmp.Compare(released[x], released[y]), cmp.Compare(x, y))
+		})
+		delete(released, oldest)
+		delete(fields, releasedPrefix+oldest)
+	}
+	fields[releasedPrefix+c.Value] = strconv.FormatInt(b.now.Unix(), 10)
+}
+
+// Finish adds the batch's guards and changes to a transaction.
+func (b *Batch) Finish(t *txn.Transaction) error {
+	for _, u := range b.updates {
+		b.replaceTokens(u.before)
+		b.replaceTokens(u.after)
+		b.releaseClaims(u)
+	}
+	for _, u := range b.updates {
+		b.takeClaims(u)
+	}
+	t.ID = b.id
+	for _, key := range slices.Sorted(maps.Keys(b.guarded.reads)) {
+		if isInsert := b.committed(key) == nil && b.pending[key] != nil; !isInsert { // an insert guards itself
+			t.Guards = append(t.Guards, b.buildGuard(key))
+		}
+	}
+	for _, key := range slices.Sorted(maps.Keys(b.pending)) {
+		switch old, e := b.committed(key), b.pending[key]; {
+		case old == nil && e != nil:
+			t.Rows = append(t.Rows, b.snap.store.insertRow(e))
+		case old != nil && e == nil:
+			t.Rows = append(t.Rows, deleteRow(old))
+		case old != nil && !maps.Equal(old.fields, e.fields):
+			t.Entries = append(t.Entries, diffFields(old, e))
+		}
+	}
+	maps.Copy(b.written, b.pending)
+	return b.err
+}
+
+func (b *Batch) buildGuard(key string) txn.Guard {
+	e := b.committed(key)
+	g := txn.Guard{Table: Table, Row: b.snap.store.rowUUID(key), Name: key, Absent: e == nil}
+	if e == nil {
+		return g
+	}
+	if e.uuid != g.Row {
+		b.err = &api.FormatError{Err: ErrRestored}
+	}
+	g.Includes, g.Defaults = map[string]string{}, map[string]string{}
+	for _, field := range b.guarded.reads[key] {
+		if value, ok := e.fields[field]; ok {
+			g.Includes[field] = value
+		} else {
+			g.Defaults[field] = initialToken
+		}
+	}
+	return g
+}
+
+// diffFields changes only the fields that differ, and so preserves concurrently replaced tokens.
+func diffFields(old, e *entry) txn.EntryChange {
+	change := txn.EntryChange{Table: Table, Row: old.uuid, Set: map[string]string{}}
+	for name, value := range e.fields {
+		if previous, ok := old.fields[name]; !ok || previous != value {
+			change.Set[name] = value
+		}
+	}
+	for name := range old.fields {
+		if _, ok := e.fields[name]; !ok {
+			change.Remove = append(change.Remove, name)
+		}
+	}
+	slices.Sort(change.Remove)
+	return change
+}
+
+// SetTime replaces the timestamps of the archive entries that a saved transaction inserts.
+func SetTime(t txn.Transaction, now time.Time) {
+	for _, row := range t.Rows {
+		for _, column := range row.Columns {
+			if fields, _ := column.New.(map[string]string); row.Table == Table && fields[fieldTime] != "" {
+				fields[fieldTime] = now.UTC().Format(time.RFC3339)
+			}
+		}
+	}
+}
+
+// Committed reports whether the database proves that a transaction has committed.
+// False is inconclusive: its versions and tokens may have been replaced since.
+func (s Store) Committed(ctx context.Context, t txn.Transaction) (bool, error) {
+	var queries []nbdb.Query
+	for _, row := range t.Rows {
+		if row.Table == Table && row.Op == txn.Insert {
+			queries = append(queries, nbdb.Query{Table: Table, UUID: row.UUID})
+		}
+	}
+	for _, change := range t.Entries {
+		queries = append(queries, nbdb.Query{Table: change.Table, UUID: change.Row})
+	}
+	if len(queries) == 0 {
+		return s.recordsDeleted(ctx, t)
+	}
+	results, err := s.DB.Select(ctx, queries...)
+	return slices.ContainsFunc(slices.Concat(results...), func(row nbdb.Row) bool {
+		return slices.Contains(slices.Collect(maps.Values(row.IDs())), t.ID)
+	}), err
+}
+
+// recordsDeleted reports whether t deletes records and they are all gone. That is
+// the only trace of a transaction that writes no entry.
+func (s Store) recordsDeleted(ctx context.Context, t txn.Transaction) (bool, error) {
+	var queries []nbdb.Query
+	for _, row := range t.Rows {
+		if _, isRecord := recordID(row.Key); isRecord && row.Table == Table {
+			queries = append(queries, s.pointQuery(row.Key))
+		}
+	}
+	results, err := s.DB.Select(ctx, queries...)
+	return len(results) > 0 && len(slices.Concat(results...)) == 0, err
+}

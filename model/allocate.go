@@ -1,0 +1,117 @@
+package model
+
+import (
+	"cmp"
+	"fmt"
+	"hash/fnv"
+	"maps"
+	"net/netip"
+	"path"
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/ipam"
+)
+
+// allocating is a Spec with fields that are allocated if the user omits them.
+// Its methods do not modify the receiver.
+type allocating interface {
+	// inherit copies previously allocated values from the stored version.
+	inherit(old *Resource) Spec
+	// allocate fills in the values that are still missing. written is the spec before inherit.
+	allocate(a *Allocator, r *Resource, written Spec) (Spec, Diagnostics)
+	// isAllocated reports whether no value is missing.
+	isAllocated() bool
+}
+
+// Inherit returns a copy of r with the manager, request and allocated values of its stored version.
+func (r *Resource) Inherit(old *Resource) *Resource {
+	merged := *r
+	merged.Manager, merged.Request = old.Manager, old.Request
+	if spec, ok := r.Spec.(allocating); ok {
+		merged.Spec = spec.inherit(old)
+	}
+	return &merged
+}
+
+// Allocator chooses unclaimed addresses for the resources of one operation.
+// The choice is only a proposal: the claim in the transaction decides.
+type Allocator struct {
+	// View is the desired state, including the results of earlier calls.
+	View View
+	// Released returns the recently released values in a resource, with Unix times.
+	Released func(within ID) map[string]int64
+	// Held may list stored claims by holder, as texts that end with Claim.Key. A
+	// resource whose record was lost gets those addresses again.
+	Held map[ID][]string
+	// Salt varies the choice. With 0 it depends only on the resource's name.
+	Salt uint64
+
+	exhausted map[string]bool
+}
+
+// Allocate returns r with all allocated fields set. written is the resource as
+// the user wrote it, and r is the same after Inherit.
+func (a *Allocator) Allocate(r, written *Resource) (*Resource, Diagnostics) {
+	spec, ok := r.Spec.(allocating)
+	if !ok {
+		return r, nil
+	}
+	allocated, found := spec.allocate(a, r, written.Spec)
+	return r.WithSpec(allocated), found
+}
+
+// isTaken reports whether a resource other than r holds the claim.
+func (a *Allocator) isTaken(r *Resource, c Claim) bool {
+	return slices.ContainsFunc(a.View.Holders(c), func(id ID) bool { return c.Advisory || id != r.ID() })
+}
+
+// pickAddress returns an address of the pools that is not taken. Recently released
+// addresses come last, oldest first, because neighbours may have cached their MACs.
+func (a *Allocator) pickAddress(r *Resource, within ID, pools []*ipam.Pool, taken func(netip.Addr) bool) (netip.Addr, error) {
+	for _, claim := range a.Held[r.ID()] {
+		if addr, ok := parseAvailable(path.Base(claim), pools, taken); ok {
+			return addr, nil
+		}
+	}
+	key := within.String() + " " + pools[0].Prefix.String()
+	if a.exhausted[key] {
+		return netip.Addr{}, exhaustionError(within, pools)
+	}
+	hash := fnv.New64a()
+	hash.Write([]byte(r.Metadata.VPC + "/" + r.Metadata.Name))
+	released := a.Released(within)
+	for _, pool := range pools {
+		if addr, ok := pool.Pick(hash.Sum64()^a.Salt, func(addr netip.Addr) bool {
+			_, recent := released[addr.String()]
+			return recent || taken(addr)
+		}); ok {
+			return addr, nil
+		}
+	}
+	byAge := func(x, y string) int { return cmp.Or(cmp.Compare(released[x], released[y]), cmp.Compare(x, y)) }
+	for _, text := range slices.SortedFunc(maps.Keys(released), byAge) {
+		if addr, ok := parseAvailable(text, pools, taken); ok {
+			return addr, nil
+		}
+	}
+	if a.exhausted == nil {
+		a.exhausted = map[string]bool{}
+	}
+	a.exhausted[key] = true
+	return netip.Addr{}, exhaustionError(within, pools)
+}
+
+// parseAvailable reports whether text is an address of the pools that is not taken.
+func parseAvailable(text string, pools []*ipam.Pool, taken func(netip.Addr) bool) (netip.Addr, bool) {
+	addr, err := netip.ParseAddr(text)
+	return addr, err == nil && !taken(addr) && slices.ContainsFunc(pools, func(p *ipam.Pool) bool { return p.Contains(addr) })
+}
+
+func exhaustionError(within ID, pools []*ipam.Pool) error {
+	var size uint64
+	var prefixes []netip.Prefix
+	for _, pool := range pools {
+		size, prefixes = size+pool.Size(), append(prefixes, pool.Prefix)
+	}
+	return fmt.Errorf("%s has no free address left: all %d of %s are taken or reserved", within, size, join(prefixes))
+}

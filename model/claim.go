@@ -1,0 +1,68 @@
+package model
+
+import (
+	"slices"
+	"strings"
+)
+
+// Claim is a value that only one resource may hold, such as an IP address.
+type Claim struct {
+	// Within is the resource in which the value is unique. The zero ID stands
+	// for the whole installation.
+	Within ID
+	// Type names the sort of value. All claims of a type must have the same kind in Within.
+	Type  string
+	Value string
+	// Advisory claims only steer allocation. Several resources may hold one.
+	Advisory bool
+	// DelayReuse makes the value the last choice of allocation after its release.
+	DelayReuse bool
+
+	// Field is the path of the field that holds the value.
+	Field string
+
+	problem string // format with one verb for the value; the other holder follows
+	fix     string
+	// derivedFrom is a claim whose conflict explains a conflict of this one.
+	derivedFrom *Claim
+}
+
+// Key returns a string that identifies the claim within an installation.
+func (c Claim) Key() string {
+	if c.Within == (ID{}) {
+		return c.Type + "/" + c.Value
+	}
+	return c.Type + "/" + c.Within.Scope() + "/" + c.Within.Name + "/" + c.Value
+}
+
+// claimer is a Spec with unique values.
+type claimer interface{ claims(r *Resource) []Claim }
+
+// Claims returns the unique values that the resource holds.
+func (r *Resource) Claims() []Claim {
+	var claims []Claim
+	if spec, ok := r.Spec.(claimer); ok {
+		claims = slices.DeleteFunc(spec.claims(r), func(c Claim) bool { return c.Value == "" || !isValid(r, c.Field) })
+	}
+	if r.Request != "" {
+		claims = append(claims, r.RequestClaim())
+	}
+	return claims
+}
+
+// RequestClaim returns the claim on the resource's idempotency key.
+func (r *Resource) RequestClaim() Claim {
+	key, _, _ := strings.Cut(r.Request, " ")
+	return Claim{Type: "request", Value: r.Kind.Plural() + "/" + r.Metadata.VPC + "/" + key,
+		problem: "request %s has already created", fix: "use another idempotency key"}
+}
+
+// PortClaim returns the claim on the name of a logical switch port.
+func PortClaim(name string) Claim { return Claim{Type: "port", Value: name} }
+
+// nameClaim is for kinds without rows. It remains if their record is deleted by
+// hand, so that drift detection can report the loss.
+func nameClaim(r *Resource) Claim {
+	return Claim{Type: r.Kind.Plural(), Value: strings.TrimPrefix(r.Metadata.VPC+"/"+r.Metadata.Name, "/"),
+		Field: "metadata.name", problem: "the name %s is taken by", fix: "see ovn-vpc drift"}
+}

@@ -1,0 +1,184 @@
+package model
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/tidwall/btree"
+)
+
+// View gives read access to a set of resources. During planning, the results of
+// Get, Referrers and Count become preconditions of the transaction.
+type View interface {
+	// Get returns a resource, or nil.
+	Get(ID) *Resource
+	// Referrers returns the resources in an index of to, sorted by ID.
+	Referrers(to ID, index Index) []*Resource
+	// Count returns the number of Referrers without listing them.
+	Count(to ID, index Index) int
+	// Holders returns the resources that hold a claim.
+	Holders(Claim) []ID
+}
+
+// List returns a VPC's resources of one kind, or all resources of a Shared kind.
+// The latter list has no index token, so it does not become a precondition.
+func List(v View, vpc string, kind Kind) []*Resource {
+	if kind.Lifecycle() == Shared {
+		return v.Referrers(ID{}, IndexOf(kind))
+	}
+	return v.Referrers(VPCID(vpc), IndexOf(kind))
+}
+
+// Structure returns a VPC and its Versioned resources, sorted by ID.
+func Structure(v View, vpc string) []*Resource {
+	var structure []*Resource
+	if r := v.Get(VPCID(vpc)); r != nil {
+		structure = append(structure, r)
+	}
+	for _, info := range registry() {
+		if info.Lifecycle == Versioned && !info.Global {
+			structure = append(structure, List(v, vpc, info.Kind)...)
+		}
+	}
+	return structure
+}
+
+// Graph is an in-memory View. It is built on copy-on-write B-trees, so Clone
+// takes constant time. Reads and Clone are safe for concurrent use; Put and
+// Delete need exclusive access.
+type Graph struct {
+	resources, referrers, holders *btree.BTreeG[graphItem]
+	counts                        *btree.BTreeG[countItem]
+}
+
+// graphItem lists a resource under a key. Items sort by key, then by resource ID.
+type graphItem struct {
+	key      string
+	resource *Resource // nil sorts first
+}
+
+type countItem struct {
+	key   string
+	count int
+}
+
+func newGraphTree() *btree.BTreeG[graphItem] {
+	return btree.NewBTreeG(func(a, b graphItem) bool {
+		if order := strings.Compare(a.key, b.key); order != 0 {
+			return order < 0
+		}
+		return b.resource != nil && (a.resource == nil || CompareIDs(a.resource.ID(), b.resource.ID()) < 0)
+	})
+}
+
+// NewGraph returns a graph of the resources.
+func NewGraph(resources ...*Resource) *Graph {
+	g := &Graph{resources: newGraphTree(), referrers: newGraphTree(), holders: newGraphTree(),
+		counts: btree.NewBTreeG(func(a, b countItem) bool { return a.key < b.key })}
+	for _, r := range resources {
+		g.Put(r)
+	}
+	return g
+}
+
+// Clone returns an independent copy that shares the resources.
+func (g *Graph) Clone() *Graph {
+	return &Graph{g.resources.Copy(), g.referrers.Copy(), g.holders.Copy(), g.counts.Copy()}
+}
+
+// Put adds or replaces a resource.
+func (g *Graph) Put(r *Resource) {
+	g.Delete(r.ID())
+	g.resources.Set(graphItem{r.Scope(), r})
+	for _, key := range indexKeys(r) {
+		g.referrers.Set(graphItem{key, r})
+		g.addCount(key, 1)
+	}
+	for _, c := range r.Claims() {
+		g.holders.Set(graphItem{c.Key(), r})
+	}
+}
+
+// Delete removes a resource if it exists.
+func (g *Graph) Delete(id ID) {
+	old, ok := g.resources.Delete(graphItem{id.Scope(), Placeholder(id)})
+	if !ok {
+		return
+	}
+	for _, key := range indexKeys(old.resource) {
+		g.referrers.Delete(graphItem{key, old.resource})
+		g.addCount(key, -1)
+	}
+	for _, c := range old.resource.Claims() {
+		g.holders.Delete(graphItem{c.Key(), old.resource})
+	}
+}
+
+func (g *Graph) addCount(key string, delta int) {
+	if old, _ := g.counts.Delete(countItem{key: key}); old.count+delta > 0 {
+		g.counts.Set(countItem{key, old.count + delta})
+	}
+}
+
+func indexKey(to ID, index Index) string { return string(index) + " of " + to.String() }
+
+// indexKeys returns the distinct keys of the indexes that list r.
+func indexKeys(r *Resource) []string {
+	var keys []string
+	if r.Scope() == "" {
+		keys = append(keys, indexKey(ID{}, IndexOf(r.Kind)))
+	}
+	for _, ref := range r.Refs() {
+		keys = append(keys, indexKey(ref.To, ref.Index), indexKey(ref.To, IndexAll))
+	}
+	slices.Sort(keys)
+	return slices.Compact(keys)
+}
+
+func listKey(tree *btree.BTreeG[graphItem], key string) (found []*Resource) {
+	tree.Ascend(graphItem{key: key}, func(item graphItem) bool {
+		if item.key == key {
+			found = append(found, item.resource)
+		}
+		return item.key == key
+	})
+	return found
+}
+
+// Get implements View.
+func (g *Graph) Get(id ID) *Resource {
+	item, _ := g.resources.Get(graphItem{id.Scope(), Placeholder(id)})
+	return item.resource
+}
+
+// Referrers implements View.
+func (g *Graph) Referrers(to ID, index Index) []*Resource {
+	return listKey(g.referrers, indexKey(to, index))
+}
+
+// Count implements View.
+func (g *Graph) Count(to ID, index Index) int {
+	item, _ := g.counts.Get(countItem{key: indexKey(to, index)})
+	return item.count
+}
+
+// Holders implements View.
+func (g *Graph) Holders(c Claim) (ids []ID) {
+	for _, r := range listKey(g.holders, c.Key()) {
+		ids = append(ids, r.ID())
+	}
+	return ids
+}
+
+// InScope returns a VPC and all its resources, sorted by ID. For "" it returns the Shared resources.
+func (g *Graph) InScope(vpc string) []*Resource { return listKey(g.resources, vpc) }
+
+// All returns all resources, sorted by ID.
+func (g *Graph) All() []*Resource {
+	byKind := make([][]*Resource, len(registry()))
+	for _, item := range g.resources.Items() { // by VPC, so each kind ends up sorted
+		rank := item.resource.Kind.rank()
+		byKind[rank] = append(byKind[rank], item.resource)
+	}
+	return slices.Concat(byKind...)
+}

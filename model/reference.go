@@ -1,0 +1,100 @@
+package model
+
+import (
+	"reflect"
+	"slices"
+)
+
+// Index selects some of the resources that refer to a resource.
+type Index string
+
+// IndexAll selects every referrer.
+const IndexAll Index = "all"
+
+// IndexOf selects the referrers of one kind.
+func IndexOf(kind Kind) Index { return Index(kind) }
+
+// Ref is a reference from one resource to another. References drive existence
+// checks, in-use errors, cascading deletion and dependent updates.
+type Ref struct {
+	To    ID
+	Field string
+	// Index lists the referrer in an index other than that of its kind.
+	Index Index
+	// Optional is set if the target need not exist.
+	Optional bool
+	// ShadowedBy makes the reference inactive while that resource exists.
+	ShadowedBy ID
+}
+
+// Refs returns the resource's references, including that to its VPC. Each has an Index.
+func (r *Resource) Refs() []Ref {
+	refs := r.Spec.refs(r)
+	if !r.Kind.Global() {
+		refs = append(refs, Ref{To: VPCID(r.Metadata.VPC), Field: "metadata.vpc"})
+	}
+	for i := range refs {
+		if refs[i].Index == "" {
+			refs[i].Index = IndexOf(r.Kind)
+		}
+	}
+	return refs
+}
+
+func (ref Ref) isActive(v View) bool { return ref.ShadowedBy == ID{} || v.Get(ref.ShadowedBy) == nil }
+
+// MissingRef returns a resource that r requires and the view lacks, if there is one.
+func (r *Resource) MissingRef(v View) (ID, bool) {
+	for _, ref := range r.Refs() {
+		if !ref.Optional && ref.isActive(v) && v.Get(ref.To) == nil {
+			return ref.To, true
+		}
+	}
+	return ID{}, false
+}
+
+// sibling returns the ID of another resource in r's VPC.
+func (r *Resource) sibling(kind Kind, name string) ID {
+	return ID{Kind: kind, VPC: r.Metadata.VPC, Name: name}
+}
+
+// Users returns the resources that prevent the deletion of id.
+func Users(v View, id ID) []*Resource {
+	return slices.DeleteFunc(v.Referrers(id, IndexAll), func(user *Resource) bool {
+		return !slices.ContainsFunc(user.Refs(), func(ref Ref) bool { return ref.To == id && ref.isActive(v) })
+	})
+}
+
+// detacher is a Spec that can outlive some of the resources it refers to.
+type detacher interface {
+	// without returns a copy that does not refer to target, or nil if that is impossible.
+	without(target ID) Spec
+}
+
+// Detach returns a copy of r that no longer refers to target. It returns nil if
+// a cascading deletion of target must delete r too.
+func (r *Resource) Detach(target ID) *Resource {
+	if d, ok := r.Spec.(detacher); ok {
+		if spec := d.without(target); spec != nil {
+			return r.WithSpec(spec)
+		}
+	}
+	return nil
+}
+
+// dependencyFilter is a Spec of a Versioned kind that has many referrers.
+type dependencyFilter interface {
+	// affectsReferrers reports whether a change from old can matter outside the
+	// Structure of the VPC.
+	affectsReferrers(old Spec) bool
+}
+
+// Dependents returns the referrers whose validity or rows may change with an
+// update. It may omit members of the Structure that the resource belongs to.
+func Dependents(v View, before, after *Resource) []*Resource {
+	filter, ok := after.Spec.(dependencyFilter)
+	if ok && !filter.affectsReferrers(before.Spec) || reflect.DeepEqual(before.Spec, after.Spec) {
+		return nil
+	}
+	return v.Referrers(after.ID(), IndexAll)
+}

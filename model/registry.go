@@ -1,0 +1,164 @@
+package model
+
+import (
+	"slices"
+	"strings"
+	"sync"
+)
+
+// Kind is the type of a resource, as written in a document.
+type Kind string
+
+// The kinds.
+const (
+	KindVPC         Kind = "VPC"
+	KindVPCOffering Kind = "VPCOffering"
+	KindTier        Kind = "Tier"
+	KindACL         Kind = "ACL"
+	KindAttachment  Kind = "Attachment"
+	KindExpectation Kind = "Expectation"
+)
+
+// registry lists the kinds in the order in which resources are sorted and exported.
+var registry = sync.OnceValue(func() []KindInfo {
+	return []KindInfo{
+		{Kind: KindVPCOffering, Plural: "vpcofferings", Path: "offerings", NamePrefix: "o", Aliases: []string{"offering", "offerings"},
+			Global: true, Lifecycle: Shared, strict: true, NewSpec: newSpec[VPCOfferingSpec], NewStatus: newStatus[OfferingStatus]},
+		{Kind: KindVPC, Plural: "vpcs", Path: "vpcs", NamePrefix: "v",
+			Global: true, Lifecycle: Versioned, NewSpec: newSpec[VPCSpec], NewStatus: newStatus[VPCStatus]},
+		{Kind: KindACL, Plural: "acls", Path: "acls", NamePrefix: "l", maxPerVPC: MaxACLs,
+			Lifecycle: Versioned, AffectsTraffic: true, strict: true, NewSpec: newSpec[ACLSpec], NewStatus: newStatus[ACLStatus]},
+		{Kind: KindTier, Plural: "tiers", Path: "tiers", NamePrefix: "t", maxPerVPC: MaxTiers,
+			Lifecycle: Versioned, AffectsTraffic: true, NewSpec: newSpec[TierSpec], NewStatus: newStatus[TierStatus]},
+		{Kind: KindAttachment, Plural: "attachments", Path: "attachments", NamePrefix: "a",
+			Lifecycle: Runtime, AffectsTraffic: true, NewSpec: newSpec[AttachmentSpec], NewStatus: newStatus[AttachmentStatus]},
+		{Kind: KindExpectation, Plural: "expectations", Path: "expectations", NamePrefix: "e", maxPerVPC: MaxExpectations,
+			Lifecycle: Versioned, strict: true, NewSpec: newSpec[ExpectationSpec]},
+	}
+})
+
+// Limits are the quotas of an offering. A nil limit means unlimited.
+type Limits struct {
+	VPCs        *int `json:"vpcs,omitempty" doc:"VPCs that use the offering; absent: no limit"`
+	Tiers       *int `json:"tiers,omitempty" doc:"tiers of one VPC; absent: no limit"`
+	Attachments *int `json:"attachments,omitempty" doc:"attachments of one VPC; absent: no limit"`
+	ACLRules    *int `json:"aclRules,omitempty" doc:"rules of all ACLs of one VPC; a rule counts once for each prefix in its cidrs and tiers, and more if it has many ports; absent: no limit"`
+}
+
+// byKind returns the limits on the number of resources. Each is named like its kind's plural.
+func (l Limits) byKind() map[Kind]*int {
+	return map[Kind]*int{KindVPC: l.VPCs, KindTier: l.Tiers, KindAttachment: l.Attachments}
+}
+
+// Lifecycle determines how changes to a kind are ordered and recorded.
+type Lifecycle int
+
+const (
+	// Versioned resources form the structure of a VPC. Their changes are
+	// serialized, enter the VPC's history and can be rolled back.
+	Versioned Lifecycle = iota + 1
+	// Runtime resources are numerous and short-lived. They have no history.
+	Runtime
+	// Shared resources belong to no VPC and have no history.
+	Shared
+)
+
+// KindInfo is the registry's entry for a kind.
+type KindInfo struct {
+	Kind       Kind
+	Plural     string   // lower case, as in "get tiers"
+	Aliases    []string // other words that the command line accepts
+	Path       string   // the REST collection
+	NamePrefix string   // starts the names that the server generates
+	Global     bool     // resources have no metadata.vpc
+	Lifecycle  Lifecycle
+	// AffectsTraffic is set if analysis must model the kind to give correct answers.
+	AffectsTraffic bool
+	// NewSpec returns a spec with the kind's defaults.
+	NewSpec func() Spec
+	// NewStatus returns a pointer to an empty status. It is nil if the kind has none.
+	NewStatus func() any
+
+	// maxPerVPC limits the number of resources even without an offering. 0 means no limit.
+	maxPerVPC int
+	// strict is set for kinds in which an absent field means "all" or "no limit".
+	// Their specs reject null, and keep an empty list distinct from an absent one,
+	// so that an unset template variable cannot widen a policy.
+	strict bool
+}
+
+func newSpec[T any, P interface {
+	*T
+	Spec
+}]() Spec {
+	spec := P(new(T))
+	spec.setDefaults()
+	return spec
+}
+
+func newStatus[T any]() any { return new(T) }
+
+// Kinds returns all kinds in sort order.
+func Kinds() []Kind {
+	var kinds []Kind
+	for _, info := range registry() {
+		kinds = append(kinds, info.Kind)
+	}
+	return kinds
+}
+
+// rank returns the kind's position in the registry, or -1.
+func (k Kind) rank() int {
+	kinds := registry()
+	for i := range kinds {
+		if kinds[i].Kind == k {
+			return i
+		}
+	}
+	return -1
+}
+
+// Info returns the kind's registry entry, or false for an unknown kind.
+func (k Kind) Info() (KindInfo, bool) {
+	if i := k.rank(); i >= 0 {
+		return registry()[i], true
+	}
+	return KindInfo{}, false
+}
+
+// Plural returns the kind's lower-case plural.
+func (k Kind) Plural() string {
+	info, _ := k.Info()
+	return info.Plural
+}
+
+// Global reports whether the kind's resources have no metadata.vpc.
+func (k Kind) Global() bool {
+	info, _ := k.Info()
+	return info.Global
+}
+
+// Lifecycle returns the kind's lifecycle, or 0 for an unknown kind.
+func (k Kind) Lifecycle() Lifecycle {
+	info, _ := k.Info()
+	return info.Lifecycle
+}
+
+// ParseKind parses a kind as typed on a command line: singular or plural, in any case.
+func ParseKind(word string) (Kind, bool) {
+	word = strings.ToLower(word)
+	for _, info := range registry() {
+		if word == strings.ToLower(string(info.Kind)) || word == info.Plural || slices.Contains(info.Aliases, word) {
+			return info.Kind, true
+		}
+	}
+	return "", false
+}
+
+// NewSpec returns a spec with the kind's defaults, or nil for an unknown kind.
+func NewSpec(kind Kind) Spec {
+	if info, ok := kind.Info(); ok {
+		return info.NewSpec()
+	}
+	return nil
+}

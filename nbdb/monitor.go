@@ -1,0 +1,181 @@
+package nbdb
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/ovn-kubernetes/libovsdb/model"
+	"github.com/ovn-kubernetes/libovsdb/ovsdb"
+	"github.com/ovn-kubernetes/libovsdb/updates"
+)
+
+const (
+	// monitorConnectTimeout limits the search for a server to monitor.
+	monitorConnectTimeout = 10 * time.Second
+	// monitorLoadTimeout limits the wait for the initial rows.
+	monitorLoadTimeout = 2 * time.Minute
+)
+
+// Change is a change of one row. Old is nil for an insert, and New for a
+// deletion. The rows may be retained but must not be modified.
+type Change struct{ Old, New Row }
+
+// Handler receives the events of a monitor.
+type Handler interface {
+	// Update is called first with all rows, even if there are none, and then once
+	// for each notification, in order. The changes of one call are unordered and
+	// cover one or more whole transactions. Nothing is read while Update runs.
+	Update(changes []Change)
+	// Ready is called once, after the first Update and possibly concurrently with
+	// later ones. sync returns when everything that the server had committed before
+	// the call has been passed to Update. It fails once the monitor has ended.
+	Ready(sync func(context.Context) error)
+}
+
+// Monitor passes the rows that match any query, and their changes, to h. Each
+// query may have one condition, and queries of one table must have the same columns.
+//
+// Monitor uses a connection of its own. It returns an error, after the last call
+// of h, when ctx ends, the connection breaks, or the server is unresponsive, loses
+// its cluster or, with LeaderOnly, its leadership.
+//
+// If it ends because no usable server responds, all other calls of the client fail
+// immediately until another Monitor finds a server or ends for another reason.
+func (c *Client) Monitor(ctx context.Context, h Handler, queries ...Query) error {
+	remote, err := c.runMonitor(ctx, h, queries)
+	// With LeaderOnly, an isolated server only means that the leader is elsewhere.
+	isolated := errors.Is(err, errNoCluster) && !c.options.LeaderOnly
+	if ctx.Err() != nil {
+		err = ctx.Err()
+	}
+	if ctx.Err() == nil && (isolated || errors.Is(err, errNoResponse) || errors.Is(err, context.DeadlineExceeded)) {
+		c.markUnavailable(remote)
+	} else {
+		c.markAvailable()
+	}
+	if remote == "" {
+		return err
+	}
+	return fmt.Errorf("monitoring %s at %s: %w", c.options.Database, c.options.Remotes, err)
+}
+
+// runMonitor monitors the server that transactions use, so that sync covers them.
+func (c *Client) runMonitor(ctx context.Context, h Handler, queries []Query) (remote string, err error) {
+	connectCtx, cancel := context.WithTimeout(ctx, monitorConnectTimeout)
+	defer cancel()
+	shared, err := c.connect(connectCtx)
+	if err != nil {
+		return "", err
+	}
+	s, err := openSession(connectCtx, shared.remote, c.options, c.tls)
+	if err != nil {
+		return shared.remote, err
+	}
+	defer func() {
+		s.end(errClosedByClient)
+		<-s.rpc.DisconnectNotify() // An Update may still be running.
+	}()
+	defer context.AfterFunc(ctx, func() { s.end(ctx.Err()) })()
+	c.markAvailable()
+
+	requests, dbModel, err := prepareMonitor(s.schema, queries)
+	if err != nil {
+		return s.remote, err
+	}
+	go s.sendKeepalives() // The server's own probes get no reply while the rows are decoded.
+	loadCtx, cancel := context.WithTimeout(ctx, monitorLoadTimeout)
+	defer cancel()
+	cache := &rowCache{model: dbModel, rows: NewState(), handler: h}
+	if err := s.startMonitor(loadCtx, c.options.Database, requests, cache.applyUpdates); err != nil {
+		return s.remote, err
+	}
+	s.conn.setTimeout(c.options.InactivityTimeout)
+	h.Ready(s.sync)
+	<-s.ctx.Done()
+	return s.remote, context.Cause(s.ctx)
+}
+
+// prepareMonitor merges the queries of each table. Unlike a select, a monitor
+// matches the rows that meet any condition (ovsdb-server(7), 4.1.12).
+func prepareMonitor(s *schema, queries []Query) (map[string]ovsdb.MonitorRequest, model.DatabaseModel, error) {
+	selections, err := prepareQueries(s, queries)
+	if err != nil {
+		return nil, model.DatabaseModel{}, err
+	}
+	requests, types := map[string]ovsdb.MonitorRequest{}, map[string]model.Model{}
+	for _, sel := range selections {
+		table := sel.model.Table()
+		previous, repeated := requests[table]
+		if len(sel.where) > 1 || repeated && !slices.Equal(previous.Columns, sel.columns) {
+			return nil, model.DatabaseModel{}, fmt.Errorf("table %s: queries must have at most one condition and the same columns", table)
+		}
+		where := append(previous.Where, sel.where...)
+		if repeated && (previous.Where == nil || sel.where == nil) {
+			where = nil
+		}
+		requests[table], types[table] = ovsdb.MonitorRequest{Columns: sel.columns, Where: where}, sel.model
+	}
+	if s.Name == Northbound {
+		s = modelSchema() // libovsdb requires a schema with all columns of the models.
+	}
+	clientModel, err := model.NewClientDBModel(s.Name, types)
+	dbModel, errs := model.NewDatabaseModel(s.DatabaseSchema, clientModel)
+	return requests, dbModel, errors.Join(append(errs, err)...)
+}
+
+// rowCache holds the monitored rows, because the server sends only differences.
+// It uses the update logic of libovsdb's TableCache without its storage, which
+// copies each row and maintains the schema's indexes.
+type rowCache struct {
+	model   model.DatabaseModel
+	rows    *State
+	handler Handler
+}
+
+func (c *rowCache) applyUpdates(tables tableUpdates) error {
+	var changes []Change
+	for table, rows := range tables {
+		for uuid, data := range rows {
+			change, err := c.decodeChange(table, uuid, data)
+			delete(rows, uuid) // Release the JSON of a large update early.
+			switch {
+			case err != nil:
+				return fmt.Errorf("invalid update of %s %s: %w", table, uuid, err)
+			case change.New != nil:
+				c.rows.Put(change.New)
+			case change.Old != nil:
+				c.rows.Remove(change.Old)
+			default:
+				continue
+			}
+			changes = append(changes, change)
+		}
+	}
+	c.handler.Update(changes)
+	return nil
+}
+
+// decodeChange returns the zero Change if the update has no effect.
+func (c *rowCache) decodeChange(table, uuid string, data []byte) (Change, error) {
+	var update ovsdb.RowUpdate2
+	if err := json.Unmarshal(data, &update); err != nil {
+		return Change{}, err
+	}
+	old := c.rows.Get(table, uuid)
+	if old == nil && update.Initial == nil && update.Insert == nil {
+		return Change{}, errors.New("unknown row")
+	}
+	var applied updates.ModelUpdates
+	if err := applied.AddRowUpdate2(c.model, table, uuid, old, update); err != nil {
+		return Change{}, err
+	}
+	row, _ := applied.GetModel(table, uuid).(Row)
+	if row == nil && update.Modify != nil {
+		return Change{}, nil
+	}
+	return Change{Old: old, New: row}, nil
+}

@@ -1,0 +1,193 @@
+package nbdb
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// recorder is a Handler that keeps all updates. Holding mu blocks the monitor.
+type recorder struct {
+	t           *testing.T
+	client      *Client
+	queries     []Query
+	sync        func(context.Context) error
+	ready, done chan struct{}
+	err         error
+
+	mu      sync.Mutex
+	updates [][]Change
+}
+
+func (r *recorder) Update(changes []Change) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.updates = append(r.updates, changes)
+}
+
+func (r *recorder) Ready(sync func(context.Context) error) {
+	r.sync = sync
+	close(r.ready)
+}
+
+func startRecorder(t *testing.T, c *Client, queries ...Query) *recorder {
+	t.Helper()
+	r := &recorder{t: t, client: c, queries: queries, ready: make(chan struct{}), done: make(chan struct{})}
+	go func() {
+		defer close(r.done)
+		r.err = c.Monitor(t.Context(), r, queries...)
+	}()
+	t.Cleanup(func() { <-r.done })
+	select {
+	case <-r.ready:
+	case <-r.done:
+		t.Fatal(r.err)
+	}
+	return r
+}
+
+func (r *recorder) waitForEnd() error {
+	select {
+	case <-r.done:
+	case <-time.After(time.Minute):
+		r.t.Fatal("the monitor did not end")
+	}
+	return r.err
+}
+
+// requireCurrent checks that the updates lead to the rows that a select returns.
+func (r *recorder) requireCurrent() {
+	r.t.Helper()
+	require.NoError(r.t, r.sync(testContext(r.t)))
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	state := NewState()
+	for _, c := range slices.Concat(r.updates...) {
+		if c.Old != nil {
+			require.Same(r.t, state.Get(c.Old.Table(), c.Old.ID()), c.Old)
+			state.Remove(c.Old)
+		}
+		if c.New != nil {
+			state.Put(c.New)
+		}
+	}
+	require.Equal(r.t, listColumns(read(r.t, r.client, r.queries...)), listColumns(state))
+}
+
+func TestMonitorDeliversImmutableRowsInOrder(t *testing.T) {
+	c := startServer(t, installedSchema()).dial()
+	r := startRecorder(t, c, allTables()...)
+	var have Fragment
+	for n := range 100 {
+		commit(t, c, Diff(have, numberedSwitch(n), nil))
+		have = numberedSwitch(n)
+		require.NoError(t, r.sync(testContext(t)))
+		require.Len(t, r.updates, n+2)
+	}
+	require.Empty(t, r.updates[0])
+	for n, changes := range r.updates[1:] {
+		require.Equal(t, numberedSwitch(n).Rows[0], changes[0].New)
+	}
+}
+
+func TestMonitorTracksNamesThatMoveBetweenRows(t *testing.T) {
+	c := startServer(t, installedSchema()).dial()
+	commit(t, c, insertAll(manyRecords(3)))
+	named := func(name string) Query {
+		return Query{Table: CoppTable, Where: map[string]any{"name": name}, Columns: []string{"name"}}
+	}
+	r := startRecorder(t, c, named("0"), named("1"))
+	require.Len(t, r.updates[0], 2)
+	rotated := Fragment{Rows: []Row{&Copp{UUID: uid(1), Name: "1"}, &Copp{UUID: uid(2), Name: "2"}, &Copp{UUID: uid(3), Name: "0"}}}
+	commit(t, c, Diff(manyRecords(3), rotated, Managed{CoppTable: {"name": nil}}))
+	r.requireCurrent()
+	require.Len(t, r.updates[1], 3)
+}
+
+func TestMonitorRejectsSeveralConditions(t *testing.T) {
+	c := startServer(t, installedSchema()).dial()
+	require.ErrorContains(t, c.Monitor(testContext(t), nil, Query{Table: ACLTable, UUID: uid(1), Includes: ids("a")}), "at most one condition")
+}
+
+func TestMonitorDropsNoEvents(t *testing.T) {
+	c := startServer(t, installedSchema()).dial()
+	c.options.InactivityTimeout = time.Minute
+	r := startRecorder(t, c, Query{Table: CoppTable})
+	r.mu.Lock()
+	err := tryCommit(t, c, insertAll(manyRecords(stockEventBuffer+10)))
+	r.mu.Unlock()
+	require.NoError(t, err)
+	require.NoError(t, r.sync(testContext(t)))
+	require.Equal(t, stockEventBuffer+10, len(r.updates[1]))
+}
+
+func TestMonitorEndsWhenServerExitsOrConverts(t *testing.T) {
+	s := startServer(t, installedSchema())
+	r := startRecorder(t, s.dial(), allTables()...)
+	run(t, "ovsdb-client", "convert", s.remote(), copySchema(t, installedSchema(), `"acls"`, `"renamed"`))
+	require.Error(t, r.waitForEnd())
+	r = startRecorder(t, s.dial(), allTables()...)
+	s.stop()
+	require.ErrorContains(t, r.waitForEnd(), s.remote())
+	require.Error(t, r.sync(testContext(t)))
+}
+
+func TestCallsFailFastWhileServerIsUnresponsive(t *testing.T) {
+	s := startServer(t, installedSchema())
+	c := dial(t, Options{Remotes: s.remote(), InactivityTimeout: time.Second})
+	canceled, cancel := context.WithCancel(t.Context())
+	cancel()
+	for _, reset := range []func(){
+		c.Close,
+		func() { require.ErrorIs(t, c.Monitor(canceled, nil), context.Canceled) },
+		func() { startRecorder(t, c, allTables()...) },
+	} {
+		r := startRecorder(t, c, allTables()...)
+		s.signal(syscall.SIGSTOP)
+		require.ErrorIs(t, tryCommit(t, c, insertAll(numberedSwitch(1))), errUnavailable)
+		require.ErrorIs(t, r.waitForEnd(), errNoResponse)
+		s.signal(syscall.SIGCONT)
+		_, err := c.Select(testContext(t), allTables()...)
+		require.ErrorIs(t, err, errUnavailable)
+		reset()
+		read(t, c)
+	}
+}
+
+func TestIdleAndBlockedMonitorsStayConnected(t *testing.T) {
+	c := dial(t, Options{Remotes: startServer(t, installedSchema()).remote(), InactivityTimeout: time.Second})
+	idle, blocked := startRecorder(t, c, Query{Table: ACLTable}), startRecorder(t, c, allTables()...)
+	blocked.mu.Lock()
+	err := tryCommit(t, c, insertAll(numberedSwitch(1)))
+	select {
+	case <-idle.done:
+	case <-time.After(2 * c.options.InactivityTimeout):
+	}
+	blocked.mu.Unlock()
+	require.NoError(t, err)
+	idle.requireCurrent()
+	blocked.requireCurrent()
+}
+
+// slowHandler takes longer for an update than the server waits for an echo reply.
+type slowHandler struct{ synced chan error }
+
+func (slowHandler) Update([]Change) { time.Sleep(3 * time.Second) }
+
+func (h slowHandler) Ready(sync func(context.Context) error) { h.synced <- sync(context.Background()) }
+
+func TestSlowInitialLoadSurvivesServerProbe(t *testing.T) {
+	t.Parallel()
+	s, port := startServer(t, installedSchema(), "--remote=db:OVN_Northbound,NB_Global,connections"), freePort(t, "127.0.0.1")
+	run(t, "ovn-nbctl", "--db="+s.remote(), "--inactivity-probe=1000", "set-connection", "ptcp:"+port+":127.0.0.1")
+	c := newClient(t, Options{Remotes: "tcp:127.0.0.1:" + port, InactivityTimeout: time.Second})
+	require.Eventually(t, func() bool { return c.WaitCfg(t.Context(), "sb_cfg", 0) == nil }, time.Minute, 10*time.Millisecond)
+	h := slowHandler{synced: make(chan error, 2)}
+	go func() { h.synced <- c.Monitor(t.Context(), h, allTables()...) }()
+	require.NoError(t, <-h.synced)
+}

@@ -1,0 +1,52 @@
+package txn
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+)
+
+// UnmarshalJSON rejects unknown fields at any depth: ignoring a precondition
+// that another version saved would weaken the transaction.
+func (t *Transaction) UnmarshalJSON(data []byte) error {
+	type plain Transaction
+	return decodeStrict(data, (*plain)(t))
+}
+
+// UnmarshalJSON restores the value forms that the package comment lists.
+func (c *ColumnChange) UnmarshalJSON(data []byte) error {
+	type plain ColumnChange
+	if err := decodeStrict(data, (*plain)(c)); err != nil {
+		return err
+	}
+	for _, value := range []*any{&c.Old, &c.New} {
+		var err error
+		switch (*value).(type) {
+		case json.Number:
+			*value, err = convertValue[int](*value)
+		case []any:
+			*value, err = convertValue[[]string](*value)
+		case map[string]any:
+			*value, err = convertValue[map[string]string](*value)
+		}
+		if err != nil {
+			return fmt.Errorf("column %s: %w", c.Column, err)
+		}
+	}
+	return nil
+}
+
+func decodeStrict(data []byte, into any) error {
+	d := json.NewDecoder(bytes.NewReader(data))
+	d.UseNumber()
+	d.DisallowUnknownFields()
+	return d.Decode(into)
+}
+
+func convertValue[T any](value any) (converted T, err error) {
+	data, err := json.Marshal(value)
+	if err == nil {
+		err = json.Unmarshal(data, &converted)
+	}
+	return converted, err
+}

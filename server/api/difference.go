@@ -1,0 +1,155 @@
+package api
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/traffic"
+)
+
+// Difference lists the traffic that a change opens and closes. It omits traffic
+// within a tier, which is always allowed.
+type Difference struct {
+	Opens   []ReachChange `json:"opens"`
+	Closes  []ReachChange `json:"closes"`
+	Replies []ReachChange `json:"replies"` // still allowed, but replies are treated differently
+}
+
+// Empty reports whether reachability is unchanged.
+func (d *Difference) Empty() bool { return len(d.Opens)+len(d.Closes)+len(d.Replies) == 0 }
+
+// String returns one line per change: "+" for Opens, "-" for Closes and "~" for Replies.
+func (d *Difference) String() string {
+	var b strings.Builder
+	for _, c := range d.Opens {
+		b.WriteString("+ " + c.String())
+		if c.Outside {
+			b.WriteString("   OUTSIDE")
+		}
+		b.WriteByte('\n')
+	}
+	for _, c := range d.Closes {
+		fmt.Fprintln(&b, "-", c)
+	}
+	for _, c := range d.Replies {
+		if c.Replies == "" {
+			c.Replies = "pass"
+		}
+		fmt.Fprintln(&b, "~", c)
+	}
+	return b.String()
+}
+
+// Locate sets the file positions of all decisions. findACL may return nil.
+func (d *Difference) Locate(findACL func(name string) *model.Resource) {
+	for _, c := range slices.Concat(d.Opens, d.Closes, d.Replies) {
+		for i := range c.By {
+			c.By[i].Locate(findACL(c.By[i].List))
+		}
+	}
+}
+
+// Unnamed returns the opened traffic that the named openings do not cover.
+func (d *Difference) Unnamed(named []Opening) []ReachChange {
+	var out []ReachChange
+	for _, c := range d.Opens {
+		set, possible, err := c.Packets.Traffic, c.Possible, error(nil)
+		if set.Empty() { // decoded from JSON
+			set, err = traffic.Parse(c.Traffic)
+			possible = traffic.All()
+		}
+		rest := set
+		for _, o := range named {
+			if o.From == c.FromEnd && o.To == c.ToEnd {
+				rest = rest.Minus(o.Traffic)
+			}
+		}
+		if err == nil && rest.Empty() {
+			continue
+		}
+		if !rest.Equal(set) {
+			c.Packets.Traffic, c.Traffic = rest, rest.Text(possible)
+		}
+		out = append(out, c)
+	}
+	return out
+}
+
+// ReachChange is traffic that is treated differently after a change.
+type ReachChange struct {
+	FromEnd Endpoint   `json:"from"`
+	ToEnd   Endpoint   `json:"to"`
+	Traffic string     `json:"traffic"`
+	From    *Addresses `json:"fromAddresses,omitempty"` // nil: all addresses of the endpoint
+	To      *Addresses `json:"toAddresses,omitempty"`
+	Outside bool       `json:"outside,omitempty"` // one endpoint is outside the VPC
+	// By lists the rules that match after the change, in the ACLs that blocked the
+	// traffic before or block it now. It is empty if an endpoint is deleted.
+	By []Decision `json:"by,omitempty"`
+	// Replies is ReachPart.Replies after the change.
+	Replies string    `json:"replies,omitempty"`
+	Packets PacketSet `json:"-"`
+	// Possible is all traffic of the address families that both endpoints have.
+	Possible traffic.Set `json:"-"`
+}
+
+// Summary returns a text such as "app -> db tcp 3306".
+func (c ReachChange) Summary() string {
+	return fmt.Sprintf("%s -> %s %s", c.FromEnd, c.ToEnd, formatTraffic(c.Traffic, c.From, c.To))
+}
+
+// String returns the summary, followed by the rules and the treatment of replies.
+func (c ReachChange) String() string {
+	text := c.Summary()
+	if len(c.By) > 0 {
+		text += "   by " + joinDecisions(c.By)
+	}
+	if c.Replies != "" {
+		text += ", replies " + c.Replies
+	}
+	return text
+}
+
+// Opening is traffic that a change may open, between all addresses of two endpoints.
+type Opening struct {
+	From, To Endpoint
+	Traffic  traffic.Set
+}
+
+// ParseOpening parses FROM -> TO TRAFFIC, such as "app -> db tcp 3306" or
+// "outside -> web tcp 80, 443; icmp echo".
+func ParseOpening(text string) (Opening, error) {
+	var o Opening
+	from, rest, hasArrow := strings.Cut(text, "->")
+	to, trafficText, hasTraffic := strings.Cut(strings.TrimSpace(rest), " ")
+	if !hasArrow || !hasTraffic {
+		return o, fmt.Errorf("%q is not FROM -> TO TRAFFIC, such as app -> db tcp 3306", text)
+	}
+	var err error
+	if o.From, err = parseTierOrOutside(strings.TrimSpace(from)); err != nil {
+		return o, err
+	}
+	if o.To, err = parseTierOrOutside(to); err != nil {
+		return o, err
+	}
+	o.Traffic, err = traffic.Parse(trafficText)
+	return o, err
+}
+
+func parseTierOrOutside(text string) (Endpoint, error) {
+	e, err := ParseEndpoint(text)
+	switch {
+	case err != nil:
+		return e, err
+	case e.Kind == EndpointAttachment:
+		return e, fmt.Errorf("%q is neither a tier nor outside", text)
+	case e.Kind == "":
+		e.Kind = EndpointTier
+	}
+	return e, nil
+}
+
+// String returns the text that ParseOpening parses to o.
+func (o Opening) String() string { return fmt.Sprintf("%s -> %s %s", o.From, o.To, o.Traffic) }

@@ -1,0 +1,95 @@
+package api
+
+import (
+	"fmt"
+	"net/netip"
+	"strings"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+)
+
+// EndpointKind is the type of an Endpoint.
+type EndpointKind string
+
+// The kinds of endpoints.
+const (
+	EndpointTier       EndpointKind = "tier"
+	EndpointAttachment EndpointKind = "attachment"
+	EndpointOutside    EndpointKind = "outside" // all addresses that are in no tier
+)
+
+// Endpoint is a source or destination of traffic.
+type Endpoint struct {
+	Kind EndpointKind `json:"kind"`
+	Name string       `json:"name,omitempty"` // empty for outside
+}
+
+// ParseEndpoint parses outside, tier/NAME, attachment/NAME or NAME. The last form
+// leaves Kind empty.
+func ParseEndpoint(text string) (Endpoint, error) {
+	if _, err := netip.ParseAddr(text); err == nil {
+		return Endpoint{}, fmt.Errorf("%s is an address, not outside, NAME, tier/NAME or attachment/NAME (trace tells of one)", text)
+	}
+	kind, name, ok := model.SplitEnd(text)
+	if !ok {
+		return Endpoint{}, fmt.Errorf("%q is none of outside, NAME, tier/NAME and attachment/NAME", text)
+	}
+	return Endpoint{EndpointKind(kind), name}, nil
+}
+
+// String returns the endpoint's name. It includes the kind only for a resource
+// that is named "outside".
+func (e Endpoint) String() string {
+	if e.Kind == EndpointOutside || e.Name == string(EndpointOutside) {
+		return e.Reference()
+	}
+	return e.Name
+}
+
+// Reference returns the text that ParseEndpoint parses to e.
+func (e Endpoint) Reference() string {
+	switch e.Kind {
+	case EndpointOutside:
+		return string(EndpointOutside)
+	case "":
+		return e.Name
+	}
+	return string(e.Kind) + "/" + e.Name
+}
+
+// Addresses is the set of addresses that are in In and not in Except.
+type Addresses struct {
+	In     []netip.Prefix `json:"in"`
+	Except []netip.Prefix `json:"except,omitempty"`
+}
+
+// String returns a text such as "10.1.0.0/24, 10.2.0.0/24 but 10.1.0.7".
+func (a Addresses) String() string {
+	text := joinPrefixes(a.In)
+	if len(a.Except) > 0 {
+		text += " but " + joinPrefixes(a.Except)
+	}
+	return text
+}
+
+func joinPrefixes(prefixes []netip.Prefix) string {
+	texts := make([]string, len(prefixes))
+	for i, p := range prefixes {
+		texts[i] = p.String()
+		if p.IsSingleIP() {
+			texts[i] = p.Addr().String()
+		}
+	}
+	return strings.Join(texts, ", ")
+}
+
+// formatTraffic appends the source and destination addresses, if any, to text.
+func formatTraffic(text string, from, to *Addresses) string {
+	if from != nil {
+		text += " from " + from.String()
+	}
+	if to != nil {
+		text += " to " + to.String()
+	}
+	return text
+}

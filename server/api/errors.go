@@ -1,0 +1,87 @@
+package api
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+)
+
+// InvalidError reports why an input was rejected. Nothing was written.
+type InvalidError struct {
+	Diagnostics model.Diagnostics
+}
+
+func (e *InvalidError) Error() string { return strings.TrimSpace(e.Diagnostics.Errors().String()) }
+
+// Invalid sorts the diagnostics in place and returns them as an *InvalidError.
+// It returns nil if none of them is an error.
+func Invalid(ds model.Diagnostics) error {
+	ds.Sort()
+	if !ds.HasErrors() {
+		return nil
+	}
+	return &InvalidError{Diagnostics: ds}
+}
+
+// ConflictError reports that a transaction conflicted with other changes, or that
+// a saved plan is stale. The transaction was not committed.
+type ConflictError struct {
+	Err error
+}
+
+func (e *ConflictError) Error() string { return e.Err.Error() }
+func (e *ConflictError) Unwrap() error { return e.Err }
+
+// NotFoundError reports that a resource does not exist.
+type NotFoundError struct {
+	ID model.ID
+}
+
+func (e *NotFoundError) Error() string { return e.ID.String() + " not found" }
+
+// RepeatedError reports that a request with the same idempotency key has already
+// created the resource ID.
+type RepeatedError struct {
+	ID model.ID
+}
+
+func (e *RepeatedError) Error() string {
+	return "idempotency key was already used to create " + e.ID.String()
+}
+
+// UninitializedError reports that the northbound database was not initialized.
+type UninitializedError struct {
+	Globals int // number of rows in NB_Global
+}
+
+func (e *UninitializedError) Error() string {
+	return fmt.Sprintf("northbound database is not initialized: found %d rows in NB_Global, expected 1 (run ovn-nbctl init)", e.Globals)
+}
+
+// CorruptError reports that stored data is unreadable or inconsistent.
+type CorruptError struct {
+	VPC string // empty for resources that belong to no VPC
+	Err error
+	// Diagnostics lists the affected resources, if they are known.
+	Diagnostics model.Diagnostics
+}
+
+func (e *CorruptError) Error() string {
+	subject := "stored data"
+	if e.VPC != "" {
+		subject += " of VPC " + e.VPC
+	}
+	return fmt.Sprintf("%s is corrupt (see ovn-vpc drift): %s", subject, e.Err)
+}
+
+func (e *CorruptError) Unwrap() error { return e.Err }
+
+// FormatError reports that the storage format prevents an operation: the format
+// is too old or too new, or the database was restored with new row UUIDs.
+type FormatError struct {
+	Err error
+}
+
+func (e *FormatError) Error() string { return e.Err.Error() }
+func (e *FormatError) Unwrap() error { return e.Err }

@@ -1,0 +1,90 @@
+package api
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+// History lists the recent changes of a VPC's structure, newest first. The
+// structure does not include attachments.
+type History struct {
+	VPC         string         `json:"vpc"`
+	Entries     []HistoryEntry `json:"entries"`
+	Unconfirmed *Unconfirmed   `json:"unconfirmed,omitempty"` // set if the newest change awaits confirmation
+}
+
+// RolledBack reports whether a change that no longer awaits confirmation was
+// undone: by a rollback to an earlier state, or together with its VPC, which was
+// then created again after the deadline.
+func (h *History) RolledBack(u *Unconfirmed) bool {
+	return slices.ContainsFunc(h.Entries, func(e HistoryEntry) bool {
+		undone := e.Number > u.Number && e.To != nil && *e.To < u.Number
+		recreated := e.Number == u.Number && !e.Time.Before(u.Until.Truncate(time.Second))
+		return undone || recreated
+	})
+}
+
+// HistoryEntry is one change of a VPC's structure.
+type HistoryEntry struct {
+	Number     int              `json:"number"` // identifies the resulting state
+	Time       time.Time        `json:"time"`
+	Manager    string           `json:"manager"`
+	Operation  Operation        `json:"through"`
+	To         *int             `json:"to,omitempty"`         // the state that a rollback restored
+	Part       int              `json:"part,omitempty"`       // index of the transaction, if the change needed several
+	Overridden bool             `json:"overridden,omitempty"` // the change overrode expectations
+	Summary    string           `json:"summary"`
+	Changes    []ResourceChange `json:"changes,omitempty"`
+	// NotKept explains why earlier states cannot be restored. Changes is then empty.
+	NotKept string `json:"notKept,omitempty"`
+}
+
+// Operation is the type of request that caused a history entry.
+type Operation string
+
+// The operations.
+const (
+	OperationApply      Operation = "apply"
+	OperationEdit       Operation = "edit" // a request for a single resource
+	OperationDelete     Operation = "delete"
+	OperationReplaceACL Operation = "acl replace"
+	OperationRollback   Operation = "rollback"
+	OperationExpiry     Operation = "expiry" // the rollback of an unconfirmed change
+)
+
+// RollbackOptions configures a rollback.
+type RollbackOptions struct {
+	// To is the number of the state to restore. Zero undoes the newest change.
+	To int
+	// Cascade deletes the attachments of tiers that the rollback deletes.
+	Cascade bool
+	// Unconfirmed, if not zero, requires that this change still awaits confirmation.
+	Unconfirmed int
+	// ConfirmOpens rejects a rollback that opens traffic not listed in Openings.
+	ConfirmOpens bool
+	Openings     []Opening
+}
+
+// MinConfirm and MaxConfirm bound the time allowed for confirming a change.
+const (
+	MinConfirm = time.Second
+	MaxConfirm = 24 * time.Hour
+)
+
+// Unconfirmed is a change that is rolled back unless it is confirmed in time.
+type Unconfirmed struct {
+	VPC     string    `json:"vpc"`
+	Number  int       `json:"number"` // of the change's first history entry
+	Until   time.Time `json:"until"`  // the deadline, by the writer's clock
+	Manager string    `json:"manager"`
+	ID      string    `json:"id"` // distinguishes changes with the same number
+}
+
+// String describes the change and its deadline.
+func (u *Unconfirmed) String() string {
+	return fmt.Sprintf("change %d by %s awaits confirmation until %s", u.Number, u.Manager, u.Until.Format(time.RFC3339))
+}
+
+// Expired reports whether the deadline has been reached.
+func (u *Unconfirmed) Expired(now time.Time) bool { return !now.Before(u.Until) }

@@ -1,0 +1,111 @@
+package api
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
+)
+
+// Plan lists the changes that an operation would make. It can be saved as JSON
+// and committed later, as long as its preconditions hold.
+type Plan struct {
+	Database    string            `json:"database"` // UUID of the NB_Global row
+	Owner       string            `json:"owner"`
+	VPCs        []VPCPlan         `json:"vpcs"`
+	Diagnostics model.Diagnostics `json:"diagnostics,omitempty"` // warnings
+}
+
+// Empty reports whether the plan changes nothing.
+func (p *Plan) Empty() bool { return len(p.VPCs) == 0 }
+
+// VPCPlan is the part of a plan for one VPC.
+type VPCPlan struct {
+	VPC          string            `json:"vpc"` // empty for resources that belong to no VPC
+	Changes      []ResourceChange  `json:"changes"`
+	Transactions []txn.Transaction `json:"transactions"`
+	// Reach is the traffic that the changes open and close between tiers. It is
+	// nil if they cannot affect traffic.
+	Reach        *Difference `json:"reach,omitempty"`
+	ReachSkipped string      `json:"reachSkipped,omitempty"` // why Reach could not be computed
+}
+
+// Action is the effect of a plan on a resource.
+type Action string
+
+// The actions.
+const (
+	ActionCreate    Action = "create"
+	ActionUpdate    Action = "update"
+	ActionDelete    Action = "delete"
+	ActionRepair    Action = "repair" // the rows are restored to match the unchanged spec
+	ActionDependent Action = "follow" // the rows change because another resource changes
+)
+
+// ResourceChange is the change of one resource.
+type ResourceChange struct {
+	Action Action        `json:"action"`
+	Kind   model.Kind    `json:"kind"`
+	VPC    string        `json:"vpc,omitempty"`
+	Name   string        `json:"name"`
+	Fields []FieldChange `json:"fields,omitempty"`
+}
+
+// ID returns the ID of the changed resource.
+func (c ResourceChange) ID() model.ID { return model.ID{Kind: c.Kind, VPC: c.VPC, Name: c.Name} }
+
+// String returns a line such as "create Tier shop/web".
+func (c ResourceChange) String() string { return fmt.Sprintf("%s %s", c.Action, c.ID()) }
+
+// FieldChange holds the old and the new value of a field. An absent value is nil.
+type FieldChange struct {
+	Field string `json:"field"`
+	Old   any    `json:"old,omitempty"`
+	New   any    `json:"new,omitempty"`
+}
+
+// Result describes the changes that an operation made.
+type Result struct {
+	VPCs        []VPCResult       `json:"vpcs"`
+	Diagnostics model.Diagnostics `json:"diagnostics,omitempty"` // warnings
+	// Unconfirmed lists the changes that are rolled back unless they are confirmed.
+	Unconfirmed []Unconfirmed `json:"unconfirmed,omitempty"`
+}
+
+// Changed reports whether any transaction was committed.
+func (r *Result) Changed() bool {
+	return slices.ContainsFunc(r.VPCs, func(v VPCResult) bool { return v.Committed > 0 })
+}
+
+// VPCResult is the outcome of one VPCPlan.
+type VPCResult struct {
+	VPC       string           `json:"vpc"`
+	Changes   []ResourceChange `json:"changes"`
+	Committed int              `json:"landed"`  // number of committed transactions
+	Planned   int              `json:"planned"` // number of planned transactions
+	Done      bool             `json:"done"`
+	Error     string           `json:"error,omitempty"` // why a transaction failed
+}
+
+// Wait specifies how far a change must propagate before an operation returns.
+// The zero value means WaitNone.
+type Wait string
+
+// The propagation stages, as for the --wait option of ovn-nbctl(8).
+const (
+	WaitNone Wait = "none" // the northbound database
+	WaitSB   Wait = "sb"   // the southbound database
+	WaitHV   Wait = "hv"   // every hypervisor
+)
+
+// Enabled reports whether w requires waiting after the commit.
+func (w Wait) Enabled() bool { return w != "" && w != WaitNone }
+
+// Pending describes a committed change that has not finished propagating.
+type Pending struct {
+	For     Wait     `json:"for"`
+	Target  int      `json:"target"`            // nb_cfg of the change
+	Reached int      `json:"reached"`           // current sb_cfg or hv_cfg
+	Chassis []string `json:"chassis,omitempty"` // lagging chassis, if the southbound database is available
+}

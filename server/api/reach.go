@@ -1,0 +1,106 @@
+package api
+
+import (
+	"net/netip"
+	"slices"
+
+	"go4.org/netipx"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/traffic"
+)
+
+// ReachOptions is a reachability query.
+type ReachOptions struct {
+	VPC   string       // empty: all VPCs, or all VPCs of the input
+	By    EndpointKind // empty: EndpointTier
+	Rules bool         // also report the matching rules
+	// From and To restrict the endpoints. If an endpoint has no kind, and both a
+	// tier and an attachment have its name, By decides.
+	From, To []Endpoint
+	Traffic  *traffic.Set // nil: all traffic
+}
+
+// ReachReport is the result of a reachability query.
+type ReachReport struct {
+	VPCs        []*ReachResult    `json:"vpcs"`
+	Diagnostics model.Diagnostics `json:"diagnostics,omitempty"` // warnings
+}
+
+// ReachResult lists the allowed traffic of one VPC.
+type ReachResult struct {
+	VPC   string       `json:"vpc"`
+	By    EndpointKind `json:"by"`
+	Paths []ReachPath  `json:"paths"`
+	Notes []string     `json:"notes,omitempty"`
+}
+
+// Find returns the path between two endpoints. It has no parts if no traffic is allowed.
+func (r *ReachResult) Find(from, to Endpoint) ReachPath {
+	i := slices.IndexFunc(r.Paths, func(p ReachPath) bool { return p.From == from && p.To == to })
+	if i < 0 {
+		return ReachPath{From: from, To: to, Traffic: traffic.Set{}.String(), Parts: []ReachPart{}}
+	}
+	return r.Paths[i]
+}
+
+// Locate sets the file positions of all decisions. findACL may return nil.
+func (r *ReachResult) Locate(findACL func(name string) *model.Resource) {
+	for _, p := range r.Paths {
+		for _, part := range p.Parts {
+			for _, d := range []*Decision{part.Egress, part.Ingress} {
+				if d != nil {
+					d.Locate(findACL(d.List))
+				}
+			}
+		}
+	}
+}
+
+// ReachPath is the allowed traffic from one endpoint to another.
+type ReachPath struct {
+	From    Endpoint    `json:"from"`
+	To      Endpoint    `json:"to"`
+	Traffic string      `json:"traffic"`          // canonical text for all parts
+	InTier  bool        `json:"inTier,omitempty"` // the traffic stays in one tier, so no ACL applies
+	Parts   []ReachPart `json:"parts"`
+}
+
+// Part returns the part whose Packets contain a packet.
+func (p ReachPath) Part(src, dst netip.Addr, packet traffic.Packet) (ReachPart, bool) {
+	for _, part := range p.Parts {
+		if part.Packets.Contains(src, dst, packet) {
+			return part, true
+		}
+	}
+	return ReachPart{}, false
+}
+
+// ReachPart is a subset of a path's traffic that is treated uniformly.
+type ReachPart struct {
+	Traffic string     `json:"traffic"`
+	From    *Addresses `json:"fromAddresses,omitempty"` // nil: all addresses of the endpoint
+	To      *Addresses `json:"toAddresses,omitempty"`
+	// Egress and Ingress are set if rules were requested and an ACL applies.
+	Egress  *Decision `json:"egress,omitempty"`
+	Ingress *Decision `json:"ingress,omitempty"`
+	// Replies is empty if replies are allowed. Otherwise it is "dropped", or names
+	// the source ports that get replies, as in "to ports 1024-65535".
+	Replies string    `json:"replies,omitempty"`
+	Packets PacketSet `json:"-"`
+}
+
+// String returns the traffic with its addresses.
+func (p ReachPart) String() string { return formatTraffic(p.Traffic, p.From, p.To) }
+
+// PacketSet is the exact set of packets behind a traffic description. It is not
+// serialized, so it is empty in results from a server or a file.
+type PacketSet struct {
+	Traffic  traffic.Set
+	From, To *netipx.IPSet // nil: all addresses of the endpoint
+}
+
+// Contains reports whether a packet between the two endpoints is in the set.
+func (s PacketSet) Contains(src, dst netip.Addr, packet traffic.Packet) bool {
+	return s.Traffic.Contains(packet) && (s.From == nil || s.From.Contains(src)) && (s.To == nil || s.To.Contains(dst))
+}

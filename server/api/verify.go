@@ -1,0 +1,108 @@
+package api
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+)
+
+// VerifyReport is the result of verifying expectations.
+type VerifyReport struct {
+	Expectations []Verdict         `json:"expectations"` // sorted by VPC and name
+	Diagnostics  model.Diagnostics `json:"diagnostics,omitempty"`
+}
+
+// Holds reports whether all expectations hold.
+func (r *VerifyReport) Holds() bool {
+	return !slices.ContainsFunc(r.Expectations, func(v Verdict) bool { return !v.Holds })
+}
+
+// Mismatches returns the number of packets on which OVN disagrees with the
+// analysis, and the number of cross-checked packets.
+func (r *VerifyReport) Mismatches() (n, total int) {
+	for _, v := range r.Expectations {
+		if v.OVN != nil {
+			n, total = n+len(v.OVN.Differs), total+v.OVN.Packets
+		}
+	}
+	return n, total
+}
+
+// Verdict is the result for one expectation.
+type Verdict struct {
+	VPC     string       `json:"vpc"`
+	Name    string       `json:"name"`
+	Expect  model.Action `json:"expect"`
+	From    string       `json:"from"`
+	To      string       `json:"to"`
+	Traffic string       `json:"traffic"`
+	File    string       `json:"file,omitempty"` // of the expectation
+	Line    int          `json:"line,omitempty"`
+	Holds   bool         `json:"holds"`
+	Breaks  []Violation  `json:"breaks,omitempty"`
+	// Problem explains a failure that no rule causes.
+	Problem string `json:"problem,omitempty"`
+	// OVN is nil unless the verdict was cross-checked.
+	OVN *CrossCheckResult `json:"ovn,omitempty"`
+}
+
+// Violation is traffic that contradicts an expectation, with the responsible rules.
+type Violation struct {
+	Traffic string     `json:"traffic"`
+	From    *Addresses `json:"fromAddresses,omitempty"` // nil: all addresses of the endpoint
+	To      *Addresses `json:"toAddresses,omitempty"`
+	By      []Decision `json:"by"`
+}
+
+// CrossCheckResult compares a verdict with ovn-trace(8) on sample packets.
+type CrossCheckResult struct {
+	Packets int      `json:"packets"`           // number of traced samples
+	Of      int      `json:"of"`                // number of samples needed for full coverage
+	Differs []string `json:"differs,omitempty"` // samples on which OVN disagrees
+}
+
+// Summary returns a text such as "deny outside -> db tcp 5432".
+func (v *Verdict) Summary() string {
+	return fmt.Sprintf("%s %s -> %s %s", v.Expect, v.From, v.To, v.Traffic)
+}
+
+// Reasons explains why the expectation does not hold, in lines such as
+// "tcp 22 passes by web/rule 20 (acls.yaml:9)".
+func (v *Verdict) Reasons() []string {
+	if v.Problem != "" {
+		return []string{v.Problem}
+	}
+	actual := "passes"
+	if v.Expect == model.Allow {
+		actual = "is stopped"
+	}
+	var out []string
+	for _, b := range v.Breaks {
+		out = append(out, fmt.Sprintf("%s %s by %s", formatTraffic(b.Traffic, b.From, b.To), actual, joinDecisions(b.By)))
+	}
+	return out
+}
+
+// Mismatches describes the packets on which OVN disagrees with the analysis.
+func (v *Verdict) Mismatches() []string {
+	if v.OVN == nil {
+		return nil
+	}
+	return v.OVN.Differs
+}
+
+// Locate sets the file positions of the expectation and of all decisions. find
+// may return nil.
+func (v *Verdict) Locate(find func(model.ID) *model.Resource) {
+	v.File, v.Line = "", 0
+	if r := find(model.ID{Kind: model.KindExpectation, VPC: v.VPC, Name: v.Name}); r != nil && r.Source != nil {
+		v.File = r.Source.File
+		v.Line, _ = r.Source.Pos("")
+	}
+	for _, b := range v.Breaks {
+		for i := range b.By {
+			b.By[i].Locate(find(model.ID{Kind: model.KindACL, VPC: v.VPC, Name: b.By[i].List}))
+		}
+	}
+}

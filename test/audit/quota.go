@@ -1,0 +1,65 @@
+package audit
+
+import (
+	"encoding/json"
+	"errors"
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+)
+
+// checkQuotas checks a VPC against the limits of its offering. It ignores other kinds.
+func checkQuotas(v model.View, vpc *model.Resource) (found findings) {
+	spec, ok := vpc.Spec.(*model.VPCSpec)
+	if !ok {
+		return nil
+	}
+	offering := v.Get(model.ID{Kind: model.KindVPCOffering, Name: spec.Offering})
+	if offering == nil {
+		return nil
+	}
+	var limits map[string]int
+	data, err := json.Marshal(offering.Spec.(*model.VPCOfferingSpec).Limits)
+	if err := errors.Join(err, json.Unmarshal(data, &limits)); err != nil {
+		found.add(Quota, "cannot read the limits of %s: %v", offering.ID(), err)
+	}
+	for name, limit := range limits {
+		if used, known := countUsage(v, offering.ID(), vpc.Metadata.Name, name); !known {
+			found.add(Quota, "the audit cannot count %s", name)
+		} else if used > limit {
+			found.add(Quota, "%s exceeds the limit of %d %s", vpc.ID(), limit, name)
+		}
+	}
+	return found
+}
+
+// countUsage returns the usage of a limit. Most limits are named like the plural of a kind.
+func countUsage(v model.View, offering model.ID, vpc, limit string) (used int, known bool) {
+	kinds := model.Kinds()
+	switch i := slices.IndexFunc(kinds, func(k model.Kind) bool { return k.Plural() == limit }); {
+	case limit == "aclRules":
+		return countRules(v, vpc), true
+	case i < 0:
+		return 0, false
+	case kinds[i].Global():
+		return v.Count(offering, model.IndexOf(kinds[i])), true
+	default:
+		return len(model.List(v, vpc, kinds[i])), true
+	}
+}
+
+// countRules counts each rule once per prefix. It omits the extra weight of long port lists.
+func countRules(v model.View, vpc string) (count int) {
+	for _, acl := range model.List(v, vpc, model.KindACL) {
+		for _, rule := range acl.Spec.(*model.ACLSpec).Rules {
+			prefixes := len(rule.CIDRs)
+			for _, name := range rule.Tiers {
+				if tier := v.Get(model.ID{Kind: model.KindTier, VPC: vpc, Name: name}); tier != nil {
+					prefixes += len(tier.Spec.(*model.TierSpec).CIDRs)
+				}
+			}
+			count += max(prefixes, 1)
+		}
+	}
+	return count
+}

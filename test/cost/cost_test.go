@@ -1,0 +1,97 @@
+package cost
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/lab"
+	_ "github.com/ovn-vpc/ovn-vpc/internal/testflag"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/test/program"
+	"github.com/ovn-vpc/ovn-vpc/translate"
+)
+
+// The subtests share one build of the program.
+func TestCost(t *testing.T) {
+	path := program.Build(t, "../..")
+	for name, test := range map[string]func(*testing.T, string){
+		"RecomputesDoNotExceedMinimum":  testRecomputes,
+		"OnlyPluggedPortsHaveSpecsInSB": testSouthboundContent,
+		"AttachIsIndependentOfSize":     testAttachTraffic,
+		"GetAvoidsScans":                testScans,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			test(t, path)
+		})
+	}
+}
+
+func testSouthboundContent(t *testing.T, path string) {
+	f := NewFixture(t, path, lab.SandboxOptions{})
+	specs := Network{VPCs: 1, Tiers: 2, Attachments: 4, Rules: 2}.YAML() + `---
+apiVersion: ovn-vpc/v1
+kind: Attachment
+metadata: {name: plugged, vpc: vpc-0}
+spec: {tier: tier-0, chassis: h1, plug: {type: netns}}
+`
+	f.Apply(strings.ReplaceAll(specs, "metadata: {", "metadata: {labels: {a: canary}, annotations: {a: canary}, description: canary, "))
+	dump, err := f.Sandbox.Binaries().Run(t.Context(), "ovsdb-client", "dump", f.Sandbox.SB(), "OVN_Southbound")
+	require.NoError(t, err)
+	require.Contains(t, dump, "vpc-0/vm-3")
+
+	var withJSON []string
+	for row := range strings.Lines(dump) {
+		require.NotContains(t, row, "canary")
+		if strings.Contains(row, `\":`) { // the end of a JSON key within a string
+			withJSON = append(withJSON, row)
+		}
+	}
+	require.Len(t, withJSON, 1)
+	require.Contains(t, withJSON[0], "vpc-0/plugged")
+	require.Contains(t, withJSON[0], translate.KeySpec)
+}
+
+func testAttachTraffic(t *testing.T, path string) {
+	measure := func(attachments int) traffic {
+		f := NewFixture(t, path, lab.SandboxOptions{NoNorthd: true})
+		f.Apply(Network{VPCs: 1, Tiers: 1, Attachments: attachments, Rules: 2}.YAML())
+		p := startProxy(t, f)
+		server := f.Serve()
+		attach := func(n int) traffic {
+			require.NoError(t, server.Attach(n, api.WaitNone))
+			_, err := server.GetOne(t.Context(), AttachmentID(n)) // waits for the monitor's notification
+			require.NoError(t, err)
+			return p.take()
+		}
+		attach(0) // This traffic includes the server's start.
+		return attach(1)
+	}
+	small, large := measure(10), measure(10_000)
+	t.Logf("10 attachments: %+v; 10,000: %+v", small, large)
+	require.Positive(t, min(small.RowsRead, small.RowsWritten, small.RowsNotified))
+	require.NotContains(t, large.Scans, nbdb.LogicalSwitchPortTable)
+	require.NotContains(t, large.Scans, nbdb.CoppTable)
+	require.InEpsilon(t, small.Bytes, large.Bytes, 0.05) // addresses differ in length
+	large.Bytes = small.Bytes
+	require.Equal(t, small, large)
+}
+
+func testScans(t *testing.T, path string) {
+	f := NewFixture(t, path, lab.SandboxOptions{NoNorthd: true})
+	f.Apply(Network{VPCs: 3, Tiers: 2, Attachments: 10, Rules: 2}.YAML())
+	p := startProxy(t, f)
+
+	out, _ := f.Run("", "get", "attachment", "vm-7", "--vpc", VPC)
+	require.Contains(t, out, "vm-7")
+	get := p.take()
+	require.Positive(t, get.RowsRead)
+	require.Empty(t, get.Scans)
+
+	out, _ = f.Run("", "get", "vpcs")
+	require.Contains(t, out, "vpc-2")
+	require.Equal(t, []string{nbdb.CoppTable}, p.take().Scans)
+}

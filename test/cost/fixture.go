@@ -1,0 +1,133 @@
+// Package cost tests how much work ovn-vpc causes in OVN. Its fixtures and raw
+// JSON-RPC baselines also serve the benchmark in hack/bench.
+package cost
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/lab"
+	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/server/client"
+	"github.com/ovn-vpc/ovn-vpc/test/program"
+)
+
+// The first VPC and tier of a Network, in which single changes are measured.
+const (
+	VPC  = "vpc-0"
+	Tier = "tier-0"
+)
+
+const owner = "cost"
+
+// Network describes identical VPCs. Resources are named vpc-N, tier-N, acl-N and
+// vm-N, counting from 0, and tier-N uses acl-N.
+type Network struct {
+	VPCs               int
+	Tiers, Attachments int // per VPC
+	Rules              int // per ACL
+}
+
+// YAML returns the specs. They leave the addresses to be allocated.
+func (n Network) YAML() string {
+	var text strings.Builder
+	add := func(kind, metadata, spec string, args ...any) {
+		fmt.Fprintf(&text, "---\napiVersion: ovn-vpc/v1\nkind: "+kind+"\nmetadata: {"+metadata+"}\nspec: {"+spec+"}\n", args...)
+	}
+	for vpc := range n.VPCs {
+		add("VPC", "name: vpc-%d", "cidrs: [10.0.0.0/8]", vpc)
+		for i := range n.Tiers {
+			var rules []string
+			for k := range n.Rules {
+				rules = append(rules, fmt.Sprintf("{number: %d, protocol: tcp, ports: [%d], cidrs: [192.0.%d.0/24]}", k+1, 1000+k, i))
+			}
+			add("ACL", "name: acl-%d, vpc: vpc-%d", "rules: [%s]", i, vpc, strings.Join(rules, ", "))
+			add("Tier", "name: tier-%d, vpc: vpc-%d", "cidrs: [10.%d.0.0/16], acl: acl-%d", i, vpc, i, i)
+		}
+		for i := range n.Attachments {
+			add("Attachment", "name: vm-%d, vpc: vpc-%d", "tier: tier-%d", i, vpc, i%n.Tiers)
+		}
+	}
+	return text.String()
+}
+
+// Fixture is a private OVN with the limits of Geneve.
+type Fixture struct {
+	Sandbox *lab.Sandbox
+	// Remote is the northbound database that Run and Serve use.
+	Remote string
+	// Raw is a direct connection to the northbound database.
+	Raw *Conn
+
+	t    testing.TB
+	path string
+}
+
+// NewFixture starts an empty OVN for the ovn-vpc binary at path.
+func NewFixture(t testing.TB, path string, o lab.SandboxOptions) *Fixture {
+	box := labtest.NewTestSandbox(t, o)
+	if o.NoNorthd {
+		_, err := box.NBCtl(t.Context(), "set", "NB_Global", ".", "options:max_tunid=16711680")
+		require.NoError(t, err)
+	}
+	return &Fixture{Sandbox: box, Remote: box.NB(), Raw: Dial(t, box.NB()), t: t, path: path}
+}
+
+// Run runs a command that must succeed, and returns its standard output.
+func (f *Fixture) Run(stdin string, args ...string) (string, *os.ProcessState) {
+	f.t.Helper()
+	var stderr strings.Builder
+	cmd := exec.CommandContext(f.t.Context(), f.path, append(args, "--nb", f.Remote, "--owner", owner, "--timeout", "10m")...)
+	cmd.Stdin, cmd.Stderr = strings.NewReader(stdin), &stderr
+	out, err := cmd.Output()
+	require.NoError(f.t, err, "%v: %.2000s%.2000s", args, stderr.String(), out)
+	return string(out), cmd.ProcessState
+}
+
+// Apply applies specs with the CLI. It waits for ovn-northd, if there is one.
+func (f *Fixture) Apply(specs string) {
+	f.t.Helper()
+	args := []string{"apply", "-f", "-"}
+	if f.Sandbox.SB() != "" {
+		args = append(args, "--wait=sb")
+	}
+	f.Run(specs, args...)
+}
+
+// Server is a running server with a client that does not retry.
+type Server struct {
+	*client.Client
+	Process *program.Server
+	t       testing.TB
+}
+
+// Serve starts a server and waits until it is ready.
+func (f *Fixture) Serve() Server {
+	process := program.Serve(f.t, f.path, "--nb", f.Remote, "--owner", owner)
+	c, err := client.New(client.Options{URL: process.URL(), Attempts: 1})
+	require.NoError(f.t, err)
+	f.t.Cleanup(c.Close)
+	return Server{c, process, f.t}
+}
+
+// AttachmentID returns the ID of the attachment that Attach creates for n.
+func AttachmentID(n int) model.ID {
+	return model.ID{Kind: model.KindAttachment, VPC: VPC, Name: fmt.Sprint("new-", n)}
+}
+
+// Attach creates an attachment in Tier. It is safe for concurrent use.
+func (s Server) Attach(n int, wait api.Wait) error {
+	r := model.Placeholder(AttachmentID(n)).WithSpec(&model.AttachmentSpec{Tier: Tier, Enabled: true, PortSecurity: true})
+	stored, err := s.Create(s.t.Context(), r, client.CreateOptions{Wait: wait})
+	if err == nil && stored.Pending != nil {
+		return fmt.Errorf("%s did not reach %s in time", r.ID(), wait)
+	}
+	return err
+}

@@ -1,0 +1,64 @@
+package translate
+
+import (
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+)
+
+// build adds the rows of the builder's resource.
+func (b *builder) build() {
+	switch spec := b.resource.Spec.(type) {
+	case *model.VPCSpec:
+		b.addVPC(spec)
+	case *model.TierSpec:
+		b.addTier(spec)
+	case *model.ACLSpec:
+		b.addACL(b.resource.Metadata.Name, spec)
+	case *model.AttachmentSpec:
+		b.addAttachment(spec)
+	case *model.VPCOfferingSpec, *model.ExpectationSpec: // no rows
+	default:
+		b.fail("kind %s has no translator", b.resource.Kind)
+	}
+}
+
+// StatusPort returns the UUID and name of the switch port that determines the
+// resource's status. It returns false if there is no such port.
+func StatusPort(owner string, r *model.Resource) (uuid, name string, ok bool) {
+	if spec, ok := r.Spec.(*model.AttachmentSpec); ok {
+		return PortUUID(owner, r.Metadata.VPC, spec.Addresses[0]), spec.InterfaceID, true
+	}
+	return "", "", false
+}
+
+// Managed returns the columns and map keys that are kept as translated. Some are
+// never written, and are listed because any value would change forwarding or
+// isolation. Everything else is left to the administrator; see docs/rows.md.
+// The result must not be modified.
+func Managed() nbdb.Managed { return managed() }
+
+// Tables returns the sorted names of the tables in which resources own rows.
+func Tables() []string { return slices.Sorted(maps.Keys(managed())) }
+
+var managed = sync.OnceValue(func() nbdb.Managed {
+	return nbdb.Managed{
+		nbdb.LogicalRouterTable: {"name": nil, "enabled": nil, "options": {"chassis", "mac_binding_age_threshold"}},
+		nbdb.LogicalRouterPortTable: {"name": nil, "mac": nil, "networks": nil, "enabled": nil, "peer": nil,
+			"ipv6_ra_configs": nil, "options": {"route_table"}},
+		nbdb.LogicalRouterPolicyTable: {"priority": nil, "match": nil, "action": nil},
+		nbdb.LogicalSwitchTable:       {"name": nil, "other_config": {"fdb_age_threshold", "vlan-passthru"}},
+		nbdb.LogicalSwitchPortTable: {"name": nil, "type": nil, "addresses": nil, "port_security": nil, "enabled": nil,
+			"parent_name": nil, "tag": nil, "dhcpv4_options": nil, "dhcpv6_options": nil,
+			"options": {"requested-chassis", "activation-strategy", "hostname", "router-port", "enable_router_port_acl"}},
+		nbdb.PortGroupTable: {"name": nil, "ports": nil},
+		nbdb.ACLTable: {"name": nil, "priority": nil, "direction": nil, "match": nil, "action": nil, "log": nil,
+			"severity": nil, "meter": nil, "label": nil, "tier": nil, "options": {"apply-after-lb", "persist-established"}},
+		nbdb.DHCPOptionsTable: {"cidr": nil, "options": dhcpOptionNames()},
+		nbdb.MeterTable:       {"name": nil, "unit": nil, "fair": nil},
+		nbdb.MeterBandTable:   {"action": nil, "rate": nil, "burst_size": nil},
+	}
+})

@@ -22,7 +22,7 @@ func (b *builder) addTier(spec *model.TierSpec) {
 	sw.OtherConfig = map[string]string{"fdb_age_threshold": learnedMACSeconds}
 	b.addRow(sw)
 	b.routerPort(spec, vpc)
-	b.addGatewayPolicies(spec, vpc)
+	b.addGatewayPolicies(spec)
 	b.switchRouterPort(sw.UUID)
 	for _, r := range b.systemRows(spec, acl.Stateless) {
 		b.addRow(r)
@@ -152,15 +152,16 @@ func (b *builder) routerAnswers(spec *model.TierSpec, stateless bool) []match.Ex
 //
 // A reply keeps the inport of its request. OVN cannot negate inport, so the
 // exception for packets that return to their own tier is a separate policy.
-func (b *builder) addGatewayPolicies(spec *model.TierSpec, vpc *model.VPCSpec) {
+// Policies run after routing, so outport and eth.src identify the tier that a
+// packet is about to enter, whatever its destination address.
+func (b *builder) addGatewayPolicies(spec *model.TierSpec) {
 	m := b.resource.Metadata
-	toTier := match.Or(match.Addrs(match.IP4Dst, spec.CIDRs...), match.Addrs(match.IP6Dst, spec.CIDRs...))
+	port := RouterPortName(m.VPC, m.Name)
 	b.addPolicy(m.VPC, tierPolicyKey(m.VPC, m.Name, "same-tier"), prioSameTierPolicy, "allow",
-		match.And(match.Port(match.Inport, RouterPortName(m.VPC, m.Name)), toTier))
+		match.And(match.Port(match.Inport, port), match.Port(match.Outport, port)))
 	v4, v6 := hosts(spec.Gateways)
-	b.addPolicy(m.VPC, tierPolicyKey(m.VPC, m.Name, "gateway-source"), prioGatewaySourcePolicy, "drop", match.Or(
-		match.And(match.Addrs(match.IP4Src, v4...), match.Addrs(match.IP4Dst, vpc.CIDRs...)),
-		match.And(match.Addrs(match.IP6Src, v6...), match.Addrs(match.IP6Dst, vpc.CIDRs...))))
+	b.addPolicy(m.VPC, tierPolicyKey(m.VPC, m.Name, "gateway-source"), prioGatewaySourcePolicy, "drop",
+		match.And(crossing(toLport), match.Or(match.Addrs(match.IP4Src, v4...), match.Addrs(match.IP6Src, v6...))))
 }
 
 // hosts are the addresses as host prefixes, by family.

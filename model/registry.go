@@ -16,6 +16,7 @@ const (
 	KindTier        Kind = "Tier"
 	KindACL         Kind = "ACL"
 	KindAttachment  Kind = "Attachment"
+	KindRoute       Kind = "Route"
 	KindExpectation Kind = "Expectation"
 )
 
@@ -32,6 +33,8 @@ var registry = sync.OnceValue(func() []KindInfo {
 			Lifecycle: Versioned, AffectsTraffic: true, NewSpec: newSpec[TierSpec], NewStatus: newStatus[TierStatus]},
 		{Kind: KindAttachment, Plural: "attachments", Path: "attachments", NamePrefix: "a",
 			Lifecycle: Runtime, AffectsTraffic: true, NewSpec: newSpec[AttachmentSpec], NewStatus: newStatus[AttachmentStatus]},
+		{Kind: KindRoute, Plural: "routes", Path: "routes", NamePrefix: "r", maxPerVPC: MaxRoutes,
+			Lifecycle: Versioned, AffectsTraffic: true, strict: true, NewSpec: newSpec[RouteSpec]},
 		{Kind: KindExpectation, Plural: "expectations", Path: "expectations", NamePrefix: "e", maxPerVPC: MaxExpectations,
 			Lifecycle: Versioned, strict: true, NewSpec: newSpec[ExpectationSpec]},
 	}
@@ -42,12 +45,13 @@ type Limits struct {
 	VPCs        *int `json:"vpcs,omitempty" doc:"VPCs that use the offering; absent: no limit"`
 	Tiers       *int `json:"tiers,omitempty" doc:"tiers of one VPC; absent: no limit"`
 	Attachments *int `json:"attachments,omitempty" doc:"attachments of one VPC; absent: no limit"`
+	Routes      *int `json:"routes,omitempty" doc:"routes of one VPC; absent: no limit"`
 	ACLRules    *int `json:"aclRules,omitempty" doc:"rules of all ACLs of one VPC; a rule counts once for each prefix in its cidrs and tiers, and more if it has many ports; absent: no limit"`
 }
 
 // byKind returns the limits on the number of resources. Each is named like its kind's plural.
 func (l Limits) byKind() map[Kind]*int {
-	return map[Kind]*int{KindVPC: l.VPCs, KindTier: l.Tiers, KindAttachment: l.Attachments}
+	return map[Kind]*int{KindVPC: l.VPCs, KindTier: l.Tiers, KindAttachment: l.Attachments, KindRoute: l.Routes}
 }
 
 // Lifecycle determines how changes to a kind are ordered and recorded.

@@ -20,6 +20,8 @@ func (b *builder) build() {
 		b.addACL(b.resource.Metadata.Name, spec)
 	case *model.AttachmentSpec:
 		b.addAttachment(spec)
+	case *model.RouteSpec:
+		b.addRoute(spec)
 	case *model.VPCOfferingSpec, *model.ExpectationSpec: // no rows
 	default:
 		b.fail("kind %s has no translator", b.resource.Kind)
@@ -49,6 +51,8 @@ var managed = sync.OnceValue(func() nbdb.Managed {
 		nbdb.LogicalRouterTable: {"name": nil, "enabled": nil, "options": {"chassis", "mac_binding_age_threshold"}},
 		nbdb.LogicalRouterPortTable: {"name": nil, "mac": nil, "networks": nil, "enabled": nil, "peer": nil,
 			"ipv6_ra_configs": nil, "options": {"route_table"}},
+		nbdb.LogicalRouterStaticRouteTable: {"ip_prefix": nil, "nexthop": nil, "policy": nil,
+			"output_port": nil, "route_table": nil},
 		nbdb.LogicalRouterPolicyTable: {"priority": nil, "match": nil, "action": nil},
 		nbdb.LogicalSwitchTable:       {"name": nil, "other_config": {"fdb_age_threshold", "vlan-passthru"}},
 		nbdb.LogicalSwitchPortTable: {"name": nil, "type": nil, "addresses": nil, "port_security": nil, "enabled": nil,

@@ -27,10 +27,12 @@ type CrossCheck struct {
 
 // probe is one sample packet of an expectation.
 type probe struct {
+	tracer  *tracer
 	verdict *api.Verdict
 	sample  reach.Sample
 	packet  match.Packet
 	dstPort string // logical port; empty for outside
+	nextHop netip.Addr
 }
 
 // CrossCheck selects sample packets for a report that Verify returned for the same
@@ -59,8 +61,8 @@ func (a *Analyzer) CrossCheck(ctx context.Context, set *model.Set, r *api.Verify
 		var samples []reach.Sample
 		samples, v.OVN.Of = policy.Samples(expectation, set != nil, maxSamples)
 		for _, s := range samples {
-			if src, dst := c.ensureHost(t, s.Src), c.ensureHost(t, s.Dst); src.port == "" || src.port != dst.port {
-				c.probes = append(c.probes, probe{v, s, t.buildPacket(src, dst, s.Header), dst.port})
+			if src, dst := c.ensureHost(t, s.Src, s.SrcNextHop), c.ensureHost(t, s.Dst, s.DstNextHop); src.port == "" || src.port != dst.port {
+				c.probes = append(c.probes, probe{t, v, s, t.buildPacket(src, dst, s.Header), dst.port, dst.nextHop})
 			}
 		}
 	}
@@ -70,7 +72,10 @@ func (a *Analyzer) CrossCheck(ctx context.Context, set *model.Set, r *api.Verify
 
 // ensureHost returns the host for an address. It adds a placeholder attachment if
 // the address is in a tier and free.
-func (c *CrossCheck) ensureHost(t *tracer, a netip.Addr) host {
+func (c *CrossCheck) ensureHost(t *tracer, a netip.Addr, nextHop string) host {
+	if nextHop != "" {
+		return t.newRoutedHost(nextHop, a)
+	}
 	owner := t.findOwner(a)
 	if owner.port != "" || owner.tier == "" {
 		return owner
@@ -94,14 +99,14 @@ func (c *CrossCheck) Resources() []*model.Resource { return c.resources }
 func (c *CrossCheck) AskOVN(run func(microflow string) (string, error)) error {
 	cache := map[string]trace.Verdict{}
 	for _, p := range c.probes {
-		flow := match.Microflow(p.packet)
-		got, ok := cache[flow]
+		key := match.Microflow(p.packet) + " via " + p.nextHop.String()
+		got, ok := cache[key]
 		if !ok {
 			var err error
-			if got, err = runOVNTrace(run, p.verdict.VPC, p.packet); err != nil {
+			if got, err = p.tracer.newOVN(run).Trace(p.packet, p.nextHop); err != nil {
 				return err
 			}
-			cache[flow] = got
+			cache[key] = got
 		}
 		result := p.verdict.OVN
 		result.Packets++
@@ -118,7 +123,7 @@ func (c *CrossCheck) AskOVN(run func(microflow string) (string, error)) error {
 // destination is outside.
 func (p probe) arrived(v trace.Verdict) bool {
 	if p.dstPort == "" {
-		return v.Routed && v.Outcome != api.OutcomeRejected
+		return v.Routed && (v.Outcome != api.OutcomeRejected || v.NextHop.IsValid())
 	}
 	return v.Outcome == api.OutcomeDelivered && slices.Equal(v.Ports, []string{p.dstPort})
 }
@@ -138,7 +143,7 @@ func (c *traceCheck) AskOVN(run func(microflow string) (string, error)) error {
 			c.report.Notes = append(c.report.Notes, "OVN isn't asked about ICMPv6 136 of an attachment: ovn-trace drops that always")
 			continue
 		}
-		got, err := runOVNTrace(run, c.vpc, w.packet)
+		got, err := c.newOVN(run).Trace(w.packet, w.verdict.NextHop)
 		if err != nil {
 			return err
 		}
@@ -161,11 +166,6 @@ func (t *tracer) Resources() []*model.Resource {
 	return resources
 }
 
-func runOVNTrace(run func(microflow string) (string, error), vpc string, p match.Packet) (trace.Verdict, error) {
-	flow := match.Microflow(p)
-	summary, err := run(flow)
-	if err != nil {
-		return trace.Verdict{}, fmt.Errorf("asking OVN about %s: %w", flow, err)
-	}
-	return trace.ReadSummary(summary, translate.RouterName(vpc), p.Inport), nil
+func (t *tracer) newOVN(run func(microflow string) (string, error)) trace.OVN {
+	return trace.OVN{Network: t.network, Router: translate.RouterName(t.vpc), Run: run}
 }

@@ -34,10 +34,11 @@ func (c Change) changesSpec(id model.ID) bool {
 
 // affectsReach reports whether a resource's change can affect traffic between tiers.
 func (c Change) affectsReach(id model.ID) bool {
-	if isUnmodeled(id.Kind) || id.Kind == model.KindTier || id.Kind == model.KindACL {
+	if isUnmodeled(id.Kind) || id.Kind == model.KindTier || id.Kind == model.KindACL || id.Kind == model.KindRoute {
 		return c.changesSpec(id)
 	}
-	return id.Kind == model.KindAttachment && !slices.Equal(extraPrefixes(c.Before.Get(id)), extraPrefixes(c.After.Get(id)))
+	return id.Kind == model.KindAttachment &&
+		(!slices.Equal(extraPrefixes(c.Before.Get(id)), extraPrefixes(c.After.Get(id))) || c.togglesNextHop(id))
 }
 
 // extraPrefixes returns the source addresses that an attachment adds to its tier.

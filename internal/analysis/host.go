@@ -19,7 +19,9 @@ type host struct {
 	tier             string // empty outside the VPC
 	attachment, port string // empty if no attachment has the address
 	mac              [6]byte
-	others           []host // equivalent hosts, which this host represents
+	nextHop          netip.Addr // the attachment's own address, if addr is behind a route
+	outside          bool       // stands for the endpoint "outside", to which routes do not apply
+	others           []host     // equivalent hosts, which this host represents
 }
 
 func newHost(attachment *model.Resource, a netip.Addr) host {
@@ -53,7 +55,7 @@ func pickPair(s, d host) (from, to host, n int) {
 }
 
 // resolveHosts returns the hosts for an endpoint of a trace query.
-func (t *tracer) resolveHosts(text string) ([]host, error) {
+func (t *tracer) resolveHosts(text string, role reach.Role) ([]host, error) {
 	const forms = "attachment/NAME, tier/NAME, NAME alone, an address, or outside"
 	switch text {
 	case string(api.EndpointOutside):
@@ -66,7 +68,7 @@ func (t *tracer) resolveHosts(text string) ([]host, error) {
 		if containsAddr(model.Unrouted(), a.WithZone("")) {
 			return nil, rejectQuery(fmt.Sprintf("%s is an address that no router forwards", a), "name a host: broadcast, multicast and link-local packets stay in their tier")
 		}
-		return []host{t.findHost(a)}, nil
+		return t.resolveAddress(a, role)
 	}
 	kind, name, qualified := strings.Cut(text, "/")
 	if !qualified {
@@ -167,7 +169,7 @@ func (t *tracer) pickOutsideHosts() []host {
 			b.RemovePrefix(other)
 		}
 		if set, err := b.IPSet(); err == nil && len(set.Ranges()) > 0 {
-			hosts = append(hosts, host{addr: pickAddress(set)})
+			hosts = append(hosts, host{addr: pickAddress(set), outside: true})
 		}
 	}
 	return hosts
@@ -204,9 +206,12 @@ func (t *tracer) findOwner(a netip.Addr) host {
 }
 
 // findHost is like findOwner, but falls back to an attachment that may use the address.
-func (t *tracer) findHost(a netip.Addr) host {
+func (t *tracer) findHost(a netip.Addr, role reach.Role) host {
 	owner := t.findOwner(a)
 	for _, r := range t.attachments {
+		if role == reach.Destination && owner.tier != "" && !t.staysInTier(newHost(r, a), owner) {
+			continue // allowedAddresses such as 0.0.0.0/0 attract no traffic from gateways or other tiers
+		}
 		if owner.port == "" && containsAddr(attachmentSpec(r).AllowedPrefixes(), a) {
 			return newHost(r, a)
 		}
@@ -216,7 +221,7 @@ func (t *tracer) findHost(a netip.Addr) host {
 
 // staysInTier reports whether a packet is switched without reaching the router.
 func (t *tracer) staysInTier(src, dst host) bool {
-	return src.tier == dst.tier && !slices.ContainsFunc(t.tiers, func(r *model.Resource) bool {
+	return src.tier == dst.tier && !dst.nextHop.IsValid() && !slices.ContainsFunc(t.tiers, func(r *model.Resource) bool {
 		return slices.Contains(r.Spec.(*model.TierSpec).Gateways, dst.addr)
 	})
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // modeledKinds lists the kinds whose effect on traffic package reach accounts for.
-var modeledKinds = [...]model.Kind{model.KindTier, model.KindACL, model.KindAttachment}
+var modeledKinds = [...]model.Kind{model.KindTier, model.KindACL, model.KindAttachment, model.KindRoute}
 
 // isUnmodeled reports whether a kind affects traffic in a way that the analysis
 // would overlook.
@@ -65,13 +65,18 @@ func buildPolicy(v model.View, vpc string, extra ...*model.Resource) (*reach.Pol
 		return nil, rejectResource(e.ID, "spec.rules", e.Problem(), "say the same in fewer rules")
 	}
 	if e, ok := errors.AsType[*reach.MissingError](err); ok {
-		return nil, rejectResource(e.User, "", fmt.Sprintf("references %s, which is missing or unreadable", e.ID),
-			fmt.Sprintf("see ovn-vpc drift, and apply %s again", e.ID))
+		return nil, rejectMissing(e.User, e.ID)
 	}
 	if err != nil {
 		return nil, &api.CorruptError{VPC: vpc, Err: err}
 	}
 	return policy, nil
+}
+
+// rejectMissing returns the error for a dangling reference.
+func rejectMissing(user, missing model.ID) error {
+	return rejectResource(user, "", fmt.Sprintf("references %s, which is missing or unreadable", missing),
+		fmt.Sprintf("see ovn-vpc drift, and apply %s again", missing))
 }
 
 // describeError splits an error of buildPolicy for use in another message.

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/trace"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
@@ -151,8 +152,8 @@ func (a *Analyzer) newTracer(ctx context.Context, set *model.Set, vpc string) (*
 
 // traceAll traces each header between each pair of hosts, and merges equivalent paths.
 func (t *tracer) traceAll(ctx context.Context, r *api.TraceReport, headers []traffic.Packet) ([]*walk, error) {
-	from, fromErr := t.resolveHosts(r.From)
-	to, toErr := t.resolveHosts(r.To)
+	from, fromErr := t.resolveHosts(r.From, reach.Source)
+	to, toErr := t.resolveHosts(r.To, reach.Destination)
 	if err := cmp.Or(fromErr, toErr); err != nil {
 		return nil, err
 	}
@@ -205,7 +206,8 @@ func buildNotes(q api.TraceQuery, walks []*walk) []string {
 	add(func(w *walk) bool { return w.Alike > 1 }, "of what is judged alike one packet is traced")
 	add(func(w *walk) bool { return w.packet.Frag }, "on the kernel datapath, stateful ACLs see the reassembled packet: trace its port or ICMP type instead")
 	add(isTrackedPingToOtherGateway, "on the kernel datapath, the echo reply from another tier's gateway arrives only if the sender's ingress rules allow it")
-	add(func(w *walk) bool { return w.To.Tier == "" }, "to outside passes what the lists let out: the VPC has no way out of its own")
+	add(func(w *walk) bool { return w.To.Tier == "" && w.verdict.Route == nil }, "to outside passes what the lists let out: the VPC has no way out of its own")
+	add(func(w *walk) bool { return w.Outcome == api.OutcomeNoRoute && w.verdict.Route != nil }, "outside ignores routes: name an address to follow them")
 	add(func(w *walk) bool { return w.From.Tier == "" }, "from outside is what would come in at the router: the VPC has no way in of its own")
 	return notes
 }

@@ -3,6 +3,7 @@ package analysis
 import (
 	"cmp"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -26,13 +27,14 @@ const (
 // walk is a traced path with the details that reports omit.
 type walk struct {
 	api.TracePath
-	packet  match.Packet
-	verdict trace.Verdict
+	packet   match.Packet
+	verdict  trace.Verdict // follows routes, even if the path ignores them
+	nextHops [2]netip.Addr // of the source and the destination
 }
 
 // signature is equal for walks of the same header that match the same rows.
 func (w *walk) signature() string {
-	text := fmt.Sprintln(w.Packet, w.From.Tier, w.To.Tier, w.Outcome, w.Reason)
+	text := fmt.Sprintln(w.Packet, w.From.Tier, w.To.Tier, w.Outcome, w.Reason, w.nextHops)
 	for _, h := range w.AllHops() {
 		text += fmt.Sprintln(h.Where, h.Verdict, h.Row)
 	}
@@ -51,17 +53,22 @@ func (t *tracer) tracePacket(src, dst host, h traffic.Packet) (*walk, error) {
 		return nil, err
 	}
 	packet := t.buildPacket(src, dst, h)
-	v, err := t.walkRows(packet)
+	// The router's own replies take the route to the source.
+	actual, err := t.walkRows(packet, host{nextHop: cmp.Or(dst.nextHop, src.nextHop)})
+	v := actual
+	if err == nil && dst.outside {
+		v, err = t.walkRows(packet, dst)
+	}
 	if err != nil {
 		return nil, err
 	}
 	leavesVPC := dst.tier == "" && v.Outcome == api.OutcomeNoRoute
-	w := &walk{packet: packet, verdict: v, TracePath: api.TracePath{
+	w := &walk{packet: packet, verdict: actual, nextHops: [2]netip.Addr{src.nextHop, dst.nextHop}, TracePath: api.TracePath{
 		From: src.traceEnd(), To: dst.traceEnd(), Packet: formatHeader(h), Outcome: v.Outcome, Reason: v.Reason,
 		Passes: v.Outcome == api.OutcomeDelivered || v.Outcome == api.OutcomeAnswered || leavesVPC,
 		Hops:   t.buildHops(src, dst, v),
 	}}
-	if v.Outcome == api.OutcomeDelivered && src.tier != dst.tier || leavesVPC {
+	if v.Outcome == api.OutcomeDelivered && !t.staysInTier(src, dst) || leavesVPC {
 		w.Reply, err = t.traceReply(src, dst, w)
 	}
 	return w, err
@@ -84,8 +91,8 @@ func (t *tracer) checkRows(h host) error {
 		check(endpointID(t.vpc, api.EndpointAttachment, h.attachment), nbdb.LogicalSwitchPortTable, h.port))
 }
 
-func (t *tracer) walkRows(p match.Packet) (trace.Verdict, error) {
-	v, err := t.network.Walk(trace.Endpoint{Port: p.Inport}, p)
+func (t *tracer) walkRows(p match.Packet, to host) (trace.Verdict, error) {
+	v, err := t.network.Walk(trace.Endpoint{Port: p.Inport, NextHop: to.nextHop, IgnoreRoutes: to.outside}, p)
 	if err != nil {
 		return v, &api.CorruptError{VPC: t.vpc, Err: fmt.Errorf("tracing: %w", err)}
 	}
@@ -119,7 +126,8 @@ func (t *tracer) buildHops(src, dst host, v trace.Verdict) []api.TraceHop {
 // findStep returns the ACL row that matched on a tier's switch in a direction.
 func (t *tracer) findStep(v trace.Verdict, tier, direction string) (trace.Step, bool) {
 	for _, s := range v.Steps {
-		if s.Datapath == translate.SwitchName(t.vpc, tier) && s.Direction == direction {
+		// A packet that is routed back into its tier also passes the router's port in both directions.
+		if s.Datapath == translate.SwitchName(t.vpc, tier) && s.Direction == direction && s.Port != translate.SwitchRouterPortName(t.vpc, tier) {
 			return s, true
 		}
 	}
@@ -145,6 +153,11 @@ func (t *tracer) buildRouterHop(src, dst host, v trace.Verdict) api.TraceHop {
 		hop.Verdict, hop.Text, hop.Row, hop.Match = string(model.Deny), "a policy of the router", v.Steps[drop].Row, v.Steps[drop].Match
 	case v.Outcome == api.OutcomeAnswered:
 		hop.Text = "by the router itself"
+	case v.Route != nil:
+		hop.Text, hop.Row = describeRoute(v), v.Route.UUID
+		if v.Reason == "" && v.Outcome != api.OutcomeNoHost {
+			hop.Verdict = "routed"
+		}
 	case v.Outcome == api.OutcomeNoRoute:
 		hop.Text = "to " + dst.addr.String()
 	case v.Outcome == api.OutcomeNoHost:
@@ -173,12 +186,15 @@ func (t *tracer) traceReply(src, dst host, request *walk) (*api.TraceReply, erro
 		if side.tier == "" || !r.Passes {
 			continue
 		}
+		v, err := t.walkRows(side.packet, src)
+		if err != nil {
+			return nil, err
+		}
+		if v.Reason == trace.Blackhole && side.replyDirection == toPort {
+			return &api.TraceReply{Hops: append(r.Hops, t.buildRouterHop(dst, src, v))}, nil
+		}
 		hop := api.TraceHop{Where: tierLabel(side.tier), Verdict: string(model.Allow), Text: "a reply of its connection"}
 		if step, _ := t.findStep(request.verdict, side.tier, side.requestDirection); step.Action != "allow-related" {
-			v, err := t.walkRows(side.packet)
-			if err != nil {
-				return nil, err
-			}
 			hop.Verdict, hop.Text = string(v.Outcome), v.Reason
 			if step, ok := t.findStep(v, side.tier, side.replyDirection); ok {
 				hop = buildACLHop(side.tier, step)

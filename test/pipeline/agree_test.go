@@ -36,24 +36,36 @@ func (w *walker) agree(ctx context.Context, o *ovn, set *model.Set, q question, 
 	}); err != nil {
 		return nil, err
 	}
-	if len(r.Paths) != 1 {
+	want := 1
+	if route := w.specs.findRoute(q.Dst); route != nil {
+		want = max(1, len(route.NextHops))
+	}
+	routedSource := w.specs.findRoute(q.Src) != nil
+	if len(r.Paths) < want || len(r.Paths) > want && !routedSource {
 		return nil, fmt.Errorf("tracing %+v: there are %d paths", query, len(r.Paths))
 	}
-	path := r.Paths[0]
-	if path.From.Attachment != q.sender() {
-		return nil, nil // another one may use the address too, and trace takes the first
+	for _, path := range r.Paths {
+		if path.From.Attachment != q.sender() && !routedSource {
+			continue // another one may use the address too, and trace takes the first
+		}
+		tally[asked+path.Outcome]++
+		w.countRouted(q, path, tally)
+		if said := w.reached(q, path); !path.OVN.Agrees || said != "" {
+			return &failure{question: &q, text: fmt.Sprintf("packet %s\n%+v\ntrace:     %+v\novn-trace: %+v\nreach:     %s\n%s", q, query, path, *path.OVN, said, account)}, nil
+		}
 	}
-	tally[asked+path.Outcome]++
-	said := w.reached(q, path)
-	if path.OVN.Agrees && said == "" {
-		return nil, nil
-	}
-	return &failure{question: &q, text: fmt.Sprintf("packet %s\n%+v\ntrace:     %+v\novn-trace: %+v\nreach:     %s\n%s", q, query, path, *path.OVN, said, account)}, nil
+	return nil, nil
 }
 
 // reached says what reach tells otherwise than a trace.
 func (w *walker) reached(q question, path api.TracePath) string {
 	from, to := path.From.Attachment, path.To.Attachment
+	if w.specs.isBlackholed(q.Dst) {
+		return w.checkBlackhole(q, path)
+	}
+	if from == to {
+		return "" // reach has no path from a next hop to itself
+	}
 	_, fromOwn := w.end(from)
 	_, toOwn := w.end(to)
 	header := onTheWire(headerOf(q.probe))
@@ -70,15 +82,15 @@ func (w *walker) reached(q question, path api.TracePath) string {
 	if tierPasses != path.Passes {
 		return fmt.Sprintf("by tier: %v", tierPasses)
 	}
-	if !path.Passes || fromTier == toTier {
+	if !path.Passes || fromTier == toTier && w.specs.findRoute(q.Dst) == nil {
 		return ""
 	}
 	rules := ruling(byTier.Egress, byTier.Ingress)
 	if own := ruling(byOwn.Egress, byOwn.Ingress); rules != own || rules != ruling(decisions(path.Hops)...) {
 		return fmt.Sprintf("by tier: %s, by attachment: %s", rules, own)
 	}
-	// Nothing routes replies to an address that is only allowed.
-	if path.Reply != nil && !w.isAllowed(from, q.Src) && path.Reply.Passes != answered(byOwn.Replies, 40000) {
+	// Nothing routes replies to an address that is only allowed, or blackholed.
+	if path.Reply != nil && !w.isAllowed(from, q.Src) && !w.specs.isBlackholed(q.Src) && path.Reply.Passes != answered(byOwn.Replies, 40000) {
 		return fmt.Sprintf("replies: %q", byOwn.Replies)
 	}
 	return ""

@@ -56,7 +56,7 @@ func newOVN(t *testing.T) *ovn {
 func (o *ovn) rows(ctx context.Context) (*nbdb.State, error) {
 	var queries []nbdb.Query
 	for _, table := range []string{nbdb.LogicalSwitchTable, nbdb.LogicalSwitchPortTable, nbdb.LogicalRouterTable,
-		nbdb.LogicalRouterPortTable, nbdb.LogicalRouterPolicyTable, nbdb.ACLTable} {
+		nbdb.LogicalRouterPortTable, nbdb.LogicalRouterPolicyTable, nbdb.LogicalRouterStaticRouteTable, nbdb.ACLTable} {
 		queries = append(queries, nbdb.Query{Table: table})
 	}
 	return nbdb.Read(ctx, o.client, queries...)
@@ -111,7 +111,7 @@ type tracer struct {
 
 // manyStates is more than the connection states that a case's traces take:
 // an ovn-trace uses each --ct up once.
-const manyStates = 2000
+const manyStates = 5000
 
 func (o *ovn) startTracer(ctx context.Context) (*tracer, error) {
 	args := []string{"--db=" + o.box.SB(), "--detach", "--no-chdir", "--pidfile=" + o.path("trace.pid"),

@@ -48,7 +48,8 @@ func TestPipeline(t *testing.T) {
 		return
 	}
 	for _, outcome := range []api.Outcome{api.OutcomeDelivered, api.OutcomeAnswered, api.OutcomeDropped, api.OutcomeRejected, api.OutcomeNoRoute, api.OutcomeNoHost,
-		asked + api.OutcomeDelivered, asked + api.OutcomeDropped, asked + api.OutcomeRejected, asked + api.OutcomeNoRoute, verified} {
+		asked + api.OutcomeDelivered, asked + api.OutcomeDropped, asked + api.OutcomeRejected, asked + api.OutcomeNoRoute, verified,
+		toNextHop, fromNextHop, multipath, blackholed} {
 		require.NotZerof(t, tally[outcome], "no packet was %s: the cases prove too little", outcome)
 	}
 }
@@ -195,12 +196,18 @@ func newJudges(vpc string, set *model.Set, state *nbdb.State) (j *judges, err er
 func (j *judges) compare(p probe, tally map[api.Outcome]int) (*failure, error) {
 	p.linkLocals = j.names.linkLocals
 	packet := j.names.packet(p, j.tierOf)
-	promised := j.portsOf(j.specs.judge(p))
-	walked, err := j.network.Walk(trace.Endpoint{Port: packet.Inport}, packet)
+	var account string
+	byOVN, err := trace.OVN{Network: j.network, Router: j.vpc, Run: func(flow string) (_ string, err error) {
+		account, err = j.tracer.summary(flow)
+		return account, err
+	}}.Trace(packet, p.NextHop)
 	if err != nil {
 		return nil, err
 	}
-	traced, account, err := j.tracer.judge(match.Microflow(packet), j.vpc, packet.Inport)
+	traced := verdict{byOVN.Outcome, byOVN.Ports}
+	p.NextHop = byOVN.NextHop
+	promised := j.portsOf(j.specs.judge(p))
+	walked, err := j.network.Walk(trace.Endpoint{Port: packet.Inport, NextHop: p.NextHop}, packet)
 	if err != nil {
 		return nil, err
 	}

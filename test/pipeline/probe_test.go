@@ -28,6 +28,7 @@ type probe struct {
 	Frame     frame
 	Neighbour string
 	Src, Dst  netip.Addr
+	NextHop   netip.Addr // the member of an ECMP group that OVN chose
 	TTL       uint8
 	Proto     uint8
 	SrcPort   uint16

@@ -42,6 +42,7 @@ func (w *walker) knows(q question) bool {
 // questions are some that can be asked.
 func (w *walker) questions(n int) []question {
 	beyond := append(w.borders(w.random.pool), parse("192.0.2.7", "198.51.100.1", "2001:db8::7", "2001:db8:1::1", "10.200.0.1", "fd00:ff::1")...)
+	beyond = append(beyond, w.specs.listRoutedAddresses()...)
 	var out []question
 	for len(out) < n {
 		if q, ok := w.question(beyond); ok {
@@ -96,6 +97,9 @@ func (w *walker) question(beyond []netip.Addr) (q question, ok bool) {
 			p.Frame, p.Neighbour = toNeighbour, to
 		}
 	}
+	if routed := w.specs.listRoutedAddresses(); to == outside && len(routed) > 0 && r.chance(50) {
+		p.Dst = pick(r, routed...)
+	}
 	r.load(&p)
 	switch n := r.IntN(100); {
 	case n < 10:
@@ -105,7 +109,7 @@ func (w *walker) question(beyond []netip.Addr) (q question, ok bool) {
 	case n < 70:
 		w.atBorder(&p, from, to)
 	}
-	return question{p, to}, p.v4() == p.Dst.Is4() && (w.specs.tierOf(p.Src) == w.tierOf[from] || w.isAllowed(from, p.Src))
+	return question{p, to}, p.Src != p.Dst && p.v4() == p.Dst.Is4() && (w.specs.tierOf(p.Src) == w.tierOf[from] || w.isAllowed(from, p.Src))
 }
 
 // atBorder brings a packet to the border of what a rule that is in force for it

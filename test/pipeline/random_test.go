@@ -91,7 +91,7 @@ func (r *random) design(vpc string) []document {
 		}
 		docs = append(docs, resource("Expectation", vpc, fmt.Sprintf("e%d", i), document{"from": from, "to": to, "expect": "allow"}))
 	}
-	return docs
+	return append(docs, r.generateRoutes(docs)...)
 }
 
 func (r *random) families(v4, v6 string) (out []any) {
@@ -363,7 +363,7 @@ func (r *random) aim(p *probe, to string, s *specs) bool {
 		case 1:
 			p.Dst = pick(r, s.tiers[pick(r, r.tiers...)].Gateways...)
 		case 2:
-			p.Dst = pick(r, parse("192.0.2.7", "2001:db8::7", "10.200.0.1", "fd00:ff::1")...)
+			p.Dst = pick(r, append(s.listRoutedAddresses(), parse("192.0.2.7", "2001:db8::7", "10.200.0.1", "fd00:ff::1")...)...)
 		case 3:
 			p.Dst = r.usable(pick(r, s.tiers[pick(r, r.tiers...)].CIDRs...), nil)
 		case 4:

@@ -115,14 +115,15 @@ func (w *walker) end(name string) (tier, own api.Endpoint) {
 	return api.Endpoint{Kind: api.EndpointTier, Name: w.tierOf[name]}, api.Endpoint{Kind: api.EndpointAttachment, Name: name}
 }
 
-// compare says what doesn't agree, nothing if all does.
+// compare says what doesn't agree, nothing if all does. Addresses in no tier
+// stand for outside here, which routes must not affect.
 func (w *walker) compare(p probe, to string, tally map[string]int) (string, error) {
 	from := p.From
 	if p.outside() {
 		from = outside
 	}
 	packet := w.names.packet(p, w.tierOf)
-	walked, err := w.network.Walk(trace.Endpoint{Port: packet.Inport}, packet)
+	walked, err := w.network.Walk(trace.Endpoint{Port: packet.Inport, IgnoreRoutes: true}, packet)
 	if err != nil {
 		return "", err
 	}
@@ -265,7 +266,7 @@ func answered(replies string, port uint16) bool {
 
 func (w *walker) walk(p probe) (trace.Verdict, error) {
 	packet := w.names.packet(p, w.tierOf)
-	return w.network.Walk(trace.Endpoint{Port: packet.Inport}, packet)
+	return w.network.Walk(trace.Endpoint{Port: packet.Inport, IgnoreRoutes: true}, packet)
 }
 
 // judgedBy is the action of the list's row that decided in a direction.

@@ -26,6 +26,7 @@ type specs struct {
 	tiers   map[string]*model.TierSpec
 	lists   map[string]*model.ACLSpec
 	guests  map[string]*model.AttachmentSpec
+	routes  []*model.RouteSpec
 }
 
 func newSpecs(set *model.Set) *specs {
@@ -40,6 +41,8 @@ func newSpecs(set *model.Set) *specs {
 			s.central = !spec.DistributedRouting
 		case *model.TierSpec:
 			s.tiers[r.Metadata.Name] = spec
+		case *model.RouteSpec:
+			s.routes = append(s.routes, spec)
 		case *model.ACLSpec:
 			s.lists[r.Metadata.Name] = spec
 		case *model.AttachmentSpec:
@@ -192,6 +195,9 @@ func (s *specs) routersOwn(p probe, tier *model.TierSpec, list *model.ACLSpec) (
 
 // arrives is a packet that the router takes on.
 func (s *specs) arrives(p probe) verdict {
+	if route := s.findRoute(p.Dst); route != nil {
+		return s.followRoute(p, route)
+	}
 	tier := s.tierOf(p.Dst)
 	if tier == "" && !isLinkLocal(p.Dst) {
 		return verdict{outcome: api.OutcomeNoRoute}

@@ -42,6 +42,7 @@ func TestWire(t *testing.T) {
 		{"AlwaysWorksRouterErrors", w.routerErrors},
 		{"RouterReplies", w.routerReplies},
 		{"RouterReflection", w.routerReflection},
+		{"StaticRoutes", w.testStaticRoutes},
 		{"VPCsAreIsolated", w.isolation},
 		{"BroadcastStaysInItsTier", w.broadcast},
 		{"HoleMulticastFrame", w.holeMulticastFrame},

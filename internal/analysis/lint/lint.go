@@ -80,6 +80,10 @@ func Check(vpc string, resources []*model.Resource, used Used) (model.Diagnostic
 			lists = append(lists, r)
 		case *model.AttachmentSpec:
 			l.allowed = append(l.allowed, spec.AllowedPrefixes()...)
+		case *model.RouteSpec:
+			if !spec.Blackhole {
+				l.allowed = append(l.allowed, spec.Destination)
+			}
 		}
 	}
 	for _, r := range lists {
@@ -96,7 +100,7 @@ type linter struct {
 	vpc     []netip.Prefix
 	tiers   map[string]*model.TierSpec
 	users   map[string][]string // tiers by their list
-	allowed []netip.Prefix      // of all attachments
+	allowed []netip.Prefix      // of all attachments, and behind next hops
 	found   model.Diagnostics
 }
 

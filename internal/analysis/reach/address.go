@@ -18,6 +18,9 @@ type space struct {
 	all   *netipx.IPSet
 	named []netip.Prefix
 	idle  *netipx.IPSet // in the prefixes and not in all
+	// routed is set for addresses behind a next hop. They are not the endpoint's
+	// own, so reports always list them.
+	routed bool
 }
 
 func newSpace(named []netip.Prefix, never ...netip.Prefix) (space, error) {
@@ -36,7 +39,7 @@ func newSpace(named []netip.Prefix, never ...netip.Prefix) (space, error) {
 func (s space) join(t space) space {
 	all := union(s.all, t.all)
 	named := rangesOf(append(slices.Clone(s.named), t.named...))
-	return space{all: all, named: named.Prefixes(), idle: minus(union(s.idle, t.idle), all)}
+	return space{all: all, named: named.Prefixes(), idle: minus(union(s.idle, t.idle), all), routed: s.routed}
 }
 
 // meet is the addresses in both of two spaces that are named alike.
@@ -48,8 +51,12 @@ func (s space) meet(t space) space {
 // what there is, or what is left out of the whole.
 func (s space) describe(some *netipx.IPSet) api.Addresses {
 	var a api.Addresses
+	all := s.all
+	if s.routed {
+		all = minus(rangesOf(s.named), s.idle) // longer routes must appear as exceptions
+	}
 	for _, f := range traffic.Families() {
-		in, out := s.prefixes(some, f), s.prefixes(minus(s.all, some), f)
+		in, out := s.prefixes(some, f), s.prefixes(minus(all, some), f)
 		whole := slices.DeleteFunc(slices.Clone(s.named), func(p netip.Prefix) bool { return familyOf(p.Addr()) != f })
 		if len(in) > 0 && len(whole)+len(out) < len(in) {
 			a.In, a.Except = append(a.In, whole...), append(a.Except, out...)

@@ -103,7 +103,7 @@ func (x *axis[V]) sharesOf(f traffic.Family, strip int) []share[V] {
 
 // find are the addresses of a pick, nil for all that there are.
 func (x *axis[V]) find(p pick) *chosen {
-	if p == (pick{whole, whole}) || p == (pick{whole, absent}) || p == (pick{absent, whole}) {
+	if !x.space.routed && (p == (pick{whole, whole}) || p == (pick{whole, absent}) || p == (pick{absent, whole})) {
 		return nil
 	}
 	if known, ok := x.chosen[p]; ok {

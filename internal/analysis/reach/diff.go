@@ -1,6 +1,8 @@
 package reach
 
 import (
+	"slices"
+
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
@@ -57,14 +59,15 @@ func Diff(before, after *Policy, by api.EndpointKind) *api.Difference {
 		outside.receives = outside.sends
 		ends[len(ends)-1] = &pair{before: &outside, after: &outside}
 	}
-	for _, from := range ends {
-		from.same = from.unchanged()
+	destinations := slices.Concat(ends, both(before.listRouted(by), after.listRouted(by)))
+	for _, to := range destinations {
+		to.same = to.unchanged()
 	}
 	for _, from := range ends {
 		d.before.forget()
 		d.after.forget()
 		clear(d.rows)
-		for _, to := range ends {
+		for _, to := range destinations {
 			d.pair(from, to)
 		}
 	}
@@ -127,7 +130,7 @@ type differ struct {
 
 func (d *differ) pair(from, to *pair) {
 	// What stays in a tier, or outside, is judged by no list.
-	if from.any().tier == to.any().tier || from.same && to.same {
+	if staysInTier(from.any(), to.any()) || from.same && to.same {
 		return
 	}
 	g := d.grid(from, to)

@@ -34,19 +34,21 @@ func (p *Policy) Verify(expectations []*model.Resource) []api.Verdict {
 }
 
 func (p *Policy) judge(v *api.Verdict, j *joiner, wanted traffic.Set) {
-	allow := v.Expect == model.Allow
-	from, problem := p.meant(v.From)
-	to, other := p.meant(v.To)
-	if v.Problem = cmp.Or(problem, other); v.Problem != "" {
-		return
+	from, to := p.resolveEndpoint(v.From, Source), p.resolveEndpoint(v.To, Destination)
+	if v.Problem = cmp.Or(from.problem, to.problem); v.Expect == model.Allow {
+		v.Problem = cmp.Or(v.Problem, from.loss, to.loss)
 	}
-	if from == nil || to == nil {
-		if allow {
-			v.Problem = "an attachment is disabled: nothing reaches it, and it reaches nothing"
+	for _, src := range from.places {
+		for _, dst := range to.places {
+			j.verifyPair(v, src, dst, wanted)
 		}
-		return
 	}
-	inside := from.tier == to.tier
+}
+
+func (j *joiner) verifyPair(v *api.Verdict, from, to *place, wanted traffic.Set) {
+	// A guest can bypass the router to reach a next hop in its own tier, so ACLs
+	// cannot guarantee a denial there.
+	allow, inside := v.Expect == model.Allow, from.tier == to.tier
 	possible := wanted.Intersect(common(from, to))
 	switch {
 	case possible.Empty() && allow:
@@ -56,8 +58,8 @@ func (p *Policy) judge(v *api.Verdict, j *joiner, wanted traffic.Set) {
 		v.Problem = "both ends are outside: no list decides"
 	case inside && !allow:
 		v.Problem = fmt.Sprintf("both are in tier %s, inside which no list applies", from.tier)
-	case !inside:
-		v.Breaks = j.breaks(from, to, wanted, allow)
+	case !staysInTier(from, to):
+		v.Breaks = append(v.Breaks, j.breaks(from, to, wanted, allow)...)
 	}
 }
 

@@ -230,7 +230,7 @@ type limited struct {
 // what is limited to one rectangle in both families is one, as far as it is
 // alike.
 func (g *grid[A, V]) merge(v V, groups [2][]*group[V]) []flow[V] {
-	all := flow[V]{value: v}
+	all, families := flow[V]{value: v}, pick{absent, absent}
 	var some [2][]limited
 	for _, f := range traffic.Families() {
 		for _, of := range groups[f] {
@@ -239,7 +239,7 @@ func (g *grid[A, V]) merge(v V, groups [2][]*group[V]) []flow[V] {
 				if same := all.traffic.Swapped(); f == traffic.IPv6 && same.Equal(l.traffic) {
 					l.traffic = same // in less memory
 				}
-				all.traffic = all.traffic.Union(l.traffic)
+				all.traffic, families[f] = all.traffic.Union(l.traffic), whole
 				continue
 			}
 			some[f] = append(some[f], l)
@@ -247,6 +247,7 @@ func (g *grid[A, V]) merge(v V, groups [2][]*group[V]) []flow[V] {
 	}
 	var out []flow[V]
 	if !all.traffic.Empty() {
+		all.to = g.columns.find(families)
 		out = append(out, all)
 	}
 	for i := range some[traffic.IPv4] {

@@ -7,6 +7,9 @@
 // pass if there were one. It does not speak of what works whatever the lists
 // say: neighbour discovery, DHCP, ping of one's own gateway and the router's
 // own answers. Inside a tier no list applies.
+//
+// Traffic to an address behind a route is reported as traffic to the next hop,
+// with explicit addresses. Routes do not change the results for outside.
 package reach
 
 import (
@@ -33,7 +36,7 @@ func (e *MissingError) Error() string {
 	if e.ID.Kind == model.KindACL {
 		return fmt.Sprintf("tier %s: there is no list %s", e.User.Name, e.ID.Name)
 	}
-	return fmt.Sprintf("attachment %s: there is no tier %s", e.User.Name, e.ID.Name)
+	return strings.ToLower(fmt.Sprintf("%s %s: there is no %s %s", e.User.Kind, e.User.Name, e.ID.Kind, e.ID.Name))
 }
 
 // IntricateError is a list that would take too much time and memory to reckon with.
@@ -52,6 +55,7 @@ type Policy struct {
 	tiers       []*place // by name
 	attachments []*place // by name
 	disabled    []string // attachments
+	routes      []*model.Resource
 	outside     *place
 	everywhere  *netipx.IPSet
 	lists       map[string]*list
@@ -67,6 +71,8 @@ type place struct {
 	receives space         // and that it gets packets for
 	hosts    *netipx.IPSet // those of receives that somebody has; outside: may have
 	free     *netipx.IPSet // and those that somebody could have
+	behind   *place        // the addresses that routes forward here, or nil
+	nextHop  string        // the attachment, if the place is one routed address
 }
 
 // New reads the resources of a VPC; those of others are left out. It fails with
@@ -86,6 +92,8 @@ func New(vpc string, resources []*model.Resource) (*Policy, error) {
 			b.tiers[r.Metadata.Name] = spec
 		case *model.ACLSpec:
 			b.specs[r.Metadata.Name] = r
+		case *model.RouteSpec:
+			p.routes = append(p.routes, r)
 		case *model.AttachmentSpec:
 			attachments = append(attachments, r)
 			if spec.Enabled {
@@ -143,7 +151,7 @@ func (b *reader) everything(attachments []*model.Resource) error {
 	for _, tier := range p.tiers {
 		tier.hosts, tier.free = rangesOf(b.hosts[tier.Name]), minus(tier.free, rangesOf(b.disabled[tier.Name]))
 	}
-	return nil
+	return b.addRoutes(inside)
 }
 
 func (b *reader) prefixes(tier string) []netip.Prefix {

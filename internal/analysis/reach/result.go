@@ -67,7 +67,7 @@ func (p *Policy) Reach(o Options) (*api.ReachResult, error) {
 			if a.Kind == api.EndpointOutside && b.Kind == api.EndpointOutside || a.Kind == api.EndpointAttachment && a == b {
 				continue
 			}
-			if path := j.path(a, b, o.Traffic); len(path.Parts) > 0 {
+			if path := j.addRoutedParts(j.path(a, b, o.Traffic), a, b, o.Traffic); len(path.Parts) > 0 {
 				r.Paths = append(r.Paths, path)
 			}
 		}
@@ -114,7 +114,7 @@ func (p *Policy) places(by api.EndpointKind, wanted []api.Endpoint) ([]*place, e
 // path is the traffic between two places, as far as it is wanted.
 func (j *joiner) path(from, to *place, wanted *traffic.Set) api.ReachPath {
 	path := api.ReachPath{From: from.Endpoint, To: to.Endpoint, Parts: []api.ReachPart{}}
-	if from.tier != "" && from.tier == to.tier {
+	if from.tier != "" && staysInTier(from, to) {
 		set := traffic.All()
 		if wanted != nil {
 			set = *wanted

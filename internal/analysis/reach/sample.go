@@ -15,6 +15,8 @@ type Sample struct {
 	Src, Dst netip.Addr
 	Header   traffic.Packet
 	Passes   bool // by the lists
+	// SrcNextHop and DstNextHop name the attachments that routed addresses are behind.
+	SrcNextHop, DstNextHop string
 }
 
 // Samples are packets that stand for an expectation's traffic, between addresses
@@ -38,12 +40,24 @@ func (p *Policy) Samples(expectation *model.Resource, free bool, limit int) (som
 }
 
 func (p *Policy) samples(spec *model.ExpectationSpec, free bool) iter.Seq[Sample] {
-	from, _ := p.meant(spec.From)
-	to, _ := p.meant(spec.To)
-	if from == nil || to == nil || from.tier == "" && to.tier == "" {
+	return func(yield func(Sample) bool) {
+		for _, from := range p.resolveEndpoint(spec.From, Source).places {
+			for _, to := range p.resolveEndpoint(spec.To, Destination).places {
+				for s := range samplePair(from, to, spec.Traffic, free) {
+					if s.SrcNextHop, s.DstNextHop = from.nextHop, to.nextHop; !yield(s) {
+						return
+					}
+				}
+			}
+		}
+	}
+}
+
+func samplePair(from, to *place, wanted traffic.Set, free bool) iter.Seq[Sample] {
+	if from.tier == "" && to.tier == "" {
 		return func(func(Sample) bool) {}
 	}
-	if from.tier == to.tier {
+	if staysInTier(from, to) {
 		from, to = from.unlisted(), to.unlisted()
 	}
 	senders, receivers := from.hosts, to.hosts
@@ -59,7 +73,7 @@ func (p *Policy) samples(spec *model.ExpectationSpec, free bool) iter.Seq[Sample
 				for _, target := range targets {
 					both := traffic.Join(source.said, target.said, func(row, column said) [2]said { return [2]said{row, column} })
 					cell := traffic.Join(both, replies.cases[f], func(s [2]said, number int) fate { return replies.fate(f, s[0], s[1], number) })
-					if !corners(f, cell, spec.Traffic, askable, source.hosts, target.hosts, yield) {
+					if !corners(f, cell, wanted, askable, source.hosts, target.hosts, yield) {
 						return
 					}
 				}
@@ -122,8 +136,8 @@ func corners(f traffic.Family, cell traffic.Map[fate], wanted, askable traffic.S
 			if len(tried) == 0 {
 				continue
 			}
-			first := Sample{src[0].From(), last(dst), tried[0].First.Packet(f), step.Value.passes()}
-			second := Sample{last(src), dst[0].From(), tried[len(tried)-1].Last.Packet(f), step.Value.passes()}
+			first := Sample{Src: src[0].From(), Dst: last(dst), Header: tried[0].First.Packet(f), Passes: step.Value.passes()}
+			second := Sample{Src: last(src), Dst: dst[0].From(), Header: tried[len(tried)-1].Last.Packet(f), Passes: step.Value.passes()}
 			if first.Src != first.Dst && !yield(first) || second != first && second.Src != second.Dst && !yield(second) {
 				return false
 			}

@@ -15,7 +15,8 @@ func Table(r *api.ReachResult) string {
 	for _, p := range r.Paths {
 		text := p.Traffic
 		if p.InTier {
-			text += " (in the tier, not filtered)"
+			direct := p.Parts[0].Traffic // any further parts are routed
+			text = direct + " (in the tier, not filtered)" + strings.TrimPrefix(text, direct)
 		}
 		rows = append(rows, []string{p.From.String(), p.To.String(), text})
 	}

@@ -3,10 +3,10 @@
 // those of a plan.
 //
 // It knows what ovn-northd(8) makes of switches, their ACLs, routers, their
-// policies and connected networks, for the first packet of a connection and
+// policies and routes, for the first packet of a connection and
 // for the multicast frames of OVN 23.03. It does not know ARP, neighbour
 // discovery and DHCP as services, port groups with ports, address sets, load
-// balancers, NAT, static routes, learned MACs, dynamic addresses, and ports of
+// balancers, NAT, unmanaged routes, learned MACs, dynamic addresses, and ports of
 // other types than a guest's and a router's.
 package trace
 
@@ -58,6 +58,7 @@ type lrouter struct {
 	disabled bool
 	central  bool // bound to one chassis: a gateway router
 	policies []*nbdb.LogicalRouterPolicy
+	routes   []staticRoute
 	gateways []*gateway
 }
 
@@ -97,6 +98,11 @@ func (n *Network) router(state *nbdb.State, row *nbdb.LogicalRouter) error {
 		}
 	}
 	slices.SortStableFunc(r.policies, func(a, b *nbdb.LogicalRouterPolicy) int { return cmp.Compare(b.Priority, a.Priority) })
+	for _, id := range row.StaticRoutes {
+		if err := r.addRoute(nbdb.Lookup[*nbdb.LogicalRouterStaticRoute](state, id)); err != nil {
+			return err
+		}
+	}
 	for _, id := range row.Ports {
 		lrp := nbdb.Lookup[*nbdb.LogicalRouterPort](state, id)
 		if lrp == nil {

@@ -2,6 +2,7 @@ package trace
 
 import (
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -41,6 +42,10 @@ func ReadSummary(account, router, sender string) (v Verdict) {
 		case opens && (strings.HasPrefix(line, "arp {") || strings.HasPrefix(line, "nd_ns {")):
 			v.Outcome = api.OutcomeNoHost
 			return v
+		case inRouter && (strings.HasPrefix(line, "reg0 = ") || strings.HasPrefix(line, "xxreg0 = ")):
+			// For a connected network the value is a field name, which leaves NextHop invalid.
+			_, value, _ := strings.Cut(strings.TrimSuffix(line, ";"), " = ")
+			v.NextHop, _ = netip.ParseAddr(value)
 		case inRouter && (opens && isAnswer(line) || isEchoReply(line)):
 			answered = true
 		case answered && tracked && strings.HasPrefix(line, "egress(") && strings.Contains(line, fmt.Sprintf("outport=%q", sender)):

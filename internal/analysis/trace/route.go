@@ -51,9 +51,12 @@ func (w *walk) route(in *gateway, p match.Packet, tracked *port) api.Outcome {
 	return w.forward(in, p)
 }
 
-// forward is the way on to a connected network.
+// forward sends a packet to a connected network or to a next hop.
 func (w *walk) forward(in *gateway, p match.Packet) api.Outcome {
-	out := in.router.connected(in, p.Dst)
+	out, nextHop := w.selectRoute(in, p.Dst)
+	if !nextHop.IsValid() {
+		return w.drop(Blackhole)
+	}
 	if out == nil {
 		return api.OutcomeNoRoute
 	}
@@ -63,11 +66,11 @@ func (w *walk) forward(in *gateway, p match.Packet) api.Outcome {
 	if !w.policies(in.router, in.name, p) {
 		return api.OutcomeDropped
 	}
-	to := out.host(p.Dst)
+	to := out.host(nextHop)
 	if to == nil {
 		return api.OutcomeNoHost
 	}
-	p.EthDst = to.macOf(p.Dst)
+	p.EthDst = to.macOf(nextHop)
 	return w.fromRouter(out, to, p)
 }
 
@@ -147,7 +150,7 @@ func (w *walk) answer(in *gateway, p match.Packet, tracked *port) api.Outcome {
 // packet lets it pass.
 func (w *walk) reply(in *gateway, p match.Packet, tracked *port) api.Outcome {
 	p.TTL = 255
-	out := in.router.connected(in, p.Dst)
+	out, nextHop := w.selectRoute(in, p.Dst)
 	if out == nil {
 		return w.drop("the router's answer finds no way back")
 	}
@@ -155,11 +158,11 @@ func (w *walk) reply(in *gateway, p match.Packet, tracked *port) api.Outcome {
 	if !w.policies(in.router, in.name, p) {
 		return api.OutcomeDropped
 	}
-	to := out.host(p.Dst)
+	to := out.host(nextHop)
 	if to == nil {
 		return w.drop("nobody has the address that the router answers to")
 	}
-	p.EthDst = to.macOf(p.Dst)
+	p.EthDst = to.macOf(nextHop)
 	return w.deliverReply(out, to, p, tracked)
 }
 
@@ -193,11 +196,12 @@ func (r *lrouter) owns(a netip.Addr) bool {
 
 // connected is the port whose network holds an address, the longest prefix
 // first; link-local addresses are those of the port where the packet came in.
-func (r *lrouter) connected(in *gateway, a netip.Addr) (out *gateway) {
+// longest is the length of that prefix, or -1.
+func (r *lrouter) connected(in *gateway, a netip.Addr) (out *gateway, longest int) {
 	if netip.MustParsePrefix("fe80::/64").Contains(a) {
-		return in
+		return in, 64
 	}
-	longest := -1
+	longest = -1
 	for _, g := range r.gateways {
 		for _, p := range g.networks {
 			if !g.disabled && p.Bits() > longest && p.Contains(a) {
@@ -205,7 +209,7 @@ func (r *lrouter) connected(in *gateway, a netip.Addr) (out *gateway) {
 			}
 		}
 	}
-	return out
+	return out, longest
 }
 
 // address is the port's address in the network of another, or else its first

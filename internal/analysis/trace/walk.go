@@ -15,6 +15,10 @@ import (
 // or that of a router's port, where it then comes in as if from beyond.
 type Endpoint struct {
 	Port string `json:"port"`
+	// NextHop selects a member of an ECMP group. The default is any member.
+	NextHop netip.Addr `json:"nextHop,omitzero"`
+	// IgnoreRoutes walks as if there were no static routes.
+	IgnoreRoutes bool `json:"ignoreRoutes,omitempty"`
 }
 
 // Step is a row that matched, in the order of the packet's way.
@@ -36,6 +40,9 @@ type Verdict struct {
 	Reason  string      `json:"reason,omitempty"` // where no row decided
 	Routed  bool        `json:"routed,omitempty"` // a router has got it
 	Steps   []Step      `json:"steps"`
+	// Route and NextHop are set if the packet, or the router's reply, takes a static route.
+	Route   *nbdb.LogicalRouterStaticRoute `json:"-"`
+	NextHop netip.Addr                     `json:"nextHop,omitzero"`
 }
 
 // PortSecurity is the Reason where a port's port_security stands against a
@@ -63,7 +70,7 @@ func Walk(state *nbdb.State, from Endpoint, p match.Packet) (Verdict, error) {
 // Walk is the function Walk over the network's rows. It sets the packet's
 // Inport and Outport.
 func (n *Network) Walk(from Endpoint, p match.Packet) (Verdict, error) {
-	w := &walk{}
+	w := &walk{from: from}
 	var outcome api.Outcome
 	if at, ok := n.guests[from.Port]; ok {
 		outcome = w.send(at, p)
@@ -85,6 +92,7 @@ func (n *Network) Walk(from Endpoint, p match.Packet) (Verdict, error) {
 
 // walk is one packet's way.
 type walk struct {
+	from    Endpoint
 	verdict Verdict
 	err     error
 }

@@ -1,0 +1,62 @@
+package analysis
+
+import (
+	"net/netip"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/trace"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/translate"
+)
+
+// resolveAddress returns the host for an address, or one host for each next hop
+// if the address is behind a route.
+func (t *tracer) resolveAddress(a netip.Addr, role reach.Role) ([]host, error) {
+	route := reach.FindRoute(model.List(t.graph, t.vpc, model.KindRoute), a, role)
+	if route == nil || t.findOwner(a).tier != "" {
+		return []host{t.findHost(a, role)}, nil
+	}
+	if id, missing := route.MissingRef(t.graph); missing {
+		return nil, rejectMissing(route.ID(), id)
+	}
+	spec := route.Spec.(*model.RouteSpec)
+	if spec.Blackhole {
+		return []host{{addr: a}}, nil
+	}
+	var hosts []host
+	for _, hop := range spec.NextHops {
+		hosts = append(hosts, t.newRoutedHost(hop.Attachment, a))
+	}
+	return hosts, nil
+}
+
+// newRoutedHost returns the host for an address behind an attachment.
+func (t *tracer) newRoutedHost(attachment string, a netip.Addr) host {
+	r := t.graph.Get(endpointID(t.vpc, api.EndpointAttachment, attachment))
+	route := model.RouteSpec{Destination: netip.PrefixFrom(a, a.BitLen())}
+	h := newHost(r, a)
+	h.nextHop = route.NextHopAddress(attachmentSpec(r))
+	return h
+}
+
+// describeRoute names the static route that a packet took.
+func describeRoute(v trace.Verdict) string {
+	id, _ := translate.ResourceOf(v.Route)
+	text := "route " + id.Name + ": " + v.Route.IPPrefix
+	if !v.NextHop.IsValid() {
+		return text + " is a blackhole"
+	}
+	return text + " via " + v.NextHop.String()
+}
+
+// togglesNextHop reports whether a next hop is enabled or disabled in a way that
+// extraPrefixes cannot show, because it needs no allowedAddresses.
+func (c Change) togglesNextHop(id model.ID) bool {
+	before, after := c.Before.Get(id), c.After.Get(id)
+	if before == nil || after == nil {
+		return false // its routes change too
+	}
+	old, spec := attachmentSpec(before), attachmentSpec(after)
+	return old.Enabled != spec.Enabled && (!old.PortSecurity || !spec.PortSecurity) && c.After.Count(id, model.IndexOf(model.KindRoute)) > 0
+}

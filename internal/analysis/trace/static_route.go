@@ -1,0 +1,60 @@
+package trace
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+)
+
+// Blackhole is the Reason for a packet that a static route discards.
+const Blackhole = "blackhole"
+
+type staticRoute struct {
+	row     *nbdb.LogicalRouterStaticRoute
+	prefix  netip.Prefix
+	nextHop netip.Addr // invalid for a blackhole
+}
+
+// addRoute adds a static route. It skips unmanaged routes, which usually lead to
+// NAT or to port types that this package does not model.
+func (r *lrouter) addRoute(row *nbdb.LogicalRouterStaticRoute) (err error) {
+	if row == nil || row.ExternalIDs[nbdb.KeyPrefix+"key"] == "" {
+		return nil
+	}
+	route := staticRoute{row: row}
+	route.prefix, err = netip.ParsePrefix(row.IPPrefix)
+	if err == nil && row.Nexthop != "discard" {
+		route.nextHop, err = netip.ParseAddr(row.Nexthop)
+	}
+	if err != nil || row.Policy != nil || row.OutputPort != nil || row.RouteTable != "" {
+		return fmt.Errorf("static route %s has been modified: run ovn-vpc drift --repair", row.UUID)
+	}
+	r.routes = append(r.routes, route)
+	return nil
+}
+
+// selectRoute returns the output port and the next hop for a destination. The
+// port is nil if there is no route, or a blackhole. A connected network wins over
+// a static route of the same length.
+func (w *walk) selectRoute(in *gateway, dst netip.Addr) (*gateway, netip.Addr) {
+	out, longest := in.router.connected(in, dst)
+	var group []staticRoute
+	for _, route := range in.router.routes {
+		switch bits := route.prefix.Bits(); {
+		case w.from.IgnoreRoutes || !route.prefix.Contains(dst):
+		case bits > longest:
+			group, longest = []staticRoute{route}, bits
+		case bits == longest && group != nil:
+			group = append(group, route)
+		}
+	}
+	if group == nil {
+		return out, dst
+	}
+	route := group[max(0, slices.IndexFunc(group, func(r staticRoute) bool { return r.nextHop == w.from.NextHop }))]
+	w.verdict.Route, w.verdict.NextHop = route.row, route.nextHop
+	out, _ = in.router.connected(in, route.nextHop)
+	return out, route.nextHop
+}

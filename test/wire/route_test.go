@@ -1,0 +1,120 @@
+package wire_test
+
+import (
+	"fmt"
+	"net/netip"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/lab"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+)
+
+// routeYAML returns two routes that differ in their family.
+func routeYAML(name, v4, v6, target string) string {
+	const format = "---\n{apiVersion: ovn-vpc/v1, kind: Route, metadata: {name: %s, vpc: shop}, spec: {destination: %q, %s}}\n"
+	return fmt.Sprintf(format, name+"4", v4, target) + fmt.Sprintf(format, name+"6", v6, target)
+}
+
+// plugAppliance starts a guest in tier db that may forward for any address.
+func (w *wire) plugAppliance(t *testing.T, n int) *guest {
+	g := w.plug(t, n, "shop", "db", fmt.Sprint("vpn-", n), fmt.Sprint("10.10.3.20", n), fmt.Sprint("fd00:10:3::20", n), `, allowedAddresses: [0.0.0.0/0, "::/0"]`)
+	require.NoError(t, g.WaitInstalled(t.Context()))
+	return g
+}
+
+// startOffice starts a host whose only working link leads to the appliance.
+func startOffice(t *testing.T, appliance *guest) *guest {
+	host, err := appliance.Hypervisor().Plug(t.Context(), lab.GuestSpec{Name: "office", InterfaceID: "unbound", MAC: "02:00:00:00:00:01"})
+	require.NoError(t, err)
+	run := func(g *lab.Guest, script string) {
+		out, err := g.Exec(t.Context(), "sh", "-ec", script)
+		require.NoError(t, err, out)
+	}
+	namespace, err := host.Exec(t.Context(), "ip", "netns", "identify")
+	require.NoError(t, err)
+	run(appliance.Guest, "ip link add lan type veth peer name lan netns "+namespace)
+	const configure = `cd /proc/sys/net; echo 0 >ipv6/conf/lan/accept_dad; echo 0 >ipv6/conf/lan/disable_ipv6; ip link set lan up
+		ip address add 172.16.0.%[1]d/16 dev lan; ip address add fd99::%[1]d/64 dev lan nodad; `
+	run(appliance.Guest, fmt.Sprintf(configure, 1)+"echo 1 >ipv4/ip_forward; echo 1 >ipv6/conf/all/forwarding")
+	run(host, fmt.Sprintf(configure, 5)+"ip route add default via 172.16.0.1; ip route add default via fd99::1")
+	_, err = host.Listen("tcp", servedPort)
+	require.NoError(t, err)
+	return &guest{Guest: host, v4: netip.MustParseAddr("172.16.0.5"), v6: netip.MustParseAddr("fd99::5")}
+}
+
+func (w *wire) testStaticRoutes(t *testing.T) {
+	vpn1, vpn2 := w.plugAppliance(t, 1), w.plugAppliance(t, 2)
+	office := startOffice(t, vpn1)
+	defer func() {
+		var ids []model.ID
+		for kind, names := range map[model.Kind][]string{model.KindAttachment: {"vpn-1", "vpn-2"}, model.KindRoute: {"drop4", "drop6"}} {
+			for _, name := range names {
+				ids = append(ids, model.ID{Kind: kind, VPC: "shop", Name: name})
+			}
+		}
+		_, err := w.engine.Delete(t.Context(), ids, true, api.WaitHV)
+		require.NoError(t, err)
+		for _, g := range []*guest{vpn1, vpn2, office} {
+			require.NoError(t, g.Unplug(t.Context()))
+		}
+	}()
+	w.apply(t, routeYAML("office", "172.16.0.0/16", "fd99::/64", "nextHops: [{attachment: vpn-1}]")+
+		routeYAML("drop", "172.16.66.0/24", "fd99::66:0/112", "blackhole: true"))
+	families := []family{ipv4, ipv6}
+	forward := func(from, to *guest, src, dst netip.Addr) int {
+		return w.arrived(t, from, to, from.route(w.udpProbe(src, dst)))
+	}
+
+	in, out := list{ingress: "allow"}, list{egress: "allow"}
+	for _, c := range []struct {
+		web, db        list
+		client, server *guest
+	}{{out, in, w.web1, office}, {in, out, office, w.web1}} {
+		w.lists(t, c.web, list{}, c.db)
+		for _, f := range families {
+			got, err := c.client.Probe(t.Context(), "tcp", netip.AddrPortFrom(c.server.addr(f), servedPort))
+			require.NoError(t, err)
+			require.Equal(t, lab.Answered, got, "TCP to %s", c.server.addr(f))
+		}
+	}
+
+	quarantined := &guest{v4: netip.MustParseAddr("172.16.66.5"), v6: netip.MustParseAddr("fd99::66:5")}
+	for _, c := range []struct {
+		web, db list
+		want    int
+	}{{list{}, open(), 0}, {open(), list{}, 0}, {open(), open(), 1}} {
+		w.lists(t, c.web, list{}, c.db)
+		for _, f := range families {
+			require.Equal(t, c.want, forward(w.web1, vpn1, w.web1.addr(f), office.addr(f)), "to %s: %+v", office.addr(f), c)
+			require.Equal(t, c.want, forward(vpn1, w.web1, office.addr(f), w.web1.addr(f)), "from %s: %+v", office.addr(f), c)
+			require.Zero(t, forward(w.web1, vpn1, w.web1.addr(f), quarantined.addr(f)), "the longer blackhole wins")
+		}
+	}
+
+	// Pinging the gateway is always allowed, so the reply must not cross into another tier.
+	for _, f := range families {
+		echoReply, _, _ := icmpTypes(f)
+		for sender, want := range map[*guest]int{vpn1: 1, w.rogue: 0} {
+			p := w.ping(office.addr(f), sender.gateway(f))
+			require.Equal(t, want, w.seen(t, sender, w.app1, vpn1, incoming(icmpResponse(p, echoReply)), sender.route(p).Frame()), "ping of %s", p.Dst)
+		}
+	}
+
+	w.apply(t, routeYAML("office", "0.0.0.0/0", "::/0", "nextHops: [{attachment: vpn-1}, {attachment: vpn-2}]"))
+	for _, f := range families {
+		require.Equal(t, 1, forward(w.web1, w.db1, w.web1.addr(f), w.db1.addr(f)), "a tier wins over a default route")
+		for _, hop := range []*guest{vpn1, vpn2} {
+			var syns []lab.Packet
+			for range 40 {
+				p := w.syn(w.web1, office, f, 81)
+				p.TTL = 2 // ends at the appliance
+				syns = append(syns, p)
+			}
+			got := w.arrived(t, w.web1, hop, syns...)
+			require.True(t, got > 0 && got < len(syns), "%s got %d connections to %s", hop.Spec.Name, got, office.addr(f))
+		}
+	}
+}

@@ -267,18 +267,33 @@ func (s *ACLSpec) refs(r *Resource) (refs []Ref) {
 	return refs
 }
 
-// without removes a tier from the rules. A rule that has no other remote side
-// is removed too, because it would match every address.
 func (s *ACLSpec) without(target ID) Spec {
 	if target.Kind != KindTier {
 		return nil
 	}
+	return s.replaceTier(target.Name, nil)
+}
+
+func (s *ACLSpec) inline(target *Resource) Spec {
+	if tier, ok := target.Spec.(*TierSpec); ok {
+		return s.replaceTier(target.Metadata.Name, tier.CIDRs)
+	}
+	return s
+}
+
+// replaceTier returns a copy in which rules name prefixes instead of a tier. It
+// omits rules that can no longer match: without a remote side they would match everything.
+func (s *ACLSpec) replaceTier(name string, prefixes []netip.Prefix) *ACLSpec {
 	spec := *s
 	spec.Rules = []Rule{}
 	for _, rule := range s.Rules {
-		if i := slices.Index(rule.Tiers, target.Name); i >= 0 {
-			rule.Tiers = slices.Concat(rule.Tiers[:i], rule.Tiers[i+1:]) // nil if empty
-			if len(rule.Tiers)+len(rule.CIDRs) == 0 {
+		if i := slices.Index(rule.Tiers, name); i >= 0 {
+			added := slices.DeleteFunc(slices.Clone(prefixes), func(p netip.Prefix) bool { return slices.Contains(rule.CIDRs, p) })
+			rule.Tiers, rule.CIDRs = slices.Concat(rule.Tiers[:i], rule.Tiers[i+1:]), slices.Concat(rule.CIDRs, added) // nil if empty
+			canMatch := func(p netip.Prefix) bool {
+				return !rule.Protocol.IsICMP() || p.Addr().Is4() == (rule.Protocol == ProtoICMP)
+			}
+			if len(rule.Tiers) == 0 && !slices.ContainsFunc(rule.CIDRs, canMatch) {
 				continue
 			}
 		}

@@ -59,10 +59,3 @@ func (r *Resource) RequestClaim() Claim {
 
 // PortClaim returns the claim on the name of a logical switch port.
 func PortClaim(name string) Claim { return Claim{Type: "port", Value: name} }
-
-// nameClaim is for kinds without rows. It remains if their record is deleted by
-// hand, so that drift detection can report the loss.
-func nameClaim(r *Resource) Claim {
-	return Claim{Type: r.Kind.Plural(), Value: strings.TrimPrefix(r.Metadata.VPC+"/"+r.Metadata.Name, "/"),
-		Field: "metadata.name", problem: "the name %s is taken by", fix: "see ovn-vpc drift"}
-}

@@ -118,6 +118,4 @@ func (s *ExpectationSpec) refs(r *Resource) (refs []Ref) {
 	return refs
 }
 
-func (s *ExpectationSpec) claims(r *Resource) []Claim { return []Claim{nameClaim(r)} }
-
 func (s *ExpectationSpec) validate(*Validator, *Resource) {}

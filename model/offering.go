@@ -52,8 +52,6 @@ func (s *VPCOfferingSpec) check(c *checker) {
 	}
 }
 
-func (s *VPCOfferingSpec) claims(r *Resource) []Claim { return []Claim{nameClaim(r)} }
-
 func (s *VPCOfferingSpec) validate(*Validator, *Resource) {}
 
 func (s *VPCOfferingSpec) status(r *Resource, v View, _ PortState) any {

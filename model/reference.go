@@ -82,6 +82,18 @@ func (r *Resource) Detach(target ID) *Resource {
 	return nil
 }
 
+// inliner is a Spec in which a reference stands for a value of its target.
+type inliner interface{ inline(target *Resource) Spec }
+
+// Inline returns a copy of r that has the same effect without referring to
+// target. It returns r if the kind cannot express that.
+func (r *Resource) Inline(target *Resource) *Resource {
+	if spec, ok := r.Spec.(inliner); ok {
+		return r.WithSpec(spec.inline(target))
+	}
+	return r
+}
+
 // dependencyFilter is a Spec of a Versioned kind that has many referrers.
 type dependencyFilter interface {
 	// affectsReferrers reports whether a change from old can matter outside the

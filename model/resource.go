@@ -91,7 +91,7 @@ type Resource struct {
 }
 
 // Spec is the behaviour that every kind implements. The optional parts are
-// claimer, detacher, dependencyFilter, allocating, statusReporter and HostConfigurer.
+// claimer, detacher, inliner, dependencyFilter, allocating, statusReporter and HostConfigurer.
 type Spec interface {
 	defaulter
 	// complete derives fields from others and sorts lists. It is idempotent.

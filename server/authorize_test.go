@@ -208,6 +208,9 @@ func TestUnconfirmedChangesKeepRestrictions(t *testing.T) {
 
 	f.as("root", "POST", "/v1/apply?confirmWithin=1h", large).is(200)
 	f.as("tenant", "POST", redPath+"/confirm", "").forbids("spec.offering", server.Admin)
+	history, historyErr := f.engine.History(t.Context(), "red")
+	require.NoError(t, historyErr)
+	f.as("tenant", "POST", fmt.Sprintf("%s/rollback?to=%d", redPath, history.Unconfirmed.Number), "").forbids("spec.offering", server.Admin)
 
 	// The change expires even if an editor's request triggers the expiry.
 	later := f.engine.With(engine.Options{Authorizer: server.Principal{Role: server.Editor, VPCs: []string{"red"}}})

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -119,4 +120,46 @@ func TestRepairRestoresClaims(t *testing.T) {
 	f.Regexp("^unreadable Attachment v/gone: .*delete it.*\n$", f.findings())
 	f.NoError(f.cascade("Attachment v/gone"))
 	f.Equal(good, readClaims())
+}
+
+func TestLostRecordBlocksWhatDependsOnIt(t *testing.T) {
+	for _, id := range []string{"Tier v/db", "Expectation v/e"} {
+		t.Run(id, func(t *testing.T) {
+			f := newFixture(t)
+			f.nbctl("destroy Copp " + recordRow(id))
+			f.ErrorContains(f.apply(document("ACL v/l", "rules: [{protocol: tcp}]")), id+": its record is missing")
+			_, err := f.Analyzer().Verify(f.ctx, nil, "v")
+			f.ErrorContains(err, id)
+
+			var skipped []string
+			f.Skipped = func(_ string, d model.Diagnostic) { skipped = append(skipped, d.Resource) }
+			_, err = f.Export(f.ctx, "")
+			f.NoError(err)
+			f.Equal([]string{id}, skipped)
+
+			f.ConfirmWithin = time.Minute
+			f.ErrorContains(f.apply(document(id, resources[id])), "cannot be rolled back")
+		})
+	}
+}
+
+func TestUnreadableOfferingDoesNotLiftQuotas(t *testing.T) {
+	f := newFixture(t)
+	f.nbctl(fmt.Sprintf(recordDamage["corrupt"], recordRow("VPCOffering gold")))
+	f.ErrorContains(f.apply(document("Attachment v/new", "tier: web")), "cannot check the quotas")
+}
+
+func TestOrphanedSwitchKeepsItsACL(t *testing.T) {
+	f := newFixture(t)
+	good := f.dumpOVN()
+	f.nbctl("destroy Copp " + recordRow("Tier v/db") + " -- destroy Copp " + recordRow("ACL v/l"))
+	f.ErrorContains(f.cascade("ACL v/l"), `Logical_Switch "v/db"`)
+	f.Equal(good, f.dumpOVN())
+}
+
+func TestDependentIsRepairedCompletely(t *testing.T) {
+	f := newFixture(t)
+	f.nbctl("clear Logical_Switch v/db acls")
+	f.NoError(f.apply(document("ACL v/l", "rules: [{protocol: udp}]")))
+	f.Empty(f.findings())
 }

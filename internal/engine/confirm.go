@@ -54,6 +54,11 @@ func (e *Engine) checkConfirmable(ctx context.Context, u *api.Unconfirmed) error
 			return err
 		}
 	}
+	return e.authorizeEndOfWait(ctx, u)
+}
+
+// authorizeEndOfWait requires the permission to roll back the change.
+func (e *Engine) authorizeEndOfWait(ctx context.Context, u *api.Unconfirmed) error {
 	if e.Authorizer == nil {
 		return nil
 	}

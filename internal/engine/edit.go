@@ -3,6 +3,7 @@ package engine
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -176,7 +177,7 @@ func (b *editBatch) resolveLostReply(i int, snap *store.Snapshot, o *editOutcome
 
 // apply calls Change and checks its result.
 func (q *queuedEdit) apply(snap *store.Snapshot, stored *model.Resource) (*model.Resource, error) {
-	if cause := snap.Corrupt[q.ID]; cause != nil && !q.engine.Repair {
+	if cause := snap.Corrupt[q.ID]; cause != nil && !errors.Is(cause, store.ErrLost) && !q.engine.Repair {
 		return nil, plan.CorruptError(model.Diagnostics{plan.CorruptRecord(q.ID, cause)})
 	}
 	r, err := q.Change(stored)

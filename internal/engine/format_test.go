@@ -39,6 +39,7 @@ func TestNewerStorageBlocksWrites(t *testing.T) {
 			for _, err := range []error{
 				f.tryApply(webTier), f.tryCascade("VPC shop"), attaching("b", "app")(f), f.tryRollback(api.RollbackOptions{}),
 				errorOf(f.Drift(f.ctx, "", true, api.WaitNone)), f.applyPlan(structural), f.applyPlan(runtime),
+				errorOf(f.Export(f.ctx, "")), errorOf(f.Analyzer().Verify(f.ctx, nil, "shop")),
 			} {
 				requireError[*api.FormatError](t, err, "upgrade ovn-vpc")
 			}

@@ -115,6 +115,9 @@ func (b *rollback) buildPlan(ctx context.Context, snap *store.Snapshot, r plan.R
 		}
 	} else {
 		state, err = existingState(log, target)
+		if err == nil && pending != nil { // that state may keep the unconfirmed change
+			err = b.authorizeEndOfWait(ctx, pending)
+		}
 	}
 	if err != nil {
 		return nil, err

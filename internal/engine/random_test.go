@@ -42,6 +42,9 @@ func (g generator) drawDocument(kind model.Kind) string {
 		return attachment(fmt.Sprint(scope, "a", g.IntN(5)), "t"+net,
 			g.pick("", fmt.Sprintf("addresses: [10.0.%s.%d, 10.0.%[1]s.6]", net, 8+g.IntN(6))), g.pick("", `mac: "02:00:00:00:00:01"`),
 			g.pick("", "interfaceID: i", "hostname: h", "enabled: false", "allowedAddresses: [192.0.2.0/24]"))
+	case model.KindRoute:
+		return document("Route "+scope+g.pick("r0", "r1"), "destination: "+g.pick("192.0.2.0/24", "192.0.2.0/25", "10.0.2.0/29"),
+			g.pick("blackhole: true", "nextHops: [{attachment: a0}]", "nextHops: [{attachment: a1}]", "nextHops: [{attachment: a0}, {attachment: a1}]"))
 	case model.KindExpectation:
 		return expectation(scope+g.pick("e0", "e1"), g.pick("outside", "tier/t1", "attachment/a0", "attachment/a1"), "tier/t0", "tcp", g.pick("deny", "deny", "allow"))
 	}

@@ -46,6 +46,18 @@ func TestTierRenameIsConsistentBetweenTransactions(t *testing.T) {
 	}
 }
 
+func TestInterruptedTierRenameKeepsDenyRules(t *testing.T) {
+	guard := func(name string) string {
+		return shopWithTier(name) + acl("guard", "action: deny, tiers: ["+name+"]", "protocol: icmpv6, tiers: ["+name+"]")
+	}
+	f := newFixture(t, guard("old"))
+	prefixes := f.get(id("Tier old")).Resource.Spec.(*model.TierSpec).CIDRs
+	f.intercept(pass, failWith(errInjected))
+	require.ErrorIs(t, f.tryPrune(guard("new")), errInjected)
+	require.Equal(t, prefixes, f.rules("guard")[0].CIDRs)
+	f.requireConsistent()
+}
+
 func TestTierRenameSeesChangeBetweenTransactions(t *testing.T) {
 	f := newFixture(t, shopWithTier("old"))
 	f.intercept(pass, f.preempt(applying(acl("more"))))

@@ -80,7 +80,7 @@ func (l *Log) StateAt(number int) (*model.Graph, error) {
 }
 
 // BeforePending returns the state to which the unconfirmed change would be rolled
-// back. It omits resources that depend on a Runtime resource deleted since.
+// back. The deletions of Runtime resources since then are cascaded into it.
 func (l *Log) BeforePending() (*model.Graph, error) {
 	if newest := l.Newest(); newest.Number-newest.Part != l.Unconfirmed.Number && newest.To == nil {
 		return nil, l.Errorf("the unconfirmed change %d is not the newest; confirm it to keep the current state", l.Unconfirmed.Number)
@@ -90,8 +90,15 @@ func (l *Log) BeforePending() (*model.Graph, error) {
 		return nil, err
 	}
 	for _, r := range model.Structure(state, l.VPC) {
-		if id, missing := r.MissingRef(state); missing && id.Kind.Lifecycle() == model.Runtime {
+		for r != nil {
+			id, missing := r.MissingRef(state)
+			if !missing || id.Kind.Lifecycle() != model.Runtime {
+				break
+			}
 			state.Delete(r.ID())
+			if r = r.Detach(id); r != nil {
+				state.Put(r)
+			}
 		}
 	}
 	return state, nil

@@ -71,7 +71,7 @@ func (p *part) checkPending(ctx context.Context) error {
 // checkProvisional checks the resources outside the history in a change that needs confirmation.
 func (p *part) checkProvisional() {
 	for _, c := range p.affected {
-		if c.modified && !c.isVersioned() && c.before != nil {
+		if c.modified && (!c.isVersioned() && c.before != nil || p.snap.Corrupt[c.id] != nil) {
 			p.report(c.subject().Fault("", "this change cannot be rolled back", "apply it separately, without a confirmation deadline"))
 		}
 	}

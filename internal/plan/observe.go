@@ -32,8 +32,9 @@ func (p *planner) query(ctx context.Context, queries []nbdb.Query) ([][]nbdb.Row
 
 // observe reads the rows and edges of the affected resources, and sets change.have.
 func (p *part) observe(ctx context.Context) error {
-	for _, row := range p.labelled {
-		p.rows.Put(row)
+	p.rows = nbdb.NewState(p.labelled...)
+	for _, c := range p.affected {
+		c.have = nbdb.Fragment{}
 	}
 	rowQueries, edgeQueries := p.rowQueries(), p.edgeQueries()
 	results, err := p.query(ctx, slices.Concat(rowQueries, edgeQueries))
@@ -207,6 +208,10 @@ func (p *part) checkAdoption(c *change, row nbdb.Row) error {
 // snapshot, it also assigns the unexplained edges that should be removed.
 func (p *part) assignEdges(edges map[nbdb.Edge]bool, owners map[string]*change) {
 	wanted := map[string]bool{}
+	lent := map[string]bool{} // rows with a parent of their own resource, which other parents only use
+	for e := range edges {
+		lent[e.Target] = lent[e.Target] || owners[e.From] == owners[e.Target]
+	}
 	for _, c := range p.affected {
 		for _, e := range c.old.Edges {
 			c.takeEdge(edges, e)
@@ -232,7 +237,8 @@ func (p *part) assignEdges(edges map[nbdb.Edge]bool, owners map[string]*change) 
 		target := p.labelledRows.Get(e.TargetTable(), e.Target)
 		switch {
 		case wholeColumn:
-		case owners[e.Target] != nil && !wanted[e.Target]:
+		case owners[e.From] == nil && lent[e.Target]: // a kept row must not lose its policy
+		case owners[e.Target] != nil && !wanted[e.Target]: // the target is deleted
 			owners[e.Target].takeEdge(edges, e)
 		case owners[e.From] != nil && (owners[e.Target] != nil || target != nil && (anchored[e.Target] || ScopeOf(target) != p.scope)):
 			owners[e.From].takeEdge(edges, e)

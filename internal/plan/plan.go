@@ -208,7 +208,7 @@ func (p *planner) partFor(scope string) *part {
 	if p.parts[scope] == nil {
 		reads := p.snap.NewReadSet()
 		p.parts[scope] = &part{planner: p, scope: scope, reads: reads, before: reads.View(p.snap.Graph), after: reads.View(p.plan.Desired),
-			result: api.VPCPlan{VPC: scope}, rows: nbdb.NewState(), claimRows: map[model.ID][]string{}, kept: map[model.ID]error{}}
+			result: api.VPCPlan{VPC: scope}, claimRows: map[model.ID][]string{}, kept: map[model.ID]error{}}
 	}
 	return p.parts[scope]
 }

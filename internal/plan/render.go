@@ -15,17 +15,10 @@ import (
 // compare sets the fragments and the action of every affected resource.
 func (p *part) compare(ctx context.Context) error {
 	slices.SortFunc(p.affected, func(a, b *change) int { return model.CompareIDs(a.id, b.id) })
-	if err := p.render(); err != nil {
-		return err
-	}
-	if !p.replacesDatapaths() {
-		p.dropUnchangedRows()
-	}
-	if err := p.observe(ctx); err != nil {
+	if err := p.classifyAll(ctx); err != nil {
 		return err
 	}
 	for _, c := range p.affected {
-		c.classify()
 		if m := p.mutations[c.id]; m != nil && m.MustExist && c.action == "" {
 			return &api.NotFoundError{ID: c.id}
 		}
@@ -42,6 +35,29 @@ func (p *part) compare(ctx context.Context) error {
 			described.Fields = changedFields(c.before, c.after)
 		}
 		p.result.Changes = append(p.result.Changes, described)
+	}
+	return nil
+}
+
+// classifyAll repeats the comparison if a partly read resource has drifted,
+// because restoring only some of its rows could leave a policy with holes.
+func (p *part) classifyAll(ctx context.Context) error {
+	for again := true; again; {
+		if err := p.render(); err != nil {
+			return err
+		}
+		if !p.replacesDatapaths() {
+			p.dropUnchangedRows()
+		}
+		if err := p.observe(ctx); err != nil {
+			return err
+		}
+		again = false
+		for _, c := range p.affected {
+			if c.classify(); c.action == api.ActionRepair && !c.repair {
+				c.repair, again = true, true
+			}
+		}
 	}
 	return nil
 }

@@ -207,7 +207,9 @@ func (p *planner) addEverything() {
 			part.include(r.ID())
 		}
 		if m := p.mutations[model.VPCID(part.scope)]; m != nil && m.Resource == nil && m.Cascade {
-			part.deleteUnreadable()
+			for id := range part.findUnreadable() {
+				part.include(id).modified = p.snap.Corrupt[id] != nil
+			}
 		}
 		for _, c := range part.affected {
 			c.repair = true
@@ -224,7 +226,7 @@ func ScopeOf(row nbdb.Row) string {
 	return row.IDs()[translate.KeyVPC]
 }
 
-// findUnreadable returns the resources that have rows or claims but no readable record.
+// findUnreadable returns the resources that have left a trace but have no readable record.
 func (p *part) findUnreadable() map[model.ID]bool {
 	ids := setOf(slices.Collect(maps.Keys(p.claimRows)))
 	for _, row := range p.labelled {
@@ -232,20 +234,13 @@ func (p *part) findUnreadable() map[model.ID]bool {
 			ids[id] = true
 		}
 	}
-	maps.DeleteFunc(ids, func(id model.ID, _ bool) bool { return p.snap.Graph.Get(id) != nil })
-	return ids
-}
-
-// deleteUnreadable extends a VPC's cascade to the resources without a readable record.
-func (p *part) deleteUnreadable() {
-	for id := range p.findUnreadable() {
-		p.include(id)
-	}
 	for id := range p.snap.Corrupt {
 		if id.Scope() == p.scope {
-			p.include(id).modified = true
+			ids[id] = true
 		}
 	}
+	maps.DeleteFunc(ids, func(id model.ID, _ bool) bool { return p.snap.Graph.Get(id) != nil })
+	return ids
 }
 
 func (p *planner) validate() error {
@@ -295,8 +290,11 @@ func (p *planner) authorize(c *change, before *model.Resource) {
 	}
 }
 
-// CorruptRecord returns the warning that a resource's record cannot be decoded.
+// CorruptRecord returns the warning that a resource's record is lost or cannot be decoded.
 func CorruptRecord(id model.ID, cause error) model.Diagnostic {
+	if errors.Is(cause, store.ErrLost) {
+		return model.Placeholder(id).Warning("", cause.Error(), "apply the resource again, or delete it; its rows are kept until then").Coded(model.CodeDamaged)
+	}
 	return model.Placeholder(id).Warning("", "its record is corrupt: "+cause.Error(),
 		"overwrite it with apply --repair (?repair=true), or remove it with delete --repair").Coded(model.CodeDamaged)
 }
@@ -321,9 +319,7 @@ func (p *planner) checkCorruptRecords() error {
 		return nil
 	}
 	for _, id := range p.snap.CorruptIDs() {
-		part := p.parts[id.Scope()]
-		if p.changes[id] != nil || part != nil && id.Kind.Lifecycle() == model.Versioned && part.changesStructure() ||
-			slices.ContainsFunc(p.inputs, func(r *model.Resource) bool { return refersTo(r, id) }) {
+		if p.isBlockedBy(id) {
 			d := CorruptRecord(id, p.snap.Corrupt[id])
 			if input := p.plan.Desired.Get(id); input != nil { // adds the file position
 				d = input.Warning("", d.Problem, d.Fix).Coded(d.Code)
@@ -337,10 +333,24 @@ func (p *planner) checkCorruptRecords() error {
 	return CorruptError(p.plan.Diagnostics)
 }
 
+// isBlockedBy reports whether the plan would overwrite an unreadable record, or depends on it.
+func (p *planner) isBlockedBy(id model.ID) bool {
+	if p.changes[id] != nil {
+		return !errors.Is(p.snap.Corrupt[id], store.ErrLost)
+	}
+	if m := p.mutations[model.VPCID(id.Scope())]; m != nil && m.Resource == nil && m.Cascade {
+		return false // the plan with a full snapshot includes the record
+	}
+	part := p.parts[id.Scope()]
+	return part != nil && id.Kind.Lifecycle() == model.Versioned && part.changesStructure() ||
+		slices.ContainsFunc(p.inputs, func(r *model.Resource) bool { return refersTo(r, id) })
+}
+
 func refersTo(r *model.Resource, id model.ID) bool {
 	return slices.ContainsFunc(r.Refs(), func(ref model.Ref) bool { return ref.To == id })
 }
 
+// changesStructure does not count the recovery of unreadable records.
 func (p *part) changesStructure() bool {
-	return slices.ContainsFunc(p.affected, func(c *change) bool { return c.modified && c.isVersioned() })
+	return slices.ContainsFunc(p.affected, func(c *change) bool { return c.modified && c.isVersioned() && p.snap.Corrupt[c.id] == nil })
 }

@@ -36,11 +36,15 @@ func (p *part) replacesDatapaths() bool {
 }
 
 // splitAtDeletions divides every change at an intermediate state: the stored one
-// after a cascading deletion of the datapaths. That state has no dangling references.
+// after a cascading deletion of the datapaths. That state has no dangling references,
+// and its policies still match the same packets.
 func (p *part) splitAtDeletions() (first, second []*change, err error) {
 	state := p.snap.Graph.Clone()
 	for _, c := range p.affected {
 		if c.deletesDatapath() {
+			for _, user := range model.Users(state, c.id) {
+				state.Put(user.Inline(c.before))
+			}
 			deleteWithUsers(c.id, func(model.ID) model.View { return state }, func(id model.ID, r *model.Resource) {
 				if state.Delete(id); r != nil {
 					state.Put(r)

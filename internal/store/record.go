@@ -25,6 +25,9 @@ const (
 
 const (
 	recordPrefix = "record/"
+	// A marker accompanies the record of every resource that is not Runtime, so
+	// that any snapshot shows if the record was deleted by hand.
+	markerPrefix = "marker/"
 	claimPrefix  = "claim/"
 	// initialToken is equivalent to a missing token.
 	initialToken = "0"
@@ -33,6 +36,13 @@ const (
 )
 
 func recordKey(id model.ID) string { return recordPrefix + strings.Replace(id.String(), " ", "/", 1) }
+
+func markerKey(id model.ID) string {
+	return markerPrefix + strings.TrimPrefix(recordKey(id), recordPrefix)
+}
+
+// ErrLost is the reason in Snapshot.Corrupt for a record that was deleted by hand.
+var ErrLost = errors.New("its record is missing")
 
 func claimKey(c model.Claim) string { return claimPrefix + c.Key() }
 

@@ -21,7 +21,7 @@ type Snapshot struct {
 	// Graph holds the selected resources and must not be modified. Read it through
 	// a ReadSet unless the selection certainly covers the read.
 	Graph *model.Graph
-	// Corrupt has the reason for each record that cannot be decoded. These resources
+	// Corrupt has the reason for each record that is known to be unreadable. These resources
 	// are not in Graph. It must not be modified.
 	Corrupt map[model.ID]error
 	// Rows are the rows of Selection.Tables.
@@ -80,7 +80,13 @@ func (s *Snapshot) setEntry(key string, e *entry) bool {
 		}
 		return old
 	}
-	if old := replace(s.entries); !strings.HasPrefix(key, recordPrefix) || sameRecord(old, e) {
+	old := replace(s.entries)
+	if path, isMarker := strings.CutPrefix(key, markerPrefix); isMarker {
+		if id, known := recordID(recordPrefix + path); known {
+			s.updateLost(id)
+		}
+	}
+	if !strings.HasPrefix(key, recordPrefix) || sameRecord(old, e) {
 		return false
 	}
 	id, known := recordID(key)
@@ -96,8 +102,20 @@ func (s *Snapshot) setEntry(key string, e *entry) bool {
 		} else {
 			s.Graph.Put(r)
 		}
+	} else {
+		s.updateLost(id)
 	}
 	return true
+}
+
+func (s *Snapshot) updateLost(id model.ID) {
+	switch {
+	case s.entry(recordKey(id)) != nil:
+	case s.entry(markerKey(id)) != nil:
+		s.Corrupt[id] = ErrLost
+	default:
+		delete(s.Corrupt, id)
+	}
 }
 
 // Version returns a value that changes with every write of a record, or "" if there is none.
@@ -172,7 +190,9 @@ func releasedValues(e *entry) map[string]int64 {
 func (s *Snapshot) Probe(ctx context.Context, resources []*model.Resource) (bool, error) {
 	var keys []string
 	for _, r := range resources {
-		keys = append(keys, recordKey(r.ID()))
+		if keys = append(keys, recordKey(r.ID())); r.Kind.Lifecycle() != model.Runtime && s.Graph.Get(r.ID()) == nil {
+			keys = append(keys, markerKey(r.ID()))
+		}
 		if r.Spec != nil {
 			for _, c := range exclusiveClaims(r) {
 				if len(s.Graph.Holders(c)) == 0 || s.Full() {

@@ -131,6 +131,13 @@ func (b *Batch) Delete(key string, class Class) {
 // no readable record, and after is nil for a deletion.
 func (b *Batch) PutRecord(id model.ID, before, after *model.Resource) {
 	b.updates = append(b.updates, recordUpdate{before, after})
+	switch {
+	case id.Kind.Lifecycle() == model.Runtime:
+	case after == nil:
+		b.Delete(markerKey(id), classClaim) // the record's guard suffices
+	case before == nil:
+		maps.Copy(b.edit(markerKey(id)), b.snap.store.labels(ClassState, id.Scope()))
+	}
 	if after == nil {
 		b.Delete(recordKey(id), ClassState)
 		return

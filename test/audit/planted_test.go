@@ -176,7 +176,7 @@ func TestCheckDetectsPlantedViolations(t *testing.T) {
 	require.NoError(t, err)
 	for _, p := range slices.Concat(d.rowPlants(), d.storePlants(), unmanagedPlants()) {
 		t.Run(p.name, func(t *testing.T) {
-			file := filepath.Join(t.TempDir(), "nb.db")
+			file := filepath.Join(d.box.Dir(), "planted.db")
 			require.NoError(t, os.WriteFile(file, clean, 0o600))
 			d.transactOn(t, "ovsdb-tool", file, p.operations...)
 			// A later transaction must not be blamed, even if it touches the same rows.

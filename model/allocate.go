@@ -113,5 +113,5 @@ func exhaustionError(within ID, pools []*ipam.Pool) error {
 	for _, pool := range pools {
 		size, prefixes = size+pool.Size(), append(prefixes, pool.Prefix)
 	}
-	return fmt.Errorf("%s has no free address left: all %d of %s are taken or reserved", within, size, join(prefixes))
+	return fmt.Errorf("%s has no free address left: all %d of %s are taken or reserved, also by allowedAddresses", within, size, join(prefixes))
 }

@@ -85,15 +85,17 @@ func (s *schema) checkTable(table string) error {
 	return nil
 }
 
-// introducedIn holds the OVN release that added a column, from OVN's NEWS file.
-var introducedIn = map[string]string{
-	"ACL.label":         "21.09",
-	"ACL.options":       "22.03",
-	"Copp.name":         "22.03",
-	"Copp.external_ids": "22.03",
-	"ACL.tier":          "23.06",
-	"ACL.sample_new":    "24.09",
-	"ACL.sample_est":    "24.09",
+// introducedIn returns the OVN release that added a column, from OVN's NEWS file.
+func introducedIn(column string) string {
+	return map[string]string{
+		"ACL.label":         "21.09",
+		"ACL.options":       "22.03",
+		"Copp.name":         "22.03",
+		"Copp.external_ids": "22.03",
+		"ACL.tier":          "23.06",
+		"ACL.sample_new":    "24.09",
+		"ACL.sample_est":    "24.09",
+	}[column]
 }
 
 // encodeValue converts a value from its txn form to libovsdb's notation. For a
@@ -104,7 +106,7 @@ func (s *schema) encodeValue(table, column string, value any) (any, error) {
 		if isDefault(table, column, value) {
 			return nil, nil
 		}
-		return nil, &FeatureError{Table: table, Column: column, Schema: s.Version, Since: introducedIn[table+"."+column]}
+		return nil, &FeatureError{Table: table, Column: column, Schema: s.Version, Since: introducedIn(table + "." + column)}
 	}
 	atom := c.Type
 	if c.TypeObj != nil {

@@ -175,11 +175,7 @@ func TestAnalysisReportsUnreadableRecords(t *testing.T) {
 		}
 		f.deleteRecord(key)
 		for _, c := range requests {
-			r := f.call(c[0], c[1], c[2])
-			require.Less(t, r.status, 500, r.text)
-			if key == "ACL/shop/db" && c[0] == "GET" { // a trace follows the rows, which remain
-				require.Regexp(t, "ACL shop/db.*ovn-vpc drift", r.problem(422, "invalid").Detail)
-			}
+			require.Contains(t, f.call(c[0], c[1], c[2]).problem(409, "damaged").Detail, "record is missing")
 		}
 	}
 }

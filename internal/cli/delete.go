@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -71,7 +72,12 @@ func (a *app) deleteOne(ctx context.Context, f api.Filter, cascade bool, wait ap
 	switch {
 	case err == nil:
 		id = object.Resource.ID()
-	case !errors.As(err, &missing) || f.VPC == "" && !f.Kind.Global():
+	case !errors.As(err, &missing):
+		return err
+	case f.VPC == "" && !f.Kind.Global():
+		if len(a.left) > 0 {
+			err = fmt.Errorf("%w; to delete a resource with an unreadable record, give VPC/NAME", err)
+		}
 		return err
 	}
 	if id.Kind == model.KindACL && model.BuiltinName(id.Name) {

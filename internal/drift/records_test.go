@@ -163,3 +163,13 @@ func TestDependentIsRepairedCompletely(t *testing.T) {
 	f.NoError(f.apply(document("ACL v/l", "rules: [{protocol: udp}]")))
 	f.Empty(f.findings())
 }
+
+func TestRollbackDoesNotPassUnreadableRecord(t *testing.T) {
+	f := newFixture(t)
+	f.nbctl("destroy Copp " + recordRow("Expectation v/e"))
+	_, err := f.Rollback(f.ctx, "v", api.RollbackOptions{To: 1}, api.WaitNone)
+	f.ErrorContains(err, "its record is missing")
+	f.NoError(f.cascade("Expectation v/e"))
+	_, err = f.Rollback(f.ctx, "v", api.RollbackOptions{To: 1}, api.WaitNone)
+	f.ErrorContains(err, "change 2 cannot be undone")
+}

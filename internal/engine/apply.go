@@ -178,26 +178,19 @@ func (e *Engine) Preview(ctx context.Context, set *model.Set, vpc string) (graph
 	err = e.store().Read(ctx, selection, func(snap *store.Snapshot) (err error) {
 		graph, warnings, err = plan.Preview(ctx, e.NB, snap, plan.Request{Mutations: e.putMutations(resources), Operation: api.OperationApply,
 			Manager: e.Manager, Repair: true, UnknownChassis: e.chassisChecker(ctx)})
-		var corrupt model.Diagnostics
-		for _, id := range snap.CorruptIDs() {
-			if id.Kind.Lifecycle() == model.Versioned && graph.Get(id) == nil && (selection.All || slices.Contains(selection.Scopes, id.Scope())) {
-				corrupt = append(corrupt, plan.CorruptRecord(id, snap.Corrupt[id]))
-			}
-		}
-		if err == nil && selection.All {
-			err = requireVPCs(graph)
-		}
-		return cmp.Or(snap.CheckKnown(), plan.CorruptError(corrupt), err)
+		return cmp.Or(snap.CheckKnown(), requireStructure(snap, graph, selection), err)
 	})
 	return graph, warnings, err
 }
 
-// requireVPCs keeps an analysis of all VPCs from skipping one whose own record is lost.
-func requireVPCs(graph *model.Graph) error {
-	for _, r := range graph.All() {
-		if vpc := r.Metadata.VPC; vpc != "" && graph.Get(model.VPCID(vpc)) == nil {
-			return &api.CorruptError{VPC: vpc, Err: errors.New("the VPC's record is missing: apply the VPC again")}
+// requireStructure returns an *api.CorruptError if the graph lacks a Versioned
+// resource of the selected scopes because its record is unreadable.
+func requireStructure(snap *store.Snapshot, graph *model.Graph, selection store.Selection) error {
+	var corrupt model.Diagnostics
+	for _, id := range snap.CorruptIDs() {
+		if id.Kind.Lifecycle() == model.Versioned && graph.Get(id) == nil && (selection.All || slices.Contains(selection.Scopes, id.Scope())) {
+			corrupt = append(corrupt, plan.CorruptRecord(id, snap.Corrupt[id]))
 		}
 	}
-	return nil
+	return plan.CorruptError(corrupt)
 }

@@ -36,6 +36,7 @@ func (e *Engine) Drift(ctx context.Context, vpc string, repair bool, wait api.Wa
 	if err := e.recoverUUIDs(ctx); err != nil {
 		return report, err
 	}
+	report.Findings[0].Problem = "the northbound database was restored with new row UUIDs"
 	rest, err := e.reconcile(ctx, "", true, wait)
 	if rest != nil {
 		report.Repaired = err == nil && (rest.Repaired || len(rest.Findings) == 0)

@@ -122,6 +122,9 @@ func (b *rollback) buildPlan(ctx context.Context, snap *store.Snapshot, r plan.R
 	if err != nil {
 		return nil, err
 	}
+	if err := requireStructure(snap, state, b.selection); err != nil {
+		return nil, err
+	}
 	for _, old := range model.Structure(state, b.vpc) {
 		if !model.Equal(old, snap.Graph.Get(old.ID())) {
 			r.Mutations = append(r.Mutations, plan.Mutation{ID: old.ID(), Resource: old, Authorizer: b.Authorizer})

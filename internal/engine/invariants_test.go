@@ -80,6 +80,11 @@ func (c *invariants) check(r *model.Resource) {
 				c.resolve(r, kind, name)
 			}
 		}
+	case *model.RouteSpec:
+		c.claim(r, fmt.Sprintf("destination %s in %s", spec.Destination, r.Scope()))
+		for _, hop := range spec.NextHops {
+			c.requireInside(r, spec.Destination, c.resolve(r, model.KindAttachment, hop.Attachment).(*model.AttachmentSpec).AllowedPrefixes())
+		}
 	default:
 		c.t.Fatalf("no invariants for %s", r.Kind)
 	}

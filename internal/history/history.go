@@ -82,6 +82,8 @@ func Append(b *store.Batch, vpc, operationID string, entry api.HistoryEntry, pre
 	}
 	if len(images) > maxCompressed {
 		entry.NotKept = fmt.Sprintf("the previous versions are too large to keep: %d kB, the limit is %d kB", len(images)>>10, maxCompressed>>10)
+	}
+	if entry.NotKept != "" {
 		entry.Changes, images = nil, nil
 	}
 	b.Put(headKey(vpc), store.ClassState, vpc, head{entry.Number, h.Epoch, operationID, entry.Part})

@@ -13,6 +13,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/lab"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
+	_ "github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 

@@ -2,6 +2,7 @@ package plan
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -129,12 +130,14 @@ func (p *part) writeHistory(batch *store.Batch, group []*change, last bool) erro
 	entry := api.HistoryEntry{Manager: p.Manager, Operation: p.Operation, To: p.RollbackTo, Overridden: len(p.overridden) > 0}
 	var previous []*model.Resource
 	for _, c := range group {
-		// Replacing a lost or corrupt record cannot be undone.
-		if c.modified && c.isVersioned() && (c.before != nil || c.action == api.ActionCreate && p.snap.Corrupt[c.id] == nil) {
-			entry.Changes = append(entry.Changes, c.describe())
-			if c.before != nil {
-				previous = append(previous, c.before)
-			}
+		recovers := c.before == nil && c.after != nil && (c.action != api.ActionCreate || p.snap.Corrupt[c.id] != nil)
+		if !c.modified || !c.isVersioned() || recovers {
+			continue
+		}
+		if entry.Changes = append(entry.Changes, c.describe()); c.before != nil {
+			previous = append(previous, c.before)
+		} else if c.after == nil {
+			entry.NotKept = fmt.Sprintf("the record of %s was unreadable", c.id)
 		}
 	}
 	if len(entry.Changes) == 0 {

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	_ "github.com/ovn-vpc/ovn-vpc/internal/testflag"
 )
 
 func TestUnmarshalRejectsUnknownFieldsAndValues(t *testing.T) {

@@ -74,7 +74,7 @@ func (d *database) check(name string) *audit.Report {
 
 // runWorkload makes every type of change.
 func (d *database) runWorkload() {
-	for _, name := range []string{"three-tier", "dual-stack", "shared-acl", "centralised", "offering", "plugged", "expectations", "migration"} {
+	for _, name := range []string{"three-tier", "dual-stack", "shared-acl", "centralised", "offering", "plugged", "expectations", "migration", "routes"} {
 		d.apply(example(d.t, name), false)
 	}
 	d.apply(load(d.t, network), false)

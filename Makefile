@@ -18,7 +18,7 @@ COMPAT = $$(go list -test -f '{{.ImportPath}} {{join .Deps " "}} ' ./... | \
 	awk '$$1 ~ /\.test$$/ && index($$0, " $(MODULE)/internal/lab/labtest ") {sub(/\.test$$/, "", $$1); print $$1}')
 
 # The packages that depend most on the OVN version.
-COMPAT_SHORT := ./test/wire ./test/agent ./test/limits ./test/cost ./test/pipeline ./translate/... ./nbdb ./internal/analysis/trace ./examples
+COMPAT_SHORT := ./test/wire ./test/agent ./test/limits ./test/cost ./test/conformance ./test/pipeline ./translate/... ./nbdb ./internal/analysis/trace ./examples
 # The packages with concurrent code.
 RACE := ./internal/engine ./server/... ./nbdb ./internal/agent ./test/agent ./test/server
 # These packages mostly wait. They start first, so that the others run meanwhile.

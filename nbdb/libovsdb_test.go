@@ -16,6 +16,8 @@ import (
 	"github.com/ovn-kubernetes/libovsdb/model"
 	"github.com/ovn-kubernetes/libovsdb/ovsdb"
 	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 )
 
 // The tests in this file reproduce the failures of libovsdb's client that justify
@@ -50,6 +52,7 @@ func connectStockClient(t *testing.T, options ...client.Option) client.Client {
 }
 
 func TestStockClientPanicsOnCloseDuringConnect(t *testing.T) {
+	testflag.LongOnly(t) // It depends on winning a race.
 	runInChild(t, `(?s)panic: (runtime error|sync|close).*libovsdb`, func() {
 		remote, ctx := startStub(t, closeAfterHandshake), testContext(t)
 		tables, err := model.NewClientDBModel(Northbound, nil)

@@ -279,7 +279,11 @@ func (r *rig) up(t *testing.T, names ...string) {
 		}
 		return len(missing) == 0
 	})
-	require.True(t, ok, "not up: %v", missing)
+	if !ok {
+		bindings, _ := r.lab.Sandbox().SBCtl(t.Context(), "--columns=logical_port,chassis,requested_chassis,up", "list", "Port_Binding")
+		interfaces, _ := r.hv(1).Vsctl(t.Context(), "--columns=name,ofport,error,external_ids", "list", "Interface")
+		t.Fatalf("not up: %v\n%s\n%s", missing, bindings, interfaces)
+	}
 }
 
 // waits waits for a condition.

@@ -38,6 +38,7 @@ func (r *rig) chassisRenamed(t *testing.T) {
 	defer rename("renamed", "hv1")
 	r.apply(t, attachment("id1", "web", "renamed", "plug: {type: netns}")+attachment("id2", "web", "renamed", "plug: {type: tap}"))
 	r.delete(t, "id3")
+	r.up(t, "id1", "id2") // so that the agent does not replace interfaces while ovn-controller is claiming them
 	r.agent(t, 1)
 	r.gone(t, 1, "id3")
 	for _, name := range []string{"id1", "id2"} {

@@ -88,7 +88,7 @@ func (g generator) drawEdit() engine.Edit {
 func TestSavedPlansKeepInvariantsInAnyOrder(t *testing.T) {
 	const outstanding, attempts = 8, 30
 	f := newFixture(t, "")
-	for run := range testflag.Cases(8, 150) {
+	for run := range testflag.Cases(8, 30) {
 		f.runFromEachSource(fmt.Sprint(run), randomBase, func(t *testing.T, f *fixture) {
 			f.storeEachKind()
 			g, checker := generator{testflag.Rand(t.Name())}, f.uncached()

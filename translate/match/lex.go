@@ -137,8 +137,7 @@ func lexString(s string, i int) (token, int, error) {
 // lexInteger reads an integer and the mask that follows it, if any.
 func lexInteger(s string, i int) (token, int, error) {
 	t, end, err := lexNumber(s, i)
-	if err != nil || !strings.HasPrefix(s[end:], "/") ||
-		strings.HasPrefix(s[end:], "//") || strings.HasPrefix(s[end:], "/*") {
+	if err != nil || !strings.HasPrefix(s[end:], "/") { // OVN 23.03 allows no comment here
 		return t, end, err
 	}
 	m, end, err := lexNumber(s, end+1)

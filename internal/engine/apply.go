@@ -12,6 +12,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
 // Apply creates or updates the set's resources and repairs their rows. With prune,
@@ -82,7 +83,7 @@ func (e *Engine) PlanDelete(ctx context.Context, ids []model.ID, cascade bool) (
 
 func (e *Engine) deleteOperation(ids []model.ID, cascade bool) *operation {
 	firstPlan := true // a later attempt may find that this operation has deleted the resource
-	return e.newOperation(api.OperationDelete, ids, func(ctx context.Context, snap *store.Snapshot, r plan.Request) (*plan.Plan, error) {
+	op := e.newOperation(api.OperationDelete, ids, func(ctx context.Context, snap *store.Snapshot, r plan.Request) (*plan.Plan, error) {
 		for _, id := range ids {
 			r.Mutations = append(r.Mutations, plan.Mutation{ID: id, Cascade: cascade, MustExist: firstPlan, Authorizer: e.Authorizer})
 		}
@@ -90,6 +91,10 @@ func (e *Engine) deleteOperation(ids []model.ID, cascade bool) *operation {
 		firstPlan = firstPlan && err != nil
 		return p, err
 	})
+	if slices.ContainsFunc(ids, func(id model.ID) bool { return id.Kind == model.KindVPC }) {
+		op.selection.Tables = translate.Tables() // the planner would ask for a full snapshot
+	}
+	return op
 }
 
 // ApplyPlan commits a saved plan. It returns an *api.ConflictError if the plan is stale.

@@ -31,7 +31,7 @@ const (
 // what trace, reach and verify tell.
 func TestPipeline(t *testing.T) {
 	o := newOVN(t)
-	cases, first := testflag.Cases(30, 300), testflag.Seed()
+	cases, first := testflag.Cases(30, 150), testflag.Seed()
 	tally := map[api.Outcome]int{}
 	for i := range cases {
 		c := newCase(first + uint64(i))

@@ -31,7 +31,7 @@ func TestExamples(t *testing.T) {
 		tried++
 		t.Run(e.Name(), func(t *testing.T) {
 			sandbox := labtest.NewTestSandbox(t, lab.SandboxOptions{VXLAN: true})
-			p := program{t: t, binary: binary, env: sandbox.Env()}
+			p := program{t: t, binary: binary, env: append(sandbox.Env(), "PATH="+wrapOVNTrace(t, sandbox)+":"+os.Getenv("PATH"))}
 			folder := "examples/" + e.Name() + "/"
 			_, said := p.run(0, "", "validate", "-f", folder)
 			require.Empty(t, said)
@@ -43,6 +43,20 @@ func TestExamples(t *testing.T) {
 		})
 	}
 	require.GreaterOrEqual(t, tried, 7)
+}
+
+// wrapOVNTrace returns a directory whose ovn-trace has the sandbox's OVN version.
+// An older one cannot parse the flows.
+func wrapOVNTrace(t *testing.T, sandbox *lab.Sandbox) string {
+	argv, err := sandbox.Binaries().Argv("ovn-trace")
+	require.NoError(t, err)
+	script := "#!/bin/sh\nexec"
+	for _, arg := range argv {
+		script += " '" + strings.ReplaceAll(arg, "'", `'\''`) + "'"
+	}
+	dir := t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "ovn-trace"), []byte(script+` "$@"`), 0o755))
+	return dir
 }
 
 func build(t *testing.T) string {

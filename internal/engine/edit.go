@@ -106,6 +106,9 @@ func executeEdits(ctx context.Context, edits []*queuedEdit) []editOutcome {
 	b := &editBatch{edits: edits, outcomes: map[*plan.Plan][]editOutcome{}}
 	b.operation = first.engine.newOperation(cmp.Or(first.Operation, api.OperationEdit), []model.ID{first.ID}, b.buildPlan)
 	b.selection.All = first.ID.Scope() == "" // for the status
+	if first.ID.Kind.Lifecycle() == model.Versioned {
+		b.attemptLimit = maxSerializedAttempts
+	}
 	b.request.Checks.Tables, b.request.Authorizers = false, nil
 	for _, edit := range edits {
 		b.bump, b.request.Authorizers = b.bump || edit.Bump, append(b.request.Authorizers, edit.engine.Authorizer)

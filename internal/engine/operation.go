@@ -24,6 +24,10 @@ import (
 // maxAttempts limits how often an operation is planned.
 const maxAttempts = 12
 
+// maxSerializedAttempts applies to edits of Versioned resources. All of those in
+// a VPC conflict, so an edit may have to outlast another server's whole queue.
+const maxSerializedAttempts = 72
+
 // buildFunc plans one attempt of an operation. It completes the request and calls the planner.
 type buildFunc func(ctx context.Context, snap *store.Snapshot, r plan.Request) (*plan.Plan, error)
 
@@ -38,11 +42,12 @@ type operation struct {
 	// checkExpiry lists the VPCs in which an expired change is rolled back first.
 	checkExpiry []string
 
-	attempt    int
-	violations int               // constraint violations so far
-	warnings   model.Diagnostics // about rollbacks of expired changes
-	uncertain  []step            // transactions whose reply was lost
-	lostReply  error
+	attempt      int
+	attemptLimit int
+	violations   int               // constraint violations so far
+	warnings     model.Diagnostics // about rollbacks of expired changes
+	uncertain    []step            // transactions whose reply was lost
+	lostReply    error
 
 	final            *plan.Plan // the plan that completed the operation
 	result           api.Result
@@ -52,7 +57,7 @@ type operation struct {
 
 // newOperation returns an operation on the scopes of some resources.
 func (e *Engine) newOperation(kind api.Operation, ids []model.ID, build buildFunc) *operation {
-	op := &operation{Engine: e, selection: selectScopes(ids), build: build, result: api.Result{VPCs: []api.VPCResult{}}}
+	op := &operation{Engine: e, attemptLimit: maxAttempts, selection: selectScopes(ids), build: build, result: api.Result{VPCs: []api.VPCResult{}}}
 	op.checkExpiry = slices.Clone(op.selection.Scopes)
 	op.request = plan.Request{OperationID: rand.Text()[:16], Operation: kind, Manager: e.Manager, Authorizers: []plan.Authorizer{e.Authorizer},
 		OverrideExpectations: e.OverrideExpectations, Repair: e.Repair, Gate: op.checkTraffic, Checks: plan.Checks{Tables: true}}
@@ -156,7 +161,7 @@ func (op *operation) prepareRetry(err error) error {
 	switch {
 	case commitResult(err) == CommitFailed || is[*api.ConflictError](err):
 		return backoff.Permanent(err)
-	case op.attempt == maxAttempts || op.violations == 3:
+	case op.attempt == op.attemptLimit || op.violations == 3:
 		return backoff.Permanent(&api.ConflictError{Err: fmt.Errorf("transaction conflict: gave up after %d attempts: %w", op.attempt, err)})
 	}
 	op.Log.Info("planning again", "attempt", op.attempt, "reason", err)

@@ -54,8 +54,8 @@ func TestOverwritingACorruptRecordNeedsRepair(t *testing.T) {
 	const document = `{"apiVersion": "ovn-vpc/v1", "kind": "Attachment", "metadata": {"name": "web-1", "vpc": "shop"}, "spec": {"tier": "web"}}`
 	for method, path := range map[string]string{"PUT": webPath, "POST": "/v1/apply"} {
 		f.corruptRecord("Attachment/shop/web-1")
-		f.call("GET", webPath, "").problem(409, "damaged")
-		require.Contains(t, f.call(method, path, document).problem(409, "damaged").Detail, "Attachment shop/web-1: its record is corrupt")
+		f.call("GET", webPath, "").problem(409, "corrupt")
+		require.Contains(t, f.call(method, path, document).problem(409, "corrupt").Detail, "Attachment shop/web-1: its record is corrupt")
 		f.call("POST", attachments, webSpec).is(201)
 		f.call(method, path+"?repair=true", document).is(200)
 		f.noDrift()
@@ -66,8 +66,8 @@ func TestDeletingACorruptRecordNeedsRepair(t *testing.T) {
 	for _, c := range [][2]string{{"Attachment/shop/web-1", webPath}, {"ACL/shop/open", open}, {"Tier/shop/web", "/v1/vpcs/shop"}} {
 		f := newShop(t)
 		f.corruptRecord(c[0])
-		f.call("DELETE", c[1]+"?cascade=true", "").problem(409, "damaged")
-		f.call("POST", "/v1/delete?cascade=true", `{"items": [{"kind": "VPC", "name": "shop"}]}`).problem(409, "damaged")
+		f.call("DELETE", c[1]+"?cascade=true", "").problem(409, "corrupt")
+		f.call("POST", "/v1/delete?cascade=true", `{"items": [{"kind": "VPC", "name": "shop"}]}`).problem(409, "corrupt")
 		if c[1] == open {
 			f.call("DELETE", open+"?repair=true", "").problem(409, "in-use")
 		}
@@ -166,7 +166,7 @@ func TestListsWarnAboutCorruptRecords(t *testing.T) {
 			require.Len(t, found, 1, path)
 			require.Equal(t, "ACL shop/open", found[0].Resource)
 			require.Equal(t, model.LevelWarning, found[0].Severity)
-			require.Equal(t, model.CodeDamaged, found[0].Code)
+			require.Equal(t, model.CodeCorrupt, found[0].Code)
 			require.Contains(t, found[0].Problem, "skipped, because its record is corrupt")
 		}
 	}

@@ -17,7 +17,7 @@ func TestHistory(t *testing.T) {
 	const shop = "/v1/vpcs/shop"
 	f.shop()
 	f.call("PATCH", shop, `{"metadata": {"labels": {"a": "b"}}}`).is(200)
-	require.Contains(t, f.call("GET", shop+"/history", "").is(200).text, `"through": "edit"`)
+	require.Contains(t, f.call("GET", shop+"/history", "").is(200).text, `"operation": "edit"`)
 	state := f.call("GET", shop+"/history/1", "", "Accept", "application/yaml").is(200).text
 	require.Contains(t, state, "kind: VPC\n")
 	require.NotContains(t, state, "a: b")
@@ -46,7 +46,7 @@ func TestHistory(t *testing.T) {
 
 	// The server itself takes back what nobody confirms.
 	f.call("POST", "/v1/apply?confirmWithin=1s", strings.Replace(change, `"c"`, `"e"`, 1)).is(200)
-	require.Eventually(t, func() bool { return strings.Contains(f.call("GET", shop+"/history", "").text, `"through": "expiry"`) },
+	require.Eventually(t, func() bool { return strings.Contains(f.call("GET", shop+"/history", "").text, `"operation": "expiry"`) },
 		time.Minute, 50*time.Millisecond)
 	require.Contains(t, f.call("GET", shop, "").is(200).text, `"a": "c"`)
 	require.NotContains(t, f.call("GET", shop+"/history", "").text, `"unconfirmed"`)

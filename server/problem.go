@@ -29,7 +29,7 @@ const (
 	slugTaken            slug = "taken"
 	slugExists           slug = "exists"
 	slugConflict         slug = "conflict"
-	slugDamaged          slug = "damaged"
+	slugCorrupt          slug = "corrupt"
 	slugStorageFormat    slug = "storage-format"
 	slugPrecondition     slug = "precondition"
 	slugTooLarge         slug = "too-large"
@@ -38,7 +38,7 @@ const (
 	slugKeyReused        slug = "key-reused"
 	slugInternal         slug = "internal"
 	slugUnavailable      slug = "unavailable"
-	slugRefused          slug = "refused"
+	slugRejected         slug = "rejected"
 	slugTimeout          slug = "timeout"
 	slugTooManyWatches   slug = "too-many-watches"
 )
@@ -70,7 +70,7 @@ func (s slug) kind() (status int, title string) {
 		return http.StatusConflict, "It exists"
 	case slugConflict:
 		return http.StatusConflict, "What is stored doesn't allow it now"
-	case slugDamaged:
+	case slugCorrupt:
 		return http.StatusConflict, "What is stored is damaged"
 	case slugStorageFormat:
 		return http.StatusConflict, "The storage format is not supported"
@@ -86,7 +86,7 @@ func (s slug) kind() (status int, title string) {
 		return http.StatusUnprocessableEntity, "The idempotency key was used with another body"
 	case slugUnavailable:
 		return http.StatusServiceUnavailable, "The database can't be reached"
-	case slugRefused:
+	case slugRejected:
 		return http.StatusServiceUnavailable, "The database takes no changes"
 	case slugTimeout:
 		return http.StatusGatewayTimeout, "The outcome was not known in time"
@@ -135,7 +135,7 @@ func problemOf(err error) *Problem {
 	case errors.As(err, &invalid):
 		return invalidProblem(invalid.Diagnostics)
 	case errors.As(err, &damaged):
-		return newProblem(slugDamaged, "%s", damaged)
+		return newProblem(slugCorrupt, "%s", damaged)
 	case errors.As(err, &missing):
 		return newProblem(slugNotFound, "%s", missing)
 	case errors.As(err, &repeated):
@@ -145,7 +145,7 @@ func problemOf(err error) *Problem {
 	case is[*api.FormatError](err):
 		return newProblem(slugStorageFormat, "%s", err)
 	case is[*nbdb.RejectedError](err):
-		return newProblem(slugRefused, "%s", err)
+		return newProblem(slugRejected, "%s", err)
 	case is[*nbdb.UnreachableError](err), is[*api.UninitializedError](err):
 		return newProblem(slugUnavailable, "%s", err)
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):

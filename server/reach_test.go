@@ -171,11 +171,11 @@ func TestAnalysisReportsUnreadableRecords(t *testing.T) {
 		f.call("POST", "/v1/apply", example(t, "three-tier"), "Content-Type", yamlType).is(200)
 		f.corruptRecord(key)
 		for _, c := range requests {
-			f.call(c[0], c[1], c[2]).problem(409, "damaged")
+			f.call(c[0], c[1], c[2]).problem(409, "corrupt")
 		}
 		f.deleteRecord(key)
 		for _, c := range requests {
-			require.Contains(t, f.call(c[0], c[1], c[2]).problem(409, "damaged").Detail, "record is missing")
+			require.Contains(t, f.call(c[0], c[1], c[2]).problem(409, "corrupt").Detail, "record is missing")
 		}
 	}
 }

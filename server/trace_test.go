@@ -28,7 +28,7 @@ func TestTrace(t *testing.T) {
 		planned := ask(strings.Replace(closed, "%s", list, 1))
 		require.True(t, planned.Planned)
 		require.Equal(t, open, planned.Reachable, list)
-		require.Equal(t, list, planned.Paths[0].Hops[1].Decision.List)
+		require.Equal(t, list, planned.Paths[0].Hops[1].Decision.ACL)
 	}
 	f.call("POST", "/v1/trace", `{"from": "x", "to": "web-1"}`).problem(404, "not-found")
 	f.call("POST", "/v1/trace", `{"from": "web-1", "to": "web-1", "via": 1}`).problem(422, "invalid")

@@ -59,7 +59,7 @@ func (a *Analyzer) CrossCheck(ctx context.Context, set *model.Set, r *api.Verify
 			continue // deleted since Verify
 		}
 		var samples []reach.Sample
-		samples, v.OVN.Of = policy.Samples(expectation, set != nil, maxSamples)
+		samples, v.OVN.Total = policy.Samples(expectation, set != nil, maxSamples)
 		for _, s := range samples {
 			if src, dst := c.ensureHost(t, s.Src, s.SrcNextHop), c.ensureHost(t, s.Dst, s.DstNextHop); src.port == "" || src.port != dst.port {
 				c.probes = append(c.probes, probe{t, v, s, t.buildPacket(src, dst, s.Header), dst.port, dst.nextHop})
@@ -112,7 +112,7 @@ func (c *CrossCheck) AskOVN(run func(microflow string) (string, error)) error {
 		result.Packets++
 		if p.arrived(got) != p.sample.Passes {
 			want := map[bool]string{true: "passes", false: "is stopped"}[p.sample.Passes]
-			result.Differs = append(result.Differs, fmt.Sprintf("%s -> %s %s %s by the lists, OVN says %s",
+			result.Mismatches = append(result.Mismatches, fmt.Sprintf("%s -> %s %s %s by the lists, OVN says %s",
 				p.sample.Src, p.sample.Dst, formatHeader(p.sample.Header), want, got.Outcome))
 		}
 	}

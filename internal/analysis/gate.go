@@ -111,7 +111,7 @@ func CheckOpenings(part api.VPCPlan, after model.View, named []api.Opening) mode
 // findCause returns the rule that opens traffic, or else its tier, or else the VPC.
 func findCause(v model.View, vpc string, c api.ReachChange) (r *model.Resource, field string) {
 	for _, by := range slices.Backward(c.By) {
-		if acl := v.Get(model.ID{Kind: model.KindACL, VPC: vpc, Name: by.List}); acl != nil && !model.BuiltinName(by.List) {
+		if acl := v.Get(model.ID{Kind: model.KindACL, VPC: vpc, Name: by.ACL}); acl != nil && !model.BuiltinName(by.ACL) {
 			return acl, by.Field(acl)
 		}
 	}

@@ -31,8 +31,8 @@ func newHost(attachment *model.Resource, a netip.Addr) host {
 
 func attachmentSpec(r *model.Resource) *model.AttachmentSpec { return r.Spec.(*model.AttachmentSpec) }
 
-func (h host) traceEnd() api.TraceEnd {
-	return api.TraceEnd{Attachment: h.attachment, Tier: h.tier, Address: h.addr.String()}
+func (h host) traceEnd() api.TraceEndpoint {
+	return api.TraceEndpoint{Attachment: h.attachment, Tier: h.tier, Address: h.addr.String()}
 }
 
 // pickPair returns one of the n pairs of distinct addresses that two hosts represent.

@@ -50,7 +50,7 @@ func TestTraceAndVerifyFollowRoutes(t *testing.T) {
 		var hops []string
 		for _, p := range traced.Paths {
 			for _, h := range p.AllHops() {
-				hops = append(hops, h.Where, h.Verdict, h.Text)
+				hops = append(hops, h.Location, h.Verdict, h.Text)
 			}
 		}
 		assert.Regexp(t, c.hops, strings.Join(hops, " "), ends)

@@ -70,7 +70,7 @@ func decisionOf(key, action string) *api.Decision {
 	if !ok {
 		return nil
 	}
-	return &api.Decision{List: row.ACL, Direction: row.Direction, Rule: row.Number, Action: ruleAction(action)}
+	return &api.Decision{ACL: row.ACL, Direction: row.Direction, Rule: row.Number, Action: ruleAction(action)}
 }
 
 // ruleAction converts the action of an ACL row to the action of a rule.

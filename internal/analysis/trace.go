@@ -178,7 +178,7 @@ func (t *tracer) traceAll(ctx context.Context, r *api.TraceReport, headers []tra
 				if bySignature[key] == nil {
 					bySignature[key], walks = w, append(walks, w)
 				}
-				bySignature[key].Alike += pairs
+				bySignature[key].Pairs += pairs
 			}
 		}
 	}
@@ -203,7 +203,7 @@ func buildNotes(q api.TraceQuery, walks []*walk) []string {
 	if q.Traffic == "" {
 		notes = append(notes, "no traffic is named: ping is traced")
 	}
-	add(func(w *walk) bool { return w.Alike > 1 }, "of what is judged alike one packet is traced")
+	add(func(w *walk) bool { return w.Pairs > 1 }, "of what is judged alike one packet is traced")
 	add(func(w *walk) bool { return w.packet.Frag }, "on the kernel datapath, stateful ACLs see the reassembled packet: trace its port or ICMP type instead")
 	add(isTrackedPingToOtherGateway, "on the kernel datapath, the echo reply from another tier's gateway arrives only if the sender's ingress rules allow it")
 	add(func(w *walk) bool { return w.To.Tier == "" && w.verdict.Route == nil }, "to outside passes what the lists let out: the VPC has no way out of its own")
@@ -245,14 +245,14 @@ func (a *Analyzer) addChassis(ctx context.Context, r *api.TraceReport, routerCha
 	return nil
 }
 
-func setHopChassis(hops []api.TraceHop, from, to api.TraceEnd, routerChassis string) {
+func setHopChassis(hops []api.TraceHop, from, to api.TraceEndpoint, routerChassis string) {
 	for i := range hops {
 		switch h := &hops[i]; {
-		case strings.HasPrefix(h.Where, routerPrefix):
+		case strings.HasPrefix(h.Location, routerPrefix):
 			h.Chassis = cmp.Or(routerChassis, from.Chassis) // a distributed router runs on the sender's chassis
-		case i == 0 && h.Where == tierLabel(from.Tier):
+		case i == 0 && h.Location == tierLabel(from.Tier):
 			h.Chassis = from.Chassis
-		case h.Where == tierLabel(to.Tier):
+		case h.Location == tierLabel(to.Tier):
 			h.Chassis = to.Chassis
 		}
 	}

@@ -85,11 +85,11 @@ func shown(p api.TracePath) string {
 			if h.Decision != nil {
 				by = h.Decision.String()
 			}
-			parts = append(parts, fmt.Sprintf("%s %s %s", h.Where, h.Verdict, by))
+			parts = append(parts, fmt.Sprintf("%s %s %s", h.Location, h.Verdict, by))
 		}
 		return strings.Join(parts, "; ")
 	}
-	text := fmt.Sprintf("%s %s: %s x%d: %s", p.From.Address, p.To.Address, p.Outcome, p.Alike, hops(p.Hops))
+	text := fmt.Sprintf("%s %s: %s x%d: %s", p.From.Address, p.To.Address, p.Outcome, p.Pairs, hops(p.Hops))
 	if p.Reply != nil {
 		text += " | " + hops(p.Reply.Hops)
 	}
@@ -225,7 +225,7 @@ func TestTraceStored(t *testing.T) {
 	stored := trace(nil)
 	require.True(t, stored.Reachable)
 	require.Empty(t, stored.Paths[0].Hops[2].Decision.File)
-	require.Equal(t, "b", stored.Paths[0].Hops[2].Decision.List)
+	require.Equal(t, "b", stored.Paths[0].Hops[2].Decision.ACL)
 	_, err := f.sandbox.NBCtl(f.ctx, "--", "acl-add", "v/b", "to-lport", "32000", "tcp.dst == 23", "drop")
 	require.NoError(t, err)
 	foreign := trace(nil)

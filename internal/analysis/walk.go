@@ -36,7 +36,7 @@ type walk struct {
 func (w *walk) signature() string {
 	text := fmt.Sprintln(w.Packet, w.From.Tier, w.To.Tier, w.Outcome, w.Reason, w.nextHops)
 	for _, h := range w.AllHops() {
-		text += fmt.Sprintln(h.Where, h.Verdict, h.Row)
+		text += fmt.Sprintln(h.Location, h.Verdict, h.Row)
 	}
 	return text
 }
@@ -102,10 +102,10 @@ func (t *tracer) walkRows(p match.Packet, to host) (trace.Verdict, error) {
 // buildHops returns a packet's hops, up to the first that blocks it.
 func (t *tracer) buildHops(src, dst host, v trace.Verdict) []api.TraceHop {
 	if t.staysInTier(src, dst) {
-		return []api.TraceHop{{Where: tierLabel(src.tier), Verdict: string(v.Outcome), Text: "in the tier: no list applies"}}
+		return []api.TraceHop{{Location: tierLabel(src.tier), Verdict: string(v.Outcome), Text: "in the tier: no list applies"}}
 	}
 	if v.Reason != "" && len(v.Steps) == 0 {
-		return []api.TraceHop{{Where: tierLabel(src.tier), Verdict: string(v.Outcome), Text: v.Reason}}
+		return []api.TraceHop{{Location: tierLabel(src.tier), Verdict: string(v.Outcome), Text: v.Reason}}
 	}
 	var hops []api.TraceHop
 	if step, ok := t.findStep(v, src.tier, fromPort); ok {
@@ -135,7 +135,7 @@ func (t *tracer) findStep(v trace.Verdict, tier, direction string) (trace.Step, 
 }
 
 func buildACLHop(tier string, s trace.Step) api.TraceHop {
-	hop := api.TraceHop{Where: tierLabel(tier), Verdict: string(ruleAction(s.Action)), Decision: decisionOf(s.Key, s.Action), Row: s.Row, Match: s.Match}
+	hop := api.TraceHop{Location: tierLabel(tier), Verdict: string(ruleAction(s.Action)), Decision: decisionOf(s.Key, s.Action), Row: s.Row, Match: s.Match}
 	switch {
 	case s.Key == "":
 		hop.Text = "a row that somebody else made"
@@ -146,7 +146,7 @@ func buildACLHop(tier string, s trace.Step) api.TraceHop {
 }
 
 func (t *tracer) buildRouterHop(src, dst host, v trace.Verdict) api.TraceHop {
-	hop := api.TraceHop{Where: routerPrefix + t.vpc, Verdict: string(v.Outcome), Text: v.Reason}
+	hop := api.TraceHop{Location: routerPrefix + t.vpc, Verdict: string(v.Outcome), Text: v.Reason}
 	drop := slices.IndexFunc(v.Steps, func(s trace.Step) bool { return s.Direction == "policy" && s.Action == "drop" })
 	switch {
 	case drop >= 0:
@@ -193,7 +193,7 @@ func (t *tracer) traceReply(src, dst host, request *walk) (*api.TraceReply, erro
 		if v.Reason == trace.Blackhole && side.replyDirection == toPort {
 			return &api.TraceReply{Hops: append(r.Hops, t.buildRouterHop(dst, src, v))}, nil
 		}
-		hop := api.TraceHop{Where: tierLabel(side.tier), Verdict: string(model.Allow), Text: "a reply of its connection"}
+		hop := api.TraceHop{Location: tierLabel(side.tier), Verdict: string(model.Allow), Text: "a reply of its connection"}
 		if step, _ := t.findStep(request.verdict, side.tier, side.requestDirection); step.Action != "allow-related" {
 			hop.Verdict, hop.Text = string(v.Outcome), v.Reason
 			if step, ok := t.findStep(v, side.tier, side.replyDirection); ok {

@@ -129,13 +129,13 @@ func (a *app) showVerdicts(r *api.VerifyReport) error {
 // askedText says what OVN says of packets, and of how many where not of all.
 func askedText(asked *api.CrossCheckResult) string {
 	text := fmt.Sprintf("agrees (%d)", asked.Packets)
-	switch differ := len(asked.Differs); {
+	switch differ := len(asked.Mismatches); {
 	case asked.Packets == 0:
 		return "not asked"
 	case differ > 0:
 		text = fmt.Sprintf("differs (%d of %d)", differ, asked.Packets)
-	case asked.Of > asked.Packets:
-		text = fmt.Sprintf("agrees (%d of %d)", asked.Packets, asked.Of)
+	case asked.Total > asked.Packets:
+		text = fmt.Sprintf("agrees (%d of %d)", asked.Packets, asked.Total)
 	}
 	return text
 }

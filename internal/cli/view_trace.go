@@ -42,8 +42,8 @@ func (a *app) showPath(p api.TracePath) error {
 		color = green
 	}
 	a.printf("\n%s -> %s  %s: %s", endText(p.From), endText(p.To), p.Packet, a.colored(color, outcomeText(p)))
-	if p.Alike > 1 {
-		a.printf(", one of %d alike", p.Alike)
+	if p.Pairs > 1 {
+		a.printf(", one of %d alike", p.Pairs)
 	}
 	a.printf("\n")
 	rows := [][]string{{"", "WHERE", "HYPERVISOR", "VERDICT", "BY"}}
@@ -53,7 +53,7 @@ func (a *app) showPath(p api.TracePath) error {
 			if h.Decision != nil {
 				by = h.Decision.String()
 			}
-			rows = append(rows, []string{way, h.Where, h.Chassis, h.Verdict, by})
+			rows = append(rows, []string{way, h.Location, h.Chassis, h.Verdict, by})
 		}
 	}
 	add("there", p.Hops)
@@ -92,7 +92,7 @@ func outcomeText(p api.TracePath) string {
 	return text
 }
 
-func endText(e api.TraceEnd) string {
+func endText(e api.TraceEndpoint) string {
 	switch {
 	case e.Attachment != "":
 		return fmt.Sprintf("%s %s", e.Attachment, e.Address)

@@ -47,7 +47,7 @@ func TestRepairRestoresRows(t *testing.T) {
 		f.Contains(f.findings(), c[1], c[0])
 		f.True(f.repair(), c[0])
 		f.Equal(good, f.dumpOVN(), c[0])
-		if !strings.HasPrefix(c[1], "leftover") {
+		if !strings.HasPrefix(c[1], "orphan") {
 			f.nbctl(c[0])
 			saved, err := f.Plan(f.ctx, f.load(allDocuments()), false)
 			f.NoError(err, c[0])

@@ -26,7 +26,7 @@ type CommitResult string
 
 // The outcomes of a transaction.
 const (
-	CommitSucceeded CommitResult = "landed"
+	CommitSucceeded CommitResult = "committed"
 	CommitConflict  CommitResult = "conflict"
 	CommitUnknown   CommitResult = "unknown" // the reply was lost
 	CommitFailed    CommitResult = "failed"

@@ -40,5 +40,5 @@ func TestObserverSeesEachAttempt(t *testing.T) {
 	require.ErrorIs(t, f.tryApply(vpnGateway), errInjected)
 	f.applyAndWait(acl("more"))
 	f.apply(acl("more"))
-	require.Equal(t, []string{"plan 0", "failed", "plan 0", "conflict", "plan 1", "unknown", "plan 2", "landed", "sb", "plan 0"}, observer.calls)
+	require.Equal(t, []string{"plan 0", "failed", "plan 0", "conflict", "plan 1", "unknown", "plan 2", "committed", "sb", "plan 0"}, observer.calls)
 }

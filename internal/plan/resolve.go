@@ -293,15 +293,15 @@ func (p *planner) authorize(c *change, before *model.Resource) {
 // CorruptRecord returns the warning that a resource's record is lost or cannot be decoded.
 func CorruptRecord(id model.ID, cause error) model.Diagnostic {
 	if errors.Is(cause, store.ErrLost) {
-		return model.Placeholder(id).Warning("", cause.Error(), "apply the resource again, or delete it; its rows are kept until then").Coded(model.CodeDamaged)
+		return model.Placeholder(id).Warning("", cause.Error(), "apply the resource again, or delete it; its rows are kept until then").Coded(model.CodeCorrupt)
 	}
 	return model.Placeholder(id).Warning("", "its record is corrupt: "+cause.Error(),
-		"overwrite it with apply --repair (?repair=true), or remove it with delete --repair").Coded(model.CodeDamaged)
+		"overwrite it with apply --repair (?repair=true), or remove it with delete --repair").Coded(model.CodeCorrupt)
 }
 
 // CorruptError returns an *api.CorruptError for the model.CodeDamaged diagnostics, or nil.
 func CorruptError(found model.Diagnostics) error {
-	corrupt := &api.CorruptError{Diagnostics: found.WithCode(model.CodeDamaged).AsErrors()}
+	corrupt := &api.CorruptError{Diagnostics: found.WithCode(model.CodeCorrupt).AsErrors()}
 	for _, d := range corrupt.Diagnostics {
 		id, _ := model.ParseID(d.Resource)
 		corrupt.VPC, corrupt.Err = id.Scope(), errors.Join(corrupt.Err, fmt.Errorf("%s: %s (%s)", d.Resource, d.Problem, d.Fix))

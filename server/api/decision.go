@@ -10,7 +10,7 @@ import (
 
 // Decision identifies the ACL rule, or the ACL default, that matched traffic.
 type Decision struct {
-	List      string          `json:"list"` // name of the ACL
+	ACL       string          `json:"acl"` // name of the ACL
 	Direction model.Direction `json:"direction"`
 	Rule      int             `json:"rule,omitempty"` // rule number; 0 for the default
 	Action    model.Action    `json:"action"`
@@ -29,9 +29,9 @@ func (d Decision) String() string {
 // Name is like String, but omits the file position.
 func (d Decision) Name() string {
 	if d.Rule == 0 {
-		return fmt.Sprintf("%s/%s default", d.List, d.Direction)
+		return fmt.Sprintf("%s/%s default", d.ACL, d.Direction)
 	}
-	return fmt.Sprintf("%s/rule %d", d.List, d.Rule)
+	return fmt.Sprintf("%s/rule %d", d.ACL, d.Rule)
 }
 
 // Field returns the path of the rule in its ACL, such as "spec.rules[2]".

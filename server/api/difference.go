@@ -46,7 +46,7 @@ func (d *Difference) String() string {
 func (d *Difference) Locate(findACL func(name string) *model.Resource) {
 	for _, c := range slices.Concat(d.Opens, d.Closes, d.Replies) {
 		for i := range c.By {
-			c.By[i].Locate(findACL(c.By[i].List))
+			c.By[i].Locate(findACL(c.By[i].ACL))
 		}
 	}
 }

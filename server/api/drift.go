@@ -4,7 +4,7 @@ import "github.com/ovn-vpc/ovn-vpc/nbdb/txn"
 
 // DriftReport lists the differences between stored specs and northbound rows.
 type DriftReport struct {
-	Findings []DriftFinding `json:"faults"`
+	Findings []DriftFinding `json:"findings"`
 	// Notes lists unmanaged rows, which a repair preserves.
 	Notes    []DriftFinding `json:"notes,omitempty"`
 	Repaired bool           `json:"repaired"`
@@ -29,7 +29,7 @@ type DriftKind string
 const (
 	DriftMissing    DriftKind = "missing"    // a row, reference or key is missing
 	DriftChanged    DriftKind = "changed"    // a row has unexpected values
-	DriftOrphan     DriftKind = "leftover"   // an owned row, reference or key belongs to no spec
+	DriftOrphan     DriftKind = "orphan"     // an owned row, reference or key belongs to no spec
 	DriftUnreadable DriftKind = "unreadable" // a stored spec is corrupt
-	DriftUnmanaged  DriftKind = "foreign"    // an unmanaged row is attached to an owned row, or has its name
+	DriftUnmanaged  DriftKind = "unmanaged"  // an unmanaged row is attached to an owned row, or has its name
 )

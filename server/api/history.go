@@ -30,7 +30,7 @@ type HistoryEntry struct {
 	Number     int              `json:"number"` // identifies the resulting state
 	Time       time.Time        `json:"time"`
 	Manager    string           `json:"manager"`
-	Operation  Operation        `json:"through"`
+	Operation  Operation        `json:"operation"`
 	To         *int             `json:"to,omitempty"`         // the state that a rollback restored
 	Part       int              `json:"part,omitempty"`       // index of the transaction, if the change needed several
 	Overridden bool             `json:"overridden,omitempty"` // the change overrode expectations

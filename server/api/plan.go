@@ -39,8 +39,8 @@ const (
 	ActionCreate    Action = "create"
 	ActionUpdate    Action = "update"
 	ActionDelete    Action = "delete"
-	ActionRepair    Action = "repair" // the rows are restored to match the unchanged spec
-	ActionDependent Action = "follow" // the rows change because another resource changes
+	ActionRepair    Action = "repair"           // the rows are restored to match the unchanged spec
+	ActionDependent Action = "dependent-update" // the rows change because another resource changes
 )
 
 // ResourceChange is the change of one resource.
@@ -82,8 +82,8 @@ func (r *Result) Changed() bool {
 type VPCResult struct {
 	VPC       string           `json:"vpc"`
 	Changes   []ResourceChange `json:"changes"`
-	Committed int              `json:"landed"`  // number of committed transactions
-	Planned   int              `json:"planned"` // number of planned transactions
+	Committed int              `json:"committed"` // number of committed transactions
+	Planned   int              `json:"planned"`   // number of planned transactions
 	Done      bool             `json:"done"`
 	Error     string           `json:"error,omitempty"` // why a transaction failed
 }

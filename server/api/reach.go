@@ -50,7 +50,7 @@ func (r *ReachResult) Locate(findACL func(name string) *model.Resource) {
 		for _, part := range p.Parts {
 			for _, d := range []*Decision{part.Egress, part.Ingress} {
 				if d != nil {
-					d.Locate(findACL(d.List))
+					d.Locate(findACL(d.ACL))
 				}
 			}
 		}

@@ -46,7 +46,7 @@ func (r *TraceReport) Locate(set *model.Set) {
 	for _, p := range r.Paths {
 		for _, h := range p.AllHops() {
 			if d := h.Decision; d != nil {
-				d.Locate(findInFiles(set, model.ID{Kind: model.KindACL, VPC: r.VPC, Name: d.List}))
+				d.Locate(findInFiles(set, model.ID{Kind: model.KindACL, VPC: r.VPC, Name: d.ACL}))
 			}
 		}
 	}
@@ -55,16 +55,16 @@ func (r *TraceReport) Locate(set *model.Set) {
 // TracePath is the path of one packet, which represents all packets that match
 // the same rules.
 type TracePath struct {
-	From    TraceEnd    `json:"from"`
-	To      TraceEnd    `json:"to"`
-	Packet  string      `json:"packet"`
-	Passes  bool        `json:"passes"` // also true if the ACLs allow a packet to outside
-	Outcome Outcome     `json:"outcome"`
-	Reason  string      `json:"reason,omitempty"` // explains an outcome that no row caused
-	Hops    []TraceHop  `json:"hops"`
-	Reply   *TraceReply `json:"reply,omitempty"` // nil if no reply is expected
-	Alike   int         `json:"alike"`           // number of endpoint pairs that the path represents
-	OVN     *OVNVerdict `json:"ovn,omitempty"`   // nil unless cross-checked
+	From    TraceEndpoint `json:"from"`
+	To      TraceEndpoint `json:"to"`
+	Packet  string        `json:"packet"`
+	Passes  bool          `json:"passes"` // also true if the ACLs allow a packet to outside
+	Outcome Outcome       `json:"outcome"`
+	Reason  string        `json:"reason,omitempty"` // explains an outcome that no row caused
+	Hops    []TraceHop    `json:"hops"`
+	Reply   *TraceReply   `json:"reply,omitempty"` // nil if no reply is expected
+	Pairs   int           `json:"pairs"`           // number of endpoint pairs that the path represents
+	OVN     *OVNVerdict   `json:"ovn,omitempty"`   // nil unless cross-checked
 }
 
 // AllHops returns the hops of the request, followed by those of the reply.
@@ -88,8 +88,8 @@ const (
 	OutcomeNoHost    Outcome = "no host" // no port has the destination address
 )
 
-// TraceEnd is the source or destination of a packet.
-type TraceEnd struct {
+// TraceEndpoint is the source or destination of a packet.
+type TraceEndpoint struct {
 	Attachment string `json:"attachment,omitempty"` // empty if no attachment has the address
 	Tier       string `json:"tier,omitempty"`       // empty for outside
 	Address    string `json:"address"`
@@ -98,7 +98,7 @@ type TraceEnd struct {
 
 // TraceHop is a tier boundary or router on a packet's path.
 type TraceHop struct {
-	Where    string    `json:"where"` // such as "tier web" or "router shop"
+	Location string    `json:"location"` // such as "tier web" or "router shop"
 	Chassis  string    `json:"chassis,omitempty"`
 	Verdict  string    `json:"verdict"` // allow, deny, reject, routed or an Outcome
 	Decision *Decision `json:"decision,omitempty"`
@@ -144,7 +144,7 @@ func (x *Explanation) Locate(set *model.Set) {
 		x.Line, _ = r.Source.Pos("metadata.name")
 	}
 	if d := x.Decision; d != nil {
-		d.Locate(findInFiles(set, model.ID{Kind: model.KindACL, VPC: x.VPC, Name: d.List}))
+		d.Locate(findInFiles(set, model.ID{Kind: model.KindACL, VPC: x.VPC, Name: d.ACL}))
 		if d.File != "" {
 			x.File, x.Line = d.File, d.Line
 		}

@@ -23,7 +23,7 @@ func (r *VerifyReport) Holds() bool {
 func (r *VerifyReport) Mismatches() (n, total int) {
 	for _, v := range r.Expectations {
 		if v.OVN != nil {
-			n, total = n+len(v.OVN.Differs), total+v.OVN.Packets
+			n, total = n+len(v.OVN.Mismatches), total+v.OVN.Packets
 		}
 	}
 	return n, total
@@ -31,16 +31,16 @@ func (r *VerifyReport) Mismatches() (n, total int) {
 
 // Verdict is the result for one expectation.
 type Verdict struct {
-	VPC     string       `json:"vpc"`
-	Name    string       `json:"name"`
-	Expect  model.Action `json:"expect"`
-	From    string       `json:"from"`
-	To      string       `json:"to"`
-	Traffic string       `json:"traffic"`
-	File    string       `json:"file,omitempty"` // of the expectation
-	Line    int          `json:"line,omitempty"`
-	Holds   bool         `json:"holds"`
-	Breaks  []Violation  `json:"breaks,omitempty"`
+	VPC        string       `json:"vpc"`
+	Name       string       `json:"name"`
+	Expect     model.Action `json:"expect"`
+	From       string       `json:"from"`
+	To         string       `json:"to"`
+	Traffic    string       `json:"traffic"`
+	File       string       `json:"file,omitempty"` // of the expectation
+	Line       int          `json:"line,omitempty"`
+	Holds      bool         `json:"holds"`
+	Violations []Violation  `json:"violations,omitempty"`
 	// Problem explains a failure that no rule causes.
 	Problem string `json:"problem,omitempty"`
 	// OVN is nil unless the verdict was cross-checked.
@@ -57,9 +57,9 @@ type Violation struct {
 
 // CrossCheckResult compares a verdict with ovn-trace(8) on sample packets.
 type CrossCheckResult struct {
-	Packets int      `json:"packets"`           // number of traced samples
-	Of      int      `json:"of"`                // number of samples needed for full coverage
-	Differs []string `json:"differs,omitempty"` // samples on which OVN disagrees
+	Packets    int      `json:"packets"`              // number of traced samples
+	Total      int      `json:"total"`                // number of samples needed for full coverage
+	Mismatches []string `json:"mismatches,omitempty"` // samples on which OVN disagrees
 }
 
 // Summary returns a text such as "deny outside -> db tcp 5432".
@@ -78,7 +78,7 @@ func (v *Verdict) Reasons() []string {
 		actual = "is stopped"
 	}
 	var out []string
-	for _, b := range v.Breaks {
+	for _, b := range v.Violations {
 		out = append(out, fmt.Sprintf("%s %s by %s", formatTraffic(b.Traffic, b.From, b.To), actual, joinDecisions(b.By)))
 	}
 	return out
@@ -89,7 +89,7 @@ func (v *Verdict) Mismatches() []string {
 	if v.OVN == nil {
 		return nil
 	}
-	return v.OVN.Differs
+	return v.OVN.Mismatches
 }
 
 // Locate sets the file positions of the expectation and of all decisions. find
@@ -100,9 +100,9 @@ func (v *Verdict) Locate(find func(model.ID) *model.Resource) {
 		v.File = r.Source.File
 		v.Line, _ = r.Source.Pos("")
 	}
-	for _, b := range v.Breaks {
+	for _, b := range v.Violations {
 		for i := range b.By {
-			b.By[i].Locate(find(model.ID{Kind: model.KindACL, VPC: v.VPC, Name: b.By[i].List}))
+			b.By[i].Locate(find(model.ID{Kind: model.KindACL, VPC: v.VPC, Name: b.By[i].ACL}))
 		}
 	}
 }

@@ -135,7 +135,7 @@ func TestPending(t *testing.T) {
 
 // The engine's methods wait as long as their context lasts, with an empty change.
 func TestArrival(t *testing.T) {
-	const body = `{"vpcs":[{"vpc":"shop","landed":1,"planned":1,"done":true}],"pending":{"for":"sb","target":7,"reached":5}}`
+	const body = `{"vpcs":[{"vpc":"shop","committed":1,"planned":1,"done":true}],"pending":{"for":"sb","target":7,"reached":5}}`
 	var asked []string
 	c := serve(t, Options{}, func(w http.ResponseWriter, r *http.Request) {
 		data, err := io.ReadAll(r.Body)

@@ -87,7 +87,7 @@ func TestRandomRequests(t *testing.T) {
 	r.insist()
 	drift, err := r.server.Get(t.Context(), "/v1/drift")
 	require.NoError(t, err)
-	require.JSONEq(t, `{"faults": [], "repaired": false}`, string(drift), "seed %d", r.seed)
+	require.JSONEq(t, `{"findings": [], "repaired": false}`, string(drift), "seed %d", r.seed)
 	r.finish()
 }
 

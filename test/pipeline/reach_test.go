@@ -185,9 +185,9 @@ func keyOf(vpc string, d *api.Decision) string {
 	case d == nil:
 		return "-"
 	case d.Rule == 0:
-		return fmt.Sprintf("acl-default/%s/%s/%s", vpc, d.List, d.Direction)
+		return fmt.Sprintf("acl-default/%s/%s/%s", vpc, d.ACL, d.Direction)
 	}
-	return fmt.Sprintf("acl-rule/%s/%s/%s/%d", vpc, d.List, d.Direction, d.Rule)
+	return fmt.Sprintf("acl-rule/%s/%s/%s/%d", vpc, d.ACL, d.Direction, d.Rule)
 }
 
 // decided are the lists' rows that let a packet pass: on the way out and in.

@@ -27,7 +27,7 @@ func (p *Policy) Verify(expectations []*model.Resource) []api.Verdict {
 			v.Line, _ = r.Source.Pos("")
 		}
 		p.judge(&v, j, spec.Traffic)
-		v.Holds = v.Problem == "" && len(v.Breaks) == 0
+		v.Holds = v.Problem == "" && len(v.Violations) == 0
 		out = append(out, v)
 	}
 	return out
@@ -59,7 +59,7 @@ func (j *joiner) verifyPair(v *api.Verdict, from, to *place, wanted traffic.Set)
 	case inside && !allow:
 		v.Problem = fmt.Sprintf("both are in tier %s, inside which no list applies", from.tier)
 	case !staysInTier(from, to):
-		v.Breaks = append(v.Breaks, j.breaks(from, to, wanted, allow)...)
+		v.Violations = append(v.Violations, j.breaks(from, to, wanted, allow)...)
 	}
 }
 

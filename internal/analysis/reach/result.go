@@ -23,7 +23,7 @@ type Options struct {
 
 // decision is a rule by its index in the list.
 func (l *list) decision(rule int, d model.Direction) *api.Decision {
-	out := &api.Decision{List: l.name, Direction: d, Action: l.action(rule, d)}
+	out := &api.Decision{ACL: l.name, Direction: d, Action: l.action(rule, d)}
 	if rule >= 0 {
 		out.Rule = l.spec.Rules[rule].Number
 	}

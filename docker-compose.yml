@@ -1,16 +1,17 @@
-# A lab with a real OVN: see docs/lab.md. `make lab-up` builds and starts it.
+# A lab with the OVN control plane, three hypervisors and the ovn-vpc API server. Start it with
+# "make lab-up"; see docs/how-to/lab.md. These environment variables configure it:
 #
 #   LAB_DEBIAN     bookworm (OVN 23.03, the default) or trixie (25.03)
 #   LAB_ENCAP      vxlan (the default) or geneve
-#   LAB_NET        the underlay's first three bytes, where 198.18.1 is taken
-#   LAB_NB_PORT    the northbound database's port on 127.0.0.1, where 6641 is taken
-#   LAB_SB_PORT    the southbound database's, where 6642 is taken
-#   LAB_API_PORT   the REST interface's, where 8443 is taken
-#   COMPOSE_PROFILES=cluster   three servers for each database
+#   LAB_NET        first three octets of the underlay subnet (default 198.18.1)
+#   LAB_NB_PORT    northbound database port on 127.0.0.1 (default 6641)
+#   LAB_SB_PORT    southbound database port on 127.0.0.1 (default 6642)
+#   LAB_API_PORT   REST API port on 127.0.0.1 (default 8443)
+#   COMPOSE_PROFILES=cluster   run each database as a three-server Raft cluster
 
 x-service: &service
   image: "ovn-vpc-lab:${LAB_DEBIAN:-bookworm}"
-  pull_policy: never # the service central builds it
+  pull_policy: never # the "central" service builds the image
   cap_drop: [ALL]
 
 x-environment: &environment
@@ -22,9 +23,14 @@ x-central: &central
   <<: *service
   command: /usr/local/lib/ovn-lab/central.sh
   cap_add:
-    - NET_ADMIN # ethtool: whole checksums towards the userspace datapath
+    - NET_ADMIN # disable checksum offload, which the userspace datapath does not support
   healthcheck:
-    test: ["CMD-SHELL", "ovn-appctl -t /run/ovn/ovn-northd.ctl status | grep -Eq 'active|standby' && ovn-nbctl --no-leader-only get NB_Global . nb_cfg && ovn-sbctl --no-leader-only get SB_Global . nb_cfg"]
+    test:
+      - CMD-SHELL
+      - >-
+        ovn-appctl -t /run/ovn/ovn-northd.ctl status | grep -Eq 'active|standby' &&
+        ovn-nbctl --no-leader-only get NB_Global . nb_cfg &&
+        ovn-sbctl --no-leader-only get SB_Global . nb_cfg
     interval: 3s
     timeout: 10s
     retries: 20
@@ -33,18 +39,18 @@ x-hypervisor: &hypervisor
   <<: *service
   command: /usr/local/lib/ovn-lab/hypervisor.sh
   cap_add:
-    - NET_ADMIN # bridges, tap devices, and guests' interfaces
-    - NET_RAW # the userspace datapath takes packets from packet sockets; ping
-    - SYS_ADMIN # guests' network namespaces: setns(2), mount(2)
-    - NET_BIND_SERVICE # guests serve ports below 1024
-    - SETUID # tcpdump, for whoever looks, gives up root
-    - SETGID # the same
+    - NET_ADMIN # create bridges, tap devices and guest interfaces
+    - NET_RAW # open raw sockets for the userspace datapath and ping
+    - SYS_ADMIN # manage guest network namespaces with setns(2) and mount(2)
+    - NET_BIND_SERVICE # let guests listen on ports below 1024
+    - SETUID # let tcpdump drop privileges
+    - SETGID # let tcpdump drop privileges
   devices:
     - /dev/net/tun # the internal ports of the userspace datapath are tap devices
   security_opt:
-    - apparmor:unconfined # Docker's profile denies mount(2), SYS_ADMIN or not
+    - apparmor:unconfined # Docker's profile denies mount(2) even with SYS_ADMIN
   tmpfs:
-    - /run # a hypervisor starts anew: the southbound database tells it what it has to know
+    - /run # a restarted hypervisor rebuilds its state from the southbound database
   depends_on:
     central: {condition: service_healthy}
   restart: on-failure
@@ -105,10 +111,10 @@ services:
     command: /usr/local/lib/ovn-lab/translator.sh
     user: nobody
     tmpfs:
-      - /tmp # what says that the example is applied goes with a stop
+      - /tmp # clears the /tmp/applied readiness marker on restart
     environment:
       <<: *environment
-      # Those of a cluster that is not there are never asked: the first answers.
+      # Remotes are tried in order, so only the first is used without the cluster profile.
       OVN_NB_DB: "tcp:${LAB_NET:-198.18.1}.2:6641,tcp:${LAB_NET:-198.18.1}.3:6641,tcp:${LAB_NET:-198.18.1}.4:6641"
       OVN_SB_DB: "tcp:${LAB_NET:-198.18.1}.2:6642,tcp:${LAB_NET:-198.18.1}.3:6642,tcp:${LAB_NET:-198.18.1}.4:6642"
       OVN_VPC_SERVER: "http://127.0.0.1:8443" # for commands in the container
@@ -117,7 +123,7 @@ services:
       - "127.0.0.1:${LAB_API_PORT:-8443}:8443"
     depends_on:
       central: {condition: service_healthy}
-    stop_grace_period: 15s # calls that run have 10 to end
+    stop_grace_period: 15s # the server gives in-flight requests 10s to finish
     healthcheck:
       test: ["CMD-SHELL", "test -e /tmp/applied && /usr/local/lib/ovn-lab/ready.sh"]
       interval: 3s

@@ -1,5 +1,5 @@
-// Package examples_test applies every example to a real northbound database
-// with the program itself, as its README says.
+// Package examples_test applies every example to an OVN sandbox with the ovn-vpc binary, and runs
+// the commands in its README.
 package examples_test
 
 import (
@@ -14,40 +14,41 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/lab"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
+	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	_ "github.com/ovn-vpc/ovn-vpc/internal/testflag"
+	"github.com/ovn-vpc/ovn-vpc/test/program"
 )
 
-func TestExamples(t *testing.T) {
-	binary := build(t)
+func TestExamplesApplyAndConverge(t *testing.T) {
+	binary := program.Build(t, "..")
 	entries, err := os.ReadDir(".")
 	require.NoError(t, err)
-	tried := 0
+	numExamples := 0
 	for _, e := range entries {
 		if !e.IsDir() {
 			continue
 		}
-		tried++
+		numExamples++
 		t.Run(e.Name(), func(t *testing.T) {
-			sandbox := labtest.NewTestSandbox(t, lab.SandboxOptions{VXLAN: true})
-			p := program{t: t, binary: binary, env: append(sandbox.Env(), "PATH="+wrapOVNTrace(t, sandbox)+":"+os.Getenv("PATH"))}
-			folder := "examples/" + e.Name() + "/"
-			_, said := p.run(0, "", "validate", "-f", folder)
-			require.Empty(t, said)
-			p.run(2, "", "plan", "-f", folder, "--exit-code")
-			p.run(0, "", "apply", "-f", folder, "--wait", "sb")
-			p.settled(folder)
-			p.steps(e.Name(), folder)
-			p.readme(e.Name(), folder)
+			sandbox := labtest.NewTestSandbox(t, sandbox.Options{VXLAN: true})
+			r := runner{t: t, binary: binary, env: append(sandbox.Env(), "PATH="+wrapOVNTrace(t, sandbox)+":"+os.Getenv("PATH"))}
+			dir := "examples/" + e.Name() + "/"
+			_, stderr := r.run(0, "", "validate", "-f", dir)
+			require.Empty(t, stderr)
+			r.run(2, "", "plan", "-f", dir, "--exit-code")
+			r.run(0, "", "apply", "-f", dir, "--wait", "sb")
+			r.requireConverged(dir)
+			r.applySteps(e.Name(), dir)
+			r.runReadmeCommands(e.Name(), dir)
 		})
 	}
-	require.GreaterOrEqual(t, tried, 7)
+	require.GreaterOrEqual(t, numExamples, 7)
 }
 
 // wrapOVNTrace returns a directory whose ovn-trace has the sandbox's OVN version.
 // An older one cannot parse the flows.
-func wrapOVNTrace(t *testing.T, sandbox *lab.Sandbox) string {
+func wrapOVNTrace(t *testing.T, sandbox *sandbox.Sandbox) string {
 	argv, err := sandbox.Binaries().Argv("ovn-trace")
 	require.NoError(t, err)
 	script := "#!/bin/sh\nexec"
@@ -59,73 +60,66 @@ func wrapOVNTrace(t *testing.T, sandbox *lab.Sandbox) string {
 	return dir
 }
 
-func build(t *testing.T) string {
-	binary := filepath.Join(t.TempDir(), "ovn-vpc")
-	out, err := exec.CommandContext(t.Context(), "go", "build", "-o", binary, "../cmd/ovn-vpc").CombinedOutput()
-	require.NoError(t, err, "%s", out)
-	return binary
-}
-
-// program is ovn-vpc with a sandbox's databases, run in the project's root.
-type program struct {
+// runner runs ovn-vpc against a sandbox, from the repository root.
+type runner struct {
 	t      *testing.T
 	binary string
 	env    []string
 }
 
-// run expects an exit code, and returns what was printed and what was said.
-func (p program) run(code int, stdin string, args ...string) (stdout, stderr string) {
-	p.t.Helper()
-	ctx, cancel := context.WithTimeout(p.t.Context(), time.Minute)
+// run runs ovn-vpc, requires the given exit code, and returns the output.
+func (r runner) run(wantCode int, stdin string, args ...string) (stdout, stderr string) {
+	r.t.Helper()
+	ctx, cancel := context.WithTimeout(r.t.Context(), time.Minute)
 	defer cancel()
-	var out, said bytes.Buffer
-	cmd := exec.CommandContext(ctx, p.binary, args...)
-	cmd.Dir, cmd.Env = "..", append(os.Environ(), p.env...)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(stdin), &out, &said
+	var out, errOut bytes.Buffer
+	cmd := exec.CommandContext(ctx, r.binary, args...)
+	cmd.Dir, cmd.Env = "..", append(os.Environ(), r.env...)
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(stdin), &out, &errOut
 	err := cmd.Run()
-	require.NotNil(p.t, cmd.ProcessState, "%v", err)
-	require.Equal(p.t, code, cmd.ProcessState.ExitCode(), "ovn-vpc %v: %v\n%s%s", args, err, &out, &said)
-	return out.String(), said.String()
+	require.NotNil(r.t, cmd.ProcessState, "%v", err)
+	require.Equal(r.t, wantCode, cmd.ProcessState.ExitCode(), "ovn-vpc %v: %v\n%s%s", args, err, &out, &errOut)
+	return out.String(), errOut.String()
 }
 
-// settled expects that nothing is left to do for a file or folder, for what is
-// exported, and for drift.
-func (p program) settled(path string) {
-	p.t.Helper()
-	p.run(0, "", "plan", "-f", path, "--exit-code")
-	exported, _ := p.run(0, "", "export")
-	p.run(0, exported, "plan", "-f", "-", "--exit-code")
-	p.run(0, "", "drift", "--exit-code")
+// requireConverged checks that the plans for path and for an export are empty, and that there is no
+// drift.
+func (r runner) requireConverged(path string) {
+	r.t.Helper()
+	r.run(0, "", "plan", "-f", path, "--exit-code")
+	exported, _ := r.run(0, "", "export")
+	r.run(0, exported, "plan", "-f", "-", "--exit-code")
+	r.run(0, "", "drift", "--exit-code")
 }
 
-// steps applies the files of an example that follow on its folder.
-func (p program) steps(example, folder string) {
-	p.t.Helper()
+// applySteps applies an example's *.step files in order.
+func (r runner) applySteps(example, dir string) {
+	r.t.Helper()
 	files, err := filepath.Glob(filepath.Join(example, "*.step"))
-	require.NoError(p.t, err)
+	require.NoError(r.t, err)
 	for _, file := range files {
-		step := folder + filepath.Base(file)
-		p.run(0, "", "validate", "-f", step)
-		p.run(2, "", "plan", "-f", step, "--exit-code")
-		p.run(0, "", "apply", "-f", step, "--wait", "sb")
-		p.settled(step)
+		step := dir + filepath.Base(file)
+		r.run(0, "", "validate", "-f", step)
+		r.run(2, "", "plan", "-f", step, "--exit-code")
+		r.run(0, "", "apply", "-f", step, "--wait", "sb")
+		r.requireConverged(step)
 	}
 	if len(files) > 0 {
-		p.run(2, "", "plan", "-f", folder, "--exit-code")
+		r.run(2, "", "plan", "-f", dir, "--exit-code")
 	}
 }
 
-// readme runs the program's commands in an example's README, in their order.
-func (p program) readme(example, folder string) {
-	p.t.Helper()
+// runReadmeCommands runs the indented ovn-vpc commands in an example's README in order.
+func (r runner) runReadmeCommands(example, dir string) {
+	r.t.Helper()
 	text, err := os.ReadFile(filepath.Join(example, "README.md"))
-	require.NoError(p.t, err)
-	require.Contains(p.t, string(text), "\n    ovn-vpc validate -f "+folder+"\n")
-	require.Contains(p.t, string(text), "\n    ovn-vpc apply -f "+folder)
+	require.NoError(r.t, err)
+	require.Contains(r.t, string(text), "\n    ovn-vpc validate -f "+dir+"\n")
+	require.Contains(r.t, string(text), "\n    ovn-vpc apply -f "+dir)
 	for line := range strings.Lines(string(text)) {
 		if command, ok := strings.CutPrefix(line, "    ovn-vpc "); ok {
 			command, _, _ = strings.Cut(command, "#")
-			p.run(0, "", strings.Fields(command)...)
+			r.run(0, "", strings.Fields(command)...)
 		}
 	}
 }

@@ -1,16 +1,16 @@
 #!/bin/bash
-# The lab of docker-compose.yml.
+# Manages the container lab defined in docker-compose.yml.
 #
 #   hack/lab.sh up      build the image, start the containers, wait for guests
-#   hack/lab.sh demo    play the scenes
-#   hack/lab.sh test    restart and kill a hypervisor, then play them and check what they come to
-#   hack/lab.sh down    stop and remove the containers; the network stays in volumes
-#   hack/lab.sh purge   down, and remove volumes, image, and the engine of our own
-#   hack/lab.sh env     print what makes `docker` reach the lab's engine
+#   hack/lab.sh demo    run the demo scenarios
+#   hack/lab.sh test    test hypervisor recovery and the demo scenarios
+#   hack/lab.sh down    stop and remove the containers, but keep the database volumes
+#   hack/lab.sh purge   also remove the volumes, the image and the private Docker engine
+#   hack/lab.sh env     print the shell command that points docker at the lab's engine
 #
-# Docker's engine is the one that answers. Where none does, and root asks, a
-# dockerd of our own is started, with all its files in ${OVN_VPC_ENGINE:-
-# OVN_VPC_CACHE/engine}; down ends it.
+# The lab uses the running Docker engine. If there is none and the user is root, "up" starts a
+# private dockerd and "down" stops it. Its files are in $OVN_VPC_ENGINE, which defaults to
+# $OVN_VPC_CACHE/engine.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 export LC_ALL=C
@@ -21,88 +21,88 @@ suite=${LAB_DEBIAN:-bookworm}
 base=debian:$suite-slim
 label=org.ovn-vpc.lab
 
-answers() { docker info >/dev/null 2>&1; }
+docker_reachable() { docker info >/dev/null 2>&1; }
 
-# mine prints the process id of our own dockerd, if it runs.
-mine() {
+# private_engine_pid prints the PID of the private dockerd, and fails if it is not running.
+private_engine_pid() {
 	local pid
 	pid=$(cat "$engine/docker.pid" 2>/dev/null) || return 1
 	tr '\0' '\n' <"/proc/$pid/cmdline" 2>/dev/null | grep -xF -- "--pidfile=$engine/docker.pid" >/dev/null && echo "$pid"
 }
 
-# use chooses the engine: ours where it runs.
-use() {
-	if mine >/dev/null; then
+# select_engine points docker at the private engine if that is running.
+select_engine() {
+	if private_engine_pid >/dev/null; then
 		export DOCKER_HOST=unix://$engine/docker.sock
-		# Its networks reach nothing outside: no rule for it is in the machine's
-		# packet filter. The machine's own network is for building.
+		# The private engine adds no firewall rules, so its networks have no external access.
+		# Builds use the host network instead.
 		export LAB_BUILD_NETWORK=host DOCKER_BUILDKIT=0 COMPOSE_DOCKER_CLI_BUILD=0
 	fi
 }
 
-# start_engine starts our own dockerd. It leaves the machine's packet filter
-# and forwarding alone, and a containerd of the machine too.
+# start_engine starts a private dockerd. It does not change the host's firewall or IP forwarding,
+# and uses separate containerd namespaces.
 start_engine() {
-	[ "$(id -u)" = 0 ] || { echo "lab: no Docker engine answers; start one, or be root: then the lab starts its own" >&2; return 1; }
+	[ "$(id -u)" = 0 ] || { echo "lab: cannot connect to Docker; start Docker, or run as root to use a private engine" >&2; return 1; }
+	echo "== Start a private Docker engine in $engine"
 	mkdir -p "$engine"
 	rm -f "$engine/docker.pid"
-	# setsid: Ctrl-C at the terminal is not meant for it.
-	setsid dockerd --data-root="$engine/data" --exec-root="$engine/exec" --pidfile="$engine/docker.pid" --host="unix://$engine/docker.sock" \
+	# setsid keeps Ctrl-C in the terminal from stopping dockerd.
+	setsid dockerd --data-root="$engine/data" --exec-root="$engine/exec" --pidfile="$engine/docker.pid" \
+		--host="unix://$engine/docker.sock" \
 		--containerd-namespace=ovn-vpc --containerd-plugins-namespace=ovn-vpc-plugins \
 		--bridge=none --iptables=false --ip6tables=false --ip-forward=false --ip-masq=false </dev/null >"$engine/dockerd.log" 2>&1 &
 	export DOCKER_HOST=unix://$engine/docker.sock
 	for _ in $(seq 300); do
-		if answers; then
-			use
+		if docker_reachable; then
+			select_engine
 			return
 		fi
 		kill -0 $! 2>/dev/null || break
 		sleep 0.1
 	done
-	echo "lab: dockerd does not start: see $engine/dockerd.log" >&2
+	echo "lab: dockerd failed to start; see $engine/dockerd.log" >&2
 	return 1
 }
 
-# end_engine ends our own dockerd, by its process id, and undoes the mounts that
-# it leaves: a network namespace's name.
-end_engine() {
+# stop_engine stops the private dockerd and unmounts the network namespace that it leaves behind.
+stop_engine() {
 	local pid
-	if pid=$(mine); then
+	if pid=$(private_engine_pid); then
 		kill "$pid"
 		for _ in $(seq 300); do
 			[ -e "/proc/$pid" ] || break
 			sleep 0.1
 		done
-		[ ! -e "/proc/$pid" ] || { echo "lab: dockerd ($pid) does not end" >&2; return 1; }
+		[ ! -e "/proc/$pid" ] || { echo "lab: dockerd (PID $pid) did not exit within 30 seconds" >&2; return 1; }
 	fi
-	[ ! -e /proc/mounts ] || awk -v folder="$engine/" 'index($2, folder) == 1 {print $2}' /proc/mounts | sort -r | xargs -r umount
+	[ ! -e /proc/mounts ] || awk -v dir="$engine/" 'index($2, dir) == 1 {print $2}' /proc/mounts | sort -r | xargs -r umount
 }
 
 compose() {
 	if docker compose version >/dev/null 2>&1; then docker compose "$@"; else docker-compose "$@"; fi
 }
 
-# base_image pulls the base image, or makes it where no registry can be
-# reached.
-base_image() {
+# ensure_base_image pulls the base image, or builds it if no registry is reachable.
+ensure_base_image() {
 	docker image inspect "$base" >/dev/null 2>&1 || docker pull -q "$base" || {
-		local archive=$cache/$suite-base.tar.gz folder
+		local archive=$cache/$suite-base.tar.gz dir
 		if [ ! -e "$archive" ]; then
-			echo "lab: $base can't be pulled: making it by debootstrap (two minutes, once)"
-			folder=$(mktemp -d)
-			debootstrap --variant=minbase "$suite" "$folder/root" >"$folder/log" || { tail "$folder/log" >&2; return 1; }
+			echo "lab: cannot pull $base; building it with debootstrap (about two minutes, first run only)"
+			dir=$(mktemp -d)
+			debootstrap --variant=minbase "$suite" "$dir/root" >"$dir/log" || { tail "$dir/log" >&2; return 1; }
 			mkdir -p "$cache"
-			tar -C "$folder/root" -c . | gzip -1 >"$archive.$$"
+			tar -C "$dir/root" -c . | gzip -1 >"$archive.$$"
 			mv "$archive.$$" "$archive"
-			rm -rf --one-file-system "$folder"
+			rm -rf --one-file-system "$dir"
 		fi
 		docker import --change "LABEL $label=base" "$archive" "$base" >/dev/null
 	}
 }
 
-# programs builds ovn-vpc and lab-node for the engine's architecture, which
-# need not be this machine's.
-programs() {
+# build_binaries builds ovn-vpc and lab-node for the engine's architecture, which may differ from
+# the host's.
+build_binaries() {
 	local arch
 	arch=$(docker version --format '{{.Server.Arch}}')
 	mkdir -p "bin/linux-$arch"
@@ -110,8 +110,8 @@ programs() {
 	export LAB_BUILDER=$base
 }
 
-# healthy waits until all containers are.
-healthy() {
+# wait_healthy waits until all containers pass their health checks.
+wait_healthy() {
 	local states
 	for _ in $(seq 240); do
 		states=$(compose ps -q | xargs docker inspect --format '{{.Name}} {{.State.Status}} {{.State.Health.Status}}')
@@ -119,44 +119,51 @@ healthy() {
 		! grep -q ' exited ' <<<"$states" || break
 		sleep 0.5
 	done
-	echo "lab: not healthy:"$'\n'"$states" >&2
+	echo "lab: some containers did not become healthy:"$'\n'"$states" >&2
 	compose logs --tail=20 >&2
 	return 1
 }
 
 up() {
-	answers || start_engine
-	base_image
-	programs
+	docker_reachable || start_engine
+	echo "== Build the lab image"
+	ensure_base_image
+	build_binaries
 	compose build central
+	printf '\n== Start the containers and wait until they are healthy\n'
 	compose up -d
-	healthy
+	wait_healthy
 	go run ./hack/demo -compose -guests
+	printf '\nThe lab is running (see docs/how-to/lab.md). Next steps:\n'
+	echo '  make lab-demo               run the demo scenarios'
+	echo '  make lab-down               stop the lab'
+	if private_engine_pid >/dev/null; then
+		echo '  eval "$(hack/lab.sh env)"   point docker at the private engine'
+	fi
 }
 
 down() {
-	! answers || compose --profile cluster down "$@"
-	[ "$*" != "" ] || end_engine
+	! docker_reachable || compose --profile cluster down "$@"
+	[ "$*" != "" ] || stop_engine
 }
 
-# purge leaves nothing of the lab behind. Of a base image only one that was
-# made here goes.
+# purge removes the whole lab. It removes the base image only if this script built it.
 purge() {
-	if answers; then
+	if docker_reachable; then
 		down --volumes
 		docker image ls -q ovn-vpc-lab | sort -u | xargs -r docker image rm -f >/dev/null
 		docker image prune -f --filter "label=$label" >/dev/null
 		docker image ls -q --filter "label=$label=base" debian | sort -u | xargs -r docker image rm >/dev/null
 	fi
-	end_engine
+	stop_engine
 	rm -rf --one-file-system "$engine"
 }
 
-use
+select_engine
 case ${1:-} in
 up) up ;;
 demo) go run ./hack/demo -compose ;;
-test) bin/gotestsum -- -count=1 -vet=off ./test/scene -compose ;;
+test) bin/gotestsum -- -count=1 -vet=off ./test/demo -compose ;;
 down) down ;;
 purge) purge ;;
 env) [ -z "${DOCKER_HOST:-}" ] || echo "export DOCKER_HOST=$DOCKER_HOST" ;;

@@ -1,16 +1,16 @@
 #!/bin/bash
-# Installs the Debian packages that the project needs and that are missing.
+# Installs missing Debian packages that the project needs.
 #
 #   hack/setup.sh          OVN, Open vSwitch and network tools
 #   hack/setup.sh compat   also unpacks Debian trixie and sid, with their OVN,
 #                          into ${OVN_VPC_CACHE:-$HOME/.cache/ovn-vpc}
-#   hack/setup.sh engine   a Docker engine and Compose, unless one answers
+#   hack/setup.sh engine   Docker and Compose, unless they are already available
 #   hack/setup.sh kernel   also qemu, and unpacks Debian's kernel into the same cache
 #
-# A system's own OVN and Open vSwitch are left alone: no service is started or
-# stopped, OVN's and Open vSwitch's packages are never upgraded, and what newly
-# installed ones would start with the machine (units, and init scripts of OVN and
-# Open vSwitch) is disabled, but for what was set up under that name before.
+# The script does not disturb an existing OVN or Open vSwitch installation. It never starts or
+# stops a service and never upgrades those packages. It disables the systemd units of newly
+# installed packages, and their OVN and Open vSwitch init scripts, unless a service of the same
+# name was already configured.
 set -euo pipefail
 export LC_ALL=C DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1
 
@@ -20,9 +20,9 @@ command -v busybox >/dev/null || packages+=(busybox)
 suites=(trixie sid)
 # `compat SUITE...` unpacks only the given suites.
 if [ "${1:-}" = compat ] && [ $# -gt 1 ]; then suites=("${@:2}"); fi
-included=ovn-central,ovn-host,openvswitch-switch,iproute2,iputils-ping,ethtool
+suite_packages=ovn-central,ovn-host,openvswitch-switch,iproute2,iputils-ping,ethtool
 cache=${OVN_VPC_CACHE:-$HOME/.cache/ovn-vpc}
-extra=${1:-}
+mode=${1:-}
 case "$*" in
 '' | compat | engine | kernel) ;;
 'compat trixie' | 'compat sid' | 'compat trixie sid') ;;
@@ -31,59 +31,62 @@ esac
 policy=/usr/sbin/policy-rc.d
 
 command -v dpkg-query >/dev/null || {
-	echo "setup: this is not Debian (no dpkg-query): install OVN, Open vSwitch, iproute2, ping, tcpdump, ethtool, dhclient, busybox and curl by your system's own means" >&2
+	echo "setup: automatic setup requires Debian (dpkg-query not found). Install these with your package manager:" >&2
+	echo "  OVN, Open vSwitch, iproute2, ping, tcpdump, ethtool, dhclient, busybox, curl" >&2
 	exit 1
 }
 
-# complete reports whether the suite $1 is unpacked, with the packages that
-# are wanted today.
-complete() { [ "$(cat "$cache/$1/.complete" 2>/dev/null)" = "$included" ]; }
+# is_unpacked succeeds if suite $1 was fully unpacked with the current package list.
+is_unpacked() { [ "$(cat "$cache/$1/.complete" 2>/dev/null)" = "$suite_packages" ]; }
 
-# installed lists the packages that are there.
-installed() { dpkg-query -W -f '${db:Status-Abbrev} ${Package}\n' | awk '$1 ~ /^.i/ {print $2}' | sort -u; }
+# list_installed prints the names of the installed packages, sorted.
+list_installed() { dpkg-query -W -f '${db:Status-Abbrev} ${Package}\n' | awk '$1 ~ /^.i/ {print $2}' | sort -u; }
 
-# forbid keeps packages from starting and stopping services: invoke-rc.d(8)
-# and deb-systemd-invoke(1p) ask this program.
-ours='# ovn-vpc set-up: no service is started or stopped meanwhile'
-forbid() {
-	restore
+# policy_marker identifies a policy-rc.d that this script wrote.
+policy_marker='# ovn-vpc set-up: no service is started or stopped meanwhile'
+
+# block_services keeps packages from starting or stopping services. invoke-rc.d(8) and
+# deb-systemd-invoke(1p) consult policy-rc.d first.
+block_services() {
+	restore_policy
 	if [ -e "$policy" ]; then
 		mv "$policy" "$policy.ovn-vpc"
 	fi
-	printf '#!/bin/sh\n%s\nexit 101\n' "$ours" >"$policy"
+	printf '#!/bin/sh\n%s\nexit 101\n' "$policy_marker" >"$policy"
 	chmod 755 "$policy"
 }
-restore() {
+
+# restore_policy undoes block_services.
+restore_policy() {
 	if [ -e "$policy.ovn-vpc" ]; then
 		mv -f "$policy.ovn-vpc" "$policy"
-	elif [ -e "$policy" ] && grep -qF "$ours" "$policy"; then
+	elif [ -e "$policy" ] && grep -qF "$policy_marker" "$policy"; then
 		rm -f "$policy"
 	fi
 }
 
-# What a killed set-up left behind is undone, whether or not anything is
-# missing. One that runs, which holds the lock, still needs it.
+# Restore the policy after a killed run, even if there is nothing to install. If the lock is held,
+# another run still needs its policy.
 if [ "$(id -u)" = 0 ]; then
 	mkdir -p /run/lock
 	exec 9>/run/lock/ovn-vpc-setup
-	if flock -n 9; then restore; fi
+	if flock -n 9; then restore_policy; fi
 fi
 
-wanting=()
-case $extra in
+to_unpack=()
+case $mode in
 compat)
-	for suite in "${suites[@]}"; do complete "$suite" || wanting+=("$suite"); done
-	[ ${#wanting[@]} = 0 ] || packages+=(debootstrap debian-archive-keyring)
+	for suite in "${suites[@]}"; do is_unpacked "$suite" || to_unpack+=("$suite"); done
+	[ ${#to_unpack[@]} = 0 ] || packages+=(debootstrap debian-archive-keyring)
 	;;
 kernel)
 	[ "$(dpkg --print-architecture)" = amd64 ] || { echo "setup: the kernel datapath tests need an amd64 host" >&2; exit 1; }
 	packages+=(qemu-system-x86 cpio kmod)
-	[ -d "$cache/kernel" ] || wanting+=(kernel)
+	[ -d "$cache/kernel" ] || to_unpack+=(kernel)
 	;;
 engine)
-	# Only what is missing: nobody's engine is replaced. The hypervisors are in
-	# containers, so this machine needs no OVN. debootstrap makes the base image
-	# where none can be pulled.
+	# Never replace an existing Docker engine. The host needs no OVN, because the hypervisors run
+	# in containers. debootstrap builds the base image if it cannot be pulled.
 	packages=()
 	if ! docker info >/dev/null 2>&1; then
 		packages=(debootstrap debian-archive-keyring)
@@ -94,17 +97,21 @@ engine)
 	[ ${#packages[@]} != 0 ] || exit 0
 	;;
 esac
-mapfile -t missing < <(printf '%s\n' "${packages[@]}" | sort | comm -23 - <(installed))
-[ ${#missing[@]} != 0 ] || [ ${#wanting[@]} != 0 ] || exit 0
+mapfile -t missing < <(printf '%s\n' "${packages[@]}" | sort | comm -23 - <(list_installed))
+[ ${#missing[@]} != 0 ] || [ ${#to_unpack[@]} != 0 ] || exit 0
 
 if [ "$(id -u)" != 0 ]; then
-	command -v sudo >/dev/null || { echo "setup: missing: ${missing[*]} ${wanting[*]}: run hack/setup.sh $extra as root" >&2; exit 1; }
+	command -v sudo >/dev/null || {
+		echo "setup: sudo not found; run \"$0${*:+ $*}\" as root to install:" "${missing[@]}" "${to_unpack[@]}" >&2
+		exit 1
+	}
+	echo "setup: using sudo to install:" "${missing[@]}" "${to_unpack[@]}"
 	exec sudo env OVN_VPC_CACHE="$cache" "$0" "$@"
 fi
 flock 9
 
-# apt_install plans the same command that it runs then, and refuses what would
-# change an Open vSwitch or OVN that is there.
+# apt_install installs packages. It simulates the installation first, and fails if that would
+# upgrade OVN or Open vSwitch.
 apt_install() {
 	local command=(apt-get install --no-install-recommends --no-upgrade --no-remove -y "$@") plan changed
 	if ! plan=$("${command[@]}" --simulate 2>&1); then
@@ -113,34 +120,37 @@ apt_install() {
 	fi
 	changed=$(awk '$1 == "Inst" && $3 ~ /^\[/ && $2 ~ /^(ovn|openvswitch|python3-openvswitch)/ {print $2}' <<<"$plan")
 	if [ -n "$changed" ]; then
-		echo "setup: to install $* would upgrade the system's own" $changed "and so its services: do that yourself first" >&2
+		echo "setup: installing $* would upgrade these packages and affect their services:" $changed >&2
+		echo "setup: upgrade them manually, then run setup again" >&2
 		return 1
 	fi
-	# The lists may name files that the mirror no longer has.
+	# A stale package index may refer to files that the mirror no longer has.
 	"${command[@]}" -q || {
 		apt-get update -q
 		"${command[@]}" -q
 	}
 }
 
-# configured lists the units that are enabled or have a file of the machine's
-# own, and the init scripts that it starts, as units.
-configured() {
+# list_configured_units prints the systemd units that are enabled or locally defined. It also
+# prints enabled init scripts, as NAME.service.
+list_configured_units() {
 	{
 		find /etc/systemd/system \( -name '*.service' -o -name '*.socket' -o -name '*.timer' \) -printf '%f\n' || true
 		find /etc/rc?.d -name 'S??*' -printf '%f.service\n' | cut -c 4- || true
 	} 2>/dev/null | sort -u
 }
 
-# disable keeps the services of the packages that were not in the list $1 from
-# starting with the machine, but for the units of the list $2: in the files,
-# whether or not systemd runs.
-disable() {
+# disable_new_services keeps newly installed services from starting at boot. $1 holds the packages
+# that were installed before, and $2 the units to preserve. It works even if systemd is not
+# running.
+disable_new_services() {
 	local new units scripts script
-	mapfile -t new < <(comm -13 - <(installed) <<<"$1")
+	mapfile -t new < <(comm -13 - <(list_installed) <<<"$1")
 	[ ${#new[@]} != 0 ] || return 0
-	mapfile -t units < <(dpkg-query -L "${new[@]}" | sed -nE 's#^(/usr)?/lib/systemd/system/([^@/]+\.(service|socket|timer))$#\2#p' | sort -u | comm -23 - <(echo "$2"))
-	mapfile -t scripts < <(dpkg-query -L "${new[@]}" | sed -nE 's#^/etc/init\.d/((ovn|openvswitch)[^/]*)$#\1.service#p' | sort -u | comm -23 - <(echo "$2"))
+	mapfile -t units < <(dpkg-query -L "${new[@]}" | sed -nE 's#^(/usr)?/lib/systemd/system/([^@/]+\.(service|socket|timer))$#\2#p' |
+		sort -u | comm -23 - <(echo "$2"))
+	mapfile -t scripts < <(dpkg-query -L "${new[@]}" | sed -nE 's#^/etc/init\.d/((ovn|openvswitch)[^/]*)$#\1.service#p' |
+		sort -u | comm -23 - <(echo "$2"))
 	if command -v systemctl >/dev/null && [ ${#units[@]} != 0 ]; then
 		systemctl --root=/ --quiet disable "${units[@]}"
 	fi
@@ -149,41 +159,42 @@ disable() {
 
 if [ ${#missing[@]} != 0 ]; then
 	echo "setup: installing ${missing[*]}"
-	before=$(installed)
-	enabled=$(configured)
-	# Also after a failure or a signal in the middle.
-	trap 'restore; disable "$before" "$enabled"' EXIT
+	before=$(list_installed)
+	enabled=$(list_configured_units)
+	# Clean up even if the installation fails or is interrupted.
+	trap 'restore_policy; disable_new_services "$before" "$enabled"' EXIT
 	trap 'exit 129' HUP
 	trap 'exit 130' INT
 	trap 'exit 143' TERM
-	forbid
+	block_services
 	apt_install "${missing[@]}"
-	restore
-	disable "$before" "$enabled"
+	restore_policy
+	disable_new_services "$before" "$enabled"
 	trap - EXIT
 fi
 
-# mirrors lists the places to get Debian from: debootstrap's own default (an
-# empty line), then what apt is configured with.
-mirrors() {
+# list_mirrors prints the Debian mirrors to try: an empty line for debootstrap's default, and then
+# the mirrors configured for apt.
+list_mirrors() {
 	echo
 	apt-get indextargets --format '$(REPO_URI)' 'Identifier: Packages' 'Origin: Debian' 'Label: Debian' | sort -u
 }
 
-# unpack makes the folder of the suite $1; the marker comes last.
-unpack() {
+# unpack_suite creates a root file system for suite $1. It writes .complete last, so that an
+# interrupted run is repeated.
+unpack_suite() {
 	local suite=$1 root=$cache/$1 mirror
 	while read -r mirror; do
 		rm -rf --one-file-system "$root"
 		mkdir -p "$root"
-		# Unquoted: the default is no argument.
-		if debootstrap --variant=minbase --include="$included" "$suite" "$root" $mirror </dev/null; then
+		# $mirror is unquoted so that an empty value adds no argument.
+		if debootstrap --variant=minbase --include="$suite_packages" "$suite" "$root" $mirror </dev/null; then
 			rm -rf "$root"/var/cache/apt/archives/*.deb
-			echo "$included" >"$root/.complete"
+			echo "$suite_packages" >"$root/.complete"
 			return
 		fi
-	done < <(mirrors)
-	echo "setup: can't unpack Debian $suite into $root: see $root/debootstrap/debootstrap.log" >&2
+	done < <(list_mirrors)
+	echo "setup: cannot unpack Debian $suite into $root; see $root/debootstrap/debootstrap.log" >&2
 	return 1
 }
 
@@ -214,12 +225,12 @@ unpack_kernel() (
 	mv -T "$PWD" ../kernel
 )
 
-if [ "$extra" = kernel ]; then
+if [ "$mode" = kernel ]; then
 	[ -d "$cache/kernel" ] || unpack_kernel
 	exit
 fi
 
-for suite in "${wanting[@]}"; do
-	echo "setup: unpacking Debian $suite with its OVN (some minutes, once)"
-	unpack "$suite"
+for suite in "${to_unpack[@]}"; do
+	echo "setup: unpacking Debian $suite with OVN into $cache/$suite (several minutes, first run only)"
+	unpack_suite "$suite"
 done

@@ -6,57 +6,62 @@ import (
 	"math"
 	"net/netip"
 	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/model/internal/fieldpath"
+	"github.com/ovn-vpc/ovn-vpc/model/internal/syntax"
 )
 
-// The built-in lists: every VPC has them, nobody can change them.
+// The names of the built-in ACLs, which exist in every VPC and cannot be changed.
 const (
 	ACLDefaultAllow = "default-allow" // allows both directions
 	ACLDefaultDeny  = "default-deny"  // denies both directions
 )
 
-// MaxRules bounds the rules of one direction in a list, so that their ranks
-// fit between the priorities of the defaults and of the system's own rules.
+// MaxRules limits the rules per direction in an ACL. Each rule needs its own OVN priority, between
+// those of the default actions and of the built-in rules.
 const MaxRules = 29000
 
-// unnumbered marks a rule without a number until complete gives it one.
+// unnumbered is the Number of a rule that has not been assigned one yet.
 const unnumbered = math.MinInt
 
-// ACLSpec is the spec of an ACL: a numbered list.
+// ACLSpec is the spec of an ACL: numbered rules that filter traffic at the boundary of a tier. After
+// normalization, Rules is sorted by number.
 type ACLSpec struct {
-	Rules     []Rule      `json:"rules,omitzero" nullable:"false" doc:"the lowest number that matches decides"` // ascending by number
-	Defaults  ACLDefaults `json:"defaults" doc:"the verdicts when no rule of a direction matches"`
-	Stateless bool        `json:"stateless" doc:"false (default): replies to allowed traffic pass; true: each packet is judged alone"`
+	Rules     []Rule      `json:"rules,omitzero" nullable:"false" doc:"Rules, evaluated in ascending order of number. The first match decides."`
+	Defaults  ACLDefaults `json:"defaults" doc:"Actions for traffic that matches no rule."`
+	Stateless bool        `json:"stateless" doc:"If true, connections are not tracked, so replies must be allowed explicitly. Default: false."`
 }
 
-// ACLDefaults are the verdicts when no rule of a direction matches.
+// ACLDefaults holds the actions for traffic that matches no rule.
 type ACLDefaults struct {
-	Ingress Action `json:"ingress" doc:"allow, deny or reject; default deny"` // allow or deny or reject
-	Egress  Action `json:"egress" doc:"allow, deny or reject; default allow"`
+	Ingress Action `json:"ingress" doc:"Action for traffic entering the tier: allow, deny or reject. Default: deny."`
+	Egress  Action `json:"egress" doc:"Action for traffic leaving the tier: allow, deny or reject. Default: allow."`
 }
 
 // Rule is one rule of an ACL. Its remote side is the union of CIDRs and Tiers,
 // or any address if both are nil. Ports are ascending and disjoint; nil means all
 // ports. A slice that is empty but not nil is invalid.
 type Rule struct {
-	Number      int            `json:"number" doc:"1 or more, unique in the list; default the previous rule's + 1, the first 1"`
-	Action      Action         `json:"action" doc:"allow (default), deny or reject"`
-	Direction   Direction      `json:"direction" doc:"ingress (default) or egress, seen from the tier"`
-	Protocol    Protocol       `json:"protocol" doc:"all (default), tcp, udp, sctp, icmp, icmpv6 or 0 to 255"`
-	Ports       []PortRange    `json:"ports,omitzero" minItems:"1" nullable:"false" doc:"destination ports 80 or 8000-9000, tcp, udp and sctp only; default all"`
-	ICMP        *ICMP          `json:"icmp,omitempty" doc:"narrows a rule for icmp or icmpv6 to a type and code"`
-	CIDRs       []netip.Prefix `json:"cidrs,omitzero" minItems:"1" nullable:"false" doc:"the far side: source of ingress, destination of egress; default any"`
-	Tiers       []string       `json:"tiers,omitzero" minItems:"1" nullable:"false" doc:"tiers of this VPC on the far side; with cidrs: the union"`
-	Log         Severity       `json:"log,omitempty" doc:"true (info), false (default), or alert, warning, notice, info, debug"` // "" no log
-	Description string         `json:"description,omitempty" doc:"one line of at most 255 characters"`
+	Number      int            `json:"number" doc:"Evaluation order, from 1 to 2147483647 and unique in the ACL. Default: the previous rule's number plus 1, starting at 1."`
+	Action      Action         `json:"action" doc:"One of allow, deny (drop silently) or reject (drop and notify the sender). Default: allow."`
+	Direction   Direction      `json:"direction" doc:"Either ingress (entering the tier) or egress (leaving it). Default: ingress."`
+	Protocol    Protocol       `json:"protocol" doc:"One of all, tcp, udp, sctp, icmp, icmpv6, or an IP protocol number from 0 to 255. Default: all."`
+	Ports       []PortRange    `json:"ports,omitzero" minItems:"1" nullable:"false" doc:"Destination ports or ranges, such as 80 or 8000-9000. Only for tcp, udp and sctp. Default: all ports."`
+	ICMP        *ICMP          `json:"icmp,omitempty" doc:"ICMP type and code to match. Only for icmp and icmpv6. Default: all types."`
+	CIDRs       []netip.Prefix `json:"cidrs,omitzero" minItems:"1" nullable:"false" doc:"Remote prefixes: the source for ingress, the destination for egress. Default: any address, unless tiers is set."`
+	Tiers       []string       `json:"tiers,omitzero" minItems:"1" nullable:"false" doc:"Remote tiers in the same VPC. Their prefixes are matched in addition to cidrs."`
+	Log         Severity       `json:"log,omitempty" doc:"Severity at which to log matching packets: alert, warning, notice, info or debug; true means info. Default: false."`
+	Description string         `json:"description,omitempty" doc:"Free-form description: one line of at most 255 characters."`
 }
 
-// ICMP narrows a rule to a type and code; -1 is any.
+// ICMP restricts a rule to an ICMP type and code. The value -1 matches any.
 type ICMP struct {
-	Type int `json:"type" doc:"0 to 255; default -1, any"`
-	Code int `json:"code" doc:"0 to 255, with a type only; default -1, any"`
+	Type int `json:"type" doc:"ICMP type from 0 to 255, or -1 for any. Default: -1."`
+	Code int `json:"code" doc:"ICMP code from 0 to 255, or -1 for any. Requires a type. Default: -1."`
 }
 
-// Equal tells whether two rules are the same.
+// Equal reports whether all fields of the two rules are equal.
 func (r Rule) Equal(other Rule) bool {
 	return r.Number == other.Number && r.Action == other.Action && r.Direction == other.Direction && r.Protocol == other.Protocol &&
 		slices.Equal(r.Ports, other.Ports) && (r.ICMP == other.ICMP || r.ICMP != nil && other.ICMP != nil && *r.ICMP == *other.ICMP) &&
@@ -68,22 +73,22 @@ func (s *ACLSpec) setDefaults() {
 	s.Defaults = ACLDefaults{Ingress: Deny, Egress: Allow}
 }
 
-func (r *Rule) setDefaults() {
+// SetDefaults resets the rule to its defaults. Decoders call it before they decode a rule.
+func (r *Rule) SetDefaults() {
 	*r = Rule{Number: unnumbered, Action: Allow, Direction: Ingress, Protocol: ProtoAll}
 }
 
-func (i *ICMP) setDefaults() { *i = ICMP{Type: -1, Code: -1} }
+// SetDefaults resets the match to any type and code.
+func (i *ICMP) SetDefaults() { *i = ICMP{Type: -1, Code: -1} }
 
-// complete numbers the rules in the order in which they were written, then
-// sorts them. Ports that overlap or touch become one range, and a match on any
-// ICMP type and code none: neither changes what the rule matches.
-func (s *ACLSpec) complete(r *Resource) {
+// normalize numbers the rules in document order, then sorts them by number.
+func (s *ACLSpec) normalize(r *Resource) {
 	if s.Rules == nil {
 		s.Rules = []Rule{}
 	}
-	s.number()
+	s.assignNumbers()
 	for i := range s.Rules {
-		s.Rules[i].complete()
+		s.Rules[i].normalize()
 	}
 	if slices.IsSortedFunc(s.Rules, func(a, b Rule) int { return cmp.Compare(a.Number, b.Number) }) {
 		return
@@ -98,19 +103,21 @@ func (s *ACLSpec) complete(r *Resource) {
 		sorted[i] = s.Rules[from]
 	}
 	s.Rules = sorted
-	r.reorder("spec.rules", order)
+	r.recordOrder("spec.rules", order)
 }
 
-func (r *Rule) complete() {
+// normalize merges port ranges and removes a redundant ICMP match. Neither changes which packets the
+// rule matches.
+func (r *Rule) normalize() {
 	r.Ports = mergePorts(r.Ports)
 	if r.ICMP != nil && *r.ICMP == (ICMP{Type: -1, Code: -1}) && r.Protocol.IsICMP() {
 		r.ICMP = nil
 	}
 }
 
-// number gives rules without a number the next one. What follows a number out
-// of range stays without: that number's own fault is enough.
-func (s *ACLSpec) number() {
+// assignNumbers gives each unnumbered rule the previous rule's number plus 1. Rules after an invalid
+// number stay unnumbered, to avoid follow-on errors.
+func (s *ACLSpec) assignNumbers() {
 	next := 1
 	for i := range s.Rules {
 		number := &s.Rules[i].Number
@@ -126,54 +133,52 @@ func (s *ACLSpec) number() {
 	}
 }
 
-func (s *ACLSpec) check(c *checker) {
-	if name := c.resource.Metadata.Name; BuiltinName(name) {
-		c.add(c.resource.Fault("metadata.name", quote(name)+" is built in and can't be changed", "choose another name").Coded(CodeImmutable))
+func (s *ACLSpec) checkFields(c *checker) {
+	if name := c.resource.Metadata.Name; IsBuiltinACL(name) {
+		d := c.resource.FieldError("metadata.name", diag.Quote(name)+" is built in and cannot be changed", "choose another name")
+		c.report(d.WithCode(diag.CodeImmutable))
 	}
 	count := map[Direction]int{}
 	for i := range s.Rules {
-		rule, field := &s.Rules[i], index("spec.rules", i)
+		rule, field := &s.Rules[i], fieldpath.Index("spec.rules", i)
 		count[rule.Direction]++
 		if i > 0 && s.Rules[i-1].Number == rule.Number && rule.Number != unnumbered {
-			c.fault(field+".number", fmt.Sprintf("number %d is given twice, first in %s", rule.Number, c.written(index("spec.rules", i-1))),
-				"give each rule a number of its own")
+			first := c.originalPath(fieldpath.Index("spec.rules", i-1))
+			c.reject(field+".number", fmt.Sprintf("duplicate rule number %d, first used by %s", rule.Number, first),
+				"use a unique number for each rule")
 		}
-		rule.check(c, field)
+		rule.checkFields(c, field)
 	}
 	for _, direction := range []Direction{Ingress, Egress} {
 		if count[direction] > MaxRules {
-			c.fault("spec.rules", fmt.Sprintf("%d %s rules", count[direction], direction), fmt.Sprintf("at most %d of a direction", MaxRules))
+			c.reject("spec.rules", fmt.Sprintf("has %d %s rules", count[direction], direction),
+				fmt.Sprintf("use at most %d per direction", MaxRules))
 		}
 	}
 }
 
-// written is a field's path as the user wrote it.
-func (c *checker) written(field string) string {
-	if c.resource.Source == nil {
-		return field
-	}
-	return c.resource.Source.written(field)
-}
-
-func (r *Rule) check(c *checker, field string) {
+func (r *Rule) checkFields(c *checker, field string) {
 	if r.Number != unnumbered && (r.Number < 1 || r.Number > math.MaxInt32) {
-		c.fault(member(field, "number"), fmt.Sprintf("%d is out of range", r.Number), fmt.Sprintf("between 1 and %d", math.MaxInt32))
+		c.reject(fieldpath.Key(field, "number"), fmt.Sprintf("%d is out of range", r.Number),
+			fmt.Sprintf("must be between 1 and %d", math.MaxInt32))
 	}
 	if len(r.Ports) > 0 && !r.Protocol.HasPorts() {
-		c.fault(member(field, "ports"), fmt.Sprintf("are refused with protocol %s", r.Protocol), "set protocol to tcp, udp or sctp, or remove the ports")
+		c.reject(fieldpath.Key(field, "ports"), fmt.Sprintf("must not be set with protocol %s", r.Protocol),
+			"set protocol to tcp, udp or sctp, or remove the ports")
 	}
 	for _, name := range r.emptySelectors() {
-		c.fault(member(field, name), "must not be empty", "give at least one value or remove the rule; remove only the field if the rule should not be restricted by it")
+		c.reject(fieldpath.Key(field, name), "must not be empty",
+			"add a value or remove the rule; removing only the field lifts this restriction")
 	}
-	c.checkSize(member(field, "ports"), len(r.Ports), MaxRulePorts, "ports or ranges")
+	c.checkSize(fieldpath.Key(field, "ports"), len(r.Ports), MaxRulePorts, "ports or ranges")
 	r.checkICMP(c, field)
 	r.checkFamily(c, field)
-	twice(c, member(field, "cidrs"), r.CIDRs)
-	twice(c, member(field, "tiers"), r.Tiers)
+	checkUnique(c, fieldpath.Key(field, "cidrs"), r.CIDRs)
+	checkUnique(c, fieldpath.Key(field, "tiers"), r.Tiers)
 	for i, tier := range r.Tiers {
-		c.required(index(member(field, "tiers"), i), tier, dnsLabel)
+		c.checkRequired(fieldpath.Index(fieldpath.Key(field, "tiers"), i), tier, syntax.DNSLabel)
 	}
-	c.optional(member(field, "description"), r.Description, sentence)
+	c.checkOptional(fieldpath.Key(field, "description"), r.Description, syntax.Description)
 }
 
 // emptySelectors returns the names of the selectors that are present but empty.
@@ -195,24 +200,24 @@ func (r *Rule) checkICMP(c *checker, field string) {
 	if r.ICMP == nil {
 		return
 	}
-	field = member(field, "icmp")
+	field = fieldpath.Key(field, "icmp")
 	if !r.Protocol.IsICMP() {
-		c.fault(field, fmt.Sprintf("is refused with protocol %s", r.Protocol), "set protocol to icmp or icmpv6, or remove it")
+		c.reject(field, fmt.Sprintf("must not be set with protocol %s", r.Protocol), "set protocol to icmp or icmpv6, or remove the field")
 		return
 	}
 	if r.ICMP.Type < -1 || r.ICMP.Type > 255 {
-		c.fault(field+".type", fmt.Sprintf("%d is out of range", r.ICMP.Type), "0 to 255, or -1 for any")
+		c.reject(field+".type", fmt.Sprintf("%d is out of range", r.ICMP.Type), "must be between 0 and 255, or -1 for any")
 	}
 	if r.ICMP.Code < -1 || r.ICMP.Code > 255 {
-		c.fault(field+".code", fmt.Sprintf("%d is out of range", r.ICMP.Code), "0 to 255, or -1 for any")
+		c.reject(field+".code", fmt.Sprintf("%d is out of range", r.ICMP.Code), "must be between 0 and 255, or -1 for any")
 	}
 	if r.ICMP.Code >= 0 && r.ICMP.Type == -1 {
-		c.fault(field+".code", "means nothing without a type", "give the type as well")
+		c.reject(field+".code", "requires an ICMP type", "set icmp.type, or remove the code")
 	}
 }
 
-// checkFamily refuses an ICMP rule whose prefixes are all of the other
-// family: it would never match.
+// checkFamily rejects an ICMP rule that can never match, because all of its prefixes belong to the
+// other IP family.
 func (r *Rule) checkFamily(c *checker, field string) {
 	if !r.Protocol.IsICMP() || len(r.CIDRs) == 0 || len(r.Tiers) > 0 {
 		return
@@ -222,23 +227,38 @@ func (r *Rule) checkFamily(c *checker, field string) {
 			return
 		}
 	}
-	other := map[Protocol]Protocol{ProtoICMP: ProtoICMPv6, ProtoICMPv6: ProtoICMP}[r.Protocol]
-	family := map[Protocol]string{ProtoICMP: "IPv6", ProtoICMPv6: "IPv4"}[r.Protocol]
-	c.fault(member(field, "protocol"), fmt.Sprintf("%s never matches: all prefixes of the rule are %s", r.Protocol, family),
-		fmt.Sprintf("set it to %s, or change the cidrs", other))
+	other, family := ProtoICMPv6, IPv6
+	if r.Protocol == ProtoICMPv6 {
+		other, family = ProtoICMP, IPv4
+	}
+	c.reject(fieldpath.Key(field, "protocol"), fmt.Sprintf("%s never matches: all prefixes of the rule are %s", r.Protocol, family),
+		fmt.Sprintf("set protocol to %s, or change the cidrs", other))
 }
 
-// RuleAt is where the rule of a number stands among a list's rules, or would stand.
-func RuleAt(rules []Rule, number int) (at int, there bool) {
+// FinishDecoding is like Resource.FinishDecoding, for a rule of the given ACL that was decoded from
+// its own document. It sets Number to 0 if the document has none.
+func (r *Rule) FinishDecoding(acl ID, source *Source, undecoded []string) diag.Diagnostics {
+	c := &checker{resource: Placeholder(acl), undecoded: undecoded}
+	c.resource.Source = source
+	r.normalize()
+	r.checkFields(c, "")
+	if r.Number == unnumbered {
+		r.Number = 0
+	}
+	return c.diags
+}
+
+// FindRule searches rules, which must be sorted, for a rule number. It returns the index of the rule
+// or the index at which to insert it, and whether it was found.
+func FindRule(rules []Rule, number int) (index int, found bool) {
 	return slices.BinarySearchFunc(rules, number, func(r Rule, n int) int { return cmp.Compare(r.Number, n) })
 }
 
-// BuiltinName tells whether a list is one of those that every VPC has.
-func BuiltinName(acl string) bool { return acl == ACLDefaultAllow || acl == ACLDefaultDeny }
+// IsBuiltinACL reports whether acl is the name of a built-in ACL.
+func IsBuiltinACL(acl string) bool { return acl == ACLDefaultAllow || acl == ACLDefaultDeny }
 
-// BuiltinACL is the spec of a built-in list, nil for any other name. As in
-// CloudStack, default-allow allows both directions and default-deny denies
-// both.
+// BuiltinACL returns the spec of a built-in ACL, or nil for any other name. As in CloudStack,
+// default-allow allows both directions and default-deny denies both.
 func BuiltinACL(name string) *ACLSpec {
 	switch name {
 	case ACLDefaultAllow:
@@ -261,20 +281,20 @@ func Builtins(vpc string) []*Resource {
 func (s *ACLSpec) refs(r *Resource) (refs []Ref) {
 	for i, rule := range s.Rules {
 		for j, tier := range rule.Tiers {
-			refs = append(refs, Ref{To: r.sibling(KindTier, tier), Field: index(index("spec.rules", i)+".tiers", j)})
+			refs = append(refs, Ref{To: r.siblingID(KindTier, tier), Field: fieldpath.Index(fieldpath.Index("spec.rules", i)+".tiers", j)})
 		}
 	}
 	return refs
 }
 
-func (s *ACLSpec) without(target ID) Spec {
+func (s *ACLSpec) withoutRef(target ID) Spec {
 	if target.Kind != KindTier {
 		return nil
 	}
 	return s.replaceTier(target.Name, nil)
 }
 
-func (s *ACLSpec) inline(target *Resource) Spec {
+func (s *ACLSpec) inlineRef(target *Resource) Spec {
 	if tier, ok := target.Spec.(*TierSpec); ok {
 		return s.replaceTier(target.Metadata.Name, tier.CIDRs)
 	}
@@ -302,13 +322,13 @@ func (s *ACLSpec) replaceTier(name string, prefixes []netip.Prefix) *ACLSpec {
 	return &spec
 }
 
-func (s *ACLSpec) validate(*Validator, *Resource) {}
+func (s *ACLSpec) validateRelations(*Validator, *Resource) {}
 
 // ACLStatus is the status of an ACL.
 type ACLStatus struct {
-	Ingress int      `json:"ingress"` // number of rules
-	Egress  int      `json:"egress"`
-	UsedBy  []string `json:"usedBy"` // names of tiers
+	Ingress int      `json:"ingress" doc:"Number of ingress rules."`
+	Egress  int      `json:"egress" doc:"Number of egress rules."`
+	UsedBy  []string `json:"usedBy" doc:"Names of the tiers that use the ACL."`
 }
 
 func (s *ACLSpec) status(r *Resource, v View, _ PortState) any {

@@ -1,17 +1,20 @@
 package model_test
 
 import (
+	"fmt"
 	"net/netip"
 	"reflect"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"pgregory.net/rapid"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 )
 
-// A rule differs from another by each of its fields.
-func TestRulesDifferByEachField(t *testing.T) {
+func TestRuleEqualComparesEveryField(t *testing.T) {
 	full := func() model.Rule {
 		return model.Rule{Number: 1, Action: model.Allow, Direction: model.Ingress, Protocol: model.ProtoTCP, Ports: []model.PortRange{{First: 1, Last: 2}},
 			ICMP: &model.ICMP{Type: 8, Code: 0}, CIDRs: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}, Tiers: []string{"web"},
@@ -27,4 +30,40 @@ func TestRulesDifferByEachField(t *testing.T) {
 	other := full()
 	other.ICMP = &model.ICMP{Type: 8, Code: 1}
 	require.False(t, full().Equal(other))
+}
+
+func TestACLLimitsRulesPerDirection(t *testing.T) {
+	rules := strings.Repeat("  - {}\n", model.MaxRules) + strings.Repeat("  - {direction: egress}\n", model.MaxRules)
+	document := "apiVersion: ovn-vpc/v1\nkind: ACL\nmetadata: {name: l, vpc: shop}\nspec:\n  rules:\n" + rules
+	mustLoad(t, document)
+	_, diags := manifest.Load(manifest.Input{Name: "x", Data: []byte(document + "  - {}\n")})
+	require.Equal(t, "x:6:3: error: ACL shop/l: spec.rules: has 29001 ingress rules (use at most 29000 per direction)\n", diags.String())
+}
+
+func TestRulePortsAreSortedAndMerged(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		var text string
+		given := map[int]bool{}
+		for range rapid.IntRange(1, 6).Draw(t, "n") {
+			first := rapid.IntRange(1, 40).Draw(t, "first")
+			last := rapid.IntRange(first, 40).Draw(t, "last")
+			text += fmt.Sprintf("%d-%d, ", first, last)
+			for port := first; port <= last; port++ {
+				given[port] = true
+			}
+		}
+		set, diags := manifest.Load(manifest.Input{Name: "x", Data: []byte(
+			"{apiVersion: ovn-vpc/v1, kind: ACL, metadata: {name: l, vpc: v}, spec: {rules: [{protocol: tcp, ports: [" + text + "]}]}}")})
+		require.Empty(t, diags)
+		previous, count := -1, 0
+		for _, r := range set.Resources[0].Spec.(*model.ACLSpec).Rules[0].Ports {
+			require.Greater(t, int(r.First), previous+1)
+			for port := int(r.First); port <= int(r.Last); port++ {
+				require.True(t, given[port])
+				count++
+			}
+			previous = int(r.Last)
+		}
+		require.Len(t, given, count)
+	})
 }

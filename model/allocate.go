@@ -10,15 +10,16 @@ import (
 	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/ipam"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
-// allocating is a Spec with fields that are allocated if the user omits them.
+// allocatable is a Spec with fields that are allocated if the user omits them.
 // Its methods do not modify the receiver.
-type allocating interface {
+type allocatable interface {
 	// inherit copies previously allocated values from the stored version.
 	inherit(old *Resource) Spec
 	// allocate fills in the values that are still missing. written is the spec before inherit.
-	allocate(a *Allocator, r *Resource, written Spec) (Spec, Diagnostics)
+	allocate(a *Allocator, r *Resource, written Spec) (Spec, diag.Diagnostics)
 	// isAllocated reports whether no value is missing.
 	isAllocated() bool
 }
@@ -27,7 +28,7 @@ type allocating interface {
 func (r *Resource) Inherit(old *Resource) *Resource {
 	merged := *r
 	merged.Manager, merged.Request = old.Manager, old.Request
-	if spec, ok := r.Spec.(allocating); ok {
+	if spec, ok := r.Spec.(allocatable); ok {
 		merged.Spec = spec.inherit(old)
 	}
 	return &merged
@@ -40,24 +41,24 @@ type Allocator struct {
 	View View
 	// Released returns the recently released values in a resource, with Unix times.
 	Released func(within ID) map[string]int64
-	// Held may list stored claims by holder, as texts that end with Claim.Key. A
+	// Held optionally lists the stored claims of each holder, as strings that end with Claim.Key. A
 	// resource whose record was lost gets those addresses again.
 	Held map[ID][]string
 	// Salt varies the choice. With 0 it depends only on the resource's name.
 	Salt uint64
 
-	exhausted map[string]bool
+	exhausted map[string]bool // pools known to be full, to avoid scanning them again
 }
 
 // Allocate returns r with all allocated fields set. written is the resource as
 // the user wrote it, and r is the same after Inherit.
-func (a *Allocator) Allocate(r, written *Resource) (*Resource, Diagnostics) {
-	spec, ok := r.Spec.(allocating)
+func (a *Allocator) Allocate(r, written *Resource) (*Resource, diag.Diagnostics) {
+	spec, ok := r.Spec.(allocatable)
 	if !ok {
 		return r, nil
 	}
-	allocated, found := spec.allocate(a, r, written.Spec)
-	return r.WithSpec(allocated), found
+	allocated, diags := spec.allocate(a, r, written.Spec)
+	return r.WithSpec(allocated), diags
 }
 
 // isTaken reports whether a resource other than r holds the claim.
@@ -65,8 +66,8 @@ func (a *Allocator) isTaken(r *Resource, c Claim) bool {
 	return slices.ContainsFunc(a.View.Holders(c), func(id ID) bool { return c.Advisory || id != r.ID() })
 }
 
-// pickAddress returns an address of the pools that is not taken. Recently released
-// addresses come last, oldest first, because neighbours may have cached their MACs.
+// pickAddress returns a free address from the pools. Recently released addresses come last, oldest
+// first, because neighbors may have cached their MACs.
 func (a *Allocator) pickAddress(r *Resource, within ID, pools []*ipam.Pool, taken func(netip.Addr) bool) (netip.Addr, error) {
 	for _, claim := range a.Held[r.ID()] {
 		if addr, ok := parseAvailable(path.Base(claim), pools, taken); ok {
@@ -113,5 +114,6 @@ func exhaustionError(within ID, pools []*ipam.Pool) error {
 	for _, pool := range pools {
 		size, prefixes = size+pool.Size(), append(prefixes, pool.Prefix)
 	}
-	return fmt.Errorf("%s has no free address left: all %d of %s are taken or reserved, also by allowedAddresses", within, size, join(prefixes))
+	return fmt.Errorf("%s has no free address left: all %d allocatable addresses of %s are assigned or listed in allowedAddresses",
+		within, size, joinValues(prefixes))
 }

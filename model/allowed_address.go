@@ -4,6 +4,9 @@ import (
 	"fmt"
 	"net/netip"
 	"strings"
+
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/model/internal/fieldpath"
 )
 
 // AllowedAddress is an additional address or prefix that port security lets a
@@ -16,16 +19,16 @@ type AllowedAddress struct {
 
 // ParseAllowedAddress parses an address or prefix with an optional MAC before it.
 func ParseAllowedAddress(text string) (AllowedAddress, error) {
-	const fix = `write an address or prefix, optionally after a MAC, as in "00:00:5e:00:01:07 10.0.1.77"`
+	const fix = `use an address or prefix, optionally after a MAC, as in "00:00:5e:00:01:07 10.0.1.77"`
 	first, rest, hasSpace := strings.Cut(text, " ")
 	mac, err := ParseMAC(first)
 	switch {
 	case err == nil && rest == "":
-		return AllowedAddress{}, &fault{quote(text) + " is a MAC without an IP address", fix}
+		return AllowedAddress{}, diag.NewError(diag.Quote(text)+" is a MAC without an IP address", fix)
 	case err == nil:
 		text = strings.TrimSpace(rest)
 	case hasSpace:
-		return AllowedAddress{}, &fault{quote(text) + " contains a space but does not start with a MAC", fix}
+		return AllowedAddress{}, diag.NewError(diag.Quote(text)+" contains a space but does not start with a MAC", fix)
 	}
 	prefix, err := parseHostPrefix(text)
 	return AllowedAddress{Prefix: prefix, MAC: mac}, err
@@ -65,16 +68,17 @@ func (s *AttachmentSpec) checkAllowedMACs(c *checker) {
 			continue
 		}
 		macs[a.MAC] = true
-		field := index("spec.allowedAddresses", i)
+		field := fieldpath.Index("spec.allowedAddresses", i)
 		checkGuestMAC(c, field, a.MAC)
 		// Excluding the router's address splits a range into dozens of prefixes,
 		// which would cost hundreds of flows for every MAC.
 		if a.IsLinkLocalRange() {
-			c.fault(field, "a link-local prefix cannot be combined with a MAC", "give the single link-local address that this MAC uses")
+			c.reject(field, "a link-local prefix cannot be combined with a MAC", "list the single link-local address that this MAC uses")
 		}
 	}
 	if len(macs) > MaxAllowedMACs {
-		c.fault("spec.allowedAddresses", fmt.Sprintf("has %d different MACs", len(macs)), fmt.Sprintf("use at most %d, or set portSecurity to false", MaxAllowedMACs))
+		c.reject("spec.allowedAddresses", fmt.Sprintf("has %d different MACs", len(macs)),
+			fmt.Sprintf("use at most %d, or set portSecurity to false", MaxAllowedMACs))
 	}
 }
 

@@ -4,24 +4,28 @@ import (
 	"fmt"
 	"net/netip"
 	"strings"
+
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/model/internal/fieldpath"
+	"github.com/ovn-vpc/ovn-vpc/model/internal/iputil"
+	"github.com/ovn-vpc/ovn-vpc/model/internal/syntax"
 )
 
-// AttachmentSpec is the spec of an Attachment. Addresses and MAC may be empty
-// as written; the engine fills them in before they are stored.
+// AttachmentSpec is the spec of an Attachment: a guest's network interface in a tier. Addresses and
+// MAC may be empty in the input. An Allocator fills them in before the resource is stored.
 type AttachmentSpec struct {
-	Tier             string           `json:"tier" doc:"the tier of the interface; can't be changed"`
-	Addresses        []netip.Addr     `json:"addresses,omitempty" doc:"fixed addresses inside the tier; default one allocated for each address family of the tier"`
-	IPFamilies       []IPFamily       `json:"ipFamilies,omitempty" doc:"IPv4, IPv6 or both; a listed family without a fixed address gets an allocated one; default the families of addresses, or else of the tier"`
-	MAC              MAC              `json:"mac,omitempty" doc:"Ethernet address, unique in the tier; default derived from the address"`
-	InterfaceID      string           `json:"interfaceID" doc:"external_ids:iface-id of the interface on the hypervisor, unique; default <vpc>/<name>"`
-	Chassis          string           `json:"chassis,omitempty" doc:"the hypervisor that may bind the interface; default any"`
-	MigratingTo      string           `json:"migratingTo,omitempty" doc:"live migration: a second chassis that may bind the interface"`
-	PortSecurity     bool             `json:"portSecurity" doc:"true (default): the guest sends from its own addresses only; false: it may use any MAC and address"`
-	AllowedAddresses []AllowedAddress `json:"allowedAddresses,omitempty" doc:"further addresses or prefixes the guest may use; write MAC ADDRESS to allow a second MAC, fe80::/64 for RFC 7217 link-local addresses"`
-	Hostname         string           `json:"hostname,omitempty" doc:"host name that DHCP tells the guest"`
-	Enabled          bool             `json:"enabled" doc:"true (default); false: the interface passes nothing"`
-	// Plug is nil where no agent is asked for the interface.
-	Plug *PlugSpec `json:"plug,omitempty" doc:"asks the agent of the chassis to make the interface; default: somebody else plugs it by its ID"`
+	Tier             string           `json:"tier" doc:"Name of the tier to connect to. Required and immutable."`
+	Addresses        []netip.Addr     `json:"addresses,omitempty" doc:"Fixed IP addresses inside the tier. Default: one allocated address for each IP family of the tier."`
+	IPFamilies       []IPFamily       `json:"ipFamilies,omitempty" doc:"IPv4, IPv6 or both. An address is allocated for each listed family that has no fixed address. Default: the families in addresses, or else those of the tier."`
+	MAC              MAC              `json:"mac,omitempty" doc:"Unicast MAC address, unique within the tier. Default: derived from the first IP address."`
+	InterfaceID      string           `json:"interfaceID" doc:"Value of external_ids:iface-id on the Open vSwitch interface. Must be unique across all VPCs. Default: VPC/NAME."`
+	Chassis          string           `json:"chassis,omitempty" doc:"The only chassis (hypervisor) that may bind the interface. Default: any chassis."`
+	MigratingTo      string           `json:"migratingTo,omitempty" doc:"Destination chassis, which may also bind the interface during a live migration. Requires chassis, and OVN 22.09 or newer."`
+	PortSecurity     bool             `json:"portSecurity" doc:"If true, the guest may use only its own MAC and IP addresses and allowedAddresses. Default: true."`
+	AllowedAddresses []AllowedAddress `json:"allowedAddresses,omitempty" doc:"Additional addresses or prefixes that port security permits. Write 'MAC ADDRESS' to permit another MAC, and fe80::/64 for RFC 7217 link-local addresses."`
+	Hostname         string           `json:"hostname,omitempty" doc:"Host name sent to the guest by DHCP. Default: none."`
+	Enabled          bool             `json:"enabled" doc:"If false, the interface passes no traffic. Default: true."`
+	Plug             *PlugSpec        `json:"plug,omitempty" doc:"Makes the agent on the chassis create the interface. Default: another tool, such as libvirt, creates it."`
 }
 
 func (s *AttachmentSpec) setDefaults() {
@@ -29,45 +33,45 @@ func (s *AttachmentSpec) setDefaults() {
 	s.Enabled = true
 }
 
-func (s *AttachmentSpec) complete(r *Resource) {
+func (s *AttachmentSpec) normalize(r *Resource) {
 	if s.InterfaceID == "" {
 		s.InterfaceID = r.Metadata.VPC + "/" + r.Metadata.Name
 	}
-	s.Plug = normalPlug(s.Plug)
+	s.Plug = normalizePlug(s.Plug)
 }
 
-func (s *AttachmentSpec) check(c *checker) {
-	c.required("spec.tier", s.Tier, dnsLabel)
+func (s *AttachmentSpec) checkFields(c *checker) {
+	c.checkRequired("spec.tier", s.Tier, syntax.DNSLabel)
 	c.checkSize("spec.addresses", len(s.Addresses), MaxAddresses, "addresses")
 	c.checkSize("spec.allowedAddresses", len(s.AllowedAddresses), MaxAllowedAddresses, "entries")
 	for i, addr := range s.Addresses {
 		if !addr.IsValid() {
 			continue
 		}
-		if use := specialUse(netip.PrefixFrom(addr, addr.BitLen())); use != "" {
-			c.fault(index("spec.addresses", i), fmt.Sprintf("%s lies in %s", addr, use), "give an address of the tier")
+		if special, ok := iputil.FindSpecialRange(netip.PrefixFrom(addr, addr.BitLen())); ok {
+			c.reject(fieldpath.Index("spec.addresses", i), fmt.Sprintf("%s is in %s", addr, special), "use an address in the tier")
 		}
 	}
-	twice(c, "spec.addresses", s.Addresses)
-	twice(c, "spec.allowedAddresses", s.AllowedAddresses)
+	checkUnique(c, "spec.addresses", s.Addresses)
+	checkUnique(c, "spec.allowedAddresses", s.AllowedAddresses)
 	checkGuestMAC(c, "spec.mac", s.MAC)
 	s.checkAllowedMACs(c)
 	s.checkIPFamilies(c)
-	c.optional("spec.interfaceID", s.InterfaceID, interfaceID)
-	c.optional("spec.chassis", s.Chassis, chassisName)
-	c.optional("spec.migratingTo", s.MigratingTo, chassisName)
-	c.optional("spec.hostname", s.Hostname, dnsName)
+	c.checkOptional("spec.interfaceID", s.InterfaceID, checkInterfaceID)
+	c.checkOptional("spec.chassis", s.Chassis, syntax.ChassisName)
+	c.checkOptional("spec.migratingTo", s.MigratingTo, syntax.ChassisName)
+	c.checkOptional("spec.hostname", s.Hostname, syntax.DNSName)
 	switch {
 	case s.MigratingTo != "" && s.Chassis == "":
-		c.fault("spec.migratingTo", "needs spec.chassis, where the guest comes from", "name that chassis")
+		c.reject("spec.migratingTo", "requires spec.chassis", "set spec.chassis to the source of the migration")
 	case s.MigratingTo != "" && s.MigratingTo == s.Chassis:
-		c.fault("spec.migratingTo", quote(s.MigratingTo)+" is where the guest is already", "name another chassis, or remove it")
+		c.reject("spec.migratingTo", "must differ from spec.chassis", "name the destination chassis, or remove the field")
 	}
 	if s.Plug != nil {
-		s.Plug.check(c, s.Chassis)
+		s.Plug.checkFields(c, s.Chassis)
 	}
 	if !s.PortSecurity && len(s.AllowedAddresses) > 0 {
-		c.warn("spec.allowedAddresses", "has no effect: with portSecurity false every address is allowed", "remove it")
+		c.warn("spec.allowedAddresses", "has no effect when portSecurity is false", "remove the field")
 	}
 }
 
@@ -75,42 +79,55 @@ func checkGuestMAC(c *checker, field string, mac MAC) {
 	if mac == "" {
 		return
 	}
-	hw := mac.bytes()
+	hw := mac.hardwareAddr()
 	switch {
 	case hw[0]&1 != 0:
-		c.fault(field, string(mac)+" is a multicast address", "make the first byte even")
+		c.reject(field, string(mac)+" is a multicast address", "use a unicast MAC, whose first byte is even")
 	case mac == "00:00:00:00:00:00":
-		c.fault(field, "an interface can't have address zero", "give a unicast address, or omit the MAC")
-	case RouterMAC(mac):
-		c.fault(field, string(mac)+" lies in the routers' range 0e:58:00:00:00:00/ff:fe:00:00:00:00", "choose another, or omit the MAC")
+		c.reject(field, "MAC address must not be all zeros", "use a unicast address, or omit the MAC")
+	case isRouterMAC(mac):
+		c.reject(field, string(mac)+" is reserved for router ports", "use a MAC that does not start with 0e:58 or 0e:59, or omit the MAC")
 	}
 }
 
-// RouterMAC tells whether a MAC lies in the range of router ports,
-// 0e:58:00:00:00:00/ff:fe:00:00:00:00. ACLs know by it what crosses a tier's
-// boundary, so attachments can't have one.
-func RouterMAC(mac MAC) bool {
-	hw := mac.bytes()
+// isRouterMAC reports whether mac is in the range of router ports,
+// 0e:58:00:00:00:00/ff:fe:00:00:00:00. ACLs recognize routed traffic by this range, so attachments
+// must not use it.
+func isRouterMAC(mac MAC) bool {
+	hw := mac.hardwareAddr()
 	return hw[0] == 0x0e && hw[1]&0xfe == 0x58
 }
 
-// interfaceID refuses besides the syntax the names of router ports.
-func interfaceID(text string) *fault {
-	if f := token(text, "an interface ID"); f != nil {
-		return f
+// checkInterfaceID checks the syntax of an interface ID. The ID becomes the name of a logical switch
+// port, so it must not collide with router ports or OVN's own ports.
+func checkInterfaceID(text string) error {
+	if err := syntax.OVNIdentifier(text, "interface ID"); err != nil {
+		return err
 	}
 	parts := strings.Split(text, "/")
-	if len(parts) == 3 && isLabel(parts[0]) && isLabel(parts[1]) && (parts[2] == "gw" || parts[2] == "rtr") {
-		return &fault{quote(text) + " is the form of a router port's name", "choose another"}
+	if len(parts) == 3 && syntax.IsHostLabel(parts[0]) && syntax.IsHostLabel(parts[1]) && (parts[2] == "gw" || parts[2] == "rtr") {
+		return diag.NewError(diag.Quote(text)+" is reserved for router ports",
+			"choose an ID that is not of the form VPC/TIER/gw or VPC/TIER/rtr")
 	}
-	return rejectReservedPortName(text)
+	return checkPortNameNotReserved(text)
+}
+
+// checkPortNameNotReserved rejects names that OVN uses itself: "cr-" starts a
+// chassis-redirect port, "_MC_" a multicast group, and "none" is the output port
+// for unknown destinations (ovn-northd(8)).
+func checkPortNameNotReserved(name string) error {
+	if name == "none" || strings.HasPrefix(name, "cr-") || strings.HasPrefix(name, "_MC_") {
+		return diag.NewError("port name "+diag.Quote(name)+" is reserved by OVN",
+			`choose a name that is not "none" and does not start with "cr-" or "_MC_"`)
+	}
+	return nil
 }
 
 // IndexAllowedAddresses selects the attachments of a VPC that have allowedAddresses.
 const IndexAllowedAddresses Index = "allowedAddresses"
 
 func (s *AttachmentSpec) refs(r *Resource) []Ref {
-	refs := []Ref{{To: r.sibling(KindTier, s.Tier), Field: "spec.tier"}}
+	refs := []Ref{{To: r.siblingID(KindTier, s.Tier), Field: "spec.tier"}}
 	if len(s.AllowedAddresses) > 0 {
 		refs = append(refs, Ref{To: VPCID(r.Metadata.VPC), Field: "metadata.vpc", Index: IndexAllowedAddresses})
 	}
@@ -120,26 +137,26 @@ func (s *AttachmentSpec) refs(r *Resource) []Ref {
 // ConfiguresHost implements HostConfigurer: an internal plug adds host routes.
 func (s *AttachmentSpec) ConfiguresHost() bool { return s.Plug != nil && s.Plug.Type == PlugInternal }
 
-func (s *AttachmentSpec) validate(v *Validator, r *Resource) {
+func (s *AttachmentSpec) validateRelations(v *Validator, r *Resource) {
 	v.checkChassis(fieldRef{r, "spec.chassis"}, s.Chassis)
 	if at := (fieldRef{r, "spec.migratingTo"}); s.MigratingTo != "" {
 		v.checkChassis(at, s.MigratingTo)
-		v.requireSchema(at, 6, 3, "live migration needs OVN 22.09 or newer", "upgrade OVN, or change spec.chassis")
+		v.requireSchema(at, 6, 3, "live migration requires OVN 22.09 or newer", "upgrade OVN, or change spec.chassis")
 	}
 	if !isValid(r, "spec.tier") {
 		return
 	}
 	if old := v.Previous(r.ID()); old != nil && old.Spec.(*AttachmentSpec).Tier != s.Tier {
-		v.reject(fieldRef{r, "spec.tier"}, CodeImmutable, "can't be changed: the attachment is in tier "+old.Spec.(*AttachmentSpec).Tier,
-			"to move it, delete it and create it again")
+		v.reject(fieldRef{r, "spec.tier"}, diag.CodeImmutable, "is immutable: the attachment is in tier "+old.Spec.(*AttachmentSpec).Tier,
+			"delete the attachment and create it in the new tier")
 		return
 	}
-	tier := v.view.Get(r.sibling(KindTier, s.Tier))
+	tier := v.view.Get(r.siblingID(KindTier, s.Tier))
 	if isValid(tier, "spec.dhcp") {
 		if s.Plug != nil && s.Plug.Configure == PlugDHCP && !tier.Spec.(*TierSpec).DHCP.Enabled {
 			v.rejectEither(
-				fieldRef{r, "spec.plug.configure"}, "", fmt.Sprintf("%s serves no DHCP", tier.ID()),
-				fieldRef{tier, "spec.dhcp.enabled"}, CodeInUse, fmt.Sprintf("%s is configured by DHCP", r.ID()),
+				conflictSide{fieldRef{r, "spec.plug.configure"}, "", fmt.Sprintf("%s has DHCP disabled", tier.ID())},
+				conflictSide{fieldRef{tier, "spec.dhcp.enabled"}, diag.CodeInUse, fmt.Sprintf("%s is configured by DHCP", r.ID())},
 				"set spec.dhcp.enabled of the tier to true, or spec.plug.configure of the attachment to static")
 		}
 		v.checkHostnameFits(r, s, tier)
@@ -150,7 +167,7 @@ func (s *AttachmentSpec) validate(v *Validator, r *Resource) {
 	}
 	s.validateFamilies(v, r, tier)
 	for i, addr := range s.Addresses {
-		if at := (fieldRef{r, index("spec.addresses", i)}); isValid(r, at.field) {
+		if at := (fieldRef{r, fieldpath.Index("spec.addresses", i)}); isValid(r, at.field) {
 			validateAddress(v, at, addr, tier)
 		}
 	}
@@ -158,15 +175,12 @@ func (s *AttachmentSpec) validate(v *Validator, r *Resource) {
 
 // AttachmentStatus is the status of an Attachment.
 type AttachmentStatus struct {
-	Addresses   []netip.Addr `json:"addresses"`
-	MAC         MAC          `json:"mac"`
-	InterfaceID string       `json:"interfaceID"`
-	// Up reports whether a hypervisor has bound the port. It is nil until ovn-northd has processed the port.
-	Up *bool `json:"up,omitempty"`
-	// Chassis is that hypervisor, if the southbound database is available.
-	Chassis string `json:"chassis,omitempty"`
-	// Reason explains why the attachment passes no traffic.
-	Reason string `json:"reason,omitempty"`
+	Addresses   []netip.Addr `json:"addresses" doc:"Assigned IP addresses."`
+	MAC         MAC          `json:"mac" doc:"Assigned MAC address."`
+	InterfaceID string       `json:"interfaceID" doc:"Value to set as external_ids:iface-id on the Open vSwitch interface."`
+	Up          *bool        `json:"up,omitempty" doc:"Whether a chassis has bound the port. Absent until ovn-northd has processed the port."`
+	Chassis     string       `json:"chassis,omitempty" doc:"Chassis that has bound the port, if the southbound database is available."`
+	Reason      string       `json:"reason,omitempty" doc:"Why the attachment passes no traffic. Absent if it is up and enabled."`
 }
 
 func (s *AttachmentSpec) status(_ *Resource, _ View, port PortState) any {
@@ -177,19 +191,19 @@ func (s *AttachmentSpec) status(_ *Resource, _ View, port PortState) any {
 func (s *AttachmentSpec) downReason(port PortState) string {
 	switch {
 	case port.Missing:
-		return "its logical switch port is missing: run ovn-vpc drift --repair"
+		return "logical switch port is missing: run ovn-vpc drift --repair"
 	case !s.Enabled:
-		return "it is disabled (spec.enabled)"
+		return "attachment is disabled (spec.enabled is false)"
 	case port.Up != nil && *port.Up:
 		return ""
 	case port.Up == nil || port.SouthboundKnown && !port.HasBinding:
-		return "ovn-northd has not processed it yet"
+		return "ovn-northd has not processed the port yet"
 	case port.SouthboundKnown && s.Chassis != "" && port.RequestedChassis == "":
-		return fmt.Sprintf("the chassis %q that it asks for is not registered with OVN", s.Chassis)
+		return fmt.Sprintf("requested chassis %q is not registered with OVN", s.Chassis)
 	case port.Chassis != "":
-		return fmt.Sprintf("the chassis %q has it, and has not finished its flows", port.Chassis)
+		return fmt.Sprintf("chassis %q has claimed the port and is still installing flows", port.Chassis)
 	case s.Chassis != "":
-		return fmt.Sprintf("the chassis %q has no interface with external_ids:iface-id=%s", s.Chassis, s.InterfaceID)
+		return fmt.Sprintf("chassis %q has no interface with external_ids:iface-id=%s", s.Chassis, s.InterfaceID)
 	}
 	return "no hypervisor has an interface with external_ids:iface-id=" + s.InterfaceID
 }

@@ -6,6 +6,9 @@ import (
 	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/ipam"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/model/internal/fieldpath"
+	"github.com/ovn-vpc/ovn-vpc/model/internal/iputil"
 )
 
 // IPFamily is an IP version.
@@ -28,7 +31,7 @@ func (f IPFamily) contains(addr netip.Addr) bool { return familyOf(addr) == f }
 
 func addressClaim(tier ID, addr netip.Addr) Claim {
 	return Claim{Within: tier, Type: "address", Value: addr.String(), DelayReuse: true,
-		problem: "%s is taken by", fix: "give one of them another address"}
+		problem: "%s is already used by", fix: "choose another address"}
 }
 
 // sharedAddressClaim keeps a virtual IP in allowedAddresses from being allocated.
@@ -37,21 +40,22 @@ func sharedAddressClaim(tier ID, addr netip.Addr) Claim {
 }
 
 func macClaim(tier ID, mac MAC) Claim {
-	return Claim{Within: tier, Type: "mac", Value: string(mac), Field: "spec.mac", problem: "%s is the MAC of", fix: "give one of them another"}
+	return Claim{Within: tier, Type: "mac", Value: string(mac), Field: "spec.mac", problem: "%s is already used by",
+		fix: "choose another MAC"}
 }
 
 func defaultMAC(vpc string, addr netip.Addr) MAC { return MAC(ipam.MAC(vpc, addr, 0)) }
 
 func (s *AttachmentSpec) claims(r *Resource) []Claim {
-	tier := r.sibling(KindTier, s.Tier)
+	tier := r.siblingID(KindTier, s.Tier)
 	port, mac := PortClaim(s.InterfaceID), macClaim(tier, s.MAC)
-	port.Field, port.problem, port.fix = "spec.interfaceID", "%q is the interface ID of", "an interface ID belongs to one attachment"
+	port.Field, port.problem, port.fix = "spec.interfaceID", "%q is already used by", "choose another interface ID"
 	claims := []Claim{port}
 	for i, addr := range s.Addresses {
 		c := addressClaim(tier, addr)
-		c.Field = index("spec.addresses", i)
+		c.Field = fieldpath.Index("spec.addresses", i)
 		claims = append(claims, c)
-		if i == 0 && fromInput(r) && addr.IsValid() && s.MAC == defaultMAC(tier.VPC, addr) {
+		if i == 0 && isInput(r) && addr.IsValid() && s.MAC == defaultMAC(tier.VPC, addr) {
 			mac.derivedFrom = &c
 		}
 	}
@@ -63,8 +67,8 @@ func (s *AttachmentSpec) claims(r *Resource) []Claim {
 	return append(claims, mac)
 }
 
-// allocates reports whether the spec, as written, asks for an allocated address of a family.
-func (s *AttachmentSpec) allocates(family IPFamily) bool {
+// wantsAllocation reports whether the spec, as written, asks for an allocated address of a family.
+func (s *AttachmentSpec) wantsAllocation(family IPFamily) bool {
 	if len(s.IPFamilies) == 0 {
 		return len(s.Addresses) == 0
 	}
@@ -82,7 +86,7 @@ func (s *AttachmentSpec) inherit(old *Resource) Spec {
 	// rejects the change, instead of renumbering a running guest.
 	merged.Addresses = slices.Clone(s.Addresses)
 	for _, addr := range previous.Addresses {
-		if s.allocates(familyOf(addr)) {
+		if s.wantsAllocation(familyOf(addr)) {
 			merged.Addresses = append(merged.Addresses, addr)
 		}
 	}
@@ -100,23 +104,24 @@ func (s *AttachmentSpec) inherit(old *Resource) Spec {
 	return &merged
 }
 
-func (s *AttachmentSpec) allocate(a *Allocator, r *Resource, written Spec) (Spec, Diagnostics) {
-	tier := a.View.Get(r.sibling(KindTier, s.Tier))
+func (s *AttachmentSpec) allocate(a *Allocator, r *Resource, written Spec) (Spec, diag.Diagnostics) {
+	tier := a.View.Get(r.siblingID(KindTier, s.Tier))
 	if tier == nil {
 		return s, nil
 	}
 	spec, wanted := *s, written.(*AttachmentSpec)
 	spec.Addresses = slices.Clone(s.Addresses)
 	for _, family := range []IPFamily{IPv4, IPv6} {
-		if !wanted.allocates(family) || slices.ContainsFunc(spec.Addresses, family.contains) {
+		if !wanted.wantsAllocation(family) || slices.ContainsFunc(spec.Addresses, family.contains) {
 			continue
 		}
 		if err := spec.allocateAddress(a, r, tier, family); err != nil {
-			return s, Diagnostics{r.Fault("spec.addresses", err.Error(), "add a prefix to the tier's cidrs, or delete attachments").Coded(CodeLimit)}
+			d := r.FieldError("spec.addresses", err.Error(), "add a prefix to the tier's cidrs, or delete attachments")
+			return s, diag.Diagnostics{d.WithCode(diag.CodeLimit)}
 		}
 	}
-	for try := 0; spec.MAC == "" && len(spec.Addresses) > 0; try++ {
-		mac := MAC(ipam.MAC(r.Metadata.VPC, spec.Addresses[0], try))
+	for attempt := 0; spec.MAC == "" && len(spec.Addresses) > 0; attempt++ {
+		mac := MAC(ipam.MAC(r.Metadata.VPC, spec.Addresses[0], attempt))
 		if spec.Addresses[0].Is4() || !a.isTaken(r, macClaim(tier.ID(), mac)) {
 			spec.MAC = mac
 		}
@@ -125,7 +130,7 @@ func (s *AttachmentSpec) allocate(a *Allocator, r *Resource, written Spec) (Spec
 	if formed, ok := tier.Spec.(*TierSpec).SLAACAddress(spec.MAC); ok {
 		if i := slices.IndexFunc(spec.Addresses, netip.Addr.Is6); i < 0 {
 			spec.Addresses = append(spec.Addresses, formed)
-		} else if wanted.allocates(IPv6) {
+		} else if wanted.wantsAllocation(IPv6) {
 			spec.Addresses[i] = formed
 		}
 	}
@@ -135,7 +140,7 @@ func (s *AttachmentSpec) allocate(a *Allocator, r *Resource, written Spec) (Spec
 // allocateAddress appends an address of the family, if the tier has that family.
 // An IPv6 address embeds the attachment's IPv4 address where possible.
 func (s *AttachmentSpec) allocateAddress(a *Allocator, r, tier *Resource, family IPFamily) error {
-	pools := tier.Spec.(*TierSpec).pools(family)
+	pools := tier.Spec.(*TierSpec).poolsOf(family)
 	if len(pools) == 0 {
 		return nil
 	}
@@ -158,16 +163,17 @@ func (s *AttachmentSpec) allocateAddress(a *Allocator, r, tier *Resource, family
 }
 
 func (s *AttachmentSpec) checkIPFamilies(c *checker) {
-	twice(c, "spec.ipFamilies", s.IPFamilies)
+	checkUnique(c, "spec.ipFamilies", s.IPFamilies)
 	for i, family := range s.IPFamilies {
 		if family != IPv4 && family != IPv6 {
-			c.fault(index("spec.ipFamilies", i), "unknown IP family "+quote(string(family)), "use IPv4 or IPv6")
+			c.reject(fieldpath.Index("spec.ipFamilies", i), "unknown IP family "+diag.Quote(string(family)), "use IPv4 or IPv6")
 			return
 		}
 	}
 	for i, addr := range s.Addresses {
 		if len(s.IPFamilies) > 0 && addr.IsValid() && !slices.Contains(s.IPFamilies, familyOf(addr)) {
-			c.fault(index("spec.addresses", i), fmt.Sprintf("%s is not in spec.ipFamilies", familyOf(addr)), "add the family, or remove the address")
+			c.reject(fieldpath.Index("spec.addresses", i), fmt.Sprintf("%s is not in spec.ipFamilies", familyOf(addr)),
+				"add the family, or remove the address")
 		}
 	}
 }
@@ -175,16 +181,19 @@ func (s *AttachmentSpec) checkIPFamilies(c *checker) {
 func (s *AttachmentSpec) validateFamilies(v *Validator, r, tier *Resource) {
 	tierSpec := tier.Spec.(*TierSpec)
 	for _, family := range []IPFamily{IPv4, IPv6} {
-		offered := slices.ContainsFunc(networkAddrs(tierSpec.CIDRs), family.contains)
+		offered := slices.ContainsFunc(iputil.NetworkAddrs(tierSpec.CIDRs), family.contains)
 		formed := family == IPv6 && tierSpec.DHCP.IPv6Mode == IPv6SLAAC
 		switch requested := slices.Contains(s.IPFamilies, family); {
 		case requested && !offered:
-			v.reject(fieldRef{r, "spec.ipFamilies"}, "", fmt.Sprintf("%s has no %s prefix", tier.ID(), family), "remove the family, or add a prefix to the tier")
+			v.reject(fieldRef{r, "spec.ipFamilies"}, "", fmt.Sprintf("%s has no %s prefix", tier.ID(), family),
+				"remove the family, or add a prefix to the tier")
 		case len(s.IPFamilies) > 0 && formed && !requested:
-			v.reject(fieldRef{r, "spec.ipFamilies"}, "", fmt.Sprintf("%s uses SLAAC, so every guest has an IPv6 address", tier.ID()), "add IPv6")
+			v.reject(fieldRef{r, "spec.ipFamilies"}, "", fmt.Sprintf("%s uses SLAAC, so every guest has an IPv6 address", tier.ID()),
+				"add IPv6")
 		case len(s.IPFamilies) == 0 && offered && !formed && len(s.Addresses) > 0 && isValid(r, "spec.addresses") &&
 			!slices.ContainsFunc(s.Addresses, family.contains) && v.Previous(r.ID()) == nil:
-			v.warn(fieldRef{r, "spec.addresses"}, fmt.Sprintf("the attachment gets no %s address, although %s has that family", family, tier.ID()),
+			v.warn(fieldRef{r, "spec.addresses"},
+				fmt.Sprintf("the attachment gets no %s address, although %s has that family", family, tier.ID()),
 				"set spec.ipFamilies to [IPv4, IPv6] to allocate one, or to a single family if this is intended")
 		}
 	}
@@ -194,20 +203,21 @@ func (s *AttachmentSpec) validateFamilies(v *Validator, r, tier *Resource) {
 // reserved one, because reservations only restrict allocation.
 func validateAddress(v *Validator, at fieldRef, addr netip.Addr, tier *Resource) {
 	spec := tier.Spec.(*TierSpec)
-	in := prefixOf(spec.CIDRs, addr)
-	if in < 0 {
-		if prefixOf(v.removedPrefixes(tier), addr) < 0 { // otherwise the tier reports it
-			v.reject(at, "", fmt.Sprintf("%s lies in none of the prefixes of %s", addr, tier.ID()), "one of "+join(spec.CIDRs))
+	prefix := iputil.FindPrefix(spec.CIDRs, addr)
+	if prefix < 0 {
+		if iputil.FindPrefix(v.removedPrefixes(tier), addr) < 0 { // otherwise the tier reports it
+			v.reject(at, "", fmt.Sprintf("%s is outside %s", addr, tier.ID()), "use an address in "+joinValues(spec.CIDRs))
 		}
 		return
 	}
-	if what := unusable(spec.CIDRs[in], addr); what != "" {
-		v.reject(at, "", fmt.Sprintf("%s is %s of %s", addr, what, spec.CIDRs[in]), "give a host's address")
+	if err := iputil.CheckHostAddr(spec.CIDRs[prefix], addr); err != nil {
+		v.reject(at, "", err.Error(), "use a host address")
 	}
 	if i := slices.Index(spec.Gateways, addr); i >= 0 {
 		v.rejectEither(
-			at, CodeTaken, fmt.Sprintf("%s is the gateway of %s", addr, tier.ID()),
-			fieldRef{tier, index("spec.gateways", i)}, CodeTaken, fmt.Sprintf("%s is the address of %s", addr, at.r.ID()),
-			"give one of them another address")
+			conflictSide{at, diag.CodeTaken, fmt.Sprintf("%s is the gateway of %s", addr, tier.ID())},
+			conflictSide{fieldRef{tier, fieldpath.Index("spec.gateways", i)}, diag.CodeTaken,
+				fmt.Sprintf("%s is already used by %s", addr, at.r.ID())},
+			"choose another address")
 	}
 }

@@ -10,7 +10,8 @@ type Claim struct {
 	// Within is the resource in which the value is unique. The zero ID stands
 	// for the whole installation.
 	Within ID
-	// Type names the sort of value. All claims of a type must have the same kind in Within.
+	// Type is the category of the value, such as "mac". All claims of one type must have the same kind
+	// in Within.
 	Type  string
 	Value string
 	// Advisory claims only steer allocation. Several resources may hold one.
@@ -21,7 +22,9 @@ type Claim struct {
 	// Field is the path of the field that holds the value.
 	Field string
 
-	problem string // format with one verb for the value; the other holder follows
+	// problem and fix describe a conflict. problem is a format with one verb for the value, and
+	// the name of the other holder is appended to it.
+	problem string
 	fix     string
 	// derivedFrom is a claim whose conflict explains a conflict of this one.
 	derivedFrom *Claim
@@ -54,7 +57,7 @@ func (r *Resource) Claims() []Claim {
 func (r *Resource) RequestClaim() Claim {
 	key, _, _ := strings.Cut(r.Request, " ")
 	return Claim{Type: "request", Value: r.Kind.Plural() + "/" + r.Metadata.VPC + "/" + key,
-		problem: "request %s has already created", fix: "use another idempotency key"}
+		problem: "idempotency key %s was already used to create", fix: "use another idempotency key"}
 }
 
 // PortClaim returns the claim on the name of a logical switch port.

@@ -4,12 +4,15 @@ import (
 	"cmp"
 	"fmt"
 	"net/netip"
+
+	"github.com/ovn-vpc/ovn-vpc/model/internal/fieldpath"
+	"github.com/ovn-vpc/ovn-vpc/model/internal/iputil"
 )
 
 // DHCPRoute is a route that is announced to guests.
 type DHCPRoute struct {
-	Destination netip.Prefix `json:"destination" doc:"an IPv4 or IPv6 prefix outside the tier"`
-	NextHop     netip.Addr   `json:"nextHop,omitzero" doc:"IPv4 only: an address in the tier; default the guest's gateway"`
+	Destination netip.Prefix `json:"destination" doc:"IPv4 or IPv6 prefix outside the tier. Required."`
+	NextHop     netip.Addr   `json:"nextHop,omitzero" doc:"Address of the next hop in the tier. Only for IPv4. Default: the guest's gateway."`
 }
 
 // String formats the route as ip-route(8) does.
@@ -64,16 +67,16 @@ func (s *TierSpec) checkRoutes(c *checker) bool {
 	for _, r := range s.DHCP.Routes {
 		destinations = append(destinations, r.Destination)
 	}
-	if !c.limitFamilies(field, "routes", networkAddrs(destinations), maxRoutesV4, maxRoutesV6) {
+	if !c.checkSizePerFamily(field, "routes", iputil.NetworkAddrs(destinations), maxRoutesV4, maxRoutesV6) {
 		return false
 	}
-	twice(c, field, destinations)
+	checkUnique(c, field, destinations)
 	for i, r := range s.DHCP.Routes {
 		if !r.Destination.IsValid() {
-			c.fault(index(field, i)+".destination", "is missing", "give a prefix, such as 172.16.0.0/16")
-		} else if s.readable() {
-			s.checkDestination(c, index(field, i)+".destination", r.Destination)
-			s.checkNextHop(c, index(field, i)+".nextHop", r)
+			c.reject(fieldpath.Index(field, i)+".destination", "is required", "use a prefix, such as 172.16.0.0/16")
+		} else if s.hasValidCIDRs() {
+			s.checkDestination(c, fieldpath.Index(field, i)+".destination", r.Destination)
+			s.checkNextHop(c, fieldpath.Index(field, i)+".nextHop", r)
 		}
 	}
 	return true
@@ -82,22 +85,26 @@ func (s *TierSpec) checkRoutes(c *checker) bool {
 func (s *TierSpec) checkDestination(c *checker, field string, p netip.Prefix) {
 	switch is4 := p.Addr().Is4(); {
 	case is4 && !s.hasIPv4(), !is4 && len(s.ipv6Prefixes()) == 0:
-		c.fault(field, fmt.Sprintf("the tier has no prefix in the address family of %s", p), "remove the route, or add a prefix")
-	case coveredBy(p, s.CIDRs):
-		c.fault(field, fmt.Sprintf("%s is inside the tier, which guests reach directly", p), "remove the route")
+		c.reject(field, fmt.Sprintf("the tier has no prefix in the address family of %s", p), "remove the route, or add a prefix")
+	case iputil.CoveredBy(p, s.CIDRs):
+		c.reject(field, fmt.Sprintf("%s is inside the tier, which guests reach directly", p), "remove the route")
 	case p.Bits() == 0 && s.DHCP.HasDefaultRoute():
-		c.fault(field, fmt.Sprintf("%s is a second default route", p), "set spec.dhcp.defaultRoute to false, or remove the route")
+		c.reject(field, fmt.Sprintf("%s is a second default route", p), "set spec.dhcp.defaultRoute to false, or remove the route")
 	}
 }
 
 func (s *TierSpec) checkNextHop(c *checker, field string, r DHCPRoute) {
-	switch at := prefixOf(s.CIDRs, r.NextHop); {
+	switch prefix := iputil.FindPrefix(s.CIDRs, r.NextHop); {
 	case !r.NextHop.IsValid():
 	case r.Destination.Addr().Is6():
-		c.fault(field, "an IPv6 route cannot have a next hop: router advertisements carry none", "remove it to route through the gateway")
-	case at < 0 || !r.NextHop.Is4():
-		c.fault(field, fmt.Sprintf("%s is not an IPv4 address of the tier", r.NextHop), "give an address in spec.cidrs, or remove it to route through the gateway")
-	case unusable(s.CIDRs[at], r.NextHop) != "":
-		c.fault(field, fmt.Sprintf("%s is %s of %s", r.NextHop, unusable(s.CIDRs[at], r.NextHop), s.CIDRs[at]), "give a host's address")
+		c.reject(field, "an IPv6 route cannot have a next hop: router advertisements carry none",
+			"remove the field to route through the gateway")
+	case prefix < 0 || !r.NextHop.Is4():
+		c.reject(field, fmt.Sprintf("%s is not an IPv4 address of the tier", r.NextHop),
+			"use an address in spec.cidrs, or remove the field to route through the gateway")
+	default:
+		if err := iputil.CheckHostAddr(s.CIDRs[prefix], r.NextHop); err != nil {
+			c.reject(field, err.Error(), "use a host address")
+		}
 	}
 }

@@ -2,13 +2,16 @@ package model
 
 import (
 	"fmt"
-	"net/netip"
+
+	"github.com/ovn-vpc/ovn-vpc/model/dhcpopt"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/model/internal/iputil"
+	"github.com/ovn-vpc/ovn-vpc/model/internal/syntax"
 )
 
-// OVN checks none of these sizes, never splits an option and never fragments a reply.
+// Size limits for DHCP replies and router advertisements. OVN checks none of them, never splits an
+// option and never fragments a reply.
 const (
-	optionHeaderSize = 2   // code and length
-	maxOptionSize    = 255 // the length is one byte
 	// maxReplySize is the largest IP packet that every DHCPv4 client accepts
 	// (RFC 2131, 2). It is also the smallest MTU of a VPC.
 	maxReplySize = 576
@@ -18,7 +21,7 @@ const (
 
 	maxTierPrefixesV4 = 64
 	maxRoutesV4       = 64
-	maxDNSServersV4   = maxOptionSize / 4
+	maxDNSServersV4   = dhcpopt.MaxValueSize / 4
 
 	// With all of these at their maximum a router advertisement has 1248 bytes,
 	// which fits the smallest IPv6 MTU, 1280. A DHCPv6 reply is smaller.
@@ -28,42 +31,11 @@ const (
 	maxDomainLength   = 245 // OVN omits a DNSSL option above 255 bytes
 )
 
-func domainName(text string) *fault {
+func checkDomainName(text string) error {
 	if len(text) > maxDomainLength {
-		return &fault{fmt.Sprintf("has %d characters", len(text)), fmt.Sprintf("use at most %d", maxDomainLength)}
+		return syntax.TooLong(len(text), maxDomainLength)
 	}
-	return dnsName(text)
-}
-
-func networkAddrs(prefixes []netip.Prefix) []netip.Addr {
-	addrs := make([]netip.Addr, len(prefixes))
-	for i, p := range prefixes {
-		addrs[i] = p.Addr()
-	}
-	return addrs
-}
-
-func countFamilies(addrs []netip.Addr) (v4, v6 int) {
-	for _, a := range addrs {
-		if a.Is4() {
-			v4++
-		} else if a.Is6() {
-			v6++
-		}
-	}
-	return v4, v6
-}
-
-// limitFamilies limits the length of a list per address family and reports whether it fits.
-func (c *checker) limitFamilies(field, noun string, addrs []netip.Addr, maxV4, maxV6 int) bool {
-	v4, v6 := countFamilies(addrs)
-	if v4 > maxV4 {
-		c.fault(field, fmt.Sprintf("has %d IPv4 %s", v4, noun), fmt.Sprintf("use at most %d", maxV4))
-	}
-	if v6 > maxV6 {
-		c.fault(field, fmt.Sprintf("has %d IPv6 %s", v6, noun), fmt.Sprintf("use at most %d", maxV6))
-	}
-	return v4 <= maxV4 && v6 <= maxV6
+	return syntax.DNSName(text)
 }
 
 // routeOptionSize returns the size of the tier's largest option 121. Guests in
@@ -92,14 +64,15 @@ func (s *TierSpec) replySize(hostname string) int {
 	if !d.Enabled || !s.hasIPv4() {
 		return 0
 	}
-	servers, _ := countFamilies(d.DNSServers)
-	sizes := map[string]int{"dns_server": 4 * servers, "domain_name": len(d.Domain), "hostname": len(hostname), "routes": s.routeOptionSize()}
+	servers, _ := iputil.CountFamilies(d.DNSServers)
+	sizes := map[string]int{"dns_server": 4 * servers, "domain_name": len(d.Domain), "hostname": len(hostname),
+		"routes": s.routeOptionSize()}
 	if d.HasDefaultRoute() {
 		sizes["router"] = 4
 	}
-	for _, option := range dhcpOptions() {
-		if value := d.Options[option.name]; value != "" {
-			sizes[option.name] = option.kind.size(value)
+	for name, optionType := range dhcpopt.Types() {
+		if value := d.Options[name]; value != "" {
+			sizes[name] = optionType.Size(value)
 		}
 	}
 	if sizes["bootfile_name_alt"] > 0 { // a reply has one of the two, and this is the longer
@@ -108,22 +81,23 @@ func (s *TierSpec) replySize(hostname string) int {
 	total := minReplySize
 	for _, size := range sizes {
 		if size > 0 {
-			total += optionHeaderSize + size
+			total += dhcpopt.HeaderSize + size
 		}
 	}
 	return total
 }
 
 func (s *TierSpec) checkReplySize(c *checker) {
-	if size := s.routeOptionSize(); s.DHCP.Enabled && size > maxOptionSize {
+	if size := s.routeOptionSize(); s.DHCP.Enabled && size > dhcpopt.MaxValueSize {
 		field := "spec.cidrs"
 		if len(s.DHCP.Routes) > 0 {
 			field = "spec.dhcp.routes"
 		}
-		c.fault(field, fmt.Sprintf("the tier's IPv4 prefixes and routes take %d bytes in DHCP option 121, which holds at most %d", size, maxOptionSize),
-			"use fewer prefixes or routes")
+		problem := fmt.Sprintf("the tier's IPv4 prefixes and routes take %d bytes in DHCP option 121, which holds at most %d",
+			size, dhcpopt.MaxValueSize)
+		c.reject(field, problem, "use fewer prefixes or routes")
 	} else if size := s.replySize(""); size > maxReplySize {
-		c.fault("spec.dhcp", "the DHCP reply "+describeOversize(size), "use fewer or shorter options, DNS servers, routes or prefixes")
+		c.reject("spec.dhcp", "the DHCP reply "+describeOversize(size), "use fewer or shorter options, DNS servers, routes or prefixes")
 	}
 }
 
@@ -133,8 +107,10 @@ func (v *Validator) checkHostnameFits(r *Resource, spec *AttachmentSpec, tier *R
 	}
 	if size := tier.Spec.(*TierSpec).replySize(spec.Hostname); size > maxReplySize {
 		v.rejectEither(
-			fieldRef{r, "spec.hostname"}, "", fmt.Sprintf("with the options of %s the DHCP reply %s", tier.ID(), describeOversize(size)),
-			fieldRef{tier, "spec.dhcp"}, CodeInUse, fmt.Sprintf("with the hostname of %s the DHCP reply %s", r.ID(), describeOversize(size)),
+			conflictSide{fieldRef{r, "spec.hostname"}, "",
+				fmt.Sprintf("with the options of %s the DHCP reply %s", tier.ID(), describeOversize(size))},
+			conflictSide{fieldRef{tier, "spec.dhcp"}, diag.CodeInUse,
+				fmt.Sprintf("with the hostname of %s the DHCP reply %s", r.ID(), describeOversize(size))},
 			"shorten the hostname or the tier's DHCP options")
 	}
 }

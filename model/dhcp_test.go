@@ -6,17 +6,21 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"pgregory.net/rapid"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/dhcpopt"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 )
 
 // tierErrors validates a tier and one attachment offline and returns the errors.
-func tierErrors(tier, attachment string) model.Diagnostics {
-	set, found := model.Load(model.Input{Name: "test", Data: fmt.Appendf(nil, `---
+func tierErrors(tier, attachment string) diag.Diagnostics {
+	set, diags := manifest.Load(manifest.Input{Name: "test", Data: fmt.Appendf(nil, `---
 {apiVersion: ovn-vpc/v1, kind: Tier, metadata: {name: a, vpc: v}, spec: {%s}}
 ---
 {apiVersion: ovn-vpc/v1, kind: Attachment, metadata: {name: x, vpc: v}, spec: {tier: a, %s}}`, tier, attachment)})
-	return append(found, model.Check(set.Resources, func(model.ID) *model.Resource { return nil }, func(string) bool { return false })...).Errors()
+	return append(diags, model.Validate(set.Resources, func(model.ID) *model.Resource { return nil }, func(string) bool { return false })...).Errors()
 }
 
 const dualStackDHCP = `cidrs: [10.0.1.0/24, "fd00::/64"], dhcp: `
@@ -56,9 +60,9 @@ func TestDHCPSizeLimits(t *testing.T) {
 	} {
 		t.Run(c.field, func(t *testing.T) {
 			require.Empty(t, tierErrors(strings.ReplaceAll(c.tier, "X", c.value(c.limit)), c.attachment))
-			found := tierErrors(strings.ReplaceAll(c.tier, "X", c.value(c.limit+1)), c.attachment)
-			require.Len(t, found, 1)
-			require.Equal(t, "spec."+c.field, found[0].Field)
+			diags := tierErrors(strings.ReplaceAll(c.tier, "X", c.value(c.limit+1)), c.attachment)
+			require.Len(t, diags, 1)
+			require.Equal(t, "spec."+c.field, diags[0].Field)
 		})
 	}
 }
@@ -74,9 +78,9 @@ func TestDHCPRejectsInvalidSpecs(t *testing.T) {
 		dual + `{options: {arp_cache_timeout: 4294967296}}`:                     "options.arp_cache_timeout",
 		dual + `{options: {bootfile_name: aa, bootfile_name_alt: b}}`:           "exactly 2 characters or at least 4",
 		dual + `{options: {bootfile_name: aa, bootfile_name_alt: bbb}}`:         "exactly 2 characters or at least 4",
-		dual + `{routes: [{nextHop: 10.0.1.9}]}`:                                "destination: is missing",
+		dual + `{routes: [{nextHop: 10.0.1.9}]}`:                                "destination: is required",
 		dual + `{routes: [{destination: 1.1.1.1/8}]}`:                           "routes[0].destination",
-		dual + `{routes: [{destination: 1.0.0.0/8}, {destination: 1.0.0.0/8}]}`: "twice",
+		dual + `{routes: [{destination: 1.0.0.0/8}, {destination: 1.0.0.0/8}]}`: "duplicate value",
 		dual + `{routes: [{destination: 10.0.1.0/25}]}`:                         "inside the tier",
 		dual + `{routes: [{destination: 0.0.0.0/0}]}`:                           "second default route",
 		dual + `{routes: [{destination: 1.0.0.0/8, nextHop: 10.0.2.9}]}`:        "not an IPv4 address of the tier",
@@ -86,7 +90,7 @@ func TestDHCPRejectsInvalidSpecs(t *testing.T) {
 		dual + `{dnsServers: ["fe80::1%x); drop;"]}`:                            "dnsServers[0]",
 		dual + `{dnsServers: ["::ffff:1.2.3.4"]}`:                               "dnsServers[0]",
 		dual + `{ipv6Mode: auto}`:                                               "unknown IPv6 mode",
-		dual + `{ipv6Mode: slaac, enabled: false}`:                              "needs router advertisements",
+		dual + `{ipv6Mode: slaac, enabled: false}`:                              "requires router advertisements",
 		`cidrs: ["fd00::/64"], dhcp: {routes: [{destination: 1.0.0.0/8}]}`:      "address family",
 		`cidrs: ["fd00::/80"], dhcp: {ipv6Mode: slaac}`:                         "length 64",
 		`cidrs: ["fd00::/64", "fd01::/64"], dhcp: {ipv6Mode: slaac}`:            "exactly one",
@@ -94,4 +98,38 @@ func TestDHCPRejectsInvalidSpecs(t *testing.T) {
 	} {
 		require.Contains(t, tierErrors(tier, "").String(), want, tier)
 	}
+}
+
+// TestDHCPOptionsPreventInjection checks that any input is either dropped or rendered as exactly one
+// value in OVN's action language.
+func TestDHCPOptionsPreventInjection(t *testing.T) {
+	types := dhcpopt.Types()
+	rapid.Check(t, func(t *rapid.T) {
+		var names []string
+		for name := range types {
+			names = append(names, name)
+		}
+		name := rapid.SampledFrom(names).Draw(t, "name")
+		value := rapid.OneOf(rapid.String(), rapid.StringMatching(`[0-9a-z.,"{}\\; =-]{0,30}`)).Draw(t, "value")
+		for _, option := range model.DHCPOptions(model.DHCPSpec{Options: map[string]string{name: value}}) {
+			require.Regexp(t, `^([0-9]+|[0-9]+(\.[0-9]+){3}|\{[0-9]+(\.[0-9]+){3}(, [0-9]+(\.[0-9]+){3})+\}|"[-A-Za-z0-9._~:/?#@!&*+=%,\[\]]+")$`,
+				option.Rendered)
+		}
+	})
+}
+
+func TestDHCPOptionsUseOVNSyntax(t *testing.T) {
+	got := map[string]string{}
+	for _, option := range model.DHCPOptions(model.DHCPSpec{Options: map[string]string{
+		"ntp_server": "10.0.0.1, 10.0.0.2", "log_server": "10.0.0.1", "wpad": "http://x/y", "ip_forward_enable": "false",
+		"tftp_server": "boot.example.org", "tftp_server_address": "10.0.0.3", "T1": "100", "domain_search_list": "a.org, B.org",
+		"no_such": "1", "default_ttl": "300",
+	}}) {
+		require.Equal(t, 4, option.Family)
+		got[option.Name] = option.Rendered
+	}
+	require.Equal(t, map[string]string{
+		"ntp_server": "{10.0.0.1, 10.0.0.2}", "log_server": "10.0.0.1", "wpad": `"http://x/y"`, "ip_forward_enable": "0",
+		"tftp_server": `"boot.example.org"`, "tftp_server_address": "10.0.0.3", "T1": "100", "domain_search_list": `"a.org.,b.org."`,
+	}, got)
 }

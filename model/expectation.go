@@ -4,93 +4,97 @@ import (
 	"net/netip"
 	"strings"
 
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/model/internal/iputil"
+	"github.com/ovn-vpc/ovn-vpc/model/internal/syntax"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
-// ExpectationSpec is the spec of an Expectation: what the lists of its VPC are
-// meant to let pass, or to stop. It changes no packet's way.
+// ExpectationSpec is the spec of an Expectation: an assertion that the VPC allows or denies some
+// traffic. It does not affect forwarding.
 type ExpectationSpec struct {
-	From        string      `json:"from" doc:"where the traffic comes from: a tier or an attachment (NAME, tier/NAME, attachment/NAME), an address, or outside"`
-	To          string      `json:"to" doc:"where it goes, in the same form"`
-	Traffic     traffic.Set `json:"traffic" doc:"what it is, such as tcp/5432 or \"tcp 8080, 8443; icmp echo\"; default all"`
-	Expect      Action      `json:"expect" doc:"allow: all of the traffic passes between all addresses of the ends; deny: none of it"`
-	Description string      `json:"description,omitempty" doc:"one line of text"`
+	From        string      `json:"from" doc:"Source of the traffic: tier/NAME, attachment/NAME, NAME (a tier, or else an attachment), an IP address, or outside. Required."`
+	To          string      `json:"to" doc:"Destination of the traffic, in the same format as from. Required."`
+	Traffic     traffic.Set `json:"traffic" doc:"Protocols and ports, such as 'tcp/5432' or 'tcp 8080, 8443; icmp echo'. Default: all."`
+	Expect      Action      `json:"expect" doc:"Either allow (all of the traffic must pass between all addresses of the endpoints) or deny (none of it may pass). Required."`
+	Description string      `json:"description,omitempty" doc:"Free-form description: one line of at most 255 characters."`
 }
 
-// The words for ends of traffic.
+// The kinds of endpoints.
 const (
-	endOutside    = "outside"
-	endTier       = "tier"
-	endAttachment = "attachment"
+	endpointOutside    = "outside"
+	endpointTier       = "tier"
+	endpointAttachment = "attachment"
 )
 
 func (s *ExpectationSpec) setDefaults() { s.Traffic = traffic.All() }
 
-func (s *ExpectationSpec) complete(*Resource) {
-	for _, end := range []*string{&s.From, &s.To} {
-		if addr, err := netip.ParseAddr(*end); err == nil {
-			*end = addr.String()
+func (s *ExpectationSpec) normalize(*Resource) {
+	for _, endpoint := range []*string{&s.From, &s.To} {
+		if addr, err := netip.ParseAddr(*endpoint); err == nil {
+			*endpoint = addr.String()
 		}
 	}
 }
 
-func (s *ExpectationSpec) check(c *checker) {
-	c.required("spec.from", s.From, endSyntax)
-	c.required("spec.to", s.To, endSyntax)
-	if s.From == s.To && s.From != "" && !isTier(s.From) {
-		c.fault("spec.to", quote(s.To)+" is where the traffic comes from", "name two ends")
+func (s *ExpectationSpec) checkFields(c *checker) {
+	c.checkRequired("spec.from", s.From, checkEndpoint)
+	c.checkRequired("spec.to", s.To, checkEndpoint)
+	if s.From == s.To && s.From != "" && !mayBeTier(s.From) {
+		c.reject("spec.to", "must differ from spec.from", "use two different endpoints")
 	}
 	if s.Traffic.Empty() {
-		c.fault("spec.traffic", "is no traffic", "give some, such as tcp/443, or remove it for all")
+		c.reject("spec.traffic", "matches no traffic", "use a value such as tcp/443, or remove the field to match all traffic")
 	}
 	c.checkSize("spec.traffic", len(s.Traffic.String()), MaxTrafficBytes, "bytes")
 	switch s.Expect {
 	case Allow, Deny:
 	case "":
-		c.fault("spec.expect", "is missing", "allow or deny")
+		c.reject("spec.expect", "is required", "use allow or deny")
 	default:
-		c.fault("spec.expect", quote(string(s.Expect))+" is no expectation", "allow or deny")
+		c.reject("spec.expect", "unsupported value "+diag.Quote(string(s.Expect)), "use allow or deny")
 	}
-	c.optional("spec.description", s.Description, sentence)
+	c.checkOptional("spec.description", s.Description, syntax.Description)
 }
 
-// isTier tells whether an end may be a tier, within which there is traffic.
-func isTier(end string) bool {
-	kind, _, ok := SplitEnd(end)
-	_, err := netip.ParseAddr(end)
-	return ok && err != nil && (kind == endTier || kind == "")
+// mayBeTier reports whether the endpoint can refer to a tier. Only a tier can be both source and
+// destination.
+func mayBeTier(endpoint string) bool {
+	kind, _, ok := SplitEndpoint(endpoint)
+	_, err := netip.ParseAddr(endpoint)
+	return ok && err != nil && (kind == endpointTier || kind == "")
 }
 
-func endSyntax(text string) *fault {
+func checkEndpoint(text string) error {
 	if addr, err := netip.ParseAddr(text); err == nil {
 		if addr.Zone() != "" || addr.Is4In6() {
-			return &fault{quote(text) + " is not an address of a guest", "write an IPv4 or IPv6 address without a zone"}
+			return diag.NewError("invalid endpoint address "+diag.Quote(text), "use an address that has no zone and is not IPv4-mapped")
 		}
-		if prefixOf(Unrouted(), addr) >= 0 {
-			return &fault{quote(text) + " is an address that no router forwards", "write the address of a host"}
+		if iputil.FindPrefix(UnroutablePrefixes(), addr) >= 0 {
+			return diag.NewError(diag.Quote(text)+" is not a routable address", "use the unicast address of a host")
 		}
 		return nil
 	}
-	kind, name, ok := SplitEnd(text)
+	kind, name, ok := SplitEndpoint(text)
 	if !ok {
-		return &fault{quote(text) + " is no end of traffic", "one of NAME, tier/NAME, attachment/NAME, an address, outside"}
+		return diag.NewError("invalid endpoint "+diag.Quote(text), "use NAME, tier/NAME, attachment/NAME, an IP address, or outside")
 	}
-	if kind == endOutside {
+	if kind == endpointOutside {
 		return nil
 	}
-	return dnsLabel(name)
+	return syntax.DNSLabel(name)
 }
 
-// SplitEnd reads what names one end of traffic: outside, tier/NAME,
-// attachment/NAME, or NAME alone, which leaves the kind open.
-func SplitEnd(text string) (kind, name string, ok bool) {
-	kind, name, named := strings.Cut(text, "/")
+// SplitEndpoint parses "outside", "tier/NAME", "attachment/NAME" or "NAME". The kind is empty for a
+// bare name. Callers must check for an IP address first, because it is parsed as a bare name.
+func SplitEndpoint(text string) (kind, name string, ok bool) {
+	kind, name, hasKind := strings.Cut(text, "/")
 	switch {
-	case text == endOutside:
-		return endOutside, "", true
-	case !named:
+	case text == endpointOutside:
+		return endpointOutside, "", true
+	case !hasKind:
 		kind, name = "", text
-	case kind != endTier && kind != endAttachment:
+	case kind != endpointTier && kind != endpointAttachment:
 		return "", "", false
 	}
 	return kind, name, name != "" && !strings.ContainsAny(name, "/, ")
@@ -99,16 +103,16 @@ func SplitEnd(text string) (kind, name string, ok bool) {
 // refs resolves a bare name to the tier if that exists, and otherwise to the attachment.
 func (s *ExpectationSpec) refs(r *Resource) (refs []Ref) {
 	for _, endpoint := range []struct{ field, text string }{{"spec.from", s.From}, {"spec.to", s.To}} {
-		kind, name, ok := SplitEnd(endpoint.text)
+		kind, name, ok := SplitEndpoint(endpoint.text)
 		if _, err := netip.ParseAddr(endpoint.text); err == nil || !ok {
 			continue
 		}
-		tier := Ref{To: r.sibling(KindTier, name), Field: endpoint.field}
-		attachment := Ref{To: r.sibling(KindAttachment, name), Field: endpoint.field}
+		tier := Ref{To: r.siblingID(KindTier, name), Field: endpoint.field}
+		attachment := Ref{To: r.siblingID(KindAttachment, name), Field: endpoint.field}
 		switch kind {
-		case endTier:
+		case endpointTier:
 			refs = append(refs, tier)
-		case endAttachment:
+		case endpointAttachment:
 			refs = append(refs, attachment)
 		case "":
 			tier.Optional, attachment.ShadowedBy = true, tier.To
@@ -118,4 +122,4 @@ func (s *ExpectationSpec) refs(r *Resource) (refs []Ref) {
 	return refs
 }
 
-func (s *ExpectationSpec) validate(*Validator, *Resource) {}
+func (s *ExpectationSpec) validateRelations(*Validator, *Resource) {}

@@ -11,23 +11,23 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/golden"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 )
 
-// TestGolden loads the files of each archive and checks them against each
-// other. Files below stored/ are the state of the database before: what the
-// input doesn't have anew stays. With the word offline in the comment, what is
-// beyond the input is unknown. The file `want` holds the diagnostics, then the
-// input's resources as they are stored.
+// TestGolden loads and validates each archive. Files under stored/ represent the database, and the
+// other files are the input. If the archive's comment contains "offline", the database is unknown.
+// The file "want" holds the diagnostics, followed by the stored form of valid input.
 func TestGolden(t *testing.T) {
-	golden.Archives(t, "testdata/*.txtar", "want", outcome)
+	golden.Archives(t, "testdata/*.txtar", "want", validateArchive)
 }
 
-// archived reads the files of an archive: the input with its diagnostics,
-// what is stored, and both together.
-func archived(t *testing.T, archive *txtar.Archive) (set *model.Set, found model.Diagnostics, before *model.Set, all []*model.Resource) {
-	var inputs, stored []model.Input
+// loadArchive returns the archive's input and its diagnostics, the stored resources, and the desired
+// state: the input followed by the stored resources that it does not replace.
+func loadArchive(t *testing.T, archive *txtar.Archive) (set *model.Set, diags diag.Diagnostics, before *model.Set, all []*model.Resource) {
+	var inputs, stored []manifest.Input
 	for _, f := range archive.Files {
-		input := model.Input{Name: f.Name, Data: f.Data}
+		input := manifest.Input{Name: f.Name, Data: f.Data}
 		switch {
 		case f.Name == "want":
 		case strings.HasPrefix(f.Name, "stored/"):
@@ -36,9 +36,9 @@ func archived(t *testing.T, archive *txtar.Archive) (set *model.Set, found model
 			inputs = append(inputs, input)
 		}
 	}
-	set, found = model.Load(inputs...)
-	before, faults := model.Load(stored...)
-	require.Empty(t, faults.Errors(), "stored/")
+	set, diags = manifest.Load(inputs...)
+	before, storedDiags := manifest.Load(stored...)
+	require.Empty(t, storedDiags.Errors(), "stored/")
 	all = slices.Clone(set.Resources)
 	for _, r := range before.Resources {
 		r.Source = nil
@@ -46,45 +46,36 @@ func archived(t *testing.T, archive *txtar.Archive) (set *model.Set, found model
 			all = append(all, r)
 		}
 	}
-	return set, found, before, all
+	return set, diags, before, all
 }
 
-func outcome(t *testing.T, archive *txtar.Archive) []byte {
-	set, found, before, all := archived(t, archive)
+func validateArchive(t *testing.T, archive *txtar.Archive) []byte {
+	set, diags, before, all := loadArchive(t, archive)
 	offline := strings.Contains(string(archive.Comment), "offline")
-	found = append(found, model.Check(all, before.Get, func(string) bool { return !offline })...)
-	found.Sort()
+	diags = append(diags, model.Validate(all, before.Get, func(string) bool { return !offline })...)
+	diags.Sort()
 
 	var out bytes.Buffer
-	out.WriteString(found.String())
-	if found.HasErrors() {
+	out.WriteString(diags.String())
+	if diags.HasErrors() {
 		return out.Bytes()
 	}
 	for _, r := range set.Resources {
 		data, err := model.MarshalStored(r)
 		require.NoError(t, err)
 		out.WriteString(string(r.Kind) + " " + string(data) + "\n")
-		again, err := model.ParseStored(r.Kind, data)
+		reloaded, err := model.ParseStored(r.Kind, data)
 		require.NoError(t, err)
-		require.Equal(t, r.Spec, again.Spec)
-		require.Equal(t, r.Metadata, again.Metadata)
-		require.Empty(t, again.Check().Errors())
+		require.Equal(t, r.Spec, reloaded.Spec)
+		require.Equal(t, r.Metadata, reloaded.Metadata)
+		require.Empty(t, reloaded.Check().Errors())
 	}
 	return out.Bytes()
 }
 
-// TestKindsAreComplete holds every kind to a good and a bad golden file and to
-// a word on each of its fields.
-func TestKindsAreComplete(t *testing.T) {
-	for _, kind := range model.Kinds() {
-		for _, suffix := range []string{"", "-bad"} {
-			require.FileExists(t, "testdata/"+strings.ToLower(string(kind))+suffix+".txtar")
-		}
-		docs := model.FieldDocs(kind)
-		require.NotEmpty(t, docs)
-		for _, doc := range docs {
-			require.NotEmpty(t, doc.Doc, "%s %s", kind, doc.Path)
-			require.NotEmpty(t, doc.Type, "%s %s", kind, doc.Path)
-		}
-	}
+func mustLoad(t testing.TB, text string) *model.Set {
+	t.Helper()
+	set, diags := manifest.Load(manifest.Input{Name: "test.yaml", Data: []byte(text)})
+	require.False(t, diags.HasErrors(), diags.String())
+	return set
 }

@@ -135,7 +135,7 @@ func indexKeys(r *Resource) []string {
 	return slices.Compact(keys)
 }
 
-func listKey(tree *btree.BTreeG[graphItem], key string) (found []*Resource) {
+func resourcesUnder(tree *btree.BTreeG[graphItem], key string) (found []*Resource) {
 	tree.Ascend(graphItem{key: key}, func(item graphItem) bool {
 		if item.key == key {
 			found = append(found, item.resource)
@@ -153,7 +153,7 @@ func (g *Graph) Get(id ID) *Resource {
 
 // Referrers implements View.
 func (g *Graph) Referrers(to ID, index Index) []*Resource {
-	return listKey(g.referrers, indexKey(to, index))
+	return resourcesUnder(g.referrers, indexKey(to, index))
 }
 
 // Count implements View.
@@ -164,14 +164,14 @@ func (g *Graph) Count(to ID, index Index) int {
 
 // Holders implements View.
 func (g *Graph) Holders(c Claim) (ids []ID) {
-	for _, r := range listKey(g.holders, c.Key()) {
+	for _, r := range resourcesUnder(g.holders, c.Key()) {
 		ids = append(ids, r.ID())
 	}
 	return ids
 }
 
 // InScope returns a VPC and all its resources, sorted by ID. For "" it returns the Shared resources.
-func (g *Graph) InScope(vpc string) []*Resource { return listKey(g.resources, vpc) }
+func (g *Graph) InScope(vpc string) []*Resource { return resourcesUnder(g.resources, vpc) }
 
 // All returns all resources, sorted by ID.
 func (g *Graph) All() []*Resource {

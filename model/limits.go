@@ -2,7 +2,9 @@ package model
 
 import (
 	"fmt"
-	"strings"
+
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/model/internal/fieldpath"
 )
 
 // Size limits that apply with or without an offering. All tenants share OVN's
@@ -37,23 +39,6 @@ const (
 	// portsPerQuotaRule is how many port matches count as one rule in a quota.
 	portsPerQuotaRule = 32
 )
-
-// checkSize reports a field whose size, in the given unit, exceeds limit.
-func (c *checker) checkSize(field string, size, limit int, unit string) {
-	if size > limit {
-		c.fault(field, fmt.Sprintf("has %d %s", size, unit), fmt.Sprintf("use at most %d", limit))
-	}
-}
-
-// rejectReservedPortName rejects names that OVN uses itself: "cr-" starts a
-// chassis-redirect port, "_MC_" a multicast group, and "none" is the output port
-// for unknown destinations (ovn-northd(8)).
-func rejectReservedPortName(name string) *fault {
-	if name == "none" || strings.HasPrefix(name, "cr-") || strings.HasPrefix(name, "_MC_") {
-		return &fault{"port name " + quote(name) + " is reserved by OVN", `choose a name that is not "none" and does not start with "cr-" or "_MC_"`}
-	}
-	return nil
-}
 
 // prefixCount returns the number of prefixes that the rule names, directly or
 // through tiers, and at least 1. An unknown tier counts as one prefix.
@@ -93,7 +78,8 @@ func totalPrefixes(tiers []*Resource) int {
 
 func (v *Validator) checkTotal(r *Resource, total, limit int, noun string) {
 	if total > limit {
-		v.reject(fieldRef{r, "metadata.name"}, CodeLimit, fmt.Sprintf("the VPC would have %d %s", total, noun), fmt.Sprintf("use at most %d", limit))
+		v.reject(fieldRef{r, "metadata.name"}, diag.CodeLimit, fmt.Sprintf("the VPC would have %d %s", total, noun),
+			fmt.Sprintf("use at most %d", limit))
 	}
 }
 
@@ -101,25 +87,25 @@ func (v *Validator) checkTotal(r *Resource, total, limit int, noun string) {
 func (v *Validator) checkVPCSize(vpc string) {
 	for _, info := range registry() {
 		if r := v.lastCreated(vpc, info.Kind); r != nil && info.maxPerVPC > 0 {
-			v.checkTotal(r, v.view.Count(VPCID(vpc), IndexOf(info.Kind)), info.maxPerVPC, info.Plural)
+			v.checkTotal(r, v.view.Count(VPCID(vpc), IndexOf(info.Kind)), info.maxPerVPC, info.Kind.displayPlural())
 		}
 	}
 	if tier := v.lastInput(vpc, KindTier); tier != nil {
 		v.checkTotal(tier, totalPrefixes(List(v.view, vpc, KindTier)), MaxVPCTierPrefixes, "tier prefixes")
 	}
 	if changed := v.lastInput(vpc, KindACL, KindTier); changed != nil {
-		v.found = append(v.found, checkMatchLimits(changed, List(v.view, vpc, KindTier), List(v.view, vpc, KindACL))...)
+		v.diags = append(v.diags, checkMatchLimits(changed, List(v.view, vpc, KindTier), List(v.view, vpc, KindACL))...)
 	}
 }
 
 // checkMatchLimits checks all tiers and ACLs of one VPC against MaxRuleMatches and
 // MaxVPCMatches. Errors about stored resources are reported on changed.
-func checkMatchLimits(changed *Resource, tiers, acls []*Resource) Diagnostics {
+func checkMatchLimits(changed *Resource, tiers, acls []*Resource) diag.Diagnostics {
 	tierPrefixes, users := prefixCounts(tiers), map[string]int{}
 	for _, tier := range tiers {
 		users[tier.Spec.(*TierSpec).ACL]++
 	}
-	var found Diagnostics
+	var diags diag.Diagnostics
 	total, gateways := 0, totalPrefixes(tiers)
 	for _, acl := range acls {
 		spec := acl.Spec.(*ACLSpec)
@@ -132,18 +118,20 @@ func checkMatchLimits(changed *Resource, tiers, acls []*Resource) Diagnostics {
 				total += prefixes * ports * max(users[acl.Metadata.Name], 1)
 				continue
 			}
-			at := fieldRef{acl, index("spec.rules", i)}
-			if !fromInput(acl) {
+			at := fieldRef{acl, fieldpath.Index("spec.rules", i)}
+			if !isInput(acl) {
 				at = fieldRef{changed, "spec"}
 			}
 			problem := fmt.Sprintf("rule %d of %s needs %d matches (%d prefixes x %d port matches), the limit is %d",
 				rule.Number, acl.ID(), prefixes*ports, prefixes, ports, MaxRuleMatches)
-			found = append(found, at.r.Fault(at.field, problem, "use fewer prefixes or ports, or split the rule").Coded(CodeLimit))
+			diags = append(diags,
+				at.r.FieldError(at.field, problem, "use fewer prefixes or ports, or split the rule").WithCode(diag.CodeLimit))
 		}
 	}
 	if total > MaxVPCMatches {
-		problem := fmt.Sprintf("the VPC's rules need %d matches (prefixes x ports, for each tier that uses the ACL), the limit is %d", total, MaxVPCMatches)
-		found = append(found, changed.Fault("spec", problem, "use fewer rules, prefixes or ports").Coded(CodeLimit))
+		problem := fmt.Sprintf("the VPC's rules need %d matches (prefixes x ports, for each tier that uses the ACL), the limit is %d",
+			total, MaxVPCMatches)
+		diags = append(diags, changed.FieldError("spec", problem, "use fewer rules, prefixes or ports").WithCode(diag.CodeLimit))
 	}
-	return found
+	return diags
 }

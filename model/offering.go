@@ -3,22 +3,24 @@ package model
 import (
 	"cmp"
 	"fmt"
+
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
-// VPCOfferingSpec is the spec of a VPCOffering.
+// VPCOfferingSpec is the spec of a VPCOffering: the features and quotas granted to VPCs.
 type VPCOfferingSpec struct {
-	Capabilities Capabilities `json:"capabilities" doc:"what the offering permits its VPCs"`
-	Limits       Limits       `json:"limits" doc:"quotas for the VPCs that use the offering"`
+	Capabilities Capabilities `json:"capabilities" doc:"Features that VPCs with this offering may use."`
+	Limits       Limits       `json:"limits" doc:"Quotas for VPCs with this offering."`
 }
 
 // Capabilities are the features that an offering permits.
 type Capabilities struct {
-	DistributedRouting bool `json:"distributedRouting" doc:"VPCs may have distributedRouting true; default false"`
+	DistributedRouting bool `json:"distributedRouting" doc:"Whether VPCs may use distributed routing. Default: false."`
 }
 
 // OfferingStatus is the status of a VPCOffering.
 type OfferingStatus struct {
-	UsedBy []string `json:"usedBy"` // names of VPCs
+	UsedBy []string `json:"usedBy" doc:"Names of the VPCs that use the offering."`
 }
 
 const ruleLimitField = "spec.limits.aclRules"
@@ -26,7 +28,7 @@ const ruleLimitField = "spec.limits.aclRules"
 func limitField(kind Kind) string { return "spec.limits." + kind.Plural() }
 
 func (s *VPCOfferingSpec) setDefaults()         {}
-func (s *VPCOfferingSpec) complete(*Resource)   {}
+func (s *VPCOfferingSpec) normalize(*Resource)  {}
 func (s *VPCOfferingSpec) refs(*Resource) []Ref { return nil }
 
 // limits returns the limits that are set, by field path.
@@ -43,16 +45,16 @@ func (s *VPCOfferingSpec) limits() map[string]int {
 	return limits
 }
 
-func (s *VPCOfferingSpec) check(c *checker) {
+func (s *VPCOfferingSpec) checkFields(c *checker) {
 	limits := s.limits()
 	for _, field := range sortedKeys(limits) {
 		if limits[field] < 0 {
-			c.fault(field, fmt.Sprintf("%d is negative", limits[field]), "give 0 or more, or remove it for no limit")
+			c.reject(field, fmt.Sprintf("must not be negative, got %d", limits[field]), "use 0 or more, or remove the field for no quota")
 		}
 	}
 }
 
-func (s *VPCOfferingSpec) validate(*Validator, *Resource) {}
+func (s *VPCOfferingSpec) validateRelations(*Validator, *Resource) {}
 
 func (s *VPCOfferingSpec) status(r *Resource, v View, _ PortState) any {
 	return &OfferingStatus{UsedBy: namesOf(v.Referrers(r.ID(), IndexOf(KindVPC)))}
@@ -60,7 +62,7 @@ func (s *VPCOfferingSpec) status(r *Resource, v View, _ PortState) any {
 
 // quota describes how to check one limit of an offering.
 type quota struct {
-	field   string   // of the offering
+	field   string   // path of the limit in the offering
 	cause   fieldRef // the input that may raise the usage, if any
 	usage   func() int
 	problem string // format with one verb for the usage
@@ -75,13 +77,13 @@ func (v *Validator) checkQuotas(name string) {
 	}
 	offering := v.view.Get(vpc.Spec.(*VPCSpec).offeringID())
 	if offering == nil {
-		if input := v.input[name]; len(input) > 0 && !fromInput(vpc) {
+		if input := v.input[name]; len(input) > 0 && !isInput(vpc) {
 			v.reject(fieldRef{input[0], "metadata.vpc"}, "", fmt.Sprintf("cannot check the quotas: the record of %s is missing or corrupt",
 				vpc.Spec.(*VPCSpec).offeringID()), "apply the offering again; see ovn-vpc drift")
 		}
 		return
 	}
-	var joining fieldRef
+	var joining fieldRef // set if the VPC starts to use the offering
 	if old := v.Previous(vpc.ID()); old == nil || old.Spec.(*VPCSpec).offeringID() != offering.ID() {
 		joining = fieldRef{vpc, "spec.offering"}
 	}
@@ -96,7 +98,7 @@ func (v *Validator) checkQuotas(name string) {
 			cause = fieldRef{r, "metadata.name"}
 		}
 		v.checkQuota(offering, quota{limitField(kind), cause,
-			func() int { return v.view.Count(vpc.ID(), IndexOf(kind)) }, vpc.ID().String() + " would have %d " + kind.Plural()})
+			func() int { return v.view.Count(vpc.ID(), IndexOf(kind)) }, vpc.ID().String() + " would have %d " + kind.displayPlural()})
 	}
 	v.checkQuota(offering, quota{ruleLimitField, cmp.Or(v.ruleUsageCause(name), joining),
 		func() int { return ruleUsage(List(v.view, name, KindTier), List(v.view, name, KindACL)) },
@@ -108,17 +110,18 @@ func (v *Validator) checkQuota(offering *Resource, q quota) {
 	if !limited || !isValid(offering, q.field) {
 		return
 	}
-	code := CodeLimit
-	if old := v.Previous(offering.ID()); old != nil && fromInput(offering) {
+	code := diag.CodeLimit
+	if old := v.Previous(offering.ID()); old != nil && isInput(offering) {
 		if previous, ok := old.Spec.(*VPCOfferingSpec).limits()[q.field]; !ok || previous > limit {
-			q.cause, code = fieldRef{offering, q.field}, CodeInUse
+			q.cause, code = fieldRef{offering, q.field}, diag.CodeInUse
 		}
 	}
 	if q.cause.r == nil {
 		return
 	}
 	if used := q.usage(); used > limit {
-		v.reject(q.cause, code, fmt.Sprintf(q.problem+", %s permits %d", used, offering.ID(), limit), "use fewer, or raise the limit in the offering")
+		v.reject(q.cause, code, fmt.Sprintf("quota exceeded: "+q.problem+", but %s permits %d", used, offering.ID(), limit),
+			"reduce the usage, or raise the limit in the offering")
 	}
 }
 

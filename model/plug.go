@@ -1,18 +1,20 @@
 package model
 
 import (
-	"fmt"
 	"path"
 	"regexp"
 	"slices"
 	"strings"
-	"unicode"
+
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/model/internal/fieldpath"
+	"github.com/ovn-vpc/ovn-vpc/model/internal/syntax"
 )
 
-// PlugType says what an agent makes of an attachment on its hypervisor.
+// PlugType is the type of interface that the agent creates for an attachment.
 type PlugType string
 
-// The types. Without one, somebody else plugs the interface by its ID.
+// The plug types. With PlugNone, another tool creates the interface and sets its iface-id.
 const (
 	PlugNone     PlugType = "none"
 	PlugNetns    PlugType = "netns"
@@ -20,24 +22,23 @@ const (
 	PlugInternal PlugType = "internal"
 )
 
-// PlugConfigure says where the interface of a namespace has its addresses and
-// routes from.
+// PlugConfigure selects how an interface in a network namespace gets its addresses and routes.
 type PlugConfigure string
 
-// The ways to configure. The default is PlugStatic.
+// The configuration methods. The default is PlugStatic.
 const (
 	PlugStatic PlugConfigure = "static"
 	PlugDHCP   PlugConfigure = "dhcp"
 )
 
-// PlugSpec asks the agent of the attachment's chassis for the interface.
+// PlugSpec describes the interface that the agent on the attachment's chassis creates.
 type PlugSpec struct {
-	Type PlugType `json:"type" doc:"none (default): somebody else plugs the interface; netns: eth0 in a network namespace; tap: a persistent tap for a virtual machine; internal: an internal port of Open vSwitch"`
-	Name string   `json:"name,omitempty" doc:"netns: the namespace, default VPC.NAME; tap, internal: the interface, at most 15 characters, default derived"`
+	Type PlugType `json:"type" doc:"Interface to create: netns (eth0 in a network namespace), tap (a persistent tap device for a VM), internal (an Open vSwitch internal port) or none. Default: none."`
+	Name string   `json:"name,omitempty" doc:"Name of the namespace for netns (default: VPC.NAME), or of the interface for tap and internal (at most 15 characters; default: generated)."`
 	// Configure is empty for PlugStatic.
-	Configure      PlugConfigure `json:"configure,omitempty" doc:"netns: static (default): the agent sets addresses and routes as the specs say; dhcp: it asks the tier's DHCP servers and hears router advertisements"`
-	PostCreateExec []string      `json:"postCreateExec,omitempty" doc:"program and arguments to run once the interface is made; ${ifname}, ${address} and ${mac} are replaced"`
-	PostDeleteExec []string      `json:"postDeleteExec,omitempty" doc:"program and arguments to run once the interface is out of service"`
+	Configure      PlugConfigure `json:"configure,omitempty" doc:"How a netns interface gets addresses and routes: static (from the specs) or dhcp (from DHCP and router advertisements). Default: static."`
+	PostCreateExec []string      `json:"postCreateExec,omitempty" doc:"Absolute program path and arguments to run after the interface is created. ${ifname}, ${address} and ${mac} are expanded in arguments. No shell is used."`
+	PostDeleteExec []string      `json:"postDeleteExec,omitempty" doc:"Command to run after the interface is taken out of service, in the same format as postCreateExec."`
 }
 
 const (
@@ -45,12 +46,12 @@ const (
 	maxNetnsLen  = 127 // two DNS labels and a dot
 )
 
-// HookVariables are the names that hooks may use as ${name}.
+// HookVariables returns the variables that hook arguments may use as ${name}.
 func HookVariables() []string { return []string{"ifname", "address", "mac"} }
 
-// normalPlug is the one form of what is meant: «nobody is asked» is no plug at
-// all, and the default way to configure is not named.
-func normalPlug(p *PlugSpec) *PlugSpec {
+// normalizePlug clears the default configuration method, and returns nil for a plug that requests
+// nothing.
+func normalizePlug(p *PlugSpec) *PlugSpec {
 	switch {
 	case p == nil:
 		return nil
@@ -62,81 +63,82 @@ func normalPlug(p *PlugSpec) *PlugSpec {
 	return p
 }
 
-func (p *PlugSpec) check(c *checker, chassis string) {
+func (p *PlugSpec) checkFields(c *checker, chassis string) {
 	const field = "spec.plug"
 	switch p.Type {
 	case PlugNetns:
-		c.optional(field+".name", p.Name, plugName("a namespace", maxNetnsLen))
+		c.checkOptional(field+".name", p.Name, plugNameSyntax("namespace name", maxNetnsLen))
 		if p.Configure != "" && p.Configure != PlugDHCP {
-			c.fault(field+".configure", quote(string(p.Configure))+" is not a way to configure", "use static or dhcp")
+			c.reject(field+".configure", "unknown configuration method "+diag.Quote(string(p.Configure)), "use static or dhcp")
 		}
 	case PlugTap, PlugInternal:
-		c.optional(field+".name", p.Name, plugName("an interface", maxIfNameLen))
+		c.checkOptional(field+".name", p.Name, plugNameSyntax("interface name", maxIfNameLen))
 		if p.Name == "all" || p.Name == "default" {
-			c.fault(field+".name", quote(p.Name)+" stands for interfaces in general in the kernel's settings", "choose another")
+			c.reject(field+".name", diag.Quote(p.Name)+" is reserved by the kernel for sysctl settings", "choose another name")
 		}
 		if p.Configure != "" {
-			c.fault(field+".configure", "is for the type netns alone", "remove it, or use the type netns")
+			c.reject(field+".configure", "is allowed only with type netns", "remove the field, or set spec.plug.type to netns")
 		}
 	case "", PlugNone:
-		for _, x := range []struct {
-			name  string
-			given bool
-		}{{"name", p.Name != ""}, {"configure", p.Configure != ""}, {"postCreateExec", len(p.PostCreateExec) > 0}, {"postDeleteExec", len(p.PostDeleteExec) > 0}} {
-			if x.given {
-				c.fault(field+"."+x.name, "has no meaning without an interface to make", "give spec.plug.type netns, tap or internal, or remove it")
-			}
-		}
+		p.checkUnused(c)
 		return
 	default:
-		c.fault(field+".type", quote(string(p.Type))+" is not a type of plug", "use none, netns, tap or internal")
+		c.reject(field+".type", "unknown plug type "+diag.Quote(string(p.Type)), "use none, netns, tap or internal")
 		return
 	}
 	checkHook(c, field+".postCreateExec", p.PostCreateExec)
 	checkHook(c, field+".postDeleteExec", p.PostDeleteExec)
 	if chassis == "" {
-		c.warn(field, "takes effect only on the hypervisor that spec.chassis names", "name it in spec.chassis")
+		c.warn(field, "has no effect without spec.chassis", "set spec.chassis to the hypervisor that should create the interface")
 	}
 }
 
-// plugName is the syntax of what stands below /run/netns and in the kernel's
-// list of interfaces.
-func plugName(what string, longest int) syntax {
-	return func(text string) *fault {
-		if len(text) > longest {
-			return &fault{fmt.Sprintf("%s has %d characters", quote(text), len(text)), fmt.Sprintf("use at most %d", longest)}
+// checkUnused rejects the fields that have no effect without a plug type.
+func (p *PlugSpec) checkUnused(c *checker) {
+	rejectIfSet := func(name string, isSet bool) {
+		if isSet {
+			c.reject("spec.plug."+name, "requires a plug type", "set spec.plug.type to netns, tap or internal, or remove the field")
 		}
-		if !only(text, "-_.") || !alphanumericEnds(text) {
-			return &fault{quote(text) + " is not the name of " + what, "use letters, digits, - _ and ., a letter or digit at both ends"}
+	}
+	rejectIfSet("name", p.Name != "")
+	rejectIfSet("configure", p.Configure != "")
+	rejectIfSet("postCreateExec", len(p.PostCreateExec) > 0)
+	rejectIfSet("postDeleteExec", len(p.PostDeleteExec) > 0)
+}
+
+// plugNameSyntax returns the rule for the name of a network interface or of a file in /run/netns.
+func plugNameSyntax(noun string, maxLen int) syntax.Rule {
+	return func(text string) error {
+		if len(text) > maxLen {
+			return syntax.TooLong(len(text), maxLen)
+		}
+		if !syntax.IsName(text) {
+			return diag.NewError("invalid "+noun+" "+diag.Quote(text), "use "+syntax.NameFormat)
 		}
 		return nil
 	}
 }
 
-// checkHook holds the arguments of a hook, which no shell sees.
+// checkHook checks the command line of a hook. The agent runs hooks without a shell.
 func checkHook(c *checker, field string, argv []string) {
 	c.checkSize(field, len(strings.Join(argv, " ")), MaxHookBytes, "bytes")
-	variable := regexp.MustCompile(`\$\{[^}]*\}?`)
+	variablePattern := regexp.MustCompile(`\$\{[^}]*\}?`)
 	for i, arg := range argv {
-		at := index(field, i)
-		switch {
+		argField := fieldpath.Index(field, i)
+		switch err := syntax.SingleLine(arg); {
+		case err != nil:
+			c.rejectOnError(argField, err)
 		case arg == "":
-			c.fault(at, "is empty", "give an argument, or remove it")
-			continue
-		case strings.IndexFunc(arg, unicode.IsControl) >= 0:
-			c.fault(at, quote(arg)+" holds a control character", "write one line of text")
-			continue
+			c.reject(argField, "must not be empty", "set a value, or remove the argument")
 		case i == 0 && (!path.IsAbs(arg) || path.Clean(arg) != arg):
-			c.fault(at, quote(arg)+" is not the absolute path of a program", "write it from / on, without . and ..")
-			continue
-		}
-		for _, found := range variable.FindAllString(arg, -1) {
-			name, closed := strings.CutSuffix(found[len("${"):], "}")
-			if !closed || !hookVariable(name) || i == 0 {
-				c.fault(at, quote(found)+" can't be replaced", "known are ${ifname}, ${address} and ${mac}, in arguments")
+			c.reject(argField, "invalid program path "+diag.Quote(arg), `use an absolute path without ".", ".." or extra slashes`)
+		default:
+			for _, variable := range variablePattern.FindAllString(arg, -1) {
+				name, closed := strings.CutSuffix(variable[len("${"):], "}")
+				if !closed || !slices.Contains(HookVariables(), name) || i == 0 {
+					c.reject(argField, "cannot expand "+diag.Quote(variable), "use ${ifname}, ${address} or ${mac}, and only in arguments")
+				}
 			}
 		}
 	}
 }
-
-func hookVariable(name string) bool { return slices.Contains(HookVariables(), name) }

@@ -53,8 +53,8 @@ func (r *Resource) MissingRef(v View) (ID, bool) {
 	return ID{}, false
 }
 
-// sibling returns the ID of another resource in r's VPC.
-func (r *Resource) sibling(kind Kind, name string) ID {
+// siblingID returns the ID of another resource in r's VPC.
+func (r *Resource) siblingID(kind Kind, name string) ID {
 	return ID{Kind: kind, VPC: r.Metadata.VPC, Name: name}
 }
 
@@ -67,15 +67,15 @@ func Users(v View, id ID) []*Resource {
 
 // detacher is a Spec that can outlive some of the resources it refers to.
 type detacher interface {
-	// without returns a copy that does not refer to target, or nil if that is impossible.
-	without(target ID) Spec
+	// withoutRef returns a copy that does not refer to target, or nil if that is impossible.
+	withoutRef(target ID) Spec
 }
 
 // Detach returns a copy of r that no longer refers to target. It returns nil if
 // a cascading deletion of target must delete r too.
 func (r *Resource) Detach(target ID) *Resource {
 	if d, ok := r.Spec.(detacher); ok {
-		if spec := d.without(target); spec != nil {
+		if spec := d.withoutRef(target); spec != nil {
 			return r.WithSpec(spec)
 		}
 	}
@@ -83,13 +83,13 @@ func (r *Resource) Detach(target ID) *Resource {
 }
 
 // inliner is a Spec in which a reference stands for a value of its target.
-type inliner interface{ inline(target *Resource) Spec }
+type inliner interface{ inlineRef(target *Resource) Spec }
 
 // Inline returns a copy of r that has the same effect without referring to
 // target. It returns r if the kind cannot express that.
 func (r *Resource) Inline(target *Resource) *Resource {
 	if spec, ok := r.Spec.(inliner); ok {
-		return r.WithSpec(spec.inline(target))
+		return r.WithSpec(spec.inlineRef(target))
 	}
 	return r
 }

@@ -9,7 +9,7 @@ import (
 // Kind is the type of a resource, as written in a document.
 type Kind string
 
-// The kinds.
+// The resource kinds.
 const (
 	KindVPC         Kind = "VPC"
 	KindVPCOffering Kind = "VPCOffering"
@@ -24,29 +24,29 @@ const (
 var registry = sync.OnceValue(func() []KindInfo {
 	return []KindInfo{
 		{Kind: KindVPCOffering, Plural: "vpcofferings", Path: "offerings", NamePrefix: "o", Aliases: []string{"offering", "offerings"},
-			Global: true, Lifecycle: Shared, strict: true, NewSpec: newSpec[VPCOfferingSpec], NewStatus: newStatus[OfferingStatus]},
+			Global: true, Lifecycle: Shared, Strict: true, NewSpec: newSpec[VPCOfferingSpec], NewStatus: newStatus[OfferingStatus]},
 		{Kind: KindVPC, Plural: "vpcs", Path: "vpcs", NamePrefix: "v",
 			Global: true, Lifecycle: Versioned, NewSpec: newSpec[VPCSpec], NewStatus: newStatus[VPCStatus]},
 		{Kind: KindACL, Plural: "acls", Path: "acls", NamePrefix: "l", maxPerVPC: MaxACLs,
-			Lifecycle: Versioned, AffectsTraffic: true, strict: true, NewSpec: newSpec[ACLSpec], NewStatus: newStatus[ACLStatus]},
+			Lifecycle: Versioned, AffectsTraffic: true, Strict: true, NewSpec: newSpec[ACLSpec], NewStatus: newStatus[ACLStatus]},
 		{Kind: KindTier, Plural: "tiers", Path: "tiers", NamePrefix: "t", maxPerVPC: MaxTiers,
 			Lifecycle: Versioned, AffectsTraffic: true, NewSpec: newSpec[TierSpec], NewStatus: newStatus[TierStatus]},
 		{Kind: KindAttachment, Plural: "attachments", Path: "attachments", NamePrefix: "a",
 			Lifecycle: Runtime, AffectsTraffic: true, NewSpec: newSpec[AttachmentSpec], NewStatus: newStatus[AttachmentStatus]},
 		{Kind: KindRoute, Plural: "routes", Path: "routes", NamePrefix: "r", maxPerVPC: MaxRoutes,
-			Lifecycle: Versioned, AffectsTraffic: true, strict: true, NewSpec: newSpec[RouteSpec]},
+			Lifecycle: Versioned, AffectsTraffic: true, Strict: true, NewSpec: newSpec[RouteSpec]},
 		{Kind: KindExpectation, Plural: "expectations", Path: "expectations", NamePrefix: "e", maxPerVPC: MaxExpectations,
-			Lifecycle: Versioned, strict: true, NewSpec: newSpec[ExpectationSpec]},
+			Lifecycle: Versioned, Strict: true, NewSpec: newSpec[ExpectationSpec]},
 	}
 })
 
 // Limits are the quotas of an offering. A nil limit means unlimited.
 type Limits struct {
-	VPCs        *int `json:"vpcs,omitempty" doc:"VPCs that use the offering; absent: no limit"`
-	Tiers       *int `json:"tiers,omitempty" doc:"tiers of one VPC; absent: no limit"`
-	Attachments *int `json:"attachments,omitempty" doc:"attachments of one VPC; absent: no limit"`
-	Routes      *int `json:"routes,omitempty" doc:"routes of one VPC; absent: no limit"`
-	ACLRules    *int `json:"aclRules,omitempty" doc:"rules of all ACLs of one VPC; a rule counts once for each prefix in its cidrs and tiers, and more if it has many ports; absent: no limit"`
+	VPCs        *int `json:"vpcs,omitempty" doc:"Maximum number of VPCs that use the offering. Default: no quota."`
+	Tiers       *int `json:"tiers,omitempty" doc:"Maximum number of tiers per VPC. Default: no quota."`
+	Attachments *int `json:"attachments,omitempty" doc:"Maximum number of attachments per VPC. Default: no quota."`
+	Routes      *int `json:"routes,omitempty" doc:"Maximum number of routes per VPC. Default: no quota."`
+	ACLRules    *int `json:"aclRules,omitempty" doc:"Maximum number of ACL rules per VPC. A rule counts once per prefix in its cidrs and tiers, and more if it has many ports. Default: no quota."`
 }
 
 // byKind returns the limits on the number of resources. Each is named like its kind's plural.
@@ -70,7 +70,7 @@ const (
 // KindInfo is the registry's entry for a kind.
 type KindInfo struct {
 	Kind       Kind
-	Plural     string   // lower case, as in "get tiers"
+	Plural     string   // lowercase, as in "get tiers"
 	Aliases    []string // other words that the command line accepts
 	Path       string   // the REST collection
 	NamePrefix string   // starts the names that the server generates
@@ -82,13 +82,13 @@ type KindInfo struct {
 	NewSpec func() Spec
 	// NewStatus returns a pointer to an empty status. It is nil if the kind has none.
 	NewStatus func() any
+	// Strict is set for kinds in which an absent field means "all" or "no limit".
+	// Their specs reject null, and keep an empty list distinct from an absent one,
+	// so that an unset template variable cannot widen a policy.
+	Strict bool
 
 	// maxPerVPC limits the number of resources even without an offering. 0 means no limit.
 	maxPerVPC int
-	// strict is set for kinds in which an absent field means "all" or "no limit".
-	// Their specs reject null, and keep an empty list distinct from an absent one,
-	// so that an unset template variable cannot widen a policy.
-	strict bool
 }
 
 func newSpec[T any, P interface {
@@ -130,10 +130,18 @@ func (k Kind) Info() (KindInfo, bool) {
 	return KindInfo{}, false
 }
 
-// Plural returns the kind's lower-case plural.
+// Plural returns the kind's lowercase plural.
 func (k Kind) Plural() string {
 	info, _ := k.Info()
 	return info.Plural
+}
+
+// displayPlural returns the plural for messages. It keeps acronyms uppercase: "tiers", but "ACLs".
+func (k Kind) displayPlural() string {
+	if name := string(k); name == strings.ToUpper(name) {
+		return name + "s"
+	}
+	return k.Plural()
 }
 
 // Global reports whether the kind's resources have no metadata.vpc.

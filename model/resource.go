@@ -1,11 +1,11 @@
-// Package model defines the resource kinds: their fields, defaults, references,
-// unique values, validation and status. It knows nothing of OVN's tables.
 package model
 
 import (
 	"cmp"
 	"slices"
 	"strings"
+
+	"github.com/ovn-vpc/ovn-vpc/model/internal/syntax"
 )
 
 // APIVersion is the only version of the document format.
@@ -44,9 +44,9 @@ func ParseID(text string) (ID, bool) {
 	return ID{Kind: Kind(kind), Name: path}, true
 }
 
-// Nameable reports whether the names in the ID are syntactically valid.
-func (id ID) Nameable() bool {
-	return dnsLabel(id.Name) == nil && (id.VPC == "" || dnsLabel(id.VPC) == nil)
+// HasValidNames reports whether the names in the ID are syntactically valid.
+func (id ID) HasValidNames() bool {
+	return syntax.DNSLabel(id.Name) == nil && (id.VPC == "" || syntax.DNSLabel(id.VPC) == nil)
 }
 
 // Scope returns the VPC that the resource is or belongs to, or "" for a Shared kind.
@@ -67,11 +67,11 @@ func CompareIDs(a, b ID) int {
 
 // Metadata holds the fields that all kinds share.
 type Metadata struct {
-	Name        string            `json:"name" doc:"DNS label (RFC 1123): 1 to 63 lower-case letters, digits and hyphens"`
-	VPC         string            `json:"vpc,omitempty" doc:"the VPC the resource belongs to; not for VPC and VPCOffering"`
-	Description string            `json:"description,omitempty" doc:"one line of at most 255 characters"`
-	Labels      map[string]string `json:"labels,omitempty" doc:"free keys and values, in the syntax of Kubernetes labels"`
-	Annotations map[string]string `json:"annotations,omitempty" doc:"data for other tools: keys like those of labels, any text as values, at most 16 KiB in total"`
+	Name        string            `json:"name" doc:"Name of the resource. Must be a DNS label: 1 to 63 lowercase letters, digits and hyphens."`
+	VPC         string            `json:"vpc,omitempty" doc:"VPC that the resource belongs to. Required, except for VPC and VPCOffering, which must omit it."`
+	Description string            `json:"description,omitempty" doc:"Free-form description: one line of at most 255 characters."`
+	Labels      map[string]string `json:"labels,omitempty" doc:"Up to 64 key-value pairs for selecting resources, in Kubernetes label syntax."`
+	Annotations map[string]string `json:"annotations,omitempty" doc:"Arbitrary strings for other tools, with keys in label syntax. At most 16 KiB in total."`
 }
 
 // Resource is one document, with defaults filled in. A resource that is part of
@@ -81,7 +81,7 @@ type Resource struct {
 	Metadata Metadata
 	// Spec is a pointer to the kind's spec type, such as *TierSpec.
 	Spec Spec
-	// Manager created the resource (apply --manager). It is not part of the document.
+	// Manager names the tool that manages the resource (apply --manager). It is not in the document.
 	Manager string
 	// Request identifies the request that created the resource: an idempotency
 	// key, a space and a digest of the body. It is optional and never changes.
@@ -90,23 +90,21 @@ type Resource struct {
 	Source *Source
 }
 
-// Spec is the behaviour that every kind implements. The optional parts are
-// claimer, detacher, inliner, dependencyFilter, allocating, statusReporter and HostConfigurer.
+// Spec is the kind-specific part of a resource. A kind may also implement the optional interfaces
+// claimer, detacher, inliner, dependencyFilter, allocatable, statusReporter and HostConfigurer.
 type Spec interface {
-	defaulter
-	// complete derives fields from others and sorts lists. It is idempotent.
-	complete(r *Resource)
-	// check validates the resource by itself.
-	check(c *checker)
+	// setDefaults sets the default values, before a document is decoded over them.
+	setDefaults()
+	// normalize fills in derived fields and gives equivalent specs the same form. It is idempotent.
+	normalize(r *Resource)
+	// checkFields validates the resource without regard to other resources.
+	checkFields(c *checker)
 	// refs returns the references to resources other than the resource's VPC.
 	refs(r *Resource) []Ref
-	// validate checks the resource against others. Missing references and
-	// duplicate claims are reported without it.
-	validate(v *Validator, r *Resource)
+	// validateRelations checks the resource against others. It need not report missing references
+	// or duplicate claims, because the Validator does that for every kind.
+	validateRelations(v *Validator, r *Resource)
 }
-
-// defaulter sets the defaults of fields before a document is decoded over them.
-type defaulter interface{ setDefaults() }
 
 // HostConfigurer is a Spec that may change the network configuration of a hypervisor.
 type HostConfigurer interface{ ConfiguresHost() bool }
@@ -129,21 +127,13 @@ func (r *Resource) WithSpec(spec Spec) *Resource {
 	return &changed
 }
 
-// AsInput returns a copy of the resource on which a Validator reports errors.
+// AsInput returns a copy of the resource that a Validator treats as input, and so reports errors on.
 func (r *Resource) AsInput() *Resource {
 	input := *r
 	if input.Source == nil {
 		input.Source = &Source{}
 	}
 	return &input
-}
-
-// Check validates the resource by itself. Load has checked the resources it returns.
-func (r *Resource) Check() Diagnostics {
-	c := &checker{resource: r}
-	c.metadata()
-	r.Spec.check(c)
-	return c.found
 }
 
 // Sort sorts resources by ID, in place, and returns them.
@@ -161,7 +151,7 @@ func ByVPC(resources []*Resource) map[string][]*Resource {
 	return groups
 }
 
-// PortState is what OVN reports about a resource's logical switch port.
+// PortState is the state of a resource's logical switch port, as reported by OVN.
 type PortState struct {
 	Missing bool  // the northbound database has no such port
 	Up      *bool // nil until ovn-northd has processed the port
@@ -169,7 +159,7 @@ type PortState struct {
 	// The remaining fields are valid only if SouthboundKnown is set.
 	SouthboundKnown  bool
 	HasBinding       bool
-	Chassis          string // has claimed the port
+	Chassis          string // the chassis that has claimed the port
 	RequestedChassis string // empty unless the requested chassis is registered
 }
 

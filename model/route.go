@@ -6,6 +6,11 @@ import (
 	"slices"
 
 	"go4.org/netipx"
+
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/model/internal/fieldpath"
+	"github.com/ovn-vpc/ovn-vpc/model/internal/iputil"
+	"github.com/ovn-vpc/ovn-vpc/model/internal/syntax"
 )
 
 // Size limits that apply with or without an offering.
@@ -16,18 +21,23 @@ const (
 
 // RouteSpec is the spec of a Route, a static route on the VPC's router.
 type RouteSpec struct {
-	Destination netip.Prefix `json:"destination" doc:"an IPv4 or IPv6 prefix that is not inside a tier; the longest matching prefix wins"`
-	NextHops    []NextHop    `json:"nextHops,omitempty" doc:"where to forward the traffic; several next hops share it (ECMP)"`
-	Blackhole   bool         `json:"blackhole,omitempty" doc:"true: drop the traffic instead of forwarding it; default false"`
+	Destination netip.Prefix `json:"destination" doc:"IPv4 or IPv6 prefix to route. Must not be inside a tier. The longest matching prefix wins. Required."`
+	NextHops    []NextHop    `json:"nextHops,omitempty" doc:"Up to 16 next hops, which share the traffic (ECMP). Required unless blackhole is true."`
+	Blackhole   bool         `json:"blackhole,omitempty" doc:"If true, the traffic is dropped. Cannot be combined with nextHops. Default: false."`
 }
 
 // NextHop is a guest that forwards a route's traffic.
 type NextHop struct {
-	Attachment string `json:"attachment" doc:"an attachment whose allowedAddresses cover the destination"`
+	Attachment string `json:"attachment" doc:"Name of the attachment to forward to. With port security, its allowedAddresses must cover the destination. Required."`
 }
 
 // String returns the name of the next hop.
 func (h NextHop) String() string { return h.Attachment }
+
+// SyntaxHint returns the fix to suggest if a next hop is not written as a mapping.
+func (NextHop) SyntaxHint() string {
+	return "use {attachment: NAME}; a next hop is an attachment, not an IP address"
+}
 
 // NextHopAddress returns the attachment's first address in the destination's
 // family. The result is invalid if there is none.
@@ -40,43 +50,41 @@ func (s *RouteSpec) NextHopAddress(attachment *AttachmentSpec) netip.Addr {
 
 func (s *RouteSpec) family() IPFamily { return familyOf(s.Destination.Addr()) }
 
-func nextHopField(i int) string { return index("spec.nextHops", i) + ".attachment" }
+func nextHopField(i int) string { return fieldpath.Index("spec.nextHops", i) + ".attachment" }
 
-func (s *RouteSpec) setDefaults()       {}
-func (s *RouteSpec) complete(*Resource) {}
+func (s *RouteSpec) setDefaults()        {}
+func (s *RouteSpec) normalize(*Resource) {}
 
-func (s *RouteSpec) check(c *checker) {
+func (s *RouteSpec) checkFields(c *checker) {
 	if !s.Destination.IsValid() {
-		c.fault("spec.destination", "is missing", "give a prefix, such as 172.16.0.0/16")
+		c.reject("spec.destination", "is required", "use a prefix, such as 172.16.0.0/16")
 	}
 	// A destination may contain special ranges, as a default route does.
-	for _, special := range specials() {
-		if coveredBy(s.Destination, []netip.Prefix{special.prefix}) {
-			c.fault("spec.destination", fmt.Sprintf("%s lies in %s", s.Destination, specialUse(s.Destination)), "give a routable unicast prefix")
-		}
+	if special, ok := iputil.FindSpecialRange(s.Destination); ok && special.Prefix.Bits() <= s.Destination.Bits() {
+		c.reject("spec.destination", fmt.Sprintf("%s is in %s", s.Destination, special), "use a routable unicast prefix")
 	}
 	switch {
 	case s.Blackhole && s.NextHops != nil:
-		c.fault("spec.nextHops", "cannot be combined with spec.blackhole", "remove one of them")
-	case !s.Blackhole && len(s.NextHops) == 0 && !slices.Contains(c.faulty, "spec.blackhole"):
-		c.fault("spec.nextHops", "is missing or empty", "give a next hop, or set spec.blackhole to true")
+		c.reject("spec.nextHops", "cannot be combined with spec.blackhole", "remove one of them")
+	case !s.Blackhole && len(s.NextHops) == 0 && !slices.Contains(c.undecoded, "spec.blackhole"):
+		c.reject("spec.nextHops", "at least one next hop is required", "add a next hop, or set spec.blackhole to true")
 	}
 	c.checkSize("spec.nextHops", len(s.NextHops), MaxNextHops, "next hops")
-	twice(c, "spec.nextHops", s.NextHops)
+	checkUnique(c, "spec.nextHops", s.NextHops)
 	for i, hop := range s.NextHops {
-		c.required(nextHopField(i), hop.Attachment, dnsLabel)
+		c.checkRequired(nextHopField(i), hop.Attachment, syntax.DNSLabel)
 	}
 }
 
 func (s *RouteSpec) refs(r *Resource) (refs []Ref) {
 	for i, hop := range s.NextHops {
-		refs = append(refs, Ref{To: r.sibling(KindAttachment, hop.Attachment), Field: nextHopField(i)})
+		refs = append(refs, Ref{To: r.siblingID(KindAttachment, hop.Attachment), Field: nextHopField(i)})
 	}
 	return refs
 }
 
-// without lets an ECMP route outlive all but its last next hop.
-func (s *RouteSpec) without(target ID) Spec {
+// withoutRef lets an ECMP route outlive all but its last next hop.
+func (s *RouteSpec) withoutRef(target ID) Spec {
 	if target.Kind != KindAttachment || len(s.NextHops) < 2 {
 		return nil
 	}
@@ -87,14 +95,14 @@ func (s *RouteSpec) without(target ID) Spec {
 
 func (s *RouteSpec) claims(r *Resource) []Claim {
 	return []Claim{{Within: VPCID(r.Metadata.VPC), Type: "destination", Value: s.Destination.String(), Field: "spec.destination",
-		problem: "%s is the destination of", fix: "list all next hops in one route"}}
+		problem: "%s is already the destination of", fix: "list all next hops in one route"}}
 }
 
-func (s *RouteSpec) validate(v *Validator, r *Resource) {
+func (s *RouteSpec) validateRelations(v *Validator, r *Resource) {
 	if !isValid(r, "spec.destination") {
 		return
 	}
-	if fromInput(r) || v.lastInput(r.Metadata.VPC, KindTier) != nil {
+	if isInput(r) || v.lastInput(r.Metadata.VPC, KindTier) != nil {
 		s.validateDestination(v, r)
 	}
 	hopsInTier := map[string]int{}
@@ -105,7 +113,7 @@ func (s *RouteSpec) validate(v *Validator, r *Resource) {
 		}
 	}
 	// Counting a tier's attachments conflicts with concurrent writers, so stored routes skip it.
-	if fromInput(r) && isValid(r, "spec.nextHops") {
+	if isInput(r) && isValid(r, "spec.nextHops") {
 		for _, tier := range sortedKeys(hopsInTier) {
 			warnAboutSharedTier(v, r, tier, hopsInTier[tier])
 		}
@@ -115,11 +123,12 @@ func (s *RouteSpec) validate(v *Validator, r *Resource) {
 // validateDestination rejects a route that would take traffic from a tier.
 func (s *RouteSpec) validateDestination(v *Validator, r *Resource) {
 	for _, tier := range List(v.view, r.Metadata.VPC, KindTier) {
-		if isValid(tier, "spec.cidrs") && coveredBy(s.Destination, tier.Spec.(*TierSpec).CIDRs) {
+		if isValid(tier, "spec.cidrs") && iputil.CoveredBy(s.Destination, tier.Spec.(*TierSpec).CIDRs) {
 			v.rejectEither(
-				fieldRef{r, "spec.destination"}, CodeTaken, fmt.Sprintf("%s lies inside %s", s.Destination, tier.ID()),
-				fieldRef{tier, "spec.cidrs"}, CodeTaken, fmt.Sprintf("covers %s, the destination of %s", s.Destination, r.ID()),
-				"give one of them another prefix")
+				conflictSide{fieldRef{r, "spec.destination"}, diag.CodeTaken, fmt.Sprintf("%s is inside %s", s.Destination, tier.ID())},
+				conflictSide{fieldRef{tier, "spec.cidrs"}, diag.CodeTaken,
+					fmt.Sprintf("covers %s, the destination of %s", s.Destination, r.ID())},
+				"change one of the two prefixes")
 		}
 	}
 }
@@ -128,9 +137,10 @@ func (s *RouteSpec) validateNextHop(v *Validator, at fieldRef, hop *Resource) {
 	spec := hop.Spec.(*AttachmentSpec)
 	if !s.NextHopAddress(spec).IsValid() && !awaitsAddress(v, hop, s.family()) {
 		v.rejectEither(
-			at, "", fmt.Sprintf("%s has no %s address", hop.ID(), s.family()),
-			fieldRef{hop, "spec.addresses"}, CodeInUse, fmt.Sprintf("a next hop of %s needs an %s address", at.r.ID(), s.family()),
-			"give the attachment such an address, or change the route")
+			conflictSide{at, "", fmt.Sprintf("%s has no %s address", hop.ID(), s.family())},
+			conflictSide{fieldRef{hop, "spec.addresses"}, diag.CodeInUse,
+				fmt.Sprintf("a next hop of %s needs an %s address", at.r.ID(), s.family())},
+			"add an address of that family to the attachment, or change the route")
 	}
 	var allowed netipx.IPSetBuilder
 	for _, p := range spec.AllowedPrefixes() {
@@ -138,42 +148,44 @@ func (s *RouteSpec) validateNextHop(v *Validator, at fieldRef, hop *Resource) {
 	}
 	if set, err := allowed.IPSet(); spec.PortSecurity && (err != nil || !set.ContainsPrefix(s.Destination)) {
 		v.rejectEither(
-			at, "", fmt.Sprintf("the allowedAddresses of %s do not cover %s", hop.ID(), s.Destination),
-			fieldRef{hop, "spec.allowedAddresses"}, CodeInUse, fmt.Sprintf("must cover %s, the destination of %s", s.Destination, at.r.ID()),
+			conflictSide{at, "", fmt.Sprintf("the allowedAddresses of %s do not cover %s", hop.ID(), s.Destination)},
+			conflictSide{fieldRef{hop, "spec.allowedAddresses"}, diag.CodeInUse,
+				fmt.Sprintf("must cover %s, the destination of %s", s.Destination, at.r.ID())},
 			"add the prefix to the attachment's allowedAddresses, or change the route")
 	}
 }
 
 // awaitsAddress reports whether allocation may yet give an attachment an address
-// of the family. Check runs without allocation.
+// of the family. Offline validation runs without allocation.
 func awaitsAddress(v *Validator, attachment *Resource, family IPFamily) bool {
-	if !fromInput(attachment) {
+	if !isInput(attachment) {
 		return false
 	}
 	spec := attachment.Spec.(*AttachmentSpec)
-	tier := v.view.Get(attachment.sibling(KindTier, spec.Tier))
+	tier := v.view.Get(attachment.siblingID(KindTier, spec.Tier))
 	if !isValid(tier, "spec") {
 		return true
 	}
 	tierSpec := tier.Spec.(*TierSpec)
-	return len(tierSpec.pools(family)) > 0 && (spec.allocates(family) || family == IPv6 && tierSpec.DHCP.IPv6Mode == IPv6SLAAC)
+	return len(tierSpec.poolsOf(family)) > 0 && (spec.wantsAllocation(family) || family == IPv6 && tierSpec.DHCP.IPv6Mode == IPv6SLAAC)
 }
 
 // warnAboutSharedTier warns of asymmetric paths. A next hop replies to its
 // neighbors directly, so connection tracking sees only one direction.
 func warnAboutSharedTier(v *Validator, route *Resource, name string, nextHops int) {
-	tier := v.view.Get(route.sibling(KindTier, name))
+	tier := v.view.Get(route.siblingID(KindTier, name))
 	if tier == nil {
 		return
 	}
 	aclName := tier.Spec.(*TierSpec).ACL
 	acl := BuiltinACL(aclName)
-	if r := v.view.Get(route.sibling(KindACL, aclName)); r != nil {
+	if r := v.view.Get(route.siblingID(KindACL, aclName)); r != nil {
 		acl = r.Spec.(*ACLSpec)
 	}
 	if acl != nil && !acl.Stateless && v.view.Count(tier.ID(), IndexOf(KindAttachment)) > nextHops {
 		v.warn(fieldRef{route, "spec.nextHops"},
-			fmt.Sprintf("a next hop shares the stateful %s with other attachments, whose TCP connections over this route will stall", tier.ID()),
+			fmt.Sprintf("a next hop shares the stateful %s with other attachments, whose TCP connections over this route will stall",
+				tier.ID()),
 			"give the next hops a tier of their own, or use a stateless ACL")
 	}
 }

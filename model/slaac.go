@@ -4,6 +4,9 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/model/internal/fieldpath"
 )
 
 // IPv6Mode selects how the guests of a tier get their IPv6 address.
@@ -18,7 +21,7 @@ const (
 // EUI64 returns the first 64 bits of network followed by the MAC's modified
 // EUI-64 interface identifier (RFC 4291, appendix A).
 func (m MAC) EUI64(network netip.Addr) netip.Addr {
-	addr, hw := network.As16(), m.bytes()
+	addr, hw := network.As16(), m.hardwareAddr()
 	copy(addr[8:], []byte{hw[0] ^ 2, hw[1], hw[2], 0xff, 0xfe, hw[3], hw[4], hw[5]})
 	return netip.AddrFrom16(addr)
 }
@@ -39,11 +42,11 @@ func (s *TierSpec) checkIPv6Mode(c *checker) {
 	switch mode, prefixes := s.DHCP.IPv6Mode, s.ipv6Prefixes(); {
 	case mode == "" || mode == IPv6DHCP:
 	case mode != IPv6SLAAC:
-		c.fault(field, "unknown IPv6 mode "+quote(string(mode)), "use dhcpv6 or slaac")
+		c.reject(field, "unknown IPv6 mode "+diag.Quote(string(mode)), "use dhcpv6 or slaac")
 	case !s.DHCP.Enabled:
-		c.fault(field, "SLAAC needs router advertisements", "set spec.dhcp.enabled to true, or remove the mode")
-	case s.readable() && (len(prefixes) != 1 || prefixes[0].Bits() != 64):
-		c.fault(field, "SLAAC needs exactly one IPv6 prefix, of length 64", "change spec.cidrs, or use dhcpv6")
+		c.reject(field, "SLAAC requires router advertisements", "set spec.dhcp.enabled to true, or remove the mode")
+	case s.hasValidCIDRs() && (len(prefixes) != 1 || prefixes[0].Bits() != 64):
+		c.reject(field, "SLAAC requires exactly one IPv6 prefix, of length 64", "change spec.cidrs, or use dhcpv6")
 	}
 }
 
@@ -53,15 +56,18 @@ func (v *Validator) checkSLAACAddress(r *Resource, spec *AttachmentSpec, tier *R
 	if !ok || !isValid(r, "spec.mac") || !isValid(tier, "spec.cidrs") {
 		return
 	}
-	if fromInput(tier) && !fromInput(r) && !slices.ContainsFunc(spec.Addresses, netip.Addr.Is6) {
-		v.reject(fieldRef{tier, "spec.dhcp.ipv6Mode"}, CodeInUse, fmt.Sprintf("%s has no IPv6 address, but would form %s with SLAAC", r.ID(), formed),
+	if isInput(tier) && !isInput(r) && !slices.ContainsFunc(spec.Addresses, netip.Addr.Is6) {
+		v.reject(fieldRef{tier, "spec.dhcp.ipv6Mode"}, diag.CodeInUse,
+			fmt.Sprintf("%s has no IPv6 address, but would form %s with SLAAC", r.ID(), formed),
 			"apply the attachment together with the tier")
 	}
 	for i, addr := range spec.Addresses {
 		if addr.Is6() && addr != formed {
 			v.rejectEither(
-				fieldRef{r, index("spec.addresses", i)}, "", fmt.Sprintf("%s uses SLAAC: a guest with MAC %s forms %s, not %s", tier.ID(), spec.MAC, formed, addr),
-				fieldRef{tier, "spec.dhcp.ipv6Mode"}, CodeInUse, fmt.Sprintf("%s has %s, but would form %s with SLAAC", r.ID(), addr, formed),
+				conflictSide{fieldRef{r, fieldpath.Index("spec.addresses", i)}, "",
+					fmt.Sprintf("%s uses SLAAC: a guest with MAC %s forms %s, not %s", tier.ID(), spec.MAC, formed, addr)},
+				conflictSide{fieldRef{tier, "spec.dhcp.ipv6Mode"}, diag.CodeInUse,
+					fmt.Sprintf("%s has %s, but would form %s with SLAAC", r.ID(), addr, formed)},
 				"remove the IPv6 address from the attachment's spec.addresses in the same change, or use ipv6Mode dhcpv6")
 		}
 	}

@@ -1,47 +1,47 @@
 package model
 
 import (
+	"fmt"
 	"strconv"
 	"strings"
 
-	"gopkg.in/yaml.v3"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/model/internal/fieldpath"
 )
 
-// Source is the document a resource was read from.
+// Source describes the document that a resource was loaded from.
 type Source struct {
+	// File is empty for input without a name, such as a request body.
 	File string
-	Node *yaml.Node // the envelope's mapping; nil where there is none
+	// Locator finds fields in the document. It is nil if there is no document.
+	Locator Locator
 
-	offset int      // lines before the text that Node counts from
-	faulty []string // paths of fields with faults, as written
-	// order maps the canonical order of a list to the written one: the
-	// element i of the list at a path was written at order[path][i], or
-	// nowhere (-1).
+	// invalid holds the original paths of the fields that have errors.
+	invalid []string
+	// order records how normalization reordered lists. Element i of the list at a path had index
+	// order[path][i] in the document. The index is -1 for an element that was added as a default.
 	order map[string][]int
 }
 
-// Pos is the line and column of a field given by its path (spec.cidrs[0],
-// metadata.labels["a/b"]), or of the closest parent that was written.
-func (s *Source) Pos(field string) (line, column int) {
-	node := s.Node
-	if node == nil {
-		return 0, 0
-	}
-	for _, step := range splitPath(s.written(field)) {
-		next := child(node, step)
-		if next == nil {
-			break
-		}
-		node = next
-	}
-	return node.Line + s.offset, node.Column
+// Locator finds fields in a parsed document.
+type Locator interface {
+	// Locate returns the position of a field or, if the field is absent, of its closest parent.
+	Locate(field string) (line, column int)
 }
 
-// written translates a path from the canonical order of lists to the order in
-// which they were written.
-func (s *Source) written(field string) string {
-	for path, order := range s.order {
-		rest, ok := strings.CutPrefix(field, path+"[")
+// Pos returns the position of a field, such as spec.cidrs[0], or of its closest parent in the
+// document. List indexes refer to the normalized spec. It returns 0, 0 if there is no document.
+func (s *Source) Pos(field string) (line, column int) {
+	if s.Locator == nil {
+		return 0, 0
+	}
+	return s.Locator.Locate(s.originalPath(field))
+}
+
+// originalPath converts a path in the normalized spec to the corresponding path in the document.
+func (s *Source) originalPath(field string) string {
+	for list, order := range s.order {
+		rest, ok := strings.CutPrefix(field, list+"[")
 		if !ok {
 			continue
 		}
@@ -51,128 +51,66 @@ func (s *Source) written(field string) string {
 			return field
 		}
 		if order[i] < 0 {
-			return path
+			return list
 		}
-		return index(path, order[i]) + rest
+		return fieldpath.Index(list, order[i]) + rest
 	}
 	return field
 }
 
-// reorder notes that the list at a path no longer stands as it was written.
-func (r *Resource) reorder(path string, order []int) {
+// recordOrder records that normalization reordered a list. See Source.order.
+func (r *Resource) recordOrder(list string, order []int) {
 	if r.Source == nil {
 		return
 	}
 	if r.Source.order == nil {
 		r.Source.order = make(map[string][]int)
 	}
-	r.Source.order[path] = order
+	r.Source.order[list] = order
 }
 
-// step is one step of a path: into a mapping, or into a list.
-type step struct {
-	key   string
-	index int // -1 for a key
+// FieldError returns an error about a field, or about the whole resource if field is empty. The
+// error includes the position if the resource was loaded from a document.
+func (r *Resource) FieldError(field, problem, fix string) diag.Diagnostic {
+	return r.addPosition(diag.Diagnostic{Severity: diag.LevelError, Resource: r.ID().String(), Field: field, Problem: problem, Fix: fix})
 }
 
-func splitPath(path string) []step {
-	var steps []step
-	for path != "" {
-		switch {
-		case path[0] == '.':
-			path = path[1:]
-		case strings.HasPrefix(path, `["`):
-			quoted, err := strconv.QuotedPrefix(path[1:])
-			if err != nil {
-				return steps
-			}
-			key, err := strconv.Unquote(quoted)
-			if err != nil {
-				return steps
-			}
-			steps = append(steps, step{key: key, index: -1})
-			path = strings.TrimPrefix(path[1+len(quoted):], "]")
-		case path[0] == '[':
-			digits, rest, _ := strings.Cut(path[1:], "]")
-			i, err := strconv.Atoi(digits)
-			if err != nil {
-				return steps
-			}
-			steps = append(steps, step{index: i})
-			path = rest
-		default:
-			end := strings.IndexAny(path, ".[")
-			if end < 0 {
-				end = len(path)
-			}
-			steps = append(steps, step{key: path[:end], index: -1})
-			path = path[end:]
-		}
+// FieldWarning is like FieldError, but returns a warning.
+func (r *Resource) FieldWarning(field, problem, fix string) diag.Diagnostic {
+	d := r.FieldError(field, problem, fix)
+	d.Severity = diag.LevelWarning
+	return d
+}
+
+// addPosition points a diagnostic about the normalized spec at the resource's document, if any.
+func (r *Resource) addPosition(d diag.Diagnostic) diag.Diagnostic {
+	if r.Source != nil {
+		d.File = r.Source.File
+		d.Line, d.Column = r.Source.Pos(d.Field)
+		d.Field = r.Source.originalPath(d.Field)
 	}
-	return steps
+	return d
 }
 
-// index and member build paths.
-func index(path string, i int) string { return path + "[" + strconv.Itoa(i) + "]" }
+// unnamedOrigin describes input without a file name. Set.Relocate looks for this text.
+const unnamedOrigin = "in the input"
 
-func member(path, key string) string {
+// describeOrigin says where the resource is defined, for a message about a conflicting resource.
+func (r *Resource) describeOrigin() string {
 	switch {
-	case key == "" || strings.ContainsAny(key, ".[]\"/ ") || len(key) > maxNameLen || strings.ContainsFunc(key, unprintable):
-		return path + "[" + strconv.Quote(shorten(key)) + "]"
-	case path == "":
-		return key
+	case r.Source == nil:
+		return "in the database"
+	case r.Source.File == "":
+		return unnamedOrigin
 	}
-	return path + "." + key
+	return r.Source.String()
 }
 
-func unprintable(r rune) bool { return !strconv.IsPrint(r) }
-
-// child is the node one step below, nil where there is none.
-func child(node *yaml.Node, s step) *yaml.Node {
-	node = target(node)
-	if s.index >= 0 {
-		if node.Kind != yaml.SequenceNode || s.index >= len(node.Content) {
-			return nil
-		}
-		return node.Content[s.index]
+// String returns the position of the resource's name, as "file:3:18" or "line 3, column 18".
+func (s *Source) String() string {
+	line, column := s.Pos("metadata.name")
+	if s.File == "" {
+		return fmt.Sprintf("line %d, column %d", line, column)
 	}
-	if node.Kind != yaml.MappingNode {
-		return nil
-	}
-	var merged *yaml.Node
-	for i := 0; i+1 < len(node.Content); i += 2 {
-		key, value := node.Content[i], node.Content[i+1]
-		if target(key).Value == s.key && !isMerge(key) {
-			return value
-		}
-		if isMerge(key) && merged == nil {
-			for _, from := range mergeSources(value) {
-				if merged = child(from, s); merged != nil {
-					break
-				}
-			}
-		}
-	}
-	return merged
-}
-
-// target follows an alias to what it stands for.
-func target(node *yaml.Node) *yaml.Node {
-	for node.Kind == yaml.AliasNode && node.Alias != nil {
-		node = node.Alias
-	}
-	return node
-}
-
-func isMerge(key *yaml.Node) bool {
-	return key.Kind == yaml.ScalarNode && key.ShortTag() == "!!merge"
-}
-
-// mergeSources are the values of a merge key, the strongest first
-// (https://yaml.org/type/merge.html).
-func mergeSources(value *yaml.Node) []*yaml.Node {
-	if value = target(value); value.Kind == yaml.SequenceNode {
-		return value.Content
-	}
-	return []*yaml.Node{value}
+	return fmt.Sprintf("%s:%d:%d", s.File, line, column)
 }

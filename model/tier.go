@@ -7,28 +7,37 @@ import (
 	"net/netip"
 	"reflect"
 	"slices"
-	"strings"
 
 	"go4.org/netipx"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/ipam"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/model/internal/fieldpath"
+	"github.com/ovn-vpc/ovn-vpc/model/internal/iputil"
+	"github.com/ovn-vpc/ovn-vpc/model/internal/syntax"
 )
 
-// TierSpec is the spec of a Tier.
+// TierSpec is the spec of a Tier: a layer 2 segment with one or more subnets. After normalization,
+// Gateways[i] is the gateway of CIDRs[i].
 type TierSpec struct {
-	CIDRs    []netip.Prefix `json:"cidrs" doc:"the tier's subnets, IPv4 or IPv6: one L2 segment with one or more prefixes; at least one"`
-	Gateways []netip.Addr   `json:"gateways" doc:"the router's address in each prefix; default the first usable address"` // one per prefix, in the order of CIDRs
-	Reserved []AddrRange    `json:"reserved,omitempty" doc:"addresses or ranges a-b that are never allocated automatically"`
-	ACL      string         `json:"acl" doc:"the list in force at this tier's boundary; default default-deny"`
-	DHCP     DHCPSpec       `json:"dhcp" doc:"what DHCP and router advertisements say"`
+	CIDRs    []netip.Prefix `json:"cidrs" doc:"IPv4 and IPv6 subnets of the tier. They must be inside the VPC's cidrs and must not overlap other tiers. Required."`
+	Gateways []netip.Addr   `json:"gateways" doc:"Router addresses, at most one per subnet. Default: the first host address of each subnet."`
+	Reserved []AddrRange    `json:"reserved,omitempty" doc:"Addresses or ranges (FIRST-LAST) to exclude from automatic allocation."`
+	ACL      string         `json:"acl" doc:"Name of the ACL that filters traffic entering and leaving the tier. Default: default-deny."`
+	DHCP     DHCPSpec       `json:"dhcp" doc:"Settings for DHCP and IPv6 router advertisements."`
 }
 
-// Bounds of a lease in seconds: below the first, guests do little but renew;
-// the last means forever (RFC 2131, 3.3).
+// The default and limits of a DHCP lease time, in seconds.
 const (
 	DefaultLeaseTime = 3600
-	minLeaseTime     = 10
-	maxLeaseTime     = math.MaxUint32
+	minLeaseTime     = 10             // with less, guests would renew constantly
+	maxLeaseTime     = math.MaxUint32 // means infinite (RFC 2131, 3.3)
+)
+
+// The minimum prefix lengths of a tier.
+const (
+	minTierBitsV4 = 8
+	minTierBitsV6 = 16
 )
 
 func (s *TierSpec) setDefaults() {
@@ -36,21 +45,19 @@ func (s *TierSpec) setDefaults() {
 	s.DHCP = DHCPSpec{Enabled: true, LeaseTime: DefaultLeaseTime}
 }
 
-// complete brings the gateways into the order of the prefixes, the missing
-// ones filled in. Those that belong to no prefix, or are too many, follow:
-// check refuses them.
-func (s *TierSpec) complete(r *Resource) {
+// normalize orders the gateways like the prefixes and fills in the defaults. It moves gateways that
+// match no prefix, or an already matched prefix, to the end, where checkGateways rejects them.
+func (s *TierSpec) normalize(r *Resource) {
 	s.DHCP.normalize()
-	given := s.Gateways
 	gateways := make([]netip.Addr, len(s.CIDRs))
 	order := make([]int, len(s.CIDRs))
 	for i := range order {
 		order[i] = -1
 	}
-	for i, gateway := range given {
-		at := prefixOf(s.CIDRs, gateway)
-		if at >= 0 && !gateways[at].IsValid() {
-			gateways[at], order[at] = gateway, i
+	for i, gateway := range s.Gateways {
+		prefix := iputil.FindPrefix(s.CIDRs, gateway)
+		if prefix >= 0 && !gateways[prefix].IsValid() {
+			gateways[prefix], order[prefix] = gateway, i
 			continue
 		}
 		gateways, order = append(gateways, gateway), append(order, i)
@@ -61,49 +68,50 @@ func (s *TierSpec) complete(r *Resource) {
 		}
 	}
 	s.Gateways = gateways
-	r.reorder("spec.gateways", order)
+	r.recordOrder("spec.gateways", order)
 }
 
-func (s *TierSpec) check(c *checker) {
+func (s *TierSpec) checkFields(c *checker) {
 	if len(s.CIDRs) == 0 {
-		c.fault("spec.cidrs", "is missing", "give at least one prefix, such as 10.0.1.0/24")
+		c.reject("spec.cidrs", "is required", "add at least one prefix, such as 10.0.1.0/24")
 	}
-	if c.limitFamilies("spec.cidrs", "prefixes", networkAddrs(s.CIDRs), maxTierPrefixesV4, maxTierPrefixesV6) {
-		c.networks(s.CIDRs, minTierV4, minTierV6)
+	if c.checkSizePerFamily("spec.cidrs", "prefixes", iputil.NetworkAddrs(s.CIDRs), maxTierPrefixesV4, maxTierPrefixesV6) {
+		c.checkCIDRs(s.CIDRs, minTierBitsV4, minTierBitsV6)
 	}
 	s.checkGateways(c)
 	c.checkSize("spec.reserved", len(s.Reserved), MaxReserved, "entries")
 	for i, reserved := range s.Reserved {
-		s.checkReserved(c, index("spec.reserved", i), reserved)
+		s.checkReserved(c, fieldpath.Index("spec.reserved", i), reserved)
 	}
-	c.required("spec.acl", s.ACL, dnsLabel)
+	c.checkRequired("spec.acl", s.ACL, syntax.DNSLabel)
 	s.checkDHCP(c)
 }
 
 func (s *TierSpec) checkGateways(c *checker) {
 	for i, gateway := range s.Gateways {
-		field := index("spec.gateways", i)
-		// A default is right if its prefix is.
+		field := fieldpath.Index("spec.gateways", i)
+		// A default gateway can be wrong only if its prefix is, and that is reported separately.
 		if !gateway.IsValid() || i < len(s.CIDRs) && gateway == FirstUsable(s.CIDRs[i]) {
 			continue
 		}
-		at := prefixOf(s.CIDRs, gateway)
+		prefix := iputil.FindPrefix(s.CIDRs, gateway)
 		switch {
-		case at < 0:
-			if s.readable() {
-				c.fault(field, fmt.Sprintf("%s lies in none of the tier's prefixes", gateway), "one of "+join(s.CIDRs))
+		case prefix < 0:
+			if s.hasValidCIDRs() {
+				c.reject(field, fmt.Sprintf("%s is outside the tier", gateway), "use an address in "+joinValues(s.CIDRs))
 			}
-		case at != i:
-			c.fault(field, fmt.Sprintf("%s is a second gateway in %s", gateway, s.CIDRs[at]), "one gateway for each prefix")
-		case unusable(s.CIDRs[at], gateway) != "":
-			c.fault(field, fmt.Sprintf("%s is %s of %s", gateway, unusable(s.CIDRs[at], gateway), s.CIDRs[at]),
-				"such as "+FirstUsable(s.CIDRs[at]).String())
+		case prefix != i:
+			c.reject(field, fmt.Sprintf("%s is a second gateway in %s", gateway, s.CIDRs[prefix]), "list at most one gateway per prefix")
+		default:
+			if err := iputil.CheckHostAddr(s.CIDRs[prefix], gateway); err != nil {
+				c.reject(field, err.Error(), "use a host address, such as "+FirstUsable(s.CIDRs[prefix]).String())
+			}
 		}
 	}
 }
 
-// readable tells whether there are prefixes and all could be read.
-func (s *TierSpec) readable() bool {
+// hasValidCIDRs reports whether the tier has prefixes and all of them were decoded.
+func (s *TierSpec) hasValidCIDRs() bool {
 	for _, p := range s.CIDRs {
 		if !p.IsValid() {
 			return false
@@ -113,15 +121,15 @@ func (s *TierSpec) readable() bool {
 }
 
 func (s *TierSpec) checkReserved(c *checker, field string, r AddrRange) {
-	if !r.First.IsValid() || !s.readable() {
+	if !r.First.IsValid() || !s.hasValidCIDRs() {
 		return
 	}
-	at := prefixOf(s.CIDRs, r.First)
+	prefix := iputil.FindPrefix(s.CIDRs, r.First)
 	switch {
-	case at < 0:
-		c.fault(field, fmt.Sprintf("%s lies in none of the tier's prefixes", r.First), "one of "+join(s.CIDRs))
-	case !s.CIDRs[at].Contains(r.Last):
-		c.fault(field, fmt.Sprintf("%s reaches beyond %s", r, s.CIDRs[at]), "end it inside the prefix")
+	case prefix < 0:
+		c.reject(field, fmt.Sprintf("%s is outside the tier", r.First), "use an address in "+joinValues(s.CIDRs))
+	case !s.CIDRs[prefix].Contains(r.Last):
+		c.reject(field, fmt.Sprintf("%s extends beyond %s", r, s.CIDRs[prefix]), "keep the range inside one prefix")
 	}
 }
 
@@ -138,14 +146,6 @@ func (s *TierSpec) ipv6Prefixes() []netip.Prefix {
 	return slices.DeleteFunc(slices.Clone(s.CIDRs), func(p netip.Prefix) bool { return !p.Addr().Is6() })
 }
 
-func join[T fmt.Stringer](list []T) string {
-	texts := make([]string, len(list))
-	for i, value := range list {
-		texts[i] = value.String()
-	}
-	return strings.Join(texts, ", ")
-}
-
 // WithACL returns a copy of a tier that uses another ACL.
 func WithACL(tier *Resource, acl string) *Resource {
 	spec := *tier.Spec.(*TierSpec)
@@ -154,7 +154,7 @@ func WithACL(tier *Resource, acl string) *Resource {
 }
 
 func (s *TierSpec) refs(r *Resource) []Ref {
-	return []Ref{{To: r.sibling(KindACL, s.ACL), Field: "spec.acl", Optional: BuiltinName(s.ACL)}}
+	return []Ref{{To: r.siblingID(KindACL, s.ACL), Field: "spec.acl", Optional: IsBuiltinACL(s.ACL)}}
 }
 
 // affectsReferrers ignores the fields that attachments do not depend on.
@@ -164,31 +164,35 @@ func (s *TierSpec) affectsReferrers(old Spec) bool {
 	return !reflect.DeepEqual(&previous, s)
 }
 
-func (s *TierSpec) validate(v *Validator, r *Resource) {
-	if !fromInput(r) {
+func (s *TierSpec) validateRelations(v *Validator, r *Resource) {
+	if !isInput(r) {
 		return
 	}
 	if vpc := v.view.Get(VPCID(r.Metadata.VPC)); isValid(vpc, "spec.cidrs") {
 		allowed := vpc.Spec.(*VPCSpec).CIDRs
 		for i, p := range s.CIDRs {
-			if at := (fieldRef{r, index("spec.cidrs", i)}); isValid(r, at.field) && !coveredBy(p, allowed) {
-				v.reject(at, "", fmt.Sprintf("%s lies in none of the prefixes of %s", p, vpc.ID()), "stay inside "+join(allowed)+", or add a prefix to the VPC")
+			if at := (fieldRef{r, fieldpath.Index("spec.cidrs", i)}); isValid(r, at.field) && !iputil.CoveredBy(p, allowed) {
+				v.reject(at, "", fmt.Sprintf("%s is outside %s", p, vpc.ID()),
+					"use a prefix inside "+joinValues(allowed)+", or add a prefix to the VPC")
 			}
 		}
 	}
 	if s.DHCP.Options["next_server"] != "" {
-		v.requireSchema(fieldRef{r, "spec.dhcp.options.next_server"}, 6, 3, "needs OVN 22.06 or newer", "upgrade OVN, or use tftp_server")
+		v.requireSchema(fieldRef{r, "spec.dhcp.options.next_server"}, 6, 3, "requires OVN 22.06 or newer",
+			"upgrade OVN, or use tftp_server")
 	}
 	for _, p := range v.removedPrefixes(r) {
 		if users := v.attachmentsIn(r, p); len(users) > 0 {
-			v.reject(fieldRef{r, "spec.cidrs"}, CodeInUse, fmt.Sprintf("%s cannot shrink or be removed while attachments have addresses in it: %s", p, Abbreviate(users)),
+			v.reject(fieldRef{r, "spec.cidrs"}, diag.CodeInUse,
+				fmt.Sprintf("%s cannot shrink or be removed while attachments have addresses in it: %s", p, diag.Abbreviate(users)),
 				"keep or enlarge the prefix, or delete the attachments first")
 		}
 	}
 	s.warnAboutMovedGateways(v, r)
 }
 
-// warnAboutMovedGateways covers a prefix that grows downwards, which moves its default gateway.
+// warnAboutMovedGateways warns if enlarging a prefix changes its network address, and with that its
+// default gateway.
 func (s *TierSpec) warnAboutMovedGateways(v *Validator, r *Resource) {
 	old := v.Previous(r.ID())
 	if old == nil || !isValid(r, "spec") {
@@ -197,8 +201,10 @@ func (s *TierSpec) warnAboutMovedGateways(v *Validator, r *Resource) {
 	previous := old.Spec.(*TierSpec)
 	for i, p := range previous.CIDRs {
 		gateway := previous.Gateways[i]
-		if !slices.Contains(s.CIDRs, p) && coveredBy(p, s.CIDRs) && !slices.Contains(s.Gateways, gateway) && len(v.attachmentsIn(r, p)) > 0 {
-			v.warn(fieldRef{r, "spec.cidrs"}, fmt.Sprintf("the gateway is no longer %s: running guests lose their route until they renew their lease", gateway),
+		enlarged := !slices.Contains(s.CIDRs, p) && iputil.CoveredBy(p, s.CIDRs)
+		if enlarged && !slices.Contains(s.Gateways, gateway) && len(v.attachmentsIn(r, p)) > 0 {
+			v.warn(fieldRef{r, "spec.cidrs"},
+				fmt.Sprintf("the gateway is no longer %s: running guests lose their route until they renew their lease", gateway),
 				fmt.Sprintf("list %s in spec.gateways to keep it", gateway))
 		}
 	}
@@ -207,11 +213,11 @@ func (s *TierSpec) warnAboutMovedGateways(v *Validator, r *Resource) {
 // removedPrefixes returns the stored prefixes that an input tier no longer covers.
 func (v *Validator) removedPrefixes(tier *Resource) []netip.Prefix {
 	old := v.Previous(tier.ID())
-	if old == nil || !fromInput(tier) || !isValid(tier, "spec.cidrs") {
+	if old == nil || !isInput(tier) || !isValid(tier, "spec.cidrs") {
 		return nil
 	}
 	return slices.DeleteFunc(slices.Clone(old.Spec.(*TierSpec).CIDRs), func(p netip.Prefix) bool {
-		return coveredBy(p, tier.Spec.(*TierSpec).CIDRs)
+		return iputil.CoveredBy(p, tier.Spec.(*TierSpec).CIDRs)
 	})
 }
 
@@ -219,7 +225,7 @@ func (v *Validator) removedPrefixes(tier *Resource) []netip.Prefix {
 func (v *Validator) attachmentsIn(tier *Resource, p netip.Prefix) []string {
 	return namesOf(slices.DeleteFunc(v.view.Referrers(tier.ID(), IndexOf(KindAttachment)), func(r *Resource) bool {
 		if old := v.Previous(r.ID()); old != nil {
-			r = r.Inherit(old) // Check runs without allocation
+			r = r.Inherit(old) // offline validation runs without allocation
 		}
 		return !slices.ContainsFunc(r.Spec.(*AttachmentSpec).Addresses, p.Contains)
 	}))
@@ -238,7 +244,7 @@ func (v *Validator) checkTierOverlaps(vpc string) {
 	var subnets, enclosing []subnet
 	for _, r := range List(v.view, vpc, KindTier) {
 		for i, p := range r.Spec.(*TierSpec).CIDRs {
-			if at := (fieldRef{r, index("spec.cidrs", i)}); isValid(r, at.field) {
+			if at := (fieldRef{r, fieldpath.Index("spec.cidrs", i)}); isValid(r, at.field) {
 				subnets = append(subnets, subnet{at, p})
 			}
 		}
@@ -256,8 +262,9 @@ func (v *Validator) checkTierOverlaps(vpc string) {
 			if v.position[first.r.ID()] > v.position[later.r.ID()] {
 				first, later = later, first
 			}
-			v.reject(later.fieldRef, CodeTaken, fmt.Sprintf("%s overlaps %s of %s (%s)", later.prefix, first.prefix, first.r.ID(), first.r.place()),
-				"give one of them another prefix")
+			v.reject(later.fieldRef, diag.CodeTaken,
+				fmt.Sprintf("%s overlaps %s of %s (%s)", later.prefix, first.prefix, first.r.ID(), first.r.describeOrigin()),
+				"change one of the two prefixes")
 		}
 		enclosing = append(enclosing, inner)
 	}
@@ -275,7 +282,7 @@ func (s *TierSpec) Pool(prefix netip.Prefix) *ipam.Pool {
 	return ipam.NewPool(prefix, excluded)
 }
 
-func (s *TierSpec) pools(family IPFamily) (pools []*ipam.Pool) {
+func (s *TierSpec) poolsOf(family IPFamily) (pools []*ipam.Pool) {
 	for _, p := range s.CIDRs {
 		if family.contains(p.Addr()) {
 			pools = append(pools, s.Pool(p))
@@ -286,16 +293,16 @@ func (s *TierSpec) pools(family IPFamily) (pools []*ipam.Pool) {
 
 // TierStatus is the status of a Tier.
 type TierStatus struct {
-	Attachments int            `json:"attachments"`
-	RouterMAC   MAC            `json:"routerMAC"`
-	Prefixes    []PrefixStatus `json:"prefixes"`
+	Attachments int            `json:"attachments" doc:"Number of attachments in the tier."`
+	RouterMAC   MAC            `json:"routerMAC" doc:"MAC address of the tier's gateway."`
+	Prefixes    []PrefixStatus `json:"prefixes" doc:"Address usage of each subnet."`
 }
 
-// PrefixStatus counts the addresses of a prefix that attachments have, and those left for allocation.
+// PrefixStatus is the address usage of one subnet of a tier.
 type PrefixStatus struct {
-	CIDR netip.Prefix `json:"cidr"`
-	Used uint64       `json:"used"`
-	Free uint64       `json:"free"`
+	CIDR netip.Prefix `json:"cidr" doc:"The subnet."`
+	Used uint64       `json:"used" doc:"Number of addresses assigned to attachments."`
+	Free uint64       `json:"free" doc:"Number of addresses available for automatic allocation."`
 }
 
 func (s *TierSpec) status(r *Resource, v View, _ PortState) any {
@@ -303,11 +310,12 @@ func (s *TierSpec) status(r *Resource, v View, _ PortState) any {
 	for _, attachment := range v.Referrers(r.ID(), IndexOf(KindAttachment)) {
 		attached = append(attached, attachment.Spec.(*AttachmentSpec))
 	}
-	return &TierStatus{Attachments: len(attached), RouterMAC: MAC(ipam.RouterMAC(r.Metadata.VPC, s.Gateways)), Prefixes: Occupancy(s, attached)}
+	return &TierStatus{Attachments: len(attached), RouterMAC: MAC(ipam.RouterMAC(r.Metadata.VPC, s.Gateways)),
+		Prefixes: PrefixUsage(s, attached)}
 }
 
-// Occupancy counts the addresses in each prefix of a tier, given the tier's attachments.
-func Occupancy(tier *TierSpec, attached []*AttachmentSpec) []PrefixStatus {
+// PrefixUsage counts the addresses in each prefix of a tier, given the tier's attachments.
+func PrefixUsage(tier *TierSpec, attached []*AttachmentSpec) []PrefixStatus {
 	var statuses []PrefixStatus
 	for _, p := range tier.CIDRs {
 		pool := tier.Pool(p)
@@ -341,7 +349,7 @@ func ExplainAddressConflict(v View, parent ID, addr netip.Addr) string {
 		return "a duplicate of the address of " + holders[0].String()
 	case slices.Contains(spec.Gateways, addr):
 		return "a duplicate of the gateway's address"
-	case prefixOf(spec.CIDRs, addr) >= 0 && !slices.ContainsFunc(spec.Reserved, reserved):
+	case iputil.FindPrefix(spec.CIDRs, addr) >= 0 && !slices.ContainsFunc(spec.Reserved, reserved):
 		return "which is not reserved, so an attachment may get it too: add it to spec.reserved"
 	}
 	return ""

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
+
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/model/internal/fieldpath"
 )
 
 // Validator checks resources against each other. It reports errors only on
@@ -22,11 +24,11 @@ type Validator struct {
 	UnknownChassis func(name string) bool
 
 	input    map[string][]*Resource // by scope
-	position map[ID]int             // in the input, from 1
-	warned   map[ID]bool
+	position map[ID]int             // in the input, starting at 1; 0 for a stored resource
+	warned   map[ID]bool            // missing resources that already have a warning
 
 	view  View
-	found Diagnostics
+	diags diag.Diagnostics
 }
 
 // NewValidator returns a validator for the input resources of one operation.
@@ -38,24 +40,24 @@ func NewValidator(input []*Resource, previous func(ID) *Resource) *Validator {
 	return v
 }
 
-// Check validates a whole desired state, which consists of input and stored
-// resources. See Validator for the other parameters.
-func Check(set []*Resource, previous func(ID) *Resource, complete func(vpc string) bool) Diagnostics {
-	v := NewValidator(slices.DeleteFunc(slices.Clone(set), func(r *Resource) bool { return !fromInput(r) }), previous)
+// Validate checks a whole desired state, which consists of input and stored resources. For the other
+// parameters, see Validator.Previous and Validator.Complete.
+func Validate(set []*Resource, previous func(ID) *Resource, complete func(vpc string) bool) diag.Diagnostics {
+	v := NewValidator(slices.DeleteFunc(slices.Clone(set), func(r *Resource) bool { return !isInput(r) }), previous)
 	v.Complete = complete
 	return v.Validate(NewGraph(set...), set)
 }
 
 // Validate checks some resources of the desired state: input resources, and the
 // stored ones that depend on them.
-func (v *Validator) Validate(desired View, resources []*Resource) Diagnostics {
-	v.view, v.found = desired, nil
+func (v *Validator) Validate(desired View, resources []*Resource) diag.Diagnostics {
+	v.view, v.diags = desired, nil
 	for _, r := range resources {
-		if fromInput(r) {
+		if isInput(r) {
 			v.checkRefs(r)
 			v.checkClaims(r)
 		}
-		r.Spec.validate(v, r)
+		r.Spec.validateRelations(v, r)
 	}
 	for _, vpc := range sortedKeys(ByVPC(resources)) {
 		if vpc != "" {
@@ -64,13 +66,13 @@ func (v *Validator) Validate(desired View, resources []*Resource) Diagnostics {
 			v.checkVPCSize(vpc)
 		}
 	}
-	v.found.Sort()
-	return v.found
+	v.diags.Sort()
+	return v.diags
 }
 
-func fromInput(r *Resource) bool { return r.Source != nil }
+func isInput(r *Resource) bool { return r.Source != nil }
 
-// lastInput returns the VPC's last input resource of one of the kinds, or nil.
+// lastInput returns the VPC's last input resource of the first kind that has any, or nil.
 func (v *Validator) lastInput(vpc string, kinds ...Kind) *Resource {
 	for _, kind := range kinds {
 		for _, r := range slices.Backward(v.input[vpc]) {
@@ -92,15 +94,12 @@ func (v *Validator) lastCreated(vpc string, kind Kind) *Resource {
 	return nil
 }
 
-// isValid reports whether the resource exists and Load found no error in the field.
+// isValid reports whether the resource exists and no error was found in the field during loading.
 func isValid(r *Resource, field string) bool {
 	if r == nil || r.Source == nil {
 		return r != nil
 	}
-	return !slices.ContainsFunc(r.Source.faulty, func(invalid string) bool {
-		written := r.Source.written(field)
-		return within(invalid, written) || within(written, invalid)
-	})
+	return len(r.Source.invalid) == 0 || !fieldpath.OverlapsAny(r.Source.originalPath(field), r.Source.invalid)
 }
 
 // fieldRef is a field of a resource.
@@ -110,27 +109,34 @@ type fieldRef struct {
 }
 
 // reject reports an error if the field is part of the input.
-func (v *Validator) reject(at fieldRef, code Code, problem, fix string) {
-	if fromInput(at.r) {
-		v.found = append(v.found, at.r.Fault(at.field, problem, fix).Coded(code))
+func (v *Validator) reject(at fieldRef, code diag.Code, problem, fix string) {
+	if isInput(at.r) {
+		v.diags = append(v.diags, at.r.FieldError(at.field, problem, fix).WithCode(code))
 	}
 }
 
 // warn reports a warning if the field is part of the input.
 func (v *Validator) warn(at fieldRef, problem, fix string) {
-	if fromInput(at.r) {
-		v.found = append(v.found, at.r.Warning(at.field, problem, fix))
+	if isInput(at.r) {
+		v.diags = append(v.diags, at.r.FieldWarning(at.field, problem, fix))
 	}
 }
 
-// rejectEither reports a conflict on the first field if that is part of the
-// input, and otherwise on the second.
-func (v *Validator) rejectEither(first fieldRef, code Code, problem string, second fieldRef, secondCode Code, secondProblem, fix string) {
-	if fromInput(first.r) {
-		v.reject(first, code, problem, fix)
-	} else {
-		v.reject(second, secondCode, secondProblem, fix)
+// conflictSide describes a conflict from the point of view of one of the two fields involved.
+type conflictSide struct {
+	at      fieldRef
+	code    diag.Code
+	problem string
+}
+
+// rejectEither reports a conflict on the first side if that is part of the input, and otherwise on
+// the second.
+func (v *Validator) rejectEither(first, second conflictSide, fix string) {
+	side := second
+	if isInput(first.at.r) {
+		side = first
 	}
+	v.reject(side.at, side.code, side.problem, fix)
 }
 
 func (v *Validator) checkRefs(r *Resource) {
@@ -151,15 +157,15 @@ func (v *Validator) reportMissing(at fieldRef, id ID) {
 	if v.Complete != nil && !v.Complete(id.Scope()) {
 		if !v.warned[id] {
 			v.warned[id] = true
-			v.warn(at, fmt.Sprintf("%s is not in the input", id), "it is looked up in the database on apply")
+			v.warn(at, fmt.Sprintf("%s is not in the input", id), "it must exist in the database when you apply")
 		}
 		return
 	}
 	names, fix := v.alternativeNames(id), "create it"
 	if len(names) > 0 {
-		fix += ", or use one of " + Abbreviate(names)
+		fix += ", or use one of " + diag.Abbreviate(names)
 	}
-	v.reject(at, "", fmt.Sprintf("there is no %s", id), suggest(id.Name, names, fix))
+	v.reject(at, "", fmt.Sprintf("%s not found", id), diag.Suggest(id.Name, names, fix))
 }
 
 // alternativeNames returns the names to suggest instead of a missing resource.
@@ -172,15 +178,6 @@ func (v *Validator) alternativeNames(id ID) []string {
 	return namesOf(Sort(append(List(v.view, id.VPC, id.Kind), builtins...)))
 }
 
-// Abbreviate joins at most five names and counts the rest.
-func Abbreviate(names []string) string {
-	const limit = 5
-	if len(names) <= limit {
-		return strings.Join(names, ", ")
-	}
-	return fmt.Sprintf("%s and %d more", strings.Join(names[:limit], ", "), len(names)-limit)
-}
-
 // checkClaims reports the values that a stored or earlier resource holds.
 func (v *Validator) checkClaims(r *Resource) {
 	for _, c := range r.Claims() {
@@ -188,18 +185,19 @@ func (v *Validator) checkClaims(r *Resource) {
 		if !taken || c.derivedFrom != nil && slices.Contains(v.view.Holders(*c.derivedFrom), holder) {
 			continue
 		}
-		d := r.Fault(c.Field, fmt.Sprintf(c.problem, c.Value), c.fix).Coded(CodeTaken)
+		d := r.FieldError(c.Field, fmt.Sprintf(c.problem, c.Value), c.fix).WithCode(diag.CodeTaken)
 		if v.position[holder] == 0 && holder.Scope() != r.Scope() {
-			d.Problem, d.Reveals = d.Problem+" a resource of VPC "+holder.Scope(), holder.Scope()
+			d.Problem, d.RevealedVPC = d.Problem+" a resource of VPC "+holder.Scope(), holder.Scope()
 		} else if other := v.view.Get(holder); other != nil {
-			d.Problem += fmt.Sprintf(" %s (%s)", holder, other.place())
+			d.Problem += fmt.Sprintf(" %s (%s)", holder, other.describeOrigin())
 		} else {
 			d.Problem += fmt.Sprintf(" %s, whose record is missing or corrupt", holder)
 		}
-		v.found = append(v.found, d)
+		v.diags = append(v.diags, d)
 	}
 }
 
+// earlierHolder returns another holder of the claim that is stored or precedes r in the input.
 func (v *Validator) earlierHolder(r *Resource, c Claim) (ID, bool) {
 	if c.Advisory {
 		return ID{}, false
@@ -220,7 +218,8 @@ func (v *Validator) requireSchema(at fieldRef, major, minor int, problem, fix st
 
 // checkChassis warns about an unregistered chassis, which OVN accepts silently.
 func (v *Validator) checkChassis(at fieldRef, name string) {
-	if name != "" && fromInput(at.r) && v.UnknownChassis != nil && v.UnknownChassis(name) {
-		v.warn(at, fmt.Sprintf("no chassis %q is registered with OVN", name), "start ovn-controller there, or correct the name")
+	if name != "" && isInput(at.r) && v.UnknownChassis != nil && v.UnknownChassis(name) {
+		v.warn(at, fmt.Sprintf("chassis %q is not registered with OVN", name),
+			"start ovn-controller on that hypervisor, or correct the name")
 	}
 }

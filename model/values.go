@@ -5,37 +5,38 @@ import (
 	"encoding/json"
 	"fmt"
 	"net"
-	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/model/internal/syntax"
 )
 
-// Action is what a rule does with a packet.
+// Action is the verdict of an ACL rule.
 type Action string
 
-// Direction says which way a rule looks, seen from the tier.
+// Direction is the direction of traffic, relative to the tier that uses the ACL.
 type Direction string
 
-// Severity is the syslog level of a rule's log (ovn-nb(5), ACL severity), the
-// empty string for no log. Documents may also say true (info) or false.
+// Severity is the level at which a rule logs packets (ovn-nb(5), ACL severity). The empty string
+// disables logging. Documents may also use true, which means info, and false.
 type Severity string
 
-// The values of Action, Direction.
+// The values of Action and Direction.
 const (
 	Allow  Action = "allow"
-	Deny   Action = "deny"
-	Reject Action = "reject"
+	Deny   Action = "deny"   // drop silently
+	Reject Action = "reject" // drop, and reply with a reset or an ICMP error
 
 	Ingress Direction = "ingress"
 	Egress  Direction = "egress"
 )
 
-// SeverityInfo is what `log: true` means.
+// SeverityInfo is the severity that "log: true" selects.
 const SeverityInfo Severity = "info"
 
-// Protocol is "all", "tcp", "udp", "sctp", "icmp", "icmpv6" or the decimal
-// number of another protocol; a number that has a name is stored as the name.
+// Protocol is one of the Proto constants, or the decimal number of any other IP protocol.
 type Protocol string
 
 // The named protocols.
@@ -48,35 +49,22 @@ const (
 	ProtoICMPv6 Protocol = "icmpv6"
 )
 
-// PortRange is a closed range of ports, written `80` or `8000-9000`.
+// PortRange is an inclusive range of ports, written "80" or "8000-9000".
 type PortRange struct{ First, Last uint16 }
 
-// AddrRange is a closed range of addresses, written `a` or `a-b`.
-type AddrRange struct{ First, Last netip.Addr }
-
-// MAC is an Ethernet address in lower-case colon notation, or empty.
+// MAC is an Ethernet address in lowercase colon notation, or empty.
 type MAC string
 
-// fault is a value that can't be read, and how to mend it.
-type fault struct{ problem, fix string }
-
-func (f *fault) Error() string {
-	if f.fix == "" {
-		return f.problem
-	}
-	return f.problem + " (" + f.fix + ")"
-}
-
-// HasPorts tells whether the protocol's packets carry ports.
+// HasPorts reports whether the protocol's packets carry ports.
 func (p Protocol) HasPorts() bool {
 	return p == ProtoTCP || p == ProtoUDP || p == ProtoSCTP
 }
 
-// IsICMP tells whether the protocol's packets carry a type and a code.
+// IsICMP reports whether the protocol's packets carry a type and a code.
 func (p Protocol) IsICMP() bool { return p == ProtoICMP || p == ProtoICMPv6 }
 
-// ParseProtocol reads a protocol by name or number (IANA Assigned Internet
-// Protocol Numbers) and gives its canonical form.
+// ParseProtocol parses a protocol name or IANA protocol number. It converts the number of a named
+// protocol to the name.
 func ParseProtocol(text string) (Protocol, error) {
 	named := [...]Protocol{ProtoAll, ProtoTCP, ProtoUDP, ProtoSCTP, ProtoICMP, ProtoICMPv6}
 	for _, p := range named {
@@ -84,16 +72,17 @@ func ParseProtocol(text string) (Protocol, error) {
 			return p, nil
 		}
 	}
-	if !isDecimal(text) {
+	if !syntax.IsDecimal(text) {
 		var names []string
 		for _, p := range named {
 			names = append(names, string(p))
 		}
-		return "", &fault{quote(text) + " is not a protocol", suggest(text, names, "one of "+strings.Join(names, ", ")+" or a number 0 to 255")}
+		return "", diag.NewError("unknown protocol "+diag.Quote(text),
+			diag.Suggest(text, names, "use one of "+strings.Join(names, ", ")+" or a number from 0 to 255"))
 	}
 	number, err := strconv.ParseUint(text, 10, 8)
 	if err != nil {
-		return "", &fault{"protocol " + quote(text) + " is out of range", "give a number 0 to 255"}
+		return "", diag.NewError("protocol "+diag.Quote(text)+" is out of range", "use a number from 0 to 255")
 	}
 	switch number {
 	case 1:
@@ -110,12 +99,11 @@ func ParseProtocol(text string) (Protocol, error) {
 	return Protocol(strconv.FormatUint(number, 10)), nil
 }
 
-// ParsePortRange reads `80` or `8000-9000`; port 0 is reserved (RFC 6335) and
-// refused.
+// ParsePortRange parses "80" or "8000-9000". It rejects port 0, which is reserved (RFC 6335).
 func ParsePortRange(text string) (PortRange, error) {
 	low, high, isRange := strings.Cut(text, "-")
-	if isRange && !isDecimal(low) {
-		low = text // such as -1
+	if isRange && !syntax.IsDecimal(low) {
+		low = text // not a range: quote the whole text, such as "-1", in the error
 	}
 	first, err := parsePort(low)
 	if err != nil {
@@ -129,23 +117,24 @@ func ParsePortRange(text string) (PortRange, error) {
 		return PortRange{}, err
 	}
 	if last < first {
-		return PortRange{}, &fault{fmt.Sprintf("range %s runs backwards", quote(text)), fmt.Sprintf("write %d-%d", last, first)}
+		return PortRange{}, diag.NewError(fmt.Sprintf("range %s ends before it starts", diag.Quote(text)),
+			fmt.Sprintf("use %d-%d", last, first))
 	}
 	return PortRange{first, last}, nil
 }
 
 func parsePort(text string) (uint16, error) {
-	if !isDecimal(text) {
-		return 0, &fault{quote(text) + " is not a port", "write a port such as 80 or a range such as 8000-9000"}
+	if !syntax.IsDecimal(text) {
+		return 0, diag.NewError("invalid port "+diag.Quote(text), "use a port such as 80 or a range such as 8000-9000")
 	}
 	port, err := strconv.ParseUint(text, 10, 16)
 	if err != nil || port == 0 {
-		return 0, &fault{"port " + shorten(text) + " is out of range", "ports are 1 to 65535"}
+		return 0, diag.NewError("port "+diag.TruncateValue(text)+" is out of range", "must be between 1 and 65535")
 	}
 	return uint16(port), nil
 }
 
-// String is `80` or `8000-9000`.
+// String returns the form that ParsePortRange accepts.
 func (r PortRange) String() string {
 	if r.First == r.Last {
 		return strconv.Itoa(int(r.First))
@@ -153,8 +142,7 @@ func (r PortRange) String() string {
 	return fmt.Sprintf("%d-%d", r.First, r.Last)
 }
 
-// mergePorts is the same set of ports in ascending, disjoint ranges that do
-// not touch.
+// mergePorts sorts the ranges and merges those that overlap or are adjacent.
 func mergePorts(ranges []PortRange) []PortRange {
 	if len(ranges) < 2 {
 		return slices.Clip(ranges)
@@ -172,17 +160,17 @@ func mergePorts(ranges []PortRange) []PortRange {
 	return merged
 }
 
-// ParseMAC reads an Ethernet address and gives its canonical form.
+// ParseMAC parses a 48-bit Ethernet address and returns its canonical form.
 func ParseMAC(text string) (MAC, error) {
 	hw, err := net.ParseMAC(text)
 	if err != nil || len(hw) != 6 {
-		return "", &fault{quote(text) + " is not an Ethernet address", "write six bytes such as 0a:00:00:00:00:01"}
+		return "", diag.NewError("invalid MAC address "+diag.Quote(text), "use six hexadecimal bytes, such as 0a:00:00:00:00:01")
 	}
 	return MAC(hw.String()), nil
 }
 
-// bytes are the six bytes of a MAC that ParseMAC has given.
-func (m MAC) bytes() net.HardwareAddr {
+// hardwareAddr returns the six bytes of the MAC. They are zero if the MAC is invalid.
+func (m MAC) hardwareAddr() net.HardwareAddr {
 	hw, err := net.ParseMAC(string(m))
 	if err != nil || len(hw) != 6 {
 		return make(net.HardwareAddr, 6)
@@ -190,35 +178,35 @@ func (m MAC) bytes() net.HardwareAddr {
 	return hw
 }
 
-func parseWord[T ~string](text, what string, words ...T) (T, error) {
-	for _, word := range words {
-		if string(word) == text {
-			return word, nil
+func parseEnum[T ~string](text, noun string, values ...T) (T, error) {
+	for _, value := range values {
+		if string(value) == text {
+			return value, nil
 		}
 	}
-	names := make([]string, len(words))
-	for i, word := range words {
-		names[i] = string(word)
+	names := make([]string, len(values))
+	for i, value := range values {
+		names[i] = string(value)
 	}
-	return "", &fault{quote(text) + " is not " + what, suggest(text, names, "one of "+strings.Join(names, ", "))}
+	return "", diag.NewError("unknown "+noun+" "+diag.Quote(text), diag.Suggest(text, names, "use one of "+strings.Join(names, ", ")))
 }
 
-// ParseAction reads an action.
+// ParseAction parses "allow", "deny" or "reject".
 func ParseAction(text string) (Action, error) {
-	return parseWord(text, "an action", Allow, Deny, Reject)
+	return parseEnum(text, "action", Allow, Deny, Reject)
 }
 
-// ParseDirection reads a direction.
+// ParseDirection parses "ingress" or "egress".
 func ParseDirection(text string) (Direction, error) {
-	return parseWord(text, "a direction", Ingress, Egress)
+	return parseEnum(text, "direction", Ingress, Egress)
 }
 
-// ParseSeverity reads a syslog level as ovn-nb(5) names them.
+// ParseSeverity parses "alert", "warning", "notice", "info" or "debug".
 func ParseSeverity(text string) (Severity, error) {
-	return parseWord[Severity](text, "a log severity", "alert", "warning", "notice", SeverityInfo, "debug")
+	return parseEnum[Severity](text, "log severity", "alert", "warning", "notice", SeverityInfo, "debug")
 }
 
-// MarshalJSON writes a single port as a number, a range as a string.
+// MarshalJSON encodes a single port as a number and a range as a string.
 func (r PortRange) MarshalJSON() ([]byte, error) {
 	if r.First == r.Last {
 		return []byte(r.String()), nil
@@ -226,7 +214,7 @@ func (r PortRange) MarshalJSON() ([]byte, error) {
 	return []byte(`"` + r.String() + `"`), nil
 }
 
-// UnmarshalJSON reads what MarshalJSON writes.
+// UnmarshalJSON accepts a number or a string.
 func (r *PortRange) UnmarshalJSON(data []byte) error {
 	text := string(data)
 	if data[0] == '"' {
@@ -237,47 +225,38 @@ func (r *PortRange) UnmarshalJSON(data []byte) error {
 	return r.UnmarshalText([]byte(text))
 }
 
-// UnmarshalText reads a port range; as ParsePortRange.
+// UnmarshalText implements encoding.TextUnmarshaler using ParsePortRange.
 func (r *PortRange) UnmarshalText(text []byte) (err error) {
 	*r, err = ParsePortRange(string(text))
 	return err
 }
 
-// UnmarshalText reads a MAC; as ParseMAC.
+// UnmarshalText implements encoding.TextUnmarshaler using ParseMAC.
 func (m *MAC) UnmarshalText(text []byte) (err error) {
 	*m, err = ParseMAC(string(text))
 	return err
 }
 
-// UnmarshalText reads a protocol; as ParseProtocol.
+// UnmarshalText implements encoding.TextUnmarshaler using ParseProtocol.
 func (p *Protocol) UnmarshalText(text []byte) (err error) {
 	*p, err = ParseProtocol(string(text))
 	return err
 }
 
-// UnmarshalText reads an action; as ParseAction.
+// UnmarshalText implements encoding.TextUnmarshaler using ParseAction.
 func (a *Action) UnmarshalText(text []byte) (err error) {
 	*a, err = ParseAction(string(text))
 	return err
 }
 
-// UnmarshalText reads a direction; as ParseDirection.
+// UnmarshalText implements encoding.TextUnmarshaler using ParseDirection.
 func (d *Direction) UnmarshalText(text []byte) (err error) {
 	*d, err = ParseDirection(string(text))
 	return err
 }
 
-// UnmarshalText reads a severity; as ParseSeverity.
+// UnmarshalText implements encoding.TextUnmarshaler using ParseSeverity.
 func (s *Severity) UnmarshalText(text []byte) (err error) {
 	*s, err = ParseSeverity(string(text))
 	return err
-}
-
-// isDecimal holds for digits without a sign, spaces or leading zeros (which
-// YAML 1.1 takes for octal).
-func isDecimal(text string) bool {
-	if text == "" || len(text) > 1 && text[0] == '0' {
-		return false
-	}
-	return strings.IndexFunc(text, func(r rune) bool { return r < '0' || r > '9' }) < 0
 }

@@ -133,7 +133,8 @@ func TestUnsentTransactionIsRetriedOnce(t *testing.T) {
 	for _, breaks := range []int{1, 2} {
 		attempts := 0
 		_, sent, err := c.transact(testContext(t), func(*schema) ([]ovsdb.Operation, error) {
-			if attempts++; attempts <= breaks {
+			attempts++
+			if attempts <= breaks {
 				require.NoError(t, c.lastSession().conn.Conn.(*net.UnixConn).CloseWrite())
 			}
 			return []ovsdb.Operation{selectCfg("nb_cfg")}, nil

@@ -64,7 +64,7 @@ func selectCfg(column string) ovsdb.Operation {
 
 func decodeCfg(r result, column string) (int, error) {
 	if len(r.Rows) != 1 {
-		return 0, fmt.Errorf("table NB_Global has %d rows instead of one: the database is not initialised", len(r.Rows))
+		return 0, fmt.Errorf("table NB_Global has %d rows instead of one: the database is not initialized", len(r.Rows))
 	}
 	var row map[string]int
 	err := json.Unmarshal(r.Rows[0], &row)

@@ -75,7 +75,7 @@ func parseRemote(remote string) (string, error) {
 	case "tcp", "ssl":
 		host, port, err := net.SplitHostPort(rest)
 		if err != nil {
-			if address, ok := err.(*net.AddrError); ok {
+			if address, ok := errors.AsType[*net.AddrError](err); ok {
 				return "", errors.New(address.Err)
 			}
 			return "", err

@@ -128,7 +128,7 @@ func TestTLSVerifiesBothPeers(t *testing.T) {
 	unchecked.CACert = "none"
 	dial(t, unchecked)
 
-	refused := map[string]func(*Options){
+	rejected := map[string]func(*Options){
 		"signed by unknown authority":                     func(o *Options) { o.CACert = theirs.file("ca") },
 		"(give the certificate of its CA by -C)":          func(o *Options) { o.CACert = theirs.file("ca") },
 		"needs -p KEY":                                    func(o *Options) { o.PrivateKey = "" },
@@ -138,7 +138,7 @@ func TestTLSVerifiesBothPeers(t *testing.T) {
 		"(does it know the CA of the certificate of -c?)": func(o *Options) { o.PrivateKey, o.Certificate = theirs.file("client-key"), theirs.file("client") },
 		"private key does not match":                      func(o *Options) { o.PrivateKey = theirs.file("client-key") },
 	}
-	for message, change := range refused {
+	for message, change := range rejected {
 		wrong := o
 		change(&wrong)
 		_, err := Dial(testContext(t), wrong)

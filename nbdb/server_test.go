@@ -15,8 +15,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/lab"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
+	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
 )
 
@@ -26,7 +26,8 @@ var tempRoot string
 
 func TestMain(m *testing.M) {
 	var err error
-	if tempRoot = os.Getenv(childEnv); tempRoot != "" {
+	tempRoot = os.Getenv(childEnv)
+	if tempRoot != "" {
 		os.Exit(m.Run())
 	}
 	if tempRoot, err = os.MkdirTemp("/tmp", "nbdb"); err != nil {
@@ -41,7 +42,7 @@ func TestMain(m *testing.M) {
 func installedSchema() string { return labtest.Root() + "/usr/share/ovn/ovn-nb.ovsschema" }
 
 func newCommand(ctx context.Context, program string, args ...string) *exec.Cmd {
-	return (&lab.Binaries{Root: labtest.Root(), Dir: tempRoot}).Command(ctx, program, args...)
+	return (&sandbox.Binaries{Root: labtest.Root(), Dir: tempRoot}).Command(ctx, program, args...)
 }
 
 // server is an ovsdb-server that ends with the test.

@@ -186,7 +186,7 @@ func (s *session) sendKeepalives() {
 type tableUpdates map[string]map[string]json.RawMessage
 
 // updateReceiver applies monitor updates while the reading goroutine decodes
-// them, so that no notification can overtake the initial rows.
+// them, so that no notification can arrive before the initial rows.
 type updateReceiver struct {
 	session *session
 	apply   func(tableUpdates) error
@@ -207,7 +207,8 @@ func (r *updateReceiver) UnmarshalJSON(data []byte) error {
 
 // startMonitor returns after apply has received the initial rows. An error from
 // apply ends the session.
-func (s *session) startMonitor(ctx context.Context, database string, requests map[string]ovsdb.MonitorRequest, apply func(tableUpdates) error) error {
+func (s *session) startMonitor(ctx context.Context, database string, requests map[string]ovsdb.MonitorRequest,
+	apply func(tableUpdates) error) error {
 	receiver := &updateReceiver{session: s, apply: apply}
 	s.monitors.Store(database, receiver)
 	_, err := s.call(ctx, "monitor_cond", ovsdb.NewMonitorArgs(database, database, requests), receiver)

@@ -52,7 +52,8 @@ func (c *timeoutConn) Write(p []byte) (int, error) {
 	written := 0
 	for chunk := range slices.Chunk(bytes.TrimSpace(p), chunkSize) {
 		n, err := c.Conn.Write(chunk)
-		if written += n; err != nil {
+		written += n
+		if err != nil {
 			return written, err
 		}
 		if n == chunkSize {

@@ -1,351 +1,286 @@
-package server
+package server_test
 
 import (
-	"bytes"
 	"context"
-	"crypto/rand"
-	"crypto/tls"
-	"crypto/x509"
-	"crypto/x509/pkix"
-	"fmt"
-	"log/slog"
+	"encoding/json"
+	"maps"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
-	"sync"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
-	_ "github.com/ovn-vpc/ovn-vpc/internal/testflag"
+	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
+	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server"
+	"github.com/ovn-vpc/ovn-vpc/server/auth"
 )
 
-// patience bounds what a test waits for.
-const patience = 30 * time.Second
-
-// logged collects a log.
-type logged struct {
-	mu sync.Mutex
-	b  bytes.Buffer
-}
-
-func (l *logged) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.b.Write(p)
-}
-
-func (l *logged) String() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.b.String()
-}
-
-// newToken makes a token and its line for the file.
-func newToken(t *testing.T, name string, role Role, vpcs ...string) (token, line string) {
-	token, credential, err := NewToken(rand.Reader)
-	require.NoError(t, err)
-	return token, Grant{Principal: Principal{Name: name, Role: role, VPCs: vpcs}, Credential: credential}.String()
-}
-
-// writeTokens replaces a file of tokens.
-func writeTokens(t *testing.T, path string, lines ...string) {
-	require.NoError(t, os.WriteFile(path+".new", []byte(strings.Join(lines, "\n")+"\n"), 0o600))
-	require.NoError(t, os.Rename(path+".new", path))
-}
-
-// tokens are an authenticator over a file with these lines, and its log.
-func tokens(t *testing.T, lines ...string) (*authenticator, *logged) {
-	log := &logged{}
-	path := filepath.Join(t.TempDir(), "tokens")
-	writeTokens(t, path, lines...)
-	a, err := newAuthenticator(Options{Tokens: path, Log: slog.New(slog.NewTextHandler(log, nil)), Now: time.Now})
-	require.NoError(t, err)
-	return a, log
-}
-
-// ask sends a request with a header Authorization through the middleware, and
-// tells the status and who it is.
-func ask(a *authenticator, path, authorization string, certificates ...*x509.Certificate) (*httptest.ResponseRecorder, Principal) {
-	r := httptest.NewRequest(http.MethodGet, path, nil)
-	if authorization != "" {
-		r.Header.Set("Authorization", authorization)
+// newFixtureWithTokens starts a server that accepts the given callers, and returns their tokens by
+// name.
+func newFixtureWithTokens(t *testing.T, callers ...auth.Principal) (*fixture, map[string]string) {
+	t.Helper()
+	tokens, lines := map[string]string{}, ""
+	for i, p := range callers {
+		token, credential, err := auth.NewToken(strings.NewReader(strings.Repeat(string(rune('a'+i)), 64)))
+		require.NoError(t, err)
+		tokens[p.Name] = token
+		lines += auth.Grant{Principal: p, Credential: credential}.String() + "\n"
 	}
-	if len(certificates) > 0 {
-		r.TLS = &tls.ConnectionState{VerifiedChains: [][]*x509.Certificate{certificates}}
-	}
-	w := httptest.NewRecorder()
-	var who Principal
-	a.ServeHTTP(w, r, func(w http.ResponseWriter, r *http.Request) { who = principalOf(r.Context()) })
-	return w, who
+	file := filepath.Join(t.TempDir(), "tokens")
+	require.NoError(t, os.WriteFile(file, []byte(lines), 0o600))
+	sandbox := labtest.NewTestSandbox(t, sandbox.Options{NoNorthd: true})
+	return startServer(t, sandbox, server.Options{TokenFile: file}), tokens
 }
 
-// classes are what routes ask for: a role in a VPC, in none, or in all.
-func classes() map[string]func(context.Context) bool {
-	in := func(role Role, vpc string) func(context.Context) bool {
-		return func(ctx context.Context) bool { return may(ctx, role, vpc) }
+// streamStatus returns the status of a GET request without reading the body.
+func (f *fixture) streamStatus(path string, headers ...string) int {
+	f.t.Helper()
+	ctx, cancel := context.WithCancel(f.t.Context())
+	defer cancel()
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, f.url+path, nil)
+	require.NoError(f.t, err)
+	for i := 0; i < len(headers); i += 2 {
+		request.Header.Set(headers[i], headers[i+1])
 	}
-	all := func(role Role) func(context.Context) bool {
-		return func(ctx context.Context) bool { return mayEverywhere(ctx, role) }
-	}
-	return map[string]func(context.Context) bool{
-		"read shop": in(Viewer, "shop"), "change shop": in(Editor, "shop"), "repair shop": in(Admin, "shop"),
-		"read shop-2": in(Viewer, "shop-2"), "change shop-2": in(Editor, "shop-2"), "repair shop-2": in(Admin, "shop-2"),
-		"read offerings": in(Viewer, ""), "change offerings": in(Editor, ""), "administer offerings": in(Admin, ""),
-		"export all": all(Viewer), "apply plan files": all(Admin),
-		"nonsense": in("nonsense", "shop"),
-	}
+	response, err := http.DefaultClient.Do(request)
+	require.NoError(f.t, err)
+	require.NoError(f.t, response.Body.Close())
+	return response.StatusCode
 }
 
-func TestMay(t *testing.T) {
-	const none = "read offerings"
-	for _, c := range []struct {
-		role Role
-		vpcs string
-		may  []string
-	}{
-		{"", "*", nil},
-		{"nonsense", "*", nil},
-		{Viewer, "other", []string{none}},
-		{Editor, "other", []string{none}},
-		{Admin, "other", []string{none}},
-		{Viewer, "shop", []string{none, "read shop"}},
-		{Editor, "shop", []string{none, "read shop", "change shop"}},
-		{Admin, "shop", []string{none, "read shop", "change shop", "repair shop"}},
-		{Viewer, "shop-*", []string{none, "read shop-2"}},
-		{Editor, "other,shop-?", []string{none, "read shop-2", "change shop-2"}},
-		{Admin, "shop*", []string{none, "read shop", "change shop", "repair shop", "read shop-2", "change shop-2", "repair shop-2"}},
-		{Admin, "?*", []string{none, "read shop", "change shop", "repair shop", "read shop-2", "change shop-2", "repair shop-2"}},
-		{Viewer, "*", []string{none, "read shop", "read shop-2", "export all"}},
-		{Editor, "*", []string{none, "read shop", "change shop", "read shop-2", "change shop-2", "export all"}},
-		{Admin, "other,*", []string{none, "read shop", "change shop", "repair shop", "read shop-2", "change shop-2", "repair shop-2",
-			"change offerings", "administer offerings", "export all", "apply plan files"}},
-	} {
-		ctx := context.WithValue(t.Context(), callKey{}, &call{caller: caller{Principal: Principal{Name: "x", Role: c.role, VPCs: strings.Split(c.vpcs, ",")}}})
-		var got []string
-		for class, allowed := range classes() {
-			if allowed(ctx) {
-				got = append(got, class)
+// accessCase is a request and the callers that may send it. The empty name is an anonymous caller.
+// An empty path is derived from the route pattern.
+type accessCase struct {
+	path, body string
+	allowed    []string
+}
+
+// expectedAccess returns the cases for each operation, keyed by "METHOD PATTERN".
+func expectedAccess() map[string][]accessCase {
+	viewers := []string{"viewer-of-shop", "editor-of-shop", "operator-of-shop", "admin-of-shop", "viewer-of-all", "editor-of-all", "admin-of-all"}
+	editors := []string{"editor-of-shop", "operator-of-shop", "admin-of-shop", "editor-of-all", "admin-of-all"}
+	admins := []string{"admin-of-shop", "admin-of-all"}
+	anyEditors := append([]string{"editor-of-another"}, editors...)
+	globalViewers := []string{"viewer-of-all", "editor-of-all", "admin-of-all"}
+	authenticated := append([]string{"editor-of-another"}, viewers...)
+	public := append([]string{""}, authenticated...)
+	const vpc = `{"apiVersion": "ovn-vpc/v1", "kind": "VPC", "metadata": {"name": "shop"}, "spec": {"cidrs": ["10.0.0.0/8"]}}`
+	const offering = `{"apiVersion": "ovn-vpc/v1", "kind": "VPCOffering", "metadata": {"name": "shop"}}`
+	table := map[string][]accessCase{
+		"GET /healthz":      {{"", "", public}},
+		"GET /readyz":       {{"", "", public}},
+		"GET /version":      {{"", "", public}},
+		"GET /openapi.json": {{"", "", public}},
+		"GET /docs":         {{"", "", public}},
+		"GET /metrics":      {{"", "", globalViewers}},
+		"GET /v1/watch":     {{"/v1/watch?vpc=shop", "", viewers}},
+
+		"GET /v1/vpcs":      {{"", "", authenticated}},
+		"GET /v1/resources": {{"", "", authenticated}, {"/v1/resources?vpc=shop", "", viewers}},
+		"POST /v1/vpcs":     {{"", vpc, editors}},
+		"POST /v1/validate": {{"", vpc, viewers}, {"", offering, globalViewers}},
+		"POST /v1/plan":     {{"", vpc, viewers}},
+		"POST /v1/apply":    {{"", vpc, editors}, {"", offering, []string{"admin-of-all"}}, {"/v1/apply?wait=sb&timeout=1ms", `{"items": []}`, anyEditors}},
+		"POST /v1/delete": {{"/v1/delete?wait=sb&timeout=1ms", `{"items": []}`, anyEditors},
+			{"", `{"items": [{"kind": "VPC", "name": "shop"}]}`, editors},
+			{"", `{"items": [{"kind": "VPCOffering", "name": "shop"}]}`, []string{"admin-of-all"}}},
+		"POST /v1/explain": {{"", `{"text": "x"}`, authenticated}, {"", `{"text": "x", "items": [` + vpc + `]}`, viewers}},
+		"POST /v1/trace": {{"", `{"vpc": "shop", "from": "a", "to": "b"}`, viewers}, {"", `{"from": "a", "to": "b"}`, globalViewers},
+			{"", `{"from": "a", "to": "b", "items": [` + vpc + `]}`, viewers}},
+		"GET /v1/export":                       {{"", "", globalViewers}, {"/v1/export?vpc=shop", "", viewers}},
+		"GET /v1/reach":                        {{"", "", globalViewers}, {"/v1/reach?vpc=shop", "", viewers}},
+		"POST /v1/reach":                       {{"", vpc, viewers}, {"/v1/reach?vpc=other", vpc, append([]string{"admin-of-shop"}, globalViewers...)}},
+		"GET /v1/verify":                       {{"", "", globalViewers}, {"/v1/verify?vpc=shop", "", viewers}},
+		"POST /v1/verify":                      {{"", vpc, viewers}, {"/v1/verify?vpc=other", vpc, append([]string{"admin-of-shop"}, globalViewers...)}},
+		"GET /v1/drift":                        {{"", "", globalViewers}, {"/v1/drift?vpc=shop", "", viewers}},
+		"POST /v1/drift/repair":                {{"", "", []string{"admin-of-all"}}, {"/v1/drift/repair?vpc=shop", "", admins}},
+		"GET /v1/vpcs/{vpc}":                   {{"", "", viewers}},
+		"PUT /v1/vpcs/{vpc}":                   {{"", vpc, editors}},
+		"PATCH /v1/vpcs/{vpc}":                 {{"", `{}`, editors}},
+		"DELETE /v1/vpcs/{vpc}":                {{"", "", editors}},
+		"POST /v1/vpcs/{vpc}/tiers/{tier}/acl": {{"", `{"acl": "x"}`, editors}},
+		"GET /v1/vpcs/{vpc}/history":           {{"", "", viewers}},
+		"GET /v1/vpcs/{vpc}/history/{number}":  {{"", "", viewers}},
+		"GET /v1/vpcs/{vpc}/rollback":          {{"", "", viewers}},
+		"POST /v1/vpcs/{vpc}/rollback":         {{"", "", editors}},
+		"POST /v1/vpcs/{vpc}/confirm":          {{"", "", editors}},
+	}
+	addResourceAccess(table, authenticated, viewers, editors)
+	return table
+}
+
+// addResourceAccess adds the cases for rules and for every kind except VPC.
+func addResourceAccess(table map[string][]accessCase, authenticated, viewers, editors []string) {
+	for _, kind := range model.Kinds() {
+		info, _ := kind.Info()
+		path, readers, writers := " /v1/vpcs/{vpc}/"+info.Path, viewers, editors
+		if kind == model.KindVPC {
+			continue
+		} else if info.Global {
+			path, readers, writers = " /v1/"+info.Path, authenticated, []string{"admin-of-all"}
+		}
+		table["GET"+path] = []accessCase{{"", "", readers}}
+		table["POST"+path] = []accessCase{{"", `{"spec": {}}`, writers}}
+		table["GET"+path+"/{name}"] = []accessCase{{"", "", readers}}
+		table["PUT"+path+"/{name}"] = []accessCase{{"", `{"spec": {}}`, writers}}
+		table["PATCH"+path+"/{name}"] = []accessCase{{"", `{}`, writers}}
+		table["DELETE"+path+"/{name}"] = []accessCase{{"", "", writers}}
+	}
+	const rules = " /v1/vpcs/{vpc}/acls/{name}/rules"
+	for _, operation := range []string{"GET" + rules, "GET" + rules + "/{number}"} {
+		table[operation] = []accessCase{{"", "", viewers}}
+	}
+	for _, operation := range []string{"POST" + rules, "PUT" + rules + "/{number}"} {
+		table[operation] = []accessCase{{"", `{}`, editors}}
+	}
+	table["DELETE"+rules+"/{number}"] = []accessCase{{"", "", editors}}
+}
+
+func TestEveryRouteRequiresItsRole(t *testing.T) {
+	principals := []auth.Principal{
+		{Name: "viewer-of-shop", Role: auth.Viewer, VPCs: []string{"shop"}},
+		{Name: "editor-of-shop", Role: auth.Editor, VPCs: []string{"sh*"}},
+		{Name: "operator-of-shop", Role: auth.Operator, VPCs: []string{"shop"}},
+		{Name: "admin-of-shop", Role: auth.Admin, VPCs: []string{"other", "shop"}},
+		{Name: "editor-of-another", Role: auth.Editor, VPCs: []string{"other"}},
+		{Name: "viewer-of-all", Role: auth.Viewer, VPCs: []string{"*"}},
+		{Name: "editor-of-all", Role: auth.Editor, VPCs: []string{"*"}},
+		{Name: "admin-of-all", Role: auth.Admin, VPCs: []string{"*"}},
+	}
+	table := expectedAccess()
+	f, tokens := newFixtureWithTokens(t, principals...)
+	var doc struct{ Paths map[string]map[string]any }
+	require.NoError(t, json.Unmarshal([]byte(f.request("GET", "/openapi.json", "").text), &doc))
+	for pattern, methods := range doc.Paths {
+		for method := range methods {
+			operation := strings.ToUpper(method) + " " + pattern
+			require.NotEmpty(t, table[operation], "missing access case for %s", operation)
+			for _, e := range table[operation] {
+				path := e.path
+				if path == "" {
+					path = strings.NewReplacer("{vpc}", "shop", "{name}", "shop", "{tier}", "web", "{number}", "1").Replace(pattern)
+				}
+				for _, caller := range append([]string{""}, slices.Sorted(maps.Keys(tokens))...) {
+					var headers []string
+					if caller != "" {
+						headers = []string{"Authorization", "Bearer " + tokens[caller]}
+					}
+					var r reply
+					if pattern == "/v1/watch" && slices.Contains(e.allowed, caller) {
+						r.status = f.streamStatus(path, headers...) // the body never ends
+					} else {
+						r = f.request(strings.ToUpper(method), path, e.body, headers...)
+					}
+					switch {
+					case slices.Contains(e.allowed, caller):
+						require.NotContains(t, []int{401, 403}, r.status, "%s as %q: %s", operation, caller, r.text)
+					case caller == "":
+						r.requireProblem(401, "unauthenticated")
+						require.Equal(t, "Bearer", r.header.Get("WWW-Authenticate"))
+					default:
+						require.Equal(t, 403, r.status, "%s as %q: %s", operation, caller, r.text)
+						r.requireProblem(403, "forbidden")
+					}
+				}
 			}
-		}
-		require.ElementsMatch(t, c.may, got, "%s of %s", c.role, c.vpcs)
-	}
-	for class, allowed := range classes() {
-		require.False(t, allowed(t.Context()), "%s without a caller", class)
-	}
-}
-
-func TestTokensAreKnown(t *testing.T) {
-	alice, aliceLine := newToken(t, "alice", Viewer, "shop", "team-*")
-	bob, bobLine := newToken(t, "bob", Admin, "*")
-	old, oldLine := newToken(t, "old", Admin, "*")
-	a, log := tokens(t, "# who may what", aliceLine, "", "  "+bobLine+"  ", oldLine+" 2020-01-01T00:00:00Z")
-	for name, token := range map[string]string{"alice": alice, "bob": bob} {
-		for _, scheme := range []string{"Bearer ", "bearer ", "BEARER  "} {
-			w, who := ask(a, "/v1/vpcs", scheme+token)
-			require.Equal(t, http.StatusOK, w.Code)
-			require.Equal(t, name, who.Name)
+			delete(table, operation)
 		}
 	}
-	_, who := ask(a, "/v1/vpcs", "Bearer "+alice)
-	require.Equal(t, Principal{Name: "alice", Role: Viewer, VPCs: []string{"shop", "team-*"}}, who)
+	require.Empty(t, table, "operations missing from the OpenAPI document")
+}
 
-	other, _ := newToken(t, "other", Admin, "*")
-	var answer string
-	for what, authorization := range map[string]string{
-		"none": "", "unknown": "Bearer " + other, "expired": "Bearer " + old, "malformed": "Bearer", "empty": "Bearer ", "other scheme": "Basic " + alice,
-		"without scheme": alice, "cut": "Bearer " + alice[:len(alice)-1], "longer": "Bearer " + alice + "A", "case": "Bearer " + strings.ToUpper(alice),
-		"hash": "Bearer " + strings.Fields(aliceLine)[3], "huge": "Bearer " + strings.Repeat("x", 1<<20),
-	} {
-		w, who := ask(a, "/v1/vpcs", authorization)
-		require.Equal(t, http.StatusUnauthorized, w.Code, what)
-		require.Equal(t, "Bearer", w.Header().Get("WWW-Authenticate"))
-		require.Equal(t, "application/problem+json", w.Header().Get("Content-Type"))
-		require.Empty(t, who)
-		if answer == "" {
-			answer = w.Body.String()
+// newTwoVPCs returns a server with the VPCs mine and theirs, and the request headers of an admin of
+// all VPCs and of an operator of mine*.
+func newTwoVPCs(t *testing.T) (f *fixture, all, mine []string) {
+	f, tokens := newFixtureWithTokens(t, auth.Principal{Name: "all", Role: auth.Admin, VPCs: []string{"*"}},
+		auth.Principal{Name: "mine", Role: auth.Operator, VPCs: []string{"mine*"}})
+	all, mine = []string{"Authorization", "Bearer " + tokens["all"]}, []string{"Authorization", "Bearer " + tokens["mine"]}
+	for _, vpc := range []string{"mine", "theirs"} {
+		f.request("PUT", "/v1/vpcs/"+vpc, `{"spec": {"cidrs": ["10.10.0.0/16"]}}`, all...).requireStatus(201)
+		f.request("PUT", "/v1/vpcs/"+vpc+"/tiers/web", `{"spec": {"cidrs": ["10.10.1.0/24"]}}`, all...).requireStatus(201)
+	}
+	return f, all, mine
+}
+
+// A caller must not learn whether a VPC outside its patterns exists.
+func TestOtherVPCsAreHidden(t *testing.T) {
+	f, all, mine := newTwoVPCs(t)
+	f.request("PUT", "/v1/offerings/small", `{"spec": {}}`, all...).requireStatus(201)
+	require.Equal(t, []string{"mine"}, f.request("GET", "/v1/vpcs", "", mine...).requireStatus(200).itemNames())
+	require.Equal(t, []string{"small", "mine", "web"}, f.request("GET", "/v1/resources", "", mine...).requireStatus(200).itemNames())
+	existing := f.request("GET", "/v1/vpcs/theirs", "", mine...).requireProblem(403, "forbidden")
+	absent := f.request("GET", "/v1/vpcs/absent", "", mine...).requireProblem(403, "forbidden")
+	existing.Instance, absent.Instance = "", ""
+	absent.Detail = strings.ReplaceAll(absent.Detail, "absent", "theirs") // the name comes from the request
+	require.Equal(t, absent, existing)
+	f.request("POST", "/v1/vpcs", `{"spec": {"cidrs": ["10.0.0.0/8"]}}`, mine...).requireProblem(403, "forbidden")
+	f.request("POST", "/v1/vpcs", `{"metadata": {"name": "mine-2"}, "spec": {"cidrs": ["10.0.0.0/8"]}}`, mine...).requireStatus(201)
+
+	// The cache holds all VPCs, but an analysis covers only those of its documents.
+	f.waitReady()
+	f.request("PUT", "/v1/vpcs/theirs/expectations/e", `{"spec": {"from": "outside", "to": "web", "expect": "deny"}}`, all...).requireStatus(201)
+	for _, route := range []string{"reach", "verify", "validate", "plan"} {
+		for _, body := range []string{`{"items": []}`, vpcDocument("mine-3", "")} {
+			require.NotContains(t, f.request("POST", "/v1/"+route, body, mine...).text, "theirs", route)
 		}
-		require.Equal(t, answer, w.Body.String(), "%s: the answers differ", what)
 	}
-	for _, path := range []string{"/healthz", "/readyz", "/version", "/openapi.json", "/docs"} {
-		w, who := ask(a, path, "")
-		require.Equal(t, http.StatusOK, w.Code, path)
-		require.Empty(t, who)
+
+	// A bulk request's error names the forbidden resource.
+	tier := `{"apiVersion": "ovn-vpc/v1", "kind": "Tier", "metadata": {"name": "web", "vpc": "theirs"}, "spec": {"cidrs": ["10.10.1.0/24"]}}`
+	for path, body := range map[string]string{"/v1/plan": tier, "/v1/apply": tier,
+		"/v1/delete": `{"items": [{"kind": "Tier", "vpc": "theirs", "name": "web"}]}`} {
+		require.Contains(t, f.request("POST", path, body, mine...).requireProblem(403, "forbidden").Detail, "Tier theirs/web: the role")
 	}
-	for _, path := range []string{"/", "/metrics", "/v1/vpcs/shop", "/nosuch", "/healthz/", "/docs/../v1/vpcs", "//healthz"} {
-		w, _ := ask(a, path, "")
-		require.Equal(t, http.StatusUnauthorized, w.Code, path)
+
+	// An offering's status omits hidden VPCs.
+	f.request("PUT", "/v1/offerings/small", `{"spec": {"capabilities": {"distributedRouting": true}}}`, all...).requireStatus(200)
+	for _, vpc := range []string{"mine", "theirs"} {
+		f.request("PATCH", "/v1/vpcs/"+vpc, `{"spec": {"offering": "small"}}`, all...).requireStatus(200)
 	}
-	for _, secret := range []string{alice, bob, old, other} {
-		require.NotContains(t, log.String(), secret)
-		require.NotContains(t, log.String(), secret[len(tokenPrefix):])
-	}
-}
-
-func TestCertificatesAreKnown(t *testing.T) {
-	certificate := func(raw, name string) *x509.Certificate {
-		return &x509.Certificate{Raw: []byte(raw), Subject: pkix.Name{CommonName: name}}
-	}
-	alice, aliceLine := newToken(t, "alice", Viewer, "shop")
-	a, _ := tokens(t, aliceLine,
-		"agents editor * cert:CN=agent",
-		// Of the text "pinned", as openssl prints fingerprints.
-		"pinned admin * cert:sha256:3F:AB:5C:18:1B:D2:8A:09:B6:43:97:DF:76:AE:2B:FA:F1:EA:C1:82:97:9B:5F:DB:7A:34:28:58:00:4F:36:AF")
-	for _, c := range []struct {
-		raw, name, who string
-	}{{"x", "agent", "agents"}, {"pinned", "anything", "pinned"}, {"pinned", "agent", "pinned"}, {"x", "other", ""}, {"x", "", ""}} {
-		w, who := ask(a, "/v1/vpcs", "", certificate(c.raw, c.name))
-		require.Equal(t, c.who, who.Name)
-		require.Equal(t, c.who == "", w.Code == http.StatusUnauthorized)
-	}
-	_, who := ask(a, "/v1/vpcs", "Bearer "+alice, certificate("x", "agent"))
-	require.Equal(t, "alice", who.Name, "a token decides before a certificate")
-	w, _ := ask(a, "/v1/vpcs", "Bearer nonsense", certificate("x", "agent"))
-	require.Equal(t, http.StatusUnauthorized, w.Code, "a wrong token is not made good by a certificate")
-
-	r := httptest.NewRequest(http.MethodGet, "/v1/vpcs", nil)
-	r.TLS = &tls.ConnectionState{PeerCertificates: []*x509.Certificate{certificate("x", "agent")}}
-	_, ok := a.identify(r)
-	require.False(t, ok, "a certificate that nobody has verified")
-}
-
-func TestInsecure(t *testing.T) {
-	a, err := newAuthenticator(Options{Insecure: true})
-	require.NoError(t, err)
-	_, who := ask(a, "/v1/vpcs", "Bearer whatever")
-	require.True(t, who.may(Admin, "shop"))
-	require.True(t, who.may(Admin, ""))
-
-	_, err = newAuthenticator(Options{})
-	require.ErrorContains(t, err, "nobody could call")
-
-	_, line := newToken(t, "alice", Viewer, "*")
-	path := filepath.Join(t.TempDir(), "tokens")
-	writeTokens(t, path, line)
-	a, err = newAuthenticator(Options{Tokens: path, Insecure: true, Now: time.Now, Log: slog.New(slog.DiscardHandler)})
-	require.NoError(t, err)
-	w, _ := ask(a, "/v1/vpcs", "")
-	require.Equal(t, http.StatusUnauthorized, w.Code, "a file of tokens holds all the same")
-}
-
-func TestBrokenTokens(t *testing.T) {
-	token, good := newToken(t, "alice", Viewer, "*")
-	hash := strings.Fields(good)[3]
-	for _, c := range []struct{ line, fault string }{
-		{"alice viewer *", "3 fields"},
-		{token, "1 fields"},
-		{"alice viewer * " + hash + " 2030-01-01T00:00:00Z offering=a more", "7 fields"},
-		{"alice viewer * " + hash + " offering=", "field 5 is invalid"},
-		{"alice viewer * " + hash + " offering=a offering=b", "field 6 is invalid"},
-		{"alice viewer * cert:CN=alice offering=A 2030-01-01T00:00:00Z", "invalid offering name"},
-		{"alice viewer * " + token, "a token itself"},
-		{"alice viewer * " + hash[1:], "the credential can't be read"},
-		{"alice viewer * " + hash + "ab", "the credential can't be read"},
-		{"alice viewer * cert:sha256:" + hash[2:], "the credential can't be read"},
-		{"alice viewer * cert:CN=", "the common name is empty"},
-		{"alice root * " + hash, "there is no such role"},
-		{token + "/x viewer * " + hash, "the name can't be used"},
-		{"alice viewer shop,, " + hash, "a pattern of VPC names can't be used"},
-		{"alice viewer [a " + hash, "a pattern of VPC names can't be used"},
-		{"alice viewer Shop " + hash, "a pattern of VPC names can't be used"},
-		{"alice viewer * " + hash + " tomorrow", "field 5 is invalid"},
-		{good + "\nbob admin * " + strings.ToUpper(hash), "line 2 has the same credential"},
-	} {
-		path := filepath.Join(t.TempDir(), "tokens")
-		writeTokens(t, path, "# a comment", c.line)
-		_, err := newAuthenticator(Options{Tokens: path, Now: time.Now, Log: slog.New(slog.DiscardHandler)})
-		require.ErrorContains(t, err, c.fault, c.line)
-		require.ErrorContains(t, err, fmt.Sprintf("%s:%d: ", path, 2+strings.Count(c.line, "\n")))
-		require.NotContains(t, err.Error(), hash[2:20])
-		require.NotContains(t, err.Error(), token[len(tokenPrefix):])
-	}
-	_, err := newAuthenticator(Options{Tokens: filepath.Join(t.TempDir(), "nosuch")})
-	require.ErrorContains(t, err, "reading the file of tokens")
-}
-
-func TestTokensAreReadAgain(t *testing.T) {
-	alice, aliceLine := newToken(t, "alice", Viewer, "shop")
-	bob, bobLine := newToken(t, "bob", Editor, "*")
-	a, log := tokens(t, aliceLine, bobLine)
-	status := func(token string) int {
-		w, _ := ask(a, "/v1/vpcs", "Bearer "+token)
-		return w.Code
-	}
-	revoked := func(token string) <-chan struct{} {
-		r := httptest.NewRequest(http.MethodGet, "/", nil)
-		r.Header.Set("Authorization", "Bearer "+token)
-		c, ok := a.identify(r)
-		require.True(t, ok)
-		return c.revoked
-	}
-	aliceGone, bobGone := revoked(alice), revoked(bob)
-	done := make(chan struct{})
-	ctx, cancel := context.WithCancel(t.Context())
-	go func() { defer close(done); a.run(ctx) }()
-
-	writeTokens(t, a.path, bobLine, "alice nonsense")
-	require.Eventually(t, func() bool { return strings.Contains(log.String(), a.path+":2: 2 fields") }, patience, 10*time.Millisecond)
-	require.Equal(t, http.StatusOK, status(alice), "a broken file changes nothing")
-	require.NotContains(t, log.String(), "nonsense")
-
-	require.NoError(t, os.Remove(a.path))
-	require.Eventually(t, func() bool { return strings.Contains(log.String(), "no such file") }, patience, 10*time.Millisecond)
-	require.Equal(t, http.StatusOK, status(alice))
-
-	writeTokens(t, a.path, "# alice is gone", bobLine)
-	require.Eventually(t, func() bool { return status(alice) == http.StatusUnauthorized }, patience, 10*time.Millisecond)
-	ended(t, aliceGone)
-	require.Equal(t, http.StatusOK, status(bob))
-	open(t, bobGone)
-
-	// The same token with other permissions: what it holds under the old ones ends.
-	writeTokens(t, a.path, strings.Replace(bobLine, "editor", "viewer", 1))
-	ended(t, bobGone)
-	bobGone = revoked(bob)
-
-	writeTokens(t, a.path)
-	ended(t, bobGone)
-	require.Equal(t, http.StatusUnauthorized, status(bob), "an empty file lets nobody in")
-	cancel()
-	ended(t, done)
-	require.Equal(t, 1, strings.Count(log.String(), "2 fields"), "said once, not each second")
-}
-
-func TestExpiryRevokes(t *testing.T) {
-	alice, line := newToken(t, "alice", Viewer, "*")
-	a, _ := tokens(t, line+" 2030-01-01T00:00:00Z")
-	now := time.Date(2029, 12, 31, 23, 59, 59, 0, time.UTC)
-	a.now = func() time.Time { return now }
-	gone := (*a.entries.Load())[0].revoked
-	a.refresh()
-	open(t, gone)
-	w, _ := ask(a, "/v1/vpcs", "Bearer "+alice)
-	require.Equal(t, http.StatusOK, w.Code)
-	now = now.Add(time.Second)
-	w, _ = ask(a, "/v1/vpcs", "Bearer "+alice)
-	require.Equal(t, http.StatusUnauthorized, w.Code)
-	a.refresh()
-	a.refresh()
-	ended(t, gone)
-}
-
-func ended(t *testing.T, c <-chan struct{}) {
-	t.Helper()
-	select {
-	case <-c:
-	case <-time.After(patience):
-		require.FailNow(t, "it does not end")
+	require.Equal(t, []any{"mine", "theirs"}, f.request("GET", "/v1/offerings/small", "", all...).document().Status["usedBy"])
+	require.Equal(t, []any{"mine"}, f.request("GET", "/v1/offerings/small", "", mine...).document().Status["usedBy"])
+	for _, list := range []string{"/v1/offerings", "/v1/resources?kind=offerings"} {
+		require.Contains(t, f.request("GET", list, "", all...).text, "theirs")
+		require.NotContains(t, f.request("GET", list, "", mine...).text, "theirs")
 	}
 }
 
-func open(t *testing.T, c <-chan struct{}) {
-	t.Helper()
-	select {
-	case <-c:
-		require.FailNow(t, "it has ended")
-	default:
+func TestClaimsDoNotRevealOtherVPCs(t *testing.T) {
+	f, all, mine := newTwoVPCs(t)
+
+	// Interface IDs of hidden VPCs are forbidden whether or not they exist.
+	f.request("PUT", "/v1/vpcs/theirs/attachments/vm", `{"spec": {"tier": "web"}}`, all...).requireStatus(201)
+	for _, id := range []string{"theirs/vm", "theirs/absent", "absent/vm"} {
+		claim := `{"spec": {"tier": "web", "interfaceID": "` + id + `"}}`
+		f.request("PUT", "/v1/vpcs/mine/attachments/vm", claim, mine...).requireProblem(403, "forbidden")
+		f.request("POST", "/v1/vpcs/mine/attachments", claim, mine...).requireProblem(403, "forbidden")
+		for _, path := range []string{"/v1/apply", "/v1/plan", "/v1/reach"} {
+			f.request("POST", path, `{"apiVersion": "ovn-vpc/v1", "kind": "Attachment", "metadata": {"name": "vm", "vpc": "mine"}, `+claim[1:], mine...).
+				requireProblem(403, "forbidden")
+		}
+		validated := f.request("POST", "/v1/validate",
+			`{"apiVersion": "ovn-vpc/v1", "kind": "Attachment", "metadata": {"name": "vm", "vpc": "mine"}, `+claim[1:], mine...)
+		require.NotContains(t, validated.requireStatus(200).text, "interfaceID", "validation must not reveal whether the ID exists")
 	}
+	f.request("PUT", "/v1/vpcs/mine/attachments/vm", `{"spec": {"tier": "web", "interfaceID": "mine/other"}}`, mine...).requireStatus(201)
+	f.request("PATCH", "/v1/vpcs/mine/attachments/vm", `{"spec": {"interfaceID": "theirs/absent"}}`, mine...).requireProblem(403, "forbidden")
+	f.request("PATCH", "/v1/vpcs/mine/attachments/vm", `{"spec": {"interfaceID": "theirs/absent"}}`, all...).requireStatus(200)
+	f.request("PATCH", "/v1/vpcs/mine/attachments/vm", `{"spec": {"hostname": "vm"}}`, mine...).requireStatus(200)
+
+	// A conflict on a custom interface ID does not name a hidden owner.
+	const uuid = `{"spec": {"tier": "web", "interfaceID": "0bdf1f2e-54a4-4fb1-a27b-7de4c1ab0001"}}`
+	f.request("PUT", "/v1/vpcs/theirs/attachments/uuid", uuid, all...).requireStatus(201)
+	require.NotContains(t, f.request("PUT", "/v1/vpcs/mine/attachments/uuid", uuid, mine...).requireStatus(409).text, "theirs")
+	require.Contains(t, f.request("PUT", "/v1/vpcs/mine/attachments/uuid", uuid, all...).requireStatus(409).text, "theirs")
+
+	// Idempotency keys are scoped to the caller.
+	body := `{"spec": {"tier": "web"}}`
+	first := f.request("POST", "/v1/vpcs/mine/attachments", body, append(mine, "Idempotency-Key", "k")...).requireStatus(201)
+	second := f.request("POST", "/v1/vpcs/mine/attachments", body, append(all, "Idempotency-Key", "k")...).requireStatus(201)
+	require.NotEqual(t, first.header.Get("Location"), second.header.Get("Location"))
 }

@@ -6,108 +6,119 @@ import (
 	"fmt"
 	"math/big"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/auth"
+	"github.com/ovn-vpc/ovn-vpc/server/internal/problem"
 )
 
 const (
-	keyHeader    = "Idempotency-Key"
-	replayHeader = "Idempotency-Replayed"
-	maxKey       = 255
-	// suffixLength is how many of suffixBase characters a chosen name ends with.
+	idempotencyKeyHeader = "Idempotency-Key"
+	replayedHeader       = "Idempotency-Replayed"
+	maxKeyLength         = 255
+	// A generated name ends with suffixLength digits in base suffixBase.
 	suffixLength = 10
 	suffixBase   = 36 // 0-9 and a-z
 )
 
-func (s *Server) createRoute(rs *routes, col collection) {
-	documents := map[string]*huma.Schema{jsonType: kindSchema(col.Kind), yamlType: kindSchema(col.Kind)}
-	created := map[int]*huma.Schema{http.StatusCreated: kindSchema(col.Kind), http.StatusAccepted: kindSchema(col.Kind)}
-	var role Role // for a VPC known only when its name is
+func (s *Server) addCreateRoute(routes *router, col collection) {
+	documents := jsonOrYAML(kindSchema(col.Kind))
+	created := responsesWith(kindSchema(col.Kind), http.StatusCreated, http.StatusAccepted)
+	keyParam := headerParam(idempotencyKeyHeader, "client-chosen key of 1 to 255 printable ASCII characters, unique for each resource")
+	var role auth.Role // a VPC's name is in the body, so createResource checks the role
 	if col.Kind != model.KindVPC {
-		role = Editor
+		role = auth.Editor
 	}
-	rs.add(route{method: http.MethodPost, path: col.pattern(), id: "create-" + col.Path, tag: col.Path, summary: "Create one " + string(col.Kind), role: role,
-		description: "Without metadata.name a name is chosen. With an Idempotency-Key the same request again is answered with the resource that it " +
-			"created, by any server, as long as that exists.",
-		params: append([]*huma.Param{header(keyHeader, "1 to 255 printable characters of the caller's choice, new for each resource")}, append(gateParams(), waitParams()...)...),
-		body:   documents, responses: created, headers: []string{"ETag", "Location", replayHeader},
-		problems: problemStatuses(bodyProblems(http.StatusNotFound, http.StatusConflict)...),
-		handle:   func(c *exchange) (*answer, error) { return s.create(c, col) }})
+	routes.add(route{
+		method: http.MethodPost, path: col.listPattern(), id: "create-" + col.Path, tag: col.Path, role: role,
+		summary: "Create a new " + string(col.Kind),
+		description: "If metadata.name is omitted, a name is generated. Repeating a request with the same Idempotency-Key " +
+			"returns the resource that it created, on any server, for as long as that resource exists.",
+		params:    slices.Concat([]*huma.Param{keyParam}, gateParams(), waitParams()),
+		body:      documents,
+		responses: created,
+		headers:   []string{"ETag", "Location", replayedHeader},
+		problems:  problemStatuses(bodyProblems(http.StatusNotFound, http.StatusConflict)...),
+		handle:    func(c *requestContext) (*response, error) { return s.createResource(c, col) },
+	})
 }
 
-// create makes a resource that is not there.
-func (s *Server) create(c *exchange, col collection) (*answer, error) {
-	id := col.id(c)
-	key, err := keyOf(c, col.pattern())
+func (s *Server) createResource(c *requestContext, col collection) (*response, error) {
+	id := col.resourceID(c)
+	key, err := idempotencyKey(c, col.listPattern())
 	if err != nil {
 		return nil, err
 	}
-	id.Name = col.NamePrefix + "-" + s.suffix(key)
-	data, _, err := c.body(jsonType, yamlType)
+	id.Name = col.NamePrefix + "-" + s.nameSuffix(key)
+	data, err := c.readBody(jsonType, yamlType)
 	if err != nil {
 		return nil, err
 	}
-	r, err := parse(data, id, false)
+	r, err := parseResource(data, id, false)
 	if err != nil {
 		return nil, err
 	}
-	if !may(c, Editor, r.Scope()) {
-		return nil, lacking(Editor, r.Scope())
+	if !c.principal.HasRole(auth.Editor, r.Scope()) {
+		return nil, roleRequired(auth.Editor, r.Scope())
 	}
-	if r.Request, err = requestOf(key, r); err != nil {
+	if r.Request, err = requestFingerprint(key, r); err != nil {
 		return nil, err
 	}
-	edited, pending, err := s.edit(c, engine.Edit{ID: r.ID(), Change: func(now *model.Resource) (*model.Resource, error) {
-		return created(now, r)
+	edited, pending, err := s.executeEdit(c, engine.Edit{ID: r.ID(), Change: func(current *model.Resource) (*model.Resource, error) {
+		return resolveCreate(current, r)
 	}})
 	if err != nil {
 		return nil, err
 	}
-	a := s.resource(c, edited.Object, http.StatusCreated, pending)
-	a.header["Location"] = location(r.ID())
+	resp := c.resourceResponse(edited.Object, http.StatusCreated, pending)
+	resp.header["Location"] = resourcePath(r.ID())
 	if edited.Existed {
-		a.header[replayHeader] = "true"
+		resp.header[replayedHeader] = "true"
 	}
-	return a, nil
+	return resp, nil
 }
 
-// created is the resource as it is to be: new, or the one that the same request
-// has created before.
-func created(now, r *model.Resource) (*model.Resource, error) {
-	if now == nil {
+// resolveCreate returns r if the resource does not exist yet, or current if an identical request
+// created it. Otherwise it returns a problem.
+func resolveCreate(current, r *model.Resource) (*model.Resource, error) {
+	if current == nil {
 		return r, nil
 	}
 	key, body, _ := strings.Cut(r.Request, " ")
-	key0, body0, _ := strings.Cut(now.Request, " ")
+	storedKey, storedBody, _ := strings.Cut(current.Request, " ")
 	switch {
-	case key == "" || key != key0:
-		return nil, newProblem(slugExists, "%s exists", now.ID())
-	case body != body0:
-		return nil, keyReused(now.ID())
+	case key == "" || key != storedKey:
+		return nil, problem.New(problem.Exists, "%s already exists", current.ID())
+	case body != storedBody:
+		return nil, problem.NewKeyReused(current.ID())
 	}
-	return now, nil
+	return current, nil
 }
 
-// keyOf is what a request's key stands for, "" without one: the same for the
-// same caller, collection and key, on every server.
-func keyOf(c *exchange, pattern string) (string, error) {
-	values := c.request.Header.Values(keyHeader)
+// idempotencyKey returns a hash of the Idempotency-Key header, scoped to the caller and the
+// collection, or "" if there is no header. All servers compute the same value.
+func idempotencyKey(c *requestContext, pattern string) (string, error) {
+	values := c.request.Header.Values(idempotencyKeyHeader)
 	if len(values) == 0 {
 		return "", nil
 	}
 	key := values[0]
-	if len(values) > 1 || key == "" || len(key) > maxKey || strings.ContainsFunc(key, func(r rune) bool { return r < ' ' || r > '~' }) {
-		return "", newProblem(slugMalformed, "%s: give one, of 1 to %d printable characters", keyHeader, maxKey)
+	isUnprintable := func(r rune) bool { return r < ' ' || r > '~' }
+	if len(values) > 1 || key == "" || len(key) > maxKeyLength || strings.ContainsFunc(key, isUnprintable) {
+		return "", problem.New(problem.Malformed,
+			"%s must be a single value of 1 to %d printable ASCII characters", idempotencyKeyHeader, maxKeyLength)
 	}
-	return digest(principalOf(c).Name, pattern, c.path("vpc"), key), nil
+	return hashParts(c.principal.Name, pattern, c.pathParam("vpc"), key), nil
 }
 
-// requestOf is what is kept of a request: its key, and a digest of what it asked for.
-func requestOf(key string, r *model.Resource) (string, error) {
+// requestFingerprint returns the value stored with a resource to recognize retries: the hashes of
+// the key and the body. It is empty if key is.
+func requestFingerprint(key string, r *model.Resource) (string, error) {
 	if key == "" {
 		return "", nil
 	}
@@ -115,11 +126,12 @@ func requestOf(key string, r *model.Resource) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("encoding the request: %w", err)
 	}
-	return key[:16] + " " + digest(string(stored))[:16], nil
+	return key[:16] + " " + hashParts(string(stored))[:16], nil
 }
 
-// suffix is the end of a name: that of the key, without one any.
-func (s *Server) suffix(key string) string {
+// nameSuffix derives the suffix of a generated name from the idempotency key, or picks a random
+// suffix if key is empty.
+func (s *Server) nameSuffix(key string) string {
 	n := new(big.Int)
 	if key == "" {
 		n.SetUint64(s.rand())
@@ -131,11 +143,11 @@ func (s *Server) suffix(key string) string {
 	return strings.Repeat("0", suffixLength-len(text)) + text
 }
 
-// digest is a hash over parts, none of which can be taken for another's beginning.
-func digest(parts ...string) string {
+// hashParts returns the SHA-256 of the parts. Length prefixes keep their boundaries unambiguous.
+func hashParts(parts ...string) string {
 	h := sha256.New()
 	for _, part := range parts {
-		fmt.Fprintf(h, "%d:%s", len(part), part)
+		_, _ = fmt.Fprintf(h, "%d:%s", len(part), part)
 	}
 	return hex.EncodeToString(h.Sum(nil))
 }

@@ -10,46 +10,47 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
-// explainRequest asks what is behind a text of OVN's.
+// explainRequest is the request body of /v1/explain.
 type explainRequest struct {
 	Text  string          `json:"text"`
 	Items json.RawMessage `json:"items,omitempty"`
 }
 
-// explainBody is what is behind it.
+// explainBody is the response body of /v1/explain.
 type explainBody struct {
 	Items []api.Explanation `json:"items"`
 }
 
-func (s *Server) explainRoute(rs *routes) route {
+func (s *Server) addExplainRoute(routes *router) {
 	body := &huma.Schema{Type: huma.TypeObject, Required: []string{"text"}, Properties: map[string]*huma.Schema{
-		"text":  {Type: huma.TypeString, Description: "a row's UUID or the first 8 digits of one, an ACL's name, or lines of ovn-controller's log, of ovn-trace or of ovn-sbctl lflow-list"},
-		"items": documentsSchema("documents: their rows are known too"),
+		"text": {Type: huma.TypeString, Description: "a row UUID or its first 8 digits, an OVN ACL name, " +
+			"or lines from the ovn-controller log, ovn-trace or ovn-sbctl lflow-list"},
+		"items": documentsSchema("documents whose rows are searched in addition to the stored resources"),
 	}}
-	return route{method: http.MethodPost, path: "/v1/explain", id: "explain", summary: "Tell which resource and rule are behind what OVN shows",
-		body: map[string]*huma.Schema{jsonType: body}, responses: map[int]*huma.Schema{http.StatusOK: schemaOf[explainBody](rs.doc)},
-		problems: problemStatuses(bodyProblems(http.StatusNotFound, http.StatusConflict)...), handle: s.explain}
+	routes.add(route{
+		method: http.MethodPost, path: "/v1/explain", id: "explain", tag: "analysis",
+		summary:   "Find the resource and rule behind an OVN row, flow or log line",
+		body:      map[string]*huma.Schema{jsonType: body},
+		responses: responsesWith(schemaOf[explainBody](routes.doc), http.StatusOK),
+		problems:  problemStatuses(bodyProblems(http.StatusNotFound, http.StatusConflict)...),
+		handle:    s.handleExplain,
+	})
 }
 
-// documentsSchema is that of a list of documents.
-func documentsSchema(description string) *huma.Schema {
-	return &huma.Schema{Type: huma.TypeArray, Items: &huma.Schema{Ref: schemaPrefix + "Resource"}, Description: description}
-}
-
-// explain tells of rows of VPCs that the caller may view.
-func (s *Server) explain(c *exchange) (*answer, error) {
+// handleExplain omits results in VPCs that the caller may not view.
+func (s *Server) handleExplain(c *requestContext) (*response, error) {
 	var request explainRequest
-	if err := c.decode(&request); err != nil {
+	if err := c.decodeBody(&request); err != nil {
 		return nil, err
 	}
-	set, _, err := s.items(c, request.Items)
+	set, _, err := s.loadInlineDocuments(c, request.Items)
 	if err != nil {
 		return nil, err
 	}
-	found, err := s.analyzer(c).Explain(c, request.Text, set)
+	explanations, err := s.previewAnalyzer(c).Explain(c, request.Text, set)
 	if err != nil {
 		return nil, err
 	}
-	found = slices.DeleteFunc(found, func(x api.Explanation) bool { return !may(c, Viewer, x.VPC) })
-	return &answer{body: explainBody{found}}, nil
+	explanations = slices.DeleteFunc(explanations, func(x api.Explanation) bool { return !c.principal.CanView(x.VPC) })
+	return &response{body: explainBody{explanations}}, nil
 }

@@ -10,19 +10,21 @@ import (
 	"strings"
 
 	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/ovn-vpc/ovn-vpc/server/internal/problem"
 )
 
-// Checker holds an answer against the OpenAPI document: its status, its type and
-// its body. Answers to what the document does not know are 404 and 405.
+// Checker validates the status, media type and body of a response against the OpenAPI document.
+// Undocumented routes must respond with 404 or 405.
 type Checker func(*http.Request, *http.Response, []byte) error
 
-// NewChecker makes one for a server with these options.
-func NewChecker(s *Server, o Options) Checker {
-	rs := s.routes(o)
+// NewChecker returns a Checker for the routes of s.
+func NewChecker(s *Server) Checker {
+	routes := s.newRouter()
 	return func(r *http.Request, response *http.Response, body []byte) error {
-		_, pattern := rs.mux.Handler(&http.Request{Method: r.Method, URL: r.URL})
+		_, pattern := routes.mux.Handler(&http.Request{Method: r.Method, URL: r.URL})
 		_, path, _ := strings.Cut(pattern, " ")
-		item := rs.doc.Paths[path]
+		item := routes.doc.Paths[path]
 		if item == nil || r.URL.EscapedPath() != pathpkg.Clean(r.URL.EscapedPath()) {
 			if response.StatusCode == http.StatusNotFound || response.StatusCode == http.StatusMethodNotAllowed {
 				return nil
@@ -30,37 +32,37 @@ func NewChecker(s *Server, o Options) Checker {
 			return fmt.Errorf("%s %s: %d from an undocumented route %q", r.Method, r.URL, response.StatusCode, pattern)
 		}
 		op := map[string]*huma.Operation{"GET": item.Get, "PUT": item.Put, "PATCH": item.Patch, "POST": item.Post, "DELETE": item.Delete}[r.Method]
-		if err := rs.doc.fits(op, response, body); err != nil {
+		if err := routes.doc.validateResponse(op, response, body); err != nil {
 			return fmt.Errorf("%s %s: %d: %w: %s", r.Method, r.URL, response.StatusCode, err, body)
 		}
 		return nil
 	}
 }
 
-func (d *document) fits(op *huma.Operation, response *http.Response, body []byte) error {
+func (d *openAPIDocument) validateResponse(op *huma.Operation, response *http.Response, body []byte) error {
 	documented := op.Responses[strconv.Itoa(response.StatusCode)]
 	if documented == nil {
 		return fmt.Errorf("the status is not documented")
 	}
-	kind, _, err := mime.ParseMediaType(response.Header.Get("Content-Type"))
+	mediaType, _, err := mime.ParseMediaType(response.Header.Get("Content-Type"))
 	if err != nil {
 		return err
 	}
-	media := documented.Content[kind]
+	media := documented.Content[mediaType]
 	if media == nil {
-		return fmt.Errorf("the type %s is not documented", kind)
+		return fmt.Errorf("the type %s is not documented", mediaType)
 	}
-	if kind != jsonType && kind != problemType {
+	if mediaType != jsonType && mediaType != problem.MediaType {
 		return nil
 	}
 	var value any
 	if err := json.Unmarshal(body, &value); err != nil {
 		return err
 	}
-	found := &huma.ValidateResult{}
-	huma.Validate(d.registry, media.Schema, huma.NewPathBuffer(nil, 0), huma.ModeReadFromServer, value, found)
-	if len(found.Errors) > 0 {
-		return fmt.Errorf("the body does not fit: %v", found.Errors)
+	result := &huma.ValidateResult{}
+	huma.Validate(d.registry, media.Schema, huma.NewPathBuffer(nil, 0), huma.ModeReadFromServer, value, result)
+	if len(result.Errors) > 0 {
+		return fmt.Errorf("the body does not match the schema: %v", result.Errors)
 	}
 	return nil
 }

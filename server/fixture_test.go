@@ -17,26 +17,27 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
-	"github.com/ovn-vpc/ovn-vpc/internal/lab"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
 	"github.com/ovn-vpc/ovn-vpc/server"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/server/internal/problem"
 )
 
-// counted is a database that counts transactions and table scans.
-type counted struct {
+// countingDatabase counts transactions and table scans.
+type countingDatabase struct {
 	*nbdb.Client
 	commits, scans atomic.Int64
 	// beforeCommit, if set, runs once before the next transaction.
 	beforeCommit atomic.Pointer[func()]
 }
 
-func (c *counted) Commit(ctx context.Context, p txn.Transaction, bump bool) (int, error) {
+func (c *countingDatabase) Commit(ctx context.Context, p txn.Transaction, bump bool) (int, error) {
 	c.commits.Add(1)
 	if hook := c.beforeCommit.Swap(nil); hook != nil {
 		(*hook)()
@@ -44,7 +45,7 @@ func (c *counted) Commit(ctx context.Context, p txn.Transaction, bump bool) (int
 	return c.Client.Commit(ctx, p, bump)
 }
 
-func (c *counted) Select(ctx context.Context, queries ...nbdb.Query) ([][]nbdb.Row, error) {
+func (c *countingDatabase) Select(ctx context.Context, queries ...nbdb.Query) ([][]nbdb.Row, error) {
 	for _, q := range queries {
 		if q.UUID == "" && q.Table != nbdb.NBGlobalTable {
 			c.scans.Add(1)
@@ -56,25 +57,25 @@ func (c *counted) Select(ctx context.Context, queries ...nbdb.Query) ([][]nbdb.R
 // fixture is a server on a real database.
 type fixture struct {
 	t       testing.TB
-	sandbox *lab.Sandbox
-	nb      *counted
+	sandbox *sandbox.Sandbox
+	nb      *countingDatabase
 	engine  *engine.Engine
 	url     string
 	check   server.Checker
 }
 
-func newFixture(t testing.TB, o lab.SandboxOptions) *fixture {
+func newFixture(t testing.TB, o sandbox.Options) *fixture {
 	t.Helper()
-	return serve(t, labtest.NewTestSandbox(t, o), server.Options{Insecure: true})
+	return startServer(t, labtest.NewTestSandbox(t, o), server.Options{Insecure: true})
 }
 
-// serve starts a server beside others on the same database.
-func serve(t testing.TB, s *lab.Sandbox, o server.Options) *fixture {
+// startServer starts a server on the sandbox's database, which other servers may share.
+func startServer(t testing.TB, s *sandbox.Sandbox, o server.Options) *fixture {
 	t.Helper()
 	client, err := nbdb.New(nbdb.Options{Remotes: s.NB()})
 	require.NoError(t, err)
 	t.Cleanup(client.Close)
-	nb := &counted{Client: client}
+	nb := &countingDatabase{Client: client}
 	e := engine.New(nb, "default", "server")
 	e.Rand = testflag.Rand(t.Name()).Uint64
 	if s.SB() != "" {
@@ -83,7 +84,7 @@ func serve(t testing.TB, s *lab.Sandbox, o server.Options) *fixture {
 		t.Cleanup(sb.Close)
 		e.SB = ovs.Southbound{Client: sb}
 	}
-	var level slog.Level = slog.LevelError + 1
+	level := slog.LevelError + 1
 	if testing.Verbose() && os.Getenv("SERVER_LOG") != "" {
 		level = slog.LevelInfo
 	}
@@ -93,27 +94,27 @@ func serve(t testing.TB, s *lab.Sandbox, o server.Options) *fixture {
 	handler, err := server.New(o)
 	require.NoError(t, err)
 	ctx, stop := context.WithCancel(t.Context())
-	ended := make(chan error, 1)
-	go func() { ended <- handler.Run(ctx) }()
-	http := httptest.NewServer(handler)
+	done := make(chan error, 1)
+	go func() { done <- handler.Run(ctx) }()
+	httpServer := httptest.NewServer(handler)
 	t.Cleanup(func() {
 		stop()
-		require.ErrorIs(t, <-ended, context.Canceled)
-		http.Close()
+		require.ErrorIs(t, <-done, context.Canceled)
+		httpServer.Close()
 	})
-	return &fixture{t: t, sandbox: s, nb: nb, engine: e, url: http.URL, check: server.NewChecker(handler, o)}
+	return &fixture{t: t, sandbox: s, nb: nb, engine: e, url: httpServer.URL, check: server.NewChecker(handler)}
 }
 
-// ready waits until the server follows the database.
-func (f *fixture) ready() {
+// waitReady blocks until /readyz succeeds.
+func (f *fixture) waitReady() {
 	f.t.Helper()
 	require.Eventually(f.t, func() bool {
-		r, err := f.try("GET", "/readyz", "")
+		r, err := f.tryRequest("GET", "/readyz", "")
 		return err == nil && r.status == http.StatusOK
 	}, time.Minute, 20*time.Millisecond)
 }
 
-// reply is an answer, read whole.
+// reply is a fully read HTTP response.
 type reply struct {
 	t      testing.TB
 	status int
@@ -121,17 +122,17 @@ type reply struct {
 	text   string
 }
 
-// call sends a request. headers are name, value, name, value.
-func (f *fixture) call(method, path, body string, headers ...string) reply {
+// request sends a request and fails the test on errors. headers alternates names and values.
+func (f *fixture) request(method, path, body string, headers ...string) reply {
 	f.t.Helper()
-	r, err := f.try(method, path, body, headers...)
+	r, err := f.tryRequest(method, path, body, headers...)
 	require.NoError(f.t, err)
 	return r
 }
 
-// try is call for goroutines that may not end the test. An answer that is not as
-// the OpenAPI document says is an error.
-func (f *fixture) try(method, path, body string, headers ...string) (reply, error) {
+// tryRequest is like request but returns errors, so any goroutine may call it. A response that
+// violates the OpenAPI document is an error.
+func (f *fixture) tryRequest(method, path, body string, headers ...string) (reply, error) {
 	ctx, cancel := context.WithTimeout(f.t.Context(), 2*time.Minute)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, method, f.url+path, strings.NewReader(body))
@@ -156,27 +157,26 @@ func (f *fixture) try(method, path, body string, headers ...string) (reply, erro
 	return reply{f.t, response.StatusCode, response.Header, string(data)}, err
 }
 
-// is demands a status.
-func (r reply) is(status int) reply {
+func (r reply) requireStatus(status int) reply {
 	r.t.Helper()
 	require.Equal(r.t, status, r.status, r.text)
 	return r
 }
 
-// problem demands a problem of a kind.
-func (r reply) problem(status int, slug string) server.Problem {
+// requireProblem checks that the response is a problem of the given kind and returns it.
+func (r reply) requireProblem(status int, problemKind string) problem.Problem {
 	r.t.Helper()
-	r.is(status)
+	r.requireStatus(status)
 	require.Equal(r.t, "application/problem+json", r.header.Get("Content-Type"))
-	var p server.Problem
-	r.into(&p)
-	require.Equal(r.t, "urn:ovn-vpc:problem:"+slug, p.Type, r.text)
+	var p problem.Problem
+	r.decodeInto(&p)
+	require.Equal(r.t, "urn:ovn-vpc:problem:"+problemKind, p.Type, r.text)
 	require.Equal(r.t, status, p.Status)
 	require.Equal(r.t, r.header.Get("X-Request-Id"), p.Instance)
 	return p
 }
 
-func (r reply) into(value any) {
+func (r reply) decodeInto(value any) {
 	r.t.Helper()
 	decoder := json.NewDecoder(strings.NewReader(r.text))
 	decoder.DisallowUnknownFields()
@@ -196,7 +196,7 @@ type document struct {
 func (r reply) document() document {
 	r.t.Helper()
 	var d document
-	r.into(&d)
+	r.decodeInto(&d)
 	return d
 }
 
@@ -205,11 +205,11 @@ type list struct {
 	Continue string     `json:"continue"`
 }
 
-// names are those of a list's items.
-func (r reply) names() []string {
+// itemNames returns the resource names in a list response.
+func (r reply) itemNames() []string {
 	r.t.Helper()
 	var l list
-	r.into(&l)
+	r.decodeInto(&l)
 	names := []string{}
 	for _, d := range l.Items {
 		names = append(names, d.Metadata.Name)
@@ -217,29 +217,29 @@ func (r reply) names() []string {
 	return names
 }
 
-// shop is a VPC with a tier and a list.
-func (f *fixture) shop() {
+// createShop creates the VPC shop with the tier web and the ACL open.
+func (f *fixture) createShop() {
 	f.t.Helper()
-	f.call("PUT", "/v1/vpcs/shop", `{"spec": {"cidrs": ["10.10.0.0/16"]}}`).is(201)
-	f.call("PUT", "/v1/vpcs/shop/acls/open", `{"spec": {"rules": [{"protocol": "tcp", "ports": [80, "8000-9000"]}]}}`).is(201)
-	f.call("PUT", "/v1/vpcs/shop/tiers/web", `{"spec": {"cidrs": ["10.10.1.0/24"], "acl": "open"}}`).is(201)
+	f.request("PUT", "/v1/vpcs/shop", `{"spec": {"cidrs": ["10.10.0.0/16"]}}`).requireStatus(201)
+	f.request("PUT", "/v1/vpcs/shop/acls/open", `{"spec": {"rules": [{"protocol": "tcp", "ports": [80, "8000-9000"]}]}}`).requireStatus(201)
+	f.request("PUT", "/v1/vpcs/shop/tiers/web", `{"spec": {"cidrs": ["10.10.1.0/24"], "acl": "open"}}`).requireStatus(201)
 }
 
-func (f *fixture) noDrift() {
+func (f *fixture) requireNoDrift() {
 	f.t.Helper()
 	report, err := f.engine.Drift(f.t.Context(), "", false, api.WaitNone)
 	require.NoError(f.t, err)
 	require.Empty(f.t, report.Findings)
 }
 
-// serveInsecure is a further server on the same database.
-func serveInsecure(t *testing.T, s *lab.Sandbox) *fixture {
+// serveInsecure starts a server without authentication.
+func serveInsecure(t *testing.T, s *sandbox.Sandbox) *fixture {
 	t.Helper()
-	return serve(t, s, server.Options{Insecure: true})
+	return startServer(t, s, server.Options{Insecure: true})
 }
 
-// parallel runs n of do at once and demands that none fails.
-func parallel(t *testing.T, n int, do func(i int) error) {
+// runParallel calls do from n goroutines and requires all calls to succeed.
+func runParallel(t *testing.T, n int, do func(i int) error) {
 	t.Helper()
 	errs := make(chan error, n)
 	for i := range n {
@@ -250,8 +250,8 @@ func parallel(t *testing.T, n int, do func(i int) error) {
 	}
 }
 
-// serveLocal is one that answers calls to localhost alone.
-func serveLocal(t *testing.T, s *lab.Sandbox) *fixture {
+// serveLocal starts an insecure server that accepts only loopback Host headers.
+func serveLocal(t *testing.T, s *sandbox.Sandbox) *fixture {
 	t.Helper()
-	return serve(t, s, server.Options{Insecure: true, Local: true})
+	return startServer(t, s, server.Options{Insecure: true, LoopbackOnly: true})
 }

@@ -9,32 +9,33 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/lab"
+	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
-// fuzzed is what is stored when a call comes.
-const fuzzed = `
+// fuzzResources is the content of the database before each request.
+const fuzzResources = `
 {"items": [
 {"apiVersion": "ovn-vpc/v1", "kind": "VPCOffering", "metadata": {"name": "small"}, "spec": {"limits": {"tiers": 3}}},
 {"apiVersion": "ovn-vpc/v1", "kind": "VPC", "metadata": {"name": "v"}, "spec": {"cidrs": ["10.0.0.0/8", "fd00::/48"]}},
 {"apiVersion": "ovn-vpc/v1", "kind": "ACL", "metadata": {"name": "l", "vpc": "v"}, "spec": {"rules": [{"protocol": "tcp", "ports": [80]}]}},
 {"apiVersion": "ovn-vpc/v1", "kind": "Tier", "metadata": {"name": "t", "vpc": "v"}, "spec": {"cidrs": ["10.0.1.0/24"], "acl": "l"}},
 {"apiVersion": "ovn-vpc/v1", "kind": "Attachment", "metadata": {"name": "a", "vpc": "v"}, "spec": {"tier": "t"}},
-{"apiVersion": "ovn-vpc/v1", "kind": "Expectation", "metadata": {"name": "e", "vpc": "v"}, "spec": {"from": "outside", "to": "t", "traffic": "tcp 22", "expect": "deny"}}
+{"apiVersion": "ovn-vpc/v1", "kind": "Expectation", "metadata": {"name": "e", "vpc": "v"},
+ "spec": {"from": "outside", "to": "t", "traffic": "tcp 22", "expect": "deny"}}
 ]}`
 
-// FuzzCall: whatever is asked, the server answers, as its document says, and
-// the fault is the caller's. Each call finds the same database.
+// FuzzCall checks that every response matches the OpenAPI document and is not a server error.
 func FuzzCall(f *testing.F) {
 	methods := []string{http.MethodGet, http.MethodPut, http.MethodPatch, http.MethodPost, http.MethodDelete}
 	const get, put, patch, post, remove = 0, 1, 2, 3, 4
 	for _, seed := range []struct {
-		method             uint8
-		target, kind, body string
+		method                  uint8
+		target, mediaType, body string
 	}{
 		{get, "/v1/resources?kind=tier&labels=a%3Db&limit=1", "", ""},
 		{get, "/v1/drift?vpc=v", "", ""},
@@ -46,9 +47,9 @@ func FuzzCall(f *testing.F) {
 		{patch, "/v1/vpcs/v/attachments/a", "application/merge-patch+json", `{"spec": {"hostname": "h", "mac": null}, "metadata": {"labels": {"a": "b"}}}`},
 		{post, "/v1/vpcs/v/attachments", "application/json; charset=utf-8", `{"spec": {"tier": "t", "addresses": ["10.0.1.9"]}}`},
 		{post, "/v1/vpcs/v/tiers/t/acl", "application/json", `{"acl": "default-allow"}`},
-		{post, "/v1/validate?strict=true", "application/json", fuzzed},
-		{post, "/v1/plan?prune=true&manager=m", "application/json", fuzzed},
-		{post, "/v1/apply?confirmOpens=true", "application/json", fuzzed},
+		{post, "/v1/validate?strict=true", "application/json", fuzzResources},
+		{post, "/v1/plan?prune=true&manager=m", "application/json", fuzzResources},
+		{post, "/v1/apply?confirmOpens=true", "application/json", fuzzResources},
 		{post, "/v1/apply", "application/vnd.ovn-vpc.plan+json", `{"vpcs": [], "input": []}`},
 		{post, "/v1/delete?cascade=true", "application/json", `{"items": [{"kind": "Tier", "vpc": "v", "name": "t"}]}`},
 		{post, "/v1/explain", "application/json", `{"text": "name=\"v/l/ingress/1\"", "items": []}`},
@@ -57,36 +58,36 @@ func FuzzCall(f *testing.F) {
 		{post, "/v1/drift/repair", "", ""},
 		{remove, "/v1/vpcs/v?cascade=true", "", ""},
 	} {
-		f.Add(seed.method, seed.target, seed.kind, []byte(seed.body))
+		f.Add(seed.method, seed.target, seed.mediaType, []byte(seed.body))
 	}
-	s := newFixture(f, lab.SandboxOptions{NoNorthd: true})
-	set, found := model.Load(model.Input{Name: "fuzzed", Data: []byte(fuzzed)})
-	require.Empty(f, found)
-	// What no client of HTTP would send, or Go's server answers by itself.
-	unsent := func(r rune) bool { return unicode.IsControl(r) || unicode.IsSpace(r) || r == unicode.ReplacementChar }
+	s := newFixture(f, sandbox.Options{NoNorthd: true})
+	set, diags := manifest.Load(manifest.Input{Name: "fuzzed", Data: []byte(fuzzResources)})
+	require.Empty(f, diags)
+	// Skip input that the HTTP client cannot send or that net/http rejects itself.
+	isInvalidInURL := func(r rune) bool { return unicode.IsControl(r) || unicode.IsSpace(r) || r == unicode.ReplacementChar }
 	committed := int64(-1)
-	f.Fuzz(func(t *testing.T, method uint8, target, kind string, body []byte) {
+	f.Fuzz(func(t *testing.T, method uint8, target, mediaType string, body []byte) {
 		address, err := url.Parse(s.url + target)
 		switch {
-		case err != nil, !strings.HasPrefix(target, "/"), strings.ContainsFunc(target, unsent), strings.ContainsFunc(kind, unicode.IsControl),
-			strings.HasPrefix(address.Path, "/v1/watch"), // which does not end
-			strings.Contains(address.RawQuery, "wait"):   // for what does not run here
+		case err != nil, !strings.HasPrefix(target, "/"), strings.ContainsFunc(target, isInvalidInURL), strings.ContainsFunc(mediaType, unicode.IsControl),
+			strings.HasPrefix(address.Path, "/v1/watch"), // never finishes
+			strings.Contains(address.RawQuery, "wait"):   // ovn-northd is not running
 			return
 		}
 		s := *s
-		s.t = t // that of f may not be used in here
+		s.t = t // the testing.F must not be used inside the fuzz target
 		if committed != s.nb.commits.Load() {
-			s.restore(set)
+			s.resetDatabase(set)
 			committed = s.nb.commits.Load()
 		}
-		r, err := s.try(methods[int(method)%len(methods)], target, string(body), "Content-Type", kind)
+		r, err := s.tryRequest(methods[int(method)%len(methods)], target, string(body), "Content-Type", mediaType)
 		require.NoError(t, err)
 		require.Less(t, r.status, 500, r.text)
 	})
 }
 
-// restore brings the database to a state, whatever it holds.
-func (f *fixture) restore(set *model.Set) {
+// resetDatabase replaces the content of the database with set.
+func (f *fixture) resetDatabase(set *model.Set) {
 	f.t.Helper()
 	var args []string
 	for _, table := range append([]string{store.Table}, translate.Tables()...) {

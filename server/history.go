@@ -3,6 +3,7 @@ package server
 import (
 	"errors"
 	"net/http"
+	"slices"
 	"strconv"
 	"time"
 
@@ -10,61 +11,84 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/server/auth"
+	"github.com/ovn-vpc/ovn-vpc/server/internal/problem"
 )
 
-// historyRoutes are those about what was changed in a VPC, and the way back.
-func (s *Server) historyRoutes(rs *routes) {
-	result := schemaOf[resultBody](rs.doc)
-	least := 1.0
-	number := func(name, doc string) *huma.Param {
-		return query(name, doc, &huma.Schema{Type: huma.TypeInteger, Minimum: &least})
+// addHistoryRoutes registers the routes for revisions, rollback and confirmation.
+func (s *Server) addHistoryRoutes(routes *router) {
+	result := schemaOf[resultBody](routes.doc)
+	revisionParam := func(name, doc string) *huma.Param {
+		return queryParam(name, doc, &huma.Schema{Type: huma.TypeInteger, Minimum: new(1.0)})
 	}
-	back := []*huma.Param{
-		number("to", "number of the state; default the one before the newest change"),
-		query("cascade", "delete the attachments of tiers that the older state lacks", flag()),
+	rollbackParams := []*huma.Param{
+		revisionParam("to", "revision to restore (default: the revision before the latest change)"),
+		queryParam("cascade", "also delete the attachments of tiers that the rollback removes", boolSchema()),
 	}
-	clash := problemStatuses(http.StatusNotFound, http.StatusConflict, http.StatusUnprocessableEntity)
+	unconfirmedParam := revisionParam("unconfirmed", "fail with 409 unless this revision is awaiting confirmation")
+	problems := problemStatuses(http.StatusNotFound, http.StatusConflict, http.StatusUnprocessableEntity)
 	for _, rt := range []route{
-		{method: http.MethodGet, path: "/v1/vpcs/{vpc}/history", id: "history", summary: "The last changes of a VPC's structure", role: Viewer,
-			description: "The VPC, its tiers, lists and expectations; attachments leave no trace.",
-			responses:   map[int]*huma.Schema{http.StatusOK: schemaOf[api.History](rs.doc)}, problems: problemStatuses(http.StatusNotFound), handle: s.history},
-		{method: http.MethodGet, path: "/v1/vpcs/{vpc}/history/{number}", id: "history-state", summary: "The documents of a VPC's structure as they were after a change", role: Viewer,
-			description: "As YAML it is a stream of documents. 404 where the history doesn't hold it, or not any more.", responses: map[int]*huma.Schema{http.StatusOK: {Ref: schemaPrefix + "ResourceList"}},
-			problems: problemStatuses(http.StatusNotFound), handle: s.historyState},
-		{method: http.MethodGet, path: "/v1/vpcs/{vpc}/rollback", id: "plan-rollback", summary: "Show what a rollback would change", role: Viewer, params: back,
-			responses: map[int]*huma.Schema{http.StatusOK: schemaOf[api.Plan](rs.doc)}, problems: clash, handle: s.planRollback},
-		{method: http.MethodPost, path: "/v1/vpcs/{vpc}/rollback", id: "rollback", summary: "Bring a VPC's structure back to what it was", role: Editor,
-			description: "Attachments stay as they are. Where a change waits for its confirmation, that ends the waiting.",
-			params: append(append(append(back, number("unconfirmed", "409 unless the change of this number waits for its confirmation"),
-				managerParam("who does it")), gateParams()...), waitParams()...),
-			responses: map[int]*huma.Schema{http.StatusOK: result, http.StatusAccepted: result}, problems: clash, handle: s.rollback},
-		{method: http.MethodPost, path: "/v1/vpcs/{vpc}/confirm", id: "confirm", summary: "Let the change stand that waits for its confirmation", role: Editor,
-			description: "409 where none does, or where it comes too late: the change is taken back then.",
-			responses:   map[int]*huma.Schema{http.StatusOK: schemaOf[api.Unconfirmed](rs.doc)}, problems: clash, handle: s.confirm},
+		{
+			method: http.MethodGet, path: "/v1/vpcs/{vpc}/history", id: "history", role: auth.Viewer,
+			summary:     "List the recent revisions of a VPC",
+			description: "Revisions cover the VPC and its tiers, ACLs and expectations, but not attachments.",
+			responses:   responsesWith(schemaOf[api.History](routes.doc), http.StatusOK),
+			problems:    problemStatuses(http.StatusNotFound),
+			handle:      s.getHistory,
+		}, {
+			method: http.MethodGet, path: "/v1/vpcs/{vpc}/history/{number}", id: "history-state", role: auth.Viewer,
+			summary:     "Get the documents of a revision",
+			description: "The YAML response is a multi-document stream. Fails with 404 if the revision is unknown or no longer retained.",
+			responses:   responsesWith(schemaRef("ResourceList"), http.StatusOK),
+			problems:    problemStatuses(http.StatusNotFound),
+			handle:      s.getRevision,
+		}, {
+			method: http.MethodGet, path: "/v1/vpcs/{vpc}/rollback", id: "plan-rollback", role: auth.Viewer,
+			summary:   "Preview a rollback",
+			params:    rollbackParams,
+			responses: responsesWith(schemaOf[api.Plan](routes.doc), http.StatusOK),
+			problems:  problems,
+			handle:    s.planRollback,
+		}, {
+			method: http.MethodPost, path: "/v1/vpcs/{vpc}/rollback", id: "rollback", role: auth.Editor,
+			summary:     "Roll a VPC back to an earlier revision",
+			description: "Attachments are not rolled back. A pending confirmation is canceled.",
+			params:      slices.Concat(rollbackParams, []*huma.Param{unconfirmedParam, managerParam()}, gateParams(), waitParams()),
+			responses:   responsesWith(result, http.StatusOK, http.StatusAccepted),
+			problems:    problems,
+			handle:      s.handleRollback,
+		}, {
+			method: http.MethodPost, path: "/v1/vpcs/{vpc}/confirm", id: "confirm", role: auth.Editor,
+			summary:     "Confirm the pending change",
+			description: "Fails with 409 if no change is pending or the deadline has passed. An expired change is rolled back.",
+			responses:   responsesWith(schemaOf[api.Unconfirmed](routes.doc), http.StatusOK),
+			problems:    problems,
+			handle:      s.handleConfirm,
+		},
 	} {
 		rt.tag = "history"
-		rs.add(rt)
+		routes.add(rt)
 	}
 }
 
-func (s *Server) history(c *exchange) (*answer, error) {
-	h, err := s.engine.History(c, c.path("vpc"))
+func (s *Server) getHistory(c *requestContext) (*response, error) {
+	h, err := s.engine.History(c, c.pathParam("vpc"))
 	if err != nil {
 		return nil, err
 	}
-	return &answer{body: h}, nil
+	return &response{body: h}, nil
 }
 
-func (s *Server) historyState(c *exchange) (*answer, error) {
-	number, err := strconv.Atoi(c.path("number"))
+func (s *Server) getRevision(c *requestContext) (*response, error) {
+	number, err := strconv.Atoi(c.pathParam("number"))
 	if err != nil {
-		return nil, newProblem(slugNotFound, "%q is no number of a state", c.path("number"))
+		return nil, problem.New(problem.NotFound, "invalid revision number %q", c.pathParam("number"))
 	}
-	state, err := s.engine.HistoryState(c, c.path("vpc"), number)
-	var unheld *api.InvalidError
-	if errors.As(err, &unheld) {
-		p := newProblem(slugNotFound, "%s", unheld)
-		p.Diagnostics = unheld.Diagnostics
+	state, err := s.engine.HistoryState(c, c.pathParam("vpc"), number)
+	var invalid *api.InvalidError
+	if errors.As(err, &invalid) {
+		p := problem.New(problem.NotFound, "%s", invalid)
+		p.Diagnostics = invalid.Diagnostics
 		return nil, p
 	}
 	if err != nil {
@@ -72,50 +96,52 @@ func (s *Server) historyState(c *exchange) (*answer, error) {
 	}
 	list := listBody{Items: []model.Document{}}
 	for _, r := range state {
-		list.Items = append(list.Items, model.Envelope(r, nil))
+		list.Items = append(list.Items, model.NewDocument(r, nil))
 	}
-	return &answer{body: list, stream: list.Items}, nil
+	return &response{body: list, yamlDocuments: list.Items}, nil
 }
 
-func (s *Server) planRollback(c *exchange) (*answer, error) {
-	p, err := s.planEngine(c).PlanRollback(c, c.path("vpc"), api.RollbackOptions{To: c.number("to"), Cascade: c.flag("cascade")})
+func (s *Server) planRollback(c *requestContext) (*response, error) {
+	o := api.RollbackOptions{To: c.intParam("to"), Cascade: c.boolParam("cascade")}
+	p, err := s.planEngine(c).PlanRollback(c, c.pathParam("vpc"), o)
 	if err != nil {
 		return nil, err
 	}
-	return &answer{body: p}, nil
+	return &response{body: p}, nil
 }
 
-func (s *Server) rollback(c *exchange) (*answer, error) {
+func (s *Server) handleRollback(c *requestContext) (*response, error) {
 	e, err := s.writeEngine(c)
 	if err != nil {
 		return nil, err
 	}
-	o := api.RollbackOptions{To: c.number("to"), Cascade: c.flag("cascade"), Unconfirmed: c.number("unconfirmed")}
-	result, err := e.Rollback(c, c.path("vpc"), o, api.WaitNone)
-	return s.result(c, result, err)
+	o := api.RollbackOptions{To: c.intParam("to"), Cascade: c.boolParam("cascade"), Unconfirmed: c.intParam("unconfirmed")}
+	result, err := e.Rollback(c, c.pathParam("vpc"), o, api.WaitNone)
+	return s.resultResponse(c, result, err)
 }
 
-func (s *Server) confirm(c *exchange) (*answer, error) {
+func (s *Server) handleConfirm(c *requestContext) (*response, error) {
 	e, err := s.writeEngine(c)
 	if err != nil {
 		return nil, err
 	}
-	confirmed, err := e.Confirm(c, c.path("vpc"))
+	confirmed, err := e.Confirm(c, c.pathParam("vpc"))
 	if err != nil {
 		return nil, err
 	}
-	return &answer{body: confirmed}, nil
+	return &response{body: confirmed}, nil
 }
 
-// confirmWithin is the time in which a change has to be confirmed, 0 for none.
-func (c *exchange) confirmWithin() (time.Duration, error) {
-	text := c.text("confirmWithin")
+// parseConfirmWithin returns the confirmation timeout, or 0 if the request has none.
+func (c *requestContext) parseConfirmWithin() (time.Duration, error) {
+	text := c.stringParam("confirmWithin")
 	if text == "" {
 		return 0, nil
 	}
 	within, err := time.ParseDuration(text)
 	if err != nil || within < api.MinConfirm || within > api.MaxConfirm {
-		return 0, newProblem(slugMalformed, "confirmWithin can't be %q: give a time from %s to %s", text, api.MinConfirm, api.MaxConfirm)
+		return 0, problem.New(problem.Malformed, "invalid confirmWithin %q: must be between %s and %s",
+			text, api.MinConfirm, api.MaxConfirm)
 	}
 	return within, nil
 }

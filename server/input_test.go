@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/lab"
+	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/model"
 )
 
@@ -17,24 +17,24 @@ func (f *fixture) requireRuleRejected(rule, want string) {
 	f.t.Helper()
 	spec := `"spec":{"rules":[` + rule + `]}`
 	document := `{"apiVersion":"ovn-vpc/v1","kind":"ACL","metadata":{"name":"new","vpc":"shop"},` + spec + `}`
-	before := f.rows()
+	before := f.aclRows()
 	for _, call := range [][3]string{
-		{"POST", open + "/rules", rule},
-		{"PUT", open + "/rules/77", rule},
-		{"PUT", open, "{" + spec + "}"},
-		{"PATCH", open, "{" + spec + "}"},
+		{"POST", aclPath + "/rules", rule},
+		{"PUT", aclPath + "/rules/77", rule},
+		{"PUT", aclPath, "{" + spec + "}"},
+		{"PATCH", aclPath, "{" + spec + "}"},
 		{"POST", "/v1/vpcs/shop/acls", document},
 		{"POST", "/v1/apply", document},
 		{"POST", "/v1/plan", document},
 	} {
-		require.Contains(f.t, f.call(call[0], call[1], call[2]).is(422).text, want, "%s %s", call[0], call[1])
+		require.Contains(f.t, f.request(call[0], call[1], call[2]).requireStatus(422).text, want, "%s %s", call[0], call[1])
 	}
-	require.Equal(f.t, before, f.rows())
+	require.Equal(f.t, before, f.aclRows())
 }
 
 func TestEveryRouteRejectsEmptySelectors(t *testing.T) {
-	f := newFixture(t, lab.SandboxOptions{NoNorthd: true})
-	f.shop()
+	f := newFixture(t, sandbox.Options{NoNorthd: true})
+	f.createShop()
 	// The canonical form of a rule, which has a parser of its own.
 	const canonical = `{"number":77,"action":"allow","direction":"ingress","protocol":"tcp",`
 	for _, field := range []string{"ports", "cidrs", "tiers"} {
@@ -58,18 +58,18 @@ func ruleWithMatches(prefixes int) string {
 }
 
 func TestEveryRouteEnforcesMatchLimits(t *testing.T) {
-	f := newFixture(t, lab.SandboxOptions{NoNorthd: true})
-	f.shop()
+	f := newFixture(t, sandbox.Options{NoNorthd: true})
+	f.createShop()
 	f.requireRuleRejected(ruleWithMatches(101), "needs 10100 matches")
 
-	f.call("PUT", open, `{"spec":{}}`).is(200)
-	f.call("PUT", "/v1/vpcs/shop/acls/large", `{"spec":{}}`).is(201)
+	f.request("PUT", aclPath, `{"spec":{}}`).requireStatus(200)
+	f.request("PUT", "/v1/vpcs/shop/acls/large", `{"spec":{}}`).requireStatus(201)
 	for range model.MaxVPCMatches / model.MaxRuleMatches {
-		f.call("POST", "/v1/vpcs/shop/acls/large/rules", ruleWithMatches(100)).is(201)
+		f.request("POST", "/v1/vpcs/shop/acls/large/rules", ruleWithMatches(100)).requireStatus(201)
 	}
 	f.requireRuleRejected(`{"protocol":"tcp"}`, "the limit is 50000")
 
-	f.call("PATCH", "/v1/vpcs/shop/tiers/web", `{"spec":{"acl":"large"}}`).is(200)
-	second := f.call("PUT", "/v1/vpcs/shop/tiers/second", `{"spec":{"cidrs":["10.10.77.0/24"],"acl":"large"}}`)
-	require.Contains(t, second.is(422).text, "need 100000 matches")
+	f.request("PATCH", "/v1/vpcs/shop/tiers/web", `{"spec":{"acl":"large"}}`).requireStatus(200)
+	second := f.request("PUT", "/v1/vpcs/shop/tiers/second", `{"spec":{"cidrs":["10.10.77.0/24"],"acl":"large"}}`)
+	require.Contains(t, second.requireStatus(422).text, "need 100000 matches")
 }

@@ -8,29 +8,31 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/server/auth"
+	"github.com/ovn-vpc/ovn-vpc/server/internal/problem"
 )
 
-const maxLimit = 1000
+const maxPageSize = 1000
 
-// listBody is a list as it is answered.
+// listBody is the response body for a list of resources.
 type listBody struct {
 	Items    []model.Document `json:"items"`
 	Continue string           `json:"continue,omitempty"`
-	Managers []string         `json:"managers,omitempty"` // of the items, in their order
-	// Diagnostics are warnings: what is left out, on the first page.
-	Diagnostics model.Diagnostics `json:"diagnostics,omitempty"`
+	Managers []string         `json:"managers,omitempty"` // parallel to Items
+	// Diagnostics warns about skipped corrupt records. Only the first page has them.
+	Diagnostics diag.Diagnostics `json:"diagnostics,omitempty"`
 }
 
-func (s *Server) listRoutes(rs *routes) {
+func (s *Server) addListRoutes(routes *router) {
 	for _, kind := range model.Kinds() {
 		col := collectionOf(kind)
 		params := pageParams()
-		var role Role // VPCs are shown as far as each may be viewed
+		var role auth.Role // any caller may list VPCs; pageResponse filters them
 		if col.Kind != model.KindVPC {
-			role = Viewer
+			role = auth.Viewer
 		}
 		problems := problemStatuses()
 		if !col.Global {
@@ -39,161 +41,202 @@ func (s *Server) listRoutes(rs *routes) {
 		if col.Kind == model.KindAttachment {
 			params = append(params, attachmentParams()...)
 		}
-		rs.add(route{method: http.MethodGet, path: col.pattern(), id: "list-" + col.Path, tag: col.Path, summary: "List " + col.Path, role: role,
-			description: "Built-in lists are left out.", params: params, problems: problems,
-			responses: map[int]*huma.Schema{http.StatusOK: listSchema(kindSchema(col.Kind))},
-			handle:    func(c *exchange) (*answer, error) { return s.list(c, col) }})
+		routes.add(route{
+			method: http.MethodGet, path: col.listPattern(), id: "list-" + col.Path, tag: col.Path, role: role,
+			summary:     "List " + col.Path,
+			description: "Built-in ACLs are omitted.",
+			params:      params,
+			problems:    problems,
+			responses:   responsesWith(listSchema(kindSchema(col.Kind)), http.StatusOK),
+			handle:      func(c *requestContext) (*response, error) { return s.listCollection(c, col) },
+		})
 	}
 	params := append(pageParams(), attachmentParams()...)
-	resources := listSchema(&huma.Schema{Ref: schemaPrefix + "Resource"})
-	resources.Properties["managers"] = &huma.Schema{Type: huma.TypeArray, Items: text(), Description: "who brought each of the items, where that was asked for"}
-	rs.add(route{method: http.MethodGet, path: "/v1/resources", id: "list-resources", tag: "resources", summary: "List what the caller may see, of all kinds",
-		params: append(params, query("kind", "only this kind, in singular or plural", chosen()), vpcParam(), query("name", "only this name", chosen()),
-			query("builtins", "built-in lists too", flag()), query("managers", "also who brought each", flag())),
-		responses: map[int]*huma.Schema{http.StatusOK: resources}, problems: problemStatuses(),
-		handle: s.resources})
+	resources := listSchema(schemaRef("Resource"))
+	resources.Properties["managers"] = &huma.Schema{Type: huma.TypeArray, Items: stringSchema(),
+		Description: "manager of each item, in the same order; only with managers=true"}
+	routes.add(route{
+		method: http.MethodGet, path: "/v1/resources", id: "list-resources", tag: "resources",
+		summary: "List resources of all kinds that the caller may view",
+		params: append(params, kindParam(), vpcParam(), queryParam("name", "filter by name", filterSchema()),
+			queryParam("builtins", "include built-in ACLs", boolSchema()),
+			queryParam("managers", "include the manager of each item", boolSchema())),
+		responses: responsesWith(resources, http.StatusOK),
+		problems:  problemStatuses(),
+		handle:    s.listResources,
+	})
 }
 
 func pageParams() []*huma.Param {
-	least, most := 1.0, float64(maxLimit)
+	minimum, maximum := 1.0, float64(maxPageSize)
 	return []*huma.Param{
-		query("labels", "only with these labels: key=value,key=value", text()),
-		query("limit", "at most so many", &huma.Schema{Type: huma.TypeInteger, Minimum: &least, Maximum: &most}),
-		query("continue", "go on after a list that was cut off: what that one had as continue", text()),
+		labelsParam(),
+		queryParam("limit", "maximum number of items per page", &huma.Schema{Type: huma.TypeInteger, Minimum: &minimum, Maximum: &maximum}),
+		queryParam("continue", "continue token from the previous page", stringSchema()),
 	}
 }
 
 func attachmentParams() []*huma.Param {
 	return []*huma.Param{
-		query("tier", "only attachments of this tier", chosen()),
-		query("chassis", "only attachments that ask for this chassis or are bound there", chosen()),
-		query("up", "only attachments that are up, or that are not", flag()),
+		tierParam(),
+		queryParam("chassis", "filter attachments by requested or bound chassis", filterSchema()),
+		queryParam("up", "filter attachments by status.up", boolSchema()),
 	}
 }
 
-func vpcParam() *huma.Param {
-	return query("vpc", "only this VPC", &huma.Schema{Type: huma.TypeString, Pattern: label})
+func vpcParam() *huma.Param { return queryParam("vpc", "restrict to this VPC", nameSchema()) }
+
+func kindParam() *huma.Param {
+	return queryParam("kind", "filter by kind, singular or plural", filterSchema())
 }
 
-// filter is what the query of a list chooses.
-func (c *exchange) filter() (api.Filter, error) {
-	f := api.Filter{VPC: c.text("vpc"), Name: c.text("name"), Tier: c.text("tier"), Chassis: c.text("chassis")}
+func tierParam() *huma.Param { return queryParam("tier", "filter attachments by tier", filterSchema()) }
+
+func labelsParam() *huma.Param {
+	return queryParam("labels", "label selector: key=value,key=value", stringSchema())
+}
+
+// parseFilter builds a filter from the query parameters.
+func (c *requestContext) parseFilter() (api.Filter, error) {
+	f := api.Filter{VPC: c.stringParam("vpc"), Name: c.stringParam("name"), Tier: c.stringParam("tier"), Chassis: c.stringParam("chassis")}
 	if up, ok := c.query["up"].(bool); ok {
 		f.Up = &up
 	}
-	if word := c.text("kind"); word != "" {
+	if word := c.stringParam("kind"); word != "" {
 		kind, ok := model.ParseKind(word)
 		if !ok {
-			return f, newProblem(slugMalformed, "there is no kind %q", word)
+			return f, problem.New(problem.Malformed, "unknown kind %q", word)
 		}
 		f.Kind = kind
 	}
 	var err error
-	f.Labels, err = c.labels()
-	return f, err
+	if f.Labels, err = api.ParseLabels(c.stringParam("labels")); err != nil {
+		return f, problem.New(problem.Malformed, "%s", err)
+	}
+	return f, nil
 }
 
-// list answers with a collection.
-func (s *Server) list(c *exchange, col collection) (*answer, error) {
-	f, err := c.filter()
+// listCollection lists the resources of one kind.
+func (s *Server) listCollection(c *requestContext, col collection) (*response, error) {
+	f, err := c.parseFilter()
 	if err != nil {
 		return nil, err
 	}
-	f.Kind, f.VPC = col.Kind, c.path("vpc")
-	var found model.Diagnostics
-	objects, err := s.listEngine(c, &found).Get(c, f)
+	f.Kind, f.VPC = col.Kind, c.pathParam("vpc")
+	var warnings diag.Diagnostics
+	objects, err := s.listEngine(c, &warnings).Get(c, f)
 	if err != nil {
 		return nil, err
 	}
 	if len(objects) == 0 && f.VPC != "" {
-		if err := s.exists(c, f.VPC); err != nil {
+		if err := s.checkVPCExists(c, f.VPC); err != nil {
 			return nil, err
 		}
 	}
-	return s.page(c, objects, found, false)
+	return c.pageResponse(objects, warnings)
 }
 
-// listEngine returns an engine that adds a warning to found for each corrupt record
-// that it skips and the caller may view.
-func (s *Server) listEngine(c *exchange, found *model.Diagnostics) *engine.Engine {
-	return s.engine.With(engine.Options{Skipped: func(vpc string, d model.Diagnostic) {
-		if may(c, Viewer, vpc) {
-			*found = append(*found, d)
-		}
-	}})
-}
-
-// exists is nil if the VPC does.
-func (s *Server) exists(c *exchange, vpc string) error {
-	found, err := s.engine.Get(c, api.Filter{Kind: model.KindVPC, VPC: vpc})
-	if err == nil && len(found) == 0 {
+// checkVPCExists returns an *api.NotFoundError if the VPC does not exist.
+func (s *Server) checkVPCExists(c *requestContext, vpc string) error {
+	vpcs, err := s.engine.Get(c, api.Filter{Kind: model.KindVPC, VPC: vpc})
+	if err == nil && len(vpcs) == 0 {
 		err = &api.NotFoundError{ID: model.ID{Kind: model.KindVPC, Name: vpc}}
 	}
 	return err
 }
 
-// resources answers with all that the query chooses.
-func (s *Server) resources(c *exchange) (*answer, error) {
-	f, err := c.filter()
+// listResources lists resources across kinds and VPCs.
+func (s *Server) listResources(c *requestContext) (*response, error) {
+	f, err := c.parseFilter()
 	if err != nil {
 		return nil, err
 	}
-	if f.VPC != "" && !may(c, Viewer, f.VPC) {
-		return nil, lacking(Viewer, f.VPC)
+	if f.VPC != "" && !c.principal.CanView(f.VPC) {
+		return nil, roleRequired(auth.Viewer, f.VPC)
 	}
-	var found model.Diagnostics
-	objects, err := s.listEngine(c, &found).Get(c, f)
+	var warnings diag.Diagnostics
+	objects, err := s.listEngine(c, &warnings).Get(c, f)
 	if err != nil {
 		return nil, err
 	}
-	return s.page(c, objects, found, c.flag("builtins"))
+	return c.pageResponse(objects, warnings)
 }
 
-// page is the part of a list that the caller may see and asks for.
-func (s *Server) page(c *exchange, objects []api.Object, found model.Diagnostics, builtins bool) (*answer, error) {
-	after, err := c.after()
+// pageResponse returns the requested page of the objects that the caller may view.
+func (c *requestContext) pageResponse(objects []api.Object, warnings diag.Diagnostics) (*response, error) {
+	after, err := c.parseContinueToken()
 	if err != nil {
 		return nil, err
 	}
 	list := listBody{Items: []model.Document{}}
 	if after == nil {
-		list.Diagnostics = found
+		list.Diagnostics = warnings
 	}
-	limit := c.number("limit")
+	limit := c.intParam("limit")
 	for _, o := range objects {
 		id := o.Resource.ID()
-		hidden := isBuiltin(id) && !builtins
-		if hidden || !may(c, Viewer, o.Resource.Scope()) || after != nil && model.CompareIDs(id, *after) <= 0 {
+		hidden := isBuiltin(id) && !c.boolParam("builtins")
+		if hidden || !c.principal.CanView(o.Resource.Scope()) || after != nil && model.CompareIDs(id, *after) <= 0 {
 			continue
 		}
 		if limit > 0 && len(list.Items) == limit {
-			list.Continue = continuation(list.Items[limit-1])
+			list.Continue = continueToken(list.Items[limit-1])
 			break
 		}
-		list.Items = append(list.Items, shown(principalOf(c), &o))
-		if c.flag("managers") {
+		list.Items = append(list.Items, c.principal.Redact(&o))
+		if c.boolParam("managers") {
 			list.Managers = append(list.Managers, o.Resource.Manager)
 		}
 	}
-	return &answer{body: list}, nil
+	return &response{body: list}, nil
 }
 
-// continuation is what names the last resource of a page. The next one begins
-// after it, whether it is still there or not.
-func continuation(d model.Document) string {
+// continueToken encodes the ID of a page's last item. The next page starts after that ID, even if
+// the resource has been deleted.
+func continueToken(d model.Document) string {
 	return base64.RawURLEncoding.EncodeToString([]byte(string(d.Kind) + "/" + d.Metadata.VPC + "/" + d.Metadata.Name))
 }
 
-// after is the resource that a list is to go on after, nil for the beginning.
-func (c *exchange) after() (*model.ID, error) {
-	token := c.text("continue")
+// parseContinueToken returns the ID after which the page starts, or nil for the first page.
+func (c *requestContext) parseContinueToken() (*model.ID, error) {
+	token := c.stringParam("continue")
 	if token == "" {
 		return nil, nil
 	}
 	data, err := base64.RawURLEncoding.DecodeString(token)
 	parts := strings.Split(string(data), "/")
 	if err != nil || len(parts) != 3 || !slices.Contains(model.Kinds(), model.Kind(parts[0])) {
-		return nil, newProblem(slugMalformed, "the query parameter continue is not one that a list has had")
+		return nil, problem.New(problem.Malformed, "invalid continue token (use the value from the previous page)")
 	}
 	return &model.ID{Kind: model.Kind(parts[0]), VPC: parts[1], Name: parts[2]}, nil
+}
+
+func (s *Server) addExportRoute(routes *router) {
+	routes.add(route{
+		method: http.MethodGet, path: "/v1/export", id: "export", tag: "bulk",
+		summary:     "Export documents that recreate the stored resources",
+		description: "The YAML response is a multi-document stream.",
+		params:      []*huma.Param{vpcParam()},
+		responses:   responsesWith(schemaRef("ResourceList"), http.StatusOK),
+		problems:    problemStatuses(http.StatusNotFound),
+		handle:      s.handleExport,
+	})
+}
+
+func (s *Server) handleExport(c *requestContext) (*response, error) {
+	if err := c.requireRole(auth.Viewer, c.stringParam("vpc")); err != nil {
+		return nil, err
+	}
+	list := listBody{Items: []model.Document{}}
+	resources, err := s.listEngine(c, &list.Diagnostics).Export(c, c.stringParam("vpc"))
+	if err != nil {
+		return nil, err
+	}
+	if vpc := c.stringParam("vpc"); vpc != "" && len(resources) == 0 {
+		return nil, &api.NotFoundError{ID: model.ID{Kind: model.KindVPC, Name: vpc}}
+	}
+	for _, r := range resources {
+		list.Items = append(list.Items, model.NewDocument(r, nil))
+	}
+	return &response{body: list, yamlDocuments: list.Items}, nil
 }

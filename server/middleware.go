@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,66 +14,111 @@ import (
 	"time"
 
 	"github.com/urfave/negroni/v3"
+
+	"github.com/ovn-vpc/ovn-vpc/server/auth"
+	"github.com/ovn-vpc/ovn-vpc/server/internal/metrics"
+	"github.com/ovn-vpc/ovn-vpc/server/internal/problem"
 )
 
 const (
-	// maxBody bounds the body of a request.
-	maxBody = 8 << 20
-	// callTimeout bounds a call, apart from what it was asked to wait.
-	callTimeout = 30 * time.Second
-	// writeTimeout bounds the writing of an answer after the call's deadline.
+	maxBodyBytes = 8 << 20
+	// requestTimeout limits a request, excluding the time it asks to wait for propagation.
+	requestTimeout = 30 * time.Second
+	// writeTimeout is the extra time for writing the response after the request's deadline.
 	writeTimeout = 30 * time.Second
-
-	requestIDHeader = "X-Request-Id"
 )
 
-// front is the outermost handler: it gives the call an id, recovers from panics,
-// and logs what became of it.
-type front struct {
+// requestInfo passes data from inner to outer middleware. It is shared through the context,
+// because inner handlers receive a copy of the http.Request.
+type requestInfo struct {
+	route  string      // matched pattern without the method, if any
+	caller auth.Caller // zero on public paths
+}
+
+type requestInfoKey struct{}
+
+// withRequestInfo returns the request and its requestInfo, attaching a new one if necessary.
+func withRequestInfo(r *http.Request) (*http.Request, *requestInfo) {
+	if info, ok := r.Context().Value(requestInfoKey{}).(*requestInfo); ok {
+		return r, info
+	}
+	info := &requestInfo{}
+	return r.WithContext(context.WithValue(r.Context(), requestInfoKey{}, info)), info
+}
+
+// recordRoute stores the matched pattern in the requestInfo. It must wrap the mux directly,
+// because the mux sets Pattern only on the request that it receives.
+func recordRoute(mux http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		r, info := withRequestInfo(r)
+		defer func() { _, info.route, _ = strings.Cut(r.Pattern, " ") }()
+		mux.ServeHTTP(w, r)
+	})
+}
+
+// recordMetrics returns middleware that counts and times requests.
+func recordMetrics(recorder *metrics.Recorder) negroni.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request, next http.HandlerFunc) {
+		rw, ok := w.(negroni.ResponseWriter)
+		if !ok {
+			rw = negroni.NewResponseWriter(w)
+		}
+		r, info := withRequestInfo(r)
+		status := http.StatusInternalServerError // recorded if next panics
+		finish := recorder.StartRequest(r.Method, r.URL.Path == watchPath)
+		defer func() { finish(info.route, status) }()
+		next(rw, r)
+		status = cmp.Or(rw.Status(), http.StatusOK)
+	}
+}
+
+// requestLogger is the outermost middleware. It assigns a request ID, recovers from panics and
+// writes the access log.
+type requestLogger struct {
 	log  *slog.Logger
 	now  func() time.Time
 	rand func() uint64
 }
 
-// ServeHTTP is a negroni.Handler.
-func (f *front) ServeHTTP(w http.ResponseWriter, r *http.Request, next http.HandlerFunc) {
-	started := f.now()
-	id := r.Header.Get(requestIDHeader)
-	if !sane(id) {
-		id = fmt.Sprintf("%016x", f.rand())
+// ServeHTTP implements negroni.Handler.
+func (l *requestLogger) ServeHTTP(w http.ResponseWriter, r *http.Request, next http.HandlerFunc) {
+	started := l.now()
+	id := r.Header.Get(problem.RequestIDHeader)
+	if !isValidRequestID(id) {
+		id = fmt.Sprintf("%016x", l.rand())
 	}
-	w.Header().Set(requestIDHeader, id)
+	w.Header().Set(problem.RequestIDHeader, id)
 	w.Header().Set("X-Content-Type-Options", "nosniff")
-	r, c := withCall(r)
-	answer := negroni.NewResponseWriter(w)
+	r, info := withRequestInfo(r)
+	rw := negroni.NewResponseWriter(w)
 	defer func() {
 		if cause := recover(); cause != nil {
-			f.recovered(answer, r, cause)
+			l.handlePanic(rw, r, cause)
 		}
-		f.log.InfoContext(r.Context(), "call", "method", r.Method, "route", c.route, "status", answer.Status(), "bytes", answer.Size(),
-			"duration", f.now().Sub(started), "caller", c.caller.Name, "request", id)
+		l.log.InfoContext(r.Context(), "request", "method", r.Method, "route", info.route, "status", rw.Status(), "bytes", rw.Size(),
+			"duration", l.now().Sub(started), "caller", info.caller.Name, "request", id)
 	}()
-	next(answer, r)
+	next(rw, r)
 }
 
-// recovered answers for a handler that panicked. Where it had begun to answer
-// only the end of the connection tells that the answer is not whole.
-func (f *front) recovered(w negroni.ResponseWriter, r *http.Request, cause any) {
+// handlePanic responds with 500. If the response has already started, it aborts the connection so
+// that the client notices the truncation.
+func (l *requestLogger) handlePanic(w negroni.ResponseWriter, r *http.Request, cause any) {
 	if err, ok := cause.(error); ok && errors.Is(err, http.ErrAbortHandler) {
 		panic(http.ErrAbortHandler)
 	}
-	f.log.ErrorContext(r.Context(), "a handler panicked", "cause", fmt.Sprint(cause), "request", requestID(w), "stack", string(debug.Stack()))
+	l.log.ErrorContext(r.Context(), "handler panicked", "cause", fmt.Sprint(cause), "request", requestID(w), "stack", string(debug.Stack()))
 	if w.Written() {
 		panic(http.ErrAbortHandler)
 	}
-	writeProblem(w, newProblem(slugInternal, "this is a fault of the server: its log tells more under the request's id"))
+	problem.Write(w, problem.New(problem.Internal, "search the server log for the request ID"))
 }
 
-// requestID is the id of the call that is being answered.
-func requestID(w http.ResponseWriter) string { return w.Header().Get(requestIDHeader) }
+// requestID returns the ID that requestLogger assigned.
+func requestID(w http.ResponseWriter) string { return w.Header().Get(problem.RequestIDHeader) }
 
-// sane tells whether a caller's request id may go into logs and answers.
-func sane(id string) bool {
+// isValidRequestID reports whether a client-supplied ID is safe to log and echo.
+func isValidRequestID(id string) bool {
 	if id == "" || len(id) > 64 {
 		return false
 	}
@@ -84,46 +130,44 @@ func sane(id string) bool {
 	return true
 }
 
-// gate limits a call's body and time, and keeps browsers from calling for pages
-// of others.
-type gate struct {
-	local  bool // only calls by this machine's own names
-	origin *http.CrossOriginProtection
+// requestGuard limits the size and duration of requests and rejects cross-origin browser requests.
+// It runs before authentication, so that unauthenticated clients cannot hold a connection open by
+// withholding the body.
+type requestGuard struct {
+	loopbackOnly bool // see Options.LoopbackOnly
+	origin       *http.CrossOriginProtection
 }
 
-// ServeHTTP is a negroni.Handler. It comes before the caller is known: also who is
-// refused can't keep the server waiting for a body.
-func (g *gate) ServeHTTP(w http.ResponseWriter, r *http.Request, next http.HandlerFunc) {
+// ServeHTTP implements negroni.Handler.
+func (g *requestGuard) ServeHTTP(w http.ResponseWriter, r *http.Request, next http.HandlerFunc) {
 	if err := g.origin.Check(r); err != nil {
-		writeProblem(w, newProblem(slugForbidden, "a browser calls for a page of another origin"))
+		problem.Write(w, problem.New(problem.Forbidden, "cross-origin browser requests are not allowed"))
 		return
 	}
-	// A page's name may be made to lead here (DNS rebinding): its origin is then
-	// the same as ours.
-	if g.local && !loopback(r.Host) {
-		writeProblem(w, newProblem(slugForbidden, "without authentication only calls to localhost are answered, not to %q", r.Host))
+	// With DNS rebinding, a hostile page passes the origin check but still sends its own Host.
+	if g.loopbackOnly && !isLoopbackHost(r.Host) {
+		problem.Write(w, problem.New(problem.Forbidden, "host %q is not allowed while authentication is disabled (use localhost)", r.Host))
 		return
 	}
-	r.Body = http.MaxBytesReader(w, r.Body, maxBody)
-	ctx, cancel := context.WithTimeout(r.Context(), callTimeout+waitTimeout(r.URL.Query()))
+	r.Body = http.MaxBytesReader(w, r.Body, maxBodyBytes)
+	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout+waitTimeout(r.URL.Query()))
 	defer cancel()
 	deadline, _ := ctx.Deadline()
 	setDeadlines(http.NewResponseController(w), deadline, deadline.Add(writeTimeout))
-	if r.URL.Path != watchPath { // a stream that begins frees itself from the rest
+	if r.URL.Path != watchPath { // a watch has no timeout and clears the deadlines once it starts
 		r = r.WithContext(ctx)
 	}
 	next(w, r)
 }
 
-// setDeadlines bounds reading and writing where the connection can be bounded;
-// in tests without a connection it can't.
+// setDeadlines ignores errors, because test recorders do not support deadlines.
 func setDeadlines(control *http.ResponseController, read, write time.Time) {
 	_ = control.SetReadDeadline(read)
 	_ = control.SetWriteDeadline(write)
 }
 
-// loopback tells whether the host of a call is this machine by its own names.
-func loopback(host string) bool {
+// isLoopbackHost reports whether a Host header is localhost or a loopback address.
+func isLoopbackHost(host string) bool {
 	if name, _, err := net.SplitHostPort(host); err == nil {
 		host = name
 	}

@@ -7,13 +7,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/lab"
+	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/model"
 )
 
-func TestOpenAPI(t *testing.T) {
-	f := newFixture(t, lab.SandboxOptions{NoNorthd: true})
-	r := f.call("GET", "/openapi.json", "").is(200)
+func TestOpenAPIDocumentIsComplete(t *testing.T) {
+	f := newFixture(t, sandbox.Options{NoNorthd: true})
+	r := f.request("GET", "/openapi.json", "").requireStatus(200)
 	var doc struct {
 		OpenAPI string
 		Paths   map[string]map[string]struct {
@@ -39,9 +39,9 @@ func TestOpenAPI(t *testing.T) {
 	}
 }
 
-func TestDocsLoadNothingFromElsewhere(t *testing.T) {
-	f := newFixture(t, lab.SandboxOptions{NoNorthd: true})
-	r := f.call("GET", "/docs", "").is(200)
+func TestDocsPageIsSelfContained(t *testing.T) {
+	f := newFixture(t, sandbox.Options{NoNorthd: true})
+	r := f.request("GET", "/docs", "").requireStatus(200)
 	require.Contains(t, r.header.Get("Content-Security-Policy"), "default-src 'none'")
 	require.NotRegexp(t, `https?://|src=|@import`, r.text)
 }

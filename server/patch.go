@@ -12,6 +12,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/server/internal/problem"
 )
 
 // The merge library needs quadratic time in the depth of a patch and in the size
@@ -21,14 +22,13 @@ const (
 	maxPatchKeys  = 1000 // of one object
 )
 
-// patch merges a patch into a resource.
-func (s *Server) patch(c *exchange, col collection) (*answer, error) {
-	id := col.id(c)
-	conditions, err := preconditionsOf(c.request.Header)
+func (s *Server) patchResource(c *requestContext, col collection) (*response, error) {
+	id := col.resourceID(c)
+	conditions, err := parsePreconditions(c.request.Header)
 	if err != nil {
 		return nil, err
 	}
-	data, _, err := c.body(mergePatchType, jsonType)
+	data, err := c.readBody(mergePatchType, jsonType)
 	if err != nil {
 		return nil, err
 	}
@@ -36,14 +36,14 @@ func (s *Server) patch(c *exchange, col collection) (*answer, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s.write(c, engine.Edit{ID: id, Change: func(now *model.Resource) (*model.Resource, error) {
-		if err := conditions.check(now); err != nil {
+	return s.writeResource(c, engine.Edit{ID: id, Change: func(current *model.Resource) (*model.Resource, error) {
+		if err := conditions.check(current); err != nil {
 			return nil, err
 		}
-		if now == nil {
+		if current == nil {
 			return nil, &api.NotFoundError{ID: id}
 		}
-		return patch.applyTo(now)
+		return patch.applyTo(current)
 	}})
 }
 
@@ -60,10 +60,10 @@ func parsePatch(data []byte) (*mergePatch, error) {
 	decoder := json.NewDecoder(bytes.NewReader(data))
 	decoder.UseNumber()
 	if decoder.Decode(&object) != nil || object == nil {
-		return nil, newProblem(slugMalformed, "the patch is not a JSON object")
+		return nil, problem.New(problem.Malformed, "patch must be a JSON object")
 	}
 	p := &mergePatch{placeholder: rand.Text()}
-	err := cmp.Or(unambiguous(data), p.prepareValue(object, 0, false))
+	err := cmp.Or(rejectDuplicateKeys(data), p.prepareValue(object, 0, false))
 	if err == nil {
 		p.data, err = json.Marshal(object)
 	}
@@ -75,7 +75,7 @@ func (p *mergePatch) prepareValue(value any, depth int, inArray bool) error {
 	children, isArray := value.([]any)
 	object, _ := value.(map[string]any)
 	if depth > maxPatchDepth || len(object) > maxPatchKeys {
-		return newProblem(slugInvalid, "the patch has more than %d levels, or more than %d keys in one object", maxPatchDepth, maxPatchKeys)
+		return problem.New(problem.Invalid, "patch exceeds %d nesting levels or %d keys per object", maxPatchDepth, maxPatchKeys)
 	}
 	for key, child := range object {
 		if child == nil && inArray {
@@ -93,12 +93,12 @@ func (p *mergePatch) prepareValue(value any, depth int, inArray bool) error {
 
 // applyTo returns the patched resource, checked like the body of a PUT.
 func (p *mergePatch) applyTo(r *model.Resource) (*model.Resource, error) {
-	document, err := json.Marshal(model.Envelope(r, nil))
+	document, err := json.Marshal(model.NewDocument(r, nil))
 	if err == nil {
 		document, err = jsonpatch.MergePatch(document, p.data)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("patching %s: %w", r.ID(), err)
 	}
-	return parse(bytes.ReplaceAll(document, []byte(`"`+p.placeholder+`"`), []byte("null")), r.ID(), true)
+	return parseResource(bytes.ReplaceAll(document, []byte(`"`+p.placeholder+`"`), []byte("null")), r.ID(), true)
 }

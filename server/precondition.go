@@ -10,16 +10,17 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/internal/problem"
 )
 
-// condition is one of If-Match and If-None-Match (RFC 9110, 13.1).
+// condition is a parsed If-Match or If-None-Match header (RFC 9110, section 13.1).
 type condition struct {
-	given bool
-	any   bool     // "*"
-	tags  []string // without quotes
+	present  bool
+	wildcard bool     // "*"
+	tags     []string // without quotes
 }
 
-// preconditions are what a request assumes of the resource as it is.
+// preconditions holds the conditional headers of a request.
 type preconditions struct {
 	match, noneMatch condition
 }
@@ -33,54 +34,54 @@ var (
 	})
 )
 
-// conditionOf reads a header of entity tags. Where comparison is strong weak ones
-// are left out of the tags: none of ours is weak. A header that is there and empty
-// is refused, since its sender means to assume something.
-func conditionOf(h http.Header, name string, weakly bool) (condition, error) {
+// parseCondition parses a header with entity tags. Weak tags are dropped unless weakComparison is
+// set, because they never match in a strong comparison. An empty header is rejected: the client
+// intended a condition, and ignoring it could overwrite data.
+func parseCondition(h http.Header, name string, weakComparison bool) (condition, error) {
 	if len(h.Values(name)) == 0 {
 		return condition{}, nil
 	}
 	text := strings.TrimSpace(strings.Join(h.Values(name), ", "))
 	if text == "*" {
-		return condition{given: true, any: true}, nil
+		return condition{present: true, wildcard: true}, nil
 	}
 	if !tagList().MatchString(text) {
-		return condition{}, newProblem(slugMalformed, `%s is neither * nor a list of entity tags such as "abc", "def"`, name)
+		return condition{}, problem.New(problem.Malformed, `%s must be * or a list of entity tags such as "abc", "def"`, name)
 	}
-	c := condition{given: true}
+	c := condition{present: true}
 	for _, tag := range entityTags().FindAllStringSubmatch(text, -1) {
-		if weakly || !strings.HasPrefix(tag[0], "W/") {
+		if weakComparison || !strings.HasPrefix(tag[0], "W/") {
 			c.tags = append(c.tags, tag[1])
 		}
 	}
 	return c, nil
 }
 
-func preconditionsOf(h http.Header) (p preconditions, err error) {
-	if p.match, err = conditionOf(h, "If-Match", false); err == nil {
-		p.noneMatch, err = conditionOf(h, "If-None-Match", true)
+func parsePreconditions(h http.Header) (p preconditions, err error) {
+	if p.match, err = parseCondition(h, "If-Match", false); err == nil {
+		p.noneMatch, err = parseCondition(h, "If-None-Match", true)
 	}
 	return p, err
 }
 
-// names tells whether a condition names the resource.
-func (c condition) names(now *model.Resource) bool {
-	return now != nil && (c.any || slices.Contains(c.tags, model.Version(now)))
+// matches reports whether the resource exists and has one of the tags.
+func (c condition) matches(current *model.Resource) bool {
+	return current != nil && (c.wildcard || slices.Contains(c.tags, model.Version(current)))
 }
 
-// check is nil if the resource is as assumed. now is nil where there is none.
-func (p preconditions) check(now *model.Resource) error {
+// check returns a 412 problem if a condition fails. current is nil if the resource does not exist.
+func (p preconditions) check(current *model.Resource) error {
 	switch {
-	case p.match.given && now == nil:
-		return newProblem(slugPrecondition, "If-Match: there is no such resource")
-	case p.match.given && !p.match.names(now):
-		return newProblem(slugPrecondition, "If-Match: the resource is at %q", model.Version(now))
-	case p.noneMatch.given && p.noneMatch.names(now):
-		return newProblem(slugPrecondition, "If-None-Match: the resource is there, at %q", model.Version(now))
+	case p.match.present && current == nil:
+		return problem.New(problem.Precondition, "If-Match: resource does not exist")
+	case p.match.present && !p.match.matches(current):
+		return problem.New(problem.Precondition, "If-Match: resource has changed, its ETag is now %q", model.Version(current))
+	case p.noneMatch.present && p.noneMatch.matches(current):
+		return problem.New(problem.Precondition, "If-None-Match: resource already exists with ETag %q", model.Version(current))
 	}
 	return nil
 }
 
 func matchParams() []*huma.Param {
-	return []*huma.Param{header("If-Match", "* or entity tags: 412 unless the resource is there with one of them")}
+	return []*huma.Param{headerParam("If-Match", "* or a list of ETags; fails with 412 unless the resource exists and matches")}
 }

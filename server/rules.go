@@ -10,167 +10,184 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/danielgtaylor/huma/v2"
-
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/server/auth"
+	"github.com/ovn-vpc/ovn-vpc/server/internal/problem"
 )
 
-// storedRule is a rule as it is answered.
+// storedRule is the response body for a single rule.
 type storedRule struct {
 	model.Rule
 	Pending *api.Pending `json:"pending,omitempty"`
 }
 
-// ruleList are the rules of a list.
+// ruleList is the response body for the rules of an ACL.
 type ruleList struct {
 	Items []model.Rule `json:"items"`
 }
 
 const rulesPattern = "/v1/vpcs/{vpc}/acls/{name}/rules"
 
-// ruleRoutes are those of single rules of a list.
-func (s *Server) ruleRoutes(rs *routes) {
-	rule := schemaOf[storedRule](rs.doc)
-	result := schemaOf[resultBody](rs.doc)
-	body := map[string]*huma.Schema{jsonType: schemaOf[model.Rule](rs.doc), yamlType: schemaOf[model.Rule](rs.doc)}
-	answers := func(statuses ...int) map[int]*huma.Schema {
-		out := map[int]*huma.Schema{http.StatusAccepted: rule}
-		for _, status := range statuses {
-			out[status] = rule
-		}
-		return out
-	}
-	clash := bodyProblems(http.StatusNotFound, http.StatusConflict)
+// addRuleRoutes registers the routes that read and write single rules of an ACL.
+func (s *Server) addRuleRoutes(routes *router) {
+	rule := schemaOf[storedRule](routes.doc)
+	result := schemaOf[resultBody](routes.doc)
+	body := jsonOrYAML(schemaOf[model.Rule](routes.doc))
+	writeProblems := bodyProblems(http.StatusNotFound, http.StatusConflict)
 	for _, rt := range []route{
-		{method: http.MethodGet, path: rulesPattern, id: "list-rules", summary: "List the rules of a list", role: Viewer,
-			responses: map[int]*huma.Schema{http.StatusOK: schemaOf[ruleList](rs.doc)}, problems: problemStatuses(http.StatusNotFound, http.StatusConflict), handle: s.listRules},
-		{method: http.MethodGet, path: rulesPattern + "/{number}", id: "get-rule", summary: "Read one rule", role: Viewer,
-			responses: map[int]*huma.Schema{http.StatusOK: rule}, problems: problemStatuses(http.StatusNotFound, http.StatusConflict), handle: s.getRule},
-		{method: http.MethodPost, path: rulesPattern, id: "create-rule", summary: "Add a rule to a list", role: Editor,
-			description: "Without a number it gets the last rule's + 1. 409 where the number is taken.",
-			params:      append(gateParams(), waitParams()...), body: body, responses: answers(http.StatusCreated), headers: []string{"Location"},
-			problems: problemStatuses(clash...), handle: s.createRule},
-		{method: http.MethodPut, path: rulesPattern + "/{number}", id: "put-rule", summary: "Create or replace one rule", role: Editor,
-			description: "The number may be left out of the body. The same again changes nothing.",
-			params:      append(gateParams(), waitParams()...), body: body, responses: answers(http.StatusOK, http.StatusCreated), headers: []string{"Location"},
-			problems: problemStatuses(clash...), handle: s.putRule},
-		{method: http.MethodDelete, path: rulesPattern + "/{number}", id: "delete-rule", summary: "Delete one rule", role: Editor,
-			params: append(gateParams(), waitParams()...), responses: map[int]*huma.Schema{http.StatusOK: result, http.StatusAccepted: result},
-			problems: problemStatuses(http.StatusNotFound, http.StatusConflict, http.StatusUnprocessableEntity), handle: s.deleteRule},
+		{
+			method: http.MethodGet, path: rulesPattern, id: "list-rules", role: auth.Viewer,
+			summary:   "List the rules of an ACL",
+			responses: responsesWith(schemaOf[ruleList](routes.doc), http.StatusOK),
+			problems:  problemStatuses(http.StatusNotFound, http.StatusConflict),
+			handle:    s.listRules,
+		}, {
+			method: http.MethodGet, path: rulesPattern + "/{number}", id: "get-rule", role: auth.Viewer,
+			summary:   "Get a rule",
+			responses: responsesWith(rule, http.StatusOK),
+			problems:  problemStatuses(http.StatusNotFound, http.StatusConflict),
+			handle:    s.getRule,
+		}, {
+			method: http.MethodPost, path: rulesPattern, id: "create-rule", role: auth.Editor,
+			summary:     "Add a rule to an ACL",
+			description: "The number defaults to the last rule's number plus 1. Fails with 409 if the number is in use.",
+			params:      append(gateParams(), waitParams()...),
+			body:        body,
+			responses:   responsesWith(rule, http.StatusCreated, http.StatusAccepted),
+			headers:     []string{"Location"},
+			problems:    problemStatuses(writeProblems...),
+			handle:      s.createRule,
+		}, {
+			method: http.MethodPut, path: rulesPattern + "/{number}", id: "put-rule", role: auth.Editor,
+			summary:     "Create or replace a rule",
+			description: "The body may omit the number. The operation is idempotent.",
+			params:      append(gateParams(), waitParams()...),
+			body:        body,
+			responses:   responsesWith(rule, http.StatusOK, http.StatusCreated, http.StatusAccepted),
+			headers:     []string{"Location"},
+			problems:    problemStatuses(writeProblems...),
+			handle:      s.putRule,
+		}, {
+			method: http.MethodDelete, path: rulesPattern + "/{number}", id: "delete-rule", role: auth.Editor,
+			summary:   "Delete a rule",
+			params:    append(gateParams(), waitParams()...),
+			responses: responsesWith(result, http.StatusOK, http.StatusAccepted),
+			problems:  problemStatuses(http.StatusNotFound, http.StatusConflict, http.StatusUnprocessableEntity),
+			handle:    s.deleteRule,
+		},
 	} {
 		rt.tag = "rules"
-		rs.add(rt)
+		routes.add(rt)
 	}
 }
 
-func listID(c *exchange) model.ID {
-	return model.ID{Kind: model.KindACL, VPC: c.path("vpc"), Name: c.path("name")}
+func aclID(c *requestContext) model.ID {
+	return model.ID{Kind: model.KindACL, VPC: c.pathParam("vpc"), Name: c.pathParam("name")}
 }
 
-// ruleNumber is the one in the path.
-func ruleNumber(c *exchange) (int, error) {
-	text := c.path("number")
+// parseRuleNumber returns the rule number in the path. It accepts only the canonical decimal form.
+func parseRuleNumber(c *requestContext) (int, error) {
+	text := c.pathParam("number")
 	number, err := strconv.Atoi(text)
 	if err != nil || strconv.Itoa(number) != text || number < 1 || number > math.MaxInt32 {
-		return 0, newProblem(slugNotFound, "%q is no number of a rule", text)
+		return 0, problem.New(problem.NotFound, "invalid rule number %q", text)
 	}
 	return number, nil
 }
 
-func noRule(id model.ID, number int) *Problem {
-	return newProblem(slugNotFound, "%s has no rule %d", id, number)
+func ruleNotFound(id model.ID, number int) *problem.Problem {
+	return problem.New(problem.NotFound, "rule %d not found in %s", number, id)
 }
 
-// rules are those of the list that the path names.
-func (s *Server) rules(c *exchange) ([]model.Rule, error) {
-	id := listID(c)
-	found, err := s.engine.Get(c, api.Filter{Kind: id.Kind, VPC: id.VPC, Name: id.Name})
+// loadRules returns the rules of the ACL in the path.
+func (s *Server) loadRules(c *requestContext) ([]model.Rule, error) {
+	acl, err := s.loadObject(c, aclID(c))
 	if err != nil {
 		return nil, err
 	}
-	if len(found) == 0 {
-		return nil, &api.NotFoundError{ID: id}
-	}
-	return found[0].Resource.Spec.(*model.ACLSpec).Rules, nil
+	return acl.Resource.Spec.(*model.ACLSpec).Rules, nil
 }
 
-func (s *Server) listRules(c *exchange) (*answer, error) {
-	rules, err := s.rules(c)
+func (s *Server) listRules(c *requestContext) (*response, error) {
+	rules, err := s.loadRules(c)
 	if err != nil {
 		return nil, err
 	}
-	return &answer{body: ruleList{rules}}, nil
+	return &response{body: ruleList{rules}}, nil
 }
 
-func (s *Server) getRule(c *exchange) (*answer, error) {
-	number, err := ruleNumber(c)
+func (s *Server) getRule(c *requestContext) (*response, error) {
+	number, err := parseRuleNumber(c)
 	if err != nil {
 		return nil, err
 	}
-	rules, err := s.rules(c)
+	rules, err := s.loadRules(c)
 	if err != nil {
 		return nil, err
 	}
-	at, there := model.RuleAt(rules, number)
-	if !there {
-		return nil, noRule(listID(c), number)
+	i, exists := model.FindRule(rules, number)
+	if !exists {
+		return nil, ruleNotFound(aclID(c), number)
 	}
-	return &answer{body: storedRule{Rule: rules[at]}}, nil
+	return &response{body: storedRule{Rule: rules[i]}}, nil
 }
 
-// readRule reads the body as a rule, of a number unless that is 0.
-func (c *exchange) readRule(number int) (*model.Rule, error) {
-	data, _, err := c.body(jsonType, yamlType)
+// readRule parses the body as a rule. If number is not zero, the body must have that number or
+// none.
+func (c *requestContext) readRule(number int) (*model.Rule, error) {
+	data, err := c.readBody(jsonType, yamlType)
 	if err != nil {
 		return nil, err
 	}
-	rule, found := model.LoadRule(model.Input{Data: data}, listID(c))
-	if found.HasErrors() {
-		return nil, unread(found)
+	rule, diags := manifest.LoadRule(manifest.Input{Data: data}, aclID(c))
+	if diags.HasErrors() {
+		return nil, loadError(diags)
 	}
 	if number != 0 && rule.Number != 0 && rule.Number != number {
-		return nil, newProblem(slugInvalid, "the number is %d, and %d in the path: leave it out", rule.Number, number)
+		return nil, problem.New(problem.Invalid, "number %d does not match %d in the URL (omit the field)", rule.Number, number)
 	}
 	rule.Number = cmp.Or(rule.Number, number)
 	return rule, nil
 }
 
-func (s *Server) createRule(c *exchange) (*answer, error) {
-	given, err := c.readRule(0)
+func (s *Server) createRule(c *requestContext) (*response, error) {
+	requested, err := c.readRule(0)
 	if err != nil {
 		return nil, err
 	}
-	if c.request.Header.Get(keyHeader) != "" && given.Number == 0 {
-		return nil, newProblem(slugMalformed, "%s is not kept for rules: give the rule a number, with which it is added once", keyHeader)
+	if c.request.Header.Get(idempotencyKeyHeader) != "" && requested.Number == 0 {
+		return nil, problem.New(problem.Malformed,
+			"%s is not supported for rules (set a rule number to make retries safe)", idempotencyKeyHeader)
 	}
-	rule, place := model.Rule{}, 0
+	rule, index := model.Rule{}, 0
 	_, pending, err := s.editRules(c, func(spec *model.ACLSpec) error {
-		if rule = *given; rule.Number == 0 {
+		if rule = *requested; rule.Number == 0 {
 			if rule.Number = 1; len(spec.Rules) > 0 {
 				rule.Number = spec.Rules[len(spec.Rules)-1].Number + 1
 			}
 			if rule.Number > math.MaxInt32 {
-				return newProblem(slugInvalid, "there is no number after the last rule's: give one")
+				return problem.New(problem.Invalid, "cannot append a rule after the highest possible number (set a rule number)")
 			}
 		}
-		at, there := model.RuleAt(spec.Rules, rule.Number)
-		if there {
-			return newProblem(slugExists, "%s has a rule %d", listID(c), rule.Number)
+		i, exists := model.FindRule(spec.Rules, rule.Number)
+		if exists {
+			return problem.New(problem.Exists, "rule %d already exists in %s", rule.Number, aclID(c))
 		}
-		spec.Rules = slices.Insert(spec.Rules, at, rule)
-		place = at
+		spec.Rules = slices.Insert(spec.Rules, i, rule)
+		index = i
 		return nil
 	})
 	if err != nil {
-		return nil, ofRule(err, place)
+		return nil, relativeToRule(err, index)
 	}
-	return c.rule(&rule, http.StatusCreated, pending), nil
+	return c.ruleResponse(&rule, http.StatusCreated, pending), nil
 }
 
-func (s *Server) putRule(c *exchange) (*answer, error) {
-	number, err := ruleNumber(c)
+func (s *Server) putRule(c *requestContext) (*response, error) {
+	number, err := parseRuleNumber(c)
 	if err != nil {
 		return nil, err
 	}
@@ -178,87 +195,87 @@ func (s *Server) putRule(c *exchange) (*answer, error) {
 	if err != nil {
 		return nil, err
 	}
-	status, place := http.StatusOK, 0
+	status, index := http.StatusOK, 0
 	_, pending, err := s.editRules(c, func(spec *model.ACLSpec) error {
-		at, there := model.RuleAt(spec.Rules, number)
-		place = at
-		if there {
-			status, spec.Rules[at] = http.StatusOK, *rule
+		i, exists := model.FindRule(spec.Rules, number)
+		index = i
+		if exists {
+			status, spec.Rules[i] = http.StatusOK, *rule
 			return nil
 		}
-		status, spec.Rules = http.StatusCreated, slices.Insert(spec.Rules, at, *rule)
+		status, spec.Rules = http.StatusCreated, slices.Insert(spec.Rules, i, *rule)
 		return nil
 	})
 	if err != nil {
-		return nil, ofRule(err, place)
+		return nil, relativeToRule(err, index)
 	}
-	return c.rule(rule, status, pending), nil
+	return c.ruleResponse(rule, status, pending), nil
 }
 
-// ofRule tells of the faults of one rule by their places in that, which is all that
-// was sent, not in the list.
-func ofRule(err error, place int) error {
+// relativeToRule strips "spec.rules[index]." from the fields in validation errors, because the
+// client sent only the rule.
+func relativeToRule(err error, index int) error {
 	var invalid *api.InvalidError
-	if !errors.As(err, &invalid) || errors.As(err, new(*Problem)) {
+	if !errors.As(err, &invalid) || errors.As(err, new(*problem.Problem)) {
 		return err
 	}
-	found := slices.Clone(invalid.Diagnostics)
-	for i := range found {
-		found[i].Field = strings.TrimPrefix(found[i].Field, fmt.Sprintf("spec.rules[%d].", place))
+	diags := slices.Clone(invalid.Diagnostics)
+	for i := range diags {
+		diags[i].Field = strings.TrimPrefix(diags[i].Field, fmt.Sprintf("spec.rules[%d].", index))
 	}
-	return &api.InvalidError{Diagnostics: found}
+	return &api.InvalidError{Diagnostics: diags}
 }
 
-// rule is the answer that shows a rule.
-func (c *exchange) rule(r *model.Rule, status int, pending *api.Pending) *answer {
-	a := &answer{status: statusOf(pending, status), body: storedRule{*r, pending}}
+func (c *requestContext) ruleResponse(r *model.Rule, status int, pending *api.Pending) *response {
+	resp := &response{status: acceptedIfPending(pending, status), body: storedRule{*r, pending}}
 	if status == http.StatusCreated {
-		a.header = map[string]string{"Location": location(listID(c)) + "/rules/" + strconv.Itoa(r.Number)}
+		resp.header = map[string]string{"Location": resourcePath(aclID(c)) + "/rules/" + strconv.Itoa(r.Number)}
 	}
-	return a
+	return resp
 }
 
-func (s *Server) deleteRule(c *exchange) (*answer, error) {
-	number, err := ruleNumber(c)
+func (s *Server) deleteRule(c *requestContext) (*response, error) {
+	number, err := parseRuleNumber(c)
 	if err != nil {
 		return nil, err
 	}
 	edited, pending, err := s.editRules(c, func(spec *model.ACLSpec) error {
-		at, there := model.RuleAt(spec.Rules, number)
-		if !there {
-			return noRule(listID(c), number)
+		i, exists := model.FindRule(spec.Rules, number)
+		if !exists {
+			return ruleNotFound(aclID(c), number)
 		}
-		spec.Rules = slices.Delete(spec.Rules, at, at+1)
+		spec.Rules = slices.Delete(spec.Rules, i, i+1)
 		return nil
 	})
 	if err != nil {
 		return nil, err
 	}
-	return &answer{status: statusOf(pending, http.StatusOK), body: resultBody{edited.Result, pending}}, nil
+	return &response{status: acceptedIfPending(pending, http.StatusOK), body: resultBody{edited.Result, pending}}, nil
 }
 
-// editRules changes the rules of the list that the path names; change may alter the
-// spec's slice, and be called several times.
-func (s *Server) editRules(c *exchange, change func(*model.ACLSpec) error) (engine.Edited, *api.Pending, error) {
-	id := listID(c)
+// editRules applies change to the ACL in the path. change may modify the Rules slice, and is called
+// again if the edit is retried.
+func (s *Server) editRules(c *requestContext, change func(*model.ACLSpec) error) (engine.Edited, *api.Pending, error) {
+	id := aclID(c)
 	for _, name := range []string{"If-Match", "If-None-Match"} {
 		if c.request.Header.Get(name) != "" {
-			return engine.Edited{}, nil, newProblem(slugMalformed, "%s is about a list as a whole: put that, or leave it out", name)
+			return engine.Edited{}, nil, problem.New(problem.Malformed,
+				"%s is not supported for rules (remove it, or PUT the whole ACL)", name)
 		}
 	}
-	return s.edit(c, engine.Edit{ID: id, SkipRepair: true, Change: func(now *model.Resource) (*model.Resource, error) {
-		if now == nil {
+	return s.executeEdit(c, engine.Edit{ID: id, SkipRepair: true, Change: func(current *model.Resource) (*model.Resource, error) {
+		if current == nil {
 			return nil, &api.NotFoundError{ID: id}
 		}
-		next, spec := *now, *now.Spec.(*model.ACLSpec)
+		next, spec := *current, *current.Spec.(*model.ACLSpec)
 		spec.Rules = slices.Clone(spec.Rules)
 		next.Spec = &spec
 		if err := change(&spec); err != nil {
 			return nil, err
 		}
-		if len(spec.Rules) > model.MaxRules { // of one direction, perhaps
-			if found := next.Check(); found.HasErrors() {
-				return nil, &api.InvalidError{Diagnostics: found}
+		if len(spec.Rules) > model.MaxRules { // the limit is per direction, so the ACL may still be valid
+			if diags := next.Check(); diags.HasErrors() {
+				return nil, &api.InvalidError{Diagnostics: diags}
 			}
 		}
 		return &next, nil

@@ -1,5 +1,8 @@
-// Package server is the REST interface: it decodes calls, hands them to the
-// engine, and encodes what that answers.
+// Package server implements the REST API. Its handlers decode and authorize requests, call the
+// engine and encode the results. See docs/reference/api.md for the routes.
+//
+// The engine is internal to this module. Other programs run "ovn-vpc serve" and connect with
+// package [github.com/ovn-vpc/ovn-vpc/server/client].
 package server
 
 import (
@@ -13,70 +16,84 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
+	"github.com/ovn-vpc/ovn-vpc/server/auth"
+	"github.com/ovn-vpc/ovn-vpc/server/internal/metrics"
+	"github.com/ovn-vpc/ovn-vpc/server/internal/watch"
 )
 
-// Options say what a server works with.
+// Options configures a Server. Engine, Metrics, Log, Now and Rand are required, as is either
+// TokenFile or Insecure.
 type Options struct {
 	Engine *engine.Engine
-	// Tokens is the file of bearer tokens, "" for none.
-	Tokens string
-	// Insecure lets everybody in, as an admin of all VPCs.
+	// TokenFile is the path of a file with one auth.Grant per line.
+	TokenFile string
+	// Insecure makes every caller an admin of all VPCs. It is ignored if TokenFile is set.
 	Insecure bool
-	// Local answers only calls to localhost: what keeps web pages out of a
-	// server that lets everybody in on one's own machine.
-	Local bool
-	// Metrics is where metrics are registered and served from.
+	// LoopbackOnly rejects requests whose Host header is not localhost or a loopback address.
+	// This protects an insecure local server from DNS rebinding.
+	LoopbackOnly bool
+	// Metrics receives the server's metrics and is served at /metrics.
 	Metrics *prometheus.Registry
-	Version any // what /version answers
+	// Version is served as JSON at /version.
+	Version any
 	Log     *slog.Logger
 	Now     func() time.Time
 	Rand    func() uint64
 }
 
-// Server is an http.Handler with work of its own. Make it with New.
+// Server is the http.Handler of the REST API. Create it with New and start it with Run.
 type Server struct {
 	http.Handler
-	engine *engine.Engine
-	log    *slog.Logger
-	rand   func() uint64
-	hub    *hub
-	auth   *authenticator
-
-	metrics *prometheus.Registry
-	version any
+	engine        *engine.Engine
+	hub           *watch.Hub
+	authenticator *auth.Authenticator
+	registry      *prometheus.Registry
+	version       any
+	log           *slog.Logger
+	rand          func() uint64
 }
 
-// New prepares a server. Run does the work beside calls.
+// New loads the token file, registers the metrics and returns a server. It does not access the
+// database.
 func New(o Options) (*Server, error) {
-	m, err := newMetrics(o.Metrics)
+	authenticator, err := auth.NewAuthenticator(auth.Options{TokenFile: o.TokenFile, Insecure: o.Insecure, Log: o.Log, Now: o.Now})
 	if err != nil {
 		return nil, err
 	}
-	auth, err := newAuthenticator(o)
+	e := *o.Engine // a copy, so that the caller's engine does not get the cache and the observer
+	hub := watch.NewHub(o.Rand(), o.Now)
+	recorder, err := metrics.Register(o.Metrics, metrics.Options{Hub: hub, Engine: &e, Log: o.Log, Now: o.Now})
 	if err != nil {
 		return nil, err
 	}
-	observed := *o.Engine
-	observed.Observer = m
-	observed.Cache = &store.Cache{}
-	o.Engine = &observed
-	s := &Server{engine: o.Engine, log: o.Log, rand: o.Rand, auth: auth, hub: newHub(o, m), metrics: o.Metrics, version: o.Version}
-	routes := s.routes(o)
+	e.Observer, e.Cache = recorder, &store.Cache{}
+	s := &Server{engine: &e, hub: hub, authenticator: authenticator, registry: o.Metrics, version: o.Version, log: o.Log, rand: o.Rand}
 	s.Handler = negroni.New(
-		&front{log: o.Log, now: o.Now, rand: o.Rand},
-		m,
-		&gate{local: o.Local, origin: http.NewCrossOriginProtection()},
-		auth,
-		negroni.Wrap(routed(routes)),
+		&requestLogger{log: o.Log, now: o.Now, rand: o.Rand},
+		recordMetrics(recorder),
+		&requestGuard{loopbackOnly: o.LoopbackOnly, origin: http.NewCrossOriginProtection()},
+		requireAuthentication(authenticator),
+		negroni.Wrap(recordRoute(s.newRouter())),
 	)
 	return s, nil
 }
 
-// Run follows the database and the file of tokens, and takes back what is not
-// confirmed in time, until ctx ends; then it ends watches.
+// Run monitors the database, reloads the token file and rolls back changes that are not confirmed
+// in time. It blocks until ctx is done and closes all watches before it returns.
 func (s *Server) Run(ctx context.Context) error {
-	go s.auth.run(ctx)
+	go s.authenticator.Run(ctx)
 	go s.engine.RollBackExpired(ctx)
-	defer s.hub.close()
+	defer s.hub.Close()
 	return s.engine.Watch(ctx, s.hub)
+}
+
+// ProbeHandler returns a handler that serves health checks, the version and metrics without
+// authentication. Use it only on a listener that tenants cannot reach.
+func (s *Server) ProbeHandler() http.Handler {
+	mux := http.NewServeMux()
+	mux.HandleFunc("GET /healthz", serveHealthz)
+	mux.HandleFunc("GET /readyz", s.serveReadyz)
+	mux.HandleFunc("GET /version", s.serveVersion)
+	mux.Handle("GET /metrics", s.metricsHandler())
+	return negroni.New(&requestGuard{origin: http.NewCrossOriginProtection()}, negroni.Wrap(mux))
 }

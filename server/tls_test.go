@@ -9,15 +9,13 @@ import (
 	"crypto/x509/pkix"
 	"math/big"
 	"net/http"
-	"net/http/httptest"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"github.com/urfave/negroni/v3"
 )
 
-// authority signs certificates of clients.
+// authority is a CA for client certificates.
 type authority struct {
 	t           *testing.T
 	certificate *x509.Certificate
@@ -31,7 +29,7 @@ func newAuthority(t *testing.T) *authority {
 	return a
 }
 
-// sign makes a certificate; the first signs itself.
+// sign issues a certificate. The first certificate of an authority is self-signed.
 func (a *authority) sign(name string, ca bool) tls.Certificate {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	require.NoError(a.t, err)
@@ -49,35 +47,24 @@ func (a *authority) sign(name string, ca bool) tls.Certificate {
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key, Leaf: leaf}
 }
 
-// Over TLS, and HTTP/2, a certificate counts if the listener's authority has
-// signed it, and a watch is what it is elsewhere.
-func TestWatchWithACertificate(t *testing.T) {
+func TestWatchOverHTTP2WithClientCertificate(t *testing.T) {
 	trusted, other := newAuthority(t), newAuthority(t)
-	hub := newTestHub(t)
-	hub.write, hub.heartbeat = 200*time.Millisecond, 500*time.Millisecond
-	auth, _ := tokens(t, "agents viewer shop cert:CN=agent")
-	chain := negroni.New(auth)
-	chain.UseHandler(hub)
-	server := httptest.NewUnstartedServer(chain)
+	s := newUnstartedWatchServer(t, "agents viewer shop cert:CN=agent")
+	s.hub.Limits.WriteTimeout, s.hub.Limits.HeartbeatInterval = 200*time.Millisecond, 500*time.Millisecond
 	roots := x509.NewCertPool()
 	roots.AddCert(trusted.certificate)
-	server.TLS = &tls.Config{ClientAuth: tls.VerifyClientCertIfGiven, ClientCAs: roots}
-	server.EnableHTTP2 = true
-	server.StartTLS()
-	t.Cleanup(func() {
-		hub.close()
-		server.Close()
-	})
-	s := &watchServer{Server: server, hub: hub, auth: auth}
-	with := func(certificates ...tls.Certificate) *http.Client {
-		client := server.Client()
+	s.httpServer.TLS = &tls.Config{ClientAuth: tls.VerifyClientCertIfGiven, ClientCAs: roots}
+	s.httpServer.EnableHTTP2 = true
+	s.httpServer.StartTLS()
+	newClient := func(certificates ...tls.Certificate) *http.Client {
+		client := s.httpServer.Client()
 		transport := client.Transport.(*http.Transport).Clone()
 		transport.TLSClientConfig.Certificates = certificates
 		t.Cleanup(transport.CloseIdleConnections)
 		return &http.Client{Transport: transport}
 	}
 	get := func(client *http.Client) (*http.Response, error) {
-		r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, s.URL+watchPath, nil)
+		r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, s.httpServer.URL+watchPath, nil)
 		require.NoError(t, err)
 		response, err := client.Do(r)
 		if err == nil {
@@ -85,21 +72,21 @@ func TestWatchWithACertificate(t *testing.T) {
 		}
 		return response, err
 	}
-	for _, client := range []*http.Client{with(), with(trusted.sign("somebody", false))} {
+	for _, client := range []*http.Client{newClient(), newClient(trusted.sign("unknown", false))} {
 		response, err := get(client)
 		require.NoError(t, err)
 		require.Equal(t, http.StatusUnauthorized, response.StatusCode)
 	}
-	_, err := get(with(other.sign("agent", false)))
-	require.Error(t, err, "the listener refuses what another authority has signed")
+	_, err := get(newClient(other.sign("agent", false)))
+	require.Error(t, err, "the listener must reject certificates from another CA")
 
-	response, err := get(with(trusted.sign("agent", false)))
+	response, err := get(newClient(trusted.sign("agent", false)))
 	require.NoError(t, err)
 	require.Equal(t, http.StatusOK, response.StatusCode)
 	require.Equal(t, 2, response.ProtoMajor)
-	w := newWatch(t, response)
-	w.expect("synced")
-	// The stream outlives the time that a single write may take.
+	w := newWatchClient(t, response)
+	w.requireEvents("synced")
+	// An idle stream must outlive the write timeout.
 	for range 2 {
 		line, err := w.lines.ReadString('\n')
 		require.NoError(t, err)
@@ -109,7 +96,7 @@ func TestWatchWithACertificate(t *testing.T) {
 	}
 	s.put("other", "a", "h1", "1")
 	s.put("shop", "a", "h1", "1")
-	w.expect("added a 1")
-	hub.close()
-	w.expect("end")
+	w.requireEvents("added a 1")
+	s.hub.Close()
+	w.requireEvents("end")
 }

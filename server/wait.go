@@ -3,48 +3,90 @@ package server
 import (
 	"context"
 	"net/http"
+	"net/url"
+	"time"
+
+	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
-// await waits for a change that was committed with nbCfg as long as the call
-// asks for. What it tells then is what is still pending, nil for nothing: that
-// the change is written is known, so nothing here makes it a failure.
-func (s *Server) await(c *exchange, nbCfg int) *api.Pending {
-	wait := c.wait()
+const (
+	defaultWaitTimeout = 10 * time.Second
+	maxWaitTimeout     = 60 * time.Second
+)
+
+// awaitPropagation waits until the change committed with nbCfg reaches the requested stage. It
+// returns nil on success and the progress so far otherwise. Errors are only logged, because the
+// change is already committed.
+func (s *Server) awaitPropagation(c *requestContext, nbCfg int) *api.Pending {
+	wait := c.waitStage()
 	if wait == api.WaitNone {
 		return nil
 	}
-	if nbCfg == 0 { // the database was lost after the change
+	if nbCfg == 0 { // the connection was lost after the commit
 		return &api.Pending{For: wait}
 	}
 	ctx, cancel := context.WithTimeout(c, waitTimeout(c.request.URL.Query()))
 	defer cancel()
 	pending, err := s.engine.Await(ctx, wait, nbCfg)
 	if err != nil {
-		s.log.WarnContext(c, "it is not known how far a change has come", "request", c.id, "error", err)
+		s.log.WarnContext(c, "failed to wait for propagation", "request", c.id, "error", err)
 		return &api.Pending{For: wait, Target: nbCfg}
 	}
 	return pending
 }
 
-// settle is await for a change whose nb_cfg is not known.
-func (s *Server) settle(c *exchange) *api.Pending {
-	if c.wait() == api.WaitNone {
+// bumpAndAwait is like awaitPropagation for a change whose nb_cfg is unknown. It increments nb_cfg
+// first.
+func (s *Server) bumpAndAwait(c *requestContext) *api.Pending {
+	if c.waitStage() == api.WaitNone {
 		return nil
 	}
 	nbCfg, err := s.engine.Bump(c)
 	if err != nil {
-		s.log.WarnContext(c, "it is not known how far a change has come", "request", c.id, "error", err)
-		return &api.Pending{For: c.wait()}
+		s.log.WarnContext(c, "failed to wait for propagation", "request", c.id, "error", err)
+		return &api.Pending{For: c.waitStage()}
 	}
-	return s.await(c, nbCfg)
+	return s.awaitPropagation(c, nbCfg)
 }
 
-// statusOf is 202 while something is pending.
-func statusOf(pending *api.Pending, done int) int {
+// acceptedIfPending returns 202 if the change is still propagating, and status otherwise.
+func acceptedIfPending(pending *api.Pending, status int) int {
 	if pending != nil {
 		return http.StatusAccepted
 	}
-	return done
+	return status
+}
+
+// waitStage returns the propagation stage that the request waits for.
+func (c *requestContext) waitStage() api.Wait {
+	if wait := api.Wait(c.stringParam("wait")); wait != "" {
+		return wait
+	}
+	return api.WaitNone
+}
+
+// waitTimeout returns how long a request may wait for propagation. It tolerates invalid values,
+// because middleware calls it before the query is validated.
+func waitTimeout(query url.Values) time.Duration {
+	if wait := query.Get("wait"); wait == "" || wait == string(api.WaitNone) {
+		return 0
+	}
+	timeout, err := time.ParseDuration(query.Get("timeout"))
+	if err != nil {
+		return defaultWaitTimeout
+	}
+	return min(max(timeout, 0), maxWaitTimeout)
+}
+
+// waitParams returns the parameters with which a write waits for propagation.
+func waitParams() []*huma.Param {
+	timeout := stringSchema()
+	timeout.Pattern, timeout.Examples = `^[0-9]{1,5}(ms|s|m)$`, []any{"10s"}
+	return []*huma.Param{
+		queryParam("wait", "wait until the change reaches the southbound database (sb) or all hypervisors (hv); 202 on timeout",
+			enumSchema(api.WaitNone, api.WaitSB, api.WaitHV)),
+		queryParam("timeout", "maximum time to wait, up to 60s (default 10s)", timeout),
+	}
 }

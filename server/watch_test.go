@@ -8,11 +8,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/lab"
+	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 )
 
-// watch reads the events of a watch as `EVENT NAME`; heartbeats and synced are left out.
-func (f *fixture) watch(query string) <-chan string {
+// startWatch returns the resource events of a new watch as "EVENT NAME".
+func (f *fixture) startWatch(query string) <-chan string {
 	f.t.Helper()
 	request, err := http.NewRequestWithContext(f.t.Context(), http.MethodGet, f.url+"/v1/watch?"+query, nil)
 	require.NoError(f.t, err)
@@ -37,27 +37,25 @@ func (f *fixture) watch(query string) <-chan string {
 	return events
 }
 
-// What one server changes those who watch another hear of, each only of what
-// concerns it.
-func TestWatchAcrossServers(t *testing.T) {
-	f := newFixture(t, lab.SandboxOptions{NoNorthd: true})
-	f.shop()
-	f.call("PUT", attachments+"/old", `{"spec": {"tier": "web", "chassis": "hv1"}}`).is(201)
+func TestWatchSeesFilteredChangesFromAnotherServer(t *testing.T) {
+	f := newFixture(t, sandbox.Options{NoNorthd: true})
+	f.createShop()
+	f.request("PUT", attachmentsPath+"/old", `{"spec": {"tier": "web", "chassis": "hv1"}}`).requireStatus(201)
 	other := serveInsecure(t, f.sandbox)
-	other.ready()
-	mine, all := other.watch("chassis=hv1"), other.watch("vpc=shop&kind=attachments&initial=false")
-	require.Equal(t, "added old", <-mine)
-	f.call("PUT", attachments+"/one", `{"spec": {"tier": "web", "chassis": "hv1"}}`).is(201)
-	require.Equal(t, "added one", <-mine)
+	other.waitReady()
+	hv1, all := other.startWatch("chassis=hv1"), other.startWatch("vpc=shop&kind=attachments&initial=false")
+	require.Equal(t, "added old", <-hv1)
+	f.request("PUT", attachmentsPath+"/one", `{"spec": {"tier": "web", "chassis": "hv1"}}`).requireStatus(201)
+	require.Equal(t, "added one", <-hv1)
 	require.Equal(t, "added one", <-all)
-	f.call("PUT", attachments+"/two", `{"spec": {"tier": "web", "chassis": "hv2"}}`).is(201)
+	f.request("PUT", attachmentsPath+"/two", `{"spec": {"tier": "web", "chassis": "hv2"}}`).requireStatus(201)
 	require.Equal(t, "added two", <-all)
-	f.call("PATCH", attachments+"/one", `{"spec": {"chassis": "hv2"}}`).is(200)
-	require.Equal(t, "deleted one", <-mine, "it is no longer of that chassis")
+	f.request("PATCH", attachmentsPath+"/one", `{"spec": {"chassis": "hv2"}}`).requireStatus(200)
+	require.Equal(t, "deleted one", <-hv1, "the attachment moved to another chassis")
 	require.Equal(t, "modified one", <-all)
-	f.call("PATCH", attachments+"/two", `{"spec": {"migratingTo": "hv1"}}`).is(200)
-	require.Equal(t, "added two", <-mine)
+	f.request("PATCH", attachmentsPath+"/two", `{"spec": {"migratingTo": "hv1"}}`).requireStatus(200)
+	require.Equal(t, "added two", <-hv1)
 	require.Equal(t, "modified two", <-all)
-	f.call("DELETE", "/v1/vpcs/shop?cascade=true", "").is(200)
-	require.ElementsMatch(t, []string{"deleted old", "deleted two"}, []string{<-mine, <-mine})
+	f.request("DELETE", "/v1/vpcs/shop?cascade=true", "").requireStatus(200)
+	require.ElementsMatch(t, []string{"deleted old", "deleted two"}, []string{<-hv1, <-hv1})
 }

@@ -10,44 +10,42 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
-// A packet that goes to the router, or comes from it, is known by the
-// router's MAC: the router rewrites it, so a guest can't forge it, and VXLAN,
-// which carries no input port, carries it.
+// All router ports have a MAC in this range, which is how ACLs recognize routed packets. Guests
+// cannot forge it, because the router rewrites the MAC. Matching on inport would not work with
+// VXLAN, which does not carry the input port.
 const (
-	routerMAC     = "0e:58:00:00:00:00"
-	routerMACMask = "ff:fe:00:00:00:00"
+	routerMACPrefix = "0e:58:00:00:00:00"
+	routerMACMask   = "ff:fe:00:00:00:00"
 )
 
+// Values of the direction column of the ACL table.
 const (
 	fromLport = "from-lport"
 	toLport   = "to-lport"
 )
 
-// crossing is the match of a packet that crosses the tier's boundary.
-func crossing(direction string) match.Expr {
+// matchRouted matches packets that leave the tier for the router (from-lport) or enter the tier
+// from the router (to-lport).
+func matchRouted(direction string) match.Expr {
+	side := match.EthSrc
 	if direction == fromLport {
-		return match.EthMasked(match.EthDst, routerMAC, routerMACMask, true)
+		side = match.EthDst
 	}
-	return match.EthMasked(match.EthSrc, routerMAC, routerMACMask, true)
+	return match.EthMasked(side, routerMACPrefix, routerMACMask, true)
 }
 
-// staying is its opposite.
-func staying(direction string) match.Expr {
-	if direction == fromLport {
-		return match.EthMasked(match.EthDst, routerMAC, routerMACMask, false)
-	}
-	return match.EthMasked(match.EthSrc, routerMAC, routerMACMask, false)
-}
+// matchInTier matches packets that stay within the tier.
+func matchInTier(direction string) match.Expr { return match.Not(matchRouted(direction)) }
 
-func pipeline(d model.Direction) string {
+func ovnDirection(d model.Direction) string {
 	if d == model.Egress {
 		return fromLport
 	}
 	return toLport
 }
 
-// verdict is the ACL row's action.
-func verdict(a model.Action, stateless bool) string {
+// ovnAction returns the value of the action column of an ACL row.
+func ovnAction(a model.Action, stateless bool) string {
 	switch a {
 	case model.Deny:
 		return "drop"
@@ -68,7 +66,11 @@ const logRate = 100
 // ports keeps them alive while no switch refers to them.
 func (b *builder) addACL(name string, spec *model.ACLSpec) {
 	vpc := b.resource.Scope()
-	group := &nbdb.PortGroup{UUID: PortGroupUUID(b.owner, vpc, name), Name: PortGroupName(vpc, name), ExternalIDs: b.labels(aclKey(vpc, name))}
+	group := &nbdb.PortGroup{
+		UUID:        PortGroupUUID(b.owner, vpc, name),
+		Name:        PortGroupName(vpc, name),
+		ExternalIDs: b.ownerLabels(aclKey(vpc, name)),
+	}
 	b.addRow(group)
 	var uuids []string
 	for _, r := range b.buildACLRows(vpc, name, spec) {
@@ -84,8 +86,18 @@ func (b *builder) addACL(name string, spec *model.ACLSpec) {
 
 func (b *builder) addLogMeter(vpc, acl string) {
 	meterKey, bandKey := "acl-meter/"+vpc+"/"+acl, "acl-meter-band/"+vpc+"/"+acl
-	meter := &nbdb.Meter{UUID: b.rowUUID(nbdb.MeterTable, meterKey), Name: logMeterName(vpc, acl), Unit: "pktps", ExternalIDs: b.labels(meterKey)}
-	band := &nbdb.MeterBand{UUID: b.rowUUID(nbdb.MeterBandTable, bandKey), Action: "drop", Rate: logRate, ExternalIDs: b.labels(bandKey)}
+	meter := &nbdb.Meter{
+		UUID:        b.rowUUID(nbdb.MeterTable, meterKey),
+		Name:        logMeterName(vpc, acl),
+		Unit:        "pktps",
+		ExternalIDs: b.ownerLabels(meterKey),
+	}
+	band := &nbdb.MeterBand{
+		UUID:        b.rowUUID(nbdb.MeterBandTable, bandKey),
+		Action:      "drop",
+		Rate:        logRate,
+		ExternalIDs: b.ownerLabels(bandKey),
+	}
 	b.addRow(meter)
 	b.addRow(band)
 	b.addEdge(nbdb.MeterTable, meter.UUID, "bands", band.UUID)
@@ -93,7 +105,7 @@ func (b *builder) addLogMeter(vpc, acl string) {
 
 func logMeterName(vpc, acl string) string { return PortGroupName(vpc, acl) + ".log" }
 
-// aclRowUUIDs returns the rows of an ACL that another resource owns.
+// aclRowUUIDs returns the UUIDs of the rows of an ACL that another resource owns.
 func (b *builder) aclRowUUIDs(name string, spec *model.ACLSpec) []string {
 	id := model.ID{VPC: b.resource.Scope(), Name: name}
 	if b.aclUUIDs[id] == nil {
@@ -108,29 +120,28 @@ func (b *builder) buildACLRows(vpc, name string, spec *model.ACLSpec) []*nbdb.AC
 	var rows []*nbdb.ACL
 	ranks := rankRules(spec.Rules)
 	for i, rule := range spec.Rules {
-		rows = append(rows, b.ruleRows(vpc, name, rule, b.tierPrefixes(rule.Tiers), prioRules-ranks[i], verdict(rule.Action, spec.Stateless))...)
+		rows = append(rows, b.buildRuleRows(vpc, name, rule, prioRules-ranks[i], ovnAction(rule.Action, spec.Stateless))...)
 	}
 	for _, d := range []model.Direction{model.Ingress, model.Egress} {
 		action := spec.Defaults.Ingress
 		if d == model.Egress {
 			action = spec.Defaults.Egress
 		}
-		p := pipeline(d)
-		rows = append(rows, b.aclRow(defaultKey(vpc, name, d), p, prioDefault,
-			match.And(crossing(p), match.Is(match.IP)), verdict(action, spec.Stateless)))
+		direction := ovnDirection(d)
+		rows = append(rows, b.newACLRow(aclDefaultKey(vpc, name, d), direction, prioDefault,
+			match.And(matchRouted(direction), match.Is(match.IP)), ovnAction(action, spec.Stateless)))
 	}
 	return rows
 }
 
-// ruleRows are the rows of a rule.
-func (b *builder) ruleRows(vpc, name string, rule model.Rule, tiers []netip.Prefix, priority int, action string) []*nbdb.ACL {
+// buildRuleRows returns the zero, one or two ACL rows that implement a rule.
+func (b *builder) buildRuleRows(vpc, name string, rule model.Rule, priority int, action string) []*nbdb.ACL {
 	var rows []*nbdb.ACL
-	for _, half := range b.halves(rule, tiers) {
-		row := b.aclRow(ruleKey(vpc, name, rule, half.family), pipeline(rule.Direction), priority, half.match, action)
+	for _, m := range buildRuleMatches(rule, b.tierPrefixes(rule.Tiers)) {
+		row := b.newACLRow(aclRuleKey(vpc, name, rule, m.family), ovnDirection(rule.Direction), priority, m.match, action)
 		if rule.Log != "" {
 			row.Log, row.Meter = true, new(logMeterName(vpc, name))
-			severity := string(rule.Log)
-			row.Severity = &severity
+			row.Severity = new(string(rule.Log))
 			if row.Action == "allow-related" {
 				row.Label = ACLLabel(row.UUID)
 			}
@@ -140,15 +151,15 @@ func (b *builder) ruleRows(vpc, name string, rule model.Rule, tiers []netip.Pref
 	return rows
 }
 
-// rankRules are the rules' ranks in the whole list. A list with more rules than
-// the band has priorities counts each direction by itself, of which the model
-// bounds the number.
+// rankRules returns each rule's offset from the highest rule priority, which is normally its index.
+// If there are more rules than priorities, each direction is ranked separately; model.MaxRules
+// ensures that one direction fits.
 func rankRules(rules []model.Rule) []int {
 	ranks := make([]int, len(rules))
 	next := map[model.Direction]int{}
 	for i, r := range rules {
 		ranks[i] = i
-		if !rankedWhole(rules) {
+		if len(rules) > numRulePriorities {
 			ranks[i] = next[r.Direction]
 			next[r.Direction]++
 		}
@@ -156,9 +167,7 @@ func rankRules(rules []model.Rule) []int {
 	return ranks
 }
 
-func rankedWhole(rules []model.Rule) bool { return len(rules) <= bandOfRules }
-
-func (b *builder) aclRow(key, direction string, priority int, m match.Expr, action string) *nbdb.ACL {
+func (b *builder) newACLRow(key, direction string, priority int, m match.Expr, action string) *nbdb.ACL {
 	name := ACLName(key)
 	return &nbdb.ACL{
 		UUID:        b.rowUUID(nbdb.ACLTable, key),
@@ -167,28 +176,31 @@ func (b *builder) aclRow(key, direction string, priority int, m match.Expr, acti
 		Direction:   direction,
 		Match:       match.Render(m),
 		Action:      action,
-		ExternalIDs: b.labels(key),
+		ExternalIDs: b.ownerLabels(key),
 	}
 }
 
-type half struct {
-	family string // "", or "ipv4" and "ipv6" where a rule takes a row per family
+// ruleMatch is the match of one of a rule's rows.
+type ruleMatch struct {
+	family string // "ipv4" or "ipv6" if the rule has one row per family, otherwise empty
 	match  match.Expr
 }
 
-// halves are the matches of a rule's rows. Ports over prefix sets of both
-// families cost their product in flows as one row and half of it as two.
-// A rule that can match nothing (IPv4 ICMP from a tier without IPv4) has none.
-func (b *builder) halves(r model.Rule, tiers []netip.Prefix) []half {
-	p := pipeline(r.Direction)
-	v4, v6, anywhere := farSide(r, tiers)
-	l4 := layer4(r)
-	src4, src6 := match.IP4Src, match.IP6Src
+// buildRuleMatches returns one match for each row of a rule. tiers holds the prefixes of the tiers
+// that the rule names.
+//
+// A rule with ports and prefixes of both families is split by family, which halves the number of
+// OpenFlow flows. A rule that cannot match, such as ICMPv4 from an IPv6-only tier, has no rows.
+func buildRuleMatches(r model.Rule, tiers []netip.Prefix) []ruleMatch {
+	routed := matchRouted(ovnDirection(r.Direction))
+	v4, v6, anywhere := remotePrefixes(r, tiers)
+	protocol := matchProtocol(r)
+	field4, field6 := match.IP4Src, match.IP6Src
 	if r.Direction == model.Egress {
-		src4, src6 = match.IP4Dst, match.IP6Dst
+		field4, field6 = match.IP4Dst, match.IP6Dst
 	}
 	if anywhere {
-		return []half{{match: match.And(crossing(p), l4)}}
+		return []ruleMatch{{match: match.And(routed, protocol)}}
 	}
 	if r.Protocol == model.ProtoICMP {
 		v6 = nil
@@ -196,36 +208,36 @@ func (b *builder) halves(r model.Rule, tiers []netip.Prefix) []half {
 	if r.Protocol == model.ProtoICMPv6 {
 		v4 = nil
 	}
-	var four, six match.Expr
+	var remote4, remote6 match.Expr
 	if len(v4) > 0 {
-		four = match.Addrs(src4, v4...)
+		remote4 = match.Addrs(field4, v4...)
 	}
 	if len(v6) > 0 {
-		six = match.Addrs(src6, v6...)
+		remote6 = match.Addrs(field6, v6...)
 	}
 	// The address implies IP.
 	if r.Protocol == model.ProtoAll {
-		l4 = match.And()
+		protocol = match.And()
 	}
 	switch {
-	case four == nil && six == nil:
+	case remote4 == nil && remote6 == nil:
 		return nil
-	case six == nil:
-		return []half{{match: match.And(crossing(p), four, l4)}}
-	case four == nil:
-		return []half{{match: match.And(crossing(p), six, l4)}}
+	case remote6 == nil:
+		return []ruleMatch{{match: match.And(routed, remote4, protocol)}}
+	case remote4 == nil:
+		return []ruleMatch{{match: match.And(routed, remote6, protocol)}}
 	case len(r.Ports) > 0:
-		return []half{
-			{family: "ipv4", match: match.And(crossing(p), four, l4)},
-			{family: "ipv6", match: match.And(crossing(p), six, l4)},
+		return []ruleMatch{
+			{family: "ipv4", match: match.And(routed, remote4, protocol)},
+			{family: "ipv6", match: match.And(routed, remote6, protocol)},
 		}
 	}
-	return []half{{match: match.And(crossing(p), match.Or(four, six), l4)}}
+	return []ruleMatch{{match: match.And(routed, match.Or(remote4, remote6), protocol)}}
 }
 
-// farSide is the union of a rule's prefixes and its tiers' prefixes by
-// family; anywhere if it names neither.
-func farSide(r model.Rule, tiers []netip.Prefix) (v4, v6 []netip.Prefix, anywhere bool) {
+// remotePrefixes returns a rule's CIDRs and tier prefixes by family. anywhere is true if the rule
+// names neither CIDRs nor tiers.
+func remotePrefixes(r model.Rule, tiers []netip.Prefix) (v4, v6 []netip.Prefix, anywhere bool) {
 	if len(r.CIDRs) == 0 && len(r.Tiers) == 0 {
 		return nil, nil, true
 	}
@@ -249,23 +261,23 @@ func (b *builder) tierPrefixes(tiers []string) []netip.Prefix {
 	return prefixes
 }
 
-// layer4 is a rule's protocol, with ports or ICMP type. A fragment carries
-// neither, so a deny or reject with them stops every fragment of its protocol.
-func layer4(r model.Rule) match.Expr {
+// matchProtocol matches a rule's protocol and its ports or ICMP type. Fragments expose neither, so
+// a deny or reject rule that specifies them also matches all fragments of its protocol.
+func matchProtocol(r model.Rule) match.Expr {
 	var proto, detail match.Expr
 	switch r.Protocol {
 	case model.ProtoAll:
 		return match.Is(match.IP)
 	case model.ProtoTCP:
-		proto, detail = match.Is(match.TCP), portMatch(match.TCPDst, r.Ports)
+		proto, detail = match.Is(match.TCP), matchPorts(match.TCPDst, r.Ports)
 	case model.ProtoUDP:
-		proto, detail = match.Is(match.UDP), portMatch(match.UDPDst, r.Ports)
+		proto, detail = match.Is(match.UDP), matchPorts(match.UDPDst, r.Ports)
 	case model.ProtoSCTP:
-		proto, detail = match.Is(match.SCTP), portMatch(match.SCTPDst, r.Ports)
+		proto, detail = match.Is(match.SCTP), matchPorts(match.SCTPDst, r.Ports)
 	case model.ProtoICMP:
-		proto, detail = match.Is(match.ICMP4), icmpMatch(match.ICMP4Type, match.ICMP4Code, r.ICMP)
+		proto, detail = match.Is(match.ICMP4), matchICMP(match.ICMP4Type, match.ICMP4Code, r.ICMP)
 	case model.ProtoICMPv6:
-		proto, detail = match.Is(match.ICMP6), icmpMatch(match.ICMP6Type, match.ICMP6Code, r.ICMP)
+		proto, detail = match.Is(match.ICMP6), matchICMP(match.ICMP6Type, match.ICMP6Code, r.ICMP)
 	default:
 		n, _ := strconv.ParseUint(string(r.Protocol), 10, 8)
 		return match.Num(match.IPProto, match.Range{Lo: uint32(n), Hi: uint32(n)})
@@ -283,7 +295,8 @@ func layer4(r model.Rule) match.Expr {
 	return match.And(proto, detail)
 }
 
-func portMatch(f match.Field, ports []model.PortRange) match.Expr {
+// matchPorts returns nil if the rule applies to all ports.
+func matchPorts(f match.Field, ports []model.PortRange) match.Expr {
 	if len(ports) == 0 {
 		return nil
 	}
@@ -294,17 +307,18 @@ func portMatch(f match.Field, ports []model.PortRange) match.Expr {
 	return match.Num(f, ranges...)
 }
 
-func icmpMatch(typ, code match.Field, icmp *model.ICMP) match.Expr {
+// matchICMP returns nil if the rule applies to all ICMP types.
+func matchICMP(typ, code match.Field, icmp *model.ICMP) match.Expr {
 	if icmp == nil || icmp.Type < 0 {
 		return nil
 	}
-	e := number(typ, icmp.Type)
+	e := matchNumber(typ, icmp.Type)
 	if icmp.Code >= 0 {
-		e = match.And(e, number(code, icmp.Code))
+		e = match.And(e, matchNumber(code, icmp.Code))
 	}
 	return e
 }
 
-func number(f match.Field, n int) match.Expr {
+func matchNumber(f match.Field, n int) match.Expr {
 	return match.Num(f, match.Range{Lo: uint32(n), Hi: uint32(n)})
 }

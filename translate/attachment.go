@@ -10,9 +10,10 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
+// addAttachment adds an attachment's Logical_Switch_Port to the switch of its tier.
 func (b *builder) addAttachment(spec *model.AttachmentSpec) {
 	if len(spec.Addresses) == 0 || spec.MAC == "" {
-		b.fail("it has no address or no MAC yet")
+		b.fail("address or MAC is not allocated")
 		return
 	}
 	m, tier := b.resource.Metadata, b.tierSpec(spec.Tier)
@@ -21,7 +22,7 @@ func (b *builder) addAttachment(spec *model.AttachmentSpec) {
 		Name:        spec.InterfaceID,
 		Addresses:   portAddresses(spec),
 		Options:     portOptions(spec),
-		ExternalIDs: b.labels(AddressKey(m.VPC, spec.Addresses[0])),
+		ExternalIDs: b.ownerLabels(AddressKey(m.VPC, spec.Addresses[0])),
 	}
 	if spec.PortSecurity {
 		port.PortSecurity, b.err = portSecurity(spec, RouterMAC(m.VPC, tier.Gateways))
@@ -33,8 +34,8 @@ func (b *builder) addAttachment(spec *model.AttachmentSpec) {
 		port.Enabled = new(false)
 	}
 	if tier.DHCP.Enabled {
-		port.Dhcpv4Options = b.dhcpOf(spec, tier, netip.Addr.Is4)
-		port.Dhcpv6Options = b.dhcpOf(spec, tier, netip.Addr.Is6)
+		port.Dhcpv4Options = b.findDHCPOptions(spec, tier, netip.Addr.Is4)
+		port.Dhcpv6Options = b.findDHCPOptions(spec, tier, netip.Addr.Is6)
 	}
 	b.addRow(port)
 	b.addEdge(nbdb.LogicalSwitchTable, SwitchUUID(b.owner, m.VPC, spec.Tier), "ports", port.UUID)
@@ -45,28 +46,29 @@ func (b *builder) addAttachment(spec *model.AttachmentSpec) {
 func (b *builder) addAgentData(port *nbdb.LogicalSwitchPort, spec *model.AttachmentSpec, tier *model.TierSpec) {
 	bare := model.Placeholder(b.resource.ID()).WithSpec(spec)
 	stored, specErr := model.MarshalStored(bare)
-	network, netErr := b.guestNet(spec, tier)
+	network, netErr := b.encodeGuestNet(spec, tier)
 	b.err = errors.Join(b.err, specErr, netErr)
 	maps.Copy(port.ExternalIDs, map[string]string{KeySpec: string(stored), KeyDigest: model.Version(bare), KeyNet: network})
 }
 
-// portOptions are options of ovn-nb(5), Logical_Switch_Port.
+// portOptions returns the options column of an attachment's port (ovn-nb(5), Logical_Switch_Port).
 func portOptions(spec *model.AttachmentSpec) map[string]string {
-	o := map[string]string{}
+	options := map[string]string{}
 	if spec.Chassis != "" {
-		o["requested-chassis"] = spec.Chassis
+		options["requested-chassis"] = spec.Chassis
 	}
 	if spec.MigratingTo != "" {
-		o["requested-chassis"] = spec.Chassis + "," + spec.MigratingTo
-		o["activation-strategy"] = "rarp"
+		options["requested-chassis"] = spec.Chassis + "," + spec.MigratingTo
+		options["activation-strategy"] = "rarp"
 	}
 	if spec.Hostname != "" {
-		o["hostname"] = quote(spec.Hostname)
+		options["hostname"] = quoteString(spec.Hostname)
 	}
-	return o
+	return options
 }
 
-func spaced(mac model.MAC, addrs []netip.Addr) string {
+// formatPortAddresses returns "MAC IP...", an element of the addresses or port_security column.
+func formatPortAddresses(mac model.MAC, addrs []netip.Addr) string {
 	parts := []string{string(mac)}
 	for _, a := range addrs {
 		parts = append(parts, a.String())
@@ -74,17 +76,17 @@ func spaced(mac model.MAC, addrs []netip.Addr) string {
 	return strings.Join(parts, " ")
 }
 
-// dhcpOf is the DHCP_Options row of the prefix that holds the attachment's
-// first address of a family.
-func (b *builder) dhcpOf(spec *model.AttachmentSpec, tier *model.TierSpec, family func(netip.Addr) bool) *string {
+// findDHCPOptions returns the UUID of the DHCP_Options row for the attachment's first address in a
+// family, or nil if it has no such address.
+func (b *builder) findDHCPOptions(spec *model.AttachmentSpec, tier *model.TierSpec, inFamily func(netip.Addr) bool) *string {
 	for _, a := range spec.Addresses {
-		if !family(a) {
+		if !inFamily(a) {
 			continue
 		}
 		for _, p := range tier.CIDRs {
 			if p.Contains(a) {
-				u := b.rowUUID(nbdb.DHCPOptionsTable, tierDHCPKey(b.resource.Metadata.VPC, spec.Tier, p))
-				return &u
+				uuid := b.rowUUID(nbdb.DHCPOptionsTable, tierDHCPKey(b.resource.Metadata.VPC, spec.Tier, p))
+				return &uuid
 			}
 		}
 	}

@@ -9,20 +9,21 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 )
 
 type object = map[string]any
 
-// anyName is the VPC in the documents of genDocuments: to be replaced.
-const anyName = "@VPC@"
+// vpcPlaceholder is the VPC name in generated documents. newInput replaces it.
+const vpcPlaceholder = "@VPC@"
 
-// genDocuments draws the documents of a whole VPC, as JSON.
+// genDocuments generates the JSON documents of a complete VPC.
 func genDocuments(t *rapid.T) []string {
 	var docs []string
 	add := func(kind, name string, spec object) {
 		meta := object{"name": name}
 		if kind != string(model.KindVPC) {
-			meta["vpc"] = anyName
+			meta["vpc"] = vpcPlaceholder
 		}
 		text, err := json.Marshal(object{"apiVersion": model.APIVersion, "kind": kind, "metadata": meta, "spec": spec})
 		if err != nil {
@@ -30,13 +31,13 @@ func genDocuments(t *rapid.T) []string {
 		}
 		docs = append(docs, string(text))
 	}
-	add("VPC", anyName, object{"cidrs": []string{"10.0.0.0/8", "fd00:10::/32"}})
+	add("VPC", vpcPlaceholder, object{"cidrs": []string{"10.0.0.0/8", "fd00:10::/32"}})
 	tiers := rapid.IntRange(1, 4).Draw(t, "tiers")
-	lists := []string{model.ACLDefaultAllow, model.ACLDefaultDeny}
-	for i := range rapid.IntRange(0, 3).Draw(t, "lists") {
-		// A list may have a tier's name.
-		lists = append(lists, tierName(i))
-		add("ACL", lists[len(lists)-1], object{
+	acls := []string{model.ACLDefaultAllow, model.ACLDefaultDeny}
+	for i := range rapid.IntRange(0, 3).Draw(t, "ACLs") {
+		// Reuse tier names, to check that ACLs and tiers do not collide.
+		acls = append(acls, tierName(i))
+		add("ACL", acls[len(acls)-1], object{
 			"stateless": rapid.Bool().Draw(t, "stateless"),
 			"defaults":  object{"ingress": genAction(t), "egress": genAction(t)},
 			"rules":     genRules(t, tiers),
@@ -46,8 +47,8 @@ func genDocuments(t *rapid.T) []string {
 		prefixes := rapid.SliceOfNDistinct(rapid.SampledFrom(tierPrefixes(i)), 1, 4, rapid.ID).Draw(t, "prefixes")
 		add("Tier", tierName(i), object{
 			"cidrs": prefixes,
-			"acl":   rapid.SampledFrom(lists).Draw(t, "list"),
-			"dhcp":  object{"enabled": rapid.Bool().Draw(t, "dhcp"), "options": genOptions(t, prefixes)},
+			"acl":   rapid.SampledFrom(acls).Draw(t, "ACL"),
+			"dhcp":  object{"enabled": rapid.Bool().Draw(t, "dhcp"), "options": genDHCPOptions(t, prefixes)},
 		})
 		for k := range rapid.IntRange(0, 3).Draw(t, "attachments") {
 			add("Attachment", fmt.Sprintf("%s-%d", tierName(i), k), genAttachment(t, i, k, prefixes))
@@ -69,8 +70,8 @@ func genAction(t *rapid.T) string {
 	return rapid.SampledFrom([]string{"allow", "deny", "reject"}).Draw(t, "action")
 }
 
-// genOptions has several, so that the order of a map can show.
-func genOptions(t *rapid.T, prefixes []string) object {
+// genDHCPOptions generates none or several options, to expose any dependence on map order.
+func genDHCPOptions(t *rapid.T, prefixes []string) object {
 	options := object{}
 	if strings.Contains(strings.Join(prefixes, " "), "10.") && rapid.Bool().Draw(t, "options") {
 		options = object{"ntp_server": "10.0.0.2", "default_ttl": 64, "tftp_server": "boot.example.org", "ip_forward_enable": true}
@@ -105,7 +106,7 @@ func genRule(t *rapid.T, number, tiers int) object {
 		"number": number, "action": genAction(t), "protocol": protocol,
 		"direction": rapid.SampledFrom([]string{"ingress", "egress"}).Draw(t, "direction"),
 	}
-	far := []string{"0.0.0.0/0", "10.0.0.0/8", "10.1.0.0/16", "192.0.2.1/32", "::/0", "fd00:10::/32", "2001:db8::1/128"}
+	remotes := []string{"0.0.0.0/0", "10.0.0.0/8", "10.1.0.0/16", "192.0.2.1/32", "::/0", "fd00:10::/32", "2001:db8::1/128"}
 	switch protocol {
 	case "tcp", "udp", "sctp":
 		rule["ports"] = rapid.SliceOfN(rapid.Custom(genPorts), 0, 4).Draw(t, "ports")
@@ -113,17 +114,17 @@ func genRule(t *rapid.T, number, tiers int) object {
 		if rapid.Bool().Draw(t, "type given") {
 			rule["icmp"] = object{"type": rapid.IntRange(0, 255).Draw(t, "type"), "code": rapid.IntRange(-1, 255).Draw(t, "code")}
 		}
-		// Prefixes of the other family alone are refused.
-		if far = far[:4]; protocol == "icmpv6" {
-			far = []string{"::/0", "fd00:10::/32"}
+		// An ICMP rule whose prefixes all belong to the other family is invalid.
+		if remotes = remotes[:4]; protocol == "icmpv6" {
+			remotes = []string{"::/0", "fd00:10::/32"}
 		}
 	}
-	rule["cidrs"] = rapid.SliceOfNDistinct(rapid.SampledFrom(far), 0, len(far), rapid.ID).Draw(t, "cidrs")
+	rule["cidrs"] = rapid.SliceOfNDistinct(rapid.SampledFrom(remotes), 0, len(remotes), rapid.ID).Draw(t, "cidrs")
 	var names []string
 	for i := range tiers {
 		names = append(names, tierName(i))
 	}
-	rule["tiers"] = rapid.SliceOfNDistinct(rapid.SampledFrom(names), 0, len(names), rapid.ID).Draw(t, "far tiers")
+	rule["tiers"] = rapid.SliceOfNDistinct(rapid.SampledFrom(names), 0, len(names), rapid.ID).Draw(t, "remote tiers")
 	for _, selector := range []string{"ports", "cidrs", "tiers"} {
 		if value, ok := rule[selector]; ok && reflect.ValueOf(value).Len() == 0 {
 			delete(rule, selector) // an empty selector is invalid
@@ -147,7 +148,7 @@ func genPorts(t *rapid.T) string {
 	return fmt.Sprintf("%d-%d", first, last)
 }
 
-// inputOf are documents for a VPC of the name.
-func inputOf(docs []string, vpc string) model.Input {
-	return model.Input{Name: vpc + ".yaml", Data: []byte(strings.ReplaceAll(strings.Join(docs, "\n---\n"), anyName, vpc))}
+// newInput joins the documents and substitutes the VPC name.
+func newInput(docs []string, vpc string) manifest.Input {
+	return manifest.Input{Name: vpc + ".yaml", Data: []byte(strings.ReplaceAll(strings.Join(docs, "\n---\n"), vpcPlaceholder, vpc))}
 }

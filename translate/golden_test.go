@@ -10,48 +10,49 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/golden"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
-// TestGolden translates the documents of each archive, those below context/
-// left out: they are there to be referred to. The file `rows` holds the
-// fragments' dump, in which a row of the context stands with its key.
-func TestGolden(t *testing.T) {
+// TestRowsMatchGolden translates the resources in each archive and compares the result with its
+// "rows" file. Files under context/ only provide referenced resources; their rows are omitted, and
+// references to them are shown as @key.
+func TestRowsMatchGolden(t *testing.T) {
 	golden.Archives(t, "testdata/*.txtar", "rows", func(t *testing.T, archive *txtar.Archive) []byte {
 		isContext := func(name string) bool { return strings.HasPrefix(name, "context/") }
-		resources := load(t, archive, func(name string) bool { return name != "rows" })
-		c := newTranslator(resources)
-		var shown, referred nbdb.Fragment
+		resources := loadArchive(t, archive)
+		translator := newTranslator(resources)
+		var shown, referenced nbdb.Fragment
 		for _, r := range resources {
-			f := fragment(t, r, c)
-			requireLabelledAndManaged(t, r, f)
+			f := translateOne(t, r, translator)
+			requireLabeledAndManaged(t, r, f)
 			if isContext(r.Source.File) {
-				referred.Add(f)
+				referenced.Add(f)
 			} else {
 				shown.Add(f)
 			}
 		}
-		text := dump(t, shown)
-		return names(referred).replace(text)
+		text := dumpRows(t, shown)
+		return replaceUUIDsWithKeys(text, referenced)
 	})
 }
 
-// load reads the chosen files of an archive and checks their resources.
-func load(t require.TestingT, archive *txtar.Archive, chosen func(name string) bool) []*model.Resource {
-	var inputs []model.Input
+// loadArchive loads and validates the resources in an archive.
+func loadArchive(t require.TestingT, archive *txtar.Archive) []*model.Resource {
+	var inputs []manifest.Input
 	for _, f := range archive.Files {
-		if chosen(f.Name) {
-			inputs = append(inputs, model.Input{Name: f.Name, Data: f.Data})
+		if f.Name != "rows" {
+			inputs = append(inputs, manifest.Input{Name: f.Name, Data: f.Data})
 		}
 	}
 	return loadInputs(t, inputs...)
 }
 
-func loadInputs(t require.TestingT, inputs ...model.Input) []*model.Resource {
-	set, found := model.Load(inputs...)
-	found = append(found, model.Check(set.Resources, func(model.ID) *model.Resource { return nil }, func(string) bool { return true })...)
-	require.Empty(t, found.Errors().String())
+func loadInputs(t require.TestingT, inputs ...manifest.Input) []*model.Resource {
+	set, diags := manifest.Load(inputs...)
+	diags = append(diags, model.Validate(set.Resources, func(model.ID) *model.Resource { return nil }, func(string) bool { return true })...)
+	require.Empty(t, diags.Errors().String())
 	for _, r := range set.Resources {
 		r.Manager = "cli"
 	}
@@ -62,44 +63,33 @@ func newTranslator(resources []*model.Resource) *translate.Translator {
 	return translate.New("default", model.NewGraph(resources...))
 }
 
-func fragment(t require.TestingT, r *model.Resource, c *translate.Translator) nbdb.Fragment {
-	f, err := c.Fragment(r)
+func translateOne(t require.TestingT, r *model.Resource, translator *translate.Translator) nbdb.Fragment {
+	f, err := translator.Fragment(r)
 	require.NoError(t, err)
 	return f
 }
 
-// union is the whole desired state.
-func union(t require.TestingT, resources []*model.Resource) nbdb.Fragment {
+// translateAll returns the union of the resources' fragments.
+func translateAll(t require.TestingT, resources []*model.Resource) nbdb.Fragment {
 	var f nbdb.Fragment
-	c := newTranslator(resources)
+	translator := newTranslator(resources)
 	for _, r := range resources {
-		f.Add(fragment(t, r, c))
+		f.Add(translateOne(t, r, translator))
 	}
 	return f
 }
 
-func dump(t require.TestingT, f nbdb.Fragment) []byte {
+func dumpRows(t require.TestingT, f nbdb.Fragment) []byte {
 	var text bytes.Buffer
 	require.NoError(t, nbdb.Dump(&text, f))
 	return text.Bytes()
 }
 
-// keys give rows readable names.
-type keys map[string]string
-
-func names(f nbdb.Fragment) keys {
-	k := keys{}
-	for _, r := range f.Rows {
-		k[r.ID()] = "@" + r.IDs()[translate.KeyKey]
-	}
-	return k
-}
-
-// replace puts keys in the place of UUIDs.
-func (k keys) replace(text []byte) []byte {
+// replaceUUIDsWithKeys replaces the UUIDs of the rows of f with "@" and the row key.
+func replaceUUIDsWithKeys(text []byte, f nbdb.Fragment) []byte {
 	var pairs []string
-	for id, key := range k {
-		pairs = append(pairs, id, key)
+	for _, r := range f.Rows {
+		pairs = append(pairs, r.ID(), "@"+r.IDs()[translate.KeyKey])
 	}
 	return []byte(strings.NewReplacer(pairs...).Replace(string(text)))
 }

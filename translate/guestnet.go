@@ -9,17 +9,17 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model"
 )
 
-// GuestNet is what a guest has to know of its network beyond its own spec. It
-// stands with the port of an attachment that an agent plugs, so that the agent
-// need not read the tier and the VPC.
+// GuestNet is the network configuration that a guest needs in addition to its attachment spec. It
+// is stored as JSON under [KeyNet] on ports that an agent plugs, so that the agent does not need to
+// read the tier and the VPC.
 type GuestNet struct {
-	// Addresses are the attachment's, with the length of their prefix.
+	// Addresses are the attachment's addresses, with the prefix length of their subnets.
 	Addresses []netip.Prefix `json:"addresses"`
-	// Gateways are the router's addresses in those prefixes.
+	// Gateways are the router's addresses in those subnets.
 	Gateways []netip.Addr `json:"gateways"`
-	// OnLink are the tier's other prefixes of the families that it has.
+	// OnLink holds the tier's other prefixes in the attachment's address families.
 	OnLink []netip.Prefix `json:"onLink,omitempty"`
-	// VPC are the prefixes that are reached through the gateways.
+	// VPC holds the VPC's prefixes, which are reachable through the gateways.
 	VPC []netip.Prefix `json:"vpc"`
 	// Routes are the tier's extra routes, each with its next hop.
 	Routes []model.DHCPRoute `json:"routes,omitempty"`
@@ -27,23 +27,24 @@ type GuestNet struct {
 	NoDefaultRoute bool `json:"noDefaultRoute,omitempty"`
 	// SLAAC is true if DHCPv6 assigns no addresses.
 	SLAAC bool `json:"slaac,omitempty"`
-	// MTU in bytes.
+	// MTU is the interface MTU in bytes.
 	MTU int `json:"mtu"`
 }
 
-func (b *builder) guestNet(spec *model.AttachmentSpec, tier *model.TierSpec) (string, error) {
+// encodeGuestNet returns an attachment's GuestNet as JSON.
+func (b *builder) encodeGuestNet(spec *model.AttachmentSpec, tier *model.TierSpec) (string, error) {
 	vpc := b.vpcSpec()
 	net := GuestNet{VPC: vpc.CIDRs, MTU: vpc.MTU, NoDefaultRoute: !tier.DHCP.HasDefaultRoute(), SLAAC: tier.DHCP.IPv6Mode == model.IPv6SLAAC}
 	for i, p := range tier.CIDRs {
-		own := false
+		hasAddress := false
 		for _, a := range spec.Addresses {
 			if p.Contains(a) {
-				own = true
+				hasAddress = true
 				net.Addresses = append(net.Addresses, netip.PrefixFrom(a, p.Bits()))
 			}
 		}
 		switch {
-		case own:
+		case hasAddress:
 			net.Gateways = append(net.Gateways, tier.Gateways[i])
 		case slices.ContainsFunc(spec.Addresses, func(a netip.Addr) bool { return a.Is4() == p.Addr().Is4() }):
 			net.OnLink = append(net.OnLink, p)
@@ -56,7 +57,7 @@ func (b *builder) guestNet(spec *model.AttachmentSpec, tier *model.TierSpec) (st
 	}
 	text, err := json.Marshal(net)
 	if err != nil {
-		return "", fmt.Errorf("encoding its network: %w", err)
+		return "", fmt.Errorf("encoding guest network configuration: %w", err)
 	}
 	return string(text), nil
 }

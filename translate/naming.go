@@ -38,43 +38,39 @@ func RowUUID(owner, table, key string) string {
 	return uuid.NewSHA1(namespace, []byte(owner+"\x00"+table+"\x00"+key)).String()
 }
 
-// ResourceOf returns the resource that a row is labelled with.
+// ResourceOf returns the resource that a row is labeled with.
 func ResourceOf(row nbdb.Row) (model.ID, bool) { return model.ParseID(row.IDs()[KeyResource]) }
 
-// Names of rows.
-
-// RouterName is a VPC's Logical_Router.
+// RouterName returns the name of a VPC's Logical_Router.
 func RouterName(vpc string) string { return vpc }
 
-// SwitchName is a tier's Logical_Switch.
+// SwitchName returns the name of a tier's Logical_Switch.
 func SwitchName(vpc, tier string) string { return vpc + "/" + tier }
 
-// RouterPortName is a tier's Logical_Router_Port.
+// RouterPortName returns the name of a tier's Logical_Router_Port.
 func RouterPortName(vpc, tier string) string { return vpc + "/" + tier + "/gw" }
 
-// SwitchRouterPortName is the Logical_Switch_Port that joins a tier's switch
-// to the router.
+// SwitchRouterPortName returns the name of the Logical_Switch_Port that connects a tier's switch to
+// the router.
 func SwitchRouterPortName(vpc, tier string) string { return vpc + "/" + tier + "/rtr" }
 
-// RouterPortType is its type (ovn-nb(5), Logical_Switch_Port), which no
-// attachment's port has.
+// RouterPortType is the type of a Logical_Switch_Port that connects to a router.
 const RouterPortType = "router"
 
-// PortGroupName is a list's home. Names of port groups have no hyphens; names
-// of resources have no underscores, so nothing collides.
+// PortGroupName returns the name of the Port_Group that holds an ACL's rows. Port group names
+// cannot contain hyphens. Replacing them causes no collisions, because resource names cannot
+// contain underscores.
 func PortGroupName(vpc, acl string) string {
 	return strings.ReplaceAll("ovnvpc."+vpc+"."+acl, "-", "_")
 }
 
-// Keys.
-
-// VPCKey is the key of a VPC's router.
+// VPCKey returns the row key of a VPC's router.
 func VPCKey(vpc string) string { return "vpc/" + vpc }
 
-// TierKey is the key of a tier's switch.
+// TierKey returns the row key of a tier's switch.
 func TierKey(vpc, tier string) string { return "tier/" + vpc + "/" + tier }
 
-func vpcPolicyKey(vpc, what string) string      { return "vpc-policy/" + vpc + "/" + what }
+func vpcPolicyKey(vpc, name string) string      { return "vpc-policy/" + vpc + "/" + name }
 func tierGatewayKey(vpc, tier string) string    { return "tier-gateway/" + vpc + "/" + tier }
 func tierRouterPortKey(vpc, tier string) string { return "tier-router-port/" + vpc + "/" + tier }
 func aclKey(vpc, acl string) string             { return "acl/" + vpc + "/" + acl }
@@ -91,7 +87,7 @@ func tierDHCPKey(vpc, tier string, p netip.Prefix) string {
 	return "tier-dhcp/" + vpc + "/" + tier + "/" + p.String()
 }
 
-func ruleKey(vpc, acl string, r model.Rule, family string) string {
+func aclRuleKey(vpc, acl string, r model.Rule, family string) string {
 	key := "acl-rule/" + vpc + "/" + acl + "/" + string(r.Direction) + "/" + strconv.Itoa(r.Number)
 	if family != "" {
 		key += "/" + family
@@ -99,21 +95,19 @@ func ruleKey(vpc, acl string, r model.Rule, family string) string {
 	return key
 }
 
-func defaultKey(vpc, acl string, d model.Direction) string {
+func aclDefaultKey(vpc, acl string, d model.Direction) string {
 	return "acl-default/" + vpc + "/" + acl + "/" + string(d)
 }
 
-// maxACLName is the longest name of an ACL row (ovn-nb(5), ACL name).
+// maxACLName is the maximum length of the name of an ACL row (ovn-nb(5)).
 const maxACLName = 63
 
-// ACLName is the name of the ACL row that realises a key, under which
-// ovn-controller logs it: shop/db/ingress/20, shop/db/egress/default,
-// shop/web/from-lport/32012. Of one that is too long a hash and the end are left.
+// ACLName returns the name of the ACL row with the given key, such as "shop/db/ingress/20",
+// "shop/db/egress/default" or "shop/web/from-lport/32012". ovn-controller logs packets under this
+// name. If the name is too long, a hash replaces its beginning.
 func ACLName(key string) string {
 	kind, name, _ := strings.Cut(key, "/")
-	for _, family := range families() {
-		name = strings.TrimSuffix(name, "/"+family)
-	}
+	name = strings.TrimSuffix(strings.TrimSuffix(name, "/ipv4"), "/ipv6")
 	if kind == "acl-default" {
 		name += "/default"
 	}
@@ -125,57 +119,53 @@ func ACLName(key string) string {
 	return hash + name[len(name)-maxACLName+len(hash):]
 }
 
-// families are the ends of keys of rules that take a row for each.
-func families() [2]string { return [2]string{"ipv4", "ipv6"} }
-
-// ACLLabel marks what connection tracking knows of connections that a row has
-// let pass (ovn-nb(5), ACL label): the first 32 bits of the row's UUID, which is
-// the stage-hint of its logical flows too.
-func ACLLabel(row string) int {
-	n, _ := strconv.ParseUint(row[:8], 16, 32)
+// ACLLabel returns the label that an ACL row sets on the conntrack entries of the connections it
+// allows. The label is the first 32 bits of the row's UUID, which is also the stage-hint of the
+// row's logical flows.
+func ACLLabel(rowUUID string) int {
+	n, _ := strconv.ParseUint(rowUUID[:8], 16, 32)
 	return int(n)
 }
 
-// AddressKey is the key of an attachment's port: its VPC and first address,
-// so that two ports cannot share that address even if its claim is lost.
+// AddressKey returns the row key of an attachment's port. The key contains the attachment's first
+// address, so that two ports cannot share that address even if its claim is lost.
 func AddressKey(vpc string, a netip.Addr) string { return "address/" + vpc + "/" + a.String() }
 
-// UUIDs that other packages refer to.
-
-// RouterUUID is the row of a VPC's router.
+// RouterUUID returns the UUID of a VPC's Logical_Router.
 func RouterUUID(owner, vpc string) string {
 	return RowUUID(owner, nbdb.LogicalRouterTable, VPCKey(vpc))
 }
 
-// SwitchUUID is the row of a tier's switch.
+// SwitchUUID returns the UUID of a tier's Logical_Switch.
 func SwitchUUID(owner, vpc, tier string) string {
 	return RowUUID(owner, nbdb.LogicalSwitchTable, TierKey(vpc, tier))
 }
 
-// PortGroupUUID is the row of a list's home.
+// PortGroupUUID returns the UUID of an ACL's Port_Group.
 func PortGroupUUID(owner, vpc, acl string) string {
 	return RowUUID(owner, nbdb.PortGroupTable, aclKey(vpc, acl))
 }
 
-// PortUUID is the row of an attachment's port.
+// PortUUID returns the UUID of an attachment's Logical_Switch_Port, given its first address.
 func PortUUID(owner, vpc string, first netip.Addr) string {
 	return RowUUID(owner, nbdb.LogicalSwitchPortTable, AddressKey(vpc, first))
 }
 
-// ListRow is what the key of a list's row stands for: a rule, or a default.
-type ListRow struct {
+// RuleKey identifies the rule or default action that an ACL row implements.
+type RuleKey struct {
 	VPC, ACL  string
 	Direction model.Direction
-	Number    int // of the rule; 0 for the default
+	Number    int // rule number, or 0 for the default action
 }
 
-// ListRowOf reads the key of a list's row.
-func ListRowOf(key string) (row ListRow, ok bool) {
+// ParseRuleKey parses the row key of an ACL rule or default action. It returns false for any other
+// key.
+func ParseRuleKey(key string) (row RuleKey, ok bool) {
 	parts := strings.Split(key, "/")
 	if len(parts) < 4 {
-		return ListRow{}, false
+		return RuleKey{}, false
 	}
-	row = ListRow{VPC: parts[1], ACL: parts[2], Direction: model.Direction(parts[3])}
+	row = RuleKey{VPC: parts[1], ACL: parts[2], Direction: model.Direction(parts[3])}
 	switch {
 	case parts[0] == "acl-default" && len(parts) == 4:
 		return row, true
@@ -184,17 +174,16 @@ func ListRowOf(key string) (row ListRow, ok bool) {
 		row.Number = n
 		return row, err == nil && n > 0
 	}
-	return ListRow{}, false
+	return RuleKey{}, false
 }
 
-// RouterMAC is the MAC of a tier's router port: in the range
-// 0e:58:00:00:00:00/ff:fe:00:00:00:00, by which rules know that a packet
-// comes from or goes to the router.
+// RouterMAC returns the MAC of a tier's router port. It is always in the range
+// 0e:58:00:00:00:00/ff:fe:00:00:00:00, which ACL rows use to recognize routed packets.
 func RouterMAC(vpc string, gateways []netip.Addr) model.MAC {
 	return model.MAC(ipam.RouterMAC(vpc, gateways))
 }
 
-// LinkLocal is the EUI-64 link-local address of a MAC (RFC 4291, appendix A).
+// LinkLocal returns the EUI-64 link-local address of a MAC (RFC 4291, appendix A).
 func LinkLocal(mac model.MAC) netip.Addr {
 	return mac.EUI64(netip.AddrFrom16([16]byte{0xfe, 0x80}))
 }

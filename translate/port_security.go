@@ -18,7 +18,7 @@ import (
 // for MACs that no port owns; port security then selects among them. Listing
 // those MACs instead would tie each to one port and prevent VRRP failover.
 func portAddresses(spec *model.AttachmentSpec) []string {
-	addresses := []string{spaced(spec.MAC, spec.Addresses)}
+	addresses := []string{formatPortAddresses(spec.MAC, spec.Addresses)}
 	hasOtherMAC := func(a model.AllowedAddress) bool { return a.MAC != "" && a.MAC != spec.MAC }
 	// For a disabled port, ovn-northd would refer to a multicast group that it does not create.
 	if spec.Enabled && (!spec.PortSecurity || slices.ContainsFunc(spec.AllowedAddresses, hasOtherMAC)) {
@@ -41,7 +41,7 @@ func portSecurity(spec *model.AttachmentSpec, routerMAC model.MAC) ([]string, er
 	if slices.ContainsFunc(own, netip.Addr.Is6) {
 		own = append(own, LinkLocal(spec.MAC))
 	}
-	elements := map[model.MAC]string{spec.MAC: spaced(spec.MAC, own)}
+	elements := map[model.MAC]string{spec.MAC: formatPortAddresses(spec.MAC, own)}
 	var linkLocal netipx.IPSetBuilder
 	for _, a := range spec.AllowedAddresses {
 		if a.IsLinkLocalRange() {
@@ -50,7 +50,7 @@ func portSecurity(spec *model.AttachmentSpec, routerMAC model.MAC) ([]string, er
 		}
 		elements[spec.MAC] += " " + formatPrefix(a.Prefix)
 		if a.MAC != "" && a.MAC != spec.MAC {
-			elements[a.MAC] = cmp.Or(elements[a.MAC], spaced(a.MAC, own)) + " " + formatPrefix(a.Prefix)
+			elements[a.MAC] = cmp.Or(elements[a.MAC], formatPortAddresses(a.MAC, own)) + " " + formatPrefix(a.Prefix)
 		}
 	}
 	linkLocal.Remove(LinkLocal(routerMAC))

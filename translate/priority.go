@@ -1,33 +1,35 @@
 package translate
 
-// Priorities of ACL rows, highest first. OVN leaves equal priorities
-// undefined, so no two rows of one direction on a switch share one, but for
-// the two family halves of a rule, which are disjoint.
+// Priorities of ACL rows, highest first. OVN does not define the order of rows with equal priority,
+// so priorities are unique per switch and direction. Only the IPv4 and IPv6 rows of one rule share
+// a priority; no packet matches both.
 const (
-	// Broadcast is never routed: it stays in the tier, untracked.
+	// Broadcast and IP multicast are never routed, so they are allowed without tracking.
 	prioBroadcast = 32012
-	// So is a packet to a multicast group.
 	prioMulticast = 32011
-	// A multicast frame around a unicast packet would be routed, past the
-	// egress rules: dropped.
+	// A unicast packet in a multicast frame is dropped, because OVN would route it without applying
+	// the egress rules.
 	prioMulticastFrame = 32010
-	// In-tier traffic is no list's business, and not tracked: a tracked
-	// in-tier packet with a forged address would open a way back in. Below the
-	// drop above, since allow-stateless at a higher priority would win over it.
+	// Traffic within a tier is allowed without tracking. If it were tracked, a packet with a forged
+	// address would create a connection whose replies bypass the ACL. This priority must be below
+	// prioMulticastFrame, or allow-stateless would override that drop.
 	prioInTier = 32009
-	// What has to work whatever the list says, one row each.
+	// Rows for essential traffic to and from the gateway count down from prioSystem.
 	prioSystem = 32000
-	// Rules: prioRules - rank.
+	// A rule's priority is prioRules minus its rank; see rankRules.
 	prioRules = 30000
-	// The list's defaults.
+	// An ACL's default actions apply if no rule matches.
 	prioDefault = 100
-	// A VPC's router policy against routed link-local sources.
+)
+
+// Priorities of router policies, highest first.
+const (
+	// See addLinkLocalPolicy.
 	prioLinkLocalPolicy = 32000
-	// Each tier's router policies: see addGatewayPolicies. Their matches are
-	// disjoint between tiers.
+	// See addGatewayPolicies. Tiers can share these priorities, because their matches are disjoint.
 	prioSameTierPolicy      = 31502
 	prioGatewaySourcePolicy = 31501
 )
 
-// bandOfRules is how many priorities the rules have.
-const bandOfRules = prioRules - prioDefault
+// numRulePriorities is the number of priorities available to rules.
+const numRulePriorities = prioRules - prioDefault

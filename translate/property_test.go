@@ -15,28 +15,28 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
-func TestOrderDoesNotMatter(t *testing.T) {
+func TestRowsDoNotDependOnDocumentOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		docs := genDocuments(t)
-		want := dump(t, union(t, loadInputs(t, inputOf(docs, "shop"))))
+		want := dumpRows(t, translateAll(t, loadInputs(t, newInput(docs, "shop"))))
 		shuffled := rapid.Permutation(docs).Draw(t, "order")
-		got := dump(t, union(t, loadInputs(t, inputOf(shuffled, "shop"))))
+		got := dumpRows(t, translateAll(t, loadInputs(t, newInput(shuffled, "shop"))))
 		require.Equal(t, string(want), string(got))
 	})
 }
 
-// OVN leaves equal priorities undefined. The halves of a rule are of two
-// families: never does a packet match both.
-func TestPriorities(t *testing.T) {
+// OVN does not define the order of rows with equal priority. Only the IPv4 and IPv6 rows of a rule
+// may share a priority.
+func TestACLPrioritiesAreUnique(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		f := union(t, loadInputs(t, inputOf(genDocuments(t), "shop")))
-		rows := rowsOf[*nbdb.ACL](f)
-		type place struct {
+		f := translateAll(t, loadInputs(t, newInput(genDocuments(t), "shop")))
+		rows := rowsByUUID[*nbdb.ACL](f)
+		type slot struct {
 			from      string
 			direction string
 			priority  int
 		}
-		taken := map[place]string{}
+		taken := map[slot]string{}
 		for _, e := range f.Edges {
 			if e.Column != "acls" {
 				continue
@@ -46,25 +46,25 @@ func TestPriorities(t *testing.T) {
 			require.LessOrEqual(t, acl.Priority, 32767, "the schema's limit")
 			require.GreaterOrEqual(t, acl.Priority, 0)
 			key := acl.ExternalIDs[translate.KeyKey]
-			at := place{e.From, acl.Direction, acl.Priority}
-			other, twice := taken[at]
+			at := slot{e.From, acl.Direction, acl.Priority}
+			other, duplicate := taken[at]
 			taken[at] = key
-			if twice {
-				require.ElementsMatch(t, []string{rule(key) + "/ipv4", rule(key) + "/ipv6"}, []string{key, other})
+			if duplicate {
+				require.ElementsMatch(t, []string{trimFamily(key) + "/ipv4", trimFamily(key) + "/ipv6"}, []string{key, other})
 			}
 		}
 	})
 }
 
-// rule is the key of a half's rule.
-func rule(key string) string {
+// trimFamily removes the address family from the key of a rule's row.
+func trimFamily(key string) string {
 	return strings.TrimSuffix(strings.TrimSuffix(key, "/ipv4"), "/ipv6")
 }
 
-// OVN takes any text as a match, and forgets the row whose text it can't read.
+// OVN stores any string as a match, and ignores the row if the match does not parse.
 func TestMatchesParse(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		f := union(t, loadInputs(t, inputOf(genDocuments(t), "shop")))
+		f := translateAll(t, loadInputs(t, newInput(genDocuments(t), "shop")))
 		for _, r := range f.Rows {
 			text := ""
 			switch r := r.(type) {
@@ -82,31 +82,30 @@ func TestMatchesParse(t *testing.T) {
 	})
 }
 
-// Two VPCs of equal content share no row, and no name that OVN holds unique.
-func TestIdentity(t *testing.T) {
+func TestIdenticalVPCsShareNoRowsOrNames(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		docs := genDocuments(t)
-		resources := loadInputs(t, inputOf(docs, "shop"), inputOf(docs, "shop-2"))
+		resources := loadInputs(t, newInput(docs, "shop"), newInput(docs, "shop-2"))
 		rows, uniqueKeys, uniqueNames := map[string]bool{}, map[string]bool{}, map[string]bool{}
-		once := func(set map[string]bool, s string) {
-			require.False(t, set[s], "twice: %s", s)
+		requireUnique := func(set map[string]bool, s string) {
+			require.False(t, set[s], "duplicate: %s", s)
 			set[s] = true
 		}
-		for _, r := range union(t, resources).Rows {
-			require.False(t, rows[r.ID()], "two rows of one UUID")
+		for _, r := range translateAll(t, resources).Rows {
+			require.False(t, rows[r.ID()], "duplicate UUID")
 			rows[r.ID()] = true
 			require.Equal(t, translate.RowUUID("default", r.Table(), r.IDs()[translate.KeyKey]), r.ID())
-			once(uniqueKeys, r.IDs()[translate.KeyKey])
+			requireUnique(uniqueKeys, r.IDs()[translate.KeyKey])
 			if name, ok := nbdb.Columns(r)["name"].(string); ok && r.Table() != nbdb.ACLTable {
-				once(uniqueNames, space(r.Table())+name)
+				requireUnique(uniqueNames, nameScope(r.Table())+name)
 			}
 		}
 	})
 }
 
-// space is where a name has to be unique. Ports of switches and routers share
-// one: ovn-northd makes a Port_Binding of each.
-func space(table string) string {
+// nameScope returns the scope in which a table's names must be unique. Switch and router ports
+// share a scope, because ovn-northd creates a Port_Binding for both.
+func nameScope(table string) string {
 	if table == nbdb.LogicalRouterPortTable || table == nbdb.LogicalSwitchPortTable {
 		return "port "
 	}
@@ -114,17 +113,17 @@ func space(table string) string {
 }
 
 // A column or key that is written but not managed would never be updated or repaired.
-func TestRowsAreLabelledAndManaged(t *testing.T) {
+func TestRowsAreLabeledAndManaged(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		resources := loadInputs(t, inputOf(genDocuments(t), "shop"))
+		resources := loadInputs(t, newInput(genDocuments(t), "shop"))
 		translator := newTranslator(resources)
 		for _, r := range resources {
-			requireLabelledAndManaged(t, r, fragment(t, r, translator))
+			requireLabeledAndManaged(t, r, translateOne(t, r, translator))
 		}
 	})
 }
 
-func requireLabelledAndManaged(t require.TestingT, r *model.Resource, f nbdb.Fragment) {
+func requireLabeledAndManaged(t require.TestingT, r *model.Resource, f nbdb.Fragment) {
 	for _, row := range f.Rows {
 		require.Subset(t, row.IDs(), map[string]string{translate.KeyOwner: "default", translate.KeyVPC: r.Scope(), translate.KeyResource: r.ID().String()})
 		for column, value := range nbdb.Columns(row) {
@@ -137,40 +136,40 @@ func requireLabelledAndManaged(t require.TestingT, r *model.Resource, f nbdb.Fra
 	}
 }
 
-// What fragments refer to is there, and every row but roots is referred to:
-// OVSDB drops the others.
-func TestReferences(t *testing.T) {
+// Every referenced row must exist. Every non-root row must be referenced, or OVSDB garbage-collects
+// it.
+func TestReferencesAreComplete(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		f := union(t, loadInputs(t, inputOf(genDocuments(t), "shop")))
-		there, referred := map[string]string{}, map[string]bool{}
+		f := translateAll(t, loadInputs(t, newInput(genDocuments(t), "shop")))
+		tables, referenced := map[string]string{}, map[string]bool{}
 		for _, r := range f.Rows {
-			there[r.ID()] = r.Table()
+			tables[r.ID()] = r.Table()
 		}
 		for _, e := range f.Edges {
-			require.Equal(t, e.Table, there[e.From])
-			require.Contains(t, there, e.Target)
-			referred[e.Target] = true
+			require.Equal(t, e.Table, tables[e.From])
+			require.Contains(t, tables, e.Target)
+			referenced[e.Target] = true
 		}
-		for _, p := range rowsOf[*nbdb.LogicalSwitchPort](f) {
+		for _, p := range rowsByUUID[*nbdb.LogicalSwitchPort](f) {
 			for _, options := range []*string{p.Dhcpv4Options, p.Dhcpv6Options} {
 				if options != nil {
-					require.Equal(t, nbdb.DHCPOptionsTable, there[*options])
+					require.Equal(t, nbdb.DHCPOptionsTable, tables[*options])
 				}
 			}
 		}
-		for id, table := range there {
+		for id, table := range tables {
 			switch table {
 			case nbdb.ACLTable, nbdb.LogicalSwitchPortTable, nbdb.LogicalRouterPortTable, nbdb.LogicalRouterPolicyTable:
-				require.True(t, referred[id], "a row of %s without a reference", table)
+				require.True(t, referenced[id], "unreferenced %s row", table)
 			}
 		}
 	})
 }
 
-// No edge is in two fragments: each belongs to one resource, and goes with it.
+// Each edge must belong to exactly one resource, because it is deleted with that resource.
 func TestFragmentsAreDisjoint(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		f := union(t, loadInputs(t, inputOf(genDocuments(t), "shop")))
+		f := translateAll(t, loadInputs(t, newInput(genDocuments(t), "shop")))
 		edges := map[nbdb.Edge]bool{}
 		for _, e := range f.Edges {
 			require.False(t, edges[e])
@@ -179,7 +178,7 @@ func TestFragmentsAreDisjoint(t *testing.T) {
 	})
 }
 
-func rowsOf[T nbdb.Row](f nbdb.Fragment) map[string]T {
+func rowsByUUID[T nbdb.Row](f nbdb.Fragment) map[string]T {
 	rows := map[string]T{}
 	for _, r := range f.Rows {
 		if typed, ok := r.(T); ok {

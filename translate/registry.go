@@ -9,8 +9,8 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
-// build adds the rows of the builder's resource.
-func (b *builder) build() {
+// addResource adds the rows of the builder's resource.
+func (b *builder) addResource() {
 	switch spec := b.resource.Spec.(type) {
 	case *model.VPCSpec:
 		b.addVPC(spec)
@@ -37,10 +37,10 @@ func StatusPort(owner string, r *model.Resource) (uuid, name string, ok bool) {
 	return "", "", false
 }
 
-// Managed returns the columns and map keys that are kept as translated. Some are
-// never written, and are listed because any value would change forwarding or
-// isolation. Everything else is left to the administrator; see docs/rows.md.
-// The result must not be modified.
+// Managed returns the columns and map keys that ovn-vpc keeps in sync with the translation. Some
+// are never written, but are included because any value would change forwarding or isolation. All
+// others are left to the administrator; see docs/reference/ovn-rows.md. The result must not be
+// modified.
 func Managed() nbdb.Managed { return managed() }
 
 // Tables returns the sorted names of the tables in which resources own rows.

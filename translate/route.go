@@ -12,7 +12,7 @@ func (b *builder) addRoute(spec *model.RouteSpec) {
 		b.addStaticRoute(key, spec, "discard")
 	}
 	for _, hop := range spec.NextHops {
-		addr := spec.NextHopAddress(b.get(model.KindAttachment, hop.Attachment).Spec.(*model.AttachmentSpec))
+		addr := spec.NextHopAddress(b.getResource(model.KindAttachment, hop.Attachment).Spec.(*model.AttachmentSpec))
 		if !addr.IsValid() {
 			b.fail("next hop %s has no address in the family of %s", hop, spec.Destination)
 			return
@@ -26,7 +26,7 @@ func (b *builder) addStaticRoute(key string, spec *model.RouteSpec, nextHop stri
 		UUID:        b.rowUUID(nbdb.LogicalRouterStaticRouteTable, key),
 		IPPrefix:    spec.Destination.String(),
 		Nexthop:     nextHop,
-		ExternalIDs: b.labels(key),
+		ExternalIDs: b.ownerLabels(key),
 	}
 	b.addRow(row)
 	b.addEdge(nbdb.LogicalRouterTable, RouterUUID(b.owner, b.resource.Scope()), "static_routes", row.UUID)

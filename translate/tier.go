@@ -8,23 +8,28 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
+// addTier adds a tier's switch, connects it to the VPC's router, and applies the tier's ACL.
 func (b *builder) addTier(spec *model.TierSpec) {
 	m, vpc := b.resource.Metadata, b.vpcSpec()
 	acl := model.BuiltinACL(spec.ACL)
 	if acl == nil {
-		r := b.get(model.KindACL, spec.ACL)
+		r := b.getResource(model.KindACL, spec.ACL)
 		if !b.requireRefs(r) {
 			return
 		}
 		acl = r.Spec.(*model.ACLSpec)
 	}
-	sw := &nbdb.LogicalSwitch{UUID: SwitchUUID(b.owner, m.VPC, m.Name), Name: SwitchName(m.VPC, m.Name), ExternalIDs: b.labels(TierKey(m.VPC, m.Name))}
-	sw.OtherConfig = map[string]string{"fdb_age_threshold": learnedMACSeconds}
+	sw := &nbdb.LogicalSwitch{
+		UUID:        SwitchUUID(b.owner, m.VPC, m.Name),
+		Name:        SwitchName(m.VPC, m.Name),
+		OtherConfig: map[string]string{"fdb_age_threshold": learnedMACSeconds},
+		ExternalIDs: b.ownerLabels(TierKey(m.VPC, m.Name)),
+	}
 	b.addRow(sw)
-	b.routerPort(spec, vpc)
+	b.addRouterPort(spec, vpc)
 	b.addGatewayPolicies(spec)
-	b.switchRouterPort(sw.UUID)
-	for _, r := range b.systemRows(spec, acl.Stateless) {
+	b.addSwitchRouterPort(sw.UUID)
+	for _, r := range b.buildSystemACLs(spec, acl.Stateless) {
 		b.addRow(r)
 		b.addEdge(nbdb.LogicalSwitchTable, sw.UUID, "acls", r.UUID)
 	}
@@ -32,30 +37,30 @@ func (b *builder) addTier(spec *model.TierSpec) {
 		b.addEdge(nbdb.LogicalSwitchTable, sw.UUID, "acls", uuid)
 	}
 	if spec.DHCP.Enabled {
-		b.dhcpRows(spec, vpc)
+		b.addDHCPRows(spec, vpc)
 	}
 }
 
-func (b *builder) routerPort(spec *model.TierSpec, vpc *model.VPCSpec) {
+func (b *builder) addRouterPort(spec *model.TierSpec, vpc *model.VPCSpec) {
 	m := b.resource.Metadata
 	key := tierGatewayKey(m.VPC, m.Name)
 	port := &nbdb.LogicalRouterPort{
 		UUID:        b.rowUUID(nbdb.LogicalRouterPortTable, key),
 		Name:        RouterPortName(m.VPC, m.Name),
 		MAC:         string(RouterMAC(m.VPC, spec.Gateways)),
-		ExternalIDs: b.labels(key),
+		ExternalIDs: b.ownerLabels(key),
 	}
 	for i, p := range spec.CIDRs {
 		port.Networks = append(port.Networks, netip.PrefixFrom(spec.Gateways[i], p.Bits()).String())
 	}
 	if spec.DHCP.Enabled && hasIPv6(spec.CIDRs) {
-		port.Ipv6RaConfigs = routerAdvertisement(spec.DHCP, vpc.MTU)
+		port.Ipv6RaConfigs = buildRAConfigs(spec.DHCP, vpc.MTU)
 	}
 	b.addRow(port)
 	b.addEdge(nbdb.LogicalRouterTable, RouterUUID(b.owner, m.VPC), "ports", port.UUID)
 }
 
-func (b *builder) switchRouterPort(sw string) {
+func (b *builder) addSwitchRouterPort(switchUUID string) {
 	m := b.resource.Metadata
 	key := tierRouterPortKey(m.VPC, m.Name)
 	port := &nbdb.LogicalSwitchPort{
@@ -64,48 +69,48 @@ func (b *builder) switchRouterPort(sw string) {
 		Type:        RouterPortType,
 		Addresses:   []string{"router"},
 		Options:     map[string]string{"router-port": RouterPortName(m.VPC, m.Name)},
-		ExternalIDs: b.labels(key),
+		ExternalIDs: b.ownerLabels(key),
 	}
 	b.addRow(port)
-	b.addEdge(nbdb.LogicalSwitchTable, sw, "ports", port.UUID)
+	b.addEdge(nbdb.LogicalSwitchTable, switchUUID, "ports", port.UUID)
 }
 
-// systemRows are the rows that a tier has whatever its list says.
-func (b *builder) systemRows(spec *model.TierSpec, stateless bool) []*nbdb.ACL {
+// buildSystemACLs returns the built-in ACL rows of a tier, which take precedence over all rules.
+// See priority.go for the purpose of each row.
+func (b *builder) buildSystemACLs(spec *model.TierSpec, stateless bool) []*nbdb.ACL {
 	const untracked = "allow-stateless"
 	rows := []*nbdb.ACL{
-		b.systemRow(fromLport, prioBroadcast, match.Is(match.EthBcast), untracked),
-		b.systemRow(fromLport, prioMulticast, match.Or(match.Is(match.IP4Mcast), match.Is(match.IP6Mcast)), untracked),
-		b.systemRow(fromLport, prioMulticastFrame, match.And(match.Is(match.EthMcast), match.Is(match.IP)), "drop"),
-		b.systemRow(fromLport, prioInTier, staying(fromLport), untracked),
-		b.systemRow(toLport, prioInTier, staying(toLport), untracked),
+		b.newSystemACL(fromLport, prioBroadcast, match.Is(match.EthBcast), untracked),
+		b.newSystemACL(fromLport, prioMulticast, match.Or(match.Is(match.IP4Mcast), match.Is(match.IP6Mcast)), untracked),
+		b.newSystemACL(fromLport, prioMulticastFrame, match.And(match.Is(match.EthMcast), match.Is(match.IP)), "drop"),
+		b.newSystemACL(fromLport, prioInTier, matchInTier(fromLport), untracked),
+		b.newSystemACL(toLport, prioInTier, matchInTier(toLport), untracked),
 	}
-	allow := verdict(model.Allow, stateless)
-	for i, m := range toGateway(b.resource.Metadata.VPC, spec, stateless) {
-		rows = append(rows, b.systemRow(fromLport, prioSystem-i, match.And(crossing(fromLport), m), allow))
+	allow := ovnAction(model.Allow, stateless)
+	for i, m := range matchGatewayRequests(b.resource.Metadata.VPC, spec, stateless) {
+		rows = append(rows, b.newSystemACL(fromLport, prioSystem-i, match.And(matchRouted(fromLport), m), allow))
 	}
-	for i, m := range b.routerAnswers(spec, stateless) {
-		rows = append(rows, b.systemRow(toLport, prioSystem-i, match.And(crossing(toLport), m), allow))
+	for i, m := range b.matchRouterReplies(spec, stateless) {
+		rows = append(rows, b.newSystemACL(toLport, prioSystem-i, match.And(matchRouted(toLport), m), allow))
 	}
 	return rows
 }
 
-func (b *builder) systemRow(direction string, priority int, m match.Expr, action string) *nbdb.ACL {
+func (b *builder) newSystemACL(direction string, priority int, m match.Expr, action string) *nbdb.ACL {
 	meta := b.resource.Metadata
-	return b.aclRow(tierACLKey(meta.VPC, meta.Name, direction, priority), direction, priority, m, action)
+	return b.newACLRow(tierACLKey(meta.VPC, meta.Name, direction, priority), direction, priority, m, action)
 }
 
-// toGateway is what a guest may always send to its own gateway: ping and DHCP
-// renewal (RFC 2131, 4.3.2: unicast to the server), and on a stateless switch,
-// where northd adds nothing of its own, unicast neighbour discovery
-// (RFC 4861, 7.3).
-func toGateway(vpc string, spec *model.TierSpec, stateless bool) []match.Expr {
-	v4, v6 := hosts(spec.Gateways)
+// matchGatewayRequests matches the packets that a guest may always send to its gateway: echo
+// requests and unicast DHCP renewals (RFC 2131, 4.3.2). For a stateless switch it also matches
+// unicast neighbor discovery (RFC 4861, 7.3), for which ovn-northd adds no flows there.
+func matchGatewayRequests(vpc string, spec *model.TierSpec, stateless bool) []match.Expr {
+	v4, v6 := hostPrefixes(spec.Gateways)
 	var out []match.Expr
 	if len(v4) > 0 {
 		out = append(out,
-			match.And(match.Addrs(match.IP4Dst, v4...), match.Is(match.ICMP4), number(match.ICMP4Type, 8)),
-			match.And(match.Addrs(match.IP4Dst, v4...), match.Is(match.UDP), number(match.UDPSrc, 68), number(match.UDPDst, 67)))
+			match.And(match.Addrs(match.IP4Dst, v4...), match.Is(match.ICMP4), matchNumber(match.ICMP4Type, 8)),
+			match.And(match.Addrs(match.IP4Dst, v4...), match.Is(match.UDP), matchNumber(match.UDPSrc, 68), matchNumber(match.UDPDst, 67)))
 	}
 	if len(v6) > 0 {
 		v6 = append(v6, netip.PrefixFrom(LinkLocal(RouterMAC(vpc, spec.Gateways)), 128))
@@ -118,11 +123,11 @@ func toGateway(vpc string, spec *model.TierSpec, stateless bool) []match.Expr {
 	return out
 }
 
-// routerAnswers matches the router's echo replies, ICMP errors and neighbour
-// and router discovery. Stateful tiers need these rows too, because the kernel
-// datapath does not recognise the router's packets as replies. Their rows name
-// only the tier's own gateways, so that adding a tier does not change them.
-func (b *builder) routerAnswers(spec *model.TierSpec, stateless bool) []match.Expr {
+// matchRouterReplies matches the router's echo replies, ICMP errors, and neighbor and router
+// discovery. Stateful tiers need these rows too, because the kernel datapath does not recognize the
+// router's packets as replies. Their rows name only the tier's own gateways, so that adding a tier
+// does not change them.
+func (b *builder) matchRouterReplies(spec *model.TierSpec, stateless bool) []match.Expr {
 	vpc := b.resource.Metadata.VPC
 	gateways := spec.Gateways
 	if stateless {
@@ -131,7 +136,7 @@ func (b *builder) routerAnswers(spec *model.TierSpec, stateless bool) []match.Ex
 			gateways = append(gateways, t.Spec.(*model.TierSpec).Gateways...)
 		}
 	}
-	v4, v6 := hosts(gateways)
+	v4, v6 := hostPrefixes(gateways)
 	var out []match.Expr
 	if len(v4) > 0 {
 		out = append(out, match.And(match.Addrs(match.IP4Src, v4...), match.Is(match.ICMP4),
@@ -147,7 +152,7 @@ func (b *builder) routerAnswers(spec *model.TierSpec, stateless bool) []match.Ex
 
 // addGatewayPolicies keeps packets with a gateway's source address from
 // crossing between tiers. Otherwise a guest that can forge its source could
-// bypass the ACLs through the rows of toGateway and routerAnswers: by posing as
+// bypass the ACLs through the rows of buildSystemACLs: by posing as
 // a gateway, or by making the router reply to a victim in another tier.
 //
 // A reply keeps the inport of its request. OVN cannot negate inport, so the
@@ -159,13 +164,13 @@ func (b *builder) addGatewayPolicies(spec *model.TierSpec) {
 	port := RouterPortName(m.VPC, m.Name)
 	b.addPolicy(m.VPC, tierPolicyKey(m.VPC, m.Name, "same-tier"), prioSameTierPolicy, "allow",
 		match.And(match.Port(match.Inport, port), match.Port(match.Outport, port)))
-	v4, v6 := hosts(spec.Gateways)
+	v4, v6 := hostPrefixes(spec.Gateways)
 	b.addPolicy(m.VPC, tierPolicyKey(m.VPC, m.Name, "gateway-source"), prioGatewaySourcePolicy, "drop",
-		match.And(crossing(toLport), match.Or(match.Addrs(match.IP4Src, v4...), match.Addrs(match.IP6Src, v6...))))
+		match.And(matchRouted(toLport), match.Or(match.Addrs(match.IP4Src, v4...), match.Addrs(match.IP6Src, v6...))))
 }
 
-// hosts are the addresses as host prefixes, by family.
-func hosts(addrs []netip.Addr) (v4, v6 []netip.Prefix) {
+// hostPrefixes converts addresses to /32 and /128 prefixes.
+func hostPrefixes(addrs []netip.Addr) (v4, v6 []netip.Prefix) {
 	for _, a := range addrs {
 		p := netip.PrefixFrom(a, a.BitLen())
 		if a.Is4() {

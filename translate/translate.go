@@ -1,5 +1,13 @@
-// Package translate turns resources into rows of OVN's northbound database.
-// It has one file per kind and performs no I/O.
+// Package translate converts resources to rows of OVN's northbound database. It has one file per
+// resource kind and performs no I/O.
+//
+// A VPC becomes a logical router, a tier a logical switch, an attachment a switch port, an ACL a
+// port group with ACL rows, and a route one or more static routes. See docs/reference/ovn-rows.md
+// for details.
+//
+// Every row has a key that states its purpose, such as "tier/shop/web". The row's UUID is derived
+// from the key (see [RowUUID]), so the output is deterministic and rows can refer to each other
+// without a database lookup.
 package translate
 
 import (
@@ -9,7 +17,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
-// Translator translates the resources of one state. It is not safe for concurrent use.
+// Translator translates the resources of one [model.View]. It is not safe for concurrent use.
 type Translator struct {
 	owner string
 	view  model.View
@@ -17,17 +25,19 @@ type Translator struct {
 	aclUUIDs map[model.ID][]string
 }
 
-// New returns a translator for an installation. The view must not change.
+// New returns a Translator that resolves references in v, which must not change afterwards. owner
+// names the installation; it is part of every row's labels and UUID.
 func New(owner string, v model.View) *Translator {
 	return &Translator{owner: owner, view: v, aclUUIDs: map[model.ID][]string{}}
 }
 
-// Fragment returns the rows that a valid, allocated resource owns, and the elements
-// that it adds to sets. It fails if the view lacks a resource that the rows depend on.
+// Fragment returns the rows that r owns and the references that it adds to set columns. r must be
+// valid, and its addresses and MAC must be allocated. Fragment returns an error if the view lacks a
+// resource that the rows depend on.
 func (t *Translator) Fragment(r *model.Resource) (nbdb.Fragment, error) {
 	b := &builder{Translator: t, resource: r}
 	if b.requireRefs(r) {
-		b.build()
+		b.addResource()
 	}
 	if b.err != nil {
 		return nbdb.Fragment{}, fmt.Errorf("cannot translate %s: %w", r.ID(), b.err)
@@ -54,26 +64,28 @@ func (b *builder) requireRefs(r *model.Resource) bool {
 	return !missing
 }
 
-// get returns another resource of the same VPC.
-func (b *builder) get(kind model.Kind, name string) *model.Resource {
+// getResource returns another resource of the same VPC.
+func (b *builder) getResource(kind model.Kind, name string) *model.Resource {
 	return b.view.Get(model.ID{Kind: kind, VPC: b.resource.Scope(), Name: name})
 }
 
 func (b *builder) tierSpec(name string) *model.TierSpec {
-	return b.get(model.KindTier, name).Spec.(*model.TierSpec)
+	return b.getResource(model.KindTier, name).Spec.(*model.TierSpec)
 }
 
 func (b *builder) vpcSpec() *model.VPCSpec {
 	return b.view.Get(model.VPCID(b.resource.Scope())).Spec.(*model.VPCSpec)
 }
 
-// labels returns the ownership labels of the row with this key.
-func (b *builder) labels(key string) map[string]string {
+// ownerLabels returns the ownership labels of the row with this key.
+func (b *builder) ownerLabels(key string) map[string]string {
 	return map[string]string{KeyOwner: b.owner, KeyVPC: b.resource.Scope(), KeyResource: b.resource.ID().String(), KeyKey: key}
 }
 
 func (b *builder) addRow(r nbdb.Row) { b.fragment.Rows = append(b.fragment.Rows, r) }
 
+// addEdge adds the UUID target to a set column of the row from, which may belong to another
+// resource.
 func (b *builder) addEdge(table, from, column, target string) {
 	b.fragment.Edges = append(b.fragment.Edges, nbdb.Edge{Table: table, From: from, Column: column, Target: target})
 }

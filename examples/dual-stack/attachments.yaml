@@ -1,4 +1,4 @@
-# One address of each family of the tier, unless the addresses are given.
+# By default, an attachment gets one address in each address family of its tier.
 apiVersion: ovn-vpc/v1
 kind: Attachment
 metadata: {name: web-1, vpc: dual}

@@ -1,5 +1,5 @@
-# A VPC of both families. Tiers choose: web has both, and two IPv4 subnets on
-# one segment; api has IPv6 alone.
+# A dual-stack VPC. The web tier has two IPv4 subnets and one IPv6 subnet on the
+# same segment. The api tier is IPv6-only.
 apiVersion: ovn-vpc/v1
 kind: VPC
 metadata: {name: dual}
@@ -11,8 +11,8 @@ kind: Tier
 metadata: {name: web, vpc: dual}
 spec:
   cidrs: [10.20.1.0/24, 10.20.2.0/24, "fd00:20:0:1::/64"]
-  # The gateway of the second subnet is its last address, the others are the
-  # first, by default.
+  # The second subnet uses its last host address as the gateway. The others use
+  # the default, which is the first host address.
   gateways: [10.20.2.254]
   reserved: [10.20.1.2-10.20.1.9]
   acl: web

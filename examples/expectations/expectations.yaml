@@ -1,4 +1,4 @@
-# What the lists are meant to do, whoever changes them.
+# Expectations assert which traffic the ACLs must allow or deny.
 apiVersion: ovn-vpc/v1
 kind: Expectation
 metadata: {name: patients-reach-the-site, vpc: clinic}
@@ -12,7 +12,7 @@ spec: {from: web, to: records, traffic: tcp/5432, expect: allow}
 apiVersion: ovn-vpc/v1
 kind: Expectation
 metadata: {name: records-are-private, vpc: clinic}
-spec: {from: outside, to: records, expect: deny, description: nobody outside sees a record}
+spec: {from: outside, to: records, expect: deny, description: no external access to records}
 ---
 apiVersion: ovn-vpc/v1
 kind: Expectation

@@ -1,4 +1,4 @@
-# A web tier that the world may call, and a database that only it may.
+# A public web tier, and a database tier that only the web tier can reach.
 apiVersion: ovn-vpc/v1
 kind: VPC
 metadata: {name: clinic}
@@ -20,7 +20,7 @@ metadata: {name: web, vpc: clinic}
 spec:
   rules:
     - {number: 10, protocol: tcp, ports: [443]}
-    - {number: 20, protocol: tcp, ports: [22], cidrs: [192.0.2.0/24], description: the operators' office}
+    - {number: 20, protocol: tcp, ports: [22], cidrs: [192.0.2.0/24], description: SSH for operators}
 ---
 apiVersion: ovn-vpc/v1
 kind: ACL

@@ -1,4 +1,4 @@
-# A tier with a guest that moves (1-before.yaml) and one that watches it.
+# A tier for the migrating guest (see 1-before.yaml), and a second guest to ping it from.
 apiVersion: ovn-vpc/v1
 kind: VPC
 metadata: {name: fleet}

@@ -1,5 +1,5 @@
-# What is sold: the small offering routes on one chassis and has limits, the
-# large one routes on every hypervisor and has none.
+# The small offering has quotas and requires centralized routing. The large
+# offering has no quotas and allows distributed routing.
 apiVersion: ovn-vpc/v1
 kind: VPCOffering
 metadata: {name: small}

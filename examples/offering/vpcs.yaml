@@ -12,7 +12,7 @@ kind: Tier
 metadata: {name: only, vpc: bronze}
 spec: {cidrs: [10.60.1.0/24]}
 ---
-# The same addresses as those of bronze: VPCs don't see each other.
+# VPCs are isolated from each other, so gold can use the same addresses as bronze.
 apiVersion: ovn-vpc/v1
 kind: VPC
 metadata: {name: gold}

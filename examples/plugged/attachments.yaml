@@ -1,4 +1,4 @@
-# The network namespace edge.static: the agent sets addresses, routes and MTU.
+# The network namespace edge.static. The agent sets its addresses, routes and MTU.
 apiVersion: ovn-vpc/v1
 kind: Attachment
 metadata: {name: static, vpc: edge}
@@ -7,8 +7,8 @@ spec:
   chassis: h1
   plug: {type: netns}
 ---
-# The network namespace edge.dynamic: the agent asks the tier's DHCP servers, and
-# the kernel hears router advertisements.
+# The network namespace edge.dynamic. The agent runs the DHCP clients, and the
+# kernel processes router advertisements.
 apiVersion: ovn-vpc/v1
 kind: Attachment
 metadata: {name: dynamic, vpc: edge}
@@ -17,8 +17,8 @@ spec:
   chassis: h1
   plug: {type: netns, configure: dhcp}
 ---
-# A tap for a virtual machine. The program of the hook has to be one that the agent
-# is allowed to run.
+# A tap device for a virtual machine. The hook programs must be listed in the
+# agent's --allowed-programs flag.
 apiVersion: ovn-vpc/v1
 kind: Attachment
 metadata: {name: machine, vpc: edge}
@@ -31,7 +31,7 @@ spec:
     postCreateExec: [/usr/local/bin/guest-up, "${ifname}", "${mac}", "${address}"]
     postDeleteExec: [/usr/local/bin/guest-down, "${ifname}"]
 ---
-# An interface of the hypervisor itself, such as for a monitor that watches the VPC.
+# An interface on the hypervisor itself, for example to monitor the VPC.
 # Guests can reach the hypervisor through it, so the agent needs --allow-internal-plugs.
 apiVersion: ovn-vpc/v1
 kind: Attachment

@@ -1,4 +1,4 @@
-# A VPC of both families with a tier of servers and one of virtual machines.
+# A dual-stack VPC with one tier for services and one for virtual machines.
 apiVersion: ovn-vpc/v1
 kind: VPC
 metadata: {name: edge}

@@ -1,4 +1,4 @@
-# Three tiers under one list.
+# Three tiers that share one ACL.
 apiVersion: ovn-vpc/v1
 kind: VPC
 metadata: {name: office}

@@ -1,11 +1,11 @@
-# The lowest number that matches decides. What no rule matches falls to the
-# defaults: ingress denied, egress allowed.
+# The matching rule with the lowest number wins. If no rule matches, the
+# defaults apply: deny ingress and allow egress.
 apiVersion: ovn-vpc/v1
 kind: ACL
 metadata: {name: web, vpc: shop}
 spec:
   rules:
-    - {number: 10, protocol: tcp, ports: [80, 443], description: the shop}
+    - {number: 10, protocol: tcp, ports: [80, 443], description: HTTP and HTTPS}
     - {number: 20, protocol: icmp, icmp: {type: 8}, description: ping}
 ---
 apiVersion: ovn-vpc/v1
@@ -22,7 +22,7 @@ metadata: {name: db, vpc: shop}
 spec:
   rules:
     - {number: 10, protocol: tcp, ports: [5432], tiers: [app]}
-    # The web tier is told so, instead of running into a timeout.
+    # Reject instead of deny, so that clients fail immediately rather than time out.
     - {number: 20, action: reject, protocol: tcp, ports: [5432], tiers: [web]}
-  # The database answers and never calls out.
+  # The database can reply, but cannot open connections.
   defaults: {ingress: deny, egress: deny}

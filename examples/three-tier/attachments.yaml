@@ -1,5 +1,5 @@
-# One interface each on two hypervisors. Addresses and MACs are allocated,
-# unless they are given as here for the database.
+# Each attachment is one guest interface. Addresses and MACs are allocated
+# automatically unless the spec sets them, as it does for the address of db-1.
 apiVersion: ovn-vpc/v1
 kind: Attachment
 metadata: {name: web-1, vpc: shop}

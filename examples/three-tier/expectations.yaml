@@ -1,5 +1,5 @@
-# What the lists are meant to stop, whoever changes them: `ovn-vpc verify` tells
-# whether that holds, and a change that breaks it is refused.
+# Traffic that the ACLs must deny. `ovn-vpc verify` checks these expectations,
+# and a change that violates them is rejected.
 apiVersion: ovn-vpc/v1
 kind: Expectation
 metadata: {name: db-calls-nobody, vpc: shop}

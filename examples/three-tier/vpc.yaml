@@ -1,5 +1,5 @@
-# A VPC with three tiers: the web tier is open to everybody, the application
-# tier to the web tier alone, the database tier to the application tier alone.
+# A VPC with three tiers. The web tier accepts connections from anywhere, the app
+# tier only from web, and the db tier only from app.
 apiVersion: ovn-vpc/v1
 kind: VPC
 metadata:

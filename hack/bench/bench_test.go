@@ -1,4 +1,4 @@
-// Package bench measures ovn-vpc against the targets in docs/performance.md.
+// Package bench measures ovn-vpc against the targets in docs/design/performance.md.
 // Run it with `make bench`. A missed target is reported but does not fail.
 package bench
 
@@ -15,8 +15,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/lab"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
+	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	_ "github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/test/program"
 )
@@ -46,7 +46,7 @@ func BenchmarkTargets(b *testing.B) {
 }
 
 func describeMachine(b *testing.B) string {
-	binaries, err := lab.FindBinaries(labtest.Root(), labtest.TempDir(b), "ovn-northd")
+	binaries, err := sandbox.FindBinaries(labtest.Root(), labtest.TempDir(b), "ovn-northd")
 	require.NoError(b, err)
 	version, err := binaries.Run(b.Context(), "ovn-northd", "--version")
 	require.NoError(b, err)
@@ -58,7 +58,7 @@ func describeMachine(b *testing.B) string {
 
 // suite collects the rows of the table.
 type suite struct {
-	path string // of the ovn-vpc binary
+	path string // path of the ovn-vpc binary
 	rows [][]string
 }
 

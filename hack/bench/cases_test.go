@@ -15,16 +15,16 @@ import (
 	ovsmodel "github.com/ovn-kubernetes/libovsdb/model"
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/lab"
+	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/test/cost"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
-var withNorthd, withoutNorthd = lab.SandboxOptions{}, lab.SandboxOptions{NoNorthd: true}
+var withNorthd, withoutNorthd = sandbox.Options{}, sandbox.Options{NoNorthd: true}
 
-func (s *suite) startOVN(b *testing.B, o lab.SandboxOptions, n cost.Network) *cost.Fixture {
+func (s *suite) startOVN(b *testing.B, o sandbox.Options, n cost.Network) *cost.Fixture {
 	f := cost.NewFixture(b, s.path, o)
 	f.Apply(n.YAML())
 	return f

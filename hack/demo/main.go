@@ -1,9 +1,7 @@
-// Command demo shows the whole way of a spec: it starts an OVN with three
-// hypervisors in network namespaces, applies the three-tier example with
-// bin/ovn-vpc, plugs a guest for every attachment, and plays the scenes of
-// internal/lab/scene. It needs root, and removes all it made. With -compose it plays on
-// the containers that docker-compose.yml has brought up, where the guests
-// stay.
+// Command demo runs the scenarios of internal/lab/demo. It must be run from the repository root.
+//
+// By default, it uses bin/ovn-vpc and a temporary lab of three hypervisors in network namespaces,
+// which requires root. With -compose, it uses the running container lab and leaves it running.
 package main
 
 import (
@@ -18,31 +16,31 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/lab"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab/compose"
-	"github.com/ovn-vpc/ovn-vpc/internal/lab/scene"
+	"github.com/ovn-vpc/ovn-vpc/internal/lab/demo"
 )
 
 func main() {
-	containers := flag.Bool("compose", false, "play on the containers of docker-compose.yml")
-	guests := flag.Bool("guests", false, "with -compose: apply the example and wait for the guests, no more")
+	useCompose := flag.Bool("compose", false, "use the running lab of docker-compose.yml")
+	setUpOnly := flag.Bool("guests", false, "with -compose: only apply the example and wait for the guests")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
-	show := inNamespaces
-	if *containers {
-		show = func(ctx context.Context) error { return inContainers(ctx, *guests) }
+	run := runInNamespaces
+	if *useCompose {
+		run = func(ctx context.Context) error { return runInContainers(ctx, *setUpOnly) }
 	}
-	if err := show(ctx); err != nil {
+	if err := run(ctx); err != nil {
 		fmt.Fprintln(os.Stderr, "demo:", err)
 		stop()
 		os.Exit(1)
 	}
 }
 
-func inNamespaces(ctx context.Context) (err error) {
+func runInNamespaces(ctx context.Context) (err error) {
 	if os.Geteuid() != 0 {
-		return errors.New("network namespaces need root; without it, try `bin/ovn-vpc sandbox up` and the commands of the README, or `make lab-up`")
+		return errors.New(`network namespaces require root; run as root, or try "make lab-up" (Docker) or "bin/ovn-vpc sandbox up"`)
 	}
-	fmt.Println("== An OVN with three hypervisors in network namespaces, tunnels by VXLAN")
+	fmt.Println("== Start OVN with three hypervisors (network namespaces connected by VXLAN)")
 	l, err := lab.Up(ctx, lab.Options{Hypervisors: 3, Encap: "vxlan"})
 	if err != nil {
 		return err
@@ -50,28 +48,29 @@ func inNamespaces(ctx context.Context) (err error) {
 	defer func() {
 		err = errors.Join(err, l.Down(context.WithoutCancel(ctx)))
 		if err == nil {
-			fmt.Println("\nThe namespaces, their processes and databases: all removed.")
+			fmt.Println("\nDemo complete. All of its namespaces, processes and databases were removed.")
+			fmt.Println("To build a VPC yourself, see docs/tutorial.md.")
 		}
 	}()
 	program, err := filepath.Abs("bin/ovn-vpc")
 	if err != nil {
 		return fmt.Errorf("find ovn-vpc: %w", err)
 	}
-	stage := scene.NewNamespaces(ctx, l, program, ".")
-	defer func() { err = errors.Join(err, stage.Close()) }()
-	_, err = scene.Run(ctx, stage, os.Stdout)
+	env := demo.NewNamespaceEnvironment(ctx, l, program, ".")
+	defer func() { err = errors.Join(err, env.Close()) }()
+	_, err = demo.Run(ctx, env, os.Stdout)
 	return err
 }
 
-func inContainers(ctx context.Context, guests bool) (err error) {
-	stage, err := compose.Open(ctx, ".")
+func runInContainers(ctx context.Context, setUpOnly bool) (err error) {
+	env, err := compose.Open(ctx, ".")
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, stage.Close()) }()
-	if guests {
-		return scene.Guests(ctx, stage, os.Stdout)
+	defer func() { err = errors.Join(err, env.Close()) }()
+	if setUpOnly {
+		return demo.SetUp(ctx, env, os.Stdout)
 	}
-	_, err = scene.Run(ctx, stage, os.Stdout)
+	_, err = demo.Run(ctx, env, os.Stdout)
 	return err
 }

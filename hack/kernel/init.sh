@@ -1,6 +1,5 @@
 #!/bin/busybox sh
-# Process 1 of the machine that run.sh starts. If it fails, the kernel panics
-# and qemu exits.
+# The init process of the VM that run.sh starts. If it fails, the kernel panics and qemu exits.
 set -eu
 /bin/busybox --install -s /bin
 . /settings
@@ -30,7 +29,7 @@ cp /wire.test /bin/busybox /new/run/
 ip link set lo up
 stty -onlcr
 
-# Packet processing runs before the tests: see prioritizeUpcalls in test/wire.
+# Give packet processing priority over the tests; see prioritizeUpcalls in test/wire.
 # Real-time throttling stays on, so a daemon that spins cannot hang the machine.
 chroot /new chrt --fifo --pid 2 "$(grep -ls ksoftirqd /new/proc/[0-9]*/comm | cut -d / -f 4)"
 

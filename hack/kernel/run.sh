@@ -50,11 +50,13 @@ END
 # The tests rely on a single CPU to keep packets in order. With -icount, the
 # VM's clock counts instructions, so a slow or busy host causes no timeouts in it.
 # norandmaps lets qemu reuse translated code between processes.
+cmdline='console=ttyS0 quiet panic=-1 mitigations=off norandmaps no_timer_check'
+cmdline+=' cryptomgr.notests rcupdate.rcu_expedited=1 init_on_alloc=0'
 echo "test-kernel: booting Linux $release"
 timeout --foreground --kill-after 10 "${minutes}m" qemu-system-x86_64 \
 	-accel tcg -icount shift=2 -smp 1 -m 2048 -nodefaults -nic none -display none -serial stdio -no-reboot \
 	-kernel "$kernel/boot/vmlinuz-$release" -initrd "$work/initrd" \
-	-append 'console=ttyS0 quiet panic=-1 mitigations=off norandmaps no_timer_check cryptomgr.notests rcupdate.rcu_expedited=1 init_on_alloc=0' \
+	-append "$cmdline" \
 	-virtfs local,path=/,mount_tag=host,security_model=none,readonly=on,multidevs=remap \
 	</dev/null | tee "$work/console" || fail "qemu failed or exceeded the deadline of $minutes minutes"
 

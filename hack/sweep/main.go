@@ -1,5 +1,5 @@
-// Command sweep removes what a test run that was cut short has left: labs
-// whose process has ended, and the sandboxes below the folders given.
+// Command sweep cleans up after an interrupted test run. It removes labs whose process has exited,
+// and all sandboxes under the directories given as arguments.
 package main
 
 import (
@@ -10,14 +10,15 @@ import (
 	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/lab"
+	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 )
 
 func main() {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()
 	err := lab.Sweep(ctx)
-	for _, folder := range os.Args[1:] {
-		err = errors.Join(err, lab.PurgeSandboxes(ctx, folder))
+	for _, dir := range os.Args[1:] {
+		err = errors.Join(err, sandbox.PurgeAll(ctx, dir))
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "sweep:", err)

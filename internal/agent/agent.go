@@ -1,11 +1,10 @@
-// Package agent makes the interfaces of attachments on a hypervisor: it watches
-// the southbound database for ports that its chassis is asked to bind and
-// plugs those whose spec says so into Open vSwitch.
+// Package agent creates the network interfaces of attachments on a hypervisor. It monitors the
+// southbound database for ports that request its chassis, and plugs those that have spec.plug into
+// Open vSwitch.
 //
-// It keeps no state of its own. What it has made bears its marks, in the
-// external_ids of the interfaces in Open vSwitch and in the aliases of the
-// interfaces in the kernel, and is found again after a restart. When it ends,
-// everything stays as it is.
+// The agent has no state files. It labels everything it creates, using external_ids in Open vSwitch
+// and link aliases in the kernel, and finds its interfaces by those labels after a restart.
+// Stopping the agent leaves all interfaces in place.
 package agent
 
 import (
@@ -13,22 +12,19 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"os"
-	"slices"
 	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
-// Options say what an agent works on.
+// Options configures an Agent. Registerer, Log and Now are required.
 type Options struct {
-	// Southbound is how to reach the southbound database; empty Remotes are
-	// those of ovn-controller (external_ids:ovn-remote of Open vSwitch).
+	// Southbound configures the connection to the southbound database. Remotes defaults to
+	// external_ids:ovn-remote in the Open_vSwitch table, which ovn-controller also uses.
 	Southbound nbdb.Options
 	// Northbound optionally lists the remotes of the northbound database. The
 	// agent does not connect to them; it keeps internal plugs off their addresses.
@@ -38,113 +34,115 @@ type Options struct {
 	AllowInternalPlugs bool
 	// OVS is the remote of the hypervisor's Open vSwitch database.
 	OVS string
-	// Bridge is the integration bridge; "" is ovn-controller's
-	// (external_ids:ovn-bridge), else br-int.
+	// Bridge is the integration bridge. It defaults to external_ids:ovn-bridge, then to br-int.
 	Bridge string
-	// Chassis is the name of this hypervisor in OVN; "" is ovn-controller's
-	// (external_ids:system-id).
+	// Chassis is this hypervisor's name in OVN. It defaults to external_ids:system-id.
 	Chassis string
 	// Owner is the installation whose attachments are plugged.
 	Owner string
-	// NetnsDir is the folder of named network namespaces (ip-netns(8)).
+	// NetnsDir is the directory of named network namespaces (ip-netns(8)).
 	NetnsDir string
-	// AllowedPrograms are the absolute paths of what hooks may run.
+	// AllowedPrograms lists the absolute paths of the programs that hooks may run.
 	AllowedPrograms []string
 	// HookTimeout is how long a hook may run before it is killed.
 	HookTimeout time.Duration
-	// Timeout bounds each exchange with a database.
+	// Timeout limits each database request.
 	Timeout time.Duration
-	// Registerer gets the metrics.
+	// Registerer is the registry for the agent's metrics.
 	Registerer prometheus.Registerer
 	Log        *slog.Logger
 	Now        func() time.Time
 }
 
 const (
-	// settle is how long after it began to watch the agent removes nothing:
-	// until then ports may be missing because OVN itself is just starting.
-	settle = 3 * time.Second
-	// debounce lets changes that come together be worked on together.
-	debounce = 20 * time.Millisecond
-	// resync is the time between two looks at everything without a reason.
-	resync = 10 * time.Second
-	// controllerPatience is how long ovn-controller may take to let go of an
-	// interface.
-	controllerPatience = 2 * time.Second
-	// parallel is how many interfaces are worked on at once.
-	parallel = 8
-	// retryFirst and retryMost bound the time to the next attempt.
-	retryFirst = 500 * time.Millisecond
-	retryMost  = 30 * time.Second
+	// startupGracePeriod is how long a new session waits before it removes interfaces whose ports
+	// are missing. OVN itself may still be starting during that time.
+	startupGracePeriod = 3 * time.Second
+	// debounceDelay batches southbound updates that arrive in quick succession.
+	debounceDelay = 20 * time.Millisecond
+	// resyncInterval is the time between full syncs.
+	resyncInterval = 10 * time.Second
+	// portReleaseTimeout is how long to wait for ovn-controller to release an interface.
+	portReleaseTimeout = 2 * time.Second
+	// maxWorkers is the number of ports that are reconciled concurrently.
+	maxWorkers = 8
+	// initialBackoff and maxBackoff bound the delay before a failed port is retried.
+	initialBackoff = 500 * time.Millisecond
+	maxBackoff     = 30 * time.Second
+	// maxReconnectBackoff is the longest delay between sessions.
+	maxReconnectBackoff = 5 * time.Second
 )
 
-// Agent is one agent. Make it with New.
+// Agent manages the interfaces of one installation on one hypervisor. Use New to create it.
 type Agent struct {
-	o       Options
+	opts    Options
 	metrics *metrics
-	hooks   hooks
-	queue   *queue
+	hooks   hookRunner
+	queue   *workQueue
 
-	hostRouting sync.Mutex // held while an internal plug is checked and configured
+	hostRoutingMu sync.Mutex // held while an internal plug is checked and configured
 
-	// The connections, of which nbdb makes anew what breaks; sb is to sbRemotes.
+	// The clients reconnect automatically and are shared by consecutive sessions.
 	ovs, sb   *nbdb.Client
-	sbRemotes string
-	lock      *os.File // nil until it was first had
+	sbRemotes string   // the remotes that sb was dialed with
+	lockFile  *os.File // nil until acquireLock succeeds
 }
 
-// New prepares an agent; Run runs it.
-func New(o Options) (*Agent, error) {
-	a := &Agent{o: o, metrics: newMetrics(), hooks: hooks{allowed: o.AllowedPrograms, timeout: o.HookTimeout, now: o.Now}}
-	a.queue = newQueue(o.Now)
-	if err := a.metrics.register(o.Registerer); err != nil {
+// New returns an Agent and registers its metrics. It does not connect to any database.
+func New(opts Options) (*Agent, error) {
+	a := &Agent{
+		opts:    opts,
+		metrics: newMetrics(),
+		hooks:   hookRunner{allowed: opts.AllowedPrograms, timeout: opts.HookTimeout, now: opts.Now},
+		queue:   newWorkQueue(opts.Now),
+	}
+	if err := a.metrics.register(opts.Registerer); err != nil {
 		return nil, fmt.Errorf("registering metrics: %w", err)
 	}
 	return a, nil
 }
 
-// Run works until ctx ends, which is no error; where a database can't be
-// reached it tries again.
+// Run reconciles interfaces until ctx is canceled, and then returns nil. It retries with backoff
+// while a database is unreachable.
 func (a *Agent) Run(ctx context.Context) error {
 	defer a.close()
 	defer a.queue.wait()
-	delay := retryFirst
+	delay := initialBackoff
 	for ctx.Err() == nil {
-		began := a.o.Now()
-		err := a.follow(ctx)
-		a.metrics.watching.Set(0)
+		startedAt := a.opts.Now()
+		err := a.runSession(ctx)
+		a.metrics.connected.Set(0)
 		if ctx.Err() != nil {
 			break
 		}
-		if a.o.Now().Sub(began) > retryMost {
-			delay = retryFirst
+		if a.opts.Now().Sub(startedAt) > maxBackoff {
+			delay = initialBackoff
 		}
-		a.o.Log.WarnContext(ctx, "not watching: trying again", "error", err, "in", delay)
-		if pause(ctx, delay) != nil {
+		a.opts.Log.WarnContext(ctx, "cannot watch ports, retrying", "error", err, "backoff", delay)
+		if sleepContext(ctx, delay) != nil {
 			break
 		}
-		delay = min(2*delay, retryMost/6)
+		delay = min(2*delay, maxReconnectBackoff)
 	}
 	return nil
 }
 
-// errEnded says that a watch has ended.
-var errEnded = errors.New("the connection to the southbound database, or the chassis there, has gone")
+var errMonitorClosed = errors.New("southbound connection lost or chassis deleted")
 
-// follow works on one connection to the southbound database, from its beginning to
-// its end.
-func (a *Agent) follow(ctx context.Context) error {
-	s, err := a.begin(ctx)
+// runSession opens a session and syncs ports on every change, until the monitor closes, a sync
+// fails or ctx is canceled.
+func (a *Agent) runSession(ctx context.Context) error {
+	s, err := a.openSession(ctx)
 	if err != nil {
 		return err
 	}
 	defer s.requests.Close()
-	a.o.Log.InfoContext(ctx, "watching", "chassis", s.chassis, "bridge", s.bridge)
-	a.metrics.watching.Set(1)
-	tick := time.NewTicker(resync)
+	a.opts.Log.InfoContext(ctx, "watching", "chassis", s.chassis, "bridge", s.bridge)
+	a.metrics.connected.Set(1)
+	tick := time.NewTicker(resyncInterval)
 	defer tick.Stop()
 	for full := true; ; {
-		next, err := s.pass(ctx, full)
+		next, err := s.syncPorts(ctx, full)
 		if err != nil {
 			return err
 		}
@@ -153,9 +151,9 @@ func (a *Agent) follow(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 		case <-s.requests.Done():
-			err = errEnded
-		case <-s.poke:
-			err = pause(ctx, debounce)
+			err = errMonitorClosed
+		case <-s.syncRequested:
+			err = sleepContext(ctx, debounceDelay)
 		case <-a.queue.finished:
 		case <-tick.C:
 			full = true
@@ -168,7 +166,8 @@ func (a *Agent) follow(ctx context.Context) error {
 	}
 }
 
-func pause(ctx context.Context, d time.Duration) error {
+// sleepContext sleeps for d. It returns the context's error if ctx is done first.
+func sleepContext(ctx context.Context, d time.Duration) error {
 	select {
 	case <-ctx.Done():
 		return ctx.Err()
@@ -177,71 +176,27 @@ func pause(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// watch is what the agent has open while it watches.
-type watch struct {
-	*Agent
-	ovs      ovs.OpenVSwitch
-	sb       ovs.Southbound
-	requests *ovs.Requests
-	kernel   kernel
-	bridge   string
-	chassis  string
-	names    []string // by which OVN knows this chassis
-	poke     chan struct{}
-	began    time.Time
-	swept    bool
-}
-
-func (a *Agent) begin(ctx context.Context) (*watch, error) {
-	ctx, cancel := context.WithTimeout(ctx, a.o.Timeout)
-	defer cancel()
-	if a.ovs == nil {
-		client, err := nbdb.Dial(ctx, nbdb.Options{Remotes: a.o.OVS, Database: nbdb.OpenVSwitch, Logger: a.o.Log})
-		if err != nil {
-			return nil, err
-		}
-		a.ovs = client
+// connectSouthbound dials the configured remotes, or controllerRemotes if there are none. It keeps
+// the existing client if the remotes have not changed.
+func (a *Agent) connectSouthbound(ctx context.Context, controllerRemotes string) error {
+	opts := a.opts.Southbound
+	opts.Database, opts.Logger = nbdb.Southbound, a.opts.Log
+	opts.InactivityTimeout = 30 * time.Second // A busy server must not make all agents reconnect.
+	if opts.Remotes == "" {
+		opts.Remotes = controllerRemotes
 	}
-	s := &watch{Agent: a, ovs: ovs.OpenVSwitch{Client: a.ovs}, poke: make(chan struct{}, 1), began: a.o.Now()}
-	vs, err := s.ovs.ReadVSwitch(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if err := s.identify(vs); err != nil {
-		return nil, err
-	}
-	if err := a.exclude(s.chassis); err != nil {
-		return nil, err
-	}
-	if err := a.southbound(ctx, vs.ExternalIDs["ovn-remote"]); err != nil {
-		return nil, err
-	}
-	s.sb = ovs.Southbound{Client: a.sb}
-	s.requests, err = s.sb.WatchRequests(ctx, s.chassis, s.changed)
-	return s, err
-}
-
-// southbound connects to the southbound database, to ovn-controller's where no
-// other is given.
-func (a *Agent) southbound(ctx context.Context, controller string) error {
-	o := a.o.Southbound
-	o.Database, o.Logger = nbdb.Southbound, a.o.Log
-	o.InactivityTimeout = 30 * time.Second // A busy server must not make all agents reconnect.
-	if o.Remotes == "" {
-		o.Remotes = controller
-	}
-	if a.sb != nil && a.sbRemotes == o.Remotes {
+	if a.sb != nil && a.sbRemotes == opts.Remotes {
 		return nil
 	}
 	if a.sb != nil {
 		a.sb.Close()
 		a.sb = nil
 	}
-	sb, err := nbdb.Dial(ctx, o)
+	sb, err := nbdb.Dial(ctx, opts)
 	if err != nil {
 		return err
 	}
-	a.sb, a.sbRemotes = sb, o.Remotes
+	a.sb, a.sbRemotes = sb, opts.Remotes
 	return nil
 }
 
@@ -251,140 +206,7 @@ func (a *Agent) close() {
 			c.Close()
 		}
 	}
-	if a.lock != nil {
-		_ = a.lock.Close() // the kernel would, in a moment
+	if a.lockFile != nil {
+		_ = a.lockFile.Close() // process exit releases the lock in any case
 	}
-}
-
-// identify finds out which chassis and bridge are meant.
-func (s *watch) identify(vs *ovs.VSwitch) error {
-	or := func(values ...string) string {
-		for _, v := range values {
-			if v != "" {
-				return v
-			}
-		}
-		return ""
-	}
-	chassis := or(s.o.Chassis, vs.ExternalIDs["system-id"])
-	if chassis == "" {
-		return errors.New("this hypervisor has no name: external_ids:system-id of Open vSwitch is not set")
-	}
-	s.bridge = or(s.o.Bridge, vs.ExternalIDs["ovn-bridge"], "br-int")
-	hostname := vs.ExternalIDs["hostname"]
-	if hostname == "" {
-		var err error
-		if hostname, err = os.Hostname(); err != nil {
-			return fmt.Errorf("reading the hostname: %w", err)
-		}
-	}
-	s.chassis, s.names = chassis, []string{chassis, hostname}
-	s.kernel = kernel{owner: s.o.Owner, netnsDir: s.o.NetnsDir}
-	return nil
-}
-
-func (s *watch) changed() {
-	select {
-	case s.poke <- struct{}{}:
-	default:
-	}
-}
-
-// pass compares what is wanted with what is there and sets to work on what
-// differs. A full pass looks into the kernel too. It returns how long until
-// something is to be tried again.
-func (s *watch) pass(ctx context.Context, full bool) (time.Duration, error) {
-	limited, cancel := context.WithTimeout(ctx, s.o.Timeout)
-	defer cancel()
-	requests, err := s.requests.List()
-	if err != nil {
-		return 0, err
-	}
-	want := map[string]*wanted{}
-	for _, r := range requests {
-		if w := wantedOf(r, s.o.Owner, s.chassis); w != nil {
-			want[r.LogicalPort] = w
-		}
-	}
-	// What is being worked on is left out, so it must be known before what is
-	// there is read.
-	busy := s.queue.busy()
-	vs, err := s.ovs.ReadVSwitch(limited)
-	if err != nil {
-		return 0, err
-	}
-	bridge, ok := vs.Bridges[s.bridge]
-	if !ok {
-		return 0, fmt.Errorf("there is no bridge %s yet", s.bridge)
-	}
-	s.kernel.userspace = bridge.Datapath == "netdev"
-	have := s.have(vs)
-	settled := s.o.Now().Sub(s.began) >= settle
-	if settled {
-		s.clean(ctx, bridge.ExternalIDs, want, have)
-	}
-	ports := slices.Sorted(maps.Keys(want))
-	for port := range have {
-		if want[port] == nil && settled {
-			ports = append(ports, port)
-		}
-	}
-	plugged, next := 0, resync
-	for _, port := range ports {
-		t := &task{watch: s, kernel: s.kernel, port: port, want: want[port], have: have[port], vs: vs}
-		if t.plugged() {
-			plugged++
-		}
-		next = min(next, s.start(ctx, t, full, busy[port]))
-	}
-	s.queue.keep(ports)
-	s.metrics.plugged.Set(float64(plugged))
-	s.metrics.failing.Set(float64(s.queue.failing()))
-	next = s.queue.next(next)
-	if !settled {
-		next = min(next, settle)
-	}
-	return next, nil
-}
-
-// clean removes what nobody accounts for: notes, and once what is left in the
-// kernel.
-func (s *watch) clean(ctx context.Context, notes map[string]string, want map[string]*wanted, have map[string][]plugged) {
-	if !s.swept {
-		if err := s.sweep(ctx, want, have); err != nil {
-			s.o.Log.WarnContext(ctx, "looking for leftovers", "error", err)
-		}
-		s.swept = true
-	}
-	if err := s.tidy(ctx, notes, want, have); err != nil {
-		s.o.Log.WarnContext(ctx, "tidying notes", "error", err)
-	}
-}
-
-// start sets to work on a port if there may be something to do. It returns how
-// long until there is more.
-func (s *watch) start(ctx context.Context, t *task, full, busy bool) time.Duration {
-	s.queue.see(t.port)
-	renewal := t.renewal()
-	if !busy && (full || !t.plugged() || renewal <= 0) {
-		s.queue.start(ctx, t.port, t.version(), t.run)
-	}
-	if renewal <= 0 {
-		return resync // when it fails, the queue knows
-	}
-	return renewal
-}
-
-// have are the interfaces that the agent has made, by port. There is more than
-// one of a port only where Open vSwitch's database was changed by hand.
-func (s *watch) have(vs *ovs.VSwitch) map[string][]plugged {
-	out := map[string][]plugged{}
-	for _, name := range slices.Sorted(maps.Keys(vs.Bridges)) {
-		for _, i := range vs.Bridges[name].Interfaces {
-			if p, ours := pluggedOf(i, name, s.o.Owner); ours {
-				out[p.record.InterfaceID] = append(out[p.record.InterfaceID], p)
-			}
-		}
-	}
-	return out
 }

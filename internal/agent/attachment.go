@@ -10,25 +10,26 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
-// The external_ids of an interface in Open vSwitch that the agent has made.
+// Keys in the external_ids of the Open vSwitch interfaces that the agent creates.
 const (
-	idInterface = "iface-id"      // ovn-controller(8)
-	idMAC       = "attached-mac"  // ovs-vswitchd.conf.db(5)
-	idInstalled = "ovn-installed" // ovn-controller(8): it has the port in service
+	keyIfaceID      = "iface-id"      // ovn-controller(8)
+	keyAttachedMAC  = "attached-mac"  // ovs-vswitchd.conf.db(5)
+	keyOVNInstalled = "ovn-installed" // ovn-controller(8): set once the port's flows are installed
 
-	idAttachment = nbdb.KeyPrefix + "attachment"  // VPC/NAME
-	idRecord     = nbdb.KeyPrefix + "plug"        // a record
-	idDigest     = nbdb.KeyPrefix + "spec-digest" // of the attachment's spec, as in the northbound database
-	idState      = nbdb.KeyPrefix + "state"       // a state
-	idSince      = nbdb.KeyPrefix + "since"       // when it came into that state, RFC 3339
-	idLease      = nbdb.KeyPrefix + "lease"       // a Lease, of a guest that is configured by DHCP
-	idError      = nbdb.KeyPrefix + "error"       // why it isn't as it should be
-	idPostCreate = nbdb.KeyPrefix + "post-create" // an Execution
-	idPostDelete = nbdb.KeyPrefix + "post-delete" // an Execution
+	keyAttachment = nbdb.KeyPrefix + "attachment"  // VPC/NAME
+	keyPlugConfig = nbdb.KeyPrefix + "plug"        // plugConfig as JSON
+	keyDigest     = nbdb.KeyPrefix + "spec-digest" // digest of the spec in the northbound database
+	keyState      = nbdb.KeyPrefix + "state"       // one of the states below
+	keySince      = nbdb.KeyPrefix + "since"       // time of the last state change, RFC 3339
+	keyLease      = nbdb.KeyPrefix + "lease"       // Lease as JSON, if the guest uses DHCP
+	keyError      = nbdb.KeyPrefix + "error"       // last reconciliation error
+	keyPostCreate = nbdb.KeyPrefix + "post-create" // Execution as JSON
+	keyPostDelete = nbdb.KeyPrefix + "post-delete" // Execution as JSON
 )
 
 // The states of an interface.
@@ -38,106 +39,109 @@ const (
 	stateUnplugging = "unplugging"
 )
 
-// record is all that the agent has to know of an attachment to make its
-// interface, and to remove it when the attachment has gone. It stands in the
-// interface's external_ids.
-type record struct {
+// plugConfig holds everything needed to create an attachment's interface. It is stored in the
+// interface's external_ids, so that the agent can clean up after the attachment is deleted.
+type plugConfig struct {
 	Attachment  string             `json:"attachment"`
 	InterfaceID string             `json:"interfaceID"`
-	Chassis     string             `json:"chassis"` // the name that the hypervisor had
+	Chassis     string             `json:"chassis"` // chassis name when the interface was created
 	MAC         model.MAC          `json:"mac"`
 	Plug        model.PlugSpec     `json:"plug"`
 	Net         translate.GuestNet `json:"net"`
 }
 
-// wanted is a port that this chassis is asked to bind and to plug. With err
-// set it can't be read: what there is of it stays.
-type wanted struct {
-	record
+// desiredPlug is a port that this chassis should plug. If err is set, the port's spec could not be
+// parsed, and any existing interface is left unchanged.
+type desiredPlug struct {
+	plugConfig
 	digest string
 	err    error
 }
 
-// wantedOf is nil for a port that the agent has nothing to do with.
-func wantedOf(r ovs.Request, owner, chassis string) *wanted {
-	ids := r.ExternalIDs
+// parseDesiredPlug decodes a southbound port binding. It returns nil if the port does not belong to
+// owner or has no spec.plug.
+func parseDesiredPlug(request ovs.Request, owner, chassis string) *desiredPlug {
+	ids := request.ExternalIDs
 	if ids[translate.KeyOwner] != owner || ids[translate.KeySpec] == "" {
 		return nil
 	}
-	w := &wanted{digest: ids[translate.KeyDigest]}
-	w.Chassis = chassis
-	w.InterfaceID, w.Attachment = r.LogicalPort, r.LogicalPort // the name until it is known
+	want := &desiredPlug{digest: ids[translate.KeyDigest]}
+	want.Chassis = chassis
+	want.InterfaceID, want.Attachment = request.LogicalPort, request.LogicalPort // placeholder name until the spec is parsed
 	stored, err := model.ParseStored(model.KindAttachment, []byte(ids[translate.KeySpec]))
 	if err != nil {
-		w.err = fmt.Errorf("reading the attachment of port %s: %s", model.Brief(r.LogicalPort), model.Brief(err.Error()))
-		return w
+		want.err = fmt.Errorf("port %s: invalid attachment spec: %s", diag.Truncate(request.LogicalPort), diag.Truncate(err.Error()))
+		return want
 	}
 	spec := stored.Spec.(*model.AttachmentSpec)
 	if spec.Plug == nil {
 		return nil
 	}
-	w.Attachment = stored.Metadata.VPC + "/" + stored.Metadata.Name
-	w.MAC, w.Plug = spec.MAC, *spec.Plug
-	if w.Plug.Name == "" && w.Plug.Type == model.PlugNetns {
-		w.Plug.Name = stored.Metadata.VPC + "." + stored.Metadata.Name // labels have no dot
+	want.Attachment = stored.Metadata.VPC + "/" + stored.Metadata.Name
+	want.MAC, want.Plug = spec.MAC, *spec.Plug
+	if want.Plug.Name == "" && want.Plug.Type == model.PlugNetns {
+		want.Plug.Name = stored.Metadata.VPC + "." + stored.Metadata.Name // unambiguous: names cannot contain dots
 	}
-	if err := json.Unmarshal([]byte(ids[translate.KeyNet]), &w.Net); err != nil {
-		w.err = fmt.Errorf("reading the network of %s: %w", w.Attachment, err)
-	} else if len(w.Net.Addresses) == 0 {
-		w.err = fmt.Errorf("reading the network of %s: it has no address", w.Attachment)
+	if err := json.Unmarshal([]byte(ids[translate.KeyNet]), &want.Net); err != nil {
+		want.err = fmt.Errorf("attachment %q: invalid network configuration: %w", want.Attachment, err)
+	} else if len(want.Net.Addresses) == 0 {
+		want.err = fmt.Errorf("attachment %q: invalid network configuration: an address is required", want.Attachment)
 	}
-	return w
+	return want
 }
 
-// plugged is an interface that the agent has made.
-type plugged struct {
+// managedInterface is an Open vSwitch interface that the agent created.
+type managedInterface struct {
 	ovs.Interface
-	record record
+	config plugConfig
 	bridge string
 }
 
-// pluggedOf is false for an interface of somebody else.
-func pluggedOf(i ovs.Interface, bridge, owner string) (plugged, bool) {
-	p := plugged{Interface: i, bridge: bridge}
-	if i.ExternalIDs[translate.KeyOwner] != owner || i.ExternalIDs[idAttachment] == "" {
-		return p, false
+// parseManagedInterface decodes the external_ids of i and reports whether owner's agent created it.
+func parseManagedInterface(i ovs.Interface, bridge, owner string) (managedInterface, bool) {
+	iface := managedInterface{Interface: i, bridge: bridge}
+	if i.ExternalIDs[translate.KeyOwner] != owner || i.ExternalIDs[keyAttachment] == "" {
+		return iface, false
 	}
-	if err := json.Unmarshal([]byte(i.ExternalIDs[idRecord]), &p.record); err != nil {
-		return p, false
+	if err := json.Unmarshal([]byte(i.ExternalIDs[keyPlugConfig]), &iface.config); err != nil {
+		return iface, false
 	}
-	return p, p.record.InterfaceID != ""
+	return iface, iface.config.InterfaceID != ""
 }
 
-func (p plugged) state() string { return p.ExternalIDs[idState] }
+func (iface managedInterface) state() string { return iface.ExternalIDs[keyState] }
 
-// mine are the pairs by which the agent knows an interface as the one it made.
-func (p plugged) mine() map[string]string {
-	return map[string]string{translate.KeyOwner: p.ExternalIDs[translate.KeyOwner], idAttachment: p.record.Attachment}
+// ownershipLabels returns the external_ids that identify the interface as the agent's. Updates and
+// deletions use them as a precondition.
+func (iface managedInterface) ownershipLabels() map[string]string {
+	return map[string]string{translate.KeyOwner: iface.ExternalIDs[translate.KeyOwner], keyAttachment: iface.config.Attachment}
 }
 
-// remade tells whether the interface has to be made anew to become as wanted.
-func (p plugged) remade(w *wanted) bool {
-	was, is := p.record, w.record
-	return was.Plug.Type != is.Plug.Type || was.Plug.Name != is.Plug.Name || was.Plug.Configure != is.Plug.Configure || was.Attachment != is.Attachment || was.Chassis != is.Chassis ||
-		is.Plug.Configure == model.PlugDHCP && was.Net.SLAAC != is.Net.SLAAC ||
-		is.Plug.Type == model.PlugInternal && (was.MAC != is.MAC || was.Net.MTU != is.Net.MTU)
+// needsRecreate reports whether the interface cannot be updated in place to match want.
+func (iface managedInterface) needsRecreate(want *desiredPlug) bool {
+	old, next := iface.config, want.plugConfig
+	return old.Plug.Type != next.Plug.Type || old.Plug.Name != next.Plug.Name || old.Plug.Configure != next.Plug.Configure ||
+		old.Attachment != next.Attachment || old.Chassis != next.Chassis ||
+		next.Plug.Configure == model.PlugDHCP && old.Net.SLAAC != next.Net.SLAAC ||
+		next.Plug.Type == model.PlugInternal && (old.MAC != next.MAC || old.Net.MTU != next.Net.MTU)
 }
 
-// current tells whether it was made from the same spec.
-func (p plugged) current(w *wanted) bool {
-	return reflect.DeepEqual(p.record, w.record) && p.ExternalIDs[idDigest] == w.digest
+// matchesSpec reports whether the interface was last configured from want.
+func (iface managedInterface) matchesSpec(want *desiredPlug) bool {
+	return reflect.DeepEqual(iface.config, want.plugConfig) && iface.ExternalIDs[keyDigest] == want.digest
 }
 
-// interfaceName is the name of the hypervisor's end, at most 15 characters. A
-// derived one is a hash; attempts count up where somebody has it already.
-func interfaceName(owner string, r record, attempt int) string {
-	if r.Plug.Name != "" && r.Plug.Type != model.PlugNetns {
-		return r.Plug.Name
+// interfaceName returns the name of the host-side interface, at most 15 characters long. Unless the
+// spec sets it, the name is a hash; increment attempt to get another name after a collision.
+func interfaceName(owner string, cfg plugConfig, attempt int) string {
+	if cfg.Plug.Name != "" && cfg.Plug.Type != model.PlugNetns {
+		return cfg.Plug.Name
 	}
-	return "vp" + hash(owner, r.InterfaceID, fmt.Sprint(attempt))[:12]
+	return "vp" + hashStrings(owner, cfg.InterfaceID, fmt.Sprint(attempt))[:12]
 }
 
-func hash(parts ...string) string {
+// hashStrings returns the hex-encoded SHA-256 of the length-prefixed parts.
+func hashStrings(parts ...string) string {
 	h := sha256.New()
 	for _, part := range parts {
 		fmt.Fprintf(h, "%d:%s", len(part), part)
@@ -145,12 +149,14 @@ func hash(parts ...string) string {
 	return hex.EncodeToString(h.Sum(nil))
 }
 
-// markOf is the alias of what the agent makes in the kernel, by which it knows
-// it again whatever becomes of Open vSwitch's database.
-func markOf(owner, chassis, port string) string { return markPrefix(owner, chassis) + port }
-
-func markPrefix(owner, chassis string) string {
-	return "ovn-vpc:" + hash(owner, chassis)[:12] + ":"
+// ownershipAlias returns the link alias that labels a port's kernel interface and network
+// namespace. It identifies them even if the Open vSwitch database is lost.
+func ownershipAlias(owner, chassis, port string) string {
+	return ownershipAliasPrefix(owner, chassis) + port
 }
 
-func (r record) netnsPath(dir string) string { return filepath.Join(dir, r.Plug.Name) }
+func ownershipAliasPrefix(owner, chassis string) string {
+	return "ovn-vpc:" + hashStrings(owner, chassis)[:12] + ":"
+}
+
+func (cfg plugConfig) netnsPath(dir string) string { return filepath.Join(dir, cfg.Plug.Name) }

@@ -2,7 +2,6 @@ package agent
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os/exec"
@@ -16,106 +15,99 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model"
 )
 
-// Execution is what became of a hook; it stands in the interface's
-// external_ids as JSON.
+// Execution is the state and result of one run of a hook. It is stored as JSON in the interface's
+// external_ids.
 type Execution struct {
 	State   string  `json:"state"`
-	Exit    *int    `json:"exit,omitempty"`    // of a hook that ended by itself
-	Error   string  `json:"error,omitempty"`   // why it has not
+	Exit    *int    `json:"exit,omitempty"`    // exit code, if the process exited normally
+	Error   string  `json:"error,omitempty"`   // the reason if there is no exit code
 	Started string  `json:"started,omitempty"` // RFC 3339
-	Seconds float64 `json:"seconds,omitempty"` // how long it ran
-	Output  string  `json:"output,omitempty"`  // the end of both its outputs
+	Seconds float64 `json:"seconds,omitempty"` // duration
+	Output  string  `json:"output,omitempty"`  // tail of the combined stdout and stderr
 }
 
-// The states of an execution.
+// Values of Execution.State.
 const (
 	hookPending     = "pending"
 	hookRunning     = "running"
 	HookDone        = "done"        // exit code 0
-	hookFailed      = "failed"      // another exit code, or it could not be started
-	hookRefused     = "refused"     // the program is not allowed
+	hookFailed      = "failed"      // nonzero exit code, killed by a signal, or failed to start
+	hookNotAllowed  = "refused"     // the program is not allowed
 	hookTimeout     = "timeout"     // killed at the deadline
-	hookInterrupted = "interrupted" // the agent ended while it ran
+	hookInterrupted = "interrupted" // the agent stopped while the hook was running
 )
 
 const (
-	// hookOutput is how much of a hook's output is kept, in bytes.
-	hookOutput = 1024
-	// hookPipes is how long a killed hook's descendants may hold its output.
-	hookPipes = time.Second
+	// maxHookOutput is the number of bytes of a hook's output that are kept.
+	maxHookOutput = 1024
+	// hookWaitDelay is how long to wait for a hook's descendants to close its output pipes.
+	hookWaitDelay = time.Second
 )
 
-func (e Execution) String() string {
-	text, err := json.Marshal(e)
-	if err != nil {
-		return "" // there is no value of this type that can't be encoded
-	}
-	return string(text)
-}
+// String returns e encoded as JSON.
+func (e Execution) String() string { return encodeAnnotation(e) }
 
-// executionOf reads what String has written; the zero value from any other text.
-func executionOf(text string) Execution {
-	var e Execution
-	if json.Unmarshal([]byte(text), &e) != nil {
-		return Execution{}
-	}
-	return e
-}
+// parseExecution is the inverse of Execution.String. It returns the zero value for invalid input.
+func parseExecution(text string) Execution { return decodeAnnotation[Execution](text) }
 
-// hooks runs programs of an allow-list.
-type hooks struct {
+// hookRunner runs hook programs that are on an allowlist.
+type hookRunner struct {
 	allowed []string // absolute paths
 	timeout time.Duration
 	now     func() time.Time
 }
 
-// run runs a hook to its end or its deadline, without a shell and with nothing
-// of the agent's environment, in a process group of its own that is killed at
-// the deadline. What of it survives that, as another group, is not waited for.
-func (h hooks) run(ctx context.Context, argv []string, r record, ifname string) Execution {
+// run executes argv without a shell and with a minimal environment, and waits for it to exit. On
+// timeout it kills the hook's process group. It does not wait for descendants that have left the
+// group.
+func (h hookRunner) run(ctx context.Context, argv []string, cfg plugConfig, ifname string) Execution {
 	if !slices.Contains(h.allowed, argv[0]) {
-		return Execution{State: hookRefused, Error: fmt.Sprintf("%s is not among the allowed programs", argv[0])}
+		return Execution{State: hookNotAllowed, Error: fmt.Sprintf("program %s is not in --allowed-programs", argv[0])}
 	}
-	limited, cancel := context.WithTimeout(ctx, h.timeout)
+	hookCtx, cancel := context.WithTimeout(ctx, h.timeout)
 	defer cancel()
-	output := &tail{}
-	cmd := exec.CommandContext(limited, argv[0], expand(argv[1:], r, ifname)...)
+	output := &tailBuffer{}
+	cmd := exec.CommandContext(hookCtx, argv[0], expandHookArgs(argv[1:], cfg, ifname)...)
 	cmd.Env = []string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C.UTF-8"}
-	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = "/", output, output, hookPipes
+	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = "/", output, output, hookWaitDelay
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
-	// The signal comes at the death of the thread that started the process.
+	// Pdeathsig is sent when the parent thread exits, so keep this thread alive.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	started := h.now()
 	err := cmd.Run()
-	e := Execution{Started: started.UTC().Format(time.RFC3339), Seconds: h.now().Sub(started).Round(time.Millisecond).Seconds(), Output: output.String()}
+	result := Execution{
+		Started: started.UTC().Format(time.RFC3339),
+		Seconds: h.now().Sub(started).Round(time.Millisecond).Seconds(),
+		Output:  output.String(),
+	}
 	var exit *exec.ExitError
 	switch {
 	case ctx.Err() != nil:
-		e.State, e.Error = hookInterrupted, "the agent was stopped"
-	case limited.Err() != nil:
-		e.State, e.Error = hookTimeout, fmt.Sprintf("it was killed after %s", h.timeout)
+		result.State, result.Error = hookInterrupted, "the agent was stopped"
+	case hookCtx.Err() != nil:
+		result.State, result.Error = hookTimeout, fmt.Sprintf("timed out after %s", h.timeout)
 	case errors.As(err, &exit):
 		code := exit.ExitCode()
-		if e.State = hookFailed; code < 0 {
-			e.Error = exit.Error() // a signal
+		if result.State = hookFailed; code < 0 {
+			result.Error = exit.Error() // killed by a signal
 		} else {
-			e.Exit = &code
+			result.Exit = &code
 		}
 	case err != nil && !errors.Is(err, exec.ErrWaitDelay):
-		e.State, e.Error = hookFailed, err.Error()
+		result.State, result.Error = hookFailed, err.Error()
 	default:
-		e.State, e.Exit = HookDone, new(int)
+		result.State, result.Exit = HookDone, new(int)
 	}
-	return e
+	return result
 }
 
-// expand replaces ${ifname}, ${address} (the first, without a length) and
-// ${mac}. Only what the spec says is looked at, not what was put in.
-func expand(args []string, r record, ifname string) []string {
-	replace := strings.NewReplacer(variables(map[string]string{
-		"ifname": ifname, "address": r.Net.Addresses[0].Addr().String(), "mac": string(r.MAC),
+// expandHookArgs substitutes ${ifname}, ${mac} and ${address}, which is the first address without
+// its prefix length. Substituted values are not expanded again.
+func expandHookArgs(args []string, cfg plugConfig, ifname string) []string {
+	replace := strings.NewReplacer(replacerPairs(map[string]string{
+		"ifname": ifname, "address": cfg.Net.Addresses[0].Addr().String(), "mac": string(cfg.MAC),
 	})...)
 	out := make([]string, len(args))
 	for i, arg := range args {
@@ -124,7 +116,8 @@ func expand(args []string, r record, ifname string) []string {
 	return out
 }
 
-func variables(values map[string]string) []string {
+// replacerPairs returns the arguments for a strings.Replacer that substitutes the hook variables.
+func replacerPairs(values map[string]string) []string {
 	var pairs []string
 	for _, name := range model.HookVariables() {
 		pairs = append(pairs, "${"+name+"}", values[name])
@@ -132,26 +125,26 @@ func variables(values map[string]string) []string {
 	return pairs
 }
 
-// tail keeps the end of what is written to it.
-type tail struct {
+// tailBuffer is an io.Writer that keeps the last maxHookOutput bytes.
+type tailBuffer struct {
 	mu   sync.Mutex
-	kept []byte
+	data []byte
 }
 
-// Write never fails.
-func (t *tail) Write(p []byte) (int, error) {
+// Write appends p to the buffer. It never fails.
+func (t *tailBuffer) Write(p []byte) (int, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.kept = append(t.kept, p...)
-	if surplus := len(t.kept) - hookOutput; surplus > 0 {
-		t.kept = append([]byte(nil), t.kept[surplus:]...)
+	t.data = append(t.data, p...)
+	if surplus := len(t.data) - maxHookOutput; surplus > 0 {
+		t.data = append([]byte(nil), t.data[surplus:]...)
 	}
 	return len(p), nil
 }
 
-// String is what was kept, as valid UTF-8.
-func (t *tail) String() string {
+// String returns the buffered output as valid UTF-8.
+func (t *tailBuffer) String() string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return strings.ToValidUTF8(string(t.kept), "\uFFFD")
+	return strings.ToValidUTF8(string(t.data), "\uFFFD")
 }

@@ -14,108 +14,105 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model"
 )
 
-// Lease is what DHCP has given a guest; it stands in the interface's
-// external_ids as JSON. The guest keeps it until another answer comes, also
-// beyond its end: OVN gives an attachment's address to nobody else.
+// Lease is the configuration that a guest obtained by DHCP. It is stored as JSON in the interface's
+// external_ids. The guest keeps an expired lease until a renewal succeeds, which is safe because
+// OVN never offers the address to another port.
 type Lease struct {
 	Addresses  []netip.Prefix `json:"addresses"`
-	Routes     []route        `json:"routes,omitempty"` // of IPv4; those of IPv6 the kernel hears from the router
+	Routes     []route        `json:"routes,omitempty"` // IPv4 only; IPv6 routes come from router advertisements
 	MTU        int            `json:"mtu,omitempty"`    // in bytes
 	DNS        []netip.Addr   `json:"dns,omitempty"`
-	Servers    []string       `json:"servers"` // of DHCPv4 its address, of DHCPv6 its DUID
+	Servers    []string       `json:"servers"` // DHCPv4 server address, DHCPv6 server DUID, or "slaac"
 	ObtainedAt time.Time      `json:"obtainedAt"`
-	Seconds    int64          `json:"seconds"` // the shortest of its addresses'; forever at most
+	Seconds    int64          `json:"seconds"` // shortest lifetime of the addresses; see IsInfinite
 	RenewAt    time.Time      `json:"renewAt"`
 }
 
-// forever is the length of a lease without an end (RFC 2131, 3.3).
-const forever = math.MaxUint32
+// infiniteLease is the lease time that means no expiry (RFC 2131, section 3.3).
+const infiniteLease = math.MaxUint32
 
-// Forever tells whether the lease has no end.
-func (l *Lease) Forever() bool { return l.Seconds == forever }
+// IsInfinite reports whether the lease never expires.
+func (l *Lease) IsInfinite() bool { return l.Seconds == infiniteLease }
 
-// leaseOf is nil where there is none.
-func leaseOf(text string) *Lease {
-	var l Lease
-	if json.Unmarshal([]byte(text), &l) != nil {
-		return nil
-	}
-	return &l
+// parseLease decodes a stored lease. It returns nil if text is empty or invalid.
+func parseLease(text string) *Lease {
+	return decodeAnnotation[*Lease](text)
 }
 
-// settings of no lease are none.
-func (l *Lease) settings() settings {
+// linkSettings returns the settings in the lease. They are empty if l is nil.
+func (l *Lease) linkSettings() linkSettings {
 	if l == nil {
-		return settings{}
+		return linkSettings{}
 	}
-	return settings{l.MTU, l.Addresses, l.Routes}
+	return linkSettings{l.MTU, l.Addresses, l.Routes}
 }
 
-// configureByLease gives a guest what a lease says, and takes away what only
-// an earlier one said.
-func (k kernel) configureByLease(r record, now, old *Lease) error {
-	ns, err := openNetns(r.netnsPath(k.netnsDir), k.mark(r))
+// applyLease configures the guest's interface from lease, and removes addresses and routes that
+// appear only in old.
+func (k kernel) applyLease(cfg plugConfig, lease, old *Lease) error {
+	ns, err := openNetns(cfg.netnsPath(k.netnsDir), k.aliasFor(cfg))
 	if err != nil {
 		return err
 	}
 	defer ns.Close()
 	h, err := netlink.NewHandleAt(ns, unix.NETLINK_ROUTE)
 	if err != nil {
-		return fmt.Errorf("looking into the network namespace of %s: %w", r.Attachment, err)
+		return fmt.Errorf("inspecting network namespace of %s: %w", cfg.Attachment, err)
 	}
 	defer h.Close()
-	return configure(h, guestPort, r.MAC, now.settings(), old.settings())
+	return configureLink(h, guestIfname, cfg.MAC, lease.linkSettings(), old.linkSettings())
 }
 
-// renewal is the time until a guest's lease is to be renewed, 0 or less where
-// it is due, forever where there is nothing to renew.
-func (t *task) renewal() time.Duration {
+// timeUntilRenewal returns the time until the port's lease must be renewed. The result is zero or
+// negative if renewal is due, and the maximum duration if there is nothing to renew.
+func (t *task) timeUntilRenewal() time.Duration {
 	if t.want == nil || t.want.Plug.Configure != model.PlugDHCP || len(t.have) == 0 || t.have[0].state() != statePlugged {
 		return math.MaxInt64
 	}
-	lease := leaseOf(t.have[0].ExternalIDs[idLease])
+	lease := parseLease(t.have[0].ExternalIDs[keyLease])
 	if lease == nil {
 		return 0
 	}
-	return lease.RenewAt.Sub(t.o.Now())
+	return lease.RenewAt.Sub(t.opts.Now())
 }
 
-// obtain configures a guest by DHCP where its spec asks for that, and adds the
-// lease to the ids that are noted next. It works beside other ports.
-func (t *task) obtain(ctx context.Context, p plugged, ids map[string]string, release func()) error {
+// configureByDHCP obtains and applies a lease if the plug uses DHCP, and adds the lease to ids for
+// the caller to store. It releases the worker slot, so that an unresponsive server does not delay
+// other ports.
+func (t *task) configureByDHCP(ctx context.Context, iface managedInterface, ids map[string]string, releaseSlot func()) error {
 	if t.want.Plug.Configure != model.PlugDHCP {
 		return nil
 	}
-	release()
-	lease, err := t.kernel.exchange(ctx, t.want.record)
+	releaseSlot()
+	lease, err := t.kernel.requestLease(ctx, t.want.plugConfig)
 	if err != nil {
 		return err
 	}
-	old := leaseOf(p.ExternalIDs[idLease])
-	lease.ObtainedAt = t.o.Now().UTC().Truncate(time.Second)
-	half := time.Duration(lease.Seconds) * time.Second / 2
-	if old != nil && !p.current(t.want) {
-		// The specs have just changed: ovn-controller may have answered by the
-		// old ones still.
-		half = min(half, resync)
+	old := parseLease(iface.ExternalIDs[keyLease])
+	lease.ObtainedAt = t.opts.Now().UTC().Truncate(time.Second)
+	renewAfter := time.Duration(lease.Seconds) * time.Second / 2
+	if old != nil && !iface.matchesSpec(t.want) {
+		// The spec has just changed, so ovn-controller may still have replied with the old options.
+		// Renew early.
+		renewAfter = min(renewAfter, resyncInterval)
 	}
-	lease.RenewAt = lease.ObtainedAt.Add(half)
-	if err := t.kernel.configureByLease(t.want.record, lease, old); err != nil {
+	lease.RenewAt = lease.ObtainedAt.Add(renewAfter)
+	if err := t.kernel.applyLease(t.want.plugConfig, lease, old); err != nil {
 		return err
 	}
 	text, err := json.Marshal(lease)
 	if err != nil {
 		return fmt.Errorf("encoding the lease of %s: %w", t.want.Attachment, err)
 	}
-	ids[idLease] = string(text)
+	ids[keyLease] = string(text)
 	return nil
 }
 
-// renew asks again. Until there is an answer the guest keeps what it has.
-func (t *task) renew(ctx context.Context, p plugged, release func()) error {
-	ids := map[string]string{idError: ""}
-	if err := t.obtain(ctx, p, ids, release); err != nil {
+// renewLease obtains and stores a new lease. On failure the guest keeps its configuration.
+func (t *task) renewLease(ctx context.Context, iface managedInterface, releaseSlot func()) error {
+	ids := map[string]string{keyError: ""}
+	if err := t.configureByDHCP(ctx, iface, ids, releaseSlot); err != nil {
 		return err
 	}
-	return t.set(ctx, p, ids)
+	return t.setExternalIDs(ctx, iface, ids)
 }

@@ -14,43 +14,44 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model"
 )
 
-// kernel makes and removes interfaces in the kernel. All of it can be done
-// again at any point, also after it was broken off at any point.
+// kernel creates and removes interfaces in the Linux kernel. Its operations are idempotent and can
+// be repeated after an interruption at any point.
 type kernel struct {
 	owner     string
 	netnsDir  string
-	userspace bool // Open vSwitch takes frames from the kernel's interfaces by itself
+	userspace bool // whether the bridge uses the userspace (netdev) datapath
 }
 
-func (k kernel) mark(r record) string { return markOf(k.owner, r.Chassis, r.InterfaceID) }
+func (k kernel) aliasFor(cfg plugConfig) string {
+	return ownershipAlias(k.owner, cfg.Chassis, cfg.InterfaceID)
+}
 
-// openPatience is how long ovs-vswitchd may take to open an interface, or to
-// make an internal port.
-const openPatience = 5 * time.Second
+// vswitchdTimeout is how long to wait for ovs-vswitchd to open an interface or create an internal
+// port.
+const vswitchdTimeout = 5 * time.Second
 
-// taken tells whether a name is that of an interface which is not the
-// attachment's own.
-func (k kernel) taken(name string, r record) (bool, error) {
+// isNameTaken reports whether name is used by an interface that does not belong to cfg.
+func (k kernel) isNameTaken(name string, cfg plugConfig) (bool, error) {
 	link, err := findLink(&netlink.Handle{}, name)
-	return link != nil && link.Attrs().Alias != k.mark(r), err
+	return link != nil && link.Attrs().Alias != k.aliasFor(cfg), err
 }
 
-// complete tells whether all that make makes is there.
-func (k kernel) complete(r record, ifname string) (bool, error) {
+// plugExists reports whether the host-side interface exists with the agent's alias and, for a netns
+// plug, whether the guest-side interface exists too.
+func (k kernel) plugExists(cfg plugConfig, ifname string) (bool, error) {
 	link, err := findLink(&netlink.Handle{}, ifname)
-	if err != nil || link == nil || link.Attrs().Alias != k.mark(r) {
+	if err != nil || link == nil || link.Attrs().Alias != k.aliasFor(cfg) {
 		return false, err
 	}
-	if r.Plug.Type != model.PlugNetns {
+	if cfg.Plug.Type != model.PlugNetns {
 		return true, nil
 	}
-	end, err := k.guestEnd(r)
-	return end, err
+	return k.guestLinkExists(cfg)
 }
 
-// guestEnd tells whether the namespace is there, with its interface.
-func (k kernel) guestEnd(r record) (bool, error) {
-	ns, err := openNetns(r.netnsPath(k.netnsDir), k.mark(r))
+// guestLinkExists reports whether the guest's network namespace and its interface exist.
+func (k kernel) guestLinkExists(cfg plugConfig) (bool, error) {
+	ns, err := openNetns(cfg.netnsPath(k.netnsDir), k.aliasFor(cfg))
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
@@ -60,33 +61,35 @@ func (k kernel) guestEnd(r record) (bool, error) {
 	defer ns.Close()
 	h, err := netlink.NewHandleAt(ns, unix.NETLINK_ROUTE)
 	if err != nil {
-		return false, fmt.Errorf("looking into a network namespace: %w", err)
+		return false, fmt.Errorf("inspecting network namespace: %w", err)
 	}
 	defer h.Close()
-	link, err := findLink(h, guestPort)
+	link, err := findLink(h, guestIfname)
 	return link != nil, err
 }
 
-// make brings about what is missing of an attachment's interface, and gives it
-// what the record says. old is what it had been given before, nil for nothing.
-func (k kernel) make(ctx context.Context, r record, ifname string, old *record) error {
-	switch r.Plug.Type {
+// ensurePlug creates the missing parts of a plug and applies cfg. old is the previous
+// configuration, or nil if there is none.
+func (k kernel) ensurePlug(ctx context.Context, cfg plugConfig, ifname string, old *plugConfig) error {
+	switch cfg.Plug.Type {
 	case model.PlugNetns:
-		return k.makeGuest(r, ifname, old)
+		return k.ensureNetnsPlug(cfg, ifname, old)
 	case model.PlugTap:
-		return k.makeTap(r, ifname)
+		return k.ensureTapPlug(cfg, ifname)
 	case model.PlugInternal:
-		return k.makeInternal(ctx, r, ifname, old)
+		return k.ensureInternalPlug(ctx, cfg, ifname, old)
 	}
-	return fmt.Errorf("there is no way to make a plug of type %q", r.Plug.Type)
+	return fmt.Errorf("unsupported plug type %q", cfg.Plug.Type)
 }
 
-func (k kernel) makeGuest(r record, ifname string, old *record) error {
-	path, mark := r.netnsPath(k.netnsDir), k.mark(r)
-	ns, err := openNetns(path, mark)
+// ensureNetnsPlug creates a network namespace and connects it to the host with a veth pair. If the
+// plug uses DHCP, addresses and routes are left to applyLease.
+func (k kernel) ensureNetnsPlug(cfg plugConfig, ifname string, old *plugConfig) error {
+	path, alias := cfg.netnsPath(k.netnsDir), k.aliasFor(cfg)
+	ns, err := openNetns(path, alias)
 	if errors.Is(err, fs.ErrNotExist) {
-		if err = makeNetns(path, mark); err == nil {
-			ns, err = openNetns(path, mark)
+		if err = createNetns(path, alias); err == nil {
+			ns, err = openNetns(path, alias)
 		}
 	}
 	if err != nil {
@@ -95,30 +98,33 @@ func (k kernel) makeGuest(r record, ifname string, old *record) error {
 	defer ns.Close()
 	h, err := netlink.NewHandleAt(ns, unix.NETLINK_ROUTE)
 	if err != nil {
-		return fmt.Errorf("looking into the network namespace %s: %w", path, err)
+		return fmt.Errorf("inspecting network namespace %s: %w", path, err)
 	}
 	defer h.Close()
-	if err := k.cable(h, int(ns), r, ifname, mark); err != nil {
+	if err := k.ensureVeth(h, int(ns), cfg, ifname, alias); err != nil {
 		return err
 	}
-	ra, now, before := ignoreRA, r.static(guestRoutes), old.static(guestRoutes)
-	if r.Plug.Configure == model.PlugDHCP {
-		ra, now, before = acceptRA, settings{}, settings{}
+	ra, desired, previous := ignoreRA, cfg.staticSettings(guestRoutes), old.staticSettings(guestRoutes)
+	if cfg.Plug.Configure == model.PlugDHCP {
+		ra, desired, previous = acceptRA, linkSettings{}, linkSettings{}
 	}
-	if err := inside(ns, func() error { return errors.Join(own(guestPort, ra), k.offload(guestPort)) }); err != nil {
-		return fmt.Errorf("preparing %s in %s: %w", guestPort, path, err)
+	err = runInNetns(ns, func() error {
+		return errors.Join(configureIPv6(guestIfname, ra), k.configureOffload(guestIfname))
+	})
+	if err != nil {
+		return fmt.Errorf("configuring %s in %s: %w", guestIfname, path, err)
 	}
-	if err := configure(h, guestPort, r.MAC, now, before); err != nil {
+	if err := configureLink(h, guestIfname, cfg.MAC, desired, previous); err != nil {
 		return err
 	}
-	return k.hostEnd(ifname, r.Net.MTU)
+	return k.configureHostLink(ifname, cfg.Net.MTU)
 }
 
-// cable is the pair of interfaces between hypervisor and namespace, the
-// hypervisor's end marked. A half of one, whose other end went with another
-// namespace, is made anew.
-func (k kernel) cable(h *netlink.Handle, ns int, r record, ifname, mark string) error {
-	guest, err := findLink(h, guestPort)
+// ensureVeth creates the veth pair between the host and namespace ns, and sets the alias on the
+// host side. h must be a handle in ns. A host-side interface is recreated if ns has no guest
+// interface.
+func (k kernel) ensureVeth(h *netlink.Handle, ns int, cfg plugConfig, ifname, alias string) error {
+	guest, err := findLink(h, guestIfname)
 	if err != nil {
 		return err
 	}
@@ -127,72 +133,73 @@ func (k kernel) cable(h *netlink.Handle, ns int, r record, ifname, mark string) 
 		return err
 	}
 	if host != nil && guest == nil {
-		if err := removeLink(&netlink.Handle{}, ifname, mark); err != nil {
+		if err := removeLink(&netlink.Handle{}, ifname, alias); err != nil {
 			return err
 		}
 		host = nil
 	}
 	switch {
 	case host == nil && guest != nil:
-		return fmt.Errorf("interface %s in the namespace: %w", guestPort, errForeign)
-	case host != nil && !paired(host, guest):
-		return fmt.Errorf("interface %s: %w", ifname, errForeign)
-	case host != nil && host.Attrs().Alias == mark:
+		return fmt.Errorf("interface %s in the namespace: %w", guestIfname, errUnmanaged)
+	case host != nil && !areVethPeers(host, guest):
+		return fmt.Errorf("interface %s: %w", ifname, errUnmanaged)
+	case host != nil && host.Attrs().Alias == alias:
 		return nil
 	case host == nil:
-		if err := addCable(ns, r, ifname); err != nil {
-			return fmt.Errorf("making the interface %s: %w", ifname, err)
+		if err := createVeth(ns, cfg, ifname); err != nil {
+			return fmt.Errorf("creating interface %s: %w", ifname, err)
 		}
 		if host, err = netlink.LinkByName(ifname); err != nil {
-			return fmt.Errorf("looking for the interface %s: %w", ifname, err)
+			return fmt.Errorf("looking up interface %s: %w", ifname, err)
 		}
 	}
-	if err := netlink.LinkSetAlias(host, mark); err != nil {
-		return fmt.Errorf("marking the interface %s: %w", ifname, err)
+	if err := netlink.LinkSetAlias(host, alias); err != nil {
+		return fmt.Errorf("setting alias of interface %s: %w", ifname, err)
 	}
 	return nil
 }
 
-func addCable(ns int, r record, ifname string) error {
-	mac, err := net.ParseMAC(string(r.MAC))
+func createVeth(ns int, cfg plugConfig, ifname string) error {
+	mac, err := net.ParseMAC(string(cfg.MAC))
 	if err != nil {
 		return err
 	}
 	return netlink.LinkAdd(&netlink.Veth{
-		LinkAttrs:        netlink.LinkAttrs{Name: ifname, MTU: r.Net.MTU},
-		PeerName:         guestPort,
+		LinkAttrs:        netlink.LinkAttrs{Name: ifname, MTU: cfg.Net.MTU},
+		PeerName:         guestIfname,
 		PeerNamespace:    netlink.NsFd(ns),
 		PeerHardwareAddr: mac,
-		PeerMTU:          uint32(r.Net.MTU),
+		PeerMTU:          uint32(cfg.Net.MTU),
 	})
 }
 
-// paired tells whether two interfaces are the ends of one cable.
-func paired(a, b netlink.Link) bool {
-	return a.Type() == "veth" && b.Type() == "veth" && a.Attrs().ParentIndex == b.Attrs().Index && b.Attrs().ParentIndex == a.Attrs().Index
+// areVethPeers reports whether a and b form a veth pair.
+func areVethPeers(a, b netlink.Link) bool {
+	return a.Type() == "veth" && b.Type() == "veth" &&
+		a.Attrs().ParentIndex == b.Attrs().Index && b.Attrs().ParentIndex == a.Attrs().Index
 }
 
-// hostEnd readies the interface that Open vSwitch has.
-func (k kernel) hostEnd(ifname string, mtu int) error {
+// configureHostLink configures the interface that is attached to the bridge, and sets it up.
+func (k kernel) configureHostLink(ifname string, mtu int) error {
 	link, err := netlink.LinkByName(ifname)
 	if err != nil {
-		return fmt.Errorf("looking for the interface %s: %w", ifname, err)
+		return fmt.Errorf("looking up interface %s: %w", ifname, err)
 	}
 	if link.Attrs().MTU != mtu {
 		if err := netlink.LinkSetMTU(link, mtu); err != nil {
-			return fmt.Errorf("giving %s the MTU %d: %w", ifname, mtu, err)
+			return fmt.Errorf("interface %s: setting MTU %d: %w", ifname, mtu, err)
 		}
 	}
-	if err := errors.Join(quiet(ifname), k.offload(ifname), netlink.LinkSetUp(link)); err != nil {
-		return fmt.Errorf("preparing the interface %s: %w", ifname, err)
+	if err := errors.Join(disableHostStack(ifname), k.configureOffload(ifname), netlink.LinkSetUp(link)); err != nil {
+		return fmt.Errorf("configuring interface %s: %w", ifname, err)
 	}
 	return nil
 }
 
-// up brings the interface that Open vSwitch has up where it is down.
-func (k kernel) up(r record, ifname string) error {
-	if r.Plug.Type == model.PlugInternal {
-		return nil // its flag is set with its addresses
+// ensureLinkUp sets the host-side interface up if it is down.
+func (k kernel) ensureLinkUp(cfg plugConfig, ifname string) error {
+	if cfg.Plug.Type == model.PlugInternal {
+		return nil // configureLink sets it up along with its addresses
 	}
 	link, err := netlink.LinkByName(ifname)
 	if err == nil && link.Attrs().Flags&net.FlagUp == 0 {
@@ -204,16 +211,17 @@ func (k kernel) up(r record, ifname string) error {
 	return nil
 }
 
-func (k kernel) offload(name string) error {
+// configureOffload disables checksum offload if the datapath requires it.
+func (k kernel) configureOffload(name string) error {
 	if !k.userspace {
 		return nil
 	}
-	return checksums(name)
+	return disableChecksumOffload(name)
 }
 
-// makeTap makes a tap that stays when nobody has it open.
-func (k kernel) makeTap(r record, ifname string) error {
-	mark := k.mark(r)
+// ensureTapPlug creates a persistent tap device.
+func (k kernel) ensureTapPlug(cfg plugConfig, ifname string) error {
+	alias := k.aliasFor(cfg)
 	link, err := findLink(&netlink.Handle{}, ifname)
 	if err != nil {
 		return err
@@ -226,82 +234,83 @@ func (k kernel) makeTap(r record, ifname string) error {
 			err = errors.Join(err, f.Close())
 		}
 		if err != nil {
-			return fmt.Errorf("making the tap %s: %w", ifname, err)
+			return fmt.Errorf("creating tap %s: %w", ifname, err)
 		}
 	}
-	if err := k.markTap(ifname, mark); err != nil {
+	if err := k.adoptTap(ifname, alias); err != nil {
 		return err
 	}
 	if link, err = netlink.LinkByName(ifname); err != nil {
-		return fmt.Errorf("looking for the tap %s: %w", ifname, err)
+		return fmt.Errorf("looking up tap %s: %w", ifname, err)
 	}
-	if link.Attrs().Alias != mark {
-		return fmt.Errorf("interface %s: %w", ifname, errForeign)
+	if link.Attrs().Alias != alias {
+		return fmt.Errorf("interface %s: %w", ifname, errUnmanaged)
 	}
-	return k.hostEnd(ifname, r.Net.MTU)
+	return k.configureHostLink(ifname, cfg.Net.MTU)
 }
 
-// markTap marks a tap without a mark: since the name was found free and Open
-// vSwitch's database says that it is the agent's, nobody else has made it.
-func (k kernel) markTap(ifname, mark string) error {
+// adoptTap sets the alias on a tap that has none. Such a tap must be the agent's own, because the
+// name was free when the agent reserved it in the Open vSwitch database.
+func (k kernel) adoptTap(ifname, alias string) error {
 	link, err := findLink(&netlink.Handle{}, ifname)
 	if err != nil || link == nil || link.Attrs().Alias != "" || link.Type() != "tuntap" {
 		return err
 	}
-	if err := netlink.LinkSetAlias(link, mark); err != nil {
-		return fmt.Errorf("marking the tap %s: %w", ifname, err)
+	if err := netlink.LinkSetAlias(link, alias); err != nil {
+		return fmt.Errorf("setting alias of tap %s: %w", ifname, err)
 	}
 	return nil
 }
 
-// makeInternal readies a port that ovs-vswitchd makes. It marks it last: where
-// a restart of the userspace datapath has made it anew, the mark is missing.
-func (k kernel) makeInternal(ctx context.Context, r record, ifname string, old *record) error {
-	ctx, cancel := context.WithTimeout(ctx, openPatience)
+// ensureInternalPlug waits for ovs-vswitchd to create an internal port, and configures it. The
+// alias is set last, so a missing alias means that the port needs configuring, for example after a
+// restart of the userspace datapath has recreated it.
+func (k kernel) ensureInternalPlug(ctx context.Context, cfg plugConfig, ifname string, old *plugConfig) error {
+	ctx, cancel := context.WithTimeout(ctx, vswitchdTimeout)
 	defer cancel()
-	err := until(ctx, func() (bool, error) {
+	err := pollUntil(ctx, func() (bool, error) {
 		link, err := findLink(&netlink.Handle{}, ifname)
-		if link != nil && !internalPort(link, k.mark(r)) {
-			err = errForeign
+		if link != nil && !isInternalPort(link, k.aliasFor(cfg)) {
+			err = errUnmanaged
 		}
 		return link != nil, err
 	})
 	if err != nil {
-		return fmt.Errorf("waiting for ovs-vswitchd to make the port %s: %w", ifname, err)
+		return fmt.Errorf("waiting for ovs-vswitchd to create port %s: %w", ifname, err)
 	}
-	if err := errors.Join(own(ifname, ignoreRA), restrictInternal(ifname), k.offload(ifname)); err != nil {
-		return fmt.Errorf("preparing the interface %s: %w", ifname, err)
+	if err := errors.Join(configureIPv6(ifname, ignoreRA), restrictInternal(ifname), k.configureOffload(ifname)); err != nil {
+		return fmt.Errorf("configuring interface %s: %w", ifname, err)
 	}
-	noRoutes := func(record) []route { return nil }
-	if err := configure(&netlink.Handle{}, ifname, r.MAC, r.static(noRoutes), old.static(noRoutes)); err != nil {
+	noRoutes := func(plugConfig) []route { return nil }
+	if err := configureLink(&netlink.Handle{}, ifname, cfg.MAC, cfg.staticSettings(noRoutes), old.staticSettings(noRoutes)); err != nil {
 		return err
 	}
 	link, err := netlink.LinkByName(ifname)
 	if err != nil {
-		return fmt.Errorf("looking for the interface %s: %w", ifname, err)
+		return fmt.Errorf("looking up interface %s: %w", ifname, err)
 	}
-	if err := setHostRoutes(link, hostRoutes(r)); err != nil {
+	if err := setHostRoutes(link, hostRoutes(cfg)); err != nil {
 		return err
 	}
-	if err := netlink.LinkSetAlias(link, k.mark(r)); err != nil {
-		return fmt.Errorf("marking the interface %s: %w", ifname, err)
+	if err := netlink.LinkSetAlias(link, k.aliasFor(cfg)); err != nil {
+		return fmt.Errorf("setting alias of interface %s: %w", ifname, err)
 	}
 	return nil
 }
 
-// internalPort tells whether an interface can be an internal port that is the
-// agent's: ovs-vswitchd makes a tap with the userspace datapath.
-func internalPort(link netlink.Link, mark string) bool {
-	alias := link.Attrs().Alias
-	return (alias == "" || alias == mark) && (link.Type() == "openvswitch" || link.Type() == "tuntap")
+// isInternalPort reports whether link could be the agent's internal port. The userspace datapath
+// implements internal ports as taps.
+func isInternalPort(link netlink.Link, alias string) bool {
+	actual := link.Attrs().Alias
+	return (actual == "" || actual == alias) && (link.Type() == "openvswitch" || link.Type() == "tuntap")
 }
 
-// until waits for a condition.
-func until(ctx context.Context, holds func() (bool, error)) error {
+// pollUntil calls condition repeatedly until it returns true or an error, or ctx is done.
+func pollUntil(ctx context.Context, condition func() (bool, error)) error {
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
 	for {
-		if ok, err := holds(); ok || err != nil {
+		if ok, err := condition(); ok || err != nil {
 			return err
 		}
 		select {
@@ -312,28 +321,27 @@ func until(ctx context.Context, holds func() (bool, error)) error {
 	}
 }
 
-// remove takes away what make has made, as far as it is there. What somebody
-// else has put in its place stays. An internal port goes with its row in Open
-// vSwitch's database.
-func (k kernel) remove(r record, ifname string) error {
-	mark := k.mark(r)
-	switch r.Plug.Type {
+// removePlug removes the remaining parts of a plug. It skips unmanaged objects with the same names.
+// An internal port is only shut down; ovs-vswitchd deletes it when its row is deleted.
+func (k kernel) removePlug(cfg plugConfig, ifname string) error {
+	alias := k.aliasFor(cfg)
+	switch cfg.Plug.Type {
 	case model.PlugNetns:
-		path := r.netnsPath(k.netnsDir)
-		return errors.Join(ignoreForeign(removeGuestEnd(path, mark)), ignoreForeign(removeLink(&netlink.Handle{}, ifname, mark)),
-			ignoreForeign(removeNetns(path, mark)))
+		path := cfg.netnsPath(k.netnsDir)
+		return errors.Join(ignoreUnmanaged(removeGuestLink(path, alias)), ignoreUnmanaged(removeLink(&netlink.Handle{}, ifname, alias)),
+			ignoreUnmanaged(removeNetns(path, alias)))
 	case model.PlugTap:
-		return errors.Join(k.markTap(ifname, mark), ignoreForeign(removeLink(&netlink.Handle{}, ifname, mark)))
+		return errors.Join(k.adoptTap(ifname, alias), ignoreUnmanaged(removeLink(&netlink.Handle{}, ifname, alias)))
 	case model.PlugInternal:
-		return shutDownInternal(ifname, mark)
+		return shutDownInternal(ifname, alias)
 	}
 	return nil
 }
 
-// removeGuestEnd removes the interface in a namespace, and with it the other
-// end, which may not be marked yet.
-func removeGuestEnd(path, mark string) error {
-	ns, err := openNetns(path, mark)
+// removeGuestLink deletes the interface in a network namespace. This also deletes its veth peer,
+// which may not have an alias yet.
+func removeGuestLink(path, alias string) error {
+	ns, err := openNetns(path, alias)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -343,22 +351,22 @@ func removeGuestEnd(path, mark string) error {
 	defer ns.Close()
 	h, err := netlink.NewHandleAt(ns, unix.NETLINK_ROUTE)
 	if err != nil {
-		return fmt.Errorf("looking into the network namespace %s: %w", path, err)
+		return fmt.Errorf("inspecting network namespace %s: %w", path, err)
 	}
 	defer h.Close()
-	link, err := findLink(h, guestPort)
+	link, err := findLink(h, guestIfname)
 	if err != nil || link == nil {
 		return err
 	}
 	if err := h.LinkDel(link); err != nil {
-		return fmt.Errorf("removing %s in %s: %w", guestPort, path, err)
+		return fmt.Errorf("removing %s in %s: %w", guestIfname, path, err)
 	}
 	return nil
 }
 
-// ignoreForeign leaves what somebody else has made.
-func ignoreForeign(err error) error {
-	if errors.Is(err, errForeign) {
+// ignoreUnmanaged returns nil if err is errUnmanaged, and err otherwise.
+func ignoreUnmanaged(err error) error {
+	if errors.Is(err, errUnmanaged) {
 		return nil
 	}
 	return err

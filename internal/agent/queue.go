@@ -6,54 +6,56 @@ import (
 	"time"
 )
 
-// queue runs the work on ports: one piece at a time for each, a bounded number
-// in all, and again after a while where it fails.
-type queue struct {
+// workQueue runs at most one job per port and limits the number of concurrent jobs. It applies
+// exponential backoff to ports whose last job failed. It is safe for concurrent use.
+type workQueue struct {
 	now      func() time.Time
-	slots    chan struct{}
-	finished chan struct{} // has an element after work has ended
-	work     sync.WaitGroup
+	slots    chan struct{} // semaphore of maxWorkers worker slots
+	finished chan struct{} // signaled when a job fails or makes a change
+	jobs     sync.WaitGroup
 
 	mu    sync.Mutex
-	ports map[string]*progress
+	ports map[string]*portState
 }
 
-// progress is what the queue knows of a port.
-type progress struct {
-	seen    time.Time // when it was first wanted as it is
-	running bool
-	fails   int
-	version string // of what failed
-	again   time.Time
+// portState is the scheduling state of one port.
+type portState struct {
+	firstSeen time.Time
+	running   bool
+	failures  int
+	version   string // input version of the last failed job
+	retryAt   time.Time
 }
 
-func newQueue(now func() time.Time) *queue {
-	return &queue{now: now, slots: make(chan struct{}, parallel), finished: make(chan struct{}, 1), ports: map[string]*progress{}}
+func newWorkQueue(now func() time.Time) *workQueue {
+	return &workQueue{now: now, slots: make(chan struct{}, maxWorkers), finished: make(chan struct{}, 1), ports: map[string]*portState{}}
 }
 
-// job works on a port. It holds a slot and gives it up by release, at the
-// latest when it returns. changed is whether there was anything to do.
-type job func(ctx context.Context, release func()) (changed bool, err error)
+// job reconciles one port and reports whether it changed anything. It holds a worker slot until it
+// returns or calls releaseSlot, which it should do before a long wait.
+type job func(ctx context.Context, releaseSlot func()) (changed bool, err error)
 
-// see notes the time of a port that is new.
-func (q *queue) see(port string) {
+// trackPort adds a port to the queue unless it is already known.
+func (q *workQueue) trackPort(port string) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.ports[port] == nil {
-		q.ports[port] = &progress{seen: q.now()}
+		q.ports[port] = &portState{firstSeen: q.now()}
 	}
 }
 
-func (q *queue) seen(port string) time.Time {
+// firstSeen returns the time at which a port was added, or the current time if it is unknown.
+func (q *workQueue) firstSeen(port string) time.Time {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if p := q.ports[port]; p != nil {
-		return p.seen
+		return p.firstSeen
 	}
 	return q.now()
 }
 
-func (q *queue) busy() map[string]bool {
+// busyPorts returns the set of ports that have a running job.
+func (q *workQueue) busyPorts() map[string]bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	out := map[string]bool{}
@@ -65,49 +67,48 @@ func (q *queue) busy() map[string]bool {
 	return out
 }
 
-// keep forgets all other ports that nobody works on.
-func (q *queue) keep(ports []string) {
-	wanted := map[string]bool{}
+// retainPorts forgets all idle ports other than the given ones.
+func (q *workQueue) retainPorts(ports []string) {
+	retained := map[string]bool{}
 	for _, port := range ports {
-		wanted[port] = true
+		retained[port] = true
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for port, p := range q.ports {
-		if !wanted[port] && !p.running {
+		if !retained[port] && !p.running {
 			delete(q.ports, port)
 		}
 	}
 }
 
-// start sets to work on a port that was seen, unless that has failed and the
-// time to try again has not come. What failed in another version is tried at
-// once.
-func (q *queue) start(ctx context.Context, port, version string, do job) {
+// startJob runs a job for a tracked port in a new goroutine, unless the port is busy or backing
+// off. version identifies the job's input; a new version bypasses the backoff.
+func (q *workQueue) startJob(ctx context.Context, port, version string, do job) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	p := q.ports[port]
-	if p.running || p.fails > 0 && p.version == version && q.now().Before(p.again) {
+	if p.running || p.failures > 0 && p.version == version && q.now().Before(p.retryAt) {
 		return
 	}
 	p.running = true
-	q.work.Go(func() {
+	q.jobs.Go(func() {
 		q.slots <- struct{}{}
-		release := sync.OnceFunc(func() { <-q.slots })
-		changed, err := do(ctx, release)
-		release()
-		q.ended(p, version, changed, err)
+		releaseSlot := sync.OnceFunc(func() { <-q.slots })
+		changed, err := do(ctx, releaseSlot)
+		releaseSlot()
+		q.finishJob(p, version, changed, err)
 	})
 }
 
-func (q *queue) ended(p *progress, version string, changed bool, err error) {
+func (q *workQueue) finishJob(p *portState, version string, changed bool, err error) {
 	q.mu.Lock()
 	p.running = false
 	if err == nil {
-		p.fails = 0
+		p.failures = 0
 	} else {
-		p.again = q.now().Add(min(retryFirst<<min(p.fails, 10), retryMost))
-		p.fails++
+		p.retryAt = q.now().Add(min(initialBackoff<<min(p.failures, 10), maxBackoff))
+		p.failures++
 		p.version = version
 	}
 	q.mu.Unlock()
@@ -120,29 +121,29 @@ func (q *queue) ended(p *progress, version string, changed bool, err error) {
 	}
 }
 
-func (q *queue) failing() int {
+func (q *workQueue) countFailing() int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	n := 0
 	for _, p := range q.ports {
-		if p.fails > 0 {
+		if p.failures > 0 {
 			n++
 		}
 	}
 	return n
 }
 
-// next is the time until something is to be tried again, most at the latest.
-func (q *queue) next(most time.Duration) time.Duration {
+// nextRetry returns the time until the earliest retry is due, capped at limit.
+func (q *workQueue) nextRetry(limit time.Duration) time.Duration {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for _, p := range q.ports {
-		if p.fails > 0 && !p.running {
-			most = min(most, max(p.again.Sub(q.now()), time.Millisecond))
+		if p.failures > 0 && !p.running {
+			limit = min(limit, max(p.retryAt.Sub(q.now()), time.Millisecond))
 		}
 	}
-	return most
+	return limit
 }
 
-// wait waits for all work to end.
-func (q *queue) wait() { q.work.Wait() }
+// wait blocks until all running jobs have returned.
+func (q *workQueue) wait() { q.jobs.Wait() }

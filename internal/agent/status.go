@@ -11,14 +11,14 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model"
 )
 
-// Status is what an agent has noted of an attachment.
+// Status is the state of an attachment on one hypervisor, as recorded by the agent.
 type Status struct {
 	Attachment string         `json:"attachment"` // VPC/NAME
 	Interface  string         `json:"interface,omitempty"`
 	Netns      string         `json:"netns,omitempty"` // the guest's network namespace
 	Type       model.PlugType `json:"type,omitempty"`
 	State      string         `json:"state"`          // plugging, plugged, unplugging, failed, unplugged
-	Since      time.Time      `json:"since,omitzero"` // of the state
+	Since      time.Time      `json:"since,omitzero"` // time of the last state change
 	Addresses  []netip.Prefix `json:"addresses,omitempty"`
 	Lease      *Lease         `json:"lease,omitempty"`
 	Error      string         `json:"error,omitempty"`
@@ -32,25 +32,29 @@ const (
 	stateUnplugged = "unplugged"
 )
 
-// StatusOf reads all that the agent of an installation has noted in a
-// hypervisor's Open vSwitch, ordered by attachment, the latest first.
-func StatusOf(vs *ovs.VSwitch, owner string) []Status {
+// ListStatus returns the statuses that owner's agent has recorded in Open vSwitch, sorted by
+// attachment and then newest first. An attachment that was unplugged earlier may appear more than
+// once. The agent does not have to be running.
+func ListStatus(vs *ovs.VSwitch, owner string) []Status {
 	all := []Status{}
 	for name, bridge := range vs.Bridges {
 		for _, i := range bridge.Interfaces {
-			if p, ours := pluggedOf(i, name, owner); ours {
-				all = append(all, p.status())
+			if iface, managed := parseManagedInterface(i, name, owner); managed {
+				all = append(all, iface.status())
 			}
 		}
 		for key, text := range bridge.ExternalIDs {
-			if attachment, ok := strings.CutPrefix(key, noteFailed); ok {
-				if f := noteOf[failure](text); f.Owner == owner {
-					all = append(all, Status{Attachment: attachment, State: stateFailed, Since: f.Since, Error: f.Error})
+			if attachment, ok := strings.CutPrefix(key, failedKeyPrefix); ok {
+				if failure := decodeAnnotation[failureAnnotation](text); failure.Owner == owner {
+					all = append(all, Status{Attachment: attachment, State: stateFailed, Since: failure.Since, Error: failure.Error})
 				}
 			}
-			if attachment, ok := strings.CutPrefix(key, noteUnplugged); ok {
-				if r := noteOf[removal](text); r.Owner == owner {
-					all = append(all, Status{Attachment: attachment, Interface: r.Interface, Type: r.Type, State: stateUnplugged, Since: r.At, PostDelete: r.PostDelete})
+			if attachment, ok := strings.CutPrefix(key, unpluggedKeyPrefix); ok {
+				if removal := decodeAnnotation[removalAnnotation](text); removal.Owner == owner {
+					all = append(all, Status{
+						Attachment: attachment, Interface: removal.Interface, Type: removal.Type,
+						State: stateUnplugged, Since: removal.At, PostDelete: removal.PostDelete,
+					})
 				}
 			}
 		}
@@ -61,30 +65,39 @@ func StatusOf(vs *ovs.VSwitch, owner string) []Status {
 	return all
 }
 
-func (p plugged) status() Status {
-	ids := p.ExternalIDs
-	s := Status{Attachment: p.record.Attachment, Interface: p.Name, Type: p.record.Plug.Type, State: p.state(), Addresses: p.record.Net.Addresses,
-		Lease: leaseOf(ids[idLease]), Error: ids[idError], PostCreate: hookOf(ids[idPostCreate])}
+func (iface managedInterface) status() Status {
+	ids := iface.ExternalIDs
+	s := Status{
+		Attachment: iface.config.Attachment,
+		Interface:  iface.Name,
+		Type:       iface.config.Plug.Type,
+		State:      iface.state(),
+		Addresses:  iface.config.Net.Addresses,
+		Lease:      parseLease(ids[keyLease]),
+		Error:      ids[keyError],
+		PostCreate: parseOptionalExecution(ids[keyPostCreate]),
+	}
 	if s.Type == model.PlugNetns {
-		s.Netns = p.record.Plug.Name
+		s.Netns = iface.config.Plug.Name
 	}
-	if len(p.record.Plug.PostDeleteExec) > 0 {
-		s.PostDelete = hookOf(ids[idPostDelete])
+	if len(iface.config.Plug.PostDeleteExec) > 0 {
+		s.PostDelete = parseOptionalExecution(ids[keyPostDelete])
 	}
-	if since, err := time.Parse(time.RFC3339, ids[idSince]); err == nil {
+	if since, err := time.Parse(time.RFC3339, ids[keySince]); err == nil {
 		s.Since = since
 	}
-	if p.record.Plug.Configure == model.PlugDHCP {
-		s.Addresses = s.Lease.settings().addresses
+	if iface.config.Plug.Configure == model.PlugDHCP {
+		s.Addresses = s.Lease.linkSettings().addresses
 	}
-	if s.Error == "" && p.OFPort < 0 {
-		s.Error = "Open vSwitch: " + p.Error
+	if s.Error == "" && iface.OFPort < 0 {
+		s.Error = "Open vSwitch: " + iface.Error
 	}
 	return s
 }
 
-func hookOf(text string) *Execution {
-	e := executionOf(text)
+// parseOptionalExecution is like parseExecution but returns nil if no state is stored.
+func parseOptionalExecution(text string) *Execution {
+	e := parseExecution(text)
 	if e.State == "" {
 		return nil
 	}

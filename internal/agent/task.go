@@ -13,204 +13,213 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
-// task brings one port to what is wanted of it. What it was read from stays
-// true: nobody else works on the port.
+// task reconciles one logical port. Its snapshot of the port stays valid while it runs, because the
+// queue runs only one task per port at a time.
 type task struct {
-	*watch
+	*session
 	kernel kernel
 	port   string
-	want   *wanted   // nil: nothing
-	have   []plugged // the first is the one to keep
+	want   *desiredPlug       // nil if the port should be unplugged
+	have   []managedInterface // existing interfaces; all but the first are duplicates
 	vs     *ovs.VSwitch
 }
 
-// version tells apart what is worth a new attempt at once.
-func (t *task) version() string {
+// inputVersion identifies the desired and actual state. A failed port is retried immediately when
+// it changes.
+func (t *task) inputVersion() string {
 	v := ""
 	if t.want != nil {
-		v = t.want.digest + fmt.Sprint(t.want.record)
+		v = t.want.digest + fmt.Sprint(t.want.plugConfig)
 	}
-	for _, p := range t.have {
-		v += " " + string(p.UUID) + p.state()
+	for _, iface := range t.have {
+		v += " " + string(iface.UUID) + iface.state()
 	}
 	return v
 }
 
-// plugged tells whether by Open vSwitch's database all is as wanted.
-func (t *task) plugged() bool {
-	return t.want != nil && t.want.err == nil && len(t.have) == 1 && t.have[0].state() == statePlugged && t.have[0].current(t.want) &&
-		t.have[0].bridge == t.bridge && t.have[0].ExternalIDs[idError] == "" && !unfinished(t.have[0].ExternalIDs[idPostCreate])
+// isUpToDate reports whether the Open vSwitch database shows the port in its desired state. It does
+// not check the kernel.
+func (t *task) isUpToDate() bool {
+	if t.want == nil || t.want.err != nil || len(t.have) != 1 {
+		return false
+	}
+	iface := t.have[0]
+	return iface.state() == statePlugged && iface.matchesSpec(t.want) && iface.bridge == t.bridge &&
+		iface.ExternalIDs[keyError] == "" && !isHookUnfinished(iface.ExternalIDs[keyPostCreate])
 }
 
-func unfinished(text string) bool {
-	state := executionOf(text).State
+func isHookUnfinished(text string) bool {
+	state := parseExecution(text).State
 	return state == hookPending || state == hookRunning
 }
 
-// run is a job.
-func (t *task) run(ctx context.Context, release func()) (changed bool, err error) {
-	log := t.o.Log.With("port", t.port)
-	changed, err = t.reconcile(ctx, release)
+// run reconciles the port, and logs and records any error. It is the job passed to the queue.
+func (t *task) run(ctx context.Context, releaseSlot func()) (changed bool, err error) {
+	log := t.opts.Log.With("port", t.port)
+	changed, err = t.reconcile(ctx, releaseSlot)
 	if err == nil || ctx.Err() != nil {
 		return changed, err
 	}
 	t.metrics.failures.Inc()
-	log.WarnContext(ctx, "not as it should be: trying again", "error", err)
-	if e := t.noteError(ctx, err); e != nil {
-		log.WarnContext(ctx, "noting the error", "error", e)
+	log.WarnContext(ctx, "failed to reconcile port, retrying", "error", err)
+	if recordErr := t.recordError(ctx, err); recordErr != nil {
+		log.WarnContext(ctx, "failed to record the error in Open vSwitch", "error", recordErr)
 	}
 	return changed, err
 }
 
-func (t *task) reconcile(ctx context.Context, release func()) (changed bool, err error) {
-	if removed, err := t.enforceHostPolicy(ctx, release); removed || err != nil {
+// reconcile takes the next step toward the desired state and reports whether it changed anything.
+// Recreating an interface takes two calls: one to unplug it and one to plug it again.
+func (t *task) reconcile(ctx context.Context, releaseSlot func()) (changed bool, err error) {
+	if removed, err := t.enforceHostPolicy(ctx, releaseSlot); removed || err != nil {
 		return removed, err
 	}
 	switch {
 	case t.want == nil:
-		if err := t.confirm(ctx); err != nil {
+		if err := t.confirmRemoval(ctx); err != nil {
 			return false, err
 		}
-		return true, t.unplugAll(ctx, t.have, release)
+		return true, t.unplugAll(ctx, t.have, releaseSlot)
 	case t.want.err != nil:
 		return false, t.want.err
 	case len(t.have) == 0:
-		p, err := t.add(ctx)
+		iface, err := t.addToBridge(ctx)
 		if err != nil {
 			return false, err
 		}
-		t.have = []plugged{p}
-		return true, t.make(ctx, p, nil, release)
+		t.have = []managedInterface{iface}
+		return true, t.plugInterface(ctx, iface, nil, releaseSlot)
 	case len(t.have) > 1:
-		return true, t.unplugAll(ctx, t.have[1:], release)
+		return true, t.unplugAll(ctx, t.have[1:], releaseSlot)
 	}
-	p := t.have[0]
-	if p.state() == stateUnplugging || p.remade(t.want) || p.bridge != t.bridge {
-		return true, t.unplugAll(ctx, t.have, release)
+	iface := t.have[0]
+	if iface.state() == stateUnplugging || iface.needsRecreate(t.want) || iface.bridge != t.bridge {
+		return true, t.unplugAll(ctx, t.have, releaseSlot)
 	}
-	whole, err := t.kernel.complete(t.want.record, p.Name)
+	exists, err := t.kernel.plugExists(t.want.plugConfig, iface.Name)
 	if err != nil {
 		return false, err
 	}
-	if !whole || p.state() != statePlugged {
-		return true, t.make(ctx, p, &p.record, release)
+	if !exists || iface.state() != statePlugged {
+		return true, t.plugInterface(ctx, iface, &iface.config, releaseSlot)
 	}
-	if err := t.kernel.up(t.want.record, p.Name); err != nil {
+	if err := t.kernel.ensureLinkUp(t.want.plugConfig, iface.Name); err != nil {
 		return false, err
 	}
-	if !p.current(t.want) {
-		return true, t.change(ctx, p, release)
+	if !iface.matchesSpec(t.want) {
+		return true, t.updateInterface(ctx, iface, releaseSlot)
 	}
-	if t.renewal() <= 0 {
-		return true, t.renew(ctx, p, release)
+	if t.timeUntilRenewal() <= 0 {
+		return true, t.renewLease(ctx, iface, releaseSlot)
 	}
-	if p.ExternalIDs[idError] != "" {
-		if err := t.set(ctx, p, map[string]string{idError: ""}); err != nil {
+	if iface.ExternalIDs[keyError] != "" {
+		if err := t.setExternalIDs(ctx, iface, map[string]string{keyError: ""}); err != nil {
 			return false, err
 		}
 		changed = true
 	}
-	ran, err := t.postCreate(ctx, p, release)
-	return changed || ran, err
+	hookChanged, err := t.runPostCreateHook(ctx, iface, releaseSlot)
+	return changed || hookChanged, err
 }
 
-// confirm makes sure that a port which the watch no longer shows is not to be
-// plugged here: rows of a watch also vanish when the chassis is registered
-// anew, and guests must not lose their interfaces by that.
-func (t *task) confirm(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, t.o.Timeout)
+// confirmRemoval queries the southbound database directly and returns an error if the port should
+// still be plugged here. Rows also disappear from the monitor when the chassis registers again, and
+// guests must keep their interfaces in that case.
+func (t *task) confirmRemoval(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, t.opts.Timeout)
 	defer cancel()
-	r, chassis, err := t.sb.ReadRequest(ctx, t.port)
+	request, chassis, err := t.sb.ReadRequest(ctx, t.port)
 	if err != nil {
 		return err
 	}
-	if r == nil {
+	if request == nil {
 		return nil
 	}
-	if w := wantedOf(*r, t.o.Owner, t.chassis); w == nil {
+	if w := parseDesiredPlug(*request, t.opts.Owner, t.chassis); w == nil {
 		return nil
 	}
-	for _, name := range t.names {
+	for _, name := range t.chassisNames {
 		if slices.Contains(chassis, name) {
-			return fmt.Errorf("the port is requested for this chassis, and not shown as such yet")
+			return errors.New("port requests this chassis but has not appeared in the southbound monitor yet")
 		}
 	}
 	return nil
 }
 
-// now is the time as it stands in external_ids.
-func (t *task) now() string { return t.o.Now().UTC().Format(time.RFC3339) }
+// formatNow returns the current time in the format used in external_ids.
+func (t *task) formatNow() string { return t.opts.Now().UTC().Format(time.RFC3339) }
 
-func (t *task) set(ctx context.Context, p plugged, ids map[string]string) error {
-	ctx, cancel := context.WithTimeout(ctx, t.o.Timeout)
+// setExternalIDs updates the given external_ids of an interface. An empty value deletes the key.
+func (t *task) setExternalIDs(ctx context.Context, iface managedInterface, ids map[string]string) error {
+	ctx, cancel := context.WithTimeout(ctx, t.opts.Timeout)
 	defer cancel()
-	if err := t.ovs.SetInterface(ctx, p.UUID, p.mine(), ids); err != nil {
-		return fmt.Errorf("noting the state of interface %s: %w", p.Name, err)
+	if err := t.ovs.SetInterface(ctx, iface.UUID, iface.ownershipLabels(), ids); err != nil {
+		return fmt.Errorf("updating external_ids of interface %s: %w", iface.Name, err)
 	}
 	return nil
 }
 
-// ids are the external_ids that say what was wanted.
-func (t *task) ids() (map[string]string, error) {
-	text, err := json.Marshal(t.want.record)
+// desiredExternalIDs returns the external_ids that describe the desired plug.
+func (t *task) desiredExternalIDs() (map[string]string, error) {
+	text, err := json.Marshal(t.want.plugConfig)
 	if err != nil {
-		return nil, fmt.Errorf("encoding the record of %s: %w", t.want.Attachment, err)
+		return nil, fmt.Errorf("encoding plug configuration of %s: %w", t.want.Attachment, err)
 	}
 	return map[string]string{
-		idInterface: t.port, idMAC: string(t.want.MAC), translate.KeyOwner: t.o.Owner, idAttachment: t.want.Attachment,
-		idRecord: string(text), idDigest: t.want.digest,
+		keyIfaceID: t.port, keyAttachedMAC: string(t.want.MAC), translate.KeyOwner: t.opts.Owner, keyAttachment: t.want.Attachment,
+		keyPlugConfig: string(text), keyDigest: t.want.digest,
 	}, nil
 }
 
-// add puts the interface into Open vSwitch's database before anything of it is
-// made: from there it is found again, whatever happens.
-func (t *task) add(ctx context.Context) (plugged, error) {
-	name, err := t.name()
+// addToBridge inserts the interface into the Open vSwitch database. This comes before any change in
+// the kernel, so that the agent can find a partially created interface after a crash.
+func (t *task) addToBridge(ctx context.Context) (managedInterface, error) {
+	name, err := t.chooseInterfaceName()
 	if err != nil {
-		return plugged{}, err
+		return managedInterface{}, err
 	}
-	ids, err := t.ids()
+	ids, err := t.desiredExternalIDs()
 	if err != nil {
-		return plugged{}, err
+		return managedInterface{}, err
 	}
-	ids[idState], ids[idSince] = statePlugging, t.now()
+	ids[keyState], ids[keySince] = statePlugging, t.formatNow()
 	i := ovs.NewInterface{Name: name, ExternalIDs: ids}
 	if t.want.Plug.Type == model.PlugInternal {
 		i.Type, i.MAC, i.MTU = "internal", string(t.want.MAC), t.want.Net.MTU
 	}
-	ctx, cancel := context.WithTimeout(ctx, t.o.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, t.opts.Timeout)
 	defer cancel()
 	if err := t.ovs.AddInterface(ctx, t.bridge, i); err != nil {
-		return plugged{}, fmt.Errorf("adding the interface %s to %s: %w", name, t.bridge, err)
+		return managedInterface{}, fmt.Errorf("adding interface %s to bridge %s: %w", name, t.bridge, err)
 	}
 	vs, err := t.ovs.ReadVSwitch(ctx)
 	if err != nil {
-		return plugged{}, err
+		return managedInterface{}, err
 	}
-	for _, have := range t.watch.have(vs)[t.port] {
+	for _, have := range t.interfacesByPort(vs)[t.port] {
 		if have.Name == name {
 			return have, nil
 		}
 	}
-	return plugged{}, fmt.Errorf("the interface %s is gone again from %s", name, t.bridge)
+	return managedInterface{}, fmt.Errorf("interface %s not found on bridge %s after adding it", name, t.bridge)
 }
 
-// name chooses the interface's name, one that nobody else has.
-func (t *task) name() (string, error) {
+// chooseInterfaceName returns a name that is free in both Open vSwitch and the kernel.
+func (t *task) chooseInterfaceName() (string, error) {
 	used := map[string]bool{}
 	for bridge, b := range t.vs.Bridges {
 		used[bridge] = true
 		for _, i := range b.Interfaces {
 			used[i.Name] = true
-			if i.ExternalIDs[idInterface] == t.port {
-				return "", fmt.Errorf("the interface %s, which this agent has not made, is plugged as %s already", i.Name, t.port)
+			if i.ExternalIDs[keyIfaceID] == t.port {
+				return "", fmt.Errorf("unmanaged interface %s already has iface-id %s; remove it or unset spec.plug", i.Name, t.port)
 			}
 		}
 	}
 	const attempts = 100
 	for attempt := range attempts {
-		name := interfaceName(t.o.Owner, t.want.record, attempt)
-		taken, err := t.kernel.taken(name, t.want.record)
+		name := interfaceName(t.opts.Owner, t.want.plugConfig, attempt)
+		taken, err := t.kernel.isNameTaken(name, t.want.plugConfig)
 		if err != nil {
 			return "", err
 		}
@@ -218,205 +227,209 @@ func (t *task) name() (string, error) {
 			return name, nil
 		}
 		if name == t.want.Plug.Name {
-			return "", fmt.Errorf("interface %s: %w", name, errForeign)
+			return "", fmt.Errorf("interface %s: %w", name, errUnmanaged)
 		}
 	}
-	return "", fmt.Errorf("none of %d derived names is free", attempts)
+	return "", fmt.Errorf("no free interface name found after %d attempts", attempts)
 }
 
-// make makes the interface and runs its hook. old is what it was made from
-// before, perhaps in part, nil if it wasn't.
-func (t *task) make(ctx context.Context, p plugged, old *record, release func()) error {
-	if p.state() != statePlugging || p.ExternalIDs[idPostCreate] != "" {
-		// It was lost, as by a new start of the hypervisor: that it is made anew
-		// has to be known before it is made.
-		ids, err := t.ids()
+// plugInterface creates the interface in the kernel and runs its post-create hook. old is the
+// previous, possibly partly applied configuration, or nil for a new interface.
+func (t *task) plugInterface(ctx context.Context, iface managedInterface, old *plugConfig, releaseSlot func()) error {
+	if iface.state() != statePlugging || iface.ExternalIDs[keyPostCreate] != "" {
+		// The kernel interface was lost, for example in a reboot. Reset the stored state first, so
+		// that the agent resumes plugging it after a crash.
+		ids, err := t.desiredExternalIDs()
 		if err != nil {
 			return err
 		}
-		ids[idState], ids[idSince], ids[idPostCreate], ids[idLease] = statePlugging, t.now(), "", ""
-		if err := t.set(ctx, p, ids); err != nil {
+		ids[keyState], ids[keySince], ids[keyPostCreate], ids[keyLease] = statePlugging, t.formatNow(), "", ""
+		if err := t.setExternalIDs(ctx, iface, ids); err != nil {
 			return err
 		}
 	}
-	if err := t.configureInterface(ctx, p.Name, old); err != nil {
+	if err := t.configureInterface(ctx, iface.Name, old); err != nil {
 		return err
 	}
-	if err := t.opened(ctx, p); err != nil {
+	if err := t.waitUntilOpened(ctx, iface); err != nil {
 		return err
 	}
-	ids, err := t.ids()
+	ids, err := t.desiredExternalIDs()
 	if err != nil {
 		return err
 	}
-	if err := t.obtain(ctx, p, ids, release); err != nil {
+	if err := t.configureByDHCP(ctx, iface, ids, releaseSlot); err != nil {
 		return err
 	}
-	ids[idState], ids[idSince], ids[idError] = statePlugged, t.now(), ""
+	ids[keyState], ids[keySince], ids[keyError] = statePlugged, t.formatNow(), ""
 	if len(t.want.Plug.PostCreateExec) > 0 {
-		ids[idPostCreate] = Execution{State: hookPending}.String()
+		ids[keyPostCreate] = Execution{State: hookPending}.String()
 	}
-	if err := t.set(ctx, p, ids); err != nil {
+	if err := t.setExternalIDs(ctx, iface, ids); err != nil {
 		return err
 	}
 	t.metrics.plugs.Inc()
-	t.metrics.delay.Observe(t.o.Now().Sub(t.queue.seen(t.port)).Seconds())
-	t.o.Log.InfoContext(ctx, "plugged", "attachment", t.want.Attachment, "interface", p.Name, "type", t.want.Plug.Type)
-	p.ExternalIDs = ids
-	_, err = t.postCreate(ctx, p, release)
+	t.metrics.plugDuration.Observe(t.opts.Now().Sub(t.queue.firstSeen(t.port)).Seconds())
+	t.opts.Log.InfoContext(ctx, "plugged", "attachment", t.want.Attachment, "interface", iface.Name, "type", t.want.Plug.Type)
+	iface.ExternalIDs = ids
+	_, err = t.runPostCreateHook(ctx, iface, releaseSlot)
 	return err
 }
 
-// opened waits until ovs-vswitchd has opened the interface, and brings it up
-// again: the flags that it sets then are those which it has read before, perhaps
-// of an interface that was still down. One that does not open it soon isn't
-// waited for: whole passes look at the flag.
-func (t *task) opened(ctx context.Context, p plugged) error {
-	brief, cancel := context.WithTimeout(ctx, openPatience)
+// waitUntilOpened waits for ovs-vswitchd to open the interface, and then sets it up again. On
+// opening, ovs-vswitchd writes back flags that it may have read while the interface was still down.
+// A timeout is not an error, because every full sync checks the flag too.
+func (t *task) waitUntilOpened(ctx context.Context, iface managedInterface) error {
+	waitCtx, cancel := context.WithTimeout(ctx, vswitchdTimeout)
 	defer cancel()
-	err := until(brief, func() (bool, error) {
-		vs, err := t.ovs.ReadVSwitch(brief)
+	err := pollUntil(waitCtx, func() (bool, error) {
+		vs, err := t.ovs.ReadVSwitch(waitCtx)
 		if err != nil {
 			return false, err
 		}
-		return slices.ContainsFunc(vs.Bridges[p.bridge].Interfaces, func(i ovs.Interface) bool {
-			return i.UUID == p.UUID && i.OFPort != 0
+		return slices.ContainsFunc(vs.Bridges[iface.bridge].Interfaces, func(i ovs.Interface) bool {
+			return i.UUID == iface.UUID && i.OFPort != 0
 		}), nil
 	})
-	if err != nil && brief.Err() == nil {
-		return fmt.Errorf("waiting for ovs-vswitchd to open %s: %w", p.Name, err)
+	if err != nil && waitCtx.Err() == nil {
+		return fmt.Errorf("waiting for ovs-vswitchd to open %s: %w", iface.Name, err)
 	}
-	return t.kernel.up(t.want.record, p.Name)
+	return t.kernel.ensureLinkUp(t.want.plugConfig, iface.Name)
 }
 
-// change gives an interface that stays what has changed of its spec.
-func (t *task) change(ctx context.Context, p plugged, release func()) error {
-	if err := t.configureInterface(ctx, p.Name, &p.record); err != nil {
+// updateInterface applies a changed spec to an existing interface in place.
+func (t *task) updateInterface(ctx context.Context, iface managedInterface, releaseSlot func()) error {
+	if err := t.configureInterface(ctx, iface.Name, &iface.config); err != nil {
 		return err
 	}
-	ids, err := t.ids()
+	ids, err := t.desiredExternalIDs()
 	if err != nil {
 		return err
 	}
-	if err := t.obtain(ctx, p, ids, release); err != nil {
+	if err := t.configureByDHCP(ctx, iface, ids, releaseSlot); err != nil {
 		return err
 	}
-	ids[idError] = ""
-	if err := t.set(ctx, p, ids); err != nil {
+	ids[keyError] = ""
+	if err := t.setExternalIDs(ctx, iface, ids); err != nil {
 		return err
 	}
-	t.o.Log.InfoContext(ctx, "changed", "attachment", t.want.Attachment, "interface", p.Name)
-	_, err = t.postCreate(ctx, p, release)
+	t.opts.Log.InfoContext(ctx, "updated", "attachment", t.want.Attachment, "interface", iface.Name)
+	_, err = t.runPostCreateHook(ctx, iface, releaseSlot)
 	return err
 }
 
-// postCreate runs the hook of an interface that was made, once: one that was
-// running when the agent ended is not run again.
-func (t *task) postCreate(ctx context.Context, p plugged, release func()) (ran bool, err error) {
-	e := executionOf(p.ExternalIDs[idPostCreate])
-	switch e.State {
+// runPostCreateHook runs the post-create hook if it is pending, and reports whether the hook's
+// state changed. A hook runs at most once: if the agent stopped while it was running, it is marked
+// as interrupted.
+func (t *task) runPostCreateHook(ctx context.Context, iface managedInterface, releaseSlot func()) (changed bool, err error) {
+	result := parseExecution(iface.ExternalIDs[keyPostCreate])
+	switch result.State {
 	case hookPending:
 		if len(t.want.Plug.PostCreateExec) == 0 {
-			return true, t.set(ctx, p, map[string]string{idPostCreate: ""})
+			return true, t.setExternalIDs(ctx, iface, map[string]string{keyPostCreate: ""})
 		}
 	case hookRunning:
-		e.State, e.Error = hookInterrupted, "the agent was stopped"
-		return true, t.set(ctx, p, map[string]string{idPostCreate: e.String()})
+		result.State, result.Error = hookInterrupted, "the agent was stopped"
+		return true, t.setExternalIDs(ctx, iface, map[string]string{keyPostCreate: result.String()})
 	default:
 		return false, nil
 	}
-	running := Execution{State: hookRunning, Started: t.now()}
-	if err := t.set(ctx, p, map[string]string{idPostCreate: running.String()}); err != nil {
+	running := Execution{State: hookRunning, Started: t.formatNow()}
+	if err := t.setExternalIDs(ctx, iface, map[string]string{keyPostCreate: running.String()}); err != nil {
 		return true, err
 	}
-	e = t.hook(ctx, "post-create", t.want.Plug.PostCreateExec, t.want.record, p.Name, release)
-	return true, t.set(context.WithoutCancel(ctx), p, map[string]string{idPostCreate: e.String()})
+	result = t.runHook(ctx, "post-create", t.want.Plug.PostCreateExec, t.want.plugConfig, iface.Name, releaseSlot)
+	return true, t.setExternalIDs(context.WithoutCancel(ctx), iface, map[string]string{keyPostCreate: result.String()})
 }
 
-// hook runs a hook, beside the work on other ports.
-func (t *task) hook(ctx context.Context, what string, argv []string, r record, ifname string, release func()) Execution {
-	release()
-	began := t.o.Now()
-	e := t.hooks.run(ctx, argv, r, ifname)
-	t.metrics.hooks.WithLabelValues(what, e.State).Observe(t.o.Now().Sub(began).Seconds())
-	log := t.o.Log.InfoContext
-	if e.State != HookDone {
-		log = t.o.Log.WarnContext
+// runHook runs a hook and logs the result. It releases the worker slot first, so that a slow hook
+// does not delay other ports.
+func (t *task) runHook(ctx context.Context, name string, argv []string, cfg plugConfig, ifname string, releaseSlot func()) Execution {
+	releaseSlot()
+	startedAt := t.opts.Now()
+	result := t.hooks.run(ctx, argv, cfg, ifname)
+	t.metrics.hookDuration.WithLabelValues(name, result.State).Observe(t.opts.Now().Sub(startedAt).Seconds())
+	log := t.opts.Log.InfoContext
+	if result.State != HookDone {
+		log = t.opts.Log.WarnContext
 	}
-	log(ctx, what+" hook", "attachment", r.Attachment, "interface", ifname, "program", argv[0], "result", e.String())
-	return e
+	log(ctx, name+" hook", "attachment", cfg.Attachment, "interface", ifname, "program", argv[0], "result", result.String())
+	return result
 }
 
-func (t *task) unplugAll(ctx context.Context, all []plugged, release func()) error {
+func (t *task) unplugAll(ctx context.Context, interfaces []managedInterface, releaseSlot func()) error {
 	var errs []error
-	for _, p := range all {
-		errs = append(errs, t.unplug(ctx, p, release))
+	for _, iface := range interfaces {
+		errs = append(errs, t.unplugInterface(ctx, iface, releaseSlot))
 	}
 	return errors.Join(errs...)
 }
 
-// unplug removes an interface: first it is taken out of service, last goes what
-// says that it was there.
-func (t *task) unplug(ctx context.Context, p plugged, release func()) error {
-	before := executionOf(p.ExternalIDs[idPostDelete])
-	if before.State == "" {
-		before.State = hookPending
+// unplugInterface takes an interface out of service, removes it from the kernel and runs its
+// post-delete hook. The Open vSwitch row is deleted last, so that the agent can resume after a
+// crash.
+func (t *task) unplugInterface(ctx context.Context, iface managedInterface, releaseSlot func()) error {
+	stored := parseExecution(iface.ExternalIDs[keyPostDelete])
+	if stored.State == "" {
+		stored.State = hookPending
 		if t.want == nil {
-			t.letGo(ctx, p) // since it has no port any more
+			t.waitForPortRelease(ctx, iface) // the port binding is gone, so a release is in progress
 		}
-		// Without its iface-id ovn-controller lets go of the port.
-		if err := t.set(ctx, p, map[string]string{idState: stateUnplugging, idSince: t.now(), idInterface: "", idPostDelete: before.String()}); err != nil {
+		// Removing iface-id makes ovn-controller release the port.
+		ids := map[string]string{keyState: stateUnplugging, keySince: t.formatNow(), keyIfaceID: "", keyPostDelete: stored.String()}
+		if err := t.setExternalIDs(ctx, iface, ids); err != nil {
 			return err
 		}
-		t.letGo(ctx, p) // since it has no iface-id any more
+		t.waitForPortRelease(ctx, iface)
 	}
-	if err := t.kernel.remove(p.record, p.Name); err != nil {
+	if err := t.kernel.removePlug(iface.config, iface.Name); err != nil {
 		return err
 	}
-	after, err := t.postDelete(ctx, p, before, release)
+	result, err := t.runPostDeleteHook(ctx, iface, stored, releaseSlot)
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), t.o.Timeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), t.opts.Timeout)
 	defer cancel()
-	if err := t.ovs.RemoveInterface(ctx, p.Interface, p.mine(), t.bridge, t.unplugged(p, after)); err != nil {
-		return fmt.Errorf("removing the interface %s: %w", p.Name, err)
+	bridgeIDs := t.removalExternalIDs(iface, result)
+	if err := t.ovs.RemoveInterface(ctx, iface.Interface, iface.ownershipLabels(), t.bridge, bridgeIDs); err != nil {
+		return fmt.Errorf("removing interface %s: %w", iface.Name, err)
 	}
 	t.metrics.unplugs.Inc()
-	t.o.Log.InfoContext(ctx, "unplugged", "attachment", p.record.Attachment, "interface", p.Name)
+	t.opts.Log.InfoContext(ctx, "unplugged", "attachment", iface.config.Attachment, "interface", iface.Name)
 	return nil
 }
 
-// postDelete runs the hook of an interface that is out of service, once. It
-// returns what became of it, nil without a hook.
-func (t *task) postDelete(ctx context.Context, p plugged, before Execution, release func()) (*Execution, error) {
-	argv := p.record.Plug.PostDeleteExec
+// runPostDeleteHook runs the post-delete hook if its stored state is pending, and reports it as
+// interrupted otherwise. It returns nil if the plug has no such hook.
+func (t *task) runPostDeleteHook(ctx context.Context, iface managedInterface, stored Execution, releaseSlot func()) (*Execution, error) {
+	argv := iface.config.Plug.PostDeleteExec
 	if len(argv) == 0 {
 		return nil, nil
 	}
-	if before.State != hookPending {
-		before.State, before.Error = hookInterrupted, "the agent was stopped"
-		return &before, nil
+	if stored.State != hookPending {
+		stored.State, stored.Error = hookInterrupted, "the agent was stopped"
+		return &stored, nil
 	}
-	running := Execution{State: hookRunning, Started: t.now()}
-	if err := t.set(ctx, p, map[string]string{idPostDelete: running.String()}); err != nil {
+	running := Execution{State: hookRunning, Started: t.formatNow()}
+	if err := t.setExternalIDs(ctx, iface, map[string]string{keyPostDelete: running.String()}); err != nil {
 		return nil, err
 	}
-	e := t.hook(ctx, "post-delete", argv, p.record, p.Name, release)
-	return &e, nil
+	result := t.runHook(ctx, "post-delete", argv, iface.config, iface.Name, releaseSlot)
+	return &result, nil
 }
 
-// letGo waits until ovn-controller has taken its own mark off an interface,
-// but not long: it may not run. That of OVN 25.03 aborts when an interface is
-// changed or goes while it does so.
-func (t *task) letGo(ctx context.Context, p plugged) {
-	ctx, cancel := context.WithTimeout(ctx, controllerPatience)
+// waitForPortRelease waits for ovn-controller to remove ovn-installed from an interface. In OVN
+// 25.03, ovn-controller aborts if the interface is changed or deleted while it does so. The wait is
+// short because ovn-controller may not be running.
+func (t *task) waitForPortRelease(ctx context.Context, iface managedInterface) {
+	ctx, cancel := context.WithTimeout(ctx, portReleaseTimeout)
 	defer cancel()
-	err := until(ctx, func() (bool, error) {
-		ids, err := t.ovs.ReadInterfaceIDs(ctx, p.UUID)
-		return ids[idInstalled] == "", err
+	err := pollUntil(ctx, func() (bool, error) {
+		ids, err := t.ovs.ReadInterfaceIDs(ctx, iface.UUID)
+		return ids[keyOVNInstalled] == "", err
 	})
 	if err != nil {
-		t.o.Log.DebugContext(ctx, "ovn-controller has not let go", "interface", p.Name, "error", err)
+		t.opts.Log.DebugContext(ctx, "ovn-controller did not release the interface", "interface", iface.Name, "error", err)
 	}
 }

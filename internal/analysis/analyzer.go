@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
@@ -17,7 +18,7 @@ type Source interface {
 	// Preview returns a graph with at least the given VPC and the VPCs of the set,
 	// as they would be after applying the set, and warnings. With a nil set it
 	// returns the stored state, and an empty vpc means all VPCs.
-	Preview(ctx context.Context, set *model.Set, vpc string) (*model.Graph, model.Diagnostics, error)
+	Preview(ctx context.Context, set *model.Set, vpc string) (*model.Graph, diag.Diagnostics, error)
 	// Get returns stored resources with their status.
 	Get(ctx context.Context, f api.Filter) ([]api.Object, error)
 }
@@ -52,10 +53,10 @@ func selectVPCs(g *model.Graph, set *model.Set, vpc string) ([]string, error) {
 
 // rejectQuery returns the error for a query that cannot be answered.
 func rejectQuery(problem, fix string) error {
-	return api.Invalid(model.Diagnostics{{Severity: model.LevelError, Problem: problem, Fix: fix}})
+	return api.Invalid(diag.Diagnostics{{Severity: diag.LevelError, Problem: problem, Fix: fix}})
 }
 
 // rejectResource returns the error for a resource that cannot be analyzed.
 func rejectResource(id model.ID, field, problem, fix string) error {
-	return api.Invalid(model.Diagnostics{model.Placeholder(id).Fault(field, problem, fix)})
+	return api.Invalid(diag.Diagnostics{model.Placeholder(id).FieldError(field, problem, fix)})
 }

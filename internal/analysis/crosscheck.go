@@ -61,7 +61,8 @@ func (a *Analyzer) CrossCheck(ctx context.Context, set *model.Set, r *api.Verify
 		var samples []reach.Sample
 		samples, v.OVN.Total = policy.Samples(expectation, set != nil, maxSamples)
 		for _, s := range samples {
-			if src, dst := c.ensureHost(t, s.Src, s.SrcNextHop), c.ensureHost(t, s.Dst, s.DstNextHop); src.port == "" || src.port != dst.port {
+			src, dst := c.ensureHost(t, s.Src, s.SrcNextHop), c.ensureHost(t, s.Dst, s.DstNextHop)
+			if src.port == "" || src.port != dst.port {
 				c.probes = append(c.probes, probe{t, v, s, t.buildPacket(src, dst, s.Header), dst.port, dst.nextHop})
 			}
 		}
@@ -111,8 +112,8 @@ func (c *CrossCheck) AskOVN(run func(microflow string) (string, error)) error {
 		result := p.verdict.OVN
 		result.Packets++
 		if p.arrived(got) != p.sample.Passes {
-			want := map[bool]string{true: "passes", false: "is stopped"}[p.sample.Passes]
-			result.Mismatches = append(result.Mismatches, fmt.Sprintf("%s -> %s %s %s by the lists, OVN says %s",
+			want := map[bool]string{true: "allowed", false: "blocked"}[p.sample.Passes]
+			result.Mismatches = append(result.Mismatches, fmt.Sprintf("%s -> %s %s: %s by the ACLs, but ovn-trace reports %s",
 				p.sample.Src, p.sample.Dst, formatHeader(p.sample.Header), want, got.Outcome))
 		}
 	}
@@ -140,7 +141,7 @@ type traceCheck struct {
 func (c *traceCheck) AskOVN(run func(microflow string) (string, error)) error {
 	for i, w := range c.walks {
 		if p := w.packet; w.From.Attachment != "" && p.Proto == traffic.ICMPv6 && p.ICMPType == neighborAdvertisement && !p.Frag {
-			c.report.Notes = append(c.report.Notes, "OVN isn't asked about ICMPv6 136 of an attachment: ovn-trace drops that always")
+			c.report.Notes = append(c.report.Notes, "skipped the OVN cross-check for ICMPv6 type 136: ovn-trace always drops it")
 			continue
 		}
 		got, err := c.newOVN(run).Trace(w.packet, w.verdict.NextHop)

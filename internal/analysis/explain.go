@@ -27,7 +27,12 @@ func (a *Analyzer) Explain(ctx context.Context, text string, set *model.Set) ([]
 	if err != nil {
 		return nil, err
 	}
-	x := &rowIndex{byName: map[string][]nbdb.Row{}, byID: map[string][]nbdb.Row{}, byFlow: map[string][]*nbdb.ACL{}, switchACLs: map[string][]string{}}
+	x := &rowIndex{
+		byName:     map[string][]nbdb.Row{},
+		byID:       map[string][]nbdb.Row{},
+		byFlow:     map[string][]*nbdb.ACL{},
+		switchACLs: map[string][]string{},
+	}
 	x.add(stored)
 	if set != nil {
 		g, _, err := a.Source.Preview(ctx, set, "")
@@ -88,9 +93,10 @@ func (x *rowIndex) findRows(text string) []nbdb.Row {
 		namePattern       = regexp.MustCompile(`\bname="([^"]+)"`)
 		datapathPattern   = regexp.MustCompile(`(?:\bdp=|\bDatapath: )"([^"]+)"`)
 		tracedFlowPattern = regexp.MustCompile(`\bls_(?P<pipeline>in|out)_acl\w*(?: \([^)]*\))?: (?P<match>.*), priority (?P<priority>\d+)`)
-		listedFlowPattern = regexp.MustCompile(`\(ls_(?P<pipeline>in|out)_acl\w*\s*\), priority=(?P<priority>\d+)\s*, match=\((?P<match>.*)\), action=`)
-		uuidPattern       = regexp.MustCompile(`\b[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}\b`)
-		hintPattern       = regexp.MustCompile(`^(?:0x)?([0-9a-f]{8})$`)
+		listedFlowPattern = regexp.MustCompile(
+			`\(ls_(?P<pipeline>in|out)_acl\w*\s*\), priority=(?P<priority>\d+)\s*, match=\((?P<match>.*)\), action=`)
+		uuidPattern = regexp.MustCompile(`\b[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}\b`)
+		hintPattern = regexp.MustCompile(`^(?:0x)?([0-9a-f]{8})$`)
 	)
 	var found []nbdb.Row
 	var datapath string

@@ -13,21 +13,20 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
-// Every row that a spec becomes is explained by what is seen of it, stored or
-// planned.
-func TestExplain(t *testing.T) {
+func TestExplainFindsStoredAndPlannedRows(t *testing.T) {
 	f := newFixture(t)
-	spec := strings.Replace(traced, "ports: [22]}", "ports: [22]}\n    - {number: 7, action: deny, protocol: udp, log: true}", 1)
+	spec := strings.Replace(traceSpec, "ports: [22]}", "ports: [22]}\n    - {number: 7, action: deny, protocol: udp, log: true}", 1)
 	spec = strings.Replace(spec, "{number: 10, protocol: tcp,", "{number: 10, log: true, protocol: tcp,", 1)
-	set := load(t, spec)
+	set := loadSpec(t, spec)
 	offline := offlineAnalyzer()
 	before, err := f.Analyzer().Explain(f.ctx, "v/a/ingress/10", nil)
 	require.NoError(t, err)
 	require.Empty(t, before)
 	f.apply(spec)
-	state, err := nbdb.Read(f.ctx, f.NB, nbdb.Query{Table: nbdb.ACLTable}, nbdb.Query{Table: nbdb.LogicalSwitchPortTable}, nbdb.Query{Table: nbdb.LogicalSwitchTable})
+	state, err := nbdb.Read(f.ctx, f.NB,
+		nbdb.Query{Table: nbdb.ACLTable}, nbdb.Query{Table: nbdb.LogicalSwitchPortTable}, nbdb.Query{Table: nbdb.LogicalSwitchTable})
 	require.NoError(t, err)
-	ask := func(e *analysis.Analyzer, text string) api.Explanation {
+	explain := func(e *analysis.Analyzer, text string) api.Explanation {
 		found, err := e.Explain(f.ctx, text, set)
 		require.NoError(t, err)
 		require.Len(t, found, 1, text)
@@ -44,23 +43,23 @@ func TestExplain(t *testing.T) {
 		}
 		for _, text := range texts {
 			for _, e := range []*analysis.Analyzer{f.Analyzer(), offline} {
-				found := ask(e, text)
+				found := explain(e, text)
 				require.Equal(t, row.UUID, found.Row, text)
 				require.Equal(t, "v", found.VPC)
 				require.Equal(t, row.ExternalIDs["ovn-vpc:key"], found.Key)
-				if found.Resource != "VPC v" { // its built-in lists stand in no file
+				if found.Resource != "VPC v" { // built-in ACLs have no source file
 					require.Equal(t, "spec.yaml", found.File, text)
 				}
 			}
 		}
 	}
-	require.Equal(t, 1, labels, "of a logged rule that is tracked")
+	require.Equal(t, 1, labels, "only the logged stateful rule has a label")
 	for _, row := range nbdb.All[*nbdb.LogicalSwitchPort](state) {
-		found := ask(f.Analyzer(), row.UUID)
+		found := explain(f.Analyzer(), row.UUID)
 		require.Regexp(t, "^(Attachment v/(a1|a2|b1|b2)|Tier v/(a|b|empty))$", found.Resource)
 		require.Positive(t, found.Line)
 	}
-	rule := ask(f.Analyzer(), "v/a/ingress/10")
+	rule := explain(f.Analyzer(), "v/a/ingress/10")
 	require.Equal(t, "a/rule 10 (spec.yaml:27)", rule.Decision.String())
 	stored, err := f.Analyzer().Explain(f.ctx, "v/a/ingress/10", nil)
 	require.NoError(t, err)

@@ -10,9 +10,10 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
-	"github.com/ovn-vpc/ovn-vpc/internal/lab"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
+	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
@@ -23,16 +24,16 @@ type fixture struct {
 	*engine.Engine
 	t       *testing.T
 	ctx     context.Context
-	sandbox *lab.Sandbox
+	sandbox *sandbox.Sandbox
 }
 
 func newFixture(t *testing.T) *fixture {
 	t.Helper()
-	s := labtest.NewTestSandbox(t, lab.SandboxOptions{NoNorthd: true})
-	return connect(t, s)
+	s := labtest.NewTestSandbox(t, sandbox.Options{NoNorthd: true})
+	return connectFixture(t, s)
 }
 
-func connect(t *testing.T, s *lab.Sandbox) *fixture {
+func connectFixture(t *testing.T, s *sandbox.Sandbox) *fixture {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	t.Cleanup(cancel)
@@ -43,31 +44,31 @@ func connect(t *testing.T, s *lab.Sandbox) *fixture {
 	return &fixture{Engine: e, t: t, ctx: ctx, sandbox: s}
 }
 
-func load(t *testing.T, text string) *model.Set {
+func loadSpec(t *testing.T, text string) *model.Set {
 	t.Helper()
-	set, ds := model.Load(model.Input{Name: "spec.yaml", Data: []byte(text)})
+	set, ds := manifest.Load(manifest.Input{Name: "spec.yaml", Data: []byte(text)})
 	require.False(t, ds.HasErrors(), ds.String())
 	return set
 }
 
 func (f *fixture) apply(text string) *api.Result {
 	f.t.Helper()
-	r, err := f.Apply(f.ctx, load(f.t, text), false, api.WaitNone)
+	r, err := f.Apply(f.ctx, loadSpec(f.t, text), false, api.WaitNone)
 	require.NoError(f.t, err)
 	return r
 }
 
-// refused applies what must be refused, with all the words in its diagnostics.
-func (f *fixture) refused(text string, words ...string) {
+// requireRejected checks that applying text writes nothing and fails with all the given substrings.
+func (f *fixture) requireRejected(text string, substrings ...string) {
 	f.t.Helper()
 	before := f.dump()
-	_, err := f.Apply(f.ctx, load(f.t, text), false, api.WaitNone)
+	_, err := f.Apply(f.ctx, loadSpec(f.t, text), false, api.WaitNone)
 	var invalid *api.InvalidError
 	require.ErrorAs(f.t, err, &invalid)
-	for _, w := range words {
+	for _, w := range substrings {
 		require.Contains(f.t, err.Error(), w)
 	}
-	require.Equal(f.t, before, f.dump(), "a refused input has written something")
+	require.Equal(f.t, before, f.dump(), "a rejected input must not change the database")
 }
 
 func (f *fixture) nbctl(args ...string) string {
@@ -77,7 +78,7 @@ func (f *fixture) nbctl(args ...string) string {
 	return out
 }
 
-// dump is the whole database as text.
+// dump returns the entire database as text.
 func (f *fixture) dump() string {
 	f.t.Helper()
 	out, err := f.sandbox.Binaries().Run(f.ctx, "ovsdb-client", "--format=list", "dump", f.sandbox.NB(), nbdb.Northbound)
@@ -85,7 +86,7 @@ func (f *fixture) dump() string {
 	return out
 }
 
-func (f *fixture) noDrift() {
+func (f *fixture) requireNoDrift() {
 	f.t.Helper()
 	d, err := f.Drift(f.ctx, "", false, api.WaitNone)
 	require.NoError(f.t, err)
@@ -96,7 +97,7 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-// vpc, tier and att are documents.
+// vpc and the following functions return YAML documents.
 func vpc(name, cidrs string) string {
 	return "---\n{apiVersion: ovn-vpc/v1, kind: VPC, metadata: {name: " + name + "}, spec: {cidrs: [" + cidrs + "]}}\n"
 }
@@ -105,7 +106,9 @@ func tier(vpc, name, cidrs string) string { return tierWith(vpc, name, "cidrs: [
 
 func tierWith(vpc, name, spec string) string { return document("Tier", vpc, name, spec) }
 
-func att(vpc, name, tier string) string { return document("Attachment", vpc, name, "tier: "+tier) }
+func attachment(vpc, name, tier string) string {
+	return document("Attachment", vpc, name, "tier: "+tier)
+}
 
 func document(kind, vpc, name, spec string) string {
 	return "---\n{apiVersion: ovn-vpc/v1, kind: " + kind + ", metadata: {name: " + name + ", vpc: " + vpc + "}, spec: {" + spec + "}}\n"

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
@@ -82,12 +83,12 @@ func DiffReach(c Change) (diff *api.Difference, skipped string) {
 	return reach.Diff(before, after, api.EndpointTier), ""
 }
 
-// CheckOpenings returns an error for all traffic that a plan opens and the named
-// openings do not cover. after supplies file positions and may be nil.
-func CheckOpenings(part api.VPCPlan, after model.View, named []api.Opening) model.Diagnostics {
+// CheckOpenings returns an error for all traffic that a plan opens and the allowed openings do not
+// cover. after supplies file positions and may be nil.
+func CheckOpenings(part api.VPCPlan, after model.View, allowed []api.Opening) diag.Diagnostics {
 	if part.ReachSkipped != "" {
 		vpc := model.Placeholder(model.VPCID(part.VPC))
-		return model.Diagnostics{vpc.Fault("", "cannot verify what the plan opens: "+part.ReachSkipped, "")}
+		return diag.Diagnostics{vpc.FieldError("", "cannot verify what the plan opens: "+part.ReachSkipped, "")}
 	}
 	if part.Reach == nil {
 		return nil
@@ -95,15 +96,15 @@ func CheckOpenings(part api.VPCPlan, after model.View, named []api.Opening) mode
 	if after == nil {
 		after = model.NewGraph()
 	}
-	var found model.Diagnostics
-	for _, c := range part.Reach.Unnamed(named) {
+	var found diag.Diagnostics
+	for _, c := range part.Reach.Uncovered(allowed) {
 		problem := "the plan opens " + c.Summary()
 		if c.Outside {
-			problem += ", to or from outside"
+			problem += ", which crosses the VPC boundary"
 		}
-		fix := fmt.Sprintf("name it as '%s -> %s %s', or change what opens it", c.FromEnd, c.ToEnd, c.Traffic)
+		fix := fmt.Sprintf("confirm it with --allow-open '%s -> %s %s', or change the spec", c.FromEndpoint, c.ToEndpoint, c.Traffic)
 		cause, field := findCause(after, part.VPC, c)
-		found = append(found, cause.Fault(field, problem, fix))
+		found = append(found, cause.FieldError(field, problem, fix))
 	}
 	return found
 }
@@ -111,11 +112,11 @@ func CheckOpenings(part api.VPCPlan, after model.View, named []api.Opening) mode
 // findCause returns the rule that opens traffic, or else its tier, or else the VPC.
 func findCause(v model.View, vpc string, c api.ReachChange) (r *model.Resource, field string) {
 	for _, by := range slices.Backward(c.By) {
-		if acl := v.Get(model.ID{Kind: model.KindACL, VPC: vpc, Name: by.ACL}); acl != nil && !model.BuiltinName(by.ACL) {
+		if acl := v.Get(model.ID{Kind: model.KindACL, VPC: vpc, Name: by.ACL}); acl != nil && !model.IsBuiltinACL(by.ACL) {
 			return acl, by.Field(acl)
 		}
 	}
-	for _, e := range []api.Endpoint{c.ToEnd, c.FromEnd} {
+	for _, e := range []api.Endpoint{c.ToEndpoint, c.FromEndpoint} {
 		if e.Kind != api.EndpointTier {
 			continue
 		}
@@ -129,7 +130,7 @@ func findCause(v model.View, vpc string, c api.ReachChange) (r *model.Resource, 
 // CheckExpectations returns an error for each expectation that fails after the
 // change, unless it is unchanged and failed before. It returns one error on the VPC
 // if the expectations cannot be verified. All errors have model.CodeExpectation.
-func CheckExpectations(c Change) model.Diagnostics {
+func CheckExpectations(c Change) diag.Diagnostics {
 	if !c.affectsExpectations() {
 		return nil
 	}
@@ -141,7 +142,7 @@ func CheckExpectations(c Change) model.Diagnostics {
 	if err != nil {
 		problem, fix := describeError(err)
 		vpc := model.Placeholder(model.VPCID(c.VPC))
-		return model.Diagnostics{vpc.Fault("", "cannot verify expectations: "+problem, fix).Coded(model.CodeExpectation)}
+		return diag.Diagnostics{vpc.FieldError("", "cannot verify expectations: "+problem, fix).WithCode(diag.CodeExpectation)}
 	}
 	failing := slices.DeleteFunc(verdicts, func(v api.Verdict) bool { return v.Holds })
 	if len(failing) == 0 {
@@ -153,12 +154,12 @@ func CheckExpectations(c Change) model.Diagnostics {
 	for _, v := range previous {
 		held[v.Name] = v.Holds
 	}
-	const fix = "change what breaks it, change or delete the expectation, or give --override-expectations (?overrideExpectations=true)"
-	var found model.Diagnostics
+	const fix = "revise the change, update or delete the expectation, or use --override-expectations (?overrideExpectations=true)"
+	var found diag.Diagnostics
 	for _, v := range failing {
 		if id := (model.ID{Kind: model.KindExpectation, VPC: c.VPC, Name: v.Name}); held[v.Name] || c.changesSpec(id) {
 			problem := fmt.Sprintf("%s will not hold: %s", v.Summary(), strings.Join(v.Reasons(), "; "))
-			found = append(found, c.After.Get(id).Fault("", problem, fix).Coded(model.CodeExpectation))
+			found = append(found, c.After.Get(id).FieldError("", problem, fix).WithCode(diag.CodeExpectation))
 		}
 	}
 	return found

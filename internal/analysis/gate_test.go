@@ -9,6 +9,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
@@ -35,10 +36,10 @@ func (r recorder) Count(to model.ID, index model.Index) int { return len(r.Refer
 
 // newChange returns the change that applies put to stored, and its log of reads.
 func newChange(t *testing.T, stored, put string) (analysis.Change, *[]string) {
-	before := model.NewGraph(load(t, stored).Resources...)
+	before := model.NewGraph(loadSpec(t, stored).Resources...)
 	after, reads := before.Clone(), new([]string)
 	var ids []model.ID
-	for _, r := range load(t, put).Resources {
+	for _, r := range loadSpec(t, put).Resources {
 		after.Put(r)
 		ids = append(ids, r.ID())
 	}
@@ -47,7 +48,7 @@ func newChange(t *testing.T, stored, put string) (analysis.Change, *[]string) {
 
 // shopWithExpectations has two expectations that hold and one that fails.
 func shopWithExpectations() string {
-	return guarded() + att("shop", "named", "app") + att("shop", "plain", "app") +
+	return shopSpec() + attachment("shop", "named", "app") + attachment("shop", "plain", "app") +
 		expectation("shop", "sql", "from: named, to: db, traffic: tcp 5432, expect: allow") +
 		expectation("shop", "no-ssh", "from: app, to: db, traffic: tcp 22, expect: deny") +
 		expectation("shop", "failing", "from: app, to: db, traffic: udp 53, expect: allow")
@@ -55,7 +56,7 @@ func shopWithExpectations() string {
 
 func TestHarmlessChangesReadNothing(t *testing.T) {
 	for name, put := range map[string]string{
-		"new attachment": att("shop", "new", "app"),
+		"new attachment": attachment("shop", "new", "app"),
 		"metadata":       strings.ReplaceAll(shopWithExpectations(), "metadata: {", "metadata: {labels: {a: b}, "),
 	} {
 		c, reads := newChange(t, shopWithExpectations(), put)
@@ -74,7 +75,7 @@ func TestGateReadsOnlyTheEmptyListOfExpectations(t *testing.T) {
 		document("Attachment", "shop", "plain", "tier: app, enabled: false"),
 		document("Attachment", "shop", "vpn", "tier: app, allowedAddresses: [192.0.2.0/24]"),
 	} {
-		c, reads := newChange(t, guarded()+att("shop", "plain", "app"), put)
+		c, reads := newChange(t, shopSpec()+attachment("shop", "plain", "app"), put)
 		require.Empty(t, analysis.CheckExpectations(c), put)
 		require.Equal(t, []string{"Expectation"}, *reads, put)
 	}
@@ -94,7 +95,7 @@ func TestCheckExpectationsReportsNewFailures(t *testing.T) {
 		c, reads := newChange(t, shopWithExpectations(), put)
 		var got []string
 		for _, d := range analysis.CheckExpectations(c).Errors() {
-			require.Equal(t, model.CodeExpectation, d.Code)
+			require.Equal(t, diag.CodeExpectation, d.Code)
 			got = append(got, strings.TrimPrefix(d.Resource, "Expectation shop/"))
 		}
 		require.Equal(t, want, got, put)
@@ -106,9 +107,9 @@ func TestCheckExpectationsReportsNewFailures(t *testing.T) {
 }
 
 func TestUnmodeledKindCannotBeVerified(t *testing.T) {
-	stored := guarded() + att("shop", "plain", "app") + expectation("shop", "closed", "from: outside, to: db, expect: deny")
+	stored := shopSpec() + attachment("shop", "plain", "app") + expectation("shop", "closed", "from: outside, to: db, expect: deny")
 	countHeld := func() *int {
-		g, status := model.NewGraph(load(t, stored).Resources...), &model.VPCStatus{}
+		g, status := model.NewGraph(loadSpec(t, stored).Resources...), &model.VPCStatus{}
 		analysis.AddStatus(&api.Object{Resource: g.Get(model.VPCID("shop")), Status: status}, g)
 		return status.ExpectationsHeld
 	}
@@ -118,9 +119,9 @@ func TestUnmodeledKindCannotBeVerified(t *testing.T) {
 			analysis.ForgetKind(t, kind)
 			want := "cannot verify the effect of kind " + string(kind)
 			require.Nil(t, countHeld())
-			_, err := offlineAnalyzer().Verify(t.Context(), load(t, stored), "")
+			_, err := offlineAnalyzer().Verify(t.Context(), loadSpec(t, stored), "")
 			require.Regexp(t, want, err)
-			for _, put := range []string{tier("shop", "web", "10.0.3.0/24"), acl("shop", "new", "") + att("shop", "new", "app")} {
+			for _, put := range []string{tier("shop", "web", "10.0.3.0/24"), acl("shop", "new", "") + attachment("shop", "new", "app")} {
 				c, _ := newChange(t, stored, put)
 				require.Regexp(t, want, analysis.CheckExpectations(c).Errors().String())
 				part := api.VPCPlan{VPC: "shop"}

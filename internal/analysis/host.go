@@ -31,7 +31,7 @@ func newHost(attachment *model.Resource, a netip.Addr) host {
 
 func attachmentSpec(r *model.Resource) *model.AttachmentSpec { return r.Spec.(*model.AttachmentSpec) }
 
-func (h host) traceEnd() api.TraceEndpoint {
+func (h host) traceEndpoint() api.TraceEndpoint {
 	return api.TraceEndpoint{Attachment: h.attachment, Tier: h.tier, Address: h.addr.String()}
 }
 
@@ -56,17 +56,18 @@ func pickPair(s, d host) (from, to host, n int) {
 
 // resolveHosts returns the hosts for an endpoint of a trace query.
 func (t *tracer) resolveHosts(text string, role reach.Role) ([]host, error) {
-	const forms = "attachment/NAME, tier/NAME, NAME alone, an address, or outside"
+	const forms = "NAME, attachment/NAME, tier/NAME, an IP address or outside"
 	switch text {
 	case string(api.EndpointOutside):
 		return t.pickOutsideHosts(), nil
 	case "":
-		return nil, rejectQuery("an end is missing", "name two: "+forms)
+		return nil, rejectQuery("source and destination are required", "use "+forms)
 	}
 	if a, err := netip.ParseAddr(text); err == nil {
 		a = a.Unmap()
-		if containsAddr(model.Unrouted(), a.WithZone("")) {
-			return nil, rejectQuery(fmt.Sprintf("%s is an address that no router forwards", a), "name a host: broadcast, multicast and link-local packets stay in their tier")
+		if containsAddr(model.UnroutablePrefixes(), a.WithZone("")) {
+			return nil, rejectQuery(fmt.Sprintf("%s is not a routable address", a),
+				"specify a unicast address: broadcast, multicast and link-local packets stay in their tier")
 		}
 		return t.resolveAddress(a, role)
 	}
@@ -78,9 +79,10 @@ func (t *tracer) resolveHosts(text string, role reach.Role) ([]host, error) {
 	attachment := t.graph.Get(model.ID{Kind: model.KindAttachment, VPC: t.vpc, Name: name})
 	switch {
 	case kind != "" && kind != "tier" && kind != "attachment":
-		return nil, rejectQuery(fmt.Sprintf("%q is no end", text), "write "+forms+"; the VPC is named with --vpc")
+		return nil, rejectQuery(fmt.Sprintf("invalid endpoint %q", text), "use "+forms+"; select the VPC with --vpc")
 	case kind == "" && tier != nil && attachment != nil:
-		return nil, rejectQuery(fmt.Sprintf("%q is a tier and an attachment", text), "write tier/"+name+" or attachment/"+name)
+		return nil, rejectQuery(fmt.Sprintf("%q is ambiguous: both a tier and an attachment have this name", text),
+			"use tier/"+name+" or attachment/"+name)
 	case attachment != nil && kind != "tier":
 		return pickAttachmentHosts(attachment), nil
 	case tier != nil && kind != "attachment":
@@ -131,7 +133,8 @@ func (t *tracer) pickTierHosts(tier *model.Resource) ([]host, error) {
 		}
 	}
 	if len(out) == 0 {
-		return nil, rejectQuery(fmt.Sprintf("tier %s has no attachment", tier.Metadata.Name), "name an address; reach tells about tiers without attachments too")
+		return nil, rejectQuery(fmt.Sprintf("tier %s has no attachments", tier.Metadata.Name),
+			"specify an IP address, or use ovn-vpc reach")
 	}
 	return out, nil
 }
@@ -151,7 +154,7 @@ func (t *tracer) rulePrefixes(extra ...netip.Prefix) []netip.Prefix {
 // pickOutsideHosts returns one host for each class of external addresses that no
 // rule distinguishes.
 func (t *tracer) pickOutsideHosts() []host {
-	excluded := reach.NotUnicast()
+	excluded := reach.NonUnicastPrefixes()
 	for _, tier := range t.tiers {
 		excluded = append(excluded, tier.Spec.(*model.TierSpec).CIDRs...)
 	}

@@ -6,13 +6,14 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/lint"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // Lint returns warnings about likely mistakes in a valid set. It takes stored
 // resources into account, but does not warn about them.
-func (a *Analyzer) Lint(ctx context.Context, set *model.Set) (model.Diagnostics, error) {
-	var found model.Diagnostics
+func (a *Analyzer) Lint(ctx context.Context, set *model.Set) (diag.Diagnostics, error) {
+	var found diag.Diagnostics
 	inputs := model.ByVPC(set.Resources)
 	for _, vpc := range set.VPCs() {
 		stored, _, err := a.Source.Preview(ctx, nil, vpc)
@@ -28,9 +29,9 @@ func (a *Analyzer) Lint(ctx context.Context, set *model.Set) (model.Diagnostics,
 				resources = append(resources, r)
 			}
 		}
-		warnings, err := lint.Check(vpc, resources, lint.Attached(vpc, resources))
+		warnings, err := lint.Check(vpc, resources, lint.CountAddresses(vpc, resources))
 		if err != nil {
-			found = append(found, model.Placeholder(model.VPCID(vpc)).Warning("", "cannot lint: "+err.Error(), ""))
+			found = append(found, model.Placeholder(model.VPCID(vpc)).FieldWarning("", "cannot lint: "+err.Error(), ""))
 		}
 		for _, d := range warnings {
 			if id, ok := model.ParseID(d.Resource); ok && set.Get(id) != nil {

@@ -34,7 +34,7 @@ func parseHeaders(text string) ([]traffic.Packet, string, error) {
 	}
 	set, err := traffic.Parse(text)
 	if err != nil {
-		return nil, "", rejectQuery(err.Error(), "write such as tcp/443, udp/53, icmp/3, protocol/47")
+		return nil, "", rejectQuery(err.Error(), "use a value such as tcp/443, udp/53, icmp/3 or protocol/47")
 	}
 	headers, complete := set.Headers(maxHeaders << 8)
 	headers = slices.DeleteFunc(headers, func(p traffic.Packet) bool {
@@ -43,7 +43,8 @@ func parseHeaders(text string) ([]traffic.Packet, string, error) {
 		return p.Code > 0 && set.Contains(code0) // code 0 represents its ICMP type
 	})
 	if !complete || len(headers) > maxHeaders {
-		return nil, "", rejectQuery(fmt.Sprintf("%q means more than %d different packets", text, maxHeaders), "name ports or types; reach tells about sets")
+		return nil, "", rejectQuery(fmt.Sprintf("traffic %q covers more than %d different packets", text, maxHeaders),
+			"specify ports or ICMP types, or use ovn-vpc reach for ranges")
 	}
 	unfragmented := func(p traffic.Packet) bool { return !p.Fragment }
 	if slices.ContainsFunc(headers, unfragmented) {
@@ -62,7 +63,7 @@ func formatHeader(h traffic.Packet) string {
 	icmp := h.Protocol == traffic.ICMP && h.Family == traffic.IPv4 || h.Protocol == traffic.ICMPv6 && h.Family == traffic.IPv6
 	switch {
 	case h.Fragment:
-		return fmt.Sprintf("%s, a fragment of protocol %d", h.Family, h.Protocol)
+		return fmt.Sprintf("%s fragment of protocol %d", h.Family, h.Protocol)
 	case name != "":
 		return fmt.Sprintf("%s %d from port %d", name, h.Port, sourcePort)
 	case icmp && h.Family == traffic.IPv6:

@@ -61,11 +61,11 @@ func buildPolicy(v model.View, vpc string, extra ...*model.Resource) (*reach.Pol
 		return nil, nil
 	}
 	policy, err := reach.New(vpc, resources)
-	if e, ok := errors.AsType[*reach.IntricateError](err); ok {
-		return nil, rejectResource(e.ID, "spec.rules", e.Problem(), "say the same in fewer rules")
+	if e, ok := errors.AsType[*reach.TooComplexError](err); ok {
+		return nil, rejectResource(e.ID, "spec.rules", e.Problem(), e.Fix())
 	}
 	if e, ok := errors.AsType[*reach.MissingError](err); ok {
-		return nil, rejectMissing(e.User, e.ID)
+		return nil, rejectMissing(e.Referrer, e.ID)
 	}
 	if err != nil {
 		return nil, &api.CorruptError{VPC: vpc, Err: err}
@@ -74,9 +74,9 @@ func buildPolicy(v model.View, vpc string, extra ...*model.Resource) (*reach.Pol
 }
 
 // rejectMissing returns the error for a dangling reference.
-func rejectMissing(user, missing model.ID) error {
-	return rejectResource(user, "", fmt.Sprintf("references %s, which is missing or unreadable", missing),
-		fmt.Sprintf("see ovn-vpc drift, and apply %s again", missing))
+func rejectMissing(referrer, missing model.ID) error {
+	return rejectResource(referrer, "", fmt.Sprintf("references %s, which is missing or unreadable", missing),
+		fmt.Sprintf("run ovn-vpc drift, then apply %s again", missing))
 }
 
 // describeError splits an error of buildPolicy for use in another message.

@@ -54,8 +54,8 @@ func computeReach(g *model.Graph, vpc string, o api.ReachOptions) (*api.ReachRes
 		return nil, err
 	}
 	result, err := policy.Reach(reach.Options{By: o.By, Rules: o.Rules, From: from, To: to, Traffic: o.Traffic})
-	if errors.As(err, new(*reach.TooManyError)) {
-		return nil, rejectResource(model.VPCID(vpc), "", err.Error(), "name the ends that matter, from or to which")
+	if errors.As(err, new(*reach.TooManyPairsError)) {
+		return nil, rejectResource(model.VPCID(vpc), "", err.Error(), "narrow the query with --from or --to")
 	}
 	return result, err
 }

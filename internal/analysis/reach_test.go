@@ -20,8 +20,8 @@ func acl(vpc, name, rules string) string {
 	return document("ACL", vpc, name, "rules: ["+rules+"]")
 }
 
-// guarded is a VPC shop with two tiers, of which db lets tcp 5432 of app in.
-func guarded() string {
+// shopSpec returns a VPC in which tier db allows TCP port 5432 from tier app.
+func shopSpec() string {
 	return vpc("shop", "10.0.0.0/16") + acl("shop", "db", "{number: 10, protocol: tcp, ports: [5432], tiers: [app]}") +
 		acl("shop", "app", "") +
 		tierWith("shop", "app", "cidrs: [10.0.1.0/24], acl: app") + tierWith("shop", "db", "cidrs: [10.0.2.0/24], acl: db")
@@ -36,18 +36,18 @@ func (f *fixture) reach(set *model.Set, o api.ReachOptions) *api.ReachReport {
 
 func TestPlanListsOnlyTheRemovedRule(t *testing.T) {
 	f := newFixture(t)
-	f.apply(guarded())
+	f.apply(shopSpec())
 	f.apply(acl("shop", "db", "{number: 10, protocol: tcp, ports: [5432], tiers: [app]}, {number: 20, protocol: udp}"))
-	p, err := f.Plan(f.ctx, load(t, acl("shop", "db", "{number: 10, protocol: tcp, ports: [5432], tiers: [app]}")), false)
+	p, err := f.Plan(f.ctx, loadSpec(t, acl("shop", "db", "{number: 10, protocol: tcp, ports: [5432], tiers: [app]}")), false)
 	require.NoError(t, err)
 	for _, field := range p.VPCs[0].Changes[0].Fields {
 		require.Contains(t, field.Field, "spec.rules[number=20].")
 	}
 }
 
-func TestReach(t *testing.T) {
+func TestReachSelectsVPCsAndEndpoints(t *testing.T) {
 	f := newFixture(t)
-	f.apply(guarded() + vpc("lab", "10.0.0.0/16") + tier("lab", "web", "10.0.1.0/24"))
+	f.apply(shopSpec() + vpc("lab", "10.0.0.0/16") + tier("lab", "web", "10.0.1.0/24"))
 	before := f.dump()
 	r := f.reach(nil, api.ReachOptions{})
 	require.Len(t, r.VPCs, 2)
@@ -55,8 +55,8 @@ func TestReach(t *testing.T) {
 	app, db := api.Endpoint{Kind: api.EndpointTier, Name: "app"}, api.Endpoint{Kind: api.EndpointTier, Name: "db"}
 	require.Equal(t, "tcp 5432", r.VPCs[1].Find(app, db).Traffic)
 
-	// As it would be, of the VPC of the input alone.
-	set := load(t, acl("shop", "db", "{number: 10, protocol: tcp, ports: [22, 5432], tiers: [app]}"))
+	// With an input, the query covers the planned state of the input's VPC.
+	set := loadSpec(t, acl("shop", "db", "{number: 10, protocol: tcp, ports: [22, 5432], tiers: [app]}"))
 	r = f.reach(set, api.ReachOptions{Rules: true})
 	require.Len(t, r.VPCs, 1)
 	path := r.VPCs[0].Find(app, db)
@@ -64,11 +64,11 @@ func TestReach(t *testing.T) {
 	require.Equal(t, "db/rule 10 (spec.yaml:2)", path.Parts[0].Ingress.String())
 	r = f.reach(set, api.ReachOptions{VPC: "lab"})
 	require.Equal(t, "lab", r.VPCs[0].VPC)
-	require.Equal(t, before, f.dump(), "it has written something")
+	require.Equal(t, before, f.dump(), "a query must not change the database")
 
-	// A name is a tier's or an attachment's, and where VPCs are left out for want
-	// of it, one has to have it.
-	f.apply(att("shop", "app-1", "app"))
+	// A bare name may be a tier or an attachment. VPCs without it are skipped, but at least one
+	// VPC must have it.
+	f.apply(attachment("shop", "app-1", "app"))
 	r = f.reach(nil, api.ReachOptions{From: []api.Endpoint{{Name: "app-1"}}, To: []api.Endpoint{{Name: "db"}}})
 	require.Len(t, r.VPCs, 1)
 	require.Equal(t, "app-1", r.VPCs[0].Paths[0].From.Name)
@@ -76,7 +76,8 @@ func TestReach(t *testing.T) {
 	require.Equal(t, api.EndpointAttachment, r.VPCs[0].By)
 	ssh, err := traffic.Parse("tcp/22")
 	require.NoError(t, err)
-	require.Empty(t, f.reach(nil, api.ReachOptions{VPC: "shop", To: []api.Endpoint{{Name: "db"}}, From: []api.Endpoint{{Name: "app"}}, Traffic: &ssh}).VPCs[0].Paths)
+	query := api.ReachOptions{VPC: "shop", To: []api.Endpoint{{Name: "db"}}, From: []api.Endpoint{{Name: "app"}}, Traffic: &ssh}
+	require.Empty(t, f.reach(nil, query).VPCs[0].Paths)
 	for want, o := range map[string]api.ReachOptions{
 		"VPC nosuch not found":           {VPC: "nosuch"},
 		"Tier shop/nosuch not found":     {VPC: "shop", From: []api.Endpoint{{Name: "nosuch"}}},
@@ -90,15 +91,15 @@ func TestReach(t *testing.T) {
 		require.ErrorAs(t, err, &missing)
 		require.EqualError(t, err, want)
 	}
-	_, err = f.Analyzer().Reach(f.ctx, load(t, tierWith("shop", "app", "cidrs: [10.9.1.0/24]")), api.ReachOptions{})
+	_, err = f.Analyzer().Reach(f.ctx, loadSpec(t, tierWith("shop", "app", "cidrs: [10.9.1.0/24]")), api.ReachOptions{})
 	var invalid *api.InvalidError
 	require.ErrorAs(t, err, &invalid)
 }
 
-// part is the only VPC's of a plan.
-func (f *fixture) part(text string) api.VPCPlan {
+// planVPC plans text, which must change exactly one VPC.
+func (f *fixture) planVPC(text string) api.VPCPlan {
 	f.t.Helper()
-	p, err := f.Plan(f.ctx, load(f.t, text), false)
+	p, err := f.Plan(f.ctx, loadSpec(f.t, text), false)
 	require.NoError(f.t, err)
 	require.Len(f.t, p.VPCs, 1)
 	return p.VPCs[0]
@@ -106,19 +107,19 @@ func (f *fixture) part(text string) api.VPCPlan {
 
 func TestPlanReportsOpenedTraffic(t *testing.T) {
 	f := newFixture(t)
-	require.Contains(t, f.part(guarded()).Reach.String(), "+ app -> db tcp 5432   by app/egress default (spec.yaml:6), db/rule 10 (spec.yaml:4)\n")
-	f.apply(guarded())
-	part := f.part(acl("shop", "db", "{number: 10, protocol: tcp, ports: [22], cidrs: [10.0.1.0/24, 192.0.2.0/24]}"))
+	require.Contains(t, f.planVPC(shopSpec()).Reach.String(), "+ app -> db tcp 5432   by app/egress default (spec.yaml:6), db/rule 10 (spec.yaml:4)\n")
+	f.apply(shopSpec())
+	part := f.planVPC(acl("shop", "db", "{number: 10, protocol: tcp, ports: [22], cidrs: [10.0.1.0/24, 192.0.2.0/24]}"))
 	require.Equal(t, ""+
 		"+ app -> db tcp 22   by db/rule 10 (spec.yaml:2)\n"+
 		"+ outside -> db tcp 22 from 192.0.2.0/24   by db/rule 10 (spec.yaml:2)   OUTSIDE\n"+
 		"- app -> db tcp 5432   by db/ingress default (spec.yaml:2)\n", part.Reach.String())
 
-	// Nothing is reckoned of what can't open anything.
-	require.Nil(t, f.part(att("shop", "app-1", "app")).Reach)
-	require.Nil(t, f.part(strings.Replace(vpc("shop", "10.0.0.0/16"), "name: shop", "name: shop, labels: {a: b}", 1)).Reach)
-	// An attachment that brings addresses takes them from outside.
-	part = f.part(document("Attachment", "shop", "vpn", "tier: app, allowedAddresses: [192.0.2.0/24]"))
+	// Changes that cannot affect traffic have no diff.
+	require.Nil(t, f.planVPC(attachment("shop", "app-1", "app")).Reach)
+	require.Nil(t, f.planVPC(strings.Replace(vpc("shop", "10.0.0.0/16"), "name: shop", "name: shop, labels: {a: b}", 1)).Reach)
+	// An attachment's allowedAddresses become source addresses of its tier.
+	part = f.planVPC(document("Attachment", "shop", "vpn", "tier: app, allowedAddresses: [192.0.2.0/24]"))
 	require.Contains(t, part.Reach.String(), "+ app -> outside all from 192.0.2.0/24")
 }
 
@@ -126,146 +127,143 @@ func TestPlanDiffsReachAtTheTierLimit(t *testing.T) {
 	f := newFixture(t)
 	text := vpc("big", "10.0.0.0/8")
 	for i := range model.MaxTiers {
-		list := "default-deny"
+		aclName := "default-deny"
 		if i == 0 {
-			list = "default-allow"
+			aclName = "default-allow"
 		}
-		text += tierWith("big", fmt.Sprintf("t%d", i), fmt.Sprintf("cidrs: [10.%d.%d.0/24], acl: %s", i/256, i%256, list))
+		text += tierWith("big", fmt.Sprintf("t%d", i), fmt.Sprintf("cidrs: [10.%d.%d.0/24], acl: %s", i/256, i%256, aclName))
 	}
 	// Replacing every tier doubles the number of tiers to compare.
 	f.apply(strings.ReplaceAll(text, "name: t", "name: old"))
-	plan, err := f.Plan(f.ctx, load(t, text), true)
+	plan, err := f.Plan(f.ctx, loadSpec(t, text), true)
 	require.NoError(t, err)
 	require.Contains(t, plan.VPCs[0].Reach.String(), "+ t0 -> outside all")
 }
 
-// Of more attachments than can be held against each other some are told of.
-func TestReachOfManyAttachments(t *testing.T) {
+func TestReachLimitsEndpointPairs(t *testing.T) {
 	f := newFixture(t)
 	var text strings.Builder
 	text.WriteString(vpc("big", "10.0.0.0/8") + tier("big", "t0", "10.0.0.0/16") + tier("big", "t1", "10.1.0.0/16"))
 	for i := range 2100 {
-		text.WriteString(att("big", fmt.Sprintf("a%d", i), fmt.Sprintf("t%d", i%2)))
+		text.WriteString(attachment("big", fmt.Sprintf("a%d", i), fmt.Sprintf("t%d", i%2)))
 	}
-	set := load(t, text.String())
+	set := loadSpec(t, text.String())
 	all := api.ReachOptions{VPC: "big", By: api.EndpointAttachment}
 	_, err := f.Analyzer().Reach(f.ctx, set, all)
-	require.ErrorContains(t, err, "VPC big: 2101 ends and 2101 are more pairs than can be told of (name the ends that matter")
+	require.ErrorContains(t, err, "VPC big: query too large: 2101 sources and 2101 destinations exceed the limit of 4194304 pairs (narrow the query")
 	all.From = []api.Endpoint{{Kind: api.EndpointAttachment, Name: "a7"}}
 	r, err := f.Analyzer().Reach(f.ctx, set, all)
 	require.NoError(t, err)
-	require.Len(t, r.VPCs[0].Paths, 1049, "the others of its tier")
+	require.Len(t, r.VPCs[0].Paths, 1049, "want a path to each other attachment in the tier")
 }
 
-func (f *fixture) confirmed(text string, named ...string) error {
+func (f *fixture) applyWithOpenings(text string, allowed ...string) error {
 	f.t.Helper()
 	var openings []api.Opening
-	for _, n := range named {
+	for _, n := range allowed {
 		o, err := api.ParseOpening(n)
 		require.NoError(f.t, err)
 		openings = append(openings, o)
 	}
-	_, err := f.With(engine.Options{Manager: f.Manager, Openings: &openings}).Apply(f.ctx, load(f.t, text), false, api.WaitNone)
+	_, err := f.With(engine.Options{Manager: f.Manager, Openings: &openings}).Apply(f.ctx, loadSpec(f.t, text), false, api.WaitNone)
 	return err
 }
 
-func (f *fixture) refusedToConfirm(text string, named []string, words ...string) {
+func (f *fixture) requireOpeningRejected(text string, allowed []string, substrings ...string) {
 	f.t.Helper()
 	before := f.dump()
-	err := f.confirmed(text, named...)
+	err := f.applyWithOpenings(text, allowed...)
 	var invalid *api.InvalidError
 	require.ErrorAs(f.t, err, &invalid)
-	for _, w := range words {
+	for _, w := range substrings {
 		require.Contains(f.t, err.Error(), w)
 	}
-	require.Equal(f.t, before, f.dump(), "a refused plan has written something")
+	require.Equal(f.t, before, f.dump(), "a rejected plan must not change the database")
 }
 
-func TestConfirmOpens(t *testing.T) {
+func TestApplyRejectsUnconfirmedOpenings(t *testing.T) {
 	f := newFixture(t)
-	f.refusedToConfirm(guarded(), nil, "the plan opens app -> db tcp 5432")
-	f.apply(guarded())
+	f.requireOpeningRejected(shopSpec(), nil, "the plan opens app -> db tcp 5432")
+	f.apply(shopSpec())
 	opens := acl("shop", "db", "{number: 10, protocol: tcp, ports: [22, 5432, 8080], cidrs: [10.0.1.0/24, 192.0.2.0/24]}")
-	f.refusedToConfirm(opens, []string{"app -> db tcp 22", "db -> app all"},
-		`spec.yaml:2:85: error: ACL shop/db: spec.rules[0]: the plan opens app -> db tcp 8080 (name it as 'app -> db tcp 8080', or change what opens it)`,
-		"the plan opens outside -> db tcp 22, 5432, 8080 from 192.0.2.0/24, to or from outside")
-	require.NoError(t, f.confirmed(opens, "app -> db tcp 22, 8080", "outside -> db tcp"))
-	// What closes, and what changes nothing of the kind, needs no name.
-	require.NoError(t, f.confirmed(acl("shop", "db", "")+att("shop", "app-1", "app")))
-	f.noDrift()
+	f.requireOpeningRejected(opens, []string{"app -> db tcp 22", "db -> app all"},
+		`spec.yaml:2:85: error: ACL shop/db: spec.rules[0]: the plan opens app -> db tcp 8080 `+
+			`(confirm it with --allow-open 'app -> db tcp 8080', or change the spec)`,
+		"the plan opens outside -> db tcp 22, 5432, 8080 from 192.0.2.0/24, which crosses the VPC boundary")
+	require.NoError(t, f.applyWithOpenings(opens, "app -> db tcp 22, 8080", "outside -> db tcp"))
+	// Changes that open nothing need no confirmation.
+	require.NoError(t, f.applyWithOpenings(acl("shop", "db", "")+attachment("shop", "app-1", "app")))
+	f.requireNoDrift()
 }
 
-// A plan that was kept is confirmed by what it says, and does not land when
-// another tier or list has moved: what it opens hangs on them.
-func TestConfirmAKeptPlan(t *testing.T) {
+// The openings of a saved plan depend on all tiers and ACLs, so a change to any of them must
+// conflict.
+func TestSavedPlanGuardsItsOpenings(t *testing.T) {
 	f := newFixture(t)
-	f.apply(guarded() + acl("shop", "idle", "{number: 1}"))
-	p, err := f.Plan(f.ctx, load(t, acl("shop", "db", "{number: 10, protocol: tcp, ports: [22]}")), false)
+	f.apply(shopSpec() + acl("shop", "idle", "{number: 1}"))
+	p, err := f.Plan(f.ctx, loadSpec(t, acl("shop", "db", "{number: 10, protocol: tcp, ports: [22]}")), false)
 	require.NoError(t, err)
 	data, err := json.Marshal(p)
 	require.NoError(t, err)
-	var kept api.Plan
-	require.NoError(t, json.Unmarshal(data, &kept))
-	require.ErrorContains(t, api.Invalid(analysis.CheckOpenings(kept.VPCs[0], nil, nil)), "the plan opens outside -> db tcp 22")
+	var saved api.Plan
+	require.NoError(t, json.Unmarshal(data, &saved))
+	require.ErrorContains(t, api.Invalid(analysis.CheckOpenings(saved.VPCs[0], nil, nil)), "the plan opens outside -> db tcp 22")
 	app, err := api.ParseOpening("app -> db tcp 22")
 	require.NoError(t, err)
 	outside, err := api.ParseOpening("outside -> db tcp 22")
 	require.NoError(t, err)
-	require.Empty(t, analysis.CheckOpenings(kept.VPCs[0], nil, []api.Opening{app, outside}))
+	require.Empty(t, analysis.CheckOpenings(saved.VPCs[0], nil, []api.Opening{app, outside}))
 	f.apply(acl("shop", "idle", "{number: 2}"))
-	_, err = f.ApplyPlan(f.ctx, &kept, api.WaitNone)
+	_, err = f.ApplyPlan(f.ctx, &saved, api.WaitNone)
 	var conflict *api.ConflictError
 	require.ErrorAs(t, err, &conflict)
 }
 
-// Two changes that open nothing alone open something together: the second is
-// planned again, and refused.
-func TestConfirmAfterReplanning(t *testing.T) {
+// Two concurrent changes open a port only in combination. The second must be replanned and
+// rejected.
+func TestOpeningsAreCheckedAfterConflict(t *testing.T) {
 	f := newFixture(t)
 	closed := document("ACL", "shop", "app", "defaults: {egress: deny}")
-	f.apply(guarded())
+	f.apply(shopSpec())
 	f.apply(closed)
-	other := connect(t, f.sandbox)
+	other := connectFixture(t, f.sandbox)
 	raced := false
 	f.NB = &commitHook{f.NB, func() {
 		raced = true
 		other.apply(acl("shop", "app", ""))
 	}}
-	err := f.confirmed(acl("shop", "db", "{number: 10, protocol: tcp, ports: [22, 5432], tiers: [app]}"))
+	err := f.applyWithOpenings(acl("shop", "db", "{number: 10, protocol: tcp, ports: [22, 5432], tiers: [app]}"))
 	require.True(t, raced)
 	var invalid *api.InvalidError
 	require.True(t, errors.As(err, &invalid), "%v", err)
 	require.Contains(t, err.Error(), "the plan opens app -> db tcp 22")
 }
 
-// What is stored counts, and what is found there is not told of an input that
-// doesn't hold it.
-func TestLint(t *testing.T) {
+func TestLintWarnsOnlyAboutInput(t *testing.T) {
 	f := newFixture(t)
-	f.apply(guarded() + acl("shop", "idle", ""))
-	found, err := f.Analyzer().Lint(f.ctx, load(t, acl("shop", "db", "{number: 10, protocol: tcp, tiers: [app]}, {number: 20, protocol: tcp, ports: [22], tiers: [app]}")))
+	f.apply(shopSpec() + acl("shop", "idle", ""))
+	found, err := f.Analyzer().Lint(f.ctx,
+		loadSpec(t, acl("shop", "db", "{number: 10, protocol: tcp, tiers: [app]}, {number: 20, protocol: tcp, ports: [22], tiers: [app]}")))
 	require.NoError(t, err)
 	require.Len(t, found, 1, found.String())
-	require.Contains(t, found.String(), "spec.yaml:2:128: warning: ACL shop/db: spec.rules[1]: is never reached: rule 10 decides")
+	require.Contains(t, found.String(), "spec.yaml:2:128: warning: ACL shop/db: spec.rules[1]: rule is unreachable: shadowed by rule 10")
 }
 
-// A list that would take minutes and all memory to reckon with is stored, and said to
-// be one: nothing is told of it.
-func TestIntricateList(t *testing.T) {
+func TestTooComplexACLIsStoredButNotAnalyzed(t *testing.T) {
 	f := newFixture(t)
 	var rules strings.Builder
 	for i := range 3000 {
 		fmt.Fprintf(&rules, "{number: %d, protocol: tcp, ports: [%d-%d], cidrs: [10.%d.%d.0/24]}, ", i+1, i+1, 60000-i, i/256, i%256)
 	}
 	text := vpc("shop", "10.0.0.0/8") + acl("shop", "nested", rules.String()) + tierWith("shop", "web", "cidrs: [10.99.0.0/24], acl: nested")
-	const problem = "ACL shop/nested: spec.rules: its rules part addresses and ports in too many ways to be reckoned with"
-	found, err := f.Analyzer().Lint(f.ctx, load(t, text))
+	const problem = "ACL shop/nested: spec.rules: too complex to analyze: too many combinations of address and port ranges"
+	found, err := f.Analyzer().Lint(f.ctx, loadSpec(t, text))
 	require.NoError(t, err)
 	require.Contains(t, found.String(), problem)
-	require.Contains(t, f.part(text).ReachSkipped, "too many ways")
+	require.Contains(t, f.planVPC(text).ReachSkipped, "too complex to analyze")
 	f.apply(text)
 	_, err = f.Analyzer().Reach(f.ctx, nil, api.ReachOptions{VPC: "shop"})
 	require.ErrorContains(t, err, problem)
-	f.refused(expectation("shop", "closed", "from: outside, to: web, expect: deny"), "cannot verify expectations: ACL shop/nested")
-	f.noDrift()
+	f.requireRejected(expectation("shop", "closed", "from: outside, to: web, expect: deny"), "cannot verify expectations: ACL shop/nested")
+	f.requireNoDrift()
 }

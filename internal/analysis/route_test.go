@@ -17,7 +17,7 @@ func route(name, spec string) string { return document("Route", "shop", name, sp
 // shopWithAppliances has a tier edge that admits only HTTP and sends only SSH.
 func shopWithAppliances() string {
 	return vpc("shop", "10.0.0.0/16") + tierWith("shop", "app", "cidrs: [10.0.1.0/24], acl: default-allow") +
-		tierWith("shop", "edge", "cidrs: [10.0.9.0/24], acl: edge") + att("shop", "client", "app") +
+		tierWith("shop", "edge", "cidrs: [10.0.9.0/24], acl: edge") + attachment("shop", "client", "app") +
 		document("ACL", "shop", "edge", "defaults: {egress: deny}, rules: [{protocol: tcp, ports: [80]}, {direction: egress, protocol: tcp, ports: [22]}]") +
 		document("Attachment", "shop", "a", "tier: edge, addresses: [10.0.9.11], allowedAddresses: [172.16.0.0/16]") +
 		document("Attachment", "shop", "b", "tier: edge, addresses: [10.0.9.12], portSecurity: false")
@@ -40,11 +40,11 @@ func TestTraceAndVerifyFollowRoutes(t *testing.T) {
 		{"client", "172.16.66.5", "tcp/80", false, "dropped route quarantine: 172.16.66.0/24 is a blackhole$"},
 		{"172.16.0.5", "client", "tcp/22", true, "tier edge to tier app"},
 		{"172.16.0.5", "client", "tcp/80", false, "^tier edge deny"},
-		{"172.16.66.5", "client", "tcp/22", true, "a reply of its connection.*is a blackhole$"},
+		{"172.16.66.5", "client", "tcp/22", true, "established connection.*is a blackhole$"},
 		{"client", "outside", "tcp/22", true, "no route"},
 	} {
-		ends := "from: " + c.from + ", to: " + c.to + ", traffic: " + c.traffic
-		set := load(t, specs+expectation("shop", "allow", ends+", expect: allow")+expectation("shop", "deny", ends+", expect: deny"))
+		query := "from: " + c.from + ", to: " + c.to + ", traffic: " + c.traffic
+		set := loadSpec(t, specs+expectation("shop", "allow", query+", expect: allow")+expectation("shop", "deny", query+", expect: deny"))
 		traced, err := offlineAnalyzer().Trace(t.Context(), api.TraceQuery{From: c.from, To: c.to, Traffic: c.traffic, Set: set})
 		require.NoError(t, err)
 		var hops []string
@@ -53,26 +53,26 @@ func TestTraceAndVerifyFollowRoutes(t *testing.T) {
 				hops = append(hops, h.Location, h.Verdict, h.Text)
 			}
 		}
-		assert.Regexp(t, c.hops, strings.Join(hops, " "), ends)
-		assert.Equal(t, c.passes, traced.Reachable, ends)
+		assert.Regexp(t, c.hops, strings.Join(hops, " "), query)
+		assert.Equal(t, c.passes, traced.Reachable, query)
 		verified, err := offlineAnalyzer().Verify(t.Context(), set, "")
 		require.NoError(t, err)
-		assert.Equal(t, c.passes, verified.Expectations[0].Holds, ends)
-		assert.Equal(t, !c.passes, verified.Expectations[1].Holds, ends)
+		assert.Equal(t, c.passes, verified.Expectations[0].Holds, query)
+		assert.Equal(t, !c.passes, verified.Expectations[1].Holds, query)
 	}
 }
 
 func TestDiffReachAccountsForRoutes(t *testing.T) {
 	fromApp := func(changes []api.ReachChange) (text string) {
 		for _, c := range changes {
-			if c.FromEnd.Name == "app" {
-				text += c.ToEnd.String() + " " + c.Traffic + " to " + c.To.String()
+			if c.FromEndpoint.Name == "app" {
+				text += c.ToEndpoint.String() + " " + c.Traffic + " to " + c.To.String()
 			}
 		}
 		return text
 	}
 	for _, c := range []struct{ stored, put, opens, closes string }{
-		{quarantineRoute, officeRoute, "edge tcp 80 to 172.16.0.0/16 but 172.16.66.0/24", ""},
+		{quarantineRoute, officeRoute, "edge tcp 80 to 172.16.0.0/16 (except 172.16.66.0/24)", ""},
 		{officeRoute, quarantineRoute, "", "edge tcp 80 to 172.16.66.0/24"},
 		{officeRoute, route("office", "destination: 172.16.0.0/16, nextHops: [{attachment: a}]"), "", ""},
 		{route("all", "destination: 0.0.0.0/0, nextHops: [{attachment: b}]"),
@@ -90,13 +90,13 @@ func TestStoredRouteFollowsItsNextHops(t *testing.T) {
 	f := newFixture(t)
 	f.apply(shopWithAppliances() + officeRoute + route("spare", "destination: 10.0.5.0/24, blackhole: true") +
 		expectation("shop", "http", "from: app, to: 172.16.66.5, traffic: tcp/80, expect: allow"))
-	f.refused(quarantineRoute, "blackhole route quarantine")
-	f.refused(document("Attachment", "shop", "b", "tier: edge, portSecurity: false, enabled: false"), "next hop b of route office is disabled")
-	f.refused(att("shop", "a", "edge"), "must cover 172.16.0.0/16")
-	f.refused(tier("shop", "new", "10.0.4.0/23"), "Route shop/spare")
+	f.requireRejected(quarantineRoute, "blackhole route quarantine")
+	f.requireRejected(document("Attachment", "shop", "b", "tier: edge, portSecurity: false, enabled: false"), "next hop b of route office is disabled")
+	f.requireRejected(attachment("shop", "a", "edge"), "must cover 172.16.0.0/16")
+	f.requireRejected(tier("shop", "new", "10.0.4.0/23"), "Route shop/spare")
 
 	nextHops := func() []string {
-		f.noDrift()
+		f.requireNoDrift()
 		return strings.Fields(f.nbctl("--bare", "--columns=nexthop", "find", "Logical_Router_Static_Route", "ip_prefix=172.16.0.0/16"))
 	}
 	f.apply(document("Attachment", "shop", "b", "tier: edge, addresses: [10.0.9.13], portSecurity: false"))

@@ -66,7 +66,7 @@ func (a *Analyzer) translateVPCs(g *model.Graph, vpcs ...string) (*nbdb.State, e
 
 // decisionOf returns the rule or default that an ACL row implements, or nil.
 func decisionOf(key, action string) *api.Decision {
-	row, ok := translate.ListRowOf(key)
+	row, ok := translate.ParseRuleKey(key)
 	if !ok {
 		return nil
 	}

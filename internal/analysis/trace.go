@@ -11,6 +11,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/trace"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
@@ -35,7 +36,7 @@ func (a *Analyzer) Trace(ctx context.Context, q api.TraceQuery) (*api.TraceRepor
 	if err != nil {
 		return nil, err
 	}
-	broken, err := a.warnOfExpectations(ctx, q.Set, t)
+	broken, err := a.warnAboutExpectations(ctx, q.Set, t)
 	if err != nil {
 		return nil, err
 	}
@@ -61,7 +62,7 @@ func (a *Analyzer) selectTraceVPC(ctx context.Context, q api.TraceQuery) (string
 	var names []string
 	switch {
 	case q.VPC != "" && q.Set != nil && !slices.Contains(q.Set.VPCs(), q.VPC):
-		return "", rejectQuery("the input holds nothing of VPC "+q.VPC, "leave it away to trace what is stored")
+		return "", rejectQuery("the input has no resources in VPC "+q.VPC, "omit the input to trace the stored state")
 	case q.VPC != "":
 		return q.VPC, nil
 	case q.Set != nil:
@@ -77,16 +78,16 @@ func (a *Analyzer) selectTraceVPC(ctx context.Context, q api.TraceQuery) (string
 	}
 	switch len(names) {
 	case 0:
-		return "", rejectQuery("there is no VPC to trace in", "apply one")
+		return "", rejectQuery("no VPCs found", "create one with ovn-vpc apply")
 	case 1:
 		return names[0], nil
 	}
-	return "", rejectQuery(fmt.Sprintf("there are %d VPCs to trace in", len(names)), "name one with --vpc")
+	return "", rejectQuery(fmt.Sprintf("a VPC name is required: found %d VPCs", len(names)), "select one with --vpc")
 }
 
-// warnOfExpectations returns a warning for each expectation of the traced VPC that
+// warnAboutExpectations returns a warning for each expectation of the traced VPC that
 // applying the set would break.
-func (a *Analyzer) warnOfExpectations(ctx context.Context, set *model.Set, t *tracer) (model.Diagnostics, error) {
+func (a *Analyzer) warnAboutExpectations(ctx context.Context, set *model.Set, t *tracer) (diag.Diagnostics, error) {
 	if set == nil {
 		return nil, nil
 	}
@@ -103,7 +104,7 @@ func (a *Analyzer) warnOfExpectations(ctx context.Context, set *model.Set, t *tr
 	}
 	found := CheckExpectations(change)
 	for i := range found {
-		found[i].Severity = model.LevelWarning
+		found[i].Severity = diag.LevelWarning
 	}
 	return found, nil
 }
@@ -112,7 +113,7 @@ func (a *Analyzer) warnOfExpectations(ctx context.Context, set *model.Set, t *tr
 type tracer struct {
 	vpc                string
 	graph              *model.Graph
-	warnings           model.Diagnostics
+	warnings           diag.Diagnostics
 	tiers, attachments []*model.Resource
 	rows               map[rowName]nbdb.Row
 	network            *trace.Network
@@ -158,8 +159,9 @@ func (t *tracer) traceAll(ctx context.Context, r *api.TraceReport, headers []tra
 		return nil, err
 	}
 	if n := len(from) * len(to) * len(headers); n > maxWalks {
-		return nil, rejectQuery(fmt.Sprintf("the lists may judge %d packets from %s to %s differently, %d are traced at most", n, r.From, r.To, maxWalks),
-			"name an attachment or an address; reach tells about all")
+		return nil, rejectQuery(
+			fmt.Sprintf("query too large: tracing %s to %s needs %d packets, the limit is %d", r.From, r.To, n, maxWalks),
+			"specify an attachment or an IP address, or use ovn-vpc reach")
 	}
 	var walks []*walk
 	bySignature := map[string]*walk{}
@@ -183,11 +185,11 @@ func (t *tracer) traceAll(ctx context.Context, r *api.TraceReport, headers []tra
 		}
 	}
 	if len(walks) == 0 {
-		fix := "name two ends that share a version of IP which has that traffic"
+		fix := "the endpoints and the traffic must have an address family in common"
 		if r.From == r.To {
-			fix = "name two ends that differ"
+			fix = "source and destination must differ"
 		}
-		return nil, rejectQuery(fmt.Sprintf("no packet of %s can go from %s to %s", r.Traffic, r.From, r.To), fix)
+		return nil, rejectQuery(fmt.Sprintf("cannot send %s from %s to %s", r.Traffic, r.From, r.To), fix)
 	}
 	return walks, nil
 }
@@ -201,14 +203,19 @@ func buildNotes(q api.TraceQuery, walks []*walk) []string {
 		}
 	}
 	if q.Traffic == "" {
-		notes = append(notes, "no traffic is named: ping is traced")
+		notes = append(notes, "no traffic specified: tracing ICMP echo (ping)")
 	}
-	add(func(w *walk) bool { return w.Pairs > 1 }, "of what is judged alike one packet is traced")
-	add(func(w *walk) bool { return w.packet.Frag }, "on the kernel datapath, stateful ACLs see the reassembled packet: trace its port or ICMP type instead")
-	add(isTrackedPingToOtherGateway, "on the kernel datapath, the echo reply from another tier's gateway arrives only if the sender's ingress rules allow it")
-	add(func(w *walk) bool { return w.To.Tier == "" && w.verdict.Route == nil }, "to outside passes what the lists let out: the VPC has no way out of its own")
-	add(func(w *walk) bool { return w.Outcome == api.OutcomeNoRoute && w.verdict.Route != nil }, "outside ignores routes: name an address to follow them")
-	add(func(w *walk) bool { return w.From.Tier == "" }, "from outside is what would come in at the router: the VPC has no way in of its own")
+	add(func(w *walk) bool { return w.Pairs > 1 }, "one packet is shown for each group of addresses that match the same rules")
+	add(func(w *walk) bool { return w.packet.Frag },
+		"on the kernel datapath, stateful ACLs see the reassembled packet: trace its port or ICMP type instead")
+	add(isTrackedPingToOtherGateway,
+		"on the kernel datapath, the echo reply from another tier's gateway arrives only if the sender's ingress rules allow it")
+	add(func(w *walk) bool { return w.To.Tier == "" && w.verdict.Route == nil },
+		"external connectivity is not supported yet: the result shows whether the ACLs allow the packet out")
+	add(func(w *walk) bool { return w.Outcome == api.OutcomeNoRoute && w.verdict.Route != nil },
+		"static routes are ignored for outside: specify an IP address to follow them")
+	add(func(w *walk) bool { return w.From.Tier == "" },
+		"external connectivity is not supported yet: the packet is traced as if it had arrived at the router")
 	return notes
 }
 

@@ -11,9 +11,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
-// traced is a VPC of a stateful tier and a stateless one, and one that drops
-// what of it is odd.
-const traced = `
+// traceSpec is a dual-stack VPC with a stateful tier a, a stateless tier b and a tier without
+// attachments.
+const traceSpec = `
 apiVersion: ovn-vpc/v1
 kind: VPC
 metadata: {name: v}
@@ -76,8 +76,8 @@ metadata: {name: b2, vpc: v}
 spec: {tier: b, addresses: [10.0.2.200, "fd00:0:0:2::20"]}
 `
 
-// shown is a path in one line: ends, packet, outcome, then the hops.
-func shown(p api.TracePath) string {
+// formatPath returns the addresses, outcome and hops of a path on one line.
+func formatPath(p api.TracePath) string {
 	hops := func(list []api.TraceHop) string {
 		var parts []string
 		for _, h := range list {
@@ -96,31 +96,40 @@ func shown(p api.TracePath) string {
 	return text
 }
 
-func TestTrace(t *testing.T) {
-	set := load(t, traced)
+func TestTraceReportsHops(t *testing.T) {
+	set := loadSpec(t, traceSpec)
 	for query, want := range map[string][]string{
-		"a1 b2 tcp/22": {"10.0.1.10 10.0.2.200: delivered x1: tier a allow a/egress default (spec.yaml:26); router v routed tier a to tier b; tier b allow b/rule 1 (spec.yaml:37)" +
-			" | tier b allow b/rule 3 (spec.yaml:39); tier a allow a reply of its connection",
-			"fd00:0:0:1::10 fd00:0:0:2::20: delivered x1: tier a allow a/egress default (spec.yaml:26); router v routed tier a to tier b; tier b allow b/rule 1 (spec.yaml:37)" +
+		"a1 b2 tcp/22": {"10.0.1.10 10.0.2.200: delivered x1: tier a allow a/egress default (spec.yaml:26); " +
+			"router v routed tier a to tier b; tier b allow b/rule 1 (spec.yaml:37)" +
+			" | tier b allow b/rule 3 (spec.yaml:39); tier a allow established connection",
+			"fd00:0:0:1::10 fd00:0:0:2::20: delivered x1: tier a allow a/egress default (spec.yaml:26); " +
+				"router v routed tier a to tier b; tier b allow b/rule 1 (spec.yaml:37)" +
 				" | tier b deny b/egress default (spec.yaml:41)"},
-		"a1 10.0.2.10 udp/53":    {"10.0.1.10 10.0.2.10: dropped x1: tier a allow a/egress default (spec.yaml:26); router v routed tier a to tier b; tier b deny b/ingress default (spec.yaml:41)"},
+		"a1 10.0.2.10 udp/53": {"10.0.1.10 10.0.2.10: dropped x1: tier a allow a/egress default (spec.yaml:26); " +
+			"router v routed tier a to tier b; tier b deny b/ingress default (spec.yaml:41)"},
 		"tier/b a1 ipv4 tcp 80":  {"10.0.2.10 10.0.1.10: dropped x2: tier b deny b/egress default (spec.yaml:41)"},
 		"outside a1 ipv4 tcp 81": {"192.0.2.1 10.0.1.10: rejected x2: router v routed outside to tier a; tier a reject a/rule 20 (spec.yaml:28)"},
 		"outside a1 icmp": {
 			"192.0.2.1 10.0.1.10: dropped x1: router v routed outside to tier a; tier a deny a/ingress default (spec.yaml:26)",
-			"198.51.100.1 10.0.1.10: delivered x1: router v routed outside to tier a; tier a allow a/rule 30 (spec.yaml:29) | tier a allow a reply of its connection"},
-		"a1 203.0.113.9 udp/53": {"10.0.1.10 203.0.113.9: no route x1: tier a allow a/egress default (spec.yaml:26); router v no route to 203.0.113.9 | tier a allow a reply of its connection"},
-		"a1 a2 ipv4 udp 1":      {"10.0.1.10 10.0.1.20: dropped x1: tier a dropped in the tier: no list applies"},
-		"a2 b1 ipv4 udp 1":      {"10.0.1.20 10.0.2.10: dropped x1: tier a dropped the port is disabled"},
-		"a1 10.0.1.1":           {"10.0.1.10 10.0.1.1: answered x1: tier a allow a row that every tier has; router v answered by the router itself"},
-		"a1 10.0.3.7":           {"10.0.1.10 10.0.3.7: no host x1: tier a allow a/egress default (spec.yaml:26); router v no host nobody has 10.0.3.7"},
-		"10.9.0.1 b1 ipv4 tcp 23": {"10.9.0.1 10.0.2.10: delivered x1: tier a allow a/egress default (spec.yaml:26); router v routed tier a to tier b; tier b allow b/rule 2 (spec.yaml:38)" +
+			"198.51.100.1 10.0.1.10: delivered x1: " +
+				"router v routed outside to tier a; tier a allow a/rule 30 (spec.yaml:29) | tier a allow established connection"},
+		"a1 203.0.113.9 udp/53": {"10.0.1.10 203.0.113.9: no route x1: tier a allow a/egress default (spec.yaml:26); " +
+			"router v no route to 203.0.113.9 | tier a allow established connection"},
+		"a1 a2 ipv4 udp 1": {"10.0.1.10 10.0.1.20: dropped x1: tier a dropped same tier: no ACL applies"},
+		"a2 b1 ipv4 udp 1": {"10.0.1.20 10.0.2.10: dropped x1: tier a dropped the port is disabled"},
+		"a1 10.0.1.1":      {"10.0.1.10 10.0.1.1: answered x1: tier a allow built-in tier rule; router v answered by the router itself"},
+		"a1 10.0.3.7": {"10.0.1.10 10.0.3.7: no host x1: tier a allow a/egress default (spec.yaml:26); " +
+			"router v no host no attachment has address 10.0.3.7"},
+		"10.9.0.1 b1 ipv4 tcp 23": {"10.9.0.1 10.0.2.10: delivered x1: tier a allow a/egress default (spec.yaml:26); " +
+			"router v routed tier a to tier b; tier b allow b/rule 2 (spec.yaml:38)" +
 			" | tier b deny b/egress default (spec.yaml:41)"},
-		"a1 tier/b icmpv6 128/0": {"fd00:0:0:1::10 fd00:0:0:2::10: delivered x2: tier a allow a/egress default (spec.yaml:26); router v routed tier a to tier b; tier b allow b/rule 4 (spec.yaml:40)" +
+		"a1 tier/b icmpv6 128/0": {"fd00:0:0:1::10 fd00:0:0:2::10: delivered x2: tier a allow a/egress default (spec.yaml:26); " +
+			"router v routed tier a to tier b; tier b allow b/rule 4 (spec.yaml:40)" +
 			" | tier b deny b/egress default (spec.yaml:41)"},
-		"tier/b tier/b tcp/22":     {"10.0.2.10 10.0.2.200: delivered x4: tier b delivered in the tier: no list applies"},
-		"b1 tier/b ipv6 tcp 22":    {"fd00:0:0:2::10 fd00:0:0:2::20: delivered x1: tier b delivered in the tier: no list applies"},
-		"a1 b1 ipv6 tcp fragments": {"fd00:0:0:1::10 fd00:0:0:2::10: dropped x1: tier a allow a/egress default (spec.yaml:26); router v routed tier a to tier b; tier b deny b/ingress default (spec.yaml:41)"},
+		"tier/b tier/b tcp/22":  {"10.0.2.10 10.0.2.200: delivered x4: tier b delivered same tier: no ACL applies"},
+		"b1 tier/b ipv6 tcp 22": {"fd00:0:0:2::10 fd00:0:0:2::20: delivered x1: tier b delivered same tier: no ACL applies"},
+		"a1 b1 ipv6 tcp fragments": {"fd00:0:0:1::10 fd00:0:0:2::10: dropped x1: tier a allow a/egress default (spec.yaml:26); " +
+			"router v routed tier a to tier b; tier b deny b/ingress default (spec.yaml:41)"},
 	} {
 		t.Run(strings.ReplaceAll(query, "/", "_"), func(t *testing.T) {
 			words := append(strings.SplitN(query, " ", 3), "")
@@ -129,7 +138,7 @@ func TestTrace(t *testing.T) {
 			var got []string
 			reachable := true
 			for _, p := range r.Paths {
-				got = append(got, shown(p))
+				got = append(got, formatPath(p))
 				reachable = reachable && p.Passes
 			}
 			require.Equal(t, want, got)
@@ -138,25 +147,25 @@ func TestTrace(t *testing.T) {
 	}
 }
 
-func TestTraceRefuses(t *testing.T) {
-	set := load(t, traced+"---\napiVersion: ovn-vpc/v1\nkind: Attachment\nmetadata: {name: a, vpc: v}\nspec: {tier: a}\n")
+func TestTraceRejectsInvalidQueries(t *testing.T) {
+	set := loadSpec(t, traceSpec+"---\napiVersion: ovn-vpc/v1\nkind: Attachment\nmetadata: {name: a, vpc: v}\nspec: {tier: a}\n")
 	e := offlineAnalyzer()
 	for query, want := range map[string]string{
-		"a b tcp/22":              `"a" is a tier and an attachment`,
-		"nic/a1 b tcp/22":         `"nic/a1" is no end`,
-		"v/a1 b tcp/22":           "the VPC is named with --vpc",
-		" b tcp/22":               "an end is missing",
-		"a1 b tcp":                `"tcp" means more than 16 different packets`,
-		"a1 b nonsense":           "starts with none of",
-		"tier/a empty tcp/22":     "tier empty has no attachment",
-		"10.0.3.7 b tcp/22":       "nobody in tier empty has the address 10.0.3.7",
-		"a1 10.0.2.10 icmpv6":     "no packet of icmpv6 echo can go from a1 to 10.0.2.10",
-		"a1 a1 tcp/22":            "no packet of tcp 22 can go",
-		"b1 b1 tcp/22":            "name two ends that differ",
-		"outside 192.0.2.7 udp/1": "both ends are outside the VPC",
-		"a1 224.0.0.1 udp/1":      "224.0.0.1 is an address that no router forwards",
-		"127.0.0.1 b1 udp/1":      "127.0.0.1 is an address that no router forwards",
-		"fe80::1 b1 udp/1":        "fe80::1 is an address that no router forwards",
+		"a b tcp/22":              `"a" is ambiguous: both a tier and an attachment have this name`,
+		"nic/a1 b tcp/22":         `invalid endpoint "nic/a1"`,
+		"v/a1 b tcp/22":           "select the VPC with --vpc",
+		" b tcp/22":               "source and destination are required",
+		"a1 b tcp":                `"tcp" covers more than 16 different packets`,
+		"a1 b nonsense":           "unknown protocol",
+		"tier/a empty tcp/22":     "tier empty has no attachments",
+		"10.0.3.7 b tcp/22":       "no attachment in tier empty has the source address 10.0.3.7",
+		"a1 10.0.2.10 icmpv6":     "cannot send icmpv6 echo from a1 to 10.0.2.10",
+		"a1 a1 tcp/22":            "cannot send tcp 22",
+		"b1 b1 tcp/22":            "source and destination must differ",
+		"outside 192.0.2.7 udp/1": "both endpoints are outside the VPC",
+		"a1 224.0.0.1 udp/1":      "224.0.0.1 is not a routable address",
+		"127.0.0.1 b1 udp/1":      "127.0.0.1 is not a routable address",
+		"fe80::1 b1 udp/1":        "fe80::1 is not a routable address",
 	} {
 		words := strings.SplitN(query, " ", 3)
 		_, err := e.Trace(t.Context(), api.TraceQuery{From: words[0], To: words[1], Traffic: words[2], Set: set})
@@ -165,21 +174,21 @@ func TestTraceRefuses(t *testing.T) {
 		require.ErrorContains(t, err, want, query)
 	}
 	var missing *api.NotFoundError
-	for end, want := range map[string]model.ID{
+	for endpoint, want := range map[string]model.ID{
 		"x":                {Kind: model.KindAttachment, VPC: "v", Name: "x"},
 		"attachment/empty": {Kind: model.KindAttachment, VPC: "v", Name: "empty"},
 		"tier/a1":          {Kind: model.KindTier, VPC: "v", Name: "a1"},
 	} {
-		_, err := e.Trace(t.Context(), api.TraceQuery{From: "b1", To: end, Traffic: "tcp/22", Set: set})
-		require.ErrorAs(t, err, &missing, end)
+		_, err := e.Trace(t.Context(), api.TraceQuery{From: "b1", To: endpoint, Traffic: "tcp/22", Set: set})
+		require.ErrorAs(t, err, &missing, endpoint)
 		require.Equal(t, want, missing.ID)
 	}
 	_, err := e.Trace(t.Context(), api.TraceQuery{VPC: "other", From: "a1", To: "b", Set: set})
-	require.ErrorContains(t, err, "the input holds nothing of VPC other")
+	require.ErrorContains(t, err, "the input has no resources in VPC other")
 	_, err = e.Trace(t.Context(), api.TraceQuery{VPC: "other", From: "a1", To: "b"})
 	require.ErrorAs(t, err, &missing)
 	_, err = e.Trace(t.Context(), api.TraceQuery{From: "a1", To: "b"})
-	require.ErrorContains(t, err, "there is no VPC to trace in")
+	require.ErrorContains(t, err, "no VPCs found")
 }
 
 func TestTraceNotesKernelDifferences(t *testing.T) {
@@ -190,16 +199,16 @@ func TestTraceNotesKernelDifferences(t *testing.T) {
 		{"10.0.2.1", "udp/53", "^$"},
 		{"10.0.1.1", "icmp", "^$"},
 	} {
-		query := api.TraceQuery{From: "a1", To: c.to, Traffic: c.traffic, Set: load(t, traced)}
+		query := api.TraceQuery{From: "a1", To: c.to, Traffic: c.traffic, Set: loadSpec(t, traceSpec)}
 		r, err := offlineAnalyzer().Trace(t.Context(), query)
 		require.NoError(t, err)
 		require.Regexp(t, c.want, strings.Join(r.Notes, "\n"), "%s to %s", c.traffic, c.to)
 	}
 }
 
-// ovn-trace's word on neighbour advertisements isn't one on the lists.
-func TestOVNIsNotAskedAboutAdvertisements(t *testing.T) {
-	r, err := offlineAnalyzer().Trace(t.Context(), api.TraceQuery{From: "a1", To: "b1", Traffic: "icmpv6 135-136", Set: load(t, traced)})
+// ovn-trace drops neighbor advertisements regardless of ACLs.
+func TestCrossCheckSkipsNeighborAdvertisements(t *testing.T) {
+	r, err := offlineAnalyzer().Trace(t.Context(), api.TraceQuery{From: "a1", To: "b1", Traffic: "icmpv6 135-136", Set: loadSpec(t, traceSpec)})
 	require.NoError(t, err)
 	require.Len(t, r.Paths, 2)
 	require.NoError(t, r.CrossCheck.AskOVN(func(flow string) (string, error) {
@@ -211,11 +220,9 @@ func TestOVNIsNotAskedAboutAdvertisements(t *testing.T) {
 	require.Contains(t, r.Notes[0], "136")
 }
 
-// What is traced of the database are its rows, also those of somebody else; of
-// a plan, those that would be.
-func TestTraceStored(t *testing.T) {
+func TestTraceIncludesUnmanagedRows(t *testing.T) {
 	f := newFixture(t)
-	f.apply(traced)
+	f.apply(traceSpec)
 	trace := func(set *model.Set) *api.TraceReport {
 		r, err := f.Analyzer().Trace(f.ctx, api.TraceQuery{VPC: "v", From: "a1", To: "10.0.2.200", Traffic: "tcp/23", Set: set})
 		require.NoError(t, err)
@@ -228,16 +235,16 @@ func TestTraceStored(t *testing.T) {
 	require.Equal(t, "b", stored.Paths[0].Hops[2].Decision.ACL)
 	_, err := f.sandbox.NBCtl(f.ctx, "--", "acl-add", "v/b", "to-lport", "32000", "tcp.dst == 23", "drop")
 	require.NoError(t, err)
-	foreign := trace(nil)
-	require.False(t, foreign.Reachable)
-	require.Equal(t, "a row that somebody else made", foreign.Paths[0].Hops[2].Text)
-	planned := trace(load(t, strings.Split(traced, "---\n")[4]))
+	unmanaged := trace(nil)
+	require.False(t, unmanaged.Reachable)
+	require.Equal(t, "unmanaged ACL row", unmanaged.Paths[0].Hops[2].Text)
+	planned := trace(loadSpec(t, strings.Split(traceSpec, "---\n")[4]))
 	require.True(t, planned.Planned)
 }
 
 func TestTraceReportsMissingRows(t *testing.T) {
 	f := newFixture(t)
-	f.apply(traced)
+	f.apply(traceSpec)
 	query := api.TraceQuery{From: "a1", To: "b1"}
 	for command, name := range map[string]string{"lr-del": "v", "ls-del": "v/b", "lrp-del": "v/a/gw", "lsp-del": "v/b1"} {
 		f.nbctl(command, name)
@@ -250,8 +257,8 @@ func TestTraceReportsMissingRows(t *testing.T) {
 	}
 }
 
-func TestTraceWarnsOfBrokenExpectations(t *testing.T) {
-	set := load(t, traced+expectation("v", "closed", "from: a, to: b, expect: deny"))
+func TestTraceWarnsAboutBrokenExpectations(t *testing.T) {
+	set := loadSpec(t, traceSpec+expectation("v", "closed", "from: a, to: b, expect: deny"))
 	r, err := offlineAnalyzer().Trace(t.Context(), api.TraceQuery{From: "a1", To: "b1", Set: set})
 	require.NoError(t, err)
 	require.Equal(t, 1, strings.Count(r.Diagnostics.String(), "warning: Expectation v/closed"))

@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	routerPrefix = "router " // of TraceHop.Where
+	routerPrefix = "router " // prefix of a router's TraceHop.Location
 
 	// The directions of ACL rows.
 	fromPort = "from-lport"
@@ -44,10 +44,10 @@ func (w *walk) signature() string {
 // tracePacket traces one packet and its reply.
 func (t *tracer) tracePacket(src, dst host, h traffic.Packet) (*walk, error) {
 	if src.tier == "" && dst.tier == "" {
-		return nil, rejectQuery("both ends are outside the VPC", "name an attachment or a tier of it")
+		return nil, rejectQuery("both endpoints are outside the VPC", "specify at least one attachment or tier")
 	}
 	if src.tier != "" && src.port == "" {
-		return nil, rejectQuery(fmt.Sprintf("nobody in tier %s has the address %s to send from", src.tier, src.addr), "")
+		return nil, rejectQuery(fmt.Sprintf("no attachment in tier %s has the source address %s", src.tier, src.addr), "")
 	}
 	if err := cmp.Or(t.checkRows(src), t.checkRows(dst)); err != nil {
 		return nil, err
@@ -64,7 +64,7 @@ func (t *tracer) tracePacket(src, dst host, h traffic.Packet) (*walk, error) {
 	}
 	leavesVPC := dst.tier == "" && v.Outcome == api.OutcomeNoRoute
 	w := &walk{packet: packet, verdict: actual, nextHops: [2]netip.Addr{src.nextHop, dst.nextHop}, TracePath: api.TracePath{
-		From: src.traceEnd(), To: dst.traceEnd(), Packet: formatHeader(h), Outcome: v.Outcome, Reason: v.Reason,
+		From: src.traceEndpoint(), To: dst.traceEndpoint(), Packet: formatHeader(h), Outcome: v.Outcome, Reason: v.Reason,
 		Passes: v.Outcome == api.OutcomeDelivered || v.Outcome == api.OutcomeAnswered || leavesVPC,
 		Hops:   t.buildHops(src, dst, v),
 	}}
@@ -92,7 +92,7 @@ func (t *tracer) checkRows(h host) error {
 }
 
 func (t *tracer) walkRows(p match.Packet, to host) (trace.Verdict, error) {
-	v, err := t.network.Walk(trace.Endpoint{Port: p.Inport, NextHop: to.nextHop, IgnoreRoutes: to.outside}, p)
+	v, err := t.network.Walk(trace.WalkOptions{Port: p.Inport, NextHop: to.nextHop, IgnoreRoutes: to.outside}, p)
 	if err != nil {
 		return v, &api.CorruptError{VPC: t.vpc, Err: fmt.Errorf("tracing: %w", err)}
 	}
@@ -102,7 +102,7 @@ func (t *tracer) walkRows(p match.Packet, to host) (trace.Verdict, error) {
 // buildHops returns a packet's hops, up to the first that blocks it.
 func (t *tracer) buildHops(src, dst host, v trace.Verdict) []api.TraceHop {
 	if t.staysInTier(src, dst) {
-		return []api.TraceHop{{Location: tierLabel(src.tier), Verdict: string(v.Outcome), Text: "in the tier: no list applies"}}
+		return []api.TraceHop{{Location: tierLabel(src.tier), Verdict: string(v.Outcome), Text: "same tier: no ACL applies"}}
 	}
 	if v.Reason != "" && len(v.Steps) == 0 {
 		return []api.TraceHop{{Location: tierLabel(src.tier), Verdict: string(v.Outcome), Text: v.Reason}}
@@ -127,7 +127,8 @@ func (t *tracer) buildHops(src, dst host, v trace.Verdict) []api.TraceHop {
 func (t *tracer) findStep(v trace.Verdict, tier, direction string) (trace.Step, bool) {
 	for _, s := range v.Steps {
 		// A packet that is routed back into its tier also passes the router's port in both directions.
-		if s.Datapath == translate.SwitchName(t.vpc, tier) && s.Direction == direction && s.Port != translate.SwitchRouterPortName(t.vpc, tier) {
+		if s.Datapath == translate.SwitchName(t.vpc, tier) && s.Direction == direction &&
+			s.Port != translate.SwitchRouterPortName(t.vpc, tier) {
 			return s, true
 		}
 	}
@@ -135,12 +136,18 @@ func (t *tracer) findStep(v trace.Verdict, tier, direction string) (trace.Step, 
 }
 
 func buildACLHop(tier string, s trace.Step) api.TraceHop {
-	hop := api.TraceHop{Location: tierLabel(tier), Verdict: string(ruleAction(s.Action)), Decision: decisionOf(s.Key, s.Action), Row: s.Row, Match: s.Match}
+	hop := api.TraceHop{
+		Location: tierLabel(tier),
+		Verdict:  string(ruleAction(s.Action)),
+		Decision: decisionOf(s.Key, s.Action),
+		Row:      s.Row,
+		Match:    s.Match,
+	}
 	switch {
 	case s.Key == "":
-		hop.Text = "a row that somebody else made"
+		hop.Text = "unmanaged ACL row"
 	case hop.Decision == nil && strings.HasPrefix(s.Key, "tier-acl/"):
-		hop.Text = "a row that every tier has"
+		hop.Text = "built-in tier rule"
 	}
 	return hop
 }
@@ -150,7 +157,7 @@ func (t *tracer) buildRouterHop(src, dst host, v trace.Verdict) api.TraceHop {
 	drop := slices.IndexFunc(v.Steps, func(s trace.Step) bool { return s.Direction == "policy" && s.Action == "drop" })
 	switch {
 	case drop >= 0:
-		hop.Verdict, hop.Text, hop.Row, hop.Match = string(model.Deny), "a policy of the router", v.Steps[drop].Row, v.Steps[drop].Match
+		hop.Verdict, hop.Text, hop.Row, hop.Match = string(model.Deny), "router policy", v.Steps[drop].Row, v.Steps[drop].Match
 	case v.Outcome == api.OutcomeAnswered:
 		hop.Text = "by the router itself"
 	case v.Route != nil:
@@ -161,7 +168,7 @@ func (t *tracer) buildRouterHop(src, dst host, v trace.Verdict) api.TraceHop {
 	case v.Outcome == api.OutcomeNoRoute:
 		hop.Text = "to " + dst.addr.String()
 	case v.Outcome == api.OutcomeNoHost:
-		hop.Text = "nobody has " + dst.addr.String()
+		hop.Text = "no attachment has address " + dst.addr.String()
 	case v.Reason == "":
 		hop.Verdict, hop.Text = "routed", tierLabel(src.tier)+" to "+tierLabel(dst.tier)
 	}
@@ -193,7 +200,7 @@ func (t *tracer) traceReply(src, dst host, request *walk) (*api.TraceReply, erro
 		if v.Reason == trace.Blackhole && side.replyDirection == toPort {
 			return &api.TraceReply{Hops: append(r.Hops, t.buildRouterHop(dst, src, v))}, nil
 		}
-		hop := api.TraceHop{Location: tierLabel(side.tier), Verdict: string(model.Allow), Text: "a reply of its connection"}
+		hop := api.TraceHop{Location: tierLabel(side.tier), Verdict: string(model.Allow), Text: "established connection"}
 		if step, _ := t.findStep(request.verdict, side.tier, side.requestDirection); step.Action != "allow-related" {
 			hop.Verdict, hop.Text = string(v.Outcome), v.Reason
 			if step, ok := t.findStep(v, side.tier, side.replyDirection); ok {
@@ -205,7 +212,7 @@ func (t *tracer) traceReply(src, dst host, request *walk) (*api.TraceReply, erro
 	return r, nil
 }
 
-// tierLabel returns TraceHop.Where for a tier, or for outside if tier is empty.
+// tierLabel returns TraceHop.Location for a tier, or for outside if tier is empty.
 func tierLabel(tier string) string {
 	if tier == "" {
 		return string(api.EndpointOutside)

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
-	"net"
 	"net/http"
 	"path/filepath"
 	"time"
@@ -18,108 +16,118 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
-const (
-	agentLong = `Run on a hypervisor, beside ovn-controller: make the interfaces of attachments
-that ask for it with spec.plug, plug them into Open vSwitch, and remove them
-when the attachment goes or moves. It runs until SIGTERM and leaves everything
-in place when it ends.
+const agentLong = `Run the agent that creates network interfaces on a hypervisor.
 
-It reads the southbound database: --sb, else $OVN_SB_DB, else ovn-controller's
-own (external_ids:ovn-remote of Open vSwitch). The server sends it only the
-ports that are requested for its chassis. --timeout bounds each exchange with a
-database.
+The agent runs next to ovn-controller. For each attachment on this chassis that
+sets spec.plug, it creates an interface and plugs it into Open vSwitch. It removes
+the interface when the attachment is deleted or moved. The agent runs until
+SIGTERM and leaves the interfaces in place when it exits.
 
-Hooks (spec.plug.postCreateExec and postDeleteExec) run only programs that
---allowed-programs names, and run as the agent's user.
+The agent monitors only its own chassis's ports in the southbound database. The
+address is taken from --sb, $OVN_SB_DB, or external_ids:ovn-remote in Open
+vSwitch, in that order. --timeout applies to each database request.
 
-Plugs of type internal need --allow-internal-plugs. Their prefixes must not
+Hooks (spec.plug.postCreateExec and postDeleteExec) run as the agent's user, and
+can run only the programs in --allowed-programs.
+
+Plugs of type internal require --allow-internal-plugs. Their prefixes must not
 overlap a host route, a tunnel address or a database address.`
 
+const agentExample = `  # Run with the settings of the local ovn-controller
+  ovn-vpc agent
+
+  # Allow two programs as hooks
+  ovn-vpc agent --allowed-programs /usr/local/bin/guest-up,/usr/local/bin/guest-down
+
+  # Connect with TLS and serve metrics
+  ovn-vpc agent --sb ssl:[2001:db8::1]:6642 -p key.pem -c cert.pem -C ca.pem --metrics-listen 127.0.0.1:9476`
+
+const (
 	defaultOVS         = "unix:/var/run/openvswitch/db.sock"
 	defaultNetnsDir    = "/run/netns"
 	defaultHookTimeout = 30 * time.Second
-	// metricsPatience bounds the reading of a request for metrics.
-	metricsPatience = 10 * time.Second
 )
 
-func (a *app) agentCommand() *cobra.Command {
-	var o agent.Options
-	var metrics string
+func (a *app) newAgentCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "agent", Short: "Make the interfaces of a hypervisor's attachments", Long: agentLong,
-		Example: `  ovn-vpc agent
-  ovn-vpc agent --allowed-programs /usr/local/bin/guest-up,/usr/local/bin/guest-down
-  ovn-vpc agent --sb ssl:[2001:db8::1]:6642 -p key.pem -c cert.pem -C ca.pem --metrics-listen 127.0.0.1:9476`,
-		Args: a.noArgs(),
+		Use:     "agent",
+		Short:   "Run the agent that creates interfaces on a hypervisor",
+		Long:    agentLong,
+		Example: agentExample,
+		Args:    a.requireNoArgs(),
 	}
-	cmd.AddCommand(a.agentStatus())
-	ovs := ovsFlag(cmd)
+	cmd.AddCommand(a.newAgentStatusCommand())
+	var opts agent.Options
+	addOVSFlag(cmd, &opts.OVS)
 	flags := cmd.Flags()
-	flags.StringVar(&o.Bridge, "bridge", "", "integration bridge (default external_ids:ovn-bridge of Open vSwitch, else br-int)")
-	flags.StringVar(&o.Chassis, "chassis", "", "name of this hypervisor in OVN (default external_ids:system-id of Open vSwitch)")
-	flags.StringVar(&o.NetnsDir, "netns-dir", defaultNetnsDir, "folder of named network namespaces")
-	flags.StringSliceVar(&o.AllowedPrograms, "allowed-programs", nil, "absolute paths of programs that hooks may run, separated by commas; may be repeated")
-	flags.BoolVar(&o.AllowInternalPlugs, "allow-internal-plugs", false, "create plugs of type internal, which let a VPC's guests reach this hypervisor's services")
-	flags.DurationVar(&o.HookTimeout, "hook-timeout", defaultHookTimeout, "how long a hook may run before it is killed")
-	flags.StringVar(&metrics, "metrics-listen", "", "address for Prometheus metrics, such as 127.0.0.1:9476, path /metrics (default none)")
+	flags.StringVar(&opts.Bridge, "bridge", "", "Integration bridge (default: external_ids:ovn-bridge in Open vSwitch, or br-int)")
+	flags.StringVar(&opts.Chassis, "chassis", "", "Chassis name of this hypervisor (default: external_ids:system-id in Open vSwitch)")
+	flags.StringVar(&opts.NetnsDir, "netns-dir", defaultNetnsDir, "Directory of named network namespaces")
+	flags.StringSliceVar(&opts.AllowedPrograms, "allowed-programs", nil,
+		"Comma-separated absolute paths of the programs that hooks may run; can be repeated")
+	flags.BoolVar(&opts.AllowInternalPlugs, "allow-internal-plugs", false,
+		"Allow plugs of type internal, which expose this hypervisor's services to a VPC")
+	flags.DurationVar(&opts.HookTimeout, "hook-timeout", defaultHookTimeout, "Time after which a hook is killed")
+	metricsAddress := flags.String("metrics-listen", "", "Serve Prometheus metrics at /metrics on this address, such as 127.0.0.1:9476")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		a.started, a.help, o.OVS = true, cmd.CommandPath(), *ovs
-		if err := errors.Join(a.flags.check(), checkAgent(o)); err != nil {
+		a.started, a.commandPath = true, cmd.CommandPath()
+		if err := errors.Join(a.flags.validate(), validateAgentOptions(opts)); err != nil {
 			return err
 		}
-		return a.runAgent(cmd.Context(), o, metrics)
+		return a.runAgent(cmd.Context(), opts, *metricsAddress)
 	}
 	return cmd
 }
 
-func checkAgent(o agent.Options) error {
-	for _, program := range o.AllowedPrograms {
+func addOVSFlag(cmd *cobra.Command, remote *string) {
+	cmd.Flags().StringVar(remote, "ovs", defaultOVS, "Open vSwitch database of this hypervisor")
+	registerCompletion(cmd, "ovs", cobra.NoFileCompletions)
+}
+
+func validateAgentOptions(opts agent.Options) error {
+	for _, program := range opts.AllowedPrograms {
 		if !filepath.IsAbs(program) || filepath.Clean(program) != program {
-			return usagef("--allowed-programs %q: give the absolute path, without . and ..", program)
+			return usageErrorf(`invalid --allowed-programs %q: must be an absolute path without "." or ".."`, program)
 		}
 	}
-	if o.HookTimeout <= 0 {
-		return usagef("--hook-timeout %s: give more than 0, such as 30s", o.HookTimeout)
+	if opts.HookTimeout <= 0 {
+		return usageErrorf("invalid --hook-timeout %s: must be positive", opts.HookTimeout)
 	}
-	if !filepath.IsAbs(o.NetnsDir) {
-		return usagef("--netns-dir %q: give an absolute path", o.NetnsDir)
+	if !filepath.IsAbs(opts.NetnsDir) {
+		return usageErrorf("invalid --netns-dir %q: must be an absolute path", opts.NetnsDir)
 	}
 	return nil
 }
 
-func (a *app) runAgent(ctx context.Context, o agent.Options, metrics string) error {
+func (a *app) runAgent(ctx context.Context, opts agent.Options, metricsAddress string) error {
 	registry := prometheus.NewRegistry()
-	o.Southbound = nbdb.Options{Remotes: a.southbound(), PrivateKey: a.flags.key, Certificate: a.flags.certificate, CACert: a.flags.caCert}
-	o.Northbound = a.northbound(nil).Remotes
-	o.Owner, o.Timeout, o.Registerer, o.Now = a.flags.owner, a.flags.timeout, registry, time.Now
-	// One level more than of commands: nobody looks over a service's shoulder.
-	o.Log = slog.New(slog.NewTextHandler(a.stderr, &slog.HandlerOptions{Level: slog.LevelInfo - slog.Level(4*min(a.flags.verbose, 1))}))
-	service, err := agent.New(o)
+	opts.Southbound = nbdb.Options{
+		Remotes: a.southboundRemotes(), PrivateKey: a.flags.key, Certificate: a.flags.certificate, CACert: a.flags.caCert,
+	}
+	opts.Northbound = a.northboundOptions(nil).Remotes
+	opts.Owner, opts.Timeout, opts.Registerer, opts.Now = a.flags.owner, a.flags.timeout, registry, time.Now
+	opts.Log = a.newServiceLogger(outputText)
+	service, err := agent.New(opts)
 	if err != nil {
 		return err
 	}
-	if metrics == "" {
+	if metricsAddress == "" {
 		return service.Run(ctx)
-	}
-	listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp", metrics)
-	if err != nil {
-		return fmt.Errorf("listening for requests for metrics: %w", err)
 	}
 	mux := http.NewServeMux()
 	mux.Handle("/metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{}))
-	server := &http.Server{Handler: mux, ReadHeaderTimeout: metricsPatience}
+	metrics, err := listenHTTP(ctx, metricsAddress, mux, nil, opts.Log)
+	if err != nil {
+		return fmt.Errorf("--metrics-listen: %w", err)
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	served := make(chan error, 1)
+	serveErr := make(chan error, 1)
 	go func() {
-		err := server.Serve(listener)
-		cancel() // without metrics nobody would know how the agent does
-		served <- err
+		serveErr <- metrics.serveUntilClosed()
+		cancel() // stop the agent rather than run it unmonitored
 	}()
-	err = service.Run(ctx)
-	closed := server.Close()
-	if failed := <-served; !errors.Is(failed, http.ErrServerClosed) {
-		err = errors.Join(err, fmt.Errorf("serving metrics: %w", failed))
-	}
-	return errors.Join(err, closed)
+	runErr := service.Run(ctx)
+	closeErr := metrics.Close()
+	return errors.Join(runErr, <-serveErr, closeErr)
 }

@@ -2,66 +2,59 @@ package cli
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/spf13/cobra"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/agent"
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
-	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
-const agentStatusLong = `List the attachments that this hypervisor's agent has plugged, is plugging or
-unplugging, failed at, or has unplugged lately, as it has noted in the
-hypervisor's Open vSwitch. No other database is read, and the agent need not
-run.
+const agentStatusLong = `List the attachments that the agent manages on this hypervisor, including failed
+and recently unplugged ones.
 
--o json and -o yaml say more: leases, and of hooks the end of their output.`
+The status is read from the local Open vSwitch database, so the agent does not
+have to be running. JSON and YAML output also include DHCP leases and the last
+output of hooks.`
 
-func (a *app) agentStatus() *cobra.Command {
+const agentStatusExample = `  # List the attachments on this hypervisor
+  ovn-vpc agent status
+
+  # Include leases and hook output
+  ovn-vpc agent status -o json`
+
+func (a *app) newAgentStatusCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "status", Short: "List what the agent of this hypervisor has plugged, or failed at", Long: agentStatusLong,
-		Example: `  ovn-vpc agent status
-  ovn-vpc agent status -o json`,
-		Args: a.noArgs(),
+		Use:     "status",
+		Short:   "Show the state of the attachments on this hypervisor",
+		Long:    agentStatusLong,
+		Example: agentStatusExample,
+		Args:    a.requireNoArgs(),
 	}
-	remote := ovsFlag(cmd)
-	a.outputFlag(cmd, outputTable, outputJSON, outputYAML)
-	cmd.RunE = a.action(func(ctx context.Context, _ *cobra.Command, _ []string) error {
-		c, err := nbdb.Dial(ctx, nbdb.Options{Remotes: *remote, Database: nbdb.OpenVSwitch, Logger: a.logger()})
+	var remote string
+	addOVSFlag(cmd, &remote)
+	a.addOutputFlag(cmd, outputTable, outputJSON, outputYAML)
+	cmd.RunE = a.runWithTimeout(func(ctx context.Context, _ []string) error {
+		c, err := nbdb.Dial(ctx, nbdb.Options{Remotes: remote, Database: nbdb.OpenVSwitch, Logger: a.newLogger()})
 		if err != nil {
 			return err
 		}
 		defer c.Close()
-		vs, err := ovs.OpenVSwitch{Client: c}.ReadVSwitch(ctx)
+		vswitch, err := ovs.OpenVSwitch{Client: c}.ReadVSwitch(ctx)
 		if err != nil {
 			return err
 		}
-		return a.showStatus(agent.StatusOf(vs, a.flags.owner))
+		statuses := agent.ListStatus(vswitch, a.flags.owner)
+		switch a.output {
+		case outputYAML:
+			return manifest.EncodeYAML(a.printer.Out, statuses...)
+		case outputJSON:
+			a.printer.PrintJSONList(statuses)
+		default:
+			a.printer.PrintAgentStatus(statuses)
+		}
+		return nil
 	})
 	return cmd
-}
-
-func ovsFlag(cmd *cobra.Command) *string {
-	remote := cmd.Flags().String("ovs", defaultOVS, "the hypervisor's Open vSwitch database")
-	complete(cmd, "ovs", cobra.NoFileCompletions)
-	return remote
-}
-
-// showStatus prints in the format of -o.
-func (a *app) showStatus(all []agent.Status) error {
-	switch {
-	case a.output == outputJSON:
-		a.printJSON(struct {
-			Items []agent.Status `json:"items"`
-		}{all})
-		return nil
-	case a.output == outputYAML:
-		return model.EncodeYAML(a.out, all...)
-	case len(all) == 0:
-		fmt.Fprintln(a.stderr, "No attachment found.")
-		return nil
-	}
-	return a.statusTable(all)
 }

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"slices"
 	"strings"
@@ -13,24 +14,31 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
-// completionPatience is how long a shell waits for names from the database.
-const completionPatience = 2 * time.Second
+// completionTimeout limits how long shell completion waits for the backend.
+const completionTimeout = 2 * time.Second
 
-// names are the names of a kind's resources, none where the database can't be
-// read: the shell's line is no place for errors.
-func (a *app) names(cmd *cobra.Command, kind model.Kind, vpc string) []string {
+// registerCompletion sets the completion function of a flag. It panics if the flag is not defined.
+func registerCompletion(cmd *cobra.Command, flag string, fn cobra.CompletionFunc) {
+	if err := cmd.RegisterFlagCompletionFunc(flag, fn); err != nil {
+		panic(fmt.Sprintf("flag --%s of %s: %v", flag, cmd.Name(), err))
+	}
+}
+
+// listNames returns the sorted names of a kind's resources. It discards errors and warnings, which
+// would garble the shell's prompt.
+func (a *app) listNames(cmd *cobra.Command, kind model.Kind, vpc string) []string {
 	ctx := cmd.Context()
 	if ctx == nil {
 		ctx = context.Background()
 	}
-	ctx, cancel := context.WithTimeout(ctx, min(completionPatience, a.flags.timeout))
+	ctx, cancel := context.WithTimeout(ctx, min(completionTimeout, a.flags.timeout))
 	defer cancel()
-	b, done, err := a.connect(ctx, false)
+	b, err := a.openBackend(ctx, northboundOnly)
 	if err != nil {
 		return nil
 	}
-	defer done()
-	a.stderr = io.Discard
+	defer b.Close()
+	a.printer.Err = io.Discard
 	objects, err := b.Get(ctx, api.Filter{Kind: kind, VPC: vpc})
 	if err != nil {
 		return nil
@@ -43,66 +51,67 @@ func (a *app) names(cmd *cobra.Command, kind model.Kind, vpc string) []string {
 	return slices.Compact(names)
 }
 
-func (a *app) completeVPCs(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
-	return a.names(cmd, model.KindVPC, ""), cobra.ShellCompDirectiveNoFileComp
-}
-
-// completeResource completes KIND NAME; with all, the word all too.
-func (a *app) completeResource(all bool) cobra.CompletionFunc {
-	return func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
-		switch len(args) {
-		case 0:
-			var words []string
-			for _, k := range model.Kinds() {
-				words = append(words, strings.ToLower(string(k)))
-			}
-			if all {
-				words = append(words, kindAll)
-			}
-			return words, cobra.ShellCompDirectiveNoFileComp
-		case 1:
-			kind, ok := model.ParseKind(args[0])
-			if !ok {
-				return nil, cobra.ShellCompDirectiveNoFileComp
-			}
-			vpc, err := cmd.Flags().GetString("vpc")
-			if err != nil {
-				return nil, cobra.ShellCompDirectiveNoFileComp
-			}
-			return a.completeName(cmd, kind, vpc, typed), cobra.ShellCompDirectiveNoFileComp
+// completeFirstArgs restricts a completion function to the first n arguments.
+func completeFirstArgs(n int, complete cobra.CompletionFunc) cobra.CompletionFunc {
+	return func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
+		if len(args) >= n {
+			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
-		return nil, cobra.ShellCompDirectiveNoFileComp
+		return complete(cmd, args, prefix)
 	}
 }
 
-// completeName completes NAME, and VPC/NAME once the VPC is typed.
-func (a *app) completeName(cmd *cobra.Command, kind model.Kind, vpc, typed string) []string {
-	scope, _, ok := strings.Cut(typed, "/")
+func (a *app) completeVPCs(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
+	return a.listNames(cmd, model.KindVPC, ""), cobra.ShellCompDirectiveNoFileComp
+}
+
+// completeKindAndName completes the arguments KIND NAME, where KIND is one of kinds.
+func (a *app) completeKindAndName(kinds []string) cobra.CompletionFunc {
+	return completeFirstArgs(2, func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
+		if len(args) == 0 {
+			return kinds, cobra.ShellCompDirectiveNoFileComp
+		}
+		kind, ok := model.ParseKind(args[0])
+		vpc, err := cmd.Flags().GetString("vpc")
+		if !ok || err != nil {
+			return nil, cobra.ShellCompDirectiveNoFileComp
+		}
+		return a.completeName(cmd, kind, vpc, prefix), cobra.ShellCompDirectiveNoFileComp
+	})
+}
+
+// completeName completes NAME, or VPC/NAME if the prefix contains a slash.
+func (a *app) completeName(cmd *cobra.Command, kind model.Kind, vpc, prefix string) []string {
+	scope, _, ok := strings.Cut(prefix, "/")
 	if !ok {
-		return a.names(cmd, kind, vpc)
+		return a.listNames(cmd, kind, vpc)
 	}
-	names := a.names(cmd, kind, scope)
+	names := a.listNames(cmd, kind, scope)
 	for i := range names {
 		names[i] = scope + "/" + names[i]
 	}
 	return names
 }
 
-// completeReplace completes VPC TIER NEWACL.
-func (a *app) completeReplace(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
+// completeACLReplace completes the arguments VPC TIER NEWACL.
+func (a *app) completeACLReplace(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
 	var names []string
 	switch len(args) {
 	case 0:
-		names = a.names(cmd, model.KindVPC, "")
+		names = a.listNames(cmd, model.KindVPC, "")
 	case 1:
-		names = a.names(cmd, model.KindTier, args[0])
+		names = a.listNames(cmd, model.KindTier, args[0])
 	case 2:
-		names = a.names(cmd, model.KindACL, args[0])
+		names = a.listNames(cmd, model.KindACL, args[0])
 	}
 	return names, cobra.ShellCompDirectiveNoFileComp
 }
 
-// reference is a resource as a word on a command line: kind/vpc/name.
-func reference(id model.ID) string {
-	return strings.ToLower(string(id.Kind)) + "/" + path(id)
+func (a *app) completeEndpoints(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
+	vpc, err := cmd.Flags().GetString("vpc")
+	if err != nil {
+		return nil, cobra.ShellCompDirectiveError
+	}
+	names := append(a.listNames(cmd, model.KindAttachment, vpc), a.listNames(cmd, model.KindTier, vpc)...)
+	return append(names, "outside"), cobra.ShellCompDirectiveNoFileComp
 }

@@ -13,144 +13,133 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
-// confirmPause is how often a waiting command looks whether it is confirmed.
-const confirmPause = 500 * time.Millisecond
+const confirmLong = `Confirm a change that was applied with --confirm-within, so that it is not rolled
+back.
 
-// confirmTime is a flag with the time in which a change has to be confirmed, 0 for
-// none.
-type confirmTime time.Duration
+The command fails with exit code 4 if no change awaits confirmation or the
+deadline has passed.`
 
-func (t *confirmTime) Type() string { return "duration" }
+const confirmExample = `  # Keep the pending change to VPC "shop"
+  ovn-vpc confirm shop`
 
-func (t *confirmTime) String() string {
+const confirmPollInterval = 500 * time.Millisecond
+
+func (a *app) newConfirmCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:               "confirm VPC",
+		Short:             "Confirm a change that was applied with --confirm-within",
+		Long:              confirmLong,
+		Example:           confirmExample,
+		Args:              a.requireArgs(1, 1, "expected one VPC name"),
+		ValidArgsFunction: completeFirstArgs(1, a.completeVPCs),
+	}
+	a.addOutputFlag(cmd, outputText, outputJSON)
+	cmd.RunE = a.runWithTimeout(func(ctx context.Context, args []string) error {
+		b, err := a.openBackend(ctx, northboundOnly)
+		if err != nil {
+			return err
+		}
+		defer b.Close()
+		change, err := b.Confirm(ctx, args[0])
+		if err != nil {
+			return err
+		}
+		a.printOutput(change, func() { a.printer.Printf("VPC %s: change %d confirmed.\n", change.VPC, change.Number) })
+		return nil
+	})
+	return cmd
+}
+
+// confirmTimeout is the value of --confirm-within. Zero means that no confirmation is required.
+type confirmTimeout time.Duration
+
+func (t *confirmTimeout) Type() string { return "duration" }
+
+func (t *confirmTimeout) String() string {
 	if *t == 0 {
 		return ""
 	}
 	return time.Duration(*t).String()
 }
 
-func (t *confirmTime) Set(text string) error {
+func (t *confirmTimeout) Set(text string) error {
 	d, err := time.ParseDuration(text)
 	if err != nil || d < api.MinConfirm || d > api.MaxConfirm || d%time.Second != 0 {
-		return fmt.Errorf("give whole seconds, from %s to %s", api.MinConfirm, api.MaxConfirm)
+		return fmt.Errorf("must be a whole number of seconds between %s and %s", api.MinConfirm, api.MaxConfirm)
 	}
-	*t = confirmTime(d)
+	*t = confirmTimeout(d)
 	return nil
 }
 
-func (a *app) confirmCommand() *cobra.Command {
-	cmd := &cobra.Command{
-		Use: "confirm VPC", Short: "Let a change stand that was applied with --confirm-within",
-		Long: `Let the change of a VPC stand that was applied with --confirm-within and waits for
-its confirmation. Where none does, or the time is over, that is a conflict (exit 4).`,
-		Example: `  ovn-vpc confirm shop`,
-		Args:    a.args(1, 1, "give VPC"), ValidArgsFunction: a.completeVPC,
-	}
-	a.outputFlag(cmd, outputText, outputJSON)
-	cmd.RunE = a.action(func(ctx context.Context, _ *cobra.Command, args []string) error {
-		b, done, err := a.connect(ctx, false)
-		if err != nil {
-			return err
-		}
-		defer done()
-		u, err := b.Confirm(ctx, args[0])
-		if err != nil {
-			return err
-		}
-		if a.output == outputJSON {
-			a.printJSON(u)
-			return nil
-		}
-		a.printf("VPC %s: the change %d is confirmed.\n", u.VPC, u.Number)
-		return nil
-	})
-	return cmd
-}
-
-func (a *app) completeVPC(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
-	if len(args) > 0 {
-		return nil, cobra.ShellCompDirectiveNoFileComp
-	}
-	return a.completeVPCs(cmd, args, typed)
-}
-
-// unconfirmed are the changes of a result that have to be confirmed.
-func unconfirmed(r *api.Result) []api.Unconfirmed {
-	if r == nil {
+// awaitConfirmations waits until all changes are confirmed. When the deadline passes or ctx is
+// canceled, it rolls back the unconfirmed changes and returns an error for each.
+func (a *app) awaitConfirmations(ctx context.Context, b backend, changes []api.Unconfirmed) error {
+	if len(changes) == 0 {
+		a.printer.Noticef("No changes require confirmation.")
 		return nil
 	}
-	return r.Unconfirmed
-}
-
-// awaitConfirmation waits until changes are confirmed, and takes them back when
-// their time is over or ctx ends. What was taken back is an error.
-func (a *app) awaitConfirmation(ctx context.Context, b backend, waiting []api.Unconfirmed) error {
-	if len(waiting) == 0 {
-		fmt.Fprintln(a.stderr, "Nothing waits for a confirmation: no VPC's structure has changed.")
-		return nil
-	}
-	// Where nobody reads the output any more the change is taken back all the same;
-	// finish tells of it.
+	// The rollback must happen even if the output is closed. finishCommand handles write errors.
 	signal.Ignore(syscall.SIGPIPE)
-	_ = a.out.Flush()
-	for _, u := range waiting {
-		fmt.Fprintf(a.stderr, "VPC %s: the change %d is taken back in %s, unless somebody runs: ovn-vpc confirm %s\n", u.VPC, u.Number, a.flags.within, u.VPC)
+	_ = a.printer.Out.Flush()
+	for _, change := range changes {
+		a.printer.Noticef("VPC %s: change %d will be rolled back in %s unless you run: ovn-vpc confirm %s",
+			change.VPC, change.Number, a.flags.confirmWithin, change.VPC)
 	}
-	bounded, cancel := context.WithTimeout(ctx, a.flags.within)
+	ctx, cancel := context.WithTimeout(ctx, a.flags.confirmWithin)
 	defer cancel()
 	var errs []error
-	for _, u := range waiting {
-		errs = append(errs, a.awaitOne(bounded, b, u))
+	for _, change := range changes {
+		errs = append(errs, a.awaitOrRollBack(ctx, b, change))
 	}
 	return errors.Join(errs...)
 }
 
-// awaitOne waits for one confirmation until ctx ends.
-func (a *app) awaitOne(ctx context.Context, b backend, u api.Unconfirmed) error {
-	ticker := time.NewTicker(confirmPause)
+// awaitOrRollBack polls for the confirmation of a change, and rolls it back when ctx is done.
+func (a *app) awaitOrRollBack(ctx context.Context, b backend, change api.Unconfirmed) error {
+	ticker := time.NewTicker(confirmPollInterval)
 	defer ticker.Stop()
 	for ctx.Err() == nil {
 		select {
 		case <-ctx.Done():
 		case <-ticker.C:
-			if settled, err := a.settled(ctx, b, u); settled {
+			if resolved, err := a.pollConfirmation(ctx, b, change); resolved {
 				return err
 			}
 		}
 	}
-	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), a.flags.timeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), a.flags.timeout)
 	defer cancel()
-	_, err := b.Rollback(last, u.VPC, api.RollbackOptions{Unconfirmed: u.Number}, api.WaitNone)
-	if err == nil {
-		return takenBack(u)
+	_, rollbackErr := b.Rollback(ctx, change.VPC, api.RollbackOptions{Unconfirmed: change.Number}, api.WaitNone)
+	if rollbackErr == nil {
+		return newRolledBackError(change)
 	}
-	// Somebody else may have confirmed it or taken it back in this moment.
-	if settled, outcome := a.settled(last, b, u); settled {
-		return outcome
+	// Another client may have confirmed or rolled back the change since the last poll.
+	if resolved, err := a.pollConfirmation(ctx, b, change); resolved {
+		return err
 	}
-	return fmt.Errorf("VPC %s: the change %d is not taken back yet, a server or the next command that changes the VPC will do it: %w", u.VPC, u.Number, err)
+	return fmt.Errorf("VPC %s: cannot roll back change %d (a server or the next command that changes the VPC will retry): %w",
+		change.VPC, change.Number, rollbackErr)
 }
 
-// settled tells whether a change waits no more, and with an error that it was
-// taken back. Where that can't be read it counts as waiting.
-func (a *app) settled(ctx context.Context, b backend, u api.Unconfirmed) (bool, error) {
-	h, err := b.History(ctx, u.VPC)
-	var missing *api.NotFoundError
+// pollConfirmation reports whether a change was confirmed or rolled back; a rollback is returned as
+// an error. If the history cannot be read, the change counts as unresolved.
+func (a *app) pollConfirmation(ctx context.Context, b backend, change api.Unconfirmed) (resolved bool, err error) {
+	history, err := b.History(ctx, change.VPC)
 	switch {
-	case errors.As(err, &missing):
-		return true, takenBack(u) // with the VPC, which was new
+	case errors.As(err, new(*api.NotFoundError)): // rolling back a new VPC deletes it
+		return true, newRolledBackError(change)
 	case err != nil:
-		a.logger().Info("whether the change is confirmed can't be read", "vpc", u.VPC, "error", err)
+		a.newLogger().Info("cannot read the confirmation status", "vpc", change.VPC, "error", err)
 		return false, nil
-	case h.Unconfirmed != nil && h.Unconfirmed.ID == u.ID:
+	case history.Unconfirmed != nil && history.Unconfirmed.ID == change.ID:
 		return false, nil
-	case h.RolledBack(&u):
-		return true, takenBack(u)
+	case history.RolledBack(&change):
+		return true, newRolledBackError(change)
 	}
-	fmt.Fprintf(a.stderr, "VPC %s: the change %d is confirmed.\n", u.VPC, u.Number)
+	a.printer.Noticef("VPC %s: change %d confirmed.", change.VPC, change.Number)
 	return true, nil
 }
 
-func takenBack(u api.Unconfirmed) error {
-	return fmt.Errorf("VPC %s: the change %d was not confirmed and is taken back", u.VPC, u.Number)
+func newRolledBackError(change api.Unconfirmed) error {
+	return fmt.Errorf("VPC %s: change %d was not confirmed and has been rolled back", change.VPC, change.Number)
 }

@@ -9,117 +9,135 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
-func (a *app) deleteCommand() *cobra.Command {
-	cmd := &cobra.Command{
-		Use: "delete {KIND NAME | -f FILE}", Short: "Delete resources",
-		Long: `Delete one resource, or all that files name. What others use is refused and its
-users are named; with --cascade they are deleted too.
+const deleteLong = `Delete a resource by name, or all resources that are listed in files.
 
-A deletion after which an expectation of the VPC holds no more, and that doesn't
-take it along, is refused (exit 3), unless --override-expectations is given.
+A resource that is in use cannot be deleted; the error lists its dependents.
+--cascade deletes the dependents too. A deletion that violates a remaining
+expectation is rejected (exit code 3) unless --override-expectations is set.
 
-A NAME that is not there is a failure; of files, what is not there is passed
-over with a warning. If a resource's record is missing, give its full NAME, such as
-shop/web-1, to delete its remaining rows. Deleting a corrupt record requires
---repair, also with --cascade (exit 1).
+A NAME that does not exist is an error. With -f, resources that do not exist are
+skipped with a warning.
 
-Thousands of attachments take longer than the default of --timeout: give more,
-such as --timeout 5m.`,
-		Example: `  ovn-vpc delete attachment shop/web-1
+If a resource's stored record is missing, specify VPC/NAME to delete its remaining
+OVN rows. Deleting a corrupt record requires --repair, even with --cascade.
+
+To delete thousands of attachments, increase --timeout, for example to 5m.`
+
+const deleteExample = `  # Delete an attachment
+  ovn-vpc delete attachment shop/web-1
+
+  # Delete a VPC and everything in it
   ovn-vpc delete vpc shop --cascade
-  ovn-vpc delete -f examples/three-tier/`,
-		Args: a.args(0, 2, "say what to delete: KIND NAME, or -f FILE"), ValidArgsFunction: a.completeResource(false),
+
+  # Delete the resources that are listed in a directory
+  ovn-vpc delete -f examples/three-tier/`
+
+type deleteOptions struct {
+	cascade bool
+	wait    api.Wait
+}
+
+func (a *app) newDeleteCommand() *cobra.Command {
+	const expectedArgs = "expected KIND NAME or -f FILE"
+	cmd := &cobra.Command{
+		Use:               "delete {KIND NAME | -f FILE}",
+		Short:             "Delete resources by name or from files",
+		Long:              deleteLong,
+		Example:           deleteExample,
+		Args:              a.requireArgs(0, 2, expectedArgs),
+		ValidArgsFunction: a.completeKindAndName(kindNames()),
 	}
-	paths := fileFlag(cmd)
-	vpc := a.vpcFlag(cmd, "the VPC of the resource")
-	cascade := cmd.Flags().Bool("cascade", false, "delete its users too")
-	a.overrideFlag(cmd)
-	a.repairFlag(cmd, "also delete corrupt records")
-	wait := waitFlag(cmd)
-	a.outputFlag(cmd, outputText, outputJSON)
-	cmd.RunE = a.action(func(ctx context.Context, _ *cobra.Command, args []string) error {
+	var opts deleteOptions
+	paths := addFilenameFlag(cmd)
+	vpc := a.addVPCFlag(cmd, "VPC of the resource")
+	cmd.Flags().BoolVar(&opts.cascade, "cascade", false, "Also delete dependent resources")
+	a.addOverrideFlag(cmd)
+	a.addRepairFlag(cmd, "Allow deleting corrupt records")
+	addWaitFlag(cmd, &opts.wait)
+	a.addOutputFlag(cmd, outputText, outputJSON)
+	cmd.RunE = a.runWithTimeout(func(ctx context.Context, args []string) error {
 		switch {
 		case len(*paths) > 0 && len(args) > 0:
-			return usagef("give KIND NAME or -f, not both")
+			return usageErrorf("KIND NAME and -f cannot be used together")
 		case len(*paths) > 0 && *vpc != "":
-			return usagef("-f and --vpc exclude each other")
+			return usageErrorf("-f and --vpc cannot be used together")
 		case len(*paths) > 0:
-			return a.deleteFiles(ctx, *paths, *cascade, api.Wait(*wait))
+			return a.deleteFromFiles(ctx, *paths, opts)
 		case len(args) == 0:
-			return usagef("say what to delete: KIND NAME, or -f FILE")
+			return usageErrorf(expectedArgs)
 		}
-		f, err := named(args, *vpc)
+		filter, err := parseNamedFilter(args, *vpc)
 		if err != nil {
 			return err
 		}
-		return a.deleteOne(ctx, f, *cascade, api.Wait(*wait))
+		return a.deleteByName(ctx, filter, opts)
 	})
 	return cmd
 }
 
-func (a *app) deleteOne(ctx context.Context, f api.Filter, cascade bool, wait api.Wait) error {
-	b, done, err := a.connect(ctx, false)
+func (a *app) deleteByName(ctx context.Context, filter api.Filter, opts deleteOptions) error {
+	b, err := a.openBackend(ctx, northboundOnly)
 	if err != nil {
 		return err
 	}
-	defer done()
-	id := wanted(f)
-	var missing *api.NotFoundError
-	object, _, err := one(ctx, b, f)
+	defer b.Close()
+	id := filterToID(filter)
+	object, _, findErr := findObject(ctx, b, filter)
 	switch {
-	case err == nil:
+	case findErr == nil:
 		id = object.Resource.ID()
-	case !errors.As(err, &missing):
-		return err
-	case f.VPC == "" && !f.Kind.Global():
-		if len(a.left) > 0 {
-			err = fmt.Errorf("%w; to delete a resource with an unreadable record, give VPC/NAME", err)
+	case !errors.As(findErr, new(*api.NotFoundError)):
+		return findErr
+	case filter.VPC == "" && !filter.Kind.Global():
+		if len(a.skipped) > 0 {
+			return fmt.Errorf("%w; to delete a resource with a corrupt record, specify VPC/NAME", findErr)
 		}
-		return err
+		return findErr
 	}
-	if id.Kind == model.KindACL && model.BuiltinName(id.Name) {
-		return usagef("%s is built in and can't be deleted", id)
+	if isBuiltin(id) {
+		return usageErrorf("%s is built in and cannot be deleted", id)
 	}
-	// A resource that is not listed may still have rows or a corrupt record.
-	result, failed := b.Delete(ctx, []model.ID{id}, cascade, wait)
-	if err != nil && errors.As(failed, &missing) {
-		return err // which tells what there is
+	// A resource that was not found may still have rows or a corrupt record.
+	result, err := b.Delete(ctx, []model.ID{id}, opts.cascade, opts.wait)
+	if findErr != nil && errors.As(err, new(*api.NotFoundError)) {
+		return findErr // includes suggestions
 	}
-	return a.showResult(result, failed)
+	return a.reportResult(result, err)
 }
 
-func (a *app) deleteFiles(ctx context.Context, paths []string, cascade bool, wait api.Wait) error {
-	set, found, err := a.load(paths, offline)
+func (a *app) deleteFromFiles(ctx context.Context, paths []string, opts deleteOptions) error {
+	set, warnings, err := a.loadFiles(paths, validateOffline)
 	if err != nil {
 		return err
 	}
 	if len(set.Resources) == 0 {
-		return a.showResult(&api.Result{VPCs: []api.VPCResult{}, Diagnostics: found}, nil)
+		return a.reportResult(&api.Result{VPCs: []api.VPCResult{}, Diagnostics: warnings}, nil)
 	}
-	b, done, err := a.connect(ctx, false)
+	b, err := a.openBackend(ctx, northboundOnly)
 	if err != nil {
 		return err
 	}
-	defer done()
-	there, err := b.Get(ctx, api.Filter{})
+	defer b.Close()
+	stored, err := b.Get(ctx, api.Filter{})
 	if err != nil {
 		return err
 	}
 	var ids []model.ID
 	for _, r := range set.Resources {
-		corrupt := slices.ContainsFunc(a.left, func(d model.Diagnostic) bool { return d.Resource == r.ID().String() })
-		if corrupt || slices.ContainsFunc(there, func(o api.Object) bool { return o.Resource.ID() == r.ID() }) {
+		corrupt := slices.ContainsFunc(a.skipped, func(d diag.Diagnostic) bool { return d.Resource == r.ID().String() })
+		if corrupt || slices.ContainsFunc(stored, func(o api.Object) bool { return o.Resource.ID() == r.ID() }) {
 			ids = append(ids, r.ID())
 		} else {
-			found = append(found, r.Warning("metadata.name", "is not in the database", "nothing to delete"))
+			warnings = append(warnings, r.FieldWarning("metadata.name", "not found", "nothing to delete"))
 		}
 	}
-	result, err := b.Delete(ctx, ids, cascade, wait)
+	result, err := b.Delete(ctx, ids, opts.cascade, opts.wait)
 	if err == nil {
-		result.Diagnostics = union(found, result.Diagnostics)
+		result.Diagnostics = mergeDiagnostics(warnings, result.Diagnostics)
 	}
-	return a.showResult(result, joined(found, err))
+	return a.reportResult(result, prependWarnings(warnings, err))
 }

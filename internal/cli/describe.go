@@ -10,58 +10,66 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
-func (a *app) describeCommand() *cobra.Command {
-	cmd := &cobra.Command{
-		Use: "describe KIND NAME", Short: "Show one resource with all that belongs to it",
-		Long: `Show one resource with its fields, its status and what belongs to it: the rules
-of a list, the attachments of a tier, the tiers of a VPC.
+const describeLong = `Show the fields and status of a resource, with related details such as the rules
+of an ACL, the attachments of a tier or the tiers of a VPC.
 
-NAME may be written VPC/NAME, which it has to where several VPCs have the name.`,
-		Example: `  ovn-vpc describe vpc shop
+If several VPCs contain a resource with the name, use VPC/NAME or --vpc.`
+
+const describeExample = `  # Describe a VPC
+  ovn-vpc describe vpc shop
+
+  # Describe tier "web" of VPC "shop"
   ovn-vpc describe tier shop/web
-  ovn-vpc describe attachment web-1 --vpc shop`,
-		Args: a.args(1, 2, "say what to describe: KIND NAME"), ValidArgsFunction: a.completeResource(false),
+
+  # Select the VPC with a flag
+  ovn-vpc describe attachment web-1 --vpc shop`
+
+func (a *app) newDescribeCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:               "describe KIND NAME",
+		Short:             "Show the details of a resource",
+		Long:              describeLong,
+		Example:           describeExample,
+		Args:              a.requireArgs(1, 2, "expected KIND NAME"),
+		ValidArgsFunction: a.completeKindAndName(kindNames()),
 	}
-	vpc := a.vpcFlag(cmd, "the VPC of the resource")
-	a.outputFlag(cmd, outputText, outputJSON, outputYAML)
-	cmd.RunE = a.action(func(ctx context.Context, _ *cobra.Command, args []string) error {
-		f, err := named(args, *vpc)
+	vpc := a.addVPCFlag(cmd, "VPC of the resource")
+	a.addOutputFlag(cmd, outputText, outputJSON, outputYAML)
+	cmd.RunE = a.runWithTimeout(func(ctx context.Context, args []string) error {
+		filter, err := parseNamedFilter(args, *vpc)
 		if err != nil {
 			return err
 		}
-		b, done, err := a.connect(ctx, true)
-		if err != nil {
-			return err
-		}
-		defer done()
-		object, all, err := one(ctx, b, f)
-		if err != nil {
-			_, unread := b.Get(ctx, f) // what can't be read is not absent
-			return cmp.Or(unread, err)
-		}
-		if object.Resource.Kind == model.KindVPC {
-			// Read by itself, its status says which expectations hold.
-			alone, err := b.Get(ctx, api.Filter{Kind: f.Kind, Name: f.Name})
-			if err != nil {
-				return err
-			}
-			if len(alone) == 1 {
-				object.Status = alone[0].Status
-			}
-		}
-		if a.output == outputText {
-			return a.showObject(object, all)
-		}
-		return a.printObjects([]api.Object{*object}, f)
+		return a.runDescribe(ctx, filter)
 	})
 	return cmd
 }
 
-// named is selection for a command that needs a name.
-func named(args []string, vpc string) (api.Filter, error) {
-	f, err := selection(args, vpc, kindsUsage())
-	if err == nil && f.Name == "" {
-		err = usagef("say which %s: give its name", args[0])
+func (a *app) runDescribe(ctx context.Context, filter api.Filter) error {
+	b, err := a.openBackend(ctx, withSouthbound)
+	if err != nil {
+		return err
 	}
-	return f, err
+	defer b.Close()
+	object, others, err := findObject(ctx, b, filter)
+	if err != nil {
+		// Listing skips corrupt records. A read by name distinguishes them from missing ones.
+		_, readErr := b.Get(ctx, filter)
+		return cmp.Or(readErr, err)
+	}
+	if object.Resource.Kind == model.KindVPC {
+		// A VPC's expectations are evaluated only when it is read by name.
+		byName, err := b.Get(ctx, api.Filter{Kind: filter.Kind, Name: filter.Name})
+		if err != nil {
+			return err
+		}
+		if len(byName) == 1 {
+			object.Status = byName[0].Status
+		}
+	}
+	if a.output != outputText {
+		return a.printObjects([]api.Object{object}, filter)
+	}
+	a.printer.Describe(object, withoutBuiltins(others))
+	return nil
 }

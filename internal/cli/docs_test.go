@@ -17,147 +17,139 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/dhcpopt"
+	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 )
 
 const (
-	cliDoc   = "../../docs/cli.md"
-	specsDoc = "../../docs/specs.md"
+	cliReference      = "../../docs/reference/cli.md"
+	resourceReference = "../../docs/reference/resources.md"
 )
 
-// generated is a part of a document between the marks
-// `<!-- begin WHAT -->` and `<!-- end -->`.
-var generated = regexp.MustCompile(`(?s)<!-- begin ([A-Za-z]+) -->\n.*?<!-- end -->`)
-
-// TestDocs holds the generated parts of the documents against the program;
-// with -update it writes them.
-func TestDocs(t *testing.T) {
+// The reference pages contain generated sections between "<!-- begin NAME -->" and "<!-- end -->".
+// Run this test with -update to regenerate them.
+func TestDocsAreUpToDate(t *testing.T) {
 	for _, kind := range model.Kinds() {
-		require.Contains(t, read(t, specsDoc), "<!-- begin "+string(kind)+" -->")
+		require.Contains(t, readFile(t, resourceReference), "<!-- begin "+string(kind)+" -->")
 	}
-	require.Contains(t, read(t, cliDoc), "<!-- begin commands -->")
-	for _, path := range []string{cliDoc, specsDoc} {
-		have := read(t, path)
-		want := generated.ReplaceAllStringFunc(have, func(part string) string {
-			what := generated.FindStringSubmatch(part)[1]
-			return "<!-- begin " + what + " -->\n" + document(t, what) + "<!-- end -->"
+	require.Contains(t, readFile(t, cliReference), "<!-- begin commands -->")
+	require.Contains(t, readFile(t, cliReference), "<!-- begin flags -->")
+	section := regexp.MustCompile(`(?s)<!-- begin ([A-Za-z]+) -->\n.*?<!-- end -->`)
+	for _, path := range []string{cliReference, resourceReference} {
+		got := readFile(t, path)
+		want := section.ReplaceAllStringFunc(got, func(match string) string {
+			name := section.FindStringSubmatch(match)[1]
+			return "<!-- begin " + name + " -->\n" + generateSection(t, name) + "\n<!-- end -->"
 		})
 		if testflag.Update() {
 			require.NoError(t, os.WriteFile(path, []byte(want), 0o644))
 			continue
 		}
-		require.Equal(t, want, have, path)
+		require.Equal(t, want, got, "%s is out of date: run this test with -update", path)
 	}
 }
 
-func read(t *testing.T, path string) string {
+func readFile(t *testing.T, path string) string {
 	data, err := os.ReadFile(path)
 	require.NoError(t, err)
 	return string(data)
 }
 
-// document writes one generated part.
-func document(t *testing.T, what string) string {
+// generateSection returns the Markdown for "commands", "flags" (global flags), "options" (DHCP
+// options), or the name of a kind.
+func generateSection(t *testing.T, name string) string {
 	var b strings.Builder
-	switch what {
+	root := newTestApp(io.Discard, io.Discard).newRootCommand()
+	switch name {
 	case "commands":
-		commands(&b, newApp(nil, io.Discard, io.Discard, func(string) string { return "" }).root())
+		writeCommands(&b, root)
+	case "flags":
+		writeFlagTable(&b, root.PersistentFlags())
 	case "options":
-		b.WriteString("\n| option | value |\n|---|---|\n")
-		types := model.DHCPOptionTypes()
-		for _, name := range slices.Sorted(maps.Keys(types)) {
-			fmt.Fprintf(&b, "| `%s` | %s |\n", name, types[name])
+		b.WriteString("\n| Option | Value |\n|---|---|\n")
+		types := dhcpopt.Types()
+		for _, option := range slices.Sorted(maps.Keys(types)) {
+			fmt.Fprintf(&b, "| `%s` | %s |\n", option, types[option])
 		}
-		b.WriteString("\n")
 	default:
-		docs := model.FieldDocs(model.Kind(what))
-		require.NotEmpty(t, docs, "there is no kind %s", what)
-		b.WriteString("\n| field | type | meaning |\n|---|---|---|\n")
-		for _, d := range docs {
-			require.NotEmpty(t, d.Doc, "%s %s", what, d.Path)
-			fmt.Fprintf(&b, "| `%s` | %s | %s |\n", d.Path, d.Type, d.Doc)
+		fields := model.FieldDocs(model.Kind(name))
+		require.NotEmpty(t, fields, "unknown section %q", name)
+		b.WriteString("\n| Field | Type | Description |\n|---|---|---|\n")
+		for _, f := range fields {
+			require.NotEmpty(t, f.Doc, "%s %s is not documented", name, f.Path)
+			fmt.Fprintf(&b, "| `%s` | %s | %s |\n", f.Path, f.Type, f.Doc)
 		}
-		b.WriteString("\n")
 	}
 	return b.String()
 }
 
-// commands writes every command with its flags, examples included. What only
-// groups others has no example.
-func commands(b *strings.Builder, cmd *cobra.Command) {
-	if cmd.HasParent() && cmd.HasExample() && !cmd.Hidden {
-		fmt.Fprintf(b, "\n### `%s`\n\n%s\n", cmd.UseLine(), cmd.Long)
-		if cmd.Long == "" {
-			fmt.Fprintf(b, "%s.\n", cmd.Short)
+// writeCommands documents all commands below parent. Commands that only contain subcommands have
+// no example and are skipped.
+func writeCommands(b *strings.Builder, parent *cobra.Command) {
+	for _, cmd := range parent.Commands() {
+		if cmd.HasExample() && !cmd.Hidden {
+			flags := pflag.NewFlagSet("", pflag.ContinueOnError)
+			flags.AddFlagSet(cmd.LocalFlags())
+			for p := parent; p.HasParent(); p = p.Parent() {
+				flags.AddFlagSet(p.PersistentFlags())
+			}
+			fmt.Fprintf(b, "\n### %s\n\n```text\n%s\n```\n\n%s\n", cmd.CommandPath(), cmd.UseLine(), cmd.Long)
+			writeFlagTable(b, flags)
+			fmt.Fprintf(b, "\n```sh%s\n```\n", strings.ReplaceAll("\n"+cmd.Example, "\n  ", "\n"))
 		}
-		rows := ""
-		for c := cmd; c.HasParent(); c = c.Parent() { // the flags of its groups too
-			c.LocalFlags().VisitAll(func(f *pflag.Flag) {
-				if f.Name != "help" && (c == cmd || c.PersistentFlags().Lookup(f.Name) != nil) {
-					rows += fmt.Sprintf("| %s | %s |\n", flagWords(f), strings.ReplaceAll(f.Usage+defaultWords(f), "|", "\\|"))
-				}
-			})
-		}
-		if rows != "" {
-			fmt.Fprintf(b, "\n| flag | meaning |\n|---|---|\n%s", rows)
-		}
-		fmt.Fprintf(b, "\n```sh\n%s\n```\n", strings.ReplaceAll(strings.TrimPrefix(cmd.Example, "  "), "\n  ", "\n"))
-	}
-	for _, sub := range cmd.Commands() {
-		commands(b, sub)
+		writeCommands(b, cmd)
 	}
 }
 
-func flagWords(f *pflag.Flag) string {
-	words := "`--" + f.Name
-	if f.Shorthand != "" {
-		words = "`-" + f.Shorthand + ", --" + f.Name
+func writeFlagTable(b *strings.Builder, flags *pflag.FlagSet) {
+	if flags.HasFlags() {
+		b.WriteString("\n| Flag | Description |\n|---|---|\n")
 	}
-	if value := f.Value.Type(); value != "bool" {
-		words += " " + strings.ReplaceAll(strings.Replace(value, "stringArray", "string", 1), "|", "\\|")
-	}
-	return words + "`"
+	escape := strings.NewReplacer("|", `\|`).Replace
+	flags.VisitAll(func(f *pflag.Flag) {
+		syntax, usage := "--"+f.Name, f.Usage
+		if f.Shorthand != "" {
+			syntax = "-" + f.Shorthand + ", " + syntax
+		}
+		if f.NoOptDefVal == "" { // the flag takes a value
+			syntax += " " + strings.NewReplacer("stringArray", "string", "stringSlice", "strings").Replace(f.Value.Type())
+		}
+		if !slices.Contains([]string{"", "false", "[]", "0", "0s"}, f.DefValue) {
+			usage += " (default `" + f.DefValue + "`)"
+		}
+		fmt.Fprintf(b, "| `%s` | %s |\n", escape(syntax), escape(usage))
+	})
 }
 
-// defaultWords is a flag's default, where it has one that its usage doesn't
-// say.
-func defaultWords(f *pflag.Flag) string {
-	switch f.DefValue {
-	case "", "false", "[]", "0", "0s":
-		return ""
-	}
-	return " (default `" + f.DefValue + "`)"
-}
-
-// TestEveryCommandHasAnExample, and says what it does.
-func TestEveryCommandHasAnExample(t *testing.T) {
+func TestEveryCommandHasHelpAndExamples(t *testing.T) {
 	var walk func(cmd *cobra.Command)
 	walk = func(cmd *cobra.Command) {
 		require.NotEmpty(t, cmd.Short, cmd.CommandPath())
 		if !cmd.HasSubCommands() && !cmd.Hidden {
+			require.NotEmpty(t, cmd.Long, cmd.CommandPath())
 			require.NotEmpty(t, cmd.Example, cmd.CommandPath())
 		}
 		for _, sub := range cmd.Commands() {
 			walk(sub)
 		}
 	}
-	walk(newApp(nil, io.Discard, io.Discard, func(string) string { return "" }).root())
+	walk(newTestApp(io.Discard, io.Discard).newRootCommand())
 }
 
-// TestDocumentedSpecsLoad reads every YAML block of the documents.
-func TestDocumentedSpecsLoad(t *testing.T) {
+func TestDocumentedSpecsAreValid(t *testing.T) {
 	block := regexp.MustCompile("(?s)```yaml\n(.*?)```")
-	blocks := block.FindAllStringSubmatch(read(t, specsDoc), -1)
+	blocks := block.FindAllStringSubmatch(readFile(t, resourceReference), -1)
 	require.NotEmpty(t, blocks)
 	var all bytes.Buffer
 	for _, b := range blocks {
 		all.WriteString("---\n" + b[1])
 	}
-	set, found := model.Load(model.Input{Name: "docs/specs.md", Data: all.Bytes()})
-	found = append(found, model.Check(set.Resources, func(model.ID) *model.Resource { return nil }, func(string) bool { return true })...)
-	require.Empty(t, found, found.String())
+	set, diags := manifest.Load(manifest.Input{Name: resourceReference, Data: all.Bytes()})
+	diags = append(diags, model.Validate(set.Resources, func(model.ID) *model.Resource { return nil }, func(string) bool { return true })...)
+	require.Empty(t, diags, diags.String())
 	kinds := map[model.Kind]bool{}
 	for _, r := range set.Resources {
 		kinds[r.Kind] = true
 	}
-	require.Len(t, kinds, len(model.Kinds()), "every kind has an example")
+	require.Len(t, kinds, len(model.Kinds()), "every kind needs an example")
 }

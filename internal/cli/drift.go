@@ -12,60 +12,73 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
-func (a *app) driftCommand() *cobra.Command {
-	cmd := &cobra.Command{
-		Use: "drift", Short: "Find and repair differences between OVN rows and stored specs",
-		Long: `Compare OVN's rows with the stored specs, and report missing, changed and leftover
-rows. Unmanaged rows that are attached to managed ones are noted and never changed.
+const driftLong = `Compare the OVN rows with the stored specs, and report missing, changed and
+orphaned rows. Unmanaged rows that are attached to managed rows are reported as
+notes and never changed.
 
 --repair rebuilds the rows from the specs, in one transaction per VPC. It cannot
-restore a missing or corrupt record, and keeps rows that name no known resource.
-If findings remain, they are listed with the exit code 1. If an unmanaged row
-blocks the repair of a VPC, the error names that row (exit 3).`,
-		Example: `  ovn-vpc drift
-  ovn-vpc drift --exit-code                  # 0: none, 2: drift
-  ovn-vpc drift --vpc shop --repair --wait sb`,
-		Args: a.noArgs(),
+restore a missing or corrupt record, and keeps rows that belong to no known
+resource. If findings remain, the command lists them and exits with 1. If an
+unmanaged row blocks the repair, the command names that row and exits with 3.`
+
+const driftExample = `  # Check all VPCs
+  ovn-vpc drift
+
+  # Exit with 2 if there is drift, for monitoring
+  ovn-vpc drift --exit-code
+
+  # Repair one VPC and wait for ovn-northd
+  ovn-vpc drift --vpc shop --repair --wait sb`
+
+func (a *app) newDriftCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "drift",
+		Short:   "Find and repair differences between OVN rows and stored specs",
+		Long:    driftLong,
+		Example: driftExample,
+		Args:    a.requireNoArgs(),
 	}
-	vpc := a.vpcFlag(cmd, "only this VPC")
-	repair := cmd.Flags().Bool("repair", false, "rebuild the rows from the stored specs")
-	pending := cmd.Flags().Bool("exit-code", false, "exit with 2 when there is drift that is not repaired")
-	wait := waitFlag(cmd)
-	a.outputFlag(cmd, outputText, outputJSON)
-	cmd.RunE = a.action(func(ctx context.Context, _ *cobra.Command, _ []string) error {
-		b, done, err := a.connect(ctx, false)
+	vpc := a.addVPCFlag(cmd, "Check only this VPC")
+	repair := cmd.Flags().Bool("repair", false, "Rebuild the rows from the stored specs")
+	useExitCode := cmd.Flags().Bool("exit-code", false, "Exit with 2 if there is unrepaired drift")
+	var wait api.Wait
+	addWaitFlag(cmd, &wait)
+	a.addOutputFlag(cmd, outputText, outputJSON)
+	cmd.RunE = a.runWithTimeout(func(ctx context.Context, _ []string) error {
+		b, err := a.openBackend(ctx, northboundOnly)
 		if err != nil {
 			return err
 		}
-		defer done()
-		report, err := b.Drift(ctx, *vpc, *repair, api.Wait(*wait))
+		defer b.Close()
+		report, err := b.Drift(ctx, *vpc, *repair, wait)
 		if err != nil {
 			return err
 		}
 		if *vpc != "" && len(report.Findings) == 0 {
-			if err := exists(ctx, b, model.ID{Kind: model.KindVPC, Name: *vpc}); err != nil {
+			if err := checkExists(ctx, b, model.ID{Kind: model.KindVPC, Name: *vpc}); err != nil {
 				return err
 			}
 		}
-		switch unresolved := len(report.Findings) > 0 && !report.Repaired; {
-		case unresolved && *repair:
+		unresolved := len(report.Findings) > 0 && !report.Repaired
+		if unresolved && *repair {
 			return a.reportIncompleteRepair(ctx, b, *vpc, report)
-		case unresolved && *pending:
-			err = errPending
 		}
-		a.showDrift(report)
-		return err
+		a.printOutput(report, func() { a.printer.PrintDrift(report) })
+		if unresolved && *useExitCode {
+			return errCheckFailed
+		}
+		return nil
 	})
 	return cmd
 }
 
-// reportIncompleteRepair prints the repaired findings apart from the remaining
-// ones. It always returns an error.
+// reportIncompleteRepair prints the repaired and the remaining findings separately.
+// It always returns an error.
 func (a *app) reportIncompleteRepair(ctx context.Context, b backend, vpc string, before *api.DriftReport) error {
 	incomplete := errors.New("some findings cannot be repaired automatically")
 	if a.output == outputJSON {
-		a.printJSON(before)
-		a.output = "" // the report is the only object on stdout
+		a.printer.PrintJSON(before)
+		a.suppressJSONError()
 		return incomplete
 	}
 	after, err := b.Drift(ctx, vpc, false, api.WaitNone)
@@ -76,20 +89,21 @@ func (a *app) reportIncompleteRepair(ctx context.Context, b backend, vpc string,
 	for _, f := range after.Findings {
 		remains[fmt.Sprint(f)] = true
 	}
-	if repaired := slices.DeleteFunc(before.Findings, func(f api.DriftFinding) bool { return remains[fmt.Sprint(f)] }); len(repaired) > 0 {
-		a.showDrift(&api.DriftReport{Findings: repaired, Repaired: true})
+	repaired := slices.DeleteFunc(before.Findings, func(f api.DriftFinding) bool { return remains[fmt.Sprint(f)] })
+	if len(repaired) > 0 {
+		a.printer.PrintDrift(&api.DriftReport{Findings: repaired, Repaired: true})
 	}
-	a.showDrift(after)
+	a.printer.PrintDrift(after)
 	return incomplete
 }
 
-// exists is nil if the resource does, and else a NotFoundError.
-func exists(ctx context.Context, b backend, id model.ID) error {
-	found, err := b.Get(ctx, api.Filter{Kind: id.Kind, VPC: id.VPC, Name: id.Name})
+// checkExists returns an api.NotFoundError if the resource does not exist.
+func checkExists(ctx context.Context, b backend, id model.ID) error {
+	objects, err := b.Get(ctx, api.Filter{Kind: id.Kind, VPC: id.VPC, Name: id.Name})
 	if err != nil {
 		return err
 	}
-	if len(found) == 0 {
+	if len(objects) == 0 {
 		return &api.NotFoundError{ID: id}
 	}
 	return nil

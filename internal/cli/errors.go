@@ -9,40 +9,37 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/internal/cli/view"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/server/client"
 )
 
-// The exit codes.
+// Exit codes.
 const (
-	exitDone     = 0
-	exitFailure  = 1
-	exitPending  = 2 // changes or drift, with --exit-code; not reachable; an expectation that doesn't hold
-	exitInvalid  = 3 // the input or the command line
-	exitConflict = 4 // the database kept changing, or the plan is stale
+	exitOK          = 0
+	exitFailure     = 1
+	exitCheckFailed = 2 // see errCheckFailed
+	exitInvalid     = 3 // invalid input or usage
+	exitConflict    = 4 // concurrent change or stale plan
 )
 
 var (
-	// errPending is no failure: it makes the exit code tell that something is
-	// to be done.
-	errPending = errors.New("changes are pending")
-	// errUnreachable is no failure either: it is what trace has found.
-	errUnreachable = errors.New("not reachable")
-	// errBroken is what verify has found.
-	errBroken      = errors.New("an expectation doesn't hold")
+	// errCheckFailed reports that a command ran correctly and found pending changes, drift, an
+	// unreachable destination or a violated expectation. It sets the exit code and is not printed.
+	errCheckFailed = errors.New("check failed")
 	errInterrupted = errors.New("interrupted")
 )
 
-// usageError is a fault of the command line.
+// usageError reports an invalid command line.
 type usageError struct{ error }
 
 func (e *usageError) Unwrap() error { return e.error }
 
-func usagef(format string, args ...any) error { return &usageError{fmt.Errorf(format, args...)} }
+func usageErrorf(format string, args ...any) error { return &usageError{fmt.Errorf(format, args...)} }
 
-// partialError is a failure of what may have come a part of the way.
+// partialError reports a failed change of which some transactions may have been committed.
 type partialError struct {
 	error
 	result *api.Result
@@ -50,76 +47,66 @@ type partialError struct {
 
 func (e *partialError) Unwrap() error { return e.error }
 
-// exitCode is what an error comes to.
-func exitCode(err error) int {
-	var invalid *api.InvalidError
-	var usage *usageError
-	var conflict *api.ConflictError
-	var remote *nbdb.RemoteError
+func exitCodeFor(err error) int {
 	switch {
 	case err == nil:
-		return exitDone
-	case errors.Is(err, errPending), errors.Is(err, errUnreachable), errors.Is(err, errBroken):
-		return exitPending
+		return exitOK
+	case errors.Is(err, errCheckFailed):
+		return exitCheckFailed
 	case errors.Is(err, errInterrupted):
 		return exitFailure
-	case errors.As(err, &invalid), errors.As(err, &usage), errors.As(err, &remote):
+	case errors.As(err, new(*api.InvalidError)), errors.As(err, new(*usageError)), errors.As(err, new(*nbdb.RemoteError)):
 		return exitInvalid
-	case errors.As(err, &conflict):
+	case errors.As(err, new(*api.ConflictError)):
 		return exitConflict
 	}
 	return exitFailure
 }
 
-// failure is what -o json prints of a command that failed.
-type failure struct {
-	Error       string            `json:"error"`
-	Diagnostics model.Diagnostics `json:"diagnostics"`
-	VPCs        []api.VPCResult   `json:"vpcs,omitempty"` // how far it came
+// errorOutput is the JSON output of a failed command.
+type errorOutput struct {
+	Error       string           `json:"error"`
+	Diagnostics diag.Diagnostics `json:"diagnostics"`
+	VPCs        []api.VPCResult  `json:"vpcs,omitempty"` // progress before the failure
 }
 
-// finish reports an error, flushes the output and returns the exit code.
-func (a *app) finish(err error) int {
-	code := exitCode(err)
-	if code != exitDone && code != exitPending {
-		a.fail(err)
+// finishCommand prints the command's error, flushes the output and returns the exit code.
+func (a *app) finishCommand(err error) int {
+	code := exitCodeFor(err)
+	if code != exitOK && code != exitCheckFailed {
+		a.printError(err)
 	}
-	if flushed := a.out.Flush(); flushed != nil && code != exitFailure {
-		fmt.Fprintln(a.stderr, "error: writing the output:", flushed)
+	if err := a.printer.Out.Flush(); err != nil && code != exitFailure {
+		a.printer.Noticef("error: writing the output: %v", err)
 		return exitFailure
 	}
 	return code
 }
 
-func (a *app) fail(err error) {
-	var invalid *api.InvalidError
-	var partial *partialError
-	message := a.message(err)
-	f := failure{Error: message, Diagnostics: model.Diagnostics{}}
-	if errors.As(err, &invalid) {
-		f.Diagnostics = invalid.Diagnostics
+func (a *app) printError(err error) {
+	out := errorOutput{Error: a.formatError(err), Diagnostics: diag.Diagnostics{}}
+	if invalid, ok := errors.AsType[*api.InvalidError](err); ok {
+		out.Diagnostics = invalid.Diagnostics
 	}
-	if errors.As(err, &partial) {
-		f.VPCs = partial.result.VPCs
+	if partial, ok := errors.AsType[*partialError](err); ok {
+		out.VPCs = partial.result.VPCs
 	}
 	if a.output == outputJSON {
-		a.printJSON(f)
-	} else if len(f.Diagnostics) > 0 {
-		a.diagnose(f.Diagnostics)
+		a.printer.PrintJSON(out)
+	} else if len(out.Diagnostics) > 0 {
+		a.printer.PrintDiagnostics(out.Diagnostics)
 		return
 	}
-	fmt.Fprintln(a.stderr, "error:", message)
-	var usage *usageError
-	if errors.As(err, &usage) && a.help != "" {
-		fmt.Fprintf(a.stderr, "Run '%s --help' for usage.\n", a.help)
+	a.printer.Noticef("error: %s", out.Error)
+	if errors.As(err, new(*usageError)) && a.commandPath != "" {
+		a.printer.Noticef("Run '%s --help' for usage.", a.commandPath)
 	}
 }
 
-// message is an error in one line.
-func (a *app) message(err error) string {
-	var invalid *api.InvalidError
-	if errors.As(err, &invalid) {
-		return "the input is invalid: " + counted(invalid.Diagnostics)
+// formatError formats err on one line and appends a hint if a fix is known.
+func (a *app) formatError(err error) string {
+	if invalid, ok := errors.AsType[*api.InvalidError](err); ok {
+		return "invalid input: " + view.SummarizeDiagnostics(invalid.Diagnostics)
 	}
 	var lines []string
 	for line := range strings.SplitSeq(err.Error(), "\n") {
@@ -127,10 +114,10 @@ func (a *app) message(err error) string {
 			lines = append(lines, line)
 		}
 	}
-	text := strings.Join(lines, "; ") + remedy(err)
+	text := strings.Join(lines, "; ") + suggestConnectionFix(err)
 	if errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, errInterrupted) {
 		text += fmt.Sprintf(" (--timeout is %s)", a.flags.timeout)
-		// As nbdb words it: what --wait waits for didn't come.
+		// Both nbdb and the REST client use this wording when --wait times out.
 		if strings.Contains(text, "_cfg to reach ") {
 			text += " (is ovn-northd running?)"
 		}
@@ -138,17 +125,17 @@ func (a *app) message(err error) string {
 	return text
 }
 
-// remedy names the flags that mend what a server refuses, or is refused for.
-func remedy(err error) string {
-	var answer *client.Error
-	var certificate *tls.CertificateVerificationError
+// suggestConnectionFix returns a hint for authentication and TLS errors, and "" for other errors.
+func suggestConnectionFix(err error) string {
+	response, isResponse := errors.AsType[*client.Error](err)
 	switch {
-	case errors.As(err, &answer) && answer.Status == http.StatusUnauthorized:
-		return " (give a valid token by --token-file or $OVN_VPC_TOKEN_FILE, or a certificate by -c and -p)"
-	case errors.As(err, &answer) && answer.Status == http.StatusBadRequest && answer.Type == "": // net/http's own, to a call without TLS
-		return " (write https:// for a server with TLS)"
-	case errors.As(err, &certificate) && errors.As(err, new(x509.UnknownAuthorityError)):
-		return " (give the certificate of its CA by --cacert)"
+	case isResponse && response.Status == http.StatusUnauthorized:
+		return " (specify a valid token with --token-file or $OVN_VPC_TOKEN_FILE, or a client certificate with -c and -p)"
+	case isResponse && response.Status == http.StatusBadRequest && response.Type == "":
+		// net/http sends a bare 400 in response to plain HTTP on a TLS port.
+		return " (use https:// if the server has TLS enabled)"
+	case errors.As(err, new(*tls.CertificateVerificationError)) && errors.As(err, new(x509.UnknownAuthorityError)):
+		return " (specify the CA certificate with --cacert)"
 	}
 	return ""
 }

@@ -2,35 +2,50 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 
 	"github.com/spf13/cobra"
-
-	"github.com/ovn-vpc/ovn-vpc/model"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
-const explainLong = `Tell which resource and rule are behind something that OVN shows: a row's UUID in
-the northbound database, the first 8 digits of one (the stage-hint of a logical
-flow, an ACL's label), or an ACL's name. With - standard input is read: lines of
-ovn-controller's log, of ovn-trace or of ovn-sbctl lflow-list.
+const explainLong = `Find the resource and rule that an OVN row, logical flow or log line comes from.
 
-With -f it is told in which file and line they stand. Where no database is named
-and none is at the usual place, the files are taken for all there is.`
+The argument is one of:
 
-func (a *app) explainCommand() *cobra.Command {
-	cmd := &cobra.Command{
-		Use: "explain {UUID | HINT | ACL-NAME | -}", Short: "Tell which resource and rule are behind what OVN shows", Long: explainLong,
-		Example: `  ovn-vpc explain shop/db/ingress/20
+    UUID      the UUID of a northbound row
+    HINT      its first 8 digits, as in a flow's stage-hint, or an ACL's label
+    ACL-NAME  the name of an OVN ACL, as in ovn-controller's log
+    -         standard input: ovn-controller's log, or the output of ovn-trace
+              or "ovn-sbctl lflow-list"
+
+With -f, the output includes the file and line of each resource or rule. If no
+database is configured and the default socket does not respond, only the files
+are used.`
+
+const explainExample = `  # Look up an ACL name from a log
+  ovn-vpc explain shop/db/ingress/20
+
+  # Find the file and line for a stage-hint
   ovn-vpc explain f196ca85 -f examples/three-tier/
+
+  # Explain the latest ACL log entries
   grep acl_log /var/log/ovn/ovn-controller.log | tail | ovn-vpc explain -
-  ovn-trace "$MICROFLOW" | ovn-vpc explain -`,
-		Args: a.args(1, 1, "give a UUID, the first 8 digits of one, an ACL's name, or - for standard input"),
+
+  # List the rules that an ovn-trace matched
+  ovn-trace "$MICROFLOW" | ovn-vpc explain -`
+
+func (a *app) newExplainCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "explain {UUID | HINT | ACL-NAME | -}",
+		Short:   "Map OVN rows, flows and log lines to resources and rules",
+		Long:    explainLong,
+		Example: explainExample,
+		Args:    a.requireArgs(1, 1, "expected a UUID, a stage hint, an ACL name, or - for standard input"),
 	}
-	paths := fileFlag(cmd)
-	a.outputFlag(cmd, outputTable, outputJSON)
-	cmd.RunE = a.action(func(ctx context.Context, _ *cobra.Command, args []string) error {
+	paths := addFilenameFlag(cmd)
+	a.addOutputFlag(cmd, outputTable, outputJSON)
+	cmd.RunE = a.runWithTimeout(func(ctx context.Context, args []string) error {
 		text := args[0]
 		if text == "-" {
 			data, err := io.ReadAll(a.stdin)
@@ -39,54 +54,18 @@ func (a *app) explainCommand() *cobra.Command {
 			}
 			text = string(data)
 		}
-		found, err := a.explain(ctx, text, *paths)
-		if err != nil {
-			return err
-		}
-		if len(found) == 0 {
-			return fmt.Errorf("nothing of this installation is behind it")
-		}
-		return a.showExplanations(found)
+		return a.runAnalysis(ctx, *paths, withSouthbound, func(b backend, in analysisInput) error {
+			a.printer.PrintDiagnostics(in.warnings)
+			explanations, err := b.Explain(ctx, text, in.set)
+			if err != nil {
+				return err
+			}
+			if len(explanations) == 0 {
+				return errors.New("no managed OVN row matches the input")
+			}
+			a.printOutput(explanations, func() { a.printer.PrintExplanations(explanations) })
+			return nil
+		})
 	})
 	return cmd
-}
-
-func (a *app) explain(ctx context.Context, text string, paths []string) ([]api.Explanation, error) {
-	var set *model.Set
-	if len(paths) > 0 {
-		loaded, found, err := a.load(paths, a.online(ctx))
-		if err != nil {
-			return nil, err
-		}
-		a.diagnose(found)
-		set = loaded
-	}
-	b, done, err := a.connectOr(ctx, set != nil, true)
-	if err != nil {
-		return nil, err
-	}
-	defer done()
-	return b.Explain(ctx, text, set)
-}
-
-func (a *app) showExplanations(found []api.Explanation) error {
-	if a.output == outputJSON {
-		a.printJSON(found)
-		return nil
-	}
-	rows := [][]string{{"ROW", "TABLE", "RESOURCE", "WHAT", "PLACE"}}
-	for _, x := range found {
-		what, place := x.Name, ""
-		if what == "" {
-			what = x.Key
-		}
-		if x.Decision != nil {
-			what = x.Decision.Name() + ": " + string(x.Decision.Action)
-		}
-		if x.File != "" {
-			place = fmt.Sprintf("%s:%d", x.File, x.Line)
-		}
-		rows = append(rows, []string{string(x.Row), x.Table, x.Resource, what, place})
-	}
-	return a.align("", rows)
 }

@@ -9,24 +9,34 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
-func (a *app) exportCommand() *cobra.Command {
+const exportLong = `Print the stored resources as specs. Applying the output to an empty database
+recreates the same resources.
+
+The output includes allocated IP and MAC addresses. It omits status and the
+built-in ACLs.`
+
+const exportExample = `  # Back up all resources
+  ovn-vpc export > all.yaml
+
+  # Copy a VPC to another database
+  ovn-vpc export --vpc shop | ovn-vpc --nb tcp:[2001:db8::1]:6641 apply -f -`
+
+func (a *app) newExportCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "export", Short: "Print specs that apply to the same state",
-		Long: `Print all resources, or those of one VPC with the offering that it uses, as specs
-that bring an empty database to the same state: allocated addresses and MACs
-included, status and built-in lists left out.`,
-		Example: `  ovn-vpc export > all.yaml
-  ovn-vpc export --vpc shop | ovn-vpc --nb tcp:[2001:db8::1]:6641 apply -f -`,
-		Args: a.noArgs(),
+		Use:     "export",
+		Short:   "Export resources as specs that can be applied again",
+		Long:    exportLong,
+		Example: exportExample,
+		Args:    a.requireNoArgs(),
 	}
-	vpc := a.vpcFlag(cmd, "only this VPC")
-	a.outputFlag(cmd, outputYAML, outputJSON)
-	cmd.RunE = a.action(func(ctx context.Context, _ *cobra.Command, _ []string) error {
-		b, done, err := a.connect(ctx, false)
+	vpc := a.addVPCFlag(cmd, "Export only this VPC and its offering")
+	a.addOutputFlag(cmd, outputYAML, outputJSON)
+	cmd.RunE = a.runWithTimeout(func(ctx context.Context, _ []string) error {
+		b, err := a.openBackend(ctx, northboundOnly)
 		if err != nil {
 			return err
 		}
-		defer done()
+		defer b.Close()
 		resources, err := b.Export(ctx, *vpc)
 		if err != nil {
 			return err
@@ -34,11 +44,7 @@ included, status and built-in lists left out.`,
 		if *vpc != "" && len(resources) == 0 {
 			return &api.NotFoundError{ID: model.ID{Kind: model.KindVPC, Name: *vpc}}
 		}
-		documents := make([]model.Document, len(resources))
-		for i, r := range resources {
-			documents[i] = model.Envelope(r, nil)
-		}
-		return a.printDocuments(documents)
+		return a.printDocuments(toDocuments(resources))
 	})
 	return cmd
 }

@@ -12,142 +12,177 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
-// globalFlags are the flags that all commands have.
-type globalFlags struct {
-	nb, sb                   string
-	owner, manager           string
-	override                 bool          // expectations
-	repair                   bool          // overwrite or delete corrupt records
-	within                   time.Duration // of apply: in which it has to be confirmed
-	timeout                  time.Duration
-	verbose                  int
-	key, certificate, caCert string
+const (
+	defaultNB      = "unix:/var/run/ovn/ovnnb_db.sock"
+	defaultTimeout = 30 * time.Second
 
+	// identityPattern matches the values of --owner and --manager.
+	identityPattern = `^[A-Za-z0-9][A-Za-z0-9._/@:-]{0,62}$`
+)
+
+// globalFlags holds the flags that configure the backend and logging.
+type globalFlags struct {
+	nb, sb                      string
+	owner, manager              string
+	timeout                     time.Duration
+	verbose                     int
+	key, certificate, caCert    string
 	server, tokenFile, serverCA string
-	given                       func(name string) bool // on the command line
+
+	// These flags exist only on commands that plan or make changes.
+	overrideExpectations bool
+	repair               bool
+	confirmWithin        time.Duration
+
+	// isSet reports whether a global flag appeared on the command line.
+	isSet func(name string) bool
 }
 
-func (a *app) globalFlags(cmd *cobra.Command) {
-	f, set := &a.flags, cmd.PersistentFlags()
-	set.StringVar(&f.nb, "nb", "", "northbound database, as of ovn-nbctl --db (default $OVN_NB_DB, else "+defaultNB+")")
-	set.StringVar(&f.sb, "sb", "", "southbound database, to tell where attachments are (default $OVN_SB_DB, else not read)")
-	set.StringVar(&f.owner, "owner", "default", "the installation whose rows are read and written")
-	set.StringVar(&f.manager, "manager", "cli", "who brings resources: --prune removes only those of the same manager")
-	set.DurationVar(&f.timeout, "timeout", defaultTimeout, "the longest that the command may take")
-	set.CountVarP(&f.verbose, "verbose", "v", "log to stderr what is tried again; twice: debug")
-	set.StringVarP(&f.key, "private-key", "p", "", "PEM file with the private key, for ssl: and a server that wants one")
-	set.StringVarP(&f.certificate, "certificate", "c", "", "PEM file with the certificate, for ssl: and a server that wants one")
-	set.StringVarP(&f.caCert, "ca-cert", "C", "", `PEM file with the CA's certificate, for ssl: ("none": don't check)`)
-	set.StringVar(&f.server, "server", "", "URL of ovn-vpc serve, to work through it instead of with the databases (default $OVN_VPC_SERVER, unless --nb, --sb or --owner is given)")
-	set.StringVar(&f.tokenFile, "token-file", "", "file with the bearer token for the server (default $OVN_VPC_TOKEN_FILE)")
-	set.StringVar(&f.serverCA, "cacert", "", "PEM file with the CA's certificate of the server (default those of the system)")
-	f.given = set.Changed
+func (a *app) addGlobalFlags(cmd *cobra.Command) {
+	f, flags := &a.flags, cmd.PersistentFlags()
+	flags.StringVar(&f.nb, "nb", "", "Northbound database, in the format of ovn-nbctl --db (default $OVN_NB_DB or "+defaultNB+")")
+	flags.StringVar(&f.sb, "sb", "", "Southbound database, used to look up chassis and port bindings (default $OVN_SB_DB)")
+	flags.StringVar(&f.owner, "owner", "default", "Name of this installation; rows of other owners are never changed")
+	flags.StringVar(&f.manager, "manager", "cli", "Name recorded with changes; --prune deletes only resources of the same manager")
+	flags.DurationVar(&f.timeout, "timeout", defaultTimeout, "Time limit for the command")
+	flags.CountVarP(&f.verbose, "verbose", "v", "Log retries to standard error; repeat for debug output")
+	flags.StringVarP(&f.key, "private-key", "p", "", "Client private key file (PEM) for ssl: databases or --server")
+	flags.StringVarP(&f.certificate, "certificate", "c", "", "Client certificate file (PEM) for ssl: databases or --server")
+	flags.StringVarP(&f.caCert, "ca-cert", "C", "", `CA certificate file (PEM) for ssl: databases, or "none" to skip verification`)
+	flags.StringVar(&f.server, "server", "", "URL of an ovn-vpc server (default $OVN_VPC_SERVER, unless --nb, --sb or --owner is set)")
+	flags.StringVar(&f.tokenFile, "token-file", "", "File that contains the bearer token for --server (default $OVN_VPC_TOKEN_FILE)")
+	flags.StringVar(&f.serverCA, "cacert", "", "CA certificate file (PEM) for --server (default: the system's CAs)")
+	f.isSet = flags.Changed
 	for _, name := range []string{"server", "nb", "sb", "owner", "manager", "timeout"} {
-		complete(cmd, name, cobra.NoFileCompletions)
+		registerCompletion(cmd, name, cobra.NoFileCompletions)
 	}
 }
 
-// direct are the flags that ask for work with the databases themselves.
-var direct = [...]string{"nb", "sb", "owner"}
+// directAccessFlags returns the flags that select direct database access instead of a server.
+func directAccessFlags() []string { return []string{"nb", "sb", "owner"} }
 
-const identity = `[A-Za-z0-9][A-Za-z0-9._/@:-]{0,62}`
-
-func (f *globalFlags) check() error {
-	word := regexp.MustCompile("^" + identity + "$")
+func (f *globalFlags) validate() error {
+	identity := regexp.MustCompile(identityPattern)
 	for name, value := range map[string]string{"owner": f.owner, "manager": f.manager} {
-		if !word.MatchString(value) {
-			return usagef("--%s %q: use 1 to 63 letters, digits and . _ / @ : -, a letter or digit first", name, value)
+		if !identity.MatchString(value) {
+			return usageErrorf("invalid --%s %q: must be 1 to 63 letters, digits or . _ / @ : - and start with a letter or digit",
+				name, value)
 		}
 	}
 	for name, value := range map[string]string{"nb": f.nb, "server": f.server, "token-file": f.tokenFile, "cacert": f.serverCA} {
-		if f.given(name) && value == "" {
-			return usagef("--%s is empty: leave it away for the default", name)
+		if f.isSet(name) && value == "" {
+			return usageErrorf("--%s must not be empty: omit the flag to use the default", name)
 		}
 	}
-	for _, name := range direct {
-		if f.given("server") && f.given(name) {
-			return usagef("--server and --%s exclude each other: the server has its own databases and owner", name)
+	for _, name := range directAccessFlags() {
+		if f.isSet("server") && f.isSet(name) {
+			return usageErrorf("--server and --%s cannot be used together: the server has its own databases and owner", name)
 		}
 	}
 	if f.timeout <= 0 {
-		return usagef("--timeout %s: give more than 0, such as 30s", f.timeout)
+		return usageErrorf("invalid --timeout %s: must be positive", f.timeout)
 	}
 	return nil
 }
 
-// checkEmpty refuses flags of a command that are given without a value, as by a
-// variable that isn't set: --vpc would mean all VPCs.
-func checkEmpty(cmd *cobra.Command) error {
+// rejectEmptyFlags guards against unset shell variables: --vpc "$VPC" must not select all VPCs.
+func rejectEmptyFlags(cmd *cobra.Command) error {
 	for _, name := range []string{"vpc", "plan", "out"} {
 		if f := cmd.Flags().Lookup(name); f != nil && f.Changed && f.Value.String() == "" {
-			return usagef("--%s is empty: give a value, or leave it away", name)
+			return usageErrorf("--%s must not be empty", name)
 		}
 	}
 	return nil
 }
 
-// complete registers completion for a flag that was just defined.
-func complete(cmd *cobra.Command, flag string, f cobra.CompletionFunc) {
-	if err := cmd.RegisterFlagCompletionFunc(flag, f); err != nil {
-		panic(fmt.Sprintf("flag --%s of %s: %v", flag, cmd.Name(), err)) // it is not defined: a mistake in this program
-	}
-}
-
-// choice is a flag with a closed set of values.
-type choice struct {
-	value   *string
+// enumValue is a flag value that accepts a fixed set of strings.
+type enumValue[T ~string] struct {
+	value   *T
 	allowed []string
 }
 
-func (c *choice) String() string { return *c.value }
-func (c *choice) Type() string   { return strings.Join(c.allowed, "|") }
+func (e *enumValue[T]) String() string { return string(*e.value) }
+func (e *enumValue[T]) Type() string   { return strings.Join(e.allowed, "|") }
 
-func (c *choice) Set(value string) error {
-	if !slices.Contains(c.allowed, value) {
-		return fmt.Errorf("one of %s", strings.Join(c.allowed, ", "))
+func (e *enumValue[T]) Set(value string) error {
+	if !slices.Contains(e.allowed, value) {
+		return fmt.Errorf("must be one of %s", strings.Join(e.allowed, ", "))
 	}
-	*c.value = value
+	*e.value = T(value)
 	return nil
 }
 
-// The formats of -o.
-const (
-	outputTable = "table"
-	outputWide  = "wide"
-	outputJSON  = "json"
-	outputYAML  = "yaml"
-	outputName  = "name"
-	outputText  = "text"
+// addEnumFlag adds a flag that accepts and completes the allowed values. *value is the default.
+func addEnumFlag[T ~string](cmd *cobra.Command, value *T, name, shorthand, usage string, allowed ...T) {
+	enum := &enumValue[T]{value: value}
+	for _, v := range allowed {
+		enum.allowed = append(enum.allowed, string(v))
+	}
+	cmd.Flags().VarP(enum, name, shorthand, usage)
+	registerCompletion(cmd, name, cobra.FixedCompletions(enum.allowed, cobra.ShellCompDirectiveNoFileComp))
+}
 
-	outputMermaid = "mermaid"
-	outputDOT     = "dot"
-	outputJUnit   = "junit"
-)
-
-// outputFlag gives a command -o with these formats, the first the default.
-func (a *app) outputFlag(cmd *cobra.Command, formats ...string) {
+// addOutputFlag adds -o. The first format is the default.
+func (a *app) addOutputFlag(cmd *cobra.Command, formats ...string) {
 	output := formats[0]
-	cmd.Flags().VarP(&choice{&output, formats}, "output", "o", "format of the result")
-	complete(cmd, "output", cobra.FixedCompletions(formats, cobra.ShellCompDirectiveNoFileComp))
+	addEnumFlag(cmd, &output, "output", "o", "Output format", formats...)
 	cmd.PreRun = func(*cobra.Command, []string) { a.output = output }
 }
 
-// waitFlag gives a command --wait.
-func waitFlag(cmd *cobra.Command) *string {
-	wait, allowed := string(api.WaitNone), []string{string(api.WaitNone), string(api.WaitSB), string(api.WaitHV)}
-	cmd.Flags().Var(&choice{&wait, allowed}, "wait", "return when ovn-northd (sb) or every hypervisor (hv) has the change")
-	complete(cmd, "wait", cobra.FixedCompletions(allowed, cobra.ShellCompDirectiveNoFileComp))
-	return &wait
+func addWaitFlag(cmd *cobra.Command, wait *api.Wait) {
+	*wait = api.WaitNone
+	addEnumFlag(cmd, wait, "wait", "", "Wait until the change reaches the southbound database (sb) or all hypervisors (hv)",
+		api.WaitNone, api.WaitSB, api.WaitHV)
 }
 
-// fileFlag gives a command -f.
-func fileFlag(cmd *cobra.Command) *[]string {
-	return cmd.Flags().StringArrayP("filename", "f", nil, "file, folder (read recursively), or - for standard input; may be repeated")
+func addFilenameFlag(cmd *cobra.Command) *[]string {
+	return cmd.Flags().StringArrayP("filename", "f", nil,
+		"Spec file, directory (read recursively), or - for standard input; can be repeated")
 }
 
-// vpcFlag gives a command --vpc.
-func (a *app) vpcFlag(cmd *cobra.Command, usage string) *string {
+func addPruneFlag(cmd *cobra.Command, prune *bool) {
+	cmd.Flags().BoolVar(prune, "prune", false, "Delete previously applied resources that are no longer in the input")
+}
+
+func (a *app) addVPCFlag(cmd *cobra.Command, usage string) *string {
 	vpc := cmd.Flags().String("vpc", "", usage)
-	complete(cmd, "vpc", a.completeVPCs)
+	registerCompletion(cmd, "vpc", a.completeVPCs)
 	return vpc
+}
+
+func (a *app) addOverrideFlag(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&a.flags.overrideExpectations, "override-expectations", false,
+		"Allow a change that violates expectations, and record the override")
+}
+
+func (a *app) addRepairFlag(cmd *cobra.Command, usage string) {
+	cmd.Flags().BoolVar(&a.flags.repair, "repair", false, usage)
+}
+
+// openingFlags limits the traffic that a change may open.
+type openingFlags struct {
+	confirm bool          // --confirm-opens; if false, there is no limit
+	values  []string      // --allow-open
+	allowed []api.Opening // set by parse
+}
+
+func addOpeningFlags(cmd *cobra.Command, f *openingFlags) {
+	cmd.Flags().BoolVar(&f.confirm, "confirm-opens", false, "Reject the change if it opens traffic that is not listed in --allow-open")
+	cmd.Flags().StringArrayVar(&f.values, "allow-open", nil,
+		"Traffic that the change may open, such as 'app -> db tcp 3306'; can be repeated")
+	registerCompletion(cmd, "allow-open", cobra.NoFileCompletions)
+}
+
+func (f *openingFlags) parse() error {
+	if len(f.values) > 0 && !f.confirm {
+		return usageErrorf("--allow-open requires --confirm-opens")
+	}
+	for _, value := range f.values {
+		opening, err := api.ParseOpening(value)
+		if err != nil {
+			return usageErrorf("--allow-open: %w", err)
+		}
+		f.allowed = append(f.allowed, opening)
+	}
+	return nil
 }

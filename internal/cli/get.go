@@ -2,114 +2,129 @@ package cli
 
 import (
 	"context"
+	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/cli/view"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
-func (a *app) getCommand() *cobra.Command {
-	cmd := &cobra.Command{
-		Use: "get KIND [NAME]", Short: "List resources with their status",
-		Long: `List resources as they are stored in the database, with their status.
+const getLong = `List stored resources with their status.
 
-KIND is ` + kindsUsage() + `, in singular or plural and any
-case, or all. NAME may be written VPC/NAME. What -o json and -o yaml print can be
-applied again. The built-in lists default-allow and default-deny are shown
-where they are asked for by name.`,
-		Example: `  ovn-vpc get tiers
+KIND is one of %s.
+Kinds are case-insensitive and can be plural. NAME can be written as VPC/NAME.
+
+JSON and YAML output can be passed to "ovn-vpc apply". The built-in ACLs
+default-allow and default-deny are shown only when requested by name.`
+
+const getExample = `  # List the tiers of all VPCs
+  ovn-vpc get tiers
+
+  # List the attachments of a VPC that have a label, with more columns
   ovn-vpc get attachments --vpc shop -l env=prod -o wide
+
+  # Print an ACL as YAML
   ovn-vpc get acl shop/web -o yaml
-  ovn-vpc get all -o name`,
-		Args: a.args(1, 2, "say what to list: KIND [NAME]"), ValidArgsFunction: a.completeResource(true),
+
+  # List the names of all resources
+  ovn-vpc get all -o name`
+
+func (a *app) newGetCommand() *cobra.Command {
+	kinds := append(kindNames(), kindAll)
+	cmd := &cobra.Command{
+		Use:               "get KIND [NAME]",
+		Short:             "List resources with their status",
+		Long:              fmt.Sprintf(getLong, strings.Join(kinds, ", ")),
+		Example:           getExample,
+		Args:              a.requireArgs(1, 2, "expected KIND [NAME]"),
+		ValidArgsFunction: a.completeKindAndName(kinds),
 	}
-	vpc := a.vpcFlag(cmd, "only this VPC")
-	labels := cmd.Flags().StringP("selector", "l", "", "only with these labels: key=value,key=value")
-	a.outputFlag(cmd, outputTable, outputWide, outputJSON, outputYAML, outputName)
-	cmd.RunE = a.action(func(ctx context.Context, _ *cobra.Command, args []string) error {
-		f, err := selection(args, *vpc, kindsUsage(), kindAll)
+	vpc := a.addVPCFlag(cmd, "List only resources of this VPC")
+	selector := cmd.Flags().StringP("selector", "l", "", "Label selector, such as key1=value1,key2=value2")
+	a.addOutputFlag(cmd, outputTable, outputWide, outputJSON, outputYAML, outputName)
+	cmd.RunE = a.runWithTimeout(func(ctx context.Context, args []string) error {
+		filter, err := parseFilter(args, *vpc, kinds)
 		if err != nil {
 			return err
 		}
-		if f.Labels, err = api.ParseLabels(*labels); err != nil {
+		if filter.Labels, err = api.ParseLabels(*selector); err != nil {
 			return &usageError{err}
 		}
-		b, done, err := a.connect(ctx, true)
+		b, err := a.openBackend(ctx, withSouthbound)
 		if err != nil {
 			return err
 		}
-		defer done()
-		return a.get(ctx, b, f)
+		defer b.Close()
+		return a.runGet(ctx, b, filter)
 	})
 	return cmd
 }
 
-// get prints what a filter chooses.
-func (a *app) get(ctx context.Context, b backend, f api.Filter) error {
-	objects, err := b.Get(ctx, f)
+func (a *app) runGet(ctx context.Context, b backend, filter api.Filter) error {
+	objects, err := b.Get(ctx, filter)
 	if err != nil {
 		return err
 	}
 	if len(objects) == 0 {
-		if err := absent(ctx, b, f); err != nil {
+		if err := checkEmptyResult(ctx, b, filter); err != nil {
 			return err
 		}
 	}
-	if f.Name == "" {
+	if filter.Name == "" {
 		objects = withoutBuiltins(objects)
 	}
-	return a.printObjects(objects, f)
+	return a.printObjects(objects, filter)
 }
 
-// absent is the error for a filter that chooses nothing since what it names isn't
-// there: the resource, or else its VPC.
-func absent(ctx context.Context, b backend, f api.Filter) error {
-	if f.Name == "" {
-		if f.VPC == "" {
+// checkEmptyResult is called for a filter that matched nothing. It returns a not-found error if the
+// filter names a resource, or a VPC that does not exist.
+func checkEmptyResult(ctx context.Context, b backend, filter api.Filter) error {
+	if filter.Name == "" {
+		if filter.VPC == "" {
 			return nil
 		}
-		f = api.Filter{Kind: model.KindVPC, Name: f.VPC}
-		if vpc, err := b.Get(ctx, f); err != nil || len(vpc) != 0 {
+		filter = api.Filter{Kind: model.KindVPC, Name: filter.VPC}
+		if vpc, err := b.Get(ctx, filter); err != nil || len(vpc) != 0 {
 			return err
 		}
 	}
-	all, err := b.Get(ctx, api.Filter{Kind: f.Kind})
+	all, err := b.Get(ctx, api.Filter{Kind: filter.Kind})
 	if err != nil {
 		return err
 	}
-	return missing(f, all)
+	return newNotFoundError(filter, all)
 }
+
+func isBuiltin(id model.ID) bool { return id.Kind == model.KindACL && model.IsBuiltinACL(id.Name) }
 
 func withoutBuiltins(objects []api.Object) []api.Object {
-	var out []api.Object
-	for _, o := range objects {
-		if o.Resource.Kind != model.KindACL || !model.BuiltinName(o.Resource.Metadata.Name) {
-			out = append(out, o)
-		}
-	}
-	return out
+	return slices.DeleteFunc(slices.Clone(objects), func(o api.Object) bool { return isBuiltin(o.Resource.ID()) })
 }
 
-// printObjects prints resources in the format of -o: a single one that was
-// named as a document, others as a list.
-func (a *app) printObjects(objects []api.Object, f api.Filter) error {
+// printObjects prints resources in the format of -o. In JSON, a single resource that was requested
+// by name is printed as an object instead of a list.
+func (a *app) printObjects(objects []api.Object, filter api.Filter) error {
 	switch a.output {
 	case outputJSON, outputYAML:
 		documents := make([]model.Document, len(objects))
 		for i, o := range objects {
-			documents[i] = model.Envelope(o.Resource, o.Status)
+			documents[i] = model.NewDocument(o.Resource, o.Status)
 		}
-		if a.output == outputJSON && f.Name != "" && len(documents) == 1 {
-			a.printJSON(documents[0])
+		if a.output == outputJSON && filter.Name != "" && len(documents) == 1 {
+			a.printer.PrintJSON(documents[0])
 			return nil
 		}
 		return a.printDocuments(documents)
 	case outputName:
 		for _, o := range objects {
-			a.printf("%s\n", reference(o.Resource.ID()))
+			a.printer.Printf("%s/%s\n", strings.ToLower(string(o.Resource.Kind)), qualifiedName(o.Resource.ID()))
 		}
-		return nil
+	default:
+		a.printer.PrintResources(objects, view.TableOptions{Wide: a.output == outputWide, ShowKind: filter.Kind == ""})
 	}
-	return a.showTables(objects, a.output == outputWide, f.Kind == "")
+	return nil
 }

@@ -5,88 +5,87 @@ import (
 	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
-// check holds the resources of an input against each other and what else it
-// knows of.
-type check func(*model.Set) model.Diagnostics
+// validator checks the relations between resources, such as references and overlapping prefixes.
+type validator func(*model.Set) diag.Diagnostics
 
-// load reads the resources of files. With an error in them it is an
-// InvalidError that holds also what further says, so that all faults of an
-// input are told at once. found are the warnings.
-func (a *app) load(paths []string, further check) (set *model.Set, found model.Diagnostics, err error) {
+// loadFiles reads the resources in paths and returns them with any warnings. If the files contain
+// errors, it also runs validate, so that the returned api.InvalidError lists all errors at once.
+func (a *app) loadFiles(paths []string, validate validator) (*model.Set, diag.Diagnostics, error) {
 	if len(paths) == 0 || slices.Contains(paths, "") {
-		return nil, nil, usagef("say what to read: -f FILE, where FILE is a file, a folder, or - for standard input")
+		return nil, nil, usageErrorf("-f is required: specify a file, a directory, or - for standard input")
 	}
-	inputs, found := model.ReadPaths(paths, a.stdin)
-	set, faults := model.Load(inputs...)
-	found = append(found, faults...)
-	if found.HasErrors() {
-		found = append(found, further(set).Errors()...)
-		found.Sort()
-		return nil, nil, &api.InvalidError{Diagnostics: found}
+	inputs, diags := manifest.ReadPaths(paths, a.stdin)
+	set, loadDiags := manifest.Load(inputs...)
+	diags = append(diags, loadDiags...)
+	if diags.HasErrors() {
+		diags = append(diags, validate(set).Errors()...)
+		diags.Sort()
+		return nil, nil, &api.InvalidError{Diagnostics: diags}
 	}
 	if len(set.Resources) == 0 {
-		found = append(found, model.Diagnostic{Severity: model.LevelWarning, Problem: "no document in the input: nothing is changed"})
+		diags = append(diags, diag.Diagnostic{Severity: diag.LevelWarning, Problem: "the input contains no resources"})
 	}
-	return set, found, nil
+	return set, diags, nil
 }
 
-// offline checks resources against each other alone: what else is in the
-// database is not known.
-func offline(set *model.Set) model.Diagnostics {
-	return model.Check(set.Resources, func(model.ID) *model.Resource { return nil }, func(string) bool { return false })
+// validateOffline validates without a database. It assumes that unresolved references may exist there.
+func validateOffline(set *model.Set) diag.Diagnostics {
+	return model.Validate(set.Resources, func(model.ID) *model.Resource { return nil }, func(string) bool { return false })
 }
 
-// whole is offline, but an input that brings a VPC is taken for all of it: a
-// reference in it to what is not there is a slip, not something in the database.
-func whole(set *model.Set) model.Diagnostics {
-	return model.Check(set.Resources, func(model.ID) *model.Resource { return nil }, func(vpc string) bool {
+// validateCompleteVPCs is like validateOffline, but treats each VPC that the input defines as
+// complete, so an unresolved reference in that VPC is an error.
+func validateCompleteVPCs(set *model.Set) diag.Diagnostics {
+	return model.Validate(set.Resources, func(model.ID) *model.Resource { return nil }, func(vpc string) bool {
 		return vpc != "" && set.Get(model.ID{Kind: model.KindVPC, Name: vpc}) != nil
 	})
 }
 
-// online checks resources against the database too, where that can be reached
-// soon: an input that is refused anyway must not wait for it.
-func (a *app) online(ctx context.Context) check {
-	return func(set *model.Set) model.Diagnostics {
-		brief, cancel := context.WithTimeout(ctx, min(sbPatience, a.flags.timeout/4))
-		defer cancel()
-		found, err := a.faults(brief, set)
+// newOnlineValidator returns a validator that also consults the database. It runs only on input that
+// is already invalid, so it falls back to validateOffline rather than wait for a slow database.
+func (a *app) newOnlineValidator(ctx context.Context) validator {
+	return func(set *model.Set) diag.Diagnostics {
+		diags, err := a.validateOnline(ctx, set)
 		if err != nil {
-			a.logger().Info("the input is not held against the database", "error", err)
-			return offline(set)
+			a.newLogger().Info("skipping validation against the database", "error", err)
+			return validateOffline(set)
 		}
-		return found
+		return diags
 	}
 }
 
-func (a *app) faults(ctx context.Context, set *model.Set) (model.Diagnostics, error) {
-	b, done, err := a.connect(ctx, false)
+func (a *app) validateOnline(ctx context.Context, set *model.Set) (diag.Diagnostics, error) {
+	ctx, cancel := a.withOptionalDialTimeout(ctx)
+	defer cancel()
+	b, err := a.openBackend(ctx, northboundOnly)
 	if err != nil {
 		return nil, err
 	}
-	defer done()
-	return b.Faults(ctx, set)
+	defer b.Close()
+	return b.Validate(ctx, set)
 }
 
-// joined puts the warnings of the input before what an engine's error says.
-func joined(found model.Diagnostics, err error) error {
-	if invalid, ok := err.(*api.InvalidError); ok {
-		return &api.InvalidError{Diagnostics: union(found, invalid.Diagnostics)}
+// prependWarnings adds the input's warnings to an api.InvalidError. Other errors are unchanged.
+func prependWarnings(warnings diag.Diagnostics, err error) error {
+	if invalid, ok := err.(*api.InvalidError); ok { //nolint:errorlint // Replacing a wrapped error would lose its context.
+		return &api.InvalidError{Diagnostics: mergeDiagnostics(warnings, invalid.Diagnostics)}
 	}
 	return err
 }
 
-// union is two lists one after the other, what is in both once: a server reads
-// the input again, and finds in it what was found here.
-func union(a, b model.Diagnostics) model.Diagnostics {
-	out := slices.Clone(a)
+// mergeDiagnostics appends the diagnostics of b that are not in a. Duplicates occur because a server
+// parses the input again.
+func mergeDiagnostics(a, b diag.Diagnostics) diag.Diagnostics {
+	merged := slices.Clone(a)
 	for _, d := range b {
 		if !slices.Contains(a, d) {
-			out = append(out, d)
+			merged = append(merged, d)
 		}
 	}
-	return out
+	return merged
 }

@@ -2,34 +2,76 @@ package cli
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
-// localBackend adapts an engine in this process to the methods of the REST client.
+// localBackend implements backend with an in-process engine.
 type localBackend struct {
 	*engine.Engine
 	*analysis.Analyzer
+	connections []*nbdb.Client
 }
 
-func newLocalBackend(e *engine.Engine) localBackend { return localBackend{e, e.Analyzer()} }
+func newLocalBackend(e *engine.Engine, connections ...*nbdb.Client) localBackend {
+	return localBackend{e, e.Analyzer(), connections}
+}
 
-// withOpenings returns a backend whose changes may open only the named traffic.
-func (b localBackend) withOpenings(named []api.Opening) localBackend {
+// openLocalBackend connects to the databases. An unreachable southbound database is only a warning.
+func (a *app) openLocalBackend(ctx context.Context, dbs databases) (backend, error) {
+	log := a.newLogger()
+	opts := a.northboundOptions(log)
+	nb, err := nbdb.Dial(ctx, opts)
+	if err != nil {
+		if !a.isNorthboundConfigured() {
+			err = fmt.Errorf("%w (specify the database with --nb or $OVN_NB_DB, or a server with --server)", err)
+		}
+		return nil, err
+	}
+	e := engine.New(nb, a.flags.owner, a.flags.manager)
+	e.Log, e.Progress = log, a.newProgressFunc()
+	e.Skipped = func(_ string, d diag.Diagnostic) { a.warnSkipped(d) }
+	e.OverrideExpectations, e.ConfirmWithin, e.Repair = a.flags.overrideExpectations, a.flags.confirmWithin, a.flags.repair
+
+	opts.Remotes, opts.Database = a.southboundRemotes(), nbdb.Southbound
+	if dbs == northboundOnly || opts.Remotes == "" {
+		return newLocalBackend(e, nb), nil
+	}
+	ctx, cancel := a.withOptionalDialTimeout(ctx)
+	defer cancel()
+	sb, err := nbdb.Dial(ctx, opts)
+	if err != nil {
+		a.printer.Noticef("warning: continuing without the southbound database: %s", a.formatError(err))
+		return newLocalBackend(e, nb), nil
+	}
+	e.SB = ovs.Southbound{Client: sb}
+	return newLocalBackend(e, nb, sb), nil
+}
+
+func (b localBackend) Close() {
+	for _, c := range b.connections {
+		c.Close()
+	}
+}
+
+// withOpenings returns a backend whose changes may open only the allowed traffic.
+func (b localBackend) withOpenings(allowed []api.Opening) localBackend {
 	options := b.Options
-	options.Openings = &named
+	options.Openings = &allowed
 	return newLocalBackend(b.With(options))
 }
 
-func (b localBackend) Faults(ctx context.Context, set *model.Set) (model.Diagnostics, error) {
-	return b.Validate(ctx, set)
-}
-
-func (b localBackend) ApplyConfirmed(ctx context.Context, set *model.Set, prune bool, named []api.Opening, wait api.Wait) (*api.Result, error) {
-	return b.withOpenings(named).Apply(ctx, set, prune, wait)
+func (b localBackend) ApplyConfirmed(
+	ctx context.Context, set *model.Set, prune bool, allowed []api.Opening, wait api.Wait,
+) (*api.Result, error) {
+	return b.withOpenings(allowed).Apply(ctx, set, prune, wait)
 }
 
 func (b localBackend) ReplaceACL(ctx context.Context, vpc, tier, acl string, wait api.Wait) (*api.Result, error) {
@@ -37,6 +79,8 @@ func (b localBackend) ReplaceACL(ctx context.Context, vpc, tier, acl string, wai
 		func(stored *model.Resource) *model.Resource { return model.WithACL(stored, acl) }, wait)
 }
 
-func (b localBackend) ReplaceACLConfirmed(ctx context.Context, vpc, tier, acl string, named []api.Opening, wait api.Wait) (*api.Result, error) {
-	return b.withOpenings(named).ReplaceACL(ctx, vpc, tier, acl, wait)
+func (b localBackend) ReplaceACLConfirmed(
+	ctx context.Context, vpc, tier, acl string, allowed []api.Opening, wait api.Wait,
+) (*api.Result, error) {
+	return b.withOpenings(allowed).ReplaceACL(ctx, vpc, tier, acl, wait)
 }

@@ -1,4 +1,5 @@
-// Package cli implements the ovn-vpc command line.
+// Package cli implements the ovn-vpc command line. Commands run against a backend, which is either
+// an in-process engine or a client of "ovn-vpc serve". Package view renders their results.
 package cli
 
 import (
@@ -10,12 +11,34 @@ import (
 	"syscall"
 )
 
-// Main runs the command line of the process and exits with its status.
+// Main runs the command in os.Args and exits the process with its exit code.
 func Main() { os.Exit(run(os.Args[1:], os.Stdin, os.Stdout, os.Stderr)) }
 
-// wantsJSON tells whether a command line that could not be understood asks for
-// JSON.
-func wantsJSON(args []string) bool {
+// run executes a command and returns its exit code. args excludes the program name.
+// The first SIGINT or SIGTERM cancels the command; a second one kills the process.
+func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	context.AfterFunc(ctx, stop)
+	a := newApp(&interruptibleReader{ctx, stdin}, stdout, stderr, os.Getenv)
+	root := a.newRootCommand()
+	a.addCompletionCommand(root)
+	root.SetArgs(args)
+	err := root.ExecuteContext(ctx)
+	if err != nil && !a.started {
+		err = &usageError{err}
+		if requestsJSON(args) {
+			a.output = outputJSON
+		}
+	}
+	if err != nil && ctx.Err() != nil {
+		err = errors.Join(errInterrupted, err)
+	}
+	return a.finishCommand(err)
+}
+
+// requestsJSON reports whether args contain -o json. It is used when flag parsing has failed.
+func requestsJSON(args []string) bool {
 	for i, arg := range args {
 		switch arg {
 		case "-ojson", "-o=json", "--output=json":
@@ -27,48 +50,25 @@ func wantsJSON(args []string) bool {
 	return false
 }
 
-// run is the program with its arguments, without its name; it returns the exit
-// code. The first SIGINT or SIGTERM cancels what is under way, a second one
-// kills the process.
-func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	context.AfterFunc(ctx, stop)
-	a := newApp(&endless{ctx, stdin}, stdout, stderr, os.Getenv)
-	root := a.root()
-	a.addCompletion(root)
-	root.SetArgs(args)
-	err := root.ExecuteContext(ctx)
-	if err != nil && !a.started {
-		err = &usageError{err}
-		if wantsJSON(args) {
-			a.output = outputJSON
-		}
-	}
-	if err != nil && ctx.Err() != nil {
-		err = errors.Join(errInterrupted, err)
-	}
-	return a.finish(err)
+// interruptibleReader returns errInterrupted from a blocked Read when ctx is canceled.
+type interruptibleReader struct {
+	ctx    context.Context
+	source io.Reader
 }
 
-// endless reads what may never end, or never come, until the context ends.
-type endless struct {
-	ctx  context.Context
-	from io.Reader
-}
-
-func (e *endless) Read(p []byte) (int, error) {
+func (r *interruptibleReader) Read(p []byte) (int, error) {
 	var n int
 	var err error
-	part, read := make([]byte, min(len(p), 64<<10)), make(chan struct{}) // not p: the read may end later
+	// The goroutine may outlive this call, so it must not write to p.
+	buf, done := make([]byte, min(len(p), 64<<10)), make(chan struct{})
 	go func() {
-		defer close(read)
-		n, err = e.from.Read(part)
+		defer close(done)
+		n, err = r.source.Read(buf)
 	}()
 	select {
-	case <-read:
-		return copy(p, part[:n]), err
-	case <-e.ctx.Done():
+	case <-done:
+		return copy(p, buf[:n]), err
+	case <-r.ctx.Done():
 		return 0, errInterrupted
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -14,100 +15,115 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
-func (a *app) planCommand() *cobra.Command {
-	cmd := &cobra.Command{
-		Use: "plan -f FILE", Short: "Show what apply would change",
-		Long: `Show what apply would change, resource by resource; nothing is written.
+const planLong = `Show the changes that "ovn-vpc apply" would make, and the traffic that they would
+open or close. The database is not modified.
 
-A plan kept with --out can be carried out with apply --plan, as long as the
-database stays as it was. A plan that overwrites a corrupt record has a warning,
-and apply --plan rejects it, unless either command is given --repair.`,
-		Example: `  ovn-vpc plan -f examples/three-tier/
-  ovn-vpc plan -f shop.yaml --rows               # every row and column too
-  ovn-vpc plan -f shop.yaml --exit-code          # 0: nothing to do, 2: changes
-  ovn-vpc plan -f shop.yaml --prune --out shop.plan && ovn-vpc apply --plan shop.plan`,
-		Args: a.filesOnly(),
+Each resource is marked with its action:
+
+    +  create
+    ~  update
+    -  delete
+    !  repair
+    >  dependent update: only its OVN rows change, because of another resource
+
+--out saves the plan for "ovn-vpc apply --plan", which fails if the plan has
+become stale. A plan that overwrites a corrupt record can be applied only if one
+of the two commands is run with --repair.`
+
+const planExample = `  # Preview the specs in a directory
+  ovn-vpc plan -f examples/three-tier/
+
+  # Include the changes to OVN rows and columns
+  ovn-vpc plan -f shop.yaml --rows
+
+  # Exit with 2 if there are changes
+  ovn-vpc plan -f shop.yaml --exit-code
+
+  # Save a plan and apply it later
+  ovn-vpc plan -f shop.yaml --prune --out shop.plan
+  ovn-vpc apply --plan shop.plan`
+
+func (a *app) newPlanCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "plan -f FILE",
+		Short:   "Show the changes that apply would make",
+		Long:    planLong,
+		Example: planExample,
+		Args:    a.requireNoFileArgs(),
 	}
-	paths := fileFlag(cmd)
-	prune := cmd.Flags().Bool("prune", false, "also remove what an earlier apply brought into the VPCs of the input and the input lacks")
-	out := cmd.Flags().String("out", "", "keep the plan in this file, for apply --plan")
-	pending := cmd.Flags().Bool("exit-code", false, "exit with 2 when there are changes")
-	a.repairFlag(cmd, "plan to overwrite corrupt records, as apply --repair does")
-	rows := cmd.Flags().Bool("rows", false, "also show the changes to OVN's rows and columns")
-	a.outputFlag(cmd, outputText, outputJSON)
-	cmd.RunE = a.action(func(ctx context.Context, _ *cobra.Command, _ []string) error {
-		p, err := a.plan(ctx, *paths, *prune)
+	paths := addFilenameFlag(cmd)
+	var prune bool
+	addPruneFlag(cmd, &prune)
+	outFile := cmd.Flags().String("out", "", `Save the plan to this file, for "ovn-vpc apply --plan"`)
+	useExitCode := cmd.Flags().Bool("exit-code", false, "Exit with 2 if there are changes")
+	a.addRepairFlag(cmd, "Allow the plan to overwrite corrupt records")
+	showRows := cmd.Flags().Bool("rows", false, "Also show the changes to OVN rows and columns")
+	a.addOutputFlag(cmd, outputText, outputJSON)
+	cmd.RunE = a.runWithTimeout(func(ctx context.Context, _ []string) error {
+		plan, err := a.buildPlan(ctx, *paths, prune)
 		if err != nil {
 			return err
 		}
-		if *out != "" {
-			if err := writePlan(*out, p); err != nil {
+		if *outFile != "" {
+			if err := writePlanFile(*outFile, plan); err != nil {
 				return err
 			}
 		}
-		if a.output == outputJSON {
-			a.printJSON(p)
-		} else {
-			a.diagnose(p.Diagnostics)
-			a.showPlan(p, *rows)
-		}
-		if *pending && !p.Empty() {
-			return errPending
+		a.printOutput(plan, func() { a.printer.PrintPlan(plan, *showRows) })
+		if *useExitCode && !plan.Empty() {
+			return errCheckFailed
 		}
 		return nil
 	})
 	return cmd
 }
 
-// plan is the plan for files; without a document in them, one that changes
-// nothing.
-func (a *app) plan(ctx context.Context, paths []string, prune bool) (*api.Plan, error) {
-	set, found, err := a.load(paths, a.online(ctx))
+func (a *app) buildPlan(ctx context.Context, paths []string, prune bool) (*api.Plan, error) {
+	set, warnings, err := a.loadFiles(paths, a.newOnlineValidator(ctx))
 	if err != nil {
 		return nil, err
 	}
-	b, done, err := a.connect(ctx, true)
+	b, err := a.openBackend(ctx, withSouthbound)
 	if err != nil {
 		return nil, err
 	}
-	defer done()
-	p, err := b.Plan(ctx, set, prune)
+	defer b.Close()
+	plan, err := b.Plan(ctx, set, prune)
 	if err != nil {
-		return nil, joined(found, err)
+		return nil, prependWarnings(warnings, err)
 	}
-	p.Diagnostics = union(found, p.Diagnostics)
-	return p, nil
+	plan.Diagnostics = mergeDiagnostics(warnings, plan.Diagnostics)
+	return plan, nil
 }
 
-// writePlan keeps a plan in a file, for its owner's eyes.
-func writePlan(path string, p *api.Plan) error {
-	data, err := json.Marshal(p)
+// writePlanFile saves a plan as JSON. A new file is readable only by its owner.
+func writePlanFile(path string, plan *api.Plan) error {
+	data, err := json.Marshal(plan)
 	if err != nil {
 		return fmt.Errorf("encoding the plan: %w", err)
 	}
 	if err := os.WriteFile(path, append(data, '\n'), 0o600); err != nil {
-		return fmt.Errorf("keeping the plan: %w", err)
+		return fmt.Errorf("saving the plan: %w", err)
 	}
 	return nil
 }
 
-// readPlan reads what writePlan has written.
-func readPlan(path string) (*api.Plan, error) {
+func readPlanFile(path string) (*api.Plan, error) {
 	data, err := os.ReadFile(path)
 	if err != nil {
-		return nil, usagef("reading the plan: %w", err)
+		return nil, usageErrorf("reading the plan: %w", err)
 	}
 	if nbdb.HoldsNUL(data) {
-		return nil, usagef("%s is not a plan: a text in it holds the character U+0000", path)
+		return nil, usageErrorf("invalid plan file %s: contains a NUL character", path)
 	}
-	p := &api.Plan{}
+	plan := &api.Plan{}
 	decoder := json.NewDecoder(bytes.NewReader(data))
 	decoder.DisallowUnknownFields()
-	if err := decoder.Decode(p); err != nil {
-		return nil, usagef("%s is not a plan of this version of ovn-vpc: %w", path, err)
+	if err := decoder.Decode(plan); err != nil {
+		return nil, usageErrorf("%s is not a plan file for this version of ovn-vpc: %w", path, err)
 	}
-	if _, err := decoder.Token(); err != io.EOF || p.Database == "" {
-		return nil, usagef("%s is not a plan", path)
+	if _, err := decoder.Token(); !errors.Is(err, io.EOF) || plan.Database == "" {
+		return nil, usageErrorf("%s is not a plan file", path)
 	}
-	return p, nil
+	return plan, nil
 }

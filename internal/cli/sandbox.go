@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"os/signal"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -13,75 +14,102 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/lab"
+	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 )
 
-const sandboxLong = `A sandbox is a private OVN without hypervisors: ovsdb-servers for the northbound
-and the southbound database and ovn-northd, on unix sockets in one folder. It
-needs no root, and touches nothing of the system's own OVN.`
+const sandboxLong = `A sandbox is a private OVN control plane without hypervisors: the northbound and
+southbound databases and ovn-northd, with their files and Unix sockets in one
+directory. It does not require root and does not affect the system's OVN.`
 
-func (a *app) sandboxCommand() *cobra.Command {
-	group := a.group("sandbox", "A private OVN to try things on", a.sandboxUp(), a.sandboxDown(), a.sandboxEnv(), a.sandboxKeep())
-	group.Long = sandboxLong
-	group.PersistentFlags().String("dir", "", "the sandbox's folder (default "+sandboxName+" in $XDG_RUNTIME_DIR, else "+sandboxName+"-UID in the folder for temporary files)")
-	return group
+const sandboxUpLong = `Start the sandbox, or restart any of its processes that have stopped.
+
+` + sandboxLong
+
+const sandboxUpExample = `  # Start the sandbox and use it in this shell
+  ovn-vpc sandbox up && eval "$(ovn-vpc sandbox env)"`
+
+const sandboxDownLong = `Stop the sandbox. Its databases are kept for the next start unless --purge is set.`
+
+const sandboxDownExample = `  # Stop the sandbox and delete its data
+  ovn-vpc sandbox down --purge`
+
+const sandboxEnvLong = `Print shell commands that point ovn-vpc and the OVN tools at the running sandbox.`
+
+const sandboxEnvExample = `  # Use the sandbox in this shell
+  eval "$(ovn-vpc sandbox env)"`
+
+const (
+	sandboxDirName = "ovn-vpc-sandbox"
+	// supervisorCommand is the hidden subcommand that runs the temporary OVN instance for --ovn.
+	supervisorCommand = "keep"
+)
+
+func (a *app) newSandboxCommand() *cobra.Command {
+	cmd := a.newParentCommand("sandbox", "Run a private OVN for experiments",
+		a.newSandboxUpCommand(), a.newSandboxDownCommand(), a.newSandboxEnvCommand(), a.newSupervisorCommand())
+	cmd.Long = sandboxLong
+	cmd.PersistentFlags().String("dir", "",
+		"Sandbox directory (default $XDG_RUNTIME_DIR/"+sandboxDirName+" or $TMPDIR/"+sandboxDirName+"-UID)")
+	return cmd
 }
 
-func (a *app) sandboxUp() *cobra.Command {
+func (a *app) newSandboxUpCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "up", Short: "Start the sandbox, or what of it isn't running", Long: sandboxLong,
-		Example: `  ovn-vpc sandbox up && eval "$(ovn-vpc sandbox env)"`,
-		Args:    a.noArgs(),
+		Use:     "up",
+		Short:   "Start the sandbox",
+		Long:    sandboxUpLong,
+		Example: sandboxUpExample,
+		Args:    a.requireNoArgs(),
 	}
-	vxlan := cmd.Flags().Bool("vxlan", false, "let OVN count with the limits of VXLAN: 4095 switches and routers, 2047 ports on each")
-	cmd.RunE = a.action(func(ctx context.Context, cmd *cobra.Command, _ []string) error {
-		dir, err := a.sandboxDir(cmd)
+	vxlan := cmd.Flags().Bool("vxlan", false, "Enforce OVN's VXLAN limits: 4095 switches and routers, with 2047 ports each")
+	cmd.RunE = a.runWithTimeout(func(ctx context.Context, _ []string) error {
+		dir, err := a.resolveSandboxDir(cmd)
 		if err != nil {
 			return err
 		}
-		s, err := lab.SandboxUp(ctx, lab.SandboxOptions{Dir: dir, VXLAN: *vxlan})
+		s, err := sandbox.Up(ctx, sandbox.Options{Dir: dir, VXLAN: *vxlan})
 		if err != nil {
 			return err
 		}
-		a.printf("The sandbox runs in %s. To use it:\n", s.Dir())
-		for _, v := range s.Env() {
-			a.printf("export %s\n", assignment(v))
-		}
+		a.printer.Printf("The sandbox is running in %s. To use it, run:\n", s.Dir())
+		a.printExports(s.Env())
 		return nil
 	})
 	return cmd
 }
 
-func (a *app) sandboxDown() *cobra.Command {
+func (a *app) newSandboxDownCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "down", Short: "Stop the sandbox", Long: "Stop the sandbox. Its databases stay for the next up, unless --purge removes them.",
-		Example: `  ovn-vpc sandbox down --purge`,
-		Args:    a.noArgs(),
+		Use:     "down",
+		Short:   "Stop the sandbox",
+		Long:    sandboxDownLong,
+		Example: sandboxDownExample,
+		Args:    a.requireNoArgs(),
 	}
-	purge := cmd.Flags().Bool("purge", false, "remove the databases and the folder too")
-	cmd.RunE = a.action(func(ctx context.Context, cmd *cobra.Command, _ []string) error {
-		s, err := a.sandbox(cmd)
+	purge := cmd.Flags().Bool("purge", false, "Also delete the databases and the directory")
+	cmd.RunE = a.runWithTimeout(func(ctx context.Context, _ []string) error {
+		s, err := a.openSandbox(cmd)
 		if err != nil {
 			return err
 		}
 		if *purge {
-			err = s.Purge(ctx)
-		} else {
-			err = s.Down(ctx)
+			return s.Purge(ctx)
 		}
-		return err
+		return s.Down(ctx)
 	})
 	return cmd
 }
 
-func (a *app) sandboxEnv() *cobra.Command {
+func (a *app) newSandboxEnvCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "env", Short: "Print the variables that point ovn-vpc and OVN's tools at the sandbox",
-		Example: `  eval "$(ovn-vpc sandbox env)"`,
-		Args:    a.noArgs(),
+		Use:     "env",
+		Short:   "Print the environment variables for the sandbox",
+		Long:    sandboxEnvLong,
+		Example: sandboxEnvExample,
+		Args:    a.requireNoArgs(),
 	}
-	cmd.RunE = a.action(func(_ context.Context, cmd *cobra.Command, _ []string) error {
-		s, err := a.sandbox(cmd)
+	cmd.RunE = a.runWithTimeout(func(context.Context, []string) error {
+		s, err := a.openSandbox(cmd)
 		if err != nil {
 			return err
 		}
@@ -90,58 +118,72 @@ func (a *app) sandboxEnv() *cobra.Command {
 			return err
 		}
 		if !running {
-			return fmt.Errorf("the sandbox in %s is not running: start it with %q", s.Dir(), "ovn-vpc sandbox up")
+			return fmt.Errorf(`the sandbox in %s is not running: start it with "ovn-vpc sandbox up"`, s.Dir())
 		}
-		for _, v := range s.Env() {
-			a.printf("export %s\n", assignment(v))
-		}
+		a.printExports(s.Env())
 		return nil
 	})
 	return cmd
 }
 
-func (a *app) sandbox(cmd *cobra.Command) (*lab.Sandbox, error) {
-	dir, err := a.sandboxDir(cmd)
+// newSupervisorCommand returns the command that crossCheckInScratch starts as a child process.
+func (a *app) newSupervisorCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:    supervisorCommand,
+		Short:  "Run a temporary OVN instance until standard input is closed",
+		Hidden: true,
+		Args:   a.requireNoArgs(),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			a.started = true
+			// The cleanup must run even if the parent process has died.
+			signal.Ignore(syscall.SIGPIPE)
+			return sandbox.KeepScratch(cmd.Context(), a.stdin, os.Stdout)
+		},
+	}
+}
+
+func (a *app) openSandbox(cmd *cobra.Command) (*sandbox.Sandbox, error) {
+	dir, err := a.resolveSandboxDir(cmd)
 	if err != nil {
 		return nil, err
 	}
-	return lab.OpenSandbox(dir)
+	return sandbox.Open(dir)
 }
 
-const sandboxName = "ovn-vpc-sandbox"
-
-// sandboxDir is the folder of --dir, or the user's own.
-func (a *app) sandboxDir(cmd *cobra.Command) (string, error) {
+// resolveSandboxDir returns the value of --dir, or the current user's default directory.
+func (a *app) resolveSandboxDir(cmd *cobra.Command) (string, error) {
 	dir, err := cmd.Flags().GetString("dir")
 	if err != nil || dir != "" {
 		return dir, err
 	}
-	if runtime := a.getenv("XDG_RUNTIME_DIR"); runtime != "" {
-		return filepath.Join(runtime, sandboxName), nil
+	if runtimeDir := a.getenv("XDG_RUNTIME_DIR"); runtimeDir != "" {
+		return filepath.Join(runtimeDir, sandboxDirName), nil
 	}
-	dir = filepath.Join(os.TempDir(), sandboxName+"-"+strconv.Itoa(os.Geteuid()))
-	return dir, private(dir)
+	dir = filepath.Join(os.TempDir(), sandboxDirName+"-"+strconv.Itoa(os.Geteuid()))
+	return dir, checkPrivateDir(dir)
 }
 
-// private refuses a folder in a place open to all that somebody else could
-// have made: what is in it says which programs to run.
-func private(dir string) error {
+// checkPrivateDir rejects a directory that another user could have created or modified, because the
+// files of a sandbox determine which programs are run.
+func checkPrivateDir(dir string) error {
 	info, err := os.Lstat(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("looking at the sandbox's folder: %w", err)
+		return fmt.Errorf("checking the sandbox directory: %w", err)
 	}
-	owner, ok := info.Sys().(*syscall.Stat_t)
-	if !info.IsDir() || info.Mode().Perm()&0o022 != 0 || ok && int(owner.Uid) != os.Geteuid() {
-		return fmt.Errorf("%s is not a folder of this user alone: remove it, or choose another with --dir", dir)
+	stat, ok := info.Sys().(*syscall.Stat_t)
+	if !info.IsDir() || info.Mode().Perm()&0o022 != 0 || ok && int(stat.Uid) != os.Geteuid() {
+		return fmt.Errorf("%s must be a directory that only the current user owns and can write to: remove it, or use --dir", dir)
 	}
 	return nil
 }
 
-// assignment quotes the value of NAME=VALUE for a POSIX shell.
-func assignment(variable string) string {
-	name, value, _ := strings.Cut(variable, "=")
-	return name + "='" + strings.ReplaceAll(value, "'", `'\''`) + "'"
+// printExports prints NAME=VALUE pairs as quoted export commands for a POSIX shell.
+func (a *app) printExports(env []string) {
+	for _, variable := range env {
+		name, value, _ := strings.Cut(variable, "=")
+		a.printer.Printf("export %s='%s'\n", name, strings.ReplaceAll(value, "'", `'\''`))
+	}
 }

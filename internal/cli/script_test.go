@@ -15,74 +15,87 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/lab"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
+	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
+)
+
+// The directory of a script in testdata/script selects the environment that it runs in.
+const (
+	envNoDatabase = "no-database"
+	envNoNorthd   = "no-northd" // databases only
+	envSandbox    = "sandbox"   // databases and ovn-northd
+	envHostOVN    = "host-ovn"  // like envSandbox, but always with the host's OVN, whose tools the script runs
 )
 
 func TestMain(m *testing.M) {
 	testscript.Main(m, map[string]func(){"ovn-vpc": Main, "http": httpMain})
 }
 
-// TestScript runs the scripts of testdata/script, each on a northbound
-// database of its own; those named offline-* have none, those named still-* one
-// without ovn-northd, and those named here-* one of this machine's OVN, whose
-// other programs they run. Besides testscript's own commands they know:
+// TestScript runs the scripts in testdata/script. In addition to testscript's built-in commands and
+// the program "http" (see httpMain), they can use:
 //
-//	exits CODE PROGRAM...  runs a program that has to end with the code
-//	eventually PROGRAM...  runs a program again and again until it succeeds
-//	nbctl ...              ovn-nbctl on the database
-//	entry VARIABLE REGEXP  sets it to the UUID of the store entry with a matching key
-//	silent SOCKET          listens on a unix socket and never answers
-//	connected SOCKET       waits until somebody has connected to it
-//	freeport VARIABLE      sets it to a port that nobody listens on
-//
-// and the program `http` (httpMain).
+//	exits CODE PROGRAM...  run a program and check its exit code
+//	eventually PROGRAM...  retry a program until it succeeds
+//	nbctl ...              run ovn-nbctl on the script's database
+//	entry VARIABLE REGEXP  set VARIABLE to the UUID of the store entry with a matching key
+//	unresponsive SOCKET    listen on a Unix socket and never respond
+//	connected SOCKET       wait until a client connects to an unresponsive socket
+//	freeport VARIABLE      set VARIABLE to an unused TCP port
 func TestScript(t *testing.T) {
-	for _, file := range scripts(t) {
-		name := scriptName(file)
-		t.Run(name, func(t *testing.T) {
+	for _, file := range listScripts(t) {
+		t.Run(scriptName(file), func(t *testing.T) {
 			t.Parallel()
-			runScript(t, file, scriptSandbox(t, name))
+			runScript(t, file, startEnvironment(t, scriptEnvironment(file)))
 		})
 	}
 }
 
-func scripts(t *testing.T) []string {
-	files, err := filepath.Glob("testdata/script/*.txtar")
+func listScripts(t *testing.T) []string {
+	files, err := filepath.Glob("testdata/script/*/*.txtar")
 	require.NoError(t, err)
 	require.NotEmpty(t, files)
 	return files
 }
 
-func scriptName(file string) string { return strings.TrimSuffix(filepath.Base(file), ".txtar") }
+func scriptName(file string) string {
+	return strings.TrimSuffix(strings.TrimPrefix(file, "testdata/script/"), ".txtar")
+}
 
-// scriptSandbox is the sandbox that a script asks for by its name, nil for none.
-func scriptSandbox(t *testing.T, name string) *lab.Sandbox {
-	if strings.HasPrefix(name, "offline-") {
+func scriptEnvironment(file string) string { return filepath.Base(filepath.Dir(file)) }
+
+// startEnvironment starts a new sandbox for one script. It returns nil for envNoDatabase.
+func startEnvironment(t *testing.T, environment string) *sandbox.Sandbox {
+	switch environment {
+	case envNoDatabase:
 		return nil
-	}
-	if strings.HasPrefix(name, "here-") {
-		s, err := lab.SandboxUp(t.Context(), lab.SandboxOptions{Dir: labtest.TempDir(t)})
+	case envSandbox, envNoNorthd:
+		return labtest.NewTestSandbox(t, sandbox.Options{NoNorthd: environment == envNoNorthd})
+	case envHostOVN:
+		s, err := sandbox.Up(t.Context(), sandbox.Options{Dir: labtest.TempDir(t)})
 		require.NoError(t, err)
 		t.Cleanup(func() { require.NoError(t, s.Purge(context.Background())) })
 		return s
 	}
-	return labtest.NewTestSandbox(t, lab.SandboxOptions{NoNorthd: strings.HasPrefix(name, "still-")})
+	t.Fatalf("unknown script environment %q", environment)
+	return nil
 }
 
-// runScript runs one script, on a sandbox if there is one.
-func runScript(t *testing.T, file string, s *lab.Sandbox, vars ...string) {
+// runScript runs one script with additional environment variables. s may be nil.
+func runScript(t *testing.T, file string, s *sandbox.Sandbox, vars ...string) {
 	examples, err := filepath.Abs("../../examples")
 	require.NoError(t, err)
 	vars = append(vars, "EXAMPLES="+examples, "BOX="+filepath.Join(labtest.TempDir(t), "box"), "HOME="+t.TempDir())
-	quiet := silence{}
-	commands := map[string]func(*testscript.TestScript, bool, []string){"exits": exits, "eventually": eventually, "silent": quiet.listen, "connected": quiet.await, "freeport": freePort}
+	sockets := unresponsiveSockets{}
+	commands := map[string]func(*testscript.TestScript, bool, []string){
+		"exits": cmdExits, "eventually": cmdEventually,
+		"unresponsive": sockets.cmdListen, "connected": sockets.cmdAwaitClient, "freeport": cmdFreePort,
+	}
 	if s != nil {
 		vars = append(vars, s.Env()...)
 		vars = append(vars, "NB="+s.NB(), "SB="+s.SB())
-		commands["nbctl"], commands["entry"] = nbctl(s), findEntry(s)
+		commands["nbctl"], commands["entry"] = newNbctlCmd(s), newEntryCmd(s)
 	}
 	testscript.Run(t, testscript.Params{
 		Files: []string{file}, Cmds: commands, UpdateScripts: testflag.Update(), RequireExplicitExec: true, RequireUniqueNames: true,
@@ -93,7 +106,7 @@ func runScript(t *testing.T, file string, s *lab.Sandbox, vars ...string) {
 	})
 }
 
-func exits(ts *testscript.TestScript, neg bool, args []string) {
+func cmdExits(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) < 2 {
 		ts.Fatalf("usage: exits CODE PROGRAM...")
 	}
@@ -108,11 +121,11 @@ func exits(ts *testscript.TestScript, neg bool, args []string) {
 		got = exit.ExitCode()
 	}
 	if got != want {
-		ts.Fatalf("%s ended with %d, not %d", strings.Join(args[1:], " "), got, want)
+		ts.Fatalf("%s exited with %d, want %d", strings.Join(args[1:], " "), got, want)
 	}
 }
 
-func eventually(ts *testscript.TestScript, neg bool, args []string) {
+func cmdEventually(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) == 0 {
 		ts.Fatalf("usage: eventually PROGRAM...")
 	}
@@ -122,10 +135,10 @@ func eventually(ts *testscript.TestScript, neg bool, args []string) {
 			return
 		}
 	}
-	ts.Fatalf("%s never succeeds: %v", strings.Join(args, " "), err)
+	ts.Fatalf("%s did not succeed in time: %v", strings.Join(args, " "), err)
 }
 
-func nbctl(s *lab.Sandbox) func(*testscript.TestScript, bool, []string) {
+func newNbctlCmd(s *sandbox.Sandbox) func(*testscript.TestScript, bool, []string) {
 	return func(ts *testscript.TestScript, neg bool, args []string) {
 		argv, err := s.Binaries().Argv("ovn-nbctl", append([]string{"--db=" + s.NB()}, args...)...)
 		ts.Check(err)
@@ -135,13 +148,14 @@ func nbctl(s *lab.Sandbox) func(*testscript.TestScript, bool, []string) {
 	}
 }
 
-// findEntry exists because ovn-nbctl cannot address the store's rows by name.
-func findEntry(s *lab.Sandbox) func(*testscript.TestScript, bool, []string) {
+// newEntryCmd returns the "entry" command, which is needed because ovn-nbctl cannot address the
+// store's rows by name.
+func newEntryCmd(s *sandbox.Sandbox) func(*testscript.TestScript, bool, []string) {
 	return func(ts *testscript.TestScript, neg bool, args []string) {
 		if neg || len(args) != 2 {
 			ts.Fatalf("usage: entry VARIABLE REGEXP")
 		}
-		nbctl(s)(ts, false, []string{"--bare", "--columns=_uuid,name", "list", store.Table})
+		newNbctlCmd(s)(ts, false, []string{"--bare", "--columns=_uuid,name", "list", store.Table})
 		match := regexp.MustCompile(`(\S+)\novn-vpc/default/` + args[1] + `\n`).FindStringSubmatch(ts.ReadFile("stdout"))
 		if match == nil {
 			ts.Fatalf("no entry matches %s", args[1])
@@ -150,30 +164,30 @@ func findEntry(s *lab.Sandbox) func(*testscript.TestScript, bool, []string) {
 	}
 }
 
-// silence are unix sockets that somebody listens on and nobody answers.
-type silence map[string]chan net.Conn
+// unresponsiveSockets holds, by socket path, connections that were accepted but are never served.
+type unresponsiveSockets map[string]chan net.Conn
 
-func (s silence) listen(ts *testscript.TestScript, neg bool, args []string) {
+func (s unresponsiveSockets) cmdListen(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 1 {
-		ts.Fatalf("usage: silent SOCKET")
+		ts.Fatalf("usage: unresponsive SOCKET")
 	}
 	listener, err := net.Listen("unix", args[0])
 	ts.Check(err)
-	arrived := make(chan net.Conn, 100)
-	s[args[0]] = arrived
+	accepted := make(chan net.Conn, 100)
+	s[args[0]] = accepted
 	go func() {
 		for {
 			conn, err := listener.Accept()
 			if err != nil {
 				return // closed
 			}
-			arrived <- conn // kept open
+			accepted <- conn // kept open
 		}
 	}()
 	ts.Defer(func() { ts.Check(listener.Close()) })
 }
 
-func (s silence) await(ts *testscript.TestScript, neg bool, args []string) {
+func (s unresponsiveSockets) cmdAwaitClient(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 1 {
 		ts.Fatalf("usage: connected SOCKET")
 	}
@@ -181,6 +195,6 @@ func (s silence) await(ts *testscript.TestScript, neg bool, args []string) {
 	case conn := <-s[args[0]]:
 		ts.Defer(func() { ts.Check(conn.Close()) })
 	case <-time.After(10 * time.Second):
-		ts.Fatalf("nobody connects to %s", args[0])
+		ts.Fatalf("no client connected to %s", args[0])
 	}
 }

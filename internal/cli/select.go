@@ -10,92 +10,103 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
-// kindAll is the word for every kind.
+// kindAll is the KIND argument that selects every kind.
 const kindAll = "all"
 
-// kindsUsage lists the kinds in help texts.
-func kindsUsage() string {
-	var words []string
-	for _, k := range model.Kinds() {
-		words = append(words, strings.ToLower(string(k)))
+// kindNames returns the lower-case names of all kinds.
+func kindNames() []string {
+	var names []string
+	for _, kind := range model.Kinds() {
+		names = append(names, strings.ToLower(string(kind)))
 	}
-	return strings.Join(words, ", ")
+	return names
 }
 
-// selection reads the arguments KIND NAME, KIND VPC/NAME, or KIND/NAME and
-// KIND/VPC/NAME as -o name prints them. The name is empty if it isn't given,
-// the kind if it is the word all, which has to be among words.
-func selection(args []string, vpc string, words ...string) (api.Filter, error) {
-	word, name, joined := strings.Cut(args[0], "/")
-	if joined && len(args) > 1 {
-		return api.Filter{}, usagef("%q names a resource already: remove %q", args[0], args[1])
-	}
+// parseFilter parses the arguments "KIND [[VPC/]NAME]" or "KIND/[VPC/]NAME", the form that -o name
+// prints. vpc is the value of --vpc. KIND may be kindAll only if validKinds contains it.
+func parseFilter(args []string, vpc string, validKinds []string) (api.Filter, error) {
+	kindArg, name, hasSlash := strings.Cut(args[0], "/")
 	if len(args) > 1 {
+		if hasSlash {
+			return api.Filter{}, usageErrorf("unexpected argument %q: %q already includes a name", args[1], args[0])
+		}
 		name = args[1]
 	}
 	f := api.Filter{VPC: vpc, Name: name}
-	if word != kindAll || !slices.Contains(words, kindAll) {
-		kind, ok := model.ParseKind(word)
+	if kindArg != kindAll || !slices.Contains(validKinds, kindAll) {
+		kind, ok := model.ParseKind(kindArg)
 		if !ok {
-			return f, usagef("there is no kind %q: one of %s", word, strings.Join(words, ", "))
+			return f, usageErrorf("unknown kind %q: must be one of %s", kindArg, strings.Join(validKinds, ", "))
 		}
 		f.Kind = kind
 	}
 	if scope, rest, ok := strings.Cut(name, "/"); ok {
 		if vpc != "" && vpc != scope {
-			return f, usagef("%q is not in the VPC of --vpc %s", name, vpc)
+			return f, usageErrorf("the VPC in %q does not match --vpc %s", name, vpc)
 		}
 		f.VPC, f.Name = scope, rest
 	}
 	switch {
-	case f.Name == "" && (joined || len(args) > 1) || strings.Contains(f.Name, "/"):
-		return f, usagef("%q is not a name: write NAME, or VPC/NAME", strings.Join(args, " "))
+	case f.Name == "" && (hasSlash || len(args) > 1) || strings.Contains(f.Name, "/"):
+		return f, usageErrorf("invalid name in %q: must be NAME or VPC/NAME", strings.Join(args, " "))
 	case f.Kind == "" && f.Name != "":
-		return f, usagef("a name needs a kind: one of %s", kindsUsage())
+		return f, usageErrorf("a name requires a specific kind: one of %s", strings.Join(kindNames(), ", "))
 	case f.Kind != "" && f.Kind.Global() && f.VPC != "":
-		return f, usagef("a %s belongs to no VPC: give its name alone", f.Kind)
+		return f, usageErrorf("a %s is not scoped to a VPC: specify only its name", f.Kind)
 	}
 	return f, nil
 }
 
-// id is what a filter with a name asks for, as far as it says.
-func wanted(f api.Filter) model.ID { return model.ID{Kind: f.Kind, VPC: f.VPC, Name: f.Name} }
-
-// one finds the single resource that a filter with a name asks for, and all
-// that was read on the way.
-func one(ctx context.Context, b backend, f api.Filter) (*api.Object, []api.Object, error) {
-	all, err := b.Get(ctx, api.Filter{VPC: f.VPC})
-	if err != nil {
-		return nil, nil, err
+// parseNamedFilter is like parseFilter, but requires a name.
+func parseNamedFilter(args []string, vpc string) (api.Filter, error) {
+	f, err := parseFilter(args, vpc, kindNames())
+	if err == nil && f.Name == "" {
+		err = usageErrorf("expected a name after %q", args[0])
 	}
-	var found []*api.Object
-	for i, o := range all {
-		if o.Resource.Kind == f.Kind && o.Resource.Metadata.Name == f.Name {
-			found = append(found, &all[i])
-		}
-	}
-	switch len(found) {
-	case 0:
-		return nil, nil, missing(f, all)
-	case 1:
-		return found[0], all, nil
-	}
-	var ids []string
-	for _, o := range found {
-		ids = append(ids, o.Resource.Metadata.VPC+"/"+f.Name)
-	}
-	return nil, nil, usagef("there are %d %s named %s: choose one of %s", len(found), f.Kind.Plural(), f.Name, strings.Join(ids, ", "))
+	return f, err
 }
 
-// missing is the error for a name that is not there, with those that are
-// most alike.
-func missing(f api.Filter, all []api.Object) error {
+func filterToID(f api.Filter) model.ID { return model.ID{Kind: f.Kind, VPC: f.VPC, Name: f.Name} }
+
+// findObject returns the only resource with the filter's kind and name. It also returns all
+// resources that it searched: those of the filter's VPC, or of every VPC.
+func findObject(ctx context.Context, b backend, f api.Filter) (object api.Object, searched []api.Object, err error) {
+	searched, err = b.Get(ctx, api.Filter{VPC: f.VPC})
+	if err != nil {
+		return api.Object{}, nil, err
+	}
+	var matches []string
+	for _, o := range searched {
+		if o.Resource.Kind == f.Kind && o.Resource.Metadata.Name == f.Name {
+			object = o
+			matches = append(matches, qualifiedName(o.Resource.ID()))
+		}
+	}
+	switch len(matches) {
+	case 0:
+		return api.Object{}, nil, newNotFoundError(f, searched)
+	case 1:
+		return object, searched, nil
+	}
+	return api.Object{}, nil, usageErrorf("%s name %q is ambiguous: specify one of %s", f.Kind, f.Name, strings.Join(matches, ", "))
+}
+
+// qualifiedName returns VPC/NAME, or NAME for a global resource.
+func qualifiedName(id model.ID) string {
+	if id.VPC == "" {
+		return id.Name
+	}
+	return id.VPC + "/" + id.Name
+}
+
+// newNotFoundError returns an api.NotFoundError that lists the most similar existing names.
+func newNotFoundError(f api.Filter, all []api.Object) error {
 	const few = 5
-	err := fmt.Errorf("%w", &api.NotFoundError{ID: wanted(f)})
+	err := fmt.Errorf("%w", &api.NotFoundError{ID: filterToID(f)})
 	var names []string
 	for _, o := range all {
 		if id := o.Resource.ID(); id.Kind == f.Kind && (f.VPC == "" || id.Kind.Global() || id.VPC == f.VPC) {
-			names = append(names, path(id))
+			names = append(names, qualifiedName(id))
 		}
 	}
 	if len(names) == 0 {
@@ -110,16 +121,7 @@ func missing(f api.Filter, all []api.Object) error {
 	return fmt.Errorf("%w; there are %s%s", err, strings.Join(names, ", "), more)
 }
 
-// path is a resource's name with its VPC.
-func path(id model.ID) string {
-	if id.VPC == "" {
-		return id.Name
-	}
-	return id.VPC + "/" + id.Name
-}
-
-// likeness is how many first characters a name has in common with another's
-// last part.
+// likeness returns the length of the common prefix of name and the last element of full.
 func likeness(name, full string) int {
 	other := full[strings.LastIndex(full, "/")+1:]
 	n := 0

@@ -17,38 +17,39 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/server"
+	"github.com/ovn-vpc/ovn-vpc/server/auth"
 )
 
-// authority signs certificates for tests.
-type authority struct {
+// testCA issues certificates into a temporary directory.
+type testCA struct {
 	t    *testing.T
 	dir  string
 	cert *x509.Certificate
 	key  *ecdsa.PrivateKey
 }
 
-func newAuthority(t *testing.T) *authority {
-	a := &authority{t: t, dir: t.TempDir()}
-	a.cert, a.key = a.issue("ca", nil, nil)
+func newTestCA(t *testing.T) *testCA {
+	a := &testCA{t: t, dir: t.TempDir()}
+	a.cert, a.key = a.issueCert("ca", nil, nil)
 	return a
 }
 
-// issue makes NAME.pem and NAME.key.
-func (a *authority) issue(name string, parent *x509.Certificate, signer *ecdsa.PrivateKey) (*x509.Certificate, *ecdsa.PrivateKey) {
+// issueCert writes NAME.pem and NAME.key. If parent is nil, the certificate is a self-signed CA.
+func (a *testCA) issueCert(name string, parent *x509.Certificate, signer *ecdsa.PrivateKey) (*x509.Certificate, *ecdsa.PrivateKey) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	require.NoError(a.t, err)
 	serial, err := rand.Int(rand.Reader, big.NewInt(1<<62))
 	require.NoError(a.t, err)
-	template := &x509.Certificate{SerialNumber: serial, Subject: pkix.Name{CommonName: name}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
-		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}, IsCA: parent == nil, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageDigitalSignature}
+	template := &x509.Certificate{SerialNumber: serial, Subject: pkix.Name{CommonName: name},
+		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
+		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}, IsCA: parent == nil, BasicConstraintsValid: true,
+		KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageDigitalSignature}
 	if parent == nil {
 		parent, signer = template, key
 	}
@@ -56,18 +57,19 @@ func (a *authority) issue(name string, parent *x509.Certificate, signer *ecdsa.P
 	require.NoError(a.t, err)
 	private, err := x509.MarshalECPrivateKey(key)
 	require.NoError(a.t, err)
-	for ending, block := range map[string]*pem.Block{".pem": {Type: "CERTIFICATE", Bytes: der}, ".key": {Type: "EC PRIVATE KEY", Bytes: private}} {
-		require.NoError(a.t, os.WriteFile(filepath.Join(a.dir, name+ending), pem.EncodeToMemory(block), 0o600))
+	for extension, block := range map[string]*pem.Block{".pem": {Type: "CERTIFICATE", Bytes: der}, ".key": {Type: "EC PRIVATE KEY", Bytes: private}} {
+		require.NoError(a.t, os.WriteFile(filepath.Join(a.dir, name+extension), pem.EncodeToMemory(block), 0o600))
 	}
 	cert, err := x509.ParseCertificate(der)
 	require.NoError(a.t, err)
 	return cert, key
 }
 
-func (a *authority) file(name string) string { return filepath.Join(a.dir, name) }
+func (a *testCA) file(name string) string { return filepath.Join(a.dir, name) }
 
-// client is one that trusts the authority, with a certificate of its own if named.
-func (a *authority) client(name string) *http.Client {
+// newClient returns a client that trusts the CA. Unless name is empty, it presents that
+// certificate.
+func (a *testCA) newClient(name string) *http.Client {
 	config := &tls.Config{RootCAs: x509.NewCertPool()}
 	config.RootCAs.AddCert(a.cert)
 	if name != "" {
@@ -78,29 +80,33 @@ func (a *authority) client(name string) *http.Client {
 	return &http.Client{Transport: &http.Transport{TLSClientConfig: config, DisableKeepAlives: true}, Timeout: time.Minute}
 }
 
-func TestServeTLS(t *testing.T) {
-	ca := newAuthority(t)
-	ca.issue("server", ca.cert, ca.key)
-	ca.issue("robot", ca.cert, ca.key)
-	ca.issue("stranger", ca.cert, ca.key)
-	token, credential, err := server.NewToken(rand.Reader)
+func findFreeAddress(t *testing.T) string {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	require.NoError(t, listener.Close())
+	return listener.Addr().String()
+}
+
+func TestServeAuthenticatesClientsOverTLS(t *testing.T) {
+	ca := newTestCA(t)
+	ca.issueCert("server", ca.cert, ca.key)
+	ca.issueCert("robot", ca.cert, ca.key)
+	ca.issueCert("stranger", ca.cert, ca.key)
+	token, credential, err := auth.NewToken(rand.Reader)
 	require.NoError(t, err)
 	tokens := "one viewer * " + credential + "\ntwo viewer * cert:CN=robot\n"
 	require.NoError(t, os.WriteFile(ca.file("tokens"), []byte(tokens), 0o600))
-	probe, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	address := probe.Addr().String()
-	require.NoError(t, probe.Close())
+	address := findFreeAddress(t)
 
 	var out, log bytes.Buffer
-	a := newApp(strings.NewReader(""), &out, &log, func(string) string { return "" })
+	a := newTestApp(&out, &log)
 	a.flags.nb, a.flags.owner = "unix:"+ca.file("none.sock"), "default"
 	f := serveFlags{listen: address, cert: ca.file("server.pem"), key: ca.file("server.key"), clientCA: ca.file("ca.pem"), tokens: ca.file("tokens")}
-	require.NoError(t, f.check())
+	require.NoError(t, f.validate())
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
-	ended := make(chan error, 1)
-	go func() { ended <- a.serve(ctx, f) }()
+	done := make(chan error, 1)
+	go func() { done <- a.runServe(ctx, f) }()
 
 	get := func(client *http.Client, headers ...string) (*http.Response, error) {
 		request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "https://"+address+"/v1/vpcs", nil)
@@ -115,54 +121,52 @@ func TestServeTLS(t *testing.T) {
 		return response, err
 	}
 	require.Eventually(t, func() bool {
-		_, err := get(ca.client(""))
+		_, err := get(ca.newClient(""))
 		return err == nil
 	}, 10*time.Second, 10*time.Millisecond)
 	for _, c := range []struct {
 		client  string
 		headers []string
-		status  int // 503: let in, and there is no database
+		status  int // 503 means authenticated, because there is no database
 	}{
 		{"", nil, 401}, {"", []string{"Authorization", "Bearer " + token}, 503}, {"", []string{"Authorization", "Bearer x"}, 401},
 		{"robot", nil, 503}, {"stranger", nil, 401},
 	} {
-		response, err := get(ca.client(c.client), c.headers...)
+		response, err := get(ca.newClient(c.client), c.headers...)
 		require.NoError(t, err)
 		require.Equal(t, c.status, response.StatusCode, "%+v", c)
 	}
-	old, err := get(ca.client(""))
+	old, err := get(ca.newClient(""))
 	require.NoError(t, err)
-	ca.issue("server", ca.cert, ca.key)
-	renewed, err := get(ca.client(""))
+	ca.issueCert("server", ca.cert, ca.key)
+	renewed, err := get(ca.newClient(""))
 	require.NoError(t, err)
-	require.NotEqual(t, old.TLS.PeerCertificates[0].SerialNumber, renewed.TLS.PeerCertificates[0].SerialNumber, "a new certificate needs no restart")
+	require.NotEqual(t, old.TLS.PeerCertificates[0].SerialNumber, renewed.TLS.PeerCertificates[0].SerialNumber, "the server did not reload its certificate")
 
 	stop()
-	require.NoError(t, <-ended)
+	require.NoError(t, <-done)
 	require.NotContains(t, log.String(), token)
 }
 
-// Calls that are under way when the service is to stop come to their end; new
-// ones are not taken.
-func TestServicesEndWithTheirCalls(t *testing.T) {
+func TestShutdownDrainsRequestsAndClosesListener(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
-	begun, end := make(chan struct{}), make(chan struct{})
-	s, err := listen(ctx, "127.0.0.1:0", http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		close(begun)
-		<-end
-		_, _ = io.WriteString(w, "whole")
+	started, release := make(chan struct{}), make(chan struct{})
+	s, err := listenHTTP(ctx, "127.0.0.1:0", http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		close(started)
+		<-release
+		_, _ = io.WriteString(w, "complete")
 	}), nil, slog.New(slog.DiscardHandler))
 	require.NoError(t, err)
 	url := "http://" + s.listener.Addr().String()
 	var stopped atomic.Bool
-	ended := make(chan error, 1)
+	done := make(chan error, 1)
 	go func() {
-		ended <- runServices(ctx, func(ctx context.Context) error {
+		done <- runServers(ctx, func(ctx context.Context) error {
 			<-ctx.Done()
 			stopped.Store(true)
 			return ctx.Err()
-		}, []*service{s})
+		}, []*httpServer{s})
 	}()
 	text := make(chan string, 1)
 	go func() {
@@ -175,7 +179,7 @@ func TestServicesEndWithTheirCalls(t *testing.T) {
 		data, _ := io.ReadAll(response.Body)
 		text <- string(data)
 	}()
-	<-begun
+	<-started
 	stop()
 	require.Eventually(t, func() bool {
 		conn, err := net.Dial("tcp", s.listener.Addr().String())
@@ -184,14 +188,13 @@ func TestServicesEndWithTheirCalls(t *testing.T) {
 		}
 		return err != nil && stopped.Load()
 	}, 10*time.Second, time.Millisecond)
-	close(end)
-	require.Equal(t, "whole", <-text)
-	require.NoError(t, <-ended)
+	close(release)
+	require.Equal(t, "complete", <-text)
+	require.NoError(t, <-done)
 }
 
-// A service whose work fails ends, and says why.
-func TestServicesEndWithTheirWork(t *testing.T) {
-	s, err := listen(t.Context(), "127.0.0.1:0", http.NotFoundHandler(), nil, slog.New(slog.DiscardHandler))
+func TestServersStopWhenBackgroundTaskFails(t *testing.T) {
+	s, err := listenHTTP(t.Context(), "127.0.0.1:0", http.NotFoundHandler(), nil, slog.New(slog.DiscardHandler))
 	require.NoError(t, err)
-	require.ErrorIs(t, runServices(t.Context(), func(context.Context) error { return io.ErrUnexpectedEOF }, []*service{s}), io.ErrUnexpectedEOF)
+	require.ErrorIs(t, runServers(t.Context(), func(context.Context) error { return io.ErrUnexpectedEOF }, []*httpServer{s}), io.ErrUnexpectedEOF)
 }

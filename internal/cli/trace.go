@@ -2,119 +2,98 @@ package cli
 
 import (
 	"context"
-	"slices"
 
 	"github.com/spf13/cobra"
 
-	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
-const traceLong = `Tell what becomes of a packet, and which rules decide.
+const traceLong = `Trace a packet through a VPC and show the rules that match it.
 
-FROM and TO are an attachment or a tier (attachment/NAME, tier/NAME where both
-have the name), an address, or the word outside. A tier stands for all its
-attachments, outside for all addresses in no tier: of what is judged alike, by
-the same rules, one packet is traced. TRAFFIC is such as tcp/443, udp/53,
-icmp/3, "protocol 47"; without it, ping.
+FROM and TO are each an attachment, a tier, an IP address, or "outside" for the
+addresses that are not in a tier. If a name is ambiguous, write attachment/NAME
+or tier/NAME. A tier represents all its attachments: pairs that match the same
+rules are grouped, and one packet is traced for each group.
 
-With -f the state is traced as it would be after applying the files. Where no
-database is named and none is at the usual place, the files are taken for all
-there is.
+TRAFFIC is a protocol with a port or ICMP type, such as tcp/443, udp/53, icmp/3 or
+"protocol 47". The default is ping.
 
-What the lists let out to outside passes, as in reach: a VPC has no way out of
-its own.
+"outside" counts as reachable if the ACLs allow the packet, although a VPC has no
+external connectivity of its own.
 
-With --ovn ovn-trace(8) judges each packet too: by the flows of the southbound
-database of --sb, with -f by those that an ovn-northd makes in a scratch OVN of
-its own, of which nothing is left.
+` + analysisFilesHelp + `
 
-Exit code 0: it is reachable, 2: it is not, or not all of it, 1 where OVN says
-otherwise.`
+--ovn cross-checks each packet with ovn-trace(8). It uses the southbound database
+(--sb), or with -f a temporary OVN instance that is removed afterward.
 
-func (a *app) traceCommand() *cobra.Command {
-	cmd := &cobra.Command{
-		Use: "trace FROM TO [TRAFFIC]", Short: "Tell what becomes of a packet, and which rules decide", Long: traceLong,
-		Example: `  ovn-vpc trace web-1 db-1 tcp/5432
-  ovn-vpc trace web-1 db-1 tcp/5432 -f examples/three-tier/   # as it would be
+The exit code is 0 if all packets reach the destination, 2 if any does not, and 1
+if ovn-trace disagrees.`
+
+const traceExample = `  # Check whether web-1 can connect to PostgreSQL on db-1
+  ovn-vpc trace web-1 db-1 tcp/5432
+
+  # Check the same for specs that are not applied yet
+  ovn-vpc trace web-1 db-1 tcp/5432 -f examples/three-tier/
+
+  # Cross-check the result with ovn-trace
   ovn-vpc trace web-1 db-1 tcp/5432 -f examples/three-tier/ --ovn
-  ovn-vpc trace tier/web 198.51.100.7 udp/53 --vpc shop -o json`,
-		Args: a.args(2, 3, "give FROM TO, and perhaps TRAFFIC such as tcp/443"), ValidArgsFunction: a.completeEnds,
+
+  # Trace DNS queries from a tier to an external address
+  ovn-vpc trace tier/web 198.51.100.7 udp/53 --vpc shop -o json`
+
+func (a *app) newTraceCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:               "trace FROM TO [TRAFFIC]",
+		Short:             "Trace a packet and show the rules that match it",
+		Long:              traceLong,
+		Example:           traceExample,
+		Args:              a.requireArgs(2, 3, "expected FROM TO [TRAFFIC], such as web-1 db-1 tcp/443"),
+		ValidArgsFunction: completeFirstArgs(2, a.completeEndpoints),
 	}
-	paths := fileFlag(cmd)
-	vpc := a.vpcFlag(cmd, "the VPC; may be left away where there is one")
-	ovn := cmd.Flags().Bool("ovn", false, "let OVN itself judge too, and fail where it says otherwise")
-	a.outputFlag(cmd, outputTable, outputJSON)
-	cmd.RunE = a.action(func(ctx context.Context, _ *cobra.Command, args []string) error {
-		q := api.TraceQuery{VPC: *vpc, From: args[0], To: args[1]}
-		if len(args) > 2 {
-			q.Traffic = args[2]
-		}
-		if err := a.hereOnly(*ovn); err != nil {
+	paths := addFilenameFlag(cmd)
+	vpc := a.addVPCFlag(cmd, "VPC to trace in; optional if there is only one")
+	useOVN := cmd.Flags().Bool("ovn", false, "Cross-check with ovn-trace, and fail if it disagrees")
+	a.addOutputFlag(cmd, outputTable, outputJSON)
+	cmd.RunE = a.runWithTimeout(func(ctx context.Context, args []string) error {
+		if err := a.validateOVNFlag(*useOVN); err != nil {
 			return err
 		}
-		r, err := a.trace(ctx, q, *paths)
-		if err == nil && *ovn {
-			err = a.askOVN(ctx, r.Planned, r.CrossCheck)
-		}
-		if err != nil {
-			return err
-		}
-		if a.output == outputJSON {
-			a.printJSON(r)
-		} else {
-			a.diagnose(r.Diagnostics)
-			if err := a.showTrace(r); err != nil {
-				return err
+		return a.runAnalysis(ctx, *paths, withSouthbound, func(b backend, in analysisInput) error {
+			query := api.TraceQuery{VPC: *vpc, From: args[0], To: args[1], Set: in.set}
+			if len(args) > 2 {
+				query.Traffic = args[2]
 			}
-		}
-		agreed := func(p api.TracePath) bool { return p.OVN == nil || p.OVN.Agrees }
-		switch otherwise := slices.DeleteFunc(slices.Clone(r.Paths), agreed); {
-		case len(otherwise) > 0:
-			return a.differs(len(otherwise), len(r.Paths), r.Planned)
-		case !r.Reachable:
-			return errUnreachable
-		}
-		return nil
+			report, err := b.Trace(ctx, query)
+			if err != nil {
+				return prependWarnings(in.warnings, err)
+			}
+			report.Diagnostics = mergeDiagnostics(in.warnings, report.Diagnostics)
+			if *useOVN {
+				if err := a.crossCheck(ctx, report.CrossCheck, report.Planned); err != nil {
+					return err
+				}
+			}
+			return a.reportTrace(report)
+		})
 	})
 	return cmd
 }
 
-func (a *app) trace(ctx context.Context, q api.TraceQuery, paths []string) (*api.TraceReport, error) {
-	var found model.Diagnostics
-	if len(paths) > 0 {
-		var err error
-		if q.Set, found, err = a.load(paths, a.online(ctx)); err != nil {
-			return nil, err
+// reportTrace prints a trace and returns the error that determines the exit code.
+func (a *app) reportTrace(report *api.TraceReport) error {
+	a.printOutput(report, func() { a.printer.PrintTrace(report) })
+	mismatches := 0
+	for _, path := range report.Paths {
+		if path.OVN != nil && !path.OVN.Agrees {
+			mismatches++
 		}
 	}
-	b, done, err := a.connectOr(ctx, q.Set != nil, true)
-	if err != nil {
-		return nil, err
+	if mismatches > 0 {
+		a.suppressJSONError()
+		return newMismatchError(mismatches, len(report.Paths), report.Planned)
 	}
-	defer done()
-	r, err := b.Trace(ctx, q)
-	if err != nil {
-		return nil, joined(found, err)
+	if !report.Reachable {
+		return errCheckFailed
 	}
-	r.Diagnostics = union(found, r.Diagnostics)
-	return r, nil
-}
-
-// completeEnds completes FROM and TO.
-func (a *app) completeEnds(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
-	if len(args) > 1 {
-		return nil, cobra.ShellCompDirectiveNoFileComp
-	}
-	return a.completeEnd(cmd, args, typed)
-}
-
-// completeEnd completes one of them, or a flag that takes one.
-func (a *app) completeEnd(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
-	vpc, err := cmd.Flags().GetString("vpc")
-	if err != nil {
-		return nil, cobra.ShellCompDirectiveError
-	}
-	names := append(a.names(cmd, model.KindAttachment, vpc), a.names(cmd, model.KindTier, vpc)...)
-	return append(names, "outside"), cobra.ShellCompDirectiveNoFileComp
+	return nil
 }

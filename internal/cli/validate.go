@@ -6,15 +6,99 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/lint"
+	"github.com/ovn-vpc/ovn-vpc/internal/cli/view"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
-// validation is what validate prints with -o json.
-type validation struct {
-	Valid       bool              `json:"valid"`
-	Resources   []resourceName    `json:"resources"`
-	Diagnostics model.Diagnostics `json:"diagnostics"`
+const validateLong = `Validate specs without connecting to a database.
+
+A VPC that is defined in the input is treated as complete, so an unresolved
+reference in it is an error. Other unresolved references, including those to
+offerings, are warnings, because the resource may exist in the database.
+
+For VPCs that are defined in the input, the command also warns about likely
+mistakes:
+
+  - unreachable or redundant rules
+  - rules that deny only IPv4 in a dual-stack tier
+  - remote prefixes that can never match
+  - unused ACLs
+  - stateless ACLs that block replies
+  - tiers that are almost out of addresses`
+
+const validateExample = `  # Validate all specs in a directory
+  ovn-vpc validate -f examples/three-tier/
+
+  # Also fail on likely mistakes, for CI
+  ovn-vpc validate -f shop/ --strict
+
+  # Validate specs from standard input
+  generate-specs | ovn-vpc validate -f -`
+
+func (a *app) newValidateCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "validate -f FILE",
+		Short:   "Validate specs without a database",
+		Long:    validateLong,
+		Example: validateExample,
+		Args:    a.requireNoFileArgs(),
+	}
+	paths := addFilenameFlag(cmd)
+	strict := cmd.Flags().Bool("strict", false, "Treat likely mistakes as errors")
+	a.addOutputFlag(cmd, outputText, outputJSON)
+	cmd.RunE = a.runWithTimeout(func(context.Context, []string) error {
+		set, diags, err := a.loadFiles(*paths, validateCompleteVPCs)
+		if err != nil {
+			return err
+		}
+		diags = append(diags, validateCompleteVPCs(set)...)
+		if !diags.HasErrors() {
+			findings, err := lintVPCs(set, *strict)
+			if err != nil {
+				return err
+			}
+			diags = append(diags, findings...)
+		}
+		diags.Sort()
+		if diags.HasErrors() {
+			return &api.InvalidError{Diagnostics: diags}
+		}
+		a.printOutput(newValidateOutput(set, diags), func() {
+			a.printer.PrintDiagnostics(diags)
+			a.printer.Printf("Valid: %s.\n", view.SummarizeKinds(set))
+		})
+		return nil
+	})
+	return cmd
+}
+
+// lintVPCs lints each VPC that set defines. The findings are warnings, or errors if strict is set.
+func lintVPCs(set *model.Set, strict bool) (diag.Diagnostics, error) {
+	var diags diag.Diagnostics
+	byVPC := model.ByVPC(set.Resources)
+	for _, r := range set.Resources {
+		if r.Kind != model.KindVPC {
+			continue
+		}
+		findings, err := lint.Check(r.Metadata.Name, byVPC[r.Metadata.Name], lint.CountAddresses(r.Metadata.Name, byVPC[r.Metadata.Name]))
+		if err != nil {
+			return nil, err
+		}
+		diags = append(diags, findings...)
+	}
+	if strict {
+		diags = diags.AsErrors()
+	}
+	return diags, nil
+}
+
+// validateOutput is the JSON output of a successful validation.
+type validateOutput struct {
+	Valid       bool             `json:"valid"`
+	Resources   []resourceName   `json:"resources"`
+	Diagnostics diag.Diagnostics `json:"diagnostics"`
 }
 
 type resourceName struct {
@@ -23,78 +107,8 @@ type resourceName struct {
 	Name string     `json:"name"`
 }
 
-func (a *app) validateCommand() *cobra.Command {
-	cmd := &cobra.Command{
-		Use: "validate -f FILE", Short: "Check specs without a database",
-		Long: `Check specs by themselves and against each other, without a database.
-
-A reference to what the input does not hold is an error in a VPC that the input
-brings. In another VPC, and of offerings, it is a warning: it may be in the
-database.
-
-Of a VPC that the input brings it also warns of what is legal and most likely not
-meant: rules that are never reached or say the same as another, a deny for IPv4
-alone where there is IPv6 too, prefixes that can't be a far side, lists that no
-tier uses, stateless lists that let no reply back, and tiers nearly out of
-addresses. With --strict these are errors.`,
-		Example: `  ovn-vpc validate -f examples/three-tier/
-  ovn-vpc validate -f shop/ --strict             # in CI
-  generate-specs | ovn-vpc validate -f -`,
-		Args: a.filesOnly(),
-	}
-	paths := fileFlag(cmd)
-	strict := cmd.Flags().Bool("strict", false, "take for an error what is most likely not meant")
-	a.outputFlag(cmd, outputText, outputJSON)
-	cmd.RunE = a.action(func(context.Context, *cobra.Command, []string) error {
-		set, found, err := a.load(*paths, whole)
-		if err != nil {
-			return err
-		}
-		found = append(found, whole(set)...)
-		if !found.HasErrors() {
-			doubts, err := doubts(set, *strict)
-			if err != nil {
-				return err
-			}
-			found = append(found, doubts...)
-		}
-		found.Sort()
-		if found.HasErrors() {
-			return &api.InvalidError{Diagnostics: found}
-		}
-		if a.output == outputJSON {
-			a.printJSON(newValidation(set, found))
-			return nil
-		}
-		a.diagnose(found)
-		a.printf("Valid: %s.\n", inventory(set))
-		return nil
-	})
-	return cmd
-}
-
-// doubts is what lint finds in the VPCs that an input brings.
-func doubts(set *model.Set, strict bool) (model.Diagnostics, error) {
-	var found model.Diagnostics
-	parts := model.ByVPC(set.Resources)
-	for _, r := range set.Resources {
-		if r.Kind != model.KindVPC {
-			continue
-		}
-		one, err := lint.Check(r.Metadata.Name, parts[r.Metadata.Name], lint.Attached(r.Metadata.Name, parts[r.Metadata.Name]))
-		if err != nil {
-			return nil, err
-		}
-		found = append(found, one...)
-	}
-	if strict {
-		found = found.AsErrors()
-	}
-	return found, nil
-}
-
-func newValidation(set *model.Set, found model.Diagnostics) validation {
-	v := validation{Valid: true, Resources: []resourceName{}, Diagnostics: append(model.Diagnostics{}, found...)}
+func newValidateOutput(set *model.Set, diags diag.Diagnostics) validateOutput {
+	v := validateOutput{Valid: true, Resources: []resourceName{}, Diagnostics: append(diag.Diagnostics{}, diags...)}
 	for _, r := range set.Resources {
 		v.Resources = append(v.Resources, resourceName{r.Kind, r.Metadata.VPC, r.Metadata.Name})
 	}

@@ -2,193 +2,104 @@ package cli
 
 import (
 	"context"
-	"encoding/xml"
-	"fmt"
-	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
-func (a *app) verifyCommand() *cobra.Command {
-	cmd := &cobra.Command{
-		Use: "verify", Short: "Check expectations against the access lists",
-		Long: `Check which expectations hold: by what is stored, or with -f as it would be when
-the files were applied; where no database is named and none is at the usual place,
-the files are taken for all there is. Of one that doesn't hold it shows the traffic
-that fares otherwise, and the rules that decide so.
+const verifyLong = `Check that the ACLs satisfy all Expectation resources.
 
-With --ovn ovn-trace(8) judges packets of the traffic too, up to 100 for each
-expectation: of all that the same rules decide between the same addresses the
-first and the last one, between attachments that there are. It reads the flows of
-the southbound database of --sb. With -f it reads those that an ovn-northd makes
-in a scratch OVN of its own, of which nothing is left; there stand-ins have the
-addresses that nobody has yet.
+For each expectation that does not hold, the output shows the violating traffic
+and the rules that match it. Expectations apply to the first packet of a
+connection.
 
-Exit code 0: all hold; 2: some don't; 1 where OVN says otherwise than the lists.
-It is about the first packets of connections, as the reach command is.`,
-		Example: `  ovn-vpc verify --vpc shop
+` + analysisFilesHelp + `
+
+--ovn cross-checks up to 100 sample packets per expectation with ovn-trace(8): the
+first and last packet of each range that matches the same rules. It uses the
+southbound database (--sb), and skips endpoints that have no attachment. With -f,
+it uses a temporary OVN instance and adds placeholder attachments as needed.
+
+The exit code is 0 if all expectations hold, 2 if any does not, and 1 if ovn-trace
+disagrees.`
+
+const verifyExample = `  # Verify the stored expectations of a VPC
+  ovn-vpc verify --vpc shop
+
+  # Verify specs before applying them
   ovn-vpc verify -f examples/expectations/
-  ovn-vpc verify -f shop/ --ovn                      # OVN itself has to agree
-  ovn-vpc verify -f shop/ -o junit > verify.xml      # in CI`,
-		Args: a.noArgs(),
+
+  # Cross-check the result with ovn-trace
+  ovn-vpc verify -f shop/ --ovn
+
+  # Write a JUnit report for CI
+  ovn-vpc verify -f shop/ -o junit > verify.xml`
+
+func (a *app) newVerifyCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "verify",
+		Short:   "Check expectations against the ACLs",
+		Long:    verifyLong,
+		Example: verifyExample,
+		Args:    a.requireNoArgs(),
 	}
-	paths := fileFlag(cmd)
-	vpc := a.vpcFlag(cmd, "only this VPC (default all, with -f those of the files)")
-	ovn := cmd.Flags().Bool("ovn", false, "let OVN itself judge packets of the traffic too, and fail where it says otherwise")
-	a.outputFlag(cmd, outputTable, outputJSON, outputJUnit)
-	cmd.RunE = a.action(func(ctx context.Context, _ *cobra.Command, _ []string) error {
-		if err := a.hereOnly(*ovn); err != nil {
+	paths := addFilenameFlag(cmd)
+	vpc := a.addVPCFlag(cmd, "Verify only this VPC (default: all VPCs, or with -f the VPCs in the files)")
+	useOVN := cmd.Flags().Bool("ovn", false, "Cross-check sample packets with ovn-trace, and fail if it disagrees")
+	a.addOutputFlag(cmd, outputTable, outputJSON, outputJUnit)
+	cmd.RunE = a.runWithTimeout(func(ctx context.Context, _ []string) error {
+		if err := a.validateOVNFlag(*useOVN); err != nil {
 			return err
 		}
-		r, err := a.verify(ctx, *paths, *vpc, *ovn)
-		if err != nil {
-			return err
-		}
-		if err := a.showVerdicts(r); err != nil {
-			return err
-		}
-		switch otherwise, all := r.Mismatches(); {
-		case otherwise > 0:
-			return a.differs(otherwise, all, len(*paths) > 0)
-		case !r.Holds():
-			return errBroken
-		}
-		return nil
+		return a.runAnalysis(ctx, *paths, northboundOnly, func(b backend, in analysisInput) error {
+			return a.runVerify(ctx, b, in, *vpc, *useOVN)
+		})
 	})
 	return cmd
 }
 
-func (a *app) verify(ctx context.Context, paths []string, vpc string, ovn bool) (*api.VerifyReport, error) {
-	set, found, err := a.loadIfAny(ctx, paths)
+func (a *app) runVerify(ctx context.Context, b backend, in analysisInput, vpc string, useOVN bool) error {
+	report, err := b.Verify(ctx, in.set, vpc)
 	if err != nil {
-		return nil, err
+		return prependWarnings(in.warnings, err)
 	}
-	b, done, err := a.connectOr(ctx, set != nil, false)
-	if err != nil {
-		return nil, err
-	}
-	defer done()
-	r, err := b.Verify(ctx, set, vpc)
-	if err != nil {
-		return nil, joined(found, err)
-	}
-	r.Diagnostics = union(found, r.Diagnostics)
-	if e, ok := b.(localBackend); ok && ovn && len(r.Expectations) > 0 {
-		c, err := e.CrossCheck(ctx, set, r)
+	report.Diagnostics = mergeDiagnostics(in.warnings, report.Diagnostics)
+	planned := in.set != nil
+	if local, ok := b.(localBackend); ok && useOVN && len(report.Expectations) > 0 {
+		checker, err := local.CrossCheck(ctx, in.set, report)
 		if err != nil {
-			return nil, err
+			return err
 		}
-		return r, a.askOVN(ctx, set != nil, c)
-	}
-	return r, nil
-}
-
-func (a *app) showVerdicts(r *api.VerifyReport) error {
-	if a.output == outputJSON {
-		a.printJSON(r)
-		return nil
-	}
-	a.diagnose(r.Diagnostics)
-	if len(r.Expectations) == 0 {
-		fmt.Fprintln(a.stderr, "No expectation found.")
-	}
-	switch {
-	case a.output == outputJUnit:
-		return a.printJUnit(r.Expectations)
-	case len(r.Expectations) == 0:
-		return nil
-	}
-	rows := [][]string{{"VPC", "NAME", "EXPECT", "FROM", "TO", "TRAFFIC", "HOLDS"}}
-	if r.Expectations[0].OVN != nil {
-		rows[0] = append(rows[0], "OVN")
-	}
-	for _, v := range r.Expectations {
-		row := []string{v.VPC, v.Name, string(v.Expect), v.From, v.To, v.Traffic, yes(v.Holds)}
-		if v.OVN != nil {
-			row = append(row, askedText(v.OVN))
+		if err := a.crossCheck(ctx, checker, planned); err != nil {
+			return err
 		}
-		rows = append(rows, row)
 	}
-	if err := a.align("", rows); err != nil {
+	if err := a.printVerifyReport(report); err != nil {
 		return err
 	}
-	for _, v := range r.Expectations {
-		for _, reason := range v.Reasons() {
-			a.printf("%s/%s: %s\n", v.VPC, v.Name, reason)
-		}
-		for _, difference := range v.Mismatches() {
-			a.printf("%s\n", a.colored(red, fmt.Sprintf("%s/%s: %s", v.VPC, v.Name, difference)))
-		}
+	if mismatches, total := report.Mismatches(); mismatches > 0 {
+		a.suppressJSONError()
+		return newMismatchError(mismatches, total, planned)
+	}
+	if !report.Holds() {
+		return errCheckFailed
 	}
 	return nil
 }
 
-// askedText says what OVN says of packets, and of how many where not of all.
-func askedText(asked *api.CrossCheckResult) string {
-	text := fmt.Sprintf("agrees (%d)", asked.Packets)
-	switch differ := len(asked.Mismatches); {
-	case asked.Packets == 0:
-		return "not asked"
-	case differ > 0:
-		text = fmt.Sprintf("differs (%d of %d)", differ, asked.Packets)
-	case asked.Total > asked.Packets:
-		text = fmt.Sprintf("agrees (%d of %d)", asked.Packets, asked.Total)
+func (a *app) printVerifyReport(report *api.VerifyReport) error {
+	if a.output == outputJSON {
+		a.printer.PrintJSON(report)
+		return nil
 	}
-	return text
-}
-
-// The form of JUnit's results that CI services read: a suite for each VPC.
-type (
-	junitSuites struct {
-		XMLName  xml.Name     `xml:"testsuites"`
-		Tests    int          `xml:"tests,attr"`
-		Failures int          `xml:"failures,attr"`
-		Suites   []junitSuite `xml:"testsuite"`
+	a.printer.PrintDiagnostics(report.Diagnostics)
+	if len(report.Expectations) == 0 {
+		a.printer.Noticef("No expectations found.")
 	}
-	junitSuite struct {
-		Name     string      `xml:"name,attr"`
-		Tests    int         `xml:"tests,attr"`
-		Failures int         `xml:"failures,attr"`
-		Cases    []junitCase `xml:"testcase"`
+	if a.output == outputJUnit {
+		return a.printer.PrintJUnit(report.Expectations)
 	}
-	junitCase struct {
-		Class   string        `xml:"classname,attr"`
-		Name    string        `xml:"name,attr"`
-		File    string        `xml:"file,attr,omitempty"`
-		Line    int           `xml:"line,attr,omitempty"`
-		Failure *junitFailure `xml:"failure"`
-	}
-	junitFailure struct {
-		Message string `xml:"message,attr"`
-		Text    string `xml:",chardata"`
-	}
-)
-
-func (a *app) printJUnit(verdicts []api.Verdict) error {
-	all := junitSuites{Tests: len(verdicts)}
-	for _, v := range verdicts {
-		at := slices.IndexFunc(all.Suites, func(s junitSuite) bool { return s.Name == v.VPC })
-		if at < 0 {
-			at = len(all.Suites)
-			all.Suites = append(all.Suites, junitSuite{Name: v.VPC})
-		}
-		suite := &all.Suites[at]
-		one := junitCase{Class: v.VPC, Name: v.Name, File: v.File, Line: v.Line}
-		if otherwise := v.Mismatches(); !v.Holds || len(otherwise) > 0 {
-			one.Failure = &junitFailure{Message: v.Summary(), Text: strings.Join(append(v.Reasons(), otherwise...), "\n")}
-			suite.Failures++
-			all.Failures++
-		}
-		suite.Tests++
-		suite.Cases = append(suite.Cases, one)
-	}
-	text, err := xml.MarshalIndent(all, "", "  ")
-	if err != nil {
-		return fmt.Errorf("writing XML: %w", err)
-	}
-	a.printf("%s%s\n", xml.Header, text)
+	a.printer.PrintVerdicts(report.Expectations)
 	return nil
 }

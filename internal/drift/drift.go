@@ -15,6 +15,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/plan"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
@@ -70,8 +71,8 @@ type detector struct {
 func (d *detector) add(f api.DriftFinding) { d.Report.Findings = append(d.Report.Findings, f) }
 
 func rowFinding(kind api.DriftKind, row nbdb.Row, problem string) api.DriftFinding {
-	return api.DriftFinding{Kind: kind, Resource: model.Brief(row.IDs()[translate.KeyResource]), Table: row.Table(), Row: row.ID(),
-		Key: model.Brief(row.IDs()[translate.KeyKey]), Name: model.Brief(nbdb.NameOf(row)), Problem: problem}
+	return api.DriftFinding{Kind: kind, Resource: diag.Truncate(row.IDs()[translate.KeyResource]), Table: row.Table(), Row: row.ID(),
+		Key: diag.Truncate(row.IDs()[translate.KeyKey]), Name: diag.Truncate(nbdb.NameOf(row)), Problem: problem}
 }
 
 // reportRecords reports missing and corrupt records, which only the user can replace.
@@ -101,7 +102,7 @@ func (d *detector) reportRecords(c plan.Comparison) {
 			Problem: "the deadline of an unconfirmed change is corrupt, so that change will not be rolled back automatically"})
 	}
 	for _, id := range slices.SortedFunc(maps.Keys(problems), model.CompareIDs) {
-		d.add(api.DriftFinding{Kind: api.DriftUnreadable, Resource: model.Brief(id.String()), Problem: problems[id]})
+		d.add(api.DriftFinding{Kind: api.DriftUnreadable, Resource: diag.Truncate(id.String()), Problem: problems[id]})
 	}
 }
 
@@ -110,12 +111,12 @@ func (d *detector) reportDifferences(c plan.Comparison) {
 	for _, difference := range c.Differences {
 		resource := difference.ID.String()
 		for _, row := range difference.Repair.Rows {
-			f := api.DriftFinding{Resource: resource, Table: row.Table, Row: row.UUID, Key: model.Brief(row.Key), Name: model.Brief(row.Name)}
+			f := api.DriftFinding{Resource: resource, Table: row.Table, Row: row.UUID, Key: diag.Truncate(row.Key), Name: diag.Truncate(row.Name)}
 			switch row.Op {
 			case txn.Insert:
 				f.Kind, f.Problem = api.DriftMissing, "the row is missing"
 			case txn.Delete:
-				f.Kind, f.Problem = api.DriftOrphan, "no spec explains the row"
+				f.Kind, f.Problem = api.DriftOrphan, "the row belongs to no spec"
 			default:
 				f.Kind, f.Problem, f.Columns = api.DriftChanged, "the row was changed", row.Columns
 			}
@@ -126,7 +127,7 @@ func (d *detector) reportDifferences(c plan.Comparison) {
 			d.add(api.DriftFinding{Kind: api.DriftMissing, Resource: resource, Table: store.Table, Key: key, Problem: "the claim is missing"})
 		}
 		for _, key := range difference.SurplusClaims {
-			d.add(api.DriftFinding{Kind: api.DriftOrphan, Resource: resource, Table: store.Table, Key: key, Problem: "no spec explains the claim"})
+			d.add(api.DriftFinding{Kind: api.DriftOrphan, Resource: resource, Table: store.Table, Key: key, Problem: "the claim belongs to no spec"})
 		}
 	}
 	for _, difference := range c.Differences {
@@ -143,12 +144,12 @@ func (d *detector) reportDifferences(c plan.Comparison) {
 func (d *detector) reportEdge(c plan.Comparison, from nbdb.Row, e nbdb.Edge, missing bool) {
 	target := e.Target
 	if row := c.Rows.Get(e.TargetTable(), e.Target); row != nil {
-		target = model.Brief(row.IDs()[translate.KeyKey])
+		target = diag.Truncate(row.IDs()[translate.KeyKey])
 	}
 	if missing {
-		d.add(rowFinding(api.DriftMissing, from, fmt.Sprintf("its %s no longer refer to %s", e.Column, target)))
+		d.add(rowFinding(api.DriftMissing, from, fmt.Sprintf("column %s is missing %s", e.Column, target)))
 	} else {
-		d.add(rowFinding(api.DriftOrphan, from, fmt.Sprintf("its %s refer to %s, which no spec explains", e.Column, target)))
+		d.add(rowFinding(api.DriftOrphan, from, fmt.Sprintf("column %s has an unexpected reference to %s", e.Column, target)))
 	}
 }
 
@@ -158,7 +159,7 @@ func (d *detector) reportBlocked(c plan.Comparison) {
 	if errors.As(c.Blocked, &invalid) {
 		for _, found := range invalid.Diagnostics.Errors() {
 			d.Report.Notes = append(d.Report.Notes, api.DriftFinding{Kind: api.DriftUnmanaged, Resource: found.Resource,
-				Problem: found.Discreet().Problem + ": this blocks the repair of the VPC"})
+				Problem: found.Redacted().Problem + ": this blocks the repair of the VPC"})
 		}
 	}
 }
@@ -168,7 +169,8 @@ func (d *detector) reportUnmanaged(ctx context.Context, c plan.Comparison) error
 	var edges []nbdb.Edge
 	for _, table := range translate.Tables() {
 		for _, row := range c.Rows.Rows(table) {
-			edges = append(edges, slices.DeleteFunc(nbdb.EdgesOf(row), func(e nbdb.Edge) bool { return c.Rows.Get(e.TargetTable(), e.Target) != nil })...)
+			edges = append(edges, slices.DeleteFunc(nbdb.EdgesOf(row),
+				func(e nbdb.Edge) bool { return c.Rows.Get(e.TargetTable(), e.Target) != nil })...)
 		}
 	}
 	targets, err := plan.ReadTargets(ctx, d.db, edges)
@@ -178,14 +180,16 @@ func (d *detector) reportUnmanaged(ctx context.Context, c plan.Comparison) error
 			continue // a reference into another VPC is a difference
 		}
 		parent := c.Rows.Get(t.Table, t.From)
-		d.Report.Notes = append(d.Report.Notes, rowFinding(api.DriftUnmanaged, parent, fmt.Sprintf("its column %s refers to the unmanaged %s", t.Column, t.Description)))
+		d.Report.Notes = append(d.Report.Notes, rowFinding(api.DriftUnmanaged, parent,
+			fmt.Sprintf("column %s refers to the unmanaged %s", t.Column, t.Description)))
 		id, _ := translate.ResourceOf(parent)
 		for _, addr := range portAddresses(t.Row) {
 			conflict, key := model.ExplainAddressConflict(d.snap.Graph, id, addr), [2]string{t.From, addr.String()}
 			if other := users[key]; other != "" && other != t.Description {
 				conflict = "a duplicate of the address of " + other
 			}
-			if users[key] = t.Description; conflict != "" {
+			users[key] = t.Description
+			if conflict != "" {
 				d.add(rowFinding(api.DriftUnmanaged, parent, fmt.Sprintf("the unmanaged %s has the address %s, %s", t.Description, addr, conflict)))
 			}
 		}

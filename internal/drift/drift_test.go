@@ -37,11 +37,11 @@ func TestRepairRestoresRows(t *testing.T) {
 		{"clear Logical_Switch v/web external_ids", "changed Tier v/web"},
 		{"clear ACL " + ruleRow + " external_ids", "changed ACL v/l"},
 		{`remove Logical_Router v external_ids ovn-vpc\:owner`, "changed VPC v"},
-		{"add Port_Group ovnvpc.v.default_deny acls " + ruleRow, "leftover VPC v"},
-		{"add Logical_Switch other/web acls " + ruleRow, "leftover Tier other/web"},
-		{"remove Logical_Switch v/web ports " + portRow + " -- add Logical_Switch v/db ports " + portRow, "leftover Tier v/db"},
-		{"remove Logical_Switch v/web ports " + portRow + " -- add Logical_Switch other/web ports " + portRow, "leftover Tier other/web"},
-		{"create DHCP_Options " + tierLabels, "leftover Tier v/web"},
+		{"add Port_Group ovnvpc.v.default_deny acls " + ruleRow, "orphan VPC v"},
+		{"add Logical_Switch other/web acls " + ruleRow, "orphan Tier other/web"},
+		{"remove Logical_Switch v/web ports " + portRow + " -- add Logical_Switch v/db ports " + portRow, "orphan Tier v/db"},
+		{"remove Logical_Switch v/web ports " + portRow + " -- add Logical_Switch other/web ports " + portRow, "orphan Tier other/web"},
+		{"create DHCP_Options " + tierLabels, "orphan Tier v/web"},
 	} {
 		f.nbctl(c[0])
 		f.Contains(f.findings(), c[1], c[0])
@@ -81,7 +81,7 @@ func TestMissingParentRowSuggestsRepair(t *testing.T) {
 	f.NoError(f.apply(attach))
 }
 
-func TestChangesRemoveUnlabelledRows(t *testing.T) {
+func TestChangesRemoveUnlabeledRows(t *testing.T) {
 	f := newFixture(t)
 	rule := f.nbctl("get ACL " + ruleRow + " _uuid")
 	f.nbctl("clear ACL " + rule + " external_ids -- clear Logical_Switch other/web external_ids")

@@ -13,11 +13,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
-	"github.com/ovn-vpc/ovn-vpc/internal/lab"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
+	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
@@ -51,12 +52,12 @@ type fixture struct {
 	*require.Assertions
 	t       *testing.T
 	ctx     context.Context
-	sandbox *lab.Sandbox
+	sandbox *sandbox.Sandbox
 }
 
-func newFixture(t *testing.T) *fixture { return startFixture(t, lab.SandboxOptions{NoNorthd: true}) }
+func newFixture(t *testing.T) *fixture { return startFixture(t, sandbox.Options{NoNorthd: true}) }
 
-func startFixture(t *testing.T, o lab.SandboxOptions) *fixture {
+func startFixture(t *testing.T, o sandbox.Options) *fixture {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	t.Cleanup(cancel)
@@ -95,7 +96,7 @@ func allDocuments() (text string) {
 }
 
 func (f *fixture) load(text string) *model.Set {
-	set, found := model.Load(model.Input{Name: "spec.yaml", Data: []byte(text)})
+	set, found := manifest.Load(manifest.Input{Name: "spec.yaml", Data: []byte(text)})
 	f.False(found.HasErrors(), found.String())
 	return set
 }

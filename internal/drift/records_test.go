@@ -9,14 +9,15 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // recordDamage has commands that make a record unreadable.
 var recordDamage = map[string]string{
-	"lost":       "destroy Copp %s",
-	"corrupt":    "set Copp %s external_ids:spec=nonsense",
-	"unlabelled": "clear Copp %s external_ids",
+	"lost":      "destroy Copp %s",
+	"corrupt":   "set Copp %s external_ids:spec=nonsense",
+	"unlabeled": "clear Copp %s external_ids",
 }
 
 func TestUnreadableRecordIsReportedAndRecoverable(t *testing.T) {
@@ -104,7 +105,7 @@ func TestRepairRestoresClaims(t *testing.T) {
 	for _, c := range [][2]string{
 		{"destroy Copp " + claims, "missing Attachment v/w: the claim is missing"},
 		{"clear Copp " + first + " external_ids", "missing Attachment v/w: the claim is missing"},
-		{"set Copp " + first + ` external_ids:holder="Attachment\u0020v/d"`, "leftover Attachment v/d: no spec explains the claim"},
+		{"set Copp " + first + ` external_ids:holder="Attachment\u0020v/d"`, "orphan Attachment v/d: the claim belongs to no spec"},
 	} {
 		f.nbctl(c[0])
 		f.Contains(f.findings(), c[1])
@@ -132,7 +133,7 @@ func TestLostRecordBlocksWhatDependsOnIt(t *testing.T) {
 			f.ErrorContains(err, id)
 
 			var skipped []string
-			f.Skipped = func(_ string, d model.Diagnostic) { skipped = append(skipped, d.Resource) }
+			f.Skipped = func(_ string, d diag.Diagnostic) { skipped = append(skipped, d.Resource) }
 			_, err = f.Export(f.ctx, "")
 			f.NoError(err)
 			f.Equal([]string{id}, skipped)

@@ -10,7 +10,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/plan"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
-	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
@@ -54,7 +54,8 @@ func PlanRecovery(ctx context.Context, s store.Store) ([]txn.Transaction, error)
 		return nil, err
 	}
 	r := &recovery{rows: rows, misplaced: map[string][]nbdb.Row{}, referrers: map[string][]nbdb.Edge{}}
-	if _, r.targets = s.FindMisplaced(rows.Rows(store.Table)); len(r.targets) == 0 {
+	_, r.targets = s.FindMisplaced(rows.Rows(store.Table))
+	if len(r.targets) == 0 {
 		return nil, nil
 	}
 	r.findReferrers()
@@ -89,11 +90,13 @@ func (r *recovery) findMisplaced(owner string) (err error) {
 		for _, row := range r.rows.Rows(table) {
 			key := row.IDs()[translate.KeyKey]
 			target := translate.RowUUID(owner, table, key)
-			if occupant := r.rows.Get(table, target); row.IDs()[translate.KeyOwner] != owner || key == "" || occupant != nil && !isPlaceholder(occupant) {
+			occupant := r.rows.Get(table, target)
+			if row.IDs()[translate.KeyOwner] != owner || key == "" || occupant != nil && !isPlaceholder(occupant) {
 				continue
 			}
 			if other := sources[target]; other != nil {
-				err = errors.Join(err, fmt.Errorf("%s and %s have the same labels: clear the external_ids of the copy", plan.Describe(other), plan.Describe(row)))
+				err = errors.Join(err, fmt.Errorf("%s and %s have the same labels: clear the external_ids of the copy", plan.Describe(other),
+					plan.Describe(row)))
 			}
 			sources[target], r.targets[row.ID()], r.misplaced[table] = row, target, append(r.misplaced[table], row)
 		}
@@ -113,7 +116,8 @@ func (r *recovery) checkPortGroups() (err error) {
 			}
 		}
 		if len(names) > 0 {
-			err = errors.Join(err, fmt.Errorf("%s contains %s: remove those ports from the group until the recovery is complete", plan.Describe(group), model.Abbreviate(names)))
+			err = errors.Join(err, fmt.Errorf("%s contains %s: remove those ports from the group until the recovery is complete",
+				plan.Describe(group), diag.Abbreviate(names)))
 		}
 	}
 	return err
@@ -175,7 +179,8 @@ func (r *recovery) moveRows(rows []nbdb.Row) (transactions []txn.Transaction) {
 		t.Rows = append(t.Rows, copied, txn.RowChange{Op: txn.Delete, Table: row.Table(), UUID: row.ID(), Name: nbdb.NameOf(row),
 			Children: plan.ChildrenOf(row.Table(), row)})
 		for _, e := range r.referrers[row.ID()] {
-			t.Edges = append(t.Edges, txn.EdgeChange{Table: e.Table, From: e.From, Column: e.Column, Add: []string{copied.UUID}, Remove: []string{row.ID()}})
+			t.Edges = append(t.Edges, txn.EdgeChange{Table: e.Table, From: e.From, Column: e.Column, Add: []string{copied.UUID},
+				Remove: []string{row.ID()}})
 		}
 		size += len(fmt.Sprint(copied, r.referrers[row.ID()]))
 	}

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
-	"github.com/ovn-vpc/ovn-vpc/internal/lab"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/internal/plan"
+	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
@@ -43,7 +43,7 @@ func (f *fixture) readSouthbound() []string {
 var anyUUID = regexp.MustCompile(`\w{8}(-\w{4}){3}-\w{12}`)
 
 func TestRecoveryResumesAfterEveryTransaction(t *testing.T) {
-	f := startFixture(t, lab.SandboxOptions{})
+	f := startFixture(t, sandbox.Options{})
 	f.nbctl(addUnmanagedKeys + " -- lsp-add v/web guest -- lsp-set-dhcpv4-options guest " + dhcpRow + " -- qos-add v/web from-lport 1 ip dscp=1" +
 		" -- lr-nat-add v snat 192.0.2.1 10.0.1.0/24 -- lr-route-add v 0.0.0.0/0 10.0.1.9 -- lb-add lb 10.0.9.1:80 10.0.1.2:80")
 	f.nbctl("acl-add v/web to-lport 7 sctp drop -- ls-lb-add v/db lb")
@@ -89,7 +89,7 @@ func TestRecoveryResumesAfterEveryTransaction(t *testing.T) {
 }
 
 func TestConcurrentRecoveriesSucceed(t *testing.T) {
-	f := startFixture(t, lab.SandboxOptions{})
+	f := startFixture(t, sandbox.Options{})
 	southbound, rows := f.readSouthbound(), f.dumpAll()
 	f.restoreWithNorthd()
 	results := make(chan error, 3)
@@ -102,7 +102,7 @@ func TestConcurrentRecoveriesSucceed(t *testing.T) {
 }
 
 func TestRecoveryWaitsForNorthd(t *testing.T) {
-	f := startFixture(t, lab.SandboxOptions{})
+	f := startFixture(t, sandbox.Options{})
 	f.nbctl("--wait=sb sync")
 	f.NoError(f.sandbox.Stop(f.ctx, "northd"))
 	f.restore()

@@ -43,7 +43,7 @@ func TestCascadeRejectsUnmanagedChildren(t *testing.T) {
 }
 
 const addUnmanagedKeys = "set Logical_Router_Port v/web/gw options:gateway_mtu=1400 -- set Logical_Switch_Port v/w options:qos_max_rate=1000" +
-	" -- set Logical_Switch v/web other_config:mcast_snoop=true external_ids:colour=blue"
+	" -- set Logical_Switch v/web other_config:mcast_snoop=true external_ids:color=blue"
 
 func TestUnmanagedKeysAndRowsArePreserved(t *testing.T) {
 	f := newFixture(t)

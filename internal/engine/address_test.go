@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
 var dualStackVPC = vpc("shop", "10.0.0.0/16, fd00::/16")
@@ -25,7 +26,7 @@ func TestReleasedAddressIsReusedLast(t *testing.T) {
 	}
 	f.apply(attachment("last", "web"))
 	require.Equal(t, released[0], f.attachment("last").Addresses[0])
-	requireCode(t, f.tryApply(attachment("surplus", "web")), model.CodeLimit, "shop/web", "13", "10.0.0.0/28")
+	requireCode(t, f.tryApply(attachment("surplus", "web")), diag.CodeLimit, "shop/web", "13", "10.0.0.0/28")
 	f.requireConsistent()
 }
 

@@ -11,17 +11,18 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/plan"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
 // Apply creates or updates the set's resources and repairs their rows. With prune,
 // it deletes the other resources that this manager created in the set's VPCs.
-// Each VPC commits separately; the result tells which did, also after an error.
+// Each VPC commits separately; the result reports which did, also after an error.
 func (e *Engine) Apply(ctx context.Context, set *model.Set, prune bool, wait api.Wait) (*api.Result, error) {
 	op := e.applyOperation(set, prune)
 	op.request.ConfirmWithin = e.ConfirmWithin
-	result, err := op.run(ctx, wait)
+	result, err := op.executeAndWait(ctx, wait)
 	corrupt, ok := errors.AsType[*api.CorruptError](err)
 	if !ok || corrupt.VPC == "" || result.Changed() {
 		return result, err
@@ -41,19 +42,20 @@ func (e *Engine) Plan(ctx context.Context, set *model.Set, prune bool) (*api.Pla
 }
 
 func (e *Engine) applyOperation(set *model.Set, prune bool) *operation {
-	return e.newOperation(api.OperationApply, idsOf(set.Resources), func(ctx context.Context, snap *store.Snapshot, r plan.Request) (*plan.Plan, error) {
-		r.Mutations = e.putMutations(set.Resources)
-		if prune {
-			for _, vpc := range set.VPCs() {
-				for _, stored := range snap.Graph.InScope(vpc) {
-					if !stored.Kind.Global() && stored.Manager == e.Manager && set.Get(stored.ID()) == nil {
-						r.Mutations = append(r.Mutations, plan.Mutation{ID: stored.ID(), Authorizer: e.Authorizer})
+	return e.newOperation(api.OperationApply, idsOf(set.Resources),
+		func(ctx context.Context, snap *store.Snapshot, r plan.Request) (*plan.Plan, error) {
+			r.Mutations = e.putMutations(set.Resources)
+			if prune {
+				for _, vpc := range set.VPCs() {
+					for _, stored := range snap.Graph.InScope(vpc) {
+						if !stored.Kind.Global() && stored.Manager == e.Manager && set.Get(stored.ID()) == nil {
+							r.Mutations = append(r.Mutations, plan.Mutation{ID: stored.ID(), Authorizer: e.Authorizer})
+						}
 					}
 				}
 			}
-		}
-		return plan.Build(ctx, e.NB, snap, r)
-	})
+			return plan.Build(ctx, e.NB, snap, r)
+		})
 }
 
 func (e *Engine) putMutations(resources []*model.Resource) (mutations []plan.Mutation) {
@@ -73,7 +75,7 @@ func idsOf(resources []*model.Resource) (ids []model.ID) {
 // Delete removes resources, or the rows that remain of a resource without a record.
 // A resource that is in use is rejected, unless cascade deletes its users too.
 func (e *Engine) Delete(ctx context.Context, ids []model.ID, cascade bool, wait api.Wait) (*api.Result, error) {
-	return e.deleteOperation(ids, cascade).run(ctx, wait)
+	return e.deleteOperation(ids, cascade).executeAndWait(ctx, wait)
 }
 
 // PlanDelete returns the changes that Delete would make.
@@ -126,9 +128,9 @@ func (e *Engine) ApplyPlan(ctx context.Context, saved *api.Plan, wait api.Wait) 
 	}
 }
 
-// checkSavedPlan rejects the obstacles that were only warnings in the dry run.
+// checkSavedPlan rejects the errors that were only warnings in the dry run.
 func (e *Engine) checkSavedPlan(ctx context.Context, saved *api.Plan) error {
-	if err := api.Invalid(saved.Diagnostics.WithCode(model.CodeExpectation).AsErrors()); err != nil {
+	if err := api.Invalid(saved.Diagnostics.FilterByCode(diag.CodeExpectation).AsErrors()); err != nil {
 		return err
 	}
 	if err := plan.CorruptError(saved.Diagnostics); err != nil && !e.Repair {
@@ -153,7 +155,7 @@ func (e *Engine) checkSavedPlan(ctx context.Context, saved *api.Plan) error {
 
 // Validate checks the set's resources against each other and against the stored
 // ones. It allocates nothing, so the set may already have errors.
-func (e *Engine) Validate(ctx context.Context, set *model.Set) (found model.Diagnostics, err error) {
+func (e *Engine) Validate(ctx context.Context, set *model.Set) (found diag.Diagnostics, err error) {
 	ids := idsOf(set.Resources)
 	selection := selectScopes(ids)
 	err = e.store().Read(ctx, selection, func(snap *store.Snapshot) error {
@@ -176,7 +178,7 @@ func (e *Engine) Validate(ctx context.Context, set *model.Set) (found model.Diag
 
 // Preview implements analysis.Source. It returns an *api.CorruptError if the
 // structure of a requested VPC has a corrupt record.
-func (e *Engine) Preview(ctx context.Context, set *model.Set, vpc string) (graph *model.Graph, warnings model.Diagnostics, err error) {
+func (e *Engine) Preview(ctx context.Context, set *model.Set, vpc string) (graph *model.Graph, warnings diag.Diagnostics, err error) {
 	resources := cmp.Or(set, &model.Set{}).Resources
 	selection := selectScopes(append(idsOf(resources), model.VPCID(vpc)))
 	selection.All = set == nil && vpc == ""
@@ -191,7 +193,7 @@ func (e *Engine) Preview(ctx context.Context, set *model.Set, vpc string) (graph
 // requireStructure returns an *api.CorruptError if the graph lacks a Versioned
 // resource of the selected scopes because its record is unreadable.
 func requireStructure(snap *store.Snapshot, graph *model.Graph, selection store.Selection) error {
-	var corrupt model.Diagnostics
+	var corrupt diag.Diagnostics
 	for _, id := range snap.CorruptIDs() {
 		if id.Kind.Lifecycle() == model.Versioned && graph.Get(id) == nil && (selection.All || slices.Contains(selection.Scopes, id.Scope())) {
 			corrupt = append(corrupt, plan.CorruptRecord(id, snap.Corrupt[id]))

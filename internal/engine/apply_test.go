@@ -7,6 +7,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
@@ -27,27 +28,27 @@ func TestApplyRejectsConflictsWithStoredResources(t *testing.T) {
 	f.nbctl("ls-add", "theirs", "--", "lsp-add", "theirs", "foreign", "--", "lr-add", "taken", "--", "pg-add", "ovnvpc.shop.theirs")
 	for _, c := range []struct {
 		text           string
-		code           model.Code
+		code           diag.Code
 		field, message string
 	}{
-		{tier("x", "10.0.1.128/25"), model.CodeTaken, "spec.cidrs[0]", "shop/app"},
+		{tier("x", "10.0.1.128/25"), diag.CodeTaken, "spec.cidrs[0]", "shop/app"},
 		{tier("x", "10.1.0.0/24"), "", "spec.cidrs[0]", "VPC shop"},
 		{tier("x", "10.0.5.0/24", "acl: ap"), "", "spec.acl", "app"},
 		{tier("x", "10.0.5.0/24", "acl: default-permit"), "", "spec.acl", "default-allow"},
 		{tier("shpo/x", "10.0.5.0/24"), "", "metadata.vpc", "shpo"},
-		{tier("app", "10.0.5.0/24"), model.CodeInUse, "spec.cidrs", "in it: a"},
-		{tier("app", "10.0.1.0/24", "gateways: [10.0.1.10]"), model.CodeTaken, "spec.gateways", "shop/a"},
-		{attachment("b", "app", "addresses: [10.0.1.10]"), model.CodeTaken, "spec.addresses[0]", "shop/a"},
-		{attachment("b", "app", "addresses: [10.0.1.1]"), model.CodeTaken, "spec.addresses[0]", "gateway"},
-		{attachment("b", "app", `mac: "02:00:00:00:00:01"`), model.CodeTaken, "spec.mac", "shop/a"},
-		{attachment("b", "app", "interfaceID: one"), model.CodeTaken, "spec.interfaceID", "shop/a"},
-		{attachment("lab/b", "t", "interfaceID: one"), model.CodeTaken, "spec.interfaceID", "VPC shop"},
-		{attachment("b", "app", "interfaceID: foreign"), model.CodeTaken, "spec.interfaceID", "another tool"},
+		{tier("app", "10.0.5.0/24"), diag.CodeInUse, "spec.cidrs", "in it: a"},
+		{tier("app", "10.0.1.0/24", "gateways: [10.0.1.10]"), diag.CodeTaken, "spec.gateways", "shop/a"},
+		{attachment("b", "app", "addresses: [10.0.1.10]"), diag.CodeTaken, "spec.addresses[0]", "shop/a"},
+		{attachment("b", "app", "addresses: [10.0.1.1]"), diag.CodeTaken, "spec.addresses[0]", "gateway"},
+		{attachment("b", "app", `mac: "02:00:00:00:00:01"`), diag.CodeTaken, "spec.mac", "shop/a"},
+		{attachment("b", "app", "interfaceID: one"), diag.CodeTaken, "spec.interfaceID", "shop/a"},
+		{attachment("lab/b", "t", "interfaceID: one"), diag.CodeTaken, "spec.interfaceID", "VPC shop"},
+		{attachment("b", "app", "interfaceID: foreign"), diag.CodeTaken, "spec.interfaceID", "another tool"},
 		{attachment("b", "ap"), "", "spec.tier", "app"},
-		{attachment("a", "db"), model.CodeImmutable, "spec.tier", "app"},
-		{acl("theirs"), model.CodeTaken, "metadata.name", "another tool"},
-		{vpc("taken", "10.0.0.0/8"), model.CodeTaken, "metadata.name", "another tool"},
-		{vpc("shop", "10.0.1.0/24"), model.CodeInUse, "spec.cidrs", "db"},
+		{attachment("a", "db"), diag.CodeImmutable, "spec.tier", "app"},
+		{acl("theirs"), diag.CodeTaken, "metadata.name", "another tool"},
+		{vpc("taken", "10.0.0.0/8"), diag.CodeTaken, "metadata.name", "another tool"},
+		{vpc("shop", "10.0.1.0/24"), diag.CodeInUse, "spec.cidrs", "db"},
 		{shopWith("offering: x"), "", "spec.offering", "VPCOffering x"},
 	} {
 		requireCode(t, f.requireRejected(c.text, "spec.yaml:2:", c.field, c.message), c.code)
@@ -88,7 +89,7 @@ func TestPruneDeletesOnlyOwnResourcesInNamedVPCs(t *testing.T) {
 	f.apply(webTier)
 	rest.apply(attachment("guest", "web"))
 	f.intercept()
-	requireCode(t, f.tryPrune(shop), model.CodeInUse, "Attachment shop/guest")
+	requireCode(t, f.tryPrune(shop), diag.CodeInUse, "Attachment shop/guest")
 	require.NoError(t, f.tryPrune("# nothing\n"))
 	require.Zero(t, f.db.sent.Load())
 }
@@ -96,9 +97,9 @@ func TestPruneDeletesOnlyOwnResourcesInNamedVPCs(t *testing.T) {
 func TestDeleteNeedsCascadeForResourcesInUse(t *testing.T) {
 	f := newFixture(t, shop+attachment("a", "app")+attachment("b", "db")+expectServed+acl("both", "tiers: [app, db]"))
 	requireError[*api.NotFoundError](t, f.tryDelete("VPC none"))
-	requireCode(t, f.tryDelete("VPC shop"), model.CodeInUse, "Tier shop/app")
-	requireCode(t, f.tryDelete("ACL db"), model.CodeInUse, "Tier shop/db")
-	requireCode(t, f.tryDelete("Tier app"), model.CodeInUse, "ACL shop/db", "Attachment shop/a", "Expectation shop/served")
+	requireCode(t, f.tryDelete("VPC shop"), diag.CodeInUse, "Tier shop/app")
+	requireCode(t, f.tryDelete("ACL db"), diag.CodeInUse, "Tier shop/db")
+	requireCode(t, f.tryDelete("Tier app"), diag.CodeInUse, "ACL shop/db", "Attachment shop/a", "Expectation shop/served")
 
 	f.delete("Tier app")
 	require.Equal(t, []string{"db"}, f.rules("both")[0].Tiers)

@@ -41,7 +41,7 @@ func (op *operation) commitSteps(ctx context.Context, p *plan.Plan, first int) e
 	op.deletedDatapaths = op.deletedDatapaths || p.Global.NbCfg > p.Global.SbCfg
 	for _, s := range steps[first:] {
 		if err := op.commitStep(ctx, s, s.number == len(steps)-1); err != nil {
-			if is[*nbdb.UnknownOutcomeError](err) {
+			if hasErrorType[*nbdb.UnknownOutcomeError](err) {
 				op.uncertain, op.lostReply = append(op.uncertain, s), err
 			}
 			op.recordFailure(steps[s.number:], err)
@@ -66,7 +66,8 @@ func (op *operation) commitStep(ctx context.Context, s step, last bool) error {
 	deletes := hasNorthd && plan.CountDatapaths(t, txn.Delete) > 0
 	op.deletedDatapaths = op.deletedDatapaths || deletes
 	nbCfg, err := op.commit(ctx, t, deletes || last && op.bump)
-	if op.nbCfg = nbCfg; err == nil && deletes && last {
+	op.nbCfg = nbCfg
+	if err == nil && deletes && last {
 		op.waitForNorthd(ctx, nbCfg)
 	}
 	return err
@@ -116,7 +117,8 @@ func (op *operation) recordCommit(s step) {
 func (op *operation) recordFailure(steps []step, err error) {
 	for _, s := range steps {
 		result := op.addToResult(s)
-		if result.Done, result.Error = false, "not tried"; s.part == steps[0].part {
+		result.Done, result.Error = false, "not tried"
+		if s.part == steps[0].part {
 			result.Error = err.Error()
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/plan"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
@@ -24,19 +25,20 @@ const (
 // Confirm makes a VPC's provisional change permanent, and returns it. After the
 // deadline it rolls the change back instead, if possible, and returns an *api.ConflictError.
 func (e *Engine) Confirm(ctx context.Context, vpc string) (confirmed *api.Unconfirmed, err error) {
-	op := e.newOperation("", []model.ID{model.VPCID(vpc)}, func(ctx context.Context, snap *store.Snapshot, r plan.Request) (*plan.Plan, error) {
-		var err error
-		if pending := history.Pending(snap, vpc); pending != nil && (confirmed == nil || confirmed.ID == pending.ID) {
-			confirmed, r.Scopes, r.EndPending = pending, []string{vpc}, true
-			err = e.checkConfirmable(ctx, pending)
-		} else {
-			err = checkAlreadyConfirmed(ctx, snap, vpc, confirmed)
-		}
-		if err != nil {
-			return nil, err
-		}
-		return plan.Build(ctx, e.NB, snap, r)
-	})
+	op := e.newOperation("", []model.ID{model.VPCID(vpc)},
+		func(ctx context.Context, snap *store.Snapshot, r plan.Request) (*plan.Plan, error) {
+			var err error
+			if pending := history.Pending(snap, vpc); pending != nil && (confirmed == nil || confirmed.ID == pending.ID) {
+				confirmed, r.Scopes, r.EndPending = pending, []string{vpc}, true
+				err = e.checkConfirmable(ctx, pending)
+			} else {
+				err = checkAlreadyConfirmed(ctx, snap, vpc, confirmed)
+			}
+			if err != nil {
+				return nil, err
+			}
+			return plan.Build(ctx, e.NB, snap, r)
+		})
 	op.checkExpiry = nil
 	err = op.execute(ctx)
 	return confirmed, err
@@ -46,11 +48,11 @@ func (e *Engine) Confirm(ctx context.Context, vpc string) (confirmed *api.Unconf
 // it back. A change that cannot be rolled back stays confirmable.
 func (e *Engine) checkConfirmable(ctx context.Context, u *api.Unconfirmed) error {
 	if u.Expired(e.Now()) {
-		err := e.expire(ctx, u)
+		err := e.rollBackUnconfirmed(ctx, u)
 		if err == nil {
 			return &api.ConflictError{Err: fmt.Errorf("VPC %s: the confirmation is too late: change %d was rolled back", u.VPC, u.Number)}
 		}
-		if !is[*api.InvalidError](err) && !is[*api.CorruptError](err) {
+		if !hasErrorType[*api.InvalidError](err) && !hasErrorType[*api.CorruptError](err) {
 			return err
 		}
 	}
@@ -64,9 +66,9 @@ func (e *Engine) authorizeEndOfWait(ctx context.Context, u *api.Unconfirmed) err
 	}
 	_, err := e.PlanRollback(ctx, u.VPC, api.RollbackOptions{})
 	if invalid, ok := errors.AsType[*api.InvalidError](err); ok {
-		return api.Invalid(invalid.Diagnostics.WithCode(model.CodeForbidden))
+		return api.Invalid(invalid.Diagnostics.FilterByCode(diag.CodeForbidden))
 	}
-	if is[*api.CorruptError](err) {
+	if hasErrorType[*api.CorruptError](err) {
 		return nil
 	}
 	return err
@@ -85,9 +87,9 @@ func checkAlreadyConfirmed(ctx context.Context, snap *store.Snapshot, vpc string
 	return &api.ConflictError{Err: err}
 }
 
-// expire rolls back an unconfirmed change. The caller that triggers it is not
+// rollBackUnconfirmed rolls back an unconfirmed change. The caller that triggers it is not
 // the change's author, so the caller's options do not apply.
-func (e *Engine) expire(ctx context.Context, u *api.Unconfirmed) error {
+func (e *Engine) rollBackUnconfirmed(ctx context.Context, u *api.Unconfirmed) error {
 	author := e.With(Options{Manager: u.Manager, OverrideExpectations: true})
 	if _, err := author.Rollback(ctx, u.VPC, api.RollbackOptions{Unconfirmed: u.Number}, api.WaitNone); err != nil {
 		return fmt.Errorf("VPC %s: cannot roll back the expired change %d: %w", u.VPC, u.Number, err)
@@ -110,10 +112,11 @@ func (op *operation) findExpired(snap *store.Snapshot) *api.Unconfirmed {
 // planner still allows Runtime changes.
 func (op *operation) rollBackFirst(ctx context.Context, u *api.Unconfirmed) {
 	op.checkExpiry = slices.DeleteFunc(op.checkExpiry, func(vpc string) bool { return vpc == u.VPC })
-	if err := op.expire(ctx, u); err == nil {
-		op.warnings = append(op.warnings, model.Placeholder(model.VPCID(u.VPC)).Warning("",
-			fmt.Sprintf("change %d by %s was not confirmed by %s, and was rolled back first", u.Number, u.Manager, u.Until.Format(time.RFC3339)), ""))
-	} else if !is[*api.ConflictError](err) {
+	if err := op.rollBackUnconfirmed(ctx, u); err == nil {
+		op.warnings = append(op.warnings, model.Placeholder(model.VPCID(u.VPC)).FieldWarning("",
+			fmt.Sprintf("change %d by %s was not confirmed by %s, and was rolled back first", u.Number, u.Manager,
+				u.Until.Format(time.RFC3339)), ""))
+	} else if !hasErrorType[*api.ConflictError](err) {
 		op.Log.Warn("an expired change remains", "error", err)
 	}
 }
@@ -142,7 +145,7 @@ func (e *Engine) expireAll(ctx context.Context, logged map[string]bool) {
 	}
 	err := e.store().Read(ctx, store.Selection{All: true}, func(snap *store.Snapshot) error {
 		for _, u := range history.Expired(snap, e.Now()) {
-			if err := e.expire(ctx, u); err != nil && !is[*api.ConflictError](err) && !logged[u.ID+u.VPC] {
+			if err := e.rollBackUnconfirmed(ctx, u); err != nil && !hasErrorType[*api.ConflictError](err) && !logged[u.ID+u.VPC] {
 				logged[u.ID+u.VPC] = true
 				e.Log.Warn("an expired change remains", "error", err)
 			}

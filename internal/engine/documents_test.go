@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 )
 
 // shop is the VPC that most tests start with. Tier db admits only tcp/5432 from tier app.
@@ -88,7 +89,7 @@ func expectation(name, from, to, traffic, expect string) string {
 
 // load panics on invalid text, so that tables and goroutines can call it.
 func load(text string) *model.Set {
-	set, found := model.Load(model.Input{Name: "spec.yaml", Data: []byte(text)})
+	set, found := manifest.Load(manifest.Input{Name: "spec.yaml", Data: []byte(text)})
 	if found.HasErrors() {
 		panic(found.String() + "\n" + text)
 	}
@@ -98,9 +99,9 @@ func load(text string) *model.Set {
 func encode(t require.TestingT, resources []*model.Resource) string {
 	var documents []model.Document
 	for _, r := range resources {
-		documents = append(documents, model.Envelope(r, nil))
+		documents = append(documents, model.NewDocument(r, nil))
 	}
 	var text strings.Builder
-	require.NoError(t, model.EncodeYAML(&text, documents...))
+	require.NoError(t, manifest.EncodeYAML(&text, documents...))
 	return text.String()
 }

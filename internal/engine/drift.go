@@ -58,7 +58,8 @@ func (e *Engine) recoverUUIDs(ctx context.Context) error {
 			_, err = e.commit(ctx, step[i], false)
 		}
 		first := step[0].Rows[0].UUID
-		if attempts[first]++; err != nil && (commitResult(err) == CommitFailed || attempts[first] >= maxAttempts) {
+		attempts[first]++
+		if err != nil && (commitResult(err) == CommitFailed || attempts[first] >= maxAttempts) {
 			return fmt.Errorf("the recovery is incomplete: %w (run ovn-vpc drift --repair again)", err)
 		}
 	}
@@ -103,7 +104,8 @@ func (e *Engine) reconcile(ctx context.Context, vpc string, repair bool, wait ap
 			return found.Repair, nil
 		})
 	op.selection.All, op.selection.Tables, op.checkExpiry = vpc == "", translate.Tables(), nil
-	if op.request.Checks.Referrers = true; vpc != "" {
+	op.request.Checks.Referrers = true
+	if vpc != "" {
 		op.request.Scopes = []string{vpc}
 	}
 	if !repair {
@@ -112,7 +114,7 @@ func (e *Engine) reconcile(ctx context.Context, vpc string, repair bool, wait ap
 		}
 		return report, e.waitFor(ctx, wait, 0)
 	}
-	result, err := op.run(ctx, wait)
+	result, err := op.executeAndWait(ctx, wait)
 	if err != nil || blocked != nil || len(report.Findings) == 0 || !result.Changed() && op.attempt == 0 {
 		return report, cmp.Or(err, blocked)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/plan"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/translate"
@@ -59,7 +60,8 @@ func (e *Engine) Edit(ctx context.Context, edit Edit) (Edited, error) {
 		return o.Edited, o.err
 	}
 	r, graph := *cmp.Or(o.after, o.before), o.desired
-	if r.Source = nil; o.after == nil {
+	r.Source = nil
+	if o.after == nil {
 		graph = o.snap.Graph
 	}
 	var port model.PortState
@@ -79,13 +81,15 @@ func (e *Engine) portUUID(r *model.Resource) string {
 }
 
 // Update replaces an existing resource with change(stored), and waits for propagation.
-func (e *Engine) Update(ctx context.Context, id model.ID, kind api.Operation, change func(*model.Resource) *model.Resource, wait api.Wait) (*api.Result, error) {
-	o := e.queues.submit(ctx, e, Edit{ID: id, Operation: kind, Bump: wait.Enabled(), Change: func(stored *model.Resource) (*model.Resource, error) {
-		if stored == nil {
-			return nil, &api.NotFoundError{ID: id}
-		}
-		return change(stored), nil
-	}})
+func (e *Engine) Update(ctx context.Context, id model.ID, kind api.Operation, change func(*model.Resource) *model.Resource,
+	wait api.Wait) (*api.Result, error) {
+	o := e.queues.submit(ctx, e, Edit{ID: id, Operation: kind, Bump: wait.Enabled(),
+		Change: func(stored *model.Resource) (*model.Resource, error) {
+			if stored == nil {
+				return nil, &api.NotFoundError{ID: id}
+			}
+			return change(stored), nil
+		}})
 	if o.err != nil {
 		return &o.Result, o.err
 	}
@@ -117,8 +121,8 @@ func executeEdits(ctx context.Context, edits []*queuedEdit) []editOutcome {
 	if err == nil && b.bump && b.nbCfg == 0 && slices.ContainsFunc(b.outcomes[b.final], func(o editOutcome) bool { return o.err == nil }) {
 		b.nbCfg, err = b.Bump(ctx)
 	}
-	rejected := is[*api.InvalidError](err) || is[*api.CorruptError](err) || is[*nbdb.FeatureError](err) ||
-		b.violations > 0 && is[*api.ConflictError](err)
+	rejected := hasErrorType[*api.InvalidError](err) || hasErrorType[*api.CorruptError](err) || hasErrorType[*nbdb.FeatureError](err) ||
+		b.violations > 0 && hasErrorType[*api.ConflictError](err)
 	outcomes := make([]editOutcome, len(edits))
 	for i, edit := range edits {
 		switch {
@@ -142,7 +146,7 @@ func (b *editBatch) buildPlan(ctx context.Context, snap *store.Snapshot, r plan.
 			continue
 		}
 		o.before = stored
-		o.after, o.err = edit.apply(snap, stored)
+		o.after, o.err = edit.applyChange(snap, stored)
 		if o.err == nil && o.after != stored {
 			r.Mutations = append(r.Mutations, plan.Mutation{ID: edit.ID, Resource: o.after, Cascade: edit.Cascade,
 				SkipRepair: edit.SkipRepair, Authorizer: edit.engine.Authorizer})
@@ -178,10 +182,10 @@ func (b *editBatch) resolveLostReply(i int, snap *store.Snapshot, o *editOutcome
 	return resolved
 }
 
-// apply calls Change and checks its result.
-func (q *queuedEdit) apply(snap *store.Snapshot, stored *model.Resource) (*model.Resource, error) {
+// applyChange calls Change and checks its result.
+func (q *queuedEdit) applyChange(snap *store.Snapshot, stored *model.Resource) (*model.Resource, error) {
 	if cause := snap.Corrupt[q.ID]; cause != nil && !errors.Is(cause, store.ErrLost) && !q.engine.Repair {
-		return nil, plan.CorruptError(model.Diagnostics{plan.CorruptRecord(q.ID, cause)})
+		return nil, plan.CorruptError(diag.Diagnostics{plan.CorruptRecord(q.ID, cause)})
 	}
 	r, err := q.Change(stored)
 	switch {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
@@ -126,7 +127,7 @@ func TestEditReportsUsers(t *testing.T) {
 	require.Equal(t, &model.OfferingStatus{UsedBy: []string{"shop"}}, f.edit(put(offering("o", "tiers: 3"))).Object.Status)
 	require.Equal(t, 1, f.edit(put(tier("app", "10.0.1.0/24"))).Object.Status.(*model.TierStatus).Attachments)
 	deletion := remove("VPC shop")
-	requireCode(t, editing(deletion)(f), model.CodeInUse)
+	requireCode(t, editing(deletion)(f), diag.CodeInUse)
 	deletion.Cascade = true
 	edited := f.edit(deletion)
 	require.Equal(t, &model.VPCStatus{Tiers: 2, ACLs: 2, Attachments: 1}, edited.Object.Status)

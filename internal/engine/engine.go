@@ -13,7 +13,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/internal/plan"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
-	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
@@ -57,7 +57,7 @@ type Options struct {
 	// Progress, if not nil, is called after each committed transaction.
 	Progress func(done, total int)
 	// Skipped, if not nil, is called for each corrupt record that Get or Export omits.
-	Skipped func(vpc string, d model.Diagnostic)
+	Skipped func(vpc string, d diag.Diagnostic)
 }
 
 // Southbound provides the status that only the southbound database has.
@@ -97,13 +97,13 @@ func (e *Engine) CheckReadable(ctx context.Context) error {
 
 func (e *Engine) store() store.Store { return store.Store{DB: e.NB, Owner: e.Owner, Cache: e.Cache} }
 
-// is reports whether an error in err's tree has the type T.
-func is[T error](err error) bool {
+// hasErrorType reports whether an error in err's tree has the type T.
+func hasErrorType[T error](err error) bool {
 	_, ok := errors.AsType[T](err)
 	return ok
 }
 
-// EmptyDatabase is a read-only nbdb.Database without resources, for analysing files offline.
+// EmptyDatabase is a read-only nbdb.Database without resources, for analyzing files offline.
 type EmptyDatabase struct{}
 
 var errNoDatabase = errors.New("there is no database")

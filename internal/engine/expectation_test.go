@@ -7,6 +7,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
@@ -14,11 +15,11 @@ func TestExpectationBlocksChangeUnlessOverridden(t *testing.T) {
 	const message = "Expectation shop/closed: deny outside -> db all will not hold: tcp 22, 5432 passes by db/rule 10 (spec.yaml:2)"
 	f := newFixture(t, shop+expectClosed+attachment("a", "app"))
 	f.requireRejected(expectation("new", "a", "db", "tcp/80", "allow"), "allow a -> db tcp 80 will not hold")
-	requireCode(t, f.replaceACL("db", "default-allow"), model.CodeExpectation)
+	requireCode(t, f.replaceACL("db", "default-allow"), diag.CodeExpectation)
 	p := f.plan(leakyACL)
-	require.Equal(t, model.LevelWarning, p.Diagnostics[0].Severity)
+	require.Equal(t, diag.LevelWarning, p.Diagnostics[0].Severity)
 	for _, err := range []error{f.tryApply(leakyACL), editing(put(leakyACL))(f), f.applyPlan(p)} {
-		requireCode(t, err, model.CodeExpectation, message)
+		requireCode(t, err, diag.CodeExpectation, message)
 	}
 	require.EqualValues(t, 1, f.db.sent.Load())
 
@@ -47,7 +48,7 @@ func TestCorruptExpectationStillBlocksChanges(t *testing.T) {
 func TestExpectationProtectsItsEndpoints(t *testing.T) {
 	f := newFixture(t, shop+webTier+attachment("a", "app")+attachment("web", "app")+expectation("e", "a", "web", "all", "deny"))
 	for _, resource := range []string{"Attachment a", "Tier web"} {
-		requireCode(t, f.tryDelete(resource), model.CodeInUse, "Expectation shop/e")
+		requireCode(t, f.tryDelete(resource), diag.CodeInUse, "Expectation shop/e")
 	}
 	require.NoError(t, f.tryDelete("Attachment web"), "the name denotes the tier")
 }

@@ -17,11 +17,12 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
-	"github.com/ovn-vpc/ovn-vpc/internal/lab"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
+	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
@@ -36,19 +37,19 @@ type fixture struct {
 	t       rapid.TB   // receives failures
 	test    *testing.T // owns the connection
 	ctx     context.Context
-	sandbox *lab.Sandbox
+	sandbox *sandbox.Sandbox
 	db      *hookedDB
 }
 
 // newFixture starts a database without ovn-northd, and applies the documents.
 func newFixture(t *testing.T, text string) *fixture {
 	t.Helper()
-	f := connect(t, labtest.NewTestSandbox(t, lab.SandboxOptions{NoNorthd: true}))
+	f := connect(t, labtest.NewTestSandbox(t, sandbox.Options{NoNorthd: true}))
 	f.apply(text)
 	return f
 }
 
-func connect(t *testing.T, sandbox *lab.Sandbox) *fixture {
+func connect(t *testing.T, sandbox *sandbox.Sandbox) *fixture {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), testflag.Size(3*time.Minute, 20*time.Minute))
 	t.Cleanup(cancel)
@@ -254,14 +255,14 @@ func requireError[T error](t rapid.TB, err error, words ...string) (target T) {
 	return target
 }
 
-func requireCode(t rapid.TB, err error, code model.Code, words ...string) {
+func requireCode(t rapid.TB, err error, code diag.Code, words ...string) {
 	t.Helper()
-	require.NotEmpty(t, requireError[*api.InvalidError](t, err, words...).Diagnostics.Errors().WithCode(code), "%v", err)
+	require.NotEmpty(t, requireError[*api.InvalidError](t, err, words...).Diagnostics.Errors().FilterByCode(code), "%v", err)
 }
 
 func errorOf[T any](_ T, err error) error { return err }
 
-func is[T error](err error) bool { return errors.As(err, new(T)) }
+func hasErrorType[T error](err error) bool { return errors.As(err, new(T)) }
 
 func (f *fixture) waitUntil(condition func() bool) {
 	f.t.Helper()

@@ -10,6 +10,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/plan"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
@@ -74,7 +75,7 @@ func (e *Engine) reportCorrupt(snap *store.Snapshot, f api.Filter) error {
 		switch d := plan.CorruptRecord(id, snap.Corrupt[id]); {
 		case snap.Incomplete() || !(api.Filter{Kind: f.Kind, VPC: f.VPC, Name: f.Name}).MatchesResource(model.Placeholder(id)):
 		case f.Name != "" && (f.VPC != "" || f.Kind.Global()):
-			return plan.CorruptError(model.Diagnostics{d})
+			return plan.CorruptError(diag.Diagnostics{d})
 		case e.Skipped != nil:
 			d.Problem = "skipped, because " + d.Problem
 			e.Skipped(id.Scope(), d)
@@ -84,7 +85,8 @@ func (e *Engine) reportCorrupt(snap *store.Snapshot, f api.Filter) error {
 }
 
 // readPortStates returns one state for each resource. sb may be nil.
-func (e *Engine) readPortStates(ctx context.Context, snap *store.Snapshot, resources []*model.Resource, sb Southbound) ([]model.PortState, error) {
+func (e *Engine) readPortStates(ctx context.Context, snap *store.Snapshot, resources []*model.Resource,
+	sb Southbound) ([]model.PortState, error) {
 	var positions []int
 	var uuids, names []string
 	for i, r := range resources {
@@ -119,7 +121,8 @@ func (e *Engine) readBindings(ctx context.Context, sb Southbound, names []string
 	ctx, cancel := context.WithTimeout(ctx, southboundTimeout)
 	defer cancel()
 	bindings, err := sb.ReadBindings(ctx, names...)
-	if e.logSouthboundError(err); err != nil {
+	e.logSouthboundError(err)
+	if err != nil {
 		return nil
 	}
 	return bindings

@@ -57,7 +57,7 @@ func loadLog(ctx context.Context, snap *store.Snapshot, vpc string) (*history.Lo
 func existingState(log *history.Log, number int) (*model.Graph, error) {
 	state, err := log.StateAt(number)
 	if err == nil && state.Get(model.VPCID(log.VPC)) == nil {
-		return nil, log.Errorf("there is no state %d in its history: the VPC did not exist before change %d", number, number+1)
+		return nil, log.Errorf("revision %d not found: the VPC did not exist before change %d", number, number+1)
 	}
 	return state, err
 }
@@ -69,7 +69,7 @@ func (e *Engine) Rollback(ctx context.Context, vpc string, o api.RollbackOptions
 	if o.ConfirmOpens {
 		options.Openings = &o.Openings
 	}
-	return e.With(options).rollbackOperation(vpc, o).run(ctx, wait)
+	return e.With(options).rollbackOperation(vpc, o).executeAndWait(ctx, wait)
 }
 
 // PlanRollback returns the changes that Rollback would make.
@@ -147,7 +147,7 @@ func (b *rollback) chooseTarget(log *history.Log) (int, error) {
 	case b.To != 0:
 		return b.To, nil
 	case log.OperationID != b.first.OperationID && log.OperationID != b.request.OperationID:
-		return 0, &api.ConflictError{Err: fmt.Errorf("VPC %s has changed concurrently, to state %d", b.vpc, log.Newest().Number)}
+		return 0, &api.ConflictError{Err: fmt.Errorf("VPC %s has changed concurrently, to revision %d", b.vpc, log.Newest().Number)}
 	case b.first.Unconfirmed != nil:
 		return b.first.Unconfirmed.Number - 1, nil
 	case newest.Number == 0:

@@ -12,6 +12,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
@@ -192,7 +193,7 @@ func TestRollbackNeedsCascadeToDeleteAttachments(t *testing.T) {
 	p, err := f.PlanRollback(f.ctx, "shop", api.RollbackOptions{Cascade: true})
 	require.NoError(t, err)
 	require.Equal(t, "delete Tier shop/web", p.VPCs[0].Changes[0].String())
-	requireCode(t, f.tryRollback(api.RollbackOptions{}), model.CodeInUse, "Attachment shop/a")
+	requireCode(t, f.tryRollback(api.RollbackOptions{}), diag.CodeInUse, "Attachment shop/a")
 	require.NoError(t, f.tryRollback(api.RollbackOptions{Cascade: true}))
 	require.Equal(t, []string{"b"}, f.attachmentNames())
 	f.requireConsistent()
@@ -205,7 +206,7 @@ func TestRollbackChecksOpeningsAndExpectations(t *testing.T) {
 	require.ErrorContains(t, f.tryRollback(api.RollbackOptions{ConfirmOpens: true}), "the plan opens app -> db tcp 5432")
 	overriding.apply(shop)
 	f.rollBack(2)
-	requireCode(t, f.tryRollback(api.RollbackOptions{To: 3}), model.CodeExpectation)
+	requireCode(t, f.tryRollback(api.RollbackOptions{To: 3}), diag.CodeExpectation)
 	overriding.rollBack(3)
 	f.rollBack(2)
 	f.rollBack(1) // deletes the expectation too

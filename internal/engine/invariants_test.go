@@ -91,7 +91,7 @@ func (c *invariants) check(r *model.Resource) {
 }
 
 func (c *invariants) checkTier(r *model.Resource, spec *model.TierSpec, vpc *model.VPCSpec) {
-	if !model.BuiltinName(spec.ACL) {
+	if !model.IsBuiltinACL(spec.ACL) {
 		c.resolve(r, model.KindACL, spec.ACL)
 	}
 	for i, prefix := range spec.CIDRs {
@@ -127,7 +127,8 @@ func (c *invariants) claim(r *model.Resource, value string) {
 }
 
 func (c *invariants) count(quota string, limit *int) {
-	if c.usage[quota]++; limit != nil {
+	c.usage[quota]++
+	if limit != nil {
 		require.LessOrEqual(c.t, c.usage[quota], *limit, "exceeded quota: %s", quota)
 	}
 }

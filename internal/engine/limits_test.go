@@ -5,18 +5,18 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
 func TestOfferingLimitsAreEnforced(t *testing.T) {
 	f := newFixture(t, shop+attachment("a", "app"))
 	f.apply(offering("small", "vpcs: 1, tiers: 2, attachments: 2, aclRules: 1") + shopWith("offering: small"))
 	for _, text := range []string{webTier, attachments("b", "app", 2), acl("more", "protocol: udp"), vpc("lab", "10.0.0.0/8", "offering: small")} {
-		requireCode(t, f.requireRejected(text), model.CodeLimit, "small permits")
+		requireCode(t, f.requireRejected(text), diag.CodeLimit, "small permits")
 	}
-	requireCode(t, f.tryApply(offering("small", "tiers: 1")), model.CodeInUse, "spec.limits.tiers")
-	requireCode(t, f.tryApply(document("VPCOffering small")), model.CodeInUse, "distributedRouting")
-	requireCode(t, f.tryDelete("VPCOffering small"), model.CodeInUse, "VPC shop")
+	requireCode(t, f.tryApply(offering("small", "tiers: 1")), diag.CodeInUse, "spec.limits.tiers")
+	requireCode(t, f.tryApply(document("VPCOffering small")), diag.CodeInUse, "distributedRouting")
+	requireCode(t, f.tryDelete("VPCOffering small"), diag.CodeInUse, "VPC shop")
 	f.apply(offering("small", "tiers: 3") + webTier)
 	f.requireConsistent()
 	f.delete("VPCOffering small", "VPC shop")

@@ -36,9 +36,9 @@ func commitResult(err error) CommitResult {
 	switch {
 	case err == nil:
 		return CommitSucceeded
-	case is[*nbdb.UnknownOutcomeError](err):
+	case hasErrorType[*nbdb.UnknownOutcomeError](err):
 		return CommitUnknown
-	case is[*nbdb.ConflictError](err) || is[*nbdb.ConstraintError](err):
+	case hasErrorType[*nbdb.ConflictError](err) || hasErrorType[*nbdb.ConstraintError](err):
 		return CommitConflict
 	}
 	return CommitFailed

@@ -16,6 +16,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/plan"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/translate"
@@ -44,9 +45,9 @@ type operation struct {
 
 	attempt      int
 	attemptLimit int
-	violations   int               // constraint violations so far
-	warnings     model.Diagnostics // about rollbacks of expired changes
-	uncertain    []step            // transactions whose reply was lost
+	violations   int              // constraint violations so far
+	warnings     diag.Diagnostics // about rollbacks of expired changes
+	uncertain    []step           // transactions whose reply was lost
 	lostReply    error
 
 	final            *plan.Plan // the plan that completed the operation
@@ -57,7 +58,8 @@ type operation struct {
 
 // newOperation returns an operation on the scopes of some resources.
 func (e *Engine) newOperation(kind api.Operation, ids []model.ID, build buildFunc) *operation {
-	op := &operation{Engine: e, attemptLimit: maxAttempts, selection: selectScopes(ids), build: build, result: api.Result{VPCs: []api.VPCResult{}}}
+	op := &operation{Engine: e, attemptLimit: maxAttempts, selection: selectScopes(ids), build: build,
+		result: api.Result{VPCs: []api.VPCResult{}}}
 	op.checkExpiry = slices.Clone(op.selection.Scopes)
 	op.request = plan.Request{OperationID: rand.Text()[:16], Operation: kind, Manager: e.Manager, Authorizers: []plan.Authorizer{e.Authorizer},
 		OverrideExpectations: e.OverrideExpectations, Repair: e.Repair, Gate: op.checkTraffic, Checks: plan.Checks{Tables: true}}
@@ -75,7 +77,7 @@ func selectScopes(ids []model.ID) store.Selection {
 }
 
 // checkTraffic is the plan.Gate for expectations and openings.
-func (op *operation) checkTraffic(part *api.VPCPlan, before, after model.View, changed []model.ID) model.Diagnostics {
+func (op *operation) checkTraffic(part *api.VPCPlan, before, after model.View, changed []model.ID) diag.Diagnostics {
 	change := analysis.Change{VPC: part.VPC, Before: before, After: after, Changed: changed}
 	if op.request.DryRun || op.Openings != nil {
 		part.Reach, part.ReachSkipped = analysis.DiffReach(change)
@@ -114,8 +116,8 @@ func (op *operation) dryRun(ctx context.Context) (*api.Plan, error) {
 	return &op.final.Plan, nil
 }
 
-// run commits the operation and waits for it to propagate. The result is never nil.
-func (op *operation) run(ctx context.Context, wait api.Wait) (*api.Result, error) {
+// executeAndWait commits the operation and waits for it to propagate. The result is never nil.
+func (op *operation) executeAndWait(ctx context.Context, wait api.Wait) (*api.Result, error) {
 	op.bump = wait.Enabled()
 	if err := op.execute(ctx); err != nil {
 		return &op.result, err
@@ -152,14 +154,14 @@ func (op *operation) execute(ctx context.Context) error {
 
 // prepareRetry returns err if another attempt may succeed, and otherwise a permanent error.
 func (op *operation) prepareRetry(err error) error {
-	if is[*nbdb.ConstraintError](err) {
+	if hasErrorType[*nbdb.ConstraintError](err) {
 		// The database does not say which row is in the way, so the next plan looks for it.
 		op.request.Checks.Tables, op.request.Checks.Referrers = true, true
 		op.violations++
 	}
 	op.attempt++
 	switch {
-	case commitResult(err) == CommitFailed || is[*api.ConflictError](err):
+	case commitResult(err) == CommitFailed || hasErrorType[*api.ConflictError](err):
 		return backoff.Permanent(err)
 	case op.attempt == op.attemptLimit || op.violations == 3:
 		return backoff.Permanent(&api.ConflictError{Err: fmt.Errorf("transaction conflict: gave up after %d attempts: %w", op.attempt, err)})
@@ -201,7 +203,8 @@ func (op *operation) planOnce(ctx context.Context) (p *plan.Plan, err error) {
 		var expired *api.Unconfirmed
 		err := op.store().Read(ctx, op.selection, func(snap *store.Snapshot) (err error) {
 			op.request.Now = op.Now()
-			if expired = op.findExpired(snap); expired == nil {
+			expired = op.findExpired(snap)
+			if expired == nil {
 				p, err = op.build(ctx, snap, op.request)
 			}
 			return err

@@ -43,7 +43,7 @@ func (q *queues) submit(ctx context.Context, e *Engine, edit Edit) editOutcome {
 	queued := &queuedEdit{Edit: edit, ctx: ctx, engine: e, done: make(chan editOutcome, 1)}
 	q.mu.Lock()
 	if _, running := q.waiting[key]; !running {
-		go q.work(key)
+		go q.runWorker(key)
 	}
 	q.waiting[key] = append(q.waiting[key], queued)
 	q.mu.Unlock()
@@ -65,7 +65,7 @@ func (q *queues) submit(ctx context.Context, e *Engine, edit Edit) editOutcome {
 	return editOutcome{err: &nbdb.UnknownOutcomeError{Err: ctx.Err()}}
 }
 
-func (q *queues) work(key queueKey) {
+func (q *queues) runWorker(key queueKey) {
 	for batch := q.takeBatch(key); len(batch) > 0; batch = q.takeBatch(key) {
 		e := batch[0].engine
 		start := e.Now()

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
@@ -153,7 +154,7 @@ func TestEarlierEditsWin(t *testing.T) {
 		return create(attachment(name, "app", "addresses: ["+addresses+"]"))
 	}
 	outcomes := f.editTogether(claim("z", "10.0.1.9"), claim("a", "10.0.1.9, 10.0.1.10"), claim("b", "10.0.1.10"))
-	requireCode(t, outcomes[1].err, model.CodeTaken, "10.0.1.9")
+	requireCode(t, outcomes[1].err, diag.CodeTaken, "10.0.1.9")
 	require.Equal(t, []string{"b", "z"}, f.attachmentNames())
 
 	f.apply(offering("o", "attachments: 12") + shopWith("offering: o"))
@@ -162,7 +163,7 @@ func TestEarlierEditsWin(t *testing.T) {
 			if i < 5 {
 				require.NoError(t, o.err)
 			} else {
-				requireCode(t, o.err, model.CodeLimit, c.message)
+				requireCode(t, o.err, diag.CodeLimit, c.message)
 			}
 		}
 	}
@@ -178,7 +179,7 @@ func TestQueuedEditsKeepTheirOptions(t *testing.T) {
 	last := f.enqueue(f.ctx, create(attachment("c", "app")))
 	release()
 	require.NoError(t, errors.Join(overriding().err, other().err, last().err))
-	requireCode(t, violating().err, model.CodeExpectation)
+	requireCode(t, violating().err, diag.CodeExpectation)
 	require.Equal(t, "other", other().Object.Resource.Manager)
 	require.Equal(t, "cli", last().Object.Resource.Manager)
 }
@@ -194,7 +195,7 @@ func TestCancelledEditFailsAlone(t *testing.T) {
 	other := f.enqueue(f.ctx, create(attachment("other", "app")))
 	cancelEarly()
 	require.ErrorIs(t, queued().err, context.Canceled)
-	require.False(t, is[*nbdb.UnknownOutcomeError](queued().err))
+	require.False(t, hasErrorType[*nbdb.UnknownOutcomeError](queued().err))
 
 	f.intercept(func(commit func() error) error {
 		cancelLate()

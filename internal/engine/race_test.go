@@ -10,6 +10,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
@@ -229,14 +230,16 @@ func TestChangeBetweenReadsIsAConflict(t *testing.T) {
 			f.run(fmt.Sprint(name, "/", read), shop+vpnGateway, func(t *testing.T, f *fixture) {
 				act, reads := f.preparePeer(c.other), 0
 				f.db.beforeSelect = func() {
-					if reads++; reads == read {
+					reads++
+					if reads == read {
 						reached = true
 						act()
 					}
 				}
 				f.db.hooks = []hook{failWith(errConflict)} // a retry makes additional reads
 				err := f.tryApply(attachment("a", "app", "interfaceID: i, addresses: [10.0.1.9]"))
-				if f.db.beforeSelect = nil; reached && c.message != "" {
+				f.db.beforeSelect = nil
+				if reached && c.message != "" {
 					requireError[*api.InvalidError](t, err, c.message)
 					require.NotRegexp(t, "drift|corrupt", err.Error())
 				} else {
@@ -281,7 +284,7 @@ func TestWritersFillQuotaExactly(t *testing.T) {
 		return repeat(11, func(i int) action { return attaching(fmt.Sprint(tier, i), tier) })
 	}
 	for _, err := range f.runConcurrently(fill("app"), fill("db")) {
-		requireCode(t, err, model.CodeLimit)
+		requireCode(t, err, diag.CodeLimit)
 	}
 	require.Len(t, f.attachmentNames(), 10)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
@@ -66,9 +67,9 @@ func (g generator) drawPlan(f *fixture) (p *api.Plan) {
 		} else {
 			p, err = f.Plan(f.ctx, load(text), false)
 		}
-		if !is[*api.InvalidError](err) && !is[*api.NotFoundError](err) {
+		if !hasErrorType[*api.InvalidError](err) && !hasErrorType[*api.NotFoundError](err) {
 			require.NoError(f.t, err)
-			if !p.Empty() && len(p.Diagnostics.WithCode(model.CodeExpectation)) == 0 {
+			if !p.Empty() && len(p.Diagnostics.FilterByCode(diag.CodeExpectation)) == 0 {
 				return p
 			}
 		}
@@ -98,7 +99,7 @@ func TestSavedPlansKeepInvariantsInAnyOrder(t *testing.T) {
 					plans = append(plans, g.drawPlan(f))
 				}
 				i := g.IntN(outstanding)
-				if err := f.applyPlan(plans[i]); !is[*api.ConflictError](err) {
+				if err := f.applyPlan(plans[i]); !hasErrorType[*api.ConflictError](err) {
 					t.Log(plans[i].VPCs[0].Changes)
 					require.NoError(t, err)
 					checker.requireConsistent()

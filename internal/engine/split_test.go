@@ -8,6 +8,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
@@ -65,7 +66,7 @@ func TestTierRenameSeesChangeBetweenTransactions(t *testing.T) {
 	require.Zero(t, f.history().Entries[0].Part, "a rollback must not undo the other writer's change")
 
 	f.intercept(pass, f.preempt(applying(webTier)))
-	requireCode(t, f.tryPrune(shopWithTier("newer")), model.CodeTaken, "only partly committed", "overlaps")
+	requireCode(t, f.tryPrune(shopWithTier("newer")), diag.CodeTaken, "only partly committed", "overlaps")
 	f.requireConsistent()
 }
 

@@ -9,9 +9,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/lab"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
@@ -20,7 +20,7 @@ import (
 // newNorthdFixture starts both databases and ovn-northd, and applies shop.
 // The chassis are registered, but run no ovn-controller.
 func newNorthdFixture(t *testing.T, chassis ...string) *fixture {
-	f := connect(t, labtest.NewTestSandbox(t, lab.SandboxOptions{}))
+	f := connect(t, labtest.NewTestSandbox(t, sandbox.Options{}))
 	client, err := nbdb.Dial(f.ctx, nbdb.Options{Remotes: f.sandbox.SB(), Database: nbdb.Southbound})
 	require.NoError(t, err)
 	t.Cleanup(client.Close)
@@ -73,9 +73,9 @@ func TestAwaitReportsLaggingChassis(t *testing.T) {
 
 	require.Error(t, editing(invalid)(f))
 	require.Equal(t, target+1, f.edit(edit).NBCfg, "an edit without effect increments nb_cfg, a rejected one does not")
-	cancelled, cancel := context.WithCancel(f.ctx)
+	canceled, cancel := context.WithCancel(f.ctx)
 	cancel()
-	require.ErrorIs(t, errorOf(f.Await(cancelled, api.WaitHV, target+1)), context.Canceled)
+	require.ErrorIs(t, errorOf(f.Await(canceled, api.WaitHV, target+1)), context.Canceled)
 }
 
 func TestEditReportsPortStatus(t *testing.T) {

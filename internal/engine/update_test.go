@@ -39,7 +39,7 @@ func TestUpdateEqualsFreshApplyOfExport(t *testing.T) {
 		text, sent := strings.Join(documents, ""), updated.db.sent.Load()
 		t.Log(encode(t, updated.export()), text)
 		_, err := updated.Apply(updated.ctx, load(text), prune, api.WaitNone)
-		if is[*api.InvalidError](err) {
+		if hasErrorType[*api.InvalidError](err) {
 			rejected++
 			require.Equal(t, sent, updated.db.sent.Load())
 			return
@@ -67,7 +67,8 @@ func TestUpdateEqualsFreshApplyOfExport(t *testing.T) {
 func requireStoredAsWritten(t *rapid.T, written, stored *model.Resource) {
 	if spec, ok := written.Spec.(*model.AttachmentSpec); ok {
 		allocated := stored.Spec.(*model.AttachmentSpec)
-		if spec.MAC = cmp.Or(spec.MAC, allocated.MAC); spec.Addresses == nil {
+		spec.MAC = cmp.Or(spec.MAC, allocated.MAC)
+		if spec.Addresses == nil {
 			spec.Addresses = allocated.Addresses
 		}
 	}

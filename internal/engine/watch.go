@@ -9,6 +9,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
@@ -35,7 +36,7 @@ func (e *Engine) Watch(ctx context.Context, handler EventHandler) error {
 		var events []api.Event
 		for _, id := range changed {
 			if cause := after.Corrupt[id]; cause != nil {
-				e.Log.Warn("a record is corrupt", "resource", model.Brief(id.String()), "error", cause)
+				e.Log.Warn("a record is corrupt", "resource", diag.Truncate(id.String()), "error", cause)
 			}
 			event := api.Event{Before: e.watchedObject(ctx, before, id), After: e.watchedObject(ctx, after, id)}
 			if before == nil && event.After != nil {

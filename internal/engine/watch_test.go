@@ -12,8 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
-	"github.com/ovn-vpc/ovn-vpc/internal/lab"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
+	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
@@ -82,7 +82,7 @@ func (w *watcher) catchUp() (events []string) {
 		if o.Resource.Kind != model.KindAttachment {
 			o.Status = nil
 		}
-		if !model.BuiltinName(o.Resource.Metadata.Name) {
+		if !model.IsBuiltinACL(o.Resource.Metadata.Name) {
 			want[o.Resource.ID()] = &o
 		}
 	}
@@ -195,7 +195,7 @@ func TestWatchResetsAfterDatabaseIsReplaced(t *testing.T) {
 }
 
 func TestWatchSurvivesClusterFailover(t *testing.T) {
-	f := connect(t, labtest.NewTestSandbox(t, lab.SandboxOptions{NoNorthd: true, NBServers: 3}))
+	f := connect(t, labtest.NewTestSandbox(t, sandbox.Options{NoNorthd: true, NBServers: 3}))
 	f.apply(shop)
 	w := f.startCache()
 	for _, server := range []string{"nb1", "nb2", "nb3"} {

@@ -1,4 +1,5 @@
-// Package golden holds tests against txtar archives: input, and what comes of it.
+// Package golden runs golden-file tests. Each case is a txtar archive with the input and
+// the expected output.
 package golden
 
 import (
@@ -14,8 +15,8 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 )
 
-// Archives compares what run makes of each archive with the archive's file of the
-// name result, and writes that file with -update.
+// Archives calls run for each archive that matches the pattern, and compares the output
+// with the archive's file named result. With -update it rewrites that file instead.
 func Archives(t *testing.T, pattern, result string, run func(*testing.T, *txtar.Archive) []byte) {
 	paths, err := filepath.Glob(pattern)
 	require.NoError(t, err)

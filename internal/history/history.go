@@ -51,18 +51,20 @@ func (h head) revisionKeys(vpc string) (keys []string) {
 // revision is a history entry with the data to undo it.
 type revision struct {
 	api.HistoryEntry
-	Previous []byte `json:"previous,omitempty"` // gzip of a JSON object from IDs to images
+	Previous []byte `json:"previous,omitempty"` // gzip of a JSON object from IDs to storedVersions
+	// LegacyOperation is HistoryEntry.Operation under the name that earlier versions stored.
+	LegacyOperation api.Operation `json:"through,omitempty"`
 }
 
-// image is the version of a resource before it was updated or deleted.
-type image struct {
+// storedVersion is the version of a resource before it was updated or deleted.
+type storedVersion struct {
 	Stored  json.RawMessage `json:"stored"`
 	Manager string          `json:"manager,omitempty"`
 	Request string          `json:"request,omitempty"`
 }
 
 // Append adds a revision and swaps the VPC's head, which serializes the changes
-// to its structure (rule 4). previous holds the old versions of the updated and
+// to its structure (concurrency rule 4). previous holds the old versions of the updated and
 // deleted resources. Append returns the entry with Number, Part, Summary and NotKept set.
 func Append(b *store.Batch, vpc, operationID string, entry api.HistoryEntry, previous []*model.Resource) (api.HistoryEntry, error) {
 	var h head
@@ -76,18 +78,19 @@ func Append(b *store.Batch, vpc, operationID string, entry api.HistoryEntry, pre
 		entry.Part = h.Part + 1
 	}
 	entry.Number, entry.Summary = h.Number+1, summarize(entry.Changes)
-	images, err := compress(previous)
+	versions, err := compress(previous)
 	if err != nil {
 		return entry, fmt.Errorf("encoding a revision: %w", err)
 	}
-	if len(images) > maxCompressed {
-		entry.NotKept = fmt.Sprintf("the previous versions are too large to keep: %d kB, the limit is %d kB", len(images)>>10, maxCompressed>>10)
+	if len(versions) > maxCompressed {
+		entry.NotKept = fmt.Sprintf("the previous versions are too large to keep: %d kB, the limit is %d kB", len(versions)>>10,
+			maxCompressed>>10)
 	}
 	if entry.NotKept != "" {
-		entry.Changes, images = nil, nil
+		entry.Changes, versions = nil, nil
 	}
 	b.Put(headKey(vpc), store.ClassState, vpc, head{entry.Number, h.Epoch, operationID, entry.Part})
-	b.Put(h.revisionKey(vpc, entry.Number), store.ClassArchive, vpc, revision{entry, images})
+	b.Put(h.revisionKey(vpc, entry.Number), store.ClassArchive, vpc, revision{HistoryEntry: entry, Previous: versions})
 	if entry.Number > maxRevisions {
 		b.Delete(h.revisionKey(vpc, entry.Number-maxRevisions), store.ClassArchive)
 	}
@@ -133,21 +136,21 @@ func compress(resources []*model.Resource) ([]byte, error) {
 	if len(resources) == 0 {
 		return nil, nil
 	}
-	images := map[string]image{}
+	versions := map[string]storedVersion{}
 	for _, r := range resources {
 		stored, err := model.MarshalStored(r)
 		if err != nil {
 			return nil, err
 		}
-		images[r.ID().String()] = image{stored, r.Manager, r.Request}
+		versions[r.ID().String()] = storedVersion{stored, r.Manager, r.Request}
 	}
 	var buffer bytes.Buffer
 	w := gzip.NewWriter(&buffer)
-	err := errors.Join(json.NewEncoder(w).Encode(images), w.Close())
+	err := errors.Join(json.NewEncoder(w).Encode(versions), w.Close())
 	return buffer.Bytes(), err
 }
 
-func decompress(data []byte) (images map[string]image, err error) {
+func decompress(data []byte) (versions map[string]storedVersion, err error) {
 	if len(data) == 0 {
 		return nil, nil
 	}
@@ -155,6 +158,6 @@ func decompress(data []byte) (images map[string]image, err error) {
 	if err != nil {
 		return nil, err
 	}
-	err = json.NewDecoder(io.LimitReader(r, maxDecompressed)).Decode(&images)
-	return images, err
+	err = json.NewDecoder(io.LimitReader(r, maxDecompressed)).Decode(&versions)
+	return versions, err
 }

@@ -1,6 +1,7 @@
 package history
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
@@ -40,6 +42,7 @@ func Load(ctx context.Context, snap *store.Snapshot, vpc string) (*Log, error) {
 			r = revision{HistoryEntry: api.HistoryEntry{Number: number, NotKept: "the revision is corrupt"}}
 		}
 		r.Time = a.Time
+		r.Operation = cmp.Or(r.Operation, r.LegacyOperation)
 		l.Entries, l.previous = append(l.Entries, r.HistoryEntry), append(l.previous, r.Previous)
 	}
 	return l, nil
@@ -68,12 +71,12 @@ func (l *Log) Newest() api.HistoryEntry {
 func (l *Log) StateAt(number int) (*model.Graph, error) {
 	undo := l.Newest().Number - number
 	if len(l.Entries) == 0 || undo < 0 || undo > len(l.Entries) {
-		return nil, l.Errorf("there is no state %d in its history", number)
+		return nil, l.Errorf("revision %d not found", number)
 	}
 	state := l.current.Clone()
 	for i, entry := range l.Entries[:undo] {
 		if err := undoEntry(state, entry, l.previous[i]); err != nil {
-			return nil, l.Errorf("state %d is not available, because change %d cannot be undone: %s", number, entry.Number, err)
+			return nil, l.Errorf("revision %d is not available, because change %d cannot be undone: %s", number, entry.Number, err)
 		}
 	}
 	return state, nil
@@ -96,7 +99,8 @@ func (l *Log) BeforePending() (*model.Graph, error) {
 				break
 			}
 			state.Delete(r.ID())
-			if r = r.Detach(id); r != nil {
+			r = r.Detach(id)
+			if r != nil {
 				state.Put(r)
 			}
 		}
@@ -106,14 +110,15 @@ func (l *Log) BeforePending() (*model.Graph, error) {
 
 // Errorf returns an *api.InvalidError about the VPC's history.
 func (l *Log) Errorf(format string, args ...any) error {
-	return api.Invalid(model.Diagnostics{model.Placeholder(model.VPCID(l.VPC)).Fault("", fmt.Sprintf(format, args...), "see ovn-vpc history "+l.VPC)})
+	return api.Invalid(diag.Diagnostics{model.Placeholder(model.VPCID(l.VPC)).FieldError("", fmt.Sprintf(format, args...),
+		"see ovn-vpc history "+l.VPC)})
 }
 
 func undoEntry(state *model.Graph, entry api.HistoryEntry, previous []byte) error {
 	if entry.NotKept != "" {
 		return errors.New(entry.NotKept)
 	}
-	images, err := decompress(previous)
+	versions, err := decompress(previous)
 	if err != nil {
 		return err
 	}
@@ -122,7 +127,7 @@ func undoEntry(state *model.Graph, entry api.HistoryEntry, previous []byte) erro
 			state.Delete(c.ID())
 			continue
 		}
-		old := images[c.ID().String()]
+		old := versions[c.ID().String()]
 		r, err := model.ParseRecord(c.ID(), old.Stored)
 		if err != nil {
 			return err

@@ -11,9 +11,9 @@ import (
 	_ "github.com/ovn-vpc/ovn-vpc/internal/testflag"
 )
 
-func addr(s string) netip.Addr { return netip.MustParseAddr(s) }
+func mustAddr(s string) netip.Addr { return netip.MustParseAddr(s) }
 
-func TestPoolLeavesOutWhatNobodyMayGet(t *testing.T) {
+func TestPoolOmitsNetworkBroadcastAndExcludedAddresses(t *testing.T) {
 	p := NewPool(netip.MustParsePrefix("10.0.0.0/29"), []netipx.IPRange{netipx.MustParseIPRange("10.0.0.1-10.0.0.1"), netipx.MustParseIPRange("10.0.0.3-10.0.0.4")})
 	require.EqualValues(t, 3, p.Size())
 	var got []string
@@ -29,7 +29,7 @@ func TestPoolLeavesOutWhatNobodyMayGet(t *testing.T) {
 	require.False(t, ok)
 }
 
-func TestPoolOfIPv6(t *testing.T) {
+func TestIPv6PoolIsLimitedTo32Bits(t *testing.T) {
 	p := NewPool(netip.MustParsePrefix("2001:db8::/64"), []netipx.IPRange{netipx.MustParseIPRange("2001:db8::1-2001:db8::1")})
 	require.EqualValues(t, 1<<32-2, p.Size())
 	a, ok := p.Pick(1<<32-3, func(netip.Addr) bool { return false })
@@ -39,20 +39,18 @@ func TestPoolOfIPv6(t *testing.T) {
 	require.EqualValues(t, 3, small.Size())
 }
 
-func TestEmbed(t *testing.T) {
-	a, ok := Embed(netip.MustParsePrefix("2001:db8::/64"), addr("10.10.1.5"))
+func TestEmbedPlacesIPv4InLowBits(t *testing.T) {
+	a, ok := Embed(netip.MustParsePrefix("2001:db8::/64"), mustAddr("10.10.1.5"))
 	require.True(t, ok)
 	require.Equal(t, "2001:db8::a0a:105", a.String())
-	_, ok = Embed(netip.MustParsePrefix("2001:db8::/97"), addr("10.10.1.5"))
+	_, ok = Embed(netip.MustParsePrefix("2001:db8::/97"), mustAddr("10.10.1.5"))
 	require.False(t, ok)
 }
 
-// Whatever the pool and whatever is taken, every address that Pick gives is in
-// the prefix and given once, and as many are given as the pool has.
-func TestPickNeverGivesAnAddressTwice(t *testing.T) {
+func TestPickReturnsEveryAddressExactlyOnce(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		bits := rapid.IntRange(24, 30).Draw(t, "bits")
-		prefix, _ := addr("10.1.2.0").Prefix(bits)
+		prefix, _ := mustAddr("10.1.2.0").Prefix(bits)
 		p := NewPool(prefix, []netipx.IPRange{netipx.MustParseIPRange("10.1.2.1-10.1.2.1")})
 		taken := map[netip.Addr]bool{}
 		for range p.Size() {
@@ -67,10 +65,10 @@ func TestPickNeverGivesAnAddressTwice(t *testing.T) {
 	})
 }
 
-func TestMACIsInjectiveWithinABlock(t *testing.T) {
-	require.Equal(t, "0a:58:0a:0a:01:05", MAC("shop", addr("10.10.1.5"), 0))
+func TestMACsDoNotCollideWithinPool(t *testing.T) {
+	require.Equal(t, "0a:58:0a:0a:01:05", MAC("shop", mustAddr("10.10.1.5"), 0))
 	rapid.Check(t, func(t *rapid.T) {
-		base := addr("2001:db8:1::")
+		base := mustAddr("2001:db8:1::")
 		a := withLow32(base, rapid.Uint32().Draw(t, "a"))
 		b := withLow32(base, rapid.Uint32().Draw(t, "b"))
 		if a != b {

@@ -1,6 +1,5 @@
-// Package ipam chooses addresses and MACs out of what is free. It keeps
-// nothing: what is taken is told to it, and whether a choice holds is decided
-// by whoever commits it.
+// Package ipam chooses IP and MAC addresses. It is stateless: callers say which addresses are in
+// use, and must detect concurrent allocations when they commit the result.
 package ipam
 
 import (
@@ -12,13 +11,13 @@ import (
 	"go4.org/netipx"
 )
 
-// Pool is the set of addresses of one prefix that may be handed out without
-// being asked for: no network or broadcast address, no gateway, nothing
-// reserved. Of an IPv6 prefix only the first 2^32 addresses are used.
+// Pool is the set of addresses in a prefix that may be allocated automatically. It never includes
+// the network or broadcast address, and covers only the first 2^32 addresses of an IPv6 prefix. A
+// Pool is safe for concurrent use.
 type Pool struct {
-	Prefix netip.Prefix
-	ranges []netipx.IPRange
-	ends   []uint64 // cumulated sizes
+	Prefix          netip.Prefix
+	ranges          []netipx.IPRange
+	cumulativeSizes []uint64 // element i is the number of addresses in ranges[:i+1]
 }
 
 // NewPool returns the pool of a valid prefix without the excluded ranges.
@@ -26,7 +25,7 @@ func NewPool(prefix netip.Prefix, excluded []netipx.IPRange) *Pool {
 	var b netipx.IPSetBuilder
 	whole := netipx.RangeOfPrefix(prefix)
 	if prefix.Addr().Is6() {
-		whole = netipx.IPRangeFrom(whole.From(), lastOfBlock(prefix))
+		whole = netipx.IPRangeFrom(whole.From(), lastPoolAddr(prefix))
 	}
 	b.AddRange(whole)
 	b.Remove(prefix.Addr())
@@ -38,11 +37,11 @@ func NewPool(prefix netip.Prefix, excluded []netipx.IPRange) *Pool {
 	}
 	set, _ := b.IPSet() // invalid ranges are ignored
 	p := &Pool{Prefix: prefix}
-	var end uint64
+	var total uint64
 	for _, r := range set.Ranges() {
-		end += uint64(low32(r.To())) - uint64(low32(r.From())) + 1
+		total += uint64(low32(r.To())) - uint64(low32(r.From())) + 1
 		p.ranges = append(p.ranges, r)
-		p.ends = append(p.ends, end)
+		p.cumulativeSizes = append(p.cumulativeSizes, total)
 	}
 	return p
 }
@@ -52,24 +51,24 @@ func (p *Pool) Contains(a netip.Addr) bool {
 	return slices.ContainsFunc(p.ranges, func(r netipx.IPRange) bool { return r.Contains(a) })
 }
 
-// Size is the number of addresses in the pool.
+// Size returns the number of addresses in the pool.
 func (p *Pool) Size() uint64 {
-	if len(p.ends) == 0 {
+	if len(p.cumulativeSizes) == 0 {
 		return 0
 	}
-	return p.ends[len(p.ends)-1]
+	return p.cumulativeSizes[len(p.cumulativeSizes)-1]
 }
 
-// Pick chooses a free address: the first that skip doesn't refuse, from a
-// place that seed decides. ok is false when all are refused.
+// Pick returns the first address for which skip returns false. The search starts at an offset
+// derived from seed and wraps around. It returns false if every address is skipped.
 func (p *Pool) Pick(seed uint64, skip func(netip.Addr) bool) (a netip.Addr, ok bool) {
 	size := p.Size()
 	if size == 0 {
 		return netip.Addr{}, false
 	}
 	start := seed % size
-	for n := uint64(0); n < size; n++ {
-		a = p.at((start + n) % size)
+	for n := range size {
+		a = p.addrAt((start + n) % size)
 		if !skip(a) {
 			return a, true
 		}
@@ -77,21 +76,21 @@ func (p *Pool) Pick(seed uint64, skip func(netip.Addr) bool) (a netip.Addr, ok b
 	return netip.Addr{}, false
 }
 
-// at is the address with the index i.
-func (p *Pool) at(i uint64) netip.Addr {
+// addrAt returns the address at index i, which must be less than Size.
+func (p *Pool) addrAt(i uint64) netip.Addr {
 	k := 0
-	for p.ends[k] <= i {
+	for p.cumulativeSizes[k] <= i {
 		k++
 	}
 	if k > 0 {
-		i -= p.ends[k-1]
+		i -= p.cumulativeSizes[k-1]
 	}
 	from := p.ranges[k].From()
 	return withLow32(from, low32(from)+uint32(i))
 }
 
-// Embed is the IPv6 address of prefix whose last 32 bits are those of the IPv4
-// address: as unique as that one. ok is false when the prefix leaves no room.
+// Embed returns the address in an IPv6 prefix whose low 32 bits are the IPv4 address. It returns
+// false if the prefix is longer than /96 or an argument has the wrong family.
 func Embed(prefix netip.Prefix, v4 netip.Addr) (a netip.Addr, ok bool) {
 	if !prefix.Addr().Is6() || !v4.Is4() || prefix.Bits() > 96 {
 		return netip.Addr{}, false
@@ -100,8 +99,8 @@ func Embed(prefix netip.Prefix, v4 netip.Addr) (a netip.Addr, ok bool) {
 	return withLow32(prefix.Masked().Addr(), binary.BigEndian.Uint32(b[:])), true
 }
 
-// lastOfBlock is the last of the first 2^32 addresses of an IPv6 prefix.
-func lastOfBlock(p netip.Prefix) netip.Addr {
+// lastPoolAddr returns the last of the first 2^32 addresses of an IPv6 prefix.
+func lastPoolAddr(p netip.Prefix) netip.Addr {
 	if p.Bits() >= 96 {
 		return netipx.PrefixLastIP(p)
 	}

@@ -13,43 +13,43 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Frame is an Ethernet frame that passed an interface.
+// Frame is a captured Ethernet frame.
 type Frame struct {
 	Data []byte
-	// Outgoing is set when the interface's owner sent it.
+	// Outgoing is true for a sent frame and false for a received frame.
 	Outgoing bool
 }
 
-// Capture collects frames until Stop.
+// Capture records the frames on an interface. It is safe for concurrent use.
 type Capture struct {
-	file *os.File // the packet(7) socket
-	keep func(Frame) bool
-	done chan struct{} // closed when the reader has ended
-	stop sync.Once
+	file     *os.File // the packet(7) socket
+	keep     func(Frame) bool
+	done     chan struct{} // closed when readLoop returns
+	stopOnce sync.Once
 
 	mu      sync.Mutex
 	changed *sync.Cond
 	frames  []Frame
-	ended   bool
+	stopped bool
 	err     error
 }
 
 // captureBuffer is the size of the socket's receive buffer, in bytes.
 const captureBuffer = 8 << 20
 
-// Capture begins to collect the frames at the guest's interface for which keep
-// holds; nil keeps all. It ends with the guest at the latest.
+// Capture starts recording the frames on the guest's interface that satisfy keep. A nil keep
+// records all frames. The capture runs until Stop is called or the guest is unplugged.
 func (g *Guest) Capture(keep func(Frame) bool) (*Capture, error) {
-	c, err := g.ns.capture(guestPort, keep)
+	c, err := g.ns.startCapture(guestPort, keep)
 	if err != nil {
 		return nil, fmt.Errorf("capture in %s: %w", g.Spec.Name, err)
 	}
 	return c, nil
 }
 
-// Send sends a frame from the guest's interface as it is (packet(7)).
+// Send transmits a raw Ethernet frame from the guest's interface (packet(7)).
 func (g *Guest) Send(frame []byte) error {
-	socket, err := g.ns.packetSocket(guestPort, 0)
+	socket, err := g.ns.openPacketSocket(guestPort, 0)
 	if err == nil {
 		_, err = socket.Write(frame)
 		err = errors.Join(err, socket.Close())
@@ -60,26 +60,27 @@ func (g *Guest) Send(frame []byte) error {
 	return nil
 }
 
-// packetSocket opens a packet(7) socket on an interface for one protocol; 0
-// receives nothing.
-func (n *namespace) packetSocket(name string, protocol uint16) (*os.File, error) {
+// openPacketSocket opens a packet(7) socket that receives the given EtherType on an interface. With
+// protocol 0, the socket can only send.
+func (n *namespace) openPacketSocket(name string, protocol uint16) (*os.File, error) {
 	var file *os.File
-	err := n.do(func() error {
+	err := n.runInside(func() error {
 		device, err := net.InterfaceByName(name)
 		if err != nil {
 			return fmt.Errorf("find %s: %w", name, err)
 		}
-		// Protocol 0 until it is bound: nothing of other interfaces gets in.
+		// Use protocol 0 until the socket is bound, so that it gets no frames from other
+		// interfaces.
 		fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
 		if err != nil {
 			return fmt.Errorf("open a packet socket: %w", err)
 		}
 		file = os.NewFile(uintptr(fd), "packet:"+name)
 		if err := unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, captureBuffer); err != nil {
-			return errors.Join(fmt.Errorf("size the buffer of a packet socket: %w", err), file.Close())
+			return errors.Join(fmt.Errorf("set packet socket buffer size: %w", err), file.Close())
 		}
-		network := protocol<<8 | protocol>>8
-		if err := unix.Bind(fd, &unix.SockaddrLinklayer{Protocol: network, Ifindex: device.Index}); err != nil {
+		bigEndianProtocol := protocol<<8 | protocol>>8
+		if err := unix.Bind(fd, &unix.SockaddrLinklayer{Protocol: bigEndianProtocol, Ifindex: device.Index}); err != nil {
 			return errors.Join(fmt.Errorf("bind a packet socket to %s: %w", name, err), file.Close())
 		}
 		return nil
@@ -87,9 +88,9 @@ func (n *namespace) packetSocket(name string, protocol uint16) (*os.File, error)
 	return file, err
 }
 
-// capture collects frames at an interface of the namespace.
-func (n *namespace) capture(name string, keep func(Frame) bool) (*Capture, error) {
-	file, err := n.packetSocket(name, unix.ETH_P_ALL)
+// startCapture starts recording frames on the named interface.
+func (n *namespace) startCapture(name string, keep func(Frame) bool) (*Capture, error) {
+	file, err := n.openPacketSocket(name, unix.ETH_P_ALL)
 	if err != nil {
 		return nil, err
 	}
@@ -102,49 +103,49 @@ func (n *namespace) capture(name string, keep func(Frame) bool) (*Capture, error
 	}
 	c := &Capture{file: file, keep: keep, done: make(chan struct{})}
 	c.changed = sync.NewCond(&c.mu)
-	n.closeAtEnd(closeCapture{c})
-	go c.read(raw)
+	n.closeOnRelease(captureCloser{c})
+	go c.readLoop(raw)
 	return c, nil
 }
 
-// closeCapture is a Capture that nobody stopped.
-type closeCapture struct{ *Capture }
+// captureCloser adapts a Capture to io.Closer.
+type captureCloser struct{ *Capture }
 
-// Close ends the capture. Who wants its frames sees its faults, by Stop.
-func (c closeCapture) Close() error {
+// Close stops the capture. Capture errors remain available from Stop.
+func (c captureCloser) Close() error {
 	_, _ = c.Stop()
 	return nil
 }
 
-// read reads until the socket's deadline, which Stop sets.
-func (c *Capture) read(raw syscall.RawConn) {
+// readLoop reads frames until Stop sets the socket's deadline.
+func (c *Capture) readLoop(raw syscall.RawConn) {
 	defer close(c.done)
-	defer c.end()
+	defer c.markStopped()
 	err := raw.Read(func(fd uintptr) bool {
-		c.drain(int(fd))
+		c.drainSocket(int(fd))
 		return false // wait for more
 	})
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		err = raw.Control(func(fd uintptr) {
-			c.drain(int(fd))
+			c.drainSocket(int(fd))
 			c.checkDrops(int(fd))
 		})
 	}
 	if err != nil {
-		c.fail(fmt.Errorf("read frames: %w", err))
+		c.recordError(fmt.Errorf("read frames: %w", err))
 	}
 }
 
-// end tells those who wait that no more frames come.
-func (c *Capture) end() {
+// markStopped wakes the callers of Wait after the last frame.
+func (c *Capture) markStopped() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.ended = true
+	c.stopped = true
 	c.changed.Broadcast()
 }
 
-// drain takes what the socket holds.
-func (c *Capture) drain(fd int) {
+// drainSocket reads all queued frames without blocking.
+func (c *Capture) drainSocket(fd int) {
 	buffer := make([]byte, 1<<16)
 	for {
 		n, from, err := unix.Recvfrom(fd, buffer, unix.MSG_DONTWAIT)
@@ -154,7 +155,7 @@ func (c *Capture) drain(fd int) {
 		case errors.Is(err, unix.EAGAIN):
 			return
 		case err != nil:
-			c.fail(fmt.Errorf("read a frame: %w", err))
+			c.recordError(fmt.Errorf("read a frame: %w", err))
 			return
 		}
 		link, ok := from.(*unix.SockaddrLinklayer)
@@ -168,33 +169,32 @@ func (c *Capture) drain(fd int) {
 	}
 }
 
-// checkDrops makes it an error that frames were lost to a full buffer: what
-// counts them would be wrong.
+// checkDrops records an error if the socket buffer overflowed, because frame counts would be wrong.
 func (c *Capture) checkDrops(fd int) {
 	stats, err := unix.GetsockoptTpacketStats(fd, unix.SOL_PACKET, unix.PACKET_STATISTICS)
 	if err != nil {
-		c.fail(fmt.Errorf("read the socket's statistics: %w", err))
+		c.recordError(fmt.Errorf("read the socket's statistics: %w", err))
 	} else if stats.Drops > 0 {
-		c.fail(fmt.Errorf("%d of %d frames were dropped: the capture is too slow", stats.Drops, stats.Packets))
+		c.recordError(fmt.Errorf("%d of %d frames were dropped: the capture is too slow", stats.Drops, stats.Packets))
 	}
 }
 
-func (c *Capture) fail(err error) {
+func (c *Capture) recordError(err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.err = errors.Join(c.err, err)
 	c.changed.Broadcast()
 }
 
-// Frames are those collected so far.
+// Frames returns the frames recorded so far.
 func (c *Capture) Frames() []Frame {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return append([]Frame(nil), c.frames...)
 }
 
-// Wait returns the first frame for which match holds, collected already or to
-// come. The end of ctx or of the capture is an error.
+// Wait returns the first recorded frame that satisfies match, and blocks until there is one. It
+// returns an error if ctx is done or the capture stops first.
 func (c *Capture) Wait(ctx context.Context, match func(Frame) bool) (Frame, error) {
 	stop := context.AfterFunc(ctx, func() {
 		c.mu.Lock()
@@ -211,27 +211,27 @@ func (c *Capture) Wait(ctx context.Context, match func(Frame) bool) (Frame, erro
 			}
 		}
 		err := errors.Join(ctx.Err(), c.err)
-		if err == nil && c.ended {
-			err = errors.New("the capture has ended")
+		if err == nil && c.stopped {
+			err = errors.New("capture stopped")
 		}
 		if err != nil {
-			return Frame{}, fmt.Errorf("wait for a frame among %d others: %w", seen, err)
+			return Frame{}, fmt.Errorf("no matching frame among %d captured: %w", seen, err)
 		}
 		c.changed.Wait()
 	}
 }
 
-// Stop ends the capture and returns all that passed before it was called.
+// Stop stops the capture and returns all frames recorded before the call. It is idempotent.
 func (c *Capture) Stop() ([]Frame, error) {
-	c.stop.Do(func() {
-		// Any time in the past ends the read.
+	c.stopOnce.Do(func() {
+		// A deadline in the past interrupts readLoop.
 		if err := c.file.SetReadDeadline(time.Unix(1, 0)); err != nil {
-			c.fail(fmt.Errorf("stop a capture: %w", err))
+			c.recordError(fmt.Errorf("stop capture: %w", err))
 		} else {
 			<-c.done
 		}
 		if err := c.file.Close(); err != nil {
-			c.fail(fmt.Errorf("stop a capture: %w", err))
+			c.recordError(fmt.Errorf("stop capture: %w", err))
 		}
 	})
 	c.mu.Lock()

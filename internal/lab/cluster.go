@@ -4,154 +4,164 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"net/netip"
-	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 
 	"github.com/vishvananda/netlink"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 )
 
-// Cluster is a sandbox whose northbound database is a cluster of servers that
-// reach each other by links: each has a network namespace of its own, and a
-// bridge joins them. Clients use the servers' unix sockets, which no link is
-// part of. It needs root, and goes with the process that has made it (Sweep).
+// Cluster is a sandbox with a clustered northbound database whose network can be partitioned. Each
+// server runs in its own network namespace, and a bridge connects the namespaces. Clients connect
+// through Unix sockets, which a partition does not affect.
+//
+// A cluster requires root. If the process that created it exits without calling Purge, Sweep
+// removes its namespaces and daemons.
 type Cluster struct {
-	*Sandbox
+	*sandbox.Sandbox
+	network *raftNetwork
 }
 
 const (
-	// raftPort is where servers of a cluster listen to each other (ovsdb(7)).
+	// raftPort is the TCP port for Raft traffic between the servers (ovsdb(7)).
 	raftPort = 6643
-	// linkDevice is a server's end of its link.
-	linkDevice = "eth0"
+	// raftInterface is the name of the interface in each server's namespace.
+	raftInterface = "eth0"
 )
 
-// linkAddress is a server's on its link (RFC 5737: 192.0.2.0/24 is nobody's).
-func linkAddress(i int) netip.Prefix {
+// raftAddress returns the address of the server with index i, from a range reserved for
+// documentation (RFC 5737).
+func raftAddress(i int) netip.Prefix {
 	return netip.PrefixFrom(netip.AddrFrom4([4]byte{192, 0, 2, byte(i + 1)}), 24)
 }
 
-// links are the network of a cluster.
-type links struct {
-	middle *namespace
-	nodes  []*namespace // by server
+// raftNetwork connects the servers of a cluster.
+type raftNetwork struct {
+	hub   *namespace            // holds the bridge
+	nodes map[string]*namespace // by server name, which is also the name of its bridge port
 }
 
-// ClusterUp is SandboxUp for a cluster with links.
-func ClusterUp(ctx context.Context, o SandboxOptions) (*Cluster, error) {
-	s, err := newSandbox(o)
+// ClusterUp creates the network namespaces and starts a sandbox in them. o.NBServers must be at
+// least 2.
+func ClusterUp(ctx context.Context, o sandbox.Options) (*Cluster, error) {
+	network, err := newRaftNetwork(ctx, o.NBServers)
 	if err != nil {
-		return nil, fmt.Errorf("start a cluster: %w", err)
+		return nil, fmt.Errorf("start cluster: %w", err)
 	}
-	if s.links, err = newLinks(ctx, s.options.NBServers); err != nil {
-		return nil, fmt.Errorf("start a cluster: %w", err)
+	s, err := sandbox.UpInNetwork(ctx, o, sandbox.Network{
+		RunInNamespace: network.runInNamespace,
+		RaftAddress:    func(i int) string { return fmt.Sprintf("tcp:%s:%d", raftAddress(i).Addr(), raftPort) },
+	})
+	if err != nil {
+		return nil, errors.Join(err, network.delete(ctx))
 	}
-	if err := s.up(ctx); err != nil {
-		return nil, errors.Join(err, s.links.delete(ctx))
-	}
-	return &Cluster{s}, nil
+	return &Cluster{Sandbox: s, network: network}, nil
 }
 
-// newLinks makes the network, under a name of this process that is free.
-func newLinks(ctx context.Context, servers int) (*links, error) {
-	l := &links{}
-	id := ""
-	for n := 0; l.middle == nil; n++ {
-		id = fmt.Sprintf("%s%d-%d", namePrefix, os.Getpid(), n)
-		middle, err := newNamespace(ctx, id+"-links")
-		if err != nil && !errors.Is(err, fs.ErrExist) {
-			return nil, err
-		}
-		l.middle = middle
+// newRaftNetwork creates a network for the given number of servers.
+func newRaftNetwork(ctx context.Context, servers int) (*raftNetwork, error) {
+	hub, id, err := newUniqueNamespace(ctx, "links")
+	if err != nil {
+		return nil, err
 	}
-	if err := l.connect(ctx, id, servers); err != nil {
-		return nil, errors.Join(fmt.Errorf("link the servers: %w", err), l.delete(ctx))
+	n := &raftNetwork{hub: hub, nodes: map[string]*namespace{}}
+	if err := n.addServers(ctx, id, servers); err != nil {
+		return nil, errors.Join(fmt.Errorf("connect cluster servers: %w", err), n.delete(ctx))
 	}
-	return l, nil
+	return n, nil
 }
 
-func (l *links) connect(ctx context.Context, id string, servers int) error {
+func (n *raftNetwork) addServers(ctx context.Context, id string, servers int) error {
 	bridge := &netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: underlayBridge, MTU: underlayMTU}}
-	if err := errors.Join(l.middle.link.LinkAdd(bridge), l.middle.up(underlayBridge)); err != nil {
+	if err := errors.Join(n.hub.netlink.LinkAdd(bridge), n.hub.setLinkUp(underlayBridge)); err != nil {
 		return err
 	}
 	for i := range servers {
-		node, err := newNamespace(ctx, fmt.Sprintf("%s-nb%d", id, i+1))
+		name := fmt.Sprintf("nb%d", i+1)
+		node, err := newNamespace(ctx, id+"-"+name)
 		if err != nil {
 			return err
 		}
-		l.nodes = append(l.nodes, node)
-		port := fmt.Sprintf("nb%d", i+1)
-		if err := l.middle.veth(ctx, port, node, linkDevice, nil, underlayMTU); err != nil {
+		n.nodes[name] = node
+		if err := n.hub.addVeth(ctx, name, node, raftInterface, nil, underlayMTU); err != nil {
 			return err
 		}
-		end, err := l.middle.link.LinkByName(port)
+		link, err := n.hub.netlink.LinkByName(name)
 		if err == nil {
-			err = l.middle.link.LinkSetMaster(end, bridge)
+			err = n.hub.netlink.LinkSetMaster(link, bridge)
 		}
-		if err = errors.Join(err, node.address(linkDevice, linkAddress(i))); err != nil {
+		if err = errors.Join(err, node.addAddress(raftInterface, raftAddress(i))); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (l *links) delete(ctx context.Context) error {
-	var errs []error
-	for _, node := range l.nodes {
-		errs = append(errs, node.delete(ctx))
+// runInNamespace starts each northbound server in its namespace, and other daemons on the host.
+func (n *raftNetwork) runInNamespace(daemon string, start func() error) error {
+	if node := n.nodes[daemon]; node != nil {
+		return node.runInside(start)
 	}
-	return errors.Join(append(errs, l.middle.delete(ctx))...)
+	return start()
 }
 
-// Servers are the names of the servers, as Signal and Stop take them.
-func (c *Cluster) Servers() []string { return c.nbNames() }
+func (n *raftNetwork) delete(ctx context.Context) error {
+	var errs []error
+	for _, node := range n.nodes {
+		errs = append(errs, node.delete(ctx))
+	}
+	return errors.Join(append(errs, n.hub.delete(ctx))...)
+}
 
-// Socket is the remote of one server.
-func (c *Cluster) Socket(server string) string { return "unix:" + c.path(server+".sock") }
+// Socket returns the OVSDB remote of one server.
+func (c *Cluster) Socket(server string) string {
+	return "unix:" + filepath.Join(c.Dir(), server+".sock")
+}
 
-// Leader is the server that leads, "" if none does. One that has been cut off
-// takes itself for the leader for a while: of two the one of the later term counts.
+// Leader returns the name of the Raft leader, or "" if there is none. A partitioned leader keeps
+// its role for a while, so the server with the highest term wins.
 func (c *Cluster) Leader(ctx context.Context) string {
-	leader, latest := "", -1
-	for _, name := range c.nbNames() {
-		// One that hangs or has ended can't be asked, and does not lead.
-		status, err := c.bin.Run(ctx, "ovs-appctl", "--timeout=1", "-t", c.path(name+".ctl"), "cluster/status", "OVN_Northbound")
+	leader, highestTerm := "", -1
+	for _, name := range c.NBServers() {
+		control := filepath.Join(c.Dir(), name+".ctl")
+		// A server that does not respond is not the leader.
+		status, err := c.Binaries().Run(ctx, "ovs-appctl", "--timeout=1", "-t", control, "cluster/status", "OVN_Northbound")
 		if err != nil || !strings.Contains(status, "\nRole: leader\n") {
 			continue
 		}
 		_, rest, _ := strings.Cut(status, "\nTerm: ")
 		number, _, _ := strings.Cut(rest, "\n")
-		if term, err := strconv.Atoi(number); err == nil && term > latest {
-			leader, latest = name, term
+		if term, err := strconv.Atoi(number); err == nil && term > highestTerm {
+			leader, highestTerm = name, term
 		}
 	}
 	return leader
 }
 
-// SetLink takes the link of a server down or up.
+// SetLink connects a server to the other servers, or disconnects it.
 func (c *Cluster) SetLink(server string, up bool) error {
-	for i, name := range c.nbNames() {
-		if name != server {
-			continue
-		}
-		end, err := c.links.middle.link.LinkByName(fmt.Sprintf("nb%d", i+1))
-		if err == nil && up {
-			err = c.links.middle.link.LinkSetUp(end)
-		} else if err == nil {
-			err = c.links.middle.link.LinkSetDown(end)
-		}
-		if err != nil {
-			return fmt.Errorf("set the link of %s: %w", server, err)
-		}
-		return nil
+	if c.network.nodes[server] == nil {
+		return fmt.Errorf("set link: server %q not found", server)
 	}
-	return fmt.Errorf("set the link of %s: there is no such server", server)
+	hub := c.network.hub.netlink
+	setState := hub.LinkSetDown
+	if up {
+		setState = hub.LinkSetUp
+	}
+	link, err := hub.LinkByName(server)
+	if err == nil {
+		err = setState(link)
+	}
+	if err != nil {
+		return fmt.Errorf("set link of %s: %w", server, err)
+	}
+	return nil
 }
 
-// Purge is the sandbox's, and removes the links.
+// Purge purges the sandbox and deletes the network namespaces.
 func (c *Cluster) Purge(ctx context.Context) error {
-	return errors.Join(c.Sandbox.Purge(ctx), c.links.delete(ctx))
+	return errors.Join(c.Sandbox.Purge(ctx), c.network.delete(ctx))
 }

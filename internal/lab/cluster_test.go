@@ -7,36 +7,39 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/lab"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
+	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 )
 
-// A server of a cluster loses its lead when it is killed, when it hangs, and
-// when its link is down, and is a member again afterwards.
-func TestClusterFaults(t *testing.T) {
-	c := labtest.NewTestCluster(t, lab.SandboxOptions{NoNorthd: true})
+// A server loses leadership when it is killed, paused or partitioned, and rejoins after it
+// recovers.
+func TestClusterElectsNewLeaderAfterFailure(t *testing.T) {
+	c := labtest.NewTestCluster(t, sandbox.Options{NoNorthd: true})
 	ctx := t.Context()
-	leader := func(other string) string {
+	waitForLeader := func(previous string) string {
 		t.Helper()
 		found := ""
 		require.Eventually(t, func() bool {
 			found = c.Leader(ctx)
-			return found != "" && found != other
+			return found != "" && found != previous
 		}, time.Minute, 50*time.Millisecond)
 		return found
 	}
-	faults := map[string]struct{ begin, end func(server string) error }{
-		"killed": {func(s string) error { return c.Signal(ctx, s, syscall.SIGKILL) }, func(string) error { return c.Start(ctx) }},
-		"hangs":  {func(s string) error { return c.Signal(ctx, s, syscall.SIGSTOP) }, func(s string) error { return c.Signal(ctx, s, syscall.SIGCONT) }},
-		"cut":    {func(s string) error { return c.SetLink(s, false) }, func(s string) error { return c.SetLink(s, true) }},
+	send := func(signal syscall.Signal) func(string) error {
+		return func(server string) error { return c.Signal(ctx, server, signal) }
 	}
-	for name, fault := range faults {
-		old := leader("")
-		require.NoError(t, fault.begin(old), name)
-		leader(old)
-		require.NoError(t, fault.end(old), name)
-		require.NoError(t, c.Start(ctx), "all servers are members")
+	failures := map[string]struct{ inject, undo func(server string) error }{
+		"killed":      {send(syscall.SIGKILL), func(string) error { return c.Start(ctx) }},
+		"paused":      {send(syscall.SIGSTOP), send(syscall.SIGCONT)},
+		"partitioned": {func(s string) error { return c.SetLink(s, false) }, func(s string) error { return c.SetLink(s, true) }},
 	}
-	require.ErrorContains(t, c.Signal(ctx, "nb4", syscall.SIGSTOP), "no process")
-	require.ErrorContains(t, c.SetLink("nb4", false), "no such server")
+	for name, failure := range failures {
+		old := waitForLeader("")
+		require.NoError(t, failure.inject(old), name)
+		waitForLeader(old)
+		require.NoError(t, failure.undo(old), name)
+		require.NoError(t, c.Start(ctx), "all servers must rejoin the cluster")
+	}
+	require.ErrorContains(t, c.Signal(ctx, "nb4", syscall.SIGSTOP), `daemon "nb4" not found`)
+	require.ErrorContains(t, c.SetLink("nb4", false), `server "nb4" not found`)
 }

@@ -15,43 +15,41 @@ import (
 	"github.com/vishvananda/netlink"
 )
 
-// GuestSpec says what a guest is.
+// GuestSpec describes a guest and its only interface, eth0.
 type GuestSpec struct {
-	// Name is unique on the hypervisor. It is part of a namespace's name, so it
-	// holds no slash.
+	// Name must be unique on the hypervisor. It becomes part of a namespace name and must not
+	// contain a slash.
 	Name string
-	// InterfaceID is external_ids:iface-id, the name of the logical port. Two
-	// guests on two hypervisors may have the same, as in a live migration.
+	// InterfaceID is the logical switch port name, stored in external_ids:iface-id. Guests on
+	// different hypervisors may share it, as during live migration.
 	InterfaceID string
-	// MAC is that of eth0.
+	// MAC is the Ethernet address.
 	MAC string
-	// Addresses are those of eth0 with the length of the prefix that is on-link.
+	// Addresses are the IP addresses, each with its on-link prefix length.
 	Addresses []netip.Prefix
 	// Gateways are the next hops of default routes.
 	Gateways []netip.Addr
-	// Routes are further routes.
+	// Routes are additional static routes.
 	Routes []GuestRoute
-	// MTU of eth0 in bytes; 0 is 1400, which fits any tunnel.
+	// MTU is in bytes. The default is 1400, which leaves room for any tunnel header.
 	MTU int
-	// AcceptRA lets the guest configure itself by IPv6 router advertisements.
-	AcceptRA bool
 }
 
-// GuestRoute is a route of a guest; without Via, Destination is on-link.
+// GuestRoute is a static route in a guest. If Via is unset, Destination is on-link.
 type GuestRoute struct {
 	Destination netip.Prefix
 	Via         netip.Addr
 }
 
-// Guest is a guest of a hypervisor: a network namespace with one interface,
-// eth0, plugged into the integration bridge.
+// Guest simulates a virtual machine. It is a network namespace whose interface eth0 is plugged into
+// a hypervisor's integration bridge.
 type Guest struct {
 	Spec GuestSpec
 
 	hypervisor *Hypervisor
-	port       string // its interface on the hypervisor
+	port       string // hypervisor side of the veth pair
 	ns         *namespace
-	adopted    bool // an agent has made it: see Hypervisor.Adopt
+	adopted    bool // created by the agent; see Hypervisor.Adopt
 }
 
 const (
@@ -59,45 +57,44 @@ const (
 	defaultGuestMTU = 1400
 )
 
-// Plug starts a guest on the hypervisor. Its port need not exist in OVN yet;
-// see Guest.WaitInstalled.
+// Plug creates a guest on the hypervisor. The logical switch port need not exist yet; use
+// Guest.WaitInstalled to wait for it.
 func (h *Hypervisor) Plug(ctx context.Context, spec GuestSpec) (*Guest, error) {
 	if spec.MTU == 0 {
 		spec.MTU = defaultGuestMTU
 	}
 	g := &Guest{Spec: spec, hypervisor: h}
-	if err := h.lab.admit(g); err != nil {
-		return nil, fmt.Errorf("plug the guest %s into %s: %w", spec.Name, h.Name, err)
+	if err := h.lab.registerGuest(g); err != nil {
+		return nil, fmt.Errorf("plug guest %s into %s: %w", spec.Name, h.Name, err)
 	}
-	if err := g.plug(ctx); err != nil {
-		return nil, errors.Join(fmt.Errorf("plug the guest %s into %s: %w", spec.Name, h.Name, err), g.Unplug(context.WithoutCancel(ctx)))
+	if err := g.createAndPlug(ctx); err != nil {
+		return nil, errors.Join(fmt.Errorf("plug guest %s into %s: %w", spec.Name, h.Name, err), g.Unplug(context.WithoutCancel(ctx)))
 	}
 	return g, nil
 }
 
-// admit enters g among the lab's guests and names its interface.
-func (l *Lab) admit(g *Guest) error {
+// registerGuest reserves the guest's name and assigns its hypervisor-side interface name.
+func (l *Lab) registerGuest(g *Guest) error {
 	if g.Spec.Name == "" || strings.Contains(g.Spec.Name, "/") {
-		return fmt.Errorf("%q is no name for a guest", g.Spec.Name)
+		return fmt.Errorf("invalid guest name %q: must be non-empty and contain no slash", g.Spec.Name)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.guests[g.namespace()] != nil {
-		return errors.New("there is a guest of this name")
+	if l.guests[g.namespaceName()] != nil {
+		return errors.New("guest already exists")
 	}
-	l.plugs++
-	g.port = "g" + strconv.Itoa(l.plugs)
-	l.guests[g.namespace()] = g
+	l.lastPortNumber++
+	g.port = "g" + strconv.Itoa(l.lastPortNumber)
+	l.guests[g.namespaceName()] = g
 	return nil
 }
 
-// namespace is the name of the guest's namespace. Others have labs on this
-// machine too.
-func (g *Guest) namespace() string {
+// namespaceName includes the lab ID, because all labs on the host share one set of names.
+func (g *Guest) namespaceName() string {
 	return g.hypervisor.lab.id + "-" + g.hypervisor.Name + "-" + g.Spec.Name
 }
 
-// Guests are all guests of the lab.
+// Guests returns all guests in unspecified order.
 func (l *Lab) Guests() []*Guest {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -108,27 +105,24 @@ func (l *Lab) Guests() []*Guest {
 	return guests
 }
 
-func (g *Guest) plug(ctx context.Context) (err error) {
+func (g *Guest) createAndPlug(ctx context.Context) (err error) {
 	mac, err := net.ParseMAC(g.Spec.MAC)
 	if err != nil {
-		return fmt.Errorf("read its MAC: %w", err)
+		return fmt.Errorf("parse MAC: %w", err)
 	}
-	if g.ns, err = newNamespace(ctx, g.namespace()); err != nil {
+	if g.ns, err = newNamespace(ctx, g.namespaceName()); err != nil {
 		return err
 	}
-	acceptRA := "0"
-	if g.Spec.AcceptRA {
-		acceptRA = "1"
-	}
-	for _, set := range [][2]string{{"disable_ipv6", "0"}, {"accept_ra", acceptRA}, {"accept_dad", "0"}, {"dad_transmits", "0"}} {
-		if err := g.ns.sysctl("net/ipv6/conf/default/"+set[0], set[1]); err != nil {
+	// Enable IPv6, without autoconfiguration or duplicate address detection.
+	for _, name := range []string{"disable_ipv6", "accept_ra", "accept_dad", "dad_transmits"} {
+		if err := g.ns.setSysctl("net/ipv6/conf/default/"+name, "0"); err != nil {
 			return err
 		}
 	}
-	if err := g.hypervisor.ns.veth(ctx, g.port, g.ns, guestPort, mac, g.Spec.MTU); err != nil {
+	if err := g.hypervisor.ns.addVeth(ctx, g.port, g.ns, guestPort, mac, g.Spec.MTU); err != nil {
 		return err
 	}
-	if err := g.configure(); err != nil {
+	if err := g.configureIP(); err != nil {
 		return err
 	}
 	_, err = g.hypervisor.Vsctl(ctx, "add-port", "br-int", g.port, "--", "set", "Interface", g.port,
@@ -136,66 +130,65 @@ func (g *Guest) plug(ctx context.Context) (err error) {
 	return err
 }
 
-// configure sets addresses and routes.
-func (g *Guest) configure() error {
+// configureIP adds the addresses and routes from the spec.
+func (g *Guest) configureIP() error {
 	for _, address := range g.Spec.Addresses {
-		if err := g.ns.address(guestPort, address); err != nil {
+		if err := g.ns.addAddress(guestPort, address); err != nil {
 			return err
 		}
 	}
 	routes := append([]GuestRoute(nil), g.Spec.Routes...)
 	for _, gateway := range g.Spec.Gateways {
-		everywhere := netip.IPv4Unspecified()
+		unspecified := netip.IPv4Unspecified()
 		if gateway.Is6() {
-			everywhere = netip.IPv6Unspecified()
+			unspecified = netip.IPv6Unspecified()
 		}
-		routes = append(routes, GuestRoute{Destination: netip.PrefixFrom(everywhere, 0), Via: gateway})
+		routes = append(routes, GuestRoute{Destination: netip.PrefixFrom(unspecified, 0), Via: gateway})
 	}
 	for _, route := range routes {
-		if err := g.AddRoute(route); err != nil {
+		if err := g.addRoute(route); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// AddRoute gives the guest a further route.
-func (g *Guest) AddRoute(route GuestRoute) error {
-	link, err := g.ns.link.LinkByName(guestPort)
+func (g *Guest) addRoute(route GuestRoute) error {
+	link, err := g.ns.netlink.LinkByName(guestPort)
 	if err == nil {
-		err = g.ns.link.RouteAdd(&netlink.Route{LinkIndex: link.Attrs().Index, Dst: ipNet(route.Destination), Gw: route.Via.AsSlice()})
+		err = g.ns.netlink.RouteAdd(&netlink.Route{LinkIndex: link.Attrs().Index, Dst: toIPNet(route.Destination), Gw: route.Via.AsSlice()})
 	}
 	if err != nil {
-		return fmt.Errorf("give %s the route to %s: %w", g.Spec.Name, route.Destination, err)
+		return fmt.Errorf("guest %s: add route to %s: %w", g.Spec.Name, route.Destination, err)
 	}
 	return nil
 }
 
-// AddAddress gives eth0 a further address.
-func (g *Guest) AddAddress(address netip.Prefix) error { return g.ns.address(guestPort, address) }
+// AddAddress adds an IP address to eth0.
+func (g *Guest) AddAddress(address netip.Prefix) error { return g.ns.addAddress(guestPort, address) }
 
-// Unplug takes the guest out of the hypervisor and removes it, with the
-// processes that run inside. One that was adopted stays, as its agent's.
+// Unplug removes the guest from the integration bridge, kills its processes and deletes it. For an
+// adopted guest, which the agent owns, Unplug only closes this process's handles.
 func (g *Guest) Unplug(ctx context.Context) error {
 	if g.adopted {
 		return g.ns.release()
 	}
 	_, err := g.hypervisor.Vsctl(ctx, "--if-exists", "del-port", "br-int", g.port)
-	if err = errors.Join(err, g.remove(ctx)); err != nil {
-		return fmt.Errorf("unplug the guest %s: %w", g.Spec.Name, err)
+	if err = errors.Join(err, g.deleteNamespace(ctx)); err != nil {
+		return fmt.Errorf("unplug guest %s: %w", g.Spec.Name, err)
 	}
 	return nil
 }
 
-// remove removes the guest, whatever the hypervisor still says of it.
-func (g *Guest) remove(ctx context.Context) error {
+// deleteNamespace deletes and unregisters the guest, but leaves its Open vSwitch port.
+func (g *Guest) deleteNamespace(ctx context.Context) error {
 	var errs []error
 	if g.ns != nil {
 		errs = append(errs, g.ns.closeSockets())
-		// The kernel takes its time with the namespace; the interface goes now.
-		link, err := g.ns.link.LinkByName(guestPort)
+		// The kernel destroys namespaces asynchronously, so delete the interface explicitly.
+		link, err := g.ns.netlink.LinkByName(guestPort)
 		if err == nil {
-			err = g.ns.link.LinkDel(link)
+			err = g.ns.netlink.LinkDel(link)
 		}
 		if errors.As(err, &netlink.LinkNotFoundError{}) {
 			err = nil
@@ -205,16 +198,16 @@ func (g *Guest) remove(ctx context.Context) error {
 	}
 	l := g.hypervisor.lab
 	l.mu.Lock()
-	delete(l.guests, g.namespace())
+	delete(l.guests, g.namespaceName())
 	l.mu.Unlock()
 	return errors.Join(errs...)
 }
 
-// Hypervisor is where the guest is.
+// Hypervisor returns the hypervisor that hosts the guest.
 func (g *Guest) Hypervisor() *Hypervisor { return g.hypervisor }
 
-// WaitInstalled waits until ovn-controller has the flows of the guest's port
-// (ovn-controller(8), external_ids:ovn-installed).
+// WaitInstalled waits until ovn-controller has installed the flows for the guest's port
+// (external_ids:ovn-installed in ovn-controller(8)).
 func (g *Guest) WaitInstalled(ctx context.Context) error {
 	_, err := g.hypervisor.Vsctl(ctx, "wait-until", "Interface", g.port, "external_ids:ovn-installed=true")
 	if err != nil {
@@ -223,15 +216,14 @@ func (g *Guest) WaitInstalled(ctx context.Context) error {
 	return nil
 }
 
-// Do runs f inside the guest: sockets that f opens and processes that it starts
-// are the guest's, if it does so on its own goroutine.
-func (g *Guest) Do(f func() error) error { return g.ns.do(f) }
+// Do calls f in the guest's network namespace. Sockets and processes that f creates belong to the
+// guest. Goroutines that f starts run outside the namespace.
+func (g *Guest) Do(f func() error) error { return g.ns.runInside(f) }
 
-// Exec runs a program of this machine inside the guest and returns its
-// standard output and standard error.
+// Exec runs a host program in the guest and returns its combined standard output and error.
 func (g *Guest) Exec(ctx context.Context, program string, args ...string) (string, error) {
 	var out []byte
-	err := g.ns.do(func() (err error) {
+	err := g.ns.runInside(func() (err error) {
 		out, err = exec.CommandContext(ctx, program, args...).CombinedOutput()
 		return err
 	})
@@ -241,10 +233,10 @@ func (g *Guest) Exec(ctx context.Context, program string, args ...string) (strin
 	return string(out), nil
 }
 
-// Ping sends count echo requests, a tenth of a second apart, and returns how
-// many were answered within a second of the last.
+// Ping sends count echo requests 100 ms apart and returns the number of replies. It waits up to one
+// second after the last request.
 func (g *Guest) Ping(ctx context.Context, to netip.Addr, count int) (received int, err error) {
-	// ping's status is 1 when nothing came back, which is no failure here.
+	// Use the summary instead of the exit status, which is 1 if no reply arrives.
 	out, err := g.Exec(ctx, "ping", "-n", "-q", "-i", "0.1", "-W", "1", "-c", strconv.Itoa(count), to.String())
 	match := regexp.MustCompile(`(\d+) received`).FindStringSubmatch(out)
 	if match == nil {
@@ -253,15 +245,15 @@ func (g *Guest) Ping(ctx context.Context, to netip.Addr, count int) (received in
 	return strconv.Atoi(match[1])
 }
 
-// WaitPing pings until one request is answered, or ctx ends. The first
-// packets of a path may be lost while neighbours are resolved.
+// WaitPing pings until a reply arrives or ctx is done. The first packets on a path may be lost
+// during neighbor resolution.
 func (g *Guest) WaitPing(ctx context.Context, to netip.Addr) error {
-	ctx, cancel := context.WithTimeout(ctx, labTimeout)
+	ctx, cancel := context.WithTimeout(ctx, operationTimeout)
 	defer cancel()
 	for {
 		received, err := g.Ping(ctx, to, 1)
 		if ctx.Err() != nil {
-			return fmt.Errorf("wait for %s to answer %s: %w", to, g.Spec.Name, ctx.Err())
+			return fmt.Errorf("guest %s: wait for ping reply from %s: %w", g.Spec.Name, to, ctx.Err())
 		}
 		if err != nil || received > 0 {
 			return err

@@ -10,19 +10,21 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 )
 
 // Hypervisor is one chassis: Open vSwitch and ovn-controller in a network
 // namespace.
 type Hypervisor struct {
-	// Name is the chassis' name, as requested-chassis takes it.
+	// Name is the chassis name, as used in options:requested-chassis.
 	Name string
 
 	lab      *Lab
-	dir      string // of its sockets
-	db       string // the remote of its Open vSwitch database
-	vswitchd string // the control of its ovs-vswitchd, as ovs-appctl takes it
-	port     string // its interface to the underlay
+	dir      string // run directory
+	db       string // remote of the Open vSwitch database
+	vswitchd string // ovs-appctl target for ovs-vswitchd
+	port     string // underlay interface
 	underlay netip.Prefix
 	ns       *namespace
 }
@@ -42,32 +44,31 @@ func (l *Lab) newHypervisor(number int) *Hypervisor {
 	}
 }
 
-// daemons are the hypervisor's processes in the order of their start.
-func (h *Hypervisor) daemons() []daemon {
+// listDaemons returns the hypervisor's daemons in start order.
+func (h *Hypervisor) listDaemons() []sandbox.Daemon {
 	db, remote := filepath.Join(h.dir, "ovsdb.db"), h.db
-	none := func(context.Context) error { return nil }
 	vswitchdArgs := []string{remote}
 	if !h.lab.options.KernelDatapath {
 		vswitchdArgs = []string{"--disable-system", remote}
 	}
-	return []daemon{
+	return []sandbox.Daemon{
 		{
-			name: "ovsdb", program: "ovsdb-server", args: []string{"--remote=p" + remote, db}, dir: h.dir, bin: h.lab.bin,
-			prepare: func(ctx context.Context) error {
-				if exists(db) {
+			Name: "ovsdb", Program: "ovsdb-server", Args: []string{"--remote=p" + remote, db}, Dir: h.dir, Binaries: h.lab.bin,
+			Prepare: func(ctx context.Context) error {
+				if _, err := os.Lstat(db); err == nil {
 					return nil
 				}
 				_, err := h.lab.bin.Run(ctx, "ovsdb-tool", "create", db, schemaOVS)
 				return err
 			},
 		},
-		{name: "vswitchd", program: "ovs-vswitchd", args: vswitchdArgs, dir: h.dir, bin: h.lab.bin, prepare: none},
-		{name: "controller", program: "ovn-controller", args: []string{remote}, noUnixctl: true, dir: h.dir, bin: h.lab.bin, prepare: none},
+		{Name: "vswitchd", Program: "ovs-vswitchd", Args: vswitchdArgs, Dir: h.dir, Binaries: h.lab.bin},
+		{Name: "controller", Program: "ovn-controller", Args: []string{remote}, NoUnixctl: true, Dir: h.dir, Binaries: h.lab.bin},
 	}
 }
 
-func (h *Hypervisor) start(ctx context.Context) error {
-	if err := h.attach(ctx); err != nil {
+func (h *Hypervisor) setUp(ctx context.Context) error {
+	if err := h.connectToUnderlay(ctx); err != nil {
 		return fmt.Errorf("start %s: %w", h.Name, err)
 	}
 	if err := h.Start(ctx, "ovsdb"); err != nil {
@@ -77,12 +78,12 @@ func (h *Hypervisor) start(ctx context.Context) error {
 	if h.lab.options.KernelDatapath {
 		datapath = "system"
 	}
-	id := func(key, value string) string { return "external_ids:" + key + "=" + strconv.Quote(value) }
+	externalID := func(key, value string) string { return "external_ids:" + key + "=" + strconv.Quote(value) }
 	if _, err := h.Vsctl(ctx, "--no-wait", "init", "--", "set", "Open_vSwitch", ".",
-		id("system-id", h.Name), id("hostname", h.Name),
-		id("ovn-remote", fmt.Sprintf("tcp:%s:%d", underlayAddr(0).Addr(), sbPort)),
-		id("ovn-encap-type", h.lab.options.Encap), id("ovn-encap-ip", h.underlay.Addr().String()),
-		id("ovn-bridge-datapath-type", datapath)); err != nil {
+		externalID("system-id", h.Name), externalID("hostname", h.Name),
+		externalID("ovn-remote", fmt.Sprintf("tcp:%s:%d", underlayAddr(0).Addr(), sbPort)),
+		externalID("ovn-encap-type", h.lab.options.Encap), externalID("ovn-encap-ip", h.underlay.Addr().String()),
+		externalID("ovn-bridge-datapath-type", datapath)); err != nil {
 		return fmt.Errorf("start %s: %w", h.Name, err)
 	}
 	if err := h.Start(ctx, "vswitchd"); err != nil {
@@ -104,97 +105,93 @@ func (h *Hypervisor) start(ctx context.Context) error {
 // tunnel packets only through one of its own bridges.
 func (h *Hypervisor) configureUnderlay(ctx context.Context) error {
 	if h.lab.options.KernelDatapath {
-		return h.ns.address(h.port, h.underlay)
+		return h.ns.addAddress(h.port, h.underlay)
 	}
-	if _, err := h.Vsctl(ctx, "add-br", "br-phy", "--", "set", "Bridge", "br-phy", "datapath_type=netdev", "--", "add-port", "br-phy", h.port); err != nil {
+	if _, err := h.Vsctl(ctx, "add-br", "br-phy", "--", "set", "Bridge", "br-phy", "datapath_type=netdev",
+		"--", "add-port", "br-phy", h.port); err != nil {
 		return err
 	}
-	return errors.Join(h.ns.checksums(ctx, "br-phy"), h.ns.address("br-phy", h.underlay), h.ns.up("br-phy"))
+	return errors.Join(h.ns.disableChecksumOffload(ctx, "br-phy"), h.ns.addAddress("br-phy", h.underlay), h.ns.setLinkUp("br-phy"))
 }
 
-// attach makes the hypervisor's folder and namespace, and its cable to the
-// underlay.
-func (h *Hypervisor) attach(ctx context.Context) (err error) {
+// connectToUnderlay creates the hypervisor's directory and namespace, and connects the namespace to
+// the underlay bridge.
+func (h *Hypervisor) connectToUnderlay(ctx context.Context) (err error) {
 	if err := os.Mkdir(h.dir, 0o700); err != nil {
-		return fmt.Errorf("make its folder: %w", err)
+		return fmt.Errorf("create run directory: %w", err)
 	}
 	if h.ns, err = newNamespace(ctx, h.lab.id+"-"+h.Name); err != nil {
 		return err
 	}
 	central := h.lab.central
-	if err := h.ns.veth(ctx, h.port, central, h.Name, nil, underlayMTU); err != nil {
+	if err := h.ns.addVeth(ctx, h.port, central, h.Name, nil, underlayMTU); err != nil {
 		return err
 	}
-	port, err := central.link.LinkByName(h.Name)
+	port, err := central.netlink.LinkByName(h.Name)
 	if err == nil {
-		err = central.link.LinkSetMaster(port, h.lab.bridge)
+		err = central.netlink.LinkSetMaster(port, h.lab.bridge)
 	}
 	if err != nil {
-		return fmt.Errorf("put %s into the underlay: %w", h.Name, err)
+		return fmt.Errorf("add %s to underlay bridge: %w", h.Name, err)
 	}
 	return nil
 }
 
-// Start starts those of the hypervisor's processes "ovsdb", "vswitchd" and
-// "controller" that are named and don't run, in this order.
+// Start starts the named daemons unless they are running. The valid names, in start order, are
+// "ovsdb", "vswitchd" and "controller".
 func (h *Hypervisor) Start(ctx context.Context, names ...string) error {
-	for _, d := range h.daemons() {
-		if !slices.Contains(names, d.name) {
+	for _, d := range h.listDaemons() {
+		if !slices.Contains(names, d.Name) {
 			continue
 		}
-		err := h.ns.do(func() error {
-			if running, err := d.running(); err != nil || running {
+		err := h.ns.runInside(func() error {
+			if running, err := d.Running(); err != nil || running {
 				return err
 			}
-			return d.start(ctx)
+			return d.Start(ctx)
 		})
 		if err != nil {
-			return fmt.Errorf("start %s of %s: %w", d.name, h.Name, err)
+			return fmt.Errorf("start %s on %s: %w", d.Name, h.Name, err)
 		}
 	}
 	return nil
 }
 
-// Kill ends those of the hypervisor's processes that are named (see Start) by
-// SIGKILL, as a crash would: what they have set up elsewhere stays.
+// Kill simulates a crash by sending SIGKILL to the named daemons (see Start). State that they
+// installed elsewhere, such as flows, remains.
 func (h *Hypervisor) Kill(ctx context.Context, names ...string) error {
 	var errs []error
-	for _, d := range slices.Backward(h.daemons()) {
-		if slices.Contains(names, d.name) {
-			process, err := d.find()
-			if process != nil {
-				err = kill(ctx, process)
-			}
-			errs = append(errs, err)
+	for _, d := range slices.Backward(h.listDaemons()) {
+		if slices.Contains(names, d.Name) {
+			errs = append(errs, d.Kill(ctx))
 		}
 	}
 	if err := errors.Join(errs...); err != nil {
-		return fmt.Errorf("kill processes of %s: %w", h.Name, err)
+		return fmt.Errorf("kill daemons on %s: %w", h.Name, err)
 	}
 	return nil
 }
 
-// stop removes the hypervisor.
-func (h *Hypervisor) stop(ctx context.Context) error {
+// tearDown kills the hypervisor's processes and deletes its namespace.
+func (h *Hypervisor) tearDown(ctx context.Context) error {
 	switch {
 	case h.ns == nil:
 		return nil
-	case h.lab.id == "": // that of Here
+	case h.lab.id == "": // from OpenLocal, so the lab does not own the namespace
 		return h.ns.release()
 	}
 	return h.ns.delete(ctx)
 }
 
-// Run runs a program of OVN or Open vSwitch on the hypervisor and returns its
-// standard output; see Binaries.Run.
+// Run runs an OVN or Open vSwitch program on the hypervisor and returns its standard output.
 func (h *Hypervisor) Run(ctx context.Context, program string, args ...string) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, labTimeout)
+	ctx, cancel := context.WithTimeout(ctx, operationTimeout)
 	defer cancel()
 	cmd := h.lab.bin.Command(ctx, program, args...)
 	cmd.Env = append(os.Environ(), "OVS_RUNDIR="+h.dir, "OVN_RUNDIR="+h.dir)
 	var out string
-	err := h.ns.do(func() (err error) {
-		out, err = run(cmd, program, args)
+	err := h.ns.runInside(func() (err error) {
+		out, err = sandbox.RunCommand(cmd, program, args)
 		return err
 	})
 	if err != nil {
@@ -213,16 +210,15 @@ func (h *Hypervisor) Appctl(ctx context.Context, args ...string) (string, error)
 	return h.Run(ctx, "ovs-appctl", append([]string{"--target=" + h.vswitchd}, args...)...)
 }
 
-// Flows is the number of OpenFlow flows on the integration bridge (ovs-ofctl(8),
-// dump-aggregate).
-func (h *Hypervisor) Flows(ctx context.Context) (int, error) {
+// CountFlows returns the number of OpenFlow flows on the integration bridge.
+func (h *Hypervisor) CountFlows(ctx context.Context) (int, error) {
 	out, err := h.Run(ctx, "ovs-ofctl", "--protocols=OpenFlow15", "dump-aggregate", "br-int")
 	if err != nil {
 		return 0, err
 	}
 	match := regexp.MustCompile(`flow_count=(\d+)`).FindStringSubmatch(out)
 	if match == nil {
-		return 0, fmt.Errorf("on %s: ovs-ofctl dump-aggregate names no flow_count: %q", h.Name, out)
+		return 0, fmt.Errorf("on %s: flow_count not found in ovs-ofctl output: %q", h.Name, out)
 	}
 	return strconv.Atoi(match[1])
 }

@@ -1,3 +1,8 @@
+// Package lab runs a complete OVN deployment on one host for tests and demos. It adds hypervisors
+// and guests in network namespaces to a sandbox, and can send, capture and count their packets.
+//
+// A lab requires root. It is independent of the VPC model and does not affect the host's own OVN
+// or Open vSwitch.
 package lab
 
 import (
@@ -14,104 +19,108 @@ import (
 	"time"
 
 	"github.com/vishvananda/netlink"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 )
 
-// Options say what a lab consists of.
+// Options configures a lab.
 type Options struct {
-	// Dir is the folder for databases, sockets and logs: a new or empty one,
-	// which stays. "" is a temporary one that goes with the lab.
+	// Dir is a new or empty directory for databases, sockets and logs, which Down preserves. The
+	// default is a temporary directory, which Down deletes.
 	Dir string
-	// Hypervisors is how many there are, named hv1, hv2 and so on.
+	// Hypervisors is the number of hypervisors.
 	Hypervisors int
-	// Encap is the type of the tunnels between them: "vxlan" (the default) or
-	// "geneve".
+	// Encap is the tunnel type: "vxlan" (the default) or "geneve".
 	Encap string
-	// Root takes the programs of OVN and Open vSwitch from an unpacked Debian;
-	// see Binaries.
+	// Root selects an alternative OVN installation. See sandbox.Binaries.
 	Root string
 	// KernelDatapath selects the kernel's openvswitch module, which must be
 	// loaded, instead of the userspace datapath.
 	KernelDatapath bool
 }
 
-// Lab is an OVN with hypervisors on this machine, for root alone: a network
-// namespace with the databases, ovn-northd and a bridge that is the underlay;
-// one for each hypervisor; one for each guest. Nothing of it is visible in
-// the machine's own namespace.
+// Lab is an OVN deployment in network namespaces. A central namespace holds the databases,
+// ovn-northd and the underlay bridge. Each hypervisor and each guest has its own namespace. The
+// host's network namespace is not modified.
 type Lab struct {
-	// Hypervisors are hv1, hv2 and so on: their names are those of the chassis.
+	// Hypervisors holds the chassis, named hv1, hv2 and so on.
 	Hypervisors []*Hypervisor
 
 	id      string
 	dir     string
 	options Options
-	bin     *Binaries
-	sandbox *Sandbox
+	bin     *sandbox.Binaries
+	sandbox *sandbox.Sandbox
 	central *namespace
 	bridge  netlink.Link
 
-	mu     sync.Mutex
-	guests map[string]*Guest
-	plugs  int // guests plugged so far: gives their interfaces short names
+	mu             sync.Mutex
+	guests         map[string]*Guest
+	lastPortNumber int // numbers the guest interfaces, whose names must be short
 }
 
 const (
-	// namePrefix begins the names of a lab's namespaces and of its temporary
-	// folder; the id of the process that made the lab follows.
+	// namePrefix starts the names of namespaces and temporary directories. It is followed by the
+	// PID of the creating process, which Sweep uses to find orphans.
 	namePrefix = "ovnlab"
-	// underlayBridge is the central namespace's bridge.
+	// underlayBridge is the Linux bridge that connects the hypervisors.
 	underlayBridge = "underlay"
-	// underlayMTU is that of an ordinary Ethernet.
+	// underlayMTU is the standard Ethernet MTU.
 	underlayMTU = 1500
-	// maxHypervisors is what the last byte of an underlay address leaves.
+	// maxHypervisors keeps all underlay addresses within one /24.
 	maxHypervisors = 200
-	// sbPort is the TCP port of the southbound database (IANA: ovsdb is 6640;
-	// OVN's own habit is 6642).
+	// sbPort is the conventional TCP port of the southbound database.
 	sbPort = 6642
-	// labTimeout bounds each step of a lab where the context has no deadline
-	// before it.
-	labTimeout = 2 * time.Minute
+	// operationTimeout limits each blocking operation on a lab.
+	operationTimeout = 2 * time.Minute
+
+	// pollInterval is the delay between checks in pollUntil.
+	pollInterval = 50 * time.Millisecond
 )
 
-// underlayAddr is the underlay address of the central namespace (0) or of a
-// hypervisor (1...), in a range for the tests of networks (RFC 2544, RFC 5735)
-// of which nothing leaves the lab.
+// underlayAddr returns the underlay address of a hypervisor, counted from 1, or of the central
+// namespace for 0. The range is reserved for network testing (RFC 2544, RFC 5735).
 func underlayAddr(hypervisor int) netip.Prefix {
 	return netip.PrefixFrom(netip.AddrFrom4([4]byte{198, 18, 0, byte(1 + hypervisor)}), 24)
 }
 
-// Up starts a lab and returns when all its chassis are registered. When it
-// fails it removes what it made. Several labs may stand side by side.
+// Up starts a lab and waits until all chassis are registered. It cleans up on failure. Several labs
+// can run at the same time.
 func Up(ctx context.Context, o Options) (*Lab, error) {
-	ctx, cancel := context.WithTimeout(ctx, labTimeout)
+	ctx, cancel := context.WithTimeout(ctx, operationTimeout)
 	defer cancel()
 	if o.Encap == "" {
 		o.Encap = "vxlan"
 	}
 	if _, err := encapPort(o.Encap); err != nil {
-		return nil, fmt.Errorf("start a lab: %w", err)
+		return nil, fmt.Errorf("start lab: %w", err)
 	}
 	if o.Hypervisors < 1 || o.Hypervisors > maxHypervisors {
-		return nil, fmt.Errorf("start a lab: %d hypervisors asked for, 1 to %d are possible", o.Hypervisors, maxHypervisors)
+		return nil, fmt.Errorf("start lab: invalid hypervisor count %d: must be between 1 and %d", o.Hypervisors, maxHypervisors)
 	}
 	if os.Geteuid() != 0 {
-		return nil, errors.New("start a lab: network namespaces need root")
+		return nil, errors.New("start lab: network namespaces require root")
 	}
 	l := &Lab{options: o, guests: map[string]*Guest{}}
-	if err := l.up(ctx); err != nil {
-		return nil, errors.Join(fmt.Errorf("start a lab: %w", err), l.Down(context.WithoutCancel(ctx)))
+	if err := l.start(ctx); err != nil {
+		return nil, errors.Join(fmt.Errorf("start lab: %w", err), l.Down(context.WithoutCancel(ctx)))
 	}
 	return l, nil
 }
 
-func (l *Lab) up(ctx context.Context) error {
-	if _, err := FindBinaries("", "", "ethtool", "ping"); err != nil {
+func (l *Lab) start(ctx context.Context) error {
+	if _, err := sandbox.FindBinaries("", "", "ethtool", "ping"); err != nil {
 		return err
 	}
-	if err := l.claim(ctx); err != nil {
+	var err error
+	if l.central, l.id, err = newUniqueNamespace(ctx, "central"); err != nil {
 		return err
 	}
-	bin, err := FindBinaries(l.options.Root, l.dir, "ovsdb-server", "ovs-vswitchd", "ovs-vsctl", "ovs-ofctl", "ovs-appctl", "ovn-controller", "ovn-trace")
+	if err := l.createDir(); err != nil {
+		return err
+	}
+	bin, err := sandbox.FindBinaries(l.options.Root, l.dir,
+		"ovsdb-server", "ovs-vswitchd", "ovs-vsctl", "ovs-ofctl", "ovs-appctl", "ovn-controller", "ovn-trace")
 	if err != nil {
 		return err
 	}
@@ -122,11 +131,11 @@ func (l *Lab) up(ctx context.Context) error {
 	for i := range l.options.Hypervisors {
 		l.Hypervisors = append(l.Hypervisors, l.newHypervisor(i+1))
 	}
-	return l.each(func(h *Hypervisor) error { return h.start(ctx) })
+	return l.forEachHypervisor(func(h *Hypervisor) error { return h.setUp(ctx) })
 }
 
-// each runs f for all hypervisors at once.
-func (l *Lab) each(f func(*Hypervisor) error) error {
+// forEachHypervisor calls f for all hypervisors concurrently and joins the errors.
+func (l *Lab) forEachHypervisor(f func(*Hypervisor) error) error {
 	errs := make([]error, len(l.Hypervisors))
 	var wg sync.WaitGroup
 	for i, h := range l.Hypervisors {
@@ -136,78 +145,78 @@ func (l *Lab) each(f func(*Hypervisor) error) error {
 	return errors.Join(errs...)
 }
 
-// claim takes the first identity of this process that is free, by making the
-// central namespace of that name, and the folder.
-func (l *Lab) claim(ctx context.Context) error {
-	for n := 0; l.central == nil; n++ {
-		id := fmt.Sprintf("%s%d-%d", namePrefix, os.Getpid(), n)
-		central, err := newNamespace(ctx, id+"-central")
-		if errors.Is(err, fs.ErrExist) {
-			continue
+// newUniqueNamespace reserves the first unused lab ID of this process by creating the namespace
+// "ID-suffix".
+func newUniqueNamespace(ctx context.Context, suffix string) (ns *namespace, id string, err error) {
+	for n := 0; ; n++ {
+		id = fmt.Sprintf("%s%d-%d", namePrefix, os.Getpid(), n)
+		if ns, err = newNamespace(ctx, id+"-"+suffix); !errors.Is(err, fs.ErrExist) {
+			return ns, id, err
 		}
-		if err != nil {
-			return err
-		}
-		l.id, l.central = id, central
 	}
+}
+
+func (l *Lab) createDir() error {
 	if l.options.Dir == "" {
 		l.dir = filepath.Join(os.TempDir(), l.id)
 		if err := os.Mkdir(l.dir, 0o700); err != nil {
-			l.dir = "" // not ours to remove
-			return fmt.Errorf("make the lab's folder: %w", err)
+			l.dir = "" // Down must not delete a directory that the lab did not create
+			return fmt.Errorf("create lab directory: %w", err)
 		}
 		return nil
 	}
 	dir, err := filepath.Abs(l.options.Dir)
 	if err != nil {
-		return fmt.Errorf("find the folder %s: %w", l.options.Dir, err)
+		return fmt.Errorf("resolve directory %s: %w", l.options.Dir, err)
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return fmt.Errorf("make the lab's folder: %w", err)
+		return fmt.Errorf("create lab directory: %w", err)
 	}
 	entries, err := os.ReadDir(dir)
 	if err != nil {
-		return fmt.Errorf("read the lab's folder: %w", err)
+		return fmt.Errorf("read lab directory: %w", err)
 	}
 	if len(entries) > 0 {
-		return fmt.Errorf("the folder %s holds %q: choose an empty one", dir, entries[0].Name())
+		return fmt.Errorf("directory %s is not empty (contains %q); use a new or empty directory", dir, entries[0].Name())
 	}
 	l.dir = dir
 	return nil
 }
 
-// startCentral makes the underlay and a sandbox in the central namespace,
-// whose southbound database listens on the underlay too.
+// startCentral creates the underlay bridge and starts a sandbox in the central namespace. The
+// southbound database also listens on the underlay, where the hypervisors reach it.
 func (l *Lab) startCentral(ctx context.Context) error {
 	bridge := &netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: underlayBridge, MTU: underlayMTU}}
-	if err := l.central.link.LinkAdd(bridge); err != nil {
-		return fmt.Errorf("make the underlay: %w", err)
+	if err := l.central.netlink.LinkAdd(bridge); err != nil {
+		return fmt.Errorf("create underlay bridge: %w", err)
 	}
 	l.bridge = bridge
-	if err := errors.Join(l.central.address(underlayBridge, underlayAddr(0)), l.central.checksums(ctx, underlayBridge), l.central.up(underlayBridge)); err != nil {
-		return fmt.Errorf("make the underlay: %w", err)
-	}
-	sandbox, err := newSandbox(SandboxOptions{Dir: filepath.Join(l.dir, "central"), Root: l.options.Root})
+	err := errors.Join(
+		l.central.addAddress(underlayBridge, underlayAddr(0)),
+		l.central.disableChecksumOffload(ctx, underlayBridge),
+		l.central.setLinkUp(underlayBridge),
+	)
 	if err != nil {
-		return err
+		return fmt.Errorf("create underlay bridge: %w", err)
 	}
-	sandbox.inside = l.central.do
-	sandbox.sbRemote = fmt.Sprintf("ptcp:%d:%s", sbPort, underlayAddr(0).Addr())
-	l.sandbox = sandbox
-	return sandbox.up(ctx)
+	central := l.central
+	l.sandbox, err = sandbox.UpInNetwork(ctx, sandbox.Options{Dir: filepath.Join(l.dir, "central"), Root: l.options.Root}, sandbox.Network{
+		RunInNamespace: func(_ string, start func() error) error { return central.runInside(start) },
+		SBListener:     fmt.Sprintf("ptcp:%d:%s", sbPort, underlayAddr(0).Addr()),
+	})
+	return err
 }
 
-// Down ends the lab's processes and removes its namespaces, and its folder if
-// that is a temporary one. What can't be removed is in the error; the rest is
-// removed all the same. A lab that is down may be taken down again.
+// Down stops all processes and deletes the namespaces and the temporary directory. It continues
+// after an error and returns all errors. It is idempotent.
 func (l *Lab) Down(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, labTimeout)
+	ctx, cancel := context.WithTimeout(ctx, operationTimeout)
 	defer cancel()
 	var errs []error
 	for _, g := range l.Guests() {
-		errs = append(errs, g.remove(ctx))
+		errs = append(errs, g.deleteNamespace(ctx))
 	}
-	errs = append(errs, l.each(func(h *Hypervisor) error { return h.stop(ctx) }))
+	errs = append(errs, l.forEachHypervisor(func(h *Hypervisor) error { return h.tearDown(ctx) }))
 	l.Hypervisors = nil
 	if l.sandbox != nil {
 		errs = append(errs, l.sandbox.Down(ctx))
@@ -222,15 +231,15 @@ func (l *Lab) Down(ctx context.Context) error {
 		l.dir = ""
 	}
 	if err := errors.Join(errs...); err != nil {
-		return fmt.Errorf("take the lab %s down: %w", l.id, err)
+		return fmt.Errorf("stop lab %s: %w", l.id, err)
 	}
 	return nil
 }
 
-// Sweep removes what labs have left behind whose process has ended without
-// Down: their namespaces with the processes in them, and temporary folders.
+// Sweep cleans up labs whose process exited without calling Down. It kills the processes in their
+// namespaces and deletes the namespaces and temporary directories.
 func Sweep(ctx context.Context) error {
-	ours := regexp.MustCompile(`^` + namePrefix + `([0-9]+)-[0-9]+(-.*)?$`)
+	labName := regexp.MustCompile(`^` + namePrefix + `([0-9]+)-[0-9]+(-.*)?$`)
 	var errs []error
 	for _, dir := range []string{netnsDir, os.TempDir()} {
 		entries, err := os.ReadDir(dir)
@@ -238,63 +247,64 @@ func Sweep(ctx context.Context) error {
 			errs = append(errs, err)
 		}
 		for _, entry := range entries {
-			match := ours.FindStringSubmatch(entry.Name())
-			if match == nil || exists(filepath.Join("/proc", match[1])) {
+			match := labName.FindStringSubmatch(entry.Name())
+			if match == nil {
 				continue
 			}
+			if _, err := os.Lstat(filepath.Join("/proc", match[1])); err == nil {
+				continue // the owner is still running
+			}
 			if dir == netnsDir {
-				errs = append(errs, removeNetns(ctx, entry.Name()))
+				errs = append(errs, deleteNamedNamespace(ctx, entry.Name()))
 			} else {
 				errs = append(errs, os.RemoveAll(filepath.Join(dir, entry.Name())))
 			}
 		}
 	}
 	if err := errors.Join(errs...); err != nil {
-		return fmt.Errorf("remove what labs have left: %w", err)
+		return fmt.Errorf("remove orphaned labs: %w", err)
 	}
 	return nil
 }
 
-// NB is the remote of the northbound database, reachable from outside the
-// lab.
+// NB returns the remote of the northbound database, which is reachable from the host.
 func (l *Lab) NB() string { return l.sandbox.NB() }
 
-// SB is the remote of the southbound database, reachable from outside the lab.
+// SB returns the remote of the southbound database, which is reachable from the host.
 func (l *Lab) SB() string { return l.sandbox.SB() }
 
-// Sandbox is the lab's central part.
-func (l *Lab) Sandbox() *Sandbox { return l.sandbox }
+// Sandbox returns the lab's control plane.
+func (l *Lab) Sandbox() *sandbox.Sandbox { return l.sandbox }
 
-// Dir is the lab's folder, absolute.
+// Dir returns the absolute path of the lab directory.
 func (l *Lab) Dir() string { return l.dir }
 
-// WaitHV waits until every hypervisor has realised what is in the northbound
-// database (ovn-nbctl(8), --wait=hv), and its datapath no more acts by older
-// flows that it has cached. It says nothing of guests that were plugged since:
-// see Guest.WaitInstalled.
+// WaitHV waits until every hypervisor has applied the northbound configuration (ovn-nbctl
+// --wait=hv) and revalidated its cached datapath flows. It does not wait for newly plugged guests;
+// use Guest.WaitInstalled for that.
 func (l *Lab) WaitHV(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, labTimeout)
+	ctx, cancel := context.WithTimeout(ctx, operationTimeout)
 	defer cancel()
 	_, err := l.sandbox.NBCtl(ctx, "--wait=hv", "sync")
 	if err == nil {
-		err = l.each(func(h *Hypervisor) error {
+		err = l.forEachHypervisor(func(h *Hypervisor) error {
 			_, err := h.Appctl(ctx, "revalidator/wait")
 			return err
 		})
 	}
 	if err != nil {
-		return fmt.Errorf("wait for the hypervisors: %w", err)
+		return fmt.Errorf("wait for hypervisors: %w", err)
 	}
 	return nil
 }
 
-// Trace runs ovn-trace(8). What it writes on its standard error is a finding
-// of its own: a match that doesn't parse is reported there, with success.
+// Trace runs ovn-trace(8). Callers should check stderr: ovn-trace reports an invalid match there
+// but still exits with status 0.
 func (l *Lab) Trace(ctx context.Context, datapath, microflow string, args ...string) (stdout, stderr string, err error) {
 	args = append(append([]string{"--db=" + l.SB()}, args...), datapath, microflow)
 	cmd := l.bin.Command(ctx, "ovn-trace", args...)
-	var complaints strings.Builder
-	cmd.Stderr = &complaints
-	out, err := run(cmd, "ovn-trace", args)
-	return out, complaints.String(), err
+	var errOutput strings.Builder
+	cmd.Stderr = &errOutput
+	out, err := sandbox.RunCommand(cmd, "ovn-trace", args)
+	return out, errOutput.String(), err
 }

@@ -11,16 +11,16 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/lab"
 )
 
-func TestPacketReadsBack(t *testing.T) {
+func TestPacketRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		length := rapid.SampledFrom([]int{4, 16}).Draw(t, "family")
-		address := func(name string) netip.Addr {
+		drawAddr := func(name string) netip.Addr {
 			a, _ := netip.AddrFromSlice(rapid.SliceOfN(rapid.Byte(), length, length).Draw(t, name))
 			return a
 		}
-		hardware := func(name string) net.HardwareAddr { return rapid.SliceOfN(rapid.Byte(), 6, 6).Draw(t, name) }
+		drawMAC := func(name string) net.HardwareAddr { return rapid.SliceOfN(rapid.Byte(), 6, 6).Draw(t, name) }
 		p := lab.Packet{
-			EthDst: hardware("ethDst"), EthSrc: hardware("ethSrc"), Src: address("src"), Dst: address("dst"),
+			EthDst: drawMAC("ethDst"), EthSrc: drawMAC("ethSrc"), Src: drawAddr("src"), Dst: drawAddr("dst"),
 			Proto:          rapid.SampledFrom([]uint8{lab.ProtoICMP, lab.ProtoTCP, lab.ProtoUDP, lab.ProtoICMPv6, 132}).Draw(t, "proto"),
 			TTL:            rapid.Uint8Min(1).Draw(t, "ttl"),
 			FragmentOffset: 8 * rapid.IntRange(0, 8191).Draw(t, "offset"), MoreFragments: rapid.Bool().Draw(t, "more"),
@@ -29,16 +29,16 @@ func TestPacketReadsBack(t *testing.T) {
 		if length == 4 || p.IsFragment() {
 			p.FragmentID = uint32(rapid.Uint16().Draw(t, "id"))
 		}
-		back, err := lab.ParsePacket(p.Frame())
+		parsed, err := lab.ParsePacket(p.Frame())
 		require.NoError(t, err)
-		require.Equal(t, p, back)
+		require.Equal(t, p, parsed)
 		padded, err := lab.ParsePacket(append(p.Frame(), 0, 0, 0))
 		require.NoError(t, err)
-		require.Equal(t, p, padded, "what Ethernet pads is no payload")
+		require.Equal(t, p, padded, "Ethernet padding must not become payload")
 	})
 }
 
-func TestParsePacketRefuses(t *testing.T) {
+func TestParsePacketRejectsMalformedFrames(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		frame := rapid.SliceOfN(rapid.Byte(), 0, 80).Draw(t, "frame")
 		if len(frame) > 14 {

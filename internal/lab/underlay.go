@@ -2,13 +2,13 @@ package lab
 
 import "fmt"
 
-// The UDP ports of the tunnels.
+// UDP destination ports of the tunnel protocols.
 const (
-	portVXLAN  = 4789 // RFC 7348, 8
-	portGeneve = 6081 // RFC 8926, 3.3
+	portVXLAN  = 4789 // RFC 7348, section 8
+	portGeneve = 6081 // RFC 8926, section 3.3
 )
 
-// encapPort is the UDP port of a type of tunnel.
+// encapPort returns the UDP port of a tunnel type.
 func encapPort(encap string) (uint16, error) {
 	switch encap {
 	case "vxlan":
@@ -16,33 +16,31 @@ func encapPort(encap string) (uint16, error) {
 	case "geneve":
 		return portGeneve, nil
 	}
-	return 0, fmt.Errorf("encapsulation %q is neither vxlan nor geneve", encap)
+	return 0, fmt.Errorf("invalid encapsulation %q: must be vxlan or geneve", encap)
 }
 
-// UnderlayCount counts the tunnelled packets at a hypervisor's interface to
-// the underlay.
-type UnderlayCount struct{ capture *Capture }
+// UnderlayCounter counts tunnel packets on a hypervisor's underlay interface.
+type UnderlayCounter struct{ capture *Capture }
 
-// CountUnderlay begins to count the tunnelled packets in whose inner frame
-// match holds; nil counts all.
-func (h *Hypervisor) CountUnderlay(match func(inner []byte) bool) (*UnderlayCount, error) {
+// CountUnderlay starts counting the tunnel packets whose inner frame satisfies match. A nil match
+// counts all tunnel packets.
+func (h *Hypervisor) CountUnderlay(match func(inner []byte) bool) (*UnderlayCounter, error) {
 	port, err := encapPort(h.lab.options.Encap)
 	if err != nil {
 		return nil, err
 	}
-	capture, err := h.ns.capture(h.port, func(f Frame) bool {
-		inner, ok := decapsulate(f.Data, port)
+	capture, err := h.ns.startCapture(h.port, func(f Frame) bool {
+		inner, ok := extractInnerFrame(f.Data, port)
 		return ok && (match == nil || match(inner))
 	})
 	if err != nil {
-		return nil, fmt.Errorf("count the underlay of %s: %w", h.Name, err)
+		return nil, fmt.Errorf("count underlay packets on %s: %w", h.Name, err)
 	}
-	return &UnderlayCount{capture}, nil
+	return &UnderlayCounter{capture}, nil
 }
 
-// Stop ends the count and returns how many packets the hypervisor received
-// and sent.
-func (u *UnderlayCount) Stop() (in, out int, err error) {
+// Stop stops counting and returns the number of packets that the hypervisor received and sent.
+func (u *UnderlayCounter) Stop() (in, out int, err error) {
 	frames, err := u.capture.Stop()
 	for _, f := range frames {
 		if f.Outgoing {
@@ -54,8 +52,9 @@ func (u *UnderlayCount) Stop() (in, out int, err error) {
 	return in, out, err
 }
 
-// decapsulate returns the inner frame of a packet to the port of the tunnels.
-func decapsulate(frame []byte, port uint16) ([]byte, bool) {
+// extractInnerFrame returns the encapsulated frame, or false if frame is not a tunnel packet for
+// the given UDP port.
+func extractInnerFrame(frame []byte, port uint16) ([]byte, bool) {
 	outer, err := ParsePacket(frame)
 	if err != nil || outer.Proto != ProtoUDP || outer.IsFragment() {
 		return nil, false
@@ -67,7 +66,7 @@ func decapsulate(frame []byte, port uint16) ([]byte, bool) {
 	header := outer.Payload[udpLen:]
 	length := tunnelLen
 	if port == portGeneve {
-		length += int(header[0]&0x3f) * 4 // options (RFC 8926, 3.4)
+		length += int(header[0]&0x3f) * 4 // options (RFC 8926, section 3.4)
 	}
 	if len(header) < length {
 		return nil, false

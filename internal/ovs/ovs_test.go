@@ -11,8 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/lab"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
+	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	_ "github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
@@ -25,7 +25,7 @@ type pairs = map[string]string
 // replaced. It returns a client, the process, and a function that runs ovsdb-client transact.
 func startServer(t *testing.T, database, schema string, replacements ...string) (*nbdb.Client, *os.Process, func(ops ...string)) {
 	dir := labtest.TempDir(t)
-	bin := &lab.Binaries{Root: labtest.Root(), Dir: dir}
+	bin := &sandbox.Binaries{Root: labtest.Root(), Dir: dir}
 	data, err := os.ReadFile(labtest.Root() + "/usr/share/" + schema)
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(dir+"/schema", []byte(strings.NewReplacer(replacements...).Replace(string(data))), 0o600))

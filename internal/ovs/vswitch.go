@@ -47,7 +47,7 @@ func (o OpenVSwitch) ReadVSwitch(ctx context.Context) (*VSwitch, error) {
 	}
 	roots := nbdb.All[*vswitchRow](state)
 	if len(roots) != 1 {
-		return nil, fmt.Errorf("table Open_vSwitch has %d rows instead of one: Open vSwitch is not initialised", len(roots))
+		return nil, fmt.Errorf("table Open_vSwitch has %d rows instead of one: Open vSwitch is not initialized", len(roots))
 	}
 	v := &VSwitch{ExternalIDs: roots[0].ExternalIDs, Bridges: map[string]Bridge{}}
 	for _, b := range nbdb.All[*bridgeRow](state) {
@@ -107,7 +107,8 @@ func (o OpenVSwitch) AddInterface(ctx context.Context, bridge string, i NewInter
 		Guards: []txn.Guard{{Table: bridgeTable, Row: bridges[bridge], Name: bridge}},
 		Rows: []txn.RowChange{
 			{Op: txn.Insert, Table: interfaceTable, UUID: id, Name: i.Name, Columns: columns},
-			{Op: txn.Insert, Table: portTable, UUID: port, Name: i.Name, Columns: []txn.ColumnChange{name, {Column: "interfaces", New: []string{id}}}},
+			{Op: txn.Insert, Table: portTable, UUID: port, Name: i.Name,
+				Columns: []txn.ColumnChange{name, {Column: "interfaces", New: []string{id}}}},
 		},
 		Edges: []txn.EdgeChange{{Table: bridgeTable, From: bridges[bridge], Column: "ports", Add: []string{port}}},
 	})
@@ -135,7 +136,8 @@ func (o OpenVSwitch) SetBridge(ctx context.Context, bridge string, set map[strin
 // RemoveInterface removes an interface's port from whichever bridge has it, and
 // does SetBridge in the same transaction. It returns an nbdb.ConflictError unless
 // the interface's external_ids have the expected pairs.
-func (o OpenVSwitch) RemoveInterface(ctx context.Context, i Interface, expected map[string]string, bridge string, set map[string]string) error {
+func (o OpenVSwitch) RemoveInterface(ctx context.Context, i Interface, expected map[string]string, bridge string,
+	set map[string]string) error {
 	bridges, err := o.readBridgeUUIDs(ctx)
 	if err != nil {
 		return err

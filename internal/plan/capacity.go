@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
 	"github.com/ovn-vpc/ovn-vpc/translate"
@@ -51,7 +52,8 @@ func datapathLimit(global *nbdb.NBGlobal) int {
 // Capacity returns the number of switches and routers of all owners, and OVN's limit for it.
 func Capacity(ctx context.Context, db nbdb.Database) (used, limit int, err error) {
 	p := &planner{db: db, plan: &Plan{}}
-	results, err := p.query(ctx, []nbdb.Query{{Table: nbdb.LogicalSwitchTable, Columns: []string{}}, {Table: nbdb.LogicalRouterTable, Columns: []string{}}})
+	results, err := p.selectRows(ctx, []nbdb.Query{{Table: nbdb.LogicalSwitchTable, Columns: []string{}},
+		{Table: nbdb.LogicalRouterTable, Columns: []string{}}})
 	if err != nil {
 		return 0, 0, err
 	}
@@ -62,11 +64,11 @@ func Capacity(ctx context.Context, db nbdb.Database) (used, limit int, err error
 func (p *planner) checkDatapaths(ctx context.Context) error {
 	added := 0
 	var cause model.ID
-	for _, part := range p.plan.VPCs {
-		for _, t := range part.Transactions {
+	for _, vpc := range p.plan.VPCs {
+		for _, t := range vpc.Transactions {
 			added += CountDatapaths(t, txn.Insert) - CountDatapaths(t, txn.Delete)
 		}
-		for _, c := range part.Changes {
+		for _, c := range vpc.Changes {
 			if change := p.changes[c.ID()]; cause == (model.ID{}) && hasDatapath(change.want) && !hasDatapath(change.have) {
 				cause = c.ID()
 			}
@@ -127,14 +129,14 @@ func (k *rowChecker) countPorts(ctx context.Context, uuid string, limit int) (ow
 	if row == nil {
 		return k.want[uuid].id, 0, nil
 	}
-	owner, labelled := translate.ResourceOf(row)
-	if !labelled {
+	owner, labeled := translate.ResourceOf(row)
+	if !labeled {
 		owner = model.VPCID(k.scope)
 	}
 	if !k.Checks.Tables && !isNearLimit(k.plan.Desired.Count(owner, model.IndexAll), limit) {
 		return owner, 0, nil
 	}
-	results, err := k.query(ctx, []nbdb.Query{{Table: nbdb.LogicalSwitchTable, UUID: uuid, Columns: []string{"ports"}}})
+	results, err := k.selectRows(ctx, []nbdb.Query{{Table: nbdb.LogicalSwitchTable, UUID: uuid, Columns: []string{"ports"}}})
 	for _, row := range slices.Concat(results...) {
 		used = len(row.(*nbdb.LogicalSwitch).Ports)
 	}
@@ -148,10 +150,11 @@ func (p *planner) checkLimit(id model.ID, what string, used, added, limit int) {
 	if limit <= vxlanDatapaths {
 		encapsulation = "VXLAN"
 	}
-	problem := fmt.Sprintf("%d %s: there are %d and the plan adds %d; OVN supports at most %d with %s", used+added, what, used, added, limit, encapsulation)
+	problem := fmt.Sprintf("%d %s: there are %d and the plan adds %d; OVN supports at most %d with %s", used+added, what, used, added,
+		limit, encapsulation)
 	if used+added > limit {
-		p.report(r.Fault("", problem, "use fewer, or move all hypervisors from VXLAN to Geneve").Coded(model.CodeLimit))
+		p.report(r.FieldError("", problem, "use fewer, or move all hypervisors from VXLAN to Geneve").WithCode(diag.CodeLimit))
 	} else if isNearLimit(used+added, limit) {
-		p.report(r.Warning("", problem, ""))
+		p.report(r.FieldWarning("", problem, ""))
 	}
 }

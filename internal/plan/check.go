@@ -7,22 +7,22 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
-// rowChecker checks a part's row changes against rows that the part does not own.
+// rowChecker checks a scope's row changes against rows that the scope does not own.
 type rowChecker struct {
-	*part
+	*scopePlanner
 	diff       txn.Transaction
 	have, want map[string]*change // by row UUID
 }
 
-func (p *part) checkRows(ctx context.Context, t txn.Transaction) error {
-	k := &rowChecker{part: p, diff: t, have: map[string]*change{}, want: map[string]*change{}}
+func (p *scopePlanner) checkRows(ctx context.Context, t txn.Transaction) error {
+	k := &rowChecker{scopePlanner: p, diff: t, have: map[string]*change{}, want: map[string]*change{}}
 	for _, c := range p.affected {
 		for _, row := range c.have.Rows {
 			k.have[row.ID()] = c
@@ -54,14 +54,14 @@ func Describe(row nbdb.Row) string {
 			}
 		}
 	}
-	return fmt.Sprintf("%s %q (row %s)", row.Table(), model.Brief(strings.TrimSpace(name)), row.ID())
+	return fmt.Sprintf("%s %q (row %s)", row.Table(), diag.Truncate(strings.TrimSpace(name)), row.ID())
 }
 
-// checkOwner rejects a row that has been labelled as another installation's.
+// checkOwner rejects a row that has been labeled as another installation's.
 func (k *rowChecker) checkOwner(c *change, row nbdb.Row) {
 	if owner := row.IDs()[translate.KeyOwner]; owner != "" && owner != k.snap.Owner() {
-		k.report(c.subject().Fault("", fmt.Sprintf("%s belongs to the installation %q", Describe(row), owner),
-			"delete the row, or restore its external_ids:"+translate.KeyOwner).Coded(model.CodeTaken))
+		k.report(c.subject().FieldError("", fmt.Sprintf("%s belongs to the installation %q", Describe(row), owner),
+			"delete the row, or restore its external_ids:"+translate.KeyOwner).WithCode(diag.CodeTaken))
 	}
 }
 
@@ -82,7 +82,8 @@ func (k *rowChecker) checkEdges() error {
 					seen[uuid] = true
 					k.checkOwner(c, row)
 				} else if i < len(c.want.Edges) {
-					return &api.CorruptError{VPC: k.scope, Err: fmt.Errorf("%s needs %s row %s, which is missing: run ovn-vpc drift --repair", c.id, table, uuid)}
+					return &api.CorruptError{VPC: k.scope, Err: fmt.Errorf("%s needs %s row %s, which is missing: run ovn-vpc drift --repair", c.id,
+						table, uuid)}
 				}
 			}
 		}
@@ -120,7 +121,7 @@ func (k *rowChecker) checkChildren(ctx context.Context) error {
 			}
 			problem, fix = "deleting it would destroy the orphaned "+t.Description, "see ovn-vpc drift"
 		}
-		k.report(k.have[t.From].subject().Fault("", problem, fix).Coded(model.CodeInUse))
+		k.report(k.have[t.From].subject().FieldError("", problem, fix).WithCode(diag.CodeInUse))
 	}
 	return err
 }
@@ -195,12 +196,12 @@ func (k *rowChecker) checkReferrers(ctx context.Context) error {
 			}
 		}
 	}
-	results, err := k.query(ctx, queries)
+	results, err := k.selectRows(ctx, queries)
 	for _, row := range slices.Concat(results...) {
 		for _, e := range nbdb.EdgesOf(row) {
 			if deleted[e.Target] && !deleted[e.From] && !removed[[2]string{e.From, e.Target}] {
 				problem := fmt.Sprintf("%s cannot be deleted while %s refers to it", Describe(k.rows.Get(e.TargetTable(), e.Target)), Describe(row))
-				k.report(k.have[e.Target].subject().Fault("", problem, "remove that reference; see ovn-vpc drift").Coded(model.CodeInUse))
+				k.report(k.have[e.Target].subject().FieldError("", problem, "remove that reference; see ovn-vpc drift").WithCode(diag.CodeInUse))
 			}
 		}
 	}

@@ -7,10 +7,11 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/history"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
-func (p *part) runGate() {
+func (p *scopePlanner) runGate() {
 	var changed []model.ID
 	for _, c := range p.affected {
 		if c.modified {
@@ -21,9 +22,9 @@ func (p *part) runGate() {
 		return
 	}
 	for _, d := range p.Gate(&p.result, p.before, p.after, changed) {
-		if d.Code == model.CodeExpectation && (p.DryRun || p.OverrideExpectations) {
+		if d.Code == diag.CodeExpectation && (p.DryRun || p.OverrideExpectations) {
 			id, _ := model.ParseID(d.Resource)
-			d.Severity, p.overridden = model.LevelWarning, append(p.overridden, id.Name)
+			d.Severity, p.overridden = diag.LevelWarning, append(p.overridden, id.Name)
 		}
 		p.report(d)
 	}
@@ -35,7 +36,7 @@ func PendingError(u *api.Unconfirmed) error {
 }
 
 // checkPending ensures that a change which awaits confirmation can still be rolled back.
-func (p *part) checkPending(ctx context.Context) error {
+func (p *scopePlanner) checkPending(ctx context.Context) error {
 	pending := history.Pending(p.reads, p.scope)
 	if p.ConfirmWithin > 0 {
 		p.checkProvisional()
@@ -46,13 +47,13 @@ func (p *part) checkPending(ctx context.Context) error {
 	vpc := model.Placeholder(model.VPCID(p.scope))
 	switch expired := pending.Expired(p.Now); {
 	case p.DryRun && expired:
-		p.report(vpc.Warning("", fmt.Sprintf("%s and has expired: it will be rolled back first, so the result may differ from this plan", pending),
+		p.report(vpc.FieldWarning("", pending.String()+" and has expired: it will be rolled back first, so the result may differ from this plan",
 			"roll it back, and plan again"))
 		return nil
 	case p.changesStructure() && !p.DryRun:
 		return PendingError(pending)
 	case p.changesStructure():
-		p.report(vpc.Warning("", pending.String()+": the VPC's structure cannot change until then", "confirm it, or roll it back"))
+		p.report(vpc.FieldWarning("", pending.String()+": the VPC's structure cannot change until then", "confirm it, or roll it back"))
 	case expired:
 		return nil // its rollback has already failed
 	}
@@ -64,23 +65,23 @@ func (p *part) checkPending(ctx context.Context) error {
 	if errors.As(err, new(*api.InvalidError)) {
 		return nil // a rollback is impossible anyway
 	}
-	p.checkFitsRollback(previous, pending)
+	p.checkRollbackPossible(previous, pending)
 	return nil
 }
 
 // checkProvisional checks the resources outside the history in a change that needs confirmation.
-func (p *part) checkProvisional() {
+func (p *scopePlanner) checkProvisional() {
 	for _, c := range p.affected {
 		if c.modified && (!c.isVersioned() && c.before != nil || p.snap.Corrupt[c.id] != nil) {
-			p.report(c.subject().Fault("", "this change cannot be rolled back", "apply it separately, without a confirmation deadline"))
+			p.report(c.subject().FieldError("", "this change cannot be rolled back", "apply it separately, without a confirmation deadline"))
 		}
 	}
-	p.checkFitsRollback(p.snap.Graph.Clone(), nil)
+	p.checkRollbackPossible(p.snap.Graph.Clone(), nil)
 }
 
-// checkFitsRollback validates the written Runtime resources against the structure
+// checkRollbackPossible validates the written Runtime resources against the structure
 // that a rollback would restore. pending is nil if this plan is the provisional change.
-func (p *part) checkFitsRollback(previous *model.Graph, pending *api.Unconfirmed) {
+func (p *scopePlanner) checkRollbackPossible(previous *model.Graph, pending *api.Unconfirmed) {
 	for _, c := range p.affected {
 		if !c.modified || c.after == nil || c.id.Kind.Lifecycle() != model.Runtime {
 			continue
@@ -89,7 +90,7 @@ func (p *part) checkFitsRollback(previous *model.Graph, pending *api.Unconfirmed
 			if pending != nil {
 				problem += " (" + pending.String() + ")"
 			}
-			p.report(c.after.Fault("", problem, "apply it after the change is confirmed").Coded(model.CodeInUse))
+			p.report(c.after.FieldError("", problem, "apply it after the change is confirmed").WithCode(diag.CodeInUse))
 		}
 		if host, ok := c.after.Spec.(model.HostConfigurer); ok && host.ConfiguresHost() && pending != nil {
 			reject("a rollback could change the host routes that it configures")

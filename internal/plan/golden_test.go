@@ -12,10 +12,11 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/golden"
-	"github.com/ovn-vpc/ovn-vpc/internal/lab"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
+	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
@@ -25,7 +26,7 @@ import (
 // with pruning if the archive's comment contains "prune".
 func TestPlanGolden(t *testing.T) {
 	golden.Archives(t, "testdata/*.txtar", "plan", func(t *testing.T, archive *txtar.Archive) []byte {
-		db, err := nbdb.Dial(t.Context(), nbdb.Options{Remotes: labtest.NewTestSandbox(t, lab.SandboxOptions{NoNorthd: true}).NB()})
+		db, err := nbdb.Dial(t.Context(), nbdb.Options{Remotes: labtest.NewTestSandbox(t, sandbox.Options{NoNorthd: true}).NB()})
 		require.NoError(t, err)
 		defer db.Close()
 		e, out := engine.New(db, "default", "cli"), &printer{keys: map[string]string{}}
@@ -56,13 +57,13 @@ func TestPlanGolden(t *testing.T) {
 }
 
 func loadFiles(t *testing.T, archive *txtar.Archive, prefix string) *model.Set {
-	var inputs []model.Input
+	var inputs []manifest.Input
 	for _, f := range archive.Files {
 		if strings.HasPrefix(f.Name, prefix) {
-			inputs = append(inputs, model.Input{Name: f.Name, Data: f.Data})
+			inputs = append(inputs, manifest.Input{Name: f.Name, Data: f.Data})
 		}
 	}
-	set, found := model.Load(inputs...)
+	set, found := manifest.Load(inputs...)
 	require.Empty(t, found.String())
 	return set
 }
@@ -106,7 +107,8 @@ func (w *printer) printTransaction(t txn.Transaction) {
 		}
 	}
 	for _, row := range t.Rows {
-		if w.keys[row.UUID] = row.Key; strings.HasPrefix(row.Key, "revision/") {
+		w.keys[row.UUID] = row.Key
+		if strings.HasPrefix(row.Key, "revision/") {
 			w.keys[row.UUID] = "revision"
 		}
 		w.printf("    %s %s %s", row.Op, row.Table, row.UUID)

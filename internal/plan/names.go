@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
 	"github.com/ovn-vpc/ovn-vpc/translate"
@@ -59,7 +59,7 @@ func (k *rowChecker) checkNames(ctx context.Context) error {
 			}
 		}
 	}
-	results, err := k.query(ctx, duplicates)
+	results, err := k.selectRows(ctx, duplicates)
 	for _, row := range slices.Concat(results...) {
 		c := wanted[row.Table()][nbdb.NameOf(row)]
 		if c == nil {
@@ -74,16 +74,17 @@ func (k *rowChecker) checkNames(ctx context.Context) error {
 }
 
 func (p *planner) findByName(ctx context.Context, table string, names []string) (rows []nbdb.Row, err error) {
-	if p.nameLookups += len(names); p.nameLookups <= maxNameLookups {
+	p.nameLookups += len(names)
+	if p.nameLookups <= maxNameLookups {
 		var queries []nbdb.Query
 		for _, name := range names {
 			queries = append(queries, nbdb.Query{Table: table, Where: map[string]any{"name": name}, Columns: []string{}})
 		}
-		results, err := p.query(ctx, queries)
+		results, err := p.selectRows(ctx, queries)
 		return slices.Concat(results...), err
 	}
 	if p.names[table] == nil {
-		results, err := p.query(ctx, []nbdb.Query{{Table: table, Columns: []string{"name"}}})
+		results, err := p.selectRows(ctx, []nbdb.Query{{Table: table, Columns: []string{"name"}}})
 		if err != nil {
 			return nil, err
 		}
@@ -106,8 +107,8 @@ func (k *rowChecker) reportTakenName(c *change, row nbdb.Row) {
 			field = claim.Field
 		}
 	}
-	d := c.after.Fault(field, fmt.Sprintf("the name %q is taken by a row of %s of ", name, row.Table()),
-		"choose another name, or remove the other row").Coded(model.CodeTaken)
+	d := c.after.FieldError(field, fmt.Sprintf("the name %q is already used by a %s row that belongs to ", name, row.Table()),
+		"choose another name, or remove the other row").WithCode(diag.CodeTaken)
 	switch owner := row.IDs()[translate.KeyOwner]; owner {
 	case "":
 		d.Problem += "another tool"
@@ -115,7 +116,7 @@ func (k *rowChecker) reportTakenName(c *change, row nbdb.Row) {
 		if holder, ok := translate.ResourceOf(row); ok && holder.Scope() == k.scope {
 			k.before.Get(holder) // a concurrent change of the holder makes this a conflict
 		}
-		d.Problem, d.Reveals = d.Problem+"VPC "+ScopeOf(row), ScopeOf(row)
+		d.Problem, d.RevealedVPC = d.Problem+"VPC "+ScopeOf(row), ScopeOf(row)
 	default:
 		d.Problem += fmt.Sprintf("the installation %q", owner)
 	}

@@ -2,9 +2,14 @@
 // planner, it never writes, and it knows no resource kind.
 //
 // Build applies mutations to a copy of a snapshot, allocates, validates and
-// authorizes (resolve.go); translates the affected resources (render.go); reads
-// their rows (observe.go); checks limits and ownership (check.go); and encodes
+// authorizes (resolve.go); translates the affected resources (compare.go); reads
+// their rows (read.go); checks limits and ownership (check.go); and encodes
 // the difference (transaction.go).
+//
+// A scope is a VPC, or "" for the resources outside any VPC; each scope commits
+// separately. A fragment is the set of rows that a resource owns, plus its edges:
+// the elements that it adds to set columns, such as a port in Logical_Switch.ports.
+// A full snapshot has all labeled OVN rows of its scopes, not only their records.
 package plan
 
 import (
@@ -17,6 +22,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
@@ -46,12 +52,12 @@ type Authorizer interface {
 	// Authorize returns an error with model.CodeForbidden for each forbidden part of
 	// a change. before is nil for a creation, after for a deletion. They are equal
 	// if only the resource's rows change. before has no Spec if its record is lost or corrupt.
-	Authorize(before, after *model.Resource) model.Diagnostics
+	Authorize(before, after *model.Resource) diag.Diagnostics
 }
 
 // Gate inspects the changed resources of one VPC, and may add to its plan. Reads
 // through the views become preconditions.
-type Gate func(part *api.VPCPlan, before, after model.View, changed []model.ID) model.Diagnostics
+type Gate func(part *api.VPCPlan, before, after model.View, changed []model.ID) diag.Diagnostics
 
 // Request describes one planning attempt.
 type Request struct {
@@ -76,7 +82,7 @@ type Request struct {
 	// EndPending ends the wait for confirmation in the request's VPCs.
 	EndPending bool
 
-	// DryRun reports as warnings the obstacles that a user can override or wait out.
+	// DryRun reports as warnings the errors that a user can override or wait out.
 	DryRun bool
 	// OverrideExpectations turns the gate's model.CodeExpectation errors into warnings.
 	OverrideExpectations bool
@@ -112,7 +118,7 @@ type Plan struct {
 	Unconfirmed []api.Unconfirmed
 }
 
-// ErrNeedFull means that the records do not tell which rows exist. Plan again
+// ErrNeedFull means that the records do not show which rows exist. Plan again
 // with a full snapshot, which also repairs all drift in the request's VPCs.
 var ErrNeedFull = errors.New("planning needs a full snapshot")
 
@@ -123,29 +129,29 @@ type planner struct {
 	snap      *store.Snapshot
 	plan      *Plan
 	mutations map[model.ID]*Mutation
-	parts     map[string]*part
+	scopes    map[string]*scopePlanner
 	changes   map[model.ID]*change
 	inputs    []*model.Resource
 
-	names        map[string]map[string][]nbdb.Row // tables that were read completely, by name
-	nameLookups  int
-	labelledRows *nbdb.State // of all scopes of a full snapshot
+	names       map[string]map[string][]nbdb.Row // tables that were read completely, by name
+	nameLookups int
+	labeledRows *nbdb.State // of all scopes of a full snapshot
 }
 
-// part is the portion of a plan for one scope. It has its own transactions.
-type part struct {
+// scopePlanner plans the transactions of one scope: a VPC, or "" for the Shared resources.
+type scopePlanner struct {
 	*planner
 	scope         string
 	reads         *store.ReadSet
 	before, after model.View
 	affected      []*change
-	dependents    []*model.Resource // to validate here, even if another part writes them
+	dependents    []*model.Resource // to validate here, even if another scope writes them
 	result        api.VPCPlan
 	overridden    []string
 
-	// rows holds the rows that were read. labelled and claimRows are set only for a full snapshot.
+	// rows holds the rows that were read. labeled and claimRows are set only for a full snapshot.
 	rows      *nbdb.State
-	labelled  []nbdb.Row
+	labeled   []nbdb.Row
 	claimRows map[model.ID][]string
 	// kept holds the resources whose rows are left alone, with the reason.
 	kept    map[model.ID]error
@@ -175,9 +181,9 @@ func Build(ctx context.Context, db nbdb.Database, snap *store.Snapshot, r Reques
 	if err := snap.CheckWritable(); err != nil {
 		return nil, err
 	}
-	p, err := resolve(ctx, db, snap, r)
+	p, err := resolveMutations(ctx, db, snap, r)
 	if err == nil {
-		err = p.buildParts(ctx)
+		err = p.planScopes(ctx)
 	}
 	if err != nil {
 		return nil, p.confirmRejection(ctx, err)
@@ -186,54 +192,55 @@ func Build(ctx context.Context, db nbdb.Database, snap *store.Snapshot, r Reques
 }
 
 // Preview returns the state after a request, with warnings. It reads no OVN rows and runs no gate.
-func Preview(ctx context.Context, db nbdb.Database, snap *store.Snapshot, r Request) (*model.Graph, model.Diagnostics, error) {
-	p, err := resolve(ctx, db, snap, r)
+func Preview(ctx context.Context, db nbdb.Database, snap *store.Snapshot, r Request) (*model.Graph, diag.Diagnostics, error) {
+	p, err := resolveMutations(ctx, db, snap, r)
 	return p.plan.Desired, p.plan.Diagnostics, err
 }
 
 func newPlanner(db nbdb.Database, snap *store.Snapshot, r Request) *planner {
-	p := &planner{Request: r, db: db, snap: snap, mutations: map[model.ID]*Mutation{}, parts: map[string]*part{},
+	p := &planner{Request: r, db: db, snap: snap, mutations: map[model.ID]*Mutation{}, scopes: map[string]*scopePlanner{},
 		changes: map[model.ID]*change{}, names: map[string]map[string][]nbdb.Row{},
 		plan: &Plan{Plan: api.Plan{Owner: snap.Owner(), VPCs: []api.VPCPlan{}}, Desired: snap.Graph.Clone()}}
 	for i, m := range r.Mutations {
 		p.mutations[m.ID] = &r.Mutations[i]
 	}
 	for _, scope := range r.Scopes {
-		p.partFor(scope)
+		p.scopeFor(scope)
 	}
 	return p
 }
 
-func (p *planner) partFor(scope string) *part {
-	if p.parts[scope] == nil {
+func (p *planner) scopeFor(scope string) *scopePlanner {
+	if p.scopes[scope] == nil {
 		reads := p.snap.NewReadSet()
-		p.parts[scope] = &part{planner: p, scope: scope, reads: reads, before: reads.View(p.snap.Graph), after: reads.View(p.plan.Desired),
+		p.scopes[scope] = &scopePlanner{planner: p, scope: scope, reads: reads, before: reads.View(p.snap.Graph),
+			after:  reads.View(p.plan.Desired),
 			result: api.VPCPlan{VPC: scope}, claimRows: map[model.ID][]string{}, kept: map[model.ID]error{}}
 	}
-	return p.parts[scope]
+	return p.scopes[scope]
 }
 
-// sortedParts returns the parts in commit order. Shared resources come before
+// sortedScopes returns the scopes in commit order. Shared resources come before
 // the VPCs that use them, unless they are deleted.
-func (p *planner) sortedParts() []*part {
-	parts := slices.SortedFunc(maps.Values(p.parts), func(a, b *part) int { return cmp.Compare(a.scope, b.scope) })
-	if shared := p.parts[""]; shared != nil && slices.ContainsFunc(shared.affected, func(c *change) bool { return c.after == nil }) {
-		return append(parts[1:], shared)
+func (p *planner) sortedScopes() []*scopePlanner {
+	sorted := slices.SortedFunc(maps.Values(p.scopes), func(a, b *scopePlanner) int { return cmp.Compare(a.scope, b.scope) })
+	if shared := p.scopes[""]; shared != nil && slices.ContainsFunc(shared.affected, func(c *change) bool { return c.after == nil }) {
+		return append(sorted[1:], shared)
 	}
-	return parts
+	return sorted
 }
 
-func (p *planner) buildParts(ctx context.Context) error {
+func (p *planner) planScopes(ctx context.Context) error {
 	writer := p.snap.NewWriter(p.Now)
-	for _, part := range p.sortedParts() {
-		if err := part.compare(ctx); err != nil {
+	for _, sp := range p.sortedScopes() {
+		if err := sp.compareRows(ctx); err != nil {
 			return err
 		}
-		if err := part.encode(ctx, writer); err != nil {
+		if err := sp.buildTransactions(ctx, writer); err != nil {
 			return err
 		}
 	}
-	if _, err := p.query(ctx, nil); err != nil { // an empty plan names its database too
+	if _, err := p.selectRows(ctx, nil); err != nil { // an empty plan names its database too
 		return err
 	}
 	if err := p.checkDatapaths(ctx); err != nil {
@@ -242,7 +249,7 @@ func (p *planner) buildParts(ctx context.Context) error {
 	return api.Invalid(p.plan.Diagnostics)
 }
 
-func (p *planner) report(found ...model.Diagnostic) {
+func (p *planner) report(found ...diag.Diagnostic) {
 	p.plan.Diagnostics = append(p.plan.Diagnostics, found...)
 }
 
@@ -253,13 +260,13 @@ func (p *planner) confirmRejection(ctx context.Context, err error) error {
 	if !rejected || p.snap.Incomplete() || p.plan.Global == nil && len(p.snap.ClaimRows()) == 0 {
 		return err
 	}
-	for _, part := range p.parts {
-		for _, c := range part.affected {
+	for _, sp := range p.scopes {
+		for _, c := range sp.affected {
 			if c.modified || p.mutations[c.id] != nil {
-				part.reads.AddRecord(c.id)
+				sp.reads.AddRecord(c.id)
 			}
 		}
-		if stale := part.reads.Verify(ctx); stale != nil {
+		if stale := sp.reads.Verify(ctx); stale != nil {
 			return stale
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
-// Comparison tells how the rows of one scope differ from its records.
+// Comparison describes how the rows of one scope differ from its records.
 type Comparison struct {
 	Scope       string
 	Differences []Difference
@@ -40,17 +40,17 @@ func Reconcile(ctx context.Context, db nbdb.Database, snap *store.Snapshot, r Re
 	if err := snap.CheckWritable(); err != nil {
 		return nil, err
 	}
-	p, err := resolve(ctx, db, snap, r)
+	p, err := resolveMutations(ctx, db, snap, r)
 	if err != nil {
 		return nil, err
 	}
 	writer := snap.NewWriter(r.Now)
-	for _, part := range p.sortedParts() {
-		if err := part.compare(ctx); err != nil {
+	for _, sp := range p.sortedScopes() {
+		if err := sp.compareRows(ctx); err != nil {
 			return nil, err
 		}
-		comparison := part.buildComparison()
-		err := part.encode(ctx, writer)
+		comparison := sp.buildComparison()
+		err := sp.buildTransactions(ctx, writer)
 		if err != nil && !errors.As(err, new(*api.CorruptError)) {
 			return nil, err
 		}
@@ -59,18 +59,19 @@ func Reconcile(ctx context.Context, db nbdb.Database, snap *store.Snapshot, r Re
 			return nil, err
 		}
 		p.plan.Diagnostics = nil
-		for _, c := range part.affected {
+		for _, c := range sp.affected {
 			*c = change{id: c.id} // the translations of all VPCs would double the memory
 		}
 	}
 	return p.plan, nil
 }
 
-func (p *part) buildComparison() Comparison {
+func (p *scopePlanner) buildComparison() Comparison {
 	c := Comparison{Scope: p.scope, Rows: p.rows, Orphans: p.orphans, Untranslatable: p.kept, OrphanedClaims: map[model.ID][]string{}}
 	for _, change := range p.affected {
 		if change.action != "" {
-			c.Differences = append(c.Differences, Difference{change.id, diff(change.have, change.want), change.missingClaims, change.surplusClaims})
+			c.Differences = append(c.Differences, Difference{change.id, diffFragments(change.have, change.want), change.missingClaims,
+				change.surplusClaims})
 		}
 	}
 	for holder, keys := range p.claimRows {

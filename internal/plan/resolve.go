@@ -10,18 +10,19 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
-// resolve computes and validates the desired state. The planner is never nil.
-func resolve(ctx context.Context, db nbdb.Database, snap *store.Snapshot, r Request) (*planner, error) {
+// resolveMutations computes and validates the desired state. The planner is never nil.
+func resolveMutations(ctx context.Context, db nbdb.Database, snap *store.Snapshot, r Request) (*planner, error) {
 	for {
 		p := newPlanner(db, snap, r)
 		p.applyPuts()
 		p.applyDeletions()
-		p.allocate()
+		p.allocateValues()
 		p.addAffected()
 		if r.Checks.Claims || snap.Full() {
 			found, err := snap.Probe(ctx, p.mutatedResources())
@@ -32,7 +33,7 @@ func resolve(ctx context.Context, db nbdb.Database, snap *store.Snapshot, r Requ
 				continue // allocation must avoid the claims that were found
 			}
 		}
-		return p, p.validate()
+		return p, p.validateDesired()
 	}
 }
 
@@ -45,8 +46,8 @@ func (p *planner) mutatedResources() (resources []*model.Resource) {
 			resources = append(resources, c.after)
 		}
 	}
-	for _, part := range p.parts {
-		for id := range part.findUnreadable() { // the record may only have lost its labels
+	for _, sp := range p.scopes {
+		for id := range sp.findUnreadable() { // the record may only have lost its labels
 			resources = append(resources, model.Placeholder(id))
 		}
 	}
@@ -56,8 +57,8 @@ func (p *planner) mutatedResources() (resources []*model.Resource) {
 // subject returns the resource on which to report diagnostics.
 func (c *change) subject() *model.Resource { return cmp.Or(c.after, c.before, model.Placeholder(c.id)) }
 
-// include returns the change for a resource, and adds it to the part if it is new.
-func (p *part) include(id model.ID) *change {
+// includeResource returns the change for a resource, and adds it to the scope if it is new.
+func (p *scopePlanner) includeResource(id model.ID) *change {
 	if p.changes[id] == nil {
 		stored := p.snap.Graph.Get(id)
 		p.changes[id] = &change{id: id, before: stored, after: stored}
@@ -66,9 +67,9 @@ func (p *part) include(id model.ID) *change {
 	return p.changes[id]
 }
 
-// set puts a resource into the desired state, or deletes it if r is nil.
-func (p *planner) set(id model.ID, r *model.Resource) {
-	c := p.partFor(id.Scope()).include(id)
+// setDesired puts a resource into the desired state, or deletes it if r is nil.
+func (p *planner) setDesired(id model.ID, r *model.Resource) {
+	c := p.scopeFor(id.Scope()).includeResource(id)
 	c.after, c.repair = r, p.mutations[id] == nil || !p.mutations[id].SkipRepair
 	if r == nil {
 		p.plan.Desired.Delete(id)
@@ -91,7 +92,7 @@ func (p *planner) applyPuts() {
 		if old != nil {
 			r = r.Inherit(old)
 		}
-		p.set(m.ID, r)
+		p.setDesired(m.ID, r)
 	}
 }
 
@@ -106,13 +107,13 @@ func (p *planner) applyDeletions() {
 	// change which resource an ambiguous reference denotes.
 	var blocked [][]*model.Resource
 	for _, m := range deleted {
-		blocked = append(blocked, model.Users(p.partFor(m.ID.Scope()).after, m.ID))
+		blocked = append(blocked, model.Users(p.scopeFor(m.ID.Scope()).after, m.ID))
 	}
 	for _, m := range deleted {
 		if m.Cascade {
-			deleteWithUsers(m.ID, func(id model.ID) model.View { return p.partFor(id.Scope()).after }, p.set)
+			deleteWithUsers(m.ID, func(id model.ID) model.View { return p.scopeFor(id.Scope()).after }, p.setDesired)
 		} else {
-			p.set(m.ID, nil)
+			p.setDesired(m.ID, nil)
 		}
 	}
 	for i, m := range deleted {
@@ -123,8 +124,8 @@ func (p *planner) applyDeletions() {
 			}
 		}
 		if len(users) > 0 {
-			p.report(p.changes[m.ID].subject().Fault("", "it is in use by "+model.Abbreviate(users),
-				"change or delete those first, or delete them too with --cascade").Coded(model.CodeInUse))
+			p.report(p.changes[m.ID].subject().FieldError("", "still in use by "+diag.Abbreviate(users),
+				"change or delete those first, or delete them too with --cascade").WithCode(diag.CodeInUse))
 		}
 	}
 }
@@ -146,14 +147,14 @@ func deleteWithUsers(id model.ID, viewFor func(model.ID) model.View, set func(mo
 	}
 }
 
-// allocate runs after all mutations, so that it avoids their fixed values and can reuse released ones.
-func (p *planner) allocate() {
+// allocateValues runs after all mutations, so that it avoids their fixed values and can reuse released ones.
+func (p *planner) allocateValues() {
 	allocator := model.Allocator{Released: p.snap.Released, Held: p.snap.ClaimRows(), Salt: p.Salt}
 	for _, m := range p.Mutations {
 		if r := p.changes[m.ID].after; r != nil {
-			allocator.View = p.parts[r.Scope()].after
+			allocator.View = p.scopes[r.Scope()].after
 			allocated, found := allocator.Allocate(r, m.Resource)
-			p.set(m.ID, allocated)
+			p.setDesired(m.ID, allocated)
 			p.report(found...)
 			p.inputs = append(p.inputs, allocated)
 		}
@@ -162,25 +163,25 @@ func (p *planner) allocate() {
 
 // addAffected adds the resources whose validity or rows may depend on the mutations.
 func (p *planner) addAffected() {
-	mutated := map[*part][]*change{}
-	for _, part := range p.parts {
-		mutated[part] = slices.Clone(part.affected)
-		if slices.ContainsFunc(part.affected, (*change).isVersioned) {
-			for _, r := range model.Structure(part.after, part.scope) {
-				part.include(r.ID())
+	mutated := map[*scopePlanner][]*change{}
+	for _, sp := range p.scopes {
+		mutated[sp] = slices.Clone(sp.affected)
+		if slices.ContainsFunc(sp.affected, (*change).isVersioned) {
+			for _, r := range model.Structure(sp.after, sp.scope) {
+				sp.includeResource(r.ID())
 			}
 		}
 	}
 	if p.snap.Full() {
-		p.addEverything()
+		p.addFullSnapshot()
 	}
-	for _, part := range p.sortedParts() {
-		for _, c := range mutated[part] {
+	for _, sp := range p.sortedScopes() {
+		for _, c := range mutated[sp] {
 			c.modified = !model.Equal(c.before, c.after) || p.snap.Corrupt[c.id] != nil
 			if c.modified && c.before != nil && c.after != nil {
-				for _, r := range model.Dependents(part.after, c.before, c.after) {
-					part.include(r.ID())
-					part.dependents = append(part.dependents, r)
+				for _, r := range model.Dependents(sp.after, c.before, c.after) {
+					sp.includeResource(r.ID())
+					sp.dependents = append(sp.dependents, r)
 				}
 			}
 		}
@@ -189,36 +190,36 @@ func (p *planner) addAffected() {
 
 func (c *change) isVersioned() bool { return c.id.Kind.Lifecycle() == model.Versioned }
 
-// addEverything adds all resources, rows and claims in the scopes of a full snapshot.
-func (p *planner) addEverything() {
-	p.labelledRows = nbdb.NewState(p.snap.Rows...)
+// addFullSnapshot adds all resources, rows and claims in the scopes of a full snapshot.
+func (p *planner) addFullSnapshot() {
+	p.labeledRows = nbdb.NewState(p.snap.Rows...)
 	for _, row := range p.snap.Rows {
-		if part := p.parts[ScopeOf(row)]; part != nil {
-			part.labelled = append(part.labelled, row)
+		if sp := p.scopes[ScopeOf(row)]; sp != nil {
+			sp.labeled = append(sp.labeled, row)
 		}
 	}
 	for holder, keys := range p.snap.ClaimRows() {
-		if part := p.parts[holder.Scope()]; part != nil {
-			part.claimRows[holder] = keys
+		if sp := p.scopes[holder.Scope()]; sp != nil {
+			sp.claimRows[holder] = keys
 		}
 	}
-	for _, part := range p.parts {
-		for _, r := range p.plan.Desired.InScope(part.scope) {
-			part.include(r.ID())
+	for _, sp := range p.scopes {
+		for _, r := range p.plan.Desired.InScope(sp.scope) {
+			sp.includeResource(r.ID())
 		}
-		if m := p.mutations[model.VPCID(part.scope)]; m != nil && m.Resource == nil && m.Cascade {
-			for id := range part.findUnreadable() {
-				part.include(id).modified = p.snap.Corrupt[id] != nil
+		if m := p.mutations[model.VPCID(sp.scope)]; m != nil && m.Resource == nil && m.Cascade {
+			for id := range sp.findUnreadable() {
+				sp.includeResource(id).modified = p.snap.Corrupt[id] != nil
 			}
 		}
-		for _, c := range part.affected {
+		for _, c := range sp.affected {
 			c.repair = true
-			c.missingClaims, c.surplusClaims = store.DiffClaims(part.claimRows[c.id], c.after)
+			c.missingClaims, c.surplusClaims = store.DiffClaims(sp.claimRows[c.id], c.after)
 		}
 	}
 }
 
-// ScopeOf returns the VPC that a labelled row belongs to.
+// ScopeOf returns the VPC that a labeled row belongs to.
 func ScopeOf(row nbdb.Row) string {
 	if id, ok := translate.ResourceOf(row); ok {
 		return id.Scope()
@@ -227,9 +228,9 @@ func ScopeOf(row nbdb.Row) string {
 }
 
 // findUnreadable returns the resources that have left a trace but have no readable record.
-func (p *part) findUnreadable() map[model.ID]bool {
+func (p *scopePlanner) findUnreadable() map[model.ID]bool {
 	ids := setOf(slices.Collect(maps.Keys(p.claimRows)))
-	for _, row := range p.labelled {
+	for _, row := range p.labeled {
 		if id, ok := translate.ResourceOf(row); ok {
 			ids[id] = true
 		}
@@ -243,21 +244,21 @@ func (p *part) findUnreadable() map[model.ID]bool {
 	return ids
 }
 
-func (p *planner) validate() error {
+func (p *planner) validateDesired() error {
 	validator := model.NewValidator(p.inputs, p.snap.Graph.Get)
 	validator.SchemaVersion, validator.UnknownChassis = p.db.SchemaVersion(), p.UnknownChassis
-	seen := map[model.Diagnostic]bool{} // two parts may validate the same dependent
-	for _, part := range p.sortedParts() {
-		resources := part.dependents
-		for _, c := range part.affected {
+	seen := map[diag.Diagnostic]bool{} // two scopes may validate the same dependent
+	for _, sp := range p.sortedScopes() {
+		resources := sp.dependents
+		for _, c := range sp.affected {
 			if c.after != nil && (c.after != c.before || c.isVersioned()) {
 				resources = append(resources, c.after)
 			}
 			if c.modified {
-				p.authorize(c, c.before)
+				p.authorizeChange(c, c.before)
 			}
 		}
-		for _, d := range validator.Validate(part.after, resources) {
+		for _, d := range validator.Validate(sp.after, resources) {
 			if !seen[d] {
 				seen[d] = true
 				p.report(d)
@@ -273,9 +274,9 @@ func (p *planner) validate() error {
 	return api.Invalid(p.plan.Diagnostics)
 }
 
-// authorize is the only place where permissions are checked. A change without
+// authorizeChange is the only place where permissions are checked. A change without
 // a mutation of its own must satisfy all of the request's authorizers.
-func (p *planner) authorize(c *change, before *model.Resource) {
+func (p *planner) authorizeChange(c *change, before *model.Resource) {
 	if before == nil && c.after == nil {
 		return
 	}
@@ -291,17 +292,18 @@ func (p *planner) authorize(c *change, before *model.Resource) {
 }
 
 // CorruptRecord returns the warning that a resource's record is lost or cannot be decoded.
-func CorruptRecord(id model.ID, cause error) model.Diagnostic {
+func CorruptRecord(id model.ID, cause error) diag.Diagnostic {
 	if errors.Is(cause, store.ErrLost) {
-		return model.Placeholder(id).Warning("", cause.Error(), "apply the resource again, or delete it; its rows are kept until then").Coded(model.CodeCorrupt)
+		return model.Placeholder(id).FieldWarning("", cause.Error(),
+			"apply the resource again, or delete it; its rows are kept until then").WithCode(diag.CodeCorrupt)
 	}
-	return model.Placeholder(id).Warning("", "its record is corrupt: "+cause.Error(),
-		"overwrite it with apply --repair (?repair=true), or remove it with delete --repair").Coded(model.CodeCorrupt)
+	return model.Placeholder(id).FieldWarning("", "its record is corrupt: "+cause.Error(),
+		"overwrite it with apply --repair (?repair=true), or remove it with delete --repair").WithCode(diag.CodeCorrupt)
 }
 
-// CorruptError returns an *api.CorruptError for the model.CodeDamaged diagnostics, or nil.
-func CorruptError(found model.Diagnostics) error {
-	corrupt := &api.CorruptError{Diagnostics: found.WithCode(model.CodeCorrupt).AsErrors()}
+// CorruptError returns an *api.CorruptError for the model.CodeCorrupt diagnostics, or nil.
+func CorruptError(found diag.Diagnostics) error {
+	corrupt := &api.CorruptError{Diagnostics: found.FilterByCode(diag.CodeCorrupt).AsErrors()}
 	for _, d := range corrupt.Diagnostics {
 		id, _ := model.ParseID(d.Resource)
 		corrupt.VPC, corrupt.Err = id.Scope(), errors.Join(corrupt.Err, fmt.Errorf("%s: %s (%s)", d.Resource, d.Problem, d.Fix))
@@ -322,7 +324,7 @@ func (p *planner) checkCorruptRecords() error {
 		if p.isBlockedBy(id) {
 			d := CorruptRecord(id, p.snap.Corrupt[id])
 			if input := p.plan.Desired.Get(id); input != nil { // adds the file position
-				d = input.Warning("", d.Problem, d.Fix).Coded(d.Code)
+				d = input.FieldWarning("", d.Problem, d.Fix).WithCode(d.Code)
 			}
 			p.report(d)
 		}
@@ -341,8 +343,8 @@ func (p *planner) isBlockedBy(id model.ID) bool {
 	if m := p.mutations[model.VPCID(id.Scope())]; m != nil && m.Resource == nil && m.Cascade {
 		return false // the plan with a full snapshot includes the record
 	}
-	part := p.parts[id.Scope()]
-	return part != nil && id.Kind.Lifecycle() == model.Versioned && part.changesStructure() ||
+	sp := p.scopes[id.Scope()]
+	return sp != nil && id.Kind.Lifecycle() == model.Versioned && sp.changesStructure() ||
 		slices.ContainsFunc(p.inputs, func(r *model.Resource) bool { return refersTo(r, id) })
 }
 
@@ -351,6 +353,6 @@ func refersTo(r *model.Resource, id model.ID) bool {
 }
 
 // changesStructure does not count the recovery of unreadable records.
-func (p *part) changesStructure() bool {
+func (p *scopePlanner) changesStructure() bool {
 	return slices.ContainsFunc(p.affected, func(c *change) bool { return c.modified && c.isVersioned() && p.snap.Corrupt[c.id] == nil })
 }

@@ -17,8 +17,8 @@ const (
 	chunkSize = 1000
 )
 
-// split groups the changes into transactions. There is normally one.
-func (p *part) split() ([][]*change, error) {
+// splitTransactions groups the changes into transactions. There is normally one.
+func (p *scopePlanner) splitTransactions() ([][]*change, error) {
 	if !p.replacesDatapaths() {
 		return p.splitBySize(p.affected), nil
 	}
@@ -28,9 +28,9 @@ func (p *part) split() ([][]*change, error) {
 
 func (c *change) deletesDatapath() bool { return c.after == nil && hasDatapath(c.old) }
 
-// replacesDatapaths reports whether the part deletes switches or routers and
+// replacesDatapaths reports whether the scope deletes switches or routers and
 // creates others. ovn-northd 26.03 aborts if it sees both at once.
-func (p *part) replacesDatapaths() bool {
+func (p *scopePlanner) replacesDatapaths() bool {
 	return slices.ContainsFunc(p.affected, (*change).deletesDatapath) &&
 		slices.ContainsFunc(p.affected, func(c *change) bool { return c.before == nil && hasDatapath(c.want) })
 }
@@ -38,7 +38,7 @@ func (p *part) replacesDatapaths() bool {
 // splitAtDeletions divides every change at an intermediate state: the stored one
 // after a cascading deletion of the datapaths. That state has no dangling references,
 // and its policies still match the same packets.
-func (p *part) splitAtDeletions() (first, second []*change, err error) {
+func (p *scopePlanner) splitAtDeletions() (first, second []*change, err error) {
 	state := p.snap.Graph.Clone()
 	for _, c := range p.affected {
 		if c.deletesDatapath() {
@@ -46,7 +46,8 @@ func (p *part) splitAtDeletions() (first, second []*change, err error) {
 				state.Put(user.Inline(c.before))
 			}
 			deleteWithUsers(c.id, func(model.ID) model.View { return state }, func(id model.ID, r *model.Resource) {
-				if state.Delete(id); r != nil {
+				state.Delete(id)
+				if r != nil {
 					state.Put(r)
 				}
 			})
@@ -66,8 +67,8 @@ func (p *part) splitAtDeletions() (first, second []*change, err error) {
 		}
 		a := &change{id: c.id, before: c.before, after: r, modified: r != c.before, old: c.old, have: c.have, want: rows}
 		b := &change{id: c.id, before: r, after: c.after, modified: !model.Equal(r, c.after), old: rows, have: rows, want: c.want}
-		a.classify()
-		b.classify()
+		a.chooseAction()
+		b.chooseAction()
 		first, second = append(first, a), append(second, b)
 	}
 	return first, second, nil
@@ -75,7 +76,7 @@ func (p *part) splitAtDeletions() (first, second []*change, err error) {
 
 // splitBySize moves Runtime resources out of an oversized transaction:
 // deletions before it, creations after it. Resources with referrers stay.
-func (p *part) splitBySize(changes []*change) [][]*change {
+func (p *scopePlanner) splitBySize(changes []*change) [][]*change {
 	changes = slices.DeleteFunc(slices.Clone(changes), func(c *change) bool { return c.action == "" })
 	rows := 0
 	var deleted, main, created []*change

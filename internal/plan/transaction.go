@@ -15,8 +15,8 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
-// encode checks the compared part and adds its transactions to the plan.
-func (p *part) encode(ctx context.Context, writer *store.Writer) error {
+// buildTransactions checks the compared scope and adds its transactions to the plan.
+func (p *scopePlanner) buildTransactions(ctx context.Context, writer *store.Writer) error {
 	if err := p.checkPending(ctx); err != nil {
 		return err
 	}
@@ -27,10 +27,11 @@ func (p *part) encode(ctx context.Context, writer *store.Writer) error {
 	if err := p.checkRows(ctx, rows); err != nil {
 		return err
 	}
-	if p.runGate(); p.plan.Diagnostics.HasErrors() {
-		return nil // the caller collects the errors of all parts
+	p.runGate()
+	if p.plan.Diagnostics.HasErrors() {
+		return nil // the caller collects the errors of all scopes
 	}
-	groups, err := p.split()
+	groups, err := p.splitTransactions()
 	if err != nil {
 		return err
 	}
@@ -63,12 +64,12 @@ func diffAll(changes []*change) txn.Transaction {
 			want.Add(c.want)
 		}
 	}
-	return diff(have, want)
+	return diffFragments(have, want)
 }
 
 // guardRows returns guards against manual changes to the rows that t modifies,
 // and sets the children that deleted rows may have.
-func (p *part) guardRows(t txn.Transaction) (guards []txn.Guard) {
+func (p *scopePlanner) guardRows(t txn.Transaction) (guards []txn.Guard) {
 	seen := map[string]bool{}
 	guard := func(table, uuid string) {
 		g := txn.Guard{Table: table, Row: uuid}
@@ -93,7 +94,7 @@ func (p *part) guardRows(t txn.Transaction) (guards []txn.Guard) {
 	return guards
 }
 
-func (p *part) writeRecords(batch *store.Batch, group []*change) {
+func (p *scopePlanner) writeRecords(batch *store.Batch, group []*change) {
 	members := map[model.ID]bool{}
 	for _, c := range group {
 		members[c.id] = true
@@ -114,7 +115,7 @@ func (p *part) writeRecords(batch *store.Batch, group []*change) {
 	})
 }
 
-func (p *part) writeHistory(batch *store.Batch, group []*change, last bool) error {
+func (p *scopePlanner) writeHistory(batch *store.Batch, group []*change, last bool) error {
 	vpc := model.VPCID(p.scope)
 	if slices.ContainsFunc(group, func(c *change) bool { return c.id == vpc && c.after == nil }) {
 		history.Delete(batch, p.scope)
@@ -134,7 +135,8 @@ func (p *part) writeHistory(batch *store.Batch, group []*change, last bool) erro
 		if !c.modified || !c.isVersioned() || recovers {
 			continue
 		}
-		if entry.Changes = append(entry.Changes, c.describe()); c.before != nil {
+		entry.Changes = append(entry.Changes, c.toResourceChange())
+		if c.before != nil {
 			previous = append(previous, c.before)
 		} else if c.after == nil {
 			entry.NotKept = fmt.Sprintf("the record of %s was unreadable", c.id)
@@ -148,10 +150,12 @@ func (p *part) writeHistory(batch *store.Batch, group []*change, last bool) erro
 		return err
 	}
 	if entry.NotKept != "" {
-		p.report(model.Placeholder(vpc).Fault("", "the change cannot be rolled back: "+entry.NotKept, "apply it in parts, or without a confirmation deadline"))
+		p.report(model.Placeholder(vpc).FieldError("", "the change cannot be rolled back: "+entry.NotKept,
+			"apply it in parts, or without a confirmation deadline"))
 	}
 	if history.Pending(batch, p.scope) == nil {
-		u := api.Unconfirmed{VPC: p.scope, Number: entry.Number, Until: now.Add(p.ConfirmWithin).Truncate(time.Millisecond), Manager: p.Manager, ID: p.OperationID}
+		u := api.Unconfirmed{VPC: p.scope, Number: entry.Number, Until: now.Add(p.ConfirmWithin).Truncate(time.Millisecond),
+			Manager: p.Manager, ID: p.OperationID}
 		history.SetPending(batch, u)
 		p.plan.Unconfirmed = append(p.plan.Unconfirmed, u)
 	}

@@ -19,11 +19,11 @@ type Cache struct {
 }
 
 // Ready reports whether the cache is serving reads.
-func (c *Cache) Ready(ctx context.Context) bool { return c.current(ctx) != nil }
+func (c *Cache) Ready(ctx context.Context) bool { return c.currentSnapshot(ctx) != nil }
 
-// current returns an up-to-date snapshot, or nil. It waits for the monitor,
+// currentSnapshot returns an up-to-date snapshot, or nil. It waits for the monitor,
 // because no guard validates a read, a rejection or an empty plan.
-func (c *Cache) current(ctx context.Context) *Snapshot {
+func (c *Cache) currentSnapshot(ctx context.Context) *Snapshot {
 	if c == nil {
 		return nil
 	}

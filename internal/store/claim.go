@@ -31,7 +31,7 @@ func (b *Batch) releaseClaims(u recordUpdate) {
 }
 
 // takeClaims inserts the rows of new claims, which fails if another writer was
-// first (rule 3). With a full snapshot it also restores missing rows.
+// first (concurrency rule 3). With a full snapshot it also restores missing rows.
 func (b *Batch) takeClaims(u recordUpdate) {
 	held := u.before
 	if b.snap.Full() {
@@ -39,10 +39,10 @@ func (b *Batch) takeClaims(u recordUpdate) {
 	}
 	for _, c := range subtractClaims(u.after, held) {
 		key := claimKey(c)
-		if b.current(key) != nil {
+		if b.currentEntry(key) != nil {
 			b.guarded.add(key, fieldHolder)
 		}
-		fields := b.edit(key)
+		fields := b.editFields(key)
 		maps.Copy(fields, b.snap.store.labels(classClaim, u.after.Scope()))
 		fields[fieldHolder] = u.after.ID().String()
 	}

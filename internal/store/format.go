@@ -43,7 +43,8 @@ func (s Store) FindMisplaced(rows []nbdb.Row) (misplaced []nbdb.Row, targets map
 	targets = map[string]string{}
 	for _, row := range rows {
 		if e := s.parseRow(row); s.isMisplaced(e) {
-			if targets[e.uuid] = s.rowUUID(e.key); e.key == formatKey {
+			targets[e.uuid] = s.rowUUID(e.key)
+			if e.key == formatKey {
 				last = append(last, row)
 			} else {
 				misplaced = append(misplaced, row)
@@ -88,7 +89,7 @@ func (s Store) checkUnformatted(ctx context.Context) error {
 		return &api.UninitializedError{Globals: len(results[0])}
 	case slices.ContainsFunc(results[1], func(r nbdb.Row) bool { return r.IDs()[nbdb.KeyPrefix+"spec"] != "" }):
 		return &api.FormatError{Err: errors.New("the database has the storage format of an earlier development version: " +
-			"export and delete the resources with that version, then apply the export with this one (see docs/upgrade.md)")}
+			"export and delete the resources with that version, then apply the export with this one (see docs/how-to/upgrade.md)")}
 	}
 	return nil
 }

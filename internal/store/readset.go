@@ -48,7 +48,7 @@ func (r *ReadSet) View(graph *model.Graph) model.View { return trackedView{r, gr
 // decisions that combine the snapshot with later reads but commit nothing.
 func (r *ReadSet) Verify(ctx context.Context) error {
 	keys := slices.Sorted(maps.Keys(r.reads))
-	entries, err := r.snap.store.fetch(ctx, keys)
+	entries, err := r.snap.store.fetchEntries(ctx, keys)
 	if err != nil {
 		return err
 	}
@@ -74,7 +74,7 @@ type trackedView struct {
 	graph *model.Graph
 }
 
-// Get guards the record's version or absence (rule 1).
+// Get guards the record's version or absence (concurrency rule 1).
 func (v trackedView) Get(id model.ID) *model.Resource {
 	if !slices.Contains(v.set.snap.selected.IDs, id) {
 		v.set.snap.requireScope(id.Scope())
@@ -83,7 +83,7 @@ func (v trackedView) Get(id model.ID) *model.Resource {
 	return v.graph.Get(id)
 }
 
-// readIndex guards the index token (rule 2). That covers the content of the
+// readIndex guards the index token (concurrency rule 2). That covers the content of the
 // referrers too, because every write of a referrer replaces the token.
 func (v trackedView) readIndex(to model.ID, index model.Index) {
 	snap := v.set.snap
@@ -107,7 +107,7 @@ func (v trackedView) Count(to model.ID, index model.Index) int {
 	return v.graph.Count(to, index)
 }
 
-// Holders needs no guard, because inserting the claim decides (rule 3). It
+// Holders needs no guard, because inserting the claim decides (concurrency rule 3). It
 // includes the holder in a claim row if the snapshot lacks that holder's record.
 func (v trackedView) Holders(c model.Claim) []model.ID {
 	snap, holders := v.set.snap, v.graph.Holders(c)

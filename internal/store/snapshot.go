@@ -158,7 +158,7 @@ type Archived struct {
 
 // Fetch reads ClassArchive entries from the database.
 func (s *Snapshot) Fetch(ctx context.Context, keys []string) ([]Archived, error) {
-	entries, err := s.store.fetch(ctx, keys)
+	entries, err := s.store.fetchEntries(ctx, keys)
 	archived := make([]Archived, len(entries))
 	for i, e := range entries {
 		archived[i].Data = []byte(e.field(fieldData))
@@ -190,7 +190,8 @@ func releasedValues(e *entry) map[string]int64 {
 func (s *Snapshot) Probe(ctx context.Context, resources []*model.Resource) (bool, error) {
 	var keys []string
 	for _, r := range resources {
-		if keys = append(keys, recordKey(r.ID())); r.Kind.Lifecycle() != model.Runtime && s.Graph.Get(r.ID()) == nil {
+		keys = append(keys, recordKey(r.ID()))
+		if r.Kind.Lifecycle() != model.Runtime && s.Graph.Get(r.ID()) == nil {
 			keys = append(keys, markerKey(r.ID()))
 		}
 		if r.Spec != nil {
@@ -201,7 +202,7 @@ func (s *Snapshot) Probe(ctx context.Context, resources []*model.Resource) (bool
 			}
 		}
 	}
-	entries, err := s.store.fetch(ctx, slices.DeleteFunc(keys, func(key string) bool { return s.entry(key) != nil }))
+	entries, err := s.store.fetchEntries(ctx, slices.DeleteFunc(keys, func(key string) bool { return s.entry(key) != nil }))
 	found := false
 	for _, e := range entries {
 		if e == nil {

@@ -1,6 +1,11 @@
 // Package store keeps resources in the northbound database, and turns reads into
 // the preconditions of optimistic transactions. It knows no resource kind.
 //
+// Everything is stored as entries, which are rows of Table. A record is the entry
+// with a resource's spec. A claim is an entry that reserves a unique value, such as
+// an IP address. An index token is a field of a record that changes whenever a
+// resource that refers to it is written.
+//
 // Read provides a Snapshot. A ReadSet tracks what a caller reads from it, and a
 // Writer builds transactions that fail if any of that has changed. See
 // docs/design/store.md and docs/design/concurrency.md.
@@ -23,12 +28,12 @@ type Store struct {
 	Cache *Cache
 }
 
-// Selection says what a snapshot should contain.
+// Selection specifies the contents of a snapshot.
 type Selection struct {
 	All    bool
 	Scopes []string   // VPCs, or "" for the Shared resources; each costs a table scan
 	IDs    []model.ID // single resources; these cost no scan
-	// Tables adds the scopes' claims and their labelled rows in these tables.
+	// Tables adds the scopes' claims and their labeled rows in these tables.
 	// Such a snapshot never comes from the cache.
 	Tables []string
 }
@@ -41,14 +46,14 @@ const maxScans = 5
 // and it is called again with a larger snapshot.
 func (s Store) Read(ctx context.Context, sel Selection, fn func(*Snapshot) error) error {
 	if sel.Tables == nil {
-		if snap := s.Cache.current(ctx); snap != nil && snap.hasFormat() {
+		if snap := s.Cache.currentSnapshot(ctx); snap != nil && snap.hasFormat() {
 			snap.store = s
 			return fn(snap)
 		}
 	}
 	for {
 		sel.All = sel.All || len(sel.Scopes) > maxScans
-		snap, err := s.load(ctx, sel)
+		snap, err := s.loadSnapshot(ctx, sel)
 		if err != nil {
 			return err
 		}
@@ -68,8 +73,8 @@ func (s Store) Read(ctx context.Context, sel Selection, fn func(*Snapshot) error
 	}
 }
 
-// load reads a selection in one transaction.
-func (s Store) load(ctx context.Context, sel Selection) (*Snapshot, error) {
+// loadSnapshot reads a selection in one transaction.
+func (s Store) loadSnapshot(ctx context.Context, sel Selection) (*Snapshot, error) {
 	queries := []nbdb.Query{s.pointQuery(formatKey)}
 	for _, id := range sel.IDs {
 		queries = append(queries, s.pointQuery(recordKey(id)))
@@ -115,8 +120,8 @@ func scopeQueries(labels map[string]string, tables []string) []nbdb.Query {
 	return queries
 }
 
-// fetch reads entries from the database. A missing entry is nil.
-func (s Store) fetch(ctx context.Context, keys []string) ([]*entry, error) {
+// fetchEntries reads entries from the database. A missing entry is nil.
+func (s Store) fetchEntries(ctx context.Context, keys []string) ([]*entry, error) {
 	queries := make([]nbdb.Query, len(keys))
 	for i, key := range keys {
 		queries[i] = s.pointQuery(key)

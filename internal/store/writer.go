@@ -31,8 +31,8 @@ func (s *Snapshot) NewWriter(now time.Time) *Writer {
 	return &Writer{snap: s, now: now, written: map[string]*entry{}}
 }
 
-// committed returns an entry as it is after the finished batches.
-func (w *Writer) committed(key string) *entry {
+// committedEntry returns an entry as it is after the finished batches.
+func (w *Writer) committedEntry(key string) *entry {
 	if e, ok := w.written[key]; ok {
 		return e
 	}
@@ -72,18 +72,18 @@ func (b *Batch) Guard(reads *ReadSet, skip func(model.ID) bool) {
 // GuardRecord makes the transaction depend on a record's version or absence.
 func (b *Batch) GuardRecord(id model.ID) { b.guarded.add(recordKey(id), fieldVersion) }
 
-func (b *Batch) current(key string) *entry {
+func (b *Batch) currentEntry(key string) *entry {
 	if e, ok := b.pending[key]; ok {
 		return e
 	}
-	return b.committed(key)
+	return b.committedEntry(key)
 }
 
-// edit returns the modifiable fields of an entry, and creates the entry if necessary.
-func (b *Batch) edit(key string) map[string]string {
+// editFields returns the modifiable fields of an entry, and creates the entry if necessary.
+func (b *Batch) editFields(key string) map[string]string {
 	if b.pending[key] == nil {
 		e := &entry{key: key, uuid: b.snap.store.rowUUID(key), fields: map[string]string{}}
-		if old := b.current(key); old != nil {
+		if old := b.currentEntry(key); old != nil {
 			maps.Copy(e.fields, old.fields)
 		}
 		b.pending[key] = e
@@ -91,10 +91,10 @@ func (b *Batch) edit(key string) map[string]string {
 	return b.pending[key].fields
 }
 
-// swap is edit with a compare-and-swap of the version.
-func (b *Batch) swap(key string, class Class, vpc string) map[string]string {
+// editWithGuard is editFields with a compare-and-swap of the version.
+func (b *Batch) editWithGuard(key string, class Class, vpc string) map[string]string {
 	b.guarded.add(key, fieldVersion)
-	fields := b.edit(key)
+	fields := b.editFields(key)
 	maps.Copy(fields, b.snap.store.labels(class, vpc))
 	fields[fieldVersion] = b.id
 	return fields
@@ -102,7 +102,7 @@ func (b *Batch) swap(key string, class Class, vpc string) map[string]string {
 
 // Get is Snapshot.Get, but sees the writer's changes.
 func (b *Batch) Get(key string, value any) bool {
-	exists, err := decodeData(b.current(key), value)
+	exists, err := decodeData(b.currentEntry(key), value)
 	return exists && err == nil
 }
 
@@ -110,7 +110,7 @@ func (b *Batch) Get(key string, value any) bool {
 func (b *Batch) Put(key string, class Class, vpc string, value any) {
 	data, err := json.Marshal(value)
 	b.err = errors.Join(b.err, err)
-	fields := b.swap(key, class, vpc)
+	fields := b.editWithGuard(key, class, vpc)
 	fields[fieldData] = string(data)
 	if class == ClassArchive {
 		fields[fieldTime] = b.now.UTC().Format(time.RFC3339)
@@ -121,7 +121,7 @@ func (b *Batch) Put(key string, class Class, vpc string, value any) {
 func (b *Batch) Delete(key string, class Class) {
 	if class == ClassState {
 		b.guarded.add(key, fieldVersion)
-	} else if b.committed(key) == nil { // not read, so assume that it exists
+	} else if b.committedEntry(key) == nil { // not read, so assume that it exists
 		b.written[key] = &entry{key: key, uuid: b.snap.store.rowUUID(key)}
 	}
 	b.pending[key] = nil
@@ -136,7 +136,7 @@ func (b *Batch) PutRecord(id model.ID, before, after *model.Resource) {
 	case after == nil:
 		b.Delete(markerKey(id), classClaim) // the record's guard suffices
 	case before == nil:
-		maps.Copy(b.edit(markerKey(id)), b.snap.store.labels(ClassState, id.Scope()))
+		maps.Copy(b.editFields(markerKey(id)), b.snap.store.labels(ClassState, id.Scope()))
 	}
 	if after == nil {
 		b.Delete(recordKey(id), ClassState)
@@ -145,22 +145,23 @@ func (b *Batch) PutRecord(id model.ID, before, after *model.Resource) {
 	spec, err := model.MarshalStored(after)
 	b.err = errors.Join(b.err, err)
 	b.useKind(id.Kind)
-	fields := b.swap(recordKey(id), ClassState, id.Scope())
+	fields := b.editWithGuard(recordKey(id), ClassState, id.Scope())
 	fields[fieldSpec], fields[fieldManager] = string(spec), after.Manager
-	if delete(fields, fieldRequest); after.Request != "" {
+	delete(fields, fieldRequest)
+	if after.Request != "" {
 		fields[fieldRequest] = after.Request
 	}
 }
 
-// replaceTokens invalidates every read of an index that lists r (rule 2). It adds
+// replaceTokens invalidates every read of an index that lists r (concurrency rule 2). It adds
 // no guard, so writers of referrers do not conflict with each other.
 func (b *Batch) replaceTokens(r *model.Resource) {
 	if r == nil {
 		return
 	}
 	for _, ref := range r.Refs() {
-		if key := recordKey(ref.To); b.current(key) != nil {
-			fields := b.edit(key)
+		if key := recordKey(ref.To); b.currentEntry(key) != nil {
+			fields := b.editFields(key)
 			fields[tokenPrefix+string(ref.Index)], fields[tokenPrefix+string(model.IndexAll)] = b.id, b.id
 		}
 	}
@@ -169,11 +170,11 @@ func (b *Batch) replaceTokens(r *model.Resource) {
 // rememberReleased notes the release of a value in the record that it belongs to.
 func (b *Batch) rememberReleased(c model.Claim) {
 	key := recordKey(c.Within)
-	if !c.DelayReuse || b.current(key) == nil {
+	if !c.DelayReuse || b.currentEntry(key) == nil {
 		return
 	}
-	fields := b.edit(key)
-	for released := releasedValues(b.current(key)); len(released) >= maxReleased; {
+	fields := b.editFields(key)
+	for released := releasedValues(b.currentEntry(key)); len(released) >= maxReleased; {
 		oldest := slices.MinFunc(slices.Collect(maps.Keys(released)), func(x, y string) int {
 			return cmp.Or(cmp.Compare(released[x], released[y]), cmp.Compare(x, y))
 		})
@@ -195,12 +196,12 @@ func (b *Batch) Finish(t *txn.Transaction) error {
 	}
 	t.ID = b.id
 	for _, key := range slices.Sorted(maps.Keys(b.guarded.reads)) {
-		if isInsert := b.committed(key) == nil && b.pending[key] != nil; !isInsert { // an insert guards itself
+		if isInsert := b.committedEntry(key) == nil && b.pending[key] != nil; !isInsert { // an insert guards itself
 			t.Guards = append(t.Guards, b.buildGuard(key))
 		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(b.pending)) {
-		switch old, e := b.committed(key), b.pending[key]; {
+		switch old, e := b.committedEntry(key), b.pending[key]; {
 		case old == nil && e != nil:
 			t.Rows = append(t.Rows, b.snap.store.insertRow(e))
 		case old != nil && e == nil:
@@ -214,7 +215,7 @@ func (b *Batch) Finish(t *txn.Transaction) error {
 }
 
 func (b *Batch) buildGuard(key string) txn.Guard {
-	e := b.committed(key)
+	e := b.committedEntry(key)
 	g := txn.Guard{Table: Table, Row: b.snap.store.rowUUID(key), Name: key, Absent: e == nil}
 	if e == nil {
 		return g

@@ -5,29 +5,31 @@ import (
 	"slices"
 )
 
-// Map gives each point of a family's line a value. Its steps are ascending, the
-// last one ends at End, and neighbours differ, so that equal maps have equal
+// Map is a run-length encoded function from every Point to a value. Its steps are sorted, the last
+// one ends at MaxPoint, and adjacent steps have different values, so equal functions have equal
 // steps.
 type Map[V comparable] []Step[V]
 
-// Step is a value and the last point that has it.
+// Step is a run of points with the same value. It starts after the previous step, or at 0, and ends
+// at Last, inclusive.
 type Step[V comparable] struct {
 	Last  Point
 	Value V
 }
 
-// Constant gives each point the value.
-func Constant[V comparable](v V) Map[V] { return Map[V]{{End, v}} }
+// Constant returns the map that assigns v to every point.
+func Constant[V comparable](v V) Map[V] { return Map[V]{{MaxPoint, v}} }
 
-// Layer is the points that a value claims.
+// Layer assigns a value to some points. It is the input of FirstMatch.
 type Layer[V comparable] struct {
 	Spans []Span
 	Value V
 }
 
-// Paint gives each point the value of the first layer that claims it, and rest
-// where none does.
-func Paint[V comparable](layers []Layer[V], rest V) Map[V] {
+// FirstMatch maps each point to the value of the first layer that contains it, or to fallback if no
+// layer does.
+func FirstMatch[V comparable](layers []Layer[V], fallback V) Map[V] {
+	// Split the points into intervals within which no layer starts or ends.
 	starts := []Point{0}
 	for _, l := range layers {
 		for _, s := range l.Spans {
@@ -36,16 +38,16 @@ func Paint[V comparable](layers []Layer[V], rest V) Map[V] {
 	}
 	slices.Sort(starts)
 	starts = slices.Compact(starts)
-	colours := make([]V, len(starts))
-	for i := range colours {
-		colours[i] = rest
+	assigned := make([]V, len(starts))
+	for i := range assigned {
+		assigned[i] = fallback
 	}
-	// next leads from a painted piece towards the next one that isn't.
+	// next is a union-find forest that skips assigned intervals, so that each is visited only once.
 	next := make([]int, len(starts)+1)
 	for i := range next {
 		next[i] = i
 	}
-	free := func(i int) int {
+	findUnassigned := func(i int) int {
 		for next[i] != i {
 			next[i] = next[next[i]]
 			i = next[i]
@@ -55,25 +57,26 @@ func Paint[V comparable](layers []Layer[V], rest V) Map[V] {
 	for _, l := range layers {
 		for _, s := range l.Spans {
 			from, _ := slices.BinarySearch(starts, s.First)
-			for i := free(from); i < len(starts) && starts[i] <= s.Last; i = free(i) {
-				colours[i], next[i] = l.Value, i+1
+			for i := findUnassigned(from); i < len(starts) && starts[i] <= s.Last; i = findUnassigned(i) {
+				assigned[i], next[i] = l.Value, i+1
 			}
 		}
 	}
 	var m Map[V]
-	for i, colour := range colours {
-		last := End
+	for i, value := range assigned {
+		last := MaxPoint
 		if i+1 < len(starts) {
 			last = starts[i+1] - 1
 		}
-		if starts[i] <= End {
-			m = m.Extend(last, colour)
+		if starts[i] <= MaxPoint {
+			m = m.Extend(last, value)
 		}
 	}
 	return m
 }
 
-// Extend adds a step, or prolongs the last one.
+// Extend assigns v to the points from the end of a partial map through last. Like append, it may
+// modify m and returns the updated map.
 func (m Map[V]) Extend(last Point, v V) Map[V] {
 	if n := len(m); n > 0 && m[n-1].Value == v {
 		m[n-1].Last = last
@@ -82,7 +85,16 @@ func (m Map[V]) Extend(last Point, v V) Map[V] {
 	return append(m, Step[V]{last, v})
 }
 
-// Join combines the values of two maps.
+// Convert returns the map that assigns convert(m.At(p)) to each point p.
+func Convert[A, V comparable](m Map[A], convert func(A) V) Map[V] {
+	out := make(Map[V], 0, len(m))
+	for _, step := range m {
+		out = out.Extend(step.Last, convert(step.Value))
+	}
+	return out
+}
+
+// Join returns the map that assigns combine(a.At(p), b.At(p)) to each point p.
 func Join[A, B, V comparable](a Map[A], b Map[B], combine func(A, B) V) Map[V] {
 	m := make(Map[V], 0, max(len(a), len(b)))
 	for len(a) > 0 && len(b) > 0 {
@@ -98,12 +110,12 @@ func Join[A, B, V comparable](a Map[A], b Map[B], combine func(A, B) V) Map[V] {
 	return m
 }
 
-// Spans are the points whose values are wanted.
-func (m Map[V]) Spans(wanted func(V) bool) []Span {
+// Spans returns the points whose values satisfy keep.
+func (m Map[V]) Spans(keep func(V) bool) []Span {
 	var out []Span
 	first := Point(0)
 	for _, s := range m {
-		if wanted(s.Value) {
+		if keep(s.Value) {
 			if n := len(out); n > 0 && out[n-1].Last+1 == first {
 				out[n-1].Last = s.Last
 			} else {
@@ -115,7 +127,7 @@ func (m Map[V]) Spans(wanted func(V) bool) []Span {
 	return out
 }
 
-// ByValue are the points of each value.
+// ByValue returns the points grouped by their value.
 func (m Map[V]) ByValue() map[V][]Span {
 	out := map[V][]Span{}
 	first := Point(0)
@@ -126,28 +138,27 @@ func (m Map[V]) ByValue() map[V][]Span {
 	return out
 }
 
-// At is the value of a point.
+// At returns the value of point p.
 func (m Map[V]) At(p Point) V {
 	i, _ := slices.BinarySearchFunc(m, p, func(s Step[V], p Point) int { return cmp.Compare(s.Last, p) })
 	return m[i].Value
 }
 
-// Together visits the line in ascending spans over which none of the maps
-// changes, with the value of each. The values are the visitor's only until it
-// returns.
-func Together[V comparable](maps []Map[V], visit func(s Span, values []V)) {
-	at := make([]int, len(maps))
+// Sweep calls visit, in ascending order, for each maximal span on which all maps are constant.
+// values[i] is the value of maps[i]. The slice is reused, so visit must not retain it.
+func Sweep[V comparable](maps []Map[V], visit func(s Span, values []V)) {
+	cursor := make([]int, len(maps))
 	values := make([]V, len(maps))
-	for first := Point(0); first <= End && len(maps) > 0; {
-		last := End
+	for first := Point(0); first <= MaxPoint && len(maps) > 0; {
+		last := MaxPoint
 		for i, m := range maps {
-			values[i] = m[at[i]].Value
-			last = min(last, m[at[i]].Last)
+			values[i] = m[cursor[i]].Value
+			last = min(last, m[cursor[i]].Last)
 		}
 		visit(Span{first, last}, values)
 		for i, m := range maps {
-			if m[at[i]].Last == last {
-				at[i]++
+			if m[cursor[i]].Last == last {
+				cursor[i]++
 			}
 		}
 		first = last + 1

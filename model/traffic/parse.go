@@ -1,45 +1,70 @@
 package traffic
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 )
 
-// Parse reads what String writes, and tcp/22 for tcp 22.
+// Parse parses a set of headers. It accepts the output of [Set.String] and [Set.Describe].
+//
+// The text is "all", "none", or clauses that are separated by semicolons:
+//
+//	tcp                      an entire protocol: tcp, udp, sctp, icmp or icmpv6
+//	tcp 80, 8000-8099        destination ports; tcp/80 is the same as tcp 80
+//	icmp echo, 3/1           ICMP types by name or number, with optional codes
+//	udp 53, fragments        a port and all fragments of the protocol
+//	udp unfragmented         a protocol without its fragments
+//	protocol 47, 89-91       IP protocol numbers
+//	ipv6                     an entire address family
+//	ipv4 tcp 22              a clause for one family
+//
+// "all except CLAUSES", "all except (CLAUSES)" and "all but CLAUSES" denote the complement.
 func Parse(text string) (Set, error) {
-	rest, all := strings.CutPrefix(strings.TrimSpace(text), "all")
-	rest = strings.TrimSpace(rest)
-	if all && rest == "" {
-		return All(), nil
-	}
-	but, negated := strings.CutPrefix(rest, "but ")
-	switch {
-	case all && !negated:
-		return Set{}, fmt.Errorf("%q: after all comes nothing, or but and what is left out", text)
-	case negated && !all:
-		return Set{}, fmt.Errorf("%q: before but comes all", text)
-	case rest == "none":
-		return Set{}, nil
-	case all:
-		rest = but
-	}
-	var s Set
-	for c := range strings.SplitSeq(rest, ";") {
-		one, err := parseClause(strings.TrimSpace(c))
-		if err != nil {
-			return Set{}, fmt.Errorf("traffic %q: %w", text, err)
-		}
-		s = s.Union(one)
-	}
-	if all {
-		return All().Minus(s), nil
+	s, err := parseSet(strings.TrimSpace(text))
+	if err != nil {
+		return Set{}, fmt.Errorf("invalid traffic %q: %w", text, err)
 	}
 	return s, nil
 }
 
-// UnmarshalText reads a set; as Parse.
+func parseSet(text string) (Set, error) {
+	switch text {
+	case "all":
+		return All(), nil
+	case "none":
+		return Set{}, nil
+	}
+	rest, isComplement := strings.CutPrefix(text, "all")
+	if !isComplement {
+		return parseClauses(text)
+	}
+	keyword, rest, _ := strings.Cut(strings.TrimSpace(rest), " ")
+	if rest = strings.TrimSpace(rest); keyword != "except" && keyword != "but" || rest == "" {
+		return Set{}, errors.New(`expected "all" or "all except TRAFFIC"`)
+	}
+	if strings.HasPrefix(rest, "(") && strings.HasSuffix(rest, ")") {
+		rest = rest[1 : len(rest)-1]
+	}
+	excluded, err := parseClauses(rest)
+	return All().Minus(excluded), err
+}
+
+func parseClauses(text string) (Set, error) {
+	var s Set
+	for clause := range strings.SplitSeq(text, ";") {
+		parsed, err := parseClause(strings.TrimSpace(clause))
+		if err != nil {
+			return Set{}, err
+		}
+		s = s.Union(parsed)
+	}
+	return s, nil
+}
+
+// UnmarshalText implements encoding.TextUnmarshaler using Parse.
 func (s *Set) UnmarshalText(text []byte) (err error) {
 	*s, err = Parse(string(text))
 	return err
@@ -60,80 +85,83 @@ func parseClause(text string) (Set, error) {
 	if i := strings.IndexAny(text, " /"); i >= 0 {
 		name, rest = text[:i], strings.TrimSpace(text[i+1:])
 		if rest == "" {
-			return Set{}, fmt.Errorf("%q lacks what comes after %s", text, name)
+			return Set{}, fmt.Errorf("a value is required after %q", text)
 		}
 	}
 	switch name {
 	case "tcp":
-		return parseItems(TCP, Protocol(TCP), rest, portItem(TCP))
+		return parseItems(TCP, Protocol(TCP), rest, newPortParser(TCP))
 	case "udp":
-		return parseItems(UDP, Protocol(UDP), rest, portItem(UDP))
+		return parseItems(UDP, Protocol(UDP), rest, newPortParser(UDP))
 	case "sctp":
-		return parseItems(SCTP, Protocol(SCTP), rest, portItem(SCTP))
+		return parseItems(SCTP, Protocol(SCTP), rest, newPortParser(SCTP))
 	case "icmp":
-		return parseItems(ICMP, Protocol(ICMP).Only(IPv4), rest, icmpItem(IPv4))
+		return parseItems(ICMP, Protocol(ICMP).Only(IPv4), rest, newICMPParser(IPv4))
 	case "icmpv6":
-		return parseItems(ICMPv6, Protocol(ICMPv6).Only(IPv6), rest, icmpItem(IPv6))
+		return parseItems(ICMPv6, Protocol(ICMPv6).Only(IPv6), rest, newICMPParser(IPv6))
 	case "protocol":
 		return parseProtocols(rest)
 	}
-	return Set{}, fmt.Errorf("%q starts with none of tcp, udp, sctp, icmp, icmpv6, protocol, ipv4, ipv6", text)
+	return Set{}, fmt.Errorf("unknown protocol %q: must be tcp, udp, sctp, icmp, icmpv6, protocol NUMBER, ipv4 or ipv6", name)
 }
 
-func parseItems(protocol uint8, whole Set, text string, item func(string) (Set, error)) (Set, error) {
+// parseItems parses the comma-separated items after a protocol name. all is the protocol's entire
+// traffic.
+func parseItems(protocol uint8, all Set, text string, parseItem func(string) (Set, error)) (Set, error) {
 	switch text {
 	case "":
-		return whole, nil
+		return all, nil
 	case "unfragmented":
-		return whole.Minus(Fragments(protocol)), nil
+		return all.Minus(Fragments(protocol)), nil
 	}
 	var s Set
 	for word := range strings.SplitSeq(text, ",") {
 		word = strings.TrimSpace(word)
 		if word == "fragments" {
-			s = s.Union(Fragments(protocol).Intersect(whole))
+			s = s.Union(Fragments(protocol).Intersect(all))
 			continue
 		}
-		one, err := item(word)
+		item, err := parseItem(word)
 		if err != nil {
 			return Set{}, err
 		}
-		s = s.Union(one)
+		s = s.Union(item)
 	}
 	return s, nil
 }
 
-func portItem(protocol uint8) func(string) (Set, error) {
+func newPortParser(protocol uint8) func(string) (Set, error) {
 	return func(word string) (Set, error) {
-		first, last, err := parseRange(word, "a port", values-1)
+		first, last, err := parseRange(word, "port", numValues-1)
 		return Ports(protocol, uint16(first), uint16(last)), err
 	}
 }
 
-// icmpItem reads echo, 8, 3-5, 3/1 and unreachable/0-3.
-func icmpItem(f Family) func(string) (Set, error) {
+// newICMPParser returns a parser for items such as echo, 8, 3-5, 3/1 and unreachable/0-3.
+func newICMPParser(f Family) func(string) (Set, error) {
 	return func(word string) (Set, error) {
-		kind, code, coded := strings.Cut(word, "/")
-		first, named := typeNames(f)[kind]
+		icmpType, code, hasCode := strings.Cut(word, "/")
+		first, named := icmpTypesByName(f)[icmpType]
 		last := first
 		if !named {
-			a, b, err := parseRange(kind, "an ICMP type", 255)
+			a, b, err := parseRange(icmpType, "ICMP type", 255)
 			if err != nil {
 				return Set{}, err
 			}
 			first, last = uint8(a), uint8(b)
 		}
-		if !coded {
+		if !hasCode {
 			return ICMPTypes(f, first, last), nil
 		}
 		if first != last {
-			return Set{}, fmt.Errorf("%q: a code belongs to one type", word)
+			return Set{}, fmt.Errorf("%q: an ICMP code requires a single type, not a range", word)
 		}
-		a, b, err := parseRange(code, "an ICMP code", 255)
+		a, b, err := parseRange(code, "ICMP code", 255)
 		return ICMPCodes(f, first, uint8(a), uint8(b)), err
 	}
 }
 
+// parseProtocols parses the rest of a clause that starts with "protocol".
 func parseProtocols(text string) (Set, error) {
 	words := strings.Fields(text)
 	suffix := ""
@@ -143,35 +171,36 @@ func parseProtocols(text string) (Set, error) {
 	}
 	var s Set
 	for word := range strings.SplitSeq(text, ",") {
-		first, last, err := parseRange(strings.TrimSpace(word), "a protocol", 255)
+		first, last, err := parseRange(strings.TrimSpace(word), "protocol number", 255)
 		if err != nil {
 			return Set{}, err
 		}
 		for p := first; p <= last; p++ {
-			one := Protocol(uint8(p))
+			item := Protocol(uint8(p))
 			switch suffix {
 			case "fragments":
-				one = Fragments(uint8(p))
+				item = Fragments(uint8(p))
 			case "unfragmented":
-				one = one.Minus(Fragments(uint8(p)))
+				item = item.Minus(Fragments(uint8(p)))
 			}
-			s = s.Union(one)
+			s = s.Union(item)
 		}
 	}
 	return s, nil
 }
 
-func parseRange(text, what string, most uint64) (first, last uint64, err error) {
-	low, high, ranged := strings.Cut(text, "-")
-	if !ranged {
+// parseRange parses N or N-M. noun names the number in errors.
+func parseRange(text, noun string, limit uint64) (first, last uint64, err error) {
+	low, high, isRange := strings.Cut(text, "-")
+	if !isRange {
 		high = low
 	}
 	first, err = strconv.ParseUint(low, 10, 32)
 	if err == nil {
 		last, err = strconv.ParseUint(high, 10, 32)
 	}
-	if err != nil || last > most || first > last {
-		return 0, 0, fmt.Errorf("%q is not %s or a range of them, 0 to %d", text, what, most)
+	if err != nil || last > limit || first > last {
+		return 0, 0, fmt.Errorf("%s %q must be a number or an ascending range between 0 and %d", noun, text, limit)
 	}
 	return first, last, nil
 }

@@ -1,28 +1,37 @@
-// Package traffic has sets of traffic: what the first packet of a connection
-// can look like, its addresses left out. They are exact, and equal sets are
-// equal in their form and their text.
+// Package traffic represents sets of packet headers, such as "tcp 80, 443; icmp echo".
 //
-// A fragment is what Open vSwitch shows of one: a protocol, without ports and
-// ICMP type. The later fragments of an IPv6 packet are of protocol 44
-// (IPv6-Frag), whatever the packet's own.
+// A header consists of the address family, the IP protocol, and the destination port or the ICMP
+// type and code. It does not include addresses. A [Set] is exact and canonical: equal sets have the
+// same representation and the same text. [Parse] describes the text syntax. A [Map] assigns a value
+// to every header.
+//
+// Fragments are modeled as Open vSwitch sees them: they have a protocol, but no port or ICMP type.
+// Later fragments of an IPv6 packet always have protocol 44 (IPv6-Frag).
 package traffic
 
 import "slices"
 
-// Family is the version of IP.
+// Family is an IP address family.
 type Family int
 
-// The families.
+// The address families.
 const (
 	IPv4 Family = iota
 	IPv6
 )
 
-// Families lists both.
+// String returns "ipv4" or "ipv6".
+func (f Family) String() string {
+	if f == IPv4 {
+		return "ipv4"
+	}
+	return "ipv6"
+}
+
+// Families returns IPv4 and IPv6, in that order.
 func Families() []Family { return []Family{IPv4, IPv6} }
 
-// Protocols with a destination port, or with an ICMP type and code in one
-// family (IANA Assigned Internet Protocol Numbers).
+// IANA numbers of the protocols that have ports or ICMP types.
 const (
 	ICMP   = 1
 	TCP    = 6
@@ -31,243 +40,247 @@ const (
 	SCTP   = 132
 )
 
-// Point is a header on the line of a family's headers: those of protocol 0
-// come first, of each protocol its 65536 values, then its fragments. A value
-// is a port, or ICMP type * 256 + code; of other protocols all values are one
-// thing, and sets hold all or none of them.
+// Point encodes a header of one family as an integer, so that sets of headers become intervals.
+//
+// Points are ordered by protocol number. Each protocol has 65536 values, followed by one point for
+// its fragments. A value is a destination port, or ICMP type * 256 + code. For any other protocol
+// the values are indistinguishable, and a Set contains all of them or none.
 type Point uint32
 
 const (
-	values = 1 << 16
-	width  = values + 1
-	// End is the last point.
-	End Point = 256*width - 1
+	numValues         = 1 << 16
+	pointsPerProtocol = numValues + 1
+	// MaxPoint is the largest valid Point.
+	MaxPoint Point = 256*pointsPerProtocol - 1
 )
 
-// Span is the points from First to Last.
+// Span is the interval from First to Last, inclusive.
 type Span struct{ First, Last Point }
 
-// OfFragments tells whether the span has fragments alone, which are a point of
-// each protocol.
-func (s Span) OfFragments() bool { return s.First == s.Last && s.First%width == values }
+// OnlyFragments reports whether the span consists of a protocol's fragment point and nothing else.
+func (s Span) OnlyFragments() bool {
+	return s.First == s.Last && s.First%pointsPerProtocol == numValues
+}
 
-// Packet is a header.
+// Packet holds the header fields, other than addresses, that an ACL rule can match.
 type Packet struct {
 	Family     Family
 	Protocol   uint8
 	Fragment   bool
-	Port       uint16 // destination, of TCP, UDP and SCTP
-	Type, Code uint8  // of ICMP in IPv4 and ICMPv6 in IPv6
+	Port       uint16 // destination port; only for TCP, UDP and SCTP
+	Type, Code uint8  // only for ICMP in IPv4 and ICMPv6 in IPv6
 }
 
-// Point is the packet's place on its family's line.
+// Point returns the encoding of the header. It does not include the family.
 func (p Packet) Point() Point {
 	value := uint32(0)
 	switch {
 	case p.Fragment:
-		value = values
+		value = numValues
 	case HasPorts(p.Protocol):
 		value = uint32(p.Port)
-	case p.Protocol == icmpOf(p.Family):
+	case p.Protocol == icmpProtocol(p.Family):
 		value = uint32(p.Type)<<8 | uint32(p.Code)
 	}
-	return point(p.Protocol, value)
+	return makePoint(p.Protocol, value)
 }
 
-// HasPorts tells whether the protocol's packets carry ports.
+// HasPorts reports whether the protocol is TCP, UDP or SCTP.
 func HasPorts(protocol uint8) bool { return protocol == TCP || protocol == UDP || protocol == SCTP }
 
-// icmpOf is the protocol that carries types and codes in a family.
-func icmpOf(f Family) uint8 {
+// icmpProtocol returns the protocol number of ICMP in a family.
+func icmpProtocol(f Family) uint8 {
 	if f == IPv4 {
 		return ICMP
 	}
 	return ICMPv6
 }
 
-func point(protocol uint8, value uint32) Point { return Point(uint32(protocol)*width + value) }
-
-// Set is a set of headers. The zero value is empty.
-type Set struct {
-	// of holds for each family the spans in ascending order; they neither
-	// overlap nor touch.
-	of [2][]Span
+func makePoint(protocol uint8, value uint32) Point {
+	return Point(uint32(protocol)*pointsPerProtocol + value)
 }
 
-// All is every header.
-func All() Set { return both(Span{0, End}) }
+// Set is an immutable set of headers. The zero value is the empty set.
+type Set struct {
+	// spans holds sorted spans for each family. They are neither overlapping nor adjacent.
+	spans [2][]Span
+}
 
-// OnLine is the set of spans of one family, ascending and disjoint. The caller
-// doesn't change them any more.
-func OnLine(f Family, spans []Span) Set {
+// All returns the set of all headers of both families.
+func All() Set { return newDualStackSet(Span{0, MaxPoint}) }
+
+// FromSpans returns a set with headers of one family. The spans must be sorted and disjoint, and
+// the caller must not modify them afterward.
+func FromSpans(f Family, spans []Span) Set {
 	var s Set
-	s.of[f] = spans
+	s.spans[f] = spans
 	for i := 1; i < len(spans); i++ {
 		if spans[i-1].Last+1 == spans[i].First {
-			s.of[f] = combine(spans, nil, either)
+			s.spans[f] = combineSpans(spans, nil, inEither)
 			break
 		}
 	}
 	return s
 }
 
-// Protocol is all that is of a protocol.
-func Protocol(p uint8) Set { return both(Span{point(p, 0), point(p, values)}) }
+// Protocol returns all headers of protocol p in both families, including fragments.
+func Protocol(p uint8) Set { return newDualStackSet(Span{makePoint(p, 0), makePoint(p, numValues)}) }
 
-// Fragments are the fragments of a protocol.
-func Fragments(p uint8) Set { return both(Span{point(p, values), point(p, values)}) }
+// Fragments returns the fragments of protocol p in both families.
+func Fragments(p uint8) Set {
+	return newDualStackSet(Span{makePoint(p, numValues), makePoint(p, numValues)})
+}
 
-// Ports are destination ports of TCP, UDP or SCTP.
+// Ports returns an inclusive range of destination ports in both families. The protocol p must be
+// TCP, UDP or SCTP.
 func Ports(p uint8, first, last uint16) Set {
-	return both(Span{point(p, uint32(first)), point(p, uint32(last))})
+	return newDualStackSet(Span{makePoint(p, uint32(first)), makePoint(p, uint32(last))})
 }
 
-// ICMPTypes are types of a family's ICMP with all their codes.
+// ICMPTypes returns an inclusive range of ICMP or ICMPv6 types, with all their codes.
 func ICMPTypes(f Family, first, last uint8) Set {
-	return icmpValues(f, uint32(first)<<8, uint32(last)<<8|0xff)
+	return newICMPSet(f, uint32(first)<<8, uint32(last)<<8|0xff)
 }
 
-// ICMPCodes are codes of one type of a family's ICMP.
+// ICMPCodes returns an inclusive range of codes of one ICMP or ICMPv6 type.
 func ICMPCodes(f Family, icmpType, first, last uint8) Set {
-	return icmpValues(f, uint32(icmpType)<<8|uint32(first), uint32(icmpType)<<8|uint32(last))
+	return newICMPSet(f, uint32(icmpType)<<8|uint32(first), uint32(icmpType)<<8|uint32(last))
 }
 
-func icmpValues(f Family, first, last uint32) Set {
+func newICMPSet(f Family, first, last uint32) Set {
 	var s Set
-	s.of[f] = []Span{{point(icmpOf(f), first), point(icmpOf(f), last)}}
+	s.spans[f] = []Span{{makePoint(icmpProtocol(f), first), makePoint(icmpProtocol(f), last)}}
 	return s
 }
 
-func both(s Span) Set { return Set{[2][]Span{{s}, {s}}} }
+func newDualStackSet(s Span) Set { return Set{[2][]Span{{s}, {s}}} }
 
-// Only is what the set has of a family.
+// Only returns the headers of s that belong to family f.
 func (s Set) Only(f Family) Set {
 	var out Set
-	out.of[f] = s.of[f]
+	out.spans[f] = s.spans[f]
 	return out
 }
 
-// Swapped has the headers of each family in the other one.
-func (s Set) Swapped() Set { return Set{[2][]Span{s.of[IPv6], s.of[IPv4]}} }
+// SwapFamilies returns s with its IPv4 and IPv6 points exchanged.
+func (s Set) SwapFamilies() Set { return Set{[2][]Span{s.spans[IPv6], s.spans[IPv4]}} }
 
-// Spans are the set's points on a family's line, ascending; they neither
-// overlap nor touch. The caller doesn't change them.
-func (s Set) Spans(f Family) []Span { return s.of[f] }
+// Spans returns the points of one family as sorted spans that are neither overlapping nor adjacent.
+// The caller must not modify them.
+func (s Set) Spans(f Family) []Span { return s.spans[f] }
 
-// Contains tells whether a header is in the set.
+// Contains reports whether p is in the set.
 func (s Set) Contains(p Packet) bool {
-	at := p.Point()
-	spans := s.of[p.Family]
-	i, _ := slices.BinarySearchFunc(spans, at, func(s Span, at Point) int {
-		if s.Last < at {
+	target := p.Point()
+	spans := s.spans[p.Family]
+	i, _ := slices.BinarySearchFunc(spans, target, func(s Span, target Point) int {
+		if s.Last < target {
 			return -1
 		}
 		return 1
 	})
-	return i < len(spans) && spans[i].First <= at
+	return i < len(spans) && spans[i].First <= target
 }
 
-// Empty tells whether nothing is in the set.
-func (s Set) Empty() bool { return len(s.of[IPv4]) == 0 && len(s.of[IPv6]) == 0 }
+// Empty reports whether the set contains no headers.
+func (s Set) Empty() bool { return len(s.spans[IPv4]) == 0 && len(s.spans[IPv6]) == 0 }
 
-// Equal tells whether two sets are one.
+// Equal reports whether s and t contain the same headers.
 func (s Set) Equal(t Set) bool {
-	return slices.Equal(s.of[IPv4], t.of[IPv4]) && slices.Equal(s.of[IPv6], t.of[IPv6])
+	return slices.Equal(s.spans[IPv4], t.spans[IPv4]) && slices.Equal(s.spans[IPv6], t.spans[IPv6])
 }
 
-// Union is what is in either set.
+// Union returns the headers that are in s or t.
 func (s Set) Union(t Set) (out Set) {
 	for _, f := range Families() {
 		switch {
-		case len(t.of[f]) == 0:
-			out.of[f] = s.of[f]
-		case len(s.of[f]) == 0:
-			out.of[f] = t.of[f]
+		case len(t.spans[f]) == 0:
+			out.spans[f] = s.spans[f]
+		case len(s.spans[f]) == 0:
+			out.spans[f] = t.spans[f]
 		default:
-			out.of[f] = combine(s.of[f], t.of[f], either)
+			out.spans[f] = combineSpans(s.spans[f], t.spans[f], inEither)
 		}
 	}
 	return out
 }
 
-// Intersect is what is in both sets.
-func (s Set) Intersect(t Set) Set { return s.with(t, func(a, b bool) bool { return a && b }) }
+// Intersect returns the headers that are in both s and t.
+func (s Set) Intersect(t Set) Set { return s.filterBy(t, func(a, b bool) bool { return a && b }) }
 
-// Minus is what is in the set and not in the other one.
-func (s Set) Minus(t Set) Set { return s.with(t, func(a, b bool) bool { return a && !b }) }
+// Minus returns the headers that are in s but not in t.
+func (s Set) Minus(t Set) Set { return s.filterBy(t, func(a, b bool) bool { return a && !b }) }
 
-// with is for what has no point outside the set.
-func (s Set) with(t Set, keep func(a, b bool) bool) (out Set) {
+// filterBy returns the subset of s that keep selects. keep must return false if inS is false.
+func (s Set) filterBy(t Set, keep func(inS, inT bool) bool) (out Set) {
 	for _, f := range Families() {
-		switch whole := (Span{0, End}); {
-		case len(t.of[f]) == 0 || t.of[f][0] == whole:
-			if keep(true, len(t.of[f]) > 0) {
-				out.of[f] = s.of[f]
+		switch full := (Span{0, MaxPoint}); {
+		case len(t.spans[f]) == 0 || t.spans[f][0] == full:
+			if keep(true, len(t.spans[f]) > 0) {
+				out.spans[f] = s.spans[f]
 			}
 		default:
-			out.of[f] = combine(s.of[f], t.of[f], keep)
+			out.spans[f] = combineSpans(s.spans[f], t.spans[f], keep)
 		}
 	}
 	return out
 }
 
-func either(a, b bool) bool { return a || b }
+func inEither(a, b bool) bool { return a || b }
 
-// combine keeps the points that keep holds for, by whether they are in a and in
-// b.
-func combine(a, b []Span, keep func(a, b bool) bool) []Span {
+// combineSpans returns the points that keep selects, based on their membership in a and b.
+func combineSpans(a, b []Span, keep func(a, b bool) bool) []Span {
 	var out []Span
-	for at := Point(0); at <= End; {
-		inA, nextA := border(a, at)
-		inB, nextB := border(b, at)
+	for pos := Point(0); pos <= MaxPoint; {
+		inA, nextA := nextBoundary(a, pos)
+		inB, nextB := nextBoundary(b, pos)
 		next := min(nextA, nextB)
 		if keep(inA, inB) {
-			if n := len(out); n > 0 && out[n-1].Last+1 == at {
+			if n := len(out); n > 0 && out[n-1].Last+1 == pos {
 				out[n-1].Last = next - 1
 			} else {
-				out = append(out, Span{at, next - 1})
+				out = append(out, Span{pos, next - 1})
 			}
 		}
-		at = next
-		a, b = after(a, at), after(b, at)
+		pos = next
+		a, b = advanceSpans(a, pos), advanceSpans(b, pos)
 	}
 	return out
 }
 
-// border tells whether a point lies in the first of the spans, which don't end
-// before it, and where that changes.
-func border(spans []Span, at Point) (in bool, next Point) {
+// nextBoundary reports whether pos is in the spans, and returns the next point at which that
+// changes. No span may end before pos.
+func nextBoundary(spans []Span, pos Point) (in bool, next Point) {
 	switch {
 	case len(spans) == 0:
-		return false, End + 1
-	case spans[0].First <= at:
+		return false, MaxPoint + 1
+	case spans[0].First <= pos:
 		return true, spans[0].Last + 1
 	}
 	return false, spans[0].First
 }
 
-// after is the spans without a first one that ends before a point.
-func after(spans []Span, at Point) []Span {
-	if len(spans) > 0 && spans[0].Last < at {
+// advanceSpans drops the first span if it ends before pos.
+func advanceSpans(spans []Span, pos Point) []Span {
+	if len(spans) > 0 && spans[0].Last < pos {
 		return spans[1:]
 	}
 	return spans
 }
 
-// Headers are the headers of the set, of one family after the other; whole is
-// false where there are more than limit. Where the values of a protocol are one
-// thing, they are one header.
-func (s Set) Headers(limit int) (headers []Packet, whole bool) {
+// Headers returns up to limit headers of the set, IPv4 first, and reports whether that is all of
+// them. The unfragmented packets of a protocol without ports or ICMP types count as one header.
+func (s Set) Headers(limit int) (headers []Packet, complete bool) {
 	for _, f := range Families() {
-		for _, span := range s.of[f] {
-			for at := span.First; at <= span.Last; {
+		for _, span := range s.spans[f] {
+			for pos := span.First; pos <= span.Last; {
 				if len(headers) == limit {
 					return headers, false
 				}
-				p := at.Packet(f)
+				p := pos.Packet(f)
 				headers = append(headers, p)
-				if at++; !p.Fragment && !HasPorts(p.Protocol) && p.Protocol != icmpOf(f) {
-					at = point(p.Protocol, values)
+				if pos++; !p.Fragment && !HasPorts(p.Protocol) && p.Protocol != icmpProtocol(f) {
+					pos = makePoint(p.Protocol, numValues)
 				}
 			}
 		}
@@ -275,15 +288,15 @@ func (s Set) Headers(limit int) (headers []Packet, whole bool) {
 	return headers, true
 }
 
-// Packet is the header at a point of a family's line.
-func (at Point) Packet(f Family) Packet {
-	p, value := Packet{Family: f, Protocol: uint8(at / width)}, at%width
+// Packet decodes the point as a header of family f.
+func (pt Point) Packet(f Family) Packet {
+	p, value := Packet{Family: f, Protocol: uint8(pt / pointsPerProtocol)}, pt%pointsPerProtocol
 	switch {
-	case value == values:
+	case value == numValues:
 		p.Fragment = true
 	case HasPorts(p.Protocol):
 		p.Port = uint16(value)
-	case p.Protocol == icmpOf(f):
+	case p.Protocol == icmpProtocol(f):
 		p.Type, p.Code = uint8(value>>8), uint8(value)
 	}
 	return p

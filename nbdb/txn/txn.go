@@ -8,7 +8,7 @@ package txn
 // Transaction is a set of changes that commit together or not at all.
 type Transaction struct {
 	// ID is a random value that the author of the transaction may store in rows,
-	// to recognise the commit after a lost reply.
+	// to recognize the commit after a lost reply.
 	ID      string        `json:"id,omitempty"`
 	Guards  []Guard       `json:"guards,omitempty"`
 	Rows    []RowChange   `json:"rows,omitempty"`

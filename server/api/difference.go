@@ -35,7 +35,7 @@ func (d *Difference) String() string {
 	}
 	for _, c := range d.Replies {
 		if c.Replies == "" {
-			c.Replies = "pass"
+			c.Replies = "allowed"
 		}
 		fmt.Fprintln(&b, "~", c)
 	}
@@ -51,8 +51,8 @@ func (d *Difference) Locate(findACL func(name string) *model.Resource) {
 	}
 }
 
-// Unnamed returns the opened traffic that the named openings do not cover.
-func (d *Difference) Unnamed(named []Opening) []ReachChange {
+// Uncovered returns the opened traffic that the allowed openings do not cover.
+func (d *Difference) Uncovered(allowed []Opening) []ReachChange {
 	var out []ReachChange
 	for _, c := range d.Opens {
 		set, possible, err := c.Packets.Traffic, c.Possible, error(nil)
@@ -61,8 +61,8 @@ func (d *Difference) Unnamed(named []Opening) []ReachChange {
 			possible = traffic.All()
 		}
 		rest := set
-		for _, o := range named {
-			if o.From == c.FromEnd && o.To == c.ToEnd {
+		for _, o := range allowed {
+			if o.From == c.FromEndpoint && o.To == c.ToEndpoint {
 				rest = rest.Minus(o.Traffic)
 			}
 		}
@@ -70,7 +70,7 @@ func (d *Difference) Unnamed(named []Opening) []ReachChange {
 			continue
 		}
 		if !rest.Equal(set) {
-			c.Packets.Traffic, c.Traffic = rest, rest.Text(possible)
+			c.Packets.Traffic, c.Traffic = rest, rest.Describe(possible)
 		}
 		out = append(out, c)
 	}
@@ -79,12 +79,12 @@ func (d *Difference) Unnamed(named []Opening) []ReachChange {
 
 // ReachChange is traffic that is treated differently after a change.
 type ReachChange struct {
-	FromEnd Endpoint   `json:"from"`
-	ToEnd   Endpoint   `json:"to"`
-	Traffic string     `json:"traffic"`
-	From    *Addresses `json:"fromAddresses,omitempty"` // nil: all addresses of the endpoint
-	To      *Addresses `json:"toAddresses,omitempty"`
-	Outside bool       `json:"outside,omitempty"` // one endpoint is outside the VPC
+	FromEndpoint Endpoint   `json:"from"`
+	ToEndpoint   Endpoint   `json:"to"`
+	Traffic      string     `json:"traffic"`
+	From         *Addresses `json:"fromAddresses,omitempty"` // nil: all addresses of the endpoint
+	To           *Addresses `json:"toAddresses,omitempty"`
+	Outside      bool       `json:"outside,omitempty"` // one endpoint is outside the VPC
 	// By lists the rules that match after the change, in the ACLs that blocked the
 	// traffic before or block it now. It is empty if an endpoint is deleted.
 	By []Decision `json:"by,omitempty"`
@@ -97,7 +97,7 @@ type ReachChange struct {
 
 // Summary returns a text such as "app -> db tcp 3306".
 func (c ReachChange) Summary() string {
-	return fmt.Sprintf("%s -> %s %s", c.FromEnd, c.ToEnd, formatTraffic(c.Traffic, c.From, c.To))
+	return fmt.Sprintf("%s -> %s %s", c.FromEndpoint, c.ToEndpoint, formatTraffic(c.Traffic, c.From, c.To))
 }
 
 // String returns the summary, followed by the rules and the treatment of replies.
@@ -125,7 +125,7 @@ func ParseOpening(text string) (Opening, error) {
 	from, rest, hasArrow := strings.Cut(text, "->")
 	to, trafficText, hasTraffic := strings.Cut(strings.TrimSpace(rest), " ")
 	if !hasArrow || !hasTraffic {
-		return o, fmt.Errorf("%q is not FROM -> TO TRAFFIC, such as app -> db tcp 3306", text)
+		return o, fmt.Errorf("invalid opening %q: must be FROM -> TO TRAFFIC, such as 'app -> db tcp 3306'", text)
 	}
 	var err error
 	if o.From, err = parseTierOrOutside(strings.TrimSpace(from)); err != nil {
@@ -144,7 +144,7 @@ func parseTierOrOutside(text string) (Endpoint, error) {
 	case err != nil:
 		return e, err
 	case e.Kind == EndpointAttachment:
-		return e, fmt.Errorf("%q is neither a tier nor outside", text)
+		return e, fmt.Errorf("invalid endpoint %q: must be a tier or outside", text)
 	case e.Kind == "":
 		e.Kind = EndpointTier
 	}

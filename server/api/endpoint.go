@@ -27,12 +27,13 @@ type Endpoint struct {
 // ParseEndpoint parses outside, tier/NAME, attachment/NAME or NAME. The last form
 // leaves Kind empty.
 func ParseEndpoint(text string) (Endpoint, error) {
+	const forms = "NAME, tier/NAME, attachment/NAME or outside"
 	if _, err := netip.ParseAddr(text); err == nil {
-		return Endpoint{}, fmt.Errorf("%s is an address, not outside, NAME, tier/NAME or attachment/NAME (trace tells of one)", text)
+		return Endpoint{}, fmt.Errorf("invalid endpoint %q: must be %s (use trace for an IP address)", text, forms)
 	}
-	kind, name, ok := model.SplitEnd(text)
+	kind, name, ok := model.SplitEndpoint(text)
 	if !ok {
-		return Endpoint{}, fmt.Errorf("%q is none of outside, NAME, tier/NAME and attachment/NAME", text)
+		return Endpoint{}, fmt.Errorf("invalid endpoint %q: must be %s", text, forms)
 	}
 	return Endpoint{EndpointKind(kind), name}, nil
 }
@@ -63,11 +64,11 @@ type Addresses struct {
 	Except []netip.Prefix `json:"except,omitempty"`
 }
 
-// String returns a text such as "10.1.0.0/24, 10.2.0.0/24 but 10.1.0.7".
+// String returns a text such as "10.1.0.0/24, 10.2.0.0/24 (except 10.1.0.7)".
 func (a Addresses) String() string {
 	text := joinPrefixes(a.In)
 	if len(a.Except) > 0 {
-		text += " but " + joinPrefixes(a.Except)
+		text += " (except " + joinPrefixes(a.Except) + ")"
 	}
 	return text
 }

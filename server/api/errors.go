@@ -5,18 +5,19 @@ import (
 	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
 // InvalidError reports why an input was rejected. Nothing was written.
 type InvalidError struct {
-	Diagnostics model.Diagnostics
+	Diagnostics diag.Diagnostics
 }
 
 func (e *InvalidError) Error() string { return strings.TrimSpace(e.Diagnostics.Errors().String()) }
 
 // Invalid sorts the diagnostics in place and returns them as an *InvalidError.
 // It returns nil if none of them is an error.
-func Invalid(ds model.Diagnostics) error {
+func Invalid(ds diag.Diagnostics) error {
 	ds.Sort()
 	if !ds.HasErrors() {
 		return nil
@@ -64,7 +65,7 @@ type CorruptError struct {
 	VPC string // empty for resources that belong to no VPC
 	Err error
 	// Diagnostics lists the affected resources, if they are known.
-	Diagnostics model.Diagnostics
+	Diagnostics diag.Diagnostics
 }
 
 func (e *CorruptError) Error() string {

@@ -5,16 +5,17 @@ import (
 	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
 )
 
 // Plan lists the changes that an operation would make. It can be saved as JSON
 // and committed later, as long as its preconditions hold.
 type Plan struct {
-	Database    string            `json:"database"` // UUID of the NB_Global row
-	Owner       string            `json:"owner"`
-	VPCs        []VPCPlan         `json:"vpcs"`
-	Diagnostics model.Diagnostics `json:"diagnostics,omitempty"` // warnings
+	Database    string           `json:"database"` // UUID of the NB_Global row
+	Owner       string           `json:"owner"`
+	VPCs        []VPCPlan        `json:"vpcs"`
+	Diagnostics diag.Diagnostics `json:"diagnostics,omitempty"` // warnings
 }
 
 // Empty reports whether the plan changes nothing.
@@ -67,8 +68,8 @@ type FieldChange struct {
 
 // Result describes the changes that an operation made.
 type Result struct {
-	VPCs        []VPCResult       `json:"vpcs"`
-	Diagnostics model.Diagnostics `json:"diagnostics,omitempty"` // warnings
+	VPCs        []VPCResult      `json:"vpcs"`
+	Diagnostics diag.Diagnostics `json:"diagnostics,omitempty"` // warnings
 	// Unconfirmed lists the changes that are rolled back unless they are confirmed.
 	Unconfirmed []Unconfirmed `json:"unconfirmed,omitempty"`
 }

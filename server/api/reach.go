@@ -3,10 +3,12 @@ package api
 import (
 	"net/netip"
 	"slices"
+	"strings"
 
 	"go4.org/netipx"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
@@ -23,8 +25,8 @@ type ReachOptions struct {
 
 // ReachReport is the result of a reachability query.
 type ReachReport struct {
-	VPCs        []*ReachResult    `json:"vpcs"`
-	Diagnostics model.Diagnostics `json:"diagnostics,omitempty"` // warnings
+	VPCs        []*ReachResult   `json:"vpcs"`
+	Diagnostics diag.Diagnostics `json:"diagnostics,omitempty"` // warnings
 }
 
 // ReachResult lists the allowed traffic of one VPC.
@@ -61,10 +63,17 @@ func (r *ReachResult) Locate(findACL func(name string) *model.Resource) {
 type ReachPath struct {
 	From    Endpoint    `json:"from"`
 	To      Endpoint    `json:"to"`
-	Traffic string      `json:"traffic"`          // canonical text for all parts
+	Traffic string      `json:"traffic"`          // summary of all parts; see Terms
 	InTier  bool        `json:"inTier,omitempty"` // the traffic stays in one tier, so no ACL applies
 	Parts   []ReachPart `json:"parts"`
 }
+
+// TermSeparator separates the terms in ReachPath.Traffic.
+const TermSeparator = " + "
+
+// Terms splits Traffic into terms such as "tcp 80" and "tcp 22 from 10.0.1.0/25". The path allows
+// their union. Unlike Parts, the terms do not depend on rules or replies.
+func (p ReachPath) Terms() []string { return strings.Split(p.Traffic, TermSeparator) }
 
 // Part returns the part whose Packets contain a packet.
 func (p ReachPath) Part(src, dst netip.Addr, packet traffic.Packet) (ReachPart, bool) {
@@ -81,6 +90,8 @@ type ReachPart struct {
 	Traffic string     `json:"traffic"`
 	From    *Addresses `json:"fromAddresses,omitempty"` // nil: all addresses of the endpoint
 	To      *Addresses `json:"toAddresses,omitempty"`
+	// Routed is set if the destination endpoint is the next hop of a static route to the addresses.
+	Routed bool `json:"routed,omitempty"`
 	// Egress and Ingress are set if rules were requested and an ACL applies.
 	Egress  *Decision `json:"egress,omitempty"`
 	Ingress *Decision `json:"ingress,omitempty"`
@@ -91,7 +102,13 @@ type ReachPart struct {
 }
 
 // String returns the traffic with its addresses.
-func (p ReachPart) String() string { return formatTraffic(p.Traffic, p.From, p.To) }
+func (p ReachPart) String() string {
+	text := formatTraffic(p.Traffic, p.From, p.To)
+	if p.Routed {
+		text += " via static route"
+	}
+	return text
+}
 
 // PacketSet is the exact set of packets behind a traffic description. It is not
 // serialized, so it is empty in results from a server or a file.

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
 // TraceQuery describes the packets to trace.
@@ -19,15 +20,15 @@ type TraceQuery struct {
 
 // TraceReport is the result of a trace.
 type TraceReport struct {
-	VPC         string            `json:"vpc"`
-	From        string            `json:"from"`
-	To          string            `json:"to"`
-	Traffic     string            `json:"traffic"`
-	Planned     bool              `json:"planned"`   // the query had a set
-	Reachable   bool              `json:"reachable"` // all packets pass
-	Paths       []TracePath       `json:"paths"`
-	Notes       []string          `json:"notes,omitempty"`
-	Diagnostics model.Diagnostics `json:"diagnostics,omitempty"` // warnings
+	VPC         string           `json:"vpc"`
+	From        string           `json:"from"`
+	To          string           `json:"to"`
+	Traffic     string           `json:"traffic"`
+	Planned     bool             `json:"planned"`   // the query had a set
+	Reachable   bool             `json:"reachable"` // all packets pass
+	Paths       []TracePath      `json:"paths"`
+	Notes       []string         `json:"notes,omitempty"`
+	Diagnostics diag.Diagnostics `json:"diagnostics,omitempty"` // warnings
 	// CrossCheck fills in TracePath.OVN. It is nil in a report from a server.
 	CrossCheck CrossChecker `json:"-"`
 }

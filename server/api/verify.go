@@ -5,12 +5,13 @@ import (
 	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
 // VerifyReport is the result of verifying expectations.
 type VerifyReport struct {
-	Expectations []Verdict         `json:"expectations"` // sorted by VPC and name
-	Diagnostics  model.Diagnostics `json:"diagnostics,omitempty"`
+	Expectations []Verdict        `json:"expectations"` // sorted by VPC and name
+	Diagnostics  diag.Diagnostics `json:"diagnostics,omitempty"`
 }
 
 // Holds reports whether all expectations hold.
@@ -67,19 +68,20 @@ func (v *Verdict) Summary() string {
 	return fmt.Sprintf("%s %s -> %s %s", v.Expect, v.From, v.To, v.Traffic)
 }
 
-// Reasons explains why the expectation does not hold, in lines such as
-// "tcp 22 passes by web/rule 20 (acls.yaml:9)".
+// Reasons explains why the expectation does not hold, in lines such as "tcp 22 is allowed by
+// web/rule 20 (acls.yaml:9)".
 func (v *Verdict) Reasons() []string {
 	if v.Problem != "" {
 		return []string{v.Problem}
 	}
-	actual := "passes"
+	actual := "is allowed"
 	if v.Expect == model.Allow {
-		actual = "is stopped"
+		actual = "is blocked"
 	}
 	var out []string
-	for _, b := range v.Violations {
-		out = append(out, fmt.Sprintf("%s %s by %s", formatTraffic(b.Traffic, b.From, b.To), actual, joinDecisions(b.By)))
+	for _, violation := range v.Violations {
+		text := formatTraffic(violation.Traffic, violation.From, violation.To)
+		out = append(out, fmt.Sprintf("%s %s by %s", text, actual, joinDecisions(violation.By)))
 	}
 	return out
 }
@@ -100,9 +102,9 @@ func (v *Verdict) Locate(find func(model.ID) *model.Resource) {
 		v.File = r.Source.File
 		v.Line, _ = r.Source.Pos("")
 	}
-	for _, b := range v.Violations {
-		for i := range b.By {
-			b.By[i].Locate(find(model.ID{Kind: model.KindACL, VPC: v.VPC, Name: b.By[i].ACL}))
+	for _, violation := range v.Violations {
+		for i := range violation.By {
+			violation.By[i].Locate(find(model.ID{Kind: model.KindACL, VPC: v.VPC, Name: violation.By[i].ACL}))
 		}
 	}
 }

@@ -5,10 +5,11 @@ import (
 	"fmt"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
-// document is a resource as the server writes it.
+// document is the wire form of a resource, with the kind-specific parts still encoded.
 type document struct {
 	Kind     model.Kind      `json:"kind"`
 	Metadata model.Metadata  `json:"metadata"`
@@ -16,40 +17,40 @@ type document struct {
 	Status   json.RawMessage `json:"status"`
 }
 
-// object reads a document into the types of its kind.
-func (d *document) object() (api.Object, error) {
+// toObject decodes the spec and the status into the types of the document's kind.
+func (d *document) toObject() (api.Object, error) {
 	info, ok := d.Kind.Info()
 	if !ok {
-		return api.Object{}, fmt.Errorf("reading the server's answer: there is no kind %q", d.Kind)
+		return api.Object{}, fmt.Errorf("decoding the response: unknown kind %q", d.Kind)
 	}
 	spec := info.NewSpec()
 	o := api.Object{Resource: &model.Resource{Kind: d.Kind, Metadata: d.Metadata, Spec: spec}}
 	if err := json.Unmarshal(d.Spec, spec); err != nil {
-		return o, fmt.Errorf("reading the spec of %s: %w", o.Resource.ID(), err)
+		return o, fmt.Errorf("decoding the spec of %s: %w", o.Resource.ID(), err)
 	}
 	if len(d.Status) == 0 || info.NewStatus == nil {
 		return o, nil
 	}
 	o.Status = info.NewStatus()
 	if err := json.Unmarshal(d.Status, o.Status); err != nil {
-		return o, fmt.Errorf("reading the status of %s: %w", o.Resource.ID(), err)
+		return o, fmt.Errorf("decoding the status of %s: %w", o.Resource.ID(), err)
 	}
 	return o, nil
 }
 
-// list is a list of resources, one page of it.
-type list struct {
+// listPage is one page of a resource list.
+type listPage struct {
 	Items    []document `json:"items"`
 	Continue string     `json:"continue"`
-	Managers []string   `json:"managers"` // of the items, where they were asked for
-	// Diagnostics tell what is left out.
-	Diagnostics model.Diagnostics `json:"diagnostics"`
+	Managers []string   `json:"managers"` // one per item, if requested
+	// Diagnostics describes the corrupt resources that the server skipped.
+	Diagnostics diag.Diagnostics `json:"diagnostics"`
 }
 
-func (l *list) resources() ([]*model.Resource, error) {
+func (l *listPage) toResources() ([]*model.Resource, error) {
 	var out []*model.Resource
 	for i := range l.Items {
-		o, err := l.Items[i].object()
+		o, err := l.Items[i].toObject()
 		if err != nil {
 			return nil, err
 		}
@@ -58,15 +59,15 @@ func (l *list) resources() ([]*model.Resource, error) {
 	return out, nil
 }
 
-// documents are resources as they are sent.
-type documents struct {
+// documentList is the body of a request that carries several resources.
+type documentList struct {
 	Items []model.Document `json:"items"`
 }
 
-func documentsOf(resources []*model.Resource) documents {
-	d := documents{Items: make([]model.Document, len(resources))}
+func newDocumentList(resources []*model.Resource) documentList {
+	d := documentList{Items: make([]model.Document, len(resources))}
 	for i, r := range resources {
-		d.Items[i] = model.Envelope(r, nil)
+		d.Items[i] = model.NewDocument(r, nil)
 	}
 	return d
 }

@@ -1,28 +1,33 @@
 package client
 
 import (
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"mime"
+	"net"
 	"net/http"
 	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
-// Error is a refusal or failure for which there is no type of its own.
+// Error is an error response that has no more specific Go type. Its fields come from the problem
+// details (RFC 9457) in the response.
 type Error struct {
-	Status    int    // HTTP's
-	Type      string // urn:ovn-vpc:problem:..., "" where the server names none
-	Title     string
-	Detail    string
-	RequestID string // as the server logs it
+	Status    int    // HTTP status code
+	Type      string // such as "urn:ovn-vpc:problem:exists"; empty if the response has no such type
+	Title     string // summary of the problem type
+	Detail    string // explanation of this occurrence
+	RequestID string // identifies the request in the server's log
 }
 
+// Error returns the status code, the problem details and the request ID.
 func (e *Error) Error() string {
-	text := fmt.Sprintf("the server answers %d", e.Status)
+	text := fmt.Sprintf("server returned %d", e.Status)
 	if e.Title != "" {
 		text += " " + e.Title
 	}
@@ -35,70 +40,92 @@ func (e *Error) Error() string {
 	return text
 }
 
-// PreconditionError says that a resource is not stored in the version that was
-// asked for, or that it is there and must not be. It is a conflict.
+// PreconditionError reports that the stored version differs from WriteOptions.Version, or that the
+// resource exists although WriteOptions.CreateOnly is set. Nothing was written.
 type PreconditionError struct{ *api.ConflictError }
 
+// Unwrap returns the [*api.ConflictError], so that code that handles conflicts covers this error.
 func (e *PreconditionError) Unwrap() error { return e.ConflictError }
 
-// UnknownOutcomeError says that no answer came to a change: it may have been
-// made, or not.
+// UnknownOutcomeError reports that a write may or may not have been committed, because the response
+// was lost or the server timed out. Read the resource to find out, or repeat the request if it is
+// idempotent.
 type UnknownOutcomeError struct{ Err error }
 
+// Error describes the failure and its cause.
 func (e *UnknownOutcomeError) Error() string {
-	return "no answer came, it is not known whether the change was made: " + e.Err.Error()
+	return "the change may or may not have been committed: " + e.Err.Error()
 }
 
+// Unwrap returns the cause.
 func (e *UnknownOutcomeError) Unwrap() error { return e.Err }
 
 const (
-	problemType = "application/problem+json"
-	problemURN  = "urn:ovn-vpc:problem:"
+	mediaProblem = "application/problem+json"
+	problemURN   = "urn:ovn-vpc:problem:"
 )
 
-// problem is the body of an error (RFC 9457) as far as errors need it.
+// problem holds the members of a problem details object (RFC 9457) that the client uses.
 type problem struct {
-	Type        string            `json:"type"`
-	Title       string            `json:"title"`
-	Detail      string            `json:"detail"`
-	Instance    string            `json:"instance"`
-	Diagnostics model.Diagnostics `json:"diagnostics"`
+	Type        string           `json:"type"`
+	Title       string           `json:"title"`
+	Detail      string           `json:"detail"`
+	Diagnostics diag.Diagnostics `json:"diagnostics"`
 }
 
-// failure is the error of an answer that is no success.
-func failure(a *answer) error {
-	p := problem{Title: http.StatusText(a.status)}
-	media, _, _ := mime.ParseMediaType(a.header.Get("Content-Type"))
-	if media == problemType {
-		if err := json.Unmarshal(a.body, &p); err != nil {
-			p.Detail = "and a problem that can't be read: " + err.Error()
+// errorFromResponse converts an error response to the most specific error type.
+func errorFromResponse(resp *response) error {
+	p := problem{Title: http.StatusText(resp.status)}
+	mediaType, _, _ := mime.ParseMediaType(resp.header.Get("Content-Type"))
+	if mediaType == mediaProblem {
+		if err := json.Unmarshal(resp.body, &p); err != nil {
+			p.Detail = "invalid problem details: " + err.Error()
 		}
 	}
-	slug, ours := strings.CutPrefix(p.Type, problemURN)
+	slug, isAPIProblem := strings.CutPrefix(p.Type, problemURN)
 	conflict := &api.ConflictError{Err: errors.New(p.Detail)}
 	switch {
-	case !ours, a.status == http.StatusForbidden:
+	case !isAPIProblem, resp.status == http.StatusForbidden:
+		// These become an *Error even if they carry diagnostics.
 	case slug == "storage-format":
 		return &api.FormatError{Err: errors.New(p.Detail)}
 	case p.Diagnostics.HasErrors():
 		return &api.InvalidError{Diagnostics: p.Diagnostics}
-	case a.status == http.StatusPreconditionFailed:
+	case resp.status == http.StatusPreconditionFailed:
 		return &PreconditionError{conflict}
 	case slug == "conflict":
 		return conflict
 	case slug == "not-found":
-		if name, whole := strings.CutSuffix(p.Detail, " not found"); whole {
+		if name, found := strings.CutSuffix(p.Detail, " not found"); found {
 			if id, ok := model.ParseID(name); ok {
 				return &api.NotFoundError{ID: id}
 			}
 		}
 	}
-	e := &Error{Status: a.status, Title: p.Title, Detail: p.Detail, RequestID: a.header.Get("X-Request-Id")}
-	if ours {
+	e := &Error{Status: resp.status, Title: p.Title, Detail: p.Detail, RequestID: resp.header.Get("X-Request-Id")}
+	if isAPIProblem {
 		e.Type = p.Type
 	}
 	if slug == "timeout" {
 		return &UnknownOutcomeError{e}
 	}
 	return e
+}
+
+// errTooLarge reports a response or event that exceeds maxResponseBytes.
+var errTooLarge = errors.New("response is larger than 64 MiB")
+
+// isDialError reports whether a request failed before it could reach the server.
+func isDialError(err error) bool {
+	var op *net.OpError
+	return errors.As(err, &op) && op.Op == "dial"
+}
+
+// isPermanent reports whether a transport error would recur on a retry.
+func isPermanent(err error) bool {
+	var certificate *tls.CertificateVerificationError
+	var dns *net.DNSError
+	var op *net.OpError
+	return errors.Is(err, errTooLarge) || errors.Is(err, http.ErrSchemeMismatch) || errors.As(err, &certificate) ||
+		errors.As(err, &dns) && dns.IsNotFound || errors.As(err, &op) && op.Op == "remote error" // a TLS alert
 }

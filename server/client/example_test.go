@@ -2,60 +2,208 @@ package client_test
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"log"
+	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/server/client"
 )
 
-// A network interface of a virtual machine: created once however often this
-// runs, and waited for until every hypervisor knows it.
+// This example connects to a server and attaches a virtual machine to a tier.
+//
+// All examples run against a test server that has the VPC "shop" with the tier "web" (10.10.1.0/24),
+// the ACL "web", and the attachment "web-1" on chassis "hv1".
 func Example() {
-	c, err := client.New(client.Options{URL: "https://net.example:8443", Token: client.TokenFile("/etc/cloud/token")})
+	url, stop := startExampleServer()
+	defer stop()
+
+	// In production, also set Token: client.TokenFile(path) and, for a private CA, CACert.
+	c, err := client.New(client.Options{URL: url})
 	if err != nil {
 		log.Fatal(err)
 	}
 	defer c.Close()
-	spec := model.NewSpec(model.KindAttachment).(*model.AttachmentSpec)
-	spec.Tier, spec.Chassis = "web", "hv1"
-	nic := &model.Resource{Kind: model.KindAttachment, Metadata: model.Metadata{VPC: "shop"}, Spec: spec}
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
 
-	made, err := c.Create(context.Background(), nic, client.CreateOptions{IdempotencyKey: "vm-42/nic-0", Wait: api.WaitHV})
-	var invalid *api.InvalidError
-	switch {
-	case errors.As(err, &invalid):
-		fmt.Println("the request is at fault:", invalid.Diagnostics)
-	case err != nil:
-		log.Fatal(err) // calling again with the same key is safe
-	case made.Pending != nil:
-		fmt.Println("it is stored, and not everywhere yet:", made.Pending.Chassis)
+	spec := model.NewSpec(model.KindAttachment).(*model.AttachmentSpec)
+	spec.Tier = "web"
+	nic, err := c.Create(ctx, &model.Resource{
+		Kind:     model.KindAttachment,
+		Metadata: model.Metadata{VPC: "shop", Name: "web-2"},
+		Spec:     spec,
+	}, client.CreateOptions{})
+	if err != nil {
+		log.Fatal(err)
 	}
-	status := made.Status.(*model.AttachmentStatus)
-	fmt.Println(status.Addresses, status.MAC, status.InterfaceID)
+
+	status := nic.Status.(*model.AttachmentStatus)
+	fmt.Println("addresses:", status.Addresses)
+	fmt.Println("OVS iface-id:", status.InterfaceID)
+	// Output:
+	// addresses: [10.10.1.23]
+	// OVS iface-id: shop/web-2
 }
 
-// A hypervisor's view of what is plugged there.
-func ExampleClient_Watch() {
-	c, err := client.New(client.Options{URL: "https://net.example:8443", Token: client.TokenFile("/etc/cloud/token")})
+// With an idempotency key, an orchestrator can repeat a request after a crash without creating a
+// second attachment.
+func ExampleClient_Create() {
+	c, stop := newExampleClient()
+	defer stop()
+
+	spec := model.NewSpec(model.KindAttachment).(*model.AttachmentSpec)
+	spec.Tier = "web"
+	// The resource has no name, so the server generates one.
+	nic := &model.Resource{Kind: model.KindAttachment, Metadata: model.Metadata{VPC: "shop"}, Spec: spec}
+
+	for range 2 {
+		stored, err := c.Create(context.Background(), nic, client.CreateOptions{IdempotencyKey: "vm-42/nic-0"})
+		if err != nil {
+			log.Fatal(err)
+		}
+		status := stored.Status.(*model.AttachmentStatus)
+		fmt.Printf("%s created=%t replayed=%t\n", status.Addresses, stored.Created, stored.Replayed)
+	}
+	// Output:
+	// [10.10.1.134] created=true replayed=false
+	// [10.10.1.134] created=false replayed=true
+}
+
+// Passing the version that was read prevents a write from overwriting a concurrent update.
+func ExampleClient_Put() {
+	c, stop := newExampleClient()
+	defer stop()
+	ctx := context.Background()
+
+	nic, err := c.GetOne(ctx, model.ID{Kind: model.KindAttachment, VPC: "shop", Name: "web-1"})
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer c.Close()
-	known := map[model.ID]api.Object{}
-	for event, err := range c.Watch(context.Background(), client.WatchOptions{Filter: api.Filter{Chassis: "hv1"}}) {
+	// The first write changes the version, so the second one fails.
+	for _, hostname := range []string{"first", "second"} {
+		nic.Resource.Spec.(*model.AttachmentSpec).Hostname = hostname
+		_, err := c.Put(ctx, nic.Resource, client.WriteOptions{Version: nic.Version})
+		var stale *client.PreconditionError
+		switch {
+		case errors.As(err, &stale):
+			fmt.Println(hostname, "write rejected: read the resource again and retry")
+		case err != nil:
+			log.Fatal(err)
+		default:
+			fmt.Println(hostname, "write committed")
+		}
+	}
+	// Output:
+	// first write committed
+	// second write rejected: read the resource again and retry
+}
+
+// A live migration takes two patches: one before the virtual machine moves, and one after.
+func ExampleClient_Patch() {
+	c, stop := newExampleClient()
+	defer stop()
+
+	id := model.ID{Kind: model.KindAttachment, VPC: "shop", Name: "web-1"}
+	for _, patch := range []string{
+		`{"spec": {"migratingTo": "hv2"}}`,
+		`{"spec": {"chassis": "hv2", "migratingTo": null}}`,
+	} {
+		nic, err := c.Patch(context.Background(), id, json.RawMessage(patch), client.WriteOptions{})
+		if err != nil {
+			log.Fatal(err)
+		}
+		spec := nic.Resource.Spec.(*model.AttachmentSpec)
+		fmt.Printf("chassis=%q migratingTo=%q\n", spec.Chassis, spec.MigratingTo)
+	}
+	// Output:
+	// chassis="hv1" migratingTo="hv2"
+	// chassis="hv2" migratingTo=""
+}
+
+// A rule without a number is appended to the ACL, whose last rule has the number 10 here.
+func ExampleClient_AddRule() {
+	c, stop := newExampleClient()
+	defer stop()
+
+	acl := model.ID{Kind: model.KindACL, VPC: "shop", Name: "web"}
+	rule, err := c.AddRule(context.Background(), acl, model.Rule{
+		Action:    model.Allow,
+		Direction: model.Ingress,
+		Protocol:  model.ProtoTCP,
+		Ports:     []model.PortRange{{First: 443, Last: 443}},
+	}, api.WaitNone)
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println("added rule", rule.Number)
+	// Output: added rule 11
+}
+
+// This example previews a change and then commits exactly the previewed plan.
+func ExampleClient_Plan() {
+	c, stop := newExampleClient()
+	defer stop()
+	ctx := context.Background()
+
+	set, diags := manifest.Load(manifest.Input{Name: "db.yaml", Data: []byte(`
+apiVersion: ovn-vpc/v1
+kind: Tier
+metadata: {name: db, vpc: shop}
+spec: {cidrs: [10.10.2.0/24]}
+`)})
+	if diags.HasErrors() {
+		log.Fatal(diags)
+	}
+	plan, err := c.Plan(ctx, set, false)
+	if err != nil {
+		log.Fatal(err)
+	}
+	for _, vpc := range plan.VPCs {
+		for _, change := range vpc.Changes {
+			fmt.Println(change)
+		}
+	}
+
+	result, err := c.ApplyPlan(ctx, plan, api.WaitNone)
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println("changed:", result.Changed())
+	// Output:
+	// create Tier shop/db
+	// changed: true
+}
+
+// This example maintains a cache of the attachments on one hypervisor.
+func ExampleClient_Watch() {
+	c, stop := newExampleClient()
+	defer stop()
+
+	cache := map[model.ID]api.Object{}
+	opts := client.WatchOptions{Filter: api.Filter{Chassis: "hv1"}}
+	for event, err := range c.Watch(context.Background(), opts) {
 		if err != nil {
 			log.Fatal(err)
 		}
 		switch event.Type {
-		case client.Reset:
-			clear(known)
 		case client.Added, client.Modified:
-			known[event.Object.Resource.ID()] = event.Object
+			fmt.Println(event.Type, event.Object.Resource.ID())
+			cache[event.Object.Resource.ID()] = event.Object
 		case client.Deleted:
-			delete(known, event.Object.Resource.ID())
+			delete(cache, event.Object.Resource.ID())
+		case client.Reset:
+			clear(cache)
+		case client.Synced:
+			fmt.Println("attachments on hv1:", len(cache))
+			return // A controller would keep watching.
 		}
 	}
+	// Output:
+	// added Attachment shop/web-1
+	// attachments on hv1: 1
 }

@@ -10,74 +10,71 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
-// History tells of the last changes of a VPC's structure.
+// History returns the recent changes of a VPC's structure, newest first. The structure does not
+// include attachments.
 func (c *Client) History(ctx context.Context, vpc string) (*api.History, error) {
 	h := &api.History{}
-	return h, c.about(ctx, vpc, call{method: http.MethodGet, path: "/history", reads: true}, h)
+	return h, c.sendToVPC(ctx, vpc, request{method: http.MethodGet, path: "/history", readOnly: true}, h)
 }
 
-// HistoryState are the VPC, tiers, lists and expectations of a VPC as they were
-// after the change of a number.
+// HistoryState returns the resources that made up a VPC's structure after the change with the given
+// number.
 func (c *Client) HistoryState(ctx context.Context, vpc string, number int) ([]*model.Resource, error) {
-	var items list
-	if err := c.about(ctx, vpc, call{method: http.MethodGet, path: "/history/" + strconv.Itoa(number), reads: true}, &items); err != nil {
+	var page listPage
+	req := request{method: http.MethodGet, path: "/history/" + strconv.Itoa(number), readOnly: true}
+	if err := c.sendToVPC(ctx, vpc, req, &page); err != nil {
 		return nil, err
 	}
-	return items.resources()
+	return page.toResources()
 }
 
-// PlanRollback is what Rollback would do.
-func (c *Client) PlanRollback(ctx context.Context, vpc string, o api.RollbackOptions) (*api.Plan, error) {
+// PlanRollback returns the changes that [Client.Rollback] would make, without making them.
+func (c *Client) PlanRollback(ctx context.Context, vpc string, opts api.RollbackOptions) (*api.Plan, error) {
 	p := &api.Plan{}
-	return p, c.about(ctx, vpc, call{method: http.MethodGet, path: "/rollback", query: rollbackQuery(o), reads: true}, p)
+	return p, c.sendToVPC(ctx, vpc, request{method: http.MethodGet, path: "/rollback", query: rollbackQuery(opts), readOnly: true}, p)
 }
 
-// Rollback brings a VPC's structure back to what it was. Its attachments stay as
-// they are.
-func (c *Client) Rollback(ctx context.Context, vpc string, o api.RollbackOptions, wait api.Wait) (*api.Result, error) {
-	path, err := pathTo(model.ID{Kind: model.KindVPC, Name: vpc})
+// Rollback restores an earlier state of a VPC's structure. Attachments are not rolled back.
+func (c *Client) Rollback(ctx context.Context, vpc string, opts api.RollbackOptions, wait api.Wait) (*api.Result, error) {
+	path, err := resourcePathOrNotFound(model.ID{Kind: model.KindVPC, Name: vpc})
 	if err != nil {
 		return nil, err
 	}
-	query := rollbackQuery(o)
-	if o.Unconfirmed != 0 {
-		query.Set("unconfirmed", strconv.Itoa(o.Unconfirmed))
+	query := rollbackQuery(opts)
+	if opts.Unconfirmed != 0 {
+		query.Set("unconfirmed", strconv.Itoa(opts.Unconfirmed))
 	}
-	if o.ConfirmOpens {
-		confirmOpens(query, o.Openings)
+	if opts.ConfirmOpens {
+		setAllowedOpenings(query, opts.Openings)
 	}
-	c.asManager(query)
-	return c.change(ctx, call{method: http.MethodPost, path: path + "/rollback", query: query, wait: wait, breaks: true})
+	c.setManager(query)
+	return c.sendWrite(ctx, request{method: http.MethodPost, path: path + "/rollback", query: query, wait: wait, overridable: true})
 }
 
-func rollbackQuery(o api.RollbackOptions) url.Values {
+func rollbackQuery(opts api.RollbackOptions) url.Values {
 	query := url.Values{}
-	if o.To != 0 {
-		query.Set("to", strconv.Itoa(o.To))
+	if opts.To != 0 {
+		query.Set("to", strconv.Itoa(opts.To))
 	}
-	if o.Cascade {
+	if opts.Cascade {
 		query.Set("cascade", "true")
 	}
 	return query
 }
 
-// Confirm lets the change of a VPC that waits for its confirmation stand. One
-// that comes too late is an *api.ConflictError.
+// Confirm makes a VPC's unconfirmed change permanent and returns it; see Options.ConfirmWithin. It
+// returns an [*api.ConflictError] if there is no such change or if the deadline has passed.
 func (c *Client) Confirm(ctx context.Context, vpc string) (*api.Unconfirmed, error) {
 	u := &api.Unconfirmed{}
-	return u, c.about(ctx, vpc, call{method: http.MethodPost, path: "/confirm"}, u)
+	return u, c.sendToVPC(ctx, vpc, request{method: http.MethodPost, path: "/confirm"}, u)
 }
 
-// about sends a call whose path is below that of a VPC.
-func (c *Client) about(ctx context.Context, vpc string, req call, into any) error {
-	path, err := pathTo(model.ID{Kind: model.KindVPC, Name: vpc})
+// sendToVPC is like sendAndDecode for a path relative to a VPC.
+func (c *Client) sendToVPC(ctx context.Context, vpc string, req request, into any) error {
+	path, err := resourcePathOrNotFound(model.ID{Kind: model.KindVPC, Name: vpc})
 	if err != nil {
 		return err
 	}
 	req.path = path + req.path
-	a, err := c.do(ctx, req)
-	if err != nil {
-		return err
-	}
-	return decode(a, into)
+	return c.sendAndDecode(ctx, req, into)
 }

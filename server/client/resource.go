@@ -12,60 +12,65 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
-// Stored is a resource as it stands on the server.
-type Stored struct {
+// StoredResource is a resource as stored by the server, including allocated values and status.
+type StoredResource struct {
 	api.Object
-	// Version changes with the metadata and spec: for WriteOptions.
+	// Version is an opaque value that changes whenever the metadata or the spec changes. Pass it in
+	// [WriteOptions] to detect concurrent updates.
 	Version string
-	// Created tells that the call has made the resource, Replayed that an
-	// earlier one with the same idempotency key had.
-	Created, Replayed bool
-	// Pending is what the change has not reached in the time that was waited,
-	// nil where it has arrived or nobody waited. The change is stored all the same.
+	// Created reports whether this request created the resource.
+	Created bool
+	// Replayed reports whether an earlier request with the same idempotency key created it.
+	Replayed bool
+	// Pending is not nil if the wait for propagation timed out. The change is committed anyway.
 	Pending *api.Pending
 }
 
-// CreateOptions say how to create.
+// CreateOptions configures [Client.Create].
 type CreateOptions struct {
-	// IdempotencyKey makes Create safe to call again, here or from another
-	// machine: with the same key and resource it returns what was made first. 1
-	// to 255 printable characters; "" for none.
+	// IdempotencyKey, if not empty, makes Create safe to repeat, even from another process or
+	// through another server. A request with the same key and resource returns the resource that
+	// was created first. Reusing a key for a different resource is an error. A key has up to 255
+	// printable characters.
 	IdempotencyKey string
-	Wait           api.Wait
+	// Wait specifies how far the change must propagate before the method returns.
+	Wait api.Wait
 }
 
-// WriteOptions say on what condition to write.
+// WriteOptions configures [Client.Put], [Client.Patch] and [Client.DeleteOne]. Version and
+// CreateOnly are preconditions: if one does not hold, the method returns a [*PreconditionError].
 type WriteOptions struct {
-	// Version is the one that has to be stored; "" for any. Another one is a
-	// *PreconditionError.
+	// Version, if not empty, requires that the stored resource has this version.
 	Version string
-	// New refuses to replace what is there, by a *PreconditionError.
-	New bool
-	// Cascade deletes the users of what is deleted too.
+	// CreateOnly requires that the resource does not exist yet. Use it with Put.
+	CreateOnly bool
+	// Cascade makes DeleteOne also delete the resources that use the deleted resource.
 	Cascade bool
-	Wait    api.Wait
+	// Wait specifies how far the change must propagate before the method returns.
+	Wait api.Wait
 }
 
-func (o WriteOptions) header() http.Header {
-	h := http.Header{}
-	if o.Version != "" {
-		h.Set("If-Match", strconv.Quote(o.Version))
+// newRequest returns a write request with the preconditions of opts.
+func (opts WriteOptions) newRequest(method, path string, body []byte) request {
+	header := http.Header{}
+	if opts.Version != "" {
+		header.Set("If-Match", strconv.Quote(opts.Version))
 	}
-	if o.New {
-		h.Set("If-None-Match", "*")
+	if opts.CreateOnly {
+		header.Set("If-None-Match", "*")
 	}
-	return h
+	// A conditional write is not retried: the first attempt may have invalidated the precondition.
+	idempotent := opts.Version == "" && !opts.CreateOnly
+	return request{method: method, path: path, header: header, body: body, wait: opts.Wait, idempotent: idempotent, overridable: true}
 }
 
-// again tells whether a call with these conditions may be sent again: the
-// first one may have changed what they ask for.
-func (o WriteOptions) again() bool { return o.Version == "" && !o.New }
-
-// Create makes a new resource. Without a name the server chooses one; without
-// addresses and MAC an attachment gets them. With an idempotency key the call
-// is sent again where its answer is lost, and else it is not.
-func (c *Client) Create(ctx context.Context, r *model.Resource, o CreateOptions) (*Stored, error) {
-	path, err := collectionOf(r.ID())
+// Create creates a resource. The server generates a name if r has none, and allocates the IP and
+// MAC addresses that an attachment does not specify. If the name already exists, Create returns an
+// [*Error] with status 409.
+//
+// Create is retried after a lost response only if opts has an idempotency key.
+func (c *Client) Create(ctx context.Context, r *model.Resource, opts CreateOptions) (*StoredResource, error) {
+	path, err := collectionPath(r.ID())
 	if err != nil {
 		return nil, err
 	}
@@ -73,17 +78,18 @@ func (c *Client) Create(ctx context.Context, r *model.Resource, o CreateOptions)
 	if err != nil {
 		return nil, err
 	}
-	req := call{method: http.MethodPost, path: path, body: body, header: http.Header{}, wait: o.Wait, again: o.IdempotencyKey != "", breaks: true}
-	if o.IdempotencyKey != "" {
-		req.header.Set("Idempotency-Key", o.IdempotencyKey)
+	req := request{method: http.MethodPost, path: path, body: body, header: http.Header{}, wait: opts.Wait, overridable: true}
+	if opts.IdempotencyKey != "" {
+		req.idempotent = true
+		req.header.Set("Idempotency-Key", opts.IdempotencyKey)
 	}
-	return c.stored(ctx, req)
+	return c.sendForResource(ctx, req)
 }
 
-// Put creates or replaces a resource. An attachment put without addresses or
-// MAC keeps those that it has.
-func (c *Client) Put(ctx context.Context, r *model.Resource, o WriteOptions) (*Stored, error) {
-	path, err := pathOf(r.ID())
+// Put creates or replaces a resource. An existing attachment keeps its IP and MAC addresses if r
+// does not specify them.
+func (c *Client) Put(ctx context.Context, r *model.Resource, opts WriteOptions) (*StoredResource, error) {
+	path, err := resourcePath(r.ID())
 	if err != nil {
 		return nil, err
 	}
@@ -91,51 +97,58 @@ func (c *Client) Put(ctx context.Context, r *model.Resource, o WriteOptions) (*S
 	if err != nil {
 		return nil, err
 	}
-	return c.stored(ctx, call{method: http.MethodPut, path: path, body: body, header: o.header(), wait: o.Wait, again: o.again(), breaks: true})
+	return c.sendForResource(ctx, opts.newRequest(http.MethodPut, path, body))
 }
 
-// Patch merges a JSON merge patch (RFC 7396) into metadata.labels and spec, as
-// in {"spec": {"chassis": "h2", "migratingTo": null}}; patch is anything that
-// encodes as one.
-func (c *Client) Patch(ctx context.Context, id model.ID, patch any, o WriteOptions) (*Stored, error) {
-	path, err := pathOf(id)
+// Patch applies a JSON merge patch (RFC 7396) to the labels and the spec of a resource. The patch
+// is encoded with [encoding/json.Marshal], so pass JSON text as an [encoding/json.RawMessage].
+// A null value removes a field:
+//
+//	{"spec": {"chassis": "hv2", "migratingTo": null}}
+func (c *Client) Patch(ctx context.Context, id model.ID, patch any, opts WriteOptions) (*StoredResource, error) {
+	path, err := resourcePath(id)
 	if err != nil {
 		return nil, err
 	}
-	body, err := encode(patch)
+	body, err := encodeJSON(patch)
 	if err != nil {
 		return nil, err
 	}
-	return c.stored(ctx, call{method: http.MethodPatch, path: path, body: body, media: mediaPatch, header: o.header(), wait: o.Wait, again: o.again(), breaks: true})
+	req := opts.newRequest(http.MethodPatch, path, body)
+	req.contentType = mediaPatch
+	return c.sendForResource(ctx, req)
 }
 
-// GetOne reads one resource, a built-in list too.
-func (c *Client) GetOne(ctx context.Context, id model.ID) (*Stored, error) {
-	path, err := pathOf(id)
+// GetOne returns the resource with the given ID, which may be a built-in ACL. It returns an
+// [*api.NotFoundError] if the resource does not exist.
+func (c *Client) GetOne(ctx context.Context, id model.ID) (*StoredResource, error) {
+	path, err := resourcePath(id)
 	if err != nil {
 		return nil, err
 	}
-	return c.stored(ctx, call{method: http.MethodGet, path: path, reads: true})
+	return c.sendForResource(ctx, request{method: http.MethodGet, path: path, readOnly: true})
 }
 
-// DeleteOne removes one resource. Without a version it is sent again where its
-// answer is lost: then *api.NotFoundError may mean that the first call has
-// removed it.
-func (c *Client) DeleteOne(ctx context.Context, id model.ID, o WriteOptions) (*api.Result, error) {
-	path, err := pathOf(id)
+// DeleteOne deletes a resource. It returns an [*api.InvalidError] if the resource is in use and
+// opts.Cascade is not set.
+//
+// DeleteOne returns an [*api.NotFoundError] if the resource does not exist. After a retry, this can
+// mean that an earlier attempt deleted it.
+func (c *Client) DeleteOne(ctx context.Context, id model.ID, opts WriteOptions) (*api.Result, error) {
+	path, err := resourcePath(id)
 	if err != nil {
 		return nil, err
 	}
-	req := call{method: http.MethodDelete, path: path, header: o.header(), wait: o.Wait, again: o.again(), breaks: true}
-	if o.Cascade {
+	req := opts.newRequest(http.MethodDelete, path, nil)
+	if opts.Cascade {
 		req.query = url.Values{"cascade": {"true"}}
 	}
-	return c.change(ctx, req)
+	return c.sendWrite(ctx, req)
 }
 
-// stored sends a call that is answered with one resource.
-func (c *Client) stored(ctx context.Context, req call) (*Stored, error) {
-	a, err := c.do(ctx, req)
+// sendForResource sends a request whose response is a single resource.
+func (c *Client) sendForResource(ctx context.Context, req request) (*StoredResource, error) {
+	resp, err := c.send(ctx, req)
 	if err != nil {
 		return nil, err
 	}
@@ -143,19 +156,19 @@ func (c *Client) stored(ctx context.Context, req call) (*Stored, error) {
 		document
 		Pending *api.Pending `json:"pending"`
 	}
-	if err := decode(a, &body); err != nil {
+	if err := decodeJSON(resp, &body); err != nil {
 		return nil, err
 	}
-	s := &Stored{Pending: body.Pending, Created: a.header.Get("Location") != "", Replayed: a.header.Get("Idempotency-Replayed") == "true"}
-	s.Created = s.Created && !s.Replayed
-	if s.Version, err = strconv.Unquote(a.header.Get("ETag")); err != nil {
-		return nil, fmt.Errorf("reading the server's answer: the ETag %q: %w", a.header.Get("ETag"), err)
+	replayed := resp.header.Get("Idempotency-Replayed") == "true"
+	stored := &StoredResource{Pending: body.Pending, Created: resp.header.Get("Location") != "" && !replayed, Replayed: replayed}
+	if stored.Version, err = strconv.Unquote(resp.header.Get("ETag")); err != nil {
+		return nil, fmt.Errorf("decoding the response: invalid ETag %q: %w", resp.header.Get("ETag"), err)
 	}
-	s.Object, err = body.object()
-	return s, err
+	stored.Object, err = body.toObject()
+	return stored, err
 }
 
-// encodeResource is a resource's document, without a name where it has none.
+// encodeResource encodes a resource as a request body, omitting an empty name.
 func encodeResource(r *model.Resource) ([]byte, error) {
 	data, err := model.MarshalDocument(r)
 	if err != nil {
@@ -164,43 +177,43 @@ func encodeResource(r *model.Resource) ([]byte, error) {
 	return data, nil
 }
 
-// collectionOf is the path of the list in which a resource stands.
-func collectionOf(id model.ID) (string, error) {
+// collectionPath returns the URL path of the collection that contains a resource.
+func collectionPath(id model.ID) (string, error) {
 	info, ok := id.Kind.Info()
 	switch {
 	case !ok:
-		return "", fmt.Errorf("there is no kind %q", id.Kind)
+		return "", fmt.Errorf("unknown kind %q", id.Kind)
 	case info.Global:
 		return "/v1/" + info.Path, nil
 	}
-	vpc, err := segment(id.VPC)
+	vpc, err := escapeName(id.VPC)
 	return "/v1/vpcs/" + vpc + "/" + info.Path, err
 }
 
-// pathOf is the path of a resource.
-func pathOf(id model.ID) (string, error) {
-	collection, err := collectionOf(id)
+// resourcePath returns the URL path of a resource.
+func resourcePath(id model.ID) (string, error) {
+	collection, err := collectionPath(id)
 	if err != nil {
 		return "", err
 	}
-	name, err := segment(id.Name)
+	name, err := escapeName(id.Name)
 	return collection + "/" + name, err
 }
 
-// pathTo is the path for what the engine does too. It says of a name that there can't
-// be that it is not found, the server that it is none.
-func pathTo(id model.ID) (string, error) {
-	if !id.Nameable() {
+// resourcePathOrNotFound is like resourcePath, but reports an invalid name as not found, like the
+// engine. The server would reject the name as a bad request.
+func resourcePathOrNotFound(id model.ID) (string, error) {
+	if !id.HasValidNames() {
 		return "", &api.NotFoundError{ID: id}
 	}
-	return pathOf(id)
+	return resourcePath(id)
 }
 
-// segment is a name as a segment of a path. One that a path would lose is
-// refused: it is no name anyway.
-func segment(name string) (string, error) {
+// escapeName escapes a name for use as a path segment. It rejects names such as "" and "..", which
+// path cleaning would remove.
+func escapeName(name string) (string, error) {
 	if strings.Trim(name, ".") == "" {
-		return "", fmt.Errorf("%q is not a name", name)
+		return "", fmt.Errorf("invalid name %q", name)
 	}
 	return url.PathEscape(name), nil
 }

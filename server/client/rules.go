@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"strconv"
@@ -11,68 +10,73 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
-// StoredRule is a rule as it stands on the server.
+// StoredRule is an ACL rule as stored by the server.
 type StoredRule struct {
 	model.Rule
-	// Created tells that the call has made the rule.
+	// Created reports whether the request created the rule instead of replacing it.
 	Created bool `json:"-"`
-	// Pending is as that of Stored.
+	// Pending is not nil if the wait for propagation timed out. The change is committed anyway.
 	Pending *api.Pending `json:"pending"`
 }
 
-// AddRule adds a rule to a list: with the number 0 behind the others, else in the
-// place of its number, which no other rule may have.
-func (c *Client) AddRule(ctx context.Context, list model.ID, rule model.Rule, wait api.Wait) (*StoredRule, error) {
-	return c.rule(ctx, list, call{method: http.MethodPost, wait: wait, breaks: true}, "", rule)
+// AddRule adds a rule to an ACL. If rule.Number is zero, the server appends the rule and assigns a
+// number. If the number is already in use, AddRule returns an [*Error] with status 409.
+//
+// AddRule is not idempotent, so it is not retried after a lost response. [Client.PutRule] is.
+func (c *Client) AddRule(ctx context.Context, acl model.ID, rule model.Rule, wait api.Wait) (*StoredRule, error) {
+	return c.writeRule(ctx, acl, request{method: http.MethodPost, wait: wait, overridable: true}, rule)
 }
 
-// PutRule creates the rule of a number, or replaces it.
-func (c *Client) PutRule(ctx context.Context, list model.ID, rule model.Rule, wait api.Wait) (*StoredRule, error) {
-	return c.rule(ctx, list, call{method: http.MethodPut, wait: wait, again: true, breaks: true}, "/"+strconv.Itoa(rule.Number), rule)
+// PutRule creates or replaces the rule with the number rule.Number.
+func (c *Client) PutRule(ctx context.Context, acl model.ID, rule model.Rule, wait api.Wait) (*StoredRule, error) {
+	req := request{method: http.MethodPut, path: "/" + strconv.Itoa(rule.Number), wait: wait, idempotent: true, overridable: true}
+	return c.writeRule(ctx, acl, req, rule)
 }
 
-// DeleteRule removes the rule of a number. It is sent again where its answer is
-// lost: then an *Error of status 404 may mean that the first call has removed it.
-func (c *Client) DeleteRule(ctx context.Context, list model.ID, number int, wait api.Wait) (*api.Result, error) {
-	path, err := rulesPath(list)
+// DeleteRule deletes the rule with the given number. It returns an [*Error] with status 404 if
+// there is no such rule. After a retry, this can mean that an earlier attempt deleted the rule.
+func (c *Client) DeleteRule(ctx context.Context, acl model.ID, number int, wait api.Wait) (*api.Result, error) {
+	path, err := rulesPath(acl)
 	if err != nil {
 		return nil, err
 	}
-	return c.change(ctx, call{method: http.MethodDelete, path: path + "/" + strconv.Itoa(number), wait: wait, again: true, breaks: true})
+	path += "/" + strconv.Itoa(number)
+	return c.sendWrite(ctx, request{method: http.MethodDelete, path: path, wait: wait, idempotent: true, overridable: true})
 }
 
-// rule sends a call that is answered with one rule.
-func (c *Client) rule(ctx context.Context, list model.ID, req call, below string, rule model.Rule) (*StoredRule, error) {
-	path, err := rulesPath(list)
+// writeRule sends a rule to req.path, which is relative to the ACL's rule collection.
+func (c *Client) writeRule(ctx context.Context, acl model.ID, req request, rule model.Rule) (*StoredRule, error) {
+	path, err := rulesPath(acl)
 	if err != nil {
 		return nil, err
 	}
-	req.path = path + below
+	req.path = path + req.path
 	var body any = rule
 	if rule.Number == 0 {
+		// Omit the number, so that the server assigns one.
 		body = struct {
 			model.Rule
 			Number int `json:"number,omitempty"`
 		}{Rule: rule}
 	}
-	if req.body, err = encode(body); err != nil {
+	if req.body, err = encodeJSON(body); err != nil {
 		return nil, err
 	}
-	a, err := c.do(ctx, req)
+	resp, err := c.send(ctx, req)
 	if err != nil {
 		return nil, err
 	}
-	s := &StoredRule{Created: a.header.Get("Location") != ""}
-	if err := json.Unmarshal(a.body, s); err != nil {
-		return nil, fmt.Errorf("reading the server's answer: %w", err)
+	stored := &StoredRule{Created: resp.header.Get("Location") != ""}
+	if err := decodeJSON(resp, stored); err != nil {
+		return nil, err
 	}
-	return s, nil
+	return stored, nil
 }
 
-func rulesPath(list model.ID) (string, error) {
-	if list.Kind != model.KindACL {
-		return "", fmt.Errorf("%s has no rules", list)
+func rulesPath(acl model.ID) (string, error) {
+	if acl.Kind != model.KindACL {
+		return "", fmt.Errorf("cannot edit rules of %s: not an ACL", acl)
 	}
-	path, err := pathOf(list)
+	path, err := resourcePath(acl)
 	return path + "/rules", err
 }

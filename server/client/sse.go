@@ -7,56 +7,56 @@ import (
 	"strings"
 )
 
-// frame is one server-sent event.
-type frame struct {
+// sseEvent is a server-sent event.
+type sseEvent struct {
 	event, id, data string
 }
 
-// frames reads server-sent events (WHATWG HTML, 9.2), of which no data and a
-// line that was cut short are none.
-type frames struct {
+// sseReader parses a stream of server-sent events (WHATWG HTML, section 9.2).
+type sseReader struct {
 	r    *bufio.Reader
-	size int // of the event that is being read
+	size int // bytes of the current event read so far
 }
 
-func newFrames(r io.Reader) *frames { return &frames{r: bufio.NewReader(r)} }
+func newSSEReader(r io.Reader) *sseReader { return &sseReader{r: bufio.NewReader(r)} }
 
-// next is the next event. Comments and fields that are not known are passed over.
-func (s *frames) next() (frame, error) {
-	var f frame
+// readEvent returns the next event. It discards comments, unknown fields, events without data, and
+// an incomplete event at the end of the stream.
+func (s *sseReader) readEvent() (sseEvent, error) {
+	var ev sseEvent
 	var data []string
 	for {
-		line, err := s.line()
+		line, err := s.readLine()
 		switch {
 		case err != nil:
-			return frame{}, err
+			return sseEvent{}, err
 		case line == "" && data != nil:
-			f.data = strings.Join(data, "\n")
+			ev.data = strings.Join(data, "\n")
 			s.size = 0
-			return f, nil
+			return ev, nil
 		case line == "":
-			f, s.size = frame{}, 0
+			ev, s.size = sseEvent{}, 0
 			continue
 		}
 		name, value, _ := strings.Cut(line, ":")
 		value = strings.TrimPrefix(value, " ")
 		switch name {
 		case "event":
-			f.event = value
+			ev.event = value
 		case "id":
-			f.id = value
+			ev.id = value
 		case "data":
 			data = append(data, value)
 		}
 	}
 }
 
-func (s *frames) line() (string, error) {
+func (s *sseReader) readLine() (string, error) {
 	var line []byte
 	for {
 		part, err := s.r.ReadSlice('\n')
 		line = append(line, part...)
-		if s.size += len(part); s.size > maxAnswer {
+		if s.size += len(part); s.size > maxResponseBytes {
 			return "", errTooLarge
 		}
 		if errors.Is(err, bufio.ErrBufferFull) {

@@ -15,61 +15,72 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
-// EventType is what an Event tells.
+// EventType is the type of a watch [Event].
 type EventType string
 
-// The types. What enters the filter is added, what leaves it deleted.
+// The event types.
 const (
-	Added    EventType = "added"
+	// Added reports a resource that is part of the initial state, was created, or has started to
+	// match the filter.
+	Added EventType = "added"
+	// Modified reports a change of a resource or its status.
 	Modified EventType = "modified"
-	Deleted  EventType = "deleted" // with the resource as it was last
-	Synced   EventType = "synced"  // all that there was has been told
-	Reset    EventType = "reset"   // forget what was told: the whole state follows, then Synced
+	// Deleted reports the last state of a resource that was deleted or no longer matches the filter.
+	Deleted EventType = "deleted"
+	// Synced reports that the initial state has been delivered completely.
+	Synced EventType = "synced"
+	// Reset reports that the watch could not be resumed. The caller must discard its cached state.
+	// The current state follows as Added events, and then Synced.
+	Reset EventType = "reset"
 )
 
-// Event is what a watch tells.
+// Event is a notification from [Client.Watch].
 type Event struct {
 	Type EventType
-	// Object is the resource of Added, Modified and Deleted; attachments have a status.
+	// Object is the affected resource, with its status if it is an attachment. It is set for Added,
+	// Modified and Deleted.
 	Object api.Object
-	// ID is for WatchOptions.LastEventID: what comes after this event. It is
-	// empty while there is no such place, as in the middle of the first list.
+	// ID can be passed as WatchOptions.LastEventID to resume after this event. It is empty if a
+	// watch cannot resume here, such as in the middle of the initial state.
 	ID string
-	// Reason is why there is a Reset.
+	// Reason explains a Reset.
 	Reason string
 }
 
-// WatchOptions say what to watch.
+// WatchOptions configures [Client.Watch].
 type WatchOptions struct {
-	// Filter chooses by Kind, VPC, Tier, Chassis and Labels.
+	// Filter selects the resources. A watch supports Kind, VPC, Tier, Chassis and Labels.
 	Filter api.Filter
-	// LastEventID goes on after an event that was seen before; "": the present
-	// state comes first, as Added events.
+	// LastEventID, if not empty, skips the initial state and resumes after the event with this ID.
 	LastEventID string
 }
 
-// Watch tells of changes until the context ends, through broken connections:
-// after one it goes on where it was, or says by Reset that it can't. The last
-// element holds the error that ended it, the context's or one that would come
-// again.
-func (c *Client) Watch(ctx context.Context, o WatchOptions) iter.Seq2[Event, error] {
+// Watch returns an iterator over resource changes. It yields the current state as [Added] events,
+// then [Synced], and then each change as it happens.
+//
+// If the connection breaks, Watch reconnects with backoff and resumes after the last event. If that
+// is not possible, for example after a server restart, it yields [Reset] and starts over.
+//
+// Watch runs until the caller leaves the loop, the context is done, or an error occurs that is not
+// retryable. In the last two cases the final iteration yields the error.
+func (c *Client) Watch(ctx context.Context, opts WatchOptions) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
-		w := &watch{client: c, delays: c.newBackOff(), filter: o.Filter, last: o.LastEventID, settled: o.LastEventID != ""}
+		w := &watcher{client: c, delays: c.newBackOff(), filter: opts.Filter, lastID: opts.LastEventID, synced: opts.LastEventID != ""}
 		w.yield = func(e Event) bool { return yield(e, nil) }
 		for {
-			err := w.follow(ctx)
+			err := w.streamEvents(ctx)
 			switch {
 			case errors.Is(err, errStopped):
 				return
 			case ctx.Err() != nil:
 				yield(Event{}, ctx.Err())
 				return
-			case final(err):
+			case isFatalWatchError(err):
 				yield(Event{}, err)
 				return
 			}
-			c.log.Info("watching again", "error", err)
-			if !sleep(ctx, w.delays.NextBackOff()) {
+			c.log.Info("reconnecting watch", "error", err)
+			if !sleepContext(ctx, w.delays.NextBackOff()) {
 				<-ctx.Done()
 			}
 		}
@@ -77,136 +88,141 @@ func (c *Client) Watch(ctx context.Context, o WatchOptions) iter.Seq2[Event, err
 }
 
 var (
-	// errStopped says that the caller wants no more events.
-	errStopped = errors.New("stopped")
-	errEvent   = errors.New("reading an event")
+	// errStopped reports that the caller has left the loop.
+	errStopped      = errors.New("stopped")
+	errInvalidEvent = errors.New("invalid watch event")
 )
 
-// final tells whether an error would come again.
-func final(err error) bool {
-	var answered *Error
-	if errors.As(err, &answered) {
-		return answered.Status < 500 && answered.Status != http.StatusTooManyRequests
+// isFatalWatchError reports whether err would recur after reconnecting.
+func isFatalWatchError(err error) bool {
+	var httpErr *Error
+	if errors.As(err, &httpErr) {
+		return httpErr.Status < 500 && httpErr.Status != http.StatusTooManyRequests
 	}
 	var invalid *api.InvalidError
-	var missing *api.NotFoundError
-	return hopeless(err) || errors.Is(err, errEvent) || errors.As(err, &invalid) || errors.As(err, &missing) ||
+	var notFound *api.NotFoundError
+	return isPermanent(err) || errors.Is(err, errInvalidEvent) || errors.As(err, &invalid) || errors.As(err, &notFound) ||
 		errors.As(err, new(*api.FormatError))
 }
 
-// watch is one Watch.
-type watch struct {
-	client  *Client
-	filter  api.Filter
-	yield   func(Event) bool
-	delays  backoff.BackOff
-	last    string // the ID of the last event, from which to go on
-	settled bool   // the first list is complete: IDs count
-	told    bool   // of anything since the last Reset
+// watcher holds the state of a watch across connections.
+type watcher struct {
+	client    *Client
+	filter    api.Filter
+	yield     func(Event) bool
+	delays    backoff.BackOff
+	lastID    string // the event after which to resume
+	synced    bool   // the initial state is complete, so event IDs are valid for resuming
+	delivered bool   // the caller has received an event since the last Reset
 }
 
-// follow watches over one connection until it breaks.
-func (w *watch) follow(ctx context.Context) error {
-	if w.last == "" && w.told {
-		w.settled, w.told = false, false // the whole state comes again
-		if !w.yield(Event{Type: Reset, Reason: "the connection broke before there was an event to go on from"}) {
+// streamEvents connects and delivers events until the connection breaks. It never returns nil.
+func (w *watcher) streamEvents(ctx context.Context) error {
+	if w.lastID == "" && w.delivered {
+		w.synced, w.delivered = false, false // the server will resend the initial state
+		if !w.yield(Event{Type: Reset, Reason: "connection lost with no event ID to resume from"}) {
 			return errStopped
 		}
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	silence := time.AfterFunc(w.client.silence, cancel)
-	defer silence.Stop()
-	body, err := w.open(ctx)
+	idleTimer := time.AfterFunc(w.client.idleTimeout, cancel)
+	defer idleTimer.Stop()
+	body, err := w.openStream(ctx)
 	if err != nil {
 		return err
 	}
-	defer body.Close() // there is nothing to lose in a stream that is given up
-	events := newFrames(&heard{body, silence, w.client.silence})
+	defer body.Close()
+	events := newSSEReader(&idleReader{body, idleTimer, w.client.idleTimeout})
 	for {
-		f, err := events.next()
+		raw, err := events.readEvent()
 		if err != nil {
-			return w.client.broken(err)
+			return w.client.wrapTransportError(err)
 		}
-		if err := w.tell(f); err != nil {
+		if err := w.deliverEvent(raw); err != nil {
 			return err
 		}
 	}
 }
 
-// open asks for the events that come after the last one.
-func (w *watch) open(ctx context.Context) (io.ReadCloser, error) {
-	req := call{method: http.MethodGet, path: "/v1/watch", query: filterQuery(w.filter), header: http.Header{"Accept": {"text/event-stream"}}}
-	if w.last != "" {
-		req.header.Set("Last-Event-ID", w.last)
+// openStream requests the events after lastID.
+func (w *watcher) openStream(ctx context.Context) (io.ReadCloser, error) {
+	req := request{
+		method: http.MethodGet,
+		path:   "/v1/watch",
+		query:  filterQuery(w.filter),
+		header: http.Header{"Accept": {"text/event-stream"}},
 	}
-	r, err := w.client.request(ctx, req)
+	if w.lastID != "" {
+		req.header.Set("Last-Event-ID", w.lastID)
+	}
+	r, err := w.client.newHTTPRequest(ctx, req)
 	if err != nil {
 		return nil, err
 	}
 	resp, err := w.client.http.Do(r)
 	if err != nil {
-		return nil, w.client.broken(err)
+		return nil, w.client.wrapTransportError(err)
 	}
 	if resp.StatusCode == http.StatusOK {
 		return resp.Body, nil
 	}
 	defer resp.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswer))
+	body, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes))
 	if err != nil {
-		return nil, w.client.broken(err)
+		return nil, w.client.wrapTransportError(err)
 	}
-	return nil, failure(&answer{resp.StatusCode, resp.Header, body})
+	return nil, errorFromResponse(&response{resp.StatusCode, resp.Header, body})
 }
 
-// tell hands an event on. One of a type that is not known is passed over.
-func (w *watch) tell(f frame) error {
-	e := Event{Type: EventType(f.event)}
+// deliverEvent decodes an event and yields it. It skips unknown types, which newer servers may add.
+func (w *watcher) deliverEvent(raw sseEvent) error {
+	e := Event{Type: EventType(raw.event)}
 	switch e.Type {
 	case Added, Modified, Deleted:
 		var d document
-		err := json.Unmarshal([]byte(f.data), &d)
+		err := json.Unmarshal([]byte(raw.data), &d)
 		if err == nil {
-			e.Object, err = d.object()
+			e.Object, err = d.toObject()
 		}
 		if err != nil {
-			return fmt.Errorf("%w: %w", errEvent, err)
+			return fmt.Errorf("%w: %w", errInvalidEvent, err)
 		}
 	case Synced:
-		w.settled = true
+		w.synced = true
 	case Reset:
-		w.settled, w.last = false, ""
+		w.synced, w.lastID = false, ""
 		reason := struct{ Reason string }{}
-		if err := json.Unmarshal([]byte(f.data), &reason); err != nil {
-			return fmt.Errorf("%w: %w", errEvent, err)
+		if err := json.Unmarshal([]byte(raw.data), &reason); err != nil {
+			return fmt.Errorf("%w: %w", errInvalidEvent, err)
 		}
 		e.Reason = reason.Reason
 	default:
 		return nil
 	}
-	if w.settled {
-		e.ID = f.id
+	if w.synced {
+		e.ID = raw.id
 	}
-	w.told = e.Type != Reset
+	w.delivered = e.Type != Reset
 	w.delays.Reset()
 	if !w.yield(e) {
 		return errStopped
 	}
 	if e.ID != "" {
-		w.last = e.ID
+		w.lastID = e.ID
 	}
 	return nil
 }
 
-// heard puts off the end of a silence with each read.
-type heard struct {
+// idleReader restarts an idle timer after every read.
+type idleReader struct {
 	io.Reader
-	silence *time.Timer
-	most    time.Duration
+	idleTimer *time.Timer
+	timeout   time.Duration
 }
 
-func (h *heard) Read(p []byte) (int, error) {
-	n, err := h.Reader.Read(p)
-	h.silence.Reset(h.most)
+func (r *idleReader) Read(p []byte) (int, error) {
+	n, err := r.Reader.Read(p)
+	r.idleTimer.Reset(r.timeout)
 	return n, err
 }

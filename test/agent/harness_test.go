@@ -1,6 +1,6 @@
-// Package agent_test proves what the agent promises, on hypervisors in network
-// namespaces: guests that it plugs reach each other, its own death costs no
-// packet, and it touches nothing that it has not made.
+// Package agent_test runs the agent binary on hypervisors in network namespaces. The tests check
+// that plugged guests can communicate, that killing the agent loses no packets, and that the agent
+// leaves unmanaged interfaces alone.
 package agent_test
 
 import (
@@ -30,15 +30,16 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
-// patience bounds the wait for anything that has to happen.
-const patience = 30 * time.Second
+// waitTimeout limits the wait for an expected event.
+const waitTimeout = 30 * time.Second
 
-// rig is a lab whose hypervisors have agents.
-type rig struct {
+// fixture is a lab with the VPC "shop" and the agents running on its hypervisors.
+type fixture struct {
 	lab    *lab.Lab
 	engine *engine.Engine
 	binary string
@@ -54,37 +55,37 @@ const networkYAML = `
 {apiVersion: ovn-vpc/v1, kind: Tier, metadata: {name: db, vpc: shop}, spec: {cidrs: [10.10.2.0/24], acl: default-allow}}
 `
 
-func newRig(t *testing.T) *rig {
+func newFixture(t *testing.T) *fixture {
 	t.Helper()
-	require.NoError(t, sweep())
-	r := &rig{lab: labtest.NewTestLab(t, lab.Options{Hypervisors: 3}), agents: map[string]*process{}}
+	require.NoError(t, removeStaleDirs())
+	f := &fixture{lab: labtest.NewTestLab(t, lab.Options{Hypervisors: 3}), agents: map[string]*process{}}
 	ctx := t.Context()
-	nb, err := nbdb.Dial(ctx, nbdb.Options{Remotes: r.lab.NB()})
+	nb, err := nbdb.Dial(ctx, nbdb.Options{Remotes: f.lab.NB()})
 	require.NoError(t, err)
 	t.Cleanup(nb.Close)
-	r.engine = engine.New(nb, "default", "test")
-	r.engine.Rand = testflag.Rand(t.Name()).Uint64
-	r.engine.Log = slog.New(slog.NewTextHandler(t.Output(), nil))
-	r.dir = filepath.Join(os.TempDir(), fmt.Sprintf("%s%d", dirPrefix, os.Getpid()))
-	require.NoError(t, os.Mkdir(r.dir, 0o755))
+	f.engine = engine.New(nb, "default", "test")
+	f.engine.Rand = testflag.Rand(t.Name()).Uint64
+	f.engine.Log = slog.New(slog.NewTextHandler(t.Output(), nil))
+	f.dir = filepath.Join(os.TempDir(), fmt.Sprintf("%s%d", dirPrefix, os.Getpid()))
+	require.NoError(t, os.Mkdir(f.dir, 0o755))
 	t.Cleanup(func() {
-		for _, p := range r.agents {
+		for _, p := range f.agents {
 			p.kill(t)
 		}
-		require.NoError(t, remove(r.dir))
+		require.NoError(t, removeTestDir(f.dir))
 	})
-	r.binary = filepath.Join(r.dir, "ovn-vpc")
-	out, err := exec.CommandContext(ctx, "go", "build", "-o", r.binary, "../../cmd/ovn-vpc").CombinedOutput()
+	f.binary = filepath.Join(f.dir, "ovn-vpc")
+	out, err := exec.CommandContext(ctx, "go", "build", "-o", f.binary, "../../cmd/ovn-vpc").CombinedOutput()
 	require.NoError(t, err, string(out))
-	r.apply(t, networkYAML)
-	return r
+	f.apply(t, networkYAML)
+	return f
 }
 
-// dirPrefix begins the names of the tests' folders; a process id follows.
+// dirPrefix, followed by the process ID, names the temporary directory of a test run.
 const dirPrefix = "ovnagent"
 
-// sweep removes folders of tests that were killed.
-func sweep() error {
+// removeStaleDirs removes the directories left by test runs that were killed.
+func removeStaleDirs() error {
 	dirs, err := filepath.Glob(filepath.Join(os.TempDir(), dirPrefix+"*"))
 	if err != nil {
 		return err
@@ -92,7 +93,7 @@ func sweep() error {
 	for _, dir := range dirs {
 		pid := strings.TrimPrefix(filepath.Base(dir), dirPrefix)
 		if _, err := os.Stat("/proc/" + pid); err != nil {
-			if err := remove(dir); err != nil {
+			if err := removeTestDir(dir); err != nil {
 				return err
 			}
 		}
@@ -100,39 +101,40 @@ func sweep() error {
 	return nil
 }
 
-// remove removes a folder with the network namespaces that are named in it.
-func remove(dir string) error {
+// removeTestDir unmounts the network namespaces below dir and deletes it.
+func removeTestDir(dir string) error {
 	files, err := filepath.Glob(filepath.Join(dir, "netns-*", "*"))
 	if err != nil {
 		return err
 	}
 	for _, file := range files {
-		if err := unix.Unmount(file, unix.MNT_DETACH); err != nil && err != unix.EINVAL {
+		if err := unix.Unmount(file, unix.MNT_DETACH); err != nil && !errors.Is(err, unix.EINVAL) {
 			return err
 		}
 	}
 	return os.RemoveAll(dir)
 }
 
-// process is a program that runs beside the test.
+// process is an agent running in the background.
 type process struct {
 	cmd  *exec.Cmd
-	log  *logged
-	done chan struct{} // closed after its end
+	log  *syncBuffer
+	done chan struct{} // closed when the process has exited
 }
 
-type logged struct {
+// syncBuffer is a buffer that is safe for concurrent use.
+type syncBuffer struct {
 	mu   sync.Mutex
 	text bytes.Buffer
 }
 
-func (l *logged) Write(p []byte) (int, error) {
+func (l *syncBuffer) Write(p []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.text.Write(p)
 }
 
-func (l *logged) String() string {
+func (l *syncBuffer) String() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.text.String()
@@ -146,46 +148,48 @@ func (p *process) kill(t *testing.T) {
 	<-p.done
 }
 
-// clean ends the agents, which have to have removed all. What a point that
-// failed has left goes first, so that the next ones mean something.
-func (r *rig) clean(t *testing.T) {
+// cleanUp checks that the agents have removed all their interfaces, and stops them. After a failure
+// it first deletes the remaining attachments, so that later subtests are unaffected.
+func (f *fixture) cleanUp(t *testing.T) {
 	t.Helper()
 	if t.Failed() {
-		objects, err := r.engine.Get(context.WithoutCancel(t.Context()), api.Filter{Kind: model.KindAttachment, VPC: "shop"})
+		objects, err := f.engine.Get(context.WithoutCancel(t.Context()), api.Filter{Kind: model.KindAttachment, VPC: "shop"})
 		require.NoError(t, err)
 		for _, o := range objects {
-			r.delete(t, o.Resource.Metadata.Name)
+			f.deleteAttachments(t, o.Resource.Metadata.Name)
 		}
 	}
 	for hv := 1; hv <= 2; hv++ {
-		pid, err := os.ReadFile(filepath.Join(r.lab.Dir(), r.hv(hv).Name, "controller.pid"))
-		require.NoError(t, err, "ovn-controller has ended")
-		require.DirExists(t, "/proc/"+strings.TrimSpace(string(pid)), "ovn-controller has ended")
-		require.True(t, waits(func() bool { return r.agents[r.hv(hv).Name] == nil || len(r.interfaces(t, hv)) == 0 }), "interfaces are left: %v", r.interfaces(t, hv))
+		pid, err := os.ReadFile(filepath.Join(f.lab.Dir(), f.hypervisor(hv).Name, "controller.pid"))
+		require.NoError(t, err, "ovn-controller has exited")
+		require.DirExists(t, "/proc/"+strings.TrimSpace(string(pid)), "ovn-controller has exited")
+		removed := pollUntil(func() bool { return f.agents[f.hypervisor(hv).Name] == nil || len(f.managedInterfaces(t, hv)) == 0 })
+		require.True(t, removed, "interfaces were not removed: %v", f.managedInterfaces(t, hv))
 	}
-	for name, p := range r.agents {
+	for name, p := range f.agents {
 		p.kill(t)
-		delete(r.agents, name)
+		delete(f.agents, name)
 	}
 }
 
-// deleteVPC deletes a VPC with all that it holds.
-func (r *rig) deleteVPC(t *testing.T, name string) {
+// deleteVPC deletes a VPC and all its resources.
+func (f *fixture) deleteVPC(t *testing.T, name string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), time.Minute)
 	defer cancel()
-	_, err := r.engine.Delete(ctx, []model.ID{{Kind: model.KindVPC, Name: name}}, true, api.WaitSB)
+	_, err := f.engine.Delete(ctx, []model.ID{{Kind: model.KindVPC, Name: name}}, true, api.WaitSB)
 	require.NoError(t, err)
 }
 
-// hv is a hypervisor by its number, 1 for the first.
-func (r *rig) hv(n int) *lab.Hypervisor { return r.lab.Hypervisors[n-1] }
+// hypervisor returns the nth hypervisor, counting from 1.
+func (f *fixture) hypervisor(n int) *lab.Hypervisor { return f.lab.Hypervisors[n-1] }
 
-func (r *rig) netnsDir(hv int) string { return filepath.Join(r.dir, "netns-"+r.hv(hv).Name) }
+func (f *fixture) netnsDir(hv int) string {
+	return filepath.Join(f.dir, "netns-"+f.hypervisor(hv).Name)
+}
 
-// privileges are the capabilities that the systemd unit leaves the agent, as
-// setpriv(1) takes them.
-func (r *rig) privileges(t *testing.T) string {
+// unitCapabilities returns the capability bounding set of the systemd unit in setpriv(1) syntax.
+func (f *fixture) unitCapabilities(t *testing.T) string {
 	t.Helper()
 	unit, err := os.ReadFile("../../packaging/ovn-vpc-agent.service")
 	require.NoError(t, err)
@@ -194,46 +198,47 @@ func (r *rig) privileges(t *testing.T) string {
 	return "-all," + strings.Join(strings.Fields(strings.ReplaceAll(strings.ToLower(string(match[1])), "cap_", "+")), ",")
 }
 
-// agent starts the agent of a hypervisor.
-func (r *rig) agent(t *testing.T, hv int, args ...string) *process {
+// startAgent starts an agent on a hypervisor, killing the previous one if there is any.
+func (f *fixture) startAgent(t *testing.T, hv int, args ...string) *process {
 	t.Helper()
-	name := r.hv(hv).Name
-	if old := r.agents[name]; old != nil {
+	name := f.hypervisor(hv).Name
+	if old := f.agents[name]; old != nil {
 		old.kill(t)
 	}
-	args = append([]string{"--net=/run/netns/" + filepath.Base(r.lab.Dir()) + "-" + name, "setpriv", "--no-new-privs", "--bounding-set", r.privileges(t), r.binary, "agent", "-v",
-		"--ovs", r.ovs(hv), "--netns-dir", r.netnsDir(hv)}, args...)
-	p := &process{cmd: exec.Command("nsenter", args...), log: &logged{}, done: make(chan struct{})}
+	args = append([]string{"--net=/run/netns/" + filepath.Base(f.lab.Dir()) + "-" + name,
+		"setpriv", "--no-new-privs", "--bounding-set", f.unitCapabilities(t), f.binary, "agent", "-v",
+		"--ovs", f.ovsRemote(hv), "--netns-dir", f.netnsDir(hv)}, args...)
+	p := &process{cmd: exec.Command("nsenter", args...), log: &syncBuffer{}, done: make(chan struct{})}
 	p.cmd.Stdout, p.cmd.Stderr = p.log, p.log
 	require.NoError(t, p.cmd.Start())
 	go func() {
-		_ = p.cmd.Wait() // killed, as a rule
+		_ = p.cmd.Wait() // the test normally kills the process
 		close(p.done)
 	}()
-	r.agents[name] = p
+	f.agents[name] = p
 	t.Cleanup(func() {
 		if t.Failed() && p.log.String() != "" {
-			t.Logf("the agent of %s:\n%s", name, p.log)
+			t.Logf("agent log of %s:\n%s", name, p.log)
 		}
 	})
 	return p
 }
 
-func (r *rig) ovs(hv int) string {
-	return "unix:" + filepath.Join(r.lab.Dir(), r.hv(hv).Name, "ovsdb.sock")
+func (f *fixture) ovsRemote(hv int) string {
+	return "unix:" + filepath.Join(f.lab.Dir(), f.hypervisor(hv).Name, "ovsdb.sock")
 }
 
-func (r *rig) apply(t *testing.T, yaml string) {
+func (f *fixture) apply(t *testing.T, yaml string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), time.Minute)
 	defer cancel()
-	set, faults := model.Load(model.Input{Name: "test", Data: []byte(yaml)})
-	require.False(t, faults.HasErrors(), faults.String())
-	_, err := r.engine.Apply(ctx, set, false, api.WaitSB)
+	set, diagnostics := manifest.Load(manifest.Input{Name: "test", Data: []byte(yaml)})
+	require.False(t, diagnostics.HasErrors(), diagnostics.String())
+	_, err := f.engine.Apply(ctx, set, false, api.WaitSB)
 	require.NoError(t, err)
 }
 
-func (r *rig) delete(t *testing.T, names ...string) {
+func (f *fixture) deleteAttachments(t *testing.T, names ...string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), time.Minute)
 	defer cancel()
@@ -241,31 +246,32 @@ func (r *rig) delete(t *testing.T, names ...string) {
 	for _, name := range names {
 		ids = append(ids, model.ID{Kind: model.KindAttachment, VPC: "shop", Name: name})
 	}
-	_, err := r.engine.Delete(ctx, ids, false, api.WaitSB)
+	_, err := f.engine.Delete(ctx, ids, false, api.WaitSB)
 	require.NoError(t, err)
 }
 
-// attachment is a document; more is appended to its spec.
-func attachment(name, tier, hv, more string) string {
-	return fmt.Sprintf("---\n{apiVersion: ovn-vpc/v1, kind: Attachment, metadata: {name: %s, vpc: shop}, spec: {tier: %s, chassis: %s, %s}}\n", name, tier, hv, more)
+// attachmentYAML returns an Attachment in the VPC "shop" with additional spec fields.
+func attachmentYAML(name, tier, hv, fields string) string {
+	return fmt.Sprintf("---\n{apiVersion: ovn-vpc/v1, kind: Attachment, metadata: {name: %s, vpc: shop}, spec: {tier: %s, chassis: %s, %s}}\n",
+		name, tier, hv, fields)
 }
 
-// address is an attachment's first address.
-func (r *rig) address(t *testing.T, name string) netip.Addr {
+// firstAddress returns the first IP address of an attachment.
+func (f *fixture) firstAddress(t *testing.T, name string) netip.Addr {
 	t.Helper()
-	objects, err := r.engine.Get(t.Context(), api.Filter{Kind: model.KindAttachment, VPC: "shop", Name: name})
+	objects, err := f.engine.Get(t.Context(), api.Filter{Kind: model.KindAttachment, VPC: "shop", Name: name})
 	require.NoError(t, err)
 	require.Len(t, objects, 1)
 	return objects[0].Status.(*model.AttachmentStatus).Addresses[0]
 }
 
-// up waits until the CLI says that attachments are up.
-func (r *rig) up(t *testing.T, names ...string) {
+// waitUp waits until the status of each named attachment is up.
+func (f *fixture) waitUp(t *testing.T, names ...string) {
 	t.Helper()
 	var missing []string
-	ok := waits(func() bool {
+	ok := pollUntil(func() bool {
 		missing = nil
-		objects, err := r.engine.Get(t.Context(), api.Filter{Kind: model.KindAttachment, VPC: "shop"})
+		objects, err := f.engine.Get(t.Context(), api.Filter{Kind: model.KindAttachment, VPC: "shop"})
 		require.NoError(t, err)
 		state := map[string]bool{}
 		for _, o := range objects {
@@ -280,15 +286,15 @@ func (r *rig) up(t *testing.T, names ...string) {
 		return len(missing) == 0
 	})
 	if !ok {
-		bindings, _ := r.lab.Sandbox().SBCtl(t.Context(), "--columns=logical_port,chassis,requested_chassis,up", "list", "Port_Binding")
-		interfaces, _ := r.hv(1).Vsctl(t.Context(), "--columns=name,ofport,error,external_ids", "list", "Interface")
+		bindings, _ := f.lab.Sandbox().SBCtl(t.Context(), "--columns=logical_port,chassis,requested_chassis,up", "list", "Port_Binding")
+		interfaces, _ := f.hypervisor(1).Vsctl(t.Context(), "--columns=name,ofport,error,external_ids", "list", "Interface")
 		t.Fatalf("not up: %v\n%s\n%s", missing, bindings, interfaces)
 	}
 }
 
-// waits waits for a condition.
-func waits(ok func() bool) bool {
-	for deadline := time.Now().Add(patience); !ok(); {
+// pollUntil reports whether condition becomes true within waitTimeout.
+func pollUntil(condition func() bool) bool {
+	for deadline := time.Now().Add(waitTimeout); !condition(); {
 		if time.Now().After(deadline) {
 			return false
 		}
@@ -297,13 +303,12 @@ func waits(ok func() bool) bool {
 	return true
 }
 
-// interfaces are the interfaces of a hypervisor's integration bridge that its
-// agent has made, by attachment.
-func (r *rig) interfaces(t *testing.T, hv int) map[string]ovs.Interface {
+// managedInterfaces returns the agent's interfaces in the VPC "shop", by attachment name.
+func (f *fixture) managedInterfaces(t *testing.T, hv int) map[string]ovs.Interface {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), patience)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), waitTimeout)
 	defer cancel()
-	c, err := nbdb.Dial(ctx, nbdb.Options{Remotes: r.ovs(hv), Database: nbdb.OpenVSwitch})
+	c, err := nbdb.Dial(ctx, nbdb.Options{Remotes: f.ovsRemote(hv), Database: nbdb.OpenVSwitch})
 	require.NoError(t, err)
 	defer c.Close()
 	vs, err := ovs.OpenVSwitch{Client: c}.ReadVSwitch(ctx)
@@ -311,38 +316,40 @@ func (r *rig) interfaces(t *testing.T, hv int) map[string]ovs.Interface {
 	out := map[string]ovs.Interface{}
 	for _, i := range vs.Bridges["br-int"].Interfaces {
 		if name, ok := strings.CutPrefix(i.ExternalIDs["ovn-vpc:attachment"], "shop/"); ok {
-			require.NotContains(t, out, name, "two interfaces of one attachment")
+			require.NotContains(t, out, name, "attachment has two interfaces")
 			out[name] = i
 		}
 	}
 	return out
 }
 
-// plugged waits for an interface that is as it should be, hook included.
-func (r *rig) plugged(t *testing.T, hv int, name string) ovs.Interface {
+// waitPlugged waits until an attachment is plugged and its post-create hook has finished, and
+// returns its interface.
+func (f *fixture) waitPlugged(t *testing.T, hv int, name string) ovs.Interface {
 	t.Helper()
 	var i ovs.Interface
-	ok := waits(func() bool {
-		i = r.interfaces(t, hv)[name]
-		hook := execution(t, i.ExternalIDs["ovn-vpc:post-create"]).State
+	ok := pollUntil(func() bool {
+		i = f.managedInterfaces(t, hv)[name]
+		hook := parseHookResult(t, i.ExternalIDs["ovn-vpc:post-create"]).State
 		return i.ExternalIDs["ovn-vpc:state"] == "plugged" && i.OFPort > 0 && hook != "pending" && hook != "running"
 	})
 	require.True(t, ok, "not plugged: %v", i)
 	return i
 }
 
-func (r *rig) gone(t *testing.T, hv int, name string) {
+// waitUnplugged waits until an attachment's interface and network namespace have been removed.
+func (f *fixture) waitUnplugged(t *testing.T, hv int, name string) {
 	t.Helper()
-	ok := waits(func() bool {
-		_, there := r.interfaces(t, hv)[name]
-		_, err := os.Lstat(filepath.Join(r.netnsDir(hv), "shop."+name))
-		return !there && os.IsNotExist(err)
+	ok := pollUntil(func() bool {
+		_, exists := f.managedInterfaces(t, hv)[name]
+		_, err := os.Lstat(filepath.Join(f.netnsDir(hv), "shop."+name))
+		return !exists && os.IsNotExist(err)
 	})
 	require.True(t, ok, "%s is still plugged", name)
 }
 
-// hook is what became of a hook, as it stands in external_ids.
-type hook struct {
+// hookResult is the result of a hook as stored in external_ids.
+type hookResult struct {
 	State   string
 	Exit    *int
 	Error   string
@@ -351,32 +358,33 @@ type hook struct {
 	Output  string
 }
 
-func execution(t *testing.T, text string) hook {
+func parseHookResult(t *testing.T, text string) hookResult {
 	t.Helper()
-	var h hook
+	var h hookResult
 	if text != "" {
 		require.NoError(t, json.Unmarshal([]byte(text), &h))
 	}
 	return h
 }
 
-// inside runs a program in the namespace of an attachment.
-func (r *rig) inside(ctx context.Context, hv int, name, program string, args ...string) (string, error) {
-	args = append([]string{"--net=" + filepath.Join(r.netnsDir(hv), "shop."+name), program}, args...)
+// runInGuest runs a program in the namespace of an attachment.
+func (f *fixture) runInGuest(ctx context.Context, hv int, name, program string, args ...string) (string, error) {
+	args = append([]string{"--net=" + filepath.Join(f.netnsDir(hv), "shop."+name), program}, args...)
 	out, err := exec.CommandContext(ctx, "nsenter", args...).CombinedOutput()
 	return string(out), err
 }
 
-// ping is how many of count requests were answered.
-func (r *rig) ping(t *testing.T, hv int, name string, to netip.Addr, count int) int {
+// ping sends count echo requests from an attachment and returns the number of replies.
+func (f *fixture) ping(t *testing.T, hv int, name string, to netip.Addr, count int) int {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), patience)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), waitTimeout)
 	defer cancel()
-	out, err := r.inside(ctx, hv, name, "ping", "-n", "-q", "-i", "0.05", "-W", "1", "-c", strconv.Itoa(count), to.String())
-	return received(t, out, err)
+	out, err := f.runInGuest(ctx, hv, name, "ping", "-n", "-q", "-i", "0.05", "-W", "1", "-c", strconv.Itoa(count), to.String())
+	return parsePingReplies(t, out, err)
 }
 
-func received(t *testing.T, out string, err error) int {
+// parsePingReplies returns the number of replies reported in the output of ping(8).
+func parsePingReplies(t *testing.T, out string, err error) int {
 	t.Helper()
 	match := regexp.MustCompile(`(\d+) received`).FindStringSubmatch(out)
 	require.NotNil(t, match, "%v: %s", err, out)
@@ -385,8 +393,32 @@ func received(t *testing.T, out string, err error) int {
 	return n
 }
 
-// reach waits until a ping is answered: the first packets of a path may be lost.
-func (r *rig) reach(t *testing.T, hv int, name string, to netip.Addr) {
+// waitReachable pings until it gets a reply. The first packets on a new path may be lost.
+func (f *fixture) waitReachable(t *testing.T, hv int, name string, to netip.Addr) {
 	t.Helper()
-	require.True(t, waits(func() bool { return r.ping(t, hv, name, to, 1) == 1 }), "%s does not reach %s", name, to)
+	require.True(t, pollUntil(func() bool { return f.ping(t, hv, name, to, 1) == 1 }), "%s does not reach %s", name, to)
+}
+
+// listLinks returns the names of a hypervisor's kernel interfaces, separated by spaces.
+func (f *fixture) listLinks(t *testing.T, hv int) string {
+	t.Helper()
+	out, err := f.hypervisor(hv).Run(t.Context(), "ip", "-o", "link")
+	require.NoError(t, err)
+	var names []string
+	for _, m := range regexp.MustCompile(`(?m)^\d+: ([^:@]+)`).FindAllStringSubmatch(out, -1) {
+		names = append(names, m[1])
+	}
+	return strings.Join(names, " ")
+}
+
+// waitForLinks waits until listLinks returns want. Waiting is necessary because ovs-vswitchd
+// removes internal ports some time after their rows are deleted.
+func (f *fixture) waitForLinks(t *testing.T, hv int, want string) {
+	t.Helper()
+	got := ""
+	pollUntil(func() bool {
+		got = f.listLinks(t, hv)
+		return got == want
+	})
+	require.Equal(t, want, got, "interfaces were left in the kernel")
 }

@@ -10,16 +10,17 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// script writes a program for hooks.
-func (r *rig) script(t *testing.T, name, text string) string {
+// writeScript writes an executable shell script and returns its path.
+func (f *fixture) writeScript(t *testing.T, name, text string) string {
 	t.Helper()
-	path := filepath.Join(r.dir, name)
+	path := filepath.Join(f.dir, name)
 	require.NoError(t, os.WriteFile(path, []byte("#!/bin/sh\n"+text), 0o755))
 	return path
 }
 
-// lines are those of a file, none if it isn't there.
-func lines(t *testing.T, path string) []string {
+// readLines returns the lines of a file with spaces replaced by underscores. A missing file has no
+// lines.
+func readLines(t *testing.T, path string) []string {
 	t.Helper()
 	data, err := os.ReadFile(path)
 	if !os.IsNotExist(err) {
@@ -28,34 +29,40 @@ func lines(t *testing.T, path string) []string {
 	return strings.Fields(strings.ReplaceAll(strings.TrimSpace(string(data)), " ", "_"))
 }
 
-// hooks: one that is well, one that fails, hangs, isn't allowed, isn't there.
-func (r *rig) hooks(t *testing.T) {
-	seen := filepath.Join(r.dir, "seen")
-	note := r.script(t, "note", `echo "$@" >>`+seen+"\necho noted; head -c 3000 /dev/zero | tr '\\0' x; echo the end\n")
-	fail := r.script(t, "fail", "echo it went wrong >&2\nexit 3\n")
-	hang := r.script(t, "hang", "echo waiting\nsleep 600 & echo $! >"+r.dir+"/sleeper\nwait\n")
+// withHooks returns an attachment on hv1 whose netns plug has the given hook fields.
+func withHooks(name, hooks string) string {
+	return attachmentYAML(name, "web", "hv1", "plug: {type: netns, "+hooks+"}")
+}
+
+// testHookResultsAreRecorded covers hooks that succeed, fail, time out, are not allowed and do not
+// exist.
+func (f *fixture) testHookResultsAreRecorded(t *testing.T) {
+	hookLog := filepath.Join(f.dir, "seen")
+	logScript := f.writeScript(t, "note", `echo "$@" >>`+hookLog+"\necho noted; head -c 3000 /dev/zero | tr '\\0' x; echo the end\n")
+	fail := f.writeScript(t, "fail", "echo it went wrong >&2\nexit 3\n")
+	hang := f.writeScript(t, "hang", "echo waiting\nsleep 600 & echo $! >"+f.dir+"/sleeper\nwait\n")
 	start := func() *process {
-		return r.agent(t, 1, "--allowed-programs", note+","+fail+","+hang, "--allowed-programs", r.dir+"/absent", "--hook-timeout", "1s")
+		return f.startAgent(t, 1, "--allowed-programs", logScript+","+fail+","+hang, "--allowed-programs", f.dir+"/absent", "--hook-timeout", "1s")
 	}
 	p := start()
-	hooked := func(name, post string) string {
-		return attachment(name, "web", "hv1", "plug: {type: netns, "+post+"}")
+	f.apply(t, withHooks("h1", `postCreateExec: [`+logScript+`, up, "${ifname}", "${address}", "${mac}", "$HOME; a b"], `+
+		`postDeleteExec: [`+logScript+`, down, "${address}"]`)+
+		withHooks("h2", `postCreateExec: [`+fail+`]`)+withHooks("h3", `postCreateExec: [`+hang+`]`)+withHooks("h4", `postCreateExec: [/bin/echo, no]`)+
+		withHooks("h5", `postCreateExec: [`+f.dir+`/absent]`))
+	result := func(name string) hookResult {
+		return parseHookResult(t, f.waitPlugged(t, 1, name).ExternalIDs["ovn-vpc:post-create"])
 	}
-	r.apply(t, hooked("h1", `postCreateExec: [`+note+`, up, "${ifname}", "${address}", "${mac}", "$HOME; a b"], postDeleteExec: [`+note+`, down, "${address}"]`)+
-		hooked("h2", `postCreateExec: [`+fail+`]`)+hooked("h3", `postCreateExec: [`+hang+`]`)+hooked("h4", `postCreateExec: [/bin/echo, no]`)+
-		hooked("h5", `postCreateExec: [`+r.dir+`/absent]`))
-	result := func(name string) hook { return execution(t, r.plugged(t, 1, name).ExternalIDs["ovn-vpc:post-create"]) }
 
-	one := r.plugged(t, 1, "h1")
+	iface := f.waitPlugged(t, 1, "h1")
 	h := result("h1")
 	require.Equal(t, "done", h.State)
 	require.Zero(t, *h.Exit)
 	require.NotEmpty(t, h.Started)
 	require.Len(t, h.Output, 1024)
 	require.True(t, strings.HasSuffix(h.Output, "the end\n"), h.Output)
-	address := r.address(t, "h1").String()
-	up := "up_" + one.Name + "_" + address + "_" + one.ExternalIDs["attached-mac"] + "_$HOME;_a_b"
-	require.Equal(t, []string{up}, lines(t, seen))
+	address := f.firstAddress(t, "h1").String()
+	up := "up_" + iface.Name + "_" + address + "_" + iface.ExternalIDs["attached-mac"] + "_$HOME;_a_b"
+	require.Equal(t, []string{up}, readLines(t, hookLog))
 
 	h = result("h2")
 	require.Equal(t, "failed", h.State)
@@ -65,9 +72,9 @@ func (r *rig) hooks(t *testing.T) {
 	require.Equal(t, "timeout", h.State)
 	require.Equal(t, "waiting\n", h.Output)
 	require.GreaterOrEqual(t, h.Seconds, 1.0)
-	sleeper := lines(t, r.dir+"/sleeper")
+	sleeper := readLines(t, f.dir+"/sleeper")
 	require.Len(t, sleeper, 1)
-	require.True(t, waits(func() bool { return !running(sleeper[0]) }), "the whole process group is killed")
+	require.True(t, pollUntil(func() bool { return !isRunning(sleeper[0]) }), "the whole process group is killed")
 	require.Equal(t, "refused", result("h4").State)
 	h = result("h5")
 	require.Equal(t, "failed", h.State)
@@ -75,37 +82,40 @@ func (r *rig) hooks(t *testing.T) {
 
 	p.kill(t)
 	start()
-	r.apply(t, hooked("h6", `postDeleteExec: [`+note+`, down, six]`))
-	r.plugged(t, 1, "h6")
-	require.Equal(t, []string{up}, lines(t, seen), "once per creation")
-	r.apply(t, hooked("h6", `postCreateExec: [`+note+`, late], postDeleteExec: [`+note+`, down, six]`))
-	require.True(t, waits(func() bool { return strings.Contains(r.interfaces(t, 1)["h6"].ExternalIDs["ovn-vpc:plug"], "late") }))
-	r.delete(t, "h1", "h2", "h3", "h4", "h5", "h6")
+	f.apply(t, withHooks("h6", `postDeleteExec: [`+logScript+`, down, six]`))
+	f.waitPlugged(t, 1, "h6")
+	require.Equal(t, []string{up}, readLines(t, hookLog), "once per creation")
+	f.apply(t, withHooks("h6", `postCreateExec: [`+logScript+`, late], postDeleteExec: [`+logScript+`, down, six]`))
+	require.True(t, pollUntil(func() bool {
+		return strings.Contains(f.managedInterfaces(t, 1)["h6"].ExternalIDs["ovn-vpc:plug"], "late")
+	}))
+	f.deleteAttachments(t, "h1", "h2", "h3", "h4", "h5", "h6")
 	for _, name := range []string{"h1", "h2", "h3", "h4", "h5", "h6"} {
-		r.gone(t, 1, name)
+		f.waitUnplugged(t, 1, name)
 	}
-	require.ElementsMatch(t, []string{up, "down_" + address, "down_six"}, lines(t, seen))
+	require.ElementsMatch(t, []string{up, "down_" + address, "down_six"}, readLines(t, hookLog))
 }
 
-func running(pid string) bool {
+func isRunning(pid string) bool {
 	stat, err := os.ReadFile("/proc/" + pid + "/stat")
 	return err == nil && !strings.Contains(string(stat), ") Z ")
 }
 
-// hookOfAKilledAgent is not run again, and does not run on.
-func (r *rig) hookOfAKilledAgent(t *testing.T) {
-	hang := r.script(t, "hang2", "echo $$ >>"+r.dir+"/hung\nexec sleep 600\n")
-	p := r.agent(t, 1, "--allowed-programs", hang)
-	r.apply(t, attachment("hk", "web", "hv1", "plug: {type: netns, postCreateExec: ["+hang+"]}"))
-	require.True(t, waits(func() bool { return len(lines(t, r.dir+"/hung")) == 1 }))
+// testInterruptedHookIsNotRepeated checks that a hook dies with the agent and does not run again
+// after a restart.
+func (f *fixture) testInterruptedHookIsNotRepeated(t *testing.T) {
+	hang := f.writeScript(t, "hang2", "echo $$ >>"+f.dir+"/hung\nexec sleep 600\n")
+	p := f.startAgent(t, 1, "--allowed-programs", hang)
+	f.apply(t, attachmentYAML("hk", "web", "hv1", "plug: {type: netns, postCreateExec: ["+hang+"]}"))
+	require.True(t, pollUntil(func() bool { return len(readLines(t, f.dir+"/hung")) == 1 }))
 	p.kill(t)
-	pid := lines(t, r.dir+"/hung")[0]
-	require.True(t, waits(func() bool { return !running(pid) }))
-	r.agent(t, 1, "--allowed-programs", hang)
-	require.Equal(t, "interrupted", execution(t, r.plugged(t, 1, "hk").ExternalIDs["ovn-vpc:post-create"]).State)
-	require.Len(t, lines(t, r.dir+"/hung"), 1)
-	began := time.Now()
-	r.delete(t, "hk")
-	r.gone(t, 1, "hk")
-	require.Less(t, time.Since(began), 20*time.Second)
+	pid := readLines(t, f.dir+"/hung")[0]
+	require.True(t, pollUntil(func() bool { return !isRunning(pid) }))
+	f.startAgent(t, 1, "--allowed-programs", hang)
+	require.Equal(t, "interrupted", parseHookResult(t, f.waitPlugged(t, 1, "hk").ExternalIDs["ovn-vpc:post-create"]).State)
+	require.Len(t, readLines(t, f.dir+"/hung"), 1)
+	start := time.Now()
+	f.deleteAttachments(t, "hk")
+	f.waitUnplugged(t, 1, "hk")
+	require.Less(t, time.Since(start), 20*time.Second)
 }

@@ -15,36 +15,36 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// tap: a machine of the test's own is at the other end, and is reached from
-// another hypervisor.
-func (r *rig) tap(t *testing.T) {
-	r.agent(t, 1)
-	r.agent(t, 2)
-	r.apply(t, attachment("t1", "web", "hv1", "interfaceID: 2f9a1e64-8a3c-4f4e-9a51-6d2f3e0c7b1d, plug: {type: tap, name: tap-t1}")+attachment("t2", "db", "hv2", "plug: {type: netns}"))
-	i := r.plugged(t, 1, "t1")
+// testTapPlug emulates a virtual machine behind a tap and pings it from another hypervisor.
+func (f *fixture) testTapPlug(t *testing.T) {
+	f.startAgent(t, 1)
+	f.startAgent(t, 2)
+	f.apply(t, attachmentYAML("t1", "web", "hv1", "interfaceID: 2f9a1e64-8a3c-4f4e-9a51-6d2f3e0c7b1d, plug: {type: tap, name: tap-t1}")+
+		attachmentYAML("t2", "db", "hv2", "plug: {type: netns}"))
+	i := f.waitPlugged(t, 1, "t1")
 	require.Equal(t, "tap-t1", i.Name)
-	r.plugged(t, 2, "t2")
-	r.up(t, "t1", "t2")
+	f.waitPlugged(t, 2, "t2")
+	f.waitUp(t, "t1", "t2")
 	mac, err := net.ParseMAC(i.ExternalIDs["attached-mac"])
 	require.NoError(t, err)
-	machine := r.openTap(t, 1, "tap-t1")
+	machine := f.openTap(t, 1, "tap-t1")
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		answer(machine, mac, r.address(t, "t1"))
+		serveARPAndPing(machine, mac, f.firstAddress(t, "t1"))
 	}()
-	r.reach(t, 2, "t2", r.address(t, "t1"))
-	require.Equal(t, 3, r.ping(t, 2, "t2", r.address(t, "t1"), 3))
+	f.waitReachable(t, 2, "t2", f.firstAddress(t, "t1"))
+	require.Equal(t, 3, f.ping(t, 2, "t2", f.firstAddress(t, "t1"), 3))
 	require.NoError(t, machine.Close())
 	<-done
-	require.Contains(t, r.links(t, 1), "tap-t1", "it stays when the machine ends")
-	r.delete(t, "t1", "t2")
-	r.gone(t, 1, "t1")
-	require.NotContains(t, r.links(t, 1), "tap-t1")
+	require.Contains(t, f.listLinks(t, 1), "tap-t1", "the tap must persist after it is closed")
+	f.deleteAttachments(t, "t1", "t2")
+	f.waitUnplugged(t, 1, "t1")
+	require.NotContains(t, f.listLinks(t, 1), "tap-t1")
 }
 
-// openTap opens a tap of a hypervisor as a virtual machine's monitor does.
-func (r *rig) openTap(t *testing.T, hv int, name string) *os.File {
+// openTap opens a tap on a hypervisor in the same way as QEMU.
+func (f *fixture) openTap(t *testing.T, hv int, name string) *os.File {
 	t.Helper()
 	type result struct {
 		file *os.File
@@ -52,8 +52,8 @@ func (r *rig) openTap(t *testing.T, hv int, name string) *os.File {
 	}
 	opened := make(chan result, 1)
 	go func() {
-		runtime.LockOSThread() // the thread ends with the goroutine
-		ns, err := netns.GetFromPath("/run/netns/" + filepath.Base(r.lab.Dir()) + "-" + r.hv(hv).Name)
+		runtime.LockOSThread() // never unlocked, so the thread exits with the goroutine
+		ns, err := netns.GetFromPath("/run/netns/" + filepath.Base(f.lab.Dir()) + "-" + f.hypervisor(hv).Name)
 		if err == nil {
 			err = netns.Set(ns)
 		}
@@ -76,8 +76,8 @@ func (r *rig) openTap(t *testing.T, hv int, name string) *os.File {
 	return o.file
 }
 
-// answer answers ARP (RFC 826) and echo requests (RFC 792) until the tap is closed.
-func answer(tap *os.File, mac net.HardwareAddr, address netip.Addr) {
+// serveARPAndPing replies to ARP (RFC 826) and echo requests (RFC 792) until the tap is closed.
+func serveARPAndPing(tap *os.File, mac net.HardwareAddr, address netip.Addr) {
 	frame := make([]byte, 2048)
 	for {
 		n, err := tap.Read(frame)

@@ -129,7 +129,8 @@ func (f *findings) add(kind Kind, format string, args ...any) {
 // setFindings replaces the findings about a subject, and reports those that are new.
 func (c *checker) setFindings(subject any, found findings) {
 	previous := c.standing[subject]
-	if delete(c.standing, subject); len(found) == 0 {
+	delete(c.standing, subject)
+	if len(found) == 0 {
 		return
 	}
 	c.standing[subject] = map[finding]Violation{}

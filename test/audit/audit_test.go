@@ -12,10 +12,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
-	"github.com/ovn-vpc/ovn-vpc/internal/lab"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
+	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/test/audit"
@@ -26,10 +27,10 @@ type database struct {
 	*engine.Engine
 	t   *testing.T
 	ctx context.Context
-	box *lab.Sandbox
+	box *sandbox.Sandbox
 }
 
-func newDatabase(t *testing.T, o lab.SandboxOptions) *database {
+func newDatabase(t *testing.T, o sandbox.Options) *database {
 	t.Helper()
 	box := labtest.NewTestSandbox(t, o)
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
@@ -44,16 +45,16 @@ func newDatabase(t *testing.T, o lab.SandboxOptions) *database {
 
 func load(t *testing.T, text string) *model.Set {
 	t.Helper()
-	set, ds := model.Load(model.Input{Name: "spec.yaml", Data: []byte(text)})
+	set, ds := manifest.Load(manifest.Input{Name: "spec.yaml", Data: []byte(text)})
 	require.False(t, ds.HasErrors(), ds.String())
 	return set
 }
 
 func example(t *testing.T, name string) *model.Set {
 	t.Helper()
-	inputs, ds := model.ReadPaths([]string{"../../examples/" + name}, strings.NewReader(""))
+	inputs, ds := manifest.ReadPaths([]string{"../../examples/" + name}, strings.NewReader(""))
 	require.Empty(t, ds)
-	set, ds := model.Load(inputs...)
+	set, ds := manifest.Load(inputs...)
 	require.False(t, ds.HasErrors(), ds.String())
 	return set
 }
@@ -74,12 +75,12 @@ func (d *database) check(name string) *audit.Report {
 
 // runWorkload makes every type of change.
 func (d *database) runWorkload() {
-	for _, name := range []string{"three-tier", "dual-stack", "shared-acl", "centralised", "offering", "plugged", "expectations", "migration", "routes"} {
+	for _, name := range []string{"three-tier", "dual-stack", "shared-acl", "centralized", "offering", "plugged", "expectations", "migration", "routes"} {
 		d.apply(example(d.t, name), false)
 	}
 	d.apply(load(d.t, network), false)
-	_, err := d.box.NBCtl(d.ctx, "ls-add", "elsewhere", "--", "lsp-add", "shop/web", "neighbour", "--",
-		"set", "Logical_Switch", "shop/web", "external_ids:colour=blue", "other_config:mcast_snoop=true")
+	_, err := d.box.NBCtl(d.ctx, "ls-add", "elsewhere", "--", "lsp-add", "shop/web", "neighbor", "--",
+		"set", "Logical_Switch", "shop/web", "external_ids:color=blue", "other_config:mcast_snoop=true")
 	require.NoError(d.t, err)
 	for i := range 20 {
 		d.apply(load(d.t, document("Attachment", "shop", fmt.Sprintf("guest-%d", i), "tier: web")), false)
@@ -124,7 +125,7 @@ func document(kind, vpc, name, spec string) string {
 }
 
 func TestCheckAcceptsValidChanges(t *testing.T) {
-	d := newDatabase(t, lab.SandboxOptions{})
+	d := newDatabase(t, sandbox.Options{})
 	d.runWorkload()
 	_, err := d.box.NBCtl(d.ctx, "--wait=sb", "sync")
 	require.NoError(t, err)
@@ -136,7 +137,7 @@ func TestCheckAcceptsValidChanges(t *testing.T) {
 }
 
 func TestCheckAcceptsValidChangesInCluster(t *testing.T) {
-	d := newDatabase(t, lab.SandboxOptions{NBServers: 3, NoNorthd: true})
+	d := newDatabase(t, sandbox.Options{NBServers: 3, NoNorthd: true})
 	d.runWorkload()
 	states := 0
 	require.Eventually(t, func() bool {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/lab"
+	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/test/audit"
 )
 
@@ -70,7 +70,7 @@ func TestReadLogIgnoresIncompleteLastRecord(t *testing.T) {
 
 func TestCheckAuditsCompactedLog(t *testing.T) {
 	for _, servers := range []int{1, 3} {
-		d := newDatabase(t, lab.SandboxOptions{NBServers: servers, NoNorthd: true})
+		d := newDatabase(t, sandbox.Options{NBServers: servers, NoNorthd: true})
 		name := "nb"
 		if servers > 1 {
 			name = "nb1"

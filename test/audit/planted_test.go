@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
-	"github.com/ovn-vpc/ovn-vpc/internal/lab"
+	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/test/audit"
@@ -24,7 +24,7 @@ func named(name string) []any { return []any{[]any{"name", "==", name}} }
 
 func row(id string) []any { return []any{[]any{"_uuid", "==", reference(id)}} }
 
-func reference(id string) []any { return []any{"uuid", string(id)} }
+func reference(id string) []any { return []any{"uuid", id} }
 
 func update(table string, where []any, columns object) object {
 	return object{"op": "update", "table": table, "where": where, "row": columns}
@@ -45,7 +45,7 @@ func setOf(elements ...any) []any { return []any{"set", append([]any{}, elements
 const (
 	switches    = nbdb.LogicalSwitchTable
 	ports       = nbdb.LogicalSwitchPortTable
-	neighbour   = "11111111-1111-4111-8111-111111111111" // an unmanaged port on an owned switch
+	neighbor    = "11111111-1111-4111-8111-111111111111" // an unmanaged port on an owned switch
 	entryPrefix = "ovn-vpc/default/"
 )
 
@@ -101,7 +101,7 @@ func (d *database) storePlants() []plant {
 	deleteEntry := func(key string) []any { return ops(remove(nbdb.CoppTable, named(entryPrefix+key))) }
 	return []plant{
 		{"corrupt record", d.editEntry("record/Attachment/ward/two", "spec", "}", ""), "ward/two", kinds(audit.Record, audit.Rows, audit.Membership, audit.Claim)},
-		{"mislabelled record", d.editEntry("record/Attachment/ward/two", translate.KeyVPC, "ward", "x"), "labels", kinds(audit.Record, audit.Rows, audit.Membership, audit.Claim)},
+		{"mislabeled record", d.editEntry("record/Attachment/ward/two", translate.KeyVPC, "ward", "x"), "labels", kinds(audit.Record, audit.Rows, audit.Membership, audit.Claim)},
 		{"missing record", deleteEntry("record/Attachment/ward/two"), "port/ward/two belongs to no record", kinds(audit.Claim, audit.Rows, audit.Membership)},
 		{"record changed without its rows", d.editEntry("record/ACL/ward/loose", "spec", "22", "23"), "== 23", kinds(audit.Rows)},
 		{"dependent rows not updated", d.editEntry("record/Tier/ward/old", "spec", "/24", "/25"), "ward/named", kinds(audit.Rows)},
@@ -122,11 +122,11 @@ func unmanagedPlants() []plant {
 	return []plant{
 		{"unmanaged row changed", ops(own, update(switches, named("elsewhere"), object{"other_config": pair("a", "b")})), "in other_config", only},
 		{"unmanaged row deleted", ops(own, remove(switches, named("elsewhere"))), "elsewhere was deleted", only},
-		{"unmanaged row garbage-collected", ops(remove(switches, named("ward/old"))), "neighbour was deleted", kinds(audit.Unmanaged, audit.Rows)},
+		{"unmanaged row garbage-collected", ops(remove(switches, named("ward/old"))), "neighbor was deleted", kinds(audit.Unmanaged, audit.Rows)},
 		{"unmanaged table", ops(own, update("Address_Set", named("friends"), object{"addresses": "192.0.2.1"})), "in addresses", only},
-		{"unmanaged label", ops(own, mutate(switches, named("ward/old"), "external_ids", "delete", setOf("colour"))), "in external_ids", only},
+		{"unmanaged label", ops(own, mutate(switches, named("ward/old"), "external_ids", "delete", setOf("color"))), "in external_ids", only},
 		{"unmanaged option", ops(own, mutate(switches, named("ward/old"), "other_config", "delete", setOf("mcast_snoop"))), "in other_config", only},
-		{"unmanaged reference", ops(own, mutate(switches, named("ward/old"), "ports", "delete", reference(neighbour))), "in ports", only},
+		{"unmanaged reference", ops(own, mutate(switches, named("ward/old"), "ports", "delete", reference(neighbor))), "in ports", only},
 		{"unmanaged column", ops(own, update(switches, named("ward/old"), object{"dns_records": setOf()})), "in dns_records", only},
 		{"two owners", ops(own, update(ports, named("other/x"), object{"enabled": false})), "owners [default other]", kinds(audit.Unmanaged, audit.Rows)},
 	}
@@ -157,18 +157,18 @@ func (d *database) prepare() {
 	d.transactOn(d.t, "ovsdb-client", d.box.NB(),
 		object{"op": "insert", "table": nbdb.LogicalSwitchTable, "row": object{"name": "elsewhere"}},
 		object{"op": "insert", "table": "Address_Set", "row": object{"name": "friends"}},
-		object{"op": "insert", "table": nbdb.LogicalSwitchPortTable, "uuid": neighbour, "row": object{"name": "neighbour"}},
+		object{"op": "insert", "table": nbdb.LogicalSwitchPortTable, "uuid": neighbor, "row": object{"name": "neighbor"}},
 		object{"op": "insert", "table": "DNS", "uuid-name": "dns", "row": object{"records": pair("a", "10.9.1.9")}},
 		mutate(nbdb.LogicalSwitchTable, named("ward/old"), "dns_records", "insert", []any{"named-uuid", "dns"}),
-		mutate(nbdb.LogicalSwitchTable, named("ward/old"), "external_ids", "insert", pair("colour", "blue")),
-		mutate(nbdb.LogicalSwitchTable, named("ward/old"), "ports", "insert", reference(neighbour)),
+		mutate(nbdb.LogicalSwitchTable, named("ward/old"), "external_ids", "insert", pair("color", "blue")),
+		mutate(nbdb.LogicalSwitchTable, named("ward/old"), "ports", "insert", reference(neighbor)),
 		mutate(switches, named("ward/old"), "other_config", "insert", pair("mcast_snoop", "true")),
 		object{"op": "comment", "comment": "ovn-nbctl: add unmanaged data"},
 	)
 }
 
 func TestCheckDetectsPlantedViolations(t *testing.T) {
-	d := newDatabase(t, lab.SandboxOptions{NoNorthd: true})
+	d := newDatabase(t, sandbox.Options{NoNorthd: true})
 	d.prepare()
 	before := d.check("nb")
 	require.Equal(t, &audit.Report{States: before.States}, before)

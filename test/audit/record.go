@@ -112,7 +112,8 @@ func (c *checker) putRecord(key resourceKey, r record) []readKey {
 	}
 	graph := c.graphs[key.owner]
 	reads := readsFinding(key.owner, graph.Get(key.id))
-	if graph.Delete(key.id); r == (record{}) {
+	graph.Delete(key.id)
+	if r == (record{}) {
 		return reads
 	}
 	resource, err := r.decode()

@@ -111,7 +111,8 @@ func (s *state) replay(tx Transaction) ([]change, error) {
 			if err := decoder.Decode(&columns); err != nil {
 				return nil, fmt.Errorf("%s row %s: %w", table, uuid, err)
 			}
-			if written[uuid] = nil; columns != nil {
+			written[uuid] = nil
+			if columns != nil {
 				written[uuid] = s.buildRow(tx, table, uuid, columns)
 			}
 		}
@@ -121,7 +122,8 @@ func (s *state) replay(tx Transaction) ([]change, error) {
 		if s.rows[uuid] != written[uuid] {
 			changes = append(changes, change{s.rows[uuid], written[uuid]})
 		}
-		if s.rows[uuid] = written[uuid]; written[uuid] == nil {
+		s.rows[uuid] = written[uuid]
+		if written[uuid] == nil {
 			delete(s.rows, uuid)
 		}
 	}

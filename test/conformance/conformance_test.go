@@ -19,11 +19,12 @@ import (
 	"golang.org/x/tools/txtar"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
-	"github.com/ovn-vpc/ovn-vpc/internal/lab"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
+	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	_ "github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
@@ -240,7 +241,7 @@ type fixture struct {
 func newFixture(t *testing.T, binary string, kind model.Kind) *fixture {
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	t.Cleanup(cancel)
-	f := &fixture{T: t, ctx: ctx, binary: binary, remote: labtest.NewTestSandbox(t, lab.SandboxOptions{NoNorthd: true}).NB()}
+	f := &fixture{T: t, ctx: ctx, binary: binary, remote: labtest.NewTestSandbox(t, sandbox.Options{NoNorthd: true}).NB()}
 	db, err := nbdb.Dial(ctx, nbdb.Options{Remotes: f.remote})
 	require.NoError(t, err)
 	t.Cleanup(db.Close)
@@ -259,7 +260,7 @@ func newFixture(t *testing.T, binary string, kind model.Kind) *fixture {
 }
 
 func (f *fixture) load(data []byte) *model.Set {
-	set, found := model.Load(model.Input{Name: "sample", Data: data})
+	set, found := manifest.Load(manifest.Input{Name: "sample", Data: data})
 	require.Empty(f, found)
 	return set
 }

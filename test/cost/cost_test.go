@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/lab"
+	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	_ "github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
@@ -31,7 +31,7 @@ func TestCost(t *testing.T) {
 }
 
 func testSouthboundContent(t *testing.T, path string) {
-	f := NewFixture(t, path, lab.SandboxOptions{})
+	f := NewFixture(t, path, sandbox.Options{})
 	specs := Network{VPCs: 1, Tiers: 2, Attachments: 4, Rules: 2}.YAML() + `---
 apiVersion: ovn-vpc/v1
 kind: Attachment
@@ -57,7 +57,7 @@ spec: {tier: tier-0, chassis: h1, plug: {type: netns}}
 
 func testAttachTraffic(t *testing.T, path string) {
 	measure := func(attachments int) traffic {
-		f := NewFixture(t, path, lab.SandboxOptions{NoNorthd: true})
+		f := NewFixture(t, path, sandbox.Options{NoNorthd: true})
 		f.Apply(Network{VPCs: 1, Tiers: 1, Attachments: attachments, Rules: 2}.YAML())
 		p := startProxy(t, f)
 		server := f.Serve()
@@ -81,7 +81,7 @@ func testAttachTraffic(t *testing.T, path string) {
 }
 
 func testScans(t *testing.T, path string) {
-	f := NewFixture(t, path, lab.SandboxOptions{NoNorthd: true})
+	f := NewFixture(t, path, sandbox.Options{NoNorthd: true})
 	f.Apply(Network{VPCs: 3, Tiers: 2, Attachments: 10, Rules: 2}.YAML())
 	p := startProxy(t, f)
 

@@ -11,8 +11,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/lab"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
+	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/server/client"
@@ -60,7 +60,7 @@ func (n Network) YAML() string {
 
 // Fixture is a private OVN with the limits of Geneve.
 type Fixture struct {
-	Sandbox *lab.Sandbox
+	Sandbox *sandbox.Sandbox
 	// Remote is the northbound database that Run and Serve use.
 	Remote string
 	// Raw is a direct connection to the northbound database.
@@ -71,7 +71,7 @@ type Fixture struct {
 }
 
 // NewFixture starts an empty OVN for the ovn-vpc binary at path.
-func NewFixture(t testing.TB, path string, o lab.SandboxOptions) *Fixture {
+func NewFixture(t testing.TB, path string, o sandbox.Options) *Fixture {
 	box := labtest.NewTestSandbox(t, o)
 	if o.NoNorthd {
 		_, err := box.NBCtl(t.Context(), "set", "NB_Global", ".", "options:max_tunid=16711680")
@@ -111,7 +111,7 @@ type Server struct {
 // Serve starts a server and waits until it is ready.
 func (f *Fixture) Serve() Server {
 	process := program.Serve(f.t, f.path, "--nb", f.Remote, "--owner", owner)
-	c, err := client.New(client.Options{URL: process.URL(), Attempts: 1})
+	c, err := client.New(client.Options{URL: process.URL(), MaxAttempts: 1})
 	require.NoError(f.t, err)
 	f.t.Cleanup(c.Close)
 	return Server{c, process, f.t}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/lab"
+	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
@@ -76,7 +76,7 @@ func listChanges(t *testing.T, f *Fixture, s Server, n int) []change {
 }
 
 func testRecomputes(t *testing.T, path string) {
-	f := NewFixture(t, path, lab.SandboxOptions{})
+	f := NewFixture(t, path, sandbox.Options{})
 	created := countRecomputes(t, f, func() { f.Apply(Network{VPCs: 1, Tiers: 2, Attachments: 4, Rules: 3}.YAML()) })
 	require.Positive(t, min(created.northd, created.lflow), "the counters do not work")
 	server := f.Serve()

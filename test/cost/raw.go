@@ -56,7 +56,8 @@ func (c *Conn) Send(request []byte) json.RawMessage {
 	if err == nil {
 		err = c.replies.Decode(&reply)
 	}
-	if err != nil || reply.Error != nil || bytes.Contains(reply.Result, []byte(`"error":"`)) || bytes.Contains(reply.Result, []byte(`"count":0`)) {
+	if err != nil || reply.Error != nil || bytes.Contains(reply.Result, []byte(`"error":"`)) ||
+		bytes.Contains(reply.Result, []byte(`"count":0`)) {
 		c.t.Fatalf("request %.500s failed or matched no row: %v, %v, %s", request, err, reply.Error, reply.Result[max(0, len(reply.Result)-500):])
 	}
 	return reply.Result
@@ -108,7 +109,8 @@ func mutateSwitch(column, mutator string, value any) Object {
 func BuildAttach(n int) []any {
 	id := rawUUID(nbdb.LogicalSwitchPortTable, n)
 	address := fmt.Sprintf("02:00:00:00:%02x:%02x 10.0.%[1]d.%[2]d", 254-n/250, 1+n%250)
-	return []any{Insert(nbdb.LogicalSwitchPortTable, id, Object{"name": fmt.Sprint("raw-", n), "addresses": address, "port_security": address}),
+	return []any{Insert(nbdb.LogicalSwitchPortTable, id,
+		Object{"name": fmt.Sprint("raw-", n), "addresses": address, "port_security": address}),
 		mutateSwitch("ports", "insert", encodeUUID(id))}
 }
 

@@ -1,9 +1,7 @@
-// Package docs_test runs the commands that documents show, on a private OVN with a server,
-// and holds what they print against what the documents say.
+// Package docs_test checks the commands and links in the documentation.
 package docs_test
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"os"
@@ -14,128 +12,136 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/lab"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
+	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/test/program"
 )
 
-const root = "../.."
+const (
+	root        = "../.."
+	pageTimeout = 3 * time.Minute
+)
 
-// bound is the longest that a document's commands may take.
-const bound = 3 * time.Minute
+var (
+	consoleBlock = regexp.MustCompile("(?s)```console\n(.*?)```")
+	// A command starts with a prompt, and continues after a trailing backslash.
+	commandLine = regexp.MustCompile(`(?m)^\$ ((?:.*\\\n)*.*)`)
+	// A YAML block that starts with a file name is saved under that name.
+	fileBlock = regexp.MustCompile("(?s)```yaml\n(# ([\\w-]+\\.yaml)\n.*?)```")
+	link      = regexp.MustCompile(`\]\(([^):#]*)(#[^)]*)?\)`)
+	heading   = regexp.MustCompile(`(?m)^#+ (.*)`)
+)
 
-func TestAPI(t *testing.T)           { play(t, "docs/api.md") }
-func TestOrchestrators(t *testing.T) { play(t, "docs/orchestrators.md") }
-func TestPolicy(t *testing.T)        { play(t, "docs/policy.md") }
-func TestHistory(t *testing.T)       { play(t, "docs/history.md") }
+// TestCommandsPrintDocumentedOutput runs the console blocks of each page in one shell.
+// With -update it writes their output into the page.
+func TestCommandsPrintDocumentedOutput(t *testing.T) {
+	for path, page := range readPages(t, "*.md", "docs/*.md", "docs/*/*.md") {
+		if !consoleBlock.MatchString(page) {
+			continue
+		}
+		t.Run(filepath.Base(path), func(t *testing.T) {
+			outputs := runCommands(t, page)
+			updated := consoleBlock.ReplaceAllStringFunc(page, func(block string) string {
+				text := "```console\n"
+				for _, command := range commandLine.FindAllString(block, -1) {
+					text += command + "\n" + normalizeOutput(outputs[0])
+					outputs = outputs[1:]
+				}
+				return text + "```"
+			})
+			if testflag.Update() {
+				require.NoError(t, os.WriteFile(path, []byte(updated), 0o644))
+				return
+			}
+			require.Equal(t, page, updated, "%s is out of date: run make docs", path)
+		})
+	}
+}
 
-// play runs the commands of a document's console blocks, in one shell.
-func play(t *testing.T, path string) {
-	ctx, cancel := context.WithTimeout(t.Context(), bound)
+func TestRelativeLinksResolve(t *testing.T) {
+	pages := readPages(t, "*.md", "docs/*.md", "docs/*/*.md", "examples/*.md", "examples/*/*.md")
+	for path, page := range pages {
+		for _, match := range link.FindAllStringSubmatch(page, -1) {
+			target, anchor := path, match[2]
+			if match[1] != "" {
+				target = filepath.Join(filepath.Dir(path), match[1])
+			}
+			if _, err := os.Stat(target); assert.NoError(t, err, path) && anchor != "" {
+				assert.Contains(t, listAnchors(pages[target]), anchor, "link from %s to %s", path, target)
+			}
+		}
+	}
+}
+
+// listAnchors returns the anchors that GitHub generates for a page's headings.
+func listAnchors(page string) (anchors []string) {
+	punctuation := regexp.MustCompile(`[^\w -]`)
+	for _, match := range heading.FindAllStringSubmatch(page, -1) {
+		words := punctuation.ReplaceAllString(strings.ToLower(match[1]), "")
+		anchors = append(anchors, "#"+strings.ReplaceAll(words, " ", "-"))
+	}
+	return anchors
+}
+
+// readPages returns the content of the matching files by path.
+func readPages(t *testing.T, patterns ...string) map[string]string {
+	pages := map[string]string{}
+	for _, pattern := range patterns {
+		paths, err := filepath.Glob(filepath.Join(root, pattern))
+		require.NoError(t, err)
+		require.NotEmpty(t, paths, pattern)
+		for _, path := range paths {
+			data, err := os.ReadFile(path)
+			require.NoError(t, err)
+			pages[path] = string(data)
+		}
+	}
+	return pages
+}
+
+// runCommands returns the output of each command of a page. The commands get an
+// empty sandbox, and a server at $API.
+func runCommands(t *testing.T, page string) []string {
+	const separator = "@@ end of output @@"
+	var script []string
+	for _, block := range consoleBlock.FindAllString(page, -1) {
+		for _, match := range commandLine.FindAllStringSubmatch(block, -1) {
+			script = append(script, fmt.Sprintf("{ %s\n} 2>&1 || echo \"(exit code $?)\"; echo '%s'", match[1], separator))
+		}
+	}
+	binary := program.Build(t, root)
+	ovn := labtest.NewTestSandbox(t, sandbox.Options{})
+	server := program.Serve(t, binary, "--nb", ovn.NB(), "--sb", ovn.SB())
+
+	ctx, cancel := context.WithTimeout(t.Context(), pageTimeout)
 	defer cancel()
-	path = filepath.Join(root, path)
-	text, err := os.ReadFile(path)
-	require.NoError(t, err)
-	blocks := parse(string(text))
-	require.NotEmpty(t, blocks)
-	out := run(ctx, t, blocks)
-	var written strings.Builder
-	i := 0
-	for _, b := range blocks {
-		written.WriteString(b.before)
-		for _, c := range b.commands {
-			fmt.Fprintf(&written, "$ %s\n%s", c.text, settled(out[i]))
-			if !testflag.Update() {
-				require.Equal(t, c.output, settled(out[i]), "%s: $ %s", path, c.text)
-			}
-			i++
-		}
-	}
-	if testflag.Update() {
-		require.NoError(t, os.WriteFile(path, []byte(written.String()), 0o644))
-	}
+	shell := exec.CommandContext(ctx, "bash", "-c", strings.Join(script, "\n"))
+	shell.Dir = createWorkDir(t, page)
+	shell.Env = append(os.Environ(), "API="+server.URL(), "OVN_NB_DB="+ovn.NB(), "OVN_SB_DB="+ovn.SB(), "OVN_VPC_SERVER=",
+		"PATH="+filepath.Dir(binary)+":"+os.Getenv("PATH"), "HOME="+shell.Dir, "LC_ALL=C.UTF-8")
+	output, err := shell.CombinedOutput()
+	require.NoError(t, err, string(output))
+	outputs := strings.Split(string(output), separator+"\n")
+	require.Len(t, outputs, len(script)+1)
+	return outputs
 }
 
-// block is the text before a console block, with its fence, and its commands. The
-// last block has none.
-type block struct {
-	before   string
-	commands []command
-}
-
-type command struct{ text, output string }
-
-func parse(text string) []block {
-	const fence = "```console\n"
-	var blocks []block
-	for {
-		before, rest, found := strings.Cut(text, fence)
-		if !found {
-			return append(blocks, block{before: text})
-		}
-		b := block{before: before + fence}
-		inside, after, _ := strings.Cut(rest, "```\n")
-		for line := range strings.Lines(inside) {
-			switch n := len(b.commands); {
-			case strings.HasPrefix(line, "$ "):
-				b.commands = append(b.commands, command{text: strings.TrimSuffix(line[2:], "\n")})
-			case n > 0 && b.commands[n-1].output == "" && goesOn(b.commands[n-1].text):
-				b.commands[n-1].text += "\n" + strings.TrimSuffix(line, "\n")
-			case n > 0:
-				b.commands[n-1].output += line
-			}
-		}
-		blocks, text = append(blocks, b), "```\n"+after
+// createWorkDir returns a directory with the examples and the files that a page defines.
+func createWorkDir(t *testing.T, page string) string {
+	dir := t.TempDir()
+	require.NoError(t, os.CopyFS(filepath.Join(dir, "examples"), os.DirFS(filepath.Join(root, "examples"))))
+	for _, match := range fileBlock.FindAllStringSubmatch(page, -1) {
+		require.NoError(t, os.WriteFile(filepath.Join(dir, match[2]), []byte(match[1]), 0o644))
 	}
+	return dir
 }
 
-// goesOn tells whether a command has another line: after a backslash, and
-// within quotes.
-func goesOn(command string) bool {
-	return strings.HasSuffix(command, `\`) || strings.Count(command, "'")%2 == 1
-}
-
-// run plays the commands against a server and returns what each printed.
-func run(ctx context.Context, t *testing.T, blocks []block) []string {
-	ovnvpc := program.Build(t, root)
-	sandbox := labtest.NewTestSandbox(t, lab.SandboxOptions{})
-	url := program.Serve(t, ovnvpc, "--nb", sandbox.NB(), "--sb", sandbox.SB()).URL()
-	var script strings.Builder
-	const mark = "@@ end of output @@"
-	count := 0
-	for _, b := range blocks {
-		for _, c := range b.commands {
-			fmt.Fprintf(&script, "{ %s\n} 2>&1\nstatus=$?; [ $status = 0 ] || echo \"(exit code $status)\"\necho '%s'\n", c.text, mark)
-			count++
-		}
-	}
-	shell := exec.CommandContext(ctx, "bash", "-c", script.String())
-	shell.Dir = root
-	shell.Env = append(os.Environ(), "API="+url, "OVN_VPC_SERVER="+url, "OVN_NB_DB="+sandbox.NB(),
-		"PATH="+filepath.Dir(ovnvpc)+":"+os.Getenv("PATH"), "HOME="+t.TempDir(), "LC_ALL=C.UTF-8")
-	var stdout bytes.Buffer
-	shell.Stdout, shell.Stderr = &stdout, os.Stderr
-	require.NoError(t, shell.Run(), stdout.String())
-	parts := strings.Split(stdout.String(), mark+"\n")
-	require.Len(t, parts, count+1)
-	return parts[:count]
-}
-
-// settled puts a fixed text in the place of what differs from run to run.
-func settled(out string) string {
-	for _, s := range []struct{ find, put string }{
-		{`(?mi)^(Date|X-Request-Id|Content-Length): .*\r?\n`, ""},
-		{`"instance": ?"[^"]*"`, `"instance": "…"`},
-		{`ovt_[A-Za-z0-9_-]+`, "ovt_…"},
-		{`\b[0-9a-f]{64}\b`, "…"},
-		{`(?m)^id: .*`, "id: …"},
-		{`\b20\d\d-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z\b`, "2026-01-31T12:00:00Z"},
-		{`\r`, ""},
-	} {
-		out = regexp.MustCompile(s.find).ReplaceAllString(out, s.put)
-	}
-	return out
+// normalizeOutput replaces the values that differ between runs.
+func normalizeOutput(output string) string {
+	output = regexp.MustCompile(`"instance": "[^"]*"`).ReplaceAllString(output, `"instance": "..."`)
+	return regexp.MustCompile(`20\d\d-\d\d-\d\dT[\d:.]+Z`).ReplaceAllString(output, "2026-01-31T12:00:00Z")
 }

@@ -1,13 +1,17 @@
-// Package faults audits the database logs at the end of a fault injection test.
+// Package faults provides helpers for fault injection tests.
 package faults
 
 import (
+	"errors"
 	"fmt"
+	"net/http"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/server/client"
 	"github.com/ovn-vpc/ovn-vpc/test/audit"
 )
 
@@ -17,18 +21,32 @@ import (
 func Audit(t testing.TB, tried int, files ...string) []*audit.Report {
 	t.Helper()
 	reports := make([]*audit.Report, len(files))
-	states, found := 0, []string{}
+	states, violations := 0, []string{}
 	for i, file := range files {
 		r, err := audit.Check(file)
 		require.NoError(t, err)
 		reports[i] = r
 		states += r.States
 		for _, v := range r.Violations {
-			found = append(found, fmt.Sprintf("%s: %s", file, v))
+			violations = append(violations, fmt.Sprintf("%s: %s", file, v))
 		}
 	}
-	t.Logf("faults: %d tried, %d states checked, %d violations", tried, states, len(found))
-	const most = 20
-	require.Zero(t, len(found), "%s", strings.Join(found[:min(most, len(found))], "\n"))
+	t.Logf("faults: %d tried, %d states checked, %d violations", tried, states, len(violations))
+	const maxReported = 20
+	require.Zero(t, len(violations), "%s", strings.Join(violations[:min(maxReported, len(violations))], "\n"))
 	return reports
+}
+
+// IsRetryable reports whether a failed client call may succeed later or on another server.
+func IsRetryable(err error) bool {
+	var invalid *api.InvalidError
+	var notFound *api.NotFoundError
+	var httpErr *client.Error
+	switch {
+	case errors.As(err, &invalid), errors.As(err, &notFound):
+		return false
+	case errors.As(err, &httpErr):
+		return httpErr.Status == http.StatusServiceUnavailable || httpErr.Status == http.StatusGatewayTimeout
+	}
+	return true // a conflict or a network error
 }

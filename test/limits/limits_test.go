@@ -21,6 +21,8 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
@@ -28,7 +30,7 @@ import (
 // sizes holds the size of each bounded part of the test VPC, by name.
 type sizes map[string]int
 
-// limit is a size limit with a part of the error that exceeding it causes.
+// limit describes a size limit. message is a substring of the error for exceeding it.
 type limit struct {
 	name    string
 	maximum int
@@ -69,9 +71,9 @@ func costlyLimits() []limit {
 	}
 }
 
-// repeat formats n list elements. Their numbers are not adjacent, so that ports
+// formatList formats n list elements. Their numbers are not adjacent, so that ports
 // and prefixes are not merged.
-func repeat(n int, format string) string {
+func formatList(n int, format string) string {
 	var out strings.Builder
 	for i := range n {
 		fmt.Fprintf(&out, format+", ", 1001+2*i)
@@ -79,12 +81,12 @@ func repeat(n int, format string) string {
 	return out.String()
 }
 
-// rules returns an ACL that rejects TCP port 1001 from the client, with large
-// rules if the sizes ask for them.
-func (s sizes) rules() string {
+// buildRules returns ACL rules that reject TCP port 1001 from the client, padded to the requested
+// sizes.
+func (s sizes) buildRules() string {
 	reject := func(prefixes, ports int) string {
 		return fmt.Sprintf("{action: reject, protocol: tcp, log: true, description: %q, cidrs: [%s'fd00:1::2/128'], ports: [%s]}, ",
-			strings.Repeat("é", s["description"]), repeat(prefixes-1, "'2001:db8::%x/128'"), repeat(max(ports, 1), "%d"))
+			strings.Repeat("é", s["description"]), formatList(prefixes-1, "'2001:db8::%x/128'"), formatList(max(ports, 1), "%d"))
 	}
 	rules := ""
 	if n := s["prefixesWith100Ports"]; n > 0 {
@@ -98,38 +100,38 @@ func (s sizes) rules() string {
 	if n := s["vpcMatches"]; n > 0 {
 		return strings.Repeat(reject(100, 100), n/10_000) + strings.Repeat(reject(1, 1), n%10_000)
 	}
-	return rules + repeat(s["rules"]-1, "{cidrs: ['2001:db8:%[1]x::/48']}") + reject(s["rulePrefixes"], s["rulePorts"])
+	return rules + formatList(s["rules"]-1, "{cidrs: ['2001:db8:%[1]x::/48']}") + reject(s["rulePrefixes"], s["rulePorts"])
 }
 
-// load builds and validates a VPC with the attachments "client" and "server".
-func (s sizes) load() (*model.Set, model.Diagnostics) {
+// loadVPC builds and validates a VPC with the attachments "client" and "server".
+func (s sizes) loadVPC() (*model.Set, diag.Diagnostics) {
 	var yaml strings.Builder
 	vpc := strings.Repeat("v", 63)
-	labels := repeat(s["labels"], strings.Repeat("k.", 126)+"k/%063[1]d: 'v%062[1]d'")
+	labels := formatList(s["labels"], strings.Repeat("k.", 126)+"k/%063[1]d: 'v%062[1]d'")
 	fmt.Fprintf(&yaml, "{apiVersion: ovn-vpc/v1, kind: VPC, metadata: {name: %s, labels: {%s}}, spec: {cidrs: [%s'fd00::/16']}}\n",
-		vpc, labels, repeat(s["vpcPrefixes"]-1, "'fd01:%x::/32'"))
+		vpc, labels, formatList(s["vpcPrefixes"]-1, "'fd01:%x::/32'"))
 	add := func(kind, name, spec string, args ...any) {
 		fmt.Fprintf(&yaml, "---\n{apiVersion: ovn-vpc/v1, kind: %s, metadata: {name: %s, vpc: %s, labels: {%s}}, spec: {%s}}\n",
 			kind, name, vpc, labels, fmt.Sprintf(spec, args...))
 	}
-	add("ACL", "rules", "rules: [%s], defaults: {ingress: allow}", s.rules())
+	add("ACL", "rules", "rules: [%s], defaults: {ingress: allow}", s.buildRules())
 	add("Tier", "front", "cidrs: ['fd00:1::/64'], acl: default-allow")
-	add("Tier", "back", "cidrs: ['fd00:2::/64'], acl: rules, reserved: [%s]", repeat(s["reserved"], "'fd00:2::%[1]x:0-fd00:2::%[1]x:ff'"))
+	add("Tier", "back", "cidrs: ['fd00:2::/64'], acl: rules, reserved: [%s]", formatList(s["reserved"], "'fd00:2::%[1]x:0-fd00:2::%[1]x:ff'"))
 	add("Attachment", "client", "tier: front, mac: '02:00:00:00:00:01', addresses: ['fd00:1::2']")
-	allowed := repeat(s["allowedAddresses"]-s["allowedMACs"], "'2001:db8:%x::/48'") + repeat(s["allowedMACs"], "'0200.0001.%04[1]x fd00:2::1:%[1]x'")
+	allowed := formatList(s["allowedAddresses"]-s["allowedMACs"], "'2001:db8:%x::/48'") + formatList(s["allowedMACs"], "'0200.0001.%04[1]x fd00:2::1:%[1]x'")
 	const punctuation = "^a$b@c/*d//e%s#!&|<=>[]?~:"
 	add("Attachment", "server", "tier: back, mac: '02:00:00:00:00:02', addresses: ['fd00:2::2', %s], allowedAddresses: [%s], interfaceID: %q",
-		repeat(s["addresses"]-1, "'fd00:2::%x'"), allowed, pad(punctuation, s["interfaceID"]))
+		formatList(s["addresses"]-1, "'fd00:2::%x'"), allowed, padTo(punctuation, s["interfaceID"]))
 	add("Attachment", "remote", "tier: back, chassis: %s, migratingTo: %s, plug: {type: netns, postCreateExec: [%s]}",
-		pad("a", s["chassis"]), pad("b", s["chassis"]), pad("/hook", s["hook"]))
+		padTo("a", s["chassis"]), padTo("b", s["chassis"]), padTo("/hook", s["hook"]))
 	if n := s["trafficPorts"]; n > 0 {
-		add("Expectation", "ports", "from: back, to: front, traffic: 'tcp %s9', expect: allow", repeat(n, "%d"))
+		add("Expectation", "ports", "from: back, to: front, traffic: 'tcp %s9', expect: allow", formatList(n, "%d"))
 	}
 	for i := 2; i < s["tiers"]; i++ {
 		add("Tier", fmt.Sprint("t", i), "cidrs: ['fd00:3:%x::/64']", i)
 	}
 	for i := 2; i < s["tierPrefixes"]; i += 16 {
-		add("Tier", fmt.Sprint("t", i), "cidrs: [%s]", repeat(min(16, s["tierPrefixes"]-i), fmt.Sprintf("'fd00:3:%x:%%x::/64'", i)))
+		add("Tier", fmt.Sprint("t", i), "cidrs: [%s]", formatList(min(16, s["tierPrefixes"]-i), fmt.Sprintf("'fd00:3:%x:%%x::/64'", i)))
 	}
 	for i := range s["statelessTiers"] {
 		add("ACL", fmt.Sprint("a", i), "stateless: true")
@@ -141,21 +143,21 @@ func (s sizes) load() (*model.Set, model.Diagnostics) {
 	for i := range s["expectations"] {
 		add("Expectation", fmt.Sprint("e", i), "from: back, to: front, traffic: tcp/9, expect: allow")
 	}
-	set, found := model.Load(model.Input{Name: "limits", Data: []byte(yaml.String())})
-	found = append(found, model.Check(set.Resources, func(model.ID) *model.Resource { return nil }, func(string) bool { return true })...)
-	return set, found.Errors()
+	set, diags := manifest.Load(manifest.Input{Name: "limits", Data: []byte(yaml.String())})
+	diags = append(diags, model.Validate(set.Resources, func(model.ID) *model.Resource { return nil }, func(string) bool { return true })...)
+	return set, diags.Errors()
 }
 
-func pad(text string, length int) string {
+func padTo(text string, length int) string {
 	return text + strings.Repeat("x", max(length-len(text), 0))
 }
 
 func TestOneAboveEachLimitIsRejected(t *testing.T) {
 	for _, l := range append(fieldLimits(), costlyLimits()...) {
 		t.Run(l.name, func(t *testing.T) {
-			_, found := sizes{l.name: l.maximum + 1}.load()
-			require.Contains(t, found.String(), l.message)
-			require.NotZero(t, found[0].Line)
+			_, diags := sizes{l.name: l.maximum + 1}.loadVPC()
+			require.Contains(t, diags.String(), l.message)
+			require.NotZero(t, diags[0].Line)
 		})
 	}
 }
@@ -180,16 +182,16 @@ func TestOVNHandlesLargestVPCs(t *testing.T) {
 // requireOVNHandles applies the VPC in a new lab. It requires allowed traffic to
 // pass, denied traffic to be rejected, and no errors in ovn-controller's log.
 func requireOVNHandles(t *testing.T, s sizes) {
-	set, found := s.load()
-	require.Empty(t, found)
+	set, diags := s.loadVPC()
+	require.Empty(t, diags)
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	defer cancel()
 	l := labtest.NewTestLab(t, lab.Options{Hypervisors: 1, Encap: "vxlan"})
 	hypervisor := l.Hypervisors[0]
-	// A busy southbound database would otherwise be disconnected again and again.
+	// A busy southbound database would otherwise be disconnected repeatedly.
 	_, err := hypervisor.Vsctl(ctx, "set", "Open_vSwitch", ".", "external_ids:ovn-remote-probe-interval=180000")
 	require.NoError(t, err)
-	client, server := plug(t, hypervisor, set, "client"), plug(t, hypervisor, set, "server")
+	client, server := plugGuest(t, hypervisor, set, "client"), plugGuest(t, hypervisor, set, "server")
 	const allowedPort, rejectedPort = 80, 1001
 	for _, port := range []uint16{allowedPort, rejectedPort} {
 		_, err := server.Listen("tcp", port)
@@ -209,7 +211,7 @@ func requireOVNHandles(t *testing.T, s sizes) {
 			require.Equal(t, want, got, "port %d", port)
 		}, 5*time.Minute, 100*time.Millisecond)
 	}
-	flows, err := hypervisor.Flows(ctx)
+	flows, err := hypervisor.CountFlows(ctx)
 	require.NoError(t, err)
 	t.Logf("%d OpenFlow flows", flows)
 	log, err := os.ReadFile(filepath.Join(l.Dir(), hypervisor.Name, "controller.log"))
@@ -217,8 +219,8 @@ func requireOVNHandles(t *testing.T, s sizes) {
 	require.Empty(t, regexp.MustCompile(`(\|EMER\||error parsing|OpenFlow error|too big).{0,200}`).FindAllString(string(log), 5))
 }
 
-// plug starts the guest of an attachment.
-func plug(t *testing.T, hypervisor *lab.Hypervisor, set *model.Set, name string) *lab.Guest {
+// plugGuest starts the guest of an attachment.
+func plugGuest(t *testing.T, hypervisor *lab.Hypervisor, set *model.Set, name string) *lab.Guest {
 	spec := set.Get(model.ID{Kind: model.KindAttachment, VPC: set.VPCs()[0], Name: name}).Spec.(*model.AttachmentSpec)
 	address := netip.PrefixFrom(spec.Addresses[0], 64)
 	guest, err := hypervisor.Plug(t.Context(), lab.GuestSpec{

@@ -1,5 +1,8 @@
-// Package pipeline_test holds the whole way together, from specs to the
-// verdicts of a real OVN.
+// Package pipeline_test tests the whole pipeline from specs to OVN's logical flows.
+//
+// It generates random VPCs and packets, and compares three independent evaluators: an oracle that
+// reads only the specs, trace.Walk on the northbound rows, and ovn-trace on the flows from a real
+// ovn-northd. The results of trace, reach and verify must agree with them.
 package pipeline_test
 
 import (
@@ -15,105 +18,104 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/trace"
 	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
 const (
-	fewCases  = 20 // the fewest cases in which every outcome must occur
-	probes    = 40 // packets tried in each case
-	questions = 40 // and packets that trace, reach and OVN are asked about
+	minCasesForCoverage = 20 // with at least this many cases, every outcome must occur
+	probesPerCase       = 40 // packets for the oracle, trace.Walk and ovn-trace
+	queriesPerCase      = 40 // packets for trace, reach and ovn-trace
 )
 
-// Random VPCs: what the specs promise, what a walk over the rows says and what
-// OVN's own program says of the flows that ovn-northd made of them are one. So is
-// what trace, reach and verify tell.
-func TestPipeline(t *testing.T) {
-	o := newOVN(t)
+func TestPipelineAgreesWithOVN(t *testing.T) {
+	env := newTestEnv(t)
 	cases, first := testflag.Cases(30, 150), testflag.Seed()
-	tally := map[api.Outcome]int{}
+	counts := map[api.Outcome]int{}
 	for i := range cases {
 		c := newCase(first + uint64(i))
-		f, err := c.run(t.Context(), o, tally)
+		f, err := c.run(t.Context(), env, counts)
 		require.NoErrorf(t, err, "seed %d", first+uint64(i))
 		if f != nil {
-			f = c.shrink(t.Context(), o, f)
+			f = c.shrink(t.Context(), env, f)
 			t.Fatalf("seed %d fails; to replay it: OVN_VPC_TEST_SEED=%d go test ./test/pipeline -run Pipeline -cases 1\n%s\nspec:\n%s",
 				first+uint64(i), first+uint64(i), f, f.spec)
 		}
 	}
-	t.Log(tally)
-	if cases < fewCases {
+	t.Log(counts)
+	if cases < minCasesForCoverage {
 		return
 	}
-	for _, outcome := range []api.Outcome{api.OutcomeDelivered, api.OutcomeAnswered, api.OutcomeDropped, api.OutcomeRejected, api.OutcomeNoRoute, api.OutcomeNoHost,
-		asked + api.OutcomeDelivered, asked + api.OutcomeDropped, asked + api.OutcomeRejected, asked + api.OutcomeNoRoute, verified,
+	for _, outcome := range []api.Outcome{api.OutcomeDelivered, api.OutcomeAnswered, api.OutcomeDropped, api.OutcomeRejected,
+		api.OutcomeNoRoute, api.OutcomeNoHost,
+		queryPrefix + api.OutcomeDelivered, queryPrefix + api.OutcomeDropped, queryPrefix + api.OutcomeRejected, queryPrefix + api.OutcomeNoRoute, verified,
 		toNextHop, fromNextHop, multipath, blackholed} {
-		require.NotZerof(t, tally[outcome], "no packet was %s: the cases prove too little", outcome)
+		require.NotZerof(t, counts[outcome], "insufficient coverage: no packet had the outcome %q", outcome)
 	}
 }
 
-// testCase is a VPC and the packets to try on it.
+// testCase is a VPC and the packets to test it with.
 type testCase struct {
-	random    *random
+	gen       *generator
 	vpc       string
 	docs      []document
-	made      bool // what is tried is made up
+	generated bool // whether probes and queries are already set
 	probes    []probe
-	questions []question
-	verify    bool // expectations
+	queries   []query
+	verify    bool // whether to cross-check expectations
 }
 
 func newCase(seed uint64) *testCase {
-	c := &testCase{random: newRandom(seed), vpc: fmt.Sprintf("v%d", seed)}
-	c.docs = c.random.design(c.vpc)
+	c := &testCase{gen: newGenerator(seed), vpc: fmt.Sprintf("v%d", seed)}
+	c.docs = c.gen.generateVPC(c.vpc)
 	return c
 }
 
-// failure is a disagreement, or what an OVN complained of.
+// failure describes a mismatch between evaluators, or warnings that OVN logged.
 type failure struct {
-	complaint string
-	probe     *probe
-	question  *question
-	verify    bool
-	spec      []byte
-	text      string
+	warnings string
+	probe    *probe
+	query    *query
+	verify   bool
+	spec     []byte
+	mismatch string
 }
 
 func (f *failure) String() string {
-	if f.complaint != "" {
-		return f.complaint
+	if f.warnings != "" {
+		return f.warnings
 	}
-	return f.text
+	return f.mismatch
 }
 
-// run applies the VPC and tries the packets; the result is nil where all
-// agree.
-func (c *testCase) run(parent context.Context, o *ovn, tally map[api.Outcome]int) (f *failure, err error) {
-	ctx, cancel := context.WithTimeout(parent, patience)
+// run applies the VPC, checks all packets, and deletes the VPC. The failure is nil if the case
+// passes.
+func (c *testCase) run(parent context.Context, env *testEnv, counts map[api.Outcome]int) (f *failure, err error) {
+	ctx, cancel := context.WithTimeout(parent, caseTimeout)
 	defer cancel()
-	spec, err := text(c.docs)
+	spec, err := encodeYAML(c.docs)
 	if err != nil {
 		return nil, err
 	}
-	set, found := model.Load(model.Input{Name: "spec", Data: spec})
-	if found.HasErrors() {
-		return nil, fmt.Errorf("the spec is refused: %s\n%s", found, spec)
+	set, diags := manifest.Load(manifest.Input{Name: "spec", Data: spec})
+	if diags.HasErrors() {
+		return nil, fmt.Errorf("invalid spec: %s\n%s", diags, spec)
 	}
-	if _, err := o.engine.Apply(ctx, set, false, api.WaitSB); err != nil {
+	if _, err := env.engine.Apply(ctx, set, false, api.WaitSB); err != nil {
 		return nil, fmt.Errorf("%w\n%s", err, spec)
 	}
-	f, err = c.try(ctx, o, set, tally)
-	if err := errors.Join(err, o.remove(ctx, c.vpc)); err != nil {
+	f, err = c.checkAppliedVPC(ctx, env, set, counts)
+	if err := errors.Join(err, env.deleteVPC(ctx, c.vpc)); err != nil {
 		return nil, fmt.Errorf("%w\n%s", err, spec)
 	}
-	complaints, err := o.complaints()
+	warnings, err := env.readNorthdWarnings()
 	if err != nil {
 		return nil, err
 	}
-	if f == nil && complaints != "" {
-		f = &failure{complaint: "ovn-northd complains: " + complaints}
+	if f == nil && warnings != "" {
+		f = &failure{warnings: "ovn-northd logged warnings: " + warnings}
 	}
 	if f != nil {
 		f.spec = spec
@@ -121,129 +123,135 @@ func (c *testCase) run(parent context.Context, o *ovn, tally map[api.Outcome]int
 	return f, nil
 }
 
-func (c *testCase) try(ctx context.Context, o *ovn, set *model.Set, tally map[api.Outcome]int) (*failure, error) {
-	state, err := o.rows(ctx)
+// checkAppliedVPC generates the packets if necessary, and checks them against a new ovn-trace
+// daemon.
+func (c *testCase) checkAppliedVPC(ctx context.Context, env *testEnv, set *model.Set, counts map[api.Outcome]int) (*failure, error) {
+	state, err := env.readRows(ctx)
 	if err != nil {
 		return nil, err
 	}
-	w, err := newWalker(c, set, state)
+	rc, err := newReachChecker(c, set, state)
 	if err != nil {
 		return nil, err
 	}
-	if !c.made {
-		c.probes, c.questions = c.random.probes(probes, w.specs, w.names.linkLocals), w.questions(questions)
-		c.made, c.verify = true, true
+	if !c.generated {
+		c.probes, c.queries = c.gen.generateProbes(probesPerCase, rc.oracle, rc.ports.linkLocals), rc.generateQueries(queriesPerCase)
+		c.generated, c.verify = true, true
 	}
-	if w.tracer, err = o.startTracer(ctx); err != nil {
+	if rc.tracer, err = env.startTracer(ctx); err != nil {
 		return nil, err
 	}
-	f, err := c.tryAll(ctx, o, w, set, tally)
-	complaints, stopped := w.tracer.stop(ctx)
-	err = errors.Join(err, stopped)
-	if f == nil && complaints != "" {
-		f = &failure{complaint: "ovn-trace complains: " + complaints}
+	f, err := c.findMismatch(ctx, env, rc, set, counts)
+	warnings, stopErr := rc.tracer.stop(ctx)
+	err = errors.Join(err, stopErr)
+	if f == nil && warnings != "" {
+		f = &failure{warnings: "ovn-trace logged warnings: " + warnings}
 	}
 	return f, err
 }
 
-// tryAll ends with the first disagreement.
-func (c *testCase) tryAll(ctx context.Context, o *ovn, w *walker, set *model.Set, tally map[api.Outcome]int) (*failure, error) {
+// findMismatch returns the first mismatch. It skips packets whose endpoints were removed by
+// shrinking.
+func (c *testCase) findMismatch(ctx context.Context, env *testEnv, rc *reachChecker, set *model.Set, counts map[api.Outcome]int) (*failure, error) {
 	for _, p := range c.probes {
-		if !w.specs.knows(p) {
+		if !rc.oracle.hasEndpoints(p) {
 			continue
 		}
-		if f, err := w.judges.compare(p, tally); f != nil || err != nil {
+		if f, err := rc.checkProbe(p, counts); f != nil || err != nil {
 			return f, err
 		}
 	}
-	for _, q := range c.questions {
-		if !w.knows(q) {
+	for _, q := range c.queries {
+		if !rc.hasEndpoints(q) {
 			continue
 		}
-		if f, err := w.agree(ctx, o, set, q, tally); f != nil || err != nil {
+		if f, err := rc.checkQuery(ctx, env, set, q, counts); f != nil || err != nil {
 			return f, err
 		}
 	}
 	if c.verify {
-		return w.challenge(ctx, o, tally)
+		return rc.crossCheckExpectations(ctx, env, counts)
 	}
 	return nil, nil
 }
 
-// judges are the three that have to agree.
-type judges struct {
+// evaluators holds the three implementations that must agree: oracle, network and tracer.
+type evaluators struct {
 	vpc     string
-	specs   *specs
-	names   *names
+	oracle  *oracle
+	ports   *portIndex
 	tierOf  map[string]string
 	network *trace.Network
 	tracer  *tracer
 }
 
-// newJudges are the judges without their tracer.
-func newJudges(vpc string, set *model.Set, state *nbdb.State) (j *judges, err error) {
-	j = &judges{vpc: vpc, specs: newSpecs(set), tierOf: map[string]string{}}
-	for name, g := range j.specs.guests {
-		j.tierOf[name] = g.Tier
+// newEvaluators returns the evaluators for a VPC. The caller must set tracer.
+func newEvaluators(vpc string, set *model.Set, state *nbdb.State) (ev *evaluators, err error) {
+	ev = &evaluators{vpc: vpc, oracle: newOracle(set), tierOf: map[string]string{}}
+	for name, g := range ev.oracle.attachments {
+		ev.tierOf[name] = g.Tier
 	}
-	if j.names, err = newNames(vpc, set, state); err != nil {
+	if ev.ports, err = newPortIndex(vpc, set, state); err != nil {
 		return nil, err
 	}
-	j.network, err = trace.NewNetwork(state)
-	return j, err
+	ev.network, err = trace.NewNetwork(state)
+	return ev, err
 }
 
-func (j *judges) compare(p probe, tally map[api.Outcome]int) (*failure, error) {
-	p.linkLocals = j.names.linkLocals
-	packet := j.names.packet(p, j.tierOf)
-	var account string
-	byOVN, err := trace.OVN{Network: j.network, Router: j.vpc, Run: func(flow string) (_ string, err error) {
-		account, err = j.tracer.summary(flow)
-		return account, err
+// checkProbe returns a failure if the evaluators disagree about a packet.
+func (ev *evaluators) checkProbe(p probe, counts map[api.Outcome]int) (*failure, error) {
+	p.linkLocals = ev.ports.linkLocals
+	packet := ev.ports.buildPacket(p, ev.tierOf)
+	var output string
+	byOVN, err := trace.OVN{Network: ev.network, Router: ev.vpc, Run: func(flow string) (_ string, err error) {
+		output, err = ev.tracer.traceSummary(flow)
+		return output, err
 	}}.Trace(packet, p.NextHop)
 	if err != nil {
 		return nil, err
 	}
 	traced := verdict{byOVN.Outcome, byOVN.Ports}
 	p.NextHop = byOVN.NextHop
-	promised := j.portsOf(j.specs.judge(p))
-	walked, err := j.network.Walk(trace.Endpoint{Port: packet.Inport, NextHop: p.NextHop}, packet)
+	want := ev.withPortNames(ev.oracle.evaluateProbe(p))
+	walked, err := ev.network.Walk(trace.WalkOptions{Port: packet.Inport, NextHop: p.NextHop}, packet)
 	if err != nil {
 		return nil, err
 	}
-	tally[promised.outcome]++
+	counts[want.outcome]++
 	byRows := verdict{walked.Outcome, walked.Ports}
-	if isReport(p) && promised.outcome != api.OutcomeDelivered && byRows.outcome != api.OutcomeDelivered && traced.outcome != api.OutcomeDelivered {
-		return nil, nil // where one is lost differs with OVN's version
+	if isMLD(p) && want.outcome != api.OutcomeDelivered && byRows.outcome != api.OutcomeDelivered && traced.outcome != api.OutcomeDelivered {
+		return nil, nil // the stage that drops MLD depends on the OVN version
 	}
 	// ovn-trace accepts the link-local source of an IPv4-only port, which
-	// ovn-controller drops (TestWire/SingleFamilyPorts).
-	traceIsWrong := !p.outside() && p.Src == p.linkLocals[p.From] && !j.specs.maySend(j.specs.guests[p.From], p)
-	if same(promised, byRows) && (traceIsWrong || same(coarse(promised), coarse(traced))) {
+	// ovn-controller drops (test/wire checks this).
+	traceIsWrong := !p.isExternal() && p.Src == p.linkLocals[p.From] && !ev.oracle.maySend(ev.oracle.attachments[p.From], p)
+	if equalVerdicts(want, byRows) && (traceIsWrong || equalVerdicts(normalizeDrop(want), normalizeDrop(traced))) {
 		return nil, nil
 	}
 	var steps []string
 	for _, s := range walked.Steps {
 		steps = append(steps, fmt.Sprintf("  %+v", s))
 	}
-	return &failure{probe: &p, text: fmt.Sprintf("packet %s\nthe specs:   %v\nthe rows:    %v %s\novn-trace:   %v\nrows on the way:\n%s\n%s\n%s",
-		p, promised, byRows, walked.Reason, traced, strings.Join(steps, "\n"), match.Microflow(packet), account)}, nil
+	return &failure{probe: &p, mismatch: fmt.Sprintf("packet %s\noracle:    %v\nrows:      %v %s\novn-trace: %v\nmatched rows:\n%s\n%s\n%s",
+		p, want, byRows, walked.Reason, traced, strings.Join(steps, "\n"), match.Microflow(packet), output)}, nil
 }
 
-// portsOf names the ports of attachments.
-func (j *judges) portsOf(v verdict) verdict {
+// withPortNames replaces the attachment names in a verdict with port names.
+func (ev *evaluators) withPortNames(v verdict) verdict {
 	var ports []string
-	for _, name := range v.to {
-		ports = append(ports, j.names.guests[name])
+	for _, name := range v.receivers {
+		ports = append(ports, ev.ports.portNames[name])
 	}
 	slices.Sort(ports)
 	return verdict{v.outcome, ports}
 }
 
-func same(a, b verdict) bool { return a.outcome == b.outcome && slices.Equal(a.to, b.to) }
+func equalVerdicts(a, b verdict) bool {
+	return a.outcome == b.outcome && slices.Equal(a.receivers, b.receivers)
+}
 
-// coarse is a verdict as far as ovn-trace tells them apart.
-func coarse(v verdict) verdict {
+// normalizeDrop merges the outcomes that ovn-trace cannot distinguish from a drop.
+func normalizeDrop(v verdict) verdict {
 	if v.outcome == api.OutcomeNoRoute || v.outcome == api.OutcomeNoHost {
 		return dropped
 	}

@@ -3,8 +3,6 @@ package pipeline_test
 import (
 	"fmt"
 	"net/netip"
-	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -15,68 +13,69 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/trace"
 	"github.com/ovn-vpc/ovn-vpc/internal/ipam"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
-// Random VPCs: what is said to reach, by which rules and with which replies, is
-// what becomes of packets that walk over the rows.
-func TestReachIsWhatWalks(t *testing.T) {
-	tally := map[string]int{}
+// For random VPCs, reach and trace.Walk must agree on whether a packet passes, which rules match
+// it, and whether its reply passes.
+func TestReachAgreesWithWalk(t *testing.T) {
+	counts := map[string]int{}
 	rapid.Check(t, func(t *rapid.T) {
 		c := newCase(rapid.Uint64().Draw(t, "seed"))
-		spec, err := text(c.docs)
+		spec, err := encodeYAML(c.docs)
 		require.NoError(t, err)
-		set, found := model.Load(model.Input{Name: "spec", Data: spec})
-		require.False(t, found.HasErrors(), found.String())
-		state, err := rowsOf(set)
+		set, diags := manifest.Load(manifest.Input{Name: "spec", Data: spec})
+		require.False(t, diags.HasErrors(), diags.String())
+		state, err := translateSet(set)
 		require.NoErrorf(t, err, "%s", spec)
-		w, err := newWalker(c, set, state)
+		rc, err := newReachChecker(c, set, state)
 		require.NoErrorf(t, err, "%s", spec)
-		for _, q := range w.questions(40) {
-			what, err := w.compare(q.probe, q.To, tally)
+		for _, q := range rc.generateQueries(40) {
+			diff, err := rc.compareWithWalk(q.probe, q.To, counts)
 			require.NoError(t, err)
-			require.Emptyf(t, what, "packet %s\n%s", q, spec)
+			require.Emptyf(t, diff, "packet %s\n%s", q, spec)
 		}
 	})
-	t.Log(tally)
-	for _, what := range []string{"passes", "stopped", "in tier", "reply passes", "reply dropped", "fragment"} {
-		require.NotZerof(t, tally[what], "nothing was %q: the cases prove too little", what)
+	t.Log(counts)
+	for _, outcome := range []string{"passes", "stopped", "in tier", "reply passes", "reply dropped", "fragment"} {
+		require.NotZerof(t, counts[outcome], "insufficient coverage: no packet had the outcome %q", outcome)
 	}
 }
 
-// walker compares reach with walks.
-type walker struct {
-	*judges
-	random       *random
-	lists        map[string]*model.ACLSpec // of tiers
-	byTier, byOf *api.ReachResult
-	turn         int
+// reachChecker compares the results of reach with traces of single packets.
+type reachChecker struct {
+	*evaluators
+	gen                  *generator
+	acls                 map[string]*model.ACLSpec // by tier
+	byTier, byAttachment *api.ReachResult
+	numQueries           int
 }
 
-func newWalker(c *testCase, set *model.Set, state *nbdb.State) (w *walker, err error) {
-	w = &walker{random: c.random, lists: map[string]*model.ACLSpec{}}
-	if w.judges, err = newJudges(c.vpc, set, state); err != nil {
+func newReachChecker(c *testCase, set *model.Set, state *nbdb.State) (rc *reachChecker, err error) {
+	rc = &reachChecker{gen: c.gen, acls: map[string]*model.ACLSpec{}}
+	if rc.evaluators, err = newEvaluators(c.vpc, set, state); err != nil {
 		return nil, err
 	}
-	for name, t := range w.specs.tiers {
-		w.lists[name] = w.specs.lists[t.ACL]
+	for name, t := range rc.oracle.tiers {
+		rc.acls[name] = rc.oracle.acls[t.ACL]
 	}
 	p, err := reach.New(c.vpc, set.Resources)
 	if err != nil {
 		return nil, err
 	}
-	if w.byTier, err = p.Reach(reach.Options{Rules: true}); err != nil {
+	if rc.byTier, err = p.Reach(reach.Options{Rules: true}); err != nil {
 		return nil, err
 	}
-	w.byOf, err = p.Reach(reach.Options{By: api.EndpointAttachment, Rules: true})
-	return w, err
+	rc.byAttachment, err = p.Reach(reach.Options{By: api.EndpointAttachment, Rules: true})
+	return rc, err
 }
 
-// rowsOf are a VPC's rows as they would be applied.
-func rowsOf(set *model.Set) (*nbdb.State, error) {
+// translateSet returns the rows that applying the resources would create.
+func translateSet(set *model.Set) (*nbdb.State, error) {
 	translator := translate.New("default", model.NewGraph(set.Resources...))
 	var fragments []nbdb.Fragment
 	for _, r := range set.Resources {
@@ -92,95 +91,87 @@ func rowsOf(set *model.Set) (*nbdb.State, error) {
 	return nbdb.StateOf(fragments...)
 }
 
-const outside = "" // in the place of an attachment's name
+const outside = "" // used instead of an attachment name for an endpoint outside the VPC
 
-func (w *walker) isAllowed(from string, a netip.Addr) bool {
-	g := w.specs.guests[from]
-	return g != nil && within(g.AllowedPrefixes(), a)
+// isAllowedAddress reports whether a is in the allowedAddresses of an attachment.
+func (rc *reachChecker) isAllowedAddress(from string, a netip.Addr) bool {
+	g := rc.oracle.attachments[from]
+	return g != nil && containsAddr(g.AllowedPrefixes(), a)
 }
 
-func sortedNames[V any](m map[string]V) []string {
-	var names []string
-	for name := range m {
-		names = append(names, name)
-	}
-	slices.Sort(names)
-	return names
-}
-
-func (w *walker) end(name string) (tier, own api.Endpoint) {
+// resolveEndpoints returns the tier-level and attachment-level endpoints for an attachment name.
+func (rc *reachChecker) resolveEndpoints(name string) (tier, attachment api.Endpoint) {
 	if name == outside {
 		return api.Endpoint{Kind: api.EndpointOutside}, api.Endpoint{Kind: api.EndpointOutside}
 	}
-	return api.Endpoint{Kind: api.EndpointTier, Name: w.tierOf[name]}, api.Endpoint{Kind: api.EndpointAttachment, Name: name}
+	return api.Endpoint{Kind: api.EndpointTier, Name: rc.tierOf[name]}, api.Endpoint{Kind: api.EndpointAttachment, Name: name}
 }
 
-// compare says what doesn't agree, nothing if all does. Addresses in no tier
-// stand for outside here, which routes must not affect.
-func (w *walker) compare(p probe, to string, tally map[string]int) (string, error) {
+// compareWithWalk describes how reach differs from trace.Walk for a packet. It returns "" if they
+// agree. Addresses in no tier represent outside here, so static routes are ignored.
+func (rc *reachChecker) compareWithWalk(p probe, to string, counts map[string]int) (string, error) {
 	from := p.From
-	if p.outside() {
+	if p.isExternal() {
 		from = outside
 	}
-	packet := w.names.packet(p, w.tierOf)
-	walked, err := w.network.Walk(trace.Endpoint{Port: packet.Inport, IgnoreRoutes: true}, packet)
+	walked, err := rc.walkProbe(p)
 	if err != nil {
 		return "", err
 	}
 	passes := walked.Outcome == api.OutcomeDelivered || to == outside && walked.Outcome == api.OutcomeNoRoute
-	header := headerOf(p)
-	fromTier, fromOwn := w.end(from)
-	toTier, toOwn := w.end(to)
-	byTier, byTierPasses := w.byTier.Find(fromTier, toTier).Part(p.Src, p.Dst, header)
-	byOwn, byOwnPasses := w.byOf.Find(fromOwn, toOwn).Part(p.Src, p.Dst, header)
-	if w.isDisabled(from) || w.isDisabled(to) {
-		if passes || byOwnPasses {
-			return fmt.Sprintf("disabled: walks %v, reaches %v", walked, byOwnPasses), nil
+	header := probeHeader(p)
+	fromTier, fromAttachment := rc.resolveEndpoints(from)
+	toTier, toAttachment := rc.resolveEndpoints(to)
+	byTier, tierPasses := rc.byTier.Find(fromTier, toTier).Part(p.Src, p.Dst, header)
+	byAttachment, attachmentPasses := rc.byAttachment.Find(fromAttachment, toAttachment).Part(p.Src, p.Dst, header)
+	if rc.isDisabled(from) || rc.isDisabled(to) {
+		if passes || attachmentPasses {
+			return fmt.Sprintf("disabled: walk: %v, reach: %v", walked, attachmentPasses), nil
 		}
 		return "", nil
 	}
-	if passes != byTierPasses || passes != byOwnPasses {
-		return fmt.Sprintf("walks: %+v\nby tier: %v\nby attachment: %v", walked, byTierPasses, byOwnPasses), nil
+	if passes != tierPasses || passes != attachmentPasses {
+		return fmt.Sprintf("walk: %+v\nby tier: %v\nby attachment: %v", walked, tierPasses, attachmentPasses), nil
 	}
-	w.count(p, to, passes, tally)
-	if !passes || p.Frame == toNeighbour {
+	rc.countOutcome(p, to, passes, counts)
+	if !passes || p.Frame == toNeighbor {
 		return "", nil
 	}
-	rules := fmt.Sprint(keyOf(w.vpc, byTier.Egress), keyOf(w.vpc, byTier.Ingress))
-	if own := fmt.Sprint(keyOf(w.vpc, byOwn.Egress), keyOf(w.vpc, byOwn.Ingress)); own != rules || own != decided(walked) {
-		return fmt.Sprintf("walks by %s\nby tier: %s\nby attachment: %s", decided(walked), rules, own), nil
+	rules := fmt.Sprint(decisionKey(rc.vpc, byTier.Egress), decisionKey(rc.vpc, byTier.Ingress))
+	if got := fmt.Sprint(decisionKey(rc.vpc, byAttachment.Egress), decisionKey(rc.vpc, byAttachment.Ingress)); got != rules || got != matchedRuleKeys(walked) {
+		return fmt.Sprintf("walk: %s\nby tier: %s\nby attachment: %s", matchedRuleKeys(walked), rules, got), nil
 	}
-	if byTier.Replies != byOwn.Replies {
-		return fmt.Sprintf("replies by tier: %q, by attachment: %q", byTier.Replies, byOwn.Replies), nil
+	if byTier.Replies != byAttachment.Replies {
+		return fmt.Sprintf("replies by tier: %q, by attachment: %q", byTier.Replies, byAttachment.Replies), nil
 	}
-	return w.reply(p, from, to, byOwn.Replies, tally)
+	return rc.compareReply(p, from, to, byAttachment.Replies, counts)
 }
 
-func (w *walker) count(p probe, to string, passes bool, tally map[string]int) {
+func (rc *reachChecker) countOutcome(p probe, to string, passes bool, counts map[string]int) {
 	switch {
-	case p.Frame == toNeighbour:
-		tally["in tier"]++
+	case p.Frame == toNeighbor:
+		counts["in tier"]++
 	case passes && p.Frag:
-		tally["fragment"]++
+		counts["fragment"]++
 	case passes && to == outside:
-		tally["passes outside"]++
+		counts["passes outside"]++
 	case passes:
-		tally["passes"]++
+		counts["passes"]++
 	default:
-		tally["stopped"]++
+		counts["stopped"]++
 	}
 }
 
-func headerOf(p probe) traffic.Packet {
+func probeHeader(p probe) traffic.Packet {
 	f := traffic.IPv4
-	if p.v6() {
+	if p.isIPv6() {
 		f = traffic.IPv6
 	}
 	return traffic.Packet{Family: f, Protocol: p.Proto, Fragment: p.Frag, Port: p.DstPort, Type: p.Type, Code: p.Code}
 }
 
-// keyOf is the key of the row that a decision stands for.
-func keyOf(vpc string, d *api.Decision) string {
+// decisionKey returns the key of the ACL row that corresponds to a decision.
+func decisionKey(vpc string, d *api.Decision) string {
 	switch {
 	case d == nil:
 		return "-"
@@ -190,8 +181,8 @@ func keyOf(vpc string, d *api.Decision) string {
 	return fmt.Sprintf("acl-rule/%s/%s/%s/%d", vpc, d.ACL, d.Direction, d.Rule)
 }
 
-// decided are the lists' rows that let a packet pass: on the way out and in.
-func decided(v trace.Verdict) string {
+// matchedRuleKeys returns the keys of the egress and ingress rules that matched a packet.
+func matchedRuleKeys(v trace.Verdict) string {
 	keys := map[string]string{"from-lport": "-", "to-lport": "-"}
 	for _, s := range v.Steps {
 		if strings.HasPrefix(s.Key, "acl-") {
@@ -201,76 +192,76 @@ func decided(v trace.Verdict) string {
 	return fmt.Sprint(keys["from-lport"], keys["to-lport"])
 }
 
-// reply compares what becomes of the answer to a packet that has passed. A
-// stateful list lets it pass; each stateless one is asked by itself.
-func (w *walker) reply(p probe, from, to, said string, tally map[string]int) (string, error) {
-	back := p
-	back.Src, back.Dst, back.SrcPort, back.DstPort, back.From, back.Frame = p.Dst, p.Src, p.DstPort, p.SrcPort, to, toRouter
+// compareReply checks the prediction of reach for the reply to an allowed packet. Stateful ACLs
+// always allow the reply; each stateless ACL is evaluated separately.
+func (rc *reachChecker) compareReply(p probe, from, to, replies string, counts map[string]int) (string, error) {
+	reply := p
+	reply.Src, reply.Dst, reply.SrcPort, reply.DstPort, reply.From, reply.Frame = p.Dst, p.Src, p.DstPort, p.SrcPort, to, toRouter
 	switch {
 	case p.Frag:
 		return "", nil
 	case p.Proto == 6 || p.Proto == 17 || p.Proto == 132:
 		if p.SrcPort == 0 {
-			return "", nil // nothing has port 0, so reach says nothing of it
+			return "", nil // reach does not report on the reserved port 0
 		}
-	case p.Proto == 1 && p.v4() && p.Type == 8:
-		back.Type, back.Code = 0, 0
-	case p.Proto == 58 && p.v6() && p.Type == 128:
-		back.Type, back.Code = 129, 0
-	case p.Proto == 1 && p.v4() || p.Proto == 58 && p.v6():
+	case p.Proto == 1 && p.isIPv4() && p.Type == 8:
+		reply.Type, reply.Code = 0, 0
+	case p.Proto == 58 && p.isIPv6() && p.Type == 128:
+		reply.Type, reply.Code = 129, 0
+	case p.Proto == 1 && p.isIPv4() || p.Proto == 58 && p.isIPv6():
 		return "", nil
 	}
 	passes := true
-	if to != outside && w.lists[w.tierOf[to]].Stateless {
-		v, err := w.walk(back)
+	if to != outside && rc.acls[rc.tierOf[to]].Stateless {
+		v, err := rc.walkProbe(reply)
 		if err != nil {
 			return "", err
 		}
-		passes = judgedBy(v, "from-lport") == "allow-stateless"
+		passes = matchedAction(v, "from-lport") == "allow-stateless"
 	}
-	if from != outside && w.lists[w.tierOf[from]].Stateless {
-		back.From, back.Frame = w.tierOf[from], fromOutside
-		v, err := w.walk(back)
+	if from != outside && rc.acls[rc.tierOf[from]].Stateless {
+		reply.From, reply.Frame = rc.tierOf[from], fromOutside
+		v, err := rc.walkProbe(reply)
 		if err != nil {
 			return "", err
 		}
-		// The walk ends before the list where an allowed address isn't its port's.
-		if action := judgedBy(v, "to-lport"); action != "" {
+		// The router cannot resolve an allowed address, so such a reply never reaches the ACL.
+		if action := matchedAction(v, "to-lport"); action != "" {
 			passes = passes && action == "allow-stateless"
-		} else if !w.isAllowed(from, p.Src) {
-			return fmt.Sprintf("the reply gets lost: %+v", v), nil
+		} else if !rc.isAllowedAddress(from, p.Src) {
+			return fmt.Sprintf("reply did not reach the ACL: %+v", v), nil
 		} else {
 			return "", nil
 		}
 	}
-	promised := answered(said, p.SrcPort)
-	if strings.HasPrefix(said, "to ports ") {
-		tally["reply to some ports"]++
+	want := allowsReply(replies, p.SrcPort)
+	if strings.HasPrefix(replies, "to ports ") {
+		counts["reply to some ports"]++
 	}
-	tally["reply "+map[bool]string{true: "passes", false: "dropped"}[passes]]++
-	if promised != passes {
-		return fmt.Sprintf("replies: %q, walks: %s", said, strconv.FormatBool(passes)), nil
+	counts["reply "+map[bool]string{true: "passes", false: "dropped"}[passes]]++
+	if want != passes {
+		return fmt.Sprintf("replies: %q, walk: %t", replies, passes), nil
 	}
 	return "", nil
 }
 
-// answered tells whether replies to a packet from a port pass.
-func answered(replies string, port uint16) bool {
-	ports, some := strings.CutPrefix(replies, "to ports ")
-	if !some {
+// allowsReply reports whether the Replies field of a reach result allows replies to a source port.
+func allowsReply(replies string, port uint16) bool {
+	ports, restricted := strings.CutPrefix(replies, "to ports ")
+	if !restricted {
 		return replies == ""
 	}
 	open, err := traffic.Parse("tcp " + ports)
 	return err == nil && open.Contains(traffic.Packet{Protocol: traffic.TCP, Port: port})
 }
 
-func (w *walker) walk(p probe) (trace.Verdict, error) {
-	packet := w.names.packet(p, w.tierOf)
-	return w.network.Walk(trace.Endpoint{Port: packet.Inport, IgnoreRoutes: true}, packet)
+func (rc *reachChecker) walkProbe(p probe) (trace.Verdict, error) {
+	packet := rc.ports.buildPacket(p, rc.tierOf)
+	return rc.network.Walk(trace.WalkOptions{Port: packet.Inport, IgnoreRoutes: true}, packet)
 }
 
-// judgedBy is the action of the list's row that decided in a direction.
-func judgedBy(v trace.Verdict, direction string) (action string) {
+// matchedAction returns the action of the rule or default that matched in a direction, or "".
+func matchedAction(v trace.Verdict, direction string) (action string) {
 	for _, s := range v.Steps {
 		if s.Direction == direction && strings.HasPrefix(s.Key, "acl-") {
 			action = s.Action

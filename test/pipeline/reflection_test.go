@@ -6,24 +6,24 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
 // The random probes never combine a forged source with a reply by the router.
 func TestRouterDoesNotReplyIntoAnotherTier(t *testing.T) {
-	o := newOVN(t)
-	spec, err := text(append(fixed(), resource("Attachment", "v", "rogue",
+	env := newTestEnv(t)
+	spec, err := encodeYAML(append(fixtureDocuments(), newDocument("Attachment", "v", "rogue",
 		document{"tier": "b", "addresses": []string{"10.0.2.9", "fd00:0:0:2::9"}, "portSecurity": false})))
 	require.NoError(t, err)
-	set, found := model.Load(model.Input{Name: "reflection", Data: spec})
-	require.False(t, found.HasErrors(), found.String())
-	_, err = o.engine.Apply(t.Context(), set, false, api.WaitSB)
+	set, diags := manifest.Load(manifest.Input{Name: "reflection", Data: spec})
+	require.False(t, diags.HasErrors(), diags.String())
+	_, err = env.engine.Apply(t.Context(), set, false, api.WaitSB)
 	require.NoError(t, err)
-	j := o.judgesOf(t, "v", set)
+	ev := env.loadEvaluators(t, "v", set)
 
-	victim, gateway, host := parse("10.0.3.5", "fd00:0:0:3::5"), parse("10.0.3.1", "fd00:0:0:3::1"), parse("10.0.1.5", "fd00:0:0:1::5")
+	victim, gateway, host := parseAddrs("10.0.3.5", "fd00:0:0:3::5"), parseAddrs("10.0.3.1", "fd00:0:0:3::1"), parseAddrs("10.0.1.5", "fd00:0:0:1::5")
 	for name, p := range map[string]probe{
 		"IPv4 ping":           {Src: victim[0], Dst: gateway[0], TTL: 64, Proto: 1, Type: 8},
 		"IPv6 ping":           {Src: victim[1], Dst: gateway[1], TTL: 64, Proto: 58, Type: 128},
@@ -35,20 +35,20 @@ func TestRouterDoesNotReplyIntoAnotherTier(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			p.From, p.Frame = "rogue", toRouter
-			if !p.v4() && p.TTL == 1 {
+			if !p.isIPv4() && p.TTL == 1 {
 				// Depending on its version, OVN drops this error or returns it to the sender's MAC.
-				account := o.trace(t, match.Microflow(j.names.packet(p, j.tierOf)), "new", "new")
-				assert.Contains(t, account, `dp="v"`)
-				assert.NotContains(t, account, `dp="v/c"`)
+				output := env.traceOnce(t, match.Microflow(ev.ports.buildPacket(p, ev.tierOf)), "new", "new")
+				assert.Contains(t, output, `dp="v"`)
+				assert.NotContains(t, output, `dp="v/c"`)
 				return
 			}
-			got, account := o.judge(t, j, p)
+			got, output := env.evaluateProbe(t, ev, p)
 			want := api.OutcomeDropped
-			if p.v4() && p.TTL == 1 {
+			if p.isIPv4() && p.TTL == 1 {
 				want = api.OutcomeAnswered // to the sender's MAC
 			}
-			assert.Equal(t, want, got.outcome, account)
-			assert.NotContains(t, account, `dp="v/c"`)
+			assert.Equal(t, want, got.outcome, output)
+			assert.NotContains(t, output, `dp="v/c"`)
 		})
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
-// Keys in the tally of TestPipeline.
+// Keys of the coverage counters for routes.
 const (
 	toNextHop   = "delivered to a next hop"
 	fromNextHop = "delivered from behind a next hop"
@@ -27,7 +27,7 @@ var routeDestinations = []string{
 }
 
 // generateRoutes returns routes through the attachments in docs, and expectations about them.
-func (r *random) generateRoutes(docs []document) (routes []document) {
+func (r *generator) generateRoutes(docs []document) (routes []document) {
 	density := pick(r, 0, 30, 60)
 	for i, destination := range routeDestinations {
 		if !r.chance(density) {
@@ -42,15 +42,15 @@ func (r *random) generateRoutes(docs []document) (routes []document) {
 		}
 		if len(hops) == 0 {
 			if r.chance(40) {
-				routes = append(routes, resource("Route", r.vpc, name, document{"destination": destination, "blackhole": true}))
+				routes = append(routes, newDocument("Route", r.vpc, name, document{"destination": destination, "blackhole": true}))
 			}
 			continue
 		}
-		routes = append(routes, resource("Route", r.vpc, name, document{"destination": destination, "nextHops": hops}))
+		routes = append(routes, newDocument("Route", r.vpc, name, document{"destination": destination, "nextHops": hops}))
 		if prefix.Bits() > 0 && r.chance(40) {
-			ends, from := []string{netipx.PrefixLastIP(prefix).String(), pick(r, r.tiers...)}, r.IntN(2)
-			routes = append(routes, resource("Expectation", r.vpc, name,
-				document{"from": ends[from], "to": ends[1-from], "traffic": "tcp 22, 80, 443", "expect": "allow"}))
+			endpoints, from := []string{netipx.PrefixLastIP(prefix).String(), pick(r, r.tiers...)}, r.IntN(2)
+			routes = append(routes, newDocument("Expectation", r.vpc, name,
+				document{"from": endpoints[from], "to": endpoints[1-from], "traffic": "tcp 22, 80, 443", "expect": "allow"}))
 		}
 	}
 	return routes
@@ -68,50 +68,50 @@ func canForward(attachment document, destination netip.Prefix) bool {
 }
 
 // findRoute returns the route that forwards or drops traffic to an address, or nil.
-func (s *specs) findRoute(a netip.Addr) (found *model.RouteSpec) {
-	for _, r := range s.routes {
-		if r.Destination.Contains(a) && s.tierOf(a) == "" && !isLinkLocal(a) && (found == nil || r.Destination.Bits() > found.Destination.Bits()) {
-			found = r
+func (o *oracle) findRoute(a netip.Addr) (best *model.RouteSpec) {
+	for _, r := range o.routes {
+		if r.Destination.Contains(a) && o.findTier(a) == "" && !isLinkLocal(a) && (best == nil || r.Destination.Bits() > best.Destination.Bits()) {
+			best = r
 		}
 	}
-	return found
+	return best
 }
 
-func (s *specs) isBlackholed(a netip.Addr) bool {
-	r := s.findRoute(a)
+func (o *oracle) isBlackholed(a netip.Addr) bool {
+	r := o.findRoute(a)
 	return r != nil && r.Blackhole
 }
 
-// listRoutedAddresses returns addresses at the borders of the routes.
-func (s *specs) listRoutedAddresses() (addrs []netip.Addr) {
-	for _, r := range s.routes {
+// listRoutedAddresses returns addresses at the boundaries of the routes.
+func (o *oracle) listRoutedAddresses() (addrs []netip.Addr) {
+	for _, r := range o.routes {
 		if last := netipx.PrefixLastIP(r.Destination); r.Destination.Bits() > 0 {
 			addrs = append(addrs, r.Destination.Addr(), last, last.Next())
 		}
 	}
-	return slices.DeleteFunc(addrs, func(a netip.Addr) bool { return s.findRoute(a) == nil })
+	return slices.DeleteFunc(addrs, func(a netip.Addr) bool { return o.findRoute(a) == nil })
 }
 
 // followRoute returns the verdict for a packet that matches a route.
-func (s *specs) followRoute(p probe, r *model.RouteSpec) verdict {
+func (o *oracle) followRoute(p probe, r *model.RouteSpec) verdict {
 	if r.Blackhole || isLinkLocal(p.Src) {
 		return dropped
 	}
-	chosen := func(h model.NextHop) bool { return slices.Contains(s.guests[h.Attachment].Addresses, p.NextHop) }
+	chosen := func(h model.NextHop) bool { return slices.Contains(o.attachments[h.Attachment].Addresses, p.NextHop) }
 	name := r.NextHops[max(0, slices.IndexFunc(r.NextHops, chosen))].Attachment
-	hop := s.guests[name]
+	hop := o.attachments[name]
 	if !hop.Enabled {
 		return verdict{outcome: api.OutcomeNoHost}
 	}
-	if action := s.decide(s.lists[s.tiers[hop.Tier].ACL], model.Ingress, p, p.Src); action != model.Allow {
-		return refused(action)
+	if action := o.evaluateACL(o.acls[o.tiers[hop.Tier].ACL], model.Ingress, p, p.Src); action != model.Allow {
+		return blockedVerdict(action)
 	}
-	return s.received(p, name)
+	return o.deliverTo(p, name)
 }
 
-// checkBlackhole returns a complaint if trace or reach delivers a blackholed packet.
-func (w *walker) checkBlackhole(q question, path api.TracePath) string {
-	for _, p := range slices.Concat(w.byTier.Paths, w.byOf.Paths) {
+// checkBlackhole describes the mismatch if trace or reach delivers a blackholed packet.
+func (rc *reachChecker) checkBlackhole(q query, path api.TracePath) string {
+	for _, p := range slices.Concat(rc.byTier.Paths, rc.byAttachment.Paths) {
 		for _, part := range p.Parts {
 			if p.To.Kind != api.EndpointOutside && part.Packets.To != nil && part.Packets.To.Contains(q.Dst) {
 				return fmt.Sprintf("%s receives traffic for a blackhole", p.To)
@@ -124,16 +124,16 @@ func (w *walker) checkBlackhole(q question, path api.TracePath) string {
 	return ""
 }
 
-func (w *walker) countRouted(q question, path api.TracePath, tally map[api.Outcome]int) {
-	to := w.specs.findRoute(q.Dst)
+func (rc *reachChecker) countRouted(q query, path api.TracePath, counts map[api.Outcome]int) {
+	to := rc.oracle.findRoute(q.Dst)
 	for key, occurred := range map[api.Outcome]bool{
 		toNextHop:   path.Passes && to != nil,
 		multipath:   path.Passes && to != nil && len(to.NextHops) > 1,
-		fromNextHop: path.Passes && path.From.Attachment != "" && w.specs.findRoute(q.Src) != nil,
-		blackholed:  path.OVN.Routed && w.specs.isBlackholed(q.Dst),
+		fromNextHop: path.Passes && path.From.Attachment != "" && rc.oracle.findRoute(q.Src) != nil,
+		blackholed:  path.OVN.Routed && rc.oracle.isBlackholed(q.Dst),
 	} {
 		if occurred {
-			tally[key]++
+			counts[key]++
 		}
 	}
 }

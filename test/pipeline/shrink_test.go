@@ -8,58 +8,57 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
-// manyTries bounds how often a failing case is run again to make it smaller.
-const manyTries = 400
+// maxShrinkAttempts limits how often shrink reruns a failing case.
+const maxShrinkAttempts = 400
 
-// shrink removes documents, then whatever else can go, for as long as the
-// case keeps failing.
-func (c *testCase) shrink(ctx context.Context, o *ovn, f *failure) *failure {
-	small := &testCase{vpc: c.vpc, docs: c.docs, made: true}
+// shrink minimizes a failing case by removing documents and fields while it still fails.
+func (c *testCase) shrink(ctx context.Context, env *testEnv, f *failure) *failure {
+	reduced := &testCase{vpc: c.vpc, docs: c.docs, generated: true}
 	switch {
 	case f.probe != nil:
-		small.probes = []probe{*f.probe}
-	case f.question != nil:
-		small.questions = []question{*f.question}
+		reduced.probes = []probe{*f.probe}
+	case f.query != nil:
+		reduced.queries = []query{*f.query}
 	case f.verify:
-		small.verify = true
+		reduced.verify = true
 	default:
-		small.probes, small.questions, small.verify = c.probes, c.questions, true
+		reduced.probes, reduced.queries, reduced.verify = c.probes, c.queries, true
 	}
-	tries := 0
+	attempts := 0
 	fails := func() bool {
-		if tries++; tries > manyTries {
+		if attempts++; attempts > maxShrinkAttempts {
 			return false
 		}
-		// What is refused, or misses the packet's ends, is no smaller case.
-		g, err := small.run(ctx, o, map[api.Outcome]int{})
-		if err != nil || g == nil || (g.complaint == "") != (f.complaint == "") {
+		// Keep a reduction only if the spec is still valid and fails in the same way.
+		got, err := reduced.run(ctx, env, map[api.Outcome]int{})
+		if err != nil || got == nil || (got.warnings == "") != (f.warnings == "") {
 			return false
 		}
-		f = g
+		f = got
 		return true
 	}
-	small.drop(fails)
-	for _, d := range small.docs {
+	reduced.pruneDocuments(fails)
+	for _, d := range reduced.docs {
 		if spec, ok := d["spec"].(document); ok {
-			prune(spec, fails)
+			pruneFields(spec, fails)
 		}
 	}
-	small.drop(fails) // what nothing refers to any more
+	reduced.pruneDocuments(fails) // pruning may have left documents unreferenced
 	return f
 }
 
-// drop removes documents for as long as the case fails.
-func (c *testCase) drop(fails func() bool) {
+// pruneDocuments removes every document that is not needed to reproduce the failure.
+func (c *testCase) pruneDocuments(fails func() bool) {
 	for i := len(c.docs) - 1; i >= 0; i-- {
-		whole := c.docs
-		if c.docs = slices.Delete(slices.Clone(whole), i, i+1); !fails() {
-			c.docs = whole
+		previous := c.docs
+		if c.docs = slices.Delete(slices.Clone(previous), i, i+1); !fails() {
+			c.docs = previous
 		}
 	}
 }
 
-// prune removes members and elements of a tree while it fails.
-func prune(tree document, fails func() bool) {
+// pruneFields removes every field and list element that is not needed to reproduce the failure.
+func pruneFields(tree document, fails func() bool) {
 	for _, key := range slices.Sorted(maps.Keys(tree)) {
 		value := tree[key]
 		if delete(tree, key); fails() {
@@ -68,7 +67,7 @@ func prune(tree document, fails func() bool) {
 		tree[key] = value
 		switch v := value.(type) {
 		case document:
-			prune(v, fails)
+			pruneFields(v, fails)
 		case []any:
 			for i := len(v) - 1; i >= 0; i-- {
 				tree[key] = slices.Delete(slices.Clone(v), i, i+1)
@@ -78,7 +77,7 @@ func prune(tree document, fails func() bool) {
 				}
 				tree[key] = v
 				if inner, ok := v[i].(document); ok {
-					prune(inner, fails)
+					pruneFields(inner, fails)
 				}
 			}
 		}

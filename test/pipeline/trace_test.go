@@ -11,100 +11,102 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
-// Every example, between all ends: what a trace of the database says, a trace of
-// the plan for an empty one and OVN's own program are one.
-func TestTraceIsWhatOVNSays(t *testing.T) {
-	o := newOVN(t)
+// For every pair of endpoints in every example, tracing the stored rows, tracing a plan against an
+// empty database, and ovn-trace must give the same result.
+func TestExampleTracesAgreeWithOVN(t *testing.T) {
+	env := newTestEnv(t)
 	examples, err := filepath.Glob("../../examples/*/README.md")
 	require.NoError(t, err)
-	tally := map[bool]int{}
+	counts := map[bool]int{}
 	for _, readme := range examples {
 		dir := filepath.Dir(readme)
-		t.Run(filepath.Base(dir), func(t *testing.T) { o.traceExample(t, dir, tally) })
+		t.Run(filepath.Base(dir), func(t *testing.T) { env.traceExample(t, dir, counts) })
 	}
-	require.NotZero(t, tally[true])
-	require.NotZero(t, tally[false])
+	require.NotZero(t, counts[true])
+	require.NotZero(t, counts[false])
 }
 
-func (o *ovn) traceExample(t *testing.T, dir string, tally map[bool]int) {
-	inputs, found := model.ReadPaths([]string{dir}, os.Stdin)
-	require.Empty(t, found)
-	set, found := model.Load(inputs...)
-	require.False(t, found.HasErrors(), found.String())
+func (env *testEnv) traceExample(t *testing.T, dir string, counts map[bool]int) {
+	inputs, diags := manifest.ReadPaths([]string{dir}, os.Stdin)
+	require.Empty(t, diags)
+	set, diags := manifest.Load(inputs...)
+	require.False(t, diags.HasErrors(), diags.String())
 	if len(set.VPCs()) == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), caseTimeout)
 	defer cancel()
-	_, err := o.engine.Apply(ctx, set, false, api.WaitSB)
+	_, err := env.engine.Apply(ctx, set, false, api.WaitSB)
 	require.NoError(t, err)
-	nowhere := engine.New(engine.EmptyDatabase{}, "default", "cli")
-	tr, err := o.startTracer(ctx)
+	offline := engine.New(engine.EmptyDatabase{}, "default", "cli")
+	tr, err := env.startTracer(ctx)
 	require.NoError(t, err)
-	asked := 0
+	numTraces := 0
 	for _, vpc := range set.VPCs() {
-		for _, q := range queriesOf(set, vpc) {
-			stored, err := o.engine.Analyzer().Trace(ctx, q)
+		for _, q := range buildTraceQueries(set, vpc) {
+			stored, err := env.engine.Analyzer().Trace(ctx, q)
 			if err != nil {
-				require.ErrorContains(t, err, "no packet of") // of one family
+				require.ErrorContains(t, err, "no packet of") // the endpoints have no address family in common
 				continue
 			}
-			var accounts []string
+			var outputs []string
 			require.NoError(t, stored.CrossCheck.AskOVN(func(flow string) (string, error) {
-				if asked++; asked%(manyStates/10) == 0 {
+				if numTraces++; numTraces%(numConntrackStates/10) == 0 {
 					_, err := tr.stop(ctx)
 					require.NoError(t, err)
-					tr, err = o.startTracer(ctx)
+					tr, err = env.startTracer(ctx)
 					require.NoError(t, err)
 				}
-				account, err := tr.call("trace", flow)
-				accounts = append(accounts, account)
+				output, err := tr.runCommand("trace", flow)
+				outputs = append(outputs, output)
 				require.NoError(t, err)
-				return tr.call("trace", "--summary", flow)
+				return tr.runCommand("trace", "--summary", flow)
 			}))
 			for i, p := range stored.Paths {
 				require.True(t, p.OVN.Agrees, "%+v: %+v", q, p)
-				tally[p.Passes]++
-				o.explains(t, accounts[i], p)
+				counts[p.Passes]++
+				env.requireExplained(t, outputs[i], p)
 			}
 			q.Set = set
-			planned, err := nowhere.Analyzer().Trace(ctx, q)
+			planned, err := offline.Analyzer().Trace(ctx, q)
 			require.NoError(t, err)
 			require.Equal(t, stored.Reachable, planned.Reachable, "%+v", q)
 			require.Len(t, planned.Paths, len(stored.Paths))
 		}
-		require.NoError(t, o.remove(ctx, vpc))
+		require.NoError(t, env.deleteVPC(ctx, vpc))
 	}
-	complaints, err := tr.stop(ctx)
+	warnings, err := tr.stop(ctx)
 	require.NoError(t, err)
-	require.Empty(t, complaints)
+	require.Empty(t, warnings)
 }
 
-// explains finds what decides about a packet in ovn-trace's account of it.
-func (o *ovn) explains(t *testing.T, account string, p api.TracePath) {
-	found, err := o.engine.Analyzer().Explain(t.Context(), account, nil)
+// requireExplained checks that Explain finds every row of the path in the output of ovn-trace.
+func (env *testEnv) requireExplained(t *testing.T, output string, p api.TracePath) {
+	explanations, err := env.engine.Analyzer().Explain(t.Context(), output, nil)
 	require.NoError(t, err)
 	for _, h := range p.Hops {
 		if h.Row != "" {
-			require.True(t, slices.ContainsFunc(found, func(x api.Explanation) bool { return x.Row == h.Row }), "%+v\n%s", h, account)
+			require.True(t, slices.ContainsFunc(explanations, func(x api.Explanation) bool { return x.Row == h.Row }), "%+v\n%s", h, output)
 		}
 	}
 }
 
-// queriesOf are questions between all tiers of a VPC and outside.
-func queriesOf(set *model.Set, vpc string) []api.TraceQuery {
-	ends := []string{"outside"}
+// buildTraceQueries returns queries between all pairs of outside and the tiers that have
+// attachments.
+func buildTraceQueries(set *model.Set, vpc string) []api.TraceQuery {
+	endpoints := []string{"outside"}
 	for _, r := range set.Resources {
-		if spec, ok := r.Spec.(*model.AttachmentSpec); ok && r.Metadata.VPC == vpc && !slices.Contains(ends, "tier/"+spec.Tier) {
-			ends = append(ends, "tier/"+spec.Tier)
+		if spec, ok := r.Spec.(*model.AttachmentSpec); ok && r.Metadata.VPC == vpc && !slices.Contains(endpoints, "tier/"+spec.Tier) {
+			endpoints = append(endpoints, "tier/"+spec.Tier)
 		}
 	}
 	var out []api.TraceQuery
-	for _, from := range ends {
-		for _, to := range ends {
+	for _, from := range endpoints {
+		for _, to := range endpoints {
 			for _, traffic := range []string{"", "tcp/22", "tcp/80, 443, 8080, 5432", "udp/53", "protocol 47", "udp fragments"} {
 				if from != to {
 					out = append(out, api.TraceQuery{VPC: vpc, From: from, To: to, Traffic: traffic})

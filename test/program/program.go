@@ -1,4 +1,4 @@
-// Package program builds ovn-vpc and runs its server, for tests of the whole.
+// Package program builds the ovn-vpc binary and runs "ovn-vpc serve" for end-to-end tests.
 package program
 
 import (
@@ -22,11 +22,11 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// patience bounds the start and the end of a process.
-const patience = time.Minute
+// processTimeout limits the startup and the shutdown of a server.
+const processTimeout = time.Minute
 
-// Build returns the path of the program. That is OVN_VPC_TEST_PROGRAM, which
-// the Makefile sets, or else a new build of the module in the directory root.
+// Build returns the path of the ovn-vpc binary. It uses $OVN_VPC_TEST_PROGRAM, which the Makefile
+// sets, or else builds the module in the directory root.
 func Build(t testing.TB, root string) string {
 	t.Helper()
 	if path := os.Getenv("OVN_VPC_TEST_PROGRAM"); path != "" {
@@ -40,77 +40,77 @@ func Build(t testing.TB, root string) string {
 	return path
 }
 
-// Server is a process of `ovn-vpc serve` that can be killed and started again:
-// it then has the same address, and its log goes on.
+// Server is an "ovn-vpc serve" process. It can be killed and restarted, and then keeps its address
+// and appends to the same log.
 type Server struct {
-	program string
+	binary  string
 	flags   []string
-	log     string
+	logPath string
 	address string
 	cmd     *exec.Cmd
-	ended   chan error // has the outcome of the process, once
+	exited  chan error // receives the result of cmd.Wait
 }
 
-// Serve runs a server until the test ends; it then has to end by itself, without
-// a failure.
-func Serve(t testing.TB, program string, flags ...string) *Server {
+// Serve starts a server without authentication and waits until it is ready. At the end of the test,
+// the server must exit cleanly on SIGTERM.
+func Serve(t testing.TB, binary string, flags ...string) *Server {
 	t.Helper()
-	s := &Server{program: program, flags: flags, log: filepath.Join(t.TempDir(), "log")}
+	s := &Server{binary: binary, flags: flags, logPath: filepath.Join(t.TempDir(), "log")}
 	require.NoError(t, s.Start(t.Context()))
-	t.Cleanup(func() { require.NoError(t, s.stop(), "the server's end") })
+	t.Cleanup(func() { require.NoError(t, s.stopGracefully(), "stopping the server") })
 	return s
 }
 
-// URL is where the server is.
+// URL returns the server's base URL.
 func (s *Server) URL() string { return "http://" + s.address }
 
-// Start starts the process, and returns when it is ready.
+// Start starts the process and waits until it is ready. Use it to restart a server after Kill.
 func (s *Server) Start(ctx context.Context) error {
-	log, err := os.OpenFile(s.log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+	log, err := os.OpenFile(s.logPath, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		return fmt.Errorf("opening the server's log: %w", err)
 	}
 	args := append([]string{"serve", "--insecure", "--log-format", "json", "--listen", cmp.Or(s.address, "127.0.0.1:0")}, s.flags...)
-	s.cmd, s.ended = exec.Command(s.program, args...), make(chan error, 1)
+	s.cmd, s.exited = exec.Command(s.binary, args...), make(chan error, 1)
 	s.cmd.Stderr = log
 	if err := errors.Join(s.cmd.Start(), log.Close()); err != nil {
 		return fmt.Errorf("starting the server: %w", err)
 	}
-	go func() { s.ended <- s.cmd.Wait() }()
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	go func() { s.exited <- s.cmd.Wait() }()
+	ctx, cancel := context.WithTimeout(ctx, processTimeout)
 	defer cancel()
-	for again := time.NewTicker(20 * time.Millisecond); ; {
-		if err = s.ready(ctx); err == nil {
+	for ticker := time.NewTicker(20 * time.Millisecond); ; {
+		if err = s.checkReady(ctx); err == nil {
 			return nil
 		}
 		select {
-		case <-again.C:
-		case outcome := <-s.ended:
-			s.ended <- outcome
-			return fmt.Errorf("the server has ended: %w: %s", outcome, s.tail())
+		case <-ticker.C:
+		case exitErr := <-s.exited:
+			s.exited <- exitErr
+			return fmt.Errorf("server exited during startup: %w: %s", exitErr, s.logTail())
 		case <-ctx.Done():
-			return fmt.Errorf("the server does not become ready: %w: %s", err, s.tail())
+			return fmt.Errorf("timed out waiting for the server to become ready: %w: %s", err, s.logTail())
 		}
 	}
 }
 
-// ready asks the server whether it is, once its log says where it listens.
-func (s *Server) ready(ctx context.Context) error {
+// checkReady probes /readyz. On the first start it reads the listen address from the log.
+func (s *Server) checkReady(ctx context.Context) error {
 	if s.address == "" {
-		for _, line := range s.Log() {
+		for _, line := range s.readLog() {
 			if line.Msg == "listening" {
 				s.address = line.Address
 			}
 		}
 		if s.address == "" {
-			return errors.New("it does not listen yet")
+			return errors.New("server is not listening yet")
 		}
 	}
 	_, err := s.Get(ctx, "/readyz")
 	return err
 }
 
-// Get reads a path of the server, whose answer has to be 200.
+// Get sends a GET request and returns the response body. Any status other than 200 is an error.
 func (s *Server) Get(ctx context.Context, path string) ([]byte, error) {
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, s.URL()+path, nil)
 	if err != nil {
@@ -131,7 +131,7 @@ func (s *Server) Get(ctx context.Context, path string) ([]byte, error) {
 	return body.Bytes(), nil
 }
 
-// Metrics are the values of the server's metrics by name, added up over labels.
+// Metrics returns the server's Prometheus metrics by name, summed over all label values.
 func (s *Server) Metrics(ctx context.Context) (map[string]float64, error) {
 	text, err := s.Get(ctx, "/metrics")
 	if err != nil {
@@ -151,46 +151,46 @@ func (s *Server) Metrics(ctx context.Context) (map[string]float64, error) {
 	return values, nil
 }
 
-// Kill ends the process at once, without a warning.
+// Kill sends SIGKILL and waits for the process to exit.
 func (s *Server) Kill() error {
 	if err := s.cmd.Process.Kill(); err != nil {
 		return fmt.Errorf("killing the server: %w", err)
 	}
-	<-s.ended
+	<-s.exited
 	return nil
 }
 
-func (s *Server) stop() error {
+func (s *Server) stopGracefully() error {
 	if err := s.cmd.Process.Signal(syscall.SIGTERM); err != nil {
-		return fmt.Errorf("it had ended before: %w: %s", err, s.tail())
+		return fmt.Errorf("server exited prematurely: %w: %s", err, s.logTail())
 	}
 	select {
-	case err := <-s.ended:
+	case err := <-s.exited:
 		return err
-	case <-time.After(patience):
-		return errors.Join(errors.New("it doesn't end on SIGTERM"), s.Kill())
+	case <-time.After(processTimeout):
+		return errors.Join(errors.New("server did not exit on SIGTERM"), s.Kill())
 	}
 }
 
-// Line is one line of a server's log.
-type Line struct {
+// logEntry is one line of the server's JSON log.
+type logEntry struct {
 	Level, Msg, Address string
 	Status              int
-	Text                string // the whole line
+	Text                string // the unparsed line
 }
 
-// Log is the server's log, also of the processes before this one.
-func (s *Server) Log() []Line {
-	file, err := os.Open(s.log)
+// readLog returns the log of this process and its predecessors.
+func (s *Server) readLog() []logEntry {
+	file, err := os.Open(s.logPath)
 	if err != nil {
 		return nil
 	}
 	defer file.Close()
-	var lines []Line
+	var lines []logEntry
 	for text := bufio.NewScanner(file); text.Scan(); {
-		line := Line{Text: text.Text()}
+		var line logEntry
 		if json.Unmarshal(text.Bytes(), &line) != nil {
-			line.Level = "TEXT" // what the runtime says when a process dies
+			line.Level = "TEXT" // not JSON, such as a panic from the Go runtime
 		}
 		line.Text = text.Text()
 		lines = append(lines, line)
@@ -198,22 +198,22 @@ func (s *Server) Log() []Line {
 	return lines
 }
 
-// Complaints are the lines of the log that nothing from outside may cause:
-// neither a caller, nor a database that is away or slow.
-func (s *Server) Complaints() []string {
+// UnexpectedErrors returns the log lines that indicate a bug in the server: errors and crash
+// output. It ignores status 503 and 504, which an unavailable or slow database causes.
+func (s *Server) UnexpectedErrors() []string {
 	var found []string
-	for _, line := range s.Log() {
-		away := line.Status == http.StatusServiceUnavailable || line.Status == http.StatusGatewayTimeout
-		if line.Level == "ERROR" && !away || line.Level == "TEXT" {
+	for _, line := range s.readLog() {
+		unavailable := line.Status == http.StatusServiceUnavailable || line.Status == http.StatusGatewayTimeout
+		if line.Level == "ERROR" && !unavailable || line.Level == "TEXT" {
 			found = append(found, line.Text)
 		}
 	}
 	return found
 }
 
-// tail is the end of the log.
-func (s *Server) tail() string {
-	lines := s.Log()
+// logTail returns the last lines of the log for error messages.
+func (s *Server) logTail() string {
+	lines := s.readLog()
 	var text []string
 	for _, line := range lines[max(0, len(lines)-20):] {
 		text = append(text, line.Text)

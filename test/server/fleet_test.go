@@ -5,9 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net/http"
 	"os/exec"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -15,41 +13,41 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/lab"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
+	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/server/client"
+	"github.com/ovn-vpc/ovn-vpc/test/faults"
 	"github.com/ovn-vpc/ovn-vpc/test/program"
 )
 
 var random = testflag.Rand("server")
 
-// fleet is an OVN with several servers on it, and the program for commands.
+// fleet is a group of ovn-vpc servers that share one OVN sandbox.
 type fleet struct {
 	t       *testing.T
-	box     *lab.Sandbox
-	program string
+	sandbox *sandbox.Sandbox
+	binary  string
 	servers []*program.Server
-	clients []*client.Client // of each server
-	retries atomic.Int64     // calls that were made again
+	clients []*client.Client // one per server
+	retries atomic.Int64
 
-	mu     sync.Mutex
-	kills  int
-	counts map[string]float64 // metrics of processes that were killed
+	mu            sync.Mutex
+	kills         int
+	killedMetrics map[string]float64 // summed over all killed processes
 }
 
-func newFleet(t *testing.T, servers int, o lab.SandboxOptions) *fleet {
+func newFleet(t *testing.T, servers int, o sandbox.Options) *fleet {
 	t.Helper()
-	f := &fleet{t: t, box: labtest.NewTestSandbox(t, o), program: program.Build(t, "../.."), counts: map[string]float64{}}
-	flags := []string{"--nb", f.box.NB()}
-	if f.box.SB() != "" {
-		flags = append(flags, "--sb", f.box.SB())
+	f := &fleet{t: t, sandbox: labtest.NewTestSandbox(t, o), binary: program.Build(t, "../.."), killedMetrics: map[string]float64{}}
+	flags := []string{"--nb", f.sandbox.NB()}
+	if f.sandbox.SB() != "" {
+		flags = append(flags, "--sb", f.sandbox.SB())
 	}
 	for range servers {
-		s := program.Serve(t, f.program, flags...)
-		// One attempt each: the test itself goes on with another server.
-		c, err := client.New(client.Options{URL: s.URL(), Attempts: 1})
+		s := program.Serve(t, f.binary, flags...)
+		// Disable the client's retries: callWithFailover retries on another server.
+		c, err := client.New(client.Options{URL: s.URL(), MaxAttempts: 1})
 		require.NoError(t, err)
 		t.Cleanup(c.Close)
 		f.servers, f.clients = append(f.servers, s), append(f.clients, c)
@@ -57,43 +55,29 @@ func newFleet(t *testing.T, servers int, o lab.SandboxOptions) *fleet {
 	return f
 }
 
-// call makes a call on one server, and when there is no answer, or none that
-// settles it, the same call on another one, until it is settled. One answer in
-// so many is treated as lost.
-func (f *fleet) call(ctx context.Context, do func(*client.Client) error) error {
-	lost := random.IntN(lossy) == 0
+// callWithFailover calls do on one server after another until it succeeds or fails with an error
+// that is not retryable. Occasionally it repeats a successful call to simulate a lost response.
+func (f *fleet) callWithFailover(ctx context.Context, do func(*client.Client) error) error {
+	lost := random.IntN(lossInterval) == 0
 	for i := random.IntN(len(f.clients)); ; i++ {
 		err := do(f.clients[i%len(f.clients)])
 		switch {
 		case err == nil && lost:
 			lost = false
-		case err == nil || !unsettled(err):
+		case err == nil || !faults.IsRetryable(err):
 			return err
 		case ctx.Err() != nil:
-			return fmt.Errorf("calling: %w: %w", ctx.Err(), err)
+			return fmt.Errorf("giving up: %w: %w", ctx.Err(), err)
 		}
 		f.retries.Add(1)
 	}
 }
 
-const lossy = 20
+// One in lossInterval responses is treated as lost.
+const lossInterval = 20
 
-// unsettled tells whether the same call may do on another server, or later.
-func unsettled(err error) bool {
-	var invalid *api.InvalidError
-	var missing *api.NotFoundError
-	var refused *client.Error
-	switch {
-	case errors.As(err, &invalid), errors.As(err, &missing):
-		return false
-	case errors.As(err, &refused):
-		return refused.Status == http.StatusServiceUnavailable || refused.Status == http.StatusGatewayTimeout
-	}
-	return true // a conflict, or the network
-}
-
-// kill ends a server at once, by chance one of them, and starts it again.
-func (f *fleet) kill(ctx context.Context) error {
+// crashRandomServer kills a server and restarts it.
+func (f *fleet) crashRandomServer(ctx context.Context) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	s := f.servers[random.IntN(len(f.servers))]
@@ -105,21 +89,18 @@ func (f *fleet) kill(ctx context.Context) error {
 		return err
 	}
 	f.kills++
-	f.add(counts)
+	for name, value := range counts {
+		f.killedMetrics[name] += value
+	}
 	return s.Start(ctx)
 }
 
-func (f *fleet) add(counts map[string]float64) {
-	for name, value := range counts {
-		f.counts[name] += value
-	}
-}
-
-// metrics are those of all servers together, as far as they add up.
-func (f *fleet) metrics() map[string]float64 {
+// totalMetrics sums the metrics of all servers, including killed ones. Only counters are
+// meaningful.
+func (f *fleet) totalMetrics() map[string]float64 {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	all := maps.Clone(f.counts)
+	all := maps.Clone(f.killedMetrics)
 	for _, s := range f.servers {
 		counts, err := s.Metrics(f.t.Context())
 		require.NoError(f.t, err)
@@ -130,13 +111,13 @@ func (f *fleet) metrics() map[string]float64 {
 	return all
 }
 
-// exitConflict is the exit code of a command when the database kept changing.
+// exitConflict is the CLI's exit code for a transaction conflict.
 const exitConflict = 4
 
-// command runs a command of the program, again where the database kept changing.
-func (f *fleet) command(ctx context.Context, args ...string) error {
+// runCLI runs an ovn-vpc command and retries it after transaction conflicts.
+func (f *fleet) runCLI(ctx context.Context, args ...string) error {
 	for {
-		out, err := exec.CommandContext(ctx, f.program, args...).CombinedOutput()
+		out, err := exec.CommandContext(ctx, f.binary, args...).CombinedOutput()
 		var exit *exec.ExitError
 		switch {
 		case err == nil:
@@ -149,18 +130,11 @@ func (f *fleet) command(ctx context.Context, args ...string) error {
 	}
 }
 
-// healthy demands that no server's log has a fault, and that there is no drift.
-func (f *fleet) healthy() {
+// requireHealthy asserts that no server has logged an unexpected error and that there is no drift.
+func (f *fleet) requireHealthy() {
 	f.t.Helper()
 	for _, s := range f.servers {
-		require.Empty(f.t, s.Complaints())
+		require.Empty(f.t, s.UnexpectedErrors())
 	}
-	require.NoError(f.t, f.command(f.t.Context(), "drift", "--exit-code", "--nb", f.box.NB()))
-}
-
-// ports are the names of guests' ports in a database's table.
-func ports(out string, err error) ([]string, error) {
-	names := strings.Fields(out)
-	slices.Sort(names)
-	return names, err
+	require.NoError(f.t, f.runCLI(f.t.Context(), "drift", "--exit-code", "--nb", f.sandbox.NB()))
 }

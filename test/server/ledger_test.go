@@ -9,50 +9,51 @@ import (
 	"time"
 )
 
-// holding is an address that a server has acknowledged as somebody's.
-type holding struct {
+// allocation is an address that a server has assigned to an attachment.
+type allocation struct {
 	name    string // of the attachment
 	address netip.Addr
-	from    time.Time // the acknowledgement came
-	until   time.Time // it was asked to be deleted; zero: never
+	from    time.Time // when the creation was acknowledged
+	until   time.Time // when the deletion was requested; zero if it never was
 }
 
-// ledger holds what was acknowledged.
+// ledger records the allocations that the servers have acknowledged.
 type ledger struct {
 	mu   sync.Mutex
-	all  []*holding
-	live map[string]*holding // by attachment
+	all  []*allocation
+	live map[string]*allocation // by attachment name
 }
 
-func (l *ledger) attached(name string, address netip.Addr) *holding {
-	h := &holding{name: name, address: address, from: time.Now()}
+func (l *ledger) recordAttach(name string, address netip.Addr) *allocation {
+	alloc := &allocation{name: name, address: address, from: time.Now()}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.all = append(l.all, h)
-	l.live[name] = h
-	return h
+	l.all = append(l.all, alloc)
+	l.live[name] = alloc
+	return alloc
 }
 
-// leaving is called before the deletion is asked for.
-func (l *ledger) leaving(h *holding) {
+// beginDetach must be called before the delete request, after which the address may be reused.
+func (l *ledger) beginDetach(alloc *allocation) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	h.until = time.Now()
+	alloc.until = time.Now()
 }
 
-func (l *ledger) detached(h *holding) {
+func (l *ledger) finishDetach(alloc *allocation) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	delete(l.live, h.name)
+	delete(l.live, alloc.name)
 }
 
-// overlap tells whether somebody was given an address that was another's still.
-func (l *ledger) overlap() error {
-	slices.SortFunc(l.all, func(a, b *holding) int { return cmp.Or(a.address.Compare(b.address), a.from.Compare(b.from)) })
-	for i, h := range l.all[:max(0, len(l.all)-1)] {
+// checkNoOverlap returns an error if two attachments had the same address at the same time.
+func (l *ledger) checkNoOverlap() error {
+	slices.SortFunc(l.all, func(a, b *allocation) int { return cmp.Or(a.address.Compare(b.address), a.from.Compare(b.from)) })
+	for i, alloc := range l.all[:max(0, len(l.all)-1)] {
 		next := l.all[i+1]
-		if next.address == h.address && (h.until.IsZero() || next.from.Before(h.until)) {
-			return fmt.Errorf("%s was given to %s at %s while it was that of %s (from %s to %s)", h.address, next.name, next.from, h.name, h.from, h.until)
+		if next.address == alloc.address && (alloc.until.IsZero() || next.from.Before(alloc.until)) {
+			return fmt.Errorf("%s was allocated to %s at %s while %s held it (from %s to %s)",
+				alloc.address, next.name, next.from, alloc.name, alloc.from, alloc.until)
 		}
 	}
 	return nil

@@ -46,9 +46,9 @@ type bareGuest struct {
 
 // bootGuest creates a VPC with the smallest IPv6 MTU, a tier and an attachment
 // from the given spec fields, and starts the guest.
-func (w *wire) bootGuest(t *testing.T, tier, attachment string) bareGuest {
+func (w *wireLab) bootGuest(t *testing.T, tier, attachment string) bareGuest {
 	t.Helper()
-	g := bareGuest{vpc: fmt.Sprint("net", w.id())}
+	g := bareGuest{vpc: fmt.Sprint("net", w.nextID())}
 	w.apply(t, fmt.Sprintf(`
 {apiVersion: ovn-vpc/v1, kind: VPC, metadata: {name: %[1]s}, spec: {cidrs: [10.0.0.0/16, "fd00::/16"], mtu: 1280}}
 ---
@@ -64,7 +64,7 @@ func (w *wire) bootGuest(t *testing.T, tier, attachment string) bareGuest {
 	t.Cleanup(func() { require.NoError(t, g.Unplug(context.WithoutCancel(t.Context()))) })
 	require.NoError(t, g.WaitInstalled(t.Context()))
 	require.NoError(t, w.lab.WaitHV(t.Context()))
-	w.revalidate(t)
+	w.purgeDatapathFlows(t)
 	return g
 }
 
@@ -87,7 +87,7 @@ func (g bareGuest) runClient(t *testing.T, program string, args ...string) map[s
 	return lease
 }
 
-func (g bareGuest) dhclient(t *testing.T, args ...string) map[string]string {
+func (g bareGuest) runDhclient(t *testing.T, args ...string) map[string]string {
 	t.Helper()
 	dir := t.TempDir()
 	config, leases := filepath.Join(dir, "config"), filepath.Join(dir, "leases")
@@ -100,7 +100,7 @@ func (g bareGuest) dhclient(t *testing.T, args ...string) map[string]string {
 	return g.runClient(t, filepath.Join(dir, "dhclient"), append(args, "-d", "--no-pid", "-cf", config, "-lf", leases, "eth0", "-sf")...)
 }
 
-func (g bareGuest) udhcpc(t *testing.T, args ...string) map[string]string {
+func (g bareGuest) runUdhcpc(t *testing.T, args ...string) map[string]string {
 	t.Helper()
 	return g.runClient(t, "busybox", append(append([]string{"udhcpc", "-f", "-t", "0", "-i", "eth0"}, args...), "-s")...)
 }
@@ -126,15 +126,15 @@ func (g bareGuest) waitIPv6(t *testing.T, command string, patterns ...string) {
 	}, clientTimeout, 50*time.Millisecond)
 }
 
-// watch starts a capture and returns a function that waits for a matching incoming packet.
-func (g bareGuest) watch(t *testing.T, match func(lab.Packet) bool) func() lab.Frame {
+// expectPacket starts a capture and returns a function that waits for a matching incoming packet.
+func (g bareGuest) expectPacket(t *testing.T, match func(lab.Packet) bool) func() lab.Frame {
 	t.Helper()
-	capture, err := g.Capture(incoming(match))
+	capture, err := g.Capture(matchIncoming(match))
 	require.NoError(t, err)
 	return func() lab.Frame {
 		ctx, cancel := context.WithTimeout(t.Context(), clientTimeout)
 		defer cancel()
-		frame, err := capture.Wait(ctx, all)
+		frame, err := capture.Wait(ctx, matchAny)
 		require.NoError(t, err)
 		return frame
 	}

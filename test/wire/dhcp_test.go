@@ -9,7 +9,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/lab"
 )
 
-// The types of messages of DHCP (RFC 2132, 9.6) and DHCPv6 (RFC 8415, 7.3).
+// Message types of DHCP (RFC 2132, section 9.6) and DHCPv6 (RFC 8415, section 7.3).
 const (
 	dhcpDiscover = 1
 	dhcpOffer    = 2
@@ -22,14 +22,14 @@ const (
 	dhcp6Reply     = 7
 )
 
-// udpHeader is the length of a UDP header.
-const udpHeader = 8
+// udpHeaderLen is the length of a UDP header.
+const udpHeaderLen = 8
 
-// dhcpCookie begins the options of DHCP (RFC 2131, 3).
+// dhcpCookie returns the magic cookie that precedes the options (RFC 2131, section 3).
 func dhcpCookie() []byte { return []byte{99, 130, 83, 99} }
 
-// dhcp is a message of a client (RFC 2131, 2).
-func dhcp(mac net.HardwareAddr, xid uint32, kind byte, client netip.Addr, options ...[]byte) []byte {
+// encodeDHCP returns a DHCP client message (RFC 2131, section 2).
+func encodeDHCP(mac net.HardwareAddr, xid uint32, kind byte, client netip.Addr, options ...[]byte) []byte {
 	b := make([]byte, 236)
 	b[0], b[1], b[2] = 1, 1, 6
 	binary.BigEndian.PutUint32(b[4:], xid)
@@ -42,19 +42,19 @@ func dhcp(mac net.HardwareAddr, xid uint32, kind byte, client netip.Addr, option
 	return append(b, 255)
 }
 
-// dhcpOption is one option of DHCP: code, length, value.
+// dhcpOption encodes a DHCP option as code, length and value.
 func dhcpOption(code byte, value []byte) []byte {
 	return append([]byte{code, byte(len(value))}, value...)
 }
 
-// dhcpMessage reads an answer: the address given, and the options by code. ok
-// is false for anything else than a DHCP answer to xid.
-func dhcpMessage(p lab.Packet, xid uint32) (given netip.Addr, options map[byte][]byte, ok bool) {
+// parseDHCPReply returns the offered address and the options by code. ok is false unless p is a
+// DHCP reply in transaction xid.
+func parseDHCPReply(p lab.Packet, xid uint32) (offered netip.Addr, options map[byte][]byte, ok bool) {
 	src, dst := p.Ports()
-	if p.Proto != lab.ProtoUDP || src != 67 || dst != 68 || len(p.Payload) < udpHeader+240 {
+	if p.Proto != lab.ProtoUDP || src != 67 || dst != 68 || len(p.Payload) < udpHeaderLen+240 {
 		return netip.Addr{}, nil, false
 	}
-	b := p.Payload[udpHeader:]
+	b := p.Payload[udpHeaderLen:]
 	if binary.BigEndian.Uint32(b[4:]) != xid || !bytes.Equal(b[236:240], dhcpCookie()) {
 		return netip.Addr{}, nil, false
 	}
@@ -70,13 +70,13 @@ func dhcpMessage(p lab.Packet, xid uint32) (given netip.Addr, options map[byte][
 	return netip.AddrFrom4([4]byte(b[16:20])), options, true
 }
 
-// dhcp6 is a message of a client that asks for one address (RFC 8415, 8).
-func dhcp6(mac net.HardwareAddr, xid uint32, kind byte, more ...[]byte) []byte {
+// encodeDHCPv6 returns a client message that requests one address (RFC 8415, section 8).
+func encodeDHCPv6(mac net.HardwareAddr, xid uint32, kind byte, options ...[]byte) []byte {
 	b := []byte{kind, byte(xid >> 16), byte(xid >> 8), byte(xid)}
 	duid := append([]byte{0, 3, 0, 1}, mac...) // DUID-LL (RFC 8415, 11.4)
 	b = append(b, dhcp6Option(1, duid)...)
 	b = append(b, dhcp6Option(3, []byte{0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 0})...) // IA_NA
-	for _, option := range more {
+	for _, option := range options {
 		b = append(b, option...)
 	}
 	return b
@@ -87,13 +87,14 @@ func dhcp6Option(code uint16, value []byte) []byte {
 	return append(binary.BigEndian.AppendUint16(b, uint16(len(value))), value...)
 }
 
-// dhcp6Message reads an answer to xid: its type and its options by code.
-func dhcp6Message(p lab.Packet, xid uint32) (kind byte, options map[uint16][]byte, ok bool) {
+// parseDHCPv6Reply returns the message type and the options by code. ok is false unless p is a
+// DHCPv6 server message in transaction xid.
+func parseDHCPv6Reply(p lab.Packet, xid uint32) (kind byte, options map[uint16][]byte, ok bool) {
 	src, dst := p.Ports()
-	if p.Proto != lab.ProtoUDP || src != 547 || dst != 546 || len(p.Payload) < udpHeader+4 {
+	if p.Proto != lab.ProtoUDP || src != 547 || dst != 546 || len(p.Payload) < udpHeaderLen+4 {
 		return 0, nil, false
 	}
-	b := p.Payload[udpHeader:]
+	b := p.Payload[udpHeaderLen:]
 	if binary.BigEndian.Uint32(b)&0xffffff != xid&0xffffff {
 		return 0, nil, false
 	}

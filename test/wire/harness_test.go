@@ -1,6 +1,7 @@
 package wire_test
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -23,54 +24,56 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
-// patience bounds the wait for anything that has to happen.
-const patience = 20 * time.Second
+// waitTimeout limits the wait for an expected event.
+const waitTimeout = 20 * time.Second
 
-// wire is the lab with the VPCs `shop` and `mirror` and their guests.
-type wire struct {
+// wireLab is a lab with the VPCs "shop" and "mirror" and their guests.
+type wireLab struct {
 	lab    *lab.Lab
 	engine *engine.Engine
-	// version is OVN's, such as 23.03.
-	version string
+	// ovnVersion is the OVN release, such as "23.03".
+	ovnVersion string
 
 	web1, web2, web3     *guest // web3 is in the tier's second prefix
-	rogue                *guest // of web, without port security
+	rogue                *guest // in tier web, without port security
 	app1, app2, db1      *guest
-	mirrorWeb, mirrorApp *guest // with the addresses of web1 and app1
+	mirrorWeb, mirrorApp *guest // in VPC mirror, with the addresses of web1 and app1
 
-	serial      atomic.Uint32 // makes packets distinguishable
-	connections atomic.Uint32 // and connections
+	serial      atomic.Uint32 // counter for nextID
+	connections atomic.Uint32 // counter for nextTCPPort
 }
 
-// guest is an attachment's guest with what its packets are made of.
+// guest is a running guest together with the addresses needed to build its packets.
 type guest struct {
 	*lab.Guest
-	tier, port string
-	mac, gwMAC net.HardwareAddr
-	v4, v6, ll netip.Addr
-	gw4, gw6   netip.Addr
-	gateways   []netip.Addr // the tier's, of all prefixes
+	tier, port        string
+	mac, gwMAC        net.HardwareAddr
+	v4, v6, linkLocal netip.Addr
+	gw4, gw6          netip.Addr
+	gateways          []netip.Addr // one for each prefix of the tier
 }
 
-// vpcYAML is a VPC with a closed list for each tier.
+// vpcYAML is the format of a VPC with three tiers. Each tier uses the ACL of the same name.
 const vpcYAML = `
 {apiVersion: ovn-vpc/v1, kind: VPC, metadata: {name: %[1]s}, spec: {cidrs: [10.10.0.0/16, "fd00:10::/32"]}}
 ---
-{apiVersion: ovn-vpc/v1, kind: Tier, metadata: {name: web, vpc: %[1]s}, spec: {cidrs: [10.10.1.0/24, 10.10.11.0/24, "fd00:10:1::/64"], acl: web, dhcp: {dnsServers: [192.0.2.53, "2001:db8::53"]}}}
+{apiVersion: ovn-vpc/v1, kind: Tier, metadata: {name: web, vpc: %[1]s},
+  spec: {cidrs: [10.10.1.0/24, 10.10.11.0/24, "fd00:10:1::/64"], acl: web, dhcp: {dnsServers: [192.0.2.53, "2001:db8::53"]}}}
 ---
 {apiVersion: ovn-vpc/v1, kind: Tier, metadata: {name: app, vpc: %[1]s}, spec: {cidrs: [10.10.2.0/24, "fd00:10:2::/64"], acl: app}}
 ---
 {apiVersion: ovn-vpc/v1, kind: Tier, metadata: {name: db, vpc: %[1]s}, spec: {cidrs: [10.10.3.0/24, "fd00:10:3::/64"], acl: db}}
 `
 
-func newWire(t *testing.T) *wire {
+func newWireLab(t *testing.T) *wireLab {
 	t.Helper()
-	w := &wire{lab: labtest.NewTestLab(t, lab.Options{Hypervisors: 3, Encap: "vxlan"})}
+	w := &wireLab{lab: labtest.NewTestLab(t, lab.Options{Hypervisors: 3, Encap: "vxlan"})}
 	ctx := t.Context()
 	nb, err := nbdb.Dial(ctx, nbdb.Options{Remotes: w.lab.NB()})
 	require.NoError(t, err)
@@ -83,21 +86,21 @@ func newWire(t *testing.T) *wire {
 	w.engine.SB, w.engine.Log = ovs.Southbound{Client: sb}, slog.New(slog.NewTextHandler(t.Output(), nil))
 	out, err := w.lab.Sandbox().NBCtl(ctx, "--version")
 	require.NoError(t, err)
-	w.version = regexp.MustCompile(`\d\d\.\d\d`).FindString(out)
-	require.NotEmpty(t, w.version, out)
+	w.ovnVersion = regexp.MustCompile(`\d\d\.\d\d`).FindString(out)
+	require.NotEmpty(t, w.ovnVersion, out)
 
 	for _, vpc := range []string{"shop", "mirror"} {
-		w.apply(t, fmt.Sprintf(vpcYAML, vpc)+listsYAML(vpc, list{}, list{}, list{}))
+		w.apply(t, fmt.Sprintf(vpcYAML, vpc)+tierACLsYAML(vpc, aclSpec{}, aclSpec{}, aclSpec{}))
 	}
-	w.web1 = w.plug(t, 0, "shop", "web", "web-1", "10.10.1.11", "fd00:10:1::11", ", hostname: web-1.shop.example")
-	w.web2 = w.plug(t, 1, "shop", "web", "web-2", "10.10.1.12", "fd00:10:1::12", "")
-	w.web3 = w.plug(t, 2, "shop", "web", "web-3", "10.10.11.13", "fd00:10:1::13", "")
-	w.rogue = w.plug(t, 2, "shop", "web", "rogue", "10.10.1.14", "fd00:10:1::14", ", portSecurity: false")
-	w.app1 = w.plug(t, 0, "shop", "app", "app-1", "10.10.2.11", "fd00:10:2::11", "")
-	w.app2 = w.plug(t, 1, "shop", "app", "app-2", "10.10.2.12", "fd00:10:2::12", "")
-	w.db1 = w.plug(t, 2, "shop", "db", "db-1", "10.10.3.11", "fd00:10:3::11", "")
-	w.mirrorWeb = w.plug(t, 1, "mirror", "web", "web-1", "10.10.1.11", "fd00:10:1::11", "")
-	w.mirrorApp = w.plug(t, 0, "mirror", "app", "app-1", "10.10.2.11", "fd00:10:2::11", "")
+	w.web1 = w.addGuest(t, 0, "shop", "web", "web-1", "10.10.1.11", "fd00:10:1::11", ", hostname: web-1.shop.example")
+	w.web2 = w.addGuest(t, 1, "shop", "web", "web-2", "10.10.1.12", "fd00:10:1::12", "")
+	w.web3 = w.addGuest(t, 2, "shop", "web", "web-3", "10.10.11.13", "fd00:10:1::13", "")
+	w.rogue = w.addGuest(t, 2, "shop", "web", "rogue", "10.10.1.14", "fd00:10:1::14", ", portSecurity: false")
+	w.app1 = w.addGuest(t, 0, "shop", "app", "app-1", "10.10.2.11", "fd00:10:2::11", "")
+	w.app2 = w.addGuest(t, 1, "shop", "app", "app-2", "10.10.2.12", "fd00:10:2::12", "")
+	w.db1 = w.addGuest(t, 2, "shop", "db", "db-1", "10.10.3.11", "fd00:10:3::11", "")
+	w.mirrorWeb = w.addGuest(t, 1, "mirror", "web", "web-1", "10.10.1.11", "fd00:10:1::11", "")
+	w.mirrorApp = w.addGuest(t, 0, "mirror", "app", "app-1", "10.10.2.11", "fd00:10:2::11", "")
 	for _, g := range w.lab.Guests() {
 		require.NoError(t, g.WaitInstalled(ctx))
 	}
@@ -110,10 +113,10 @@ func newWire(t *testing.T) *wire {
 }
 
 // prioritizeUpcalls gives the packet-handling daemons real-time priority. On the
-// kernel datapath, a marker with a cached flow could overtake a probe that needs
+// kernel datapath, a marker with a cached flow could arrive before a probe that needs
 // an upcall. This way, the VM's single CPU finishes with each packet before the
 // test can send the next.
-func (w *wire) prioritizeUpcalls(t *testing.T) {
+func (w *wireLab) prioritizeUpcalls(t *testing.T) {
 	t.Helper()
 	for _, h := range w.lab.Hypervisors {
 		for _, daemon := range []string{"vswitchd", "controller"} {
@@ -127,7 +130,7 @@ func (w *wire) prioritizeUpcalls(t *testing.T) {
 
 // requireDatapath checks that every hypervisor uses only the selected datapath.
 // hack/kernel/run.sh looks for the logged line.
-func (w *wire) requireDatapath(t *testing.T) {
+func (w *wireLab) requireDatapath(t *testing.T) {
 	t.Helper()
 	want := "netdev@ovs-netdev"
 	if labtest.KernelDatapath() {
@@ -140,101 +143,96 @@ func (w *wire) requireDatapath(t *testing.T) {
 }
 
 // apply applies documents and waits for the hypervisors.
-func (w *wire) apply(t *testing.T, yaml string) {
+func (w *wireLab) apply(t *testing.T, yaml string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	set, faults := model.Load(model.Input{Name: "test", Data: []byte(yaml)})
-	require.False(t, faults.HasErrors(), faults.String())
+	set, diagnostics := manifest.Load(manifest.Input{Name: "test", Data: []byte(yaml)})
+	require.False(t, diagnostics.HasErrors(), diagnostics.String())
 	_, err := w.engine.Apply(ctx, set, false, api.WaitHV)
 	require.NoError(t, err)
-	w.revalidate(t)
+	w.purgeDatapathFlows(t)
 }
 
-// revalidate empties the caches of the hypervisors' datapaths: hv_cfg tells of
-// the OpenFlow flows alone, and what was cached before them lives on until the
-// next round of revalidation.
-func (w *wire) revalidate(t *testing.T) {
+// purgeDatapathFlows flushes the datapath flow cache of every hypervisor. hv_cfg covers only
+// OpenFlow flows, so stale datapath flows would otherwise remain until the next revalidation.
+func (w *wireLab) purgeDatapathFlows(t *testing.T) {
 	t.Helper()
 	for _, h := range w.lab.Hypervisors {
 		w.appctl(t, h, "revalidator/purge")
 	}
 }
 
-// emergencies are the last words of the hypervisors' ovs-vswitchd
-// (ovs-vswitchd(8), EMER: a process that can't go on).
-func (w *wire) emergencies(t *testing.T) []string {
+// fatalLogLines returns the lines that any ovs-vswitchd has logged at level EMER, which means that
+// the process cannot continue.
+func (w *wireLab) fatalLogLines(t *testing.T) []string {
 	t.Helper()
-	var all []string
+	var lines []string
 	for _, h := range w.lab.Hypervisors {
 		log, err := os.ReadFile(filepath.Join(w.lab.Dir(), h.Name, "vswitchd.log"))
 		require.NoError(t, err)
 		for line := range strings.Lines(string(log)) {
 			if strings.Contains(line, "|EMER|") {
-				all = append(all, h.Name+": "+line)
+				lines = append(lines, h.Name+": "+line)
 			}
 		}
 	}
-	return all
+	return lines
 }
 
-// appctl asks a hypervisor's ovs-vswitchd.
-func (w *wire) appctl(t *testing.T, h *lab.Hypervisor, args ...string) string {
+// appctl runs an ovs-appctl command against a hypervisor's ovs-vswitchd.
+func (w *wireLab) appctl(t *testing.T, h *lab.Hypervisor, args ...string) string {
 	t.Helper()
 	out, err := h.Run(t.Context(), "ovs-appctl", append([]string{"--target=" + filepath.Join(w.lab.Dir(), h.Name, "vswitchd.ctl")}, args...)...)
 	require.NoError(t, err)
 	return out
 }
 
-// list is an ACL's spec. Every list lets markers through; defaults are deny.
-type list struct {
-	ingress, egress string
+// aclSpec describes an ACL. The zero value denies everything except marker packets, which every ACL
+// allows.
+type aclSpec struct {
+	ingress, egress string // default actions; empty means deny
 	stateless       bool
 	rules           []string
 }
 
-func (l list) yaml() string {
-	either := func(action string) string {
-		if action == "" {
-			return "deny"
-		}
-		return action
-	}
+func (acl aclSpec) yaml() string {
 	rules := append([]string{
 		fmt.Sprintf("{number: 1, protocol: udp, ports: [%d]}", markerPort),
 		fmt.Sprintf("{number: 2, direction: egress, protocol: udp, ports: [%d]}", markerPort),
-	}, l.rules...)
+	}, acl.rules...)
 	return fmt.Sprintf("{stateless: %t, defaults: {ingress: %s, egress: %s}, rules: [%s]}",
-		l.stateless, either(l.ingress), either(l.egress), strings.Join(rules, ", "))
+		acl.stateless, cmp.Or(acl.ingress, "deny"), cmp.Or(acl.egress, "deny"), strings.Join(rules, ", "))
 }
 
-func listYAML(vpc, name string, l list) string {
-	return fmt.Sprintf("---\n{apiVersion: ovn-vpc/v1, kind: ACL, metadata: {name: %s, vpc: %s}, spec: %s}\n", name, vpc, l.yaml())
+func aclYAML(vpc, name string, acl aclSpec) string {
+	return fmt.Sprintf("---\n{apiVersion: ovn-vpc/v1, kind: ACL, metadata: {name: %s, vpc: %s}, spec: %s}\n", name, vpc, acl.yaml())
 }
 
-func listsYAML(vpc string, web, app, db list) string {
-	return listYAML(vpc, "web", web) + listYAML(vpc, "app", app) + listYAML(vpc, "db", db)
+func tierACLsYAML(vpc string, web, app, db aclSpec) string {
+	return aclYAML(vpc, "web", web) + aclYAML(vpc, "app", app) + aclYAML(vpc, "db", db)
 }
 
-// lists brings the three tiers' lists into force.
-func (w *wire) lists(t *testing.T, web, app, db list) {
+// applyACLs applies the ACLs of the three tiers in the VPC "shop".
+func (w *wireLab) applyACLs(t *testing.T, web, app, db aclSpec) {
 	t.Helper()
-	w.apply(t, listsYAML("shop", web, app, db))
+	w.apply(t, tierACLsYAML("shop", web, app, db))
 }
 
-// open passes everything, both ways.
-func open() list { return list{ingress: "allow", egress: "allow"} }
+// allowAll returns an ACL that allows all traffic in both directions.
+func allowAll() aclSpec { return aclSpec{ingress: "allow", egress: "allow"} }
 
-// plug attaches a guest; more is appended to the attachment's spec.
-func (w *wire) plug(t *testing.T, hypervisor int, vpc, tier, name, v4, v6, more string) *guest {
+// addGuest creates an attachment and starts its guest. fields is appended to the spec and must be
+// empty or begin with a comma.
+func (w *wireLab) addGuest(t *testing.T, hypervisor int, vpc, tier, name, v4, v6, fields string) *guest {
 	t.Helper()
 	w.apply(t, fmt.Sprintf(`{apiVersion: ovn-vpc/v1, kind: Attachment, metadata: {name: %s, vpc: %s}, spec: {tier: %s, addresses: [%s, "%s"]%s}}`,
-		name, vpc, tier, v4, v6, more))
-	return w.start(t, hypervisor, vpc, name, vpc+"-"+name)
+		name, vpc, tier, v4, v6, fields))
+	return w.startGuest(t, hypervisor, vpc, name, vpc+"-"+name)
 }
 
-// start starts the guest of an attachment under a name.
-func (w *wire) start(t *testing.T, hypervisor int, vpc, attachment, name string) *guest {
+// startGuest starts a guest for an existing attachment, with TCP and UDP echo services on echoPort.
+func (w *wireLab) startGuest(t *testing.T, hypervisor int, vpc, attachment, name string) *guest {
 	t.Helper()
 	get := func(kind model.Kind, name string) api.Object {
 		objects, err := w.engine.Get(t.Context(), api.Filter{Kind: kind, VPC: vpc, Name: name})
@@ -244,22 +242,22 @@ func (w *wire) start(t *testing.T, hypervisor int, vpc, attachment, name string)
 	}
 	spec := get(model.KindAttachment, attachment).Resource.Spec.(*model.AttachmentSpec)
 	tier := get(model.KindTier, spec.Tier)
-	g := &guest{tier: vpc + "/" + spec.Tier, port: spec.InterfaceID, ll: translate.LinkLocal(spec.MAC)}
+	g := &guest{tier: vpc + "/" + spec.Tier, port: spec.InterfaceID, linkLocal: translate.LinkLocal(spec.MAC)}
 	var err error
 	g.mac, err = net.ParseMAC(string(spec.MAC))
 	require.NoError(t, err)
 	g.gwMAC, err = net.ParseMAC(string(tier.Status.(*model.TierStatus).RouterMAC))
 	require.NoError(t, err)
-	plugged := lab.GuestSpec{Name: name, InterfaceID: spec.InterfaceID, MAC: string(spec.MAC)}
-	prefixes := tier.Resource.Spec.(*model.TierSpec)
-	g.gateways = prefixes.Gateways
-	for i, prefix := range prefixes.CIDRs {
-		gateway, used := prefixes.Gateways[i], false
+	guestSpec := lab.GuestSpec{Name: name, InterfaceID: spec.InterfaceID, MAC: string(spec.MAC)}
+	tierSpec := tier.Resource.Spec.(*model.TierSpec)
+	g.gateways = tierSpec.Gateways
+	for i, prefix := range tierSpec.CIDRs {
+		gateway, used := tierSpec.Gateways[i], false
 		for _, address := range spec.Addresses {
 			if prefix.Contains(address) {
 				used = true
-				plugged.Addresses = append(plugged.Addresses, netip.PrefixFrom(address, prefix.Bits()))
-				plugged.Gateways = append(plugged.Gateways, gateway)
+				guestSpec.Addresses = append(guestSpec.Addresses, netip.PrefixFrom(address, prefix.Bits()))
+				guestSpec.Gateways = append(guestSpec.Gateways, gateway)
 				if address.Is4() {
 					g.v4, g.gw4 = address, gateway
 				} else {
@@ -268,24 +266,24 @@ func (w *wire) start(t *testing.T, hypervisor int, vpc, attachment, name string)
 			}
 		}
 		if !used {
-			plugged.Routes = append(plugged.Routes, lab.GuestRoute{Destination: prefix})
+			guestSpec.Routes = append(guestSpec.Routes, lab.GuestRoute{Destination: prefix})
 		}
 	}
-	g.Guest, err = w.lab.Hypervisors[hypervisor].Plug(t.Context(), plugged)
+	g.Guest, err = w.lab.Hypervisors[hypervisor].Plug(t.Context(), guestSpec)
 	require.NoError(t, err)
-	// Markers find no service: their errors must not use up the kernel's ration.
+	// Markers go to a closed port. The resulting ICMP errors must not exhaust the rate limit.
 	_, err = g.Exec(t.Context(), "sh", "-c", "echo 0 >/proc/sys/net/ipv4/icmp_ratelimit && echo 0 >/proc/sys/net/ipv6/icmp/ratelimit")
 	require.NoError(t, err)
 	for _, network := range []string{"tcp", "udp"} {
-		_, err = g.Listen(network, servedPort)
+		_, err = g.Listen(network, echoPort)
 		require.NoError(t, err)
 	}
 	return g
 }
 
-// nbctl changes the database behind the engine's back, until the test ends at
-// the latest, and waits for the hypervisors.
-func (w *wire) nbctl(t *testing.T, args ...string) {
+// injectDrift runs ovn-nbctl and waits for the hypervisors. Any drift that remains at the end of
+// the test is repaired.
+func (w *wireLab) injectDrift(t *testing.T, args ...string) {
 	t.Helper()
 	t.Cleanup(func() {
 		_, err := w.engine.Drift(context.WithoutCancel(t.Context()), "shop", true, api.WaitHV)
@@ -293,11 +291,11 @@ func (w *wire) nbctl(t *testing.T, args ...string) {
 	})
 	_, err := w.lab.Sandbox().NBCtl(t.Context(), append([]string{"--wait=hv"}, args...)...)
 	require.NoError(t, err)
-	w.revalidate(t)
+	w.purgeDatapathFlows(t)
 }
 
-// row is the UUID of the only row of a table with this ovn-vpc:key.
-func (w *wire) row(t *testing.T, table, key string) string {
+// findRow returns the UUID of the only row in table with the given ovn-vpc:key.
+func (w *wireLab) findRow(t *testing.T, table, key string) string {
 	t.Helper()
 	out, err := w.lab.Sandbox().NBCtl(t.Context(), "--bare", "--columns=_uuid", "find", table, `external_ids:ovn-vpc\:key="`+key+`"`)
 	require.NoError(t, err)
@@ -305,12 +303,21 @@ func (w *wire) row(t *testing.T, table, key string) string {
 	return strings.TrimSpace(out)
 }
 
-// repair lets the engine mend what nbctl has broken.
-func (w *wire) repair(t *testing.T) {
+// repairDrift reverts the changes made by injectDrift. It fails the test if there are none.
+func (w *wireLab) repairDrift(t *testing.T) {
 	t.Helper()
 	report, err := w.engine.Drift(t.Context(), "shop", true, api.WaitHV)
 	require.NoError(t, err)
 	require.NotEmpty(t, report.Findings)
 	require.True(t, report.Repaired)
-	w.revalidate(t)
+	w.purgeDatapathFlows(t)
+}
+
+// replaceACL assigns another ACL to a tier.
+func (w *wireLab) replaceACL(t *testing.T, tier, acl string) {
+	t.Helper()
+	_, err := w.engine.Update(t.Context(), model.ID{Kind: model.KindTier, VPC: "shop", Name: tier}, api.OperationReplaceACL,
+		func(r *model.Resource) *model.Resource { return model.WithACL(r, acl) }, api.WaitHV)
+	require.NoError(t, err)
+	w.purgeDatapathFlows(t)
 }

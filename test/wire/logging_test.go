@@ -19,7 +19,7 @@ import (
 
 // testLoggingIsRateLimited checks that a guest cannot flood the log of a
 // hypervisor, and that the meter drops log lines but no packets.
-func (w *wire) testLoggingIsRateLimited(t *testing.T) {
+func (w *wireLab) testLoggingIsRateLimited(t *testing.T) {
 	const packets = 2000
 	from, to := w.web1, w.app1
 	for _, c := range []struct {
@@ -30,12 +30,12 @@ func (w *wire) testLoggingIsRateLimited(t *testing.T) {
 		t.Run(c.action, func(t *testing.T) {
 			// Each ACL has its own meter, so the previous burst has not used this one up.
 			acl, rule := "log-"+c.action, fmt.Sprintf("{number: 10, action: %s, protocol: udp, ports: [%d], log: alert}", c.action, c.port)
-			w.apply(t, listYAML("shop", "web", open())+listYAML("shop", acl, list{rules: []string{rule}}))
-			w.replace(t, "app", acl)
-			defer w.replace(t, "app", "app")
+			w.apply(t, aclYAML("shop", "web", allowAll())+aclYAML("shop", acl, aclSpec{rules: []string{rule}}))
+			w.replaceACL(t, "app", acl)
+			defer w.replaceACL(t, "app", "app")
 
 			require.Equal(t, c.delivered, sendBurst(t, from, to, c.port, packets))
-			require.Eventually(t, func() bool { return w.countLogLines(t, to, c.port) > 0 }, patience, 10*time.Millisecond)
+			require.Eventually(t, func() bool { return w.countLogLines(t, to, c.port) > 0 }, waitTimeout, 10*time.Millisecond)
 			require.NoError(t, w.lab.WaitHV(t.Context())) // lets ovn-controller catch up
 			lines := w.countLogLines(t, to, c.port)
 			t.Logf("%d log lines for %d packets", lines, packets)
@@ -67,7 +67,7 @@ func sendBurst(t *testing.T, from, to *guest, port uint16, packets int) int {
 	require.NoError(t, err)
 	markers, err := to.Capture(carrying("marker"))
 	require.NoError(t, err)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	for batch := range packets / batchSize {
 		for range batchSize {
@@ -86,7 +86,7 @@ func sendBurst(t *testing.T, from, to *guest, port uint16, packets int) int {
 }
 
 // countLogLines returns how many packets to a port the guest's hypervisor has logged.
-func (w *wire) countLogLines(t *testing.T, g *guest, port uint16) int {
+func (w *wireLab) countLogLines(t *testing.T, g *guest, port uint16) int {
 	t.Helper()
 	log, err := os.ReadFile(filepath.Join(w.lab.Dir(), g.Hypervisor().Name, "controller.log"))
 	require.NoError(t, err)

@@ -9,19 +9,18 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/lab"
 )
 
-// pings is how many echo requests a path is counted with.
-const pings = 3
+// pingCount is the number of echo requests used to measure a path.
+const pingCount = 3
 
-// crossings are what the three hypervisors' interfaces to the underlay receive
-// and send of some pings and their answers.
-type crossings [3][2]int
+// underlayCounts holds the {received, sent} packet counts of each hypervisor's underlay interface.
+type underlayCounts [3][2]int
 
-// crossing counts pings on the underlay. The first of a path, while
-// neighbours are resolved, don't count.
-func (w *wire) crossing(t *testing.T, from *guest, to netip.Addr, source netip.Addr) crossings {
+// countUnderlayPings pings an address and counts the requests and replies on the underlay. It warms
+// up the path first, so that neighbor resolution does not affect the counts.
+func (w *wireLab) countUnderlayPings(t *testing.T, from *guest, to netip.Addr, source netip.Addr) underlayCounts {
 	t.Helper()
 	require.NoError(t, from.WaitPing(t.Context(), to))
-	counts := make([]*lab.UnderlayCount, len(w.lab.Hypervisors))
+	counts := make([]*lab.UnderlayCounter, len(w.lab.Hypervisors))
 	for i, h := range w.lab.Hypervisors {
 		var err error
 		counts[i], err = h.CountUnderlay(func(inner []byte) bool {
@@ -31,10 +30,10 @@ func (w *wire) crossing(t *testing.T, from *guest, to netip.Addr, source netip.A
 		})
 		require.NoError(t, err)
 	}
-	received, err := from.Ping(t.Context(), to, pings)
+	received, err := from.Ping(t.Context(), to, pingCount)
 	require.NoError(t, err)
-	require.Equal(t, pings, received)
-	var sum crossings
+	require.Equal(t, pingCount, received)
+	var sum underlayCounts
 	for i, count := range counts {
 		in, out, err := count.Stop()
 		require.NoError(t, err)
@@ -43,33 +42,35 @@ func (w *wire) crossing(t *testing.T, from *guest, to netip.Addr, source netip.A
 	return sum
 }
 
-// requirePaths requires the crossings of both families.
-func (w *wire) requirePaths(t *testing.T, name string, from, to *guest, want crossings) {
+// requirePaths checks the underlay counts for both address families.
+func (w *wireLab) requirePaths(t *testing.T, name string, from, to *guest, want underlayCounts) {
 	t.Helper()
 	for _, f := range []family{ipv4, ipv6} {
-		require.Equal(t, want, w.crossing(t, from, to.addr(f), from.addr(f)), "%s, IPv%d: {received, sent} of hv1, hv2, hv3", name, f)
+		require.Equal(t, want, w.countUnderlayPings(t, from, to.addr(f), from.addr(f)), "%s, IPv%d: {received, sent} of hv1, hv2, hv3", name, f)
 	}
 }
 
-// pathDistributed: on one hypervisor nothing is on the underlay; on two each
-// packet crosses it once, straight.
-func (w *wire) pathDistributed(t *testing.T) {
-	w.lists(t, open(), open(), open())
-	straight := crossings{{pings, pings}, {pings, pings}, {}}
-	w.requirePaths(t, "across tiers, one hypervisor", w.web1, w.app1, crossings{})
-	w.requirePaths(t, "across tiers, two hypervisors", w.web1, w.app2, straight)
-	w.requirePaths(t, "in a tier, two hypervisors", w.web1, w.web2, straight)
-	w.requirePaths(t, "in a tier, one hypervisor", w.web3, w.rogue, crossings{})
+// testDistributedRoutingPath checks that packets stay off the underlay within a hypervisor, and
+// cross it exactly once between hypervisors.
+func (w *wireLab) testDistributedRoutingPath(t *testing.T) {
+	w.applyACLs(t, allowAll(), allowAll(), allowAll())
+	direct := underlayCounts{{pingCount, pingCount}, {pingCount, pingCount}, {}}
+	w.requirePaths(t, "across tiers, one hypervisor", w.web1, w.app1, underlayCounts{})
+	w.requirePaths(t, "across tiers, two hypervisors", w.web1, w.app2, direct)
+	w.requirePaths(t, "in a tier, two hypervisors", w.web1, w.web2, direct)
+	w.requirePaths(t, "in a tier, one hypervisor", w.web3, w.rogue, underlayCounts{})
 }
 
-// pathCentralised: every packet between tiers visits the named chassis, also
-// where both guests are on one hypervisor; within a tier none does.
-func (w *wire) pathCentralised(t *testing.T) {
-	w.lists(t, open(), open(), open())
-	w.apply(t, `{apiVersion: ovn-vpc/v1, kind: VPC, metadata: {name: shop}, spec: {cidrs: [10.10.0.0/16, "fd00:10::/32"], distributedRouting: false, chassis: hv3}}`)
-	w.requirePaths(t, "across tiers, two hypervisors", w.web1, w.app2, crossings{{pings, pings}, {pings, pings}, {2 * pings, 2 * pings}})
-	w.requirePaths(t, "across tiers, one hypervisor", w.web1, w.app1, crossings{{2 * pings, 2 * pings}, {}, {2 * pings, 2 * pings}})
-	w.requirePaths(t, "in a tier, two hypervisors", w.web1, w.web2, crossings{{pings, pings}, {pings, pings}, {}})
+// testCentralizedRoutingPath checks that packets between tiers pass through the VPC's chassis, even
+// if both guests share a hypervisor. Packets within a tier must not.
+func (w *wireLab) testCentralizedRoutingPath(t *testing.T) {
+	w.applyACLs(t, allowAll(), allowAll(), allowAll())
+	w.apply(t, `{apiVersion: ovn-vpc/v1, kind: VPC, metadata: {name: shop},
+		spec: {cidrs: [10.10.0.0/16, "fd00:10::/32"], distributedRouting: false, chassis: hv3}}`)
+	w.requirePaths(t, "across tiers, two hypervisors", w.web1, w.app2,
+		underlayCounts{{pingCount, pingCount}, {pingCount, pingCount}, {2 * pingCount, 2 * pingCount}})
+	w.requirePaths(t, "across tiers, one hypervisor", w.web1, w.app1, underlayCounts{{2 * pingCount, 2 * pingCount}, {}, {2 * pingCount, 2 * pingCount}})
+	w.requirePaths(t, "in a tier, two hypervisors", w.web1, w.web2, underlayCounts{{pingCount, pingCount}, {pingCount, pingCount}, {}})
 	w.apply(t, `{apiVersion: ovn-vpc/v1, kind: VPC, metadata: {name: shop}, spec: {cidrs: [10.10.0.0/16, "fd00:10::/32"]}}`)
-	w.requirePaths(t, "distributed again", w.web1, w.app1, crossings{})
+	w.requirePaths(t, "distributed again", w.web1, w.app1, underlayCounts{})
 }

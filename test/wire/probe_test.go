@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
+	"net"
 	"net/netip"
 	"testing"
 	"time"
@@ -14,18 +15,17 @@ import (
 )
 
 const (
-	// markerPort is the UDP destination port of markers: packets
-	// that every list lets through. One that arrives after a probe tells that
-	// the probe would have arrived by then.
+	// markerPort is the UDP destination port of marker packets, which every ACL allows. A marker is
+	// sent after a probe. Once it arrives, the probe has either arrived or been dropped.
 	markerPort = 4444
-	// servedPort has an echo service on every guest.
-	servedPort = 80
-	// lull is how long nothing has to come back after a packet that must not be
-	// answered; answers take some milliseconds.
-	lull = 300 * time.Millisecond
+	// echoPort is the port of the TCP and UDP echo services on every guest.
+	echoPort = 80
+	// noResponseTimeout is how long to wait before concluding that there is no response. Responses
+	// normally take a few milliseconds.
+	noResponseTimeout = 300 * time.Millisecond
 )
 
-// family selects the addresses of a packet.
+// family is an IP address family.
 type family int
 
 const (
@@ -40,68 +40,70 @@ func (g *guest) addr(f family) netip.Addr {
 	return g.v6
 }
 
-// to puts a packet into a frame to another guest: straight to a neighbour,
-// else to the router.
-func (g *guest) to(other *guest, p lab.Packet) lab.Packet {
+// frameTo sets the MAC addresses of p for delivery to other: directly within a tier, and through
+// the router otherwise.
+func (g *guest) frameTo(other *guest, p lab.Packet) lab.Packet {
 	if g.tier == other.tier {
-		return p.Via(g.mac, other.mac)
+		return p.WithMACs(g.mac, other.mac)
 	}
-	return g.route(p)
+	return g.viaRouter(p)
 }
 
-// route puts a packet into a frame to the router.
-func (g *guest) route(p lab.Packet) lab.Packet { return p.Via(g.mac, g.gwMAC) }
+// viaRouter sets the MAC addresses of p for delivery to the guest's gateway.
+func (g *guest) viaRouter(p lab.Packet) lab.Packet { return p.WithMACs(g.mac, g.gwMAC) }
 
-// id is a number that no other packet has.
-func (w *wire) id() uint32 { return w.serial.Add(1) }
+// nextID returns a unique number.
+func (w *wireLab) nextID() uint32 { return w.serial.Add(1) }
 
-// token is a payload that no other packet has.
-func (w *wire) token() []byte { return binary.BigEndian.AppendUint32([]byte("token"), w.id()) }
+// uniquePayload returns a payload that identifies one packet.
+func (w *wireLab) uniquePayload() []byte {
+	return binary.BigEndian.AppendUint32([]byte("token"), w.nextID())
+}
 
-// The source ports of probes: below those that the kernel takes for itself.
+// Probes use source ports below the kernel's ephemeral range.
 const (
 	firstPort = 10000
 	lastPort  = 32000
 )
 
-// port is a source port, or the identity of an echo, that is new or was used
-// long ago.
-func (w *wire) port() uint16 { return uint16(firstPort + w.id()%(lastPort-firstPort)) }
+// nextPort returns a UDP source port or ICMP echo identifier that has not been used recently.
+func (w *wireLab) nextPort() uint16 { return uint16(firstPort + w.nextID()%(lastPort-firstPort)) }
 
-// tcpPort is a source port that no connection of the test had before.
-// Open vSwitch 3.1 with the userspace datapath ends by an assertion
-// (conn_update_state) when a connection that was reset is begun again from the
-// same port.
-func (w *wire) tcpPort() uint16 { return uint16(firstPort + w.connections.Add(1)) }
+// nextTCPPort returns a source port that has never been used. The userspace datapath of Open
+// vSwitch 3.1 aborts in conn_update_state if a connection is reset and then reopened from the same
+// port.
+func (w *wireLab) nextTCPPort() uint16 { return uint16(firstPort + w.connections.Add(1)) }
 
-// udp, syn and echo are packets from one guest to another.
-func (w *wire) udp(from, to *guest, f family, port uint16) lab.Packet {
-	src, dst := netip.AddrPortFrom(from.addr(f), w.port()), netip.AddrPortFrom(to.addr(f), port)
-	return from.to(to, lab.UDP(src, dst, w.token()))
+// newUDP returns a UDP packet of a new connection between two guests.
+func (w *wireLab) newUDP(from, to *guest, f family, port uint16) lab.Packet {
+	src, dst := netip.AddrPortFrom(from.addr(f), w.nextPort()), netip.AddrPortFrom(to.addr(f), port)
+	return from.frameTo(to, lab.UDP(src, dst, w.uniquePayload()))
 }
 
-func (w *wire) syn(from, to *guest, f family, port uint16) lab.Packet {
-	src, dst := netip.AddrPortFrom(from.addr(f), w.tcpPort()), netip.AddrPortFrom(to.addr(f), port)
-	return from.to(to, lab.TCP(src, dst, lab.FlagSYN, w.id(), 0, nil))
+// newSYN returns the first packet of a new TCP connection between two guests.
+func (w *wireLab) newSYN(from, to *guest, f family, port uint16) lab.Packet {
+	src, dst := netip.AddrPortFrom(from.addr(f), w.nextTCPPort()), netip.AddrPortFrom(to.addr(f), port)
+	return from.frameTo(to, lab.TCP(src, dst, lab.FlagSYN, w.nextID(), 0, nil))
 }
 
-func (w *wire) echo(from, to *guest, f family) lab.Packet {
-	return from.to(to, w.ping(from.addr(f), to.addr(f)))
+// newPing returns an echo request between two guests.
+func (w *wireLab) newPing(from, to *guest, f family) lab.Packet {
+	return from.frameTo(to, w.newEchoRequest(from.addr(f), to.addr(f)))
 }
 
-// ping is an echo request (RFC 792, RFC 4443).
-func (w *wire) ping(src, dst netip.Addr, data ...byte) lab.Packet {
+// newEchoRequest returns an echo request without MAC addresses (RFC 792, RFC 4443).
+func (w *wireLab) newEchoRequest(src, dst netip.Addr, data ...byte) lab.Packet {
 	kind := uint8(8)
 	if dst.Is6() {
 		kind = 128
 	}
-	id := w.port()
+	id := w.nextPort()
 	body := []byte{byte(id >> 8), byte(id), 0, 1}
-	return lab.ICMP(src, dst, kind, 0, append(append(body, w.token()...), data...))
+	return lab.ICMP(src, dst, kind, 0, append(append(body, w.uniquePayload()...), data...))
 }
 
-// same selects the frames that carry one of the packets, also after a router.
-func same(packets ...lab.Packet) func(lab.Packet) bool {
+// matchPackets matches any of the given packets, ignoring the fields that a router changes.
+func matchPackets(packets ...lab.Packet) func(lab.Packet) bool {
 	return func(p lab.Packet) bool {
 		for _, q := range packets {
 			if p.Src == q.Src && p.Dst == q.Dst && p.Proto == q.Proto && p.FragmentOffset == q.FragmentOffset && bytes.Equal(p.Payload, q.Payload) {
@@ -112,8 +114,8 @@ func same(packets ...lab.Packet) func(lab.Packet) bool {
 	}
 }
 
-// incoming selects received frames by their packet.
-func incoming(match func(lab.Packet) bool) func(lab.Frame) bool {
+// matchIncoming matches received frames whose IP packet satisfies match.
+func matchIncoming(match func(lab.Packet) bool) func(lab.Frame) bool {
 	return func(f lab.Frame) bool {
 		if f.Outgoing {
 			return false
@@ -123,38 +125,36 @@ func incoming(match func(lab.Packet) bool) func(lab.Frame) bool {
 	}
 }
 
-// arrived sends packets from one guest, and a marker behind them, and returns
-// how many of them another guest has when the marker arrives.
-func (w *wire) arrived(t *testing.T, from, to *guest, packets ...lab.Packet) int {
+// countDelivered sends packets followed by a marker, and returns how many of them arrived.
+func (w *wireLab) countDelivered(t *testing.T, from, to *guest, packets ...lab.Packet) int {
 	t.Helper()
 	frames := make([][]byte, len(packets))
 	for i, p := range packets {
 		frames[i] = p.Frame()
 	}
-	return w.seen(t, from, to, to, incoming(same(packets...)), frames...)
+	return w.countCaptured(t, from, to, to, matchIncoming(matchPackets(packets...)), frames...)
 }
 
-// seen is arrived for any frames: it counts those that watcher gets and match
-// selects, when the marker has arrived from `from` at `to`, and a second one
-// from there at the watcher, if that is another guest.
-func (w *wire) seen(t *testing.T, from, to, watcher *guest, match func(lab.Frame) bool, frames ...[]byte) int {
+// countCaptured sends frames followed by a marker, and returns how many matching frames watcher
+// captured. If watcher is not the marker's destination, it is sent a second marker.
+func (w *wireLab) countCaptured(t *testing.T, from, to, watcher *guest, match func(lab.Frame) bool, frames ...[]byte) int {
 	t.Helper()
 	capture, err := watcher.Capture(match)
 	require.NoError(t, err)
 	for _, frame := range frames {
 		require.NoError(t, from.Send(frame))
 	}
-	w.marker(t, from, to)
+	w.sendMarker(t, from, to)
 	if watcher != to {
-		w.marker(t, w.neighbour(watcher), watcher)
+		w.sendMarker(t, w.markerSender(watcher), watcher)
 	}
 	got, err := capture.Stop()
 	require.NoError(t, err)
 	return len(got)
 }
 
-// neighbour is a guest that can send markers to g.
-func (w *wire) neighbour(g *guest) *guest {
+// markerSender returns a guest that can send markers to g.
+func (w *wireLab) markerSender(g *guest) *guest {
 	if g == w.mirrorApp {
 		return w.mirrorWeb
 	}
@@ -167,20 +167,20 @@ func (w *wire) neighbour(g *guest) *guest {
 	return w.app1
 }
 
-func all(lab.Frame) bool { return true }
+func matchAny(lab.Frame) bool { return true }
 
-// marker sends a marker and waits for it; one that is lost is sent again.
-func (w *wire) marker(t *testing.T, from, to *guest) {
+// sendMarker sends a marker packet and waits for it to arrive, retransmitting it if necessary.
+func (w *wireLab) sendMarker(t *testing.T, from, to *guest) {
 	t.Helper()
 	// Each marker is a new connection. The userspace datapath of Open vSwitch 3.1
 	// aborts in conn_update_state if a packet matches one that has just expired.
-	marker := w.udp(from, to, ipv4, markerPort)
-	capture, err := to.Capture(incoming(same(marker)))
+	marker := w.newUDP(from, to, ipv4, markerPort)
+	capture, err := to.Capture(matchIncoming(matchPackets(marker)))
 	require.NoError(t, err)
 	for tries := 0; ; tries++ {
 		require.NoError(t, from.Send(marker.Frame()))
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
-		_, err = capture.Wait(ctx, all)
+		_, err = capture.Wait(ctx, matchAny)
 		cancel()
 		if err == nil || tries == 5 {
 			break
@@ -191,24 +191,24 @@ func (w *wire) marker(t *testing.T, from, to *guest) {
 	require.NoError(t, err)
 }
 
-// requireArrived requires packets to arrive, or none of them to.
-func (w *wire) requireArrived(t *testing.T, want bool, from, to *guest, p lab.Packet, what string) {
+// requireDelivery sends p and requires it to be delivered if want is true, and dropped otherwise.
+func (w *wireLab) requireDelivery(t *testing.T, want bool, from, to *guest, p lab.Packet, description string) {
 	t.Helper()
-	require.Equal(t, want, w.arrived(t, from, to, p) > 0, "%s: %s -> %s %v", what, from.Spec.Name, to.Spec.Name, p.Dst)
+	require.Equal(t, want, w.countDelivered(t, from, to, p) > 0, "%s: %s -> %s %v", description, from.Spec.Name, to.Spec.Name, p.Dst)
 }
 
-// answered sends frames and reports whether what match selects comes back,
-// within patience, or within the lull where it must not.
-func (w *wire) answered(t *testing.T, want bool, from *guest, match func(lab.Packet) bool, frames ...[]byte) bool {
+// getsResponse sends frames and reports whether a matching packet comes back. The expected result,
+// want, only selects the timeout: waitTimeout if true, noResponseTimeout if false.
+func (w *wireLab) getsResponse(t *testing.T, want bool, from *guest, match func(lab.Packet) bool, frames ...[]byte) bool {
 	t.Helper()
-	_, ok := w.answer(t, want, from, match, frames...)
+	_, ok := w.roundTrip(t, want, from, match, frames...)
 	return ok
 }
 
-// answer returns what came back as well.
-func (w *wire) answer(t *testing.T, want bool, from *guest, match func(lab.Packet) bool, frames ...[]byte) (lab.Packet, bool) {
+// roundTrip is like getsResponse but also returns the response.
+func (w *wireLab) roundTrip(t *testing.T, want bool, from *guest, match func(lab.Packet) bool, frames ...[]byte) (lab.Packet, bool) {
 	t.Helper()
-	frame, ok := w.answerFrame(t, want, from, incoming(match), frames...)
+	frame, ok := w.roundTripFrame(t, want, from, matchIncoming(match), frames...)
 	if !ok {
 		return lab.Packet{}, false
 	}
@@ -217,69 +217,114 @@ func (w *wire) answer(t *testing.T, want bool, from *guest, match func(lab.Packe
 	return p, true
 }
 
-func (w *wire) answerFrame(t *testing.T, want bool, from *guest, match func(lab.Frame) bool, frames ...[]byte) (lab.Frame, bool) {
+// roundTripFrame is like roundTrip but matches and returns a raw frame.
+func (w *wireLab) roundTripFrame(t *testing.T, want bool, from *guest, match func(lab.Frame) bool, frames ...[]byte) (lab.Frame, bool) {
 	t.Helper()
 	capture, err := from.Capture(match)
 	require.NoError(t, err)
-	limit := lull
+	limit := noResponseTimeout
 	if want {
-		limit = patience
+		limit = waitTimeout
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	defer cancel()
 	for _, frame := range frames {
 		require.NoError(t, from.Send(frame))
 	}
-	frame, waited := capture.Wait(ctx, all)
+	frame, waitErr := capture.Wait(ctx, matchAny)
 	_, err = capture.Stop()
 	require.NoError(t, err)
-	return frame, waited == nil
+	return frame, waitErr == nil
 }
 
-// refusal selects the RST or the ICMP error that answers a packet.
-func refusal(p lab.Packet) func(lab.Packet) bool {
-	return func(a lab.Packet) bool {
-		if a.Dst != p.Src {
+// matchRejection matches the TCP reset or ICMP unreachable error sent in response to p.
+func matchRejection(p lab.Packet) func(lab.Packet) bool {
+	return func(response lab.Packet) bool {
+		if response.Dst != p.Src {
 			return false
 		}
 		if p.Proto == lab.ProtoTCP {
 			src, dst := p.Ports()
-			from, to := a.Ports()
-			return a.Src == p.Dst && from == dst && to == src && a.Payload[13]&lab.FlagRST != 0
+			from, to := response.Ports()
+			return response.Src == p.Dst && from == dst && to == src && response.Payload[13]&lab.FlagRST != 0
 		}
 		unreachable := 3
 		if p.Dst.Is6() {
 			unreachable = 1
 		}
-		return a.ICMPType() == unreachable && bytes.Contains(a.Payload, p.Payload[:8])
+		return response.ICMPType() == unreachable && bytes.Contains(response.Payload, p.Payload[:8])
 	}
 }
 
-// reply selects what a service answers to a packet.
-func reply(p lab.Packet) func(lab.Packet) bool {
+// matchReply matches packets in the reply direction of p's connection.
+func matchReply(p lab.Packet) func(lab.Packet) bool {
 	src, dst := p.Ports()
-	return func(a lab.Packet) bool {
-		from, to := a.Ports()
-		return a.Proto == p.Proto && a.Src == p.Dst && a.Dst == p.Src && from == dst && to == src
+	return func(response lab.Packet) bool {
+		from, to := response.Ports()
+		return response.Proto == p.Proto && response.Src == p.Dst && response.Dst == p.Src && from == dst && to == src
 	}
 }
 
-// verdict sends a packet once and reports whether it arrives and whether it
-// is refused, which is waited for when it must be.
-func (w *wire) verdict(t *testing.T, wantRefused bool, from, to *guest, p lab.Packet) (arrives, refused bool) {
+// sendAndObserve sends p once and reports whether it was delivered and whether a matching response
+// came back. wantResponse selects the timeout, as in getsResponse.
+func (w *wireLab) sendAndObserve(t *testing.T, wantResponse bool, from, to *guest, p lab.Packet, match func(lab.Packet) bool) (delivered, responded bool) {
 	t.Helper()
-	return w.exchange(t, wantRefused, from, to, p, refusal(p))
+	capture, err := to.Capture(matchIncoming(matchPackets(p)))
+	require.NoError(t, err)
+	_, responded = w.roundTrip(t, wantResponse, from, match, p.Frame())
+	w.sendMarker(t, from, to)
+	got, err := capture.Stop()
+	require.NoError(t, err)
+	return len(got) > 0, responded
 }
 
-// exchange sends a packet once and reports whether it arrives, and whether
-// what match selects comes back.
-func (w *wire) exchange(t *testing.T, wantBack bool, from, to *guest, p lab.Packet, match func(lab.Packet) bool) (arrives, back bool) {
-	t.Helper()
-	there, err := to.Capture(incoming(same(p)))
-	require.NoError(t, err)
-	_, back = w.answer(t, wantBack, from, match, p.Frame())
-	w.marker(t, from, to)
-	got, err := there.Stop()
-	require.NoError(t, err)
-	return len(got) > 0, back
+// matchFrame matches received frames that equal frame, ignoring trailing padding.
+func matchFrame(frame []byte) func(lab.Frame) bool {
+	return func(f lab.Frame) bool { return !f.Outgoing && bytes.HasPrefix(f.Data, frame) }
+}
+
+// encodeARP returns an ARP frame (RFC 826). op is 1 for a request and 2 for a reply.
+func encodeARP(op uint16, src, dst, sha net.HardwareAddr, spa netip.Addr, tha net.HardwareAddr, tpa netip.Addr) []byte {
+	b := append(append([]byte{}, dst...), src...)
+	b = append(b, 0x08, 0x06, 0, 1, 8, 0, 6, 4)
+	b = binary.BigEndian.AppendUint16(b, op)
+	b = append(append(b, sha...), spa.AsSlice()...)
+	return append(append(b, tha...), tpa.AsSlice()...)
+}
+
+// neighborAdvertisement returns an advertisement with the target's link-layer address and the
+// Solicited and Override flags (RFC 4861, section 4.4).
+func neighborAdvertisement(src, dst, target netip.Addr, mac net.HardwareAddr) lab.Packet {
+	body := append([]byte{0x60, 0, 0, 0}, target.AsSlice()...)
+	p := lab.ICMP(src, dst, 136, 0, append(append(body, 2, 1), mac...))
+	p.TTL = 255
+	return p
+}
+
+// viaMulticast addresses p to the multicast or broadcast MAC that corresponds to its IP destination
+// (RFC 1112, section 6.4; RFC 2464, section 7).
+func (g *guest) viaMulticast(p lab.Packet) lab.Packet {
+	a := p.Dst.As16()
+	switch {
+	case p.Dst.Is4() && p.Dst.IsMulticast():
+		return p.WithMACs(g.mac, net.HardwareAddr{0x01, 0x00, 0x5e, a[13] & 0x7f, a[14], a[15]})
+	case p.Dst.Is4():
+		return p.WithMACs(g.mac, net.HardwareAddr{0xff, 0xff, 0xff, 0xff, 0xff, 0xff})
+	}
+	return p.WithMACs(g.mac, net.HardwareAddr{0x33, 0x33, a[12], a[13], a[14], a[15]})
+}
+
+// multicastPackets returns broadcast and multicast packets from g in both address families and
+// several scopes, keyed by destination.
+func (w *wireLab) multicastPackets(g *guest) map[string]lab.Packet {
+	packets := map[string]lab.Packet{}
+	for _, dst := range []string{"255.255.255.255", "10.10.1.255", "224.0.0.251", "239.1.2.3", "ff02::fb", "ff15::42"} {
+		to := netip.MustParseAddr(dst)
+		src := g.v4
+		if to.Is6() {
+			src = g.v6
+		}
+		packets[dst] = g.viaMulticast(lab.UDP(netip.AddrPortFrom(src, w.nextPort()), netip.AddrPortFrom(to, 5353), w.uniquePayload()))
+	}
+	return packets
 }

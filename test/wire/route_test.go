@@ -12,15 +12,16 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
-// routeYAML returns two routes that differ in their family.
+// routeYAML returns an IPv4 and an IPv6 route with the same target.
 func routeYAML(name, v4, v6, target string) string {
 	const format = "---\n{apiVersion: ovn-vpc/v1, kind: Route, metadata: {name: %s, vpc: shop}, spec: {destination: %q, %s}}\n"
 	return fmt.Sprintf(format, name+"4", v4, target) + fmt.Sprintf(format, name+"6", v6, target)
 }
 
 // plugAppliance starts a guest in tier db that may forward for any address.
-func (w *wire) plugAppliance(t *testing.T, n int) *guest {
-	g := w.plug(t, n, "shop", "db", fmt.Sprint("vpn-", n), fmt.Sprint("10.10.3.20", n), fmt.Sprint("fd00:10:3::20", n), `, allowedAddresses: [0.0.0.0/0, "::/0"]`)
+func (w *wireLab) plugAppliance(t *testing.T, n int) *guest {
+	g := w.addGuest(t, n, "shop", "db", fmt.Sprint("vpn-", n), fmt.Sprint("10.10.3.20", n), fmt.Sprint("fd00:10:3::20", n),
+		`, allowedAddresses: [0.0.0.0/0, "::/0"]`)
 	require.NoError(t, g.WaitInstalled(t.Context()))
 	return g
 }
@@ -40,12 +41,13 @@ func startOffice(t *testing.T, appliance *guest) *guest {
 		ip address add 172.16.0.%[1]d/16 dev lan; ip address add fd99::%[1]d/64 dev lan nodad; `
 	run(appliance.Guest, fmt.Sprintf(configure, 1)+"echo 1 >ipv4/ip_forward; echo 1 >ipv6/conf/all/forwarding")
 	run(host, fmt.Sprintf(configure, 5)+"ip route add default via 172.16.0.1; ip route add default via fd99::1")
-	_, err = host.Listen("tcp", servedPort)
+	_, err = host.Listen("tcp", echoPort)
 	require.NoError(t, err)
 	return &guest{Guest: host, v4: netip.MustParseAddr("172.16.0.5"), v6: netip.MustParseAddr("fd99::5")}
 }
 
-func (w *wire) testStaticRoutes(t *testing.T) {
+// testStaticRoutes routes an external network through appliances in tier db.
+func (w *wireLab) testStaticRoutes(t *testing.T) {
 	vpn1, vpn2 := w.plugAppliance(t, 1), w.plugAppliance(t, 2)
 	office := startOffice(t, vpn1)
 	defer func() {
@@ -63,19 +65,27 @@ func (w *wire) testStaticRoutes(t *testing.T) {
 	}()
 	w.apply(t, routeYAML("office", "172.16.0.0/16", "fd99::/64", "nextHops: [{attachment: vpn-1}]")+
 		routeYAML("drop", "172.16.66.0/24", "fd99::66:0/112", "blackhole: true"))
-	families := []family{ipv4, ipv6}
-	forward := func(from, to *guest, src, dst netip.Addr) int {
-		return w.arrived(t, from, to, from.route(w.udpProbe(src, dst)))
-	}
+	w.checkRoutedTrafficObeysACLs(t, vpn1, office)
+	w.checkECMPDefaultRoute(t, vpn1, vpn2, office)
+}
 
-	in, out := list{ingress: "allow"}, list{egress: "allow"}
+// countRouted sends a UDP packet through the router and returns how many copies were delivered.
+func (w *wireLab) countRouted(t *testing.T, from, to *guest, src, dst netip.Addr) int {
+	t.Helper()
+	return w.countDelivered(t, from, to, from.viaRouter(w.udpProbe(src, dst)))
+}
+
+// checkRoutedTrafficObeysACLs checks that the ACLs of both tiers and the blackhole route apply to
+// traffic through the appliance vpn1. It leaves tiers web and db open.
+func (w *wireLab) checkRoutedTrafficObeysACLs(t *testing.T, vpn1, office *guest) {
+	in, out := aclSpec{ingress: "allow"}, aclSpec{egress: "allow"}
 	for _, c := range []struct {
-		web, db        list
+		web, db        aclSpec
 		client, server *guest
 	}{{out, in, w.web1, office}, {in, out, office, w.web1}} {
-		w.lists(t, c.web, list{}, c.db)
-		for _, f := range families {
-			got, err := c.client.Probe(t.Context(), "tcp", netip.AddrPortFrom(c.server.addr(f), servedPort))
+		w.applyACLs(t, c.web, aclSpec{}, c.db)
+		for _, f := range []family{ipv4, ipv6} {
+			got, err := c.client.Probe(t.Context(), "tcp", netip.AddrPortFrom(c.server.addr(f), echoPort))
 			require.NoError(t, err)
 			require.Equal(t, lab.Answered, got, "TCP to %s", c.server.addr(f))
 		}
@@ -83,37 +93,42 @@ func (w *wire) testStaticRoutes(t *testing.T) {
 
 	quarantined := &guest{v4: netip.MustParseAddr("172.16.66.5"), v6: netip.MustParseAddr("fd99::66:5")}
 	for _, c := range []struct {
-		web, db list
+		web, db aclSpec
 		want    int
-	}{{list{}, open(), 0}, {open(), list{}, 0}, {open(), open(), 1}} {
-		w.lists(t, c.web, list{}, c.db)
-		for _, f := range families {
-			require.Equal(t, c.want, forward(w.web1, vpn1, w.web1.addr(f), office.addr(f)), "to %s: %+v", office.addr(f), c)
-			require.Equal(t, c.want, forward(vpn1, w.web1, office.addr(f), w.web1.addr(f)), "from %s: %+v", office.addr(f), c)
-			require.Zero(t, forward(w.web1, vpn1, w.web1.addr(f), quarantined.addr(f)), "the longer blackhole wins")
+	}{{aclSpec{}, allowAll(), 0}, {allowAll(), aclSpec{}, 0}, {allowAll(), allowAll(), 1}} {
+		w.applyACLs(t, c.web, aclSpec{}, c.db)
+		for _, f := range []family{ipv4, ipv6} {
+			require.Equal(t, c.want, w.countRouted(t, w.web1, vpn1, w.web1.addr(f), office.addr(f)), "to %s: %+v", office.addr(f), c)
+			require.Equal(t, c.want, w.countRouted(t, vpn1, w.web1, office.addr(f), w.web1.addr(f)), "from %s: %+v", office.addr(f), c)
+			require.Zero(t, w.countRouted(t, w.web1, vpn1, w.web1.addr(f), quarantined.addr(f)), "the longer blackhole wins")
 		}
 	}
 
 	// Pinging the gateway is always allowed, so the reply must not cross into another tier.
-	for _, f := range families {
+	for _, f := range []family{ipv4, ipv6} {
 		echoReply, _, _ := icmpTypes(f)
 		for sender, want := range map[*guest]int{vpn1: 1, w.rogue: 0} {
-			p := w.ping(office.addr(f), sender.gateway(f))
-			require.Equal(t, want, w.seen(t, sender, w.app1, vpn1, incoming(icmpResponse(p, echoReply)), sender.route(p).Frame()), "ping of %s", p.Dst)
+			p := w.newEchoRequest(office.addr(f), sender.gateway(f))
+			got := w.countCaptured(t, sender, w.app1, vpn1, matchIncoming(matchICMPResponse(p, echoReply)), sender.viaRouter(p).Frame())
+			require.Equal(t, want, got, "ping of %s", p.Dst)
 		}
 	}
+}
 
+// checkECMPDefaultRoute checks that a default route spreads connections over two next hops and does
+// not capture traffic between tiers.
+func (w *wireLab) checkECMPDefaultRoute(t *testing.T, vpn1, vpn2, office *guest) {
 	w.apply(t, routeYAML("office", "0.0.0.0/0", "::/0", "nextHops: [{attachment: vpn-1}, {attachment: vpn-2}]"))
-	for _, f := range families {
-		require.Equal(t, 1, forward(w.web1, w.db1, w.web1.addr(f), w.db1.addr(f)), "a tier wins over a default route")
+	for _, f := range []family{ipv4, ipv6} {
+		require.Equal(t, 1, w.countRouted(t, w.web1, w.db1, w.web1.addr(f), w.db1.addr(f)), "a tier wins over a default route")
 		for _, hop := range []*guest{vpn1, vpn2} {
 			var syns []lab.Packet
 			for range 40 {
-				p := w.syn(w.web1, office, f, 81)
-				p.TTL = 2 // ends at the appliance
+				p := w.newSYN(w.web1, office, f, 81)
+				p.TTL = 2 // expires at the appliance
 				syns = append(syns, p)
 			}
-			got := w.arrived(t, w.web1, hop, syns...)
+			got := w.countDelivered(t, w.web1, hop, syns...)
 			require.True(t, got > 0 && got < len(syns), "%s got %d connections to %s", hop.Spec.Name, got, office.addr(f))
 		}
 	}

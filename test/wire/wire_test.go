@@ -1,7 +1,6 @@
-// Package wire_test proves with packets what a spec means: who reaches whom,
-// by which path, and what no list can stop. Three hypervisors, tunnels by
-// VXLAN, guests of three dual-stack tiers, and a second VPC that uses the same
-// addresses. Every point stands in a test of its name.
+// Package wire_test checks the behavior of specs with real packets: which guests can communicate,
+// which path their packets take, and which traffic bypasses ACLs. The lab has three hypervisors
+// connected by VXLAN, a VPC with three dual-stack tiers, and a second VPC with the same addresses.
 package wire_test
 
 import (
@@ -12,54 +11,54 @@ import (
 	_ "github.com/ovn-vpc/ovn-vpc/internal/testflag"
 )
 
-// TestWire runs all points on one lab. Each brings its own lists first, so any
-// of them runs alone too (-run TestWire/PortSecurity).
+// TestWire runs all subtests on one lab. Each subtest applies its own ACLs first, so it can also
+// run alone (-run TestWire/PortSecurity).
 func TestWire(t *testing.T) {
-	w := newWire(t)
-	for _, point := range []struct {
+	w := newWireLab(t)
+	for _, subtest := range []struct {
 		name string
 		test func(*testing.T)
 	}{
-		{"PortSecurity", w.portSecurity},
-		{"NestedGuest", w.nestedGuest},
-		{"SharedVirtualMAC", w.sharedVirtualMAC},
-		{"OpaqueLinkLocal", w.opaqueLinkLocal},
-		{"SingleFamilyPorts", w.singleFamilyPorts},
-		{"MACBindingAgeing", w.macBindingAgeing},
-		{"TierInsideIsNotJudged", w.tierInside},
-		{"PrefixesOfATier", w.prefixes},
-		{"AcrossTiersByRuleOfBothLists", w.acrossTiers},
-		{"RejectAnswersDenyIsSilent", w.rejectAndDeny},
-		{"RepliesPass", w.repliesPass},
-		{"StatelessJudgesEachPacket", w.stateless},
-		{"DenyStopsEstablished", w.denyStopsEstablished},
-		{"RejectOnEstablished", w.rejectOnEstablished},
-		{"ListReplacedUnderTraffic", w.replacedUnderTraffic},
+		{"PortSecurity", w.testPortSecurity},
+		{"NestedGuest", w.testNestedGuest},
+		{"SharedVirtualMAC", w.testSharedVirtualMAC},
+		{"OpaqueLinkLocal", w.testOpaqueLinkLocal},
+		{"SingleFamilyPorts", w.testSingleFamilyPorts},
+		{"MACBindingAging", w.testMACBindingAging},
+		{"IntraTierBypassesACL", w.testIntraTierBypassesACL},
+		{"TierWithSeveralPrefixes", w.testTierWithSeveralPrefixes},
+		{"AcrossTiersNeedsBothACLs", w.testAcrossTiersNeedsBothACLs},
+		{"RejectRespondsAndDenyDrops", w.testRejectRespondsAndDenyDrops},
+		{"StatefulAllowsReplies", w.testStatefulAllowsReplies},
+		{"StatelessNeedsReplyRules", w.testStatelessNeedsReplyRules},
+		{"DenyStopsEstablished", w.testDenyStopsEstablished},
+		{"RejectDropsEstablished", w.testRejectDropsEstablished},
+		{"ACLReplacementIsAtomic", w.testACLReplacementIsAtomic},
 		{"LoggingIsRateLimited", w.testLoggingIsRateLimited},
-		{"Fragments", w.fragments},
-		{"FragmentsToDeniedPort", w.fragmentsToDeniedPort},
-		{"AlwaysWorks", w.alwaysWorks},
-		{"AlwaysWorksRouterErrors", w.routerErrors},
-		{"RouterReplies", w.routerReplies},
-		{"RouterReflection", w.routerReflection},
+		{"Fragments", w.testFragments},
+		{"FragmentsToDeniedPort", w.testFragmentsToDeniedPort},
+		{"InfrastructureBypassesACLs", w.testInfrastructureBypassesACLs},
+		{"RouterErrorsReachSender", w.testRouterErrorsReachSender},
+		{"RouterReplies", w.testRouterReplies},
+		{"RouterReflection", w.testRouterReflection},
 		{"StaticRoutes", w.testStaticRoutes},
-		{"VPCsAreIsolated", w.isolation},
-		{"BroadcastStaysInItsTier", w.broadcast},
-		{"HoleMulticastFrame", w.holeMulticastFrame},
-		{"HoleTrackedInTier", w.holeTracked},
-		{"HoleListenerReports", w.holeListenerReports},
-		{"HoleFragments", w.holeFragments},
-		{"PathDistributed", w.pathDistributed},
-		{"PathCentralised", w.pathCentralised},
-		{"Migration", w.migration},
-		{"Status", w.status},
-		{"Flows", w.flows},
-		{"ForeignRowsStay", w.foreignRows},
-		{"RecoveryAfterRestore", w.recoveryAfterRestore},
+		{"VPCsAreIsolated", w.testVPCsAreIsolated},
+		{"BroadcastStaysInTier", w.testBroadcastStaysInTier},
+		{"NoBypassByMulticastMAC", w.testNoBypassByMulticastMAC},
+		{"NoBypassByConntrack", w.testNoBypassByConntrack},
+		{"NoBypassByMLD", w.testNoBypassByMLD},
+		{"NoBypassByFragmentation", w.testNoBypassByFragmentation},
+		{"DistributedRoutingPath", w.testDistributedRoutingPath},
+		{"CentralizedRoutingPath", w.testCentralizedRoutingPath},
+		{"Migration", w.testMigration},
+		{"StatusMatchesConnectivity", w.testStatusMatchesConnectivity},
+		{"FlowCountIsBounded", w.testFlowCountIsBounded},
+		{"PreservesUnmanagedRows", w.testPreservesUnmanagedRows},
+		{"RecoveryAfterRestore", w.testRecoveryAfterRestore},
 	} {
-		t.Run(point.name, point.test)
-		require.Empty(t, w.emergencies(t), "a process of a hypervisor has ended")
-		// A later subtest must not hit an expired connection: see marker.
+		t.Run(subtest.name, subtest.test)
+		require.Empty(t, w.fatalLogLines(t), "ovs-vswitchd logged a fatal error")
+		// A later subtest must not hit an expired connection: see sendMarker.
 		for _, h := range w.lab.Hypervisors {
 			w.appctl(t, h, "dpctl/flush-conntrack")
 		}

@@ -2,54 +2,53 @@ package match
 
 import "net/netip"
 
-// Packet is what the evaluator sees of a packet.
+// Packet holds the header fields and logical ports that an expression can match.
 type Packet struct {
 	EthSrc, EthDst     [6]byte
 	EthType            uint16     // 0x800 IPv4, 0x86dd IPv6, 0x806 ARP
-	Src, Dst           netip.Addr // of the family that EthType says
+	Src, Dst           netip.Addr // must be of the family given by EthType
 	Proto              uint8
 	TTL                uint8 // or hop limit
 	SrcPort, DstPort   uint16
 	ICMPType, ICMPCode uint8
-	// Frag marks a later fragment. OVS sees its protocol as it is, and its
-	// ports, ICMP type and code as 0 whatever the fields above say (so it does
-	// with first fragments: ovs-ofctl(8), set-frags, normal).
+	// Frag marks a fragment other than the first. Open vSwitch reads the ports, ICMP type and ICMP
+	// code of all fragments as 0 (ovs-ofctl(8), set-frags, "normal"), so those fields are ignored
+	// if Frag is set.
 	Frag            bool
 	Inport, Outport string
 }
 
-// Eval is OVN's verdict, that of ovn-trace(8): whether the expression holds
-// for the packet. A comparison is false for a packet that lacks the field, by
-// != too.
-func Eval(e Expr, p Packet) bool { return e.eval(&p) }
+// Eval reports whether the packet matches e, with the semantics of ovn-trace(8). Any comparison,
+// including !=, is false if the packet lacks the field.
+func Eval(e Expr, p Packet) bool { return e.evalPacket(&p) }
 
-func (e boolean) eval(*Packet) bool { return bool(e) }
+func (e boolExpr) evalPacket(*Packet) bool { return bool(e) }
 
-func (e test) eval(p *Packet) bool { return e.pred.holds(p) != e.neg }
+func (e predicateExpr) evalPacket(p *Packet) bool { return e.pred.matchesPacket(p) != e.negated }
 
-func (e junction) eval(p *Packet) bool {
-	for _, sub := range e.of {
-		if sub.eval(p) != e.and {
-			return !e.and
+func (e logicalExpr) evalPacket(p *Packet) bool {
+	for _, sub := range e.operands {
+		if sub.evalPacket(p) != e.isAnd {
+			return !e.isAnd
 		}
 	}
-	return e.and
+	return e.isAnd
 }
 
-func (e between) eval(p *Packet) bool {
-	v := p.value(e.field)
-	return e.field.symbol().present(p) && e.lo.compare(v) <= 0 && v.compare(e.hi) <= 0
+func (e rangeExpr) evalPacket(p *Packet) bool {
+	v := p.fieldValue(e.field)
+	return e.field.lookupSymbol().isPresent(p) && e.lo.compare(v) <= 0 && v.compare(e.hi) <= 0
 }
 
-func (e comparison) eval(p *Packet) bool {
-	s := e.field.symbol()
-	if !s.present(p) {
+func (e compareExpr) evalPacket(p *Packet) bool {
+	s := e.field.lookupSymbol()
+	if !s.isPresent(p) {
 		return false
 	}
-	if s.kind == port {
-		return e.hasName(p)
+	if s.kind == kindPort {
+		return e.matchesPort(p)
 	}
-	v := p.value(e.field)
+	v := p.fieldValue(e.field)
 	switch e.op {
 	case eq, ne:
 		for _, c := range e.values {
@@ -69,7 +68,7 @@ func (e comparison) eval(p *Packet) bool {
 	}
 }
 
-func (e comparison) hasName(p *Packet) bool {
+func (e compareExpr) matchesPort(p *Packet) bool {
 	name := p.Inport
 	if e.field == Outport {
 		name = p.Outport
@@ -82,11 +81,11 @@ func (e comparison) hasName(p *Packet) bool {
 	return false
 }
 
-// present tells whether the packet fulfils the field's prerequisite.
-func (s symbol) present(p *Packet) bool { return s.prereq == "" || s.prereq.holds(p) }
+// isPresent reports whether the packet meets the field's prerequisite.
+func (s symbol) isPresent(p *Packet) bool { return s.prereq == "" || s.prereq.matchesPacket(p) }
 
-func (p Pred) holds(k *Packet) bool {
-	ip4, ip6 := k.EthType == 0x800, k.EthType == 0x86dd
+func (p Predicate) matchesPacket(pkt *Packet) bool {
+	ip4, ip6 := pkt.EthType == 0x800, pkt.EthType == 0x86dd
 	ip := ip4 || ip6
 	switch p {
 	case IP:
@@ -96,50 +95,50 @@ func (p Pred) holds(k *Packet) bool {
 	case IP6:
 		return ip6
 	case ARP:
-		return k.EthType == 0x806
+		return pkt.EthType == 0x806
 	case TCP:
-		return ip && k.Proto == 6
+		return ip && pkt.Proto == 6
 	case UDP:
-		return ip && k.Proto == 17
+		return ip && pkt.Proto == 17
 	case SCTP:
-		return ip && k.Proto == 132
+		return ip && pkt.Proto == 132
 	case ICMP:
-		return ICMP4.holds(k) || ICMP6.holds(k)
+		return ICMP4.matchesPacket(pkt) || ICMP6.matchesPacket(pkt)
 	case ICMP4:
-		return ip4 && k.Proto == 1
+		return ip4 && pkt.Proto == 1
 	case ICMP6:
-		return ip6 && k.Proto == 58
+		return ip6 && pkt.Proto == 58
 	case ND:
-		return NDNS.holds(k) || NDNA.holds(k)
+		return NDNS.matchesPacket(pkt) || NDNA.matchesPacket(pkt)
 	case NDNS:
-		return k.isND(135)
+		return pkt.isND(135)
 	case NDNA:
-		return k.isND(136)
+		return pkt.isND(136)
 	case NDRS:
-		return k.isND(133)
+		return pkt.isND(133)
 	case NDRA:
-		return k.isND(134)
+		return pkt.isND(134)
 	case EthBcast:
-		return k.EthDst == [6]byte{0xff, 0xff, 0xff, 0xff, 0xff, 0xff}
+		return pkt.EthDst == [6]byte{0xff, 0xff, 0xff, 0xff, 0xff, 0xff}
 	case EthMcast:
-		return k.EthDst[0]&1 == 1
+		return pkt.EthDst[0]&1 == 1
 	case IP4Mcast:
-		return ip4 && EthMcast.holds(k) && k.value(IP4Dst).lo>>28 == 0xe
+		return ip4 && EthMcast.matchesPacket(pkt) && pkt.fieldValue(IP4Dst).lo>>28 == 0xe
 	case IP6Mcast:
-		return ip6 && k.EthDst[0] == 0x33 && k.EthDst[1] == 0x33 && k.value(IP6Dst).hi>>56 == 0xff
+		return ip6 && pkt.EthDst[0] == 0x33 && pkt.EthDst[1] == 0x33 && pkt.fieldValue(IP6Dst).hi>>56 == 0xff
 	case IsFrag, LaterFrag:
-		return ip && k.Frag
-	default: // FirstFrag: Packet has none
+		return ip && pkt.Frag
+	default: // FirstFrag, which Packet cannot represent
 		return false
 	}
 }
 
 func (p *Packet) isND(icmpType uint8) bool {
-	return ICMP6.holds(p) && !p.Frag && p.ICMPType == icmpType && p.ICMPCode == 0 && p.TTL == 255
+	return ICMP6.matchesPacket(p) && !p.Frag && p.ICMPType == icmpType && p.ICMPCode == 0 && p.TTL == 255
 }
 
-// value is the number in a field whose prerequisite holds.
-func (p *Packet) value(f Field) u128 {
+// fieldValue returns the value of a field. The packet must meet the field's prerequisite.
+func (p *Packet) fieldValue(f Field) uint128 {
 	switch f {
 	case EthSrc:
 		return fromBytes(p.EthSrc[:])
@@ -150,11 +149,11 @@ func (p *Packet) value(f Field) u128 {
 	case IP4Dst, IP6Dst:
 		return fromAddr(p.Dst)
 	default:
-		return u128{lo: p.number(f)}
+		return uint128{lo: p.numericValue(f)}
 	}
 }
 
-func (p *Packet) number(f Field) uint64 {
+func (p *Packet) numericValue(f Field) uint64 {
 	switch f {
 	case EthType:
 		return uint64(p.EthType)

@@ -1,15 +1,13 @@
-// Package match is OVN's expression language (ovn-sb(5), Logical_Flow, match):
-// a typed tree, its text, a parser and an evaluator. No other package knows
-// the syntax.
+// Package match builds, renders, parses and evaluates OVN match expressions (ovn-sb(5),
+// Logical_Flow, match).
 //
-// OVN takes any text for a match; one that its parser refuses is stored all
-// the same and the row then doesn't exist. So the constructors only build
-// trees whose text OVN accepts, and Parse refuses what OVN refuses.
+// The northbound database stores any string as a match, and OVN ignores rows whose match does not
+// parse. The constructors in this package therefore build only expressions that OVN accepts, and
+// [Parse] rejects everything that OVN rejects.
 //
-// The symbols follow OVN's table (lib/logical-fields.c), what is nominal and
-// what ordinal included: nominal fields and predicates (protocols, Ethernet
-// types, ICMP types, ports of a switch) know equality only and can't be
-// negated.
+// Fields and predicates follow OVN's symbol table (lib/logical-fields.c), which distinguishes
+// nominal from ordinal symbols. Nominal symbols (protocols, Ethernet types, ICMP types and logical
+// ports) support only equality and cannot be negated.
 package match
 
 import (
@@ -22,50 +20,50 @@ import (
 	"unicode/utf8"
 )
 
-// Expr is an expression: an immutable tree, safe for concurrent use. Two
-// trees are equal exactly if their texts are.
+// Expr is an immutable expression tree. It is safe for concurrent use. Two trees are equal if and
+// only if they render to the same string.
 type Expr interface {
-	// render appends the text.
-	render(b []byte) []byte
-	// eval is the verdict on a packet.
-	eval(p *Packet) bool
-	// not is the negation, or an error where OVN has none.
-	not() (Expr, error)
+	// appendText appends the expression to b in OVN syntax.
+	appendText(b []byte) []byte
+	// evalPacket reports whether the packet matches.
+	evalPacket(p *Packet) bool
+	// negate returns the negated expression, or an error if OVN cannot express it.
+	negate() (Expr, error)
 }
 
-// boolean is `1` or `0`.
-type boolean bool
+// boolExpr is the constant 1 or 0.
+type boolExpr bool
 
-// test is a predicate, or its negation.
-type test struct {
-	pred Pred
-	neg  bool
+// predicateExpr is a predicate or its negation.
+type predicateExpr struct {
+	pred    Predicate
+	negated bool
 }
 
-// comparison compares a field with a constant, or by == and != with several:
-// == holds when one of them is met, != when none is.
-type comparison struct {
+// compareExpr compares a field with a constant. The operators == and != also accept a set: == is
+// true if any element matches, and != is true if none does.
+type compareExpr struct {
 	field  Field
 	op     operator
 	values []constant
 }
 
-// between is `lo <= field <= hi`.
-type between struct {
+// rangeExpr is "lo <= field <= hi".
+type rangeExpr struct {
 	field  Field
-	lo, hi u128
+	lo, hi uint128
 }
 
-// junction is an AND or an OR of two operands or more, none of them a
-// boolean or a junction of the same sort.
-type junction struct {
-	and bool
-	of  []Expr
+// logicalExpr is an AND or OR of at least two operands. No operand is a boolExpr or a logicalExpr
+// with the same operator.
+type logicalExpr struct {
+	isAnd    bool
+	operands []Expr
 }
 
-// constant is a masked number, value&^mask == 0, or the name of a port.
+// constant is a port name or a masked number. value has no bits set outside mask.
 type constant struct {
-	value, mask u128
+	value, mask uint128
 	name        string
 }
 
@@ -80,99 +78,98 @@ const (
 	ge operator = ">="
 )
 
-// And is the conjunction in the order given. Nested conjunctions are flattened
-// and constants folded; And() is true (`1`).
-func And(es ...Expr) Expr { return join(true, es) }
+// And returns the conjunction of the operands, in order. It flattens nested conjunctions and folds
+// constants. And() is true.
+func And(exprs ...Expr) Expr { return joinOperands(true, exprs) }
 
-// Or is the disjunction in the order given. Nested disjunctions are flattened
-// and constants folded; Or() is false (`0`).
-func Or(es ...Expr) Expr { return join(false, es) }
+// Or returns the disjunction of the operands, in order. It flattens nested disjunctions and folds
+// constants. Or() is false.
+func Or(exprs ...Expr) Expr { return joinOperands(false, exprs) }
 
-func join(and bool, es []Expr) Expr {
-	of := make([]Expr, 0, len(es))
-	for _, e := range es {
+func joinOperands(isAnd bool, exprs []Expr) Expr {
+	operands := make([]Expr, 0, len(exprs))
+	for _, e := range exprs {
 		switch e := e.(type) {
-		case boolean:
-			if bool(e) != and {
+		case boolExpr:
+			if bool(e) != isAnd {
 				return e
 			}
-		case junction:
-			if e.and == and {
-				of = append(of, e.of...)
+		case logicalExpr:
+			if e.isAnd == isAnd {
+				operands = append(operands, e.operands...)
 			} else {
-				of = append(of, e)
+				operands = append(operands, e)
 			}
 		default:
-			of = append(of, e)
+			operands = append(operands, e)
 		}
 	}
-	switch len(of) {
+	switch len(operands) {
 	case 0:
-		return boolean(and)
+		return boolExpr(isAnd)
 	case 1:
-		return of[0]
+		return operands[0]
 	}
-	return junction{and, of}
+	return logicalExpr{isAnd, operands}
 }
 
-// Constant tells whether e is the constant true or false, and which.
+// Constant returns the value of e if it is the constant true or false. Otherwise ok is false.
 func Constant(e Expr) (value, ok bool) {
-	b, ok := e.(boolean)
+	b, ok := e.(boolExpr)
 	return bool(b), ok
 }
 
-// Not is the negation as OVN means it: it moves inwards, and what it negates
-// keeps its prerequisites. Not of `tcp.dst == 80` is `tcp.dst != 80`, which holds for
-// TCP packets only; Not of ip.is_frag is `ip && !ip.is_frag`.
+// Not returns the negation of e. As in OVN, the negation is pushed down to the leaves, which keep
+// their prerequisites: "tcp.dst == 80" becomes "tcp.dst != 80", which matches only TCP packets, and
+// "ip.is_frag" becomes "ip && !ip.is_frag".
 //
-// It panics where OVN has no negation: nominal fields (ip.proto, eth.type,
-// ICMP types and codes, inport, outport) and predicates made of them (ip,
-// tcp, arp and so on).
+// Not panics if e contains a nominal field (such as ip.proto, eth.type, icmp4.type or inport) or a
+// predicate defined in terms of such a field (such as ip, tcp or arp).
 func Not(e Expr) Expr {
-	n, err := e.not()
+	n, err := e.negate()
 	if err != nil {
 		panic("match.Not: " + err.Error())
 	}
 	return n
 }
 
-func (e boolean) not() (Expr, error) { return !e, nil }
+func (e boolExpr) negate() (Expr, error) { return !e, nil }
 
-func (e test) not() (Expr, error) {
-	if e.pred.nominal() {
-		return nil, fmt.Errorf("%s can't be negated: it is nominal", e.pred)
+func (e predicateExpr) negate() (Expr, error) {
+	if e.pred.isNominal() {
+		return nil, fmt.Errorf("nominal predicate %s cannot be negated", e.pred)
 	}
-	if guard := e.pred.guard(); guard != "" && !e.neg {
-		return And(Is(guard), test{e.pred, true}), nil
+	if guard := e.pred.negationGuard(); guard != "" && !e.negated {
+		return And(Is(guard), predicateExpr{e.pred, true}), nil
 	}
-	return test{e.pred, !e.neg}, nil
+	return predicateExpr{e.pred, !e.negated}, nil
 }
 
-func (e comparison) not() (Expr, error) {
-	if e.field.symbol().nominal {
-		return nil, fmt.Errorf("%s can only be compared by ==: it is nominal", e.field)
+func (e compareExpr) negate() (Expr, error) {
+	if e.field.lookupSymbol().nominal {
+		return nil, fmt.Errorf("nominal field %s supports only ==", e.field)
 	}
-	return comparison{e.field, e.op.inverse(), e.values}, nil
+	return compareExpr{e.field, e.op.invert(), e.values}, nil
 }
 
-func (e between) not() (Expr, error) {
-	return Or(compare(e.field, lt, e.lo), compare(e.field, gt, e.hi)), nil
+func (e rangeExpr) negate() (Expr, error) {
+	return Or(compareField(e.field, lt, e.lo), compareField(e.field, gt, e.hi)), nil
 }
 
-func (e junction) not() (Expr, error) {
-	of := make([]Expr, len(e.of))
-	for i, sub := range e.of {
-		n, err := sub.not()
+func (e logicalExpr) negate() (Expr, error) {
+	operands := make([]Expr, len(e.operands))
+	for i, sub := range e.operands {
+		n, err := sub.negate()
 		if err != nil {
 			return nil, err
 		}
-		of[i] = n
+		operands[i] = n
 	}
-	return join(!e.and, of), nil
+	return joinOperands(!e.isAnd, operands), nil
 }
 
-// inverse is the operator that holds when o doesn't.
-func (o operator) inverse() operator {
+// invert returns the logical negation of o.
+func (o operator) invert() operator {
 	switch o {
 	case eq:
 		return ne
@@ -189,8 +186,8 @@ func (o operator) inverse() operator {
 	}
 }
 
-// turned is the operator with its operands exchanged.
-func (o operator) turned() operator {
+// swapOperands returns the equivalent operator for swapped operands: a < b is b > a.
+func (o operator) swapOperands() operator {
 	switch o {
 	case lt:
 		return gt
@@ -205,34 +202,33 @@ func (o operator) turned() operator {
 	}
 }
 
-// Is tests a predicate of this package's list; it panics on another.
-func Is(p Pred) Expr {
-	if !p.known() {
+// Is returns an expression that tests a predicate. It panics if p is not one of this package's
+// constants.
+func Is(p Predicate) Expr {
+	if !p.isKnown() {
 		panic(fmt.Sprintf("match.Is: unknown predicate %q", p))
 	}
-	return test{pred: p}
+	return predicateExpr{pred: p}
 }
 
-// Addrs holds when the field's address lies in one of the prefixes. Host bits
-// don't count; the prefixes are sorted, and those that another covers dropped.
-// A prefix of another family than the field's contains no address that the
-// field can have: with no prefix of its family the result is false. It panics
-// when the field holds no IP address.
+// Addrs matches packets whose field f is in any of the prefixes. It clears host bits, sorts the
+// prefixes, and omits those that are redundant or of the wrong address family. If no prefix
+// remains, the expression is false. Addrs panics if f is not an IP address field.
 func Addrs(f Field, prefixes ...netip.Prefix) Expr {
-	s := f.mustBe("Addrs", ipv4, ipv6)
-	ps := make([]netip.Prefix, 0, len(prefixes))
+	s := f.mustHaveKind("Addrs", kindIPv4, kindIPv6)
+	sorted := make([]netip.Prefix, 0, len(prefixes))
 	for _, p := range prefixes {
 		if p.IsValid() && p.Addr().BitLen() == s.bits {
-			ps = append(ps, p.Masked())
+			sorted = append(sorted, p.Masked())
 		}
 	}
-	// A covering prefix sorts before all that it covers.
-	slices.SortFunc(ps, func(a, b netip.Prefix) int {
+	// A prefix sorts before the prefixes that it contains.
+	slices.SortFunc(sorted, func(a, b netip.Prefix) int {
 		return cmp.Or(a.Addr().Compare(b.Addr()), cmp.Compare(a.Bits(), b.Bits()))
 	})
 	var last netip.Prefix
 	var values []constant
-	for _, p := range ps {
+	for _, p := range sorted {
 		if last.IsValid() && last.Contains(p.Addr()) {
 			continue
 		}
@@ -242,51 +238,50 @@ func Addrs(f Field, prefixes ...netip.Prefix) Expr {
 	if len(values) == 0 {
 		return Or()
 	}
-	return comparison{f, eq, values}
+	return compareExpr{f, eq, values}
 }
 
-// Range is a closed range of numbers.
+// Range is an inclusive range of numbers. It is empty if Lo is greater than Hi.
 type Range struct{ Lo, Hi uint32 }
 
-// Num holds when the field's number lies in one of the ranges, which are
-// sorted and merged. Numbers that the field can't have don't count (OVN
-// refuses a match with one); nothing left, or Lo above Hi, is false, and all
-// of the field's numbers are its prerequisite alone (`tcp`). Ranges of nominal
-// fields are written out as a set. It panics when the field isn't numeric.
+// Num matches packets whose field f is in any of the ranges. It panics if f is not numeric.
 //
-// In a fragment OVS sees port, ICMP type and code as 0, so a range with 0 in
-// it holds for fragments.
+// The ranges are sorted, merged, and clipped to the width of the field, because OVN rejects larger
+// values. If no value remains, the expression is false. If all values are covered, it is only the
+// field's prerequisite, such as "tcp". Ranges of nominal fields are expanded to sets.
+//
+// Open vSwitch reads the ports, ICMP type and ICMP code of a fragment as 0, so a range that
+// includes 0 matches fragments.
 func Num(f Field, ranges ...Range) Expr {
-	s := f.mustBe("Num", number, hexNumber)
-	top := uint32(1)<<s.bits - 1
+	s := f.mustHaveKind("Num", kindDecimal, kindHex)
+	limit := uint32(1)<<s.bits - 1
 	var values []constant
 	var spans []Expr
-	for _, r := range merged(ranges, top) {
+	for _, r := range mergeRanges(ranges, limit) {
 		switch {
-		case r.Lo == 0 && r.Hi == top:
-			return s.always()
+		case r.Lo == 0 && r.Hi == limit:
+			return s.matchAnyValue()
 		case s.nominal || r.Lo == r.Hi:
 			for n := r.Lo; n <= r.Hi; n++ {
-				values = append(values, constant{value: u128{lo: uint64(n)}, mask: ones(s.bits)})
+				values = append(values, constant{value: uint128{lo: uint64(n)}, mask: lowBits(s.bits)})
 			}
 		default:
-			spans = append(spans, between{f, u128{lo: uint64(r.Lo)}, u128{lo: uint64(r.Hi)}})
+			spans = append(spans, rangeExpr{f, uint128{lo: uint64(r.Lo)}, uint128{lo: uint64(r.Hi)}})
 		}
 	}
 	if len(values) > 0 {
-		spans = slices.Insert(spans, 0, Expr(comparison{f, eq, values}))
+		spans = slices.Insert(spans, 0, Expr(compareExpr{f, eq, values}))
 	}
 	return Or(spans...)
 }
 
-// merged are the numbers of rs up to top as ascending ranges with gaps
-// between them.
-func merged(rs []Range, top uint32) []Range {
-	rs = slices.Clone(rs)
-	slices.SortFunc(rs, func(a, b Range) int { return cmp.Compare(a.Lo, b.Lo) })
+// mergeRanges clips the ranges to limit, sorts them, and merges those that overlap or are adjacent.
+func mergeRanges(ranges []Range, limit uint32) []Range {
+	ranges = slices.Clone(ranges)
+	slices.SortFunc(ranges, func(a, b Range) int { return cmp.Compare(a.Lo, b.Lo) })
 	var out []Range
-	for _, r := range rs {
-		r.Hi = min(r.Hi, top)
+	for _, r := range ranges {
+		r.Hi = min(r.Hi, limit)
 		if r.Lo > r.Hi {
 			continue
 		}
@@ -299,39 +294,38 @@ func merged(rs []Range, top uint32) []Range {
 	return out
 }
 
-// EthMasked compares the bits of an Ethernet address that the mask has set,
-// for equality or, with equal false, for the contrary; a mask of ones stands
-// for the whole address. Value and mask are in colon notation. It panics when
-// they aren't, or when the field holds no Ethernet address.
+// EthMasked matches packets whose field f equals value in the bits set in mask. If equal is false,
+// it matches all other packets instead. It panics if value or mask is not a MAC address, or if f is
+// not an Ethernet address field.
 func EthMasked(f Field, value, mask string, equal bool) Expr {
-	f.mustBe("EthMasked", ether)
-	m := mustMAC(mask)
+	f.mustHaveKind("EthMasked", kindMAC)
+	m := mustParseMAC(mask)
 	op := ne
 	if equal {
 		op = eq
 	}
-	return comparison{f, op, []constant{{value: mustMAC(value).and(m), mask: m}}}
+	return compareExpr{f, op, []constant{{value: mustParseMAC(value).and(m), mask: m}}}
 }
 
-func mustMAC(s string) u128 {
+func mustParseMAC(s string) uint128 {
 	mac, err := net.ParseMAC(s)
 	if err != nil || len(mac) != 6 {
-		panic(fmt.Sprintf("match.EthMasked: %q is no Ethernet address", s))
+		panic(fmt.Sprintf("match.EthMasked: invalid MAC address %q", s))
 	}
 	return fromBytes(mac)
 }
 
-// Port holds when inport or outport is the logical port of that name; outport
-// is known to OVN in to-lport rows only. A name that no port can have (invalid
-// UTF-8, a zero byte) is false. It panics on another field.
+// Port matches packets whose [Inport] or [Outport] is the named logical port, and panics for any
+// other field. In ACLs, outport is only available in the to-lport direction. The expression is
+// false if name is not valid UTF-8 or contains a NUL byte.
 func Port(f Field, name string) Expr {
-	f.mustBe("Port", port)
+	f.mustHaveKind("Port", kindPort)
 	if !utf8.ValidString(name) || strings.ContainsRune(name, 0) {
 		return Or()
 	}
-	return comparison{f, eq, []constant{{name: name}}}
+	return compareExpr{f, eq, []constant{{name: name}}}
 }
 
-func compare(f Field, op operator, v u128) Expr {
-	return comparison{f, op, []constant{{value: v, mask: ones(f.symbol().bits)}}}
+func compareField(f Field, op operator, v uint128) Expr {
+	return compareExpr{f, op, []constant{{value: v, mask: lowBits(f.lookupSymbol().bits)}}}
 }

@@ -12,37 +12,38 @@ import (
 type tokenKind int
 
 const (
-	tokEnd tokenKind = iota
+	tokEOF tokenKind = iota
 	tokName
 	tokString
 	tokInteger
 	tokPunct
 )
 
-// format is how an integer was written; value and mask must agree in it.
-type format int
+// notation is the syntax in which an integer is written. A mask must use a notation that is
+// compatible with that of its value.
+type notation int
 
 const (
-	decimal format = iota
+	decimal notation = iota
 	hexadecimal
-	dottedQuad
-	colonQuads
+	ipv4Address
+	ipv6Address
 	macAddress
 )
 
 type token struct {
 	kind tokenKind
-	at   int    // offset of its first byte
+	pos  int    // byte offset in the input
 	text string // name, unescaped string, punctuation, or integer as written
-	// Of integers: mask is meaningful when masked.
-	value, mask u128
+	// The remaining fields apply to integers. mask is valid only if masked is true.
+	value, mask uint128
 	masked      bool
-	format      format
+	notation    notation
 }
 
-// fault is a fault in a text at an offset.
-func fault(at int, format string, args ...any) error {
-	return fmt.Errorf("column %d: %s", at+1, fmt.Sprintf(format, args...))
+// errorAt returns a syntax error for a byte offset in the input.
+func errorAt(pos int, format string, args ...any) error {
+	return fmt.Errorf("column %d: %s", pos+1, fmt.Sprintf(format, args...))
 }
 
 const (
@@ -51,8 +52,8 @@ const (
 	hexDigits = digits + "abcdefABCDEF"
 )
 
-// span is the length of the longest start of s made of chars.
-func span(s, chars string) int {
+// countLeading returns the number of leading bytes of s that are in chars.
+func countLeading(s, chars string) int {
 	for i := range len(s) {
 		if strings.IndexByte(chars, s[i]) < 0 {
 			return i
@@ -61,40 +62,39 @@ func span(s, chars string) int {
 	return len(s)
 }
 
-// lex reads the token at or after offset i and returns it with the offset
-// behind it.
-func lex(s string, i int) (token, int, error) {
-	i, err := skipBlank(s, i)
+// scanToken returns the first token at or after offset i, and the offset that follows it.
+func scanToken(s string, i int) (token, int, error) {
+	i, err := skipSpace(s, i)
 	if err != nil || i == len(s) {
-		return token{kind: tokEnd, at: i}, i, err
+		return token{kind: tokEOF, pos: i}, i, err
 	}
 	rest := s[i:]
 	switch c := rest[0]; {
 	case strings.IndexByte(digits, c) >= 0, strings.HasPrefix(rest, "::"),
-		strings.IndexByte(hexDigits, c) >= 0 && strings.HasPrefix(rest[span(rest, hexDigits):], ":"):
-		return lexInteger(s, i)
+		strings.IndexByte(hexDigits, c) >= 0 && strings.HasPrefix(rest[countLeading(rest, hexDigits):], ":"):
+		return scanInteger(s, i)
 	case c == '"':
-		return lexString(s, i)
+		return scanString(s, i)
 	case c == '$' || c == '@':
-		return token{}, i, fault(i, "references to address sets ($) and port groups (@) are not supported")
+		return token{}, i, errorAt(i, "references to address sets ($) and port groups (@) are not supported")
 	case strings.HasPrefix(rest, ".."):
-		return token{}, i, fault(i, "unexpected `..'")
+		return token{}, i, errorAt(i, `unexpected ".."`)
 	case strings.IndexByte(nameStart, c) >= 0:
-		n := span(rest, nameStart+digits)
-		return token{kind: tokName, at: i, text: rest[:n]}, i + n, nil
+		n := countLeading(rest, nameStart+digits)
+		return token{kind: tokName, pos: i, text: rest[:n]}, i + n, nil
 	}
 	for _, p := range []string{"==", "!=", "<=", ">=", "&&", "||", "<", ">", "!", "(", ")", "{", "}", ",", "["} {
 		if strings.HasPrefix(rest, p) {
-			return token{kind: tokPunct, at: i, text: p}, i + len(p), nil
+			return token{kind: tokPunct, pos: i, text: p}, i + len(p), nil
 		}
 	}
-	return token{}, i, fault(i, "unexpected %q", rest[:1])
+	return token{}, i, errorAt(i, "unexpected %q", rest[:1])
 }
 
-// skipBlank passes over white space and comments.
-func skipBlank(s string, i int) (int, error) {
+// skipSpace returns the first offset at or after i that is not in white space or a comment.
+func skipSpace(s string, i int) (int, error) {
 	for {
-		i += span(s[i:], " \t\n\r\v\f")
+		i += countLeading(s[i:], " \t\n\r\v\f")
 		switch {
 		case strings.HasPrefix(s[i:], "//"):
 			n := strings.IndexByte(s[i:], '\n')
@@ -106,7 +106,7 @@ func skipBlank(s string, i int) (int, error) {
 			line, _, _ := strings.Cut(s[i+2:], "\n")
 			n := strings.Index(line, "*/")
 			if n < 0 {
-				return i, fault(i, "`/*' without `*/' in its line")
+				return i, errorAt(i, "unterminated comment: */ must be on the same line")
 			}
 			i += 2 + n + 2
 		default:
@@ -115,52 +115,54 @@ func skipBlank(s string, i int) (int, error) {
 	}
 }
 
-func lexString(s string, i int) (token, int, error) {
+// scanString scans a quoted string. OVN uses JSON escapes.
+func scanString(s string, i int) (token, int, error) {
 	for end := i + 1; end < len(s); end++ {
 		switch s[end] {
 		case '\\':
 			end++
 		case '"':
-			t := token{kind: tokString, at: i}
+			t := token{kind: tokString, pos: i}
 			if err := json.Unmarshal([]byte(s[i:end+1]), &t.text); err != nil {
-				return token{}, i, fault(i, "string: %v", err)
+				return token{}, i, errorAt(i, "invalid string: %v", err)
 			}
 			if strings.ContainsRune(t.text, 0) {
-				return token{}, i, fault(i, "zero byte in string")
+				return token{}, i, errorAt(i, "string contains a NUL byte")
 			}
 			return t, end + 1, nil
 		}
 	}
-	return token{}, i, fault(i, "string without end")
+	return token{}, i, errorAt(i, "unterminated string")
 }
 
-// lexInteger reads an integer and the mask that follows it, if any.
-func lexInteger(s string, i int) (token, int, error) {
-	t, end, err := lexNumber(s, i)
+// scanInteger scans an integer with an optional mask.
+func scanInteger(s string, i int) (token, int, error) {
+	t, end, err := scanNumber(s, i)
 	if err != nil || !strings.HasPrefix(s[end:], "/") { // OVN 23.03 allows no comment here
 		return t, end, err
 	}
-	m, end, err := lexNumber(s, end+1)
+	m, end, err := scanNumber(s, end+1)
 	if err != nil {
 		return token{}, i, err
 	}
 	t.masked = true
-	bits := map[format]int{dottedQuad: 32, colonQuads: 128}[t.format]
+	bits := map[notation]int{ipv4Address: 32, ipv6Address: 128}[t.notation]
 	switch {
-	case t.format == m.format:
+	case t.notation == m.notation:
 		t.mask = m.value
-	case m.format == decimal && bits > 0 && m.value.hi == 0 && m.value.lo <= uint64(bits):
+	case m.notation == decimal && bits > 0 && m.value.hi == 0 && m.value.lo <= uint64(bits):
 		t.mask = prefixMask(int(m.value.lo), bits)
-	case t.format == decimal && m.format == hexadecimal && t.value == u128{}:
-		t.format, t.mask = hexadecimal, m.value
+	case t.notation == decimal && m.notation == hexadecimal && t.value == uint128{}:
+		t.notation, t.mask = hexadecimal, m.value
 	default:
-		return token{}, i, fault(m.at, "mask %s doesn't fit %s", m.text, t.text)
+		return token{}, i, errorAt(m.pos, "invalid mask %s for value %s", m.text, t.text)
 	}
 	t.value = t.value.and(t.mask)
 	return t, end, nil
 }
 
-func lexNumber(s string, i int) (token, int, error) {
+// scanNumber scans an unmasked integer in any notation.
+func scanNumber(s string, i int) (token, int, error) {
 	end := i
 	for dot := false; end < len(s); end++ {
 		c := s[end]
@@ -170,36 +172,36 @@ func lexNumber(s string, i int) (token, int, error) {
 			break
 		}
 	}
-	t := token{kind: tokInteger, at: i, text: s[i:end]}
+	t := token{kind: tokInteger, pos: i, text: s[i:end]}
 	switch {
 	case len(t.text) == 17 && isMAC(t.text):
 		mac, _ := net.ParseMAC(t.text)
-		t.format, t.value = macAddress, fromBytes(mac)
-	case t.text != "" && span(t.text, digits) == len(t.text):
+		t.notation, t.value = macAddress, fromBytes(mac)
+	case t.text != "" && countLeading(t.text, digits) == len(t.text):
 		n, err := strconv.ParseUint(t.text, 10, 64)
 		if err != nil || t.text[0] == '0' && len(t.text) > 1 {
-			return t, i, fault(i, "%s: decimal numbers are less than 2**64 and have no leading zeros", t.text)
+			return t, i, errorAt(i, "invalid decimal number %s: must be less than 2**64 and have no leading zeros", t.text)
 		}
-		t.format, t.value = decimal, u128{lo: n}
+		t.notation, t.value = decimal, uint128{lo: n}
 	case strings.HasPrefix(t.text, "0x") || strings.HasPrefix(t.text, "0X"):
 		hex := strings.TrimLeft(t.text[2:], "0")
-		if len(t.text) == 2 || span(hex, hexDigits) != len(hex) || len(hex) > 32 {
-			return t, i, fault(i, "%s is no hexadecimal number of 128 bits at most", t.text)
+		if len(t.text) == 2 || countLeading(hex, hexDigits) != len(hex) || len(hex) > 32 {
+			return t, i, errorAt(i, "invalid 128-bit hexadecimal number %s", t.text)
 		}
 		for _, c := range []byte(hex) {
 			d, _ := strconv.ParseUint(string(c), 16, 8)
-			t.value = t.value.shl(4)
+			t.value = t.value.shiftLeft(4)
 			t.value.lo |= d
 		}
-		t.format = hexadecimal
+		t.notation = hexadecimal
 	default:
 		a, err := netip.ParseAddr(t.text)
 		if err != nil {
-			return t, i, fault(i, "%q is no number and no address", t.text)
+			return t, i, errorAt(i, "invalid number or address %q", t.text)
 		}
-		t.format, t.value = colonQuads, fromAddr(a)
+		t.notation, t.value = ipv6Address, fromAddr(a)
 		if a.Is4() {
-			t.format = dottedQuad
+			t.notation = ipv4Address
 		}
 	}
 	return t, end, nil

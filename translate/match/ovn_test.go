@@ -3,7 +3,6 @@ package match
 import (
 	"context"
 	"fmt"
-	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"os"
 	"path/filepath"
 	"slices"
@@ -14,34 +13,34 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/lab"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
+	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
+	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 )
 
-// tracer judges matches by OVN's own programs: each match is a QoS rule and a
-// drop ACL of a switch of its own, with two ports, realised by ovn-northd and
-// walked by ovn-trace(8).
+// tracer evaluates matches with ovn-northd and ovn-trace(8). Each match gets its own two-port
+// switch, where it is installed as both a QoS rule and a drop ACL.
 type tracer struct {
 	*testing.T
-	box         *lab.Sandbox
-	bin         *lab.Binaries
-	sock, log   string
-	matches     []string // by switch
-	tried, held int      // packets, and those that their match held for
+	sandbox        *sandbox.Sandbox
+	bin            *sandbox.Binaries
+	sock, log      string
+	matches        []string // indexed by switch number
+	tried, matched int      // packet counts
 }
 
 func newTracer(t *testing.T) *tracer {
-	box := labtest.NewTestSandbox(t, lab.SandboxOptions{})
-	bin, err := lab.FindBinaries(box.Binaries().Root, box.Dir(), "ovn-trace", "ovs-appctl")
+	sandbox := labtest.NewTestSandbox(t, sandbox.Options{})
+	bin, err := sandbox.FindBinaries(sandbox.Binaries().Root, sandbox.Dir(), "ovn-trace", "ovs-appctl")
 	require.NoError(t, err)
-	return &tracer{T: t, box: box, bin: bin, sock: filepath.Join(box.Dir(), "trace.ctl"), log: filepath.Join(box.Dir(), "trace.log")}
+	return &tracer{T: t, sandbox: sandbox, bin: bin, sock: filepath.Join(sandbox.Dir(), "trace.ctl"), log: filepath.Join(sandbox.Dir(), "trace.log")}
 }
 
 func switchPort(sw int, side string) string { return fmt.Sprintf("s%d%s", sw, side) }
 
-// load makes a switch for each match and starts an ovn-trace that has read
-// them (it reads once, when it starts).
-func (tr *tracer) load(matches []string) {
+// installMatches creates a switch for each match and then starts ovn-trace, which reads the
+// database only at startup.
+func (tr *tracer) installMatches(matches []string) {
 	tr.matches = matches
 	for i, m := range matches {
 		sw := fmt.Sprintf("s%d", i)
@@ -51,16 +50,16 @@ func (tr *tracer) load(matches []string) {
 			args = append(args, "--", "lsp-add", sw, port, "--", "lsp-set-addresses", port, "unknown")
 		}
 		args = append(args, "--", "qos-add", sw, "from-lport", "100", m, "rate=1000", "--", "acl-add", sw, "to-lport", "1000", m, "drop")
-		_, err := tr.box.NBCtl(tr.Context(), args...)
+		_, err := tr.sandbox.NBCtl(tr.Context(), args...)
 		require.NoError(tr, err)
 	}
-	_, err := tr.box.NBCtl(tr.Context(), "--wait=sb", "sync")
+	_, err := tr.sandbox.NBCtl(tr.Context(), "--wait=sb", "sync")
 	require.NoError(tr, err)
-	_, err = tr.bin.Run(tr.Context(), "ovn-trace", "--db="+tr.box.SB(), "--detach", "--no-chdir",
-		"--pidfile="+filepath.Join(tr.box.Dir(), "trace.pid"), "--unixctl="+tr.sock, "--log-file="+tr.log)
+	_, err = tr.bin.Run(tr.Context(), "ovn-trace", "--db="+tr.sandbox.SB(), "--detach", "--no-chdir",
+		"--pidfile="+filepath.Join(tr.sandbox.Dir(), "trace.pid"), "--unixctl="+tr.sock, "--log-file="+tr.log)
 	require.NoError(tr, err)
 	tr.Cleanup(func() {
-		// The test's own context has ended by now.
+		// The test's context is canceled before cleanup functions run.
 		_, err := tr.bin.Run(context.Background(), "ovs-appctl", "-t", tr.sock, "exit")
 		require.NoError(tr, err)
 		for _, file := range []string{tr.log, tr.sock} {
@@ -69,37 +68,36 @@ func (tr *tracer) load(matches []string) {
 	})
 }
 
-// holds tells whether the switch's match holds for the packet. That the QoS
-// rule applies says so; the ACL must say the same, but for what ovn-northd
-// lets pass ACLs in any case: neighbour discovery and MLD.
-func (tr *tracer) holds(sw int, p Packet) bool {
-	flow := microflow(p)
+// tracePacket reports whether the packet matches the QoS rule of a switch. The ACL must give the
+// same result, except for neighbor discovery and MLD, which ovn-northd exempts from ACLs.
+func (tr *tracer) tracePacket(sw int, p Packet) bool {
+	flow := formatMicroflow(p)
 	out, err := tr.bin.Run(tr.Context(), "ovs-appctl", "-t", tr.sock, "trace", "--detailed", "--minimal", fmt.Sprintf("s%d", sw), flow)
 	require.NoError(tr, err, flow)
-	holds := strings.Contains(out, "ls_in_qos")
-	if !ICMP6.holds(&p) || p.ICMPType < 130 || p.ICMPType > 143 {
-		require.Equal(tr, holds, !strings.Contains(out, "output(\""), flow+"\n"+out)
+	matched := strings.Contains(out, "ls_in_qos")
+	if !ICMP6.matchesPacket(&p) || p.ICMPType < 130 || p.ICMPType > 143 {
+		require.Equal(tr, matched, !strings.Contains(out, "output(\""), flow+"\n"+out)
 	}
-	return holds
+	return matched
 }
 
-// complaints are the parse errors that ovn-trace logged, by the match.
-func (tr *tracer) complaints() string {
+// readParseErrors returns the parse errors in the log of ovn-trace.
+func (tr *tracer) readParseErrors() string {
 	log, err := os.ReadFile(tr.log)
 	require.NoError(tr, err)
-	var faults []string
+	var lines []string
 	for line := range strings.Lines(string(log)) {
 		if strings.Contains(line, "pars") && strings.Contains(line, "fail") {
-			faults = append(faults, line)
+			lines = append(lines, line)
 		}
 	}
-	return strings.Join(faults, "")
+	return strings.Join(lines, "")
 }
 
-// microflow writes the packet for ovn-trace.
-func microflow(p Packet) string {
+// formatMicroflow is like Microflow, but also supports non-IP packets.
+func formatMicroflow(p Packet) string {
 	mac := func(f Field, b [6]byte) string {
-		return Render(compare(f, eq, fromBytes(b[:])))
+		return Render(compareField(f, eq, fromBytes(b[:])))
 	}
 	parts := []string{fmt.Sprintf("inport == %q", p.Inport), mac(EthSrc, p.EthSrc), mac(EthDst, p.EthDst),
 		fmt.Sprintf("eth.type == 0x%x", p.EthType)}
@@ -130,97 +128,96 @@ const (
 	packetsPerMatch = 12 // random packets to try on each match
 )
 
-func TestOVNAgrees(t *testing.T) {
+func TestEvalAgreesWithOVN(t *testing.T) {
 	tr := newTracer(t)
 	var texts []string
 	for i := range testflag.Cases(longCases/2, longCases) {
-		texts = append(texts, Render(exprs(3, switchPort(i, "a"), switchPort(i, "b"), "nosuch").Example(int(testflag.Seed())+i)))
+		texts = append(texts, Render(genExpr(3, switchPort(i, "a"), switchPort(i, "b"), "nosuch").Example(int(testflag.Seed())+i)))
 	}
-	tr.load(texts)
-	require.Empty(t, tr.complaints())
-	tr.agrees(packetsPerMatch)
-	require.Greater(t, tr.held, tr.tried/10, "too few matches hold to prove anything")
-	require.Less(t, tr.held, tr.tried-tr.tried/10, "too few matches fail to prove anything")
+	tr.installMatches(texts)
+	require.Empty(t, tr.readParseErrors())
+	tr.requireAgreement(packetsPerMatch)
+	require.Greater(t, tr.matched, tr.tried/10, "insufficient coverage: too few packets matched")
+	require.Less(t, tr.matched, tr.tried-tr.tried/10, "insufficient coverage: too many packets matched")
 }
 
-func TestOVNPredicates(t *testing.T) {
+func TestPredicatesAgreeWithOVN(t *testing.T) {
 	tr := newTracer(t)
-	tr.load([]string{"ip", "ip4", "ip6", "arp", "tcp", "udp", "sctp", "icmp", "icmp4", "icmp6", "nd", "nd_ns", "nd_na", "nd_rs", "nd_ra",
+	tr.installMatches([]string{"ip", "ip4", "ip6", "arp", "tcp", "udp", "sctp", "icmp", "icmp4", "icmp6", "nd", "nd_ns", "nd_na", "nd_rs", "nd_ra",
 		"eth.bcast", "eth.mcast", "ip4.mcast", "ip6.mcast", "ip.is_frag", "ip.first_frag", "ip.later_frag",
 		"!eth.mcast", "!ip4.mcast", "ip && !ip.later_frag"})
-	require.Empty(t, tr.complaints())
-	tr.agrees(4 * packetsPerMatch)
+	require.Empty(t, tr.readParseErrors())
+	tr.requireAgreement(4 * packetsPerMatch)
 }
 
-// Parse accepts and refuses as OVN does, but for what it doesn't support.
-func TestOVNParsesAlike(t *testing.T) {
+func TestParseAgreesWithOVN(t *testing.T) {
 	tr := newTracer(t)
-	accepted, refused := acceptedTexts(), refusedTexts()
-	all := slices.Concat(accepted, refused)
-	// A marker in each text, so that complaints can be told apart.
-	marked := make([]string, len(all))
+	accepted, rejected := validExpressions(), invalidExpressions()
+	all := slices.Concat(accepted, rejected)
+	// Tag each expression with a comment that identifies it in the log.
+	tagged := make([]string, len(all))
 	for i, s := range all {
-		marked[i] = fmt.Sprintf("/*%d*/ %s", i, s)
+		tagged[i] = fmt.Sprintf("/*%d*/ %s", i, s)
 	}
-	tr.load(marked)
-	complaints := tr.complaints()
-	require.NotEmpty(t, complaints)
-	// ovn-trace 26.03 logs the first complaint and keeps quiet about the rest.
-	limited := labtest.Root() != "" && strings.Count(complaints, "\n") == 1
+	tr.installMatches(tagged)
+	parseErrors := tr.readParseErrors()
+	require.NotEmpty(t, parseErrors)
+	// ovn-trace 26.03 logs only the first parse error.
+	limited := labtest.Root() != "" && strings.Count(parseErrors, "\n") == 1
 	for i, s := range all {
 		_, err := Parse(s)
 		if i < len(accepted) || !limited {
-			assert.Equalf(t, i >= len(accepted), strings.Contains(complaints, fmt.Sprintf("/*%d*/", i)), "OVN on %q", s)
+			assert.Equalf(t, i >= len(accepted), strings.Contains(parseErrors, fmt.Sprintf("/*%d*/", i)), "OVN on %q", s)
 		}
 		assert.Equalf(t, i >= len(accepted), err != nil, "Parse on %q: %v", s, err)
 	}
-	tr.agrees(packetsPerMatch / 2)
+	tr.requireAgreement(packetsPerMatch / 2)
 }
 
-// agrees compares verdicts on n random packets for each of the matches that
-// Parse takes.
-func (tr *tracer) agrees(n int) {
+// requireAgreement compares Eval with ovn-trace on n random packets for each match that Parse
+// accepts.
+func (tr *tracer) requireAgreement(n int) {
 	for i, s := range tr.matches {
 		e, err := Parse(s)
 		if err != nil {
 			continue
 		}
 		for k := range n {
-			p := packets(switchPort(i, "a"), switchPort(i, "b")).Example(int(testflag.Seed()) + i*n + k)
-			want := tr.holds(i, p)
-			require.Equalf(tr, want, Eval(e, p), "match %s\npacket %s", s, microflow(p))
+			p := genPacket(switchPort(i, "a"), switchPort(i, "b")).Example(int(testflag.Seed()) + i*n + k)
+			want := tr.tracePacket(i, p)
+			require.Equalf(tr, want, Eval(e, p), "match %s\npacket %s", s, formatMicroflow(p))
 			tr.tried++
 			if want {
-				tr.held++
+				tr.matched++
 			}
 		}
 	}
 }
 
-// Random damage to good texts: whatever Parse lets through, OVN lets through.
-func TestOVNTakesWhatParseTakes(t *testing.T) {
+// If Parse accepts a randomly mutated expression, OVN must accept it too.
+func TestOVNAcceptsMutationsThatParse(t *testing.T) {
 	tr := newTracer(t)
-	damaged := rapid.Custom(func(t *rapid.T) string {
-		s := Render(exprs(2, "a").Draw(t, "expr"))
+	mutated := rapid.Custom(func(t *rapid.T) string {
+		s := Render(genExpr(2, "a").Draw(t, "expr"))
 		for range rapid.IntRange(1, 2).Draw(t, "times") {
 			i := rapid.IntRange(0, len(s)).Draw(t, "at")
 			n := rapid.IntRange(0, min(3, len(s)-i)).Draw(t, "cut")
-			s = s[:i] + pick("", "", "!", "(", ")", "0", "9", "/", " == ", "=", " && ", "||", "{", "}", ",", ":", "f", "\"", "tcp", " <= ").Draw(t, "put") + s[i+n:]
+			s = s[:i] + oneOf("", "", "!", "(", ")", "0", "9", "/", " == ", "=", " && ", "||", "{", "}", ",", ":", "f", "\"", "tcp", " <= ").Draw(t, "put") + s[i+n:]
 		}
 		return s
 	})
 	var texts []string
-	refused, cases := 0, testflag.Cases(longCases/2, longCases)
+	rejected, cases := 0, testflag.Cases(longCases/2, longCases)
 	for i := 0; len(texts) < cases && i < 100*cases; i++ {
-		s := damaged.Example(int(testflag.Seed()) + i)
+		s := mutated.Example(int(testflag.Seed()) + i)
 		if _, err := Parse(s); err != nil {
-			refused++
+			rejected++
 		} else {
 			texts = append(texts, s)
 		}
 	}
-	require.NotZero(t, refused)
-	tr.load(texts)
-	require.Empty(t, tr.complaints())
-	tr.agrees(3)
+	require.NotZero(t, rejected)
+	tr.installMatches(texts)
+	require.Empty(t, tr.readParseErrors())
+	tr.requireAgreement(3)
 }

@@ -2,214 +2,216 @@ package match
 
 import "fmt"
 
-// maxParens is how deep OVN's parser nests parentheses.
+// maxParens is the nesting limit of OVN's parser.
 const maxParens = 100
 
-// Parse reads an expression as OVN's parser does: all that Render writes, and
-// what people write by hand (`!`, every comparison operator, constants before
-// the field, hexadecimal numbers, masks, comments). It refuses with the column
-// what OVN refuses, and besides subfields (`ip4.src[0..7]`), functions,
-// references to address sets and port groups, connection state and every
-// field or predicate that this package doesn't list. It accepts, as OVN does, what
-// is a trap: a range that no number is in, and a negated ip.* or ip4.mcast or
-// ip6.mcast that isn't beside its positive protocol (see Not).
+// Parse parses an OVN match expression. It accepts the output of [Render] as well as handwritten
+// forms: negation, all comparison operators, a constant on the left side, hexadecimal numbers,
+// masks and comments. Errors include the column.
+//
+// Parse rejects everything that OVN rejects. It also rejects these unsupported features: subfields
+// ("ip4.src[0..7]"), functions, address sets, port groups, connection state, and fields and
+// predicates that this package does not define.
+//
+// Like OVN, Parse accepts two likely mistakes: an empty range, and a negated fragment or IP
+// multicast predicate without its protocol (see [Not]).
 func Parse(s string) (Expr, error) {
 	p := &parser{text: s}
-	e, err := p.all()
+	e, err := p.parseInput()
 	if err != nil {
 		return nil, fmt.Errorf("parse match: %w", err)
 	}
 	return e, nil
 }
 
+// parser is a recursive descent parser. As in OVN, negation is applied while parsing: the negated
+// parameter of a method is true if an odd number of "!" operators enclose the current token.
 type parser struct {
 	text  string
-	next  int   // offset behind tok
-	tok   token // the token to be read
-	depth int   // of parentheses
+	next  int   // offset of the first byte after tok
+	tok   token // current token
+	depth int   // number of open parentheses
 }
 
-func (p *parser) advance() (err error) {
-	p.tok, p.next, err = lex(p.text, p.next)
+func (p *parser) nextToken() (err error) {
+	p.tok, p.next, err = scanToken(p.text, p.next)
 	return err
 }
 
-func (p *parser) at(punct string) bool { return p.tok.kind == tokPunct && p.tok.text == punct }
+func (p *parser) atPunct(punct string) bool { return p.tok.kind == tokPunct && p.tok.text == punct }
 
-// take advances over the punctuation if it is next.
-func (p *parser) take(punct string) (bool, error) {
-	if !p.at(punct) {
+// acceptPunct consumes the current token if it is punct, and reports whether it did.
+func (p *parser) acceptPunct(punct string) (bool, error) {
+	if !p.atPunct(punct) {
 		return false, nil
 	}
-	return true, p.advance()
+	return true, p.nextToken()
 }
 
-// wants is the fault that something else was expected here.
-func (p *parser) wants(what string) error {
-	if p.tok.kind == tokEnd {
-		return fault(p.tok.at, "%s expected, found the end", what)
+// errorExpected returns an error for an unexpected current token.
+func (p *parser) errorExpected(expected string) error {
+	if p.tok.kind == tokEOF {
+		return errorAt(p.tok.pos, "expected %s, found end of input", expected)
 	}
-	return fault(p.tok.at, "%s expected, found %q", what, p.tok.text)
+	return errorAt(p.tok.pos, "expected %s, found %q", expected, p.tok.text)
 }
 
-func (p *parser) all() (Expr, error) {
-	if err := p.advance(); err != nil {
+func (p *parser) parseInput() (Expr, error) {
+	if err := p.nextToken(); err != nil {
 		return nil, err
 	}
-	e, err := p.junction(false)
-	if err == nil && p.tok.kind != tokEnd {
-		err = p.wants("&& or || or the end")
+	e, err := p.parseLogical(false)
+	if err == nil && p.tok.kind != tokEOF {
+		err = p.errorExpected("&&, || or end of input")
 	}
 	return e, err
 }
 
-// junction reads operands joined by one sort of operator. As in OVN, neg says
-// that an odd number of negations encloses them: the tree is built negated.
-func (p *parser) junction(neg bool) (Expr, error) {
-	e, err := p.operand(neg)
-	if err != nil || !p.at("&&") && !p.at("||") {
+// parseLogical parses one or more operands joined by either && or ||.
+func (p *parser) parseLogical(negated bool) (Expr, error) {
+	e, err := p.parseOperand(negated)
+	if err != nil || !p.atPunct("&&") && !p.atPunct("||") {
 		return e, err
 	}
-	op, es := p.tok.text, []Expr{e}
-	for p.at(op) {
-		if err := p.advance(); err != nil {
+	op, operands := p.tok.text, []Expr{e}
+	for p.atPunct(op) {
+		if err := p.nextToken(); err != nil {
 			return nil, err
 		}
-		if e, err = p.operand(neg); err != nil {
+		if e, err = p.parseOperand(negated); err != nil {
 			return nil, err
 		}
-		es = append(es, e)
+		operands = append(operands, e)
 	}
-	if p.at("&&") || p.at("||") {
-		return nil, fault(p.tok.at, "&& and || need parentheses when used together")
+	if p.atPunct("&&") || p.atPunct("||") {
+		return nil, errorAt(p.tok.pos, "&& and || must be parenthesized when used together")
 	}
-	return join((op == "&&") != neg, es), nil
+	return joinOperands((op == "&&") != negated, operands), nil
 }
 
-func (p *parser) operand(neg bool) (Expr, error) {
-	at := p.tok.at
-	bang, err := p.take("!")
+func (p *parser) parseOperand(negated bool) (Expr, error) {
+	pos := p.tok.pos
+	hasNot, err := p.acceptPunct("!")
 	if err != nil {
 		return nil, err
 	}
-	e, atomic, err := p.primary(neg != bang)
-	if err == nil && bang && !atomic {
-		err = fault(at, "! before a comparison needs parentheses around it")
+	e, atomic, err := p.parsePrimary(negated != hasNot)
+	if err == nil && hasNot && !atomic {
+		err = errorAt(pos, "a negated comparison must be parenthesized")
 	}
 	return e, err
 }
 
-// primary reads a parenthesis, predicate, comparison or constant; all but the
-// comparison are atomic.
-func (p *parser) primary(neg bool) (e Expr, atomic bool, err error) {
+// parsePrimary parses a parenthesized expression, predicate, Boolean constant or comparison. atomic
+// is false for a comparison, which cannot directly follow "!".
+func (p *parser) parsePrimary(negated bool) (e Expr, atomic bool, err error) {
 	switch {
-	case p.at("("):
-		e, err = p.parenthesis(neg)
+	case p.atPunct("("):
+		e, err = p.parseParenthesized(negated)
 		return e, true, err
-	case p.tok.kind == tokName && Pred(p.tok.text).known():
-		e, err = p.predicate(neg)
+	case p.tok.kind == tokName && Predicate(p.tok.text).isKnown():
+		e, err = p.parsePredicate(negated)
 		return e, true, err
 	case p.tok.kind == tokName:
-		e, err = p.fieldFirst(neg)
+		e, err = p.parseFieldFirst(negated)
 		return e, false, err
 	}
-	return p.constantFirst(neg)
+	return p.parseConstantFirst(negated)
 }
 
-func (p *parser) parenthesis(neg bool) (Expr, error) {
+func (p *parser) parseParenthesized(negated bool) (Expr, error) {
 	if p.depth == maxParens {
-		return nil, fault(p.tok.at, "more than %d parentheses nested", maxParens)
+		return nil, errorAt(p.tok.pos, "more than %d nested parentheses", maxParens)
 	}
 	p.depth++
 	defer func() { p.depth-- }()
-	if err := p.advance(); err != nil {
+	if err := p.nextToken(); err != nil {
 		return nil, err
 	}
-	e, err := p.junction(neg)
+	e, err := p.parseLogical(negated)
 	if err != nil {
 		return nil, err
 	}
-	if closed, err := p.take(")"); closed || err != nil {
+	if closed, err := p.acceptPunct(")"); closed || err != nil {
 		return e, err
 	}
-	return nil, p.wants("&& or || or )")
+	return nil, p.errorExpected("&&, || or )")
 }
 
-func (p *parser) predicate(neg bool) (Expr, error) {
-	pred, at := Pred(p.tok.text), p.tok.at
-	if err := p.advance(); err != nil {
+func (p *parser) parsePredicate(negated bool) (Expr, error) {
+	pred, pos := Predicate(p.tok.text), p.tok.pos
+	if err := p.nextToken(); err != nil {
 		return nil, err
 	}
-	if p.atOperator() || p.at("[") {
-		return nil, fault(p.tok.at, "predicate %s is tested by its name alone", pred)
+	if p.atOperator() || p.atPunct("[") {
+		return nil, errorAt(p.tok.pos, "predicate %s cannot be compared or indexed", pred)
 	}
-	if neg && pred.nominal() {
-		return nil, fault(at, "%s can't be negated: it is nominal", pred)
+	if negated && pred.isNominal() {
+		return nil, errorAt(pos, "nominal predicate %s cannot be negated", pred)
 	}
-	return test{pred, neg}, nil
+	return predicateExpr{pred, negated}, nil
 }
 
-// field reads a field's name.
-func (p *parser) field() (Field, error) {
-	f, at := Field(p.tok.text), p.tok.at
+func (p *parser) parseField() (Field, error) {
+	f, pos := Field(p.tok.text), p.tok.pos
 	if p.tok.kind != tokName {
-		return "", p.wants("field")
+		return "", p.errorExpected("field")
 	}
-	if err := p.advance(); err != nil {
+	if err := p.nextToken(); err != nil {
 		return "", err
 	}
 	switch {
-	case p.at("("):
-		return "", fault(at, "function %s is not supported", f)
-	case p.at("["):
-		return "", fault(p.tok.at, "subfields are not supported")
-	case f.symbol().kind == unknown:
-		return "", fault(at, "unknown or unsupported field %q", f)
+	case p.atPunct("("):
+		return "", errorAt(pos, "function %s is not supported", f)
+	case p.atPunct("["):
+		return "", errorAt(p.tok.pos, "subfields are not supported")
+	case f.lookupSymbol().kind == kindUnknown:
+		return "", errorAt(pos, "unknown or unsupported field %q", f)
 	}
 	return f, nil
 }
 
 func (p *parser) atOperator() bool {
-	return p.at("==") || p.at("!=") || p.at("<") || p.at("<=") || p.at(">") || p.at(">=")
+	return p.atPunct("==") || p.atPunct("!=") || p.atPunct("<") || p.atPunct("<=") || p.atPunct(">") || p.atPunct(">=")
 }
 
-func (p *parser) operator() (operator, error) {
+func (p *parser) parseOperator() (operator, error) {
 	if !p.atOperator() {
-		return "", p.wants("comparison operator")
+		return "", p.errorExpected("comparison operator")
 	}
 	op := operator(p.tok.text)
-	return op, p.advance()
+	return op, p.nextToken()
 }
 
-// operandSet is a constant, or several in braces.
-type operandSet struct {
-	at     int
+// constantSet is a single constant or a set of constants in braces.
+type constantSet struct {
+	pos    int
 	braces bool
-	of     []token
+	tokens []token
 }
 
-func (p *parser) constants() (operandSet, error) {
-	c := operandSet{at: p.tok.at}
+func (p *parser) parseConstants() (constantSet, error) {
+	c := constantSet{pos: p.tok.pos}
 	var err error
-	if c.braces, err = p.take("{"); err != nil {
+	if c.braces, err = p.acceptPunct("{"); err != nil {
 		return c, err
 	}
 	for done := false; !done; {
 		if p.tok.kind != tokInteger && p.tok.kind != tokString {
-			return c, p.wants("constant")
+			return c, p.errorExpected("constant")
 		}
-		if len(c.of) > 0 && c.of[0].kind != p.tok.kind {
-			return c, fault(p.tok.at, "numbers and strings in one set")
+		if len(c.tokens) > 0 && c.tokens[0].kind != p.tok.kind {
+			return c, errorAt(p.tok.pos, "a set cannot mix numbers and strings")
 		}
-		c.of = append(c.of, p.tok)
-		if err := p.advance(); err != nil {
+		c.tokens = append(c.tokens, p.tok)
+		if err := p.nextToken(); err != nil {
 			return c, err
 		}
 		if done = !c.braces; !done {
-			if _, err := p.take(","); err != nil {
+			if _, err := p.acceptPunct(","); err != nil {
 				return c, err
 			}
-			if done, err = p.take("}"); err != nil {
+			if done, err = p.acceptPunct("}"); err != nil {
 				return c, err
 			}
 		}
@@ -217,63 +219,65 @@ func (p *parser) constants() (operandSet, error) {
 	return c, nil
 }
 
-func (p *parser) fieldFirst(neg bool) (Expr, error) {
-	f, err := p.field()
+// parseFieldFirst parses a comparison such as "tcp.dst == 80".
+func (p *parser) parseFieldFirst(negated bool) (Expr, error) {
+	f, err := p.parseField()
 	if err != nil {
 		return nil, err
 	}
-	op, err := p.operator()
+	op, err := p.parseOperator()
 	if err != nil {
 		return nil, err
 	}
-	c, err := p.constants()
+	c, err := p.parseConstants()
 	if err != nil {
 		return nil, err
 	}
-	return newComparison(f, op, c, neg)
+	return newComparison(f, op, c, negated)
 }
 
-// constantFirst reads `1`, `0`, `80 == tcp.dst` or `1 <= tcp.dst <= 80`.
-func (p *parser) constantFirst(neg bool) (e Expr, atomic bool, err error) {
-	c, err := p.constants()
+// parseConstantFirst parses "1", "0", "80 == tcp.dst" or "1 <= tcp.dst <= 80".
+func (p *parser) parseConstantFirst(negated bool) (e Expr, atomic bool, err error) {
+	c, err := p.parseConstants()
 	if err != nil {
 		return nil, false, err
 	}
-	if t := c.of[0]; !p.atOperator() && !c.braces && (t.text == "0" || t.text == "1") && t.kind == tokInteger {
-		return boolean((t.text == "1") != neg), true, nil
+	if t := c.tokens[0]; !p.atOperator() && !c.braces && (t.text == "0" || t.text == "1") && t.kind == tokInteger {
+		return boolExpr((t.text == "1") != negated), true, nil
 	}
-	op, err := p.operator()
+	op, err := p.parseOperator()
 	if err != nil {
 		return nil, false, err
 	}
-	f, err := p.field()
+	f, err := p.parseField()
 	if err != nil {
 		return nil, false, err
 	}
 	if !p.atOperator() {
-		e, err = newComparison(f, op.turned(), c, neg)
+		e, err = newComparison(f, op.swapOperands(), c, negated)
 		return e, false, err
 	}
-	e, err = p.rest(c, op, f, neg)
+	e, err = p.parseRange(c, op, f, negated)
 	return e, false, err
 }
 
-// rest reads the second half of a range, after its first constant, operator
-// and field.
-func (p *parser) rest(first operandSet, op1 operator, f Field, neg bool) (Expr, error) {
-	at := p.tok.at
-	op2, err := p.operator()
+// parseRange parses the remainder of a range, given its first constant, first operator and field.
+func (p *parser) parseRange(first constantSet, op1 operator, f Field, negated bool) (Expr, error) {
+	pos := p.tok.pos
+	op2, err := p.parseOperator()
 	if err != nil {
 		return nil, err
 	}
-	second, err := p.constants()
+	second, err := p.parseConstants()
 	if err != nil {
 		return nil, err
 	}
-	if (op1 != lt && op1 != le || op2 != lt && op2 != le) && (op1 != gt && op1 != ge || op2 != gt && op2 != ge) {
-		return nil, fault(at, "a range has the form x < field < y or x > field > y, or with <= and >=")
+	ascending := (op1 == lt || op1 == le) && (op2 == lt || op2 == le)
+	descending := (op1 == gt || op1 == ge) && (op2 == gt || op2 == ge)
+	if !ascending && !descending {
+		return nil, errorAt(pos, "invalid range: must be x < field < y or x > field > y, optionally with <= or >=")
 	}
-	a, err := newComparison(f, op1.turned(), first, false)
+	a, err := newComparison(f, op1.swapOperands(), first, false)
 	if err != nil {
 		return nil, err
 	}
@@ -283,23 +287,22 @@ func (p *parser) rest(first operandSet, op1 operator, f Field, neg bool) (Expr, 
 	}
 	e := And(a, b)
 	if op1 == le && op2 == le {
-		e = between{f, first.of[0].value, second.of[0].value}
+		e = rangeExpr{f, first.tokens[0].value, second.tokens[0].value}
 	} else if op1 == ge && op2 == ge {
-		e = between{f, second.of[0].value, first.of[0].value}
+		e = rangeExpr{f, second.tokens[0].value, first.tokens[0].value}
 	}
-	if neg {
-		return e.not()
+	if negated {
+		return e.negate()
 	}
 	return e, nil
 }
 
-// newComparison checks what OVN checks of a comparison and builds it, negated
-// if asked to.
-func newComparison(f Field, op operator, c operandSet, neg bool) (Expr, error) {
-	s := f.symbol()
-	values := make([]constant, len(c.of))
-	for i, t := range c.of {
-		v, err := s.constant(f, t)
+// newComparison builds a comparison, applying the same checks as OVN.
+func newComparison(f Field, op operator, c constantSet, negated bool) (Expr, error) {
+	s := f.lookupSymbol()
+	values := make([]constant, len(c.tokens))
+	for i, t := range c.tokens {
+		v, err := s.parseConstant(f, t)
 		if err != nil {
 			return nil, err
 		}
@@ -308,44 +311,44 @@ func newComparison(f Field, op operator, c operandSet, neg bool) (Expr, error) {
 	if op != eq && op != ne {
 		switch {
 		case s.nominal:
-			return nil, fault(c.at, "%s can only be compared by ==: it is nominal", f)
+			return nil, errorAt(c.pos, "nominal field %s supports only ==", f)
 		case c.braces:
-			return nil, fault(c.at, "a set can only be compared by == and !=")
-		case c.of[0].masked:
-			return nil, fault(c.at, "a masked constant can only be compared by == and !=")
+			return nil, errorAt(c.pos, "a set supports only == and !=")
+		case c.tokens[0].masked:
+			return nil, errorAt(c.pos, "a masked constant supports only == and !=")
 		}
 	}
-	if neg {
-		op = op.inverse()
+	if negated {
+		op = op.invert()
 	}
 	if s.nominal && op != eq {
-		return nil, fault(c.at, "%s can only be compared by ==: it is nominal", f)
+		return nil, errorAt(c.pos, "nominal field %s supports only ==", f)
 	}
-	return comparison{f, op, values}, nil
+	return compareExpr{f, op, values}, nil
 }
 
-// constant is the token as a constant of the field.
-func (s symbol) constant(f Field, t token) (constant, error) {
-	if (t.kind == tokString) != (s.kind == port) {
-		return constant{}, fault(t.at, "%q is no constant for %s", t.text, f)
+// parseConstant converts a token to a constant and checks that it is valid for the field.
+func (s symbol) parseConstant(f Field, t token) (constant, error) {
+	if (t.kind == tokString) != (s.kind == kindPort) {
+		return constant{}, errorAt(t.pos, "invalid value %q for field %s", t.text, f)
 	}
-	if s.kind == port {
+	if s.kind == kindPort {
 		return constant{name: t.text}, nil
 	}
-	width := map[format]int{dottedQuad: 32, colonQuads: 128, macAddress: 48}[t.format]
+	width := map[notation]int{ipv4Address: 32, ipv6Address: 128, macAddress: 48}[t.notation]
 	switch {
 	case t.masked && s.nominal:
-		return constant{}, fault(t.at, "%s takes no mask: it is nominal", f)
+		return constant{}, errorAt(t.pos, "nominal field %s cannot be masked", f)
 	case t.masked:
-		width = t.mask.width()
+		width = t.mask.bitLen()
 	case width == 0:
-		width = t.value.width()
+		width = t.value.bitLen()
 	}
 	if width > s.bits {
-		return constant{}, fault(t.at, "%s has %d bits, more than the %d of %s", t.text, width, s.bits, f)
+		return constant{}, errorAt(t.pos, "%d-bit value %s does not fit in %d-bit field %s", width, t.text, s.bits, f)
 	}
 	if !t.masked {
-		t.mask = ones(s.bits)
+		t.mask = lowBits(s.bits)
 	}
 	return constant{value: t.value, mask: t.mask}, nil
 }

@@ -5,48 +5,46 @@ import (
 	"slices"
 )
 
-// Pred is a predicate: a name for an expression over the packet.
-type Pred string
+// Predicate is a named condition on a packet, such as "tcp".
+type Predicate string
 
-// The predicates and what they stand for (ovn-sb(5), «The following predicates
-// are supported»; the multicast ones look at the Ethernet address too, which
-// the manual page doesn't say).
+// The supported predicates; see ovn-sb(5), Logical_Flow. The IP multicast predicates also test the
+// Ethernet address, which the manual page does not mention.
 const (
-	IP        Pred = "ip"
-	IP4       Pred = "ip4"
-	IP6       Pred = "ip6"
-	ARP       Pred = "arp"
-	TCP       Pred = "tcp"  // over either family, fragments included
-	UDP       Pred = "udp"  // likewise
-	SCTP      Pred = "sctp" // likewise
-	ICMP      Pred = "icmp" // icmp4 || icmp6
-	ICMP4     Pred = "icmp4"
-	ICMP6     Pred = "icmp6"
-	ND        Pred = "nd"    // neighbour solicitation or advertisement with hop limit 255
-	NDNS      Pred = "nd_ns" // neighbour solicitation
-	NDNA      Pred = "nd_na" // neighbour advertisement
-	NDRS      Pred = "nd_rs" // router solicitation
-	NDRA      Pred = "nd_ra" // router advertisement
-	EthBcast  Pred = "eth.bcast"
-	EthMcast  Pred = "eth.mcast" // the group bit of eth.dst: broadcast too
-	IP4Mcast  Pred = "ip4.mcast" // eth.mcast && ip4.dst == 224.0.0.0/4
-	IP6Mcast  Pred = "ip6.mcast" // eth.dst 33:33:.. and ip6.dst == ff00::/8
-	IsFrag    Pred = "ip.is_frag"
-	FirstFrag Pred = "ip.first_frag"
-	LaterFrag Pred = "ip.later_frag"
+	IP        Predicate = "ip"
+	IP4       Predicate = "ip4"
+	IP6       Predicate = "ip6"
+	ARP       Predicate = "arp"
+	TCP       Predicate = "tcp"  // IPv4 or IPv6, including fragments
+	UDP       Predicate = "udp"  // IPv4 or IPv6, including fragments
+	SCTP      Predicate = "sctp" // IPv4 or IPv6, including fragments
+	ICMP      Predicate = "icmp" // icmp4 || icmp6
+	ICMP4     Predicate = "icmp4"
+	ICMP6     Predicate = "icmp6"
+	ND        Predicate = "nd"    // neighbor solicitation or advertisement with hop limit 255
+	NDNS      Predicate = "nd_ns" // neighbor solicitation
+	NDNA      Predicate = "nd_na" // neighbor advertisement
+	NDRS      Predicate = "nd_rs" // router solicitation
+	NDRA      Predicate = "nd_ra" // router advertisement
+	EthBcast  Predicate = "eth.bcast"
+	EthMcast  Predicate = "eth.mcast" // the group bit of eth.dst; includes broadcast
+	IP4Mcast  Predicate = "ip4.mcast" // eth.mcast && ip4.dst == 224.0.0.0/4
+	IP6Mcast  Predicate = "ip6.mcast" // eth.dst 33:33:.. and ip6.dst == ff00::/8
+	IsFrag    Predicate = "ip.is_frag"
+	FirstFrag Predicate = "ip.first_frag"
+	LaterFrag Predicate = "ip.later_frag"
 )
 
-func (p Pred) known() bool {
+func (p Predicate) isKnown() bool {
 	switch p {
 	case EthBcast, EthMcast, IP4Mcast, IP6Mcast, IsFrag, FirstFrag, LaterFrag:
 		return true
 	}
-	return p.nominal()
+	return p.isNominal()
 }
 
-// nominal tells whether OVN takes the predicate positively only, because its
-// expansion names a nominal field.
-func (p Pred) nominal() bool {
+// isNominal reports whether p expands to a nominal field, in which case OVN cannot negate it.
+func (p Predicate) isNominal() bool {
 	switch p {
 	case IP, IP4, IP6, ARP, TCP, UDP, SCTP, ICMP, ICMP4, ICMP6, ND, NDNS, NDNA, NDRS, NDRA:
 		return true
@@ -54,10 +52,10 @@ func (p Pred) nominal() bool {
 	return false
 }
 
-// guard is the predicate that must stand beside the negation of p. Alone,
-// `!ip.is_frag` covers packets that aren't IP, which OpenFlow can't express:
-// ovn-controller 23.03 then makes a flow that matches every packet.
-func (p Pred) guard() Pred {
+// negationGuard returns the predicate that must accompany the negation of p, or "". On its own,
+// "!ip.is_frag" includes non-IP packets. OpenFlow cannot express that, and ovn-controller 23.03
+// installs a flow that matches every packet.
+func (p Predicate) negationGuard() Predicate {
 	switch p {
 	case IsFrag, FirstFrag, LaterFrag:
 		return IP
@@ -72,8 +70,8 @@ func (p Pred) guard() Pred {
 // Field is a header field or a logical port.
 type Field string
 
-// The fields. A comparison of one implies its prerequisite: `tcp.dst != 80`
-// holds for TCP packets only.
+// The supported fields. A comparison implies the field's prerequisite: "tcp.dst != 80" matches only
+// TCP packets.
 const (
 	EthSrc    Field = "eth.src"
 	EthDst    Field = "eth.dst"
@@ -98,69 +96,69 @@ const (
 	Outport   Field = "outport"
 )
 
-// kind is how a field's constants are written.
-type kind int
+// fieldKind determines the notation of a field's constants.
+type fieldKind int
 
 const (
-	unknown kind = iota
-	number
-	hexNumber
-	ether
-	ipv4
-	ipv6
-	port
+	kindUnknown fieldKind = iota
+	kindDecimal
+	kindHex
+	kindMAC
+	kindIPv4
+	kindIPv6
+	kindPort
 )
 
-// symbol is what OVN's symbol table says of a field. Nominal fields know
-// equality only; the others are ordinal.
+// symbol is a field's entry in OVN's symbol table. Nominal fields support only equality.
 type symbol struct {
-	kind    kind
-	bits    int // 0 for ports
+	kind    fieldKind
+	bits    int // 0 for logical ports
 	nominal bool
-	prereq  Pred
+	prereq  Predicate
 }
 
-// symbol describes the field; its kind is unknown for one that isn't listed.
-func (f Field) symbol() symbol {
+// lookupSymbol returns the field's symbol, whose kind is kindUnknown if f is not supported.
+func (f Field) lookupSymbol() symbol {
 	switch f {
 	case EthSrc, EthDst:
-		return symbol{ether, 48, false, ""}
+		return symbol{kindMAC, 48, false, ""}
 	case EthType:
-		return symbol{hexNumber, 16, true, ""}
+		return symbol{kindHex, 16, true, ""}
 	case IP4Src, IP4Dst:
-		return symbol{ipv4, 32, false, IP4}
+		return symbol{kindIPv4, 32, false, IP4}
 	case IP6Src, IP6Dst:
-		return symbol{ipv6, 128, false, IP6}
+		return symbol{kindIPv6, 128, false, IP6}
 	case IPProto, IPTTL:
-		return symbol{number, 8, true, IP}
+		return symbol{kindDecimal, 8, true, IP}
 	case TCPSrc, TCPDst:
-		return symbol{number, 16, false, TCP}
+		return symbol{kindDecimal, 16, false, TCP}
 	case UDPSrc, UDPDst:
-		return symbol{number, 16, false, UDP}
+		return symbol{kindDecimal, 16, false, UDP}
 	case SCTPSrc, SCTPDst:
-		return symbol{number, 16, false, SCTP}
+		return symbol{kindDecimal, 16, false, SCTP}
 	case ICMP4Type, ICMP4Code:
-		return symbol{number, 8, true, ICMP4}
+		return symbol{kindDecimal, 8, true, ICMP4}
 	case ICMP6Type, ICMP6Code:
-		return symbol{number, 8, true, ICMP6}
+		return symbol{kindDecimal, 8, true, ICMP6}
 	case Inport, Outport:
-		return symbol{port, 0, true, ""}
+		return symbol{kindPort, 0, true, ""}
 	}
 	return symbol{}
 }
 
-// always is what remains of a comparison that every value fulfils.
-func (s symbol) always() Expr {
+// matchAnyValue matches every packet that has the field.
+func (s symbol) matchAnyValue() Expr {
 	if s.prereq == "" {
 		return And()
 	}
 	return Is(s.prereq)
 }
 
-func (f Field) mustBe(caller string, kinds ...kind) symbol {
-	s := f.symbol()
+// mustHaveKind returns the field's symbol. It panics if the field has none of the kinds.
+func (f Field) mustHaveKind(caller string, kinds ...fieldKind) symbol {
+	s := f.lookupSymbol()
 	if !slices.Contains(kinds, s.kind) {
-		panic(fmt.Sprintf("match.%s: not for field %q", caller, f))
+		panic(fmt.Sprintf("match.%s: unsupported field %q", caller, f))
 	}
 	return s
 }

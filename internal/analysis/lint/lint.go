@@ -1,6 +1,6 @@
-// Package lint finds what is legal in the lists and tiers of a VPC and most
-// likely not meant. It is exact where it speaks of rules: it reckons with sets
-// of traffic, not with the look of a rule.
+// Package lint warns about ACLs and tiers that are valid but probably mistaken, such as shadowed
+// rules or nearly exhausted address pools. It compares the exact sets of traffic that rules match,
+// so the warnings do not depend on how a rule is written.
 package lint
 
 import (
@@ -8,23 +8,22 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
-	"strconv"
 	"strings"
 
 	"go4.org/netipx"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
-// Used tells how many of the addresses that are handed out in a tier are in
-// use.
-type Used func(tier string, f traffic.Family) uint64
+// UsageFunc returns the number of allocated addresses of a family in a tier.
+type UsageFunc func(tier string, f traffic.Family) uint64
 
-// Attached counts the addresses that attachments among the resources of a VPC
-// have, and of those without one yet one of each family of their tier.
-func Attached(vpc string, resources []*model.Resource) Used {
+// CountAddresses returns the address usage of a VPC's attachments. An attachment that has no
+// address yet counts once in each family.
+func CountAddresses(vpc string, resources []*model.Resource) UsageFunc {
 	type key struct {
 		tier   string
 		family traffic.Family
@@ -47,24 +46,24 @@ func Attached(vpc string, resources []*model.Resource) Used {
 	return func(tier string, f traffic.Family) uint64 { return count[key{tier, f}] }
 }
 
-// Check reports warnings on the resources of a VPC, in the order of the text.
-// The resources are all that there are, free of errors (model.Check). Where used
-// is nil, nothing is said of addresses.
-func Check(vpc string, resources []*model.Resource, used Used) (model.Diagnostics, error) {
+// Check returns warnings about a VPC, sorted by file position. The resources must be complete and
+// must have passed validation. If usage is nil, Check does not warn about address exhaustion.
+func Check(vpc string, resources []*model.Resource, usage UsageFunc) (diag.Diagnostics, error) {
 	p, err := reach.New(vpc, resources)
-	var intricate *reach.IntricateError
-	if errors.As(err, &intricate) {
-		at := slices.IndexFunc(resources, func(r *model.Resource) bool { return r.ID() == intricate.ID })
-		return model.Diagnostics{resources[at].Warning("spec.rules", intricate.Problem()+": nothing is said of the VPC's lists", "say the same in fewer rules")}, nil
+	var tooComplex *reach.TooComplexError
+	if errors.As(err, &tooComplex) {
+		i := slices.IndexFunc(resources, func(r *model.Resource) bool { return r.ID() == tooComplex.ID })
+		problem := tooComplex.Problem() + "; skipped linting this VPC"
+		return diag.Diagnostics{resources[i].FieldWarning("spec.rules", problem, tooComplex.Fix())}, nil
 	}
 	if err != nil {
 		return nil, err
 	}
-	l := &linter{policy: p, tiers: map[string]*model.TierSpec{}, users: map[string][]string{}}
-	var lists []*model.Resource
+	l := &linter{policy: p, tiers: map[string]*model.TierSpec{}, tiersByACL: map[string][]string{}}
+	var acls []*model.Resource
 	for _, r := range resources {
 		if spec, ok := r.Spec.(*model.VPCSpec); ok && r.Metadata.Name == vpc {
-			l.vpc = spec.CIDRs
+			l.vpcCIDRs = spec.CIDRs
 		}
 		if r.Metadata.VPC != vpc {
 			continue
@@ -72,44 +71,45 @@ func Check(vpc string, resources []*model.Resource, used Used) (model.Diagnostic
 		switch spec := r.Spec.(type) {
 		case *model.TierSpec:
 			l.tiers[r.Metadata.Name] = spec
-			l.users[spec.ACL] = append(l.users[spec.ACL], r.Metadata.Name)
-			if used != nil {
-				l.room(r, spec, used)
+			l.tiersByACL[spec.ACL] = append(l.tiersByACL[spec.ACL], r.Metadata.Name)
+			if usage != nil {
+				l.checkFreeAddresses(r, spec, usage)
 			}
 		case *model.ACLSpec:
-			lists = append(lists, r)
+			acls = append(acls, r)
 		case *model.AttachmentSpec:
-			l.allowed = append(l.allowed, spec.AllowedPrefixes()...)
+			l.extraPrefixes = append(l.extraPrefixes, spec.AllowedPrefixes()...)
 		case *model.RouteSpec:
 			if !spec.Blackhole {
-				l.allowed = append(l.allowed, spec.Destination)
+				l.extraPrefixes = append(l.extraPrefixes, spec.Destination)
 			}
 		}
 	}
-	for _, r := range lists {
-		if err := l.list(r, r.Spec.(*model.ACLSpec)); err != nil {
+	for _, r := range acls {
+		if err := l.checkACL(r, r.Spec.(*model.ACLSpec)); err != nil {
 			return nil, fmt.Errorf("checking %s: %w", r.ID(), err)
 		}
 	}
-	l.found.Sort()
-	return l.found, nil
+	l.warnings.Sort()
+	return l.warnings, nil
 }
 
+// linter collects the warnings for one VPC.
 type linter struct {
-	policy  *reach.Policy
-	vpc     []netip.Prefix
-	tiers   map[string]*model.TierSpec
-	users   map[string][]string // tiers by their list
-	allowed []netip.Prefix      // of all attachments, and behind next hops
-	found   model.Diagnostics
+	policy        *reach.Policy
+	vpcCIDRs      []netip.Prefix
+	tiers         map[string]*model.TierSpec
+	tiersByACL    map[string][]string
+	extraPrefixes []netip.Prefix // allowedAddresses and destinations of routes with next hops
+	warnings      diag.Diagnostics
 }
 
-func (l *linter) warn(r *model.Resource, field, problem, fix string) {
-	l.found = append(l.found, r.Warning(field, problem, fix))
+func (l *linter) addWarning(r *model.Resource, field, problem, fix string) {
+	l.warnings = append(l.warnings, r.FieldWarning(field, problem, fix))
 }
 
-// room warns of a tier of whose addresses a tenth or less is left.
-func (l *linter) room(r *model.Resource, spec *model.TierSpec, used Used) {
+// checkFreeAddresses warns if at most a tenth of a tier's addresses are free.
+func (l *linter) checkFreeAddresses(r *model.Resource, spec *model.TierSpec, usage UsageFunc) {
 	for _, f := range traffic.Families() {
 		var size uint64
 		for _, p := range spec.CIDRs {
@@ -118,57 +118,58 @@ func (l *linter) room(r *model.Resource, spec *model.TierSpec, used Used) {
 			}
 			size += spec.Pool(p).Size()
 		}
-		taken := used(r.Metadata.Name, f)
-		left := size - min(taken, size)
-		if size > 0 && left*10 <= size {
-			l.warn(r, "spec.cidrs", fmt.Sprintf("%d of the %d %s addresses that can be handed out are left", left, size, title(f)), "add a prefix")
+		taken := usage(r.Metadata.Name, f)
+		free := size - min(taken, size)
+		if size > 0 && free <= size/10 {
+			problem := fmt.Sprintf("running out of %s addresses: %d of %d are free", familyName(f), free, size)
+			l.addWarning(r, "spec.cidrs", problem, "add a CIDR to the tier")
 		}
 	}
 }
 
-// rules is a list with what its rules match.
-type rules struct {
+// analyzedACL is an ACL with the match conditions of its rules.
+type analyzedACL struct {
 	resource *model.Resource
 	spec     *model.ACLSpec
-	traffic  []traffic.Set
-	far      []*netipx.IPSet // nil: anywhere
-	judged   map[model.Direction][]reach.Judgement
+	traffic  []traffic.Set   // by rule index
+	remotes  []*netipx.IPSet // by rule index; nil matches any address
+	classes  map[model.Direction][]reach.RemoteClass
 }
 
-func (l *linter) list(r *model.Resource, spec *model.ACLSpec) error {
-	users := l.users[r.Metadata.Name]
-	if len(users) == 0 {
-		l.warn(r, "metadata.name", "no tier uses the list", "name it in the acl of a tier, or delete it")
+func (l *linter) checkACL(r *model.Resource, spec *model.ACLSpec) error {
+	tiers := l.tiersByACL[r.Metadata.Name]
+	if len(tiers) == 0 {
+		l.addWarning(r, "metadata.name", "ACL is not used by any tier", "set it as spec.acl of a tier, or delete it")
 	}
-	rs := &rules{resource: r, spec: spec, judged: map[model.Direction][]reach.Judgement{}}
+	acl := &analyzedACL{resource: r, spec: spec, classes: map[model.Direction][]reach.RemoteClass{}}
 	for _, rule := range spec.Rules {
-		far, err := reach.FarSide(rule, l.prefixes)
+		remotes, err := reach.RuleRemotes(rule, l.tierPrefixes)
 		if err != nil {
 			return err
 		}
-		rs.traffic, rs.far = append(rs.traffic, reach.Traffic(rule)), append(rs.far, far)
+		acl.traffic, acl.remotes = append(acl.traffic, reach.RuleTraffic(rule)), append(acl.remotes, remotes)
 	}
 	for _, d := range []model.Direction{model.Ingress, model.Egress} {
-		rs.judged[d] = l.policy.Judge(r.Metadata.Name, d)
+		acl.classes[d] = l.policy.ClassifyRemotes(r.Metadata.Name, d)
 	}
-	reached := rs.reached()
+	usage := acl.computeUsage()
 	for i := range spec.Rules {
-		switch reached[i] {
-		case never:
-			l.neverReached(rs, i)
-		case byFragments:
-			l.fragmentsAlone(rs, i)
+		switch usage[i] {
+		case usedNever:
+			l.reportUnusedRule(acl, i)
+		case usedByFragments:
+			l.checkShadowedDeny(acl, i)
 		default:
-			l.oneFamily(rs, i, users)
+			l.checkIPv4OnlyDeny(acl, i, tiers)
 		}
 	}
-	if err := l.farSides(rs, users, reached); err != nil {
+	if err := l.checkRemotes(acl, tiers, usage); err != nil {
 		return err
 	}
 	l.checkAllowOnly(r, spec, model.Ingress, spec.Defaults.Ingress)
 	l.checkAllowOnly(r, spec, model.Egress, spec.Defaults.Egress)
-	if len(users) > 0 {
-		l.unanswered(rs, users)
+	if len(tiers) > 0 {
+		l.checkStatelessReplies(acl, tiers)
 	}
 	return nil
 }
@@ -177,200 +178,102 @@ func (l *linter) list(r *model.Resource, spec *model.ACLSpec) error {
 // by default. The author probably expects all other traffic to be denied, as it
 // is in CloudStack and AWS. Rules that log have an effect and are not reported.
 func (l *linter) checkAllowOnly(r *model.Resource, spec *model.ACLSpec, direction model.Direction, byDefault model.Action) {
-	denies := slices.ContainsFunc(spec.Rules, func(rule model.Rule) bool { return rule.Direction == direction && rule.Action != model.Allow })
+	denies := slices.ContainsFunc(spec.Rules, func(rule model.Rule) bool {
+		return rule.Direction == direction && rule.Action != model.Allow
+	})
 	first := slices.IndexFunc(spec.Rules, func(rule model.Rule) bool { return rule.Direction == direction && rule.Log == "" })
 	if byDefault != model.Allow || denies || first < 0 {
 		return
 	}
-	l.warn(r, field(first), fmt.Sprintf("%[1]s allow rules have no effect: the %[1]s default is allow and no rule denies", direction),
+	l.addWarning(r, ruleField(first),
+		fmt.Sprintf("%[1]s allow rules have no effect: the %[1]s default is allow and no rule denies", direction),
 		fmt.Sprintf("set spec.defaults.%s to deny to allow only this traffic", direction))
 }
 
-func (l *linter) prefixes(tier string) []netip.Prefix {
+func (l *linter) tierPrefixes(tier string) []netip.Prefix {
 	if spec := l.tiers[tier]; spec != nil {
 		return spec.CIDRs
 	}
 	return nil
 }
 
-// extent is what a rule decides about.
-type extent int
-
-const (
-	never extent = iota
-	byFragments
-	byMore
-)
-
-// reached tells of the rules what they decide about.
-func (rs *rules) reached() map[int]extent {
-	out := map[int]extent{}
-	for _, judged := range rs.judged {
-		for _, j := range judged {
-			first := traffic.Point(0)
-			for _, step := range j.Rules {
-				reach := byMore
-				if (traffic.Span{First: first, Last: step.Last}).OfFragments() {
-					reach = byFragments
-				}
-				out[step.Value] = max(out[step.Value], reach)
-				first = step.Last + 1
-			}
-		}
-	}
-	return out
-}
-
-// fragmentsAlone reports a deny of ports or types that others decide about
-// before: what is left to it are the fragments of its protocol, which it stops
-// besides.
-func (l *linter) fragmentsAlone(rs *rules, i int) {
-	rule := rs.spec.Rules[i]
-	by := slices.DeleteFunc(rs.deciders(i), func(k int) bool { return k == i })
-	if rule.Action == model.Allow || len(rule.Ports) == 0 && rule.ICMP == nil || len(by) == 0 {
+// checkIPv4OnlyDeny warns if a rule blocks only IPv4 prefixes while a dual-stack tier allows the
+// same traffic over IPv6.
+func (l *linter) checkIPv4OnlyDeny(acl *analyzedACL, i int, tiers []string) {
+	rule := acl.spec.Rules[i]
+	if rule.Action == model.Allow || acl.remotes[i] == nil || len(rule.CIDRs) == 0 ||
+		slices.ContainsFunc(acl.remotes[i].Prefixes(), isIPv6) {
 		return
 	}
-	l.warn(rs.resource, field(i), "is reached by fragments alone: "+rs.decide(by)+" about all else that it matches", "move it up, or remove it")
-}
-
-func field(rule int) string { return fmt.Sprintf("spec.rules[%d]", rule) }
-
-// neverReached reports a rule that decides about nothing.
-func (l *linter) neverReached(rs *rules, i int) {
-	for k := range i {
-		if rs.same(k, i) {
-			l.warn(rs.resource, field(i), fmt.Sprintf("says the same as rule %d", rs.spec.Rules[k].Number), "remove one of them")
-			return
-		}
-	}
-	by := rs.deciders(i)
-	if len(by) == 0 {
-		l.warn(rs.resource, field(i), "matches nothing: its far side has no address of the protocol's family", "change the far side or the protocol, or remove the rule")
-		return
-	}
-	l.warn(rs.resource, field(i), "is never reached: "+rs.decide(by)+" about all that it matches", "move it up, or remove it")
-}
-
-// decide is such as "rule 10 decides" and "rules 10 and 20 decide".
-func (rs *rules) decide(by []int) string {
-	var numbers []string
-	for _, k := range by {
-		numbers = append(numbers, strconv.Itoa(rs.spec.Rules[k].Number))
-	}
-	if len(numbers) == 1 {
-		return "rule " + numbers[0] + " decides"
-	}
-	return "rules " + enumerate(numbers) + " decide"
-}
-
-// same tells whether two rules match the same and do the same.
-func (rs *rules) same(i, k int) bool {
-	a, b := rs.spec.Rules[i], rs.spec.Rules[k]
-	if a.Direction != b.Direction || a.Action != b.Action || !rs.traffic[i].Equal(rs.traffic[k]) {
-		return false
-	}
-	if rs.far[i] == nil || rs.far[k] == nil {
-		return rs.far[i] == rs.far[k]
-	}
-	return rs.far[i].Equal(rs.far[k])
-}
-
-// deciders are the rules that decide about what a rule matches, ascending.
-func (rs *rules) deciders(i int) []int {
-	var out []int
-	for _, j := range rs.judged[rs.spec.Rules[i].Direction] {
-		if rs.far[i] != nil && !rs.far[i].Overlaps(j.Far) {
-			continue
-		}
-		matched := traffic.Paint([]traffic.Layer[bool]{{Spans: rs.traffic[i].Spans(j.Family), Value: true}}, false)
-		for _, step := range traffic.Join(j.Rules, matched, func(rule int, matched bool) int {
-			if matched {
-				return rule
-			}
-			return reach.Default
-		}) {
-			if step.Value != reach.Default && !slices.Contains(out, step.Value) {
-				out = append(out, step.Value)
-			}
-		}
-	}
-	slices.Sort(out)
-	return out
-}
-
-// oneFamily reports a deny for IPv4 prefixes alone where a tier of the list has
-// IPv6, and the same traffic passes there.
-func (l *linter) oneFamily(rs *rules, i int, users []string) {
-	rule := rs.spec.Rules[i]
-	if rule.Action == model.Allow || rs.far[i] == nil || len(rule.CIDRs) == 0 || slices.ContainsFunc(rs.far[i].Prefixes(), isIPv6) {
-		return
-	}
-	at := slices.IndexFunc(users, func(tier string) bool {
-		return slices.ContainsFunc(l.prefixes(tier), isIPv6) && slices.ContainsFunc(l.prefixes(tier), isIPv4)
+	dualStack := slices.IndexFunc(tiers, func(tier string) bool {
+		return slices.ContainsFunc(l.tierPrefixes(tier), isIPv6) && slices.ContainsFunc(l.tierPrefixes(tier), isIPv4)
 	})
-	meant := rs.traffic[i].Only(traffic.IPv6)
-	if at < 0 || meant.Empty() || rs.deniedApart(i, meant) {
+	ipv6 := acl.traffic[i].Only(traffic.IPv6)
+	if dualStack < 0 || ipv6.Empty() || acl.hasIPv6Deny(i, ipv6) {
 		return
 	}
 	var open traffic.Set
-	for _, j := range rs.judged[rule.Direction] {
-		if j.Family == traffic.IPv6 {
-			allowed := j.Rules.Spans(func(k int) bool { return rs.action(k, rule.Direction) == model.Allow })
-			open = open.Union(traffic.OnLine(traffic.IPv6, allowed).Intersect(meant))
+	for _, class := range acl.classes[rule.Direction] {
+		if class.Family == traffic.IPv6 {
+			allowed := class.Rules.Spans(func(k int) bool { return acl.actionOf(k, rule.Direction) == model.Allow })
+			open = open.Union(traffic.FromSpans(traffic.IPv6, allowed).Intersect(ipv6))
 		}
 	}
 	if !open.Empty() {
-		l.warn(rs.resource, field(i)+".cidrs", fmt.Sprintf("holds for IPv4 alone: tier %s has IPv6 too, where %s passes", users[at], open.Text(traffic.All().Only(traffic.IPv6))),
-			"add the IPv6 prefixes, such as ::/0")
+		problem := fmt.Sprintf("rule blocks only IPv4: dual-stack tier %s still allows %s over IPv6",
+			tiers[dualStack], open.Describe(traffic.All().Only(traffic.IPv6)))
+		l.addWarning(acl.resource, ruleField(i)+".cidrs", problem, "add IPv6 prefixes, such as ::/0")
 	}
 }
 
-// deniedApart tells whether another rule denies the traffic to IPv6 prefixes.
-func (rs *rules) deniedApart(i int, meant traffic.Set) bool {
-	for k, other := range rs.spec.Rules {
-		if k != i && other.Direction == rs.spec.Rules[i].Direction && other.Action != model.Allow &&
-			rs.far[k] != nil && slices.ContainsFunc(rs.far[k].Prefixes(), isIPv6) && meant.Minus(rs.traffic[k]).Empty() {
+// hasIPv6Deny reports whether a rule other than i blocks the given traffic for IPv6 prefixes.
+func (acl *analyzedACL) hasIPv6Deny(i int, ipv6 traffic.Set) bool {
+	for k, other := range acl.spec.Rules {
+		if k != i && other.Direction == acl.spec.Rules[i].Direction && other.Action != model.Allow &&
+			acl.remotes[k] != nil && slices.ContainsFunc(acl.remotes[k].Prefixes(), isIPv6) && ipv6.Minus(acl.traffic[k]).Empty() {
 			return true
 		}
 	}
 	return false
 }
 
-func (rs *rules) action(rule int, d model.Direction) model.Action {
+func (acl *analyzedACL) actionOf(rule int, d model.Direction) model.Action {
 	switch {
-	case rule != reach.Default:
-		return rs.spec.Rules[rule].Action
+	case rule != reach.DefaultRule:
+		return acl.spec.Rules[rule].Action
 	case d == model.Egress:
-		return rs.spec.Defaults.Egress
+		return acl.spec.Defaults.Egress
 	}
-	return rs.spec.Defaults.Ingress
+	return acl.spec.Defaults.Ingress
 }
 
-// unanswered reports what a stateless list lets pass one way alone.
-func (l *linter) unanswered(rs *rules, users []string) {
+// checkStatelessReplies warns if a stateless ACL allows requests but drops their replies.
+func (l *linter) checkStatelessReplies(acl *analyzedACL, tiers []string) {
 	var possible traffic.Set
-	for _, tier := range users {
-		for _, p := range l.prefixes(tier) {
+	for _, tier := range tiers {
+		for _, p := range l.tierPrefixes(tier) {
 			possible = possible.Union(traffic.All().Only(familyOf(p)))
 		}
 	}
+	reverse := map[model.Direction]model.Direction{model.Ingress: model.Egress, model.Egress: model.Ingress}
 	for _, d := range []model.Direction{model.Ingress, model.Egress} {
-		answers := l.policy.Answers(rs.resource.Metadata.Name, d)
-		for i := reach.Default; i < len(rs.spec.Rules); i++ {
-			lost := answers[i].Dropped.Intersect(possible)
-			if lost.Empty() {
+		splits := l.policy.SplitByReplies(acl.resource.Metadata.Name, d)
+		for i := reach.DefaultRule; i < len(acl.spec.Rules); i++ {
+			dropped := splits[i].Dropped.Intersect(possible)
+			if dropped.Empty() {
 				continue
 			}
-			some := ""
-			if !lost.Intersect(answers[i].Come).Empty() {
-				some = ", for some addresses"
+			qualifier := ""
+			if !dropped.Intersect(splits[i].Allowed).Empty() {
+				qualifier = " for some addresses"
 			}
-			at, back := "spec.defaults."+string(d), map[model.Direction]string{model.Ingress: "out", model.Egress: "in"}[d]
-			if i != reach.Default {
-				at = field(i)
+			path := "spec.defaults." + string(d)
+			if i != reach.DefaultRule {
+				path = ruleField(i)
 			}
-			l.warn(rs.resource, at, fmt.Sprintf("lets %s pass, and the list, which is stateless, lets no reply %s%s", lost.Text(possible.Intersect(reach.Answered())), back, some),
-				"add a rule for the replies, or make the list stateful")
+			requests := dropped.Describe(possible.Intersect(reach.TrafficWithReplies()))
+			l.addWarning(acl.resource, path, fmt.Sprintf("stateless ACL allows %s but drops the replies%s", requests, qualifier),
+				fmt.Sprintf("add an %s rule for the replies, or make the ACL stateful", reverse[d]))
 		}
 	}
 }
@@ -385,18 +288,20 @@ func familyOf(p netip.Prefix) traffic.Family {
 	return traffic.IPv6
 }
 
-func title(f traffic.Family) string {
+func familyName(f traffic.Family) string {
 	if f == traffic.IPv4 {
 		return "IPv4"
 	}
 	return "IPv6"
 }
 
-// enumerate is "a, b and c" for two words or more; beyond five it is cut short.
-func enumerate(words []string) string {
-	const most = 5
-	if len(words) > most {
-		return fmt.Sprintf("%s and %d more", strings.Join(words[:most], ", "), len(words)-most)
+// joinWords joins two or more words as in "a, b and c". It abbreviates long lists.
+func joinWords(words []string) string {
+	const limit = 5
+	if len(words) > limit {
+		return fmt.Sprintf("%s and %d more", strings.Join(words[:limit], ", "), len(words)-limit)
 	}
 	return strings.Join(words[:len(words)-1], ", ") + " and " + words[len(words)-1]
 }
+
+func ruleField(rule int) string { return fmt.Sprintf("spec.rules[%d]", rule) }

@@ -18,8 +18,8 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
-// vpc is a VPC whose tier a uses the list; b has all open.
-func vpc(rules []model.Rule, stateless bool) []*model.Resource {
+// buildVPC returns a VPC in which tier a uses the rules and tier b allows everything.
+func buildVPC(rules []model.Rule, stateless bool) []*model.Resource {
 	meta := func(name string) model.Metadata { return model.Metadata{Name: name, VPC: "v"} }
 	prefixes := func(texts ...string) (out []netip.Prefix) {
 		for _, text := range texts {
@@ -47,13 +47,16 @@ func genRule(t *rapid.T, number int) model.Rule {
 	r := model.Rule{Number: number,
 		Action:    rapid.SampledFrom([]model.Action{model.Allow, model.Allow, model.Deny, model.Reject}).Draw(t, "action"),
 		Direction: rapid.SampledFrom([]model.Direction{model.Ingress, model.Ingress, model.Egress}).Draw(t, "direction"),
-		Protocol:  rapid.SampledFrom([]model.Protocol{model.ProtoAll, model.ProtoTCP, model.ProtoTCP, model.ProtoTCP, model.ProtoICMP, "47"}).Draw(t, "protocol")}
+		Protocol: rapid.SampledFrom([]model.Protocol{
+			model.ProtoAll, model.ProtoTCP, model.ProtoTCP, model.ProtoTCP, model.ProtoICMP, "47",
+		}).Draw(t, "protocol")}
 	if r.Protocol == model.ProtoTCP && rapid.IntRange(0, 3).Draw(t, "with ports") > 0 {
 		first := rapid.Uint16Range(1, 6).Draw(t, "first")
 		r.Ports = []model.PortRange{{First: first, Last: rapid.Uint16Range(first, 6).Draw(t, "last")}}
 	}
-	far := []string{"0.0.0.0/0", "10.0.2.0/24", "10.0.2.0/25", "10.0.2.128/25", "10.0.0.0/8", "192.0.2.0/24", "::/0", "fd00:0:0:2::/64", "10.0.1.0/24", "10.0.9.0/24", "ff00::/8"}
-	for _, p := range rapid.SliceOfNDistinct(rapid.SampledFrom(far), 0, 2, rapid.ID).Draw(t, "cidrs") {
+	remotes := []string{"0.0.0.0/0", "10.0.2.0/24", "10.0.2.0/25", "10.0.2.128/25", "10.0.0.0/8", "192.0.2.0/24",
+		"::/0", "fd00:0:0:2::/64", "10.0.1.0/24", "10.0.9.0/24", "ff00::/8"}
+	for _, p := range rapid.SliceOfNDistinct(rapid.SampledFrom(remotes), 0, 2, rapid.ID).Draw(t, "cidrs") {
 		r.CIDRs = append(r.CIDRs, netip.MustParsePrefix(p))
 	}
 	if rapid.IntRange(0, 5).Draw(t, "by tier") == 0 {
@@ -62,67 +65,68 @@ func genRule(t *rapid.T, number int) model.Rule {
 	return r
 }
 
-// A rule that is said to decide about nothing can go, and so can a far side
-// that is said to be none: what reaches what stays as it is.
-func TestWhatIsWarnedOfCanGo(t *testing.T) {
-	said := map[string]int{}
+func TestRemovingReportedRulesPreservesReachability(t *testing.T) {
+	seen := map[string]int{}
 	// With the usual 100 cases, one of the three warnings may not occur.
-	testflag.Check(t, 500, 2000, func(t *rapid.T) { tryWarnings(t, said) })
-	require.NotZero(t, said["rule"])
-	require.NotZero(t, said["prefix"])
-	require.NotZero(t, said["fragments"])
+	testflag.Check(t, 500, 2000, func(t *rapid.T) { checkRandomACL(t, seen) })
+	require.NotZero(t, seen["rule"])
+	require.NotZero(t, seen["prefix"])
+	require.NotZero(t, seen["fragments"])
 }
 
-func tryWarnings(t *rapid.T, said map[string]int) {
+// checkRandomACL removes each rule or CIDR that is reported as useless, and counts the warnings in
+// seen.
+func checkRandomACL(t *rapid.T, seen map[string]int) {
 	var rules []model.Rule
 	for i := range rapid.IntRange(1, 10).Draw(t, "rules") {
 		rules = append(rules, genRule(t, i+1))
 	}
 	stateless := rapid.Bool().Draw(t, "stateless")
-	found, err := lint.Check("v", vpc(rules, stateless), nil)
+	found, err := lint.Check("v", buildVPC(rules, stateless), nil)
 	require.NoError(t, err)
 	for _, d := range found {
 		changed := slices.Clone(rules)
-		i, rest, ok := indexIn(d.Field)
+		i, rest, ok := parseRuleField(d.Field)
 		switch {
 		case !ok:
 			continue
-		case strings.Contains(d.Problem, "never reached") || strings.Contains(d.Problem, "says the same") || strings.Contains(d.Problem, "matches nothing"):
-			said["rule"]++
+		case strings.Contains(d.Problem, "rule is unreachable") || strings.Contains(d.Problem, "duplicate of") ||
+			strings.Contains(d.Problem, "rule never matches"):
+			seen["rule"]++
 			changed = slices.Delete(changed, i, i+1)
-		case strings.Contains(d.Problem, "fragments alone"):
-			// Without it nothing but fragments fares otherwise.
-			said["fragments"]++
-			for _, c := range differences(t, rules, slices.Delete(changed, i, i+1), stateless) {
+		case strings.Contains(d.Problem, "only fragments"):
+			// Removing the rule must affect only fragments.
+			seen["fragments"]++
+			for _, c := range diffRules(t, rules, slices.Delete(changed, i, i+1), stateless) {
 				require.Regexp(t, ` (ipv[46] )?(tcp|icmp) fragments `, c, d)
 			}
 			continue
 		case strings.HasPrefix(rest, ".cidrs[") && len(rules[i].CIDRs)+len(rules[i].Tiers) > 1:
-			said["prefix"]++
-			k, _, _ := indexIn("spec.rules" + strings.TrimPrefix(rest, ".cidrs"))
+			seen["prefix"]++
+			k, _, _ := parseRuleField("spec.rules" + strings.TrimPrefix(rest, ".cidrs"))
 			changed[i].CIDRs = slices.Delete(slices.Clone(rules[i].CIDRs), k, k+1)
 		default:
 			continue
 		}
-		require.Empty(t, differences(t, rules, changed, stateless), d)
+		require.Empty(t, diffRules(t, rules, changed, stateless), d)
 	}
 }
 
-// differences are what changes for hosts. That something of the VPC is in no
-// tier, and that an address is never routed, is what reach doesn't know.
-func differences(t require.TestingT, before, after []model.Rule, stateless bool) []string {
-	a, err := reach.New("v", vpc(before, stateless))
+// diffRules returns the changes in reachability. It omits unroutable addresses and unused parts of
+// the VPC, which package reach treats as outside.
+func diffRules(t require.TestingT, before, after []model.Rule, stateless bool) []string {
+	a, err := reach.New("v", buildVPC(before, stateless))
 	require.NoError(t, err)
-	b, err := reach.New("v", vpc(after, stateless))
+	b, err := reach.New("v", buildVPC(after, stateless))
 	require.NoError(t, err)
 	d := reach.Diff(a, b, api.EndpointTier)
 	var out []string
 	for _, c := range slices.Concat(d.Opens, d.Closes) {
-		far := c.From
-		if c.ToEnd.Kind == api.EndpointOutside {
-			far = c.To
+		remote := c.From
+		if c.ToEndpoint.Kind == api.EndpointOutside {
+			remote = c.To
 		}
-		if c.Outside && far != nil && far.Except == nil && !slices.ContainsFunc(far.In, possible) {
+		if c.Outside && remote != nil && remote.Except == nil && !slices.ContainsFunc(remote.In, isExternal) {
 			continue
 		}
 		out = append(out, c.String())
@@ -130,25 +134,26 @@ func differences(t require.TestingT, before, after []model.Rule, stateless bool)
 	return out
 }
 
-func possible(p netip.Prefix) bool {
-	return !netip.MustParsePrefix("10.0.0.0/16").Overlaps(p) && !netip.MustParsePrefix("fd00::/48").Overlaps(p) && !netip.MustParsePrefix("ff00::/8").Overlaps(p)
+func isExternal(p netip.Prefix) bool {
+	return !netip.MustParsePrefix("10.0.0.0/16").Overlaps(p) && !netip.MustParsePrefix("fd00::/48").Overlaps(p) &&
+		!netip.MustParsePrefix("ff00::/8").Overlaps(p)
 }
 
-// indexIn reads spec.rules[3].rest.
-func indexIn(field string) (i int, rest string, ok bool) {
+// parseRuleField splits a path such as "spec.rules[3].cidrs" into the index and the rest.
+func parseRuleField(field string) (i int, rest string, ok bool) {
 	text, ok := strings.CutPrefix(field, "spec.rules[")
 	digits, rest, _ := strings.Cut(text, "]")
 	i, err := strconv.Atoi(digits)
 	return i, rest, ok && err == nil
 }
 
-// It ends on a list of 5000 rules.
-func TestLarge(t *testing.T) {
+func TestCheckHandlesLargeACL(t *testing.T) {
 	testflag.LongOnly(t)
 	var rules []model.Rule
 	for i := range 5000 {
 		port := uint16(1 + i%3000)
-		r := model.Rule{Number: i + 1, Action: model.Allow, Direction: model.Ingress, Protocol: model.ProtoTCP, Ports: []model.PortRange{{First: port, Last: port}}}
+		r := model.Rule{Number: i + 1, Action: model.Allow, Direction: model.Ingress, Protocol: model.ProtoTCP,
+			Ports: []model.PortRange{{First: port, Last: port}}}
 		if i%3 == 0 {
 			r.CIDRs = []netip.Prefix{netip.MustParsePrefix(fmt.Sprintf("10.0.2.%d/32", i%256))}
 		}
@@ -157,7 +162,7 @@ func TestLarge(t *testing.T) {
 		}
 		rules = append(rules, r)
 	}
-	found, err := lint.Check("v", vpc(rules, false), nil)
+	found, err := lint.Check("v", buildVPC(rules, false), nil)
 	require.NoError(t, err)
 	require.NotEmpty(t, found)
 }

@@ -12,54 +12,60 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
-// space is the addresses that an end can have, and the prefixes by which they
-// are named: those may hold others too that no packet has.
-type space struct {
-	all   *netipx.IPSet
-	named []netip.Prefix
-	idle  *netipx.IPSet // in the prefixes and not in all
+// addrSpace is the set of addresses that an endpoint can use, with the prefixes that describe it in
+// reports.
+type addrSpace struct {
+	addrs    *netipx.IPSet
+	prefixes []netip.Prefix
+	unusable *netipx.IPSet // covered by prefixes but never used, such as network addresses
 	// routed is set for addresses behind a next hop. They are not the endpoint's
 	// own, so reports always list them.
 	routed bool
 }
 
-func newSpace(named []netip.Prefix, never ...netip.Prefix) (space, error) {
-	around, err := prefixSet(named)
+// newAddrSpace returns the addresses in prefixes, without the excluded ones.
+func newAddrSpace(prefixes []netip.Prefix, excluded ...netip.Prefix) (addrSpace, error) {
+	covered, err := newPrefixSet(prefixes)
 	if err != nil {
-		return space{}, err
+		return addrSpace{}, err
 	}
-	idle, err := prefixSet(never)
+	unusable, err := newPrefixSet(excluded)
 	if err != nil {
-		return space{}, err
+		return addrSpace{}, err
 	}
-	return space{all: minus(around, idle), named: around.Prefixes(), idle: intersect(idle, around)}, nil
+	return addrSpace{
+		addrs:    subtractAddrs(covered, unusable),
+		prefixes: covered.Prefixes(),
+		unusable: intersectAddrs(unusable, covered),
+	}, nil
 }
 
-// join is the addresses of both.
-func (s space) join(t space) space {
-	all := union(s.all, t.all)
-	named := rangesOf(append(slices.Clone(s.named), t.named...))
-	return space{all: all, named: named.Prefixes(), idle: minus(union(s.idle, t.idle), all), routed: s.routed}
+// union returns the addresses that are in s or t.
+func (s addrSpace) union(t addrSpace) addrSpace {
+	addrs := unionAddrs(s.addrs, t.addrs)
+	covered := mustPrefixSet(append(slices.Clone(s.prefixes), t.prefixes...))
+	unusable := subtractAddrs(unionAddrs(s.unusable, t.unusable), addrs)
+	return addrSpace{addrs: addrs, prefixes: covered.Prefixes(), unusable: unusable, routed: s.routed}
 }
 
-// meet is the addresses in both of two spaces that are named alike.
-func (s space) meet(t space) space {
-	return space{all: intersect(s.all, t.all), named: s.named, idle: union(s.idle, t.idle)}
+// intersect returns the addresses that are in both s and t, which must have the same prefixes.
+func (s addrSpace) intersect(t addrSpace) addrSpace {
+	return addrSpace{addrs: intersectAddrs(s.addrs, t.addrs), prefixes: s.prefixes, unusable: unionAddrs(s.unusable, t.unusable)}
 }
 
-// describe names some of the addresses in the shorter way, families one by one:
-// what there is, or what is left out of the whole.
-func (s space) describe(some *netipx.IPSet) api.Addresses {
+// describeSubset returns the shorter description of a subset for each family: either its prefixes,
+// or the prefixes of the entire space with exceptions.
+func (s addrSpace) describeSubset(subset *netipx.IPSet) api.Addresses {
 	var a api.Addresses
-	all := s.all
+	all := s.addrs
 	if s.routed {
-		all = minus(rangesOf(s.named), s.idle) // longer routes must appear as exceptions
+		all = subtractAddrs(mustPrefixSet(s.prefixes), s.unusable) // longer routes must appear as exceptions
 	}
 	for _, f := range traffic.Families() {
-		in, out := s.prefixes(some, f), s.prefixes(minus(all, some), f)
-		whole := slices.DeleteFunc(slices.Clone(s.named), func(p netip.Prefix) bool { return familyOf(p.Addr()) != f })
-		if len(in) > 0 && len(whole)+len(out) < len(in) {
-			a.In, a.Except = append(a.In, whole...), append(a.Except, out...)
+		in, except := s.coverSubset(subset, f), s.coverSubset(subtractAddrs(all, subset), f)
+		entire := slices.DeleteFunc(slices.Clone(s.prefixes), func(p netip.Prefix) bool { return familyOf(p.Addr()) != f })
+		if len(in) > 0 && len(entire)+len(except) < len(in) {
+			a.In, a.Except = append(a.In, entire...), append(a.Except, except...)
 			continue
 		}
 		a.In = append(a.In, in...)
@@ -67,20 +73,20 @@ func (s space) describe(some *netipx.IPSet) api.Addresses {
 	return a
 }
 
-// prefixes are the fewest of a family that hold the addresses and besides them
-// idle ones alone.
-func (s space) prefixes(some *netipx.IPSet, f traffic.Family) []netip.Prefix {
-	prefixes, ranges := union(some, s.idle).Prefixes(), some.Ranges()
+// coverSubset returns the fewest prefixes of a family that cover a subset. They may also cover
+// unusable addresses.
+func (s addrSpace) coverSubset(subset *netipx.IPSet, f traffic.Family) []netip.Prefix {
+	prefixes, ranges := unionAddrs(subset, s.unusable).Prefixes(), subset.Ranges()
 	return slices.DeleteFunc(prefixes, func(p netip.Prefix) bool {
-		return familyOf(p.Addr()) != f || !overlaps(ranges, netipx.RangeOfPrefix(p))
+		return familyOf(p.Addr()) != f || !overlapsAny(ranges, netipx.RangeOfPrefix(p))
 	})
 }
 
-// neverHosts are the addresses of a tier that no attachment can have: network,
-// broadcast and anycast addresses, and the gateways.
-func neverHosts(spec *model.TierSpec) []netip.Prefix {
-	var never []netip.Prefix
-	add := func(a netip.Addr) { never = append(never, netip.PrefixFrom(a, a.BitLen())) }
+// reservedAddresses returns the addresses of a tier that no attachment can have: the network,
+// broadcast, subnet-router anycast and gateway addresses.
+func reservedAddresses(spec *model.TierSpec) []netip.Prefix {
+	var reserved []netip.Prefix
+	add := func(a netip.Addr) { reserved = append(reserved, netip.PrefixFrom(a, a.BitLen())) }
 	for _, p := range spec.CIDRs {
 		add(p.Masked().Addr())
 		if p.Addr().Is4() {
@@ -90,15 +96,16 @@ func neverHosts(spec *model.TierSpec) []netip.Prefix {
 	for _, g := range spec.Gateways {
 		add(g)
 	}
-	return never
+	return reserved
 }
 
-func everywhere() []netip.Prefix {
+// defaultPrefixes returns 0.0.0.0/0 and ::/0.
+func defaultPrefixes() []netip.Prefix {
 	return []netip.Prefix{netip.PrefixFrom(netip.IPv4Unspecified(), 0), netip.PrefixFrom(netip.IPv6Unspecified(), 0)}
 }
 
-// NotUnicast are addresses that stand for no host beyond a router (RFC 6890).
-func NotUnicast() []netip.Prefix {
+// NonUnicastPrefixes returns the prefixes that contain no routable unicast address (RFC 6890).
+func NonUnicastPrefixes() []netip.Prefix {
 	var out []netip.Prefix
 	for _, p := range []string{"0.0.0.0/8", "127.0.0.0/8", "169.254.0.0/16", "224.0.0.0/3", "::/8", "fe80::/10", "ff00::/8"} {
 		out = append(out, netip.MustParsePrefix(p))
@@ -113,7 +120,7 @@ func familyOf(a netip.Addr) traffic.Family {
 	return traffic.IPv6
 }
 
-func prefixSet(prefixes []netip.Prefix) (*netipx.IPSet, error) {
+func newPrefixSet(prefixes []netip.Prefix) (*netipx.IPSet, error) {
 	var b netipx.IPSetBuilder
 	for _, p := range prefixes {
 		b.AddPrefix(p)
@@ -125,50 +132,65 @@ func prefixSet(prefixes []netip.Prefix) (*netipx.IPSet, error) {
 	return s, nil
 }
 
-// rangesOf is the set of prefixes that are valid.
-func rangesOf(prefixes []netip.Prefix) *netipx.IPSet {
+// mustPrefixSet is like newPrefixSet, but panics if a prefix is invalid.
+func mustPrefixSet(prefixes []netip.Prefix) *netipx.IPSet {
 	var b netipx.IPSetBuilder
 	for _, p := range prefixes {
 		b.AddPrefix(p)
 	}
-	return built(&b)
+	return mustBuild(&b)
 }
 
-func rangeSet(ranges []netipx.IPRange) *netipx.IPSet {
+func mustRangeSet(ranges []netipx.IPRange) *netipx.IPSet {
 	var b netipx.IPSetBuilder
 	for _, r := range ranges {
 		b.AddRange(r)
 	}
-	return built(&b)
+	return mustBuild(&b)
 }
 
-func union(sets ...*netipx.IPSet) *netipx.IPSet {
+func unionAddrs(sets ...*netipx.IPSet) *netipx.IPSet {
 	var b netipx.IPSetBuilder
 	for _, s := range sets {
 		b.AddSet(s)
 	}
-	return built(&b)
+	return mustBuild(&b)
 }
 
-func minus(a, b *netipx.IPSet) *netipx.IPSet {
+func subtractAddrs(a, b *netipx.IPSet) *netipx.IPSet {
 	var out netipx.IPSetBuilder
 	out.AddSet(a)
 	out.RemoveSet(b)
-	return built(&out)
+	return mustBuild(&out)
 }
 
-func intersect(a, b *netipx.IPSet) *netipx.IPSet {
+func intersectAddrs(a, b *netipx.IPSet) *netipx.IPSet {
 	var out netipx.IPSetBuilder
 	out.AddSet(a)
 	out.Intersect(b)
-	return built(&out)
+	return mustBuild(&out)
 }
 
-// built ends the building of a set from ranges that are valid: it can't fail.
-func built(b *netipx.IPSetBuilder) *netipx.IPSet {
+// mustBuild returns the builder's set. It panics if the builder was given invalid input.
+func mustBuild(b *netipx.IPSetBuilder) *netipx.IPSet {
 	s, err := b.IPSet()
 	if err != nil {
 		panic(err)
 	}
 	return s
+}
+
+func splitByFamily(s *netipx.IPSet) (out [2][]netipx.IPRange) {
+	for _, r := range s.Ranges() {
+		f := familyOf(r.From())
+		out[f] = append(out[f], r)
+	}
+	return out
+}
+
+// overlapsAny reports whether r overlaps any of the sorted ranges.
+func overlapsAny(ranges []netipx.IPRange, r netipx.IPRange) bool {
+	// Find the first range that does not end before r starts.
+	i, _ := slices.BinarySearchFunc(ranges, r.From(), func(r netipx.IPRange, a netip.Addr) int { return r.To().Compare(a) })
+	return i < len(ranges) && !r.To().Less(ranges[i].From())
 }

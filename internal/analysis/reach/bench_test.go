@@ -20,8 +20,8 @@ const (
 	manyRules = 5000
 )
 
-// large is a VPC of many tiers and rules, in lists that so many tiers share.
-func large(share int) []*model.Resource {
+// buildLargeVPC returns a VPC with manyTiers tiers and a total of manyRules rules.
+func buildLargeVPC(tiersPerACL int) []*model.Resource {
 	random := rand.New(rand.NewPCG(1, 0))
 	name := func(i int) string { return fmt.Sprintf("t%03d", i) }
 	prefix := func(i int) netip.Prefix { return netip.PrefixFrom(netip.AddrFrom4([4]byte{10, 0, byte(i), 0}), 24) }
@@ -29,17 +29,17 @@ func large(share int) []*model.Resource {
 		return netip.PrefixFrom(netip.AddrFrom16([16]byte{0: 0xfd, 7: byte(i)}), 64)
 	}
 	var all []*model.Resource
-	lists := manyTiers / share
+	acls := manyTiers / tiersPerACL
 	for i := range manyTiers {
-		spec := &model.TierSpec{CIDRs: []netip.Prefix{prefix(i), prefix6(i)}, ACL: fmt.Sprintf("l%03d", i%lists)}
+		spec := &model.TierSpec{CIDRs: []netip.Prefix{prefix(i), prefix6(i)}, ACL: fmt.Sprintf("l%03d", i%acls)}
 		for _, p := range spec.CIDRs {
 			spec.Gateways = append(spec.Gateways, model.FirstUsable(p))
 		}
 		all = append(all, &model.Resource{Kind: model.KindTier, Metadata: model.Metadata{Name: name(i), VPC: "v"}, Spec: spec})
 	}
-	for i := range lists {
+	for i := range acls {
 		spec := &model.ACLSpec{Defaults: model.ACLDefaults{Ingress: model.Deny, Egress: model.Allow}}
-		for k := range manyRules / lists {
+		for k := range manyRules / acls {
 			r := model.Rule{Number: k + 1, Action: model.Allow, Direction: model.Ingress, Protocol: model.ProtoTCP}
 			first := uint16(1 + random.IntN(60000))
 			r.Ports = []model.PortRange{{First: first, Last: first + uint16(random.IntN(3))}}
@@ -49,14 +49,14 @@ func large(share int) []*model.Resource {
 			if random.IntN(4) == 0 {
 				r.Direction = model.Egress
 			}
-			far := random.IntN(manyTiers)
+			remote := random.IntN(manyTiers)
 			switch random.IntN(4) {
 			case 0:
-				r.Tiers = []string{name(far), name((far + 1) % manyTiers)}
+				r.Tiers = []string{name(remote), name((remote + 1) % manyTiers)}
 			case 1:
-				r.CIDRs = []netip.Prefix{netip.PrefixFrom(prefix(far).Addr(), 20+random.IntN(13)).Masked()}
+				r.CIDRs = []netip.Prefix{netip.PrefixFrom(prefix(remote).Addr(), 20+random.IntN(13)).Masked()}
 			case 2:
-				r.CIDRs = []netip.Prefix{prefix6(far), netip.PrefixFrom(netip.AddrFrom4([4]byte{192, 0, 2, byte(far)}), 32)}
+				r.CIDRs = []netip.Prefix{prefix6(remote), netip.PrefixFrom(netip.AddrFrom4([4]byte{192, 0, 2, byte(remote)}), 32)}
 			}
 			spec.Rules = append(spec.Rules, r)
 		}
@@ -73,39 +73,38 @@ func reachLarge(t require.TestingT, resources []*model.Resource) *api.ReachResul
 	return r
 }
 
-// It ends, and says something of each tier.
-func TestLarge(t *testing.T) {
+func TestReachHandlesLargeVPC(t *testing.T) {
 	testflag.LongOnly(t)
-	r := reachLarge(t, large(1))
+	r := reachLarge(t, buildLargeVPC(1))
 	require.Greater(t, len(r.Paths), manyTiers)
-	require.NotEmpty(t, reach.Table(r))
+	require.NotEmpty(t, reach.FormatTable(r))
 }
 
-// shapes are how many tiers share a list.
-func shapes(b *testing.B, run func(b *testing.B, share int)) {
-	for _, share := range []int{1, 10, 20, manyTiers} {
-		b.Run(fmt.Sprintf("%d-tiers-%d-rules-%d-lists", manyTiers, manyRules, manyTiers/share), func(b *testing.B) {
+// runWithSharedACLs runs a benchmark with different numbers of tiers per ACL.
+func runWithSharedACLs(b *testing.B, run func(b *testing.B, tiersPerACL int)) {
+	for _, tiersPerACL := range []int{1, 10, 20, manyTiers} {
+		b.Run(fmt.Sprintf("%d-tiers-%d-rules-%d-acls", manyTiers, manyRules, manyTiers/tiersPerACL), func(b *testing.B) {
 			b.ReportAllocs()
-			run(b, share)
+			run(b, tiersPerACL)
 		})
 	}
 }
 
 func BenchmarkReach(b *testing.B) {
-	shapes(b, func(b *testing.B, share int) {
-		resources := large(share)
+	runWithSharedACLs(b, func(b *testing.B, tiersPerACL int) {
+		resources := buildLargeVPC(tiersPerACL)
 		for b.Loop() {
 			reachLarge(b, resources)
 		}
 	})
 }
 
-// One list loses a fifth of its rules.
+// BenchmarkDiff removes a fifth of the rules of one ACL.
 func BenchmarkDiff(b *testing.B) {
-	shapes(b, func(b *testing.B, share int) {
-		before, err := reach.New("v", large(share))
+	runWithSharedACLs(b, func(b *testing.B, tiersPerACL int) {
+		before, err := reach.New("v", buildLargeVPC(tiersPerACL))
 		require.NoError(b, err)
-		changed := large(share)
+		changed := buildLargeVPC(tiersPerACL)
 		for _, r := range changed {
 			if spec, ok := r.Spec.(*model.ACLSpec); ok && r.Metadata.Name == "l000" {
 				spec.Rules = spec.Rules[:len(spec.Rules)*4/5]
@@ -119,10 +118,11 @@ func BenchmarkDiff(b *testing.B) {
 	})
 }
 
-// A tier's expectations about each other one, and outside.
+// BenchmarkVerify verifies one expectation for each tier, with another tier or outside as the
+// source.
 func BenchmarkVerify(b *testing.B) {
-	shapes(b, func(b *testing.B, share int) {
-		p, err := reach.New("v", large(share))
+	runWithSharedACLs(b, func(b *testing.B, tiersPerACL int) {
+		p, err := reach.New("v", buildLargeVPC(tiersPerACL))
 		require.NoError(b, err)
 		var expectations []*model.Resource
 		for i := range manyTiers {
@@ -130,7 +130,8 @@ func BenchmarkVerify(b *testing.B) {
 			if i%2 == 0 {
 				spec.From, spec.Traffic = "t001", traffic.Ports(traffic.TCP, 1, 1023)
 			}
-			expectations = append(expectations, &model.Resource{Kind: model.KindExpectation, Metadata: model.Metadata{Name: fmt.Sprintf("e%d", i), VPC: "v"}, Spec: spec})
+			meta := model.Metadata{Name: fmt.Sprintf("e%d", i), VPC: "v"}
+			expectations = append(expectations, &model.Resource{Kind: model.KindExpectation, Metadata: meta, Spec: spec})
 		}
 		for b.Loop() {
 			p.Verify(expectations)

@@ -8,225 +8,238 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
-// change is what becomes of a packet's fate, and by which rules of the lists as
-// they are after it.
+// change describes how the outcome of a packet differs between two policies.
 type change struct {
 	opens, closes   bool
-	answers         bool // passes as before, with other replies
-	egress, ingress int
-	replies         string
+	repliesChanged  bool   // the packet is still allowed, but its reply status differs
+	egress, ingress int    // responsible rule indexes in the new policy, or noRule
+	replies         string // the new reply status
 }
 
-// silent stands for a rule where the list has no part in a change.
-const silent = Default - 1
+// noRule is the rule index for an ACL that did not contribute to a change.
+const noRule = DefaultRule - 1
 
-// gone is the fate of packets from or to what isn't there.
-func gone() fate { return fate{egress: newWord(silent, false), ingress: newWord(silent, false)} }
+// missingAddress is the reply class of an address that exists only in the other policy.
+const missingAddress = -1
 
-func changed(before, after fate) change {
-	c := change{egress: silent, ingress: silent}
-	c.opens, c.closes = !before.passes() && after.passes(), before.passes() && !after.passes()
-	c.answers = before.passes() && after.passes() && before.replies != after.replies
-	against := after
+// missingOutcome returns the outcome of a packet whose source or destination does not exist.
+func missingOutcome() outcome {
+	return outcome{egress: newDecision(noRule, false), ingress: newDecision(noRule, false)}
+}
+
+// compareOutcomes attributes a change to the ACLs that blocked the packet before or block it now.
+func compareOutcomes(before, after outcome) change {
+	c := change{egress: noRule, ingress: noRule}
+	c.opens, c.closes = !before.isAllowed() && after.isAllowed(), before.isAllowed() && !after.isAllowed()
+	c.repliesChanged = before.isAllowed() && after.isAllowed() && before.replies != after.replies
+	blocked := after
 	if c.opens {
-		against = before
+		blocked = before
 	}
-	if c.opens || c.answers {
+	if c.opens || c.repliesChanged {
 		c.replies = after.replies
 	}
 	if c.opens || c.closes {
-		if !against.egress.allow() {
-			c.egress = after.egress.rule()
+		if !blocked.egress.isAllowed() {
+			c.egress = after.egress.ruleIndex()
 		}
-		if !against.ingress.allow() {
-			c.ingress = after.ingress.rule()
+		if !blocked.ingress.isAllowed() {
+			c.ingress = after.ingress.ruleIndex()
 		}
 	}
 	return c
 }
 
-// Diff tells what a VPC's change opens and closes between tiers or attachments.
-// A policy is nil where there was or will be no VPC.
+// Diff returns the traffic that a change opens and closes between tiers or attachments. before is
+// nil for a new VPC, and after is nil for a deleted VPC.
 func Diff(before, after *Policy, by api.EndpointKind) *api.Difference {
-	d := &differ{newJoiner(true), newJoiner(true), map[[2]*voice]*axis[[2]said]{}, map[[2]*voice]*axis[[2]said]{},
-		&api.Difference{Opens: []api.ReachChange{}, Closes: []api.ReachChange{}, Replies: []api.ReachChange{}}}
-	ends := both(before.ends(by), after.ends(by))
+	d := &differ{
+		before:  newEvaluator(true),
+		after:   newEvaluator(true),
+		srcAxes: map[[2]*filter]*axis[[2]cell]{},
+		dstAxes: map[[2]*filter]*axis[[2]cell]{},
+		result:  &api.Difference{Opens: []api.ReachChange{}, Closes: []api.ReachChange{}, Replies: []api.ReachChange{}},
+	}
+	sources := matchEndpoints(before.listEndpoints(by), after.listEndpoints(by))
 	if before != nil && after != nil {
-		// An address that moves between outside and a tier hasn't opened anything
-		// outside: that is told of the tier.
+		// Compare only addresses that are outside in both policies. An address that moves into or out
+		// of a tier is reported for that tier.
 		outside := *after.outside
-		outside.sends = before.outside.sends.meet(after.outside.sends)
-		outside.receives = outside.sends
-		ends[len(ends)-1] = &pair{before: &outside, after: &outside}
+		outside.srcAddrs = before.outside.srcAddrs.intersect(after.outside.srcAddrs)
+		outside.dstAddrs = outside.srcAddrs
+		sources[len(sources)-1] = &endpointVersions{before: &outside, after: &outside}
 	}
-	destinations := slices.Concat(ends, both(before.listRouted(by), after.listRouted(by)))
+	destinations := slices.Concat(sources, matchEndpoints(before.listRouted(by), after.listRouted(by)))
 	for _, to := range destinations {
-		to.same = to.unchanged()
+		to.unchanged = to.isUnchanged()
 	}
-	for _, from := range ends {
-		d.before.forget()
-		d.after.forget()
-		clear(d.rows)
+	for _, from := range sources {
+		d.before.dropSourceCaches()
+		d.after.dropSourceCaches()
+		clear(d.srcAxes)
 		for _, to := range destinations {
-			d.pair(from, to)
+			d.diffPair(from, to)
 		}
 	}
-	return d.found
+	return d.result
 }
 
-// ends are all of a kind, and outside.
-func (p *Policy) ends(by api.EndpointKind) []*place {
-	switch {
-	case p == nil:
-		return nil
-	case by == api.EndpointAttachment:
-		return append(p.attachments[:len(p.attachments):len(p.attachments)], p.outside)
-	}
-	return append(p.tiers[:len(p.tiers):len(p.tiers)], p.outside)
+// endpointVersions holds one endpoint before and after a change.
+type endpointVersions struct {
+	before, after *endpoint // nil if the endpoint does not exist in that policy
+	unchanged     bool      // cached result of isUnchanged
 }
 
-// pair is an end before and after, nil where it isn't there.
-type pair struct {
-	before, after *place
-	same          bool // nothing has changed that packets meet there
-}
-
-// both are the ends of two policies in the order of their names.
-func both(before, after []*place) []*pair {
-	var out []*pair
+// matchEndpoints merges two sorted lists of endpoints by name.
+func matchEndpoints(before, after []*endpoint) []*endpointVersions {
+	var out []*endpointVersions
 	for len(before) > 0 || len(after) > 0 {
 		switch {
-		case len(after) == 0 || len(before) > 0 && precedes(before[0], after[0]):
-			out, before = append(out, &pair{before: before[0]}), before[1:]
-		case len(before) == 0 || precedes(after[0], before[0]):
-			out, after = append(out, &pair{after: after[0]}), after[1:]
+		case len(after) == 0 || len(before) > 0 && sortsBefore(before[0], after[0]):
+			out, before = append(out, &endpointVersions{before: before[0]}), before[1:]
+		case len(before) == 0 || sortsBefore(after[0], before[0]):
+			out, after = append(out, &endpointVersions{after: after[0]}), after[1:]
 		default:
-			out, before, after = append(out, &pair{before: before[0], after: after[0]}), before[1:], after[1:]
+			out, before, after = append(out, &endpointVersions{before: before[0], after: after[0]}), before[1:], after[1:]
 		}
 	}
 	return out
 }
 
-func precedes(a, b *place) bool {
+// sortsBefore orders endpoints by name, with outside last.
+func sortsBefore(a, b *endpoint) bool {
 	if a.Kind == api.EndpointOutside || b.Kind == api.EndpointOutside {
 		return a.Kind != api.EndpointOutside
 	}
 	return a.Name < b.Name
 }
 
-// any is the end as it is after the change, or else before.
-func (p *pair) any() *place {
-	if p.after != nil {
-		return p.after
+// latest returns the endpoint after the change, or before it if the endpoint is deleted.
+func (v *endpointVersions) latest() *endpoint {
+	if v.after != nil {
+		return v.after
 	}
-	return p.before
+	return v.before
 }
 
+// differ holds the state of one call to Diff.
 type differ struct {
-	before, after *joiner
-	rows, columns map[[2]*voice]*axis[[2]said]
-	found         *api.Difference
+	before, after    *evaluator
+	srcAxes, dstAxes map[[2]*filter]*axis[[2]cell]
+	result           *api.Difference
 }
 
-func (d *differ) pair(from, to *pair) {
-	// What stays in a tier, or outside, is judged by no list.
-	if staysInTier(from.any(), to.any()) || from.same && to.same {
+// diffPair adds the changes between two endpoints to the result.
+func (d *differ) diffPair(from, to *endpointVersions) {
+	// No ACL applies within a tier, or from outside to outside.
+	if staysInTier(from.latest(), to.latest()) || from.unchanged && to.unchanged {
 		return
 	}
-	g := d.grid(from, to)
-	possible := g.possible()
-	for _, f := range g.flows(func(c change) bool { return c.opens || c.closes || c.answers }) {
-		c := api.ReachChange{FromEnd: from.any().Endpoint, ToEnd: to.any().Endpoint, Traffic: f.traffic.Text(possible),
-			Replies: f.value.replies, Packets: f.packets(), Possible: possible}
-		c.Outside = c.FromEnd.Kind == api.EndpointOutside || c.ToEnd.Kind == api.EndpointOutside
-		c.From, c.To = f.from.named(), f.to.named()
-		if f.value.egress != silent && from.after.list != nil {
-			c.By = append(c.By, *from.after.list.decision(f.value.egress, model.Egress))
+	prod := d.buildProduct(from, to)
+	possible := prod.possibleTraffic()
+	for _, f := range prod.listFlows(func(c change) bool { return c.opens || c.closes || c.repliesChanged }) {
+		c := api.ReachChange{FromEndpoint: from.latest().Endpoint, ToEndpoint: to.latest().Endpoint, Traffic: f.traffic.Describe(possible),
+			Replies: f.value.replies, Packets: f.packetSet(), Possible: possible}
+		c.Outside = c.FromEndpoint.Kind == api.EndpointOutside || c.ToEndpoint.Kind == api.EndpointOutside
+		c.From, c.To = f.from.apiAddresses(), f.to.apiAddresses()
+		if f.value.egress != noRule && from.after.acl != nil {
+			c.By = append(c.By, *from.after.acl.describeRule(f.value.egress, model.Egress))
 		}
-		if f.value.ingress != silent && to.after.list != nil {
-			c.By = append(c.By, *to.after.list.decision(f.value.ingress, model.Ingress))
+		if f.value.ingress != noRule && to.after.acl != nil {
+			c.By = append(c.By, *to.after.acl.describeRule(f.value.ingress, model.Ingress))
 		}
 		switch {
 		case f.value.opens:
-			d.found.Opens = append(d.found.Opens, c)
+			d.result.Opens = append(d.result.Opens, c)
 		case f.value.closes:
-			d.found.Closes = append(d.found.Closes, c)
+			d.result.Closes = append(d.result.Closes, c)
 		default:
-			d.found.Replies = append(d.found.Replies, c)
+			d.result.Replies = append(d.result.Replies, c)
 		}
 	}
 }
 
-// grid is what becomes of packets between two ends before and after.
-func (d *differ) grid(from, to *pair) *grid[[2]said, change] {
-	var rows, columns [2]*voice
-	replies := [2]*replying{nowhere(), nowhere()}
+// buildProduct returns the change of each packet between two endpoints. In its pairs of cells,
+// index 0 is before the change and index 1 is after it.
+func (d *differ) buildProduct(from, to *endpointVersions) *product[[2]cell, change] {
+	var ingress, egress [2]*filter
+	replies := [2]*replyTable{emptyReplyTable(), emptyReplyTable()}
 	if from.before != nil && to.before != nil {
-		rows[0], columns[0], replies[0] = d.before.voices(from.before, to.before)
+		ingress[0], egress[0], replies[0] = d.before.buildFilters(from.before, to.before)
 	}
 	if from.after != nil && to.after != nil {
-		rows[1], columns[1], replies[1] = d.after.voices(from.after, to.after)
+		ingress[1], egress[1], replies[1] = d.after.buildFilters(from.after, to.after)
 	}
-	g := &grid[[2]said, change]{rows: joined(d.rows, rows, from.sends), columns: joined(d.columns, columns, to.receives)}
-	var numbers [2][][2]int
-	for f := range g.cases {
-		g.cases[f] = traffic.Join(replies[0].cases[f], replies[1].cases[f], func(b, a int) int {
-			numbers[f] = append(numbers[f], [2]int{b, a})
-			return len(numbers[f]) - 1
+	prod := &product[[2]cell, change]{src: zipFilters(d.srcAxes, ingress, from.srcAddrs), dst: zipFilters(d.dstAxes, egress, to.dstAddrs)}
+	var casePairs [2][][2]int
+	for f := range prod.replyCases {
+		prod.replyCases[f] = traffic.Join(replies[0].cases[f], replies[1].cases[f], func(b, a int) int {
+			casePairs[f] = append(casePairs[f], [2]int{b, a})
+			return len(casePairs[f]) - 1
 		})
 	}
-	g.value = func(f traffic.Family, row, column [2]said, number int) change {
-		var fates [2]fate
+	prod.combine = func(f traffic.Family, src, dst [2]cell, replyCase int) change {
+		var outcomes [2]outcome
 		for i, r := range replies {
-			fates[i] = gone()
-			if row[i].back >= 0 && column[i].back >= 0 {
-				fates[i] = r.fate(f, row[i], column[i], numbers[f][number][i])
+			outcomes[i] = missingOutcome()
+			if src[i].replyClass != missingAddress && dst[i].replyClass != missingAddress {
+				outcomes[i] = r.combineCells(f, src[i], dst[i], casePairs[f][replyCase][i])
 			}
 		}
-		return changed(fates[0], fates[1])
+		return compareOutcomes(outcomes[0], outcomes[1])
 	}
-	return g
+	return prod
 }
 
-// joined puts on one axis what lists say of an end before and after; nil is
-// nothing.
-func joined(axes map[[2]*voice]*axis[[2]said], voices [2]*voice, addresses func() space) *axis[[2]said] {
-	if known := axes[voices]; known != nil {
-		return known
+// zipFilters returns the axis that pairs the cells of a filter before and after a change. A filter
+// is nil if either endpoint does not exist.
+func zipFilters(cache map[[2]*filter]*axis[[2]cell], filters [2]*filter, addresses func() addrSpace) *axis[[2]cell] {
+	if cached := cache[filters]; cached != nil {
+		return cached
 	}
-	none := said{back: absent}
-	var sheets [2]sheet[[2]said]
-	for f := range sheets {
-		var both [2]sheet[said]
-		for i, v := range voices {
-			both[i] = sheet[said]{strips: []traffic.Map[said]{traffic.Constant(none)}, by: traffic.Constant(0)}
-			if v != nil {
-				both[i] = v.sheets[f]
+	missing := cell{replyClass: missingAddress}
+	var tables [2]table[[2]cell]
+	for f := range tables {
+		var versions [2]table[cell]
+		for i, fl := range filters {
+			versions[i] = newConstantTable(missing)
+			if fl != nil {
+				versions[i] = fl.tables[f]
 			}
 		}
-		sheets[f] = overlay(both[0], both[1], none)
+		tables[f] = zipTables(versions[0], versions[1], missing)
 	}
-	x := &axis[[2]said]{sheets: sheets, space: addresses()}
-	axes[voices] = x
+	x := &axis[[2]cell]{tables: tables, space: addresses()}
+	cache[filters] = x
 	return x
 }
 
-func (p *pair) sends() space {
+// srcAddrs returns the source addresses of both versions.
+func (v *endpointVersions) srcAddrs() addrSpace {
 	switch {
-	case p.before == nil:
-		return p.after.sends
-	case p.after == nil:
-		return p.before.sends
+	case v.before == nil:
+		return v.after.srcAddrs
+	case v.after == nil:
+		return v.before.srcAddrs
 	}
-	return p.before.sends.join(p.after.sends)
+	return v.before.srcAddrs.union(v.after.srcAddrs)
 }
 
-func (p *pair) receives() space {
+// dstAddrs returns the destination addresses of both versions.
+func (v *endpointVersions) dstAddrs() addrSpace {
 	switch {
-	case p.before == nil:
-		return p.after.receives
-	case p.after == nil:
-		return p.before.receives
+	case v.before == nil:
+		return v.after.dstAddrs
+	case v.after == nil:
+		return v.before.dstAddrs
 	}
-	return p.before.receives.join(p.after.receives)
+	return v.before.dstAddrs.union(v.after.dstAddrs)
+}
+
+// isUnchanged reports whether the endpoint exists in both policies with the same addresses and
+// rules.
+func (v *endpointVersions) isUnchanged() bool {
+	a, b := v.before, v.after
+	return a != nil && b != nil &&
+		a.srcAddrs.addrs.Equal(b.srcAddrs.addrs) && a.dstAddrs.addrs.Equal(b.dstAddrs.addrs) && a.acl.hasSameRules(b.acl)
 }

@@ -11,27 +11,28 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
 	"github.com/ovn-vpc/ovn-vpc/internal/golden"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
-// TestGolden asks of each archive's VPC v who reaches whom, and what the change
-// from before/ to after/ opens and closes. Words in the comment choose what the
-// file want holds: attachments, views, diff.
+// TestGolden analyzes VPC v of each archive. Keywords in the archive's comment select the output:
+// "attachments" reports by attachment, "views" adds the graph and JSON formats, and "diff" compares
+// the directories before/ and after/.
 func TestGolden(t *testing.T) {
-	golden.Archives(t, "testdata/*.txtar", "want", outcome)
+	golden.Archives(t, "testdata/*.txtar", "want", renderArchive)
 }
 
-func outcome(t *testing.T, archive *txtar.Archive) []byte {
-	asked := func(word string) bool { return strings.Contains(string(archive.Comment), word) }
-	if asked("diff") {
-		before, after := policy(t, archive, "before/"), policy(t, archive, "after/")
+func renderArchive(t *testing.T, archive *txtar.Archive) []byte {
+	hasKeyword := func(word string) bool { return strings.Contains(string(archive.Comment), word) }
+	if hasKeyword("diff") {
+		before, after := loadArchiveDir(t, archive, "before/"), loadArchiveDir(t, archive, "after/")
 		d := reach.Diff(before, after, api.EndpointTier)
 		require.Empty(t, reach.Diff(after, after, api.EndpointTier).String())
 		return []byte(d.String() + "== by attachment\n" + reach.Diff(before, after, api.EndpointAttachment).String())
 	}
-	p := policy(t, archive, "")
+	p := loadArchiveDir(t, archive, "")
 	o := reach.Options{Rules: true}
-	if asked("attachments") {
+	if hasKeyword("attachments") {
 		o.By = api.EndpointAttachment
 	}
 	r, err := p.Reach(o)
@@ -39,37 +40,37 @@ func outcome(t *testing.T, archive *txtar.Archive) []byte {
 	o.Rules = false
 	short, err := p.Reach(o)
 	require.NoError(t, err)
-	require.Equal(t, reach.Table(r), reach.Table(short))
-	out := reach.Table(r) + "\n" + reach.RuleTable(r)
+	require.Equal(t, reach.FormatTable(r), reach.FormatTable(short))
+	out := reach.FormatTable(r) + "\n" + reach.FormatRuleTable(r)
 	for _, note := range r.Notes {
 		out += "note: " + note + "\n"
 	}
-	if asked("views") {
+	if hasKeyword("views") {
 		data, err := json.MarshalIndent(r, "", " ")
 		require.NoError(t, err)
-		out += "\n" + reach.Mermaid(r) + "\n" + reach.DOT(r) + "\n" + string(data) + "\n"
+		out += "\n" + reach.FormatMermaid(r) + "\n" + reach.FormatDOT(r) + "\n" + string(data) + "\n"
 	}
 	return []byte(out)
 }
 
-// policy is that of the VPC v by the files below a folder, nil if there are
-// none.
-func policy(t require.TestingT, archive *txtar.Archive, folder string) *reach.Policy {
-	var inputs []model.Input
+// loadArchiveDir returns the policy of VPC v from a directory of an archive, or nil if it has no
+// files.
+func loadArchiveDir(t require.TestingT, archive *txtar.Archive, dir string) *reach.Policy {
+	var inputs []manifest.Input
 	for _, f := range archive.Files {
-		if name, ok := strings.CutPrefix(f.Name, folder); ok && f.Name != "want" {
-			inputs = append(inputs, model.Input{Name: name, Data: f.Data})
+		if name, ok := strings.CutPrefix(f.Name, dir); ok && f.Name != "want" {
+			inputs = append(inputs, manifest.Input{Name: name, Data: f.Data})
 		}
 	}
 	if len(inputs) == 0 {
 		return nil
 	}
-	return policyOf(t, inputs...)
+	return loadPolicy(t, inputs...)
 }
 
-func policyOf(t require.TestingT, inputs ...model.Input) *reach.Policy {
-	set, found := model.Load(inputs...)
-	found = append(found, model.Check(set.Resources, func(model.ID) *model.Resource { return nil }, func(string) bool { return true })...)
+func loadPolicy(t require.TestingT, inputs ...manifest.Input) *reach.Policy {
+	set, found := manifest.Load(inputs...)
+	found = append(found, model.Validate(set.Resources, func(model.ID) *model.Resource { return nil }, func(string) bool { return true })...)
 	require.Empty(t, found.Errors(), found.String())
 	p, err := reach.New("v", set.Resources)
 	require.NoError(t, err)

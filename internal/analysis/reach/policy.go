@@ -1,15 +1,3 @@
-// Package reach tells who can reach whom in a VPC: exactly, as sets of traffic,
-// with the rules that decide at both ends, from the specs alone.
-//
-// It speaks of the first packet of a connection between attachments, through
-// the VPC's router, and of what would come from outside or go there at the
-// router: a VPC has no way out of its own, so that is what a list would let
-// pass if there were one. It does not speak of what works whatever the lists
-// say: neighbour discovery, DHCP, ping of one's own gateway and the router's
-// own answers. Inside a tier no list applies.
-//
-// Traffic to an address behind a route is reported as traffic to the next hop,
-// with explicit addresses. Routes do not change the results for outside.
 package reach
 
 import (
@@ -22,66 +10,72 @@ import (
 	"go4.org/netipx"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
-	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
-// MissingError is a resource that others name and that isn't there.
+// MissingError reports a reference to a resource that does not exist.
 type MissingError struct {
-	User model.ID // that names it
-	ID   model.ID
+	Referrer model.ID // the resource that has the reference
+	ID       model.ID // the missing resource
 }
 
-func (e *MissingError) Error() string {
-	if e.ID.Kind == model.KindACL {
-		return fmt.Sprintf("tier %s: there is no list %s", e.User.Name, e.ID.Name)
-	}
-	return strings.ToLower(fmt.Sprintf("%s %s: there is no %s %s", e.User.Kind, e.User.Name, e.ID.Kind, e.ID.Name))
+func (e *MissingError) Error() string { return fmt.Sprintf("%s: %s not found", e.Referrer, e.ID) }
+
+// TooComplexError reports an ACL whose analysis would take too much time and memory.
+type TooComplexError struct{ ID model.ID }
+
+func (e *TooComplexError) Error() string { return fmt.Sprintf("%s: %s", e.ID, e.Problem()) }
+
+// Problem returns the error message without the ACL's ID.
+func (e *TooComplexError) Problem() string {
+	return "too complex to analyze: too many combinations of address and port ranges"
 }
 
-// IntricateError is a list that would take too much time and memory to reckon with.
-type IntricateError struct{ ID model.ID }
+// Fix returns a hint on how to resolve the error.
+func (e *TooComplexError) Fix() string { return "merge or remove rules" }
 
-func (e *IntricateError) Error() string { return fmt.Sprintf("%s: %s", e.ID, e.Problem()) }
-
-// Problem is what is wrong with the list.
-func (e *IntricateError) Problem() string {
-	return "its rules part addresses and ports in too many ways to be reckoned with"
-}
-
-// Policy is the lists of a VPC and where they are in force.
+// Policy is the model of one VPC: its endpoints, the ACLs that apply to them, and its routes. It is
+// immutable and safe for concurrent use.
 type Policy struct {
 	vpc         string
-	tiers       []*place // by name
-	attachments []*place // by name
-	disabled    []string // attachments
-	routes      []*model.Resource
-	outside     *place
-	everywhere  *netipx.IPSet
-	lists       map[string]*list
-	notes       []string
+	tiers       []*endpoint       // sorted by name
+	attachments []*endpoint       // enabled attachments, sorted by name
+	disabled    []string          // names of disabled attachments
+	routes      []*model.Resource // longest prefix first
+	outside     *endpoint
+	acls        map[string]*compiledACL
+	notes       []string // caveats to include in reports
 }
 
-// place is an end with the list in force there.
-type place struct {
+// endpoint is a source or destination of traffic, with its addresses and its ACL.
+type endpoint struct {
 	api.Endpoint
-	tier     string        // empty for outside
-	list     *list         // nil for outside
-	sends    space         // the addresses that it sends from
-	receives space         // and that it gets packets for
-	hosts    *netipx.IPSet // those of receives that somebody has; outside: may have
-	free     *netipx.IPSet // and those that somebody could have
-	behind   *place        // the addresses that routes forward here, or nil
-	nextHop  string        // the attachment, if the place is one routed address
+	tier     string       // empty for outside
+	acl      *compiledACL // nil for outside
+	srcAddrs addrSpace    // addresses that the endpoint can send from
+	dstAddrs addrSpace    // addresses that are delivered to the endpoint
+
+	// Samples use the subset of dstAddrs that attachments have (assigned) or could have
+	// (assignable). For outside, both are all unicast addresses.
+	assigned, assignable *netipx.IPSet
+
+	routed  *endpoint // the addresses that static routes forward to this endpoint, or nil
+	nextHop string    // name of the next hop, if the endpoint is a single routed address
 }
 
-// New reads the resources of a VPC; those of others are left out. It fails with
-// a *MissingError where a tier's list, or an attachment's tier, is not among them, and
-// with an *IntricateError.
+// New builds the policy of a VPC. It ignores resources of other VPCs. It returns a *MissingError if
+// a referenced ACL, tier or next hop is not among the resources, and a *TooComplexError if an ACL
+// is too expensive to analyze.
 func New(vpc string, resources []*model.Resource) (*Policy, error) {
-	p := &Policy{vpc: vpc, lists: map[string]*list{}}
-	b := &reader{policy: p, tiers: map[string]*model.TierSpec{}, specs: map[string]*model.Resource{}, allowed: map[string][]netip.Prefix{},
-		hosts: map[string][]netip.Prefix{}, disabled: map[string][]netip.Prefix{}}
+	p := &Policy{vpc: vpc, acls: map[string]*compiledACL{}}
+	b := &policyBuilder{
+		policy:   p,
+		tiers:    map[string]*model.TierSpec{},
+		acls:     map[string]*model.Resource{},
+		allowed:  map[string][]netip.Prefix{},
+		assigned: map[string][]netip.Prefix{},
+		disabled: map[string][]netip.Prefix{},
+	}
 	var attachments []*model.Resource
 	for _, r := range resources {
 		if r.Metadata.VPC != vpc {
@@ -91,7 +85,7 @@ func New(vpc string, resources []*model.Resource) (*Policy, error) {
 		case *model.TierSpec:
 			b.tiers[r.Metadata.Name] = spec
 		case *model.ACLSpec:
-			b.specs[r.Metadata.Name] = r
+			b.acls[r.Metadata.Name] = r
 		case *model.RouteSpec:
 			p.routes = append(p.routes, r)
 		case *model.AttachmentSpec:
@@ -101,122 +95,127 @@ func New(vpc string, resources []*model.Resource) (*Policy, error) {
 			}
 		}
 	}
-	if err := b.everything(attachments); err != nil {
-		return nil, fmt.Errorf("reading the lists of VPC %s: %w", vpc, err)
+	if err := b.addResources(attachments); err != nil {
+		return nil, fmt.Errorf("analyzing VPC %s: %w", vpc, err)
 	}
-	slices.SortFunc(p.tiers, func(a, b *place) int { return strings.Compare(a.Name, b.Name) })
-	slices.SortFunc(p.attachments, func(a, b *place) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(p.tiers, func(a, b *endpoint) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(p.attachments, func(a, b *endpoint) int { return strings.Compare(a.Name, b.Name) })
 	slices.Sort(p.notes)
 	return p, nil
 }
 
-// reader makes a policy out of resources.
-type reader struct {
-	policy          *Policy
-	tiers           map[string]*model.TierSpec
-	specs           map[string]*model.Resource // of lists
-	allowed         map[string][]netip.Prefix  // allowedAddresses by tier
-	hosts, disabled map[string][]netip.Prefix  // addresses of attachments, by tier
+// policyBuilder holds the indexes that are needed while a Policy is built.
+type policyBuilder struct {
+	policy *Policy
+	tiers  map[string]*model.TierSpec
+	acls   map[string]*model.Resource
+
+	// The following maps are keyed by tier name.
+	allowed  map[string][]netip.Prefix // allowedAddresses of enabled attachments
+	assigned map[string][]netip.Prefix // addresses of enabled attachments
+	disabled map[string][]netip.Prefix // addresses of disabled attachments
 }
 
-func (b *reader) everything(attachments []*model.Resource) error {
+// addResources compiles the ACLs and creates all endpoints.
+func (b *policyBuilder) addResources(attachments []*model.Resource) error {
 	p := b.policy
-	var inside []netip.Prefix
+	var tierPrefixes []netip.Prefix
 	for _, name := range slices.Sorted(maps.Keys(b.tiers)) {
-		inside = append(inside, b.tiers[name].CIDRs...)
-		if err := b.tier(name, b.tiers[name]); err != nil {
+		tierPrefixes = append(tierPrefixes, b.tiers[name].CIDRs...)
+		if err := b.addTier(name, b.tiers[name]); err != nil {
 			return err
 		}
 	}
-	for name := range b.specs {
-		if _, err := b.list(name); err != nil {
+	for name := range b.acls {
+		if _, err := b.ensureACL(name); err != nil {
 			return err
 		}
 	}
-	var err error
-	if p.everywhere, err = prefixSet(everywhere()); err != nil {
-		return err
-	}
-	beyond, err := newSpace(everywhere(), inside...)
+	external, err := newAddrSpace(defaultPrefixes(), tierPrefixes...)
 	if err != nil {
 		return err
 	}
-	unicast := minus(beyond.all, rangesOf(NotUnicast()))
-	p.outside = &place{Endpoint: api.Endpoint{Kind: api.EndpointOutside}, sends: beyond, receives: beyond, hosts: unicast, free: unicast}
+	unicast := subtractAddrs(external.addrs, mustPrefixSet(NonUnicastPrefixes()))
+	p.outside = &endpoint{
+		Endpoint: api.Endpoint{Kind: api.EndpointOutside},
+		srcAddrs: external, dstAddrs: external,
+		assigned: unicast, assignable: unicast,
+	}
 	for _, r := range attachments {
-		if err := b.attachment(r); err != nil {
+		if err := b.addAttachment(r); err != nil {
 			return err
 		}
 	}
 	for _, tier := range p.tiers {
-		tier.hosts, tier.free = rangesOf(b.hosts[tier.Name]), minus(tier.free, rangesOf(b.disabled[tier.Name]))
+		tier.assigned = mustPrefixSet(b.assigned[tier.Name])
+		tier.assignable = subtractAddrs(tier.assignable, mustPrefixSet(b.disabled[tier.Name]))
 	}
-	return b.addRoutes(inside)
+	return b.addRoutes(tierPrefixes)
 }
 
-func (b *reader) prefixes(tier string) []netip.Prefix {
+func (b *policyBuilder) tierPrefixes(tier string) []netip.Prefix {
 	if spec := b.tiers[tier]; spec != nil {
 		return spec.CIDRs
 	}
 	return nil
 }
 
-// list finds or reads a list.
-func (b *reader) list(name string) (*list, error) {
-	if l := b.policy.lists[name]; l != nil {
-		return l, nil
+// ensureACL returns the named ACL, compiling it on first use.
+func (b *policyBuilder) ensureACL(name string) (*compiledACL, error) {
+	if acl := b.policy.acls[name]; acl != nil {
+		return acl, nil
 	}
-	r := b.specs[name]
+	r := b.acls[name]
 	spec := model.BuiltinACL(name)
 	if spec == nil {
 		spec = r.Spec.(*model.ACLSpec)
 	}
-	l, err := newList(name, spec, r, b.prefixes)
+	acl, err := compileACL(name, spec, r, b.tierPrefixes)
 	if err != nil {
-		return nil, fmt.Errorf("list %s: %w", name, err)
+		return nil, fmt.Errorf("ACL %s: %w", name, err)
 	}
-	if l.work() > maxWork {
-		return nil, &IntricateError{r.ID()}
+	if acl.estimateCost() > maxCost {
+		return nil, &TooComplexError{r.ID()}
 	}
-	b.policy.lists[name] = l
-	return l, nil
+	b.policy.acls[name] = acl
+	return acl, nil
 }
 
-func (b *reader) missing(user model.Kind, name string, kind model.Kind, missing string) error {
+func (b *policyBuilder) newMissingError(referrer model.Kind, name string, kind model.Kind, missing string) error {
 	vpc := b.policy.vpc
-	return &MissingError{model.ID{Kind: user, VPC: vpc, Name: name}, model.ID{Kind: kind, VPC: vpc, Name: missing}}
+	return &MissingError{model.ID{Kind: referrer, VPC: vpc, Name: name}, model.ID{Kind: kind, VPC: vpc, Name: missing}}
 }
 
-func (b *reader) tier(name string, spec *model.TierSpec) error {
-	if b.specs[spec.ACL] == nil && model.BuiltinACL(spec.ACL) == nil {
-		return b.missing(model.KindTier, name, model.KindACL, spec.ACL)
+func (b *policyBuilder) addTier(name string, spec *model.TierSpec) error {
+	if b.acls[spec.ACL] == nil && model.BuiltinACL(spec.ACL) == nil {
+		return b.newMissingError(model.KindTier, name, model.KindACL, spec.ACL)
 	}
-	l, err := b.list(spec.ACL)
+	acl, err := b.ensureACL(spec.ACL)
 	if err != nil {
 		return fmt.Errorf("tier %s: %w", name, err)
 	}
-	never := neverHosts(spec)
-	place := &place{Endpoint: api.Endpoint{Kind: api.EndpointTier, Name: name}, tier: name, list: l, hosts: &netipx.IPSet{}}
-	if place.receives, err = newSpace(spec.CIDRs, never...); err != nil {
+	reserved := reservedAddresses(spec)
+	tier := &endpoint{Endpoint: api.Endpoint{Kind: api.EndpointTier, Name: name}, tier: name, acl: acl, assigned: &netipx.IPSet{}}
+	if tier.dstAddrs, err = newAddrSpace(spec.CIDRs, reserved...); err != nil {
 		return fmt.Errorf("tier %s: %w", name, err)
 	}
-	place.sends, place.free = place.receives, place.receives.all
-	if more := b.allowed[name]; len(more) > 0 {
-		if place.sends, err = newSpace(append(slices.Clone(spec.CIDRs), more...), never...); err != nil {
+	tier.srcAddrs, tier.assignable = tier.dstAddrs, tier.dstAddrs.addrs
+	if allowed := b.allowed[name]; len(allowed) > 0 {
+		if tier.srcAddrs, err = newAddrSpace(append(slices.Clone(spec.CIDRs), allowed...), reserved...); err != nil {
 			return fmt.Errorf("tier %s: %w", name, err)
 		}
 	}
-	b.policy.tiers = append(b.policy.tiers, place)
+	b.policy.tiers = append(b.policy.tiers, tier)
 	return nil
 }
 
-// attachment reads an attachment. One without an address yet may get any of its
-// tier's.
-func (b *reader) attachment(r *model.Resource) error {
+// addAttachment adds the endpoint of an attachment. An attachment that has no address yet is
+// assumed to have any address of its tier.
+func (b *policyBuilder) addAttachment(r *model.Resource) error {
 	name, spec := r.Metadata.Name, r.Spec.(*model.AttachmentSpec)
-	tier := b.policy.find(b.policy.tiers, spec.Tier)
+	tier := findEndpoint(b.policy.tiers, spec.Tier)
 	if tier == nil {
-		return b.missing(model.KindAttachment, name, model.KindTier, spec.Tier)
+		return b.newMissingError(model.KindAttachment, name, model.KindTier, spec.Tier)
 	}
 	var own []netip.Prefix
 	for _, a := range spec.Addresses {
@@ -225,84 +224,56 @@ func (b *reader) attachment(r *model.Resource) error {
 	if !spec.Enabled {
 		b.disabled[spec.Tier] = append(b.disabled[spec.Tier], own...)
 		b.policy.disabled = append(b.policy.disabled, name)
-		b.policy.note("attachment %s is disabled: nothing reaches it, and it reaches nothing", name)
+		b.policy.addNote("attachment %s is disabled and cannot send or receive traffic", name)
 		return nil
 	}
 	if !spec.PortSecurity {
-		b.policy.note("attachment %s has portSecurity false: it can send from any address, and past the egress rules of list %s", name, tier.list.name)
+		b.policy.addNote("attachment %s has portSecurity false: it can spoof any address and bypass the egress rules of ACL %s",
+			name, tier.acl.name)
 	}
-	p := &place{Endpoint: api.Endpoint{Kind: api.EndpointAttachment, Name: name}, tier: spec.Tier, list: tier.list, sends: tier.receives, receives: tier.receives, hosts: &netipx.IPSet{}, free: &netipx.IPSet{}}
+	e := &endpoint{
+		Endpoint: api.Endpoint{Kind: api.EndpointAttachment, Name: name},
+		tier:     spec.Tier, acl: tier.acl,
+		srcAddrs: tier.dstAddrs, dstAddrs: tier.dstAddrs,
+		assigned: &netipx.IPSet{}, assignable: &netipx.IPSet{},
+	}
 	if len(spec.Addresses) == 0 {
-		b.policy.attachments = append(b.policy.attachments, p)
+		b.policy.attachments = append(b.policy.attachments, e)
 		return nil
 	}
-	p.hosts = rangesOf(own)
-	p.free, b.hosts[spec.Tier] = p.hosts, append(b.hosts[spec.Tier], own...)
+	e.assigned = mustPrefixSet(own)
+	e.assignable, b.assigned[spec.Tier] = e.assigned, append(b.assigned[spec.Tier], own...)
 	var err error
-	if p.sends, err = newSpace(append(own, spec.AllowedPrefixes()...)); err != nil {
+	if e.srcAddrs, err = newAddrSpace(append(own, spec.AllowedPrefixes()...)); err != nil {
 		return fmt.Errorf("attachment %s: %w", name, err)
 	}
-	if p.receives, err = newSpace(intersect(p.sends.all, tier.receives.all).Prefixes()); err != nil {
+	if e.dstAddrs, err = newAddrSpace(intersectAddrs(e.srcAddrs.addrs, tier.dstAddrs.addrs).Prefixes()); err != nil {
 		return fmt.Errorf("attachment %s: %w", name, err)
 	}
-	b.policy.attachments = append(b.policy.attachments, p)
+	b.policy.attachments = append(b.policy.attachments, e)
 	return nil
 }
 
-func (p *Policy) note(format string, args ...any) {
+func (p *Policy) addNote(format string, args ...any) {
 	p.notes = append(p.notes, fmt.Sprintf(format, args...))
 }
 
-func (p *Policy) find(places []*place, name string) *place {
-	i := slices.IndexFunc(places, func(at *place) bool { return at.Name == name })
+// findEndpoint returns the endpoint with the given name, or nil.
+func findEndpoint(endpoints []*endpoint, name string) *endpoint {
+	i := slices.IndexFunc(endpoints, func(e *endpoint) bool { return e.Name == name })
 	if i < 0 {
 		return nil
 	}
-	return places[i]
+	return endpoints[i]
 }
 
-// Judge parts all far addresses by what a list says of traffic from them
-// (ingress) or to them (egress). There are none for an unknown list.
-func (p *Policy) Judge(list string, d model.Direction) []Judgement {
-	l := p.lists[list]
-	if l == nil {
+// listEndpoints returns all endpoints of a kind, followed by outside. p may be nil.
+func (p *Policy) listEndpoints(by api.EndpointKind) []*endpoint {
+	switch {
+	case p == nil:
 		return nil
+	case by == api.EndpointAttachment:
+		return append(slices.Clip(p.attachments), p.outside)
 	}
-	return l.judge(p.everywhere, d)
-}
-
-// Answers is traffic that a rule of a stateless list lets pass, by what the list
-// makes of the replies. Where that depends on the address, both sets have it.
-type Answers struct{ Come, Dropped traffic.Set }
-
-// Answers says of the rules, and the Default, that let traffic pass in a
-// direction what becomes of the replies. There is nothing to say for a stateful list.
-func (p *Policy) Answers(list string, d model.Direction) map[int]Answers {
-	out, l := map[int]Answers{}, p.lists[list]
-	if l == nil || !l.spec.Stateless {
-		return nil
-	}
-	for _, judged := range p.Judge(list, d) {
-		allows := func(rule int, d model.Direction) bool { return l.action(rule, d) == model.Allow }
-		back := traffic.Join(judged.Back, traffic.Constant(true), func(rule int, _ bool) bool { return allows(rule, opposite(d)) })
-		type answer struct {
-			rule    int
-			dropped bool
-		}
-		m := traffic.Join(judged.Rules, replies(judged.Family, back), func(rule int, replies string) answer { return answer{rule, replies == Dropped} })
-		for _, step := range m {
-			a, rule := out[step.Value.rule], step.Value.rule
-			if !allows(rule, d) {
-				continue
-			}
-			set := traffic.OnLine(judged.Family, m.Spans(func(v answer) bool { return v == step.Value }))
-			if step.Value.dropped {
-				a.Dropped = a.Dropped.Union(set)
-			} else {
-				a.Come = a.Come.Union(set)
-			}
-			out[rule] = a
-		}
-	}
-	return out
+	return append(slices.Clip(p.tiers), p.outside)
 }

@@ -12,52 +12,52 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
-func fromArchive(t *testing.T, name string) *reach.Policy {
+func loadTestdata(t *testing.T, name string) *reach.Policy {
 	archive, err := txtar.ParseFile("testdata/" + name + ".txtar")
 	require.NoError(t, err)
-	return policy(t, archive, "")
+	return loadArchiveDir(t, archive, "")
 }
 
-func TestFilters(t *testing.T) {
-	p := fromArchive(t, "tiers")
+func TestReachFiltersEndpointsAndTraffic(t *testing.T) {
+	p := loadTestdata(t, "tiers")
 	ssh, err := traffic.Parse("tcp 22")
 	require.NoError(t, err)
 	r, err := p.Reach(reach.Options{To: []api.Endpoint{{Kind: api.EndpointTier, Name: "app"}}, Traffic: &ssh})
 	require.NoError(t, err)
 	require.Equal(t, ""+
 		"FROM  TO   TRAFFIC\n"+
-		"app   app  tcp 22 (in the tier, not filtered)\n"+
-		"web   app  tcp 22 from 10.0.1.0/25\n", reach.Table(r))
+		"app   app  tcp 22 (same tier, not filtered)\n"+
+		"web   app  tcp 22 from 10.0.1.0/25\n", reach.FormatTable(r))
 	r, err = p.Reach(reach.Options{From: []api.Endpoint{{Kind: api.EndpointOutside}}})
 	require.NoError(t, err)
 	require.Len(t, r.Paths, 1)
 	require.Equal(t, "tcp 80, 443; icmp echo", r.Paths[0].Traffic)
 	require.Len(t, r.Notes, 1)
-	// Ends of several kinds may be mixed.
-	p = fromArchive(t, "attachments")
+	// Endpoints of different kinds may be mixed.
+	p = loadTestdata(t, "attachments")
 	r, err = p.Reach(reach.Options{From: []api.Endpoint{{Kind: api.EndpointAttachment, Name: "a1"}}, To: []api.Endpoint{{Kind: api.EndpointTier, Name: "b"}}})
 	require.NoError(t, err)
 	require.Equal(t, "tcp 22 from 10.0.1.5", r.Paths[0].Traffic)
 	require.Equal(t, "none", r.Find(api.Endpoint{Kind: api.EndpointOutside}, api.Endpoint{Kind: api.EndpointOutside}).Traffic)
 }
 
-func TestWhatIsNotThere(t *testing.T) {
-	p := fromArchive(t, "attachments")
+func TestMissingResourcesAreReported(t *testing.T) {
+	p := loadTestdata(t, "attachments")
 	for _, e := range []api.Endpoint{{Kind: api.EndpointTier, Name: "c"}, {Kind: api.EndpointAttachment, Name: "a9"}} {
 		_, err := p.Reach(reach.Options{To: []api.Endpoint{e}})
 		require.ErrorContains(t, err, e.Name)
 	}
-	// One that is disabled is there, and reaches nothing.
+	// A disabled attachment exists, but has no paths.
 	r, err := p.Reach(reach.Options{From: []api.Endpoint{{Kind: api.EndpointAttachment, Name: "a4"}}})
 	require.NoError(t, err)
 	require.Empty(t, r.Paths)
 	tier := &model.Resource{Kind: model.KindTier, Metadata: model.Metadata{Name: "t", VPC: "v"}, Spec: &model.TierSpec{ACL: "x"}}
 	_, err = reach.New("v", []*model.Resource{tier})
-	require.ErrorContains(t, err, "reading the lists of VPC v: tier t: there is no list x")
+	require.ErrorContains(t, err, "analyzing VPC v: Tier v/t: ACL v/x not found")
 	guest := &model.Resource{Kind: model.KindAttachment, Metadata: model.Metadata{Name: "g", VPC: "v"}, Spec: &model.AttachmentSpec{Tier: "t"}}
 	_, err = reach.New("v", []*model.Resource{guest})
-	require.ErrorContains(t, err, "attachment g: there is no tier t")
-	// Of another VPC.
+	require.ErrorContains(t, err, "Attachment v/g: Tier v/t not found")
+	// Resources of other VPCs are ignored.
 	p, err = reach.New("w", []*model.Resource{tier, guest})
 	require.NoError(t, err)
 	r, err = p.Reach(reach.Options{})

@@ -16,7 +16,7 @@ import (
 // Role distinguishes the two endpoints of a packet.
 type Role int
 
-// The roles.
+// The roles of an address in a packet.
 const (
 	Source Role = iota
 	Destination
@@ -37,105 +37,106 @@ func FindRoute(routes []*model.Resource, addr netip.Addr, role Role) (found *mod
 }
 
 // addRoutes assigns the addresses behind each enabled next hop to it and to its tier.
-func (b *reader) addRoutes(tierPrefixes []netip.Prefix) error {
+func (b *policyBuilder) addRoutes(tierPrefixes []netip.Prefix) error {
 	p := b.policy
 	slices.SortFunc(p.routes, func(x, y *model.Resource) int {
 		return cmp.Compare(routeSpec(y).Destination.Bits(), routeSpec(x).Destination.Bits())
 	})
-	unroutable := rangesOf(slices.Concat(tierPrefixes, model.Unrouted()))
+	unroutable := mustPrefixSet(slices.Concat(tierPrefixes, model.UnroutablePrefixes()))
 	taken := unroutable
-	destinations, forwarded := map[*place][]netip.Prefix{}, map[*place][]*netipx.IPSet{}
+	destinations, forwarded := map[*endpoint][]netip.Prefix{}, map[*endpoint][]*netipx.IPSet{}
 	for _, r := range p.routes {
 		spec := routeSpec(r)
-		won := minus(rangesOf([]netip.Prefix{spec.Destination}), taken)
-		taken = union(taken, won)
+		matched := subtractAddrs(mustPrefixSet([]netip.Prefix{spec.Destination}), taken)
+		taken = unionAddrs(taken, matched)
 		for _, hop := range spec.NextHops {
 			if slices.Contains(p.disabled, hop.Attachment) {
 				continue
 			}
-			attachment := p.find(p.attachments, hop.Attachment)
+			attachment := findEndpoint(p.attachments, hop.Attachment)
 			if attachment == nil {
-				return b.missing(model.KindRoute, r.Metadata.Name, model.KindAttachment, hop.Attachment)
+				return b.newMissingError(model.KindRoute, r.Metadata.Name, model.KindAttachment, hop.Attachment)
 			}
-			for _, at := range []*place{attachment, p.find(p.tiers, attachment.tier)} {
-				destinations[at], forwarded[at] = append(destinations[at], spec.Destination), append(forwarded[at], won)
+			for _, e := range []*endpoint{attachment, findEndpoint(p.tiers, attachment.tier)} {
+				destinations[e], forwarded[e] = append(destinations[e], spec.Destination), append(forwarded[e], matched)
 			}
 		}
 	}
-	for at, prefixes := range destinations {
-		all := rangesOf(prefixes)
-		s := space{all: minus(all, unroutable), named: all.Prefixes(), idle: intersect(all, unroutable)}
-		at.sends = at.sends.join(s) // a next hop without port security has no allowedAddresses
-		s.all, s.routed = union(forwarded[at]...), true
-		at.behind = &place{Endpoint: at.Endpoint, tier: at.tier, list: at.list, sends: s, receives: s}
+	for e, prefixes := range destinations {
+		all := mustPrefixSet(prefixes)
+		s := addrSpace{addrs: subtractAddrs(all, unroutable), prefixes: all.Prefixes(), unusable: intersectAddrs(all, unroutable)}
+		e.srcAddrs = e.srcAddrs.union(s) // a next hop without port security has no allowedAddresses
+		s.addrs, s.routed = unionAddrs(forwarded[e]...), true
+		e.routed = &endpoint{Endpoint: e.Endpoint, tier: e.tier, acl: e.acl, srcAddrs: s, dstAddrs: s}
 	}
 	return nil
 }
 
-// staysInTier reports whether traffic between two places bypasses the router.
-func staysInTier(from, to *place) bool { return from.tier == to.tier && !to.receives.routed }
+// staysInTier reports whether traffic between two endpoints bypasses the router.
+func staysInTier(from, to *endpoint) bool { return from.tier == to.tier && !to.dstAddrs.routed }
 
-// listRouted returns the places behind the endpoints of a kind. p may be nil.
-func (p *Policy) listRouted(by api.EndpointKind) (routed []*place) {
-	for _, at := range p.ends(by) {
-		if at.behind != nil {
-			routed = append(routed, at.behind)
+// listRouted returns the routed counterparts of the endpoints of a kind. p may be nil.
+func (p *Policy) listRouted(by api.EndpointKind) (routed []*endpoint) {
+	for _, e := range p.listEndpoints(by) {
+		if e.routed != nil {
+			routed = append(routed, e.routed)
 		}
 	}
 	return routed
 }
 
 // addRoutedParts extends a path by the traffic to the addresses behind its destination.
-func (j *joiner) addRoutedParts(path api.ReachPath, from, to *place, wanted *traffic.Set) api.ReachPath {
-	if to.behind == nil {
+func (ev *evaluator) addRoutedParts(path api.ReachPath, from, to *endpoint, wanted traffic.Set) api.ReachPath {
+	if to.routed == nil {
 		return path
 	}
-	routed := j.path(from, to.behind, wanted)
+	routed := ev.buildPath(from, to.routed, wanted)
 	if len(path.Parts) == 0 {
 		return routed
 	}
 	for i := range path.Parts {
 		packets := &path.Parts[i].Packets
-		packets.To = cmp.Or(packets.To, to.receives.all)
+		packets.To = cmp.Or(packets.To, to.dstAddrs.addrs)
 	}
 	if len(routed.Parts) > 0 {
-		path.Parts, path.Traffic = append(path.Parts, routed.Parts...), path.Traffic+" + "+routed.Traffic
+		path.Parts, path.Traffic = append(path.Parts, routed.Parts...), path.Traffic+api.TermSeparator+routed.Traffic
 	}
 	return path
 }
 
-// resolution is the meaning of an expectation's endpoint.
+// resolution is the result of resolving the source or destination of an expectation.
 type resolution struct {
-	places  []*place // for a routed address, one for each tier with an enabled next hop
-	loss    string   // why traffic is lost regardless of ACLs
-	problem string   // why the endpoint is invalid
+	endpoints []*endpoint // for a routed address, one for each tier with an enabled next hop
+	loss      string      // why traffic is lost regardless of ACLs
+	problem   string      // why the endpoint is invalid
 }
 
+// resolveEndpoint resolves a name or an address, following routes.
 func (p *Policy) resolveEndpoint(text string, role Role) resolution {
-	at, problem := p.meant(text)
-	if at == nil {
-		return resolution{problem: problem, loss: "an attachment is disabled: nothing reaches it, and it reaches nothing"}
+	e, problem := p.lookupEndpoint(text)
+	if e == nil {
+		return resolution{problem: problem, loss: "an attachment is disabled and cannot send or receive traffic"}
 	}
 	addr, _ := netip.ParseAddr(text) // a name matches no route
 	route := FindRoute(p.routes, addr, role)
-	if route == nil || at.tier != "" {
-		return resolution{places: []*place{at}}
+	if route == nil || e.tier != "" {
+		return resolution{endpoints: []*endpoint{e}}
 	}
 	if routeSpec(route).Blackhole {
 		return resolution{loss: fmt.Sprintf("blackhole route %s drops all traffic to %s", route.Metadata.Name, addr)}
 	}
 	var r resolution
 	for _, hop := range routeSpec(route).NextHops {
-		attachment := p.find(p.attachments, hop.Attachment)
+		attachment := findEndpoint(p.attachments, hop.Attachment)
 		if attachment == nil {
 			r.loss = fmt.Sprintf("next hop %s of route %s is disabled", hop, route.Metadata.Name)
 			continue
 		}
 		// Next hops in one tier are subject to the same ACL.
-		if !slices.ContainsFunc(r.places, func(other *place) bool { return other.tier == attachment.tier }) {
-			via := *at
-			via.nextHop, via.tier, via.list, via.receives.routed = hop.Attachment, attachment.tier, attachment.list, true
-			r.places = append(r.places, &via)
+		if !slices.ContainsFunc(r.endpoints, func(other *endpoint) bool { return other.tier == attachment.tier }) {
+			via := *e
+			via.nextHop, via.tier, via.acl, via.dstAddrs.routed = hop.Attachment, attachment.tier, attachment.acl, true
+			r.endpoints = append(r.endpoints, &via)
 		}
 	}
 	return r

@@ -10,40 +10,41 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
-// Sample is a packet of an expectation's traffic.
+// Sample is a test packet for an expectation.
 type Sample struct {
 	Src, Dst netip.Addr
 	Header   traffic.Packet
-	Passes   bool // by the lists
+	Passes   bool // the ACLs allow the packet
 	// SrcNextHop and DstNextHop name the attachments that routed addresses are behind.
 	SrcNextHop, DstNextHop string
 }
 
-// Samples are packets that stand for an expectation's traffic, between addresses
-// outside and those that attachments have or, where free is wanted, could have. What
-// the same rules decide between the same addresses has its first header sent from
-// the lowest address to the highest, and its last one from the highest to the
-// lowest. Of more than limit that many are taken, in even steps; all is how many
-// there are.
-func (p *Policy) Samples(expectation *model.Resource, free bool, limit int) (some []Sample, all int) {
-	samples := p.samples(expectation.Spec.(*model.ExpectationSpec), free)
+// Samples returns packets that represent an expectation's traffic, and their total number. If there
+// are more than limit, it returns an evenly spaced selection.
+//
+// The packets use external addresses and those of attachments, and with includeFree also unassigned
+// addresses of tiers. Each range of headers that matches the same rules between the same addresses
+// yields two samples: its first header from the lowest source to the highest destination, and its
+// last header from the highest source to the lowest destination.
+func (p *Policy) Samples(expectation *model.Resource, includeFree bool, limit int) (selected []Sample, total int) {
+	samples := p.generateSamples(expectation.Spec.(*model.ExpectationSpec), includeFree)
 	for range samples {
-		all++
+		total++
 	}
 	i := 0
 	for s := range samples {
-		if i++; all <= limit || i*limit/all > (i-1)*limit/all {
-			some = append(some, s)
+		if i++; total <= limit || i*limit/total > (i-1)*limit/total {
+			selected = append(selected, s)
 		}
 	}
-	return some, all
+	return selected, total
 }
 
-func (p *Policy) samples(spec *model.ExpectationSpec, free bool) iter.Seq[Sample] {
+func (p *Policy) generateSamples(spec *model.ExpectationSpec, includeFree bool) iter.Seq[Sample] {
 	return func(yield func(Sample) bool) {
-		for _, from := range p.resolveEndpoint(spec.From, Source).places {
-			for _, to := range p.resolveEndpoint(spec.To, Destination).places {
-				for s := range samplePair(from, to, spec.Traffic, free) {
+		for _, from := range p.resolveEndpoint(spec.From, Source).endpoints {
+			for _, to := range p.resolveEndpoint(spec.To, Destination).endpoints {
+				for s := range samplePair(from, to, spec.Traffic, includeFree) {
 					if s.SrcNextHop, s.DstNextHop = from.nextHop, to.nextHop; !yield(s) {
 						return
 					}
@@ -53,27 +54,30 @@ func (p *Policy) samples(spec *model.ExpectationSpec, free bool) iter.Seq[Sample
 	}
 }
 
-func samplePair(from, to *place, wanted traffic.Set, free bool) iter.Seq[Sample] {
+// samplePair generates the samples between two endpoints.
+func samplePair(from, to *endpoint, wanted traffic.Set, includeFree bool) iter.Seq[Sample] {
 	if from.tier == "" && to.tier == "" {
 		return func(func(Sample) bool) {}
 	}
 	if staysInTier(from, to) {
-		from, to = from.unlisted(), to.unlisted()
+		from, to = from.withoutACL(), to.withoutACL()
 	}
-	senders, receivers := from.hosts, to.hosts
-	if free {
-		senders, receivers = from.free, to.free
+	senders, receivers := from.assigned, to.assigned
+	if includeFree {
+		senders, receivers = from.assignable, to.assignable
 	}
-	askable := askable()
-	rows, columns, replies := newJoiner(true).voices(from, to)
+	traceable := traceableTraffic()
+	ingress, egress, replies := newEvaluator(true).buildFilters(from, to)
 	return func(yield func(Sample) bool) {
-		for f := range traffic.Family(2) {
-			sources, targets := alike(rows.sheets[f], senders), alike(columns.sheets[f], receivers)
+		for _, f := range traffic.Families() {
+			sources, targets := classifyHosts(ingress.tables[f], senders), classifyHosts(egress.tables[f], receivers)
 			for _, source := range sources {
 				for _, target := range targets {
-					both := traffic.Join(source.said, target.said, func(row, column said) [2]said { return [2]said{row, column} })
-					cell := traffic.Join(both, replies.cases[f], func(s [2]said, number int) fate { return replies.fate(f, s[0], s[1], number) })
-					if !corners(f, cell, wanted, askable, source.hosts, target.hosts, yield) {
+					cells := traffic.Join(source.cells, target.cells, func(src, dst cell) [2]cell { return [2]cell{src, dst} })
+					outcomes := traffic.Join(cells, replies.cases[f], func(s [2]cell, replyCase int) outcome {
+						return replies.combineCells(f, s[0], s[1], replyCase)
+					})
+					if !yieldBoundarySamples(f, outcomes, wanted, traceable, source.hosts, target.hosts, yield) {
 						return
 					}
 				}
@@ -82,38 +86,39 @@ func samplePair(from, to *place, wanted traffic.Set, free bool) iter.Seq[Sample]
 	}
 }
 
-// alikes are hosts of which the same is said.
-type alikes struct {
-	said  traffic.Map[said]
+// hostClass is a set of host addresses that have the same column in a table.
+type hostClass struct {
+	cells traffic.Map[cell]
 	hosts []netipx.IPRange
 }
 
-// alike are the hosts of a sheet by what is said of them.
-func alike(s sheet[said], hosts *netipx.IPSet) (groups []alikes) {
-	if len(s.pieces) == 0 {
+// classifyHosts partitions hosts by their columns in t.
+func classifyHosts(t table[cell], hosts *netipx.IPSet) (groups []hostClass) {
+	if len(t.atoms) == 0 {
 		return nil
 	}
-	classes, examples := classify(s)
+	classes, representatives := classifyAtoms(t)
 	spans := classes.ByValue()
-	for class, column := range s.columns(examples) {
-		if here := intersect(rangeSet(s.ranges(spans[class])), hosts).Ranges(); len(here) > 0 {
-			groups = append(groups, alikes{column, here})
+	for class, column := range t.extractColumns(representatives) {
+		if members := intersectAddrs(mustRangeSet(t.addressRanges(spans[class])), hosts).Ranges(); len(members) > 0 {
+			groups = append(groups, hostClass{column, members})
 		}
 	}
 	return groups
 }
 
-// unlisted is the place for traffic that stays in its tier.
-func (p *place) unlisted() *place {
-	inside := *p
-	inside.list = nil
-	return &inside
+// withoutACL returns a copy of the endpoint for traffic within its tier, which is not filtered.
+func (e *endpoint) withoutACL() *endpoint {
+	unfiltered := *e
+	unfiltered.acl = nil
+	return &unfiltered
 }
 
-// askable is all but what can't be put to the test. Open vSwitch shows of later
-// fragments of IPv6 no protocol of their own, and ovn-trace takes all that looks like
-// a neighbour advertisement for a forged one, also what a router forwards.
-func askable() traffic.Set {
+// traceableTraffic returns the headers that can be checked with ovn-trace. It excludes IPv6
+// fragments of protocols other than 44, which Open vSwitch assigns to all later fragments. It also
+// excludes neighbor advertisements, which ovn-trace treats as forged even if a router forwards
+// them.
+func traceableTraffic() traffic.Set {
 	s := traffic.All()
 	const ipv6Frag, advertisement = 44, 136
 	for p := range 256 {
@@ -124,25 +129,28 @@ func askable() traffic.Set {
 	return s.Minus(traffic.ICMPTypes(traffic.IPv6, advertisement, advertisement))
 }
 
-// corners are the samples of a cell between the ends' hosts; false where no more
-// are wanted.
-func corners(f traffic.Family, cell traffic.Map[fate], wanted, askable traffic.Set, src, dst []netipx.IPRange, yield func(Sample) bool) bool {
+// yieldBoundarySamples yields two samples for each range of wanted headers with the same outcome.
+// It returns false if yield does.
+func yieldBoundarySamples(f traffic.Family, outcomes traffic.Map[outcome], wanted, traceable traffic.Set,
+	src, dst []netipx.IPRange, yield func(Sample) bool,
+) bool {
 	last := func(ranges []netipx.IPRange) netip.Addr { return ranges[len(ranges)-1].To() }
-	at := traffic.Point(0)
-	for _, step := range cell {
-		here := traffic.OnLine(f, []traffic.Span{{First: at, Last: step.Last}}).Intersect(wanted)
-		for _, span := range here.Spans(f) {
-			tried := traffic.OnLine(f, []traffic.Span{span}).Intersect(askable).Spans(f)
-			if len(tried) == 0 {
+	start := traffic.Point(0)
+	for _, step := range outcomes {
+		headers := traffic.FromSpans(f, []traffic.Span{{First: start, Last: step.Last}}).Intersect(wanted)
+		for _, span := range headers.Spans(f) {
+			usable := traffic.FromSpans(f, []traffic.Span{span}).Intersect(traceable).Spans(f)
+			if len(usable) == 0 {
 				continue
 			}
-			first := Sample{Src: src[0].From(), Dst: last(dst), Header: tried[0].First.Packet(f), Passes: step.Value.passes()}
-			second := Sample{Src: last(src), Dst: dst[0].From(), Header: tried[len(tried)-1].Last.Packet(f), Passes: step.Value.passes()}
+			allowed := step.Value.isAllowed()
+			first := Sample{Src: src[0].From(), Dst: last(dst), Header: usable[0].First.Packet(f), Passes: allowed}
+			second := Sample{Src: last(src), Dst: dst[0].From(), Header: usable[len(usable)-1].Last.Packet(f), Passes: allowed}
 			if first.Src != first.Dst && !yield(first) || second != first && second.Src != second.Dst && !yield(second) {
 				return false
 			}
 		}
-		at = step.Last + 1
+		start = step.Last + 1
 	}
 	return true
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
-// summary is what ovn-trace says of a packet from one tier to another.
-const summary = `ingress(dp="v/a", inport="a1") {
+// routedSummary is the output of ovn-trace --summary for a packet between two tiers.
+const routedSummary = `ingress(dp="v/a", inport="a1") {
     next;
     ct_next(ct_state=new|trk) {
         next;
@@ -34,14 +34,14 @@ const summary = `ingress(dp="v/a", inport="a1") {
 };
 `
 
-// FuzzReadSummary: whatever ovn-trace says, its verdict is one of those there
-// are, and tells the ports of what is delivered alone.
-func FuzzReadSummary(f *testing.F) {
-	f.Add(summary, "v", "a1")
+// FuzzParseSummary checks that any input yields a known outcome, and that only delivered packets
+// have output ports.
+func FuzzParseSummary(f *testing.F) {
+	f.Add(routedSummary, "v", "a1")
 	f.Add("ingress(dp=v, inport=a1) {\n  reject {\n  };\n};\n", "v", "a1")
 	f.Add("ingress(dp=\"v\") {\narp {\n", "v", "")
-	f.Fuzz(func(t *testing.T, account, router, sender string) {
-		v := trace.ReadSummary(account, router, sender)
+	f.Fuzz(func(t *testing.T, summary, router, sender string) {
+		v := trace.ParseSummary(summary, router, sender)
 		require.Contains(t, []api.Outcome{api.OutcomeDelivered, api.OutcomeDropped, api.OutcomeRejected, api.OutcomeAnswered, api.OutcomeNoHost}, v.Outcome)
 		require.Equal(t, v.Outcome == api.OutcomeDelivered, len(v.Ports) > 0)
 		require.True(t, v.Agrees(v))

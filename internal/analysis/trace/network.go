@@ -1,13 +1,14 @@
-// Package trace walks a packet over rows of the northbound database and tells
-// what becomes of it and which rows decided. It needs no OVN: the rows may be
-// those of a plan.
+// Package trace simulates the path of a packet through northbound database rows, and reports the
+// outcome and the rows that matched. It does not need a running OVN, so it also works on planned
+// rows. [OVN] obtains the same result from ovn-trace(8) for comparison.
 //
-// It knows what ovn-northd(8) makes of switches, their ACLs, routers, their
-// policies and routes, for the first packet of a connection and
-// for the multicast frames of OVN 23.03. It does not know ARP, neighbour
-// discovery and DHCP as services, port groups with ports, address sets, load
-// balancers, NAT, unmanaged routes, learned MACs, dynamic addresses, and ports of
-// other types than a guest's and a router's.
+// The simulation follows ovn-northd(8) for switches, ACLs, routers, router policies and static
+// routes. It covers the first packet of a connection, and handles multicast frames as OVN 23.03
+// does.
+//
+// It does not model the ARP, neighbor discovery and DHCP responders, port group membership, address
+// sets, load balancers, NAT, unmanaged routes, learned MACs, dynamic addresses, or port types other
+// than VIF and router.
 package trace
 
 import (
@@ -21,116 +22,116 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
-// Network is the rows of a state, ready to be walked. It is not changed by
-// walks, which may run at the same time.
+// Network is a logical topology built from northbound rows. It is immutable and safe for concurrent
+// use.
 type Network struct {
-	guests   map[string]*port // by the name of the switch port
-	gateways map[string]*gateway
+	guestPorts  map[string]*switchPort // by name
+	routerPorts map[string]*routerPort
 }
 
-// lswitch is a switch with its ACLs, each direction with the highest priority
-// first.
-type lswitch struct {
+// logicalSwitch is a Logical_Switch with its ports and ACLs.
+type logicalSwitch struct {
 	name     string
-	stateful bool // northd tracks connections on it
-	ports    []*port
-	acls     map[string][]*nbdb.ACL
+	stateful bool // has an allow-related ACL, so OVN tracks connections
+	ports    []*switchPort
+	acls     map[string][]*nbdb.ACL // by direction, highest priority first
 }
 
-// port is a port of a switch: a guest's, or the one that leads to a router.
-type port struct {
-	row      *nbdb.LogicalSwitchPort
-	sw       *lswitch
-	owned    []identity // its addresses
-	security []identity // what it may use; empty: anything
-	gateway  *gateway   // nil for a guest's
+// switchPort is a Logical_Switch_Port that connects to a guest or to a router.
+type switchPort struct {
+	row        *nbdb.LogicalSwitchPort
+	sw         *logicalSwitch
+	addresses  []addressEntry
+	security   []addressEntry // empty if port security is off
+	routerPort *routerPort    // nil for a guest port
 }
 
-// identity is a MAC and the addresses that go with it, none meaning any.
-type identity struct {
+// addressEntry is an element of the addresses or port_security column. In port_security, an entry
+// without IP addresses allows all of them.
+type addressEntry struct {
 	mac   [6]byte
 	addrs []netip.Prefix
 }
 
-// lrouter is a router with its policies, the highest priority first.
-type lrouter struct {
-	name     string
-	disabled bool
-	central  bool // bound to one chassis: a gateway router
-	policies []*nbdb.LogicalRouterPolicy
-	routes   []staticRoute
-	gateways []*gateway
+// logicalRouter is a Logical_Router with its ports, routes and policies.
+type logicalRouter struct {
+	name        string
+	disabled    bool
+	centralized bool                        // a gateway router, bound to one chassis
+	policies    []*nbdb.LogicalRouterPolicy // highest priority first
+	routes      []staticRoute
+	ports       []*routerPort
 }
 
-// gateway is a port of a router and the switch port that leads to it.
-type gateway struct {
+// routerPort is a Logical_Router_Port.
+type routerPort struct {
 	name      string
-	router    *lrouter
+	router    *logicalRouter
 	disabled  bool
 	mac       [6]byte
-	networks  []netip.Prefix // addresses with the lengths of their networks
+	networks  []netip.Prefix // the port's addresses, with their prefix lengths
 	linkLocal netip.Addr
-	peer      *port // nil when no switch leads here
+	peer      *switchPort // nil if no switch is connected
 }
 
-// NewNetwork reads the rows of a state. It fails on a row whose addresses
-// can't be read.
+// NewNetwork builds a Network from the rows in state. It returns an error if a row contains an
+// invalid address or a managed static route uses unsupported columns.
 func NewNetwork(state *nbdb.State) (*Network, error) {
-	n := &Network{guests: map[string]*port{}, gateways: map[string]*gateway{}}
+	n := &Network{guestPorts: map[string]*switchPort{}, routerPorts: map[string]*routerPort{}}
 	for _, row := range nbdb.All[*nbdb.LogicalRouter](state) {
-		if err := n.router(state, row); err != nil {
-			return nil, fmt.Errorf("reading the router %s: %w", row.Name, err)
+		if err := n.addRouter(state, row); err != nil {
+			return nil, fmt.Errorf("router %q: %w", row.Name, err)
 		}
 	}
 	for _, row := range nbdb.All[*nbdb.LogicalSwitch](state) {
-		if err := n.lswitch(state, row); err != nil {
-			return nil, fmt.Errorf("reading the switch %s: %w", row.Name, err)
+		if err := n.addSwitch(state, row); err != nil {
+			return nil, fmt.Errorf("switch %q: %w", row.Name, err)
 		}
 	}
 	return n, nil
 }
 
-func (n *Network) router(state *nbdb.State, row *nbdb.LogicalRouter) error {
-	r := &lrouter{name: row.Name, disabled: isFalse(row.Enabled), central: row.Options["chassis"] != ""}
-	for _, id := range row.Policies {
-		if p := nbdb.Lookup[*nbdb.LogicalRouterPolicy](state, id); p != nil {
+func (n *Network) addRouter(state *nbdb.State, row *nbdb.LogicalRouter) error {
+	r := &logicalRouter{name: row.Name, disabled: isFalse(row.Enabled), centralized: row.Options["chassis"] != ""}
+	for _, uuid := range row.Policies {
+		if p := nbdb.Lookup[*nbdb.LogicalRouterPolicy](state, uuid); p != nil {
 			r.policies = append(r.policies, p)
 		}
 	}
 	slices.SortStableFunc(r.policies, func(a, b *nbdb.LogicalRouterPolicy) int { return cmp.Compare(b.Priority, a.Priority) })
-	for _, id := range row.StaticRoutes {
-		if err := r.addRoute(nbdb.Lookup[*nbdb.LogicalRouterStaticRoute](state, id)); err != nil {
+	for _, uuid := range row.StaticRoutes {
+		if err := r.addRoute(nbdb.Lookup[*nbdb.LogicalRouterStaticRoute](state, uuid)); err != nil {
 			return err
 		}
 	}
-	for _, id := range row.Ports {
-		lrp := nbdb.Lookup[*nbdb.LogicalRouterPort](state, id)
+	for _, uuid := range row.Ports {
+		lrp := nbdb.Lookup[*nbdb.LogicalRouterPort](state, uuid)
 		if lrp == nil {
 			continue
 		}
-		g := &gateway{name: lrp.Name, router: r, disabled: isFalse(lrp.Enabled)}
+		rp := &routerPort{name: lrp.Name, router: r, disabled: isFalse(lrp.Enabled)}
 		var err error
-		if g.mac, err = parseMAC(lrp.MAC); err != nil {
+		if rp.mac, err = parseMAC(lrp.MAC); err != nil {
 			return fmt.Errorf("port %s: %w", lrp.Name, err)
 		}
-		g.linkLocal = linkLocal(g.mac)
+		rp.linkLocal = linkLocal(rp.mac)
 		for _, text := range lrp.Networks {
 			p, err := netip.ParsePrefix(text)
 			if err != nil {
 				return fmt.Errorf("port %s: %w", lrp.Name, err)
 			}
-			g.networks = append(g.networks, p)
+			rp.networks = append(rp.networks, p)
 		}
-		r.gateways = append(r.gateways, g)
-		n.gateways[g.name] = g
+		r.ports = append(r.ports, rp)
+		n.routerPorts[rp.name] = rp
 	}
 	return nil
 }
 
-func (n *Network) lswitch(state *nbdb.State, row *nbdb.LogicalSwitch) error {
-	sw := &lswitch{name: row.Name, acls: map[string][]*nbdb.ACL{}}
-	for _, id := range row.ACLs {
-		if acl := nbdb.Lookup[*nbdb.ACL](state, id); acl != nil {
+func (n *Network) addSwitch(state *nbdb.State, row *nbdb.LogicalSwitch) error {
+	sw := &logicalSwitch{name: row.Name, acls: map[string][]*nbdb.ACL{}}
+	for _, uuid := range row.ACLs {
+		if acl := nbdb.Lookup[*nbdb.ACL](state, uuid); acl != nil {
 			sw.acls[acl.Direction] = append(sw.acls[acl.Direction], acl)
 			sw.stateful = sw.stateful || acl.Action == "allow-related"
 		}
@@ -138,41 +139,41 @@ func (n *Network) lswitch(state *nbdb.State, row *nbdb.LogicalSwitch) error {
 	for _, acls := range sw.acls {
 		slices.SortStableFunc(acls, func(a, b *nbdb.ACL) int { return cmp.Compare(b.Priority, a.Priority) })
 	}
-	for _, id := range row.Ports {
-		lsp := nbdb.Lookup[*nbdb.LogicalSwitchPort](state, id)
+	for _, uuid := range row.Ports {
+		lsp := nbdb.Lookup[*nbdb.LogicalSwitchPort](state, uuid)
 		if lsp == nil {
 			continue
 		}
-		p := &port{row: lsp, sw: sw}
+		p := &switchPort{row: lsp, sw: sw}
 		switch lsp.Type {
 		case "":
 			sw.ports = append(sw.ports, p)
 		case "router":
-			if p.gateway = n.gateways[lsp.Options["router-port"]]; p.gateway != nil {
-				p.gateway.peer = p
+			if p.routerPort = n.routerPorts[lsp.Options["router-port"]]; p.routerPort != nil {
+				p.routerPort.peer = p
 				sw.ports = append(sw.ports, p)
 			}
 			continue
 		default:
 			continue
 		}
-		n.guests[lsp.Name] = p
+		n.guestPorts[lsp.Name] = p
 		var err error
-		if p.owned, err = identities(lsp.Addresses); err != nil {
+		if p.addresses, err = parseAddressEntries(lsp.Addresses); err != nil {
 			return fmt.Errorf("addresses of port %s: %w", lsp.Name, err)
 		}
-		if p.security, err = identities(lsp.PortSecurity); err != nil {
+		if p.security, err = parseAddressEntries(lsp.PortSecurity); err != nil {
 			return fmt.Errorf("port security of port %s: %w", lsp.Name, err)
 		}
 	}
 	return nil
 }
 
-// identities reads the texts of Logical_Switch_Port's addresses or
-// port_security (ovn-nb(5)): a prefix without host bits stands for all of its
-// addresses, one with them for the one address.
-func identities(texts []string) ([]identity, error) {
-	var out []identity
+// parseAddressEntries parses the addresses or port_security column of a Logical_Switch_Port. As in
+// ovn-nb(5), a prefix with host bits means that single address, and a prefix without them means the
+// whole subnet.
+func parseAddressEntries(texts []string) ([]addressEntry, error) {
+	var out []addressEntry
 	for _, text := range texts {
 		words := slices.DeleteFunc(strings.Fields(text), func(w string) bool { return w == "unknown" || w == "dynamic" })
 		if len(words) == 0 {
@@ -182,7 +183,7 @@ func identities(texts []string) ([]identity, error) {
 		if err != nil {
 			return nil, err
 		}
-		id := identity{mac: mac}
+		entry := addressEntry{mac: mac}
 		for _, word := range words[1:] {
 			p, err := netip.ParsePrefix(word)
 			if err != nil {
@@ -195,25 +196,26 @@ func identities(texts []string) ([]identity, error) {
 			if p != p.Masked() {
 				p = netip.PrefixFrom(p.Addr(), p.Addr().BitLen())
 			}
-			id.addrs = append(id.addrs, p)
+			entry.addrs = append(entry.addrs, p)
 		}
-		out = append(out, id)
+		out = append(out, entry)
 	}
 	return out, nil
 }
 
-// mayUse tells whether port security grants the identity an address. With any
-// IPv6 address OVN grants the link-local one of the MAC.
-func (id identity) mayUse(a netip.Addr) bool {
-	return len(id.addrs) == 0 || contains(id.addrs, a) ||
-		a == linkLocal(id.mac) && slices.ContainsFunc(id.addrs, func(p netip.Prefix) bool { return p.Addr().Is6() })
+// allowsAddr reports whether a port security entry allows an address. If the entry has any IPv6
+// address, OVN also allows the link-local address derived from its MAC.
+func (entry addressEntry) allowsAddr(a netip.Addr) bool {
+	return len(entry.addrs) == 0 || containsAddr(entry.addrs, a) ||
+		a == linkLocal(entry.mac) && slices.ContainsFunc(entry.addrs, func(p netip.Prefix) bool { return p.Addr().Is6() })
 }
 
-func contains(prefixes []netip.Prefix, addr netip.Addr) bool {
+func containsAddr(prefixes []netip.Prefix, addr netip.Addr) bool {
 	return slices.ContainsFunc(prefixes, func(p netip.Prefix) bool { return p.Contains(addr) })
 }
 
 func isFalse(b *bool) bool { return b != nil && !*b }
 
-// predicate evaluates one predicate of package match.
-func predicate(p match.Pred, packet match.Packet) bool { return match.Eval(match.Is(p), packet) }
+func matchesPredicate(p match.Predicate, packet match.Packet) bool {
+	return match.Eval(match.Is(p), packet)
+}

@@ -19,7 +19,7 @@ type staticRoute struct {
 
 // addRoute adds a static route. It skips unmanaged routes, which usually lead to
 // NAT or to port types that this package does not model.
-func (r *lrouter) addRoute(row *nbdb.LogicalRouterStaticRoute) (err error) {
+func (r *logicalRouter) addRoute(row *nbdb.LogicalRouterStaticRoute) (err error) {
 	if row == nil || row.ExternalIDs[nbdb.KeyPrefix+"key"] == "" {
 		return nil
 	}
@@ -38,12 +38,12 @@ func (r *lrouter) addRoute(row *nbdb.LogicalRouterStaticRoute) (err error) {
 // selectRoute returns the output port and the next hop for a destination. The
 // port is nil if there is no route, or a blackhole. A connected network wins over
 // a static route of the same length.
-func (w *walk) selectRoute(in *gateway, dst netip.Addr) (*gateway, netip.Addr) {
-	out, longest := in.router.connected(in, dst)
+func (w *walker) selectRoute(in *routerPort, dst netip.Addr) (*routerPort, netip.Addr) {
+	out, longest := in.router.findConnectedRoute(in, dst)
 	var group []staticRoute
 	for _, route := range in.router.routes {
 		switch bits := route.prefix.Bits(); {
-		case w.from.IgnoreRoutes || !route.prefix.Contains(dst):
+		case w.opts.IgnoreRoutes || !route.prefix.Contains(dst):
 		case bits > longest:
 			group, longest = []staticRoute{route}, bits
 		case bits == longest && group != nil:
@@ -53,8 +53,8 @@ func (w *walk) selectRoute(in *gateway, dst netip.Addr) (*gateway, netip.Addr) {
 	if group == nil {
 		return out, dst
 	}
-	route := group[max(0, slices.IndexFunc(group, func(r staticRoute) bool { return r.nextHop == w.from.NextHop }))]
+	route := group[max(0, slices.IndexFunc(group, func(r staticRoute) bool { return r.nextHop == w.opts.NextHop }))]
 	w.verdict.Route, w.verdict.NextHop = route.row, route.nextHop
-	out, _ = in.router.connected(in, route.nextHop)
+	out, _ = in.router.findConnectedRoute(in, route.nextHop)
 	return out, route.nextHop
 }

@@ -11,73 +11,71 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
-// Endpoint is where a packet starts: the name of a guest's port on a switch,
-// or that of a router's port, where it then comes in as if from beyond.
-type Endpoint struct {
+// WalkOptions specifies where a packet enters the network and how it is routed.
+type WalkOptions struct {
+	// Port names a guest's switch port, or a router port for a packet from outside the VPC.
 	Port string `json:"port"`
 	// NextHop selects a member of an ECMP group. The default is any member.
 	NextHop netip.Addr `json:"nextHop,omitzero"`
-	// IgnoreRoutes walks as if there were no static routes.
+	// IgnoreRoutes disables static routes.
 	IgnoreRoutes bool `json:"ignoreRoutes,omitempty"`
 }
 
-// Step is a row that matched, in the order of the packet's way.
+// Step describes an ACL or router policy that matched a packet.
 type Step struct {
 	Datapath  string `json:"datapath"`      // the switch or router
 	Direction string `json:"direction"`     // from-lport, to-lport or policy
-	Port      string `json:"port"`          // where the packet came in, or was to go out
-	Key       string `json:"key,omitempty"` // what the row realises, for rows of this project
+	Port      string `json:"port"`          // output port for to-lport, otherwise input port
+	Key       string `json:"key,omitempty"` // row key; empty for unmanaged rows
 	Priority  int    `json:"priority"`
 	Match     string `json:"match"`
 	Action    string `json:"action"`
-	Row       string `json:"row"`
+	Row       string `json:"row"` // UUID
 }
 
-// Verdict is what becomes of a packet and why.
+// Verdict is the result of tracing a packet.
 type Verdict struct {
 	Outcome api.Outcome `json:"outcome"`
-	Ports   []string    `json:"ports,omitempty"`  // of guests that get it, sorted
-	Reason  string      `json:"reason,omitempty"` // where no row decided
-	Routed  bool        `json:"routed,omitempty"` // a router has got it
-	Steps   []Step      `json:"steps"`
+	Ports   []string    `json:"ports,omitempty"`  // guest ports that receive the packet, sorted
+	Reason  string      `json:"reason,omitempty"` // cause of a drop, unless it was an ACL or policy
+	Routed  bool        `json:"routed,omitempty"` // whether the packet reached a router
+	Steps   []Step      `json:"steps"`            // in path order
 	// Route and NextHop are set if the packet, or the router's reply, takes a static route.
 	Route   *nbdb.LogicalRouterStaticRoute `json:"-"`
 	NextHop netip.Addr                     `json:"nextHop,omitzero"`
 }
 
-// PortSecurity is the Reason where a port's port_security stands against a
-// packet.
+// PortSecurity is the Reason for a packet that port security drops.
 const PortSecurity = "port security"
 
-// The values of ACL direction, and what stands in a Step of a policy.
+// Values of Step.Direction.
 const (
 	fromLport = "from-lport"
 	toLport   = "to-lport"
 	policy    = "policy"
 )
 
-// Walk sends a packet, the first of its connection, on its way over a state's
-// rows. It fails when there is no such port, or when a row on the way can't be
-// read: what OVN would make of it isn't known.
-func Walk(state *nbdb.State, from Endpoint, p match.Packet) (Verdict, error) {
+// Walk builds a Network from state and calls [Network.Walk].
+func Walk(state *nbdb.State, opts WalkOptions, p match.Packet) (Verdict, error) {
 	n, err := NewNetwork(state)
 	if err != nil {
 		return Verdict{}, err
 	}
-	return n.Walk(from, p)
+	return n.Walk(opts, p)
 }
 
-// Walk is the function Walk over the network's rows. It sets the packet's
-// Inport and Outport.
-func (n *Network) Walk(from Endpoint, p match.Packet) (Verdict, error) {
-	w := &walk{from: from}
+// Walk traces p as the first packet of a connection, ignoring its Inport and Outport. It returns an
+// error if the starting port does not exist, or if a row on the path has an invalid or unsupported
+// match or action.
+func (n *Network) Walk(opts WalkOptions, p match.Packet) (Verdict, error) {
+	w := &walker{opts: opts}
 	var outcome api.Outcome
-	if at, ok := n.guests[from.Port]; ok {
-		outcome = w.send(at, p)
-	} else if g, ok := n.gateways[from.Port]; ok {
-		outcome = w.route(g, p, nil)
+	if sender, ok := n.guestPorts[opts.Port]; ok {
+		outcome = w.receiveFromGuest(sender, p)
+	} else if rp, ok := n.routerPorts[opts.Port]; ok {
+		outcome = w.routePacket(rp, p, nil)
 	} else {
-		return Verdict{}, fmt.Errorf("there is no port %q of a guest or router", from.Port)
+		return Verdict{}, fmt.Errorf("guest or router port %q not found", opts.Port)
 	}
 	if w.err != nil {
 		return Verdict{}, w.err
@@ -85,61 +83,63 @@ func (n *Network) Walk(from Endpoint, p match.Packet) (Verdict, error) {
 	slices.Sort(w.verdict.Ports)
 	w.verdict.Outcome = outcome
 	if outcome != api.OutcomeDropped {
-		w.verdict.Reason = "" // of a copy
+		w.verdict.Reason = "" // may have been set for a dropped copy of a flooded frame
 	}
 	return w.verdict, nil
 }
 
-// walk is one packet's way.
-type walk struct {
-	from    Endpoint
+// walker holds the state of one call to Walk.
+type walker struct {
+	opts    WalkOptions
 	verdict Verdict
 	err     error
 }
 
-func (w *walk) drop(reason string) api.Outcome {
+func (w *walker) dropPacket(reason string) api.Outcome {
 	w.verdict.Reason = reason
 	return api.OutcomeDropped
 }
 
-// send is a guest's packet on its way into the switch.
-func (w *walk) send(from *port, p match.Packet) api.Outcome {
+// receiveFromGuest runs the switch's ingress pipeline for a packet from a guest.
+func (w *walker) receiveFromGuest(from *switchPort, p match.Packet) api.Outcome {
 	if isFalse(from.row.Enabled) {
-		return w.drop("the port is disabled")
+		return w.dropPacket("the port is disabled")
 	}
 	if !from.maySend(p) {
-		return w.drop(PortSecurity)
+		return w.dropPacket(PortSecurity)
 	}
 	p.Inport, p.Outport = from.row.Name, ""
-	action := w.acls(from.sw, fromLport, from.row.Name, p)
-	if outcome, stopped := stops(action); stopped {
+	action := w.applyACLs(from.sw, fromLport, from.row.Name, p)
+	if outcome, stopped := terminalOutcome(action); stopped {
 		return outcome
 	}
 	if from.sw.stateful && action != "allow-stateless" {
-		return w.lookup(from, p, from)
+		return w.switchFrame(from, p, from)
 	}
-	return w.lookup(from, p, nil)
+	return w.switchFrame(from, p, nil)
 }
 
-// lookup finds the ports of the switch that the frame is for. tracked is the
-// port where replies will be known, nil for none.
-func (w *walk) lookup(from *port, p match.Packet, tracked *port) api.Outcome {
-	flood := predicate(match.EthMcast, p)
-	unknown := !slices.ContainsFunc(from.sw.ports, func(to *port) bool {
-		return to.hasMAC(p.EthDst) || to.gateway != nil && to.gateway.mac == p.EthDst
+// switchFrame forwards a frame by its destination MAC. tracked is the port that has a conntrack
+// entry for the packet, or nil.
+func (w *walker) switchFrame(from *switchPort, p match.Packet, tracked *switchPort) api.Outcome {
+	flood := matchesPredicate(match.EthMcast, p)
+	unknown := !slices.ContainsFunc(from.sw.ports, func(to *switchPort) bool {
+		return to.hasMAC(p.EthDst) || to.hasRouterMAC(p.EthDst)
 	})
 	outcomes := map[api.Outcome]bool{}
 	for _, to := range from.sw.ports {
 		switch {
 		case to == from:
-		case to.gateway != nil && (flood || to.gateway.mac == p.EthDst):
-			outcomes[w.toRouter(to, p, tracked)] = true
-		case to.gateway == nil && (flood || to.hasMAC(p.EthDst) || unknown && slices.Contains(to.row.Addresses, "unknown")):
-			outcomes[w.deliver(to, p)] = true
+		case to.routerPort != nil && (flood || to.routerPort.mac == p.EthDst):
+			outcomes[w.deliverToRouter(to, p, tracked)] = true
+		case to.routerPort == nil && (flood || to.hasMAC(p.EthDst) || unknown && slices.Contains(to.row.Addresses, "unknown")):
+			outcomes[w.deliverToGuest(to, p)] = true
 		}
 	}
-	// What happened to a copy is of less interest than who got one.
-	for _, o := range []api.Outcome{api.OutcomeDelivered, api.OutcomeAnswered, api.OutcomeRejected, api.OutcomeNoHost, api.OutcomeNoRoute, api.OutcomeDropped} {
+	// The copies of a flooded frame can have different outcomes. Report the most successful.
+	for _, o := range []api.Outcome{
+		api.OutcomeDelivered, api.OutcomeAnswered, api.OutcomeRejected, api.OutcomeNoHost, api.OutcomeNoRoute, api.OutcomeDropped,
+	} {
 		if outcomes[o] {
 			return o
 		}
@@ -147,67 +147,69 @@ func (w *walk) lookup(from *port, p match.Packet, tracked *port) api.Outcome {
 	return api.OutcomeNoHost
 }
 
-// deliver is the way out of the switch to a guest.
-func (w *walk) deliver(to *port, p match.Packet) api.Outcome {
+// deliverToGuest runs the switch's egress pipeline for a guest port.
+func (w *walker) deliverToGuest(to *switchPort, p match.Packet) api.Outcome {
 	if isFalse(to.row.Enabled) {
-		return w.drop("the port is disabled")
+		return w.dropPacket("the port is disabled")
 	}
 	p.Outport = to.row.Name
-	if outcome, stopped := stops(w.acls(to.sw, toLport, to.row.Name, p)); stopped {
+	if outcome, stopped := terminalOutcome(w.applyACLs(to.sw, toLport, to.row.Name, p)); stopped {
 		return outcome
 	}
 	if !to.mayReceive(p) {
-		return w.drop(PortSecurity)
+		return w.dropPacket(PortSecurity)
 	}
 	w.verdict.Ports = append(w.verdict.Ports, to.row.Name)
 	return api.OutcomeDelivered
 }
 
-// toRouter is the way out of the switch to a router.
-func (w *walk) toRouter(to *port, p match.Packet, tracked *port) api.Outcome {
+// deliverToRouter runs the switch's egress pipeline for a router port, and then routes the packet.
+func (w *walker) deliverToRouter(to *switchPort, p match.Packet, tracked *switchPort) api.Outcome {
 	p.Outport = to.row.Name
-	if outcome, stopped := stops(w.acls(to.sw, toLport, to.row.Name, p)); stopped {
+	if outcome, stopped := terminalOutcome(w.applyACLs(to.sw, toLport, to.row.Name, p)); stopped {
 		return outcome
 	}
-	return w.route(to.gateway, p, tracked)
+	return w.routePacket(to.routerPort, p, tracked)
 }
 
-// fromRouter is the way into the switch from a router.
-func (w *walk) fromRouter(g *gateway, to *port, p match.Packet) api.Outcome {
-	p.Inport, p.Outport = g.peer.row.Name, ""
-	if outcome, stopped := stops(w.acls(g.peer.sw, fromLport, g.peer.row.Name, p)); stopped {
+// receiveFromRouter runs the switch's ingress pipeline for a routed packet, and then delivers it.
+func (w *walker) receiveFromRouter(rp *routerPort, to *switchPort, p match.Packet) api.Outcome {
+	p.Inport, p.Outport = rp.peer.row.Name, ""
+	if outcome, stopped := terminalOutcome(w.applyACLs(rp.peer.sw, fromLport, rp.peer.row.Name, p)); stopped {
 		return outcome
 	}
-	return w.deliver(to, p)
+	return w.deliverToGuest(to, p)
 }
 
-// acls is the action of the first row that matches; without one OVN allows.
-func (w *walk) acls(sw *lswitch, direction, at string, p match.Packet) (action string) {
-	if alwaysAllowed(p) {
+// applyACLs returns the action of the first matching ACL row. OVN's default is to allow.
+func (w *walker) applyACLs(sw *logicalSwitch, direction, portName string, p match.Packet) (action string) {
+	if bypassesACLs(p) {
 		return "allow"
 	}
 	for _, row := range sw.acls[direction] {
-		if w.matches(row.Match, p, "ACL", row.UUID) {
-			w.step(Step{sw.name, direction, at, row.ExternalIDs[nbdb.KeyPrefix+"key"], row.Priority, row.Match, row.Action, row.UUID})
+		if w.evalMatch(row.Match, p, "ACL", row.UUID) {
+			w.addStep(Step{sw.name, direction, portName, row.ExternalIDs[nbdb.KeyPrefix+"key"], row.Priority, row.Match, row.Action, row.UUID})
 			return row.Action
 		}
 	}
 	return "allow"
 }
 
-func (w *walk) step(s Step) { w.verdict.Steps = append(w.verdict.Steps, s) }
+func (w *walker) addStep(s Step) { w.verdict.Steps = append(w.verdict.Steps, s) }
 
-func (w *walk) matches(text string, p match.Packet, what string, row string) bool {
+// evalMatch reports whether the packet matches a row's expression. It records a parse error in
+// w.err.
+func (w *walker) evalMatch(text string, p match.Packet, table, uuid string) bool {
 	e, err := match.Parse(text)
 	if err != nil {
-		w.err = fmt.Errorf("the match of %s %s can't be read: %w", what, row, err)
+		w.err = fmt.Errorf("cannot evaluate %s %s: %w", table, uuid, err)
 		return false
 	}
 	return match.Eval(e, p)
 }
 
-// stops tells whether an ACL's action ends a packet's way.
-func stops(action string) (api.Outcome, bool) {
+// terminalOutcome returns the outcome of an ACL action, and true if the action stops the packet.
+func terminalOutcome(action string) (api.Outcome, bool) {
 	switch action {
 	case "drop":
 		return api.OutcomeDropped, true
@@ -217,15 +219,15 @@ func stops(action string) (api.Outcome, bool) {
 	return "", false
 }
 
-// alwaysAllowed is what ovn-northd lets pass every switch with ACLs: neighbour
-// and router discovery, and MLD (ovn-northd(8), from-lport ACLs, 65532).
-func alwaysAllowed(p match.Packet) bool {
-	for _, nd := range []match.Pred{match.ND, match.NDRA, match.NDRS} {
-		if predicate(nd, p) {
+// bypassesACLs reports whether the packet is neighbor discovery, router discovery or MLD, which OVN
+// always allows (ovn-northd(8), from-lport ACLs, priority 65532).
+func bypassesACLs(p match.Packet) bool {
+	for _, nd := range []match.Predicate{match.ND, match.NDRA, match.NDRS} {
+		if matchesPredicate(nd, p) {
 			return true
 		}
 	}
-	if !predicate(match.ICMP6, p) || p.Frag {
+	if !matchesPredicate(match.ICMP6, p) || p.Frag {
 		return false
 	}
 	return isLinkLocal(p.Src) && p.ICMPType >= 130 && p.ICMPType <= 132 ||
@@ -234,36 +236,40 @@ func alwaysAllowed(p match.Packet) bool {
 
 func isLinkLocal(a netip.Addr) bool { return netip.MustParsePrefix("fe80::/10").Contains(a) }
 
-func (p *port) hasMAC(mac [6]byte) bool {
-	return slices.ContainsFunc(p.owned, func(id identity) bool { return id.mac == mac })
+func (p *switchPort) hasMAC(mac [6]byte) bool {
+	return slices.ContainsFunc(p.addresses, func(entry addressEntry) bool { return entry.mac == mac })
 }
 
-// maySend is port security on the way in (ovn-nb(5), port_security): also
-// what a guest without an address sends.
-func (p *port) maySend(k match.Packet) bool {
+// hasRouterMAC reports whether p connects to a router port with the given MAC.
+func (p *switchPort) hasRouterMAC(mac [6]byte) bool {
+	return p.routerPort != nil && p.routerPort.mac == mac
+}
+
+// maySend reports whether port security allows the guest to send the packet (ovn-nb(5),
+// port_security). DHCP and ICMPv6 may also use the unspecified source address.
+func (p *switchPort) maySend(pkt match.Packet) bool {
 	if len(p.security) == 0 {
 		return true
 	}
-	return slices.ContainsFunc(p.security, func(id identity) bool {
-		dhcp := predicate(match.IP4, k) && k.Src.IsUnspecified() && k.Proto == 17 && k.SrcPort == 68 && k.DstPort == 67
-		unspecified := predicate(match.IP6, k) && k.Src.IsUnspecified() && k.Proto == 58
-		return id.mac == k.EthSrc && id.mayUse(k.Src) || id.mac == k.EthSrc && (dhcp || unspecified)
+	return slices.ContainsFunc(p.security, func(entry addressEntry) bool {
+		dhcp := matchesPredicate(match.IP4, pkt) && pkt.Src.IsUnspecified() && pkt.Proto == protoUDP && pkt.SrcPort == 68 && pkt.DstPort == 67
+		unspecified := matchesPredicate(match.IP6, pkt) && pkt.Src.IsUnspecified() && pkt.Proto == protoICMPv6
+		return entry.mac == pkt.EthSrc && (entry.allowsAddr(pkt.Src) || dhcp || unspecified)
 	})
 }
 
-// mayReceive is port security on the way out: multicast frames pass.
-func (p *port) mayReceive(k match.Packet) bool {
-	if len(p.security) == 0 || predicate(match.EthMcast, k) {
+// mayReceive reports whether port security allows delivery of the packet. Multicast frames are
+// always allowed, and multicast and broadcast IP destinations need no entry (ovn-nb(5)).
+func (p *switchPort) mayReceive(pkt match.Packet) bool {
+	if len(p.security) == 0 || matchesPredicate(match.EthMcast, pkt) {
 		return true
 	}
-	return slices.ContainsFunc(p.security, func(id identity) bool {
-		return id.mac == k.EthDst && (id.mayUse(k.Dst) || isGroup(k.Dst))
+	return slices.ContainsFunc(p.security, func(entry addressEntry) bool {
+		return entry.mac == pkt.EthDst && (entry.allowsAddr(pkt.Dst) || isMulticastOrBroadcast(pkt.Dst))
 	})
 }
 
-// isGroup tells whether an address stands for many: by the manual page these
-// pass to a port whatever its addresses.
-func isGroup(a netip.Addr) bool {
+func isMulticastOrBroadcast(a netip.Addr) bool {
 	return a.IsMulticast() || a == netip.AddrFrom4([4]byte{255, 255, 255, 255})
 }
 
@@ -273,13 +279,13 @@ func parseMAC(text string) (mac [6]byte, err error) {
 		return mac, err
 	}
 	if len(hw) != len(mac) {
-		return mac, fmt.Errorf("%q is no Ethernet address", text)
+		return mac, fmt.Errorf("invalid MAC address %q", text)
 	}
 	return [6]byte(hw), nil
 }
 
-// linkLocal is the EUI-64 link-local address (RFC 4291, appendix A), which OVN
-// gives to router ports.
+// linkLocal returns the EUI-64 link-local address (RFC 4291, appendix A) that OVN derives from a
+// MAC.
 func linkLocal(mac [6]byte) netip.Addr {
 	return netip.AddrFrom16([16]byte{0: 0xfe, 1: 0x80,
 		8: mac[0] ^ 2, 9: mac[1], 10: mac[2], 11: 0xff, 12: 0xfe, 13: mac[3], 14: mac[4], 15: mac[5]})

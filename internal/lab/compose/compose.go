@@ -1,6 +1,5 @@
-// Package compose is the lab of docker-compose.yml as a stage for scenes: it
-// runs ovn-vpc in the container of the translator, and reaches the service of
-// each hypervisor through a command in its container.
+// Package compose connects the demo to the lab defined in docker-compose.yml. It runs ovn-vpc in
+// the translator container and controls the hypervisors through "docker exec".
 package compose
 
 import (
@@ -17,137 +16,137 @@ import (
 )
 
 const (
-	translator = "translator"
-	// prefix begins the names of the hypervisors' services.
-	prefix = "hv"
-	// program is what carries calls from its standard input to a hypervisor's
-	// service.
-	program = "lab-node"
+	// translatorService is the Compose service that runs the API server.
+	translatorService = "translator"
+	// hypervisorPrefix is followed by a number in the names of the hypervisor services.
+	hypervisorPrefix = "hv"
+	// relayCommand connects its standard input and output to a hypervisor's RPC server.
+	relayCommand = "lab-node"
 )
 
-// Lab is the containers of a Compose project, which somebody has brought up.
+// Lab is a connection to a running Compose lab. It implements demo.Environment.
 type Lab struct {
-	folder     string // of docker-compose.yml
-	command    []string
-	translator string // its container
-	hvs        []*node.Client
+	dir         string // contains docker-compose.yml
+	command     []string
+	translator  string // container ID
+	hypervisors []*node.Client
 }
 
-// Open finds the lab of the docker-compose.yml in folder, by Compose v2 or by
-// docker-compose 1.29. The lab stays when it is closed.
-func Open(ctx context.Context, folder string) (_ *Lab, err error) {
-	l := &Lab{folder: folder, command: []string{"docker-compose"}}
+// Open connects to the running lab defined by docker-compose.yml in dir. It supports Compose v2 and
+// docker-compose 1.29.
+func Open(ctx context.Context, dir string) (_ *Lab, err error) {
+	l := &Lab{dir: dir, command: []string{"docker-compose"}}
 	if exec.CommandContext(ctx, "docker", "compose", "version").Run() == nil {
 		l.command = []string{"docker", "compose"}
 	}
 	defer func() {
 		if err != nil {
-			err = errors.Join(fmt.Errorf("open the lab of containers (is it up? make lab-up): %w", err), l.Close())
+			err = errors.Join(fmt.Errorf(`connect to container lab: %w (start the lab with "make lab-up")`, err), l.Close())
 		}
 	}()
 	services, err := l.Compose(ctx, "config", "--services")
 	if err != nil {
 		return nil, err
 	}
-	if l.translator, err = l.container(ctx, translator); err != nil {
+	if l.translator, err = l.findContainer(ctx, translatorService); err != nil {
 		return nil, err
 	}
-	for n := 1; strings.Contains("\n"+services, fmt.Sprintf("\n%s%d\n", prefix, n)); n++ {
-		hv, err := l.dial(ctx, fmt.Sprintf("%s%d", prefix, n))
+	for n := 1; strings.Contains("\n"+services, fmt.Sprintf("\n%s%d\n", hypervisorPrefix, n)); n++ {
+		hv, err := l.dialHypervisor(ctx, fmt.Sprintf("%s%d", hypervisorPrefix, n))
 		if err != nil {
 			return nil, err
 		}
-		l.hvs = append(l.hvs, hv)
+		l.hypervisors = append(l.hypervisors, hv)
 	}
 	return l, nil
 }
 
-// Compose runs Compose on the lab and returns what it prints. The connection to
-// a hypervisor that this stops is broken from then on.
+// Compose runs a Compose command and returns its standard output. If the command stops a
+// hypervisor, that hypervisor's client becomes unusable.
 func (l *Lab) Compose(ctx context.Context, args ...string) (string, error) {
 	argv := append(append([]string{}, l.command...), args...)
 	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
-	cmd.Dir = l.folder
-	return output(cmd)
+	cmd.Dir = l.dir
+	return runCommand(cmd)
 }
 
-// output runs cmd; an error holds what it complained of.
-func output(cmd *exec.Cmd) (string, error) {
-	var complaints bytes.Buffer
-	cmd.Stderr = &complaints
+// runCommand returns the standard output of cmd. Errors include the standard error output.
+func runCommand(cmd *exec.Cmd) (string, error) {
+	var stderr bytes.Buffer
+	cmd.Stderr = &stderr
 	cmd.WaitDelay = time.Second // children of Compose may hold the pipes
 	out, err := cmd.Output()
 	if err != nil {
-		err = fmt.Errorf("%s: %w: %s", strings.Join(cmd.Args, " "), err, bytes.TrimSpace(complaints.Bytes()))
+		err = fmt.Errorf("%s: %w: %s", strings.Join(cmd.Args, " "), err, bytes.TrimSpace(stderr.Bytes()))
 	}
 	return string(out), err
 }
 
-// container returns the id of a service's container that runs.
-func (l *Lab) container(ctx context.Context, name string) (string, error) {
+// findContainer returns the container ID of a Compose service.
+func (l *Lab) findContainer(ctx context.Context, name string) (string, error) {
 	out, err := l.Compose(ctx, "ps", "-q", name)
 	if err != nil {
 		return "", err
 	}
 	id := strings.TrimSpace(out)
 	if id == "" {
-		return "", fmt.Errorf("the service %s has no container", name)
+		return "", fmt.Errorf("no container found for service %q", name)
 	}
 	return id, nil
 }
 
-// dial starts the command that reaches a hypervisor's service.
-func (l *Lab) dial(ctx context.Context, name string) (*node.Client, error) {
-	id, err := l.container(ctx, name)
+// dialHypervisor connects to the RPC server in a hypervisor's container.
+func (l *Lab) dialHypervisor(ctx context.Context, name string) (*node.Client, error) {
+	id, err := l.findContainer(ctx, name)
 	if err != nil {
 		return nil, err
 	}
-	c := &conn{cmd: exec.CommandContext(ctx, "docker", "exec", "-i", id, program)}
-	c.cmd.Stderr = &c.complaints
+	c := &commandConn{cmd: exec.CommandContext(ctx, "docker", "exec", "-i", id, relayCommand)}
+	c.cmd.Stderr = &c.stderr
 	if c.WriteCloser, err = c.cmd.StdinPipe(); err != nil {
-		return nil, fmt.Errorf("reach %s: %w", name, err)
+		return nil, fmt.Errorf("connect to %s: %w", name, err)
 	}
 	if c.Reader, err = c.cmd.StdoutPipe(); err != nil {
-		return nil, fmt.Errorf("reach %s: %w", name, err)
+		return nil, fmt.Errorf("connect to %s: %w", name, err)
 	}
 	if err := c.cmd.Start(); err != nil {
-		return nil, fmt.Errorf("reach %s: %w", name, err)
+		return nil, fmt.Errorf("connect to %s: %w", name, err)
 	}
 	return node.NewClient(name, c), nil
 }
 
-// conn is the standard input and output of a command.
-type conn struct {
+// commandConn is a connection over the standard input and output of a command.
+type commandConn struct {
 	io.Reader
 	io.WriteCloser
-	cmd        *exec.Cmd
-	complaints bytes.Buffer
+	cmd    *exec.Cmd
+	stderr bytes.Buffer
 }
 
-// Close ends the command, by the end of its input.
-func (c *conn) Close() error {
+// Close closes the command's standard input and waits for the command to exit.
+func (c *commandConn) Close() error {
 	err := c.WriteCloser.Close()
-	if waited := c.cmd.Wait(); waited != nil {
-		err = errors.Join(err, fmt.Errorf("%s: %w: %s", strings.Join(c.cmd.Args, " "), waited, bytes.TrimSpace(c.complaints.Bytes())))
+	if waitErr := c.cmd.Wait(); waitErr != nil {
+		err = errors.Join(err, fmt.Errorf("%s: %w: %s", strings.Join(c.cmd.Args, " "), waitErr, bytes.TrimSpace(c.stderr.Bytes())))
 	}
 	return err
 }
 
-// Close ends the connections to the hypervisors.
+// Close disconnects from the hypervisors. The containers keep running.
 func (l *Lab) Close() error {
 	var errs []error
-	for _, hv := range l.hvs {
+	for _, hv := range l.hypervisors {
 		errs = append(errs, hv.Close())
 	}
 	return errors.Join(errs...)
 }
 
-// Hypervisors are hv1, hv2 and so on.
-func (l *Lab) Hypervisors() []*node.Client { return l.hvs }
+// Hypervisors returns the clients for hv1, hv2 and so on.
+func (l *Lab) Hypervisors() []*node.Client { return l.hypervisors }
 
-// OVNVPC runs ovn-vpc in the translator's container.
-func (l *Lab) OVNVPC(ctx context.Context, input string, args ...string) (string, error) {
+// RunCLI runs ovn-vpc in the translator container.
+func (l *Lab) RunCLI(ctx context.Context, stdin string, args ...string) (string, error) {
 	cmd := exec.CommandContext(ctx, "docker", append([]string{"exec", "-i", l.translator, "ovn-vpc"}, args...)...)
-	cmd.Stdin = strings.NewReader(input)
-	return output(cmd)
+	cmd.Stdin = strings.NewReader(stdin)
+	return runCommand(cmd)
 }

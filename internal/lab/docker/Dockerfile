@@ -1,22 +1,22 @@
-# One image for every service of docker-compose.yml: OVN and Open vSwitch of
-# Debian, ovn-vpc, and what lets guests talk.
+# The image for all services in docker-compose.yml. It contains Debian's OVN and Open vSwitch,
+# ovn-vpc and lab-node.
 
 # DEBIAN is bookworm (OVN 23.03) or trixie (OVN 25.03).
 ARG DEBIAN=bookworm
-# BUILDER has Go, which Debian has too old. `make lab-up` has built the programs
-# for the engine's architecture already, and names an image without Go here.
+# BUILDER provides Go, because Debian's version is too old. "make lab-up" builds the binaries on
+# the host instead, and passes an image without Go.
 ARG BUILDER=golang:1.26-bookworm
 
 FROM ${BUILDER} AS build
 LABEL org.ovn-vpc.lab=build
 WORKDIR /src
 COPY . .
-# A service that is not root reads them, whatever the umask of this checkout.
+# Unprivileged services must be able to read these files regardless of the checkout's umask.
 RUN internal/lab/docker/build.sh /out && chmod -R a+rX /out examples internal/lab/docker
 
 FROM debian:${DEBIAN}-slim
 LABEL org.ovn-vpc.lab=image
-# No service of a package is started at its installation.
+# policy-rc.d keeps packages from starting services during installation.
 RUN printf '#!/bin/sh\nexit 101\n' >/usr/sbin/policy-rc.d && chmod 755 /usr/sbin/policy-rc.d \
 	&& apt-get update \
 	&& DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends \

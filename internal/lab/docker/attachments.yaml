@@ -1,6 +1,5 @@
-# The attachments of examples/three-tier/ as the lab has them, in whose place
-# they are in its image: the same, and each with the hypervisor whose agent makes
-# the guest, in a network namespace of the attachment's name.
+# In the lab image, this file replaces the attachments of examples/three-tier/. It adds "chassis"
+# and "plug", so that the agent on that hypervisor creates a network namespace for each guest.
 apiVersion: ovn-vpc/v1
 kind: Attachment
 metadata: {name: web-1, vpc: shop}

@@ -1,6 +1,6 @@
 #!/bin/sh
-# Puts ovn-vpc and lab-node into the folder $1: built here where there is a Go,
-# else as hack/lab.sh has built them for this architecture.
+# Installs ovn-vpc and lab-node into directory $1. Builds them if Go is available, and otherwise
+# copies the binaries that hack/lab.sh built.
 set -eu
 mkdir -p "$1"
 if command -v go >/dev/null; then

@@ -1,35 +1,34 @@
-# For the entrypoints: processes in the background, of which none may end.
+# Shared functions for the container entrypoints, which run their daemons as background jobs.
 
-# supervise waits for the end of the first process, or for the container's, and
-# then ends the rest.
+# supervise waits until any daemon exits, stops the others, and exits with that daemon's status.
 supervise() {
 	status=0
 	wait -n || status=$?
-	stop
+	stop_daemons
 	exit "$status"
 }
 
-stop() {
+stop_daemons() {
 	trap - EXIT TERM INT
-	# Of those that have ended none is left.
+	# kill fails for jobs that have already exited.
 	jobs -p | xargs -r kill 2>/dev/null || true
 	wait || true
 }
-trap 'stop; exit 0' TERM INT
-trap stop EXIT
+trap 'stop_daemons; exit 0' TERM INT
+trap stop_daemons EXIT
 
-# The userspace datapath takes packets from the kernel without the checksum
-# that offload leaves to a card, and every TCP connection would hang.
-checksums() { ethtool -K "$1" tx off >/dev/null; }
+# The userspace datapath does not complete offloaded checksums, so TCP connections hang unless
+# offload is disabled.
+disable_checksum_offload() { ethtool -K "$1" tx off >/dev/null; }
 
-# remotes lists the servers of a database, by its TCP port.
-remotes() {
+# list_remotes prints the comma-separated OVSDB remotes of all database servers for TCP port $1.
+list_remotes() {
 	local list="" address
 	for address in $LAB_SERVERS; do list="$list,tcp:$address:$1"; done
 	echo "${list#,}"
 }
 
-# A cluster's other servers run in the profile of that name alone.
+# Without the "cluster" profile, only the first database server runs.
 case ",${LAB_PROFILES:-}," in
 *,cluster,*) ;;
 *) LAB_SERVERS=${LAB_SERVERS%% *} ;;

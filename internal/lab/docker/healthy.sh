@@ -1,6 +1,6 @@
 #!/bin/bash
-# Whether the hypervisor hears of its guests: ovn-controller and the agent have
-# the southbound database, and lab-node takes calls.
+# Health check for a hypervisor. Succeeds if ovn-controller and the agent are connected to the
+# southbound database and lab-node is listening.
 set -euo pipefail
 [ "$(ovn-appctl -t ovn-controller connection-status)" = connected ]
 ovs-vsctl br-exists br-int

@@ -1,5 +1,6 @@
 #!/bin/bash
-# Whether calls can be served: /readyz, asked where calls are not logged.
+# Readiness check for the API server. Queries /readyz on the metrics port, which does not log
+# requests.
 set -euo pipefail
 exec 3<>/dev/tcp/127.0.0.1/9476
 printf 'GET /readyz HTTP/1.0\r\n\r\n' >&3

@@ -1,13 +1,13 @@
 #!/bin/bash
-# The REST interface. Through it the example is applied to an empty northbound
-# database, and the commands of `docker compose exec translator ovn-vpc` go.
+# Entrypoint of the translator container. Runs the API server and applies the example if there are
+# no VPCs yet. "docker compose exec translator ovn-vpc" also uses this server.
 set -euo pipefail
 . /usr/local/lib/ovn-lab/common.sh
-# --insecure: the server is published on the loopback address alone, and who is on
-# the underlay reaches the databases too. --metrics-listen is for ready.sh.
+# --insecure is acceptable here: the port is published only on loopback, and any client on the
+# underlay can already reach the databases. ready.sh uses the metrics port.
 ovn-vpc serve --listen 0.0.0.0:8443 --insecure --metrics-listen 127.0.0.1:9476 &
 until /usr/local/lib/ovn-lab/ready.sh 2>/dev/null; do
-	kill -0 $! # which fails where the server has ended
+	kill -0 $! # abort if the server has exited
 	sleep 0.1
 done
 vpcs=$(ovn-vpc get vpcs -o name)

@@ -16,9 +16,9 @@ import (
 // `make test-kernel` selects it by setting OVN_VPC_TEST_DATAPATH=kernel.
 func KernelDatapath() bool { return os.Getenv("OVN_VPC_TEST_DATAPATH") == "kernel" }
 
-// NewTestLab starts a lab that goes with the test, after it has removed what
-// killed ones left. Root defaults to that of RootEnv. The test fails if the lab
-// leaves anything behind.
+// NewTestLab removes orphaned labs and starts a new lab, which is stopped when the test finishes.
+// o.Root defaults to Root(). The test fails if the lab leaks a namespace or its temporary
+// directory.
 func NewTestLab(t testing.TB, o lab.Options) *lab.Lab {
 	t.Helper()
 	require.NoError(t, lab.Sweep(t.Context()))
@@ -30,13 +30,13 @@ func NewTestLab(t testing.TB, o lab.Options) *lab.Lab {
 	require.NoError(t, err)
 	dir := l.Dir()
 	t.Cleanup(func() {
-		// The test's own context has ended by now.
+		// t.Context is canceled before cleanup functions run.
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
 		require.NoError(t, l.Down(ctx))
-		left, err := filepath.Glob(filepath.Join("/run/netns", filepath.Base(dir)+"-*"))
+		leaked, err := filepath.Glob(filepath.Join("/run/netns", filepath.Base(dir)+"-*"))
 		require.NoError(t, err)
-		require.Empty(t, left)
+		require.Empty(t, leaked)
 		if o.Dir == "" {
 			require.NoDirExists(t, dir)
 		}

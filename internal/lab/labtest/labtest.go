@@ -1,4 +1,4 @@
-// Package labtest gives tests a real OVN.
+// Package labtest starts sandboxes, clusters and labs for tests, and cleans them up afterward.
 package labtest
 
 import (
@@ -10,32 +10,31 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/lab"
+	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 )
 
-// RootEnv is the environment variable that names the unpacked Debian whose
-// OVN all tests use; unset, they use this machine's. `make test-compat` sets
-// it.
+// RootEnv is the environment variable that selects the Debian root file system from which tests run
+// OVN. If it is unset, they use the host's OVN. "make test-compat" sets it.
 const RootEnv = "OVN_VPC_TEST_ROOT"
 
-// Root is the value of RootEnv: for lab.Options.Root.
+// Root returns the value of RootEnv, for the Root option of a lab or sandbox.
 func Root() string { return os.Getenv(RootEnv) }
 
-// NewTestCluster starts a cluster of three servers with links, for root, that
-// is purged when the test ends.
-func NewTestCluster(t testing.TB, o lab.SandboxOptions) *lab.Cluster {
+// NewTestCluster starts a three-server cluster that is purged when the test finishes. It requires
+// root.
+func NewTestCluster(t testing.TB, o sandbox.Options) *lab.Cluster {
 	t.Helper()
 	require.NoError(t, lab.Sweep(t.Context()))
 	o.Root, o.Dir, o.NBServers = Root(), TempDir(t), 3
 	c, err := lab.ClusterUp(t.Context(), o)
 	require.NoError(t, err)
-	t.Cleanup(func() { purge(t, c.Purge) })
+	t.Cleanup(func() { runCleanup(t, c.Purge) })
 	return c
 }
 
-// NewTestSandbox starts a sandbox that is purged when the test ends. Dir
-// defaults to a new short one (a test's own TempDir can be too long for
-// sockets), Root to that of RootEnv.
-func NewTestSandbox(t testing.TB, o lab.SandboxOptions) *lab.Sandbox {
+// NewTestSandbox starts a sandbox that is purged when the test finishes. o.Dir defaults to
+// TempDir(t) and o.Root to Root().
+func NewTestSandbox(t testing.TB, o sandbox.Options) *sandbox.Sandbox {
 	t.Helper()
 	if o.Root == "" {
 		o.Root = Root()
@@ -43,20 +42,20 @@ func NewTestSandbox(t testing.TB, o lab.SandboxOptions) *lab.Sandbox {
 	if o.Dir == "" {
 		o.Dir = TempDir(t)
 	}
-	s, err := lab.SandboxUp(t.Context(), o)
+	s, err := sandbox.Up(t.Context(), o)
 	require.NoError(t, err)
-	t.Cleanup(func() { purge(t, s.Purge) })
+	t.Cleanup(func() { runCleanup(t, s.Purge) })
 	return s
 }
 
-func purge(t testing.TB, do func(context.Context) error) {
-	// The test's own context has ended by now.
+func runCleanup(t testing.TB, cleanup func(context.Context) error) {
+	// t.Context is canceled before cleanup functions run.
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	require.NoError(t, do(ctx))
+	require.NoError(t, cleanup(ctx))
 }
 
-// TempDir is t.TempDir with a path short enough for unix sockets.
+// TempDir is like t.TempDir, but returns a path that is short enough for Unix sockets.
 func TempDir(t testing.TB) string {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "ovn")

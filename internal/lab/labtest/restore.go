@@ -7,12 +7,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/lab"
+	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 )
 
 // BackUpAndRestore runs ovsdb-client backup and restore on the northbound
 // database, which gives every row a new UUID. Stop ovn-northd first: version 26.03 would abort.
-func BackUpAndRestore(t testing.TB, s *lab.Sandbox) {
+func BackUpAndRestore(t testing.TB, s *sandbox.Sandbox) {
 	t.Helper()
 	backup, err := s.Binaries().Run(t.Context(), "ovsdb-client", "backup", s.NB())
 	require.NoError(t, err)

@@ -10,27 +10,26 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/lab"
 )
 
-// Client calls a hypervisor's service.
+// Client controls the guests of one hypervisor through its Server. It is safe for concurrent use.
 type Client struct {
-	// Name is the chassis' name.
+	// Name is the chassis name.
 	Name string
 	rpc  *rpc.Client
 }
 
-// NewClient calls the service at the other end of conn, which it closes with
-// Close.
+// NewClient returns a client for the named chassis. The client takes ownership of conn.
 func NewClient(name string, conn io.ReadWriteCloser) *Client {
 	return &Client{Name: name, rpc: rpc.NewClient(conn)}
 }
 
-// Close ends the connection. Guests stay, and so do activities that nobody has
-// stopped.
+// Close closes the connection. The server stops the client's measurements but keeps the guests.
 func (c *Client) Close() error { return c.rpc.Close() }
 
-// call calls a method; the end of ctx does not end it on the hypervisor.
-func call[Result any](ctx context.Context, c *Client, method string, args any) (Result, error) {
+// callMethod makes an RPC call. Canceling ctx abandons the call but does not cancel it on the
+// server.
+func callMethod[Result any](ctx context.Context, c *Client, method string, args any) (Result, error) {
 	var result Result
-	pending := c.rpc.Go(service+"."+method, args, &result, make(chan *rpc.Call, 1))
+	pending := c.rpc.Go(serviceName+"."+method, args, &result, make(chan *rpc.Call, 1))
 	select {
 	case <-ctx.Done():
 		return *new(Result), fmt.Errorf("%s on %s: %w", method, c.Name, ctx.Err())
@@ -42,91 +41,94 @@ func call[Result any](ctx context.Context, c *Client, method string, args any) (
 	return result, nil
 }
 
-func do(ctx context.Context, c *Client, method string, args any) error {
-	_, err := call[None](ctx, c, method, args)
+func callWithoutResult(ctx context.Context, c *Client, method string, args any) error {
+	_, err := callMethod[Empty](ctx, c, method, args)
 	return err
 }
 
-// Plug starts a guest, or waits until an agent has; one that is there as asked
-// for stays.
-func (c *Client) Plug(ctx context.Context, spec lab.GuestSpec) error { return do(ctx, c, "Plug", spec) }
+// Plug creates a guest, or waits for the agent to create it. It does nothing if the guest already
+// exists with the same configuration.
+func (c *Client) Plug(ctx context.Context, spec lab.GuestSpec) error {
+	return callWithoutResult(ctx, c, "Plug", spec)
+}
 
-// Unplug removes a guest, or waits until an agent has, if it is there.
-func (c *Client) Unplug(ctx context.Context, guest string) error { return do(ctx, c, "Unplug", guest) }
+// Unplug removes a guest, or waits for the agent to remove it. It ignores unknown guests.
+func (c *Client) Unplug(ctx context.Context, guest string) error {
+	return callWithoutResult(ctx, c, "Unplug", guest)
+}
 
 // WaitInstalled waits until the flows of the guest's port are installed.
 func (c *Client) WaitInstalled(ctx context.Context, guest string) error {
-	return do(ctx, c, "Settle", guest)
+	return callWithoutResult(ctx, c, "WaitInstalled", guest)
 }
 
-// Revalidate waits until the datapath acts by no older flows than those that
-// ovn-controller has installed.
-func (c *Client) Revalidate(ctx context.Context) error { return do(ctx, c, "Settle", "") }
+// Revalidate waits until the cached datapath flows reflect the installed OpenFlow flows.
+func (c *Client) Revalidate(ctx context.Context) error {
+	return callWithoutResult(ctx, c, "Revalidate", Empty(false))
+}
 
-// Listen serves an echo by TCP on a port of the guest for as long as it is
-// there.
+// Listen starts a TCP echo server that runs until the guest is removed. It is idempotent.
 func (c *Client) Listen(ctx context.Context, guest string, port uint16) error {
-	return do(ctx, c, "Listen", Stretch{guest, netip.AddrPortFrom(netip.IPv4Unspecified(), port)})
+	return callWithoutResult(ctx, c, "Listen", TrafficArgs{guest, netip.AddrPortFrom(netip.IPv4Unspecified(), port)})
 }
 
-// Probe tries an echo by TCP from the guest.
+// Probe tests whether the guest can reach a TCP echo server.
 func (c *Client) Probe(ctx context.Context, guest string, to netip.AddrPort) (lab.Outcome, error) {
-	return call[lab.Outcome](ctx, c, "Probe", Stretch{guest, to})
+	return callMethod[lab.Outcome](ctx, c, "Probe", TrafficArgs{guest, to})
 }
 
-// Ping sends echo requests, a tenth of a second apart, and returns how many
-// were answered.
+// Ping sends count echo requests 100 ms apart and returns the number of replies.
 func (c *Client) Ping(ctx context.Context, guest string, to netip.Addr, count int) (int, error) {
-	return call[int](ctx, c, "Ping", Pings{Stretch{guest, netip.AddrPortFrom(to, 0)}, count})
+	return callMethod[int](ctx, c, "Ping", PingArgs{TrafficArgs{guest, netip.AddrPortFrom(to, 0)}, count})
 }
 
-// WaitPing pings until one request is answered.
+// WaitPing pings from the guest until a reply arrives.
 func (c *Client) WaitPing(ctx context.Context, guest string, to netip.Addr) error {
-	return do(ctx, c, "WaitPing", Stretch{guest, netip.AddrPortFrom(to, 0)})
+	return callWithoutResult(ctx, c, "WaitPing", TrafficArgs{guest, netip.AddrPortFrom(to, 0)})
 }
 
-// Announce sends the frame by which a guest that has migrated makes itself
-// known (RARP); a hypervisor does so on its behalf.
-func (c *Client) Announce(ctx context.Context, guest string) error {
-	return do(ctx, c, "Announce", guest)
+// SendRARP announces the guest on this hypervisor, as QEMU does after live migration.
+func (c *Client) SendRARP(ctx context.Context, guest string) error {
+	return callWithoutResult(ctx, c, "SendRARP", guest)
 }
 
-// Activity is a stream, a ping or a count that goes on until Stop.
-type Activity struct {
+// Measurement is a TCP stream, ping or packet count that runs in the background until Stop is
+// called.
+type Measurement struct {
 	client *Client
 	id     int
 }
 
-func (c *Client) begin(ctx context.Context, method string, args any) (*Activity, error) {
-	id, err := call[int](ctx, c, method, args)
+func (c *Client) startMeasurement(ctx context.Context, method string, args any) (*Measurement, error) {
+	id, err := callMethod[int](ctx, c, method, args)
 	if err != nil {
 		return nil, err
 	}
-	return &Activity{c, id}, nil
+	return &Measurement{c, id}, nil
 }
 
-// Stream begins to send echoes over one TCP connection.
-func (c *Client) Stream(ctx context.Context, guest string, to netip.AddrPort) (*Activity, error) {
-	return c.begin(ctx, "Stream", Stretch{guest, to})
+// StartStream opens a TCP connection to an echo server and sends a message every 10 ms.
+func (c *Client) StartStream(ctx context.Context, guest string, to netip.AddrPort) (*Measurement, error) {
+	return c.startMeasurement(ctx, "StartStream", TrafficArgs{guest, to})
 }
 
-// Pinging begins to ping, 20 times a second.
-func (c *Client) Pinging(ctx context.Context, guest string, to netip.Addr) (*Activity, error) {
-	return c.begin(ctx, "Pinging", Stretch{guest, netip.AddrPortFrom(to, 0)})
+// StartPing starts sending 20 echo requests per second from the guest.
+func (c *Client) StartPing(ctx context.Context, guest string, to netip.Addr) (*Measurement, error) {
+	return c.startMeasurement(ctx, "StartPing", TrafficArgs{guest, netip.AddrPortFrom(to, 0)})
 }
 
-// Count begins to count the tunnelled messages of ICMP between two addresses
-// at the hypervisor's interface to the underlay.
-func (c *Client) Count(ctx context.Context, a, b netip.Addr) (*Activity, error) {
-	return c.begin(ctx, "Count", Pair{a, b})
+// StartCounter starts counting the tunneled ICMP packets between two addresses on the hypervisor's
+// underlay interface.
+func (c *Client) StartCounter(ctx context.Context, a, b netip.Addr) (*Measurement, error) {
+	return c.startMeasurement(ctx, "StartCounter", AddrPair{a, b})
 }
 
-// Look tells what a stream has come to so far.
-func (a *Activity) Look(ctx context.Context) (Tally, error) {
-	return call[Tally](ctx, a.client, "Look", a.id)
+// Stats returns the current statistics. It works only for measurements from StartStream.
+func (m *Measurement) Stats(ctx context.Context) (Stats, error) {
+	return callMethod[Stats](ctx, m.client, "Stats", m.id)
 }
 
-// Stop ends the activity and tells what it came to.
-func (a *Activity) Stop(ctx context.Context) (Tally, error) {
-	return call[Tally](ctx, a.client, "Stop", a.id)
+// Stop stops the measurement and returns its final statistics.
+func (m *Measurement) Stop(ctx context.Context) (Stats, error) {
+	return callMethod[Stats](ctx, m.client, "Stop", m.id)
 }

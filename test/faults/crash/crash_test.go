@@ -20,11 +20,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
-	"github.com/ovn-vpc/ovn-vpc/internal/lab"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
+	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
-	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/test/faults"
@@ -33,12 +33,11 @@ import (
 )
 
 const (
-	// ordinary is the number of scenarios that share the kills.
-	ordinary = 9
-	// few is how many of them come to one of a large scenario.
-	few = 40
-	// patience bounds each command.
-	patience = 3 * time.Minute
+	// numRegularScenarios is the number of scenarios that share the requested number of kills.
+	numRegularScenarios = 9
+	// largeDivisor reduces the number of kills for large scenarios.
+	largeDivisor   = 40
+	commandTimeout = 3 * time.Minute
 )
 
 // Commands are killed after a chosen part of an OVSDB message, or after a delay.
@@ -46,41 +45,41 @@ const (
 // and repeating the command must complete the change.
 func TestKilledCommandCanBeRepeated(t *testing.T) {
 	binary := program.Build(t, "../../..")
-	for _, s := range scenarios() {
+	for _, s := range allScenarios() {
 		t.Run(s.name, func(t *testing.T) {
 			if s.large {
 				testflag.LongOnly(t)
 			}
-			newRun(t, binary, s).play()
+			newRunner(t, binary, s).runKills()
 		})
 	}
 }
 
-// run is a scenario on a database.
-type run struct {
+// runner executes one scenario on its own database.
+type runner struct {
 	scenario
-	t      *testing.T
-	box    *lab.Sandbox
-	engine *engine.Engine
-	binary string
-	args   []string
-	way    *way
-	remote string // by the way
-	dice   *rand.Rand
-	states []string // before, and after each transaction
-	took   time.Duration
-	found  []int // how often the database was as in each state
+	t           *testing.T
+	sandbox     *sandbox.Sandbox
+	engine      *engine.Engine
+	binary      string
+	args        []string
+	proxy       *proxy
+	remote      string // the proxy's address
+	rng         *rand.Rand
+	states      []string      // database dumps: the initial state, then one after each transaction
+	duration    time.Duration // of an undisturbed run
+	stateCounts []int         // how many kills left the database in each state
 }
 
-func newRun(t *testing.T, binary string, s scenario) *run {
-	r := &run{scenario: s, t: t, binary: binary, dice: rand.New(rand.NewPCG(testflag.Seed(), uint64(len(s.name))))}
-	r.box = labtest.NewTestSandbox(t, lab.SandboxOptions{NoNorthd: !s.northd})
-	c, err := nbdb.Dial(t.Context(), nbdb.Options{Remotes: r.box.NB()})
+func newRunner(t *testing.T, binary string, s scenario) *runner {
+	r := &runner{scenario: s, t: t, binary: binary, rng: rand.New(rand.NewPCG(testflag.Seed(), uint64(len(s.name))))}
+	r.sandbox = labtest.NewTestSandbox(t, sandbox.Options{NoNorthd: !s.northd})
+	c, err := nbdb.Dial(t.Context(), nbdb.Options{Remotes: r.sandbox.NB()})
 	require.NoError(t, err)
 	t.Cleanup(c.Close)
 	r.engine = engine.New(c, "default", "cli")
 	r.engine.Rand = testflag.Rand(t.Name()).Uint64
-	r.way, r.remote = newWay(t, labtest.TempDir(t), r.box.NB())
+	r.proxy, r.remote = newProxy(t, labtest.TempDir(t), r.sandbox.NB())
 	file := filepath.Join(t.TempDir(), "spec.yaml")
 	require.NoError(t, os.WriteFile(file, []byte(s.spec), 0o600))
 	for _, arg := range s.args {
@@ -89,157 +88,158 @@ func newRun(t *testing.T, binary string, s scenario) *run {
 	return r
 }
 
-// kills is how many a scenario has.
-func (s scenario) kills() int {
-	all := testflag.Cases(18, 40)
+// numKills returns how often the scenario's command is killed.
+func (s scenario) numKills() int {
+	total := testflag.Cases(18, 40)
 	switch {
 	case s.rare:
-		return max(1, all/few)
+		return max(1, total/largeDivisor)
 	case s.large:
-		return max(2, all/few)
+		return max(2, total/largeDivisor)
 	}
-	return max(2, (all+ordinary-1)/ordinary)
+	return max(2, (total+numRegularScenarios-1)/numRegularScenarios)
 }
 
-func (r *run) play() {
-	r.rehearse()
-	at, elsewhere := r.way.moments(r.dice)
-	kills := r.kills()
+func (r *runner) runKills() {
+	r.recordStates()
+	writeCuts, otherCuts := r.proxy.cutPoints(r.rng)
+	kills := r.numKills()
 	for i := range kills {
-		r.reset()
+		r.resetDatabase()
 		switch i % 4 {
 		case 0, 2:
-			r.cutAt(at[i/2%len(at)])
+			r.killAt(writeCuts[i/2%len(writeCuts)])
 		case 1:
-			r.killAfter(time.Duration((float64(i) + r.dice.Float64()) / float64(kills) * float64(r.took)))
+			r.killAfter(time.Duration((float64(i) + r.rng.Float64()) / float64(kills) * float64(r.duration)))
 		case 3:
-			r.cutAt(elsewhere[i/4%len(elsewhere)])
+			r.killAt(otherCuts[i/4%len(otherCuts)])
 		}
 	}
-	r.t.Logf("%d kills; the database was then as in the states %v of the %d transactions", kills, r.found, r.steps)
-	for _, report := range faults.Audit(r.t, kills, filepath.Join(r.box.Dir(), "nb.db")) {
+	r.t.Logf("%d kills; kills per resulting state: %v (%d transactions)", kills, r.stateCounts, r.transactions)
+	for _, report := range faults.Audit(r.t, kills, filepath.Join(r.sandbox.Dir(), "nb.db")) {
 		require.Empty(r.t, report.Standing)
 	}
 }
 
-// rehearse puts somebody else's rows into the database, lets the command run to
-// its end, and notes the states that the database is in on the way.
-func (r *run) rehearse() {
-	r.nbctl("ls-add", "elsewhere", "--", "acl-add", "elsewhere", "to-lport", "1", "ip", "drop", "--", "lsp-add", "elsewhere", "theirs")
-	r.reset()
-	r.states = []string{r.dump()}
-	r.way.begin(nil, nil, func() { r.states = append(r.states, r.dump()) })
-	began := time.Now()
-	out, err := r.command(r.remote).CombinedOutput()
-	r.took = time.Since(began)
+// recordStates adds unmanaged rows, runs the command undisturbed, and records the state of the
+// database after each transaction.
+func (r *runner) recordStates() {
+	r.runNBCtl("ls-add", "elsewhere", "--", "acl-add", "elsewhere", "to-lport", "1", "ip", "drop", "--", "lsp-add", "elsewhere", "theirs")
+	r.resetDatabase()
+	r.states = []string{r.dumpDatabase()}
+	r.proxy.prepareRun(nil, nil, func() { r.states = append(r.states, r.dumpDatabase()) })
+	start := time.Now()
+	out, err := r.newCommand(r.remote).CombinedOutput()
+	r.duration = time.Since(start)
 	require.NoError(r.t, err, "%s", out)
-	require.Len(r.t, r.states, r.steps+1)
-	require.Equal(r.t, r.states[r.steps], r.dump())
-	require.Len(r.t, slices.Compact(slices.Sorted(slices.Values(r.states))), r.steps+1, "a transaction changes nothing")
-	r.found = make([]int, len(r.states))
+	require.Len(r.t, r.states, r.transactions+1)
+	require.Equal(r.t, r.states[r.transactions], r.dumpDatabase())
+	require.Len(r.t, slices.Compact(slices.Sorted(slices.Values(r.states))), r.transactions+1, "every transaction must produce a new state")
+	r.stateCounts = make([]int, len(r.states))
 }
 
-// reset makes the database what it is before the command. It says that ovn-nbctl
-// has done it, so that the audit takes it for damage.
-func (r *run) reset() {
+// resetDatabase restores the scenario's initial state. The transaction's comment names ovn-nbctl,
+// so that the audit treats it as a manual change.
+func (r *runner) resetDatabase() {
 	operations := []any{nbdb.Northbound, map[string]any{"op": "comment", "comment": "ovn-nbctl: reset"}}
-	ours := []any{[]any{"external_ids", "includes", []any{"map", []any{[]any{"ovn-vpc:owner", r.engine.Owner}}}}}
-	for _, table := range tables() {
-		operations = append(operations, map[string]any{"op": "delete", "table": table, "where": ours})
+	owned := []any{[]any{"external_ids", "includes", []any{"map", []any{[]any{"ovn-vpc:owner", r.engine.Owner}}}}}
+	for _, table := range ownedTables() {
+		operations = append(operations, map[string]any{"op": "delete", "table": table, "where": owned})
 	}
 	text, err := json.Marshal(operations)
 	require.NoError(r.t, err)
-	out, err := r.box.Binaries().Run(r.t.Context(), "ovsdb-client", "transact", r.box.NB(), string(text))
+	out, err := r.sandbox.Binaries().Run(r.t.Context(), "ovsdb-client", "transact", r.sandbox.NB(), string(text))
 	require.NoError(r.t, err)
 	require.NotContains(r.t, out, "error")
 	if r.northd {
-		r.nbctl("--wait=sb", "sync")
+		r.runNBCtl("--wait=sb", "sync")
 	}
-	set, found := model.Load(model.Input{Name: "spec.yaml", Data: []byte(r.before)})
-	require.False(r.t, found.HasErrors(), found.String())
+	set, diags := manifest.Load(manifest.Input{Name: "spec.yaml", Data: []byte(r.initial)})
+	require.False(r.t, diags.HasErrors(), diags.String())
 	_, err = r.engine.Apply(r.t.Context(), set, false, api.WaitNone)
 	require.NoError(r.t, err)
-	for _, args := range r.hand {
-		r.nbctl(args...)
+	for _, args := range r.manualEdits {
+		r.runNBCtl(args...)
 	}
 }
 
-func (r *run) nbctl(args ...string) {
-	_, err := r.box.NBCtl(r.t.Context(), args...)
+func (r *runner) runNBCtl(args ...string) {
+	_, err := r.sandbox.NBCtl(r.t.Context(), args...)
 	require.NoError(r.t, err)
 }
 
-func (r *run) command(nb string) *exec.Cmd {
-	ctx, cancel := context.WithTimeout(r.t.Context(), patience)
+func (r *runner) newCommand(nb string) *exec.Cmd {
+	ctx, cancel := context.WithTimeout(r.t.Context(), commandTimeout)
 	r.t.Cleanup(cancel)
-	return exec.CommandContext(ctx, r.binary, append(slices.Clone(r.args), "--nb", nb, "--timeout", patience.String())...)
+	return exec.CommandContext(ctx, r.binary, append(slices.Clone(r.args), "--nb", nb, "--timeout", commandTimeout.String())...)
 }
 
-// cutAt kills the command at a moment of its talk with the database.
-func (r *run) cutAt(c cut) {
-	cmd := r.command(r.remote)
-	reached, gone := make(chan struct{}), make(chan struct{})
-	r.way.begin(&c, func() {
+// killAt kills the command when its OVSDB connection reaches a cut point.
+func (r *runner) killAt(c cutPoint) {
+	cmd := r.newCommand(r.remote)
+	reached, exited := make(chan struct{}), make(chan struct{})
+	r.proxy.prepareRun(&c, func() {
 		close(reached)
-		<-gone
+		<-exited
 	}, nil)
 	require.NoError(r.t, cmd.Start())
 	select {
 	case <-reached:
-		_ = cmd.Process.Kill() // one that has ended by itself shows below
+		_ = cmd.Process.Kill() // verifyRecovery fails if the command had already exited
 		err := cmd.Wait()
-		close(gone)
-		r.killed(err, c.String())
-	case <-time.After(patience):
-		close(gone)
-		r.t.Fatalf("the command does not come to the moment %s", c)
+		close(exited)
+		r.verifyRecovery(err, c.String())
+	case <-time.After(commandTimeout):
+		close(exited)
+		r.t.Fatalf("timed out waiting to kill the command %s", c)
 	}
 }
 
-// killAfter kills the command so long after its start, or at half of that where
-// it has ended by then.
-func (r *run) killAfter(d time.Duration) {
-	r.way.begin(nil, nil, nil)
+// killAfter kills the command after a delay. If the command finishes first, killAfter tries again
+// with half the delay.
+func (r *runner) killAfter(d time.Duration) {
+	r.proxy.prepareRun(nil, nil, nil)
 	for {
-		cmd := r.command(r.remote)
+		cmd := r.newCommand(r.remote)
 		require.NoError(r.t, cmd.Start())
-		timer := time.AfterFunc(d, func() { _ = cmd.Process.Kill() }) // it may have ended
+		timer := time.AfterFunc(d, func() { _ = cmd.Process.Kill() }) // the command may have exited
 		err := cmd.Wait()
 		timer.Stop()
 		var exit *exec.ExitError
 		if errors.As(err, &exit) && exit.ExitCode() < 0 {
-			r.killed(err, d.String()+" after its start")
+			r.verifyRecovery(err, d.String()+" after its start")
 			return
 		}
 		require.NoError(r.t, err)
-		r.reset()
+		r.resetDatabase()
 		d /= 2
 	}
 }
 
-// killed looks at what the command has left, and lets it do its work again.
-func (r *run) killed(err error, moment string) {
-	require.ErrorContains(r.t, err, "signal: killed", moment)
-	require.Eventually(r.t, r.way.settled, patience, time.Millisecond)
-	left := r.dump()
-	at := slices.Index(r.states, left)
-	if at < 0 {
-		require.Equal(r.t, r.states[0], left, "killed %s, it has left neither what was nor what is to be", moment)
+// verifyRecovery asserts that the killed command left one of the recorded states, and that running
+// it again produces the final state.
+func (r *runner) verifyRecovery(err error, when string) {
+	require.ErrorContains(r.t, err, "signal: killed", when)
+	require.Eventually(r.t, r.proxy.isIdle, commandTimeout, time.Millisecond)
+	state := r.dumpDatabase()
+	index := slices.Index(r.states, state)
+	if index < 0 {
+		require.Equal(r.t, r.states[0], state, "killed %s: the database is in none of the recorded states", when)
 	}
-	r.found[at]++
-	again := r.command(r.box.NB())
-	out, err := again.CombinedOutput()
-	if r.gone == 0 || again.ProcessState.ExitCode() != r.gone || slices.Index(r.states, r.dump()) != r.steps {
-		require.NoError(r.t, err, "killed %s: again: %s", moment, out)
+	r.stateCounts[index]++
+	rerun := r.newCommand(r.sandbox.NB())
+	out, err := rerun.CombinedOutput()
+	if r.rerunExitCode == 0 || rerun.ProcessState.ExitCode() != r.rerunExitCode || slices.Index(r.states, r.dumpDatabase()) != r.transactions {
+		require.NoError(r.t, err, "killed %s: rerun failed: %s", when, out)
 	}
-	require.Equal(r.t, r.states[r.steps], r.dump(), "killed %s, and done again", moment)
+	require.Equal(r.t, r.states[r.transactions], r.dumpDatabase(), "killed %s: wrong state after the rerun", when)
 }
 
-// dump returns the database as text, without the values that differ between runs.
+// dumpDatabase returns the database as text, without the values that differ between runs.
 // For large scenarios it has only the names of ports and store rows; the audit checks the rest.
-func (r *run) dump() string {
+func (r *runner) dumpDatabase() string {
 	var queries []nbdb.Query
-	for _, table := range tables() {
+	for _, table := range ownedTables() {
 		q := nbdb.Query{Table: table}
 		if r.large && (table == nbdb.LogicalSwitchPortTable || table == store.Table) {
 			q.Columns = []string{"name"}
@@ -269,5 +269,5 @@ func (r *run) dump() string {
 	return text.String()
 }
 
-// tables returns the tables in which ovn-vpc owns rows.
-func tables() []string { return append(translate.Tables(), store.Table) }
+// ownedTables returns the tables in which ovn-vpc owns rows.
+func ownedTables() []string { return append(translate.Tables(), store.Table) }

@@ -5,87 +5,93 @@ import (
 	"strings"
 )
 
-// scenario is a command that writes, and what is in the database before.
+// scenario is a command that writes to the database, and the state from which it starts.
 type scenario struct {
-	name   string
-	before string     // spec
-	hand   [][]string // what ovn-nbctl then does to it
-	spec   string     // of the command, as SPEC
-	args   []string
-	// steps is how many transactions the command takes.
-	steps int
-	// gone is how it ends when everything has landed before.
-	gone int
-	// northd says that ovn-northd runs, and is waited for.
+	name        string
+	initial     string     // YAML that is applied first
+	manualEdits [][]string // ovn-nbctl commands that run next
+	spec        string     // YAML for the command; SPEC in args is replaced by its path
+	args        []string
+	// transactions is the number of write transactions that the command needs.
+	transactions int
+	// rerunExitCode is the command's exit code if its change is already complete.
+	rerunExitCode int
+	// northd runs ovn-northd in the sandbox.
 	northd bool
 	// Large scenarios run only in long mode, with few kills; rare ones with even fewer.
 	large, rare bool
 }
 
-func document(kind, vpc, name, spec string) string {
+func resourceYAML(kind, vpc, name, spec string) string {
 	if vpc != "" {
 		vpc = ", vpc: " + vpc
 	}
 	return "---\n{apiVersion: ovn-vpc/v1, kind: " + kind + ", metadata: {name: " + name + vpc + "}, spec: {" + spec + "}}\n"
 }
 
-// shop is a VPC of both families with what refers to what else.
-func shop() string {
-	text := document("VPCOffering", "", "small", "capabilities: {distributedRouting: true}, limits: {tiers: 9}") +
-		document("VPC", "", "shop", "cidrs: [10.1.0.0/16, 'fd01::/48'], offering: small") +
-		document("Tier", "shop", "web", "cidrs: [10.1.1.0/24, 'fd01:0:0:1::/64'], acl: front") +
-		document("Tier", "shop", "db", "cidrs: [10.1.2.0/24], acl: back") +
-		document("ACL", "shop", "front", "stateless: true, rules: [{protocol: tcp, ports: [80, 443]}, {tiers: [db]}]") +
-		document("ACL", "shop", "back", "rules: [{protocol: tcp, ports: [5432], tiers: [web]}, {protocol: icmp}]") +
-		document("Expectation", "shop", "works", "from: web, to: db, traffic: tcp/5432, expect: allow")
+// shopSpec returns a dual-stack VPC whose resources refer to each other.
+func shopSpec() string {
+	text := resourceYAML("VPCOffering", "", "small", "capabilities: {distributedRouting: true}, limits: {tiers: 9}") +
+		resourceYAML("VPC", "", "shop", "cidrs: [10.1.0.0/16, 'fd01::/48'], offering: small") +
+		resourceYAML("Tier", "shop", "web", "cidrs: [10.1.1.0/24, 'fd01:0:0:1::/64'], acl: front") +
+		resourceYAML("Tier", "shop", "db", "cidrs: [10.1.2.0/24], acl: back") +
+		resourceYAML("ACL", "shop", "front", "stateless: true, rules: [{protocol: tcp, ports: [80, 443]}, {tiers: [db]}]") +
+		resourceYAML("ACL", "shop", "back", "rules: [{protocol: tcp, ports: [5432], tiers: [web]}, {protocol: icmp}]") +
+		resourceYAML("Expectation", "shop", "works", "from: web, to: db, traffic: tcp/5432, expect: allow")
 	for i := range 8 {
-		text += document("Attachment", "shop", fmt.Sprintf("w%d", i), "tier: web") + document("Attachment", "shop", fmt.Sprintf("d%d", i), "tier: db")
+		text += resourceYAML("Attachment", "shop", fmt.Sprintf("w%d", i), "tier: web") +
+			resourceYAML("Attachment", "shop", fmt.Sprintf("d%d", i), "tier: db")
 	}
 	return text
 }
 
-// changed is shop with something of everything different; db has made room for
-// a tier with its prefix, and is named no more.
-func changed() string {
-	text := strings.ReplaceAll(shop(), "name: db, vpc: shop", "name: store, vpc: shop")
+// modifiedShopSpec returns shopSpec with a changed rule and with tier "db" replaced by tier
+// "store", which has the same CIDR.
+func modifiedShopSpec() string {
+	text := strings.ReplaceAll(shopSpec(), "name: db, vpc: shop", "name: store, vpc: shop")
 	text = strings.NewReplacer("tier: db", "tier: store", "to: db", "to: store", "name: d", "name: s").Replace(text)
 	text = strings.ReplaceAll(text, "tiers: [db]", "tiers: [store]")
 	return strings.ReplaceAll(text, "ports: [80, 443]", "ports: [80, 8080-8090]")
 }
 
-// crowd is a VPC of more rows than one transaction takes.
-func crowd() string {
-	const tiers, each = 6, 1700
+// largeSpec returns a VPC with too many rows for one transaction.
+func largeSpec() string {
+	const tiers, perTier = 6, 1700
 	var text strings.Builder
-	text.WriteString(document("VPC", "", "crowd", "cidrs: [10.2.0.0/16]"))
+	text.WriteString(resourceYAML("VPC", "", "crowd", "cidrs: [10.2.0.0/16]"))
 	for i := range tiers {
-		text.WriteString(document("Tier", "crowd", fmt.Sprintf("t%d", i), fmt.Sprintf("cidrs: [10.2.%d.0/21]", 8*i)))
-		for j := range each {
-			text.WriteString(document("Attachment", "crowd", fmt.Sprintf("a%d-%d", i, j), fmt.Sprintf("tier: t%d", i)))
+		text.WriteString(resourceYAML("Tier", "crowd", fmt.Sprintf("t%d", i), fmt.Sprintf("cidrs: [10.2.%d.0/21]", 8*i)))
+		for j := range perTier {
+			text.WriteString(resourceYAML("Attachment", "crowd", fmt.Sprintf("a%d-%d", i, j), fmt.Sprintf("tier: t%d", i)))
 		}
 	}
 	return text.String()
 }
 
-func scenarios() []scenario {
+func allScenarios() []scenario {
 	apply := []string{"apply", "-f", "SPEC"}
 	return []scenario{
-		{name: "apply, new", spec: shop(), args: apply, steps: 2},
-		{name: "apply, change", before: shop(), args: apply, steps: 1,
-			spec: strings.NewReplacer("ports: [80, 443]", "ports: [443]", "name: w7", "name: w8", "acl: front", "acl: default-allow").Replace(shop())},
-		{name: "apply, several VPCs", before: shop(), args: apply, steps: 3,
-			spec: strings.ReplaceAll(shop(), "80, 443", "443") + document("VPC", "", "empty", "cidrs: [10.1.0.0/16]") + document("VPC", "", "another", "cidrs: [10.1.0.0/16]")},
-		{name: "prune", before: shop(), args: append(apply, "--prune"), steps: 1,
-			spec: document("VPC", "", "shop", "cidrs: [10.1.0.0/16, 'fd01::/48']") + document("Tier", "shop", "web", "cidrs: [10.1.1.0/24, 'fd01:0:0:1::/64']")},
-		// Deleted switches go ahead, since ovn-northd must not see both at once.
-		{name: "prune, a tier in place of another", before: shop(), args: append(apply, "--prune"), spec: changed(), steps: 2, northd: true},
-		{name: "delete an attachment", before: shop(), args: []string{"delete", "attachment", "shop/w3"}, steps: 1, gone: 1},
-		{name: "delete all", before: shop(), args: []string{"delete", "vpc", "shop", "--cascade"}, steps: 1, gone: 1},
-		{name: "acl replace", before: shop(), args: []string{"acl", "replace", "shop", "db", "default-allow"}, steps: 1},
-		{name: "repair", before: shop(), args: []string{"drift", "--repair"}, steps: 1, hand: [][]string{
+		{name: "apply, new", spec: shopSpec(), args: apply, transactions: 2},
+		{name: "apply, change", initial: shopSpec(), args: apply, transactions: 1,
+			spec: strings.NewReplacer("ports: [80, 443]", "ports: [443]", "name: w7", "name: w8", "acl: front", "acl: default-allow").Replace(shopSpec())},
+		{name: "apply, several VPCs", initial: shopSpec(), args: apply, transactions: 3,
+			spec: strings.ReplaceAll(shopSpec(), "80, 443", "443") +
+				resourceYAML("VPC", "", "empty", "cidrs: [10.1.0.0/16]") + resourceYAML("VPC", "", "another", "cidrs: [10.1.0.0/16]")},
+		{name: "prune", initial: shopSpec(), args: append(apply, "--prune"), transactions: 1,
+			spec: resourceYAML("VPC", "", "shop", "cidrs: [10.1.0.0/16, 'fd01::/48']") +
+				resourceYAML("Tier", "shop", "web", "cidrs: [10.1.1.0/24, 'fd01:0:0:1::/64']")},
+		// The old switch is deleted in its own transaction, because ovn-northd must not see both
+		// changes at once.
+		{name: "prune, replace a tier", initial: shopSpec(), args: append(apply, "--prune"),
+			spec: modifiedShopSpec(), transactions: 2, northd: true},
+		{name: "delete an attachment", initial: shopSpec(), args: []string{"delete", "attachment", "shop/w3"}, transactions: 1, rerunExitCode: 1},
+		{name: "delete all", initial: shopSpec(), args: []string{"delete", "vpc", "shop", "--cascade"}, transactions: 1, rerunExitCode: 1},
+		{name: "acl replace", initial: shopSpec(), args: []string{"acl", "replace", "shop", "db", "default-allow"}, transactions: 1},
+		{name: "repair", initial: shopSpec(), args: []string{"drift", "--repair"}, transactions: 1, manualEdits: [][]string{
 			{"acl-del", "shop/web"}, {"lsp-del", "shop/w1"}, {"ls-del", "shop/db"}, {"set", "Logical_Router_Port", "shop/web/gw", `mac="0e:58:00:00:00:09"`},
 		}},
-		{name: "apply, large", spec: crowd(), args: apply, steps: 12, large: true},
-		{name: "delete, large", before: crowd(), args: []string{"delete", "vpc", "crowd", "--cascade"}, steps: 12, gone: 1, large: true, rare: true},
+		{name: "apply, large", spec: largeSpec(), args: apply, transactions: 12, large: true},
+		{name: "delete, large", initial: largeSpec(), args: []string{"delete", "vpc", "crowd", "--cascade"},
+			transactions: 12, rerunExitCode: 1, large: true, rare: true},
 	}
 }

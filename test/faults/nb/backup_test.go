@@ -11,169 +11,175 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/lab"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
+	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/server/client"
 	"github.com/ovn-vpc/ovn-vpc/test/audit"
 	"github.com/ovn-vpc/ovn-vpc/test/faults"
-	"github.com/ovn-vpc/ovn-vpc/test/mirror"
+	"github.com/ovn-vpc/ovn-vpc/test/informer"
 )
 
 // After the database file is replaced by an older one, reads, watches and new
 // allocations must reflect the backup.
 func TestServersFollowRestoredBackup(t *testing.T) {
-	t.Parallel() // it waits most of the time
-	box := labtest.NewTestSandbox(t, lab.SandboxOptions{NoNorthd: true})
-	s, ctx := newStage(t, box.NB()), t.Context()
-	s.found()
-	create := func(n int, key string) *client.Stored {
+	t.Parallel() // the test is mostly idle
+	sandbox := labtest.NewTestSandbox(t, sandbox.Options{NoNorthd: true})
+	f, ctx := newFixture(t, sandbox.NB()), t.Context()
+	f.createVPC()
+	create := func(n int, key string) *client.StoredResource {
 		t.Helper()
-		got, err := s.clients[n%2].Create(ctx, attachment(""), client.CreateOptions{IdempotencyKey: key})
+		got, err := f.clients[n%2].Create(ctx, newAttachment(""), client.CreateOptions{IdempotencyKey: key})
 		require.NoError(t, err)
 		require.False(t, got.Replayed)
 		return got
 	}
-	var kept, lost []*client.Stored
+	var kept, lost []*client.StoredResource
 	for n := range 6 {
 		kept = append(kept, create(n, fmt.Sprint("kept", n)))
 	}
-	watching, hangUp := context.WithCancel(ctx)
-	defer hangUp()
-	mirrors := make([]*mirror.Mirror, len(s.clients))
-	for i, c := range s.clients {
-		mirrors[i] = &mirror.Mirror{}
-		go func() { assert.NoError(t, mirrors[i].Follow(watching, c)) }()
+	watchCtx, stopWatches := context.WithCancel(ctx)
+	defer stopWatches()
+	informers := make([]*informer.Informer, len(f.clients))
+	for i, c := range f.clients {
+		informers[i] = &informer.Informer{}
+		go func() { assert.NoError(t, informers[i].Run(watchCtx, c)) }()
 	}
-	file, backup := database(box.Dir(), "nb"), filepath.Join(t.TempDir(), "backup.db")
-	require.NoError(t, box.Stop(ctx, "nb"))
-	duplicate(t, file, backup)
-	require.NoError(t, box.Start(ctx))
-	s.serves(ctx)
+	file, backup := databasePath(sandbox.Dir(), "nb"), filepath.Join(t.TempDir(), "backup.db")
+	require.NoError(t, sandbox.Stop(ctx, "nb"))
+	copyFile(t, file, backup)
+	require.NoError(t, sandbox.Start(ctx))
+	f.waitForRecovery(ctx)
 
 	for n := range 6 {
 		lost = append(lost, create(n, fmt.Sprint("lost", n)))
 	}
-	gone := kept[0].Resource.ID()
-	_, err := s.clients[0].DeleteOne(ctx, gone, client.WriteOptions{})
+	deleted := kept[0].Resource.ID()
+	_, err := f.clients[0].DeleteOne(ctx, deleted, client.WriteOptions{})
 	require.NoError(t, err)
-	plan := filepath.Join(t.TempDir(), "plan.json")
-	spec := filepath.Join(t.TempDir(), "spec.yaml")
-	require.NoError(t, os.WriteFile(spec, []byte(document("Tier", "web", vpc, "cidrs: [10.10.0.0/17], dhcp: {leaseTime: 700}")), 0o600))
-	require.NoError(t, s.apply(ctx, document("Tier", "web", vpc, "cidrs: [10.10.0.0/17], dhcp: {leaseTime: 600}")))
-	_, err = s.command(ctx, "plan", "-f", spec, "--out", plan)
-	require.NoError(t, err)
+	plan := f.changeTierAndSavePlan()
 
-	r := s.ask()
-	require.NoError(t, box.Stop(ctx, "nb"))
+	r := f.monitorReadiness()
+	require.NoError(t, sandbox.Stop(ctx, "nb"))
 	later := filepath.Join(t.TempDir(), "later.db")
-	duplicate(t, file, later)
-	duplicate(t, backup, file)
-	require.NoError(t, box.Start(ctx))
-	s.restored(kept, lost, gone)
-	s.serves(ctx)
-	r.end(nil)
-	s.mirrored(mirrors) // now: what is made anew has the names of what was lost
-	_, err = s.command(ctx, "apply", "--plan", plan)
+	copyFile(t, file, later)
+	copyFile(t, backup, file)
+	require.NoError(t, sandbox.Start(ctx))
+	f.requireRestored(kept, lost, deleted)
+	f.waitForRecovery(ctx)
+	r.stopAndVerify(nil)
+	f.verifyInformers(informers) // check now, before the lost names are used again
+	err = f.runCLI(ctx, "apply", "--plan", plan)
 	require.ErrorContains(t, err, "the plan is stale")
 
 	for n := range 6 {
-		// What the keys had created is not there, so they create again.
+		// The restore also removed the idempotency keys, so they create new attachments.
 		kept = append(kept, create(n+1, fmt.Sprint("lost", n)))
 	}
-	apart(t, kept)
-	s.mirrored(mirrors)
-	_, err = s.command(ctx, "drift", "--exit-code")
+	requireUniqueAddresses(t, kept)
+	f.verifyInformers(informers)
+	err = f.runCLI(ctx, "drift", "--exit-code")
 	require.NoError(t, err)
-	s.healthy()
+	f.requireCleanLogs()
 	faults.Audit(t, 1, file, later)
 }
 
 // ovsdb-client restore gives every row a new UUID while the servers stay connected.
 func TestServersRecoverFromRestoreWithNewUUIDs(t *testing.T) {
 	t.Parallel()
-	box := labtest.NewTestSandbox(t, lab.SandboxOptions{NoNorthd: true})
-	s, ctx := newStage(t, box.NB()), t.Context()
-	s.found()
-	kept, err := s.clients[0].Put(ctx, attachment("kept"), client.WriteOptions{})
+	sandbox := labtest.NewTestSandbox(t, sandbox.Options{NoNorthd: true})
+	f, ctx := newFixture(t, sandbox.NB()), t.Context()
+	f.createVPC()
+	kept, err := f.clients[0].Put(ctx, newAttachment("kept"), client.WriteOptions{})
 	require.NoError(t, err)
 	file := filepath.Join(t.TempDir(), "backup.db")
-	duplicate(t, database(box.Dir(), "nb"), file)
+	copyFile(t, databasePath(sandbox.Dir(), "nb"), file)
 	backup, err := os.Open(file)
 	require.NoError(t, err)
 	defer backup.Close()
-	restore := box.Binaries().Command(ctx, "ovsdb-client", "restore", box.NB())
+	restore := sandbox.Binaries().Command(ctx, "ovsdb-client", "restore", sandbox.NB())
 	restore.Stdin = backup
 	out, err := restore.CombinedOutput()
 	require.NoError(t, err, "%s", out)
-	for _, c := range s.clients {
-		_, err = c.Put(ctx, attachment("rejected"), client.WriteOptions{})
+	for _, c := range f.clients {
+		_, err = c.Put(ctx, newAttachment("rejected"), client.WriteOptions{})
 		require.ErrorContains(t, err, "drift --repair")
 	}
 
-	_, err = s.command(ctx, "drift", "--repair")
+	err = f.runCLI(ctx, "drift", "--repair")
 	require.NoError(t, err)
-	s.serves(ctx)
-	for _, c := range s.clients {
+	f.waitForRecovery(ctx)
+	for _, c := range f.clients {
 		got, err := c.GetOne(ctx, attachmentID("kept"))
 		require.NoError(t, err)
 		require.Equal(t, kept.Version, got.Version)
 	}
 	// The invariants do not hold between the restore and the end of the repair.
-	report, err := audit.Check(database(box.Dir(), "nb"))
+	report, err := audit.Check(databasePath(sandbox.Dir(), "nb"))
 	require.NoError(t, err)
 	require.Empty(t, report.Standing)
 }
 
-// restored demands that the servers show what the backup has from their first
-// answers on: what was kept, with the one that was gone since, and nothing lost.
-func (s *stage) restored(kept, lost []*client.Stored, gone model.ID) {
-	t, ctx := s.t, s.t.Context()
+// requireRestored asserts that the first successful response of each server reflects the backup:
+// kept exists, including the attachment that was deleted after the backup, and lost does not.
+func (f *fixture) requireRestored(kept, lost []*client.StoredResource, deleted model.ID) {
+	t, ctx := f.t, f.t.Context()
 	t.Helper()
-	for i, c := range s.clients {
+	for i, c := range f.clients {
 		var objects []api.Object
 		require.Eventually(t, func() bool {
 			var err error
 			objects, err = c.Get(ctx, api.Filter{Kind: model.KindAttachment})
 			return err == nil
-		}, patience, pause)
+		}, waitTimeout, pollInterval)
 		require.Len(t, objects, len(kept), "server %d", i)
 		_, err := c.GetOne(ctx, lost[0].Resource.ID())
-		var missing *api.NotFoundError
-		require.ErrorAs(t, err, &missing)
-		back, err := c.GetOne(ctx, gone)
+		var notFound *api.NotFoundError
+		require.ErrorAs(t, err, &notFound)
+		restored, err := c.GetOne(ctx, deleted)
 		require.NoError(t, err)
-		require.Equal(t, kept[0].Version, back.Version)
+		require.Equal(t, kept[0].Version, restored.Version)
 	}
 }
 
-// mirrored waits until who watches each server knows what that lists.
-func (s *stage) mirrored(mirrors []*mirror.Mirror) {
-	s.t.Helper()
-	for i, c := range s.clients {
-		require.EventuallyWithT(s.t, func(t *assert.CollectT) {
-			listed, err := mirror.List(s.t.Context(), c)
+// verifyInformers waits until each informer matches the resources that its server lists.
+func (f *fixture) verifyInformers(informers []*informer.Informer) {
+	f.t.Helper()
+	for i, c := range f.clients {
+		require.EventuallyWithT(f.t, func(t *assert.CollectT) {
+			listed, err := informer.ListVersions(f.t.Context(), c)
 			require.NoError(t, err)
-			require.NoError(t, mirrors[i].Differs(listed))
-		}, patience, 4*pause, "server %d: a watch and a list differ", i)
+			require.NoError(t, informers[i].Verify(listed))
+		}, waitTimeout, 4*pollInterval, "server %d: watch cache differs from the listed resources", i)
 	}
 }
 
-// apart demands that no two have one address.
-func apart(t *testing.T, all []*client.Stored) {
+func requireUniqueAddresses(t *testing.T, all []*client.StoredResource) {
 	t.Helper()
 	holders := map[netip.Addr]string{}
-	for _, k := range all {
-		address := k.Resource.Spec.(*model.AttachmentSpec).Addresses[0]
-		require.Empty(t, holders[address], "%s is given to %s too", address, k.Resource.Metadata.Name)
-		holders[address] = k.Resource.Metadata.Name
+	for _, stored := range all {
+		address := stored.Resource.Spec.(*model.AttachmentSpec).Addresses[0]
+		require.Empty(t, holders[address], "%s is also allocated to %s", address, stored.Resource.Metadata.Name)
+		holders[address] = stored.Resource.Metadata.Name
 	}
 }
 
-func duplicate(t *testing.T, from, to string) {
+func copyFile(t *testing.T, from, to string) {
 	t.Helper()
 	data, err := os.ReadFile(from)
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(to, data, 0o640))
+}
+
+// changeTierAndSavePlan changes the tier and returns a plan file that depends on that change.
+func (f *fixture) changeTierAndSavePlan() string {
+	t, ctx := f.t, f.t.Context()
+	t.Helper()
+	plan := filepath.Join(t.TempDir(), "plan.json")
+	spec := filepath.Join(t.TempDir(), "spec.yaml")
+	require.NoError(t, os.WriteFile(spec, []byte(resourceYAML("Tier", "web", vpc, "cidrs: [10.10.0.0/17], dhcp: {leaseTime: 700}")), 0o600))
+	require.NoError(t, f.applyYAML(ctx, resourceYAML("Tier", "web", vpc, "cidrs: [10.10.0.0/17], dhcp: {leaseTime: 600}")))
+	require.NoError(t, f.runCLI(ctx, "plan", "-f", spec, "--out", plan))
+	return plan
 }

@@ -15,30 +15,29 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
 )
 
-// proxy stands between clients and a server of OVSDB, and breaks a connection
-// where it is told to.
+// proxy forwards OVSDB connections and breaks them on demand.
 type proxy struct {
 	socket, server string
 
-	mu    sync.Mutex
-	after int // bytes of the answer to the next transaction that writes; -1: pass it
-	worst int // connections break by chance, after so many bytes at most; 0: they don't
-	cuts  int
+	mu       sync.Mutex
+	cutAfter int // see cutNextResponse; -1 if disabled
+	maxBytes int // see cutRandomly; 0 if disabled
+	cuts     int // number of broken connections
 }
 
 func newProxy(t *testing.T, server string) *proxy {
 	t.Helper()
-	p := &proxy{socket: filepath.Join(labtest.TempDir(t), "p.sock"), server: server, after: -1}
-	l, err := net.Listen("unix", p.socket)
+	p := &proxy{socket: filepath.Join(labtest.TempDir(t), "p.sock"), server: server, cutAfter: -1}
+	listener, err := net.Listen("unix", p.socket)
 	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, l.Close()) })
+	t.Cleanup(func() { require.NoError(t, listener.Close()) })
 	go func() {
 		for {
-			client, err := l.Accept()
+			clientConn, err := listener.Accept()
 			if err != nil {
 				return
 			}
-			go p.pass(client)
+			go p.serveConn(clientConn)
 		}
 	}()
 	return p
@@ -46,110 +45,111 @@ func newProxy(t *testing.T, server string) *proxy {
 
 func (p *proxy) remote() string { return "unix:" + p.socket }
 
-// cut breaks the connection of the next transaction that writes after so many
-// bytes of its answer.
-func (p *proxy) cut(after int) {
+// cutNextResponse breaks the connection of the next write transaction after the given number of
+// response bytes.
+func (p *proxy) cutNextResponse(after int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.after = after
+	p.cutAfter = after
 }
 
-// spoil breaks all connections from now on, each after so many bytes at most,
-// until it is called with 0.
-func (p *proxy) spoil(worst int) {
+// cutRandomly breaks each new connection after a random number of response bytes below maxBytes.
+// Zero turns this off.
+func (p *proxy) cutRandomly(maxBytes int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.worst = worst
+	p.maxBytes = maxBytes
 }
 
-// lasts is after how many bytes a connection breaks.
-func (p *proxy) lasts() int {
+// byteBudget returns the number of response bytes after which a new connection breaks.
+func (p *proxy) byteBudget() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.worst == 0 {
+	if p.maxBytes == 0 {
 		return math.MaxInt
 	}
-	return random.IntN(p.worst)
+	return random.IntN(p.maxBytes)
 }
 
-func (p *proxy) broken() {
+func (p *proxy) countCut() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.cuts++
 }
 
-// done tells how often a connection was broken, and stops to wait for one.
-func (p *proxy) done() int {
+// disarmAndCount cancels cutNextResponse and returns the number of connections broken so far.
+func (p *proxy) disarmAndCount() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.after = -1
+	p.cutAfter = -1
 	return p.cuts
 }
 
-// message is what tells of JSON-RPC's.
+// message is the header of a JSON-RPC message.
 type message struct {
 	Method string          `json:"method"`
 	ID     json.RawMessage `json:"id"`
 }
 
-// pass hands on all messages, whole, until one side ends.
-func (p *proxy) pass(client net.Conn) {
-	defer client.Close()
+// serveConn forwards messages in both directions until the connection is closed or cut.
+func (p *proxy) serveConn(clientConn net.Conn) {
+	defer clientConn.Close()
 	server, err := net.Dial("unix", p.server)
 	if err != nil {
 		return
 	}
 	defer server.Close()
-	type answer struct {
+	type responseCut struct {
 		id    string
 		after int
 	}
-	doomed := make(chan answer, 1)
+	pendingCut := make(chan responseCut, 1)
 	go func() {
-		defer client.Close() // ends the other direction too
+		defer clientConn.Close() // also stops the other direction
 		defer server.Close()
-		messages(client, server, func(m message, raw []byte) []byte {
-			if m.Method == "transact" && writes(raw) {
-				if after := p.take(); after >= 0 {
-					doomed <- answer{string(m.ID), after}
+		forwardMessages(clientConn, server, func(m message, raw []byte) []byte {
+			if m.Method == "transact" && isWrite(raw) {
+				if after := p.claimCut(); after >= 0 {
+					pendingCut <- responseCut{string(m.ID), after}
 				}
 			}
 			return raw
 		})
 	}()
-	cut, left := answer{}, p.lasts()
-	messages(server, client, func(m message, raw []byte) []byte {
+	cut, budget := responseCut{}, p.byteBudget()
+	forwardMessages(server, clientConn, func(m message, raw []byte) []byte {
 		select {
-		case cut = <-doomed:
+		case cut = <-pendingCut:
 		default:
 		}
-		if left < len(raw) {
-			_, _ = client.Write(raw[:left])
-			p.broken()
+		if budget < len(raw) {
+			_, _ = clientConn.Write(raw[:budget])
+			p.countCut()
 			return nil
 		}
-		left -= len(raw)
+		budget -= len(raw)
 		if m.Method != "" || cut.id == "" || string(m.ID) != cut.id {
 			return raw
 		}
-		_, _ = client.Write(raw[:min(cut.after, len(raw)-1)])
+		_, _ = clientConn.Write(raw[:min(cut.after, len(raw)-1)])
 		return nil
 	})
 }
 
-func (p *proxy) take() int {
+// claimCut consumes the setting of cutNextResponse. It returns -1 if there is none.
+func (p *proxy) claimCut() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	after := p.after
+	after := p.cutAfter
 	if after >= 0 {
-		p.after = -1
+		p.cutAfter = -1
 		p.cuts++
 	}
 	return after
 }
 
-// messages hands on one direction, as edit makes each message; nil ends it.
-func messages(from io.Reader, to io.Writer, edit func(message, []byte) []byte) {
+// forwardMessages copies messages through edit. It stops when edit returns nil.
+func forwardMessages(from io.Reader, to io.Writer, edit func(message, []byte) []byte) {
 	for d := json.NewDecoder(from); ; {
 		var raw json.RawMessage
 		if d.Decode(&raw) != nil {
@@ -169,7 +169,7 @@ func messages(from io.Reader, to io.Writer, edit func(message, []byte) []byte) {
 	}
 }
 
-func writes(transaction []byte) bool {
+func isWrite(transaction []byte) bool {
 	for _, op := range []string{"insert", "update", "mutate", "delete"} {
 		if bytes.Contains(transaction, []byte(`"op":"`+op+`"`)) {
 			return true

@@ -7,40 +7,40 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/lab"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
+	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/test/faults"
 )
 
 func TestWritesSurviveDatabaseRestarts(t *testing.T) {
-	t.Parallel() // it waits most of the time
-	box := labtest.NewTestSandbox(t, lab.SandboxOptions{NoNorthd: true})
-	s, ctx := newStage(t, box.NB()), t.Context()
-	s.found()
-	l, r := s.begin(), s.ask()
-	tried := testflag.Cases(2, 4)
-	for n := range tried {
+	t.Parallel() // the test is mostly idle
+	sandbox := labtest.NewTestSandbox(t, sandbox.Options{NoNorthd: true})
+	f, ctx := newFixture(t, sandbox.NB()), t.Context()
+	f.createVPC()
+	w, r := f.startWorkload(), f.monitorReadiness()
+	numFaults := testflag.Cases(2, 4)
+	for n := range numFaults {
 		switch n % 2 {
 		case 0:
-			require.NoError(t, box.Signal(ctx, "nb", syscall.SIGSTOP))
+			require.NoError(t, sandbox.Signal(ctx, "nb", syscall.SIGSTOP))
 			<-time.After(3 * time.Second)
-			require.NoError(t, box.Signal(ctx, "nb", syscall.SIGCONT))
+			require.NoError(t, sandbox.Signal(ctx, "nb", syscall.SIGCONT))
 		case 1:
-			require.NoError(t, box.Signal(ctx, "nb", syscall.SIGKILL))
+			require.NoError(t, sandbox.Signal(ctx, "nb", syscall.SIGKILL))
 			<-time.After(time.Second)
-			require.NoError(t, box.Start(ctx))
+			require.NoError(t, sandbox.Start(ctx))
 		}
-		t.Logf("fault %d: it serves again after %s", n, s.serves(ctx))
+		t.Logf("fault %d: recovered after %s", n, f.waitForRecovery(ctx))
 	}
-	long := outage{what: "a database that hangs", from: time.Now()}
-	require.NoError(t, box.Signal(ctx, "nb", syscall.SIGSTOP))
-	s.swift()
-	<-time.After(time.Until(long.from.Add(detection + slack + 2*time.Second)))
+	long := outage{name: "the unresponsive database", from: time.Now()}
+	require.NoError(t, sandbox.Signal(ctx, "nb", syscall.SIGSTOP))
+	f.requireFailFast()
+	<-time.After(time.Until(long.from.Add(detectionLimit + 2*time.Second)))
 	long.until = time.Now()
-	require.NoError(t, box.Signal(ctx, "nb", syscall.SIGCONT))
-	t.Logf("a long stop: it serves again after %s", s.serves(ctx))
-	r.end([]outage{long})
-	l.end(box.NBCtl)
-	faults.Audit(t, tried+1, database(box.Dir(), "nb"))
+	require.NoError(t, sandbox.Signal(ctx, "nb", syscall.SIGCONT))
+	t.Logf("long outage: recovered after %s", f.waitForRecovery(ctx))
+	r.stopAndVerify([]outage{long})
+	w.stopAndVerify(sandbox.NBCtl)
+	faults.Audit(t, numFaults+1, databasePath(sandbox.Dir(), "nb"))
 }

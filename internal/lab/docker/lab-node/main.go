@@ -1,7 +1,8 @@
-// Command lab-node lets the guests of its container's hypervisor talk, which an
-// agent has plugged. With the argument serve it does so, for as long as the
-// container runs; without, it carries calls of internal/lab/node from its standard input
-// to the one that serves, and the answers to its standard output.
+// Command lab-node lets the demo generate traffic in the guests of a hypervisor container.
+//
+// "lab-node serve" runs the RPC server of package node on a Unix socket. Without arguments,
+// lab-node connects its standard input and output to that socket, so that a client can reach the
+// server through "docker exec".
 package main
 
 import (
@@ -19,15 +20,14 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/lab/node"
 )
 
-// socket is where the service listens.
-const socket = "/run/lab-node.sock"
+const socketPath = "/run/lab-node.sock"
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
-	run := carry
+	run := relayStdio
 	if slices.Equal(os.Args[1:], []string{"serve"}) {
-		run = serve
+		run = runServer
 	}
 	if err := run(ctx); err != nil {
 		fmt.Fprintln(os.Stderr, "lab-node:", err)
@@ -36,16 +36,16 @@ func main() {
 	}
 }
 
-// serve takes calls until a signal ends it.
-func serve(ctx context.Context) error {
-	l, err := lab.Here(lab.HereOptions{
+// runServer accepts connections until ctx is done.
+func runServer(ctx context.Context) error {
+	l, err := lab.OpenLocal(lab.LocalOptions{
 		Name: os.Getenv("LAB_CHASSIS"), Encap: os.Getenv("LAB_ENCAP"), Port: os.Getenv("LAB_PORT"), Dir: os.Getenv("OVS_RUNDIR"),
 	})
 	if err != nil {
 		return err
 	}
-	host := node.NewAdoptingHost(l.Hypervisors[0])
-	listener, err := net.Listen("unix", socket)
+	server := node.NewAdoptingServer(l.Hypervisors[0])
+	listener, err := net.Listen("unix", socketPath)
 	if err != nil {
 		return fmt.Errorf("listen: %w", err)
 	}
@@ -56,34 +56,34 @@ func serve(ctx context.Context) error {
 			return nil
 		}
 		if err != nil {
-			return fmt.Errorf("accept a call: %w", err)
+			return fmt.Errorf("accept connection: %w", err)
 		}
 		go func() {
-			if err := host.Serve(ctx, conn); err != nil {
+			if err := server.Serve(ctx, conn); err != nil {
 				fmt.Fprintln(os.Stderr, "lab-node:", err)
 			}
 		}()
 	}
 }
 
-// carry ends with the input or with the service.
-func carry(context.Context) error {
-	conn, err := net.Dial("unix", socket)
+// relayStdio relays standard input and output to the server until either side closes.
+func relayStdio(context.Context) error {
+	conn, err := net.Dial("unix", socketPath)
 	if err != nil {
-		return fmt.Errorf("call the service: %w", err)
+		return fmt.Errorf("connect to server: %w", err)
 	}
 	defer conn.Close()
-	ended := make(chan error, 2)
+	done := make(chan error, 2)
 	go func() {
 		_, err := io.Copy(conn, os.Stdin)
-		ended <- err
+		done <- err
 	}()
 	go func() {
 		_, err := io.Copy(os.Stdout, conn)
-		ended <- err
+		done <- err
 	}()
-	if err := <-ended; err != nil && !errors.Is(err, net.ErrClosed) {
-		return fmt.Errorf("carry calls: %w", err)
+	if err := <-done; err != nil && !errors.Is(err, net.ErrClosed) {
+		return fmt.Errorf("relay data: %w", err)
 	}
 	return nil
 }

@@ -1,0 +1,196 @@
+package agent
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"unsafe"
+
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+)
+
+// guestIfname is the name of the interface inside a guest's network namespace.
+const guestIfname = "eth0"
+
+// errUnmanaged means that a name is used by an interface or namespace that the agent did not
+// create.
+var errUnmanaged = errors.New("already exists and is not managed by this agent")
+
+// findLink returns the named interface, or nil if it does not exist.
+func findLink(h *netlink.Handle, name string) (netlink.Link, error) {
+	link, err := h.LinkByName(name)
+	if errors.As(err, &netlink.LinkNotFoundError{}) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("looking up interface %s: %w", name, err)
+	}
+	return link, nil
+}
+
+// removeLink deletes the named interface if it exists. It returns errUnmanaged if the interface has
+// a different alias.
+func removeLink(h *netlink.Handle, name, alias string) error {
+	link, err := findLink(h, name)
+	if err != nil || link == nil {
+		return err
+	}
+	if link.Attrs().Alias != alias {
+		return fmt.Errorf("interface %s: %w", name, errUnmanaged)
+	}
+	if err := h.LinkDel(link); err != nil {
+		return fmt.Errorf("removing interface %s: %w", name, err)
+	}
+	return nil
+}
+
+// sysctl is a kernel parameter. The path is relative to /proc/sys.
+type sysctl struct{ path, value string }
+
+// writeSysctls sets kernel parameters in the current network namespace, in order.
+func writeSysctls(values ...sysctl) error {
+	var errs []error
+	for _, v := range values {
+		err := os.WriteFile(filepath.Join("/proc/sys", v.path), []byte(v.value), 0o644)
+		if errors.Is(err, fs.ErrNotExist) {
+			continue // a kernel without IPv6
+		}
+		errs = append(errs, err)
+	}
+	return errors.Join(errs...)
+}
+
+// disableHostStack keeps the host's network stack from using an interface. With the userspace
+// datapath, the host also receives every frame and would respond to it.
+func disableHostStack(name string) error {
+	return writeSysctls(
+		sysctl{"net/ipv6/conf/" + name + "/disable_ipv6", "1"},
+		sysctl{"net/ipv4/conf/" + name + "/arp_ignore", "8"},
+	)
+}
+
+// The values of accept_ra (Linux, networking/ip-sysctl).
+const (
+	ignoreRA = "0"
+	acceptRA = "2" // even if forwarding is enabled
+)
+
+// configureIPv6 enables IPv6 on an interface and sets accept_ra to ra. Duplicate address detection
+// is disabled, because it delays addresses and OVN already prevents duplicates. Router
+// solicitations are sent without delay.
+func configureIPv6(name, ra string) error {
+	dir := "net/ipv6/conf/" + name
+	return writeSysctls(
+		sysctl{dir + "/disable_ipv6", "0"},
+		sysctl{dir + "/accept_ra", ra},
+		sysctl{dir + "/addr_gen_mode", "0"},
+		sysctl{dir + "/accept_dad", "0"},
+		sysctl{dir + "/accept_ra_rt_info_max_plen", "128"},
+		sysctl{dir + "/router_solicitation_delay", "0"},
+		sysctl{dir + "/router_solicitation_interval", "1"},
+	)
+}
+
+// disableChecksumOffload does the equivalent of "ethtool -K NAME tx off" in the current network
+// namespace. The userspace datapath forwards frames as they are and does not fill in offloaded
+// checksums.
+func disableChecksumOffload(name string) error {
+	type ethtoolValue struct{ command, data uint32 }
+	type ifreq struct {
+		name [unix.IFNAMSIZ]byte
+		data unsafe.Pointer
+		_    [24 - unsafe.Sizeof(uintptr(0))]byte
+	}
+	off := ethtoolValue{command: unix.ETHTOOL_STXCSUM}
+	req := ifreq{data: unsafe.Pointer(&off)}
+	copy(req.name[:unix.IFNAMSIZ-1], name)
+	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return fmt.Errorf("disabling checksum offload on %s: %w", name, err)
+	}
+	_, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(fd), unix.SIOCETHTOOL, uintptr(unsafe.Pointer(&req)))
+	runtime.KeepAlive(&off)
+	err = unix.Close(fd)
+	if errno != 0 {
+		err = errno
+	}
+	if err != nil && !errors.Is(err, unix.EOPNOTSUPP) {
+		return fmt.Errorf("disabling checksum offload on %s: %w", name, err)
+	}
+	return nil
+}
+
+func toIPNet(p netip.Prefix) *net.IPNet {
+	return &net.IPNet{IP: p.Addr().AsSlice(), Mask: net.CIDRMask(p.Bits(), p.Addr().BitLen())}
+}
+
+// linkSettings is the IP configuration of an interface. A zero mtu leaves the MTU unchanged.
+type linkSettings struct {
+	mtu       int
+	addresses []netip.Prefix
+	routes    []route
+}
+
+// staticSettings returns the settings derived from the spec. They are empty if cfg is nil.
+func (cfg *plugConfig) staticSettings(routes func(plugConfig) []route) linkSettings {
+	if cfg == nil {
+		return linkSettings{}
+	}
+	return linkSettings{cfg.Net.MTU, cfg.Net.Addresses, routes(*cfg)}
+}
+
+// configureLink sets an interface up with the given MAC address and settings. It removes addresses
+// and routes that appear only in old.
+func configureLink(h *netlink.Handle, name string, address model.MAC, desired, old linkSettings) error {
+	link, err := h.LinkByName(name)
+	if err != nil {
+		return fmt.Errorf("looking up interface %s: %w", name, err)
+	}
+	mac, err := net.ParseMAC(string(address))
+	if err != nil {
+		return fmt.Errorf("parsing MAC address: %w", err)
+	}
+	if link.Attrs().HardwareAddr.String() != mac.String() {
+		if err := h.LinkSetHardwareAddr(link, mac); err != nil {
+			return fmt.Errorf("interface %s: setting MAC address %s: %w", name, mac, err)
+		}
+	}
+	if desired.mtu != 0 && link.Attrs().MTU != desired.mtu {
+		if err := h.LinkSetMTU(link, desired.mtu); err != nil {
+			return fmt.Errorf("interface %s: setting MTU %d: %w", name, desired.mtu, err)
+		}
+	}
+	if err := h.LinkSetUp(link); err != nil {
+		return fmt.Errorf("setting %s up: %w", name, err)
+	}
+	if err := setAddresses(h, link, desired.addresses, old.addresses); err != nil {
+		return err
+	}
+	return setRoutes(h, link, desired.routes, old.routes)
+}
+
+func setAddresses(h *netlink.Handle, link netlink.Link, addresses, old []netip.Prefix) error {
+	for _, a := range addresses {
+		if err := h.AddrReplace(link, &netlink.Addr{IPNet: toIPNet(a), Flags: unix.IFA_F_NODAD}); err != nil {
+			return fmt.Errorf("interface %s: adding address %s: %w", link.Attrs().Name, a, err)
+		}
+	}
+	for _, a := range old {
+		if slices.Contains(addresses, a) {
+			continue
+		}
+		if err := h.AddrDel(link, &netlink.Addr{IPNet: toIPNet(a)}); err != nil && !errors.Is(err, unix.EADDRNOTAVAIL) {
+			return fmt.Errorf("deleting address %s from %s: %w", a, link.Attrs().Name, err)
+		}
+	}
+	return nil
+}

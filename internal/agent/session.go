@@ -1,0 +1,188 @@
+package agent
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+)
+
+// session holds the state that lasts as long as one monitor of the southbound database.
+type session struct {
+	*Agent
+	ovs            ovs.OpenVSwitch
+	sb             ovs.Southbound
+	requests       *ovs.Requests
+	kernel         kernel
+	bridge         string
+	chassis        string
+	chassisNames   []string // chassis name and hostname; requested-chassis may use either
+	syncRequested  chan struct{}
+	startedAt      time.Time
+	orphansRemoved bool // whether removeOrphans has run
+}
+
+// openSession connects to both databases, acquires the agent lock and starts monitoring the ports
+// that request this chassis.
+func (a *Agent) openSession(ctx context.Context) (*session, error) {
+	ctx, cancel := context.WithTimeout(ctx, a.opts.Timeout)
+	defer cancel()
+	if a.ovs == nil {
+		client, err := nbdb.Dial(ctx, nbdb.Options{Remotes: a.opts.OVS, Database: nbdb.OpenVSwitch, Logger: a.opts.Log})
+		if err != nil {
+			return nil, err
+		}
+		a.ovs = client
+	}
+	s := &session{Agent: a, ovs: ovs.OpenVSwitch{Client: a.ovs}, syncRequested: make(chan struct{}, 1), startedAt: a.opts.Now()}
+	vs, err := s.ovs.ReadVSwitch(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.resolveIdentity(vs); err != nil {
+		return nil, err
+	}
+	if err := a.acquireLock(s.chassis); err != nil {
+		return nil, err
+	}
+	if err := a.connectSouthbound(ctx, vs.ExternalIDs["ovn-remote"]); err != nil {
+		return nil, err
+	}
+	s.sb = ovs.Southbound{Client: a.sb}
+	s.requests, err = s.sb.WatchRequests(ctx, s.chassis, s.requestSync)
+	return s, err
+}
+
+// resolveIdentity determines the chassis name, hostname and integration bridge.
+func (s *session) resolveIdentity(vs *ovs.VSwitch) error {
+	chassis := cmp.Or(s.opts.Chassis, vs.ExternalIDs["system-id"])
+	if chassis == "" {
+		return errors.New("chassis name is required: set external_ids:system-id in Open vSwitch or use --chassis")
+	}
+	s.bridge = cmp.Or(s.opts.Bridge, vs.ExternalIDs["ovn-bridge"], "br-int")
+	hostname := vs.ExternalIDs["hostname"]
+	if hostname == "" {
+		var err error
+		if hostname, err = os.Hostname(); err != nil {
+			return fmt.Errorf("reading the hostname: %w", err)
+		}
+	}
+	s.chassis, s.chassisNames = chassis, []string{chassis, hostname}
+	s.kernel = kernel{owner: s.opts.Owner, netnsDir: s.opts.NetnsDir}
+	return nil
+}
+
+// requestSync wakes up runSession without blocking.
+func (s *session) requestSync() {
+	select {
+	case s.syncRequested <- struct{}{}:
+	default:
+	}
+}
+
+// syncPorts compares the desired plugs with the Open vSwitch database and starts a task for each
+// port that differs. A full sync starts a task for every port, which also checks the kernel.
+// syncPorts returns the time until the next sync is due.
+func (s *session) syncPorts(ctx context.Context, full bool) (time.Duration, error) {
+	readCtx, cancel := context.WithTimeout(ctx, s.opts.Timeout)
+	defer cancel()
+	requests, err := s.requests.List()
+	if err != nil {
+		return 0, err
+	}
+	want := map[string]*desiredPlug{}
+	for _, request := range requests {
+		if plug := parseDesiredPlug(request, s.opts.Owner, s.chassis); plug != nil {
+			want[request.LogicalPort] = plug
+		}
+	}
+	// Find the busy ports before reading Open vSwitch. Otherwise a task could finish in between,
+	// and the next task for its port would start from stale data.
+	busy := s.queue.busyPorts()
+	vs, err := s.ovs.ReadVSwitch(readCtx)
+	if err != nil {
+		return 0, err
+	}
+	bridge, ok := vs.Bridges[s.bridge]
+	if !ok {
+		return 0, fmt.Errorf("integration bridge %q not found", s.bridge)
+	}
+	s.kernel.userspace = bridge.Datapath == "netdev"
+	have := s.interfacesByPort(vs)
+	graceExpired := s.opts.Now().Sub(s.startedAt) >= startupGracePeriod
+	if graceExpired {
+		s.collectGarbage(ctx, bridge.ExternalIDs, want, have)
+	}
+	ports := slices.Sorted(maps.Keys(want))
+	for port := range have {
+		if want[port] == nil && graceExpired {
+			ports = append(ports, port)
+		}
+	}
+	plugged, next := 0, resyncInterval
+	for _, port := range ports {
+		t := &task{session: s, kernel: s.kernel, port: port, want: want[port], have: have[port], vs: vs}
+		if t.isUpToDate() {
+			plugged++
+		}
+		next = min(next, s.scheduleTask(ctx, t, busy, full))
+	}
+	s.queue.retainPorts(ports)
+	s.metrics.plugged.Set(float64(plugged))
+	s.metrics.failing.Set(float64(s.queue.countFailing()))
+	next = s.queue.nextRetry(next)
+	if !graceExpired {
+		next = min(next, startupGracePeriod)
+	}
+	return next, nil
+}
+
+// collectGarbage removes stale bridge annotations and, once per session, orphans in the kernel.
+func (s *session) collectGarbage(
+	ctx context.Context, bridgeIDs map[string]string, want map[string]*desiredPlug, have map[string][]managedInterface,
+) {
+	if !s.orphansRemoved {
+		if err := s.removeOrphans(ctx, want, have); err != nil {
+			s.opts.Log.WarnContext(ctx, "failed to remove orphans", "error", err)
+		}
+		s.orphansRemoved = true
+	}
+	if err := s.pruneAnnotations(ctx, bridgeIDs, want, have); err != nil {
+		s.opts.Log.WarnContext(ctx, "failed to prune bridge annotations", "error", err)
+	}
+}
+
+// scheduleTask starts t if its port is idle and may need work. It returns the time until the port
+// needs attention again.
+func (s *session) scheduleTask(ctx context.Context, t *task, busy map[string]bool, full bool) time.Duration {
+	s.queue.trackPort(t.port)
+	renewal := t.timeUntilRenewal()
+	if !busy[t.port] && (full || !t.isUpToDate() || renewal <= 0) {
+		s.queue.startJob(ctx, t.port, t.inputVersion(), t.run)
+	}
+	if renewal <= 0 {
+		return resyncInterval // the queue schedules a retry if the renewal fails
+	}
+	return renewal
+}
+
+// interfacesByPort returns the agent's interfaces by logical port. A port has more than one only if
+// the Open vSwitch database was edited manually.
+func (s *session) interfacesByPort(vs *ovs.VSwitch) map[string][]managedInterface {
+	out := map[string][]managedInterface{}
+	for _, name := range slices.Sorted(maps.Keys(vs.Bridges)) {
+		for _, i := range vs.Bridges[name].Interfaces {
+			if iface, managed := parseManagedInterface(i, name, s.opts.Owner); managed {
+				out[iface.config.InterfaceID] = append(out[iface.config.InterfaceID], iface)
+			}
+		}
+	}
+	return out
+}

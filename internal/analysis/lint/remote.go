@@ -1,0 +1,130 @@
+package lint
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"go4.org/netipx"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+)
+
+// checkRemotes warns about CIDRs and tiers in rules that cannot contain a remote address. aclTiers
+// names the tiers that use the ACL.
+func (l *linter) checkRemotes(acl *analyzedACL, aclTiers []string, usage map[int]ruleUsage) error {
+	if len(aclTiers) == 0 {
+		return nil
+	}
+	checker := &remoteChecker{linter: l, aclTiers: aclTiers}
+	var err error
+	if checker.possible, err = checker.computePossible(); err != nil {
+		return err
+	}
+	for i, rule := range acl.spec.Rules {
+		if usage[i] != usedByPackets {
+			continue // a warning about the entire rule is more useful
+		}
+		for k, p := range rule.CIDRs {
+			if reason := checker.explainUnmatched(rule, []netip.Prefix{p}); reason != "" {
+				l.addWarning(acl.resource, fmt.Sprintf("%s.cidrs[%d]", ruleField(i), k),
+					fmt.Sprintf("%s never matches: %s", p, reason), "correct or remove it")
+			}
+		}
+		for k, tier := range rule.Tiers {
+			if reason := checker.explainUnmatched(rule, l.tierPrefixes(tier)); reason != "" {
+				l.addWarning(acl.resource, fmt.Sprintf("%s.tiers[%d]", ruleField(i), k),
+					fmt.Sprintf("tier %s never matches: %s", tier, reason), "correct or remove it")
+			}
+		}
+	}
+	return nil
+}
+
+// remoteChecker checks the remote addresses in the rules of one ACL.
+type remoteChecker struct {
+	*linter
+	aclTiers []string
+	possible *netipx.IPSet
+}
+
+// computePossible returns the addresses that can be remote for any tier that uses the ACL. For one
+// tier, these are all addresses of its families except its own, unroutable addresses, and parts of
+// the VPC that are in no tier. Allowed addresses and route destinations are always possible.
+func (c *remoteChecker) computePossible() (*netipx.IPSet, error) {
+	var all netipx.IPSetBuilder
+	for _, tier := range c.aclTiers {
+		var remotes netipx.IPSetBuilder
+		for _, p := range []netip.Prefix{netip.PrefixFrom(netip.IPv4Unspecified(), 0), netip.PrefixFrom(netip.IPv6Unspecified(), 0)} {
+			if slices.ContainsFunc(c.tierPrefixes(tier), func(own netip.Prefix) bool { return familyOf(own) == familyOf(p) }) {
+				remotes.AddPrefix(p)
+			}
+		}
+		families, err := remotes.IPSet()
+		if err != nil {
+			return nil, err
+		}
+		for _, p := range c.vpcCIDRs {
+			remotes.RemovePrefix(p)
+		}
+		for _, spec := range c.tiers {
+			for _, p := range spec.CIDRs {
+				remotes.AddPrefix(p)
+			}
+		}
+		for _, p := range slices.Concat(c.tierPrefixes(tier), model.UnroutablePrefixes()) {
+			remotes.RemovePrefix(p)
+		}
+		for _, p := range c.extraPrefixes {
+			remotes.AddPrefix(p)
+		}
+		remotes.Intersect(families)
+		set, err := remotes.IPSet()
+		if err != nil {
+			return nil, err
+		}
+		all.AddSet(set)
+	}
+	return all.IPSet()
+}
+
+// explainUnmatched returns the reason why a CIDR, or the CIDRs of a tier, can never match in a
+// rule. It returns "" if they can match.
+func (c *remoteChecker) explainUnmatched(rule model.Rule, prefixes []netip.Prefix) string {
+	candidates := slices.DeleteFunc(slices.Clone(prefixes), func(p netip.Prefix) bool {
+		return rule.Protocol == model.ProtoICMP && isIPv6(p) || rule.Protocol == model.ProtoICMPv6 && isIPv4(p)
+	})
+	if len(candidates) == 0 && len(prefixes) > 0 {
+		return fmt.Sprintf("wrong address family for protocol %s", rule.Protocol)
+	}
+	if slices.ContainsFunc(candidates, c.possible.OverlapsPrefix) {
+		return ""
+	}
+	allWithin := func(others []netip.Prefix) bool {
+		return !slices.ContainsFunc(candidates, func(p netip.Prefix) bool {
+			return !slices.ContainsFunc(others, func(o netip.Prefix) bool { return o.Contains(p.Addr()) && o.Bits() <= p.Bits() })
+		})
+	}
+	var own, allTiers []netip.Prefix
+	for _, tier := range c.aclTiers {
+		own = append(own, c.tierPrefixes(tier)...)
+	}
+	for _, spec := range c.tiers {
+		allTiers = append(allTiers, spec.CIDRs...)
+	}
+	hasFamily := func(p netip.Prefix) bool {
+		return slices.ContainsFunc(own, func(o netip.Prefix) bool { return familyOf(o) == familyOf(p) })
+	}
+	overlapsTier := func(p netip.Prefix) bool { return slices.ContainsFunc(allTiers, p.Overlaps) }
+	switch {
+	case !slices.ContainsFunc(candidates, hasFamily):
+		return fmt.Sprintf("no tier that uses the ACL has an %s CIDR", familyName(familyOf(candidates[0])))
+	case allWithin(own):
+		return fmt.Sprintf("the ACL is applied to tier %s and does not filter traffic within that tier", c.aclTiers[0])
+	case allWithin(model.UnroutablePrefixes()):
+		return "the addresses are not routable"
+	case allWithin(c.vpcCIDRs) && !slices.ContainsFunc(candidates, overlapsTier):
+		return "the addresses are in the VPC but not in any tier"
+	}
+	return "no remote endpoint can have these addresses"
+}

@@ -1,0 +1,118 @@
+package lint
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/traffic"
+)
+
+// ruleUsage classifies the traffic for which a rule is the first match.
+type ruleUsage int
+
+const (
+	usedNever ruleUsage = iota
+	usedByFragments
+	usedByPackets
+)
+
+// computeUsage returns the usage of each rule index.
+func (acl *analyzedACL) computeUsage() map[int]ruleUsage {
+	out := map[int]ruleUsage{}
+	for _, classes := range acl.classes {
+		for _, class := range classes {
+			first := traffic.Point(0)
+			for _, step := range class.Rules {
+				usage := usedByPackets
+				if (traffic.Span{First: first, Last: step.Last}).OnlyFragments() {
+					usage = usedByFragments
+				}
+				out[step.Value] = max(out[step.Value], usage)
+				first = step.Last + 1
+			}
+		}
+	}
+	return out
+}
+
+const shadowedFix = "give the rule a lower number, or remove it"
+
+// checkShadowedDeny warns about a deny or reject rule whose ports or ICMP types are all shadowed.
+// Such a rule still blocks the fragments of its protocol.
+func (l *linter) checkShadowedDeny(acl *analyzedACL, i int) {
+	rule := acl.spec.Rules[i]
+	shadowing := slices.DeleteFunc(acl.findFirstMatches(i), func(k int) bool { return k == i })
+	if rule.Action == model.Allow || len(rule.Ports) == 0 && rule.ICMP == nil || len(shadowing) == 0 {
+		return
+	}
+	problem := "rule matches only fragments: all other traffic is shadowed by " + acl.formatRules(shadowing)
+	l.addWarning(acl.resource, ruleField(i), problem, shadowedFix)
+}
+
+// reportUnusedRule explains why rule i is never the first match.
+func (l *linter) reportUnusedRule(acl *analyzedACL, i int) {
+	for k := range i {
+		if acl.isDuplicate(k, i) {
+			l.addWarning(acl.resource, ruleField(i), fmt.Sprintf("duplicate of rule %d", acl.spec.Rules[k].Number), "remove one of them")
+			return
+		}
+	}
+	shadowing := acl.findFirstMatches(i)
+	if len(shadowing) == 0 {
+		l.addWarning(acl.resource, ruleField(i), "rule never matches: its CIDRs and tiers have no address in the protocol's family",
+			"change the CIDRs, the tiers or the protocol, or remove the rule")
+		return
+	}
+	l.addWarning(acl.resource, ruleField(i), "rule is unreachable: shadowed by "+acl.formatRules(shadowing), shadowedFix)
+}
+
+// formatRules returns a text such as "rule 10" or "rules 10 and 20".
+func (acl *analyzedACL) formatRules(indexes []int) string {
+	var numbers []string
+	for _, k := range indexes {
+		numbers = append(numbers, strconv.Itoa(acl.spec.Rules[k].Number))
+	}
+	if len(numbers) == 1 {
+		return "rule " + numbers[0]
+	}
+	return "rules " + joinWords(numbers)
+}
+
+// isDuplicate reports whether two rules have the same match and action.
+func (acl *analyzedACL) isDuplicate(i, k int) bool {
+	a, b := acl.spec.Rules[i], acl.spec.Rules[k]
+	if a.Direction != b.Direction || a.Action != b.Action || !acl.traffic[i].Equal(acl.traffic[k]) {
+		return false
+	}
+	if acl.remotes[i] == nil || acl.remotes[k] == nil {
+		return acl.remotes[i] == acl.remotes[k]
+	}
+	return acl.remotes[i].Equal(acl.remotes[k])
+}
+
+// findFirstMatches returns the sorted indexes of the rules that are the first match for some of the
+// traffic of rule i.
+func (acl *analyzedACL) findFirstMatches(i int) []int {
+	var out []int
+	for _, class := range acl.classes[acl.spec.Rules[i].Direction] {
+		if acl.remotes[i] != nil && !acl.remotes[i].Overlaps(class.Addresses) {
+			continue
+		}
+		matched := traffic.FirstMatch([]traffic.Layer[bool]{{Spans: acl.traffic[i].Spans(class.Family), Value: true}}, false)
+		for _, step := range traffic.Join(class.Rules, matched, func(rule int, matched bool) int {
+			if matched {
+				return rule
+			}
+			return reach.DefaultRule
+		}) {
+			if step.Value != reach.DefaultRule && !slices.Contains(out, step.Value) {
+				out = append(out, step.Value)
+			}
+		}
+	}
+	slices.Sort(out)
+	return out
+}

@@ -1,0 +1,96 @@
+package reach
+
+import (
+	"go4.org/netipx"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/traffic"
+)
+
+// RemoteClass is a set of remote addresses of one family that an ACL treats identically.
+type RemoteClass struct {
+	Family    traffic.Family
+	Addresses *netipx.IPSet
+	// Rules maps each header to the index of the first matching rule, or to DefaultRule.
+	Rules traffic.Map[int]
+	// ReverseRules is like Rules for the direction of replies. It is nil for a stateful ACL.
+	ReverseRules traffic.Map[int]
+}
+
+// ClassifyRemotes partitions all addresses into classes that the named ACL treats identically as
+// sources (ingress) or destinations (egress). It returns nil for an unknown ACL.
+func (p *Policy) ClassifyRemotes(aclName string, d model.Direction) []RemoteClass {
+	acl := p.acls[aclName]
+	if acl == nil {
+		return nil
+	}
+	return acl.classifyRemotes(mustPrefixSet(defaultPrefixes()), d)
+}
+
+// classifyRemotes partitions remotes into classes, ordered by their first address.
+func (acl *compiledACL) classifyRemotes(remotes *netipx.IPSet, d model.Direction) []RemoteClass {
+	var out []RemoteClass
+	forward, _ := acl.buildTables(remotes, d)
+	var reverse [2]table[int]
+	if acl.spec.Stateless {
+		reverse, _ = acl.buildTables(remotes, reverseDirection(d))
+	}
+	for _, f := range traffic.Families() {
+		t, all := forward[f], []table[int]{forward[f]}
+		if acl.spec.Stateless {
+			all = append(all, reverse[f])
+		}
+		if len(t.atoms) == 0 {
+			continue
+		}
+		classes, representatives := classifyAtoms(all...)
+		atoms, rules := classes.ByValue(), t.extractColumns(representatives)
+		for class := range representatives {
+			out = append(out, RemoteClass{Family: f, Addresses: mustRangeSet(t.addressRanges(atoms[class])), Rules: rules[class]})
+		}
+		if acl.spec.Stateless {
+			for class, rules := range reverse[f].extractColumns(representatives) {
+				out[len(out)-len(representatives)+class].ReverseRules = rules
+			}
+		}
+	}
+	return out
+}
+
+// ReplySplit divides the requests that a stateless rule allows by whether the same ACL allows their
+// replies. A request is in both sets if the result depends on the remote address.
+type ReplySplit struct{ Allowed, Dropped traffic.Set }
+
+// SplitByReplies returns a ReplySplit for each rule index, or DefaultRule, that allows traffic in
+// direction d. It returns nil if the ACL is stateful or unknown.
+func (p *Policy) SplitByReplies(aclName string, d model.Direction) map[int]ReplySplit {
+	out, acl := map[int]ReplySplit{}, p.acls[aclName]
+	if acl == nil || !acl.spec.Stateless {
+		return nil
+	}
+	for _, class := range p.ClassifyRemotes(aclName, d) {
+		allows := func(rule int, d model.Direction) bool { return acl.actionOf(rule, d) == model.Allow }
+		reverse := traffic.Convert(class.ReverseRules, func(rule int) bool { return allows(rule, reverseDirection(d)) })
+		type ruleResult struct {
+			rule    int
+			dropped bool
+		}
+		m := traffic.Join(class.Rules, computeReplyStatus(class.Family, reverse), func(rule int, status string) ruleResult {
+			return ruleResult{rule, status == repliesDropped}
+		})
+		for _, step := range m {
+			split, rule := out[step.Value.rule], step.Value.rule
+			if !allows(rule, d) {
+				continue
+			}
+			set := traffic.FromSpans(class.Family, m.Spans(func(v ruleResult) bool { return v == step.Value }))
+			if step.Value.dropped {
+				split.Dropped = split.Dropped.Union(set)
+			} else {
+				split.Allowed = split.Allowed.Union(set)
+			}
+			out[rule] = split
+		}
+	}
+	return out
+}

@@ -1,0 +1,85 @@
+// Package reach computes which traffic is allowed between the endpoints of a VPC, and by which
+// rules. It works on specs alone, and its results are exact sets, not samples.
+//
+// [New] builds a [Policy] from resources. [Policy.Reach] lists the allowed traffic, [Policy.Verify]
+// checks expectations, [Diff] compares two policies, and [Policy.Samples] selects packets for a
+// cross-check with ovn-trace.
+//
+// # Model
+//
+// An endpoint is a tier, an attachment, or "outside", which means all addresses that are in no tier.
+// The first packet of a connection is allowed if it passes two filters:
+//
+//	source --> egress rules of the --> router --> ingress rules of the --> destination
+//	           source tier's ACL                  destination tier's ACL
+//
+// Traffic within a tier is not filtered, and outside has no ACL. A VPC has no external connectivity
+// yet, so results for outside show what the ACLs would allow. Traffic to an address behind a static
+// route is reported as traffic to the next hop; routes do not change the results for outside.
+// Traffic that bypasses ACLs is not modeled: neighbor discovery, DHCP, pings to the local gateway,
+// and packets that the router generates.
+//
+// # Algorithm
+//
+// A packet is a triple of source address, destination address and header (see package traffic). A
+// rule matches only the header and the remote address, so the problem splits into two functions of
+// two variables:
+//
+//	allowed(src, dst, header) = egress(dst, header) && ingress(src, header)
+//
+// The package tabulates both functions for each pair of endpoints and each address family, and then
+// combines them:
+//
+//  1. Split the remote endpoint's addresses at every boundary of a rule's prefixes. The resulting
+//     ranges are called atoms: each rule matches either all of an atom or none of it (sweep.go).
+//  2. Sweep over the headers in ascending order to build a decision table. It has a column for each
+//     atom and a row for each interval of headers, and holds the first matching rule. Rows are
+//     run-length encoded, and equal rows are stored once (sweep.go, table.go).
+//  3. Convert the rule indexes to decisions. The result is a filter, which the evaluator caches,
+//     because many pairs of endpoints share it (evaluator.go).
+//  4. Form the product of both filters. For each interval of headers, cross the ingress row (over
+//     source atoms) with the egress row (over destination atoms). This gives rectangles of address
+//     pairs that have the same outcome (product.go, axis.go).
+//  5. Group the headers that have the same outcome on the same rectangles, and merge IPv4 and IPv6
+//     where they agree. The results are flows, which reports are made of (product.go).
+//
+// For example, these ingress rules split the source tier 10.0.1.0/24 into two atoms:
+//
+//	rule 0: deny  tcp 22 from 10.0.1.128/25
+//	rule 1: allow tcp 22, 80
+//
+//	header          10.0.1.0/25   10.0.1.128/25
+//	tcp 22          rule 1        rule 0
+//	tcp 80          rule 1        rule 1
+//	tcp fragments   default       rule 0
+//	all others      default       default
+//
+// If the default is deny and the source allows all egress, the allowed flows are "tcp 80" and
+// "tcp 22 from 10.0.1.0/25".
+//
+// Atom indexes are stored as [traffic.Point] values, so that [traffic.Map] and [traffic.Span] serve
+// both dimensions of a table. The last atom also owns all higher indexes. A constant row is
+// therefore valid for any number of atoms, and can be shared between endpoints.
+//
+// # Replies
+//
+// A stateful ACL allows all replies. A stateless ACL evaluates them with the rules of the reverse
+// direction. Atoms for which those rules allow the same headers form a reply class, and each cell of
+// a filter records its atom's class. A replyTable maps a request header and the classes of both
+// addresses to the status of the replies (reply.go).
+//
+// # Differences
+//
+// Diff zips the old and the new table of each filter into one table of pairs, over the common
+// refinement of their atoms. It then runs steps 4 and 5 with the change of outcome as the result.
+//
+// # Extending the model
+//
+// Tables and products are generic and know nothing about ACLs. Another filter on the header and the
+// remote address fits in at step 3: combine its table with the ACL's using zipTables. A feature that
+// changes which addresses lead to an endpoint can follow route.go. Rewriting addresses or ports
+// between the filters needs more, because step 4 assumes that both filters see the same packet.
+//
+// Any new input must also become part of the evaluator's cache keys and of
+// endpointVersions.isUnchanged, and its kind must be added to modeledKinds in package analysis.
+package reach

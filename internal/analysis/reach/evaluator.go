@@ -1,0 +1,170 @@
+package reach
+
+import (
+	"go4.org/netipx"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/traffic"
+)
+
+// decision packs the index of the matching rule and whether it allows the packet. It is compact
+// because tables hold many decisions.
+type decision int32
+
+func newDecision(rule int, allow bool) decision {
+	if allow {
+		return decision(rule<<1 | 1)
+	}
+	return decision(rule << 1)
+}
+
+func (d decision) ruleIndex() int  { return int(d >> 1) }
+func (d decision) isAllowed() bool { return d&1 == 1 }
+
+// outcome is the result of both filters for a packet.
+type outcome struct {
+	egress, ingress decision
+	replies         string // reply status of an allowed packet; see replyTable
+}
+
+func (o outcome) isAllowed() bool { return o.egress.isAllowed() && o.ingress.isAllowed() }
+
+// cell is the value of a filter's table for one header and one remote address.
+type cell struct {
+	decision   decision
+	replyClass int32 // index in filter.reverse
+}
+
+// filter is one direction of an ACL, evaluated for the addresses of a remote endpoint.
+type filter struct {
+	axis[cell]
+	// reverse holds the headers that are allowed in the reverse direction, by family and reply
+	// class. A stateful ACL has a single class, which allows everything.
+	reverse [2][]traffic.Map[bool]
+}
+
+// filterKey identifies a filter of a given direction. Address sets are compared by identity.
+type filterKey struct {
+	acl     *compiledACL
+	remotes *netipx.IPSet
+}
+
+// wildcardKey identifies the filter for addresses that no rule names.
+type wildcardKey struct {
+	acl       *compiledACL
+	direction model.Direction
+}
+
+// evaluator builds and caches the filters for one query. It is not safe for concurrent use.
+type evaluator struct {
+	// trackRules keeps rule indexes in decisions. Otherwise all indexes are DefaultRule, so that
+	// traffic that different rules allow is merged.
+	trackRules bool
+	filters    map[model.Direction]map[filterKey]*filter
+	allowAll   *filter                 // template for endpoints without an ACL
+	wildcards  map[wildcardKey]*filter // templates for addresses that no rule names
+	// replyCache holds the results of combineReverse by the identity of its arguments.
+	replyCache map[[2]*traffic.Step[bool]]traffic.Map[string]
+}
+
+func newEvaluator(trackRules bool) *evaluator {
+	return &evaluator{
+		trackRules: trackRules,
+		filters:    map[model.Direction]map[filterKey]*filter{model.Ingress: {}, model.Egress: {}},
+		allowAll:   newAllowAllFilter(),
+		wildcards:  map[wildcardKey]*filter{},
+		replyCache: map[[2]*traffic.Step[bool]]traffic.Map[string]{},
+	}
+}
+
+// dropSourceCaches frees the cache entries that are specific to one source endpoint. Keeping them
+// for all sources would take too much memory.
+func (ev *evaluator) dropSourceCaches() {
+	clear(ev.replyCache)
+	clear(ev.filters[model.Ingress])
+}
+
+// buildProduct returns the outcome of every packet between two endpoints.
+func (ev *evaluator) buildProduct(from, to *endpoint) *product[cell, outcome] {
+	ingress, egress, replies := ev.buildFilters(from, to)
+	return &product[cell, outcome]{src: &ingress.axis, dst: &egress.axis, replyCases: replies.cases, combine: replies.combineCells}
+}
+
+// buildFilters returns the destination's ingress filter over the source addresses, the source's
+// egress filter over the destination addresses, and their reply table.
+func (ev *evaluator) buildFilters(from, to *endpoint) (ingress, egress *filter, replies *replyTable) {
+	ingress = ev.ensureFilter(to.acl, from.srcAddrs, model.Ingress)
+	egress = ev.ensureFilter(from.acl, to.dstAddrs, model.Egress)
+	return ingress, egress, ev.buildReplyTable(ingress, egress)
+}
+
+// ensureFilter returns a cached filter or computes it. A nil ACL allows everything.
+func (ev *evaluator) ensureFilter(acl *compiledACL, remotes addrSpace, d model.Direction) *filter {
+	key := filterKey{acl, remotes.addrs}
+	fl := ev.filters[d][key]
+	if fl == nil {
+		fl = ev.computeFilter(acl, remotes.addrs, d)
+		fl.space = remotes
+		ev.filters[d][key] = fl
+	}
+	return fl
+}
+
+func (ev *evaluator) computeFilter(acl *compiledACL, remotes *netipx.IPSet, d model.Direction) *filter {
+	if acl == nil {
+		return ev.allowAll.withAddresses(remotes)
+	}
+	rules, wildcard := acl.buildTables(remotes, d)
+	if !wildcard {
+		return ev.convertTables(acl, remotes, d, rules)
+	}
+	key := wildcardKey{acl, d}
+	if ev.wildcards[key] == nil {
+		ev.wildcards[key] = ev.convertTables(acl, remotes, d, rules)
+	}
+	return ev.wildcards[key].withAddresses(remotes)
+}
+
+// convertTables turns tables of rule indexes into a filter by adding actions and reply classes.
+func (ev *evaluator) convertTables(acl *compiledACL, remotes *netipx.IPSet, d model.Direction, rules [2]table[int]) *filter {
+	var reverseRules [2]table[int]
+	if acl.spec.Stateless {
+		reverseRules, _ = acl.buildTables(remotes, reverseDirection(d))
+	}
+	newCell := func(rule, replyClass int) cell {
+		allow := acl.actionOf(rule, d) == model.Allow
+		if !ev.trackRules {
+			rule = DefaultRule
+		}
+		return cell{newDecision(rule, allow), int32(replyClass)}
+	}
+	fl := &filter{}
+	for f := range rules {
+		classes := traffic.Constant(0)
+		fl.reverse[f] = []traffic.Map[bool]{traffic.Constant(true)}
+		if acl.spec.Stateless {
+			classes, fl.reverse[f] = acl.classifyReverse(reverseRules[f], reverseDirection(d))
+		}
+		fl.tables[f] = mapRows(rules[f], func(row traffic.Map[int]) traffic.Map[cell] { return traffic.Join(row, classes, newCell) })
+	}
+	return fl
+}
+
+func newAllowAllFilter() *filter {
+	fl := &filter{}
+	for f := range fl.tables {
+		fl.tables[f] = newConstantTable(cell{decision: newDecision(DefaultRule, true)})
+		fl.reverse[f] = []traffic.Map[bool]{traffic.Constant(true)}
+	}
+	return fl
+}
+
+// withAddresses returns a filter for other addresses that shares the rows of fl. The rows must not
+// depend on the address.
+func (fl *filter) withAddresses(remotes *netipx.IPSet) *filter {
+	out := &filter{axis: axis[cell]{tables: fl.tables}, reverse: fl.reverse}
+	for f, atoms := range splitByFamily(remotes) {
+		out.tables[f].atoms = atoms
+	}
+	return out
+}

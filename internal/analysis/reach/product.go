@@ -1,0 +1,263 @@
+package reach
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/model/traffic"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+)
+
+// product maps each source address, destination address and header to a result of type V. It is
+// evaluated lazily from two axes with values of type A.
+type product[A, V comparable] struct {
+	src, dst *axis[A]
+	// replyCases maps the headers of each family to the replyCase argument of combine.
+	replyCases [2]traffic.Map[int]
+	// combine computes the result for a packet from its values on both axes.
+	combine func(f traffic.Family, src, dst A, replyCase int) V
+}
+
+// flow is a set of packets with the same result: some headers between some sources and some
+// destinations.
+type flow[V comparable] struct {
+	value    V
+	traffic  traffic.Set
+	from, to *addrSubset
+}
+
+func (f flow[V]) packetSet() api.PacketSet {
+	return api.PacketSet{Traffic: f.traffic, From: f.from.ipSet(), To: f.to.ipSet()}
+}
+
+// headerGroup holds the headers of one family that have a given result on exactly the same address
+// pairs.
+type headerGroup[V comparable] struct {
+	value   V
+	rects   []rect
+	headers []traffic.Span
+}
+
+// rect is the Cartesian product of a source and a destination atom set, given by their IDs.
+type rect struct{ from, to int }
+
+// listFlows returns disjoint flows that cover all packets whose result satisfies keep. The flows
+// depend only on the result for each packet, not on how the addresses are split into atoms.
+func (p *product[A, V]) listFlows(keep func(V) bool) []flow[V] {
+	var order []V
+	byValue := map[V]*[2][]*headerGroup[V]{}
+	for _, f := range traffic.Families() {
+		for _, g := range p.groupHeaders(f, keep) {
+			if byValue[g.value] == nil {
+				byValue[g.value] = &[2][]*headerGroup[V]{}
+				order = append(order, g.value)
+			}
+			byValue[g.value][f] = append(byValue[g.value][f], g)
+		}
+	}
+	var flows []flow[V]
+	for _, v := range order {
+		flows = append(flows, p.mergeFamilies(v, *byValue[v])...)
+	}
+	return flows
+}
+
+// possibleTraffic returns all headers of the families that both endpoints have.
+func (p *product[A, V]) possibleTraffic() traffic.Set {
+	var set traffic.Set
+	for _, f := range traffic.Families() {
+		if p.hasFamily(f) {
+			set = set.Union(traffic.All().Only(f))
+		}
+	}
+	return set
+}
+
+func (p *product[A, V]) hasFamily(f traffic.Family) bool {
+	return len(p.src.tables[f].atoms) > 0 && len(p.dst.tables[f].atoms) > 0
+}
+
+// groupHeaders returns the groups of a family, ordered by their first header.
+func (p *product[A, V]) groupHeaders(f traffic.Family, keep func(V) bool) []*headerGroup[V] {
+	if !p.hasFamily(f) {
+		return nil
+	}
+	b := &groupBuilder[A, V]{
+		product: p, family: f, keep: keep,
+		valueIDs:     map[V]int{},
+		byKey:        map[string]*headerGroup[V]{},
+		unrestricted: map[V][]*headerGroup[V]{},
+		byRows:       map[[3]int][]*headerGroup[V]{},
+	}
+	byHeader := []traffic.Map[int]{p.src.tables[f].rowIndex, p.dst.tables[f].rowIndex, p.replyCases[f]}
+	traffic.Sweep(byHeader, func(s traffic.Span, indexes []int) {
+		for _, g := range b.findGroups(indexes[0], indexes[1], indexes[2]) {
+			g.headers = appendSpan(g.headers, s)
+		}
+	})
+	return b.groups
+}
+
+// groupBuilder creates and deduplicates the header groups of one family.
+type groupBuilder[A, V comparable] struct {
+	product *product[A, V]
+	family  traffic.Family
+	keep    func(V) bool
+	groups  []*headerGroup[V] // in order of creation
+
+	valueIDs     map[V]int
+	byKey        map[string]*headerGroup[V]   // by value ID and rectangles
+	unrestricted map[V][]*headerGroup[V]      // results of findGroups for constant rows
+	byRows       map[[3]int][]*headerGroup[V] // other results of findGroups, by its arguments
+}
+
+// findGroups returns the groups of the headers that have the given rows and reply case. There is
+// one group for each result that occurs.
+func (b *groupBuilder[A, V]) findGroups(srcRow, dstRow, replyCase int) []*headerGroup[V] {
+	src, dst := b.product.src.tables[b.family].rows[srcRow], b.product.dst.tables[b.family].rows[dstRow]
+	if len(src) == 1 && len(dst) == 1 {
+		v := b.product.combine(b.family, src[0].Value, dst[0].Value, replyCase)
+		if !b.keep(v) {
+			return nil
+		}
+		if b.unrestricted[v] == nil {
+			b.unrestricted[v] = []*headerGroup[V]{b.internGroup(v, []rect{{allAtomsID, allAtomsID}})}
+		}
+		return b.unrestricted[v]
+	}
+	key := [3]int{srcRow, dstRow, replyCase}
+	found, ok := b.byRows[key]
+	if !ok {
+		found = b.crossRows(b.product.src.groupAtoms(b.family, srcRow), b.product.dst.groupAtoms(b.family, dstRow), replyCase)
+		b.byRows[key] = found
+	}
+	return found
+}
+
+// crossRows combines each source with each destination and returns a group for each result. Sources
+// that have a result for the same destinations are merged into one rectangle.
+func (b *groupBuilder[A, V]) crossRows(sources, destinations []atomGroup[A], replyCase int) []*headerGroup[V] {
+	type block struct {
+		destinations []int // indexes of the destination groups that have the result
+		sources      [][]traffic.Span
+	}
+	var order []V
+	blocks := map[V][]*block{}
+	for _, src := range sources {
+		dstsByValue := map[V][]int{}
+		for k, dst := range destinations {
+			v := b.product.combine(b.family, src.value, dst.value, replyCase)
+			if !b.keep(v) {
+				continue
+			}
+			if blocks[v] == nil && dstsByValue[v] == nil {
+				order = append(order, v)
+			}
+			dstsByValue[v] = append(dstsByValue[v], k)
+		}
+		for v, dsts := range dstsByValue {
+			i := slices.IndexFunc(blocks[v], func(p *block) bool { return slices.Equal(p.destinations, dsts) })
+			if i < 0 {
+				i = len(blocks[v])
+				blocks[v] = append(blocks[v], &block{destinations: dsts})
+			}
+			blocks[v][i].sources = append(blocks[v][i].sources, src.atoms)
+		}
+	}
+	var out []*headerGroup[V]
+	for _, v := range order {
+		var rects []rect
+		for _, p := range blocks[v] {
+			to := make([][]traffic.Span, len(p.destinations))
+			for i, k := range p.destinations {
+				to[i] = destinations[k].atoms
+			}
+			rects = append(rects, rect{
+				from: b.product.src.atomSets[b.family].intern(mergeSpans(p.sources...)),
+				to:   b.product.dst.atomSets[b.family].intern(mergeSpans(to...)),
+			})
+		}
+		out = append(out, b.internGroup(v, rects))
+	}
+	return out
+}
+
+// internGroup returns the group for a result and its rectangles, creating it if necessary.
+func (b *groupBuilder[A, V]) internGroup(v V, rects []rect) *headerGroup[V] {
+	id, ok := b.valueIDs[v]
+	if !ok {
+		id = len(b.valueIDs)
+		b.valueIDs[v] = id
+	}
+	key := binary.AppendUvarint(nil, uint64(id))
+	for _, r := range rects {
+		key = binary.AppendUvarint(binary.AppendUvarint(key, uint64(r.from)), uint64(r.to))
+	}
+	if existing := b.byKey[string(key)]; existing != nil {
+		return existing
+	}
+	g := &headerGroup[V]{value: v, rects: rects}
+	b.byKey[string(key)] = g
+	b.groups = append(b.groups, g)
+	return g
+}
+
+// restrictedTraffic is traffic of one family that applies only to some address pairs.
+type restrictedTraffic struct {
+	traffic traffic.Set
+	rects   []rect
+}
+
+// mergeFamilies converts the groups of one result to flows. Traffic between all addresses becomes a
+// single flow. Headers that have one rectangle in each family become a dual-stack flow. The rest
+// becomes one flow for each family and rectangle.
+func (p *product[A, V]) mergeFamilies(v V, groups [2][]*headerGroup[V]) []flow[V] {
+	all, families := flow[V]{value: v}, subsetKey{noAtomsID, noAtomsID}
+	var restricted [2][]restrictedTraffic
+	for _, f := range traffic.Families() {
+		for _, g := range groups[f] {
+			t := restrictedTraffic{traffic.FromSpans(f, g.headers), g.rects}
+			if t.rects[0] == (rect{allAtomsID, allAtomsID}) {
+				if same := all.traffic.SwapFamilies(); f == traffic.IPv6 && same.Equal(t.traffic) {
+					t.traffic = same // share the IPv4 spans to save memory
+				}
+				all.traffic, families[f] = all.traffic.Union(t.traffic), allAtomsID
+				continue
+			}
+			restricted[f] = append(restricted[f], t)
+		}
+	}
+	var out []flow[V]
+	if !all.traffic.Empty() {
+		all.to = p.dst.resolveSubset(families) // nil unless the addresses are routed
+		out = append(out, all)
+	}
+	for i := range restricted[traffic.IPv4] {
+		for k := range restricted[traffic.IPv6] {
+			a, b := &restricted[traffic.IPv4][i], &restricted[traffic.IPv6][k]
+			if len(a.rects) > 1 || len(b.rects) > 1 {
+				continue
+			}
+			common := a.traffic.Intersect(b.traffic.SwapFamilies())
+			if common = common.Union(common.SwapFamilies()); common.Empty() {
+				continue
+			}
+			from, to := subsetKey{a.rects[0].from, b.rects[0].from}, subsetKey{a.rects[0].to, b.rects[0].to}
+			out = append(out, flow[V]{v, common, p.src.resolveSubset(from), p.dst.resolveSubset(to)})
+			a.traffic, b.traffic = a.traffic.Minus(common), b.traffic.Minus(common)
+		}
+	}
+	for f := range restricted {
+		for _, t := range restricted[f] {
+			if t.traffic.Empty() {
+				continue
+			}
+			for _, r := range t.rects {
+				from, to := subsetKey{noAtomsID, noAtomsID}, subsetKey{noAtomsID, noAtomsID}
+				from[f], to[f] = r.from, r.to
+				out = append(out, flow[V]{v, t.traffic, p.src.resolveSubset(from), p.dst.resolveSubset(to)})
+			}
+		}
+	}
+	return out
+}

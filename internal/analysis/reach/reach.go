@@ -1,0 +1,207 @@
+package reach
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"go4.org/netipx"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/traffic"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+)
+
+// Options selects the traffic that Reach reports. The zero value selects all traffic between all
+// tiers and outside.
+type Options struct {
+	By       api.EndpointKind // api.EndpointTier (the default) or api.EndpointAttachment
+	Rules    bool             // also report the matching rules
+	From, To []api.Endpoint   // empty: all endpoints
+	Traffic  *traffic.Set     // nil: all traffic
+}
+
+// maxPairs limits a query to about 2000 sources and 2000 destinations, which take a few seconds and
+// two gigabytes.
+const maxPairs = 1 << 22
+
+// TooManyPairsError reports that a query is too large. From and To are the numbers of sources and
+// destinations.
+type TooManyPairsError struct{ From, To int }
+
+func (e *TooManyPairsError) Error() string {
+	return fmt.Sprintf("query too large: %d sources and %d destinations exceed the limit of %d pairs", e.From, e.To, maxPairs)
+}
+
+// Reach returns the allowed traffic between the selected endpoints. It returns an error if an
+// endpoint does not exist, and a *TooManyPairsError if the query is too large.
+func (p *Policy) Reach(o Options) (*api.ReachResult, error) {
+	if o.By == "" {
+		o.By = api.EndpointTier
+	}
+	from, err := p.selectEndpoints(o.By, o.From)
+	if err != nil {
+		return nil, err
+	}
+	to, err := p.selectEndpoints(o.By, o.To)
+	if err != nil {
+		return nil, err
+	}
+	if len(from)*len(to) > maxPairs {
+		return nil, &TooManyPairsError{len(from), len(to)}
+	}
+	r := &api.ReachResult{VPC: p.vpc, By: o.By, Paths: []api.ReachPath{}, Notes: slices.Clone(p.notes)}
+	wanted := traffic.All()
+	if o.Traffic != nil {
+		wanted = *o.Traffic
+	}
+	ev := newEvaluator(o.Rules)
+	for _, src := range from {
+		ev.dropSourceCaches()
+		for _, dst := range to {
+			if src.Kind == api.EndpointOutside && dst.Kind == api.EndpointOutside || src.Kind == api.EndpointAttachment && src == dst {
+				continue
+			}
+			if path := ev.addRoutedParts(ev.buildPath(src, dst, wanted), src, dst, wanted); len(path.Parts) > 0 {
+				r.Paths = append(r.Paths, path)
+			}
+		}
+	}
+	if slices.ContainsFunc(r.Paths, func(p api.ReachPath) bool {
+		return p.From.Kind == api.EndpointOutside || p.To.Kind == api.EndpointOutside
+	}) {
+		r.Notes = append(r.Notes, "external connectivity is not supported yet: results for outside show what the ACLs would allow")
+	}
+	return r, nil
+}
+
+// selectEndpoints returns the wanted endpoints, without disabled attachments. By default it returns
+// all endpoints of a kind, and outside.
+func (p *Policy) selectEndpoints(by api.EndpointKind, wanted []api.Endpoint) ([]*endpoint, error) {
+	if len(wanted) == 0 {
+		return p.listEndpoints(by), nil
+	}
+	var out []*endpoint
+	for _, e := range wanted {
+		var found *endpoint
+		switch e.Kind {
+		case api.EndpointOutside:
+			found = p.outside
+		case api.EndpointTier:
+			found = findEndpoint(p.tiers, e.Name)
+		case api.EndpointAttachment:
+			found = findEndpoint(p.attachments, e.Name)
+		}
+		if found == nil && e.Kind == api.EndpointAttachment && slices.Contains(p.disabled, e.Name) {
+			continue
+		}
+		if found == nil {
+			return nil, fmt.Errorf("%s %q not found in VPC %s", e.Kind, e.Name, p.vpc)
+		}
+		out = append(out, found)
+	}
+	return out, nil
+}
+
+// buildPath returns the part of the wanted traffic that is allowed between two endpoints.
+func (ev *evaluator) buildPath(from, to *endpoint, wanted traffic.Set) api.ReachPath {
+	path := api.ReachPath{From: from.Endpoint, To: to.Endpoint, Parts: []api.ReachPart{}}
+	if from.tier != "" && staysInTier(from, to) {
+		possible := commonFamilies(from, to)
+		if set := wanted.Intersect(possible); !set.Empty() {
+			path.InTier, path.Traffic = true, set.Describe(possible)
+			path.Parts = append(path.Parts, api.ReachPart{Traffic: path.Traffic, Packets: api.PacketSet{Traffic: set}})
+		}
+		return path
+	}
+	prod := ev.buildProduct(from, to)
+	path.Parts = ev.buildParts(prod, from, to, wanted)
+
+	// The summary must not depend on rules or replies. Recompute it if they may have split the parts.
+	summary := path.Parts
+	repliesDiffer := slices.ContainsFunc(path.Parts, func(p api.ReachPart) bool { return p.Replies != path.Parts[0].Replies })
+	if len(path.Parts) > 1 && (ev.trackRules || repliesDiffer) {
+		summary = nil
+		possible := prod.possibleTraffic()
+		for _, f := range reduceToAllowed(prod).listFlows(func(allowed bool) bool { return allowed }) {
+			if f.traffic = f.traffic.Intersect(wanted); !f.traffic.Empty() {
+				summary = append(summary, newPart(f, possible, to))
+			}
+		}
+	}
+	terms := make([]string, len(summary))
+	for i, part := range summary {
+		terms[i] = part.String()
+	}
+	path.Traffic = strings.Join(terms, api.TermSeparator)
+	return path
+}
+
+// newPart describes a flow, without its rules and replies.
+func newPart[V comparable](f flow[V], possible traffic.Set, to *endpoint) api.ReachPart {
+	return api.ReachPart{
+		Traffic: f.traffic.Describe(possible),
+		From:    f.from.apiAddresses(),
+		To:      f.to.apiAddresses(),
+		Routed:  to.dstAddrs.routed,
+		Packets: f.packetSet(),
+	}
+}
+
+// buildParts returns one part for each allowed flow, sorted by rule number.
+func (ev *evaluator) buildParts(prod *product[cell, outcome], from, to *endpoint, wanted traffic.Set) []api.ReachPart {
+	parts := []api.ReachPart{}
+	possible := prod.possibleTraffic()
+	for _, f := range prod.listFlows(outcome.isAllowed) {
+		if f.traffic = f.traffic.Intersect(wanted); f.traffic.Empty() {
+			continue
+		}
+		part := newPart(f, possible, to)
+		part.Replies = f.value.replies
+		if ev.trackRules && from.acl != nil {
+			part.Egress = from.acl.describeRule(f.value.egress.ruleIndex(), model.Egress)
+		}
+		if ev.trackRules && to.acl != nil {
+			part.Ingress = to.acl.describeRule(f.value.ingress.ruleIndex(), model.Ingress)
+		}
+		parts = append(parts, part)
+	}
+	slices.SortStableFunc(parts, func(a, b api.ReachPart) int {
+		return cmp.Or(compareDecisions(a.Ingress, b.Ingress), compareDecisions(a.Egress, b.Egress))
+	})
+	return parts
+}
+
+// compareDecisions orders decisions by rule number, with the default last.
+func compareDecisions(d, e *api.Decision) int {
+	if d == nil || e == nil {
+		return 0
+	}
+	return cmp.Compare(uint(d.Rule-1), uint(e.Rule-1))
+}
+
+// commonFamilies returns all headers of the families that both endpoints have.
+func commonFamilies(from, to *endpoint) traffic.Set {
+	var set traffic.Set
+	for _, f := range traffic.Families() {
+		inFamily := func(r netipx.IPRange) bool { return familyOf(r.From()) == f }
+		if slices.ContainsFunc(from.srcAddrs.addrs.Ranges(), inFamily) && slices.ContainsFunc(to.dstAddrs.addrs.Ranges(), inFamily) {
+			set = set.Union(traffic.All().Only(f))
+		}
+	}
+	return set
+}
+
+// reduceToAllowed returns a product that ignores rules and replies, so that its flows are as large
+// as possible.
+func reduceToAllowed(prod *product[cell, outcome]) *product[cell, bool] {
+	return &product[cell, bool]{
+		src:        prod.src,
+		dst:        prod.dst,
+		replyCases: emptyReplyTable().cases,
+		combine: func(_ traffic.Family, ingress, egress cell, _ int) bool {
+			return ingress.decision.isAllowed() && egress.decision.isAllowed()
+		},
+	}
+}

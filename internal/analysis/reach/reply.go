@@ -1,0 +1,156 @@
+package reach
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/traffic"
+)
+
+// repliesDropped is the reply status of a request whose replies are all dropped.
+const repliesDropped = "dropped"
+
+// replyTable gives the reply status of each request between two endpoints. A status has the format
+// of api.ReachPart.Replies.
+type replyTable struct {
+	// cases maps the request headers of each family to a reply case. Headers share a case if they
+	// have the same status for every pair of reply classes.
+	cases [2]traffic.Map[int]
+	// statuses is indexed by family, reply case, and srcClass*dstClasses[family] + dstClass.
+	statuses   [2][][]string
+	dstClasses [2]int
+}
+
+// emptyReplyTable returns a table with one case and no statuses, for when replies are irrelevant.
+func emptyReplyTable() *replyTable {
+	return &replyTable{cases: [2]traffic.Map[int]{traffic.Constant(0), traffic.Constant(0)}}
+}
+
+// buildReplyTable combines the reply classes of two filters.
+func (ev *evaluator) buildReplyTable(ingress, egress *filter) *replyTable {
+	r := &replyTable{}
+	for _, f := range traffic.Families() {
+		r.dstClasses[f] = len(egress.reverse[f])
+		if ingress.allowsAllReplies(f) && egress.allowsAllReplies(f) {
+			r.cases[f], r.statuses[f] = traffic.Constant(0), [][]string{{""}}
+			continue
+		}
+		var all []traffic.Map[string]
+		for _, leaving := range ingress.reverse[f] {
+			for _, entering := range egress.reverse[f] {
+				all = append(all, ev.combineReverse(f, leaving, entering))
+			}
+		}
+		caseIndexes := map[string]int{}
+		var key []byte
+		traffic.Sweep(all, func(s traffic.Span, statuses []string) {
+			key = key[:0]
+			for _, status := range statuses {
+				key = append(append(key, status...), 0)
+			}
+			n, ok := caseIndexes[string(key)]
+			if !ok {
+				n = len(r.statuses[f])
+				caseIndexes[string(key)] = n
+				r.statuses[f] = append(r.statuses[f], slices.Clone(statuses))
+			}
+			r.cases[f] = r.cases[f].Extend(s.Last, n)
+		})
+	}
+	return r
+}
+
+// combineCells returns the outcome of a packet, given its cells in both filters.
+func (r *replyTable) combineCells(f traffic.Family, ingress, egress cell, replyCase int) outcome {
+	out := outcome{egress: egress.decision, ingress: ingress.decision}
+	if out.isAllowed() {
+		out.replies = r.statuses[f][replyCase][int(ingress.replyClass)*r.dstClasses[f]+int(egress.replyClass)]
+	}
+	return out
+}
+
+// combineReverse returns the reply status of each request, given the replies that may leave the
+// destination's tier and those that may enter the source's tier.
+func (ev *evaluator) combineReverse(f traffic.Family, leaving, entering traffic.Map[bool]) traffic.Map[string] {
+	key := [2]*traffic.Step[bool]{&leaving[0], &entering[0]}
+	if cached, ok := ev.replyCache[key]; ok {
+		return cached
+	}
+	m := computeReplyStatus(f, traffic.Join(leaving, entering, func(a, b bool) bool { return a && b }))
+	ev.replyCache[key] = m
+	return m
+}
+
+// classifyReverse groups the atoms of t, the ACL's table for the reply direction d, by the headers
+// that the ACL allows. It returns the class of each atom and the allowed headers of each class.
+func (acl *compiledACL) classifyReverse(t table[int], d model.Direction) (classes traffic.Map[int], reverse []traffic.Map[bool]) {
+	allowed := mapCells(t, func(rule int) bool { return acl.actionOf(rule, d) == model.Allow })
+	classes, representatives := classifyAtoms(allowed)
+	return classes, allowed.extractColumns(representatives)
+}
+
+// allowsAllReplies reports whether the filter allows every reply in a family.
+func (fl *filter) allowsAllReplies(f traffic.Family) bool {
+	all := traffic.Constant(true)
+	return len(fl.reverse[f]) == 1 && slices.Equal(fl.reverse[f][0], all)
+}
+
+// computeReplyStatus returns the reply status of each request, given the headers that are allowed
+// in the reverse direction. Only ICMP query types have replies; ICMP errors are not considered.
+func computeReplyStatus(f traffic.Family, reverse traffic.Map[bool]) traffic.Map[string] {
+	allowed := traffic.FromSpans(f, reverse.Spans(func(allowed bool) bool { return allowed }))
+	var layers []traffic.Layer[string]
+	add := func(requests traffic.Set, status string) {
+		layers = append(layers, traffic.Layer[string]{Spans: requests.Spans(f), Value: status})
+	}
+	icmp, replyTypes := icmpReplyTypes(f)
+	for request, reply := range replyTypes {
+		if !allowed.Contains(traffic.Packet{Family: f, Protocol: icmp, Type: reply}) {
+			add(traffic.ICMPTypes(f, request, request), repliesDropped)
+		}
+	}
+	for p := range 256 {
+		protocol := uint8(p)
+		all := traffic.Protocol(protocol).Only(f)
+		switch {
+		case protocol == icmp:
+		case traffic.HasPorts(protocol):
+			// Port 0 is reserved, so no request comes from it (RFC 6335).
+			ports := traffic.Ports(protocol, 1, 65535).Only(f)
+			open := allowed.Intersect(ports)
+			switch {
+			case open.Empty():
+				add(all, repliesDropped)
+			case !open.Equal(ports):
+				_, numbers, _ := strings.Cut(open.Describe(traffic.All().Only(f)), " ")
+				add(all, "to ports "+numbers)
+			}
+		case allowed.Intersect(all).Empty():
+			add(all, repliesDropped)
+		}
+	}
+	return traffic.FirstMatch(layers, "")
+}
+
+// icmpReplyTypes returns a family's ICMP protocol number and the reply type of each query type (RFC
+// 792, RFC 950, RFC 4443, RFC 4620).
+func icmpReplyTypes(f traffic.Family) (icmp uint8, replyTypes map[uint8]uint8) {
+	if f == traffic.IPv4 {
+		return traffic.ICMP, map[uint8]uint8{8: 0, 13: 14, 15: 16, 17: 18}
+	}
+	return traffic.ICMPv6, map[uint8]uint8{128: 129, 139: 140}
+}
+
+// TrafficWithReplies returns the headers that expect a reply: ICMP queries and all other protocols.
+func TrafficWithReplies() traffic.Set {
+	set := traffic.All()
+	for _, f := range traffic.Families() {
+		icmp, replyTypes := icmpReplyTypes(f)
+		set = set.Minus(traffic.Protocol(icmp).Only(f))
+		for request := range replyTypes {
+			set = set.Union(traffic.ICMPTypes(f, request, request))
+		}
+	}
+	return set
+}

@@ -1,0 +1,213 @@
+package reach
+
+import (
+	"cmp"
+	"encoding/binary"
+	"hash/maphash"
+	"net/netip"
+	"slices"
+
+	"go4.org/netipx"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/traffic"
+)
+
+// buildTables returns, for each family, a table of the first rule that matches each header and
+// remote address, or DefaultRule. For a stateless ACL, both directions have the same atoms.
+//
+// wildcard reports that no rule names any of the addresses, in which case the tables share their
+// rows with acl.wildcardTables.
+func (acl *compiledACL) buildTables(remotes *netipx.IPSet, d model.Direction) (tables [2]table[int], wildcard bool) {
+	boundaries, atoms := acl.findBoundaries(remotes, d), splitByFamily(remotes)
+	if len(boundaries) > 0 {
+		for f := range atoms {
+			atoms[f] = splitRanges(atoms[f], boundaries)
+		}
+		return acl.sweepRules(atoms, d), false
+	}
+	tables = acl.wildcardTables[d]()
+	for f := range tables {
+		tables[f].atoms = atoms[f]
+	}
+	return tables, true
+}
+
+// findBoundaries returns the sorted addresses at which a rule starts or stops matching. It
+// considers only address ranges of rules that overlap remotes.
+func (acl *compiledACL) findBoundaries(remotes *netipx.IPSet, d model.Direction) []netip.Addr {
+	var boundaries []netip.Addr
+	ranges := remotes.Ranges()
+	for i, r := range acl.rules {
+		if r.anyRemote || !acl.spec.Stateless && acl.spec.Rules[i].Direction != d {
+			continue
+		}
+		for _, matched := range r.remotes {
+			if !overlapsAny(ranges, matched) {
+				continue
+			}
+			boundaries = append(boundaries, matched.From())
+			if next := matched.To().Next(); next.IsValid() {
+				boundaries = append(boundaries, next)
+			}
+		}
+	}
+	slices.SortFunc(boundaries, netip.Addr.Compare)
+	return slices.Compact(boundaries)
+}
+
+// splitRanges splits ranges so that a new range starts at each of the sorted boundaries.
+func splitRanges(ranges []netipx.IPRange, boundaries []netip.Addr) []netipx.IPRange {
+	var out []netipx.IPRange
+	for _, r := range ranges {
+		from := r.From()
+		first, _ := slices.BinarySearchFunc(boundaries, from, netip.Addr.Compare)
+		for _, boundary := range boundaries[first:] {
+			if r.To().Less(boundary) {
+				break
+			}
+			if from.Less(boundary) {
+				out = append(out, netipx.IPRangeFrom(from, boundary.Prev()))
+				from = boundary
+			}
+		}
+		out = append(out, netipx.IPRangeFrom(from, r.To()))
+	}
+	return out
+}
+
+// sweepRules builds the table of each family over the given atoms.
+func (acl *compiledACL) sweepRules(atoms [2][]netipx.IPRange, d model.Direction) (tables [2]table[int]) {
+	for f := range tables {
+		sweep := &ruleSweep{
+			rules:    acl.findScopes(atoms[f], d),
+			seeds:    newHashSeeds(),
+			rowCache: map[fingerprint]int{},
+			rows:     newRowInterner[int](),
+		}
+		rowIndex := sweep.buildRows(acl, traffic.Family(f))
+		tables[f] = table[int]{atoms[f], sweep.rows.all, rowIndex}
+	}
+	return tables
+}
+
+// ruleScope holds the atoms that a rule matches.
+type ruleScope struct {
+	index int // in compiledACL.rules
+	atoms []traffic.Span
+}
+
+// findScopes returns the scopes of a direction's rules in evaluation order. It omits rules that
+// match no atom.
+func (acl *compiledACL) findScopes(atoms []netipx.IPRange, d model.Direction) []ruleScope {
+	var out []ruleScope
+	for i, r := range acl.rules {
+		if acl.spec.Rules[i].Direction != d {
+			continue
+		}
+		scope := ruleScope{i, allAtoms()}
+		if !r.anyRemote {
+			scope.atoms = findAtoms(atoms, r.remotes)
+		}
+		if len(scope.atoms) > 0 {
+			out = append(out, scope)
+		}
+	}
+	return out
+}
+
+// findAtoms returns the indexes of the atoms inside ranges. No range may start or end within an
+// atom.
+func findAtoms(atoms, ranges []netipx.IPRange) []traffic.Span {
+	var out []traffic.Span
+	for _, r := range ranges {
+		first, _ := slices.BinarySearchFunc(atoms, r.From(), func(p netipx.IPRange, a netip.Addr) int { return p.From().Compare(a) })
+		end, found := slices.BinarySearchFunc(atoms, r.To(), func(p netipx.IPRange, a netip.Addr) int { return p.To().Compare(a) })
+		if found {
+			end++
+		}
+		if first >= end {
+			continue
+		}
+		span := traffic.Span{First: traffic.Point(first), Last: traffic.Point(end - 1)}
+		if end == len(atoms) {
+			span.Last = traffic.MaxPoint
+		}
+		out = appendSpan(out, span)
+	}
+	return out
+}
+
+// ruleSweep builds a table with a sweep line: it visits the headers in ascending order and tracks
+// the rules that match the current header.
+type ruleSweep struct {
+	rules    []ruleScope
+	active   []int // sorted indexes in rules of those that match the current header
+	seeds    hashSeeds
+	rowCache map[fingerprint]int // row index by set of active rules
+	rows     *rowInterner[int]
+
+	// Scratch buffers.
+	key    []byte
+	layers []traffic.Layer[int]
+}
+
+// buildRows runs the sweep and returns the index in sw.rows of each header's row.
+func (sw *ruleSweep) buildRows(acl *compiledACL, f traffic.Family) traffic.Map[int] {
+	type event struct {
+		at     traffic.Point
+		rule   int // index in sw.rules
+		enters bool
+	}
+	var events []event
+	for i, scope := range sw.rules {
+		for _, s := range acl.rules[scope.index].traffic.Spans(f) {
+			events = append(events, event{s.First, i, true}, event{s.Last + 1, i, false})
+		}
+	}
+	slices.SortFunc(events, func(a, b event) int { return cmp.Compare(a.at, b.at) })
+	var rowIndex traffic.Map[int]
+	for at := traffic.Point(0); at <= traffic.MaxPoint; {
+		for len(events) > 0 && events[0].at == at {
+			i, isActive := slices.BinarySearch(sw.active, events[0].rule)
+			if events[0].enters && !isActive {
+				sw.active = slices.Insert(sw.active, i, events[0].rule)
+			} else if !events[0].enters {
+				sw.active = slices.Delete(sw.active, i, i+1)
+			}
+			events = events[1:]
+		}
+		last := traffic.MaxPoint
+		if len(events) > 0 {
+			last = min(last, events[0].at-1)
+		}
+		rowIndex = rowIndex.Extend(last, sw.internCurrentRow())
+		at = last + 1
+	}
+	return rowIndex
+}
+
+// internCurrentRow returns the index of the row that assigns each atom to the first active rule
+// that matches it.
+func (sw *ruleSweep) internCurrentRow() int {
+	sw.key = sw.key[:0]
+	reachable := sw.active
+	for i, r := range sw.active {
+		sw.key = binary.AppendUvarint(sw.key, uint64(r))
+		if isAllAtoms(sw.rules[r].atoms) { // shadows all later rules
+			reachable = sw.active[:i+1]
+			break
+		}
+	}
+	key := fingerprint{maphash.Bytes(sw.seeds[0], sw.key), maphash.Bytes(sw.seeds[1], sw.key)}
+	if cached, ok := sw.rowCache[key]; ok {
+		return cached
+	}
+	sw.layers = sw.layers[:0]
+	for _, r := range reachable {
+		sw.layers = append(sw.layers, traffic.Layer[int]{Spans: sw.rules[r].atoms, Value: sw.rules[r].index})
+	}
+	i := sw.rows.intern(traffic.FirstMatch(sw.layers, DefaultRule))
+	sw.rowCache[key] = i
+	return i
+}

@@ -1,0 +1,73 @@
+package cli
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+)
+
+const rollbackLong = `Undo the latest change to a VPC, or restore the revision given by --to.
+"ovn-vpc history" lists the revisions.
+
+A rollback is validated like an apply and creates a new revision. It also cancels
+a change that awaits confirmation.
+
+Attachments are not rolled back. If the rollback would delete a tier that has
+attachments, it is rejected (exit code 3) unless --cascade is set.`
+
+const rollbackExample = `  # Preview the rollback of the latest change
+  ovn-vpc rollback shop --dry-run
+
+  # Undo the latest change
+  ovn-vpc rollback shop
+
+  # Restore revision 12 and wait for all hypervisors
+  ovn-vpc rollback shop --to 12 --wait hv`
+
+func (a *app) newRollbackCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:               "rollback VPC",
+		Short:             "Roll back a VPC to an earlier revision",
+		Long:              rollbackLong,
+		Example:           rollbackExample,
+		Args:              a.requireArgs(1, 1, "expected one VPC name"),
+		ValidArgsFunction: completeFirstArgs(1, a.completeVPCs),
+	}
+	var opts api.RollbackOptions
+	var openings openingFlags
+	var wait api.Wait
+	cmd.Flags().IntVar(&opts.To, "to", 0, "Revision to restore (default: the revision before the latest change)")
+	registerCompletion(cmd, "to", cobra.NoFileCompletions)
+	dryRun := cmd.Flags().Bool("dry-run", false, "Print the plan without changing anything")
+	cmd.Flags().BoolVar(&opts.Cascade, "cascade", false, "Delete the attachments of tiers that the rollback deletes")
+	a.addOverrideFlag(cmd)
+	addOpeningFlags(cmd, &openings)
+	addWaitFlag(cmd, &wait)
+	a.addOutputFlag(cmd, outputText, outputJSON)
+	cmd.RunE = a.runWithTimeout(func(ctx context.Context, args []string) error {
+		if err := openings.parse(); err != nil {
+			return err
+		}
+		if cmd.Flags().Changed("to") && opts.To < 1 {
+			return usageErrorf("invalid --to %d: revisions are numbered from 1", opts.To)
+		}
+		opts.ConfirmOpens, opts.Openings = openings.confirm, openings.allowed
+		b, err := a.openBackend(ctx, withSouthbound)
+		if err != nil {
+			return err
+		}
+		defer b.Close()
+		if !*dryRun {
+			return a.reportResult(b.Rollback(ctx, args[0], opts, wait))
+		}
+		plan, err := b.PlanRollback(ctx, args[0], opts)
+		if err != nil {
+			return err
+		}
+		a.printOutput(plan, func() { a.printer.PrintPlan(plan, false) })
+		return nil
+	})
+	return cmd
+}

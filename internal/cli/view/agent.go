@@ -1,0 +1,73 @@
+package view
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/agent"
+)
+
+// PrintAgentStatus prints a table of the attachments that a hypervisor's agent manages.
+func (p *Printer) PrintAgentStatus(statuses []agent.Status) {
+	if len(statuses) == 0 {
+		p.Noticef("No attachments found.")
+		return
+	}
+	rows := [][]string{{"ATTACHMENT", "INTERFACE", "NETNS", "TYPE", "STATE", "SINCE", "ADDRESSES", "LEASE", "HOOKS", "ERROR"}}
+	for _, s := range statuses {
+		rows = append(rows, []string{
+			s.Attachment, s.Interface, s.Netns, string(s.Type), s.State, formatTime(s.Since),
+			formatList(s.Addresses), formatLease(s.Lease), formatHooks(s), stripControl(s.Error),
+		})
+	}
+	p.printTable("", rows)
+}
+
+func formatLease(l *agent.Lease) string {
+	switch {
+	case l == nil:
+		return ""
+	case l.IsInfinite():
+		return "forever"
+	}
+	return "until " + formatTime(l.ObtainedAt.Add(time.Duration(l.Seconds)*time.Second))
+}
+
+func formatHooks(s agent.Status) string {
+	var parts []string
+	if s.PostCreate != nil {
+		parts = append(parts, "post-create "+formatHook(s.PostCreate))
+	}
+	if s.PostDelete != nil {
+		parts = append(parts, "post-delete "+formatHook(s.PostDelete))
+	}
+	return strings.Join(parts, ", ")
+}
+
+// formatHook returns a hook's state, exit code and duration. Unless the hook succeeded, it adds the
+// last line of output.
+func formatHook(hook *agent.Execution) string {
+	text := hook.State
+	if hook.Exit != nil {
+		text += fmt.Sprintf(" (%d)", *hook.Exit)
+	}
+	if hook.Seconds > 0 {
+		text += fmt.Sprintf(" %gs", hook.Seconds)
+	}
+	if line := lastLine(hook.Error + "\n" + hook.Output); line != "" && hook.State != agent.HookDone {
+		text += ": " + line
+	}
+	return text
+}
+
+// lastLine returns the last non-empty line of text, truncated on the left to fit a table cell.
+func lastLine(text string) string {
+	const maxWidth = 40
+	text = strings.TrimSpace(text)
+	line := []rune(stripControl(text[strings.LastIndexByte(text, '\n')+1:]))
+	if len(line) > maxWidth {
+		return "..." + string(line[len(line)-maxWidth:])
+	}
+	return string(line)
+}

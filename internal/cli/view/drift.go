@@ -1,0 +1,42 @@
+package view
+
+import (
+	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+)
+
+// PrintDrift prints the findings and notes of a drift report, followed by a summary.
+func (p *Printer) PrintDrift(report *api.DriftReport) {
+	for _, f := range report.Findings {
+		p.printFinding(p.colorize(red, string(f.Kind)), f)
+	}
+	for _, f := range report.Notes {
+		p.printFinding(p.colorize(cyan, "note: "+string(f.Kind)), f)
+	}
+	switch n := len(report.Findings); {
+	case n == 0:
+		p.Printf("No drift.\n")
+	case report.Repaired:
+		p.Printf("Repaired: %s.\n", FormatCount(n, "finding"))
+	default:
+		p.Printf("Drift: %s.\n", FormatCount(n, "finding"))
+	}
+}
+
+func (p *Printer) printFinding(label string, f api.DriftFinding) {
+	p.Printf("%s", label)
+	if f.Resource != "" {
+		p.Printf("  %s", stripControl(f.Resource))
+	}
+	if f.Table != "" {
+		p.Printf("  %s %s", f.Table, stripControl(formatRowName(f.Key, f.Name, f.Row)))
+	}
+	p.Printf(": %s", stripControl(joinLines(f.Problem)))
+	if len(f.Columns) > 0 {
+		p.Printf("; to repair it:")
+	}
+	p.Printf("\n")
+	for _, c := range f.Columns {
+		p.printColumnChange("    ", c, txn.Update, nil)
+	}
+}

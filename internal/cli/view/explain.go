@@ -1,0 +1,24 @@
+package view
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+)
+
+// PrintExplanations prints a table that maps OVN rows to resources and rules.
+func (p *Printer) PrintExplanations(explanations []api.Explanation) {
+	rows := [][]string{{"ROW", "TABLE", "RESOURCE", "DETAIL", "SOURCE"}}
+	for _, e := range explanations {
+		detail, source := cmp.Or(e.Name, e.Key), ""
+		if e.Decision != nil {
+			detail = e.Decision.Name() + ": " + string(e.Decision.Action)
+		}
+		if e.File != "" {
+			source = fmt.Sprintf("%s:%d", e.File, e.Line)
+		}
+		rows = append(rows, []string{e.Row, e.Table, e.Resource, detail, source})
+	}
+	p.printTable("", rows)
+}

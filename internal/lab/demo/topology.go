@@ -1,0 +1,195 @@
+package demo
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/lab"
+	"github.com/ovn-vpc/ovn-vpc/internal/lab/node"
+	"github.com/ovn-vpc/ovn-vpc/model"
+)
+
+// resource holds the fields of "ovn-vpc get -o json" output that the demo uses.
+type resource[Spec any] struct {
+	Metadata struct{ Name string }
+	Spec     Spec
+	Status   struct {
+		Addresses        []netip.Addr
+		MAC, InterfaceID string
+		Chassis          string
+		Up               bool
+	}
+}
+
+type (
+	attachment = resource[struct {
+		Tier string
+		Plug *model.PlugSpec
+	}]
+	tier = resource[struct {
+		CIDRs    []netip.Prefix
+		Gateways []netip.Addr
+	}]
+	acl = resource[struct {
+		Rules []struct {
+			Protocol model.Protocol
+			Ports    []model.PortRange
+		}
+	}]
+)
+
+// topology holds the guests and ports derived from the applied example.
+type topology struct {
+	guests []*guest
+	ports  []uint16 // TCP ports on which every guest listens
+}
+
+// guest is the simulated virtual machine behind an attachment.
+type guest struct {
+	lab.GuestSpec
+	hypervisor *node.Client
+	plug       *model.PlugSpec // the attachment's spec.plug; nil in a lab without agents
+}
+
+func (g *guest) primaryAddress() netip.Addr { return g.Addresses[0].Addr() }
+
+// listResources returns the resources of one kind in the example VPC.
+func listResources[Item any](ctx context.Context, r *runner, kind string) ([]Item, error) {
+	out, err := r.env.RunCLI(ctx, "", "get", kind, "--vpc", exampleVPC, "-o", "json")
+	if err != nil {
+		return nil, err
+	}
+	var found struct{ Items []Item }
+	if err := json.Unmarshal([]byte(out), &found); err != nil {
+		return nil, fmt.Errorf(`parse output of "ovn-vpc get %s": %w`, kind, err)
+	}
+	return found.Items, nil
+}
+
+// guestPlacement maps the example's attachments to hypervisor indexes. The demo ignores other
+// attachments in the VPC.
+func guestPlacement() map[string]int {
+	return map[string]int{"app-1": 0, "app-2": 1, "db-1": 2, "web-1": 0, "web-2": 1}
+}
+
+// loadTopology reads the applied resources, including their allocated addresses.
+func (r *runner) loadTopology(ctx context.Context) error {
+	attachments, err := listResources[attachment](ctx, r, "attachment")
+	if err != nil {
+		return err
+	}
+	tiers, err := listResources[tier](ctx, r, "tier")
+	if err != nil {
+		return err
+	}
+	acls, err := listResources[acl](ctx, r, "acl")
+	if err != nil {
+		return err
+	}
+	r.topology = topology{ports: collectTCPPorts(acls)}
+	for _, a := range attachments {
+		index, ok := guestPlacement()[a.Metadata.Name]
+		if !ok {
+			continue
+		}
+		g := &guest{hypervisor: r.env.Hypervisors()[index], plug: a.Spec.Plug}
+		g.Name, g.InterfaceID, g.MAC = a.Metadata.Name, a.Status.InterfaceID, a.Status.MAC
+		for _, t := range tiers {
+			if t.Metadata.Name == a.Spec.Tier {
+				g.addAddresses(a.Status.Addresses, t)
+			}
+		}
+		if len(g.Addresses) == 0 {
+			return fmt.Errorf("attachment %s has no address in its tier %s", g.Name, a.Spec.Tier)
+		}
+		r.topology.guests = append(r.topology.guests, g)
+	}
+	return nil
+}
+
+// addAddresses adds the addresses that belong to tier t, with their prefix lengths and gateways.
+func (g *guest) addAddresses(addresses []netip.Addr, t tier) {
+	for _, address := range addresses {
+		for i, prefix := range t.Spec.CIDRs {
+			if prefix.Contains(address) {
+				g.Addresses = append(g.Addresses, netip.PrefixFrom(address, prefix.Bits()))
+				g.Gateways = append(g.Gateways, t.Spec.Gateways[i])
+			}
+		}
+	}
+}
+
+// collectTCPPorts returns the first port of each TCP port range in the ACLs. It adds port 9
+// (discard) to show how traffic that matches no rule is handled.
+func collectTCPPorts(acls []acl) []uint16 {
+	ports := []uint16{9}
+	for _, a := range acls {
+		for _, rule := range a.Spec.Rules {
+			for _, port := range rule.Ports {
+				if rule.Protocol == model.ProtoTCP && !slices.Contains(ports, port.First) {
+					ports = append(ports, port.First)
+				}
+			}
+		}
+	}
+	slices.Sort(ports)
+	return ports
+}
+
+// startGuests starts all guests and waits until their flows are installed.
+func (r *runner) startGuests(ctx context.Context) error {
+	for _, g := range r.topology.guests {
+		if err := r.startGuest(ctx, g); err != nil {
+			return err
+		}
+		r.printLine("Guest %-5s is on %s with address %s", g.Name, g.hypervisor.Name, g.Addresses[0])
+	}
+	for _, g := range r.topology.guests {
+		if err := g.hypervisor.WaitInstalled(ctx, g.Name); err != nil {
+			return err
+		}
+	}
+	return r.waitForHypervisors(ctx)
+}
+
+// waitForHypervisors waits until every hypervisor has processed the current port bindings.
+func (r *runner) waitForHypervisors(ctx context.Context) error {
+	// "apply --wait" waits even if there are no changes.
+	if _, err := r.env.RunCLI(ctx, "", "apply", "-f", exampleDir, "--wait", "hv"); err != nil {
+		return err
+	}
+	return r.revalidateFlows(ctx)
+}
+
+// startGuest plugs a guest and starts its echo servers.
+func (r *runner) startGuest(ctx context.Context, g *guest) error {
+	if err := g.hypervisor.Plug(ctx, g.GuestSpec); err != nil {
+		return err
+	}
+	for _, port := range r.topology.ports {
+		if err := g.hypervisor.Listen(ctx, g.Name, port); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// findGuest returns the guest of the named attachment.
+func (r *runner) findGuest(name string) (*guest, error) {
+	for _, g := range r.topology.guests {
+		if g.Name == name {
+			return g, nil
+		}
+	}
+	return nil, fmt.Errorf("attachment %q not found in %s", name, exampleDir)
+}
+
+func (r *runner) findGuestPair(first, second string) (a, b *guest, err error) {
+	if a, err = r.findGuest(first); err == nil {
+		b, err = r.findGuest(second)
+	}
+	return a, b, err
+}

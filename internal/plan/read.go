@@ -1,0 +1,258 @@
+package plan
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/translate"
+)
+
+// selectRows runs queries in one transaction. The first call also reads NB_Global.
+func (p *planner) selectRows(ctx context.Context, queries []nbdb.Query) ([][]nbdb.Row, error) {
+	if p.plan.Global != nil {
+		return p.db.Select(ctx, queries...)
+	}
+	results, err := p.db.Select(ctx, append(queries,
+		nbdb.Query{Table: nbdb.NBGlobalTable, Columns: []string{"options", "nb_cfg", "sb_cfg"}})...)
+	if err != nil {
+		return nil, err
+	}
+	globals := results[len(queries)]
+	if len(globals) != 1 {
+		return nil, &api.UninitializedError{Globals: len(globals)}
+	}
+	p.plan.Global = globals[0].(*nbdb.NBGlobal)
+	p.plan.Database = p.plan.Global.UUID
+	return results[:len(queries)], nil
+}
+
+// readRows reads the rows and edges of the affected resources, and sets change.have.
+func (p *scopePlanner) readRows(ctx context.Context) error {
+	p.rows = nbdb.NewState(p.labeled...)
+	for _, c := range p.affected {
+		c.have = nbdb.Fragment{}
+	}
+	rowQueries, edgeQueries := p.rowQueries(), p.edgeQueries()
+	results, err := p.selectRows(ctx, slices.Concat(rowQueries, edgeQueries))
+	if err != nil {
+		return err
+	}
+	for _, row := range slices.Concat(results[:len(rowQueries)]...) {
+		p.rows.Put(row)
+	}
+	edges, err := p.existingEdges(ctx, edgeQueries, results[len(rowQueries):])
+	if err != nil {
+		return err
+	}
+	owners, err := p.assignRows()
+	if err != nil {
+		return err
+	}
+	if err := p.readOtherScopes(ctx, edges); err != nil {
+		return err
+	}
+	p.assignEdges(edges, owners)
+	return nil
+}
+
+// readOtherScopes adds to labeledRows the edges' targets in VPCs that a full snapshot does not cover.
+func (p *scopePlanner) readOtherScopes(ctx context.Context, edges map[nbdb.Edge]bool) error {
+	var queries []nbdb.Query
+	for e := range edges {
+		if p.snap.Full() && nbdb.HasModel(e.TargetTable()) && p.labeledRows.Get(e.TargetTable(), e.Target) == nil {
+			queries = append(queries, nbdb.Query{Table: e.TargetTable(), UUID: e.Target,
+				Includes: map[string]string{translate.KeyOwner: p.snap.Owner()}})
+		}
+	}
+	results, err := p.selectRows(ctx, queries)
+	for _, row := range slices.Concat(results...) {
+		p.labeledRows.Put(row)
+	}
+	return err
+}
+
+// rowQueries returns point reads for the rows of the fragments and the ends of
+// their edges. Large sets are read only from rows that will be deleted.
+func (p *scopePlanner) rowQueries() []nbdb.Query {
+	var queries []nbdb.Query
+	seen := map[string]bool{}
+	add := func(table, uuid string, columns []string) {
+		if table != "" && !seen[uuid] && p.rows.Get(table, uuid) == nil {
+			seen[uuid] = true
+			if p.snap.Full() {
+				columns = nil
+			}
+			queries = append(queries, nbdb.Query{Table: table, UUID: uuid, Columns: columns})
+		}
+	}
+	for _, c := range p.affected {
+		for _, row := range c.want.Rows {
+			add(row.Table(), row.ID(), slices.AppendSeq([]string{"external_ids"}, maps.Keys(translate.Managed()[row.Table()])))
+		}
+	}
+	for _, c := range p.affected {
+		for _, row := range c.old.Rows {
+			add(row.Table(), row.ID(), nil)
+		}
+	}
+	for _, c := range p.affected {
+		for _, e := range slices.Concat(c.old.Edges, c.want.Edges) {
+			add(e.Table, e.From, []string{"external_ids"})
+			add(e.TargetTable(), e.Target, []string{"external_ids"})
+		}
+	}
+	return queries
+}
+
+// edgeQueries returns one query per set, which tests for all the elements that the set should have.
+func (p *scopePlanner) edgeQueries() (queries []nbdb.Query) {
+	if p.snap.Full() {
+		return nil
+	}
+	sets := map[nbdb.Edge]map[string]bool{}
+	for _, c := range p.affected {
+		for _, e := range c.old.Edges {
+			set := nbdb.Edge{Table: e.Table, From: e.From, Column: e.Column}
+			if sets[set] == nil {
+				sets[set] = map[string]bool{}
+			}
+			sets[set][e.Target] = true
+		}
+	}
+	for set, targets := range sets {
+		queries = append(queries, nbdb.Query{Table: set.Table, UUID: set.From, Columns: []string{},
+			Contains: map[string][]string{set.Column: slices.Collect(maps.Keys(targets))}})
+	}
+	return queries
+}
+
+// existingEdges evaluates the edgeQueries. It reads a whole set only if an element is missing.
+func (p *scopePlanner) existingEdges(ctx context.Context, queries []nbdb.Query, results [][]nbdb.Row) (map[nbdb.Edge]bool, error) {
+	edges := map[nbdb.Edge]bool{}
+	var incomplete []nbdb.Query
+	for i, q := range queries {
+		for column, targets := range q.Contains {
+			if len(results[i]) == 0 {
+				incomplete = append(incomplete, nbdb.Query{Table: q.Table, UUID: q.UUID, Columns: []string{column}})
+				continue
+			}
+			for _, target := range targets {
+				edges[nbdb.Edge{Table: q.Table, From: q.UUID, Column: column, Target: target}] = true
+			}
+		}
+	}
+	results, err := p.selectRows(ctx, incomplete)
+	if p.snap.Full() {
+		for _, table := range translate.Tables() {
+			results = append(results, p.rows.Rows(table))
+		}
+	}
+	for _, row := range slices.Concat(results...) {
+		maps.Copy(edges, setOf(nbdb.EdgesOf(row)))
+	}
+	return edges, err
+}
+
+// assignRows gives each row to the resource that it belongs to: by the old
+// translation, by the new one, or else by its label. It returns the owners by UUID.
+// A row with a translated UUID is ours even if it has lost its labels.
+func (p *scopePlanner) assignRows() (map[string]*change, error) {
+	owners := map[string]*change{}
+	assign := func(c *change, row nbdb.Row) {
+		if row != nil && owners[row.ID()] == nil {
+			owners[row.ID()], c.have.Rows = c, append(c.have.Rows, row)
+		}
+	}
+	for _, c := range p.affected {
+		for _, row := range c.old.Rows {
+			assign(c, p.rows.Get(row.Table(), row.ID()))
+		}
+	}
+	for _, c := range p.affected {
+		for _, wanted := range c.want.Rows {
+			if row := p.rows.Get(wanted.Table(), wanted.ID()); row != nil && owners[row.ID()] == nil {
+				if err := p.checkAdoption(c, row); err != nil {
+					return nil, err
+				}
+				assign(c, row)
+			}
+		}
+	}
+	for _, row := range p.labeled {
+		if id, _ := translate.ResourceOf(row); p.changes[id] != nil && p.kept[id] == nil {
+			assign(p.changes[id], row)
+		} else if owners[row.ID()] == nil && p.kept[id] == nil {
+			p.orphans = append(p.orphans, row)
+		}
+	}
+	return owners, nil
+}
+
+// checkAdoption checks an existing row that a resource would insert.
+func (p *scopePlanner) checkAdoption(c *change, row nbdb.Row) error {
+	switch holder, labeled := translate.ResourceOf(row); {
+	case labeled && holder != c.id && !p.Checks.Claims:
+		return &nbdb.ConflictError{What: fmt.Sprintf("%s was taken by %s", Describe(row), holder)}
+	case labeled && holder != c.id:
+		p.before.Get(holder) // a concurrent change of the holder makes this a conflict
+		p.report(c.subject().FieldError("", fmt.Sprintf("%s belongs to %s", Describe(row), holder), "see ovn-vpc drift").WithCode(diag.CodeTaken))
+	case c.before == nil && !p.snap.Full():
+		return ErrNeedFull
+	}
+	return nil
+}
+
+// assignEdges gives each edge to the resource that translates to it. With a full
+// snapshot, it also assigns the unexplained edges that should be removed.
+func (p *scopePlanner) assignEdges(edges map[nbdb.Edge]bool, owners map[string]*change) {
+	wanted := map[string]bool{}
+	lent := map[string]bool{} // rows with a parent of their own resource, which other parents only use
+	for e := range edges {
+		lent[e.Target] = lent[e.Target] || owners[e.From] == owners[e.Target]
+	}
+	for _, c := range p.affected {
+		for _, e := range c.old.Edges {
+			c.takeEdge(edges, e)
+		}
+	}
+	for _, c := range p.affected {
+		for _, e := range c.want.Edges {
+			c.takeEdge(edges, e)
+		}
+		for _, row := range c.want.Rows {
+			wanted[row.ID()] = true
+		}
+	}
+	if !p.snap.Full() {
+		return
+	}
+	anchored := map[string]bool{} // rows that a kept row protects from garbage collection
+	for e := range edges {
+		anchored[e.Target] = anchored[e.Target] || owners[e.From] == nil
+	}
+	for e := range edges {
+		_, wholeColumn := translate.Managed()[e.Table][e.Column]
+		target := p.labeledRows.Get(e.TargetTable(), e.Target)
+		switch {
+		case wholeColumn:
+		case owners[e.From] == nil && lent[e.Target]: // a kept row must not lose its policy
+		case owners[e.Target] != nil && !wanted[e.Target]: // the target is deleted
+			owners[e.Target].takeEdge(edges, e)
+		case owners[e.From] != nil && (owners[e.Target] != nil || target != nil && (anchored[e.Target] || ScopeOf(target) != p.scope)):
+			owners[e.From].takeEdge(edges, e)
+		}
+	}
+}
+
+// takeEdge moves an edge from the unassigned ones to the change, if it exists.
+func (c *change) takeEdge(unassigned map[nbdb.Edge]bool, e nbdb.Edge) {
+	if unassigned[e] {
+		delete(unassigned, e)
+		c.have.Edges = append(c.have.Edges, e)
+	}
+}

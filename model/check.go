@@ -1,0 +1,195 @@
+package model
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/model/internal/fieldpath"
+	"github.com/ovn-vpc/ovn-vpc/model/internal/iputil"
+	"github.com/ovn-vpc/ovn-vpc/model/internal/syntax"
+)
+
+// Check validates the fields of the resource, without regard to other resources. Package manifest
+// has already checked the resources that it returns.
+func (r *Resource) Check() diag.Diagnostics { return r.checkExcept(nil) }
+
+// FinishDecoding normalizes and checks a newly decoded resource, which must have a Source. undecoded
+// holds the paths of the fields for which the decoder has reported an error. Neither this method nor
+// a Validator reports those fields again.
+func (r *Resource) FinishDecoding(undecoded []string) diag.Diagnostics {
+	r.Spec.normalize(r)
+	diags := r.checkExcept(undecoded)
+	r.Source.invalid = slices.Clone(undecoded)
+	for _, d := range diags.Errors() {
+		r.Source.invalid = append(r.Source.invalid, d.Field)
+	}
+	return diags
+}
+
+func (r *Resource) checkExcept(undecoded []string) diag.Diagnostics {
+	c := &checker{resource: r, undecoded: undecoded}
+	c.checkMetadata()
+	r.Spec.checkFields(c)
+	return c.diags
+}
+
+// checker collects the diagnostics about the fields of one resource.
+type checker struct {
+	resource  *Resource
+	undecoded []string // paths of the fields that could not be decoded
+	diags     diag.Diagnostics
+}
+
+// report adds a diagnostic, unless it may be a consequence of a decoding error.
+func (c *checker) report(d diag.Diagnostic) {
+	if !fieldpath.OverlapsAny(d.Field, c.undecoded) {
+		c.diags = append(c.diags, d)
+	}
+}
+
+func (c *checker) reject(field, problem, fix string) {
+	c.report(c.resource.FieldError(field, problem, fix))
+}
+
+func (c *checker) warn(field, problem, fix string) {
+	c.report(c.resource.FieldWarning(field, problem, fix))
+}
+
+// rejectOnError rejects the field if err is not nil.
+func (c *checker) rejectOnError(field string, err error) {
+	if err != nil {
+		problem, fix := diag.SplitError(err)
+		c.reject(field, problem, fix)
+	}
+}
+
+// originalPath returns the path that a field had in the document, before normalization.
+func (c *checker) originalPath(field string) string {
+	if c.resource.Source == nil {
+		return field
+	}
+	return c.resource.Source.originalPath(field)
+}
+
+// checkRequired checks that a string is set and well-formed.
+func (c *checker) checkRequired(field, text string, rule syntax.Rule) {
+	if text == "" {
+		c.reject(field, "is required", "set a non-empty value")
+	}
+	c.checkOptional(field, text, rule)
+}
+
+// checkOptional checks that a string is empty or well-formed.
+func (c *checker) checkOptional(field, text string, rule syntax.Rule) {
+	if text != "" {
+		c.rejectOnError(field, rule(text))
+	}
+}
+
+// checkSize rejects a field whose size, in the given unit, exceeds limit.
+func (c *checker) checkSize(field string, size, limit int, unit string) {
+	if size > limit {
+		c.reject(field, fmt.Sprintf("has %d %s", size, unit), fmt.Sprintf("use at most %d", limit))
+	}
+}
+
+// checkSizePerFamily limits the length of a list per address family and reports whether it fits.
+func (c *checker) checkSizePerFamily(field, noun string, addrs []netip.Addr, maxV4, maxV6 int) bool {
+	v4, v6 := iputil.CountFamilies(addrs)
+	c.checkSize(field, v4, maxV4, "IPv4 "+noun)
+	c.checkSize(field, v6, maxV6, "IPv6 "+noun)
+	return v4 <= maxV4 && v6 <= maxV6
+}
+
+// checkUnique rejects duplicates in a list. It ignores zero values, which have their own errors.
+func checkUnique[T comparable](c *checker, field string, list []T) {
+	var zero T
+	seen := make(map[T]int, len(list))
+	for i, value := range list {
+		if first, ok := seen[value]; ok {
+			problem := fmt.Sprintf("duplicate value %v, first listed at %s", value, c.originalPath(fieldpath.Index(field, first)))
+			c.reject(fieldpath.Index(field, i), problem, "remove one of them")
+		} else if value != zero {
+			seen[value] = i
+		}
+	}
+}
+
+func (c *checker) checkMetadata() {
+	meta := c.resource.Metadata
+	c.checkRequired("metadata.name", meta.Name, syntax.DNSLabel)
+	if !c.resource.Kind.Global() {
+		c.checkRequired("metadata.vpc", meta.VPC, syntax.DNSLabel)
+	}
+	c.checkOptional("metadata.description", meta.Description, syntax.Description)
+
+	annotationBytes := 0
+	for _, key := range sortedKeys(meta.Annotations) {
+		annotationBytes += len(key) + len(meta.Annotations[key])
+		c.rejectOnError(fieldpath.Key("metadata.annotations", key), syntax.AnnotationKey(key))
+	}
+	c.checkSize("metadata.annotations", annotationBytes, MaxAnnotationBytes, "bytes")
+
+	c.checkSize("metadata.labels", len(meta.Labels), MaxLabels, "labels")
+	for _, key := range sortedKeys(meta.Labels) {
+		c.rejectOnError(fieldpath.Key("metadata.labels", key), cmp.Or(syntax.LabelKey(key), syntax.LabelValue(meta.Labels[key])))
+	}
+}
+
+// The longest prefixes that have room for a gateway and a host.
+const (
+	maxBitsV4 = 30
+	maxBitsV6 = 126
+)
+
+// checkCIDRs checks spec.cidrs of a VPC or tier, given the minimum prefix lengths.
+func (c *checker) checkCIDRs(prefixes []netip.Prefix, minBitsV4, minBitsV6 int) {
+	valid := make([]bool, len(prefixes))
+	for i, p := range prefixes {
+		if !p.IsValid() {
+			continue
+		}
+		field := fieldpath.Index("spec.cidrs", i)
+		if special, ok := iputil.FindSpecialRange(p); ok {
+			c.reject(field, fmt.Sprintf("%s overlaps %s", p, special), "use private address space such as 10.0.0.0/8 or fd00::/8")
+			continue
+		}
+		minBits, maxBits := minBitsV4, maxBitsV4
+		if p.Addr().Is6() {
+			minBits, maxBits = minBitsV6, maxBitsV6
+		}
+		if p.Bits() < minBits || p.Bits() > maxBits {
+			c.reject(field, fmt.Sprintf("prefix length of %s is out of range", p),
+				fmt.Sprintf("must be between /%d and /%d", minBits, maxBits))
+			continue
+		}
+		valid[i] = true
+		for j, other := range prefixes[:i] {
+			if valid[j] && p.Overlaps(other) {
+				c.reject(field, fmt.Sprintf("%s overlaps %s in spec.cidrs[%d]", p, other, j), "remove one of them")
+				break
+			}
+		}
+	}
+}
+
+// sortedKeys returns the keys of m in ascending order. The result is never nil.
+func sortedKeys[V any](m map[string]V) []string {
+	keys := slices.AppendSeq(make([]string, 0, len(m)), maps.Keys(m))
+	slices.Sort(keys)
+	return keys
+}
+
+// joinValues formats a list for a message.
+func joinValues[T any](values []T) string {
+	texts := make([]string, len(values))
+	for i, value := range values {
+		texts[i] = fmt.Sprint(value)
+	}
+	return strings.Join(texts, ", ")
+}

@@ -1,0 +1,142 @@
+// Package diag defines the errors and warnings that ovn-vpc reports about resources, and helpers
+// for formatting their messages.
+package diag
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Level is the severity of a Diagnostic.
+type Level string
+
+// Input with an error is rejected. Input with only warnings is accepted.
+const (
+	LevelError   Level = "error"
+	LevelWarning Level = "warning"
+)
+
+// Code classifies a Diagnostic for programs. An ordinary invalid value has no code.
+type Code string
+
+// The diagnostic codes.
+const (
+	CodeInUse       Code = "in-use"      // other resources depend on the deleted resource or changed value
+	CodeTaken       Code = "taken"       // the name, address or MAC already has another owner
+	CodeImmutable   Code = "immutable"   // the field cannot be changed
+	CodeExpectation Code = "expectation" // an Expectation would be violated
+	CodeCorrupt     Code = "corrupt"     // a stored record cannot be decoded
+	CodeLimit       Code = "limit"       // a quota or size limit is exceeded, or a tier is full
+	CodeForbidden   Code = "forbidden"   // the caller lacks the required role
+	CodeSyntax      Code = "syntax"      // the input is not valid YAML or JSON
+)
+
+// Diagnostic describes a problem, its location, and how to fix it. File, Line and Column are zero
+// for a resource that was read from the database.
+type Diagnostic struct {
+	Severity Level  `json:"severity" doc:"Either error or warning."`
+	File     string `json:"file,omitempty" doc:"Name of the input file."`
+	Line     int    `json:"line,omitempty" doc:"Line in the input, starting at 1."`
+	Column   int    `json:"column,omitempty" doc:"Column in characters, starting at 1."`
+	Resource string `json:"resource,omitempty" doc:"Affected resource, such as Tier shop/web."`
+	Field    string `json:"field,omitempty" doc:"Path of the affected field, such as spec.rules[2].ports[0]."`
+	Problem  string `json:"problem" doc:"Description of the problem."`
+	Fix      string `json:"fix,omitempty" doc:"Suggested fix."`
+	Code     Code   `json:"code,omitempty" doc:"One of in-use, taken, immutable, expectation, corrupt, limit, forbidden or syntax."`
+	// RevealedVPC is set if Problem names another VPC, which the caller may not be authorized to
+	// see. Problem must contain it in the form "VPC name".
+	RevealedVPC string `json:"-"`
+}
+
+// Redacted returns a copy of the diagnostic that does not name RevealedVPC.
+func (d Diagnostic) Redacted() Diagnostic {
+	if d.RevealedVPC != "" {
+		d.Problem = strings.ReplaceAll(d.Problem, "VPC "+d.RevealedVPC, "another VPC")
+		d.RevealedVPC = ""
+	}
+	return d
+}
+
+// WithCode returns a copy of the diagnostic with the given code.
+func (d Diagnostic) WithCode(code Code) Diagnostic {
+	d.Code = code
+	return d
+}
+
+// String formats the diagnostic as one line, omitting empty parts:
+//
+//	file:line:column: severity: resource: field: problem (fix)
+func (d Diagnostic) String() string {
+	var b strings.Builder
+	if d.File != "" {
+		b.WriteString(d.File + ":")
+		if d.Line > 0 {
+			fmt.Fprintf(&b, "%d:%d:", d.Line, d.Column)
+		}
+		b.WriteByte(' ')
+	}
+	b.WriteString(string(d.Severity))
+	for _, part := range []string{d.Resource, d.Field, d.Problem} {
+		if part != "" {
+			b.WriteString(": " + part)
+		}
+	}
+	if d.Fix != "" {
+		b.WriteString(" (" + d.Fix + ")")
+	}
+	return b.String()
+}
+
+// Error implements the error interface.
+func (d Diagnostic) Error() string { return d.String() }
+
+// Diagnostics is a list of errors and warnings.
+type Diagnostics []Diagnostic
+
+// HasErrors reports whether any of the diagnostics is an error.
+func (ds Diagnostics) HasErrors() bool {
+	return slices.ContainsFunc(ds, func(d Diagnostic) bool { return d.Severity == LevelError })
+}
+
+// Errors returns the diagnostics without the warnings.
+func (ds Diagnostics) Errors() Diagnostics {
+	var errs Diagnostics
+	for _, d := range ds {
+		if d.Severity == LevelError {
+			errs = append(errs, d)
+		}
+	}
+	return errs
+}
+
+// AsErrors returns a copy in which all warnings are promoted to errors.
+func (ds Diagnostics) AsErrors() Diagnostics {
+	errs := slices.Clone(ds)
+	for i := range errs {
+		errs[i].Severity = LevelError
+	}
+	return errs
+}
+
+// FilterByCode returns the diagnostics that have the given code.
+func (ds Diagnostics) FilterByCode(code Code) Diagnostics {
+	return slices.DeleteFunc(slices.Clone(ds), func(d Diagnostic) bool { return d.Code != code })
+}
+
+// Sort sorts the diagnostics by file, line and column. Those without a position come first.
+func (ds Diagnostics) Sort() {
+	slices.SortStableFunc(ds, func(a, b Diagnostic) int {
+		return cmp.Or(cmp.Compare(a.File, b.File), cmp.Compare(a.Line, b.Line), cmp.Compare(a.Column, b.Column))
+	})
+}
+
+// String formats the diagnostics, each followed by a newline.
+func (ds Diagnostics) String() string {
+	var b strings.Builder
+	for _, d := range ds {
+		b.WriteString(d.String() + "\n")
+	}
+	return b.String()
+}

@@ -1,0 +1,103 @@
+package manifest
+
+import (
+	"gopkg.in/yaml.v3"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/model/internal/fieldpath"
+)
+
+// document is a parsed YAML or JSON document.
+type document struct {
+	file       string
+	root       *yaml.Node
+	lineOffset int // converts the line of a node to a line of the file
+}
+
+func (doc document) newSource() *model.Source { return &model.Source{File: doc.file, Locator: doc} }
+
+// Locate implements model.Locator.
+func (doc document) Locate(field string) (line, column int) {
+	node := doc.root
+	for _, step := range fieldpath.Split(field) {
+		next := lookupStep(node, step)
+		if next == nil {
+			break
+		}
+		node = next
+	}
+	return node.Line + doc.lineOffset, node.Column
+}
+
+// lookupStep returns the child of node that step selects, or nil.
+func lookupStep(node *yaml.Node, step fieldpath.Step) *yaml.Node {
+	if step.Index < 0 {
+		return lookupKey(node, step.Key)
+	}
+	if node = resolveAlias(node); node.Kind != yaml.SequenceNode || step.Index >= len(node.Content) {
+		return nil
+	}
+	return node.Content[step.Index]
+}
+
+// lookupKey returns the value of a key, following merge keys. It returns nil if the key is absent or
+// node is not a mapping.
+func lookupKey(node *yaml.Node, name string) *yaml.Node {
+	if node = resolveAlias(node); node.Kind != yaml.MappingNode {
+		return nil
+	}
+	var merged *yaml.Node
+	for i := 0; i+1 < len(node.Content); i += 2 {
+		key, value := node.Content[i], node.Content[i+1]
+		if resolveAlias(key).Value == name && !isMergeKey(key) {
+			return value
+		}
+		if isMergeKey(key) && merged == nil {
+			for _, source := range mergeSources(value) {
+				if merged = lookupKey(source, name); merged != nil {
+					break
+				}
+			}
+		}
+	}
+	return merged
+}
+
+// resolveAlias returns the node that an alias refers to. It returns other nodes unchanged.
+func resolveAlias(node *yaml.Node) *yaml.Node {
+	for node.Kind == yaml.AliasNode && node.Alias != nil {
+		node = node.Alias
+	}
+	return node
+}
+
+func isNull(n *yaml.Node) bool { return n.Kind == yaml.ScalarNode && n.ShortTag() == "!!null" }
+
+func isMergeKey(n *yaml.Node) bool { return n.Kind == yaml.ScalarNode && n.ShortTag() == "!!merge" }
+
+// mergeSources returns the nodes that the value of a merge key ("<<") includes, in order of
+// precedence (https://yaml.org/type/merge.html).
+func mergeSources(value *yaml.Node) []*yaml.Node {
+	if value = resolveAlias(value); value.Kind == yaml.SequenceNode {
+		return value.Content
+	}
+	return []*yaml.Node{value}
+}
+
+// describeNode returns the type and value of a node, for messages.
+func describeNode(n *yaml.Node) string {
+	switch {
+	case n.Kind == yaml.MappingNode:
+		return "a mapping"
+	case n.Kind == yaml.SequenceNode:
+		return "a list"
+	case isNull(n):
+		return "null"
+	}
+	types := map[string]string{"!!str": "string", "!!int": "number", "!!float": "number", "!!bool": "boolean", "!!timestamp": "date"}
+	if name, ok := types[n.ShortTag()]; ok {
+		return name + " " + diag.Quote(n.Value)
+	}
+	return "a value with tag " + diag.Quote(n.ShortTag())
+}

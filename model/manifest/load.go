@@ -1,0 +1,213 @@
+// Package manifest reads resources from YAML and JSON documents, and writes them as YAML.
+//
+// Unlike a general-purpose decoder, it continues after an error and reports every problem with its
+// file, line, column and field path. It limits nesting, alias expansion and the number of
+// diagnostics, so it can be used on untrusted input.
+package manifest
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+
+	"gopkg.in/yaml.v3"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/model/internal/fieldpath"
+)
+
+// Input is the content of a file or request body, in YAML or JSON.
+type Input struct {
+	Name string // shown in diagnostics: a path, "<stdin>", or empty
+	Data []byte
+}
+
+// maxDiagnostics is the number of diagnostics after which loading stops.
+const maxDiagnostics = 1000
+
+// Load decodes resources, applies their defaults and checks each of them individually. A document is
+// either a resource or a list of the form {"items": [...]}. The diagnostics are sorted by position.
+//
+// The set is never nil. It includes invalid resources, so that model.Validate can find the remaining
+// problems. If there are errors, the set must not be used for anything else.
+func Load(inputs ...Input) (*model.Set, diag.Diagnostics) {
+	l := newLoader()
+	for _, input := range inputs {
+		l.loadInput(input)
+	}
+	l.diags.Sort()
+	if l.limitReached() {
+		l.diags = append(l.diags, diag.Diagnostic{
+			Severity: diag.LevelError,
+			Problem:  fmt.Sprintf("too many problems: stopped reading after %d", maxDiagnostics),
+			Fix:      "fix the problems above and try again",
+		})
+	}
+	return l.set, l.diags
+}
+
+// loader accumulates the resources and diagnostics of all inputs.
+type loader struct {
+	set        *model.Set
+	diags      diag.Diagnostics
+	fieldCache map[reflect.Type][]string // see fieldNames
+}
+
+func newLoader() *loader {
+	return &loader{set: &model.Set{}, fieldCache: make(map[reflect.Type][]string)}
+}
+
+func (l *loader) report(diags ...diag.Diagnostic) {
+	room := maxDiagnostics - len(l.diags)
+	l.diags = append(l.diags, diags[:min(len(diags), room)]...)
+}
+
+func (l *loader) limitReached() bool { return len(l.diags) >= maxDiagnostics }
+
+func (l *loader) loadInput(input Input) {
+	if diags := checkEncoding(input); diags != nil {
+		l.report(diags...)
+		return
+	}
+	before := len(l.set.Resources) + len(l.diags)
+	for _, c := range splitChunks(input) {
+		if l.limitReached() {
+			return
+		}
+		docs, diags := c.parseDocuments()
+		for _, doc := range docs {
+			l.loadDocument(doc)
+		}
+		l.report(diags...)
+	}
+	if len(l.set.Resources)+len(l.diags) == before {
+		l.report(diag.Diagnostic{
+			Severity: diag.LevelWarning, File: input.Name, Line: 1, Column: 1,
+			Problem: "no resources found", Fix: "check that this is the intended file",
+		})
+	}
+}
+
+// loadDocument loads a single resource or a list of resources.
+func (l *loader) loadDocument(doc document) {
+	d := l.newDecoder(doc)
+	if l.limitReached() || !d.checkComplexity() {
+		return
+	}
+	items := lookupKey(doc.root, "items")
+	if items == nil || lookupKey(doc.root, "kind") != nil {
+		l.loadResource(doc, "")
+		return
+	}
+	for _, e := range d.mappingEntries(doc.root, "") {
+		if e.name != "items" {
+			d.rejectUnknownField(e, "", []string{"items"})
+		}
+	}
+	if items = resolveAlias(items); !d.expectList(items, "items") {
+		return
+	}
+	for i, item := range items.Content {
+		if l.limitReached() {
+			return
+		}
+		doc.root = resolveAlias(item)
+		l.loadResource(doc, fieldpath.Index("items", i))
+	}
+}
+
+// loadResource decodes and checks a resource, and adds it to the set if its kind and name are known.
+// itemPath is empty unless the resource is an item of a list.
+func (l *loader) loadResource(doc document, itemPath string) {
+	d := l.newDecoder(doc)
+	if doc.root.Kind != yaml.MappingNode {
+		d.rejectType(doc.root, itemPath, "a resource", "start with apiVersion: "+model.APIVersion)
+		return
+	}
+	r := d.decodeResource()
+	if r == nil {
+		return
+	}
+	l.report(r.FinishDecoding(d.undecoded)...)
+	if r.Metadata.Name == "" {
+		return
+	}
+	if first := l.set.Get(r.ID()); first != nil {
+		l.report(r.FieldError("metadata.name", fmt.Sprintf("duplicate %s, first defined at %s", r.ID(), first.Source),
+			"remove one of them"))
+		return
+	}
+	l.set.Add(r)
+}
+
+// decodeResource decodes the root mapping. It returns nil if the kind is missing or unknown.
+func (d *decoder) decodeResource() *model.Resource {
+	known := []string{"apiVersion", "kind", "metadata", "spec", "status"}
+	fields := make(map[string]*yaml.Node)
+	for _, e := range d.mappingEntries(d.doc.root, "") {
+		switch value := resolveAlias(e.value); {
+		case !slices.Contains(known, e.name):
+			d.rejectUnknownField(e, "", known)
+		case e.name == "spec" || !isNull(value): // strict kinds must see a null spec to reject it
+			fields[e.name] = value
+		}
+	}
+	r := &model.Resource{Kind: d.decodeKind(fields["kind"]), Source: d.doc.newSource()}
+	d.decodeInto(fields["metadata"], "metadata", &r.Metadata)
+	if r.Kind != "" && r.Metadata.Name != "" {
+		d.resource = r.ID().String()
+	}
+	if r.Kind.Global() && r.Metadata.VPC != "" {
+		r.Metadata.VPC = ""
+		d.resource = r.ID().String()
+		problem := fmt.Sprintf("must not be set for kind %s", r.Kind)
+		d.reject(lookupKey(fields["metadata"], "vpc"), "metadata.vpc", problem, "remove the field")
+	}
+	d.checkAPIVersion(fields["apiVersion"])
+	info, ok := r.Kind.Info()
+	if !ok {
+		return nil
+	}
+	r.Spec, d.strict = info.NewSpec(), info.Strict
+	d.decodeInto(fields["spec"], "spec", r.Spec)
+	return r
+}
+
+// decodeKind returns the kind that n names. If there is none, it reports an error and returns "".
+func (d *decoder) decodeKind(n *yaml.Node) model.Kind {
+	var name string
+	d.decodeInto(n, "kind", &name)
+	if info, ok := model.Kind(name).Info(); ok {
+		return info.Kind
+	}
+	var names []string
+	for _, kind := range model.Kinds() {
+		names = append(names, string(kind))
+	}
+	fix := diag.Suggest(name, names, "use one of "+strings.Join(names, ", "))
+	if kind, ok := model.ParseKind(name); ok {
+		fix = "use " + string(kind)
+	}
+	switch {
+	case n == nil:
+		d.reject(d.doc.root, "kind", "is required", fix)
+	case name != "":
+		d.reject(n, "kind", "unknown kind "+diag.Quote(name), fix)
+	case n.Kind == yaml.ScalarNode && n.Value == "":
+		d.reject(n, "kind", "must not be empty", fix)
+	}
+	return ""
+}
+
+func (d *decoder) checkAPIVersion(n *yaml.Node) {
+	switch {
+	case n == nil:
+		d.reject(d.doc.root, "apiVersion", "is required", "add apiVersion: "+model.APIVersion)
+	case n.Kind != yaml.ScalarNode:
+		d.rejectType(n, "apiVersion", "a string", "use "+model.APIVersion)
+	case n.Value != model.APIVersion:
+		d.reject(n, "apiVersion", "unsupported version "+diag.Quote(n.Value), "use "+model.APIVersion)
+	}
+}

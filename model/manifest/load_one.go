@@ -1,0 +1,110 @@
+package manifest
+
+import (
+	"fmt"
+
+	"gopkg.in/yaml.v3"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+)
+
+// LoadOne loads exactly one resource, such as the body of a PUT request. The document may omit
+// apiVersion, and id supplies the defaults for kind, metadata.name and metadata.vpc. Values in the
+// document take precedence, so the caller must compare the resulting ID.
+//
+// The resource is nil if the input does not contain exactly one document with a kind and a name.
+func LoadOne(input Input, id model.ID) (*model.Resource, diag.Diagnostics) {
+	doc, diags := parseSingleDocument(input)
+	if diags != nil {
+		return nil, diags
+	}
+	l := newLoader()
+	if l.newDecoder(doc).checkComplexity() {
+		addDefaultIdentity(doc.root, id)
+		l.loadResource(doc, "")
+	}
+	l.diags.Sort()
+	if len(l.set.Resources) == 0 {
+		return nil, l.diags
+	}
+	return l.set.Resources[0], l.diags
+}
+
+// LoadRule loads a single rule for the given ACL. The rule's Number is 0 if the document omits it.
+// The rule must not be used if there are errors.
+func LoadRule(input Input, acl model.ID) (*model.Rule, diag.Diagnostics) {
+	doc, diags := parseSingleDocument(input)
+	if diags != nil {
+		return nil, diags
+	}
+	l := newLoader()
+	d := l.newDecoder(doc)
+	d.resource, d.strict = acl.String(), true
+	rule := &model.Rule{}
+	rule.SetDefaults()
+	if d.checkComplexity() {
+		d.decodeInto(doc.root, "", rule)
+	}
+	l.report(rule.FinishDecoding(acl, doc.newSource(), d.undecoded)...)
+	l.diags.Sort()
+	return rule, l.diags
+}
+
+// parseSingleDocument returns the only document of the input, or an error.
+func parseSingleDocument(input Input) (document, diag.Diagnostics) {
+	if diags := checkEncoding(input); diags != nil {
+		return document{}, diags
+	}
+	var all []document
+	for _, c := range splitChunks(input) {
+		docs, diags := c.parseDocuments()
+		if diags != nil {
+			return document{}, diags
+		}
+		all = append(all, docs...)
+	}
+	if len(all) != 1 {
+		return document{}, diag.Diagnostics{{
+			Severity: diag.LevelError, File: input.Name,
+			Problem: fmt.Sprintf("input contains %d documents", len(all)), Fix: "provide exactly one",
+		}}
+	}
+	return all[0], nil
+}
+
+// addDefaultIdentity adds the identifying fields that a resource's document omits.
+func addDefaultIdentity(root *yaml.Node, id model.ID) {
+	if root.Kind != yaml.MappingNode {
+		return
+	}
+	addDefaultString(root, "apiVersion", model.APIVersion)
+	addDefaultString(root, "kind", string(id.Kind))
+	addDefault(root, "metadata", &yaml.Node{Kind: yaml.MappingNode})
+	if meta := resolveAlias(lookupKey(root, "metadata")); meta.Kind == yaml.MappingNode {
+		addDefaultString(meta, "name", id.Name)
+		addDefaultString(meta, "vpc", id.VPC)
+	}
+}
+
+func addDefaultString(mapping *yaml.Node, key, value string) {
+	if value != "" {
+		addDefault(mapping, key, &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: value})
+	}
+}
+
+// addDefault sets a key if it is absent or null. The new nodes get the position of the mapping.
+func addDefault(mapping *yaml.Node, key string, value *yaml.Node) {
+	if current := lookupKey(mapping, key); current != nil && !isNull(resolveAlias(current)) {
+		return
+	}
+	value.Line, value.Column = mapping.Line, mapping.Column
+	for i := 0; i+1 < len(mapping.Content); i += 2 {
+		if k := mapping.Content[i]; resolveAlias(k).Value == key && !isMergeKey(k) {
+			mapping.Content[i+1] = value
+			return
+		}
+	}
+	keyNode := &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: key, Line: mapping.Line, Column: mapping.Column}
+	mapping.Content = append(mapping.Content, keyNode, value)
+}

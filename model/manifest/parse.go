@@ -1,0 +1,165 @@
+package manifest
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"gopkg.in/yaml.v3"
+
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+)
+
+// checkEncoding returns an error if the input is not UTF-8 text, and nil otherwise.
+func checkEncoding(input Input) diag.Diagnostics {
+	line, column := 1, 1
+	for offset := 0; offset < len(input.Data); {
+		r, size := utf8.DecodeRune(input.Data[offset:])
+		problem := ""
+		switch {
+		case r == utf8.RuneError && size == 1:
+			problem = fmt.Sprintf("invalid UTF-8 byte %#02x", input.Data[offset])
+		case r < ' ' && r != '\n' && r != '\r' && r != '\t' || r == 0x7f:
+			problem = fmt.Sprintf("control character %#02x", input.Data[offset])
+		}
+		if problem != "" {
+			return diag.Diagnostics{{
+				Severity: diag.LevelError, Code: diag.CodeSyntax, File: input.Name, Line: line, Column: column,
+				Problem: "input is not text: " + problem, Fix: "provide YAML or JSON encoded as UTF-8",
+			}}
+		}
+		offset, column = offset+size, column+1
+		if r == '\n' {
+			line, column = line+1, 1
+		}
+	}
+	return nil
+}
+
+// chunk is a part of an input that can be parsed independently. It usually holds one document.
+type chunk struct {
+	file       string
+	lineOffset int // number of lines before the chunk
+	data       []byte
+}
+
+// splitChunks splits the input before each "---" line, so that a syntax error in one document does
+// not hide the errors in the next. This is safe because such a line always starts a document, even
+// inside a scalar (YAML 1.2.2, 9.1.2 and 9.2). Chunks without content are omitted.
+func splitChunks(input Input) []chunk {
+	data := stripByteOrderMarks(input.Data)
+	var (
+		chunks                 []chunk
+		offset, line           int // of the current line
+		start, startLine       int // of the current chunk
+		inDocument, hasContent bool
+	)
+	for text := range bytes.Lines(data) {
+		isMarker := bytes.HasPrefix(text, []byte("---")) && (len(text) == 3 || strings.IndexByte(" \t\r\n", text[3]) >= 0)
+		if isMarker && inDocument {
+			if hasContent {
+				chunks = append(chunks, chunk{input.Name, startLine, data[start:offset]})
+			}
+			start, startLine, hasContent = offset, line, false
+		}
+		// Blank lines, comments and directives neither start a document nor count as content.
+		if trimmed := bytes.TrimSpace(text); len(trimmed) > 0 && trimmed[0] != '#' && text[0] != '%' {
+			inDocument = true
+			hasContent = hasContent || !isMarker || len(trimmed) > 3
+		}
+		offset, line = offset+len(text), line+1
+	}
+	if hasContent {
+		chunks = append(chunks, chunk{input.Name, startLine, data[start:]})
+	}
+	return chunks
+}
+
+// stripByteOrderMarks removes the byte order marks that concatenating files leaves at the start of
+// lines. YAML 1.2.2 (5.2) allows them, but yaml.v3 accepts one only at the start of the input.
+func stripByteOrderMarks(data []byte) []byte {
+	mark := []byte("\n\ufeff")
+	if !bytes.Contains(data, mark) {
+		return data // avoid a copy
+	}
+	return bytes.ReplaceAll(data, mark, []byte("\n"))
+}
+
+// parseDocuments returns the non-null documents up to the first syntax error, and that error.
+func (c chunk) parseDocuments() (docs []document, diags diag.Diagnostics) {
+	roots, isJSON := parseJSON(c.data)
+	if !isJSON {
+		var err error
+		if roots, err = parseYAML(c.data); err != nil {
+			diags = diag.Diagnostics{c.diagnoseSyntaxError(err)}
+		}
+	}
+	for _, root := range roots {
+		if !isNull(root) {
+			docs = append(docs, document{file: c.file, root: resolveAlias(root), lineOffset: c.lineOffset})
+		}
+	}
+	return docs, diags
+}
+
+// parseYAML returns the root node of each document up to the first error.
+func parseYAML(data []byte) (roots []*yaml.Node, err error) {
+	// yaml.v3 panics on some malformed input that its scanner accepts.
+	defer func() {
+		if recovered := recover(); recovered != nil {
+			err = fmt.Errorf("yaml: %v", recovered)
+		}
+	}()
+	stream := yaml.NewDecoder(bytes.NewReader(data))
+	for {
+		var node yaml.Node
+		switch err := stream.Decode(&node); {
+		case errors.Is(err, io.EOF):
+			return roots, nil
+		case err != nil:
+			return roots, err
+		case node.Kind == yaml.DocumentNode && len(node.Content) > 0:
+			roots = append(roots, node.Content[0])
+		}
+	}
+}
+
+// diagnoseSyntaxError converts a yaml.v3 error, which has a line number at best. It finds the exact
+// position for two common cases: malformed JSON, and tabs used for indentation.
+func (c chunk) diagnoseSyntaxError(err error) diag.Diagnostic {
+	line, problem := 1, strings.TrimPrefix(err.Error(), "yaml: ")
+	if match := regexp.MustCompile(`(?s)^line (\d+): (.*)$`).FindStringSubmatch(problem); match != nil {
+		if n, err := strconv.Atoi(match[1]); err == nil {
+			line, problem = n, match[2]
+		}
+	}
+	d := diag.Diagnostic{
+		Severity: diag.LevelError, Code: diag.CodeSyntax, File: c.file, Line: c.lineOffset + line, Column: 1,
+		Problem: "invalid YAML: " + diag.TruncateValue(problem), Fix: "check indentation, brackets and quotes near this line",
+	}
+	if line, column, jsonProblem := findJSONError(c.data); jsonProblem != "" {
+		d.Line, d.Column, d.Problem = c.lineOffset+line, column, "invalid JSON: "+jsonProblem
+	} else if strings.Contains(problem, "cannot start any token") {
+		if line, column := findIndentationTab(c.data); line > 0 {
+			d.Line, d.Column = c.lineOffset+line, column
+			d.Problem, d.Fix = "invalid YAML: tab used for indentation", "indent with spaces"
+		}
+	}
+	return d
+}
+
+// findIndentationTab returns the position of the first tab that indents a non-blank line, or 0, 0.
+func findIndentationTab(data []byte) (line, column int) {
+	for i, text := range bytes.Split(data, []byte("\n")) {
+		indent := text[:len(text)-len(bytes.TrimLeft(text, " \t"))]
+		if tab := bytes.IndexByte(indent, '\t'); tab >= 0 && len(indent) < len(text) {
+			return i + 1, tab + 1
+		}
+	}
+	return 0, 0
+}

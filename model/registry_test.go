@@ -1,0 +1,81 @@
+package model_test
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"golang.org/x/tools/txtar"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/manifest"
+)
+
+func TestParseKind(t *testing.T) {
+	for word, want := range map[string]model.Kind{
+		"tier": model.KindTier, "Tiers": model.KindTier, "VPC": model.KindVPC, "vpcs": model.KindVPC, "ACLS": model.KindACL,
+		"vpcoffering": model.KindVPCOffering, "offerings": model.KindVPCOffering, "attachment": model.KindAttachment, "pod": "", "": "",
+	} {
+		kind, ok := model.ParseKind(word)
+		require.Equal(t, want, kind, word)
+		require.Equal(t, want != "", ok, word)
+	}
+	for _, kind := range model.Kinds() {
+		parsed, _ := model.ParseKind(kind.Plural())
+		require.Equal(t, kind, parsed)
+	}
+}
+
+// TestKindsAreComplete checks that every kind has valid and invalid golden tests, an example, and
+// documentation for each field.
+func TestKindsAreComplete(t *testing.T) {
+	hasExample := kindsInExamples(t)
+	for _, kind := range model.Kinds() {
+		t.Run(string(kind), func(t *testing.T) {
+			base := "testdata/" + strings.ToLower(string(kind))
+			require.Contains(t, "\n"+readGoldenOutput(t, base+".txtar"), "\n"+string(kind)+" {", "%s.txtar needs a valid %s", base, kind)
+			require.Contains(t, readGoldenOutput(t, base+"-bad.txtar"), ": error: "+string(kind)+" ", "%s-bad.txtar needs an invalid %s", base, kind)
+			require.True(t, hasExample[kind], "no directory in examples/ contains a %s", kind)
+			docs := model.FieldDocs(kind)
+			require.NotEmpty(t, docs)
+			for _, field := range docs {
+				require.NotEmpty(t, field.Doc, "%s needs a doc tag", field.Path)
+				require.NotEmpty(t, field.Type, "%s has no type name", field.Path)
+			}
+		})
+	}
+}
+
+func readGoldenOutput(t *testing.T, path string) string {
+	t.Helper()
+	archive, err := txtar.ParseFile(path)
+	require.NoError(t, err)
+	i := slices.IndexFunc(archive.Files, func(f txtar.File) bool { return f.Name == "want" })
+	require.GreaterOrEqual(t, i, 0, `%s has no file "want"`, path)
+	return string(archive.Files[i].Data)
+}
+
+// kindsInExamples loads every directory in examples/ and returns the kinds that occur.
+func kindsInExamples(t *testing.T) map[model.Kind]bool {
+	t.Helper()
+	const root = "../examples"
+	entries, err := os.ReadDir(root)
+	require.NoError(t, err)
+	kinds := map[model.Kind]bool{}
+	for _, entry := range entries {
+		if !entry.IsDir() {
+			continue
+		}
+		inputs, diags := manifest.ReadPaths([]string{filepath.Join(root, entry.Name())}, nil)
+		require.Empty(t, diags.String())
+		set, diags := manifest.Load(inputs...)
+		require.Empty(t, diags.String())
+		for _, r := range set.Resources {
+			kinds[r.Kind] = true
+		}
+	}
+	return kinds
+}

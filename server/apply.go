@@ -1,0 +1,181 @@
+package server
+
+import (
+	"errors"
+	"mime"
+	"net/http"
+	"slices"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/server/auth"
+	"github.com/ovn-vpc/ovn-vpc/server/internal/problem"
+)
+
+// validationBody is the response body of /v1/validate.
+type validationBody struct {
+	Diagnostics diag.Diagnostics `json:"diagnostics"`
+}
+
+// addApplyRoutes registers the routes that validate, plan and apply documents.
+func (s *Server) addApplyRoutes(routes *router) {
+	planParams := []*huma.Param{
+		queryParam("prune", "in the VPCs of the documents, delete the manager's resources that the documents omit; "+
+			`resources written by single-resource requests belong to the manager "server"`, boolSchema()),
+		managerParam(),
+	}
+	confirmParam := queryParam("confirmWithin",
+		"roll back structural changes unless they are confirmed within this time, 1s to 24h; not supported for saved plans",
+		&huma.Schema{Type: huma.TypeString, Pattern: `^[0-9]{1,5}[smh]$`, Examples: []any{"60s"}})
+	documentsOrPlan := documentsBody()
+	documentsOrPlan[planType] = schemaOf[api.Plan](routes.doc)
+	problems := problemStatuses(bodyProblems(http.StatusNotFound)...)
+	routes.add(route{
+		method: http.MethodPost, path: "/v1/validate", id: "validate", tag: "bulk",
+		summary:     "Validate documents on their own and against the stored resources",
+		description: "Also warns about configuration that is valid but probably unintended.",
+		params:      []*huma.Param{queryParam("strict", "report lint warnings as errors", boolSchema())},
+		body:        documentsBody(),
+		responses:   responsesWith(schemaOf[validationBody](routes.doc), http.StatusOK),
+		problems:    problemStatuses(bodyProblems()...),
+		handle:      s.handleValidate,
+	})
+	routes.add(route{
+		method: http.MethodPost, path: "/v1/plan", id: "plan", tag: "bulk",
+		summary:   "Preview the changes that applying documents would make",
+		params:    slices.Concat(planParams, []*huma.Param{repairParam()}),
+		body:      documentsBody(),
+		responses: responsesWith(schemaOf[api.Plan](routes.doc), http.StatusOK),
+		problems:  problems,
+		handle:    s.handlePlan,
+	})
+	routes.add(route{
+		method: http.MethodPost, path: "/v1/apply", id: "apply", tag: "bulk",
+		summary:     "Create or update resources from documents or a saved plan",
+		description: "Each VPC is changed in one atomic transaction. On failure, the problem's vpcs field shows which were committed.",
+		params:      slices.Concat(planParams, []*huma.Param{confirmParam}, gateParams(), waitParams()),
+		body:        documentsOrPlan,
+		responses:   responsesWith(schemaOf[resultBody](routes.doc), http.StatusOK, http.StatusAccepted),
+		problems:    problems,
+		handle:      s.handleApply,
+	})
+}
+
+func (s *Server) handleValidate(c *requestContext) (*response, error) {
+	set, diags, err := c.readDocuments(auth.Viewer)
+	if err != nil {
+		return nil, err
+	}
+	if diags, err = s.validateAgainstStore(c, set, diags); err != nil {
+		return nil, err
+	}
+	if !diags.HasErrors() {
+		warnings, err := s.engine.Analyzer().Lint(c, set)
+		if err != nil {
+			return nil, err
+		}
+		if c.boolParam("strict") {
+			warnings = warnings.AsErrors()
+		}
+		diags = append(diags, warnings...)
+		diags.Sort()
+	}
+	return &response{body: validationBody{diags}}, nil
+}
+
+func (s *Server) handlePlan(c *requestContext) (*response, error) {
+	set, diags, err := s.readValidDocuments(c, auth.Viewer)
+	if err != nil {
+		return nil, err
+	}
+	p, err := s.planEngine(c).Plan(c, set, c.boolParam("prune"))
+	if err != nil {
+		return nil, err
+	}
+	p.Diagnostics = append(diags, p.Diagnostics...)
+	return &response{body: p}, nil
+}
+
+func (s *Server) handleApply(c *requestContext) (*response, error) {
+	if err := c.requireRoleInAnyVPC(auth.Editor); err != nil {
+		return nil, err
+	}
+	if kind, _, _ := mime.ParseMediaType(c.request.Header.Get("Content-Type")); kind == planType {
+		return s.applyPlan(c)
+	}
+	e, err := s.writeEngine(c)
+	if err != nil {
+		return nil, err
+	}
+	set, diags, err := s.readValidDocuments(c, auth.Editor)
+	if err != nil {
+		return nil, err
+	}
+	result, err := e.Apply(c, set, c.boolParam("prune"), api.WaitNone)
+	if result != nil {
+		result.Diagnostics = append(diags, result.Diagnostics...)
+	}
+	return s.resultResponse(c, result, err)
+}
+
+// applyPlan executes a saved plan. A plan contains raw rows of any VPC, so it requires an admin of
+// all VPCs.
+func (s *Server) applyPlan(c *requestContext) (*response, error) {
+	if !c.principal.HasGlobalRole(auth.Admin) {
+		return nil, roleRequired(auth.Admin, "")
+	}
+	data, err := c.readBody(planType)
+	if err != nil {
+		return nil, err
+	}
+	var p api.Plan
+	if err := decodeStrict(data, &p); err != nil {
+		return nil, err
+	}
+	e, err := s.writeEngine(c)
+	if err != nil {
+		return nil, err
+	}
+	if e.ConfirmWithin != 0 {
+		return nil, problem.New(problem.Malformed, "confirmWithin is not supported for saved plans (send the documents instead)")
+	}
+	if e.Openings != nil {
+		var diags diag.Diagnostics
+		for _, part := range p.VPCs {
+			diags = append(diags, analysis.CheckOpenings(part, nil, *e.Openings)...)
+		}
+		if err := api.Invalid(diags); err != nil {
+			return nil, err
+		}
+	}
+	result, err := e.ApplyPlan(c, &p, api.WaitNone)
+	if err != nil && problem.FromError(err).Status == http.StatusInternalServerError {
+		// The plan is client input, so a transaction that the database rejects is the client's
+		// error.
+		err = errors.Join(problem.New(problem.Invalid, "cannot apply plan: %s", err), err)
+	}
+	return s.resultResponse(c, result, err)
+}
+
+// resultResponse converts the outcome of an engine write to a response, waiting for propagation if
+// requested.
+func (s *Server) resultResponse(c *requestContext, result *api.Result, err error) (*response, error) {
+	if err != nil {
+		return nil, withPartialResult(err, result)
+	}
+	pending := s.bumpAndAwait(c)
+	return &response{status: acceptedIfPending(pending, http.StatusOK), body: resultBody{*result, pending}}, nil
+}
+
+// withPartialResult attaches the per-VPC results of a failed change to err.
+func withPartialResult(err error, result *api.Result) error {
+	if result == nil || len(result.VPCs) == 0 {
+		return err
+	}
+	p := problem.FromError(err)
+	p.VPCs = result.VPCs
+	return errors.Join(p, err)
+}

@@ -1,0 +1,131 @@
+package server_test
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+)
+
+const yamlType = "application/yaml"
+
+// readExample returns the files of an example directory as one YAML stream.
+func readExample(t *testing.T, name string) string {
+	t.Helper()
+	files, err := filepath.Glob("../examples/" + name + "/*.yaml")
+	require.NoError(t, err)
+	require.NotEmpty(t, files)
+	var b strings.Builder
+	for _, file := range files {
+		data, err := os.ReadFile(file)
+		require.NoError(t, err)
+		b.WriteString("---\n" + string(data) + "\n")
+	}
+	return b.String()
+}
+
+func TestAppliedPlanCanBeExportedAndRepaired(t *testing.T) {
+	f := newFixture(t, sandbox.Options{NoNorthd: true})
+	docs := readExample(t, "three-tier")
+	var validation struct{ Diagnostics diag.Diagnostics }
+	f.request("POST", "/v1/validate", docs, "Content-Type", yamlType).requireStatus(200).decodeInto(&validation)
+	require.Empty(t, validation.Diagnostics.Errors())
+
+	var saved api.Plan
+	planned := f.request("POST", "/v1/plan", docs, "Content-Type", yamlType).requireStatus(200)
+	planned.decodeInto(&saved)
+	require.Len(t, saved.VPCs, 1)
+	require.Equal(t, []string{}, f.request("GET", "/v1/vpcs", "").itemNames(), "a plan writes nothing")
+
+	var result api.Result
+	f.request("POST", "/v1/apply", planned.text, "Content-Type", "application/vnd.ovn-vpc.plan+json").requireStatus(200).decodeInto(&result)
+	require.True(t, result.VPCs[0].Done)
+	f.request("POST", "/v1/apply", planned.text, "Content-Type", "application/vnd.ovn-vpc.plan+json").requireProblem(409, "conflict")
+	f.request("POST", "/v1/apply", docs, "Content-Type", yamlType).requireStatus(200).decodeInto(&result)
+	require.Empty(t, result.VPCs, "a second apply must change nothing")
+
+	export := f.request("GET", "/v1/export?vpc=shop", "").requireStatus(200).text
+	f.request("POST", "/v1/plan", export).requireStatus(200).decodeInto(&saved)
+	require.True(t, saved.Empty())
+	f.request("GET", "/v1/export?vpc=none", "").requireProblem(404, "not-found")
+	f.request("GET", "/v1/drift?vpc=none", "").requireProblem(404, "not-found")
+
+	_, err := f.sandbox.NBCtl(t.Context(), "acl-del", "shop/db")
+	require.NoError(t, err)
+	var report api.DriftReport
+	f.request("GET", "/v1/drift", "").requireStatus(200).decodeInto(&report)
+	require.NotEmpty(t, report.Findings)
+	f.request("POST", "/v1/drift/repair?vpc=shop", "").requireStatus(200).decodeInto(&report)
+	require.True(t, report.Repaired)
+	f.requireNoDrift()
+}
+
+func TestApplyPrunesByManager(t *testing.T) {
+	f := newFixture(t, sandbox.Options{NoNorthd: true})
+	f.createShop()
+	one := `{"apiVersion": "ovn-vpc/v1", "kind": "Attachment", "metadata": {"name": "one", "vpc": "shop"}, "spec": {"tier": "web"}}`
+	two := strings.ReplaceAll(one, "one", "two")
+	f.request("POST", "/v1/apply?manager=mine", `{"items": [`+one+`,`+two+`]}`).requireStatus(200)
+	f.request("POST", "/v1/apply?manager=mine&prune=true", one).requireStatus(200)
+	require.Equal(t, []string{"one"}, f.request("GET", attachmentsPath, "").itemNames())
+	require.Equal(t, []string{"web"}, f.request("GET", "/v1/vpcs/shop/tiers", "").itemNames(), "resources of other managers must be kept")
+	f.request("POST", "/v1/apply?manager=~", one).requireProblem(400, "malformed")
+}
+
+func TestBulkRoutesRejectInvalidInput(t *testing.T) {
+	f := newFixture(t, sandbox.Options{NoNorthd: true})
+	f.createShop()
+	bad := `{"items": [{"apiVersion": "ovn-vpc/v1", "kind": "Tier", "metadata": {"name": "x", "vpc": "shop"},
+		"spec": {"cidrs": ["10.10.1.0/25"], "acl": "none", "mtu": 9}}]}`
+	for _, path := range []string{"/v1/plan", "/v1/apply"} {
+		p := f.request("POST", path, bad).requireProblem(422, "invalid")
+		require.Greater(t, len(p.Diagnostics), 1, "all errors must be reported together")
+		f.request("POST", path, `{"items": `).requireProblem(400, "malformed")
+		f.request("POST", path, "a: [", "Content-Type", yamlType).requireProblem(400, "malformed")
+		f.request("POST", path, `7`).requireProblem(422, "invalid")
+	}
+	var validation struct{ Diagnostics diag.Diagnostics }
+	f.request("POST", "/v1/validate", bad).requireStatus(200).decodeInto(&validation)
+	require.Greater(t, len(validation.Diagnostics), 1)
+	const plan = "application/vnd.ovn-vpc.plan+json"
+	for _, body := range []string{`{}`, `{"vpcs": null}`, `{"database": "x", "owner": "default", "vpcs": []}`} {
+		f.request("POST", "/v1/apply", body, "Content-Type", plan).requireProblem(409, "conflict")
+	}
+	f.request("POST", "/v1/apply", `{"vpc": []}`, "Content-Type", plan).requireProblem(422, "invalid")
+	f.request("POST", "/v1/apply", `[`, "Content-Type", plan).requireProblem(400, "malformed")
+
+	f.request("POST", "/v1/delete", `{"items": [{"kind": "VPC", "name": "none"}]}`).requireProblem(404, "not-found")
+	f.request("POST", "/v1/delete", `{"items": [{"kind": "Thing", "name": "none"}]}`).requireProblem(422, "invalid")
+	f.request("POST", "/v1/delete", `{"items": [{"kind": "ACL", "vpc": "shop", "name": "default-deny"}]}`).requireProblem(422, "invalid")
+	f.request("POST", "/v1/delete", `{"items": [{"kind": "ACL", "vpc": "shop", "name": "open"}]}`).requireProblem(409, "in-use")
+	f.request("POST", "/v1/delete", `{"items": [], "more": 1}`).requireProblem(422, "invalid")
+	require.Equal(t, "invalid request body: items must not be a JSON string", f.request("POST", "/v1/delete", `{"items": "x"}`).
+		requireProblem(422, "invalid").Detail)
+	require.Equal(t, "invalid request body: the top-level value must not be a JSON array", f.request("POST", "/v1/delete", `[]`).
+		requireProblem(422, "invalid").Detail)
+	f.request("POST", "/v1/delete", `{"items": []}`).requireStatus(200)
+	f.request("POST", "/v1/delete?cascade=true", `{"items": [{"kind": "VPC", "name": "shop"}, {"kind": "VPC", "name": "shop"}]}`).requireStatus(200)
+	require.Empty(t, f.request("GET", "/v1/resources", "").itemNames())
+}
+
+func TestReplaceACLUpdatesTier(t *testing.T) {
+	f := newFixture(t, sandbox.Options{NoNorthd: true})
+	f.createShop()
+	const path = "/v1/vpcs/shop/tiers/web/acl"
+	var result api.Result
+	f.request("POST", path, `{"acl": "default-allow"}`).requireStatus(200).decodeInto(&result)
+	require.Equal(t, "spec.acl", result.VPCs[0].Changes[0].Fields[0].Field)
+	require.Equal(t, "default-allow", f.request("GET", "/v1/vpcs/shop/tiers/web", "").document().Spec["acl"])
+	f.request("POST", path, `{"acl": "none"}`).requireProblem(422, "invalid")
+	f.request("POST", path, `{}`).requireProblem(422, "invalid")
+	f.request("POST", path, `null`).requireProblem(422, "invalid")
+	f.request("POST", path, `{"list": "x"}`).requireProblem(422, "invalid")
+	f.request("POST", "/v1/vpcs/shop/tiers/none/acl", `{"acl": "open"}`).requireProblem(404, "not-found")
+	f.request("POST", "/v1/vpcs/none/tiers/web/acl", `{"acl": "open"}`).requireProblem(404, "not-found")
+}

@@ -1,0 +1,175 @@
+package auth
+
+import (
+	"cmp"
+	"fmt"
+	"reflect"
+	"strings"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+)
+
+// requirement is a role that one part of a change needs.
+type requirement struct {
+	field  string
+	action string // subject of the error message, such as "changing this field"
+	role   Role
+	vpc    string // where the role is needed; "" for all VPCs
+	fix    string // an alternative to obtaining the role, if there is one
+}
+
+// Authorize returns an error for each part of a change that the principal may not make.
+// For a creation, before is nil; for a deletion, after is nil.
+// It implements plan.Authorizer and depends on nothing but its receiver and arguments.
+// docs/reference/security.md explains the rules.
+func (p Principal) Authorize(before, after *model.Resource) diag.Diagnostics {
+	r := cmp.Or(after, before)
+	needs := []requirement{{action: "changing this resource", role: Editor, vpc: r.Scope()}}
+	if r.Kind.Lifecycle() == model.Shared {
+		needs[0].role = Admin
+	}
+	if before != nil && before.Spec == nil && (r.Kind == model.KindVPC || r.Kind == model.KindAttachment) {
+		// The record may have had an offering or an internal plug.
+		return p.checkRequirements(r, []requirement{{action: "replacing or deleting a lost or corrupt record of this kind", role: Admin}})
+	}
+	switch r.Kind {
+	case model.KindVPC:
+		needs = append(needs, offeringRequirements(p.Offering, before, after)...)
+	case model.KindAttachment:
+		needs = append(needs, nameRequirements(Operator, before, after)...)
+		if hasInternalPlug(before) || hasInternalPlug(after) {
+			needs = append(needs, requirement{field: "spec.plug.type", role: Admin,
+				action: "creating, changing or deleting an attachment with an internal plug, also through its tier or VPC,"})
+		}
+	}
+	return p.checkRequirements(r, append(needs, operatorRequirements(before, after)...))
+}
+
+// Default assigns the principal's offering to a VPC that specifies none. It never changes the
+// offering of an existing VPC. It implements plan.Authorizer.
+func (p Principal) Default(before, after *model.Resource) *model.Resource {
+	if after.Kind != model.KindVPC {
+		return after
+	}
+	r, spec := *after, specOf[model.VPCSpec](after)
+	if before == nil || specOf[model.VPCSpec](before).Offering == p.Offering {
+		spec.Offering = cmp.Or(spec.Offering, p.Offering)
+	}
+	r.Spec = &spec
+	return &r
+}
+
+// checkRequirements returns an error for each requirement that the principal does not meet.
+func (p Principal) checkRequirements(r *model.Resource, needs []requirement) diag.Diagnostics {
+	var denied diag.Diagnostics
+	for _, n := range needs {
+		if p.HasRole(n.role, n.vpc) {
+			continue
+		}
+		scope := "all VPCs"
+		if n.vpc != "" {
+			scope = fmt.Sprintf("VPC %q", n.vpc)
+		}
+		problem := fmt.Sprintf("%s needs the role %s in %s", n.action, n.role, scope)
+		denied = append(denied, r.FieldError(n.field, problem, cmp.Or(n.fix, "use a credential with that role")).WithCode(diag.CodeForbidden))
+	}
+	return denied
+}
+
+// operatorRequirements covers the fields that reach a hypervisor or a shared namespace.
+// Deleting the resource gives a tenant nothing new, so it needs no operator.
+func operatorRequirements(before, after *model.Resource) []requirement {
+	if after == nil {
+		return nil
+	}
+	const action = "setting, changing or removing this field"
+	var needs []requirement
+	restrict := func(field string, changed bool) {
+		if changed {
+			needs = append(needs, requirement{field: field, action: action, role: Operator, vpc: after.Scope()})
+		}
+	}
+	switch after.Kind {
+	case model.KindVPC:
+		restrict("spec.chassis", specOf[model.VPCSpec](before).Chassis != specOf[model.VPCSpec](after).Chassis)
+	case model.KindAttachment:
+		old, next := specOf[model.AttachmentSpec](before), specOf[model.AttachmentSpec](after)
+		defaultID := after.Metadata.VPC + "/" + after.Metadata.Name
+		restrict("spec.chassis", old.Chassis != next.Chassis)
+		restrict("spec.migratingTo", old.MigratingTo != next.MigratingTo)
+		restrict("spec.interfaceID", cmp.Or(old.InterfaceID, defaultID) != cmp.Or(next.InterfaceID, defaultID))
+		restrict("spec.plug", !reflect.DeepEqual(old.Plug, next.Plug))
+	}
+	return needs
+}
+
+// offeringRequirements covers a VPC's offering. granted is the offering that the caller's
+// credential names, if any.
+func offeringRequirements(granted string, before, after *model.Resource) []requirement {
+	old, next := specOf[model.VPCSpec](before).Offering, specOf[model.VPCSpec](after).Offering
+	n := requirement{field: "spec.offering", role: Admin}
+	switch {
+	case before != nil && after != nil && old != next:
+		n.action, n.fix = "changing or removing the offering", fmt.Sprintf("keep it set to %q", old)
+		return []requirement{n}
+	case before == nil && granted != "" && next != granted:
+		n.action, n.fix = "choosing an offering that the credential does not name", "omit the field"
+	case after == nil && old != "" && old != granted: // the VPC could be recreated with other limits
+		n.action = "deleting a VPC with an offering that the credential does not name"
+	default:
+		return nil
+	}
+	if granted == "" { // orchestrators delete VPCs of any offering
+		n.role, n.vpc = Operator, cmp.Or(after, before).Scope()
+	}
+	return []requirement{n}
+}
+
+// nameRequirements covers the names that attachments of another VPC get by default: the
+// interface ID VPC/NAME and the network namespace VPC.NAME. Taking such a name would
+// capture or block a guest of that VPC, so it needs the role there.
+func nameRequirements(role Role, before, after *model.Resource) []requirement {
+	var needs []requirement
+	restrict := func(field, separator, old, next string) {
+		vpc, _, found := strings.Cut(next, separator)
+		if found && next != old && vpc != after.Scope() && dnsLabel().MatchString(vpc) {
+			needs = append(needs, requirement{field: field, role: role, vpc: vpc, fix: fmt.Sprintf("choose a name without %q", separator),
+				action: fmt.Sprintf("using %q, which has the form of another VPC's default name,", next)})
+		}
+	}
+	old, next := specOf[model.AttachmentSpec](before), specOf[model.AttachmentSpec](after)
+	restrict("spec.interfaceID", "/", old.InterfaceID, next.InterfaceID)
+	restrict("spec.plug.name", ".", namespaceName(old.Plug), namespaceName(next.Plug))
+	return needs
+}
+
+func namespaceName(plug *model.PlugSpec) string {
+	if plug == nil || plug.Type != model.PlugNetns {
+		return ""
+	}
+	return plug.Name
+}
+
+func hasInternalPlug(r *model.Resource) bool {
+	plug := specOf[model.AttachmentSpec](r).Plug
+	return plug != nil && plug.Type == model.PlugInternal
+}
+
+// specOf returns a copy of r's spec, or the zero spec if r is nil or of another kind.
+func specOf[S any](r *model.Resource) (zero S) {
+	if r != nil {
+		if spec, ok := any(r.Spec).(*S); ok {
+			return *spec
+		}
+	}
+	return zero
+}
+
+// PreviewAuthorizer authorizes requests that analyze documents without applying them.
+type PreviewAuthorizer struct{ Principal }
+
+// Authorize only prevents probing for the names in use in other VPCs.
+func (a PreviewAuthorizer) Authorize(before, after *model.Resource) diag.Diagnostics {
+	return a.checkRequirements(after, nameRequirements(Viewer, before, after))
+}

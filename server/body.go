@@ -1,0 +1,125 @@
+package server
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"mime"
+	"net/http"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/ovn-vpc/ovn-vpc/server/internal/problem"
+)
+
+// readBody returns the request body, which must be non-empty and have one of the media types. It
+// checks the syntax of JSON bodies.
+func (c *requestContext) readBody(types ...string) (data []byte, err error) {
+	mediaType := jsonType
+	if header := c.request.Header.Get("Content-Type"); header != "" {
+		if mediaType, _, err = mime.ParseMediaType(header); err != nil {
+			return nil, problem.New(problem.UnsupportedMedia, "invalid Content-Type %q: %s", header, err)
+		}
+	}
+	if mediaType == formType {
+		mediaType = jsonType
+	}
+	if !slices.Contains(types, mediaType) {
+		return nil, problem.New(problem.UnsupportedMedia, "unsupported Content-Type %s: must be %s", mediaType, strings.Join(types, " or "))
+	}
+	if c.request.Header.Get("Content-Encoding") != "" {
+		return nil, problem.New(problem.UnsupportedMedia, "Content-Encoding is not supported (send the body uncompressed)")
+	}
+	data, err = io.ReadAll(c.request.Body)
+	var tooLarge *http.MaxBytesError
+	switch {
+	case errors.As(err, &tooLarge):
+		return nil, problem.New(problem.TooLarge, "request body exceeds %d bytes", tooLarge.Limit)
+	case err != nil:
+		return nil, problem.New(problem.Malformed, "incomplete request body: %s", err)
+	case len(bytes.TrimSpace(data)) == 0:
+		return nil, problem.New(problem.Malformed, "request body is empty")
+	}
+	if mediaType != yamlType && !json.Valid(data) {
+		err := json.Unmarshal(data, new(json.RawMessage))
+		return nil, problem.New(problem.Malformed, "invalid JSON: %s%s", syntaxErrorPosition(err, data), err)
+	}
+	return data, nil
+}
+
+// syntaxErrorPosition returns "line L, column C: " for a JSON syntax error and "" for other errors.
+func syntaxErrorPosition(err error, text []byte) string {
+	var syntax *json.SyntaxError
+	if !errors.As(err, &syntax) {
+		return ""
+	}
+	read := text[:min(int(syntax.Offset), len(text))]
+	column := utf8.RuneCount(read[bytes.LastIndexByte(read, '\n')+1:])
+	return fmt.Sprintf("line %d, column %d: ", 1+bytes.Count(read, []byte("\n")), column)
+}
+
+// decodeBody decodes a JSON body into value. Resource documents use the model's loader instead.
+func (c *requestContext) decodeBody(value any) error {
+	data, err := c.readBody(jsonType)
+	if err != nil {
+		return err
+	}
+	return decodeStrict(data, value)
+}
+
+// decodeStrict is like json.Unmarshal but rejects unknown fields and duplicate keys.
+func decodeStrict(data []byte, value any) error {
+	if err := rejectDuplicateKeys(data); err != nil {
+		return err
+	}
+	decoder := json.NewDecoder(bytes.NewReader(data))
+	decoder.DisallowUnknownFields()
+	err := decoder.Decode(value)
+	var typeErr *json.UnmarshalTypeError
+	if errors.As(err, &typeErr) { // the original message names Go types
+		err = fmt.Errorf("%s must not be a JSON %s", cmp.Or(typeErr.Field, "the top-level value"), typeErr.Value)
+	}
+	if err != nil {
+		return problem.New(problem.Invalid, "invalid request body: %s", err)
+	}
+	return nil
+}
+
+// rejectDuplicateKeys returns an error if an object has a key twice. encoding/json would silently
+// use the last value.
+func rejectDuplicateKeys(data []byte) error {
+	decoder := json.NewDecoder(bytes.NewReader(data))
+	decoder.UseNumber() // avoids range errors for large numbers
+	return scanForDuplicateKeys(decoder)
+}
+
+// scanForDuplicateKeys consumes one JSON value.
+func scanForDuplicateKeys(d *json.Decoder) error {
+	token, err := d.Token()
+	if err != nil || token != json.Delim('{') && token != json.Delim('[') {
+		return err
+	}
+	seen := map[string]bool{}
+	for d.More() {
+		if token == json.Delim('{') {
+			key, err := d.Token()
+			if err != nil {
+				return err
+			}
+			name, _ := key.(string)
+			if seen[name] {
+				return problem.New(problem.Invalid, "duplicate key %q in JSON object", name)
+			}
+			seen[name] = true
+		}
+		if err := scanForDuplicateKeys(d); err != nil {
+			return err
+		}
+	}
+	_, err = d.Token() // closing delimiter
+	return err
+}

@@ -1,0 +1,132 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+)
+
+// Trace traces a packet and reports the rules that match it. If q.Set is not nil, the trace runs as
+// if the set had been applied, and rules from the set are reported with their file positions.
+func (c *Client) Trace(ctx context.Context, q api.TraceQuery) (*api.TraceReport, error) {
+	set := cmp.Or(q.Set, &model.Set{})
+	payload := struct {
+		api.TraceQuery
+		Items []model.Document `json:"items,omitempty"`
+	}{q, newDocumentList(set.Resources).Items}
+	body, err := encodeJSON(payload)
+	if err != nil {
+		return nil, err
+	}
+	resp, err := c.send(ctx, request{method: http.MethodPost, path: "/v1/trace", body: body, readOnly: true})
+	if err != nil {
+		return nil, locateError(set, err)
+	}
+	report := &api.TraceReport{}
+	if err := decodeJSON(resp, report); err != nil {
+		return nil, err
+	}
+	report.Diagnostics = locateDiagnostics(set, report.Diagnostics)
+	report.Locate(set)
+	return report, nil
+}
+
+// Explain maps the OVN rows that text mentions back to resources. The text can be a row UUID, an
+// ACL name, or a line from ovn-controller's log, ovn-trace or ovn-sbctl lflow-list. If set is not
+// nil, Explain also searches the rows that the set would create, and reports file positions.
+func (c *Client) Explain(ctx context.Context, text string, set *model.Set) ([]api.Explanation, error) {
+	set = cmp.Or(set, &model.Set{})
+	body, err := encodeJSON(struct {
+		Text  string           `json:"text"`
+		Items []model.Document `json:"items,omitempty"`
+	}{text, newDocumentList(set.Resources).Items})
+	if err != nil {
+		return nil, err
+	}
+	resp, err := c.send(ctx, request{method: http.MethodPost, path: "/v1/explain", body: body, readOnly: true})
+	if err != nil {
+		return nil, locateError(set, err)
+	}
+	var found struct{ Items []api.Explanation }
+	if err := decodeJSON(resp, &found); err != nil {
+		return nil, err
+	}
+	for i := range found.Items {
+		found.Items[i].Locate(set)
+	}
+	return found.Items, nil
+}
+
+// Reach reports which traffic is allowed between endpoints. If set is not nil, Reach evaluates the
+// state that applying the set would produce.
+func (c *Client) Reach(ctx context.Context, set *model.Set, opts api.ReachOptions) (*api.ReachReport, error) {
+	query := vpcQuery(opts.VPC)
+	for name, endpoints := range map[string][]api.Endpoint{"from": opts.From, "to": opts.To} {
+		var refs []string
+		for _, e := range endpoints {
+			refs = append(refs, e.Reference())
+		}
+		if len(refs) > 0 {
+			query.Set(name, strings.Join(refs, ","))
+		}
+	}
+	if opts.By != "" {
+		query.Set("by", string(opts.By))
+	}
+	if opts.Traffic != nil {
+		query.Set("port", opts.Traffic.String())
+	}
+	if opts.Rules {
+		query.Set("rules", "true")
+	}
+	r := &api.ReachReport{}
+	set, err := c.fetchReport(ctx, "/v1/reach", query, set, r)
+	if err != nil {
+		return nil, err
+	}
+	r.Diagnostics = locateDiagnostics(set, r.Diagnostics)
+	for _, result := range r.VPCs {
+		result.Locate(aclLookup(set, result.VPC))
+	}
+	return r, nil
+}
+
+// Verify checks the Expectation resources of a VPC, or of all VPCs if vpc is empty. If set is not
+// nil, Verify evaluates the state that applying the set would produce.
+func (c *Client) Verify(ctx context.Context, set *model.Set, vpc string) (*api.VerifyReport, error) {
+	r := &api.VerifyReport{}
+	set, err := c.fetchReport(ctx, "/v1/verify", vpcQuery(vpc), set, r)
+	if err != nil {
+		return nil, err
+	}
+	r.Diagnostics = locateDiagnostics(set, r.Diagnostics)
+	for i := range r.Expectations {
+		r.Expectations[i].Locate(set.Get)
+	}
+	return r, nil
+}
+
+// fetchReport requests an analysis of the stored state, overlaid with set if that is not nil. It
+// returns set, or an empty set instead of nil, for resolving file positions.
+func (c *Client) fetchReport(ctx context.Context, path string, query url.Values, set *model.Set, into any) (*model.Set, error) {
+	req := request{method: http.MethodGet, path: path, query: query, readOnly: true}
+	if set == nil {
+		set = &model.Set{}
+	} else {
+		body, err := encodeJSON(newDocumentList(set.Resources))
+		if err != nil {
+			return nil, err
+		}
+		req.method, req.body = http.MethodPost, body
+	}
+	resp, err := c.send(ctx, req)
+	if err != nil {
+		return nil, locateError(set, err)
+	}
+	return set, decodeJSON(resp, into)
+}

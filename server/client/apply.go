@@ -1,0 +1,193 @@
+package client
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+)
+
+// Plan returns the changes that [Client.Apply] would make, without making them. The plan can be
+// committed later with [Client.ApplyPlan].
+func (c *Client) Plan(ctx context.Context, set *model.Set, prune bool) (*api.Plan, error) {
+	body, err := encodeJSON(newDocumentList(set.Resources))
+	if err != nil {
+		return nil, err
+	}
+	resp, err := c.send(ctx, request{method: http.MethodPost, path: "/v1/plan", query: c.applyQuery(prune), body: body, readOnly: true})
+	if err != nil {
+		return nil, locateError(set, err)
+	}
+	p := &api.Plan{}
+	if err := decodeJSON(resp, p); err != nil {
+		return nil, err
+	}
+	p.Diagnostics = locateDiagnostics(set, p.Diagnostics)
+	for _, part := range p.VPCs {
+		if part.Reach != nil {
+			part.Reach.Locate(aclLookup(set, part.VPC))
+		}
+	}
+	return p, nil
+}
+
+// Apply creates or updates the resources of a set. With prune, it also deletes resources in the
+// set's VPCs that have the same manager and are missing from the set.
+//
+// Apply can take several transactions. If one fails, the result is returned along with the error
+// and shows which were committed.
+func (c *Client) Apply(ctx context.Context, set *model.Set, prune bool, wait api.Wait) (*api.Result, error) {
+	return c.applySet(ctx, set, c.applyQuery(prune), wait)
+}
+
+// ApplyConfirmed is like [Client.Apply], but fails if the change would open traffic that is not
+// listed in allowed.
+func (c *Client) ApplyConfirmed(
+	ctx context.Context, set *model.Set, prune bool, allowed []api.Opening, wait api.Wait,
+) (*api.Result, error) {
+	query := c.applyQuery(prune)
+	setAllowedOpenings(query, allowed)
+	return c.applySet(ctx, set, query, wait)
+}
+
+func (c *Client) applySet(ctx context.Context, set *model.Set, query url.Values, wait api.Wait) (*api.Result, error) {
+	body, err := encodeJSON(newDocumentList(set.Resources))
+	if err != nil {
+		return nil, err
+	}
+	if within := c.options.ConfirmWithin; within != 0 {
+		query.Set("confirmWithin", strconv.Itoa(int(within.Seconds()))+"s")
+	}
+	req := request{method: http.MethodPost, path: "/v1/apply", query: query, body: body, wait: wait, overridable: true}
+	r, err := c.sendWrite(ctx, req)
+	r.Diagnostics = locateDiagnostics(set, r.Diagnostics)
+	return r, locateError(set, err)
+}
+
+// ApplyPlan commits a plan from [Client.Plan]. It returns an [*api.ConflictError] if the plan is
+// stale because data that it depends on has changed.
+func (c *Client) ApplyPlan(ctx context.Context, p *api.Plan, wait api.Wait) (*api.Result, error) {
+	body, err := encodeJSON(p)
+	if err != nil {
+		return nil, err
+	}
+	query := url.Values{}
+	c.setRepair(query)
+	req := request{method: http.MethodPost, path: "/v1/apply", query: query, body: body, contentType: mediaPlan, wait: wait}
+	return c.sendWrite(ctx, req)
+}
+
+// Delete deletes resources. If other resources still use one of them, Delete returns an
+// [*api.InvalidError], or with cascade deletes those too.
+func (c *Client) Delete(ctx context.Context, ids []model.ID, cascade bool, wait api.Wait) (*api.Result, error) {
+	type reference struct {
+		Kind model.Kind `json:"kind"`
+		VPC  string     `json:"vpc,omitempty"`
+		Name string     `json:"name"`
+	}
+	items := make([]reference, len(ids))
+	for i, id := range ids {
+		items[i] = reference(id)
+	}
+	body, err := encodeJSON(map[string]any{"items": items})
+	if err != nil {
+		return nil, err
+	}
+	query := url.Values{"cascade": {strconv.FormatBool(cascade)}}
+	c.setManager(query)
+	c.setRepair(query)
+	return c.sendWrite(ctx, request{method: http.MethodPost, path: "/v1/delete", query: query, body: body, wait: wait, overridable: true})
+}
+
+// ReplaceACL atomically switches a tier to another ACL.
+func (c *Client) ReplaceACL(ctx context.Context, vpc, tier, acl string, wait api.Wait) (*api.Result, error) {
+	return c.replaceACL(ctx, vpc, tier, acl, url.Values{}, wait)
+}
+
+// ReplaceACLConfirmed is like [Client.ReplaceACL], but fails if the change would open traffic that
+// is not listed in allowed.
+func (c *Client) ReplaceACLConfirmed(
+	ctx context.Context, vpc, tier, acl string, allowed []api.Opening, wait api.Wait,
+) (*api.Result, error) {
+	query := url.Values{}
+	setAllowedOpenings(query, allowed)
+	return c.replaceACL(ctx, vpc, tier, acl, query, wait)
+}
+
+func (c *Client) replaceACL(ctx context.Context, vpc, tier, acl string, query url.Values, wait api.Wait) (*api.Result, error) {
+	path, err := resourcePathOrNotFound(model.ID{Kind: model.KindTier, VPC: vpc, Name: tier})
+	if err != nil {
+		return nil, err
+	}
+	body, err := encodeJSON(map[string]string{"acl": acl})
+	if err != nil {
+		return nil, err
+	}
+	c.setManager(query)
+	return c.sendWrite(ctx, request{method: http.MethodPost, path: path + "/acl", query: query, body: body, wait: wait, overridable: true})
+}
+
+// Drift reports the OVN rows that differ from the stored resources of a VPC, or of all VPCs if vpc
+// is empty. With repair, it also corrects the rows, one VPC at a time.
+func (c *Client) Drift(ctx context.Context, vpc string, repair bool, wait api.Wait) (*api.DriftReport, error) {
+	req := request{method: http.MethodGet, path: "/v1/drift", query: vpcQuery(vpc), readOnly: true}
+	if repair {
+		req = request{method: http.MethodPost, path: "/v1/drift/repair", query: vpcQuery(vpc), wait: wait}
+	}
+	resp, err := c.send(ctx, req)
+	if err != nil {
+		return nil, err
+	}
+	var r struct {
+		api.DriftReport
+		Pending *api.Pending `json:"pending"`
+	}
+	if err := decodeJSON(resp, &r); err != nil {
+		return nil, err
+	}
+	if !repair && wait.Enabled() {
+		// A read cannot wait for propagation, but an empty write can.
+		_, err = c.Apply(ctx, &model.Set{}, false, wait)
+		return &r.DriftReport, err
+	}
+	return &r.DriftReport, c.waitForPropagation(ctx, wait, r.Pending)
+}
+
+// applyQuery returns the query parameters that Plan and Apply share.
+func (c *Client) applyQuery(prune bool) url.Values {
+	query := url.Values{}
+	if prune {
+		query.Set("prune", "true")
+	}
+	c.setRepair(query)
+	c.setManager(query)
+	return query
+}
+
+func (c *Client) setManager(query url.Values) {
+	if c.options.Manager != "" {
+		query.Set("manager", c.options.Manager)
+	}
+}
+
+func (c *Client) setRepair(query url.Values) {
+	if c.options.Repair {
+		query.Set("repair", "true")
+	}
+}
+
+// setAllowedOpenings makes the server reject a change that opens any other traffic.
+func setAllowedOpenings(query url.Values, allowed []api.Opening) {
+	query.Set("confirmOpens", "true")
+	var lines []string
+	for _, o := range allowed {
+		lines = append(lines, o.String())
+	}
+	if len(lines) > 0 {
+		query.Set("allowOpen", strings.Join(lines, "\n"))
+	}
+}

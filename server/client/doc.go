@@ -1,0 +1,59 @@
+// Package client is a Go client for the REST API of "ovn-vpc serve".
+//
+// Create a [Client] with [New] and share it between goroutines. Package [model] defines the
+// resources, and package [api] defines the queries and results.
+//
+// # Managing single resources
+//
+// Orchestrators usually work on one resource at a time, with [Client.Create], [Client.GetOne],
+// [Client.Put], [Client.Patch] and [Client.DeleteOne]. [Client.AddRule], [Client.PutRule] and
+// [Client.DeleteRule] edit one rule of an ACL. [Client.Get] lists resources, and [Client.Watch]
+// streams their changes.
+//
+// Always start from [model.NewSpec], which sets the defaults. The zero value of a spec is not the
+// default: a zero [model.AttachmentSpec] is disabled and has no port security.
+//
+// # Managing sets of resources
+//
+// [Client.Plan], [Client.Apply], [Client.Drift], [Client.Trace] and the remaining methods
+// correspond to the commands of the CLI. Many take a [model.Set], which
+// [github.com/ovn-vpc/ovn-vpc/model/manifest.Load] reads from YAML. Their diagnostics refer to the
+// files and lines from which the set was loaded.
+//
+// # Waiting for propagation
+//
+// By default a write returns as soon as it is committed to the northbound database. With
+// [api.WaitSB] or [api.WaitHV] it also waits for the southbound database or for all hypervisors.
+// The change stays committed even if the wait times out:
+//
+//   - Create, Put, Patch, AddRule and PutRule wait for up to a minute, or less if the context's
+//     deadline is near. They then succeed and set the Pending field of their result.
+//   - The other methods wait until shortly before the context's deadline. They then return their
+//     result together with an error that wraps [context.DeadlineExceeded].
+//
+// # Retries
+//
+// The client retries any request if it cannot connect to the server. After a broken connection or
+// status 503 it retries only requests that are safe to repeat:
+//
+//   - all reads, including plans;
+//   - Create with an idempotency key;
+//   - Put, Patch and DeleteOne without a precondition;
+//   - PutRule and DeleteRule.
+//
+// Retries use exponential backoff, honor Retry-After, and are limited by Options.MaxAttempts.
+//
+// # Errors
+//
+// Apart from network and context errors, methods return these types. Use [errors.As] to test for
+// them.
+//
+//   - [*api.InvalidError]: the input is invalid, a resource is in use, or a unique value such as
+//     an address is already allocated.
+//   - [*api.NotFoundError]: the resource does not exist.
+//   - [*api.ConflictError]: the write conflicted with other changes, or a saved plan is stale.
+//   - [*api.FormatError]: the storage format of the database prevents the operation.
+//   - [*PreconditionError]: a precondition in [WriteOptions] does not hold.
+//   - [*UnknownOutcomeError]: the write may or may not have been committed.
+//   - [*Error]: any other error response, such as 401, 403 or 503.
+package client

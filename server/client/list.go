@@ -1,0 +1,115 @@
+package client
+
+import (
+	"context"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+)
+
+// Get returns all resources that match the filter, with their status, sorted by kind, VPC and name.
+// The result includes the built-in ACLs. Corrupt resources are skipped and reported to
+// Options.OnCorrupt.
+func (c *Client) Get(ctx context.Context, filter api.Filter) ([]api.Object, error) {
+	query := filterQuery(filter)
+	query.Set("builtins", "true")
+	query.Set("managers", "true")
+	objects, diags, err := c.listAll(ctx, query)
+	c.reportCorrupt(diags)
+	return objects, err
+}
+
+// Export returns the resources needed to recreate a VPC in an empty database. An empty vpc selects
+// all VPCs. Corrupt resources are skipped and reported to Options.OnCorrupt.
+func (c *Client) Export(ctx context.Context, vpc string) ([]*model.Resource, error) {
+	var items listPage
+	err := c.sendAndDecode(ctx, request{method: http.MethodGet, path: "/v1/export", query: vpcQuery(vpc), readOnly: true}, &items)
+	if err != nil {
+		return nil, err
+	}
+	c.reportCorrupt(items.Diagnostics)
+	return items.toResources()
+}
+
+// listAll fetches every page of a resource list. The diagnostics describe skipped resources.
+func (c *Client) listAll(ctx context.Context, query url.Values) (out []api.Object, diags diag.Diagnostics, err error) {
+	if !hasValidVPC(query) {
+		return nil, nil, nil
+	}
+	for {
+		var page listPage
+		err := c.sendAndDecode(ctx, request{method: http.MethodGet, path: "/v1/resources", query: query, readOnly: true}, &page)
+		if err != nil {
+			return nil, nil, err
+		}
+		diags = append(diags, page.Diagnostics...)
+		for i := range page.Items {
+			o, err := page.Items[i].toObject()
+			if err != nil {
+				return nil, nil, err
+			}
+			if len(page.Managers) == len(page.Items) {
+				o.Resource.Manager = page.Managers[i]
+			}
+			out = append(out, o)
+		}
+		if page.Continue == "" {
+			return out, diags, nil
+		}
+		query.Set("continue", page.Continue)
+	}
+}
+
+func (c *Client) reportCorrupt(diags diag.Diagnostics) {
+	if c.options.OnCorrupt != nil {
+		for _, d := range diags {
+			c.options.OnCorrupt(d)
+		}
+	}
+}
+
+func filterQuery(filter api.Filter) url.Values {
+	query := url.Values{}
+	set := func(name, value string) {
+		if value != "" {
+			query.Set(name, value)
+		}
+	}
+	set("kind", strings.ToLower(string(filter.Kind)))
+	set("vpc", filter.VPC)
+	set("name", filter.Name)
+	set("tier", filter.Tier)
+	set("chassis", filter.Chassis)
+	var labels []string
+	for _, k := range slices.Sorted(maps.Keys(filter.Labels)) {
+		labels = append(labels, k+"="+filter.Labels[k])
+	}
+	set("labels", strings.Join(labels, ","))
+	if filter.Up != nil {
+		query.Set("up", strconv.FormatBool(*filter.Up))
+	}
+	return query
+}
+
+// vpcQuery returns a query that selects one VPC, or all VPCs if vpc is empty.
+func vpcQuery(vpc string) url.Values {
+	if vpc == "" {
+		return url.Values{}
+	}
+	return url.Values{"vpc": {vpc}}
+}
+
+// hasValidVPC reports whether the query's vpc parameter is absent or a valid name. The server
+// rejects an invalid name as a bad request, but the client treats it as a VPC that does not exist,
+// like the engine.
+func hasValidVPC(query url.Values) bool {
+	vpc := query.Get("vpc")
+	return vpc == "" || model.ID{Kind: model.KindVPC, Name: vpc}.HasValidNames()
+}

@@ -1,0 +1,68 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+)
+
+// sendWrite sends a write and waits for its propagation. The result is never nil.
+func (c *Client) sendWrite(ctx context.Context, req request) (*api.Result, error) {
+	var r struct {
+		api.Result
+		Pending *api.Pending `json:"pending"`
+	}
+	resp, err := c.send(ctx, req)
+	switch {
+	case err == nil:
+		if err = decodeJSON(resp, &r); err == nil {
+			err = c.waitForPropagation(ctx, req.wait, r.Pending)
+		}
+	case resp != nil:
+		// An error response lists the committed transactions in the same field as a result. Its
+		// diagnostics are already in err.
+		if decodeJSON(resp, &r) != nil {
+			r.Result = api.Result{}
+		}
+		r.Diagnostics = nil
+	}
+	if r.VPCs == nil {
+		r.VPCs = []api.VPCResult{}
+	}
+	return &r.Result, err
+}
+
+// waitForPropagation waits until a pending change has propagated or the context is about to expire.
+// The server limits the wait per request, so the client polls by applying an empty set.
+func (c *Client) waitForPropagation(ctx context.Context, wait api.Wait, p *api.Pending) error {
+	for p != nil {
+		if waitTimeout(ctx) < minWait || !sleepContext(ctx, c.retryDelay) {
+			return propagationError(p.For,
+				fmt.Errorf("waiting for %s_cfg to reach %d, at %d: %w", p.For, p.Target, p.Reached, context.DeadlineExceeded))
+		}
+		body, err := encodeJSON(newDocumentList(nil))
+		if err != nil {
+			return err
+		}
+		resp, err := c.send(ctx, request{method: http.MethodPost, path: "/v1/apply", body: body, wait: wait, readOnly: true})
+		if err != nil {
+			return propagationError(wait, err)
+		}
+		var r struct {
+			Pending *api.Pending `json:"pending"`
+		}
+		if err := decodeJSON(resp, &r); err != nil {
+			return err
+		}
+		p = r.Pending
+	}
+	return nil
+}
+
+// propagationError uses the engine's wording, so that the CLI prints the same message with and
+// without a server.
+func propagationError(wait api.Wait, err error) error {
+	return fmt.Errorf("the change is in the northbound database, but waiting for %s failed: %w", wait, err)
+}

@@ -1,0 +1,112 @@
+package server
+
+import (
+	"errors"
+	"maps"
+	"net/http"
+	"slices"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/server/auth"
+	"github.com/ovn-vpc/ovn-vpc/server/internal/problem"
+)
+
+// deleteRequest is the request body of /v1/delete.
+type deleteRequest struct {
+	Items []reference `json:"items"`
+}
+
+// reference identifies a resource in a deleteRequest.
+type reference struct {
+	Kind model.Kind `json:"kind"`
+	VPC  string     `json:"vpc,omitempty"`
+	Name string     `json:"name"`
+}
+
+func (s *Server) addDeleteRoute(routes *router) {
+	routes.add(route{
+		method: http.MethodPost, path: "/v1/delete", id: "delete", tag: "bulk",
+		summary:   "Delete multiple resources",
+		params:    slices.Concat(waitParams(), overrideParams(), []*huma.Param{cascadeParam(), managerParam()}),
+		body:      map[string]*huma.Schema{jsonType: schemaOf[deleteRequest](routes.doc)},
+		responses: responsesWith(schemaOf[resultBody](routes.doc), http.StatusOK, http.StatusAccepted),
+		problems:  problemStatuses(bodyProblems(http.StatusNotFound)...),
+		handle:    s.handleBulkDelete,
+	})
+}
+
+func cascadeParam() *huma.Param {
+	return queryParam("cascade", "also delete dependent resources", boolSchema())
+}
+
+func (s *Server) handleBulkDelete(c *requestContext) (*response, error) {
+	var request deleteRequest
+	if err := c.requireRoleInAnyVPC(auth.Editor); err != nil {
+		return nil, err
+	}
+	if err := c.decodeBody(&request); err != nil {
+		return nil, err
+	}
+	unique := map[model.ID]bool{}
+	for _, item := range request.Items {
+		kind, ok := model.ParseKind(string(item.Kind))
+		if !ok {
+			return nil, problem.New(problem.Invalid, "unknown kind %q", item.Kind)
+		}
+		r := model.Resource{Kind: kind, Metadata: model.Metadata{Name: item.Name, VPC: item.VPC}}
+		if !c.principal.HasRole(auth.Editor, r.Scope()) {
+			return nil, problem.New(problem.Forbidden, "%s: the role %s is required in every VPC of the request", r.ID(), auth.Editor)
+		}
+		if isBuiltin(r.ID()) {
+			return nil, problem.New(problem.Invalid, "%s is built in and cannot be deleted", r.ID())
+		}
+		unique[r.ID()] = true
+	}
+	ids := slices.SortedFunc(maps.Keys(unique), model.CompareIDs)
+	if len(ids) == 0 {
+		return s.resultResponse(c, &api.Result{VPCs: []api.VPCResult{}}, nil)
+	}
+	return s.deleteResources(c, ids...)
+}
+
+// deleteResource handles DELETE of a single resource.
+func (s *Server) deleteResource(c *requestContext, col collection) (*response, error) {
+	id := col.resourceID(c)
+	conditions, err := parsePreconditions(c.request.Header)
+	if err != nil {
+		return nil, err
+	}
+	remove := func(current *model.Resource) (*model.Resource, error) {
+		if err := conditions.check(current); err != nil {
+			return nil, err
+		}
+		if current == nil {
+			return nil, &api.NotFoundError{ID: id}
+		}
+		return nil, nil
+	}
+	edited, pending, err := s.executeEdit(c, engine.Edit{ID: id, Cascade: c.boolParam("cascade"), Change: remove})
+	// Finding the rows of a lost record takes table scans. Repeated deletions of
+	// Runtime resources are routine, so they scan only on request.
+	if errors.As(err, new(*api.NotFoundError)) && (col.Lifecycle != model.Runtime || c.boolParam("repair")) {
+		return s.deleteResources(c, id)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return &response{status: acceptedIfPending(pending, http.StatusOK), body: resultBody{edited.Result, pending}}, nil
+}
+
+// deleteResources deletes resources by ID, including those whose record is lost or corrupt.
+func (s *Server) deleteResources(c *requestContext, ids ...model.ID) (*response, error) {
+	e, err := s.writeEngine(c)
+	if err != nil {
+		return nil, err
+	}
+	result, err := e.Delete(c, ids, c.boolParam("cascade"), api.WaitNone)
+	return s.resultResponse(c, result, err)
+}

@@ -1,0 +1,61 @@
+package server
+
+import (
+	"net/http"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/server/auth"
+)
+
+// driftBody is the response body of the drift routes.
+type driftBody struct {
+	api.DriftReport
+	Pending *api.Pending `json:"pending,omitempty"`
+}
+
+func (s *Server) addDriftRoutes(routes *router) {
+	report := schemaOf[driftBody](routes.doc)
+	routes.add(route{
+		method: http.MethodGet, path: "/v1/drift", id: "drift", tag: "drift",
+		summary:   "Compare the OVN rows with the stored specs",
+		params:    []*huma.Param{vpcParam()},
+		responses: responsesWith(report, http.StatusOK),
+		problems:  problemStatuses(http.StatusNotFound),
+		handle:    s.getDrift,
+	})
+	routes.add(route{
+		method: http.MethodPost, path: "/v1/drift/repair", id: "repair-drift", tag: "drift",
+		summary:   "Repair OVN rows that differ from the stored specs",
+		params:    append(waitParams(), vpcParam()),
+		responses: responsesWith(report, http.StatusOK, http.StatusAccepted),
+		problems:  problemStatuses(http.StatusNotFound, http.StatusUnprocessableEntity),
+		handle:    s.repairDrift,
+	})
+}
+
+func (s *Server) getDrift(c *requestContext) (*response, error) {
+	return s.driftReport(c, auth.Viewer, false)
+}
+
+func (s *Server) repairDrift(c *requestContext) (*response, error) {
+	return s.driftReport(c, auth.Admin, true)
+}
+
+func (s *Server) driftReport(c *requestContext, role auth.Role, repair bool) (*response, error) {
+	if err := c.requireRole(role, c.stringParam("vpc")); err != nil {
+		return nil, err
+	}
+	report, err := s.engine.Drift(c, c.stringParam("vpc"), repair, api.WaitNone)
+	if err != nil {
+		return nil, err
+	}
+	if vpc := c.stringParam("vpc"); vpc != "" && len(report.Findings) == 0 {
+		if err := s.checkVPCExists(c, vpc); err != nil {
+			return nil, err
+		}
+	}
+	pending := s.bumpAndAwait(c)
+	return &response{status: acceptedIfPending(pending, http.StatusOK), body: driftBody{*report, pending}}, nil
+}

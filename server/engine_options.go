@@ -1,0 +1,105 @@
+package server
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
+	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/ovn-vpc/ovn-vpc/internal/plan"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/server/auth"
+	"github.com/ovn-vpc/ovn-vpc/server/internal/problem"
+)
+
+// previewAnalyzer returns the analyzer for requests that may include documents.
+func (s *Server) previewAnalyzer(c *requestContext) *analysis.Analyzer {
+	return s.engine.With(s.engineOptions(c, auth.PreviewAuthorizer{Principal: c.principal})).Analyzer()
+}
+
+// planEngine returns the engine for plans. A plan fails if the caller could not apply it,
+// except that viewers, who can apply nothing, may plan on behalf of others.
+func (s *Server) planEngine(c *requestContext) *engine.Engine {
+	p := c.principal
+	if p.Role == auth.Viewer {
+		return s.engine.With(s.engineOptions(c, auth.PreviewAuthorizer{Principal: p}))
+	}
+	return s.engine.With(s.engineOptions(c, p))
+}
+
+// writeEngine returns the engine for writes, with the caller's permissions and the
+// options of the query.
+func (s *Server) writeEngine(c *requestContext) (*engine.Engine, error) {
+	o := s.engineOptions(c, c.principal)
+	openings, err := c.parseAllowedOpenings()
+	if err != nil {
+		return nil, err
+	}
+	if c.boolParam("confirmOpens") {
+		o.Openings = &openings
+	}
+	o.ConfirmWithin, err = c.parseConfirmWithin()
+	return s.engine.With(o), err
+}
+
+func (s *Server) engineOptions(c *requestContext, a plan.Authorizer) engine.Options {
+	return engine.Options{Manager: cmp.Or(c.stringParam("manager"), s.engine.Manager), Authorizer: a,
+		OverrideExpectations: c.boolParam("overrideExpectations"), Repair: c.boolParam("repair")}
+}
+
+// listEngine returns an engine that appends to warnings for each corrupt record that it skips and
+// the caller may view.
+func (s *Server) listEngine(c *requestContext, warnings *diag.Diagnostics) *engine.Engine {
+	return s.engine.With(engine.Options{Skipped: func(vpc string, d diag.Diagnostic) {
+		if c.principal.CanView(vpc) {
+			*warnings = append(*warnings, d)
+		}
+	}})
+}
+
+const managerPattern = `^[A-Za-z0-9][A-Za-z0-9._/@:-]{0,62}$`
+
+func managerParam() *huma.Param {
+	return queryParam("manager", `name of the tool or person that makes the change (default "server")`,
+		&huma.Schema{Type: huma.TypeString, Pattern: managerPattern})
+}
+
+// gateParams returns the parameters that control the safety checks of a write.
+func gateParams() []*huma.Param {
+	return append(overrideParams(),
+		queryParam("confirmOpens", "reject the change if it allows new traffic between tiers that allowOpen does not list", boolSchema()),
+		queryParam("allowOpen", "traffic that the change may allow, one entry per line, "+
+			"such as `app -> db tcp 3306` or `outside -> web tcp 80, 443`", stringSchema()))
+}
+
+// overrideParams returns the subset of gateParams for deletions, which cannot allow new traffic.
+func overrideParams() []*huma.Param {
+	return []*huma.Param{
+		queryParam("overrideExpectations", "proceed even if expectations are violated, and record that in the history", boolSchema()),
+		repairParam(),
+	}
+}
+
+func repairParam() *huma.Param {
+	return queryParam("repair", "overwrite or delete a corrupt record instead of failing with 409; "+
+		"also required to DELETE an attachment whose record is lost", boolSchema())
+}
+
+// parseAllowedOpenings parses the allowOpen parameter, which has one opening per line.
+func (c *requestContext) parseAllowedOpenings() ([]api.Opening, error) {
+	var openings []api.Opening
+	for line := range strings.Lines(c.stringParam("allowOpen")) {
+		o, err := api.ParseOpening(strings.TrimSpace(line))
+		if err != nil {
+			return nil, problem.New(problem.Malformed, "invalid query parameter allowOpen: %s", err)
+		}
+		openings = append(openings, o)
+	}
+	if len(openings) > 0 && !c.boolParam("confirmOpens") {
+		return nil, problem.New(problem.Malformed, "allowOpen requires confirmOpens=true")
+	}
+	return openings, nil
+}

@@ -1,0 +1,31 @@
+package problem
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+)
+
+// If a change may have been committed, the retry's rejection could be caused by that change.
+func TestUnknownOutcomeIsNeverReportedAsARejection(t *testing.T) {
+	unknown := &nbdb.UnknownOutcomeError{Err: errors.New("no response")}
+	acl := model.ID{Kind: model.KindACL, VPC: "shop", Name: "web"}
+	for _, rejection := range []error{New(NotFound, "rule 7 not found"), &api.NotFoundError{ID: acl}, &api.RepeatedError{ID: acl},
+		New(Exists, "already exists"), &api.InvalidError{}} {
+		require.NotEqual(t, http.StatusGatewayTimeout, FromError(rejection).Status)
+		require.Equal(t, http.StatusGatewayTimeout, FromError(fmt.Errorf("%w; retry failed: %w", unknown, rejection)).Status)
+	}
+}
+
+func TestUninitializedDatabaseIsUnavailable(t *testing.T) {
+	p := FromError(fmt.Errorf("reading: %w", &api.UninitializedError{}))
+	require.Equal(t, http.StatusServiceUnavailable, p.Status)
+	require.Contains(t, p.Detail, "ovn-nbctl init")
+}

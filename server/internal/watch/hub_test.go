@@ -1,0 +1,314 @@
+package watch
+
+import (
+	"errors"
+	"maps"
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"pgregory.net/rapid"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/server/auth"
+	"github.com/ovn-vpc/ovn-vpc/server/internal/servertest"
+)
+
+// newTestHub returns a ready hub with no resources.
+func newTestHub(t require.TestingT) *Hub {
+	h := NewHub(7, time.Now)
+	require.ErrorContains(t, h.Ready(), "not been read yet")
+	h.Reset(nil)
+	require.NoError(t, h.Ready())
+	return h
+}
+
+func globalViewer() auth.Principal {
+	return auth.Principal{Name: "x", Role: auth.Viewer, VPCs: []string{auth.AllVPCs}}
+}
+
+// fakeClient maintains a view from the events it receives, and checks that they are consistent.
+type fakeClient struct {
+	t            require.TestingT
+	hub          *Hub
+	filter       Filter
+	sub          *Subscription
+	inFlight     []event // sent but not yet received
+	view         map[model.ID]*api.Object
+	lastID       string
+	lastSequence uint64
+	fullSyncs    int // number of times the client received the full state
+}
+
+// connect subscribes, resuming after the last received event if there is one.
+func (c *fakeClient) connect() {
+	sub, err := c.hub.Subscribe(c.filter, Options{LastEventID: c.lastID})
+	require.NoError(c.t, err)
+	c.sub, c.inFlight = sub, sub.remainder
+	if sub.resumed {
+		require.Empty(c.t, sub.initial)
+		return
+	}
+	c.fullSyncs++
+	c.view = map[model.ID]*api.Object{}
+	for _, o := range sub.initial {
+		c.view[o.Resource.ID()] = o
+	}
+	c.lastID, c.lastSequence = formatEventID(c.hub.epoch, cursorAfter(sub.queue.lastDrained)), sub.queue.lastDrained
+}
+
+// disconnect closes the subscription and drops the events in flight.
+func (c *fakeClient) disconnect() {
+	c.sub.Close()
+	c.sub, c.inFlight = nil, nil
+}
+
+// send puts the queued events in flight. If the queue has overflowed, the client reconnects.
+func (c *fakeClient) send() {
+	batch, ok := c.sub.queue.drain()
+	if !ok {
+		c.disconnect()
+		c.connect()
+		return
+	}
+	c.inFlight = append(c.inFlight, batch...)
+}
+
+// receive reads at most n events.
+func (c *fakeClient) receive(n int) {
+	for ; n > 0 && len(c.inFlight) > 0; n-- {
+		e := c.inFlight[0]
+		c.inFlight = c.inFlight[1:]
+		id := e.object.Resource.ID()
+		known := c.view[id] != nil
+		require.Equal(c.t, e.name != eventAdded, known, "%s of %s", e.name, id)
+		require.True(c.t, c.filter.matches(e.object))
+		if e.name == eventDeleted {
+			delete(c.view, id)
+		} else {
+			c.view[id] = e.object
+		}
+		require.Greater(c.t, e.sequence, c.lastSequence, "event IDs must be strictly increasing")
+		c.lastID, c.lastSequence = formatEventID(c.hub.epoch, e.cursor), e.sequence
+	}
+}
+
+// requireConverged delivers all events and compares the client's view with the hub's state.
+func (c *fakeClient) requireConverged() {
+	for range 3 { // the client may have to reconnect after an overflow
+		c.receive(len(c.inFlight))
+		c.send()
+	}
+	c.receive(len(c.inFlight))
+	want := map[model.ID]*api.Object{}
+	for id, o := range c.hub.state {
+		if c.filter.matches(o) {
+			want[id] = o
+		}
+	}
+	require.Equal(c.t, want, c.view)
+}
+
+func TestClientViewsConvergeToHubState(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		h := newTestHub(t)
+		h.Limits.MaxPending = rapid.SampledFrom([]int{2, 1000}).Draw(t, "pending")
+		h.history = make([]change, rapid.SampledFrom([]int{1, 12, 1000}).Draw(t, "recent"))
+		var clients []*fakeClient
+		for _, c := range []Filter{
+			{Principal: globalViewer()},
+			{Principal: auth.Principal{Name: "a", Role: auth.Viewer, VPCs: []string{"a"}}},
+			{Principal: globalViewer(), Chassis: "h1"},
+			{Principal: globalViewer(), VPC: "a", Tier: "t1"},
+			{Principal: globalViewer(), Labels: map[string]string{"l": "x"}},
+			{Principal: globalViewer(), Kind: model.KindTier},
+		} {
+			clients = append(clients, &fakeClient{t: t, hub: h, filter: c})
+			clients[len(clients)-1].connect()
+		}
+		t.Repeat(map[string]func(*rapid.T){
+			"change": func(t *rapid.T) {
+				var events []api.Event
+				for range rapid.IntRange(1, 4).Draw(t, "changes") {
+					o := drawAttachment(t)
+					if rapid.Bool().Draw(t, "delete") {
+						events = append(events, api.Event{Before: o})
+					} else {
+						events = append(events, api.Event{After: o})
+					}
+				}
+				h.Change(events)
+			},
+			"reset": func(t *rapid.T) { simulateOutage(t, h) },
+			"send":  func(t *rapid.T) { rapid.SampledFrom(clients).Draw(t, "client").send() },
+			"receive": func(t *rapid.T) {
+				rapid.SampledFrom(clients).Draw(t, "client").receive(rapid.IntRange(1, 3).Draw(t, "n"))
+			},
+			"reconnect": func(t *rapid.T) {
+				c := rapid.SampledFrom(clients).Draw(t, "client")
+				c.disconnect()
+				c.connect()
+			},
+		})
+		for _, c := range clients {
+			c.requireConverged()
+			if h.Limits.MaxPending == 1000 && len(h.history) == 1000 {
+				require.Equal(t, 1, c.fullSyncs, "every reconnect must resume")
+			}
+			c.disconnect()
+		}
+		require.Empty(t, h.queues)
+		require.Empty(t, h.perPrincipal)
+	})
+}
+
+// simulateOutage disconnects the hub from the database and resets it to a slightly different state.
+func simulateOutage(t *rapid.T, h *Hub) {
+	h.Lost(errors.New("connection lost"))
+	require.Error(t, h.Ready())
+	state := maps.Clone(h.state)
+	for range rapid.IntRange(0, 3).Draw(t, "missed") {
+		o := drawAttachment(t)
+		state[o.Resource.ID()] = o
+	}
+	if len(state) > 0 && rapid.Bool().Draw(t, "delete") {
+		delete(state, slices.SortedFunc(maps.Keys(state), model.CompareIDs)[0])
+	}
+	before := h.sequence
+	var all []api.Object
+	for _, o := range state {
+		all = append(all, *o)
+	}
+	h.Reset(all)
+	require.LessOrEqual(t, h.sequence, before+4, "Reset must publish only differences")
+}
+
+func drawAttachment(t *rapid.T) *api.Object {
+	pick := func(label string, from ...string) string { return rapid.SampledFrom(from).Draw(t, label) }
+	o := servertest.Attachment(pick("vpc", "a", "b"), pick("name", "n1", "n2", "n3"), pick("tier", "t1", "t2"), pick("chassis", "", "h1", "h2"),
+		pick("label", "x", "y"))
+	o.Resource.Spec.(*model.AttachmentSpec).MigratingTo = pick("to", "", "h1")
+	return o
+}
+
+// drainEvents returns the queued events as "EVENT NAME LABEL".
+func drainEvents(t *testing.T, q *queue) []string {
+	batch, ok := q.drain()
+	require.True(t, ok)
+	var out []string
+	for _, n := range batch {
+		out = append(out, n.name+" "+n.object.Resource.Metadata.Name+" "+n.object.Resource.Metadata.Labels["l"])
+	}
+	return out
+}
+
+func TestQueueKeepsOnlyNewestState(t *testing.T) {
+	h := newTestHub(t)
+	sub, err := h.Subscribe(Filter{Principal: globalViewer(), Chassis: "h1"}, Options{})
+	require.NoError(t, err)
+	put := func(name, chassis, label string) {
+		h.Change([]api.Event{{After: servertest.Attachment("a", name, "t", chassis, label)}})
+	}
+	remove := func(name string) { h.Change([]api.Event{{Before: servertest.Attachment("a", name, "t", "", "")}}) }
+
+	for i := range 1000 {
+		put("one", "h1", strconv.Itoa(i))
+		put("two", "h1", "x")
+		remove("two")
+	}
+	require.Equal(t, []string{"added one 999"}, drainEvents(t, sub.queue))
+	require.Empty(t, drainEvents(t, sub.queue))
+
+	put("one", "h1", "new")
+	remove("one")
+	require.Equal(t, []string{"deleted one new"}, drainEvents(t, sub.queue))
+
+	put("one", "h1", "1")
+	drainEvents(t, sub.queue)
+	remove("one")
+	put("one", "h1", "2")
+	require.Equal(t, []string{"modified one 2"}, drainEvents(t, sub.queue))
+	put("one", "h2", "3")
+	require.Equal(t, []string{"deleted one 2"}, drainEvents(t, sub.queue), "the resource no longer matches the filter")
+	put("one", "h2", "4")
+	require.Empty(t, drainEvents(t, sub.queue))
+	put("one", "h1", "5")
+	require.Equal(t, []string{"added one 5"}, drainEvents(t, sub.queue))
+
+	put("first", "h1", "")
+	put("second", "h1", "")
+	put("first", "h1", "again")
+	require.Equal(t, []string{"added second ", "added first again"}, drainEvents(t, sub.queue), "events must be ordered by latest change")
+}
+
+func TestQueueOverflowIsPermanent(t *testing.T) {
+	h := newTestHub(t)
+	h.Limits.MaxPending, h.history = 2, make([]change, 1)
+	sub, err := h.Subscribe(Filter{Principal: globalViewer()}, Options{})
+	require.NoError(t, err)
+	for range 3 {
+		_, ok := sub.queue.drain()
+		require.True(t, ok)
+		h.Change([]api.Event{{After: servertest.Attachment("a", "x", "t", "", "")}, {After: servertest.Attachment("a", "y", "t", "", "")}})
+	}
+	h.Change([]api.Event{{After: servertest.Attachment("a", "z", "t", "", "")}})
+	_, ok := sub.queue.drain()
+	require.False(t, ok)
+	h.Change([]api.Event{{After: servertest.Attachment("a", "z", "t", "", "")}})
+	require.Nil(t, sub.queue.pending, "an overflowed queue must stay empty")
+}
+
+func TestSubscriptionsAreLimitedPerPrincipal(t *testing.T) {
+	h := newTestHub(t)
+	h.Limits.MaxPerPrincipal = 2
+	c := Filter{Principal: globalViewer()}
+	first, err := h.Subscribe(c, Options{})
+	require.NoError(t, err)
+	_, err = h.Subscribe(c, Options{})
+	require.NoError(t, err)
+	_, err = h.Subscribe(c, Options{})
+	require.ErrorIs(t, err, ErrTooManyWatches)
+	_, err = h.Subscribe(Filter{Principal: auth.Principal{Name: "other", Role: auth.Viewer, VPCs: []string{"*"}}}, Options{})
+	require.NoError(t, err, "the limit is per principal")
+	first.Close()
+	_, err = h.Subscribe(c, Options{})
+	require.NoError(t, err)
+}
+
+func TestSubscribeResumesOnlyFromRetainedEvents(t *testing.T) {
+	h := newTestHub(t)
+	h.history = make([]change, 3)
+	for i := range 10 {
+		h.Change([]api.Event{{After: servertest.Attachment("a", "n"+strconv.Itoa(i), "t", "", "")}})
+	}
+	for id, reset := range map[string]string{
+		"0000000000000007-10": "", "0000000000000007-7": "", "0000000000000007-8.7.9": "",
+		"0000000000000007-6": "too old", "0000000000000007-7.6.9": "too old",
+		"0000000000000007-11": "unknown event ID", "0000000000000007-9.10.8": "unknown event ID", "0000000000000007-18446744073709551615": "unknown event ID",
+		"0000000000000008-10": "not issued", "-": "not issued", "-1": "not issued", "0000000000000007": "not issued",
+		"0000000000000007-x": "not issued", "0000000000000007-1.2": "not issued", "0000000000000007-1.2.3.4": "not issued", "0000000000000007--1": "not issued",
+	} {
+		sub, err := h.Subscribe(Filter{Principal: globalViewer()}, Options{LastEventID: id})
+		require.NoError(t, err)
+		if reset == "" {
+			require.Empty(t, sub.resetReason, id)
+			require.Empty(t, sub.initial)
+		} else {
+			require.Contains(t, sub.resetReason, reset, id)
+			require.Len(t, sub.initial, 10)
+		}
+		sub.Close()
+	}
+	for _, p := range []cursor{{3, 3, 3}, {4, 3, 9}} {
+		epoch, parsed := parseEventID(formatEventID("e", p))
+		require.Equal(t, "e", epoch)
+		require.Equal(t, p, parsed)
+	}
+	for _, id := range []string{"", "e-x"} {
+		epoch, _ := parseEventID(id)
+		require.Empty(t, epoch, id)
+	}
+}

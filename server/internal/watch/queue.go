@@ -1,0 +1,130 @@
+package watch
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+)
+
+// Names of the server-sent events.
+const (
+	eventAdded    = "added"
+	eventModified = "modified"
+	eventDeleted  = "deleted"
+	eventSynced   = "synced"
+	eventReset    = "reset"
+)
+
+// event is a change of a resource as one client sees it.
+type event struct {
+	name   string
+	object *api.Object // for eventDeleted, the last state that matched the filter
+	cursor
+}
+
+// queue holds the unsent changes of one subscription. It keeps only the newest state of each
+// resource.
+type queue struct {
+	filter   Filter
+	capacity int           // maximum size of pending
+	wake     chan struct{} // signaled when pending changes
+
+	mu          sync.Mutex
+	pending     map[model.ID]*pendingChange // nil after an overflow
+	lastAdded   uint64                      // sequence number of the last change passed to add
+	lastDrained uint64                      // value of lastAdded at the last drain
+}
+
+// pendingChange merges the unsent changes of one resource.
+type pendingChange struct {
+	knownToClient bool
+	previous      *api.Object // latest earlier state that matched the filter
+	current       *api.Object // nil if the resource is deleted or no longer matches
+	sequence      uint64      // of the latest change
+}
+
+// newQueue returns a queue for the changes after the sequence number start.
+func newQueue(filter Filter, capacity int, start uint64) *queue {
+	return &queue{
+		filter:      filter,
+		capacity:    capacity,
+		wake:        make(chan struct{}, 1),
+		pending:     map[model.ID]*pendingChange{},
+		lastAdded:   start,
+		lastDrained: start,
+	}
+}
+
+// add queues a change without blocking. A resource that starts to match the filter counts as
+// added, and one that stops matching counts as deleted.
+func (q *queue) add(c change) {
+	matchedBefore, matchesNow := q.filter.matches(c.before), q.filter.matches(c.after)
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.lastAdded = c.sequence
+	if !matchedBefore && !matchesNow || q.pending == nil {
+		return
+	}
+	id := cmp.Or(c.after, c.before).Resource.ID()
+	p := q.pending[id]
+	if p == nil {
+		p = &pendingChange{knownToClient: matchedBefore}
+		q.pending[id] = p
+	}
+	p.sequence, p.current = c.sequence, nil
+	if matchedBefore {
+		p.previous = c.before
+	}
+	if matchesNow {
+		p.current = c.after
+	}
+	switch {
+	case !p.knownToClient && p.current == nil:
+		delete(q.pending, id) // added and deleted within one batch
+	case len(q.pending) > q.capacity:
+		q.pending = nil
+	}
+	select {
+	case q.wake <- struct{}{}:
+	default:
+	}
+}
+
+// drain empties the queue and returns one event per resource, ordered by latest change. It returns
+// false if the queue has overflowed, which is permanent.
+func (q *queue) drain() ([]event, bool) {
+	pending, from, to := q.takePending()
+	if pending == nil {
+		return nil, false
+	}
+	batch := make([]event, 0, len(pending))
+	for _, p := range pending {
+		name, object := eventModified, p.current
+		switch {
+		case !p.knownToClient:
+			name = eventAdded
+		case p.current == nil:
+			name, object = eventDeleted, p.previous
+		}
+		batch = append(batch, event{name, object, cursor{p.sequence, from, to}})
+	}
+	slices.SortFunc(batch, func(a, b event) int { return cmp.Compare(a.sequence, b.sequence) })
+	if len(batch) > 0 {
+		batch[len(batch)-1].cursor = cursorAfter(to)
+	}
+	return batch, true
+}
+
+// takePending removes and returns the pending changes. They cover the sequence numbers (from, to].
+func (q *queue) takePending() (pending map[model.ID]*pendingChange, from, to uint64) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if pending = q.pending; pending != nil {
+		q.pending = map[model.ID]*pendingChange{}
+	}
+	from, q.lastDrained = q.lastDrained, q.lastAdded
+	return pending, from, q.lastAdded
+}

@@ -1,0 +1,127 @@
+package watch
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/server/auth"
+)
+
+// ErrTooManyWatches reports that a principal has reached Limits.MaxPerPrincipal.
+var ErrTooManyWatches = errors.New("too many open watches for this token or certificate name")
+
+// Filter selects resources among those that Principal may view. Other fields match everything
+// when empty.
+type Filter struct {
+	Principal auth.Principal
+	Kind      model.Kind
+	VPC       string
+	Labels    map[string]string
+
+	// If one of the following fields is set, only attachments match.
+
+	Tier    string
+	Chassis string // matches spec.chassis or spec.migratingTo, but not status.chassis
+}
+
+func (f *Filter) matches(o *api.Object) bool {
+	if o == nil {
+		return false
+	}
+	filter := api.Filter{Kind: f.Kind, VPC: f.VPC, Labels: f.Labels, Tier: f.Tier, Chassis: f.Chassis}
+	withoutStatus := api.Object{Resource: o.Resource}
+	return filter.Matches(withoutStatus) && f.Principal.CanView(o.Resource.Scope())
+}
+
+// Options determines where a subscription starts. By default it starts with the current state.
+type Options struct {
+	// LastEventID resumes after an event of an earlier subscription, if possible.
+	LastEventID string
+	// SkipInitial omits the current state and sends only changes.
+	SkipInitial bool
+}
+
+// Subscription is one client's watch. It must be closed after use.
+type Subscription struct {
+	hub   *Hub
+	queue *queue
+
+	resumed     bool
+	remainder   []event       // if resumed: the unreceived events of the interrupted batch
+	initial     []*api.Object // if not resumed: the current state, unordered
+	resetReason string        // why resuming failed, if it was requested
+}
+
+// Subscribe starts a watch. There is no gap or overlap between the initial or replayed events and
+// later changes. It fails with ErrTooManyWatches or the error of Ready.
+func (h *Hub) Subscribe(filter Filter, o Options) (*Subscription, error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if err := h.readyLocked(); err != nil {
+		return nil, err
+	}
+	if h.perPrincipal[filter.Principal.Name] >= h.Limits.MaxPerPrincipal {
+		return nil, ErrTooManyWatches
+	}
+	// The queue must fit a full replay. Otherwise it would overflow on every attempt to resume.
+	s := &Subscription{hub: h, queue: newQueue(filter, max(h.Limits.MaxPending, len(h.history)), h.sequence)}
+	if o.LastEventID != "" {
+		epoch, last := parseEventID(o.LastEventID)
+		if s.resetReason = h.resetReasonLocked(epoch, last); s.resetReason == "" {
+			s.resumed, s.remainder = true, h.replayLocked(s.queue, last)
+		}
+	}
+	if !s.resumed && !o.SkipInitial {
+		for _, object := range h.state {
+			if filter.matches(object) {
+				s.initial = append(s.initial, object)
+			}
+		}
+	}
+	h.queues[s.queue] = struct{}{}
+	h.perPrincipal[filter.Principal.Name]++
+	return s, nil
+}
+
+// resetReasonLocked returns why a watch cannot resume at a cursor, or "" if it can.
+func (h *Hub) resetReasonLocked(epoch string, c cursor) string {
+	switch {
+	case epoch != h.epoch:
+		return "event ID was not issued by this server"
+	case c.to > h.sequence || c.from > c.sequence || c.sequence > c.to:
+		return "unknown event ID"
+	case h.sequence-c.from > uint64(len(h.history)):
+		return "event ID is too old"
+	}
+	return ""
+}
+
+// replayLocked rebuilds the batch in which the client was interrupted and returns its events
+// after the cursor. It adds all later changes to q.
+func (h *Hub) replayLocked(q *queue, last cursor) []event {
+	interrupted := newQueue(q.filter, q.capacity, last.from)
+	q.lastAdded, q.lastDrained = last.to, last.to
+	for n := last.from + 1; n <= h.sequence; n++ {
+		c := h.history[n%uint64(len(h.history))]
+		if n <= last.to {
+			interrupted.add(c)
+		} else {
+			q.add(c)
+		}
+	}
+	batch, _ := interrupted.drain()
+	return slices.DeleteFunc(batch, func(e event) bool { return e.sequence <= last.sequence })
+}
+
+// Close removes the subscription from its hub. Call it exactly once.
+func (s *Subscription) Close() {
+	h, name := s.hub, s.queue.filter.Principal.Name
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	delete(h.queues, s.queue)
+	if h.perPrincipal[name]--; h.perPrincipal[name] == 0 {
+		delete(h.perPrincipal, name)
+	}
+}

@@ -1,0 +1,47 @@
+package server
+
+import (
+	"net/http"
+	"slices"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/server/auth"
+	"github.com/ovn-vpc/ovn-vpc/server/internal/problem"
+)
+
+type replaceRequest struct {
+	ACL string `json:"acl" doc:"name of the ACL to apply to the tier"`
+}
+
+func (s *Server) addReplaceACLRoute(routes *router) {
+	routes.add(route{
+		method: http.MethodPost, path: "/v1/vpcs/{vpc}/tiers/{tier}/acl", id: "replace-acl", tag: "tiers", role: auth.Editor,
+		summary:   "Replace the ACL of a tier",
+		params:    slices.Concat(waitParams(), gateParams(), []*huma.Param{managerParam()}),
+		body:      map[string]*huma.Schema{jsonType: schemaOf[replaceRequest](routes.doc)},
+		responses: responsesWith(schemaOf[resultBody](routes.doc), http.StatusOK, http.StatusAccepted),
+		problems:  problemStatuses(bodyProblems(http.StatusNotFound)...),
+		handle:    s.replaceACL,
+	})
+}
+
+func (s *Server) replaceACL(c *requestContext) (*response, error) {
+	var request replaceRequest
+	if err := c.decodeBody(&request); err != nil {
+		return nil, err
+	}
+	if request.ACL == "" {
+		return nil, problem.New(problem.Invalid, "acl is required: specify the name of the ACL to apply")
+	}
+	e, err := s.writeEngine(c)
+	if err != nil {
+		return nil, err
+	}
+	id := model.ID{Kind: model.KindTier, VPC: c.pathParam("vpc"), Name: c.pathParam("tier")}
+	setACL := func(tier *model.Resource) *model.Resource { return model.WithACL(tier, request.ACL) }
+	result, err := e.Update(c, id, api.OperationReplaceACL, setACL, api.WaitNone)
+	return s.resultResponse(c, result, err)
+}

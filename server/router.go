@@ -1,0 +1,199 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/danielgtaylor/huma/v2"
+	"github.com/danielgtaylor/huma/v2/adapters/humago"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/auth"
+	"github.com/ovn-vpc/ovn-vpc/server/internal/problem"
+)
+
+// route describes one API operation. The same data generates the OpenAPI document and validates
+// requests.
+type route struct {
+	method, path string
+	id, summary  string
+	description  string
+	tag          string
+	// role is required in the VPC named by the path, or for shared resources if the path names no
+	// VPC. If role is empty, the handler must authorize the request.
+	role       auth.Role
+	pathParams []*huma.Param // derived from path by router.add
+	params     []*huma.Param
+	body       map[string]*huma.Schema // by media type
+	responses  map[int]*huma.Schema
+	mediaTypes []string // of successful responses; defaults to JSON and YAML
+	headers    []string // of successful responses
+	problems   []int    // statuses of error responses
+	handle     func(*requestContext) (*response, error)
+}
+
+// router dispatches requests to routes and builds the OpenAPI document.
+type router struct {
+	mux        *http.ServeMux
+	adapter    huma.Adapter
+	doc        *openAPIDocument
+	writeError func(http.ResponseWriter, *http.Request, error)
+}
+
+func (s *Server) newRouter() *router {
+	mux := http.NewServeMux()
+	routes := &router{mux: mux, adapter: humago.NewAdapter(mux, ""), doc: newOpenAPIDocument(), writeError: s.writeError}
+	for _, kind := range model.Kinds() {
+		s.addResourceRoutes(routes, collectionOf(kind))
+	}
+	s.addRuleRoutes(routes)
+	s.addListRoutes(routes)
+	s.addApplyRoutes(routes)
+	s.addDeleteRoute(routes)
+	s.addExportRoute(routes)
+	s.addDriftRoutes(routes)
+	s.addReplaceACLRoute(routes)
+	s.addTraceRoute(routes)
+	s.addExplainRoute(routes)
+	s.addReachRoutes(routes)
+	s.addVerifyRoutes(routes)
+	s.addHistoryRoutes(routes)
+	s.addWatchRoute(routes)
+	s.addSystemRoutes(routes)
+	return routes
+}
+
+// add registers a route and documents it.
+func (routes *router) add(rt route) {
+	rt.pathParams = pathParams(rt.path)
+	op := routes.doc.addRoute(rt)
+	routes.adapter.Handle(op, func(ctx huma.Context) {
+		r, w := humago.Unwrap(ctx)
+		if err := rt.serve(w, r); err != nil {
+			routes.writeError(w, r, err)
+		}
+	})
+}
+
+// addRaw is like add for a handler that does its own authorization, decoding and encoding.
+func (routes *router) addRaw(rt route, handler http.HandlerFunc) {
+	routes.doc.addRoute(rt)
+	routes.mux.Handle(rt.method+" "+rt.path, handler)
+}
+
+func (rt *route) serve(w http.ResponseWriter, r *http.Request) error {
+	if err := rt.validatePathNames(r); err != nil {
+		return err
+	}
+	if vpc := r.PathValue("vpc"); rt.role != "" && !callerOf(r).HasRole(rt.role, vpc) {
+		if vpc == "" && rt.role == auth.Editor {
+			return roleRequired(auth.Admin, "") // only admins may edit shared resources
+		}
+		return roleRequired(rt.role, vpc)
+	}
+	c, err := rt.newRequestContext(r, requestID(w))
+	if err != nil {
+		return err
+	}
+	resp, err := rt.handle(c)
+	if err != nil {
+		return err
+	}
+	return c.writeResponse(w, resp)
+}
+
+// dnsLabelPattern matches resource names (RFC 1123).
+const dnsLabelPattern = `^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$`
+
+var dnsLabel = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(dnsLabelPattern) })
+
+// validatePathNames rejects path parameters that are not valid names, so that they never reach the
+// database.
+func (rt *route) validatePathNames(r *http.Request) error {
+	for _, p := range rt.pathParams {
+		switch name := r.PathValue(p.Name); {
+		case dnsLabel().MatchString(name):
+		case rt.method == http.MethodPut:
+			return problem.New(problem.Invalid,
+				"invalid name %q: must be a DNS label (RFC 1123) of 1 to 63 lowercase letters, digits or hyphens", name)
+		default:
+			return problem.New(problem.NotFound, "resource %q not found: not a valid name", name)
+		}
+	}
+	return nil
+}
+
+// ServeHTTP dispatches a request. It replaces the mux's own 404, 405 and redirect responses with
+// problems.
+func (routes *router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	escaped := r.URL.EscapedPath()
+	handler, pattern := routes.mux.Handler(r)
+	switch {
+	case path.Clean(escaped) != escaped:
+		problem.Write(w, problem.New(problem.NotFound, "path not found"))
+	case pattern != "":
+		routes.mux.ServeHTTP(w, r)
+	default:
+		recorder := headerRecorder{header: http.Header{}}
+		handler.ServeHTTP(&recorder, r)
+		if recorder.status == http.StatusMethodNotAllowed {
+			allowed := recorder.header.Get("Allow")
+			w.Header().Set("Allow", allowed)
+			problem.Write(w, problem.New(problem.MethodNotAllowed, "method %s is not allowed (use %s)", r.Method, allowed))
+			return
+		}
+		problem.Write(w, problem.New(problem.NotFound, "path not found"))
+	}
+}
+
+// headerRecorder is an http.ResponseWriter that discards the body.
+type headerRecorder struct {
+	header http.Header
+	status int
+}
+
+func (d *headerRecorder) Header() http.Header         { return d.header }
+func (d *headerRecorder) Write(b []byte) (int, error) { return len(b), nil }
+func (d *headerRecorder) WriteHeader(status int)      { d.status = status }
+
+// writeError sends an error as a problem. It logs server errors unless the client has disconnected.
+func (s *Server) writeError(w http.ResponseWriter, r *http.Request, err error) {
+	p := problem.FromError(err)
+	p.Redact(callerOf(r).CanView)
+	if p.Status >= http.StatusInternalServerError && !errors.Is(r.Context().Err(), context.Canceled) {
+		s.log.ErrorContext(r.Context(), "request failed", "request", requestID(w), "status", p.Status, "error", err)
+	}
+	problem.Write(w, p)
+}
+
+// problemStatuses returns the error statuses common to all /v1 routes, plus more.
+func problemStatuses(more ...int) []int {
+	all := append([]int{http.StatusBadRequest, http.StatusUnauthorized, http.StatusForbidden, http.StatusNotAcceptable, http.StatusConflict,
+		http.StatusInternalServerError, http.StatusServiceUnavailable, http.StatusGatewayTimeout}, more...)
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+// bodyProblems returns the error statuses of routes that read a body, plus more.
+func bodyProblems(more ...int) []int {
+	return append(more, http.StatusRequestEntityTooLarge, http.StatusUnsupportedMediaType, http.StatusUnprocessableEntity)
+}
+
+// pathParams returns the OpenAPI parameters for the wildcards in a route pattern.
+func pathParams(pattern string) []*huma.Param {
+	docs := map[string]string{"vpc": "VPC name", "name": "resource name", "tier": "tier name", "number": "revision or rule number"}
+	var out []*huma.Param
+	for part := range strings.SplitSeq(pattern, "/") {
+		if name, ok := strings.CutPrefix(part, "{"); ok {
+			name = strings.TrimSuffix(name, "}")
+			out = append(out, &huma.Param{Name: name, In: "path", Required: true, Description: docs[name], Schema: nameSchema()})
+		}
+	}
+	return out
+}

@@ -1,0 +1,66 @@
+package server
+
+import (
+	"crypto/rand"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"testing"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/ovn-vpc/ovn-vpc/server/auth"
+	"github.com/ovn-vpc/ovn-vpc/server/internal/servertest"
+)
+
+// testServer is a Server without a database. Tests feed its hub directly.
+type testServer struct {
+	*Server
+	logs      *servertest.LogBuffer
+	tokenFile string
+	token     string // of the principal "all", a viewer of all VPCs
+	tokenLine string
+}
+
+// newTestServer returns a server whose token file contains lines and s.tokenLine. Its hub has the
+// epoch 7 and is not ready yet.
+func newTestServer(t *testing.T, lines ...string) *testServer {
+	s := &testServer{logs: &servertest.LogBuffer{}}
+	s.token, s.tokenLine = newToken(t, "all", auth.Viewer, "*")
+	s.tokenFile = servertest.NewTokenFile(t, append(lines, s.tokenLine)...)
+	var err error
+	s.Server, err = New(Options{
+		Engine:    engine.New(engine.EmptyDatabase{}, "default", "server"),
+		TokenFile: s.tokenFile,
+		Metrics:   prometheus.NewRegistry(),
+		Version:   map[string]string{"version": "v1"},
+		Log:       slog.New(slog.NewTextHandler(s.logs, nil)),
+		Now:       time.Now,
+		Rand:      func() uint64 { return 7 },
+	})
+	require.NoError(t, err)
+	return s
+}
+
+// newToken returns a new token and its line for the token file.
+func newToken(t *testing.T, name string, role auth.Role, vpcs ...string) (token, line string) {
+	token, credential, err := auth.NewToken(rand.Reader)
+	require.NoError(t, err)
+	return token, auth.Grant{Principal: auth.Principal{Name: name, Role: role, VPCs: vpcs}, Credential: credential}.String()
+}
+
+// authenticateRequest sends a request through the authentication middleware. It returns the
+// response and the principal that the next handler saw.
+func (s *testServer) authenticateRequest(path, authorization string) (*httptest.ResponseRecorder, auth.Principal) {
+	r := httptest.NewRequest(http.MethodGet, path, nil)
+	if authorization != "" {
+		r.Header.Set("Authorization", authorization)
+	}
+	w := httptest.NewRecorder()
+	var principal auth.Principal
+	requireAuthentication(s.authenticator)(w, r, func(_ http.ResponseWriter, r *http.Request) { principal = callerOf(r).Principal })
+	return w, principal
+}

@@ -1,0 +1,110 @@
+// Package demo_test runs the demo scenarios and checks their results. It uses a lab in network
+// namespaces or, with -compose, the running container lab.
+package demo_test
+
+import (
+	"context"
+	"flag"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/lab"
+	"github.com/ovn-vpc/ovn-vpc/internal/lab/compose"
+	"github.com/ovn-vpc/ovn-vpc/internal/lab/demo"
+	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
+	_ "github.com/ovn-vpc/ovn-vpc/internal/testflag"
+	"github.com/ovn-vpc/ovn-vpc/test/program"
+)
+
+const repoRoot = "../.."
+
+var useCompose = flag.Bool("compose", false, "use the running lab of docker-compose.yml")
+
+func openEnvironment(t *testing.T) demo.Environment {
+	t.Helper()
+	if *useCompose {
+		env, err := compose.Open(context.WithoutCancel(t.Context()), repoRoot)
+		require.NoError(t, err)
+		t.Cleanup(func() { require.NoError(t, env.Close()) })
+		return env
+	}
+	binary := program.Build(t, repoRoot)
+	env := demo.NewNamespaceEnvironment(context.WithoutCancel(t.Context()), labtest.NewTestLab(t, lab.Options{Hypervisors: 3}), binary, repoRoot)
+	t.Cleanup(func() { require.NoError(t, env.Close()) })
+	return env
+}
+
+func TestDemoScenarios(t *testing.T) {
+	if *useCompose {
+		t.Run("guests recover after hypervisor restart", testGuestsRecoverAfterRestart)
+	}
+	report, err := demo.Run(t.Context(), openEnvironment(t), t.Output())
+	require.NoError(t, err)
+	t.Run("connectivity", func(t *testing.T) { requireConnectivity(t, report.Connectivity) })
+	t.Run("ACL replacement", func(t *testing.T) { requireReplacement(t, report.ACLReplacement) })
+	t.Run("migration", func(t *testing.T) { requireMigration(t, report.Migration) })
+	t.Run("routing paths", func(t *testing.T) { requirePaths(t, report.Paths) })
+}
+
+// requireConnectivity checks every pair of guests against the policy in the example's README.
+func requireConnectivity(t *testing.T, results []demo.Connectivity) {
+	ports := []uint16{9, 80, 443, 5432, 8080}
+	type expectation struct {
+		ping bool
+		tcp  map[uint16]lab.Outcome // other ports must time out
+	}
+	betweenTiers := map[string]expectation{
+		"web-app": {ping: true, tcp: map[uint16]lab.Outcome{8080: lab.Answered}},
+		"web-db":  {tcp: map[uint16]lab.Outcome{5432: lab.Refused}},
+		"app-web": {ping: true, tcp: map[uint16]lab.Outcome{80: lab.Answered, 443: lab.Answered}},
+		"app-db":  {tcp: map[uint16]lab.Outcome{5432: lab.Answered}},
+		"db-web":  {},
+		"db-app":  {},
+	}
+	require.Len(t, results, 5*4)
+	for _, r := range results {
+		from, _, _ := strings.Cut(r.From, "-")
+		to, _, _ := strings.Cut(r.To, "-")
+		want, crossTier := betweenTiers[from+"-"+to]
+		require.True(t, crossTier || from == to, "%s to %s", r.From, r.To)
+		require.Equal(t, want.ping || from == to, r.Ping, "ping from %s to %s", r.From, r.To)
+		require.Len(t, r.TCP, len(ports))
+		for _, port := range ports {
+			outcome := lab.TimedOut
+			if from == to {
+				outcome = lab.Answered
+			} else if special, ok := want.tcp[port]; ok {
+				outcome = special
+			}
+			require.Equal(t, outcome, r.TCP[port], "tcp %d from %s to %s", port, r.From, r.To)
+		}
+	}
+}
+
+func requireReplacement(t *testing.T, r demo.ACLReplacement) {
+	require.Greater(t, r.AllowedReplies, 100)
+	require.Less(t, r.MaxGap, time.Second, "the stream stalled although both ACLs allow it")
+	require.Zero(t, r.DeniedReplies, "messages passed an ACL that denies them")
+	require.Equal(t, lab.TimedOut, r.NewConnection)
+	require.True(t, r.Resumed)
+}
+
+func requireMigration(t *testing.T, m demo.Migration) {
+	require.Equal(t, [3]string{"hv1", "hv3", "hv3"}, [3]string{m.From, m.To, m.Chassis})
+	require.Greater(t, m.Sent, 10)
+	require.GreaterOrEqual(t, m.Received, m.Sent*9/10, "too many of %d pings were lost", m.Sent)
+}
+
+func requirePaths(t *testing.T, results []demo.Path) {
+	const n = demo.PingCount
+	type counts = []demo.PacketCount
+	require.Equal(t, []demo.Path{
+		{From: "web-1", To: "app-1", Distributed: true, Packets: counts{{}, {}, {}}},
+		{From: "web-1", To: "app-2", Distributed: true, Packets: counts{{In: n, Out: n}, {In: n, Out: n}, {}}},
+		{From: "web-1", To: "app-1", Packets: counts{{In: 2 * n, Out: 2 * n}, {}, {In: 2 * n, Out: 2 * n}}},
+		{From: "web-1", To: "app-2", Packets: counts{{In: n, Out: n}, {In: n, Out: n}, {In: 2 * n, Out: 2 * n}}},
+	}, results)
+}

@@ -1,0 +1,59 @@
+package demo_test
+
+import (
+	"context"
+	"encoding/json"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/lab/compose"
+)
+
+const (
+	// recoveryTimeout limits the wait for guests after a hypervisor restarts.
+	recoveryTimeout = 3 * time.Minute
+	// pingTimeout limits one ping, because a command can hang in a container that is stopping. On a
+	// busy host, Compose alone takes several seconds to start.
+	pingTimeout = 20 * time.Second
+)
+
+// testGuestsRecoverAfterRestart restarts hv1 in several ways. Its guests must regain connectivity
+// to and from hv2 without intervention.
+func testGuestsRecoverAfterRestart(t *testing.T) {
+	l, err := compose.Open(t.Context(), repoRoot)
+	require.NoError(t, err)
+	require.NoError(t, l.Close()) // The restart would break the RPC connection to hv1.
+	for name, commands := range map[string][][]string{
+		"restarted":            {{"restart", "hv1"}},
+		"killed":               {{"kill", "hv1"}, {"start", "hv1"}},
+		"ovs-vswitchd crashed": {{"exec", "-T", "hv1", "bash", "-c", "kill -KILL $(cat /run/openvswitch/ovs-vswitchd.pid)"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			for _, command := range commands {
+				_, err := l.Compose(t.Context(), command...)
+				require.NoError(t, err)
+			}
+			for _, ping := range []struct{ hypervisor, from, to string }{{"hv1", "web-1", "app-2"}, {"hv2", "web-2", "app-1"}} {
+				to := getAddress(t, l, ping.to)
+				require.Eventually(t, func() bool {
+					ctx, cancel := context.WithTimeout(t.Context(), pingTimeout)
+					defer cancel()
+					_, err := l.Compose(ctx, "exec", "-T", ping.hypervisor, "ip", "netns", "exec", ping.from, "ping", "-n", "-c1", "-W1", to)
+					return err == nil
+				}, recoveryTimeout, 100*time.Millisecond, "%s on %s does not reach %s", ping.from, ping.hypervisor, ping.to)
+			}
+		})
+	}
+}
+
+func getAddress(t *testing.T, l *compose.Lab, attachment string) string {
+	t.Helper()
+	out, err := l.RunCLI(t.Context(), "", "get", "attachment", attachment, "--vpc", "shop", "-o", "json")
+	require.NoError(t, err)
+	var found struct{ Status struct{ Addresses []string } }
+	require.NoError(t, json.Unmarshal([]byte(out), &found))
+	require.NotEmpty(t, found.Status.Addresses, out)
+	return found.Status.Addresses[0]
+}

@@ -3,15 +3,16 @@ SHELL := bash
 .DEFAULT_GOAL := help
 
 MODULE := github.com/ovn-vpc/ovn-vpc
-STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
+GOLANGCI_LINT := github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
+ACTIONLINT := github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
 GOTESTSUM := gotest.tools/gotestsum@v1.13.0
 # Where `make setup-compat` unpacks other versions of Debian.
 OVN_VPC_CACHE ?= $(HOME)/.cache/ovn-vpc
 export OVN_VPC_CACHE
 
-# Tests with hypervisors in network namespaces: for root alone.
-WIRE := ^$(MODULE)/(internal/lab|test/(wire|scene|agent|limits|faults/nb).*)$$
-# Other OVN versions, by Debian's names: 25.03 and 26.03.
+# These tests create network namespaces, so they need root.
+WIRE := ^$(MODULE)/(internal/lab|test/(wire|demo|agent|limits|faults/nb).*)$$
+# The Debian suites that provide OVN 25.03 and 26.03.
 SUITES := trixie sid
 # The tests whose OVN comes from internal/lab/labtest run on every version.
 COMPAT = $$(go list -test -f '{{.ImportPath}} {{join .Deps " "}} ' ./... | \
@@ -41,11 +42,11 @@ help: ## show the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-18s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 .PHONY: setup
-setup: ## install the Debian packages that are missing (uses sudo when not root)
+setup: ## install missing Debian packages (uses sudo unless run as root)
 	@hack/setup.sh
 
 .PHONY: setup-compat
-setup-compat: ## setup, and unpack OVN 25.03 and 26.03 into OVN_VPC_CACHE (root)
+setup-compat: ## also unpack OVN 25.03 and 26.03 into OVN_VPC_CACHE (root)
 	@hack/setup.sh compat $(SUITES)
 
 .PHONY: build
@@ -60,81 +61,87 @@ generate: ## regenerate the database models from nbdb/ovn-nb.ovsschema
 bin/gotestsum: Makefile
 	GOBIN='$(CURDIR)/bin' go install $(GOTESTSUM)
 
+bin/golangci-lint: Makefile
+	GOBIN='$(CURDIR)/bin' go install $(GOLANGCI_LINT)
+
+bin/actionlint: Makefile
+	GOBIN='$(CURDIR)/bin' go install $(ACTIONLINT)
+
 .PHONY: demo
-demo: setup build ## three tiers on hypervisors in namespaces: who reaches whom, a list replaced, a migration, the underlay
+demo: setup build ## run a three-tier VPC on hypervisors in network namespaces (root)
 	@go run ./hack/demo
 
 .PHONY: lab-up
-lab-up: ## start the lab of docker-compose.yml: central OVN, three hypervisors, ovn-vpc, guests
+lab-up: ## start the Docker Compose lab
 	@hack/setup.sh engine
 	@hack/lab.sh up
 
 .PHONY: lab-demo
-lab-demo: ## play the scenes of `make demo` there
+lab-demo: ## run the demo in the lab
 	@hack/lab.sh demo
 
 .PHONY: lab-test
-lab-test: bin/gotestsum ## restart and kill a hypervisor, then play them and check what they come to
+lab-test: bin/gotestsum ## restart a hypervisor, then run the demo in the lab and check its results
 	@hack/lab.sh test
 
 .PHONY: lab-down
-lab-down: ## stop the lab; its databases stay in volumes
+lab-down: ## stop the lab and keep its databases
 	@hack/lab.sh down
 
 .PHONY: lab-purge
-lab-purge: ## stop the lab and forget it: volumes, image, and the engine of its own if it has one
+lab-purge: ## stop the lab and delete its volumes, image and private Docker engine
 	@hack/lab.sh purge
 
 .PHONY: test
-test: setup build bin/gotestsum ## set up and test on the installed OVN with a fixed seed; LONG=1 for all cases, SEED=N for other ones (root)
-	@[ "$$(id -u)" = 0 ] || echo "make test: not root: the tests with hypervisors need it and will fail. Run it as root, or make test-unit." >&2
+test: setup build bin/gotestsum ## run the tests; LONG=1 adds the slow ones, SEED=N changes the seed (root)
+	@[ "$$(id -u)" = 0 ] || echo "make test: the packet tests will fail without root. Run as root, or use make test-unit." >&2
 	@$(call gotest,$(SLOW) ./...)
 
 STAGES := lint test test-compat test-bench test-kernel test-lab test-race fuzz
 
 .PHONY: test-all
-test-all: ## every stage in long mode with a fresh seed; SEED=N replays, STAGES=... selects (root)
+test-all: ## run all stages in long mode with a new seed; SEED=N replays, STAGES=... selects (root)
 	@SEED='$(SEED)' hack/test-all.sh $(STAGES)
 
 .PHONY: test-lab
-test-lab: ## lab-up, lab-test and lab-down
+test-lab: ## start, test and stop the lab
 	@trap 'hack/lab.sh down' EXIT; make lab-up; make lab-test
 
 .PHONY: test-compat-short
-test-compat-short: ## the tests that depend most on the OVN version, on 26.03 (root)
+test-compat-short: ## run the most version-dependent tests on OVN 26.03 (root)
 	@$(MAKE) --no-print-directory test-compat SUITES=sid COMPAT='$(COMPAT_SHORT)'
 
 .PHONY: test-unit
-test-unit: build bin/gotestsum ## all tests that need no root: without hypervisors
+test-unit: build bin/gotestsum ## run the tests that do not need root
 	@$(call gotest,$$(go list ./... | grep -Ev '$(WIRE)'))
 
 .PHONY: test-compat
-test-compat: setup-compat build bin/gotestsum ## database, pipeline and wire tests on OVN 25.03 and 26.03 (root)
+test-compat: setup-compat build bin/gotestsum ## run the tests that use OVN on versions 25.03 and 26.03 (root)
 	@failed=; for suite in $(SUITES); do \
 		echo "== OVN of Debian $$suite"; \
 		OVN_VPC_TEST_ROOT="$$OVN_VPC_CACHE/$$suite" $(call gotest,$(COMPAT)) || failed="$$failed $$suite"; \
 	done; [ -z "$$failed" ] || { echo "make test-compat: failed on$$failed" >&2; exit 1; }
 
 .PHONY: test-kernel
-test-kernel: ## all wire tests on the kernel datapath, in a qemu VM; RUN=pattern selects tests
+test-kernel: ## run the packet tests on the kernel datapath in a qemu VM; RUN=pattern selects tests
 	@hack/kernel/run.sh 40 '$(value RUN)'
 
 .PHONY: test-kernel-short
-test-kernel-short: ## gateway ping, ICMP errors, reflection, fragments and basic ACLs on the kernel datapath
-	@hack/kernel/run.sh 15 '^TestWire$$/^(AcrossTiers|AlwaysWorks|Router|Fragments)'
+test-kernel-short: ## run a subset of test-kernel
+	@hack/kernel/run.sh 15 '^TestWire$$/^(AcrossTiers|Infrastructure|Router|Fragments)'
 
 .PHONY: test-faults
-test-faults: setup build bin/gotestsum ## the tests that kill writers and databases alone, COUNT of each fault, and what the audit of all committed states says
+test-faults: setup build bin/gotestsum ## run the fault injection tests; COUNT=N sets the number of faults (root)
 	@$(call gotest,./test/audit/... ./test/faults/... -timeout 2h $(if $(COUNT),-cases $(COUNT)))
 	@grep -oE 'faults: [0-9]+ tried, [0-9]+ states checked, [0-9]+' bin/$@.json | \
 		awk '{t += $$2; s += $$4; v += $$7} END {print "faults: " t " tried, " s " states checked, " v " violations"}'
 
 # go test -fuzz takes one target at a time.
-FUZZ := model:FuzzLoad translate/match:FuzzParse internal/analysis/trace:FuzzReadSummary internal/analysis:FuzzExplain server:FuzzCall
+FUZZ := model/manifest:FuzzLoad translate/match:FuzzParse internal/analysis/trace:FuzzParseSummary internal/analysis:FuzzExplain server:FuzzCall
 FUZZTIME ?= 30s
 
 .PHONY: fuzz
-fuzz: ## feed the readers made-up input, FUZZTIME=30s each
+fuzz: ## fuzz the parsers, for FUZZTIME=30s each
 	@failed=; for target in $(FUZZ); do \
 		echo "== $$target"; \
 		go test -run '^$$' -fuzz "^$${target#*:}$$" -fuzztime $(FUZZTIME) "./$${target%:*}" || failed="$$failed $$target"; \
@@ -142,14 +149,18 @@ fuzz: ## feed the readers made-up input, FUZZTIME=30s each
 
 .PHONY: test-race
 test-race: PROGRAM :=
-test-race: setup bin/gotestsum ## the concurrent packages with the race detector, always on the default cases; RACE=./... for all (root)
+test-race: setup bin/gotestsum ## run the race detector on the concurrent packages; RACE=./... for all (root)
 	@GOFLAGS=-race OVN_VPC_TEST_LONG=0 OVN_VPC_TEST_SEED=1 $(call gotest,$(RACE) -timeout 60m)
 
 .PHONY: lint
-lint: ## gofmt, go vet and staticcheck
-	@unformatted=$$(gofmt -l .); [ -z "$$unformatted" ] || { echo "gofmt -w these:"$$'\n'"$$unformatted" >&2; exit 1; }
-	go vet ./...
-	go run $(STATICCHECK) ./...
+lint: bin/golangci-lint bin/actionlint ## run golangci-lint and actionlint
+	bin/golangci-lint run
+	bin/actionlint .github/workflows/*.yml
+
+.PHONY: docs
+docs: ## regenerate the reference pages and the command output in the documentation
+	go test ./internal/cli -run '^TestDocs' -update
+	go test ./test/docs -update
 
 SCALE ?= 1
 
@@ -168,5 +179,5 @@ microbench: ## run the Go benchmarks of single packages
 	go test -run '^$$' -bench . -benchmem $$(go list ./... | grep -v /hack/bench)
 
 .PHONY: clean
-clean: ## remove what was built (not OVN_VPC_CACHE)
+clean: ## remove bin/
 	rm -rf bin

@@ -114,6 +114,6 @@ func exhaustionError(within ID, pools []*ipam.Pool) error {
 	for _, pool := range pools {
 		size, prefixes = size+pool.Size(), append(prefixes, pool.Prefix)
 	}
-	return fmt.Errorf("%s has no free address left: all %d allocatable addresses of %s are assigned or listed in allowedAddresses",
+	return fmt.Errorf("%s has no free address left: all %d allocatable addresses of %s are in use",
 		within, size, joinValues(prefixes))
 }

@@ -105,7 +105,7 @@ func checkInterfaceID(text string) error {
 		return err
 	}
 	parts := strings.Split(text, "/")
-	if len(parts) == 3 && syntax.IsHostLabel(parts[0]) && syntax.IsHostLabel(parts[1]) && (parts[2] == "gw" || parts[2] == "rtr") {
+	if len(parts) == 3 && syntax.IsHostLabel(parts[0]) && (parts[2] == "gw" || parts[2] == "rtr") {
 		return diag.NewError(diag.Quote(text)+" is reserved for router ports",
 			"choose an ID that is not of the form VPC/TIER/gw or VPC/TIER/rtr")
 	}

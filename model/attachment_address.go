@@ -29,9 +29,21 @@ func familyOf(addr netip.Addr) IPFamily {
 
 func (f IPFamily) contains(addr netip.Addr) bool { return familyOf(addr) == f }
 
+// findFirst returns the first address of the family. The result is invalid if there is none.
+func (f IPFamily) findFirst(addrs []netip.Addr) netip.Addr {
+	if i := slices.IndexFunc(addrs, f.contains); i >= 0 {
+		return addrs[i]
+	}
+	return netip.Addr{}
+}
+
+// addressClaim has no value if the address is not allocated yet.
 func addressClaim(tier ID, addr netip.Addr) Claim {
-	return Claim{Within: tier, Type: "address", Value: addr.String(), DelayReuse: true,
-		problem: "%s is already used by", fix: "choose another address"}
+	c := Claim{Within: tier, Type: "address", DelayReuse: true, problem: "%s is already used by", fix: "choose another address"}
+	if addr.IsValid() {
+		c.Value = addr.String()
+	}
+	return c
 }
 
 // sharedAddressClaim keeps a virtual IP in allowedAddresses from being allocated.

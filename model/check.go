@@ -120,6 +120,28 @@ func checkUnique[T comparable](c *checker, field string, list []T) {
 	}
 }
 
+// checkNotEmpty rejects an explicit empty list, where omitting the field could mean "all".
+func checkNotEmpty[T any](c *checker, field string, list []T) {
+	if list != nil && len(list) == 0 {
+		c.reject(field, "must not be empty", "add an entry, or remove the field to use its default")
+	}
+}
+
+// checkNames checks a list of distinct names.
+func (c *checker) checkNames(field string, names []string, limit int, rule syntax.Rule) {
+	c.checkSize(field, len(names), limit, "entries")
+	checkUnique(c, field, names)
+	for i, name := range names {
+		c.checkRequired(fieldpath.Index(field, i), name, rule)
+	}
+}
+
+func (c *checker) checkRange(field string, value, lowest, highest int) {
+	if value < lowest || value > highest {
+		c.reject(field, fmt.Sprintf("%d is out of range", value), fmt.Sprintf("must be between %d and %d", lowest, highest))
+	}
+}
+
 func (c *checker) checkMetadata() {
 	meta := c.resource.Metadata
 	c.checkRequired("metadata.name", meta.Name, syntax.DNSLabel)

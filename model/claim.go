@@ -16,6 +16,8 @@ type Claim struct {
 	Value string
 	// Advisory claims only steer allocation. Several resources may hold one.
 	Advisory bool
+	// Shareable lets the Versioned resources of one VPC hold the value together, if all their claims on it are shareable.
+	Shareable bool
 	// DelayReuse makes the value the last choice of allocation after its release.
 	DelayReuse bool
 
@@ -62,3 +64,13 @@ func (r *Resource) RequestClaim() Claim {
 
 // PortClaim returns the claim on the name of a logical switch port.
 func PortClaim(name string) Claim { return Claim{Type: "port", Value: name} }
+
+// StoredClaims returns the claims for which a resource of the graph has a row in the database. The
+// row of a shareable claim belongs to its first holder. r may be nil.
+func (g *Graph) StoredClaims(r *Resource) []Claim {
+	if r == nil {
+		return nil
+	}
+	precedes := func(holder ID) bool { return CompareIDs(holder, r.ID()) < 0 }
+	return slices.DeleteFunc(r.Claims(), func(c Claim) bool { return c.Advisory || c.Shareable && slices.ContainsFunc(g.Holders(c), precedes) })
+}

@@ -57,7 +57,7 @@ func (s *TierSpec) checkDHCP(c *checker) {
 		_, err := dhcpopt.Parse(name, d.Options[name])
 		c.rejectOnError(fieldpath.Key("spec.dhcp.options", name), err)
 	}
-	if len(d.Options) > 0 && s.hasValidCIDRs() && !s.hasIPv4() {
+	if len(d.Options) > 0 && allValid(s.CIDRs) && !s.hasIPv4() {
 		c.warn("spec.dhcp.options", "has no effect: these are DHCPv4 options, and the tier has no IPv4 prefix", "remove the field")
 	}
 	d.checkBootFiles(c)

@@ -74,7 +74,7 @@ func (s *TierSpec) checkRoutes(c *checker) bool {
 	for i, r := range s.DHCP.Routes {
 		if !r.Destination.IsValid() {
 			c.reject(fieldpath.Index(field, i)+".destination", "is required", "use a prefix, such as 172.16.0.0/16")
-		} else if s.hasValidCIDRs() {
+		} else if allValid(s.CIDRs) {
 			s.checkDestination(c, fieldpath.Index(field, i)+".destination", r.Destination)
 			s.checkNextHop(c, fieldpath.Index(field, i)+".nextHop", r)
 		}

@@ -25,7 +25,13 @@ type OfferingStatus struct {
 
 const ruleLimitField = "spec.limits.aclRules"
 
-func limitField(kind Kind) string { return "spec.limits." + kind.Plural() }
+func limitField(kind Kind) string {
+	name := kind.displayPlural()
+	if name != kind.Plural() { // an acronym
+		return "spec.limits." + kind.Plural()
+	}
+	return "spec.limits." + name[:1] + string(kind[1:]) + "s"
+}
 
 func (s *VPCOfferingSpec) setDefaults()         {}
 func (s *VPCOfferingSpec) normalize(*Resource)  {}

@@ -23,6 +23,8 @@ type Ref struct {
 	Index Index
 	// Optional is set if the target need not exist.
 	Optional bool
+	// Weak is set if deleting the target removes the reference instead of being rejected. The spec must be a detacher.
+	Weak bool
 	// ShadowedBy makes the reference inactive while that resource exists.
 	ShadowedBy ID
 }
@@ -58,11 +60,49 @@ func (r *Resource) siblingID(kind Kind, name string) ID {
 	return ID{Kind: kind, VPC: r.Metadata.VPC, Name: name}
 }
 
-// Users returns the resources that prevent the deletion of id.
+// Users returns the resources that refer to id. They prevent its deletion, unless RefersWeakly is true.
 func Users(v View, id ID) []*Resource {
 	return slices.DeleteFunc(v.Referrers(id, IndexAll), func(user *Resource) bool {
 		return !slices.ContainsFunc(user.Refs(), func(ref Ref) bool { return ref.To == id && ref.isActive(v) })
 	})
+}
+
+// RefersWeakly reports whether all of the resource's references to target are weak.
+func (r *Resource) RefersWeakly(target ID) bool {
+	return !slices.ContainsFunc(r.Refs(), func(ref Ref) bool { return ref.To == target && !ref.Weak })
+}
+
+// findRefField returns the path of the field that refers to target.
+func (r *Resource) findRefField(target ID) string {
+	for _, ref := range r.Refs() {
+		if ref.To == target {
+			return ref.Field
+		}
+	}
+	return ""
+}
+
+// refResolver is a Spec with references whose defaults depend on other resources.
+type refResolver interface {
+	resolveRefs(v View, r *Resource) Spec
+}
+
+// ResolveRefs returns r with the references that the user may omit, such as the gateway of a floating IP.
+func (r *Resource) ResolveRefs(v View) *Resource {
+	if spec, ok := r.Spec.(refResolver); ok {
+		return r.WithSpec(spec.resolveRefs(v, r))
+	}
+	return r
+}
+
+// removeName returns a copy of the list without the name, or nil if nothing remains.
+func removeName(names []string, name string) (rest []string) {
+	for _, other := range names {
+		if other != name {
+			rest = append(rest, other)
+		}
+	}
+	return rest
 }
 
 // detacher is a Spec that can outlive some of the resources it refers to.

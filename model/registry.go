@@ -18,13 +18,21 @@ const (
 	KindAttachment  Kind = "Attachment"
 	KindRoute       Kind = "Route"
 	KindExpectation Kind = "Expectation"
+
+	KindExternalNetwork Kind = "ExternalNetwork"
+	KindGateway         Kind = "Gateway"
+	KindFloatingIP      Kind = "FloatingIP"
+	KindPortForward     Kind = "PortForward"
+	KindLoadBalancer    Kind = "LoadBalancer"
 )
 
-// registry lists the kinds in the order in which resources are sorted and exported.
+// registry lists the kinds in the order in which resources are sorted, exported and allocated.
 var registry = sync.OnceValue(func() []KindInfo {
 	return []KindInfo{
 		{Kind: KindVPCOffering, Plural: "vpcofferings", Path: "offerings", NamePrefix: "o", Aliases: []string{"offering", "offerings"},
 			Global: true, Lifecycle: Shared, Strict: true, NewSpec: newSpec[VPCOfferingSpec], NewStatus: newStatus[OfferingStatus]},
+		{Kind: KindExternalNetwork, Plural: "externalnetworks", Path: "externalnetworks", NamePrefix: "n", Aliases: []string{"extnet", "extnets"},
+			Global: true, Lifecycle: Shared, Strict: true, NewSpec: newSpec[ExternalNetworkSpec], NewStatus: newStatus[ExternalNetworkStatus]},
 		{Kind: KindVPC, Plural: "vpcs", Path: "vpcs", NamePrefix: "v",
 			Global: true, Lifecycle: Versioned, NewSpec: newSpec[VPCSpec], NewStatus: newStatus[VPCStatus]},
 		{Kind: KindACL, Plural: "acls", Path: "acls", NamePrefix: "l", maxPerVPC: MaxACLs,
@@ -35,6 +43,18 @@ var registry = sync.OnceValue(func() []KindInfo {
 			Lifecycle: Runtime, AffectsTraffic: true, NewSpec: newSpec[AttachmentSpec], NewStatus: newStatus[AttachmentStatus]},
 		{Kind: KindRoute, Plural: "routes", Path: "routes", NamePrefix: "r", maxPerVPC: MaxRoutes,
 			Lifecycle: Versioned, AffectsTraffic: true, Strict: true, NewSpec: newSpec[RouteSpec]},
+		{Kind: KindGateway, Plural: "gateways", Path: "gateways", NamePrefix: "g", Aliases: []string{"gw", "gws"},
+			maxPerVPC: MaxGateways, Lifecycle: Versioned, AffectsTraffic: true, Strict: true,
+			NewSpec: newSpec[GatewaySpec], NewStatus: newStatus[GatewayStatus]},
+		{Kind: KindFloatingIP, Plural: "floatingips", Path: "floatingips", NamePrefix: "f", Aliases: []string{"fip", "fips"},
+			Lifecycle: Runtime, AffectsTraffic: true, Strict: true,
+			NewSpec: newSpec[FloatingIPSpec], NewStatus: newStatus[FloatingIPStatus]},
+		{Kind: KindPortForward, Plural: "portforwards", Path: "portforwards", NamePrefix: "p", Aliases: []string{"pf", "pfs"},
+			maxPerVPC: MaxPortForwards, Lifecycle: Versioned, AffectsTraffic: true, Strict: true,
+			NewSpec: newSpec[PortForwardSpec], NewStatus: newStatus[PortForwardStatus]},
+		{Kind: KindLoadBalancer, Plural: "loadbalancers", Path: "loadbalancers", NamePrefix: "b", Aliases: []string{"lb", "lbs"},
+			maxPerVPC: MaxLoadBalancers, Lifecycle: Versioned, AffectsTraffic: true, Strict: true,
+			NewSpec: newSpec[LoadBalancerSpec], NewStatus: newStatus[LoadBalancerStatus]},
 		{Kind: KindExpectation, Plural: "expectations", Path: "expectations", NamePrefix: "e", maxPerVPC: MaxExpectations,
 			Lifecycle: Versioned, Strict: true, NewSpec: newSpec[ExpectationSpec]},
 	}
@@ -42,16 +62,21 @@ var registry = sync.OnceValue(func() []KindInfo {
 
 // Limits are the quotas of an offering. A nil limit means unlimited.
 type Limits struct {
-	VPCs        *int `json:"vpcs,omitempty" doc:"Maximum number of VPCs that use the offering. Default: no quota."`
-	Tiers       *int `json:"tiers,omitempty" doc:"Maximum number of tiers per VPC. Default: no quota."`
-	Attachments *int `json:"attachments,omitempty" doc:"Maximum number of attachments per VPC. Default: no quota."`
-	Routes      *int `json:"routes,omitempty" doc:"Maximum number of routes per VPC. Default: no quota."`
-	ACLRules    *int `json:"aclRules,omitempty" doc:"Maximum number of ACL rules per VPC. A rule counts once per prefix in its cidrs and tiers, and more if it has many ports. Default: no quota."`
+	VPCs          *int `json:"vpcs,omitempty" doc:"Maximum number of VPCs that use the offering. Default: no quota."`
+	Tiers         *int `json:"tiers,omitempty" doc:"Maximum number of tiers per VPC. Default: no quota."`
+	Attachments   *int `json:"attachments,omitempty" doc:"Maximum number of attachments per VPC. Default: no quota."`
+	Routes        *int `json:"routes,omitempty" doc:"Maximum number of routes per VPC. Default: no quota."`
+	Gateways      *int `json:"gateways,omitempty" doc:"Maximum number of gateways per VPC. Default: no quota."`
+	FloatingIPs   *int `json:"floatingIPs,omitempty" doc:"Maximum number of floating IPs per VPC. Default: no quota."`
+	PortForwards  *int `json:"portForwards,omitempty" doc:"Maximum number of port forwards per VPC. Default: no quota."`
+	LoadBalancers *int `json:"loadBalancers,omitempty" doc:"Maximum number of load balancers per VPC. Default: no quota."`
+	ACLRules      *int `json:"aclRules,omitempty" doc:"Maximum number of ACL rules per VPC. A rule counts once per prefix in its cidrs and tiers, and more if it has many ports. Default: no quota."`
 }
 
 // byKind returns the limits on the number of resources. Each is named like its kind's plural.
 func (l Limits) byKind() map[Kind]*int {
-	return map[Kind]*int{KindVPC: l.VPCs, KindTier: l.Tiers, KindAttachment: l.Attachments, KindRoute: l.Routes}
+	return map[Kind]*int{KindVPC: l.VPCs, KindTier: l.Tiers, KindAttachment: l.Attachments, KindRoute: l.Routes,
+		KindGateway: l.Gateways, KindFloatingIP: l.FloatingIPs, KindPortForward: l.PortForwards, KindLoadBalancer: l.LoadBalancers}
 }
 
 // Lifecycle determines how changes to a kind are ordered and recorded.

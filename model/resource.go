@@ -68,7 +68,7 @@ func CompareIDs(a, b ID) int {
 // Metadata holds the fields that all kinds share.
 type Metadata struct {
 	Name        string            `json:"name" doc:"Name of the resource. Must be a DNS label: 1 to 63 lowercase letters, digits and hyphens."`
-	VPC         string            `json:"vpc,omitempty" doc:"VPC that the resource belongs to. Required, except for VPC and VPCOffering, which must omit it."`
+	VPC         string            `json:"vpc,omitempty" doc:"VPC that the resource belongs to. Required, except for VPC, VPCOffering and ExternalNetwork, which must omit it."`
 	Description string            `json:"description,omitempty" doc:"Free-form description: one line of at most 255 characters."`
 	Labels      map[string]string `json:"labels,omitempty" doc:"Up to 64 key-value pairs for selecting resources, in Kubernetes label syntax."`
 	Annotations map[string]string `json:"annotations,omitempty" doc:"Arbitrary strings for other tools, with keys in label syntax. At most 16 KiB in total."`
@@ -91,7 +91,7 @@ type Resource struct {
 }
 
 // Spec is the kind-specific part of a resource. A kind may also implement the optional interfaces
-// claimer, detacher, inliner, dependencyFilter, allocatable, statusReporter and HostConfigurer.
+// claimer, refResolver, detacher, inliner, dependencyFilter, allocatable, statusReporter and HostConfigurer.
 type Spec interface {
 	// setDefaults sets the default values, before a document is decoded over them.
 	setDefaults()

@@ -42,10 +42,7 @@ func (NextHop) SyntaxHint() string {
 // NextHopAddress returns the attachment's first address in the destination's
 // family. The result is invalid if there is none.
 func (s *RouteSpec) NextHopAddress(attachment *AttachmentSpec) netip.Addr {
-	if i := slices.IndexFunc(attachment.Addresses, s.family().contains); i >= 0 {
-		return attachment.Addresses[i]
-	}
-	return netip.Addr{}
+	return s.family().findFirst(attachment.Addresses)
 }
 
 func (s *RouteSpec) family() IPFamily { return familyOf(s.Destination.Addr()) }
@@ -56,13 +53,7 @@ func (s *RouteSpec) setDefaults()        {}
 func (s *RouteSpec) normalize(*Resource) {}
 
 func (s *RouteSpec) checkFields(c *checker) {
-	if !s.Destination.IsValid() {
-		c.reject("spec.destination", "is required", "use a prefix, such as 172.16.0.0/16")
-	}
-	// A destination may contain special ranges, as a default route does.
-	if special, ok := iputil.FindSpecialRange(s.Destination); ok && special.Prefix.Bits() <= s.Destination.Bits() {
-		c.reject("spec.destination", fmt.Sprintf("%s is in %s", s.Destination, special), "use a routable unicast prefix")
-	}
+	c.checkDestination("spec.destination", s.Destination)
 	switch {
 	case s.Blackhole && s.NextHops != nil:
 		c.reject("spec.nextHops", "cannot be combined with spec.blackhole", "remove one of them")
@@ -73,6 +64,16 @@ func (s *RouteSpec) checkFields(c *checker) {
 	checkUnique(c, "spec.nextHops", s.NextHops)
 	for i, hop := range s.NextHops {
 		c.checkRequired(nextHopField(i), hop.Attachment, syntax.DNSLabel)
+	}
+}
+
+func (c *checker) checkDestination(field string, destination netip.Prefix) {
+	if !destination.IsValid() {
+		c.reject(field, "is required", "use a prefix, such as 172.16.0.0/16")
+	}
+	// A destination may contain special ranges, as a default route does.
+	if special, ok := iputil.FindSpecialRange(destination); ok && special.Prefix.Bits() <= destination.Bits() {
+		c.reject(field, fmt.Sprintf("%s is in %s", destination, special), "use a routable unicast prefix")
 	}
 }
 
@@ -94,8 +95,13 @@ func (s *RouteSpec) withoutRef(target ID) Spec {
 }
 
 func (s *RouteSpec) claims(r *Resource) []Claim {
-	return []Claim{{Within: VPCID(r.Metadata.VPC), Type: "destination", Value: s.Destination.String(), Field: "spec.destination",
-		problem: "%s is already the destination of", fix: "list all next hops in one route"}}
+	return []Claim{destinationClaim(r, s.Destination, "spec.destination")}
+}
+
+// destinationClaim returns the claim on an entry of the VPC's routing table.
+func destinationClaim(r *Resource, destination netip.Prefix, field string) Claim {
+	return Claim{Within: VPCID(r.Metadata.VPC), Type: "destination", Value: destination.String(), Field: field,
+		problem: "%s is already the destination of", fix: "use another prefix, or list all next hops in one route"}
 }
 
 func (s *RouteSpec) validateRelations(v *Validator, r *Resource) {
@@ -135,13 +141,7 @@ func (s *RouteSpec) validateDestination(v *Validator, r *Resource) {
 
 func (s *RouteSpec) validateNextHop(v *Validator, at fieldRef, hop *Resource) {
 	spec := hop.Spec.(*AttachmentSpec)
-	if !s.NextHopAddress(spec).IsValid() && !awaitsAddress(v, hop, s.family()) {
-		v.rejectEither(
-			conflictSide{at, "", fmt.Sprintf("%s has no %s address", hop.ID(), s.family())},
-			conflictSide{fieldRef{hop, "spec.addresses"}, diag.CodeInUse,
-				fmt.Sprintf("a next hop of %s needs an %s address", at.r.ID(), s.family())},
-			"add an address of that family to the attachment, or change the route")
-	}
+	requireAddress(v, at, hop, s.family())
 	var allowed netipx.IPSetBuilder
 	for _, p := range spec.AllowedPrefixes() {
 		allowed.AddPrefix(p)
@@ -153,6 +153,19 @@ func (s *RouteSpec) validateNextHop(v *Validator, at fieldRef, hop *Resource) {
 				fmt.Sprintf("must cover %s, the destination of %s", s.Destination, at.r.ID())},
 			"add the prefix to the attachment's allowedAddresses, or change the route")
 	}
+}
+
+// requireAddress rejects a reference to an attachment without an address of the family. It reports
+// whether the attachment has such an address already.
+func requireAddress(v *Validator, at fieldRef, attachment *Resource, family IPFamily) bool {
+	found := family.findFirst(attachment.Spec.(*AttachmentSpec).Addresses).IsValid()
+	if !found && !awaitsAddress(v, attachment, family) {
+		v.rejectEither(
+			conflictSide{at, "", fmt.Sprintf("%s has no %s address", attachment.ID(), family)},
+			conflictSide{fieldRef{attachment, "spec.addresses"}, diag.CodeInUse, fmt.Sprintf("%s needs an %s address", at.r.ID(), family)},
+			"add an address of that family to the attachment, or use another attachment")
+	}
+	return found
 }
 
 // awaitsAddress reports whether allocation may yet give an attachment an address
@@ -177,11 +190,7 @@ func warnAboutSharedTier(v *Validator, route *Resource, name string, nextHops in
 	if tier == nil {
 		return
 	}
-	aclName := tier.Spec.(*TierSpec).ACL
-	acl := BuiltinACL(aclName)
-	if r := v.view.Get(route.siblingID(KindACL, aclName)); r != nil {
-		acl = r.Spec.(*ACLSpec)
-	}
+	acl := ACLOf(v.view, tier)
 	if acl != nil && !acl.Stateless && v.view.Count(tier.ID(), IndexOf(KindAttachment)) > nextHops {
 		v.warn(fieldRef{route, "spec.nextHops"},
 			fmt.Sprintf("a next hop shares the stateful %s with other attachments, whose TCP connections over this route will stall",

@@ -45,30 +45,9 @@ func (s *TierSpec) setDefaults() {
 	s.DHCP = DHCPSpec{Enabled: true, LeaseTime: DefaultLeaseTime}
 }
 
-// normalize orders the gateways like the prefixes and fills in the defaults. It moves gateways that
-// match no prefix, or an already matched prefix, to the end, where checkGateways rejects them.
 func (s *TierSpec) normalize(r *Resource) {
 	s.DHCP.normalize()
-	gateways := make([]netip.Addr, len(s.CIDRs))
-	order := make([]int, len(s.CIDRs))
-	for i := range order {
-		order[i] = -1
-	}
-	for i, gateway := range s.Gateways {
-		prefix := iputil.FindPrefix(s.CIDRs, gateway)
-		if prefix >= 0 && !gateways[prefix].IsValid() {
-			gateways[prefix], order[prefix] = gateway, i
-			continue
-		}
-		gateways, order = append(gateways, gateway), append(order, i)
-	}
-	for i, p := range s.CIDRs {
-		if p.IsValid() && !gateways[i].IsValid() {
-			gateways[i] = FirstUsable(p)
-		}
-	}
-	s.Gateways = gateways
-	r.recordOrder("spec.gateways", order)
+	s.Gateways = normalizeGateways(r, s.CIDRs, s.Gateways)
 }
 
 func (s *TierSpec) checkFields(c *checker) {
@@ -78,59 +57,13 @@ func (s *TierSpec) checkFields(c *checker) {
 	if c.checkSizePerFamily("spec.cidrs", "prefixes", iputil.NetworkAddrs(s.CIDRs), maxTierPrefixesV4, maxTierPrefixesV6) {
 		c.checkCIDRs(s.CIDRs, minTierBitsV4, minTierBitsV6)
 	}
-	s.checkGateways(c)
+	c.checkGateways("tier", s.CIDRs, s.Gateways)
 	c.checkSize("spec.reserved", len(s.Reserved), MaxReserved, "entries")
 	for i, reserved := range s.Reserved {
-		s.checkReserved(c, fieldpath.Index("spec.reserved", i), reserved)
+		c.checkAddrRange(fieldpath.Index("spec.reserved", i), "tier", s.CIDRs, reserved)
 	}
 	c.checkRequired("spec.acl", s.ACL, syntax.DNSLabel)
 	s.checkDHCP(c)
-}
-
-func (s *TierSpec) checkGateways(c *checker) {
-	for i, gateway := range s.Gateways {
-		field := fieldpath.Index("spec.gateways", i)
-		// A default gateway can be wrong only if its prefix is, and that is reported separately.
-		if !gateway.IsValid() || i < len(s.CIDRs) && gateway == FirstUsable(s.CIDRs[i]) {
-			continue
-		}
-		prefix := iputil.FindPrefix(s.CIDRs, gateway)
-		switch {
-		case prefix < 0:
-			if s.hasValidCIDRs() {
-				c.reject(field, fmt.Sprintf("%s is outside the tier", gateway), "use an address in "+joinValues(s.CIDRs))
-			}
-		case prefix != i:
-			c.reject(field, fmt.Sprintf("%s is a second gateway in %s", gateway, s.CIDRs[prefix]), "list at most one gateway per prefix")
-		default:
-			if err := iputil.CheckHostAddr(s.CIDRs[prefix], gateway); err != nil {
-				c.reject(field, err.Error(), "use a host address, such as "+FirstUsable(s.CIDRs[prefix]).String())
-			}
-		}
-	}
-}
-
-// hasValidCIDRs reports whether the tier has prefixes and all of them were decoded.
-func (s *TierSpec) hasValidCIDRs() bool {
-	for _, p := range s.CIDRs {
-		if !p.IsValid() {
-			return false
-		}
-	}
-	return len(s.CIDRs) > 0
-}
-
-func (s *TierSpec) checkReserved(c *checker, field string, r AddrRange) {
-	if !r.First.IsValid() || !s.hasValidCIDRs() {
-		return
-	}
-	prefix := iputil.FindPrefix(s.CIDRs, r.First)
-	switch {
-	case prefix < 0:
-		c.reject(field, fmt.Sprintf("%s is outside the tier", r.First), "use an address in "+joinValues(s.CIDRs))
-	case !s.CIDRs[prefix].Contains(r.Last):
-		c.reject(field, fmt.Sprintf("%s extends beyond %s", r, s.CIDRs[prefix]), "keep the range inside one prefix")
-	}
 }
 
 func (s *TierSpec) hasIPv4() bool {
@@ -298,41 +231,40 @@ type TierStatus struct {
 	Prefixes    []PrefixStatus `json:"prefixes" doc:"Address usage of each subnet."`
 }
 
-// PrefixStatus is the address usage of one subnet of a tier.
-type PrefixStatus struct {
-	CIDR netip.Prefix `json:"cidr" doc:"The subnet."`
-	Used uint64       `json:"used" doc:"Number of addresses assigned to attachments."`
-	Free uint64       `json:"free" doc:"Number of addresses available for automatic allocation."`
-}
-
 func (s *TierSpec) status(r *Resource, v View, _ PortState) any {
 	var attached []*AttachmentSpec
 	for _, attachment := range v.Referrers(r.ID(), IndexOf(KindAttachment)) {
 		attached = append(attached, attachment.Spec.(*AttachmentSpec))
 	}
+	virtual := claimedAddresses(r.ID(), v.Referrers(r.ID(), IndexOf(KindLoadBalancer)))
 	return &TierStatus{Attachments: len(attached), RouterMAC: MAC(ipam.RouterMAC(r.Metadata.VPC, s.Gateways)),
-		Prefixes: PrefixUsage(s, attached)}
+
+		Prefixes: PrefixUsage(s, attached, virtual...)}
 }
 
-// PrefixUsage counts the addresses in each prefix of a tier, given the tier's attachments.
-func PrefixUsage(tier *TierSpec, attached []*AttachmentSpec) []PrefixStatus {
-	var statuses []PrefixStatus
+// PrefixUsage counts the addresses in each prefix of a tier, given the tier's attachments and the
+// addresses that load balancers hold.
+func PrefixUsage(tier *TierSpec, attached []*AttachmentSpec, virtual ...netip.Addr) (statuses []PrefixStatus) {
+	used := slices.Clone(virtual)
+	for _, attachment := range attached {
+		used = append(used, attachment.Addresses...)
+	}
 	for _, p := range tier.CIDRs {
-		pool := tier.Pool(p)
-		status := PrefixStatus{CIDR: p, Free: pool.Size()}
-		for _, attachment := range attached {
-			for _, addr := range attachment.Addresses {
-				if p.Contains(addr) {
-					status.Used++
-				}
-				if pool.Contains(addr) && status.Free > 0 {
-					status.Free--
-				}
-			}
-		}
-		statuses = append(statuses, status)
+		statuses = append(statuses, countUsage(tier.Pool(p), used))
 	}
 	return statuses
+}
+
+// ACLOf returns the spec of a tier's ACL, or nil if the view lacks it.
+func ACLOf(v View, tier *Resource) *ACLSpec {
+	name := tier.Spec.(*TierSpec).ACL
+	if IsBuiltinACL(name) {
+		return BuiltinACL(name)
+	}
+	if acl := v.Get(tier.siblingID(KindACL, name)); acl != nil {
+		return acl.Spec.(*ACLSpec)
+	}
+	return nil
 }
 
 // ExplainAddressConflict describes why an unmanaged port on the switch of parent

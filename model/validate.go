@@ -22,10 +22,12 @@ type Validator struct {
 	SchemaVersion string
 	// UnknownChassis reports whether OVN certainly has no such chassis. It may be nil.
 	UnknownChassis func(name string) bool
+	// Untracked is the desired state without preconditions, for reads that only lead to warnings. It may be nil.
+	Untracked View
 
 	input    map[string][]*Resource // by scope
 	position map[ID]int             // in the input, starting at 1; 0 for a stored resource
-	warned   map[ID]bool            // missing resources that already have a warning
+	warned   map[ID]bool            // resources that already have a warning
 
 	view  View
 	diags diag.Diagnostics
@@ -64,10 +66,11 @@ func (v *Validator) Validate(desired View, resources []*Resource) diag.Diagnosti
 			v.checkQuotas(vpc)
 			v.checkTierOverlaps(vpc)
 			v.checkVPCSize(vpc)
+			v.checkServiceLimits(vpc)
 		}
 	}
 	v.diags.Sort()
-	return v.diags
+	return slices.Compact(v.diags) // both sides of a conflict may report it
 }
 
 func isInput(r *Resource) bool { return r.Source != nil }
@@ -139,6 +142,17 @@ func (v *Validator) rejectEither(first, second conflictSide, fix string) {
 	v.reject(side.at, side.code, side.problem, fix)
 }
 
+// rejectFirstInput reports a conflict on the first of its causes that is part of the input. The other
+// causes belong to resources that the first one uses, so an error on them has the code CodeInUse.
+func (v *Validator) rejectFirstInput(problem, fix string, causes ...fieldRef) {
+	switch i := slices.IndexFunc(causes, func(at fieldRef) bool { return isInput(at.r) }); {
+	case i == 0:
+		v.reject(causes[i], "", problem, fix)
+	case i > 0:
+		v.reject(causes[i], diag.CodeInUse, problem, fix)
+	}
+}
+
 func (v *Validator) checkRefs(r *Resource) {
 	if vpc := VPCID(r.Metadata.VPC); !r.Kind.Global() && v.view.Get(vpc) == nil {
 		if vpc.Name != "" {
@@ -202,9 +216,16 @@ func (v *Validator) earlierHolder(r *Resource, c Claim) (ID, bool) {
 	if c.Advisory {
 		return ID{}, false
 	}
-	holders := append(v.view.Holders(c), r.ID())
+	holders := slices.DeleteFunc(v.view.Holders(c), func(id ID) bool { return c.Shareable && id.Scope() == r.Scope() && v.sharesClaim(id, c) })
+	holders = append(holders, r.ID())
 	first := slices.MinFunc(holders, func(a, b ID) int { return cmp.Compare(v.position[a], v.position[b]) })
 	return first, first != r.ID()
+}
+
+// sharesClaim reports whether a holder's claim on the same value is shareable.
+func (v *Validator) sharesClaim(holder ID, c Claim) bool {
+	r := v.view.Get(holder)
+	return r != nil && slices.ContainsFunc(r.Claims(), func(other Claim) bool { return other.Shareable && other.Key() == c.Key() })
 }
 
 // requireSchema rejects a field unless the northbound schema is at least major.minor.

@@ -10,14 +10,14 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
 )
 
-// Managed lists the data that Diff compares: by table and column, the managed
-// keys of a map, or nil for the whole column. The external_ids keys that start
-// with KeyPrefix are always managed.
+// Managed lists the data that Diff compares: by table and column, the managed keys of a map, or nil
+// for the whole column. In a listed map, the keys that the wanted row sets are managed too. The
+// external_ids keys that start with KeyPrefix are always managed.
 type Managed map[string]map[string][]string
 
 // managedValue returns the managed part of a column, or nil if there is none.
 // If partial is true, the value is a new map with only the managed keys.
-func (m Managed) managedValue(r Row, column string) (value any, partial bool) {
+func (m Managed) managedValue(r, want Row, column string) (value any, partial bool) {
 	keys, listed := m[r.Table()][column]
 	switch {
 	case listed && keys == nil:
@@ -26,9 +26,13 @@ func (m Managed) managedValue(r Row, column string) (value any, partial bool) {
 		return nil, false
 	}
 	all, _ := columnValue(r, column).(map[string]string)
+	wanted, _ := columnValue(want, column).(map[string]string)
 	pairs := maps.Clone(all)
 	maps.DeleteFunc(pairs, func(key, _ string) bool {
-		return !slices.Contains(keys, key) && (column != columnExternalIDs || !strings.HasPrefix(key, KeyPrefix))
+		if column == columnExternalIDs {
+			return !slices.Contains(keys, key) && !strings.HasPrefix(key, KeyPrefix)
+		}
+		return !slices.Contains(keys, key) && wanted[key] == ""
 	})
 	return pairs, true
 }
@@ -90,8 +94,8 @@ func insertedColumns(r Row, edges map[string][]string) []txn.ColumnChange {
 func updatedColumns(have, want Row, m Managed) []txn.ColumnChange {
 	var changes []txn.ColumnChange
 	for _, column := range layoutOf(want).columns {
-		before, partial := m.managedValue(have, column)
-		after, _ := m.managedValue(want, column)
+		before, partial := m.managedValue(have, want, column)
+		after, _ := m.managedValue(want, want, column)
 		if reflect.DeepEqual(before, after) {
 			continue
 		}
@@ -115,7 +119,7 @@ func removeCommonPairs(a, b map[string]string) {
 func deletedColumns(r Row, m Managed) []txn.ColumnChange {
 	var changes []txn.ColumnChange
 	for _, column := range layoutOf(r).columns {
-		if value, _ := m.managedValue(r, column); !isDefault(r.Table(), column, value) {
+		if value, _ := m.managedValue(r, r, column); !isDefault(r.Table(), column, value) {
 			changes = append(changes, txn.ColumnChange{Column: column, Old: value})
 		}
 	}

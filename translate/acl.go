@@ -24,6 +24,13 @@ const (
 	toLport   = "to-lport"
 )
 
+// Values of the action column of the ACL table.
+const (
+	actionDrop      = "drop"
+	actionTracked   = "allow-related"
+	actionUntracked = "allow-stateless"
+)
+
 // matchRouted matches packets that leave the tier for the router (from-lport) or enter the tier
 // from the router (to-lport).
 func matchRouted(direction string) match.Expr {
@@ -48,14 +55,14 @@ func ovnDirection(d model.Direction) string {
 func ovnAction(a model.Action, stateless bool) string {
 	switch a {
 	case model.Deny:
-		return "drop"
+		return actionDrop
 	case model.Reject:
 		return "reject"
 	}
 	if stateless {
-		return "allow-stateless"
+		return actionUntracked
 	}
-	return "allow-related"
+	return actionTracked
 }
 
 // logRate limits the log messages of one ACL on one hypervisor, per second.
@@ -131,6 +138,9 @@ func (b *builder) buildACLRows(vpc, name string, spec *model.ACLSpec) []*nbdb.AC
 		rows = append(rows, b.newACLRow(aclDefaultKey(vpc, name, d), direction, prioDefault,
 			match.And(matchRouted(direction), match.Is(match.IP)), ovnAction(action, spec.Stateless)))
 	}
+	if b.tracksInTier(spec) {
+		applyAfterLoadBalancing(rows...)
+	}
 	return rows
 }
 
@@ -142,7 +152,7 @@ func (b *builder) buildRuleRows(vpc, name string, rule model.Rule, priority int,
 		if rule.Log != "" {
 			row.Log, row.Meter = true, new(logMeterName(vpc, name))
 			row.Severity = new(string(rule.Log))
-			if row.Action == "allow-related" {
+			if row.Action == actionTracked {
 				row.Label = ACLLabel(row.UUID)
 			}
 		}

@@ -187,3 +187,8 @@ func RouterMAC(vpc string, gateways []netip.Addr) model.MAC {
 func LinkLocal(mac model.MAC) netip.Addr {
 	return mac.EUI64(netip.AddrFrom16([16]byte{0xfe, 0x80}))
 }
+
+// resourceKey returns the key of one of the rows of a resource in a VPC, such as "gateway/shop/internet/port".
+func resourceKey(r *model.Resource, purpose string) string {
+	return strings.ToLower(string(r.Kind)) + "/" + r.Scope() + "/" + r.Metadata.Name + "/" + purpose
+}

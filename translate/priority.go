@@ -1,9 +1,10 @@
 package translate
 
-// Priorities of ACL rows, highest first. OVN does not define the order of rows with equal priority,
-// so priorities are unique per switch and direction. Only the IPv4 and IPv6 rows of one rule share
-// a priority; no packet matches both.
+// Priorities of ACL rows on tier switches, highest first. OVN does not define the order of rows with
+// equal priority, so such rows must have the same action or disjoint matches.
 const (
+	// See addEarlyDrop.
+	prioEarlyDrop = 32015
 	// Broadcast and IP multicast are never routed, so they are allowed without tracking.
 	prioBroadcast = 32012
 	prioMulticast = 32011
@@ -16,10 +17,32 @@ const (
 	prioInTier = 32009
 	// Rows for essential traffic to and from the gateway count down from prioSystem.
 	prioSystem = 32000
+	// A backend that is balanced to itself sees the VIP as the source, and is always allowed.
+	prioHairpin = 31960
 	// A rule's priority is prioRules minus its rank; see rankRules.
 	prioRules = 30000
 	// An ACL's default actions apply if no rule matches.
 	prioDefault = 100
+
+	// The remaining rows replace those at prioInTier: see buildTrackedInTierACLs. allow-stateless
+	// bypasses connection tracking whatever its priority.
+
+	// A packet to a VIP is not balanced unless it is sent to the router.
+	prioSwitchedVIP = 64
+	// Four rows for packets with a source or destination outside the tier count down from here.
+	prioOutsideAddress = 63
+	// All other traffic within the tier is allowed and tracked.
+	prioTrackedInTier = 50
+)
+
+// Priorities of ACL rows on external switches, highest first. See addGuard.
+const (
+	// A packet is dropped if replies to its source would not leave through the same gateway.
+	prioGuardSpoofed = 1002
+	// Traffic to and from the VPC's public and routed addresses is allowed.
+	prioGuardException = 1001
+	// All other IP traffic is dropped.
+	prioGuardDefault = 1000
 )
 
 // Priorities of router policies, highest first.
@@ -29,6 +52,9 @@ const (
 	// See addGatewayPolicies. Tiers can share these priorities, because their matches are disjoint.
 	prioSameTierPolicy      = 31502
 	prioGatewaySourcePolicy = 31501
+	// See addSourcePolicies.
+	prioOwnSourcePolicy     = 31500
+	prioSpoofedSourcePolicy = 31499
 )
 
 // numRulePriorities is the number of priorities available to rules.

@@ -22,6 +22,14 @@ func (b *builder) addResource() {
 		b.addAttachment(spec)
 	case *model.RouteSpec:
 		b.addRoute(spec)
+	case *model.ExternalNetworkSpec:
+		b.addExternalNetwork(spec)
+	case *model.GatewaySpec:
+		b.addGateway(spec)
+	case *model.FloatingIPSpec:
+		b.addFloatingIP(spec)
+	case *model.PortForwardSpec, *model.LoadBalancerSpec:
+		b.addService()
 	case *model.VPCOfferingSpec, *model.ExpectationSpec: // no rows
 	default:
 		b.fail("kind %s has no translator", b.resource.Kind)
@@ -48,15 +56,16 @@ func Tables() []string { return slices.Sorted(maps.Keys(managed())) }
 
 var managed = sync.OnceValue(func() nbdb.Managed {
 	return nbdb.Managed{
-		nbdb.LogicalRouterTable: {"name": nil, "enabled": nil, "options": {"chassis", "mac_binding_age_threshold"}},
+		nbdb.LogicalRouterTable: {"name": nil, "enabled": nil,
+			"options": {"chassis", "mac_binding_age_threshold", "dynamic_neigh_routers", "always_learn_from_arp_request"}},
 		nbdb.LogicalRouterPortTable: {"name": nil, "mac": nil, "networks": nil, "enabled": nil, "peer": nil,
-			"ipv6_ra_configs": nil, "options": {"route_table"}},
+			"ipv6_ra_configs": nil, "ha_chassis_group": nil, "options": {"route_table"}},
 		nbdb.LogicalRouterStaticRouteTable: {"ip_prefix": nil, "nexthop": nil, "policy": nil,
 			"output_port": nil, "route_table": nil},
 		nbdb.LogicalRouterPolicyTable: {"priority": nil, "match": nil, "action": nil},
 		nbdb.LogicalSwitchTable:       {"name": nil, "other_config": {"fdb_age_threshold", "vlan-passthru"}},
 		nbdb.LogicalSwitchPortTable: {"name": nil, "type": nil, "addresses": nil, "port_security": nil, "enabled": nil,
-			"parent_name": nil, "tag": nil, "dhcpv4_options": nil, "dhcpv6_options": nil,
+			"parent_name": nil, "tag": nil, "tag_request": nil, "dhcpv4_options": nil, "dhcpv6_options": nil,
 			"options": {"requested-chassis", "activation-strategy", "hostname", "router-port", "enable_router_port_acl"}},
 		nbdb.PortGroupTable: {"name": nil, "ports": nil},
 		nbdb.ACLTable: {"name": nil, "priority": nil, "direction": nil, "match": nil, "action": nil, "log": nil,
@@ -64,5 +73,11 @@ var managed = sync.OnceValue(func() nbdb.Managed {
 		nbdb.DHCPOptionsTable: {"cidr": nil, "options": dhcpOptionNames()},
 		nbdb.MeterTable:       {"name": nil, "unit": nil, "fair": nil},
 		nbdb.MeterBandTable:   {"action": nil, "rate": nil, "burst_size": nil},
+		nbdb.NATTable: {"type": nil, "external_ip": nil, "logical_ip": nil, "external_port_range": nil, "logical_port": nil,
+			"external_mac": nil, "allowed_ext_ips": nil, "exempted_ext_ips": nil, "match": nil, "options": {"stateless"}},
+		nbdb.HAChassisGroupTable:          {"name": nil},
+		nbdb.HAChassisTable:               {"chassis_name": nil, "priority": nil},
+		nbdb.LoadBalancerTable:            {"name": nil, "protocol": nil, "vips": nil, "ip_port_mappings": nil, "options": {"reject", "hairpin_snat_ip"}},
+		nbdb.LoadBalancerHealthCheckTable: {"vip": nil, "options": nil},
 	}
 })

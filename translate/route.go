@@ -1,15 +1,18 @@
 package translate
 
 import (
+	"net/netip"
+
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
 // addRoute adds one row per next hop. OVN combines rows with the same prefix into an ECMP group.
 func (b *builder) addRoute(spec *model.RouteSpec) {
+	router := RouterUUID(b.owner, b.resource.Scope())
 	key := "route/" + b.resource.Metadata.VPC + "/" + b.resource.Metadata.Name
 	if spec.Blackhole {
-		b.addStaticRoute(key, spec, "discard")
+		b.addStaticRoute(router, key, spec.Destination, "discard")
 	}
 	for _, hop := range spec.NextHops {
 		addr := spec.NextHopAddress(b.getResource(model.KindAttachment, hop.Attachment).Spec.(*model.AttachmentSpec))
@@ -17,17 +20,18 @@ func (b *builder) addRoute(spec *model.RouteSpec) {
 			b.fail("next hop %s has no address in the family of %s", hop, spec.Destination)
 			return
 		}
-		b.addStaticRoute(key+"/attachment/"+hop.Attachment, spec, addr.String())
+		b.addStaticRoute(router, key+"/attachment/"+hop.Attachment, spec.Destination, addr.String())
 	}
 }
 
-func (b *builder) addStaticRoute(key string, spec *model.RouteSpec, nextHop string) {
+func (b *builder) addStaticRoute(router, key string, destination netip.Prefix, nextHop string) *nbdb.LogicalRouterStaticRoute {
 	row := &nbdb.LogicalRouterStaticRoute{
 		UUID:        b.rowUUID(nbdb.LogicalRouterStaticRouteTable, key),
-		IPPrefix:    spec.Destination.String(),
+		IPPrefix:    destination.String(),
 		Nexthop:     nextHop,
 		ExternalIDs: b.ownerLabels(key),
 	}
 	b.addRow(row)
-	b.addEdge(nbdb.LogicalRouterTable, RouterUUID(b.owner, b.resource.Scope()), "static_routes", row.UUID)
+	b.addEdge(nbdb.LogicalRouterTable, router, "static_routes", row.UUID)
+	return row
 }

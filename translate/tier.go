@@ -11,13 +11,9 @@ import (
 // addTier adds a tier's switch, connects it to the VPC's router, and applies the tier's ACL.
 func (b *builder) addTier(spec *model.TierSpec) {
 	m, vpc := b.resource.Metadata, b.vpcSpec()
-	acl := model.BuiltinACL(spec.ACL)
+	acl := b.tierACL(b.resource)
 	if acl == nil {
-		r := b.getResource(model.KindACL, spec.ACL)
-		if !b.requireRefs(r) {
-			return
-		}
-		acl = r.Spec.(*model.ACLSpec)
+		return
 	}
 	sw := &nbdb.LogicalSwitch{
 		UUID:        SwitchUUID(b.owner, m.VPC, m.Name),
@@ -28,10 +24,12 @@ func (b *builder) addTier(spec *model.TierSpec) {
 	b.addRow(sw)
 	b.addRouterPort(spec, vpc)
 	b.addGatewayPolicies(spec)
-	b.addSwitchRouterPort(sw.UUID)
-	for _, r := range b.buildSystemACLs(spec, acl.Stateless) {
-		b.addRow(r)
-		b.addEdge(nbdb.LogicalSwitchTable, sw.UUID, "acls", r.UUID)
+	if b.tracksInTier(acl) {
+		b.addSourcePolicies(spec)
+	}
+	b.addSwitchRouterPort(sw.UUID, spec)
+	for _, r := range b.buildSystemACLs(spec, acl) {
+		b.addSwitchACL(r, sw.UUID)
 	}
 	for _, uuid := range b.aclRowUUIDs(spec.ACL, acl) {
 		b.addEdge(nbdb.LogicalSwitchTable, sw.UUID, "acls", uuid)
@@ -41,26 +39,28 @@ func (b *builder) addTier(spec *model.TierSpec) {
 	}
 }
 
+// tierACL returns a tier's ACL. It fails the builder and returns nil if the ACL cannot be translated.
+func (b *builder) tierACL(tier *model.Resource) *model.ACLSpec {
+	name := tier.Spec.(*model.TierSpec).ACL
+	if !b.requireRefs(tier) || !model.IsBuiltinACL(name) && !b.requireRefs(b.getResource(model.KindACL, name)) {
+		return nil
+	}
+	return model.ACLOf(b.view, tier)
+}
+
 func (b *builder) addRouterPort(spec *model.TierSpec, vpc *model.VPCSpec) {
 	m := b.resource.Metadata
-	key := tierGatewayKey(m.VPC, m.Name)
-	port := &nbdb.LogicalRouterPort{
-		UUID:        b.rowUUID(nbdb.LogicalRouterPortTable, key),
-		Name:        RouterPortName(m.VPC, m.Name),
-		MAC:         string(RouterMAC(m.VPC, spec.Gateways)),
-		ExternalIDs: b.ownerLabels(key),
-	}
+	port := &nbdb.LogicalRouterPort{Name: RouterPortName(m.VPC, m.Name), MAC: string(RouterMAC(m.VPC, spec.Gateways))}
 	for i, p := range spec.CIDRs {
 		port.Networks = append(port.Networks, netip.PrefixFrom(spec.Gateways[i], p.Bits()).String())
 	}
 	if spec.DHCP.Enabled && hasIPv6(spec.CIDRs) {
 		port.Ipv6RaConfigs = buildRAConfigs(spec.DHCP, vpc.MTU)
 	}
-	b.addRow(port)
-	b.addEdge(nbdb.LogicalRouterTable, RouterUUID(b.owner, m.VPC), "ports", port.UUID)
+	b.addPortToRouter(RouterUUID(b.owner, m.VPC), tierGatewayKey(m.VPC, m.Name), port)
 }
 
-func (b *builder) addSwitchRouterPort(switchUUID string) {
+func (b *builder) addSwitchRouterPort(switchUUID string, spec *model.TierSpec) {
 	m := b.resource.Metadata
 	key := tierRouterPortKey(m.VPC, m.Name)
 	port := &nbdb.LogicalSwitchPort{
@@ -71,29 +71,38 @@ func (b *builder) addSwitchRouterPort(switchUUID string) {
 		Options:     map[string]string{"router-port": RouterPortName(m.VPC, m.Name)},
 		ExternalIDs: b.ownerLabels(key),
 	}
+	// Resolving a VIP to the router makes traffic to it count as routed, even inside the tier.
+	if vips := b.listInternalVIPs(); len(vips) > 0 {
+		port.Addresses = append(port.Addresses, formatPortAddresses(RouterMAC(m.VPC, spec.Gateways), vips))
+	}
 	b.addRow(port)
 	b.addEdge(nbdb.LogicalSwitchTable, switchUUID, "ports", port.UUID)
 }
 
-// buildSystemACLs returns the built-in ACL rows of a tier, which take precedence over all rules.
-// See priority.go for the purpose of each row.
-func (b *builder) buildSystemACLs(spec *model.TierSpec, stateless bool) []*nbdb.ACL {
-	const untracked = "allow-stateless"
+// buildSystemACLs returns the built-in ACL rows of a tier. See priority.go for the purpose of each row.
+func (b *builder) buildSystemACLs(spec *model.TierSpec, acl *model.ACLSpec) []*nbdb.ACL {
 	rows := []*nbdb.ACL{
-		b.newSystemACL(fromLport, prioBroadcast, match.Is(match.EthBcast), untracked),
-		b.newSystemACL(fromLport, prioMulticast, match.Or(match.Is(match.IP4Mcast), match.Is(match.IP6Mcast)), untracked),
-		b.newSystemACL(fromLport, prioMulticastFrame, match.And(match.Is(match.EthMcast), match.Is(match.IP)), "drop"),
-		b.newSystemACL(fromLport, prioInTier, matchInTier(fromLport), untracked),
-		b.newSystemACL(toLport, prioInTier, matchInTier(toLport), untracked),
+		b.newSystemACL(fromLport, prioBroadcast, match.Is(match.EthBcast), actionUntracked),
+		b.newSystemACL(fromLport, prioMulticast, match.Or(match.Is(match.IP4Mcast), match.Is(match.IP6Mcast)), actionUntracked),
+		b.newSystemACL(fromLport, prioMulticastFrame, match.And(match.Is(match.EthMcast), match.Is(match.IP)), actionDrop),
 	}
-	allow := ovnAction(model.Allow, stateless)
-	for i, m := range matchGatewayRequests(b.resource.Metadata.VPC, spec, stateless) {
-		rows = append(rows, b.newSystemACL(fromLport, prioSystem-i, match.And(matchRouted(fromLport), m), allow))
+	var gateway []*nbdb.ACL
+	allow := ovnAction(model.Allow, acl.Stateless)
+	for i, m := range matchGatewayRequests(b.resource.Metadata.VPC, spec, acl.Stateless) {
+		gateway = append(gateway, b.newSystemACL(fromLport, prioSystem-i, match.And(matchRouted(fromLport), m), allow))
 	}
-	for i, m := range b.matchRouterReplies(spec, stateless) {
-		rows = append(rows, b.newSystemACL(toLport, prioSystem-i, match.And(matchRouted(toLport), m), allow))
+	for i, m := range b.matchRouterReplies(spec, acl.Stateless) {
+		gateway = append(gateway, b.newSystemACL(toLport, prioSystem-i, match.And(matchRouted(toLport), m), allow))
 	}
-	return rows
+	if b.tracksInTier(acl) {
+		applyAfterLoadBalancing(gateway...)
+		rows = append(rows, b.buildTrackedInTierACLs(spec)...)
+	} else {
+		rows = append(rows,
+			b.newSystemACL(fromLport, prioInTier, matchInTier(fromLport), actionUntracked),
+			b.newSystemACL(toLport, prioInTier, matchInTier(toLport), actionUntracked))
+	}
+	return append(rows, gateway...)
 }
 
 func (b *builder) newSystemACL(direction string, priority int, m match.Expr, action string) *nbdb.ACL {

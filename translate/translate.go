@@ -91,3 +91,5 @@ func (b *builder) addEdge(table, from, column, target string) {
 }
 
 func (b *builder) rowUUID(table, key string) string { return RowUUID(b.owner, table, key) }
+
+func (b *builder) rowKey(purpose string) string { return resourceKey(b.resource, purpose) }

@@ -18,6 +18,10 @@ func (b *builder) addVPC(spec *model.VPCSpec) {
 	name := b.resource.Metadata.Name
 	router := &nbdb.LogicalRouter{UUID: RouterUUID(b.owner, name), Name: RouterName(name), ExternalIDs: b.ownerLabels(VPCKey(name))}
 	router.Options = map[string]string{"mac_binding_age_threshold": learnedMACSeconds}
+	if b.view.Count(b.resource.ID(), model.IndexOf(model.KindGateway)) > 0 {
+		router.Options = gatewayRouterOptions()
+		b.addDiscardRoutes(spec)
+	}
 	if !spec.DistributedRouting {
 		router.Options["chassis"] = spec.Chassis
 	}
@@ -27,6 +31,18 @@ func (b *builder) addVPC(spec *model.VPCSpec) {
 	}
 	for _, acl := range []string{model.ACLDefaultAllow, model.ACLDefaultDeny} {
 		b.addACL(acl, model.BuiltinACL(acl))
+	}
+}
+
+// addDiscardRoutes keeps packets to unused parts of the VPC from leaving through a gateway.
+func (b *builder) addDiscardRoutes(spec *model.VPCSpec) {
+	vpc := b.resource.Scope()
+	routes := model.List(b.view, vpc, model.KindRoute)
+	for _, p := range spec.CIDRs {
+		// OVN would balance between a Route and a discard route with the same prefix.
+		if !slices.ContainsFunc(routes, func(r *model.Resource) bool { return r.Spec.(*model.RouteSpec).Destination == p }) {
+			b.addStaticRoute(RouterUUID(b.owner, vpc), VPCKey(vpc)+"/discard/"+p.String(), p, "discard")
+		}
 	}
 }
 

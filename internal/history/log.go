@@ -79,6 +79,13 @@ func (l *Log) StateAt(number int) (*model.Graph, error) {
 			return nil, l.Errorf("revision %d is not available, because change %d cannot be undone: %s", number, entry.Number, err)
 		}
 	}
+	for _, r := range model.Structure(state, l.VPC) {
+		for _, ref := range r.Refs() {
+			if ref.Weak && state.Get(ref.To) == nil && r.RefersWeakly(ref.To) {
+				state.Put(state.Get(r.ID()).Detach(ref.To))
+			}
+		}
+	}
 	return state, nil
 }
 

@@ -47,3 +47,14 @@ func RouterMAC(vpc string, gateways []netip.Addr) string {
 	sum := sha256.Sum256([]byte(vpc + "\x00" + gateways[0].String()))
 	return fmt.Sprintf("0e:59:%02x:%02x:%02x:%02x", sum[0], sum[1], sum[2], sum[3])
 }
+
+// ExternalMAC returns the MAC with which a router uses an address on an external network: 0e:5a and
+// the IPv4 address, or 12 and a 40-bit hash of the IPv6 address.
+func ExternalMAC(addr netip.Addr) string {
+	if addr.Is4() {
+		b := addr.As4()
+		return fmt.Sprintf("0e:5a:%02x:%02x:%02x:%02x", b[0], b[1], b[2], b[3])
+	}
+	sum := sha256.Sum256(addr.AsSlice())
+	return fmt.Sprintf("12:%02x:%02x:%02x:%02x:%02x", sum[0], sum[1], sum[2], sum[3], sum[4])
+}

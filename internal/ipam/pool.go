@@ -36,9 +36,18 @@ func NewPool(prefix netip.Prefix, excluded []netipx.IPRange) *Pool {
 		b.RemoveRange(r)
 	}
 	set, _ := b.IPSet() // invalid ranges are ignored
+	return NewPoolOf(prefix, set)
+}
+
+// NewPoolOf returns a pool with the given addresses of a prefix. It cuts off each IPv6 range at the
+// end of the /96 in which the range starts.
+func NewPoolOf(prefix netip.Prefix, set *netipx.IPSet) *Pool {
 	p := &Pool{Prefix: prefix}
 	var total uint64
 	for _, r := range set.Ranges() {
+		if end := withLow32(r.From(), math.MaxUint32); end.Less(r.To()) {
+			r = netipx.IPRangeFrom(r.From(), end)
+		}
 		total += uint64(low32(r.To())) - uint64(low32(r.From())) + 1
 		p.ranges = append(p.ranges, r)
 		p.cumulativeSizes = append(p.cumulativeSizes, total)

@@ -127,7 +127,7 @@ func (k *rowChecker) checkPorts(ctx context.Context) error {
 func (k *rowChecker) countPorts(ctx context.Context, uuid string, limit int) (owner model.ID, used int, err error) {
 	row := k.rows.Get(nbdb.LogicalSwitchTable, uuid)
 	if row == nil {
-		return k.want[uuid].id, 0, nil
+		return cmp.Or(k.want[uuid], k.inserted[uuid]).id, 0, nil
 	}
 	owner, labeled := translate.ResourceOf(row)
 	if !labeled {

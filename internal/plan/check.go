@@ -30,6 +30,14 @@ func (p *scopePlanner) checkRows(ctx context.Context, t txn.Transaction) error {
 		}
 		for _, row := range c.want.Rows {
 			k.want[row.ID()] = c
+			if p.scope == "" && p.rows.Get(row.Table(), row.ID()) == nil {
+				p.inserted[row.ID()] = c
+			}
+		}
+	}
+	for _, e := range t.Edges {
+		for _, target := range e.Remove {
+			p.unlinked[nbdb.Edge{Table: e.Table, From: e.From, Column: e.Column, Target: target}] = true
 		}
 	}
 	if err := k.checkEdges(); err != nil {
@@ -75,7 +83,7 @@ func (k *rowChecker) checkEdges() error {
 		for i, e := range slices.Concat(c.want.Edges, c.have.Edges) {
 			for _, end := range [][2]string{{e.Table, e.From}, {e.TargetTable(), e.Target}} {
 				table, uuid := end[0], end[1]
-				if table == "" || k.want[uuid] != nil || k.have[uuid] != nil || seen[uuid] {
+				if table == "" || k.want[uuid] != nil || k.have[uuid] != nil || k.inserted[uuid] != nil || seen[uuid] {
 					continue
 				}
 				if row := k.rows.Get(table, uuid); row != nil {
@@ -106,7 +114,7 @@ func (k *rowChecker) checkChildren(ctx context.Context) error {
 		}
 		for column, children := range ChildrenOf(change.Table, k.rows.Get(change.Table, change.UUID)) {
 			for _, child := range children {
-				if e := (nbdb.Edge{Table: change.Table, From: change.UUID, Column: column, Target: child}); !explained[e] {
+				if e := (nbdb.Edge{Table: change.Table, From: change.UUID, Column: column, Target: child}); !explained[e] && !k.unlinked[e] {
 					edges = append(edges, e)
 				}
 			}

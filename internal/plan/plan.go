@@ -133,7 +133,11 @@ type planner struct {
 	changes   map[model.ID]*change
 	inputs    []*model.Resource
 
-	names       map[string]map[string][]nbdb.Row // tables that were read completely, by name
+	names map[string]map[string][]nbdb.Row // tables that were read completely, by name
+	// inserted holds the Shared rows that the plan inserts, and unlinked the edges that it removes,
+	// for the checks of the scopes that commit later.
+	inserted    map[string]*change
+	unlinked    map[nbdb.Edge]bool
 	nameLookups int
 	labeledRows *nbdb.State // of all scopes of a full snapshot
 }
@@ -163,7 +167,10 @@ type change struct {
 	id            model.ID
 	before, after *model.Resource // nil if there is no readable record
 	modified      bool            // the record changes
-	repair        bool            // all rows are compared with the database
+	// detached is set if the record only loses weak references to Runtime resources. That is
+	// always allowed, and has no revision.
+	detached bool
+	repair   bool // all rows are compared with the database
 
 	old, want nbdb.Fragment // the translations of before and after
 	have      nbdb.Fragment // the rows and edges in the database
@@ -200,6 +207,7 @@ func Preview(ctx context.Context, db nbdb.Database, snap *store.Snapshot, r Requ
 func newPlanner(db nbdb.Database, snap *store.Snapshot, r Request) *planner {
 	p := &planner{Request: r, db: db, snap: snap, mutations: map[model.ID]*Mutation{}, scopes: map[string]*scopePlanner{},
 		changes: map[model.ID]*change{}, names: map[string]map[string][]nbdb.Row{},
+		inserted: map[string]*change{}, unlinked: map[nbdb.Edge]bool{},
 		plan: &Plan{Plan: api.Plan{Owner: snap.Owner(), VPCs: []api.VPCPlan{}}, Desired: snap.Graph.Clone()}}
 	for i, m := range r.Mutations {
 		p.mutations[m.ID] = &r.Mutations[i]

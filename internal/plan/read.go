@@ -53,6 +53,10 @@ func (p *scopePlanner) readRows(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	// A Shared row has edges to many VPCs. Each of them is checked in the scope of its target.
+	maps.DeleteFunc(edges, func(e nbdb.Edge, _ bool) bool {
+		return p.scope != "" && owners[e.Target] == nil && p.isSharedRow(e.Table, e.From)
+	})
 	if err := p.readOtherScopes(ctx, edges); err != nil {
 		return err
 	}
@@ -240,6 +244,10 @@ func (p *scopePlanner) assignEdges(edges map[nbdb.Edge]bool, owners map[string]*
 		target := p.labeledRows.Get(e.TargetTable(), e.Target)
 		switch {
 		case wholeColumn:
+		case p.isSharedRow(e.Table, e.From):
+			if owners[e.Target] != nil {
+				owners[e.Target].takeEdge(edges, e)
+			}
 		case owners[e.From] == nil && lent[e.Target]: // a kept row must not lose its policy
 		case owners[e.Target] != nil && !wanted[e.Target]: // the target is deleted
 			owners[e.Target].takeEdge(edges, e)
@@ -255,4 +263,14 @@ func (c *change) takeEdge(unassigned map[nbdb.Edge]bool, e nbdb.Edge) {
 		delete(unassigned, e)
 		c.have.Edges = append(c.have.Edges, e)
 	}
+}
+
+// isSharedRow reports whether a row that was read belongs to a resource outside any VPC.
+func (p *scopePlanner) isSharedRow(table, uuid string) bool {
+	row := p.rows.Get(table, uuid)
+	if row == nil {
+		return false
+	}
+	id, labeled := translate.ResourceOf(row)
+	return labeled && id.Scope() == ""
 }

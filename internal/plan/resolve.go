@@ -16,9 +16,12 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
+// maxProbes is the number of collisions with other VPCs after which reading all records is cheaper.
+const maxProbes = 8
+
 // resolveMutations computes and validates the desired state. The planner is never nil.
 func resolveMutations(ctx context.Context, db nbdb.Database, snap *store.Snapshot, r Request) (*planner, error) {
-	for {
+	for probes := 1; ; probes++ {
 		p := newPlanner(db, snap, r)
 		p.applyPuts()
 		p.applyDeletions()
@@ -29,7 +32,10 @@ func resolveMutations(ctx context.Context, db nbdb.Database, snap *store.Snapsho
 			if err != nil {
 				return p, err
 			}
-			if found {
+			if found && probes == maxProbes {
+				snap.RequireAll()
+			}
+			if found && !snap.Incomplete() {
 				continue // allocation must avoid the claims that were found
 			}
 		}
@@ -119,8 +125,15 @@ func (p *planner) applyDeletions() {
 	for i, m := range deleted {
 		var users []string
 		for _, user := range blocked[i] {
-			if !m.Cascade && p.plan.Desired.Get(user.ID()) != nil {
+			switch current := p.plan.Desired.Get(user.ID()); {
+			case m.Cascade || current == nil:
+			case !user.RefersWeakly(m.ID):
 				users = append(users, user.ID().String())
+			case p.mutations[user.ID()] == nil: // otherwise validation reports the missing reference
+				p.setDesired(user.ID(), current.Detach(m.ID))
+			}
+			if c := p.changes[user.ID()]; c != nil && m.ID.Kind.Lifecycle() == model.Runtime && user.RefersWeakly(m.ID) {
+				c.detached = c.after != nil && p.mutations[c.id] == nil
 			}
 		}
 		if len(users) > 0 {
@@ -149,15 +162,26 @@ func deleteWithUsers(id model.ID, viewFor func(model.ID) model.View, set func(mo
 
 // allocateValues runs after all mutations, so that it avoids their fixed values and can reuse released ones.
 func (p *planner) allocateValues() {
-	allocator := model.Allocator{Released: p.snap.Released, Held: p.snap.ClaimRows(), Salt: p.Salt}
-	for _, m := range p.Mutations {
-		if r := p.changes[m.ID].after; r != nil {
-			allocator.View = p.scopes[r.Scope()].after
-			allocated, found := allocator.Allocate(r, m.Resource)
-			p.setDesired(m.ID, allocated)
-			p.report(found...)
-			p.inputs = append(p.inputs, allocated)
+	puts := slices.DeleteFunc(slices.Clone(p.Mutations), func(m Mutation) bool { return p.changes[m.ID].after == nil })
+	for _, m := range puts { // claims can depend on the resolved references
+		r := p.changes[m.ID].after
+		if resolved := r.ResolveRefs(p.scopes[r.Scope()].after); resolved != r {
+			p.setDesired(m.ID, resolved)
 		}
+	}
+	allocator := model.Allocator{Released: p.snap.Released, Held: p.snap.ClaimRows(), Salt: p.Salt}
+	for _, kind := range model.Kinds() { // a kind can use the allocated values of earlier kinds
+		for _, m := range puts {
+			if m.ID.Kind == kind {
+				allocator.View = p.scopes[m.ID.Scope()].after
+				allocated, found := allocator.Allocate(p.changes[m.ID].after, m.Resource)
+				p.setDesired(m.ID, allocated)
+				p.report(found...)
+			}
+		}
+	}
+	for _, m := range puts {
+		p.inputs = append(p.inputs, p.changes[m.ID].after)
 	}
 }
 
@@ -180,13 +204,29 @@ func (p *planner) addAffected() {
 			c.modified = !model.Equal(c.before, c.after) || p.snap.Corrupt[c.id] != nil
 			if c.modified && c.before != nil && c.after != nil {
 				for _, r := range model.Dependents(sp.after, c.before, c.after) {
-					sp.includeResource(r.ID())
+					sp.includeDependent(r)
 					sp.dependents = append(sp.dependents, r)
 				}
 			}
 		}
 	}
 }
+
+// includeDependent adds a resource whose rows may follow a change in this scope. A resource of
+// another VPC commits with that VPC if the plan changes it, and otherwise with this scope.
+func (p *scopePlanner) includeDependent(r *model.Resource) {
+	owner := cmp.Or(p.scopes[r.Scope()], p)
+	owner.includeResource(r.ID())
+	if r.Scope() != p.scope && r.Kind.Lifecycle() == model.Versioned && !r.Kind.Global() {
+		// Resources of one kind can depend on each other without a reference, by sharing a routing table.
+		for _, sibling := range model.List(owner.after, r.Scope(), r.Kind) {
+			owner.includeResource(sibling.ID())
+		}
+	}
+}
+
+// entersHistory reports whether the change alters the structure of a VPC.
+func (c *change) entersHistory() bool { return c.modified && c.isVersioned() && !c.detached }
 
 func (c *change) isVersioned() bool { return c.id.Kind.Lifecycle() == model.Versioned }
 
@@ -214,7 +254,7 @@ func (p *planner) addFullSnapshot() {
 		}
 		for _, c := range sp.affected {
 			c.repair = true
-			c.missingClaims, c.surplusClaims = store.DiffClaims(sp.claimRows[c.id], c.after)
+			c.missingClaims, c.surplusClaims = store.DiffClaims(sp.claimRows[c.id], p.plan.Desired.StoredClaims(c.after))
 		}
 	}
 }
@@ -247,6 +287,7 @@ func (p *scopePlanner) findUnreadable() map[model.ID]bool {
 func (p *planner) validateDesired() error {
 	validator := model.NewValidator(p.inputs, p.snap.Graph.Get)
 	validator.SchemaVersion, validator.UnknownChassis = p.db.SchemaVersion(), p.UnknownChassis
+	validator.Untracked = p.snap.NewReadSet().View(p.plan.Desired)
 	seen := map[diag.Diagnostic]bool{} // two scopes may validate the same dependent
 	for _, sp := range p.sortedScopes() {
 		resources := sp.dependents
@@ -354,5 +395,5 @@ func refersTo(r *model.Resource, id model.ID) bool {
 
 // changesStructure does not count the recovery of unreadable records.
 func (p *scopePlanner) changesStructure() bool {
-	return slices.ContainsFunc(p.affected, func(c *change) bool { return c.modified && c.isVersioned() && p.snap.Corrupt[c.id] == nil })
+	return slices.ContainsFunc(p.affected, func(c *change) bool { return c.entersHistory() && p.snap.Corrupt[c.id] == nil })
 }

@@ -132,7 +132,7 @@ func (p *scopePlanner) writeHistory(batch *store.Batch, group []*change, last bo
 	var previous []*model.Resource
 	for _, c := range group {
 		recovers := c.before == nil && c.after != nil && (c.action != api.ActionCreate || p.snap.Corrupt[c.id] != nil)
-		if !c.modified || !c.isVersioned() || recovers {
+		if !c.entersHistory() || recovers {
 			continue
 		}
 		entry.Changes = append(entry.Changes, c.toResourceChange())

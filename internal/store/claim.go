@@ -7,45 +7,57 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model"
 )
 
-// exclusiveClaims returns the claims of r that have a row. r may be nil.
-func exclusiveClaims(r *model.Resource) []model.Claim {
-	if r == nil {
-		return nil
+// writeClaims releases and takes the claims of the batch's records.
+func (b *Batch) writeClaims() {
+	before := b.graph.Clone()
+	var ids []model.ID
+	for _, u := range b.updates {
+		ids = append(ids, u.id)
+		if u.after == nil {
+			b.graph.Delete(u.id)
+		} else {
+			b.graph.Put(u.after)
+		}
 	}
-	return slices.DeleteFunc(r.Claims(), func(c model.Claim) bool { return c.Advisory })
+	for _, u := range b.updates { // the row of a shareable claim may pass to or from another holder
+		for _, c := range slices.Concat(before.StoredClaims(u.before), b.graph.StoredClaims(u.after)) {
+			if c.Shareable {
+				ids = append(ids, b.graph.Holders(c)...)
+			}
+		}
+	}
+	for _, id := range ids {
+		for _, c := range subtractClaims(before.StoredClaims(before.Get(id)), b.graph.StoredClaims(b.graph.Get(id))) {
+			b.Delete(claimKey(c), classClaim)
+			b.rememberReleased(c)
+		}
+	}
+	for _, id := range ids {
+		claims := b.graph.StoredClaims(b.graph.Get(id))
+		if !b.snap.Full() { // a full snapshot also restores missing rows
+			claims = subtractClaims(claims, before.StoredClaims(before.Get(id)))
+		}
+		for _, c := range claims {
+			b.takeClaim(id, claimKey(c))
+		}
+	}
 }
 
-// subtractClaims returns the exclusive claims that a has and b lacks.
-func subtractClaims(a, b *model.Resource) []model.Claim {
-	others := exclusiveClaims(b)
-	return slices.DeleteFunc(exclusiveClaims(a), func(c model.Claim) bool {
-		return slices.ContainsFunc(others, func(other model.Claim) bool { return other.Key() == c.Key() })
+// subtractClaims removes from a the claims that b has too.
+func subtractClaims(a, b []model.Claim) []model.Claim {
+	return slices.DeleteFunc(a, func(c model.Claim) bool {
+		return slices.ContainsFunc(b, func(other model.Claim) bool { return other.Key() == c.Key() })
 	})
 }
 
-func (b *Batch) releaseClaims(u recordUpdate) {
-	for _, c := range subtractClaims(u.before, u.after) {
-		b.Delete(claimKey(c), classClaim)
-		b.rememberReleased(c)
+// takeClaim inserts the row of a claim, which fails if another writer was first (concurrency rule 3).
+func (b *Batch) takeClaim(holder model.ID, key string) {
+	if b.pending[key] == nil && b.currentEntry(key) != nil {
+		b.guarded.add(key, fieldHolder)
 	}
-}
-
-// takeClaims inserts the rows of new claims, which fails if another writer was
-// first (concurrency rule 3). With a full snapshot it also restores missing rows.
-func (b *Batch) takeClaims(u recordUpdate) {
-	held := u.before
-	if b.snap.Full() {
-		held = nil
-	}
-	for _, c := range subtractClaims(u.after, held) {
-		key := claimKey(c)
-		if b.currentEntry(key) != nil {
-			b.guarded.add(key, fieldHolder)
-		}
-		fields := b.editFields(key)
-		maps.Copy(fields, b.snap.store.labels(classClaim, u.after.Scope()))
-		fields[fieldHolder] = u.after.ID().String()
-	}
+	fields := b.editFields(key)
+	maps.Copy(fields, b.snap.store.labels(classClaim, holder.Scope()))
+	fields[fieldHolder] = holder.String()
 }
 
 // DeleteClaim removes a claim row that Snapshot.ClaimRows has returned.
@@ -65,10 +77,10 @@ func (s *Snapshot) ClaimRows() map[model.ID][]string {
 	return rows
 }
 
-// DiffClaims compares the claim rows of a resource, which may be nil, with its claims.
-func DiffClaims(rows []string, r *model.Resource) (missing, surplus []string) {
+// DiffClaims compares the claim rows of a resource with its model.Graph.StoredClaims.
+func DiffClaims(rows []string, claims []model.Claim) (missing, surplus []string) {
 	surplus = slices.Clone(rows)
-	for _, c := range exclusiveClaims(r) {
+	for _, c := range claims {
 		if i := slices.Index(surplus, claimKey(c)); i >= 0 {
 			surplus = slices.Delete(surplus, i, i+1)
 		} else {

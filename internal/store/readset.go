@@ -91,8 +91,8 @@ func (v trackedView) readIndex(to model.ID, index model.Index) {
 	if to == (model.ID{}) {
 		return
 	}
-	if to.Scope() == "" && !snap.selected.All { // any VPC may refer to a Shared resource
-		snap.missed.All = true
+	if to.Scope() == "" { // any VPC may refer to a Shared resource
+		snap.RequireAll()
 	}
 	v.set.add(recordKey(to), tokenPrefix+string(index))
 }

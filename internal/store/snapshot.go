@@ -49,6 +49,9 @@ func (s *Snapshot) Full() bool { return s.selected.Tables != nil }
 // Incomplete reports whether a ReadSet has read beyond the selection.
 func (s *Snapshot) Incomplete() bool { return s.missed.All || len(s.missed.Scopes) > 0 }
 
+// RequireAll makes the snapshot incomplete unless it covers all scopes.
+func (s *Snapshot) RequireAll() { s.missed.All = !s.selected.All }
+
 func (s *Snapshot) requireScope(vpc string) {
 	if !s.selected.All && !slices.Contains(s.selected.Scopes, vpc) && !slices.Contains(s.missed.Scopes, vpc) {
 		s.missed.Scopes = append(s.missed.Scopes, vpc)
@@ -195,8 +198,8 @@ func (s *Snapshot) Probe(ctx context.Context, resources []*model.Resource) (bool
 			keys = append(keys, markerKey(r.ID()))
 		}
 		if r.Spec != nil {
-			for _, c := range exclusiveClaims(r) {
-				if len(s.Graph.Holders(c)) == 0 || s.Full() {
+			for _, c := range r.Claims() {
+				if !c.Advisory && (len(s.Graph.Holders(c)) == 0 || s.Full()) {
 					keys = append(keys, claimKey(c))
 				}
 			}

@@ -22,13 +22,14 @@ import (
 type Writer struct {
 	snap    *Snapshot
 	now     time.Time
+	graph   *model.Graph      // the resources after the finished batches
 	written map[string]*entry // by finished batches; nil if deleted
 	kinds   []model.Kind      // known to be in the format entry
 }
 
 // NewWriter returns a writer that uses now for timestamps.
 func (s *Snapshot) NewWriter(now time.Time) *Writer {
-	return &Writer{snap: s, now: now, written: map[string]*entry{}}
+	return &Writer{snap: s, now: now, graph: s.Graph.Clone(), written: map[string]*entry{}}
 }
 
 // committedEntry returns an entry as it is after the finished batches.
@@ -49,7 +50,10 @@ type Batch struct {
 	err     error
 }
 
-type recordUpdate struct{ before, after *model.Resource }
+type recordUpdate struct {
+	id            model.ID
+	before, after *model.Resource
+}
 
 // NewBatch starts the next transaction. The previous batch must be finished.
 func (w *Writer) NewBatch() *Batch {
@@ -130,7 +134,7 @@ func (b *Batch) Delete(key string, class Class) {
 // PutRecord replaces a resource's record and claims. before is nil if there is
 // no readable record, and after is nil for a deletion.
 func (b *Batch) PutRecord(id model.ID, before, after *model.Resource) {
-	b.updates = append(b.updates, recordUpdate{before, after})
+	b.updates = append(b.updates, recordUpdate{id, before, after})
 	switch {
 	case id.Kind.Lifecycle() == model.Runtime:
 	case after == nil:
@@ -189,11 +193,8 @@ func (b *Batch) Finish(t *txn.Transaction) error {
 	for _, u := range b.updates {
 		b.replaceTokens(u.before)
 		b.replaceTokens(u.after)
-		b.releaseClaims(u)
 	}
-	for _, u := range b.updates {
-		b.takeClaims(u)
-	}
+	b.writeClaims()
 	t.ID = b.id
 	for _, key := range slices.Sorted(maps.Keys(b.guarded.reads)) {
 		if isInsert := b.committedEntry(key) == nil && b.pending[key] != nil; !isInsert { // an insert guards itself

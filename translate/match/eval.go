@@ -16,6 +16,8 @@ type Packet struct {
 	// if Frag is set.
 	Frag            bool
 	Inport, Outport string
+	// Loopback is the value of flags.loopback, 0 or 1.
+	Loopback uint8
 }
 
 // Eval reports whether the packet matches e, with the semantics of ovn-trace(8). Any comparison,
@@ -159,6 +161,8 @@ func (p *Packet) numericValue(f Field) uint64 {
 		return uint64(p.EthType)
 	case IPProto:
 		return uint64(p.Proto)
+	case Loopback:
+		return uint64(p.Loopback)
 	case IPTTL:
 		return uint64(p.TTL)
 	}

@@ -94,6 +94,8 @@ const (
 	ICMP6Code Field = "icmp6.code"
 	Inport    Field = "inport"
 	Outport   Field = "outport"
+	// Loopback is 1 if OVN may send the packet back through its input port.
+	Loopback Field = "flags.loopback"
 )
 
 // fieldKind determines the notation of a field's constants.
@@ -140,6 +142,8 @@ func (f Field) lookupSymbol() symbol {
 		return symbol{kindDecimal, 8, true, ICMP4}
 	case ICMP6Type, ICMP6Code:
 		return symbol{kindDecimal, 8, true, ICMP6}
+	case Loopback:
+		return symbol{kindDecimal, 1, false, ""}
 	case Inport, Outport:
 		return symbol{kindPort, 0, true, ""}
 	}

@@ -82,3 +82,18 @@ func FindSpecialRange(p netip.Prefix) (SpecialRange, bool) {
 	}
 	return SpecialRange{}, false
 }
+
+// BuildSet returns the builder's set. It ignores invalid prefixes, which validation reports separately.
+func BuildSet(b *netipx.IPSetBuilder) *netipx.IPSet {
+	set, _ := b.IPSet()
+	return set
+}
+
+// SetOf returns the union of the valid prefixes.
+func SetOf(prefixes []netip.Prefix) *netipx.IPSet {
+	var b netipx.IPSetBuilder
+	for _, p := range prefixes {
+		b.AddPrefix(p)
+	}
+	return BuildSet(&b)
+}

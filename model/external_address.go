@@ -1,0 +1,157 @@
+package model
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/model/internal/iputil"
+	"github.com/ovn-vpc/ovn-vpc/model/internal/syntax"
+)
+
+// externalAddressClaim returns the claim on an address of an external network. Offline validation
+// may not know the network, and then finds duplicates only within the VPC.
+func externalAddressClaim(r *Resource, network string, addr netip.Addr, field string) Claim {
+	within := NetworkID(network)
+	if network == "" {
+		within = VPCID(r.Scope())
+	}
+	c := addressClaim(within, addr)
+	c.Type, c.Field = "external-address", field
+	return c
+}
+
+// allocateExternalAddress returns a free address of the first of the families that the network has.
+// The address is invalid if the network is missing, which validation reports.
+func (a *Allocator) allocateExternalAddress(r *Resource, field, name string, families ...IPFamily) (netip.Addr, diag.Diagnostics) {
+	network := getNetwork(a.View, name)
+	if network == nil {
+		return netip.Addr{}, nil
+	}
+	var addr netip.Addr
+	err := fmt.Errorf("%s has no pool for %s", network.ID(), joinValues(families))
+	for _, family := range families {
+		if pools := network.Spec.(*ExternalNetworkSpec).poolsOf(family); len(pools) > 0 {
+			addr, err = a.pickAddress(r, network.ID(), pools, func(addr netip.Addr) bool {
+				return a.isTaken(r, externalAddressClaim(r, name, addr, field))
+			})
+			break
+		}
+	}
+	if err != nil {
+		d := r.FieldError(field, err.Error(), "release an address, or extend the network's pools")
+		return addr, diag.Diagnostics{d.WithCode(diag.CodeLimit)}
+	}
+	return addr, nil
+}
+
+// getNetwork returns nil if the external network is missing or has errors.
+func getNetwork(v View, name string) *Resource {
+	if name == "" {
+		return nil
+	}
+	if network := v.Get(NetworkID(name)); isValid(network, "spec") {
+		return network
+	}
+	return nil
+}
+
+// validateExternalAddress checks an address against the pools of its network.
+func validateExternalAddress(v *Validator, at fieldRef, addr netip.Addr, network *Resource) {
+	spec := network.Spec.(*ExternalNetworkSpec)
+	i := iputil.FindPrefix(spec.CIDRs, addr)
+	if !addr.IsValid() || i >= 0 && spec.usableAddresses(spec.CIDRs[i]).Contains(addr) {
+		return
+	}
+	var usable []string
+	for _, subnet := range spec.CIDRs {
+		for _, r := range spec.usableAddresses(subnet).Ranges() {
+			usable = append(usable, AddrRange{r.From(), r.To()}.String())
+		}
+	}
+	if isInput(at.r) {
+		v.reject(at, "", fmt.Sprintf("%s is outside the pools of %s", addr, network.ID()), "use an address in "+diag.Abbreviate(usable))
+		return
+	}
+	v.reject(fieldRef{network, "spec.pools"}, diag.CodeInUse, fmt.Sprintf("would no longer include %s, which %s uses", addr, at.r.ID()),
+		"keep the address in a pool, or release it first")
+}
+
+// PublicGateway returns a VPC's public gateway, or nil.
+func PublicGateway(v View, vpc string) *Resource {
+	for _, r := range List(v, vpc, KindGateway) {
+		if r.Spec.(*GatewaySpec).Type == GatewayPublic {
+			return r
+		}
+	}
+	return nil
+}
+
+// publicAddress is the address of a floating IP, port forward or public load balancer, with the
+// names of its gateway and network. Users may omit all three.
+type publicAddress struct {
+	address          netip.Addr
+	gateway, network string
+}
+
+// resolveNames returns the gateway and the network, with defaults from the VPC's public gateway.
+func (p publicAddress) resolveNames(v View, r *Resource) (gateway, network string) {
+	if public := PublicGateway(v, r.Scope()); public != nil {
+		return cmp.Or(p.gateway, public.Metadata.Name), cmp.Or(p.network, public.Spec.(*GatewaySpec).Network)
+	}
+	return p.gateway, p.network
+}
+
+func (p publicAddress) isAllocated() bool {
+	return p.address.IsValid() && p.gateway != "" && p.network != ""
+}
+
+func (p publicAddress) checkFields(c *checker) {
+	c.checkOptional("spec.gateway", p.gateway, syntax.DNSLabel)
+	c.checkOptional("spec.network", p.network, syntax.DNSLabel)
+}
+
+func (p publicAddress) refs(r *Resource) (refs []Ref) {
+	if p.gateway != "" {
+		refs = append(refs, Ref{To: r.siblingID(KindGateway, p.gateway), Field: "spec.gateway"})
+	}
+	if p.network != "" { // the gateway reports a missing network
+		refs = append(refs, Ref{To: NetworkID(p.network), Field: "spec.network", Optional: true})
+	}
+	return refs
+}
+
+func (p publicAddress) claim(r *Resource) Claim {
+	return externalAddressClaim(r, p.network, p.address, "spec.address")
+}
+
+// validateRelations returns the public gateway and its network, or nils if either is unusable.
+func (p publicAddress) validateRelations(v *Validator, r *Resource) (gateway, network *Resource) {
+	gateway = PublicGateway(v.view, r.Scope())
+	if gateway == nil && (v.Complete == nil || v.Complete(r.Scope())) && v.view.Get(VPCID(r.Scope())) != nil {
+		v.reject(fieldRef{r, "metadata.vpc"}, "", fmt.Sprintf("VPC %s has no public gateway", r.Scope()), "create a Gateway of type public")
+	}
+	if !isValid(gateway, "spec") {
+		return nil, nil
+	}
+	spec := gateway.Spec.(*GatewaySpec)
+	if p.gateway != "" && p.gateway != gateway.Metadata.Name {
+		v.reject(fieldRef{r, "spec.gateway"}, "", "must be the VPC's public gateway, "+gateway.Metadata.Name, "remove the field")
+	}
+	if p.network != "" && p.network != spec.Network {
+		v.reject(fieldRef{r, "spec.network"}, "", "must be the network of the public gateway, "+spec.Network, "remove the field")
+	}
+	if network = getNetwork(v.view, spec.Network); network == nil {
+		return nil, nil
+	}
+	at, family := fieldRef{r, "spec.address"}, familyOf(p.address)
+	validateExternalAddress(v, at, p.address, network)
+	if p.address.IsValid() && len(spec.Addresses) > 0 && !spec.Address(family).IsValid() {
+		v.rejectEither(
+			conflictSide{at, "", fmt.Sprintf("%s has no %s address", gateway.ID(), family)},
+			conflictSide{fieldRef{gateway, "spec.addresses"}, diag.CodeInUse, fmt.Sprintf("%s needs an %s address", r.ID(), family)},
+			"add an address of that family to the gateway")
+	}
+	return gateway, network
+}

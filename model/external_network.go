@@ -1,0 +1,165 @@
+package model
+
+import (
+	"fmt"
+	"net/netip"
+	"path"
+	"slices"
+
+	"go4.org/netipx"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/ipam"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/model/internal/fieldpath"
+	"github.com/ovn-vpc/ovn-vpc/model/internal/iputil"
+	"github.com/ovn-vpc/ovn-vpc/model/internal/syntax"
+)
+
+// Size limits of an external network.
+const (
+	maxNetworkPrefixes = 16  // per address family
+	maxNetworkEntries  = 256 // in pools, chassis, routablePrefixes and vpcs
+	maxVLAN            = 4094
+)
+
+// ExternalNetworkSpec is the spec of an ExternalNetwork: a physical network to which gateways
+// connect VPCs. After normalization, Gateways[i] is the upstream router of CIDRs[i].
+type ExternalNetworkSpec struct {
+	PhysicalNetwork        string         `json:"physicalNetwork" doc:"Name of the network in ovn-bridge-mappings on the gateway chassis. Required."`
+	VLAN                   int            `json:"vlan,omitempty" doc:"VLAN ID, 1 to 4094. Default: untagged."`
+	CIDRs                  []netip.Prefix `json:"cidrs" doc:"IPv4 and IPv6 subnets of the network. Required."`
+	Gateways               []netip.Addr   `json:"gateways" doc:"Addresses of the upstream routers, at most one per subnet. Default: the first host address of each subnet."`
+	Pools                  []AddrRange    `json:"pools,omitzero" doc:"Addresses or ranges (FIRST-LAST) that VPCs may use. Default: all host addresses except the upstream routers."`
+	Chassis                []string       `json:"chassis" doc:"System IDs of the chassis that are connected to the network and can host gateways. Failover needs at least two. Required."`
+	RoutablePrefixes       []netip.Prefix `json:"routablePrefixes,omitempty" doc:"Address space in which tiers may be routed to the network without NAT. Default: none."`
+	DistributedFloatingIPs bool           `json:"distributedFloatingIPs,omitempty" doc:"Whether floating IPs may be distributed. Set it only if every hypervisor is connected to the network. Default: false."`
+	VPCs                   []string       `json:"vpcs,omitzero" doc:"Glob patterns for the names of the VPCs that may use the network. Default: all VPCs."`
+}
+
+// NetworkID returns the ID of the named external network.
+func NetworkID(name string) ID { return ID{Kind: KindExternalNetwork, Name: name} }
+
+// Admits reports whether a VPC may use the network.
+func (s *ExternalNetworkSpec) Admits(vpc string) bool {
+	return s.VPCs == nil || slices.ContainsFunc(s.VPCs, func(pattern string) bool {
+		matches, _ := path.Match(pattern, vpc) // checkFields rejects invalid patterns
+		return matches
+	})
+}
+
+func (s *ExternalNetworkSpec) setDefaults() {}
+
+func (s *ExternalNetworkSpec) normalize(r *Resource) {
+	s.Gateways = normalizeGateways(r, s.CIDRs, s.Gateways)
+}
+
+func (s *ExternalNetworkSpec) refs(*Resource) []Ref { return nil }
+
+func (s *ExternalNetworkSpec) checkFields(c *checker) {
+	c.checkRequired("spec.physicalNetwork", s.PhysicalNetwork, checkPhysicalNetwork)
+	if s.VLAN != 0 {
+		c.checkRange("spec.vlan", s.VLAN, 1, maxVLAN)
+	}
+	if len(s.CIDRs) == 0 {
+		c.reject("spec.cidrs", "is required", "add at least one prefix, such as 203.0.113.0/24")
+	}
+	if c.checkSizePerFamily("spec.cidrs", "prefixes", iputil.NetworkAddrs(s.CIDRs), maxNetworkPrefixes, maxNetworkPrefixes) {
+		c.checkCIDRs(s.CIDRs, minTierBitsV4, minTierBitsV6)
+	}
+	c.checkGateways("network", s.CIDRs, s.Gateways)
+	checkNotEmpty(c, "spec.pools", s.Pools)
+	c.checkSize("spec.pools", len(s.Pools), maxNetworkEntries, "entries")
+	for i, pool := range s.Pools {
+		c.checkAddrRange(fieldpath.Index("spec.pools", i), "network", s.CIDRs, pool)
+	}
+	c.checkNames("spec.chassis", s.Chassis, maxNetworkEntries, syntax.ChassisName)
+	switch len(s.Chassis) {
+	case 0:
+		c.reject("spec.chassis", "is required", "list the chassis that are connected to the network")
+	case 1:
+		c.warn("spec.chassis", "gateways cannot fail over with only one chassis", "add a second chassis")
+	}
+	c.checkSize("spec.routablePrefixes", len(s.RoutablePrefixes), maxNetworkEntries, "prefixes")
+	checkNotEmpty(c, "spec.vpcs", s.VPCs)
+	c.checkNames("spec.vpcs", s.VPCs, maxNetworkEntries, checkNamePattern)
+}
+
+// checkPhysicalNetwork excludes the separators of ovn-bridge-mappings.
+func checkPhysicalNetwork(name string) error {
+	if !syntax.IsAlphanumericOr(name, "-_.") {
+		return diag.NewError("invalid physical network name "+diag.Quote(name), "use letters, digits, '-', '_' and '.'")
+	}
+	return syntax.OVNIdentifier(name, "physical network name")
+}
+
+func checkNamePattern(pattern string) error {
+	if _, err := path.Match(pattern, ""); err != nil || !syntax.IsAlphanumericOr(pattern, "-*?[]^") {
+		return diag.NewError("invalid pattern "+diag.Quote(pattern), "use a VPC name or a glob pattern, such as team-*")
+	}
+	return syntax.Description(pattern)
+}
+
+// claims reserves the segment, because two networks on it could allocate the same address.
+func (s *ExternalNetworkSpec) claims(*Resource) []Claim {
+	segment := s.PhysicalNetwork + " untagged"
+	if s.VLAN != 0 {
+		segment = fmt.Sprintf("%s VLAN %d", s.PhysicalNetwork, s.VLAN)
+	}
+	return []Claim{{Type: "segment", Value: segment, Field: "spec.physicalNetwork",
+		problem: "%s is already used by", fix: "use another VLAN, or add the subnets to that network"}}
+}
+
+func (s *ExternalNetworkSpec) validateRelations(v *Validator, r *Resource) {
+	for i, chassis := range s.Chassis {
+		v.checkChassis(fieldRef{r, fieldpath.Index("spec.chassis", i)}, chassis)
+	}
+	if isInput(r) && isValid(r, "spec") && v.Previous(r.ID()) != nil {
+		warnAboutGatewayLoad(v, fieldRef{r, "spec.chassis"}, r)
+	}
+}
+
+// usableAddresses returns the addresses of one subnet that VPCs may hold.
+func (s *ExternalNetworkSpec) usableAddresses(subnet netip.Prefix) *netipx.IPSet {
+	var b netipx.IPSetBuilder
+	if s.Pools == nil {
+		b.AddPrefix(subnet)
+	}
+	for _, pool := range s.Pools {
+		if subnet.Contains(pool.First) {
+			b.AddRange(netipx.IPRangeFrom(pool.First, pool.Last))
+		}
+	}
+	b.Remove(subnet.Addr())
+	if subnet.Addr().Is4() {
+		b.Remove(netipx.PrefixLastIP(subnet))
+	}
+	for _, router := range s.Gateways {
+		b.Remove(router)
+	}
+	return iputil.BuildSet(&b)
+}
+
+// poolsOf returns the non-empty pools of a family, one for each subnet.
+func (s *ExternalNetworkSpec) poolsOf(family IPFamily) (pools []*ipam.Pool) {
+	for _, subnet := range s.CIDRs {
+		if pool := ipam.NewPoolOf(subnet, s.usableAddresses(subnet)); family.contains(subnet.Addr()) && pool.Size() > 0 {
+			pools = append(pools, pool)
+		}
+	}
+	return pools
+}
+
+// ExternalNetworkStatus is the status of an ExternalNetwork.
+type ExternalNetworkStatus struct {
+	Gateways int            `json:"gateways" doc:"Number of gateways on the network."`
+	Prefixes []PrefixStatus `json:"prefixes" doc:"Address usage of each subnet."`
+}
+
+func (s *ExternalNetworkSpec) status(r *Resource, v View, _ PortState) any {
+	status := &ExternalNetworkStatus{Gateways: v.Count(r.ID(), IndexOf(KindGateway))}
+	used := claimedAddresses(r.ID(), v.Referrers(r.ID(), IndexAll))
+	for _, subnet := range s.CIDRs {
+		status.Prefixes = append(status.Prefixes, countUsage(ipam.NewPoolOf(subnet, s.usableAddresses(subnet)), used))
+	}
+	return status
+}

@@ -1,0 +1,191 @@
+package model
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/model/internal/fieldpath"
+	"github.com/ovn-vpc/ovn-vpc/model/internal/syntax"
+)
+
+// Size limits that apply with or without an offering.
+const (
+	MaxGateways       = 8  // per VPC
+	MaxGatewayRoutes  = 64 // per gateway
+	MaxGatewayChassis = 5  // per gateway; every hypervisor monitors each of them with BFD
+)
+
+// FirstSNATPort starts the range of source ports that SNAT uses. The range ends at 65535.
+const FirstSNATPort = 32768
+
+// GatewayType determines which traffic a gateway carries.
+type GatewayType string
+
+// The gateway types.
+const (
+	GatewayPublic  GatewayType = "public"  // has the VPC's default route and public addresses
+	GatewayPrivate GatewayType = "private" // leads only to its subnet and its routes
+)
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (t *GatewayType) UnmarshalText(text []byte) (err error) {
+	*t, err = parseEnum(string(text), "gateway type", GatewayPublic, GatewayPrivate)
+	return err
+}
+
+// GatewaySpec is the spec of a Gateway, which connects a VPC to an external network. After
+// normalization, SNAT is not nil. See [Uplink] for the values that follow from the spec.
+type GatewaySpec struct {
+	Network     string         `json:"network" doc:"Name of the ExternalNetwork. Required and immutable."`
+	Type        GatewayType    `json:"type" doc:"public for the VPC's default route and public addresses, or private for specific routes. A VPC can have one public gateway. Immutable. Default: public."`
+	Addresses   []netip.Addr   `json:"addresses,omitempty" doc:"The gateway's addresses in the network's pools, at most one per IP family. Default: one allocated address for each family that has a pool."`
+	SNAT        *bool          `json:"snat,omitempty" doc:"If true, outgoing IPv4 connections of tiers that are not routed use the gateway's address. Default: true for public, false for private."`
+	RoutedTiers []string       `json:"routedTiers,omitzero" doc:"Tiers that are reached without NAT. Their prefixes must be in the network's routablePrefixes. Default: all tiers for a private gateway without SNAT, otherwise none."`
+	Routes      []GatewayRoute `json:"routes,omitempty" doc:"Remote networks behind a private gateway. Default: none."`
+	Chassis     []string       `json:"chassis,omitempty" doc:"Up to five of the network's chassis, in order of preference. Default: a selection that spreads gateways across the chassis."`
+}
+
+// GatewayRoute is a static route between a VPC and an external network.
+type GatewayRoute struct {
+	Destination netip.Prefix `json:"destination" doc:"IPv4 or IPv6 prefix to route. Required."`
+	NextHop     netip.Addr   `json:"nextHop,omitzero" doc:"Router in the gateway's subnet. Default: the subnet's upstream router."`
+}
+
+// indexRoutedGateways selects the gateways of a network that route tiers without NAT.
+const indexRoutedGateways Index = "routedGateways"
+
+// Address returns the gateway's address in a family. The result is invalid if there is none.
+func (s *GatewaySpec) Address(family IPFamily) netip.Addr { return family.findFirst(s.Addresses) }
+
+func (s *GatewaySpec) routesAllTiers() bool {
+	return s.RoutedTiers == nil && s.Type == GatewayPrivate && !s.usesSNAT()
+}
+
+func (s *GatewaySpec) usesSNAT() bool { return *cmp.Or(s.SNAT, new(s.Type == GatewayPublic)) }
+
+func (s *GatewaySpec) setDefaults() { s.Type = GatewayPublic }
+
+func (s *GatewaySpec) normalize(*Resource) { s.SNAT = new(s.usesSNAT()) }
+
+func (s *GatewaySpec) checkFields(c *checker) {
+	c.checkRequired("spec.network", s.Network, syntax.DNSLabel)
+	c.checkSizePerFamily("spec.addresses", "addresses", s.Addresses, 1, 1)
+	checkNotEmpty(c, "spec.routedTiers", s.RoutedTiers)
+	c.checkNames("spec.routedTiers", s.RoutedTiers, MaxTiers, syntax.DNSLabel)
+	checkNotEmpty(c, "spec.chassis", s.Chassis)
+	c.checkNames("spec.chassis", s.Chassis, MaxGatewayChassis, syntax.ChassisName)
+	if s.Type == GatewayPublic && len(s.Routes) > 0 {
+		c.reject("spec.routes", "is not allowed on a public gateway, which has the default route", "remove the field, or set spec.type to private")
+	}
+	c.checkSize("spec.routes", len(s.Routes), MaxGatewayRoutes, "routes")
+	var destinations []netip.Prefix
+	for i, route := range s.Routes {
+		c.checkDestination(fieldpath.Index("spec.routes", i)+".destination", route.Destination)
+		destinations = append(destinations, route.Destination)
+	}
+	checkUnique(c, "spec.routes", destinations)
+}
+
+func (s *GatewaySpec) refs(r *Resource) []Ref {
+	refs := []Ref{{To: NetworkID(s.Network), Field: "spec.network"}}
+	if len(s.RoutedTiers) > 0 || s.routesAllTiers() {
+		refs = append(refs, Ref{To: NetworkID(s.Network), Field: "spec.network", Index: indexRoutedGateways, Optional: true})
+	}
+	for i, tier := range s.RoutedTiers {
+		refs = append(refs, Ref{To: r.siblingID(KindTier, tier), Field: fieldpath.Index("spec.routedTiers", i)})
+	}
+	return refs
+}
+
+// withoutRef lets a gateway outlive a routed tier, unless it would then route all other tiers.
+func (s *GatewaySpec) withoutRef(target ID) Spec {
+	spec := *s
+	spec.RoutedTiers = removeName(s.RoutedTiers, target.Name)
+	if target.Kind != KindTier || spec.routesAllTiers() {
+		return nil
+	}
+	return &spec
+}
+
+func (s *GatewaySpec) claims(r *Resource) []Claim {
+	vpc := VPCID(r.Scope())
+	claims := []Claim{{Within: vpc, Type: "gateway-network", Value: s.Network, Field: "spec.network",
+		problem: "the VPC is already connected to %q by", fix: "use one gateway for each network"}}
+	public := Claim{Within: vpc, Type: "gateway-type", Value: string(s.Type), Field: "spec.type",
+		problem: "the VPC already has a %s gateway,", fix: "set spec.type to private, or delete the other gateway"}
+	if s.Type == GatewayPublic {
+		claims = append(claims, public)
+	}
+	for i, addr := range s.Addresses {
+		address := externalAddressClaim(r, s.Network, addr, fieldpath.Index("spec.addresses", i))
+		address.Shareable = true // with port forwards
+		claims = append(claims, address)
+		if s.Type == GatewayPublic && addr.IsValid() {
+			route := destinationClaim(r, defaultRoute(addr), "spec.type")
+			route.derivedFrom = &public
+			claims = append(claims, route)
+		}
+	}
+	for i, route := range s.Routes {
+		claims = append(claims, destinationClaim(r, route.Destination, fieldpath.Index("spec.routes", i)+".destination"))
+	}
+	return claims
+}
+
+// defaultRoute returns the prefix of length 0 in the family of an address.
+func defaultRoute(addr netip.Addr) netip.Prefix { return netip.PrefixFrom(addr, 0).Masked() }
+
+func (s *GatewaySpec) isAllocated() bool { return len(s.Addresses) > 0 }
+
+func (s *GatewaySpec) inherit(old *Resource) Spec {
+	spec := *s
+	if len(s.Addresses) == 0 {
+		spec.Addresses = old.Spec.(*GatewaySpec).Addresses
+	}
+	return &spec
+}
+
+func (s *GatewaySpec) allocate(a *Allocator, r *Resource, written Spec) (Spec, diag.Diagnostics) {
+	network := getNetwork(a.View, s.Network)
+	if network == nil || len(written.(*GatewaySpec).Addresses) > 0 {
+		return s, nil
+	}
+	spec := *s
+	for _, family := range []IPFamily{IPv4, IPv6} {
+		hasPool := len(network.Spec.(*ExternalNetworkSpec).poolsOf(family)) > 0
+		if hasPool && !s.Address(family).IsValid() {
+			addr, diags := a.allocateExternalAddress(r, "spec.addresses", s.Network, family)
+			if diags != nil {
+				return s, diags
+			}
+			spec.Addresses = append(slices.Clone(spec.Addresses), addr)
+		}
+	}
+	if !spec.isAllocated() {
+		d := r.FieldError("spec.addresses", fmt.Sprintf("%s has no usable address", network.ID()), "extend the network's pools")
+		return s, diag.Diagnostics{d.WithCode(diag.CodeLimit)}
+	}
+	return &spec, nil
+}
+
+// GatewayStatus is the status of a Gateway.
+type GatewayStatus struct {
+	Addresses      []netip.Addr   `json:"addresses" doc:"The gateway's addresses on the external network."`
+	Chassis        []string       `json:"chassis,omitempty" doc:"Chassis that can host the gateway, in order of preference."`
+	ActiveChassis  string         `json:"activeChassis,omitempty" doc:"Chassis that hosts the gateway, if the southbound database is available."`
+	UpstreamRoutes []GatewayRoute `json:"upstreamRoutes,omitempty" doc:"Routes that the upstream router needs to reach the routed tiers."`
+}
+
+func (s *GatewaySpec) status(r *Resource, v View, port PortState) any {
+	status := &GatewayStatus{Addresses: s.Addresses, ActiveChassis: port.Chassis}
+	if uplink := UplinkOf(v, r); uplink != nil {
+		status.Chassis = uplink.Chassis()
+		for _, p := range uplink.RoutedPrefixes() {
+			status.UpstreamRoutes = append(status.UpstreamRoutes, GatewayRoute{p, s.Address(familyOf(p.Addr()))})
+		}
+	}
+	return status
+}

@@ -1,0 +1,204 @@
+package model
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+	"sync"
+
+	"go4.org/netipx"
+
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/model/internal/fieldpath"
+	"github.com/ovn-vpc/ovn-vpc/model/internal/iputil"
+)
+
+// maxActiveGateways is the number of gateways on one network and chassis above which a broadcast
+// exceeds Open vSwitch's limit of 4,096 resubmits, so that some routers miss it.
+const maxActiveGateways = 150
+
+// gatewayValidator checks one gateway against other resources.
+type gatewayValidator struct {
+	*Uplink
+	v            *Validator
+	vpc, network *Resource
+}
+
+func (s *GatewaySpec) validateRelations(v *Validator, r *Resource) {
+	if !isValid(r, "spec") || !s.checkImmutableFields(v, r) {
+		return
+	}
+	vpc := v.view.Get(VPCID(r.Scope()))
+	if !isValid(vpc, "spec") {
+		return
+	}
+	if !vpc.Spec.(*VPCSpec).DistributedRouting {
+		v.rejectFirstInput(fmt.Sprintf("%s requires distributed routing", r.ID()), "set spec.distributedRouting of the VPC to true",
+			fieldRef{r, "metadata.vpc"}, fieldRef{vpc, "spec.distributedRouting"})
+	}
+	uplink := UplinkOf(v.view, r)
+	if uplink == nil {
+		return
+	}
+	g := gatewayValidator{Uplink: uplink, v: v, vpc: vpc, network: v.view.Get(NetworkID(s.Network))}
+	if !g.Network.Admits(r.Scope()) {
+		v.rejectFirstInput(fmt.Sprintf("%s does not admit VPC %s", g.network.ID(), r.Scope()), "add the VPC to spec.vpcs of the network",
+			fieldRef{r, "spec.network"}, fieldRef{g.network, "spec.vpcs"})
+		return
+	}
+	for i, addr := range s.Addresses {
+		validateExternalAddress(v, fieldRef{r, fieldpath.Index("spec.addresses", i)}, addr, g.network)
+	}
+	g.checkChassis()
+	g.checkNetworkOverlaps()
+	g.checkRoutes()
+	g.checkRoutedTiers()
+}
+
+func (s *GatewaySpec) checkImmutableFields(v *Validator, r *Resource) (ok bool) {
+	const fix = "delete the gateway and create another"
+	previous := cmp.Or(v.Previous(r.ID()), r).Spec.(*GatewaySpec)
+	if s.Network != previous.Network {
+		v.reject(fieldRef{r, "spec.network"}, diag.CodeImmutable, "is immutable: the gateway is on network "+previous.Network, fix)
+	}
+	if s.Type != previous.Type {
+		v.reject(fieldRef{r, "spec.type"}, diag.CodeImmutable, "is immutable: the gateway is "+string(previous.Type), fix)
+	}
+	return s.Network == previous.Network && s.Type == previous.Type
+}
+
+func (g gatewayValidator) checkChassis() {
+	for i, name := range g.Spec.Chassis {
+		if !slices.Contains(g.Network.Chassis, name) {
+			g.v.rejectFirstInput(fmt.Sprintf("chassis %q of %s is not a chassis of %s", name, g.Gateway.ID(), g.network.ID()),
+				"remove it from the gateway, or add it to the network",
+				fieldRef{g.Gateway, fieldpath.Index("spec.chassis", i)}, fieldRef{g.network, "spec.chassis"})
+		}
+	}
+	if g.v.Previous(g.Gateway.ID()) == nil {
+		warnAboutGatewayLoad(g.v, fieldRef{g.Gateway, "spec.chassis"}, g.network)
+	}
+}
+
+// warnAboutGatewayLoad warns once per network if too many gateways prefer the same chassis.
+func warnAboutGatewayLoad(v *Validator, at fieldRef, network *Resource) {
+	view := cmp.Or(v.Untracked, v.view)
+	if v.warned[network.ID()] || view.Count(network.ID(), IndexOf(KindGateway)) <= maxActiveGateways {
+		return
+	}
+	v.warned[network.ID()] = true
+	active := map[string]int{}
+	for _, gateway := range view.Referrers(network.ID(), IndexOf(KindGateway)) {
+		if uplink := UplinkOf(view, gateway); uplink != nil {
+			active[uplink.Chassis()[0]]++
+		}
+	}
+	for _, chassis := range sortedKeys(active) {
+		if active[chassis] > maxActiveGateways {
+			v.warn(at, fmt.Sprintf("%d gateways of %s are active on chassis %q; above %d, some miss ARP broadcasts",
+				active[chassis], network.ID(), chassis, maxActiveGateways), "add chassis to the network, or use a second network")
+		}
+	}
+}
+
+// checkNetworkOverlaps rejects everything in the VPC's routing table that would hide the network.
+func (g gatewayValidator) checkNetworkOverlaps() {
+	reject := func(p netip.Prefix, causes ...fieldRef) {
+		g.v.rejectFirstInput(fmt.Sprintf("%s of %s overlaps %s, the network of %s", p, causes[0].r.ID(), g.network.ID(), g.Gateway.ID()),
+			"use addresses outside "+joinValues(g.Network.CIDRs),
+			append(causes, fieldRef{g.Gateway, "spec.network"}, fieldRef{g.network, "spec.cidrs"})...)
+	}
+	for i, p := range g.vpcSpec().CIDRs {
+		if slices.ContainsFunc(g.Network.CIDRs, p.Overlaps) {
+			reject(p, fieldRef{g.vpc, fieldpath.Index("spec.cidrs", i)})
+		}
+	}
+	for _, route := range List(g.view, g.vpc.Scope(), KindRoute) {
+		if p := route.Spec.(*RouteSpec).Destination; iputil.CoveredBy(p, g.Network.CIDRs) {
+			reject(p, fieldRef{route, "spec.destination"})
+		}
+	}
+	for _, other := range Uplinks(g.view, g.vpc.Scope()) {
+		for i, route := range other.Spec.Routes {
+			if iputil.CoveredBy(route.Destination, g.Network.CIDRs) {
+				reject(route.Destination, fieldRef{other.Gateway, fieldpath.Index("spec.routes", i) + ".destination"})
+			}
+		}
+		for _, p := range other.Network.CIDRs {
+			if other.Spec.Network != g.Spec.Network && slices.ContainsFunc(g.Network.CIDRs, p.Overlaps) {
+				reject(p, fieldRef{g.view.Get(NetworkID(other.Spec.Network)), "spec.cidrs"})
+			}
+		}
+	}
+}
+
+func (g gatewayValidator) checkRoutes() {
+	for i, route := range g.Spec.Routes {
+		field, family := fieldpath.Index("spec.routes", i), familyOf(route.Destination.Addr())
+		if iputil.CoveredBy(route.Destination, g.vpcSpec().CIDRs) {
+			g.v.rejectFirstInput(fmt.Sprintf("destination %s of %s is inside %s", route.Destination, g.Gateway.ID(), g.vpc.ID()),
+				"change one of the two prefixes", fieldRef{g.Gateway, field + ".destination"}, fieldRef{g.vpc, "spec.cidrs"})
+		}
+		if !g.hasFamily(family) {
+			g.v.reject(fieldRef{g.Gateway, field + ".destination"}, "", fmt.Sprintf("the gateway has no %s address", family),
+				"add an address of that family, or remove the route")
+		}
+		subnet, _ := g.Subnet(family)
+		if hop := route.NextHop; hop.IsValid() && subnet.IsValid() &&
+			(!subnet.Contains(hop) || iputil.CheckHostAddr(subnet, hop) != nil || hop == g.Spec.Address(family)) {
+			g.v.rejectFirstInput(fmt.Sprintf("next hop %s is not a neighbor of %s", hop, g.Gateway.ID()),
+				"use the address of a router in "+subnet.String(), fieldRef{g.Gateway, field + ".nextHop"}, fieldRef{g.network, "spec.cidrs"})
+		}
+	}
+}
+
+func (g gatewayValidator) checkRoutedTiers() {
+	at := fieldRef{g.Gateway, "spec.routedTiers"}
+	// Reading other VPCs is expensive and conflicts with their writers, so it is needed only for new prefixes.
+	takenByOthers := sync.OnceValue(g.collectPrefixesOfOtherVPCs)
+	for _, tier := range g.routedTiers() {
+		prefixes, cidrs := g.routedPrefixesOf(tier), fieldRef{tier, "spec.cidrs"}
+		if len(prefixes) == 0 && !g.Spec.routesAllTiers() {
+			g.v.rejectFirstInput(fmt.Sprintf("%s and %s have no IP family in common", tier.ID(), g.Gateway.ID()),
+				"add an address to the gateway, or remove the tier from spec.routedTiers", at, cidrs)
+		}
+		for _, p := range prefixes {
+			if !g.isRoutable(p) {
+				g.v.rejectFirstInput(fmt.Sprintf("%s routes %s of %s, which is outside the routablePrefixes of %s",
+					g.Gateway.ID(), p, tier.ID(), g.network.ID()), "add the prefix to the network, or list only routable tiers in spec.routedTiers",
+					at, cidrs, fieldRef{g.network, "spec.routablePrefixes"})
+			} else if (isInput(g.Gateway) || isInput(tier)) && takenByOthers().OverlapsPrefix(p) {
+				g.v.rejectFirstInput(fmt.Sprintf("%s of %s overlaps a prefix that another VPC routes on %s", p, tier.ID(), g.network.ID()),
+					"use another prefix, or do not route the tier", at, cidrs)
+			}
+		}
+		g.checkNATIsKept(tier)
+	}
+}
+
+func (g gatewayValidator) collectPrefixesOfOtherVPCs() *netipx.IPSet {
+	var prefixes []netip.Prefix
+	for _, gateway := range g.view.Referrers(g.network.ID(), indexRoutedGateways) {
+		if other := UplinkOf(g.view, gateway); other != nil && gateway.Scope() != g.Gateway.Scope() {
+			prefixes = append(prefixes, other.RoutedPrefixes()...)
+		}
+	}
+	return iputil.SetOf(prefixes)
+}
+
+// checkNATIsKept prevents a change of the network from moving a tier between SNAT and routing.
+// That changes the VPC's exposure, so it must be a change of the VPC.
+func (g gatewayValidator) checkNATIsKept(tier *Resource) {
+	network, gateway := g.v.Previous(g.network.ID()), g.v.Previous(g.Gateway.ID())
+	if network == nil || gateway == nil || !slices.Contains(gateway.Spec.(*GatewaySpec).RoutedTiers, tier.Metadata.Name) {
+		return
+	}
+	before := *g.Uplink
+	before.Network = network.Spec.(*ExternalNetworkSpec)
+	if !slices.Equal(before.routedPrefixesOf(tier), g.routedPrefixesOf(tier)) {
+		g.v.reject(fieldRef{g.network, "spec.routablePrefixes"}, diag.CodeInUse,
+			fmt.Sprintf("would change whether %s uses SNAT for %s", g.Gateway.ID(), tier.ID()),
+			"remove the tier from the gateway's routedTiers first")
+	}
+}

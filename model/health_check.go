@@ -1,0 +1,150 @@
+package model
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/model/internal/fieldpath"
+	"github.com/ovn-vpc/ovn-vpc/model/internal/iputil"
+	"github.com/ovn-vpc/ovn-vpc/model/internal/syntax"
+)
+
+// The upper limits of a health check's settings.
+const (
+	maxProbeSeconds   = 3600
+	maxProbeThreshold = 100
+)
+
+// HealthCheck configures OVN's service monitor (ovn-nb(5), Load_Balancer_Health_Check).
+type HealthCheck struct {
+	Interval           int           `json:"interval,omitempty" doc:"Seconds between probes. Default: 5."`
+	Timeout            int           `json:"timeout,omitempty" doc:"Seconds to wait for a response. Default: 3."`
+	HealthyThreshold   int           `json:"healthyThreshold,omitempty" doc:"Successful probes after which a backend is healthy. Default: 2."`
+	UnhealthyThreshold int           `json:"unhealthyThreshold,omitempty" doc:"Failed probes after which a backend is unhealthy. Default: 3."`
+	Sources            []ProbeSource `json:"sources,omitempty" doc:"Source address of the probes in each tier with backends. Default: allocated, and shared by the VPC's load balancers."`
+}
+
+// ProbeSource is a spare address of a tier. Probes cannot use the gateway's address, because guests
+// would learn the monitor's MAC for it.
+type ProbeSource struct {
+	Tier    string     `json:"tier" doc:"Name of the tier. Required."`
+	Address netip.Addr `json:"address" doc:"Unused address in the tier. Required."`
+}
+
+// SetDefaults resets the health check to the default settings.
+func (h *HealthCheck) SetDefaults() {
+	*h = HealthCheck{Interval: 5, Timeout: 3, HealthyThreshold: 2, UnhealthyThreshold: 3}
+}
+
+// SyntaxHint returns the fix to suggest if a health check is not written as a mapping.
+func (HealthCheck) SyntaxHint() string {
+	return "use {} for the default settings, or remove the field to turn health checks off"
+}
+
+// Source returns the source of the probes in a tier. The result is invalid if there is none.
+func (h *HealthCheck) Source(tier string) netip.Addr {
+	for _, source := range h.listSources() {
+		if source.Tier == tier {
+			return source.Address
+		}
+	}
+	return netip.Addr{}
+}
+
+// listSources works on a nil health check.
+func (h *HealthCheck) listSources() []ProbeSource {
+	if h == nil {
+		return nil
+	}
+	return h.Sources
+}
+
+// withDefaultSources returns a copy with additional sources for the tiers that have none.
+func (h HealthCheck) withDefaultSources(sources ...ProbeSource) *HealthCheck {
+	for _, source := range sources {
+		if source.Address.IsValid() && !h.Source(source.Tier).IsValid() {
+			h.Sources = append(slices.Clone(h.Sources), source)
+		}
+	}
+	return &h
+}
+
+func (h HealthCheck) withoutSources(remove func(ProbeSource) bool) *HealthCheck {
+	h.Sources = slices.DeleteFunc(slices.Clone(h.Sources), remove)
+	return &h
+}
+
+func probeSourceField(i int) string { return fieldpath.Index("spec.healthCheck.sources", i) }
+
+func (h *HealthCheck) checkFields(c *checker, listeners []Listener) {
+	c.checkRange("spec.healthCheck.interval", h.Interval, 1, maxProbeSeconds)
+	c.checkRange("spec.healthCheck.timeout", h.Timeout, 1, maxProbeSeconds)
+	c.checkRange("spec.healthCheck.healthyThreshold", h.HealthyThreshold, 1, maxProbeThreshold)
+	c.checkRange("spec.healthCheck.unhealthyThreshold", h.UnhealthyThreshold, 1, maxProbeThreshold)
+	var tiers []string
+	for i, source := range h.Sources {
+		tiers = append(tiers, source.Tier)
+		c.checkRequired(probeSourceField(i)+".tier", source.Tier, syntax.DNSLabel)
+		if !source.Address.IsValid() {
+			c.reject(probeSourceField(i)+".address", "is required", "use an unused address of the tier")
+		}
+	}
+	checkUnique(c, "spec.healthCheck.sources", tiers)
+	if slices.ContainsFunc(listeners, func(l Listener) bool { return l.Protocol == ProtoUDP }) {
+		c.warn("spec.healthCheck", "a UDP health check detects a closed port, but not an unresponsive backend",
+			"monitor the UDP service separately")
+	}
+}
+
+// allocateProbeSources returns a load balancer's health check with a source for each backend's tier.
+// It replaces inherited sources that no longer fit, because no guest depends on their address.
+func allocateProbeSources(a *Allocator, r *Resource, written *HealthCheck) (*HealthCheck, diag.Diagnostics) {
+	service := ServiceOf(a.View, r)
+	family := familyOf(service.Address)
+	fits := func(source ProbeSource) bool {
+		tier := a.View.Get(r.siblingID(KindTier, source.Tier))
+		return tier != nil && family.contains(source.Address) && iputil.FindPrefix(tier.Spec.(*TierSpec).CIDRs, source.Address) >= 0
+	}
+	check := service.HealthCheck.withoutSources(func(s ProbeSource) bool { return !fits(s) && !slices.Contains(written.Sources, s) })
+	for _, backend := range service.Backends {
+		tier := backend.Attachment.Tier
+		if check.Source(tier).IsValid() {
+			continue
+		}
+		// OVN has one monitor for each backend port, so load balancers must agree on its source.
+		for _, other := range List(a.View, r.Scope(), KindLoadBalancer) {
+			if source := (ProbeSource{tier, other.Spec.(*LoadBalancerSpec).HealthCheck.Source(tier)}); fits(source) {
+				check = check.withDefaultSources(source)
+			}
+		}
+		if !check.Source(tier).IsValid() {
+			addr, diags := a.allocateVirtualAddress(r, "spec.healthCheck", tier, family)
+			if diags != nil {
+				return check, diags
+			}
+			check = check.withDefaultSources(ProbeSource{tier, addr})
+		}
+	}
+	return check, nil
+}
+
+func validateProbeSources(v *Validator, r *Resource, s *LoadBalancerSpec) {
+	for i, source := range s.HealthCheck.listSources() {
+		at := fieldRef{r, probeSourceField(i) + ".address"}
+		validateVirtualAddress(v, at, source.Address, source.Tier)
+		if s.Address.IsValid() && (source.Address == s.Address || familyOf(source.Address) != familyOf(s.Address)) {
+			v.reject(at, "", "must be in the family of spec.address, and differ from it", "remove the entry to allocate an address")
+		}
+		if !isInput(r) {
+			continue
+		}
+		for _, other := range List(v.view, r.Scope(), KindLoadBalancer) {
+			if used := other.Spec.(*LoadBalancerSpec).HealthCheck.Source(source.Tier); used.BitLen() == source.Address.BitLen() && used != source.Address {
+				v.reject(at, "", fmt.Sprintf("%s probes tier %s from %s", other.ID(), source.Tier, used), "use the same address")
+				break
+			}
+		}
+	}
+}

@@ -1,0 +1,262 @@
+package model
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/model/internal/fieldpath"
+	"github.com/ovn-vpc/ovn-vpc/model/internal/iputil"
+	"github.com/ovn-vpc/ovn-vpc/model/internal/syntax"
+)
+
+// Size limits that apply with or without an offering.
+const (
+	MaxLoadBalancers = 256 // per VPC
+	MaxListeners     = 50  // per load balancer
+	MaxBackends      = 256 // per load balancer
+)
+
+// Scheme determines where a load balancer has its address.
+type Scheme string
+
+// The schemes.
+const (
+	SchemePublic   Scheme = "public"   // on the network of the public gateway
+	SchemeInternal Scheme = "internal" // in a tier
+)
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (s *Scheme) UnmarshalText(text []byte) (err error) {
+	*s, err = parseEnum(string(text), "scheme", SchemePublic, SchemeInternal)
+	return err
+}
+
+// LoadBalancerSpec is the spec of a LoadBalancer, which spreads connections across attachments.
+type LoadBalancerSpec struct {
+	Scheme      Scheme       `json:"scheme" doc:"public for an address on the public gateway's network, or internal for an address in a tier. Required."`
+	Tier        string       `json:"tier,omitempty" doc:"Tier that contains the address. Required for internal, and not allowed for public."`
+	Address     netip.Addr   `json:"address,omitzero" doc:"Virtual IPv4 or IPv6 address. Default: allocated, IPv4 if available."`
+	Listeners   []Listener   `json:"listeners" doc:"Up to 50 ports to accept connections on. Required."`
+	Backends    []string     `json:"backends,omitempty" doc:"Up to 256 attachments. Deleting an attachment removes it from this list. Default: none; connections are refused."`
+	HealthCheck *HealthCheck `json:"healthCheck,omitempty" doc:"Probes the target ports, and sends new connections only to healthy backends. Write {} for the default settings. Default: off."`
+	Gateway     string       `json:"gateway,omitempty" doc:"The VPC's public gateway. Set automatically for public."`
+	Network     string       `json:"network,omitempty" doc:"The external network of that gateway. Set automatically for public."`
+}
+
+// Listener maps a port of a virtual IP address to a port of the backends.
+type Listener struct {
+	Protocol   Protocol `json:"protocol,omitempty" doc:"tcp or udp. Default: tcp."`
+	Port       int      `json:"port" doc:"Port that clients connect to. Required."`
+	TargetPort int      `json:"targetPort,omitempty" doc:"Port on the backends. ACLs see this port. Default: the same as port."`
+}
+
+// SyntaxHint returns the fix to suggest if a listener is not written as a mapping.
+func (Listener) SyntaxHint() string { return "use {port: 80, targetPort: 8080}" }
+
+func (s *LoadBalancerSpec) publicAddress() publicAddress {
+	return publicAddress{s.Address, s.Gateway, s.Network}
+}
+
+func (s *LoadBalancerSpec) setDefaults() {}
+
+func (s *LoadBalancerSpec) normalize(*Resource) {
+	for i, l := range s.Listeners {
+		s.Listeners[i] = Listener{Protocol: cmp.Or(l.Protocol, ProtoTCP), Port: l.Port, TargetPort: cmp.Or(l.TargetPort, l.Port)}
+	}
+}
+
+func (s *LoadBalancerSpec) checkFields(c *checker) {
+	switch s.Scheme {
+	case SchemeInternal:
+		c.checkRequired("spec.tier", s.Tier, syntax.DNSLabel)
+		if s.Gateway != "" || s.Network != "" {
+			c.reject("spec.scheme", "an internal load balancer has no gateway or network", "remove spec.gateway and spec.network")
+		}
+	case SchemePublic:
+		s.publicAddress().checkFields(c)
+		if s.Tier != "" {
+			c.reject("spec.tier", "is not allowed on a public load balancer", "remove the field, or set spec.scheme to internal")
+		}
+	default:
+		c.reject("spec.scheme", "is required", "use public or internal")
+	}
+	s.checkListeners(c)
+	c.checkNames("spec.backends", s.Backends, MaxBackends, syntax.DNSLabel)
+	if s.HealthCheck != nil {
+		s.HealthCheck.checkFields(c, s.Listeners)
+	}
+}
+
+func (s *LoadBalancerSpec) checkListeners(c *checker) {
+	if len(s.Listeners) == 0 {
+		c.reject("spec.listeners", "is required", "add a listener, such as {port: 80}")
+	}
+	c.checkSize("spec.listeners", len(s.Listeners), MaxListeners, "listeners")
+	var ports []string
+	for i, l := range s.Listeners {
+		field := fieldpath.Index("spec.listeners", i)
+		c.checkServiceProtocol(field+".protocol", l.Protocol)
+		c.checkRange(field+".port", l.Port, 1, 65535)
+		if l.TargetPort != l.Port {
+			c.checkRange(field+".targetPort", l.TargetPort, 1, 65535)
+		}
+		ports = append(ports, fmt.Sprintf("%s/%d", l.Protocol, l.Port))
+	}
+	checkUnique(c, "spec.listeners", ports)
+}
+
+func (s *LoadBalancerSpec) refs(r *Resource) []Ref {
+	refs := s.publicAddress().refs(r)
+	if s.Tier != "" {
+		refs = append(refs, Ref{To: r.siblingID(KindTier, s.Tier), Field: "spec.tier"})
+	}
+	for i, name := range s.Backends {
+		refs = append(refs, Ref{To: r.siblingID(KindAttachment, name), Field: fieldpath.Index("spec.backends", i), Weak: true})
+	}
+	for i, source := range s.HealthCheck.listSources() {
+		refs = append(refs, Ref{To: r.siblingID(KindTier, source.Tier), Field: probeSourceField(i) + ".tier", Weak: true})
+	}
+	return refs
+}
+
+func (s *LoadBalancerSpec) withoutRef(target ID) Spec {
+	spec := *s
+	switch {
+	case target.Kind == KindAttachment:
+		spec.Backends = removeName(s.Backends, target.Name)
+	case target.Kind == KindTier && target.Name != s.Tier:
+		spec.HealthCheck = s.HealthCheck.withoutSources(func(source ProbeSource) bool { return source.Tier == target.Name })
+	default:
+		return nil
+	}
+	return &spec
+}
+
+func (s *LoadBalancerSpec) claims(r *Resource) []Claim {
+	vip := s.publicAddress().claim(r)
+	if s.Scheme == SchemeInternal {
+		vip = addressClaim(r.siblingID(KindTier, s.Tier), s.Address)
+		vip.Field = "spec.address"
+	}
+	claims := []Claim{vip}
+	for i, source := range s.HealthCheck.listSources() {
+		c := addressClaim(r.siblingID(KindTier, source.Tier), source.Address)
+		c.Field, c.Shareable = probeSourceField(i)+".address", true
+		claims = append(claims, c)
+	}
+	return claims
+}
+
+func (s *LoadBalancerSpec) resolveRefs(v View, r *Resource) Spec {
+	spec := *s
+	if s.Scheme == SchemePublic {
+		spec.Gateway, spec.Network = s.publicAddress().resolveNames(v, r)
+	}
+	return &spec
+}
+
+func (s *LoadBalancerSpec) isAllocated() bool {
+	return s.Scheme == SchemeInternal && s.Address.IsValid() || s.publicAddress().isAllocated()
+}
+
+func (s *LoadBalancerSpec) inherit(old *Resource) Spec {
+	spec, previous := *s, old.Spec.(*LoadBalancerSpec)
+	if s.Tier == previous.Tier {
+		spec.Address = cmp.Or(s.Address, previous.Address)
+	}
+	if s.HealthCheck != nil {
+		spec.HealthCheck = s.HealthCheck.withDefaultSources(previous.HealthCheck.listSources()...)
+	}
+	return &spec
+}
+
+func (s *LoadBalancerSpec) allocate(a *Allocator, r *Resource, written Spec) (Spec, diag.Diagnostics) {
+	var diags diag.Diagnostics
+	spec := *s
+	switch {
+	case s.Address.IsValid():
+	case s.Scheme == SchemePublic:
+		spec.Address, diags = a.allocateExternalAddress(r, "spec.address", s.Network, IPv4, IPv6)
+	default:
+		spec.Address, diags = a.allocateVirtualAddress(r, "spec.address", s.Tier, IPv4, IPv6)
+	}
+	if s.HealthCheck != nil && spec.Address.IsValid() {
+		spec.HealthCheck, diags = allocateProbeSources(a, r.WithSpec(&spec), written.(*LoadBalancerSpec).HealthCheck)
+	}
+	return &spec, diags
+}
+
+// allocateVirtualAddress returns a free address of the first of the families that a tier has. The
+// address is invalid if the tier is missing or lacks the families, which validation reports.
+func (a *Allocator) allocateVirtualAddress(r *Resource, field, name string, families ...IPFamily) (netip.Addr, diag.Diagnostics) {
+	tier := a.View.Get(r.siblingID(KindTier, name))
+	if tier == nil {
+		return netip.Addr{}, nil
+	}
+	own := claimedAddresses(tier.ID(), []*Resource{r})
+	taken := func(addr netip.Addr) bool {
+		return slices.Contains(own, addr) || a.isTaken(r, addressClaim(tier.ID(), addr)) || a.isTaken(r, sharedAddressClaim(tier.ID(), addr))
+	}
+	for _, family := range families {
+		if pools := tier.Spec.(*TierSpec).poolsOf(family); len(pools) > 0 {
+			addr, err := a.pickAddress(r, tier.ID(), pools, taken)
+			if err != nil {
+				d := r.FieldError(field, err.Error(), "add a prefix to the tier's cidrs, or delete attachments")
+				return addr, diag.Diagnostics{d.WithCode(diag.CodeLimit)}
+			}
+			return addr, nil
+		}
+	}
+	return netip.Addr{}, nil
+}
+
+func (s *LoadBalancerSpec) validateRelations(v *Validator, r *Resource) {
+	if !isValid(r, "spec") {
+		return
+	}
+	if s.Scheme == SchemePublic {
+		s.publicAddress().validateRelations(v, r)
+	} else {
+		validateVirtualAddress(v, fieldRef{r, "spec.address"}, s.Address, s.Tier)
+	}
+	validateProbeSources(v, r, s)
+	validateService(v, r)
+}
+
+// validateVirtualAddress checks an address that belongs to no attachment against its tier.
+func validateVirtualAddress(v *Validator, at fieldRef, addr netip.Addr, name string) {
+	tier := v.view.Get(at.r.siblingID(KindTier, name))
+	if !addr.IsValid() || !isValid(tier, "spec.cidrs") {
+		return
+	}
+	cidrs := tier.Spec.(*TierSpec).CIDRs
+	if i := iputil.FindPrefix(cidrs, addr); i < 0 || iputil.CheckHostAddr(cidrs[i], addr) != nil {
+		v.rejectFirstInput(fmt.Sprintf("%s of %s is not a host address of %s", addr, at.r.ID(), tier.ID()),
+			"use an address in "+joinValues(cidrs), at, fieldRef{tier, "spec.cidrs"})
+		return
+	}
+	validateAddress(v, at, addr, tier)
+}
+
+// LoadBalancerStatus is the status of a LoadBalancer.
+type LoadBalancerStatus struct {
+	Address  netip.Addr      `json:"address" doc:"The virtual IP address."`
+	Backends []BackendStatus `json:"backends" doc:"The state of each backend."`
+}
+
+// BackendStatus is the status of one backend of a load balancer.
+type BackendStatus struct {
+	Attachment string     `json:"attachment" doc:"Name of the attachment."`
+	Address    netip.Addr `json:"address" doc:"Address that receives the connections."`
+}
+
+func (s *LoadBalancerSpec) status(r *Resource, v View, _ PortState) any {
+	status := &LoadBalancerStatus{Address: s.Address, Backends: []BackendStatus{}}
+	for _, backend := range ServiceOf(v, r).Backends {
+		status.Backends = append(status.Backends, BackendStatus{Attachment: backend.Name, Address: backend.Address})
+	}
+	return status
+}

@@ -1,0 +1,129 @@
+package model
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+)
+
+// Size limits on all load balancers and port forwards of a VPC.
+const (
+	// MaxServiceMatches limits the ports multiplied by the backends and tiers. OVN needs flows for
+	// each port on every switch, and for each backend.
+	MaxServiceMatches = 50_000
+	// MaxHealthProbes limits the listeners multiplied by the backends, where health checks are on.
+	MaxHealthProbes = 2000
+)
+
+// Service is the common form of a LoadBalancer and a PortForward: destination NAT from the ports
+// of a virtual IP address (VIP) to backends.
+type Service struct {
+	Resource *Resource
+	Address  netip.Addr
+	// Tier contains the VIP of an internal load balancer. It is empty for a public service.
+	Tier string
+	// Gateway is the gateway of a public service.
+	Gateway     string
+	Listeners   []Listener
+	Backends    []Backend
+	HealthCheck *HealthCheck // nil if there is none
+}
+
+// Backend is an attachment behind a service.
+type Backend struct {
+	Name       string
+	Attachment *AttachmentSpec
+	// Address is the attachment's first address in the family of the VIP.
+	Address netip.Addr
+}
+
+// ServiceOf returns the service of a valid LoadBalancer or PortForward, and nil for any other
+// resource. It omits backends that the view lacks.
+func ServiceOf(v View, r *Resource) *Service {
+	if !isValid(r, "spec") {
+		return nil
+	}
+	var s *Service
+	var backends []string
+	switch spec := r.Spec.(type) {
+	case *LoadBalancerSpec:
+		s = &Service{Resource: r, Address: spec.Address, Tier: spec.Tier, Gateway: spec.Gateway,
+			Listeners: spec.Listeners, HealthCheck: spec.HealthCheck}
+		backends = spec.Backends
+	case *PortForwardSpec:
+		s = &Service{Resource: r, Address: spec.Address, Gateway: spec.Gateway, Listeners: spec.buildListeners()}
+		backends = []string{spec.Attachment}
+	}
+	for _, name := range backends {
+		if attachment := v.Get(r.siblingID(KindAttachment, name)); isValid(attachment, "spec") {
+			spec := attachment.Spec.(*AttachmentSpec)
+			s.Backends = append(s.Backends, Backend{name, spec, familyOf(s.Address).findFirst(spec.Addresses)})
+		}
+	}
+	return s
+}
+
+// Services returns the port forwards and load balancers of a VPC, sorted by ID.
+func Services(v View, vpc string) (services []*Service) {
+	for _, r := range slices.Concat(List(v, vpc, KindPortForward), List(v, vpc, KindLoadBalancer)) {
+		if s := ServiceOf(v, r); s != nil {
+			services = append(services, s)
+		}
+	}
+	return services
+}
+
+// HasServices reports whether a VPC has a port forward or a load balancer.
+func HasServices(v View, vpc string) bool {
+	return v.Count(VPCID(vpc), IndexOf(KindPortForward))+v.Count(VPCID(vpc), IndexOf(KindLoadBalancer)) > 0
+}
+
+func (c *checker) checkServiceProtocol(field string, protocol Protocol) {
+	if protocol != ProtoTCP && protocol != ProtoUDP {
+		c.reject(field, fmt.Sprintf("protocol %s is not supported", protocol), "use tcp or udp")
+	}
+}
+
+// validateService checks the backends of a valid LoadBalancer or PortForward.
+func validateService(v *Validator, r *Resource) {
+	s := ServiceOf(v.view, r)
+	for _, backend := range s.Backends {
+		id := r.siblingID(KindAttachment, backend.Name)
+		if s.Address.IsValid() {
+			requireAddress(v, fieldRef{r, r.findRefField(id)}, v.view.Get(id), familyOf(s.Address))
+		}
+		if s.Tier == "" && isInput(r) {
+			rejectDistributedBackend(v, id)
+		}
+	}
+	if !isInput(r) {
+		return
+	}
+	stateless := slices.DeleteFunc(List(v.view, r.Scope(), KindTier), func(tier *Resource) bool {
+		acl := ACLOf(v.view, tier)
+		return acl == nil || !acl.Stateless
+	})
+	if len(stateless) > 0 {
+		v.warn(fieldRef{r, "metadata.name"}, "guests in stateless tiers cannot connect to its address: "+diag.Abbreviate(namesOf(stateless)),
+			"connect to the backends directly, or use a stateful ACL")
+	}
+}
+
+// checkServiceLimits checks a VPC against MaxServiceMatches and MaxHealthProbes.
+func (v *Validator) checkServiceLimits(vpc string) {
+	changed := v.lastInput(vpc, KindLoadBalancer, KindPortForward, KindTier)
+	if changed == nil {
+		return
+	}
+	matches, probes := 0, 0
+	for _, s := range Services(v.view, vpc) {
+		matches += len(s.Listeners) * (len(s.Backends) + v.view.Count(VPCID(vpc), IndexOf(KindTier)))
+		if s.HealthCheck != nil {
+			probes += len(s.Listeners) * len(s.Backends)
+		}
+	}
+	v.checkTotal(changed, matches, MaxServiceMatches, "matches for load balancers and port forwards (ports x (backends + tiers))")
+	v.checkTotal(changed, probes, MaxHealthProbes, "health probes (listeners x backends)")
+}

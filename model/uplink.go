@@ -1,0 +1,181 @@
+package model
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/sha256"
+	"maps"
+	"net/netip"
+	"slices"
+
+	"go4.org/netipx"
+
+	"github.com/ovn-vpc/ovn-vpc/model/internal/iputil"
+)
+
+// Uplink is a gateway together with its external network. Its methods derive the gateway's
+// routing, so that validation, translation and analysis agree on it.
+type Uplink struct {
+	Gateway *Resource
+	Spec    *GatewaySpec
+	Network *ExternalNetworkSpec
+
+	view View
+}
+
+// UplinkOf returns the uplink of a gateway, or nil if the view lacks its network or VPC.
+func UplinkOf(v View, gateway *Resource) *Uplink {
+	spec := gateway.Spec.(*GatewaySpec)
+	network := getNetwork(v, spec.Network)
+	if network == nil || v.Get(VPCID(gateway.Scope())) == nil {
+		return nil
+	}
+	return &Uplink{Gateway: gateway, Spec: spec, Network: network.Spec.(*ExternalNetworkSpec), view: v}
+}
+
+// Uplinks returns the uplinks of a VPC, sorted by name. It omits those for which UplinkOf is nil.
+func Uplinks(v View, vpc string) (uplinks []*Uplink) {
+	for _, gateway := range List(v, vpc, KindGateway) {
+		if uplink := UplinkOf(v, gateway); uplink != nil {
+			uplinks = append(uplinks, uplink)
+		}
+	}
+	return uplinks
+}
+
+// Subnet returns the subnet that contains the gateway's address of a family, and the subnet's
+// upstream router. Both are invalid if the gateway has no such address.
+func (u *Uplink) Subnet(family IPFamily) (subnet netip.Prefix, upstream netip.Addr) {
+	if i := iputil.FindPrefix(u.Network.CIDRs, u.Spec.Address(family)); i >= 0 {
+		return u.Network.CIDRs[i], u.Network.Gateways[i]
+	}
+	return netip.Prefix{}, netip.Addr{}
+}
+
+// InterfaceAddresses returns the gateway's addresses with the lengths of their subnets.
+func (u *Uplink) InterfaceAddresses() (addresses []netip.Prefix) {
+	for _, addr := range u.Spec.Addresses {
+		if subnet, _ := u.Subnet(familyOf(addr)); subnet.IsValid() {
+			addresses = append(addresses, netip.PrefixFrom(addr, subnet.Bits()))
+		}
+	}
+	return addresses
+}
+
+// Routes returns the static routes that lead to the external network, each with its next hop.
+func (u *Uplink) Routes() []GatewayRoute {
+	routes := slices.Clone(u.Spec.Routes)
+	if u.Spec.Type == GatewayPublic {
+		for _, addr := range u.Spec.Addresses {
+			routes = append(routes, GatewayRoute{Destination: defaultRoute(addr)})
+		}
+	}
+	for i, route := range routes {
+		_, upstream := u.Subnet(familyOf(route.Destination.Addr()))
+		routes[i].NextHop = cmp.Or(route.NextHop, upstream)
+	}
+	return routes
+}
+
+// Destinations returns the gateway's subnets and the destinations of its routes.
+func (u *Uplink) Destinations() (prefixes []netip.Prefix) {
+	for _, addr := range u.InterfaceAddresses() {
+		prefixes = append(prefixes, addr.Masked())
+	}
+	for _, route := range u.Routes() {
+		prefixes = append(prefixes, route.Destination)
+	}
+	return prefixes
+}
+
+// RemoteAddresses returns the addresses that the VPC's router forwards to this gateway, by longest
+// prefix match. They are also the only sources that the gateway accepts (RFC 3704, 2.2).
+func (u *Uplink) RemoteAddresses() *netipx.IPSet {
+	own, all := u.Destinations(), slices.Clone(u.vpcSpec().CIDRs)
+	for _, uplink := range Uplinks(u.view, u.Gateway.Scope()) {
+		all = append(all, uplink.Destinations()...)
+	}
+	for _, route := range List(u.view, u.Gateway.Scope(), KindRoute) {
+		all = append(all, route.Spec.(*RouteSpec).Destination)
+	}
+	slices.SortFunc(all, func(a, b netip.Prefix) int { return cmp.Compare(a.Bits(), b.Bits()) })
+	var b netipx.IPSetBuilder
+	for _, p := range all {
+		if slices.Contains(own, p) {
+			b.AddPrefix(p)
+		} else {
+			b.RemovePrefix(p)
+		}
+	}
+	return iputil.BuildSet(&b)
+}
+
+func (u *Uplink) vpcSpec() *VPCSpec { return u.view.Get(VPCID(u.Gateway.Scope())).Spec.(*VPCSpec) }
+
+// RoutedPrefixes returns the prefixes of the tiers that are reached without NAT.
+func (u *Uplink) RoutedPrefixes() (prefixes []netip.Prefix) {
+	for _, tier := range u.routedTiers() {
+		prefixes = append(prefixes, u.routedPrefixesOf(tier)...)
+	}
+	return prefixes
+}
+
+func (u *Uplink) routedTiers() (tiers []*Resource) {
+	if u.Spec.routesAllTiers() {
+		tiers = List(u.view, u.Gateway.Scope(), KindTier)
+	}
+	for _, name := range u.Spec.RoutedTiers {
+		tiers = append(tiers, u.view.Get(u.Gateway.siblingID(KindTier, name)))
+	}
+	return slices.DeleteFunc(tiers, func(tier *Resource) bool { return !isValid(tier, "spec.cidrs") })
+}
+
+// routedPrefixesOf returns a tier's prefixes in the gateway's families. A dual-stack tier usually
+// needs routed IPv6 but SNAT for IPv4, so its IPv4 prefixes stay behind SNAT if they are not routable.
+func (u *Uplink) routedPrefixesOf(tier *Resource) []netip.Prefix {
+	spec := tier.Spec.(*TierSpec)
+	canUseSNAT := u.Spec.usesSNAT() && len(spec.ipv6Prefixes()) > 0 && u.hasFamily(IPv6)
+	return slices.DeleteFunc(slices.Clone(spec.CIDRs), func(p netip.Prefix) bool {
+		return !u.hasFamily(familyOf(p.Addr())) || canUseSNAT && p.Addr().Is4() && !u.isRoutable(p)
+	})
+}
+
+// hasFamily also works offline, before the gateway's addresses are allocated.
+func (u *Uplink) hasFamily(family IPFamily) bool {
+	if u.Spec.isAllocated() {
+		return u.Spec.Address(family).IsValid()
+	}
+	return len(u.Network.poolsOf(family)) > 0
+}
+
+func (u *Uplink) isRoutable(p netip.Prefix) bool {
+	return iputil.SetOf(u.Network.RoutablePrefixes).ContainsPrefix(p)
+}
+
+// SNATPrefixes returns the sources that are translated to the gateway's IPv4 address: the VPC's
+// IPv4 prefixes without the routed ones. A floating IP takes precedence.
+func (u *Uplink) SNATPrefixes() []netip.Prefix {
+	if !u.Spec.usesSNAT() || !u.hasFamily(IPv4) {
+		return nil
+	}
+	var b netipx.IPSetBuilder
+	b.AddSet(iputil.SetOf(u.vpcSpec().CIDRs))
+	b.RemoveSet(iputil.SetOf(u.RoutedPrefixes()))
+	b.RemovePrefix(defaultRoute(netip.IPv6Unspecified()))
+	return iputil.BuildSet(&b).Prefixes()
+}
+
+// Chassis returns the chassis that can host the gateway, in order of preference. The default uses
+// rendezvous hashing, so that adding or removing a chassis moves as few gateways as possible.
+func (u *Uplink) Chassis() []string {
+	if len(u.Spec.Chassis) > 0 {
+		return u.Spec.Chassis
+	}
+	weights := map[string][]byte{}
+	for _, name := range u.Network.Chassis {
+		sum := sha256.Sum256([]byte(u.Gateway.ID().String() + "\x00" + name))
+		weights[name] = sum[:]
+	}
+	chassis := slices.SortedFunc(maps.Keys(weights), func(a, b string) int { return bytes.Compare(weights[a], weights[b]) })
+	return chassis[:min(len(chassis), MaxGatewayChassis)]
+}

@@ -1,0 +1,42 @@
+package translate
+
+import (
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+)
+
+// ExternalSwitchName returns the name of an external network's Logical_Switch. The dot keeps it
+// distinct from the names in any VPC.
+func ExternalSwitchName(network string) string { return "external." + network }
+
+// LocalnetPortName returns the name of the port that connects an external switch to the physical network.
+func LocalnetPortName(network string) string { return ExternalSwitchName(network) + "/localnet" }
+
+// ExternalSwitchUUID returns the UUID of an external network's Logical_Switch.
+func ExternalSwitchUUID(owner, network string) string {
+	return RowUUID(owner, nbdb.LogicalSwitchTable, externalNetworkKey(network))
+}
+
+func externalNetworkKey(network string) string { return "external-network/" + network }
+
+// addExternalNetwork adds a switch with a localnet port (ovn-architecture(7)).
+func (b *builder) addExternalNetwork(spec *model.ExternalNetworkSpec) {
+	name := b.resource.Metadata.Name
+	key := externalNetworkKey(name)
+	sw := &nbdb.LogicalSwitch{UUID: ExternalSwitchUUID(b.owner, name), Name: ExternalSwitchName(name), ExternalIDs: b.ownerLabels(key)}
+	port := &nbdb.LogicalSwitchPort{
+		UUID:        b.rowUUID(nbdb.LogicalSwitchPortTable, key+"/localnet"),
+		Name:        LocalnetPortName(name),
+		Type:        "localnet",
+		Addresses:   []string{"unknown"},
+		Options:     map[string]string{"network_name": spec.PhysicalNetwork},
+		ExternalIDs: b.ownerLabels(key + "/localnet"),
+	}
+	if spec.VLAN != 0 {
+		// ovn-northd copies tag_request to tag, which would otherwise look like drift.
+		port.TagRequest, port.Tag = new(spec.VLAN), new(spec.VLAN)
+	}
+	b.addRow(sw)
+	b.addRow(port)
+	b.addEdge(nbdb.LogicalSwitchTable, sw.UUID, "ports", port.UUID)
+}

@@ -1,0 +1,183 @@
+package translate
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"strconv"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/ipam"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+)
+
+// mtuAllowance is the number of bytes that OVN forwards beyond options:gateway_mtu.
+const mtuAllowance = 4
+
+// The two ends of the link between a VPC's router and a private gateway's router. All links can use
+// the same addresses, because their routes name the output port.
+const (
+	vpcLinkAddress     = "169.254.1.1/30"
+	gatewayLinkAddress = "169.254.1.2/30"
+)
+
+// GatewayName returns the name of a gateway's HA_Chassis_Group, and of a private gateway's router.
+// The dot keeps it distinct from the names of tiers.
+func GatewayName(vpc, gateway string) string { return vpc + "/gateway." + gateway }
+
+// GatewayPortName returns the name of a gateway's Logical_Router_Port on the external network.
+func GatewayPortName(vpc, gateway string) string { return GatewayName(vpc, gateway) + "/gw" }
+
+// GatewaySwitchPortName returns the name of a gateway's port on the external switch.
+func GatewaySwitchPortName(vpc, gateway string) string { return GatewayName(vpc, gateway) + "/rtr" }
+
+// GatewayRouterUUID returns the UUID of the router that has a gateway's external port. A private
+// gateway has its own, because OVN 23.03 supports load balancers on only one such port per router.
+func GatewayRouterUUID(owner string, gateway *model.Resource) string {
+	if gateway.Spec.(*model.GatewaySpec).Type == model.GatewayPublic {
+		return RouterUUID(owner, gateway.Scope())
+	}
+	return RowUUID(owner, nbdb.LogicalRouterTable, resourceKey(gateway, "router"))
+}
+
+// GatewayMAC returns the MAC of a gateway's external port.
+func GatewayMAC(spec *model.GatewaySpec) model.MAC {
+	return ExternalMAC(cmp.Or(spec.Address(model.IPv4), spec.Address(model.IPv6)))
+}
+
+// ExternalMAC returns the MAC for an address outside the tiers. It is not in the range of RouterMAC.
+func ExternalMAC(addr netip.Addr) model.MAC { return model.MAC(ipam.ExternalMAC(addr)) }
+
+// addGateway adds a distributed gateway port (ovn-architecture(7)) with its routes, SNAT and guard.
+func (b *builder) addGateway(spec *model.GatewaySpec) {
+	for _, other := range model.List(b.view, b.resource.Scope(), model.KindGateway) {
+		if !b.requireRefs(other) { // the guard depends on the networks of all gateways
+			return
+		}
+	}
+	uplink, router := model.UplinkOf(b.view, b.resource), GatewayRouterUUID(b.owner, b.resource)
+	if spec.Type == model.GatewayPrivate {
+		b.addPrivateRouter(uplink, router)
+	}
+	b.addGatewayPort(uplink, router)
+	for _, route := range uplink.Routes() {
+		b.addStaticRoute(router, b.rowKey("route/"+route.Destination.String()), route.Destination, route.NextHop.String())
+	}
+	for _, p := range uplink.SNATPrefixes() {
+		b.addNAT(router, b.rowKey("snat/"+p.String()), &nbdb.NAT{
+			Type:       nbdb.NATTypeSNAT,
+			ExternalIP: spec.Address(model.IPv4).String(),
+			LogicalIP:  p.String(),
+			// A connection whose source port equals a forwarded port would get no replies.
+			ExternalPortRange: fmt.Sprintf("%d-65535", model.FirstSNATPort),
+		})
+	}
+	b.addGuard(uplink)
+}
+
+func (b *builder) addGatewayPort(uplink *model.Uplink, router string) {
+	m := b.resource.Metadata
+	port := &nbdb.LogicalRouterPort{
+		Name:           GatewayPortName(m.VPC, m.Name),
+		MAC:            string(GatewayMAC(uplink.Spec)),
+		HaChassisGroup: new(b.addChassisGroup(uplink.Chassis())),
+		Options:        map[string]string{"gateway_mtu": strconv.Itoa(b.vpcSpec().MTU - mtuAllowance)},
+	}
+	for _, addr := range uplink.InterfaceAddresses() {
+		port.Networks = append(port.Networks, addr.String())
+	}
+	b.addPortToRouter(router, b.rowKey("port"), port)
+
+	key := b.rowKey("switch-port")
+	switchPort := &nbdb.LogicalSwitchPort{
+		UUID:      b.rowUUID(nbdb.LogicalSwitchPortTable, key),
+		Name:      GatewaySwitchPortName(m.VPC, m.Name),
+		Type:      RouterPortType,
+		Addresses: []string{"router"},
+		// nat-addresses makes the active chassis announce all public addresses with gratuitous ARP.
+		Options:     map[string]string{"router-port": port.Name, "nat-addresses": "router"},
+		ExternalIDs: b.ownerLabels(key),
+	}
+	b.addRow(switchPort)
+	b.addEdge(nbdb.LogicalSwitchTable, ExternalSwitchUUID(b.owner, uplink.Spec.Network), "ports", switchPort.UUID)
+}
+
+// addChassisGroup adds the gateway's HA_Chassis_Group and returns its UUID.
+func (b *builder) addChassisGroup(chassis []string) string {
+	m, key := b.resource.Metadata, b.rowKey("chassis")
+	group := &nbdb.HAChassisGroup{
+		UUID: b.rowUUID(nbdb.HAChassisGroupTable, key), Name: GatewayName(m.VPC, m.Name), ExternalIDs: b.ownerLabels(key),
+	}
+	b.addRow(group)
+	for rank, name := range chassis {
+		member := &nbdb.HAChassis{
+			UUID:        b.rowUUID(nbdb.HAChassisTable, key+"/"+name),
+			ChassisName: name,
+			Priority:    model.MaxGatewayChassis - rank,
+			ExternalIDs: b.ownerLabels(key + "/" + name),
+		}
+		b.addRow(member)
+		b.addEdge(nbdb.HAChassisGroupTable, group.UUID, "ha_chassis", member.UUID)
+	}
+	return group.UUID
+}
+
+// addPrivateRouter adds a private gateway's router and links it to the VPC's router.
+func (b *builder) addPrivateRouter(uplink *model.Uplink, router string) {
+	m := b.resource.Metadata
+	name := GatewayName(m.VPC, m.Name)
+	b.addRow(&nbdb.LogicalRouter{UUID: router, Name: name, Options: gatewayRouterOptions(), ExternalIDs: b.ownerLabels(b.rowKey("router"))})
+
+	vpc := routerLink{RouterUUID(b.owner, m.VPC), "vpc-link", netip.MustParsePrefix(vpcLinkAddress)}
+	gateway := routerLink{router, "gateway-link", netip.MustParsePrefix(gatewayLinkAddress)}
+	b.addLinkPort(name, vpc, gateway, uplink.Destinations())
+	b.addLinkPort(name, gateway, vpc, b.vpcSpec().CIDRs)
+}
+
+// routerLink is one end of a link between two routers.
+type routerLink struct {
+	router  string // UUID
+	side    string // distinguishes the ends in names and keys
+	address netip.Prefix
+}
+
+// addLinkPort adds the local end of a link, and routes the destinations to the remote end.
+func (b *builder) addLinkPort(name string, local, remote routerLink, destinations []netip.Prefix) {
+	port := &nbdb.LogicalRouterPort{
+		Name:     name + "." + local.side + "/gw",
+		Peer:     new(name + "." + remote.side + "/gw"),
+		MAC:      string(ExternalMAC(local.address.Addr())),
+		Networks: []string{local.address.String()},
+	}
+	b.addPortToRouter(local.router, b.rowKey(local.side), port)
+	for _, p := range destinations {
+		nextHop := remote.address.Addr()
+		if p.Addr().Is6() {
+			nextHop = LinkLocal(ExternalMAC(nextHop))
+		}
+		route := b.addStaticRoute(local.router, b.rowKey(local.side+"/route/"+p.String()), p, nextHop.String())
+		route.OutputPort = &port.Name
+	}
+}
+
+// gatewayRouterOptions returns the options of a router on an external switch. Without them, flows
+// and MAC bindings grow with the square of the number of routers there.
+func gatewayRouterOptions() map[string]string {
+	return map[string]string{
+		"mac_binding_age_threshold": learnedMACSeconds, "dynamic_neigh_routers": "true", "always_learn_from_arp_request": "false",
+	}
+}
+
+// addPortToRouter labels a port and adds it to a router.
+func (b *builder) addPortToRouter(router, key string, port *nbdb.LogicalRouterPort) {
+	port.UUID, port.ExternalIDs = b.rowUUID(nbdb.LogicalRouterPortTable, key), b.ownerLabels(key)
+	b.addRow(port)
+	b.addEdge(nbdb.LogicalRouterTable, router, "ports", port.UUID)
+}
+
+// addNAT labels a NAT row and adds it to a router.
+func (b *builder) addNAT(router, key string, nat *nbdb.NAT) {
+	nat.UUID, nat.ExternalIDs = b.rowUUID(nbdb.NATTable, key), b.ownerLabels(key)
+	b.addRow(nat)
+	b.addEdge(nbdb.LogicalRouterTable, router, "nat", nat.UUID)
+}

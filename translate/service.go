@@ -1,0 +1,188 @@
+package translate
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/translate/match"
+)
+
+// dummyAddress is the source that a backend sees when it reaches itself through the SNAT address
+// (RFC 7600). Using the VIP there would capture its replies to neighbors behind SNAT.
+const dummyAddress = "192.0.0.8"
+
+// addService adds a LoadBalancer or PortForward. Its Load_Balancer rows are on the switches, for
+// clients in the VPC, and on the routers through which other clients arrive.
+func (b *builder) addService() {
+	s, vpc := model.ServiceOf(b.view, b.resource), b.resource.Scope()
+	hairpinSource := s.Address
+	var routers, switches []string
+	for _, gateway := range model.List(b.view, vpc, model.KindGateway) {
+		spec := gateway.Spec.(*model.GatewaySpec)
+		if gateway.Metadata.Name == s.Gateway {
+			b.addGuardExceptions(gateway, hostPrefix(s.Address))
+		} else if s.Tier == "" || spec.Type == model.GatewayPublic {
+			continue
+		}
+		routers = append(routers, GatewayRouterUUID(b.owner, gateway))
+		if s.Address == spec.Address(model.IPv4) {
+			hairpinSource = netip.MustParseAddr(dummyAddress)
+		}
+	}
+	for _, tier := range model.List(b.view, vpc, model.KindTier) {
+		acl := b.tierACL(tier)
+		if acl == nil {
+			return
+		}
+		b.addEarlyDrop(s, tier.Metadata.Name, acl)
+		if !acl.Stateless {
+			switches = append(switches, SwitchUUID(b.owner, vpc, tier.Metadata.Name))
+		}
+	}
+	for _, uuid := range b.addLoadBalancers(s, hairpinSource) {
+		for _, router := range routers {
+			b.addEdge(nbdb.LogicalRouterTable, router, "load_balancer", uuid)
+		}
+		for _, sw := range switches {
+			b.addEdge(nbdb.LogicalSwitchTable, sw, "load_balancer", uuid)
+		}
+	}
+	hairpin := match.And(matchNumber(match.Loopback, 1), matchSource(hostPrefix(hairpinSource)))
+	b.addSwitchACL(b.newACLRow(b.rowKey("hairpin"), toLport, prioHairpin, hairpin, actionTracked), switches...)
+}
+
+// addLoadBalancers adds one row for each protocol, and returns their UUIDs.
+func (b *builder) addLoadBalancers(s *model.Service, hairpinSource netip.Addr) (uuids []string) {
+	rows := map[model.Protocol]*nbdb.LoadBalancer{}
+	for _, listener := range s.Listeners {
+		row := rows[listener.Protocol]
+		if row == nil {
+			row = b.newLoadBalancer(s, listener.Protocol, hairpinSource)
+			b.addRow(row)
+			rows[listener.Protocol], uuids = row, append(uuids, row.UUID)
+		}
+		var targets []string
+		for _, backend := range s.Backends {
+			targets = append(targets, formatEndpoint(backend.Address, listener.TargetPort))
+		}
+		row.Vips[formatEndpoint(s.Address, listener.Port)] = strings.Join(targets, ",")
+		if s.HealthCheck != nil {
+			b.addHealthCheck(s, listener, row.UUID)
+		}
+	}
+	return uuids
+}
+
+func (b *builder) newLoadBalancer(s *model.Service, protocol model.Protocol, hairpinSource netip.Addr) *nbdb.LoadBalancer {
+	key := b.rowKey(string(protocol))
+	row := &nbdb.LoadBalancer{
+		UUID:           b.rowUUID(nbdb.LoadBalancerTable, key),
+		Name:           key,
+		Protocol:       new(string(protocol)),
+		Vips:           map[string]string{},
+		IPPortMappings: map[string]string{},
+		Options:        map[string]string{"reject": "true"}, // if no backend is healthy
+		ExternalIDs:    b.ownerLabels(key),
+	}
+	if hairpinSource != s.Address {
+		row.Options["hairpin_snat_ip"] = hairpinSource.String()
+	}
+	for _, backend := range s.Backends {
+		if source := s.HealthCheck.Source(backend.Attachment.Tier); source.IsValid() {
+			row.IPPortMappings[formatHost(backend.Address)] = backend.Attachment.InterfaceID + ":" + formatHost(source)
+		}
+	}
+	return row
+}
+
+func (b *builder) addHealthCheck(s *model.Service, listener model.Listener, loadBalancer string) {
+	key := b.rowKey(fmt.Sprintf("%s/health-check/%d", listener.Protocol, listener.Port))
+	row := &nbdb.LoadBalancerHealthCheck{
+		UUID: b.rowUUID(nbdb.LoadBalancerHealthCheckTable, key),
+		Vip:  formatEndpoint(s.Address, listener.Port),
+		Options: map[string]string{
+			"interval":      strconv.Itoa(s.HealthCheck.Interval),
+			"timeout":       strconv.Itoa(s.HealthCheck.Timeout),
+			"success_count": strconv.Itoa(s.HealthCheck.HealthyThreshold),
+			"failure_count": strconv.Itoa(s.HealthCheck.UnhealthyThreshold),
+		},
+		ExternalIDs: b.ownerLabels(key),
+	}
+	b.addRow(row)
+	b.addEdge(nbdb.LoadBalancerTable, loadBalancer, "health_check", row.UUID)
+}
+
+func formatEndpoint(addr netip.Addr, port int) string {
+	return netip.AddrPortFrom(addr, uint16(port)).String()
+}
+
+// formatHost encloses an IPv6 address in brackets.
+func formatHost(addr netip.Addr) string {
+	if addr.Is6() {
+		return "[" + addr.String() + "]"
+	}
+	return addr.String()
+}
+
+// addEarlyDrop drops a tier's packets to a service before load balancing, in two cases.
+//
+// A stateless tier cannot use the service: its switch does not balance, and the router's load
+// balancer would bypass its egress rules.
+//
+// In a stateful tier, OVN commits a connection before the egress rules see it. A denied UDP datagram
+// would thus let the backend reply past the ACL. That is prevented if all backends are denied.
+func (b *builder) addEarlyDrop(s *model.Service, tier string, acl *model.ACLSpec) {
+	listeners, clients := s.Listeners, match.And()
+	if !acl.Stateless {
+		listeners = b.findDeniedUDPListeners(s, acl)
+		var local []netip.Prefix // a backend may always reach itself
+		for _, backend := range s.Backends {
+			if backend.Attachment.Tier == tier {
+				local = append(local, hostPrefix(backend.Address))
+			}
+		}
+		if len(local) > 0 {
+			clients = matchSource(complementOf(local)...)
+		}
+	}
+	if len(listeners) == 0 {
+		return
+	}
+	ports := map[model.Protocol][]match.Range{}
+	for _, l := range listeners {
+		ports[l.Protocol] = append(ports[l.Protocol], match.Range{Lo: uint32(l.Port), Hi: uint32(l.Port)})
+	}
+	m := match.And(clients, matchDestination(hostPrefix(s.Address)),
+		match.Or(match.Num(match.TCPDst, ports[model.ProtoTCP]...), match.Num(match.UDPDst, ports[model.ProtoUDP]...)))
+	row := b.newACLRow(b.rowKey("early-drop/"+tier), fromLport, prioEarlyDrop, m, actionDrop)
+	b.addSwitchACL(row, SwitchUUID(b.owner, b.resource.Scope(), tier))
+}
+
+// findDeniedUDPListeners returns the UDP listeners for which the egress rules deny every backend.
+func (b *builder) findDeniedUDPListeners(s *model.Service, acl *model.ACLSpec) []model.Listener {
+	return slices.DeleteFunc(slices.Clone(s.Listeners), func(l model.Listener) bool {
+		return l.Protocol != model.ProtoUDP || len(s.Backends) == 0 || slices.ContainsFunc(s.Backends, func(backend model.Backend) bool {
+			return allowsUDPEgress(acl, backend, uint16(l.TargetPort))
+		})
+	})
+}
+
+func allowsUDPEgress(acl *model.ACLSpec, backend model.Backend, port uint16) bool {
+	hasPort := func(r model.PortRange) bool { return r.First <= port && port <= r.Last }
+	hasAddress := func(p netip.Prefix) bool { return p.Contains(backend.Address) }
+	for i := range acl.Rules {
+		rule := &acl.Rules[i]
+		if rule.Direction == model.Egress && (rule.Protocol == model.ProtoUDP || rule.Protocol == model.ProtoAll) &&
+			(len(rule.Ports) == 0 || slices.ContainsFunc(rule.Ports, hasPort)) &&
+			(len(rule.CIDRs)+len(rule.Tiers) == 0 || slices.ContainsFunc(rule.CIDRs, hasAddress) ||
+				slices.Contains(rule.Tiers, backend.Attachment.Tier)) {
+			return rule.Action == model.Allow
+		}
+	}
+	return acl.Defaults.Egress == model.Allow
+}

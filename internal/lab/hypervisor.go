@@ -74,16 +74,12 @@ func (h *Hypervisor) setUp(ctx context.Context) error {
 	if err := h.Start(ctx, "ovsdb"); err != nil {
 		return err
 	}
-	datapath := "netdev"
-	if h.lab.options.KernelDatapath {
-		datapath = "system"
-	}
 	externalID := func(key, value string) string { return "external_ids:" + key + "=" + strconv.Quote(value) }
 	if _, err := h.Vsctl(ctx, "--no-wait", "init", "--", "set", "Open_vSwitch", ".",
 		externalID("system-id", h.Name), externalID("hostname", h.Name),
 		externalID("ovn-remote", fmt.Sprintf("tcp:%s:%d", underlayAddr(0).Addr(), sbPort)),
 		externalID("ovn-encap-type", h.lab.options.Encap), externalID("ovn-encap-ip", h.underlay.Addr().String()),
-		externalID("ovn-bridge-datapath-type", datapath)); err != nil {
+		externalID("ovn-bridge-datapath-type", h.lab.datapathType())); err != nil {
 		return fmt.Errorf("start %s: %w", h.Name, err)
 	}
 	if err := h.Start(ctx, "vswitchd"); err != nil {

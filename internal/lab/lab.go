@@ -37,6 +37,8 @@ type Options struct {
 	// KernelDatapath selects the kernel's openvswitch module, which must be
 	// loaded, instead of the userspace datapath.
 	KernelDatapath bool
+	// PhysicalNetwork, if set, names a provider network that all hypervisors map. See Lab.PlugExternal.
+	PhysicalNetwork string
 }
 
 // Lab is an OVN deployment in network namespaces. A central namespace holds the databases,
@@ -53,6 +55,8 @@ type Lab struct {
 	sandbox *sandbox.Sandbox
 	central *namespace
 	bridge  netlink.Link
+
+	provider *Hypervisor // the provider network's switch, which is not a chassis
 
 	mu             sync.Mutex
 	guests         map[string]*Guest
@@ -131,7 +135,10 @@ func (l *Lab) start(ctx context.Context) error {
 	for i := range l.options.Hypervisors {
 		l.Hypervisors = append(l.Hypervisors, l.newHypervisor(i+1))
 	}
-	return l.forEachHypervisor(func(h *Hypervisor) error { return h.setUp(ctx) })
+	if err := l.forEachHypervisor(func(h *Hypervisor) error { return h.setUp(ctx) }); err != nil || l.options.PhysicalNetwork == "" {
+		return err
+	}
+	return l.startProvider(ctx)
 }
 
 // forEachHypervisor calls f for all hypervisors concurrently and joins the errors.
@@ -218,6 +225,10 @@ func (l *Lab) Down(ctx context.Context) error {
 	}
 	errs = append(errs, l.forEachHypervisor(func(h *Hypervisor) error { return h.tearDown(ctx) }))
 	l.Hypervisors = nil
+	if l.provider != nil {
+		errs = append(errs, l.provider.tearDown(ctx))
+		l.provider = nil
+	}
 	if l.sandbox != nil {
 		errs = append(errs, l.sandbox.Down(ctx))
 		l.sandbox = nil

@@ -146,14 +146,15 @@ func (g *Guest) configureIP() error {
 		routes = append(routes, GuestRoute{Destination: netip.PrefixFrom(unspecified, 0), Via: gateway})
 	}
 	for _, route := range routes {
-		if err := g.addRoute(route); err != nil {
+		if err := g.AddRoute(route); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (g *Guest) addRoute(route GuestRoute) error {
+// AddRoute adds a static route through eth0.
+func (g *Guest) AddRoute(route GuestRoute) error {
 	link, err := g.ns.netlink.LinkByName(guestPort)
 	if err == nil {
 		err = g.ns.netlink.RouteAdd(&netlink.Route{LinkIndex: link.Attrs().Index, Dst: toIPNet(route.Destination), Gw: route.Via.AsSlice()})

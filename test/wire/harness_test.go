@@ -71,9 +71,9 @@ const vpcYAML = `
 {apiVersion: ovn-vpc/v1, kind: Tier, metadata: {name: db, vpc: %[1]s}, spec: {cidrs: [10.10.3.0/24, "fd00:10:3::/64"], acl: db}}
 `
 
-func newWireLab(t *testing.T) *wireLab {
+func newWireLab(t *testing.T, physicalNetwork string) *wireLab {
 	t.Helper()
-	w := &wireLab{lab: labtest.NewTestLab(t, lab.Options{Hypervisors: 3, Encap: "vxlan"})}
+	w := &wireLab{lab: labtest.NewTestLab(t, lab.Options{Hypervisors: 3, Encap: "vxlan", PhysicalNetwork: physicalNetwork})}
 	ctx := t.Context()
 	nb, err := nbdb.Dial(ctx, nbdb.Options{Remotes: w.lab.NB()})
 	require.NoError(t, err)

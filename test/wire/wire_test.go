@@ -14,7 +14,7 @@ import (
 // TestWire runs all subtests on one lab. Each subtest applies its own ACLs first, so it can also
 // run alone (-run TestWire/PortSecurity).
 func TestWire(t *testing.T) {
-	w := newWireLab(t)
+	w := newWireLab(t, "")
 	for _, subtest := range []struct {
 		name string
 		test func(*testing.T)

@@ -1,0 +1,8 @@
+apiVersion: ovn-vpc/v1
+kind: ExternalNetwork
+metadata: {name: transit}
+spec:
+  physicalNetwork: physnet1
+  vlan: 300
+  cidrs: [192.0.2.128/25]
+  chassis: [hv2, hv3]

@@ -62,6 +62,7 @@ func (s *Server) newRouter() *router {
 	s.addTraceRoute(routes)
 	s.addExplainRoute(routes)
 	s.addReachRoutes(routes)
+	s.addExposureRoutes(routes)
 	s.addVerifyRoutes(routes)
 	s.addHistoryRoutes(routes)
 	s.addWatchRoute(routes)

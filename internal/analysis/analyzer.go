@@ -25,7 +25,7 @@ type Source interface {
 
 // Analyzer runs queries for one installation. It is safe for concurrent use.
 //
-// Reach, Verify and Trace analyze the state that applying a set would produce, or
+// Reach, Exposure, Verify and Trace analyze the state that applying a set would produce, or
 // the stored state if the set is nil.
 type Analyzer struct {
 	Source Source

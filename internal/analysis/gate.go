@@ -21,7 +21,7 @@ import (
 type Change struct {
 	VPC           string
 	Before, After model.View
-	Changed       []model.ID // resources whose record changes
+	Changed       []model.ID // resources whose record changes, including Shared ones that the VPC uses
 }
 
 // changesSpec reports whether a resource is created, deleted or gets another spec.
@@ -33,13 +33,17 @@ func (c Change) changesSpec(id model.ID) bool {
 	return !model.Equal(before, before.WithSpec(after.Spec))
 }
 
-// affectsReach reports whether a resource's change can affect traffic between tiers.
+// affectsReach reports whether a resource's change can affect traffic between tiers, or the exposure.
 func (c Change) affectsReach(id model.ID) bool {
-	if isUnmodeled(id.Kind) || id.Kind == model.KindTier || id.Kind == model.KindACL || id.Kind == model.KindRoute {
+	switch {
+	case isUnmodeled(id.Kind):
 		return c.changesSpec(id)
+	case id.Kind == model.KindVPC || id.Kind == model.KindExternalNetwork:
+		return c.changesGatewayPrefixes(id)
+	case id.Kind == model.KindAttachment:
+		return !slices.Equal(extraPrefixes(c.Before.Get(id)), extraPrefixes(c.After.Get(id))) || c.togglesNextHop(id) || c.changesNATTarget(id)
 	}
-	return id.Kind == model.KindAttachment &&
-		(!slices.Equal(extraPrefixes(c.Before.Get(id)), extraPrefixes(c.After.Get(id))) || c.togglesNextHop(id))
+	return slices.Contains(modeledKinds[:], id.Kind) && c.changesSpec(id)
 }
 
 // extraPrefixes returns the source addresses that an attachment adds to its tier.
@@ -52,22 +56,36 @@ func extraPrefixes(attachment *model.Resource) []netip.Prefix {
 
 // affectsExpectations reports whether the change can make an expectation fail.
 func (c Change) affectsExpectations() bool {
-	attachments := map[model.ID]bool{}
-	for _, id := range c.Changed {
-		switch {
-		case c.affectsReach(id), id.Kind == model.KindExpectation && c.After.Get(id) != nil && c.changesSpec(id):
-			return true
-		case id.Kind == model.KindAttachment && c.Before.Get(id) != nil && c.changesSpec(id):
-			// A new attachment is harmless: no expectation about it can have held.
-			attachments[id] = true
+	changed := slices.DeleteFunc(slices.Clone(c.Changed), func(id model.ID) bool {
+		// A new plain attachment is harmless: no expectation about it can have held.
+		return !c.changesSpec(id) || (id.Kind.Global() || id.Kind == model.KindAttachment && c.Before.Get(id) == nil) && !c.affectsReach(id)
+	})
+	if len(changed) == 0 {
+		return false
+	}
+	expectations := model.List(c.After, c.VPC, model.KindExpectation)
+	if len(expectations) == 0 {
+		return false
+	}
+	involved := map[model.ID]bool{}
+	for _, r := range expectations {
+		involved[r.ID()] = true
+		for _, ref := range r.Refs() {
+			involved[ref.To] = true
 		}
 	}
-	return len(attachments) > 0 && slices.ContainsFunc(model.List(c.After, c.VPC, model.KindExpectation), func(r *model.Resource) bool {
-		return slices.ContainsFunc(r.Refs(), func(ref model.Ref) bool { return attachments[ref.To] })
-	})
+	var floatingIPs []model.ID
+	for _, id := range changed {
+		if id.Kind == model.KindFloatingIP {
+			floatingIPs = append(floatingIPs, id)
+		} else if involved[id] || c.affectsReach(id) {
+			return true
+		}
+	}
+	return len(floatingIPs) > 0 && c.floatingIPsMayViolate(floatingIPs, expectations)
 }
 
-// DiffReach returns the traffic that a change opens and closes between tiers, or
+// DiffReach returns the traffic that a change opens and closes between tiers and from external networks, or
 // the reason why it cannot be computed. It returns neither if the change cannot
 // affect such traffic.
 func DiffReach(c Change) (diff *api.Difference, skipped string) {
@@ -80,12 +98,25 @@ func DiffReach(c Change) (diff *api.Difference, skipped string) {
 		skipped, _ = describeError(err)
 		return nil, skipped
 	}
-	return reach.Diff(before, after, api.EndpointTier), ""
+	exposure, err := reach.DiffExposure(before, after)
+	if err != nil {
+		return nil, err.Error()
+	}
+	diff = reach.Diff(before, after, api.EndpointTier)
+	diff.Exposure = exposure
+	return diff, ""
 }
 
 // CheckOpenings returns an error for all traffic that a plan opens and the allowed openings do not
 // cover. after supplies file positions and may be nil.
-func CheckOpenings(part api.VPCPlan, after model.View, allowed []api.Opening) diag.Diagnostics {
+func CheckOpenings(part api.VPCPlan, after model.View, allowed []api.Opening) (found diag.Diagnostics) {
+	for _, impact := range part.Impacts() {
+		found = append(found, checkImpact(impact, after, allowed)...)
+	}
+	return found
+}
+
+func checkImpact(part api.Impact, after model.View, allowed []api.Opening) diag.Diagnostics {
 	if part.ReachSkipped != "" {
 		vpc := model.Placeholder(model.VPCID(part.VPC))
 		return diag.Diagnostics{vpc.FieldError("", "cannot verify what the plan opens: "+part.ReachSkipped, "")}
@@ -130,15 +161,23 @@ func findCause(v model.View, vpc string, c api.ReachChange) (r *model.Resource, 
 // CheckExpectations returns an error for each expectation that fails after the
 // change, unless it is unchanged and failed before. It returns one error on the VPC
 // if the expectations cannot be verified. All errors have model.CodeExpectation.
+//
+// An orchestrator must always be able to release a NIC, so deleting attachments causes only warnings.
 func CheckExpectations(c Change) diag.Diagnostics {
 	if !c.affectsExpectations() {
 		return nil
 	}
-	verdicts, err := verifyVPC(c.After, c.VPC)
-	if c.VPC == "" {
-		// An unmodeled shared resource may affect the expectations of any VPC.
-		_, err = buildPolicy(c.After, "")
+	found := c.findNewFailures()
+	if len(found) > 0 && c.onlyReleasesAttachments() {
+		for i := range found {
+			found[i].Severity, found[i].Code, found[i].Fix = diag.LevelWarning, "", ""
+		}
 	}
+	return found
+}
+
+func (c Change) findNewFailures() diag.Diagnostics {
+	verdicts, err := verifyVPC(c.After, c.VPC)
 	if err != nil {
 		problem, fix := describeError(err)
 		vpc := model.Placeholder(model.VPCID(c.VPC))

@@ -11,7 +11,10 @@ import (
 )
 
 // modeledKinds lists the kinds whose effect on traffic package reach accounts for.
-var modeledKinds = [...]model.Kind{model.KindTier, model.KindACL, model.KindAttachment, model.KindRoute}
+var modeledKinds = [...]model.Kind{
+	model.KindTier, model.KindACL, model.KindAttachment, model.KindRoute,
+	model.KindGateway, model.KindFloatingIP, model.KindPortForward, model.KindLoadBalancer,
+}
 
 // isUnmodeled reports whether a kind affects traffic in a way that the analysis
 // would overlook.
@@ -23,8 +26,8 @@ func isUnmodeled(kind model.Kind) bool {
 // readPolicyInputs returns the resources that determine a VPC's expectations and
 // its traffic between tiers. It does not list attachments, because a gate would
 // then conflict with every concurrent attachment change.
-func readPolicyInputs(v model.View, vpc string) []*model.Resource {
-	resources := slices.Concat(model.Structure(v, vpc), v.Referrers(model.VPCID(vpc), model.IndexAllowedAddresses))
+func readPolicyInputs(v model.View, vpc string, extra []*model.Resource) []*model.Resource {
+	resources := slices.Concat(model.Structure(v, vpc), v.Referrers(model.VPCID(vpc), model.IndexAllowedAddresses), extra)
 	for _, kind := range model.Kinds() {
 		if isUnmodeled(kind) {
 			resources = append(resources, model.List(v, vpc, kind)...)
@@ -32,7 +35,7 @@ func readPolicyInputs(v model.View, vpc string) []*model.Resource {
 	}
 	for _, r := range resources {
 		for _, ref := range r.Refs() {
-			if ref.To.Kind != model.KindAttachment {
+			if ref.To.Kind != model.KindAttachment && ref.To.Kind != model.KindExternalNetwork {
 				continue
 			}
 			if target := v.Get(ref.To); target != nil {
@@ -48,13 +51,24 @@ func sortUnique(resources []*model.Resource) []*model.Resource {
 	return slices.CompactFunc(model.Sort(resources), func(a, b *model.Resource) bool { return a.ID() == b.ID() })
 }
 
-// buildPolicy builds a VPC's policy from readPolicyInputs and the extra resources.
+// buildPolicy builds a VPC's policy from readPolicyInputs, its floating IPs and the extra resources.
 // It returns nil if the VPC does not exist.
 func buildPolicy(v model.View, vpc string, extra ...*model.Resource) (*reach.Policy, error) {
-	resources := sortUnique(append(readPolicyInputs(v, vpc), extra...))
+	return buildPartialPolicy(v, vpc, slices.Concat(model.List(v, vpc, model.KindFloatingIP), extra))
+}
+
+// buildPartialPolicy is like buildPolicy, but knows only the floating IPs among the extra resources.
+func buildPartialPolicy(v model.View, vpc string, extra []*model.Resource) (*reach.Policy, error) {
+	resources := readPolicyInputs(v, vpc, extra)
 	for _, r := range resources {
 		if isUnmodeled(r.Kind) {
 			return nil, rejectResource(r.ID(), "", fmt.Sprintf("cannot verify the effect of kind %s on traffic", r.Kind), "")
+		}
+		switch r.Spec.(type) {
+		case *model.GatewaySpec, *model.FloatingIPSpec, *model.PortForwardSpec, *model.LoadBalancerSpec:
+			if id, missing := r.MissingRef(v); missing { // reach.New would omit the path
+				return nil, rejectMissing(r.ID(), id)
+			}
 		}
 	}
 	if v.Get(model.VPCID(vpc)) == nil {

@@ -57,7 +57,10 @@ func computeReach(g *model.Graph, vpc string, o api.ReachOptions) (*api.ReachRes
 	if errors.As(err, new(*reach.TooManyPairsError)) {
 		return nil, rejectResource(model.VPCID(vpc), "", err.Error(), "narrow the query with --from or --to")
 	}
-	return result, err
+	if err != nil {
+		return nil, rejectQuery(err.Error(), "")
+	}
+	return result, nil
 }
 
 // resolveEndpoints checks that the endpoints exist, and fills in missing kinds.
@@ -69,7 +72,7 @@ func resolveEndpoints(v model.View, vpc string, endpoints []api.Endpoint, prefer
 			kinds = []api.EndpointKind{preferred, api.EndpointTier, api.EndpointAttachment}
 		}
 		i := slices.IndexFunc(kinds, func(kind api.EndpointKind) bool {
-			return kind == api.EndpointOutside || kind != "" && v.Get(endpointID(vpc, kind, e.Name)) != nil
+			return kind == api.EndpointOutside || kind == api.EndpointAddress || kind != "" && v.Get(endpointID(vpc, kind, e.Name)) != nil
 		})
 		if i < 0 {
 			return nil, &api.NotFoundError{ID: endpointID(vpc, kinds[0], e.Name)}

@@ -23,7 +23,8 @@ deletes a VPC or an offering. An empty input changes nothing.
 
 --confirm-opens rejects a change (exit code 3) that allows new traffic between
 tiers, or to or from outside, unless --allow-open lists that traffic. Use the
-format that "ovn-vpc plan" prints: FROM -> TO TRAFFIC.
+format that "ovn-vpc plan" prints: FROM -> TO TRAFFIC. New exposure, such as a
+floating IP, counts as traffic from outside to the target's tier and port.
 
 A change that violates an existing or new expectation is rejected (exit code 3).
 --override-expectations applies it anyway and records the override.

@@ -36,6 +36,7 @@ type backend interface {
 	Rollback(ctx context.Context, vpc string, o api.RollbackOptions, wait api.Wait) (*api.Result, error)
 	Confirm(ctx context.Context, vpc string) (*api.Unconfirmed, error)
 	Reach(ctx context.Context, set *model.Set, o api.ReachOptions) (*api.ReachReport, error)
+	Exposure(ctx context.Context, set *model.Set, vpc string) (*api.ExposureReport, error)
 	Verify(ctx context.Context, set *model.Set, vpc string) (*api.VerifyReport, error)
 	Drift(ctx context.Context, vpc string, repair bool, wait api.Wait) (*api.DriftReport, error)
 	Trace(ctx context.Context, q api.TraceQuery) (*api.TraceReport, error)

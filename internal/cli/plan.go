@@ -16,7 +16,8 @@ import (
 )
 
 const planLong = `Show the changes that "ovn-vpc apply" would make, and the traffic that they would
-open or close. The database is not modified.
+open or close. Changes in what external networks can reach come first. The
+database is not modified.
 
 Each resource is marked with its action:
 

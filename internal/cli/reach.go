@@ -15,9 +15,10 @@ outside. Traffic that is not listed is blocked.
 
 The result applies to the first packet of a connection. Replies are allowed unless
 the output says otherwise. "outside" means any address that is not in a tier; it
-reflects only the ACLs, because a VPC has no external connectivity of its own.
+reflects only the ACLs. "ovn-vpc exposure" shows what external networks can reach.
 
---from and --to accept outside, tier/NAME, attachment/NAME or NAME. --port accepts
+--from and --to accept outside, tier/NAME, attachment/NAME, NAME or an IP address.
+An address follows the real path through gateways and NAT. --port accepts
 traffic such as tcp/22, udp/53, icmp, "tcp 80, 443" or "tcp; icmp echo".
 
 ` + analysisFilesHelp

@@ -67,7 +67,7 @@ func (a *app) newRootCommand() *cobra.Command {
 	addHelpGroup(root, "Change Management Commands:",
 		a.newHistoryCommand(), a.newRollbackCommand(), a.newConfirmCommand(), a.newDriftCommand())
 	addHelpGroup(root, "Traffic Analysis Commands:",
-		a.newReachCommand(), a.newVerifyCommand(), a.newTraceCommand(), a.newExplainCommand())
+		a.newReachCommand(), a.newExposureCommand(), a.newVerifyCommand(), a.newTraceCommand(), a.newExplainCommand())
 	addHelpGroup(root, "Service Commands:", a.newServeCommand(), a.newTokenCommand(), a.newAgentCommand(), a.newSandboxCommand())
 	return root
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/history"
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -11,23 +13,59 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
+// runGate checks each VPC once against all changes that affect it: in its own scope if the plan
+// modifies the VPC, and otherwise with the Shared resources that it depends on.
 func (p *scopePlanner) runGate() {
-	var changed []model.ID
-	for _, c := range p.affected {
-		if c.modified {
-			changed = append(changed, c.id)
-		}
-	}
-	if p.Gate == nil || p.scope == "" || len(changed) == 0 {
+	changed := p.listModified()
+	if p.Gate == nil || len(changed) == 0 {
 		return
 	}
-	for _, d := range p.Gate(&p.result, p.before, p.after, changed) {
+	if p.scope != "" {
+		if shared := p.scopes[""]; shared != nil && shared.findDependentScopes()[p.scope] {
+			changed = append(changed, shared.listModified()...)
+		}
+		p.overridden = p.callGate(&p.result, changed)
+		return
+	}
+	for _, vpc := range slices.Sorted(maps.Keys(p.findDependentScopes())) {
+		if own := p.scopes[vpc]; own != nil && len(own.listModified()) > 0 {
+			continue
+		}
+		part := api.VPCPlan{VPC: vpc}
+		p.callGate(&part, changed)
+		if part.ReachSkipped != "" || part.Reach != nil && !part.Reach.Empty() {
+			p.result.Affected = append(p.result.Affected, part.Impacts()...)
+		}
+	}
+}
+
+func (p *scopePlanner) listModified() (ids []model.ID) {
+	for _, c := range p.affected {
+		if c.modified {
+			ids = append(ids, c.id)
+		}
+	}
+	return ids
+}
+
+func (p *scopePlanner) findDependentScopes() map[string]bool {
+	scopes := map[string]bool{}
+	for _, r := range p.dependents {
+		scopes[r.Scope()] = true
+	}
+	return scopes
+}
+
+// callGate reports the gate's findings for one VPC, and returns the names of overridden expectations.
+func (p *scopePlanner) callGate(part *api.VPCPlan, changed []model.ID) (overridden []string) {
+	for _, d := range p.Gate(part, p.before, p.after, changed) {
 		if d.Code == diag.CodeExpectation && (p.DryRun || p.OverrideExpectations) {
 			id, _ := model.ParseID(d.Resource)
-			d.Severity, p.overridden = diag.LevelWarning, append(p.overridden, id.Name)
+			d.Severity, overridden = diag.LevelWarning, append(overridden, id.Name)
 		}
 		p.report(d)
 	}
+	return overridden
 }
 
 // PendingError returns the *api.ConflictError for a structural change while u awaits confirmation.

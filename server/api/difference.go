@@ -15,12 +15,16 @@ type Difference struct {
 	Opens   []ReachChange `json:"opens"`
 	Closes  []ReachChange `json:"closes"`
 	Replies []ReachChange `json:"replies"` // still allowed, but replies are treated differently
+	// Exposure is the change in what external networks can reach.
+	Exposure ExposureDifference `json:"exposure,omitzero"`
 }
 
-// Empty reports whether reachability is unchanged.
-func (d *Difference) Empty() bool { return len(d.Opens)+len(d.Closes)+len(d.Replies) == 0 }
+// Empty reports whether reachability and exposure are unchanged.
+func (d *Difference) Empty() bool {
+	return len(d.Opens)+len(d.Closes)+len(d.Replies) == 0 && d.Exposure.Empty()
+}
 
-// String returns one line per change: "+" for Opens, "-" for Closes and "~" for Replies.
+// String returns one line per change: "+" for Opens, "-" for Closes and "~" for Replies. It omits Exposure.
 func (d *Difference) String() string {
 	var b strings.Builder
 	for _, c := range d.Opens {
@@ -44,6 +48,9 @@ func (d *Difference) String() string {
 
 // Locate sets the file positions of all decisions. findACL may return nil.
 func (d *Difference) Locate(findACL func(name string) *model.Resource) {
+	for _, e := range slices.Concat(d.Exposure.Opens, d.Exposure.Closes) {
+		e.Locate(findACL)
+	}
 	for _, c := range slices.Concat(d.Opens, d.Closes, d.Replies) {
 		for i := range c.By {
 			c.By[i].Locate(findACL(c.By[i].ACL))
@@ -51,10 +58,13 @@ func (d *Difference) Locate(findACL func(name string) *model.Resource) {
 	}
 }
 
-// Uncovered returns the opened traffic that the allowed openings do not cover.
+// Uncovered returns the new exposure and opened traffic that the allowed openings do not cover.
 func (d *Difference) Uncovered(allowed []Opening) []ReachChange {
-	var out []ReachChange
-	for _, c := range d.Opens {
+	var exposed, out []ReachChange
+	for _, e := range d.Exposure.Opens {
+		exposed = append(exposed, e.AsChange())
+	}
+	for _, c := range append(exposed, d.Opens...) {
 		set, possible, err := c.Packets.Traffic, c.Possible, error(nil)
 		if set.Empty() { // decoded from JSON
 			set, err = traffic.Parse(c.Traffic)
@@ -84,6 +94,7 @@ type ReachChange struct {
 	Traffic      string     `json:"traffic"`
 	From         *Addresses `json:"fromAddresses,omitempty"` // nil: all addresses of the endpoint
 	To           *Addresses `json:"toAddresses,omitempty"`
+	Via          string     `json:"via,omitempty"`     // the destination NAT that the traffic passes, if any
 	Outside      bool       `json:"outside,omitempty"` // one endpoint is outside the VPC
 	// By lists the rules that match after the change, in the ACLs that blocked the
 	// traffic before or block it now. It is empty if an endpoint is deleted.
@@ -97,7 +108,7 @@ type ReachChange struct {
 
 // Summary returns a text such as "app -> db tcp 3306".
 func (c ReachChange) Summary() string {
-	return fmt.Sprintf("%s -> %s %s", c.FromEndpoint, c.ToEndpoint, formatTraffic(c.Traffic, c.From, c.To))
+	return fmt.Sprintf("%s -> %s %s", c.FromEndpoint, c.ToEndpoint, formatTraffic(c.Traffic, c.From, c.To, c.Via))
 }
 
 // String returns the summary, followed by the rules and the treatment of replies.
@@ -143,7 +154,7 @@ func parseTierOrOutside(text string) (Endpoint, error) {
 	switch {
 	case err != nil:
 		return e, err
-	case e.Kind == EndpointAttachment:
+	case e.Kind == EndpointAttachment || e.Kind == EndpointAddress:
 		return e, fmt.Errorf("invalid endpoint %q: must be a tier or outside", text)
 	case e.Kind == "":
 		e.Kind = EndpointTier

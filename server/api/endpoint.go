@@ -16,6 +16,7 @@ const (
 	EndpointTier       EndpointKind = "tier"
 	EndpointAttachment EndpointKind = "attachment"
 	EndpointOutside    EndpointKind = "outside" // all addresses that are in no tier
+	EndpointAddress    EndpointKind = "address" // the name is an IP address
 )
 
 // Endpoint is a source or destination of traffic.
@@ -24,12 +25,12 @@ type Endpoint struct {
 	Name string       `json:"name,omitempty"` // empty for outside
 }
 
-// ParseEndpoint parses outside, tier/NAME, attachment/NAME or NAME. The last form
+// ParseEndpoint parses outside, an IP address, tier/NAME, attachment/NAME or NAME. The last form
 // leaves Kind empty.
 func ParseEndpoint(text string) (Endpoint, error) {
-	const forms = "NAME, tier/NAME, attachment/NAME or outside"
-	if _, err := netip.ParseAddr(text); err == nil {
-		return Endpoint{}, fmt.Errorf("invalid endpoint %q: must be %s (use trace for an IP address)", text, forms)
+	const forms = "NAME, tier/NAME, attachment/NAME, an IP address or outside"
+	if addr, err := netip.ParseAddr(text); err == nil {
+		return Endpoint{EndpointAddress, addr.WithZone("").Unmap().String()}, nil
 	}
 	kind, name, ok := model.SplitEndpoint(text)
 	if !ok {
@@ -52,7 +53,7 @@ func (e Endpoint) Reference() string {
 	switch e.Kind {
 	case EndpointOutside:
 		return string(EndpointOutside)
-	case "":
+	case "", EndpointAddress:
 		return e.Name
 	}
 	return string(e.Kind) + "/" + e.Name
@@ -84,13 +85,16 @@ func joinPrefixes(prefixes []netip.Prefix) string {
 	return strings.Join(texts, ", ")
 }
 
-// formatTraffic appends the source and destination addresses, if any, to text.
-func formatTraffic(text string, from, to *Addresses) string {
+// formatTraffic appends the source and destination addresses and the NAT, if any, to text.
+func formatTraffic(text string, from, to *Addresses, via string) string {
 	if from != nil {
 		text += " from " + from.String()
 	}
 	if to != nil {
 		text += " to " + to.String()
+	}
+	if via != "" {
+		text += " via " + via
 	}
 	return text
 }

@@ -30,6 +30,20 @@ type VPCPlan struct {
 	// nil if they cannot affect traffic.
 	Reach        *Difference `json:"reach,omitempty"`
 	ReachSkipped string      `json:"reachSkipped,omitempty"` // why Reach could not be computed
+	// Affected lists the otherwise unchanged VPCs whose traffic changes with a resource outside any VPC.
+	Affected []Impact `json:"affected,omitempty"`
+}
+
+// Impact is the effect of a plan on the traffic of one VPC. The fields are those of VPCPlan.
+type Impact struct {
+	VPC          string      `json:"vpc"`
+	Reach        *Difference `json:"reach,omitempty"`
+	ReachSkipped string      `json:"reachSkipped,omitempty"`
+}
+
+// Impacts returns the effect on the plan's own VPC, followed by Affected.
+func (p VPCPlan) Impacts() []Impact {
+	return append([]Impact{{p.VPC, p.Reach, p.ReachSkipped}}, p.Affected...)
 }
 
 // Action is the effect of a plan on a resource.

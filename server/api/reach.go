@@ -90,6 +90,7 @@ type ReachPart struct {
 	Traffic string     `json:"traffic"`
 	From    *Addresses `json:"fromAddresses,omitempty"` // nil: all addresses of the endpoint
 	To      *Addresses `json:"toAddresses,omitempty"`
+	Via     string     `json:"via,omitempty"` // the destination NAT that the traffic passes, if any
 	// Routed is set if the destination endpoint is the next hop of a static route to the addresses.
 	Routed bool `json:"routed,omitempty"`
 	// Egress and Ingress are set if rules were requested and an ACL applies.
@@ -103,7 +104,7 @@ type ReachPart struct {
 
 // String returns the traffic with its addresses.
 func (p ReachPart) String() string {
-	text := formatTraffic(p.Traffic, p.From, p.To)
+	text := formatTraffic(p.Traffic, p.From, p.To, p.Via)
 	if p.Routed {
 		text += " via static route"
 	}

@@ -53,6 +53,7 @@ type Violation struct {
 	Traffic string     `json:"traffic"`
 	From    *Addresses `json:"fromAddresses,omitempty"` // nil: all addresses of the endpoint
 	To      *Addresses `json:"toAddresses,omitempty"`
+	Via     string     `json:"via,omitempty"` // the destination NAT that the traffic passes, if any
 	By      []Decision `json:"by"`
 }
 
@@ -80,8 +81,12 @@ func (v *Verdict) Reasons() []string {
 	}
 	var out []string
 	for _, violation := range v.Violations {
-		text := formatTraffic(violation.Traffic, violation.From, violation.To)
-		out = append(out, fmt.Sprintf("%s %s by %s", text, actual, joinDecisions(violation.By)))
+		text := formatTraffic(violation.Traffic, violation.From, violation.To, violation.Via)
+		cause := "by " + joinDecisions(violation.By)
+		if len(violation.By) == 0 {
+			cause = "because a backend can always reach itself"
+		}
+		out = append(out, fmt.Sprintf("%s %s %s", text, actual, cause))
 	}
 	return out
 }

@@ -96,6 +96,21 @@ func (c *Client) Reach(ctx context.Context, set *model.Set, opts api.ReachOption
 	return r, nil
 }
 
+// Exposure lists what external networks can reach in a VPC, or in all VPCs if vpc is empty. If set
+// is not nil, Exposure evaluates the state that applying the set would produce.
+func (c *Client) Exposure(ctx context.Context, set *model.Set, vpc string) (*api.ExposureReport, error) {
+	r := &api.ExposureReport{}
+	set, err := c.fetchReport(ctx, "/v1/exposure", vpcQuery(vpc), set, r)
+	if err != nil {
+		return nil, err
+	}
+	r.Diagnostics = locateDiagnostics(set, r.Diagnostics)
+	for _, e := range r.Items {
+		e.Locate(aclLookup(set, e.VPC))
+	}
+	return r, nil
+}
+
 // Verify checks the Expectation resources of a VPC, or of all VPCs if vpc is empty. If set is not
 // nil, Verify evaluates the state that applying the set would produce.
 func (c *Client) Verify(ctx context.Context, set *model.Set, vpc string) (*api.VerifyReport, error) {

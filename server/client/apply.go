@@ -28,8 +28,10 @@ func (c *Client) Plan(ctx context.Context, set *model.Set, prune bool) (*api.Pla
 	}
 	p.Diagnostics = locateDiagnostics(set, p.Diagnostics)
 	for _, part := range p.VPCs {
-		if part.Reach != nil {
-			part.Reach.Locate(aclLookup(set, part.VPC))
+		for _, impact := range part.Impacts() {
+			if impact.Reach != nil {
+				impact.Reach.Locate(aclLookup(set, impact.VPC))
+			}
 		}
 	}
 	return p, nil

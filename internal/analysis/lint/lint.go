@@ -59,7 +59,8 @@ func Check(vpc string, resources []*model.Resource, usage UsageFunc) (diag.Diagn
 	if err != nil {
 		return nil, err
 	}
-	l := &linter{policy: p, tiers: map[string]*model.TierSpec{}, tiersByACL: map[string][]string{}}
+	l := &linter{policy: p, tiers: map[string]*model.TierSpec{}, tiersByACL: map[string][]string{},
+		backendTiers: map[string]bool{}, admitted: map[admissionKey]traffic.Set{}}
 	var acls []*model.Resource
 	for _, r := range resources {
 		if spec, ok := r.Spec.(*model.VPCSpec); ok && r.Metadata.Name == vpc {
@@ -85,6 +86,7 @@ func Check(vpc string, resources []*model.Resource, usage UsageFunc) (diag.Diagn
 			}
 		}
 	}
+	l.checkServices(vpc, resources)
 	for _, r := range acls {
 		if err := l.checkACL(r, r.Spec.(*model.ACLSpec)); err != nil {
 			return nil, fmt.Errorf("checking %s: %w", r.ID(), err)
@@ -100,7 +102,9 @@ type linter struct {
 	vpcCIDRs      []netip.Prefix
 	tiers         map[string]*model.TierSpec
 	tiersByACL    map[string][]string
-	extraPrefixes []netip.Prefix // allowedAddresses and destinations of routes with next hops
+	extraPrefixes []netip.Prefix               // allowedAddresses and destinations of routes with next hops
+	backendTiers  map[string]bool              // tiers with a backend of a load balancer or port forward
+	admitted      map[admissionKey]traffic.Set // results of findAdmitted
 	warnings      diag.Diagnostics
 }
 

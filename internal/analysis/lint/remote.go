@@ -16,7 +16,7 @@ func (l *linter) checkRemotes(acl *analyzedACL, aclTiers []string, usage map[int
 	if len(aclTiers) == 0 {
 		return nil
 	}
-	checker := &remoteChecker{linter: l, aclTiers: aclTiers}
+	checker := &remoteChecker{linter: l, aclTiers: aclTiers, stateless: acl.spec.Stateless}
 	var err error
 	if checker.possible, err = checker.computePossible(); err != nil {
 		return err
@@ -44,8 +44,9 @@ func (l *linter) checkRemotes(acl *analyzedACL, aclTiers []string, usage map[int
 // remoteChecker checks the remote addresses in the rules of one ACL.
 type remoteChecker struct {
 	*linter
-	aclTiers []string
-	possible *netipx.IPSet
+	aclTiers  []string
+	stateless bool
+	possible  *netipx.IPSet
 }
 
 // computePossible returns the addresses that can be remote for any tier that uses the ACL. For one
@@ -77,6 +78,11 @@ func (c *remoteChecker) computePossible() (*netipx.IPSet, error) {
 		}
 		for _, p := range c.extraPrefixes {
 			remotes.AddPrefix(p)
+		}
+		if c.backendTiers[tier] && !c.stateless { // traffic through a VIP is filtered inside a tier too
+			for _, p := range c.tierPrefixes(tier) {
+				remotes.AddPrefix(p)
+			}
 		}
 		remotes.Intersect(families)
 		set, err := remotes.IPSet()

@@ -25,6 +25,9 @@ type compiledACL struct {
 	// wildcardTables lazily builds the tables for addresses that no rule names. Only rules that
 	// match any remote address apply to those.
 	wildcardTables map[model.Direction]func() [2]table[int]
+	// hairpin is the ACL as it applies to guests that call a floating IP; see sourceNAT.rewriteACL.
+	// It is nil if no floating IP leads to the ACL.
+	hairpin *compiledACL
 }
 
 // compiledRule is the match condition of a rule.

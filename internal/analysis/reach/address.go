@@ -18,7 +18,7 @@ type addrSpace struct {
 	addrs    *netipx.IPSet
 	prefixes []netip.Prefix
 	unusable *netipx.IPSet // covered by prefixes but never used, such as network addresses
-	// routed is set for addresses behind a next hop. They are not the endpoint's
+	// routed is set for addresses behind a next hop and for floating IPs. They are not the endpoint's
 	// own, so reports always list them.
 	routed bool
 }
@@ -38,6 +38,36 @@ func newAddrSpace(prefixes []netip.Prefix, excluded ...netip.Prefix) (addrSpace,
 		prefixes: covered.Prefixes(),
 		unusable: intersectAddrs(unusable, covered),
 	}, nil
+}
+
+// newExactSpace returns a space without unusable addresses.
+func newExactSpace(addrs *netipx.IPSet) addrSpace {
+	return addrSpace{addrs: addrs, prefixes: addrs.Prefixes(), unusable: &netipx.IPSet{}}
+}
+
+// newHostSpace returns a space of single addresses. It ignores invalid ones.
+func newHostSpace(addrs ...netip.Addr) addrSpace {
+	var b netipx.IPSetBuilder
+	for _, a := range addrs {
+		if a.IsValid() {
+			b.Add(a)
+		}
+	}
+	return newExactSpace(mustBuild(&b))
+}
+
+func (s addrSpace) ofFamily(f traffic.Family) *netipx.IPSet {
+	return mustRangeSet(splitByFamily(s.addrs)[f])
+}
+
+// restrict returns the addresses of a family that are in keep, as a space and as a subset of s.
+// If keep has all of them, it returns s and nil.
+func (s addrSpace) restrict(keep *netipx.IPSet, f traffic.Family) (addrSpace, *addrSubset) {
+	kept := intersectAddrs(s.ofFamily(f), keep)
+	if kept.Equal(s.ofFamily(f)) {
+		return s, nil
+	}
+	return addrSpace{addrs: kept, prefixes: s.coverSubset(kept, f), unusable: s.unusable}, &addrSubset{kept, s.describeSubset(kept)}
 }
 
 // union returns the addresses that are in s or t.

@@ -1,6 +1,8 @@
 package reach
 
 import (
+	"net/netip"
+
 	"go4.org/netipx"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -55,6 +57,15 @@ func (acl *compiledACL) classifyRemotes(remotes *netipx.IPSet, d model.Direction
 		}
 	}
 	return out
+}
+
+// FindAdmitted returns the headers that an existing tier admits from at least one source that is not excluded.
+func (p *Policy) FindAdmitted(tier string, excluded []netip.Prefix) (admitted traffic.Set) {
+	from := &endpoint{srcAddrs: newExactSpace(subtractAddrs(mustPrefixSet(defaultPrefixes()), mustPrefixSet(excluded)))}
+	for _, f := range newEvaluator(false).buildProduct(from, findEndpoint(p.tiers, tier)).listFlows(outcome.isAllowed) {
+		admitted = admitted.Union(f.traffic)
+	}
+	return admitted
 }
 
 // ReplySplit divides the requests that a stateless rule allows by whether the same ACL allows their

@@ -2,6 +2,7 @@ package reach
 
 import (
 	"slices"
+	"sync"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
@@ -53,13 +54,7 @@ func compareOutcomes(before, after outcome) change {
 // Diff returns the traffic that a change opens and closes between tiers or attachments. before is
 // nil for a new VPC, and after is nil for a deleted VPC.
 func Diff(before, after *Policy, by api.EndpointKind) *api.Difference {
-	d := &differ{
-		before:  newEvaluator(true),
-		after:   newEvaluator(true),
-		srcAxes: map[[2]*filter]*axis[[2]cell]{},
-		dstAxes: map[[2]*filter]*axis[[2]cell]{},
-		result:  &api.Difference{Opens: []api.ReachChange{}, Closes: []api.ReachChange{}, Replies: []api.ReachChange{}},
-	}
+	d := newDiffer()
 	sources := matchEndpoints(before.listEndpoints(by), after.listEndpoints(by))
 	if before != nil && after != nil {
 		// Compare only addresses that are outside in both policies. An address that moves into or out
@@ -69,7 +64,8 @@ func Diff(before, after *Policy, by api.EndpointKind) *api.Difference {
 		outside.dstAddrs = outside.srcAddrs
 		sources[len(sources)-1] = &endpointVersions{before: &outside, after: &outside}
 	}
-	destinations := slices.Concat(sources, matchEndpoints(before.listRouted(by), after.listRouted(by)))
+	destinations := slices.Concat(sources, matchEndpoints(before.listRouted(by), after.listRouted(by)),
+		matchEndpoints(before.listFloating(by), after.listFloating(by)))
 	for _, to := range destinations {
 		to.unchanged = to.isUnchanged()
 	}
@@ -129,6 +125,16 @@ type differ struct {
 	result           *api.Difference
 }
 
+func newDiffer() *differ {
+	return &differ{
+		before:  newEvaluator(true),
+		after:   newEvaluator(true),
+		srcAxes: map[[2]*filter]*axis[[2]cell]{},
+		dstAxes: map[[2]*filter]*axis[[2]cell]{},
+		result:  &api.Difference{Opens: []api.ReachChange{}, Closes: []api.ReachChange{}, Replies: []api.ReachChange{}},
+	}
+}
+
 // diffPair adds the changes between two endpoints to the result.
 func (d *differ) diffPair(from, to *endpointVersions) {
 	// No ACL applies within a tier, or from outside to outside.
@@ -137,9 +143,9 @@ func (d *differ) diffPair(from, to *endpointVersions) {
 	}
 	prod := d.buildProduct(from, to)
 	possible := prod.possibleTraffic()
-	for _, f := range prod.listFlows(func(c change) bool { return c.opens || c.closes || c.repliesChanged }) {
+	for _, f := range d.listChanges(prod, from, to) {
 		c := api.ReachChange{FromEndpoint: from.latest().Endpoint, ToEndpoint: to.latest().Endpoint, Traffic: f.traffic.Describe(possible),
-			Replies: f.value.replies, Packets: f.packetSet(), Possible: possible}
+			Replies: f.value.replies, Packets: f.packetSet(), Possible: possible, Via: to.latest().describeNAT()}
 		c.Outside = c.FromEndpoint.Kind == api.EndpointOutside || c.ToEndpoint.Kind == api.EndpointOutside
 		c.From, c.To = f.from.apiAddresses(), f.to.apiAddresses()
 		if f.value.egress != noRule && from.after.acl != nil {
@@ -157,6 +163,25 @@ func (d *differ) diffPair(from, to *endpointVersions) {
 			d.result.Replies = append(d.result.Replies, c)
 		}
 	}
+}
+
+// listChanges returns the flows that change. For floating IPs, it omits traffic that is also
+// allowed between the private addresses.
+func (d *differ) listChanges(prod *product[[2]cell, change], from, to *endpointVersions) []flow[change] {
+	flows := prod.listFlows(func(c change) bool { return c.opens || c.closes || c.repliesChanged })
+	if to.latest().owner == nil {
+		return flows
+	}
+	before := sync.OnceValue(func() traffic.Set { return d.before.findBypassable(from.before, to.before.owner) })
+	after := sync.OnceValue(func() traffic.Set { return d.after.findBypassable(from.after, to.after.owner) })
+	for i, f := range flows {
+		bypassable := after
+		if f.value.closes {
+			bypassable = before
+		}
+		flows[i].traffic = f.traffic.Intersect(bypassable())
+	}
+	return slices.DeleteFunc(flows, func(f flow[change]) bool { return f.traffic.Empty() })
 }
 
 // buildProduct returns the change of each packet between two endpoints. In its pairs of cells,

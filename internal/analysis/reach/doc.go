@@ -3,7 +3,7 @@
 //
 // [New] builds a [Policy] from resources. [Policy.Reach] lists the allowed traffic, [Policy.Verify]
 // checks expectations, [Diff] compares two policies, and [Policy.Samples] selects packets for a
-// cross-check with ovn-trace.
+// cross-check with ovn-trace. [Policy.Exposure] and [DiffExposure] cover traffic from external networks.
 //
 // # Model
 //
@@ -13,8 +13,8 @@
 //	source --> egress rules of the --> router --> ingress rules of the --> destination
 //	           source tier's ACL                  destination tier's ACL
 //
-// Traffic within a tier is not filtered, and outside has no ACL. A VPC has no external connectivity
-// yet, so results for outside show what the ACLs would allow. Traffic to an address behind a static
+// Traffic within a tier is not filtered, and outside has no ACL. Results for outside show what the
+// ACLs allow, whether or not a gateway provides a path. Traffic to an address behind a static
 // route is reported as traffic to the next hop; routes do not change the results for outside.
 // Traffic that bypasses ACLs is not modeled: neighbor discovery, DHCP, pings to the local gateway,
 // and packets that the router generates.
@@ -73,12 +73,18 @@
 // Diff zips the old and the new table of each filter into one table of pairs, over the common
 // refinement of their atoms. It then runs steps 4 and 5 with the change of outcome as the result.
 //
+// # Gateways and NAT
+//
+// Each way through NAT is reduced to a pair of endpoints with the addresses that the rules see
+// (nat.go, connection.go). Both filters see the target port, so ports are shifted before and after
+// the product. When a guest calls a floating IP, the ingress rules see its public address. The rules
+// are then rewritten to match the corresponding private addresses (floating.go).
+//
 // # Extending the model
 //
 // Tables and products are generic and know nothing about ACLs. Another filter on the header and the
 // remote address fits in at step 3: combine its table with the ACL's using zipTables. A feature that
-// changes which addresses lead to an endpoint can follow route.go. Rewriting addresses or ports
-// between the filters needs more, because step 4 assumes that both filters see the same packet.
+// changes which addresses lead to an endpoint can follow route.go.
 //
 // Any new input must also become part of the evaluator's cache keys and of
 // endpointVersions.isUnchanged, and its kind must be added to modeledKinds in package analysis.

@@ -45,6 +45,12 @@ type Policy struct {
 	outside     *endpoint
 	acls        map[string]*compiledACL
 	notes       []string // caveats to include in reports
+
+	gateways  []*gateway
+	public    *gateway       // nil if there is none
+	discarded []netip.Prefix // the VPC's prefixes, if it has a gateway and thus discard routes
+	frontends map[netip.Addr]*frontend
+	targets   map[api.Endpoint][]*target // of enabled attachments, by tier and by attachment
 }
 
 // endpoint is a source or destination of traffic, with its addresses and its ACL.
@@ -61,11 +67,15 @@ type endpoint struct {
 
 	routed  *endpoint // the addresses that static routes forward to this endpoint, or nil
 	nextHop string    // name of the next hop, if the endpoint is a single routed address
+
+	address  netip.Addr // valid if a query names the endpoint by its address
+	floating *endpoint  // the floating IPs that lead to this endpoint, or nil
+	owner    *endpoint  // the inverse of floating
 }
 
 // New builds the policy of a VPC. It ignores resources of other VPCs. It returns a *MissingError if
 // a referenced ACL, tier or next hop is not among the resources, and a *TooComplexError if an ACL
-// is too expensive to analyze.
+// is too expensive to analyze. Gateways count only if the VPC and their networks are among the resources.
 func New(vpc string, resources []*model.Resource) (*Policy, error) {
 	p := &Policy{vpc: vpc, acls: map[string]*compiledACL{}}
 	b := &policyBuilder{
@@ -95,7 +105,7 @@ func New(vpc string, resources []*model.Resource) (*Policy, error) {
 			}
 		}
 	}
-	if err := b.addResources(attachments); err != nil {
+	if err := b.addResources(resources, attachments); err != nil {
 		return nil, fmt.Errorf("analyzing VPC %s: %w", vpc, err)
 	}
 	slices.SortFunc(p.tiers, func(a, b *endpoint) int { return strings.Compare(a.Name, b.Name) })
@@ -117,7 +127,7 @@ type policyBuilder struct {
 }
 
 // addResources compiles the ACLs and creates all endpoints.
-func (b *policyBuilder) addResources(attachments []*model.Resource) error {
+func (b *policyBuilder) addResources(resources, attachments []*model.Resource) error {
 	p := b.policy
 	var tierPrefixes []netip.Prefix
 	for _, name := range slices.Sorted(maps.Keys(b.tiers)) {
@@ -149,6 +159,9 @@ func (b *policyBuilder) addResources(attachments []*model.Resource) error {
 	for _, tier := range p.tiers {
 		tier.assigned = mustPrefixSet(b.assigned[tier.Name])
 		tier.assignable = subtractAddrs(tier.assignable, mustPrefixSet(b.disabled[tier.Name]))
+	}
+	if err := b.addNAT(resources); err != nil {
+		return err
 	}
 	return b.addRoutes(tierPrefixes)
 }

@@ -2,6 +2,7 @@ package reach
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -40,11 +41,11 @@ func (p *Policy) Reach(o Options) (*api.ReachResult, error) {
 	if o.By == "" {
 		o.By = api.EndpointTier
 	}
-	from, err := p.selectEndpoints(o.By, o.From)
+	from, err := p.selectEndpoints(o.By, o.From, Source)
 	if err != nil {
 		return nil, err
 	}
-	to, err := p.selectEndpoints(o.By, o.To)
+	to, err := p.selectEndpoints(o.By, o.To, Destination)
 	if err != nil {
 		return nil, err
 	}
@@ -60,10 +61,7 @@ func (p *Policy) Reach(o Options) (*api.ReachResult, error) {
 	for _, src := range from {
 		ev.dropSourceCaches()
 		for _, dst := range to {
-			if src.Kind == api.EndpointOutside && dst.Kind == api.EndpointOutside || src.Kind == api.EndpointAttachment && src == dst {
-				continue
-			}
-			if path := ev.addRoutedParts(ev.buildPath(src, dst, wanted), src, dst, wanted); len(path.Parts) > 0 {
+			if path := p.findPath(ev, src, dst, wanted); len(path.Parts) > 0 {
 				r.Paths = append(r.Paths, path)
 			}
 		}
@@ -71,14 +69,14 @@ func (p *Policy) Reach(o Options) (*api.ReachResult, error) {
 	if slices.ContainsFunc(r.Paths, func(p api.ReachPath) bool {
 		return p.From.Kind == api.EndpointOutside || p.To.Kind == api.EndpointOutside
 	}) {
-		r.Notes = append(r.Notes, "external connectivity is not supported yet: results for outside show what the ACLs would allow")
+		r.Notes = append(r.Notes, "results for outside show what the ACLs allow; see ovn-vpc exposure for what is reachable")
 	}
 	return r, nil
 }
 
 // selectEndpoints returns the wanted endpoints, without disabled attachments. By default it returns
 // all endpoints of a kind, and outside.
-func (p *Policy) selectEndpoints(by api.EndpointKind, wanted []api.Endpoint) ([]*endpoint, error) {
+func (p *Policy) selectEndpoints(by api.EndpointKind, wanted []api.Endpoint, role Role) ([]*endpoint, error) {
 	if len(wanted) == 0 {
 		return p.listEndpoints(by), nil
 	}
@@ -86,6 +84,13 @@ func (p *Policy) selectEndpoints(by api.EndpointKind, wanted []api.Endpoint) ([]
 	for _, e := range wanted {
 		var found *endpoint
 		switch e.Kind {
+		case api.EndpointAddress:
+			r := p.resolveEndpoint(e.Name, role)
+			if r.problem != "" {
+				return nil, errors.New(r.problem)
+			}
+			out = append(out, r.endpoints...)
+			continue
 		case api.EndpointOutside:
 			found = p.outside
 		case api.EndpointTier:
@@ -102,6 +107,17 @@ func (p *Policy) selectEndpoints(by api.EndpointKind, wanted []api.Endpoint) ([]
 		out = append(out, found)
 	}
 	return out, nil
+}
+
+// findPath returns the part of the wanted traffic that is allowed between two endpoints, on all ways.
+func (p *Policy) findPath(ev *evaluator, from, to *endpoint, wanted traffic.Set) api.ReachPath {
+	switch {
+	case p.needsConnections(from, to):
+		return p.buildConnectionPath(ev, from, to, wanted)
+	case from.tier == "" && to.tier == "", from.Kind == api.EndpointAttachment && from == to:
+		return api.ReachPath{}
+	}
+	return ev.addFloatingParts(ev.addRoutedParts(ev.buildPath(from, to, wanted), from, to, wanted), from, to, wanted)
 }
 
 // buildPath returns the part of the wanted traffic that is allowed between two endpoints.
@@ -122,13 +138,7 @@ func (ev *evaluator) buildPath(from, to *endpoint, wanted traffic.Set) api.Reach
 	summary := path.Parts
 	repliesDiffer := slices.ContainsFunc(path.Parts, func(p api.ReachPart) bool { return p.Replies != path.Parts[0].Replies })
 	if len(path.Parts) > 1 && (ev.trackRules || repliesDiffer) {
-		summary = nil
-		possible := prod.possibleTraffic()
-		for _, f := range reduceToAllowed(prod).listFlows(func(allowed bool) bool { return allowed }) {
-			if f.traffic = f.traffic.Intersect(wanted); !f.traffic.Empty() {
-				summary = append(summary, newPart(f, possible, to))
-			}
-		}
+		summary = summarizeParts(prod, to, wanted)
 	}
 	terms := make([]string, len(summary))
 	for i, part := range summary {
@@ -138,13 +148,25 @@ func (ev *evaluator) buildPath(from, to *endpoint, wanted traffic.Set) api.Reach
 	return path
 }
 
+// summarizeParts returns the allowed traffic in as few parts as possible, without rules and replies.
+func summarizeParts(prod *product[cell, outcome], to *endpoint, wanted traffic.Set) (parts []api.ReachPart) {
+	possible := prod.possibleTraffic()
+	for _, f := range reduceToAllowed(prod).listFlows(func(allowed bool) bool { return allowed }) {
+		if f.traffic = f.traffic.Intersect(wanted); !f.traffic.Empty() {
+			parts = append(parts, newPart(f, possible, to))
+		}
+	}
+	return parts
+}
+
 // newPart describes a flow, without its rules and replies.
 func newPart[V comparable](f flow[V], possible traffic.Set, to *endpoint) api.ReachPart {
 	return api.ReachPart{
 		Traffic: f.traffic.Describe(possible),
 		From:    f.from.apiAddresses(),
 		To:      f.to.apiAddresses(),
-		Routed:  to.dstAddrs.routed,
+		Routed:  to.dstAddrs.routed && to.owner == nil,
+		Via:     to.describeNAT(),
 		Packets: f.packetSet(),
 	}
 }

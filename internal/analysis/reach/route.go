@@ -47,7 +47,7 @@ func (b *policyBuilder) addRoutes(tierPrefixes []netip.Prefix) error {
 	destinations, forwarded := map[*endpoint][]netip.Prefix{}, map[*endpoint][]*netipx.IPSet{}
 	for _, r := range p.routes {
 		spec := routeSpec(r)
-		matched := subtractAddrs(mustPrefixSet([]netip.Prefix{spec.Destination}), taken)
+		matched := subtractAddrs(mustPrefixSet([]netip.Prefix{spec.Destination}), unionAddrs(taken, p.findDiverted(spec)))
 		taken = unionAddrs(taken, matched)
 		for _, hop := range spec.NextHops {
 			if slices.Contains(p.disabled, hop.Attachment) {
@@ -90,7 +90,11 @@ func (ev *evaluator) addRoutedParts(path api.ReachPath, from, to *endpoint, want
 	if to.routed == nil {
 		return path
 	}
-	routed := ev.buildPath(from, to.routed, wanted)
+	return mergePaths(path, ev.buildPath(from, to.routed, wanted), to)
+}
+
+// mergePaths extends a path to an endpoint by one to other addresses that lead there.
+func mergePaths(path, routed api.ReachPath, to *endpoint) api.ReachPath {
 	if len(path.Parts) == 0 {
 		return routed
 	}
@@ -117,9 +121,12 @@ func (p *Policy) resolveEndpoint(text string, role Role) resolution {
 	if e == nil {
 		return resolution{problem: problem, loss: "an attachment is disabled and cannot send or receive traffic"}
 	}
-	addr, _ := netip.ParseAddr(text) // a name matches no route
+	addr := e.address // a name matches no route
+	if role == Source && p.frontends[addr] != nil {
+		return resolution{problem: fmt.Sprintf("%s is a NAT or load balancer address; use a tier or an attachment as the source", addr)}
+	}
 	route := FindRoute(p.routes, addr, role)
-	if route == nil || e.tier != "" {
+	if route == nil || e.tier != "" || p.findGateway(addr) != nil || role == Destination && p.findDiverted(routeSpec(route)).Contains(addr) {
 		return resolution{endpoints: []*endpoint{e}}
 	}
 	if routeSpec(route).Blackhole {

@@ -26,6 +26,8 @@ type Sample struct {
 // addresses of tiers. Each range of headers that matches the same rules between the same addresses
 // yields two samples: its first header from the lowest source to the highest destination, and its
 // last header from the highest source to the lowest destination.
+//
+// There are no samples for traffic through a gateway or NAT.
 func (p *Policy) Samples(expectation *model.Resource, includeFree bool, limit int) (selected []Sample, total int) {
 	samples := p.generateSamples(expectation.Spec.(*model.ExpectationSpec), includeFree)
 	for range samples {
@@ -44,6 +46,9 @@ func (p *Policy) generateSamples(spec *model.ExpectationSpec, includeFree bool) 
 	return func(yield func(Sample) bool) {
 		for _, from := range p.resolveEndpoint(spec.From, Source).endpoints {
 			for _, to := range p.resolveEndpoint(spec.To, Destination).endpoints {
+				if p.needsConnections(from, to) || len(p.gateways) > 0 && (from.tier == "" || to.tier == "") {
+					continue
+				}
 				for s := range samplePair(from, to, spec.Traffic, includeFree) {
 					if s.SrcNextHop, s.DstNextHop = from.nextHop, to.nextHop; !yield(s) {
 						return

@@ -44,12 +44,12 @@ func (p *Policy) verifyExpectation(v *api.Verdict, ev *evaluator, wanted traffic
 	}
 	for _, src := range from.endpoints {
 		for _, dst := range to.endpoints {
-			ev.verifyPair(v, src, dst, wanted)
+			p.verifyPair(v, ev, src, dst, wanted)
 		}
 	}
 }
 
-func (ev *evaluator) verifyPair(v *api.Verdict, from, to *endpoint, wanted traffic.Set) {
+func (p *Policy) verifyPair(v *api.Verdict, ev *evaluator, from, to *endpoint, wanted traffic.Set) {
 	// A guest can bypass the router to reach a next hop in its own tier, so ACLs
 	// cannot guarantee a denial there.
 	expectAllow, sameTier := v.Expect == model.Allow, from.tier == to.tier
@@ -58,12 +58,17 @@ func (ev *evaluator) verifyPair(v *api.Verdict, from, to *endpoint, wanted traff
 	case possible.Empty() && expectAllow:
 		v.Problem = "the endpoints have no address family in common for this traffic"
 	case possible.Empty():
+	case p.needsConnections(from, to):
+		p.verifyConnections(v, ev, from, to, possible)
 	case sameTier && from.tier == "":
 		v.Problem = "both endpoints are outside the VPC, so no ACL applies"
 	case sameTier && !expectAllow:
 		v.Problem = fmt.Sprintf("both endpoints are in tier %s, and ACLs do not filter traffic within a tier", from.tier)
 	case !staysInTier(from, to):
 		v.Violations = append(v.Violations, ev.findViolations(from, to, wanted, expectAllow)...)
+		if !expectAllow && to.floating != nil {
+			v.Violations = append(v.Violations, ev.findViolations(from, to.floating, wanted.Intersect(ev.findBypassable(from, to)), false)...)
+		}
 	}
 }
 
@@ -78,6 +83,7 @@ func (ev *evaluator) findViolations(from, to *endpoint, wanted traffic.Set, expe
 			continue
 		}
 		v := api.Violation{Traffic: set.Describe(possible), From: f.from.apiAddresses(), To: f.to.apiAddresses(), By: []api.Decision{}}
+		v.Via = to.describeNAT()
 		if from.acl != nil && f.value.egress.isAllowed() != expectAllow {
 			v.By = append(v.By, *from.acl.describeRule(f.value.egress.ruleIndex(), model.Egress))
 		}
@@ -125,7 +131,8 @@ func (p *Policy) newAddressEndpoint(addr netip.Addr) (*endpoint, string) {
 		return nil, err.Error()
 	}
 	e := &endpoint{
-		Endpoint:   api.Endpoint{Kind: api.EndpointOutside},
+		Endpoint:   api.Endpoint{Kind: api.EndpointAddress, Name: addr.String()},
+		address:    addr,
 		srcAddrs:   single,
 		dstAddrs:   single,
 		assigned:   intersectAddrs(single.addrs, p.outside.assigned),
@@ -133,7 +140,8 @@ func (p *Policy) newAddressEndpoint(addr netip.Addr) (*endpoint, string) {
 	}
 	for _, t := range p.tiers {
 		if slices.ContainsFunc(t.dstAddrs.prefixes, func(n netip.Prefix) bool { return n.Contains(addr) }) {
-			e.Endpoint, e.tier, e.acl = t.Endpoint, t.tier, t.acl
+			e.tier, e.acl = t.tier, t.acl
+			e.floating = p.newFloatingEndpoint(e)
 			e.assigned, e.assignable = intersectAddrs(single.addrs, t.assigned), intersectAddrs(single.addrs, t.assignable)
 		}
 	}

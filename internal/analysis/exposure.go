@@ -1,0 +1,34 @@
+package analysis
+
+import (
+	"context"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+)
+
+// Exposure returns the traffic from external networks that reaches guests. An empty vpc selects
+// the VPCs of the set, or all VPCs if the set is nil.
+func (a *Analyzer) Exposure(ctx context.Context, set *model.Set, vpc string) (*api.ExposureReport, error) {
+	g, warnings, err := a.Source.Preview(ctx, set, vpc)
+	if err != nil {
+		return nil, err
+	}
+	vpcs, err := selectVPCs(g, set, vpc)
+	if err != nil {
+		return nil, err
+	}
+	report := &api.ExposureReport{Items: []api.Exposure{}, Diagnostics: warnings}
+	for _, vpc := range vpcs {
+		policy, err := buildPolicy(g, vpc)
+		if err != nil {
+			return nil, err
+		}
+		items, err := policy.Exposure()
+		if err != nil {
+			return nil, rejectResource(model.VPCID(vpc), "", err.Error(), "merge or remove rules")
+		}
+		report.Items = append(report.Items, items...)
+	}
+	return report, nil
+}

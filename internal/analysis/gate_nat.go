@@ -1,0 +1,82 @@
+package analysis
+
+import (
+	"reflect"
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+)
+
+func hasGateway(v model.View, vpc string) bool {
+	return v.Count(model.VPCID(vpc), model.IndexOf(model.KindGateway)) > 0
+}
+
+// changesGatewayPrefixes reports whether the update of a VPC or an external network can change the
+// addresses that pass the VPC's gateways.
+func (c Change) changesGatewayPrefixes(id model.ID) bool {
+	before, after := c.Before.Get(id), c.After.Get(id)
+	if before == nil || after == nil {
+		return false // the gateways change too
+	}
+	if old, ok := before.Spec.(*model.ExternalNetworkSpec); ok {
+		spec := after.Spec.(*model.ExternalNetworkSpec)
+		return !slices.Equal(old.CIDRs, spec.CIDRs) || !slices.Equal(old.RoutablePrefixes, spec.RoutablePrefixes)
+	}
+	return !slices.Equal(before.Spec.(*model.VPCSpec).CIDRs, after.Spec.(*model.VPCSpec).CIDRs) && hasGateway(c.After, c.VPC)
+}
+
+// changesNATTarget reports whether the update of an attachment affects a floating IP or a service.
+func (c Change) changesNATTarget(id model.ID) bool {
+	before, after := c.Before.Get(id), c.After.Get(id)
+	if before == nil || after == nil {
+		return false // its users change too
+	}
+	old, spec := attachmentSpec(before), attachmentSpec(after)
+	if old.Enabled == spec.Enabled && old.Tier == spec.Tier && slices.Equal(old.Addresses, spec.Addresses) {
+		return false
+	}
+	return slices.ContainsFunc([]model.Kind{model.KindFloatingIP, model.KindPortForward, model.KindLoadBalancer},
+		func(kind model.Kind) bool { return c.After.Count(id, model.IndexOf(kind)) > 0 })
+}
+
+// floatingIPsMayViolate reports whether changing some floating IPs may make an expectation fail. It
+// reads no other floating IP, so a harmless assignment neither slows down with their number nor
+// conflicts with their changes.
+func (c Change) floatingIPsMayViolate(ids []model.ID, expectations []*model.Resource) bool {
+	var verdicts [2][]api.Verdict
+	for i, v := range []model.View{c.Before, c.After} {
+		var floatingIPs []*model.Resource
+		for _, id := range ids {
+			if r := v.Get(id); r != nil {
+				floatingIPs = append(floatingIPs, r)
+			}
+		}
+		policy, err := buildPartialPolicy(v, c.VPC, floatingIPs)
+		if err != nil || policy == nil || slices.ContainsFunc(expectations, policy.DependsOnHairpin) {
+			return true
+		}
+		verdicts[i] = policy.Verify(expectations)
+	}
+	// An expectation that needs another floating IP fails in both partial policies, in the same way.
+	return !slices.EqualFunc(verdicts[0], verdicts[1], func(before, after api.Verdict) bool {
+		return after.Holds || reflect.DeepEqual(before, after)
+	})
+}
+
+// onlyReleasesAttachments reports whether the change only deletes attachments and the weak
+// references to them.
+func (c Change) onlyReleasesAttachments() bool {
+	return !slices.ContainsFunc(c.Changed, func(id model.ID) bool {
+		detached, after := c.Before.Get(id), c.After.Get(id)
+		if detached == nil || after == nil {
+			return after != nil || id.Kind != model.KindAttachment && id.Kind != model.KindExpectation
+		}
+		for _, ref := range detached.Refs() {
+			if ref.Weak && c.After.Get(ref.To) == nil {
+				detached = detached.Detach(ref.To)
+			}
+		}
+		return !model.Equal(detached, after)
+	})
+}

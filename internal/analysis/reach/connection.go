@@ -1,0 +1,176 @@
+package reach
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"go4.org/netipx"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/traffic"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+)
+
+// connection is one way through a gateway or a frontend, with the addresses and headers that the rules see.
+type connection struct {
+	from, to *endpoint
+	headers  traffic.Set
+	offset   int    // port in headers minus port in the query
+	via      string // empty without destination NAT
+	// sources and destinations are set if only some addresses of the queried endpoints take this way.
+	sources, destinations *addrSubset
+}
+
+// isExternal reports whether an endpoint is a single address that only a gateway could lead to.
+func (p *Policy) isExternal(e *endpoint) bool {
+	return len(p.gateways) > 0 && e.tier == "" && e.address.IsValid()
+}
+
+// needsConnections reports whether gateways or NAT, and not only ACLs, decide between two endpoints.
+func (p *Policy) needsConnections(from, to *endpoint) bool {
+	return p.frontends[to.address] != nil || p.isExternal(from) && to.tier != "" || p.isExternal(to) && from.tier != ""
+}
+
+// findConnections returns the ways that packets to the destination's addresses take. If some of
+// the wanted packets have no way, loss gives the reason.
+func (p *Policy) findConnections(from, to *endpoint, wanted traffic.Set) (found []connection, loss string) {
+	if p.frontends[to.address] != nil {
+		return p.findFrontendConnections(from, to, wanted)
+	}
+	c, remote := connection{from: from, to: to, headers: wanted}, to.address
+	if from.tier == "" {
+		remote = from.address
+	}
+	g, f := p.findGateway(remote), familyOf(remote)
+	switch {
+	case g == nil:
+		return nil, fmt.Sprintf("no gateway has a route to %s", remote)
+	case from.tier != "":
+		return []connection{c.restrictSources(g.outbound, f)}, g.explainOutboundLoss(from, f)
+	}
+	if lost := subtractAddrs(to.dstAddrs.ofFamily(f), g.routed); len(lost.Ranges()) > 0 {
+		loss = fmt.Sprintf("gateway %s does not route %s; use a public address as the destination",
+			g.Gateway.Metadata.Name, to.dstAddrs.describeSubset(lost))
+		c.to = &endpoint{acl: to.acl}
+		c.to.dstAddrs, c.destinations = to.dstAddrs.restrict(g.routed, f)
+	}
+	return []connection{c}, loss
+}
+
+// explainOutboundLoss returns "" if all addresses of a family can send through the gateway.
+func (g *gateway) explainOutboundLoss(from *endpoint, f traffic.Family) string {
+	lost := subtractAddrs(from.srcAddrs.ofFamily(f), g.outbound)
+	if len(lost.Ranges()) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("gateway %s has no SNAT, floating IP or routed tier for %s", g.Gateway.Metadata.Name, from.srcAddrs.describeSubset(lost))
+}
+
+func (c connection) restrictSources(sources *netipx.IPSet, f traffic.Family) connection {
+	from := *c.from
+	from.srcAddrs, c.sources = from.srcAddrs.restrict(sources, f)
+	c.from = &from
+	return c
+}
+
+func (p *Policy) findFrontendConnections(from, to *endpoint, wanted traffic.Set) (found []connection, loss string) {
+	unserved := wanted
+	for _, t := range p.frontends[to.address].targets {
+		public := shiftPorts(t.headers, -t.offset).Intersect(wanted)
+		if public.Empty() {
+			continue
+		}
+		connections, reason := p.connectTarget(from, t, shiftPorts(public, t.offset))
+		found, loss, unserved = append(found, connections...), cmp.Or(loss, reason), unserved.Minus(public)
+	}
+	if !unserved.Empty() {
+		loss = fmt.Sprintf("%s does not forward %s to any attachment", to.address, unserved.Describe(commonFamilies(from, to)))
+	}
+	return found, loss
+}
+
+// connectTarget is like findConnections for one target and translated headers.
+func (p *Policy) connectTarget(from *endpoint, t *target, headers traffic.Set) (found []connection, loss string) {
+	c, f := connection{from: from, to: t.to, headers: headers, offset: t.offset, via: t.String()}, familyOf(t.address)
+	switch {
+	case t.to == nil:
+		return nil, fmt.Sprintf("attachment %s is disabled", t.attachment)
+	case p.isExternal(from) && !p.serves(p.findGateway(from.address), t.address):
+		return nil, fmt.Sprintf("no gateway accepts traffic from %s to %s", from.address, t.address)
+	case from.tier == "":
+	case t.isFloating():
+		// A source without a public address keeps its own. Its packets can arrive, but replies bypass the NAT.
+		c.to, loss = &endpoint{acl: t.to.acl.hairpin, dstAddrs: t.to.dstAddrs}, p.public.explainOutboundLoss(from, f)
+	case from.acl.spec.Stateless:
+		return nil, fmt.Sprintf("tier %s is stateless, so its guests cannot use %s %s", from.tier, t.resource.Kind, t.resource.Name)
+	case from.tier == t.tier && from.srcAddrs.addrs.Contains(t.private):
+		self := c.restrictSources(t.to.dstAddrs.addrs, f)
+		self.from, self.to = self.from.withoutACL(), self.to.withoutACL()
+		return []connection{self, c.restrictSources(subtractAddrs(from.srcAddrs.addrs, t.to.dstAddrs.addrs), f)}, ""
+	}
+	return []connection{c}, loss
+}
+
+// findIndirectConnections returns the ways from an external address to an endpoint through
+// frontends. wanted is the traffic that the endpoint receives.
+func (p *Policy) findIndirectConnections(from, to *endpoint, wanted traffic.Set) (found []connection) {
+	for _, t := range p.findTargets(to) {
+		if headers := t.headers.Intersect(wanted); !headers.Empty() {
+			connections, _ := p.connectTarget(from, t, headers)
+			found = append(found, connections...)
+		}
+	}
+	for i := range found {
+		found[i].offset = 0
+	}
+	return found
+}
+
+// verifyConnections is verifyPair for endpoints that satisfy needsConnections.
+func (p *Policy) verifyConnections(v *api.Verdict, ev *evaluator, from, to *endpoint, wanted traffic.Set) {
+	connections, loss := p.findConnections(from, to, wanted)
+	if v.Expect == model.Allow {
+		v.Problem = cmp.Or(v.Problem, loss)
+	} else {
+		connections = append(connections, p.findIndirectConnections(from, to, wanted)...)
+	}
+	for _, c := range connections {
+		for _, found := range ev.findViolations(c.from, c.to, c.headers, v.Expect == model.Allow) {
+			found.From, found.To = cmp.Or(found.From, c.sources.apiAddresses()), cmp.Or(found.To, c.destinations.apiAddresses())
+			found.Via = c.via
+			v.Violations = append(v.Violations, found)
+		}
+	}
+}
+
+// buildConnectionPath is buildPath for endpoints that satisfy needsConnections.
+func (p *Policy) buildConnectionPath(ev *evaluator, from, to *endpoint, wanted traffic.Set) api.ReachPath {
+	path, possible := api.ReachPath{From: from.Endpoint, To: to.Endpoint}, commonFamilies(from, to)
+	connections, _ := p.findConnections(from, to, wanted.Intersect(possible))
+	var terms []string
+	for _, c := range slices.Concat(connections, p.findIndirectConnections(from, to, wanted)) {
+		prod := ev.buildProduct(c.from, c.to)
+		for _, part := range ev.buildParts(prod, c.from, c.to, c.headers) {
+			path.Parts = append(path.Parts, c.adjustPart(part, possible))
+		}
+		for _, part := range summarizeParts(prod, c.to, c.headers) {
+			terms = append(terms, c.adjustPart(part, possible).String())
+		}
+	}
+	path.Traffic = strings.Join(terms, api.TermSeparator)
+	return path
+}
+
+// adjustPart converts a part to the ports and endpoints of the query.
+func (c connection) adjustPart(part api.ReachPart, possible traffic.Set) api.ReachPart {
+	part.Packets = api.PacketSet{
+		Traffic: shiftPorts(part.Packets.Traffic, -c.offset),
+		From:    cmp.Or(part.Packets.From, c.sources.ipSet()),
+		To:      cmp.Or(part.Packets.To, c.destinations.ipSet()),
+	}
+	part.From, part.To = cmp.Or(part.From, c.sources.apiAddresses()), cmp.Or(part.To, c.destinations.apiAddresses())
+	part.Traffic, part.Via = part.Packets.Traffic.Describe(possible), c.via
+	return part
+}

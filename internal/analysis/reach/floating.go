@@ -1,0 +1,158 @@
+package reach
+
+import (
+	"maps"
+	"net/netip"
+	"slices"
+
+	"go4.org/netipx"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/traffic"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+)
+
+// sourceNAT maps private addresses to the public addresses that they send from.
+type sourceNAT struct {
+	floating   map[netip.Addr]netip.Addr // floating IPs by private address
+	address    netip.Addr                // the public gateway's address
+	shared     *netipx.IPSet             // private addresses that use the gateway's address
+	translated *netipx.IPSet             // shared, and the keys of floating
+}
+
+func (p *Policy) addFloatingIPs(view model.View) error {
+	nat := sourceNAT{floating: map[netip.Addr]netip.Addr{}, address: p.public.Spec.Address(model.IPv4)}
+	for _, r := range model.List(view, p.vpc, model.KindFloatingIP) {
+		spec := r.Spec.(*model.FloatingIPSpec)
+		if !spec.Address.IsValid() {
+			continue
+		}
+		p.frontends[spec.Address] = &frontend{}
+		if attachment := view.Get(model.ID{Kind: model.KindAttachment, VPC: p.vpc, Name: spec.Attachment}); attachment != nil {
+			guest := attachment.Spec.(*model.AttachmentSpec)
+			if private := spec.Target(guest); private.IsValid() {
+				nat.floating[private] = spec.Address
+				p.addTarget(&target{resource: r.ID(), address: spec.Address, private: private, attachment: spec.Attachment,
+					tier: guest.Tier, to: p.newTargetEndpoint(guest, spec.Address), headers: traffic.All().Only(traffic.IPv4)})
+			}
+		}
+	}
+	holders, snat := newHostSpace(slices.Collect(maps.Keys(nat.floating))...).addrs, mustPrefixSet(p.public.SNATPrefixes())
+	nat.shared, nat.translated = subtractAddrs(snat, holders), unionAddrs(snat, holders)
+	p.public.outbound = unionAddrs(p.public.outbound, holders)
+	for _, e := range slices.Concat(p.tiers, p.attachments) {
+		if e.acl.hairpin == nil && slices.ContainsFunc(p.findTargets(e), (*target).isFloating) {
+			if e.acl.hairpin = nat.rewriteACL(e.acl); e.acl.hairpin.estimateCost() > maxCost {
+				return &TooComplexError{e.acl.resource.ID()}
+			}
+		}
+		e.floating = p.newFloatingEndpoint(e)
+	}
+	return nil
+}
+
+// rewriteACL returns an ACL that treats each private address as acl treats its public address.
+func (n sourceNAT) rewriteACL(acl *compiledACL) *compiledACL {
+	rewritten := *acl
+	rewritten.rules = slices.Clone(acl.rules)
+	public := newHostSpace(slices.Collect(maps.Values(n.floating))...).addrs
+	for i, rule := range acl.rules {
+		var b netipx.IPSetBuilder
+		remotes := mustRangeSet(rule.remotes)
+		b.AddSet(subtractAddrs(remotes, n.translated))
+		if remotes.Contains(n.address) {
+			b.AddSet(n.shared)
+		}
+		if remotes.Overlaps(public) {
+			for private, floating := range n.floating {
+				if remotes.Contains(floating) {
+					b.Add(private)
+				}
+			}
+		}
+		rewritten.rules[i].remotes = mustBuild(&b).Ranges()
+	}
+	return &rewritten
+}
+
+// newFloatingEndpoint returns the floating IPs of an endpoint as guests see them, or nil.
+func (p *Policy) newFloatingEndpoint(e *endpoint) *endpoint {
+	var addrs []netip.Addr
+	for _, t := range p.findTargets(e) {
+		if t.isFloating() {
+			addrs = append(addrs, t.address)
+		}
+	}
+	if len(addrs) == 0 {
+		return nil
+	}
+	s := newHostSpace(addrs...)
+	s.routed = true
+	return &endpoint{Endpoint: e.Endpoint, tier: e.tier, acl: e.acl.hairpin, srcAddrs: s, dstAddrs: s, owner: e}
+}
+
+// describeNAT returns the value of the Via fields for traffic to the endpoint.
+func (e *endpoint) describeNAT() string {
+	if e.owner == nil {
+		return ""
+	}
+	return "floating IP"
+}
+
+// listFloating returns the floating counterparts of the endpoints of a kind. p may be nil.
+func (p *Policy) listFloating(by api.EndpointKind) (floating []*endpoint) {
+	for _, e := range p.listEndpoints(by) {
+		if e.floating != nil {
+			floating = append(floating, e.floating)
+		}
+	}
+	return floating
+}
+
+// findBypassable returns the headers for which a floating IP could give a guest additional access:
+// those that are blocked between some of the private addresses.
+func (ev *evaluator) findBypassable(from, to *endpoint) (blocked traffic.Set) {
+	if from.tier == "" || from.tier == to.tier {
+		return blocked
+	}
+	for _, f := range reduceToAllowed(ev.buildProduct(from, to)).listFlows(func(allowed bool) bool { return !allowed }) {
+		blocked = blocked.Union(f.traffic)
+	}
+	return blocked
+}
+
+// addFloatingParts extends a path by the additional access through its destination's floating IPs.
+func (ev *evaluator) addFloatingParts(path api.ReachPath, from, to *endpoint, wanted traffic.Set) api.ReachPath {
+	if to.floating == nil {
+		return path
+	}
+	return mergePaths(path, ev.buildPath(from, to.floating, wanted.Intersect(ev.findBypassable(from, to))), to)
+}
+
+// DependsOnHairpin reports whether calls from guests to floating IPs could decide an expectation,
+// for any assignment of floating IPs. Such a call involves the floating IPs of both guests. All
+// other paths involve at most one, so each floating IP can be checked without knowing the others.
+func (p *Policy) DependsOnHairpin(expectation *model.Resource) bool {
+	if p.public == nil {
+		return false
+	}
+	spec, network := expectation.Spec.(*model.ExpectationSpec), mustPrefixSet(p.public.Network.CIDRs)
+	snat := mustPrefixSet(p.public.SNATPrefixes())
+	for _, from := range p.resolveEndpoint(spec.From, Source).endpoints {
+		for _, to := range p.resolveEndpoint(spec.To, Destination).endpoints {
+			switch {
+			case from.tier == "":
+			case network.Contains(to.address):
+				f := p.frontends[to.address]
+				return f == nil || len(f.targets) == 0 || f.targets[0].isFloating()
+			case to.tier != "" && spec.Expect == model.Deny:
+				caller := &endpoint{acl: from.acl, srcAddrs: newExactSpace(unionAddrs(network, subtractAddrs(from.srcAddrs.addrs, snat)))}
+				callee := &endpoint{acl: to.acl, dstAddrs: newExactSpace(network)}
+				if len(newEvaluator(false).findViolations(caller, callee, spec.Traffic.Only(traffic.IPv4), false)) > 0 {
+					return true
+				}
+			}
+		}
+	}
+	return false
+}

@@ -1,0 +1,173 @@
+package reach
+
+import (
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+
+	"go4.org/netipx"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/traffic"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+)
+
+// gateway holds the addresses that can pass a Gateway.
+type gateway struct {
+	*model.Uplink
+	remote   *netipx.IPSet // external addresses that are behind the gateway
+	routed   *netipx.IPSet // private addresses that are reached without NAT
+	outbound *netipx.IPSet // private addresses that can send through the gateway
+}
+
+// frontend is an address of the VPC that no guest has: a floating IP, a VIP or a gateway's address.
+type frontend struct {
+	internal bool
+	targets  []*target
+}
+
+// target is a destination NAT from a frontend to one attachment.
+type target struct {
+	resource         model.ID
+	address, private netip.Addr
+	attachment, tier string
+	// to has the address that the client's egress rules see. It is nil for a disabled attachment.
+	to      *endpoint
+	headers traffic.Set // after the translation
+	offset  int         // target port minus public port
+}
+
+func (t *target) isFloating() bool { return t.resource.Kind == model.KindFloatingIP }
+
+func (t *target) String() string {
+	return fmt.Sprintf("%s %s (%s to %s)", t.resource.Kind, t.resource.Name, t.address, t.attachment)
+}
+
+// shiftPorts adds an offset to all ports. The results must be valid ports.
+func shiftPorts(headers traffic.Set, offset int) (shifted traffic.Set) {
+	for _, f := range traffic.Families() {
+		spans := slices.Clone(headers.Spans(f))
+		for i, s := range spans {
+			spans[i] = traffic.Span{First: traffic.Point(int(s.First) + offset), Last: traffic.Point(int(s.Last) + offset)}
+		}
+		shifted = shifted.Union(traffic.FromSpans(f, spans))
+	}
+	return shifted
+}
+
+// addNAT adds gateways, services and floating IPs. It omits those whose network is unknown or whose
+// addresses are not allocated, so that files can be linted offline.
+func (b *policyBuilder) addNAT(resources []*model.Resource) error {
+	if !slices.ContainsFunc(resources, func(r *model.Resource) bool { return r.Kind == model.KindGateway || r.Kind == model.KindLoadBalancer }) {
+		return nil
+	}
+	p, view := b.policy, model.NewGraph(resources...)
+	p.frontends, p.targets = map[netip.Addr]*frontend{}, map[api.Endpoint][]*target{}
+	for _, u := range model.Uplinks(view, p.vpc) {
+		g := &gateway{
+			Uplink:   u,
+			remote:   subtractAddrs(u.RemoteAddresses(), mustPrefixSet(model.UnroutablePrefixes())),
+			routed:   mustPrefixSet(u.RoutedPrefixes()),
+			outbound: mustPrefixSet(slices.Concat(u.RoutedPrefixes(), u.SNATPrefixes())),
+		}
+		p.gateways, p.discarded = append(p.gateways, g), view.Get(model.VPCID(p.vpc)).Spec.(*model.VPCSpec).CIDRs
+		if u.Spec.Type == model.GatewayPublic {
+			p.public = g
+		}
+		for _, addr := range u.Spec.Addresses {
+			p.frontends[addr] = &frontend{}
+		}
+	}
+	for _, s := range model.Services(view, p.vpc) {
+		if s.Address.IsValid() {
+			p.addService(s)
+		}
+	}
+	if p.public == nil {
+		return nil
+	}
+	return p.addFloatingIPs(view)
+}
+
+// addService adds one target for each backend and each distance between public and target ports.
+func (p *Policy) addService(s *model.Service) {
+	if p.frontends[s.Address] == nil {
+		p.frontends[s.Address] = &frontend{internal: s.Tier != ""}
+	}
+	for _, tier := range p.tiers {
+		tier.assignable = subtractAddrs(tier.assignable, newHostSpace(s.Address, s.HealthCheck.Source(tier.Name)).addrs)
+	}
+	byOffset := map[int]traffic.Set{}
+	for _, l := range s.Listeners {
+		offset := l.TargetPort - l.Port
+		byOffset[offset] = byOffset[offset].Union(TargetTraffic(l).Only(familyOf(s.Address)))
+	}
+	for _, backend := range s.Backends {
+		to := p.newTargetEndpoint(backend.Attachment, backend.Address)
+		for _, offset := range slices.Sorted(maps.Keys(byOffset)) {
+			p.addTarget(&target{resource: s.Resource.ID(), address: s.Address, private: backend.Address,
+				attachment: backend.Name, tier: backend.Attachment.Tier, to: to, headers: byOffset[offset], offset: offset})
+		}
+	}
+}
+
+// TargetTraffic returns the headers that a listener sends to its backends, in both families.
+func TargetTraffic(l model.Listener) traffic.Set {
+	ports := []model.PortRange{{First: uint16(l.TargetPort), Last: uint16(l.TargetPort)}}
+	return RuleTraffic(model.Rule{Action: model.Allow, Protocol: l.Protocol, Ports: ports})
+}
+
+func (p *Policy) newTargetEndpoint(attachment *model.AttachmentSpec, addr netip.Addr) *endpoint {
+	if !attachment.Enabled {
+		return nil
+	}
+	return &endpoint{tier: attachment.Tier, acl: findEndpoint(p.tiers, attachment.Tier).acl, dstAddrs: newHostSpace(addr)}
+}
+
+func (p *Policy) addTarget(t *target) {
+	p.frontends[t.address].targets = append(p.frontends[t.address].targets, t)
+	if t.to != nil {
+		for _, e := range []api.Endpoint{{Kind: api.EndpointTier, Name: t.tier}, {Kind: api.EndpointAttachment, Name: t.attachment}} {
+			p.targets[e] = append(p.targets[e], t)
+		}
+	}
+}
+
+// findTargets returns the targets that deliver to an endpoint.
+func (p *Policy) findTargets(e *endpoint) []*target {
+	if !e.address.IsValid() {
+		return p.targets[e.Endpoint]
+	}
+	inTier := p.targets[api.Endpoint{Kind: api.EndpointTier, Name: e.tier}]
+	return slices.DeleteFunc(slices.Clone(inTier), func(t *target) bool { return t.private != e.address })
+}
+
+// findGateway returns the gateway that an external address is behind, or nil.
+func (p *Policy) findGateway(addr netip.Addr) *gateway {
+	for _, g := range p.gateways {
+		if g.remote.Contains(addr) {
+			return g
+		}
+	}
+	return nil
+}
+
+// serves reports whether clients behind a gateway, which may be nil, can use a frontend.
+func (p *Policy) serves(g *gateway, addr netip.Addr) bool {
+	if p.frontends[addr].internal {
+		return g != nil && g != p.public && g.routed.Contains(addr)
+	}
+	return g != nil && g == p.public
+}
+
+// findDiverted returns the addresses that a Route loses to the longer routes that come with gateways.
+func (p *Policy) findDiverted(route *model.RouteSpec) *netipx.IPSet {
+	diverted := mustPrefixSet(slices.DeleteFunc(slices.Clone(p.discarded), func(n netip.Prefix) bool {
+		return n.Bits() <= route.Destination.Bits()
+	}))
+	for _, g := range p.gateways {
+		diverted = unionAddrs(diverted, g.remote)
+	}
+	return diverted
+}

@@ -1,7 +1,6 @@
 package translate
 
 import (
-	"fmt"
 	"net/netip"
 	"slices"
 
@@ -42,7 +41,7 @@ func (b *builder) addGuardRow(gateway *model.Resource, direction string, priorit
 		field = match.Inport
 	}
 	port := match.Port(field, GatewaySwitchPortName(gateway.Scope(), gateway.Metadata.Name))
-	row := b.newACLRow(b.rowKey(fmt.Sprintf("guard/%s/%d", direction, priority)), direction, priority, match.And(port, m), action)
+	row := b.newACLRow(b.rowKey(guardPurpose(direction, priority)), direction, priority, match.And(port, m), action)
 	b.addSwitchACL(row, ExternalSwitchUUID(b.owner, gateway.Spec.(*model.GatewaySpec).Network))
 }
 

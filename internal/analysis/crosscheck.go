@@ -10,7 +10,6 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/trace"
 	"github.com/ovn-vpc/ovn-vpc/internal/ipam"
 	"github.com/ovn-vpc/ovn-vpc/model"
-	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
@@ -136,27 +135,36 @@ type traceCheck struct {
 	walks  []*walk // parallel to report.Paths
 }
 
-// AskOVN skips neighbor advertisements from attachments, which ovn-trace always
-// treats as forged.
+// AskOVN adds a note for each part of the report that ovn-trace cannot confirm.
 func (c *traceCheck) AskOVN(run func(microflow string) (string, error)) error {
+	ovn := c.newOVN(run)
 	for i, w := range c.walks {
-		if p := w.packet; w.From.Attachment != "" && p.Proto == traffic.ICMPv6 && p.ICMPType == neighborAdvertisement && !p.Frag {
-			c.report.Notes = append(c.report.Notes, "skipped the OVN cross-check for ICMPv6 type 136: ovn-trace always drops it")
-			continue
-		}
-		got, err := c.newOVN(run).Trace(w.packet, w.verdict.NextHop)
+		got, err := ovn.Compare(w.packet, w.verdict)
 		if err != nil {
 			return err
 		}
-		c.report.Paths[i].OVN = &api.OVNVerdict{Outcome: got.Outcome, Routed: got.Routed, Agrees: w.verdict.Agrees(got)}
+		if got.Skipped != "" {
+			c.noteSkipped(got.Skipped)
+			continue
+		}
+		if got.AssumedSNAT && w.Outcome == api.OutcomeForwarded {
+			c.noteSkipped("the source translation: OVN has not learned the next hop's MAC")
+		}
+		c.report.Paths[i].OVN = &api.OVNVerdict{Outcome: got.Verdict.Outcome, Routed: got.Verdict.Routed, Agrees: got.Agrees}
 	}
 	return nil
 }
 
-// Resources returns the VPC's resources for a scratch database. The VPC has no
+func (c *traceCheck) noteSkipped(reason string) {
+	if note := "skipped the OVN cross-check for " + reason; !slices.Contains(c.report.Notes, note) {
+		c.report.Notes = append(c.report.Notes, note)
+	}
+}
+
+// Resources returns the VPC's resources and external networks for a scratch database. The VPC has no
 // offering, so that placeholders cannot exceed a quota.
 func (t *tracer) Resources() []*model.Resource {
-	resources := t.graph.InScope(t.vpc)
+	resources := append(listNetworks(t.graph, t.vpc), t.graph.InScope(t.vpc)...)
 	for i, r := range resources {
 		if spec, ok := r.Spec.(*model.VPCSpec); ok {
 			unlimited := *spec
@@ -167,6 +175,6 @@ func (t *tracer) Resources() []*model.Resource {
 	return resources
 }
 
-func (t *tracer) newOVN(run func(microflow string) (string, error)) trace.OVN {
-	return trace.OVN{Network: t.network, Router: translate.RouterName(t.vpc), Run: run}
+func (t *tracer) newOVN(run func(microflow string) (string, error)) *trace.OVN {
+	return &trace.OVN{Network: t.network, Router: translate.RouterName(t.vpc), Run: run}
 }

@@ -1,14 +1,17 @@
 package analysis
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/translate"
@@ -149,6 +152,22 @@ func explainRow(row nbdb.Row, set *model.Set) api.Explanation {
 	if acl, ok := row.(*nbdb.ACL); ok {
 		x.Name, x.Match, x.Action, x.Decision = nbdb.NameOf(row), acl.Match, acl.Action, decisionOf(x.Key, acl.Action)
 	}
+	x.Description = describeRow(row)
 	x.Locate(set)
 	return x
+}
+
+// describeRow explains a row of a gateway, floating IP or service, if its key is not enough.
+func describeRow(row nbdb.Row) string {
+	switch row := row.(type) {
+	case *nbdb.ACL:
+		if text := translate.DescribeACL(row.IDs()[translate.KeyKey]); text != "" {
+			return string(ruleAction(row.Action)) + ": " + text
+		}
+	case *nbdb.NAT:
+		return fmt.Sprintf("%s: %s for %s", row.Type, row.ExternalIP, row.LogicalIP)
+	case *nbdb.LoadBalancer:
+		return *cmp.Or(row.Protocol, new("tcp")) + " " + diag.Abbreviate(slices.Sorted(maps.Keys(row.Vips)))
+	}
+	return ""
 }

@@ -21,6 +21,9 @@ type host struct {
 	mac              [6]byte
 	nextHop          netip.Addr // the attachment's own address, if addr is behind a route
 	outside          bool       // stands for the endpoint "outside", to which routes do not apply
+	frontend         string     // the resource that has the address, if it is a VIP or a public address
+	gateway          *gateway   // set for a public address, and for an address behind a gateway
+	backends         int        // of a VIP
 	others           []host     // equivalent hosts, which this host represents
 }
 
@@ -32,7 +35,7 @@ func newHost(attachment *model.Resource, a netip.Addr) host {
 func attachmentSpec(r *model.Resource) *model.AttachmentSpec { return r.Spec.(*model.AttachmentSpec) }
 
 func (h host) traceEndpoint() api.TraceEndpoint {
-	return api.TraceEndpoint{Attachment: h.attachment, Tier: h.tier, Address: h.addr.String()}
+	return api.TraceEndpoint{Attachment: h.attachment, Tier: h.tier, Address: h.addr.String(), Resource: h.frontend}
 }
 
 // pickPair returns one of the n pairs of distinct addresses that two hosts represent.
@@ -54,12 +57,12 @@ func pickPair(s, d host) (from, to host, n int) {
 	return from, to, n
 }
 
-// resolveHosts returns the hosts for an endpoint of a trace query.
-func (t *tracer) resolveHosts(text string, role reach.Role) ([]host, error) {
+// resolveHosts returns the hosts for an endpoint of a trace query. For a source, dst is one of the destinations.
+func (t *tracer) resolveHosts(text string, role reach.Role, dst host) ([]host, error) {
 	const forms = "NAME, attachment/NAME, tier/NAME, an IP address or outside"
 	switch text {
 	case string(api.EndpointOutside):
-		return t.pickOutsideHosts(), nil
+		return t.pickOutsideHosts(dst), nil
 	case "":
 		return nil, rejectQuery("source and destination are required", "use "+forms)
 	}
@@ -86,7 +89,7 @@ func (t *tracer) resolveHosts(text string, role reach.Role) ([]host, error) {
 	case attachment != nil && kind != "tier":
 		return pickAttachmentHosts(attachment), nil
 	case tier != nil && kind != "attachment":
-		return t.pickTierHosts(tier)
+		return t.pickTierHosts(tier, dst)
 	}
 	missing := model.ID{Kind: model.KindAttachment, VPC: t.vpc, Name: name}
 	if kind == "tier" {
@@ -107,9 +110,9 @@ func pickAttachmentHosts(r *model.Resource) []host {
 	return out
 }
 
-// pickTierHosts returns one host for each class of a tier's addresses that no rule distinguishes.
-func (t *tracer) pickTierHosts(tier *model.Resource) ([]host, error) {
-	prefixes := t.rulePrefixes()
+// pickTierHosts returns one host for each class of a tier's addresses that no rule or NAT distinguishes.
+func (t *tracer) pickTierHosts(tier *model.Resource, dst host) ([]host, error) {
+	prefixes, translated := t.rulePrefixes(t.listGatewayPrefixes()...), t.listTranslatedSources(dst)
 	var out []host
 	classes := map[string]int{}
 	for _, r := range t.attachments {
@@ -118,7 +121,7 @@ func (t *tracer) pickTierHosts(tier *model.Resource) ([]host, error) {
 			continue
 		}
 		for _, a := range spec.Addresses {
-			class := fmt.Append(nil, a.Is4(), spec.Enabled, spec.PortSecurity)
+			class := fmt.Append(nil, a.Is4(), spec.Enabled, spec.PortSecurity, slices.Index(translated, a))
 			for i, p := range prefixes {
 				if p.Contains(a) {
 					class = fmt.Append(class, " ", i)
@@ -152,11 +155,14 @@ func (t *tracer) rulePrefixes(extra ...netip.Prefix) []netip.Prefix {
 }
 
 // pickOutsideHosts returns one host for each class of external addresses that no
-// rule distinguishes.
-func (t *tracer) pickOutsideHosts() []host {
+// rule distinguishes. Only the real path leads to a frontend, so its clients are ordinary addresses.
+func (t *tracer) pickOutsideHosts(dst host) []host {
 	excluded := reach.NonUnicastPrefixes()
 	for _, tier := range t.tiers {
 		excluded = append(excluded, tier.Spec.(*model.TierSpec).CIDRs...)
+	}
+	for a := range t.frontends {
+		excluded = append(excluded, netip.PrefixFrom(a, a.BitLen()))
 	}
 	prefixes := t.rulePrefixes(netip.MustParsePrefix("0.0.0.0/0"), netip.MustParsePrefix("::/0"))
 	var hosts []host
@@ -171,8 +177,15 @@ func (t *tracer) pickOutsideHosts() []host {
 		for _, other := range excluded {
 			b.RemovePrefix(other)
 		}
+		if dst.gateway != nil {
+			b.Intersect(dst.gateway.remote)
+		}
 		if set, err := b.IPSet(); err == nil && len(set.Ranges()) > 0 {
-			hosts = append(hosts, host{addr: pickAddress(set), outside: true})
+			h := host{addr: pickAddress(set), outside: dst.frontend == ""}
+			if !h.outside {
+				h.gateway = t.findGateway(h.addr)
+			}
+			hosts = append(hosts, h)
 		}
 	}
 	return hosts
@@ -224,7 +237,7 @@ func (t *tracer) findHost(a netip.Addr, role reach.Role) host {
 
 // staysInTier reports whether a packet is switched without reaching the router.
 func (t *tracer) staysInTier(src, dst host) bool {
-	return src.tier == dst.tier && !dst.nextHop.IsValid() && !slices.ContainsFunc(t.tiers, func(r *model.Resource) bool {
+	return src.tier == dst.tier && dst.frontend == "" && !dst.nextHop.IsValid() && !slices.ContainsFunc(t.tiers, func(r *model.Resource) bool {
 		return slices.Contains(r.Spec.(*model.TierSpec).Gateways, dst.addr)
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/trace"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/translate"
@@ -18,10 +19,9 @@ const (
 	// protoFragment is the protocol that Open vSwitch assigns to later IPv6 fragments.
 	protoFragment = 44
 
-	// ICMP and ICMPv6 types (RFC 792, 4443 and 4861).
+	// ICMP and ICMPv6 types (RFC 792 and 4443).
 	echoReply, echoRequest     = 0, 8
 	echoRequestV6, echoReplyV6 = 128, 129
-	neighborAdvertisement      = 136
 )
 
 // parseHeaders returns the headers that a traffic description covers, and its canonical text.
@@ -84,6 +84,11 @@ func (t *tracer) buildPacket(src, dst host, h traffic.Packet) match.Packet {
 	if traffic.HasPorts(h.Protocol) && !h.Fragment {
 		p.SrcPort = sourcePort
 	}
+	if g := t.findEntry(src, dst); g != nil {
+		p.Inport, p.EthSrc = translate.LocalnetPortName(g.Spec.Network), trace.UpstreamMAC()
+		p.EthDst = t.network.ResolveMAC(translate.GatewayPortName(t.vpc, g.name), dst.addr)
+		return p
+	}
 	if src.tier == "" {
 		return t.sendFromOutside(p, dst.tier)
 	}
@@ -102,7 +107,7 @@ func (t *tracer) sendFromHost(p match.Packet, h host) match.Packet {
 
 // sendFromOutside returns p as a frame from an external router to a tier's router port.
 func (t *tracer) sendFromOutside(p match.Packet, tier string) match.Packet {
-	p.Inport, p.EthSrc, p.EthDst = translate.RouterPortName(t.vpc, tier), [6]byte{2, 0, 0, 0, 0, 1}, t.gatewayMAC(tier)
+	p.Inport, p.EthSrc, p.EthDst = translate.RouterPortName(t.vpc, tier), trace.UpstreamMAC(), t.gatewayMAC(tier)
 	return p
 }
 

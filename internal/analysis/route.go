@@ -1,6 +1,7 @@
 package analysis
 
 import (
+	"fmt"
 	"net/netip"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
@@ -13,6 +14,14 @@ import (
 // resolveAddress returns the host for an address, or one host for each next hop
 // if the address is behind a route.
 func (t *tracer) resolveAddress(a netip.Addr, role reach.Role) ([]host, error) {
+	if h, ok := t.frontends[a]; ok && role == reach.Source {
+		return nil, rejectQuery(fmt.Sprintf("%s is the address of %s", a, h.frontend), "use an attachment or a tier as the source")
+	} else if ok {
+		return []host{h}, nil
+	}
+	if g := t.findGateway(a); g != nil {
+		return []host{{addr: a, gateway: g}}, nil
+	}
 	route := reach.FindRoute(model.List(t.graph, t.vpc, model.KindRoute), a, role)
 	if route == nil || t.findOwner(a).tier != "" {
 		return []host{t.findHost(a, role)}, nil
@@ -40,9 +49,17 @@ func (t *tracer) newRoutedHost(attachment string, a netip.Addr) host {
 	return h
 }
 
-// describeRoute names the static route that a packet took.
+// describeRoute names the static route that a packet took. It returns "" if there is none, or it is a gateway's.
 func describeRoute(v trace.Verdict) string {
+	if v.Route == nil {
+		return ""
+	}
 	id, _ := translate.ResourceOf(v.Route)
+	if id.Kind == model.KindVPC {
+		return "the address is in the VPC, but in no tier"
+	} else if id.Kind != model.KindRoute {
+		return ""
+	}
 	text := "route " + id.Name + ": " + v.Route.IPPrefix
 	if !v.NextHop.IsValid() {
 		return text + " is a blackhole"

@@ -24,8 +24,10 @@ func (a *Analyzer) readOwnedRows(ctx context.Context, vpc string) (*nbdb.State, 
 	return nbdb.Read(ctx, a.NB, queries...)
 }
 
-// readDatapaths reads a VPC's rows and the unmanaged rows in its switches and router.
-func (a *Analyzer) readDatapaths(ctx context.Context, vpc string) (*nbdb.State, error) {
+// readDatapaths reads a VPC's rows and the unmanaged rows in its switches and routers. Of an
+// external network it reads only the switch and the localnet port, so that no trace can show a row
+// of another VPC.
+func (a *Analyzer) readDatapaths(ctx context.Context, g *model.Graph, vpc string) (*nbdb.State, error) {
 	state, err := a.readOwnedRows(ctx, vpc)
 	if err != nil {
 		return nil, err
@@ -38,9 +40,14 @@ func (a *Analyzer) readDatapaths(ctx context.Context, vpc string) (*nbdb.State, 
 			}
 		}
 	}
+	for _, network := range listNetworks(g, vpc) {
+		labels := map[string]string{translate.KeyOwner: a.Owner, translate.KeyResource: network.ID().String()}
+		queries = append(queries,
+			nbdb.Query{Table: nbdb.LogicalSwitchTable, Includes: labels}, nbdb.Query{Table: nbdb.LogicalSwitchPortTable, Includes: labels})
+	}
 	results, err := a.NB.Select(ctx, queries...)
 	if err != nil {
-		return nil, fmt.Errorf("reading unmanaged rows: %w", err)
+		return nil, fmt.Errorf("reading unmanaged and external rows: %w", err)
 	}
 	for _, row := range slices.Concat(results...) {
 		state.Put(row)
@@ -48,18 +55,28 @@ func (a *Analyzer) readDatapaths(ctx context.Context, vpc string) (*nbdb.State, 
 	return state, nil
 }
 
-// translateVPCs returns the rows that the given VPCs of a graph translate to.
+// listNetworks returns the external networks of a VPC's gateways.
+func listNetworks(g *model.Graph, vpc string) (networks []*model.Resource) {
+	for _, u := range model.Uplinks(g, vpc) {
+		networks = append(networks, g.Get(model.NetworkID(u.Spec.Network)))
+	}
+	return sortUnique(networks)
+}
+
+// translateVPCs returns the rows of the given VPCs of a graph, and of their external networks.
 func (a *Analyzer) translateVPCs(g *model.Graph, vpcs ...string) (*nbdb.State, error) {
+	var resources []*model.Resource
+	for _, vpc := range vpcs {
+		resources = append(append(resources, listNetworks(g, vpc)...), g.InScope(vpc)...)
+	}
 	translator := translate.New(a.Owner, g)
 	var all nbdb.Fragment
-	for _, vpc := range vpcs {
-		for _, r := range g.InScope(vpc) {
-			fragment, err := translator.Fragment(r)
-			if err != nil {
-				return nil, err
-			}
-			all.Add(fragment)
+	for _, r := range sortUnique(resources) {
+		fragment, err := translator.Fragment(r)
+		if err != nil {
+			return nil, err
 		}
+		all.Add(fragment)
 	}
 	return nbdb.StateOf(all)
 }

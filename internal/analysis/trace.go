@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -46,15 +47,20 @@ func (a *Analyzer) Trace(ctx context.Context, q api.TraceQuery) (*api.TraceRepor
 	if err != nil {
 		return nil, err
 	}
+	chassis, err := a.readPlacement(ctx, t)
+	if err != nil {
+		return nil, err
+	}
 	for _, w := range walks {
+		chassis.setChassis(w)
 		r.Paths = append(r.Paths, w.TracePath)
 		r.Reachable = r.Reachable && w.Passes
 	}
-	r.Notes = buildNotes(q, walks)
+	r.Notes = append(t.buildNotes(q, walks), t.buildChassisNotes(chassis, walks)...)
 	r.CrossCheck = &traceCheck{t, r, walks}
 	r.Diagnostics.Sort()
 	r.Locate(q.Set)
-	return r, a.addChassis(ctx, r, t.graph.Get(model.VPCID(vpc)).Spec.(*model.VPCSpec).Chassis)
+	return r, nil
 }
 
 // selectTraceVPC returns the VPC that the query names, or else the only VPC.
@@ -117,6 +123,8 @@ type tracer struct {
 	tiers, attachments []*model.Resource
 	rows               map[rowName]nbdb.Row
 	network            *trace.Network
+	gateways           []*gateway
+	frontends          map[netip.Addr]host // VIPs and public addresses
 }
 
 type rowName struct{ table, name string }
@@ -133,13 +141,14 @@ func (a *Analyzer) newTracer(ctx context.Context, set *model.Set, vpc string) (*
 	case set != nil && slices.Contains(set.VPCs(), vpc):
 		state, err = a.translateVPCs(g, vpc)
 	default:
-		state, err = a.readDatapaths(ctx, vpc)
+		state, err = a.readDatapaths(ctx, g, vpc)
 	}
 	if err != nil {
 		return nil, err
 	}
 	t := &tracer{vpc: vpc, graph: g, warnings: warnings, rows: map[rowName]nbdb.Row{},
 		tiers: model.List(g, vpc, model.KindTier), attachments: model.List(g, vpc, model.KindAttachment)}
+	t.addFrontends()
 	for _, table := range translate.Tables() {
 		for _, row := range state.Rows(table) {
 			t.rows[rowName{table, nbdb.NameOf(row)}] = row
@@ -153,12 +162,16 @@ func (a *Analyzer) newTracer(ctx context.Context, set *model.Set, vpc string) (*
 
 // traceAll traces each header between each pair of hosts, and merges equivalent paths.
 func (t *tracer) traceAll(ctx context.Context, r *api.TraceReport, headers []traffic.Packet) ([]*walk, error) {
-	from, fromErr := t.resolveHosts(r.From, reach.Source)
-	to, toErr := t.resolveHosts(r.To, reach.Destination)
+	to, toErr := t.resolveHosts(r.To, reach.Destination, host{})
+	var firstDst host
+	if len(to) > 0 {
+		firstDst = to[0]
+	}
+	from, fromErr := t.resolveHosts(r.From, reach.Source, firstDst)
 	if err := cmp.Or(fromErr, toErr); err != nil {
 		return nil, err
 	}
-	if n := len(from) * len(to) * len(headers); n > maxWalks {
+	if n := len(from) * len(to) * len(headers) * max(1, firstDst.backends); n > maxWalks {
 		return nil, rejectQuery(
 			fmt.Sprintf("query too large: tracing %s to %s needs %d packets, the limit is %d", r.From, r.To, n, maxWalks),
 			"specify an attachment or an IP address, or use ovn-vpc reach")
@@ -172,15 +185,17 @@ func (t *tracer) traceAll(ctx context.Context, r *api.TraceReport, headers []tra
 				if pairs == 0 || s.addr.Is4() != d.addr.Is4() || s.addr.Is4() != (h.Family == traffic.IPv4) {
 					continue
 				}
-				w, err := t.tracePacket(src, dst, h)
+				paths, err := t.tracePacket(src, dst, h)
 				if err = cmp.Or(err, ctx.Err()); err != nil {
 					return nil, err
 				}
-				key := w.signature()
-				if bySignature[key] == nil {
-					bySignature[key], walks = w, append(walks, w)
+				for _, w := range paths {
+					key := w.signature()
+					if bySignature[key] == nil {
+						bySignature[key], walks = w, append(walks, w)
+					}
+					bySignature[key].Pairs += pairs
 				}
-				bySignature[key].Pairs += pairs
 			}
 		}
 	}
@@ -195,7 +210,7 @@ func (t *tracer) traceAll(ctx context.Context, r *api.TraceReport, headers []tra
 }
 
 // buildNotes returns the caveats that apply to a trace.
-func buildNotes(q api.TraceQuery, walks []*walk) []string {
+func (t *tracer) buildNotes(q api.TraceQuery, walks []*walk) []string {
 	var notes []string
 	add := func(applies func(*walk) bool, text string) {
 		if slices.ContainsFunc(walks, applies) {
@@ -210,12 +225,21 @@ func buildNotes(q api.TraceQuery, walks []*walk) []string {
 		"on the kernel datapath, stateful ACLs see the reassembled packet: trace its port or ICMP type instead")
 	add(isTrackedPingToOtherGateway,
 		"on the kernel datapath, the echo reply from another tier's gateway arrives only if the sender's ingress rules allow it")
+	add(func(w *walk) bool { return w.backends > 1 }, "one path is shown for each backend; a connection takes one of them")
+	add(func(w *walk) bool { return w.verdict.Balancer != nil && len(w.verdict.Balancer.HealthCheck) > 0 },
+		"backends are traced even if their health checks fail")
+	if len(t.gateways) > 0 {
+		add(func(w *walk) bool {
+			return q.To == string(api.EndpointOutside) || q.From == string(api.EndpointOutside) && w.To.Resource == ""
+		}, "outside shows only what the ACLs allow: specify an IP address to follow routes, gateways and NAT")
+		return notes
+	}
 	add(func(w *walk) bool { return w.To.Tier == "" && w.verdict.Route == nil },
-		"external connectivity is not supported yet: the result shows whether the ACLs allow the packet out")
+		"the VPC has no gateway: the result shows whether the ACLs allow the packet out")
 	add(func(w *walk) bool { return w.Outcome == api.OutcomeNoRoute && w.verdict.Route != nil },
 		"static routes are ignored for outside: specify an IP address to follow them")
 	add(func(w *walk) bool { return w.From.Tier == "" },
-		"external connectivity is not supported yet: the packet is traced as if it had arrived at the router")
+		"the VPC has no gateway: the packet is traced as if it had arrived at the router")
 	return notes
 }
 
@@ -228,39 +252,38 @@ func isTrackedPingToOtherGateway(w *walk) bool {
 		slices.ContainsFunc(w.verdict.Steps, func(s trace.Step) bool { return s.Action == "allow-related" })
 }
 
-// addChassis fills in the chassis of endpoints and hops. routerChassis is empty
-// for a distributed router.
-func (a *Analyzer) addChassis(ctx context.Context, r *api.TraceReport, routerChassis string) error {
-	objects, err := a.Source.Get(ctx, api.Filter{Kind: model.KindAttachment, VPC: r.VPC})
-	if err != nil {
-		return err
+// readPlacement reads the chassis of the VPC's attachments and gateways from their status.
+func (a *Analyzer) readPlacement(ctx context.Context, t *tracer) (placement, error) {
+	p := placement{t.graph.Get(model.VPCID(t.vpc)).Spec.(*model.VPCSpec).Chassis, map[string]string{}, map[string]string{}}
+	kinds := []model.Kind{model.KindAttachment}
+	if len(t.gateways) > 0 {
+		kinds = append(kinds, model.KindGateway)
 	}
-	chassis := map[string]string{}
-	for _, o := range objects {
-		if status, ok := o.Status.(*model.AttachmentStatus); ok {
-			chassis[o.Resource.Metadata.Name] = status.Chassis
+	for _, kind := range kinds {
+		objects, err := a.Source.Get(ctx, api.Filter{Kind: kind, VPC: t.vpc})
+		if err != nil {
+			return p, err
+		}
+		for _, o := range objects {
+			switch status := o.Status.(type) {
+			case *model.AttachmentStatus:
+				p.attachments[o.Resource.Metadata.Name] = status.Chassis
+			case *model.GatewayStatus:
+				p.gateways[gatewayPrefix+o.Resource.Metadata.Name] = status.ActiveChassis
+			}
 		}
 	}
-	for i := range r.Paths {
-		p := &r.Paths[i]
-		p.From.Chassis, p.To.Chassis = chassis[p.From.Attachment], chassis[p.To.Attachment]
-		setHopChassis(p.Hops, p.From, p.To, routerChassis)
-		if p.Reply != nil {
-			setHopChassis(p.Reply.Hops, p.To, p.From, routerChassis)
-		}
-	}
-	return nil
+	return p, nil
 }
 
-func setHopChassis(hops []api.TraceHop, from, to api.TraceEndpoint, routerChassis string) {
-	for i := range hops {
-		switch h := &hops[i]; {
-		case strings.HasPrefix(h.Location, routerPrefix):
-			h.Chassis = cmp.Or(routerChassis, from.Chassis) // a distributed router runs on the sender's chassis
-		case i == 0 && h.Location == tierLabel(from.Tier):
-			h.Chassis = from.Chassis
-		case h.Location == tierLabel(to.Tier):
-			h.Chassis = to.Chassis
+// buildChassisNotes lists the candidates for each gateway on the paths whose active chassis is unknown.
+func (t *tracer) buildChassisNotes(p placement, walks []*walk) (notes []string) {
+	for _, g := range t.gateways {
+		atGateway := func(h api.TraceHop) bool { return h.Location == gatewayPrefix+g.name && p.gateways[h.Location] == "" }
+		if slices.ContainsFunc(walks, func(w *walk) bool { return slices.ContainsFunc(w.Hops, atGateway) }) {
+			notes = append(notes, fmt.Sprintf("gateway %s has no known active chassis; its order of preference is %s",
+				g.name, strings.Join(g.Chassis(), ", ")))
 		}
 	}
+	return notes
 }

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"net/netip"
-	"slices"
-	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/trace"
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -16,10 +14,8 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
+// The directions of ACL rows.
 const (
-	routerPrefix = "router " // prefix of a router's TraceHop.Location
-
-	// The directions of ACL rows.
 	fromPort = "from-lport"
 	toPort   = "to-lport"
 )
@@ -29,150 +25,144 @@ type walk struct {
 	api.TracePath
 	packet   match.Packet
 	verdict  trace.Verdict // follows routes, even if the path ignores them
+	backends int           // number of alternatives, if the packet is addressed to a VIP
 	nextHops [2]netip.Addr // of the source and the destination
 }
 
 // signature is equal for walks of the same header that match the same rows.
 func (w *walk) signature() string {
-	text := fmt.Sprintln(w.Packet, w.From.Tier, w.To.Tier, w.Outcome, w.Reason, w.nextHops)
+	text := fmt.Sprintln(w.Packet, w.From.Tier, w.To.Tier, w.Outcome, w.Reason, w.nextHops, w.Target)
 	for _, h := range w.AllHops() {
 		text += fmt.Sprintln(h.Location, h.Verdict, h.Row)
+		if h.Translation != nil {
+			text += h.Translation.To
+		}
 	}
 	return text
 }
 
-// tracePacket traces one packet and its reply.
-func (t *tracer) tracePacket(src, dst host, h traffic.Packet) (*walk, error) {
-	if src.tier == "" && dst.tier == "" {
+// tracePacket returns the paths of one packet: one for each backend if it is balanced.
+func (t *tracer) tracePacket(src, dst host, h traffic.Packet) ([]*walk, error) {
+	if src.tier == "" && dst.tier == "" && dst.frontend == "" {
 		return nil, rejectQuery("both endpoints are outside the VPC", "specify at least one attachment or tier")
 	}
 	if src.tier != "" && src.port == "" {
 		return nil, rejectQuery(fmt.Sprintf("no attachment in tier %s has the source address %s", src.tier, src.addr), "")
 	}
-	if err := cmp.Or(t.checkRows(src), t.checkRows(dst)); err != nil {
+	if err := cmp.Or(t.checkRows(src), t.checkRows(dst), t.checkGatewayRows(cmp.Or(t.findEntry(src, dst), dst.gateway))); err != nil {
 		return nil, err
 	}
+	var walks []*walk
+	for len(walks) == 0 || len(walks) < walks[0].backends {
+		w, err := t.tracePath(src, dst, h, len(walks))
+		if err != nil {
+			return nil, err
+		}
+		walks = append(walks, w)
+	}
+	return walks, nil
+}
+
+// tracePath traces one packet and its reply. backend selects a load balancer's backend by index.
+func (t *tracer) tracePath(src, dst host, h traffic.Packet, backend int) (*walk, error) {
 	packet := t.buildPacket(src, dst, h)
 	// The router's own replies take the route to the source.
-	actual, err := t.walkRows(packet, host{nextHop: cmp.Or(dst.nextHop, src.nextHop)})
+	actual, err := t.walkRows(packet, trace.WalkOptions{NextHop: cmp.Or(dst.nextHop, src.nextHop), Backend: backend})
 	v := actual
 	if err == nil && dst.outside {
-		v, err = t.walkRows(packet, dst)
+		v, err = t.walkRows(packet, trace.WalkOptions{IgnoreRoutes: true})
 	}
 	if err != nil {
 		return nil, err
 	}
-	leavesVPC := dst.tier == "" && v.Outcome == api.OutcomeNoRoute
+	if isUnserved(dst, v) {
+		v.Outcome, v.Reason = api.OutcomeNoHost, ""
+	}
+	policyOnly := dst.outside || dst.tier == "" && len(t.gateways) == 0
+	leavesVPC := v.Outcome == api.OutcomeForwarded || policyOnly && v.Outcome == api.OutcomeNoRoute
 	w := &walk{packet: packet, verdict: actual, nextHops: [2]netip.Addr{src.nextHop, dst.nextHop}, TracePath: api.TracePath{
 		From: src.traceEndpoint(), To: dst.traceEndpoint(), Packet: formatHeader(h), Outcome: v.Outcome, Reason: v.Reason,
 		Passes: v.Outcome == api.OutcomeDelivered || v.Outcome == api.OutcomeAnswered || leavesVPC,
 		Hops:   t.buildHops(src, dst, v),
 	}}
-	if v.Outcome == api.OutcomeDelivered && !t.staysInTier(src, dst) || leavesVPC {
-		w.Reply, err = t.traceReply(src, dst, w)
+	if step, _ := t.findStep(v, src.tier, fromPort); translate.IsEarlyDrop(step.Key) {
+		return w, t.explainEarlyDrop(w, trace.WalkOptions{Backend: backend, IgnoreACL: step.Row})
 	}
-	return w, err
+	target := t.findTarget(dst, v)
+	if v.Target().IsValid() {
+		w.Target, w.backends = new(target.traceEndpoint()), v.Backends
+	}
+	if v.Outcome == api.OutcomeDelivered && !t.staysInTier(src, dst) && !v.IsSelfBalanced() || leavesVPC {
+		w.Reply, err = t.traceReply(src, target, w)
+	}
+	return w, cmp.Or(t.checkRows(target), err)
+}
+
+// findTarget returns the host that a packet is addressed to after destination NAT.
+func (t *tracer) findTarget(dst host, v trace.Verdict) host {
+	if target := v.Target(); target.IsValid() {
+		return t.findOwner(target.Addr())
+	}
+	return dst
+}
+
+// isUnserved reports whether a packet to a frontend reached the router, but matched no listener or
+// NAT. The router may go on to look for the address on the external network, where no host has it.
+func isUnserved(dst host, v trace.Verdict) bool {
+	return dst.frontend != "" && v.Routed && v.Balancer == nil && !v.Target().IsValid() && !v.Replied
+}
+
+// explainEarlyDrop finds the cause of a drop before load balancing, by tracing without that row.
+func (t *tracer) explainEarlyDrop(w *walk, opts trace.WalkOptions) error {
+	hop := &w.Hops[len(w.Hops)-1]
+	if model.ACLOf(t.graph, t.graph.Get(endpointID(t.vpc, api.EndpointTier, w.From.Tier))).Stateless {
+		hop.Text = "a stateless tier cannot use the VPC's load balancers and port forwards"
+		return nil
+	}
+	v, err := t.walkRows(w.packet, opts)
+	if step, ok := t.findStep(v, w.From.Tier, fromPort); ok && v.Backends > 0 && !v.Routed {
+		w.Target, w.backends = new(t.findOwner(v.Target().Addr()).traceEndpoint()), v.Backends
+		hop.Decision, hop.Text = decisionOf(step.Key, step.Action), "dropped before load balancing, because all backends are denied"
+	}
+	return err
 }
 
 // checkRows returns an error if a row between a host and the router is missing.
 func (t *tracer) checkRows(h host) error {
 	tier := endpointID(t.vpc, api.EndpointTier, h.tier)
-	check := func(id model.ID, table, name string) error {
-		if id.Name == "" || t.rows[rowName{table, name}] != nil {
-			return nil
-		}
-		return rejectResource(id, "", fmt.Sprintf("cannot trace: %s %q is missing", table, name), "restore it with ovn-vpc drift --repair")
-	}
 	return cmp.Or(
-		check(model.VPCID(t.vpc), nbdb.LogicalRouterTable, translate.RouterName(t.vpc)),
-		check(tier, nbdb.LogicalSwitchTable, translate.SwitchName(t.vpc, h.tier)),
-		check(tier, nbdb.LogicalRouterPortTable, translate.RouterPortName(t.vpc, h.tier)),
-		check(tier, nbdb.LogicalSwitchPortTable, translate.SwitchRouterPortName(t.vpc, h.tier)),
-		check(endpointID(t.vpc, api.EndpointAttachment, h.attachment), nbdb.LogicalSwitchPortTable, h.port))
+		t.checkRow(model.VPCID(t.vpc), nbdb.LogicalRouterTable, translate.RouterName(t.vpc)),
+		t.checkRow(tier, nbdb.LogicalSwitchTable, translate.SwitchName(t.vpc, h.tier)),
+		t.checkRow(tier, nbdb.LogicalRouterPortTable, translate.RouterPortName(t.vpc, h.tier)),
+		t.checkRow(tier, nbdb.LogicalSwitchPortTable, translate.SwitchRouterPortName(t.vpc, h.tier)),
+		t.checkRow(endpointID(t.vpc, api.EndpointAttachment, h.attachment), nbdb.LogicalSwitchPortTable, h.port))
 }
 
-func (t *tracer) walkRows(p match.Packet, to host) (trace.Verdict, error) {
-	v, err := t.network.Walk(trace.WalkOptions{Port: p.Inport, NextHop: to.nextHop, IgnoreRoutes: to.outside}, p)
+// checkGatewayRows is like checkRows for a gateway, which may be nil.
+func (t *tracer) checkGatewayRows(g *gateway) error {
+	if g == nil {
+		return nil
+	}
+	return cmp.Or(
+		t.checkRow(model.NetworkID(g.Spec.Network), nbdb.LogicalSwitchPortTable, translate.LocalnetPortName(g.Spec.Network)),
+		t.checkRow(g.Gateway.ID(), nbdb.LogicalRouterPortTable, translate.GatewayPortName(t.vpc, g.name)),
+		t.checkRow(g.Gateway.ID(), nbdb.LogicalSwitchPortTable, translate.GatewaySwitchPortName(t.vpc, g.name)))
+}
+
+func (t *tracer) checkRow(id model.ID, table, name string) error {
+	if id.Name == "" || t.rows[rowName{table, name}] != nil {
+		return nil
+	}
+	return rejectResource(id, "", fmt.Sprintf("cannot trace: %s %q is missing", table, name), "restore it with ovn-vpc drift --repair")
+}
+
+func (t *tracer) walkRows(p match.Packet, opts trace.WalkOptions) (trace.Verdict, error) {
+	opts.Port = p.Inport
+	v, err := t.network.Walk(opts, p)
 	if err != nil {
 		return v, &api.CorruptError{VPC: t.vpc, Err: fmt.Errorf("tracing: %w", err)}
 	}
 	return v, nil
-}
-
-// buildHops returns a packet's hops, up to the first that blocks it.
-func (t *tracer) buildHops(src, dst host, v trace.Verdict) []api.TraceHop {
-	if t.staysInTier(src, dst) {
-		return []api.TraceHop{{Location: tierLabel(src.tier), Verdict: string(v.Outcome), Text: "same tier: no ACL applies"}}
-	}
-	if v.Reason != "" && len(v.Steps) == 0 {
-		return []api.TraceHop{{Location: tierLabel(src.tier), Verdict: string(v.Outcome), Text: v.Reason}}
-	}
-	var hops []api.TraceHop
-	if step, ok := t.findStep(v, src.tier, fromPort); ok {
-		hops = append(hops, buildACLHop(src.tier, step))
-	}
-	hops = append(hops, t.buildRouterHop(src, dst, v))
-	if step, ok := t.findStep(v, dst.tier, toPort); ok && dst.port != "" {
-		hops = append(hops, buildACLHop(dst.tier, step))
-	}
-	for i, h := range hops {
-		if h.Verdict == string(model.Deny) || h.Verdict == string(model.Reject) {
-			return hops[:i+1]
-		}
-	}
-	return hops
-}
-
-// findStep returns the ACL row that matched on a tier's switch in a direction.
-func (t *tracer) findStep(v trace.Verdict, tier, direction string) (trace.Step, bool) {
-	for _, s := range v.Steps {
-		// A packet that is routed back into its tier also passes the router's port in both directions.
-		if s.Datapath == translate.SwitchName(t.vpc, tier) && s.Direction == direction &&
-			s.Port != translate.SwitchRouterPortName(t.vpc, tier) {
-			return s, true
-		}
-	}
-	return trace.Step{}, false
-}
-
-func buildACLHop(tier string, s trace.Step) api.TraceHop {
-	hop := api.TraceHop{
-		Location: tierLabel(tier),
-		Verdict:  string(ruleAction(s.Action)),
-		Decision: decisionOf(s.Key, s.Action),
-		Row:      s.Row,
-		Match:    s.Match,
-	}
-	switch {
-	case s.Key == "":
-		hop.Text = "unmanaged ACL row"
-	case hop.Decision == nil && strings.HasPrefix(s.Key, "tier-acl/"):
-		hop.Text = "built-in tier rule"
-	}
-	return hop
-}
-
-func (t *tracer) buildRouterHop(src, dst host, v trace.Verdict) api.TraceHop {
-	hop := api.TraceHop{Location: routerPrefix + t.vpc, Verdict: string(v.Outcome), Text: v.Reason}
-	drop := slices.IndexFunc(v.Steps, func(s trace.Step) bool { return s.Direction == "policy" && s.Action == "drop" })
-	switch {
-	case drop >= 0:
-		hop.Verdict, hop.Text, hop.Row, hop.Match = string(model.Deny), "router policy", v.Steps[drop].Row, v.Steps[drop].Match
-	case v.Outcome == api.OutcomeAnswered:
-		hop.Text = "by the router itself"
-	case v.Route != nil:
-		hop.Text, hop.Row = describeRoute(v), v.Route.UUID
-		if v.Reason == "" && v.Outcome != api.OutcomeNoHost {
-			hop.Verdict = "routed"
-		}
-	case v.Outcome == api.OutcomeNoRoute:
-		hop.Text = "to " + dst.addr.String()
-	case v.Outcome == api.OutcomeNoHost:
-		hop.Text = "no attachment has address " + dst.addr.String()
-	case v.Reason == "":
-		hop.Verdict, hop.Text = "routed", tierLabel(src.tier)+" to "+tierLabel(dst.tier)
-	}
-	return hop
 }
 
 // traceReply traces the reply to a request, or returns nil if none is expected. A
@@ -182,18 +172,26 @@ func (t *tracer) traceReply(src, dst host, request *walk) (*api.TraceReply, erro
 	if !ok {
 		return nil, nil
 	}
+	sent := packet
+	if dst.tier != "" {
+		sent, _ = buildReply(request.verdict.Packet)
+	}
 	r := &api.TraceReply{Passes: true}
 	for _, side := range []struct {
 		tier, requestDirection, replyDirection string
 		packet                                 match.Packet
 	}{
-		{dst.tier, toPort, fromPort, t.sendFromHost(packet, dst)},
+		{dst.tier, toPort, fromPort, t.sendFromHost(sent, dst)},
 		{src.tier, fromPort, toPort, t.sendFromOutside(packet, src.tier)},
 	} {
 		if side.tier == "" || !r.Passes {
 			continue
 		}
-		v, err := t.walkRows(side.packet, src)
+		if side.replyDirection == toPort && request.Target != nil && request.backends == 0 && sent.Dst == src.addr {
+			return &api.TraceReply{Hops: append(r.Hops, api.TraceHop{Location: routerPrefix + t.vpc, Verdict: verdictRouted,
+				Text: "the reply bypasses NAT, because the caller has no SNAT or floating IP"})}, nil
+		}
+		v, err := t.walkRows(side.packet, trace.WalkOptions{NextHop: src.nextHop, IgnoreRoutes: src.outside})
 		if err != nil {
 			return nil, err
 		}
@@ -204,18 +202,10 @@ func (t *tracer) traceReply(src, dst host, request *walk) (*api.TraceReply, erro
 		if step, _ := t.findStep(request.verdict, side.tier, side.requestDirection); step.Action != "allow-related" {
 			hop.Verdict, hop.Text = string(v.Outcome), v.Reason
 			if step, ok := t.findStep(v, side.tier, side.replyDirection); ok {
-				hop = buildACLHop(side.tier, step)
+				hop = buildACLHop(hop.Location, step)
 			}
 		}
 		r.Hops, r.Passes = append(r.Hops, hop), hop.Verdict == string(model.Allow)
 	}
 	return r, nil
-}
-
-// tierLabel returns TraceHop.Location for a tier, or for outside if tier is empty.
-func tierLabel(tier string) string {
-	if tier == "" {
-		return string(api.EndpointOutside)
-	}
-	return "tier " + tier
 }

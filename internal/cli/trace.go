@@ -18,8 +18,10 @@ rules are grouped, and one packet is traced for each group.
 TRAFFIC is a protocol with a port or ICMP type, such as tcp/443, udp/53, icmp/3 or
 "protocol 47". The default is ping.
 
-"outside" counts as reachable if the ACLs allow the packet, although a VPC has no
-external connectivity of its own.
+"outside" counts as reachable if the ACLs allow the packet, whether or not a path
+exists. In a VPC with a gateway, an external IP address follows the real path. TO
+can also be the address of a floating IP, port forward or load balancer. The trace
+shows each translation, and one path for each backend.
 
 ` + analysisFilesHelp + `
 
@@ -37,6 +39,9 @@ const traceExample = `  # Check whether web-1 can connect to PostgreSQL on db-1
 
   # Cross-check the result with ovn-trace
   ovn-vpc trace web-1 db-1 tcp/5432 -f examples/three-tier/ --ovn
+
+  # Follow a request from the internet through a load balancer
+  ovn-vpc trace 192.0.2.7 203.0.113.50 tcp/80 --vpc shop
 
   # Trace DNS queries from a tier to an external address
   ovn-vpc trace tier/web 198.51.100.7 udp/53 --vpc shop -o json`

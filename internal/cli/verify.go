@@ -20,6 +20,7 @@ connection.
 first and last packet of each range that matches the same rules. It uses the
 southbound database (--sb), and skips endpoints that have no attachment. With -f,
 it uses a temporary OVN instance and adds placeholder attachments as needed.
+Traffic through a gateway or NAT is reported as skipped; use trace --ovn for it.
 
 The exit code is 0 if all expectations hold, 2 if any does not, and 1 if ovn-trace
 disagrees.`

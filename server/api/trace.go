@@ -56,16 +56,17 @@ func (r *TraceReport) Locate(set *model.Set) {
 // TracePath is the path of one packet, which represents all packets that match
 // the same rules.
 type TracePath struct {
-	From    TraceEndpoint `json:"from"`
-	To      TraceEndpoint `json:"to"`
-	Packet  string        `json:"packet"`
-	Passes  bool          `json:"passes"` // also true if the ACLs allow a packet to outside
-	Outcome Outcome       `json:"outcome"`
-	Reason  string        `json:"reason,omitempty"` // explains an outcome that no row caused
-	Hops    []TraceHop    `json:"hops"`
-	Reply   *TraceReply   `json:"reply,omitempty"` // nil if no reply is expected
-	Pairs   int           `json:"pairs"`           // number of endpoint pairs that the path represents
-	OVN     *OVNVerdict   `json:"ovn,omitempty"`   // nil unless cross-checked
+	From    TraceEndpoint  `json:"from"`
+	To      TraceEndpoint  `json:"to"`
+	Target  *TraceEndpoint `json:"target,omitempty"` // the attachment behind To, if To is translated
+	Packet  string         `json:"packet"`
+	Passes  bool           `json:"passes"` // also true if the ACLs allow a packet to outside
+	Outcome Outcome        `json:"outcome"`
+	Reason  string         `json:"reason,omitempty"` // explains an outcome that no row caused
+	Hops    []TraceHop     `json:"hops"`
+	Reply   *TraceReply    `json:"reply,omitempty"` // nil if no reply is expected
+	Pairs   int            `json:"pairs"`           // number of endpoint pairs that the path represents
+	OVN     *OVNVerdict    `json:"ovn,omitempty"`   // nil unless cross-checked
 }
 
 // AllHops returns the hops of the request, followed by those of the reply.
@@ -82,7 +83,8 @@ type Outcome string
 // The outcomes.
 const (
 	OutcomeDelivered Outcome = "delivered"
-	OutcomeAnswered  Outcome = "answered" // the router itself replies
+	OutcomeForwarded Outcome = "forwarded" // to an external network
+	OutcomeAnswered  Outcome = "answered"  // the router itself replies
 	OutcomeDropped   Outcome = "dropped"
 	OutcomeRejected  Outcome = "rejected" // with a TCP reset or ICMP unreachable
 	OutcomeNoRoute   Outcome = "no route"
@@ -93,19 +95,30 @@ const (
 type TraceEndpoint struct {
 	Attachment string `json:"attachment,omitempty"` // empty if no attachment has the address
 	Tier       string `json:"tier,omitempty"`       // empty for outside
+	Resource   string `json:"resource,omitempty"`   // owner of a VIP or public address, such as "LoadBalancer www"
 	Address    string `json:"address"`
 	Chassis    string `json:"chassis,omitempty"` // where the port is bound, if known
 }
 
-// TraceHop is a tier boundary or router on a packet's path.
+// TraceHop is a tier boundary, router, gateway or translation on a packet's path.
 type TraceHop struct {
-	Location string    `json:"location"` // such as "tier web" or "router shop"
+	Location string    `json:"location"` // such as "tier web", "router shop" or "gateway internet"
 	Chassis  string    `json:"chassis,omitempty"`
-	Verdict  string    `json:"verdict"` // allow, deny, reject, routed or an Outcome
+	Verdict  string    `json:"verdict"` // allow, deny, reject, routed, translated or an Outcome
 	Decision *Decision `json:"decision,omitempty"`
-	Text     string    `json:"text,omitempty"` // explains a hop without a Decision
+	Text     string    `json:"text,omitempty"` // explains the hop, unless the Decision suffices
 	Row      string    `json:"row,omitempty"`  // UUID of the matching northbound row
 	Match    string    `json:"match,omitempty"`
+	// Translation is set if the verdict is translated.
+	Translation *Translation `json:"translation,omitempty"`
+}
+
+// Translation is a change of a packet's address by NAT or load balancing.
+type Translation struct {
+	Resource string `json:"resource"` // such as "FloatingIP web-1"
+	Field    string `json:"field"`    // source or destination
+	From     string `json:"from"`     // an address, with a port for load balancers and port forwards
+	To       string `json:"to"`
 }
 
 // TraceReply is the path of the reply to a packet.
@@ -134,6 +147,8 @@ type Explanation struct {
 	Line     int       `json:"line,omitempty"`
 	Match    string    `json:"match,omitempty"` // of an ACL row
 	Action   string    `json:"action,omitempty"`
+	// Description explains a NAT, load balancer or gateway filter row.
+	Description string `json:"description,omitempty"`
 }
 
 // Locate sets the file position of the resource or rule, if the set defines it.

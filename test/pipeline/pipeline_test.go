@@ -203,10 +203,10 @@ func (ev *evaluators) checkProbe(p probe, counts map[api.Outcome]int) (*failure,
 	p.linkLocals = ev.ports.linkLocals
 	packet := ev.ports.buildPacket(p, ev.tierOf)
 	var output string
-	byOVN, err := trace.OVN{Network: ev.network, Router: ev.vpc, Run: func(flow string) (_ string, err error) {
+	byOVN, err := (&trace.OVN{Network: ev.network, Router: ev.vpc, Run: func(flow string) (_ string, err error) {
 		output, err = ev.tracer.traceSummary(flow)
 		return output, err
-	}}.Trace(packet, p.NextHop)
+	}}).Trace(packet, p.NextHop)
 	if err != nil {
 		return nil, err
 	}

@@ -42,7 +42,8 @@ func FuzzParseSummary(f *testing.F) {
 	f.Add("ingress(dp=\"v\") {\narp {\n", "v", "")
 	f.Fuzz(func(t *testing.T, summary, router, sender string) {
 		v := trace.ParseSummary(summary, router, sender)
-		require.Contains(t, []api.Outcome{api.OutcomeDelivered, api.OutcomeDropped, api.OutcomeRejected, api.OutcomeAnswered, api.OutcomeNoHost}, v.Outcome)
+		require.Contains(t, []api.Outcome{api.OutcomeDelivered, api.OutcomeDropped, api.OutcomeRejected,
+			api.OutcomeForwarded, api.OutcomeAnswered, api.OutcomeNoHost}, v.Outcome)
 		require.Equal(t, v.Outcome == api.OutcomeDelivered, len(v.Ports) > 0)
 		require.True(t, v.Agrees(v))
 	})

@@ -2,13 +2,13 @@
 // outcome and the rows that matched. It does not need a running OVN, so it also works on planned
 // rows. [OVN] obtains the same result from ovn-trace(8) for comparison.
 //
-// The simulation follows ovn-northd(8) for switches, ACLs, routers, router policies and static
-// routes. It covers the first packet of a connection, and handles multicast frames as OVN 23.03
-// does.
+// The simulation follows ovn-northd(8) for switches, ACLs, routers, router policies, static routes,
+// NAT and load balancers. It covers the first packet of a connection, and handles multicast frames
+// as OVN 23.03 does. A packet that leaves through a gateway is followed only to the external switch.
 //
 // It does not model the ARP, neighbor discovery and DHCP responders, port group membership, address
-// sets, load balancers, NAT, unmanaged routes, learned MACs, dynamic addresses, or port types other
-// than VIF and router.
+// sets, health checks, learned MACs, dynamic addresses, unmanaged routes, NAT and load balancers, or
+// port types other than VIF, router and localnet.
 package trace
 
 import (
@@ -25,19 +25,21 @@ import (
 // Network is a logical topology built from northbound rows. It is immutable and safe for concurrent
 // use.
 type Network struct {
-	guestPorts  map[string]*switchPort // by name
+	switchPorts map[string]*switchPort // guest and localnet ports, by name
 	routerPorts map[string]*routerPort
 }
 
 // logicalSwitch is a Logical_Switch with its ports and ACLs.
 type logicalSwitch struct {
-	name     string
-	stateful bool // has an allow-related ACL, so OVN tracks connections
-	ports    []*switchPort
-	acls     map[string][]*nbdb.ACL // by direction, highest priority first
+	name      string
+	stateful  bool // has an allow-related ACL, so OVN tracks connections
+	external  bool // has a localnet port
+	balancers []*nbdb.LoadBalancer
+	ports     []*switchPort
+	acls      map[string][]*nbdb.ACL // by stage, highest priority first
 }
 
-// switchPort is a Logical_Switch_Port that connects to a guest or to a router.
+// switchPort is a Logical_Switch_Port that connects to a guest, a router or a physical network.
 type switchPort struct {
 	row        *nbdb.LogicalSwitchPort
 	sw         *logicalSwitch
@@ -55,12 +57,14 @@ type addressEntry struct {
 
 // logicalRouter is a Logical_Router with its ports, routes and policies.
 type logicalRouter struct {
-	name        string
-	disabled    bool
-	centralized bool                        // a gateway router, bound to one chassis
-	policies    []*nbdb.LogicalRouterPolicy // highest priority first
-	routes      []staticRoute
-	ports       []*routerPort
+	name       string
+	disabled   bool
+	hasGateway bool // the router, or one of its ports, is bound to a chassis
+	nat        []natRule
+	balancers  []*nbdb.LoadBalancer
+	policies   []*nbdb.LogicalRouterPolicy // highest priority first
+	routes     []staticRoute
+	ports      []*routerPort
 }
 
 // routerPort is a Logical_Router_Port.
@@ -72,12 +76,13 @@ type routerPort struct {
 	networks  []netip.Prefix // the port's addresses, with their prefix lengths
 	linkLocal netip.Addr
 	peer      *switchPort // nil if no switch is connected
+	link      string      // name of the directly connected port of another router
 }
 
 // NewNetwork builds a Network from the rows in state. It returns an error if a row contains an
 // invalid address or a managed static route uses unsupported columns.
 func NewNetwork(state *nbdb.State) (*Network, error) {
-	n := &Network{guestPorts: map[string]*switchPort{}, routerPorts: map[string]*routerPort{}}
+	n := &Network{switchPorts: map[string]*switchPort{}, routerPorts: map[string]*routerPort{}}
 	for _, row := range nbdb.All[*nbdb.LogicalRouter](state) {
 		if err := n.addRouter(state, row); err != nil {
 			return nil, fmt.Errorf("router %q: %w", row.Name, err)
@@ -92,7 +97,12 @@ func NewNetwork(state *nbdb.State) (*Network, error) {
 }
 
 func (n *Network) addRouter(state *nbdb.State, row *nbdb.LogicalRouter) error {
-	r := &logicalRouter{name: row.Name, disabled: isFalse(row.Enabled), centralized: row.Options["chassis"] != ""}
+	r := &logicalRouter{name: row.Name, disabled: isFalse(row.Enabled), hasGateway: row.Options["chassis"] != ""}
+	r.balancers = lookupManaged[*nbdb.LoadBalancer](state, nbdb.LoadBalancerTable, row.LoadBalancer)
+	var err error
+	if r.nat, err = parseNATRules(lookupManaged[*nbdb.NAT](state, nbdb.NATTable, row.Nat)); err != nil {
+		return err
+	}
 	for _, uuid := range row.Policies {
 		if p := nbdb.Lookup[*nbdb.LogicalRouterPolicy](state, uuid); p != nil {
 			r.policies = append(r.policies, p)
@@ -109,8 +119,8 @@ func (n *Network) addRouter(state *nbdb.State, row *nbdb.LogicalRouter) error {
 		if lrp == nil {
 			continue
 		}
-		rp := &routerPort{name: lrp.Name, router: r, disabled: isFalse(lrp.Enabled)}
-		var err error
+		rp := &routerPort{name: lrp.Name, router: r, disabled: isFalse(lrp.Enabled), link: *cmp.Or(lrp.Peer, new(""))}
+		r.hasGateway = r.hasGateway || lrp.HaChassisGroup != nil
 		if rp.mac, err = parseMAC(lrp.MAC); err != nil {
 			return fmt.Errorf("port %s: %w", lrp.Name, err)
 		}
@@ -130,9 +140,14 @@ func (n *Network) addRouter(state *nbdb.State, row *nbdb.LogicalRouter) error {
 
 func (n *Network) addSwitch(state *nbdb.State, row *nbdb.LogicalSwitch) error {
 	sw := &logicalSwitch{name: row.Name, acls: map[string][]*nbdb.ACL{}}
+	sw.balancers = lookupManaged[*nbdb.LoadBalancer](state, nbdb.LoadBalancerTable, row.LoadBalancer)
 	for _, uuid := range row.ACLs {
 		if acl := nbdb.Lookup[*nbdb.ACL](state, uuid); acl != nil {
-			sw.acls[acl.Direction] = append(sw.acls[acl.Direction], acl)
+			stage := acl.Direction
+			if stage == fromLport && acl.Options[afterLB] == "true" {
+				stage = afterLB
+			}
+			sw.acls[stage] = append(sw.acls[stage], acl)
 			sw.stateful = sw.stateful || acl.Action == "allow-related"
 		}
 	}
@@ -148,6 +163,8 @@ func (n *Network) addSwitch(state *nbdb.State, row *nbdb.LogicalSwitch) error {
 		switch lsp.Type {
 		case "":
 			sw.ports = append(sw.ports, p)
+		case "localnet":
+			sw.external = true
 		case "router":
 			if p.routerPort = n.routerPorts[lsp.Options["router-port"]]; p.routerPort != nil {
 				p.routerPort.peer = p
@@ -157,7 +174,7 @@ func (n *Network) addSwitch(state *nbdb.State, row *nbdb.LogicalSwitch) error {
 		default:
 			continue
 		}
-		n.guestPorts[lsp.Name] = p
+		n.switchPorts[lsp.Name] = p
 		var err error
 		if p.addresses, err = parseAddressEntries(lsp.Addresses); err != nil {
 			return fmt.Errorf("addresses of port %s: %w", lsp.Name, err)
@@ -185,13 +202,9 @@ func parseAddressEntries(texts []string) ([]addressEntry, error) {
 		}
 		entry := addressEntry{mac: mac}
 		for _, word := range words[1:] {
-			p, err := netip.ParsePrefix(word)
+			p, err := parseAddrOrPrefix(word)
 			if err != nil {
-				var a netip.Addr
-				if a, err = netip.ParseAddr(word); err != nil {
-					return nil, err
-				}
-				p = netip.PrefixFrom(a, a.BitLen())
+				return nil, err
 			}
 			if p != p.Masked() {
 				p = netip.PrefixFrom(p.Addr(), p.Addr().BitLen())
@@ -201,6 +214,13 @@ func parseAddressEntries(texts []string) ([]addressEntry, error) {
 		out = append(out, entry)
 	}
 	return out, nil
+}
+
+func parseAddrOrPrefix(text string) (netip.Prefix, error) {
+	if a, err := netip.ParseAddr(text); err == nil {
+		return netip.PrefixFrom(a, a.BitLen()), nil
+	}
+	return netip.ParsePrefix(text)
 }
 
 // allowsAddr reports whether a port security entry allows an address. If the entry has any IPv6

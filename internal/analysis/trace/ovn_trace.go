@@ -13,7 +13,7 @@ import (
 // maxECMPAttempts makes the chance of missing one of 16 next hops about one in a billion.
 const maxECMPAttempts = 320
 
-// OVN obtains the verdicts of ovn-trace(8) for a network.
+// OVN obtains the verdicts of ovn-trace(8) for a network. It is not safe for concurrent use.
 //
 // Unlike ovn-controller, ovn-trace ignores prefix lengths in port_security. For an
 // address inside such a prefix, that one check is taken from the network's rows.
@@ -22,11 +22,14 @@ type OVN struct {
 	Router  string
 	// Run returns the output of ovn-trace --summary.
 	Run func(microflow string) (string, error)
+
+	repeated match.Packet // see getAttempt
+	attempts []Verdict
 }
 
 // Trace returns OVN's verdict on a packet. nextHop, if valid, selects a member of an ECMP group.
-func (o OVN) Trace(p match.Packet, nextHop netip.Addr) (Verdict, error) {
-	sender := o.Network.guestPorts[p.Inport]
+func (o *OVN) Trace(p match.Packet, nextHop netip.Addr) (Verdict, error) {
+	sender := o.Network.switchPorts[p.Inport]
 	substitute, ok := sender.findSubstitute(p.Src)
 	if !ok {
 		return o.traceVia(p, nextHop)
@@ -48,7 +51,7 @@ func (o OVN) Trace(p match.Packet, nextHop netip.Addr) (Verdict, error) {
 }
 
 // traceVia repeats a trace until ovn-trace, which chooses at random, selects nextHop.
-func (o OVN) traceVia(p match.Packet, nextHop netip.Addr) (Verdict, error) {
+func (o *OVN) traceVia(p match.Packet, nextHop netip.Addr) (Verdict, error) {
 	var v Verdict
 	flow := match.Microflow(p)
 	for range maxECMPAttempts {
@@ -58,7 +61,7 @@ func (o OVN) traceVia(p match.Packet, nextHop netip.Addr) (Verdict, error) {
 		}
 		v = ParseSummary(summary, o.Router, p.Inport)
 		receiver := findCheckedPort(summary)
-		if _, ok := o.Network.guestPorts[receiver].findSubstitute(p.Dst); ok && v.Outcome == api.OutcomeDropped {
+		if _, ok := o.Network.switchPorts[receiver].findSubstitute(p.Dst); ok && v.Outcome == api.OutcomeDropped {
 			v.Outcome, v.Ports = api.OutcomeDelivered, []string{receiver}
 		}
 		if !nextHop.IsValid() || v.NextHop == nextHop || !strings.Contains(summary, "select(") {

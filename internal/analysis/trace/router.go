@@ -3,6 +3,9 @@ package trace
 import (
 	"fmt"
 	"net/netip"
+	"slices"
+
+	"go4.org/netipx"
 
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
@@ -18,15 +21,17 @@ const (
 	protoSCTP   = 132
 )
 
-// routePacket runs the router's ingress pipeline (ovn-northd(8), Logical Router Datapaths). tracked
-// is the switch port that has a conntrack entry for the packet, or nil.
-func (w *walker) routePacket(in *routerPort, p match.Packet, tracked *switchPort) api.Outcome {
+// neighborAdvertisement is an ICMPv6 type (RFC 4861).
+const neighborAdvertisement = 136
+
+// routePacket runs the router's ingress pipeline (ovn-northd(8), Logical Router Datapaths).
+func (w *walker) routePacket(in *routerPort, p match.Packet) api.Outcome {
 	w.verdict.Routed = true
 	if in.router.disabled || in.disabled {
 		return w.dropPacket("the router is disabled")
 	}
 	// OVN 23.03 also routes unicast packets that arrive in multicast frames.
-	if p.EthDst != in.mac && !matchesPredicate(match.EthMcast, p) {
+	if !in.acceptsMAC(p.EthDst) && !matchesPredicate(match.EthMcast, p) {
 		return w.dropPacket("the destination MAC is not the router's")
 	}
 	if !matchesPredicate(match.IP, p) || matchesPredicate(match.ND, p) {
@@ -35,17 +40,31 @@ func (w *walker) routePacket(in *routerPort, p match.Packet, tracked *switchPort
 	if p.Src.Is4() && in.router.hasAddress(p.Src) {
 		return w.dropPacket("the source address belongs to the router")
 	}
+	if in.router.hasBroadcast(p.Src) {
+		return w.dropPacket("the source is a broadcast address")
+	}
 	if matchesPredicate(match.NDRS, p) || matchesPredicate(match.NDRA, p) {
 		return w.dropPacket("router discovery is not routed")
 	}
+	return w.translateAndForward(in, p)
+}
+
+// translateAndForward applies destination NAT to a packet that the router has admitted, and routes it.
+func (w *walker) translateAndForward(in *routerPort, p match.Packet) api.Outcome {
+	if !w.balancePacket(in.router.balancers, &p, false) {
+		return api.OutcomeRejected
+	}
+	if rule := in.router.findDNAT(p.Dst); rule != nil && in.isExternal() {
+		w.translateAddress(&p, Translation{Row: rule.row}, rule.logical.Addr())
+	}
 	if in.router.hasAddress(p.Dst) {
-		return w.handleLocalPacket(in, p, tracked)
+		return w.handleLocalPacket(in, p)
 	}
 	if matchesPredicate(match.EthBcast, p) || matchesPredicate(match.IP4Mcast, p) || matchesPredicate(match.IP6Mcast, p) {
 		return w.dropPacket("broadcast and multicast are not routed")
 	}
 	if p.TTL <= 1 {
-		return w.sendTimeExceeded(in, p, tracked)
+		return w.sendTimeExceeded(in, p)
 	}
 	return w.forwardPacket(in, p)
 }
@@ -60,16 +79,32 @@ func (w *walker) forwardPacket(in *routerPort, p match.Packet) api.Outcome {
 		return api.OutcomeNoRoute
 	}
 	p.TTL--
-	p.EthSrc = out.mac
-	p.Inport, p.Outport = in.name, out.name
+	return w.sendToNextHop(in, out, nextHop, p)
+}
+
+// sendToNextHop applies the policies, and sends a packet to another router, an external network or a guest.
+func (w *walker) sendToNextHop(in, out *routerPort, nextHop netip.Addr, p match.Packet) api.Outcome {
+	p.EthSrc, p.Inport, p.Outport = out.mac, in.name, out.name
 	if !w.applyPolicies(in.router, in.name, p) {
 		return api.OutcomeDropped
 	}
+	if link := w.network.routerPorts[out.link]; link != nil {
+		p.EthDst = link.mac
+		return w.routePacket(link, p)
+	}
+	if out.isExternal() {
+		return w.leaveGateway(out, p)
+	}
 	to := out.findNeighbor(nextHop)
-	if to == nil {
+	switch {
+	case to == nil && w.verdict.Replied:
+		return w.dropPacket("no host for the router's reply")
+	case to == nil:
 		return api.OutcomeNoHost
 	}
-	p.EthDst = to.lookupMAC(nextHop)
+	if p.EthDst = to.lookupMAC(nextHop); w.verdict.Replied {
+		return w.deliverReply(out, to, p)
+	}
 	return w.receiveFromRouter(out, to, p)
 }
 
@@ -91,7 +126,7 @@ func (w *walker) applyPolicies(r *logicalRouter, in string, p match.Packet) bool
 
 // sendTimeExceeded handles a packet whose TTL has expired. OVN sends no ICMP error for fragments,
 // or for IPv6 sources outside the networks of the input port.
-func (w *walker) sendTimeExceeded(in *routerPort, p match.Packet, tracked *switchPort) api.Outcome {
+func (w *walker) sendTimeExceeded(in *routerPort, p match.Packet) api.Outcome {
 	from, onLink := in.selectSource(p.Src)
 	if p.Frag || p.Src.Is6() && !onLink {
 		return w.dropPacket("TTL exceeded")
@@ -101,14 +136,14 @@ func (w *walker) sendTimeExceeded(in *routerPort, p match.Packet, tracked *switc
 	reply.Proto, reply.ICMPType, reply.ICMPCode = protoICMP, 11, 0
 	if p.Src.Is6() {
 		reply.Proto, reply.ICMPType = protoICMPv6, 3
-		return w.routeReply(in, reply, tracked)
+		return w.routeReply(in, reply)
 	}
 	// The IPv4 error is not routed: it returns to the sender's MAC.
 	reply.EthSrc, reply.EthDst, reply.TTL = in.mac, p.EthSrc, 254
 	if in.peer != nil {
 		for _, to := range in.peer.sw.ports {
 			if to.hasMAC(reply.EthDst) {
-				return w.deliverReply(in, to, reply, tracked)
+				return w.deliverReply(in, to, reply)
 			}
 		}
 	}
@@ -117,7 +152,7 @@ func (w *walker) sendTimeExceeded(in *routerPort, p match.Packet, tracked *switc
 
 // handleLocalPacket handles a packet addressed to the router. The router sends an echo reply for an
 // echo request, and a reset or an ICMP unreachable error for anything else.
-func (w *walker) handleLocalPacket(in *routerPort, p match.Packet, tracked *switchPort) api.Outcome {
+func (w *walker) handleLocalPacket(in *routerPort, p match.Packet) api.Outcome {
 	if p.Frag {
 		return w.dropPacket("the router does not accept fragments")
 	}
@@ -129,7 +164,7 @@ func (w *walker) handleLocalPacket(in *routerPort, p match.Packet, tracked *swit
 		reply.ICMPType = 0
 	case v6 && p.Proto == protoICMPv6 && p.ICMPType == 128 && p.ICMPCode == 0:
 		reply.ICMPType = 129
-	case in.router.centralized:
+	case in.router.hasGateway:
 		return w.dropPacket("a gateway router replies only to ping")
 	case p.Proto == protoTCP || p.Proto == protoSCTP:
 		// A TCP reset or SCTP abort keeps the protocol.
@@ -144,32 +179,26 @@ func (w *walker) handleLocalPacket(in *routerPort, p match.Packet, tracked *swit
 			reply.ICMPCode = 3
 		}
 	}
-	return w.routeReply(in, reply, tracked)
+	return w.routeReply(in, reply)
 }
 
 // routeReply routes a packet that the router generated.
-func (w *walker) routeReply(in *routerPort, p match.Packet, tracked *switchPort) api.Outcome {
-	p.TTL = 255
+func (w *walker) routeReply(in *routerPort, p match.Packet) api.Outcome {
+	if w.verdict.Replied {
+		return w.dropPacket("routing loop")
+	}
+	p.TTL, w.verdict.Replied = 255, true
 	out, nextHop := w.selectRoute(in, p.Dst)
 	if out == nil {
 		return w.dropPacket("no route for the router's reply")
 	}
-	p.EthSrc, p.Inport, p.Outport = out.mac, in.name, out.name
-	if !w.applyPolicies(in.router, in.name, p) {
-		return api.OutcomeDropped
-	}
-	to := out.findNeighbor(nextHop)
-	if to == nil {
-		return w.dropPacket("no host for the router's reply")
-	}
-	p.EthDst = to.lookupMAC(nextHop)
-	return w.deliverReply(out, to, p, tracked)
+	return w.sendToNextHop(in, out, nextHop, p)
 }
 
 // deliverReply delivers a router-generated packet to a guest. ACLs do not apply at the port that
 // tracked the request.
-func (w *walker) deliverReply(out *routerPort, to *switchPort, p match.Packet, tracked *switchPort) api.Outcome {
-	if tracked == to {
+func (w *walker) deliverReply(out *routerPort, to *switchPort, p match.Packet) api.Outcome {
+	if w.tracked == to {
 		return api.OutcomeAnswered
 	}
 	outcome := w.receiveFromRouter(out, to, p)
@@ -193,6 +222,13 @@ func (r *logicalRouter) hasAddress(a netip.Addr) bool {
 		}
 	}
 	return false
+}
+
+// hasBroadcast reports whether a is the broadcast address of a connected IPv4 network.
+func (r *logicalRouter) hasBroadcast(a netip.Addr) bool {
+	return a.Is4() && slices.ContainsFunc(r.ports, func(rp *routerPort) bool {
+		return slices.ContainsFunc(rp.networks, func(p netip.Prefix) bool { return p.Bits() < 31 && netipx.PrefixLastIP(p) == a })
+	})
 }
 
 // findConnectedRoute returns the port with the longest prefix that contains a, and the length of

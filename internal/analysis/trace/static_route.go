@@ -18,9 +18,9 @@ type staticRoute struct {
 }
 
 // addRoute adds a static route. It skips unmanaged routes, which usually lead to
-// NAT or to port types that this package does not model.
+// rows that this package does not model.
 func (r *logicalRouter) addRoute(row *nbdb.LogicalRouterStaticRoute) (err error) {
-	if row == nil || row.ExternalIDs[nbdb.KeyPrefix+"key"] == "" {
+	if row == nil || !isManaged(row) {
 		return nil
 	}
 	route := staticRoute{row: row}
@@ -28,7 +28,7 @@ func (r *logicalRouter) addRoute(row *nbdb.LogicalRouterStaticRoute) (err error)
 	if err == nil && row.Nexthop != "discard" {
 		route.nextHop, err = netip.ParseAddr(row.Nexthop)
 	}
-	if err != nil || row.Policy != nil || row.OutputPort != nil || row.RouteTable != "" {
+	if err != nil || row.Policy != nil || row.RouteTable != "" {
 		return fmt.Errorf("static route %s has been modified: run ovn-vpc drift --repair", row.UUID)
 	}
 	r.routes = append(r.routes, route)
@@ -40,6 +40,9 @@ func (r *logicalRouter) addRoute(row *nbdb.LogicalRouterStaticRoute) (err error)
 // a static route of the same length.
 func (w *walker) selectRoute(in *routerPort, dst netip.Addr) (*routerPort, netip.Addr) {
 	out, longest := in.router.findConnectedRoute(in, dst)
+	if w.opts.IgnoreRoutes && out != nil && out.isExternal() {
+		return nil, dst
+	}
 	var group []staticRoute
 	for _, route := range in.router.routes {
 		switch bits := route.prefix.Bits(); {
@@ -55,6 +58,9 @@ func (w *walker) selectRoute(in *routerPort, dst netip.Addr) (*routerPort, netip
 	}
 	route := group[max(0, slices.IndexFunc(group, func(r staticRoute) bool { return r.nextHop == w.opts.NextHop }))]
 	w.verdict.Route, w.verdict.NextHop = route.row, route.nextHop
+	if name := route.row.OutputPort; name != nil {
+		return w.network.routerPorts[*name], route.nextHop
+	}
 	out, _ = in.router.findConnectedRoute(in, route.nextHop)
 	return out, route.nextHop
 }

@@ -7,12 +7,26 @@ import (
 	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
 // Agrees reports whether v is consistent with a verdict from ovn-trace. ovn-trace does not report
 // why a packet was dropped, so all causes are treated as equal.
 func (v Verdict) Agrees(ovn Verdict) bool {
+	if (v.Outcome == api.OutcomeDelivered || v.Outcome == api.OutcomeForwarded) && !slices.Equal(v.listNATAddresses(), ovn.listNATAddresses()) {
+		return false
+	}
 	return normalizeDrop(v.Outcome) == normalizeDrop(ovn.Outcome) && v.Routed == ovn.Routed && slices.Equal(v.Ports, ovn.Ports)
+}
+
+// listNATAddresses returns the results of all translations except load balancing.
+func (v Verdict) listNATAddresses() (addrs []netip.Addr) {
+	for _, t := range v.Translations {
+		if t.To.Port() == 0 {
+			addrs = append(addrs, t.To.Addr())
+		}
+	}
+	return addrs
 }
 
 func normalizeDrop(o api.Outcome) api.Outcome {
@@ -23,35 +37,37 @@ func normalizeDrop(o api.Outcome) api.Outcome {
 }
 
 // ParseSummary converts the output of ovn-trace --summary to a Verdict. router is the name of the
-// logical router, and sender is the name of the input port.
+// VPC's router, and sender is the name of the input port. Parsing ends when the packet leaves a
+// gateway, because ovn-trace may follow it into another VPC.
 //
 // If the packet was tracked, a router reply that reaches the sender's egress pipeline counts as
 // received. ovn-trace may show a drop there, because it treats the reply as a new connection.
 func ParseSummary(summary, router, sender string) (v Verdict) {
 	var stack, outputs []string
-	tracked, replied := false, false
+	tracked := false
 	for line := range strings.Lines(summary) {
 		line = strings.TrimSpace(line)
-		opensBlock := strings.HasSuffix(line, "{")
-		inRouter := currentDatapath(stack) == router
+		opensBlock, datapath := strings.HasSuffix(line, "{"), currentDatapath(stack)
+		inRouter := datapath == router || strings.HasPrefix(datapath, translate.GatewayName(router, ""))
 		v.Routed = v.Routed || inRouter
+		v.parseAssignment(line, inRouter)
 		switch {
 		case strings.HasPrefix(line, "reject {"):
 			v.Outcome = api.OutcomeRejected
 			return v
-		case strings.HasPrefix(line, "ct_next(ct_state="):
-			tracked = tracked || !replied
+		case strings.HasPrefix(line, "ct_next(ct_state=") || opensBlock && strings.HasPrefix(line, "ct_lb"):
+			tracked = tracked || !v.Replied
 		case opensBlock && (strings.HasPrefix(line, "arp {") || strings.HasPrefix(line, "nd_ns {")):
 			v.Outcome = api.OutcomeNoHost
 			return v
-		case inRouter && (strings.HasPrefix(line, "reg0 = ") || strings.HasPrefix(line, "xxreg0 = ")):
-			// For a connected network the value is a field name, which leaves NextHop invalid.
-			_, value, _ := strings.Cut(strings.TrimSuffix(line, ";"), " = ")
-			v.NextHop, _ = netip.ParseAddr(value)
 		case inRouter && (opensBlock && isRouterReply(line) || isEchoReply(line)):
-			replied = true
-		case replied && tracked && strings.HasPrefix(line, "egress(") && strings.Contains(line, fmt.Sprintf("outport=%q", sender)):
+			v.Replied = true
+		case v.Replied && (leavesGateway(line, router) ||
+			tracked && strings.HasPrefix(line, "egress(") && strings.Contains(line, fmt.Sprintf("outport=%q", sender))):
 			v.Outcome = api.OutcomeAnswered
+			return v
+		case leavesGateway(line, router):
+			v.Outcome = api.OutcomeForwarded
 			return v
 		case strings.HasPrefix(line, "/* output to ") && strings.Contains(line, `type "" */`):
 			outputs = append(outputs, firstQuoted(line))
@@ -67,12 +83,39 @@ func ParseSummary(summary, router, sender string) (v Verdict) {
 	switch {
 	case len(outputs) == 0:
 		v.Outcome = api.OutcomeDropped
-	case replied:
+	case v.Replied:
 		v.Outcome = api.OutcomeAnswered
 	default:
 		v.Outcome, v.Ports = api.OutcomeDelivered, outputs
 	}
 	return v
+}
+
+// parseAssignment records an action that selects a next hop, an output port, backends or a NAT address.
+func (v *Verdict) parseAssignment(line string, inRouter bool) {
+	name, value, _ := strings.Cut(line, "=")
+	value, _, _ = strings.Cut(value, ";")
+	value, _, _ = strings.Cut(strings.TrimSpace(value), ")")
+	switch {
+	case inRouter && (name == "reg0 " || name == "xxreg0 "):
+		// For a connected network the value is a field name, which leaves NextHop invalid.
+		v.NextHop, _ = netip.ParseAddr(value)
+	case name == "outport ":
+		v.lastPort = firstQuoted(value)
+	case strings.HasSuffix(name, "(backends"):
+		v.candidates = strings.Split(value, ",")
+	case strings.HasPrefix(name, "ct_snat") || strings.HasPrefix(name, "ct_dnat"):
+		if a, err := netip.ParseAddr(value); err == nil {
+			v.Translations = append(v.Translations, Translation{Source: strings.HasSuffix(name, ".src"), To: netip.AddrPortFrom(a, 0)})
+		}
+	}
+}
+
+// leavesGateway reports whether a line starts the egress pipeline of an external switch for a
+// packet from one of the VPC's gateways.
+func leavesGateway(line, vpc string) bool {
+	return strings.HasPrefix(line, `egress(dp="`+translate.ExternalSwitchName("")) &&
+		strings.Contains(line, `inport="`+translate.GatewayName(vpc, ""))
 }
 
 // isRouterReply reports whether a line starts an action that generates an error or reset packet.

@@ -13,12 +13,16 @@ import (
 
 // WalkOptions specifies where a packet enters the network and how it is routed.
 type WalkOptions struct {
-	// Port names a guest's switch port, or a router port for a packet from outside the VPC.
+	// Port names a guest's switch port, a localnet port or a router port.
 	Port string `json:"port"`
 	// NextHop selects a member of an ECMP group. The default is any member.
 	NextHop netip.Addr `json:"nextHop,omitzero"`
-	// IgnoreRoutes disables static routes.
+	// IgnoreRoutes disables static routes and the routes to external networks.
 	IgnoreRoutes bool `json:"ignoreRoutes,omitempty"`
+	// Backend selects a load balancer's backend by its index. See Verdict.Backends.
+	Backend int `json:"backend,omitempty"`
+	// IgnoreACL disables the ACL row with this UUID.
+	IgnoreACL string `json:"ignoreACL,omitempty"`
 }
 
 // Step describes an ACL or router policy that matched a packet.
@@ -43,6 +47,18 @@ type Verdict struct {
 	// Route and NextHop are set if the packet, or the router's reply, takes a static route.
 	Route   *nbdb.LogicalRouterStaticRoute `json:"-"`
 	NextHop netip.Addr                     `json:"nextHop,omitzero"`
+	// Replied is true if a router generated a reply, whose outcome the verdict describes.
+	Replied bool `json:"replied,omitempty"`
+	// Translations are in path order.
+	Translations []Translation `json:"-"`
+	// Balancer is set if the packet matches a VIP, and Backends is the number of the VIP's backends.
+	Balancer *nbdb.LoadBalancer `json:"-"`
+	Backends int                `json:"backends,omitempty"`
+	// Packet is the packet as it arrives at a guest's port or leaves a gateway.
+	Packet match.Packet `json:"-"`
+
+	lastPort   string   // the last output port; Walk records only those of guests
+	candidates []string // the backends that ovn-trace chose from
 }
 
 // PortSecurity is the Reason for a packet that port security drops.
@@ -54,6 +70,9 @@ const (
 	toLport   = "to-lport"
 	policy    = "policy"
 )
+
+// afterLB is the option that moves a from-lport ACL behind load balancing, and the name of that stage.
+const afterLB = "apply-after-lb"
 
 // Walk builds a Network from state and calls [Network.Walk].
 func Walk(state *nbdb.State, opts WalkOptions, p match.Packet) (Verdict, error) {
@@ -68,12 +87,12 @@ func Walk(state *nbdb.State, opts WalkOptions, p match.Packet) (Verdict, error) 
 // error if the starting port does not exist, or if a row on the path has an invalid or unsupported
 // match or action.
 func (n *Network) Walk(opts WalkOptions, p match.Packet) (Verdict, error) {
-	w := &walker{opts: opts}
+	w := &walker{network: n, opts: opts}
 	var outcome api.Outcome
-	if sender, ok := n.guestPorts[opts.Port]; ok {
+	if sender, ok := n.switchPorts[opts.Port]; ok {
 		outcome = w.receiveFromGuest(sender, p)
 	} else if rp, ok := n.routerPorts[opts.Port]; ok {
-		outcome = w.routePacket(rp, p, nil)
+		outcome = w.routePacket(rp, p)
 	} else {
 		return Verdict{}, fmt.Errorf("guest or router port %q not found", opts.Port)
 	}
@@ -90,7 +109,9 @@ func (n *Network) Walk(opts WalkOptions, p match.Packet) (Verdict, error) {
 
 // walker holds the state of one call to Walk.
 type walker struct {
+	network *Network
 	opts    WalkOptions
+	tracked *switchPort // the port that has a conntrack entry for the packet, or nil
 	verdict Verdict
 	err     error
 }
@@ -100,7 +121,7 @@ func (w *walker) dropPacket(reason string) api.Outcome {
 	return api.OutcomeDropped
 }
 
-// receiveFromGuest runs the switch's ingress pipeline for a packet from a guest.
+// receiveFromGuest runs the switch's ingress pipeline for a packet from a guest or a physical network.
 func (w *walker) receiveFromGuest(from *switchPort, p match.Packet) api.Outcome {
 	if isFalse(from.row.Enabled) {
 		return w.dropPacket("the port is disabled")
@@ -114,14 +135,23 @@ func (w *walker) receiveFromGuest(from *switchPort, p match.Packet) api.Outcome 
 		return outcome
 	}
 	if from.sw.stateful && action != "allow-stateless" {
-		return w.switchFrame(from, p, from)
+		w.tracked = from
+		vip := p.Dst
+		if !w.balancePacket(from.sw.balancers, &p, true) {
+			return api.OutcomeRejected
+		}
+		if p.Dst != vip && p.Dst == p.Src {
+			return w.returnToSender(from, p, vip)
+		}
 	}
-	return w.switchFrame(from, p, nil)
+	if outcome, stopped := terminalOutcome(w.applyACLs(from.sw, afterLB, from.row.Name, p)); stopped {
+		return outcome
+	}
+	return w.switchFrame(from, p)
 }
 
-// switchFrame forwards a frame by its destination MAC. tracked is the port that has a conntrack
-// entry for the packet, or nil.
-func (w *walker) switchFrame(from *switchPort, p match.Packet, tracked *switchPort) api.Outcome {
+// switchFrame forwards a frame by its destination MAC.
+func (w *walker) switchFrame(from *switchPort, p match.Packet) api.Outcome {
 	flood := matchesPredicate(match.EthMcast, p)
 	unknown := !slices.ContainsFunc(from.sw.ports, func(to *switchPort) bool {
 		return to.hasMAC(p.EthDst) || to.hasRouterMAC(p.EthDst)
@@ -130,15 +160,16 @@ func (w *walker) switchFrame(from *switchPort, p match.Packet, tracked *switchPo
 	for _, to := range from.sw.ports {
 		switch {
 		case to == from:
-		case to.routerPort != nil && (flood || to.routerPort.mac == p.EthDst):
-			outcomes[w.deliverToRouter(to, p, tracked)] = true
+		case to.routerPort != nil && (flood || to.hasRouterMAC(p.EthDst)):
+			outcomes[w.deliverToRouter(to, p)] = true
 		case to.routerPort == nil && (flood || to.hasMAC(p.EthDst) || unknown && slices.Contains(to.row.Addresses, "unknown")):
 			outcomes[w.deliverToGuest(to, p)] = true
 		}
 	}
 	// The copies of a flooded frame can have different outcomes. Report the most successful.
 	for _, o := range []api.Outcome{
-		api.OutcomeDelivered, api.OutcomeAnswered, api.OutcomeRejected, api.OutcomeNoHost, api.OutcomeNoRoute, api.OutcomeDropped,
+		api.OutcomeDelivered, api.OutcomeForwarded, api.OutcomeAnswered,
+		api.OutcomeRejected, api.OutcomeNoHost, api.OutcomeNoRoute, api.OutcomeDropped,
 	} {
 		if outcomes[o] {
 			return o
@@ -153,6 +184,7 @@ func (w *walker) deliverToGuest(to *switchPort, p match.Packet) api.Outcome {
 		return w.dropPacket("the port is disabled")
 	}
 	p.Outport = to.row.Name
+	w.verdict.Packet, w.verdict.lastPort = p, to.row.Name
 	if outcome, stopped := terminalOutcome(w.applyACLs(to.sw, toLport, to.row.Name, p)); stopped {
 		return outcome
 	}
@@ -164,31 +196,39 @@ func (w *walker) deliverToGuest(to *switchPort, p match.Packet) api.Outcome {
 }
 
 // deliverToRouter runs the switch's egress pipeline for a router port, and then routes the packet.
-func (w *walker) deliverToRouter(to *switchPort, p match.Packet, tracked *switchPort) api.Outcome {
+func (w *walker) deliverToRouter(to *switchPort, p match.Packet) api.Outcome {
 	p.Outport = to.row.Name
 	if outcome, stopped := terminalOutcome(w.applyACLs(to.sw, toLport, to.row.Name, p)); stopped {
 		return outcome
 	}
-	return w.routePacket(to.routerPort, p, tracked)
+	return w.routePacket(to.routerPort, p)
 }
 
 // receiveFromRouter runs the switch's ingress pipeline for a routed packet, and then delivers it.
 func (w *walker) receiveFromRouter(rp *routerPort, to *switchPort, p match.Packet) api.Outcome {
 	p.Inport, p.Outport = rp.peer.row.Name, ""
-	if outcome, stopped := terminalOutcome(w.applyACLs(rp.peer.sw, fromLport, rp.peer.row.Name, p)); stopped {
+	if outcome, stopped := w.filterRoutedPacket(rp.peer, p); stopped {
 		return outcome
 	}
 	return w.deliverToGuest(to, p)
 }
 
+// filterRoutedPacket applies both from-lport stages to a packet that a router sends to a switch.
+func (w *walker) filterRoutedPacket(from *switchPort, p match.Packet) (outcome api.Outcome, stopped bool) {
+	if outcome, stopped = terminalOutcome(w.applyACLs(from.sw, fromLport, from.row.Name, p)); stopped {
+		return outcome, true
+	}
+	return terminalOutcome(w.applyACLs(from.sw, afterLB, from.row.Name, p))
+}
+
 // applyACLs returns the action of the first matching ACL row. OVN's default is to allow.
-func (w *walker) applyACLs(sw *logicalSwitch, direction, portName string, p match.Packet) (action string) {
+func (w *walker) applyACLs(sw *logicalSwitch, stage, portName string, p match.Packet) (action string) {
 	if bypassesACLs(p) {
 		return "allow"
 	}
-	for _, row := range sw.acls[direction] {
-		if w.evalMatch(row.Match, p, "ACL", row.UUID) {
-			w.addStep(Step{sw.name, direction, portName, row.ExternalIDs[nbdb.KeyPrefix+"key"], row.Priority, row.Match, row.Action, row.UUID})
+	for _, row := range sw.acls[stage] {
+		if row.UUID != w.opts.IgnoreACL && w.evalMatch(row.Match, p, "ACL", row.UUID) {
+			w.addStep(Step{sw.name, row.Direction, portName, row.ExternalIDs[nbdb.KeyPrefix+"key"], row.Priority, row.Match, row.Action, row.UUID})
 			return row.Action
 		}
 	}
@@ -242,7 +282,7 @@ func (p *switchPort) hasMAC(mac [6]byte) bool {
 
 // hasRouterMAC reports whether p connects to a router port with the given MAC.
 func (p *switchPort) hasRouterMAC(mac [6]byte) bool {
-	return p.routerPort != nil && p.routerPort.mac == mac
+	return p.routerPort != nil && p.routerPort.acceptsMAC(mac)
 }
 
 // maySend reports whether port security allows the guest to send the packet (ovn-nb(5),

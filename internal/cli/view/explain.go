@@ -11,7 +11,7 @@ import (
 func (p *Printer) PrintExplanations(explanations []api.Explanation) {
 	rows := [][]string{{"ROW", "TABLE", "RESOURCE", "DETAIL", "SOURCE"}}
 	for _, e := range explanations {
-		detail, source := cmp.Or(e.Name, e.Key), ""
+		detail, source := cmp.Or(e.Description, e.Name, e.Key), ""
 		if e.Decision != nil {
 			detail = e.Decision.Name() + ": " + string(e.Decision.Action)
 		}

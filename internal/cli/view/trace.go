@@ -2,6 +2,7 @@ package view
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
@@ -39,7 +40,11 @@ func (p *Printer) printTracePath(path api.TracePath) {
 	if path.Passes {
 		color = green
 	}
-	p.Printf("\n%s -> %s  %s: %s", formatEndpoint(path.From), formatEndpoint(path.To), path.Packet, p.colorize(color, formatOutcome(path)))
+	to := formatEndpoint(path.To)
+	if path.Target != nil {
+		to += " -> " + formatEndpoint(*path.Target)
+	}
+	p.Printf("\n%s -> %s  %s: %s", formatEndpoint(path.From), to, path.Packet, p.colorize(color, formatOutcome(path)))
 	if path.Pairs > 1 {
 		p.Printf(" (1 of %d equivalent pairs)", path.Pairs)
 	}
@@ -50,7 +55,7 @@ func (p *Printer) printTracePath(path api.TracePath) {
 		for _, hop := range hops {
 			reason := hop.Text
 			if hop.Decision != nil {
-				reason = hop.Decision.String()
+				reason = strings.TrimSuffix(hop.Decision.String()+": "+hop.Text, ": ")
 			}
 			rows = append(rows, []string{direction, hop.Location, hop.Chassis, hop.Verdict, reason})
 		}
@@ -70,6 +75,8 @@ func (p *Printer) printOVNVerdict(path api.TracePath) {
 	switch {
 	case path.OVN.Agrees && isAllowedToOutside(path):
 		outcome = "reaches the router"
+	case path.OVN.Agrees && path.Outcome == api.OutcomeNoHost && path.To.Resource != "":
+		outcome = "reaches no attachment"
 	case path.OVN.Outcome == api.OutcomeDropped && path.OVN.Routed:
 		outcome += " at or after the router"
 	}
@@ -100,6 +107,8 @@ func formatEndpoint(e api.TraceEndpoint) string {
 	switch {
 	case e.Attachment != "":
 		return fmt.Sprintf("%s %s", e.Attachment, e.Address)
+	case e.Resource != "":
+		return fmt.Sprintf("%s %s", e.Resource, e.Address)
 	case e.Tier == "":
 		return "outside " + e.Address
 	}

@@ -55,5 +55,5 @@ func explainSkip(r *api.CrossCheckResult) string {
 	if r.Total > 0 {
 		return "the source and the destination are the same port"
 	}
-	return "an endpoint has no attachment, or the traffic cannot be traced"
+	return "an endpoint has no attachment, or the traffic uses a gateway or NAT or cannot be traced"
 }

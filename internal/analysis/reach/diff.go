@@ -65,7 +65,7 @@ func Diff(before, after *Policy, by api.EndpointKind) *api.Difference {
 		sources[len(sources)-1] = &endpointVersions{before: &outside, after: &outside}
 	}
 	destinations := slices.Concat(sources, matchEndpoints(before.listRouted(by), after.listRouted(by)),
-		matchEndpoints(before.listFloating(by), after.listFloating(by)))
+		matchFloating(before, after, by))
 	for _, to := range destinations {
 		to.unchanged = to.isUnchanged()
 	}

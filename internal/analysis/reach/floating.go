@@ -109,6 +109,30 @@ func (p *Policy) listFloating(by api.EndpointKind) (floating []*endpoint) {
 	return floating
 }
 
+// matchFloating pairs the floating endpoints of two policies. A floating IP that moves between the
+// guests of one endpoint counts as removed and added, because its traffic now reaches another guest.
+func matchFloating(before, after *Policy, by api.EndpointKind) []*endpointVersions {
+	matched := matchEndpoints(before.listFloating(by), after.listFloating(by))
+	for _, v := range matched {
+		if v.before == nil || v.after == nil {
+			continue
+		}
+		var moved []netip.Addr
+		for _, t := range after.findTargets(v.after.owner) {
+			if t.isFloating() && v.before.dstAddrs.addrs.Contains(t.address) && before.frontends[t.address].targets[0].private != t.private {
+				moved = append(moved, t.address)
+			}
+		}
+		if len(moved) > 0 {
+			kept, removed := *v.before, *v.before
+			removed.dstAddrs.addrs = newHostSpace(moved...).addrs
+			kept.dstAddrs.addrs = subtractAddrs(kept.dstAddrs.addrs, removed.dstAddrs.addrs)
+			v.before, matched = &kept, append(matched, &endpointVersions{before: &removed})
+		}
+	}
+	return matched
+}
+
 // findBypassable returns the headers for which a floating IP could give a guest additional access:
 // those that are blocked between some of the private addresses.
 func (ev *evaluator) findBypassable(from, to *endpoint) (blocked traffic.Set) {

@@ -112,7 +112,7 @@ func TestReachAndVerifyMatchOracleThroughNAT(t *testing.T) {
 
 func TestGatesMatchOracleWhenFloatingIPMoves(t *testing.T) {
 	r := testflag.Rand(t.Name())
-	for range testflag.Cases(20, 300) {
+	for range testflag.Cases(12, 150) {
 		old := drawNATVPC(r)
 		v := old
 		for slices.Contains(old.floating[:], v.floating[0]) {

@@ -177,7 +177,7 @@ func (e *Engine) Validate(ctx context.Context, set *model.Set) (found diag.Diagn
 }
 
 // Preview implements analysis.Source. It returns an *api.CorruptError if the
-// structure of a requested VPC has a corrupt record.
+// structure of a requested VPC has a corrupt record, and warns about its other corrupt records.
 func (e *Engine) Preview(ctx context.Context, set *model.Set, vpc string) (graph *model.Graph, warnings diag.Diagnostics, err error) {
 	resources := cmp.Or(set, &model.Set{}).Resources
 	selection := selectScopes(append(idsOf(resources), model.VPCID(vpc)))
@@ -185,19 +185,18 @@ func (e *Engine) Preview(ctx context.Context, set *model.Set, vpc string) (graph
 	err = e.store().Read(ctx, selection, func(snap *store.Snapshot) (err error) {
 		graph, warnings, err = plan.Preview(ctx, e.NB, snap, plan.Request{Mutations: e.putMutations(resources), Operation: api.OperationApply,
 			Manager: e.Manager, Repair: true, UnknownChassis: e.chassisChecker(ctx)})
-		return cmp.Or(snap.CheckKnown(), requireStructure(snap, graph, selection), err)
+		warnings = append(warnings, findCorrupt(snap, graph, selection, model.Runtime)...)
+		return cmp.Or(snap.CheckKnown(), plan.CorruptError(findCorrupt(snap, graph, selection, model.Versioned)), err)
 	})
 	return graph, warnings, err
 }
 
-// requireStructure returns an *api.CorruptError if the graph lacks a Versioned
-// resource of the selected scopes because its record is unreadable.
-func requireStructure(snap *store.Snapshot, graph *model.Graph, selection store.Selection) error {
-	var corrupt diag.Diagnostics
+// findCorrupt reports the resources of the selected scopes that the graph lacks because their records are unreadable.
+func findCorrupt(snap *store.Snapshot, graph *model.Graph, selection store.Selection, l model.Lifecycle) (corrupt diag.Diagnostics) {
 	for _, id := range snap.CorruptIDs() {
-		if id.Kind.Lifecycle() == model.Versioned && graph.Get(id) == nil && (selection.All || slices.Contains(selection.Scopes, id.Scope())) {
+		if id.Kind.Lifecycle() == l && graph.Get(id) == nil && (selection.All || slices.Contains(selection.Scopes, id.Scope())) {
 			corrupt = append(corrupt, plan.CorruptRecord(id, snap.Corrupt[id]))
 		}
 	}
-	return plan.CorruptError(corrupt)
+	return corrupt
 }

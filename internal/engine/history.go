@@ -122,7 +122,7 @@ func (b *rollback) buildPlan(ctx context.Context, snap *store.Snapshot, r plan.R
 	if err != nil {
 		return nil, err
 	}
-	if err := requireStructure(snap, state, b.selection); err != nil {
+	if err := plan.CorruptError(findCorrupt(snap, state, b.selection, model.Versioned)); err != nil {
 		return nil, err
 	}
 	for _, old := range model.Structure(state, b.vpc) {

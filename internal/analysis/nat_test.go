@@ -120,7 +120,8 @@ func TestGatesMatchOracleWhenFloatingIPMoves(t *testing.T) {
 		}
 		before, _ := previewPolicy(t, old.String())
 		after, _ := previewPolicy(t, v.String())
-		c := analysis.Change{VPC: "shop", Before: before, After: after, Changed: []model.ID{{Kind: model.KindFloatingIP, VPC: "shop", Name: "f0"}}}
+		c := analysis.Change{VPC: "shop", Before: before, After: after,
+			Changed: []model.ID{{Kind: model.KindFloatingIP, VPC: "shop", Name: "f0"}}}
 		diff, _ := analysis.DiffReach(c)
 		for _, p := range listNATProbes(slices.Concat(natClients, listGuestAddresses())) {
 			_, worked := old.send(p.src, p.dst, p.port)

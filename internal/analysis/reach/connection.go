@@ -65,7 +65,8 @@ func (g *gateway) explainOutboundLoss(from *endpoint, f traffic.Family) string {
 	if len(lost.Ranges()) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("gateway %s has no SNAT, floating IP or routed tier for %s", g.Gateway.Metadata.Name, from.srcAddrs.describeSubset(lost))
+	return fmt.Sprintf("gateway %s has no SNAT, floating IP or routed tier for %s",
+		g.Gateway.Metadata.Name, from.srcAddrs.describeSubset(lost))
 }
 
 func (c connection) restrictSources(sources *netipx.IPSet, f traffic.Family) connection {

@@ -59,7 +59,8 @@ func shiftPorts(headers traffic.Set, offset int) (shifted traffic.Set) {
 // addNAT adds gateways, services and floating IPs. It omits those whose network is unknown or whose
 // addresses are not allocated, so that files can be linted offline.
 func (b *policyBuilder) addNAT(resources []*model.Resource) error {
-	if !slices.ContainsFunc(resources, func(r *model.Resource) bool { return r.Kind == model.KindGateway || r.Kind == model.KindLoadBalancer }) {
+	enablesNAT := func(r *model.Resource) bool { return r.Kind == model.KindGateway || r.Kind == model.KindLoadBalancer }
+	if !slices.ContainsFunc(resources, enablesNAT) {
 		return nil
 	}
 	p, view := b.policy, model.NewGraph(resources...)

@@ -109,6 +109,10 @@ func checkInterfaceID(text string) error {
 		return diag.NewError(diag.Quote(text)+" is reserved for router ports",
 			"choose an ID that is not of the form VPC/TIER/gw or VPC/TIER/rtr")
 	}
+	if len(parts) == 2 && strings.HasPrefix(parts[0], "external.") && parts[1] == "localnet" {
+		return diag.NewError(diag.Quote(text)+" is reserved for an external network",
+			"choose an ID that is not of the form external.NAME/localnet")
+	}
 	return checkPortNameNotReserved(text)
 }
 

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"net/netip"
+	"slices"
+	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/model/internal/iputil"
@@ -34,7 +36,9 @@ func (a *Allocator) allocateExternalAddress(r *Resource, field, name string, fam
 	for _, family := range families {
 		if pools := network.Spec.(*ExternalNetworkSpec).poolsOf(family); len(pools) > 0 {
 			addr, err = a.pickAddress(r, network.ID(), pools, func(addr netip.Addr) bool {
-				return a.isTaken(r, externalAddressClaim(r, name, addr, field))
+				// A gateway whose record was lost gets its address again, even if port forwards share it.
+				c := externalAddressClaim(r, name, addr, field)
+				return a.isTaken(r, c) && !slices.ContainsFunc(a.Held[r.ID()], func(held string) bool { return strings.HasSuffix(held, c.Key()) })
 			})
 			break
 		}
@@ -126,7 +130,7 @@ func (p publicAddress) claim(r *Resource) Claim {
 	return externalAddressClaim(r, p.network, p.address, "spec.address")
 }
 
-// validateRelations returns the public gateway and its network, or nils if either is unusable.
+// validateRelations returns the public gateway and its network. Each is nil if it is unusable.
 func (p publicAddress) validateRelations(v *Validator, r *Resource) (gateway, network *Resource) {
 	gateway = PublicGateway(v.view, r.Scope())
 	if gateway == nil && (v.Complete == nil || v.Complete(r.Scope())) && v.view.Get(VPCID(r.Scope())) != nil {
@@ -143,7 +147,10 @@ func (p publicAddress) validateRelations(v *Validator, r *Resource) (gateway, ne
 		v.reject(fieldRef{r, "spec.network"}, "", "must be the network of the public gateway, "+spec.Network, "remove the field")
 	}
 	if network = getNetwork(v.view, spec.Network); network == nil {
-		return nil, nil
+		if id := NetworkID(spec.Network); !isInput(gateway) && v.view.Get(id) == nil { // its record is lost
+			v.reportMissing(fieldRef{r, "spec.network"}, id)
+		}
+		return gateway, nil
 	}
 	at, family := fieldRef{r, "spec.address"}, familyOf(p.address)
 	validateExternalAddress(v, at, p.address, network)

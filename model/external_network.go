@@ -28,7 +28,7 @@ type ExternalNetworkSpec struct {
 	PhysicalNetwork        string         `json:"physicalNetwork" doc:"Name of the network in ovn-bridge-mappings on the gateway chassis. Required."`
 	VLAN                   int            `json:"vlan,omitempty" doc:"VLAN ID, 1 to 4094. Default: untagged."`
 	CIDRs                  []netip.Prefix `json:"cidrs" doc:"IPv4 and IPv6 subnets of the network. Required."`
-	Gateways               []netip.Addr   `json:"gateways" doc:"Addresses of the upstream routers, at most one per subnet. Default: the first host address of each subnet."`
+	Gateways               []netip.Addr   `json:"gateways,omitempty" doc:"Addresses of the upstream routers, at most one per subnet. Default: the first host address of each subnet."`
 	Pools                  []AddrRange    `json:"pools,omitzero" doc:"Addresses or ranges (FIRST-LAST) that VPCs may use. Default: all host addresses except the upstream routers."`
 	Chassis                []string       `json:"chassis" doc:"System IDs of the chassis that are connected to the network and can host gateways. Failover needs at least two. Required."`
 	RoutablePrefixes       []netip.Prefix `json:"routablePrefixes,omitempty" doc:"Address space in which tiers may be routed to the network without NAT. Default: none."`

@@ -134,8 +134,9 @@ func (s *FloatingIPSpec) validateTarget(v *Validator, r, attachment, gateway *Re
 	}
 	// Replies to direct connections would leave with the floating IP as their source.
 	if uplink := UplinkOf(v.view, gateway); uplink != nil && iputil.FindPrefix(uplink.RoutedPrefixes(), target) >= 0 {
+		tier := cmp.Or(v.view.Get(r.siblingID(KindTier, spec.Tier)), attachment)
 		v.rejectFirstInput(fmt.Sprintf("%s is routed by %s, so it cannot be the target of %s", target, gateway.ID(), r.ID()),
-			"use either the floating IP or routedTiers", at, fieldRef{gateway, "spec.routedTiers"}, addresses)
+			"use either the floating IP or routedTiers", at, fieldRef{gateway, "spec.routedTiers"}, addresses, fieldRef{tier, "spec.cidrs"})
 	}
 }
 

@@ -40,7 +40,7 @@ func (t *GatewayType) UnmarshalText(text []byte) (err error) {
 // normalization, SNAT is not nil. See [Uplink] for the values that follow from the spec.
 type GatewaySpec struct {
 	Network     string         `json:"network" doc:"Name of the ExternalNetwork. Required and immutable."`
-	Type        GatewayType    `json:"type" doc:"public for the VPC's default route and public addresses, or private for specific routes. A VPC can have one public gateway. Immutable. Default: public."`
+	Type        GatewayType    `json:"type,omitempty" doc:"public for the VPC's default route and public addresses, or private for specific routes. A VPC can have one public gateway. Immutable. Default: public."`
 	Addresses   []netip.Addr   `json:"addresses,omitempty" doc:"The gateway's addresses in the network's pools, at most one per IP family. Default: one allocated address for each family that has a pool."`
 	SNAT        *bool          `json:"snat,omitempty" doc:"If true, outgoing IPv4 connections of tiers that are not routed use the gateway's address. Default: true for public, false for private."`
 	RoutedTiers []string       `json:"routedTiers,omitzero" doc:"Tiers that are reached without NAT. Their prefixes must be in the network's routablePrefixes. Default: all tiers for a private gateway without SNAT, otherwise none."`

@@ -155,10 +155,13 @@ func (g gatewayValidator) checkRoutes() {
 
 func (g gatewayValidator) checkRoutedTiers() {
 	at := fieldRef{g.Gateway, "spec.routedTiers"}
-	// Reading other VPCs is expensive and conflicts with their writers, so it is needed only for new prefixes.
+	changed := !Equal(g.v.Previous(g.Gateway.ID()), g.Gateway)
 	takenByOthers := sync.OnceValue(g.collectPrefixesOfOtherVPCs)
 	for _, tier := range g.routedTiers() {
 		prefixes, cidrs := g.routedPrefixesOf(tier), fieldRef{tier, "spec.cidrs"}
+		// Reading other VPCs and floating IPs conflicts with their writers, so only new prefixes do it.
+		previous := g.v.Previous(tier.ID())
+		renumbered := previous == nil || !slices.Equal(previous.Spec.(*TierSpec).CIDRs, tier.Spec.(*TierSpec).CIDRs)
 		if len(prefixes) == 0 && !g.Spec.routesAllTiers() {
 			g.v.rejectFirstInput(fmt.Sprintf("%s and %s have no IP family in common", tier.ID(), g.Gateway.ID()),
 				"add an address to the gateway, or remove the tier from spec.routedTiers", at, cidrs)
@@ -168,19 +171,26 @@ func (g gatewayValidator) checkRoutedTiers() {
 				g.v.rejectFirstInput(fmt.Sprintf("%s routes %s of %s, which is outside the routablePrefixes of %s",
 					g.Gateway.ID(), p, tier.ID(), g.network.ID()), "add the prefix to the network, or list only routable tiers in spec.routedTiers",
 					at, cidrs, fieldRef{g.network, "spec.routablePrefixes"})
-			} else if (isInput(g.Gateway) || isInput(tier)) && takenByOthers().OverlapsPrefix(p) {
+			} else if (changed || renumbered) && takenByOthers().OverlapsPrefix(p) {
 				g.v.rejectFirstInput(fmt.Sprintf("%s of %s overlaps a prefix that another VPC routes on %s", p, tier.ID(), g.network.ID()),
 					"use another prefix, or do not route the tier", at, cidrs)
 			}
 		}
 		g.checkNATIsKept(tier)
+		if renumbered && previous != nil { // floating IPs do not refer to their tier
+			for _, fip := range g.view.Referrers(g.Gateway.ID(), IndexOf(KindFloatingIP)) {
+				fip.Spec.validateRelations(g.v, fip)
+			}
+		}
 	}
 }
 
+// collectPrefixesOfOtherVPCs guards only the network's index, so that a plan names no other VPC. That
+// suffices, because a new routed prefix is at least a dependent update of its gateway.
 func (g gatewayValidator) collectPrefixesOfOtherVPCs() *netipx.IPSet {
 	var prefixes []netip.Prefix
 	for _, gateway := range g.view.Referrers(g.network.ID(), indexRoutedGateways) {
-		if other := UplinkOf(g.view, gateway); other != nil && gateway.Scope() != g.Gateway.Scope() {
+		if other := UplinkOf(cmp.Or(g.v.Untracked, g.view), gateway); other != nil && gateway.Scope() != g.Gateway.Scope() {
 			prefixes = append(prefixes, other.RoutedPrefixes()...)
 		}
 	}

@@ -17,7 +17,8 @@ const (
 	maxProbeThreshold = 100
 )
 
-// HealthCheck configures OVN's service monitor (ovn-nb(5), Load_Balancer_Health_Check).
+// HealthCheck configures OVN's service monitor (ovn-nb(5), Load_Balancer_Health_Check). Zero
+// values are omitted when it is encoded, so the server uses their defaults.
 type HealthCheck struct {
 	Interval           int           `json:"interval,omitempty" doc:"Seconds between probes. Default: 5."`
 	Timeout            int           `json:"timeout,omitempty" doc:"Seconds to wait for a response. Default: 3."`
@@ -105,7 +106,8 @@ func allocateProbeSources(a *Allocator, r *Resource, written *HealthCheck) (*Hea
 	family := familyOf(service.Address)
 	fits := func(source ProbeSource) bool {
 		tier := a.View.Get(r.siblingID(KindTier, source.Tier))
-		return tier != nil && family.contains(source.Address) && iputil.FindPrefix(tier.Spec.(*TierSpec).CIDRs, source.Address) >= 0
+		return tier != nil && family.contains(source.Address) && source.Address != service.Address &&
+			iputil.FindPrefix(tier.Spec.(*TierSpec).CIDRs, source.Address) >= 0
 	}
 	check := service.HealthCheck.withoutSources(func(s ProbeSource) bool { return !fits(s) && !slices.Contains(written.Sources, s) })
 	for _, backend := range service.Backends {
@@ -141,7 +143,8 @@ func validateProbeSources(v *Validator, r *Resource, s *LoadBalancerSpec) {
 			continue
 		}
 		for _, other := range List(v.view, r.Scope(), KindLoadBalancer) {
-			if used := other.Spec.(*LoadBalancerSpec).HealthCheck.Source(source.Tier); used.BitLen() == source.Address.BitLen() && used != source.Address {
+			used := other.Spec.(*LoadBalancerSpec).HealthCheck.Source(source.Tier)
+			if used.BitLen() == source.Address.BitLen() && used != source.Address {
 				v.reject(at, "", fmt.Sprintf("%s probes tier %s from %s", other.ID(), source.Tier, used), "use the same address")
 				break
 			}

@@ -87,7 +87,7 @@ func (v *Validator) checkTotal(r *Resource, total, limit int, noun string) {
 func (v *Validator) checkVPCSize(vpc string) {
 	for _, info := range registry() {
 		if r := v.lastCreated(vpc, info.Kind); r != nil && info.maxPerVPC > 0 {
-			v.checkTotal(r, v.view.Count(VPCID(vpc), IndexOf(info.Kind)), info.maxPerVPC, info.Kind.displayPlural())
+			v.checkTotal(r, v.view.Count(VPCID(vpc), IndexOf(info.Kind)), info.maxPerVPC, info.Kind.Noun()+"s")
 		}
 	}
 	if tier := v.lastInput(vpc, KindTier); tier != nil {

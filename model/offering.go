@@ -3,6 +3,7 @@ package model
 import (
 	"cmp"
 	"fmt"
+	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
@@ -25,12 +26,10 @@ type OfferingStatus struct {
 
 const ruleLimitField = "spec.limits.aclRules"
 
+// limitField returns the path of a kind's limit, such as spec.limits.vpcs or spec.limits.floatingIPs.
 func limitField(kind Kind) string {
-	name := kind.displayPlural()
-	if name != kind.Plural() { // an acronym
-		return "spec.limits." + kind.Plural()
-	}
-	return "spec.limits." + name[:1] + string(kind[1:]) + "s"
+	first, _, _ := strings.Cut(kind.Noun(), " ")
+	return "spec.limits." + strings.ToLower(first) + string(kind[len(first):]) + "s"
 }
 
 func (s *VPCOfferingSpec) setDefaults()         {}
@@ -104,7 +103,7 @@ func (v *Validator) checkQuotas(name string) {
 			cause = fieldRef{r, "metadata.name"}
 		}
 		v.checkQuota(offering, quota{limitField(kind), cause,
-			func() int { return v.view.Count(vpc.ID(), IndexOf(kind)) }, vpc.ID().String() + " would have %d " + kind.displayPlural()})
+			func() int { return v.view.Count(vpc.ID(), IndexOf(kind)) }, vpc.ID().String() + " would have %d " + kind.Noun() + "s"})
 	}
 	v.checkQuota(offering, quota{ruleLimitField, cmp.Or(v.ruleUsageCause(name), joining),
 		func() int { return ruleUsage(List(v.view, name, KindTier), List(v.view, name, KindACL)) },

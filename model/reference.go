@@ -95,6 +95,17 @@ func (r *Resource) ResolveRefs(v View) *Resource {
 	return r
 }
 
+// ResolveRefs replaces some of the graph's resources with the result of Resource.ResolveRefs.
+func (g *Graph) ResolveRefs(resources []*Resource) (resolved []*Resource) {
+	for i, r := range resources {
+		resolved = append(resolved, r.ResolveRefs(g))
+		if resolved[i] != r {
+			g.Put(resolved[i])
+		}
+	}
+	return resolved
+}
+
 // removeName returns a copy of the list without the name, or nil if nothing remains.
 func removeName(names []string, name string) (rest []string) {
 	for _, other := range names {

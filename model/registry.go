@@ -1,6 +1,7 @@
 package model
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -161,12 +162,14 @@ func (k Kind) Plural() string {
 	return info.Plural
 }
 
-// displayPlural returns the plural for messages. It keeps acronyms uppercase: "tiers", but "ACLs".
-func (k Kind) displayPlural() string {
-	if name := string(k); name == strings.ToUpper(name) {
-		return name + "s"
-	}
-	return k.Plural()
+// kindWord matches a word of a kind's name that is not an acronym.
+var kindWord = regexp.MustCompile(`[A-Z][a-z]+`)
+
+// Noun returns the kind's name for use in a sentence, such as "tier", "ACL" or "floating IP".
+// Appending "s" gives its plural.
+func (k Kind) Noun() string {
+	spaced := kindWord.ReplaceAllStringFunc(string(k), func(word string) string { return " " + strings.ToLower(word) + " " })
+	return strings.Join(strings.Fields(spaced), " ")
 }
 
 // Global reports whether the kind's resources have no metadata.vpc.

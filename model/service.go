@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
@@ -91,8 +92,14 @@ func validateService(v *Validator, r *Resource) {
 	s := ServiceOf(v.view, r)
 	for _, backend := range s.Backends {
 		id := r.siblingID(KindAttachment, backend.Name)
+		at, attachment := fieldRef{r, r.findRefField(id)}, v.view.Get(id)
 		if s.Address.IsValid() {
-			requireAddress(v, fieldRef{r, r.findRefField(id)}, v.view.Get(id), familyOf(s.Address))
+			requireAddress(v, at, attachment, familyOf(s.Address))
+		}
+		// OVN ends the port's name at the first colon, and would probe another port (ovn-nb(5), ip_port_mappings).
+		if s.HealthCheck != nil && strings.Contains(backend.Attachment.InterfaceID, ":") {
+			v.rejectFirstInput(fmt.Sprintf("%s cannot check the health of %s, whose interface ID contains ':'", r.ID(), id),
+				"use another interface ID, or remove the health check", at, fieldRef{attachment, "spec.interfaceID"})
 		}
 		if s.Tier == "" && isInput(r) {
 			rejectDistributedBackend(v, id)

@@ -238,7 +238,6 @@ func (s *TierSpec) status(r *Resource, v View, _ PortState) any {
 	}
 	virtual := claimedAddresses(r.ID(), v.Referrers(r.ID(), IndexOf(KindLoadBalancer)))
 	return &TierStatus{Attachments: len(attached), RouterMAC: MAC(ipam.RouterMAC(r.Metadata.VPC, s.Gateways)),
-
 		Prefixes: PrefixUsage(s, attached, virtual...)}
 }
 

@@ -22,7 +22,8 @@ type Validator struct {
 	SchemaVersion string
 	// UnknownChassis reports whether OVN certainly has no such chassis. It may be nil.
 	UnknownChassis func(name string) bool
-	// Untracked is the desired state without preconditions, for reads that only lead to warnings. It may be nil.
+	// Untracked is the desired state without preconditions, for reads that only lead to warnings or that
+	// another precondition covers. It may be nil.
 	Untracked View
 
 	input    map[string][]*Resource // by scope
@@ -47,7 +48,8 @@ func NewValidator(input []*Resource, previous func(ID) *Resource) *Validator {
 func Validate(set []*Resource, previous func(ID) *Resource, complete func(vpc string) bool) diag.Diagnostics {
 	v := NewValidator(slices.DeleteFunc(slices.Clone(set), func(r *Resource) bool { return !isInput(r) }), previous)
 	v.Complete = complete
-	return v.Validate(NewGraph(set...), set)
+	desired := NewGraph(set...)
+	return v.Validate(desired, desired.ResolveRefs(set))
 }
 
 // Validate checks some resources of the desired state: input resources, and the

@@ -163,6 +163,7 @@ func (e *Engine) Validate(ctx context.Context, set *model.Set) (found diag.Diagn
 		for _, r := range set.Resources {
 			desired.Put(r)
 		}
+		desired.ResolveRefs(set.Resources)
 		for _, scope := range selection.Scopes {
 			resources = append(resources, desired.InScope(scope)...)
 		}

@@ -120,9 +120,9 @@ func summarize(changes []api.ResourceChange) string {
 			}
 		}
 		for _, kind := range model.Kinds() {
-			noun := kind.Plural()
-			if counts[kind] == 1 {
-				noun = strings.ToLower(string(kind))
+			noun := strings.ToLower(kind.Noun())
+			if counts[kind] > 1 {
+				noun += "s"
 			}
 			if counts[kind] > 0 {
 				parts = append(parts, fmt.Sprintf("%c%d %s", "+~-"[i], counts[kind], noun))

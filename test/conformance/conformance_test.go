@@ -1,7 +1,8 @@
 // Package conformance_test takes every registered kind through its life cycle.
 //
 // A kind needs only testdata/KIND.txtar, with two versions of one resource in the
-// files "created" and "updated". They may refer to testdata/base.yaml.
+// files "created" and "updated". They may refer to testdata/base.yaml, and to
+// the resources in an optional third file.
 package conformance_test
 
 import (
@@ -190,8 +191,10 @@ func checkCascade(f *fixture) {
 	for _, ref := range f.requiredRefs() {
 		f.apply(f.base)
 		f.apply(f.created)
-		require.ErrorContains(f, f.delete(ref.To, false), "in use by")
-		require.NoError(f, f.delete(ref.To, true))
+		if !ref.Weak {
+			require.ErrorContains(f, f.delete(ref.To, false), "in use by")
+		}
+		require.NoError(f, f.delete(ref.To, !ref.Weak))
 		if r := f.get(); r != nil {
 			require.NotContains(f, r.Refs(), ref)
 		}
@@ -202,6 +205,9 @@ func checkCascade(f *fixture) {
 	require.NoError(f, f.delete(model.VPCID("shop"), true))
 	if f.id.Kind.Global() {
 		require.NoError(f, f.delete(f.id, true))
+	}
+	for _, shared := range model.ByVPC(f.base.Resources)[""] {
+		require.NoError(f, f.delete(shared.ID(), false))
 	}
 	require.Empty(f, f.rows(translate.Tables()...))
 	require.Len(f, f.rows(store.Table), 1, "only the format row remains")
@@ -251,6 +257,9 @@ func newFixture(t *testing.T, binary string, kind model.Kind) *fixture {
 	require.NoError(t, err)
 	sample, err := txtar.ParseFile("testdata/" + strings.ToLower(string(kind)) + ".txtar")
 	require.NoError(t, err, "every kind needs a sample")
+	for _, file := range sample.Files[2:] {
+		base = slices.Concat(base, []byte("---\n"), file.Data)
+	}
 	f.base, f.created, f.updated = f.load(base), f.load(sample.Files[0].Data), f.load(sample.Files[1].Data)
 	r := f.created.Resources[0]
 	r.Metadata.Description, r.Metadata.Annotations = "a described resource", map[string]string{"example.org/note": "two\nlines"}

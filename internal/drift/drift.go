@@ -169,9 +169,6 @@ func (d *detector) reportUnmanaged(ctx context.Context, c plan.Comparison) error
 	var edges []nbdb.Edge
 	for _, table := range translate.Tables() {
 		for _, row := range c.Rows.Rows(table) {
-			if id, labeled := translate.ResourceOf(row); labeled && id.Scope() != c.Scope {
-				continue // a Shared row that the scope only adds to
-			}
 			edges = append(edges, slices.DeleteFunc(nbdb.EdgesOf(row),
 				func(e nbdb.Edge) bool { return c.Rows.Get(e.TargetTable(), e.Target) != nil })...)
 		}

@@ -2,6 +2,7 @@ package plan
 
 import (
 	"context"
+	"fmt"
 	"reflect"
 	"slices"
 
@@ -55,9 +56,30 @@ func (p *scopePlanner) classifyAll(ctx context.Context) error {
 		again = false
 		for _, c := range p.affected {
 			c.chooseAction()
-			if c.action == api.ActionRepair && !c.repair {
+			if c.action != api.ActionRepair {
+				continue
+			}
+			if err := p.checkListedRecords(c); err != nil {
+				p.kept[c.id], again = err, true
+			} else if !c.repair {
 				c.repair, again = true, true
 			}
+		}
+	}
+	return nil
+}
+
+// checkListedRecords returns an error if a translation lists a kind of which a record is unreadable.
+// The rows of that resource are kept, so a repair must not remove the rows that make them safe.
+func (p *scopePlanner) checkListedRecords(c *change) error {
+	for _, id := range p.snap.CorruptIDs() {
+		if c.modified || id.VPC != p.scope || id.Kind.Lifecycle() != model.Versioned || p.changes[id] != nil || p.changesStructure() {
+			continue
+		}
+		reads := p.snap.NewReadSet()
+		_, err := translate.New(p.snap.Owner(), reads.View(p.plan.Desired)).Fragment(c.after)
+		if err != nil || reads.HasIndex(model.VPCID(p.scope), model.IndexOf(id.Kind)) {
+			return fmt.Errorf("cannot translate %s: the record of %s is missing or corrupt", c.id, id)
 		}
 	}
 	return nil

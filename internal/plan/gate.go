@@ -109,9 +109,16 @@ func (p *scopePlanner) checkPending(ctx context.Context) error {
 
 // checkProvisional checks the resources outside the history in a change that needs confirmation.
 func (p *scopePlanner) checkProvisional() {
+	inScope := func(id model.ID) bool { return id.Scope() == p.scope }
 	for _, c := range p.affected {
 		if c.modified && (!c.isVersioned() && c.before != nil || p.snap.Corrupt[c.id] != nil) {
 			p.report(c.subject().FieldError("", "this change cannot be rolled back", "apply it separately, without a confirmation deadline"))
+		}
+		for _, claim := range p.snap.Graph.StoredClaims(c.before) {
+			if isWithinShared(claim) && !slices.ContainsFunc(p.plan.Desired.Holders(claim), inScope) {
+				p.report(c.subject().FieldWarning("", fmt.Sprintf("a rollback fails if another VPC takes the released %s", claim.Value),
+					"release it after the change is confirmed"))
+			}
 		}
 	}
 	p.checkRollbackPossible(p.snap.Graph.Clone(), nil)

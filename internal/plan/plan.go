@@ -7,17 +7,14 @@
 // the difference (transaction.go).
 //
 // A scope is a VPC, or "" for the resources outside any VPC; each scope commits
-// separately. A fragment is the set of rows that a resource owns, plus its edges:
+// separately (order.go). A fragment is the set of rows that a resource owns, plus its edges:
 // the elements that it adds to set columns, such as a port in Logical_Switch.ports.
 // A full snapshot has all labeled OVN rows of its scopes, not only their records.
 package plan
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"maps"
-	"slices"
 	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
@@ -132,6 +129,7 @@ type planner struct {
 	scopes    map[string]*scopePlanner
 	changes   map[model.ID]*change
 	inputs    []*model.Resource
+	reversed  bool // see sortedScopes
 
 	names map[string]map[string][]nbdb.Row // tables that were read completely, by name
 	// inserted holds the Shared rows that the plan inserts, and unlinked the edges that it removes,
@@ -140,6 +138,9 @@ type planner struct {
 	unlinked    map[nbdb.Edge]bool
 	nameLookups int
 	labeledRows *nbdb.State // of all scopes of a full snapshot
+	// sharedRows holds the UUIDs of the Shared rows of a full snapshot, and sharedEdges their edges by target.
+	sharedRows  map[string]bool
+	sharedEdges map[string][]nbdb.Edge
 }
 
 // scopePlanner plans the transactions of one scope: a VPC, or "" for the Shared resources.
@@ -228,18 +229,16 @@ func (p *planner) scopeFor(scope string) *scopePlanner {
 	return p.scopes[scope]
 }
 
-// sortedScopes returns the scopes in commit order. Shared resources come before
-// the VPCs that use them, unless they are deleted.
-func (p *planner) sortedScopes() []*scopePlanner {
-	sorted := slices.SortedFunc(maps.Values(p.scopes), func(a, b *scopePlanner) int { return cmp.Compare(a.scope, b.scope) })
-	if shared := p.scopes[""]; shared != nil && slices.ContainsFunc(shared.affected, func(c *change) bool { return c.after == nil }) {
-		return append(sorted[1:], shared)
-	}
-	return sorted
-}
-
 func (p *planner) planScopes(ctx context.Context) error {
+	if err := p.chooseCommitOrder(); err != nil {
+		return err
+	}
 	writer := p.snap.NewWriter(p.Now)
+	for i, sp := range p.sortedScopes() {
+		if i > 0 {
+			writer.ExpectGuards(sp.reads)
+		}
+	}
 	for _, sp := range p.sortedScopes() {
 		if err := sp.compareRows(ctx); err != nil {
 			return err

@@ -33,7 +33,10 @@ func (p *planner) selectRows(ctx context.Context, queries []nbdb.Query) ([][]nbd
 
 // readRows reads the rows and edges of the affected resources, and sets change.have.
 func (p *scopePlanner) readRows(ctx context.Context) error {
-	p.rows = nbdb.NewState(p.labeled...)
+	if err := p.indexSharedRows(ctx); err != nil {
+		return err
+	}
+	p.rows, p.orphans = nbdb.NewState(p.labeled...), nil
 	for _, c := range p.affected {
 		c.have = nbdb.Fragment{}
 	}
@@ -53,10 +56,11 @@ func (p *scopePlanner) readRows(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// A Shared row has edges to many VPCs. Each of them is checked in the scope of its target.
-	maps.DeleteFunc(edges, func(e nbdb.Edge, _ bool) bool {
-		return p.scope != "" && owners[e.Target] == nil && p.isSharedRow(e.Table, e.From)
-	})
+	for uuid := range owners {
+		for _, e := range p.sharedEdges[uuid] {
+			edges[e] = true
+		}
+	}
 	if err := p.readOtherScopes(ctx, edges); err != nil {
 		return err
 	}
@@ -88,7 +92,7 @@ func (p *scopePlanner) rowQueries() []nbdb.Query {
 	add := func(table, uuid string, columns []string) {
 		if table != "" && !seen[uuid] && p.rows.Get(table, uuid) == nil {
 			seen[uuid] = true
-			if p.snap.Full() {
+			if p.snap.Full() && (p.scope == "" || !p.sharedRows[uuid]) {
 				columns = nil
 			}
 			queries = append(queries, nbdb.Query{Table: table, UUID: uuid, Columns: columns})
@@ -108,6 +112,11 @@ func (p *scopePlanner) rowQueries() []nbdb.Query {
 		for _, e := range slices.Concat(c.old.Edges, c.want.Edges) {
 			add(e.Table, e.From, []string{"external_ids"})
 			add(e.TargetTable(), e.Target, []string{"external_ids"})
+		}
+	}
+	for _, row := range p.labeled {
+		for _, e := range p.sharedEdges[row.ID()] {
+			add(e.Table, e.From, []string{"external_ids"})
 		}
 	}
 	return queries
@@ -244,7 +253,7 @@ func (p *scopePlanner) assignEdges(edges map[nbdb.Edge]bool, owners map[string]*
 		target := p.labeledRows.Get(e.TargetTable(), e.Target)
 		switch {
 		case wholeColumn:
-		case p.isSharedRow(e.Table, e.From):
+		case p.scope == "" || p.sharedRows[e.From]: // the scope of the target decides
 			if owners[e.Target] != nil {
 				owners[e.Target].takeEdge(edges, e)
 			}
@@ -265,12 +274,33 @@ func (c *change) takeEdge(unassigned map[nbdb.Edge]bool, e nbdb.Edge) {
 	}
 }
 
-// isSharedRow reports whether a row that was read belongs to a resource outside any VPC.
-func (p *scopePlanner) isSharedRow(table, uuid string) bool {
-	row := p.rows.Get(table, uuid)
-	if row == nil {
-		return false
+// indexSharedRows sets sharedRows and sharedEdges once. A Shared row has edges to many VPCs, and
+// each VPC must see only its own, even if the row has lost its labels.
+func (p *planner) indexSharedRows(ctx context.Context) error {
+	if !p.snap.Full() || p.sharedRows != nil {
+		return nil
 	}
-	id, labeled := translate.ResourceOf(row)
-	return labeled && id.Scope() == ""
+	var unlabeled []nbdb.Query
+	rows := slices.DeleteFunc(slices.Clone(p.snap.Rows), func(row nbdb.Row) bool {
+		id, labeled := translate.ResourceOf(row)
+		return !labeled || id.Scope() != ""
+	})
+	labeled := nbdb.NewState(rows...)
+	for _, r := range p.snap.Graph.InScope("") {
+		fragment, _ := translate.New(p.snap.Owner(), p.snap.Graph).Fragment(r) // its own scope reports an error
+		for _, row := range fragment.Rows {
+			if labeled.Get(row.Table(), row.ID()) == nil {
+				unlabeled = append(unlabeled, nbdb.Query{Table: row.Table(), UUID: row.ID()})
+			}
+		}
+	}
+	results, err := p.selectRows(ctx, unlabeled)
+	p.sharedRows, p.sharedEdges = map[string]bool{}, map[string][]nbdb.Edge{}
+	for _, row := range append(rows, slices.Concat(results...)...) {
+		p.sharedRows[row.ID()] = true
+		for _, e := range nbdb.EdgesOf(row) {
+			p.sharedEdges[e.Target] = append(p.sharedEdges[e.Target], e)
+		}
+	}
+	return err
 }

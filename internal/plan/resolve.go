@@ -27,8 +27,8 @@ func resolveMutations(ctx context.Context, db nbdb.Database, snap *store.Snapsho
 		p.applyDeletions()
 		p.allocateValues()
 		p.addAffected()
-		if r.Checks.Claims || snap.Full() {
-			found, err := snap.Probe(ctx, p.mutatedResources())
+		if resources := p.listResourcesToProbe(); len(resources) > 0 {
+			found, err := snap.Probe(ctx, resources)
 			if err != nil {
 				return p, err
 			}
@@ -43,7 +43,14 @@ func resolveMutations(ctx context.Context, db nbdb.Database, snap *store.Snapsho
 	}
 }
 
-func (p *planner) mutatedResources() (resources []*model.Resource) {
+// listResourcesToProbe returns the arguments for store.Snapshot.Probe. An apply always probes the values
+// that VPCs compete for, so that it is not rejected after its first transaction has committed.
+func (p *planner) listResourcesToProbe() (resources []*model.Resource) {
+	if !p.Checks.Claims && !p.snap.Full() {
+		return slices.DeleteFunc(slices.Clone(p.inputs), func(r *model.Resource) bool {
+			return p.Operation != api.OperationApply || !slices.ContainsFunc(r.Claims(), isWithinShared)
+		})
+	}
 	for _, m := range p.Mutations {
 		resources = append(resources, p.changes[m.ID].subject())
 	}
@@ -59,6 +66,8 @@ func (p *planner) mutatedResources() (resources []*model.Resource) {
 	}
 	return resources
 }
+
+func isWithinShared(c model.Claim) bool { return c.Within.Kind.Lifecycle() == model.Shared }
 
 // subject returns the resource on which to report diagnostics.
 func (c *change) subject() *model.Resource { return cmp.Or(c.after, c.before, model.Placeholder(c.id)) }
@@ -210,6 +219,14 @@ func (p *planner) addAffected() {
 			}
 		}
 	}
+	for _, c := range mutated[p.scopes[""]] {
+		// An earlier attempt may have committed a Shared resource, but not its dependents in the plan's VPCs.
+		for _, r := range p.plan.Desired.Referrers(c.id, model.IndexAll) {
+			if p.scopes[r.Scope()] != nil && r.Kind.Lifecycle() == model.Versioned {
+				p.scopes[""].includeDependent(r)
+			}
+		}
+	}
 }
 
 // includeDependent adds a resource whose rows may follow a change in this scope. A resource of
@@ -220,7 +237,8 @@ func (p *scopePlanner) includeDependent(r *model.Resource) {
 	if r.Scope() != p.scope && r.Kind.Lifecycle() == model.Versioned && !r.Kind.Global() {
 		// Resources of one kind can depend on each other without a reference, by sharing a routing table.
 		for _, sibling := range model.List(owner.after, r.Scope(), r.Kind) {
-			owner.includeResource(sibling.ID())
+			c := owner.includeResource(sibling.ID())
+			c.repair = c.repair || owner != p // the records do not show whether the rows are up to date
 		}
 	}
 }

@@ -102,7 +102,7 @@ func (p *scopePlanner) writeRecords(batch *store.Batch, group []*change) {
 			batch.DeleteClaim(key)
 		}
 		if c.action == api.ActionDependent {
-			batch.GuardRecord(c.id)
+			batch.AddDependent(c.after)
 		} else {
 			// A repair writes the record too, which invalidates plans that saw the drift.
 			batch.PutRecord(c.id, c.before, c.after)

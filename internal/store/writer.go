@@ -20,16 +20,27 @@ import (
 // Writer builds a sequence of transactions from one snapshot. The guards of
 // each transaction assume that the earlier ones have committed.
 type Writer struct {
-	snap    *Snapshot
-	now     time.Time
-	graph   *model.Graph      // the resources after the finished batches
-	written map[string]*entry // by finished batches; nil if deleted
-	kinds   []model.Kind      // known to be in the format entry
+	snap     *Snapshot
+	now      time.Time
+	graph    *model.Graph      // the resources after the finished batches
+	written  map[string]*entry // by finished batches; nil if deleted
+	expected *ReadSet          // see ExpectGuards
+	kinds    []model.Kind      // known to be in the format entry
 }
 
 // NewWriter returns a writer that uses now for timestamps.
 func (s *Snapshot) NewWriter(now time.Time) *Writer {
-	return &Writer{snap: s, now: now, graph: s.Graph.Clone(), written: map[string]*entry{}}
+	return &Writer{snap: s, now: now, graph: s.Graph.Clone(), written: map[string]*entry{}, expected: s.NewReadSet()}
+}
+
+// ExpectGuards announces the reads of a later batch. A batch that replaces one of their index tokens
+// then guards it too, because it would otherwise hide a concurrent writer from the later batch.
+func (w *Writer) ExpectGuards(reads *ReadSet) {
+	for key, fields := range reads.reads {
+		for _, field := range fields {
+			w.expected.add(key, field)
+		}
+	}
 }
 
 // committedEntry returns an entry as it is after the finished batches.
@@ -47,6 +58,7 @@ type Batch struct {
 	guarded *ReadSet
 	pending map[string]*entry // nil if deleted
 	updates []recordUpdate
+	refs    []model.Ref // whose tokens are replaced
 	err     error
 }
 
@@ -73,8 +85,12 @@ func (b *Batch) Guard(reads *ReadSet, skip func(model.ID) bool) {
 	}
 }
 
-// GuardRecord makes the transaction depend on a record's version or absence.
-func (b *Batch) GuardRecord(id model.ID) { b.guarded.add(recordKey(id), fieldVersion) }
+// AddDependent guards the record of a resource whose rows change without it. It also replaces the
+// tokens on Shared resources, which is how the writers of other VPCs notice the change.
+func (b *Batch) AddDependent(r *model.Resource) {
+	b.guarded.add(recordKey(r.ID()), fieldVersion)
+	b.refs = append(b.refs, slices.DeleteFunc(r.Refs(), func(ref model.Ref) bool { return ref.To.Scope() != "" })...)
+}
 
 func (b *Batch) currentEntry(key string) *entry {
 	if e, ok := b.pending[key]; ok {
@@ -135,6 +151,11 @@ func (b *Batch) Delete(key string, class Class) {
 // no readable record, and after is nil for a deletion.
 func (b *Batch) PutRecord(id model.ID, before, after *model.Resource) {
 	b.updates = append(b.updates, recordUpdate{id, before, after})
+	for _, r := range []*model.Resource{before, after} {
+		if r != nil {
+			b.refs = append(b.refs, r.Refs()...)
+		}
+	}
 	switch {
 	case id.Kind.Lifecycle() == model.Runtime:
 	case after == nil:
@@ -157,17 +178,16 @@ func (b *Batch) PutRecord(id model.ID, before, after *model.Resource) {
 	}
 }
 
-// replaceTokens invalidates every read of an index that lists r (concurrency rule 2). It adds
+// replaceToken invalidates every read of an index (concurrency rule 2). It normally adds
 // no guard, so writers of referrers do not conflict with each other.
-func (b *Batch) replaceTokens(r *model.Resource) {
-	if r == nil {
+func (b *Batch) replaceToken(to model.ID, index model.Index) {
+	key, field := recordKey(to), tokenPrefix+string(index)
+	if b.currentEntry(key) == nil {
 		return
 	}
-	for _, ref := range r.Refs() {
-		if key := recordKey(ref.To); b.currentEntry(key) != nil {
-			fields := b.editFields(key)
-			fields[tokenPrefix+string(ref.Index)], fields[tokenPrefix+string(model.IndexAll)] = b.id, b.id
-		}
+	b.editFields(key)[field] = b.id
+	if slices.Contains(b.expected.reads[key], field) {
+		b.guarded.add(key, field)
 	}
 }
 
@@ -190,9 +210,9 @@ func (b *Batch) rememberReleased(c model.Claim) {
 
 // Finish adds the batch's guards and changes to a transaction.
 func (b *Batch) Finish(t *txn.Transaction) error {
-	for _, u := range b.updates {
-		b.replaceTokens(u.before)
-		b.replaceTokens(u.after)
+	for _, ref := range b.refs {
+		b.replaceToken(ref.To, ref.Index)
+		b.replaceToken(ref.To, model.IndexAll)
 	}
 	b.writeClaims()
 	t.ID = b.id

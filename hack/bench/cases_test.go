@@ -74,6 +74,25 @@ func (s *suite) measurePropagation(b *testing.B) {
 	s.addTimes("ACL replacement"+suffix, replace, rawReplace, 1.5)
 }
 
+func (s *suite) measureFloatingIP(b *testing.B) {
+	n := cost.Network{VPCs: scale(50), Tiers: 4, Attachments: 100, Rules: 20}
+	f, raw := s.startOVN(b, withNorthd, n), cost.NewFixture(b, s.path, withNorthd).Raw
+	f.Apply(cost.FloatingIPs(50))
+	raw.PrepareSync(copyFunctionalRows(f.Raw)...)()
+	server := f.Serve()
+	assignOps, releaseOps := cost.BuildAssign()
+	var assign, rawAssign samples
+	for range scale(100) {
+		assign.measure(func() { server.Assign("vm-0", api.WaitSB) })
+		server.Assign("", api.WaitSB)
+		f.Raw.PrepareSync()() // Let ovn-northd finish before the next measurement.
+		rawAssign.measure(raw.PrepareSync(assignOps...))
+		raw.PrepareSync(releaseOps...)()
+		raw.PrepareSync()()
+	}
+	s.addTimes(fmt.Sprintf("floating IP by REST until in the SB, %d ports", n.VPCs*n.Attachments), assign, rawAssign, 1.5)
+}
+
 func (s *suite) measureFirstApply(b *testing.B) {
 	n := cost.Network{VPCs: 1, Tiers: 20, Attachments: scale(10_000), Rules: scale(100)}
 	specs := n.YAML()

@@ -36,7 +36,7 @@ func (f *fixture) readSouthbound() []string {
 	out, err := f.sandbox.SBCtl(f.ctx, strings.Fields("--format=csv lflow-list -- --columns=logical_port,mac,type list Port_Binding"+
 		" -- --columns=name,addresses list Address_Set -- --columns=ports list Port_Group -- --columns=name list Meter")...)
 	f.NoError(err)
-	out = regexp.MustCompile(`ecmp_reply_port = \d+`).ReplaceAllString(out, "")
+	out = regexp.MustCompile(`(ecmp_reply_port = |_rtr_lb_)\d+`).ReplaceAllString(out, "")
 	return slices.Sorted(strings.Lines(anyUUID.ReplaceAllString(out, "")))
 }
 

@@ -87,6 +87,37 @@ func expectation(name, from, to, traffic, expect string) string {
 	return document("Expectation "+name, "from: "+from, "to: "+to, "traffic: "+traffic, "expect: "+expect)
 }
 
+// publicNetwork returns the network named public, with a pool from 203.0.113.first to 203.0.113.last.
+func publicNetwork(first, last int, fields ...string) string {
+	return document("ExternalNetwork public", append(fields, "physicalNetwork: p, cidrs: [203.0.113.0/24], chassis: [a, b]",
+		fmt.Sprintf("routablePrefixes: [10.0.0.0/16], pools: [203.0.113.%d-203.0.113.%d]", first, last))...)
+}
+
+var corpNetwork = document("ExternalNetwork corp",
+	"physicalNetwork: q, cidrs: [192.168.0.0/24], chassis: [a, b], routablePrefixes: [10.0.0.0/16]")
+
+func gateway(name string, fields ...string) string {
+	return document("Gateway "+name, append(fields, "network: public")...)
+}
+
+func privateGateway(name string, fields ...string) string {
+	return document("Gateway "+name, append(fields, "network: corp, type: private")...)
+}
+
+func floatingIP(name string, fields ...string) string { return document("FloatingIP "+name, fields...) }
+
+func portForward(name, ports, attachment string, fields ...string) string {
+	return document("PortForward "+name, append(fields, "ports: ["+ports+"]", "attachment: "+attachment)...)
+}
+
+func publicBalancer(name string, fields ...string) string {
+	return document("LoadBalancer "+name, append(fields, "scheme: public, listeners: [{port: 80}]")...)
+}
+
+func internalBalancer(name, tier string, fields ...string) string {
+	return document("LoadBalancer "+name, append(fields, "scheme: internal, listeners: [{protocol: udp, port: 53}]", "tier: "+tier)...)
+}
+
 // load panics on invalid text, so that tables and goroutines can call it.
 func load(text string) *model.Set {
 	set, found := manifest.Load(manifest.Input{Name: "spec.yaml", Data: []byte(text)})

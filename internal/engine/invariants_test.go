@@ -13,9 +13,18 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
-// requireConsistent checks what must hold after every transaction. It reads the
-// specs itself, because Refs, Claims and the validator are under test.
+// requireConsistent checks the records, and that the rows equal their translation.
 func (f *fixture) requireConsistent() {
+	f.t.Helper()
+	f.requireValidRecords()
+	report, err := f.Drift(f.ctx, "", false, api.WaitNone)
+	require.NoError(f.t, err)
+	require.Empty(f.t, report.Findings, "drift")
+}
+
+// requireValidRecords checks what must hold after every transaction. It reads the
+// specs itself, because Refs, Claims and the validator are under test.
+func (f *fixture) requireValidRecords() {
 	f.t.Helper()
 	c := &invariants{t: f.t, stored: map[model.ID]*model.Resource{}, holders: map[string]model.ID{},
 		usage: map[string]int{}, subnets: map[string][]netip.Prefix{}}
@@ -26,9 +35,6 @@ func (f *fixture) requireConsistent() {
 	for _, r := range resources {
 		c.check(r)
 	}
-	report, err := f.Drift(f.ctx, "", false, api.WaitNone)
-	require.NoError(f.t, err)
-	require.Empty(f.t, report.Findings, "drift")
 }
 
 func (f *fixture) requireExpectationsHold() {
@@ -45,11 +51,11 @@ type invariants struct {
 	stored  map[model.ID]*model.Resource
 	holders map[string]model.ID
 	usage   map[string]int
-	subnets map[string][]netip.Prefix // by VPC
+	subnets map[string][]netip.Prefix // by VPC or external network
 }
 
 func (c *invariants) check(r *model.Resource) {
-	if r.Kind == model.KindVPCOffering {
+	if r.Scope() == "" {
 		return
 	}
 	vpc := c.resolve(r, model.KindVPC, r.Scope()).(*model.VPCSpec)
@@ -86,7 +92,92 @@ func (c *invariants) check(r *model.Resource) {
 			c.requireInside(r, spec.Destination, c.resolve(r, model.KindAttachment, hop.Attachment).(*model.AttachmentSpec).AllowedPrefixes())
 		}
 	default:
+		c.checkExternal(r, limits)
+	}
+}
+
+func (c *invariants) checkExternal(r *model.Resource, limits model.Limits) {
+	switch spec := r.Spec.(type) {
+	case *model.GatewaySpec:
+		c.count("gateways of "+r.Scope(), limits.Gateways)
+		c.checkGateway(r, spec)
+	case *model.FloatingIPSpec:
+		c.count("floating IPs of "+r.Scope(), limits.FloatingIPs)
+		c.checkPublicAddress(r, spec.Gateway, spec.Address)
+		if spec.Attachment != "" {
+			target := c.resolve(r, model.KindAttachment, spec.Attachment).(*model.AttachmentSpec)
+			c.claim(r, fmt.Sprintf("target %s in %s", spec.Target(target), r.Scope()))
+			require.NotContains(c.t, c.resolve(r, model.KindGateway, spec.Gateway).(*model.GatewaySpec).RoutedTiers, target.Tier)
+		}
+	case *model.PortForwardSpec:
+		c.count("port forwards of "+r.Scope(), limits.PortForwards)
+		c.checkPublicAddress(r, spec.Gateway, spec.Address)
+		c.resolve(r, model.KindAttachment, spec.Attachment)
+		c.claim(r, fmt.Sprint("port ", spec.Address, spec.Protocol, spec.Ports[0]))
+	case *model.LoadBalancerSpec:
+		c.count("load balancers of "+r.Scope(), limits.LoadBalancers)
+		c.checkLoadBalancer(r, spec)
+	default:
 		c.t.Fatalf("no invariants for %s", r.Kind)
+	}
+}
+
+// checkGateway supports only IPv4.
+func (c *invariants) checkGateway(r *model.Resource, spec *model.GatewaySpec) {
+	network := c.resolve(r, model.KindExternalNetwork, spec.Network).(*model.ExternalNetworkSpec)
+	c.checkPublicAddress(r, r.Metadata.Name, spec.Addresses[0])
+	c.claim(r, "network "+spec.Network+" in "+r.Scope())
+	if spec.Type == model.GatewayPublic {
+		c.claim(r, "destination 0.0.0.0/0 in "+r.Scope())
+	}
+	routed := spec.RoutedTiers
+	for id := range c.stored {
+		if id.Kind == model.KindTier && id.VPC == r.Scope() && spec.RoutedTiers == nil && spec.Type == model.GatewayPrivate && !*spec.SNAT {
+			routed = append(routed, id.Name)
+		}
+	}
+	for _, name := range routed {
+		for _, prefix := range c.resolve(r, model.KindTier, name).(*model.TierSpec).CIDRs {
+			key := "network " + spec.Network
+			require.False(c.t, slices.ContainsFunc(c.subnets[key], prefix.Overlaps), "%s routes another VPC's %s", r.ID(), prefix)
+			c.subnets[key] = append(c.subnets[key], prefix)
+			c.requireInside(r, prefix, network.RoutablePrefixes)
+		}
+	}
+}
+
+func (c *invariants) checkPublicAddress(r *model.Resource, gateway string, addr netip.Addr) {
+	name := c.resolve(r, model.KindGateway, gateway).(*model.GatewaySpec).Network
+	pools := c.resolve(r, model.KindExternalNetwork, name).(*model.ExternalNetworkSpec).Pools
+	require.True(c.t, pools == nil || pools[0].Contains(addr), "%s of %s is outside the pool", addr, r.ID())
+	if value := fmt.Sprintf("address %s on %s", addr, name); r.Kind == model.KindGateway || r.Kind == model.KindPortForward {
+		c.share(r, value)
+	} else {
+		c.claim(r, value)
+	}
+}
+
+func (c *invariants) checkLoadBalancer(r *model.Resource, spec *model.LoadBalancerSpec) {
+	describe := func(addr netip.Addr, tier string) string {
+		c.requireInside(r, netip.PrefixFrom(addr, addr.BitLen()), c.resolve(r, model.KindTier, tier).(*model.TierSpec).CIDRs)
+		return fmt.Sprintf("address %s in %s", addr, r.Scope())
+	}
+	if spec.Scheme == model.SchemePublic {
+		c.checkPublicAddress(r, spec.Gateway, spec.Address)
+	} else {
+		c.claim(r, describe(spec.Address, spec.Tier))
+	}
+	for _, name := range spec.Backends {
+		if tier := c.resolve(r, model.KindAttachment, name).(*model.AttachmentSpec).Tier; spec.HealthCheck != nil {
+			c.share(r, describe(spec.HealthCheck.Source(tier), tier))
+		}
+	}
+}
+
+// share claims a value for the resource's VPC.
+func (c *invariants) share(r *model.Resource, value string) {
+	if vpc := model.VPCID(r.Scope()); c.holders[value] != vpc {
+		c.claim(c.stored[vpc], value)
 	}
 }
 

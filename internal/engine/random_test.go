@@ -20,7 +20,8 @@ import (
 
 // randomBase is the state from which random changes start.
 var randomBase = offering("o0", "vpcs: 1, attachments: 4") + offering("o1", "") + shopWith("") + acl("l0") +
-	tier("t0", "10.0.0.0/28", "acl: l0") + tier("t1", "10.0.1.0/28") + vpc("lab", "10.0.0.0/16") + tier("lab/t0", "10.0.0.0/28")
+	tier("t0", "10.0.0.0/28", "acl: l0") + tier("t1", "10.0.1.0/28") + vpc("lab", "10.0.0.0/16") + tier("lab/t0", "10.0.0.0/28") +
+	publicNetwork(10, 15) + corpNetwork + gateway("g0") + gateway("lab/g0") + attachment("a0", "t0") + attachment("a1", "t1")
 
 // generator draws changes from so few names and values that they often collide.
 type generator struct{ *rand.Rand }
@@ -31,11 +32,13 @@ func (g generator) drawDocument(kind model.Kind) string {
 	scope, net := g.pick("shop/", "shop/", "shop/", "lab/"), g.pick("0", "0", "0", "1", "2")
 	switch kind {
 	case model.KindVPCOffering:
-		return offering(g.pick("o0", "o1"), g.pick("", "vpcs: 1", "vpcs: 1, tiers: 2", "attachments: 1", "attachments: 3", "aclRules: 1"))
+		return offering(g.pick("o0", "o1"), g.pick("", "vpcs: 1", "vpcs: 1, tiers: 2", "attachments: 1", "attachments: 3", "aclRules: 1",
+			"floatingIPs: 1, gateways: 1", "loadBalancers: 1, portForwards: 1"))
 	case model.KindVPC:
 		return vpc(g.pick("shop", "lab", "new"), g.pick("10.0.0.0/16", "10.0.0.0/23"), g.pick("", "offering: o0", "offering: o1"), g.pick("", "mtu: 1400"))
 	case model.KindACL:
-		return acl(scope+g.pick("l0", "l1"), g.pick("protocol: tcp", "tiers: [t"+net+"]", "tiers: [t0, t1], log: true", "cidrs: [192.0.2.0/24]"))
+		return acl(scope+g.pick("l0", "l1"), g.pick("protocol: tcp", "tiers: [t"+net+"]", "tiers: [t0, t1], log: true", "cidrs: [192.0.2.0/24]",
+			"direction: egress, tiers: [t1]"))
 	case model.KindTier:
 		return tier(scope+"t"+g.pick(net, net, "2", "3"), "10.0."+net+g.pick(".0/28", ".0/29"),
 			g.pick("", "acl: l0", "acl: l1", "acl: default-allow"), g.pick("", "", "dhcp: {enabled: false}", "gateways: [10.0."+net+".6]"))
@@ -48,6 +51,28 @@ func (g generator) drawDocument(kind model.Kind) string {
 			g.pick("blackhole: true", "nextHops: [{attachment: a0}]", "nextHops: [{attachment: a1}]", "nextHops: [{attachment: a0}, {attachment: a1}]"))
 	case model.KindExpectation:
 		return expectation(scope+g.pick("e0", "e1"), g.pick("outside", "tier/t1", "attachment/a0", "attachment/a1"), "tier/t0", "tcp", g.pick("deny", "deny", "allow"))
+	}
+	return g.drawExternalDocument(kind, scope)
+}
+
+func (g generator) drawExternalDocument(kind model.Kind, scope string) string {
+	name, target := scope+g.pick("x0", "x1"), g.pick("a0", "a0", "a1", "a2")
+	address := g.pick("", fmt.Sprint("address: 203.0.113.", 10+g.IntN(7)))
+	switch kind {
+	case model.KindExternalNetwork:
+		return g.pick(publicNetwork(10, 14+g.IntN(3), g.pick("", "gateways: [203.0.113.2]", "vlan: 9")),
+			strings.Replace(corpNetwork, "/24", g.pick("/24", "/23"), 1))
+	case model.KindGateway:
+		routed := g.pick("", "", "routedTiers: [t0]", "routedTiers: [t1]")
+		return g.pick(gateway(scope+"g0", routed, g.pick("", "snat: false", "addresses: [203.0.113.12]")),
+			privateGateway(scope+"g1", routed, g.pick("", "snat: true", "routes: [{destination: 192.0.2.0/24}]")))
+	case model.KindFloatingIP:
+		return floatingIP(name, address, g.pick("", "attachment: "+target, "attachment: "+target))
+	case model.KindPortForward:
+		return portForward(name, g.pick("22", "23"), target, address, g.pick("", "protocol: udp"))
+	case model.KindLoadBalancer:
+		fields := []string{g.pick("", "backends: [a0, a1]", "backends: ["+target+"]"), g.pick("", "healthCheck: {}")}
+		return g.pick(publicBalancer(name, append(fields, address)...), internalBalancer(name, g.pick("t0", "t1"), fields...))
 	}
 	panic("no random documents for " + kind)
 }
@@ -162,4 +187,44 @@ func TestConcurrentEditsChangeOnlyWhatTheyReport(t *testing.T) {
 		f.requireConsistent()
 		f.requireExpectationsHold()
 	}
+}
+
+// Drift compares all rows with a new translation, so it finds those that an incremental plan has missed.
+func TestAppliesAcrossVPCsKeepInvariants(t *testing.T) {
+	f := newFixture(t, "")
+	for run := range testflag.Cases(2, 40) {
+		f.run(fmt.Sprint(run), randomBase, func(t *testing.T, f *fixture) {
+			g, peer := generator{testflag.Rand(t.Name())}, f.newPeer()
+			f.Progress = func(int, int) { peer.requireValidRecords() }
+			for committed := 0; committed < 15; {
+				text, prune := g.drawSet(f)
+				result, err := f.Apply(f.ctx, load(text), prune, api.WaitNone)
+				if err != nil {
+					requireError[*api.InvalidError](t, err)
+					require.False(t, result.Changed(), err)
+					continue
+				}
+				committed++
+				t.Log(result.VPCs)
+				f.requireConsistent()
+				require.True(t, f.plan(text).Empty())
+			}
+		})
+	}
+}
+
+// drawSet returns up to three changes. For pruning, it adds the other stored resources.
+func (g generator) drawSet(f *fixture) (text string, prune bool) {
+	drawn := map[model.ID]bool{}
+	for range 3 {
+		document, deletes, _ := g.drawChange()
+		if !deletes && !drawn[put(document).ID] {
+			text += document
+		}
+		drawn[put(document).ID], prune = true, prune || deletes
+	}
+	if prune {
+		text = encode(f.t, slices.DeleteFunc(f.export(), func(r *model.Resource) bool { return drawn[r.ID()] })) + text
+	}
+	return text, prune
 }

@@ -107,8 +107,16 @@ func (k *rowChecker) checkChildren(ctx context.Context) error {
 			explained[e] = true
 		}
 	}
+	changes := k.diff.Rows
+	if k.replacesDatapaths() { // the first transaction may delete rows that the second inserts again
+		first, _, err := k.splitAtDeletions()
+		if err != nil {
+			return err
+		}
+		changes = append(slices.DeleteFunc(diffAll(first).Rows, func(row txn.RowChange) bool { return k.want[row.UUID] == nil }), changes...)
+	}
 	var edges []nbdb.Edge
-	for _, change := range k.diff.Rows {
+	for _, change := range changes {
 		if change.Op != txn.Delete {
 			continue
 		}

@@ -98,8 +98,12 @@ func (p *scopePlanner) rowQueries() []nbdb.Query {
 			queries = append(queries, nbdb.Query{Table: table, UUID: uuid, Columns: columns})
 		}
 	}
+	split := p.replacesDatapaths()
 	for _, c := range p.affected {
 		for _, row := range c.want.Rows {
+			if split { // the first transaction may delete the row
+				add(row.Table(), row.ID(), nil)
+			}
 			add(row.Table(), row.ID(), slices.AppendSeq([]string{"external_ids"}, maps.Keys(translate.Managed()[row.Table()])))
 		}
 	}

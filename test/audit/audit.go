@@ -30,6 +30,7 @@ const (
 	Rows       Kind = "rows"       // the owned OVN rows equal the translation of the records
 	Membership Kind = "membership" // owned rows are in exactly the sets that the translation puts them in
 	Address    Kind = "address"    // no two ports of a VPC have the same IP address
+	Public     Kind = "public"     // no two VPCs have the same address on an external network
 	Overlap    Kind = "overlap"    // no two router ports of a VPC have overlapping networks
 	Unmanaged  Kind = "unmanaged"  // a transaction that changes managed data changes nothing else
 )
@@ -62,7 +63,7 @@ func Check(path string) (*Report, error) {
 		state:  state{rows: map[string]*row{}},
 		graphs: map[string]*model.Graph{}, fragments: map[resourceKey]*fragment{}, readers: index[readKey, model.ID]{},
 		wantRows: index[string, *row]{}, wantEdges: index[string, *nbdb.Edge]{},
-		holders: index[addressKey, string]{}, routerPorts: index[scope, string]{},
+		holders: index[addressKey, string]{}, routerPorts: index[scope, string]{}, externalSwitches: map[externalSwitch]bool{},
 		standing: map[any]map[finding]Violation{},
 	}
 	if err := ReadLog(path, c.checkTransaction); err != nil {
@@ -87,8 +88,9 @@ type checker struct {
 	wantEdges index[string, *nbdb.Edge] // by the UUID of the row with the set
 	dirty     map[string]bool           // UUIDs of the rows to compare in this state
 
-	holders     index[addressKey, string] // UUIDs of ports
-	routerPorts index[scope, string]
+	holders          index[addressKey, string] // UUIDs of ports
+	routerPorts      index[scope, string]
+	externalSwitches map[externalSwitch]bool
 
 	standing map[any]map[finding]Violation // by subject
 	report   Report
@@ -110,6 +112,7 @@ func (c *checker) checkTransaction(tx Transaction) error {
 		c.setFindings(uuid, append(c.compareRow(uuid), c.compareSets(c.rows[uuid])...))
 	}
 	c.checkPorts(changes)
+	c.checkPublicAddresses(changes)
 	c.checkUnmanaged(changes)
 	return nil
 }

@@ -79,6 +79,9 @@ func (d *database) runWorkload() {
 		d.apply(example(d.t, name), false)
 	}
 	d.apply(load(d.t, network), false)
+	d.apply(load(d.t, connected), false)
+	// This changes a key that is managed only on gateway ports, and passes a shared claim to another holder.
+	d.apply(load(d.t, strings.NewReplacer("mtu: 1400", "mtu: 1300", "name: first", "name: third").Replace(connected)), true)
 	_, err := d.box.NBCtl(d.ctx, "ls-add", "elsewhere", "--", "lsp-add", "shop/web", "neighbor", "--",
 		"set", "Logical_Switch", "shop/web", "external_ids:color=blue", "other_config:mcast_snoop=true")
 	require.NoError(d.t, err)
@@ -116,6 +119,18 @@ var (
 		document("Attachment", "ward", "two", "tier: stay") +
 		document("Attachment", "ward", "yak", "tier: stay, addresses: [10.9.2.50]") + document("Attachment", "ward", "bee", "tier: stay, addresses: [10.9.2.51]")
 )
+
+// connected has two VPCs on one external network.
+var connected = document("ExternalNetwork", "", "net", "physicalNetwork: p, cidrs: [192.0.2.0/24], chassis: [a, b]") +
+	document("VPCOffering", "", "one-ip", "capabilities: {distributedRouting: true}, limits: {floatingIPs: 1}") +
+	document("VPC", "", "east", "cidrs: [10.0.0.0/16], mtu: 1400, offering: one-ip") + document("VPC", "", "west", "cidrs: [10.0.0.0/16]") +
+	document("Gateway", "east", "g", "network: net, addresses: [192.0.2.10]") +
+	document("Gateway", "west", "g", "network: net, addresses: [192.0.2.20], type: private") +
+	document("Tier", "east", "t", "cidrs: [10.0.1.0/24]") + document("Attachment", "east", "a", "tier: t") +
+	document("FloatingIP", "east", "f", "address: 192.0.2.30, attachment: a") +
+	document("PortForward", "east", "first", "address: 192.0.2.40, ports: [1], attachment: a") +
+	document("PortForward", "east", "second", "address: 192.0.2.40, ports: [2], attachment: a") +
+	document("LoadBalancer", "east", "l", "scheme: public, listeners: [{port: 80}], backends: [a], healthCheck: {}")
 
 func document(kind, vpc, name, spec string) string {
 	if vpc != "" {

@@ -38,10 +38,12 @@ func (c *checker) wantedRow(uuid string) *row {
 	return nil
 }
 
-// isManaged reports whether ovn-vpc manages an element of a column in the rows that it owns.
-func isManaged(table, column, key string) bool {
-	keys, listed := translate.Managed()[table][column]
-	return table == nbdb.CoppTable || listed && keys == nil || slices.Contains(keys, key) ||
+// isManaged reports whether ovn-vpc manages an element of a column in a row that it owns.
+// In a listed map, that includes the keys which the row's translation sets.
+func (c *checker) isManaged(r *row, column, key string) bool {
+	_, set := c.wantedRow(r.uuid).get(column)[key]
+	keys, listed := translate.Managed()[r.table][column]
+	return r.table == nbdb.CoppTable || listed && (keys == nil || set) || slices.Contains(keys, key) ||
 		column == "external_ids" && strings.HasPrefix(key, nbdb.KeyPrefix)
 }
 
@@ -77,7 +79,7 @@ func (c *checker) compareRow(uuid string) (found findings) {
 	case kind == Rows && translate.Managed()[want.table] == nil:
 		found.add(kind, "the table of %s is not in translate.Tables", want)
 	default:
-		for _, column := range c.differingColumns(have, want, func(column, key string) bool { return isManaged(want.table, column, key) }) {
+		for _, column := range c.differingColumns(have, want, func(column, key string) bool { return c.isManaged(want, column, key) }) {
 			found.add(kind, "%s: %s is %v, want %v", want, column, have.get(column), want.get(column))
 		}
 	}
@@ -104,7 +106,7 @@ func (c *checker) compareSets(r *row) (found findings) {
 			continue
 		}
 		for uuid := range elements {
-			if !want[column][uuid] && c.rows[uuid].owner() != "" && !isManaged(r.table, column, uuid) {
+			if !want[column][uuid] && c.rows[uuid].owner() != "" && !c.isManaged(r, column, uuid) {
 				found.add(Membership, "%s: %s must not contain %s", r, column, c.describe(uuid))
 			}
 		}

@@ -115,6 +115,20 @@ func (d *database) storePlants() []plant {
 	}
 }
 
+func (d *database) externalPlants() []plant {
+	const forward = "record/PortForward/east/second"
+	guards := []any{[]any{"external_ids", "includes", pair(translate.KeyResource, "FloatingIP east/f")}}
+	return []plant{
+		{"public address in two VPCs", ops(update(nbdb.ACLTable, guards, object{"match": "ip4.dst == 192.0.2.20"})),
+			"192.0.2.20/32 of VPC west", kinds(audit.Public, audit.Rows)},
+		{"claim shared between VPCs", d.editEntry(forward, "spec", ".40", ".20"), "several records", kinds(audit.Claim, audit.Rows)},
+		{"exclusive claim shared", d.editEntry(forward, "spec", ".40", ".30"), "several records", kinds(audit.Claim, audit.Rows)},
+		{"key managed where set", ops(mutate(nbdb.LogicalRouterPortTable, []any{}, "options", "delete", setOf("gateway_mtu"))),
+			"gateway_mtu=1396", kinds(audit.Rows)},
+		{"too many floating IPs", d.editEntry("record/VPCOffering/one-ip", "spec", ":1", ":0"), "0 floatingIPs", kinds(audit.Quota)},
+	}
+}
+
 func unmanagedPlants() []plant {
 	// This valid change makes a transaction count as one of ovn-vpc.
 	own := mutate(nbdb.CoppTable, named(entryPrefix+"record/VPC/ward"), "external_ids", "insert", pair("index/planted", "1"))
@@ -149,7 +163,7 @@ func (d *database) editEntry(key, field, old, replacement string) []any {
 
 // prepare creates the rows of two installations, and unmanaged data.
 func (d *database) prepare() {
-	d.apply(load(d.t, network), false)
+	d.apply(load(d.t, network+connected), false)
 	other := engine.New(d.NB, "other", "cli")
 	_, err := other.Apply(d.ctx, load(d.t, document("VPC", "", "other", "cidrs: [10.9.0.0/16]")+
 		document("Tier", "other", "t", "cidrs: [10.9.1.0/24]")+document("Attachment", "other", "x", "tier: t")), false, api.WaitNone)
@@ -174,7 +188,7 @@ func TestCheckDetectsPlantedViolations(t *testing.T) {
 	require.Equal(t, &audit.Report{States: before.States}, before)
 	clean, err := os.ReadFile(filepath.Join(d.box.Dir(), "nb.db"))
 	require.NoError(t, err)
-	for _, p := range slices.Concat(d.rowPlants(), d.storePlants(), unmanagedPlants()) {
+	for _, p := range slices.Concat(d.rowPlants(), d.storePlants(), d.externalPlants(), unmanagedPlants()) {
 		t.Run(p.name, func(t *testing.T) {
 			file := filepath.Join(d.box.Dir(), "planted.db")
 			require.NoError(t, os.WriteFile(file, clean, 0o600))

@@ -80,9 +80,10 @@ func addressesOf(port *row) (addresses []netip.Addr) {
 	return addresses
 }
 
+// networksOf omits link-local networks, which all links between routers reuse.
 func networksOf(port *row) (networks []netip.Prefix) {
 	for _, element := range sortedKeys(port.get("networks")) {
-		if network, err := netip.ParsePrefix(element); err == nil {
+		if network, err := netip.ParsePrefix(element); err == nil && !network.Addr().IsLinkLocalUnicast() {
 			networks = append(networks, network)
 		}
 	}

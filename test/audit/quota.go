@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 )
@@ -36,7 +37,7 @@ func checkQuotas(v model.View, vpc *model.Resource) (found findings) {
 // countUsage returns the usage of a limit. Most limits are named like the plural of a kind.
 func countUsage(v model.View, offering model.ID, vpc, limit string) (used int, known bool) {
 	kinds := model.Kinds()
-	switch i := slices.IndexFunc(kinds, func(k model.Kind) bool { return k.Plural() == limit }); {
+	switch i := slices.IndexFunc(kinds, func(k model.Kind) bool { return k.Plural() == strings.ToLower(limit) }); {
 	case limit == "aclRules":
 		return countRules(v, vpc), true
 	case i < 0:

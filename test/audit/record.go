@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/google/uuid"
@@ -144,17 +145,27 @@ func (c *checker) checkResource(key resourceKey) {
 	}
 	c.setFindings(key, found)
 
-	f := &fragment{edges: translated.Edges, reads: view.reads}
+	f := &fragment{edges: translated.Edges}
 	for _, translatedRow := range translated.Rows {
 		f.rows = append(f.rows, convertRow(translatedRow))
 	}
 	for _, claim := range r.Claims() {
-		if !claim.Advisory {
+		if !claim.Advisory && !sharesRow(view, r, claim) {
 			f.rows = append(f.rows, buildClaimRow(key.owner, r, claim))
 		}
 	}
-	c.fragments[key] = f
+	f.reads, c.fragments[key] = view.reads, f
 	c.indexFragment(key, true)
+}
+
+// sharesRow reports whether the row of a claim belongs to an earlier resource of the same VPC.
+func sharesRow(v model.View, r *model.Resource, claim model.Claim) bool {
+	if !claim.Shareable {
+		return false
+	}
+	first := v.Get(v.Holders(claim)[0])
+	return first != r && first.Scope() == r.Scope() &&
+		slices.ContainsFunc(first.Claims(), func(other model.Claim) bool { return other.Shareable && other.Key() == claim.Key() })
 }
 
 // fragment holds the expected rows of one resource, and the reads that its checks depend on.

@@ -68,6 +68,6 @@ func (c *checker) permittedChanges(x change, deleted map[string]bool) func(colum
 		if typ := c.typeOf(table, column); typ.target != "" && (deleted[key] || owned && c.rows[key].owner() != "") {
 			return true
 		}
-		return owned && isManaged(table, column, key) || table == nbdb.NBGlobalTable && column == "nb_cfg"
+		return owned && c.isManaged(x.before, column, key) || table == nbdb.NBGlobalTable && column == "nb_cfg"
 	}
 }

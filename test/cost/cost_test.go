@@ -7,7 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
-	_ "github.com/ovn-vpc/ovn-vpc/internal/testflag"
+	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
+	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/test/program"
@@ -21,6 +22,7 @@ func TestCost(t *testing.T) {
 		"RecomputesDoNotExceedMinimum":  testRecomputes,
 		"OnlyPluggedPortsHaveSpecsInSB": testSouthboundContent,
 		"AttachIsIndependentOfSize":     testAttachTraffic,
+		"FloatingIPIsIndependentOfSize": testAssignTraffic,
 		"GetAvoidsScans":                testScans,
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -75,6 +77,28 @@ func testAttachTraffic(t *testing.T, path string) {
 	require.Positive(t, min(small.RowsRead, small.RowsWritten, small.RowsNotified))
 	require.NotContains(t, large.Scans, nbdb.LogicalSwitchPortTable)
 	require.NotContains(t, large.Scans, nbdb.CoppTable)
+	require.InEpsilon(t, small.Bytes, large.Bytes, 0.05) // addresses differ in length
+	large.Bytes = small.Bytes
+	require.Equal(t, small, large)
+}
+
+func testAssignTraffic(t *testing.T, path string) {
+	measure := func(tiers, attachments int) (last traffic) {
+		f := NewFixture(t, path, sandbox.Options{NoNorthd: true})
+		f.Apply(Network{VPCs: 1, Tiers: tiers, Attachments: attachments, Rules: 2}.YAML() + FloatingIPs(attachments/2))
+		p := startProxy(t, f)
+		server := f.Serve()
+		for _, attachment := range []string{"vm-0", "", "vm-0"} {
+			server.Assign(attachment, api.WaitNone)
+			_, err := server.GetOne(t.Context(), model.VPCID(VPC)) // waits for the monitor's notification
+			require.NoError(t, err)
+			last = p.take()
+		}
+		return last
+	}
+	small, large := measure(1, 4), measure(10, testflag.Size(300, 10_000))
+	t.Logf("small VPC: %+v; large VPC: %+v", small, large)
+	require.Positive(t, min(small.RowsRead, small.RowsWritten, small.RowsNotified))
 	require.InEpsilon(t, small.Bytes, large.Bytes, 0.05) // addresses differ in length
 	large.Bytes = small.Bytes
 	require.Equal(t, small, large)

@@ -131,3 +131,28 @@ func (s Server) Attach(n int, wait api.Wait) error {
 	}
 	return err
 }
+
+// FloatingIPs returns the specs of a gateway of VPC with count floating IPs. fip-0 is held, and each
+// other fip-N is assigned to vm-N.
+func FloatingIPs(count int) string {
+	const document = "---\n{apiVersion: ovn-vpc/v1, kind: %s, metadata: {name: %s}, spec: {%s}}\n"
+	var text strings.Builder
+	fmt.Fprintf(&text, document, "ExternalNetwork", "public", "physicalNetwork: p, cidrs: [198.18.0.0/16], chassis: [a, b]")
+	fmt.Fprintf(&text, document, "Gateway", "internet, vpc: "+VPC, "network: public")
+	fmt.Fprintf(&text, document, "FloatingIP", "fip-0, vpc: "+VPC, "address: "+heldAddress)
+	for i := 1; i < count; i++ {
+		fmt.Fprintf(&text, document, "FloatingIP", fmt.Sprintf("fip-%d, vpc: %s", i, VPC), fmt.Sprint("attachment: vm-", i))
+	}
+	return text.String()
+}
+
+// heldAddress is the address of fip-0.
+const heldAddress = "198.18.0.9"
+
+// Assign assigns fip-0 to an attachment, or releases it to the held state for "".
+func (s Server) Assign(attachment string, wait api.Wait) {
+	r := model.Placeholder(model.ID{Kind: model.KindFloatingIP, VPC: VPC, Name: "fip-0"})
+	stored, err := s.Put(s.t.Context(), r.WithSpec(&model.FloatingIPSpec{Attachment: attachment}), client.WriteOptions{Wait: wait})
+	require.NoError(s.t, err)
+	require.Nil(s.t, stored.Pending)
+}

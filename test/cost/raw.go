@@ -121,3 +121,14 @@ func (c *Conn) BuildReplaceACL(from, to string) []any {
 	}
 	return []any{mutateSwitch("acls", "delete", rowsOf(from)), mutateSwitch("acls", "insert", rowsOf(to))}
 }
+
+// BuildAssign returns the minimal operations that assign the held floating IP, and that release it again.
+func BuildAssign() (assign, release []any) {
+	id := rawUUID(nbdb.NATTable, 0)
+	mutate := func(mutator string) Object {
+		return Object{"op": "mutate", "table": nbdb.LogicalRouterTable, "where": []any{matchUUID(translate.RouterUUID(owner, VPC))},
+			"mutations": []any{[]any{"nat", mutator, encodeUUID(id)}}}
+	}
+	nat := Object{"type": "dnat_and_snat", "external_ip": heldAddress, "logical_ip": "10.0.0.9"}
+	return []any{Insert(nbdb.NATTable, id, nat), mutate("insert")}, []any{mutate("delete")}
+}

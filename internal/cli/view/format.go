@@ -44,14 +44,10 @@ func SummarizeKinds(set *model.Set) string {
 
 // formatKindCount returns a text such as "1 VPC" or "3 tiers".
 func formatKindCount(n int, kind model.Kind) string {
-	word := pluralizeKind(kind)
 	if n == 1 {
-		word = string(kind)
+		return "1 " + kind.Noun()
 	}
-	if strings.ToLower(word[1:]) == word[1:] { // abbreviations keep their capitals
-		word = strings.ToLower(word)
-	}
-	return strconv.Itoa(n) + " " + word
+	return strconv.Itoa(n) + " " + kind.Noun() + "s"
 }
 
 // pluralizeKind returns the kind's plural with the kind's capitalization, such as "ACLs".

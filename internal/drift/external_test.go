@@ -1,0 +1,119 @@
+package drift_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/translate"
+)
+
+// externalResources connect both VPCs of a fixture to one external network.
+var externalResources = map[string]string{
+	"ExternalNetwork net":  `physicalNetwork: p, vlan: 7, cidrs: [203.0.113.0/24], chassis: [a, b]`,
+	"ExternalNetwork corp": `physicalNetwork: p, cidrs: [192.168.0.0/24], chassis: [a, b]`,
+	"Gateway v/g":          `network: net`,
+	"Gateway v/corp":       `network: corp, type: private, snat: true, routes: [{destination: 172.16.0.0/16}]`,
+	"FloatingIP v/f":       `attachment: w`,
+	"PortForward v/p":      `ports: [22], attachment: w`,
+	"LoadBalancer v/b":     `scheme: public, listeners: [{port: 80}], backends: [w], healthCheck: {}`,
+	"Gateway other/g":      `network: net`,
+	"LoadBalancer other/b": `scheme: internal, tier: web, listeners: [{port: 80}]`,
+}
+
+func newExternalFixture(t *testing.T, o sandbox.Options) *fixture {
+	f := startFixture(t, o)
+	var documents []string
+	for id, spec := range externalResources {
+		documents = append(documents, document(id, spec))
+	}
+	slices.Sort(documents)
+	f.NoError(f.apply(strings.Join(documents, "")))
+	return f
+}
+
+// countGuards returns, for each gateway port, the number of ACL rows on its switch that name it.
+func (f *fixture) countGuards() map[string]int {
+	counts, rows := map[string]int{}, nbdb.NewState(f.readRows(nbdb.LogicalSwitchTable, nbdb.LogicalSwitchPortTable, nbdb.ACLTable)...)
+	for _, sw := range nbdb.All[*nbdb.LogicalSwitch](rows) {
+		for _, uuid := range sw.Ports {
+			if port := nbdb.NameOf(rows.Get(nbdb.LogicalSwitchPortTable, uuid)); strings.Contains(port, "/gateway.") {
+				counts[port] = len(slices.DeleteFunc(slices.Clone(sw.ACLs), func(acl string) bool {
+					return !strings.Contains(rows.Get(nbdb.ACLTable, acl).(*nbdb.ACL).Match, port)
+				}))
+			}
+		}
+	}
+	return counts
+}
+
+func TestRepairRestoresTheExternalSwitch(t *testing.T) {
+	f := newExternalFixture(t, sandbox.Options{NoNorthd: true})
+	good := f.dumpOVN()
+	for _, command := range []string{
+		"ls-del external.net", "acl-del external.net", "clear Logical_Switch external.net ports", "lr-del v", "lr-del v/gateway.corp",
+		"clear Logical_Switch external.net external_ids", "add Logical_Switch external.corp ports <gateway/other/g/switch-port>",
+	} {
+		f.nbctl(command)
+		f.True(f.repair(), command)
+		f.Equal(good, f.dumpOVN(), command)
+	}
+}
+
+func TestRepairOfOneVPCIgnoresItsNeighbors(t *testing.T) {
+	f := newExternalFixture(t, sandbox.Options{NoNorthd: true})
+	want := f.countGuards()
+	want[translate.GatewaySwitchPortName("other", "g")] = 0
+	for _, command := range []string{"lsp-add external.net appliance", "clear Logical_Switch external.net external_ids"} {
+		f.nbctl(command + " -- acl-del external.net")
+		report, err := f.Drift(f.ctx, "v", true, api.WaitNone)
+		f.NoError(err)
+		f.True(report.Repaired)
+		f.NotRegexp("other/|appliance", fmt.Sprint(report))
+		f.Equal(want, f.countGuards())
+	}
+	f.nbctl("ls-del external.net")
+	_, err := f.Drift(f.ctx, "v", true, api.WaitNone)
+	f.ErrorContains(err, "is missing: run ovn-vpc drift --repair")
+}
+
+func TestLostExternalRecordsKeepAllRows(t *testing.T) {
+	f := newExternalFixture(t, sandbox.Options{NoNorthd: true})
+	good := f.dumpOVN()
+	for id, spec := range externalResources {
+		f.nbctl("destroy Copp " + recordRow(id))
+		f.False(f.repair(), id)
+		f.Equal(good, f.dumpOVN(), "after losing %s", id)
+		f.NoError(f.apply(document(id, spec)), id)
+		f.Equal(good, f.dumpOVN(), "after recovering %s", id)
+		f.Empty(f.findings(), id)
+	}
+	for _, id := range []string{"FloatingIP v/f", "Gateway other/g", "LoadBalancer other/b", "Gateway v/g", "ExternalNetwork corp"} {
+		f.nbctl("destroy Copp " + recordRow(id))
+		f.NoError(f.cascade(id), id)
+		f.Empty(f.findings(), id)
+	}
+	f.Empty(f.countGuards())
+}
+
+func TestRecoveryKeepsGatewaysGuarded(t *testing.T) {
+	f := newExternalFixture(t, sandbox.Options{})
+	southbound, guards := f.readSouthbound(), f.countGuards()
+	f.Len(guards, 3)
+	f.restoreWithNorthd()
+	f.True(f.beforeEachCommit(func(t txn.Transaction) error {
+		f.Equal(guards, f.countGuards())
+		current := f.readSouthbound()
+		for _, line := range southbound {
+			_, found := slices.BinarySearch(current, line)
+			f.False(!found && strings.Contains(line, "table="), "lost the flow %s before moving %s", line, t.Rows[0].Table)
+		}
+		return nil
+	}).repair())
+	f.Equal(southbound, f.readSouthbound())
+}

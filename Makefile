@@ -68,7 +68,7 @@ bin/actionlint: Makefile
 	GOBIN='$(CURDIR)/bin' go install $(ACTIONLINT)
 
 .PHONY: demo
-demo: setup build ## run a three-tier VPC on hypervisors in network namespaces (root)
+demo: setup build ## run two VPCs on hypervisors in network namespaces (root)
 	@go run ./hack/demo
 
 .PHONY: lab-up
@@ -81,7 +81,7 @@ lab-demo: ## run the demo in the lab
 	@hack/lab.sh demo
 
 .PHONY: lab-test
-lab-test: bin/gotestsum ## restart a hypervisor, then run the demo in the lab and check its results
+lab-test: build bin/gotestsum ## test the tutorial, a hypervisor restart and the demo in the lab
 	@hack/lab.sh test
 
 .PHONY: lab-down

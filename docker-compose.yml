@@ -1,5 +1,5 @@
-# A lab with the OVN control plane, three hypervisors and the ovn-vpc API server. Start it with
-# "make lab-up"; see docs/how-to/lab.md. These environment variables configure it:
+# A lab with the OVN control plane, three hypervisors, the ovn-vpc API server and an "internet" host.
+# Start it with "make lab-up"; see docs/how-to/lab.md. These environment variables configure it:
 #
 #   LAB_DEBIAN     bookworm (OVN 23.03, the default) or trixie (25.03)
 #   LAB_ENCAP      vxlan (the default) or geneve
@@ -18,6 +18,7 @@ x-environment: &environment
   LAB_SERVERS: "${LAB_NET:-198.18.1}.2 ${LAB_NET:-198.18.1}.3 ${LAB_NET:-198.18.1}.4"
   LAB_PROFILES: "${COMPOSE_PROFILES:-}"
   LAB_ENCAP: "${LAB_ENCAP:-vxlan}"
+  no_proxy: "*" # Docker may pass the host's proxy settings to curl
 
 x-central: &central
   <<: *service
@@ -105,6 +106,22 @@ services:
     <<: *hypervisor
     environment: {<<: *environment, LAB_CHASSIS: hv3, LAB_ADDRESS: "${LAB_NET:-198.18.1}.13"}
     networks: {underlay: {ipv4_address: "${LAB_NET:-198.18.1}.13"}}
+
+  internet:
+    <<: *service
+    command: /usr/local/lib/ovn-lab/internet.sh
+    cap_add: [NET_ADMIN, NET_RAW, NET_BIND_SERVICE, SETUID, SETGID] # as for the hypervisors
+    devices: [/dev/net/tun]
+    tmpfs: [/run]
+    environment: *environment
+    networks: {underlay: {ipv4_address: "${LAB_NET:-198.18.1}.6"}}
+    depends_on: [central] # for the image
+    restart: on-failure
+    healthcheck:
+      test: ["CMD", "curl", "-fsS", "http://203.0.113.1"]
+      interval: 3s
+      timeout: 10s
+      retries: 20
 
   translator:
     <<: *service

@@ -3,10 +3,11 @@
 #
 #   hack/lab.sh up      build the image, start the containers, wait for guests
 #   hack/lab.sh demo    run the demo scenarios
-#   hack/lab.sh test    test hypervisor recovery and the demo scenarios
+#   hack/lab.sh test    test the tutorial, hypervisor recovery and the demo scenarios
 #   hack/lab.sh down    stop and remove the containers, but keep the database volumes
 #   hack/lab.sh purge   also remove the volumes, the image and the private Docker engine
-#   hack/lab.sh env     print the shell command that points docker at the lab's engine
+#   hack/lab.sh env     print the shell commands that point ovn-vpc and docker at the lab
+#   hack/lab.sh exec HOST COMMAND...   run a command in a service (hv1) or a guest (hv1/www-1)
 #
 # The lab uses the running Docker engine. If there is none and the user is root, "up" starts a
 # private dockerd and "down" stops it. Its files are in $OVN_VPC_ENGINE, which defaults to
@@ -20,6 +21,7 @@ engine=${OVN_VPC_ENGINE:-$cache/engine}
 suite=${LAB_DEBIAN:-bookworm}
 base=debian:$suite-slim
 label=org.ovn-vpc.lab
+api=http://127.0.0.1:${LAB_API_PORT:-8443}
 
 docker_reachable() { docker info >/dev/null 2>&1; }
 
@@ -134,12 +136,36 @@ up() {
 	compose up -d
 	wait_healthy
 	go run ./hack/demo -compose -guests
-	printf '\nThe lab is running (see docs/how-to/lab.md). Next steps:\n'
-	echo '  make lab-demo               run the demo scenarios'
-	echo '  make lab-down               stop the lab'
-	if private_engine_pid >/dev/null; then
-		echo '  eval "$(hack/lab.sh env)"   point docker at the private engine'
-	fi
+	cat <<END
+
+The lab is running (see docs/how-to/lab.md). Stop it with "make lab-down".
+  REST API        $api/v1/vpcs
+  API reference   $api/docs
+  Load balancer   http://203.0.113.50 (only from inside the lab)
+
+Next, fetch a page from the lab's internet host, or run the demo:
+  hack/lab.sh exec internet curl -sS http://203.0.113.50
+  make lab-demo
+END
+}
+
+print_env() {
+	echo "export OVN_VPC_SERVER=$api"
+	[ -z "${DOCKER_HOST:-}" ] || echo "export DOCKER_HOST=$DOCKER_HOST"
+}
+
+# run_in runs a command in $1, which is SERVICE or SERVICE/GUEST.
+run_in() {
+	[ $# -ge 2 ] || usage
+	local host=$1
+	shift
+	[[ $host != */* ]] || set -- ip netns exec "${host#*/}" "$@"
+	if [ -t 0 ] && [ -t 1 ]; then compose exec "${host%%/*}" "$@"; else compose exec -T "${host%%/*}" "$@"; fi
+}
+
+usage() {
+	sed -n 's/^#   //p' hack/lab.sh >&2
+	exit 1
 }
 
 down() {
@@ -166,6 +192,7 @@ demo) go run ./hack/demo -compose ;;
 test) bin/gotestsum -- -count=1 -vet=off ./test/demo -compose ;;
 down) down ;;
 purge) purge ;;
-env) [ -z "${DOCKER_HOST:-}" ] || echo "export DOCKER_HOST=$DOCKER_HOST" ;;
-*) sed -n 's/^#   //p' "$0" >&2; exit 1 ;;
+env) print_env ;;
+exec) run_in "${@:2}" ;;
+*) usage ;;
 esac

@@ -21,7 +21,7 @@ import (
 
 func main() {
 	useCompose := flag.Bool("compose", false, "use the running lab of docker-compose.yml")
-	setUpOnly := flag.Bool("guests", false, "with -compose: only apply the example and wait for the guests")
+	setUpOnly := flag.Bool("guests", false, "with -compose: only create the VPCs and wait for the guests")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
@@ -41,7 +41,7 @@ func runInNamespaces(ctx context.Context) (err error) {
 		return errors.New(`network namespaces require root; run as root, or try "make lab-up" (Docker) or "bin/ovn-vpc sandbox up"`)
 	}
 	fmt.Println("== Start OVN with three hypervisors (network namespaces connected by VXLAN)")
-	l, err := lab.Up(ctx, lab.Options{Hypervisors: 3, Encap: "vxlan"})
+	l, err := lab.Up(ctx, demo.LabOptions())
 	if err != nil {
 		return err
 	}
@@ -56,7 +56,10 @@ func runInNamespaces(ctx context.Context) (err error) {
 	if err != nil {
 		return fmt.Errorf("find ovn-vpc: %w", err)
 	}
-	env := demo.NewNamespaceEnvironment(ctx, l, program, ".")
+	env, err := demo.NewNamespaceEnvironment(ctx, l, program, ".")
+	if err != nil {
+		return err
+	}
 	defer func() { err = errors.Join(err, env.Close()) }()
 	_, err = demo.Run(ctx, env, os.Stdout)
 	return err

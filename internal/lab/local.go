@@ -73,6 +73,21 @@ func (h *Hypervisor) Adopt(ctx context.Context, spec GuestSpec) (*Guest, error) 
 	return g, nil
 }
 
+// DiscoverGuests adopts the named network namespaces that match a filter. Their specs have only a
+// name. It skips namespaces that cannot be opened, because the agent may still be creating them.
+func (h *Hypervisor) DiscoverGuests(filter func(name string) bool) (guests []*Guest) {
+	paths, _ := filepath.Glob(filepath.Join(netnsDir, "*")) // the pattern is valid
+	for _, path := range paths {
+		if !filter(filepath.Base(path)) {
+			continue
+		}
+		if ns, err := openNamespace(path); err == nil {
+			guests = append(guests, &Guest{Spec: GuestSpec{Name: ns.name}, hypervisor: h, ns: ns, adopted: true})
+		}
+	}
+	return guests
+}
+
 // Exists reports whether the guest's network namespace still exists and has not been replaced.
 func (g *Guest) Exists() (bool, error) { return g.ns.isCurrent() }
 

@@ -75,12 +75,15 @@ func (h *Hypervisor) Disconnect() error { return h.setLinks((*netlink.Handle).Li
 func (h *Hypervisor) Reconnect() error { return h.setLinks((*netlink.Handle).LinkSetUp) }
 
 func (h *Hypervisor) setLinks(set func(*netlink.Handle, netlink.Link) error) error {
-	peers := []*namespace{h.lab.central}
+	peers, name := []*namespace{h.lab.central}, h.Name
+	if h.lab.central == nil { // from OpenLocal: one interface carries both networks
+		peers, name = []*namespace{h.ns}, h.port
+	}
 	if h.lab.provider != nil {
 		peers = append(peers, h.lab.provider.ns)
 	}
 	for _, ns := range peers {
-		link, err := ns.netlink.LinkByName(h.Name)
+		link, err := ns.netlink.LinkByName(name)
 		if err == nil {
 			err = set(ns.netlink, link)
 		}

@@ -5,6 +5,8 @@ package demo_test
 import (
 	"context"
 	"flag"
+	"maps"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -32,13 +34,17 @@ func openEnvironment(t *testing.T) demo.Environment {
 		return env
 	}
 	binary := program.Build(t, repoRoot)
-	env := demo.NewNamespaceEnvironment(context.WithoutCancel(t.Context()), labtest.NewTestLab(t, lab.Options{Hypervisors: 3}), binary, repoRoot)
+	env, err := demo.NewNamespaceEnvironment(context.WithoutCancel(t.Context()), labtest.NewTestLab(t, demo.LabOptions()), binary, repoRoot)
+	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, env.Close()) })
 	return env
 }
 
 func TestDemoScenarios(t *testing.T) {
 	if *useCompose {
+		t.Run("internet has no route out", testInternetHasNoRouteOut)
+		t.Run("lab guide", func(t *testing.T) { requireDocumentedOutput(t, readPage(t, "how-to/lab.md")) })
+		t.Run("tutorial", testTutorialEndsInCurl)
 		t.Run("guests recover after hypervisor restart", testGuestsRecoverAfterRestart)
 	}
 	report, err := demo.Run(t.Context(), openEnvironment(t), t.Output())
@@ -47,11 +53,21 @@ func TestDemoScenarios(t *testing.T) {
 	t.Run("ACL replacement", func(t *testing.T) { requireReplacement(t, report.ACLReplacement) })
 	t.Run("migration", func(t *testing.T) { requireMigration(t, report.Migration) })
 	t.Run("routing paths", func(t *testing.T) { requirePaths(t, report.Paths) })
+	t.Run("failover", func(t *testing.T) { requireFailover(t, report.Failover) })
 }
 
-// requireConnectivity checks every pair of guests against the policy in the example's README.
+func requireFailover(t *testing.T, f demo.Failover) {
+	const first, second = "Hello from www-1 to 203.0.113.1", "Hello from www-2 to 203.0.113.1"
+	summarize := func(r demo.Responses) []string { return append(slices.Sorted(maps.Keys(r.Pages)), r.Gateway) }
+	require.Equal(t, []string{first, second, "hv3"}, summarize(f.Initial))
+	require.Equal(t, []string{second, "hv3"}, summarize(f.BackendStopped))
+	require.Equal(t, []string{first, second, "hv2"}, summarize(f.GatewayStopped))
+	require.Equal(t, []string{first, second, "hv3"}, summarize(f.Restored))
+}
+
+// requireConnectivity checks every pair of guests against the policy in the README of examples/three-tier.
 func requireConnectivity(t *testing.T, results []demo.Connectivity) {
-	ports := []uint16{9, 80, 443, 5432, 8080}
+	ports := []uint16{9, 443, 5432, 8080}
 	type expectation struct {
 		ping bool
 		tcp  map[uint16]lab.Outcome // other ports must time out
@@ -59,7 +75,7 @@ func requireConnectivity(t *testing.T, results []demo.Connectivity) {
 	betweenTiers := map[string]expectation{
 		"web-app": {ping: true, tcp: map[uint16]lab.Outcome{8080: lab.Answered}},
 		"web-db":  {tcp: map[uint16]lab.Outcome{5432: lab.Refused}},
-		"app-web": {ping: true, tcp: map[uint16]lab.Outcome{80: lab.Answered, 443: lab.Answered}},
+		"app-web": {ping: true, tcp: map[uint16]lab.Outcome{443: lab.Answered}},
 		"app-db":  {tcp: map[uint16]lab.Outcome{5432: lab.Answered}},
 		"db-web":  {},
 		"db-app":  {},

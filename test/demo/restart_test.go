@@ -20,7 +20,7 @@ const (
 )
 
 // testGuestsRecoverAfterRestart restarts hv1 in several ways. Its guests must regain connectivity
-// to and from hv2 without intervention.
+// to and from hv2, and serve HTTP again, without intervention.
 func testGuestsRecoverAfterRestart(t *testing.T) {
 	l, err := compose.Open(t.Context(), repoRoot)
 	require.NoError(t, err)
@@ -44,13 +44,16 @@ func testGuestsRecoverAfterRestart(t *testing.T) {
 					return err == nil
 				}, recoveryTimeout, 100*time.Millisecond, "%s on %s does not reach %s", ping.from, ping.hypervisor, ping.to)
 			}
+			page, err := l.RunCurl(t.Context(), "-sS", "--max-time", "1", "--retry", "30", "--retry-delay", "1", "--retry-all-errors", "203.0.113.21")
+			require.NoError(t, err)
+			require.Equal(t, "Hello from www-1 to 203.0.113.1\n", page)
 		})
 	}
 }
 
 func getAddress(t *testing.T, l *compose.Lab, attachment string) string {
 	t.Helper()
-	out, err := l.RunCLI(t.Context(), "", "get", "attachment", attachment, "--vpc", "shop", "-o", "json")
+	out, err := l.RunCLI(t.Context(), "", "get", "attachment", attachment, "--vpc", "demo", "-o", "json")
 	require.NoError(t, err)
 	var found struct{ Status struct{ Addresses []string } }
 	require.NoError(t, json.Unmarshal([]byte(out), &found))

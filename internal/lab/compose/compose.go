@@ -16,8 +16,6 @@ import (
 )
 
 const (
-	// translatorService is the Compose service that runs the API server.
-	translatorService = "translator"
 	// hypervisorPrefix is followed by a number in the names of the hypervisor services.
 	hypervisorPrefix = "hv"
 	// relayCommand connects its standard input and output to a hypervisor's RPC server.
@@ -28,8 +26,9 @@ const (
 type Lab struct {
 	dir         string // contains docker-compose.yml
 	command     []string
-	translator  string // container ID
 	hypervisors []*node.Client
+
+	central, internet, translator string // container IDs
 }
 
 // Open connects to the running lab defined by docker-compose.yml in dir. It supports Compose v2 and
@@ -48,8 +47,10 @@ func Open(ctx context.Context, dir string) (_ *Lab, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if l.translator, err = l.findContainer(ctx, translatorService); err != nil {
-		return nil, err
+	for service, id := range map[string]*string{"central": &l.central, "internet": &l.internet, "translator": &l.translator} {
+		if *id, err = l.findContainer(ctx, service); err != nil {
+			return nil, err
+		}
 	}
 	for n := 1; strings.Contains("\n"+services, fmt.Sprintf("\n%s%d\n", hypervisorPrefix, n)); n++ {
 		hv, err := l.dialHypervisor(ctx, fmt.Sprintf("%s%d", hypervisorPrefix, n))
@@ -143,6 +144,16 @@ func (l *Lab) Close() error {
 
 // Hypervisors returns the clients for hv1, hv2 and so on.
 func (l *Lab) Hypervisors() []*node.Client { return l.hypervisors }
+
+// RunCurl runs curl in the internet container.
+func (l *Lab) RunCurl(ctx context.Context, args ...string) (string, error) {
+	return runCommand(exec.CommandContext(ctx, "docker", append([]string{"exec", l.internet, "curl"}, args...)...))
+}
+
+// RunSBCtl runs ovn-sbctl in the first central container.
+func (l *Lab) RunSBCtl(ctx context.Context, args ...string) (string, error) {
+	return runCommand(exec.CommandContext(ctx, "docker", append([]string{"exec", l.central, "ovn-sbctl", "--no-leader-only"}, args...)...))
+}
 
 // RunCLI runs ovn-vpc in the translator container.
 func (l *Lab) RunCLI(ctx context.Context, stdin string, args ...string) (string, error) {

@@ -42,7 +42,7 @@ const (
 
 	allowACLYAML = `apiVersion: ovn-vpc/v1
 kind: ACL
-metadata: {name: demo-allow, vpc: shop}
+metadata: {name: demo-allow, vpc: demo}
 spec:
   rules:
     - {number: 700, protocol: tcp, ports: [8000-8999]}
@@ -50,14 +50,13 @@ spec:
 
 	denyACLYAML = `apiVersion: ovn-vpc/v1
 kind: ACL
-metadata: {name: demo-deny, vpc: shop}
+metadata: {name: demo-deny, vpc: demo}
 spec:
   rules:
     - {protocol: icmp}`
 )
 
-// showACLReplacement replaces the app tier's ACL during a TCP stream, and then restores the
-// example.
+// showACLReplacement replaces the app tier's ACL during a TCP stream, and then restores the VPC.
 func (r *runner) showACLReplacement(ctx context.Context) (result ACLReplacement, err error) {
 	client, server, err := r.findGuestPair("web-1", "app-2")
 	if err != nil {
@@ -77,7 +76,7 @@ func (r *runner) showACLReplacement(ctx context.Context) (result ACLReplacement,
 	if _, stopErr := stream.Stop(ctx); err == nil {
 		err = stopErr
 	}
-	return result, errors.Join(err, r.restoreExample(ctx))
+	return result, errors.Join(err, r.restoreVPC(ctx))
 }
 
 func (r *runner) switchACLs(ctx context.Context, client *guest, to netip.AddrPort, stream *node.Measurement, result *ACLReplacement) error {
@@ -136,7 +135,7 @@ func (r *runner) denyStream(ctx context.Context, client *guest, to netip.AddrPor
 
 // replaceACL applies the named ACL to the app tier and waits until it takes effect.
 func (r *runner) replaceACL(ctx context.Context, name string) error {
-	err := r.runCommand(ctx, "acl", "replace", exampleVPC, "app", name, "--wait", "hv")
+	err := r.runCommand(ctx, "acl", "replace", r.vpc, "app", name, "--wait", "hv")
 	return errors.Join(err, r.revalidateFlows(ctx))
 }
 

@@ -24,8 +24,8 @@ func (r *runner) probeAllPairs(ctx context.Context) ([]Connectivity, error) {
 	r.printLine("Each guest pings every other guest and connects to its TCP ports.")
 	r.printLine("ACLs filter traffic between tiers, but not within a tier.\n")
 	var pairs [][2]*guest
-	for _, from := range r.topology.guests {
-		for _, to := range r.topology.guests {
+	for _, from := range r.guests {
+		for _, to := range r.guests {
 			if from != to {
 				pairs = append(pairs, [2]*guest{from, to})
 			}
@@ -48,7 +48,7 @@ func (r *runner) probeAllPairs(ctx context.Context) ([]Connectivity, error) {
 func (r *runner) probePair(ctx context.Context, from, to *guest) (Connectivity, error) {
 	result := Connectivity{From: from.Name, To: to.Name, TCP: map[uint16]lab.Outcome{}}
 	var err error
-	for _, port := range r.topology.ports {
+	for _, port := range r.echoPorts {
 		if result.TCP[port], err = from.hypervisor.Probe(ctx, from.Name, netip.AddrPortFrom(to.primaryAddress(), port)); err != nil {
 			return result, err
 		}
@@ -62,7 +62,7 @@ func (r *runner) probePair(ctx context.Context, from, to *guest) (Connectivity, 
 func (r *runner) printConnectivity(results []Connectivity) error {
 	table := tabwriter.NewWriter(r.out, 0, 0, 2, ' ', 0)
 	header := []string{"FROM", "TO", "PING"}
-	for _, port := range r.topology.ports {
+	for _, port := range r.echoPorts {
 		header = append(header, fmt.Sprintf("TCP/%d", port))
 	}
 	fmt.Fprintln(table, strings.Join(header, "\t"))
@@ -71,7 +71,7 @@ func (r *runner) printConnectivity(results []Connectivity) error {
 		if result.Ping {
 			row[2] = "ok"
 		}
-		for _, port := range r.topology.ports {
+		for _, port := range r.echoPorts {
 			cell := string(result.TCP[port])
 			switch result.TCP[port] {
 			case lab.Answered:

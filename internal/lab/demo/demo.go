@@ -1,6 +1,6 @@
 // Package demo demonstrates ovn-vpc with real packets. Its scenarios cover connectivity between
-// tiers, ACL replacement, live migration and routing paths. The same scenarios run in the namespace
-// lab and in the container lab.
+// tiers, ACL replacement, live migration, routing paths and failover. The same scenarios run in the
+// namespace lab and in the container lab.
 package demo
 
 import (
@@ -15,21 +15,45 @@ import (
 )
 
 const (
-	// exampleDir holds the specs that the demo applies, relative to the repository root.
-	exampleDir = "examples/three-tier/"
-	// exampleVPC is the VPC defined in exampleDir.
-	exampleVPC = "shop"
 	// minHypervisors allows for two traffic endpoints and a separate migration target or router.
 	minHypervisors = 3
 	// waitTimeout limits each call to waitUntil.
 	waitTimeout = 30 * time.Second
 )
 
+// deployment is a VPC that the demo applies.
+type deployment struct {
+	description string
+	path        string // of the specs, relative to the repository root
+	vpc         string
+	guestNames  []string // the demo ignores other attachments
+	echoPorts   []uint16 // TCP ports on which every guest runs an echo server
+}
+
+func threeTier() deployment {
+	return deployment{
+		description: "a VPC with web, app and db tiers", path: "hack/demo/vpc.yaml", vpc: "demo",
+		guestNames: []string{"web-1", "web-2", "app-1", "app-2", "db-1"},
+		echoPorts:  []uint16{9, 443, 5432, 8080}, // no rule matches port 9
+	}
+}
+
+func publicWeb() deployment {
+	return deployment{
+		description: "a VPC with a gateway and load balancers", path: "examples/public-web/", vpc: "site",
+		guestNames: []string{"www-1", "www-2", "api-1", "api-2"},
+	}
+}
+
 // Environment is a lab in which the demo can run.
 type Environment interface {
 	// RunCLI runs ovn-vpc against the lab and returns its standard output. The working directory
-	// must contain examples/three-tier.
+	// must contain examples/ and hack/demo/vpc.yaml.
 	RunCLI(ctx context.Context, stdin string, args ...string) (string, error)
+	// RunCurl runs curl on the internet host, which is the provider network's upstream router.
+	RunCurl(ctx context.Context, args ...string) (string, error)
+	// RunSBCtl runs ovn-sbctl against the lab.
+	RunSBCtl(ctx context.Context, args ...string) (string, error)
 	// Hypervisors returns a client for each hypervisor, in a stable order.
 	Hypervisors() []*node.Client
 }
@@ -40,71 +64,87 @@ type Report struct {
 	ACLReplacement ACLReplacement
 	Migration      Migration
 	Paths          []Path
+	Failover       Failover
 }
 
-// runner holds the state of one demo run.
+// runner runs scenarios in one deployment.
 type runner struct {
-	env      Environment
-	out      io.Writer
-	topology topology
+	deployment
+	env    Environment
+	out    io.Writer
+	guests []*guest
 }
 
-// SetUp applies the example and starts a guest with TCP echo servers for each attachment. It reuses
-// existing guests and prints its progress to out.
+// SetUp applies the demo's VPCs, starts their guests and waits until the public load balancer
+// responds. It reuses existing guests and prints its progress to out.
 func SetUp(ctx context.Context, env Environment, out io.Writer) error {
-	_, err := setUpRunner(ctx, env, out)
+	_, site, err := setUpRunners(ctx, env, out)
+	if err == nil {
+		site.printHeading("Fetch a page through the load balancer")
+		_, err = site.showResponses(ctx, 2)
+	}
 	return err
 }
 
-// Run performs SetUp, runs all scenarios and prints their progress to out. Each scenario reverts
+// Run sets up the lab, runs all scenarios and prints their progress to out. Each scenario reverts
 // its changes.
 func Run(ctx context.Context, env Environment, out io.Writer) (*Report, error) {
-	r, err := setUpRunner(ctx, env, out)
+	r, site, err := setUpRunners(ctx, env, out)
 	if err != nil {
 		return nil, err
 	}
 	report := &Report{}
-	r.printHeading("Scenario 1 of 4: Test connectivity between guests")
+	r.printHeading("Scenario 1 of 5: Test connectivity between guests")
 	if report.Connectivity, err = r.probeAllPairs(ctx); err != nil {
 		return nil, fmt.Errorf("connectivity scenario: %w", err)
 	}
-	r.printHeading("Scenario 2 of 4: Replace an ACL while a TCP connection is open")
+	r.printHeading("Scenario 2 of 5: Replace an ACL while a TCP connection is open")
 	if report.ACLReplacement, err = r.showACLReplacement(ctx); err != nil {
 		return nil, fmt.Errorf("ACL replacement scenario: %w", err)
 	}
-	r.printHeading("Scenario 3 of 4: Live-migrate a guest")
+	r.printHeading("Scenario 3 of 5: Live-migrate a guest")
 	if report.Migration, err = r.showMigration(ctx); err != nil {
 		return nil, fmt.Errorf("migration scenario: %w", err)
 	}
-	r.printHeading("Scenario 4 of 4: Compare distributed and centralized routing")
+	r.printHeading("Scenario 4 of 5: Compare distributed and centralized routing")
 	if report.Paths, err = r.showRoutingPaths(ctx); err != nil {
 		return nil, fmt.Errorf("routing scenario: %w", err)
+	}
+	r.printHeading("Scenario 5 of 5: Survive the failure of a backend and of a gateway chassis")
+	if report.Failover, err = site.showFailover(ctx); err != nil {
+		return nil, fmt.Errorf("failover scenario: %w", err)
 	}
 	return report, nil
 }
 
-func setUpRunner(ctx context.Context, env Environment, out io.Writer) (*runner, error) {
+func setUpRunners(ctx context.Context, env Environment, out io.Writer) (tiers, site *runner, err error) {
 	if n := len(env.Hypervisors()); n < minHypervisors {
-		return nil, fmt.Errorf("the demo requires %d hypervisors, but the lab has %d", minHypervisors, n)
+		return nil, nil, fmt.Errorf("the demo requires %d hypervisors, but the lab has %d", minHypervisors, n)
 	}
-	r := &runner{env: env, out: out}
-	r.printHeading("Apply the example: a VPC with web, app and db tiers")
-	if err := errors.Join(r.showCommand(ctx, "apply", "-f", exampleDir, "--wait", "hv"), r.cleanUp(ctx)); err != nil {
-		return nil, err
+	tiers, site = &runner{deployment: threeTier(), env: env, out: out}, &runner{deployment: publicWeb(), env: env, out: out}
+	if err := tiers.deploy(ctx); err != nil {
+		return nil, nil, err
 	}
-	r.printHeading("Check that OVN now matches the specs")
-	if err := r.showCommand(ctx, "plan", "-f", exampleDir, "--exit-code"); err != nil {
-		return nil, err
+	return tiers, site, errors.Join(tiers.cleanUp(ctx), site.deploy(ctx))
+}
+
+// deploy applies the specs and starts the guests.
+func (r *runner) deploy(ctx context.Context) error {
+	r.printHeading("Create " + r.description)
+	if err := r.showCommand(ctx, "apply", "-f", r.path, "--wait", "hv"); err != nil {
+		return err
 	}
-	if err := r.loadTopology(ctx); err != nil {
-		return nil, err
+	if err := r.showCommand(ctx, "plan", "-f", r.path, "--exit-code"); err != nil {
+		return err
+	}
+	if err := r.loadGuests(ctx); err != nil {
+		return err
 	}
 	r.printHeading("Start a guest (a network namespace) for each attachment")
 	if err := r.startGuests(ctx); err != nil {
-		return nil, err
+		return err
 	}
-	r.printHeading("Show the status of the attachments")
-	return r, r.showCommand(ctx, "get", "attachment", "--vpc", exampleVPC, "-o", "wide")
+	return r.showCommand(ctx, "get", "attachment", "--vpc", r.vpc, "-o", "wide")
 }
 
 func (r *runner) printHeading(text string) { r.printLine("\n== %s", text) }
@@ -138,10 +178,10 @@ func (r *runner) applyYAML(ctx context.Context, document string) error {
 	return r.revalidateFlows(ctx)
 }
 
-// restoreExample reverts the changes made by a scenario.
-func (r *runner) restoreExample(ctx context.Context) error {
-	r.printLine("\nRestore the example:")
-	if err := r.runCommand(ctx, "apply", "-f", exampleDir, "--wait", "hv"); err != nil {
+// restoreVPC reverts the changes made by a scenario.
+func (r *runner) restoreVPC(ctx context.Context) error {
+	r.printLine("\nRestore the VPC:")
+	if err := r.runCommand(ctx, "apply", "-f", r.path, "--wait", "hv"); err != nil {
 		return err
 	}
 	return r.cleanUp(ctx)
@@ -158,7 +198,7 @@ func (r *runner) cleanUp(ctx context.Context) error {
 	}
 	for _, a := range acls {
 		if a.Metadata.Name == allowACL || a.Metadata.Name == denyACL {
-			if err := r.runCommand(ctx, "delete", "acl", a.Metadata.Name, "--vpc", exampleVPC); err != nil {
+			if err := r.runCommand(ctx, "delete", "acl", a.Metadata.Name, "--vpc", r.vpc); err != nil {
 				return err
 			}
 		}

@@ -40,21 +40,16 @@ func (r *runner) showMigration(ctx context.Context) (m Migration, err error) {
 	err = r.migrateWhilePinging(ctx, client, source, target, &m)
 	// Restore first. That removes the migrated guest, whose interface ID would otherwise conflict
 	// with the recreated original.
-	return m, errors.Join(err, r.restoreExample(ctx), r.startGuests(ctx))
+	return m, errors.Join(err, r.restoreVPC(ctx), r.startGuests(ctx))
 }
 
 // applyAttachment applies the guest's attachment with additional "key: value" spec fields.
 func (r *runner) applyAttachment(ctx context.Context, g *guest, fields ...string) error {
-	if g.plug != nil {
-		fields = append(fields, fmt.Sprintf("plug: {type: %s, name: %s}", g.plug.Type, g.plug.Name))
-	}
-	return r.applyYAML(ctx, fmt.Sprintf(attachmentYAML, g.Name, exampleVPC, strings.Join(fields, ", ")))
+	fields = append(fields, fmt.Sprintf("plug: {type: %s, name: %s}", g.plug.Type, g.plug.Name))
+	return r.applyYAML(ctx, fmt.Sprintf(attachmentYAML, g.Name, r.vpc, strings.Join(fields, ", ")))
 }
 
 func (r *runner) migrateWhilePinging(ctx context.Context, client, source, target *guest, m *Migration) error {
-	if err := r.applyAttachment(ctx, source, "chassis: "+m.From); err != nil {
-		return err
-	}
 	if err := client.hypervisor.WaitPing(ctx, client.Name, source.primaryAddress()); err != nil {
 		return err
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"os"
 	"os/exec"
 	"strings"
@@ -17,6 +18,7 @@ import (
 // NamespaceEnvironment is an Environment backed by a lab in network namespaces.
 type NamespaceEnvironment struct {
 	lab         *lab.Lab
+	internet    *lab.Guest
 	program     string
 	dir         string
 	hypervisors []*node.Client
@@ -26,16 +28,27 @@ type NamespaceEnvironment struct {
 	err error
 }
 
-// NewNamespaceEnvironment starts an in-process RPC server for each hypervisor of l. program is the
-// path of ovn-vpc, and dir is the repository root. The caller must call Close.
-func NewNamespaceEnvironment(ctx context.Context, l *lab.Lab, program, dir string) *NamespaceEnvironment {
-	e := &NamespaceEnvironment{lab: l, program: program, dir: dir}
+// LabOptions returns the options of a lab that can run the demo.
+func LabOptions() lab.Options {
+	return lab.Options{Hypervisors: minHypervisors, PhysicalNetwork: "physnet1"}
+}
+
+// NewNamespaceEnvironment adds the internet host to l, and starts an in-process RPC server for each
+// hypervisor. program is the path of ovn-vpc, and dir is the repository root. The caller must call Close.
+func NewNamespaceEnvironment(ctx context.Context, l *lab.Lab, program, dir string) (*NamespaceEnvironment, error) {
+	internet, err := l.PlugExternal(ctx, 0, lab.GuestSpec{
+		Name: "internet", MAC: "02:00:00:00:00:01", Addresses: []netip.Prefix{netip.MustParsePrefix("203.0.113.1/24")},
+	})
+	if err != nil {
+		return nil, err
+	}
+	e := &NamespaceEnvironment{lab: l, internet: internet, program: program, dir: dir}
 	for _, h := range l.Hypervisors {
 		clientConn, serverConn := net.Pipe()
 		e.servers.Go(func() { e.recordError(node.NewPluggingServer(h).Serve(ctx, serverConn)) })
 		e.hypervisors = append(e.hypervisors, node.NewClient(h.Name, clientConn))
 	}
-	return e
+	return e, nil
 }
 
 func (e *NamespaceEnvironment) recordError(err error) {
@@ -55,6 +68,16 @@ func (e *NamespaceEnvironment) Close() error {
 
 // Hypervisors implements Environment.
 func (e *NamespaceEnvironment) Hypervisors() []*node.Client { return e.hypervisors }
+
+// RunCurl implements Environment.
+func (e *NamespaceEnvironment) RunCurl(ctx context.Context, args ...string) (string, error) {
+	return e.internet.Exec(ctx, "curl", args...)
+}
+
+// RunSBCtl implements Environment.
+func (e *NamespaceEnvironment) RunSBCtl(ctx context.Context, args ...string) (string, error) {
+	return e.lab.Sandbox().SBCtl(ctx, args...)
+}
 
 // RunCLI implements Environment.
 func (e *NamespaceEnvironment) RunCLI(ctx context.Context, stdin string, args ...string) (string, error) {

@@ -37,7 +37,7 @@ func (r *runner) showRoutingPaths(ctx context.Context) (results []Path, err erro
 	r.printLine("Guests ping across tiers, first with distributed routing and then with all routing on %s.\n", router)
 	for _, distributed := range []bool{true, false} {
 		if !distributed {
-			err := r.applyYAML(ctx, fmt.Sprintf(centralizedVPCYAML, exampleVPC, router))
+			err := r.applyYAML(ctx, fmt.Sprintf(centralizedVPCYAML, r.vpc, router))
 			if err != nil {
 				return nil, err
 			}
@@ -45,13 +45,13 @@ func (r *runner) showRoutingPaths(ctx context.Context) (results []Path, err erro
 		for _, pair := range [][2]string{{"web-1", "app-1"}, {"web-1", "app-2"}} {
 			path, err := r.measurePath(ctx, pair[0], pair[1])
 			if err != nil {
-				return nil, errors.Join(err, r.restoreExample(ctx))
+				return nil, errors.Join(err, r.restoreVPC(ctx))
 			}
 			path.Distributed = distributed
 			results = append(results, path)
 		}
 	}
-	return results, errors.Join(r.printPaths(results), r.restoreExample(ctx))
+	return results, errors.Join(r.printPaths(results), r.restoreVPC(ctx))
 }
 
 // measurePath counts the tunnel packets between two guests. It waits for a first reply before

@@ -26,39 +26,28 @@ type resource[Spec any] struct {
 
 type (
 	attachment = resource[struct {
-		Tier string
-		Plug *model.PlugSpec
+		Tier, Chassis string
+		Plug          *model.PlugSpec
 	}]
 	tier = resource[struct {
 		CIDRs    []netip.Prefix
 		Gateways []netip.Addr
 	}]
-	acl = resource[struct {
-		Rules []struct {
-			Protocol model.Protocol
-			Ports    []model.PortRange
-		}
-	}]
+	acl = resource[struct{}]
 )
-
-// topology holds the guests and ports derived from the applied example.
-type topology struct {
-	guests []*guest
-	ports  []uint16 // TCP ports on which every guest listens
-}
 
 // guest is the simulated virtual machine behind an attachment.
 type guest struct {
 	lab.GuestSpec
 	hypervisor *node.Client
-	plug       *model.PlugSpec // the attachment's spec.plug; nil in a lab without agents
+	plug       *model.PlugSpec // the attachment's spec.plug
 }
 
 func (g *guest) primaryAddress() netip.Addr { return g.Addresses[0].Addr() }
 
-// listResources returns the resources of one kind in the example VPC.
+// listResources returns the resources of one kind in the deployment's VPC.
 func listResources[Item any](ctx context.Context, r *runner, kind string) ([]Item, error) {
-	out, err := r.env.RunCLI(ctx, "", "get", kind, "--vpc", exampleVPC, "-o", "json")
+	out, err := r.env.RunCLI(ctx, "", "get", kind, "--vpc", r.vpc, "-o", "json")
 	if err != nil {
 		return nil, err
 	}
@@ -69,14 +58,8 @@ func listResources[Item any](ctx context.Context, r *runner, kind string) ([]Ite
 	return found.Items, nil
 }
 
-// guestPlacement maps the example's attachments to hypervisor indexes. The demo ignores other
-// attachments in the VPC.
-func guestPlacement() map[string]int {
-	return map[string]int{"app-1": 0, "app-2": 1, "db-1": 2, "web-1": 0, "web-2": 1}
-}
-
-// loadTopology reads the applied resources, including their allocated addresses.
-func (r *runner) loadTopology(ctx context.Context) error {
+// loadGuests reads the applied resources, including their allocated addresses.
+func (r *runner) loadGuests(ctx context.Context) error {
 	attachments, err := listResources[attachment](ctx, r, "attachment")
 	if err != nil {
 		return err
@@ -85,17 +68,14 @@ func (r *runner) loadTopology(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	acls, err := listResources[acl](ctx, r, "acl")
-	if err != nil {
-		return err
-	}
-	r.topology = topology{ports: collectTCPPorts(acls)}
 	for _, a := range attachments {
-		index, ok := guestPlacement()[a.Metadata.Name]
-		if !ok {
+		if !slices.Contains(r.guestNames, a.Metadata.Name) {
 			continue
 		}
-		g := &guest{hypervisor: r.env.Hypervisors()[index], plug: a.Spec.Plug}
+		g := &guest{plug: a.Spec.Plug}
+		if g.hypervisor, err = r.findHypervisor(a.Spec.Chassis); err != nil {
+			return err
+		}
 		g.Name, g.InterfaceID, g.MAC = a.Metadata.Name, a.Status.InterfaceID, a.Status.MAC
 		for _, t := range tiers {
 			if t.Metadata.Name == a.Spec.Tier {
@@ -105,7 +85,7 @@ func (r *runner) loadTopology(ctx context.Context) error {
 		if len(g.Addresses) == 0 {
 			return fmt.Errorf("attachment %s has no address in its tier %s", g.Name, a.Spec.Tier)
 		}
-		r.topology.guests = append(r.topology.guests, g)
+		r.guests = append(r.guests, g)
 	}
 	return nil
 }
@@ -122,32 +102,14 @@ func (g *guest) addAddresses(addresses []netip.Addr, t tier) {
 	}
 }
 
-// collectTCPPorts returns the first port of each TCP port range in the ACLs. It adds port 9
-// (discard) to show how traffic that matches no rule is handled.
-func collectTCPPorts(acls []acl) []uint16 {
-	ports := []uint16{9}
-	for _, a := range acls {
-		for _, rule := range a.Spec.Rules {
-			for _, port := range rule.Ports {
-				if rule.Protocol == model.ProtoTCP && !slices.Contains(ports, port.First) {
-					ports = append(ports, port.First)
-				}
-			}
-		}
-	}
-	slices.Sort(ports)
-	return ports
-}
-
 // startGuests starts all guests and waits until their flows are installed.
 func (r *runner) startGuests(ctx context.Context) error {
-	for _, g := range r.topology.guests {
+	for _, g := range r.guests {
 		if err := r.startGuest(ctx, g); err != nil {
 			return err
 		}
-		r.printLine("Guest %-5s is on %s with address %s", g.Name, g.hypervisor.Name, g.Addresses[0])
 	}
-	for _, g := range r.topology.guests {
+	for _, g := range r.guests {
 		if err := g.hypervisor.WaitInstalled(ctx, g.Name); err != nil {
 			return err
 		}
@@ -158,33 +120,33 @@ func (r *runner) startGuests(ctx context.Context) error {
 // waitForHypervisors waits until every hypervisor has processed the current port bindings.
 func (r *runner) waitForHypervisors(ctx context.Context) error {
 	// "apply --wait" waits even if there are no changes.
-	if _, err := r.env.RunCLI(ctx, "", "apply", "-f", exampleDir, "--wait", "hv"); err != nil {
+	if _, err := r.env.RunCLI(ctx, "", "apply", "-f", r.path, "--wait", "hv"); err != nil {
 		return err
 	}
 	return r.revalidateFlows(ctx)
 }
 
-// startGuest plugs a guest and starts its echo servers.
+// startGuest plugs a guest and starts its servers.
 func (r *runner) startGuest(ctx context.Context, g *guest) error {
 	if err := g.hypervisor.Plug(ctx, g.GuestSpec); err != nil {
 		return err
 	}
-	for _, port := range r.topology.ports {
+	for _, port := range r.echoPorts {
 		if err := g.hypervisor.Listen(ctx, g.Name, port); err != nil {
 			return err
 		}
 	}
-	return nil
+	return g.hypervisor.StartWebServer(ctx, g.Name)
 }
 
 // findGuest returns the guest of the named attachment.
 func (r *runner) findGuest(name string) (*guest, error) {
-	for _, g := range r.topology.guests {
+	for _, g := range r.guests {
 		if g.Name == name {
 			return g, nil
 		}
 	}
-	return nil, fmt.Errorf("attachment %q not found in %s", name, exampleDir)
+	return nil, fmt.Errorf("attachment %q not found in %s", name, r.path)
 }
 
 func (r *runner) findGuestPair(first, second string) (a, b *guest, err error) {

@@ -12,7 +12,7 @@ LABEL org.ovn-vpc.lab=build
 WORKDIR /src
 COPY . .
 # Unprivileged services must be able to read these files regardless of the checkout's umask.
-RUN internal/lab/docker/build.sh /out && chmod -R a+rX /out examples internal/lab/docker
+RUN internal/lab/docker/build.sh /out && chmod -R a+rX /out examples hack/demo internal/lab/docker
 
 FROM debian:${DEBIAN}-slim
 LABEL org.ovn-vpc.lab=image
@@ -20,11 +20,11 @@ LABEL org.ovn-vpc.lab=image
 RUN printf '#!/bin/sh\nexit 101\n' >/usr/sbin/policy-rc.d && chmod 755 /usr/sbin/policy-rc.d \
 	&& apt-get update \
 	&& DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends \
-		ovn-central ovn-host openvswitch-switch iproute2 iputils-ping tcpdump ethtool \
+		ovn-central ovn-host openvswitch-switch iproute2 iputils-ping tcpdump ethtool curl netcat-openbsd \
 	&& rm -rf /var/lib/apt/lists/*
 ENV OVN_RUNDIR=/run/ovn OVS_RUNDIR=/run/openvswitch
 WORKDIR /usr/share/ovn-vpc
 COPY --from=build /src/examples/ examples/
-COPY --from=build /src/internal/lab/docker/attachments.yaml examples/three-tier/
+COPY --from=build /src/hack/demo/vpc.yaml hack/demo/
 COPY --from=build /src/internal/lab/docker/*.sh /usr/local/lib/ovn-lab/
 COPY --from=build /out/ /usr/local/bin/

@@ -21,6 +21,21 @@ trap stop_daemons EXIT
 # offload is disabled.
 disable_checksum_offload() { ethtool -K "$1" tx off >/dev/null; }
 
+# The provider network is this VLAN of the Docker network. The host has no interface on the VLAN,
+# so it neither routes nor filters the traffic, as it would on a second Docker network.
+provider_vlan=4000
+
+# start_openvswitch starts Open vSwitch with an empty database.
+start_openvswitch() {
+	mkdir -p /run/openvswitch
+	ovsdb-tool create /run/openvswitch/conf.db /usr/share/openvswitch/vswitch.ovsschema
+	ovsdb-server --unixctl=/run/openvswitch/ovsdb.ctl --remote=punix:/run/openvswitch/db.sock \
+		-vconsole:info -vfile:off /run/openvswitch/conf.db &
+	ovs-vsctl --timeout=30 --retry --no-wait init
+	# --disable-system keeps ovs-vswitchd from probing for the kernel datapath.
+	ovs-vswitchd --disable-system --pidfile -vconsole:info -vfile:off unix:/run/openvswitch/db.sock &
+}
+
 # list_remotes prints the comma-separated OVSDB remotes of all database servers for TCP port $1.
 list_remotes() {
 	local list="" address

@@ -1,6 +1,6 @@
 #!/bin/bash
-# Entrypoint of the translator container. Runs the API server and applies the example if there are
-# no VPCs yet. "docker compose exec translator ovn-vpc" also uses this server.
+# Entrypoint of the translator container. Runs the API server and creates the lab's VPCs if there are
+# none yet. "docker compose exec translator ovn-vpc" also uses this server.
 set -euo pipefail
 . /usr/local/lib/ovn-lab/common.sh
 # --insecure is acceptable here: the port is published only on loopback, and any client on the
@@ -12,7 +12,7 @@ until /usr/local/lib/ovn-lab/ready.sh 2>/dev/null; do
 done
 vpcs=$(ovn-vpc get vpcs -o name)
 if [ -z "$vpcs" ]; then
-	ovn-vpc apply -f examples/three-tier/ --wait sb
+	ovn-vpc apply -f hack/demo/vpc.yaml -f examples/public-web/ --wait sb
 fi
 touch /tmp/applied
 supervise

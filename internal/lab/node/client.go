@@ -67,6 +67,26 @@ func (c *Client) Revalidate(ctx context.Context) error {
 	return callWithoutResult(ctx, c, "Revalidate", Empty(false))
 }
 
+// Disconnect cuts the hypervisor's links until Reconnect or Close is called.
+func (c *Client) Disconnect(ctx context.Context) error {
+	return callWithoutResult(ctx, c, "Disconnect", Empty(false))
+}
+
+// Reconnect restores the links that Disconnect cut.
+func (c *Client) Reconnect(ctx context.Context) error {
+	return callWithoutResult(ctx, c, "Reconnect", Empty(false))
+}
+
+// StopWebServer stops the server that every guest runs on port 80. It is idempotent.
+func (c *Client) StopWebServer(ctx context.Context, guest string) error {
+	return callWithoutResult(ctx, c, "StopWebServer", guest)
+}
+
+// StartWebServer reverses StopWebServer. It is idempotent.
+func (c *Client) StartWebServer(ctx context.Context, guest string) error {
+	return callWithoutResult(ctx, c, "StartWebServer", guest)
+}
+
 // Listen starts a TCP echo server that runs until the guest is removed. It is idempotent.
 func (c *Client) Listen(ctx context.Context, guest string, port uint16) error {
 	return callWithoutResult(ctx, c, "Listen", TrafficArgs{guest, netip.AddrPortFrom(netip.IPv4Unspecified(), port)})

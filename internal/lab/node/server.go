@@ -13,6 +13,7 @@ import (
 	"net"
 	"net/rpc"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/lab"
@@ -23,10 +24,11 @@ type measurer interface {
 	stop() (Stats, error)
 }
 
-// guest is a lab guest and the ports of its echo servers.
+// guest is a lab guest and its servers.
 type guest struct {
 	*lab.Guest
-	listening map[uint16]bool
+	listening map[uint16]bool // the ports of the echo servers
+	webServer io.Closer       // nil while stopped
 }
 
 // Server manages the guests of one hypervisor. Guests persist across client connections.
@@ -48,8 +50,8 @@ func NewAdoptingServer(hv *lab.Hypervisor) *Server {
 	return &Server{hv: hv, plug: hv.Adopt, guests: map[string]*guest{}}
 }
 
-// Serve handles one client until conn is closed, and then stops that client's measurements.
-// Canceling ctx aborts blocked calls.
+// Serve handles one client until conn is closed, and then stops that client's measurements and
+// restores the links that it cut. Canceling ctx aborts blocked calls.
 func (s *Server) Serve(ctx context.Context, conn io.ReadWriteCloser) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -62,6 +64,9 @@ func (s *Server) Serve(ctx context.Context, conn io.ReadWriteCloser) error {
 	for _, m := range h.measurements {
 		_, _ = m.stop() // the client is gone, so the result cannot be reported
 	}
+	if h.disconnected.Load() {
+		return s.hv.Reconnect()
+	}
 	return nil
 }
 
@@ -69,6 +74,8 @@ func (s *Server) Serve(ctx context.Context, conn io.ReadWriteCloser) error {
 type handler struct {
 	*Server
 	ctx context.Context // net/rpc does not pass a context to methods
+
+	disconnected atomic.Bool
 
 	mu           sync.Mutex
 	measurements map[int]measurer
@@ -84,14 +91,21 @@ func (h *handler) Plug(spec lab.GuestSpec, _ *Empty) error {
 		if err != nil || exists && sameNetworkConfig(g.Spec, spec) {
 			return err
 		}
-		if err := h.unplugLocked(spec.Name); err != nil {
+		if err := h.unplugLocked(h.ctx, spec.Name); err != nil {
 			return err
 		}
 	}
 	g, err := h.plug(h.ctx, spec)
-	if err == nil {
-		h.guests[spec.Name] = &guest{g, map[uint16]bool{}}
+	if err != nil {
+		return err
 	}
+	return h.addGuestLocked(g)
+}
+
+// addGuestLocked registers a guest and starts its web server. The caller must hold Server.mu.
+func (s *Server) addGuestLocked(g *lab.Guest) error {
+	webServer, err := g.StartWebServer()
+	s.guests[g.Spec.Name] = &guest{Guest: g, listening: map[uint16]bool{}, webServer: webServer}
 	return err
 }
 
@@ -109,17 +123,17 @@ func (h *handler) Unplug(name string, _ *Empty) error {
 			return err
 		}
 	}
-	return h.unplugLocked(name)
+	return h.unplugLocked(h.ctx, name)
 }
 
 // unplugLocked removes a guest if it exists. The caller must hold Server.mu.
-func (h *handler) unplugLocked(name string) error {
-	g := h.guests[name]
+func (s *Server) unplugLocked(ctx context.Context, name string) error {
+	g := s.guests[name]
 	if g == nil {
 		return nil
 	}
-	delete(h.guests, name)
-	return g.Unplug(h.ctx)
+	delete(s.guests, name)
+	return g.Unplug(ctx)
 }
 
 func (h *handler) findGuest(name string) (*guest, error) {
@@ -129,6 +143,18 @@ func (h *handler) findGuest(name string) (*guest, error) {
 		return g, nil
 	}
 	return nil, fmt.Errorf("guest %q not found on %s", name, h.hv.Name)
+}
+
+// Disconnect implements Client.Disconnect.
+func (h *handler) Disconnect(_ Empty, _ *Empty) error {
+	h.disconnected.Store(true)
+	return h.hv.Disconnect()
+}
+
+// Reconnect implements Client.Reconnect.
+func (h *handler) Reconnect(_ Empty, _ *Empty) error {
+	h.disconnected.Store(false)
+	return h.hv.Reconnect()
 }
 
 // Revalidate implements Client.Revalidate.

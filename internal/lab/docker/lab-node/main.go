@@ -1,8 +1,10 @@
-// Command lab-node lets the demo generate traffic in the guests of a hypervisor container.
+// Command lab-node runs servers and generates traffic in the containers of the Compose lab.
 //
-// "lab-node serve" runs the RPC server of package node on a Unix socket. Without arguments,
-// lab-node connects its standard input and output to that socket, so that a client can reach the
-// server through "docker exec".
+//	lab-node serve            run the RPC server of package node, and a web server in each guest
+//	lab-node                  connect standard input and output to the RPC server, for "docker exec"
+//	lab-node stop-web GUEST   stop a guest's web server
+//	lab-node start-web GUEST  start it again
+//	lab-node serve-page NAME  run a web server in the container itself
 package main
 
 import (
@@ -13,26 +15,72 @@ import (
 	"net"
 	"os"
 	"os/signal"
-	"slices"
 	"syscall"
+	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/lab"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab/node"
 )
 
-const socketPath = "/run/lab-node.sock"
+const (
+	socketPath = "/run/lab-node.sock"
+	// syncInterval is the time between checks for new and removed guests.
+	syncInterval = 200 * time.Millisecond
+)
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
-	run := relayStdio
-	if slices.Equal(os.Args[1:], []string{"serve"}) {
-		run = runServer
-	}
-	if err := run(ctx); err != nil {
+	if err := runCommand(ctx, os.Args[1:]); err != nil {
 		fmt.Fprintln(os.Stderr, "lab-node:", err)
 		stop()
 		os.Exit(1)
+	}
+}
+
+func runCommand(ctx context.Context, args []string) error {
+	switch {
+	case len(args) == 0:
+		return relayStdio()
+	case len(args) == 1 && args[0] == "serve":
+		return runServer(ctx)
+	case len(args) == 2 && args[0] == "serve-page":
+		return servePage(ctx, args[1])
+	case len(args) == 2 && args[0] == "stop-web":
+		return callServer(func(c *node.Client) error { return c.StopWebServer(ctx, args[1]) })
+	case len(args) == 2 && args[0] == "start-web":
+		return callServer(func(c *node.Client) error { return c.StartWebServer(ctx, args[1]) })
+	}
+	return errors.New("usage: lab-node [serve | serve-page NAME | stop-web GUEST | start-web GUEST]")
+}
+
+func callServer(call func(*node.Client) error) error {
+	conn, err := net.Dial("unix", socketPath)
+	if err != nil {
+		return fmt.Errorf("connect to server: %w", err)
+	}
+	defer conn.Close()
+	return call(node.NewClient(os.Getenv("LAB_CHASSIS"), conn))
+}
+
+// servePage runs a web server until ctx is done.
+func servePage(ctx context.Context, name string) error {
+	listener, err := net.Listen("tcp", ":80")
+	if err != nil {
+		return fmt.Errorf("listen: %w", err)
+	}
+	context.AfterFunc(ctx, func() { _ = listener.Close() })
+	if err := lab.ServePage(listener, name); !errors.Is(err, net.ErrClosed) {
+		return err
+	}
+	return nil
+}
+
+func syncGuests(ctx context.Context, server *node.Server) {
+	for ; ctx.Err() == nil; time.Sleep(syncInterval) {
+		if err := server.SyncGuests(ctx); err != nil {
+			fmt.Fprintln(os.Stderr, "lab-node:", err)
+		}
 	}
 }
 
@@ -50,6 +98,7 @@ func runServer(ctx context.Context) error {
 		return fmt.Errorf("listen: %w", err)
 	}
 	context.AfterFunc(ctx, func() { _ = listener.Close() })
+	go syncGuests(ctx, server)
 	for {
 		conn, err := listener.Accept()
 		if ctx.Err() != nil {
@@ -67,7 +116,7 @@ func runServer(ctx context.Context) error {
 }
 
 // relayStdio relays standard input and output to the server until either side closes.
-func relayStdio(context.Context) error {
+func relayStdio() error {
 	conn, err := net.Dial("unix", socketPath)
 	if err != nil {
 		return fmt.Errorf("connect to server: %w", err)

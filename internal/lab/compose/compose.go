@@ -27,8 +27,7 @@ type Lab struct {
 	dir         string // contains docker-compose.yml
 	command     []string
 	hypervisors []*node.Client
-
-	central, internet, translator string // container IDs
+	containers  map[string]string // IDs by service name
 }
 
 // Open connects to the running lab defined by docker-compose.yml in dir. It supports Compose v2 and
@@ -43,16 +42,15 @@ func Open(ctx context.Context, dir string) (_ *Lab, err error) {
 			err = errors.Join(fmt.Errorf(`connect to container lab: %w (start the lab with "make lab-up")`, err), l.Close())
 		}
 	}()
-	services, err := l.Compose(ctx, "config", "--services")
-	if err != nil {
+	if l.containers, err = l.listContainers(ctx); err != nil {
 		return nil, err
 	}
-	for service, id := range map[string]*string{"central": &l.central, "internet": &l.internet, "translator": &l.translator} {
-		if *id, err = l.findContainer(ctx, service); err != nil {
-			return nil, err
+	for _, service := range []string{"central", "internet", "translator"} {
+		if l.containers[service] == "" {
+			return nil, fmt.Errorf("no container found for service %q", service)
 		}
 	}
-	for n := 1; strings.Contains("\n"+services, fmt.Sprintf("\n%s%d\n", hypervisorPrefix, n)); n++ {
+	for n := 1; l.containers[fmt.Sprintf("%s%d", hypervisorPrefix, n)] != ""; n++ {
 		hv, err := l.dialHypervisor(ctx, fmt.Sprintf("%s%d", hypervisorPrefix, n))
 		if err != nil {
 			return nil, err
@@ -83,26 +81,31 @@ func runCommand(cmd *exec.Cmd) (string, error) {
 	return string(out), err
 }
 
-// findContainer returns the container ID of a Compose service.
-func (l *Lab) findContainer(ctx context.Context, name string) (string, error) {
-	out, err := l.Compose(ctx, "ps", "-q", name)
-	if err != nil {
-		return "", err
+// listContainers returns the container ID of each service. It runs Compose once, because that is slow.
+func (l *Lab) listContainers(ctx context.Context) (map[string]string, error) {
+	ids, err := l.Compose(ctx, "ps", "-q")
+	if err != nil || strings.TrimSpace(ids) == "" {
+		return nil, err
 	}
-	id := strings.TrimSpace(out)
-	if id == "" {
-		return "", fmt.Errorf("no container found for service %q", name)
+	args := []string{"inspect", "--format", `{{index .Config.Labels "com.docker.compose.service"}}={{.Id}}`}
+	out, err := runCommand(exec.CommandContext(ctx, "docker", append(args, strings.Fields(ids)...)...))
+	containers := map[string]string{}
+	for entry := range strings.FieldsSeq(out) {
+		service, id, _ := strings.Cut(entry, "=")
+		containers[service] = id
 	}
-	return id, nil
+	return containers, err
+}
+
+// newCommand returns a command that runs a program in the container of a service.
+func (l *Lab) newCommand(ctx context.Context, service, program string, args ...string) *exec.Cmd {
+	return exec.CommandContext(ctx, "docker", append([]string{"exec", "-i", l.containers[service], program}, args...)...)
 }
 
 // dialHypervisor connects to the RPC server in a hypervisor's container.
 func (l *Lab) dialHypervisor(ctx context.Context, name string) (*node.Client, error) {
-	id, err := l.findContainer(ctx, name)
-	if err != nil {
-		return nil, err
-	}
-	c := &commandConn{cmd: exec.CommandContext(ctx, "docker", "exec", "-i", id, relayCommand)}
+	var err error
+	c := &commandConn{cmd: l.newCommand(ctx, name, relayCommand)}
 	c.cmd.Stderr = &c.stderr
 	if c.WriteCloser, err = c.cmd.StdinPipe(); err != nil {
 		return nil, fmt.Errorf("connect to %s: %w", name, err)
@@ -147,17 +150,17 @@ func (l *Lab) Hypervisors() []*node.Client { return l.hypervisors }
 
 // RunCurl runs curl in the internet container.
 func (l *Lab) RunCurl(ctx context.Context, args ...string) (string, error) {
-	return runCommand(exec.CommandContext(ctx, "docker", append([]string{"exec", l.internet, "curl"}, args...)...))
+	return runCommand(l.newCommand(ctx, "internet", "curl", args...))
 }
 
 // RunSBCtl runs ovn-sbctl in the first central container.
 func (l *Lab) RunSBCtl(ctx context.Context, args ...string) (string, error) {
-	return runCommand(exec.CommandContext(ctx, "docker", append([]string{"exec", l.central, "ovn-sbctl", "--no-leader-only"}, args...)...))
+	return runCommand(l.newCommand(ctx, "central", "ovn-sbctl", append([]string{"--no-leader-only"}, args...)...))
 }
 
 // RunCLI runs ovn-vpc in the translator container.
 func (l *Lab) RunCLI(ctx context.Context, stdin string, args ...string) (string, error) {
-	cmd := exec.CommandContext(ctx, "docker", append([]string{"exec", "-i", l.translator, "ovn-vpc"}, args...)...)
+	cmd := l.newCommand(ctx, "translator", "ovn-vpc", args...)
 	cmd.Stdin = strings.NewReader(stdin)
 	return runCommand(cmd)
 }

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -66,10 +67,10 @@ func (env *testEnv) traceExample(t *testing.T, dir string, counts map[bool]int) 
 				require.NoError(t, err)
 				return tr.runCommand("trace", "--summary", flow)
 			}))
-			for i, p := range stored.Paths {
+			for _, p := range stored.Paths {
 				require.True(t, p.OVN.Agrees, "%+v: %+v", q, p)
 				counts[p.Passes]++
-				env.requireExplained(t, outputs[i], p)
+				env.requireExplained(t, strings.Join(outputs, "\n"), p) // a path through a gateway takes several traces
 			}
 			q.Set = set
 			planned, err := offline.Analyzer().Trace(ctx, q)

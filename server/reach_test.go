@@ -71,7 +71,7 @@ func TestConfirmOpensAndStrictRejectRiskyChanges(t *testing.T) {
 		f.request("POST", "/v1/validate"+query, openToWorld).requireStatus(200).decodeInto(&validation)
 		require.Len(t, validation.Diagnostics, 1)
 		require.Equal(t, severity, validation.Diagnostics[0].Severity)
-		require.Contains(t, validation.Diagnostics[0].Problem, "never reached")
+		require.Contains(t, validation.Diagnostics[0].Problem, "rule is unreachable")
 	}
 }
 

@@ -280,7 +280,7 @@ func TestRuleEditsEnforceLimits(t *testing.T) {
 	require.Len(t, f.listRules(aclPath), model.MaxRules)
 	for _, c := range [][2]string{{"POST", ""}, {"PUT", "/40000"}} {
 		p := f.request(c[0], aclPath+"/rules"+c[1], `{}`).requireProblem(422, "invalid")
-		require.Contains(t, p.Detail, fmt.Sprintf("at most %d of a direction", model.MaxRules))
+		require.Contains(t, p.Detail, fmt.Sprintf("at most %d per direction", model.MaxRules))
 	}
 }
 

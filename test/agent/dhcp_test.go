@@ -210,7 +210,7 @@ func (f *fixture) testDHCPMustBeEnabledOnTier(t *testing.T) {
 		require.ErrorAs(t, err, &invalid)
 		require.Contains(t, invalid.Diagnostics.String(), message)
 	}
-	requireRejected(attachmentYAML("z1", "quiet", "hv1", dhcpPlug), "spec.plug.configure: Tier shop/quiet serves no DHCP")
+	requireRejected(attachmentYAML("z1", "quiet", "hv1", dhcpPlug), "spec.plug.configure: Tier shop/quiet has DHCP disabled")
 	f.apply(t, attachmentYAML("z2", "brief", "hv1", dhcpPlug))
 	requireRejected(strings.ReplaceAll(dhcpTiers, "leaseTime: 10}", "enabled: false}"), "Attachment shop/z2 is configured by DHCP")
 	f.deleteAttachments(t, "z2")

@@ -48,7 +48,7 @@ func fieldLimits() []limit {
 		{"allowedMACs", model.MaxAllowedMACs, "different MACs"},
 		{"interfaceID", 255, "is not an interface ID"},
 		{"chassis", 255, "is not a chassis name"},
-		{"description", 255, "description: has"},
+		{"description", 255, "description: is too long"},
 		{"hook", model.MaxHookBytes, "postCreateExec: has"},
 		{"trafficPorts", (model.MaxTrafficBytes - len("tcp 9")) / len(", 1001"), "spec.traffic: has"},
 		{"rulePorts", model.MaxRulePorts, "ports: has"},
@@ -61,12 +61,12 @@ func costlyLimits() []limit {
 	return []limit{
 		{"rulePrefixes", model.MaxRuleMatches, "cidrs: has"},
 		{"rangeRules", model.MaxVPCMatches / (model.MaxRulePorts * model.PortRangeMatches), "the limit is 50000 "},
-		{"rules", model.MaxRules, "of a direction"},
+		{"rules", model.MaxRules, "per direction"},
 		{"vpcMatches", model.MaxVPCMatches, "the limit is 50000 "},
 		{"tiers", model.MaxTiers, "tiers (use at most"},
 		{"tierPrefixes", model.MaxVPCTierPrefixes, "tier prefixes (use at most"},
 		{"statelessTiers", 110, "the limit is 50000 "}, // 110 x 112 gateways x 4
-		{"acls", model.MaxACLs, "acls (use at most"},
+		{"acls", model.MaxACLs, "ACLs (use at most"},
 		{"expectations", model.MaxExpectations, "expectations (use at most"},
 	}
 }

@@ -50,7 +50,7 @@ func (env *testEnv) traceExample(t *testing.T, dir string, counts map[bool]int) 
 		for _, q := range buildTraceQueries(set, vpc) {
 			stored, err := env.engine.Analyzer().Trace(ctx, q)
 			if err != nil {
-				require.ErrorContains(t, err, "no packet of") // the endpoints have no address family in common
+				require.ErrorContains(t, err, "cannot send") // the endpoints have no address family in common
 				continue
 			}
 			var outputs []string

@@ -94,11 +94,11 @@ func (w *wireLab) testStatusMatchesConnectivity(t *testing.T) {
 
 	w.applyAttachment(t, "late", address+", chassis: hv1")
 	g := w.startGuest(t, 2, "shop", "late", "late")
-	w.waitStatus(t, "late", false, "", `the chassis "hv1" has no interface with external_ids:iface-id=shop/late`)
+	w.waitStatus(t, "late", false, "", `chassis "hv1" has no interface with external_ids:iface-id=shop/late`)
 	require.Zero(t, w.countPingReplies(t, g), "on a hypervisor that may not bind it")
 
 	w.applyAttachment(t, "late", address+", chassis: nowhere")
-	w.waitStatus(t, "late", false, "", `the chassis "nowhere" that it asks for is not registered with OVN`)
+	w.waitStatus(t, "late", false, "", `requested chassis "nowhere" is not registered with OVN`)
 	require.Zero(t, w.countPingReplies(t, g))
 
 	w.applyAttachment(t, "late", address+", chassis: hv3")
@@ -111,7 +111,7 @@ func (w *wireLab) testStatusMatchesConnectivity(t *testing.T) {
 	received, err := g.Ping(t.Context(), w.app1.v4, 2)
 	require.NoError(t, err)
 	require.Zero(t, received, "ping from a disabled attachment")
-	w.waitStatus(t, "late", true, "hv3", `it is disabled \(spec.enabled\)`)
+	w.waitStatus(t, "late", true, "hv3", `attachment is disabled \(spec.enabled is false\)`)
 
 	w.applyAttachment(t, "late", address)
 	require.NoError(t, w.web1.WaitPing(t.Context(), g.v4))

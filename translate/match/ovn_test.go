@@ -30,10 +30,10 @@ type tracer struct {
 }
 
 func newTracer(t *testing.T) *tracer {
-	sandbox := labtest.NewTestSandbox(t, sandbox.Options{})
-	bin, err := sandbox.FindBinaries(sandbox.Binaries().Root, sandbox.Dir(), "ovn-trace", "ovs-appctl")
+	sb := labtest.NewTestSandbox(t, sandbox.Options{})
+	bin, err := sandbox.FindBinaries(sb.Binaries().Root, sb.Dir(), "ovn-trace", "ovs-appctl")
 	require.NoError(t, err)
-	return &tracer{T: t, sandbox: sandbox, bin: bin, sock: filepath.Join(sandbox.Dir(), "trace.ctl"), log: filepath.Join(sandbox.Dir(), "trace.log")}
+	return &tracer{T: t, sandbox: sb, bin: bin, sock: filepath.Join(sb.Dir(), "trace.ctl"), log: filepath.Join(sb.Dir(), "trace.log")}
 }
 
 func switchPort(sw int, side string) string { return fmt.Sprintf("s%d%s", sw, side) }

@@ -144,13 +144,13 @@ func fillDisk(t *testing.T, path string) {
 
 func TestReadOnlyDatabaseIsReported(t *testing.T) {
 	t.Parallel() // the test is mostly idle
-	sandbox := labtest.NewTestSandbox(t, sandbox.Options{NoNorthd: true})
-	active := newFixture(t, sandbox.NB())
+	sb := labtest.NewTestSandbox(t, sandbox.Options{NoNorthd: true})
+	active := newFixture(t, sb.NB())
 	active.createVPC()
 	active.requireWritesAccepted("existing")
-	dir := filepath.Join(sandbox.Dir(), "replica")
+	dir := filepath.Join(sb.Dir(), "replica")
 	require.NoError(t, os.Mkdir(dir, 0o700))
-	startOVSDBServer(t, sandbox.Dir(), dir, ":", "--sync-from="+sandbox.NB(), dir+"/nb.db")
+	startOVSDBServer(t, sb.Dir(), dir, ":", "--sync-from="+sb.NB(), dir+"/nb.db")
 	f, ctx := newFixture(t, "unix:"+dir+"/sock"), t.Context()
 	for _, c := range f.clients {
 		require.Eventually(t, func() bool {
@@ -169,5 +169,5 @@ func TestReadOnlyDatabaseIsReported(t *testing.T) {
 	err = f.runCLI(ctx, "drift", "--exit-code")
 	require.NoError(t, err)
 	f.requireCleanLogs()
-	faults.Audit(t, 1, databasePath(sandbox.Dir(), "nb"), filepath.Join(dir, "nb.db"))
+	faults.Audit(t, 1, databasePath(sb.Dir(), "nb"), filepath.Join(dir, "nb.db"))
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
@@ -99,34 +100,19 @@ func qualifiedName(id model.ID) string {
 	return id.VPC + "/" + id.Name
 }
 
-// newNotFoundError returns an api.NotFoundError that lists the most similar existing names.
+// newNotFoundError returns an api.NotFoundError that suggests a similar name or, if there is none,
+// lists the existing names.
 func newNotFoundError(f api.Filter, all []api.Object) error {
-	const few = 5
-	err := fmt.Errorf("%w", &api.NotFoundError{ID: filterToID(f)})
-	var names []string
+	err := &api.NotFoundError{ID: filterToID(f)}
+	var names, qualified []string
 	for _, o := range all {
 		if id := o.Resource.ID(); id.Kind == f.Kind && (f.VPC == "" || id.Kind.Global() || id.VPC == f.VPC) {
-			names = append(names, qualifiedName(id))
+			names = append(names, id.Name)
+			qualified = append(qualified, qualifiedName(id))
 		}
 	}
 	if len(names) == 0 {
 		return err
 	}
-	slices.SortStableFunc(names, func(a, b string) int { return likeness(f.Name, b) - likeness(f.Name, a) })
-	more := ""
-	if len(names) > few {
-		more = fmt.Sprintf(" and %d more", len(names)-few)
-		names = names[:few]
-	}
-	return fmt.Errorf("%w; there are %s%s", err, strings.Join(names, ", "), more)
-}
-
-// likeness returns the length of the common prefix of name and the last element of full.
-func likeness(name, full string) int {
-	other := full[strings.LastIndex(full, "/")+1:]
-	n := 0
-	for n < len(name) && n < len(other) && name[n] == other[n] {
-		n++
-	}
-	return n
+	return fmt.Errorf("%w (%s)", err, diag.Suggest(f.Name, names, "available: "+diag.Abbreviate(qualified)))
 }

@@ -30,7 +30,7 @@ func TestChangesCanBeListedRolledBackAndConfirmed(t *testing.T) {
 	f.request("GET", "/v1/vpcs/nosuch/history", "").requireProblem(404, "not-found")
 	f.request("GET", "/v1/vpcs/nosuch/history/1", "").requireProblem(404, "not-found")
 	p := f.request("GET", shop+"/history/99", "").requireProblem(404, "not-found")
-	require.Contains(t, p.Detail, "there is no state 99 in its history")
+	require.Contains(t, p.Detail, "revision 99 not found")
 	f.request("POST", shop+"/rollback?allowOpen=x", "").requireProblem(400, "malformed")
 	f.request("POST", shop+"/rollback?unconfirmed=1", "").requireProblem(409, "conflict")
 	require.Equal(t, "Conflict with the current state", f.request("POST", shop+"/confirm", "").requireProblem(409, "conflict").Title)

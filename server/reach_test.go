@@ -117,7 +117,7 @@ func TestSingleWritesCheckExpectationsAndOpenings(t *testing.T) {
 
 // The error names the rule that would block the traffic.
 func TestRemovalsThatViolateExpectationsNeedOverride(t *testing.T) {
-	const vpc, violation = "/v1/vpcs/shop", "Expectation shop/reserved: allow 10.10.2.200 -> db tcp 5432 will not hold: tcp 5432 is stopped by "
+	const vpc, violation = "/v1/vpcs/shop", "Expectation shop/reserved: allow 10.10.2.200 -> db tcp 5432 will not hold: tcp 5432 is blocked by "
 	for name, c := range map[string]struct{ method, path, body, by string }{
 		"delete tier":      {"DELETE", vpc + "/tiers/app?cascade=true", "", "db/ingress default"},
 		"bulk delete tier": {"POST", "/v1/delete?cascade=true", `{"items": [{"kind": "Tier", "vpc": "shop", "name": "app"}]}`, "db/ingress default"},
@@ -147,7 +147,7 @@ func TestResourcesNamedByExpectationsAreInUse(t *testing.T) {
 	f.request("PUT", "/v1/vpcs/shop/expectations/served", `{"spec": {"from": "app", "to": "db-1", "traffic": "tcp/5432", "expect": "allow"}}`).
 		requireStatus(201)
 	for _, query := range []string{"", "?overrideExpectations=true"} {
-		require.Contains(t, f.request("DELETE", db1+query, "").requireProblem(409, "in-use").Detail, "it is in use by Expectation shop/served")
+		require.Contains(t, f.request("DELETE", db1+query, "").requireProblem(409, "in-use").Detail, "still in use by Expectation shop/served")
 	}
 	f.request("DELETE", db1+"?cascade=true", "").requireStatus(200)
 	f.request("GET", "/v1/vpcs/shop/expectations/served", "").requireProblem(404, "not-found")

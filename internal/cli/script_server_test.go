@@ -76,7 +76,7 @@ func startServer(t *testing.T, s *sandbox.Sandbox, flags ...string) (url string,
 			case err != nil:
 			case line.Msg == "listening":
 				address <- line.Address
-			case line.Msg == "call" && strings.Contains(line.Route, "/v1/"):
+			case line.Msg == "request" && strings.Contains(line.Route, "/v1/"):
 				requests.Add(1)
 			}
 		}

@@ -92,9 +92,9 @@ func TestBlockedRepairNamesTheRowAndRepairsOtherVPCs(t *testing.T) {
 	f := newFixture(t)
 	good := f.dumpOVN()
 	for _, c := range []struct{ damage, problem, fix string }{
-		{"pg-del ovnvpc.v.l -- pg-add ovnvpc.v.l", `"ovnvpc.v.l" is taken by a row of Port_Group of another tool`, "pg-del ovnvpc.v.l"},
-		{"lsp-del v/w -- ls-add x -- lsp-add x v/w", `"v/w" is taken`, "ls-del x"},
-		{"lrp-del v/web/gw -- ls-add x -- lsp-add x v/web/gw", `"v/web/gw" is taken`, "ls-del x"},
+		{"pg-del ovnvpc.v.l -- pg-add ovnvpc.v.l", `"ovnvpc.v.l" is already used by a Port_Group row that belongs to another tool`, "pg-del ovnvpc.v.l"},
+		{"lsp-del v/w -- ls-add x -- lsp-add x v/w", `"v/w" is already used`, "ls-del x"},
+		{"lrp-del v/web/gw -- ls-add x -- lsp-add x v/web/gw", `"v/web/gw" is already used`, "ls-del x"},
 		{"ls-add copy -- set Logical_Switch copy " + tierLabels + " -- lsp-add copy guest", `unmanaged Logical_Switch_Port "guest"`, "lsp-del guest"},
 	} {
 		f.nbctl(c.damage + " -- lsp-del other/web/rtr")
@@ -115,7 +115,7 @@ func TestApplyRejectsTakenNames(t *testing.T) {
 	f.nbctl("ls-add v/new -- lsp-add v/new v/late -- create Logical_Router name=v")
 	_, err = f.ApplyPlan(f.ctx, saved, api.WaitNone)
 	f.Regexp("stale.*v/late", err)
-	f.ErrorContains(f.apply(document("Tier v/new", "cidrs: [10.0.3.0/24]")), `"v/new" is taken`)
+	f.ErrorContains(f.apply(document("Tier v/new", "cidrs: [10.0.3.0/24]")), `"v/new" is already used`)
 	many := allDocuments()
 	for i := range 70 {
 		many += document(fmt.Sprint("Attachment other/a", i), "tier: web")

@@ -100,7 +100,7 @@ func TestNextWriteRollsBackExpiredChange(t *testing.T) {
 	f.run("rejected write", shop, func(t *testing.T, f *fixture) {
 		f.applyProvisional(webTier)
 		f.passDeadline()
-		invalid := requireError[*api.InvalidError](t, f.tryApply(attachment("a", "web")), "there is no Tier shop/web")
+		invalid := requireError[*api.InvalidError](t, f.tryApply(attachment("a", "web")), "Tier shop/web not found")
 		require.Contains(t, invalid.Diagnostics.String(), "was rolled back first")
 	})
 }

@@ -12,7 +12,7 @@ import (
 )
 
 func TestExpectationBlocksChangeUnlessOverridden(t *testing.T) {
-	const message = "Expectation shop/closed: deny outside -> db all will not hold: tcp 22, 5432 passes by db/rule 10 (spec.yaml:2)"
+	const message = "Expectation shop/closed: deny outside -> db all will not hold: tcp 22, 5432 is allowed by db/rule 10 (spec.yaml:2)"
 	f := newFixture(t, shop+expectClosed+attachment("a", "app"))
 	f.requireRejected(expectation("new", "a", "db", "tcp/80", "allow"), "allow a -> db tcp 80 will not hold")
 	requireCode(t, f.replaceACL("db", "default-allow"), diag.CodeExpectation)
@@ -70,8 +70,8 @@ func TestVerifyPreviewsDocuments(t *testing.T) {
 	f := newFixture(t, shop+expectClosed+expectServed)
 	report, err := f.Analyzer().Verify(f.ctx, load(acl("db", "number: 10, protocol: tcp, ports: [22], cidrs: [192.0.2.0/24]")), "")
 	require.NoError(t, err)
-	require.Equal(t, []string{"tcp 22 from 192.0.2.0/24 passes by db/rule 10 (spec.yaml:2)"}, report.Expectations[0].Reasons())
-	require.Equal(t, []string{"tcp 5432 is stopped by db/ingress default (spec.yaml:2)"}, report.Expectations[1].Reasons())
+	require.Equal(t, []string{"tcp 22 from 192.0.2.0/24 is allowed by db/rule 10 (spec.yaml:2)"}, report.Expectations[0].Reasons())
+	require.Equal(t, []string{"tcp 5432 is blocked by db/ingress default (spec.yaml:2)"}, report.Expectations[1].Reasons())
 	require.Equal(t, &model.VPCStatus{Tiers: 2, ACLs: 2, Expectations: 2, ExpectationsHeld: new(2)}, f.get(id("VPC shop")).Status)
 	require.EqualError(t, errorOf(f.Analyzer().Verify(f.ctx, nil, "none")), "VPC none not found")
 }

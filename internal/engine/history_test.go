@@ -101,7 +101,7 @@ func TestHistoryKeepsTwentyChangesInCommitOrder(t *testing.T) {
 			require.Len(t, f.entries("revision/shop/*/*"), 20)
 			require.Len(t, f.state(7), 10)
 			for _, number := range []int{-1, 0, 6, 28} {
-				require.ErrorContains(t, errorOf(f.HistoryState(f.ctx, "shop", number)), fmt.Sprint("there is no state ", number))
+				require.ErrorContains(t, errorOf(f.HistoryState(f.ctx, "shop", number)), fmt.Sprintf("revision %d not found", number))
 			}
 			f.requireConsistent()
 		})
@@ -146,7 +146,7 @@ func TestCorruptRevisionBlocksOnlyEarlierStates(t *testing.T) {
 	}
 	f.destroyEntry(revision)
 	f.apply(webTier)
-	require.ErrorContains(t, f.tryRollback(api.RollbackOptions{To: 1}), "there is no state 1")
+	require.ErrorContains(t, f.tryRollback(api.RollbackOptions{To: 1}), "revision 1 not found")
 	f.rollBack(0)
 	require.Equal(t, before, f.structure())
 	f.requireConsistent()
@@ -216,7 +216,7 @@ func TestRollbackUndoesConcurrentChangeOnlyWithExplicitTarget(t *testing.T) {
 	f := newFixture(t, shop)
 	f.apply(acl("one"))
 	f.intercept(f.preempt(applying(acl("two"))), f.preempt(applying(acl("three"))))
-	requireError[*api.ConflictError](t, f.tryRollback(api.RollbackOptions{}), "to state 3")
+	requireError[*api.ConflictError](t, f.tryRollback(api.RollbackOptions{}), "to revision 3")
 	require.Zero(t, f.db.committed.Load())
 	f.rollBack(1)
 	require.Equal(t, f.state(1), f.structure())

@@ -223,7 +223,7 @@ func TestChangeBetweenReadsIsAConflict(t *testing.T) {
 		"same address":      {attaching("b", "app", "addresses: [10.0.1.9]"), "Attachment shop/b"},
 		"same interface ID": {attaching("b", "app", "interfaceID: i"), "Attachment shop/b"},
 		"same resource":     {attaching("a", "app", "interfaceID: i"), ""},
-		"deleted tier":      {cascading("Tier app"), "there is no Tier"},
+		"deleted tier":      {cascading("Tier app"), "Tier shop/app not found"},
 	} {
 		for read, reached := 1, true; reached; read++ {
 			reached = false

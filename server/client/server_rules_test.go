@@ -66,7 +66,7 @@ func TestRuleLifecycleAcrossServers(t *testing.T) {
 	var invalid *api.InvalidError
 	_, err = clientB.AddRule(ctx, dbACL, invalidRule, api.WaitNone)
 	require.ErrorAs(t, err, &invalid)
-	require.ErrorContains(t, err, "there is no Tier shop/nosuch")
+	require.ErrorContains(t, err, "Tier shop/nosuch not found")
 	var notFound *api.NotFoundError
 	_, err = clientB.AddRule(ctx, model.ID{Kind: model.KindACL, VPC: "shop", Name: "nosuch"}, sshRule(0), api.WaitNone)
 	require.ErrorAs(t, err, &notFound)

@@ -104,6 +104,7 @@ func TestInvalidTokenFileIsRejectedWithoutLeakingSecrets(t *testing.T) {
 	for _, c := range []struct{ line, want string }{
 		{"alice viewer *", "3 fields"},
 		{token, "1 fields"},
+		{"alice viewer * e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855", "SHA-256 of an empty string"},
 		{"alice viewer * " + hash + " 2030-01-01T00:00:00Z offering=a more", "7 fields"},
 		{"alice viewer * " + hash + " offering=", "field 5 is invalid"},
 		{"alice viewer * " + hash + " offering=a offering=b", "field 6 is invalid"},

@@ -174,8 +174,13 @@ func checkCredential(credential string) error {
 		return nil
 	}
 	digits := strings.TrimPrefix(credential, fingerprintPrefix)
-	if sum, err := hex.DecodeString(digits); err != nil || len(sum) != sha256.Size {
+	sum, err := hex.DecodeString(digits)
+	if err != nil || len(sum) != sha256.Size {
 		return errors.New("invalid credential: must be the token's SHA-256 in 64 hex digits, cert:sha256:FINGERPRINT or cert:CN=NAME")
+	}
+	// Hashing an unset shell variable gives this value, which would match a request without a token.
+	if [sha256.Size]byte(sum) == sha256.Sum256(nil) {
+		return errors.New("credential is the SHA-256 of an empty string (generate a token with ovn-vpc token new)")
 	}
 	return nil
 }

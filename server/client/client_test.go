@@ -199,6 +199,38 @@ func TestExhaustedRetriesReportUnknownOutcome(t *testing.T) {
 	}
 }
 
+func TestFailedRetryAfterLostResponseReportsUnknownOutcome(t *testing.T) {
+	for name, call := range methodCalls() {
+		if !call.retryable {
+			continue
+		}
+		isWrite := !slices.Contains([]string{"get", "plan", "reach"}, name)
+		for _, tokenErr := range []error{nil, errors.New("cannot read token")} {
+			var sent atomic.Int32
+			token := func() (string, error) {
+				if sent.Load() > 0 {
+					return "token", tokenErr
+				}
+				return "token", nil
+			}
+			c := newStubClient(t, Options{Token: token}, func(w http.ResponseWriter, _ *http.Request) {
+				if sent.Add(1) == 1 {
+					dropConnection(t, w)
+					return
+				}
+				writeResponse(w, http.StatusForbidden, "{}")
+			})
+			err := call.do(testContext(t), c)
+			require.Equal(t, isWrite, errors.As(err, new(*UnknownOutcomeError)), "%s: %v", name, err)
+			if tokenErr != nil {
+				require.ErrorIs(t, err, tokenErr, name)
+			} else {
+				require.ErrorAs(t, err, new(*Error), name)
+			}
+		}
+	}
+}
+
 // A request that never reached the server is safe to retry, even if it is not idempotent.
 func TestDialErrorsAreAlwaysRetried(t *testing.T) {
 	for name, call := range methodCalls() {

@@ -54,6 +54,7 @@
 //   - [*api.ConflictError]: the write conflicted with other changes, or a saved plan is stale.
 //   - [*api.FormatError]: the storage format of the database prevents the operation.
 //   - [*PreconditionError]: a precondition in [WriteOptions] does not hold.
-//   - [*UnknownOutcomeError]: the write may or may not have been committed.
+//   - [*UnknownOutcomeError]: the write may or may not have been committed. Test for this type
+//     first: it wraps the error of the last attempt, which can have any of the other types.
 //   - [*Error]: any other error response, such as 401, 403 or 503.
 package client

@@ -75,11 +75,18 @@ func (c *Client) send(ctx context.Context, req request) (*response, error) {
 		ctx = bounded
 	}
 	outcomeUnknown := false // a write was sent, but its response was lost
+	// No later failure shows whether that write was committed.
+	wrap := func(err error) error {
+		if outcomeUnknown && !errors.As(err, new(*UnknownOutcomeError)) {
+			return &UnknownOutcomeError{err}
+		}
+		return err
+	}
 	delays := c.newBackOff()
 	for attempt := 1; ; attempt++ {
 		httpReq, err := c.newHTTPRequest(ctx, req)
 		if err != nil {
-			return nil, err
+			return nil, wrap(err)
 		}
 		resp, err := c.sendOnce(httpReq)
 		minDelay := time.Duration(0)
@@ -89,20 +96,17 @@ func (c *Client) send(ctx context.Context, req request) (*response, error) {
 		case err == nil:
 			err = errorFromResponse(resp)
 			if resp.status != http.StatusServiceUnavailable || !req.idempotent && !req.readOnly {
-				return resp, err
+				return resp, wrap(err)
 			}
 			minDelay = parseRetryAfter(resp.header)
 		case isPermanent(err):
-			return nil, err
+			return nil, wrap(err)
 		case !isDialError(err):
 			outcomeUnknown = outcomeUnknown || !req.readOnly
 		}
-		if outcomeUnknown {
-			err = &UnknownOutcomeError{err}
-		}
 		giveUp := outcomeUnknown && !req.idempotent || attempt >= c.options.MaxAttempts
 		if giveUp || !sleepContext(ctx, max(minDelay, delays.NextBackOff())) {
-			return resp, err
+			return resp, wrap(err)
 		}
 		c.log.Info("retrying request", "method", req.method, "path", req.path, "error", err)
 	}

@@ -34,7 +34,7 @@ func newMetrics() *metrics {
 		unplugs:   counter("unplugs_total", "Total number of interfaces removed."),
 		failures:  counter("failures_total", "Total number of failed attempts to create, repair or remove an interface."),
 		plugDuration: prometheus.NewHistogram(prometheus.HistogramOpts{Namespace: namespace, Name: "plug_seconds",
-			Help:    "Time in seconds from first seeing a port until it is plugged.",
+			Help:    "Time in seconds to plug an interface, including queuing and retries.",
 			Buckets: prometheus.ExponentialBuckets(0.01, 2, 14)}),
 		hookDuration: prometheus.NewHistogramVec(prometheus.HistogramOpts{Namespace: namespace, Name: "hook_seconds",
 			Help:    "Hook duration in seconds, by hook and final state.",

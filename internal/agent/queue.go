@@ -20,11 +20,11 @@ type workQueue struct {
 
 // portState is the scheduling state of one port.
 type portState struct {
-	firstSeen time.Time
-	running   bool
-	failures  int
-	version   string // input version of the last failed job
-	retryAt   time.Time
+	queuedAt time.Time
+	running  bool
+	failures int
+	version  string // input version of the last failed job
+	retryAt  time.Time
 }
 
 func newWorkQueue(now func() time.Time) *workQueue {
@@ -40,16 +40,17 @@ func (q *workQueue) trackPort(port string) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.ports[port] == nil {
-		q.ports[port] = &portState{firstSeen: q.now()}
+		q.ports[port] = &portState{}
 	}
 }
 
-// firstSeen returns the time at which a port was added, or the current time if it is unknown.
-func (q *workQueue) firstSeen(port string) time.Time {
+// queuedAt returns the time at which a port's current job was first queued, including failed
+// attempts. It returns the current time if the port is unknown.
+func (q *workQueue) queuedAt(port string) time.Time {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if p := q.ports[port]; p != nil {
-		return p.firstSeen
+		return p.queuedAt
 	}
 	return q.now()
 }
@@ -92,6 +93,9 @@ func (q *workQueue) startJob(ctx context.Context, port, version string, do job) 
 		return
 	}
 	p.running = true
+	if p.failures == 0 {
+		p.queuedAt = q.now()
+	}
 	q.jobs.Go(func() {
 		q.slots <- struct{}{}
 		releaseSlot := sync.OnceFunc(func() { <-q.slots })

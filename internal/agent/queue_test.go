@@ -57,3 +57,21 @@ func TestWorkQueueBacksOffAndSerializesJobs(t *testing.T) {
 	q.retainPorts(nil)
 	require.Empty(t, q.ports)
 }
+
+func TestQueuedAtSpansRetriesButNotEarlierJobs(t *testing.T) {
+	now := time.Unix(0, 0)
+	q := newWorkQueue(func() time.Time { return now })
+	q.trackPort("p")
+	runAnHourLater := func(err error) (elapsed time.Duration) {
+		now = now.Add(time.Hour)
+		q.startJob(t.Context(), "p", "", func(context.Context, func()) (bool, error) {
+			elapsed = now.Sub(q.queuedAt("p"))
+			return true, err
+		})
+		q.wait()
+		return elapsed
+	}
+	require.Zero(t, runAnHourLater(errors.New("failed")))
+	require.Equal(t, time.Hour, runAnHourLater(nil))
+	require.Zero(t, runAnHourLater(nil))
+}

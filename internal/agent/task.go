@@ -269,7 +269,7 @@ func (t *task) plugInterface(ctx context.Context, iface managedInterface, old *p
 		return err
 	}
 	t.metrics.plugs.Inc()
-	t.metrics.plugDuration.Observe(t.opts.Now().Sub(t.queue.firstSeen(t.port)).Seconds())
+	t.metrics.plugDuration.Observe(t.opts.Now().Sub(t.queue.queuedAt(t.port)).Seconds())
 	t.opts.Log.InfoContext(ctx, "plugged", "attachment", t.want.Attachment, "interface", iface.Name, "type", t.want.Plug.Type)
 	iface.ExternalIDs = ids
 	_, err = t.runPostCreateHook(ctx, iface, releaseSlot)

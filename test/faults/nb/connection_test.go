@@ -82,8 +82,10 @@ func TestWritesSurviveBrokenConnections(t *testing.T) {
 	f.createVPC()
 	w := f.startWorkload()
 	for range testflag.Cases(2, 5) {
+		before := p.disarmAndCount()
 		p.cutRandomly(100_000) // the schema alone takes 20,000 bytes
 		<-time.After(2 * time.Second)
+		require.Eventually(t, func() bool { return p.disarmAndCount() > before }, waitTimeout, pollInterval, "the proxy did not cut a connection")
 		p.cutRandomly(0)
 		f.waitForRecovery(t.Context())
 	}

@@ -53,22 +53,30 @@ func (p *proxy) cutNextResponse(after int) {
 	p.cutAfter = after
 }
 
-// cutRandomly breaks each new connection after a random number of response bytes below maxBytes.
-// Zero turns this off.
+// cutRandomly breaks each existing and new connection after a random number of response bytes
+// below maxBytes. Zero turns this off.
 func (p *proxy) cutRandomly(maxBytes int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.maxBytes = maxBytes
 }
 
-// byteBudget returns the number of response bytes after which a new connection breaks.
-func (p *proxy) byteBudget() int {
+// byteBudget is the number of response bytes after which a connection breaks.
+type byteBudget struct {
+	maxBytes  int // the setting of cutRandomly that remaining was drawn from
+	remaining int
+}
+
+// refreshBudget draws a new budget if the setting of cutRandomly has changed.
+func (p *proxy) refreshBudget(b *byteBudget) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.maxBytes == 0 {
-		return math.MaxInt
+	switch {
+	case p.maxBytes == 0:
+		*b = byteBudget{remaining: math.MaxInt}
+	case p.maxBytes != b.maxBytes:
+		*b = byteBudget{maxBytes: p.maxBytes, remaining: random.IntN(p.maxBytes)}
 	}
-	return random.IntN(p.maxBytes)
 }
 
 func (p *proxy) countCut() {
@@ -116,18 +124,19 @@ func (p *proxy) serveConn(clientConn net.Conn) {
 			return raw
 		})
 	}()
-	cut, budget := responseCut{}, p.byteBudget()
+	cut, budget := responseCut{}, byteBudget{}
 	forwardMessages(server, clientConn, func(m message, raw []byte) []byte {
 		select {
 		case cut = <-pendingCut:
 		default:
 		}
-		if budget < len(raw) {
-			_, _ = clientConn.Write(raw[:budget])
+		p.refreshBudget(&budget)
+		if budget.remaining < len(raw) {
+			_, _ = clientConn.Write(raw[:budget.remaining])
 			p.countCut()
 			return nil
 		}
-		budget -= len(raw)
+		budget.remaining -= len(raw)
 		if m.Method != "" || cut.id == "" || string(m.ID) != cut.id {
 			return raw
 		}

@@ -197,17 +197,19 @@ func (w *ruleWorkload) getRule(ctx context.Context, c *client.Client, acl string
 }
 
 func (w *ruleWorkload) replaceRule(ctx context.Context, acl string, r model.Rule) error {
-	_, err := w.callAndCount(ctx, func(ctx context.Context, c *client.Client) error {
-		got, err := c.PutRule(ctx, aclID(acl), r, api.WaitNone)
-		if err == nil && got.Created {
-			return fmt.Errorf("rule %d was created instead of replaced", r.Number)
-		}
+	var got *client.StoredRule
+	_, err := w.callAndCount(ctx, func(ctx context.Context, c *client.Client) (err error) {
+		got, err = c.PutRule(ctx, aclID(acl), r, api.WaitNone)
 		return err
 	})
-	if err == nil {
-		w.recordRule(acl, r.Number, &r)
+	if err != nil {
+		return err
 	}
-	return err
+	if got.Created { // checked outside the callback, whose errors are retried
+		return fmt.Errorf("rule %d was created instead of replaced", r.Number)
+	}
+	w.recordRule(acl, r.Number, &r)
+	return nil
 }
 
 func (w *ruleWorkload) deleteRule(ctx context.Context, acl string, number int) error {

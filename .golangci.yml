@@ -66,10 +66,11 @@ linters:
           deny:
             - {pkg: github.com/ovn-vpc/ovn-vpc/internal/analysis, desc: analysis is passed in as a plan.Gate}
         product:
-          files: ["$all", "!$test", "!${base-path}/{test,hack}/**", "!${base-path}/internal/{lab,golden,testflag}/**"]
+          files: ["$all", "!$test", "!${base-path}/{test,hack}/**", "!${base-path}/internal/{lab,golden,testflag}/**", "!**/servertest/**"]
           deny:
             - {pkg: github.com/ovn-vpc/ovn-vpc/internal/lab, desc: the binary must not link test code}
             - {pkg: github.com/ovn-vpc/ovn-vpc/test, desc: the binary must not link test code}
+            - {pkg: github.com/ovn-vpc/ovn-vpc/server/internal/servertest, desc: the binary must not link test code}
             - {pkg: github.com/stretchr/testify, desc: the binary must not link test code}
         ovsdb:
           files: ["$all", "!$test", "!${base-path}/{nbdb,test,hack}/**"]

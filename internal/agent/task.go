@@ -32,7 +32,7 @@ func (t *task) inputVersion() string {
 		v = t.want.digest + fmt.Sprint(t.want.plugConfig)
 	}
 	for _, iface := range t.have {
-		v += " " + string(iface.UUID) + iface.state()
+		v += " " + iface.UUID + iface.state()
 	}
 	return v
 }

@@ -109,7 +109,7 @@ func (d *Daemon) startAsChild(cmd *exec.Cmd) error {
 			return fmt.Errorf("%s exited during startup: %w", d.Program, err)
 		case <-timeout:
 			err := cmd.Process.Kill()
-			<-exited
+			<-exited //nolint:errcheck // the process was killed
 			return errors.Join(fmt.Errorf("%s is not ready after %v", d.Program, startTimeout), err)
 		case <-time.After(pollInterval):
 		}

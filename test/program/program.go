@@ -156,7 +156,7 @@ func (s *Server) Kill() error {
 	if err := s.cmd.Process.Kill(); err != nil {
 		return fmt.Errorf("killing the server: %w", err)
 	}
-	<-s.exited
+	<-s.exited //nolint:errcheck // the process was killed
 	return nil
 }
 

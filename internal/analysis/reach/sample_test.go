@@ -70,7 +70,7 @@ func TestSamplesAgainstBruteForce(t *testing.T) {
 			}
 		}
 		forEachPacket(func(from, to string, src, dst netip.Addr, k traffic.Packet) {
-			if wanted.Contains(k) && !(k.Fragment && k.Family == traffic.IPv6) {
+			if wanted.Contains(k) && (!k.Fragment || k.Family != traffic.IPv6) {
 				require.True(t, sampled[result{from, to, k.Family, passes(from, to, src, dst, k)}], "%s -> %s %s -> %s %+v", from, to, src, dst, k)
 			}
 		})

@@ -187,12 +187,12 @@ func invalidRuleCases() map[string]invalidRuleCase {
 		"built in":             {"POST", "/v1/vpcs/shop/acls/default-deny/rules", `{}`, nil, 422, "invalid", "is built in"},
 		"built in, PUT":        {"PUT", "/v1/vpcs/shop/acls/default-allow/rules/1", `{}`, nil, 422, "invalid", "is built in"},
 		"built in, DELETE":     {"DELETE", "/v1/vpcs/shop/acls/default-allow/rules/1", "", nil, 422, "invalid", "is built in"},
-		"unknown tier":         {"POST", rules, `{"tiers": ["web", "nosuch"]}`, nil, 422, "invalid", "ACL shop/open: tiers[1]: there is no Tier shop/nosuch"},
-		"unknown tier, PUT":    {"PUT", rules + "/7", `{"tiers": ["nosuch"]}`, nil, 422, "invalid", "ACL shop/open: tiers[0]: there is no Tier shop/nosuch"},
+		"unknown tier":         {"POST", rules, `{"tiers": ["web", "nosuch"]}`, nil, 422, "invalid", "ACL shop/open: tiers[1]: Tier shop/nosuch not found"},
+		"unknown tier, PUT":    {"PUT", rules + "/7", `{"tiers": ["nosuch"]}`, nil, 422, "invalid", "ACL shop/open: tiers[0]: Tier shop/nosuch not found"},
 		"key without a number": {"POST", rules, `{}`, []string{"Idempotency-Key", "k"}, 400, "malformed", "set a rule number"},
 		"unknown field":        {"POST", rules, `{"port": 22}`, nil, 422, "invalid", "unknown field"},
-		"duplicate key":        {"POST", rules, `{"protocol": "tcp", "protocol": "udp"}`, nil, 422, "invalid", "twice"},
-		"duplicate key, YAML":  {"POST", rules, "protocol: tcp\nprotocol: udp\n", yaml, 422, "invalid", "twice"},
+		"duplicate key":        {"POST", rules, `{"protocol": "tcp", "protocol": "udp"}`, nil, 422, "invalid", "duplicate key"},
+		"duplicate key, YAML":  {"POST", rules, "protocol: tcp\nprotocol: udp\n", yaml, 422, "invalid", "duplicate key"},
 		"array":                {"POST", rules, `[{}]`, nil, 422, "invalid", "a list"},
 		"string":               {"POST", rules, `"x"`, nil, 422, "invalid", "x"},
 		"null":                 {"POST", rules, `null`, nil, 422, "invalid", "0 documents"},
@@ -280,7 +280,7 @@ func TestRuleEditsEnforceLimits(t *testing.T) {
 	require.Len(t, f.listRules(aclPath), model.MaxRules)
 	for _, c := range [][2]string{{"POST", ""}, {"PUT", "/40000"}} {
 		p := f.request(c[0], aclPath+"/rules"+c[1], `{}`).requireProblem(422, "invalid")
-		require.Contains(t, p.Detail, fmt.Sprintf("at most %d of a direction", model.MaxRules))
+		require.Contains(t, p.Detail, fmt.Sprintf("at most %d per direction", model.MaxRules))
 	}
 }
 

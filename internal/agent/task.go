@@ -32,7 +32,7 @@ func (t *task) inputVersion() string {
 		v = t.want.digest + fmt.Sprint(t.want.plugConfig)
 	}
 	for _, iface := range t.have {
-		v += " " + string(iface.UUID) + iface.state()
+		v += " " + iface.UUID + iface.state()
 	}
 	return v
 }
@@ -269,7 +269,7 @@ func (t *task) plugInterface(ctx context.Context, iface managedInterface, old *p
 		return err
 	}
 	t.metrics.plugs.Inc()
-	t.metrics.plugDuration.Observe(t.opts.Now().Sub(t.queue.firstSeen(t.port)).Seconds())
+	t.metrics.plugDuration.Observe(t.opts.Now().Sub(t.queue.queuedAt(t.port)).Seconds())
 	t.opts.Log.InfoContext(ctx, "plugged", "attachment", t.want.Attachment, "interface", iface.Name, "type", t.want.Plug.Type)
 	iface.ExternalIDs = ids
 	_, err = t.runPostCreateHook(ctx, iface, releaseSlot)

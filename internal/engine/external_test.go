@@ -141,7 +141,7 @@ func TestNetworkChangeUpdatesAllGateways(t *testing.T) {
 
 	// The retry finds the network up to date, but must still update the gateway of v0.
 	f.intercept(pass, failWith(errConflict))
-	f.apply(publicNetwork(10, 250) + floatingIP("v0/f"))
+	f.apply(strings.Replace(publicNetwork(10, 250), "[a, b]", "[a]", 1) + floatingIP("v0/f"))
 	f.requireConsistent()
 	f.delete("ExternalNetwork public", "ExternalNetwork corp")
 	require.Empty(t, f.rows(nbdb.LogicalRouterPortTable, nbdb.NATTable))

@@ -159,6 +159,10 @@ func (op *operation) prepareRetry(err error) error {
 		op.request.Checks.Tables, op.request.Checks.Referrers = true, true
 		op.violations++
 	}
+	if slices.ContainsFunc(op.result.VPCs, updatedShared) {
+		// The records no longer show which rows of the remaining VPCs must follow that update.
+		op.selection.Tables = translate.Tables()
+	}
 	op.attempt++
 	switch {
 	case commitResult(err) == CommitFailed || hasErrorType[*api.ConflictError](err):
@@ -169,6 +173,12 @@ func (op *operation) prepareRetry(err error) error {
 	op.Log.Info("planning again", "attempt", op.attempt, "reason", err)
 	op.request.Checks.Claims, op.request.Salt = true, op.Rand()
 	return err
+}
+
+// updatedShared reports whether the update of a Shared resource has committed.
+func updatedShared(v api.VPCResult) bool {
+	isUpdate := func(c api.ResourceChange) bool { return c.Action == api.ActionUpdate }
+	return v.VPC == "" && v.Committed > 0 && slices.ContainsFunc(v.Changes, isUpdate)
 }
 
 func (op *operation) tryOnce(ctx context.Context) error {

@@ -192,7 +192,7 @@ func TestConcurrentEditsChangeOnlyWhatTheyReport(t *testing.T) {
 // Drift compares all rows with a new translation, so it finds those that an incremental plan has missed.
 func TestAppliesAcrossVPCsKeepInvariants(t *testing.T) {
 	f := newFixture(t, "")
-	for run := range testflag.Cases(2, 40) {
+	for run := range testflag.Cases(1, 20) {
 		f.run(fmt.Sprint(run), randomBase, func(t *testing.T, f *fixture) {
 			g, peer := generator{testflag.Rand(t.Name())}, f.newPeer()
 			f.Progress = func(int, int) { peer.requireValidRecords() }

@@ -219,14 +219,6 @@ func (p *planner) addAffected() {
 			}
 		}
 	}
-	for _, c := range mutated[p.scopes[""]] {
-		// An earlier attempt may have committed a Shared resource, but not its dependents in the plan's VPCs.
-		for _, r := range p.plan.Desired.Referrers(c.id, model.IndexAll) {
-			if p.scopes[r.Scope()] != nil && r.Kind.Lifecycle() == model.Versioned {
-				p.scopes[""].includeDependent(r)
-			}
-		}
-	}
 }
 
 // includeDependent adds a resource whose rows may follow a change in this scope. A resource of
@@ -237,8 +229,7 @@ func (p *scopePlanner) includeDependent(r *model.Resource) {
 	if r.Scope() != p.scope && r.Kind.Lifecycle() == model.Versioned && !r.Kind.Global() {
 		// Resources of one kind can depend on each other without a reference, by sharing a routing table.
 		for _, sibling := range model.List(owner.after, r.Scope(), r.Kind) {
-			c := owner.includeResource(sibling.ID())
-			c.repair = c.repair || owner != p // the records do not show whether the rows are up to date
+			owner.includeResource(sibling.ID())
 		}
 	}
 }

@@ -153,12 +153,14 @@ func checkRepair(f *fixture) {
 func deletionOf(row nbdb.Row, all []nbdb.Row) txn.Transaction {
 	t := txn.Transaction{Rows: []txn.RowChange{{Op: txn.Delete, Table: row.Table(), UUID: row.ID()}}}
 	for _, parent := range all {
-		for _, e := range nbdb.EdgesOf(parent) {
-			if e.Target == row.ID() && e.Table == nbdb.MeterTable { // a meter cannot lose its last band
-				return deletionOf(parent, all)
-			} else if e.Target == row.ID() {
-				t.Edges = append(t.Edges, txn.EdgeChange{Table: e.Table, From: e.From, Column: e.Column, Remove: []string{e.Target}})
+		for _, ref := range nbdb.References(parent.Table()) {
+			if !slices.Contains(ref.Targets(parent), row.ID()) {
+				continue
 			}
+			if parent.Table() == nbdb.MeterTable { // a meter cannot lose its last band
+				return deletionOf(parent, all)
+			}
+			t.Edges = append(t.Edges, txn.EdgeChange{Table: parent.Table(), From: parent.ID(), Column: ref.Column, Remove: []string{row.ID()}})
 		}
 	}
 	return t

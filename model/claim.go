@@ -72,5 +72,7 @@ func (g *Graph) StoredClaims(r *Resource) []Claim {
 		return nil
 	}
 	precedes := func(holder ID) bool { return CompareIDs(holder, r.ID()) < 0 }
-	return slices.DeleteFunc(r.Claims(), func(c Claim) bool { return c.Advisory || c.Shareable && slices.ContainsFunc(g.Holders(c), precedes) })
+	return slices.DeleteFunc(r.Claims(), func(c Claim) bool {
+		return c.Advisory || c.Shareable && slices.ContainsFunc(g.Holders(c), precedes)
+	})
 }

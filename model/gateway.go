@@ -78,7 +78,8 @@ func (s *GatewaySpec) checkFields(c *checker) {
 	checkNotEmpty(c, "spec.chassis", s.Chassis)
 	c.checkNames("spec.chassis", s.Chassis, MaxGatewayChassis, syntax.ChassisName)
 	if s.Type == GatewayPublic && len(s.Routes) > 0 {
-		c.reject("spec.routes", "is not allowed on a public gateway, which has the default route", "remove the field, or set spec.type to private")
+		c.reject("spec.routes", "is not allowed on a public gateway, which has the default route",
+			"remove the field, or set spec.type to private")
 	}
 	c.checkSize("spec.routes", len(s.Routes), MaxGatewayRoutes, "routes")
 	var destinations []netip.Prefix

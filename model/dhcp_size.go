@@ -38,7 +38,7 @@ func checkDomainName(text string) error {
 	return syntax.DNSName(text)
 }
 
-// routeOptionSize returns the size of the tier's largest option 121. Guests in
+// routeOptionSize returns the size of the tier's largest classless static route option. Guests in
 // the shortest prefix get it, because a guest's own prefix is not in the option.
 func (s *TierSpec) routeOptionSize() int {
 	shortest := -1

@@ -12,7 +12,8 @@ import (
 type View interface {
 	// Get returns a resource, or nil.
 	Get(ID) *Resource
-	// Referrers returns the resources in an index of to, sorted by ID.
+	// Referrers returns the resources that refer to a resource, sorted by ID. The index selects a
+	// subset, such as IndexOf(KindTier).
 	Referrers(to ID, index Index) []*Resource
 	// Count returns the number of Referrers without listing them.
 	Count(to ID, index Index) int
@@ -21,7 +22,7 @@ type View interface {
 }
 
 // List returns a VPC's resources of one kind, or all resources of a Shared kind.
-// The latter list has no index token, so it does not become a precondition.
+// Listing a Shared kind adds no precondition, so concurrent additions are not detected.
 func List(v View, vpc string, kind Kind) []*Resource {
 	if kind.Lifecycle() == Shared {
 		return v.Referrers(ID{}, IndexOf(kind))

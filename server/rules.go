@@ -164,8 +164,10 @@ func (s *Server) createRule(c *requestContext) (*response, error) {
 	}
 	rule, index := model.Rule{}, 0
 	_, pending, err := s.editRules(c, func(spec *model.ACLSpec) error {
-		if rule = *requested; rule.Number == 0 {
-			if rule.Number = 1; len(spec.Rules) > 0 {
+		rule = *requested // a copy, because the edit may be retried
+		if rule.Number == 0 {
+			rule.Number = 1
+			if len(spec.Rules) > 0 {
 				rule.Number = spec.Rules[len(spec.Rules)-1].Number + 1
 			}
 			if rule.Number > math.MaxInt32 {

@@ -179,7 +179,7 @@ func areVethPeers(a, b netlink.Link) bool {
 		a.Attrs().ParentIndex == b.Attrs().Index && b.Attrs().ParentIndex == a.Attrs().Index
 }
 
-// configureHostLink configures the interface that is attached to the bridge, and sets it up.
+// configureHostLink configures the interface that is attached to the bridge, and brings it up.
 func (k kernel) configureHostLink(ifname string, mtu int) error {
 	link, err := netlink.LinkByName(ifname)
 	if err != nil {
@@ -199,7 +199,7 @@ func (k kernel) configureHostLink(ifname string, mtu int) error {
 // ensureLinkUp sets the host-side interface up if it is down.
 func (k kernel) ensureLinkUp(cfg plugConfig, ifname string) error {
 	if cfg.Plug.Type == model.PlugInternal {
-		return nil // configureLink sets it up along with its addresses
+		return nil // configureLink brings it up along with its addresses
 	}
 	link, err := netlink.LinkByName(ifname)
 	if err == nil && link.Attrs().Flags&net.FlagUp == 0 {

@@ -79,7 +79,9 @@ func (x *rowIndex) add(state *nbdb.State) {
 			if x.byID[id] != nil {
 				continue
 			}
-			x.byID[id], x.byID[id[:8]] = []nbdb.Row{row}, append(x.byID[id[:8]], row)
+			stageHint := id[:8]
+			x.byID[id] = []nbdb.Row{row}
+			x.byID[stageHint] = append(x.byID[stageHint], row)
 			if acl, ok := row.(*nbdb.ACL); ok {
 				flow := fmt.Sprint(pipelines[acl.Direction], acl.Priority+aclPriorityOffset)
 				x.byFlow[flow] = append(x.byFlow[flow], acl)

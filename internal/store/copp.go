@@ -10,7 +10,8 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
 )
 
-// Table holds the store's entries. Copp is a root table with a unique name and
+// Table holds the store's entries. The store reuses Copp (control plane protection) as a
+// key-value table, because it is a root table with a unique name and
 // external_ids. Its rows never reach the southbound database, and have no effect
 // unless a switch or router refers to them (ovn-nb(5)).
 const Table = nbdb.CoppTable
@@ -30,7 +31,7 @@ const (
 	ClassState Class = "state"
 	// ClassArchive entries are read only by Snapshot.Fetch.
 	ClassArchive Class = "archive"
-	// classClaim entries are locks. Their content follows from the records.
+	// classClaim entries reserve unique values, such as addresses. They are derived from the records.
 	classClaim Class = "claim"
 )
 

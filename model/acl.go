@@ -168,7 +168,7 @@ func (r *Rule) checkFields(c *checker, field string) {
 	}
 	for _, name := range r.emptySelectors() {
 		c.reject(fieldpath.Key(field, name), "must not be empty",
-			"add a value or remove the rule; removing only the field lifts this restriction")
+			"add a value or remove the rule; without the field, the rule would match more traffic")
 	}
 	c.checkSize(fieldpath.Key(field, "ports"), len(r.Ports), MaxRulePorts, "ports or ranges")
 	r.checkICMP(c, field)

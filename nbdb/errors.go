@@ -29,7 +29,7 @@ type ConflictError struct {
 	What string // describes the precondition
 }
 
-func (e *ConflictError) Error() string { return "the database has changed meanwhile: " + e.What }
+func (e *ConflictError) Error() string { return "concurrent change: " + e.What }
 
 // ConstraintError reports that a transaction violates the schema, for example
 // with a duplicate name or a dangling reference. Nothing was written.

@@ -331,7 +331,7 @@ type ACLStatus struct {
 	UsedBy  []string `json:"usedBy" doc:"Names of the tiers that use the ACL."`
 }
 
-func (s *ACLSpec) status(r *Resource, v View, _ PortState) any {
+func (s *ACLSpec) status(r *Resource, v View, _ OVNState) any {
 	status := &ACLStatus{UsedBy: namesOf(v.Referrers(r.ID(), IndexOf(KindTier)))}
 	for _, rule := range s.Rules {
 		if rule.Direction == Ingress {

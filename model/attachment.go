@@ -187,12 +187,12 @@ type AttachmentStatus struct {
 	Reason      string       `json:"reason,omitempty" doc:"Why the attachment passes no traffic. Absent if it is up and enabled."`
 }
 
-func (s *AttachmentSpec) status(_ *Resource, _ View, port PortState) any {
+func (s *AttachmentSpec) status(_ *Resource, _ View, port OVNState) any {
 	return &AttachmentStatus{Addresses: s.Addresses, MAC: s.MAC, InterfaceID: s.InterfaceID,
 		Up: port.Up, Chassis: port.Chassis, Reason: s.downReason(port)}
 }
 
-func (s *AttachmentSpec) downReason(port PortState) string {
+func (s *AttachmentSpec) downReason(port OVNState) string {
 	switch {
 	case port.Missing:
 		return "logical switch port is missing: run ovn-vpc drift --repair"

@@ -155,7 +155,7 @@ type ExternalNetworkStatus struct {
 	Prefixes []PrefixStatus `json:"prefixes" doc:"Address usage of each subnet."`
 }
 
-func (s *ExternalNetworkSpec) status(r *Resource, v View, _ PortState) any {
+func (s *ExternalNetworkSpec) status(r *Resource, v View, _ OVNState) any {
 	status := &ExternalNetworkStatus{Gateways: v.Count(r.ID(), IndexOf(KindGateway))}
 	used := claimedAddresses(r.ID(), v.Referrers(r.ID(), IndexAll))
 	for _, subnet := range s.CIDRs {

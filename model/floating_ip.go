@@ -163,7 +163,7 @@ type FloatingIPStatus struct {
 	TargetAddress netip.Addr `json:"targetAddress,omitzero" doc:"The private address, if the floating IP is assigned."`
 }
 
-func (s *FloatingIPSpec) status(r *Resource, v View, _ PortState) any {
+func (s *FloatingIPSpec) status(r *Resource, v View, _ OVNState) any {
 	status := &FloatingIPStatus{Address: s.Address, State: "held"}
 	if attachment := v.Get(r.siblingID(KindAttachment, s.Attachment)); attachment != nil {
 		status.State, status.TargetAddress = "assigned", s.Target(attachment.Spec.(*AttachmentSpec))

@@ -240,23 +240,3 @@ func validateVirtualAddress(v *Validator, at fieldRef, addr netip.Addr, name str
 	}
 	validateAddress(v, at, addr, tier)
 }
-
-// LoadBalancerStatus is the status of a LoadBalancer.
-type LoadBalancerStatus struct {
-	Address  netip.Addr      `json:"address" doc:"The virtual IP address."`
-	Backends []BackendStatus `json:"backends" doc:"The state of each backend."`
-}
-
-// BackendStatus is the status of one backend of a load balancer.
-type BackendStatus struct {
-	Attachment string     `json:"attachment" doc:"Name of the attachment."`
-	Address    netip.Addr `json:"address" doc:"Address that receives the connections."`
-}
-
-func (s *LoadBalancerSpec) status(r *Resource, v View, _ PortState) any {
-	status := &LoadBalancerStatus{Address: s.Address, Backends: []BackendStatus{}}
-	for _, backend := range ServiceOf(v, r).Backends {
-		status.Backends = append(status.Backends, BackendStatus{Attachment: backend.Name, Address: backend.Address})
-	}
-	return status
-}

@@ -61,7 +61,7 @@ func (s *VPCOfferingSpec) checkFields(c *checker) {
 
 func (s *VPCOfferingSpec) validateRelations(*Validator, *Resource) {}
 
-func (s *VPCOfferingSpec) status(r *Resource, v View, _ PortState) any {
+func (s *VPCOfferingSpec) status(r *Resource, v View, _ OVNState) any {
 	return &OfferingStatus{UsedBy: namesOf(v.Referrers(r.ID(), IndexOf(KindVPC)))}
 }
 

@@ -149,7 +149,7 @@ type PortForwardStatus struct {
 	TargetAddress netip.Addr `json:"targetAddress,omitzero" doc:"The attachment's address."`
 }
 
-func (s *PortForwardSpec) status(r *Resource, v View, _ PortState) any {
+func (s *PortForwardSpec) status(r *Resource, v View, _ OVNState) any {
 	status := &PortForwardStatus{Address: s.Address}
 	for _, backend := range ServiceOf(v, r).Backends {
 		status.TargetAddress = backend.Address

@@ -151,8 +151,8 @@ func ByVPC(resources []*Resource) map[string][]*Resource {
 	return groups
 }
 
-// PortState is the state of a resource's logical switch port, as reported by OVN.
-type PortState struct {
+// OVNState is the state of a resource's port and health probes, as reported by OVN.
+type OVNState struct {
 	Missing bool  // the northbound database has no such port
 	Up      *bool // nil until ovn-northd has processed the port
 
@@ -161,18 +161,19 @@ type PortState struct {
 	HasBinding       bool
 	Chassis          string // the chassis that has claimed the port
 	RequestedChassis string // empty unless the requested chassis is registered
+	// Probes reports whether each probe succeeds. It omits those that have no result yet.
+	Probes map[Probe]bool
 }
 
 // statusReporter is a Spec whose kind has a status.
 type statusReporter interface {
-	status(r *Resource, v View, port PortState) any
+	status(r *Resource, v View, state OVNState) any
 }
 
 // Status returns a value of the type of KindInfo.NewStatus, or nil.
-// Kinds without a port ignore the port state.
-func (r *Resource) Status(v View, port PortState) any {
+func (r *Resource) Status(v View, state OVNState) any {
 	if spec, ok := r.Spec.(statusReporter); ok {
-		return spec.status(r, v, port)
+		return spec.status(r, v, state)
 	}
 	return nil
 }

@@ -231,7 +231,7 @@ type TierStatus struct {
 	Prefixes    []PrefixStatus `json:"prefixes" doc:"Address usage of each subnet."`
 }
 
-func (s *TierSpec) status(r *Resource, v View, _ PortState) any {
+func (s *TierSpec) status(r *Resource, v View, _ OVNState) any {
 	var attached []*AttachmentSpec
 	for _, attachment := range v.Referrers(r.ID(), IndexOf(KindAttachment)) {
 		attached = append(attached, attachment.Spec.(*AttachmentSpec))

@@ -130,7 +130,7 @@ type VPCStatus struct {
 	ExpectationsHeld *int `json:"expectationsHeld,omitempty" doc:"Number of expectations that hold. Set only when a single VPC is requested."`
 }
 
-func (s *VPCSpec) status(r *Resource, v View, _ PortState) any {
+func (s *VPCSpec) status(r *Resource, v View, _ OVNState) any {
 	count := func(kind Kind) int { return v.Count(r.ID(), IndexOf(kind)) }
 	return &VPCStatus{Tiers: count(KindTier), ACLs: count(KindACL), Attachments: count(KindAttachment),
 		Expectations: count(KindExpectation)}

@@ -11,6 +11,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/server/auth"
+	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
 // collection provides the REST paths of a kind.
@@ -181,11 +182,11 @@ func hasAdoptedRows(edited engine.Edited) bool {
 	})
 }
 
-// refreshStatus reads a Runtime resource's status again after a wait. If the read
+// refreshStatus reads a status that depends on OVN again after a wait. If the read
 // fails, the earlier status stays.
 func (s *Server) refreshStatus(c *requestContext, o *api.Object) {
 	id := o.Resource.ID()
-	if id.Kind.Lifecycle() != model.Runtime {
+	if translate.StatusSourceOf(s.engine.Owner, o.Resource) == (translate.StatusSource{}) {
 		return
 	}
 	current, err := s.engine.Get(c, api.Filter{Kind: id.Kind, VPC: id.VPC, Name: id.Name})

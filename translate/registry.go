@@ -36,13 +36,24 @@ func (b *builder) addResource() {
 	}
 }
 
-// StatusPort returns the UUID and name of the switch port that determines the
-// resource's status. It returns false if there is no such port.
-func StatusPort(owner string, r *model.Resource) (uuid, name string, ok bool) {
-	if spec, ok := r.Spec.(*model.AttachmentSpec); ok {
-		return PortUUID(owner, r.Metadata.VPC, spec.Addresses[0]), spec.InterfaceID, true
+// StatusSource names the rows that determine a resource's model.OVNState. The zero value names none.
+type StatusSource struct {
+	Port     string // name of a Port_Binding
+	PortUUID string // the Logical_Switch_Port of that name, if it is a switch port
+	Probes   bool   // the Service_Monitor table
+}
+
+// StatusSourceOf returns the source of a resource's status.
+func StatusSourceOf(owner string, r *model.Resource) StatusSource {
+	switch spec := r.Spec.(type) {
+	case *model.AttachmentSpec:
+		return StatusSource{Port: spec.InterfaceID, PortUUID: PortUUID(owner, r.Metadata.VPC, spec.Addresses[0])}
+	case *model.GatewaySpec: // the active chassis binds the chassisredirect port that ovn-northd derives
+		return StatusSource{Port: "cr-" + GatewayPortName(r.Metadata.VPC, r.Metadata.Name)}
+	case *model.LoadBalancerSpec:
+		return StatusSource{Probes: spec.HealthCheck != nil}
 	}
-	return "", "", false
+	return StatusSource{}
 }
 
 // Managed returns the columns and map keys that ovn-vpc keeps in sync with the translation. Some

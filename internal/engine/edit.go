@@ -13,7 +13,6 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
-	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
 // Edit is an atomic read-modify-write of one resource.
@@ -64,20 +63,15 @@ func (e *Engine) Edit(ctx context.Context, edit Edit) (Edited, error) {
 	if o.after == nil {
 		graph = o.snap.Graph
 	}
-	var port model.PortState
-	if o.before != nil && o.after != nil && e.portUUID(o.before) == e.portUUID(o.after) {
+	var state model.OVNState
+	if o.after != nil && e.portUUID(o.before) == e.portUUID(o.after) { // a new switch port has no state yet
 		// The change has committed, so a failed read only leaves the status incomplete.
-		if ports, err := e.readPortStates(ctx, o.snap, []*model.Resource{&r}, e.SB); err == nil && !ports[0].Missing {
-			port = ports[0]
+		if states, err := e.readStates(ctx, o.snap, []*model.Resource{&r}, e.SB); err == nil && !states[0].Missing {
+			state = states[0]
 		}
 	}
-	o.Object = api.Object{Resource: &r, Status: r.Status(graph, port)}
+	o.Object = api.Object{Resource: &r, Status: r.Status(graph, state)}
 	return o.Edited, nil
-}
-
-func (e *Engine) portUUID(r *model.Resource) string {
-	uuid, _, _ := translate.StatusPort(e.Owner, r)
-	return uuid
 }
 
 // Update replaces an existing resource with change(stored), and waits for propagation.

@@ -13,6 +13,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/internal/plan"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
+	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
@@ -63,6 +64,7 @@ type Options struct {
 // Southbound provides the status that only the southbound database has.
 type Southbound interface {
 	ReadBindings(ctx context.Context, ports ...string) (map[string]ovs.Binding, error)
+	ReadProbes(ctx context.Context) (map[model.Probe]bool, error)
 	ReadChassis(ctx context.Context) ([]ovs.Chassis, error)
 	ReadBehind(ctx context.Context, nbCfg int) ([]string, error)
 }

@@ -3,20 +3,14 @@ package engine
 import (
 	"context"
 	"slices"
-	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/internal/plan"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
-	"github.com/ovn-vpc/ovn-vpc/translate"
 )
-
-// southboundTimeout limits reads of the southbound database, which are all optional.
-const southboundTimeout = 5 * time.Second
 
 // Get returns the matching resources with their status, sorted by ID. It skips
 // corrupt records, unless the filter names one: that is an *api.CorruptError.
@@ -31,14 +25,14 @@ func (e *Engine) Get(ctx context.Context, f api.Filter) (objects []api.Object, e
 	}
 	err = e.store().Read(ctx, selection, func(snap *store.Snapshot) error {
 		resources := model.Sort(slices.DeleteFunc(listSelected(snap, selection), func(r *model.Resource) bool { return !f.MatchesResource(r) }))
-		ports, err := e.readPortStates(ctx, snap, resources, e.SB)
+		states, err := e.readStates(ctx, snap, resources, e.SB)
 		if err != nil {
 			return err
 		}
 		objects = nil
 		view := snap.View()
 		for i, r := range resources {
-			if o := (api.Object{Resource: r, Status: r.Status(view, ports[i])}); f.Matches(o) {
+			if o := (api.Object{Resource: r, Status: r.Status(view, states[i])}); f.Matches(o) {
 				if !selection.All && snap.CheckKnown() == nil {
 					analysis.AddStatus(&o, view)
 				}
@@ -82,56 +76,6 @@ func (e *Engine) reportCorrupt(snap *store.Snapshot, f api.Filter) error {
 		}
 	}
 	return nil
-}
-
-// readPortStates returns one state for each resource. sb may be nil.
-func (e *Engine) readPortStates(ctx context.Context, snap *store.Snapshot, resources []*model.Resource,
-	sb Southbound) ([]model.PortState, error) {
-	var positions []int
-	var uuids, names []string
-	for i, r := range resources {
-		if uuid, name, ok := translate.StatusPort(e.Owner, r); ok {
-			positions, uuids, names = append(positions, i), append(uuids, uuid), append(names, name)
-		}
-	}
-	ports, err := snap.Ports(ctx, uuids, names)
-	if err != nil {
-		return nil, err
-	}
-	states, bindings := make([]model.PortState, len(resources)), e.readBindings(ctx, sb, names)
-	for i, port := range ports {
-		binding, bound := bindings[names[i]]
-		states[positions[i]] = model.PortState{Missing: port == nil, SouthboundKnown: bindings != nil,
-			HasBinding: bound, Chassis: binding.Chassis, RequestedChassis: binding.RequestedChassis}
-		if port != nil {
-			states[positions[i]].Up = port.Up
-		}
-	}
-	return states, nil
-}
-
-// readBindings returns nil if the southbound database is not available.
-func (e *Engine) readBindings(ctx context.Context, sb Southbound, names []string) map[string]ovs.Binding {
-	if sb == nil || len(names) == 0 {
-		return nil
-	}
-	if len(names) > 1 {
-		names = nil // one scan instead of one for each name
-	}
-	ctx, cancel := context.WithTimeout(ctx, southboundTimeout)
-	defer cancel()
-	bindings, err := sb.ReadBindings(ctx, names...)
-	e.logSouthboundError(err)
-	if err != nil {
-		return nil
-	}
-	return bindings
-}
-
-func (e *Engine) logSouthboundError(err error) {
-	if err != nil {
-		e.Log.Warn("cannot read the southbound database", "error", err)
-	}
 }
 
 // Export returns the resources of a VPC, or of all for "", with their allocated

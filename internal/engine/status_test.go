@@ -111,3 +111,61 @@ func TestGetFiltersAttachments(t *testing.T) {
 	require.Empty(t, f.names(api.Filter{Kind: model.KindTier, Tier: "app"}))
 	require.Empty(t, f.names(api.Filter{VPC: "none"}))
 }
+
+func TestGatewayReportsActiveChassis(t *testing.T) {
+	f := newNorthdFixture(t, "hv1")
+	get := func() *model.GatewayStatus { return f.get(id("Gateway g")).Status.(*model.GatewayStatus) }
+	f.applyAndWait(connected)
+	require.Contains(t, get().Reason, "no chassis has claimed")
+	f.sbctl("set", "Port_Binding", "cr-shop/gateway.g/gw", "chassis="+f.sbctl("get", "Chassis", "hv1", "_uuid"))
+	require.Equal(t, "hv1", get().ActiveChassis)
+	require.Empty(t, get().Reason)
+	require.Equal(t, get(), f.edit(put(gateway("g", "snat: false"))).Object.Status)
+
+	require.NoError(t, f.sandbox.Stop(f.ctx, "northd"))
+	require.Contains(t, f.edit(put(privateGateway("c"))).Object.Status.(*model.GatewayStatus).Reason, "not processed")
+	f.SB = nil
+	require.Contains(t, get().Reason, "not available")
+}
+
+func TestLoadBalancerReportsHealth(t *testing.T) {
+	f := newNorthdFixture(t, "hv1")
+	balancer := func(fields string) string {
+		return document("LoadBalancer b", "scheme: internal, tier: app, backends: [a], "+
+			"listeners: [{port: 80, targetPort: 53}, {port: 53}, {protocol: udp, port: 53}]"+fields)
+	}
+	requireHealth := func(health model.Health, reason string) {
+		t.Helper()
+		backend := f.get(id("LoadBalancer b")).Status.(*model.LoadBalancerStatus).Backends[0]
+		require.Equal(t, health, backend.Health)
+		require.Regexp(t, reason, backend.Reason)
+	}
+	report := func(protocol, status string) {
+		f.sbctl("set", "Service_Monitor", f.sbctl("--bare", "--columns=_uuid", "find", "Service_Monitor", "protocol="+protocol), "status="+status)
+	}
+	f.applyAndWait(attachment("a", "app") + balancer(""))
+	f.bind("a", "hv1")
+	requireHealth(model.HealthUnchecked, "^$")
+	f.applyAndWait(balancer(", healthCheck: {}"))
+	report("tcp", "online")
+	requireHealth(model.HealthUnknown, "no probe")
+	report("udp", "online")
+	requireHealth(model.Healthy, "^$")
+	report("tcp", "offline")
+	requireHealth(model.Unhealthy, "on tcp/53$")
+	require.Equal(t, f.get(id("LoadBalancer b")).Status, f.edit(put(balancer(", healthCheck: {interval: 9}"))).Object.Status)
+	f.SB = nil
+	requireHealth(model.HealthUnknown, "not available")
+	f.apply(attachment("a", "app", "enabled: false"))
+	requireHealth(model.Unhealthy, "disabled")
+}
+
+func TestNetworkStatusCountsAllVPCs(t *testing.T) {
+	f := newFixture(t, shop+connected+floatingIP("lab/f")+portForward("p", "22", "a"))
+	edited := f.edit(put(publicNetwork(10, 19))).Object
+	status := edited.Status.(*model.ExternalNetworkStatus)
+	require.Equal(t, 2, status.Gateways)
+	require.EqualValues(t, 3, status.Prefixes[0].Used, "the port forward shares the gateway's address")
+	require.EqualValues(t, 7, status.Prefixes[0].Free)
+	require.Equal(t, status, f.get(edited.Resource.ID()).Status)
+}

@@ -11,7 +11,6 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
-	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
 // EventHandler receives the results of Watch. Its methods are called one at a
@@ -26,7 +25,7 @@ type EventHandler interface {
 }
 
 // Watch monitors all resources and maintains the Cache until the context ends.
-// It reconnects as needed. Only resources with a port have a status, which
+// It reconnects as needed. Only resources with a switch port have a status, which
 // lacks the southbound fields. A corrupt record counts as deleted.
 func (e *Engine) Watch(ctx context.Context, handler EventHandler) error {
 	delays := backoff.NewExponentialBackOff(backoff.WithInitialInterval(150*time.Millisecond), backoff.WithMultiplier(2),
@@ -65,9 +64,9 @@ func (e *Engine) watchedObject(ctx context.Context, snap *store.Snapshot, id mod
 	if r == nil {
 		return nil
 	}
-	if _, _, hasPort := translate.StatusPort(e.Owner, r); !hasPort {
+	if e.portUUID(r) == "" {
 		return &api.Object{Resource: r}
 	}
-	ports, _ := e.readPortStates(ctx, snap, []*model.Resource{r}, nil) // a watched snapshot needs no I/O
-	return &api.Object{Resource: r, Status: r.Status(snap.Graph, ports[0])}
+	states, _ := e.readStates(ctx, snap, []*model.Resource{r}, nil) // a watched snapshot needs no I/O
+	return &api.Object{Resource: r, Status: r.Status(snap.Graph, states[0])}
 }

@@ -61,6 +61,17 @@ type chassisPrivateRow struct {
 
 func (*chassisPrivateRow) Table() string { return "Chassis_Private" }
 
+type serviceMonitorRow struct {
+	baseRow
+	LogicalPort string  `ovsdb:"logical_port"`
+	IP          string  `ovsdb:"ip"`
+	Protocol    *string `ovsdb:"protocol"`
+	Port        int     `ovsdb:"port"`
+	Status      *string `ovsdb:"status"`
+}
+
+func (*serviceMonitorRow) Table() string { return "Service_Monitor" }
+
 type encapRow struct {
 	baseRow
 	Type string `ovsdb:"type"`

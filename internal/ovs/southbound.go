@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
@@ -69,6 +70,22 @@ func (s Southbound) ReadBindings(ctx context.Context, ports ...string) (map[stri
 		bindings[row.LogicalPort] = b
 	}
 	return bindings, nil
+}
+
+// ReadProbes reports whether each health probe succeeds. It omits those that have no result yet.
+func (s Southbound) ReadProbes(ctx context.Context) (map[model.Probe]bool, error) {
+	state, err := nbdb.Read(ctx, s, nbdb.Query{Model: &serviceMonitorRow{}})
+	if err != nil {
+		return nil, err
+	}
+	probes := map[model.Probe]bool{}
+	for _, row := range nbdb.All[*serviceMonitorRow](state) {
+		if address, err := netip.ParseAddr(row.IP); err == nil && row.Status != nil {
+			protocol := model.Protocol(valueOrZero(row.Protocol))
+			probes[model.Probe{InterfaceID: row.LogicalPort, Address: address, Protocol: protocol, Port: row.Port}] = *row.Status == "online"
+		}
+	}
+	return probes, nil
 }
 
 // ReadChassis returns all chassis, sorted by name.

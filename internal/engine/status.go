@@ -1,0 +1,86 @@
+package engine
+
+import (
+	"context"
+	"time"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/store"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/translate"
+)
+
+// southboundTimeout limits reads of the southbound database, which are all optional.
+const southboundTimeout = 5 * time.Second
+
+// readStates returns one state for each resource. sb may be nil.
+func (e *Engine) readStates(ctx context.Context, snap *store.Snapshot, resources []*model.Resource,
+	sb Southbound) ([]model.OVNState, error) {
+	var positions []int
+	var uuids, names []string
+	sources := make([]translate.StatusSource, len(resources))
+	for i, r := range resources {
+		if sources[i] = translate.StatusSourceOf(e.Owner, r); sources[i].PortUUID != "" {
+			positions, uuids, names = append(positions, i), append(uuids, sources[i].PortUUID), append(names, sources[i].Port)
+		}
+	}
+	ports, err := snap.Ports(ctx, uuids, names)
+	if err != nil {
+		return nil, err
+	}
+	states := make([]model.OVNState, len(resources))
+	if sb != nil {
+		e.logSouthboundError(readSouthboundStates(ctx, sb, sources, states))
+	}
+	for i, port := range ports {
+		states[positions[i]].Missing = port == nil
+		if port != nil {
+			states[positions[i]].Up = port.Up
+		}
+	}
+	return states, nil
+}
+
+// readSouthboundStates sets the state of each source. It reads only the tables that the sources need.
+func readSouthboundStates(ctx context.Context, sb Southbound, sources []translate.StatusSource, states []model.OVNState) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, southboundTimeout)
+	defer cancel()
+	var ports []string
+	var probes map[model.Probe]bool
+	for _, source := range sources {
+		if source.Port != "" {
+			ports = append(ports, source.Port)
+		}
+		if source.Probes && probes == nil {
+			if probes, err = sb.ReadProbes(ctx); err != nil {
+				return err
+			}
+		}
+	}
+	var bindings map[string]ovs.Binding
+	if len(ports) > 0 {
+		if bindings, err = sb.ReadBindings(ctx, ports...); err != nil {
+			return err
+		}
+	}
+	for i, source := range sources {
+		b, bound := bindings[source.Port]
+		states[i] = model.OVNState{SouthboundKnown: true, HasBinding: bound, Chassis: b.Chassis, RequestedChassis: b.RequestedChassis,
+			Probes: probes}
+	}
+	return nil
+}
+
+func (e *Engine) logSouthboundError(err error) {
+	if err != nil {
+		e.Log.Warn("cannot read the southbound database", "error", err)
+	}
+}
+
+// portUUID returns "" if r is nil or its status does not depend on a switch port.
+func (e *Engine) portUUID(r *model.Resource) string {
+	if r == nil {
+		return ""
+	}
+	return translate.StatusSourceOf(e.Owner, r).PortUUID
+}

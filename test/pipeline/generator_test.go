@@ -42,13 +42,14 @@ func encodeYAML(docs []document) ([]byte, error) {
 // generator generates random VPCs and packets.
 type generator struct {
 	*rand.Rand
-	vpc     string
-	v4, v6  bool
-	tiers   []string
-	acls    []string
-	cidrs   map[string][]netip.Prefix // by tier
-	remotes []netip.Prefix            // candidates for the CIDRs of rules
-	hosts   []netip.Addr
+	vpc      string
+	v4, v6   bool
+	tiers    []string
+	acls     []string
+	cidrs    map[string][]netip.Prefix // by tier
+	remotes  []netip.Prefix            // candidates for the CIDRs of rules
+	hosts    []netip.Addr
+	gateways []netip.Addr // of the tiers
 }
 
 func newGenerator(seed uint64) *generator {
@@ -133,7 +134,7 @@ func (r *generator) generateTier(i int, name string) []document {
 		if r.chance(20) {
 			gateway = r.pickHostAddress(p, taken)
 		}
-		taken[gateway] = true
+		taken[gateway], r.gateways = true, append(r.gateways, gateway)
 		gateways = append(gateways, gateway.String())
 	}
 	spec["gateways"] = gateways

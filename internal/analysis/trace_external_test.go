@@ -1,0 +1,110 @@
+package analysis_test
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+)
+
+// natTraceSpec has two VPCs with equal prefixes on one external network.
+var natTraceSpec = `{apiVersion: ovn-vpc/v1, kind: ExternalNetwork, metadata: {name: public}, spec: {physicalNetwork: p,
+  cidrs: [203.0.113.0/24], pools: [203.0.113.10-203.0.113.99], chassis: [hv1, hv2], distributedFloatingIPs: true}}
+` + vpc("other", "10.0.0.0/16") + document("Gateway", "other", "out", "network: public, addresses: [203.0.113.99]") +
+	vpc("v", "10.0.0.0/16") + document("Gateway", "v", "out", "network: public, addresses: [203.0.113.10]") +
+	document("ACL", "v", "a", "rules: [{direction: egress, action: deny, protocol: udp}], defaults: {ingress: allow, egress: allow}") +
+	document("ACL", "v", "s", "stateless: true, defaults: {ingress: allow, egress: allow}") +
+	tierWith("v", "a", "cidrs: [10.0.1.0/24], acl: a") + tierWith("v", "s", "cidrs: [10.0.2.0/24], acl: s") +
+	document("Attachment", "v", "a1", "tier: a, addresses: [10.0.1.11]") +
+	document("Attachment", "v", "a2", "tier: a, addresses: [10.0.1.12]") +
+	document("Attachment", "v", "s1", "tier: s, addresses: [10.0.2.11]") +
+	document("FloatingIP", "v", "f", "address: 203.0.113.21, attachment: a2, distributed: true") +
+	document("LoadBalancer", "v", "none", "scheme: public, address: 203.0.113.51, listeners: [{port: 80}]") +
+	document("LoadBalancer", "v", "www", "scheme: public, address: 203.0.113.50, backends: [a1, s1], "+
+		"listeners: [{port: 80, targetPort: 8080}, {protocol: udp, port: 53}]")
+
+// placedSource reports that each attachment and gateway runs on a chassis with its own name.
+type placedSource struct{ analysis.Source }
+
+func (s placedSource) Get(ctx context.Context, f api.Filter) ([]api.Object, error) {
+	objects, err := s.Source.Get(ctx, f)
+	for _, o := range objects {
+		switch status := o.Status.(type) {
+		case *model.AttachmentStatus:
+			status.Chassis = o.Resource.Metadata.Name
+		case *model.GatewayStatus:
+			status.ActiveChassis = o.Resource.Metadata.Name
+		}
+	}
+	return objects, err
+}
+
+func TestTraceFollowsNAT(t *testing.T) {
+	f := newFixture(t)
+	f.apply(natTraceSpec)
+	// Reading this row would make every trace through the gateway fail.
+	f.nbctl("acl-add", "external.public", "to-lport", "2000", "ip4.src == $other_tenant", "drop")
+	a := f.Analyzer()
+	a.Source = placedSource{a.Source}
+	for query, want := range map[string][]string{
+		"192.0.2.7 203.0.113.50 tcp/80": {
+			`^delivered.*@out translated LoadBalancer www: destination 203.0.113.50:80 to 10.0.1.11:8080; router v@out .*tier a@a1 allow`,
+			`^delivered.* to 10.0.2.11:8080; .*tier s@s1 allow s/ingress default; tier s@s1 allow s/egress default$`},
+		"192.0.2.7 203.0.113.21 tcp/80": {`^delivered; gateway out@a2 allow .*@a2 translated FloatingIP f: .*router v@a2`},
+		"192.0.2.7 203.0.113.50 tcp/81": {`^no host.*LoadBalancer www does not forward`},
+		"192.0.2.7 203.0.113.51 tcp/80": {`^rejected.*LoadBalancer none has no backends$`},
+		"192.0.2.7 a1 tcp/80":           {`^dropped; gateway out@out deny the destination is neither`},
+		"10.0.9.9 203.0.113.50 tcp/80":  {`^dropped; gateway out@out deny the source is not behind`},
+		"outside a1 tcp/80":             {`^delivered; router v@ routed outside to tier a`},
+		"a1 10.0.9.9 tcp/80":            {`^dropped.*in the VPC, but in no tier$`},
+		"a1 203.0.113.21 tcp/80":        {`^delivered.*@out translated Gateway out: source .*@a2 translated FloatingIP f: destination`},
+		"s1 203.0.113.50 tcp/80":        {`^dropped; tier s@s1 deny a stateless tier cannot use`},
+		"a2 203.0.113.50 udp/53":        {`^dropped; tier a@a2 deny a/rule 1 dropped before`, `^dropped; tier a@a2 deny a/rule 1 dropped before`},
+		"a1 203.0.113.50 udp/53":        {`^delivered.*a backend can always reach itself$`, `^dropped.*tier a@a1 deny a/rule 1$`},
+		"tier/a 203.0.113.99 tcp/80": {
+			`^forwarded.*router v@a1 .*@out translated Gateway out: source 10.0.1.11 to 203.0.113.10`,
+			`^forwarded.*@a2 translated FloatingIP f: source 10.0.1.12 to 203.0.113.21`},
+	} {
+		words := strings.Fields(query)
+		r, err := a.Trace(f.ctx, api.TraceQuery{VPC: "v", From: words[0], To: words[1], Traffic: words[2]})
+		require.NoError(t, err, query)
+		require.NotContains(t, fmt.Sprint(r.Paths), "other", query)
+		require.Len(t, r.Paths, len(want), query)
+		for i, p := range r.Paths {
+			text := string(p.Outcome)
+			for _, h := range p.AllHops() {
+				if h.Decision != nil {
+					h.Text = strings.TrimSpace(h.Decision.Name() + " " + h.Text)
+				}
+				text += fmt.Sprintf("; %s@%s %s %s", h.Location, h.Chassis, h.Verdict, h.Text)
+			}
+			require.Regexp(t, want[i], text, query)
+		}
+	}
+	_, err := a.Trace(f.ctx, api.TraceQuery{VPC: "v", From: "203.0.113.21", To: "a1"})
+	require.ErrorContains(t, err, "203.0.113.21 is the address of FloatingIP f")
+	f.nbctl("lsp-del", "external.public/localnet")
+	_, err = a.Trace(f.ctx, api.TraceQuery{VPC: "v", From: "192.0.2.7", To: "a1"})
+	require.ErrorContains(t, err, `"external.public/localnet" is missing`)
+}
+
+func TestExplainDescribesNATRows(t *testing.T) {
+	a, set := offlineAnalyzer(), loadSpec(t, natTraceSpec)
+	for to, want := range map[string]string{
+		"203.0.113.21": "dnat_and_snat: 203.0.113.21 for 10.0.1.12", "203.0.113.50": "tcp 203.0.113.50:80",
+	} {
+		r, err := a.Trace(t.Context(), api.TraceQuery{VPC: "v", From: "192.0.2.7", To: to, Traffic: "tcp/80", Set: set})
+		require.NoError(t, err)
+		found, err := a.Explain(t.Context(), r.Paths[0].Hops[0].Row+" "+r.Paths[0].Hops[1].Row, set)
+		require.NoError(t, err)
+		require.Len(t, found, 2)
+		require.Equal(t, "allow: the destination is a public or routed address", found[0].Description)
+		require.Equal(t, want, found[1].Description)
+	}
+}

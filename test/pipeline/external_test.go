@@ -1,0 +1,190 @@
+package pipeline_test
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/manifest"
+	"github.com/ovn-vpc/ovn-vpc/model/traffic"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/translate"
+)
+
+const (
+	flowsPerCase           = 50
+	minCasesForNATCoverage = 50
+)
+
+// For random VPCs with gateways, NAT and load balancers, trace reads the rows, exposure and verify
+// read the specs, and ovn-trace reads the flows. All must agree. Subtests are named for their seeds.
+func TestExternalPathsAgreeWithOVN(t *testing.T) {
+	env, cases := newTestEnv(t), testflag.Cases(10, 80)
+	var seen strings.Builder
+	for i := range cases {
+		seed := testflag.Seed() + uint64(i)
+		t.Run(fmt.Sprint(seed), func(t *testing.T) { env.checkExternalVPC(t, generateExternalVPC(seed), &seen) })
+	}
+	if cases < minCasesForNATCoverage {
+		return
+	}
+	for _, pattern := range []string{
+		"forwarded .*Gateway public: source", "forwarded .*Gateway private: source", "forwarded .*FloatingIP .*: source",
+		"delivered .*gateway public to tier", "delivered .*gateway private to tier", "delivered .*: source .*FloatingIP .*: destination",
+		"delivered .*PortForward", "delivered .*LoadBalancer public", "delivered .*LoadBalancer internal", "always reach itself",
+		"reverse path", "neither a public address", "has no SNAT", "stateless tier", "all backends are denied",
+	} {
+		require.Regexp(t, pattern, seen.String(), "insufficient coverage")
+	}
+}
+
+// checkExternalVPC applies and checks one VPC. It writes one line to seen for each path.
+func (env *testEnv) checkExternalVPC(t *testing.T, r *externalGenerator, seen *strings.Builder) {
+	ctx, cancel := context.WithTimeout(t.Context(), caseTimeout)
+	defer cancel()
+	flows, set := r.generateFlows(flowsPerCase), loadDocuments(t, r.docs)
+	_, err := env.engine.Apply(ctx, set, false, api.WaitSB)
+	require.NoError(t, err)
+	defer func() { require.NoError(t, env.deleteVPC(ctx, r.vpc)) }()
+	if r.chance(70) {
+		env.bindUpstreamMACs(t, set)
+	}
+	tr, err := env.startTracer(ctx)
+	require.NoError(t, err)
+	defer func() {
+		warnings, err := tr.stop(ctx)
+		require.NoError(t, err)
+		require.Empty(t, warnings)
+	}()
+	analyzer := env.engine.Analyzer()
+	exposure, err := analyzer.Exposure(ctx, nil, r.vpc)
+	require.NoError(t, err)
+	verdicts := env.verifyFlows(t, r.vpc, flows)
+	for i, f := range flows {
+		report, err := analyzer.Trace(ctx, api.TraceQuery{VPC: r.vpc, From: f.src.String(), To: f.dst.String(), Traffic: f.traffic})
+		require.NoError(t, err)
+		var output string
+		require.NoError(t, report.CrossCheck.AskOVN(func(flow string) (string, error) {
+			output, err = tr.traceSummary(flow)
+			return output, err
+		}))
+		for _, p := range report.Paths {
+			fmt.Fprintln(seen, p.Outcome, p.Hops)
+			// Only the paths of a backend to itself, or from a prefix, cannot be cross-checked.
+			skipped := p.OVN == nil && p.Target != nil && (p.Target.Address == p.From.Address || !slices.Contains(r.hosts, f.src))
+			require.True(t, skipped || p.OVN != nil && p.OVN.Agrees, "%s\n%s", formatJSON(p), output)
+		}
+		requireExposure(t, exposure, f, report)
+		if !slices.Contains(r.gateways, f.dst) {
+			requireVerdicts(t, verdicts[fmt.Sprint("allow", i)], verdicts[fmt.Sprint("deny", i)], report)
+		}
+	}
+	rc := &reachChecker{evaluators: &evaluators{vpc: r.vpc, tracer: tr}}
+	mismatch, err := rc.crossCheckExpectations(ctx, env, map[api.Outcome]int{})
+	require.NoError(t, err)
+	require.Nil(t, mismatch)
+}
+
+// loadDocuments parses documents, and logs them if the test fails.
+func loadDocuments(t *testing.T, docs []document) *model.Set {
+	spec, err := encodeYAML(docs)
+	require.NoError(t, err)
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Logf("spec:\n%s", spec)
+		}
+	})
+	set, diags := manifest.Load(manifest.Input{Name: "spec", Data: spec})
+	require.False(t, diags.HasErrors(), diags.String())
+	return set
+}
+
+func formatJSON(v any) string {
+	text, _ := json.Marshal(v)
+	return string(text)
+}
+
+// bindUpstreamMACs gives the gateways the MACs of their upstream routers, so that ovn-trace continues to SNAT.
+func (env *testEnv) bindUpstreamMACs(t *testing.T, set *model.Set) {
+	sbctl := func(args ...string) string {
+		out, err := env.bin.Run(t.Context(), "ovn-sbctl", append([]string{"--db=" + env.sandbox.SB()}, args...)...)
+		require.NoError(t, err)
+		return strings.TrimSpace(out)
+	}
+	for _, u := range model.Uplinks(model.NewGraph(set.Resources...), set.VPCs()[0]) {
+		port := translate.GatewayPortName(u.Gateway.Scope(), u.Gateway.Metadata.Name)
+		datapath := sbctl("get", "Port_Binding", port, "datapath")
+		for _, upstream := range u.Network.Gateways {
+			// Without a timestamp, ovn-northd would expire the binding at once.
+			sbctl("create", "MAC_Binding", "logical_port="+port, "datapath="+datapath, fmt.Sprintf("ip=%q", upstream),
+				`mac="02:00:00:00:00:01"`, fmt.Sprint("timestamp=", time.Now().UnixMilli()))
+		}
+	}
+}
+
+// verifyFlows returns the verdicts on two expectations for each flow, named allowN and denyN.
+func (env *testEnv) verifyFlows(t *testing.T, vpc string, flows []flow) map[string]api.Verdict {
+	var docs []document
+	for i, f := range flows {
+		for _, expect := range []string{"allow", "deny"} {
+			docs = append(docs, newDocument("Expectation", vpc, fmt.Sprint(expect, i),
+				document{"from": f.src.String(), "to": f.dst.String(), "traffic": f.traffic, "expect": expect}))
+		}
+	}
+	report, err := env.engine.Analyzer().Verify(t.Context(), loadDocuments(t, docs), vpc)
+	require.NoError(t, err)
+	verdicts := map[string]api.Verdict{}
+	for _, v := range report.Expectations {
+		verdicts[v.Name] = v
+	}
+	return verdicts
+}
+
+// requireVerdicts checks that allow holds if all paths pass, and deny if none does. The router's own
+// replies do not count.
+func requireVerdicts(t *testing.T, allow, deny api.Verdict, report *api.TraceReport) {
+	passing := 0
+	for _, p := range report.Paths {
+		if p.Passes && p.Outcome != api.OutcomeAnswered {
+			passing++
+		}
+	}
+	require.Equal(t, passing == len(report.Paths), allow.Holds, "%s\n%s", formatJSON(allow), formatJSON(report))
+	// A deny expectation for a private address also covers the frontends that lead there.
+	direct := slices.ContainsFunc(deny.Violations, func(v api.Violation) bool { return v.Via == "" || report.Paths[0].To.Resource != "" })
+	require.Equal(t, passing > 0, direct, "%s\n%s", formatJSON(deny), formatJSON(report))
+}
+
+// requireExposure checks that exposure lists exactly the attachments that receive an inbound flow.
+func requireExposure(t *testing.T, exposure *api.ExposureReport, f flow, report *api.TraceReport) {
+	first := report.Paths[0]
+	// A routed tier is exposed as a whole, including the addresses at which no guest listens.
+	unassigned := first.To.Resource == "" && (first.To.Attachment == "" || first.Outcome == api.OutcomeNoHost)
+	if !strings.HasPrefix(first.Hops[0].Location, "gateway ") || unassigned {
+		return
+	}
+	headers, err := traffic.Parse(f.traffic)
+	require.NoError(t, err)
+	var exposed, delivered []string
+	for _, e := range exposure.Items {
+		receiver := cmp.Or(e.Attachment, first.To.Attachment)
+		if p := e.Packets; receiver != "" && p.From.Contains(f.src) && p.To.Contains(f.dst) && !p.Traffic.Intersect(headers).Empty() {
+			exposed = append(exposed, receiver)
+		}
+	}
+	for _, p := range report.Paths {
+		if p.Outcome == api.OutcomeDelivered {
+			delivered = append(delivered, cmp.Or(p.Target, &p.To).Attachment)
+		}
+	}
+	require.ElementsMatch(t, delivered, exposed, formatJSON(report))
+}

@@ -155,7 +155,7 @@ func (t *tracer) rulePrefixes(extra ...netip.Prefix) []netip.Prefix {
 }
 
 // pickOutsideHosts returns one host for each class of external addresses that no
-// rule distinguishes. Only the real path leads to a frontend, so its clients are ordinary addresses.
+// rule distinguishes. Only the real path leads to a public address, so its clients are ordinary addresses.
 func (t *tracer) pickOutsideHosts(dst host) []host {
 	excluded := reach.NonUnicastPrefixes()
 	for _, tier := range t.tiers {
@@ -181,11 +181,7 @@ func (t *tracer) pickOutsideHosts(dst host) []host {
 			b.Intersect(dst.gateway.remote)
 		}
 		if set, err := b.IPSet(); err == nil && len(set.Ranges()) > 0 {
-			h := host{addr: pickAddress(set), outside: dst.frontend == ""}
-			if !h.outside {
-				h.gateway = t.findGateway(h.addr)
-			}
-			hosts = append(hosts, h)
+			hosts = append(hosts, host{addr: pickAddress(set), outside: dst.gateway == nil})
 		}
 	}
 	return hosts

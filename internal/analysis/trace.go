@@ -230,7 +230,7 @@ func (t *tracer) buildNotes(q api.TraceQuery, walks []*walk) []string {
 		"backends are traced even if their health checks fail")
 	if len(t.gateways) > 0 {
 		add(func(w *walk) bool {
-			return q.To == string(api.EndpointOutside) || q.From == string(api.EndpointOutside) && w.To.Resource == ""
+			return q.To == string(api.EndpointOutside) || q.From == string(api.EndpointOutside) && w.To.Tier != ""
 		}, "outside shows only what the ACLs allow: specify an IP address to follow routes, gateways and NAT")
 		return notes
 	}

@@ -11,14 +11,15 @@ type externalGenerator struct {
 	*generator
 	docs        []document
 	guests      []guestAddress
+	disabled    []netip.Addr // of disabled attachments
 	distributed []string     // attachments with a distributed floating IP
 	frontends   []netip.Addr // VIPs and public addresses
 	listeners   []flow       // without a source
 }
 
 type guestAddress struct {
-	attachment string
-	addr       netip.Addr
+	attachment, tier string
+	addr             netip.Addr
 }
 
 // flow is a packet between two addresses.
@@ -39,7 +40,10 @@ func generateExternalVPC(seed uint64) *externalGenerator {
 			spec["defaults"].(document)["ingress"] = "allow" // so that more packets complete their path
 		case d["kind"] == "Attachment":
 			for _, a := range spec["addresses"].([]any) {
-				r.guests = append(r.guests, guestAddress{d["metadata"].(document)["name"].(string), netip.MustParseAddr(a.(string))})
+				guest := guestAddress{d["metadata"].(document)["name"].(string), spec["tier"].(string), netip.MustParseAddr(a.(string))}
+				if r.guests = append(r.guests, guest); spec["enabled"] == false {
+					r.disabled = append(r.disabled, guest.addr)
+				}
 			}
 		case public && (spec["destination"] == "0.0.0.0/0" || spec["destination"] == "::/0"):
 			continue
@@ -47,8 +51,8 @@ func generateExternalVPC(seed uint64) *externalGenerator {
 		r.docs = append(r.docs, d)
 	}
 	if public {
-		r.addGateway("public", "203.0.113.", "3fff:1::", document{"snat": r.v4 && r.chance(80)})
-		r.addFloatingIPs()
+		routedTiers := r.addGateway("public", "203.0.113.", "3fff:1::", document{"snat": r.v4 && r.chance(80)})
+		r.addFloatingIPs(routedTiers)
 		r.addPublicServices()
 	}
 	if r.chance(60) {
@@ -69,7 +73,7 @@ func (r *externalGenerator) addResource(kind, name string, spec document) {
 }
 
 // addGateway adds a gateway and its network. v4 and v6 are the network's addresses without the host part.
-func (r *externalGenerator) addGateway(kind, v4, v6 string, spec document) {
+func (r *externalGenerator) addGateway(kind, v4, v6 string, spec document) (routed []string) {
 	r.docs = append(r.docs, newDocument("ExternalNetwork", "", kind, document{
 		"physicalNetwork": kind, "chassis": []string{"hv1", "hv2"}, "distributedFloatingIPs": true,
 		"cidrs": r.selectFamilies(v4+"0/24", v6+"/64"), "pools": r.selectFamilies(v4+"10-"+v4+"99", v6+"10-"+v6+"99"),
@@ -77,18 +81,19 @@ func (r *externalGenerator) addGateway(kind, v4, v6 string, spec document) {
 	}))
 	addresses := r.selectFamilies(v4+"10", v6+"10")
 	spec["type"], spec["network"], spec["addresses"] = kind, kind, addresses
-	if routed := slices.DeleteFunc(slices.Clone(r.tiers), func(string) bool { return r.chance(65) }); len(routed) > 0 {
+	if routed = slices.DeleteFunc(slices.Clone(r.tiers), func(string) bool { return r.chance(65) }); len(routed) > 0 {
 		spec["routedTiers"] = routed
 	}
 	r.addResource("Gateway", kind, spec)
 	for _, a := range addresses {
 		r.frontends = append(r.frontends, netip.MustParseAddr(a.(string)))
 	}
+	return routed
 }
 
-func (r *externalGenerator) addFloatingIPs() {
+func (r *externalGenerator) addFloatingIPs(routedTiers []string) {
 	for i, guest := range r.guests {
-		if !guest.addr.Is4() || !r.chance(35) {
+		if !guest.addr.Is4() || slices.Contains(routedTiers, guest.tier) || !r.chance(35) {
 			continue
 		}
 		address := netip.AddrFrom4([4]byte{203, 0, 113, byte(20 + i)})

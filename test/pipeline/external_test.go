@@ -12,10 +12,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
@@ -65,7 +67,7 @@ func (env *testEnv) checkExternalVPC(t *testing.T, r *externalGenerator, seen *s
 		require.NoError(t, err)
 		require.Empty(t, warnings)
 	}()
-	analyzer := env.engine.Analyzer()
+	analyzer := engine.New(&cachedDatabase{env.client, map[string][][]nbdb.Row{}}, "default", "cli").Analyzer()
 	exposure, err := analyzer.Exposure(ctx, nil, r.vpc)
 	require.NoError(t, err)
 	verdicts := env.verifyFlows(t, r.vpc, flows)
@@ -79,12 +81,18 @@ func (env *testEnv) checkExternalVPC(t *testing.T, r *externalGenerator, seen *s
 		}))
 		for _, p := range report.Paths {
 			fmt.Fprintln(seen, p.Outcome, p.Hops)
-			// Only the paths of a backend to itself, or from a prefix, cannot be cross-checked.
-			skipped := p.OVN == nil && p.Target != nil && (p.Target.Address == p.From.Address || !slices.Contains(r.hosts, f.src))
+			// Self-balanced packets, and those to a VIP from a prefix or without a gateway, cannot be cross-checked.
+			skipped := p.OVN == nil && p.To.Resource != "" && !strings.HasPrefix(p.Hops[0].Location, "gateway ") &&
+				(p.Target != nil && p.Target.Address == p.From.Address || !slices.Contains(r.hosts, f.src))
 			require.True(t, skipped || p.OVN != nil && p.OVN.Agrees, "%s\n%s", formatJSON(p), output)
 		}
 		requireExposure(t, exposure, f, report)
-		if !slices.Contains(r.gateways, f.dst) {
+		// Expectations treat any address of a tier as that of an enabled guest, and ignore ACLs inside a tier.
+		special := slices.Concat(r.gateways, r.disabled)
+		inTier := slices.ContainsFunc(report.Paths, func(p api.TracePath) bool {
+			return p.To.Resource == "" && p.To.Tier == p.From.Tier
+		})
+		if !slices.Contains(special, f.src) && !slices.Contains(special, f.dst) && !inTier {
 			requireVerdicts(t, verdicts[fmt.Sprint("allow", i)], verdicts[fmt.Sprint("deny", i)], report)
 		}
 	}
@@ -92,6 +100,20 @@ func (env *testEnv) checkExternalVPC(t *testing.T, r *externalGenerator, seen *s
 	mismatch, err := rc.crossCheckExpectations(ctx, env, map[api.Outcome]int{})
 	require.NoError(t, err)
 	require.Nil(t, mismatch)
+}
+
+// cachedDatabase answers repeated queries from memory, because decoding rows dominates the cost of a trace.
+type cachedDatabase struct {
+	nbdb.Database
+	results map[string][][]nbdb.Row
+}
+
+func (db *cachedDatabase) Select(ctx context.Context, queries ...nbdb.Query) (_ [][]nbdb.Row, err error) {
+	key := fmt.Sprint(queries)
+	if db.results[key] == nil {
+		db.results[key], err = db.Database.Select(ctx, queries...)
+	}
+	return db.results[key], err
 }
 
 // loadDocuments parses documents, and logs them if the test fails.

@@ -151,6 +151,14 @@ func (w *walker) balancePacket(balancers []*nbdb.LoadBalancer, p *match.Packet, 
 	return true
 }
 
+// injectPacket routes a packet as if it had arrived from outside, by way of any load balancer.
+func (w *walker) injectPacket(in *routerPort, p match.Packet) api.Outcome {
+	if !w.balancePacket(w.network.balancers, &p, true) {
+		return api.OutcomeRejected
+	}
+	return w.routePacket(in, p)
+}
+
 // returnToSender delivers a packet that was balanced to its own sender (ovn-northd(8), Hairpin).
 func (w *walker) returnToSender(sender *switchPort, p match.Packet, vip netip.Addr) api.Outcome {
 	source, _ := netip.ParseAddr(w.verdict.Balancer.Options["hairpin_snat_ip"])

@@ -27,6 +27,7 @@ import (
 type Network struct {
 	switchPorts map[string]*switchPort // guest and localnet ports, by name
 	routerPorts map[string]*routerPort
+	balancers   []*nbdb.LoadBalancer
 }
 
 // logicalSwitch is a Logical_Switch with its ports and ACLs.
@@ -83,6 +84,7 @@ type routerPort struct {
 // invalid address or a managed static route uses unsupported columns.
 func NewNetwork(state *nbdb.State) (*Network, error) {
 	n := &Network{switchPorts: map[string]*switchPort{}, routerPorts: map[string]*routerPort{}}
+	n.balancers = slices.DeleteFunc(nbdb.All[*nbdb.LoadBalancer](state), func(row *nbdb.LoadBalancer) bool { return !isManaged(row) })
 	for _, row := range nbdb.All[*nbdb.LogicalRouter](state) {
 		if err := n.addRouter(state, row); err != nil {
 			return nil, fmt.Errorf("router %q: %w", row.Name, err)

@@ -29,6 +29,8 @@ func (o *OVN) Compare(p match.Packet, want Verdict) (Comparison, error) {
 	switch {
 	case sender != nil && !sender.sw.external && p.Proto == protoICMPv6 && p.ICMPType == neighborAdvertisement && !p.Frag:
 		return Comparison{Skipped: "ICMPv6 type 136: ovn-trace always drops it"}, nil
+	case sender == nil && want.Balancer != nil:
+		return Comparison{Skipped: "traffic from outside to an internal load balancer: it has no real path"}, nil
 	case want.IsSelfBalanced():
 		return Comparison{Skipped: "a backend that is balanced to itself: ovn-trace does not translate its source"}, nil
 	case want.Backends > 0 && substituted:

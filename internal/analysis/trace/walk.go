@@ -13,7 +13,7 @@ import (
 
 // WalkOptions specifies where a packet enters the network and how it is routed.
 type WalkOptions struct {
-	// Port names a guest's switch port, a localnet port or a router port.
+	// Port names a guest's switch port, a localnet port, or a router port for a packet that has no real path.
 	Port string `json:"port"`
 	// NextHop selects a member of an ECMP group. The default is any member.
 	NextHop netip.Addr `json:"nextHop,omitzero"`
@@ -92,7 +92,7 @@ func (n *Network) Walk(opts WalkOptions, p match.Packet) (Verdict, error) {
 	if sender, ok := n.switchPorts[opts.Port]; ok {
 		outcome = w.receiveFromGuest(sender, p)
 	} else if rp, ok := n.routerPorts[opts.Port]; ok {
-		outcome = w.routePacket(rp, p)
+		outcome = w.injectPacket(rp, p)
 	} else {
 		return Verdict{}, fmt.Errorf("guest or router port %q not found", opts.Port)
 	}

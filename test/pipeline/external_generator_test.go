@@ -145,6 +145,9 @@ func (r *externalGenerator) addLoadBalancer(name string, vip netip.Addr, spec do
 	if backends := r.pickBackends(vip); len(backends) > 0 {
 		spec["backends"] = backends
 	}
+	if name == "internal" && vip.Is4() && r.chance(30) { // small tiers have room for only one probe source
+		spec["healthCheck"] = document{}
+	}
 	r.addResource("LoadBalancer", name, spec)
 	r.frontends = append(r.frontends, vip)
 }

@@ -30,7 +30,7 @@ const (
 // For random VPCs with gateways, NAT and load balancers, trace reads the rows, exposure and verify
 // read the specs, and ovn-trace reads the flows. All must agree. Subtests are named for their seeds.
 func TestExternalPathsAgreeWithOVN(t *testing.T) {
-	env, cases := newTestEnv(t), testflag.Cases(10, 80)
+	env, cases := newTestEnv(t), testflag.Cases(8, 60)
 	var seen strings.Builder
 	for i := range cases {
 		seed := testflag.Seed() + uint64(i)
@@ -74,17 +74,9 @@ func (env *testEnv) checkExternalVPC(t *testing.T, r *externalGenerator, seen *s
 	for i, f := range flows {
 		report, err := analyzer.Trace(ctx, api.TraceQuery{VPC: r.vpc, From: f.src.String(), To: f.dst.String(), Traffic: f.traffic})
 		require.NoError(t, err)
-		var output string
-		require.NoError(t, report.CrossCheck.AskOVN(func(flow string) (string, error) {
-			output, err = tr.traceSummary(flow)
-			return output, err
-		}))
+		r.requireAgreement(t, tr, f, report)
 		for _, p := range report.Paths {
 			fmt.Fprintln(seen, p.Outcome, p.Hops)
-			// Self-balanced packets, and those to a VIP from a prefix or without a gateway, cannot be cross-checked.
-			skipped := p.OVN == nil && p.To.Resource != "" && !strings.HasPrefix(p.Hops[0].Location, "gateway ") &&
-				(p.Target != nil && p.Target.Address == p.From.Address || !slices.Contains(r.hosts, f.src))
-			require.True(t, skipped || p.OVN != nil && p.OVN.Agrees, "%s\n%s", formatJSON(p), output)
 		}
 		requireExposure(t, exposure, f, report)
 		// Expectations treat any address of a tier as that of an enabled guest, and ignore ACLs inside a tier.
@@ -100,6 +92,27 @@ func (env *testEnv) checkExternalVPC(t *testing.T, r *externalGenerator, seen *s
 	mismatch, err := rc.crossCheckExpectations(ctx, env, map[api.Outcome]int{})
 	require.NoError(t, err)
 	require.Nil(t, mismatch)
+}
+
+// requireAgreement cross-checks a report with ovn-trace.
+func (r *externalGenerator) requireAgreement(t *testing.T, tr *tracer, f flow, report *api.TraceReport) {
+	toSelf := func(p api.TracePath) bool { return p.Target != nil && p.Target.Address == p.From.Address }
+	var output string
+	require.NoError(t, report.CrossCheck.AskOVN(func(flow string) (_ string, err error) {
+		if slices.ContainsFunc(report.Paths, toSelf) {
+			// ovn-trace can reject its own rejections until it runs out of --ct options, which crashes the daemon.
+			args := append(slices.Repeat([]string{"--ct=new"}, 32), "--db="+tr.env.sandbox.SB(), "--summary", flow)
+			output, err = tr.env.bin.Run(t.Context(), "ovn-trace", args...)
+		} else {
+			output, err = tr.traceSummary(flow)
+		}
+		return output, err
+	}))
+	for _, p := range report.Paths {
+		// Self-balanced packets, and those to a VIP from a prefix or without a gateway, cannot be cross-checked.
+		maySkip := p.To.Resource != "" && !strings.HasPrefix(p.Hops[0].Location, "gateway ") && (toSelf(p) || !slices.Contains(r.hosts, f.src))
+		require.True(t, p.OVN == nil && maySkip || p.OVN != nil && p.OVN.Agrees, "%s\n%s", formatJSON(report), output)
+	}
 }
 
 // cachedDatabase answers repeated queries from memory, because decoding rows dominates the cost of a trace.

@@ -102,8 +102,11 @@ func (p *Policy) connectTarget(from *endpoint, t *target, headers traffic.Set) (
 		return nil, fmt.Sprintf("no gateway accepts traffic from %s to %s", from.address, t.address)
 	case from.tier == "":
 	case t.isFloating():
-		// A source without a public address keeps its own. Its packets can arrive, but replies bypass the NAT.
-		c.to, loss = &endpoint{acl: t.to.acl.hairpin, dstAddrs: t.to.dstAddrs}, p.public.explainOutboundLoss(from, f)
+		c.to = &endpoint{acl: t.to.acl.hairpin, dstAddrs: t.to.dstAddrs}
+		// The packets of an untranslated source may arrive, but the replies bypass the NAT.
+		if lost := subtractAddrs(from.srcAddrs.ofFamily(f), subtractAddrs(p.public.outbound, p.public.routed)); len(lost.Ranges()) > 0 {
+			loss = fmt.Sprintf("%s needs SNAT or its own floating IP to call a floating IP", from.srcAddrs.describeSubset(lost))
+		}
 	case from.acl.spec.Stateless:
 		return nil, fmt.Sprintf("tier %s is stateless, so its guests cannot use %s %s", from.tier, t.resource.Kind, t.resource.Name)
 	case from.tier == t.tier && from.srcAddrs.addrs.Contains(t.private):

@@ -1,7 +1,9 @@
 package trace
 
 import (
+	"errors"
 	"net/netip"
+	"os/exec"
 	"slices"
 	"strings"
 
@@ -9,8 +11,11 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
-// attemptsPerBackend makes the chance that ovn-trace never selects a backend about one in a billion.
-const attemptsPerBackend = 21
+// These limits make the chance of missing a backend about one in a billion.
+const (
+	attemptsPerBackend = 21
+	maxCrashRetries    = 30
+)
 
 // Comparison is OVN's verdict on a packet, compared with that of Walk.
 type Comparison struct {
@@ -92,6 +97,10 @@ func (o *OVN) getAttempt(p match.Packet, n int) (Verdict, error) {
 	}
 	if n == len(o.attempts) {
 		v, err := o.Trace(p, netip.Addr{})
+		// ovn-trace 23.03 can crash if it selects the sender as the backend, and a rule rejects the packet.
+		for retries := 0; errors.As(err, new(*exec.ExitError)) && retries < maxCrashRetries; retries++ {
+			v, err = o.Trace(p, netip.Addr{})
+		}
 		if err != nil {
 			return v, err
 		}

@@ -148,7 +148,8 @@ func (v natVPC) send(src, dst string, port int) (arrivals []string, works bool) 
 	switch floating, service := slices.Index(natFloatingIPs, dst), slices.Index(natVIPs, dst); {
 	case floating >= 0:
 		if to = v.floating[floating]; from >= 0 {
-			src, works = v.findPublicAddress(from)
+			src, _ = v.findPublicAddress(from)
+			works = src != guestAddress(from) // otherwise replies bypass the NAT
 		}
 		arriveIf(to < 4 && to != v.disabled && src != natClients[2] && v.allows(from, "egress", dst, port) && v.allows(to, "ingress", src, port),
 			guestAddress(to), port)

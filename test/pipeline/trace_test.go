@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"

@@ -25,10 +25,10 @@ func externalAddressClaim(r *Resource, network string, addr netip.Addr, field st
 }
 
 // allocateExternalAddress returns a free address of the first of the families that the network has.
-// The address is invalid if the network is missing, which validation reports.
+// The address is invalid if the network is missing or closed to the VPC, which validation reports.
 func (a *Allocator) allocateExternalAddress(r *Resource, field, name string, families ...IPFamily) (netip.Addr, diag.Diagnostics) {
 	network := getNetwork(a.View, name)
-	if network == nil {
+	if network == nil || !isUsableBy(network, r.Scope()) {
 		return netip.Addr{}, nil
 	}
 	var addr netip.Addr
@@ -59,6 +59,19 @@ func getNetwork(v View, name string) *Resource {
 		return network
 	}
 	return nil
+}
+
+// isUsableBy returns false for an external network that does not admit the VPC. Diagnostics must not
+// suggest such a network or reveal its addresses.
+func isUsableBy(r *Resource, vpc string) bool {
+	network, ok := r.Spec.(*ExternalNetworkSpec)
+	return !ok || network.Admits(vpc)
+}
+
+// rejectNotAdmitted reports that a resource uses a network that is closed to its VPC.
+func rejectNotAdmitted(v *Validator, r, network *Resource) {
+	v.rejectFirstInput(fmt.Sprintf("%s does not admit VPC %s", network.ID(), r.Scope()), "add the VPC to spec.vpcs of the network",
+		fieldRef{r, "spec.network"}, fieldRef{network, "spec.vpcs"})
 }
 
 // validateExternalAddress checks an address against the pools of its network.
@@ -151,6 +164,12 @@ func (p publicAddress) validateRelations(v *Validator, r *Resource) (gateway, ne
 			v.reportMissing(fieldRef{r, "spec.network"}, id)
 		}
 		return gateway, nil
+	}
+	if !isUsableBy(network, r.Scope()) {
+		if !isInput(gateway) && !isInput(network) {
+			rejectNotAdmitted(v, r, network)
+		}
+		return nil, nil
 	}
 	at, family := fieldRef{r, "spec.address"}, familyOf(p.address)
 	validateExternalAddress(v, at, p.address, network)

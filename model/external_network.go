@@ -156,10 +156,5 @@ type ExternalNetworkStatus struct {
 }
 
 func (s *ExternalNetworkSpec) status(r *Resource, v View, _ OVNState) any {
-	status := &ExternalNetworkStatus{Gateways: v.Count(r.ID(), IndexOf(KindGateway))}
-	used := claimedAddresses(r.ID(), v.Referrers(r.ID(), IndexAll))
-	for _, subnet := range s.CIDRs {
-		status.Prefixes = append(status.Prefixes, countUsage(ipam.NewPoolOf(subnet, s.usableAddresses(subnet)), used))
-	}
-	return status
+	return &ExternalNetworkStatus{Gateways: v.Count(r.ID(), IndexOf(KindGateway)), Prefixes: PrefixUsage(r, v.Referrers(r.ID(), IndexAll))}
 }

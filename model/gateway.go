@@ -151,7 +151,7 @@ func (s *GatewaySpec) inherit(old *Resource) Spec {
 
 func (s *GatewaySpec) allocate(a *Allocator, r *Resource, written Spec) (Spec, diag.Diagnostics) {
 	network := getNetwork(a.View, s.Network)
-	if network == nil || len(written.(*GatewaySpec).Addresses) > 0 {
+	if network == nil || !isUsableBy(network, r.Scope()) || len(written.(*GatewaySpec).Addresses) > 0 {
 		return s, nil
 	}
 	spec := *s

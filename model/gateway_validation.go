@@ -43,8 +43,7 @@ func (s *GatewaySpec) validateRelations(v *Validator, r *Resource) {
 	}
 	g := gatewayValidator{Uplink: uplink, v: v, vpc: vpc, network: v.view.Get(NetworkID(s.Network))}
 	if !g.Network.Admits(r.Scope()) {
-		v.rejectFirstInput(fmt.Sprintf("%s does not admit VPC %s", g.network.ID(), r.Scope()), "add the VPC to spec.vpcs of the network",
-			fieldRef{r, "spec.network"}, fieldRef{g.network, "spec.vpcs"})
+		rejectNotAdmitted(v, r, g.network)
 		return
 	}
 	for i, addr := range s.Addresses {
@@ -126,7 +125,7 @@ func (g gatewayValidator) checkNetworkOverlaps() {
 			}
 		}
 		for _, p := range other.Network.CIDRs {
-			if other.Spec.Network != g.Spec.Network && slices.ContainsFunc(g.Network.CIDRs, p.Overlaps) {
+			if other.Spec.Network != g.Spec.Network && other.Network.Admits(g.vpc.Scope()) && slices.ContainsFunc(g.Network.CIDRs, p.Overlaps) {
 				reject(p, fieldRef{g.view.Get(NetworkID(other.Spec.Network)), "spec.cidrs"})
 			}
 		}

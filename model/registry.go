@@ -184,9 +184,10 @@ func (k Kind) Lifecycle() Lifecycle {
 	return info.Lifecycle
 }
 
-// ParseKind parses a kind as typed on a command line: singular or plural, in any case.
+// ParseKind parses a kind as typed on a command line: singular or plural, in any case, with or
+// without hyphens.
 func ParseKind(word string) (Kind, bool) {
-	word = strings.ToLower(word)
+	word = strings.ReplaceAll(strings.ToLower(word), "-", "")
 	for _, info := range registry() {
 		if word == strings.ToLower(string(info.Kind)) || word == info.Plural || slices.Contains(info.Aliases, word) {
 			return info.Kind, true

@@ -80,6 +80,24 @@ type PrefixStatus struct {
 	Free uint64       `json:"free" doc:"Number of addresses available for automatic allocation."`
 }
 
+// PrefixUsage returns the usage of each subnet of a Tier or ExternalNetwork, given the resources
+// that refer to it. It returns nil for other kinds.
+func PrefixUsage(r *Resource, referrers []*Resource) (statuses []PrefixStatus) {
+	switch spec := r.Spec.(type) {
+	case *TierSpec:
+		used := claimedAddresses(r.ID(), referrers)
+		for _, p := range spec.CIDRs {
+			statuses = append(statuses, countUsage(spec.Pool(p), used))
+		}
+	case *ExternalNetworkSpec:
+		used := claimedAddresses(r.ID(), referrers)
+		for _, p := range spec.CIDRs {
+			statuses = append(statuses, countUsage(ipam.NewPoolOf(p, spec.usableAddresses(p)), used))
+		}
+	}
+	return statuses
+}
+
 // countUsage returns the usage of a pool's subnet. It ignores addresses outside that subnet.
 func countUsage(pool *ipam.Pool, used []netip.Addr) PrefixStatus {
 	status := PrefixStatus{CIDR: pool.Prefix, Free: pool.Size()}
@@ -98,7 +116,7 @@ func countUsage(pool *ipam.Pool, used []netip.Addr) PrefixStatus {
 func claimedAddresses(within ID, resources []*Resource) (addresses []netip.Addr) {
 	for _, r := range resources {
 		for _, c := range r.Claims() {
-			if addr, err := netip.ParseAddr(c.Value); err == nil && c.Within == within {
+			if addr, err := netip.ParseAddr(c.Value); err == nil && c.Within == within && !c.Advisory {
 				addresses = append(addresses, addr)
 			}
 		}

@@ -232,26 +232,8 @@ type TierStatus struct {
 }
 
 func (s *TierSpec) status(r *Resource, v View, _ OVNState) any {
-	var attached []*AttachmentSpec
-	for _, attachment := range v.Referrers(r.ID(), IndexOf(KindAttachment)) {
-		attached = append(attached, attachment.Spec.(*AttachmentSpec))
-	}
-	virtual := claimedAddresses(r.ID(), v.Referrers(r.ID(), IndexOf(KindLoadBalancer)))
-	return &TierStatus{Attachments: len(attached), RouterMAC: MAC(ipam.RouterMAC(r.Metadata.VPC, s.Gateways)),
-		Prefixes: PrefixUsage(s, attached, virtual...)}
-}
-
-// PrefixUsage counts the addresses in each prefix of a tier, given the tier's attachments and the
-// addresses that load balancers hold.
-func PrefixUsage(tier *TierSpec, attached []*AttachmentSpec, virtual ...netip.Addr) (statuses []PrefixStatus) {
-	used := slices.Clone(virtual)
-	for _, attachment := range attached {
-		used = append(used, attachment.Addresses...)
-	}
-	for _, p := range tier.CIDRs {
-		statuses = append(statuses, countUsage(tier.Pool(p), used))
-	}
-	return statuses
+	return &TierStatus{Attachments: v.Count(r.ID(), IndexOf(KindAttachment)), RouterMAC: MAC(ipam.RouterMAC(r.Metadata.VPC, s.Gateways)),
+		Prefixes: PrefixUsage(r, v.Referrers(r.ID(), IndexAll))}
 }
 
 // ACLOf returns the spec of a tier's ACL, or nil if the view lacks it.

@@ -177,7 +177,7 @@ func (v *Validator) reportMissing(at fieldRef, id ID) {
 		}
 		return
 	}
-	names, fix := v.alternativeNames(id), "create it"
+	names, fix := v.alternativeNames(id, at.r.Scope()), "create it"
 	if len(names) > 0 {
 		fix += ", or use one of " + diag.Abbreviate(names)
 	}
@@ -185,13 +185,14 @@ func (v *Validator) reportMissing(at fieldRef, id ID) {
 }
 
 // alternativeNames returns the names to suggest instead of a missing resource.
-// It never reveals a VPC that the input does not mention.
-func (v *Validator) alternativeNames(id ID) []string {
+// It never reveals a VPC that the input does not mention, or a network that is closed to forVPC.
+func (v *Validator) alternativeNames(id ID, forVPC string) []string {
 	if id.Kind == KindVPC {
 		return slices.DeleteFunc(sortedKeys(v.input), func(vpc string) bool { return vpc == "" || v.view.Get(VPCID(vpc)) == nil })
 	}
 	builtins := slices.DeleteFunc(Builtins(id.VPC), func(r *Resource) bool { return r.Kind != id.Kind })
-	return namesOf(Sort(append(List(v.view, id.VPC, id.Kind), builtins...)))
+	usable := slices.DeleteFunc(List(v.view, id.VPC, id.Kind), func(r *Resource) bool { return !isUsableBy(r, forVPC) })
+	return namesOf(Sort(append(usable, builtins...)))
 }
 
 // checkClaims reports the values that a stored or earlier resource holds.

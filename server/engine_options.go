@@ -9,6 +9,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/plan"
+	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/server/auth"
@@ -54,7 +55,7 @@ func (s *Server) engineOptions(c *requestContext, a plan.Authorizer) engine.Opti
 // the caller may view.
 func (s *Server) listEngine(c *requestContext, warnings *diag.Diagnostics) *engine.Engine {
 	return s.engine.With(engine.Options{Skipped: func(vpc string, d diag.Diagnostic) {
-		if c.principal.CanView(vpc) {
+		if id, _ := model.ParseID(d.Resource); c.principal.CanView(vpc) && c.principal.CanViewResource(model.Placeholder(id)) {
 			*warnings = append(*warnings, d)
 		}
 	}})
@@ -85,7 +86,7 @@ func overrideParams() []*huma.Param {
 
 func repairParam() *huma.Param {
 	return queryParam("repair", "overwrite or delete a corrupt record instead of failing with 409; "+
-		"also required to DELETE an attachment whose record is lost", boolSchema())
+		"also required to DELETE an attachment or floating IP whose record is lost", boolSchema())
 }
 
 // parseAllowedOpenings parses the allowOpen parameter, which has one opening per line.

@@ -23,7 +23,7 @@ func (s *Server) addHistoryRoutes(routes *router) {
 	}
 	rollbackParams := []*huma.Param{
 		revisionParam("to", "revision to restore (default: the revision before the latest change)"),
-		queryParam("cascade", "also delete the attachments of tiers that the rollback removes", boolSchema()),
+		queryParam("cascade", "also delete the attachments and floating IPs that depend on a resource that the rollback removes", boolSchema()),
 	}
 	unconfirmedParam := revisionParam("unconfirmed", "fail with 409 unless this revision is awaiting confirmation")
 	problems := problemStatuses(http.StatusNotFound, http.StatusConflict, http.StatusUnprocessableEntity)
@@ -31,7 +31,7 @@ func (s *Server) addHistoryRoutes(routes *router) {
 		{
 			method: http.MethodGet, path: "/v1/vpcs/{vpc}/history", id: "history", role: auth.Viewer,
 			summary:     "List the recent revisions of a VPC",
-			description: "Revisions cover the VPC and its tiers, ACLs and expectations, but not attachments.",
+			description: "Revisions cover the VPC and its resources, except attachments and floating IPs.",
 			responses:   responsesWith(schemaOf[api.History](routes.doc), http.StatusOK),
 			problems:    problemStatuses(http.StatusNotFound),
 			handle:      s.getHistory,
@@ -52,7 +52,7 @@ func (s *Server) addHistoryRoutes(routes *router) {
 		}, {
 			method: http.MethodPost, path: "/v1/vpcs/{vpc}/rollback", id: "rollback", role: auth.Editor,
 			summary:     "Roll a VPC back to an earlier revision",
-			description: "Attachments are not rolled back. A pending confirmation is canceled.",
+			description: "Attachments and floating IPs are not rolled back. A pending confirmation is canceled.",
 			params:      slices.Concat(rollbackParams, []*huma.Param{unconfirmedParam, managerParam()}, gateParams(), waitParams()),
 			responses:   responsesWith(result, http.StatusOK, http.StatusAccepted),
 			problems:    problems,

@@ -176,7 +176,7 @@ func (c *requestContext) pageResponse(objects []api.Object, warnings diag.Diagno
 	for _, o := range objects {
 		id := o.Resource.ID()
 		hidden := isBuiltin(id) && !c.boolParam("builtins")
-		if hidden || !c.principal.CanView(o.Resource.Scope()) || after != nil && model.CompareIDs(id, *after) <= 0 {
+		if hidden || !c.principal.CanViewResource(o.Resource) || after != nil && model.CompareIDs(id, *after) <= 0 {
 			continue
 		}
 		if limit > 0 && len(list.Items) == limit {
@@ -236,7 +236,7 @@ func (s *Server) handleExport(c *requestContext) (*response, error) {
 		return nil, &api.NotFoundError{ID: model.ID{Kind: model.KindVPC, Name: vpc}}
 	}
 	for _, r := range resources {
-		list.Items = append(list.Items, model.NewDocument(r, nil))
+		list.Items = append(list.Items, c.principal.Redact(&api.Object{Resource: r}))
 	}
 	return &response{body: list, yamlDocuments: list.Items}, nil
 }

@@ -130,15 +130,17 @@ func (s *Server) loadObject(c *requestContext, id model.ID) (api.Object, error) 
 	if err != nil {
 		return api.Object{}, err
 	}
-	if len(objects) == 0 {
+	if len(objects) == 0 || !c.principal.CanViewResource(objects[0].Resource) {
 		return api.Object{}, &api.NotFoundError{ID: id}
 	}
 	return objects[0], nil
 }
 
 func (c *requestContext) resourceResponse(o api.Object, status int, pending *api.Pending) *response {
-	return &response{status: acceptedIfPending(pending, status), header: map[string]string{"ETag": `"` + model.Version(o.Resource) + `"`},
-		body: resourceBody{c.principal.Redact(&o), pending}}
+	document := c.principal.Redact(&o)
+	version := model.Version(o.Resource.WithSpec(document.Spec)) // a hash of redacted names would confirm guesses
+	return &response{status: acceptedIfPending(pending, status), header: map[string]string{"ETag": `"` + version + `"`},
+		body: resourceBody{document, pending}}
 }
 
 func (s *Server) putResource(c *requestContext, col collection) (*response, error) {

@@ -19,7 +19,8 @@ shows when more are needed. Applying the same files again changes nothing.
 
 --prune deletes resources that the same --manager applied earlier and that are no
 longer in the input. It affects only the VPCs that the input refers to, and never
-deletes a VPC or an offering. An empty input changes nothing.
+deletes a VPC, an offering or an external network. An empty input changes
+nothing.
 
 --confirm-opens rejects a change (exit code 3) that allows new traffic between
 tiers, or to or from outside, unless --allow-open lists that traffic. Use the
@@ -30,15 +31,16 @@ A change that violates an existing or new expectation is rejected (exit code 3).
 --override-expectations applies it anyway and records the override.
 
 --confirm-within rolls the change back unless "ovn-vpc confirm" is run in time.
-Changes to attachments are not rolled back. The command waits, and exits with 0
-after a confirmation or 1 after a rollback. SIGINT and SIGTERM roll back
-immediately. If the process is killed, a running server or the next command that
-changes the VPC rolls back after the deadline. While a change is unconfirmed, only
-attachments can be changed; other changes to the VPC fail with exit code 4.
+Changes to attachments and floating IPs are not rolled back. The command waits,
+and exits with 0 after a confirmation or 1 after a rollback. SIGINT and SIGTERM
+roll back immediately. If the process is killed, a running server or the next
+command that changes the VPC rolls back after the deadline. While a change is
+unconfirmed, only attachments and floating IPs can be changed; other changes to
+the VPC fail with exit code 4.
 
 A corrupt stored record blocks changes to its VPC (exit code 1), except to
-unrelated attachments. Other VPCs in the input are still applied. --repair
-replaces the record with the spec from the input.`
+unrelated attachments and floating IPs. Other VPCs in the input are still
+applied. --repair replaces the record with the spec from the input.`
 
 const applyExample = `  # Apply all specs in a directory
   ovn-vpc apply -f examples/three-tier/

@@ -19,6 +19,9 @@ A resource that is in use cannot be deleted; the error lists its dependents.
 --cascade deletes the dependents too. A deletion that violates a remaining
 expectation is rejected (exit code 3) unless --override-expectations is set.
 
+Deleting an attachment unassigns its floating IPs and removes it from load
+balancers.
+
 A NAME that does not exist is an error. With -f, resources that do not exist are
 skipped with a warning.
 

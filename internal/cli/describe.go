@@ -11,7 +11,7 @@ import (
 )
 
 const describeLong = `Show the fields and status of a resource, with related details such as the rules
-of an ACL, the attachments of a tier or the tiers of a VPC.
+of an ACL, the attachments of a tier or the health of a load balancer's backends.
 
 If several VPCs contain a resource with the name, use VPC/NAME or --vpc.`
 

@@ -29,7 +29,7 @@ func (a *app) newExportCommand() *cobra.Command {
 		Example: exportExample,
 		Args:    a.requireNoArgs(),
 	}
-	vpc := a.addVPCFlag(cmd, "Export only this VPC and its offering")
+	vpc := a.addVPCFlag(cmd, "Export only this VPC, with its offering and external networks")
 	a.addOutputFlag(cmd, outputYAML, outputJSON)
 	cmd.RunE = a.runWithTimeout(func(ctx context.Context, _ []string) error {
 		b, err := a.openBackend(ctx, northboundOnly)

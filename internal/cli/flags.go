@@ -41,7 +41,7 @@ type globalFlags struct {
 func (a *app) addGlobalFlags(cmd *cobra.Command) {
 	f, flags := &a.flags, cmd.PersistentFlags()
 	flags.StringVar(&f.nb, "nb", "", "Northbound database, in the format of ovn-nbctl --db (default $OVN_NB_DB or "+defaultNB+")")
-	flags.StringVar(&f.sb, "sb", "", "Southbound database, used to look up chassis and port bindings (default $OVN_SB_DB)")
+	flags.StringVar(&f.sb, "sb", "", "Southbound database, used to look up chassis, port bindings and backend health (default $OVN_SB_DB)")
 	flags.StringVar(&f.owner, "owner", "default", "Name of this installation; rows of other owners are never changed")
 	flags.StringVar(&f.manager, "manager", "cli", "Name recorded with changes; --prune deletes only resources of the same manager")
 	flags.DurationVar(&f.timeout, "timeout", defaultTimeout, "Time limit for the command")

@@ -15,8 +15,11 @@ import (
 
 const getLong = `List stored resources with their status.
 
-KIND is one of %s.
-Kinds are case-insensitive and can be plural. NAME can be written as VPC/NAME.
+KIND is "all" or one of the following, with short names in parentheses:
+
+%s
+Kinds are case-insensitive, and can be plural or hyphenated, as in floating-ips.
+NAME can be written as VPC/NAME.
 
 JSON and YAML output can be passed to "ovn-vpc apply". The built-in ACLs
 default-allow and default-deny are shown only when requested by name.`
@@ -38,7 +41,7 @@ func (a *app) newGetCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:               "get KIND [NAME]",
 		Short:             "List resources with their status",
-		Long:              fmt.Sprintf(getLong, strings.Join(kinds, ", ")),
+		Long:              fmt.Sprintf(getLong, formatKindList()),
 		Example:           getExample,
 		Args:              a.requireArgs(1, 2, "expected KIND [NAME]"),
 		ValidArgsFunction: a.completeKindAndName(kinds),
@@ -62,6 +65,19 @@ func (a *app) newGetCommand() *cobra.Command {
 		return a.runGet(ctx, b, filter)
 	})
 	return cmd
+}
+
+// formatKindList returns one indented line for each kind.
+func formatKindList() string {
+	var b strings.Builder
+	for _, kind := range model.Kinds() {
+		b.WriteString("    " + strings.ToLower(string(kind)))
+		if info, _ := kind.Info(); len(info.Aliases) > 0 {
+			b.WriteString(" (" + info.Aliases[0] + ")")
+		}
+		b.WriteByte('\n')
+	}
+	return b.String()
 }
 
 func (a *app) runGet(ctx context.Context, b backend, filter api.Filter) error {

@@ -10,7 +10,8 @@ import (
 
 const historyLong = `Show the last 20 changes to a VPC, with their time and manager.
 
-Each change creates a numbered revision. Changes to attachments are not recorded.
+Each change creates a numbered revision. Changes to attachments and floating IPs
+are not recorded.
 --show prints the specs of a revision in a form that "ovn-vpc apply" accepts.`
 
 const historyExample = `  # List the revisions of VPC "shop"

@@ -14,8 +14,8 @@ const rollbackLong = `Undo the latest change to a VPC, or restore the revision g
 A rollback is validated like an apply and creates a new revision. It also cancels
 a change that awaits confirmation.
 
-Attachments are not rolled back. If the rollback would delete a tier that has
-attachments, it is rejected (exit code 3) unless --cascade is set.`
+Attachments and floating IPs are not rolled back. If the rollback would delete
+their tier or gateway, it is rejected (exit code 3) unless --cascade is set.`
 
 const rollbackExample = `  # Preview the rollback of the latest change
   ovn-vpc rollback shop --dry-run
@@ -41,7 +41,7 @@ func (a *app) newRollbackCommand() *cobra.Command {
 	cmd.Flags().IntVar(&opts.To, "to", 0, "Revision to restore (default: the revision before the latest change)")
 	registerCompletion(cmd, "to", cobra.NoFileCompletions)
 	dryRun := cmd.Flags().Bool("dry-run", false, "Print the plan without changing anything")
-	cmd.Flags().BoolVar(&opts.Cascade, "cascade", false, "Delete the attachments of tiers that the rollback deletes")
+	cmd.Flags().BoolVar(&opts.Cascade, "cascade", false, "Delete the attachments and floating IPs of deleted tiers and gateways")
 	a.addOverrideFlag(cmd)
 	addOpeningFlags(cmd, &openings)
 	addWaitFlag(cmd, &wait)

@@ -53,7 +53,7 @@ func parseFilter(args []string, vpc string, validKinds []string) (api.Filter, er
 	case f.Kind == "" && f.Name != "":
 		return f, usageErrorf("a name requires a specific kind: one of %s", strings.Join(kindNames(), ", "))
 	case f.Kind != "" && f.Kind.Global() && f.VPC != "":
-		return f, usageErrorf("a %s is not scoped to a VPC: specify only its name", f.Kind)
+		return f, usageErrorf("kind %s is not scoped to a VPC: specify only its name", f.Kind)
 	}
 	return f, nil
 }

@@ -16,7 +16,8 @@ const validateLong = `Validate specs without connecting to a database.
 
 A VPC that is defined in the input is treated as complete, so an unresolved
 reference in it is an error. Other unresolved references, including those to
-offerings, are warnings, because the resource may exist in the database.
+offerings and external networks, are warnings, because the resource may exist in
+the database.
 
 For VPCs that are defined in the input, the command also warns about likely
 mistakes:

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -93,6 +94,8 @@ func operatorRequirements(before, after *model.Resource) []requirement {
 	switch after.Kind {
 	case model.KindVPC:
 		restrict("spec.chassis", specOf[model.VPCSpec](before).Chassis != specOf[model.VPCSpec](after).Chassis)
+	case model.KindGateway:
+		restrict("spec.chassis", !slices.Equal(specOf[model.GatewaySpec](before).Chassis, specOf[model.GatewaySpec](after).Chassis))
 	case model.KindAttachment:
 		old, next := specOf[model.AttachmentSpec](before), specOf[model.AttachmentSpec](after)
 		defaultID := after.Metadata.VPC + "/" + after.Metadata.Name

@@ -5,13 +5,7 @@
 // generate and check token files. See docs/reference/security.md for the rules.
 package auth
 
-import (
-	"path"
-	"slices"
-
-	"github.com/ovn-vpc/ovn-vpc/model"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
-)
+import "slices"
 
 // Role is a level of access to a VPC.
 type Role string
@@ -21,7 +15,7 @@ const (
 	Viewer   Role = "viewer"   // read, watch, plan
 	Editor   Role = "editor"   // change VPCs and their contents, except for restricted fields
 	Operator Role = "operator" // set fields that affect a hypervisor or a shared namespace
-	Admin    Role = "admin"    // repair drift; with AllVPCs: offerings, internal plugs, saved plans
+	Admin    Role = "admin"    // repair drift; with AllVPCs: offerings, external networks, internal plugs, saved plans
 )
 
 // Roles returns all roles, from the least to the most privileged.
@@ -46,8 +40,8 @@ type Principal struct {
 }
 
 // HasRole reports whether the principal has at least the given role in a VPC. An empty vpc stands
-// for shared resources such as offerings: any principal may view them, but only an admin of all
-// VPCs may change them.
+// for shared resources: any principal may view them, subject to CanViewResource, but only an admin
+// of all VPCs may change them.
 func (p Principal) HasRole(role Role, vpc string) bool {
 	if !p.Role.Includes(role) {
 		return false
@@ -56,8 +50,7 @@ func (p Principal) HasRole(role Role, vpc string) bool {
 		return role == Viewer || p.HasGlobalRole(Admin)
 	}
 	return slices.ContainsFunc(p.VPCs, func(pattern string) bool {
-		ok, err := path.Match(pattern, vpc)
-		return ok && err == nil || pattern == AllVPCs // in path.Match, * does not match a slash
+		return matchesPattern(pattern, vpc) || pattern == AllVPCs // in path.Match, * does not match a slash
 	})
 }
 
@@ -69,14 +62,3 @@ func (p Principal) HasGlobalRole(role Role) bool {
 
 // CanView reports whether the principal has at least the Viewer role in a VPC.
 func (p Principal) CanView(vpc string) bool { return p.HasRole(Viewer, vpc) }
-
-// Redact converts an object to a document whose status omits the VPCs that the principal may not
-// view. It does not check access to the object itself.
-func (p Principal) Redact(o *api.Object) model.Document {
-	status := o.Status
-	if offering, ok := status.(*model.OfferingStatus); ok {
-		visible := slices.DeleteFunc(slices.Clone(offering.UsedBy), func(vpc string) bool { return !p.CanView(vpc) })
-		status = &model.OfferingStatus{UsedBy: visible}
-	}
-	return model.NewDocument(o.Resource, status)
-}

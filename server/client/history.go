@@ -11,7 +11,7 @@ import (
 )
 
 // History returns the recent changes of a VPC's structure, newest first. The structure does not
-// include attachments.
+// include attachments and floating IPs.
 func (c *Client) History(ctx context.Context, vpc string) (*api.History, error) {
 	h := &api.History{}
 	return h, c.sendToVPC(ctx, vpc, request{method: http.MethodGet, path: "/history", readOnly: true}, h)
@@ -34,7 +34,7 @@ func (c *Client) PlanRollback(ctx context.Context, vpc string, opts api.Rollback
 	return p, c.sendToVPC(ctx, vpc, request{method: http.MethodGet, path: "/rollback", query: rollbackQuery(opts), readOnly: true}, p)
 }
 
-// Rollback restores an earlier state of a VPC's structure. Attachments are not rolled back.
+// Rollback restores an earlier state of a VPC's structure. Attachments and floating IPs are not rolled back.
 func (c *Client) Rollback(ctx context.Context, vpc string, opts api.RollbackOptions, wait api.Wait) (*api.Result, error) {
 	path, err := resourcePathOrNotFound(model.ID{Kind: model.KindVPC, Name: vpc})
 	if err != nil {

@@ -65,7 +65,7 @@ func (opts WriteOptions) newRequest(method, path string, body []byte) request {
 }
 
 // Create creates a resource. The server generates a name if r has none, and allocates the IP and
-// MAC addresses that an attachment does not specify. If the name already exists, Create returns an
+// MAC addresses that r does not specify. If the name already exists, Create returns an
 // [*Error] with status 409.
 //
 // Create is retried after a lost response only if opts has an idempotency key.
@@ -86,7 +86,7 @@ func (c *Client) Create(ctx context.Context, r *model.Resource, opts CreateOptio
 	return c.sendForResource(ctx, req)
 }
 
-// Put creates or replaces a resource. An existing attachment keeps its IP and MAC addresses if r
+// Put creates or replaces a resource. An existing resource keeps its IP and MAC addresses if r
 // does not specify them.
 func (c *Client) Put(ctx context.Context, r *model.Resource, opts WriteOptions) (*StoredResource, error) {
 	path, err := resourcePath(r.ID())

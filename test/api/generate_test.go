@@ -64,10 +64,14 @@ func (g *generator) randomString(name string) string {
 func (g *generator) baselineRequest() *request {
 	op := g.doc.Paths["/v1/apply"]["post"]
 	items := []any{}
+	add := func(kind string, metadata, spec map[string]any) {
+		items = append(items, map[string]any{"apiVersion": "ovn-vpc/v1", "kind": kind, "metadata": metadata, "spec": spec})
+	}
+	// The network has a segment that no sample uses. Only one VPC has a gateway, so that the other can get one.
+	add("ExternalNetwork", map[string]any{"name": "public"},
+		map[string]any{"physicalNetwork": "baseline", "cidrs": []string{"203.0.113.0/24"}, "chassis": []string{"hv1", "hv2"}})
+	add("Gateway", map[string]any{"vpc": "v1", "name": "g1"}, map[string]any{"network": "public"})
 	for _, vpc := range sampleNames("VPC") {
-		add := func(kind string, metadata, spec map[string]any) {
-			items = append(items, map[string]any{"apiVersion": "ovn-vpc/v1", "kind": kind, "metadata": metadata, "spec": spec})
-		}
 		add("VPC", map[string]any{"name": vpc}, map[string]any{"cidrs": []string{"10.10.0.0/16", "fd00:10::/48"}})
 		for _, name := range sampleNames("ACL")[:2] {
 			add("ACL", map[string]any{"vpc": vpc, "name": name},
@@ -76,6 +80,7 @@ func (g *generator) baselineRequest() *request {
 		for i, name := range sampleNames("Tier")[:2] {
 			add("Tier", map[string]any{"vpc": vpc, "name": name}, map[string]any{"cidrs": sampleValues()["TierSpec.cidrs"][i : i+1]})
 		}
+		add("Route", map[string]any{"vpc": vpc, "name": "r1"}, map[string]any{"destination": "172.31.0.0/16", "blackhole": true})
 		for _, name := range sampleNames("Attachment")[:3] {
 			add("Attachment", map[string]any{"vpc": vpc, "name": name}, map[string]any{"tier": "web"})
 		}

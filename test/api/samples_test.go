@@ -18,6 +18,8 @@ func knownNames(kind string) []string {
 		"ACL":         {"open", "closed", "default-allow", "default-deny"},
 		"Attachment":  {"n1", "n2", "n3", "n4", "n5", "n6"},
 		"Expectation": {"e1", "e2"},
+		"Route":       {"r1", "r2"}, "ExternalNetwork": {"public", "office"}, "Gateway": {"g1", "g2"},
+		"FloatingIP": {"f1", "f2"}, "PortForward": {"p1", "p2"}, "LoadBalancer": {"b1", "b2"},
 	}[kind]
 }
 
@@ -25,6 +27,7 @@ func knownNames(kind string) []string {
 // derive them. The keys are "Component.field" or just the name.
 func sampleValues() map[string][]any {
 	values := specSamples()
+	maps.Copy(values, routingSamples())
 	maps.Copy(values, parameterSamples())
 	return values
 }
@@ -83,12 +86,41 @@ func specSamples() map[string][]any {
 	}
 }
 
+func routingSamples() map[string][]any {
+	attachments := anyStrings(sampleNames("Attachment")[:4]...)
+	public := anyStrings("203.0.113.10", "203.0.113.11", "203.0.113.12")
+	return map[string][]any{
+		"destination":                  anyStrings("172.16.0.0/16", "172.17.0.0/16", "172.18.0.0/16", "2001:db8:1::/48", "0.0.0.0/0"),
+		"blackhole":                    {true},
+		"attachment":                   attachments,
+		"physicalNetwork":              anyStrings("physnet1", "physnet2", "physnet3"),
+		"vlan":                         {100, 200, 300, 400},
+		"ExternalNetworkSpec.cidrs":    anyStrings("203.0.113.0/24", "203.0.113.0/24", "198.51.100.0/24", "2001:db8:e::/64"),
+		"ExternalNetworkSpec.gateways": anyStrings("203.0.113.254"),
+		"ExternalNetworkSpec.vpcs":     anyStrings("v*", "v1"),
+		"pools":                        anyStrings("203.0.113.10-203.0.113.12", "203.0.113.2-203.0.113.254"),
+		"routablePrefixes":             anyStrings("10.0.0.0/8", "fd00::/8"),
+		"network":                      anyStrings(sampleNames("ExternalNetwork")...),
+		"gateway":                      anyStrings(sampleNames("Gateway")...),
+		"GatewaySpec.type":             anyStrings("public", "private"),
+		"GatewaySpec.addresses":        public,
+		"routedTiers":                  anyStrings(sampleNames("Tier")...),
+		"nextHop":                      anyStrings("198.51.100.254"),
+		"address":                      append(anyStrings("10.10.1.100"), public...),
+		"targetAddress":                anyStrings("10.10.1.5"),
+		"targetPorts":                  {22},
+		"scheme":                       anyStrings("public", "public", "internal"),
+		"port":                         {53, 80, 443},
+		"backends":                     attachments,
+	}
+}
+
 func parameterSamples() map[string][]any {
 	return map[string][]any{
 		"vpc":             anyStrings(sampleNames("VPC")...),
 		"manager":         anyStrings("server", "cli", "ci@example"),
 		"timeout":         anyStrings("0s", "1ms", "5ms"),
-		"kind":            anyStrings("VPC", "Tier", "ACL", "Attachment", "tiers", "attachments", "offering"),
+		"kind":            anyStrings("VPC", "Tier", "ACL", "Attachment", "tiers", "attachments", "offering", "floating-ip"),
 		"name":            anyStrings("web", "open", "n1", "v1"),
 		"continue":        anyStrings("VlBDLy92MQ"),
 		"lastEventId":     anyStrings("0123456789abcdef-1", "x"),

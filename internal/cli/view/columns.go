@@ -38,6 +38,16 @@ func columnsFor(kind model.Kind) []column {
 		columns = append(columns, aclColumns()...)
 	case model.KindAttachment:
 		columns = append(columns, attachmentColumns()...)
+	case model.KindExternalNetwork:
+		columns = append(columns, externalNetworkColumns()...)
+	case model.KindGateway:
+		columns = append(columns, gatewayColumns()...)
+	case model.KindFloatingIP:
+		columns = append(columns, floatingIPColumns()...)
+	case model.KindPortForward:
+		columns = append(columns, portForwardColumns()...)
+	case model.KindLoadBalancer:
+		columns = append(columns, loadBalancerColumns()...)
 	default:
 		columns = append(columns, specColumns(kind)...)
 	}
@@ -91,12 +101,8 @@ func tierColumns() []column {
 		{"ACL", false, typedCell(func(s *spec, _ *status) string { return s.ACL })},
 		{"ATTACHMENTS", false, typedCell(func(_ *spec, s *status) string { return strconv.Itoa(s.Attachments) })},
 		{"GATEWAYS", true, typedCell(func(s *spec, _ *status) string { return formatList(s.Gateways) })},
-		{"USED", true, typedCell(func(_ *spec, s *status) string {
-			return joinFunc(s.Prefixes, func(p model.PrefixStatus) string { return formatAddressCount(p.Used) })
-		})},
-		{"FREE", true, typedCell(func(_ *spec, s *status) string {
-			return joinFunc(s.Prefixes, func(p model.PrefixStatus) string { return formatAddressCount(p.Free) })
-		})},
+		{"USED", true, typedCell(func(_ *spec, s *status) string { return joinFunc(s.Prefixes, formatUsed) })},
+		{"FREE", true, typedCell(func(_ *spec, s *status) string { return joinFunc(s.Prefixes, formatFree) })},
 		{"ROUTER-MAC", true, typedCell(func(_ *spec, s *status) string { return string(s.RouterMAC) })},
 		{"DHCP", true, typedCell(func(s *spec, _ *status) string { return formatBool(s.DHCP.Enabled) })},
 	}
@@ -146,6 +152,9 @@ func formatUp(up *bool) string {
 	}
 	return formatBool(*up)
 }
+
+func formatUsed(p model.PrefixStatus) string { return formatAddressCount(p.Used) }
+func formatFree(p model.PrefixStatus) string { return formatAddressCount(p.Free) }
 
 // formatAddressCount uses scientific notation for the large counts of IPv6 prefixes.
 func formatAddressCount(n uint64) string {

@@ -31,7 +31,7 @@ func titleToLabel(title string) string {
 	words := strings.Split(title, "-")
 	for i, w := range words {
 		switch w {
-		case "ACL", "CIDR", "DHCP", "ID", "IP", "MAC", "MTU", "NAT", "VPC":
+		case "ACL", "CIDR", "DHCP", "ID", "IP", "MAC", "MTU", "NAT", "SNAT", "VLAN", "VPC":
 		case "ACLS", "CIDRS", "IPS", "VPCS":
 			words[i] = strings.TrimSuffix(w, "S") + "s"
 		default:
@@ -58,9 +58,30 @@ func (p *Printer) Describe(o api.Object, candidates []api.Object) {
 		p.describeACL(props, o, spec)
 	case *model.AttachmentSpec:
 		p.describeAttachment(props, o, spec)
+		p.printReferrers(o, candidates)
+	case *model.GatewaySpec:
+		p.describeGateway(props, o, spec)
+		p.printReferrers(o, candidates)
+	case *model.LoadBalancerSpec:
+		p.describeLoadBalancer(props, o, spec)
+	case *model.ExternalNetworkSpec:
+		props.addColumns(o)
+		p.printTable("", props)
+		p.printReferrers(o, candidates)
 	default:
 		props.addColumns(o)
 		p.printTable("", props)
+	}
+}
+
+// printReferrers prints the candidates that refer to a resource, if there are any.
+func (p *Printer) printReferrers(o api.Object, candidates []api.Object) {
+	referrers := slices.DeleteFunc(slices.Clone(candidates), func(candidate api.Object) bool {
+		return !slices.ContainsFunc(candidate.Resource.Refs(), func(ref model.Ref) bool { return ref.To == o.Resource.ID() })
+	})
+	if len(referrers) > 0 {
+		p.Printf("\n")
+		p.PrintResources(referrers, TableOptions{ShowKind: true})
 	}
 }
 
@@ -82,7 +103,8 @@ func describeMetadata(r *model.Resource) properties {
 	return props
 }
 
-// describeVPC always lists tiers and ACLs, and other versioned kinds if the VPC has any.
+// describeVPC always lists tiers and ACLs, and other kinds if the VPC has any. Attachments are
+// listed with their tier.
 func (p *Printer) describeVPC(props properties, o api.Object, candidates []api.Object) {
 	if status, ok := o.Status.(*model.VPCStatus); ok && status.Expectations > 0 {
 		text := strconv.Itoa(status.Expectations)
@@ -97,7 +119,7 @@ func (p *Printer) describeVPC(props properties, o api.Object, candidates []api.O
 	inVPC := func(r *model.Resource) bool { return r.Metadata.VPC == o.Resource.Metadata.Name }
 	kinds := []model.Kind{model.KindTier, model.KindACL}
 	for _, candidate := range candidates {
-		if r := candidate.Resource; inVPC(r) && r.Kind.Lifecycle() == model.Versioned && !slices.Contains(kinds, r.Kind) {
+		if r := candidate.Resource; inVPC(r) && r.Kind != model.KindAttachment && !slices.Contains(kinds, r.Kind) {
 			kinds = append(kinds, r.Kind)
 		}
 	}

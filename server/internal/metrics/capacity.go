@@ -18,11 +18,11 @@ const (
 	capacityTimeout = 5 * time.Second
 )
 
-// capacityCollector reports free tier addresses and OVN datapath usage. It reports nothing while
+// capacityCollector reports free addresses and OVN datapath usage. It reports nothing while
 // the database is not monitored.
 type capacityCollector struct {
 	Options
-	freeAddresses, usedDatapaths, datapathLimit *prometheus.Desc
+	freeAddresses, freeExternalAddresses, usedDatapaths, datapathLimit *prometheus.Desc
 
 	mu       sync.Mutex
 	cached   []prometheus.Metric
@@ -34,6 +34,8 @@ func newCapacityCollector(o Options) *capacityCollector {
 		Options: o,
 		freeAddresses: prometheus.NewDesc(namespace+"_tier_addresses_free",
 			"Number of addresses available for automatic allocation.", []string{"vpc", "tier", "cidr"}, nil),
+		freeExternalAddresses: prometheus.NewDesc(namespace+"_external_network_addresses_free",
+			"Number of unused addresses in the pools of an external network.", []string{"network", "cidr"}, nil),
 		usedDatapaths: prometheus.NewDesc(namespace+"_vxlan_datapaths_used",
 			"Number of logical switches and routers in the northbound database, including unmanaged ones.", nil, nil),
 		datapathLimit: prometheus.NewDesc(namespace+"_vxlan_datapaths_limit",
@@ -44,6 +46,7 @@ func newCapacityCollector(o Options) *capacityCollector {
 // Describe implements prometheus.Collector.
 func (c *capacityCollector) Describe(ch chan<- *prometheus.Desc) {
 	ch <- c.freeAddresses
+	ch <- c.freeExternalAddresses
 	ch <- c.usedDatapaths
 	ch <- c.datapathLimit
 }
@@ -64,22 +67,21 @@ func (c *capacityCollector) Collect(ch chan<- prometheus.Metric) {
 }
 
 func (c *capacityCollector) countFreeAddresses() []prometheus.Metric {
-	tiers, attachments := map[model.ID]*model.TierSpec{}, map[model.ID][]*model.AttachmentSpec{}
-	for _, o := range c.Hub.Objects() {
-		id := o.Resource.ID()
-		switch spec := o.Resource.Spec.(type) {
-		case *model.TierSpec:
-			tiers[id] = spec
-		case *model.AttachmentSpec:
-			tier := model.ID{Kind: model.KindTier, VPC: id.VPC, Name: spec.Tier}
-			attachments[tier] = append(attachments[tier], spec)
+	objects, referrers := c.Hub.Objects(), map[model.ID][]*model.Resource{}
+	for _, o := range objects {
+		for _, ref := range o.Resource.Refs() {
+			referrers[ref.To] = append(referrers[ref.To], o.Resource)
 		}
 	}
 	var metrics []prometheus.Metric
-	for id, spec := range tiers {
-		for _, pool := range model.PrefixUsage(spec, attachments[id]) {
-			metrics = append(metrics, prometheus.MustNewConstMetric(c.freeAddresses, prometheus.GaugeValue, float64(pool.Free),
-				id.VPC, id.Name, pool.CIDR.String()))
+	for _, o := range objects {
+		id := o.Resource.ID()
+		for _, pool := range model.PrefixUsage(o.Resource, referrers[id]) {
+			desc, labels := c.freeAddresses, []string{id.VPC, id.Name, pool.CIDR.String()}
+			if id.Kind == model.KindExternalNetwork {
+				desc, labels = c.freeExternalAddresses, labels[1:]
+			}
+			metrics = append(metrics, prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, float64(pool.Free), labels...))
 		}
 	}
 	return metrics

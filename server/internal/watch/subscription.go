@@ -32,7 +32,7 @@ func (f *Filter) matches(o *api.Object) bool {
 	}
 	filter := api.Filter{Kind: f.Kind, VPC: f.VPC, Labels: f.Labels, Tier: f.Tier, Chassis: f.Chassis}
 	withoutStatus := api.Object{Resource: o.Resource}
-	return filter.Matches(withoutStatus) && f.Principal.CanView(o.Resource.Scope())
+	return filter.Matches(withoutStatus) && f.Principal.CanViewResource(o.Resource)
 }
 
 // Options determines where a subscription starts. By default it starts with the current state.

@@ -1,0 +1,86 @@
+package auth
+
+import (
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+)
+
+// CanViewResource reports whether the principal may view a resource. An external network is visible
+// if it admits a VPC that the principal could view, whether or not that VPC exists. r has no Spec if
+// its record is corrupt.
+func (p Principal) CanViewResource(r *model.Resource) bool {
+	if r.Kind == model.KindExternalNetwork && !p.HasGlobalRole(Viewer) {
+		spec, ok := r.Spec.(*model.ExternalNetworkSpec)
+		if !ok || spec.VPCs != nil && len(p.narrowPatterns(spec.VPCs)) == 0 {
+			return false
+		}
+	}
+	return p.CanView(r.Scope())
+}
+
+// Redact converts an object to a document that omits the VPCs that the principal may not view. It
+// does not check access to the object itself.
+func (p Principal) Redact(o *api.Object) model.Document {
+	d := model.NewDocument(o.Resource, o.Status)
+	if offering, ok := o.Status.(*model.OfferingStatus); ok {
+		visible := slices.DeleteFunc(slices.Clone(offering.UsedBy), func(vpc string) bool { return !p.CanView(vpc) })
+		d.Status = &model.OfferingStatus{UsedBy: visible}
+	}
+	if network := specOf[model.ExternalNetworkSpec](o.Resource); network.VPCs != nil && !p.HasGlobalRole(Viewer) {
+		network.VPCs = p.narrowPatterns(network.VPCs)
+		d.Spec = &network
+	}
+	return d
+}
+
+// narrowPatterns returns the patterns that match a VPC of the principal, or the VPC's name if the
+// principal lists it literally. The result is never nil, which would mean all VPCs.
+func (p Principal) narrowPatterns(patterns []string) []string {
+	visible := []string{}
+	for _, own := range p.VPCs {
+		for _, pattern := range patterns {
+			switch literal := dnsLabel().MatchString(own); {
+			case literal && matchesPattern(pattern, own):
+				visible = append(visible, own)
+			case !literal && patternsOverlap(own, pattern):
+				visible = append(visible, pattern)
+			}
+		}
+	}
+	slices.Sort(visible)
+	return slices.Compact(visible)
+}
+
+func matchesPattern(pattern, name string) bool {
+	matches, _ := path.Match(pattern, name) // an invalid pattern matches nothing
+	return matches
+}
+
+// patternTerm matches a character class or one other character of a path.Match pattern.
+var patternTerm = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\[[^]]*]|.`) })
+
+// patternsOverlap reports whether some name matches both patterns.
+func patternsOverlap(first, second string) bool {
+	const nameCharacters = "abcdefghijklmnopqrstuvwxyz0123456789-"
+	a, b := append(patternTerm().FindAllString(first, -1), ""), append(patternTerm().FindAllString(second, -1), "")
+	visited := map[[2]int]bool{}
+	var overlapFrom func(i, j int) bool
+	overlapFrom = func(i, j int) bool {
+		if i == len(a) || j == len(b) || visited[[2]int{i, j}] {
+			return false
+		}
+		visited[[2]int{i, j}] = true
+		if a[i] == "*" || b[j] == "*" { // the star ends here, or covers the other pattern's term
+			return overlapFrom(i+1, j) || overlapFrom(i, j+1)
+		}
+		inBoth := func(c rune) bool { return matchesPattern(a[i], string(c)) && matchesPattern(b[j], string(c)) }
+		return a[i] == "" && b[j] == "" || strings.ContainsFunc(nameCharacters, inBoth) && overlapFrom(i+1, j+1)
+	}
+	return overlapFrom(0, 0)
+}

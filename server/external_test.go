@@ -46,7 +46,7 @@ func redDocument(kind, name, spec string) string {
 
 // watchAsTenant returns a client, and a function that requires the type of the next event of a kind.
 func (f tenancy) watchAsTenant(kind model.Kind) (*client.Client, func(client.EventType) client.Event) {
-	c, err := client.New(client.Options{URL: f.url, Token: f.tokens["tenant"]})
+	c, err := client.New(client.Options{URL: f.url, Token: func() (string, error) { return f.tokens["tenant"], nil }})
 	require.NoError(f.t, err)
 	next, stop := iter.Pull2(c.Watch(f.t.Context(), client.WatchOptions{Filter: api.Filter{Kind: kind}}))
 	f.t.Cleanup(func() { stop(); c.Close() })

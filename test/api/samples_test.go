@@ -110,7 +110,7 @@ func routingSamples() map[string][]any {
 		"targetAddress":                anyStrings("10.10.1.5"),
 		"targetPorts":                  {22},
 		"scheme":                       anyStrings("public", "public", "internal"),
-		"port":                         {53, 80, 443},
+		"Listener.port":                {53, 80, 443},
 		"backends":                     attachments,
 	}
 }

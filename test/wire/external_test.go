@@ -15,6 +15,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/lab"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
@@ -211,6 +213,10 @@ func (w *externalLab) testHealthChecks(t *testing.T) {
 	_, err := w.app2.Listen("tcp", 95)
 	require.NoError(t, err)
 	waitForOffline(2)
+	for i := range vips {
+		backends := w.readStatus(t, model.KindLoadBalancer, fmt.Sprint("checked-", i)).(*model.LoadBalancerStatus).Backends
+		require.Equal(t, []model.Health{model.Unhealthy, model.Healthy}, []model.Health{backends[0].Health, backends[1].Health})
+	}
 	waitForEcho(t, w.web1.Guest, "tcp", vips...)
 	for _, vip := range slices.Repeat(vips, 8) {
 		outcome, err := w.web1.Probe(t.Context(), "tcp", netip.MustParseAddrPort(vip))
@@ -252,15 +258,19 @@ func requireNoResponse(t *testing.T, from *lab.Guest, network, to string) {
 	require.Equal(t, lab.TimedOut, outcome, "%s -> %s %s", from.Spec.Name, network, to)
 }
 
+func (w *wireLab) readStatus(t *testing.T, kind model.Kind, name string) any {
+	t.Helper()
+	objects, err := w.engine.Get(t.Context(), api.Filter{Kind: kind, VPC: "shop", Name: name})
+	require.NoError(t, err)
+	require.Len(t, objects, 1)
+	return objects[0].Status
+}
+
 func (w *wireLab) findActiveGateway(t *testing.T) *lab.Hypervisor {
 	t.Helper()
-	sb, port := w.lab.Sandbox(), "cr-"+translate.GatewayPortName("shop", "internet")
-	uuid, err := sb.SBCtl(t.Context(), "--bare", "--columns=chassis", "find", "Port_Binding", "logical_port="+port)
-	require.NoError(t, err)
-	name, err := sb.SBCtl(t.Context(), "get", "Chassis", strings.TrimSpace(uuid), "name")
-	require.NoError(t, err)
+	name := w.readStatus(t, model.KindGateway, "internet").(*model.GatewayStatus).ActiveChassis
 	for _, h := range w.lab.Hypervisors {
-		if h.Name == strings.TrimSpace(name) {
+		if h.Name == name {
 			return h
 		}
 	}

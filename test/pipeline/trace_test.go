@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"

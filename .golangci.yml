@@ -36,14 +36,14 @@ linters:
           deny: &upward
             - {pkg: github.com/ovn-vpc/ovn-vpc, desc: a package may import only the layers below it}
         nbdb:
-          files: ["${base-path}/nbdb/**", "${base-path}/internal/ovs/**", "!$test"]
+          files: ["${base-path}/nbdb/**", "!$test"]
           list-mode: lax
           allow:
             - github.com/ovn-vpc/ovn-vpc/nbdb
             - github.com/ovn-vpc/ovn-vpc/internal/tlsfiles
           deny: *upward
-        translate-and-agent:
-          files: ["${base-path}/translate/**", "${base-path}/internal/agent/**", "!$test"]
+        translate-agent-ovs:
+          files: ["${base-path}/translate/**", "${base-path}/internal/{agent,ovs}/**", "!$test"]
           list-mode: lax
           allow:
             - github.com/ovn-vpc/ovn-vpc/model

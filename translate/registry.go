@@ -87,9 +87,10 @@ var managed = sync.OnceValue(func() nbdb.Managed {
 		nbdb.MeterBandTable:   {"action": nil, "rate": nil, "burst_size": nil},
 		nbdb.NATTable: {"type": nil, "external_ip": nil, "logical_ip": nil, "external_port_range": nil, "logical_port": nil,
 			"external_mac": nil, "allowed_ext_ips": nil, "exempted_ext_ips": nil, "match": nil, "options": {"stateless"}},
-		nbdb.HAChassisGroupTable:          {"name": nil},
-		nbdb.HAChassisTable:               {"chassis_name": nil, "priority": nil},
-		nbdb.LoadBalancerTable:            {"name": nil, "protocol": nil, "vips": nil, "ip_port_mappings": nil, "options": {"reject", "hairpin_snat_ip"}},
+		nbdb.HAChassisGroupTable: {"name": nil},
+		nbdb.HAChassisTable:      {"chassis_name": nil, "priority": nil},
+		nbdb.LoadBalancerTable: {"name": nil, "protocol": nil, "vips": nil, "ip_port_mappings": nil,
+			"options": {"reject", "hairpin_snat_ip"}},
 		nbdb.LoadBalancerHealthCheckTable: {"vip": nil, "options": nil},
 	}
 })

@@ -65,5 +65,6 @@ func (b *builder) addSourcePolicies(spec *model.TierSpec) {
 	m, source := b.resource.Metadata, matchSource(spec.CIDRs...)
 	b.addPolicy(m.VPC, tierPolicyKey(m.VPC, m.Name, "own-source"), prioOwnSourcePolicy, "allow",
 		match.And(match.Port(match.Inport, RouterPortName(m.VPC, m.Name)), source))
-	b.addPolicy(m.VPC, tierPolicyKey(m.VPC, m.Name, "spoofed-source"), prioSpoofedSourcePolicy, "drop", match.And(matchRouted(toLport), source))
+	b.addPolicy(m.VPC, tierPolicyKey(m.VPC, m.Name, "spoofed-source"), prioSpoofedSourcePolicy, "drop",
+		match.And(matchRouted(toLport), source))
 }

@@ -13,7 +13,8 @@ import (
 // Agrees reports whether v is consistent with a verdict from ovn-trace. ovn-trace does not report
 // why a packet was dropped, so all causes are treated as equal.
 func (v Verdict) Agrees(ovn Verdict) bool {
-	if (v.Outcome == api.OutcomeDelivered || v.Outcome == api.OutcomeForwarded) && !slices.Equal(v.listNATAddresses(), ovn.listNATAddresses()) {
+	passes := v.Outcome == api.OutcomeDelivered || v.Outcome == api.OutcomeForwarded
+	if passes && !slices.Equal(v.listNATAddresses(), ovn.listNATAddresses()) {
 		return false
 	}
 	return normalizeDrop(v.Outcome) == normalizeDrop(ovn.Outcome) && v.Routed == ovn.Routed && slices.Equal(v.Ports, ovn.Ports)

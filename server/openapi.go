@@ -14,7 +14,6 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
-	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/server/internal/problem"
@@ -104,12 +103,11 @@ func (d *openAPIDocument) addKinds() {
 		specs = append(specs, d.schemaOfType(reflect.TypeOf(model.NewSpec(kind)).Elem()))
 	}
 	for _, s := range schemas {
-		s.Required = nil
+		s.Required = listRequiredFields(s)
 	}
 	pending := schemaOf[api.Pending](d)
 	var all []*huma.Schema
 	for i, kind := range model.Kinds() {
-		d.registry.SchemaFromRef(specs[i].Ref).Required = requiredSpecFields(kind)
 		schemas[string(kind)] = &huma.Schema{
 			Type: huma.TypeObject, AdditionalProperties: false,
 			Properties: map[string]*huma.Schema{
@@ -141,17 +139,14 @@ func listSchema(item *huma.Schema) *huma.Schema {
 	return &huma.Schema{Type: huma.TypeObject, AdditionalProperties: false, Required: []string{"items"}, Properties: properties}
 }
 
-// requiredSpecFields finds the required fields of a kind by validating a document with no spec.
-func requiredSpecFields(kind model.Kind) []string {
-	text := fmt.Sprintf(`{"apiVersion": %q, "kind": %q, "metadata": {"name": "x", "vpc": "x"}}`, model.APIVersion, kind)
-	_, diags := manifest.Load(manifest.Input{Data: []byte(text)})
-	var out []string
-	for _, f := range diags {
-		if field, ok := strings.CutPrefix(f.Field, "spec."); ok {
-			out = append(out, field)
+// listRequiredFields returns the properties whose doc tag says that they are always required.
+func listRequiredFields(s *huma.Schema) (required []string) {
+	for _, name := range slices.Sorted(maps.Keys(s.Properties)) {
+		if doc := s.Properties[name].Description; strings.Contains(doc, "Required.") || strings.Contains(doc, "Required and immutable.") {
+			required = append(required, name)
 		}
 	}
-	return out
+	return required
 }
 
 // addRoute adds a route to the document and prepares its parameter schemas for validation.

@@ -34,6 +34,9 @@ func TestOpenAPIDocumentIsComplete(t *testing.T) {
 	for _, kind := range model.Kinds() {
 		require.NotEmpty(t, doc.Components.Schemas[string(kind)])
 	}
+	for name, field := range map[string]string{"RouteSpec": "destination", "GatewaySpec": "network", "Listener": "port"} {
+		require.Contains(t, string(doc.Components.Schemas[name]), `"required":["`+field+`"]`)
+	}
 	for _, ref := range regexp.MustCompile(`#/components/schemas/([^"]+)`).FindAllStringSubmatch(r.text, -1) {
 		require.Contains(t, doc.Components.Schemas, ref[1])
 	}

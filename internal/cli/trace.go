@@ -41,7 +41,7 @@ const traceExample = `  # Check whether web-1 can connect to PostgreSQL on db-1
   ovn-vpc trace web-1 db-1 tcp/5432 -f examples/three-tier/ --ovn
 
   # Follow a request from the internet through a load balancer
-  ovn-vpc trace 192.0.2.7 203.0.113.50 tcp/80 --vpc shop
+  ovn-vpc trace 192.0.2.7 203.0.113.50 tcp/80 -f examples/public-web/
 
   # Trace DNS queries from a tier to an external address
   ovn-vpc trace tier/web 198.51.100.7 udp/53 --vpc shop -o json`

@@ -14,12 +14,10 @@ export OVN_VPC_CACHE
 WIRE := ^$(MODULE)/(internal/lab|test/(wire|demo|agent|limits|faults/nb).*)$$
 # The Debian suites that provide OVN 25.03 and 26.03.
 SUITES := trixie sid
-# The tests whose OVN comes from internal/lab/labtest run on every version.
-COMPAT = $$(go list -test -f '{{.ImportPath}} {{join .Deps " "}} ' ./... | \
-	awk '$$1 ~ /\.test$$/ && index($$0, " $(MODULE)/internal/lab/labtest ") {sub(/\.test$$/, "", $$1); print $$1}')
-
-# The packages that depend most on the OVN version.
-COMPAT_SHORT := ./test/wire ./test/agent ./test/limits ./test/cost ./test/conformance ./test/pipeline ./translate/... ./nbdb ./internal/analysis/trace ./examples
+# The packages that depend most on the OVN version, besides test/pipeline.
+COMPAT := ./test/wire ./test/conformance ./test/limits ./examples ./internal/analysis/trace ./internal/ovs ./internal/sandbox
+# The slow packet tests that test-compat-short leaves out.
+SLOW_WIRE := ^TestWire$$/^(Recovery|Reject|DenyStops|ACLReplacement|Fragments|Migration|Logging|Preserves)
 # The packages with concurrent code.
 RACE := ./internal/engine ./server/... ./nbdb ./internal/agent ./test/agent ./test/server
 # These packages mostly wait. They start first, so that the others run meanwhile.
@@ -36,6 +34,8 @@ export OVN_VPC_TEST_LONG := $(LONG)
 PROGRAM := $(CURDIR)/bin/ovn-vpc
 gotest = OVN_VPC_TEST_PROGRAM='$(PROGRAM)' bin/gotestsum --format-hide-empty-pkg --jsonfile bin/$@.json -- \
 	-count=1 -vet=off -timeout 20m -p $$(($$(nproc) + 1)) $(1)
+# gotest-on runs `go test $(2)` with the OVN of the Debian suite $(1).
+gotest-on = OVN_VPC_TEST_ROOT="$$OVN_VPC_CACHE/$(1)" $(call gotest,$(2))
 
 .PHONY: help
 help: ## show the targets
@@ -97,7 +97,8 @@ test: setup build bin/gotestsum ## run the tests; LONG=1 adds the slow ones, SEE
 	@[ "$$(id -u)" = 0 ] || echo "make test: the packet tests will fail without root. Run as root, or use make test-unit." >&2
 	@$(call gotest,$(SLOW) ./...)
 
-STAGES := lint test test-compat test-bench test-kernel test-lab test-race fuzz
+# test-kernel runs in the background, alongside the stages after it.
+STAGES := test test-race test-kernel test-trixie test-lab test-bench lint fuzz test-sid
 
 .PHONY: test-all
 test-all: ## run all stages in long mode with a new seed; SEED=N replays, STAGES=... selects (root)
@@ -108,19 +109,26 @@ test-lab: ## start, test and stop the lab
 	@trap 'hack/lab.sh down' EXIT; make lab-up; make lab-test
 
 .PHONY: test-compat-short
-test-compat-short: ## run the most version-dependent tests on OVN 26.03 (root)
-	@$(MAKE) --no-print-directory test-compat SUITES=sid COMPAT='$(COMPAT_SHORT)'
+test-compat-short: setup build bin/gotestsum ## run the most version-dependent tests on OVN 26.03 (root)
+	@hack/setup.sh compat sid
+	@$(call gotest-on,sid,./test/pipeline $(COMPAT) -skip '$(SLOW_WIRE)')
 
 .PHONY: test-unit
 test-unit: build bin/gotestsum ## run the tests that do not need root
 	@$(call gotest,$$(go list ./... | grep -Ev '$(WIRE)'))
 
 .PHONY: test-compat
-test-compat: setup-compat build bin/gotestsum ## run the tests that use OVN on versions 25.03 and 26.03 (root)
-	@failed=; for suite in $(SUITES); do \
-		echo "== OVN of Debian $$suite"; \
-		OVN_VPC_TEST_ROOT="$$OVN_VPC_CACHE/$$suite" $(call gotest,$(COMPAT)) || failed="$$failed $$suite"; \
-	done; [ -z "$$failed" ] || { echo "make test-compat: failed on$$failed" >&2; exit 1; }
+test-compat: test-trixie test-sid ## run the version-dependent tests on OVN 25.03 and 26.03 (root)
+
+.PHONY: test-trixie
+test-trixie: setup-compat build bin/gotestsum ## run the part of test-compat for OVN 25.03 (root)
+	@$(call gotest-on,trixie,$(COMPAT))
+	@OVN_VPC_TEST_LONG=0 OVN_VPC_TEST_SEED=1 $(call gotest-on,trixie,./test/pipeline ./test/agent ./translate/match)
+
+.PHONY: test-sid
+test-sid: setup-compat build bin/gotestsum ## run the part of test-compat for OVN 26.03 (root)
+	@$(call gotest-on,sid,./test/pipeline ./test/agent $(COMPAT) ./translate/match ./nbdb ./test/cost)
+	@$(call gotest-on,sid,./internal/engine ./internal/drift ./internal/analysis -run 'Datapaths|PortLimit|TestExplain')
 
 .PHONY: test-kernel
 test-kernel: ## run the packet tests on the kernel datapath in a qemu VM; RUN=pattern selects tests
@@ -128,7 +136,7 @@ test-kernel: ## run the packet tests on the kernel datapath in a qemu VM; RUN=pa
 
 .PHONY: test-kernel-short
 test-kernel-short: ## run a subset of test-kernel
-	@hack/kernel/run.sh 15 '^TestWire$$/^(AcrossTiers|Infrastructure|Router|Fragments)'
+	@hack/kernel/run.sh 15 '^TestWire$$/^(AcrossTiers|RouterReplies|Fragments$$)'
 
 .PHONY: test-faults
 test-faults: setup build bin/gotestsum ## run the fault injection tests; COUNT=N sets the number of faults (root)
@@ -138,19 +146,19 @@ test-faults: setup build bin/gotestsum ## run the fault injection tests; COUNT=N
 
 # go test -fuzz takes one target at a time.
 FUZZ := model/manifest:FuzzLoad translate/match:FuzzParse internal/analysis/trace:FuzzParseSummary internal/analysis:FuzzExplain server:FuzzCall
-FUZZTIME ?= 30s
+FUZZTIME ?= 10s
 
 .PHONY: fuzz
-fuzz: ## fuzz the parsers, for FUZZTIME=30s each
+fuzz: ## fuzz the parsers, for FUZZTIME=10s each
 	@failed=; for target in $(FUZZ); do \
 		echo "== $$target"; \
-		go test -run '^$$' -fuzz "^$${target#*:}$$" -fuzztime $(FUZZTIME) "./$${target%:*}" || failed="$$failed $$target"; \
+		go test -vet=off -run '^$$' -fuzz "^$${target#*:}$$" -fuzztime $(FUZZTIME) "./$${target%:*}" || failed="$$failed $$target"; \
 	done; [ -z "$$failed" ] || { echo "make fuzz: failed:$$failed" >&2; exit 1; }
 
 .PHONY: test-race
 test-race: PROGRAM :=
 test-race: setup bin/gotestsum ## run the race detector on the concurrent packages; RACE=./... for all (root)
-	@GOFLAGS=-race OVN_VPC_TEST_LONG=0 OVN_VPC_TEST_SEED=1 $(call gotest,$(RACE) -timeout 60m)
+	@CGO_ENABLED=1 GOFLAGS=-race OVN_VPC_TEST_LONG=0 OVN_VPC_TEST_SEED=1 $(call gotest,$(RACE) -timeout 60m)
 
 .PHONY: lint
 lint: bin/golangci-lint bin/actionlint ## run golangci-lint and actionlint

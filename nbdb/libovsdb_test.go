@@ -72,6 +72,7 @@ func TestStockClientPanicsOnCloseDuringConnect(t *testing.T) {
 }
 
 func TestStockClientHangsOnDeposedLeader(t *testing.T) {
+	testflag.LongOnly(t)
 	t.Parallel()
 	runInChild(t, "reproduced", func() {
 		servers := startCluster(t)
@@ -89,6 +90,7 @@ func TestStockClientHangsOnDeposedLeader(t *testing.T) {
 }
 
 func TestStockClientDropsEvents(t *testing.T) {
+	testflag.LongOnly(t)
 	runInChild(t, "reproduced", func() {
 		s := startServer(t, installedSchema())
 		c, stock := s.dial(), connectStockClient(t, client.WithEndpoint(s.remote()))

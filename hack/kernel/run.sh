@@ -37,7 +37,7 @@ modprobe -C /dev/null -d "$kernel" -S "$release" --show-depends -a virtio_pci 9p
 		cp "$module" "$initramfs/modules/"
 		basename "$module"
 	done >"$initramfs/modules/order"
-go test -c -o "$initramfs/wire.test" ./test/wire
+go test -vet=off -c -o "$initramfs/wire.test" ./test/wire
 cat >"$initramfs/settings" <<END
 kernel=${kernel@Q}
 source=${PWD@Q}

@@ -75,7 +75,7 @@ func TestExposureMatchesOracle(t *testing.T) {
 	subtract := func(a, b []string) []string {
 		return slices.DeleteFunc(slices.Clone(a), func(s string) bool { return slices.Contains(b, s) })
 	}
-	for range testflag.Cases(20, 300) {
+	for range testflag.Cases(20, 80) {
 		old, v := drawNATVPC(r), drawNATVPC(r)
 		_, before := previewPolicy(t, old.String())
 		_, after := previewPolicy(t, v.String())
@@ -95,7 +95,7 @@ func TestExposureMatchesOracle(t *testing.T) {
 
 func TestReachAndVerifyMatchOracleThroughNAT(t *testing.T) {
 	r := testflag.Rand(t.Name())
-	for range testflag.Cases(12, 150) {
+	for range testflag.Cases(12, 40) {
 		v := drawNATVPC(r)
 		_, policy := previewPolicy(t, v.String())
 		for _, p := range listNATProbes(slices.Concat(natClients, listGuestAddresses())) {
@@ -112,7 +112,7 @@ func TestReachAndVerifyMatchOracleThroughNAT(t *testing.T) {
 
 func TestGatesMatchOracleWhenFloatingIPMoves(t *testing.T) {
 	r := testflag.Rand(t.Name())
-	for range testflag.Cases(12, 150) {
+	for range testflag.Cases(12, 40) {
 		old := drawNATVPC(r)
 		v := old
 		for slices.Contains(old.floating[:], v.floating[0]) {

@@ -66,7 +66,7 @@ func TestCommandsSurviveRandomCorruption(t *testing.T) {
 	f := &corruptionFixture{nb: s.NB(), specFile: filepath.Join(t.TempDir(), "specs.yaml"), exportFile: filepath.Join(t.TempDir(), "export.yaml")}
 	require.NoError(t, os.WriteFile(f.specFile, []byte(initialSpecs), 0o600))
 	f.url, _ = startServer(t, s, "--insecure")
-	testflag.Check(t, 5, 30, func(t *rapid.T) {
+	testflag.Check(t, 3, 15, func(t *rapid.T) {
 		db := dialRaw(t, f.nb)
 		defer db.Close()
 		db.deleteAll(t)

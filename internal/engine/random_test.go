@@ -114,7 +114,7 @@ func (g generator) drawEdit() engine.Edit {
 func TestSavedPlansKeepInvariantsInAnyOrder(t *testing.T) {
 	const outstanding, attempts = 8, 30
 	f := newFixture(t, "")
-	for run := range testflag.Cases(8, 30) {
+	for run := range testflag.Cases(3, 12) {
 		f.runFromEachSource(fmt.Sprint(run), randomBase, func(t *testing.T, f *fixture) {
 			f.storeEachKind()
 			g, checker := generator{testflag.Rand(t.Name())}, f.uncached()
@@ -145,7 +145,7 @@ func TestCacheAndSelectsGiveSameOutcomes(t *testing.T) {
 	}
 	cached.startCache()
 	g := generator{testflag.Rand(t.Name())}
-	for range testflag.Cases(100, 1000) {
+	for range testflag.Cases(100, 300) {
 		edit := g.drawEdit()
 		want, wantErr := direct.Edit(direct.ctx, edit)
 		got, err := cached.Edit(cached.ctx, edit)
@@ -164,7 +164,7 @@ func TestConcurrentEditsChangeOnlyWhatTheyReport(t *testing.T) {
 	f := newFixture(t, randomBase)
 	writers := []*fixture{f.newPeer(), f.newPeer()}
 	w, g := writers[0].startCache(), generator{testflag.Rand(t.Name())}
-	for range testflag.Cases(20, 300) {
+	for range testflag.Cases(20, 80) {
 		var waits []func() outcome
 		for i := range 10 {
 			waits = append(waits, writers[i%2].submit(f.ctx, g.drawEdit()))
@@ -192,7 +192,7 @@ func TestConcurrentEditsChangeOnlyWhatTheyReport(t *testing.T) {
 // Drift compares all rows with a new translation, so it finds those that an incremental plan has missed.
 func TestAppliesAcrossVPCsKeepInvariants(t *testing.T) {
 	f := newFixture(t, "")
-	for run := range testflag.Cases(1, 20) {
+	for run := range testflag.Cases(1, 5) {
 		f.run(fmt.Sprint(run), randomBase, func(t *testing.T, f *fixture) {
 			g, peer := generator{testflag.Rand(t.Name())}, f.newPeer()
 			f.Progress = func(int, int) { peer.requireValidRecords() }

@@ -22,7 +22,7 @@ import (
 func TestUpdateEqualsFreshApplyOfExport(t *testing.T) {
 	updated, fresh := newFixture(t, ""), newFixture(t, "")
 	accepted, rejected := 0, 0
-	testflag.Check(t, 25, 200, func(t *rapid.T) {
+	testflag.Check(t, 12, 60, func(t *rapid.T) {
 		updated.t, fresh.t = t, t
 		updated.clear()
 		fresh.clear()

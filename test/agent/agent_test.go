@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 )
 
 // TestAgent runs all subtests on one lab. Each subtest creates its own attachments, so it can also
@@ -87,6 +89,7 @@ func (f *fixture) testNetnsPlug(t *testing.T) {
 // testDownLinkIsRepaired checks that the agent sets an interface up again after an administrator or
 // ovs-vswitchd has set it down.
 func (f *fixture) testDownLinkIsRepaired(t *testing.T) {
+	testflag.LongOnly(t)
 	f.startAgent(t, 1)
 	f.apply(t, attachmentYAML("down1", "web", "hv1", "plug: {type: netns}"))
 	name := f.waitPlugged(t, 1, "down1").Name

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/agent"
+	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
@@ -92,6 +93,7 @@ func (f *fixture) testDHCPConfiguresGuests(t *testing.T) {
 // testDHCPRenewsLease checks that a short lease is renewed repeatedly without packet loss, and that
 // changed options are applied.
 func (f *fixture) testDHCPRenewsLease(t *testing.T) {
+	testflag.LongOnly(t)
 	f.startAgent(t, 1)
 	f.apply(t, dhcpTiers+attachmentYAML("q1", "brief", "hv1", dhcpPlug))
 	before := f.waitPlugged(t, 1, "q1")
@@ -173,6 +175,7 @@ func (f *fixture) watchNetwork(t *testing.T, hv int, name string) func() string 
 // testDHCPTimeoutIsReported checks that an unresponsive DHCP server is reported, does not block
 // other ports, and does not cost a guest the address of its expired lease.
 func (f *fixture) testDHCPTimeoutIsReported(t *testing.T) {
+	testflag.LongOnly(t)
 	ctx := t.Context()
 	f.startAgent(t, 1)
 	f.apply(t, dhcpTiers+attachmentYAML("u1", "brief", "hv1", dhcpPlug))

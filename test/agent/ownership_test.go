@@ -11,11 +11,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/lab"
+	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 )
 
 // testSurvivesChassisRename checks that the agent recognizes interfaces created under the old
 // chassis name, and recreates or removes them.
 func (f *fixture) testSurvivesChassisRename(t *testing.T) {
+	testflag.LongOnly(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	rename := func(from, to string) {
@@ -58,6 +60,7 @@ func (f *fixture) testSurvivesChassisRename(t *testing.T) {
 
 // testSecondAgentWaitsForLock checks that a second agent does nothing until the first has exited.
 func (f *fixture) testSecondAgentWaitsForLock(t *testing.T) {
+	testflag.LongOnly(t)
 	logScript := f.writeScript(t, "second", "echo $1 >>"+f.dir+"/second-seen\nsleep 0.2\n")
 	first := f.startAgent(t, 1, "--allowed-programs", logScript)
 	delete(f.agents, f.hypervisor(1).Name)

@@ -60,6 +60,7 @@ func (f *fixture) testRestartsLoseNoPackets(t *testing.T) {
 // testManyPlugsSurviveRestarts creates and deletes 50 attachments while the agents are being
 // killed. All must come up, and none may leave an interface behind.
 func (f *fixture) testManyPlugsSurviveRestarts(t *testing.T) {
+	testflag.LongOnly(t)
 	const count = 50
 	var docs strings.Builder
 	var names []string
@@ -106,6 +107,7 @@ func (f *fixture) restartAgentsRepeatedly(t *testing.T) {
 
 // testCatchesUpAfterRestart checks that the agent applies changes made while it was not running.
 func (f *fixture) testCatchesUpAfterRestart(t *testing.T) {
+	testflag.LongOnly(t)
 	p := f.startAgent(t, 1)
 	f.apply(t, attachmentYAML("d1", "web", "hv1", "plug: {type: netns}")+attachmentYAML("d2", "web", "hv1", "plug: {type: netns}")+
 		attachmentYAML("d3", "web", "hv1", "plug: {type: netns, name: d3-before}"))

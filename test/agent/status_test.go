@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/agent"
+	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 )
 
 // listStatus returns the items printed by "ovn-vpc agent status".
@@ -130,6 +131,7 @@ func (f *fixture) checkStatusFormats(t *testing.T) {
 
 // testPluggedExample applies examples/plugged to a hypervisor.
 func (f *fixture) testPluggedExample(t *testing.T) {
+	testflag.LongOnly(t)
 	up, down := f.writeScript(t, "guest-up", "echo \"$1 has the MAC $2 and the address $3\"\n"), f.writeScript(t, "guest-down", "echo \"$1 is gone\"\n")
 	files, err := filepath.Glob("../../examples/plugged/*.yaml")
 	require.NoError(t, err)

@@ -17,7 +17,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/lab/compose"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab/demo"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
-	_ "github.com/ovn-vpc/ovn-vpc/internal/testflag"
+	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/test/program"
 )
 
@@ -46,6 +46,8 @@ func TestDemoScenarios(t *testing.T) {
 		t.Run("lab guide", func(t *testing.T) { requireDocumentedOutput(t, readPage(t, "how-to/lab.md")) })
 		t.Run("tutorial", testTutorialEndsInCurl)
 		t.Run("guests recover after hypervisor restart", testGuestsRecoverAfterRestart)
+	} else {
+		testflag.LongOnly(t) // CI runs the same scenarios in the Compose lab.
 	}
 	report, err := demo.Run(t.Context(), openEnvironment(t), t.Output())
 	require.NoError(t, err)

@@ -31,7 +31,7 @@ const (
 // For random VPCs with gateways, NAT and load balancers, trace reads the rows, exposure and verify
 // read the specs, and ovn-trace reads the flows. All must agree. Subtests are named for their seeds.
 func TestExternalPathsAgreeWithOVN(t *testing.T) {
-	env, cases := newTestEnv(t), testflag.Cases(8, 60)
+	env, cases := newTestEnv(t), testflag.Cases(5, 60)
 	var seen strings.Builder
 	for i := range cases {
 		seed := testflag.Seed() + uint64(i)

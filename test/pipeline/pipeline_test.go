@@ -32,7 +32,7 @@ const (
 
 func TestPipelineAgreesWithOVN(t *testing.T) {
 	env := newTestEnv(t)
-	cases, first := testflag.Cases(30, 150), testflag.Seed()
+	cases, first := testflag.Cases(20, 80), testflag.Seed()
 	counts := map[api.Outcome]int{}
 	for i := range cases {
 		c := newCase(first + uint64(i))

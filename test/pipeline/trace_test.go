@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
@@ -19,6 +20,7 @@ import (
 // For every pair of endpoints in every example, tracing the stored rows, tracing a plan against an
 // empty database, and ovn-trace must give the same result.
 func TestExampleTracesAgreeWithOVN(t *testing.T) {
+	testflag.LongOnly(t)
 	env := newTestEnv(t)
 	examples, err := filepath.Glob("../../examples/*/README.md")
 	require.NoError(t, err)

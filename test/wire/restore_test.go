@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
+	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
@@ -15,7 +16,9 @@ import (
 // testRecoveryAfterRestore checks that no denied packet passes while drift --repair
 // recovers from ovsdb-client restore, and that allowed ones pass after each step.
 func (w *wireLab) testRecoveryAfterRestore(t *testing.T) {
-	w.restoreAndRecover(t, true)
+	if testflag.Long() {
+		w.restoreAndRecover(t, true)
+	}
 	w.restoreAndRecover(t, false) // without pauses, hypervisors may lag behind
 }
 

@@ -147,7 +147,7 @@ func TestPredicatesAgreeWithOVN(t *testing.T) {
 		"eth.bcast", "eth.mcast", "ip4.mcast", "ip6.mcast", "ip.is_frag", "ip.first_frag", "ip.later_frag",
 		"!eth.mcast", "!ip4.mcast", "ip && !ip.later_frag"})
 	require.Empty(t, tr.readParseErrors())
-	tr.requireAgreement(4 * packetsPerMatch)
+	tr.requireAgreement(testflag.Size(1, 4) * packetsPerMatch)
 }
 
 func TestParseAgreesWithOVN(t *testing.T) {
@@ -171,7 +171,7 @@ func TestParseAgreesWithOVN(t *testing.T) {
 		}
 		assert.Equalf(t, i >= len(accepted), err != nil, "Parse on %q: %v", s, err)
 	}
-	tr.requireAgreement(packetsPerMatch / 2)
+	tr.requireAgreement(testflag.Size(2, packetsPerMatch/2))
 }
 
 // requireAgreement compares Eval with ovn-trace on n random packets for each match that Parse

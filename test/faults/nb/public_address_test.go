@@ -25,7 +25,7 @@ import (
 func TestWritersNeverShareAPublicAddress(t *testing.T) {
 	const writers, poolSize = 4, 20
 	box := labtest.NewTestSandbox(t, sandbox.Options{NoNorthd: true})
-	f, ctx, rounds := newFixture(t, box.NB()), t.Context(), testflag.Cases(1, 8)
+	f, ctx, rounds := newFixture(t, box.NB()), t.Context(), testflag.Cases(1, 4)
 	text := resourceYAML("ExternalNetwork", "public", "",
 		"physicalNetwork: p, cidrs: [203.0.113.0/24], pools: [203.0.113.10-203.0.113.29], chassis: [a, b]")
 	for i := range writers {

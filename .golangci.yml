@@ -50,6 +50,7 @@ linters:
             - github.com/ovn-vpc/ovn-vpc/nbdb
             - github.com/ovn-vpc/ovn-vpc/translate
             - github.com/ovn-vpc/ovn-vpc/internal/ipam
+            - github.com/ovn-vpc/ovn-vpc/internal/nsthread
             - github.com/ovn-vpc/ovn-vpc/internal/ovs
           deny: *upward
         client:

@@ -19,6 +19,7 @@ import (
 	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/nsthread"
 	"github.com/ovn-vpc/ovn-vpc/model"
 )
 
@@ -84,7 +85,7 @@ func (l *Lease) addAddress(cfg plugConfig, address netip.Prefix, server string, 
 // acquireIPv4 runs a DHCPv4 exchange in ns and adds the result to the lease.
 func (l *Lease) acquireIPv4(ctx context.Context, ns netns.NsHandle, cfg plugConfig) error {
 	var client *nclient4.Client
-	err := runInNetns(ns, func() (err error) {
+	err := nsthread.RunIn(ns, func() (err error) {
 		client, err = nclient4.New(guestIfname, nclient4.WithTimeout(dhcpRetransmitTimeout), nclient4.WithRetry(dhcpAttempts))
 		return err
 	})
@@ -162,7 +163,7 @@ func (l *Lease) acquireIPv6(ctx context.Context, ns netns.NsHandle, cfg plugConf
 // requestDHCPv6 obtains an address from the DHCPv6 server.
 func (l *Lease) requestDHCPv6(ctx context.Context, ns netns.NsHandle, cfg plugConfig, mac net.HardwareAddr) error {
 	var conn net.PacketConn
-	err := runInNetns(ns, func() (err error) {
+	err := nsthread.RunIn(ns, func() (err error) {
 		conn, err = listenDHCPv6(ctx)
 		return err
 	})

@@ -6,44 +6,13 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"runtime"
 
 	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/nsthread"
 )
-
-// runOnLockedThread runs f on a dedicated OS thread, so that f may switch network namespaces. If
-// the original namespace cannot be restored, the thread stays locked and the runtime discards it.
-func runOnLockedThread(f func() error) error {
-	result := make(chan error, 1)
-	go func() {
-		runtime.LockOSThread()
-		original, err := netns.Get()
-		if err != nil {
-			runtime.UnlockOSThread()
-			result <- fmt.Errorf("reading the thread's network namespace: %w", err)
-			return
-		}
-		defer original.Close()
-		err = f()
-		if netns.Set(original) == nil {
-			runtime.UnlockOSThread()
-		}
-		result <- err
-	}()
-	return <-result
-}
-
-// runInNetns runs f in a network namespace.
-func runInNetns(ns netns.NsHandle, f func() error) error {
-	return runOnLockedThread(func() error {
-		if err := netns.Set(ns); err != nil {
-			return fmt.Errorf("entering network namespace: %w", err)
-		}
-		return f()
-	})
-}
 
 // createNetns creates a named network namespace. It sets alias on the loopback interface before it
 // mounts the namespace, so the namespace is never visible without it. It returns fs.ErrExist if
@@ -52,7 +21,7 @@ func createNetns(path, alias string) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return fmt.Errorf("creating network namespace directory: %w", err)
 	}
-	err := runOnLockedThread(func() error {
+	err := nsthread.Run(func() error {
 		if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
 			return err
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/nsthread"
 	"github.com/ovn-vpc/ovn-vpc/model"
 )
 
@@ -108,7 +109,7 @@ func (k kernel) ensureNetnsPlug(cfg plugConfig, ifname string, old *plugConfig) 
 	if cfg.Plug.Configure == model.PlugDHCP {
 		ra, desired, previous = acceptRA, linkSettings{}, linkSettings{}
 	}
-	err = runInNetns(ns, func() error {
+	err = nsthread.RunIn(ns, func() error {
 		return errors.Join(configureIPv6(guestIfname, ra), k.configureOffload(guestIfname))
 	})
 	if err != nil {

@@ -11,7 +11,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"strconv"
 	"sync"
 
@@ -19,6 +18,7 @@ import (
 	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/nsthread"
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 )
 
@@ -40,7 +40,7 @@ type namespace struct {
 // fs.ErrExist if the name is in use.
 func newNamespace(ctx context.Context, name string) (*namespace, error) {
 	n := &namespace{name: name, handle: netns.None()}
-	err := runOnLockedThread(func() (err error) {
+	err := nsthread.Run(func() (err error) {
 		n.handle, err = netns.NewNamed(name)
 		return err
 	})
@@ -188,37 +188,9 @@ func listProcesses(name string) ([]*os.Process, error) {
 	return members, nil
 }
 
-// runOnLockedThread calls f on a dedicated OS thread, so that f can switch network namespaces. The
-// thread is reused only after its original namespace is restored.
-func runOnLockedThread(f func() error) error {
-	result := make(chan error, 1)
-	go func() {
-		runtime.LockOSThread()
-		original, err := netns.Get()
-		if err != nil {
-			runtime.UnlockOSThread()
-			result <- fmt.Errorf("get current network namespace: %w", err)
-			return
-		}
-		defer original.Close()
-		result <- f()
-		if netns.Set(original) == nil {
-			runtime.UnlockOSThread() // a thread that stays locked exits with the goroutine
-		}
-	}()
-	return <-result
-}
-
 // runInside calls f in the namespace. Sockets and processes that f creates stay in the namespace.
 // Goroutines that f starts run outside it.
-func (n *namespace) runInside(f func() error) error {
-	return runOnLockedThread(func() error {
-		if err := netns.Set(n.handle); err != nil {
-			return fmt.Errorf("enter network namespace %s: %w", n.name, err)
-		}
-		return f()
-	})
-}
+func (n *namespace) runInside(f func() error) error { return nsthread.RunIn(n.handle, f) }
 
 // setSysctl sets a kernel parameter in the namespace. path is relative to /proc/sys.
 func (n *namespace) setSysctl(path, value string) error {

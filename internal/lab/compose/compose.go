@@ -153,11 +153,6 @@ func (l *Lab) RunCurl(ctx context.Context, args ...string) (string, error) {
 	return runCommand(l.newCommand(ctx, "internet", "curl", args...))
 }
 
-// RunSBCtl runs ovn-sbctl in the first central container.
-func (l *Lab) RunSBCtl(ctx context.Context, args ...string) (string, error) {
-	return runCommand(l.newCommand(ctx, "central", "ovn-sbctl", append([]string{"--no-leader-only"}, args...)...))
-}
-
 // RunCLI runs ovn-vpc in the translator container.
 func (l *Lab) RunCLI(ctx context.Context, stdin string, args ...string) (string, error) {
 	cmd := l.newCommand(ctx, "translator", "ovn-vpc", args...)

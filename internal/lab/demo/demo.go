@@ -52,8 +52,6 @@ type Environment interface {
 	RunCLI(ctx context.Context, stdin string, args ...string) (string, error)
 	// RunCurl runs curl on the internet host, which is the provider network's upstream router.
 	RunCurl(ctx context.Context, args ...string) (string, error)
-	// RunSBCtl runs ovn-sbctl against the lab.
-	RunSBCtl(ctx context.Context, args ...string) (string, error)
 	// Hypervisors returns a client for each hypervisor, in a stable order.
 	Hypervisors() []*node.Client
 }

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/lab/node"
-	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
 const (
@@ -119,15 +118,17 @@ func (r *runner) showResponses(ctx context.Context, minBackends int) (responses 
 }
 
 // findGatewayChassis waits until OVN has bound the gateway, and returns the name of its chassis.
-func (r *runner) findGatewayChassis(ctx context.Context) (string, error) {
-	port := "cr-" + translate.GatewayPortName(r.vpc, "internet")
-	uuid, err := r.env.RunSBCtl(ctx, fmt.Sprint("--timeout=", waitTimeout.Seconds()),
-		"wait-until", "Port_Binding", port, "chassis!=[]", "--", "get", "Port_Binding", port, "chassis")
-	if err != nil {
-		return "", err
-	}
-	name, err := r.env.RunSBCtl(ctx, "get", "Chassis", strings.TrimSpace(uuid), "name")
-	return strings.TrimSpace(name), err
+func (r *runner) findGatewayChassis(ctx context.Context) (chassis string, err error) {
+	err = waitUntil(ctx, "the gateway has an active chassis", func(ctx context.Context) (bool, error) {
+		gateways, err := listResources[gateway](ctx, r, "gateway")
+		for _, g := range gateways {
+			if g.Metadata.Name == "internet" {
+				chassis = g.Status.ActiveChassis
+			}
+		}
+		return chassis != "", err
+	})
+	return chassis, err
 }
 
 func (r *runner) findHypervisor(chassis string) (*node.Client, error) {

@@ -74,11 +74,6 @@ func (e *NamespaceEnvironment) RunCurl(ctx context.Context, args ...string) (str
 	return e.internet.Exec(ctx, "curl", args...)
 }
 
-// RunSBCtl implements Environment.
-func (e *NamespaceEnvironment) RunSBCtl(ctx context.Context, args ...string) (string, error) {
-	return e.lab.Sandbox().SBCtl(ctx, args...)
-}
-
 // RunCLI implements Environment.
 func (e *NamespaceEnvironment) RunCLI(ctx context.Context, stdin string, args ...string) (string, error) {
 	cmd := exec.CommandContext(ctx, e.program, args...)

@@ -33,7 +33,11 @@ type (
 		CIDRs    []netip.Prefix
 		Gateways []netip.Addr
 	}]
-	acl = resource[struct{}]
+	acl     = resource[struct{}]
+	gateway struct {
+		Metadata struct{ Name string }
+		Status   model.GatewayStatus
+	}
 )
 
 // guest is the simulated virtual machine behind an attachment.

@@ -57,8 +57,12 @@ func extraPrefixes(attachment *model.Resource) []netip.Prefix {
 // affectsExpectations reports whether the change can make an expectation fail.
 func (c Change) affectsExpectations() bool {
 	changed := slices.DeleteFunc(slices.Clone(c.Changed), func(id model.ID) bool {
-		// A new plain attachment is harmless: no expectation about it can have held.
-		return !c.changesSpec(id) || (id.Kind.Global() || id.Kind == model.KindAttachment && c.Before.Get(id) == nil) && !c.affectsReach(id)
+		if !c.changesSpec(id) {
+			return true
+		}
+		// No expectation can have held for a new attachment, and none can name a global resource.
+		isNewAttachment := id.Kind == model.KindAttachment && c.Before.Get(id) == nil
+		return (isNewAttachment || id.Kind.Global()) && !c.affectsReach(id)
 	})
 	if len(changed) == 0 {
 		return false

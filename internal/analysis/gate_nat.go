@@ -67,16 +67,27 @@ func (c Change) floatingIPsMayViolate(ids []model.ID, expectations []*model.Reso
 // onlyReleasesAttachments reports whether the change only deletes attachments and the weak
 // references to them.
 func (c Change) onlyReleasesAttachments() bool {
-	return !slices.ContainsFunc(c.Changed, func(id model.ID) bool {
-		detached, after := c.Before.Get(id), c.After.Get(id)
-		if detached == nil || after == nil {
-			return after != nil || id.Kind != model.KindAttachment && id.Kind != model.KindExpectation
+	for _, id := range c.Changed {
+		if !c.isPartOfRelease(id) {
+			return false
 		}
-		for _, ref := range detached.Refs() {
-			if ref.Weak && c.After.Get(ref.To) == nil {
-				detached = detached.Detach(ref.To)
-			}
+	}
+	return true
+}
+
+func (c Change) isPartOfRelease(id model.ID) bool {
+	before, after := c.Before.Get(id), c.After.Get(id)
+	if after == nil {
+		return id.Kind == model.KindAttachment || id.Kind == model.KindExpectation
+	}
+	if before == nil {
+		return false
+	}
+	detached := before
+	for _, ref := range before.Refs() {
+		if ref.Weak && c.After.Get(ref.To) == nil {
+			detached = detached.Detach(ref.To)
 		}
-		return !model.Equal(detached, after)
-	})
+	}
+	return model.Equal(detached, after)
 }

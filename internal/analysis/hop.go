@@ -211,18 +211,23 @@ func (p placement) setChassis(w *walk) {
 }
 
 func (p placement) setHopChassis(hops []api.TraceHop, from, to api.TraceEndpoint, translations []trace.Translation) {
-	current, sent := from.Chassis, from.Tier == ""
+	current := from.Chassis
+	pastSender := from.Tier == "" // both endpoints can be in one tier, so the location is not enough
 	for i := range hops {
 		h := &hops[i]
 		switch {
 		case strings.HasPrefix(h.Location, gatewayPrefix):
-			current = cmp.Or(findDistributedNAT(*h, translations, &from, &to), &api.TraceEndpoint{Chassis: p.gateways[h.Location]}).Chassis
+			current = p.gateways[h.Location]
+			if guest := findDistributedNAT(*h, translations, &from, &to); guest != nil {
+				current = guest.Chassis
+			}
 		case strings.HasPrefix(h.Location, routerPrefix):
 			current = cmp.Or(p.router, current) // a distributed router runs where the packet is
-		case sent && h.Location == tierLabel(to.Tier):
+		case pastSender && h.Location == tierLabel(to.Tier):
 			current = to.Chassis
 		}
-		h.Chassis, sent = current, sent || h.Translation == nil
+		h.Chassis = current
+		pastSender = pastSender || h.Translation == nil
 	}
 }
 

@@ -3,7 +3,6 @@ package analysis
 import (
 	"cmp"
 	"net/netip"
-	"slices"
 
 	"go4.org/netipx"
 
@@ -80,7 +79,10 @@ func (t *tracer) listTranslatedSources(dst host) (addrs []netip.Addr) {
 	if dst.gateway == nil && dst.frontend == "" {
 		return nil
 	}
-	for _, s := range slices.DeleteFunc(model.Services(t.graph, t.vpc), func(s *model.Service) bool { return s.Address != dst.addr }) {
+	for _, s := range model.Services(t.graph, t.vpc) {
+		if s.Address != dst.addr {
+			continue
+		}
 		for _, backend := range s.Backends {
 			addrs = append(addrs, backend.Address)
 		}

@@ -187,7 +187,8 @@ func (t *tracer) traceReply(src, dst host, request *walk) (*api.TraceReply, erro
 		if side.tier == "" || !r.Passes {
 			continue
 		}
-		if side.replyDirection == toPort && request.Target != nil && request.backends == 0 && sent.Dst == src.addr {
+		toFloatingIP := request.Target != nil && request.backends == 0
+		if side.replyDirection == toPort && toFloatingIP && sent.Dst == src.addr {
 			return &api.TraceReply{Hops: append(r.Hops, api.TraceHop{Location: routerPrefix + t.vpc, Verdict: verdictRouted,
 				Text: "the reply bypasses NAT, because the caller has no SNAT or floating IP"})}, nil
 		}

@@ -24,7 +24,8 @@ func (l *linter) checkServices(vpc string, resources []*model.Resource) {
 		for _, backend := range s.Backends {
 			tier := backend.Attachment.Tier
 			l.backendTiers[tier] = true
-			admitted, acls = admitted.Union(l.findAdmitted(admissionKey{tier, s.Tier == ""})), append(acls, l.tiers[tier].ACL)
+			admitted = admitted.Union(l.findAdmitted(admissionKey{tier: tier, public: s.Tier == ""}))
+			acls = append(acls, l.tiers[tier].ACL)
 		}
 		if s.Address.Is4() {
 			admitted = admitted.Only(traffic.IPv4)

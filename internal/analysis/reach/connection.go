@@ -84,7 +84,9 @@ func (p *Policy) findFrontendConnections(from, to *endpoint, wanted traffic.Set)
 			continue
 		}
 		connections, reason := p.connectTarget(from, t, shiftPorts(public, t.offset))
-		found, loss, unserved = append(found, connections...), cmp.Or(loss, reason), unserved.Minus(public)
+		found = append(found, connections...)
+		loss = cmp.Or(loss, reason)
+		unserved = unserved.Minus(public)
 	}
 	if !unserved.Empty() {
 		loss = fmt.Sprintf("%s does not forward %s to any attachment", to.address, unserved.Describe(commonFamilies(from, to)))
@@ -100,7 +102,7 @@ func (p *Policy) connectTarget(from *endpoint, t *target, headers traffic.Set) (
 		return nil, fmt.Sprintf("attachment %s is disabled", t.attachment)
 	case p.isExternal(from) && !p.serves(p.findGateway(from.address), t.address):
 		return nil, fmt.Sprintf("no gateway accepts traffic from %s to %s", from.address, t.address)
-	case from.tier == "":
+	case from.tier == "": // the remaining cases apply only to guests
 	case t.isFloating():
 		c.to = &endpoint{acl: t.to.acl.hairpin, dstAddrs: t.to.dstAddrs}
 		// The packets of an untranslated source may arrive, but the replies bypass the NAT.
@@ -110,6 +112,7 @@ func (p *Policy) connectTarget(from *endpoint, t *target, headers traffic.Set) (
 	case from.acl.spec.Stateless:
 		return nil, fmt.Sprintf("tier %s is stateless, so its guests cannot use %s %s", from.tier, t.resource.Kind, t.resource.Name)
 	case from.tier == t.tier && from.srcAddrs.addrs.Contains(t.private):
+		// No ACL applies to a backend that is balanced to itself.
 		self := c.restrictSources(t.to.dstAddrs.addrs, f)
 		self.from, self.to = self.from.withoutACL(), self.to.withoutACL()
 		return []connection{self, c.restrictSources(subtractAddrs(from.srcAddrs.addrs, t.to.dstAddrs.addrs), f)}, ""

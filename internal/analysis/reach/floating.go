@@ -37,12 +37,14 @@ func (p *Policy) addFloatingIPs(view model.View) error {
 			}
 		}
 	}
-	holders, snat := newHostSpace(slices.Collect(maps.Keys(nat.floating))...).addrs, mustPrefixSet(p.public.SNATPrefixes())
+	holders := newHostSpace(slices.Collect(maps.Keys(nat.floating))...).addrs
+	snat := mustPrefixSet(p.public.SNATPrefixes())
 	nat.shared, nat.translated = subtractAddrs(snat, holders), unionAddrs(snat, holders)
 	p.public.outbound = unionAddrs(p.public.outbound, holders)
 	for _, e := range slices.Concat(p.tiers, p.attachments) {
 		if e.acl.hairpin == nil && slices.ContainsFunc(p.findTargets(e), (*target).isFloating) {
-			if e.acl.hairpin = nat.rewriteACL(e.acl); e.acl.hairpin.estimateCost() > maxCost {
+			e.acl.hairpin = nat.rewriteACL(e.acl)
+			if e.acl.hairpin.estimateCost() > maxCost {
 				return &TooComplexError{e.acl.resource.ID()}
 			}
 		}
@@ -127,7 +129,8 @@ func matchFloating(before, after *Policy, by api.EndpointKind) []*endpointVersio
 			kept, removed := *v.before, *v.before
 			removed.dstAddrs.addrs = newHostSpace(moved...).addrs
 			kept.dstAddrs.addrs = subtractAddrs(kept.dstAddrs.addrs, removed.dstAddrs.addrs)
-			v.before, matched = &kept, append(matched, &endpointVersions{before: &removed})
+			v.before = &kept
+			matched = append(matched, &endpointVersions{before: &removed})
 		}
 	}
 	return matched

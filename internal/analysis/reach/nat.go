@@ -72,7 +72,8 @@ func (b *policyBuilder) addNAT(resources []*model.Resource) error {
 			routed:   mustPrefixSet(u.RoutedPrefixes()),
 			outbound: mustPrefixSet(slices.Concat(u.RoutedPrefixes(), u.SNATPrefixes())),
 		}
-		p.gateways, p.discarded = append(p.gateways, g), view.Get(model.VPCID(p.vpc)).Spec.(*model.VPCSpec).CIDRs
+		p.gateways = append(p.gateways, g)
+		p.discarded = view.Get(model.VPCID(p.vpc)).Spec.(*model.VPCSpec).CIDRs
 		if u.Spec.Type == model.GatewayPublic {
 			p.public = g
 		}

@@ -117,7 +117,9 @@ func (p *Policy) findPath(ev *evaluator, from, to *endpoint, wanted traffic.Set)
 	case from.tier == "" && to.tier == "", from.Kind == api.EndpointAttachment && from == to:
 		return api.ReachPath{}
 	}
-	return ev.addFloatingParts(ev.addRoutedParts(ev.buildPath(from, to, wanted), from, to, wanted), from, to, wanted)
+	path := ev.buildPath(from, to, wanted)
+	path = ev.addRoutedParts(path, from, to, wanted)
+	return ev.addFloatingParts(path, from, to, wanted)
 }
 
 // buildPath returns the part of the wanted traffic that is allowed between two endpoints.

@@ -97,7 +97,8 @@ func (w *walker) translateAddress(p *match.Packet, t Translation, to netip.Addr)
 		field = &p.Src
 	}
 	t.From, t.To = netip.AddrPortFrom(*field, 0), netip.AddrPortFrom(to, 0)
-	*field, w.verdict.Translations = to, append(w.verdict.Translations, t)
+	*field = to
+	w.verdict.Translations = append(w.verdict.Translations, t)
 }
 
 // leaveGateway applies SNAT and sends a packet to the external switch. A packet to one of the
@@ -129,13 +130,15 @@ func UpstreamMAC() [6]byte { return [6]byte{2, 0, 0, 0, 0, 1} }
 // balancePacket translates a packet to a backend, if it is addressed to one of the VIPs. It
 // returns false if that VIP has no backends.
 func (w *walker) balancePacket(balancers []*nbdb.LoadBalancer, p *match.Packet, onSwitch bool) bool {
-	vip, protocol := netip.AddrPortFrom(p.Dst, p.DstPort), map[uint8]string{protoTCP: "tcp", protoUDP: "udp"}[p.Proto]
+	vip := netip.AddrPortFrom(p.Dst, p.DstPort)
+	protocol := map[uint8]string{protoTCP: "tcp", protoUDP: "udp"}[p.Proto]
 	for _, row := range balancers {
 		list, found := row.Vips[vip.String()]
 		if !found || p.Frag || *cmp.Or(row.Protocol, new("tcp")) != protocol {
 			continue
 		}
-		if w.verdict.Balancer = row; list == "" {
+		w.verdict.Balancer = row
+		if list == "" {
 			return false
 		}
 		backends := strings.Split(list, ",")

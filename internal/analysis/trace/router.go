@@ -102,7 +102,8 @@ func (w *walker) sendToNextHop(in, out *routerPort, nextHop netip.Addr, p match.
 	case to == nil:
 		return api.OutcomeNoHost
 	}
-	if p.EthDst = to.lookupMAC(nextHop); w.verdict.Replied {
+	p.EthDst = to.lookupMAC(nextHop)
+	if w.verdict.Replied {
 		return w.deliverReply(out, to, p)
 	}
 	return w.receiveFromRouter(out, to, p)

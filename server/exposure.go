@@ -9,25 +9,13 @@ import (
 )
 
 func (s *Server) addExposureRoutes(routes *router) {
-	params := []*huma.Param{vpcParam()}
-	responses := responsesWith(schemaOf[api.ExposureReport](routes.doc), http.StatusOK)
-	routes.add(route{
-		method: http.MethodGet, path: "/v1/exposure", id: "exposure", tag: "analysis",
+	routes.addReport(route{
+		id:        "exposure",
 		summary:   "List what external networks can reach",
-		params:    params,
-		responses: responses,
-		problems:  problemStatuses(http.StatusNotFound, http.StatusConflict, http.StatusUnprocessableEntity),
+		params:    []*huma.Param{vpcParam()},
+		responses: responsesWith(schemaOf[api.ExposureReport](routes.doc), http.StatusOK),
 		handle:    s.handleExposure,
-	})
-	routes.add(route{
-		method: http.MethodPost, path: "/v1/exposure", id: "exposure-documents", tag: "analysis",
-		summary:   "List the exposure as if the documents were applied",
-		params:    params,
-		body:      documentsBody(),
-		responses: responses,
-		problems:  problemStatuses(bodyProblems(http.StatusNotFound, http.StatusConflict)...),
-		handle:    s.handleExposure,
-	})
+	}, "List the exposure as if the documents were applied")
 }
 
 func (s *Server) handleExposure(c *requestContext) (*response, error) {

@@ -20,24 +20,13 @@ func (s *Server) addReachRoutes(routes *router) {
 		queryParam("port", "restrict to this traffic, such as tcp/22 or icmp", stringSchema()),
 		queryParam("rules", "include the matching rules", boolSchema()),
 	}
-	responses := responsesWith(schemaOf[api.ReachReport](routes.doc), http.StatusOK)
-	routes.add(route{
-		method: http.MethodGet, path: "/v1/reach", id: "reach", tag: "analysis",
+	routes.addReport(route{
+		id:        "reach",
 		summary:   "Show which endpoints can reach each other",
 		params:    params,
-		responses: responses,
-		problems:  problemStatuses(http.StatusNotFound, http.StatusConflict, http.StatusUnprocessableEntity),
+		responses: responsesWith(schemaOf[api.ReachReport](routes.doc), http.StatusOK),
 		handle:    s.handleReach,
-	})
-	routes.add(route{
-		method: http.MethodPost, path: "/v1/reach", id: "reach-documents", tag: "analysis",
-		summary:   "Show reachability as if the documents were applied",
-		params:    params,
-		body:      documentsBody(),
-		responses: responses,
-		problems:  problemStatuses(bodyProblems(http.StatusNotFound, http.StatusConflict)...),
-		handle:    s.handleReach,
-	})
+	}, "Show reachability as if the documents were applied")
 }
 
 func (s *Server) handleReach(c *requestContext) (*response, error) {

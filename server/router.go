@@ -198,3 +198,16 @@ func pathParams(pattern string) []*huma.Param {
 	}
 	return out
 }
+
+// addReport adds an analysis at /v1/ID. GET analyzes the stored state, and POST previews documents.
+func (routes *router) addReport(get route, postSummary string) {
+	get.method, get.path, get.tag = http.MethodGet, "/v1/"+get.id, "analysis"
+	get.problems = problemStatuses(http.StatusNotFound, http.StatusConflict, http.StatusUnprocessableEntity)
+	routes.add(get)
+
+	post := get
+	post.method, post.id, post.summary = http.MethodPost, get.id+"-documents", postSummary
+	post.body = documentsBody()
+	post.problems = problemStatuses(bodyProblems(http.StatusNotFound, http.StatusConflict)...)
+	routes.add(post)
+}

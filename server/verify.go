@@ -9,25 +9,13 @@ import (
 )
 
 func (s *Server) addVerifyRoutes(routes *router) {
-	params := []*huma.Param{vpcParam()}
-	responses := responsesWith(schemaOf[api.VerifyReport](routes.doc), http.StatusOK)
-	routes.add(route{
-		method: http.MethodGet, path: "/v1/verify", id: "verify", tag: "analysis",
+	routes.addReport(route{
+		id:        "verify",
 		summary:   "Verify the stored expectations",
-		params:    params,
-		responses: responses,
-		problems:  problemStatuses(http.StatusNotFound, http.StatusConflict, http.StatusUnprocessableEntity),
+		params:    []*huma.Param{vpcParam()},
+		responses: responsesWith(schemaOf[api.VerifyReport](routes.doc), http.StatusOK),
 		handle:    s.handleVerify,
-	})
-	routes.add(route{
-		method: http.MethodPost, path: "/v1/verify", id: "verify-documents", tag: "analysis",
-		summary:   "Verify expectations as if the documents were applied",
-		params:    params,
-		body:      documentsBody(),
-		responses: responses,
-		problems:  problemStatuses(bodyProblems(http.StatusNotFound, http.StatusConflict)...),
-		handle:    s.handleVerify,
-	})
+	}, "Verify expectations as if the documents were applied")
 }
 
 func (s *Server) handleVerify(c *requestContext) (*response, error) {

@@ -40,8 +40,7 @@ func (p Principal) Authorize(before, after *model.Resource) diag.Diagnostics {
 	case model.KindAttachment:
 		needs = append(needs, nameRequirements(Operator, before, after)...)
 		if hasInternalPlug(before) || hasInternalPlug(after) {
-			needs = append(needs, requirement{field: "spec.plug.type", role: Admin,
-				action: "creating, changing or deleting an attachment with an internal plug, also through its tier or VPC,"})
+			needs = append(needs, requirement{field: "spec.plug.type", role: Admin, action: "changing an attachment with an internal plug"})
 		}
 	}
 	return p.checkRequirements(r, append(needs, operatorRequirements(before, after)...))
@@ -117,9 +116,9 @@ func offeringRequirements(granted string, before, after *model.Resource) []requi
 		n.action, n.fix = "changing or removing the offering", fmt.Sprintf("keep it set to %q", old)
 		return []requirement{n}
 	case before == nil && granted != "" && next != granted:
-		n.action, n.fix = "choosing an offering that the credential does not name", "omit the field"
+		n.action, n.fix = "choosing another offering", "omit the field"
 	case after == nil && old != "" && old != granted: // the VPC could be recreated with other limits
-		n.action = "deleting a VPC with an offering that the credential does not name"
+		n.action = fmt.Sprintf("deleting a VPC with offering %q", old)
 	default:
 		return nil
 	}
@@ -138,7 +137,7 @@ func nameRequirements(role Role, before, after *model.Resource) []requirement {
 		vpc, _, found := strings.Cut(next, separator)
 		if found && next != old && vpc != after.Scope() && dnsLabel().MatchString(vpc) {
 			needs = append(needs, requirement{field: field, role: role, vpc: vpc, fix: fmt.Sprintf("choose a name without %q", separator),
-				action: fmt.Sprintf("using %q, which has the form of another VPC's default name,", next)})
+				action: fmt.Sprintf("using the reserved name %q", next)})
 		}
 	}
 	old, next := specOf[model.AttachmentSpec](before), specOf[model.AttachmentSpec](after)

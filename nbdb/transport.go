@@ -15,9 +15,9 @@ import (
 	"github.com/cenkalti/rpc2"
 )
 
-// HoldsNUL reports whether a string in encoded JSON contains U+0000, which makes
+// ContainsNUL reports whether a string in encoded JSON contains U+0000, which makes
 // ovsdb-server close the connection.
-func HoldsNUL(data []byte) bool {
+func ContainsNUL(data []byte) bool {
 	nul := []byte(`\u0000`)
 	return bytes.Contains(data, nul) && bytes.Contains(bytes.ReplaceAll(data, []byte(`\\`), nil), nul)
 }

@@ -44,7 +44,7 @@ func (a *app) newConfirmCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		a.printOutput(change, func() { a.printer.Printf("VPC %s: change %d confirmed.\n", change.VPC, change.Number) })
+		a.printOutput(change, func() { a.printer.Printf("VPC %s: revision %d confirmed.\n", change.VPC, change.Number) })
 		return nil
 	})
 	return cmd
@@ -82,7 +82,7 @@ func (a *app) awaitConfirmations(ctx context.Context, b backend, changes []api.U
 	signal.Ignore(syscall.SIGPIPE)
 	_ = a.printer.Out.Flush()
 	for _, change := range changes {
-		a.printer.Noticef("VPC %s: change %d will be rolled back in %s unless you run: ovn-vpc confirm %s",
+		a.printer.Noticef("VPC %s: revision %d will be rolled back in %s unless you run: ovn-vpc confirm %s",
 			change.VPC, change.Number, a.flags.confirmWithin, change.VPC)
 	}
 	ctx, cancel := context.WithTimeout(ctx, a.flags.confirmWithin)
@@ -117,7 +117,7 @@ func (a *app) awaitOrRollBack(ctx context.Context, b backend, change api.Unconfi
 	if resolved, err := a.pollConfirmation(ctx, b, change); resolved {
 		return err
 	}
-	return fmt.Errorf("VPC %s: cannot roll back change %d (a server or the next command that changes the VPC will retry): %w",
+	return fmt.Errorf("VPC %s: cannot roll back revision %d (a server or the next command that changes the VPC will retry): %w",
 		change.VPC, change.Number, rollbackErr)
 }
 
@@ -136,10 +136,10 @@ func (a *app) pollConfirmation(ctx context.Context, b backend, change api.Unconf
 	case history.RolledBack(&change):
 		return true, newRolledBackError(change)
 	}
-	a.printer.Noticef("VPC %s: change %d confirmed.", change.VPC, change.Number)
+	a.printer.Noticef("VPC %s: revision %d confirmed.", change.VPC, change.Number)
 	return true, nil
 }
 
 func newRolledBackError(change api.Unconfirmed) error {
-	return fmt.Errorf("VPC %s: change %d was not confirmed and has been rolled back", change.VPC, change.Number)
+	return fmt.Errorf("VPC %s: revision %d was not confirmed and has been rolled back", change.VPC, change.Number)
 }

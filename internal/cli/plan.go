@@ -114,7 +114,7 @@ func readPlanFile(path string) (*api.Plan, error) {
 	if err != nil {
 		return nil, usageErrorf("reading the plan: %w", err)
 	}
-	if nbdb.HoldsNUL(data) {
+	if nbdb.ContainsNUL(data) {
 		return nil, usageErrorf("invalid plan file %s: contains a NUL character", path)
 	}
 	plan := &api.Plan{}

@@ -172,5 +172,5 @@ func TestRollbackDoesNotPassUnreadableRecord(t *testing.T) {
 	f.ErrorContains(err, "its record is missing")
 	f.NoError(f.cascade("Expectation v/e"))
 	_, err = f.Rollback(f.ctx, "v", api.RollbackOptions{To: 1}, api.WaitNone)
-	f.ErrorContains(err, "change 2 cannot be undone")
+	f.ErrorContains(err, "revision 2 cannot be undone")
 }

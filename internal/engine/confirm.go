@@ -50,7 +50,7 @@ func (e *Engine) checkConfirmable(ctx context.Context, u *api.Unconfirmed) error
 	if u.Expired(e.Now()) {
 		err := e.rollBackUnconfirmed(ctx, u)
 		if err == nil {
-			return &api.ConflictError{Err: fmt.Errorf("VPC %s: the confirmation is too late: change %d was rolled back", u.VPC, u.Number)}
+			return &api.ConflictError{Err: fmt.Errorf("VPC %s: the confirmation is too late: revision %d was rolled back", u.VPC, u.Number)}
 		}
 		if !hasErrorType[*api.InvalidError](err) && !hasErrorType[*api.CorruptError](err) {
 			return err
@@ -92,7 +92,7 @@ func checkAlreadyConfirmed(ctx context.Context, snap *store.Snapshot, vpc string
 func (e *Engine) rollBackUnconfirmed(ctx context.Context, u *api.Unconfirmed) error {
 	author := e.With(Options{Manager: u.Manager, OverrideExpectations: true})
 	if _, err := author.Rollback(ctx, u.VPC, api.RollbackOptions{Unconfirmed: u.Number}, api.WaitNone); err != nil {
-		return fmt.Errorf("VPC %s: cannot roll back the expired change %d: %w", u.VPC, u.Number, err)
+		return fmt.Errorf("VPC %s: cannot roll back the expired revision %d: %w", u.VPC, u.Number, err)
 	}
 	e.Log.Info("rolled back an expired change", "vpc", u.VPC, "number", u.Number, "manager", u.Manager)
 	return nil
@@ -114,7 +114,7 @@ func (op *operation) rollBackFirst(ctx context.Context, u *api.Unconfirmed) {
 	op.checkExpiry = slices.DeleteFunc(op.checkExpiry, func(vpc string) bool { return vpc == u.VPC })
 	if err := op.rollBackUnconfirmed(ctx, u); err == nil {
 		op.warnings = append(op.warnings, model.Placeholder(model.VPCID(u.VPC)).FieldWarning("",
-			fmt.Sprintf("change %d by %s was not confirmed by %s, and was rolled back first", u.Number, u.Manager,
+			fmt.Sprintf("revision %d by %s was not confirmed by %s, and was rolled back first", u.Number, u.Manager,
 				u.Until.Format(time.RFC3339)), ""))
 	} else if !hasErrorType[*api.ConflictError](err) {
 		op.Log.Warn("an expired change remains", "error", err)

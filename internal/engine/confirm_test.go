@@ -45,7 +45,7 @@ func TestUnconfirmedChangeBlocksOnlyItsStructure(t *testing.T) {
 	u := f.applyProvisional(webTier)
 	require.Equal(t, u, f.history().Unconfirmed)
 
-	const message = "change 2 by cli awaits confirmation until 2030-01-01T01:00:00Z"
+	const message = "revision 2 by cli awaits confirmation until 2030-01-01T01:00:00Z"
 	other := acl("other")
 	p := f.plan(other)
 	require.Contains(t, p.Diagnostics.String(), message)
@@ -71,14 +71,14 @@ func TestLateConfirmationRollsBack(t *testing.T) {
 	f := newFixture(t, "")
 	u := f.applyProvisional(shop + vpnGateway)
 	f.passDeadline()
-	requireError[*api.ConflictError](t, confirm(f), "too late: change 1 was rolled back")
+	requireError[*api.ConflictError](t, confirm(f), "too late: revision 1 was rolled back")
 	f.requireEmpty()
 	f.apply(shop)
 	require.True(t, f.history().RolledBack(u), "also in a new VPC of the same name")
 
 	f.applyProvisional(webTier + attachment("a", "web") + leakyACL)
 	f.passDeadline()
-	requireError[*api.ConflictError](t, confirm(f), "too late: change 2 was rolled back")
+	requireError[*api.ConflictError](t, confirm(f), "too late: revision 2 was rolled back")
 	requireError[*api.ConflictError](t, confirm(f), "the last one expired")
 	require.Equal(t, f.state(1), f.structure())
 	f.requireConsistent()

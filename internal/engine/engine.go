@@ -66,7 +66,7 @@ type Southbound interface {
 	ReadBindings(ctx context.Context, ports ...string) (map[string]ovs.Binding, error)
 	ReadProbes(ctx context.Context) (map[model.Probe]bool, error)
 	ReadChassis(ctx context.Context) ([]ovs.Chassis, error)
-	ReadBehind(ctx context.Context, nbCfg int) ([]string, error)
+	ReadLaggingChassis(ctx context.Context, nbCfg int) ([]string, error)
 }
 
 // New returns an engine for an installation.

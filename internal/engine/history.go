@@ -57,7 +57,7 @@ func loadLog(ctx context.Context, snap *store.Snapshot, vpc string) (*history.Lo
 func existingState(log *history.Log, number int) (*model.Graph, error) {
 	state, err := log.StateAt(number)
 	if err == nil && state.Get(model.VPCID(log.VPC)) == nil {
-		return nil, log.Errorf("revision %d not found: the VPC did not exist before change %d", number, number+1)
+		return nil, log.Errorf("revision %d not found: the VPC did not exist before revision %d", number, number+1)
 	}
 	return state, err
 }
@@ -96,7 +96,7 @@ func (e *Engine) rollbackOperation(vpc string, o api.RollbackOptions) *operation
 func (b *rollback) buildPlan(ctx context.Context, snap *store.Snapshot, r plan.Request) (*plan.Plan, error) {
 	pending := history.Pending(snap, b.vpc)
 	if b.Unconfirmed != 0 && (pending == nil || pending.Number != b.Unconfirmed) {
-		return nil, &api.ConflictError{Err: fmt.Errorf("VPC %s: change %d does not await confirmation", b.vpc, b.Unconfirmed)}
+		return nil, &api.ConflictError{Err: fmt.Errorf("VPC %s: revision %d does not await confirmation", b.vpc, b.Unconfirmed)}
 	}
 	log, err := loadLog(ctx, snap, b.vpc)
 	if err != nil {

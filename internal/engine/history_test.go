@@ -142,7 +142,7 @@ func TestCorruptRevisionBlocksOnlyEarlierStates(t *testing.T) {
 		`"changes":[{"action":"create","kind":"Attachment"}]`, `"changes":[{"action":"create","vpc":"lab"}]`, `"changes":[{"name":"app"}]`,
 	} {
 		f.setEntry(revision, "data", strings.TrimSuffix(data, "}")+","+member+"}")
-		require.ErrorContains(t, f.tryRollback(api.RollbackOptions{}), "change 2 cannot be undone", member)
+		require.ErrorContains(t, f.tryRollback(api.RollbackOptions{}), "revision 2 cannot be undone", member)
 	}
 	f.destroyEntry(revision)
 	f.apply(webTier)

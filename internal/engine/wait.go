@@ -63,7 +63,7 @@ func (e *Engine) Await(ctx context.Context, wait api.Wait, nbCfg int) (*api.Pend
 		return nil, nil
 	}
 	if wait == api.WaitHV && e.SB != nil {
-		pending.Chassis, err = e.SB.ReadBehind(ctx, nbCfg)
+		pending.Chassis, err = e.SB.ReadLaggingChassis(ctx, nbCfg)
 		e.logSouthboundError(err)
 	}
 	return pending, nil

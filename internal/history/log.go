@@ -76,7 +76,7 @@ func (l *Log) StateAt(number int) (*model.Graph, error) {
 	state := l.current.Clone()
 	for i, entry := range l.Entries[:undo] {
 		if err := undoEntry(state, entry, l.previous[i]); err != nil {
-			return nil, l.Errorf("revision %d is not available, because change %d cannot be undone: %s", number, entry.Number, err)
+			return nil, l.Errorf("revision %d is not available, because revision %d cannot be undone: %s", number, entry.Number, err)
 		}
 	}
 	for _, r := range model.Structure(state, l.VPC) {
@@ -93,7 +93,7 @@ func (l *Log) StateAt(number int) (*model.Graph, error) {
 // back. The deletions of Runtime resources since then are cascaded into it.
 func (l *Log) BeforePending() (*model.Graph, error) {
 	if newest := l.Newest(); newest.Number-newest.Part != l.Unconfirmed.Number && newest.To == nil {
-		return nil, l.Errorf("the unconfirmed change %d is not the newest; confirm it to keep the current state", l.Unconfirmed.Number)
+		return nil, l.Errorf("the unconfirmed revision %d is not the newest; confirm it to keep the current state", l.Unconfirmed.Number)
 	}
 	state, err := l.StateAt(l.Unconfirmed.Number - 1)
 	if err != nil {

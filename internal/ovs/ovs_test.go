@@ -84,7 +84,7 @@ func TestSouthboundResolvesChassis(t *testing.T) {
 	require.Equal(t, map[string]Binding{"a": a}, must(sb.ReadBindings(ctx, "a", "none")))
 	require.Equal(t, map[string]Binding{"b": b}, must(sb.ReadBindings(ctx, strings.Fields("b c d e f g h i")...)))
 	require.Equal(t, []Chassis{{"h1", "one", []string{"geneve"}}, {"h2", "two", []string{"vxlan"}}}, must(sb.ReadChassis(ctx)))
-	require.Equal(t, []string{"h2"}, must(sb.ReadBehind(ctx, 5)))
+	require.Equal(t, []string{"h2"}, must(sb.ReadLaggingChassis(ctx, 5)))
 	require.Equal(t, "[192.0.2.1 192.0.2.2]", fmt.Sprint(must(sb.ReadTunnelAddresses(ctx))))
 	_, chassis, err := sb.ReadRequest(ctx, "a")
 	require.NoError(t, err)

@@ -123,9 +123,9 @@ func (s Southbound) ReadTunnelAddresses(ctx context.Context) ([]netip.Addr, erro
 	return addresses, nil
 }
 
-// ReadBehind returns the sorted names of the chassis that have not yet applied
+// ReadLaggingChassis returns the sorted names of the chassis that have not yet applied
 // the changes committed with nbCfg.
-func (s Southbound) ReadBehind(ctx context.Context, nbCfg int) ([]string, error) {
+func (s Southbound) ReadLaggingChassis(ctx context.Context, nbCfg int) ([]string, error) {
 	state, err := nbdb.Read(ctx, s, nbdb.Query{Model: &chassisPrivateRow{}})
 	if err != nil {
 		return nil, err

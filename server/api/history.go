@@ -83,7 +83,7 @@ type Unconfirmed struct {
 
 // String describes the change and its deadline.
 func (u *Unconfirmed) String() string {
-	return fmt.Sprintf("change %d by %s awaits confirmation until %s", u.Number, u.Manager, u.Until.Format(time.RFC3339))
+	return fmt.Sprintf("revision %d by %s awaits confirmation until %s", u.Number, u.Manager, u.Until.Format(time.RFC3339))
 }
 
 // Expired reports whether the deadline has been reached.

@@ -39,20 +39,21 @@ type ACLDefaults struct {
 	Egress  Action `json:"egress" doc:"Action for traffic leaving the tier: allow, deny or reject. Default: allow."`
 }
 
-// Rule is one rule of an ACL. Its remote side is the union of CIDRs and Tiers,
-// or any address if both are nil. Ports are ascending and disjoint; nil means all
+// Rule is one rule of an ACL. Its remote side is the union of CIDRs, Tiers and AddressGroups,
+// or any address if all are nil. Ports are ascending and disjoint; nil means all
 // ports. A slice that is empty but not nil is invalid.
 type Rule struct {
-	Number      int            `json:"number" doc:"Evaluation order, from 1 to 2147483647 and unique in the ACL. Default: the previous rule's number plus 1, starting at 1."`
-	Action      Action         `json:"action" doc:"One of allow, deny (drop silently) or reject (drop and notify the sender). Default: allow."`
-	Direction   Direction      `json:"direction" doc:"Either ingress (entering the tier) or egress (leaving it). Default: ingress."`
-	Protocol    Protocol       `json:"protocol" doc:"One of all, tcp, udp, sctp, icmp, icmpv6, or an IP protocol number from 0 to 255. Default: all."`
-	Ports       []PortRange    `json:"ports,omitzero" minItems:"1" nullable:"false" doc:"Destination ports or ranges, such as 80 or 8000-9000. Only for tcp, udp and sctp. Default: all ports."`
-	ICMP        *ICMP          `json:"icmp,omitempty" doc:"ICMP type and code to match. Only for icmp and icmpv6. Default: all types."`
-	CIDRs       []netip.Prefix `json:"cidrs,omitzero" minItems:"1" nullable:"false" doc:"Remote prefixes: the source for ingress, the destination for egress. Default: any address, unless tiers is set."`
-	Tiers       []string       `json:"tiers,omitzero" minItems:"1" nullable:"false" doc:"Remote tiers in the same VPC. Their prefixes are matched in addition to cidrs."`
-	Log         Severity       `json:"log,omitempty" doc:"Severity at which to log matching packets: alert, warning, notice, info or debug; true means info. Default: false."`
-	Description string         `json:"description,omitempty" doc:"Free-form description: one line of at most 255 characters."`
+	Number        int            `json:"number" doc:"Evaluation order, from 1 to 2147483647 and unique in the ACL. Default: the previous rule's number plus 1, starting at 1."`
+	Action        Action         `json:"action" doc:"One of allow, deny (drop silently) or reject (drop and notify the sender). Default: allow."`
+	Direction     Direction      `json:"direction" doc:"Either ingress (entering the tier) or egress (leaving it). Default: ingress."`
+	Protocol      Protocol       `json:"protocol" doc:"One of all, tcp, udp, sctp, icmp, icmpv6, or an IP protocol number from 0 to 255. Default: all."`
+	Ports         []PortRange    `json:"ports,omitzero" minItems:"1" nullable:"false" doc:"Destination ports or ranges, such as 80 or 8000-9000. Only for tcp, udp and sctp. Default: all ports."`
+	ICMP          *ICMP          `json:"icmp,omitempty" doc:"ICMP type and code to match. Only for icmp and icmpv6. Default: all types."`
+	CIDRs         []netip.Prefix `json:"cidrs,omitzero" minItems:"1" nullable:"false" doc:"Remote prefixes: the source for ingress, the destination for egress. Default: any address, unless the rule names tiers or address groups."`
+	Tiers         []string       `json:"tiers,omitzero" minItems:"1" nullable:"false" doc:"Remote tiers in the same VPC. Their prefixes are matched in addition to cidrs."`
+	AddressGroups []string       `json:"addressGroups,omitzero" minItems:"1" nullable:"false" doc:"Remote address groups in the same VPC. Their prefixes are matched in addition to cidrs."`
+	Log           Severity       `json:"log,omitempty" doc:"Severity at which to log matching packets: alert, warning, notice, info or debug; true means info. Default: false."`
+	Description   string         `json:"description,omitempty" doc:"Free-form description: one line of at most 255 characters."`
 }
 
 // ICMP restricts a rule to an ICMP type and code. The value -1 matches any.
@@ -65,8 +66,12 @@ type ICMP struct {
 func (r Rule) Equal(other Rule) bool {
 	return r.Number == other.Number && r.Action == other.Action && r.Direction == other.Direction && r.Protocol == other.Protocol &&
 		slices.Equal(r.Ports, other.Ports) && (r.ICMP == other.ICMP || r.ICMP != nil && other.ICMP != nil && *r.ICMP == *other.ICMP) &&
-		slices.Equal(r.CIDRs, other.CIDRs) && slices.Equal(r.Tiers, other.Tiers) && r.Log == other.Log && r.Description == other.Description
+		slices.Equal(r.CIDRs, other.CIDRs) && slices.Equal(r.Tiers, other.Tiers) && slices.Equal(r.AddressGroups, other.AddressGroups) &&
+		r.Log == other.Log && r.Description == other.Description
 }
+
+// HasRemote reports whether the rule restricts the remote address.
+func (r Rule) HasRemote() bool { return len(r.CIDRs)+len(r.Tiers)+len(r.AddressGroups) > 0 }
 
 func (s *ACLSpec) setDefaults() {
 	s.Rules = []Rule{}
@@ -162,38 +167,43 @@ func (r *Rule) checkFields(c *checker, field string) {
 		c.reject(fieldpath.Key(field, "number"), fmt.Sprintf("%d is out of range", r.Number),
 			fmt.Sprintf("must be between 1 and %d", math.MaxInt32))
 	}
+	r.checkSelectors(c, field)
+	r.checkFamily(c, field)
+}
+
+// checkSelectors checks the fields that the rules of security groups have too.
+func (r *Rule) checkSelectors(c *checker, field string) {
 	if len(r.Ports) > 0 && !r.Protocol.HasPorts() {
 		c.reject(fieldpath.Key(field, "ports"), fmt.Sprintf("must not be set with protocol %s", r.Protocol),
 			"set protocol to tcp, udp or sctp, or remove the ports")
 	}
-	for _, name := range r.emptySelectors() {
-		c.reject(fieldpath.Key(field, name), "must not be empty",
-			"add a value or remove the rule; without the field, the rule would match more traffic")
-	}
+	checkSelectorNotEmpty(c, fieldpath.Key(field, "ports"), r.Ports)
 	c.checkSize(fieldpath.Key(field, "ports"), len(r.Ports), MaxRulePorts, "ports or ranges")
 	r.checkICMP(c, field)
-	r.checkFamily(c, field)
+	checkSelectorNotEmpty(c, fieldpath.Key(field, "cidrs"), r.CIDRs)
 	checkUnique(c, fieldpath.Key(field, "cidrs"), r.CIDRs)
-	checkUnique(c, fieldpath.Key(field, "tiers"), r.Tiers)
-	for i, tier := range r.Tiers {
-		c.checkRequired(fieldpath.Index(fieldpath.Key(field, "tiers"), i), tier, syntax.DNSLabel)
-	}
+	c.checkRemoteNames(fieldpath.Key(field, "tiers"), r.Tiers)
+	c.checkRemoteNames(fieldpath.Key(field, "addressGroups"), r.AddressGroups)
 	c.checkOptional(fieldpath.Key(field, "description"), r.Description, syntax.Description)
 }
 
-// emptySelectors returns the names of the selectors that are present but empty.
-func (r *Rule) emptySelectors() []string {
-	var names []string
-	if r.Ports != nil && len(r.Ports) == 0 {
-		names = append(names, "ports")
+func checkSelectorNotEmpty[T any](c *checker, field string, list []T) {
+	if list != nil && len(list) == 0 {
+		c.reject(field, "must not be empty", "add a value or remove the rule; without the field, the rule would match more traffic")
 	}
-	if r.CIDRs != nil && len(r.CIDRs) == 0 {
-		names = append(names, "cidrs")
-	}
-	if r.Tiers != nil && len(r.Tiers) == 0 {
-		names = append(names, "tiers")
-	}
-	return names
+}
+
+// checkRemoteNames checks a rule's list of tiers or groups.
+func (c *checker) checkRemoteNames(field string, names []string) {
+	checkSelectorNotEmpty(c, field, names)
+	c.checkNames(field, names, MaxRuleMatches, syntax.DNSLabel)
+}
+
+// hasUsableRemote reports whether the rule names a remote side that its protocol can match.
+func (r *Rule) hasUsableRemote() bool {
+	return len(r.Tiers)+len(r.AddressGroups) > 0 || slices.ContainsFunc(r.CIDRs, func(p netip.Prefix) bool {
+		return !r.Protocol.IsICMP() || p.Addr().Is4() == (r.Protocol == ProtoICMP)
+	})
 }
 
 func (r *Rule) checkICMP(c *checker, field string) {
@@ -219,13 +229,8 @@ func (r *Rule) checkICMP(c *checker, field string) {
 // checkFamily rejects an ICMP rule that can never match, because all of its prefixes belong to the
 // other IP family.
 func (r *Rule) checkFamily(c *checker, field string) {
-	if !r.Protocol.IsICMP() || len(r.CIDRs) == 0 || len(r.Tiers) > 0 {
+	if !allValid(r.CIDRs) || r.hasUsableRemote() {
 		return
-	}
-	for _, p := range r.CIDRs {
-		if !p.IsValid() || p.Addr().Is4() == (r.Protocol == ProtoICMP) {
-			return
-		}
 	}
 	other, family := ProtoICMPv6, IPv6
 	if r.Protocol == ProtoICMPv6 {
@@ -280,46 +285,54 @@ func Builtins(vpc string) []*Resource {
 
 func (s *ACLSpec) refs(r *Resource) (refs []Ref) {
 	for i, rule := range s.Rules {
-		for j, tier := range rule.Tiers {
-			refs = append(refs, Ref{To: r.siblingID(KindTier, tier), Field: fieldpath.Index(fieldpath.Index("spec.rules", i)+".tiers", j)})
-		}
+		field := fieldpath.Index("spec.rules", i)
+		refs = append(refs, r.refsTo(KindTier, field+".tiers", rule.Tiers)...)
+		refs = append(refs, r.refsTo(KindAddressGroup, field+".addressGroups", rule.AddressGroups)...)
 	}
 	return refs
 }
 
 func (s *ACLSpec) withoutRef(target ID) Spec {
-	if target.Kind != KindTier {
+	if target.Kind == KindVPC {
 		return nil
 	}
-	return s.replaceTier(target.Name, nil)
+	return s.replaceRemote(target, nil)
 }
 
 func (s *ACLSpec) inlineRef(target *Resource) Spec {
 	if tier, ok := target.Spec.(*TierSpec); ok {
-		return s.replaceTier(target.Metadata.Name, tier.CIDRs)
+		return s.replaceRemote(target.ID(), tier.CIDRs)
 	}
 	return s
 }
 
-// replaceTier returns a copy in which rules name prefixes instead of a tier. It
+// replaceRemote returns a copy in which rules name prefixes instead of a tier or group. It
 // omits rules that can no longer match: without a remote side they would match everything.
-func (s *ACLSpec) replaceTier(name string, prefixes []netip.Prefix) *ACLSpec {
+func (s *ACLSpec) replaceRemote(target ID, prefixes []netip.Prefix) *ACLSpec {
 	spec := *s
 	spec.Rules = []Rule{}
 	for _, rule := range s.Rules {
-		if i := slices.Index(rule.Tiers, name); i >= 0 {
-			added := slices.DeleteFunc(slices.Clone(prefixes), func(p netip.Prefix) bool { return slices.Contains(rule.CIDRs, p) })
-			rule.Tiers, rule.CIDRs = slices.Concat(rule.Tiers[:i], rule.Tiers[i+1:]), slices.Concat(rule.CIDRs, added) // nil if empty
-			canMatch := func(p netip.Prefix) bool {
-				return !rule.Protocol.IsICMP() || p.Addr().Is4() == (rule.Protocol == ProtoICMP)
-			}
-			if len(rule.Tiers) == 0 && !slices.ContainsFunc(rule.CIDRs, canMatch) {
-				continue
-			}
+		matchesAnyAddress := !rule.HasRemote()
+		rule.replaceRemote(target, prefixes)
+		if matchesAnyAddress || rule.hasUsableRemote() {
+			spec.Rules = append(spec.Rules, rule)
 		}
-		spec.Rules = append(spec.Rules, rule)
 	}
 	return &spec
+}
+
+// replaceRemote does not modify the rule's slices, which other versions of the spec share.
+func (r *Rule) replaceRemote(target ID, prefixes []netip.Prefix) {
+	switch {
+	case target.Kind == KindTier && slices.Contains(r.Tiers, target.Name):
+		r.Tiers = removeName(r.Tiers, target.Name)
+	case target.Kind == KindAddressGroup && slices.Contains(r.AddressGroups, target.Name):
+		r.AddressGroups = removeName(r.AddressGroups, target.Name)
+	default:
+		return
+	}
+	added := slices.DeleteFunc(slices.Clone(prefixes), func(p netip.Prefix) bool { return slices.Contains(r.CIDRs, p) })
+	r.CIDRs = slices.Concat(r.CIDRs, added) // nil if empty
 }
 
 func (s *ACLSpec) validateRelations(*Validator, *Resource) {}

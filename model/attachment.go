@@ -23,6 +23,7 @@ type AttachmentSpec struct {
 	MigratingTo      string           `json:"migratingTo,omitempty" doc:"Destination chassis, which may also bind the interface during a live migration. Requires chassis, and OVN 22.09 or newer."`
 	PortSecurity     bool             `json:"portSecurity" doc:"If true, the guest may use only its own MAC and IP addresses and allowedAddresses. Default: true."`
 	AllowedAddresses []AllowedAddress `json:"allowedAddresses,omitempty" doc:"Additional addresses or prefixes that port security permits. Write 'MAC ADDRESS' to permit another MAC, and fe80::/64 for RFC 7217 link-local addresses."`
+	SecurityGroups   []string         `json:"securityGroups,omitzero" minItems:"1" nullable:"false" doc:"Up to 16 security groups. The attachment passes only traffic that one of them allows. Requires port security and a stateful tier. Default: none; only the ACLs apply."`
 	Hostname         string           `json:"hostname,omitempty" doc:"Host name sent to the guest by DHCP. Default: none."`
 	Enabled          bool             `json:"enabled" doc:"If false, the interface passes no traffic. Default: true."`
 	Plug             *PlugSpec        `json:"plug,omitempty" doc:"Makes the agent on the chassis create the interface. Default: another tool, such as libvirt, creates it."`
@@ -57,6 +58,7 @@ func (s *AttachmentSpec) checkFields(c *checker) {
 	checkGuestMAC(c, "spec.mac", s.MAC)
 	s.checkAllowedMACs(c)
 	s.checkIPFamilies(c)
+	s.checkSecurityGroups(c)
 	c.checkOptional("spec.interfaceID", s.InterfaceID, checkInterfaceID)
 	c.checkOptional("spec.chassis", s.Chassis, syntax.ChassisName)
 	c.checkOptional("spec.migratingTo", s.MigratingTo, syntax.ChassisName)
@@ -113,6 +115,9 @@ func checkInterfaceID(text string) error {
 		return diag.NewError(diag.Quote(text)+" is reserved for an external network",
 			"choose an ID that is not of the form external.NAME/localnet")
 	}
+	if len(parts) == 3 && strings.HasPrefix(parts[1], "vip.") {
+		return diag.NewError(diag.Quote(text)+" is reserved for a virtual IP", "choose an ID that is not of the form VPC/vip.NAME/ADDRESS")
+	}
 	return checkPortNameNotReserved(text)
 }
 
@@ -135,7 +140,10 @@ func (s *AttachmentSpec) refs(r *Resource) []Ref {
 	if len(s.AllowedAddresses) > 0 {
 		refs = append(refs, Ref{To: VPCID(r.Metadata.VPC), Field: "metadata.vpc", Index: IndexAllowedAddresses})
 	}
-	return refs
+	if len(s.SecurityGroups) > 0 {
+		refs = append(refs, Ref{To: r.siblingID(KindTier, s.Tier), Field: "spec.tier", Index: IndexMembers, Optional: true})
+	}
+	return append(refs, r.refsTo(KindSecurityGroup, "spec.securityGroups", s.SecurityGroups)...)
 }
 
 // ConfiguresHost implements HostConfigurer: an internal plug adds host routes.
@@ -156,6 +164,9 @@ func (s *AttachmentSpec) validateRelations(v *Validator, r *Resource) {
 		return
 	}
 	tier := v.view.Get(r.siblingID(KindTier, s.Tier))
+	if tier != nil && len(s.SecurityGroups) > 0 {
+		validateMemberTier(v, r, tier)
+	}
 	if isValid(tier, "spec.dhcp") {
 		if s.Plug != nil && s.Plug.Configure == PlugDHCP && !tier.Spec.(*TierSpec).DHCP.Enabled {
 			v.rejectEither(

@@ -118,6 +118,13 @@ func (g gatewayValidator) checkNetworkOverlaps() {
 			reject(p, fieldRef{route, "spec.destination"})
 		}
 	}
+	for _, link := range PeerLinks(g.view, g.vpc.Scope()) {
+		for _, p := range link.Remote.Prefixes {
+			if isInput(g.network) && slices.ContainsFunc(g.Network.CIDRs, p.Overlaps) { // otherwise the peering reports it
+				reject(p, fieldRef{link.Local.Peering, "spec.peer"})
+			}
+		}
+	}
 	for _, other := range Uplinks(g.view, g.vpc.Scope()) {
 		for i, route := range other.Spec.Routes {
 			if iputil.CoveredBy(route.Destination, g.Network.CIDRs) {

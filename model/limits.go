@@ -40,32 +40,26 @@ const (
 	portsPerQuotaRule = 32
 )
 
-// prefixCount returns the number of prefixes that the rule names, directly or
-// through tiers, and at least 1. An unknown tier counts as one prefix.
-func (r *Rule) prefixCount(tierPrefixes map[string]int) int {
+// countPrefixes returns the number of prefixes that a rule of the ACL names, directly or through
+// tiers and address groups, and at least 1. An unknown or empty resource counts as one prefix.
+func (r *Rule) countPrefixes(v View, acl *Resource) int {
 	count := len(r.CIDRs)
-	for _, tier := range r.Tiers {
-		count += max(tierPrefixes[tier], 1)
+	for _, name := range r.Tiers {
+		count += max(len(prefixesOf(v.Get(acl.siblingID(KindTier, name)))), 1)
+	}
+	for _, name := range r.AddressGroups {
+		count += max(len(prefixesOf(v.Get(acl.siblingID(KindAddressGroup, name)))), 1)
 	}
 	return max(count, 1)
 }
 
-// portCount returns the number of port matches in the rule, at least 1.
-func (r *Rule) portCount() int {
+// countPortMatches returns the number of matches for a rule's ports, at least 1.
+func countPortMatches(ranges []PortRange) int {
 	count := 0
-	for _, ports := range r.Ports {
+	for _, ports := range ranges {
 		count += min(int(ports.Last)-int(ports.First)+1, PortRangeMatches)
 	}
 	return max(count, 1)
-}
-
-// prefixCounts returns the number of prefixes of each tier, by name.
-func prefixCounts(tiers []*Resource) map[string]int {
-	counts := make(map[string]int, len(tiers))
-	for _, tier := range tiers {
-		counts[tier.Metadata.Name] = len(tier.Spec.(*TierSpec).CIDRs)
-	}
-	return counts
 }
 
 func totalPrefixes(tiers []*Resource) int {
@@ -93,27 +87,27 @@ func (v *Validator) checkVPCSize(vpc string) {
 	if tier := v.lastInput(vpc, KindTier); tier != nil {
 		v.checkTotal(tier, totalPrefixes(List(v.view, vpc, KindTier)), MaxVPCTierPrefixes, "tier prefixes")
 	}
-	if changed := v.lastInput(vpc, KindACL, KindTier); changed != nil {
-		v.diags = append(v.diags, checkMatchLimits(changed, List(v.view, vpc, KindTier), List(v.view, vpc, KindACL))...)
+	if changed := v.lastInput(vpc, KindACL, KindAddressGroup, KindTier); changed != nil {
+		v.diags = append(v.diags, checkMatchLimits(v.view, changed)...)
 	}
 }
 
 // checkMatchLimits checks all tiers and ACLs of one VPC against MaxRuleMatches and
 // MaxVPCMatches. Errors about stored resources are reported on changed.
-func checkMatchLimits(changed *Resource, tiers, acls []*Resource) diag.Diagnostics {
-	tierPrefixes, users := prefixCounts(tiers), map[string]int{}
+func checkMatchLimits(v View, changed *Resource) diag.Diagnostics {
+	tiers, users := List(v, changed.Scope(), KindTier), map[string]int{}
 	for _, tier := range tiers {
 		users[tier.Spec.(*TierSpec).ACL]++
 	}
 	var diags diag.Diagnostics
 	total, gateways := 0, totalPrefixes(tiers)
-	for _, acl := range acls {
+	for _, acl := range List(v, changed.Scope(), KindACL) {
 		spec := acl.Spec.(*ACLSpec)
 		if spec.Stateless {
 			total += gatewayMatches * gateways * users[acl.Metadata.Name]
 		}
 		for i, rule := range spec.Rules {
-			prefixes, ports := rule.prefixCount(tierPrefixes), rule.portCount()
+			prefixes, ports := rule.countPrefixes(v, acl), countPortMatches(rule.Ports)
 			if prefixes*ports <= MaxRuleMatches {
 				total += prefixes * ports * max(users[acl.Metadata.Name], 1)
 				continue

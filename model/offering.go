@@ -106,7 +106,7 @@ func (v *Validator) checkQuotas(name string) {
 			func() int { return v.view.Count(vpc.ID(), IndexOf(kind)) }, vpc.ID().String() + " would have %d " + kind.Noun() + "s"})
 	}
 	v.checkQuota(offering, quota{ruleLimitField, cmp.Or(v.ruleUsageCause(name), joining),
-		func() int { return ruleUsage(List(v.view, name, KindTier), List(v.view, name, KindACL)) },
+		func() int { return ruleUsage(v.view, name) },
 		vpc.ID().String() + " would have %d ACL rules (counting prefixes and long port lists)"})
 }
 
@@ -135,18 +135,18 @@ func (v *Validator) ruleUsageCause(vpc string) fieldRef {
 	if acl := v.lastInput(vpc, KindACL); acl != nil {
 		return fieldRef{acl, "spec.rules"}
 	}
-	if tier := v.lastInput(vpc, KindTier); tier != nil {
-		return fieldRef{tier, "spec.cidrs"}
+	if r := v.lastInput(vpc, KindAddressGroup, KindTier); r != nil {
+		return fieldRef{r, "spec.cidrs"}
 	}
 	return fieldRef{}
 }
 
 // ruleUsage returns how much of the rule quota the ACLs use.
-func ruleUsage(tiers, acls []*Resource) int {
-	used, tierPrefixes := 0, prefixCounts(tiers)
-	for _, acl := range acls {
+func ruleUsage(v View, vpc string) int {
+	used := 0
+	for _, acl := range List(v, vpc, KindACL) {
 		for _, rule := range acl.Spec.(*ACLSpec).Rules {
-			used += rule.prefixCount(tierPrefixes) * ((rule.portCount() + portsPerQuotaRule - 1) / portsPerQuotaRule)
+			used += rule.countPrefixes(v, acl) * ((countPortMatches(rule.Ports) + portsPerQuotaRule - 1) / portsPerQuotaRule)
 		}
 	}
 	return used

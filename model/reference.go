@@ -3,6 +3,8 @@ package model
 import (
 	"reflect"
 	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/model/internal/fieldpath"
 )
 
 // Index selects some of the resources that refer to a resource.
@@ -25,6 +27,8 @@ type Ref struct {
 	Optional bool
 	// Weak is set if deleting the target removes the reference instead of being rejected. The spec must be a detacher.
 	Weak bool
+	// AffectsTarget is set if the target's rows depend on the referrer.
+	AffectsTarget bool
 	// ShadowedBy makes the reference inactive while that resource exists.
 	ShadowedBy ID
 }
@@ -58,6 +62,14 @@ func (r *Resource) MissingRef(v View) (ID, bool) {
 // siblingID returns the ID of another resource in r's VPC.
 func (r *Resource) siblingID(kind Kind, name string) ID {
 	return ID{Kind: kind, VPC: r.Metadata.VPC, Name: name}
+}
+
+// refsTo returns the references in a field that lists other resources of r's VPC.
+func (r *Resource) refsTo(kind Kind, field string, names []string) (refs []Ref) {
+	for i, name := range names {
+		refs = append(refs, Ref{To: r.siblingID(kind, name), Field: fieldpath.Index(field, i)})
+	}
+	return refs
 }
 
 // Users returns the resources that refer to id. They prevent its deletion, unless RefersWeakly is true.
@@ -152,12 +164,30 @@ type dependencyFilter interface {
 	affectsReferrers(old Spec) bool
 }
 
-// Dependents returns the referrers whose validity or rows may change with an
-// update. It may omit members of the Structure that the resource belongs to.
+// Dependents returns the resources whose validity or rows may change with a resource. before is nil
+// for a creation, and after for a deletion. The result may omit members of the Structure that the
+// resource belongs to, and has no resources of the AffectedVPCs.
 func Dependents(v View, before, after *Resource) []*Resource {
+	dependents := slices.Concat(listAffectedTargets(v, before), listAffectedTargets(v, after))
+	if before == nil || after == nil {
+		return dependents
+	}
 	filter, ok := after.Spec.(dependencyFilter)
 	if ok && !filter.affectsReferrers(before.Spec) || reflect.DeepEqual(before.Spec, after.Spec) {
 		return nil
 	}
-	return v.Referrers(after.ID(), IndexAll)
+	return append(dependents, v.Referrers(after.ID(), IndexAll)...)
+}
+
+// listAffectedTargets returns the existing targets of the references with AffectsTarget. r may be nil.
+func listAffectedTargets(v View, r *Resource) (targets []*Resource) {
+	if r == nil {
+		return nil
+	}
+	for _, ref := range r.Refs() {
+		if ref.AffectsTarget && v.Get(ref.To) != nil {
+			targets = append(targets, v.Get(ref.To))
+		}
+	}
+	return targets
 }

@@ -25,6 +25,11 @@ const (
 	KindFloatingIP      Kind = "FloatingIP"
 	KindPortForward     Kind = "PortForward"
 	KindLoadBalancer    Kind = "LoadBalancer"
+
+	KindAddressGroup  Kind = "AddressGroup"
+	KindSecurityGroup Kind = "SecurityGroup"
+	KindVirtualIP     Kind = "VirtualIP"
+	KindPeering       Kind = "Peering"
 )
 
 // registry lists the kinds in the order in which resources are sorted, exported and allocated.
@@ -36,14 +41,26 @@ var registry = sync.OnceValue(func() []KindInfo {
 			Global: true, Lifecycle: Shared, Strict: true, NewSpec: newSpec[ExternalNetworkSpec], NewStatus: newStatus[ExternalNetworkStatus]},
 		{Kind: KindVPC, Plural: "vpcs", Path: "vpcs", NamePrefix: "v",
 			Global: true, Lifecycle: Versioned, NewSpec: newSpec[VPCSpec], NewStatus: newStatus[VPCStatus]},
+		{Kind: KindAddressGroup, Plural: "addressgroups", Path: "addressgroups", NamePrefix: "ag", Aliases: []string{"ag", "ags"},
+			maxPerVPC: MaxAddressGroups, Lifecycle: Versioned, AffectsTraffic: true, Strict: true,
+			NewSpec: newSpec[AddressGroupSpec], NewStatus: newStatus[AddressGroupStatus]},
 		{Kind: KindACL, Plural: "acls", Path: "acls", NamePrefix: "l", maxPerVPC: MaxACLs,
 			Lifecycle: Versioned, AffectsTraffic: true, Strict: true, NewSpec: newSpec[ACLSpec], NewStatus: newStatus[ACLStatus]},
 		{Kind: KindTier, Plural: "tiers", Path: "tiers", NamePrefix: "t", maxPerVPC: MaxTiers,
 			Lifecycle: Versioned, AffectsTraffic: true, NewSpec: newSpec[TierSpec], NewStatus: newStatus[TierStatus]},
+		{Kind: KindSecurityGroup, Plural: "securitygroups", Path: "securitygroups", NamePrefix: "sg", Aliases: []string{"sg", "sgs"},
+			maxPerVPC: MaxSecurityGroups, Lifecycle: Versioned, AffectsTraffic: true, Strict: true,
+			NewSpec: newSpec[SecurityGroupSpec], NewStatus: newStatus[SecurityGroupStatus]},
 		{Kind: KindAttachment, Plural: "attachments", Path: "attachments", NamePrefix: "a",
 			Lifecycle: Runtime, AffectsTraffic: true, NewSpec: newSpec[AttachmentSpec], NewStatus: newStatus[AttachmentStatus]},
+		{Kind: KindVirtualIP, Plural: "virtualips", Path: "virtualips", NamePrefix: "vip", Aliases: []string{"vip", "vips"},
+			maxPerVPC: MaxVirtualIPs, Lifecycle: Versioned, AffectsTraffic: true, Strict: true,
+			NewSpec: newSpec[VirtualIPSpec], NewStatus: newStatus[VirtualIPStatus]},
 		{Kind: KindRoute, Plural: "routes", Path: "routes", NamePrefix: "r", maxPerVPC: MaxRoutes,
 			Lifecycle: Versioned, AffectsTraffic: true, Strict: true, NewSpec: newSpec[RouteSpec]},
+		{Kind: KindPeering, Plural: "peerings", Path: "peerings", NamePrefix: "peer",
+			maxPerVPC: MaxPeerings, Lifecycle: Versioned, AffectsTraffic: true, Strict: true,
+			NewSpec: newSpec[PeeringSpec], NewStatus: newStatus[PeeringStatus]},
 		{Kind: KindGateway, Plural: "gateways", Path: "gateways", NamePrefix: "g", Aliases: []string{"gw", "gws"},
 			maxPerVPC: MaxGateways, Lifecycle: Versioned, AffectsTraffic: true, Strict: true,
 			NewSpec: newSpec[GatewaySpec], NewStatus: newStatus[GatewayStatus]},
@@ -63,21 +80,26 @@ var registry = sync.OnceValue(func() []KindInfo {
 
 // Limits are the quotas of an offering. A nil limit means unlimited.
 type Limits struct {
-	VPCs          *int `json:"vpcs,omitempty" doc:"Maximum number of VPCs that use the offering. Default: no quota."`
-	Tiers         *int `json:"tiers,omitempty" doc:"Maximum number of tiers per VPC. Default: no quota."`
-	Attachments   *int `json:"attachments,omitempty" doc:"Maximum number of attachments per VPC. Default: no quota."`
-	Routes        *int `json:"routes,omitempty" doc:"Maximum number of routes per VPC. Default: no quota."`
-	Gateways      *int `json:"gateways,omitempty" doc:"Maximum number of gateways per VPC. Default: no quota."`
-	FloatingIPs   *int `json:"floatingIPs,omitempty" doc:"Maximum number of floating IPs per VPC. Default: no quota."`
-	PortForwards  *int `json:"portForwards,omitempty" doc:"Maximum number of port forwards per VPC. Default: no quota."`
-	LoadBalancers *int `json:"loadBalancers,omitempty" doc:"Maximum number of load balancers per VPC. Default: no quota."`
-	ACLRules      *int `json:"aclRules,omitempty" doc:"Maximum number of ACL rules per VPC. A rule counts once per prefix in its cidrs and tiers, and more if it has many ports. Default: no quota."`
+	VPCs           *int `json:"vpcs,omitempty" doc:"Maximum number of VPCs that use the offering. Default: no quota."`
+	Tiers          *int `json:"tiers,omitempty" doc:"Maximum number of tiers per VPC. Default: no quota."`
+	Attachments    *int `json:"attachments,omitempty" doc:"Maximum number of attachments per VPC. Default: no quota."`
+	Routes         *int `json:"routes,omitempty" doc:"Maximum number of routes per VPC. Default: no quota."`
+	Gateways       *int `json:"gateways,omitempty" doc:"Maximum number of gateways per VPC. Default: no quota."`
+	FloatingIPs    *int `json:"floatingIPs,omitempty" doc:"Maximum number of floating IPs per VPC. Default: no quota."`
+	PortForwards   *int `json:"portForwards,omitempty" doc:"Maximum number of port forwards per VPC. Default: no quota."`
+	LoadBalancers  *int `json:"loadBalancers,omitempty" doc:"Maximum number of load balancers per VPC. Default: no quota."`
+	SecurityGroups *int `json:"securityGroups,omitempty" doc:"Maximum number of security groups per VPC. Default: no quota."`
+	AddressGroups  *int `json:"addressGroups,omitempty" doc:"Maximum number of address groups per VPC. Default: no quota."`
+	VirtualIPs     *int `json:"virtualIPs,omitempty" doc:"Maximum number of virtual IPs per VPC. Default: no quota."`
+	Peerings       *int `json:"peerings,omitempty" doc:"Maximum number of peerings per VPC. Default: no quota."`
+	ACLRules       *int `json:"aclRules,omitempty" doc:"Maximum number of ACL rules per VPC. A rule counts once per prefix in its cidrs, tiers and addressGroups, and more if it has many ports. Default: no quota."`
 }
 
 // byKind returns the limits on the number of resources. Each is named like its kind's plural.
 func (l Limits) byKind() map[Kind]*int {
 	return map[Kind]*int{KindVPC: l.VPCs, KindTier: l.Tiers, KindAttachment: l.Attachments, KindRoute: l.Routes,
-		KindGateway: l.Gateways, KindFloatingIP: l.FloatingIPs, KindPortForward: l.PortForwards, KindLoadBalancer: l.LoadBalancers}
+		KindGateway: l.Gateways, KindFloatingIP: l.FloatingIPs, KindPortForward: l.PortForwards, KindLoadBalancer: l.LoadBalancers,
+		KindSecurityGroup: l.SecurityGroups, KindAddressGroup: l.AddressGroups, KindVirtualIP: l.VirtualIPs, KindPeering: l.Peerings}
 }
 
 // Lifecycle determines how changes to a kind are ordered and recorded.

@@ -161,6 +161,7 @@ type OVNState struct {
 	HasBinding       bool
 	Chassis          string // the chassis that has claimed the port
 	RequestedChassis string // empty unless the requested chassis is registered
+	VirtualParent    string // the port that holds a virtual port's address
 	// Probes reports whether each probe succeeds. It omits those that have no result yet.
 	Probes map[Probe]bool
 }

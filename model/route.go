@@ -26,28 +26,45 @@ type RouteSpec struct {
 	Blackhole   bool         `json:"blackhole,omitempty" doc:"If true, the traffic is dropped. Cannot be combined with nextHops. Default: false."`
 }
 
-// NextHop is a guest that forwards a route's traffic.
+// NextHop names the guest that forwards a route's traffic. Exactly one field is set.
 type NextHop struct {
-	Attachment string `json:"attachment" doc:"Name of the attachment to forward to. With port security, its allowedAddresses must cover the destination. Required."`
+	Attachment string `json:"attachment,omitempty" doc:"Name of the attachment to forward to. With port security, its allowedAddresses must cover the destination."`
+	VirtualIP  string `json:"virtualIP,omitempty" doc:"Name of a VirtualIP to forward to instead, for failover. The allowedAddresses of all its attachments must cover the destination."`
+}
+
+// ID returns the resource that the next hop names in a VPC.
+func (h NextHop) ID(vpc string) ID {
+	if h.VirtualIP != "" {
+		return ID{KindVirtualIP, vpc, h.VirtualIP}
+	}
+	return ID{KindAttachment, vpc, h.Attachment}
 }
 
 // String returns the name of the next hop.
-func (h NextHop) String() string { return h.Attachment }
+func (h NextHop) String() string { return h.ID("").Name }
 
 // SyntaxHint returns the fix to suggest if a next hop is not written as a mapping.
 func (NextHop) SyntaxHint() string {
-	return "use {attachment: NAME}; a next hop is an attachment, not an IP address"
+	return "use {attachment: NAME} or {virtualIP: NAME}; a next hop is a resource, not an IP address"
 }
 
-// NextHopAddress returns the attachment's first address in the destination's
+// NextHopAddress returns the first address of an attachment or virtual IP in the destination's
 // family. The result is invalid if there is none.
-func (s *RouteSpec) NextHopAddress(attachment *AttachmentSpec) netip.Addr {
-	return s.family().findFirst(attachment.Addresses)
+func (s *RouteSpec) NextHopAddress(hop Spec) netip.Addr {
+	if vip, ok := hop.(*VirtualIPSpec); ok {
+		return s.family().findFirst(vip.Addresses)
+	}
+	return s.family().findFirst(hop.(*AttachmentSpec).Addresses)
 }
 
 func (s *RouteSpec) family() IPFamily { return familyOf(s.Destination.Addr()) }
 
-func nextHopField(i int) string { return fieldpath.Index("spec.nextHops", i) + ".attachment" }
+func (s *RouteSpec) nextHopField(i int) string {
+	if s.NextHops[i].VirtualIP != "" {
+		return fieldpath.Index("spec.nextHops", i) + ".virtualIP"
+	}
+	return fieldpath.Index("spec.nextHops", i) + ".attachment"
+}
 
 func (s *RouteSpec) setDefaults()        {}
 func (s *RouteSpec) normalize(*Resource) {}
@@ -63,7 +80,10 @@ func (s *RouteSpec) checkFields(c *checker) {
 	c.checkSize("spec.nextHops", len(s.NextHops), MaxNextHops, "next hops")
 	checkUnique(c, "spec.nextHops", s.NextHops)
 	for i, hop := range s.NextHops {
-		c.checkRequired(nextHopField(i), hop.Attachment, syntax.DNSLabel)
+		c.checkRequired(s.nextHopField(i), hop.String(), syntax.DNSLabel)
+		if hop.Attachment != "" && hop.VirtualIP != "" {
+			c.reject(s.nextHopField(i), "cannot be combined with attachment", "remove one of them, or list two next hops")
+		}
 	}
 }
 
@@ -79,18 +99,18 @@ func (c *checker) checkDestination(field string, destination netip.Prefix) {
 
 func (s *RouteSpec) refs(r *Resource) (refs []Ref) {
 	for i, hop := range s.NextHops {
-		refs = append(refs, Ref{To: r.siblingID(KindAttachment, hop.Attachment), Field: nextHopField(i)})
+		refs = append(refs, Ref{To: hop.ID(r.Scope()), Field: s.nextHopField(i)})
 	}
 	return refs
 }
 
 // withoutRef lets an ECMP route outlive all but its last next hop.
 func (s *RouteSpec) withoutRef(target ID) Spec {
-	if target.Kind != KindAttachment || len(s.NextHops) < 2 {
+	if target.Kind == KindVPC || len(s.NextHops) < 2 {
 		return nil
 	}
 	spec := *s
-	spec.NextHops = slices.DeleteFunc(slices.Clone(s.NextHops), func(h NextHop) bool { return h.Attachment == target.Name })
+	spec.NextHops = slices.DeleteFunc(slices.Clone(s.NextHops), func(h NextHop) bool { return h.ID(target.VPC) == target })
 	return &spec
 }
 
@@ -113,9 +133,18 @@ func (s *RouteSpec) validateRelations(v *Validator, r *Resource) {
 	}
 	hopsInTier := map[string]int{}
 	for _, ref := range s.refs(r) {
-		if hop := v.view.Get(ref.To); isValid(r, ref.Field) && isValid(hop, "spec") {
-			s.validateNextHop(v, fieldRef{r, ref.Field}, hop)
-			hopsInTier[hop.Spec.(*AttachmentSpec).Tier]++
+		at, hop := fieldRef{r, ref.Field}, v.view.Get(ref.To)
+		if !isValid(r, ref.Field) || !isValid(hop, "spec") {
+			continue
+		}
+		switch spec := hop.Spec.(type) {
+		case *AttachmentSpec:
+			requireAddress(v, at, hop, s.family())
+			s.validateAllowedAddresses(v, at, hop)
+			hopsInTier[spec.Tier]++
+		case *VirtualIPSpec:
+			s.validateVirtualNextHop(v, at, hop)
+			hopsInTier[spec.Tier] += len(spec.Attachments)
 		}
 	}
 	// Counting a tier's attachments conflicts with concurrent writers, so stored routes skip it.
@@ -139,9 +168,26 @@ func (s *RouteSpec) validateDestination(v *Validator, r *Resource) {
 	}
 }
 
-func (s *RouteSpec) validateNextHop(v *Validator, at fieldRef, hop *Resource) {
+func (s *RouteSpec) validateVirtualNextHop(v *Validator, at fieldRef, vip *Resource) {
+	spec := vip.Spec.(*VirtualIPSpec)
+	if spec.isAllocated() && !s.NextHopAddress(spec).IsValid() {
+		v.rejectFirstInput(fmt.Sprintf("%s, a next hop of %s, has no %s address", vip.ID(), at.r.ID(), s.family()),
+			"add an address of that family to the virtual IP, or use another next hop", at, fieldRef{vip, "spec.addresses"})
+	}
+	for _, ref := range vip.refsTo(KindAttachment, "spec.attachments", spec.Attachments) {
+		cause := at
+		if !isInput(at.r) && isInput(vip) {
+			cause = fieldRef{vip, ref.Field}
+		}
+		if attachment := v.view.Get(ref.To); isValid(attachment, "spec") {
+			s.validateAllowedAddresses(v, cause, attachment)
+		}
+	}
+}
+
+// validateAllowedAddresses checks that port security lets an attachment forward the route's traffic.
+func (s *RouteSpec) validateAllowedAddresses(v *Validator, at fieldRef, hop *Resource) {
 	spec := hop.Spec.(*AttachmentSpec)
-	requireAddress(v, at, hop, s.family())
 	var allowed netipx.IPSetBuilder
 	for _, p := range spec.AllowedPrefixes() {
 		allowed.AddPrefix(p)

@@ -94,10 +94,12 @@ func (s *TierSpec) refs(r *Resource) []Ref {
 func (s *TierSpec) affectsReferrers(old Spec) bool {
 	previous := *old.(*TierSpec)
 	previous.ACL, previous.Reserved, previous.DHCP.LeaseTime = s.ACL, s.Reserved, s.DHCP.LeaseTime
+	previous.DHCP.Guard = s.DHCP.Guard
 	return !reflect.DeepEqual(&previous, s)
 }
 
 func (s *TierSpec) validateRelations(v *Validator, r *Resource) {
+	validateStatelessTier(v, r)
 	if !isInput(r) {
 		return
 	}

@@ -98,6 +98,9 @@ func (u *Uplink) RemoteAddresses() *netipx.IPSet {
 	for _, route := range List(u.view, u.Gateway.Scope(), KindRoute) {
 		all = append(all, route.Spec.(*RouteSpec).Destination)
 	}
+	for _, link := range PeerLinks(u.view, u.Gateway.Scope()) {
+		all = append(all, link.Remote.Prefixes...)
+	}
 	slices.SortFunc(all, func(a, b netip.Prefix) int { return cmp.Compare(a.Bits(), b.Bits()) })
 	var b netipx.IPSetBuilder
 	for _, p := range all {

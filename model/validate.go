@@ -69,6 +69,7 @@ func (v *Validator) Validate(desired View, resources []*Resource) diag.Diagnosti
 			v.checkTierOverlaps(vpc)
 			v.checkVPCSize(vpc)
 			v.checkServiceLimits(vpc)
+			v.checkGroupLimits(vpc)
 		}
 	}
 	v.diags.Sort()

@@ -135,3 +135,9 @@ func (s *VPCSpec) status(r *Resource, v View, _ OVNState) any {
 	return &VPCStatus{Tiers: count(KindTier), ACLs: count(KindACL), Attachments: count(KindAttachment),
 		Expectations: count(KindExpectation)}
 }
+
+// DiscardsUnusedAddresses reports whether a VPC's router has a discard route for each of the VPC's
+// prefixes. Packets to addresses in no tier would otherwise follow a default route.
+func DiscardsUnusedAddresses(v View, vpc string) bool {
+	return v.Count(VPCID(vpc), IndexOf(KindGateway)) > 0 || HasPeerings(v, vpc)
+}

@@ -12,6 +12,7 @@ var models = []Row{
 	&NAT{},
 	&LogicalSwitch{},
 	&PortGroup{},
+	&AddressSet{},
 	&ACL{},
 	&DHCPOptions{},
 	&LogicalSwitchPort{},

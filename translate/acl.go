@@ -1,7 +1,6 @@
 package translate
 
 import (
-	"net/netip"
 	"slices"
 	"strconv"
 
@@ -73,16 +72,10 @@ const logRate = 100
 // ports keeps them alive while no switch refers to them.
 func (b *builder) addACL(name string, spec *model.ACLSpec) {
 	vpc := b.resource.Scope()
-	group := &nbdb.PortGroup{
-		UUID:        PortGroupUUID(b.owner, vpc, name),
-		Name:        PortGroupName(vpc, name),
-		ExternalIDs: b.ownerLabels(aclKey(vpc, name)),
-	}
-	b.addRow(group)
+	rows := b.buildACLRows(vpc, name, spec)
+	b.addPortGroupACLs(rows, b.addPortGroup(portGroup{PortGroupName(vpc, name), aclKey(vpc, name)}))
 	var uuids []string
-	for _, r := range b.buildACLRows(vpc, name, spec) {
-		b.addRow(r)
-		b.addEdge(nbdb.PortGroupTable, group.UUID, "acls", r.UUID)
+	for _, r := range rows {
 		uuids = append(uuids, r.UUID)
 	}
 	b.aclUUIDs[model.ID{VPC: vpc, Name: name}] = uuids
@@ -125,18 +118,18 @@ func (b *builder) aclRowUUIDs(name string, spec *model.ACLSpec) []string {
 // buildACLRows returns the rows of the rules, followed by those of the defaults.
 func (b *builder) buildACLRows(vpc, name string, spec *model.ACLSpec) []*nbdb.ACL {
 	var rows []*nbdb.ACL
-	ranks := rankRules(spec.Rules)
-	for i, rule := range spec.Rules {
-		rows = append(rows, b.buildRuleRows(vpc, name, rule, prioRules-ranks[i], ovnAction(rule.Action, spec.Stateless))...)
-	}
-	for _, d := range []model.Direction{model.Ingress, model.Egress} {
-		action := spec.Defaults.Ingress
-		if d == model.Egress {
-			action = spec.Defaults.Egress
+	for i, rule := range spec.ResolveRules(b.view, vpc) {
+		priority := prioRules - i
+		switch {
+		case rule.Number == 0:
+			priority = prioDefault
+		case len(spec.Rules) > numRulePriorities: // model.MaxRules ensures that one direction fits
+			priority = prioRules - rule.Rank
 		}
-		direction := ovnDirection(d)
-		rows = append(rows, b.newACLRow(aclDefaultKey(vpc, name, d), direction, prioDefault,
-			match.And(matchRouted(direction), match.Is(match.IP)), ovnAction(action, spec.Stateless)))
+		routed := matchRouted(ovnDirection(rule.Direction))
+		ruleRows := b.buildRuleRows(aclRuleKey(vpc, name, rule), priority, routed, rule, ovnAction(rule.Action, spec.Stateless))
+		b.applyLogging(ruleRows, name, rule)
+		rows = append(rows, ruleRows...)
 	}
 	if b.tracksInTier(spec) {
 		applyAfterLoadBalancing(rows...)
@@ -144,37 +137,45 @@ func (b *builder) buildACLRows(vpc, name string, spec *model.ACLSpec) []*nbdb.AC
 	return rows
 }
 
-// buildRuleRows returns the zero, one or two ACL rows that implement a rule.
-func (b *builder) buildRuleRows(vpc, name string, rule model.Rule, priority int, action string) []*nbdb.ACL {
-	var rows []*nbdb.ACL
-	for _, m := range buildRuleMatches(rule, b.tierPrefixes(rule.Tiers)) {
-		row := b.newACLRow(aclRuleKey(vpc, name, rule, m.family), ovnDirection(rule.Direction), priority, m.match, action)
-		if rule.Log != "" {
-			row.Log, row.Meter = true, new(logMeterName(vpc, name))
-			row.Severity = new(string(rule.Log))
-			if row.Action == actionTracked {
-				row.Label = ACLLabel(row.UUID)
-			}
-		}
-		rows = append(rows, row)
+// buildRuleRows returns the ACL rows that apply a rule to the packets in scope.
+//
+// A rule with remote addresses of both families is split by family if it has ports or groups, which
+// saves OpenFlow flows. A rule that cannot match, such as ICMPv4 from an IPv6-only tier, has no rows.
+func (b *builder) buildRuleRows(key string, priority int, scope match.Expr, rule model.ResolvedRule, action string) []*nbdb.ACL {
+	protocol := matchProtocol(rule)
+	if rule.Protocol == model.ProtoAll && len(rule.Remotes) > 0 {
+		protocol = match.And() // the address implies IP
 	}
-	return rows
+	newRow := func(key string, remote match.Expr) *nbdb.ACL {
+		return b.newACLRow(key, ovnDirection(rule.Direction), priority, match.And(scope, remote, protocol), action)
+	}
+	families := rule.Families()
+	switch len(families) {
+	case 0:
+		return nil
+	case 1:
+		return []*nbdb.ACL{newRow(key, matchRemote(rule.Selector, families[0]))}
+	}
+	v4, v6 := matchRemote(rule.Selector, model.IPv4), matchRemote(rule.Selector, model.IPv6)
+	if len(rule.Remotes) > 0 && len(rule.Ports) > 0 || rule.HasGroups() {
+		return []*nbdb.ACL{newRow(key+"/ipv4", v4), newRow(key+"/ipv6", v6)}
+	}
+	return []*nbdb.ACL{newRow(key, match.Or(v4, v6))}
 }
 
-// rankRules returns each rule's offset from the highest rule priority, which is normally its index.
-// If there are more rules than priorities, each direction is ranked separately; model.MaxRules
-// ensures that one direction fits.
-func rankRules(rules []model.Rule) []int {
-	ranks := make([]int, len(rules))
-	next := map[model.Direction]int{}
-	for i, r := range rules {
-		ranks[i] = i
-		if len(rules) > numRulePriorities {
-			ranks[i] = next[r.Direction]
-			next[r.Direction]++
+// applyLogging makes the rows of an ACL's rule log their packets, if the rule asks for that.
+func (b *builder) applyLogging(rows []*nbdb.ACL, acl string, rule model.ResolvedRule) {
+	if rule.Log == "" {
+		return
+	}
+	vpc := b.resource.Scope()
+	for _, row := range rows {
+		row.Name, row.Meter = new(ACLName(aclRuleKey(vpc, acl, rule))), new(logMeterName(vpc, acl))
+		row.Log, row.Severity = true, new(string(rule.Log))
+		if row.Action == actionTracked {
+			row.Label = ACLLabel(row.UUID)
 		}
 	}
-	return ranks
 }
 
 func (b *builder) newACLRow(key, direction string, priority int, m match.Expr, action string) *nbdb.ACL {
@@ -190,90 +191,30 @@ func (b *builder) newACLRow(key, direction string, priority int, m match.Expr, a
 	}
 }
 
-// ruleMatch is the match of one of a rule's rows.
-type ruleMatch struct {
-	family string // "ipv4" or "ipv6" if the rule has one row per family, otherwise empty
-	match  match.Expr
-}
-
-// buildRuleMatches returns one match for each row of a rule. tiers holds the prefixes of the tiers
-// that the rule names.
-//
-// A rule with ports and prefixes of both families is split by family, which halves the number of
-// OpenFlow flows. A rule that cannot match, such as ICMPv4 from an IPv6-only tier, has no rows.
-func buildRuleMatches(r model.Rule, tiers []netip.Prefix) []ruleMatch {
-	routed := matchRouted(ovnDirection(r.Direction))
-	v4, v6, anywhere := remotePrefixes(r, tiers)
-	protocol := matchProtocol(r)
-	field4, field6 := match.IP4Src, match.IP6Src
-	if r.Direction == model.Egress {
-		field4, field6 = match.IP4Dst, match.IP6Dst
+// matchRemote matches a selector's remote addresses in one family. It is always true for a selector without any.
+func matchRemote(s model.Selector, family model.IPFamily) match.Expr {
+	source, destination := match.IP4Src, match.IP4Dst
+	if family == model.IPv6 {
+		source, destination = match.IP6Src, match.IP6Dst
 	}
-	if anywhere {
-		return []ruleMatch{{match: match.And(routed, protocol)}}
+	field := source
+	if s.Direction == model.Egress {
+		field = destination
 	}
-	if r.Protocol == model.ProtoICMP {
-		v6 = nil
-	}
-	if r.Protocol == model.ProtoICMPv6 {
-		v4 = nil
-	}
-	var remote4, remote6 match.Expr
-	if len(v4) > 0 {
-		remote4 = match.Addrs(field4, v4...)
-	}
-	if len(v6) > 0 {
-		remote6 = match.Addrs(field6, v6...)
-	}
-	// The address implies IP.
-	if r.Protocol == model.ProtoAll {
-		protocol = match.And()
-	}
-	switch {
-	case remote4 == nil && remote6 == nil:
-		return nil
-	case remote6 == nil:
-		return []ruleMatch{{match: match.And(routed, remote4, protocol)}}
-	case remote4 == nil:
-		return []ruleMatch{{match: match.And(routed, remote6, protocol)}}
-	case len(r.Ports) > 0:
-		return []ruleMatch{
-			{family: "ipv4", match: match.And(routed, remote4, protocol)},
-			{family: "ipv6", match: match.And(routed, remote6, protocol)},
+	var all []match.Expr
+	for _, remote := range s.Remotes {
+		var sets []string
+		for _, group := range remote.Groups {
+			sets = append(sets, AddressSetName(group, family))
 		}
+		all = append(all, match.AddrsOrSets(field, remote.Prefixes, sets...))
 	}
-	return []ruleMatch{{match: match.And(routed, match.Or(remote4, remote6), protocol)}}
-}
-
-// remotePrefixes returns a rule's CIDRs and tier prefixes by family. anywhere is true if the rule
-// names neither CIDRs nor tiers.
-func remotePrefixes(r model.Rule, tiers []netip.Prefix) (v4, v6 []netip.Prefix, anywhere bool) {
-	if len(r.CIDRs) == 0 && len(r.Tiers) == 0 {
-		return nil, nil, true
-	}
-	for _, prefixes := range [][]netip.Prefix{r.CIDRs, tiers} {
-		for _, p := range prefixes {
-			if p.Addr().Is4() {
-				v4 = append(v4, p)
-			} else {
-				v6 = append(v6, p)
-			}
-		}
-	}
-	return v4, v6, false
-}
-
-func (b *builder) tierPrefixes(tiers []string) []netip.Prefix {
-	var prefixes []netip.Prefix
-	for _, name := range tiers {
-		prefixes = append(prefixes, b.tierSpec(name).CIDRs...)
-	}
-	return prefixes
+	return match.And(all...)
 }
 
 // matchProtocol matches a rule's protocol and its ports or ICMP type. Fragments expose neither, so
 // a deny or reject rule that specifies them also matches all fragments of its protocol.
-func matchProtocol(r model.Rule) match.Expr {
+func matchProtocol(r model.ResolvedRule) match.Expr {
 	var proto, detail match.Expr
 	switch r.Protocol {
 	case model.ProtoAll:

@@ -25,7 +25,7 @@ func (b *builder) addAttachment(spec *model.AttachmentSpec) {
 		ExternalIDs: b.ownerLabels(AddressKey(m.VPC, spec.Addresses[0])),
 	}
 	if spec.PortSecurity {
-		port.PortSecurity, b.err = portSecurity(spec, RouterMAC(m.VPC, tier.Gateways))
+		port.PortSecurity, b.err = portSecurity(spec, model.VirtualAddressesOf(b.view, b.resource.ID()), RouterMAC(m.VPC, tier.Gateways))
 	}
 	if spec.Plug != nil {
 		b.addAgentData(port, spec, tier)
@@ -39,6 +39,7 @@ func (b *builder) addAttachment(spec *model.AttachmentSpec) {
 	}
 	b.addRow(port)
 	b.addEdge(nbdb.LogicalSwitchTable, SwitchUUID(b.owner, m.VPC, spec.Tier), "ports", port.UUID)
+	b.addMemberships(spec, port.UUID)
 }
 
 // addAgentData adds the data that the agent needs to plug the port. It omits

@@ -87,16 +87,16 @@ func tierDHCPKey(vpc, tier string, p netip.Prefix) string {
 	return "tier-dhcp/" + vpc + "/" + tier + "/" + p.String()
 }
 
-func aclRuleKey(vpc, acl string, r model.Rule, family string) string {
-	key := "acl-rule/" + vpc + "/" + acl + "/" + string(r.Direction) + "/" + strconv.Itoa(r.Number)
-	if family != "" {
-		key += "/" + family
+func aclRuleKey(vpc, acl string, r model.ResolvedRule) string {
+	if r.Number == 0 {
+		return "acl-default/" + vpc + "/" + acl + "/" + string(r.Direction)
 	}
-	return key
+	return "acl-rule/" + vpc + "/" + acl + "/" + string(r.Direction) + "/" + strconv.Itoa(r.Number)
 }
 
-func aclDefaultKey(vpc, acl string, d model.Direction) string {
-	return "acl-default/" + vpc + "/" + acl + "/" + string(d)
+// groupRuleKey has "sg." before the group, so that the row's name differs from those of an ACL with the same name.
+func groupRuleKey(vpc, group string, r model.ResolvedRule) string {
+	return fmt.Sprintf("group-rule/%s/sg.%s/%s/%d", vpc, group, r.Direction, r.Number)
 }
 
 // maxACLName is the maximum length of the name of an ACL row (ovn-nb(5)).

@@ -34,8 +34,8 @@ func portAddresses(spec *model.AttachmentSpec) []string {
 // valid with the attachment's own MAC, because Linux routes replies that way.
 // Link-local ranges exclude the router's address, which is the IPv6 default
 // gateway of every guest in the tier.
-func portSecurity(spec *model.AttachmentSpec, routerMAC model.MAC) ([]string, error) {
-	own := slices.Clone(spec.Addresses)
+func portSecurity(spec *model.AttachmentSpec, virtual []netip.Addr, routerMAC model.MAC) ([]string, error) {
+	own := slices.Concat(spec.Addresses, virtual)
 	// Any IPv6 address lets the guest send router advertisements, which no ACL
 	// can stop, so an IPv4-only port does not get the link-local address.
 	if slices.ContainsFunc(own, netip.Addr.Is6) {

@@ -3,6 +3,8 @@ package translate
 // Priorities of ACL rows on tier switches, highest first. OVN does not define the order of rows with
 // equal priority, so such rows must have the same action or disjoint matches.
 const (
+	// The rows of the DHCP guard count down from here.
+	prioDHCPGuard = 32022
 	// See addEarlyDrop.
 	prioEarlyDrop = 32015
 	// Broadcast and IP multicast are never routed, so they are allowed without tracking.
@@ -19,7 +21,21 @@ const (
 	prioSystem = 32000
 	// A backend that is balanced to itself sees the VIP as the source, and is always allowed.
 	prioHairpin = 31960
-	// A rule's priority is prioRules minus its rank; see rankRules.
+	// Members of security groups may always answer health checks and send DHCP and DHCPv6 requests.
+	prioProbeReply  = 31952
+	prioDHCPRequest = 31951
+
+	// The rows for members of security groups: see security_group.go. An ACL's rules count down from
+	// prioMemberRules, which leaves room for model.MaxRulesWithGroups.
+	prioMemberRules         = 31900
+	prioMemberRoutedDefault = 30030
+	prioGroupRules          = 30020
+	prioMemberDefault       = 30010
+	// See addMemberEarlyDrop.
+	prioMemberEarlyPass = 30002
+	prioMemberEarlyDrop = 30001
+
+	// The rules of an ACL count down from here.
 	prioRules = 30000
 	// An ACL's default actions apply if no rule matches.
 	prioDefault = 100
@@ -55,6 +71,9 @@ const (
 	// See addSourcePolicies.
 	prioOwnSourcePolicy     = 31500
 	prioSpoofedSourcePolicy = 31499
+	// See addPeering.
+	prioOfferedPolicy    = 31001
+	prioNotOfferedPolicy = 31000
 )
 
 // numRulePriorities is the number of priorities available to rules.

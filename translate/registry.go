@@ -22,6 +22,14 @@ func (b *builder) addResource() {
 		b.addAttachment(spec)
 	case *model.RouteSpec:
 		b.addRoute(spec)
+	case *model.AddressGroupSpec:
+		b.addAddressGroup(spec)
+	case *model.SecurityGroupSpec:
+		b.addSecurityGroup(spec)
+	case *model.VirtualIPSpec:
+		b.addVirtualIP(spec)
+	case *model.PeeringSpec:
+		b.addPeering()
 	case *model.ExternalNetworkSpec:
 		b.addExternalNetwork(spec)
 	case *model.GatewaySpec:
@@ -50,6 +58,8 @@ func StatusSourceOf(owner string, r *model.Resource) StatusSource {
 		return StatusSource{Port: spec.InterfaceID, PortUUID: PortUUID(owner, r.Metadata.VPC, spec.Addresses[0])}
 	case *model.GatewaySpec: // the active chassis binds the chassisredirect port that ovn-northd derives
 		return StatusSource{Port: "cr-" + GatewayPortName(r.Metadata.VPC, r.Metadata.Name)}
+	case *model.VirtualIPSpec:
+		return StatusSource{Port: VirtualPortName(r.ID(), spec.Addresses[0])}
 	case *model.LoadBalancerSpec:
 		return StatusSource{Probes: spec.HealthCheck != nil}
 	}
@@ -78,8 +88,9 @@ var managed = sync.OnceValue(func() nbdb.Managed {
 		nbdb.LogicalSwitchPortTable: {"name": nil, "type": nil, "addresses": nil, "port_security": nil, "enabled": nil,
 			"parent_name": nil, "tag": nil, "tag_request": nil, "dhcpv4_options": nil, "dhcpv6_options": nil,
 			"options": {"requested-chassis", "activation-strategy", "hostname", "router-port", "enable_router_port_acl",
-				"network_name", "nat-addresses"}},
-		nbdb.PortGroupTable: {"name": nil, "ports": nil},
+				"network_name", "nat-addresses", "virtual-ip", "virtual-parents"}},
+		nbdb.PortGroupTable:  {"name": nil},
+		nbdb.AddressSetTable: {"name": nil, "addresses": nil},
 		nbdb.ACLTable: {"name": nil, "priority": nil, "direction": nil, "match": nil, "action": nil, "log": nil,
 			"severity": nil, "meter": nil, "label": nil, "tier": nil, "options": {"apply-after-lb", "persist-established"}},
 		nbdb.DHCPOptionsTable: {"cidr": nil, "options": dhcpOptionNames()},

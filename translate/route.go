@@ -2,6 +2,7 @@ package translate
 
 import (
 	"net/netip"
+	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
@@ -15,12 +16,13 @@ func (b *builder) addRoute(spec *model.RouteSpec) {
 		b.addStaticRoute(router, key, spec.Destination, "discard")
 	}
 	for _, hop := range spec.NextHops {
-		addr := spec.NextHopAddress(b.getResource(model.KindAttachment, hop.Attachment).Spec.(*model.AttachmentSpec))
+		id := hop.ID(b.resource.Scope())
+		addr := spec.NextHopAddress(b.view.Get(id).Spec)
 		if !addr.IsValid() {
 			b.fail("next hop %s has no address in the family of %s", hop, spec.Destination)
 			return
 		}
-		b.addStaticRoute(router, key+"/attachment/"+hop.Attachment, spec.Destination, addr.String())
+		b.addStaticRoute(router, key+"/"+strings.ToLower(string(id.Kind))+"/"+id.Name, spec.Destination, addr.String())
 	}
 }
 

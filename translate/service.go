@@ -54,6 +54,12 @@ func (b *builder) addService() {
 	}
 	hairpin := match.And(matchNumber(match.Loopback, 1), matchSource(hostPrefix(hairpinSource)))
 	b.addSwitchACL(b.newACLRow(b.rowKey("hairpin"), toLport, prioHairpin, hairpin, actionTracked), switches...)
+	if b.hasSecurityGroups() {
+		b.addMemberEarlyDrop(s)
+		if s.HealthCheck != nil {
+			b.addProbeReplyRows(s.HealthCheck, switches)
+		}
+	}
 }
 
 // addLoadBalancers adds one row for each protocol, and returns their UUIDs.
@@ -129,60 +135,16 @@ func formatHost(addr netip.Addr) string {
 	return addr.String()
 }
 
-// addEarlyDrop drops a tier's packets to a service before load balancing, in two cases.
-//
-// A stateless tier cannot use the service: its switch does not balance, and the router's load
-// balancer would bypass its egress rules.
-//
-// In a stateful tier, OVN commits a connection before the egress rules see it. A denied UDP datagram
-// would thus let the backend reply past the ACL. That is prevented if all backends are denied.
-func (b *builder) addEarlyDrop(s *model.Service, tier string, acl *model.ACLSpec) {
-	listeners, clients := s.Listeners, match.And()
-	if !acl.Stateless {
-		listeners = b.findDeniedUDPListeners(s, acl)
-		var local []netip.Prefix // a backend may always reach itself
-		for _, backend := range s.Backends {
-			if backend.Attachment.Tier == tier {
-				local = append(local, hostPrefix(backend.Address))
-			}
-		}
-		if len(local) > 0 {
-			clients = matchSource(complementOf(local)...)
+// addProbeReplyRows lets backends answer health checks whatever their security groups allow.
+// ovn-northd exempts the answers only from the rules that apply before load balancing.
+func (b *builder) addProbeReplyRows(check *model.HealthCheck, switches []string) {
+	for _, source := range check.Sources {
+		m := match.And(match.AddrsOrSets(match.EthDst, nil, "svc_monitor_mac"), matchDestination(hostPrefix(source.Address)),
+			match.Or(match.Is(match.TCP), match.Is(match.ICMP)))
+		row := b.newACLRow(b.rowKey("probe-reply/"+source.Tier), fromLport, prioProbeReply, m, actionTracked)
+		applyAfterLoadBalancing(row)
+		if sw := SwitchUUID(b.owner, b.resource.Scope(), source.Tier); slices.Contains(switches, sw) {
+			b.addSwitchACL(row, sw)
 		}
 	}
-	if len(listeners) == 0 {
-		return
-	}
-	ports := map[model.Protocol][]match.Range{}
-	for _, l := range listeners {
-		ports[l.Protocol] = append(ports[l.Protocol], match.Range{Lo: uint32(l.Port), Hi: uint32(l.Port)})
-	}
-	m := match.And(clients, matchDestination(hostPrefix(s.Address)),
-		match.Or(match.Num(match.TCPDst, ports[model.ProtoTCP]...), match.Num(match.UDPDst, ports[model.ProtoUDP]...)))
-	row := b.newACLRow(b.rowKey("early-drop/"+tier), fromLport, prioEarlyDrop, m, actionDrop)
-	b.addSwitchACL(row, SwitchUUID(b.owner, b.resource.Scope(), tier))
-}
-
-// findDeniedUDPListeners returns the UDP listeners for which the egress rules deny every backend.
-func (b *builder) findDeniedUDPListeners(s *model.Service, acl *model.ACLSpec) []model.Listener {
-	return slices.DeleteFunc(slices.Clone(s.Listeners), func(l model.Listener) bool {
-		return l.Protocol != model.ProtoUDP || len(s.Backends) == 0 || slices.ContainsFunc(s.Backends, func(backend model.Backend) bool {
-			return allowsUDPEgress(acl, backend, uint16(l.TargetPort))
-		})
-	})
-}
-
-func allowsUDPEgress(acl *model.ACLSpec, backend model.Backend, port uint16) bool {
-	hasPort := func(r model.PortRange) bool { return r.First <= port && port <= r.Last }
-	hasAddress := func(p netip.Prefix) bool { return p.Contains(backend.Address) }
-	for i := range acl.Rules {
-		rule := &acl.Rules[i]
-		if rule.Direction == model.Egress && (rule.Protocol == model.ProtoUDP || rule.Protocol == model.ProtoAll) &&
-			(len(rule.Ports) == 0 || slices.ContainsFunc(rule.Ports, hasPort)) &&
-			(len(rule.CIDRs)+len(rule.Tiers) == 0 || slices.ContainsFunc(rule.CIDRs, hasAddress) ||
-				slices.Contains(rule.Tiers, backend.Attachment.Tier)) {
-			return rule.Action == model.Allow
-		}
-	}
-	return acl.Defaults.Egress == model.Allow
 }

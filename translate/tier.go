@@ -24,8 +24,11 @@ func (b *builder) addTier(spec *model.TierSpec) {
 	b.addRow(sw)
 	b.addRouterPort(spec, vpc)
 	b.addGatewayPolicies(spec)
-	if b.tracksInTier(acl) {
+	if b.tracksInTier(acl) || b.hasSecurityGroups() || model.HasPeerings(b.view, m.VPC) {
 		b.addSourcePolicies(spec)
+	}
+	if !acl.Stateless && b.hasSecurityGroups() {
+		b.addTierMembers(spec.ACL, acl)
 	}
 	b.addSwitchRouterPort(sw.UUID, spec)
 	for _, r := range b.buildSystemACLs(spec, acl) {
@@ -62,19 +65,22 @@ func (b *builder) addRouterPort(spec *model.TierSpec, vpc *model.VPCSpec) {
 
 func (b *builder) addSwitchRouterPort(switchUUID string, spec *model.TierSpec) {
 	m := b.resource.Metadata
-	key := tierRouterPortKey(m.VPC, m.Name)
 	port := &nbdb.LogicalSwitchPort{
-		UUID:        b.rowUUID(nbdb.LogicalSwitchPortTable, key),
-		Name:        SwitchRouterPortName(m.VPC, m.Name),
-		Type:        RouterPortType,
-		Addresses:   []string{"router"},
-		Options:     map[string]string{"router-port": RouterPortName(m.VPC, m.Name)},
-		ExternalIDs: b.ownerLabels(key),
+		Name:      SwitchRouterPortName(m.VPC, m.Name),
+		Type:      RouterPortType,
+		Addresses: []string{"router"},
+		Options:   map[string]string{"router-port": RouterPortName(m.VPC, m.Name)},
 	}
 	// Resolving a VIP to the router makes traffic to it count as routed, even inside the tier.
 	if vips := b.listInternalVIPs(); len(vips) > 0 {
 		port.Addresses = append(port.Addresses, formatPortAddresses(RouterMAC(m.VPC, spec.Gateways), vips))
 	}
+	b.addPortToSwitch(switchUUID, tierRouterPortKey(m.VPC, m.Name), port)
+}
+
+// addPortToSwitch labels a port and adds it to a switch.
+func (b *builder) addPortToSwitch(switchUUID, key string, port *nbdb.LogicalSwitchPort) {
+	port.UUID, port.ExternalIDs = b.rowUUID(nbdb.LogicalSwitchPortTable, key), b.ownerLabels(key)
 	b.addRow(port)
 	b.addEdge(nbdb.LogicalSwitchTable, switchUUID, "ports", port.UUID)
 }
@@ -101,6 +107,12 @@ func (b *builder) buildSystemACLs(spec *model.TierSpec, acl *model.ACLSpec) []*n
 		rows = append(rows,
 			b.newSystemACL(fromLport, prioInTier, matchInTier(fromLport), actionUntracked),
 			b.newSystemACL(toLport, prioInTier, matchInTier(toLport), actionUntracked))
+	}
+	if spec.DHCP.HasGuard() {
+		rows = append(rows, b.buildDHCPGuard()...)
+	}
+	if !acl.Stateless && b.hasSecurityGroups() {
+		rows = append(rows, b.buildMemberDHCPRows(spec)...)
 	}
 	return append(rows, gateway...)
 }

@@ -12,8 +12,9 @@ import (
 // tracksInTier reports whether the tiers with this ACL track traffic inside the tier, and evaluate
 // egress rules after load balancing. Load balancers need both: a backend's reply to a client in its
 // own tier must be translated back, and egress rules must see the backend instead of the VIP.
+// Security groups need both too: they are stateful, and must also filter broadcasts.
 func (b *builder) tracksInTier(acl *model.ACLSpec) bool {
-	return !acl.Stateless && model.HasServices(b.view, b.resource.Scope())
+	return !acl.Stateless && (model.HasServices(b.view, b.resource.Scope()) || b.hasSecurityGroups())
 }
 
 // applyAfterLoadBalancing moves the from-lport rows to OVN's second ACL stage.

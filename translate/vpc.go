@@ -20,6 +20,8 @@ func (b *builder) addVPC(spec *model.VPCSpec) {
 	router.Options = map[string]string{"mac_binding_age_threshold": learnedMACSeconds}
 	if b.view.Count(b.resource.ID(), model.IndexOf(model.KindGateway)) > 0 {
 		router.Options = gatewayRouterOptions()
+	}
+	if model.DiscardsUnusedAddresses(b.view, name) {
 		b.addDiscardRoutes(spec)
 	}
 	if !spec.DistributedRouting {
@@ -32,9 +34,12 @@ func (b *builder) addVPC(spec *model.VPCSpec) {
 	for _, acl := range []string{model.ACLDefaultAllow, model.ACLDefaultDeny} {
 		b.addACL(acl, model.BuiltinACL(acl))
 	}
+	if b.hasSecurityGroups() {
+		b.addMemberDefaults()
+	}
 }
 
-// addDiscardRoutes keeps packets to unused parts of the VPC from leaving through a gateway.
+// addDiscardRoutes keeps packets to unused parts of the VPC from following a default route.
 func (b *builder) addDiscardRoutes(spec *model.VPCSpec) {
 	vpc := b.resource.Scope()
 	routes := model.List(b.view, vpc, model.KindRoute)

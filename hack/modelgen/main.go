@@ -18,7 +18,7 @@ import (
 const tables = `
 	NB_Global
 	Logical_Router Logical_Router_Port Logical_Router_Policy Logical_Router_Static_Route NAT
-	Logical_Switch Port_Group ACL DHCP_Options Logical_Switch_Port
+	Logical_Switch Port_Group Address_Set ACL DHCP_Options Logical_Switch_Port
 	HA_Chassis_Group HA_Chassis Load_Balancer Load_Balancer_Health_Check
 	Meter Meter_Band Copp`
 

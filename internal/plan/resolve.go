@@ -205,13 +205,22 @@ func (p *planner) addAffected() {
 			}
 		}
 	}
+	for _, sp := range p.sortedScopes() {
+		if slices.ContainsFunc(mutated[sp], (*change).isVersioned) {
+			for _, vpc := range model.AffectedVPCs(sp.before, sp.after, sp.scope) {
+				for _, r := range model.Structure(sp.after, vpc) {
+					sp.includeDependent(r)
+				}
+			}
+		}
+	}
 	if p.snap.Full() {
 		p.addFullSnapshot()
 	}
 	for _, sp := range p.sortedScopes() {
 		for _, c := range mutated[sp] {
 			c.modified = !model.Equal(c.before, c.after) || p.snap.Corrupt[c.id] != nil
-			if c.modified && c.before != nil && c.after != nil {
+			if c.modified {
 				for _, r := range model.Dependents(sp.after, c.before, c.after) {
 					sp.includeDependent(r)
 					sp.dependents = append(sp.dependents, r)

@@ -185,7 +185,10 @@ func (d *decoder) decodeStruct(n *yaml.Node, path string, v reflect.Value) {
 	names := d.loader.fieldNames(v.Type())
 	for _, e := range entries {
 		if i := slices.Index(names, e.name); i >= 0 {
+			strict := d.strict
+			d.strict = strict || v.Type().Field(i).Tag.Get("nullable") == "false"
 			d.decodeValue(e.value, fieldpath.Key(path, e.name), v.Field(i))
+			d.strict = strict
 		} else {
 			d.rejectUnknownField(e, path, names)
 		}

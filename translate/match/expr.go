@@ -61,10 +61,11 @@ type logicalExpr struct {
 	operands []Expr
 }
 
-// constant is a port name or a masked number. value has no bits set outside mask.
+// constant is a port name, a masked number or a reference. value has no bits set outside mask.
 type constant struct {
 	value, mask uint128
 	name        string
+	reference   string // "$" and an address set, or "@" and a port group
 }
 
 type operator string
@@ -239,6 +240,31 @@ func Addrs(f Field, prefixes ...netip.Prefix) Expr {
 		return Or()
 	}
 	return compareExpr{f, eq, values}
+}
+
+// AddrsOrSets is like Addrs, but also matches the addresses in the named address sets. Without
+// prefixes, f may be an Ethernet address field.
+func AddrsOrSets(f Field, prefixes []netip.Prefix, sets ...string) Expr {
+	f.mustHaveKind("AddrsOrSets", kindIPv4, kindIPv6, kindMAC)
+	var values []constant
+	if len(prefixes) > 0 {
+		literal, _ := Addrs(f, prefixes...).(compareExpr)
+		values = literal.values
+	}
+	for _, name := range sets {
+		values = append(values, constant{reference: "$" + name})
+	}
+	if len(values) == 0 {
+		return Or()
+	}
+	return compareExpr{f, eq, values}
+}
+
+// PortGroup matches packets whose [Inport] or [Outport] is in the named port group, and panics for
+// any other field.
+func PortGroup(f Field, name string) Expr {
+	f.mustHaveKind("PortGroup", kindPort)
+	return compareExpr{f, eq, []constant{{reference: "@" + name}}}
 }
 
 // Range is an inclusive range of numbers. It is empty if Lo is greater than Hi.

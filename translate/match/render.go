@@ -69,6 +69,9 @@ func (e logicalExpr) appendText(b []byte) []byte {
 
 // appendConstant appends c in the notation of the symbol's kind.
 func (s symbol) appendConstant(b []byte, c constant) []byte {
+	if c.reference != "" {
+		return append(b, c.reference...)
+	}
 	if s.kind == kindPort {
 		// OVN uses JSON escapes. Marshaling a string cannot fail.
 		text, _ := json.Marshal(c.name)

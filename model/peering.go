@@ -1,0 +1,200 @@
+package model
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/model/internal/fieldpath"
+	"github.com/ovn-vpc/ovn-vpc/model/internal/iputil"
+	"github.com/ovn-vpc/ovn-vpc/model/internal/syntax"
+)
+
+// MaxPeerings limits the peerings of a VPC, with or without an offering.
+const MaxPeerings = 64
+
+// PeeringSpec is the spec of a Peering: one VPC's consent to be connected to another. It has no
+// reference to the peer, so it neither requires the peer nor prevents its deletion.
+type PeeringSpec struct {
+	Peer  string         `json:"peer" doc:"Name of the other VPC. The peering is pending until that VPC has a Peering that names this one. Required and immutable."`
+	CIDRs []netip.Prefix `json:"cidrs,omitzero" minItems:"1" nullable:"false" doc:"Prefixes of this VPC that can exchange traffic with the peer. Default: all of the VPC's cidrs."`
+}
+
+// PeerLink is an active peering, seen from one of its two VPCs.
+type PeerLink struct{ Local, Remote PeeringSide }
+
+// PeeringSide is one VPC's part of a PeerLink.
+type PeeringSide struct {
+	VPC      string
+	Peering  *Resource
+	Prefixes []netip.Prefix // offered to the other side
+}
+
+// Reverse returns the link as the other VPC sees it.
+func (l PeerLink) Reverse() PeerLink { return PeerLink{Local: l.Remote, Remote: l.Local} }
+
+// LinkOf returns the link of a Peering, or false if the peering is pending.
+func LinkOf(v View, peering *Resource) (PeerLink, bool) {
+	if !isValid(peering, "spec") {
+		return PeerLink{}, false
+	}
+	for _, other := range List(v, peering.Spec.(*PeeringSpec).Peer, KindPeering) {
+		if isValid(other, "spec") && other.Spec.(*PeeringSpec).Peer == peering.Scope() {
+			return PeerLink{Local: newPeeringSide(v, peering), Remote: newPeeringSide(v, other)}, true
+		}
+	}
+	return PeerLink{}, false
+}
+
+func newPeeringSide(v View, peering *Resource) PeeringSide {
+	side := PeeringSide{VPC: peering.Scope(), Peering: peering, Prefixes: peering.Spec.(*PeeringSpec).CIDRs}
+	if side.Prefixes == nil {
+		side.Prefixes = prefixesOf(v.Get(VPCID(side.VPC)))
+	}
+	return side
+}
+
+// PeerLinks returns the active peerings of a VPC, sorted by name.
+func PeerLinks(v View, vpc string) (links []PeerLink) {
+	for _, peering := range List(v, vpc, KindPeering) {
+		if link, active := LinkOf(v, peering); active {
+			links = append(links, link)
+		}
+	}
+	return links
+}
+
+// HasPeerings reports whether a VPC has a Peering, active or pending.
+func HasPeerings(v View, vpc string) bool { return v.Count(VPCID(vpc), IndexOf(KindPeering)) > 0 }
+
+// AffectedVPCs returns the sorted names of the other VPCs whose routing differs after a change to a VPC.
+func AffectedVPCs(before, after View, vpc string) []string {
+	offers := func(v View) map[string][]netip.Prefix {
+		byPeer := map[string][]netip.Prefix{}
+		for _, link := range PeerLinks(v, vpc) {
+			byPeer[link.Remote.VPC] = link.Local.Prefixes
+		}
+		return byPeer
+	}
+	old, current := offers(before), offers(after)
+	peers := maps.Clone(old)
+	maps.Copy(peers, current)
+	return slices.DeleteFunc(sortedKeys(peers), func(peer string) bool { return slices.Equal(old[peer], current[peer]) })
+}
+
+func (s *PeeringSpec) setDefaults()         {}
+func (s *PeeringSpec) normalize(*Resource)  {}
+func (s *PeeringSpec) refs(*Resource) []Ref { return nil }
+
+func (s *PeeringSpec) checkFields(c *checker) {
+	c.checkRequired("spec.peer", s.Peer, syntax.DNSLabel)
+	if s.Peer != "" && s.Peer == c.resource.Metadata.VPC {
+		c.reject("spec.peer", "a VPC cannot peer with itself", "name another VPC")
+	}
+	checkNotEmpty(c, "spec.cidrs", s.CIDRs)
+	c.checkSize("spec.cidrs", len(s.CIDRs), MaxVPCPrefixes, "prefixes")
+	checkUnique(c, "spec.cidrs", s.CIDRs)
+}
+
+func (s *PeeringSpec) claims(r *Resource) []Claim {
+	return []Claim{{Within: VPCID(r.Scope()), Type: "peer", Value: s.Peer, Field: "spec.peer",
+		problem: "%q is already the peer of", fix: "use one Peering for each peer"}}
+}
+
+func (s *PeeringSpec) validateRelations(v *Validator, r *Resource) {
+	vpc := v.view.Get(VPCID(r.Scope()))
+	if !isValid(r, "spec") || !isValid(vpc, "spec.cidrs") {
+		return
+	}
+	if previous := cmp.Or(v.Previous(r.ID()), r).Spec.(*PeeringSpec); previous.Peer != s.Peer {
+		v.reject(fieldRef{r, "spec.peer"}, diag.CodeImmutable, "is immutable: the peer is "+previous.Peer,
+			"delete the peering and create another")
+		return
+	}
+	for i, p := range s.CIDRs {
+		if !iputil.CoveredBy(p, prefixesOf(vpc)) {
+			v.rejectFirstInput(fmt.Sprintf("%s, which %s offers, is outside %s", p, r.ID(), vpc.ID()),
+				"offer only prefixes inside the VPC's cidrs", fieldRef{r, fieldpath.Index("spec.cidrs", i)}, fieldRef{vpc, "spec.cidrs"})
+			return
+		}
+	}
+	if link, active := LinkOf(v.view, r); active {
+		validateLink(v, link, vpc)
+	}
+}
+
+// validateLink checks the routing tables of both VPCs. It does not reveal the peer's resources.
+func validateLink(v *Validator, link PeerLink, vpc *Resource) {
+	const fix = "use other addresses, or offer fewer prefixes in spec.cidrs of the Peering"
+	r := link.Local.Peering
+	if p, cause := findPeerConflict(v.view, link); p.IsValid() {
+		v.rejectFirstInput(fmt.Sprintf("%s, which VPC %s offers, overlaps %s", p, link.Remote.VPC, cause.r.ID()),
+			fix, fieldRef{r, "spec.peer"}, cause)
+		return
+	}
+	if !isInput(r) && !isInput(vpc) {
+		return
+	}
+	if p, _ := findPeerConflict(v.view, link.Reverse()); p.IsValid() {
+		v.rejectFirstInput(fmt.Sprintf("%s overlaps addresses that the peer VPC %s already uses", p, link.Remote.VPC),
+			fix, fieldRef{r, "spec.cidrs"}, fieldRef{vpc, "spec.cidrs"})
+	}
+}
+
+// findPeerConflict returns a remote prefix that does not fit into the local routing table, with the
+// field that it conflicts with. The prefix is invalid if there is no conflict.
+func findPeerConflict(v View, link PeerLink) (netip.Prefix, fieldRef) {
+	name := link.Local.VPC
+	vpc, others, routes, uplinks := v.Get(VPCID(name)), PeerLinks(v, name), List(v, name, KindRoute), Uplinks(v, name)
+	for _, p := range link.Remote.Prefixes {
+		if slices.ContainsFunc(prefixesOf(vpc), p.Overlaps) {
+			return p, fieldRef{vpc, "spec.cidrs"}
+		}
+		for _, other := range others {
+			if other.Remote.VPC != link.Remote.VPC && slices.ContainsFunc(other.Remote.Prefixes, p.Overlaps) {
+				return p, fieldRef{other.Local.Peering, "spec.peer"}
+			}
+		}
+		for _, route := range routes {
+			if route.Spec.(*RouteSpec).Destination == p {
+				return p, fieldRef{route, "spec.destination"}
+			}
+		}
+		for _, uplink := range uplinks {
+			if slices.ContainsFunc(uplink.Network.CIDRs, p.Overlaps) {
+				return p, fieldRef{uplink.Gateway, "spec.network"}
+			}
+			if slices.Contains(uplink.Destinations(), p) {
+				return p, fieldRef{uplink.Gateway, "spec.routes"}
+			}
+		}
+	}
+	return netip.Prefix{}, fieldRef{}
+}
+
+// PeeringState is the state of a Peering.
+type PeeringState string
+
+// The states of a Peering.
+const (
+	PeeringPending PeeringState = "pending"
+	PeeringActive  PeeringState = "active"
+)
+
+// PeeringStatus is the status of a Peering.
+type PeeringStatus struct {
+	State     PeeringState   `json:"state" doc:"pending until both VPCs have a Peering, then active."`
+	CIDRs     []netip.Prefix `json:"cidrs" doc:"The prefixes that this VPC offers."`
+	PeerCIDRs []netip.Prefix `json:"peerCIDRs,omitempty" doc:"The prefixes that the peer offers, if the peering is active."`
+}
+
+func (s *PeeringSpec) status(r *Resource, v View, _ OVNState) any {
+	status := &PeeringStatus{State: PeeringPending, CIDRs: newPeeringSide(v, r).Prefixes}
+	if link, active := LinkOf(v, r); active {
+		status.State, status.PeerCIDRs = PeeringActive, link.Remote.Prefixes
+	}
+	return status
+}

@@ -1,0 +1,219 @@
+package model
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/model/internal/fieldpath"
+	"github.com/ovn-vpc/ovn-vpc/model/internal/syntax"
+)
+
+// Size limits that apply with or without an offering.
+const (
+	MaxSecurityGroups      = 256  // per VPC
+	MaxGroupRules          = 1000 // per security group
+	MaxGroupsPerAttachment = 16
+)
+
+// IndexMembers selects the attachments of a tier that are in a security group.
+const IndexMembers Index = "members"
+
+// SecurityGroupSpec is the spec of a SecurityGroup: a stateful allow list for the attachments that
+// name the group. It applies inside a tier too, and in addition to the tiers' ACLs.
+type SecurityGroupSpec struct {
+	Rules    []GroupRule   `json:"rules,omitempty" nullable:"false" doc:"Up to 1,000 rules. A packet passes if any rule of any of the attachment's groups matches. Default: none."`
+	Defaults GroupDefaults `json:"defaults,omitzero" doc:"Action for traffic that matches no rule. For ingress it is always deny."`
+}
+
+// GroupDefaults holds a security group's action for traffic that matches no rule. The field stays
+// empty unless the user sets it, so that adding the first egress rule restricts egress.
+type GroupDefaults struct {
+	Egress Action `json:"egress,omitempty" doc:"allow or deny. Default: allow if the group has no egress rule, otherwise deny."`
+}
+
+// GroupRule is one rule of a security group. Its remote side is the union of CIDRs, Tiers,
+// SecurityGroups and AddressGroups, or any address if all are nil. Messages number the rules from 1.
+type GroupRule struct {
+	Direction      Direction      `json:"direction,omitempty" doc:"Either ingress (to a member) or egress (from a member). Default: ingress."`
+	Protocol       Protocol       `json:"protocol,omitempty" doc:"One of all, tcp, udp, sctp, icmp, icmpv6, or an IP protocol number from 0 to 255. Default: all."`
+	Ports          []PortRange    `json:"ports,omitzero" minItems:"1" nullable:"false" doc:"Destination ports or ranges, such as 80 or 8000-9000. Only for tcp, udp and sctp. Default: all ports."`
+	ICMP           *ICMP          `json:"icmp,omitempty" doc:"ICMP type and code to match. Only for icmp and icmpv6. Default: all types."`
+	CIDRs          []netip.Prefix `json:"cidrs,omitzero" minItems:"1" nullable:"false" doc:"Remote prefixes: the source for ingress, the destination for egress. Default: any address, unless the rule names tiers or groups."`
+	Tiers          []string       `json:"tiers,omitzero" minItems:"1" nullable:"false" doc:"Remote tiers in the same VPC. Their prefixes are matched in addition to cidrs."`
+	SecurityGroups []string       `json:"securityGroups,omitzero" minItems:"1" nullable:"false" doc:"Remote security groups in the same VPC, which may include this one. Matches the members' own addresses, but not their allowedAddresses or virtual IPs."`
+	AddressGroups  []string       `json:"addressGroups,omitzero" minItems:"1" nullable:"false" doc:"Remote address groups in the same VPC. Their prefixes are matched in addition to cidrs."`
+	Description    string         `json:"description,omitempty" doc:"Free-form description: one line of at most 255 characters."`
+}
+
+// SetDefaults resets the rule to its defaults. Decoders call it before they decode a rule.
+func (r *GroupRule) SetDefaults() { *r = GroupRule{Direction: Ingress, Protocol: ProtoAll} }
+
+// toACLRule returns an ACL rule with the same fields, except for SecurityGroups.
+func (r GroupRule) toACLRule() Rule {
+	return Rule{Number: unnumbered, Action: Allow, Direction: r.Direction, Protocol: r.Protocol, Ports: r.Ports, ICMP: r.ICMP,
+		CIDRs: r.CIDRs, Tiers: r.Tiers, AddressGroups: r.AddressGroups, Description: r.Description}
+}
+
+// HasSecurityGroups reports whether a VPC has a security group.
+func HasSecurityGroups(v View, vpc string) bool {
+	return v.Count(VPCID(vpc), IndexOf(KindSecurityGroup)) > 0
+}
+
+// DefaultEgress returns the action for egress traffic that matches no rule.
+func (s *SecurityGroupSpec) DefaultEgress() Action {
+	if s.countRules(Egress) > 0 {
+		return cmp.Or(s.Defaults.Egress, Deny)
+	}
+	return cmp.Or(s.Defaults.Egress, Allow)
+}
+
+func (s *SecurityGroupSpec) countRules(direction Direction) (count int) {
+	for _, rule := range s.Rules {
+		if rule.Direction == direction {
+			count++
+		}
+	}
+	return count
+}
+
+func (s *SecurityGroupSpec) setDefaults() {}
+
+func (s *SecurityGroupSpec) normalize(*Resource) {
+	for i := range s.Rules {
+		rule, normal := &s.Rules[i], s.Rules[i].toACLRule()
+		normal.normalize()
+		rule.Ports, rule.ICMP = normal.Ports, normal.ICMP
+		rule.Direction, rule.Protocol = cmp.Or(rule.Direction, Ingress), cmp.Or(rule.Protocol, ProtoAll)
+	}
+}
+
+func (s *SecurityGroupSpec) checkFields(c *checker) {
+	c.checkSize("spec.rules", len(s.Rules), MaxGroupRules, "rules")
+	for i, rule := range s.Rules {
+		field, common := fieldpath.Index("spec.rules", i), rule.toACLRule()
+		common.checkSelectors(c, field)
+		c.checkRemoteNames(field+".securityGroups", rule.SecurityGroups)
+		if len(rule.SecurityGroups) == 0 {
+			common.checkFamily(c, field)
+		}
+	}
+	switch {
+	case s.Defaults.Egress == Reject:
+		c.reject("spec.defaults.egress", "a security group cannot reject", "use allow or deny")
+	case s.Defaults.Egress == Allow && s.countRules(Egress) > 0:
+		c.warn("spec.defaults.egress", "allows all egress, so the egress rules have no effect", "remove the field, or the egress rules")
+	}
+}
+
+func (s *SecurityGroupSpec) refs(r *Resource) (refs []Ref) {
+	for i, rule := range s.Rules {
+		field := fieldpath.Index("spec.rules", i)
+		refs = append(refs, r.refsTo(KindTier, field+".tiers", rule.Tiers)...)
+		refs = append(refs, r.refsTo(KindSecurityGroup, field+".securityGroups", rule.SecurityGroups)...)
+		refs = append(refs, r.refsTo(KindAddressGroup, field+".addressGroups", rule.AddressGroups)...)
+	}
+	return refs
+}
+
+// affectsReferrers is false, because members depend only on the group's name.
+func (s *SecurityGroupSpec) affectsReferrers(Spec) bool { return false }
+
+func (s *SecurityGroupSpec) withoutRef(target ID) Spec {
+	if target.Kind == KindVPC {
+		return nil
+	}
+	return s.replaceRemote(target, nil)
+}
+
+func (s *SecurityGroupSpec) inlineRef(target *Resource) Spec {
+	if tier, ok := target.Spec.(*TierSpec); ok {
+		return s.replaceRemote(target.ID(), tier.CIDRs)
+	}
+	return s
+}
+
+// replaceRemote is like the method of ACLSpec. Omitting the last egress rule does not open egress.
+func (s *SecurityGroupSpec) replaceRemote(target ID, prefixes []netip.Prefix) *SecurityGroupSpec {
+	spec := &SecurityGroupSpec{Defaults: s.Defaults}
+	for _, rule := range s.Rules {
+		common := rule.toACLRule()
+		matchesAnyAddress := !common.HasRemote() && len(rule.SecurityGroups) == 0
+		common.replaceRemote(target, prefixes)
+		rule.CIDRs, rule.Tiers, rule.AddressGroups = common.CIDRs, common.Tiers, common.AddressGroups
+		if target.Kind == KindSecurityGroup {
+			rule.SecurityGroups = removeName(rule.SecurityGroups, target.Name)
+		}
+		if matchesAnyAddress || common.hasUsableRemote() || len(rule.SecurityGroups) > 0 {
+			spec.Rules = append(spec.Rules, rule)
+		}
+	}
+	if spec.DefaultEgress() != s.DefaultEgress() {
+		spec.Defaults.Egress = Deny
+	}
+	return spec
+}
+
+func (s *SecurityGroupSpec) validateRelations(*Validator, *Resource) {}
+
+func (s *AttachmentSpec) checkSecurityGroups(c *checker) {
+	const field = "spec.securityGroups"
+	if s.SecurityGroups != nil && len(s.SecurityGroups) == 0 {
+		c.reject(field, "must not be empty", "name a group, or remove the field to leave the attachment unfiltered")
+	}
+	c.checkNames(field, s.SecurityGroups, MaxGroupsPerAttachment, syntax.DNSLabel)
+	if len(s.SecurityGroups) > 0 && !s.PortSecurity {
+		c.reject(field, "requires port security", "set spec.portSecurity to true, and list other addresses in spec.allowedAddresses")
+	}
+}
+
+// withoutRef lets an attachment outlive all but its last security group, without which it would be unfiltered.
+func (s *AttachmentSpec) withoutRef(target ID) Spec {
+	if target.Kind != KindSecurityGroup || len(s.SecurityGroups) < 2 {
+		return nil
+	}
+	spec := *s
+	spec.SecurityGroups = removeName(s.SecurityGroups, target.Name)
+	return &spec
+}
+
+// validateMemberTier rejects a member of a security group in a stateless tier, where it would get no replies.
+func validateMemberTier(v *Validator, attachment, tier *Resource) {
+	if acl := ACLOf(v.view, tier); acl != nil && acl.Stateless {
+		v.reject(fieldRef{attachment, "spec.securityGroups"}, "", fmt.Sprintf("%s has a stateless ACL", tier.ID()),
+			"use a stateful ACL, or remove the security groups")
+	}
+}
+
+// validateStatelessTier is the counterpart of validateMemberTier, for stored members.
+func validateStatelessTier(v *Validator, tier *Resource) {
+	if acl := ACLOf(v.view, tier); acl == nil || !acl.Stateless {
+		return
+	}
+	members := slices.DeleteFunc(v.view.Referrers(tier.ID(), IndexMembers), isInput)
+	if len(members) == 0 {
+		return
+	}
+	acl := v.view.Get(tier.siblingID(KindACL, tier.Spec.(*TierSpec).ACL))
+	problem := fmt.Sprintf("%s cannot be stateless while its attachments are in security groups: %s",
+		tier.ID(), diag.Abbreviate(namesOf(members)))
+	v.rejectEither(
+		conflictSide{fieldRef{acl, "spec.stateless"}, diag.CodeInUse, problem},
+		conflictSide{fieldRef{tier, "spec.acl"}, diag.CodeInUse, problem},
+		"use a stateful ACL, or remove the attachments from their groups")
+}
+
+// SecurityGroupStatus is the status of a SecurityGroup.
+type SecurityGroupStatus struct {
+	Members       int    `json:"members" doc:"Number of attachments in the group."`
+	Ingress       int    `json:"ingress" doc:"Number of ingress rules."`
+	Egress        int    `json:"egress" doc:"Number of egress rules."`
+	DefaultEgress Action `json:"defaultEgress" doc:"The effective action for egress traffic that matches no rule."`
+}
+
+func (s *SecurityGroupSpec) status(r *Resource, v View, _ OVNState) any {
+	return &SecurityGroupStatus{Members: v.Count(r.ID(), IndexOf(KindAttachment)),
+		Ingress: s.countRules(Ingress), Egress: s.countRules(Egress), DefaultEgress: s.DefaultEgress()}
+}

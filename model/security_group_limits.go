@@ -1,0 +1,112 @@
+package model
+
+import (
+	"fmt"
+
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+)
+
+// Size limits on a VPC that has security groups. OVN evaluates one table of rules, so each rule of a
+// group is intersected with each rule of the tiers' ACLs.
+const (
+	// MaxRulesWithGroups limits the rules per direction in the ACL of a stateful tier. Each needs a second OVN priority.
+	MaxRulesWithGroups = 1800
+	// MaxIntersections limits the overlapping pairs of a group's rule and an ACL's allow rule. A pair
+	// with remote addresses counts once for each IP family.
+	MaxIntersections = 5000
+	// MaxGroupMatches is like MaxVPCMatches, for the groups' rules and their intersections.
+	MaxGroupMatches = 200_000
+	// MaxGroupsTimesTiers limits the port groups, of which each security group has one per tier.
+	MaxGroupsTimesTiers = 5000
+	// MaxRulePairs limits the groups' rules multiplied by the ACLs' rules, and so the time to intersect them.
+	MaxRulePairs = 1_000_000
+)
+
+// StatefulTiers returns the tiers of a VPC that can have members of security groups, by the name of their ACL.
+func StatefulTiers(v View, vpc string) map[string][]*Resource {
+	byACL := map[string][]*Resource{}
+	for _, tier := range List(v, vpc, KindTier) {
+		if acl := ACLOf(v, tier); acl != nil && !acl.Stateless {
+			name := tier.Spec.(*TierSpec).ACL
+			byACL[name] = append(byACL[name], tier)
+		}
+	}
+	return byACL
+}
+
+// checkGroupLimits checks a VPC against the limits in this file.
+func (v *Validator) checkGroupLimits(vpc string) {
+	changed := v.lastInput(vpc, KindSecurityGroup, KindACL, KindAddressGroup, KindTier)
+	if changed == nil || !HasSecurityGroups(v.view, vpc) {
+		return
+	}
+	groups := List(v.view, vpc, KindSecurityGroup)
+	v.checkTotal(changed, len(groups)*v.view.Count(VPCID(vpc), IndexOf(KindTier)), MaxGroupsTimesTiers,
+		"pairs of a security group and a tier")
+	var groupRules []ResolvedRule
+	for _, group := range groups {
+		groupRules = append(groupRules, group.Spec.(*SecurityGroupSpec).ResolveRules(v.view, vpc)...)
+	}
+	pairs, intersections, matches := 0, 0, 0
+	byACL := StatefulTiers(v.view, vpc)
+	for _, name := range sortedKeys(byACL) {
+		aclRules := ACLOf(v.view, byACL[name][0]).ResolveRules(v.view, vpc)
+		v.checkRulesWithGroups(changed, changed.siblingID(KindACL, name), aclRules)
+		if pairs += len(aclRules) * len(groupRules); pairs <= MaxRulePairs {
+			rows, matchesPerTier := measureIntersections(v.view, aclRules, groupRules)
+			intersections += rows
+			matches += matchesPerTier * len(byACL[name])
+		}
+	}
+	v.checkTotal(changed, pairs, MaxRulePairs, "pairs of a security group rule and an ACL rule")
+	v.checkTotal(changed, intersections, MaxIntersections, "intersections of a security group rule with an ACL's allow rule")
+	v.checkTotal(changed, matches, MaxGroupMatches, "matches for security groups (prefixes x ports, for each tier)")
+}
+
+// checkRulesWithGroups reports too many rules on the ACL if that is part of the input, and otherwise on changed.
+func (v *Validator) checkRulesWithGroups(changed *Resource, acl ID, rules []ResolvedRule) {
+	for _, rule := range rules {
+		if rule.Number == 0 && rule.Rank > MaxRulesWithGroups { // the default comes after all rules of its direction
+			problem := fmt.Sprintf("%s has %d %s rules, but a VPC with security groups supports at most %d",
+				acl, rule.Rank, rule.Direction, MaxRulesWithGroups)
+			v.rejectEither(
+				conflictSide{fieldRef{v.view.Get(acl), "spec.rules"}, diag.CodeLimit, problem},
+				conflictSide{fieldRef{changed, "metadata.name"}, diag.CodeLimit, problem},
+				"combine rules, for example with an address group")
+		}
+	}
+}
+
+// measureIntersections returns the usage of MaxIntersections by one ACL, and of MaxGroupMatches by each of its tiers.
+func measureIntersections(v View, aclRules, groupRules []ResolvedRule) (rows, matches int) {
+	for _, groupRule := range groupRules {
+		matches += groupRule.countMatches(v)
+		for _, aclRule := range aclRules {
+			both, overlap := aclRule.Intersect(groupRule.Selector)
+			if !overlap || aclRule.Action != Allow {
+				continue
+			}
+			matches += both.countMatches(v)
+			if len(both.Remotes) == 0 {
+				rows++
+			} else {
+				rows += len(both.Families())
+			}
+		}
+	}
+	return rows, matches
+}
+
+// countMatches returns the prefixes multiplied by the port matches. A security group counts as one
+// prefix, so that joining it never exceeds a limit.
+func (s Selector) countMatches(v View) int {
+	prefixes := 1
+	for _, remote := range s.Remotes {
+		count := len(remote.Prefixes)
+		for _, id := range remote.Groups {
+			count += max(len(prefixesOf(v.Get(id))), 1)
+		}
+		prefixes = max(prefixes, count)
+	}
+	return prefixes * countPortMatches(s.Ports)
+}

@@ -1,0 +1,135 @@
+package model
+
+import (
+	"fmt"
+	"net/netip"
+
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/model/internal/fieldpath"
+	"github.com/ovn-vpc/ovn-vpc/model/internal/syntax"
+)
+
+// Size limits that apply with or without an offering.
+const (
+	MaxVirtualIPs           = 256 // per VPC
+	MaxVirtualIPAddresses   = 16  // per virtual IP
+	MaxVirtualIPAttachments = 16  // per virtual IP
+)
+
+// VirtualIPSpec is the spec of a VirtualIP: addresses that move between attachments, as with VRRP
+// (RFC 9568). The attachment that last announced an address with ARP or neighbor discovery holds it.
+type VirtualIPSpec struct {
+	Tier        string       `json:"tier" doc:"Tier that contains the addresses and the attachments. Required."`
+	Addresses   []netip.Addr `json:"addresses,omitempty" doc:"Up to 16 addresses inside the tier. Default: one allocated address for each IP family of the tier."`
+	Attachments []string     `json:"attachments,omitempty" doc:"Up to 16 attachments that may hold the addresses. Deleting an attachment removes it from this list. Default: none; the addresses are only reserved."`
+}
+
+// VirtualAddressesOf returns the addresses of the virtual IPs that an attachment may hold.
+func VirtualAddressesOf(v View, attachment ID) (addresses []netip.Addr) {
+	for _, r := range v.Referrers(attachment, IndexOf(KindVirtualIP)) {
+		addresses = append(addresses, r.Spec.(*VirtualIPSpec).Addresses...)
+	}
+	return addresses
+}
+
+func (s *VirtualIPSpec) setDefaults()        {}
+func (s *VirtualIPSpec) normalize(*Resource) {}
+
+func (s *VirtualIPSpec) checkFields(c *checker) {
+	c.checkRequired("spec.tier", s.Tier, syntax.DNSLabel)
+	c.checkSize("spec.addresses", len(s.Addresses), MaxVirtualIPAddresses, "addresses")
+	checkUnique(c, "spec.addresses", s.Addresses)
+	c.checkNames("spec.attachments", s.Attachments, MaxVirtualIPAttachments, syntax.DNSLabel)
+}
+
+func (s *VirtualIPSpec) refs(r *Resource) []Ref {
+	refs := r.refsTo(KindAttachment, "spec.attachments", s.Attachments)
+	for i := range refs {
+		refs[i].Weak, refs[i].AffectsTarget = true, true
+	}
+	return append(refs, Ref{To: r.siblingID(KindTier, s.Tier), Field: "spec.tier"})
+}
+
+func (s *VirtualIPSpec) withoutRef(target ID) Spec {
+	if target.Kind != KindAttachment {
+		return nil
+	}
+	spec := *s
+	spec.Attachments = removeName(s.Attachments, target.Name)
+	return &spec
+}
+
+func (s *VirtualIPSpec) claims(r *Resource) (claims []Claim) {
+	for i, addr := range s.Addresses {
+		c := addressClaim(r.siblingID(KindTier, s.Tier), addr)
+		c.Field = fieldpath.Index("spec.addresses", i)
+		claims = append(claims, c)
+	}
+	return claims
+}
+
+func (s *VirtualIPSpec) isAllocated() bool { return len(s.Addresses) > 0 }
+
+func (s *VirtualIPSpec) inherit(old *Resource) Spec {
+	spec := *s
+	if previous := old.Spec.(*VirtualIPSpec); !s.isAllocated() && s.Tier == previous.Tier {
+		spec.Addresses = previous.Addresses
+	}
+	return &spec
+}
+
+func (s *VirtualIPSpec) allocate(a *Allocator, r *Resource, _ Spec) (Spec, diag.Diagnostics) {
+	if s.isAllocated() {
+		return s, nil
+	}
+	spec := *s
+	for _, family := range []IPFamily{IPv4, IPv6} {
+		addr, diags := a.allocateVirtualAddress(r, "spec.addresses", s.Tier, family)
+		if diags != nil {
+			return s, diags
+		}
+		if addr.IsValid() {
+			spec.Addresses = append(spec.Addresses, addr)
+		}
+	}
+	return &spec, nil
+}
+
+func (s *VirtualIPSpec) validateRelations(v *Validator, r *Resource) {
+	if !isValid(r, "spec") {
+		return
+	}
+	for i, addr := range s.Addresses {
+		validateVirtualAddress(v, fieldRef{r, fieldpath.Index("spec.addresses", i)}, addr, s.Tier)
+	}
+	for _, ref := range r.refsTo(KindAttachment, "spec.attachments", s.Attachments) {
+		attachment := v.view.Get(ref.To)
+		if !isValid(attachment, "spec") {
+			continue
+		}
+		if tier := attachment.Spec.(*AttachmentSpec).Tier; tier != s.Tier {
+			v.reject(fieldRef{r, ref.Field}, "", fmt.Sprintf("%s is in tier %s", ref.To, tier), "list only attachments of tier "+s.Tier)
+		}
+	}
+	// A Route does not refer to the attachments, so a change to one of them leads only here.
+	for _, route := range v.view.Referrers(r.ID(), IndexOf(KindRoute)) {
+		route.Spec.validateRelations(v, route)
+	}
+}
+
+// VirtualIPStatus is the status of a VirtualIP.
+type VirtualIPStatus struct {
+	Addresses []netip.Addr `json:"addresses" doc:"The assigned addresses."`
+	Holder    string       `json:"holder,omitempty" doc:"Attachment that holds the first address. Absent if none does, or if the southbound database is not available."`
+}
+
+func (s *VirtualIPSpec) status(r *Resource, v View, state OVNState) any {
+	status := &VirtualIPStatus{Addresses: s.Addresses}
+	for _, name := range s.Attachments {
+		attachment := v.Get(r.siblingID(KindAttachment, name))
+		if attachment != nil && attachment.Spec.(*AttachmentSpec).InterfaceID == state.VirtualParent {
+			status.Holder = name
+		}
+	}
+	return status
+}

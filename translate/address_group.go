@@ -1,0 +1,40 @@
+package translate
+
+import (
+	"strings"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+)
+
+// AddressSetName returns the name of the address set with one IP family of an AddressGroup or
+// SecurityGroup. ovn-northd derives the sets of a security group from its port group.
+func AddressSetName(group model.ID, family model.IPFamily) string {
+	name := PortGroupName(group.VPC, "_ag."+group.Name)
+	if group.Kind == model.KindSecurityGroup {
+		name = securityGroupPorts(group.VPC, group.Name).name
+	}
+	if family == model.IPv4 {
+		return name + "_ip4"
+	}
+	return name + "_ip6"
+}
+
+// addAddressGroup adds an Address_Set for each IP family, even if it is empty. OVN ignores a rule
+// whose set is missing or mixes the families.
+func (b *builder) addAddressGroup(spec *model.AddressGroupSpec) {
+	for _, family := range []model.IPFamily{model.IPv4, model.IPv6} {
+		key := b.rowKey(strings.ToLower(string(family)))
+		set := &nbdb.AddressSet{
+			UUID:        b.rowUUID(nbdb.AddressSetTable, key),
+			Name:        AddressSetName(b.resource.ID(), family),
+			ExternalIDs: b.ownerLabels(key),
+		}
+		for _, p := range spec.CIDRs {
+			if p.Addr().Is4() == (family == model.IPv4) {
+				set.Addresses = append(set.Addresses, formatPrefix(p))
+			}
+		}
+		b.addRow(set)
+	}
+}

@@ -1,0 +1,43 @@
+package translate
+
+import (
+	"net/netip"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/translate/match"
+)
+
+// buildDHCPGuard returns the rows that drop DHCP replies and IPv6 redirects from guests. OVN's own
+// replies do not pass these rows. Router advertisements bypass all ACLs, unless they are malformed.
+func (b *builder) buildDHCPGuard() (rows []*nbdb.ACL) {
+	for i, m := range []match.Expr{
+		match.And(match.Is(match.IP4), matchNumber(match.UDPDst, 68)),
+		match.And(match.Is(match.IP6), matchNumber(match.UDPDst, 546)),
+		match.Num(match.ICMP6Type, match.Range{Lo: 134, Hi: 134}, match.Range{Lo: 137, Hi: 137}),
+	} {
+		rows = append(rows, b.newSystemACL(fromLport, prioDHCPGuard-i, m, actionDrop))
+	}
+	return rows
+}
+
+// buildMemberDHCPRows lets members of security groups broadcast DHCP requests. With the guard, only
+// OVN receives them, so that they cannot carry data past the sender's groups.
+func (b *builder) buildMemberDHCPRows(spec *model.TierSpec) (rows []*nbdb.ACL) {
+	for i, protocol := range []struct {
+		servers                netip.Prefix
+		clientPort, serverPort int
+	}{
+		{netip.MustParsePrefix("255.255.255.255/32"), 68, 67}, // RFC 2131, 4.1
+		{netip.MustParsePrefix("ff02::1:2/128"), 546, 547},    // RFC 8415, 7
+	} {
+		servers, port := matchDestination(protocol.servers), matchNumber(match.UDPDst, protocol.serverPort)
+		request := match.And(servers, matchNumber(match.UDPSrc, protocol.clientPort), port)
+		rows = append(rows, b.newSystemACL(fromLport, prioDHCPRequest-i, request, actionTracked))
+		if spec.DHCP.HasGuard() {
+			rows = append(rows, b.newSystemACL(toLport, prioDHCPGuard-i, match.And(servers, port), actionDrop))
+		}
+	}
+	applyAfterLoadBalancing(rows...)
+	return rows
+}

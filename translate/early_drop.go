@@ -1,0 +1,99 @@
+package translate
+
+import (
+	"net/netip"
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/translate/match"
+)
+
+// addEarlyDrop drops a tier's packets to a service before load balancing, in two cases.
+//
+// A stateless tier cannot use the service: its switch does not balance, and the router's load
+// balancer would bypass its egress rules.
+//
+// In a stateful tier, OVN commits a connection before the egress rules see it. A denied UDP datagram
+// would thus let the backend reply past the ACL. That is prevented if all backends are denied.
+func (b *builder) addEarlyDrop(s *model.Service, tier string, acl *model.ACLSpec) {
+	listeners, clients := s.Listeners, match.And()
+	if !acl.Stateless {
+		if listeners = listUDPListeners(s); len(listeners) > 0 {
+			rules := acl.ResolveRules(b.view, b.resource.Scope())
+			listeners = slices.DeleteFunc(listeners, func(l model.Listener) bool { return mayAllowBackend(rules, s, l) })
+		}
+		elsewhere := func(backend model.Backend) bool { return backend.Attachment.Tier != tier }
+		clients = matchClientsExcept(slices.DeleteFunc(slices.Clone(s.Backends), elsewhere))
+	}
+	if len(listeners) > 0 {
+		m := match.And(clients, matchListeners(s, listeners))
+		row := b.newACLRow(b.rowKey("early-drop/"+tier), fromLport, prioEarlyDrop, m, actionDrop)
+		b.addSwitchACL(row, SwitchUUID(b.owner, b.resource.Scope(), tier))
+	}
+}
+
+// addMemberEarlyDrop does the same for the UDP datagrams of members whose security groups deny all backends.
+func (b *builder) addMemberEarlyDrop(s *model.Service) {
+	vpc, listeners := b.resource.Scope(), listUDPListeners(s)
+	if len(listeners) == 0 {
+		return
+	}
+	add := func(purpose string, ports portGroup, priority int, m match.Expr, action string) {
+		row := b.newACLRow(b.rowKey(purpose), fromLport, priority, match.And(ports.matchPorts(fromLport), m), action)
+		b.addPortGroupACLs([]*nbdb.ACL{row}, b.portGroupUUID(ports))
+	}
+	add("early-drop/_members", memberPorts(vpc), prioMemberEarlyDrop,
+		match.And(matchClientsExcept(s.Backends), matchListeners(s, listeners)), actionDrop)
+	for _, group := range model.List(b.view, vpc, model.KindSecurityGroup) {
+		name, rules := group.Metadata.Name, group.Spec.(*model.SecurityGroupSpec).ResolveRules(b.view, vpc)
+		allowed := slices.DeleteFunc(slices.Clone(listeners), func(l model.Listener) bool { return !mayAllowBackend(rules, s, l) })
+		if len(allowed) > 0 {
+			add("early-pass/"+name, securityGroupPorts(vpc, name), prioMemberEarlyPass, matchListeners(s, allowed), actionTracked)
+		}
+	}
+}
+
+// listUDPListeners returns none for a service without backends, which refuses all connections.
+func listUDPListeners(s *model.Service) []model.Listener {
+	return slices.DeleteFunc(slices.Clone(s.Listeners), func(l model.Listener) bool {
+		return l.Protocol != model.ProtoUDP || len(s.Backends) == 0
+	})
+}
+
+// matchClientsExcept exempts backends from a drop, because a backend may always reach itself.
+func matchClientsExcept(backends []model.Backend) match.Expr {
+	if len(backends) == 0 {
+		return match.And()
+	}
+	var addresses []netip.Prefix
+	for _, backend := range backends {
+		addresses = append(addresses, hostPrefix(backend.Address))
+	}
+	return matchSource(complementOf(addresses)...)
+}
+
+func matchListeners(s *model.Service, listeners []model.Listener) match.Expr {
+	ports := map[model.Protocol][]match.Range{}
+	for _, l := range listeners {
+		ports[l.Protocol] = append(ports[l.Protocol], match.Range{Lo: uint32(l.Port), Hi: uint32(l.Port)})
+	}
+	return match.And(matchDestination(hostPrefix(s.Address)),
+		match.Or(match.Num(match.TCPDst, ports[model.ProtoTCP]...), match.Num(match.UDPDst, ports[model.ProtoUDP]...)))
+}
+
+// mayAllowBackend reports whether egress rules can allow any backend of a listener. It ignores the
+// content of groups, on which no ACL row may depend.
+func mayAllowBackend(rules []model.ResolvedRule, s *model.Service, l model.Listener) bool {
+	port := model.PortRange{First: uint16(l.TargetPort), Last: uint16(l.TargetPort)}
+	return slices.ContainsFunc(s.Backends, func(backend model.Backend) bool {
+		packet := model.Selector{Direction: model.Egress, Protocol: l.Protocol, Ports: []model.PortRange{port},
+			Remotes: []model.Remote{{Prefixes: []netip.Prefix{hostPrefix(backend.Address)}}}}
+		for _, rule := range rules {
+			if _, overlap := rule.Intersect(packet); overlap && (rule.Action == model.Allow || !rule.HasGroups()) {
+				return rule.Action == model.Allow
+			}
+		}
+		return false
+	})
+}

@@ -1,0 +1,77 @@
+package translate
+
+import (
+	"net/netip"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/translate/match"
+)
+
+// PeeringPortName returns the name of the Logical_Router_Port of a VPC that leads to a peer.
+func PeeringPortName(vpc, peer string) string { return peeringName(vpc, peer) + "/gw" }
+
+// peeringName has a dot to keep it distinct from the names of tiers.
+func peeringName(vpc, peer string) string { return vpc + "/peer." + peer }
+
+// transitAddresses returns the addresses of the local router port of a link. All links can use the
+// same ones, because their routes name the output port.
+func transitAddresses(link model.PeerLink) (netip.Prefix, model.MAC) {
+	if ownsTransitSwitch(link) {
+		return netip.MustParsePrefix("169.254.0.1/30"), "0e:58:a9:fe:00:01"
+	}
+	return netip.MustParsePrefix("169.254.0.2/30"), "0e:58:a9:fe:00:02"
+}
+
+func ownsTransitSwitch(link model.PeerLink) bool { return link.Local.VPC < link.Remote.VPC }
+
+// addPeering adds one side of an active peering. The two sides refer to each other only by name.
+func (b *builder) addPeering() {
+	link, active := model.LinkOf(b.view, b.resource)
+	if !active || !b.requireRefs(link.Remote.Peering) {
+		return
+	}
+	vpc, router := link.Local.VPC, RouterUUID(b.owner, link.Local.VPC)
+	address, mac := transitAddresses(link)
+	port := &nbdb.LogicalRouterPort{Name: PeeringPortName(vpc, link.Remote.VPC), MAC: string(mac), Networks: []string{address.String()}}
+	b.addPortToRouter(router, b.rowKey("port"), port)
+
+	remoteAddress, remoteMAC := transitAddresses(link.Reverse())
+	for _, p := range link.Remote.Prefixes {
+		nextHop := remoteAddress.Addr()
+		if p.Addr().Is6() {
+			nextHop = LinkLocal(remoteMAC)
+		}
+		b.addStaticRoute(router, b.rowKey("route/"+p.String()), p, nextHop.String()).OutputPort = &port.Name
+	}
+
+	// Without these policies, the peer could spoof sources and use the VPC's gateways, routes and other peers.
+	fromPeer := match.Port(match.Inport, port.Name)
+	offered := match.Or(
+		match.And(match.Addrs(match.IP4Src, link.Remote.Prefixes...), match.Addrs(match.IP4Dst, link.Local.Prefixes...)),
+		match.And(match.Addrs(match.IP6Src, link.Remote.Prefixes...), match.Addrs(match.IP6Dst, link.Local.Prefixes...)))
+	b.addPolicy(vpc, b.rowKey("offered"), prioOfferedPolicy, "allow", match.And(fromPeer, offered))
+	b.addPolicy(vpc, b.rowKey("not-offered"), prioNotOfferedPolicy, "drop", fromPeer)
+	if ownsTransitSwitch(link) {
+		b.addTransitSwitch(link)
+	}
+}
+
+// addTransitSwitch connects the two routers. A direct link would fail if either is not distributed.
+func (b *builder) addTransitSwitch(link model.PeerLink) {
+	key := b.rowKey("switch")
+	sw := &nbdb.LogicalSwitch{
+		UUID:        b.rowUUID(nbdb.LogicalSwitchTable, key),
+		Name:        peeringName(link.Local.VPC, link.Remote.VPC),
+		ExternalIDs: b.ownerLabels(key),
+	}
+	b.addRow(sw)
+	for _, side := range []model.PeerLink{link, link.Reverse()} {
+		b.addPortToSwitch(sw.UUID, key+"/"+side.Local.VPC, &nbdb.LogicalSwitchPort{
+			Name:      peeringName(side.Local.VPC, side.Remote.VPC) + "/rtr",
+			Type:      RouterPortType,
+			Addresses: []string{"router"},
+			Options:   map[string]string{"router-port": PeeringPortName(side.Local.VPC, side.Remote.VPC)},
+		})
+	}
+}

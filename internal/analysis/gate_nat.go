@@ -58,7 +58,7 @@ func (c Change) floatingIPsMayViolate(ids []model.ID, expectations []*model.Reso
 		}
 		verdicts[i] = policy.Verify(expectations)
 	}
-	// An expectation that needs another floating IP fails in both partial policies, in the same way.
+	// An expectation that needs another floating IP has the same verdict in both partial policies.
 	return !slices.EqualFunc(verdicts[0], verdicts[1], func(before, after api.Verdict) bool {
 		return after.Holds || reflect.DeepEqual(before, after)
 	})

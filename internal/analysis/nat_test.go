@@ -166,6 +166,28 @@ func TestHarmlessAssignmentReadsNoOtherFloatingIP(t *testing.T) {
 	}
 }
 
+func TestExpectationsFollowTheReleaseOfAPublicAddress(t *testing.T) {
+	floatingIP := document("FloatingIP", "shop", "f", "address: 203.0.113.21, attachment: vm")
+	changed := []model.ID{{Kind: model.KindFloatingIP, VPC: "shop", Name: "f"}}
+	for _, test := range []struct {
+		acl, expect                   string
+		blocksRelease, blocksCreation bool
+	}{
+		{"default-deny", "deny", false, false},
+		{"default-allow", "deny", false, true},
+		{"default-allow", "allow", true, false},
+	} {
+		stored := shopWithGateway() + tierWith("shop", "web", "cidrs: [10.0.3.0/24], acl: "+test.acl) + attachment("shop", "vm", "web") +
+			expectation("shop", "e", "from: 192.0.2.7, to: 203.0.113.21, traffic: tcp 22, expect: "+test.expect)
+		released, _ := previewPolicy(t, stored)
+		assigned, _ := previewPolicy(t, stored+floatingIP)
+		release := analysis.Change{VPC: "shop", Before: assigned, After: released, Changed: changed}
+		require.Equal(t, test.blocksRelease, analysis.CheckExpectations(release).HasErrors(), test)
+		creation := analysis.Change{VPC: "shop", Before: released, After: assigned, Changed: changed}
+		require.Equal(t, test.blocksCreation, analysis.CheckExpectations(creation).HasErrors(), test)
+	}
+}
+
 func TestGatewayRoutesOverrideShorterRoutes(t *testing.T) {
 	_, policy := previewPolicy(t, shopWithGateway()+document("Attachment", "shop", "vpn", "tier: db, portSecurity: false")+
 		document("Route", "shop", "vpn", "destination: 172.16.0.0/12, nextHops: [{attachment: vpn}]")+externalNetwork("office", "192.168.0.0/24")+

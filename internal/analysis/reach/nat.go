@@ -155,6 +155,11 @@ func (p *Policy) findGateway(addr netip.Addr) *gateway {
 	return nil
 }
 
+// isOnPublicNetwork reports whether an address is in the network of the public gateway, and no Route diverts it.
+func (p *Policy) isOnPublicNetwork(addr netip.Addr) bool {
+	return p.public != nil && p.public.remote.Contains(addr) && mustPrefixSet(p.public.Network.CIDRs).Contains(addr)
+}
+
 // serves reports whether clients behind a gateway, which may be nil, can use a frontend.
 func (p *Policy) serves(g *gateway, addr netip.Addr) bool {
 	if p.frontends[addr].internal {

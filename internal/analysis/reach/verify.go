@@ -60,6 +60,10 @@ func (p *Policy) verifyPair(v *api.Verdict, ev *evaluator, from, to *endpoint, w
 	case possible.Empty():
 	case p.needsConnections(from, to):
 		p.verifyConnections(v, ev, from, to, possible)
+	case from.tier == "" && p.isOnPublicNetwork(to.address):
+		if expectAllow { // a denial holds, so that it does not prevent the release of a public address
+			v.Problem = fmt.Sprintf("%s is not a public address of the VPC", to.address)
+		}
 	case sameTier && from.tier == "":
 		v.Problem = "both endpoints are outside the VPC, so no ACL applies"
 	case sameTier && !expectAllow:

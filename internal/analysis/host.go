@@ -38,6 +38,11 @@ func (h host) traceEndpoint() api.TraceEndpoint {
 	return api.TraceEndpoint{Attachment: h.attachment, Tier: h.tier, Address: h.addr.String(), Resource: h.frontend}
 }
 
+// isOnPublicNetwork reports whether the host's address is in the network of the public gateway.
+func (h host) isOnPublicNetwork() bool {
+	return h.gateway != nil && h.gateway.Spec.Type == model.GatewayPublic && containsAddr(h.gateway.Network.CIDRs, h.addr)
+}
+
 // pickPair returns one of the n pairs of distinct addresses that two hosts represent.
 func pickPair(s, d host) (from, to host, n int) {
 	if s.tier != d.tier {

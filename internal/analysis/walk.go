@@ -43,7 +43,7 @@ func (w *walk) signature() string {
 
 // tracePacket returns the paths of one packet: one for each backend if it is balanced.
 func (t *tracer) tracePacket(src, dst host, h traffic.Packet) ([]*walk, error) {
-	if src.tier == "" && dst.tier == "" && dst.frontend == "" {
+	if src.tier == "" && dst.tier == "" && dst.frontend == "" && !dst.isOnPublicNetwork() {
 		return nil, rejectQuery("both endpoints are outside the VPC", "specify at least one attachment or tier")
 	}
 	if src.tier != "" && src.port == "" {

@@ -44,6 +44,9 @@ func (o *OVN) Compare(p match.Packet, want Verdict) (Comparison, error) {
 		return o.compareBackend(p, want)
 	}
 	got, err := o.Trace(p, want.NextHop)
+	if err == nil && o.isUnresolvedHairpin(got, p.Dst) {
+		return Comparison{Skipped: "a floating IP outside the gateway's subnet: OVN has not learned the upstream router's MAC"}, nil
+	}
 	if err != nil || !o.isUnresolved(got, want) {
 		return Comparison{Verdict: got, Agrees: want.Agrees(got)}, err
 	}
@@ -60,6 +63,17 @@ func (o *OVN) Compare(p match.Packet, want Verdict) (Comparison, error) {
 func (o *OVN) isUnresolved(got, want Verdict) bool {
 	out := o.Network.routerPorts[strings.TrimPrefix(got.lastPort, "cr-")]
 	return got.Outcome == api.OutcomeNoHost && out != nil && out.isExternal() && out.peer.row.Name == want.Packet.Inport
+}
+
+// isUnresolvedHairpin reports whether ovn-trace stopped on the default route to one of the router's own
+// floating IPs. OVN resolves that route's next hop before it loops the packet back.
+func (o *OVN) isUnresolvedHairpin(got Verdict, dst netip.Addr) bool {
+	out := o.Network.routerPorts[strings.TrimPrefix(got.lastPort, "cr-")]
+	if got.Outcome != api.OutcomeNoHost || out == nil || !out.isExternal() {
+		return false
+	}
+	_, onLink := out.selectSource(dst)
+	return !onLink && out.router.findDNAT(dst) != nil
 }
 
 // compareBackend repeats a trace until ovn-trace, which chooses at random, selects the wanted

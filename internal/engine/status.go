@@ -66,7 +66,7 @@ func readSouthboundStates(ctx context.Context, sb Southbound, sources []translat
 	for i, source := range sources {
 		b, bound := bindings[source.Port]
 		states[i] = model.OVNState{SouthboundKnown: true, HasBinding: bound, Chassis: b.Chassis, RequestedChassis: b.RequestedChassis,
-			Probes: probes}
+			VirtualParent: b.VirtualParent, Probes: probes}
 	}
 	return nil
 }

@@ -169,3 +169,14 @@ func TestNetworkStatusCountsAllVPCs(t *testing.T) {
 	require.EqualValues(t, 7, status.Prefixes[0].Free)
 	require.Equal(t, status, f.get(edited.Resource.ID()).Status)
 }
+
+func TestVirtualIPReportsHolder(t *testing.T) {
+	f := newNorthdFixture(t)
+	vip := document("VirtualIP v", "tier: app, addresses: [10.0.1.99], attachments: [a, b]")
+	get := func() *model.VirtualIPStatus { return f.get(id("VirtualIP v")).Status.(*model.VirtualIPStatus) }
+	f.applyAndWait(attachment("a", "app") + attachment("b", "app", "interfaceID: nic") + vip)
+	require.Empty(t, get().Holder)
+	f.sbctl("set", "Port_Binding", "shop/vip.v/10.0.1.99", "virtual_parent=nic")
+	require.Equal(t, "b", get().Holder)
+	require.Equal(t, get(), f.edit(put(vip)).Object.Status)
+}

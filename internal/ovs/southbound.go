@@ -19,6 +19,7 @@ type Binding struct {
 	Chassis           string   // "" if the port is not bound
 	AdditionalChassis []string // set during a migration; sorted
 	RequestedChassis  string   // "" if no chassis or an unknown one was requested
+	VirtualParent     string   // the port that holds the address of a virtual port, or ""
 	Up                bool
 }
 
@@ -60,7 +61,7 @@ func (s Southbound) ReadBindings(ctx context.Context, ports ...string) (map[stri
 			continue
 		}
 		b := Binding{
-			LogicalPort: row.LogicalPort, Up: valueOrZero(row.Up),
+			LogicalPort: row.LogicalPort, Up: valueOrZero(row.Up), VirtualParent: valueOrZero(row.VirtualParent),
 			Chassis: chassisName(row.Chassis), RequestedChassis: chassisName(row.Requested),
 		}
 		for _, uuid := range row.Additional {

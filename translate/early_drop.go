@@ -1,6 +1,7 @@
 package translate
 
 import (
+	"maps"
 	"net/netip"
 	"slices"
 
@@ -27,7 +28,7 @@ func (b *builder) addEarlyDrop(s *model.Service, tier string, acl *model.ACLSpec
 		clients = matchClientsExcept(slices.DeleteFunc(slices.Clone(s.Backends), elsewhere))
 	}
 	if len(listeners) > 0 {
-		m := match.And(clients, matchListeners(s, listeners))
+		m := match.And(clients, matchListeners(s, listeners, model.Deny))
 		row := b.newACLRow(b.rowKey("early-drop/"+tier), fromLport, prioEarlyDrop, m, actionDrop)
 		b.addSwitchACL(row, SwitchUUID(b.owner, b.resource.Scope(), tier))
 	}
@@ -44,12 +45,12 @@ func (b *builder) addMemberEarlyDrop(s *model.Service) {
 		b.addPortGroupACLs([]*nbdb.ACL{row}, b.portGroupUUID(ports))
 	}
 	add("early-drop/_members", memberPorts(vpc), prioMemberEarlyDrop,
-		match.And(matchClientsExcept(s.Backends), matchListeners(s, listeners)), actionDrop)
+		match.And(matchClientsExcept(s.Backends), matchListeners(s, listeners, model.Deny)), actionDrop)
 	for _, group := range model.List(b.view, vpc, model.KindSecurityGroup) {
 		name, rules := group.Metadata.Name, group.Spec.(*model.SecurityGroupSpec).ResolveRules(b.view, vpc)
 		allowed := slices.DeleteFunc(slices.Clone(listeners), func(l model.Listener) bool { return !mayAllowBackend(rules, s, l) })
 		if len(allowed) > 0 {
-			add("early-pass/"+name, securityGroupPorts(vpc, name), prioMemberEarlyPass, matchListeners(s, allowed), actionTracked)
+			add("early-pass/"+name, securityGroupPorts(vpc, name), prioMemberEarlyPass, matchListeners(s, allowed, model.Allow), actionTracked)
 		}
 	}
 }
@@ -73,13 +74,19 @@ func matchClientsExcept(backends []model.Backend) match.Expr {
 	return matchSource(complementOf(addresses)...)
 }
 
-func matchListeners(s *model.Service, listeners []model.Listener) match.Expr {
-	ports := map[model.Protocol][]match.Range{}
+// matchListeners matches the listeners' ports like a rule with the given action. A drop thus
+// includes fragments, which a load balancer would reassemble and accept.
+func matchListeners(s *model.Service, listeners []model.Listener, action model.Action) match.Expr {
+	ports := map[model.Protocol][]model.PortRange{}
 	for _, l := range listeners {
-		ports[l.Protocol] = append(ports[l.Protocol], match.Range{Lo: uint32(l.Port), Hi: uint32(l.Port)})
+		ports[l.Protocol] = append(ports[l.Protocol], model.PortRange{First: uint16(l.Port), Last: uint16(l.Port)})
 	}
-	return match.And(matchDestination(hostPrefix(s.Address)),
-		match.Or(match.Num(match.TCPDst, ports[model.ProtoTCP]...), match.Num(match.UDPDst, ports[model.ProtoUDP]...)))
+	var matches []match.Expr
+	for _, protocol := range slices.Sorted(maps.Keys(ports)) {
+		selector := model.Selector{Protocol: protocol, Ports: ports[protocol]}
+		matches = append(matches, matchProtocol(model.ResolvedRule{Selector: selector, Action: action}))
+	}
+	return match.And(matchDestination(hostPrefix(s.Address)), match.Or(matches...))
 }
 
 // mayAllowBackend reports whether egress rules can allow any backend of a listener. It ignores the

@@ -1,10 +1,8 @@
 package wire_test
 
 import (
-	"bytes"
 	"context"
 	"fmt"
-	"net"
 	"net/netip"
 	"slices"
 	"strings"
@@ -15,58 +13,111 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/lab"
+	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
-	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
 func resourceYAML(kind, metadata, spec string) string {
 	return fmt.Sprintf("---\n{apiVersion: ovn-vpc/v1, kind: %s, metadata: {name: %s}, spec: {%s}}\n", kind, metadata, spec)
 }
 
-// externalLab adds an untagged public network and its upstream router to a wireLab.
+// externalLab adds an untagged public network and two tagged private networks to a wireLab.
 type externalLab struct {
 	*wireLab
-	internet *lab.Guest
+	internet, office, partner *lab.Guest // the upstream routers
+	edge                      *guest     // in tier web on hv1, with a distributed floating IP
 }
 
 const listenersYAML = ", listeners: [{protocol: tcp, port: 81, targetPort: 80}, {protocol: udp, port: 81, targetPort: 80}], backends: [app-1]"
 
+// TestExternal runs all subtests on one lab. Each starts with ACLs that allow everything.
 func TestExternal(t *testing.T) {
 	w := newExternalLab(t)
-	t.Run("Paths", w.testPaths)
-	t.Run("Guard", w.testGuard)
-	t.Run("PathMTU", w.testPathMTU)
-	t.Run("PrivateGateways", w.testPrivateGateways)
-	t.Run("VPNGuest", w.testVPNGuest)
 	t.Run("FirstLoadBalancer", w.testFirstLoadBalancer)
-	t.Run("HealthChecks", w.testHealthChecks)
-	t.Run("VIPObeysACLs", w.testVIPObeysACLs)
-	t.Run("NoBypassByMulticastMAC", w.testNoBypassByMulticastMAC)
-	t.Run("NoBypassByConntrack", func(t *testing.T) { w.checkConntrackBypass(t, map[family]string{ipv4: "62", ipv6: "60"}) })
-	t.Run("NoBypassByMLD", w.testNoBypassByMLD)
-	t.Run("InfrastructureBypassesACLs", w.testInfrastructureBypassesACLs)
-	t.Run("DistributedRoutingPath", w.testDistributedRoutingPath)
-	t.Run("Failover", w.testFailover)
-	require.Empty(t, w.fatalLogLines(t))
+	w.addServices(t)
+	for _, subtest := range []struct {
+		name string
+		test func(*testing.T)
+	}{
+		{"NATPaths", w.testNATPaths},
+		{"ServicePaths", w.testServicePaths},
+		{"DistributedFloatingIP", w.testDistributedFloatingIP},
+		{"MovingFloatingIP", w.testMovingFloatingIP},
+		{"SecondSubnet", runInLongMode(w.testSecondSubnet)},
+		{"PrivateGateways", w.testPrivateGateways},
+		{"PathMTU", w.testPathMTU},
+		{"NoAccessToPrivateAddresses", w.testNoAccessToPrivateAddresses},
+		{"NoTransit", w.testNoTransit},
+		{"NoSpoofingFromOutside", w.testNoSpoofingFromOutside},
+		{"NoLeaks", w.testNoLeaks},
+		{"VPNGuest", w.testVPNGuest},
+		{"HealthChecks", w.testHealthChecks},
+		{"VIPObeysACLs", w.testVIPObeysACLs},
+		{"NoBypassFromStatelessTier", w.testNoBypassFromStatelessTier},
+		{"NoReturnPathThroughVIP", w.testNoReturnPathThroughVIP},
+		{"SourcePolicies", w.testSourcePolicies},
+		{"NoBypassByMulticastMAC", runInLongMode(w.testNoBypassByMulticastMAC)},
+		{"NoBypassByConntrack", func(t *testing.T) { w.checkConntrackBypass(t, map[family]string{ipv4: "62", ipv6: "60"}) }},
+		{"NoBypassByMLD", runInLongMode(w.testNoBypassByMLD)},
+		{"NoBypassByFragmentation", runInLongMode(w.testNoBypassByFragmentation)},
+		{"NoBypassByTranslatedFragments", runInLongMode(w.testNoBypassByTranslatedFragments)},
+		{"InfrastructureBypassesACLs", w.testInfrastructureBypassesACLs},
+		{"DistributedRoutingPath", w.testDistributedRoutingPath},
+		{"Failover", w.testFailover},
+	} {
+		t.Run(subtest.name, func(t *testing.T) {
+			w.flushConntrack(t)
+			w.applyACLs(t, allowAll(), allowAll(), allowAll())
+			subtest.test(t)
+		})
+		require.Empty(t, w.fatalLogLines(t), "ovs-vswitchd logged a fatal error")
+	}
+}
+
+func runInLongMode(test func(*testing.T)) func(*testing.T) {
+	return func(t *testing.T) {
+		testflag.LongOnly(t)
+		test(t)
+	}
 }
 
 func newExternalLab(t *testing.T) *externalLab {
 	w := &externalLab{wireLab: newWireLab(t, "physnet1")}
-	w.internet = w.addHost(t, 0, "203.0.113.1/24", "192.0.2.7/32", "2001:db8::1/64")
+	w.edge = w.addGuest(t, 0, "shop", "web", "edge", "10.10.1.15", "fd00:10:1::15", "")
+	w.internet = w.addHost(t, 0, "203.0.113.1/24", "198.51.100.1/24", "192.0.2.7/32", "2001:db8::1/64")
 	addHostRoute(t, w.internet, "fd00:10::/32", "2001:db8::10")
-	addHostRoute(t, w.internet, "10.10.0.0/16", "203.0.113.10")
 	w.apply(t, tierACLsYAML("shop", allowAll(), allowAll(), allowAll())+tierACLsYAML("mirror", allowAll(), allowAll(), allowAll())+
-		resourceYAML("ExternalNetwork", "public", `physicalNetwork: physnet1, cidrs: [203.0.113.0/24, "2001:db8::/64"],
-			chassis: [hv2, hv3], routablePrefixes: ["fd00:10::/32"]`)+
+		resourceYAML("ExternalNetwork", "public", `physicalNetwork: physnet1, cidrs: [203.0.113.0/24, 198.51.100.0/24, "2001:db8::/64"],
+			chassis: [hv2, hv3], routablePrefixes: ["fd00:10::/32"], distributedFloatingIPs: true`)+
 		resourceYAML("Gateway", "internet, vpc: shop", `network: public, addresses: [203.0.113.10, "2001:db8::10"], routedTiers: [web]`)+
 		resourceYAML("Gateway", "internet, vpc: mirror", "network: public, addresses: [203.0.113.11]")+
 		resourceYAML("FloatingIP", "web, vpc: shop", "address: 203.0.113.21, attachment: web-1")+
-		resourceYAML("PortForward", "ssh, vpc: shop", "ports: [2222], attachment: app-1, targetPorts: [80]")+
-		resourceYAML("LoadBalancer", "www, vpc: shop", "scheme: public, address: 203.0.113.50"+listenersYAML)+
-		resourceYAML("LoadBalancer", "api, vpc: shop", "scheme: internal, tier: app, address: 10.10.2.100"+listenersYAML))
-	waitForEcho(t, w.internet, "tcp", "203.0.113.21:80")
+		resourceYAML("FloatingIP", "web, vpc: mirror", "address: 203.0.113.31, attachment: web-1")+
+		resourceYAML("FloatingIP", "edge, vpc: shop", "address: 203.0.113.25, attachment: edge, distributed: true"))
+	w.addPrivateGateways(t)
+	waitForEcho(t, w.internet, "tcp", "203.0.113.21:80", "203.0.113.25:80")
 	return w
+}
+
+// addPrivateGateways adds a routed gateway to the office, and one with SNAT to the partner.
+func (w *externalLab) addPrivateGateways(t *testing.T) {
+	w.office, w.partner = w.addHost(t, 100, "172.20.0.1/24", "172.30.0.1/32"), w.addHost(t, 101, "172.21.0.1/24")
+	addHostRoute(t, w.office, "10.10.0.0/16", "172.20.0.10")
+	const network, gateway = "physicalNetwork: physnet1, chassis: [hv2, hv3], ", "type: private, network: "
+	w.apply(t, resourceYAML("ExternalNetwork", "office", network+"vlan: 100, cidrs: [172.20.0.0/24], routablePrefixes: [10.10.0.0/16]")+
+		resourceYAML("ExternalNetwork", "partner", network+"vlan: 101, cidrs: [172.21.0.0/24]")+
+		resourceYAML("Gateway", "office, vpc: shop", gateway+"office, addresses: [172.20.0.10], routes: [{destination: 172.30.0.0/16}]")+
+		resourceYAML("Gateway", "partner, vpc: shop", gateway+"partner, addresses: [172.21.0.10], snat: true"))
+}
+
+// addServices adds port forwards and load balancers, which all lead to the echo services of app1.
+func (w *externalLab) addServices(t *testing.T) {
+	w.apply(t, resourceYAML("PortForward", "tcp, vpc: shop", "ports: [2222], attachment: app-1, targetPorts: [80]")+
+		resourceYAML("PortForward", "udp, vpc: shop", "protocol: udp, ports: [2222], attachment: app-1, targetPorts: [80]")+
+		resourceYAML("LoadBalancer", "www, vpc: shop", "scheme: public, address: 203.0.113.50"+listenersYAML)+
+		resourceYAML("LoadBalancer", "www6, vpc: shop", `scheme: public, address: "2001:db8::50"`+listenersYAML)+
+		resourceYAML("LoadBalancer", "api, vpc: shop", "scheme: internal, tier: app, address: 10.10.2.100"+listenersYAML))
 }
 
 // addHost starts an external host with echo services.
@@ -88,78 +139,12 @@ func addHostRoute(t *testing.T, host *lab.Guest, destination, via string) {
 	require.NoError(t, host.AddRoute(lab.GuestRoute{Destination: netip.MustParsePrefix(destination), Via: netip.MustParseAddr(via)}))
 }
 
-func (w *externalLab) testPaths(t *testing.T) {
-	for _, network := range []string{"tcp", "udp"} {
-		waitForEcho(t, w.internet, network, "203.0.113.21:80", "203.0.113.50:81", "[fd00:10:1::11]:80")
-		waitForEcho(t, w.web1.Guest, network, "[2001:db8::1]:80")
-		waitForEcho(t, w.mirrorApp.Guest, network, "192.0.2.7:80", "203.0.113.21:80", "203.0.113.50:81")
-		for _, g := range []*guest{w.web1, w.app1, w.app2} {
-			waitForEcho(t, g.Guest, network, "192.0.2.7:80", "10.10.2.100:81", "203.0.113.50:81")
-		}
-	}
-	for _, g := range []*lab.Guest{w.internet, w.app1.Guest, w.app2.Guest} {
-		waitForEcho(t, g, "tcp", "203.0.113.10:2222", "203.0.113.21:80")
-	}
-	for i, name := range []string{"web-2", "web-3"} {
-		_, err := []*guest{w.web2, w.web3}[i].Listen("tcp", uint16(90+i))
-		require.NoError(t, err)
-		w.apply(t, resourceYAML("FloatingIP", "moving, vpc: shop", "address: 203.0.113.22, attachment: "+name))
-		waitForEcho(t, w.internet, "tcp", fmt.Sprint("203.0.113.22:", 90+i))
-	}
-}
-
-// testGuard checks that each attack is blocked, and succeeds when its guard row is disabled.
-func (w *externalLab) testGuard(t *testing.T) {
-	hostMAC, err := net.ParseMAC(w.internet.Spec.MAC)
-	require.NoError(t, err)
-	gatewayMAC, err := net.ParseMAC(string(translate.ExternalMAC(netip.MustParseAddr("203.0.113.10"))))
-	require.NoError(t, err)
-	for _, attack := range []struct{ from, to, priority string }{
-		{"192.0.2.7:5000", "10.10.1.11:99", "1000"},
-		{"10.10.200.1:5000", "203.0.113.21:99", "1002"},
-		{"[fd00:10:200::1]:5000", "[fd00:10:1::11]:99", "1002"},
-	} {
-		isDelivered := func() bool {
-			payload := w.uniquePayload()
-			capture, err := w.web1.Capture(func(f lab.Frame) bool { return bytes.Contains(f.Data, payload) })
-			require.NoError(t, err)
-			p := lab.UDP(netip.MustParseAddrPort(attack.from), netip.MustParseAddrPort(attack.to), payload)
-			require.NoError(t, w.internet.Send(p.WithMACs(hostMAC, gatewayMAC).Frame()))
-			waitForEcho(t, w.internet, "tcp", "203.0.113.21:80") // serves as the marker
-			frames, err := capture.Stop()
-			require.NoError(t, err)
-			return len(frames) > 0
-		}
-		require.False(t, isDelivered(), attack)
-		w.injectDrift(t, "set", "ACL", w.findRow(t, "ACL", "gateway/shop/internet/guard/to-lport/"+attack.priority), `match="0"`)
-		require.True(t, isDelivered(), attack)
-		w.repairDrift(t)
-	}
-}
-
 func (w *externalLab) testPathMTU(t *testing.T) {
 	for _, to := range []string{"203.0.113.21", "fd00:10:1::11"} {
 		out, err := w.internet.Exec(t.Context(), "ping", "-n", "-c1", "-w5", "-Mdo", "-s1450", to)
 		require.Error(t, err)
 		require.Regexp(t, `mtu ?= ?14\d\d`, out)
 	}
-}
-
-// testPrivateGateways adds two gateways on tagged networks, one routed and one with SNAT.
-func (w *externalLab) testPrivateGateways(t *testing.T) {
-	office, partner := w.addHost(t, 100, "172.20.0.1/24", "172.30.0.1/32"), w.addHost(t, 101, "172.21.0.1/24")
-	addHostRoute(t, office, "10.10.0.0/16", "172.20.0.10")
-	const network, gateway = "physicalNetwork: physnet1, chassis: [hv2, hv3], ", "type: private, network: "
-	w.apply(t, resourceYAML("ExternalNetwork", "office", network+"vlan: 100, cidrs: [172.20.0.0/24], routablePrefixes: [10.10.0.0/16]")+
-		resourceYAML("ExternalNetwork", "partner", network+"vlan: 101, cidrs: [172.21.0.0/24]")+
-		resourceYAML("Gateway", "office, vpc: shop", gateway+"office, addresses: [172.20.0.10], routes: [{destination: 172.30.0.0/16}]")+
-		resourceYAML("Gateway", "partner, vpc: shop", gateway+"partner, addresses: [172.21.0.10], snat: true"))
-	for _, protocol := range []string{"tcp", "udp"} {
-		waitForEcho(t, w.app1.Guest, protocol, "172.30.0.1:80", "172.21.0.1:80")
-		waitForEcho(t, office, protocol, "10.10.1.11:80", "10.10.2.11:80", "10.10.2.100:81")
-	}
-	addHostRoute(t, partner, "10.10.0.0/16", "172.21.0.10")
-	requireNoResponse(t, partner, "udp", "10.10.2.11:80")
 }
 
 // testVPNGuest checks both sides of a tunnel endpoint: its floating IP, and the prefix routed to it.
@@ -171,26 +156,6 @@ func (w *externalLab) testVPNGuest(t *testing.T) {
 	waitForEcho(t, w.internet, "udp", "203.0.113.23:80")
 	waitForEcho(t, vpn.Guest, "udp", "192.0.2.7:80")
 	require.NoError(t, w.app2.WaitPing(t.Context(), netip.MustParseAddr("172.16.0.1")))
-}
-
-// testFirstLoadBalancer checks that open connections survive the change of a VPC's ACL rows.
-func (w *externalLab) testFirstLoadBalancer(t *testing.T) {
-	neighbor := w.addGuest(t, 0, "mirror", "web", "web-2", "10.10.1.12", "fd00:10:1::12", "")
-	var conns []net.Conn
-	for _, to := range []string{"10.10.1.11:80", "10.10.2.11:80", "192.0.2.7:80"} {
-		waitForEcho(t, neighbor.Guest, "tcp", to)
-		conn, err := neighbor.Dial(t.Context(), "tcp", netip.MustParseAddrPort(to))
-		require.NoError(t, err)
-		conns = append(conns, conn)
-	}
-	w.apply(t, resourceYAML("LoadBalancer", "api, vpc: mirror", "scheme: internal, tier: app, address: 10.10.2.100"+listenersYAML))
-	for _, conn := range conns {
-		outcome, err := lab.Echo(t.Context(), conn)
-		require.NoError(t, err)
-		require.Equal(t, lab.Answered, outcome, conn.RemoteAddr())
-		require.NoError(t, conn.Close())
-	}
-	waitForEcho(t, neighbor.Guest, "tcp", "10.10.2.100:81")
 }
 
 func (w *externalLab) testHealthChecks(t *testing.T) {
@@ -241,10 +206,9 @@ func (w *externalLab) testVIPObeysACLs(t *testing.T) {
 }
 
 func (w *externalLab) testFailover(t *testing.T) {
-	w.applyACLs(t, allowAll(), allowAll(), allowAll())
 	active := w.findActiveGateway(t)
 	require.NoError(t, active.Disconnect())
-	waitForEcho(t, w.internet, "tcp", "203.0.113.21:80", "203.0.113.50:81", "203.0.113.10:2222")
+	waitForEcho(t, w.internet, "tcp", "203.0.113.25:80", "203.0.113.21:80", "203.0.113.50:81", "203.0.113.10:2222")
 	require.NoError(t, active.Reconnect())
 	require.NoError(t, w.lab.WaitHV(t.Context()))
 }

@@ -58,9 +58,14 @@ func TestWire(t *testing.T) {
 	} {
 		t.Run(subtest.name, subtest.test)
 		require.Empty(t, w.fatalLogLines(t), "ovs-vswitchd logged a fatal error")
-		// A later subtest must not hit an expired connection: see sendMarker.
-		for _, h := range w.lab.Hypervisors {
-			w.appctl(t, h, "dpctl/flush-conntrack")
-		}
+		w.flushConntrack(t)
+	}
+}
+
+// flushConntrack keeps a later subtest from hitting an expired connection: see sendMarker.
+func (w *wireLab) flushConntrack(t *testing.T) {
+	t.Helper()
+	for _, h := range w.lab.Hypervisors {
+		w.appctl(t, h, "dpctl/flush-conntrack")
 	}
 }

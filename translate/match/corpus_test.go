@@ -46,6 +46,6 @@ func invalidExpressions() []string {
 		`eth.src == 0a:58:0a:01:02`, `eth.src == 0a-58-0a-01-02-03`, `eth.src == 0a:58:0a:01:02:03/16`, `ip4.src == 0a:58:0a:01:02:03`,
 		`inport != "a"`, `!(inport == "a")`, `inport < "a"`, `inport == a`, `inport == 1`, `inport == "a`, `inport == "\q"`, `tcp.dst == "80"`, `inport`,
 		`inport == {"a", 1}`, `inport == "\u0000"`, `tcp.dst == 80;`, `tcp.dst == 80 #`, `tcp..dst == 80`,
-		`nosuch`, `nosuch == 1`, `nosuch(1)`, `ip4.src == $nosuch`, `inport == @nosuch`,
+		`nosuch`, `nosuch == 1`, `nosuch(1)`, `ip4.src == $`, `inport == @1`, `inport == $set`, `ip4.src == @pg`, `ip4.src < $set`,
 	}
 }

@@ -21,40 +21,43 @@ type Packet struct {
 }
 
 // Eval reports whether the packet matches e, with the semantics of ovn-trace(8). Any comparison,
-// including !=, is false if the packet lacks the field.
-func Eval(e Expr, p Packet) bool { return e.evalPacket(&p) }
+// including !=, is false if the packet lacks the field. Address sets and port groups count as
+// empty: see [Sets.Eval].
+func Eval(e Expr, p Packet) bool { return e.evalPacket(&p, &Sets{}) }
 
-func (e boolExpr) evalPacket(*Packet) bool { return bool(e) }
+func (e boolExpr) evalPacket(*Packet, *Sets) bool { return bool(e) }
 
-func (e predicateExpr) evalPacket(p *Packet) bool { return e.pred.matchesPacket(p) != e.negated }
+func (e predicateExpr) evalPacket(p *Packet, _ *Sets) bool {
+	return e.pred.matchesPacket(p) != e.negated
+}
 
-func (e logicalExpr) evalPacket(p *Packet) bool {
+func (e logicalExpr) evalPacket(p *Packet, sets *Sets) bool {
 	for _, sub := range e.operands {
-		if sub.evalPacket(p) != e.isAnd {
+		if sub.evalPacket(p, sets) != e.isAnd {
 			return !e.isAnd
 		}
 	}
 	return e.isAnd
 }
 
-func (e rangeExpr) evalPacket(p *Packet) bool {
+func (e rangeExpr) evalPacket(p *Packet, _ *Sets) bool {
 	v := p.fieldValue(e.field)
 	return e.field.lookupSymbol().isPresent(p) && e.lo.compare(v) <= 0 && v.compare(e.hi) <= 0
 }
 
-func (e compareExpr) evalPacket(p *Packet) bool {
+func (e compareExpr) evalPacket(p *Packet, sets *Sets) bool {
 	s := e.field.lookupSymbol()
 	if !s.isPresent(p) {
 		return false
 	}
 	if s.kind == kindPort {
-		return e.matchesPort(p)
+		return e.matchesPort(p, sets)
 	}
 	v := p.fieldValue(e.field)
 	switch e.op {
 	case eq, ne:
 		for _, c := range e.values {
-			if v.and(c.mask) == c.value {
+			if c.matchesValue(v, s.bits, sets) {
 				return e.op == eq
 			}
 		}
@@ -70,13 +73,13 @@ func (e compareExpr) evalPacket(p *Packet) bool {
 	}
 }
 
-func (e compareExpr) matchesPort(p *Packet) bool {
+func (e compareExpr) matchesPort(p *Packet, sets *Sets) bool {
 	name := p.Inport
 	if e.field == Outport {
 		name = p.Outport
 	}
 	for _, c := range e.values {
-		if c.name == name {
+		if c.matchesPort(name, sets) {
 			return true
 		}
 	}

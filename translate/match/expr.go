@@ -26,7 +26,7 @@ type Expr interface {
 	// appendText appends the expression to b in OVN syntax.
 	appendText(b []byte) []byte
 	// evalPacket reports whether the packet matches.
-	evalPacket(p *Packet) bool
+	evalPacket(p *Packet, sets *Sets) bool
 	// negate returns the negated expression, or an error if OVN cannot express it.
 	negate() (Expr, error)
 }

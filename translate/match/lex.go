@@ -35,6 +35,8 @@ type token struct {
 	kind tokenKind
 	pos  int    // byte offset in the input
 	text string // name, unescaped string, punctuation, or integer as written
+	// reference is true for an address set, whose kind is tokInteger, and a port group, whose kind is tokString.
+	reference bool
 	// The remaining fields apply to integers. mask is valid only if masked is true.
 	value, mask uint128
 	masked      bool
@@ -76,7 +78,7 @@ func scanToken(s string, i int) (token, int, error) {
 	case c == '"':
 		return scanString(s, i)
 	case c == '$' || c == '@':
-		return token{}, i, errorAt(i, "references to address sets ($) and port groups (@) are not supported")
+		return scanReference(s, i)
 	case strings.HasPrefix(rest, ".."):
 		return token{}, i, errorAt(i, `unexpected ".."`)
 	case strings.IndexByte(nameStart, c) >= 0:
@@ -113,6 +115,19 @@ func skipSpace(s string, i int) (int, error) {
 			return i, nil
 		}
 	}
+}
+
+// scanReference scans the name of an address set or port group, with its prefix.
+func scanReference(s string, i int) (token, int, error) {
+	if countLeading(s[i+1:], nameStart) == 0 {
+		return token{}, i, errorAt(i, "%c must be followed by a name", s[i])
+	}
+	end := i + 1 + countLeading(s[i+1:], nameStart+digits)
+	t := token{kind: tokInteger, pos: i, text: s[i:end], reference: true}
+	if s[i] == '@' {
+		t.kind = tokString
+	}
+	return t, end, nil
 }
 
 // scanString scans a quoted string. OVN uses JSON escapes.

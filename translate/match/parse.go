@@ -9,9 +9,9 @@ const maxParens = 100
 // forms: negation, all comparison operators, a constant on the left side, hexadecimal numbers,
 // masks and comments. Errors include the column.
 //
-// Parse rejects everything that OVN rejects. It also rejects these unsupported features: subfields
-// ("ip4.src[0..7]"), functions, address sets, port groups, connection state, and fields and
-// predicates that this package does not define.
+// Parse rejects everything that OVN rejects, except unknown address sets and port groups (see
+// [Sets.Eval]). It also rejects these unsupported features: subfields ("ip4.src[0..7]"), functions,
+// connection state, and fields and predicates that this package does not define.
 //
 // Like OVN, Parse accepts two likely mistakes: an empty range, and a negated fragment or IP
 // multicast predicate without its protocol (see [Not]).
@@ -312,7 +312,7 @@ func newComparison(f Field, op operator, c constantSet, negated bool) (Expr, err
 		switch {
 		case s.nominal:
 			return nil, errorAt(c.pos, "nominal field %s supports only ==", f)
-		case c.braces:
+		case c.braces || c.tokens[0].reference:
 			return nil, errorAt(c.pos, "a set supports only == and !=")
 		case c.tokens[0].masked:
 			return nil, errorAt(c.pos, "a masked constant supports only == and !=")
@@ -332,7 +332,12 @@ func (s symbol) parseConstant(f Field, t token) (constant, error) {
 	if (t.kind == tokString) != (s.kind == kindPort) {
 		return constant{}, errorAt(t.pos, "invalid value %q for field %s", t.text, f)
 	}
-	if s.kind == kindPort {
+	switch {
+	case t.reference && (s.kind == kindDecimal || s.kind == kindHex):
+		return constant{}, errorAt(t.pos, "address sets are not supported for field %s", f)
+	case t.reference:
+		return constant{reference: t.text}, nil
+	case s.kind == kindPort:
 		return constant{name: t.text}, nil
 	}
 	width := map[notation]int{ipv4Address: 32, ipv6Address: 128, macAddress: 48}[t.notation]

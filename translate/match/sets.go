@@ -1,0 +1,67 @@
+package match
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+)
+
+// Sets holds the content of address sets and port groups, by name without "$" or "@". A set of
+// Ethernet addresses can only be empty.
+type Sets struct {
+	Addresses map[string][]netip.Prefix
+	Ports     map[string]map[string]bool
+}
+
+// Eval is like the function [Eval], but looks up references in s. It returns an error if e refers
+// to a name that s lacks, because OVN then rejects the whole expression.
+func (s *Sets) Eval(e Expr, p Packet) (bool, error) {
+	if err := s.checkReferences(e); err != nil {
+		return false, err
+	}
+	return e.evalPacket(&p, s), nil
+}
+
+func (s *Sets) checkReferences(e Expr) error {
+	switch e := e.(type) {
+	case logicalExpr:
+		for _, operand := range e.operands {
+			if err := s.checkReferences(operand); err != nil {
+				return err
+			}
+		}
+	case compareExpr:
+		for _, c := range e.values {
+			if c.reference != "" && !s.isDefined(c.reference) {
+				return fmt.Errorf("unknown address set or port group %s", c.reference)
+			}
+		}
+	}
+	return nil
+}
+
+func (s *Sets) isDefined(reference string) (found bool) {
+	if name := reference[1:]; reference[0] == '@' {
+		_, found = s.Ports[name]
+	} else {
+		_, found = s.Addresses[name]
+	}
+	return found
+}
+
+// matchesPort reports whether c names a port, or a group with that port.
+func (c constant) matchesPort(name string, sets *Sets) bool {
+	if c.reference == "" {
+		return c.name == name
+	}
+	return sets.Ports[c.reference[1:]][name]
+}
+
+// matchesValue reports whether c covers the value of a field with the given width.
+func (c constant) matchesValue(v uint128, bits int, sets *Sets) bool {
+	if c.reference == "" {
+		return v.and(c.mask) == c.value
+	}
+	addr := v.toAddr(bits)
+	return slices.ContainsFunc(sets.Addresses[c.reference[1:]], func(p netip.Prefix) bool { return p.Contains(addr) })
+}

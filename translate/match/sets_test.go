@@ -1,0 +1,35 @@
+package match
+
+import (
+	"net/netip"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestSetsResolveReferences(t *testing.T) {
+	sets := &Sets{
+		Addresses: map[string][]netip.Prefix{"a.b_ip4": {netip.MustParsePrefix("10.0.0.0/24")}, "empty": nil},
+		Ports:     map[string]map[string]bool{"g": {"p": true}},
+	}
+	p := Packet{EthType: 0x800, Inport: "p", Src: netip.MustParseAddr("10.0.0.1"), Dst: netip.MustParseAddr("10.0.1.1")}
+	for text, want := range map[string]bool{
+		`ip4.src == $a.b_ip4`:           true,
+		`ip4.dst == $a.b_ip4`:           false,
+		`ip4.dst != $a.b_ip4`:           true,
+		`ip4.dst == {10.0.1.1, $empty}`: true,
+		`eth.dst == $empty`:             false,
+		`inport == {"q", @g}`:           true,
+		`outport == @g`:                 false,
+	} {
+		e, err := Parse(text)
+		require.NoError(t, err)
+		require.Equal(t, text, Render(e))
+		got, err := sets.Eval(e, p)
+		require.NoError(t, err)
+		require.Equal(t, want, got, text)
+	}
+	_, err := sets.Eval(Or(Is(IP), PortGroup(Inport, "empty")), p)
+	require.EqualError(t, err, "unknown address set or port group @empty")
+	require.False(t, Eval(AddrsOrSets(IP4Src, nil, "a.b_ip4"), p))
+}

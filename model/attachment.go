@@ -24,6 +24,7 @@ type AttachmentSpec struct {
 	PortSecurity     bool             `json:"portSecurity" doc:"If true, the guest may use only its own MAC and IP addresses and allowedAddresses. Default: true."`
 	AllowedAddresses []AllowedAddress `json:"allowedAddresses,omitempty" doc:"Additional addresses or prefixes that port security permits. Write 'MAC ADDRESS' to permit another MAC, and fe80::/64 for RFC 7217 link-local addresses."`
 	SecurityGroups   []string         `json:"securityGroups,omitzero" minItems:"1" nullable:"false" doc:"Up to 16 security groups. The attachment passes only traffic that one of them allows. Requires port security and a stateful tier. Default: none; only the ACLs apply."`
+	Bandwidth        Bandwidth        `json:"bandwidth,omitzero" doc:"Limits on the rate of all traffic of the interface. Default: unlimited."`
 	Hostname         string           `json:"hostname,omitempty" doc:"Host name sent to the guest by DHCP. Default: none."`
 	Enabled          bool             `json:"enabled" doc:"If false, the interface passes no traffic. Default: true."`
 	Plug             *PlugSpec        `json:"plug,omitempty" doc:"Makes the agent on the chassis create the interface. Default: another tool, such as libvirt, creates it."`
@@ -59,6 +60,7 @@ func (s *AttachmentSpec) checkFields(c *checker) {
 	s.checkAllowedMACs(c)
 	s.checkIPFamilies(c)
 	s.checkSecurityGroups(c)
+	s.Bandwidth.checkFields(c)
 	c.checkOptional("spec.interfaceID", s.InterfaceID, checkInterfaceID)
 	c.checkOptional("spec.chassis", s.Chassis, syntax.ChassisName)
 	c.checkOptional("spec.migratingTo", s.MigratingTo, syntax.ChassisName)

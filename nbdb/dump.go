@@ -68,13 +68,20 @@ func (d dumper) writeRow(r Row) {
 	fmt.Fprintln(d.out, strings.TrimSpace(r.Table()+" "+d.aliases[r.ID()]), r.ID())
 	values := Columns(r)
 	for _, column := range sortedColumns(values) {
-		pairs, isMap := values[column].(map[string]string)
-		if !isMap {
-			fmt.Fprintf(d.out, "    %s = %s\n", column, d.formatValue(r.Table(), column, values[column]))
+		switch value := values[column].(type) {
+		case map[string]string:
+			writePairs(d, column, "=", value)
+		case map[string]int:
+			writePairs(d, column, "=", value)
+		default:
+			fmt.Fprintf(d.out, "    %s = %s\n", column, d.formatValue(r.Table(), column, value))
 		}
-		for _, key := range slices.Sorted(maps.Keys(pairs)) {
-			fmt.Fprintf(d.out, "    %s:%s = %s\n", column, formatKey(key), quoteString(pairs[key]))
-		}
+	}
+}
+
+func writePairs[V any](d dumper, column, operator string, pairs map[string]V) {
+	for _, key := range slices.Sorted(maps.Keys(pairs)) {
+		fmt.Fprintf(d.out, "    %s:%s %s %s\n", column, formatKey(key), operator, d.formatValue("", column, pairs[key]))
 	}
 }
 

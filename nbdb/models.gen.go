@@ -22,5 +22,7 @@ var models = []Row{
 	&LoadBalancerHealthCheck{},
 	&Meter{},
 	&MeterBand{},
+	&QoS{},
+	&DNS{},
 	&Copp{},
 }

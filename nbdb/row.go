@@ -109,7 +109,7 @@ func fieldOf(r Row, column string) reflect.Value {
 	return reflect.ValueOf(r).Elem().FieldByIndex(index)
 }
 
-// columnValue returns a column in its txn form. Sets and maps are never nil.
+// columnValue returns a column in its txn form. Sets and maps of strings are never nil.
 func columnValue(r Row, column string) any {
 	field := reflect.Indirect(fieldOf(r, column))
 	if !field.IsValid() {
@@ -121,6 +121,9 @@ func columnValue(r Row, column string) any {
 	}
 	if m, ok := value.(map[string]string); ok && m == nil {
 		return map[string]string{}
+	}
+	if m, ok := value.(map[string]int); ok && len(m) == 0 {
+		return nil // JSON would not preserve the type of an empty map
 	}
 	return value
 }

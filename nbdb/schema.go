@@ -117,7 +117,7 @@ func (s *schema) encodeValue(table, column string, value any) (any, error) {
 	switch v := value.(type) {
 	case nil:
 		encoded, err = ovsdb.NativeToOvs(c, reflect.Zero(ovsdb.NativeType(c)).Interface())
-	case map[string]string:
+	case map[string]string, map[string]int:
 		encoded, err = ovsdb.NativeToOvs(c, v)
 	case []string: // NativeToOvs rejects a set of map keys, or a set for an optional column.
 		set := make([]any, len(v))

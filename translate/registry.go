@@ -94,6 +94,7 @@ var managed = sync.OnceValue(func() nbdb.Managed {
 		nbdb.ACLTable: {"name": nil, "priority": nil, "direction": nil, "match": nil, "action": nil, "log": nil,
 			"severity": nil, "meter": nil, "label": nil, "tier": nil, "options": {"apply-after-lb", "persist-established"}},
 		nbdb.DHCPOptionsTable: {"cidr": nil, "options": dhcpOptionNames()},
+		nbdb.QoSTable:         {"priority": nil, "direction": nil, "match": nil, "bandwidth": nil},
 		nbdb.MeterTable:       {"name": nil, "unit": nil, "fair": nil},
 		nbdb.MeterBandTable:   {"action": nil, "rate": nil, "burst_size": nil},
 		nbdb.NATTable: {"type": nil, "external_ip": nil, "logical_ip": nil, "external_port_range": nil, "logical_port": nil,

@@ -16,7 +16,7 @@ func TestCascadeRejectsUnmanagedChildren(t *testing.T) {
 		{"lr-route-add v 0.0.0.0/0 10.0.1.9", `Logical_Router_Static_Route "0.0.0.0/0 10.0.1.9"`, "lr-route-del v"},
 		{"lrp-add v uplink 02:00:00:00:00:01 192.0.2.1/24", `Logical_Router_Port "uplink"`, "lrp-del uplink"},
 		{"lrp-set-gateway-chassis v/web/gw h1", "Gateway_Chassis (row ", "lrp-del-gateway-chassis v/web/gw h1"},
-		{"qos-add v/web from-lport 1 ip dscp=1", "QoS (row ", "qos-del v/web"},
+		{"qos-add v/web from-lport 1 ip dscp=1", `QoS "1 ip`, "qos-del v/web"},
 		{"lsp-add v/web guest", `Logical_Switch_Port "guest"`, "lsp-del guest"},
 		{"acl-add v/web to-lport 7 ip6 drop", `ACL "7 ip6 drop"`, "acl-del v/web to-lport 7 ip6"},
 	} {

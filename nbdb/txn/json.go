@@ -27,7 +27,7 @@ func (c *ColumnChange) UnmarshalJSON(data []byte) error {
 		case []any:
 			*value, err = convertValue[[]string](*value)
 		case map[string]any:
-			*value, err = convertValue[map[string]string](*value)
+			*value, err = convertMap(*value)
 		}
 		if err != nil {
 			return fmt.Errorf("column %s: %w", c.Column, err)
@@ -41,6 +41,13 @@ func decodeStrict(data []byte, into any) error {
 	d.UseNumber()
 	d.DisallowUnknownFields()
 	return d.Decode(into)
+}
+
+func convertMap(value any) (any, error) {
+	if pairs, err := convertValue[map[string]string](value); err == nil {
+		return pairs, nil
+	}
+	return convertValue[map[string]int](value)
 }
 
 func convertValue[T any](value any) (converted T, err error) {

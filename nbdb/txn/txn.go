@@ -2,7 +2,8 @@
 // saved as JSON and committed later. It does not depend on an OVSDB library.
 //
 // A column value is a string, an int, a bool, a sorted []string for a set, a
-// map[string]string, or nil for an empty optional column. A reference is a UUID string.
+// map[string]string, a map[string]int, or nil for an empty optional column or an
+// empty map of integers. A reference is a UUID string.
 package txn
 
 // Transaction is a set of changes that commit together or not at all.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
@@ -19,6 +20,10 @@ func convertRow(from nbdb.Row) *row {
 		switch data := data.(type) {
 		case map[string]string:
 			v = data
+		case map[string]int:
+			for key, number := range data {
+				v[key] = strconv.Itoa(number)
+			}
 		case []string:
 			for _, element := range data {
 				v[element] = ""

@@ -237,6 +237,10 @@ func (p *Printer) describeAttachment(props properties, o api.Object, spec *model
 	props.add("IP families", formatField(reflect.ValueOf(spec.IPFamilies)))
 	props.add("Hostname", spec.Hostname)
 	props.add("Enabled", formatBool(spec.Enabled))
+	if spec.Bandwidth != (model.Bandwidth{}) {
+		props.add("Ingress limit", string(spec.Bandwidth.Ingress))
+		props.add("Egress limit", string(spec.Bandwidth.Egress))
+	}
 	props.addColumns(o)
 	p.printTable("", props)
 }

@@ -77,21 +77,22 @@ func formatValue(v any) string {
 	case []string:
 		return "[" + strings.Join(x, ", ") + "]"
 	case map[string]string:
-		var parts []string
-		for k, e := range x {
-			parts = append(parts, k+"="+formatValue(e))
-		}
-		slices.Sort(parts)
-		return "{" + strings.Join(parts, ", ") + "}"
+		return formatPairs(x, "=")
+	case map[string]int:
+		return formatPairs(x, "=")
 	case map[string]any:
-		var parts []string
-		for k, e := range x {
-			parts = append(parts, k+": "+formatValue(e))
-		}
-		slices.Sort(parts)
-		return "{" + strings.Join(parts, ", ") + "}"
+		return formatPairs(x, ": ")
 	}
 	return fmt.Sprint(v)
+}
+
+func formatPairs[V any](pairs map[string]V, separator string) string {
+	var parts []string
+	for key, value := range pairs {
+		parts = append(parts, key+separator+formatValue(value))
+	}
+	slices.Sort(parts)
+	return "{" + strings.Join(parts, ", ") + "}"
 }
 
 func formatList[T fmt.Stringer](values []T) string { return joinFunc(values, T.String) }

@@ -1,4 +1,4 @@
-// Package lint warns about ACLs and tiers that are valid but probably mistaken, such as shadowed
+// Package lint warns about resources that are valid but probably mistaken, such as shadowed
 // rules or nearly exhausted address pools. It compares the exact sets of traffic that rules match,
 // so the warnings do not depend on how a rule is written.
 package lint
@@ -21,26 +21,30 @@ import (
 // UsageFunc returns the number of allocated addresses of a family in a tier.
 type UsageFunc func(tier string, f traffic.Family) uint64
 
-// CountAddresses returns the address usage of a VPC's attachments. An attachment that has no
-// address yet counts once in each family.
+// CountAddresses returns the address usage of a VPC's attachments and virtual IPs. A resource that
+// has no address yet counts once in each family.
 func CountAddresses(vpc string, resources []*model.Resource) UsageFunc {
 	type key struct {
 		tier   string
 		family traffic.Family
 	}
 	count := map[key]uint64{}
-	for _, r := range resources {
-		spec, ok := r.Spec.(*model.AttachmentSpec)
-		if !ok || r.Metadata.VPC != vpc {
-			continue
+	add := func(tier string, addresses []netip.Addr) {
+		for _, a := range addresses {
+			count[key{tier, familyOf(netip.PrefixFrom(a, a.BitLen()))}]++
 		}
-		for _, a := range spec.Addresses {
-			count[key{spec.Tier, familyOf(netip.PrefixFrom(a, a.BitLen()))}]++
-		}
-		if len(spec.Addresses) == 0 {
+		if len(addresses) == 0 {
 			for _, f := range traffic.Families() {
-				count[key{spec.Tier, f}]++
+				count[key{tier, f}]++
 			}
+		}
+	}
+	for _, r := range model.ByVPC(resources)[vpc] {
+		switch spec := r.Spec.(type) {
+		case *model.AttachmentSpec:
+			add(spec.Tier, spec.Addresses)
+		case *model.VirtualIPSpec:
+			add(spec.Tier, spec.Addresses)
 		}
 	}
 	return func(tier string, f traffic.Family) uint64 { return count[key{tier, f}] }
@@ -48,7 +52,9 @@ func CountAddresses(vpc string, resources []*model.Resource) UsageFunc {
 
 // Check returns warnings about a VPC, sorted by file position. The resources must be complete and
 // must have passed validation. If usage is nil, Check does not warn about address exhaustion.
+// It ignores the resources of other VPCs, so the warnings reveal nothing about a peer.
 func Check(vpc string, resources []*model.Resource, usage UsageFunc) (diag.Diagnostics, error) {
+	resources = model.ByVPC(resources)[vpc]
 	p, err := reach.New(vpc, resources)
 	var tooComplex *reach.TooComplexError
 	if errors.As(err, &tooComplex) {
@@ -59,35 +65,27 @@ func Check(vpc string, resources []*model.Resource, usage UsageFunc) (diag.Diagn
 	if err != nil {
 		return nil, err
 	}
-	l := &linter{policy: p, tiers: map[string]*model.TierSpec{}, tiersByACL: map[string][]string{},
-		backendTiers: map[string]bool{}, admitted: map[admissionKey]traffic.Set{}}
-	var acls []*model.Resource
+	l := newLinter(vpc, resources, p)
+	byKind := map[model.Kind][]*model.Resource{}
 	for _, r := range resources {
-		if spec, ok := r.Spec.(*model.VPCSpec); ok && r.Metadata.Name == vpc {
-			l.vpcCIDRs = spec.CIDRs
-		}
-		if r.Metadata.VPC != vpc {
-			continue
-		}
-		switch spec := r.Spec.(type) {
-		case *model.TierSpec:
-			l.tiers[r.Metadata.Name] = spec
-			l.tiersByACL[spec.ACL] = append(l.tiersByACL[spec.ACL], r.Metadata.Name)
-			if usage != nil {
-				l.checkFreeAddresses(r, spec, usage)
-			}
-		case *model.ACLSpec:
-			acls = append(acls, r)
-		case *model.AttachmentSpec:
-			l.extraPrefixes = append(l.extraPrefixes, spec.AllowedPrefixes()...)
-		case *model.RouteSpec:
-			if !spec.Blackhole {
-				l.extraPrefixes = append(l.extraPrefixes, spec.Destination)
-			}
+		byKind[r.Kind] = append(byKind[r.Kind], r)
+	}
+	if usage != nil {
+		for _, r := range byKind[model.KindTier] {
+			l.checkFreeAddresses(r, r.Spec.(*model.TierSpec), usage)
 		}
 	}
-	l.checkServices(vpc, resources)
-	for _, r := range acls {
+	for _, r := range byKind[model.KindSecurityGroup] {
+		l.checkRedundantRules(r)
+	}
+	for _, r := range byKind[model.KindVirtualIP] {
+		l.checkVRRP(r)
+	}
+	l.checkOpenEgress(byKind[model.KindAttachment])
+	for _, s := range model.Services(l.view, vpc) {
+		l.checkService(s)
+	}
+	for _, r := range byKind[model.KindACL] {
 		if err := l.checkACL(r, r.Spec.(*model.ACLSpec)); err != nil {
 			return nil, fmt.Errorf("checking %s: %w", r.ID(), err)
 		}
@@ -98,14 +96,49 @@ func Check(vpc string, resources []*model.Resource, usage UsageFunc) (diag.Diagn
 
 // linter collects the warnings for one VPC.
 type linter struct {
+	vpc           string
+	view          model.View
 	policy        *reach.Policy
 	vpcCIDRs      []netip.Prefix
 	tiers         map[string]*model.TierSpec
+	attachments   map[string]*model.AttachmentSpec
+	addressGroups map[string][]netip.Prefix
+	groupRules    map[string][]groupRule // by security group
 	tiersByACL    map[string][]string
 	extraPrefixes []netip.Prefix               // allowedAddresses and destinations of routes with next hops
 	backendTiers  map[string]bool              // tiers with a backend of a load balancer or port forward
 	admitted      map[admissionKey]traffic.Set // results of findAdmitted
 	warnings      diag.Diagnostics
+}
+
+// newLinter indexes the resources of one VPC.
+func newLinter(vpc string, resources []*model.Resource, policy *reach.Policy) *linter {
+	l := &linter{vpc: vpc, view: model.NewGraph(resources...), policy: policy,
+		tiers: map[string]*model.TierSpec{}, attachments: map[string]*model.AttachmentSpec{},
+		addressGroups: map[string][]netip.Prefix{}, groupRules: map[string][]groupRule{},
+		tiersByACL: map[string][]string{}, backendTiers: map[string]bool{}, admitted: map[admissionKey]traffic.Set{}}
+	for _, r := range resources {
+		name := r.Metadata.Name
+		switch spec := r.Spec.(type) {
+		case *model.VPCSpec:
+			l.vpcCIDRs = spec.CIDRs
+		case *model.TierSpec:
+			l.tiers[name] = spec
+			l.tiersByACL[spec.ACL] = append(l.tiersByACL[spec.ACL], name)
+		case *model.AddressGroupSpec:
+			l.addressGroups[name] = spec.CIDRs
+		case *model.SecurityGroupSpec:
+			l.groupRules[name] = l.compileGroup(spec)
+		case *model.AttachmentSpec:
+			l.attachments[name] = spec
+			l.extraPrefixes = append(l.extraPrefixes, spec.AllowedPrefixes()...)
+		case *model.RouteSpec:
+			if !spec.Blackhole {
+				l.extraPrefixes = append(l.extraPrefixes, spec.Destination)
+			}
+		}
+	}
+	return l
 }
 
 func (l *linter) addWarning(r *model.Resource, field, problem, fix string) {
@@ -147,11 +180,7 @@ func (l *linter) checkACL(r *model.Resource, spec *model.ACLSpec) error {
 	}
 	acl := &analyzedACL{resource: r, spec: spec, classes: map[model.Direction][]reach.RemoteClass{}}
 	for _, rule := range spec.Rules {
-		remotes, err := reach.RuleRemotes(rule, l.tierPrefixes)
-		if err != nil {
-			return err
-		}
-		acl.traffic, acl.remotes = append(acl.traffic, reach.RuleTraffic(rule)), append(acl.remotes, remotes)
+		acl.traffic, acl.remotes = append(acl.traffic, reach.RuleTraffic(rule)), append(acl.remotes, l.resolveRemotes(rule))
 	}
 	for _, d := range []model.Direction{model.Ingress, model.Egress} {
 		acl.classes[d] = l.policy.ClassifyRemotes(r.Metadata.Name, d)
@@ -176,6 +205,21 @@ func (l *linter) checkACL(r *model.Resource, spec *model.ACLSpec) error {
 		l.checkStatelessReplies(acl, tiers)
 	}
 	return nil
+}
+
+// resolveRemotes returns the remote addresses of an ACL's rule, or nil for any address.
+func (l *linter) resolveRemotes(rule model.Rule) *netipx.IPSet {
+	if !rule.HasRemote() {
+		return nil
+	}
+	prefixes := slices.Clone(rule.CIDRs)
+	for _, name := range rule.Tiers {
+		prefixes = append(prefixes, l.tierPrefixes(name)...)
+	}
+	for _, name := range rule.AddressGroups {
+		prefixes = append(prefixes, l.addressGroups[name]...)
+	}
+	return newPrefixSet(prefixes)
 }
 
 // checkAllowOnly warns about a direction that has only allow rules and allows
@@ -205,8 +249,7 @@ func (l *linter) tierPrefixes(tier string) []netip.Prefix {
 // same traffic over IPv6.
 func (l *linter) checkIPv4OnlyDeny(acl *analyzedACL, i int, tiers []string) {
 	rule := acl.spec.Rules[i]
-	if rule.Action == model.Allow || acl.remotes[i] == nil || len(rule.CIDRs) == 0 ||
-		slices.ContainsFunc(acl.remotes[i].Prefixes(), isIPv6) {
+	if rule.Action == model.Allow || len(rule.CIDRs)+len(rule.AddressGroups) == 0 || slices.ContainsFunc(acl.remotes[i].Prefixes(), isIPv6) {
 		return
 	}
 	dualStack := slices.IndexFunc(tiers, func(tier string) bool {
@@ -226,7 +269,11 @@ func (l *linter) checkIPv4OnlyDeny(acl *analyzedACL, i int, tiers []string) {
 	if !open.Empty() {
 		problem := fmt.Sprintf("rule blocks only IPv4: dual-stack tier %s still allows %s over IPv6",
 			tiers[dualStack], open.Describe(traffic.All().Only(traffic.IPv6)))
-		l.addWarning(acl.resource, ruleField(i)+".cidrs", problem, "add IPv6 prefixes, such as ::/0")
+		field := ".cidrs"
+		if len(rule.CIDRs) == 0 {
+			field = ".addressGroups"
+		}
+		l.addWarning(acl.resource, ruleField(i)+field, problem, "add IPv6 prefixes, such as ::/0")
 	}
 }
 

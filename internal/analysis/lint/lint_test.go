@@ -86,9 +86,10 @@ func TestCountAddressesByTierAndFamily(t *testing.T) {
 	}
 	used := lint.CountAddresses("v", []*model.Resource{
 		guest("v", "a", "t", "10.0.0.5", "10.0.0.6"), guest("v", "b", "t"), guest("v", "c", "u", "fd00::5"), guest("w", "d", "t"),
+		{Kind: model.KindVirtualIP, Metadata: model.Metadata{Name: "e", VPC: "v"}, Spec: &model.VirtualIPSpec{Tier: "t"}},
 	})
-	require.EqualValues(t, 3, used("t", traffic.IPv4))
-	require.EqualValues(t, 1, used("t", traffic.IPv6))
+	require.EqualValues(t, 4, used("t", traffic.IPv4))
+	require.EqualValues(t, 2, used("t", traffic.IPv6))
 	require.EqualValues(t, 0, used("u", traffic.IPv4))
 	require.EqualValues(t, 1, used("u", traffic.IPv6))
 }

@@ -2,7 +2,11 @@ package lint
 
 import (
 	"fmt"
+	"maps"
+	"net/netip"
 	"slices"
+
+	"go4.org/netipx"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -10,41 +14,58 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
-// admissionKey identifies the traffic that a tier admits from some client.
+// admissionKey identifies the traffic that a tier or security group admits from some client.
 type admissionKey struct {
-	tier   string
+	kind   model.Kind
+	name   string
 	public bool // only clients outside the VPC count
 }
 
-// checkServices warns about port forwards and listeners whose traffic no backend's ACL allows.
-func (l *linter) checkServices(vpc string, resources []*model.Resource) {
-	for _, s := range model.Services(model.NewGraph(resources...), vpc) {
-		var admitted traffic.Set
-		var acls []string
-		for _, backend := range s.Backends {
-			tier := backend.Attachment.Tier
-			l.backendTiers[tier] = true
-			admitted = admitted.Union(l.findAdmitted(admissionKey{tier: tier, public: s.Tier == ""}))
-			acls = append(acls, l.tiers[tier].ACL)
-		}
-		if s.Address.Is4() {
-			admitted = admitted.Only(traffic.IPv4)
-		} else if s.Address.Is6() {
-			admitted = admitted.Only(traffic.IPv6)
-		}
-		slices.Sort(acls)
-		acls = slices.Compact(acls)
-		clients := "client"
-		if s.Tier == "" {
-			clients = "external client"
-		}
-		for field, targets := range groupTargets(s) {
-			if len(acls) > 0 && targets.Intersect(admitted).Empty() {
-				l.addWarning(s.Resource, field, fmt.Sprintf("no %s can connect: %s is blocked by ACL %s", clients, targets, diag.Abbreviate(acls)),
-					"add an ingress rule for the target port")
-			}
+// checkService warns about a port forward or listener whose traffic no backend admits.
+func (l *linter) checkService(s *model.Service) {
+	clients := "client"
+	if s.Tier == "" {
+		clients = "external client"
+	}
+	for field, targets := range groupTargets(s) {
+		if blockers := l.findBlockers(s, targets); len(blockers) > 0 {
+			l.addWarning(s.Resource, field, fmt.Sprintf("no %s can connect: %s is blocked by %s", clients, targets, diag.Abbreviate(blockers)),
+				"add an ingress rule for the target port")
 		}
 	}
+	for _, backend := range s.Backends {
+		l.backendTiers[backend.Attachment.Tier] = true
+	}
+}
+
+// findBlockers returns the ACLs and security groups that keep the traffic from a service's backends.
+// It returns nil if some of the traffic may reach a backend.
+func (l *linter) findBlockers(s *model.Service, targets traffic.Set) (blockers []string) {
+	if s.Address.Is4() {
+		targets = targets.Only(traffic.IPv4)
+	} else if s.Address.Is6() {
+		targets = targets.Only(traffic.IPv6)
+	}
+	public := s.Tier == ""
+	for _, backend := range s.Backends {
+		tier, groups := backend.Attachment.Tier, backend.Attachment.SecurityGroups
+		passed := targets.Intersect(l.findAdmitted(admissionKey{model.KindTier, tier, public}))
+		if passed.Empty() {
+			blockers = append(blockers, "ACL "+l.tiers[tier].ACL)
+			continue
+		}
+		if len(groups) == 0 {
+			return nil
+		}
+		for _, group := range groups {
+			if !passed.Intersect(l.findAdmitted(admissionKey{model.KindSecurityGroup, group, public})).Empty() {
+				return nil
+			}
+			blockers = append(blockers, "security group "+group)
+		}
+	}
+	slices.Sort(blockers)
+	return slices.Compact(blockers)
 }
 
 // groupTargets returns the translated traffic of each listener, or of a whole port forward, by field.
@@ -66,7 +87,28 @@ func (l *linter) findAdmitted(key admissionKey) traffic.Set {
 		if key.public {
 			excluded = append(excluded, l.vpcCIDRs...)
 		}
-		l.admitted[key] = l.policy.FindAdmitted(key.tier, excluded)
+		if key.kind == model.KindTier {
+			l.admitted[key] = l.policy.FindAdmitted(key.name, excluded)
+		} else {
+			l.admitted[key] = l.findAdmittedByGroup(key, excluded)
+		}
 	}
 	return l.admitted[key]
+}
+
+func (l *linter) findAdmittedByGroup(key admissionKey, excluded []netip.Prefix) (admitted traffic.Set) {
+	var addresses netipx.IPSetBuilder
+	addresses.AddSet(newPrefixSet(excluded))
+	addresses.Complement()
+	var clients remoteHosts
+	clients.addresses, _ = addresses.IPSet() // fails only for invalid prefixes
+	if !key.public {
+		clients.securityGroups = slices.Collect(maps.Keys(l.groupRules))
+	}
+	for _, rule := range l.groupRules[key.name] {
+		if rule.Direction == model.Ingress && l.matchesAny(rule, clients) {
+			admitted = admitted.Union(rule.traffic)
+		}
+	}
+	return admitted
 }

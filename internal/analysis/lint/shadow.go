@@ -54,13 +54,16 @@ func (l *linter) checkShadowedDeny(acl *analyzedACL, i int) {
 
 // reportUnusedRule explains why rule i is never the first match.
 func (l *linter) reportUnusedRule(acl *analyzedACL, i int) {
+	shadowing := acl.findFirstMatches(i)
+	if len(shadowing) == 0 && len(acl.spec.Rules[i].AddressGroups) > 0 {
+		return // an empty group, such as a block list, may be filled later
+	}
 	for k := range i {
 		if acl.isDuplicate(k, i) {
 			l.addWarning(acl.resource, ruleField(i), fmt.Sprintf("duplicate of rule %d", acl.spec.Rules[k].Number), "remove one of them")
 			return
 		}
 	}
-	shadowing := acl.findFirstMatches(i)
 	if len(shadowing) == 0 {
 		l.addWarning(acl.resource, ruleField(i), "rule never matches: its CIDRs and tiers have no address in the protocol's family",
 			"change the CIDRs, the tiers or the protocol, or remove the rule")

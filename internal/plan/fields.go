@@ -34,11 +34,28 @@ func compareValues(path string, old, value any, changes *[]api.FieldChange) {
 	if len(oldMembers)+len(members) == 0 {
 		*changes = append(*changes, api.FieldChange{Field: strings.TrimPrefix(path, "."), Old: old, New: value})
 	}
+	if members["[0]"] != nil { // omit the elements that an insertion or removal has only shifted
+		removed, added := subtractMembers(oldMembers, members), subtractMembers(members, oldMembers)
+		if len(removed)+len(added) > 0 {
+			oldMembers, members = removed, added
+		}
+	}
 	all := maps.Clone(members)
 	maps.Copy(all, oldMembers)
 	for suffix := range all {
 		compareValues(path+suffix, oldMembers[suffix], members[suffix], changes)
 	}
+}
+
+// subtractMembers returns the members of a whose value is not in b.
+func subtractMembers(a, b map[string]any) map[string]any {
+	inB := map[string]bool{}
+	for _, member := range b {
+		inB[fmt.Sprintf("%#v", member)] = true
+	}
+	rest := maps.Clone(a)
+	maps.DeleteFunc(rest, func(_ string, member any) bool { return inB[fmt.Sprintf("%#v", member)] })
+	return rest
 }
 
 // membersOf returns the members of an object or a list of objects by path suffix.

@@ -20,7 +20,10 @@ A resource that is in use cannot be deleted; the error lists its dependents.
 expectation is rejected (exit code 3) unless --override-expectations is set.
 
 Deleting an attachment unassigns its floating IPs and removes it from load
-balancers.
+balancers and virtual IPs.
+
+With --cascade, a group is removed from the rules and attachments that name it. An
+attachment that has no other security group is deleted, not left unfiltered.
 
 A NAME that does not exist is an error. With -f, resources that do not exist are
 skipped with a warning.

@@ -11,7 +11,8 @@ import (
 )
 
 const describeLong = `Show the fields and status of a resource, with related details such as the rules
-of an ACL, the attachments of a tier or the health of a load balancer's backends.
+of an ACL, the attachments of a tier or security group, or the health of a load
+balancer's backends.
 
 If several VPCs contain a resource with the name, use VPC/NAME or --vpc.`
 

@@ -27,6 +27,9 @@ mistakes:
   - remote prefixes that can never match
   - unused ACLs
   - stateless ACLs that block replies
+  - port forwards and listeners that ACLs or security groups block
+  - security groups that block VRRP for a virtual IP
+  - security groups whose open egress cancels the restriction of another
   - tiers that are almost out of addresses`
 
 const validateExample = `  # Validate all specs in a directory

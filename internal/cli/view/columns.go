@@ -38,6 +38,16 @@ func columnsFor(kind model.Kind) []column {
 		columns = append(columns, aclColumns()...)
 	case model.KindAttachment:
 		columns = append(columns, attachmentColumns()...)
+	case model.KindSecurityGroup:
+		columns = append(columns, securityGroupColumns()...)
+	case model.KindAddressGroup:
+		columns = append(columns, addressGroupColumns()...)
+	case model.KindVirtualIP:
+		columns = append(columns, virtualIPColumns()...)
+	case model.KindRoute:
+		columns = append(columns, routeColumns()...)
+	case model.KindPeering:
+		columns = append(columns, peeringColumns()...)
 	case model.KindExternalNetwork:
 		columns = append(columns, externalNetworkColumns()...)
 	case model.KindGateway:
@@ -84,11 +94,15 @@ func vpcColumns() []column {
 func offeringColumns() []column {
 	type spec = model.VPCOfferingSpec
 	type status = model.OfferingStatus
+	limits := fieldColumns(reflect.TypeFor[model.Limits](), "unlimited", func(s model.Spec) any { return s.(*spec).Limits })
+	for i, c := range limits {
+		limits[i].wide = !slices.Contains([]string{"VPCS", "TIERS", "ATTACHMENTS", "ACL-RULES"}, c.title)
+	}
 	return slices.Concat(
 		[]column{{"DISTRIBUTED", false, typedCell(func(s *spec, _ *status) string {
 			return formatBool(s.Capabilities.DistributedRouting)
 		})}},
-		fieldColumns(reflect.TypeFor[model.Limits](), "unlimited", func(s model.Spec) any { return s.(*spec).Limits }),
+		limits,
 		[]column{{"USED-BY", false, typedCell(func(_ *spec, s *status) string { return strings.Join(s.UsedBy, ",") })}},
 	)
 }
@@ -129,6 +143,7 @@ func attachmentColumns() []column {
 		{"CHASSIS", false, typedCell(func(_ *spec, s *status) string { return s.Chassis })},
 		{"MAC", true, typedCell(func(_ *spec, s *status) string { return string(s.MAC) })},
 		{"INTERFACE-ID", true, typedCell(func(_ *spec, s *status) string { return s.InterfaceID })},
+		{"SECURITY-GROUPS", true, typedCell(func(s *spec, _ *status) string { return strings.Join(s.SecurityGroups, ",") })},
 		{"REASON", true, typedCell(func(_ *spec, s *status) string { return s.Reason })},
 	}
 }
@@ -140,7 +155,7 @@ func formatRouting(s *model.VPCSpec) string {
 	return "centralized"
 }
 
-// formatRuleCount summarizes one direction of an ACL, as in "2 rules, default deny".
+// formatRuleCount summarizes one direction of an ACL or security group, as in "2 rules, default deny".
 func formatRuleCount(n int, defaultAction model.Action) string {
 	return fmt.Sprintf("%s, default %s", FormatCount(n, "rule"), defaultAction)
 }

@@ -1,8 +1,10 @@
 package view
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
+	"net/netip"
 	"reflect"
 	"slices"
 	"strconv"
@@ -64,7 +66,11 @@ func (p *Printer) Describe(o api.Object, candidates []api.Object) {
 		p.printReferrers(o, candidates)
 	case *model.LoadBalancerSpec:
 		p.describeLoadBalancer(props, o, spec)
-	case *model.ExternalNetworkSpec:
+	case *model.SecurityGroupSpec:
+		p.describeSecurityGroup(props, o, spec, candidates)
+	case *model.AddressGroupSpec:
+		p.describeAddressGroup(props, o, spec)
+	case *model.ExternalNetworkSpec, *model.VirtualIPSpec:
 		props.addColumns(o)
 		p.printTable("", props)
 		p.printReferrers(o, candidates)
@@ -74,12 +80,16 @@ func (p *Printer) Describe(o api.Object, candidates []api.Object) {
 	}
 }
 
-// printReferrers prints the candidates that refer to a resource, if there are any.
-func (p *Printer) printReferrers(o api.Object, candidates []api.Object) {
-	referrers := slices.DeleteFunc(slices.Clone(candidates), func(candidate api.Object) bool {
+// findReferrers returns the candidates that refer to a resource.
+func findReferrers(o api.Object, candidates []api.Object) []api.Object {
+	return slices.DeleteFunc(slices.Clone(candidates), func(candidate api.Object) bool {
 		return !slices.ContainsFunc(candidate.Resource.Refs(), func(ref model.Ref) bool { return ref.To == o.Resource.ID() })
 	})
-	if len(referrers) > 0 {
+}
+
+// printReferrers prints the candidates that refer to a resource, if there are any.
+func (p *Printer) printReferrers(o api.Object, candidates []api.Object) {
+	if referrers := findReferrers(o, candidates); len(referrers) > 0 {
 		p.Printf("\n")
 		p.PrintResources(referrers, TableOptions{ShowKind: true})
 	}
@@ -150,6 +160,7 @@ func (p *Printer) describeTier(props properties, o api.Object, spec *model.TierS
 	props.add("ACL", spec.ACL)
 	props.add("Reserved", formatList(spec.Reserved))
 	props.add("DHCP", formatBool(dhcp.Enabled))
+	props.add("DHCP guard", formatBool(dhcp.HasGuard()))
 	if dhcp.Enabled {
 		props.add("Lease time", strconv.Itoa(dhcp.LeaseTime)+"s")
 		props.add("DNS servers", formatList(dhcp.DNSServers))
@@ -208,25 +219,36 @@ func (p *Printer) describeACL(props properties, o api.Object, spec *model.ACLSpe
 
 // formatRule returns the table cells for a rule.
 func formatRule(r model.Rule) []string {
-	ports := formatList(r.Ports)
-	if r.ICMP != nil {
-		ports = "type " + strconv.Itoa(r.ICMP.Type)
-		if r.ICMP.Code >= 0 {
-			ports += " code " + strconv.Itoa(r.ICMP.Code)
-		}
+	return []string{string(r.Direction), strconv.Itoa(r.Number), string(r.Action), string(r.Protocol), formatPorts(r.Ports, r.ICMP),
+		formatRemote(r.CIDRs, r.Tiers, r.AddressGroups, nil), string(r.Log), r.Description}
+}
+
+// formatPorts formats a rule's ports, or its ICMP type and code.
+func formatPorts(ports []model.PortRange, icmp *model.ICMP) string {
+	switch {
+	case icmp == nil:
+		return formatList(ports)
+	case icmp.Code < 0:
+		return fmt.Sprintf("type %d", icmp.Type)
 	}
+	return fmt.Sprintf("type %d code %d", icmp.Type, icmp.Code)
+}
+
+// formatRemote formats the remote side of a rule.
+func formatRemote(cidrs []netip.Prefix, tiers, addressGroups, securityGroups []string) string {
 	var remotes []string
-	for _, p := range r.CIDRs {
+	for _, p := range cidrs {
 		remotes = append(remotes, p.String())
 	}
-	for _, t := range r.Tiers {
-		remotes = append(remotes, "tier:"+t)
+	addNames := func(kind string, names []string) {
+		for _, name := range names {
+			remotes = append(remotes, kind+":"+name)
+		}
 	}
-	if len(remotes) == 0 {
-		remotes = []string{"any"}
-	}
-	return []string{string(r.Direction), strconv.Itoa(r.Number), string(r.Action), string(r.Protocol), ports,
-		strings.Join(remotes, ","), string(r.Log), r.Description}
+	addNames("tier", tiers)
+	addNames("addressgroup", addressGroups)
+	addNames("securitygroup", securityGroups)
+	return cmp.Or(strings.Join(remotes, ","), "any")
 }
 
 func (p *Printer) describeAttachment(props properties, o api.Object, spec *model.AttachmentSpec) {

@@ -80,6 +80,8 @@ func (g *generator) baselineRequest() *request {
 		for i, name := range sampleNames("Tier")[:2] {
 			add("Tier", map[string]any{"vpc": vpc, "name": name}, map[string]any{"cidrs": sampleValues()["TierSpec.cidrs"][i : i+1]})
 		}
+		add("AddressGroup", map[string]any{"vpc": vpc, "name": "ag1"}, map[string]any{})
+		add("SecurityGroup", map[string]any{"vpc": vpc, "name": "sg1"}, map[string]any{})
 		add("Route", map[string]any{"vpc": vpc, "name": "r1"}, map[string]any{"destination": "172.31.0.0/16", "blackhole": true})
 		for _, name := range sampleNames("Attachment")[:3] {
 			add("Attachment", map[string]any{"vpc": vpc, "name": name}, map[string]any{"tier": "web"})

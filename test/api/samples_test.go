@@ -20,6 +20,7 @@ func knownNames(kind string) []string {
 		"Expectation": {"e1", "e2"},
 		"Route":       {"r1", "r2"}, "ExternalNetwork": {"public", "office"}, "Gateway": {"g1", "g2"},
 		"FloatingIP": {"f1", "f2"}, "PortForward": {"p1", "p2"}, "LoadBalancer": {"b1", "b2"},
+		"SecurityGroup": {"sg1", "sg2"}, "AddressGroup": {"ag1", "ag2"}, "VirtualIP": {"vip1", "vip2"}, "Peering": {"peer1", "peer2"},
 	}[kind]
 }
 
@@ -28,6 +29,7 @@ func knownNames(kind string) []string {
 func sampleValues() map[string][]any {
 	values := specSamples()
 	maps.Copy(values, routingSamples())
+	maps.Copy(values, groupSamples())
 	maps.Copy(values, parameterSamples())
 	return values
 }
@@ -111,7 +113,22 @@ func routingSamples() map[string][]any {
 		"targetPorts":                  {22},
 		"scheme":                       anyStrings("public", "public", "internal"),
 		"Listener.port":                {53, 80, 443},
+		"virtualIP":                    anyStrings(sampleNames("VirtualIP")...),
+		"VirtualIPSpec.attachments":    attachments,
+		"peer":                         anyStrings("v1", "v2", "missing"),
+		"PeeringSpec.cidrs":            anyStrings("10.10.1.0/24", "fd00:10::/48"),
 		"backends":                     attachments,
+	}
+}
+
+func groupSamples() map[string][]any {
+	return map[string][]any{
+		"securityGroups":         anyStrings(sampleNames("SecurityGroup")...),
+		"addressGroups":          anyStrings(sampleNames("AddressGroup")...),
+		"Limits.securityGroups":  {1, 100},
+		"Limits.addressGroups":   {1, 100},
+		"GroupRule.cidrs":        anyStrings("10.0.0.0/8", "::/0"),
+		"AddressGroupSpec.cidrs": anyStrings("10.10.1.0/24", "192.0.2.7/32", "2001:db8::/32"),
 	}
 }
 

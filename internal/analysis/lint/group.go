@@ -19,7 +19,8 @@ const maxComparedRules = 200
 type groupRule struct {
 	model.ResolvedRule
 	traffic  traffic.Set
-	prefixes *netipx.IPSet // of the CIDRs and tiers; nil matches any address
+	prefixes *netipx.IPSet    // of the CIDRs and tiers; nil matches any address
+	ranges   []netipx.IPRange // the same addresses, sorted
 	groups   []model.ID
 }
 
@@ -29,6 +30,7 @@ func (l *linter) compileGroup(spec *model.SecurityGroupSpec) (rules []groupRule)
 		rule.traffic = reach.RuleTraffic(model.Rule{Action: model.Allow, Protocol: rule.Protocol, Ports: rule.Ports, ICMP: rule.ICMP})
 		for _, remote := range rule.Remotes {
 			rule.prefixes, rule.groups = newPrefixSet(remote.Prefixes), remote.Groups
+			rule.ranges = rule.prefixes.Ranges()
 		}
 		rules = append(rules, rule)
 	}
@@ -59,8 +61,13 @@ func (r groupRule) covers(other groupRule) bool {
 		return r.prefixes == nil
 	}
 	lacksGroup := func(id model.ID) bool { return !slices.Contains(r.groups, id) }
-	lacksRange := func(addresses netipx.IPRange) bool { return !r.prefixes.ContainsRange(addresses) }
-	return !slices.ContainsFunc(other.groups, lacksGroup) && !slices.ContainsFunc(other.prefixes.Ranges(), lacksRange)
+	return !slices.ContainsFunc(other.groups, lacksGroup) && !slices.ContainsFunc(other.ranges, r.lacksRange)
+}
+
+// lacksRange avoids IPSet.ContainsRange, which takes linear time.
+func (r groupRule) lacksRange(wanted netipx.IPRange) bool {
+	i, _ := slices.BinarySearchFunc(r.ranges, wanted.To(), func(own netipx.IPRange, last netip.Addr) int { return own.To().Compare(last) })
+	return i == len(r.ranges) || wanted.From().Less(r.ranges[i].From())
 }
 
 func (r groupRule) allowsAllEgress() bool {

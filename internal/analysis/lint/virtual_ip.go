@@ -12,17 +12,16 @@ import (
 const protoVRRP model.Protocol = "112"
 
 // checkVRRP warns if security groups block VRRP between the attachments of a virtual IP. Several of
-// them would then claim the address.
+// them would then claim the address. To bound the cost, it checks each attachment only against the next.
 func (l *linter) checkVRRP(r *model.Resource) {
 	names := r.Spec.(*model.VirtualIPSpec).Attachments
 	for i, name := range names {
-		for _, other := range names {
-			if blocked := l.findBlockedVRRP(name, other); blocked != "" {
-				l.addWarning(r, fmt.Sprintf("spec.attachments[%d]", i),
-					fmt.Sprintf("the security groups of %s block VRRP with %s", name, other),
-					fmt.Sprintf("add an %s rule for protocol %s if the guests use VRRP", blocked, protoVRRP))
-				return
-			}
+		other := names[(i+1)%len(names)]
+		if blocked := l.findBlockedVRRP(name, other); blocked != "" {
+			l.addWarning(r, fmt.Sprintf("spec.attachments[%d]", i),
+				fmt.Sprintf("the security groups of %s block VRRP with %s", name, other),
+				fmt.Sprintf("add an %s rule for protocol %s if the guests use VRRP", blocked, protoVRRP))
+			return
 		}
 	}
 }

@@ -15,7 +15,7 @@ import (
 
 // Source provides the resources to analyze.
 type Source interface {
-	// Preview returns a graph with at least the given VPC and the VPCs of the set,
+	// Preview returns a graph with at least the given VPC, the VPCs of the set and their peers,
 	// as they would be after applying the set, and warnings. With a nil set it
 	// returns the stored state, and an empty vpc means all VPCs.
 	Preview(ctx context.Context, set *model.Set, vpc string) (*model.Graph, diag.Diagnostics, error)
@@ -31,6 +31,8 @@ type Analyzer struct {
 	Source Source
 	NB     nbdb.Database
 	Owner  string
+	// CanView reports whether results may name the resources of a peer VPC. nil allows that for all peers.
+	CanView func(vpc string) bool
 }
 
 // selectVPCs returns the VPCs that a query covers: the named VPC, or else those

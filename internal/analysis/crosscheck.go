@@ -47,7 +47,7 @@ func (a *Analyzer) CrossCheck(ctx context.Context, set *model.Set, r *api.Verify
 			if t, err = a.newTracer(ctx, set, v.VPC); err != nil {
 				return nil, err
 			}
-			if policy, err = buildPolicy(t.graph, v.VPC, t.attachments...); err != nil {
+			if policy, err = buildPolicy(t.graph, v.VPC, a.CanView, t.attachments...); err != nil {
 				return nil, err
 			}
 			c.resources = append(c.resources, t.Resources()...)

@@ -20,7 +20,7 @@ func (a *Analyzer) Exposure(ctx context.Context, set *model.Set, vpc string) (*a
 	}
 	report := &api.ExposureReport{Items: []api.Exposure{}, Diagnostics: warnings}
 	for _, vpc := range vpcs {
-		policy, err := buildPolicy(g, vpc)
+		policy, err := buildPolicy(g, vpc, a.CanView)
 		if err != nil {
 			return nil, err
 		}

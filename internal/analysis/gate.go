@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"go4.org/netipx"
+
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
@@ -21,7 +23,22 @@ import (
 type Change struct {
 	VPC           string
 	Before, After model.View
-	Changed       []model.ID // resources whose record changes, including Shared ones that the VPC uses
+	// Changed lists the resources whose record changes, including Shared ones that the VPC uses, and
+	// those of a peer whose offer changes.
+	Changed []model.ID
+	CanView func(vpc string) bool // see Analyzer.CanView
+}
+
+func (c Change) isInPeer(id model.ID) bool { return id.Scope() != "" && id.Scope() != c.VPC }
+
+// getExisting returns the resources that a view has.
+func getExisting(v model.View, ids []model.ID) (resources []*model.Resource) {
+	for _, id := range ids {
+		if r := v.Get(id); r != nil {
+			resources = append(resources, r)
+		}
+	}
+	return resources
 }
 
 // changesSpec reports whether a resource is created, deleted or gets another spec.
@@ -36,14 +53,21 @@ func (c Change) changesSpec(id model.ID) bool {
 // affectsReach reports whether a resource's change can affect traffic between tiers, or the exposure.
 func (c Change) affectsReach(id model.ID) bool {
 	switch {
+	case c.isInPeer(id):
+		return true
 	case isUnmodeled(id.Kind):
 		return c.changesSpec(id)
 	case id.Kind == model.KindVPC || id.Kind == model.KindExternalNetwork:
 		return c.changesGatewayPrefixes(id)
 	case id.Kind == model.KindAttachment:
-		return !slices.Equal(extraPrefixes(c.Before.Get(id)), extraPrefixes(c.After.Get(id))) || c.togglesNextHop(id) || c.changesNATTarget(id)
+		return c.changesMember(id) || c.changesForwarding(id)
 	}
 	return slices.Contains(modeledKinds[:], id.Kind) && c.changesSpec(id)
+}
+
+// changesForwarding reports whether an attachment's change affects addresses other than its own.
+func (c Change) changesForwarding(id model.ID) bool {
+	return !slices.Equal(extraPrefixes(c.Before.Get(id)), extraPrefixes(c.After.Get(id))) || c.togglesNextHop(id) || c.changesNATTarget(id)
 }
 
 // extraPrefixes returns the source addresses that an attachment adds to its tier.
@@ -56,8 +80,11 @@ func extraPrefixes(attachment *model.Resource) []netip.Prefix {
 
 // affectsExpectations reports whether the change can make an expectation fail.
 func (c Change) affectsExpectations() bool {
+	if slices.ContainsFunc(c.Changed, c.isInPeer) && c.receivesNewPrefixes() {
+		return true
+	}
 	changed := slices.DeleteFunc(slices.Clone(c.Changed), func(id model.ID) bool {
-		if !c.changesSpec(id) {
+		if c.isInPeer(id) || !c.changesSpec(id) {
 			return true
 		}
 		// No expectation can have held for a new attachment, and none can name a global resource.
@@ -78,15 +105,38 @@ func (c Change) affectsExpectations() bool {
 			involved[ref.To] = true
 		}
 	}
-	var floatingIPs []model.ID
+	var floatingIPs, members []model.ID
 	for _, id := range changed {
-		if id.Kind == model.KindFloatingIP {
+		switch {
+		case id.Kind == model.KindFloatingIP:
 			floatingIPs = append(floatingIPs, id)
-		} else if involved[id] || c.affectsReach(id) {
+		case !involved[id] && c.addsOrRemovesMember(id):
+			members = append(members, id)
+		case involved[id] || c.affectsReach(id):
 			return true
 		}
 	}
-	return len(floatingIPs) > 0 && c.floatingIPsMayViolate(floatingIPs, expectations)
+	return len(floatingIPs) > 0 && c.floatingIPsMayViolate(floatingIPs, expectations) ||
+		len(members) > 0 && c.membersMayViolate(members, expectations)
+}
+
+// receivesNewPrefixes reports whether a peer offers addresses that it did not offer before.
+func (c Change) receivesNewPrefixes() bool {
+	previous := map[string][]netip.Prefix{}
+	for _, link := range model.PeerLinks(c.Before, c.VPC) {
+		previous[link.Remote.VPC] = link.Remote.Prefixes
+	}
+	return slices.ContainsFunc(model.PeerLinks(c.After, c.VPC), func(link model.PeerLink) bool {
+		var added netipx.IPSetBuilder
+		for _, p := range link.Remote.Prefixes {
+			added.AddPrefix(p)
+		}
+		for _, p := range previous[link.Remote.VPC] {
+			added.RemovePrefix(p)
+		}
+		set, err := added.IPSet()
+		return err != nil || len(set.Ranges()) > 0
+	})
 }
 
 // DiffReach returns the traffic that a change opens and closes between tiers and from external networks, or
@@ -96,19 +146,28 @@ func DiffReach(c Change) (diff *api.Difference, skipped string) {
 	if !slices.ContainsFunc(c.Changed, c.affectsReach) {
 		return nil, ""
 	}
-	before, beforeErr := buildPolicy(c.Before, c.VPC)
-	after, afterErr := buildPolicy(c.After, c.VPC)
-	if err := cmp.Or(afterErr, beforeErr); err != nil {
+	diff, err := c.comparePolicies()
+	if err != nil && !c.onlyReleasesAttachments() { // a release opens nothing, and must not be blocked
 		skipped, _ = describeError(err)
-		return nil, skipped
+	}
+	return diff, skipped
+}
+
+func (c Change) comparePolicies() (*api.Difference, error) {
+	// A changed attachment is needed even without groups, to distinguish leaving them from releasing its addresses.
+	attachments := slices.DeleteFunc(slices.Clone(c.Changed), func(id model.ID) bool { return id.Kind != model.KindAttachment })
+	before, beforeErr := buildPolicy(c.Before, c.VPC, c.CanView)
+	after, afterErr := buildPolicy(c.After, c.VPC, c.CanView, getExisting(c.After, attachments)...)
+	if err := cmp.Or(afterErr, beforeErr); err != nil {
+		return nil, err
 	}
 	exposure, err := reach.DiffExposure(before, after)
 	if err != nil {
-		return nil, err.Error()
+		return nil, err
 	}
-	diff = reach.Diff(before, after, api.EndpointTier)
+	diff := reach.Diff(before, after, api.EndpointTier)
 	diff.Exposure = exposure
-	return diff, ""
+	return diff, nil
 }
 
 // CheckOpenings returns an error for all traffic that a plan opens and the allowed openings do not
@@ -147,8 +206,11 @@ func checkImpact(part api.Impact, after model.View, allowed []api.Opening) diag.
 // findCause returns the rule that opens traffic, or else its tier, or else the VPC.
 func findCause(v model.View, vpc string, c api.ReachChange) (r *model.Resource, field string) {
 	for _, by := range slices.Backward(c.By) {
-		if acl := v.Get(model.ID{Kind: model.KindACL, VPC: vpc, Name: by.ACL}); acl != nil && !model.IsBuiltinACL(by.ACL) {
-			return acl, by.Field(acl)
+		if by.VPC != "" || model.IsBuiltinACL(by.ACL) {
+			continue
+		}
+		if r := v.Get(by.ID(vpc)); r != nil {
+			return r, by.Field(r)
 		}
 	}
 	for _, e := range []api.Endpoint{c.ToEndpoint, c.FromEndpoint} {
@@ -181,7 +243,7 @@ func CheckExpectations(c Change) diag.Diagnostics {
 }
 
 func (c Change) findNewFailures() diag.Diagnostics {
-	verdicts, err := verifyVPC(c.After, c.VPC)
+	verdicts, err := verifyVPC(c.After, c.VPC, c.CanView)
 	if err != nil {
 		problem, fix := describeError(err)
 		vpc := model.Placeholder(model.VPCID(c.VPC))
@@ -192,7 +254,7 @@ func (c Change) findNewFailures() diag.Diagnostics {
 		return nil
 	}
 	// If the previous state cannot be verified, no expectation counts as held.
-	previous, _ := verifyVPC(c.Before, c.VPC)
+	previous, _ := verifyVPC(c.Before, c.VPC, c.CanView)
 	held := map[string]bool{}
 	for _, v := range previous {
 		held[v.Name] = v.Holds

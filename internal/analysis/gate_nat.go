@@ -8,12 +8,8 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
-func hasGateway(v model.View, vpc string) bool {
-	return v.Count(model.VPCID(vpc), model.IndexOf(model.KindGateway)) > 0
-}
-
 // changesGatewayPrefixes reports whether the update of a VPC or an external network can change the
-// addresses that pass the VPC's gateways.
+// addresses that pass the VPC's gateways and peerings.
 func (c Change) changesGatewayPrefixes(id model.ID) bool {
 	before, after := c.Before.Get(id), c.After.Get(id)
 	if before == nil || after == nil {
@@ -23,10 +19,10 @@ func (c Change) changesGatewayPrefixes(id model.ID) bool {
 		spec := after.Spec.(*model.ExternalNetworkSpec)
 		return !slices.Equal(old.CIDRs, spec.CIDRs) || !slices.Equal(old.RoutablePrefixes, spec.RoutablePrefixes)
 	}
-	return !slices.Equal(before.Spec.(*model.VPCSpec).CIDRs, after.Spec.(*model.VPCSpec).CIDRs) && hasGateway(c.After, c.VPC)
+	return !slices.Equal(before.Spec.(*model.VPCSpec).CIDRs, after.Spec.(*model.VPCSpec).CIDRs) && model.DiscardsUnusedAddresses(c.After, c.VPC)
 }
 
-// changesNATTarget reports whether the update of an attachment affects a floating IP or a service.
+// changesNATTarget reports whether the update of an attachment affects a floating IP, a service or a virtual IP.
 func (c Change) changesNATTarget(id model.ID) bool {
 	before, after := c.Before.Get(id), c.After.Get(id)
 	if before == nil || after == nil {
@@ -36,7 +32,7 @@ func (c Change) changesNATTarget(id model.ID) bool {
 	if old.Enabled == spec.Enabled && old.Tier == spec.Tier && slices.Equal(old.Addresses, spec.Addresses) {
 		return false
 	}
-	return slices.ContainsFunc([]model.Kind{model.KindFloatingIP, model.KindPortForward, model.KindLoadBalancer},
+	return slices.ContainsFunc([]model.Kind{model.KindFloatingIP, model.KindPortForward, model.KindLoadBalancer, model.KindVirtualIP},
 		func(kind model.Kind) bool { return c.After.Count(id, model.IndexOf(kind)) > 0 })
 }
 
@@ -46,13 +42,7 @@ func (c Change) changesNATTarget(id model.ID) bool {
 func (c Change) floatingIPsMayViolate(ids []model.ID, expectations []*model.Resource) bool {
 	var verdicts [2][]api.Verdict
 	for i, v := range []model.View{c.Before, c.After} {
-		var floatingIPs []*model.Resource
-		for _, id := range ids {
-			if r := v.Get(id); r != nil {
-				floatingIPs = append(floatingIPs, r)
-			}
-		}
-		policy, err := buildPartialPolicy(v, c.VPC, floatingIPs)
+		policy, err := compilePolicy(v, c.VPC, c.CanView, readPolicyInputs(v, c.VPC, getExisting(v, ids)))
 		if err != nil || policy == nil || slices.ContainsFunc(expectations, policy.DependsOnHairpin) {
 			return true
 		}

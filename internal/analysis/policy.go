@@ -14,6 +14,7 @@ import (
 var modeledKinds = [...]model.Kind{
 	model.KindTier, model.KindACL, model.KindAttachment, model.KindRoute,
 	model.KindGateway, model.KindFloatingIP, model.KindPortForward, model.KindLoadBalancer,
+	model.KindAddressGroup, model.KindSecurityGroup, model.KindVirtualIP, model.KindPeering,
 }
 
 // isUnmodeled reports whether a kind affects traffic in a way that the analysis
@@ -43,6 +44,11 @@ func readPolicyInputs(v model.View, vpc string, extra []*model.Resource) []*mode
 			}
 		}
 	}
+	for _, link := range model.PeerLinks(v, vpc) {
+		if peer := v.Get(model.VPCID(link.Remote.VPC)); peer != nil {
+			resources = append(resources, peer, link.Remote.Peering)
+		}
+	}
 	return sortUnique(resources)
 }
 
@@ -51,15 +57,24 @@ func sortUnique(resources []*model.Resource) []*model.Resource {
 	return slices.CompactFunc(model.Sort(resources), func(a, b *model.Resource) bool { return a.ID() == b.ID() })
 }
 
-// buildPolicy builds a VPC's policy from readPolicyInputs, its floating IPs and the extra resources.
-// It returns nil if the VPC does not exist.
-func buildPolicy(v model.View, vpc string, extra ...*model.Resource) (*reach.Policy, error) {
-	return buildPartialPolicy(v, vpc, slices.Concat(model.List(v, vpc, model.KindFloatingIP), extra))
+// listMembers returns the attachments of a VPC that have security groups.
+func listMembers(v model.View, vpc string) (members []*model.Resource) {
+	for _, tier := range model.List(v, vpc, model.KindTier) {
+		members = append(members, v.Referrers(tier.ID(), model.IndexMembers)...)
+	}
+	return members
 }
 
-// buildPartialPolicy is like buildPolicy, but knows only the floating IPs among the extra resources.
-func buildPartialPolicy(v model.View, vpc string, extra []*model.Resource) (*reach.Policy, error) {
-	resources := readPolicyInputs(v, vpc, extra)
+// buildPolicy builds a VPC's policy from readPolicyInputs, its floating IPs and members, and the extra resources.
+// It returns nil if the VPC does not exist. canView is Analyzer.CanView.
+func buildPolicy(v model.View, vpc string, canView func(string) bool, extra ...*model.Resource) (*reach.Policy, error) {
+	extra = slices.Concat(model.List(v, vpc, model.KindFloatingIP), listMembers(v, vpc), extra)
+	return compilePolicy(v, vpc, canView, readPolicyInputs(v, vpc, extra))
+}
+
+// compilePolicy is like buildPolicy, but knows only the given resources of the VPC. The policy reads
+// a peer from the view when a query first needs it.
+func compilePolicy(v model.View, vpc string, canView func(string) bool, resources []*model.Resource) (*reach.Policy, error) {
 	for _, r := range resources {
 		if isUnmodeled(r.Kind) {
 			return nil, rejectResource(r.ID(), "", fmt.Sprintf("cannot verify the effect of kind %s on traffic", r.Kind), "")
@@ -74,7 +89,8 @@ func buildPartialPolicy(v model.View, vpc string, extra []*model.Resource) (*rea
 	if v.Get(model.VPCID(vpc)) == nil {
 		return nil, nil
 	}
-	policy, err := reach.New(vpc, resources)
+	load := func(peer string) (*reach.Policy, error) { return buildPolicy(v, peer, canView) }
+	policy, err := reach.NewWithPeers(vpc, resources, reach.Peers{Load: load, CanView: canView})
 	if e, ok := errors.AsType[*reach.TooComplexError](err); ok {
 		return nil, rejectResource(e.ID, "spec.rules", e.Problem(), e.Fix())
 	}

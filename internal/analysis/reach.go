@@ -24,7 +24,7 @@ func (a *Analyzer) Reach(ctx context.Context, set *model.Set, o api.ReachOptions
 	report := &api.ReachReport{VPCs: []*api.ReachResult{}, Diagnostics: warnings}
 	var missing *api.NotFoundError
 	for _, vpc := range vpcs {
-		result, err := computeReach(g, vpc, o)
+		result, err := a.computeReach(g, vpc, o)
 		if errors.As(err, &missing) && len(vpcs) > 1 {
 			continue
 		}
@@ -40,7 +40,7 @@ func (a *Analyzer) Reach(ctx context.Context, set *model.Set, o api.ReachOptions
 	return report, nil
 }
 
-func computeReach(g *model.Graph, vpc string, o api.ReachOptions) (*api.ReachResult, error) {
+func (a *Analyzer) computeReach(g *model.Graph, vpc string, o api.ReachOptions) (*api.ReachResult, error) {
 	from, err := resolveEndpoints(g, vpc, o.From, o.By)
 	if err != nil {
 		return nil, err
@@ -49,7 +49,7 @@ func computeReach(g *model.Graph, vpc string, o api.ReachOptions) (*api.ReachRes
 	if err != nil {
 		return nil, err
 	}
-	policy, err := buildPolicy(g, vpc, g.InScope(vpc)...)
+	policy, err := buildPolicy(g, vpc, a.CanView, g.InScope(vpc)...)
 	if err != nil {
 		return nil, err
 	}
@@ -67,6 +67,14 @@ func computeReach(g *model.Graph, vpc string, o api.ReachOptions) (*api.ReachRes
 func resolveEndpoints(v model.View, vpc string, endpoints []api.Endpoint, preferred api.EndpointKind) ([]api.Endpoint, error) {
 	var resolved []api.Endpoint
 	for _, e := range endpoints {
+		if e.Kind == api.EndpointPeer {
+			namesPeer := func(r *model.Resource) bool { return r.Spec.(*model.PeeringSpec).Peer == e.Name }
+			if !slices.ContainsFunc(model.List(v, vpc, model.KindPeering), namesPeer) {
+				return nil, &api.NotFoundError{ID: model.ID{Kind: model.KindPeering, VPC: vpc, Name: e.Name}}
+			}
+			resolved = append(resolved, e)
+			continue
+		}
 		kinds := []api.EndpointKind{e.Kind}
 		if e.Kind == "" {
 			kinds = []api.EndpointKind{preferred, api.EndpointTier, api.EndpointAttachment}
@@ -77,7 +85,7 @@ func resolveEndpoints(v model.View, vpc string, endpoints []api.Endpoint, prefer
 		if i < 0 {
 			return nil, &api.NotFoundError{ID: endpointID(vpc, kinds[0], e.Name)}
 		}
-		resolved = append(resolved, api.Endpoint{Kind: kinds[i], Name: e.Name})
+		resolved = append(resolved, api.Endpoint{Kind: kinds[i], Name: e.Name, Groups: e.Groups})
 	}
 	return resolved, nil
 }

@@ -21,7 +21,7 @@ func (a *Analyzer) Verify(ctx context.Context, set *model.Set, vpc string) (*api
 	}
 	report := &api.VerifyReport{Expectations: []api.Verdict{}, Diagnostics: warnings}
 	for _, vpc := range vpcs {
-		verdicts, err := verifyVPC(g, vpc)
+		verdicts, err := verifyVPC(g, vpc, a.CanView)
 		if err != nil {
 			return nil, err
 		}
@@ -31,12 +31,12 @@ func (a *Analyzer) Verify(ctx context.Context, set *model.Set, vpc string) (*api
 }
 
 // verifyVPC evaluates a VPC's expectations. If there are none, it reads nothing else.
-func verifyVPC(v model.View, vpc string) ([]api.Verdict, error) {
+func verifyVPC(v model.View, vpc string, canView func(string) bool) ([]api.Verdict, error) {
 	expectations := model.List(v, vpc, model.KindExpectation)
 	if len(expectations) == 0 {
 		return nil, nil
 	}
-	policy, err := buildPolicy(v, vpc)
+	policy, err := buildPolicy(v, vpc, canView)
 	if err != nil {
 		return nil, err
 	}
@@ -53,7 +53,7 @@ func AddStatus(o *api.Object, v model.View) {
 	if !ok {
 		return
 	}
-	if verdicts, err := verifyVPC(v, o.Resource.Metadata.Name); err == nil && len(verdicts) > 0 {
+	if verdicts, err := verifyVPC(v, o.Resource.Metadata.Name, nil); err == nil && len(verdicts) > 0 {
 		held := slices.DeleteFunc(verdicts, func(v api.Verdict) bool { return !v.Holds })
 		status.ExpectationsHeld = new(len(held))
 	}

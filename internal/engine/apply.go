@@ -186,6 +186,11 @@ func (e *Engine) Preview(ctx context.Context, set *model.Set, vpc string) (graph
 	err = e.store().Read(ctx, selection, func(snap *store.Snapshot) (err error) {
 		graph, warnings, err = plan.Preview(ctx, e.NB, snap, plan.Request{Mutations: e.putMutations(resources), Operation: api.OperationApply,
 			Manager: e.Manager, Repair: true, UnknownChassis: e.chassisChecker(ctx)})
+		for _, scope := range selection.Scopes {
+			if scope != "" {
+				model.PeerLinks(snap.NewReadSet().View(graph), scope) // makes the store load the peers
+			}
+		}
 		warnings = append(warnings, findCorrupt(snap, graph, selection, model.Runtime)...)
 		return cmp.Or(snap.CheckKnown(), plan.CorruptError(findCorrupt(snap, graph, selection, model.Versioned)), err)
 	})

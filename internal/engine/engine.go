@@ -84,8 +84,10 @@ func (e *Engine) With(o Options) *Engine {
 
 // Analyzer returns an analyzer for the engine's resources.
 func (e *Engine) Analyzer() *analysis.Analyzer {
-	return &analysis.Analyzer{Source: e, NB: e.NB, Owner: e.Owner}
+	return &analysis.Analyzer{Source: e, NB: e.NB, Owner: e.Owner, CanView: e.canView}
 }
+
+func (e *Engine) canView(vpc string) bool { return e.Authorizer == nil || e.Authorizer.CanView(vpc) }
 
 // Capacity returns the number of switches and routers of all owners, and OVN's limit for it.
 func (e *Engine) Capacity(ctx context.Context) (used, limit int, err error) {

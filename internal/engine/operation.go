@@ -78,7 +78,7 @@ func selectScopes(ids []model.ID) store.Selection {
 
 // checkTraffic is the plan.Gate for expectations and openings.
 func (op *operation) checkTraffic(part *api.VPCPlan, before, after model.View, changed []model.ID) diag.Diagnostics {
-	change := analysis.Change{VPC: part.VPC, Before: before, After: after, Changed: changed}
+	change := analysis.Change{VPC: part.VPC, Before: before, After: after, Changed: changed, CanView: op.allCanView}
 	if op.request.DryRun || op.Openings != nil {
 		part.Reach, part.ReachSkipped = analysis.DiffReach(change)
 	}
@@ -87,6 +87,11 @@ func (op *operation) checkTraffic(part *api.VPCPlan, before, after model.View, c
 		found = append(found, analysis.CheckOpenings(*part, after, *op.Openings)...)
 	}
 	return found
+}
+
+// allCanView reports whether every caller that shares the operation may view a VPC.
+func (op *operation) allCanView(vpc string) bool {
+	return !slices.ContainsFunc(op.request.Authorizers, func(a plan.Authorizer) bool { return a != nil && !a.CanView(vpc) })
 }
 
 // chassisChecker returns a plan.Request.UnknownChassis that reads the chassis on first use.

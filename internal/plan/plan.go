@@ -50,6 +50,8 @@ type Authorizer interface {
 	// a change. before is nil for a creation, after for a deletion. They are equal
 	// if only the resource's rows change. before has no Spec if its record is lost or corrupt.
 	Authorize(before, after *model.Resource) diag.Diagnostics
+	// CanView reports whether a plan may reveal the resources of a VPC.
+	CanView(vpc string) bool
 }
 
 // Gate inspects the changed resources of one VPC, and may add to its plan. Reads

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -8,17 +9,21 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model"
 )
 
-// Decision identifies the ACL rule, or the ACL default, that matched traffic.
+// Decision identifies the rule or default of an ACL or security group that matched traffic.
 type Decision struct {
-	ACL       string          `json:"acl"` // name of the ACL
-	Direction model.Direction `json:"direction"`
-	Rule      int             `json:"rule,omitempty"` // rule number; 0 for the default
-	Action    model.Action    `json:"action"`
-	File      string          `json:"file,omitempty"`
-	Line      int             `json:"line,omitempty"`
+	// VPC is set if the rule belongs to a peer. If the caller may not view that VPC, the only other
+	// fields are Direction and Action.
+	VPC           string          `json:"vpc,omitempty"`
+	ACL           string          `json:"acl,omitempty"`
+	SecurityGroup string          `json:"securityGroup,omitempty"` // set instead of ACL
+	Direction     model.Direction `json:"direction"`
+	Rule          int             `json:"rule,omitempty"` // number, or position in a security group from 1; 0 for the default
+	Action        model.Action    `json:"action"`
+	File          string          `json:"file,omitempty"`
+	Line          int             `json:"line,omitempty"`
 }
 
-// String returns a text such as "db/rule 20 (db.yaml:14)" or "web/egress default".
+// String returns a text such as "db/rule 20 (db.yaml:14)", "web/egress default" or "group backend/rule 1".
 func (d Decision) String() string {
 	if d.File == "" {
 		return d.Name()
@@ -28,32 +33,64 @@ func (d Decision) String() string {
 
 // Name is like String, but omits the file position.
 func (d Decision) Name() string {
-	if d.Rule == 0 {
-		return fmt.Sprintf("%s/%s default", d.ACL, d.Direction)
+	owner := d.ACL
+	if d.SecurityGroup != "" {
+		owner = "group " + d.SecurityGroup
 	}
-	return fmt.Sprintf("%s/rule %d", d.ACL, d.Rule)
+	if owner == "" {
+		return "VPC " + d.VPC
+	}
+	if d.VPC != "" {
+		owner = "VPC " + d.VPC + ": " + owner
+	}
+	if d.Rule == 0 {
+		return fmt.Sprintf("%s/%s default", owner, d.Direction)
+	}
+	return fmt.Sprintf("%s/rule %d", owner, d.Rule)
 }
 
-// Field returns the path of the rule in its ACL, such as "spec.rules[2]".
-func (d *Decision) Field(acl *model.Resource) string {
-	rules := acl.Spec.(*model.ACLSpec).Rules
-	if i := slices.IndexFunc(rules, func(r model.Rule) bool { return r.Number == d.Rule }); i >= 0 {
+// ID returns the ACL or security group of a decision in a report about a VPC.
+func (d Decision) ID(vpc string) model.ID {
+	if d.SecurityGroup != "" {
+		return model.ID{Kind: model.KindSecurityGroup, VPC: cmp.Or(d.VPC, vpc), Name: d.SecurityGroup}
+	}
+	return model.ID{Kind: model.KindACL, VPC: cmp.Or(d.VPC, vpc), Name: d.ACL}
+}
+
+// Field returns the path of the rule in its ACL or security group, such as "spec.rules[2]".
+func (d *Decision) Field(owner *model.Resource) string {
+	i := d.Rule - 1
+	if acl, ok := owner.Spec.(*model.ACLSpec); ok {
+		i = slices.IndexFunc(acl.Rules, func(r model.Rule) bool { return r.Number == d.Rule })
+	}
+	if i >= 0 {
 		return fmt.Sprintf("spec.rules[%d]", i)
 	}
 	return "spec.defaults." + string(d.Direction)
 }
 
-// Locate sets File and Line to the position of the rule. It clears them if acl
+// Locate sets File and Line to the position of the rule. It clears them if owner
 // is nil or was not read from a document.
-func (d *Decision) Locate(acl *model.Resource) {
+func (d *Decision) Locate(owner *model.Resource) {
 	d.File, d.Line = "", 0
-	if acl != nil && acl.Source != nil {
-		d.File = acl.Source.File
-		d.Line, _ = acl.Source.Pos(d.Field(acl))
+	if owner != nil && owner.Source != nil {
+		d.File = owner.Source.File
+		d.Line, _ = owner.Source.Pos(d.Field(owner))
 	}
 }
 
-func joinDecisions(decisions []Decision) string {
+// ListDecisions returns the decisions that are not nil.
+func ListDecisions(decisions ...*Decision) (list []Decision) {
+	for _, d := range decisions {
+		if d != nil {
+			list = append(list, *d)
+		}
+	}
+	return list
+}
+
+// JoinDecisions returns the decisions as text, separated by commas.
+func JoinDecisions(decisions []Decision) string {
 	texts := make([]string, len(decisions))
 	for i, d := range decisions {
 		texts[i] = d.String()

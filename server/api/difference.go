@@ -10,7 +10,7 @@ import (
 )
 
 // Difference lists the traffic that a change opens and closes. It omits traffic
-// within a tier, which is always allowed.
+// within a tier that no security group filters before or after the change.
 type Difference struct {
 	Opens   []ReachChange `json:"opens"`
 	Closes  []ReachChange `json:"closes"`
@@ -46,14 +46,14 @@ func (d *Difference) String() string {
 	return b.String()
 }
 
-// Locate sets the file positions of all decisions. findACL may return nil.
-func (d *Difference) Locate(findACL func(name string) *model.Resource) {
+// Locate sets the file positions of all decisions. find may return nil.
+func (d *Difference) Locate(vpc string, find func(model.ID) *model.Resource) {
 	for _, e := range slices.Concat(d.Exposure.Opens, d.Exposure.Closes) {
-		e.Locate(findACL)
+		e.Locate(find)
 	}
 	for _, c := range slices.Concat(d.Opens, d.Closes, d.Replies) {
 		for i := range c.By {
-			c.By[i].Locate(findACL(c.By[i].ACL))
+			c.By[i].Locate(find(c.By[i].ID(vpc)))
 		}
 	}
 }
@@ -72,7 +72,7 @@ func (d *Difference) Uncovered(allowed []Opening) []ReachChange {
 		}
 		rest := set
 		for _, o := range allowed {
-			if o.From == c.FromEndpoint && o.To == c.ToEndpoint {
+			if o.From.Contains(c.FromEndpoint) && o.To.Contains(c.ToEndpoint) {
 				rest = rest.Minus(o.Traffic)
 			}
 		}
@@ -96,7 +96,7 @@ type ReachChange struct {
 	To           *Addresses `json:"toAddresses,omitempty"`
 	Via          string     `json:"via,omitempty"`     // the destination NAT that the traffic passes, if any
 	Outside      bool       `json:"outside,omitempty"` // one endpoint is outside the VPC
-	// By lists the rules that match after the change, in the ACLs that blocked the
+	// By lists the rules that match after the change, on the sides that blocked the
 	// traffic before or block it now. It is empty if an endpoint is deleted.
 	By []Decision `json:"by,omitempty"`
 	// Replies is ReachPart.Replies after the change.
@@ -115,7 +115,7 @@ func (c ReachChange) Summary() string {
 func (c ReachChange) String() string {
 	text := c.Summary()
 	if len(c.By) > 0 {
-		text += "   by " + joinDecisions(c.By)
+		text += "   by " + JoinDecisions(c.By)
 	}
 	if c.Replies != "" {
 		text += ", replies " + c.Replies
@@ -139,23 +139,23 @@ func ParseOpening(text string) (Opening, error) {
 		return o, fmt.Errorf("invalid opening %q: must be FROM -> TO TRAFFIC, such as 'app -> db tcp 3306'", text)
 	}
 	var err error
-	if o.From, err = parseTierOrOutside(strings.TrimSpace(from)); err != nil {
+	if o.From, err = parseOpeningEndpoint(strings.TrimSpace(from)); err != nil {
 		return o, err
 	}
-	if o.To, err = parseTierOrOutside(to); err != nil {
+	if o.To, err = parseOpeningEndpoint(to); err != nil {
 		return o, err
 	}
 	o.Traffic, err = traffic.Parse(trafficText)
 	return o, err
 }
 
-func parseTierOrOutside(text string) (Endpoint, error) {
+func parseOpeningEndpoint(text string) (Endpoint, error) {
 	e, err := ParseEndpoint(text)
 	switch {
 	case err != nil:
 		return e, err
 	case e.Kind == EndpointAttachment || e.Kind == EndpointAddress:
-		return e, fmt.Errorf("invalid endpoint %q: must be a tier or outside", text)
+		return e, fmt.Errorf("invalid endpoint %q: must be a tier, a peer or outside", text)
 	case e.Kind == "":
 		e.Kind = EndpointTier
 	}

@@ -3,6 +3,7 @@ package api
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -17,35 +18,58 @@ const (
 	EndpointAttachment EndpointKind = "attachment"
 	EndpointOutside    EndpointKind = "outside" // all addresses that are in no tier
 	EndpointAddress    EndpointKind = "address" // the name is an IP address
+	EndpointPeer       EndpointKind = "peer"    // the name is a VPC, which stands for the prefixes that it offers
 )
+
+// GroupSeparator separates the names in Endpoint.Groups.
+const GroupSeparator = "+"
 
 // Endpoint is a source or destination of traffic.
 type Endpoint struct {
 	Kind EndpointKind `json:"kind"`
 	Name string       `json:"name,omitempty"` // empty for outside
+	// Groups selects the attachments with exactly these security groups, such as "admin+web". The names are sorted.
+	// If it is empty, a tier includes the members of security groups in a query, and excludes them in a result.
+	Groups string `json:"groups,omitempty"`
 }
 
-// ParseEndpoint parses outside, an IP address, tier/NAME, attachment/NAME or NAME. The last form
-// leaves Kind empty.
+// Contains reports whether an endpoint of a query includes an endpoint of a result.
+func (e Endpoint) Contains(other Endpoint) bool {
+	return e.Kind == other.Kind && e.Name == other.Name && (e.Groups == "" || e.Groups == other.Groups)
+}
+
+// ParseEndpoint parses outside, an IP address, tier/NAME, TIER[GROUP+GROUP], attachment/NAME, peer/VPC
+// or NAME. The last form leaves Kind empty.
 func ParseEndpoint(text string) (Endpoint, error) {
-	const forms = "NAME, tier/NAME, attachment/NAME, an IP address or outside"
+	const forms = "NAME, tier/NAME, attachment/NAME, peer/VPC, an IP address or outside"
 	if addr, err := netip.ParseAddr(text); err == nil {
-		return Endpoint{EndpointAddress, addr.WithZone("").Unmap().String()}, nil
+		return Endpoint{Kind: EndpointAddress, Name: addr.WithZone("").Unmap().String()}, nil
 	}
-	kind, name, ok := model.SplitEndpoint(text)
+	base, isPeer := strings.CutPrefix(text, string(EndpointPeer)+"/")
+	if isPeer && base != "" && !strings.ContainsAny(base, "/, [") {
+		return Endpoint{Kind: EndpointPeer, Name: base}, nil
+	}
+	base, groups, hasGroups := strings.Cut(text, "[")
+	kind, name, ok := model.SplitEndpoint(base)
+	e := Endpoint{Kind: EndpointKind(kind), Name: name}
+	if hasGroups {
+		groups, closed := strings.CutSuffix(groups, "]")
+		ok = ok && closed && groups != "" && (e.Kind == "" || e.Kind == EndpointTier)
+		e.Kind, e.Groups = EndpointTier, strings.Join(slices.Sorted(strings.SplitSeq(groups, GroupSeparator)), GroupSeparator)
+	}
 	if !ok {
 		return Endpoint{}, fmt.Errorf("invalid endpoint %q: must be %s", text, forms)
 	}
-	return Endpoint{EndpointKind(kind), name}, nil
+	return e, nil
 }
 
-// String returns the endpoint's name. It includes the kind only for a resource
-// that is named "outside".
+// String returns the endpoint's name and groups. It includes the kind only for a peer, and for a
+// resource that is named "outside".
 func (e Endpoint) String() string {
-	if e.Kind == EndpointOutside || e.Name == string(EndpointOutside) {
+	if e.Kind == EndpointOutside || e.Kind == EndpointPeer || e.Name == string(EndpointOutside) {
 		return e.Reference()
 	}
-	return e.Name
+	return appendGroups(e.Name, e.Groups)
 }
 
 // Reference returns the text that ParseEndpoint parses to e.
@@ -56,7 +80,14 @@ func (e Endpoint) Reference() string {
 	case "", EndpointAddress:
 		return e.Name
 	}
-	return string(e.Kind) + "/" + e.Name
+	return string(e.Kind) + "/" + appendGroups(e.Name, e.Groups)
+}
+
+func appendGroups(name, groups string) string {
+	if groups == "" {
+		return name
+	}
+	return name + "[" + groups + "]"
 }
 
 // Addresses is the set of addresses that are in In and not in Except.

@@ -33,26 +33,34 @@ type Exposure struct {
 	Attachment    string     `json:"attachment,omitempty"`   // empty for a routed tier
 	TargetAddress netip.Addr `json:"targetAddress,omitzero"` // invalid for a routed tier
 	TargetTraffic string     `json:"targetTraffic"`          // as the guest receives it
-	// Rule is the matching ingress rule. It is nil if a plan removes the path.
-	Rule    *Decision `json:"rule,omitempty"`
-	Replies string    `json:"replies,omitempty"` // see ReachPart.Replies
+	// Groups selects the members of a routed tier; see Endpoint.Groups.
+	Groups string `json:"groups,omitempty"`
+	// Destinations is set if a plan affects only some addresses of a routed tier.
+	Destinations *Addresses `json:"destinations,omitempty"`
+	// Rule and GroupRule are the matching ingress rules of the ACL and, for a member, of a security group.
+	// For traffic that a plan closes, only the one that blocks it is set, or neither if the path is removed.
+	Rule      *Decision `json:"rule,omitempty"`
+	GroupRule *Decision `json:"groupRule,omitempty"`
+	Replies   string    `json:"replies,omitempty"` // see ReachPart.Replies
 	// Packets holds the packets as clients send them. From and To are not nil unless it was decoded.
 	Packets PacketSet `json:"-"`
 }
 
-// Locate sets the file position of the rule. findACL may return nil.
-func (e *Exposure) Locate(findACL func(name string) *model.Resource) {
-	if e.Rule != nil {
-		e.Rule.Locate(findACL(e.Rule.ACL))
+// Locate sets the file positions of the rules. find may return nil.
+func (e *Exposure) Locate(find func(model.ID) *model.Resource) {
+	for _, d := range []*Decision{e.Rule, e.GroupRule} {
+		if d != nil {
+			d.Locate(find(d.ID(e.VPC)))
+		}
 	}
 }
 
 // AsChange describes the exposure as traffic from outside to its tier, which an Opening can cover.
 func (e *Exposure) AsChange() ReachChange {
 	c := ReachChange{
-		FromEndpoint: Endpoint{Kind: EndpointOutside}, ToEndpoint: Endpoint{Kind: EndpointTier, Name: e.Tier},
-		Traffic: e.TargetTraffic, From: e.Sources, Outside: true, Replies: e.Replies,
-		Via: fmt.Sprintf("%s %s (%s)", e.Kind, e.Name, e.Address),
+		FromEndpoint: Endpoint{Kind: EndpointOutside}, ToEndpoint: Endpoint{Kind: EndpointTier, Name: e.Tier, Groups: e.Groups},
+		Traffic: e.TargetTraffic, From: e.Sources, To: e.Destinations, Outside: true, Replies: e.Replies,
+		Via: fmt.Sprintf("%s %s (%s)", e.Kind, e.Name, e.Address), By: ListDecisions(e.Rule, e.GroupRule),
 	}
 	family := traffic.IPv4
 	if strings.Contains(e.Address, ":") {
@@ -63,9 +71,6 @@ func (e *Exposure) AsChange() ReachChange {
 	}
 	if e.Attachment != "" {
 		c.Via = fmt.Sprintf("%s %s (%s %s to %s)", e.Kind, e.Name, e.Address, e.Traffic, e.Attachment)
-	}
-	if e.Rule != nil {
-		c.By = []Decision{*e.Rule}
 	}
 	return c
 }

@@ -46,13 +46,13 @@ func (r *ReachResult) Find(from, to Endpoint) ReachPath {
 	return r.Paths[i]
 }
 
-// Locate sets the file positions of all decisions. findACL may return nil.
-func (r *ReachResult) Locate(findACL func(name string) *model.Resource) {
+// Locate sets the file positions of all decisions. find may return nil.
+func (r *ReachResult) Locate(find func(model.ID) *model.Resource) {
 	for _, p := range r.Paths {
 		for _, part := range p.Parts {
-			for _, d := range []*Decision{part.Egress, part.Ingress} {
+			for _, d := range []*Decision{part.Egress, part.Ingress, part.EgressGroup, part.IngressGroup} {
 				if d != nil {
-					d.Locate(findACL(d.ACL))
+					d.Locate(find(d.ID(r.VPC)))
 				}
 			}
 		}
@@ -64,7 +64,7 @@ type ReachPath struct {
 	From    Endpoint    `json:"from"`
 	To      Endpoint    `json:"to"`
 	Traffic string      `json:"traffic"`          // summary of all parts; see Terms
-	InTier  bool        `json:"inTier,omitempty"` // the traffic stays in one tier, so no ACL applies
+	InTier  bool        `json:"inTier,omitempty"` // the traffic stays in one tier, and no security group applies
 	Parts   []ReachPart `json:"parts"`
 }
 
@@ -96,6 +96,9 @@ type ReachPart struct {
 	// Egress and Ingress are set if rules were requested and an ACL applies.
 	Egress  *Decision `json:"egress,omitempty"`
 	Ingress *Decision `json:"ingress,omitempty"`
+	// EgressGroup and IngressGroup are the first matching rules of the security groups, in the same way.
+	EgressGroup  *Decision `json:"egressGroup,omitempty"`
+	IngressGroup *Decision `json:"ingressGroup,omitempty"`
 	// Replies is empty if replies are allowed. Otherwise it is "dropped", or names
 	// the source ports that get replies, as in "to ports 1024-65535".
 	Replies string    `json:"replies,omitempty"`

@@ -55,6 +55,9 @@ type Violation struct {
 	To      *Addresses `json:"toAddresses,omitempty"`
 	Via     string     `json:"via,omitempty"` // the destination NAT that the traffic passes, if any
 	By      []Decision `json:"by"`
+	// FromGroups and ToGroups select the members of a tier or the holders of an address; see Endpoint.Groups.
+	FromGroups string `json:"fromGroups,omitempty"`
+	ToGroups   string `json:"toGroups,omitempty"`
 }
 
 // CrossCheckResult compares a verdict with ovn-trace(8) on sample packets.
@@ -82,7 +85,10 @@ func (v *Verdict) Reasons() []string {
 	var out []string
 	for _, violation := range v.Violations {
 		text := formatTraffic(violation.Traffic, violation.From, violation.To, violation.Via)
-		cause := "by " + joinDecisions(violation.By)
+		if violation.FromGroups != "" || violation.ToGroups != "" {
+			text = fmt.Sprintf("%s -> %s %s", appendGroups(v.From, violation.FromGroups), appendGroups(v.To, violation.ToGroups), text)
+		}
+		cause := "by " + JoinDecisions(violation.By)
 		if len(violation.By) == 0 {
 			cause = "because a backend can always reach itself"
 		}
@@ -109,7 +115,7 @@ func (v *Verdict) Locate(find func(model.ID) *model.Resource) {
 	}
 	for _, violation := range v.Violations {
 		for i := range violation.By {
-			violation.By[i].Locate(find(model.ID{Kind: model.KindACL, VPC: v.VPC, Name: violation.By[i].ACL}))
+			violation.By[i].Locate(find(violation.By[i].ID(v.VPC)))
 		}
 	}
 }

@@ -91,7 +91,7 @@ func (c *Client) Reach(ctx context.Context, set *model.Set, opts api.ReachOption
 	}
 	r.Diagnostics = locateDiagnostics(set, r.Diagnostics)
 	for _, result := range r.VPCs {
-		result.Locate(aclLookup(set, result.VPC))
+		result.Locate(set.Get)
 	}
 	return r, nil
 }
@@ -106,7 +106,7 @@ func (c *Client) Exposure(ctx context.Context, set *model.Set, vpc string) (*api
 	}
 	r.Diagnostics = locateDiagnostics(set, r.Diagnostics)
 	for _, e := range r.Items {
-		e.Locate(aclLookup(set, e.VPC))
+		e.Locate(set.Get)
 	}
 	return r, nil
 }

@@ -30,7 +30,7 @@ func (c *Client) Plan(ctx context.Context, set *model.Set, prune bool) (*api.Pla
 	for _, part := range p.VPCs {
 		for _, impact := range part.Impacts() {
 			if impact.Reach != nil {
-				impact.Reach.Locate(aclLookup(set, impact.VPC))
+				impact.Reach.Locate(impact.VPC, set.Get)
 			}
 		}
 	}

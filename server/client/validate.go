@@ -59,8 +59,3 @@ func locateError(set *model.Set, err error) error {
 	}
 	return err
 }
-
-// aclLookup returns a function that finds the set's ACLs of one VPC by name.
-func aclLookup(set *model.Set, vpc string) func(name string) *model.Resource {
-	return func(name string) *model.Resource { return set.Get(model.ID{Kind: model.KindACL, VPC: vpc, Name: name}) }
-}

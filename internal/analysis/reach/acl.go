@@ -1,7 +1,8 @@
 package reach
 
 import (
-	"net/netip"
+	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"sync"
@@ -16,12 +17,15 @@ import (
 // DefaultRule is the rule index that represents an ACL's default action.
 const DefaultRule = -1
 
-// compiledACL is an ACL whose rules are converted to sets of headers and addresses.
+// compiledACL is a list of rules that are converted to sets of headers and addresses. It represents
+// an ACL, some security groups, or both; see group.go.
 type compiledACL struct {
-	name     string
-	spec     *model.ACLSpec
-	resource *model.Resource // nil for a built-in ACL
-	rules    []compiledRule  // parallel to spec.Rules
+	id        model.ID // of the ACL or the first security group
+	stateless bool
+	rules     []compiledRule // for an ACL alone, parallel to the rules in its spec
+	defaults  map[model.Direction]compiledRule
+	groups    *compiledACL // the security groups alone, or nil
+	redacted  bool         // the rules belong to a peer that the caller may not view
 	// wildcardTables lazily builds the tables for addresses that no rule names. Only rules that
 	// match any remote address apply to those.
 	wildcardTables map[model.Direction]func() [2]table[int]
@@ -30,45 +34,74 @@ type compiledACL struct {
 	hairpin *compiledACL
 }
 
-// compiledRule is the match condition of a rule.
+// compiledRule is a rule or a default action.
 type compiledRule struct {
+	direction model.Direction
+	action    model.Action
 	traffic   traffic.Set
 	remotes   []netipx.IPRange // unused if anyRemote is set
 	anyRemote bool
+	origins   []origin // empty if the rule is reported as the default
 }
 
-func compileACL(name string, spec *model.ACLSpec, r *model.Resource, tierPrefixes func(string) []netip.Prefix) (*compiledACL, error) {
-	acl := &compiledACL{name: name, spec: spec, resource: r, wildcardTables: map[model.Direction]func() [2]table[int]{}}
-	for _, r := range spec.Rules {
-		remotes, err := RuleRemotes(r, tierPrefixes)
-		if err != nil {
-			return nil, err
-		}
-		compiled := compiledRule{traffic: RuleTraffic(r), anyRemote: remotes == nil}
-		if remotes != nil {
-			compiled.remotes = remotes.Ranges()
-		}
-		acl.rules = append(acl.rules, compiled)
-	}
+// origin identifies a rule in a spec.
+type origin struct {
+	id       model.ID
+	resource *model.Resource // nil for a built-in ACL
+	number   int
+}
+
+func newCompiledACL(id model.ID) *compiledACL {
+	acl := &compiledACL{id: id, defaults: map[model.Direction]compiledRule{}, wildcardTables: map[model.Direction]func() [2]table[int]{}}
 	for _, d := range []model.Direction{model.Ingress, model.Egress} {
 		acl.wildcardTables[d] = sync.OnceValue(func() [2]table[int] { return acl.sweepRules([2][]netipx.IPRange{}, d) })
 	}
-	return acl, nil
+	return acl
+}
+
+// compileRules compiles the rules of an ACL or security group, with the current content of the groups that they name.
+func (b *policyBuilder) compileRules(id model.ID, rules []model.ResolvedRule) ([]compiledRule, error) {
+	compiled, resource := make([]compiledRule, len(rules)), b.view.Get(id)
+	for i, r := range rules {
+		compiled[i] = compiledRule{
+			direction: r.Direction, action: r.Action, anyRemote: len(r.Remotes) == 0, origins: []origin{{id, resource, r.Number}},
+			traffic: RuleTraffic(model.Rule{Action: r.Action, Protocol: r.Protocol, Ports: r.Ports, ICMP: r.ICMP}),
+		}
+		if compiled[i].anyRemote {
+			continue
+		}
+		prefixes := slices.Clone(r.Remotes[0].Prefixes)
+		for _, group := range r.Remotes[0].Groups {
+			if b.view.Get(group) == nil {
+				return nil, &MissingError{id, group}
+			}
+			prefixes = append(prefixes, b.groupPrefixes[group]...)
+		}
+		if b.work += len(prefixes); b.work > maxGroupWork {
+			return nil, &TooComplexError{ID: id}
+		}
+		remotes, err := newPrefixSet(prefixes)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", id, err)
+		}
+		compiled[i].remotes = remotes.Ranges()
+	}
+	return compiled, nil
 }
 
 // maxCost limits the analysis of one ACL to a few seconds and about a gigabyte. It admits 6000
 // rules that all have different prefixes and ports.
 const maxCost = 150_000_000
 
-// estimateCost returns an upper bound on the work to build the ACL's tables for all addresses. The
+// estimateCost returns an upper bound on the work to build the rules' tables for all addresses. The
 // work grows with the number of header intervals times the number of atoms, and with the number of
 // intervals that each rule covers.
-func (acl *compiledACL) estimateCost() int {
+func estimateCost(rules []compiledRule) int {
 	cost := 0
 	for _, f := range traffic.Families() {
 		var boundaries []traffic.Point
 		atoms := 1
-		for _, r := range acl.rules {
+		for _, r := range rules {
 			for _, s := range r.traffic.Spans(f) {
 				boundaries = append(boundaries, s.First, s.Last+1)
 			}
@@ -81,7 +114,7 @@ func (acl *compiledACL) estimateCost() int {
 		slices.Sort(boundaries)
 		boundaries = slices.Compact(boundaries)
 		cost += len(boundaries) * atoms
-		for _, r := range acl.rules {
+		for _, r := range rules {
 			for _, s := range r.traffic.Spans(f) {
 				first, _ := slices.BinarySearch(boundaries, s.First)
 				end, _ := slices.BinarySearch(boundaries, s.Last+1)
@@ -90,19 +123,6 @@ func (acl *compiledACL) estimateCost() int {
 		}
 	}
 	return cost
-}
-
-// RuleRemotes returns the remote addresses that a rule matches: its CIDRs and those of its tiers.
-// It returns nil if the rule matches any address.
-func RuleRemotes(r model.Rule, tierPrefixes func(string) []netip.Prefix) (*netipx.IPSet, error) {
-	if len(r.CIDRs) == 0 && len(r.Tiers) == 0 {
-		return nil, nil
-	}
-	prefixes := slices.Clone(r.CIDRs)
-	for _, name := range r.Tiers {
-		prefixes = append(prefixes, tierPrefixes(name)...)
-	}
-	return newPrefixSet(prefixes)
 }
 
 // RuleTraffic returns the headers that a rule matches. Fragments have neither ports nor ICMP types.
@@ -175,15 +195,16 @@ func matchFragments(p model.Protocol) traffic.Set {
 	return traffic.Fragments(traffic.ICMPv6)
 }
 
-// actionOf returns the action of a rule, or the direction's default action for DefaultRule.
-func (acl *compiledACL) actionOf(rule int, d model.Direction) model.Action {
-	switch {
-	case rule >= 0:
-		return acl.spec.Rules[rule].Action
-	case d == model.Egress:
-		return acl.spec.Defaults.Egress
+// ruleAt returns a rule, or the direction's default for DefaultRule.
+func (acl *compiledACL) ruleAt(rule int, d model.Direction) compiledRule {
+	if rule == DefaultRule {
+		return acl.defaults[d]
 	}
-	return acl.spec.Defaults.Ingress
+	return acl.rules[rule]
+}
+
+func (acl *compiledACL) allows(rule int, d model.Direction) bool {
+	return acl.ruleAt(rule, d).action == model.Allow
 }
 
 func reverseDirection(d model.Direction) model.Direction {
@@ -199,25 +220,51 @@ func (acl *compiledACL) hasSameRules(other *compiledACL) bool {
 	if acl == other || acl == nil || other == nil {
 		return acl == other
 	}
-	if acl.spec.Stateless != other.spec.Stateless || acl.spec.Defaults != other.spec.Defaults || len(acl.rules) != len(other.rules) {
-		return false
-	}
-	for i, a := range acl.rules {
-		b, specA, specB := other.rules[i], acl.spec.Rules[i], other.spec.Rules[i]
-		sameMatch := a.anyRemote == b.anyRemote && slices.Equal(a.remotes, b.remotes) && a.traffic.Equal(b.traffic)
-		if !sameMatch || specA.Action != specB.Action || specA.Direction != specB.Direction {
-			return false
-		}
-	}
-	return true
+	return acl.stateless == other.stateless && maps.EqualFunc(acl.defaults, other.defaults, compiledRule.hasSameEffect) &&
+		slices.EqualFunc(acl.rules, other.rules, compiledRule.hasSameEffect) && acl.groups.hasSameRules(other.groups)
 }
 
-// describeRule returns the API form of a rule index or DefaultRule.
-func (acl *compiledACL) describeRule(rule int, d model.Direction) *api.Decision {
-	out := &api.Decision{ACL: acl.name, Direction: d, Action: acl.actionOf(rule, d)}
-	if rule >= 0 {
-		out.Rule = acl.spec.Rules[rule].Number
+func (r compiledRule) hasSameEffect(other compiledRule) bool {
+	return r.action == other.action && r.direction == other.direction &&
+		r.anyRemote == other.anyRemote && slices.Equal(r.remotes, other.remotes) && r.traffic.Equal(other.traffic)
+}
+
+// describeDecision returns the rules behind a decision of the endpoint. For allowed traffic, these are
+// the ACL's rule and then a group's rule, where they apply. For other traffic, they are the rules that block it.
+func (e *endpoint) describeDecision(dec decision, d model.Direction) (out []api.Decision) {
+	switch {
+	case dec.ruleIndex() == noRule || e.acl == nil:
+		return nil
+	case e.acl.redacted && dec.isAllowed():
+		return []api.Decision{{VPC: e.peer.name, Direction: d, Action: model.Allow}}
+	case e.acl.redacted:
+		return []api.Decision{{VPC: e.peer.name, Direction: d, Action: model.Deny}}
 	}
-	out.Locate(acl.resource)
+	rule := e.acl.ruleAt(dec.ruleIndex(), d)
+	for _, o := range rule.origins {
+		described := api.Decision{Direction: d, Action: rule.action, Rule: o.number}
+		if o.id.Kind == model.KindACL {
+			described.ACL = o.id.Name
+		} else {
+			described.SecurityGroup = o.id.Name
+		}
+		if e.peer != nil {
+			described.VPC = e.peer.name
+		}
+		described.Locate(o.resource)
+		out = append(out, described)
+	}
 	return out
+}
+
+// splitDecisions returns the decision of the ACL or peer, and that of the first security group. Either may be nil.
+func splitDecisions(decisions []api.Decision) (acl, group *api.Decision) {
+	for i, d := range decisions {
+		if d.SecurityGroup == "" {
+			acl = &decisions[i]
+		} else if group == nil {
+			group = &decisions[i]
+		}
+	}
+	return acl, group
 }

@@ -1,6 +1,7 @@
 package reach
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -21,6 +22,8 @@ type addrSpace struct {
 	// routed is set for addresses behind a next hop and for floating IPs. They are not the endpoint's
 	// own, so reports always list them.
 	routed bool
+	// whole is set if the space has only some addresses of the reported endpoint, and holds all of them.
+	whole *netipx.IPSet
 }
 
 // newAddrSpace returns the addresses in prefixes, without the excluded ones.
@@ -70,12 +73,33 @@ func (s addrSpace) restrict(keep *netipx.IPSet, f traffic.Family) (addrSpace, *a
 	return addrSpace{addrs: kept, prefixes: s.coverSubset(kept, f), unusable: s.unusable}, &addrSubset{kept, s.describeSubset(kept)}
 }
 
+// narrow returns the addresses that are in keep. Reports list them, unless keep has all of s.
+func (s addrSpace) narrow(keep *netipx.IPSet) addrSpace {
+	if kept := intersectAddrs(s.addrs, keep); !kept.Equal(s.addrs) {
+		s.addrs, s.whole = kept, cmp.Or(s.whole, s.addrs)
+	}
+	return s
+}
+
+// without returns a space in which some addresses are unusable, so that reports do not mention them.
+func (s addrSpace) without(addrs *netipx.IPSet) addrSpace {
+	s.addrs, s.unusable = subtractAddrs(s.addrs, addrs), unionAddrs(s.unusable, addrs)
+	return s
+}
+
+func isEmpty(s *netipx.IPSet) bool { return s.Equal(&netipx.IPSet{}) }
+
 // union returns the addresses that are in s or t.
 func (s addrSpace) union(t addrSpace) addrSpace {
 	addrs := unionAddrs(s.addrs, t.addrs)
 	covered := mustPrefixSet(append(slices.Clone(s.prefixes), t.prefixes...))
 	unusable := subtractAddrs(unionAddrs(s.unusable, t.unusable), addrs)
-	return addrSpace{addrs: addrs, prefixes: covered.Prefixes(), unusable: unusable, routed: s.routed}
+	out := addrSpace{addrs: addrs, prefixes: covered.Prefixes(), unusable: unusable, routed: s.routed}
+	if s.whole != nil || t.whole != nil {
+		out.whole = unionAddrs(addrs, s.whole, t.whole)
+		out.unusable = subtractAddrs(unusable, out.whole)
+	}
+	return out
 }
 
 // intersect returns the addresses that are in both s and t, which must have the same prefixes.
@@ -87,7 +111,7 @@ func (s addrSpace) intersect(t addrSpace) addrSpace {
 // or the prefixes of the entire space with exceptions.
 func (s addrSpace) describeSubset(subset *netipx.IPSet) api.Addresses {
 	var a api.Addresses
-	all := s.addrs
+	all := cmp.Or(s.whole, s.addrs)
 	if s.routed {
 		all = subtractAddrs(mustPrefixSet(s.prefixes), s.unusable) // longer routes must appear as exceptions
 	}
@@ -223,4 +247,22 @@ func overlapsAny(ranges []netipx.IPRange, r netipx.IPRange) bool {
 	// Find the first range that does not end before r starts.
 	i, _ := slices.BinarySearchFunc(ranges, r.From(), func(r netipx.IPRange, a netip.Addr) int { return r.To().Compare(a) })
 	return i < len(ranges) && !r.To().Less(ranges[i].From())
+}
+
+// clipRanges returns a subslice with all ranges that may overlap the bounds. Both lists must be sorted.
+func clipRanges(ranges, bounds []netipx.IPRange) []netipx.IPRange {
+	if len(bounds) == 0 {
+		return nil
+	}
+	compareEnd := func(r netipx.IPRange, a netip.Addr) int { return r.To().Compare(a) }
+	first, _ := slices.BinarySearchFunc(ranges, bounds[0].From(), compareEnd)
+	last, _ := slices.BinarySearchFunc(ranges, bounds[len(bounds)-1].To(), compareEnd)
+	return ranges[first:min(last+1, len(ranges))]
+}
+
+func hostPrefixes(addrs []netip.Addr) (prefixes []netip.Prefix) {
+	for _, a := range addrs {
+		prefixes = append(prefixes, netip.PrefixFrom(a, a.BitLen()))
+	}
+	return prefixes
 }

@@ -101,10 +101,10 @@ func (x *axis[V]) groupAtoms(f traffic.Family, row int) []atomGroup[V] {
 }
 
 // resolveSubset returns the addresses that key identifies. It returns nil if key does not restrict
-// the addresses of any family that it includes, unless the addresses are routed.
+// the addresses of any family that it includes, unless the addresses are routed or narrowed.
 func (x *axis[V]) resolveSubset(key subsetKey) *addrSubset {
 	// Only the reserved IDs leave a family unrestricted.
-	if !x.space.routed && max(key[traffic.IPv4], key[traffic.IPv6]) == allAtomsID {
+	if !x.space.routed && x.space.whole == nil && max(key[traffic.IPv4], key[traffic.IPv6]) == allAtomsID {
 		return nil
 	}
 	if cached, ok := x.subsets[key]; ok {

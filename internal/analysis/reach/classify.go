@@ -34,12 +34,12 @@ func (acl *compiledACL) classifyRemotes(remotes *netipx.IPSet, d model.Direction
 	var out []RemoteClass
 	forward, _ := acl.buildTables(remotes, d)
 	var reverse [2]table[int]
-	if acl.spec.Stateless {
+	if acl.stateless {
 		reverse, _ = acl.buildTables(remotes, reverseDirection(d))
 	}
 	for _, f := range traffic.Families() {
 		t, all := forward[f], []table[int]{forward[f]}
-		if acl.spec.Stateless {
+		if acl.stateless {
 			all = append(all, reverse[f])
 		}
 		if len(t.atoms) == 0 {
@@ -50,7 +50,7 @@ func (acl *compiledACL) classifyRemotes(remotes *netipx.IPSet, d model.Direction
 		for class := range representatives {
 			out = append(out, RemoteClass{Family: f, Addresses: mustRangeSet(t.addressRanges(atoms[class])), Rules: rules[class]})
 		}
-		if acl.spec.Stateless {
+		if acl.stateless {
 			for class, rules := range reverse[f].extractColumns(representatives) {
 				out[len(out)-len(representatives)+class].ReverseRules = rules
 			}
@@ -76,12 +76,11 @@ type ReplySplit struct{ Allowed, Dropped traffic.Set }
 // direction d. It returns nil if the ACL is stateful or unknown.
 func (p *Policy) SplitByReplies(aclName string, d model.Direction) map[int]ReplySplit {
 	out, acl := map[int]ReplySplit{}, p.acls[aclName]
-	if acl == nil || !acl.spec.Stateless {
+	if acl == nil || !acl.stateless {
 		return nil
 	}
 	for _, class := range p.ClassifyRemotes(aclName, d) {
-		allows := func(rule int, d model.Direction) bool { return acl.actionOf(rule, d) == model.Allow }
-		reverse := traffic.Convert(class.ReverseRules, func(rule int) bool { return allows(rule, reverseDirection(d)) })
+		reverse := traffic.Convert(class.ReverseRules, func(rule int) bool { return acl.allows(rule, reverseDirection(d)) })
 		type ruleResult struct {
 			rule    int
 			dropped bool
@@ -91,7 +90,7 @@ func (p *Policy) SplitByReplies(aclName string, d model.Direction) map[int]Reply
 		})
 		for _, step := range m {
 			split, rule := out[step.Value.rule], step.Value.rule
-			if !allows(rule, d) {
+			if !acl.allows(rule, d) {
 				continue
 			}
 			set := traffic.FromSpans(class.Family, m.Spans(func(v ruleResult) bool { return v == step.Value }))

@@ -25,7 +25,7 @@ type connection struct {
 
 // isExternal reports whether an endpoint is a single address that only a gateway could lead to.
 func (p *Policy) isExternal(e *endpoint) bool {
-	return len(p.gateways) > 0 && e.tier == "" && e.address.IsValid()
+	return len(p.discarded) > 0 && e.tier == "" && e.address.IsValid()
 }
 
 // needsConnections reports whether gateways or NAT, and not only ACLs, decide between two endpoints.
@@ -109,12 +109,12 @@ func (p *Policy) connectTarget(from *endpoint, t *target, headers traffic.Set) (
 		if lost := subtractAddrs(from.srcAddrs.ofFamily(f), subtractAddrs(p.public.outbound, p.public.routed)); len(lost.Ranges()) > 0 {
 			loss = fmt.Sprintf("%s needs SNAT or its own floating IP to call a floating IP", from.srcAddrs.describeSubset(lost))
 		}
-	case from.acl.spec.Stateless:
+	case from.acl.stateless:
 		return nil, fmt.Sprintf("tier %s is stateless, so its guests cannot use %s %s", from.tier, t.resource.Kind, t.resource.Name)
 	case from.tier == t.tier && from.srcAddrs.addrs.Contains(t.private):
-		// No ACL applies to a backend that is balanced to itself.
+		// No rule applies to a backend that is balanced to itself.
 		self := c.restrictSources(t.to.dstAddrs.addrs, f)
-		self.from, self.to = self.from.withoutACL(), self.to.withoutACL()
+		self.from, self.to = self.from.withoutRules(), self.to.withoutRules()
 		return []connection{self, c.restrictSources(subtractAddrs(from.srcAddrs.addrs, t.to.dstAddrs.addrs), f)}, ""
 	}
 	return []connection{c}, loss
@@ -137,6 +137,7 @@ func (p *Policy) findIndirectConnections(from, to *endpoint, wanted traffic.Set)
 
 // verifyConnections is verifyPair for endpoints that satisfy needsConnections.
 func (p *Policy) verifyConnections(v *api.Verdict, ev *evaluator, from, to *endpoint, wanted traffic.Set) {
+	from, to = ev.connectByRouter(from, to)
 	connections, loss := p.findConnections(from, to, wanted)
 	if v.Expect == model.Allow {
 		v.Problem = cmp.Or(v.Problem, loss)
@@ -154,6 +155,7 @@ func (p *Policy) verifyConnections(v *api.Verdict, ev *evaluator, from, to *endp
 
 // buildConnectionPath is buildPath for endpoints that satisfy needsConnections.
 func (p *Policy) buildConnectionPath(ev *evaluator, from, to *endpoint, wanted traffic.Set) api.ReachPath {
+	from, to = ev.connectByRouter(from, to)
 	path, possible := api.ReachPath{From: from.Endpoint, To: to.Endpoint}, commonFamilies(from, to)
 	connections, _ := p.findConnections(from, to, wanted.Intersect(possible))
 	var terms []string

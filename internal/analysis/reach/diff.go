@@ -1,8 +1,11 @@
 package reach
 
 import (
+	"cmp"
 	"slices"
 	"sync"
+
+	"go4.org/netipx"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
@@ -12,9 +15,9 @@ import (
 // change describes how the outcome of a packet differs between two policies.
 type change struct {
 	opens, closes   bool
-	repliesChanged  bool   // the packet is still allowed, but its reply status differs
-	egress, ingress int    // responsible rule indexes in the new policy, or noRule
-	replies         string // the new reply status
+	repliesChanged  bool     // the packet is still allowed, but its reply status differs
+	egress, ingress decision // responsible decisions of the new policy, or noRule
+	replies         string   // the new reply status
 }
 
 // noRule is the rule index for an ACL that did not contribute to a change.
@@ -30,7 +33,7 @@ func missingOutcome() outcome {
 
 // compareOutcomes attributes a change to the ACLs that blocked the packet before or block it now.
 func compareOutcomes(before, after outcome) change {
-	c := change{egress: noRule, ingress: noRule}
+	c := change{egress: newDecision(noRule, false), ingress: newDecision(noRule, false)}
 	c.opens, c.closes = !before.isAllowed() && after.isAllowed(), before.isAllowed() && !after.isAllowed()
 	c.repliesChanged = before.isAllowed() && after.isAllowed() && before.replies != after.replies
 	blocked := after
@@ -42,10 +45,10 @@ func compareOutcomes(before, after outcome) change {
 	}
 	if c.opens || c.closes {
 		if !blocked.egress.isAllowed() {
-			c.egress = after.egress.ruleIndex()
+			c.egress = after.egress
 		}
 		if !blocked.ingress.isAllowed() {
-			c.ingress = after.ingress.ruleIndex()
+			c.ingress = after.ingress
 		}
 	}
 	return c
@@ -55,17 +58,22 @@ func compareOutcomes(before, after outcome) change {
 // nil for a new VPC, and after is nil for a deleted VPC.
 func Diff(before, after *Policy, by api.EndpointKind) *api.Difference {
 	d := newDiffer()
-	sources := matchEndpoints(before.listEndpoints(by), after.listEndpoints(by))
+	endpoints := matchEndpoints(before.listEndpoints(by), after.listEndpoints(by))
 	if before != nil && after != nil {
 		// Compare only addresses that are outside in both policies. An address that moves into or out
 		// of a tier is reported for that tier.
 		outside := *after.outside
 		outside.srcAddrs = before.outside.srcAddrs.intersect(after.outside.srcAddrs)
 		outside.dstAddrs = outside.srcAddrs
-		sources[len(sources)-1] = &endpointVersions{before: &outside, after: &outside}
+		endpoints[len(endpoints)-1] = &endpointVersions{before: &outside, after: &outside}
 	}
-	destinations := slices.Concat(sources, matchEndpoints(before.listRouted(by), after.listRouted(by)),
-		matchFloating(before, after, by))
+	var sources, routed, floating []*endpointVersions
+	for _, v := range endpoints {
+		sources = append(sources, v.matchOwnClasses()...)
+		routed = append(routed, matchClasses(v.before.listRouted(), v.after.listRouted())...)
+		floating = append(floating, v.matchFloating(before, after)...)
+	}
+	destinations := slices.Concat(sources, routed, floating)
 	for _, to := range destinations {
 		to.unchanged = to.isUnchanged()
 	}
@@ -73,11 +81,42 @@ func Diff(before, after *Policy, by api.EndpointKind) *api.Difference {
 		d.before.dropSourceCaches()
 		d.after.dropSourceCaches()
 		clear(d.srcAxes)
+		if from.hasGroups() {
+			clear(d.dstAxes)
+		}
 		for _, to := range destinations {
 			d.diffPair(from, to)
 		}
 	}
+	for _, v := range endpoints {
+		if v.latest().peer != nil {
+			for _, changes := range []*[]api.ReachChange{&d.result.Opens, &d.result.Closes, &d.result.Replies} {
+				*changes = v.mergePeerChanges(*changes)
+			}
+		}
+	}
 	return d.result
+}
+
+// mergePeerChanges applies mergeClasses to the changes of one peer, and moves them to the end.
+func (v *endpointVersions) mergePeerChanges(changes []api.ReachChange) []api.ReachChange {
+	label := v.latest().Endpoint
+	var involved []api.ReachChange
+	others := changes[:0]
+	for _, c := range changes {
+		if c.FromEndpoint == label || c.ToEndpoint == label {
+			involved = append(involved, c)
+		} else {
+			others = append(others, c)
+		}
+	}
+	space := cmp.Or(v.before, v.after).peer.space.union(v.latest().peer.space)
+	return append(others, mergeClasses(involved, space, func(c *api.ReachChange) (**api.Addresses, **netipx.IPSet) {
+		if c.FromEndpoint == label {
+			return &c.From, &c.Packets.From
+		}
+		return &c.To, &c.Packets.To
+	})...)
 }
 
 // endpointVersions holds one endpoint before and after a change.
@@ -91,9 +130,9 @@ func matchEndpoints(before, after []*endpoint) []*endpointVersions {
 	var out []*endpointVersions
 	for len(before) > 0 || len(after) > 0 {
 		switch {
-		case len(after) == 0 || len(before) > 0 && sortsBefore(before[0], after[0]):
+		case len(after) == 0 || len(before) > 0 && compareEndpoints(before[0], after[0]) < 0:
 			out, before = append(out, &endpointVersions{before: before[0]}), before[1:]
-		case len(before) == 0 || sortsBefore(after[0], before[0]):
+		case len(before) == 0 || compareEndpoints(after[0], before[0]) < 0:
 			out, after = append(out, &endpointVersions{after: after[0]}), after[1:]
 		default:
 			out, before, after = append(out, &endpointVersions{before: before[0], after: after[0]}), before[1:], after[1:]
@@ -102,13 +141,13 @@ func matchEndpoints(before, after []*endpoint) []*endpointVersions {
 	return out
 }
 
-// sortsBefore orders endpoints by name, with outside last.
-func sortsBefore(a, b *endpoint) bool {
-	if a.Kind == api.EndpointOutside || b.Kind == api.EndpointOutside {
-		return a.Kind != api.EndpointOutside
-	}
-	return a.Name < b.Name
+// compareEndpoints orders endpoints by name and class, with the peers and outside last.
+func compareEndpoints(a, b *endpoint) int {
+	last := []api.EndpointKind{api.EndpointPeer, api.EndpointOutside}
+	return cmp.Or(cmp.Compare(slices.Index(last, a.Kind), slices.Index(last, b.Kind)), cmp.Compare(a.Name, b.Name), cmp.Compare(a.class, b.class))
 }
+
+func (v *endpointVersions) hasGroups() bool { return v.before.hasGroups() || v.after.hasGroups() }
 
 // latest returns the endpoint after the change, or before it if the endpoint is deleted.
 func (v *endpointVersions) latest() *endpoint {
@@ -135,25 +174,41 @@ func newDiffer() *differ {
 	}
 }
 
+// mayDiffer reports whether rules apply between two endpoints, and either endpoint has changed.
+func mayDiffer(from, to *endpointVersions) bool {
+	src, dst := from.latest(), to.latest()
+	switch {
+	case from.unchanged && to.unchanged:
+		return false
+	case src.peer != nil || dst.peer != nil:
+		return crossesPeering(src, dst)
+	case isSameGuest(src, dst) && isSameGuest(cmp.Or(from.before, src), cmp.Or(to.before, dst)):
+		return false
+	}
+	return !staysInTier(src, dst) || from.hasGroups() || to.hasGroups()
+}
+
 // diffPair adds the changes between two endpoints to the result.
 func (d *differ) diffPair(from, to *endpointVersions) {
-	// No ACL applies within a tier, or from outside to outside.
-	if staysInTier(from.latest(), to.latest()) || from.unchanged && to.unchanged {
+	if !mayDiffer(from, to) {
 		return
 	}
-	prod := d.buildProduct(from, to)
+	src, dst := *from, *to
+	if from.before != nil && to.before != nil {
+		src.before, dst.before = d.before.connect(from.before, to.before)
+	}
+	if from.after != nil && to.after != nil {
+		src.after, dst.after = d.after.connect(from.after, to.after)
+	}
+	prod := d.buildProduct(&src, &dst)
 	possible := prod.possibleTraffic()
 	for _, f := range d.listChanges(prod, from, to) {
 		c := api.ReachChange{FromEndpoint: from.latest().Endpoint, ToEndpoint: to.latest().Endpoint, Traffic: f.traffic.Describe(possible),
 			Replies: f.value.replies, Packets: f.packetSet(), Possible: possible, Via: to.latest().describeNAT()}
-		c.Outside = c.FromEndpoint.Kind == api.EndpointOutside || c.ToEndpoint.Kind == api.EndpointOutside
+		c.Outside = c.FromEndpoint.Kind == api.EndpointOutside || c.ToEndpoint.Kind == api.EndpointOutside ||
+			crossesPeering(from.latest(), to.latest())
 		c.From, c.To = f.from.apiAddresses(), f.to.apiAddresses()
-		if f.value.egress != noRule && from.after.acl != nil {
-			c.By = append(c.By, *from.after.acl.describeRule(f.value.egress, model.Egress))
-		}
-		if f.value.ingress != noRule && to.after.acl != nil {
-			c.By = append(c.By, *to.after.acl.describeRule(f.value.ingress, model.Ingress))
-		}
+		c.By = append(src.after.describeDecision(f.value.egress, model.Egress), dst.after.describeDecision(f.value.ingress, model.Ingress)...)
 		switch {
 		case f.value.opens:
 			d.result.Opens = append(d.result.Opens, c)
@@ -235,6 +290,10 @@ func zipFilters(cache map[[2]*filter]*axis[[2]cell], filters [2]*filter, address
 		tables[f] = zipTables(versions[0], versions[1], missing)
 	}
 	x := &axis[[2]cell]{tables: tables, space: addresses()}
+	// The endpoint may have other addresses in a version without a filter.
+	if only := cmp.Or(filters[0], filters[1]); only != nil && slices.Contains(filters[:], nil) {
+		x.space = x.space.narrow(only.space.addrs)
+	}
 	cache[filters] = x
 	return x
 }
@@ -265,6 +324,11 @@ func (v *endpointVersions) dstAddrs() addrSpace {
 // rules.
 func (v *endpointVersions) isUnchanged() bool {
 	a, b := v.before, v.after
-	return a != nil && b != nil &&
-		a.srcAddrs.addrs.Equal(b.srcAddrs.addrs) && a.dstAddrs.addrs.Equal(b.dstAddrs.addrs) && a.acl.hasSameRules(b.acl)
+	if a == nil || b == nil || !cmp.Or(a.validSources, a.srcAddrs.addrs).Equal(cmp.Or(b.validSources, b.srcAddrs.addrs)) {
+		return false
+	}
+	if a.peer != nil && (!a.peer.offered.Equal(b.peer.offered) || !a.peer.inbound.Equal(b.peer.inbound)) {
+		return false
+	}
+	return a.srcAddrs.addrs.Equal(b.srcAddrs.addrs) && a.dstAddrs.addrs.Equal(b.dstAddrs.addrs) && a.acl.hasSameRules(b.acl)
 }

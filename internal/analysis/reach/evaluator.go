@@ -1,6 +1,8 @@
 package reach
 
 import (
+	"maps"
+
 	"go4.org/netipx"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -65,6 +67,8 @@ type evaluator struct {
 	wildcards  map[wildcardKey]*filter // templates for addresses that no rule names
 	// replyCache holds the results of combineReverse by the identity of its arguments.
 	replyCache map[[2]*traffic.Step[bool]]traffic.Map[string]
+	// narrowed holds the results of narrow in the same way, so that their filters can be cached.
+	narrowed map[[2]*netipx.IPSet]addrSpace
 }
 
 func newEvaluator(trackRules bool) *evaluator {
@@ -74,6 +78,7 @@ func newEvaluator(trackRules bool) *evaluator {
 		allowAll:   newAllowAllFilter(),
 		wildcards:  map[wildcardKey]*filter{},
 		replyCache: map[[2]*traffic.Step[bool]]traffic.Map[string]{},
+		narrowed:   map[[2]*netipx.IPSet]addrSpace{},
 	}
 }
 
@@ -82,6 +87,38 @@ func newEvaluator(trackRules bool) *evaluator {
 func (ev *evaluator) dropSourceCaches() {
 	clear(ev.replyCache)
 	clear(ev.filters[model.Ingress])
+	maps.DeleteFunc(ev.filters[model.Egress], func(key filterKey, _ *filter) bool { return key.acl != nil && key.acl.id.Kind != model.KindACL })
+}
+
+// connect returns two endpoints with only the rules and addresses that apply to traffic between them.
+func (ev *evaluator) connect(from, to *endpoint) (_, _ *endpoint) {
+	if staysInTier(from, to) {
+		return from.withOnlyGroups(), to.withOnlyGroups()
+	}
+	return ev.connectByRouter(from, to)
+}
+
+// connectByRouter is connect for traffic that passes the router, even if it returns to its tier.
+func (ev *evaluator) connectByRouter(from, to *endpoint) (_, _ *endpoint) {
+	src, dst := *from, *to
+	if from.validSources != nil {
+		src.srcAddrs = ev.narrow(src.srcAddrs, from.validSources)
+	}
+	if to.peer != nil {
+		src.srcAddrs = ev.narrow(src.srcAddrs, to.peer.offered)
+	}
+	if from.peer != nil {
+		dst.dstAddrs = ev.narrow(dst.dstAddrs, from.peer.inbound)
+	}
+	return &src, &dst
+}
+
+func (ev *evaluator) narrow(s addrSpace, keep *netipx.IPSet) addrSpace {
+	key := [2]*netipx.IPSet{s.addrs, keep}
+	if _, ok := ev.narrowed[key]; !ok {
+		ev.narrowed[key] = s.narrow(keep)
+	}
+	return ev.narrowed[key]
 }
 
 // buildProduct returns the outcome of every packet between two endpoints.
@@ -128,12 +165,12 @@ func (ev *evaluator) computeFilter(acl *compiledACL, remotes *netipx.IPSet, d mo
 // convertTables turns tables of rule indexes into a filter by adding actions and reply classes.
 func (ev *evaluator) convertTables(acl *compiledACL, remotes *netipx.IPSet, d model.Direction, rules [2]table[int]) *filter {
 	var reverseRules [2]table[int]
-	if acl.spec.Stateless {
+	if acl.stateless {
 		reverseRules, _ = acl.buildTables(remotes, reverseDirection(d))
 	}
 	newCell := func(rule, replyClass int) cell {
-		allow := acl.actionOf(rule, d) == model.Allow
-		if !ev.trackRules {
+		allow := acl.allows(rule, d)
+		if !ev.trackRules || acl.redacted || len(acl.ruleAt(rule, d).origins) == 0 {
 			rule = DefaultRule
 		}
 		return cell{newDecision(rule, allow), int32(replyClass)}
@@ -142,7 +179,7 @@ func (ev *evaluator) convertTables(acl *compiledACL, remotes *netipx.IPSet, d mo
 	for f := range rules {
 		classes := traffic.Constant(0)
 		fl.reverse[f] = []traffic.Map[bool]{traffic.Constant(true)}
-		if acl.spec.Stateless {
+		if acl.stateless {
 			classes, fl.reverse[f] = acl.classifyReverse(reverseRules[f], reverseDirection(d))
 		}
 		fl.tables[f] = mapRows(rules[f], func(row traffic.Map[int]) traffic.Map[cell] { return traffic.Join(row, classes, newCell) })

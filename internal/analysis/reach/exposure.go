@@ -28,11 +28,13 @@ type entranceKey struct {
 	tier, attachment string
 	private          netip.Addr
 	offset           int // target port minus public port
+	part             int // index of the routedPart
 }
 
 func compareEntrances(a, b entranceKey) int {
 	return cmp.Or(cmp.Compare(a.network, b.network), netipx.ComparePrefix(a.address, b.address), model.CompareIDs(a.resource, b.resource),
-		cmp.Compare(b.offset, a.offset), cmp.Compare(a.attachment, b.attachment), cmp.Compare(a.tier, b.tier), a.private.Compare(b.private))
+		cmp.Compare(b.offset, a.offset), cmp.Compare(a.attachment, b.attachment), cmp.Compare(a.tier, b.tier), a.private.Compare(b.private),
+		cmp.Compare(a.part, b.part))
 }
 
 // entrance is the traffic that arrives at a tier's ACL on one way. The zero value has none.
@@ -48,31 +50,65 @@ type admission struct {
 	acl     *compiledACL
 }
 
-// listEntrances returns all ways from external networks to guests. p may be nil.
-func (p *Policy) listEntrances() map[entranceKey]entrance {
+// routedPart holds addresses of a tier that have the same class before a change, and the same class after it.
+type routedPart struct {
+	api.Endpoint
+	space addrSpace
+	acls  [2]*compiledACL // before and after; nil if the addresses do not exist
+}
+
+// listRoutedParts divides the tiers of two policies, either of which may be nil.
+func listRoutedParts(before, after *Policy) (parts []routedPart) {
+	for _, tier := range matchEndpoints(cmp.Or(before, &Policy{}).tiers, cmp.Or(after, &Policy{}).tiers) {
+		for _, v := range tier.matchOwnClasses() {
+			absent := &endpoint{dstAddrs: newHostSpace()}
+			old, current := cmp.Or(v.before, absent), cmp.Or(v.after, absent)
+			label, a, b := v.latest().Endpoint, old.dstAddrs, current.dstAddrs
+			parts = append(parts,
+				routedPart{label, b.narrow(a.addrs), [2]*compiledACL{old.acl, current.acl}},
+				routedPart{label, a.narrow(subtractAddrs(a.addrs, b.addrs)), [2]*compiledACL{old.acl, nil}},
+				routedPart{label, b.narrow(subtractAddrs(b.addrs, a.addrs)), [2]*compiledACL{nil, current.acl}})
+		}
+	}
+	return parts
+}
+
+// listEntrances returns all ways from external networks to guests. version is the policy's index
+// in routedPart.acls. p may be nil.
+func (p *Policy) listEntrances(parts []routedPart, version int) map[entranceKey]entrance {
 	if p == nil {
 		return nil
 	}
 	entrances := map[entranceKey]entrance{}
 	for _, g := range p.gateways {
-		routed := g.RoutedPrefixes()
-		for _, tier := range p.tiers {
-			for _, prefix := range routed {
-				if f := familyOf(prefix.Addr()); tier.dstAddrs.addrs.OverlapsPrefix(prefix) {
-					key := entranceKey{network: g.Spec.Network, address: prefix, resource: g.Gateway.ID(), tier: tier.Name}
-					entrances[key] = entrance{admission{g, f, tier.acl}, traffic.All().Only(f)}
+		for _, prefix := range g.RoutedPrefixes() {
+			for i, part := range parts {
+				if f := familyOf(prefix.Addr()); part.acls[version] != nil && part.space.addrs.OverlapsPrefix(prefix) {
+					key := entranceKey{network: g.Spec.Network, address: prefix, resource: g.Gateway.ID(), tier: part.Name, part: i}
+					entrances[key] = entrance{admission{g, f, part.acls[version]}, traffic.All().Only(f)}
 				}
 			}
-			for _, t := range p.findTargets(tier) {
+		}
+		for _, class := range expandTiers(p.tiers) {
+			for _, t := range p.findTargets(class) {
 				if p.serves(g, t.address) {
-					key := entranceKey{g.Spec.Network, netip.PrefixFrom(t.address, t.address.BitLen()), t.resource,
-						t.tier, t.attachment, t.private, t.offset}
-					entrances[key] = entrance{admission{g, familyOf(t.address), tier.acl}, t.headers}
+					key := entranceKey{network: g.Spec.Network, address: netip.PrefixFrom(t.address, t.address.BitLen()), resource: t.resource,
+						tier: t.tier, attachment: t.attachment, private: t.private, offset: t.offset}
+					entrances[key] = entrance{admission{g, familyOf(t.address), class.acl}, t.headers}
 				}
 			}
 		}
 	}
 	return entrances
+}
+
+// restrictExposure limits the exposure of a routed prefix to the addresses of the part.
+func (part routedPart) restrictExposure(e *api.Exposure) {
+	prefix := e.Packets.To
+	e.Groups, e.Packets.To = part.Groups, intersectAddrs(prefix, part.space.addrs)
+	if part.space.whole != nil && !intersectAddrs(prefix, part.space.whole).Equal(e.Packets.To) {
+		e.Destinations = new(part.space.describeSubset(e.Packets.To))
+	}
 }
 
 // buildEndpoints returns the external sources, and a destination with the ACL. Both are nil for the zero value.
@@ -97,8 +133,8 @@ func (p *Policy) Exposure() ([]api.Exposure, error) {
 // DiffExposure returns the exposure that a change adds and removes, or ErrExposureTooLarge. Either
 // policy may be nil. Traffic that moves to another attachment or target port is in both lists.
 func DiffExposure(before, after *Policy) (api.ExposureDifference, error) {
-	d := &exposureDiffer{flows: map[[2]admission][]flow[change]{}}
-	old, current := before.listEntrances(), after.listEntrances()
+	d := &exposureDiffer{flows: map[[2]admission][]flow[change]{}, parts: listRoutedParts(before, after)}
+	old, current := before.listEntrances(d.parts, 0), after.listEntrances(d.parts, 1)
 	keys := slices.AppendSeq(slices.Collect(maps.Keys(old)), maps.Keys(current))
 	slices.SortFunc(keys, compareEntrances)
 	for _, key := range slices.Compact(keys) {
@@ -116,6 +152,7 @@ func DiffExposure(before, after *Policy) (api.ExposureDifference, error) {
 // exposureDiffer holds the state of one call to DiffExposure.
 type exposureDiffer struct {
 	flows    map[[2]admission][]flow[change]
+	parts    []routedPart
 	examined int
 	result   api.ExposureDifference
 }
@@ -151,9 +188,11 @@ func (d *exposureDiffer) addChanges(key entranceKey, before, after admission, he
 			continue
 		}
 		e := key.describeFlow(f)
-		if f.value.ingress != noRule {
-			e.Rule = after.acl.describeRule(f.value.ingress, model.Ingress)
+		if key.attachment == "" {
+			d.parts[key.part].restrictExposure(&e)
 		}
+		to := &endpoint{acl: after.acl}
+		e.Rule, e.GroupRule = splitDecisions(to.describeDecision(f.value.ingress, model.Ingress))
 		if f.value.opens {
 			d.result.Opens = append(d.result.Opens, e)
 		} else {

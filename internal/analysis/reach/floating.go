@@ -33,7 +33,7 @@ func (p *Policy) addFloatingIPs(view model.View) error {
 			if private := spec.Target(guest); private.IsValid() {
 				nat.floating[private] = spec.Address
 				p.addTarget(&target{resource: r.ID(), address: spec.Address, private: private, attachment: spec.Attachment,
-					tier: guest.Tier, to: p.newTargetEndpoint(guest, spec.Address), headers: traffic.All().Only(traffic.IPv4)})
+					tier: guest.Tier, to: p.newTargetEndpoint(spec.Attachment, spec.Address), headers: traffic.All().Only(traffic.IPv4)})
 			}
 		}
 	}
@@ -41,11 +41,11 @@ func (p *Policy) addFloatingIPs(view model.View) error {
 	snat := mustPrefixSet(p.public.SNATPrefixes())
 	nat.shared, nat.translated = subtractAddrs(snat, holders), unionAddrs(snat, holders)
 	p.public.outbound = unionAddrs(p.public.outbound, holders)
-	for _, e := range slices.Concat(p.tiers, p.attachments) {
+	for _, e := range slices.Concat(expandTiers(p.tiers), p.attachments) {
 		if e.acl.hairpin == nil && slices.ContainsFunc(p.findTargets(e), (*target).isFloating) {
 			e.acl.hairpin = nat.rewriteACL(e.acl)
-			if e.acl.hairpin.estimateCost() > maxCost {
-				return &TooComplexError{e.acl.resource.ID()}
+			if estimateCost(e.acl.hairpin.rules) > maxCost {
+				return &TooComplexError{ID: e.acl.id}
 			}
 		}
 		e.floating = p.newFloatingEndpoint(e)
@@ -90,7 +90,7 @@ func (p *Policy) newFloatingEndpoint(e *endpoint) *endpoint {
 	}
 	s := newHostSpace(addrs...)
 	s.routed = true
-	return &endpoint{Endpoint: e.Endpoint, tier: e.tier, acl: e.acl.hairpin, srcAddrs: s, dstAddrs: s, owner: e}
+	return &endpoint{Endpoint: e.Endpoint, tier: e.tier, class: e.class, acl: e.acl.hairpin, srcAddrs: s, dstAddrs: s, owner: e}
 }
 
 // describeNAT returns the value of the Via fields for traffic to the endpoint.
@@ -101,20 +101,20 @@ func (e *endpoint) describeNAT() string {
 	return "floating IP"
 }
 
-// listFloating returns the floating counterparts of the endpoints of a kind. p may be nil.
-func (p *Policy) listFloating(by api.EndpointKind) (floating []*endpoint) {
-	for _, e := range p.listEndpoints(by) {
-		if e.floating != nil {
-			floating = append(floating, e.floating)
+// listFloating returns the floating counterparts of an endpoint's classes. e may be nil.
+func (e *endpoint) listFloating() (floating []*endpoint) {
+	for _, class := range e.listClasses() {
+		if class.floating != nil {
+			floating = append(floating, class.floating)
 		}
 	}
 	return floating
 }
 
-// matchFloating pairs the floating endpoints of two policies. A floating IP that moves between the
-// guests of one endpoint counts as removed and added, because its traffic now reaches another guest.
-func matchFloating(before, after *Policy, by api.EndpointKind) []*endpointVersions {
-	matched := matchEndpoints(before.listFloating(by), after.listFloating(by))
+// matchFloating pairs the floating IPs of an endpoint in two policies. A floating IP that moves between
+// its guests counts as removed and added, because its traffic now reaches another guest.
+func (v *endpointVersions) matchFloating(before, after *Policy) []*endpointVersions {
+	matched := matchClasses(v.before.listFloating(), v.after.listFloating())
 	for _, v := range matched {
 		if v.before == nil || v.after == nil {
 			continue
@@ -139,10 +139,10 @@ func matchFloating(before, after *Policy, by api.EndpointKind) []*endpointVersio
 // findBypassable returns the headers for which a floating IP could give a guest additional access:
 // those that are blocked between some of the private addresses.
 func (ev *evaluator) findBypassable(from, to *endpoint) (blocked traffic.Set) {
-	if from.tier == "" || from.tier == to.tier {
+	if from.tier == "" || isSameGuest(from, to) {
 		return blocked
 	}
-	for _, f := range reduceToAllowed(ev.buildProduct(from, to)).listFlows(func(allowed bool) bool { return !allowed }) {
+	for _, f := range reduceToAllowed(ev.buildProduct(ev.connect(from, to))).listFlows(func(allowed bool) bool { return !allowed }) {
 		blocked = blocked.Union(f.traffic)
 	}
 	return blocked
@@ -168,13 +168,17 @@ func (p *Policy) DependsOnHairpin(expectation *model.Resource) bool {
 	for _, from := range p.resolveEndpoint(spec.From, Source).endpoints {
 		for _, to := range p.resolveEndpoint(spec.To, Destination).endpoints {
 			switch {
-			case from.tier == "":
+			case from.tier == "" || from.peer != nil || to.peer != nil:
 			case network.Contains(to.address):
 				f := p.frontends[to.address]
 				return f == nil || len(f.targets) == 0 || f.targets[0].isFloating()
 			case to.tier != "" && spec.Expect == model.Deny:
-				caller := &endpoint{acl: from.acl, srcAddrs: newExactSpace(unionAddrs(network, subtractAddrs(from.srcAddrs.addrs, snat)))}
+				untranslated := subtractAddrs(from.srcAddrs.addrs, snat)
+				caller := &endpoint{acl: from.acl, srcAddrs: newExactSpace(unionAddrs(network, untranslated))}
 				callee := &endpoint{acl: to.acl, dstAddrs: newExactSpace(network)}
+				if len(splitByFamily(untranslated)[traffic.IPv4]) > 0 { // the groups may name members that the policy lacks
+					callee.acl = findEndpoint(p.tiers, to.tier).acl
+				}
 				if len(newEvaluator(false).findViolations(caller, callee, spec.Traffic.Only(traffic.IPv4), false)) > 0 {
 					return true
 				}

@@ -31,18 +31,15 @@ func FormatRuleTable(r *api.ReachResult) string {
 		for _, part := range p.Parts {
 			rows = append(rows, []string{
 				p.From.String(), p.To.String(), part.String(),
-				formatDecision(part.Egress), formatDecision(part.Ingress), cmp.Or(part.Replies, "allowed"),
+				formatDecisions(part.Egress, part.EgressGroup), formatDecisions(part.Ingress, part.IngressGroup), cmp.Or(part.Replies, "allowed"),
 			})
 		}
 	}
 	return alignColumns(rows)
 }
 
-func formatDecision(d *api.Decision) string {
-	if d == nil {
-		return "-"
-	}
-	return d.String()
+func formatDecisions(acl, group *api.Decision) string {
+	return cmp.Or(api.JoinDecisions(api.ListDecisions(acl, group)), "-")
 }
 
 func alignColumns(rows [][]string) string {
@@ -56,7 +53,7 @@ func alignColumns(rows [][]string) string {
 }
 
 // FormatMermaid returns a Mermaid flowchart (https://mermaid.js.org/syntax/flowchart.html). If
-// there are several VPCs, each is a subgraph. Traffic within a tier is omitted.
+// there are several VPCs, each is a subgraph. Unfiltered traffic within a tier is omitted.
 func FormatMermaid(results ...*api.ReachResult) string {
 	var b strings.Builder
 	b.WriteString("flowchart LR\n")

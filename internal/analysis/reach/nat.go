@@ -58,12 +58,8 @@ func shiftPorts(headers traffic.Set, offset int) (shifted traffic.Set) {
 
 // addNAT adds gateways, services and floating IPs. It omits those whose network is unknown or whose
 // addresses are not allocated, so that files can be linted offline.
-func (b *policyBuilder) addNAT(resources []*model.Resource) error {
-	enablesNAT := func(r *model.Resource) bool { return r.Kind == model.KindGateway || r.Kind == model.KindLoadBalancer }
-	if !slices.ContainsFunc(resources, enablesNAT) {
-		return nil
-	}
-	p, view := b.policy, model.NewGraph(resources...)
+func (b *policyBuilder) addNAT() error {
+	p, view := b.policy, b.view
 	p.frontends, p.targets = map[netip.Addr]*frontend{}, map[api.Endpoint][]*target{}
 	for _, u := range model.Uplinks(view, p.vpc) {
 		g := &gateway{
@@ -106,7 +102,7 @@ func (p *Policy) addService(s *model.Service) {
 		byOffset[offset] = byOffset[offset].Union(TargetTraffic(l).Only(familyOf(s.Address)))
 	}
 	for _, backend := range s.Backends {
-		to := p.newTargetEndpoint(backend.Attachment, backend.Address)
+		to := p.newTargetEndpoint(backend.Name, backend.Address)
 		for _, offset := range slices.Sorted(maps.Keys(byOffset)) {
 			p.addTarget(&target{resource: s.Resource.ID(), address: s.Address, private: backend.Address,
 				attachment: backend.Name, tier: backend.Attachment.Tier, to: to, headers: byOffset[offset], offset: offset})
@@ -120,17 +116,18 @@ func TargetTraffic(l model.Listener) traffic.Set {
 	return RuleTraffic(model.Rule{Action: model.Allow, Protocol: l.Protocol, Ports: ports})
 }
 
-func (p *Policy) newTargetEndpoint(attachment *model.AttachmentSpec, addr netip.Addr) *endpoint {
-	if !attachment.Enabled {
+func (p *Policy) newTargetEndpoint(attachment string, addr netip.Addr) *endpoint {
+	g := p.guests[attachment]
+	if !g.Enabled {
 		return nil
 	}
-	return &endpoint{tier: attachment.Tier, acl: findEndpoint(p.tiers, attachment.Tier).acl, dstAddrs: newHostSpace(addr)}
+	return &endpoint{tier: g.Tier, acl: g.class.acl, dstAddrs: newHostSpace(addr)}
 }
 
 func (p *Policy) addTarget(t *target) {
 	p.frontends[t.address].targets = append(p.frontends[t.address].targets, t)
 	if t.to != nil {
-		for _, e := range []api.Endpoint{{Kind: api.EndpointTier, Name: t.tier}, {Kind: api.EndpointAttachment, Name: t.attachment}} {
+		for _, e := range []api.Endpoint{p.guests[t.attachment].class.Endpoint, {Kind: api.EndpointAttachment, Name: t.attachment}} {
 			p.targets[e] = append(p.targets[e], t)
 		}
 	}
@@ -141,7 +138,7 @@ func (p *Policy) findTargets(e *endpoint) []*target {
 	if !e.address.IsValid() {
 		return p.targets[e.Endpoint]
 	}
-	inTier := p.targets[api.Endpoint{Kind: api.EndpointTier, Name: e.tier}]
+	inTier := p.targets[api.Endpoint{Kind: api.EndpointTier, Name: e.tier, Groups: e.class}]
 	return slices.DeleteFunc(slices.Clone(inTier), func(t *target) bool { return t.private != e.address })
 }
 
@@ -168,13 +165,16 @@ func (p *Policy) serves(g *gateway, addr netip.Addr) bool {
 	return g != nil && g == p.public
 }
 
-// findDiverted returns the addresses that a Route loses to the longer routes that come with gateways.
+// findDiverted returns the addresses that a Route loses to the longer routes that come with gateways and peerings.
 func (p *Policy) findDiverted(route *model.RouteSpec) *netipx.IPSet {
 	diverted := mustPrefixSet(slices.DeleteFunc(slices.Clone(p.discarded), func(n netip.Prefix) bool {
 		return n.Bits() <= route.Destination.Bits()
 	}))
 	for _, g := range p.gateways {
 		diverted = unionAddrs(diverted, g.remote)
+	}
+	for _, link := range p.peerings {
+		diverted = unionAddrs(diverted, link.outbound)
 	}
 	return diverted
 }

@@ -2,7 +2,6 @@ package reach
 
 import (
 	"fmt"
-	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -21,249 +20,269 @@ type MissingError struct {
 
 func (e *MissingError) Error() string { return fmt.Sprintf("%s: %s not found", e.Referrer, e.ID) }
 
-// TooComplexError reports an ACL whose analysis would take too much time and memory.
-type TooComplexError struct{ ID model.ID }
+// TooComplexError reports an ACL or security group whose analysis would take too much time and memory.
+type TooComplexError struct {
+	ID      model.ID
+	classes bool // maxClasses is exceeded
+}
 
 func (e *TooComplexError) Error() string { return fmt.Sprintf("%s: %s", e.ID, e.Problem()) }
 
-// Problem returns the error message without the ACL's ID.
+// Problem returns the error message without the ID.
 func (e *TooComplexError) Problem() string {
+	if e.classes {
+		return fmt.Sprintf("too complex to analyze: the attachments have more than %d combinations of tier and security groups", maxClasses)
+	}
 	return "too complex to analyze: too many combinations of address and port ranges"
 }
 
 // Fix returns a hint on how to resolve the error.
-func (e *TooComplexError) Fix() string { return "merge or remove rules" }
+func (e *TooComplexError) Fix() string {
+	if e.classes {
+		return "give more attachments the same security groups"
+	}
+	return "merge or remove rules"
+}
 
-// Policy is the model of one VPC: its endpoints, the ACLs that apply to them, and its routes. It is
+// Policy is the model of one VPC: its endpoints, the rules that apply to them, and its routes. It is
 // immutable and safe for concurrent use.
 type Policy struct {
 	vpc         string
-	tiers       []*endpoint       // sorted by name
-	attachments []*endpoint       // enabled attachments, sorted by name
-	disabled    []string          // names of disabled attachments
+	tiers       []*endpoint             // sorted by name
+	attachments []*endpoint             // enabled attachments, sorted by name
+	guests      map[string]*guest       // all attachments
+	holders     map[netip.Addr][]string // names of attachments, for the addresses of members and virtual IPs
+	virtualIPs  map[string]*model.VirtualIPSpec
 	routes      []*model.Resource // longest prefix first
 	outside     *endpoint
 	acls        map[string]*compiledACL
-	notes       []string // caveats to include in reports
+	notes       []string   // caveats to include in reports
+	peerings    []*peering // active ones, sorted by peer
 
 	gateways  []*gateway
 	public    *gateway       // nil if there is none
-	discarded []netip.Prefix // the VPC's prefixes, if it has a gateway and thus discard routes
+	discarded []netip.Prefix // the VPC's prefixes, if it has a Gateway or Peering and thus discard routes
 	frontends map[netip.Addr]*frontend
-	targets   map[api.Endpoint][]*target // of enabled attachments, by tier and by attachment
+	targets   map[api.Endpoint][]*target // of enabled attachments, by class and by attachment
 }
 
-// endpoint is a source or destination of traffic, with its addresses and its ACL.
+// endpoint is a source or destination of traffic whose addresses all have the same rules.
 type endpoint struct {
 	api.Endpoint
-	tier     string       // empty for outside
+	tier     string       // empty for outside; peer/NAME in a peer
+	class    string       // identifies the class within the tier or peer
 	acl      *compiledACL // nil for outside
 	srcAddrs addrSpace    // addresses that the endpoint can send from
 	dstAddrs addrSpace    // addresses that are delivered to the endpoint
+	// validSources is set if the router drops some of srcAddrs as spoofed.
+	validSources *netipx.IPSet
+	attachment   string // set if all traffic passes one attachment
+
+	// classes is set for tiers and peers. The first class of a tier is this endpoint, which lacks the members.
+	classes    []*endpoint
+	peer       *peer // set for all endpoints in a peer
+	*tierUsage       // set for the first class of a tier
 
 	// Samples use the subset of dstAddrs that attachments have (assigned) or could have
 	// (assignable). For outside, both are all unicast addresses.
 	assigned, assignable *netipx.IPSet
 
 	routed  *endpoint // the addresses that static routes forward to this endpoint, or nil
-	nextHop string    // name of the next hop, if the endpoint is a single routed address
+	nextHop string    // name of the attachment, if the endpoint is a single routed or virtual address
+	virtual bool      // a virtual IP leads to nextHop
 
 	address  netip.Addr // valid if a query names the endpoint by its address
 	floating *endpoint  // the floating IPs that lead to this endpoint, or nil
 	owner    *endpoint  // the inverse of floating
 }
 
-// New builds the policy of a VPC. It ignores resources of other VPCs. It returns a *MissingError if
-// a referenced ACL, tier or next hop is not among the resources, and a *TooComplexError if an ACL
-// is too expensive to analyze. Gateways count only if the VPC and their networks are among the resources.
+// tierUsage holds the addresses of a tier's attachments, including their virtual IPs.
+type tierUsage struct {
+	unfiltered *netipx.IPSet // of the attachments without security groups
+	sources    *netipx.IPSet // that those attachments can send from
+	filtered   *netipx.IPSet // that only members have
+}
+
+// New builds the policy of a VPC. It ignores resources of other VPCs, except those of its peers. It
+// returns a *MissingError if a referenced resource is not among the resources, and a *TooComplexError
+// if the rules are too expensive to analyze. Gateways count only if the VPC and their networks are among the resources.
 func New(vpc string, resources []*model.Resource) (*Policy, error) {
-	p := &Policy{vpc: vpc, acls: map[string]*compiledACL{}}
-	b := &policyBuilder{
-		policy:   p,
-		tiers:    map[string]*model.TierSpec{},
-		acls:     map[string]*model.Resource{},
-		allowed:  map[string][]netip.Prefix{},
-		assigned: map[string][]netip.Prefix{},
-		disabled: map[string][]netip.Prefix{},
-	}
-	var attachments []*model.Resource
-	for _, r := range resources {
-		if r.Metadata.VPC != vpc {
-			continue
-		}
-		switch spec := r.Spec.(type) {
-		case *model.TierSpec:
-			b.tiers[r.Metadata.Name] = spec
-		case *model.ACLSpec:
-			b.acls[r.Metadata.Name] = r
-		case *model.RouteSpec:
-			p.routes = append(p.routes, r)
-		case *model.AttachmentSpec:
-			attachments = append(attachments, r)
-			if spec.Enabled {
-				b.allowed[spec.Tier] = append(b.allowed[spec.Tier], spec.AllowedPrefixes()...)
-			}
+	return NewWithPeers(vpc, resources, Peers{Load: func(peer string) (*Policy, error) { return New(peer, resources) }})
+}
+
+// NewWithPeers is like New, but needs only the VPC and the Peering of each peer among the resources.
+func NewWithPeers(vpc string, resources []*model.Resource, peers Peers) (*Policy, error) {
+	p := &Policy{vpc: vpc, acls: map[string]*compiledACL{}, guests: map[string]*guest{},
+		holders: map[netip.Addr][]string{}, virtualIPs: map[string]*model.VirtualIPSpec{}}
+	relevant := slices.DeleteFunc(slices.Clone(resources), func(r *model.Resource) bool {
+		return r.Metadata.VPC != vpc && !r.Kind.Global() && r.Kind != model.KindPeering
+	})
+	b := &policyBuilder{policy: p, view: model.NewGraph(relevant...),
+		groupPrefixes: map[model.ID][]netip.Prefix{}, groupRules: map[string][]compiledRule{}, guests: map[*endpoint][]*guest{}}
+	b.indexGroups()
+	p.routes = b.list(model.KindRoute)
+	b.addPeerings(peers)
+	for _, step := range []func() error{b.addTiers, b.addVirtualIPs, b.addAttachments, b.addNAT, b.addRoutes} {
+		if err := step(); err != nil {
+			return nil, fmt.Errorf("analyzing VPC %s: %w", vpc, err)
 		}
 	}
-	if err := b.addResources(resources, attachments); err != nil {
-		return nil, fmt.Errorf("analyzing VPC %s: %w", vpc, err)
-	}
-	slices.SortFunc(p.tiers, func(a, b *endpoint) int { return strings.Compare(a.Name, b.Name) })
-	slices.SortFunc(p.attachments, func(a, b *endpoint) int { return strings.Compare(a.Name, b.Name) })
+	b.addSourceValidation()
 	slices.Sort(p.notes)
 	return p, nil
 }
 
 // policyBuilder holds the indexes that are needed while a Policy is built.
 type policyBuilder struct {
-	policy *Policy
-	tiers  map[string]*model.TierSpec
-	acls   map[string]*model.Resource
-
-	// The following maps are keyed by tier name.
-	allowed  map[string][]netip.Prefix // allowedAddresses of enabled attachments
-	assigned map[string][]netip.Prefix // addresses of enabled attachments
-	disabled map[string][]netip.Prefix // addresses of disabled attachments
+	policy        *Policy
+	view          model.View
+	tierPrefixes  []netip.Prefix
+	groupPrefixes map[model.ID][]netip.Prefix // content of address groups and security groups
+	groupRules    map[string][]compiledRule
+	guests        map[*endpoint][]*guest // by class
+	classes, work int                    // limited by maxClasses and maxGroupWork
 }
 
-// addResources compiles the ACLs and creates all endpoints.
-func (b *policyBuilder) addResources(resources, attachments []*model.Resource) error {
-	p := b.policy
-	var tierPrefixes []netip.Prefix
-	for _, name := range slices.Sorted(maps.Keys(b.tiers)) {
-		tierPrefixes = append(tierPrefixes, b.tiers[name].CIDRs...)
-		if err := b.addTier(name, b.tiers[name]); err != nil {
+func (b *policyBuilder) list(kind model.Kind) []*model.Resource {
+	return model.List(b.view, b.policy.vpc, kind)
+}
+
+func (b *policyBuilder) newID(kind model.Kind, name string) model.ID {
+	return model.ID{Kind: kind, VPC: b.policy.vpc, Name: name}
+}
+
+func (b *policyBuilder) indexGroups() {
+	for _, r := range b.list(model.KindAddressGroup) {
+		b.groupPrefixes[r.ID()] = r.Spec.(*model.AddressGroupSpec).CIDRs
+	}
+	for _, r := range b.list(model.KindSecurityGroup) {
+		var addrs []netip.Addr
+		for _, member := range b.view.Referrers(r.ID(), model.IndexOf(model.KindAttachment)) {
+			addrs = append(addrs, member.Spec.(*model.AttachmentSpec).Addresses...)
+		}
+		b.groupPrefixes[r.ID()] = newHostSpace(addrs...).prefixes
+	}
+}
+
+// addTiers compiles the ACLs, and adds the endpoints for the tiers and outside.
+func (b *policyBuilder) addTiers() error {
+	for _, r := range slices.Concat(b.list(model.KindACL), model.Builtins(b.policy.vpc)) {
+		if err := b.addACL(r); err != nil {
 			return err
 		}
 	}
-	for name := range b.acls {
-		if _, err := b.ensureACL(name); err != nil {
-			return err
+	for _, r := range b.list(model.KindTier) {
+		name, spec := r.Metadata.Name, r.Spec.(*model.TierSpec)
+		tier := &endpoint{Endpoint: api.Endpoint{Kind: api.EndpointTier, Name: name}, tier: name, acl: b.policy.acls[spec.ACL]}
+		if tier.acl == nil {
+			return &MissingError{r.ID(), b.newID(model.KindACL, spec.ACL)}
 		}
+		var err error
+		if tier.dstAddrs, err = newAddrSpace(spec.CIDRs, reservedAddresses(spec)...); err != nil {
+			return fmt.Errorf("tier %s: %w", name, err)
+		}
+		tier.classes, tier.assignable, tier.tierUsage = []*endpoint{tier}, tier.dstAddrs.addrs, &tierUsage{}
+		b.policy.tiers, b.tierPrefixes = append(b.policy.tiers, tier), append(b.tierPrefixes, spec.CIDRs...)
 	}
-	external, err := newAddrSpace(defaultPrefixes(), tierPrefixes...)
-	if err != nil {
-		return err
-	}
+	external := newExactSpace(mustPrefixSet(defaultPrefixes())).without(mustPrefixSet(b.tierPrefixes))
 	unicast := subtractAddrs(external.addrs, mustPrefixSet(NonUnicastPrefixes()))
-	p.outside = &endpoint{
+	b.policy.outside = &endpoint{
 		Endpoint: api.Endpoint{Kind: api.EndpointOutside},
 		srcAddrs: external, dstAddrs: external,
 		assigned: unicast, assignable: unicast,
 	}
-	for _, r := range attachments {
-		if err := b.addAttachment(r); err != nil {
-			return err
-		}
-	}
-	for _, tier := range p.tiers {
-		tier.assigned = mustPrefixSet(b.assigned[tier.Name])
-		tier.assignable = subtractAddrs(tier.assignable, mustPrefixSet(b.disabled[tier.Name]))
-	}
-	if err := b.addNAT(resources); err != nil {
-		return err
-	}
-	return b.addRoutes(tierPrefixes)
+	return nil
 }
 
-func (b *policyBuilder) tierPrefixes(tier string) []netip.Prefix {
-	if spec := b.tiers[tier]; spec != nil {
-		return spec.CIDRs
+func (b *policyBuilder) addACL(r *model.Resource) error {
+	spec := r.Spec.(*model.ACLSpec)
+	rules, err := b.compileRules(r.ID(), spec.ResolveRules(b.view, b.policy.vpc))
+	if err != nil {
+		return err
+	}
+	acl := newCompiledACL(r.ID())
+	acl.stateless, acl.rules = spec.Stateless, rules[:len(spec.Rules)]
+	for _, rule := range rules[len(spec.Rules):] {
+		acl.defaults[rule.direction] = rule
+	}
+	if estimateCost(acl.rules) > maxCost {
+		return &TooComplexError{ID: r.ID()}
+	}
+	b.policy.acls[r.Metadata.Name] = acl
+	return nil
+}
+
+func (b *policyBuilder) addVirtualIPs() error {
+	for _, r := range b.list(model.KindVirtualIP) {
+		for _, ref := range r.Refs() {
+			if ref.To.Kind != model.KindVPC && b.view.Get(ref.To) == nil {
+				return &MissingError{r.ID(), ref.To}
+			}
+		}
+		spec := r.Spec.(*model.VirtualIPSpec)
+		b.policy.virtualIPs[r.Metadata.Name] = spec
+		for _, addr := range spec.Addresses {
+			b.policy.holders[addr] = spec.Attachments
+		}
+		tier := findEndpoint(b.policy.tiers, spec.Tier)
+		tier.assignable = subtractAddrs(tier.assignable, newHostSpace(spec.Addresses...).addrs)
 	}
 	return nil
 }
 
-// ensureACL returns the named ACL, compiling it on first use.
-func (b *policyBuilder) ensureACL(name string) (*compiledACL, error) {
-	if acl := b.policy.acls[name]; acl != nil {
-		return acl, nil
-	}
-	r := b.acls[name]
-	spec := model.BuiltinACL(name)
-	if spec == nil {
-		spec = r.Spec.(*model.ACLSpec)
-	}
-	acl, err := compileACL(name, spec, r, b.tierPrefixes)
-	if err != nil {
-		return nil, fmt.Errorf("ACL %s: %w", name, err)
-	}
-	if acl.estimateCost() > maxCost {
-		return nil, &TooComplexError{r.ID()}
-	}
-	b.policy.acls[name] = acl
-	return acl, nil
-}
-
-func (b *policyBuilder) newMissingError(referrer model.Kind, name string, kind model.Kind, missing string) error {
-	vpc := b.policy.vpc
-	return &MissingError{model.ID{Kind: referrer, VPC: vpc, Name: name}, model.ID{Kind: kind, VPC: vpc, Name: missing}}
-}
-
-func (b *policyBuilder) addTier(name string, spec *model.TierSpec) error {
-	if b.acls[spec.ACL] == nil && model.BuiltinACL(spec.ACL) == nil {
-		return b.newMissingError(model.KindTier, name, model.KindACL, spec.ACL)
-	}
-	acl, err := b.ensureACL(spec.ACL)
-	if err != nil {
-		return fmt.Errorf("tier %s: %w", name, err)
-	}
-	reserved := reservedAddresses(spec)
-	tier := &endpoint{Endpoint: api.Endpoint{Kind: api.EndpointTier, Name: name}, tier: name, acl: acl, assigned: &netipx.IPSet{}}
-	if tier.dstAddrs, err = newAddrSpace(spec.CIDRs, reserved...); err != nil {
-		return fmt.Errorf("tier %s: %w", name, err)
-	}
-	tier.srcAddrs, tier.assignable = tier.dstAddrs, tier.dstAddrs.addrs
-	if allowed := b.allowed[name]; len(allowed) > 0 {
-		if tier.srcAddrs, err = newAddrSpace(append(slices.Clone(spec.CIDRs), allowed...), reserved...); err != nil {
-			return fmt.Errorf("tier %s: %w", name, err)
+func (b *policyBuilder) addAttachments() error {
+	p := b.policy
+	for _, r := range b.list(model.KindAttachment) {
+		g := &guest{AttachmentSpec: r.Spec.(*model.AttachmentSpec), name: r.Metadata.Name, virtual: model.VirtualAddressesOf(b.view, r.ID())}
+		tier := findEndpoint(p.tiers, g.Tier)
+		if tier == nil {
+			return &MissingError{r.ID(), b.newID(model.KindTier, g.Tier)}
+		}
+		var err error
+		if g.class, err = b.ensureClass(r, tier); err != nil {
+			return err
+		}
+		p.guests[g.name], b.guests[g.class] = g, append(b.guests[g.class], g)
+		if g.class != tier {
+			for _, addr := range g.Addresses {
+				p.holders[addr] = []string{g.name}
+			}
+		}
+		if err := p.addAttachment(g, tier); err != nil {
+			return fmt.Errorf("attachment %s: %w", g.name, err)
 		}
 	}
-	b.policy.tiers = append(b.policy.tiers, tier)
+	for _, tier := range p.tiers {
+		b.fillClasses(tier)
+	}
 	return nil
 }
 
 // addAttachment adds the endpoint of an attachment. An attachment that has no address yet is
 // assumed to have any address of its tier.
-func (b *policyBuilder) addAttachment(r *model.Resource) error {
-	name, spec := r.Metadata.Name, r.Spec.(*model.AttachmentSpec)
-	tier := findEndpoint(b.policy.tiers, spec.Tier)
-	if tier == nil {
-		return b.newMissingError(model.KindAttachment, name, model.KindTier, spec.Tier)
-	}
-	var own []netip.Prefix
-	for _, a := range spec.Addresses {
-		own = append(own, netip.PrefixFrom(a, a.BitLen()))
-	}
-	if !spec.Enabled {
-		b.disabled[spec.Tier] = append(b.disabled[spec.Tier], own...)
-		b.policy.disabled = append(b.policy.disabled, name)
-		b.policy.addNote("attachment %s is disabled and cannot send or receive traffic", name)
+func (p *Policy) addAttachment(g *guest, tier *endpoint) error {
+	if !g.Enabled {
+		p.addNote("attachment %s is disabled and cannot send or receive traffic", g.name)
 		return nil
 	}
-	if !spec.PortSecurity {
-		b.policy.addNote("attachment %s has portSecurity false: it can spoof any address and bypass the egress rules of ACL %s",
-			name, tier.acl.name)
+	if !g.PortSecurity {
+		p.addNote("attachment %s has portSecurity false: it can spoof any address and bypass the egress rules of ACL %s", g.name, tier.acl.id.Name)
 	}
+	sources, err := newPrefixSet(g.listSources())
+	if err != nil {
+		return err
+	}
+	own := newHostSpace(g.Addresses...).addrs
 	e := &endpoint{
-		Endpoint: api.Endpoint{Kind: api.EndpointAttachment, Name: name},
-		tier:     spec.Tier, acl: tier.acl,
+		Endpoint: api.Endpoint{Kind: api.EndpointAttachment, Name: g.name},
+		tier:     g.Tier, acl: g.class.acl, attachment: g.name,
 		srcAddrs: tier.dstAddrs, dstAddrs: tier.dstAddrs,
-		assigned: &netipx.IPSet{}, assignable: &netipx.IPSet{},
+		assigned: own, assignable: own,
 	}
-	if len(spec.Addresses) == 0 {
-		b.policy.attachments = append(b.policy.attachments, e)
-		return nil
+	if len(g.Addresses) > 0 {
+		e.srcAddrs, e.dstAddrs = newExactSpace(sources), newExactSpace(intersectAddrs(sources, tier.dstAddrs.addrs))
 	}
-	e.assigned = mustPrefixSet(own)
-	e.assignable, b.assigned[spec.Tier] = e.assigned, append(b.assigned[spec.Tier], own...)
-	var err error
-	if e.srcAddrs, err = newAddrSpace(append(own, spec.AllowedPrefixes()...)); err != nil {
-		return fmt.Errorf("attachment %s: %w", name, err)
-	}
-	if e.dstAddrs, err = newAddrSpace(intersectAddrs(e.srcAddrs.addrs, tier.dstAddrs.addrs).Prefixes()); err != nil {
-		return fmt.Errorf("attachment %s: %w", name, err)
-	}
-	b.policy.attachments = append(b.policy.attachments, e)
+	p.attachments = append(p.attachments, e)
 	return nil
 }
 
@@ -271,22 +290,26 @@ func (p *Policy) addNote(format string, args ...any) {
 	p.notes = append(p.notes, fmt.Sprintf(format, args...))
 }
 
-// findEndpoint returns the endpoint with the given name, or nil.
+// findEndpoint returns the endpoint with the given name in a sorted list, or nil.
 func findEndpoint(endpoints []*endpoint, name string) *endpoint {
-	i := slices.IndexFunc(endpoints, func(e *endpoint) bool { return e.Name == name })
-	if i < 0 {
+	i, found := slices.BinarySearchFunc(endpoints, name, func(e *endpoint, name string) int { return strings.Compare(e.Name, name) })
+	if !found {
 		return nil
 	}
 	return endpoints[i]
 }
 
-// listEndpoints returns all endpoints of a kind, followed by outside. p may be nil.
+// listEndpoints returns all endpoints of a kind, followed by the peers and outside. p may be nil.
 func (p *Policy) listEndpoints(by api.EndpointKind) []*endpoint {
-	switch {
-	case p == nil:
+	if p == nil {
 		return nil
-	case by == api.EndpointAttachment:
-		return append(slices.Clip(p.attachments), p.outside)
 	}
-	return append(slices.Clip(p.tiers), p.outside)
+	endpoints := slices.Clip(p.tiers)
+	if by == api.EndpointAttachment {
+		endpoints = slices.Clip(p.attachments)
+	}
+	for _, link := range p.peerings {
+		endpoints = append(endpoints, link.load())
+	}
+	return append(endpoints, p.outside)
 }

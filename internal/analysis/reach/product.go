@@ -229,7 +229,7 @@ func (p *product[A, V]) mergeFamilies(v V, groups [2][]*headerGroup[V]) []flow[V
 	}
 	var out []flow[V]
 	if !all.traffic.Empty() {
-		all.to = p.dst.resolveSubset(families) // nil unless the addresses are routed
+		all.from, all.to = p.src.resolveSubset(families), p.dst.resolveSubset(families)
 		out = append(out, all)
 	}
 	for i := range restricted[traffic.IPv4] {

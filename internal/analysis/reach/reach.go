@@ -49,8 +49,8 @@ func (p *Policy) Reach(o Options) (*api.ReachResult, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(from)*len(to) > maxPairs {
-		return nil, &TooManyPairsError{len(from), len(to)}
+	if sources, destinations := countClasses(from), countClasses(to); sources*destinations > maxPairs {
+		return nil, &TooManyPairsError{sources, destinations}
 	}
 	r := &api.ReachResult{VPC: p.vpc, By: o.By, Paths: []api.ReachPath{}, Notes: slices.Clone(p.notes)}
 	wanted := traffic.All()
@@ -71,14 +71,36 @@ func (p *Policy) Reach(o Options) (*api.ReachResult, error) {
 	}) {
 		r.Notes = append(r.Notes, "results for outside show what the ACLs allow; see ovn-vpc exposure for what is reachable")
 	}
+	for _, e := range slices.Concat(from, to) {
+		if e.peer == nil || e.peer.policy != nil {
+			continue
+		}
+		if note := e.peer.describeFailure() + ", so it is assumed to allow everything"; !slices.Contains(r.Notes, note) {
+			r.Notes = append(r.Notes, note)
+		}
+	}
+	if o.By == api.EndpointTier && slices.ContainsFunc(slices.Concat(from, to), func(e *endpoint) bool { return e.Groups != "" }) {
+		r.Notes = append(r.Notes, "TIER[GROUPS] means the attachments with exactly these security groups, and TIER all other addresses")
+	}
 	return r, nil
 }
 
-// selectEndpoints returns the wanted endpoints, without disabled attachments. By default it returns
-// all endpoints of a kind, and outside.
+// countClasses counts the endpoints, and each class of a peer.
+func countClasses(endpoints []*endpoint) int {
+	count := len(endpoints)
+	for _, e := range endpoints {
+		if e.peer != nil {
+			count += len(e.classes)
+		}
+	}
+	return count
+}
+
+// selectEndpoints returns the wanted endpoints, without disabled attachments and pending peers. By default it returns
+// all endpoints of a kind, the peers and outside. It divides tiers into their classes.
 func (p *Policy) selectEndpoints(by api.EndpointKind, wanted []api.Endpoint, role Role) ([]*endpoint, error) {
 	if len(wanted) == 0 {
-		return p.listEndpoints(by), nil
+		return expandTiers(p.listEndpoints(by)), nil
 	}
 	var out []*endpoint
 	for _, e := range wanted {
@@ -93,18 +115,27 @@ func (p *Policy) selectEndpoints(by api.EndpointKind, wanted []api.Endpoint, rol
 			continue
 		case api.EndpointOutside:
 			found = p.outside
+		case api.EndpointPeer:
+			if link := p.findPeeringWith(e.Name); link != nil {
+				out = append(out, link.load())
+			}
+			continue
 		case api.EndpointTier:
 			found = findEndpoint(p.tiers, e.Name)
 		case api.EndpointAttachment:
 			found = findEndpoint(p.attachments, e.Name)
 		}
-		if found == nil && e.Kind == api.EndpointAttachment && slices.Contains(p.disabled, e.Name) {
+		if found == nil && e.Kind == api.EndpointAttachment && p.guests[e.Name] != nil {
 			continue
 		}
 		if found == nil {
 			return nil, fmt.Errorf("%s %q not found in VPC %s", e.Kind, e.Name, p.vpc)
 		}
-		out = append(out, found)
+		classes := slices.DeleteFunc(expandTiers([]*endpoint{found}), func(class *endpoint) bool { return !e.Contains(class.Endpoint) })
+		if len(classes) == 0 {
+			return nil, fmt.Errorf("no attachment in tier %s has exactly the security groups %s", e.Name, e.Groups)
+		}
+		out = append(out, classes...)
 	}
 	return out, nil
 }
@@ -112,6 +143,10 @@ func (p *Policy) selectEndpoints(by api.EndpointKind, wanted []api.Endpoint, rol
 // findPath returns the part of the wanted traffic that is allowed between two endpoints, on all ways.
 func (p *Policy) findPath(ev *evaluator, from, to *endpoint, wanted traffic.Set) api.ReachPath {
 	switch {
+	case crossesPeering(from, to):
+		return ev.buildPeerPath(from, to, wanted)
+	case from.peer != nil || to.peer != nil:
+		return api.ReachPath{}
 	case p.needsConnections(from, to):
 		return p.buildConnectionPath(ev, from, to, wanted)
 	case from.tier == "" && to.tier == "", from.Kind == api.EndpointAttachment && from == to:
@@ -125,7 +160,11 @@ func (p *Policy) findPath(ev *evaluator, from, to *endpoint, wanted traffic.Set)
 // buildPath returns the part of the wanted traffic that is allowed between two endpoints.
 func (ev *evaluator) buildPath(from, to *endpoint, wanted traffic.Set) api.ReachPath {
 	path := api.ReachPath{From: from.Endpoint, To: to.Endpoint, Parts: []api.ReachPart{}}
-	if from.tier != "" && staysInTier(from, to) {
+	if isSameGuest(from, to) {
+		return path
+	}
+	from, to = ev.connect(from, to)
+	if staysInTier(from, to) && from.acl == nil && to.acl == nil {
 		possible := commonFamilies(from, to)
 		if set := wanted.Intersect(possible); !set.Empty() {
 			path.InTier, path.Traffic = true, set.Describe(possible)
@@ -142,12 +181,16 @@ func (ev *evaluator) buildPath(from, to *endpoint, wanted traffic.Set) api.Reach
 	if len(path.Parts) > 1 && (ev.trackRules || repliesDiffer) {
 		summary = summarizeParts(prod, to, wanted)
 	}
-	terms := make([]string, len(summary))
-	for i, part := range summary {
+	path.Traffic = joinTerms(summary)
+	return path
+}
+
+func joinTerms(parts []api.ReachPart) string {
+	terms := make([]string, len(parts))
+	for i, part := range parts {
 		terms[i] = part.String()
 	}
-	path.Traffic = strings.Join(terms, api.TermSeparator)
-	return path
+	return strings.Join(terms, api.TermSeparator)
 }
 
 // summarizeParts returns the allowed traffic in as few parts as possible, without rules and replies.
@@ -183,11 +226,9 @@ func (ev *evaluator) buildParts(prod *product[cell, outcome], from, to *endpoint
 		}
 		part := newPart(f, possible, to)
 		part.Replies = f.value.replies
-		if ev.trackRules && from.acl != nil {
-			part.Egress = from.acl.describeRule(f.value.egress.ruleIndex(), model.Egress)
-		}
-		if ev.trackRules && to.acl != nil {
-			part.Ingress = to.acl.describeRule(f.value.ingress.ruleIndex(), model.Ingress)
+		if ev.trackRules {
+			part.Egress, part.EgressGroup = splitDecisions(from.describeDecision(f.value.egress, model.Egress))
+			part.Ingress, part.IngressGroup = splitDecisions(to.describeDecision(f.value.ingress, model.Ingress))
 		}
 		parts = append(parts, part)
 	}

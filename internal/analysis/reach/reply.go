@@ -85,7 +85,7 @@ func (ev *evaluator) combineReverse(f traffic.Family, leaving, entering traffic.
 // classifyReverse groups the atoms of t, the ACL's table for the reply direction d, by the headers
 // that the ACL allows. It returns the class of each atom and the allowed headers of each class.
 func (acl *compiledACL) classifyReverse(t table[int], d model.Direction) (classes traffic.Map[int], reverse []traffic.Map[bool]) {
-	allowed := mapCells(t, func(rule int) bool { return acl.actionOf(rule, d) == model.Allow })
+	allowed := mapCells(t, func(rule int) bool { return acl.allows(rule, d) })
 	classes, representatives := classifyAtoms(allowed)
 	return classes, allowed.extractColumns(representatives)
 }

@@ -2,7 +2,6 @@ package reach
 
 import (
 	"cmp"
-	"fmt"
 	"net/netip"
 	"slices"
 
@@ -36,13 +35,13 @@ func FindRoute(routes []*model.Resource, addr netip.Addr, role Role) (found *mod
 	return found
 }
 
-// addRoutes assigns the addresses behind each enabled next hop to it and to its tier.
-func (b *policyBuilder) addRoutes(tierPrefixes []netip.Prefix) error {
+// addRoutes assigns the addresses behind each enabled next hop to it and to its class.
+func (b *policyBuilder) addRoutes() error {
 	p := b.policy
 	slices.SortFunc(p.routes, func(x, y *model.Resource) int {
 		return cmp.Compare(routeSpec(y).Destination.Bits(), routeSpec(x).Destination.Bits())
 	})
-	unroutable := mustPrefixSet(slices.Concat(tierPrefixes, model.UnroutablePrefixes()))
+	unroutable := mustPrefixSet(slices.Concat(b.tierPrefixes, model.UnroutablePrefixes()))
 	taken := unroutable
 	destinations, forwarded := map[*endpoint][]netip.Prefix{}, map[*endpoint][]*netipx.IPSet{}
 	for _, r := range p.routes {
@@ -50,14 +49,10 @@ func (b *policyBuilder) addRoutes(tierPrefixes []netip.Prefix) error {
 		matched := subtractAddrs(mustPrefixSet([]netip.Prefix{spec.Destination}), unionAddrs(taken, p.findDiverted(spec)))
 		taken = unionAddrs(taken, matched)
 		for _, hop := range spec.NextHops {
-			if slices.Contains(p.disabled, hop.Attachment) {
-				continue
+			if b.view.Get(hop.ID(p.vpc)) == nil {
+				return &MissingError{r.ID(), hop.ID(p.vpc)}
 			}
-			attachment := findEndpoint(p.attachments, hop.Attachment)
-			if attachment == nil {
-				return b.newMissingError(model.KindRoute, r.Metadata.Name, model.KindAttachment, hop.Attachment)
-			}
-			for _, e := range []*endpoint{attachment, findEndpoint(p.tiers, attachment.tier)} {
+			for _, e := range p.listForwarders(hop) {
 				destinations[e], forwarded[e] = append(destinations[e], spec.Destination), append(forwarded[e], matched)
 			}
 		}
@@ -67,19 +62,58 @@ func (b *policyBuilder) addRoutes(tierPrefixes []netip.Prefix) error {
 		s := addrSpace{addrs: subtractAddrs(all, unroutable), prefixes: all.Prefixes(), unusable: intersectAddrs(all, unroutable)}
 		e.srcAddrs = e.srcAddrs.union(s) // a next hop without port security has no allowedAddresses
 		s.addrs, s.routed = unionAddrs(forwarded[e]...), true
-		e.routed = &endpoint{Endpoint: e.Endpoint, tier: e.tier, acl: e.acl, srcAddrs: s, dstAddrs: s}
+		e.routed = &endpoint{Endpoint: e.Endpoint, tier: e.tier, class: e.class, acl: e.acl, srcAddrs: s, dstAddrs: s}
 	}
 	return nil
+}
+
+// listCandidates returns the names of the attachments that may be a next hop.
+func (p *Policy) listCandidates(hop model.NextHop) []string {
+	if hop.VirtualIP != "" {
+		return p.virtualIPs[hop.VirtualIP].Attachments
+	}
+	return []string{hop.Attachment}
+}
+
+// listForwarders returns the enabled candidates of a next hop, and their classes.
+func (p *Policy) listForwarders(hop model.NextHop) (endpoints []*endpoint) {
+	for _, name := range p.listCandidates(hop) {
+		if g := p.guests[name]; g.Enabled {
+			endpoints = append(endpoints, findEndpoint(p.attachments, name), g.class)
+		}
+	}
+	return endpoints
+}
+
+// addSourceValidation models the router policies that accept a tier's addresses only from that tier.
+func (b *policyBuilder) addSourceValidation() {
+	p := b.policy
+	allTiers := model.HasSecurityGroups(b.view, p.vpc) || model.HasPeerings(b.view, p.vpc)
+	var prefixes []netip.Prefix
+	for _, tier := range p.tiers {
+		if allTiers || !tier.acl.stateless && model.HasServices(b.view, p.vpc) {
+			prefixes = append(prefixes, tier.dstAddrs.prefixes...)
+		}
+	}
+	protected, spoofed := mustPrefixSet(prefixes), map[string]*netipx.IPSet{}
+	for _, tier := range p.tiers {
+		spoofed[tier.Name] = subtractAddrs(protected, mustPrefixSet(tier.dstAddrs.prefixes))
+	}
+	for _, e := range slices.Concat(expandTiers(p.tiers), p.attachments) {
+		if e.srcAddrs.addrs.Overlaps(spoofed[e.tier]) {
+			e.validSources = subtractAddrs(mustPrefixSet(defaultPrefixes()), spoofed[e.tier])
+		}
+	}
 }
 
 // staysInTier reports whether traffic between two endpoints bypasses the router.
 func staysInTier(from, to *endpoint) bool { return from.tier == to.tier && !to.dstAddrs.routed }
 
-// listRouted returns the routed counterparts of the endpoints of a kind. p may be nil.
-func (p *Policy) listRouted(by api.EndpointKind) (routed []*endpoint) {
-	for _, e := range p.listEndpoints(by) {
-		if e.routed != nil {
-			routed = append(routed, e.routed)
+// listRouted returns the routed counterparts of an endpoint's classes. e may be nil.
+func (e *endpoint) listRouted() (routed []*endpoint) {
+	for _, class := range e.listClasses() {
+		if class.routed != nil {
+			routed = append(routed, class.routed)
 		}
 	}
 	return routed
@@ -106,45 +140,4 @@ func mergePaths(path, routed api.ReachPath, to *endpoint) api.ReachPath {
 		path.Parts, path.Traffic = append(path.Parts, routed.Parts...), path.Traffic+api.TermSeparator+routed.Traffic
 	}
 	return path
-}
-
-// resolution is the result of resolving the source or destination of an expectation.
-type resolution struct {
-	endpoints []*endpoint // for a routed address, one for each tier with an enabled next hop
-	loss      string      // why traffic is lost regardless of ACLs
-	problem   string      // why the endpoint is invalid
-}
-
-// resolveEndpoint resolves a name or an address, following routes.
-func (p *Policy) resolveEndpoint(text string, role Role) resolution {
-	e, problem := p.lookupEndpoint(text)
-	if e == nil {
-		return resolution{problem: problem, loss: "an attachment is disabled and cannot send or receive traffic"}
-	}
-	addr := e.address // a name matches no route
-	if role == Source && p.frontends[addr] != nil {
-		return resolution{problem: fmt.Sprintf("%s is a NAT or load balancer address; use a tier or an attachment as the source", addr)}
-	}
-	route := FindRoute(p.routes, addr, role)
-	if route == nil || e.tier != "" || p.findGateway(addr) != nil || role == Destination && p.findDiverted(routeSpec(route)).Contains(addr) {
-		return resolution{endpoints: []*endpoint{e}}
-	}
-	if routeSpec(route).Blackhole {
-		return resolution{loss: fmt.Sprintf("blackhole route %s drops all traffic to %s", route.Metadata.Name, addr)}
-	}
-	var r resolution
-	for _, hop := range routeSpec(route).NextHops {
-		attachment := findEndpoint(p.attachments, hop.Attachment)
-		if attachment == nil {
-			r.loss = fmt.Sprintf("next hop %s of route %s is disabled", hop, route.Metadata.Name)
-			continue
-		}
-		// Next hops in one tier are subject to the same ACL.
-		if !slices.ContainsFunc(r.endpoints, func(other *endpoint) bool { return other.tier == attachment.tier }) {
-			via := *e
-			via.nextHop, via.tier, via.acl, via.dstAddrs.routed = hop.Attachment, attachment.tier, attachment.acl, true
-			r.endpoints = append(r.endpoints, &via)
-		}
-	}
-	return r
 }

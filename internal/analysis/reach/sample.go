@@ -27,7 +27,7 @@ type Sample struct {
 // yields two samples: its first header from the lowest source to the highest destination, and its
 // last header from the highest source to the lowest destination.
 //
-// There are no samples for traffic through a gateway or NAT.
+// There are no samples for traffic through a gateway or NAT, or to a virtual IP, whose holder only OVN knows.
 func (p *Policy) Samples(expectation *model.Resource, includeFree bool, limit int) (selected []Sample, total int) {
 	samples := p.generateSamples(expectation.Spec.(*model.ExpectationSpec), includeFree)
 	for range samples {
@@ -46,7 +46,7 @@ func (p *Policy) generateSamples(spec *model.ExpectationSpec, includeFree bool) 
 	return func(yield func(Sample) bool) {
 		for _, from := range p.resolveEndpoint(spec.From, Source).endpoints {
 			for _, to := range p.resolveEndpoint(spec.To, Destination).endpoints {
-				if p.needsConnections(from, to) || len(p.gateways) > 0 && (from.tier == "" || to.tier == "") {
+				if !p.canSample(from, to) {
 					continue
 				}
 				for s := range samplePair(from, to, spec.Traffic, includeFree) {
@@ -59,20 +59,27 @@ func (p *Policy) generateSamples(spec *model.ExpectationSpec, includeFree bool) 
 	}
 }
 
+func (p *Policy) canSample(from, to *endpoint) bool {
+	if from.peer != nil || to.peer != nil {
+		return false
+	}
+	leavesVPC := len(p.discarded) > 0 && (from.tier == "" || to.tier == "")
+	return !p.needsConnections(from, to) && !leavesVPC && !to.virtual
+}
+
 // samplePair generates the samples between two endpoints.
 func samplePair(from, to *endpoint, wanted traffic.Set, includeFree bool) iter.Seq[Sample] {
-	if from.tier == "" && to.tier == "" {
+	if from.tier == "" && to.tier == "" || isSameGuest(from, to) {
 		return func(func(Sample) bool) {}
 	}
-	if staysInTier(from, to) {
-		from, to = from.withoutACL(), to.withoutACL()
-	}
+	ev := newEvaluator(true)
+	from, to = ev.connect(from, to)
 	senders, receivers := from.assigned, to.assigned
 	if includeFree {
 		senders, receivers = from.assignable, to.assignable
 	}
 	traceable := traceableTraffic()
-	ingress, egress, replies := newEvaluator(true).buildFilters(from, to)
+	ingress, egress, replies := ev.buildFilters(from, to)
 	return func(yield func(Sample) bool) {
 		for _, f := range traffic.Families() {
 			sources, targets := classifyHosts(ingress.tables[f], senders), classifyHosts(egress.tables[f], receivers)
@@ -112,26 +119,22 @@ func classifyHosts(t table[cell], hosts *netipx.IPSet) (groups []hostClass) {
 	return groups
 }
 
-// withoutACL returns a copy of the endpoint for traffic within its tier, which is not filtered.
-func (e *endpoint) withoutACL() *endpoint {
-	unfiltered := *e
-	unfiltered.acl = nil
-	return &unfiltered
-}
-
 // traceableTraffic returns the headers that can be checked with ovn-trace. It excludes IPv6
 // fragments of protocols other than 44, which Open vSwitch assigns to all later fragments. It also
 // excludes neighbor advertisements, which ovn-trace treats as forged even if a router forwards
-// them.
+// them, and the packets that the DHCP guard drops.
 func traceableTraffic() traffic.Set {
 	s := traffic.All()
-	const ipv6Frag, advertisement = 44, 136
+	const ipv6Frag, routerAdvertisement, advertisement, redirect = 44, 134, 136, 137
 	for p := range 256 {
 		if p != ipv6Frag {
 			s = s.Minus(traffic.Fragments(uint8(p)).Only(traffic.IPv6))
 		}
 	}
-	return s.Minus(traffic.ICMPTypes(traffic.IPv6, advertisement, advertisement))
+	for _, icmpType := range []uint8{routerAdvertisement, advertisement, redirect} {
+		s = s.Minus(traffic.ICMPTypes(traffic.IPv6, icmpType, icmpType))
+	}
+	return s.Minus(traffic.Ports(traffic.UDP, 68, 68).Only(traffic.IPv4)).Minus(traffic.Ports(traffic.UDP, 546, 546).Only(traffic.IPv6))
 }
 
 // yieldBoundarySamples yields two samples for each range of wanted headers with the same outcome.

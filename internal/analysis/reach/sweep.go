@@ -38,11 +38,11 @@ func (acl *compiledACL) buildTables(remotes *netipx.IPSet, d model.Direction) (t
 func (acl *compiledACL) findBoundaries(remotes *netipx.IPSet, d model.Direction) []netip.Addr {
 	var boundaries []netip.Addr
 	ranges := remotes.Ranges()
-	for i, r := range acl.rules {
-		if r.anyRemote || !acl.spec.Stateless && acl.spec.Rules[i].Direction != d {
+	for _, r := range acl.rules {
+		if r.anyRemote || !acl.stateless && r.direction != d {
 			continue
 		}
-		for _, matched := range r.remotes {
+		for _, matched := range clipRanges(r.remotes, ranges) {
 			if !overlapsAny(ranges, matched) {
 				continue
 			}
@@ -102,12 +102,12 @@ type ruleScope struct {
 func (acl *compiledACL) findScopes(atoms []netipx.IPRange, d model.Direction) []ruleScope {
 	var out []ruleScope
 	for i, r := range acl.rules {
-		if acl.spec.Rules[i].Direction != d {
+		if r.direction != d {
 			continue
 		}
 		scope := ruleScope{i, allAtoms()}
 		if !r.anyRemote {
-			scope.atoms = findAtoms(atoms, r.remotes)
+			scope.atoms = findAtoms(atoms, clipRanges(r.remotes, atoms))
 		}
 		if len(scope.atoms) > 0 {
 			out = append(out, scope)

@@ -3,8 +3,6 @@ package reach
 import (
 	"cmp"
 	"fmt"
-	"net/netip"
-	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
@@ -42,36 +40,51 @@ func (p *Policy) verifyExpectation(v *api.Verdict, ev *evaluator, wanted traffic
 	if v.Problem = cmp.Or(from.problem, to.problem); v.Expect == model.Allow {
 		v.Problem = cmp.Or(v.Problem, from.loss, to.loss)
 	}
+	hasPackets := false
 	for _, src := range from.endpoints {
-		for _, dst := range to.endpoints {
-			p.verifyPair(v, ev, src, dst, wanted)
+		if src.hasGroups() {
+			ev.dropSourceCaches()
 		}
+		for _, dst := range to.endpoints {
+			if possible := wanted.Intersect(commonFamilies(src, dst)); !possible.Empty() {
+				hasPackets = true
+				first := len(v.Violations)
+				p.verifyPair(v, ev, src, dst, possible)
+				for i := first; i < len(v.Violations); i++ {
+					v.Violations[i].FromGroups, v.Violations[i].ToGroups = src.Groups, dst.Groups
+				}
+			}
+		}
+	}
+	if !hasPackets && v.Expect == model.Allow {
+		v.Problem = cmp.Or(v.Problem, "the endpoints have no address family in common for this traffic")
 	}
 }
 
 func (p *Policy) verifyPair(v *api.Verdict, ev *evaluator, from, to *endpoint, wanted traffic.Set) {
-	// A guest can bypass the router to reach a next hop in its own tier, so ACLs
-	// cannot guarantee a denial there.
 	expectAllow, sameTier := v.Expect == model.Allow, from.tier == to.tier
-	possible := wanted.Intersect(commonFamilies(from, to))
 	switch {
-	case possible.Empty() && expectAllow:
-		v.Problem = "the endpoints have no address family in common for this traffic"
-	case possible.Empty():
+	case from.peer != nil || to.peer != nil:
+		p.verifyPeerPair(v, ev, from, to, wanted)
 	case p.needsConnections(from, to):
-		p.verifyConnections(v, ev, from, to, possible)
+		p.verifyConnections(v, ev, from, to, wanted)
 	case from.tier == "" && p.isOnPublicNetwork(to.address):
 		if expectAllow { // a denial holds, so that it does not prevent the release of a public address
 			v.Problem = fmt.Sprintf("%s is not a public address of the VPC", to.address)
 		}
 	case sameTier && from.tier == "":
 		v.Problem = "both endpoints are outside the VPC, so no ACL applies"
-	case sameTier && !expectAllow:
+	case sameTier && !expectAllow && !from.hasGroups() && !to.hasGroups():
 		v.Problem = fmt.Sprintf("both endpoints are in tier %s, and ACLs do not filter traffic within a tier", from.tier)
-	case !staysInTier(from, to):
-		v.Violations = append(v.Violations, ev.findViolations(from, to, wanted, expectAllow)...)
+	case !isSameGuest(from, to):
+		src, dst := ev.connect(from, to)
+		if sameTier && !expectAllow { // a guest can bypass the router, and thus the ACL, to reach a next hop in its own tier
+			src, dst = from.withOnlyGroups(), to.withOnlyGroups()
+		}
+		v.Violations = append(v.Violations, ev.findViolations(src, dst, wanted, expectAllow)...)
 		if !expectAllow && to.floating != nil {
-			v.Violations = append(v.Violations, ev.findViolations(from, to.floating, wanted.Intersect(ev.findBypassable(from, to)), false)...)
+			src, dst = ev.connect(from, to.floating)
+			v.Violations = append(v.Violations, ev.findViolations(src, dst, wanted.Intersect(ev.findBypassable(from, to)), false)...)
 		}
 	}
 }
@@ -88,66 +101,13 @@ func (ev *evaluator) findViolations(from, to *endpoint, wanted traffic.Set, expe
 		}
 		v := api.Violation{Traffic: set.Describe(possible), From: f.from.apiAddresses(), To: f.to.apiAddresses(), By: []api.Decision{}}
 		v.Via = to.describeNAT()
-		if from.acl != nil && f.value.egress.isAllowed() != expectAllow {
-			v.By = append(v.By, *from.acl.describeRule(f.value.egress.ruleIndex(), model.Egress))
+		if f.value.egress.isAllowed() != expectAllow {
+			v.By = append(v.By, from.describeDecision(f.value.egress, model.Egress)...)
 		}
-		if to.acl != nil && f.value.ingress.isAllowed() != expectAllow {
-			v.By = append(v.By, *to.acl.describeRule(f.value.ingress.ruleIndex(), model.Ingress))
+		if f.value.ingress.isAllowed() != expectAllow {
+			v.By = append(v.By, to.describeDecision(f.value.ingress, model.Ingress)...)
 		}
 		out = append(out, v)
 	}
 	return out
-}
-
-// lookupEndpoint returns the endpoint for a name or an address, or the reason why there is none. It
-// returns neither for a disabled attachment.
-func (p *Policy) lookupEndpoint(text string) (found *endpoint, problem string) {
-	if addr, err := netip.ParseAddr(text); err == nil {
-		return p.newAddressEndpoint(addr)
-	}
-	e, err := api.ParseEndpoint(text)
-	if err != nil {
-		return nil, err.Error()
-	}
-	if e.Kind == api.EndpointOutside {
-		return p.outside, ""
-	}
-	if e.Kind != api.EndpointAttachment {
-		found = findEndpoint(p.tiers, e.Name)
-	}
-	if found == nil && e.Kind != api.EndpointTier {
-		found = findEndpoint(p.attachments, e.Name)
-		if found == nil && slices.Contains(p.disabled, e.Name) {
-			return nil, ""
-		}
-	}
-	if found == nil {
-		return nil, fmt.Sprintf("endpoint %q not found", text)
-	}
-	return found, ""
-}
-
-// newAddressEndpoint returns an endpoint with a single address, in the tier that contains it or
-// outside.
-func (p *Policy) newAddressEndpoint(addr netip.Addr) (*endpoint, string) {
-	single, err := newAddrSpace([]netip.Prefix{netip.PrefixFrom(addr, addr.BitLen())})
-	if err != nil {
-		return nil, err.Error()
-	}
-	e := &endpoint{
-		Endpoint:   api.Endpoint{Kind: api.EndpointAddress, Name: addr.String()},
-		address:    addr,
-		srcAddrs:   single,
-		dstAddrs:   single,
-		assigned:   intersectAddrs(single.addrs, p.outside.assigned),
-		assignable: intersectAddrs(single.addrs, p.outside.assignable),
-	}
-	for _, t := range p.tiers {
-		if slices.ContainsFunc(t.dstAddrs.prefixes, func(n netip.Prefix) bool { return n.Contains(addr) }) {
-			e.tier, e.acl = t.tier, t.acl
-			e.floating = p.newFloatingEndpoint(e)
-			e.assigned, e.assignable = intersectAddrs(single.addrs, t.assigned), intersectAddrs(single.addrs, t.assignable)
-		}
-	}
-	return e, ""
 }

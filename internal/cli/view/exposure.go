@@ -15,14 +15,15 @@ func (p *Printer) PrintExposure(report *api.ExposureReport) {
 	}
 	rows := [][]string{{"VPC", "NETWORK", "ADDRESS", "TRAFFIC", "SOURCES", "VIA", "TARGET", "RULE"}}
 	for _, e := range report.Items {
-		sources, rule := "any", e.Rule.String()
+		sources, rule := "any", api.JoinDecisions(api.ListDecisions(e.Rule, e.GroupRule))
 		if e.Sources != nil {
 			sources = e.Sources.String()
 		}
 		if e.Replies != "" {
 			rule += ", replies " + e.Replies
 		}
-		target := cmp.Or(e.Attachment, "tier/"+e.Tier) + " " + e.TargetTraffic
+		tier := api.Endpoint{Kind: api.EndpointTier, Name: e.Tier, Groups: e.Groups}
+		target := cmp.Or(e.Attachment, tier.Reference()) + " " + e.TargetTraffic
 		rows = append(rows, []string{e.VPC, e.Network, e.Address, e.Traffic, sources, string(e.Kind) + " " + e.Name, target, rule})
 	}
 	p.printTable("", rows)

@@ -1,0 +1,87 @@
+package analysis
+
+import (
+	"net/netip"
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+)
+
+func isMember(attachment *model.Resource) bool {
+	return attachment != nil && len(attachmentSpec(attachment).SecurityGroups) > 0
+}
+
+// changesMember reports whether the change of an attachment affects the members of security groups.
+func (c Change) changesMember(id model.ID) bool {
+	before, after := c.Before.Get(id), c.After.Get(id)
+	if !isMember(before) || !isMember(after) {
+		return isMember(before) || isMember(after)
+	}
+	old, spec := attachmentSpec(before), attachmentSpec(after)
+	return old.Enabled != spec.Enabled || old.Tier != spec.Tier ||
+		!slices.Equal(old.Addresses, spec.Addresses) || !slices.Equal(old.SecurityGroups, spec.SecurityGroups)
+}
+
+// addsOrRemovesMember reports whether a resource is a new or deleted member that uses only its own addresses.
+func (c Change) addsOrRemovesMember(id model.ID) bool {
+	return id.Kind == model.KindAttachment && (c.Before.Get(id) == nil || c.After.Get(id) == nil) &&
+		c.changesMember(id) && !c.changesForwarding(id)
+}
+
+// membersMayViolate reports whether creating or deleting some members may make an expectation fail. It does
+// not list the other members, so a harmless change neither slows down with their number nor conflicts with theirs.
+//
+// Groups only allow, so a new member never makes another member's groups deny more. Treating the other
+// members as unfiltered is therefore safe for an allow. A deny that involves them must hold without any groups.
+func (c Change) membersMayViolate(ids []model.ID, expectations []*model.Resource) bool {
+	created, deleted := getExisting(c.After, ids), getExisting(c.Before, ids)
+	var addresses []netip.Addr
+	for _, r := range slices.Concat(created, deleted) {
+		addresses = append(addresses, attachmentSpec(r).Addresses...)
+	}
+	resources := readPolicyInputs(c.After, c.VPC, append(created, model.List(c.After, c.VPC, model.KindFloatingIP)...))
+	policy, err := compilePolicy(c.After, c.VPC, c.CanView, resources)
+	if err != nil || policy == nil {
+		return true
+	}
+	var withGroups, withoutGroups []*model.Resource
+	for _, r := range expectations {
+		spec := r.Spec.(*model.ExpectationSpec)
+		isNamed := func(a netip.Addr) bool { return a.String() == spec.From || a.String() == spec.To }
+		switch involvement := policy.FindInvolvement(r, addresses); {
+		case slices.ContainsFunc(addresses, isNamed):
+			return true
+		case involvement == reach.InvolvedWithMembers && spec.Expect == model.Deny:
+			withoutGroups = append(withoutGroups, r)
+		case involvement != reach.NotInvolved:
+			withGroups = append(withGroups, r)
+		}
+	}
+	if !allHold(policy, withGroups) {
+		return true
+	}
+	if len(withoutGroups) == 0 {
+		return false
+	}
+	policy, err = compilePolicy(c.After, c.VPC, c.CanView, removeMemberships(resources))
+	return err != nil || !allHold(policy, withoutGroups)
+}
+
+func allHold(policy *reach.Policy, expectations []*model.Resource) bool {
+	return !slices.ContainsFunc(policy.Verify(expectations), func(v api.Verdict) bool { return !v.Holds })
+}
+
+// removeMemberships returns copies of the resources in which no attachment has security groups.
+func removeMemberships(resources []*model.Resource) (unfiltered []*model.Resource) {
+	for _, r := range resources {
+		if r.Kind == model.KindAttachment {
+			spec := *attachmentSpec(r)
+			spec.SecurityGroups = nil
+			r = r.WithSpec(&spec)
+		}
+		unfiltered = append(unfiltered, r)
+	}
+	return unfiltered
+}

@@ -1,0 +1,260 @@
+package reach
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net/netip"
+	"reflect"
+	"slices"
+	"strings"
+	"sync"
+
+	"go4.org/netipx"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/traffic"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+)
+
+// Peers gives a policy access to the peers of its VPC.
+type Peers struct {
+	// Load returns a peer's policy. It is called only when a query needs the peer.
+	Load func(vpc string) (*Policy, error)
+	// CanView reports whether results may name a peer's rules. nil allows that for all peers.
+	CanView func(vpc string) bool
+}
+
+// peering is the part of an active peering that is known without the peer's policy.
+type peering struct {
+	name              string        // of the peer
+	offered, received *netipx.IPSet // by this VPC, and from the peer
+	outbound          *netipx.IPSet // received addresses that no longer route diverts
+	load              func() *endpoint
+}
+
+// peer is a peering with the peer's policy.
+type peer struct {
+	*peering
+	policy   *Policy       // nil if it cannot be analyzed
+	inbound  *netipx.IPSet // offered addresses to which the peer's packets are delivered
+	space    addrSpace     // describes the peer's addresses
+	redacted bool
+}
+
+func (b *policyBuilder) addPeerings(peers Peers) {
+	p := b.policy
+	if vpc := b.view.Get(model.VPCID(p.vpc)); vpc != nil && model.HasPeerings(b.view, p.vpc) {
+		p.discarded = vpc.Spec.(*model.VPCSpec).CIDRs
+	}
+	for _, l := range model.PeerLinks(b.view, p.vpc) {
+		link := &peering{name: l.Remote.VPC, offered: mustPrefixSet(l.Local.Prefixes), received: mustPrefixSet(l.Remote.Prefixes),
+			outbound: b.findUndiverted(l.Remote.Prefixes)}
+		link.load = sync.OnceValue(func() *endpoint { return p.loadPeer(link, peers) })
+		p.peerings = append(p.peerings, link)
+	}
+	slices.SortFunc(p.peerings, func(a, b *peering) int { return strings.Compare(a.name, b.name) })
+}
+
+// findUndiverted returns the addresses for which one of a peer's prefixes is the longest route.
+func (b *policyBuilder) findUndiverted(prefixes []netip.Prefix) *netipx.IPSet {
+	var others []netip.Prefix
+	for _, r := range b.policy.routes {
+		others = append(others, routeSpec(r).Destination)
+	}
+	for _, u := range model.Uplinks(b.view, b.policy.vpc) {
+		others = append(others, u.Destinations()...)
+	}
+	var sets []*netipx.IPSet
+	for _, prefix := range prefixes {
+		longer := slices.DeleteFunc(slices.Clone(others), func(other netip.Prefix) bool { return other.Bits() <= prefix.Bits() })
+		sets = append(sets, subtractAddrs(mustPrefixSet([]netip.Prefix{prefix}), mustPrefixSet(longer)))
+	}
+	return unionAddrs(sets...)
+}
+
+// findPeering returns the peering that an address is behind, or nil. The router does not check reverse paths.
+func (p *Policy) findPeering(addr netip.Addr, role Role) *peering {
+	for _, link := range p.peerings {
+		if link.outbound.Contains(addr) || role == Source && link.received.Contains(addr) {
+			return link
+		}
+	}
+	return nil
+}
+
+func (p *Policy) findPeeringWith(vpc string) *peering {
+	for _, link := range p.peerings {
+		if link.name == vpc {
+			return link
+		}
+	}
+	return nil
+}
+
+func (p *Policy) listFrontends() *netipx.IPSet {
+	return newHostSpace(slices.Collect(maps.Keys(p.frontends))...).addrs
+}
+
+// loadPeer returns the endpoint of a peer. A peer that cannot be analyzed is assumed to allow everything.
+func (p *Policy) loadPeer(link *peering, peers Peers) *endpoint {
+	remote := &peer{peering: link, inbound: subtractAddrs(link.offered, p.listFrontends()), space: newExactSpace(link.received),
+		redacted: peers.CanView != nil && !peers.CanView(link.name)}
+	label := api.Endpoint{Kind: api.EndpointPeer, Name: link.name}
+	e := remote.importEndpoint(label, &endpoint{srcAddrs: remote.space, dstAddrs: remote.space})
+	e.dstAddrs = remote.space.narrow(link.outbound)
+	policy, err := peers.Load(link.name)
+	if err != nil || policy == nil || policy.findPeeringWith(p.vpc) == nil {
+		return e
+	}
+	remote.policy, remote.inbound = policy, intersectAddrs(remote.inbound, policy.findPeeringWith(p.vpc).outbound)
+	e.classes = []*endpoint{}
+	for _, tier := range policy.tiers {
+		remote.space = remote.space.without(intersectAddrs(subtractAddrs(tier.dstAddrs.unusable, tier.filtered), link.received))
+	}
+	reachable := subtractAddrs(link.outbound, policy.listFrontends())
+	for _, class := range expandTiers(policy.tiers) {
+		imported, destinations := remote.importEndpoint(label, class), class.dstAddrs.addrs
+		if class.routed != nil {
+			destinations = unionAddrs(destinations, class.routed.dstAddrs.addrs)
+		}
+		imported.srcAddrs = remote.space.narrow(class.srcAddrs.addrs)
+		imported.dstAddrs = remote.space.narrow(intersectAddrs(destinations, reachable))
+		e.classes = append(e.classes, imported)
+	}
+	slices.SortFunc(e.classes, compareEndpoints)
+	return e
+}
+
+// importEndpoint returns an endpoint of the peer's policy as this VPC sees it.
+func (r *peer) importEndpoint(label api.Endpoint, e *endpoint) *endpoint {
+	imported := &endpoint{
+		Endpoint: label, tier: "peer/" + r.name, class: e.tier + "/" + e.class, peer: r, acl: e.acl,
+		srcAddrs: e.srcAddrs, dstAddrs: e.dstAddrs, validSources: e.validSources,
+		address: e.address, assigned: e.assigned, assignable: e.assigned, nextHop: e.nextHop, virtual: e.virtual,
+	}
+	imported.dstAddrs.routed = false
+	if r.redacted && e.acl != nil {
+		acl := *e.acl
+		acl.redacted, imported.acl = true, &acl
+	}
+	return imported
+}
+
+func (r *peer) describeFailure() string {
+	return fmt.Sprintf("the policy of VPC %s cannot be analyzed", r.name)
+}
+
+// resolveAddress resolves an address in the prefixes that the peer offers.
+func (r *peer) resolveAddress(addr netip.Addr, role Role) (out resolution) {
+	label := api.Endpoint{Kind: api.EndpointAddress, Name: addr.String()}
+	if r.policy == nil {
+		e := &endpoint{address: addr, srcAddrs: newHostSpace(addr), dstAddrs: newHostSpace(addr), assigned: &netipx.IPSet{}}
+		return resolution{endpoints: []*endpoint{r.importEndpoint(label, e)}, loss: r.describeFailure()}
+	}
+	found := r.policy.resolveAddress(addr, role)
+	for _, e := range found.endpoints {
+		if e.tier != "" && r.policy.frontends[addr] == nil {
+			out.endpoints = append(out.endpoints, r.importEndpoint(label, e))
+		}
+	}
+	if found.loss != "" || len(out.endpoints) == 0 {
+		out.loss = "denied by VPC " + r.name
+		if !r.redacted {
+			out.loss += ": " + cmp.Or(found.loss, fmt.Sprintf("%s is not the address of a guest", addr))
+		}
+	}
+	return out
+}
+
+// crossesPeering reports whether one endpoint is in a peer and the other in a tier of this VPC.
+func crossesPeering(from, to *endpoint) bool {
+	return (from.peer == nil) != (to.peer == nil) && from.tier != "" && to.tier != ""
+}
+
+// verifyPeerPair is verifyPair for a pair with an address of a peer.
+func (p *Policy) verifyPeerPair(v *api.Verdict, ev *evaluator, from, to *endpoint, wanted traffic.Set) {
+	inPeer := from
+	if from.peer == nil {
+		inPeer = to
+	}
+	loss := "a peering carries only traffic between the guests of its two VPCs"
+	if crossesPeering(from, to) && p.frontends[to.address] == nil {
+		src, dst := ev.connect(from, to)
+		v.Violations = append(v.Violations, ev.findViolations(src, dst, wanted, v.Expect == model.Allow)...)
+		f, local := familyOf(inPeer.address), to.dstAddrs
+		carried := unionAddrs(inPeer.peer.inbound, p.listFrontends())
+		if to == inPeer {
+			local, carried = from.srcAddrs, to.peer.offered
+		}
+		lost := subtractAddrs(local.ofFamily(f), carried)
+		if isEmpty(lost) {
+			return
+		}
+		loss = fmt.Sprintf("the peering with VPC %s does not carry traffic for %s", inPeer.peer.name, local.describeSubset(lost))
+	}
+	if v.Expect == model.Allow {
+		v.Problem = cmp.Or(v.Problem, loss)
+	}
+}
+
+// buildPeerPath is findPath for a pair that crosses a peering. It reports all classes of the peer as one endpoint.
+func (ev *evaluator) buildPeerPath(from, to *endpoint, wanted traffic.Set) api.ReachPath {
+	sources, destinations := []*endpoint{from}, to.listClasses()
+	if from.peer != nil {
+		sources, destinations = from.listClasses(), []*endpoint{to}
+	}
+	if to.routed != nil {
+		destinations = append(destinations, to.routed)
+	}
+	var parts, summary []api.ReachPart
+	for _, source := range sources {
+		for _, destination := range destinations {
+			src, dst := ev.connect(source, destination)
+			prod := ev.buildProduct(src, dst)
+			for _, part := range ev.buildParts(prod, src, dst, wanted) {
+				part.Packets.To = cmp.Or(part.Packets.To, dst.dstAddrs.addrs)
+				parts = append(parts, part)
+			}
+			summary = append(summary, summarizeParts(prod, dst, wanted)...)
+		}
+	}
+	peerSide := func(part *api.ReachPart) (**api.Addresses, **netipx.IPSet) {
+		if from.peer != nil {
+			return &part.From, &part.Packets.From
+		}
+		return &part.To, &part.Packets.To
+	}
+	space := cmp.Or(from.peer, to.peer).space
+	return api.ReachPath{From: from.Endpoint, To: to.Endpoint,
+		Parts: mergeClasses(parts, space, peerSide), Traffic: joinTerms(mergeClasses(summary, space, peerSide))}
+}
+
+// mergeClasses merges the items that differ only in a peer's addresses, which peerSide selects.
+// The result does not show which of these addresses share a tier or security group.
+func mergeClasses[T fmt.Stringer](items []T, space addrSpace, peerSide func(*T) (**api.Addresses, **netipx.IPSet)) (merged []T) {
+	var sets [][]*netipx.IPSet // parallel to merged
+	indexes := map[string][]int{}
+	for _, item := range items {
+		description, addrs := peerSide(&item)
+		set := *addrs
+		if *description == nil {
+			set = nil
+		}
+		*description, *addrs = nil, nil
+		key := item.String()
+		i := slices.IndexFunc(indexes[key], func(i int) bool { return reflect.DeepEqual(merged[i], item) })
+		if i < 0 {
+			i, indexes[key] = len(indexes[key]), append(indexes[key], len(merged))
+			merged, sets = append(merged, item), append(sets, nil)
+		}
+		sets[indexes[key][i]] = append(sets[indexes[key][i]], set)
+	}
+	for i := range merged {
+		if all := unionAddrs(sets[i]...); !slices.Contains(sets[i], nil) && !all.Equal(space.addrs) {
+			description, addrs := peerSide(&merged[i])
+			*description, *addrs = new(space.describeSubset(all)), all
+		}
+	}
+	return merged
+}

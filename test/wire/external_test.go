@@ -29,7 +29,8 @@ type externalLab struct {
 	edge                      *guest     // in tier web on hv1, with a distributed floating IP
 }
 
-const listenersYAML = ", listeners: [{protocol: tcp, port: 81, targetPort: 80}, {protocol: udp, port: 81, targetPort: 80}], backends: [app-1]"
+const listenersYAML = ", listeners: [{protocol: tcp, port: 81, targetPort: 80}, {protocol: udp, port: 81, targetPort: 80}]" +
+	", backends: [app-1]"
 
 // TestExternal runs all subtests on one lab. Each starts with ACLs that allow everything.
 func TestExternal(t *testing.T) {

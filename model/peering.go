@@ -3,7 +3,6 @@ package model
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"net/netip"
 	"slices"
 
@@ -36,14 +35,16 @@ type PeeringSide struct {
 // Reverse returns the link as the other VPC sees it.
 func (l PeerLink) Reverse() PeerLink { return PeerLink{Local: l.Remote, Remote: l.Local} }
 
-// LinkOf returns the link of a Peering, or false if the peering is pending.
+// LinkOf returns the link of a Peering, or false if the peering is pending. It is also pending
+// if the view lacks one of the VPCs.
 func LinkOf(v View, peering *Resource) (PeerLink, bool) {
 	if !isValid(peering, "spec") {
 		return PeerLink{}, false
 	}
 	for _, other := range List(v, peering.Spec.(*PeeringSpec).Peer, KindPeering) {
 		if isValid(other, "spec") && other.Spec.(*PeeringSpec).Peer == peering.Scope() {
-			return PeerLink{Local: newPeeringSide(v, peering), Remote: newPeeringSide(v, other)}, true
+			link := PeerLink{Local: newPeeringSide(v, peering), Remote: newPeeringSide(v, other)}
+			return link, v.Get(VPCID(link.Local.VPC)) != nil && v.Get(VPCID(link.Remote.VPC)) != nil
 		}
 	}
 	return PeerLink{}, false
@@ -69,21 +70,6 @@ func PeerLinks(v View, vpc string) (links []PeerLink) {
 
 // HasPeerings reports whether a VPC has a Peering, active or pending.
 func HasPeerings(v View, vpc string) bool { return v.Count(VPCID(vpc), IndexOf(KindPeering)) > 0 }
-
-// AffectedVPCs returns the sorted names of the other VPCs whose routing differs after a change to a VPC.
-func AffectedVPCs(before, after View, vpc string) []string {
-	offers := func(v View) map[string][]netip.Prefix {
-		byPeer := map[string][]netip.Prefix{}
-		for _, link := range PeerLinks(v, vpc) {
-			byPeer[link.Remote.VPC] = link.Local.Prefixes
-		}
-		return byPeer
-	}
-	old, current := offers(before), offers(after)
-	peers := maps.Clone(old)
-	maps.Copy(peers, current)
-	return slices.DeleteFunc(sortedKeys(peers), func(peer string) bool { return slices.Equal(old[peer], current[peer]) })
-}
 
 func (s *PeeringSpec) setDefaults()         {}
 func (s *PeeringSpec) normalize(*Resource)  {}

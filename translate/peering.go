@@ -28,7 +28,7 @@ func ownsTransitSwitch(link model.PeerLink) bool { return link.Local.VPC < link.
 // addPeering adds one side of an active peering. The two sides refer to each other only by name.
 func (b *builder) addPeering() {
 	link, active := model.LinkOf(b.view, b.resource)
-	if !active || !b.requireRefs(link.Remote.Peering) {
+	if !active {
 		return
 	}
 	vpc, router := link.Local.VPC, RouterUUID(b.owner, link.Local.VPC)

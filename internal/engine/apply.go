@@ -138,11 +138,17 @@ func (e *Engine) checkSavedPlan(ctx context.Context, saved *api.Plan) error {
 	}
 	var scopes, structural []string
 	for _, part := range saved.VPCs {
-		scopes = append(scopes, part.VPC)
-		if slices.ContainsFunc(part.Changes, func(c api.ResourceChange) bool { return c.Kind.Lifecycle() == model.Versioned }) {
-			structural = append(structural, part.VPC)
+		if len(part.Transactions) == 0 {
+			return &api.ConflictError{Err: fmt.Errorf("the plan for VPC %s has no transactions: plan again with access to its peers", part.VPC)}
 		}
+		for _, c := range part.Changes {
+			if c.Kind.Lifecycle() == model.Versioned && c.Action != api.ActionDependent && !slices.Contains(structural, c.ID().Scope()) {
+				structural = append(structural, c.ID().Scope())
+			}
+		}
+		scopes = append(scopes, part.VPC)
 	}
+	scopes = slices.Compact(slices.Sorted(slices.Values(append(scopes, structural...))))
 	return e.store().Read(ctx, store.Selection{Scopes: scopes}, func(snap *store.Snapshot) error {
 		for _, vpc := range structural {
 			if u := history.Pending(snap, vpc); u != nil {

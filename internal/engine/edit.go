@@ -136,6 +136,9 @@ func (b *editBatch) buildPlan(ctx context.Context, snap *store.Snapshot, r plan.
 	outcomes := make([]editOutcome, len(b.edits))
 	for i, edit := range b.edits {
 		o, stored := &outcomes[i], snap.Graph.Get(edit.ID)
+		if peer := model.PeerOf(stored); peer != "" {
+			snap.View().Get(model.VPCID(peer)) // extends the snapshot for the status, even if nothing changes
+		}
 		if b.resolveLostReply(i, snap, o) {
 			continue
 		}

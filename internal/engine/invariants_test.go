@@ -79,6 +79,8 @@ func (c *invariants) check(r *model.Resource) {
 				c.resolve(r, model.KindTier, name)
 			}
 		}
+	case *model.PeeringSpec:
+		c.checkPeering(r, spec, vpc)
 	case *model.ExpectationSpec:
 		for _, endpoint := range []string{spec.From, spec.To} {
 			word, name, _ := strings.Cut(endpoint, "/")

@@ -79,6 +79,9 @@ func selectScopes(ids []model.ID) store.Selection {
 // checkTraffic is the plan.Gate for expectations and openings.
 func (op *operation) checkTraffic(part *api.VPCPlan, before, after model.View, changed []model.ID) diag.Diagnostics {
 	change := analysis.Change{VPC: part.VPC, Before: before, After: after, Changed: changed, CanView: op.allCanView}
+	if !slices.ContainsFunc(changed, func(id model.ID) bool { return id.Scope() == part.VPC || id.Scope() == "" }) {
+		return analysis.CheckExpectations(change) // only a peer changes, and its own plan shows the openings
+	}
 	if op.request.DryRun || op.Openings != nil {
 		part.Reach, part.ReachSkipped = analysis.DiffReach(change)
 	}

@@ -3,6 +3,7 @@ package engine
 import (
 	"context"
 	"reflect"
+	"slices"
 	"time"
 
 	"github.com/cenkalti/backoff/v4"
@@ -25,7 +26,7 @@ type EventHandler interface {
 }
 
 // Watch monitors all resources and maintains the Cache until the context ends.
-// It reconnects as needed. Only resources with a switch port have a status, which
+// It reconnects as needed. Only resources with a switch port or a peer have a status, which
 // lacks the southbound fields. A corrupt record counts as deleted.
 func (e *Engine) Watch(ctx context.Context, handler EventHandler) error {
 	delays := backoff.NewExponentialBackOff(backoff.WithInitialInterval(150*time.Millisecond), backoff.WithMultiplier(2),
@@ -33,7 +34,7 @@ func (e *Engine) Watch(ctx context.Context, handler EventHandler) error {
 	notify := func(before, after *store.Snapshot, changed []model.ID) {
 		var all []api.Object
 		var events []api.Event
-		for _, id := range changed {
+		for _, id := range addLinkEnds(before, after, changed) {
 			if cause := after.Corrupt[id]; cause != nil {
 				e.Log.Warn("a record is corrupt", "resource", diag.Truncate(id.String()), "error", cause)
 			}
@@ -55,6 +56,22 @@ func (e *Engine) Watch(ctx context.Context, handler EventHandler) error {
 		backoff.WithContext(delays, ctx), func(err error, _ time.Duration) { handler.Lost(err) })
 }
 
+// addLinkEnds adds the resources whose status may follow the changed ones, also in other VPCs.
+func addLinkEnds(before, after *store.Snapshot, changed []model.ID) []model.ID {
+	if before == nil {
+		return changed
+	}
+	all, seen := slices.Clone(changed), map[string]bool{}
+	for _, id := range changed {
+		if vpc := id.Scope(); id.Kind.DefinesLinks() && !seen[vpc] {
+			seen[vpc] = true
+			all = append(all, idsOf(slices.Concat(model.ListLinkEnds(before.Graph, vpc), model.ListLinkEnds(after.Graph, vpc)))...)
+		}
+	}
+	slices.SortFunc(all, model.CompareIDs)
+	return slices.Compact(all)
+}
+
 // watchedObject returns nil if the snapshot is nil or lacks the resource.
 func (e *Engine) watchedObject(ctx context.Context, snap *store.Snapshot, id model.ID) *api.Object {
 	if snap == nil {
@@ -64,7 +81,7 @@ func (e *Engine) watchedObject(ctx context.Context, snap *store.Snapshot, id mod
 	if r == nil {
 		return nil
 	}
-	if e.portUUID(r) == "" {
+	if e.portUUID(r) == "" && model.PeerOf(r) == "" {
 		return &api.Object{Resource: r}
 	}
 	states, _ := e.readStates(ctx, snap, []*model.Resource{r}, nil) // a watched snapshot needs no I/O

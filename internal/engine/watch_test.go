@@ -79,7 +79,7 @@ func (w *watcher) catchUp() (events []string) {
 	w.f.t.Helper()
 	want := map[model.ID]*api.Object{}
 	for _, o := range w.f.uncached().list(api.Filter{}) {
-		if o.Resource.Kind != model.KindAttachment {
+		if o.Resource.Kind != model.KindAttachment && o.Resource.Kind != model.KindPeering {
 			o.Status = nil
 		}
 		if !model.IsBuiltinACL(o.Resource.Metadata.Name) {

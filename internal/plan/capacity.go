@@ -77,6 +77,9 @@ func (p *planner) checkDatapaths(ctx context.Context) error {
 	if added <= 0 || cause == (model.ID{}) {
 		return nil
 	}
+	if sp := p.scopes[cause.Scope()]; sp != nil && !sp.isRequested() {
+		cause = sp.cause.ID()
+	}
 	used, limit, err := Capacity(ctx, p.db)
 	if err == nil {
 		p.checkLimit(cause, "logical switches and routers in the database, of all owners", used, added, limit)

@@ -108,7 +108,7 @@ func (k *rowChecker) checkChildren(ctx context.Context) error {
 		}
 	}
 	changes := k.diff.Rows
-	if k.replacesDatapaths() { // the first transaction may delete rows that the second inserts again
+	if k.group.split { // the first transaction may delete rows that the second inserts again
 		first, _, err := k.splitAtDeletions()
 		if err != nil {
 			return err

@@ -14,11 +14,30 @@ import (
 )
 
 // compareRows sets the fragments and the action of every affected resource.
-func (p *scopePlanner) compareRows(ctx context.Context) error {
-	slices.SortFunc(p.affected, func(a, b *change) int { return model.CompareIDs(a.id, b.id) })
-	if err := p.classifyAll(ctx); err != nil {
-		return err
+func (g *commitGroup) compareRows(ctx context.Context) error {
+	for _, sp := range g.scopes {
+		if !g.snap.Full() && (sp.changesStructure() || len(sp.changedPeers) > 0) && sp.mayHaveStaleLinks() {
+			return ErrNeedFull
+		}
+		slices.SortFunc(sp.affected, func(a, b *change) int { return model.CompareIDs(a.id, b.id) })
+		if err := sp.classifyAll(ctx); err != nil {
+			return err
+		}
 	}
+	if !g.split && g.replacesDatapaths() {
+		g.split = true // this needs the unchanged rows too
+		return g.compareRows(ctx)
+	}
+	for _, sp := range g.scopes {
+		if err := sp.describeChanges(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// describeChanges adds the actions to the result, and authorizes those that only the rows have revealed.
+func (p *scopePlanner) describeChanges() error {
 	for _, c := range p.affected {
 		if m := p.mutations[c.id]; m != nil && m.MustExist && c.action == "" {
 			return &api.NotFoundError{ID: c.id}
@@ -28,7 +47,7 @@ func (p *scopePlanner) compareRows(ctx context.Context) error {
 		}
 		if c.before == nil && (c.action != api.ActionCreate || p.snap.Corrupt[c.id] != nil) {
 			p.authorizeChange(c, model.Placeholder(c.id))
-		} else if !c.modified {
+		} else if !c.modified && p.isRequested() {
 			p.authorizeChange(c, c.before)
 		}
 		described := c.toResourceChange()
@@ -47,7 +66,7 @@ func (p *scopePlanner) classifyAll(ctx context.Context) error {
 		if err := p.translateAffected(); err != nil {
 			return err
 		}
-		if !p.replacesDatapaths() {
+		if !p.group.split {
 			p.dropUnchangedRows()
 		}
 		if err := p.readRows(ctx); err != nil {

@@ -14,9 +14,12 @@ import (
 )
 
 // runGate checks each VPC once against all changes that affect it: in its own scope if the plan
-// modifies the VPC, and otherwise with the Shared resources that it depends on.
+// modifies the VPC or its links, and otherwise with the Shared resources that it depends on.
 func (p *scopePlanner) runGate() {
 	changed := p.listModified()
+	for _, peer := range p.changedPeers {
+		changed = append(changed, peer.listModified()...)
+	}
 	if p.Gate == nil || len(changed) == 0 {
 		return
 	}
@@ -28,14 +31,19 @@ func (p *scopePlanner) runGate() {
 		return
 	}
 	for _, vpc := range slices.Sorted(maps.Keys(p.findDependentScopes())) {
-		if own := p.scopes[vpc]; own != nil && len(own.listModified()) > 0 {
+		if own := p.scopes[vpc]; own != nil && len(own.listModified())+len(own.changedPeers) > 0 {
 			continue
 		}
 		part := api.VPCPlan{VPC: vpc}
 		p.callGate(&part, changed)
-		if part.ReachSkipped != "" || part.Reach != nil && !part.Reach.Empty() {
-			p.result.Affected = append(p.result.Affected, part.Impacts()...)
-		}
+		addImpact(&p.result, part)
+	}
+}
+
+// addImpact adds another VPC's effect on traffic to a plan, if there is any.
+func addImpact(to *api.VPCPlan, other api.VPCPlan) {
+	if other.ReachSkipped != "" || other.Reach != nil && !other.Reach.Empty() {
+		to.Affected = append(to.Affected, other.Impacts()...)
 	}
 }
 
@@ -59,7 +67,7 @@ func (p *scopePlanner) findDependentScopes() map[string]bool {
 // callGate reports the gate's findings for one VPC, and returns the names of overridden expectations.
 func (p *scopePlanner) callGate(part *api.VPCPlan, changed []model.ID) (overridden []string) {
 	for _, d := range p.Gate(part, p.before, p.after, changed) {
-		if d.Code == diag.CodeExpectation && (p.DryRun || p.OverrideExpectations) {
+		if d.Code == diag.CodeExpectation && (p.DryRun || p.OverrideExpectations && p.mayOverride()) {
 			id, _ := model.ParseID(d.Resource)
 			d.Severity, overridden = diag.LevelWarning, append(overridden, id.Name)
 		}
@@ -75,9 +83,13 @@ func PendingError(u *api.Unconfirmed) error {
 
 // checkPending ensures that a change which awaits confirmation can still be rolled back.
 func (p *scopePlanner) checkPending(ctx context.Context) error {
+	if !p.isRequested() {
+		return nil
+	}
 	pending := history.Pending(p.reads, p.scope)
 	if p.ConfirmWithin > 0 {
 		p.checkProvisional()
+		p.warnAboutWithdrawals()
 	}
 	if pending == nil || pending.ID == p.OperationID || p.EndPending {
 		return nil

@@ -10,10 +10,47 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
+// commitGroup is a set of scopes that share their transactions.
+type commitGroup struct {
+	*planner
+	scopes []*scopePlanner // sorted by name
+	split  bool            // see replacesDatapaths
+}
+
+// joinGroups makes two scopes commit together.
+func (p *scopePlanner) joinGroups(other *scopePlanner) {
+	if p.group == other.group {
+		return
+	}
+	for _, sp := range other.group.scopes {
+		sp.group, p.group.scopes = p.group, append(p.group.scopes, sp)
+	}
+	slices.SortFunc(p.group.scopes, compareScopes)
+}
+
+func compareScopes(a, b *scopePlanner) int { return cmp.Compare(a.scope, b.scope) }
+
+func (g *commitGroup) listAffected() (affected []*change) {
+	for _, sp := range g.scopes {
+		affected = append(affected, sp.affected...)
+	}
+	return affected
+}
+
+// sortedGroups returns the groups in the order of their first scopes.
+func (p *planner) sortedGroups() (groups []*commitGroup) {
+	for _, sp := range p.sortedScopes() {
+		if sp == sp.group.scopes[0] {
+			groups = append(groups, sp.group)
+		}
+	}
+	return groups
+}
+
 // sortedScopes returns the scopes in commit order. Shared resources come before the VPCs
 // that use them, unless they are deleted or chooseCommitOrder has reversed the order.
 func (p *planner) sortedScopes() []*scopePlanner {
-	sorted := slices.SortedFunc(maps.Values(p.scopes), func(a, b *scopePlanner) int { return cmp.Compare(a.scope, b.scope) })
+	sorted := slices.SortedFunc(maps.Values(p.scopes), compareScopes)
 	if shared := p.scopes[""]; shared != nil && slices.ContainsFunc(shared.affected, func(c *change) bool { return c.after == nil }) {
 		return append(sorted[1:], shared)
 	}
@@ -26,10 +63,10 @@ func (p *planner) sortedScopes() []*scopePlanner {
 // chooseCommitOrder ensures that the states between the commits of the scopes are valid, because an
 // operation can end at any of them. For example, a VPC must release an address before another takes it.
 func (p *planner) chooseCommitOrder() error {
-	mayRelease := func(sp *scopePlanner) bool {
-		return slices.ContainsFunc(sp.affected, func(c *change) bool { return c.modified && c.before != nil })
+	mayRelease := func(g *commitGroup) bool {
+		return slices.ContainsFunc(g.listAffected(), func(c *change) bool { return c.modified && c.before != nil })
 	}
-	if len(p.inputs) == 0 || !slices.ContainsFunc(p.sortedScopes()[1:], mayRelease) {
+	if len(p.inputs) == 0 || !slices.ContainsFunc(p.sortedGroups()[1:], mayRelease) {
 		return nil
 	}
 	found := p.validateIntermediateStates()
@@ -46,18 +83,14 @@ func (p *planner) chooseCommitOrder() error {
 
 // validateIntermediateStates returns the errors of the first invalid state in the current commit order.
 func (p *planner) validateIntermediateStates() diag.Diagnostics {
-	state, scopes := p.snap.Graph.Clone(), p.sortedScopes()
-	for _, sp := range scopes[:len(scopes)-1] {
-		var inputs []*model.Resource
-		for _, c := range sp.affected {
-			if c.after == nil {
-				state.Delete(c.id)
-			} else if c.modified {
-				state.Put(c.after)
-				inputs = append(inputs, c.after)
-			}
+	state, groups := p.snap.Graph.Clone(), p.sortedGroups()
+	for _, g := range groups[:len(groups)-1] {
+		var inputs, structure []*model.Resource
+		for _, sp := range g.scopes {
+			inputs = append(inputs, sp.applyTo(state)...)
+			structure = append(structure, model.Structure(state, sp.scope)...)
 		}
-		view, resources := sp.reads.View(state), slices.Concat(inputs, model.Structure(state, sp.scope))
+		view, resources := g.scopes[0].reads.View(state), slices.Concat(inputs, structure)
 		for _, r := range inputs {
 			if before := p.snap.Graph.Get(r.ID()); before != nil {
 				resources = append(resources, model.Dependents(view, before, r)...)
@@ -70,4 +103,17 @@ func (p *planner) validateIntermediateStates() diag.Diagnostics {
 		}
 	}
 	return nil
+}
+
+// applyTo makes the scope's changes in a state, and returns the resources that it has written.
+func (p *scopePlanner) applyTo(state *model.Graph) (written []*model.Resource) {
+	for _, c := range p.affected {
+		if c.after == nil {
+			state.Delete(c.id)
+		} else if c.modified {
+			state.Put(c.after)
+			written = append(written, c.after)
+		}
+	}
+	return written
 }

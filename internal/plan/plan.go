@@ -6,8 +6,9 @@
 // their rows (read.go); checks limits and ownership (check.go); and encodes
 // the difference (transaction.go).
 //
-// A scope is a VPC, or "" for the resources outside any VPC; each scope commits
-// separately (order.go). A fragment is the set of rows that a resource owns, plus its edges:
+// A scope is a VPC, or "" for the resources outside any VPC. Each scope commits separately (order.go),
+// except that peers whose changes depend on each other form one commit group (peer.go).
+// A fragment is the set of rows that a resource owns, plus its edges:
 // the elements that it adds to set columns, such as a port in Logical_Switch.ports.
 // A full snapshot has all labeled OVN rows of its scopes, not only their records.
 package plan
@@ -54,8 +55,8 @@ type Authorizer interface {
 	CanView(vpc string) bool
 }
 
-// Gate inspects the changed resources of one VPC, and may add to its plan. Reads
-// through the views become preconditions.
+// Gate inspects the changes that affect one VPC, including those of its peers, and may add to its
+// plan. Reads through the views become preconditions.
 type Gate func(part *api.VPCPlan, before, after model.View, changed []model.ID) diag.Diagnostics
 
 // Request describes one planning attempt.
@@ -156,7 +157,12 @@ type scopePlanner struct {
 	result        api.VPCPlan
 	overridden    []string
 
-	// rows holds the rows that were read. labeled and claimRows are set only for a full snapshot.
+	group        *commitGroup
+	changedPeers []*scopePlanner // whose changes alter their link to this scope
+	cause        *model.Resource // the peer's resource that added the scope; see isRequested
+	repairsAll   bool            // all of the scope's rows are compared, using a full snapshot
+
+	// rows holds the rows that were read. labeled and claimRows are set only with repairsAll.
 	rows      *nbdb.State
 	labeled   []nbdb.Row
 	claimRows map[model.ID][]string
@@ -196,8 +202,9 @@ func Build(ctx context.Context, db nbdb.Database, snap *store.Snapshot, r Reques
 		err = p.planScopes(ctx)
 	}
 	if err != nil {
-		return nil, p.confirmRejection(ctx, err)
+		return nil, p.redactError(p.confirmRejection(ctx, err))
 	}
+	p.redactPlan()
 	return p.plan, nil
 }
 
@@ -227,6 +234,7 @@ func (p *planner) scopeFor(scope string) *scopePlanner {
 		p.scopes[scope] = &scopePlanner{planner: p, scope: scope, reads: reads, before: reads.View(p.snap.Graph),
 			after:  reads.View(p.plan.Desired),
 			result: api.VPCPlan{VPC: scope}, claimRows: map[model.ID][]string{}, kept: map[model.ID]error{}}
+		p.scopes[scope].group = &commitGroup{planner: p, scopes: []*scopePlanner{p.scopes[scope]}}
 	}
 	return p.scopes[scope]
 }
@@ -236,16 +244,17 @@ func (p *planner) planScopes(ctx context.Context) error {
 		return err
 	}
 	writer := p.snap.NewWriter(p.Now)
-	for i, sp := range p.sortedScopes() {
-		if i > 0 {
+	groups := p.sortedGroups()
+	for _, sp := range p.scopes {
+		if sp.group != groups[0] {
 			writer.ExpectGuards(sp.reads)
 		}
 	}
-	for _, sp := range p.sortedScopes() {
-		if err := sp.compareRows(ctx); err != nil {
+	for _, g := range groups {
+		if err := g.compareRows(ctx); err != nil {
 			return err
 		}
-		if err := sp.buildTransactions(ctx, writer); err != nil {
+		if err := g.buildTransactions(ctx, writer); err != nil {
 			return err
 		}
 	}

@@ -98,7 +98,7 @@ func (p *scopePlanner) rowQueries() []nbdb.Query {
 			queries = append(queries, nbdb.Query{Table: table, UUID: uuid, Columns: columns})
 		}
 	}
-	split := p.replacesDatapaths()
+	split := p.group.split
 	for _, c := range p.affected {
 		for _, row := range c.want.Rows {
 			if split { // the first transaction may delete the row
@@ -245,7 +245,7 @@ func (p *scopePlanner) assignEdges(edges map[nbdb.Edge]bool, owners map[string]*
 			wanted[row.ID()] = true
 		}
 	}
-	if !p.snap.Full() {
+	if !p.repairsAll {
 		return
 	}
 	anchored := map[string]bool{} // rows that a kept row protects from garbage collection

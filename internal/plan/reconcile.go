@@ -46,11 +46,11 @@ func Reconcile(ctx context.Context, db nbdb.Database, snap *store.Snapshot, r Re
 	}
 	writer := snap.NewWriter(r.Now)
 	for _, sp := range p.sortedScopes() {
-		if err := sp.compareRows(ctx); err != nil {
+		if err := sp.group.compareRows(ctx); err != nil { // without mutations, a group has one scope
 			return nil, err
 		}
 		comparison := sp.buildComparison()
-		err := sp.buildTransactions(ctx, writer)
+		err := sp.group.buildTransactions(ctx, writer)
 		if err != nil && !errors.As(err, new(*api.CorruptError)) {
 			return nil, err
 		}

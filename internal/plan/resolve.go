@@ -199,6 +199,9 @@ func (p *planner) addAffected() {
 	mutated := map[*scopePlanner][]*change{}
 	for _, sp := range p.scopes {
 		mutated[sp] = slices.Clone(sp.affected)
+		for _, c := range sp.affected {
+			c.modified = !model.Equal(c.before, c.after) || p.snap.Corrupt[c.id] != nil
+		}
 		if slices.ContainsFunc(sp.affected, (*change).isVersioned) {
 			for _, r := range model.Structure(sp.after, sp.scope) {
 				sp.includeResource(r.ID())
@@ -206,20 +209,13 @@ func (p *planner) addAffected() {
 		}
 	}
 	for _, sp := range p.sortedScopes() {
-		if slices.ContainsFunc(mutated[sp], (*change).isVersioned) {
-			for _, vpc := range model.AffectedVPCs(sp.before, sp.after, sp.scope) {
-				for _, r := range model.Structure(sp.after, vpc) {
-					sp.includeDependent(r)
-				}
-			}
-		}
+		sp.linkPeers()
 	}
 	if p.snap.Full() {
 		p.addFullSnapshot()
 	}
 	for _, sp := range p.sortedScopes() {
 		for _, c := range mutated[sp] {
-			c.modified = !model.Equal(c.before, c.after) || p.snap.Corrupt[c.id] != nil
 			if c.modified {
 				for _, r := range model.Dependents(sp.after, c.before, c.after) {
 					sp.includeDependent(r)
@@ -235,6 +231,9 @@ func (p *planner) addAffected() {
 func (p *scopePlanner) includeDependent(r *model.Resource) {
 	owner := cmp.Or(p.scopes[r.Scope()], p)
 	owner.includeResource(r.ID())
+	if !owner.isRequested() { // a retry would not know that these rows are outdated
+		p.joinGroups(owner)
+	}
 	if r.Scope() != p.scope && r.Kind.Lifecycle() == model.Versioned && !r.Kind.Global() {
 		// Resources of one kind can depend on each other without a reference, by sharing a routing table.
 		for _, sibling := range model.List(owner.after, r.Scope(), r.Kind) {
@@ -249,19 +248,26 @@ func (c *change) entersHistory() bool { return c.modified && c.isVersioned() && 
 func (c *change) isVersioned() bool { return c.id.Kind.Lifecycle() == model.Versioned }
 
 // addFullSnapshot adds all resources, rows and claims in the scopes of a full snapshot.
+// A peer's drift is normally left to its owner.
 func (p *planner) addFullSnapshot() {
+	scopes := map[string]*scopePlanner{}
+	for scope, sp := range p.scopes {
+		if sp.isRequested() || sp.mayHaveStaleLinks() {
+			scopes[scope], sp.repairsAll = sp, true
+		}
+	}
 	p.labeledRows = nbdb.NewState(p.snap.Rows...)
 	for _, row := range p.snap.Rows {
-		if sp := p.scopes[ScopeOf(row)]; sp != nil {
+		if sp := scopes[ScopeOf(row)]; sp != nil {
 			sp.labeled = append(sp.labeled, row)
 		}
 	}
 	for holder, keys := range p.snap.ClaimRows() {
-		if sp := p.scopes[holder.Scope()]; sp != nil {
+		if sp := scopes[holder.Scope()]; sp != nil {
 			sp.claimRows[holder] = keys
 		}
 	}
-	for _, sp := range p.scopes {
+	for _, sp := range scopes {
 		for _, r := range p.plan.Desired.InScope(sp.scope) {
 			sp.includeResource(r.ID())
 		}
@@ -310,7 +316,7 @@ func (p *planner) validateDesired() error {
 	for _, sp := range p.sortedScopes() {
 		resources := sp.dependents
 		for _, c := range sp.affected {
-			if c.after != nil && (c.after != c.before || c.isVersioned()) {
+			if c.after != nil && (c.after != c.before || c.isVersioned() && sp.isRequested()) {
 				resources = append(resources, c.after)
 			}
 			if c.modified {

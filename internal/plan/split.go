@@ -18,30 +18,43 @@ const (
 )
 
 // splitTransactions groups the changes into transactions. There is normally one.
-func (p *scopePlanner) splitTransactions() ([][]*change, error) {
-	if !p.replacesDatapaths() {
-		return p.splitBySize(p.affected), nil
+func (g *commitGroup) splitTransactions() ([][]*change, error) {
+	if !g.split {
+		return g.splitBySize(g.listAffected()), nil
 	}
-	first, second, err := p.splitAtDeletions()
-	return append(p.splitBySize(first), p.splitBySize(second)...), err
+	var deletions, rest []*change
+	for _, sp := range g.scopes {
+		first, second, err := sp.splitAtDeletions()
+		if err != nil {
+			return nil, err
+		}
+		deletions, rest = append(deletions, first...), append(rest, second...)
+	}
+	return append(g.splitBySize(deletions), g.splitBySize(rest)...), nil
 }
 
-func (c *change) deletesDatapath() bool { return c.after == nil && hasDatapath(c.old) }
+func (c *change) deletesDatapath() bool {
+	return c.before != nil && hasDatapath(c.have) && !hasDatapath(c.want)
+}
 
-// replacesDatapaths reports whether the scope deletes switches or routers and
+func (c *change) createsDatapath() bool {
+	return hasDatapath(c.want) && !hasDatapath(c.old) && !hasDatapath(c.have)
+}
+
+// replacesDatapaths reports whether the group deletes switches or routers and
 // creates others. ovn-northd 26.03 aborts if it sees both at once.
-func (p *scopePlanner) replacesDatapaths() bool {
-	return slices.ContainsFunc(p.affected, (*change).deletesDatapath) &&
-		slices.ContainsFunc(p.affected, func(c *change) bool { return c.before == nil && hasDatapath(c.want) })
+func (g *commitGroup) replacesDatapaths() bool {
+	affected := g.listAffected()
+	return slices.ContainsFunc(affected, (*change).deletesDatapath) && slices.ContainsFunc(affected, (*change).createsDatapath)
 }
 
-// splitAtDeletions divides every change at an intermediate state: the stored one
-// after a cascading deletion of the datapaths. That state has no dangling references,
-// and its policies still match the same packets.
-func (p *scopePlanner) splitAtDeletions() (first, second []*change, err error) {
-	state := p.snap.Graph.Clone()
-	for _, c := range p.affected {
-		if c.deletesDatapath() {
+// buildIntermediateState returns the stored state after a cascading deletion of the datapaths.
+// That state has no dangling references, and its policies still match the same packets.
+func (g *commitGroup) buildIntermediateState() *model.Graph {
+	state := g.snap.Graph.Clone()
+	for _, c := range g.listAffected() {
+		// The datapath of a link may belong to the other side.
+		if c.after == nil && (hasDatapath(c.old) || model.PeerOf(c.before) != "") {
 			for _, user := range model.Users(state, c.id) {
 				state.Put(user.Inline(c.before))
 			}
@@ -53,6 +66,12 @@ func (p *scopePlanner) splitAtDeletions() (first, second []*change, err error) {
 			})
 		}
 	}
+	return state
+}
+
+// splitAtDeletions divides every change at the group's intermediate state.
+func (p *scopePlanner) splitAtDeletions() (first, second []*change, err error) {
+	state := p.group.buildIntermediateState()
 	translator := translate.New(p.snap.Owner(), state)
 	for _, c := range p.affected {
 		r, rows := state.Get(c.id), nbdb.Fragment{}
@@ -76,7 +95,7 @@ func (p *scopePlanner) splitAtDeletions() (first, second []*change, err error) {
 
 // splitBySize moves Runtime resources out of an oversized transaction:
 // deletions before it, creations after it. Resources with referrers stay.
-func (p *scopePlanner) splitBySize(changes []*change) [][]*change {
+func (p *planner) splitBySize(changes []*change) [][]*change {
 	changes = slices.DeleteFunc(slices.Clone(changes), func(c *change) bool { return c.action == "" })
 	rows := 0
 	var deleted, main, created []*change

@@ -15,43 +15,82 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
-// buildTransactions checks the compared scope and adds its transactions to the plan.
-func (p *scopePlanner) buildTransactions(ctx context.Context, writer *store.Writer) error {
-	if err := p.checkPending(ctx); err != nil {
-		return err
+// buildTransactions checks the compared scopes and adds their transactions to the plan.
+func (g *commitGroup) buildTransactions(ctx context.Context, writer *store.Writer) error {
+	var rows txn.Transaction
+	for _, sp := range g.scopes {
+		rows = diffAll(sp.affected)
+		if err := sp.runChecks(ctx, rows); err != nil {
+			return err
+		}
 	}
-	if len(p.result.Changes) == 0 && !p.EndPending {
-		return nil
-	}
-	rows := diffAll(p.affected)
-	if err := p.checkRows(ctx, rows); err != nil {
-		return err
-	}
-	p.runGate()
-	if p.plan.Diagnostics.HasErrors() {
+	result := g.mergeResults()
+	if len(result.Changes) == 0 && !g.EndPending || g.plan.Diagnostics.HasErrors() {
 		return nil // the caller collects the errors of all scopes
 	}
-	groups, err := p.splitTransactions()
+	steps, err := g.splitTransactions()
 	if err != nil {
 		return err
 	}
-	for i, group := range groups {
+	for i, changes := range steps {
 		t, batch := rows, writer.NewBatch()
-		if len(groups) > 1 {
-			t = diffAll(group)
+		if len(steps) > 1 || len(g.scopes) > 1 {
+			t = diffAll(changes)
 		}
-		p.writeRecords(batch, group)
-		if err := p.writeHistory(batch, group, i == len(groups)-1); err != nil {
-			return err
+		g.writeRecords(batch, changes)
+		for _, sp := range g.scopes {
+			if err := sp.writeHistory(batch, changes, i == len(steps)-1); err != nil {
+				return err
+			}
 		}
-		rowGuards := p.guardRows(t)
+		rowGuards := g.guardRows(t)
 		if err := batch.Finish(&t); err != nil {
 			return err
 		}
 		t.Guards = append(t.Guards, rowGuards...)
-		p.result.Transactions = append(p.result.Transactions, t)
+		result.Transactions = append(result.Transactions, t)
 	}
-	p.plan.VPCs = append(p.plan.VPCs, p.result)
+	g.plan.VPCs = append(g.plan.VPCs, result)
+	return nil
+}
+
+// runChecks checks the compared scope, whose row changes are given.
+func (p *scopePlanner) runChecks(ctx context.Context, rows txn.Transaction) error {
+	if err := p.checkPending(ctx); err != nil {
+		return err
+	}
+	if err := p.checkNewOffers(ctx); err != nil {
+		return err
+	}
+	if len(p.result.Changes) > 0 {
+		if err := p.checkRows(ctx, rows); err != nil {
+			return err
+		}
+	}
+	p.runGate()
+	return nil
+}
+
+// mergeResults returns the result of the first requested scope, extended by those of the others.
+func (g *commitGroup) mergeResults() api.VPCPlan {
+	result := g.scopes[slices.IndexFunc(g.scopes, (*scopePlanner).isRequested)].result
+	for _, sp := range g.scopes {
+		if sp.scope != result.VPC {
+			result.Changes = append(result.Changes, sp.result.Changes...)
+			addImpact(&result, sp.result)
+		}
+	}
+	return result
+}
+
+// findRow returns a row as it was read, or nil. Only the scope that owns a row reads all of it,
+// but the scopes have only Shared rows in common, and their owner is first.
+func (g *commitGroup) findRow(table, uuid string) nbdb.Row {
+	for _, sp := range g.scopes {
+		if row := sp.rows.Get(table, uuid); row != nil {
+			return row
+		}
+	}
 	return nil
 }
 
@@ -69,15 +108,15 @@ func diffAll(changes []*change) txn.Transaction {
 
 // guardRows returns guards against manual changes to the rows that t modifies,
 // and sets the children that deleted rows may have.
-func (p *scopePlanner) guardRows(t txn.Transaction) (guards []txn.Guard) {
+func (g *commitGroup) guardRows(t txn.Transaction) (guards []txn.Guard) {
 	seen := map[string]bool{}
 	guard := func(table, uuid string) {
-		g := txn.Guard{Table: table, Row: uuid}
-		if row := p.rows.Get(table, uuid); row != nil && row.IDs()[translate.KeyOwner] != "" {
-			g.Name, g.Includes = row.IDs()[translate.KeyKey], map[string]string{translate.KeyOwner: p.snap.Owner()}
+		owned := txn.Guard{Table: table, Row: uuid}
+		if row := g.findRow(table, uuid); row != nil && row.IDs()[translate.KeyOwner] != "" {
+			owned.Name, owned.Includes = row.IDs()[translate.KeyKey], map[string]string{translate.KeyOwner: g.snap.Owner()}
 		}
 		if !seen[uuid] {
-			seen[uuid], guards = true, append(guards, g)
+			seen[uuid], guards = true, append(guards, owned)
 		}
 	}
 	for i, row := range t.Rows {
@@ -85,7 +124,7 @@ func (p *scopePlanner) guardRows(t txn.Transaction) (guards []txn.Guard) {
 			guard(row.Table, row.UUID)
 		}
 		if row.Op == txn.Delete {
-			t.Rows[i].Children = ChildrenOf(row.Table, p.rows.Get(row.Table, row.UUID))
+			t.Rows[i].Children = ChildrenOf(row.Table, g.findRow(row.Table, row.UUID))
 		}
 	}
 	for _, edge := range t.Edges {
@@ -94,9 +133,9 @@ func (p *scopePlanner) guardRows(t txn.Transaction) (guards []txn.Guard) {
 	return guards
 }
 
-func (p *scopePlanner) writeRecords(batch *store.Batch, group []*change) {
+func (g *commitGroup) writeRecords(batch *store.Batch, changes []*change) {
 	members := map[model.ID]bool{}
-	for _, c := range group {
+	for _, c := range changes {
 		members[c.id] = true
 		for _, key := range c.surplusClaims {
 			batch.DeleteClaim(key)
@@ -109,19 +148,22 @@ func (p *scopePlanner) writeRecords(batch *store.Batch, group []*change) {
 		}
 	}
 	// Thousands of Runtime resources may be written in other transactions. Each is guarded in its own.
-	batch.Guard(p.reads, func(id model.ID) bool {
-		c := p.changes[id]
-		return c != nil && c.modified && !members[id] && id.Kind.Lifecycle() == model.Runtime && p.plan.Desired.Count(id, model.IndexAll) == 0
-	})
+	skip := func(id model.ID) bool {
+		c := g.changes[id]
+		return c != nil && c.modified && !members[id] && id.Kind.Lifecycle() == model.Runtime && g.plan.Desired.Count(id, model.IndexAll) == 0
+	}
+	for _, sp := range g.scopes {
+		batch.Guard(sp.reads, skip)
+	}
 }
 
-func (p *scopePlanner) writeHistory(batch *store.Batch, group []*change, last bool) error {
+func (p *scopePlanner) writeHistory(batch *store.Batch, changes []*change, last bool) error {
 	vpc := model.VPCID(p.scope)
-	if slices.ContainsFunc(group, func(c *change) bool { return c.id == vpc && c.after == nil }) {
+	if slices.ContainsFunc(changes, func(c *change) bool { return c.id == vpc && c.after == nil }) {
 		history.Delete(batch, p.scope)
 		return nil
 	}
-	if last && p.EndPending {
+	if last && p.EndPending && p.isRequested() {
 		history.ClearPending(batch, p.scope)
 	}
 	now := p.Now.UTC()
@@ -130,9 +172,9 @@ func (p *scopePlanner) writeHistory(batch *store.Batch, group []*change, last bo
 	}
 	entry := api.HistoryEntry{Manager: p.Manager, Operation: p.Operation, To: p.RollbackTo, Overridden: len(p.overridden) > 0}
 	var previous []*model.Resource
-	for _, c := range group {
+	for _, c := range changes {
 		recovers := c.before == nil && c.after != nil && (c.action != api.ActionCreate || p.snap.Corrupt[c.id] != nil)
-		if !c.entersHistory() || recovers {
+		if c.id.Scope() != p.scope || !c.entersHistory() || recovers {
 			continue
 		}
 		entry.Changes = append(entry.Changes, c.toResourceChange())

@@ -255,6 +255,14 @@ func (b *Batch) buildGuard(key string) txn.Guard {
 	return g
 }
 
+// FindGuardedScope returns the scope of the record that a guard protects, or "" for other guards.
+func FindGuardedScope(g txn.Guard) string {
+	if id, isRecord := recordID(g.Name); isRecord && g.Table == Table {
+		return id.Scope()
+	}
+	return ""
+}
+
 // diffFields changes only the fields that differ, and so preserves concurrently replaced tokens.
 func diffFields(old, e *entry) txn.EntryChange {
 	change := txn.EntryChange{Table: Table, Row: old.uuid, Set: map[string]string{}}

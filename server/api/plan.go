@@ -21,7 +21,8 @@ type Plan struct {
 // Empty reports whether the plan changes nothing.
 func (p *Plan) Empty() bool { return len(p.VPCs) == 0 }
 
-// VPCPlan is the part of a plan for one VPC.
+// VPCPlan is the part of a plan for one VPC, and for the peers that commit together with it.
+// Transactions is empty if they depend on a VPC that the caller may not view.
 type VPCPlan struct {
 	VPC          string            `json:"vpc"` // empty for resources that belong to no VPC
 	Changes      []ResourceChange  `json:"changes"`
@@ -30,7 +31,7 @@ type VPCPlan struct {
 	// nil if they cannot affect traffic.
 	Reach        *Difference `json:"reach,omitempty"`
 	ReachSkipped string      `json:"reachSkipped,omitempty"` // why Reach could not be computed
-	// Affected lists the otherwise unchanged VPCs whose traffic changes with a resource outside any VPC.
+	// Affected lists the other VPCs that this part changes, directly or through a resource outside any VPC.
 	Affected []Impact `json:"affected,omitempty"`
 }
 

@@ -1,0 +1,279 @@
+package engine_test
+
+import (
+	"net/netip"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/ovn-vpc/ovn-vpc/internal/plan"
+	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/server/auth"
+)
+
+// peering returns a Peering that is named like its peer.
+func peering(from, to string, fields ...string) string {
+	return document("Peering "+from+"/"+to, append(fields, "peer: "+to)...)
+}
+
+func link(a, b string) string { return peering(a, b) + peering(b, a) }
+
+func blackhole(name, destination string) string {
+	return document("Route "+name, "blackhole: true, destination: "+destination)
+}
+
+// The peers of shop. The name ops sorts before shop, so ops owns their transit switch. A gateway's
+// rows depend on all peers of its VPC.
+var (
+	opsVPC      = vpc("ops", "10.1.0.0/16") + tier("ops/t", "10.1.1.0/24", "acl: default-allow")
+	zooVPC      = vpc("zoo", "10.2.0.0/16")
+	shopGateway = publicNetwork(10, 13) + gateway("g")
+)
+
+// checkPeering checks that the prefixes of an active peering fit into the peer's routing table.
+func (c *invariants) checkPeering(r *model.Resource, spec *model.PeeringSpec, vpc *model.VPCSpec) {
+	offered := spec.CIDRs
+	if offered == nil {
+		offered = vpc.CIDRs
+	}
+	for _, other := range c.stored {
+		if consent, ok := other.Spec.(*model.PeeringSpec); !ok || other.Scope() != spec.Peer || consent.Peer != r.Scope() {
+			continue
+		}
+		key := "peers of " + spec.Peer
+		used := slices.Concat(c.subnets[key], c.resolve(r, model.KindVPC, spec.Peer).(*model.VPCSpec).CIDRs)
+		for _, prefix := range offered {
+			require.False(c.t, slices.ContainsFunc(used, prefix.Overlaps), "%s offers the used %s", r.ID(), prefix)
+			c.claim(r, "destination "+prefix.String()+" in "+spec.Peer)
+		}
+		c.subnets[key] = append(c.subnets[key], offered...)
+	}
+}
+
+// listLinkPorts returns the sorted names of the router ports that lead to peers.
+func (f *fixture) listLinkPorts() (names []string) {
+	for _, row := range f.rows(nbdb.LogicalRouterPortTable) {
+		if port := row.(*nbdb.LogicalRouterPort); netip.MustParsePrefix(port.Networks[0]).Addr().IsLinkLocalUnicast() {
+			names = append(names, port.Name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+func (f *fixture) asTenant(vpc string) *fixture {
+	o := f.Options
+	o.Authorizer = auth.Principal{Role: auth.Editor, VPCs: []string{vpc}}
+	return f.with(o)
+}
+
+func TestLinkedVPCsCommitTogether(t *testing.T) {
+	f := newFixture(t, shop+shopGateway)
+	for i, step := range []struct {
+		action action
+		ports  int
+	}{
+		{applying(opsVPC + zooVPC + link("shop", "ops") + link("shop", "zoo") + gateway("ops/g")), 4},
+		{applying(vpc("ops", "10.1.0.0/16, 10.3.0.0/16") + vpc("zoo", "10.2.0.0/16, 10.4.0.0/16")), 4},
+		{applying(vpc("ops", "10.1.0.0/16, 10.4.0.0/16") + vpc("zoo", "10.2.0.0/16, 10.3.0.0/16")), 4},
+		{applying(acl("app", "protocol: tcp") + acl("ops/l")), 4},
+		{applying(publicNetwork(10, 14) + zooVPC), 4},
+		{cascading("VPC zoo"), 2},
+		{deleting("Peering shop/ops"), 0},
+		{func(f *fixture) error { return f.tryRollback(api.RollbackOptions{}) }, 2},
+		{func(f *fixture) error { return f.tryPrune(opsVPC + shop) }, 0},
+		{func(f *fixture) error { return f.applyPlan(f.plan(link("shop", "ops"))) }, 2},
+	} {
+		f.intercept()
+		require.NoError(t, step.action(f), i)
+		require.EqualValues(t, 1, f.db.committed.Load(), i)
+		require.Len(t, f.listLinkPorts(), step.ports, i)
+		f.requireConsistent()
+	}
+	f.delete("VPC ops", "VPC shop", "ExternalNetwork public")
+	f.requireEmpty()
+}
+
+func TestTransitSwitchesAreNotReplacedInOneTransaction(t *testing.T) {
+	f := newFixture(t, shop+opsVPC+zooVPC+link("shop", "ops")+peering("zoo", "shop")+publicNetwork(10, 13)+gateway("ops/g"))
+	observer := f.newPeer()
+	f.Progress = func(int, int) { observer.requireConsistent() }
+	for _, next := range []string{webTier, peering("shop", "ops"), peering("shop", "zoo"), document("Peering renamed", "peer: zoo")} {
+		p, err := f.Plan(f.ctx, load(shop+next), true)
+		require.NoError(t, err)
+		steps := p.VPCs[0].Transactions
+		require.Len(t, steps, 2, next)
+		require.Zero(t, plan.CountDatapaths(steps[0], txn.Insert)+plan.CountDatapaths(steps[1], txn.Delete), next)
+		require.NoError(t, f.applyPlan(p))
+		require.True(t, f.plan(shop+next).Empty())
+	}
+}
+
+func TestTransitSwitchOfPeerCountsTowardsLimit(t *testing.T) {
+	f := newFixture(t, shop+opsVPC+peering("ops", "shop"))
+	f.nbctl("set", "NB_Global", ".", "options:max_tunid=5")
+	f.asTenant("shop").requireRejected(peering("shop", "ops"), "Peering shop/ops: 6 logical switches")
+}
+
+func TestRacesKeepPeersFromOverlapping(t *testing.T) {
+	waiting, activate := opsVPC+peering("shop", "ops"), editing(create(peering("ops", "shop")))
+	races := map[string]race{
+		"two peers": {waiting + vpc("zoo", "10.1.0.0/17") + peering("shop", "zoo"), activate, applying(peering("zoo", "shop"))},
+		"route":     {waiting, activate, applying(blackhole("r", "10.1.0.0/16"))},
+	}
+	if testflag.Long() {
+		races["gateway route"] = race{waiting + corpNetwork, activate, applying(privateGateway("c", "routes: [{destination: 10.1.0.0/16}]"))}
+		races["VPC grows"] = race{waiting, activate, applying(vpc("shop", "10.0.0.0/15"))}
+	}
+	runRaces(t, races, rejectedWith("overlaps"))
+}
+
+func TestRacesKeepBothSidesOfLinks(t *testing.T) {
+	waiting, activate := opsVPC+peering("shop", "ops"), editing(create(peering("ops", "shop")))
+	races := map[string]race{
+		"both sides":   {opsVPC, activate, editing(create(peering("shop", "ops")))},
+		"gateway":      {waiting + publicNetwork(10, 13), activate, applying(gateway("g"))},
+		"VPC deletion": {waiting, activate, cascading("VPC shop")},
+	}
+	if testflag.Long() {
+		hub := opsVPC + zooVPC + shopGateway + link("shop", "ops") + link("shop", "zoo")
+		races["new VPC"] = race{"", applying(opsVPC + peering("ops", "shop")), applying(peering("shop", "ops"))}
+		races["withdrawal"] = race{waiting, activate, deleting("Peering shop/ops")}
+		races["two peers leave"] = race{hub, deleting("Peering ops/shop"), cascading("VPC zoo")}
+		races["both VPCs deleted"] = race{hub, cascading("VPC ops"), cascading("VPC shop")}
+	}
+	runRaces(t, races, func(f *fixture, err error) {
+		require.NoError(f.t, err)
+		require.EqualValues(f.t, 2, f.db.sent.Load())
+	})
+}
+
+func TestSavedPlanDependsOnPeer(t *testing.T) {
+	f := newFixture(t, shop+opsVPC)
+	f.storeEachKind()
+	pending := f.plan(peering("shop", "ops"))
+	f.apply(peering("ops", "shop"))
+	requireError[*api.ConflictError](t, f.applyPlan(pending), "stale")
+	requireError[*api.ConflictError](t, f.applyPlan(f.asTenant("shop").plan(peering("shop", "ops"))), "no transactions")
+	active := f.plan(peering("shop", "ops"))
+	f.apply(attachment("ops/a", "t"))
+	require.NoError(t, f.applyPlan(active))
+	f.requireConsistent()
+}
+
+func TestUnreadablePeerDoesNotBlockWithdrawal(t *testing.T) {
+	f := newFixture(t, "")
+	ops := opsVPC + peering("ops", "shop") + blackhole("ops/r", "172.16.0.0/16") + gateway("ops/g")
+	for _, record := range []string{"record/Peering/ops/shop", "record/VPC/ops", "record/Route/ops/r"} {
+		for name, damage := range map[string]func(*fixture){
+			"lost":    func(f *fixture) { f.destroyEntry(record) },
+			"corrupt": func(f *fixture) { f.setEntry(record, "spec", "{") },
+		} {
+			f.run(record+"/"+name, shop+shopGateway+peering("shop", "ops")+ops, func(t *testing.T, f *fixture) {
+				tenant, admin := f.asTenant("shop"), f.with(engine.Options{Repair: true})
+				damage(f)
+				tenant.apply(attachment("a", "app"))
+				admin.apply(ops)
+				f.requireConsistent()
+
+				damage(f)
+				require.NoError(t, tenant.tryDelete("Peering shop/ops"))
+				require.NotContains(t, f.listLinkPorts(), "shop/peer.ops/gw")
+				admin.apply(ops)
+				f.requireConsistent()
+			})
+		}
+	}
+}
+
+func TestDeletingLostPeeringUpdatesPeer(t *testing.T) {
+	f := newFixture(t, shop+shopGateway)
+	for _, resource := range []string{"Peering ops/shop", "VPC ops"} {
+		f.apply(opsVPC + link("shop", "ops"))
+		f.destroyEntry("record/Peering/ops/shop")
+		f.asTenant("ops").delete(resource)
+		require.Empty(t, f.listLinkPorts())
+		f.requireConsistent()
+	}
+}
+
+func TestUnreadablePeerBlocksActivation(t *testing.T) {
+	f := newFixture(t, shop+opsVPC+peering("ops", "shop")+blackhole("ops/secret", "10.0.0.0/16"))
+	f.destroyEntry("record/Route/ops/secret")
+	err := f.with(engine.Options{Repair: true}).asTenant("shop").tryApply(peering("shop", "ops"))
+	require.NotContains(t, requireError[*api.CorruptError](t, err, "peer VPC ops").Error(), "secret")
+}
+
+func TestDriftOfPeerIsLeftToItsOwner(t *testing.T) {
+	f := newFixture(t, shop+opsVPC+link("shop", "ops"))
+	f.nbctl("ls-del", "ops/t", "--", "lrp-del", "shop/peer.ops/gw")
+	report, err := f.Drift(f.ctx, "shop", true, api.WaitNone)
+	require.NoError(t, err)
+	require.Len(t, report.Findings, 1)
+	require.True(t, report.Repaired)
+	f.asTenant("shop").delete("VPC shop")
+	require.Empty(t, f.rows(nbdb.LogicalSwitchTable))
+
+	f.nbctl("lr-del", "ops")
+	require.ErrorContains(t, f.asTenant("shop").tryApply(shop+peering("shop", "ops")), "the peer VPC ops needs a repair")
+}
+
+func TestEachPeerHasItsOwnDeadline(t *testing.T) {
+	f := newFixture(t, shop+opsVPC)
+	require.Len(t, f.provisional().apply(link("shop", "ops")).Unconfirmed, 2)
+	f.passDeadline()
+	requireError[*api.ConflictError](t, errorOf(f.Confirm(f.ctx, "ops")), "rolled back")
+	require.Empty(t, f.listLinkPorts())
+	require.NotNil(t, f.history().Unconfirmed)
+	require.Len(t, f.history().Entries, 2)
+	f.requireConsistent()
+}
+
+func TestPeerCannotPreventRollback(t *testing.T) {
+	f := newFixture(t, shop+opsVPC+peering("shop", "ops")+blackhole("r", "10.1.0.0/16"))
+	f.applyProvisional(blackhole("r", "172.16.0.0/16"))
+	f.requireRejected(peering("ops", "shop"), "would prevent the rollback")
+	require.NoError(t, f.applyPlan(f.plan(peering("ops", "shop", "cidrs: [10.1.1.0/24]"))))
+	require.NoError(t, f.tryRollback(api.RollbackOptions{}))
+	require.Contains(t, f.provisional().apply(peering("shop", "ops", "cidrs: [10.0.1.0/24]")).Diagnostics.String(), "a rollback fails if VPC ops")
+	f.requireConsistent()
+}
+
+func TestWatchReportsStateOfPeering(t *testing.T) {
+	f := newFixture(t, shop+opsVPC+peering("shop", "ops"))
+	w := f.startCache()
+	for _, act := range []action{applying(peering("ops", "shop")), applying(vpc("ops", "10.1.0.0/17")), cascading("VPC ops")} {
+		require.NoError(t, act(f))
+		require.Contains(t, w.catchUp(), "~Peering shop/ops")
+	}
+}
+
+func TestUnchangedEditReportsStateOfPeering(t *testing.T) {
+	f := newFixture(t, shop+opsVPC+link("shop", "ops"))
+	edited, err := f.Edit(f.ctx, engine.Edit{ID: id("Peering ops"), Change: func(r *model.Resource) (*model.Resource, error) { return r, nil }})
+	require.NoError(t, err)
+	require.Equal(t, model.PeeringActive, edited.Object.Status.(*model.PeeringStatus).State)
+}
+
+// The offer of shop would capture addresses that ops expects to reach through its gateway.
+func TestOnlyPeersOwnerOverridesItsExpectations(t *testing.T) {
+	f := newFixture(t, shop+opsVPC+publicNetwork(10, 13)+gateway("ops/g")).with(engine.Options{OverrideExpectations: true})
+	expected := expectation("ops/secret", "t", "10.0.2.9", "tcp/80", "allow")
+	f.apply(peering("ops", "shop") + expected)
+	err := f.asTenant("shop").tryApply(peering("shop", "ops"))
+	requireCode(t, err, diag.CodeExpectation, "Peering shop/ops", "peer VPC ops")
+	require.NotContains(t, err.Error(), "secret")
+	require.Contains(t, f.apply(peering("shop", "ops")).Diagnostics.String(), "ops/secret")
+
+	require.NoError(t, f.provisional().asTenant("shop").tryPrune(shop))
+	f.passDeadline()
+	require.NoError(t, confirm(f), "the automatic rollback must not override the expectation")
+	require.Empty(t, f.listLinkPorts())
+}

@@ -1,0 +1,67 @@
+package plan
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/store"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+)
+
+// isHidden reports whether a VPC is outside the request, and a caller may not view it.
+func (p *planner) isHidden(vpc string) bool {
+	if sp := p.scopes[vpc]; vpc == "" || sp != nil && sp.isRequested() {
+		return false
+	}
+	return slices.ContainsFunc(p.Authorizers, func(a Authorizer) bool { return a != nil && !a.CanView(vpc) })
+}
+
+// report adds the diagnostics of a scope to the plan. For a hidden peer it adds only their type.
+func (p *scopePlanner) report(found ...diag.Diagnostic) {
+	if !p.isHidden(p.scope) {
+		p.planner.report(found...)
+		return
+	}
+	for _, d := range found {
+		problem := "the rows of the peer VPC " + p.scope + " cannot be updated"
+		if d.Code == diag.CodeExpectation {
+			problem = "the change is denied by an expectation of the peer VPC " + p.scope
+		} else if d.Severity == diag.LevelWarning {
+			continue
+		}
+		redacted := p.cause.FieldError("", problem, "ask the owner of that VPC").WithCode(d.Code)
+		redacted.Severity = d.Severity
+		if !slices.Contains(p.plan.Diagnostics, redacted) {
+			p.planner.report(redacted)
+		}
+	}
+}
+
+// redactError removes the details of corruption in a hidden peer.
+func (p *planner) redactError(err error) error {
+	if corrupt, ok := errors.AsType[*api.CorruptError](err); ok && p.isHidden(corrupt.VPC) {
+		return &api.CorruptError{VPC: corrupt.VPC, Err: fmt.Errorf("the peer VPC %s needs a repair: ask its owner", corrupt.VPC)}
+	}
+	return err
+}
+
+// redactPlan removes the resources of hidden VPCs. A dry run omits the transactions that depend on
+// such a VPC, because even a guard shows whether it exists, and a part of a transaction is unsafe to commit.
+func (p *planner) redactPlan() {
+	for i := range p.plan.VPCs {
+		part, readsHidden := &p.plan.VPCs[i], false
+		part.Changes = slices.DeleteFunc(part.Changes, func(c api.ResourceChange) bool { return p.isHidden(c.ID().Scope()) })
+		for _, t := range part.Transactions {
+			for k, guard := range t.Guards {
+				if p.isHidden(store.FindGuardedScope(guard)) {
+					t.Guards[k].Name, readsHidden = "another VPC", true // a conflict reports this name
+				}
+			}
+		}
+		if readsHidden && p.DryRun {
+			part.Transactions = part.Transactions[:0]
+		}
+	}
+}

@@ -204,7 +204,9 @@ func checkCascade(f *fixture) {
 	}
 	f.apply(f.base)
 	f.apply(f.created)
-	require.NoError(f, f.delete(model.VPCID("shop"), true))
+	for _, vpc := range f.base.VPCs() {
+		require.NoError(f, f.delete(model.VPCID(vpc), true))
+	}
 	if f.id.Kind.Global() {
 		require.NoError(f, f.delete(f.id, true))
 	}

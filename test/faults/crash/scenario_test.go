@@ -54,6 +54,12 @@ func modifiedShopSpec() string {
 	return strings.ReplaceAll(text, "ports: [80, 443]", "ports: [80, 8080-8090]")
 }
 
+// peerSpec returns a VPC and both sides of its peering with "shop".
+func peerSpec(name, cidr string) string {
+	return resourceYAML("VPC", "", name, "cidrs: ["+cidr+"]") + resourceYAML("Peering", name, "shop", "peer: shop") +
+		resourceYAML("Peering", "shop", name, "peer: "+name)
+}
+
 // largeSpec returns a VPC with too many rows for one transaction.
 func largeSpec() string {
 	const tiers, perTier = 6, 1700
@@ -84,6 +90,8 @@ func allScenarios() []scenario {
 		// changes at once.
 		{name: "prune, replace a tier", initial: shopSpec(), args: append(apply, "--prune"),
 			spec: modifiedShopSpec(), transactions: 2, northd: true},
+		{name: "prune, replace a peer", initial: shopSpec() + peerSpec("ops", "10.2.0.0/16"), args: append(apply, "--prune"),
+			spec: shopSpec() + peerSpec("lab", "10.2.0.0/16") + peerSpec("zoo", "10.3.0.0/16"), transactions: 2, northd: true},
 		{name: "delete an attachment", initial: shopSpec(), args: []string{"delete", "attachment", "shop/w3"}, transactions: 1, rerunExitCode: 1},
 		{name: "delete all", initial: shopSpec(), args: []string{"delete", "vpc", "shop", "--cascade"}, transactions: 1, rerunExitCode: 1},
 		{name: "acl replace", initial: shopSpec(), args: []string{"acl", "replace", "shop", "db", "default-allow"}, transactions: 1},

@@ -32,30 +32,32 @@ func ListPeers(vpc string, views ...View) []string {
 // AffectedVPCs returns the sorted names of the other VPCs whose link to a VPC is created, deleted or
 // replaced by a change, or leads to other prefixes afterwards.
 func AffectedVPCs(before, after View, vpc string) []string {
-	old, current := findOffers(before, vpc), findOffers(after, vpc)
 	return slices.DeleteFunc(ListPeers(vpc, before, after), func(peer string) bool {
-		return old[peer].peering == current[peer].peering && slices.Equal(old[peer].prefixes, current[peer].prefixes)
+		oldID, old := findOffer(before, vpc, peer)
+		id, current := findOffer(after, vpc, peer)
+		return oldID == id && slices.Equal(old, current)
 	})
 }
 
 // OffersMore reports whether a change lets a peer reach additional addresses of a VPC.
 func OffersMore(before, after View, vpc, peer string) bool {
-	old := iputil.SetOf(findOffers(before, vpc)[peer].prefixes)
-	return slices.ContainsFunc(findOffers(after, vpc)[peer].prefixes, func(p netip.Prefix) bool { return !old.ContainsPrefix(p) })
+	_, old := findOffer(before, vpc, peer)
+	_, current := findOffer(after, vpc, peer)
+	offered := iputil.SetOf(old)
+	return slices.ContainsFunc(current, func(p netip.Prefix) bool { return !offered.ContainsPrefix(p) })
 }
 
-// peerOffer is the local side of an active peering.
-type peerOffer struct {
-	peering  ID
-	prefixes []netip.Prefix
-}
-
-func findOffers(v View, vpc string) map[string]peerOffer {
-	byPeer := map[string]peerOffer{}
-	for _, link := range PeerLinks(v, vpc) {
-		byPeer[link.Remote.VPC] = peerOffer{link.Local.Peering.ID(), link.Local.Prefixes}
+// findOffer returns a VPC's active Peering with a peer and the prefixes that it offers, or zero values.
+func findOffer(v View, vpc, peer string) (ID, []netip.Prefix) {
+	for _, peering := range List(v, vpc, KindPeering) {
+		if PeerOf(peering) != peer {
+			continue
+		}
+		if link, active := LinkOf(v, peering); active {
+			return peering.ID(), link.Local.Prefixes
+		}
 	}
-	return byPeer
+	return ID{}, nil
 }
 
 // ListLinkEnds returns the peerings of a VPC, and the other sides of those that are active.

@@ -7,8 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"go4.org/netipx"
-
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
@@ -122,21 +120,8 @@ func (c Change) affectsExpectations() bool {
 
 // receivesNewPrefixes reports whether a peer offers addresses that it did not offer before.
 func (c Change) receivesNewPrefixes() bool {
-	previous := map[string][]netip.Prefix{}
-	for _, link := range model.PeerLinks(c.Before, c.VPC) {
-		previous[link.Remote.VPC] = link.Remote.Prefixes
-	}
-	return slices.ContainsFunc(model.PeerLinks(c.After, c.VPC), func(link model.PeerLink) bool {
-		var added netipx.IPSetBuilder
-		for _, p := range link.Remote.Prefixes {
-			added.AddPrefix(p)
-		}
-		for _, p := range previous[link.Remote.VPC] {
-			added.RemovePrefix(p)
-		}
-		set, err := added.IPSet()
-		return err != nil || len(set.Ranges()) > 0
-	})
+	offersMore := func(peer string) bool { return model.OffersMore(c.Before, c.After, peer, c.VPC) }
+	return slices.ContainsFunc(model.ListPeers(c.VPC, c.After), offersMore)
 }
 
 // DiffReach returns the traffic that a change opens and closes between tiers and from external networks, or
@@ -155,7 +140,7 @@ func DiffReach(c Change) (diff *api.Difference, skipped string) {
 
 func (c Change) comparePolicies() (*api.Difference, error) {
 	// A changed attachment is needed even without groups, to distinguish leaving them from releasing its addresses.
-	attachments := slices.DeleteFunc(slices.Clone(c.Changed), func(id model.ID) bool { return id.Kind != model.KindAttachment })
+	attachments := slices.DeleteFunc(slices.Clone(c.Changed), func(id model.ID) bool { return id.Kind != model.KindAttachment || c.isInPeer(id) })
 	before, beforeErr := buildPolicy(c.Before, c.VPC, c.CanView)
 	after, afterErr := buildPolicy(c.After, c.VPC, c.CanView, getExisting(c.After, attachments)...)
 	if err := cmp.Or(afterErr, beforeErr); err != nil {

@@ -78,7 +78,7 @@ func selectScopes(ids []model.ID) store.Selection {
 
 // checkTraffic is the plan.Gate for expectations and openings.
 func (op *operation) checkTraffic(part *api.VPCPlan, before, after model.View, changed []model.ID) diag.Diagnostics {
-	change := analysis.Change{VPC: part.VPC, Before: before, After: after, Changed: changed, CanView: op.allCanView}
+	change := analysis.Change{VPC: part.VPC, Before: before, After: after, Changed: changed, CanView: op.request.CanView}
 	if !slices.ContainsFunc(changed, func(id model.ID) bool { return id.Scope() == part.VPC || id.Scope() == "" }) {
 		return analysis.CheckExpectations(change) // only a peer changes, and its own plan shows the openings
 	}
@@ -90,11 +90,6 @@ func (op *operation) checkTraffic(part *api.VPCPlan, before, after model.View, c
 		found = append(found, analysis.CheckOpenings(*part, after, *op.Openings)...)
 	}
 	return found
-}
-
-// allCanView reports whether every caller that shares the operation may view a VPC.
-func (op *operation) allCanView(vpc string) bool {
-	return !slices.ContainsFunc(op.request.Authorizers, func(a plan.Authorizer) bool { return a != nil && !a.CanView(vpc) })
 }
 
 // chassisChecker returns a plan.Request.UnknownChassis that reads the chassis on first use.

@@ -10,12 +10,17 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
+// CanView reports whether every caller that shares the request may view a VPC.
+func (r *Request) CanView(vpc string) bool {
+	return !slices.ContainsFunc(r.Authorizers, func(a Authorizer) bool { return a != nil && !a.CanView(vpc) })
+}
+
 // isHidden reports whether a VPC is outside the request, and a caller may not view it.
 func (p *planner) isHidden(vpc string) bool {
 	if sp := p.scopes[vpc]; vpc == "" || sp != nil && sp.isRequested() {
 		return false
 	}
-	return slices.ContainsFunc(p.Authorizers, func(a Authorizer) bool { return a != nil && !a.CanView(vpc) })
+	return !p.CanView(vpc)
 }
 
 // report adds the diagnostics of a scope to the plan. For a hidden peer it adds only their type.

@@ -78,6 +78,8 @@ func specSamples() map[string][]any {
 		"interfaceID":             anyStrings("if-1", "if-2", "if-3"),
 		"chassis":                 anyStrings("hv1", "hv2"),
 		"migratingTo":             anyStrings("hv3"),
+		"Bandwidth.ingress":       anyStrings("100Mbps"),
+		"Bandwidth.egress":        anyStrings("1Gbps"),
 		"hostname":                anyStrings("host-1"),
 		"PlugSpec.type":           anyStrings("none", "tap", "netns"),
 		"PlugSpec.name":           anyStrings("tap1"),

@@ -26,8 +26,9 @@ func (s *Server) addTraceRoute(routes *router) {
 	routes.add(route{
 		method: http.MethodPost, path: "/v1/trace", id: "trace", tag: "analysis",
 		summary: "Trace a packet and show the rules that match it",
-		description: "An endpoint is an attachment, a tier, an IP address or outside. Use attachment/NAME or tier/NAME if a name " +
-			"is ambiguous. Traffic has the form tcp/443 and defaults to ping. " +
+		description: "An endpoint is an attachment, a tier, a virtual IP, an IP address or outside. " +
+			"A path in a peer that the caller may not view shows only whether the peer allows the packet. " +
+			"Use attachment/NAME, tier/NAME or virtualip/NAME if a name is ambiguous. Traffic has the form tcp/443 and defaults to ping. " +
 			"The VPC may be omitted if there is only one and the caller may view all VPCs.",
 		body:      map[string]*huma.Schema{jsonType: body},
 		responses: responsesWith(schemaOf[api.TraceReport](routes.doc), http.StatusOK),

@@ -5,11 +5,22 @@ import (
 	"strings"
 )
 
-// DescribeACL explains why a built-in ACL row of a gateway, floating IP or service matches a
-// packet, given the row's key. It returns "" for other rows.
+// DescribeACL explains why a built-in ACL row matches a packet, given the row's key. It returns ""
+// for the rows of rules, and for most rows that every tier has.
 func DescribeACL(key string) string {
-	if IsEarlyDrop(key) {
+	switch purpose := purposeOf(key); {
+	case purpose == "early-drop/_members":
+		return "the sender's security groups deny all backends"
+	case IsEarlyDrop(key):
 		return "the tier is stateless, or its egress rules deny all backends"
+	case strings.HasPrefix(purpose, "early-pass/"):
+		return "the sender's security groups may allow a backend"
+	case isMemberDefault(key) && strings.HasSuffix(key, "/routed"):
+		return "a member's routed packet needs an allow rule in both the ACL and a security group"
+	case isMemberDefault(key):
+		return "no rule of the member's security groups matches"
+	case strings.HasPrefix(key, "tier-acl/"):
+		return describeDHCPRow(purpose)
 	}
 	return map[string]string{
 		guardPurpose(toLport, prioGuardSpoofed):     "the source is not behind this gateway (reverse path check)",
@@ -19,6 +30,39 @@ func DescribeACL(key string) string {
 		guardPurpose(fromLport, prioGuardDefault):   "the source has no SNAT or floating IP, and is not in a routed tier",
 		"hairpin": "a backend can always reach itself",
 	}[purposeOf(key)]
+}
+
+func describeDHCPRow(purpose string) string {
+	at := func(direction string, priority int) string { return fmt.Sprintf("%s/%d", direction, priority) }
+	switch purpose {
+	case at(fromLport, prioDHCPGuard), at(fromLport, prioDHCPGuard-1):
+		return "DHCP guard: only OVN may send DHCP replies"
+	case at(fromLport, prioDHCPGuard-2):
+		return "DHCP guard: only OVN may send router advertisements and redirects"
+	case at(toLport, prioDHCPGuard), at(toLport, prioDHCPGuard-1):
+		return "DHCP guard: only OVN receives DHCP requests"
+	case at(fromLport, prioDHCPRequest), at(fromLport, prioDHCPRequest-1):
+		return "security groups do not filter DHCP requests"
+	}
+	return ""
+}
+
+// DescribePolicy is like DescribeACL for the router policies of a peering.
+func DescribePolicy(key string) string {
+	return map[string]string{
+		"offered":     "the source and the destination are in the prefixes that the peering offers",
+		"not-offered": "the source or the destination is outside the prefixes that the peering offers",
+	}[purposeOf(key)]
+}
+
+// IsMemberRow reports whether a key is that of an ACL row that applies rules to the members of security groups.
+func IsMemberRow(key string) bool {
+	return strings.HasPrefix(key, "group-rule/") || strings.HasPrefix(key, "member-rule/") || isMemberDefault(key)
+}
+
+func isMemberDefault(key string) bool {
+	parts := strings.Split(key, "/")
+	return len(parts) > 3 && parts[0] == "vpc" && parts[2] == "members-default"
 }
 
 // IsEarlyDrop reports whether a key is that of an ACL row that drops packets before load balancing.

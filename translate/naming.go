@@ -151,30 +151,40 @@ func PortUUID(owner, vpc string, first netip.Addr) string {
 	return RowUUID(owner, nbdb.LogicalSwitchPortTable, AddressKey(vpc, first))
 }
 
-// RuleKey identifies the rule or default action that an ACL row implements.
+// RuleKey identifies the rule or default action that an ACL row implements. A row belongs to an ACL,
+// to a security group, or to both if it is the intersection of two rules.
 type RuleKey struct {
-	VPC, ACL  string
-	Direction model.Direction
-	Number    int // rule number, or 0 for the default action
+	VPC, ACL      string
+	Direction     model.Direction
+	Number        int // number of the ACL's rule, or 0 for the default action
+	SecurityGroup string
+	GroupRule     int // position of the group's rule from 1, or 0 for the default action
 }
 
-// ParseRuleKey parses the row key of an ACL rule or default action. It returns false for any other
-// key.
+// ParseRuleKey parses the row key of a rule or default action. It returns false for any other key.
 func ParseRuleKey(key string) (row RuleKey, ok bool) {
 	parts := strings.Split(key, "/")
 	if len(parts) < 4 {
 		return RuleKey{}, false
 	}
 	row = RuleKey{VPC: parts[1], ACL: parts[2], Direction: model.Direction(parts[3])}
-	switch {
-	case parts[0] == "acl-default" && len(parts) == 4:
-		return row, true
-	case parts[0] == "acl-rule" && len(parts) > 4:
-		n, err := strconv.Atoi(parts[4])
-		row.Number = n
-		return row, err == nil && n > 0
+	if len(parts) == 4 {
+		return row, parts[0] == "acl-default"
 	}
-	return RuleKey{}, false
+	n, err := strconv.Atoi(parts[4])
+	switch {
+	case parts[0] == "acl-rule" && n > 0, parts[0] == "member-rule":
+		row.Number = n
+	case parts[0] == "group-rule":
+		row.ACL, row.SecurityGroup, row.GroupRule = "", strings.TrimPrefix(parts[2], "sg."), n
+		if len(parts) >= 8 && err == nil { // see buildIntersections
+			row.ACL = parts[6]
+			row.Number, err = strconv.Atoi(parts[7])
+		}
+	default:
+		return RuleKey{}, false
+	}
+	return row, err == nil
 }
 
 // RouterMAC returns the MAC of a tier's router port. It is always in the range

@@ -11,6 +11,9 @@ import (
 // PeeringPortName returns the name of the Logical_Router_Port of a VPC that leads to a peer.
 func PeeringPortName(vpc, peer string) string { return peeringName(vpc, peer) + "/gw" }
 
+// PeeringSwitchPortName returns the name of the Logical_Switch_Port that connects that port to the transit switch.
+func PeeringSwitchPortName(vpc, peer string) string { return peeringName(vpc, peer) + "/rtr" }
+
 // peeringName has a dot to keep it distinct from the names of tiers.
 func peeringName(vpc, peer string) string { return vpc + "/peer." + peer }
 
@@ -68,7 +71,7 @@ func (b *builder) addTransitSwitch(link model.PeerLink) {
 	b.addRow(sw)
 	for _, side := range []model.PeerLink{link, link.Reverse()} {
 		b.addPortToSwitch(sw.UUID, key+"/"+side.Local.VPC, &nbdb.LogicalSwitchPort{
-			Name:      peeringName(side.Local.VPC, side.Remote.VPC) + "/rtr",
+			Name:      PeeringSwitchPortName(side.Local.VPC, side.Remote.VPC),
 			Type:      RouterPortType,
 			Addresses: []string{"router"},
 			Options:   map[string]string{"router-port": PeeringPortName(side.Local.VPC, side.Remote.VPC)},

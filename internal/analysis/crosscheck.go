@@ -60,7 +60,7 @@ func (a *Analyzer) CrossCheck(ctx context.Context, set *model.Set, r *api.Verify
 		var samples []reach.Sample
 		samples, v.OVN.Total = policy.Samples(expectation, set != nil, maxSamples)
 		for _, s := range samples {
-			src, dst := c.ensureHost(t, s.Src, s.SrcNextHop), c.ensureHost(t, s.Dst, s.DstNextHop)
+			src, dst := c.ensureHost(t, s.Src, reach.Source, s.SrcNextHop), c.ensureHost(t, s.Dst, reach.Destination, s.DstNextHop)
 			if src.port == "" || src.port != dst.port {
 				c.probes = append(c.probes, probe{t, v, s, t.buildPacket(src, dst, s.Header), dst.port, dst.nextHop})
 			}
@@ -72,9 +72,10 @@ func (a *Analyzer) CrossCheck(ctx context.Context, set *model.Set, r *api.Verify
 
 // ensureHost returns the host for an address. It adds a placeholder attachment if
 // the address is in a tier and free.
-func (c *CrossCheck) ensureHost(t *tracer, a netip.Addr, nextHop string) host {
-	if nextHop != "" {
-		return t.newRoutedHost(nextHop, a)
+func (c *CrossCheck) ensureHost(t *tracer, a netip.Addr, role reach.Role, nextHop string) host {
+	hosts, _ := t.resolveAddress(a, role) // an address that does not resolve has no attachment
+	if i := slices.IndexFunc(hosts, func(h host) bool { return h.attachment == nextHop }); i >= 0 && nextHop != "" {
+		return hosts[i]
 	}
 	owner := t.findOwner(a)
 	if owner.port != "" || owner.tier == "" {
@@ -137,22 +138,47 @@ type traceCheck struct {
 
 // AskOVN adds a note for each part of the report that ovn-trace cannot confirm.
 func (c *traceCheck) AskOVN(run func(microflow string) (string, error)) error {
-	ovn := c.newOVN(run)
+	ovns := map[*tracer]*trace.OVN{c.tracer: c.newOVN(run)}
+	if c.peer != nil {
+		ovns[c.peer] = c.peer.newOVN(run)
+	}
 	for i, w := range c.walks {
-		got, err := ovn.Compare(w.packet, w.verdict)
-		if err != nil {
-			return err
+		parts := w.halves
+		if parts == nil {
+			parts = []*walk{w}
 		}
-		if got.Skipped != "" {
-			c.noteSkipped(got.Skipped)
-			continue
+		for _, part := range parts {
+			verdict, err := c.compareWalk(ovns[part.tracer], part)
+			if err != nil {
+				return err
+			}
+			c.report.Paths[i].OVN = verdict
+			if verdict == nil || !verdict.Agrees {
+				break
+			}
 		}
-		if got.AssumedSNAT && w.Outcome == api.OutcomeForwarded {
-			c.noteSkipped("the source translation: OVN has not learned the next hop's MAC")
-		}
-		c.report.Paths[i].OVN = &api.OVNVerdict{Outcome: got.Verdict.Outcome, Routed: got.Verdict.Routed, Agrees: got.Agrees}
 	}
 	return nil
+}
+
+// compareWalk returns OVN's verdict on a path inside one VPC, or nil if there is none.
+func (c *traceCheck) compareWalk(ovn *trace.OVN, w *walk) (*api.OVNVerdict, error) {
+	if ovn == nil {
+		c.noteSkipped("the path in VPC " + c.peer.vpc)
+		return nil, nil
+	}
+	got, err := ovn.Compare(w.packet, w.verdict)
+	if err != nil {
+		return nil, err
+	}
+	if got.Skipped != "" {
+		c.noteSkipped(got.Skipped)
+		return nil, nil
+	}
+	if got.AssumedSNAT && w.Outcome == api.OutcomeForwarded {
+		c.noteSkipped("the source translation: OVN has not learned the next hop's MAC")
+	}
+	return &api.OVNVerdict{Outcome: got.Verdict.Outcome, Routed: got.Verdict.Routed, Agrees: got.Agrees}, nil
 }
 
 func (c *traceCheck) noteSkipped(reason string) {
@@ -161,10 +187,16 @@ func (c *traceCheck) noteSkipped(reason string) {
 	}
 }
 
-// Resources returns the VPC's resources and external networks for a scratch database. The VPC has no
+// Resources returns the VPC's resources, external networks and peers for a scratch database. The VPC has no
 // offering, so that placeholders cannot exceed a quota.
 func (t *tracer) Resources() []*model.Resource {
 	resources := append(listNetworks(t.graph, t.vpc), t.graph.InScope(t.vpc)...)
+	for _, link := range t.links {
+		resources = append(resources, link.Remote.Peering, t.graph.Get(model.VPCID(link.Remote.VPC)))
+	}
+	if t.peer != nil {
+		resources = sortUnique(append(resources, t.peer.Resources()...))
+	}
 	for i, r := range resources {
 		if spec, ok := r.Spec.(*model.VPCSpec); ok {
 			unlimited := *spec

@@ -61,7 +61,7 @@ func (a *Analyzer) Explain(ctx context.Context, text string, set *model.Set) ([]
 
 // rowIndex finds rows by the identifiers that OVN prints.
 type rowIndex struct {
-	byName     map[string][]nbdb.Row  // ACLs only
+	byName     map[string][]nbdb.Row  // ACLs, port groups and address sets
 	byID       map[string][]nbdb.Row  // by UUID and by stage hint
 	byFlow     map[string][]*nbdb.ACL // by pipeline and flow priority, such as "in2000"
 	switchACLs map[string][]string    // ACL UUIDs by switch name
@@ -69,9 +69,7 @@ type rowIndex struct {
 
 // add indexes the rows of a state. Rows that were added earlier take precedence.
 func (x *rowIndex) add(state *nbdb.State) {
-	for _, sw := range nbdb.All[*nbdb.LogicalSwitch](state) {
-		x.switchACLs[sw.Name] = append(x.switchACLs[sw.Name], sw.ACLs...)
-	}
+	x.addSwitchACLs(state)
 	pipelines := map[string]string{fromPort: "in", toPort: "out"}
 	for _, table := range translate.Tables() {
 		for _, row := range state.Rows(table) {
@@ -85,12 +83,47 @@ func (x *rowIndex) add(state *nbdb.State) {
 			if acl, ok := row.(*nbdb.ACL); ok {
 				flow := fmt.Sprint(pipelines[acl.Direction], acl.Priority+aclPriorityOffset)
 				x.byFlow[flow] = append(x.byFlow[flow], acl)
-				if acl.Name != nil {
-					x.byName[*acl.Name] = append(x.byName[*acl.Name], row)
-				}
+			}
+			for _, name := range listRowNames(row) {
+				x.byName[name] = append(x.byName[name], row)
 			}
 		}
 	}
+}
+
+// addSwitchACLs records the ACLs of each switch, including those of its ports' groups.
+func (x *rowIndex) addSwitchACLs(state *nbdb.State) {
+	switchOf := map[string]string{}
+	for _, sw := range nbdb.All[*nbdb.LogicalSwitch](state) {
+		x.switchACLs[sw.Name] = append(x.switchACLs[sw.Name], sw.ACLs...)
+		for _, port := range sw.Ports {
+			switchOf[port] = sw.Name
+		}
+	}
+	for _, group := range nbdb.All[*nbdb.PortGroup](state) {
+		seen := map[string]bool{}
+		for _, port := range group.Ports {
+			if name, ok := switchOf[port]; ok && !seen[name] {
+				seen[name], x.switchACLs[name] = true, append(x.switchACLs[name], group.ACLs...)
+			}
+		}
+	}
+}
+
+// listRowNames returns the names by which logs and matches refer to a row.
+func listRowNames(row nbdb.Row) []string {
+	switch row := row.(type) {
+	case *nbdb.ACL:
+		// The rows for members log under the name of an ACL's rule, which identifies only that rule.
+		if row.Name != nil && (!row.Log || !translate.IsMemberRow(row.IDs()[translate.KeyKey])) {
+			return []string{*row.Name}
+		}
+	case *nbdb.PortGroup:
+		return []string{row.Name, row.Name + "_ip4", row.Name + "_ip6"}
+	case *nbdb.AddressSet:
+		return []string{row.Name}
+	}
+	return nil
 }
 
 func (x *rowIndex) findRows(text string) []nbdb.Row {
@@ -110,7 +143,7 @@ func (x *rowIndex) findRows(text string) []nbdb.Row {
 		if m := datapathPattern.FindStringSubmatch(line); m != nil {
 			datapath = m[1]
 		}
-		found = append(found, x.byName[line]...)
+		found = append(found, x.byName[strings.TrimLeft(line, "$@")]...)
 		for _, m := range namePattern.FindAllStringSubmatch(line, -1) {
 			found = append(found, x.byName[m[1]]...)
 		}
@@ -159,10 +192,17 @@ func explainRow(row nbdb.Row, set *model.Set) api.Explanation {
 	return x
 }
 
-// describeRow explains a row of a gateway, floating IP or service, if its key is not enough.
+// describeRow explains a row if its key is not enough.
 func describeRow(row nbdb.Row) string {
 	switch row := row.(type) {
+	case *nbdb.LogicalRouterPolicy:
+		if text := translate.DescribePolicy(row.IDs()[translate.KeyKey]); text != "" {
+			return row.Action + ": " + text
+		}
 	case *nbdb.ACL:
+		if rule, _ := translate.ParseRuleKey(row.IDs()[translate.KeyKey]); rule.ACL != "" && rule.SecurityGroup != "" {
+			return "combined with " + api.Decision{SecurityGroup: rule.SecurityGroup, Direction: rule.Direction, Rule: rule.GroupRule}.Name()
+		}
 		if text := translate.DescribeACL(row.IDs()[translate.KeyKey]); text != "" {
 			return string(ruleAction(row.Action)) + ": " + text
 		}

@@ -16,19 +16,21 @@ import (
 
 const (
 	// Prefixes of TraceHop.Location.
-	routerPrefix  = "router "
-	gatewayPrefix = "gateway "
+	routerPrefix     = "router "
+	gatewayPrefix    = "gateway "
+	attachmentPrefix = "attachment "
+	vpcPrefix        = "VPC "
 
 	verdictRouted     = "routed"
 	verdictTranslated = "translated"
 )
 
-// buildHops returns a packet's hops, up to the first that ends its path.
+// buildHops returns a packet's hops. They may continue past the end of its path: see truncateHops.
 func (t *tracer) buildHops(src, dst host, v trace.Verdict) []api.TraceHop {
 	if t.staysInTier(src, dst) {
-		return []api.TraceHop{{Location: tierLabel(src.tier), Verdict: string(v.Outcome), Text: "same tier: no ACL applies"}}
+		return t.buildSwitchedHops(src, dst, v)
 	}
-	if v.Reason != "" && len(v.Steps) == 0 {
+	if v.Reason != "" && len(v.Steps) == 0 && src.peer == "" {
 		return []api.TraceHop{{Location: tierLabel(src.tier), Verdict: string(v.Outcome), Text: v.Reason}}
 	}
 	var hops []api.TraceHop
@@ -36,7 +38,7 @@ func (t *tracer) buildHops(src, dst host, v trace.Verdict) []api.TraceHop {
 	if entry != nil {
 		hops = append(t.buildGuardHops(entry, toPort, v), buildNATHops(gatewayPrefix+entry.name, v, false)...)
 	} else {
-		hops = append(buildNATHops(tierLabel(src.tier), v, true), t.buildTierHops(src.tier, fromPort, v)...)
+		hops = append(buildNATHops(tierLabel(src.tier), v, true), t.buildFilterHops(src, fromPort, v)...)
 	}
 	switch {
 	case v.Balancer != nil && v.Backends == 0:
@@ -50,14 +52,25 @@ func (t *tracer) buildHops(src, dst host, v trace.Verdict) []api.TraceHop {
 		hops = slices.Concat(hops, buildNATHops(gatewayPrefix+exit.name, v, false), t.buildGuardHops(exit, fromPort, v))
 	}
 	if target.port != "" {
-		hops = append(hops, t.buildTierHops(target.tier, toPort, v)...)
-	}
-	for i, h := range hops {
-		if h.Verdict != string(model.Allow) && h.Verdict != verdictRouted && h.Verdict != verdictTranslated {
-			return hops[:i+1]
-		}
+		hops = append(hops, t.buildFilterHops(target, toPort, v)...)
 	}
 	return hops
+}
+
+func endsPath(h api.TraceHop) bool {
+	return h.Verdict != string(model.Allow) && h.Verdict != verdictRouted && h.Verdict != verdictTranslated
+}
+
+// truncateHops removes the hops after the row that ends a path. One row can apply both an ACL and security groups.
+func truncateHops(hops []api.TraceHop) []api.TraceHop {
+	i := slices.IndexFunc(hops, endsPath)
+	if i < 0 {
+		return hops
+	}
+	if i+1 < len(hops) && hops[i].Row != "" && hops[i+1].Row == hops[i].Row {
+		i++
+	}
+	return hops[:i+1]
 }
 
 // formatOrigin returns the location from which a packet comes to the router.
@@ -65,27 +78,25 @@ func (t *tracer) formatOrigin(src, dst host) string {
 	if entry := t.findEntry(src, dst); entry != nil {
 		return gatewayPrefix + entry.name
 	}
+	if src.peer != "" {
+		return vpcPrefix + src.peer
+	}
 	return tierLabel(src.tier)
 }
 
 // findStep returns the last ACL row that matched on a tier's switch in a direction.
 func (t *tracer) findStep(v trace.Verdict, tier, direction string) (trace.Step, bool) {
 	for _, s := range slices.Backward(v.Steps) {
-		// A packet that is routed back into its tier also passes the router's port in both directions.
-		if s.Datapath == translate.SwitchName(t.vpc, tier) && s.Direction == direction &&
-			s.Port != translate.SwitchRouterPortName(t.vpc, tier) {
+		if s.Datapath != translate.SwitchName(t.vpc, tier) {
+			continue
+		}
+		// At the router's port the directions are reversed, and only a drop matters, such as the DHCP guard's.
+		atRouter := s.Port == translate.SwitchRouterPortName(t.vpc, tier)
+		if !atRouter && s.Direction == direction || atRouter && s.Direction != direction && ruleAction(s.Action) != model.Allow {
 			return s, true
 		}
 	}
 	return trace.Step{}, false
-}
-
-// buildTierHops returns the hop for a tier's ACL, if the packet got there.
-func (t *tracer) buildTierHops(tier, direction string, v trace.Verdict) []api.TraceHop {
-	if step, ok := t.findStep(v, tier, direction); ok {
-		return []api.TraceHop{buildACLHop(tierLabel(tier), step)}
-	}
-	return nil
 }
 
 // buildGuardHops returns the hop for a gateway's filter on the external switch, if the packet got there.
@@ -110,7 +121,7 @@ func buildACLHop(location string, s trace.Step) api.TraceHop {
 	switch {
 	case s.Key == "":
 		hop.Text = "unmanaged ACL row"
-	case strings.HasPrefix(s.Key, "tier-acl/"):
+	case hop.Text == "" && strings.HasPrefix(s.Key, "tier-acl/"):
 		hop.Text = "built-in tier rule"
 	}
 	return hop
@@ -147,7 +158,9 @@ func (t *tracer) buildRouterHop(src, dst host, v trace.Verdict) api.TraceHop {
 	case drop >= 0:
 		s := v.Steps[drop]
 		hop.Verdict, hop.Text, hop.Row, hop.Match = string(model.Deny), "router policy", s.Row, s.Match
-		if dst.gateway != nil && v.Target().IsValid() {
+		if text := translate.DescribePolicy(s.Key); text != "" {
+			hop.Text += ": " + text
+		} else if dst.gateway != nil && v.Target().IsValid() {
 			hop.Text += ": a guest needs SNAT or its own floating IP to call a floating IP"
 		}
 	case v.Outcome == api.OutcomeAnswered:
@@ -163,12 +176,14 @@ func (t *tracer) buildRouterHop(src, dst host, v trace.Verdict) api.TraceHop {
 		hop.Text = "to " + dst.addr.String()
 	case v.Outcome == api.OutcomeNoHost:
 		hop.Text = "no attachment has address " + target.addr.String()
-		if target.attachment != "" && dst.frontend != "" {
+		if target.attachment != "" && (dst.frontend != "" || dst.virtualIP != "") {
 			hop.Text = "attachment " + target.attachment + " is disabled"
 		}
 	case v.Reason == "":
 		next := tierLabel(target.tier)
-		if dst.gateway != nil && src.tier != "" && v.Balancer == nil {
+		if dst.peer != "" {
+			next = vpcPrefix + dst.peer
+		} else if dst.gateway != nil && src.tier != "" && v.Balancer == nil {
 			next = fmt.Sprintf("%s%s, next hop %s", gatewayPrefix, dst.gateway.name, findUpstream(dst, v))
 		}
 		hop.Verdict, hop.Text = verdictRouted, t.formatOrigin(src, dst)+" to "+next
@@ -223,11 +238,11 @@ func (p placement) setHopChassis(hops []api.TraceHop, from, to api.TraceEndpoint
 			}
 		case strings.HasPrefix(h.Location, routerPrefix):
 			current = cmp.Or(p.router, current) // a distributed router runs where the packet is
-		case pastSender && h.Location == tierLabel(to.Tier):
+		case pastSender && (h.Location == tierLabel(to.Tier) || h.Location == attachmentPrefix+to.Attachment):
 			current = to.Chassis
 		}
 		h.Chassis = current
-		pastSender = pastSender || h.Translation == nil
+		pastSender = pastSender || h.Translation == nil && !strings.HasPrefix(h.Location, attachmentPrefix)
 	}
 }
 

@@ -1,6 +1,7 @@
 package analysis
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -13,13 +14,18 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
+const traceEndpointForms = "NAME, attachment/NAME, tier/NAME, virtualip/NAME, an IP address or outside"
+
 // host is the source or destination of a packet.
 type host struct {
 	addr             netip.Addr
 	tier             string // empty outside the VPC
 	attachment, port string // empty if no attachment has the address
 	mac              [6]byte
-	nextHop          netip.Addr // the attachment's own address, if addr is behind a route
+	nextHop          netip.Addr // the attachment's own or virtual address, if addr is behind a route
+	virtualIP        string     // the VirtualIP that has addr or nextHop; the attachment is assumed to hold it
+	groups           []string   // the attachment's security groups
+	peer             string     // the other VPC, if addr is behind a peering
 	outside          bool       // stands for the endpoint "outside", to which routes do not apply
 	frontend         string     // the resource that has the address, if it is a VIP or a public address
 	gateway          *gateway   // set for a public address, and for an address behind a gateway
@@ -29,13 +35,27 @@ type host struct {
 
 func newHost(attachment *model.Resource, a netip.Addr) host {
 	spec := attachmentSpec(attachment)
-	return host{addr: a, tier: spec.Tier, attachment: attachment.Metadata.Name, port: spec.InterfaceID, mac: parseMAC(string(spec.MAC))}
+	return host{addr: a, tier: spec.Tier, attachment: attachment.Metadata.Name, port: spec.InterfaceID,
+		mac: parseMAC(string(spec.MAC)), groups: spec.SecurityGroups}
 }
 
 func attachmentSpec(r *model.Resource) *model.AttachmentSpec { return r.Spec.(*model.AttachmentSpec) }
 
 func (h host) traceEndpoint() api.TraceEndpoint {
-	return api.TraceEndpoint{Attachment: h.attachment, Tier: h.tier, Address: h.addr.String(), Resource: h.frontend}
+	return api.TraceEndpoint{Attachment: h.attachment, Tier: h.tier, Address: h.addr.String(), Resource: h.frontend, VirtualIP: h.virtualIP}
+}
+
+// holder returns the host's port if it holds a virtual IP, or else "".
+func (h host) holder() string {
+	if h.virtualIP == "" {
+		return ""
+	}
+	return h.port
+}
+
+// holdsItself reports whether a packet from or to a virtual IP would stay inside its holder.
+func (h host) holdsItself(dst host) bool {
+	return h.port == dst.port && cmp.Or(h.holder(), dst.holder()) != "" && !dst.nextHop.IsValid()
 }
 
 // isOnPublicNetwork reports whether the host's address is in the network of the public gateway.
@@ -50,7 +70,7 @@ func pickPair(s, d host) (from, to host, n int) {
 	}
 	for _, a := range append([]host{s}, s.others...) {
 		for _, b := range append([]host{d}, d.others...) {
-			if a.addr == b.addr {
+			if a.addr == b.addr || a.holdsItself(b) {
 				continue
 			}
 			if n == 0 {
@@ -64,12 +84,11 @@ func pickPair(s, d host) (from, to host, n int) {
 
 // resolveHosts returns the hosts for an endpoint of a trace query. For a source, dst is one of the destinations.
 func (t *tracer) resolveHosts(text string, role reach.Role, dst host) ([]host, error) {
-	const forms = "NAME, attachment/NAME, tier/NAME, an IP address or outside"
 	switch text {
 	case string(api.EndpointOutside):
 		return t.pickOutsideHosts(dst), nil
 	case "":
-		return nil, rejectQuery("source and destination are required", "use "+forms)
+		return nil, rejectQuery("source and destination are required", "use "+traceEndpointForms)
 	}
 	if a, err := netip.ParseAddr(text); err == nil {
 		a = a.Unmap()
@@ -79,40 +98,77 @@ func (t *tracer) resolveHosts(text string, role reach.Role, dst host) ([]host, e
 		}
 		return t.resolveAddress(a, role)
 	}
-	kind, name, qualified := strings.Cut(text, "/")
-	if !qualified {
-		kind, name = "", text
+	r, err := t.findEndpoint(text)
+	if err != nil {
+		return nil, err
 	}
-	tier := t.graph.Get(model.ID{Kind: model.KindTier, VPC: t.vpc, Name: name})
-	attachment := t.graph.Get(model.ID{Kind: model.KindAttachment, VPC: t.vpc, Name: name})
-	switch {
-	case kind != "" && kind != "tier" && kind != "attachment":
-		return nil, rejectQuery(fmt.Sprintf("invalid endpoint %q", text), "use "+forms+"; select the VPC with --vpc")
-	case kind == "" && tier != nil && attachment != nil:
-		return nil, rejectQuery(fmt.Sprintf("%q is ambiguous: both a tier and an attachment have this name", text),
-			"use tier/"+name+" or attachment/"+name)
-	case attachment != nil && kind != "tier":
-		return pickAttachmentHosts(attachment), nil
-	case tier != nil && kind != "attachment":
-		return t.pickTierHosts(tier, dst)
+	var hosts []host
+	switch spec := r.Spec.(type) {
+	case *model.AttachmentSpec:
+		for _, a := range pickOnePerFamily(spec.Addresses) {
+			hosts = append(hosts, newHost(r, a))
+		}
+	case *model.VirtualIPSpec:
+		for _, a := range pickOnePerFamily(spec.Addresses) {
+			hosts = append(hosts, t.listHolders(r, a)...)
+		}
+	default:
+		return t.pickTierHosts(r, dst)
 	}
-	missing := model.ID{Kind: model.KindAttachment, VPC: t.vpc, Name: name}
-	if kind == "tier" {
-		missing.Kind = model.KindTier
-	}
-	return nil, &api.NotFoundError{ID: missing}
+	return hosts, nil
 }
 
-// pickAttachmentHosts returns an attachment's first address of each family.
-func pickAttachmentHosts(r *model.Resource) []host {
-	spec := attachmentSpec(r)
-	var out []host
-	for _, a := range spec.Addresses {
-		if !slices.ContainsFunc(out, func(h host) bool { return h.addr.BitLen() == a.BitLen() }) {
-			out = append(out, newHost(r, a))
+// findEndpoint returns the resource for NAME or KIND/NAME. Without a kind, a tier or attachment
+// takes precedence over a virtual IP, which is often named after its tier.
+func (t *tracer) findEndpoint(text string) (*model.Resource, error) {
+	kinds := map[string]model.Kind{"attachment": model.KindAttachment, "tier": model.KindTier, "virtualip": model.KindVirtualIP}
+	id := model.ID{Kind: model.KindAttachment, VPC: t.vpc, Name: text}
+	get := func(kind model.Kind) *model.Resource {
+		return t.graph.Get(model.ID{Kind: kind, VPC: t.vpc, Name: id.Name})
+	}
+	var found *model.Resource
+	switch kind, name, qualified := strings.Cut(text, "/"); {
+	case qualified && kinds[kind] == "":
+		return nil, rejectQuery(fmt.Sprintf("invalid endpoint %q", text), "use "+traceEndpointForms+"; select the VPC with --vpc")
+	case qualified:
+		id.Kind, id.Name = kinds[kind], name
+		found = get(id.Kind)
+	case get(model.KindTier) != nil && get(model.KindAttachment) != nil:
+		return nil, rejectQuery(fmt.Sprintf("%q is ambiguous: both a tier and an attachment have this name", text),
+			"use tier/"+text+" or attachment/"+text)
+	default:
+		found = cmp.Or(get(model.KindAttachment), get(model.KindTier), get(model.KindVirtualIP))
+	}
+	if found == nil {
+		return nil, &api.NotFoundError{ID: id}
+	}
+	return found, nil
+}
+
+// pickOnePerFamily returns the first address of each family.
+func pickOnePerFamily(addrs []netip.Addr) (first []netip.Addr) {
+	for _, a := range addrs {
+		if !slices.ContainsFunc(first, func(other netip.Addr) bool { return other.Is4() == a.Is4() }) {
+			first = append(first, a)
 		}
 	}
-	return out
+	return first
+}
+
+// listHolders returns a host with the address a for each attachment of a virtual IP, or one without a port if there is none.
+func (t *tracer) listHolders(vip *model.Resource, a netip.Addr) (hosts []host) {
+	spec := vip.Spec.(*model.VirtualIPSpec)
+	for _, name := range spec.Attachments {
+		if r := t.graph.Get(endpointID(t.vpc, api.EndpointAttachment, name)); r != nil {
+			h := newHost(r, a)
+			h.virtualIP = vip.Metadata.Name
+			hosts = append(hosts, h)
+		}
+	}
+	if len(hosts) == 0 {
+		return []host{{addr: a, tier: spec.Tier, virtualIP: vip.Metadata.Name}}
+	}
+	return hosts
 }
 
 // pickTierHosts returns one host for each class of a tier's addresses that no rule or NAT distinguishes.
@@ -126,7 +182,10 @@ func (t *tracer) pickTierHosts(tier *model.Resource, dst host) ([]host, error) {
 			continue
 		}
 		for _, a := range spec.Addresses {
-			class := fmt.Append(nil, a.Is4(), spec.Enabled, spec.PortSecurity, slices.Index(translated, a))
+			class := fmt.Append(nil, a.Is4(), spec.Enabled, spec.PortSecurity, slices.Index(translated, a), spec.SecurityGroups)
+			if t.peer != nil {
+				class = a.AsSlice() // the peer's rules may distinguish any addresses
+			}
 			for i, p := range prefixes {
 				if p.Contains(a) {
 					class = fmt.Append(class, " ", i)
@@ -155,6 +214,14 @@ func (t *tracer) rulePrefixes(extra ...netip.Prefix) []netip.Prefix {
 			prefixes = append(prefixes, rule.CIDRs...)
 		}
 	}
+	for _, group := range model.List(t.graph, t.vpc, model.KindSecurityGroup) {
+		for _, rule := range group.Spec.(*model.SecurityGroupSpec).Rules {
+			prefixes = append(prefixes, rule.CIDRs...)
+		}
+	}
+	for _, group := range model.List(t.graph, t.vpc, model.KindAddressGroup) {
+		prefixes = append(prefixes, group.Spec.(*model.AddressGroupSpec).CIDRs...)
+	}
 	slices.SortFunc(prefixes, netip.Prefix.Compare)
 	return slices.Compact(prefixes)
 }
@@ -165,6 +232,9 @@ func (t *tracer) pickOutsideHosts(dst host) []host {
 	excluded := reach.NonUnicastPrefixes()
 	for _, tier := range t.tiers {
 		excluded = append(excluded, tier.Spec.(*model.TierSpec).CIDRs...)
+	}
+	for _, link := range t.links {
+		excluded = append(excluded, link.Remote.Prefixes...)
 	}
 	for a := range t.frontends {
 		excluded = append(excluded, netip.PrefixFrom(a, a.BitLen()))
@@ -238,7 +308,10 @@ func (t *tracer) findHost(a netip.Addr, role reach.Role) host {
 
 // staysInTier reports whether a packet is switched without reaching the router.
 func (t *tracer) staysInTier(src, dst host) bool {
-	return src.tier == dst.tier && dst.frontend == "" && !dst.nextHop.IsValid() && !slices.ContainsFunc(t.tiers, func(r *model.Resource) bool {
+	if src.peer != "" || src.tier != dst.tier || dst.frontend != "" || dst.nextHop.IsValid() {
+		return false
+	}
+	return !slices.ContainsFunc(t.tiers, func(r *model.Resource) bool {
 		return slices.Contains(r.Spec.(*model.TierSpec).Gateways, dst.addr)
 	})
 }

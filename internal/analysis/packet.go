@@ -89,6 +89,11 @@ func (t *tracer) buildPacket(src, dst host, h traffic.Packet) match.Packet {
 		p.EthDst = t.network.ResolveMAC(translate.GatewayPortName(t.vpc, g.name), dst.addr)
 		return p
 	}
+	if src.peer != "" {
+		p.Inport, p.EthSrc = translate.PeeringPortName(t.vpc, src.peer), trace.UpstreamMAC()
+		p.EthDst = t.network.ResolveMAC(p.Inport, dst.addr)
+		return p
+	}
 	if src.tier == "" {
 		return t.sendFromOutside(p, dst.tier)
 	}

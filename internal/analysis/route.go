@@ -3,16 +3,16 @@ package analysis
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/trace"
 	"github.com/ovn-vpc/ovn-vpc/model"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
 // resolveAddress returns the host for an address, or one host for each next hop
-// if the address is behind a route.
+// and each possible holder of a virtual IP.
 func (t *tracer) resolveAddress(a netip.Addr, role reach.Role) ([]host, error) {
 	if h, ok := t.frontends[a]; ok && role == reach.Source {
 		return nil, rejectQuery(fmt.Sprintf("%s is the address of %s", a, h.frontend), "use an attachment or a tier as the source")
@@ -21,6 +21,14 @@ func (t *tracer) resolveAddress(a netip.Addr, role reach.Role) ([]host, error) {
 	}
 	if g := t.findGateway(a); g != nil {
 		return []host{{addr: a, gateway: g}}, nil
+	}
+	if peer := t.findPeer(a, role); peer != "" {
+		return []host{{addr: a, peer: peer}}, nil
+	}
+	for _, vip := range model.List(t.graph, t.vpc, model.KindVirtualIP) {
+		if slices.Contains(vip.Spec.(*model.VirtualIPSpec).Addresses, a) {
+			return t.listHolders(vip, a), nil
+		}
 	}
 	route := reach.FindRoute(model.List(t.graph, t.vpc, model.KindRoute), a, role)
 	if route == nil || t.findOwner(a).tier != "" {
@@ -35,18 +43,22 @@ func (t *tracer) resolveAddress(a netip.Addr, role reach.Role) ([]host, error) {
 	}
 	var hosts []host
 	for _, hop := range spec.NextHops {
-		hosts = append(hosts, t.newRoutedHost(hop.Attachment, a))
+		hosts = append(hosts, t.listRoutedHosts(spec, t.graph.Get(hop.ID(t.vpc)), a)...)
 	}
 	return hosts, nil
 }
 
-// newRoutedHost returns the host for an address behind an attachment.
-func (t *tracer) newRoutedHost(attachment string, a netip.Addr) host {
-	r := t.graph.Get(endpointID(t.vpc, api.EndpointAttachment, attachment))
-	route := model.RouteSpec{Destination: netip.PrefixFrom(a, a.BitLen())}
-	h := newHost(r, a)
-	h.nextHop = route.NextHopAddress(attachmentSpec(r))
-	return h
+// listRoutedHosts returns the hosts for an address behind an attachment or a virtual IP.
+func (t *tracer) listRoutedHosts(route *model.RouteSpec, hop *model.Resource, a netip.Addr) (hosts []host) {
+	if hop.Kind == model.KindVirtualIP {
+		hosts = t.listHolders(hop, a)
+	} else {
+		hosts = []host{newHost(hop, a)}
+	}
+	for i := range hosts {
+		hosts[i].nextHop = route.NextHopAddress(hop.Spec)
+	}
+	return hosts
 }
 
 // describeRoute names the static route that a packet took. It returns "" if there is none, or it is a gateway's.

@@ -24,7 +24,7 @@ func (a *Analyzer) readOwnedRows(ctx context.Context, vpc string) (*nbdb.State, 
 	return nbdb.Read(ctx, a.NB, queries...)
 }
 
-// readDatapaths reads a VPC's rows and the unmanaged rows in its switches and routers. Of an
+// readDatapaths reads a VPC's rows and the unmanaged rows in its switches, routers and port groups. Of an
 // external network it reads only the switch and the localnet port, so that no trace can show a row
 // of another VPC.
 func (a *Analyzer) readDatapaths(ctx context.Context, g *model.Graph, vpc string) (*nbdb.State, error) {
@@ -33,7 +33,7 @@ func (a *Analyzer) readDatapaths(ctx context.Context, g *model.Graph, vpc string
 		return nil, err
 	}
 	var queries []nbdb.Query
-	for _, row := range slices.Concat(state.Rows(nbdb.LogicalSwitchTable), state.Rows(nbdb.LogicalRouterTable)) {
+	for _, row := range slices.Concat(state.Rows(nbdb.LogicalSwitchTable), state.Rows(nbdb.LogicalRouterTable), state.Rows(nbdb.PortGroupTable)) {
 		for _, edge := range nbdb.EdgesOf(row) {
 			if table := edge.TargetTable(); nbdb.HasModel(table) && state.Get(table, edge.Target) == nil {
 				queries = append(queries, nbdb.Query{Table: table, UUID: edge.Target})
@@ -86,6 +86,9 @@ func decisionOf(key, action string) *api.Decision {
 	row, ok := translate.ParseRuleKey(key)
 	if !ok {
 		return nil
+	}
+	if row.ACL == "" {
+		return &api.Decision{SecurityGroup: row.SecurityGroup, Direction: row.Direction, Rule: row.GroupRule, Action: ruleAction(action)}
 	}
 	return &api.Decision{ACL: row.ACL, Direction: row.Direction, Rule: row.Number, Action: ruleAction(action)}
 }

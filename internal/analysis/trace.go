@@ -43,20 +43,21 @@ func (a *Analyzer) Trace(ctx context.Context, q api.TraceQuery) (*api.TraceRepor
 	}
 	r := &api.TraceReport{VPC: vpc, From: q.From, To: q.To, Traffic: text, Planned: q.Set != nil, Reachable: true,
 		Diagnostics: slices.Concat(t.warnings, broken)}
+	if t.chassis, err = a.readPlacement(ctx, t); err != nil {
+		return nil, err
+	}
+	if err := a.loadPeer(ctx, t, q); err != nil {
+		return nil, err
+	}
 	walks, err := t.traceAll(ctx, r, headers)
 	if err != nil {
 		return nil, err
 	}
-	chassis, err := a.readPlacement(ctx, t)
-	if err != nil {
-		return nil, err
-	}
 	for _, w := range walks {
-		chassis.setChassis(w)
 		r.Paths = append(r.Paths, w.TracePath)
 		r.Reachable = r.Reachable && w.Passes
 	}
-	r.Notes = append(t.buildNotes(q, walks), t.buildChassisNotes(chassis, walks)...)
+	r.Notes = append(t.buildNotes(q, walks), t.buildChassisNotes(walks)...)
 	r.CrossCheck = &traceCheck{t, r, walks}
 	r.Diagnostics.Sort()
 	r.Locate(q.Set)
@@ -125,6 +126,10 @@ type tracer struct {
 	network            *trace.Network
 	gateways           []*gateway
 	frontends          map[netip.Addr]host // VIPs and public addresses
+	chassis            placement
+	links              []model.PeerLink
+	peer               *tracer // set if an endpoint is in a peer
+	hidesPeer          bool    // the caller may not view that peer
 }
 
 type rowName struct{ table, name string }
@@ -138,7 +143,7 @@ func (a *Analyzer) newTracer(ctx context.Context, set *model.Set, vpc string) (*
 	switch id := model.VPCID(vpc); {
 	case g.Get(id) == nil:
 		err = &api.NotFoundError{ID: id}
-	case set != nil && slices.Contains(set.VPCs(), vpc):
+	case set != nil:
 		state, err = a.translateVPCs(g, vpc)
 	default:
 		state, err = a.readDatapaths(ctx, g, vpc)
@@ -146,7 +151,7 @@ func (a *Analyzer) newTracer(ctx context.Context, set *model.Set, vpc string) (*
 	if err != nil {
 		return nil, err
 	}
-	t := &tracer{vpc: vpc, graph: g, warnings: warnings, rows: map[rowName]nbdb.Row{},
+	t := &tracer{vpc: vpc, graph: g, warnings: warnings, rows: map[rowName]nbdb.Row{}, links: model.PeerLinks(g, vpc),
 		tiers: model.List(g, vpc, model.KindTier), attachments: model.List(g, vpc, model.KindAttachment)}
 	t.addFrontends()
 	for _, table := range translate.Tables() {
@@ -201,7 +206,7 @@ func (t *tracer) traceAll(ctx context.Context, r *api.TraceReport, headers []tra
 	}
 	if len(walks) == 0 {
 		fix := "the endpoints and the traffic must have an address family in common"
-		if r.From == r.To {
+		if r.From == r.To || len(from) > 0 && from[0].holdsItself(firstDst) {
 			fix = "source and destination must differ"
 		}
 		return nil, rejectQuery(fmt.Sprintf("cannot send %s from %s to %s", r.Traffic, r.From, r.To), fix)
@@ -228,6 +233,11 @@ func (t *tracer) buildNotes(q api.TraceQuery, walks []*walk) []string {
 	add(func(w *walk) bool { return w.backends > 1 }, "one path is shown for each backend; a connection takes one of them")
 	add(func(w *walk) bool { return w.verdict.Balancer != nil && len(w.verdict.Balancer.HealthCheck) > 0 },
 		"backends are traced even if their health checks fail")
+	add(func(w *walk) bool { return w.From.VirtualIP != "" || w.To.VirtualIP != "" },
+		"one path is shown for each attachment that may hold the virtual IP")
+	if t.peer != nil {
+		return notes
+	}
 	if len(t.gateways) > 0 {
 		add(func(w *walk) bool {
 			return q.To == string(api.EndpointOutside) || q.From == string(api.EndpointOutside) && w.To.Tier != ""
@@ -277,9 +287,11 @@ func (a *Analyzer) readPlacement(ctx context.Context, t *tracer) (placement, err
 }
 
 // buildChassisNotes lists the candidates for each gateway on the paths whose active chassis is unknown.
-func (t *tracer) buildChassisNotes(p placement, walks []*walk) (notes []string) {
+func (t *tracer) buildChassisNotes(walks []*walk) (notes []string) {
 	for _, g := range t.gateways {
-		atGateway := func(h api.TraceHop) bool { return h.Location == gatewayPrefix+g.name && p.gateways[h.Location] == "" }
+		atGateway := func(h api.TraceHop) bool {
+			return h.Location == gatewayPrefix+g.name && t.chassis.gateways[h.Location] == ""
+		}
 		if slices.ContainsFunc(walks, func(w *walk) bool { return slices.ContainsFunc(w.Hops, atGateway) }) {
 			notes = append(notes, fmt.Sprintf("gateway %s has no known active chassis; its order of preference is %s",
 				g.name, strings.Join(g.Chassis(), ", ")))

@@ -60,7 +60,7 @@ func (t *tracer) findGateway(a netip.Addr) *gateway {
 // findEntry returns the gateway at which a packet arrives, or nil if it does not come from an
 // external network. If no gateway would accept the source, any of them can show the drop.
 func (t *tracer) findEntry(src, dst host) *gateway {
-	if src.tier != "" || src.outside || len(t.gateways) == 0 {
+	if src.tier != "" || src.outside || src.peer != "" || len(t.gateways) == 0 {
 		return nil
 	}
 	return cmp.Or(dst.gateway, src.gateway, t.gateways[0])

@@ -3,8 +3,10 @@ package analysis
 import (
 	"cmp"
 	"fmt"
-	"net/netip"
+	"slices"
+	"strings"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/trace"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
@@ -26,14 +28,21 @@ type walk struct {
 	packet   match.Packet
 	verdict  trace.Verdict // follows routes, even if the path ignores them
 	backends int           // number of alternatives, if the packet is addressed to a VIP
-	nextHops [2]netip.Addr // of the source and the destination
+	choices  string        // identifies the next hops and the holders of virtual IPs
+	tracer   *tracer       // nil if the path was not walked over the rows of one VPC
+	halves   []*walk       // those that the packet reaches, if it crosses a peering
 }
 
 // signature is equal for walks of the same header that match the same rows.
 func (w *walk) signature() string {
-	text := fmt.Sprintln(w.Packet, w.From.Tier, w.To.Tier, w.Outcome, w.Reason, w.nextHops, w.Target)
+	text := fmt.Sprintln(w.Packet, w.From.Tier, w.To.Tier, w.Outcome, w.Reason, w.choices, w.Target)
 	for _, h := range w.AllHops() {
-		text += fmt.Sprintln(h.Location, h.Verdict, h.Row)
+		// Members can match the same row, although their security groups differ.
+		if strings.HasPrefix(h.Location, attachmentPrefix) {
+			text += fmt.Sprintln(h.Decision, h.Text)
+			continue
+		}
+		text += fmt.Sprintln(h.Location, h.Verdict, h.Row, h.Decision)
 		if h.Translation != nil {
 			text += h.Translation.To
 		}
@@ -49,6 +58,14 @@ func (t *tracer) tracePacket(src, dst host, h traffic.Packet) ([]*walk, error) {
 	if src.tier != "" && src.port == "" {
 		return nil, rejectQuery(fmt.Sprintf("no attachment in tier %s has the source address %s", src.tier, src.addr), "")
 	}
+	if t.peer != nil {
+		return t.traceAcrossPeering(src, dst, h)
+	}
+	return t.traceInVPC(src, dst, h)
+}
+
+// traceInVPC is like tracePacket, but stops at the boundary of the VPC.
+func (t *tracer) traceInVPC(src, dst host, h traffic.Packet) ([]*walk, error) {
 	if err := cmp.Or(t.checkRows(src), t.checkRows(dst), t.checkGatewayRows(cmp.Or(t.findEntry(src, dst), dst.gateway))); err != nil {
 		return nil, err
 	}
@@ -58,6 +75,7 @@ func (t *tracer) tracePacket(src, dst host, h traffic.Packet) ([]*walk, error) {
 		if err != nil {
 			return nil, err
 		}
+		t.chassis.setChassis(w)
 		walks = append(walks, w)
 	}
 	return walks, nil
@@ -67,7 +85,8 @@ func (t *tracer) tracePacket(src, dst host, h traffic.Packet) ([]*walk, error) {
 func (t *tracer) tracePath(src, dst host, h traffic.Packet, backend int) (*walk, error) {
 	packet := t.buildPacket(src, dst, h)
 	// The router's own replies take the route to the source.
-	actual, err := t.walkRows(packet, trace.WalkOptions{NextHop: cmp.Or(dst.nextHop, src.nextHop), Backend: backend})
+	opts := trace.WalkOptions{NextHop: cmp.Or(dst.nextHop, src.nextHop), Holder: cmp.Or(dst.holder(), src.holder()), Backend: backend}
+	actual, err := t.walkRows(packet, opts)
 	v := actual
 	if err == nil && dst.outside {
 		v, err = t.walkRows(packet, trace.WalkOptions{IgnoreRoutes: true})
@@ -78,15 +97,16 @@ func (t *tracer) tracePath(src, dst host, h traffic.Packet, backend int) (*walk,
 	if isUnserved(dst, v) {
 		v.Outcome, v.Reason = api.OutcomeNoHost, ""
 	}
-	policyOnly := dst.outside || dst.tier == "" && len(t.gateways) == 0
+	policyOnly := dst.outside || dst.tier == "" && len(t.gateways) == 0 && src.peer == "" && dst.peer == ""
 	leavesVPC := v.Outcome == api.OutcomeForwarded || policyOnly && v.Outcome == api.OutcomeNoRoute
-	w := &walk{packet: packet, verdict: actual, nextHops: [2]netip.Addr{src.nextHop, dst.nextHop}, TracePath: api.TracePath{
+	choices := fmt.Sprintln(src.nextHop, src.holder(), dst.nextHop, dst.holder())
+	w := &walk{packet: packet, verdict: actual, choices: choices, tracer: t, TracePath: api.TracePath{
 		From: src.traceEndpoint(), To: dst.traceEndpoint(), Packet: formatHeader(h), Outcome: v.Outcome, Reason: v.Reason,
 		Passes: v.Outcome == api.OutcomeDelivered || v.Outcome == api.OutcomeAnswered || leavesVPC,
-		Hops:   t.buildHops(src, dst, v),
+		Hops:   truncateHops(t.buildHops(src, dst, v)),
 	}}
 	if step, _ := t.findStep(v, src.tier, fromPort); translate.IsEarlyDrop(step.Key) {
-		return w, t.explainEarlyDrop(w, trace.WalkOptions{Backend: backend, IgnoreACL: step.Row})
+		return w, t.explainEarlyDrop(w, src, backend)
 	}
 	target := t.findTarget(dst, v)
 	if v.Target().IsValid() {
@@ -112,19 +132,28 @@ func isUnserved(dst host, v trace.Verdict) bool {
 	return dst.frontend != "" && v.Routed && v.Balancer == nil && !v.Target().IsValid() && !v.Replied
 }
 
-// explainEarlyDrop finds the cause of a drop before load balancing, by tracing without that row.
-func (t *tracer) explainEarlyDrop(w *walk, opts trace.WalkOptions) error {
+// explainEarlyDrop finds the cause of a drop before load balancing, by tracing without such rows.
+func (t *tracer) explainEarlyDrop(w *walk, src host, backend int) error {
 	hop := &w.Hops[len(w.Hops)-1]
 	if model.ACLOf(t.graph, t.graph.Get(endpointID(t.vpc, api.EndpointTier, w.From.Tier))).Stateless {
 		hop.Text = "a stateless tier cannot use the VPC's load balancers and port forwards"
 		return nil
 	}
-	v, err := t.walkRows(w.packet, opts)
-	if step, ok := t.findStep(v, w.From.Tier, fromPort); ok && v.Backends > 0 && !v.Routed {
-		w.Target, w.backends = new(t.findOwner(v.Target().Addr()).traceEndpoint()), v.Backends
-		hop.Decision, hop.Text = decisionOf(step.Key, step.Action), "dropped before load balancing, because all backends are denied"
+	v, err := t.walkRows(w.packet, trace.WalkOptions{Backend: backend, IgnoreEarlyDrops: true})
+	causes := t.buildFilterHops(src, fromPort, v)
+	if err != nil || v.Backends == 0 || !slices.ContainsFunc(causes, endsPath) {
+		return err
 	}
-	return err
+	for i := range causes {
+		cause := &causes[i]
+		cause.Row, cause.Match = hop.Row, hop.Match
+		if endsPath(*cause) {
+			cause.Verdict = hop.Verdict
+			cause.Text = strings.TrimPrefix(cause.Text+"; dropped before load balancing, because all backends are denied", "; ")
+		}
+	}
+	w.Hops, w.Target, w.backends = causes, new(t.findOwner(v.Target().Addr()).traceEndpoint()), v.Backends
+	return nil
 }
 
 // checkRows returns an error if a row between a host and the router is missing.
@@ -192,7 +221,7 @@ func (t *tracer) traceReply(src, dst host, request *walk) (*api.TraceReply, erro
 			return &api.TraceReply{Hops: append(r.Hops, api.TraceHop{Location: routerPrefix + t.vpc, Verdict: verdictRouted,
 				Text: "the reply bypasses NAT, because the caller has no SNAT or floating IP"})}, nil
 		}
-		v, err := t.walkRows(side.packet, trace.WalkOptions{NextHop: src.nextHop, IgnoreRoutes: src.outside})
+		v, err := t.walkRows(side.packet, trace.WalkOptions{NextHop: src.nextHop, Holder: src.holder(), IgnoreRoutes: src.outside})
 		if err != nil {
 			return nil, err
 		}
@@ -207,6 +236,10 @@ func (t *tracer) traceReply(src, dst host, request *walk) (*api.TraceReply, erro
 			}
 		}
 		r.Hops, r.Passes = append(r.Hops, hop), hop.Verdict == string(model.Allow)
+	}
+	if r.Passes && src.peer != "" && t.findPeer(src.addr, reach.Destination) != src.peer {
+		return &api.TraceReply{Hops: append(r.Hops, api.TraceHop{Location: routerPrefix + t.vpc, Verdict: string(api.OutcomeDropped),
+			Text: "a longer route keeps the reply from crossing the peering"})}, nil
 	}
 	return r, nil
 }

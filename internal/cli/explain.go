@@ -16,6 +16,7 @@ The argument is one of:
     UUID      the UUID of a northbound row
     HINT      its first 8 digits, as in a flow's stage-hint, or an ACL's label
     ACL-NAME  the name of an OVN ACL, as in ovn-controller's log
+    SET-NAME  the name of a port group or address set, as in a match
     -         standard input: ovn-controller's log, or the output of ovn-trace
               or "ovn-sbctl lflow-list"
 
@@ -37,7 +38,7 @@ const explainExample = `  # Look up an ACL name from a log
 
 func (a *app) newExplainCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:     "explain {UUID | HINT | ACL-NAME | -}",
+		Use:     "explain {UUID | HINT | ACL-NAME | SET-NAME | -}",
 		Short:   "Map OVN rows, flows and log lines to resources and rules",
 		Long:    explainLong,
 		Example: explainExample,

@@ -10,10 +10,12 @@ import (
 
 const traceLong = `Trace a packet through a VPC and show the rules that match it.
 
-FROM and TO are each an attachment, a tier, an IP address, or "outside" for the
-addresses that are not in a tier. If a name is ambiguous, write attachment/NAME
-or tier/NAME. A tier represents all its attachments: pairs that match the same
-rules are grouped, and one packet is traced for each group.
+FROM and TO are each an attachment, a tier, a virtual IP, an IP address, or
+"outside" for the addresses that are not in a tier or a peer. If a name is
+ambiguous, write attachment/NAME, tier/NAME or virtualip/NAME. A tier represents all
+its attachments: pairs that match the same rules are grouped, and one packet is
+traced for each group. A virtual IP has one path for each of its attachments. To
+cross a peering, specify an IP address in the peer.
 
 TRAFFIC is a protocol with a port or ICMP type, such as tcp/443, udp/53, icmp/3 or
 "protocol 47". The default is ping.

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -10,7 +11,7 @@ import (
 // TraceQuery describes the packets to trace.
 type TraceQuery struct {
 	VPC string `json:"vpc,omitempty"` // may be empty if there is only one VPC
-	// From and To are NAME, attachment/NAME, tier/NAME, an IP address or outside.
+	// From and To are NAME, attachment/NAME, tier/NAME, virtualip/NAME, an IP address or outside.
 	From    string `json:"from"`
 	To      string `json:"to"`
 	Traffic string `json:"traffic,omitempty"` // in the syntax of traffic.Parse; empty: ping
@@ -47,7 +48,7 @@ func (r *TraceReport) Locate(set *model.Set) {
 	for _, p := range r.Paths {
 		for _, h := range p.AllHops() {
 			if d := h.Decision; d != nil {
-				d.Locate(findInFiles(set, model.ID{Kind: model.KindACL, VPC: r.VPC, Name: d.ACL}))
+				d.Locate(findInFiles(set, d.ResourceID(cmp.Or(h.VPC, r.VPC))))
 			}
 		}
 	}
@@ -93,16 +94,19 @@ const (
 
 // TraceEndpoint is the source or destination of a packet.
 type TraceEndpoint struct {
+	VPC        string `json:"vpc,omitempty"`        // set if the endpoint is in a peer
 	Attachment string `json:"attachment,omitempty"` // empty if no attachment has the address
 	Tier       string `json:"tier,omitempty"`       // empty for outside
 	Resource   string `json:"resource,omitempty"`   // owner of a VIP or public address, such as "LoadBalancer www"
+	VirtualIP  string `json:"virtualIP,omitempty"`  // assumed to be held by the attachment
 	Address    string `json:"address"`
 	Chassis    string `json:"chassis,omitempty"` // where the port is bound, if known
 }
 
-// TraceHop is a tier boundary, router, gateway or translation on a packet's path.
+// TraceHop is a tier boundary, an attachment's security groups, or a router, gateway or translation on a packet's path.
 type TraceHop struct {
-	Location string    `json:"location"` // such as "tier web", "router shop" or "gateway internet"
+	VPC      string    `json:"vpc,omitempty"` // set if the hop is in a peer
+	Location string    `json:"location"`      // such as "tier web", "attachment web-1", "router shop" or "gateway internet"
 	Chassis  string    `json:"chassis,omitempty"`
 	Verdict  string    `json:"verdict"` // allow, deny, reject, routed, translated or an Outcome
 	Decision *Decision `json:"decision,omitempty"`
@@ -142,12 +146,12 @@ type Explanation struct {
 	Key      string    `json:"key"`
 	Resource string    `json:"resource"` // such as "ACL shop/db"
 	VPC      string    `json:"vpc,omitempty"`
-	Decision *Decision `json:"decision,omitempty"` // set if the row implements an ACL rule or default
+	Decision *Decision `json:"decision,omitempty"` // set if the row implements a rule or default
 	File     string    `json:"file,omitempty"`
 	Line     int       `json:"line,omitempty"`
 	Match    string    `json:"match,omitempty"` // of an ACL row
 	Action   string    `json:"action,omitempty"`
-	// Description explains a NAT, load balancer or gateway filter row.
+	// Description explains a built-in row, or names the security group rule that narrows the Decision.
 	Description string `json:"description,omitempty"`
 }
 
@@ -160,7 +164,7 @@ func (x *Explanation) Locate(set *model.Set) {
 		x.Line, _ = r.Source.Pos("metadata.name")
 	}
 	if d := x.Decision; d != nil {
-		d.Locate(findInFiles(set, model.ID{Kind: model.KindACL, VPC: x.VPC, Name: d.ACL}))
+		d.Locate(findInFiles(set, d.ResourceID(x.VPC)))
 		if d.File != "" {
 			x.File, x.Line = d.File, d.Line
 		}

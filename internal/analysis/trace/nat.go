@@ -29,7 +29,9 @@ type natRule struct {
 }
 
 // isManaged reports whether ovn-vpc wrote a row.
-func isManaged(row nbdb.Row) bool { return row.IDs()[nbdb.KeyPrefix+"key"] != "" }
+func isManaged(row nbdb.Row) bool { return keyOf(row) != "" }
+
+func keyOf(row nbdb.Row) string { return row.IDs()[nbdb.KeyPrefix+"key"] }
 
 // lookupManaged returns the managed rows among the UUIDs.
 func lookupManaged[T nbdb.Row](state *nbdb.State, table string, uuids []string) (rows []T) {
@@ -154,9 +156,10 @@ func (w *walker) balancePacket(balancers []*nbdb.LoadBalancer, p *match.Packet, 
 	return true
 }
 
-// injectPacket routes a packet as if it had arrived from outside, by way of any load balancer.
+// injectPacket routes a packet as if it had arrived from outside, by way of any load balancer
+// unless it comes from a peer.
 func (w *walker) injectPacket(in *routerPort, p match.Packet) api.Outcome {
-	if !w.balancePacket(w.network.balancers, &p, true) {
+	if !in.peering && !w.balancePacket(w.network.balancers, &p, true) {
 		return api.OutcomeRejected
 	}
 	return w.routePacket(in, p)

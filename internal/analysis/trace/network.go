@@ -5,10 +5,11 @@
 // The simulation follows ovn-northd(8) for switches, ACLs, routers, router policies, static routes,
 // NAT and load balancers. It covers the first packet of a connection, and handles multicast frames
 // as OVN 23.03 does. A packet that leaves through a gateway is followed only to the external switch.
+// One that crosses a peering is followed to the peer's router, where another walk can start.
 //
-// It does not model the ARP, neighbor discovery and DHCP responders, port group membership, address
-// sets, health checks, learned MACs, dynamic addresses, unmanaged routes, NAT and load balancers, or
-// port types other than VIF, router and localnet.
+// It does not model the ARP, neighbor discovery, DHCP and DNS responders, health checks, learned MACs,
+// dynamic addresses, unmanaged routes, NAT and load balancers, or port types other than VIF, router,
+// localnet and virtual.
 package trace
 
 import (
@@ -17,8 +18,11 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"sync"
 
+	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/translate"
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
@@ -28,6 +32,8 @@ type Network struct {
 	switchPorts map[string]*switchPort // guest and localnet ports, by name
 	routerPorts map[string]*routerPort
 	balancers   []*nbdb.LoadBalancer
+	sets        match.Sets
+	matches     sync.Map // parsed expressions, by text
 }
 
 // logicalSwitch is a Logical_Switch with its ports and ACLs.
@@ -38,6 +44,8 @@ type logicalSwitch struct {
 	balancers []*nbdb.LoadBalancer
 	ports     []*switchPort
 	acls      map[string][]*nbdb.ACL // by stage, highest priority first
+	// virtualParents holds the comma-separated ports that may hold each virtual IP.
+	virtualParents map[string]string
 }
 
 // switchPort is a Logical_Switch_Port that connects to a guest, a router or a physical network.
@@ -78,6 +86,7 @@ type routerPort struct {
 	linkLocal netip.Addr
 	peer      *switchPort // nil if no switch is connected
 	link      string      // name of the directly connected port of another router
+	peering   bool        // leads to another VPC
 }
 
 // NewNetwork builds a Network from the rows in state. It returns an error if a row contains an
@@ -95,7 +104,7 @@ func NewNetwork(state *nbdb.State) (*Network, error) {
 			return nil, fmt.Errorf("switch %q: %w", row.Name, err)
 		}
 	}
-	return n, nil
+	return n, n.addGroups(state)
 }
 
 func (n *Network) addRouter(state *nbdb.State, row *nbdb.LogicalRouter) error {
@@ -122,6 +131,8 @@ func (n *Network) addRouter(state *nbdb.State, row *nbdb.LogicalRouter) error {
 			continue
 		}
 		rp := &routerPort{name: lrp.Name, router: r, disabled: isFalse(lrp.Enabled), link: *cmp.Or(lrp.Peer, new(""))}
+		owner, _ := translate.ResourceOf(lrp)
+		rp.peering = owner.Kind == model.KindPeering
 		r.hasGateway = r.hasGateway || lrp.HaChassisGroup != nil
 		if rp.mac, err = parseMAC(lrp.MAC); err != nil {
 			return fmt.Errorf("port %s: %w", lrp.Name, err)
@@ -141,21 +152,9 @@ func (n *Network) addRouter(state *nbdb.State, row *nbdb.LogicalRouter) error {
 }
 
 func (n *Network) addSwitch(state *nbdb.State, row *nbdb.LogicalSwitch) error {
-	sw := &logicalSwitch{name: row.Name, acls: map[string][]*nbdb.ACL{}}
+	sw := &logicalSwitch{name: row.Name, acls: map[string][]*nbdb.ACL{}, virtualParents: map[string]string{}}
 	sw.balancers = lookupManaged[*nbdb.LoadBalancer](state, nbdb.LoadBalancerTable, row.LoadBalancer)
-	for _, uuid := range row.ACLs {
-		if acl := nbdb.Lookup[*nbdb.ACL](state, uuid); acl != nil {
-			stage := acl.Direction
-			if stage == fromLport && acl.Options[afterLB] == "true" {
-				stage = afterLB
-			}
-			sw.acls[stage] = append(sw.acls[stage], acl)
-			sw.stateful = sw.stateful || acl.Action == "allow-related"
-		}
-	}
-	for _, acls := range sw.acls {
-		slices.SortStableFunc(acls, func(a, b *nbdb.ACL) int { return cmp.Compare(b.Priority, a.Priority) })
-	}
+	sw.addACLs(state, row.ACLs)
 	for _, uuid := range row.Ports {
 		lsp := nbdb.Lookup[*nbdb.LogicalSwitchPort](state, uuid)
 		if lsp == nil {
@@ -167,6 +166,9 @@ func (n *Network) addSwitch(state *nbdb.State, row *nbdb.LogicalSwitch) error {
 			sw.ports = append(sw.ports, p)
 		case "localnet":
 			sw.external = true
+		case "virtual":
+			sw.virtualParents[lsp.Options["virtual-ip"]] = lsp.Options["virtual-parents"]
+			continue
 		case "router":
 			if p.routerPort = n.routerPorts[lsp.Options["router-port"]]; p.routerPort != nil {
 				p.routerPort.peer = p
@@ -186,6 +188,27 @@ func (n *Network) addSwitch(state *nbdb.State, row *nbdb.LogicalSwitch) error {
 		}
 	}
 	return nil
+}
+
+func (sw *logicalSwitch) addACLs(state *nbdb.State, uuids []string) {
+	for _, uuid := range uuids {
+		if acl := nbdb.Lookup[*nbdb.ACL](state, uuid); acl != nil {
+			stage := acl.Direction
+			if stage == fromLport && acl.Options[afterLB] == "true" {
+				stage = afterLB
+			}
+			sw.acls[stage] = append(sw.acls[stage], acl)
+			sw.stateful = sw.stateful || acl.Action == "allow-related"
+		}
+	}
+	for _, acls := range sw.acls {
+		slices.SortFunc(acls, func(a, b *nbdb.ACL) int {
+			if a.Priority != b.Priority {
+				return cmp.Compare(b.Priority, a.Priority)
+			}
+			return cmp.Compare(keyOf(a), keyOf(b)) // for a reproducible result
+		})
+	}
 }
 
 // parseAddressEntries parses the addresses or port_security column of a Logical_Switch_Port. As in

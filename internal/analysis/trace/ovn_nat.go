@@ -42,6 +42,10 @@ func (o *OVN) Compare(p match.Packet, want Verdict) (Comparison, error) {
 		return Comparison{Skipped: "a load balancer's client in allowedAddresses: ovn-trace ignores prefixes in port security"}, nil
 	case want.Backends > 0:
 		return o.compareBackend(p, want)
+	case want.toHolder.Inport != "" && want.Replied:
+		return Comparison{Skipped: "the router's reply to a virtual IP: ovn-trace cannot select the holder"}, nil
+	case want.toHolder.Inport != "":
+		return o.compareHolder(p, want)
 	}
 	got, err := o.Trace(p, want.NextHop)
 	if err == nil && o.isUnresolvedHairpin(got, p.Dst) {
@@ -57,6 +61,19 @@ func (o *OVN) Compare(p match.Packet, want Verdict) (Comparison, error) {
 		got.Outcome = api.OutcomeAnswered
 	}
 	return Comparison{Verdict: got, Agrees: want.Agrees(got), AssumedSNAT: len(want.Translations) > 0}, err
+}
+
+// compareHolder traces a packet that is routed to a virtual IP. OVN knows at most the current holder,
+// so the first trace counts up to the last switch, and a second one leads from there to the wanted holder.
+func (o *OVN) compareHolder(p match.Packet, want Verdict) (Comparison, error) {
+	got, err := o.Trace(p, want.NextHop)
+	unresolved := got.Outcome == api.OutcomeNoHost && got.lastPort == want.toHolder.Outport
+	if err != nil || !unresolved && !slices.Contains(got.inports, want.toHolder.Inport) {
+		return Comparison{Verdict: got}, err
+	}
+	rest, err := o.Trace(want.toHolder, netip.Addr{})
+	got.Outcome, got.Ports = rest.Outcome, rest.Ports
+	return Comparison{Verdict: got, Agrees: want.Agrees(got)}, err
 }
 
 // isUnresolved reports whether ovn-trace lacks the next hop's MAC at the gateway that want leaves through.

@@ -38,9 +38,17 @@ func (o *OVN) Trace(p match.Packet, nextHop netip.Addr) (Verdict, error) {
 	substituted := p
 	substituted.Src = substitute
 	first, err := o.traceVia(substituted, netip.Addr{})
-	i := slices.IndexFunc(sender.sw.ports, func(sp *switchPort) bool { return sp.hasRouterMAC(p.EthDst) })
-	if err != nil || !first.Routed || i < 0 {
+	i := slices.IndexFunc(sender.sw.ports, func(sp *switchPort) bool { return sp.routerPort != nil })
+	if err != nil || i < 0 {
 		return first, err
+	}
+	if !first.Routed && o.Network.switchPorts[first.lastPort] != nil {
+		// A neighbor's security groups must see the real source. The router's port has no port security.
+		p.Inport = sender.sw.ports[i].row.Name
+		return o.traceVia(p, netip.Addr{})
+	}
+	if !first.Routed || !sender.sw.ports[i].hasRouterMAC(p.EthDst) {
+		return first, nil
 	}
 	p.Inport = sender.sw.ports[i].routerPort.name
 	second, err := o.traceVia(p, nextHop)

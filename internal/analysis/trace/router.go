@@ -7,7 +7,6 @@ import (
 
 	"go4.org/netipx"
 
-	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
@@ -95,14 +94,21 @@ func (w *walker) sendToNextHop(in, out *routerPort, nextHop netip.Addr, p match.
 	if out.isExternal() {
 		return w.leaveGateway(out, p)
 	}
-	to := out.findNeighbor(nextHop)
+	if out.peering {
+		return api.OutcomeForwarded
+	}
+	to, holder := out.findNeighbor(nextHop), w.findHolder(out, nextHop)
 	switch {
+	case holder != nil:
+		to, p.EthDst, p.Inport = holder, holder.addresses[0].mac, out.peer.row.Name
+		w.verdict.toHolder = p
 	case to == nil && w.verdict.Replied:
 		return w.dropPacket("no host for the router's reply")
 	case to == nil:
 		return api.OutcomeNoHost
+	default:
+		p.EthDst = to.lookupMAC(nextHop)
 	}
-	p.EthDst = to.lookupMAC(nextHop)
 	if w.verdict.Replied {
 		return w.deliverReply(out, to, p)
 	}
@@ -116,7 +122,7 @@ func (w *walker) applyPolicies(r *logicalRouter, in string, p match.Packet) bool
 		if !w.evalMatch(row.Match, p, "Logical_Router_Policy", row.UUID) {
 			continue
 		}
-		w.addStep(Step{r.name, policy, in, row.ExternalIDs[nbdb.KeyPrefix+"key"], row.Priority, row.Match, row.Action, row.UUID})
+		w.addStep(Step{r.name, policy, in, keyOf(row), row.Priority, row.Match, row.Action, row.UUID, nil})
 		if row.Action != "allow" && row.Action != "drop" {
 			w.err = fmt.Errorf("unsupported action %q in Logical_Router_Policy %s", row.Action, row.UUID)
 		}

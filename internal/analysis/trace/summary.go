@@ -39,7 +39,7 @@ func normalizeDrop(o api.Outcome) api.Outcome {
 
 // ParseSummary converts the output of ovn-trace --summary to a Verdict. router is the name of the
 // VPC's router, and sender is the name of the input port. Parsing ends when the packet leaves a
-// gateway, because ovn-trace may follow it into another VPC.
+// gateway or reaches a peer, because ovn-trace may follow it into another VPC.
 //
 // If the packet was tracked, a router reply that reaches the sender's egress pipeline counts as
 // received. ovn-trace may show a drop there, because it treats the reply as a new connection.
@@ -67,9 +67,11 @@ func ParseSummary(summary, router, sender string) (v Verdict) {
 			tracked && strings.HasPrefix(line, "egress(") && strings.Contains(line, fmt.Sprintf("outport=%q", sender))):
 			v.Outcome = api.OutcomeAnswered
 			return v
-		case leavesGateway(line, router):
+		case leavesGateway(line, router) || reachesPeer(line, router):
 			v.Outcome = api.OutcomeForwarded
 			return v
+		case strings.HasPrefix(line, "ingress("):
+			v.inports = append(v.inports, parseInport(line))
 		case strings.HasPrefix(line, "/* output to ") && strings.Contains(line, `type "" */`):
 			outputs = append(outputs, firstQuoted(line))
 		}
@@ -117,6 +119,16 @@ func (v *Verdict) parseAssignment(line string, inRouter bool) {
 func leavesGateway(line, vpc string) bool {
 	return strings.HasPrefix(line, `egress(dp="`+translate.ExternalSwitchName("")) &&
 		strings.Contains(line, `inport="`+translate.GatewayName(vpc, ""))
+}
+
+// reachesPeer reports whether a line starts the pipeline of a peer's router for a packet from the VPC.
+func reachesPeer(line, vpc string) bool {
+	return strings.HasPrefix(line, "ingress(") && parseInport(line) == translate.PeeringPortName(firstQuoted(line), vpc)
+}
+
+func parseInport(line string) string {
+	_, rest, _ := strings.Cut(line, "inport=")
+	return firstQuoted(rest)
 }
 
 // isRouterReply reports whether a line starts an action that generates an error or reset packet.

@@ -8,12 +8,14 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/translate"
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
 // WalkOptions specifies where a packet enters the network and how it is routed.
 type WalkOptions struct {
-	// Port names a guest's switch port, a localnet port, or a router port for a packet that has no real path.
+	// Port names a guest's switch port, a localnet port, or a router port for a packet that comes
+	// from a peer or has no real path.
 	Port string `json:"port"`
 	// NextHop selects a member of an ECMP group. The default is any member.
 	NextHop netip.Addr `json:"nextHop,omitzero"`
@@ -21,8 +23,10 @@ type WalkOptions struct {
 	IgnoreRoutes bool `json:"ignoreRoutes,omitempty"`
 	// Backend selects a load balancer's backend by its index. See Verdict.Backends.
 	Backend int `json:"backend,omitempty"`
-	// IgnoreACL disables the ACL row with this UUID.
-	IgnoreACL string `json:"ignoreACL,omitempty"`
+	// Holder names the guest port that holds the virtual IP to which the router sends the packet.
+	Holder string `json:"holder,omitempty"`
+	// IgnoreEarlyDrops disables the ACL rows that drop packets before load balancing.
+	IgnoreEarlyDrops bool `json:"ignoreEarlyDrops,omitempty"`
 }
 
 // Step describes an ACL or router policy that matched a packet.
@@ -35,6 +39,9 @@ type Step struct {
 	Match     string `json:"match"`
 	Action    string `json:"action"`
 	Row       string `json:"row"` // UUID
+	// Matching lists all matching rows by priority, if this row applies security groups. Such a row
+	// combines an ACL with the groups; the rows below it show what each decides alone.
+	Matching []Step `json:"-"`
 }
 
 // Verdict is the result of tracing a packet.
@@ -57,8 +64,10 @@ type Verdict struct {
 	// Packet is the packet as it arrives at a guest's port or leaves a gateway.
 	Packet match.Packet `json:"-"`
 
-	lastPort   string   // the last output port; Walk records only those of guests
-	candidates []string // the backends that ovn-trace chose from
+	lastPort   string       // the last output port; Walk records only those of guests
+	candidates []string     // the backends that ovn-trace chose from
+	inports    []string     // of the ingress pipelines that ovn-trace entered
+	toHolder   match.Packet // the frame that the router sends to WalkOptions.Holder, if any
 }
 
 // PortSecurity is the Reason for a packet that port security drops.
@@ -226,26 +235,50 @@ func (w *walker) applyACLs(sw *logicalSwitch, stage, portName string, p match.Pa
 	if bypassesACLs(p) {
 		return "allow"
 	}
+	var steps []Step
 	for _, row := range sw.acls[stage] {
-		if row.UUID != w.opts.IgnoreACL && w.evalMatch(row.Match, p, "ACL", row.UUID) {
-			w.addStep(Step{sw.name, row.Direction, portName, row.ExternalIDs[nbdb.KeyPrefix+"key"], row.Priority, row.Match, row.Action, row.UUID})
-			return row.Action
+		if w.opts.IgnoreEarlyDrops && translate.IsEarlyDrop(keyOf(row)) || !w.evalMatch(row.Match, p, "ACL", row.UUID) {
+			continue
+		}
+		steps = append(steps, Step{sw.name, row.Direction, portName, keyOf(row), row.Priority, row.Match, row.Action, row.UUID, nil})
+		if !translate.IsMemberRow(steps[0].Key) {
+			break
 		}
 	}
-	return "allow"
+	if len(steps) == 0 {
+		return "allow"
+	}
+	first := steps[0]
+	if translate.IsMemberRow(first.Key) {
+		first.Matching = steps
+	}
+	w.addStep(first)
+	return first.Action
 }
 
 func (w *walker) addStep(s Step) { w.verdict.Steps = append(w.verdict.Steps, s) }
 
-// evalMatch reports whether the packet matches a row's expression. It records a parse error in
-// w.err.
-func (w *walker) evalMatch(text string, p match.Packet, table, uuid string) bool {
-	e, err := match.Parse(text)
+// evalMatch reports whether the packet matches a row's expression. It records an error in w.err.
+func (w *walker) evalMatch(text string, p match.Packet, table, uuid string) (matches bool) {
+	e, err := w.network.parseMatch(text)
+	if err == nil {
+		matches, err = w.network.sets.Eval(e, p)
+	}
 	if err != nil {
 		w.err = fmt.Errorf("cannot evaluate %s %s: %w", table, uuid, err)
-		return false
 	}
-	return match.Eval(e, p)
+	return matches
+}
+
+func (n *Network) parseMatch(text string) (match.Expr, error) {
+	if e, ok := n.matches.Load(text); ok {
+		return e.(match.Expr), nil
+	}
+	e, err := match.Parse(text)
+	if err == nil {
+		n.matches.Store(text, e)
+	}
+	return e, err
 }
 
 // terminalOutcome returns the outcome of an ACL action, and true if the action stops the packet.

@@ -3,6 +3,7 @@ package view
 import (
 	"cmp"
 	"fmt"
+	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
@@ -13,7 +14,7 @@ func (p *Printer) PrintExplanations(explanations []api.Explanation) {
 	for _, e := range explanations {
 		detail, source := cmp.Or(e.Description, e.Name, e.Key), ""
 		if e.Decision != nil {
-			detail = e.Decision.Name() + ": " + string(e.Decision.Action)
+			detail = strings.TrimSuffix(fmt.Sprintf("%s: %s, %s", e.Decision.Name(), e.Decision.Action, e.Description), ", ")
 		}
 		if e.File != "" {
 			source = fmt.Sprintf("%s:%d", e.File, e.Line)

@@ -57,7 +57,11 @@ func (p *Printer) printTracePath(path api.TracePath) {
 			if hop.Decision != nil {
 				reason = strings.TrimSuffix(hop.Decision.String()+": "+hop.Text, ": ")
 			}
-			rows = append(rows, []string{direction, hop.Location, hop.Chassis, hop.Verdict, reason})
+			location := hop.Location
+			if kind, name, _ := strings.Cut(location, " "); hop.VPC != "" && kind != "router" && kind != "VPC" {
+				location = kind + " " + hop.VPC + "/" + name
+			}
+			rows = append(rows, []string{direction, location, hop.Chassis, hop.Verdict, reason})
 		}
 	}
 	addHops("request", path.Hops)
@@ -104,7 +108,14 @@ func formatOutcome(path api.TracePath) string {
 }
 
 func formatEndpoint(e api.TraceEndpoint) string {
+	if e.VirtualIP != "" {
+		e.Address += " (virtual IP " + e.VirtualIP + ")"
+	}
 	switch {
+	case e.VPC != "" && e.Attachment != "":
+		return fmt.Sprintf("%s/%s %s", e.VPC, e.Attachment, e.Address)
+	case e.VPC != "":
+		return fmt.Sprintf("VPC %s %s", e.VPC, e.Address)
 	case e.Attachment != "":
 		return fmt.Sprintf("%s %s", e.Attachment, e.Address)
 	case e.Resource != "":

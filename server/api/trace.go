@@ -48,7 +48,7 @@ func (r *TraceReport) Locate(set *model.Set) {
 	for _, p := range r.Paths {
 		for _, h := range p.AllHops() {
 			if d := h.Decision; d != nil {
-				d.Locate(findInFiles(set, d.ResourceID(cmp.Or(h.VPC, r.VPC))))
+				d.Locate(findInFiles(set, d.ID(cmp.Or(h.VPC, r.VPC))))
 			}
 		}
 	}
@@ -164,7 +164,7 @@ func (x *Explanation) Locate(set *model.Set) {
 		x.Line, _ = r.Source.Pos("metadata.name")
 	}
 	if d := x.Decision; d != nil {
-		d.Locate(findInFiles(set, d.ResourceID(x.VPC)))
+		d.Locate(findInFiles(set, d.ID(x.VPC)))
 		if d.File != "" {
 			x.File, x.Line = d.File, d.Line
 		}

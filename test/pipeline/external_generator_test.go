@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// externalGenerator adds gateways, floating IPs and services to a random VPC.
+// externalGenerator adds gateways, floating IPs, services, groups, a virtual IP and a peer to a random VPC.
 type externalGenerator struct {
 	*generator
 	docs        []document
@@ -15,6 +15,8 @@ type externalGenerator struct {
 	distributed []string     // attachments with a distributed floating IP
 	frontends   []netip.Addr // VIPs and public addresses
 	listeners   []flow       // without a source
+	virtual     []netip.Addr // a virtual IP, and an address behind it
+	peer        *externalGenerator
 }
 
 type guestAddress struct {
@@ -31,25 +33,7 @@ type flow struct {
 func generateExternalVPC(seed uint64) *externalGenerator {
 	r := &externalGenerator{generator: newGenerator(seed)}
 	public := r.chance(85)
-	for _, d := range r.generateVPC(fmt.Sprint("v", seed)) {
-		spec := d["spec"].(document)
-		switch {
-		case d["kind"] == "VPC":
-			d["spec"] = document{"cidrs": spec["cidrs"]} // gateways need distributed routing
-		case d["kind"] == "ACL" && r.chance(50):
-			spec["defaults"].(document)["ingress"] = "allow" // so that more packets complete their path
-		case d["kind"] == "Attachment":
-			for _, a := range spec["addresses"].([]any) {
-				guest := guestAddress{d["metadata"].(document)["name"].(string), spec["tier"].(string), netip.MustParseAddr(a.(string))}
-				if r.guests = append(r.guests, guest); spec["enabled"] == false {
-					r.disabled = append(r.disabled, guest.addr)
-				}
-			}
-		case public && (spec["destination"] == "0.0.0.0/0" || spec["destination"] == "::/0"):
-			continue
-		}
-		r.docs = append(r.docs, d)
-	}
+	r.addVPC(fmt.Sprint("v", seed), public)
 	if public {
 		routedTiers := r.addGateway("public", "203.0.113.", "3fff:1::", document{"snat": r.v4 && r.chance(80)})
 		r.addFloatingIPs(routedTiers)
@@ -65,7 +49,35 @@ func generateExternalVPC(seed uint64) *externalGenerator {
 	if r.chance(70) {
 		r.addInternalLoadBalancer()
 	}
+	r.addVirtualIP()
+	if r.chance(60) {
+		r.addPeer()
+	}
+	r.addGroups()
 	return r
+}
+
+// addVPC adds the basic resources. If public is true, it leaves the default routes to a gateway.
+func (r *externalGenerator) addVPC(name string, public bool) {
+	for _, d := range r.generateVPC(name) {
+		spec := d["spec"].(document)
+		switch {
+		case d["kind"] == "VPC" && r.offset == 0:
+			d["spec"] = document{"cidrs": spec["cidrs"]} // gateways need distributed routing
+		case d["kind"] == "ACL" && r.chance(50):
+			spec["defaults"].(document)["ingress"] = "allow" // so that more packets complete their path
+		case d["kind"] == "Attachment":
+			for _, a := range spec["addresses"].([]any) {
+				guest := guestAddress{d["metadata"].(document)["name"].(string), spec["tier"].(string), netip.MustParseAddr(a.(string))}
+				if r.guests = append(r.guests, guest); spec["enabled"] == false {
+					r.disabled = append(r.disabled, guest.addr)
+				}
+			}
+		case public && (spec["destination"] == "0.0.0.0/0" || spec["destination"] == "::/0"):
+			continue
+		}
+		r.docs = append(r.docs, d)
+	}
 }
 
 func (r *externalGenerator) addResource(kind, name string, spec document) {
@@ -125,13 +137,17 @@ func (r *externalGenerator) addPublicServices() {
 	}
 }
 
-func (r *externalGenerator) addInternalLoadBalancer() {
+func (r *externalGenerator) pickFreeAddress(p netip.Prefix) netip.Addr {
 	taken := map[netip.Addr]bool{}
-	for _, a := range slices.Concat(r.hosts, r.gateways) {
+	for _, a := range slices.Concat(r.hosts, r.gateways, r.frontends) {
 		taken[a] = true
 	}
+	return r.pickHostAddress(p, taken)
+}
+
+func (r *externalGenerator) addInternalLoadBalancer() {
 	tier := pick(r.generator, r.tiers...)
-	r.addLoadBalancer("internal", r.pickHostAddress(pick(r.generator, r.cidrs[tier]...), taken), document{"scheme": "internal", "tier": tier})
+	r.addLoadBalancer("internal", r.pickFreeAddress(pick(r.generator, r.cidrs[tier]...)), document{"scheme": "internal", "tier": tier})
 }
 
 func (r *externalGenerator) addLoadBalancer(name string, vip netip.Addr, spec document) {

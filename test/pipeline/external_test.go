@@ -28,15 +28,16 @@ const (
 	minCasesForNATCoverage = 50
 )
 
-// For random VPCs with gateways, NAT and load balancers, trace reads the rows, exposure and verify
+// For random VPCs with resources of all kinds, trace reads the rows, exposure and verify
 // read the specs, and ovn-trace reads the flows. All must agree. Subtests are named for their seeds.
-func TestExternalPathsAgreeWithOVN(t *testing.T) {
+func TestAllKindsAgreeWithOVN(t *testing.T) {
 	env, cases := newTestEnv(t), testflag.Cases(5, 60)
 	var seen strings.Builder
 	for i := range cases {
 		seed := testflag.Seed() + uint64(i)
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { env.checkExternalVPC(t, generateExternalVPC(seed), &seen) })
 	}
+	require.NotContains(t, seen.String(), "contradict")
 	if cases < minCasesForNATCoverage {
 		return
 	}
@@ -45,6 +46,9 @@ func TestExternalPathsAgreeWithOVN(t *testing.T) {
 		"delivered .*gateway public to tier", "delivered .*gateway private to tier", "delivered .*: source .*FloatingIP .*: destination",
 		"delivered .*PortForward", "delivered .*LoadBalancer public", "delivered .*LoadBalancer internal", "always reach itself",
 		"reverse path", "neither a public address", "has no SNAT", "stateless tier", "all backends are denied",
+		"delivered .*group g-./rule .*same tier", "delivered .*router .*group g-./rule ", "rejected .*group g-./rule ",
+		" allow l./.*no rule of its security groups", " deny l./.*no rule of its security groups", "delivered .*route shared",
+		"delivered .*to VPC [az]v", "delivered .*to VPC v", "outside the prefixes that the peering offers",
 	} {
 		require.Regexp(t, pattern, seen.String(), "insufficient coverage")
 	}
@@ -54,12 +58,15 @@ func TestExternalPathsAgreeWithOVN(t *testing.T) {
 func (env *testEnv) checkExternalVPC(t *testing.T, r *externalGenerator, seen *strings.Builder) {
 	ctx, cancel := context.WithTimeout(t.Context(), caseTimeout)
 	defer cancel()
-	flows, set := r.generateFlows(flowsPerCase), loadDocuments(t, r.docs)
+	flows, set := append(r.generateFlows(flowsPerCase), r.generateInternalFlows(flowsPerCase)...), loadDocuments(t, r.docs)
 	_, err := env.engine.Apply(ctx, set, false, api.WaitSB)
 	require.NoError(t, err)
 	defer func() { require.NoError(t, env.deleteVPC(ctx, r.vpc)) }()
+	if r.peer != nil {
+		defer func() { require.NoError(t, env.deleteVPC(ctx, r.peer.vpc)) }()
+	}
 	if r.chance(70) {
-		env.bindUpstreamMACs(t, set)
+		env.bindUpstreamMACs(t, set, r.vpc)
 	}
 	tr, err := env.startTracer(ctx)
 	require.NoError(t, err)
@@ -74,18 +81,16 @@ func (env *testEnv) checkExternalVPC(t *testing.T, r *externalGenerator, seen *s
 	verdicts := env.verifyFlows(t, r.vpc, flows)
 	for i, f := range flows {
 		report, err := analyzer.Trace(ctx, api.TraceQuery{VPC: r.vpc, From: f.src.String(), To: f.dst.String(), Traffic: f.traffic})
-		require.NoError(t, err)
+		if err != nil && strings.Contains(err.Error(), "must differ") {
+			continue // between a virtual IP and its only holder
+		}
+		require.NoError(t, err, f)
 		r.requireAgreement(t, tr, f, report)
 		for _, p := range report.Paths {
 			fmt.Fprintln(seen, p.Outcome, p.Hops)
 		}
 		requireExposure(t, exposure, f, report)
-		// Expectations treat any address of a tier as that of an enabled guest, and ignore ACLs inside a tier.
-		special := slices.Concat(r.gateways, r.disabled)
-		inTier := slices.ContainsFunc(report.Paths, func(p api.TracePath) bool {
-			return p.To.Resource == "" && p.To.Tier == p.From.Tier
-		})
-		if !slices.Contains(special, f.src) && !slices.Contains(special, f.dst) && !inTier {
+		if r.isModeled(f, report) {
 			requireVerdicts(t, verdicts[fmt.Sprint("allow", i)], verdicts[fmt.Sprint("deny", i)], report)
 		}
 	}
@@ -93,6 +98,20 @@ func (env *testEnv) checkExternalVPC(t *testing.T, r *externalGenerator, seen *s
 	mismatch, err := rc.crossCheckExpectations(ctx, env, map[api.Outcome]int{})
 	require.NoError(t, err)
 	require.Nil(t, mismatch)
+}
+
+// isModeled reports whether expectations describe a flow exactly. They treat any address of a tier as that
+// of an enabled guest, and ignore the ACLs for a next hop in the sender's tier.
+func (r *externalGenerator) isModeled(f flow, report *api.TraceReport) bool {
+	special := slices.Concat(r.gateways, r.disabled)
+	if r.peer != nil {
+		special = slices.Concat(special, r.peer.gateways, r.peer.disabled)
+	}
+	viaOwnTier := slices.ContainsFunc(report.Paths, func(p api.TracePath) bool {
+		inTier := p.To.Resource == "" && p.To.Tier == p.From.Tier && p.To.VPC == p.From.VPC
+		return inTier && !slices.ContainsFunc(r.cidrs[p.To.Tier], func(prefix netip.Prefix) bool { return prefix.Contains(f.dst) })
+	})
+	return !slices.Contains(special, f.src) && !slices.Contains(special, f.dst) && !viaOwnTier
 }
 
 // requireAgreement cross-checks a report with ovn-trace.
@@ -114,6 +133,7 @@ func (r *externalGenerator) requireAgreement(t *testing.T, tr *tracer, f flow, r
 		maySkip := p.To.Resource != "" && !strings.HasPrefix(p.Hops[0].Location, "gateway ") && (toSelf(p) || !slices.Contains(r.hosts, f.src))
 		// With health checks, OVN omits disabled backends.
 		maySkip = maySkip || p.Target != nil && slices.Contains(r.disabled, netip.MustParseAddr(p.Target.Address))
+		maySkip = maySkip || strings.HasPrefix(p.Hops[0].Location, "VPC ") // the peer cannot send the packet
 		require.True(t, p.OVN == nil && maySkip || p.OVN != nil && p.OVN.Agrees, "%s\n%s", formatJSON(report), output)
 	}
 }
@@ -152,13 +172,13 @@ func formatJSON(v any) string {
 }
 
 // bindUpstreamMACs gives the gateways the MACs of their upstream routers, so that ovn-trace continues to SNAT.
-func (env *testEnv) bindUpstreamMACs(t *testing.T, set *model.Set) {
+func (env *testEnv) bindUpstreamMACs(t *testing.T, set *model.Set, vpc string) {
 	sbctl := func(args ...string) string {
 		out, err := env.bin.Run(t.Context(), "ovn-sbctl", append([]string{"--db=" + env.sandbox.SB()}, args...)...)
 		require.NoError(t, err)
 		return strings.TrimSpace(out)
 	}
-	for _, u := range model.Uplinks(model.NewGraph(set.Resources...), set.VPCs()[0]) {
+	for _, u := range model.Uplinks(model.NewGraph(set.Resources...), vpc) {
 		port := translate.GatewayPortName(u.Gateway.Scope(), u.Gateway.Metadata.Name)
 		datapath := sbctl("get", "Port_Binding", port, "datapath")
 		for _, upstream := range u.Network.Gateways {

@@ -44,6 +44,7 @@ type generator struct {
 	*rand.Rand
 	vpc      string
 	v4, v6   bool
+	offset   byte // separates the addresses of a peer
 	tiers    []string
 	acls     []string
 	cidrs    map[string][]netip.Prefix // by tier
@@ -64,9 +65,10 @@ func (r *generator) chance(percent int) bool { return r.IntN(100) < percent }
 // generateVPC returns a VPC with 1 to 6 tiers, shared ACLs, attachments, expectations and routes.
 func (r *generator) generateVPC(vpc string) []document {
 	r.vpc = vpc
-	family := r.IntN(3)
-	r.v4, r.v6 = family != 1, family != 0
-	spec := document{"cidrs": r.selectFamilies("10.0.0.0/8", "fd00::/16")}
+	if family := r.IntN(3); !r.v4 && !r.v6 {
+		r.v4, r.v6 = family != 1, family != 0
+	}
+	spec := document{"cidrs": r.selectFamilies(fmt.Sprintf("%d.0.0.0/8", 10+r.offset), fmt.Sprintf("fd%02x::/16", r.offset))}
 	if r.chance(10) {
 		spec["distributedRouting"], spec["chassis"] = false, "hv1"
 	}
@@ -114,11 +116,11 @@ func (r *generator) generateTier(i int, name string) []document {
 	}
 	for ev := range 1 + r.IntN(2) {
 		if v4 {
-			p := netip.PrefixFrom(netip.AddrFrom4([4]byte{10, byte(i), byte(ev), byte(r.IntN(256))}), pick(r, 24, 25, 27, 28, 29))
+			p := netip.PrefixFrom(netip.AddrFrom4([4]byte{10 + r.offset, byte(i), byte(ev), byte(r.IntN(256))}), pick(r, 24, 25, 27, 28, 29))
 			r.cidrs[name] = append(r.cidrs[name], p.Masked())
 		}
 		if v6 {
-			p := netip.PrefixFrom(netip.AddrFrom16([16]byte{0: 0xfd, 5: byte(i), 7: byte(ev)}), pick(r, 64, 112, 120))
+			p := netip.PrefixFrom(netip.AddrFrom16([16]byte{0: 0xfd, 1: r.offset, 5: byte(i), 7: byte(ev)}), pick(r, 64, 112, 120))
 			r.cidrs[name] = append(r.cidrs[name], p)
 		}
 	}

@@ -1,6 +1,7 @@
 package server_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -35,4 +36,41 @@ func TestTraceUsesStoredOrProposedState(t *testing.T) {
 	f.request("POST", "/v1/trace", `{"vpc": "none", "from": "x", "to": "web-1"}`).requireProblem(404, "not-found")
 	f.request("POST", "/v1/trace", `{"from": "outside", "to": "web-1", "items": [{"kind": "Tier"}]}`).requireProblem(422, "invalid")
 	f.request("POST", "/v1/trace", `{"from": "outside", "to": "web-1", "items": 1}`).requireProblem(422, "invalid")
+}
+
+func TestTraceHidesThePeerFromTenants(t *testing.T) {
+	f := newTenancy(t)
+	f.requestAs("root", "PATCH", redPath+"/tiers/a", `{"spec": {"acl": "default-allow"}}`).requireStatus(200)
+	for _, resource := range [][2]string{
+		{"red/attachments/vm", `"tier": "a"`},
+		{"red/peerings/p", `"peer": "blue"`},
+		{"blue", `"cidrs": ["10.1.0.0/16"]`},
+		{"blue/tiers/secret", `"cidrs": ["10.1.1.0/24"], "acl": "default-allow"`},
+		{"blue/securitygroups/secret", `"rules": [{"protocol": "tcp", "ports": [22]}]`},
+		{"blue/attachments/secret-1", `"tier": "secret", "addresses": ["10.1.1.11"], "securityGroups": ["secret"]`},
+		{"blue/attachments/secret-2", `"tier": "secret", "addresses": ["10.1.1.12"]`},
+		{"blue/virtualips/secret", `"tier": "secret", "addresses": ["10.1.1.20"], "attachments": ["secret-1", "secret-2"]`},
+	} {
+		f.requestAs("root", "PUT", "/v1/vpcs/"+resource[0], `{"spec": {`+resource[1]+`}}`).requireStatus(201)
+	}
+	trace := func(caller, from, to, traffic string) reply {
+		return f.requestAs(caller, "POST", "/v1/trace", fmt.Sprintf(`{"vpc": "red", "from": %q, "to": %q, "traffic": %q}`, from, to, traffic))
+	}
+	require.NotContains(t, trace("viewer", "vm", "10.1.1.11", "tcp/22").requireStatus(200).text, "blue", "the peering is pending")
+	f.requestAs("root", "PUT", "/v1/vpcs/blue/peerings/secret", `{"spec": {"peer": "red"}}`).requireStatus(201)
+
+	for _, pair := range [][2]string{{"vm", "10.1.1.11"}, {"vm", "10.1.1.20"}, {"10.1.1.11", "vm"}, {"10.1.1.20", "vm"}} {
+		require.Contains(t, trace("root", pair[0], pair[1], "tcp/22").text, `"securityGroup":"secret"`)
+		text := trace("viewer", pair[0], pair[1], "tcp/22").text
+		require.Contains(t, text, "allowed by VPC blue")
+		require.NotRegexp(t, `secret|virtual|"pairs":2`, text)
+	}
+	// A denied guest looks like a virtual IP, a free address, a gateway and an address outside all tiers.
+	denied := trace("viewer", "vm", "10.1.1.11", "tcp/23").text
+	require.Contains(t, denied, "denied by VPC blue")
+	for _, to := range []string{"10.1.1.20", "10.1.1.99", "10.1.1.1", "10.1.9.9"} {
+		require.Equal(t, strings.ReplaceAll(denied, "10.1.1.11", to), trace("viewer", "vm", to, "tcp/23").text)
+	}
+	f.nbctl("lsp-del", "blue/secret-1")
+	require.NotContains(t, trace("viewer", "vm", "10.1.1.11", "tcp/22").requireStatus(422).text, "secret")
 }

@@ -60,10 +60,10 @@ func TestTraceHidesThePeerFromTenants(t *testing.T) {
 	f.requestAs("root", "PUT", "/v1/vpcs/blue/peerings/secret", `{"spec": {"peer": "red"}}`).requireStatus(201)
 
 	for _, pair := range [][2]string{{"vm", "10.1.1.11"}, {"vm", "10.1.1.20"}, {"10.1.1.11", "vm"}, {"10.1.1.20", "vm"}} {
-		require.Contains(t, trace("root", pair[0], pair[1], "tcp/22").text, `"securityGroup":"secret"`)
+		require.Contains(t, trace("root", pair[0], pair[1], "tcp/22").text, `"securityGroup": "secret"`)
 		text := trace("viewer", pair[0], pair[1], "tcp/22").text
 		require.Contains(t, text, "allowed by VPC blue")
-		require.NotRegexp(t, `secret|virtual|"pairs":2`, text)
+		require.NotRegexp(t, `secret|virtual|"pairs": 2`, text)
 	}
 	// A denied guest looks like a virtual IP, a free address, a gateway and an address outside all tiers.
 	denied := trace("viewer", "vm", "10.1.1.11", "tcp/23").text

@@ -53,9 +53,9 @@ func (h host) holder() string {
 	return h.port
 }
 
-// holdsItself reports whether a packet from or to a virtual IP would stay inside its holder.
-func (h host) holdsItself(dst host) bool {
-	return h.port == dst.port && cmp.Or(h.holder(), dst.holder()) != "" && !dst.nextHop.IsValid()
+// isSameGuest reports whether a packet would stay inside a guest that has both addresses.
+func (h host) isSameGuest(dst host) bool {
+	return h.port == dst.port && h.port != "" && !dst.nextHop.IsValid()
 }
 
 // isOnPublicNetwork reports whether the host's address is in the network of the public gateway.
@@ -70,7 +70,7 @@ func pickPair(s, d host) (from, to host, n int) {
 	}
 	for _, a := range append([]host{s}, s.others...) {
 		for _, b := range append([]host{d}, d.others...) {
-			if a.addr == b.addr || a.holdsItself(b) {
+			if a.addr == b.addr || a.isSameGuest(b) {
 				continue
 			}
 			if n == 0 {

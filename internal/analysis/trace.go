@@ -206,7 +206,7 @@ func (t *tracer) traceAll(ctx context.Context, r *api.TraceReport, headers []tra
 	}
 	if len(walks) == 0 {
 		fix := "the endpoints and the traffic must have an address family in common"
-		if r.From == r.To || len(from) > 0 && from[0].holdsItself(firstDst) {
+		if r.From == r.To || len(from) > 0 && from[0].isSameGuest(firstDst) {
 			fix = "source and destination must differ"
 		}
 		return nil, rejectQuery(fmt.Sprintf("cannot send %s from %s to %s", r.Traffic, r.From, r.To), fix)

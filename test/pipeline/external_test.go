@@ -82,7 +82,7 @@ func (env *testEnv) checkExternalVPC(t *testing.T, r *externalGenerator, seen *s
 	for i, f := range flows {
 		report, err := analyzer.Trace(ctx, api.TraceQuery{VPC: r.vpc, From: f.src.String(), To: f.dst.String(), Traffic: f.traffic})
 		if err != nil && strings.Contains(err.Error(), "must differ") {
-			continue // between a virtual IP and its only holder
+			continue // one guest has both addresses
 		}
 		require.NoError(t, err, f)
 		r.requireAgreement(t, tr, f, report)
@@ -224,6 +224,7 @@ func requireVerdicts(t *testing.T, allow, deny api.Verdict, report *api.TraceRep
 	require.Equal(t, passing == len(report.Paths), allow.Holds, "%s\n%s", formatJSON(allow), formatJSON(report))
 	// A deny expectation for a private address also covers the frontends that lead there.
 	direct := slices.ContainsFunc(deny.Violations, func(v api.Violation) bool { return v.Via == "" || report.Paths[0].To.Resource != "" })
+	direct = direct || strings.Contains(deny.Problem, "both endpoints are in tier")
 	require.Equal(t, passing > 0, direct, "%s\n%s", formatJSON(deny), formatJSON(report))
 }
 

@@ -68,6 +68,9 @@ func (o *OVN) traceVia(p match.Packet, nextHop netip.Addr) (Verdict, error) {
 			return v, fmt.Errorf("running ovn-trace for %s: %w", flow, err)
 		}
 		v = ParseSummary(summary, o.Router, p.Inport)
+		if out := o.Network.routerPorts[v.lastPort]; v.Outcome == api.OutcomeNoHost && out != nil && out.peering {
+			v.Outcome = api.OutcomeForwarded // a router with a gateway learns the peer's MAC only with the first packet
+		}
 		receiver := findCheckedPort(summary)
 		if _, ok := o.Network.switchPorts[receiver].findSubstitute(p.Dst); ok && v.Outcome == api.OutcomeDropped {
 			v.Outcome, v.Ports = api.OutcomeDelivered, []string{receiver}

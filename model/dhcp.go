@@ -16,8 +16,8 @@ type DHCPSpec struct {
 	Enabled      bool              `json:"enabled" doc:"Whether OVN serves DHCPv4, DHCPv6 and router advertisements. Default: true."`
 	Guard        *bool             `json:"guard,omitempty" doc:"Whether DHCP replies and IPv6 redirects from guests are dropped. Default: the value of enabled."`
 	LeaseTime    int               `json:"leaseTime" doc:"Lease time in seconds, at least 10. Default: 3600."`
-	DNSServers   []netip.Addr      `json:"dnsServers,omitempty" doc:"DNS servers announced to guests. Default: none."`
-	Domain       string            `json:"domain,omitempty" doc:"DNS domain announced to guests. Default: none."`
+	DNSServers   []netip.Addr      `json:"dnsServers,omitempty" doc:"DNS servers announced to guests. Default: the gateway if the VPC has DNS enabled, and otherwise none."`
+	Domain       string            `json:"domain,omitempty" doc:"DNS domain announced to guests. Default: the VPC's domain if it has DNS enabled, and otherwise none."`
 	DefaultRoute *bool             `json:"defaultRoute,omitempty" doc:"Whether the gateway is announced as the default router. Default: true."`
 	Routes       []DHCPRoute       `json:"routes,omitempty" doc:"Additional routes announced to guests. They do not affect the VPC's router."`
 	IPv6Mode     IPv6Mode          `json:"ipv6Mode,omitempty" doc:"How guests get their IPv6 address: dhcpv6, or slaac, which requires a single /64. Default: dhcpv6."`

@@ -112,6 +112,21 @@ func (v *Validator) checkHostnameFits(r *Resource, spec *AttachmentSpec, tier *R
 			conflictSide{fieldRef{tier, "spec.dhcp"}, diag.CodeInUse,
 				fmt.Sprintf("with the hostname of %s the DHCP reply %s", r.ID(), describeOversize(size))},
 			"shorten the hostname or the tier's DHCP options")
+	} else {
+		v.checkDNSDefaultsFit(tier, spec.Hostname, fieldRef{r, "spec.hostname"})
+	}
+}
+
+// checkDNSDefaultsFit checks the size of a DHCP reply with the options that the VPC's DNS adds.
+func (v *Validator) checkDNSDefaultsFit(tier *Resource, hostname string, at fieldRef) {
+	vpc := v.view.Get(VPCID(tier.Scope()))
+	domain := DNSDomain(vpc)
+	if domain == "" || !isValid(tier, "spec") {
+		return
+	}
+	if size := tier.Spec.(*TierSpec).WithDNSDefaults(domain).replySize(hostname); size > maxReplySize {
+		v.rejectFirstInput(fmt.Sprintf("with the VPC's DNS settings the DHCP reply for %s %s", at.r.ID(), describeOversize(size)),
+			"shorten the domain, the hostname or the tier's DHCP options", at, fieldRef{vpc, "spec.dns"}, fieldRef{tier, "spec.dhcp"})
 	}
 }
 

@@ -100,6 +100,7 @@ func (s *TierSpec) affectsReferrers(old Spec) bool {
 
 func (s *TierSpec) validateRelations(v *Validator, r *Resource) {
 	validateStatelessTier(v, r)
+	v.checkDNSDefaultsFit(r, "", fieldRef{r, "spec.dhcp"})
 	if !isInput(r) {
 		return
 	}

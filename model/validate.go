@@ -62,6 +62,7 @@ func (v *Validator) Validate(desired View, resources []*Resource) diag.Diagnosti
 			v.checkClaims(r)
 		}
 		r.Spec.validateRelations(v, r)
+		v.checkDNSName(r)
 	}
 	for _, vpc := range sortedKeys(ByVPC(resources)) {
 		if vpc != "" {

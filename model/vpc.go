@@ -18,6 +18,7 @@ type VPCSpec struct {
 	Chassis            string         `json:"chassis,omitempty" doc:"Chassis that routes between tiers. Required if distributedRouting is false, and not allowed otherwise."`
 	Offering           string         `json:"offering,omitempty" doc:"Name of the VPCOffering whose capabilities and quotas apply. Default: none."`
 	MTU                int            `json:"mtu" doc:"MTU announced to guests, in bytes: 576 (1280 with IPv6) to 9000. Default: 1442, which fits Geneve or VXLAN on a 1500-byte IPv4 underlay."`
+	DNS                DNSSpec        `json:"dns,omitzero" doc:"Name resolution for the guests of the VPC. Default: disabled."`
 }
 
 // The default and limits of a VPC's MTU, in bytes.
@@ -33,7 +34,7 @@ func (s *VPCSpec) setDefaults() {
 	s.MTU = DefaultMTU
 }
 
-func (s *VPCSpec) normalize(*Resource) {}
+func (s *VPCSpec) normalize(*Resource) { s.DNS.normalize() }
 
 func (s *VPCSpec) checkFields(c *checker) {
 	if len(s.CIDRs) == 0 {
@@ -54,6 +55,7 @@ func (s *VPCSpec) checkFields(c *checker) {
 	c.checkOptional("spec.chassis", s.Chassis, syntax.ChassisName)
 	c.checkOptional("spec.offering", s.Offering, syntax.DNSLabel)
 	s.checkMTU(c)
+	s.DNS.checkFields(c)
 }
 
 func (s *VPCSpec) checkMTU(c *checker) {
@@ -76,14 +78,16 @@ func (s *VPCSpec) refs(*Resource) []Ref {
 	return []Ref{{To: s.offeringID(), Field: "spec.offering"}}
 }
 
-// affectsReferrers compares the fields that the agent configures in guests.
+// affectsReferrers compares the fields that the agent configures in guests, and those that determine DNS names.
 func (s *VPCSpec) affectsReferrers(old Spec) bool {
 	previous := old.(*VPCSpec)
-	return s.MTU != previous.MTU || !slices.Equal(s.CIDRs, previous.CIDRs)
+	return s.MTU != previous.MTU || !slices.Equal(s.CIDRs, previous.CIDRs) ||
+		s.DNS.Enabled != previous.DNS.Enabled || s.DNS.Domain != previous.DNS.Domain
 }
 
 func (s *VPCSpec) validateRelations(v *Validator, r *Resource) {
 	v.checkChassis(fieldRef{r, "spec.chassis"}, s.Chassis)
+	s.DNS.validateRelations(v, r)
 	if isInput(r) && isValid(r, "spec.cidrs") {
 		s.checkCoversTiers(v, r)
 	}

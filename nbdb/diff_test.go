@@ -20,22 +20,29 @@ func drawFragment(t *rapid.T) (f Fragment) {
 	switches := rapid.IntRange(0, 2).Draw(t, "switches")
 	for i := range switches {
 		f.Rows = append(f.Rows, &LogicalSwitch{UUID: uid(i + 1), Name: word.Draw(t, "name"), ExternalIDs: labels.Draw(t, "labels")})
+		for key, value := range rapid.MapOf(word, word).Draw(t, "pairs") {
+			f.Edges = append(f.Edges, Edge{LogicalSwitchTable, uid(i + 1), "other_config", "key-" + key, value})
+		}
+		limits := rapid.MapOf(rapid.SampledFrom([]string{"rate", "burst"}), rapid.IntRange(1, 2)).Draw(t, "limits")
+		f.Rows = append(f.Rows, &QoS{UUID: uid(20 + i), Direction: "to-lport", Bandwidth: limits})
+		f.Edges = append(f.Edges, Edge{LogicalSwitchTable, uid(i + 1), "qos_rules", "", uid(20 + i)})
 	}
 	for i := range rapid.IntRange(0, 2*switches).Draw(t, "ports") {
 		port := &LogicalSwitchPort{UUID: uid(10 + i), Name: fmt.Sprint(i), ExternalIDs: labels.Draw(t, "labels"),
 			Addresses: rapid.SliceOf(word).Draw(t, "addresses"), Options: rapid.MapOf(word, word).Draw(t, "options"),
 			Enabled: rapid.Ptr(rapid.Bool(), true).Draw(t, "enabled"), TagRequest: rapid.Ptr(rapid.IntRange(0, 1), true).Draw(t, "tag")}
-		edge := Edge{LogicalSwitchTable, uid(rapid.IntRange(1, switches).Draw(t, "parent")), "ports", port.UUID}
+		edge := Edge{LogicalSwitchTable, uid(rapid.IntRange(1, switches).Draw(t, "parent")), "ports", "", port.UUID}
 		f.Add(Fragment{Rows: []Row{port}, Edges: []Edge{edge, edge}})
 		for _, s := range rapid.SliceOf(word).Draw(t, "security") {
-			f.Edges = append(f.Edges, Edge{LogicalSwitchPortTable, port.UUID, "port_security", s})
+			f.Edges = append(f.Edges, Edge{LogicalSwitchPortTable, port.UUID, "port_security", "", s})
 		}
 	}
 	return f
 }
 
 func TestSavedDiffProducesDesiredState(t *testing.T) {
-	managed := Managed{LogicalSwitchTable: {"name": nil}, LogicalSwitchPortTable: {"addresses": nil, "options": nil, "enabled": nil, "tag_request": nil}}
+	managed := Managed{LogicalSwitchTable: {"name": nil}, LogicalSwitchPortTable: {"addresses": nil, "options": nil, "enabled": nil, "tag_request": nil},
+		QoSTable: {"bandwidth": nil}}
 	c := startServer(t, installedSchema()).dial()
 	r := startRecorder(t, c, allTables()...)
 	testflag.Check(t, 100, 500, func(rt *rapid.T) {
@@ -79,7 +86,7 @@ func TestReferencesFollowTheSchema(t *testing.T) {
 func ExampleDump() {
 	_ = Dump(os.Stdout, Fragment{
 		Rows:  []Row{&ACL{UUID: "2", Name: new("web"), Match: `inport == "a"`, Priority: 1, ExternalIDs: ids("rule/web")}},
-		Edges: []Edge{{PortGroupTable, "1", "acls", "2"}, {PortGroupTable, "1", "acls", "3"}},
+		Edges: []Edge{{PortGroupTable, "1", "acls", "", "2"}, {PortGroupTable, "1", "acls", "", "3"}},
 	})
 	// Output:
 	// to Port_Group 1

@@ -23,9 +23,10 @@ import (
 // The paragraph starts with "to" if the fragment has only edges of the row. A
 // reference is shown as the target's key if that is unique in the fragment.
 func Dump(w io.Writer, f Fragment) error {
-	rows, edges := indexRows(f.Rows), groupEdges(f.Edges)
+	rows, edges, pairs := indexRows(f.Rows), groupEdges(f.Edges), groupPairs(f.Edges)
 	d := dumper{out: bufio.NewWriter(w), aliases: findAliases(f.Rows)}
 	ids := slices.AppendSeq(slices.Collect(maps.Keys(rows)), maps.Keys(edges))
+	ids = slices.AppendSeq(ids, maps.Keys(pairs))
 	slices.SortFunc(ids, func(a, b rowID) int {
 		return cmp.Or(compareTables(a.table, b.table), cmp.Compare(d.aliases[a.uuid], d.aliases[b.uuid]), cmp.Compare(a.uuid, b.uuid))
 	})
@@ -40,6 +41,9 @@ func Dump(w io.Writer, f Fragment) error {
 		}
 		for _, column := range sortedColumns(edges[id]) {
 			fmt.Fprintf(d.out, "    %s += %s\n", column, d.formatValue(id.table, column, edges[id][column]))
+		}
+		for _, column := range sortedColumns(pairs[id]) {
+			writePairs(d, column, "+=", pairs[id][column])
 		}
 	}
 	return d.out.Flush()

@@ -24,6 +24,8 @@ type Query struct {
 	Includes, Excludes map[string]string
 	// Contains lists elements that set columns must contain.
 	Contains map[string][]string
+	// Pairs lists pairs that map columns must contain.
+	Pairs map[string]map[string]string
 	// Columns lists the columns to read besides _uuid. Nil means all.
 	Columns []string
 	// Model is a row of the type to return, for a database other than the
@@ -76,6 +78,9 @@ func (q Query) listConditions() []condition {
 	}
 	for _, column := range slices.Sorted(maps.Keys(q.Contains)) {
 		conditions = append(conditions, condition{column, ovsdb.ConditionIncludes, sortedSet(q.Contains[column])})
+	}
+	for _, column := range slices.Sorted(maps.Keys(q.Pairs)) {
+		conditions = append(conditions, condition{column, ovsdb.ConditionIncludes, q.Pairs[column]})
 	}
 	return append(conditions, condition{columnExternalIDs, ovsdb.ConditionIncludes, q.Includes},
 		condition{columnExternalIDs, ovsdb.ConditionExcludes, q.Excludes})

@@ -32,12 +32,23 @@ func StateOf(fragments ...Fragment) (*State, error) {
 		all.Add(f)
 	}
 	s := NewState(all.Rows...)
-	for id, columns := range groupEdges(all.Edges) {
-		row := s.Get(id.table, id.uuid)
-		if row == nil {
-			return nil, fmt.Errorf("an edge starts at the missing row %s %s", id.table, id.uuid)
+	for _, e := range all.Edges {
+		if s.Get(e.Table, e.From) == nil {
+			return nil, fmt.Errorf("an edge starts at the missing row %s %s", e.Table, e.From)
 		}
-		row = model.Clone(row).(Row)
+	}
+	for id, columns := range groupPairs(all.Edges) {
+		row := model.Clone(s.Get(id.table, id.uuid)).(Row)
+		for column, pairs := range columns {
+			if _, ok := columnValue(row, column).(map[string]string); !ok {
+				return nil, fmt.Errorf("column %s.%s cannot hold %v", id.table, column, pairs)
+			}
+			fieldOf(row, column).Set(reflect.ValueOf(pairs))
+		}
+		s.Put(row)
+	}
+	for id, columns := range groupEdges(all.Edges) {
+		row := model.Clone(s.Get(id.table, id.uuid)).(Row)
 		for column, targets := range columns {
 			targets = sortedSet(append(targets, elementsOf(columnValue(row, column))...))
 			switch field := fieldOf(row, column); {

@@ -71,11 +71,7 @@ func portOptions(spec *model.AttachmentSpec) map[string]string {
 
 // formatPortAddresses returns "MAC IP...", an element of the addresses or port_security column.
 func formatPortAddresses(mac model.MAC, addrs []netip.Addr) string {
-	parts := []string{string(mac)}
-	for _, a := range addrs {
-		parts = append(parts, a.String())
-	}
-	return strings.Join(parts, " ")
+	return strings.TrimSpace(string(mac) + " " + joinAddresses(addrs))
 }
 
 // findDHCPOptions returns the UUID of the DHCP_Options row for the attachment's first address in a

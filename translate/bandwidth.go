@@ -6,8 +6,8 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
-// prioBandwidth is the priority of all QoS rows. Their matches are disjoint.
-const prioBandwidth = 1000
+// prioQoS is the priority of all QoS rows. Their matches are disjoint.
+const prioQoS = 1000
 
 // addBandwidthLimits adds a QoS row for each limited direction of an attachment. Ports cannot share
 // a row, because they would share its meter. Without a burst size, Open vSwitch allows one second of traffic.
@@ -16,18 +16,20 @@ func (b *builder) addBandwidthLimits(spec *model.AttachmentSpec) {
 		if rate == "" {
 			return
 		}
-		key := b.rowKey("bandwidth/" + string(direction))
-		row := &nbdb.QoS{
-			UUID:        b.rowUUID(nbdb.QoSTable, key),
-			Direction:   ovnDirection(direction),
-			Priority:    prioBandwidth,
-			Match:       match.Render(match.Port(port, spec.InterfaceID)),
-			Bandwidth:   map[string]int{"rate": rate.Kbps()},
-			ExternalIDs: b.ownerLabels(key),
-		}
-		b.addRow(row)
-		b.addEdge(nbdb.LogicalSwitchTable, SwitchUUID(b.owner, b.resource.Scope(), spec.Tier), "qos_rules", row.UUID)
+		b.addQoS(SwitchUUID(b.owner, b.resource.Scope(), spec.Tier), "bandwidth/"+string(direction), &nbdb.QoS{
+			Direction: ovnDirection(direction),
+			Match:     match.Render(match.Port(port, spec.InterfaceID)),
+			Bandwidth: map[string]int{"rate": rate.Kbps()},
+		})
 	}
 	addLimit(model.Ingress, match.Outport, spec.Bandwidth.Ingress)
 	addLimit(model.Egress, match.Inport, spec.Bandwidth.Egress)
+}
+
+// addQoS labels a QoS row and adds it to a switch.
+func (b *builder) addQoS(switchUUID, purpose string, row *nbdb.QoS) {
+	key := b.rowKey(purpose)
+	row.UUID, row.Priority, row.ExternalIDs = b.rowUUID(nbdb.QoSTable, key), prioQoS, b.ownerLabels(key)
+	b.addRow(row)
+	b.addEdge(nbdb.LogicalSwitchTable, switchUUID, "qos_rules", row.UUID)
 }

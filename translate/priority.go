@@ -63,6 +63,8 @@ const (
 
 // Priorities of router policies, highest first.
 const (
+	// See addTierDNS.
+	prioDNSAnswerPolicy = 32001
 	// See addLinkLocalPolicy.
 	prioLinkLocalPolicy = 32000
 	// See addGatewayPolicies. Tiers can share these priorities, because their matches are disjoint.

@@ -42,6 +42,7 @@ func (b *builder) addResource() {
 	default:
 		b.fail("kind %s has no translator", b.resource.Kind)
 	}
+	b.addDNSName()
 }
 
 // StatusSource names the rows that determine a resource's model.OVNState. The zero value names none.
@@ -75,6 +76,15 @@ func Managed() nbdb.Managed { return managed() }
 // Tables returns the sorted names of the tables in which resources own rows.
 func Tables() []string { return slices.Sorted(maps.Keys(managed())) }
 
+// SharedMap returns the map column of a table to which several resources add pairs, or "". In a
+// row that a resource owns, all pairs of that column are managed.
+func SharedMap(table string) string {
+	if table == nbdb.DNSTable {
+		return "records"
+	}
+	return ""
+}
+
 var managed = sync.OnceValue(func() nbdb.Managed {
 	return nbdb.Managed{
 		nbdb.LogicalRouterTable: {"name": nil, "enabled": nil,
@@ -94,7 +104,8 @@ var managed = sync.OnceValue(func() nbdb.Managed {
 		nbdb.ACLTable: {"name": nil, "priority": nil, "direction": nil, "match": nil, "action": nil, "log": nil,
 			"severity": nil, "meter": nil, "label": nil, "tier": nil, "options": {"apply-after-lb", "persist-established"}},
 		nbdb.DHCPOptionsTable: {"cidr": nil, "options": dhcpOptionNames()},
-		nbdb.QoSTable:         {"priority": nil, "direction": nil, "match": nil, "bandwidth": nil},
+		nbdb.QoSTable:         {"priority": nil, "direction": nil, "match": nil, "bandwidth": nil, "action": nil},
+		nbdb.DNSTable:         {"options": {"ovn-owned"}},
 		nbdb.MeterTable:       {"name": nil, "unit": nil, "fair": nil},
 		nbdb.MeterBandTable:   {"action": nil, "rate": nil, "burst_size": nil},
 		nbdb.NATTable: {"type": nil, "external_ip": nil, "logical_ip": nil, "external_port_range": nil, "logical_port": nil,

@@ -22,6 +22,10 @@ func (b *builder) addTier(spec *model.TierSpec) {
 		ExternalIDs: b.ownerLabels(TierKey(m.VPC, m.Name)),
 	}
 	b.addRow(sw)
+	if vpc.DNS.Enabled {
+		spec = spec.WithDNSDefaults(b.dnsDomain())
+		b.addTierDNS(sw.UUID)
+	}
 	b.addRouterPort(spec, vpc)
 	b.addGatewayPolicies(spec)
 	if b.tracksInTier(acl) || b.hasSecurityGroups() || model.HasPeerings(b.view, m.VPC) {
@@ -94,7 +98,11 @@ func (b *builder) buildSystemACLs(spec *model.TierSpec, acl *model.ACLSpec) []*n
 	}
 	var gateway []*nbdb.ACL
 	allow := ovnAction(model.Allow, acl.Stateless)
-	for i, m := range matchGatewayRequests(b.resource.Metadata.VPC, spec, acl.Stateless) {
+	requests := matchGatewayRequests(b.resource.Metadata.VPC, spec, acl.Stateless)
+	if b.vpcSpec().DNS.Enabled {
+		requests = append(requests, matchDNSQueries(spec))
+	}
+	for i, m := range requests {
 		gateway = append(gateway, b.newSystemACL(fromLport, prioSystem-i, match.And(matchRouted(fromLport), m), allow))
 	}
 	for i, m := range b.matchRouterReplies(spec, acl.Stateless) {

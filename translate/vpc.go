@@ -28,6 +28,9 @@ func (b *builder) addVPC(spec *model.VPCSpec) {
 		router.Options["chassis"] = spec.Chassis
 	}
 	b.addRow(router)
+	if spec.DNS.Enabled {
+		b.addDNS(spec.DNS)
+	}
 	if hasIPv6(spec.CIDRs) {
 		b.addLinkLocalPolicy(name)
 	}

@@ -65,7 +65,7 @@ func (p *scopePlanner) readRows(ctx context.Context) error {
 		return err
 	}
 	p.assignEdges(edges, owners)
-	return nil
+	return p.assignPairs(ctx, owners)
 }
 
 // readOtherScopes adds to labeledRows the edges' targets in VPCs that a full snapshot does not cover.
@@ -134,6 +134,9 @@ func (p *scopePlanner) edgeQueries() (queries []nbdb.Query) {
 	sets := map[nbdb.Edge]map[string]bool{}
 	for _, c := range p.affected {
 		for _, e := range c.old.Edges {
+			if e.IsPair() {
+				continue
+			}
 			set := nbdb.Edge{Table: e.Table, From: e.From, Column: e.Column}
 			if sets[set] == nil {
 				sets[set] = map[string]bool{}

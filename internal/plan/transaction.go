@@ -130,6 +130,9 @@ func (g *commitGroup) guardRows(t txn.Transaction) (guards []txn.Guard) {
 	for _, edge := range t.Edges {
 		guard(edge.Table, edge.From)
 	}
+	for _, entry := range t.Entries {
+		guard(entry.Table, entry.Row)
+	}
 	return guards
 }
 

@@ -301,7 +301,7 @@ func (s Store) Committed(ctx context.Context, t txn.Transaction) (bool, error) {
 		}
 	}
 	for _, change := range t.Entries {
-		queries = append(queries, nbdb.Query{Table: change.Table, UUID: change.Row})
+		queries = append(queries, nbdb.Query{Table: change.Table, UUID: change.Row, Columns: []string{"external_ids"}})
 	}
 	if len(queries) == 0 {
 		return s.recordsDeleted(ctx, t)

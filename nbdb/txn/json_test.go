@@ -11,12 +11,12 @@ import (
 
 func TestUnmarshalRejectsUnknownFieldsAndValues(t *testing.T) {
 	for data, want := range map[string]string{
-		`{"locks":[]}`:                                          "unknown field",
-		`{"guards":[{"match":"acls"}]}`:                         "unknown field",
-		`{"rows":[{"columns":[{"was":1}]}]}`:                    "unknown field",
-		`{"rows":[{"columns":[{"column":"a","new":1.5}]}]}`:     "column a",
-		`{"rows":[{"columns":[{"column":"a","old":[1]}]}]}`:     "column a",
-		`{"rows":[{"columns":[{"column":"a","new":{"b":1}}]}]}`: "column a",
+		`{"locks":[]}`:                                           "unknown field",
+		`{"guards":[{"match":"acls"}]}`:                          "unknown field",
+		`{"rows":[{"columns":[{"was":1}]}]}`:                     "unknown field",
+		`{"rows":[{"columns":[{"column":"a","new":1.5}]}]}`:      "column a",
+		`{"rows":[{"columns":[{"column":"a","old":[1]}]}]}`:      "column a",
+		`{"rows":[{"columns":[{"column":"a","new":{"b":[]}}]}]}`: "column a",
 	} {
 		require.ErrorContains(t, json.Unmarshal([]byte(data), new(Transaction)), want, data)
 	}

@@ -85,11 +85,12 @@ type EdgeChange struct {
 	Remove []string `json:"remove,omitempty"`
 }
 
-// EntryChange overwrites and removes keys in a row's external_ids. It has no
+// EntryChange removes keys from a map of strings, and then overwrites others. It has no
 // precondition, and does nothing if the row is missing.
 type EntryChange struct {
 	Table  string            `json:"table"`
 	Row    string            `json:"row"`
+	Column string            `json:"column,omitempty"` // the default is external_ids
 	Set    map[string]string `json:"set,omitempty"`
 	Remove []string          `json:"remove,omitempty"`
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
 // checkUnmanaged checks that a transaction of ovn-vpc changes only the managed
@@ -68,6 +69,7 @@ func (c *checker) permittedChanges(x change, deleted map[string]bool) func(colum
 		if typ := c.typeOf(table, column); typ.target != "" && (deleted[key] || owned && c.rows[key].owner() != "") {
 			return true
 		}
-		return owned && c.isManaged(x.before, column, key) || table == nbdb.NBGlobalTable && column == "nb_cfg"
+		managed := c.isManaged(x.before, column, key) || column == translate.SharedMap(table)
+		return owned && managed || table == nbdb.NBGlobalTable && column == "nb_cfg"
 	}
 }

@@ -124,6 +124,12 @@ func (p *Printer) describeVPC(props properties, o api.Object, candidates []api.O
 		props.add("Expectations", text)
 	}
 	props.addColumns(o)
+	if domain := model.DNSDomain(o.Resource); domain != "" {
+		props.add("DNS domain", domain)
+		for _, record := range o.Resource.Spec.(*model.VPCSpec).DNS.Records {
+			props.add("DNS record", record.FullName(domain)+"="+formatList(record.Addresses))
+		}
+	}
 	p.printTable("", props)
 
 	inVPC := func(r *model.Resource) bool { return r.Metadata.VPC == o.Resource.Metadata.Name }

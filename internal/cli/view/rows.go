@@ -46,7 +46,8 @@ func (p *Printer) printTransactions(transactions []txn.Transaction) {
 	}
 	for i, tx := range transactions {
 		tx.Rows = slices.DeleteFunc(slices.Clone(tx.Rows), func(r txn.RowChange) bool { return r.Table == store.Table })
-		p.Printf("  Transaction %d of %d: %s\n", i+1, len(transactions), FormatCount(len(tx.Rows)+len(tx.Edges), "row change"))
+		tx.Entries = slices.DeleteFunc(slices.Clone(tx.Entries), func(e txn.EntryChange) bool { return e.Table == store.Table })
+		p.Printf("  Transaction %d of %d: %s\n", i+1, len(transactions), FormatCount(tx.Size(), "row change"))
 		p.printRowChanges(tx, names)
 	}
 }
@@ -66,6 +67,11 @@ func (p *Printer) printRowChanges(tx txn.Transaction, names rowNames) {
 	for _, edge := range tx.Edges {
 		p.Printf("    %s %s %s\n", p.colorize(yellow, "~"), edge.Table, names.resolve(edge.From))
 		p.printSetDiff("        "+edge.Column, edge.Remove, edge.Add, names)
+	}
+	for _, entry := range tx.Entries {
+		p.Printf("    %s %s %s\n", p.colorize(yellow, "~"), entry.Table, names.resolve(entry.Row))
+		p.printSetDiff("        "+entry.Column, entry.Remove, nil, names)
+		p.printMapDiff("        "+entry.Column, nil, entry.Set)
 	}
 }
 

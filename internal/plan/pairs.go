@@ -1,0 +1,93 @@
+package plan
+
+import (
+	"context"
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/translate"
+)
+
+// pairKey identifies a key of a translate.SharedMap, whatever its value.
+type pairKey struct{ row, key string }
+
+// assignPairs gives each existing pair of a shared map to the resource that translates to its key.
+// With a full snapshot, surplus pairs go to the owner of the row, unless a lost record may explain them.
+func (p *scopePlanner) assignPairs(ctx context.Context, owners map[string]*change) error {
+	pairs, err := p.readPairs(ctx)
+	if err != nil || len(pairs) == 0 {
+		return err
+	}
+	holders := map[pairKey]*change{}
+	for _, c := range p.affected {
+		for i, e := range slices.Concat(c.old.Edges, c.want.Edges) {
+			// If a key passes from one resource to another, the existing pair belongs to the first.
+			if key := (pairKey{e.From, e.Key}); e.IsPair() && (i < len(c.old.Edges) || holders[key] == nil) {
+				holders[key] = c
+			}
+		}
+	}
+	complete := p.snap.Full() && len(p.orphans)+len(p.kept) == 0
+	for _, e := range pairs {
+		holder := holders[pairKey{e.From, e.Key}]
+		if holder == nil && complete && owners[e.From] != nil {
+			holder = owners[e.From]
+			p.reads.AddReferrers(model.VPCID(p.scope)) // a new resource could take the key before the commit
+		}
+		if holder != nil {
+			holder.have.Edges = append(holder.have.Edges, e)
+		}
+	}
+	return nil
+}
+
+// readPairs returns existing pairs of shared maps, including all with a key in the old fragments.
+// Without a full snapshot, it reads a whole map only if one of the old pairs is missing.
+func (p *scopePlanner) readPairs(ctx context.Context) (pairs []nbdb.Edge, err error) {
+	if p.snap.Full() {
+		for _, table := range translate.Tables() {
+			if column := translate.SharedMap(table); column != "" {
+				pairs = append(pairs, nbdb.PairsOf(column, p.rows.Rows(table)...)...)
+			}
+		}
+		return pairs, nil
+	}
+	byRow := map[string][]nbdb.Edge{}
+	for _, c := range p.affected {
+		for _, row := range c.old.Rows {
+			if translate.SharedMap(row.Table()) != "" && p.rows.Get(row.Table(), row.ID()) == nil {
+				return nil, ErrNeedFull // the row must be restored with the pairs of all resources
+			}
+		}
+		for _, e := range c.old.Edges {
+			if e.IsPair() {
+				byRow[e.From] = append(byRow[e.From], e)
+			}
+		}
+	}
+	for _, expected := range byRow {
+		found, err := p.verifyPairs(ctx, expected)
+		if err != nil {
+			return nil, err
+		}
+		pairs = append(pairs, found...)
+	}
+	return pairs, nil
+}
+
+// verifyPairs returns the expected pairs of one map if they all exist, and otherwise the whole map.
+func (p *scopePlanner) verifyPairs(ctx context.Context, expected []nbdb.Edge) ([]nbdb.Edge, error) {
+	first, values := expected[0], map[string]string{}
+	for _, e := range expected {
+		values[e.Key] = e.Target
+	}
+	query := nbdb.Query{Table: first.Table, UUID: first.From, Columns: []string{}, Pairs: map[string]map[string]string{first.Column: values}}
+	results, err := p.db.Select(ctx, query)
+	if err != nil || len(results[0]) > 0 {
+		return expected, err
+	}
+	query.Columns, query.Pairs = []string{first.Column}, nil
+	results, err = p.db.Select(ctx, query)
+	return nbdb.PairsOf(first.Column, slices.Concat(results...)...), err
+}

@@ -1,0 +1,206 @@
+package model
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/model/internal/fieldpath"
+	"github.com/ovn-vpc/ovn-vpc/model/internal/syntax"
+)
+
+// Size limits that apply with or without an offering.
+const (
+	MaxDNSRecords         = 256 // per VPC
+	MaxDNSRecordAddresses = 8   // per record
+
+	maxDNSDomainLength = 253 - 64 // leaves room for a dot and any resource name (RFC 1035, 2.3.4)
+)
+
+// DNSSpec configures the names that OVN resolves for the guests of a VPC. Attachments, virtual IPs,
+// internal load balancers and records share one namespace.
+type DNSSpec struct {
+	Enabled bool        `json:"enabled" doc:"Whether OVN answers A, AAAA and PTR queries for attachments, virtual IPs and internal load balancers, as NAME.DOMAIN. Requires OVN 25.03 or newer. Default: false."`
+	Domain  string      `json:"domain,omitempty" doc:"Domain of those names, and the default search domain of the tiers. Default: VPC.internal."`
+	Records []DNSRecord `json:"records,omitempty" doc:"Up to 256 additional names. Default: none."`
+}
+
+// SyntaxHint returns the fix to suggest if the settings are not written as a mapping.
+func (DNSSpec) SyntaxHint() string { return "use {enabled: true}" }
+
+// DNSRecord holds the A and AAAA records of one name.
+type DNSRecord struct {
+	Name      string       `json:"name" doc:"A name in the VPC's domain, such as db, or a full name with dots, such as git.example.com. Required."`
+	Addresses []netip.Addr `json:"addresses" doc:"Up to 8 IPv4 and IPv6 addresses, inside or outside the VPC. Required."`
+}
+
+// SyntaxHint returns the fix to suggest if a record is not written as a mapping.
+func (DNSRecord) SyntaxHint() string { return "use {name: db, addresses: [10.0.1.5]}" }
+
+// FullName returns the fully qualified name, without a trailing dot.
+func (r DNSRecord) FullName(domain string) string {
+	if strings.Contains(r.Name, ".") {
+		return r.Name
+	}
+	return r.Name + "." + domain
+}
+
+// DNSDomain returns the domain of a VPC. It returns "" if DNS is disabled, or if vpc is nil.
+func DNSDomain(vpc *Resource) string {
+	if !isValid(vpc, "spec.dns") || !vpc.Spec.(*VPCSpec).DNS.Enabled {
+		return ""
+	}
+	return vpc.Spec.(*VPCSpec).DNS.domainOf(vpc.Metadata.Name)
+}
+
+func (d *DNSSpec) domainOf(vpc string) string { return cmp.Or(d.Domain, vpc+".internal") }
+
+// WithDNSDefaults returns the tier with the DHCP settings that its guests receive, given the result
+// of DNSDomain. The search domain defaults to that domain, and the DNS servers to the gateways.
+func (s *TierSpec) WithDNSDefaults(domain string) *TierSpec {
+	if domain == "" {
+		return s
+	}
+	spec := *s
+	spec.DHCP.Domain = cmp.Or(s.DHCP.Domain, domain)
+	for _, inFamily := range []func(netip.Addr) bool{netip.Addr.Is4, netip.Addr.Is6} {
+		if i := slices.IndexFunc(s.Gateways, inFamily); i >= 0 && len(s.DHCP.DNSServers) == 0 {
+			spec.DHCP.DNSServers = append(slices.Clip(spec.DHCP.DNSServers), s.Gateways[i])
+		}
+	}
+	return &spec
+}
+
+// normalize converts names to lowercase, because OVN never matches others.
+func (d *DNSSpec) normalize() {
+	d.Domain = strings.ToLower(d.Domain)
+	for i := range d.Records {
+		d.Records[i].Name = strings.ToLower(d.Records[i].Name)
+	}
+	if len(d.Records) == 0 {
+		d.Records = nil
+	}
+}
+
+func dnsRecordField(i int) string { return fieldpath.Index("spec.dns.records", i) }
+
+func (d *DNSSpec) checkFields(c *checker) {
+	if !d.Enabled && (d.Domain != "" || len(d.Records) > 0) {
+		c.warn("spec.dns", "has no effect when enabled is false", "set spec.dns.enabled to true")
+	}
+	c.checkOptional("spec.dns.domain", d.Domain, checkForwardName)
+	c.checkSize("spec.dns.domain", len(d.Domain), maxDNSDomainLength, "characters")
+	c.checkSize("spec.dns.records", len(d.Records), MaxDNSRecords, "records")
+	names := make([]string, len(d.Records))
+	for i, record := range d.Records {
+		c.checkRequired(dnsRecordField(i)+".name", record.Name, checkForwardName)
+		field := dnsRecordField(i) + ".addresses"
+		if len(record.Addresses) == 0 {
+			c.reject(field, "is required", "add an IPv4 or IPv6 address")
+		}
+		c.checkSize(field, len(record.Addresses), MaxDNSRecordAddresses, "addresses")
+		checkUnique(c, field, record.Addresses)
+		if syntax.DNSName(record.Name) == nil {
+			names[i] = record.FullName(d.domainOf(c.resource.Metadata.Name))
+		}
+	}
+	checkUnique(c, "spec.dns.records", names)
+}
+
+// checkForwardName rejects names that could collide with those of PTR records.
+func checkForwardName(text string) error {
+	if strings.HasSuffix("."+text, ".in-addr.arpa") || strings.HasSuffix("."+text, ".ip6.arpa") {
+		return diag.NewError(diag.Quote(text)+" is reserved for reverse lookups", "use a name outside in-addr.arpa and ip6.arpa")
+	}
+	return syntax.DNSName(text)
+}
+
+// DNSAddressesOf returns the addresses that a resource's name resolves to if DNS is enabled. named is
+// false if the resource has no DNS name.
+func DNSAddressesOf(r *Resource) (addresses []netip.Addr, named bool) {
+	switch spec := r.Spec.(type) {
+	case *AttachmentSpec:
+		return spec.Addresses, true
+	case *VirtualIPSpec:
+		return spec.Addresses, true
+	case *LoadBalancerSpec:
+		if spec.Scheme == SchemeInternal {
+			return []netip.Addr{spec.Address}, true
+		}
+	}
+	return nil, false
+}
+
+func hasDNSName(r *Resource) bool {
+	if r == nil {
+		return false
+	}
+	_, named := DNSAddressesOf(r)
+	return named
+}
+
+// findDNSHolder returns a resource of another kind than except that has a name in the VPC's domain, or
+// nil. Its reads become preconditions, so concurrent writers cannot both take the name.
+func (v *Validator) findDNSHolder(vpc, name string, except Kind) *Resource {
+	for _, kind := range []Kind{KindAttachment, KindVirtualIP, KindLoadBalancer} {
+		if kind == except {
+			continue
+		}
+		view := v.view
+		if kind.Lifecycle() == Versioned { // one precondition on the kind serves any number of attachments
+			v.view.Count(VPCID(vpc), IndexOf(kind))
+			view = cmp.Or(v.Untracked, v.view)
+		}
+		if r := view.Get(ID{Kind: kind, VPC: vpc, Name: name}); hasDNSName(r) {
+			return r
+		}
+	}
+	return nil
+}
+
+const dnsCollisionFix = "rename one of them"
+
+// checkDNSName rejects a resource whose DNS name belongs to another resource or to a record.
+func (v *Validator) checkDNSName(r *Resource) {
+	if !hasDNSName(r) {
+		return
+	}
+	vpc := v.view.Get(VPCID(r.Scope()))
+	domain := DNSDomain(vpc)
+	if domain == "" {
+		return
+	}
+	at, name := fieldRef{r, "metadata.name"}, r.Metadata.Name+"."+domain
+	// The later resource reports a collision. Stored ones have equal positions, and collide when DNS is enabled.
+	other := v.findDNSHolder(r.Scope(), r.Metadata.Name, r.Kind)
+	if other != nil && cmp.Or(v.position[r.ID()]-v.position[other.ID()], CompareIDs(r.ID(), other.ID())) > 0 {
+		problem := fmt.Sprintf("%s and %s would both have the DNS name %s", other.ID(), r.ID(), name)
+		v.rejectEither(conflictSide{at, diag.CodeTaken, problem},
+			conflictSide{fieldRef{vpc, "spec.dns.enabled"}, diag.CodeTaken, problem}, dnsCollisionFix)
+	}
+	for i, record := range vpc.Spec.(*VPCSpec).DNS.Records {
+		if !isInput(vpc) && (record.Name == r.Metadata.Name || record.Name == name) {
+			v.reject(at, diag.CodeTaken, fmt.Sprintf("DNS name %s is already used by %s of %s", name, dnsRecordField(i), vpc.ID()), dnsCollisionFix)
+		}
+	}
+}
+
+func (d *DNSSpec) validateRelations(v *Validator, vpc *Resource) {
+	domain := DNSDomain(vpc)
+	if domain == "" || !isInput(vpc) {
+		return
+	}
+	v.requireSchema(fieldRef{vpc, "spec.dns.enabled"}, 7, 11,
+		"requires OVN 25.03 or newer, because older versions would let UDP from port 53 bypass all ACLs",
+		"upgrade OVN, or announce your own server in spec.dhcp.dnsServers of the tiers")
+	for i, record := range d.Records {
+		label := strings.TrimSuffix(record.Name, "."+domain)
+		if holder := v.findDNSHolder(vpc.Metadata.Name, label, KindVPC); holder != nil {
+			v.reject(fieldRef{vpc, dnsRecordField(i) + ".name"}, diag.CodeTaken,
+				fmt.Sprintf("DNS name %s is already used by %s", record.FullName(domain), holder.ID()), dnsCollisionFix)
+		}
+	}
+}

@@ -64,6 +64,19 @@ func matchDNSQueries(spec *model.TierSpec) match.Expr {
 	return match.And(matchDestination(slices.Concat(v4, v6)...), matchNumber(match.UDPDst, dnsPort))
 }
 
+// buildDNSGuard returns the rows that drop a guest's query for a server outside its stateful tier,
+// unless the query goes to the router. OVN would answer it and track the answer as a connection from
+// that server, which the guest could then reach past the egress rules. OVN cannot negate inport, so
+// another row exempts the queries that the router sends to a next hop.
+func (b *builder) buildDNSGuard(spec *model.TierSpec) []*nbdb.ACL {
+	router := match.Port(match.Inport, SwitchRouterPortName(b.resource.Scope(), b.resource.Metadata.Name))
+	query := match.And(matchDestination(listOutsidePrefixes(spec)...), matchNumber(match.UDPDst, dnsPort))
+	return []*nbdb.ACL{
+		b.newSystemACL(fromLport, prioRoutedQuery, match.And(router, query), actionUntracked),
+		b.newSystemACL(fromLport, prioSwitchedQuery, match.And(matchInTier(fromLport), query), actionDrop),
+	}
+}
+
 // addDNSName adds the resource's name and the reverse names of its addresses, if it has a DNS name.
 func (b *builder) addDNSName() {
 	addresses, named := model.DNSAddressesOf(b.resource)

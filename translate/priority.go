@@ -5,6 +5,9 @@ package translate
 const (
 	// The rows of the DHCP guard count down from here.
 	prioDHCPGuard = 32022
+	// See buildDNSGuard.
+	prioRoutedQuery   = 32017
+	prioSwitchedQuery = 32016
 	// See addEarlyDrop.
 	prioEarlyDrop = 32015
 	// Broadcast and IP multicast are never routed, so they are allowed without tracking.

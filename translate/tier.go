@@ -116,6 +116,9 @@ func (b *builder) buildSystemACLs(spec *model.TierSpec, acl *model.ACLSpec) []*n
 			b.newSystemACL(fromLport, prioInTier, matchInTier(fromLport), actionUntracked),
 			b.newSystemACL(toLport, prioInTier, matchInTier(toLport), actionUntracked))
 	}
+	if !acl.Stateless && b.vpcSpec().DNS.Enabled {
+		rows = append(rows, b.buildDNSGuard(spec)...)
+	}
 	if spec.DHCP.HasGuard() {
 		rows = append(rows, b.buildDHCPGuard()...)
 	}

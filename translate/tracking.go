@@ -30,10 +30,7 @@ func applyAfterLoadBalancing(rows ...*nbdb.ACL) {
 // A packet inside the tier is tracked only if both of its addresses belong there. Otherwise a forged
 // address would create a connection whose replies bypass the ACL.
 func (b *builder) buildTrackedInTierACLs(spec *model.TierSpec) (rows []*nbdb.ACL) {
-	outside := complementOf(spec.CIDRs)
-	if hasIPv6(spec.CIDRs) {
-		outside = complementOf(append(slices.Clone(spec.CIDRs), netip.MustParsePrefix("fe80::/10")))
-	}
+	outside := listOutsidePrefixes(spec)
 	for _, direction := range []string{fromLport, toLport} {
 		for i, field := range []match.Field{match.IP4Src, match.IP4Dst, match.IP6Src, match.IP6Dst} {
 			m := match.And(matchInTier(direction), match.Addrs(field, outside...))
@@ -48,6 +45,14 @@ func (b *builder) buildTrackedInTierACLs(spec *model.TierSpec) (rows []*nbdb.ACL
 		rows = append(rows, b.newSystemACL(fromLport, prioSwitchedVIP, m, actionUntracked))
 	}
 	return rows
+}
+
+// listOutsidePrefixes returns all addresses that are not on a tier's link.
+func listOutsidePrefixes(spec *model.TierSpec) []netip.Prefix {
+	if hasIPv6(spec.CIDRs) {
+		return complementOf(append(slices.Clone(spec.CIDRs), netip.MustParsePrefix("fe80::/10")))
+	}
+	return complementOf(spec.CIDRs)
 }
 
 // listInternalVIPs returns the addresses of the internal load balancers in the builder's tier.

@@ -41,6 +41,7 @@ func TestWire(t *testing.T) {
 		{"RouterErrorsReachSender", w.testRouterErrorsReachSender},
 		{"RouterReplies", w.testRouterReplies},
 		{"RouterReflection", w.testRouterReflection},
+		{"BandwidthLimits", w.testBandwidthLimits},
 		{"StaticRoutes", w.testStaticRoutes},
 		{"VPCsAreIsolated", w.testVPCsAreIsolated},
 		{"BroadcastStaysInTier", w.testBroadcastStaysInTier},

@@ -38,7 +38,7 @@ func TestExamplesApplyAndConverge(t *testing.T) {
 			_, stderr := r.run(0, "", "validate", "-f", dir)
 			require.Empty(t, stderr)
 			if requirement := findUnmetRequirement(t, sandbox, e.Name()); requirement != "" {
-				_, stderr = r.run(1, "", "apply", "-f", dir)
+				_, stderr = r.run(3, "", "apply", "-f", dir)
 				require.Contains(t, stderr, requirement)
 				return
 			}

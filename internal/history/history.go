@@ -65,7 +65,7 @@ type storedVersion struct {
 
 // Append adds a revision and swaps the VPC's head, which serializes the changes
 // to its structure (concurrency rule 4). previous holds the old versions of the updated and
-// deleted resources. Append returns the entry with Number, Part, Summary and NotKept set.
+// deleted resources. Append returns the entry with Number, Part, Summary and NoRollbackReason set.
 func Append(b *store.Batch, vpc, operationID string, entry api.HistoryEntry, previous []*model.Resource) (api.HistoryEntry, error) {
 	var h head
 	if !b.Get(headKey(vpc), &h) || h.Number < 1 || h.Number >= math.MaxInt32 {
@@ -83,10 +83,10 @@ func Append(b *store.Batch, vpc, operationID string, entry api.HistoryEntry, pre
 		return entry, fmt.Errorf("encoding a revision: %w", err)
 	}
 	if len(versions) > maxCompressed {
-		entry.NotKept = fmt.Sprintf("the previous versions are too large to keep: %d kB, the limit is %d kB", len(versions)>>10,
+		entry.NoRollbackReason = fmt.Sprintf("the previous versions are too large to keep: %d kB, the limit is %d kB", len(versions)>>10,
 			maxCompressed>>10)
 	}
-	if entry.NotKept != "" {
+	if entry.NoRollbackReason != "" {
 		entry.Changes, versions = nil, nil
 	}
 	b.Put(headKey(vpc), store.ClassState, vpc, head{entry.Number, h.Epoch, operationID, entry.Part})

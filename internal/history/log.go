@@ -39,7 +39,7 @@ func Load(ctx context.Context, snap *store.Snapshot, vpc string) (*Log, error) {
 		}
 		var r revision
 		if number := h.Number - i; json.Unmarshal(a.Data, &r) != nil || !r.isValid(vpc, number) {
-			r = revision{HistoryEntry: api.HistoryEntry{Number: number, NotKept: "the revision is corrupt"}}
+			r = revision{HistoryEntry: api.HistoryEntry{Number: number, NoRollbackReason: "the revision is corrupt"}}
 		}
 		r.Time = a.Time
 		r.Operation = cmp.Or(r.Operation, r.LegacyOperation)
@@ -54,7 +54,7 @@ func (r revision) isValid(vpc string, number int) bool {
 			return false
 		}
 	}
-	return r.Number == number && r.Part >= 0 && r.Part < number && (len(r.Changes) > 0 || r.NotKept != "")
+	return r.Number == number && r.Part >= 0 && r.Part < number && (len(r.Changes) > 0 || r.NoRollbackReason != "")
 }
 
 // Newest returns the newest entry, or the zero entry if there is none.
@@ -122,8 +122,8 @@ func (l *Log) Errorf(format string, args ...any) error {
 }
 
 func undoEntry(state *model.Graph, entry api.HistoryEntry, previous []byte) error {
-	if entry.NotKept != "" {
-		return errors.New(entry.NotKept)
+	if entry.NoRollbackReason != "" {
+		return errors.New(entry.NoRollbackReason)
 	}
 	versions, err := decompress(previous)
 	if err != nil {

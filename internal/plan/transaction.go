@@ -184,7 +184,7 @@ func (p *scopePlanner) writeHistory(batch *store.Batch, changes []*change, last 
 		if c.before != nil {
 			previous = append(previous, c.before)
 		} else if c.after == nil {
-			entry.NotKept = fmt.Sprintf("the record of %s was unreadable", c.id)
+			entry.NoRollbackReason = fmt.Sprintf("the record of %s was unreadable", c.id)
 		}
 	}
 	if len(entry.Changes) == 0 {
@@ -194,8 +194,8 @@ func (p *scopePlanner) writeHistory(batch *store.Batch, changes []*change, last 
 	if err != nil || p.ConfirmWithin == 0 {
 		return err
 	}
-	if entry.NotKept != "" {
-		p.report(model.Placeholder(vpc).FieldError("", "the change cannot be rolled back: "+entry.NotKept,
+	if entry.NoRollbackReason != "" {
+		p.report(model.Placeholder(vpc).FieldError("", "the change cannot be rolled back: "+entry.NoRollbackReason,
 			"apply it in parts, or without a confirmation deadline"))
 	}
 	if history.Pending(batch, p.scope) == nil {

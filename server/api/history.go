@@ -36,8 +36,8 @@ type HistoryEntry struct {
 	Overridden bool             `json:"overridden,omitempty"` // the change overrode expectations
 	Summary    string           `json:"summary"`
 	Changes    []ResourceChange `json:"changes,omitempty"`
-	// NotKept explains why earlier states cannot be restored. Changes is then empty.
-	NotKept string `json:"notKept,omitempty"`
+	// NoRollbackReason explains why earlier states cannot be restored. Changes is then empty.
+	NoRollbackReason string `json:"notKept,omitempty"`
 }
 
 // Operation is the type of request that caused a history entry.

@@ -38,8 +38,8 @@ func summarizeRevision(e api.HistoryEntry) string {
 	if e.Part > 0 {
 		text += " (continues the previous revision)"
 	}
-	if e.NotKept != "" {
-		text += " (cannot be rolled back: " + joinLines(e.NotKept) + ")"
+	if e.NoRollbackReason != "" {
+		text += " (cannot be rolled back: " + joinLines(e.NoRollbackReason) + ")"
 	}
 	return strings.TrimSpace(text)
 }

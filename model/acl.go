@@ -289,6 +289,9 @@ func (s *ACLSpec) refs(r *Resource) (refs []Ref) {
 		refs = append(refs, r.refsTo(KindTier, field+".tiers", rule.Tiers)...)
 		refs = append(refs, r.refsTo(KindAddressGroup, field+".addressGroups", rule.AddressGroups)...)
 	}
+	if s.Stateless {
+		refs = append(refs, Ref{To: VPCID(r.Metadata.VPC), Field: "metadata.vpc", Index: indexStateless})
+	}
 	return refs
 }
 

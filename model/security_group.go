@@ -21,6 +21,10 @@ const (
 // IndexMembers selects the attachments of a tier that are in a security group.
 const IndexMembers Index = "members"
 
+// indexStateless selects the stateless ACLs of a VPC. A new member reads it instead of its tier's
+// ACL, so that it does not conflict with edits of that ACL's rules.
+const indexStateless Index = "stateless"
+
 // SecurityGroupSpec is the spec of a SecurityGroup: a stateful allow list for the attachments that
 // name the group. It applies inside a tier too, and in addition to the tiers' ACLs.
 type SecurityGroupSpec struct {
@@ -181,7 +185,8 @@ func (s *AttachmentSpec) withoutRef(target ID) Spec {
 
 // validateMemberTier rejects a member of a security group in a stateless tier, where it would get no replies.
 func validateMemberTier(v *Validator, attachment, tier *Resource) {
-	if acl := ACLOf(v.view, tier); acl != nil && acl.Stateless {
+	stateless := namesOf(v.view.Referrers(VPCID(tier.Scope()), indexStateless))
+	if slices.Contains(stateless, tier.Spec.(*TierSpec).ACL) {
 		v.reject(fieldRef{attachment, "spec.securityGroups"}, "", fmt.Sprintf("%s has a stateless ACL", tier.ID()),
 			"use a stateful ACL, or remove the security groups")
 	}

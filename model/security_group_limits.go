@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/model/internal/fieldpath"
 )
 
 // Size limits on a VPC that has security groups. OVN evaluates one table of rules, so each rule of a
@@ -19,6 +20,7 @@ const (
 	// MaxGroupsTimesTiers limits the port groups, of which each security group has one per tier.
 	MaxGroupsTimesTiers = 5000
 	// MaxRulePairs limits the groups' rules multiplied by the ACLs' rules, and so the time to intersect them.
+	// On the side where that gives the larger product, a rule counts once for each prefix outside of groups.
 	MaxRulePairs = 1_000_000
 )
 
@@ -45,22 +47,51 @@ func (v *Validator) checkGroupLimits(vpc string) {
 		"pairs of a security group and a tier")
 	var groupRules []ResolvedRule
 	for _, group := range groups {
-		groupRules = append(groupRules, group.Spec.(*SecurityGroupSpec).ResolveRules(v.view, vpc)...)
+		rules := group.Spec.(*SecurityGroupSpec).ResolveRules(v.view, vpc)
+		v.checkGroupRuleMatches(changed, group, rules)
+		groupRules = append(groupRules, rules...)
 	}
 	pairs, intersections, matches := 0, 0, 0
 	byACL := StatefulTiers(v.view, vpc)
 	for _, name := range sortedKeys(byACL) {
 		aclRules := ACLOf(v.view, byACL[name][0]).ResolveRules(v.view, vpc)
 		v.checkRulesWithGroups(changed, changed.siblingID(KindACL, name), aclRules)
-		if pairs += len(aclRules) * len(groupRules); pairs <= MaxRulePairs {
+		pairs += max(len(aclRules)*countLiteralPrefixes(groupRules), countLiteralPrefixes(aclRules)*len(groupRules))
+		if pairs <= MaxRulePairs {
 			rows, matchesPerTier := measureIntersections(v.view, aclRules, groupRules)
 			intersections += rows
 			matches += matchesPerTier * len(byACL[name])
 		}
 	}
-	v.checkTotal(changed, pairs, MaxRulePairs, "pairs of a security group rule and an ACL rule")
+	v.checkTotal(changed, pairs, MaxRulePairs, "pairs of a security group rule and an ACL rule, counting each prefix in cidrs and tiers")
 	v.checkTotal(changed, intersections, MaxIntersections, "intersections of a security group rule with an ACL's allow rule")
 	v.checkTotal(changed, matches, MaxGroupMatches, "matches for security groups (prefixes x ports, for each tier)")
+}
+
+// countLiteralPrefixes counts the prefixes outside of groups, and at least one for each rule.
+func countLiteralPrefixes(rules []ResolvedRule) (count int) {
+	for _, rule := range rules {
+		if len(rule.Remotes) == 0 {
+			count++
+		} else {
+			count += max(len(rule.Remotes[0].Prefixes), 1)
+		}
+	}
+	return count
+}
+
+// checkGroupRuleMatches applies MaxRuleMatches. It reports on the group if that is part of the input, and otherwise on changed.
+func (v *Validator) checkGroupRuleMatches(changed, group *Resource, rules []ResolvedRule) {
+	for i, rule := range rules {
+		if matches := rule.countMatches(v.view); matches > MaxRuleMatches {
+			problem := fmt.Sprintf("rule %d of %s has %d matches (prefixes x ports), but the limit is %d",
+				rule.Number, group.ID(), matches, MaxRuleMatches)
+			v.rejectEither(
+				conflictSide{fieldRef{group, fieldpath.Index("spec.rules", i)}, diag.CodeLimit, problem},
+				conflictSide{fieldRef{changed, "metadata.name"}, diag.CodeLimit, problem},
+				"use fewer prefixes or ports, or split the rule")
+		}
+	}
 }
 
 // checkRulesWithGroups reports too many rules on the ACL if that is part of the input, and otherwise on changed.

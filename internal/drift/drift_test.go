@@ -32,7 +32,7 @@ func TestRepairRestoresRows(t *testing.T) {
 		{"set Logical_Router v options:chassis=h1", "changed VPC v"},
 		{"set Logical_Router_Port v/web/gw peer=other", "changed Tier v/web"},
 		{"set ACL " + ruleRow + " label=7 match=ip4 priority=7", "changed ACL v/l"},
-		{"pg-set-ports ovnvpc.v.l v/w", "changed ACL v/l"},
+		{"pg-set-ports ovnvpc.v.l v/w", "orphan ACL v/l"},
 		{"clear Logical_Switch_Port v/w external_ids", "changed Attachment v/w"},
 		{"clear Logical_Switch v/web external_ids", "changed Tier v/web"},
 		{"clear ACL " + ruleRow + " external_ids", "changed ACL v/l"},

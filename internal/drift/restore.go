@@ -32,6 +32,7 @@ type recovery struct {
 	misplaced map[string][]nbdb.Row  // by table
 	targets   map[string]string      // the correct UUID by current UUID
 	referrers map[string][]nbdb.Edge // by current UUID
+	members   []string               // the sorted UUIDs of the ports that must leave their port groups
 }
 
 // PlanRecovery returns the next step of the recovery from store.ErrRestored, or
@@ -42,6 +43,9 @@ type recovery struct {
 // A row moves to its correct UUID atomically, with all its columns and all
 // references to it, so every committed state describes the same network. The
 // store moves last, which keeps other writers out until the end.
+//
+// The members of port groups are the exception: see suspendMembers. The caller must
+// repair them after the last step.
 func PlanRecovery(ctx context.Context, s store.Store) ([]txn.Transaction, error) {
 	queries := []nbdb.Query{{Table: store.Table, Columns: []string{"name"}}} // only the last step needs the content
 	for _, table := range nbdb.Tables() {
@@ -59,11 +63,14 @@ func PlanRecovery(ctx context.Context, s store.Store) ([]txn.Transaction, error)
 		return nil, nil
 	}
 	r.findReferrers()
-	if err := errors.Join(r.findMisplaced(s.Owner), r.checkPortGroups()); err != nil {
+	if err := errors.Join(r.findMisplaced(s.Owner), r.findMembers(s.Owner)); err != nil {
 		return nil, &api.FormatError{Err: fmt.Errorf("cannot recover the restored database: %w", err)}
 	}
 	// Rows of one table do not refer to each other, so their moves are independent.
 	for _, table := range translate.Tables() {
+		if table == nbdb.LogicalSwitchTable && len(r.members) > 0 { // as late as possible; ports and port groups follow
+			return r.suspendMembers(), nil
+		}
 		misplaced := r.misplaced[table]
 		if ready := slices.DeleteFunc(slices.Clone(misplaced), r.needsPreparation); len(ready) > 0 {
 			return r.moveRows(ready), nil
@@ -104,15 +111,20 @@ func (r *recovery) findMisplaced(owner string) (err error) {
 	return err
 }
 
-// checkPortGroups rejects members whose group or switch must move. Matches on a
-// renamed group fail, and ovn-northd 25.03 aborts after a member changes its switch.
-func (r *recovery) checkPortGroups() (err error) {
+// findMembers finds the members whose port group or switch must move. Matches on a renamed group
+// fail, and ovn-northd 25.03 aborts after a member changes its switch. The error names the
+// memberships that a repair would not restore, because the port or the group is unmanaged.
+func (r *recovery) findMembers(owner string) (err error) {
 	moves := func(e nbdb.Edge) bool { return r.targets[e.From] != "" }
 	for _, group := range nbdb.All[*nbdb.PortGroup](r.rows) {
 		var names []string
-		for _, port := range group.Ports {
-			if slices.ContainsFunc(r.referrers[port], moves) {
-				names = append(names, nbdb.NameOf(r.rows.Get(nbdb.LogicalSwitchPortTable, port)))
+		for _, uuid := range group.Ports {
+			switch port := r.rows.Get(nbdb.LogicalSwitchPortTable, uuid); {
+			case !slices.ContainsFunc(r.referrers[uuid], moves):
+			case group.IDs()[translate.KeyOwner] == owner && port.IDs()[translate.KeyOwner] == owner:
+				r.members = append(r.members, uuid)
+			default:
+				names = append(names, nbdb.NameOf(port))
 			}
 		}
 		if len(names) > 0 {
@@ -120,7 +132,29 @@ func (r *recovery) checkPortGroups() (err error) {
 				plan.Describe(group), diag.Abbreviate(names)))
 		}
 	}
+	slices.Sort(r.members)
+	r.members = slices.Compact(r.members)
 	return err
+}
+
+// suspendMembers removes ports from their groups. It disables them too, so that they are never unfiltered.
+func (r *recovery) suspendMembers() (transactions []txn.Transaction) {
+	for chunk := range slices.Chunk(r.members, maxPrepared) {
+		var t txn.Transaction
+		for _, uuid := range chunk {
+			port := r.rows.Get(nbdb.LogicalSwitchPortTable, uuid)
+			t.Guards = append(t.Guards, guardRow(port))
+			t.Rows = append(t.Rows, txn.RowChange{Op: txn.Update, Table: port.Table(), UUID: uuid, Name: nbdb.NameOf(port),
+				Columns: []txn.ColumnChange{{Column: "enabled", Old: nbdb.Columns(port)["enabled"], New: false}}})
+			for _, e := range r.referrers[uuid] {
+				if e.Table == nbdb.PortGroupTable {
+					t.Edges = append(t.Edges, txn.EdgeChange{Table: e.Table, From: e.From, Column: e.Column, Remove: []string{uuid}})
+				}
+			}
+		}
+		transactions = append(transactions, t)
+	}
+	return transactions
 }
 
 func (r *recovery) findReferrers() {

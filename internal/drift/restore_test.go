@@ -181,7 +181,7 @@ func TestCachedEngineSurvivesRestore(t *testing.T) {
 
 func TestRecoveryIsRejectedBeforeItWrites(t *testing.T) {
 	f := newFixture(t)
-	f.nbctl("pg-set-ports ovnvpc.v.l v/w -- pg-add theirs v/d -- create Logical_Switch name=copy " + tierLabels)
+	f.nbctl("lsp-add v/web guest -- pg-set-ports ovnvpc.v.l guest -- pg-add theirs v/d -- create Logical_Switch name=copy " + tierLabels)
 	f.restore()
 	before := f.dumpAll()
 	report, err := f.Drift(f.ctx, "v", false, api.WaitNone)
@@ -189,7 +189,7 @@ func TestRecoveryIsRejectedBeforeItWrites(t *testing.T) {
 	f.Len(report.Findings, 1)
 	_, err = f.Drift(f.ctx, "v", true, api.WaitNone)
 	f.ErrorContains(err, "drift --repair without --vpc")
-	for _, problem := range []string{`"copy".*clear the external_ids`, `"ovnvpc.v.l".*v/w: remove`, `"theirs".*v/d: remove`} {
+	for _, problem := range []string{`"copy".*clear the external_ids`, `"ovnvpc.v.l".*guest: remove`, `"theirs".*v/d: remove`} {
 		f.Regexp(problem, f.tryRepair())
 	}
 	f.Equal(before, f.dumpAll())

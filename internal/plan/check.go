@@ -19,11 +19,15 @@ type rowChecker struct {
 	*scopePlanner
 	diff       txn.Transaction
 	have, want map[string]*change // by row UUID
+	explained  map[nbdb.Edge]bool // the existing edges of the affected resources
 }
 
 func (p *scopePlanner) checkRows(ctx context.Context, t txn.Transaction) error {
-	k := &rowChecker{scopePlanner: p, diff: t, have: map[string]*change{}, want: map[string]*change{}}
+	k := &rowChecker{scopePlanner: p, diff: t, have: map[string]*change{}, want: map[string]*change{}, explained: map[nbdb.Edge]bool{}}
 	for _, c := range p.affected {
+		for _, e := range c.have.Edges {
+			k.explained[e] = true
+		}
 		for _, row := range c.have.Rows {
 			k.have[row.ID()] = c
 			k.checkOwner(c, row)
@@ -43,7 +47,7 @@ func (p *scopePlanner) checkRows(ctx context.Context, t txn.Transaction) error {
 	if err := k.checkEdges(); err != nil {
 		return err
 	}
-	for _, check := range []func(context.Context) error{k.checkNames, k.checkChildren, k.checkReferrers, k.checkPorts} {
+	for _, check := range []func(context.Context) error{k.checkNames, k.checkChildren, k.checkMembers, k.checkReferrers, k.checkPorts} {
 		if err := check(ctx); err != nil {
 			return err
 		}
@@ -101,12 +105,6 @@ func (k *rowChecker) checkEdges() error {
 
 // checkChildren rejects deletions that would make OVSDB garbage-collect rows of others.
 func (k *rowChecker) checkChildren(ctx context.Context) error {
-	explained := map[nbdb.Edge]bool{}
-	for _, c := range k.affected {
-		for _, e := range c.have.Edges {
-			explained[e] = true
-		}
-	}
 	changes := k.diff.Rows
 	if k.group.split { // the first transaction may delete rows that the second inserts again
 		first, _, err := k.splitAtDeletions()
@@ -122,7 +120,7 @@ func (k *rowChecker) checkChildren(ctx context.Context) error {
 		}
 		for column, children := range ChildrenOf(change.Table, k.rows.Get(change.Table, change.UUID)) {
 			for _, child := range children {
-				if e := (nbdb.Edge{Table: change.Table, From: change.UUID, Column: column, Target: child}); !explained[e] && !k.unlinked[e] {
+				if e := (nbdb.Edge{Table: change.Table, From: change.UUID, Column: column, Target: child}); !k.explained[e] && !k.unlinked[e] {
 					edges = append(edges, e)
 				}
 			}

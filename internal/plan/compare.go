@@ -97,7 +97,7 @@ func (p *scopePlanner) checkListedRecords(c *change) error {
 		}
 		reads := p.snap.NewReadSet()
 		_, err := translate.New(p.snap.Owner(), reads.View(p.plan.Desired)).Fragment(c.after)
-		if err != nil || reads.HasIndex(model.VPCID(p.scope), model.IndexOf(id.Kind)) {
+		if err != nil || reads.HasIndex(model.VPCID(p.scope), model.IndexOf(id.Kind)) || reads.HasIndex(c.id, model.IndexOf(id.Kind)) {
 			return fmt.Errorf("cannot translate %s: the record of %s is missing or corrupt", c.id, id)
 		}
 	}

@@ -152,15 +152,23 @@ func (p *scopePlanner) checkRollbackPossible(previous *model.Graph, pending *api
 		if host, ok := c.after.Spec.(model.HostConfigurer); ok && host.ConfiguresHost() && pending != nil {
 			reject("a rollback could change the host routes that it configures")
 		}
-		if id, missing := c.after.MissingRef(previous); missing {
-			if pending != nil && c.before == nil { // only the provisional change itself may add to what it creates
+		survivor := c.after // as the cascading deletions of a rollback would leave it
+		for survivor != nil {
+			id, missing := survivor.MissingRef(previous)
+			if !missing {
+				break
+			}
+			if pending != nil && (c.before == nil || !refersTo(c.before, id)) { // only the provisional change may use what it creates
 				reject(fmt.Sprintf("a rollback would delete %s", id))
 			}
+			survivor = survivor.Detach(id)
+		}
+		if survivor == nil {
 			continue
 		}
-		previous.Put(c.after)
-		validator := model.NewValidator([]*model.Resource{c.after}, p.snap.Graph.Get)
-		for _, d := range validator.Validate(p.reads.View(previous), append(previous.Referrers(c.id, model.IndexAll), c.after)).Errors() {
+		previous.Put(survivor)
+		validator := model.NewValidator([]*model.Resource{survivor}, p.snap.Graph.Get)
+		for _, d := range validator.Validate(p.reads.View(previous), append(previous.Referrers(c.id, model.IndexAll), survivor)).Errors() {
 			reject("it would prevent a rollback: " + d.Problem)
 		}
 	}

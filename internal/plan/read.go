@@ -253,13 +253,15 @@ func (p *scopePlanner) assignEdges(edges map[nbdb.Edge]bool, owners map[string]*
 	}
 	anchored := map[string]bool{} // rows that a kept row protects from garbage collection
 	for e := range edges {
-		anchored[e.Target] = anchored[e.Target] || owners[e.From] == nil
+		anchored[e.Target] = anchored[e.Target] || owners[e.From] == nil && !isMembership(e)
 	}
 	for e := range edges {
 		_, wholeColumn := translate.Managed()[e.Table][e.Column]
 		target := p.labeledRows.Get(e.TargetTable(), e.Target)
 		switch {
 		case wholeColumn:
+		case isMembership(e):
+			p.assignSurplusMember(edges, e, owners)
 		case p.scope == "" || p.sharedRows[e.From]: // the scope of the target decides
 			if owners[e.Target] != nil {
 				owners[e.Target].takeEdge(edges, e)

@@ -59,6 +59,11 @@ func countRules(v model.View, vpc string) (count int) {
 					prefixes += len(tier.Spec.(*model.TierSpec).CIDRs)
 				}
 			}
+			for _, name := range rule.AddressGroups {
+				if group := v.Get(model.ID{Kind: model.KindAddressGroup, VPC: vpc, Name: name}); group != nil {
+					prefixes += len(group.Spec.(*model.AddressGroupSpec).CIDRs)
+				}
+			}
 			count += max(prefixes, 1)
 		}
 	}

@@ -69,7 +69,8 @@ func (c *checker) permittedChanges(x change, deleted map[string]bool) func(colum
 		if typ := c.typeOf(table, column); typ.target != "" && (deleted[key] || owned && c.rows[key].owner() != "") {
 			return true
 		}
-		managed := c.isManaged(x.before, column, key) || column == translate.SharedMap(table)
+		isMember := table == nbdb.PortGroupTable && column == "ports" // a repair removes unmanaged members
+		managed := c.isManaged(x.before, column, key) || column == translate.SharedMap(table) || isMember
 		return owned && managed || table == nbdb.NBGlobalTable && column == "nb_cfg"
 	}
 }

@@ -1,0 +1,58 @@
+package plan
+
+import (
+	"context"
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
+	"github.com/ovn-vpc/ovn-vpc/translate"
+)
+
+// isMembership reports whether an edge puts a port into a port group. Such an edge belongs to the
+// port's resource. It is a weak reference, so a port that loses it stays connected, but unfiltered.
+func isMembership(e nbdb.Edge) bool { return e.Table == nbdb.PortGroupTable && e.Column == "ports" }
+
+// assignSurplusMember assigns a membership that no fragment has, so that it is removed. A port of
+// the same VPC whose resource cannot be translated stays in its groups.
+func (p *scopePlanner) assignSurplusMember(edges map[nbdb.Edge]bool, e nbdb.Edge, owners map[string]*change) {
+	group, port := owners[e.From], p.labeledRows.Get(e.TargetTable(), e.Target)
+	switch {
+	case owners[e.Target] != nil:
+		owners[e.Target].takeEdge(edges, e)
+	case group != nil && (port == nil || ScopeOf(port) != group.id.Scope()):
+		group.takeEdge(edges, e)
+	}
+}
+
+// checkMembers ensures that a missing port group is restored with all its members, and that a port
+// group is deleted only if all its managed members leave it.
+func (k *rowChecker) checkMembers(ctx context.Context) error {
+	var members []nbdb.Edge
+	for _, row := range k.diff.Rows {
+		isSame := func(other nbdb.Row) bool { return other.ID() == row.UUID }
+		switch {
+		case row.Table != nbdb.PortGroupTable:
+		case row.Op == txn.Insert && !k.snap.Full() && slices.ContainsFunc(k.want[row.UUID].old.Rows, isSame):
+			return ErrNeedFull
+		case row.Op == txn.Delete:
+			members = append(members, nbdb.EdgesOf(k.rows.Get(row.Table, row.UUID))...)
+		}
+	}
+	remaining := slices.DeleteFunc(members, func(e nbdb.Edge) bool { return !isMembership(e) || k.explained[e] })
+	ports, err := ReadTargets(ctx, k.db, remaining)
+	reported := map[string]bool{}
+	for _, port := range ports {
+		if port.Row.IDs()[translate.KeyOwner] != k.snap.Owner() || reported[port.Target] {
+			continue
+		}
+		if !k.snap.Full() {
+			return ErrNeedFull
+		}
+		reported[port.Target] = true
+		k.report(k.have[port.From].subject().FieldError("", "the change would remove the rules that filter "+port.Description,
+			"recover the missing or corrupt record first; see ovn-vpc drift").WithCode(diag.CodeInUse))
+	}
+	return err
+}

@@ -18,7 +18,7 @@ func TestRuleEqualComparesEveryField(t *testing.T) {
 	full := func() model.Rule {
 		return model.Rule{Number: 1, Action: model.Allow, Direction: model.Ingress, Protocol: model.ProtoTCP, Ports: []model.PortRange{{First: 1, Last: 2}},
 			ICMP: &model.ICMP{Type: 8, Code: 0}, CIDRs: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}, Tiers: []string{"web"},
-			Log: model.SeverityInfo, Description: "d"}
+			AddressGroups: []string{"office"}, Log: model.SeverityInfo, Description: "d"}
 	}
 	require.True(t, full().Equal(full()))
 	for i := range reflect.TypeFor[model.Rule]().NumField() {

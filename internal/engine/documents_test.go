@@ -70,6 +70,18 @@ func acl(name string, rules ...string) string {
 	return document("ACL "+name, "rules: [{"+strings.Join(rules, "}, {")+"}]")
 }
 
+func securityGroup(name string, rules ...string) string {
+	return strings.Replace(acl(name, rules...), "kind: ACL", "kind: SecurityGroup", 1)
+}
+
+func member(name, tier, groups string) string {
+	return attachment(name, tier, "securityGroups: ["+groups+"]")
+}
+
+func virtualIP(name, tier, attachments string, fields ...string) string {
+	return document("VirtualIP "+name, append(fields, "tier: "+tier, "attachments: ["+attachments+"]")...)
+}
+
 func attachment(name, tier string, fields ...string) string {
 	return document("Attachment "+name, append(fields, "tier: "+tier)...)
 }

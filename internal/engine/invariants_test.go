@@ -75,9 +75,20 @@ func (c *invariants) check(r *model.Resource) {
 	case *model.ACLSpec:
 		for _, rule := range spec.Rules {
 			c.count("rules of "+r.Scope(), limits.ACLRules)
-			for _, name := range rule.Tiers {
-				c.resolve(r, model.KindTier, name)
-			}
+			c.resolveAll(r, model.KindTier, rule.Tiers)
+			c.resolveAll(r, model.KindAddressGroup, rule.AddressGroups)
+		}
+	case *model.AddressGroupSpec:
+	case *model.SecurityGroupSpec:
+		for _, rule := range spec.Rules {
+			c.resolveAll(r, model.KindTier, rule.Tiers)
+			c.resolveAll(r, model.KindAddressGroup, rule.AddressGroups)
+			c.resolveAll(r, model.KindSecurityGroup, rule.SecurityGroups)
+		}
+	case *model.VirtualIPSpec:
+		c.checkAddresses(r, spec.Addresses, c.resolve(r, model.KindTier, spec.Tier).(*model.TierSpec))
+		for _, name := range spec.Attachments {
+			require.Equal(c.t, spec.Tier, c.resolve(r, model.KindAttachment, name).(*model.AttachmentSpec).Tier)
 		}
 	case *model.PeeringSpec:
 		c.checkPeering(r, spec, vpc)
@@ -91,7 +102,7 @@ func (c *invariants) check(r *model.Resource) {
 	case *model.RouteSpec:
 		c.claim(r, fmt.Sprintf("destination %s in %s", spec.Destination, r.Scope()))
 		for _, hop := range spec.NextHops {
-			c.requireInside(r, spec.Destination, c.resolve(r, model.KindAttachment, hop.Attachment).(*model.AttachmentSpec).AllowedPrefixes())
+			c.checkNextHop(r, spec.Destination, hop)
 		}
 	default:
 		c.checkExternal(r, limits)
@@ -199,9 +210,33 @@ func (c *invariants) checkAttachment(r *model.Resource, spec *model.AttachmentSp
 	tier := c.resolve(r, model.KindTier, spec.Tier).(*model.TierSpec)
 	c.claim(r, "interface ID "+spec.InterfaceID)
 	c.claim(r, fmt.Sprintf("MAC %s in %s/%s", spec.MAC, r.Scope(), spec.Tier))
-	for _, addr := range spec.Addresses {
+	c.checkAddresses(r, spec.Addresses, tier)
+	c.resolveAll(r, model.KindSecurityGroup, spec.SecurityGroups)
+	if len(spec.SecurityGroups) > 0 && !model.IsBuiltinACL(tier.ACL) {
+		require.False(c.t, c.resolve(r, model.KindACL, tier.ACL).(*model.ACLSpec).Stateless, "%s is in a stateless tier", r.ID())
+	}
+}
+
+func (c *invariants) checkAddresses(r *model.Resource, addresses []netip.Addr, tier *model.TierSpec) {
+	for _, addr := range addresses {
 		c.claim(r, fmt.Sprintf("address %s in %s", addr, r.Scope()))
 		c.requireInside(r, netip.PrefixFrom(addr, addr.BitLen()), tier.CIDRs)
+	}
+}
+
+func (c *invariants) checkNextHop(r *model.Resource, destination netip.Prefix, hop model.NextHop) {
+	names := []string{hop.Attachment}
+	if hop.VirtualIP != "" {
+		names = c.resolve(r, model.KindVirtualIP, hop.VirtualIP).(*model.VirtualIPSpec).Attachments
+	}
+	for _, name := range names {
+		c.requireInside(r, destination, c.resolve(r, model.KindAttachment, name).(*model.AttachmentSpec).AllowedPrefixes())
+	}
+}
+
+func (c *invariants) resolveAll(from *model.Resource, kind model.Kind, names []string) {
+	for _, name := range names {
+		c.resolve(from, kind, name)
 	}
 }
 

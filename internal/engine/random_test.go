@@ -21,7 +21,8 @@ import (
 // randomBase is the state from which random changes start.
 var randomBase = offering("o0", "vpcs: 1, attachments: 4") + offering("o1", "") + shopWith("") + acl("l0") +
 	tier("t0", "10.0.0.0/28", "acl: l0") + tier("t1", "10.0.1.0/28") + vpc("lab", "10.0.0.0/16") + tier("lab/t0", "10.0.0.0/28") +
-	publicNetwork(10, 15) + corpNetwork + gateway("g0") + gateway("lab/g0") + attachment("a0", "t0") + attachment("a1", "t1")
+	publicNetwork(10, 15) + corpNetwork + gateway("g0") + gateway("lab/g0") + attachment("a0", "t0") + attachment("a1", "t1", "securityGroups: [s0]") +
+	securityGroup("s0") + document("AddressGroup p0")
 
 // generator draws changes from so few names and values that they often collide.
 type generator struct{ *rand.Rand }
@@ -36,23 +37,42 @@ func (g generator) drawDocument(kind model.Kind) string {
 			"floatingIPs: 1, gateways: 1", "loadBalancers: 1, portForwards: 1"))
 	case model.KindVPC:
 		return vpc(g.pick("shop", "lab", "new"), g.pick("10.0.0.0/16", "10.0.0.0/23"), g.pick("", "offering: o0", "offering: o1"), g.pick("", "mtu: 1400"))
+	case model.KindAddressGroup, model.KindSecurityGroup, model.KindVirtualIP:
+		return g.drawGroupDocument(kind, scope, net)
 	case model.KindACL:
+		if g.IntN(4) == 0 {
+			return document("ACL "+scope+"l0", g.pick("stateless: true", "rules: [{action: deny, addressGroups: [p0]}]"))
+		}
 		return acl(scope+g.pick("l0", "l1"), g.pick("protocol: tcp", "tiers: [t"+net+"]", "tiers: [t0, t1], log: true", "cidrs: [192.0.2.0/24]",
 			"direction: egress, tiers: [t1]"))
 	case model.KindTier:
 		return tier(scope+"t"+g.pick(net, net, "2", "3"), "10.0."+net+g.pick(".0/28", ".0/29"),
-			g.pick("", "acl: l0", "acl: l1", "acl: default-allow"), g.pick("", "", "dhcp: {enabled: false}", "gateways: [10.0."+net+".6]"))
+			g.pick("", "acl: l0", "acl: l1", "acl: default-allow"), g.pick("", "", "dhcp: {enabled: false}", "dhcp: {guard: false}",
+				"gateways: [10.0."+net+".6]"))
 	case model.KindAttachment:
 		return attachment(fmt.Sprint(scope, "a", g.IntN(5)), "t"+net,
 			g.pick("", fmt.Sprintf("addresses: [10.0.%s.%d, 10.0.%[1]s.6]", net, 8+g.IntN(6))), g.pick("", `mac: "02:00:00:00:00:01"`),
+			g.pick("", "", "securityGroups: [s0]", "securityGroups: [s0, s1]"),
 			g.pick("", "interfaceID: i", "hostname: h", "enabled: false", "allowedAddresses: [192.0.2.0/24]"))
 	case model.KindRoute:
 		return document("Route "+scope+g.pick("r0", "r1"), "destination: "+g.pick("192.0.2.0/24", "192.0.2.0/25", "10.0.2.0/29"),
-			g.pick("blackhole: true", "nextHops: [{attachment: a0}]", "nextHops: [{attachment: a1}]", "nextHops: [{attachment: a0}, {attachment: a1}]"))
+			g.pick("blackhole: true", "nextHops: [{virtualIP: v0}]",
+				"nextHops: [{attachment: a0}]", "nextHops: [{attachment: a1}]", "nextHops: [{attachment: a0}, {attachment: a1}]"))
 	case model.KindExpectation:
 		return expectation(scope+g.pick("e0", "e1"), g.pick("outside", "tier/t1", "attachment/a0", "attachment/a1"), "tier/t0", "tcp", g.pick("deny", "deny", "allow"))
 	}
 	return g.drawExternalDocument(kind, scope)
+}
+
+func (g generator) drawGroupDocument(kind model.Kind, scope, net string) string {
+	switch kind {
+	case model.KindAddressGroup:
+		return document("AddressGroup "+scope+"p0", g.pick("", "cidrs: [192.0.2.0/24]", "cidrs: [10.0.1.0/28, fd00::/64]"))
+	case model.KindSecurityGroup:
+		return securityGroup(scope+g.pick("s0", "s1"), g.pick("", "direction: egress, ")+
+			g.pick("protocol: tcp", "tiers: [t"+net+"]", "securityGroups: [s0]", "securityGroups: [s0, s1]", "addressGroups: [p0]"))
+	}
+	return virtualIP(scope+g.pick("v0", "v0", "v1"), "t"+net, g.pick("", "a"+net, "a"+net, "a0, a2"), g.pick("", "addresses: [10.0."+net+".6]"))
 }
 
 func (g generator) drawExternalDocument(kind model.Kind, scope string) string {

@@ -79,6 +79,8 @@ func (d *database) runWorkload() {
 		d.apply(example(d.t, name), false)
 	}
 	d.apply(load(d.t, network), false)
+	d.apply(load(d.t, grouped), false)
+	d.apply(load(d.t, strings.ReplaceAll(grouped, "old", "new")), true)
 	d.apply(load(d.t, connected), false)
 	// This changes a key that is managed only on gateway ports, and passes a shared claim to another holder.
 	d.apply(load(d.t, strings.NewReplacer("mtu: 1400", "mtu: 1300", "name: first", "name: third").Replace(connected)), true)
@@ -119,6 +121,18 @@ var (
 		document("Attachment", "ward", "two", "tier: stay") +
 		document("Attachment", "ward", "yak", "tier: stay, addresses: [10.9.2.50]") + document("Attachment", "ward", "bee", "tier: stay, addresses: [10.9.2.51]")
 )
+
+// grouped has members of security groups. Renaming "old" replaces a tier and a group, and passes a port to another attachment.
+var grouped = document("VPC", "", "club", "cidrs: [10.0.0.0/16]") +
+	document("Tier", "club", "old", "cidrs: [10.0.1.0/24], acl: default-allow") + document("Tier", "club", "stay", "cidrs: [10.0.2.0/24]") +
+	document("AddressGroup", "club", "old", "cidrs: [192.0.2.0/24]") +
+	document("SecurityGroup", "club", "old", "rules: [{securityGroups: [old, stay], addressGroups: [old]}]") +
+	document("SecurityGroup", "club", "stay", "rules: [{securityGroups: [old]}, {direction: egress, tiers: [old]}]") +
+	document("Attachment", "club", "old-a", "tier: old, securityGroups: [old, stay], addresses: [10.0.1.9]") +
+	document("Attachment", "club", "old-b", "tier: stay, securityGroups: [stay], addresses: [10.0.2.9]") +
+	document("Attachment", "club", "c", "tier: stay, securityGroups: [old]") +
+	document("VirtualIP", "club", "moves", "tier: old, attachments: [old-a]") +
+	document("VirtualIP", "club", "stays", "tier: stay, attachments: [old-b, c]")
 
 // connected has two VPCs on one external network.
 var connected = document("ExternalNetwork", "", "net", "physicalNetwork: p, cidrs: [192.0.2.0/24], chassis: [a, b]") +

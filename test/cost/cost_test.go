@@ -23,6 +23,7 @@ func TestCost(t *testing.T) {
 		"OnlyPluggedPortsHaveSpecsInSB": testSouthboundContent,
 		"AttachIsIndependentOfSize":     testAttachTraffic,
 		"FloatingIPIsIndependentOfSize": testAssignTraffic,
+		"GroupsAreIndependentOfSize":    testGroupTraffic,
 		"GetAvoidsScans":                testScans,
 	} {
 		t.Run(name, func(t *testing.T) {

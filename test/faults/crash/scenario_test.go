@@ -37,10 +37,13 @@ func shopSpec() string {
 		resourceYAML("Tier", "shop", "db", "cidrs: [10.1.2.0/24], acl: back") +
 		resourceYAML("ACL", "shop", "front", "stateless: true, rules: [{protocol: tcp, ports: [80, 443]}, {tiers: [db]}]") +
 		resourceYAML("ACL", "shop", "back", "rules: [{protocol: tcp, ports: [5432], tiers: [web]}, {protocol: icmp}]") +
+		resourceYAML("AddressGroup", "shop", "office", "cidrs: [192.0.2.0/24]") +
+		resourceYAML("SecurityGroup", "shop", "sql", "rules: [{tiers: [web]}, {tiers: [db], securityGroups: [sql], addressGroups: [office]}]") +
+		resourceYAML("VirtualIP", "shop", "front", "tier: web, attachments: [w1, w3]") +
 		resourceYAML("Expectation", "shop", "works", "from: web, to: db, traffic: tcp/5432, expect: allow")
 	for i := range 8 {
 		text += resourceYAML("Attachment", "shop", fmt.Sprintf("w%d", i), "tier: web") +
-			resourceYAML("Attachment", "shop", fmt.Sprintf("d%d", i), "tier: db")
+			resourceYAML("Attachment", "shop", fmt.Sprintf("d%d", i), "tier: db, securityGroups: [sql]")
 	}
 	return text
 }
@@ -96,6 +99,7 @@ func allScenarios() []scenario {
 		{name: "delete all", initial: shopSpec(), args: []string{"delete", "vpc", "shop", "--cascade"}, transactions: 1, rerunExitCode: 1},
 		{name: "acl replace", initial: shopSpec(), args: []string{"acl", "replace", "shop", "db", "default-allow"}, transactions: 1},
 		{name: "repair", initial: shopSpec(), args: []string{"drift", "--repair"}, transactions: 1, manualEdits: [][]string{
+			{"pg-del", "ovnvpc.shop._members"},
 			{"acl-del", "shop/web"}, {"lsp-del", "shop/w1"}, {"ls-del", "shop/db"}, {"set", "Logical_Router_Port", "shop/web/gw", `mac="0e:58:00:00:00:09"`},
 		}},
 		{name: "apply, large", spec: largeSpec(), args: apply, transactions: 12, large: true},

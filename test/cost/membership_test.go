@@ -1,0 +1,60 @@
+package cost
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
+	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/client"
+)
+
+func testGroupTraffic(t *testing.T, path string) {
+	small := measureGroupChanges(t, path, Network{VPCs: 1, Tiers: 1, Attachments: 4, Rules: 2})
+	large := measureGroupChanges(t, path, Network{VPCs: 1, Tiers: 1, Attachments: testflag.Size(300, 5000), Rules: 40})
+	t.Logf("small group: %+v; large group: %+v", small, large)
+	for i := range small {
+		require.Positive(t, small[i].RowsWritten)
+		require.InEpsilon(t, small[i].Bytes, large[i].Bytes, 0.05) // addresses differ in length
+		large[i].Bytes = small[i].Bytes
+	}
+	require.Equal(t, small, large)
+}
+
+// measureGroupChanges returns the traffic for leaving a security group, joining it, and changing
+// an address group. It requires that none of them writes an ACL row.
+func measureGroupChanges(t *testing.T, path string, n Network) (measured []traffic) {
+	const document = "---\n{apiVersion: ovn-vpc/v1, kind: %s, metadata: {name: g, vpc: " + VPC + "}, spec: {%s}}\n"
+	f := NewFixture(t, path, sandbox.Options{NoNorthd: true})
+	f.Apply(strings.NewReplacer("{tier:", "{securityGroups: [g], tier:", "{number:", "{addressGroups: [g], number:").Replace(n.YAML()) +
+		fmt.Sprintf(document, "AddressGroup", "") + fmt.Sprintf(document, "SecurityGroup", "rules: [{securityGroups: [g], addressGroups: [g]}]"))
+	readVersions := func() []string {
+		out, err := f.Sandbox.Binaries().Run(t.Context(), "ovsdb-client", "query", f.Sandbox.NB(),
+			`["OVN_Northbound", {"op": "select", "table": "ACL", "where": [], "columns": ["_version"]}]`)
+		require.NoError(t, err)
+		require.Contains(t, out, `"uuid"`)
+		return strings.Split(out, `"`)
+	}
+	versions, p := readVersions(), startProxy(t, f)
+	server := f.Serve()
+	patch := func(kind model.Kind, name, field string, value any) traffic {
+		id := model.ID{Kind: kind, VPC: VPC, Name: name}
+		_, err := server.Patch(t.Context(), id, map[string]any{"spec": map[string]any{field: value}}, client.WriteOptions{})
+		require.NoError(t, err)
+		_, err = server.GetOne(t.Context(), id) // waits for the monitor's notification
+		require.NoError(t, err)
+		return p.take()
+	}
+	patch(model.KindAttachment, "vm-1", "hostname", "first") // This traffic includes the server's start.
+	measured = []traffic{
+		patch(model.KindAttachment, "vm-0", "securityGroups", nil),
+		patch(model.KindAttachment, "vm-0", "securityGroups", []string{"g"}),
+		patch(model.KindAddressGroup, "g", "cidrs", []string{"192.0.2.0/24"}),
+	}
+	require.ElementsMatch(t, versions, readVersions())
+	return measured
+}

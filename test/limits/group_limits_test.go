@@ -1,0 +1,98 @@
+package limits_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/model/manifest"
+)
+
+// formatResources returns n resources, with the names that formatList(n, "r%d") lists. In spec, # is the number.
+func formatResources(n int, kind, spec string) string {
+	var out strings.Builder
+	for i := range n {
+		document := "---\n{apiVersion: ovn-vpc/v1, kind: " + kind + ", metadata: {name: r#, vpc: v}, spec: {" + spec + "}}\n"
+		out.WriteString(strings.ReplaceAll(document, "#", fmt.Sprint(1001+2*i)))
+	}
+	return out.String()
+}
+
+func formatRules(n int, rule string) string {
+	return "defaults: {egress: deny}, rules: [" + strings.Repeat("{"+rule+"}, ", n) + "]"
+}
+
+func formatCIDRs(n int) string { return "cidrs: [" + formatList(n, "'2001:db8::%x/128'") + "]" }
+
+func formatGroup(rules int, rule string) string {
+	return formatResources(1, "SecurityGroup", formatRules(rules, rule))
+}
+
+// formatTiers returns n tiers that share an ACL with some TCP rules.
+func formatTiers(n, rules int) string {
+	return formatResources(n, "Tier", "cidrs: ['fd00:#::/64'], acl: r1001") + formatResources(1, "ACL", formatRules(rules, "protocol: tcp"))
+}
+
+// groupLimits holds, by a substring of the error, the largest valid argument of a function that builds specs.
+var groupLimits = map[string]struct {
+	maximum int
+	build   func(n int) string
+}{
+	"257 security groups": {model.MaxSecurityGroups, func(n int) string { return formatResources(n, "SecurityGroup", "") }},
+	"257 address groups":  {model.MaxAddressGroups, func(n int) string { return formatResources(n, "AddressGroup", "") }},
+	"257 virtual IPs": {model.MaxVirtualIPs, func(n int) string {
+		return formatTiers(1, 0) + formatResources(n, "VirtualIP", "tier: r1001")
+	}},
+	"spec.cidrs: has 10001": {model.MaxAddressGroupPrefixes, func(n int) string { return formatResources(1, "AddressGroup", formatCIDRs(n)) }},
+	"spec.rules: has 1001":  {model.MaxGroupRules, func(n int) string { return formatGroup(n, "") }},
+	"spec.securityGroups: has 17": {model.MaxGroupsPerAttachment, func(n int) string {
+		return formatTiers(1, 0) + formatResources(n, "SecurityGroup", "") +
+			formatResources(1, "Attachment", "tier: r1001, securityGroups: ["+formatList(n, "r%d")+"]")
+	}},
+	"spec.addresses: has 17": {model.MaxVirtualIPAddresses, func(n int) string {
+		return formatTiers(1, 0) + formatResources(1, "VirtualIP", "tier: r1001, addresses: ["+formatList(n, "'fd00:1001::%d'")+"]")
+	}},
+	"spec.attachments: has 17": {model.MaxVirtualIPAttachments, func(n int) string {
+		return formatTiers(1, 0) + formatResources(n, "Attachment", "tier: r1001") +
+			formatResources(1, "VirtualIP", "tier: r1001, attachments: ["+formatList(n, "r%d")+"]")
+	}},
+	"1801 ingress rules": {model.MaxRulesWithGroups, func(n int) string { return formatTiers(1, n) + formatGroup(0, "") }},
+	"5100 intersections": {model.MaxIntersections / 100, func(n int) string { return formatTiers(2, 100) + formatGroup(n, "") }},
+	"5100 pairs of a security group and a tier": {model.MaxGroupsTimesTiers / 100, func(n int) string {
+		return formatTiers(100, 0) + formatResources(n, "SecurityGroup", "")
+	}},
+	"1001000 pairs of a security group rule": {model.MaxRulePairs / 1000, func(n int) string {
+		return formatTiers(1, 998) + formatGroup(1, "protocol: udp, "+formatCIDRs(n))
+	}},
+	"202000 matches for security groups": {model.MaxGroupMatches / 2000, func(n int) string {
+		return formatTiers(n, 1) + formatGroup(1, formatCIDRs(1000))
+	}},
+	"spec.rules[0]: rule 1 of SecurityGroup v/r1001 has 10100 matches": {model.MaxRuleMatches / 100, func(n int) string {
+		return formatResources(1, "AddressGroup", formatCIDRs(n)) +
+			formatGroup(1, "addressGroups: [r1001], protocol: tcp, ports: ["+formatList(100, "%d")+"]")
+	}},
+	"the limit is 50000": {model.MaxVPCMatches / 100, func(n int) string {
+		return formatResources(1, "AddressGroup", formatCIDRs(n)) + formatResources(1, "ACL", formatRules(100, "addressGroups: [r1001]"))
+	}},
+}
+
+func TestGroupLimitsAreExact(t *testing.T) {
+	validate := func(text string) diag.Diagnostics {
+		const vpc = "{apiVersion: ovn-vpc/v1, kind: VPC, metadata: {name: v}, spec: {cidrs: ['fd00::/16']}}\n"
+		set, diags := manifest.Load(manifest.Input{Name: "limits", Data: []byte(vpc + text)})
+		return append(diags, model.Validate(set.Resources, func(model.ID) *model.Resource { return nil }, nil)...).Errors()
+	}
+	for message, l := range groupLimits {
+		t.Run(message, func(t *testing.T) {
+			require.Empty(t, validate(l.build(l.maximum)).String())
+			diags := validate(l.build(l.maximum + 1))
+			require.Contains(t, diags.String(), message)
+			require.Len(t, diags, 1)
+			require.NotZero(t, diags[0].Line)
+		})
+	}
+}

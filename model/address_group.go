@@ -16,9 +16,12 @@ type AddressGroupSpec struct {
 }
 
 func (s *AddressGroupSpec) setDefaults()                            {}
-func (s *AddressGroupSpec) normalize(*Resource)                     {}
 func (s *AddressGroupSpec) refs(*Resource) []Ref                    { return nil }
 func (s *AddressGroupSpec) validateRelations(*Validator, *Resource) {}
+
+func (s *AddressGroupSpec) normalize(*Resource) {
+	s.CIDRs = nilIfEmpty(s.CIDRs)
+}
 
 func (s *AddressGroupSpec) checkFields(c *checker) {
 	c.checkSize("spec.cidrs", len(s.CIDRs), MaxAddressGroupPrefixes, "prefixes")

@@ -86,6 +86,7 @@ func (s *SecurityGroupSpec) countRules(direction Direction) (count int) {
 func (s *SecurityGroupSpec) setDefaults() {}
 
 func (s *SecurityGroupSpec) normalize(*Resource) {
+	s.Rules = nilIfEmpty(s.Rules)
 	for i := range s.Rules {
 		rule, normal := &s.Rules[i], s.Rules[i].toACLRule()
 		normal.normalize()

@@ -87,6 +87,14 @@ func Equal(a, b *Resource) bool {
 	return errX == nil && errY == nil && bytes.Equal(x, y) && a.Manager == b.Manager && a.Request == b.Request
 }
 
+// nilIfEmpty normalizes a list that the stored form omits when it is empty.
+func nilIfEmpty[T any](list []T) []T {
+	if len(list) == 0 {
+		return nil
+	}
+	return list
+}
+
 func compactJSON(v any) ([]byte, error) {
 	var b bytes.Buffer
 	encoder := json.NewEncoder(&b)

@@ -32,8 +32,12 @@ func VirtualAddressesOf(v View, attachment ID) (addresses []netip.Addr) {
 	return addresses
 }
 
-func (s *VirtualIPSpec) setDefaults()        {}
-func (s *VirtualIPSpec) normalize(*Resource) {}
+func (s *VirtualIPSpec) setDefaults() {}
+
+func (s *VirtualIPSpec) normalize(*Resource) {
+	s.Addresses = nilIfEmpty(s.Addresses)
+	s.Attachments = nilIfEmpty(s.Attachments)
+}
 
 func (s *VirtualIPSpec) checkFields(c *checker) {
 	c.checkRequired("spec.tier", s.Tier, syntax.DNSLabel)

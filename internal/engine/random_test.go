@@ -58,6 +58,8 @@ func (g generator) drawDocument(kind model.Kind) string {
 		return document("Route "+scope+g.pick("r0", "r1"), "destination: "+g.pick("192.0.2.0/24", "192.0.2.0/25", "10.0.2.0/29"),
 			g.pick("blackhole: true", "nextHops: [{virtualIP: v0}]",
 				"nextHops: [{attachment: a0}]", "nextHops: [{attachment: a1}]", "nextHops: [{attachment: a0}, {attachment: a1}]"))
+	case model.KindPeering:
+		return document("Peering "+scope+"p", "peer: new")
 	case model.KindExpectation:
 		return expectation(scope+g.pick("e0", "e1"), g.pick("outside", "tier/t1", "attachment/a0", "attachment/a1"), "tier/t0", "tcp", g.pick("deny", "deny", "allow"))
 	}

@@ -78,7 +78,7 @@ func (c *invariants) check(r *model.Resource) {
 			c.resolveAll(r, model.KindTier, rule.Tiers)
 			c.resolveAll(r, model.KindAddressGroup, rule.AddressGroups)
 		}
-	case *model.AddressGroupSpec, *model.PeeringSpec:
+	case *model.AddressGroupSpec:
 	case *model.SecurityGroupSpec:
 		for _, rule := range spec.Rules {
 			c.resolveAll(r, model.KindTier, rule.Tiers)

@@ -14,7 +14,7 @@
 set -euo pipefail
 export LC_ALL=C DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1
 
-packages=(ovn-central ovn-host openvswitch-switch iproute2 iputils-ping tcpdump ethtool curl jq isc-dhcp-client)
+packages=(ovn-central ovn-host openvswitch-switch iproute2 iputils-ping tcpdump ethtool curl jq isc-dhcp-client keepalived)
 packages+=(bind9-dnsutils)
 # busybox-static works too, and conflicts with busybox.
 command -v busybox >/dev/null || packages+=(busybox)
@@ -33,7 +33,7 @@ policy=/usr/sbin/policy-rc.d
 
 command -v dpkg-query >/dev/null || {
 	echo "setup: automatic setup requires Debian (dpkg-query not found). Install these with your package manager:" >&2
-	echo "  OVN, Open vSwitch, iproute2, ping, tcpdump, ethtool, dhclient, dig, busybox, curl, jq" >&2
+	echo "  OVN, Open vSwitch, iproute2, ping, tcpdump, ethtool, dhclient, keepalived, dig, busybox, curl, jq" >&2
 	exit 1
 }
 

@@ -32,7 +32,8 @@ func (b *builder) buildMemberDHCPRows(spec *model.TierSpec) (rows []*nbdb.ACL) {
 		{netip.MustParsePrefix("ff02::1:2/128"), 546, 547},    // RFC 8415, 7
 	} {
 		servers, port := matchDestination(protocol.servers), matchNumber(match.UDPDst, protocol.serverPort)
-		request := match.And(servers, matchNumber(match.UDPSrc, protocol.clientPort), port)
+		// In a unicast frame to the router, the request would follow a default route.
+		request := match.And(match.Is(match.EthMcast), servers, matchNumber(match.UDPSrc, protocol.clientPort), port)
 		rows = append(rows, b.newSystemACL(fromLport, prioDHCPRequest-i, request, actionTracked))
 		if spec.DHCP.HasGuard() {
 			rows = append(rows, b.newSystemACL(toLport, prioDHCPGuard-i, match.And(servers, port), actionDrop))

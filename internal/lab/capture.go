@@ -47,11 +47,13 @@ func (g *Guest) Capture(keep func(Frame) bool) (*Capture, error) {
 	return c, nil
 }
 
-// Send transmits a raw Ethernet frame from the guest's interface (packet(7)).
-func (g *Guest) Send(frame []byte) error {
+// Send transmits raw Ethernet frames from the guest's interface (packet(7)).
+func (g *Guest) Send(frames ...[]byte) error {
 	socket, err := g.ns.openPacketSocket(guestPort, 0)
 	if err == nil {
-		_, err = socket.Write(frame)
+		for i := 0; i < len(frames) && err == nil; i++ {
+			_, err = socket.Write(frames[i])
+		}
 		err = errors.Join(err, socket.Close())
 	}
 	if err != nil {

@@ -33,8 +33,8 @@ func (w *wireLab) testACLReplacementIsAtomic(t *testing.T) {
 			"{number: 5, protocol: tcp, ports: [80]}", "{number: 10, action: reject, protocol: udp, ports: [7002]}",
 			"{number: 20, protocol: udp, ports: [7000-7001]}", "{number: 30, action: deny, cidrs: [10.10.3.0/24]}",
 		}}))
-		allowed, denied := w.newStream(t, w.app1, 7001), w.newStream(t, w.app2, 7002)
-		fresh := w.newStream(t, w.app2, 7001)
+		allowed, denied := w.newStream(t, w.web1, w.app1, 7001), w.newStream(t, w.web1, w.app2, 7002)
+		fresh := w.newStream(t, w.web1, w.app2, 7001)
 		fresh.newConnections = true
 		streams := []*stream{allowed, denied, fresh}
 		stop := w.startStreams(t, streams)
@@ -54,9 +54,9 @@ func (w *wireLab) testACLReplacementIsAtomic(t *testing.T) {
 	}
 }
 
-// stream is a sequence of UDP packets from web1, with a capture at the destination.
+// stream is a sequence of UDP packets, with a capture at the destination.
 type stream struct {
-	to             *guest
+	from, to       *guest
 	port           uint16
 	newConnections bool // use a new source port for each packet
 	sent           int
@@ -65,13 +65,13 @@ type stream struct {
 	first          lab.Packet
 }
 
-func (w *wireLab) newStream(t *testing.T, to *guest, port uint16) *stream {
+func (w *wireLab) newStream(t *testing.T, from, to *guest, port uint16) *stream {
 	t.Helper()
-	s := &stream{to: to, port: port, first: w.newUDP(w.web1, to, ipv4, port)}
+	s := &stream{from: from, to: to, port: port, first: w.newUDP(from, to, ipv4, port)}
 	var err error
 	s.capture, err = to.Capture(matchIncoming(func(p lab.Packet) bool {
 		_, dst := p.Ports()
-		return p.Src == w.web1.v4 && p.Proto == lab.ProtoUDP && dst == port
+		return p.Src == from.v4 && p.Proto == lab.ProtoUDP && dst == port
 	}))
 	require.NoError(t, err)
 	return s
@@ -79,7 +79,7 @@ func (w *wireLab) newStream(t *testing.T, to *guest, port uint16) *stream {
 
 func (s *stream) nextPacket(w *wireLab) lab.Packet {
 	if s.newConnections {
-		return w.newUDP(w.web1, s.to, ipv4, s.port)
+		return w.newUDP(s.from, s.to, ipv4, s.port)
 	}
 	p := s.first
 	p.Payload = binary.BigEndian.AppendUint32(append([]byte{}, p.Payload...), uint32(s.sent))
@@ -102,7 +102,7 @@ func (w *wireLab) startStreams(t *testing.T, streams []*stream) (stop func()) {
 		}
 		for ctx.Err() == nil {
 			for _, s := range streams {
-				if s.err = w.web1.Send(s.nextPacket(w).Frame()); s.err != nil {
+				if s.err = s.from.Send(s.nextPacket(w).Frame()); s.err != nil {
 					return
 				}
 				s.sent++

@@ -216,9 +216,9 @@ func (w *externalLab) testFirstLoadBalancer(t *testing.T) {
 		require.NoError(t, err)
 		conns = append(conns, conn)
 	}
-	inTier, routed, fresh := w.newStream(t, w.web2, 7001), w.newStream(t, w.app1, 7001), w.newStream(t, w.app2, 7001)
+	inTier, routed, fresh := w.newStream(t, w.web1, w.web2, 7001), w.newStream(t, w.web1, w.app1, 7001), w.newStream(t, w.web1, w.app2, 7001)
 	fresh.newConnections = true
-	denied := []*stream{w.newStream(t, w.app2, 7002), w.newStream(t, w.db1, 7001)}
+	denied := []*stream{w.newStream(t, w.web1, w.app2, 7002), w.newStream(t, w.web1, w.db1, 7001)}
 	stop := w.startStreams(t, append(denied, inTier, routed, fresh))
 	w.addServices(t)
 	stop()

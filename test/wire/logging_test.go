@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -88,7 +86,5 @@ func sendBurst(t *testing.T, from, to *guest, port uint16, packets int) int {
 // countLogLines returns how many packets to a port the guest's hypervisor has logged.
 func (w *wireLab) countLogLines(t *testing.T, g *guest, port uint16) int {
 	t.Helper()
-	log, err := os.ReadFile(filepath.Join(w.lab.Dir(), g.Hypervisor().Name, "controller.log"))
-	require.NoError(t, err)
-	return strings.Count(string(log), fmt.Sprintf("tp_dst=%d\n", port))
+	return strings.Count(w.readControllerLog(t, g.Hypervisor()), fmt.Sprintf("tp_dst=%d\n", port))
 }

@@ -38,7 +38,7 @@ func (w *wireLab) restoreAndRecover(t *testing.T, pause bool) {
 	requireAllowed()
 
 	// mirrorApp has the address of app1, in another VPC.
-	denied := []*stream{w.newStream(t, w.app1, 7002), w.newStream(t, w.app2, 7002), w.newStream(t, w.mirrorApp, 7001)}
+	denied := []*stream{w.newStream(t, w.web1, w.app1, 7002), w.newStream(t, w.web1, w.app2, 7002), w.newStream(t, w.web1, w.mirrorApp, 7001)}
 	denied[1].newConnections = true
 	e := w.engine.With(w.engine.Options)
 	if pause {

@@ -31,11 +31,12 @@ func BenchmarkTargets(b *testing.B) {
 	machine := describeMachine(b)
 	b.Run("propagation", s.measurePropagation)
 	b.Run("floatingip", s.measureFloatingIP)
+	b.Run("flows", s.measureFlows)
 	b.Run("apply", s.measureFirstApply)
 	b.Run("attach", s.measureAttach)
 	b.Run("start", s.measureStart)
 	b.Run("memory", s.measureMemory)
-	require.NotEmpty(b, s.rows, "no results; the cases are propagation, floatingip, apply, attach, start and memory")
+	require.NotEmpty(b, s.rows, "no results; the cases are propagation, floatingip, flows, apply, attach, start and memory")
 
 	fmt.Printf("\n%s\n\n", machine)
 	table := tabwriter.NewWriter(os.Stdout, 0, 0, 1, ' ', 0)

@@ -77,6 +77,11 @@ func NewFixture(t testing.TB, path string, o sandbox.Options) *Fixture {
 		_, err := box.NBCtl(t.Context(), "set", "NB_Global", ".", "options:max_tunid=16711680")
 		require.NoError(t, err)
 	}
+	return OpenFixture(t, path, box)
+}
+
+// OpenFixture is like NewFixture for an OVN that is already running.
+func OpenFixture(t testing.TB, path string, box *sandbox.Sandbox) *Fixture {
 	return &Fixture{Sandbox: box, Remote: box.NB(), Raw: Dial(t, box.NB()), t: t, path: path}
 }
 

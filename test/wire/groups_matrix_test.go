@@ -198,12 +198,15 @@ func (w *wireLab) testGroupMatrix(t *testing.T) {
 		},
 		groups: map[string][]policyRule{
 			"a": {
-				{protocol: "udp", first: 5002, last: 5004}, {protocol: "tcp", group: "b"}, {protocol: "icmp", first: 13}, {protocol: "icmpv6", first: 129},
-				{egress: true, group: "b"}, {egress: true, protocol: "udp", first: 5001, last: 5003}, {egress: true, protocol: "icmp", first: 8},
+				{protocol: "udp", first: 5002, last: 5004}, {protocol: "tcp", group: "b"},
+				{protocol: "icmp", first: 13}, {protocol: "icmpv6", first: 129},
+				{egress: true, group: "b"}, {egress: true, protocol: "udp", first: 5001, last: 5003},
+				{egress: true, protocol: "icmp", first: 8},
 			},
 			"b": {
 				{protocol: "tcp", first: 5002, last: 5004, group: "a", cidr: "10.10.3.0/24"}, {protocol: "udp", addressGroup: "x", tier: "app"},
-				{protocol: "icmpv6", first: 128, group: "b"}, {egress: true, protocol: "tcp", first: 1, last: 5004}, {egress: true, addressGroup: "y"},
+				{protocol: "icmpv6", first: 128, group: "b"},
+				{egress: true, protocol: "tcp", first: 1, last: 5004}, {egress: true, addressGroup: "y"},
 			},
 			"c": {{protocol: "icmp", first: 8}, {cidr: "fd00:10:1::/64"}, {egress: true}},
 		},

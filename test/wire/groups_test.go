@@ -135,7 +135,8 @@ func (w *wireLab) requireNoLeak(t *testing.T, streams ...*stream) {
 // testFirstGroup adds a VPC's first group under traffic, which replaces most of its ACL rows. The
 // group takes over a denial from the ACL.
 func (w *wireLab) testFirstGroup(t *testing.T) {
-	w.applyACLs(t, allowAll(), aclSpec{ingress: "allow", rules: []string{"{number: 10, action: deny, protocol: udp, ports: [7002]}"}}, aclSpec{})
+	w.applyACLs(t, allowAll(),
+		aclSpec{ingress: "allow", rules: []string{"{number: 10, action: deny, protocol: udp, ports: [7002]}"}}, aclSpec{})
 	conns := openConnections(t, w.app2, w.web1, w.app1)
 	routed, inTier, denied := w.newStream(t, w.web1, w.app2, 7001), w.newStream(t, w.app1, w.app2, 7001), w.newStream(t, w.web1, w.app2, 7002)
 	stop := w.startStreams(t, []*stream{routed, inTier, denied})

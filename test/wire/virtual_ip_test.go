@@ -65,7 +65,8 @@ func (w *wireLab) testVirtualIP(t *testing.T) {
 		require.NoError(t, g.WaitInstalled(t.Context()))
 	}
 	w.apply(t, routeYAML("remote", "172.16.0.0/16", "fd99::/64", "nextHops: [{virtualIP: db}]")+
-		resourceYAML("VirtualIP", "db, vpc: shop", fmt.Sprintf("tier: db, addresses: [%s, %q], attachments: [primary, backup]", virtual4, virtual6)))
+		resourceYAML("VirtualIP", "db, vpc: shop",
+			fmt.Sprintf("tier: db, addresses: [%s, %q], attachments: [primary, backup]", virtual4, virtual6)))
 
 	defer startKeepalived(t, backup, 100)()
 	w.checkHolder(t, backup, primary)

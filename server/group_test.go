@@ -85,26 +85,3 @@ func TestGroupDeletionCannotChangeAnInternalPlug(t *testing.T) {
 	f.requestAs("tenant", "PUT", redPath+"/virtualips/v", `{"spec": {"tier": "a", "attachments": ["vm"]}}`).
 		requireRoleError("spec.plug.type", auth.Admin)
 }
-
-func TestTenantPeersWithoutSeeingThePeer(t *testing.T) {
-	f := newGroupTenancy(t)
-	const path = redPath + "/peerings/p"
-	peering := redDocument("Peering", "p", `"peer": "blue"`)
-	withoutPeer := f.requestAs("tenant", "PUT", path, peering).requireStatus(201).text
-	f.requestAs("root", "PUT", "/v1/vpcs/blue", `{"spec": {"cidrs": ["10.1.0.0/16", "10.99.0.0/16"]}}`).requireStatus(201)
-	f.requestAs("root", "PUT", "/v1/vpcs/blue/tiers/secret", `{"spec": {"cidrs": ["10.1.1.0/24"]}}`).requireStatus(201)
-	require.Equal(t, withoutPeer, f.requestAs("tenant", "GET", path, "").text)
-
-	const consent = `{"spec": {"peer": "red", "cidrs": ["10.1.0.0/16"]}}`
-	f.requestAs("tenant", "PUT", "/v1/vpcs/blue/peerings/secret", consent).requireStatus(403)
-	f.requestAs("root", "PUT", "/v1/vpcs/blue/peerings/secret", consent).requireStatus(201)
-	for _, request := range [][3]string{
-		{"DELETE", path}, {"POST", "/v1/validate", peering}, {"POST", "/v1/plan", peering}, {"POST", "/v1/apply", peering},
-		{"GET", "/v1/resources"}, {"GET", "/v1/export?vpc=red"}, {"GET", "/v1/drift?vpc=red"},
-	} {
-		text := f.requestAs("tenant", request[0], request[1], request[2]).requireStatus(200).text
-		require.NotRegexp(t, `secret|10\.99\.`, text, request)
-	}
-	require.Contains(t, f.requestAs("tenant", "PUT", path, peering).text, "10.1.0.0/16")
-	f.requireNoDrift()
-}

@@ -19,7 +19,7 @@ const (
 func (f tenancy) createPeer() {
 	for _, put := range [][2]string{
 		{"/v1/externalnetworks/secret", `{"spec": {"physicalNetwork": "p", "cidrs": ["203.0.113.0/24"], "chassis": ["a"], "vpcs": ["blue"]}}`},
-		{"/v1/vpcs/blue", `{"spec": {"cidrs": ["10.1.0.0/16"]}}`},
+		{"/v1/vpcs/blue", `{"spec": {"cidrs": ["10.1.0.0/16", "10.99.0.0/16"]}}`},
 		{"/v1/vpcs/blue/acls/secret", `{"spec": {"rules": [{"protocol": "tcp"}]}}`},
 		{"/v1/vpcs/blue/tiers/secret", `{"spec": {"cidrs": ["10.1.1.0/24"], "acl": "secret"}}`},
 		{"/v1/vpcs/blue/gateways/secret", `{"spec": {"network": "secret"}}`},
@@ -49,7 +49,9 @@ func TestPendingPeeringHidesWhetherPeerExists(t *testing.T) {
 func TestTenantManagesPeeringWithoutSeeingPeer(t *testing.T) {
 	f := newTenancy(t)
 	f.createPeer()
-	f.requestAs("root", "PUT", consentPath, `{"spec": {"peer": "red"}}`).requireStatus(201)
+	const consent = `{"spec": {"peer": "red", "cidrs": ["10.1.0.0/16"]}}`
+	f.requestAs("tenant", "PUT", consentPath, consent).requireStatus(403)
+	f.requestAs("root", "PUT", consentPath, consent).requireStatus(201)
 	f.requestAs("tenant", "PATCH", redPath+"/tiers/a", `{"spec": {"acl": "default-allow"}}`).requireStatus(200)
 	peering := redDocument("Peering", "p", `"peer": "blue"`)
 	require.Contains(t, f.requestAs("root", "POST", "/v1/plan", peering).text, "Gateway/blue/secret")
@@ -62,6 +64,8 @@ func TestTenantManagesPeeringWithoutSeeingPeer(t *testing.T) {
 		{"POST", "/v1/apply", peering, 200},
 		{"PATCH", peeringPath, `{"spec": {"cidrs": ["10.0.9.0/24"]}}`, 422},
 		{"PATCH", peeringPath, `{"spec": {"cidrs": ["10.0.1.0/24"]}}`, 200},
+		{"GET", "/v1/resources", "", 200},
+		{"GET", "/v1/export?vpc=red", "", 200},
 		{"GET", "/v1/drift?vpc=red", "", 200},
 		{"DELETE", peeringPath, "", 200},
 		{"GET", redPath + "/rollback", "", 200},
@@ -69,7 +73,7 @@ func TestTenantManagesPeeringWithoutSeeingPeer(t *testing.T) {
 		{"GET", redPath + "/history", "", 200},
 		{"DELETE", redPath + "?cascade=true", "", 200},
 	} {
-		require.NotContains(t, f.requestAs("tenant", c.method, c.path, c.body).requireStatus(c.status).text, "secret", c)
+		require.NotRegexp(t, `secret|10\.99\.`, f.requestAs("tenant", c.method, c.path, c.body).requireStatus(c.status).text, c)
 	}
 	require.Contains(t, f.requestAs("root", "GET", "/v1/drift", "").text, `"findings": []`)
 }

@@ -1,6 +1,8 @@
 package engine_test
 
 import (
+	"fmt"
+	"math/rand/v2"
 	"net/netip"
 	"slices"
 	"testing"
@@ -113,6 +115,44 @@ func TestTransitSwitchesAreNotReplacedInOneTransaction(t *testing.T) {
 		require.Zero(t, plan.CountDatapaths(steps[0], txn.Insert)+plan.CountDatapaths(steps[1], txn.Delete), next)
 		require.NoError(t, f.applyPlan(p))
 		require.True(t, f.plan(shop+next).Empty())
+	}
+}
+
+// generatePeers returns new versions of some of four VPCs. Their second prefixes may overlap.
+func generatePeers(random *rand.Rand) (text string) {
+	names := []string{"a", "b", "c", "d"}
+	for _, i := range random.Perm(len(names))[:1+random.IntN(3)] {
+		name, cidr := names[i], fmt.Sprintf("10.%d.0.0/16", i)
+		text += vpc(name, fmt.Sprintf("%s, 172.16.%d.0/24", cidr, random.IntN(6)))
+		optional := []string{gateway(name + "/g"), tier(name+"/t", cidr)}
+		for _, peer := range slices.Concat(names[:i], names[i+1:]) {
+			optional = append(optional, peering(name, peer, []string{"", "cidrs: [" + cidr + "]"}[random.IntN(2)]))
+		}
+		for _, resource := range optional {
+			if random.IntN(3) > 0 {
+				text += resource
+			}
+		}
+	}
+	return text
+}
+
+func TestRandomPeerChangesKeepEveryCommitConsistent(t *testing.T) {
+	f, random := newFixture(t, publicNetwork(10, 99)), testflag.Rand(t.Name())
+	observer := f.newPeer()
+	f.Progress = func(int, int) { observer.requireConsistent() }
+	requireAcceptable := func(err error) {
+		if err != nil {
+			requireError[*api.InvalidError](t, err, "overlaps")
+		}
+	}
+	for range testflag.Cases(4, 40) {
+		interfere := func(commit func() error) error {
+			requireAcceptable(observer.tryPrune(generatePeers(random)))
+			return commit()
+		}
+		f.db.hooks = []hook{pass, interfere}[random.IntN(2):]
+		requireAcceptable(f.tryPrune(generatePeers(random)))
 	}
 }
 

@@ -34,7 +34,7 @@ import (
 
 const (
 	// numRegularScenarios is the number of scenarios that share the requested number of kills.
-	numRegularScenarios = 9
+	numRegularScenarios = 10
 	// largeDivisor reduces the number of kills for large scenarios.
 	largeDivisor   = 40
 	commandTimeout = 3 * time.Minute

@@ -52,6 +52,10 @@ func TestDNSRecordsAndLimitsAreRepaired(t *testing.T) {
 		f.Equal(intact, f.dumpOVN(), command)
 	}
 
+	f.restore()
+	f.True(f.repair())
+	f.Equal(intact, f.dumpOVN(), "after a restore")
+
 	f.nbctl("destroy DNS " + dnsRow)
 	f.ErrorContains(f.apply(document("Attachment v/new", "tier: web")), "drift --repair")
 	f.NoError(f.apply(vpcWithDNS("")))

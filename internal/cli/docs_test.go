@@ -71,16 +71,25 @@ func generateSection(t *testing.T, name string) string {
 		for _, option := range slices.Sorted(maps.Keys(types)) {
 			fmt.Fprintf(&b, "| `%s` | %s |\n", option, types[option])
 		}
+	case "metadata":
+		writeFieldTable(t, &b, model.KindVPC, "metadata.")
 	default:
-		fields := model.FieldDocs(model.Kind(name))
-		require.NotEmpty(t, fields, "unknown section %q", name)
-		b.WriteString("\n| Field | Type | Description |\n|---|---|---|\n")
-		for _, f := range fields {
-			require.NotEmpty(t, f.Doc, "%s %s is not documented", name, f.Path)
-			fmt.Fprintf(&b, "| `%s` | %s | %s |\n", f.Path, f.Type, f.Doc)
-		}
+		writeFieldTable(t, &b, model.Kind(name), "spec.")
 	}
 	return b.String()
+}
+
+// writeFieldTable documents the fields of a kind whose path has a prefix.
+func writeFieldTable(t *testing.T, b *strings.Builder, kind model.Kind, prefix string) {
+	fields := model.FieldDocs(kind)
+	require.NotEmpty(t, fields, "unknown section %q", kind)
+	b.WriteString("\n| Field | Type | Description |\n|---|---|---|\n")
+	for _, f := range fields {
+		require.NotEmpty(t, f.Doc, "%s %s is not documented", kind, f.Path)
+		if strings.HasPrefix(f.Path, prefix) {
+			fmt.Fprintf(b, "| `%s` | %s | %s |\n", f.Path, f.Type, f.Doc)
+		}
+	}
 }
 
 // writeCommands documents all commands below parent. Commands that only contain subcommands have

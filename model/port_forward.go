@@ -96,7 +96,7 @@ func (s *PortForwardSpec) resolveRefs(v View, r *Resource) Spec {
 
 func (s *PortForwardSpec) isAllocated() bool { return s.publicAddress().isAllocated() }
 
-// inherit keeps nothing, so that the default follows the gateway's address.
+// inherit keeps nothing, so that each apply takes the default from the gateway's current address.
 func (s *PortForwardSpec) inherit(*Resource) Spec { return s }
 
 func (s *PortForwardSpec) allocate(a *Allocator, r *Resource, _ Spec) (Spec, diag.Diagnostics) {

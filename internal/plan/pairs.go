@@ -28,7 +28,7 @@ func (p *scopePlanner) assignPairs(ctx context.Context, owners map[string]*chang
 			}
 		}
 	}
-	complete := p.snap.Full() && len(p.orphans)+len(p.kept) == 0
+	complete := p.repairsAll && len(p.orphans)+len(p.kept) == 0
 	for _, e := range pairs {
 		holder := holders[pairKey{e.From, e.Key}]
 		if holder == nil && complete && owners[e.From] != nil {

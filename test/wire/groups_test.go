@@ -103,8 +103,6 @@ func openConnections(t *testing.T, server *guest, clients ...*guest) (conns []ne
 		for _, f := range []family{ipv4, ipv6} {
 			conn, err := client.Dial(t.Context(), "tcp", netip.AddrPortFrom(server.addr(f), echoPort))
 			require.NoError(t, err)
-			// A retransmission after the test could hit an expired connection: see sendMarker.
-			require.NoError(t, conn.(*net.TCPConn).SetLinger(0))
 			t.Cleanup(func() { require.NoError(t, conn.Close()) })
 			requireEcho(t, lab.Answered, conn)
 			conns = append(conns, conn)
@@ -167,16 +165,18 @@ func (w *wireLab) testRevocation(t *testing.T) {
 		{"ingress rule", groupYAML("shop", "server", bystander)},
 		{"address group", addressGroupYAML("servers")},
 	}
+	servers := addressGroupYAML("servers", "10.10.2.12/32", "fd00:10:2::12/128")
+	w.applyMembers(t, members, client, server, servers)
+	revoked, kept := openConnections(t, w.app2, w.web1, w.app1), openConnections(t, w.app2, w.db1)
+	data := []byte("revoked!")
 	for _, c := range cases[:testflag.Size(2, len(cases))] {
 		t.Run(c.name, func(t *testing.T) {
-			w.applyMembers(t, members, client, server, addressGroupYAML("servers", "10.10.2.12/32", "fd00:10:2::12/128"))
-			revoked, kept := openConnections(t, w.app2, w.web1, w.app1), openConnections(t, w.app2, w.db1)
 			w.apply(t, c.change)
-			capture, err := w.app2.Capture(matchPayload([]byte(c.name)))
+			capture, err := w.app2.Capture(matchPayload(data))
 			require.NoError(t, err)
 			for _, conn := range revoked {
 				require.NoError(t, conn.SetDeadline(time.Time{}))
-				_, err := conn.Write([]byte(c.name))
+				_, err := conn.Write(data)
 				require.NoError(t, err)
 			}
 			w.sendMarker(t, w.web1, w.app2)
@@ -185,6 +185,12 @@ func (w *wireLab) testRevocation(t *testing.T) {
 				requireEcho(t, lab.Answered, conn)
 			}
 			require.Empty(t, stopCapture(t, capture))
+
+			// The connections must also work to close. Later keepalives could hit an expired entry: see sendMarker.
+			w.applyMembers(t, members, client, server, servers)
+			for _, conn := range revoked {
+				requireEcho(t, lab.Answered, conn)
+			}
 		})
 	}
 }

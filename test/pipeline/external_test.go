@@ -13,9 +13,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
@@ -76,6 +78,7 @@ func (env *testEnv) checkExternalVPC(t *testing.T, r *externalGenerator, seen *s
 		require.Empty(t, warnings)
 	}()
 	analyzer := engine.New(&cachedDatabase{env.client, map[string][][]nbdb.Row{}}, "default", "cli").Analyzer()
+	analyzer.Source = &cachedSource{analyzer.Source, map[string]*model.Graph{}}
 	exposure, err := analyzer.Exposure(ctx, nil, r.vpc)
 	require.NoError(t, err)
 	verdicts := env.verifyFlows(t, r.vpc, flows)
@@ -151,6 +154,22 @@ func (db *cachedDatabase) Select(ctx context.Context, queries ...nbdb.Query) (_ 
 	}
 	return db.results[key], err
 }
+
+// cachedSource does the same for the stored resources.
+type cachedSource struct {
+	source analysis.Source
+	graphs map[string]*model.Graph
+}
+
+func (s *cachedSource) Preview(ctx context.Context, _ *model.Set, vpc string) (_ *model.Graph, _ diag.Diagnostics, err error) {
+	if s.graphs[vpc] == nil {
+		s.graphs[vpc], _, err = s.source.Preview(ctx, nil, vpc)
+	}
+	return s.graphs[vpc], nil, err
+}
+
+// Get returns no status, because the sandbox has no chassis.
+func (s *cachedSource) Get(context.Context, api.Filter) ([]api.Object, error) { return nil, nil }
 
 // loadDocuments parses documents, and logs them if the test fails.
 func loadDocuments(t *testing.T, docs []document) *model.Set {

@@ -63,9 +63,9 @@ func (env *testEnv) checkExternalVPC(t *testing.T, r *externalGenerator, seen *s
 	flows, set := append(r.generateFlows(flowsPerCase), r.generateInternalFlows(flowsPerCase)...), loadDocuments(t, r.docs)
 	_, err := env.engine.Apply(ctx, set, false, api.WaitSB)
 	require.NoError(t, err)
-	defer func() { require.NoError(t, env.deleteVPC(ctx, r.vpc)) }()
+	defer func() { require.NoError(t, env.deleteVPC(t.Context(), r.vpc)) }()
 	if r.peer != nil {
-		defer func() { require.NoError(t, env.deleteVPC(ctx, r.peer.vpc)) }()
+		defer func() { require.NoError(t, env.deleteVPC(t.Context(), r.peer.vpc)) }()
 	}
 	if r.chance(70) {
 		env.bindUpstreamMACs(t, set, r.vpc)
@@ -73,7 +73,7 @@ func (env *testEnv) checkExternalVPC(t *testing.T, r *externalGenerator, seen *s
 	tr, err := env.startTracer(ctx)
 	require.NoError(t, err)
 	defer func() {
-		warnings, err := tr.stop(ctx)
+		warnings, err := tr.stop(t.Context())
 		require.NoError(t, err)
 		require.Empty(t, warnings)
 	}()
@@ -243,7 +243,9 @@ func requireVerdicts(t *testing.T, allow, deny api.Verdict, report *api.TraceRep
 	require.Equal(t, passing == len(report.Paths), allow.Holds, "%s\n%s", formatJSON(allow), formatJSON(report))
 	// A deny expectation for a private address also covers the frontends that lead there.
 	direct := slices.ContainsFunc(deny.Violations, func(v api.Violation) bool { return v.Via == "" || report.Paths[0].To.Resource != "" })
-	direct = direct || strings.Contains(deny.Problem, "both endpoints are in tier")
+	direct = direct || slices.ContainsFunc(report.Paths, func(p api.TracePath) bool {
+		return strings.Contains(deny.Problem, "both endpoints are in tier "+p.From.Tier+",")
+	})
 	require.Equal(t, passing > 0, direct, "%s\n%s", formatJSON(deny), formatJSON(report))
 }
 

@@ -3,6 +3,7 @@ package reach
 import (
 	"cmp"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -25,12 +26,13 @@ type connection struct {
 
 // isExternal reports whether an endpoint is a single address that only a gateway could lead to.
 func (p *Policy) isExternal(e *endpoint) bool {
-	return len(p.discarded) > 0 && e.tier == "" && e.address.IsValid()
+	return len(p.gateways) > 0 && e.tier == "" && e.address.IsValid()
 }
 
 // needsConnections reports whether gateways or NAT, and not only ACLs, decide between two endpoints.
 func (p *Policy) needsConnections(from, to *endpoint) bool {
-	return p.frontends[to.address] != nil || p.isExternal(from) && to.tier != "" || p.isExternal(to) && from.tier != ""
+	discarded := to.tier == "" && slices.ContainsFunc(p.discarded, func(n netip.Prefix) bool { return n.Contains(to.address) })
+	return p.frontends[to.address] != nil || p.isExternal(from) && to.tier != "" || (p.isExternal(to) || discarded) && from.tier != ""
 }
 
 // findConnections returns the ways that packets to the destination's addresses take. If some of

@@ -140,7 +140,9 @@ func DiffReach(c Change) (diff *api.Difference, skipped string) {
 
 func (c Change) comparePolicies() (*api.Difference, error) {
 	// A changed attachment is needed even without groups, to distinguish leaving them from releasing its addresses.
-	attachments := slices.DeleteFunc(slices.Clone(c.Changed), func(id model.ID) bool { return id.Kind != model.KindAttachment || c.isInPeer(id) })
+	attachments := slices.DeleteFunc(slices.Clone(c.Changed), func(id model.ID) bool {
+		return id.Kind != model.KindAttachment || c.isInPeer(id)
+	})
 	before, beforeErr := buildPolicy(c.Before, c.VPC, c.CanView)
 	after, afterErr := buildPolicy(c.After, c.VPC, c.CanView, getExisting(c.After, attachments)...)
 	if err := cmp.Or(afterErr, beforeErr); err != nil {

@@ -15,7 +15,8 @@ func (s *Server) addReachRoutes(routes *router) {
 	params := []*huma.Param{
 		vpcParam(),
 		queryParam("by", "type of endpoint to report on (default tier)", enumSchema(api.EndpointTier, api.EndpointAttachment)),
-		queryParam("from", "comma-separated sources: NAME, tier/NAME, attachment/NAME, an IP address or outside", stringSchema()),
+		queryParam("from", "comma-separated sources: NAME, tier/NAME, TIER[GROUPS], attachment/NAME, peer/VPC, an IP address or outside",
+			stringSchema()),
 		queryParam("to", "comma-separated destinations, in the same format as from", stringSchema()),
 		queryParam("port", "restrict to this traffic, such as tcp/22 or icmp", stringSchema()),
 		queryParam("rules", "include the matching rules", boolSchema()),

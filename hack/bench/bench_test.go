@@ -34,9 +34,10 @@ func BenchmarkTargets(b *testing.B) {
 	b.Run("flows", s.measureFlows)
 	b.Run("apply", s.measureFirstApply)
 	b.Run("attach", s.measureAttach)
+	b.Run("reach", s.measureReach)
 	b.Run("start", s.measureStart)
 	b.Run("memory", s.measureMemory)
-	require.NotEmpty(b, s.rows, "no results; the cases are propagation, floatingip, flows, apply, attach, start and memory")
+	require.NotEmpty(b, s.rows, "no results; the cases are propagation, floatingip, flows, apply, attach, reach, start and memory")
 
 	fmt.Printf("\n%s\n\n", machine)
 	table := tabwriter.NewWriter(os.Stdout, 0, 0, 1, ' ', 0)

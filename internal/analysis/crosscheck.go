@@ -1,6 +1,7 @@
 package analysis
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/netip"
@@ -32,6 +33,7 @@ type probe struct {
 	packet  match.Packet
 	dstPort string // logical port; empty for outside
 	nextHop netip.Addr
+	walks   []*walk // replaces the packet for an indirect sample
 }
 
 // CrossCheck selects sample packets for a report that Verify returned for the same
@@ -59,10 +61,27 @@ func (a *Analyzer) CrossCheck(ctx context.Context, set *model.Set, r *api.Verify
 		}
 		var samples []reach.Sample
 		samples, v.OVN.Total = policy.Samples(expectation, set != nil, maxSamples)
+		withPeer := *t
+		if len(samples) > 0 {
+			if err := a.loadPeer(ctx, &withPeer, api.TraceQuery{Set: set, From: v.From, To: v.To}); err != nil {
+				return nil, err
+			}
+		}
+		if withPeer.peer != nil {
+			c.resources = append(c.resources, withPeer.peer.Resources()...)
+		}
 		for _, s := range samples {
+			if s.Indirect {
+				walks, err := withPeer.traceSample(s)
+				if err != nil {
+					return nil, err
+				}
+				c.probes = append(c.probes, probe{verdict: v, sample: s, walks: walks})
+				continue
+			}
 			src, dst := c.ensureHost(t, s.Src, reach.Source, s.SrcNextHop), c.ensureHost(t, s.Dst, reach.Destination, s.DstNextHop)
 			if src.port == "" || src.port != dst.port {
-				c.probes = append(c.probes, probe{t, v, s, t.buildPacket(src, dst, s.Header), dst.port, dst.nextHop})
+				c.probes = append(c.probes, probe{t, v, s, t.buildPacket(src, dst, s.Header), dst.port, dst.nextHop, nil})
 			}
 		}
 	}
@@ -100,6 +119,12 @@ func (c *CrossCheck) Resources() []*model.Resource { return c.resources }
 func (c *CrossCheck) AskOVN(run func(microflow string) (string, error)) error {
 	cache := map[string]trace.Verdict{}
 	for _, p := range c.probes {
+		if p.sample.Indirect {
+			if err := p.compareWalks(run); err != nil {
+				return err
+			}
+			continue
+		}
 		key := match.Microflow(p.packet) + " via " + p.nextHop.String()
 		got, ok := cache[key]
 		if !ok {
@@ -109,12 +134,62 @@ func (c *CrossCheck) AskOVN(run func(microflow string) (string, error)) error {
 			}
 			cache[key] = got
 		}
-		result := p.verdict.OVN
-		result.Packets++
-		if p.arrived(got) != p.sample.Passes {
-			want := map[bool]string{true: "allowed", false: "blocked"}[p.sample.Passes]
-			result.Mismatches = append(result.Mismatches, fmt.Sprintf("%s -> %s %s: %s by the ACLs, but ovn-trace reports %s",
-				p.sample.Src, p.sample.Dst, formatHeader(p.sample.Header), want, got.Outcome))
+		p.recordResult(p.arrived(got) == p.sample.Passes, got.Outcome)
+	}
+	return nil
+}
+
+func (p probe) recordResult(agrees bool, got api.Outcome) {
+	result := p.verdict.OVN
+	result.Packets++
+	if !agrees {
+		want := map[bool]string{true: "allowed", false: "blocked"}[p.sample.Passes]
+		result.Mismatches = append(result.Mismatches, fmt.Sprintf("%s -> %s %s: %s by the ACLs, but ovn-trace reports %s",
+			p.sample.Src, p.sample.Dst, formatHeader(p.sample.Header), want, got))
+	}
+}
+
+// traceSample returns the paths of a sample through the attachments that it names.
+func (t *tracer) traceSample(s reach.Sample) (walks []*walk, err error) {
+	sources, srcErr := t.resolveAddress(s.Src, reach.Source)
+	destinations, dstErr := t.resolveAddress(s.Dst, reach.Destination)
+	for _, src := range sources {
+		for _, dst := range destinations {
+			if src.port != "" && src.port == dst.port {
+				continue
+			}
+			paths, err := t.tracePacket(src, dst, s.Header)
+			if err != nil {
+				return nil, err
+			}
+			walks = append(walks, paths...)
+		}
+	}
+	walks = slices.DeleteFunc(walks, func(w *walk) bool {
+		from, to := w.From.Attachment, w.To.Attachment
+		isFreeInPeer := w.From.VPC != "" && from == "" || w.To.VPC != "" && to == ""
+		return isFreeInPeer || from != cmp.Or(s.SrcNextHop, from) || to != cmp.Or(s.DstNextHop, to)
+	})
+	return walks, cmp.Or(srcErr, dstErr)
+}
+
+// compareWalks checks an indirect sample, which a single run of ovn-trace cannot follow. The sample
+// must agree with its paths, and each part of a path with OVN.
+func (p probe) compareWalks(run func(microflow string) (string, error)) error {
+	for _, w := range p.walks {
+		parts := w.halves
+		if parts == nil {
+			parts = []*walk{w}
+		}
+		got := trace.Comparison{Agrees: true}
+		for i := 0; i < len(parts) && got.Agrees && parts[i].tracer != nil; i++ {
+			var err error
+			if got, err = parts[i].tracer.newOVN(run).Compare(parts[i].packet, parts[i].verdict); err != nil {
+				return err
+			}
+		}
+		if got.Skipped == "" {
+			p.recordResult(got.Agrees && w.Passes == p.sample.Passes, got.Verdict.Outcome)
 		}
 	}
 	return nil

@@ -19,7 +19,8 @@ func (c Change) changesGatewayPrefixes(id model.ID) bool {
 		spec := after.Spec.(*model.ExternalNetworkSpec)
 		return !slices.Equal(old.CIDRs, spec.CIDRs) || !slices.Equal(old.RoutablePrefixes, spec.RoutablePrefixes)
 	}
-	return !slices.Equal(before.Spec.(*model.VPCSpec).CIDRs, after.Spec.(*model.VPCSpec).CIDRs) && model.DiscardsUnusedAddresses(c.After, c.VPC)
+	return !slices.Equal(before.Spec.(*model.VPCSpec).CIDRs, after.Spec.(*model.VPCSpec).CIDRs) &&
+		model.DiscardsUnusedAddresses(c.After, c.VPC)
 }
 
 // changesNATTarget reports whether the update of an attachment affects a floating IP, a service or a virtual IP.

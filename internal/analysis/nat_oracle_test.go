@@ -18,6 +18,7 @@ type natVPC struct {
 	floating             [2]int // guests in t0 and t1; others mean that the address is only held
 	disabled             int    // a guest, if below natGuests
 	backends, targetPort [3][2]int
+	groups               [natGuests][]natRule // allow rules of each guest's security group, if it has one
 }
 
 type natACL struct {
@@ -62,6 +63,15 @@ func drawNATVPC(r *rand.Rand) natVPC {
 		}
 		v.backends[i], v.targetPort[i] = [2]int(r.Perm(natGuests)), [2]int{pickOne(r, natPorts...), pickOne(r, natPorts...)}
 	}
+	for g := range natGuests * r.IntN(2) {
+		if v.acls[g/2].stateless || g == v.disabled || r.IntN(2) == 0 {
+			continue
+		}
+		for range 12 {
+			v.groups[g] = append(v.groups[g], natRule{pickOne(r, "ingress", "egress"), "allow",
+				pickOne(r, "0.0.0.0/0", "10.0.0.0/16", "203.0.113.0/24", "192.0.2.0/24"), pickOne(r, natPorts...)})
+		}
+	}
 	v.backends[0][1] = v.backends[0][0]
 	return v
 }
@@ -87,7 +97,15 @@ func (v natVPC) String() string {
 		add("Tier", fmt.Sprint("t", i), "cidrs: [10.0.%d.0/24], acl: t%[1]d", i)
 	}
 	for g := range natGuests {
-		add("Attachment", fmt.Sprint("g", g), "tier: t%d, addresses: [%s], enabled: %t", g/2, guestAddress(g), g != v.disabled)
+		var rules, membership string
+		for _, r := range v.groups[g] {
+			rules += fmt.Sprintf("{direction: %s, cidrs: [%s], protocol: tcp, ports: [%d]}, ", r.direction, r.cidr, r.port)
+		}
+		if rules != "" {
+			add("SecurityGroup", fmt.Sprint("g", g), "defaults: {egress: deny}, rules: [%s]", rules)
+			membership = fmt.Sprintf(", securityGroups: [g%d]", g)
+		}
+		add("Attachment", fmt.Sprint("g", g), "tier: t%d, addresses: [%s], enabled: %t%s", g/2, guestAddress(g), g != v.disabled, membership)
 	}
 	add("Gateway", "public", "network: public, addresses: [203.0.113.10], snat: %t%s",
 		v.snat, map[bool]string{true: ", routedTiers: [t2]"}[v.publicRouted])
@@ -105,13 +123,24 @@ func (v natVPC) String() string {
 	return text
 }
 
-// allows evaluates the ACL of a guest. A negative guest is an external host.
+func (r natRule) matches(direction, remote string, port int) bool {
+	return r.direction == direction && r.port == port && netip.MustParsePrefix(r.cidr).Contains(netip.MustParseAddr(remote))
+}
+
+func (v natVPC) groupAllows(guest int, direction, remote string, port int) bool {
+	return v.groups[guest] == nil || slices.ContainsFunc(v.groups[guest], func(r natRule) bool { return r.matches(direction, remote, port) })
+}
+
+// allows evaluates the ACL and the security group of a guest. A negative guest is an external host.
 func (v natVPC) allows(guest int, direction, remote string, port int) bool {
 	if guest < 0 {
 		return true
 	}
+	if !v.groupAllows(guest, direction, remote, port) {
+		return false
+	}
 	for _, r := range v.acls[guest/2].rules {
-		if r.direction == direction && r.port == port && netip.MustParsePrefix(r.cidr).Contains(netip.MustParseAddr(remote)) {
+		if r.matches(direction, remote, port) {
 			return r.action == "allow"
 		}
 	}
@@ -167,8 +196,10 @@ func (v natVPC) send(src, dst string, port int) (arrivals []string, works bool) 
 		arriveIf((v.isRouted(from/2, dst) || valid && dst != natClients[2]) && v.allows(from, "egress", dst, port), dst, port)
 	case from < 0:
 		arriveIf(v.isRouted(to/2, src) && v.allows(to, "ingress", src, port), dst, port)
+	case from/2 == to/2:
+		arriveIf(v.groupAllows(from, "egress", dst, port) && v.groupAllows(to, "ingress", src, port), dst, port)
 	default:
-		arriveIf(from/2 == to/2 || v.allows(from, "egress", dst, port) && v.allows(to, "ingress", src, port), dst, port)
+		arriveIf(v.allows(from, "egress", dst, port) && v.allows(to, "ingress", src, port), dst, port)
 	}
 	return arrivals, works
 }

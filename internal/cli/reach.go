@@ -10,15 +10,20 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
-const reachLong = `Show all traffic that the ACLs allow between tiers or attachments, and to or from
-outside. Traffic that is not listed is blocked.
+const reachLong = `Show all traffic that the ACLs and security groups allow between tiers or
+attachments, and to or from peers and outside. Traffic that is not listed is blocked.
+
+In the output, app[admin+web] means the attachments of tier app that have exactly
+the security groups admin and web, and app means all other addresses of the tier.
+Results for a peer, such as peer/ops, include the effect of the peer's rules.
 
 The result applies to the first packet of a connection. Replies are allowed unless
 the output says otherwise. "outside" means any address that is not in a tier; it
-reflects only the ACLs. "ovn-vpc exposure" shows what external networks can reach.
+reflects only the rules. "ovn-vpc exposure" shows what external networks can reach.
 
---from and --to accept outside, tier/NAME, attachment/NAME, NAME or an IP address.
-An address follows the real path through gateways and NAT. --port accepts
+--from and --to accept outside, tier/NAME, TIER[GROUPS], attachment/NAME, peer/VPC,
+NAME or an IP address. A tier includes its members of security groups. An address
+follows the real path through gateways, NAT and peerings. --port accepts
 traffic such as tcp/22, udp/53, icmp, "tcp 80, 443" or "tcp; icmp echo".
 
 ` + analysisFilesHelp
@@ -44,7 +49,7 @@ const reachExample = `  # Show the allowed traffic between the tiers of a VPC
 func (a *app) newReachCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "reach",
-		Short:   "Show the traffic that the ACLs allow",
+		Short:   "Show the traffic that the rules allow",
 		Long:    reachLong,
 		Example: reachExample,
 		Args:    a.requireNoArgs(),

@@ -8,11 +8,11 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
-const verifyLong = `Check that the ACLs satisfy all Expectation resources.
+const verifyLong = `Check that the ACLs and security groups satisfy all Expectation resources.
 
 For each expectation that does not hold, the output shows the violating traffic
 and the rules that match it. Expectations apply to the first packet of a
-connection.
+connection. A tier includes its free addresses, which no security group filters.
 
 ` + analysisFilesHelp + `
 
@@ -40,7 +40,7 @@ const verifyExample = `  # Verify the stored expectations of a VPC
 func (a *app) newVerifyCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "verify",
-		Short:   "Check expectations against the ACLs",
+		Short:   "Check expectations against the rules",
 		Long:    verifyLong,
 		Example: verifyExample,
 		Args:    a.requireNoArgs(),

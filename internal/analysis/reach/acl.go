@@ -9,6 +9,7 @@ import (
 
 	"go4.org/netipx"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach/table"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
@@ -28,7 +29,7 @@ type compiledACL struct {
 	redacted  bool         // the rules belong to a peer that the caller may not view
 	// wildcardTables lazily builds the tables for addresses that no rule names. Only rules that
 	// match any remote address apply to those.
-	wildcardTables map[model.Direction]func() [2]table[int]
+	wildcardTables map[model.Direction]func() [2]table.Table[int]
 	// hairpin is the ACL as it applies to guests that call a floating IP; see sourceNAT.rewriteACL.
 	// It is nil if no floating IP leads to the ACL.
 	hairpin *compiledACL
@@ -52,9 +53,9 @@ type origin struct {
 }
 
 func newCompiledACL(id model.ID) *compiledACL {
-	acl := &compiledACL{id: id, defaults: map[model.Direction]compiledRule{}, wildcardTables: map[model.Direction]func() [2]table[int]{}}
+	acl := &compiledACL{id: id, defaults: map[model.Direction]compiledRule{}, wildcardTables: map[model.Direction]func() [2]table.Table[int]{}}
 	for _, d := range []model.Direction{model.Ingress, model.Egress} {
-		acl.wildcardTables[d] = sync.OnceValue(func() [2]table[int] { return acl.sweepRules([2][]netipx.IPRange{}, d) })
+		acl.wildcardTables[d] = sync.OnceValue(func() [2]table.Table[int] { return acl.sweepRules([2][]netipx.IPRange{}, d) })
 	}
 	return acl
 }

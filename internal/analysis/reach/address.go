@@ -75,6 +75,9 @@ func (s addrSpace) restrict(keep *netipx.IPSet, f traffic.Family) (addrSpace, *a
 
 // narrow returns the addresses that are in keep. Reports list them, unless keep has all of s.
 func (s addrSpace) narrow(keep *netipx.IPSet) addrSpace {
+	if s.addrs == keep {
+		return s
+	}
 	if kept := intersectAddrs(s.addrs, keep); !kept.Equal(s.addrs) {
 		s.addrs, s.whole = kept, cmp.Or(s.whole, s.addrs)
 	}
@@ -91,13 +94,17 @@ func isEmpty(s *netipx.IPSet) bool { return s.Equal(&netipx.IPSet{}) }
 
 // union returns the addresses that are in s or t.
 func (s addrSpace) union(t addrSpace) addrSpace {
+	if s.whole == t.whole && s.addrs.Equal(t.addrs) && s.unusable.Equal(t.unusable) && slices.Equal(s.prefixes, t.prefixes) {
+		return s
+	}
 	addrs := unionAddrs(s.addrs, t.addrs)
 	covered := mustPrefixSet(append(slices.Clone(s.prefixes), t.prefixes...))
 	unusable := subtractAddrs(unionAddrs(s.unusable, t.unusable), addrs)
 	out := addrSpace{addrs: addrs, prefixes: covered.Prefixes(), unusable: unusable, routed: s.routed}
 	if s.whole != nil || t.whole != nil {
-		out.whole = unionAddrs(addrs, s.whole, t.whole)
-		out.unusable = subtractAddrs(unusable, out.whole)
+		if whole := unionAddrs(addrs, s.whole, t.whole); !whole.Equal(addrs) {
+			out.whole, out.unusable = whole, subtractAddrs(unusable, whole)
+		}
 	}
 	return out
 }
@@ -125,6 +132,13 @@ func (s addrSpace) describeSubset(subset *netipx.IPSet) api.Addresses {
 		a.In = append(a.In, in...)
 	}
 	return a
+}
+
+// describeSparseSubset is like describeSubset, but does not mention the prefixes that the subset does not overlap.
+func (s addrSpace) describeSparseSubset(subset *netipx.IPSet) api.Addresses {
+	s.prefixes = slices.DeleteFunc(slices.Clone(s.prefixes), func(p netip.Prefix) bool { return !subset.OverlapsPrefix(p) })
+	s.whole = intersectAddrs(cmp.Or(s.whole, s.addrs), mustPrefixSet(s.prefixes))
+	return s.describeSubset(subset)
 }
 
 // coverSubset returns the fewest prefixes of a family that cover a subset. They may also cover
@@ -234,19 +248,29 @@ func mustBuild(b *netipx.IPSetBuilder) *netipx.IPSet {
 	return s
 }
 
-func splitByFamily(s *netipx.IPSet) (out [2][]netipx.IPRange) {
-	for _, r := range s.Ranges() {
-		f := familyOf(r.From())
-		out[f] = append(out[f], r)
+func splitByFamily(s *netipx.IPSet) [2][]netipx.IPRange {
+	ranges := s.Ranges()
+	i, _ := slices.BinarySearchFunc(ranges, netip.IPv6Unspecified(), compareRangeEnd)
+	return [2][]netipx.IPRange{traffic.IPv4: ranges[:i:i], traffic.IPv6: ranges[i:]}
+}
+
+func compareRangeEnd(r netipx.IPRange, a netip.Addr) int { return r.To().Compare(a) }
+
+// skipRanges omits the sorted ranges that end before an address. It is fastest if there is at most one.
+func skipRanges(ranges []netipx.IPRange, a netip.Addr) []netipx.IPRange {
+	for i := range min(2, len(ranges)) {
+		if !ranges[i].To().Less(a) {
+			return ranges[i:]
+		}
 	}
-	return out
+	i, _ := slices.BinarySearchFunc(ranges, a, compareRangeEnd)
+	return ranges[i:]
 }
 
 // overlapsAny reports whether r overlaps any of the sorted ranges.
 func overlapsAny(ranges []netipx.IPRange, r netipx.IPRange) bool {
-	// Find the first range that does not end before r starts.
-	i, _ := slices.BinarySearchFunc(ranges, r.From(), func(r netipx.IPRange, a netip.Addr) int { return r.To().Compare(a) })
-	return i < len(ranges) && !r.To().Less(ranges[i].From())
+	ranges = skipRanges(ranges, r.From())
+	return len(ranges) > 0 && !r.To().Less(ranges[0].From())
 }
 
 // clipRanges returns a subslice with all ranges that may overlap the bounds. Both lists must be sorted.
@@ -254,9 +278,8 @@ func clipRanges(ranges, bounds []netipx.IPRange) []netipx.IPRange {
 	if len(bounds) == 0 {
 		return nil
 	}
-	compareEnd := func(r netipx.IPRange, a netip.Addr) int { return r.To().Compare(a) }
-	first, _ := slices.BinarySearchFunc(ranges, bounds[0].From(), compareEnd)
-	last, _ := slices.BinarySearchFunc(ranges, bounds[len(bounds)-1].To(), compareEnd)
+	first, _ := slices.BinarySearchFunc(ranges, bounds[0].From(), compareRangeEnd)
+	last, _ := slices.BinarySearchFunc(ranges, bounds[len(bounds)-1].To(), compareRangeEnd)
 	return ranges[first:min(last+1, len(ranges))]
 }
 

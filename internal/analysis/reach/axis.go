@@ -6,6 +6,7 @@ import (
 
 	"go4.org/netipx"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach/table"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
@@ -13,7 +14,7 @@ import (
 // axis is one side of a product: the tables over one endpoint's addresses, with caches for the
 // address subsets that appear in results.
 type axis[V comparable] struct {
-	tables   [2]table[V] // by family
+	tables   [2]table.Table[V] // by family
 	space    addrSpace
 	groups   [2][][]atomGroup[V]       // results of groupAtoms, by family and row
 	atomSets [2]atomSetInterner        // by family
@@ -50,7 +51,7 @@ type atomSetInterner struct {
 
 // intern returns the ID of a set.
 func (s *atomSetInterner) intern(spans []traffic.Span) int {
-	if isAllAtoms(spans) {
+	if table.IsAllAtoms(spans) {
 		return allAtomsID
 	}
 	s.key = s.key[:0]
@@ -71,7 +72,7 @@ func (s *atomSetInterner) intern(spans []traffic.Span) int {
 // lookup returns the set that has an ID.
 func (s *atomSetInterner) lookup(id int) []traffic.Span {
 	if id == allAtomsID {
-		return allAtoms()
+		return table.AllAtoms()
 	}
 	return s.sets[id-1]
 }
@@ -79,7 +80,7 @@ func (s *atomSetInterner) lookup(id int) []traffic.Span {
 // groupAtoms groups the atoms by their value in a row. The groups are ordered by their first atom.
 func (x *axis[V]) groupAtoms(f traffic.Family, row int) []atomGroup[V] {
 	if x.groups[f] == nil {
-		x.groups[f] = make([][]atomGroup[V], len(x.tables[f].rows))
+		x.groups[f] = make([][]atomGroup[V], len(x.tables[f].Rows))
 	}
 	if cached := x.groups[f][row]; cached != nil {
 		return cached
@@ -87,7 +88,7 @@ func (x *axis[V]) groupAtoms(f traffic.Family, row int) []atomGroup[V] {
 	indexes := map[V]int{}
 	var out []atomGroup[V]
 	first := traffic.Point(0)
-	for _, step := range x.tables[f].rows[row] {
+	for _, step := range x.tables[f].Rows[row] {
 		i, ok := indexes[step.Value]
 		if !ok {
 			i = len(out)
@@ -113,7 +114,7 @@ func (x *axis[V]) resolveSubset(key subsetKey) *addrSubset {
 	var ranges []netipx.IPRange
 	for f, id := range key {
 		if id != noAtomsID {
-			ranges = append(ranges, x.tables[f].addressRanges(x.atomSets[f].lookup(id))...)
+			ranges = append(ranges, x.tables[f].AddressRanges(x.atomSets[f].lookup(id))...)
 		}
 	}
 	subset := &addrSubset{set: mustRangeSet(ranges)}

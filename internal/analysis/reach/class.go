@@ -74,7 +74,10 @@ func (b *policyBuilder) fillClasses(tier *endpoint) {
 		}
 	}
 	for _, g := range b.guests[tier] {
-		unfiltered = append(unfiltered, g.listAddresses()...)
+		unfiltered = append(unfiltered, g.Addresses...)
+		if g.Enabled {
+			unfiltered = append(unfiltered, g.virtual...)
+		}
 	}
 	tier.unfiltered = newHostSpace(unfiltered...).addrs
 	tier.filtered = subtractAddrs(newHostSpace(filtered...).addrs, tier.unfiltered)

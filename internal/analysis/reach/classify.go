@@ -5,6 +5,7 @@ import (
 
 	"go4.org/netipx"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach/table"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
@@ -33,25 +34,25 @@ func (p *Policy) ClassifyRemotes(aclName string, d model.Direction) []RemoteClas
 func (acl *compiledACL) classifyRemotes(remotes *netipx.IPSet, d model.Direction) []RemoteClass {
 	var out []RemoteClass
 	forward, _ := acl.buildTables(remotes, d)
-	var reverse [2]table[int]
+	var reverse [2]table.Table[int]
 	if acl.stateless {
 		reverse, _ = acl.buildTables(remotes, reverseDirection(d))
 	}
 	for _, f := range traffic.Families() {
-		t, all := forward[f], []table[int]{forward[f]}
+		t, all := forward[f], []table.Table[int]{forward[f]}
 		if acl.stateless {
 			all = append(all, reverse[f])
 		}
-		if len(t.atoms) == 0 {
+		if len(t.Atoms) == 0 {
 			continue
 		}
-		classes, representatives := classifyAtoms(all...)
-		atoms, rules := classes.ByValue(), t.extractColumns(representatives)
+		classes, representatives := table.ClassifyAtoms(all...)
+		atoms, rules := classes.ByValue(), t.ExtractColumns(representatives)
 		for class := range representatives {
-			out = append(out, RemoteClass{Family: f, Addresses: mustRangeSet(t.addressRanges(atoms[class])), Rules: rules[class]})
+			out = append(out, RemoteClass{Family: f, Addresses: mustRangeSet(t.AddressRanges(atoms[class])), Rules: rules[class]})
 		}
 		if acl.stateless {
-			for class, rules := range reverse[f].extractColumns(representatives) {
+			for class, rules := range reverse[f].ExtractColumns(representatives) {
 				out[len(out)-len(representatives)+class].ReverseRules = rules
 			}
 		}

@@ -7,6 +7,7 @@ import (
 
 	"go4.org/netipx"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach/table"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
@@ -144,7 +145,8 @@ func matchEndpoints(before, after []*endpoint) []*endpointVersions {
 // compareEndpoints orders endpoints by name and class, with the peers and outside last.
 func compareEndpoints(a, b *endpoint) int {
 	last := []api.EndpointKind{api.EndpointPeer, api.EndpointOutside}
-	return cmp.Or(cmp.Compare(slices.Index(last, a.Kind), slices.Index(last, b.Kind)), cmp.Compare(a.Name, b.Name), cmp.Compare(a.class, b.class))
+	return cmp.Or(cmp.Compare(slices.Index(last, a.Kind), slices.Index(last, b.Kind)),
+		cmp.Compare(a.Name, b.Name), cmp.Compare(a.class, b.class))
 }
 
 func (v *endpointVersions) hasGroups() bool { return v.before.hasGroups() || v.after.hasGroups() }
@@ -208,6 +210,11 @@ func (d *differ) diffPair(from, to *endpointVersions) {
 		c.Outside = c.FromEndpoint.Kind == api.EndpointOutside || c.ToEndpoint.Kind == api.EndpointOutside ||
 			crossesPeering(from.latest(), to.latest())
 		c.From, c.To = f.from.apiAddresses(), f.to.apiAddresses()
+		if from.latest().peer != nil { // mergePeerChanges needs the addresses of each class
+			c.Packets.From = cmp.Or(c.Packets.From, prod.src.space.addrs)
+		} else if to.latest().peer != nil {
+			c.Packets.To = cmp.Or(c.Packets.To, prod.dst.space.addrs)
+		}
 		c.By = append(src.after.describeDecision(f.value.egress, model.Egress), dst.after.describeDecision(f.value.ingress, model.Ingress)...)
 		switch {
 		case f.value.opens:
@@ -278,16 +285,16 @@ func zipFilters(cache map[[2]*filter]*axis[[2]cell], filters [2]*filter, address
 		return cached
 	}
 	missing := cell{replyClass: missingAddress}
-	var tables [2]table[[2]cell]
+	var tables [2]table.Table[[2]cell]
 	for f := range tables {
-		var versions [2]table[cell]
+		var versions [2]table.Table[cell]
 		for i, fl := range filters {
-			versions[i] = newConstantTable(missing)
+			versions[i] = table.NewConstant(missing)
 			if fl != nil {
 				versions[i] = fl.tables[f]
 			}
 		}
-		tables[f] = zipTables(versions[0], versions[1], missing)
+		tables[f] = table.Zip(versions[0], versions[1], missing)
 	}
 	x := &axis[[2]cell]{tables: tables, space: addresses()}
 	// The endpoint may have other addresses in a version without a filter.

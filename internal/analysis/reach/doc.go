@@ -7,17 +7,36 @@
 //
 // # Model
 //
-// An endpoint is a tier, an attachment, or "outside", which means all addresses that are in no tier.
-// The first packet of a connection is allowed if it passes two filters:
+// An endpoint is a tier, an attachment, a peer, or "outside", which means all addresses that are in
+// no tier. The first packet of a connection is allowed if it passes two filters:
 //
-//	source --> egress rules of the --> router --> ingress rules of the --> destination
-//	           source tier's ACL                  destination tier's ACL
+//	source --> egress rules of its --> router --> ingress rules of its --> destination
+//	           groups and its ACL                 ACL and its groups
 //
-// Traffic within a tier is not filtered, and outside has no ACL. Results for outside show what the
-// ACLs allow, whether or not a gateway provides a path. Traffic to an address behind a static
-// route is reported as traffic to the next hop; routes do not change the results for outside.
-// Traffic that bypasses ACLs is not modeled: neighbor discovery, DHCP, pings to the local gateway,
-// and packets that the router generates.
+// Within a tier only the security groups apply. Outside has no rules: its results show what the VPC's
+// own rules allow, whether or not a gateway or peering provides a path. Traffic to an address behind
+// a static route is reported as traffic to the next hop; routes do not change the results for outside.
+// A virtual IP is an address of each of its attachments.
+//
+// Infrastructure traffic is not modeled: neighbor discovery, DHCP, the packets that the DHCP guard
+// drops, health checks, pings to the local gateway, and packets that the router generates.
+//
+// # Security groups
+//
+// A tier consists of classes (class.go). The attachments with exactly the same security groups form
+// one class, which reports call "app[admin+web]". All other addresses form the class "app", which no
+// group filters. That class includes the free addresses, because an attachment without groups may
+// take one at any time. Only members therefore need to be known, and the cost of a query depends on
+// the number of classes. As input, a tier means all of its classes: an expectation must hold for each.
+//
+// The ACL and the groups of a class are compiled into one list of rules (group.go).
+//
+// # Peers
+//
+// A peer is one endpoint, whose classes are those of all its tiers, narrowed to the offered prefixes
+// (peer.go). Results merge these classes, and name the peer's rules only if the caller may view them.
+// A peer's policy is built on first use. If that fails, the peer is assumed to allow everything, except
+// that no expectation of allowed traffic holds.
 //
 // # Algorithm
 //
@@ -34,7 +53,7 @@
 //     ranges are called atoms: each rule matches either all of an atom or none of it (sweep.go).
 //  2. Sweep over the headers in ascending order to build a decision table. It has a column for each
 //     atom and a row for each interval of headers, and holds the first matching rule. Rows are
-//     run-length encoded, and equal rows are stored once (sweep.go, table.go).
+//     run-length encoded, and equal rows are stored once (sweep.go, package table).
 //  3. Convert the rule indexes to decisions. The result is a filter, which the evaluator caches,
 //     because many pairs of endpoints share it (evaluator.go).
 //  4. Form the product of both filters. For each interval of headers, cross the ingress row (over
@@ -72,6 +91,7 @@
 //
 // Diff zips the old and the new table of each filter into one table of pairs, over the common
 // refinement of their atoms. It then runs steps 4 and 5 with the change of outcome as the result.
+// Addresses that move between classes are compared separately, so joining a group opens only new traffic.
 //
 // # Gateways and NAT
 //
@@ -83,7 +103,7 @@
 // # Extending the model
 //
 // Tables and products are generic and know nothing about ACLs. Another filter on the header and the
-// remote address fits in at step 3: combine its table with the ACL's using zipTables. A feature that
+// remote address can be compiled into the list of rules, as in group.go. A feature that
 // changes which addresses lead to an endpoint can follow route.go.
 //
 // Any new input must also become part of the evaluator's cache keys and of

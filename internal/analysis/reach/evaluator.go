@@ -5,6 +5,7 @@ import (
 
 	"go4.org/netipx"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach/table"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
@@ -87,7 +88,9 @@ func newEvaluator(trackRules bool) *evaluator {
 func (ev *evaluator) dropSourceCaches() {
 	clear(ev.replyCache)
 	clear(ev.filters[model.Ingress])
-	maps.DeleteFunc(ev.filters[model.Egress], func(key filterKey, _ *filter) bool { return key.acl != nil && key.acl.id.Kind != model.KindACL })
+	maps.DeleteFunc(ev.filters[model.Egress], func(key filterKey, _ *filter) bool {
+		return key.acl != nil && key.acl.id.Kind == model.KindSecurityGroup // these rules belong to one class
+	})
 }
 
 // connect returns two endpoints with only the rules and addresses that apply to traffic between them.
@@ -163,8 +166,8 @@ func (ev *evaluator) computeFilter(acl *compiledACL, remotes *netipx.IPSet, d mo
 }
 
 // convertTables turns tables of rule indexes into a filter by adding actions and reply classes.
-func (ev *evaluator) convertTables(acl *compiledACL, remotes *netipx.IPSet, d model.Direction, rules [2]table[int]) *filter {
-	var reverseRules [2]table[int]
+func (ev *evaluator) convertTables(acl *compiledACL, remotes *netipx.IPSet, d model.Direction, rules [2]table.Table[int]) *filter {
+	var reverseRules [2]table.Table[int]
 	if acl.stateless {
 		reverseRules, _ = acl.buildTables(remotes, reverseDirection(d))
 	}
@@ -182,7 +185,7 @@ func (ev *evaluator) convertTables(acl *compiledACL, remotes *netipx.IPSet, d mo
 		if acl.stateless {
 			classes, fl.reverse[f] = acl.classifyReverse(reverseRules[f], reverseDirection(d))
 		}
-		fl.tables[f] = mapRows(rules[f], func(row traffic.Map[int]) traffic.Map[cell] { return traffic.Join(row, classes, newCell) })
+		fl.tables[f] = table.MapRows(rules[f], func(row traffic.Map[int]) traffic.Map[cell] { return traffic.Join(row, classes, newCell) })
 	}
 	return fl
 }
@@ -190,7 +193,7 @@ func (ev *evaluator) convertTables(acl *compiledACL, remotes *netipx.IPSet, d mo
 func newAllowAllFilter() *filter {
 	fl := &filter{}
 	for f := range fl.tables {
-		fl.tables[f] = newConstantTable(cell{decision: newDecision(DefaultRule, true)})
+		fl.tables[f] = table.NewConstant(cell{decision: newDecision(DefaultRule, true)})
 		fl.reverse[f] = []traffic.Map[bool]{traffic.Constant(true)}
 	}
 	return fl
@@ -201,7 +204,7 @@ func newAllowAllFilter() *filter {
 func (fl *filter) withAddresses(remotes *netipx.IPSet) *filter {
 	out := &filter{axis: axis[cell]{tables: fl.tables}, reverse: fl.reverse}
 	for f, atoms := range splitByFamily(remotes) {
-		out.tables[f].atoms = atoms
+		out.tables[f].Atoms = atoms
 	}
 	return out
 }

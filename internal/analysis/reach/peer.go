@@ -112,6 +112,12 @@ func (p *Policy) loadPeer(link *peering, peers Peers) *endpoint {
 	for _, tier := range policy.tiers {
 		remote.space = remote.space.without(intersectAddrs(subtractAddrs(tier.dstAddrs.unusable, tier.filtered), link.received))
 	}
+	var used []netip.Prefix
+	for _, class := range expandTiers(policy.tiers) {
+		used = append(used, class.srcAddrs.prefixes...)
+	}
+	remote.space.prefixes = intersectAddrs(mustPrefixSet(used), link.received).Prefixes()
+	e.srcAddrs, e.dstAddrs = remote.space, remote.space
 	reachable := subtractAddrs(link.outbound, policy.listFrontends())
 	for _, class := range expandTiers(policy.tiers) {
 		imported, destinations := remote.importEndpoint(label, class), class.dstAddrs.addrs
@@ -131,7 +137,8 @@ func (r *peer) importEndpoint(label api.Endpoint, e *endpoint) *endpoint {
 	imported := &endpoint{
 		Endpoint: label, tier: "peer/" + r.name, class: e.tier + "/" + e.class, peer: r, acl: e.acl,
 		srcAddrs: e.srcAddrs, dstAddrs: e.dstAddrs, validSources: e.validSources,
-		address: e.address, assigned: e.assigned, assignable: e.assigned, nextHop: e.nextHop, virtual: e.virtual,
+		address: e.address, nextHop: e.nextHop, virtual: e.virtual,
+		assigned: e.assignable, // the peer's policy lacks most attachments without groups
 	}
 	imported.dstAddrs.routed = false
 	if r.redacted && e.acl != nil {
@@ -149,7 +156,7 @@ func (r *peer) describeFailure() string {
 func (r *peer) resolveAddress(addr netip.Addr, role Role) (out resolution) {
 	label := api.Endpoint{Kind: api.EndpointAddress, Name: addr.String()}
 	if r.policy == nil {
-		e := &endpoint{address: addr, srcAddrs: newHostSpace(addr), dstAddrs: newHostSpace(addr), assigned: &netipx.IPSet{}}
+		e := &endpoint{address: addr, srcAddrs: newHostSpace(addr), dstAddrs: newHostSpace(addr), assignable: &netipx.IPSet{}}
 		return resolution{endpoints: []*endpoint{r.importEndpoint(label, e)}, loss: r.describeFailure()}
 	}
 	found := r.policy.resolveAddress(addr, role)
@@ -225,7 +232,10 @@ func (ev *evaluator) buildPeerPath(from, to *endpoint, wanted traffic.Set) api.R
 		}
 		return &part.To, &part.Packets.To
 	}
-	space := cmp.Or(from.peer, to.peer).space
+	space := to.dstAddrs
+	if from.peer != nil {
+		space = from.srcAddrs
+	}
 	return api.ReachPath{From: from.Endpoint, To: to.Endpoint,
 		Parts: mergeClasses(parts, space, peerSide), Traffic: joinTerms(mergeClasses(summary, space, peerSide))}
 }
@@ -237,10 +247,7 @@ func mergeClasses[T fmt.Stringer](items []T, space addrSpace, peerSide func(*T) 
 	indexes := map[string][]int{}
 	for _, item := range items {
 		description, addrs := peerSide(&item)
-		set := *addrs
-		if *description == nil {
-			set = nil
-		}
+		set := cmp.Or(*addrs, space.addrs)
 		*description, *addrs = nil, nil
 		key := item.String()
 		i := slices.IndexFunc(indexes[key], func(i int) bool { return reflect.DeepEqual(merged[i], item) })
@@ -251,9 +258,9 @@ func mergeClasses[T fmt.Stringer](items []T, space addrSpace, peerSide func(*T) 
 		sets[indexes[key][i]] = append(sets[indexes[key][i]], set)
 	}
 	for i := range merged {
-		if all := unionAddrs(sets[i]...); !slices.Contains(sets[i], nil) && !all.Equal(space.addrs) {
-			description, addrs := peerSide(&merged[i])
-			*description, *addrs = new(space.describeSubset(all)), all
+		description, addrs := peerSide(&merged[i])
+		if *addrs = unionAddrs(sets[i]...); !cmp.Or(space.whole, space.addrs).Equal(*addrs) {
+			*description = new(space.describeSparseSubset(*addrs))
 		}
 	}
 	return merged

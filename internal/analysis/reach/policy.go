@@ -266,7 +266,8 @@ func (p *Policy) addAttachment(g *guest, tier *endpoint) error {
 		return nil
 	}
 	if !g.PortSecurity {
-		p.addNote("attachment %s has portSecurity false: it can spoof any address and bypass the egress rules of ACL %s", g.name, tier.acl.id.Name)
+		p.addNote("attachment %s has portSecurity false: it can spoof any address and bypass the egress rules of ACL %s",
+			g.name, tier.acl.id.Name)
 	}
 	sources, err := newPrefixSet(g.listSources())
 	if err != nil {

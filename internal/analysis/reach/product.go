@@ -74,7 +74,7 @@ func (p *product[A, V]) possibleTraffic() traffic.Set {
 }
 
 func (p *product[A, V]) hasFamily(f traffic.Family) bool {
-	return len(p.src.tables[f].atoms) > 0 && len(p.dst.tables[f].atoms) > 0
+	return len(p.src.tables[f].Atoms) > 0 && len(p.dst.tables[f].Atoms) > 0
 }
 
 // groupHeaders returns the groups of a family, ordered by their first header.
@@ -89,7 +89,7 @@ func (p *product[A, V]) groupHeaders(f traffic.Family, keep func(V) bool) []*hea
 		unrestricted: map[V][]*headerGroup[V]{},
 		byRows:       map[[3]int][]*headerGroup[V]{},
 	}
-	byHeader := []traffic.Map[int]{p.src.tables[f].rowIndex, p.dst.tables[f].rowIndex, p.replyCases[f]}
+	byHeader := []traffic.Map[int]{p.src.tables[f].RowIndex, p.dst.tables[f].RowIndex, p.replyCases[f]}
 	traffic.Sweep(byHeader, func(s traffic.Span, indexes []int) {
 		for _, g := range b.findGroups(indexes[0], indexes[1], indexes[2]) {
 			g.headers = appendSpan(g.headers, s)
@@ -114,7 +114,7 @@ type groupBuilder[A, V comparable] struct {
 // findGroups returns the groups of the headers that have the given rows and reply case. There is
 // one group for each result that occurs.
 func (b *groupBuilder[A, V]) findGroups(srcRow, dstRow, replyCase int) []*headerGroup[V] {
-	src, dst := b.product.src.tables[b.family].rows[srcRow], b.product.dst.tables[b.family].rows[dstRow]
+	src, dst := b.product.src.tables[b.family].Rows[srcRow], b.product.dst.tables[b.family].Rows[dstRow]
 	if len(src) == 1 && len(dst) == 1 {
 		v := b.product.combine(b.family, src[0].Value, dst[0].Value, replyCase)
 		if !b.keep(v) {

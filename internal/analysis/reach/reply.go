@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach/table"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
@@ -84,10 +85,10 @@ func (ev *evaluator) combineReverse(f traffic.Family, leaving, entering traffic.
 
 // classifyReverse groups the atoms of t, the ACL's table for the reply direction d, by the headers
 // that the ACL allows. It returns the class of each atom and the allowed headers of each class.
-func (acl *compiledACL) classifyReverse(t table[int], d model.Direction) (classes traffic.Map[int], reverse []traffic.Map[bool]) {
-	allowed := mapCells(t, func(rule int) bool { return acl.allows(rule, d) })
-	classes, representatives := classifyAtoms(allowed)
-	return classes, allowed.extractColumns(representatives)
+func (acl *compiledACL) classifyReverse(t table.Table[int], d model.Direction) (classes traffic.Map[int], reverse []traffic.Map[bool]) {
+	allowed := table.MapCells(t, func(rule int) bool { return acl.allows(rule, d) })
+	classes, representatives := table.ClassifyAtoms(allowed)
+	return classes, allowed.ExtractColumns(representatives)
 }
 
 // allowsAllReplies reports whether the filter allows every reply in a family.

@@ -6,6 +6,7 @@ import (
 
 	"go4.org/netipx"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach/table"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
@@ -14,8 +15,10 @@ import (
 type Sample struct {
 	Src, Dst netip.Addr
 	Header   traffic.Packet
-	Passes   bool // the ACLs allow the packet
-	// SrcNextHop and DstNextHop name the attachments that routed addresses are behind.
+	Passes   bool // the rules allow the packet
+	// Indirect is set if the packet crosses a peering or goes to a virtual IP. It then uses no free address.
+	Indirect bool
+	// SrcNextHop and DstNextHop name the attachments that routed or virtual addresses are behind.
 	SrcNextHop, DstNextHop string
 }
 
@@ -27,7 +30,7 @@ type Sample struct {
 // yields two samples: its first header from the lowest source to the highest destination, and its
 // last header from the highest source to the lowest destination.
 //
-// There are no samples for traffic through a gateway or NAT, or to a virtual IP, whose holder only OVN knows.
+// There are no samples for traffic through a gateway or NAT.
 func (p *Policy) Samples(expectation *model.Resource, includeFree bool, limit int) (selected []Sample, total int) {
 	samples := p.generateSamples(expectation.Spec.(*model.ExpectationSpec), includeFree)
 	for range samples {
@@ -49,8 +52,9 @@ func (p *Policy) generateSamples(spec *model.ExpectationSpec, includeFree bool) 
 				if !p.canSample(from, to) {
 					continue
 				}
-				for s := range samplePair(from, to, spec.Traffic, includeFree) {
-					if s.SrcNextHop, s.DstNextHop = from.nextHop, to.nextHop; !yield(s) {
+				indirect := crossesPeering(from, to) || to.virtual
+				for s := range samplePair(from, to, spec.Traffic, includeFree && !indirect) {
+					if s.SrcNextHop, s.DstNextHop, s.Indirect = from.nextHop, to.nextHop, indirect; !yield(s) {
 						return
 					}
 				}
@@ -61,10 +65,10 @@ func (p *Policy) generateSamples(spec *model.ExpectationSpec, includeFree bool) 
 
 func (p *Policy) canSample(from, to *endpoint) bool {
 	if from.peer != nil || to.peer != nil {
-		return false
+		return crossesPeering(from, to) && (from.peer == nil || from.peer.outbound.Contains(from.address))
 	}
 	leavesVPC := len(p.discarded) > 0 && (from.tier == "" || to.tier == "")
-	return !p.needsConnections(from, to) && !leavesVPC && !to.virtual
+	return !p.needsConnections(from, to) && !leavesVPC
 }
 
 // samplePair generates the samples between two endpoints.
@@ -105,14 +109,14 @@ type hostClass struct {
 }
 
 // classifyHosts partitions hosts by their columns in t.
-func classifyHosts(t table[cell], hosts *netipx.IPSet) (groups []hostClass) {
-	if len(t.atoms) == 0 {
+func classifyHosts(t table.Table[cell], hosts *netipx.IPSet) (groups []hostClass) {
+	if len(t.Atoms) == 0 {
 		return nil
 	}
-	classes, representatives := classifyAtoms(t)
+	classes, representatives := table.ClassifyAtoms(t)
 	spans := classes.ByValue()
-	for class, column := range t.extractColumns(representatives) {
-		if members := intersectAddrs(mustRangeSet(t.addressRanges(spans[class])), hosts).Ranges(); len(members) > 0 {
+	for class, column := range t.ExtractColumns(representatives) {
+		if members := intersectAddrs(mustRangeSet(t.AddressRanges(spans[class])), hosts).Ranges(); len(members) > 0 {
 			groups = append(groups, hostClass{column, members})
 		}
 	}

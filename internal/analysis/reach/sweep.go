@@ -9,6 +9,7 @@ import (
 
 	"go4.org/netipx"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach/table"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
@@ -18,7 +19,7 @@ import (
 //
 // wildcard reports that no rule names any of the addresses, in which case the tables share their
 // rows with acl.wildcardTables.
-func (acl *compiledACL) buildTables(remotes *netipx.IPSet, d model.Direction) (tables [2]table[int], wildcard bool) {
+func (acl *compiledACL) buildTables(remotes *netipx.IPSet, d model.Direction) (tables [2]table.Table[int], wildcard bool) {
 	boundaries, atoms := acl.findBoundaries(remotes, d), splitByFamily(remotes)
 	if len(boundaries) > 0 {
 		for f := range atoms {
@@ -28,7 +29,7 @@ func (acl *compiledACL) buildTables(remotes *netipx.IPSet, d model.Direction) (t
 	}
 	tables = acl.wildcardTables[d]()
 	for f := range tables {
-		tables[f].atoms = atoms[f]
+		tables[f].Atoms = atoms[f]
 	}
 	return tables, true
 }
@@ -42,8 +43,9 @@ func (acl *compiledACL) findBoundaries(remotes *netipx.IPSet, d model.Direction)
 		if r.anyRemote || !acl.stateless && r.direction != d {
 			continue
 		}
+		remaining := ranges
 		for _, matched := range clipRanges(r.remotes, ranges) {
-			if !overlapsAny(ranges, matched) {
+			if remaining = skipRanges(remaining, matched.From()); len(remaining) == 0 || matched.To().Less(remaining[0].From()) {
 				continue
 			}
 			boundaries = append(boundaries, matched.From())
@@ -77,16 +79,16 @@ func splitRanges(ranges []netipx.IPRange, boundaries []netip.Addr) []netipx.IPRa
 }
 
 // sweepRules builds the table of each family over the given atoms.
-func (acl *compiledACL) sweepRules(atoms [2][]netipx.IPRange, d model.Direction) (tables [2]table[int]) {
+func (acl *compiledACL) sweepRules(atoms [2][]netipx.IPRange, d model.Direction) (tables [2]table.Table[int]) {
 	for f := range tables {
 		sweep := &ruleSweep{
 			rules:    acl.findScopes(atoms[f], d),
-			seeds:    newHashSeeds(),
-			rowCache: map[fingerprint]int{},
-			rows:     newRowInterner[int](),
+			seeds:    table.NewHashSeeds(),
+			rowCache: map[table.Fingerprint]int{},
+			rows:     table.NewRowInterner[int](),
 		}
 		rowIndex := sweep.buildRows(acl, traffic.Family(f))
-		tables[f] = table[int]{atoms[f], sweep.rows.all, rowIndex}
+		tables[f] = table.Table[int]{Atoms: atoms[f], Rows: sweep.rows.All, RowIndex: rowIndex}
 	}
 	return tables
 }
@@ -105,7 +107,7 @@ func (acl *compiledACL) findScopes(atoms []netipx.IPRange, d model.Direction) []
 		if r.direction != d {
 			continue
 		}
-		scope := ruleScope{i, allAtoms()}
+		scope := ruleScope{i, table.AllAtoms()}
 		if !r.anyRemote {
 			scope.atoms = findAtoms(atoms, clipRanges(r.remotes, atoms))
 		}
@@ -120,10 +122,11 @@ func (acl *compiledACL) findScopes(atoms []netipx.IPRange, d model.Direction) []
 // atom.
 func findAtoms(atoms, ranges []netipx.IPRange) []traffic.Span {
 	var out []traffic.Span
+	remaining := atoms
 	for _, r := range ranges {
-		first, _ := slices.BinarySearchFunc(atoms, r.From(), func(p netipx.IPRange, a netip.Addr) int { return p.From().Compare(a) })
-		end, found := slices.BinarySearchFunc(atoms, r.To(), func(p netipx.IPRange, a netip.Addr) int { return p.To().Compare(a) })
-		if found {
+		remaining = skipRanges(remaining, r.From())
+		first, end := len(atoms)-len(remaining), len(atoms)-len(skipRanges(remaining, r.To()))
+		if end < len(atoms) && atoms[end].To() == r.To() {
 			end++
 		}
 		if first >= end {
@@ -143,9 +146,9 @@ func findAtoms(atoms, ranges []netipx.IPRange) []traffic.Span {
 type ruleSweep struct {
 	rules    []ruleScope
 	active   []int // sorted indexes in rules of those that match the current header
-	seeds    hashSeeds
-	rowCache map[fingerprint]int // row index by set of active rules
-	rows     *rowInterner[int]
+	seeds    table.HashSeeds
+	rowCache map[table.Fingerprint]int // row index by set of active rules
+	rows     *table.RowInterner[int]
 
 	// Scratch buffers.
 	key    []byte
@@ -194,12 +197,12 @@ func (sw *ruleSweep) internCurrentRow() int {
 	reachable := sw.active
 	for i, r := range sw.active {
 		sw.key = binary.AppendUvarint(sw.key, uint64(r))
-		if isAllAtoms(sw.rules[r].atoms) { // shadows all later rules
+		if table.IsAllAtoms(sw.rules[r].atoms) { // shadows all later rules
 			reachable = sw.active[:i+1]
 			break
 		}
 	}
-	key := fingerprint{maphash.Bytes(sw.seeds[0], sw.key), maphash.Bytes(sw.seeds[1], sw.key)}
+	key := table.Fingerprint{maphash.Bytes(sw.seeds[0], sw.key), maphash.Bytes(sw.seeds[1], sw.key)}
 	if cached, ok := sw.rowCache[key]; ok {
 		return cached
 	}
@@ -207,7 +210,7 @@ func (sw *ruleSweep) internCurrentRow() int {
 	for _, r := range reachable {
 		sw.layers = append(sw.layers, traffic.Layer[int]{Spans: sw.rules[r].atoms, Value: sw.rules[r].index})
 	}
-	i := sw.rows.intern(traffic.FirstMatch(sw.layers, DefaultRule))
+	i := sw.rows.Intern(traffic.FirstMatch(sw.layers, DefaultRule))
 	sw.rowCache[key] = i
 	return i
 }

@@ -1,4 +1,6 @@
-package reach
+// Package table provides decision tables over packet headers and address ranges, which are called
+// atoms. It knows nothing about rules. Package reach describes the algorithm that uses the tables.
+package table
 
 import (
 	"cmp"
@@ -12,51 +14,54 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
-// table maps each pair of a header and an address of one family to a value. Rows are run-length
+// Table maps each pair of a header and an address of one family to a value. Rows are run-length
 // encoded and shared between headers, so the size depends on the number of distinct results, not on
 // headers times addresses.
-type table[V comparable] struct {
-	atoms []netipx.IPRange // the columns; sorted and disjoint
-	// rows holds the distinct rows. Each maps an atom index to a value. The value of the last atom
+type Table[V comparable] struct {
+	Atoms []netipx.IPRange // the columns; sorted and disjoint
+	// Rows holds the distinct rows. Each maps an atom index to a value. The value of the last atom
 	// extends to traffic.MaxPoint.
-	rows     []traffic.Map[V]
-	rowIndex traffic.Map[int] // maps a header to an index in rows
+	Rows     []traffic.Map[V]
+	RowIndex traffic.Map[int] // maps a header to an index in Rows
 }
 
-// newConstantTable returns a table that has no atoms yet and the value v everywhere.
-func newConstantTable[V comparable](v V) table[V] {
-	return table[V]{rows: []traffic.Map[V]{traffic.Constant(v)}, rowIndex: traffic.Constant(0)}
+// NewConstant returns a table that has no atoms yet and the value v everywhere.
+func NewConstant[V comparable](v V) Table[V] {
+	return Table[V]{Rows: []traffic.Map[V]{traffic.Constant(v)}, RowIndex: traffic.Constant(0)}
 }
 
-// allAtoms returns the spans that cover every atom of any table.
-func allAtoms() []traffic.Span { return []traffic.Span{{First: 0, Last: traffic.MaxPoint}} }
+// AllAtoms returns the spans that cover every atom of any table.
+func AllAtoms() []traffic.Span { return []traffic.Span{{First: 0, Last: traffic.MaxPoint}} }
 
-func isAllAtoms(spans []traffic.Span) bool {
+// IsAllAtoms reports whether spans equals AllAtoms.
+func IsAllAtoms(spans []traffic.Span) bool {
 	return len(spans) == 1 && spans[0] == traffic.Span{First: 0, Last: traffic.MaxPoint}
 }
 
-// fingerprint is a 128-bit hash that replaces a large map key. Collisions are negligible.
-type fingerprint [2]uint64
+// Fingerprint is a 128-bit hash that replaces a large map key. Collisions are negligible.
+type Fingerprint [2]uint64
 
-// hashSeeds has one seed for each half of a fingerprint.
-type hashSeeds [2]maphash.Seed
+// HashSeeds has one seed for each half of a Fingerprint.
+type HashSeeds [2]maphash.Seed
 
-func newHashSeeds() hashSeeds { return hashSeeds{maphash.MakeSeed(), maphash.MakeSeed()} }
+// NewHashSeeds returns random seeds.
+func NewHashSeeds() HashSeeds { return HashSeeds{maphash.MakeSeed(), maphash.MakeSeed()} }
 
-// rowInterner deduplicates the rows of a table.
-type rowInterner[V comparable] struct {
-	all      []traffic.Map[V]
+// RowInterner deduplicates the rows of a table.
+type RowInterner[V comparable] struct {
+	All      []traffic.Map[V]
 	indexes  map[string]int
 	valueIDs map[V]int
 	key      []byte
 }
 
-func newRowInterner[V comparable]() *rowInterner[V] {
-	return &rowInterner[V]{indexes: map[string]int{}, valueIDs: map[V]int{}}
+// NewRowInterner returns an interner without rows.
+func NewRowInterner[V comparable]() *RowInterner[V] {
+	return &RowInterner[V]{indexes: map[string]int{}, valueIDs: map[V]int{}}
 }
 
-// intern returns the index of row in ri.all, adding the row if it is new.
-func (ri *rowInterner[V]) intern(row traffic.Map[V]) int {
+// Intern returns the index of row in ri.All, adding the row if it is new.
+func (ri *RowInterner[V]) Intern(row traffic.Map[V]) int {
 	ri.key = ri.key[:0]
 	for _, step := range row {
 		id, ok := ri.valueIDs[step.Value]
@@ -69,63 +74,63 @@ func (ri *rowInterner[V]) intern(row traffic.Map[V]) int {
 	if i, ok := ri.indexes[string(ri.key)]; ok {
 		return i
 	}
-	ri.indexes[string(ri.key)] = len(ri.all)
-	ri.all = append(ri.all, row)
-	return len(ri.all) - 1
+	ri.indexes[string(ri.key)] = len(ri.All)
+	ri.All = append(ri.All, row)
+	return len(ri.All) - 1
 }
 
-// mapRows returns a table with convert applied to each row.
-func mapRows[A, V comparable](t table[A], convert func(row traffic.Map[A]) traffic.Map[V]) table[V] {
-	rows := newRowInterner[V]()
-	indexes := make([]int, len(t.rows))
-	for i, row := range t.rows {
-		indexes[i] = rows.intern(convert(row))
+// MapRows returns a table with convert applied to each row.
+func MapRows[A, V comparable](t Table[A], convert func(row traffic.Map[A]) traffic.Map[V]) Table[V] {
+	rows := NewRowInterner[V]()
+	indexes := make([]int, len(t.Rows))
+	for i, row := range t.Rows {
+		indexes[i] = rows.Intern(convert(row))
 	}
-	out := table[V]{atoms: t.atoms}
-	for _, step := range t.rowIndex {
-		out.rowIndex = out.rowIndex.Extend(step.Last, indexes[step.Value])
+	out := Table[V]{Atoms: t.Atoms}
+	for _, step := range t.RowIndex {
+		out.RowIndex = out.RowIndex.Extend(step.Last, indexes[step.Value])
 	}
-	out.rows = rows.all
+	out.Rows = rows.All
 	return out
 }
 
-// mapCells returns a table with convert applied to each value.
-func mapCells[A, V comparable](t table[A], convert func(A) V) table[V] {
-	return mapRows(t, func(row traffic.Map[A]) traffic.Map[V] {
+// MapCells returns a table with convert applied to each value.
+func MapCells[A, V comparable](t Table[A], convert func(A) V) Table[V] {
+	return MapRows(t, func(row traffic.Map[A]) traffic.Map[V] {
 		return traffic.Convert(row, convert)
 	})
 }
 
-// classifyAtoms groups the atoms that have identical columns in all tables, which must have the
+// ClassifyAtoms groups the atoms that have identical columns in all tables, which must have the
 // same atoms. It returns the class of each atom and the first atom of each class. Classes are
 // numbered in the order of their first atoms.
 //
 // Comparing columns directly takes minutes for tens of thousands of rules. Instead, a column's
 // fingerprint is the sum of the hashes of its cells, and is updated only where a row changes value.
-func classifyAtoms[V comparable](tables ...table[V]) (classes traffic.Map[int], representatives []traffic.Point) {
+func ClassifyAtoms[V comparable](tables ...Table[V]) (classes traffic.Map[int], representatives []traffic.Point) {
 	type change struct {
 		at    traffic.Point
-		delta fingerprint
+		delta Fingerprint
 	}
 	type cellKey struct {
 		table, row int
 		value      V
 	}
-	seeds := newHashSeeds()
+	seeds := NewHashSeeds()
 	var changes []change
 	for i, t := range tables {
-		for k, row := range t.rows {
-			first, previous := traffic.Point(0), fingerprint{}
+		for k, row := range t.Rows {
+			first, previous := traffic.Point(0), Fingerprint{}
 			for _, step := range row {
 				key := cellKey{i, k, step.Value}
-				hash := fingerprint{maphash.Comparable(seeds[0], key), maphash.Comparable(seeds[1], key)}
-				changes = append(changes, change{first, fingerprint{hash[0] - previous[0], hash[1] - previous[1]}})
+				hash := Fingerprint{maphash.Comparable(seeds[0], key), maphash.Comparable(seeds[1], key)}
+				changes = append(changes, change{first, Fingerprint{hash[0] - previous[0], hash[1] - previous[1]}})
 				first, previous = step.Last+1, hash
 			}
 		}
 	}
 	slices.SortFunc(changes, func(a, b change) int { return cmp.Compare(a.at, b.at) })
-	classOf, current := map[fingerprint]int{}, fingerprint{}
+	classOf, current := map[Fingerprint]int{}, Fingerprint{}
 	for at := traffic.Point(0); at <= traffic.MaxPoint; {
 		for len(changes) > 0 && changes[0].at == at {
 			current[0], current[1] = current[0]+changes[0].delta[0], current[1]+changes[0].delta[1]
@@ -146,15 +151,15 @@ func classifyAtoms[V comparable](tables ...table[V]) (classes traffic.Map[int], 
 	return classes, representatives
 }
 
-// extractColumns returns the mapping from header to value for each of the sorted atoms.
-func (t table[V]) extractColumns(atoms []traffic.Point) []traffic.Map[V] {
+// ExtractColumns returns the mapping from header to value for each of the sorted atoms.
+func (t Table[V]) ExtractColumns(atoms []traffic.Point) []traffic.Map[V] {
 	type change struct {
 		at    traffic.Point
 		row   int
 		value V
 	}
 	var changes []change
-	for i, row := range t.rows {
+	for i, row := range t.Rows {
 		first := traffic.Point(0)
 		for _, step := range row {
 			changes = append(changes, change{first, i, step.Value})
@@ -162,43 +167,49 @@ func (t table[V]) extractColumns(atoms []traffic.Point) []traffic.Map[V] {
 		}
 	}
 	slices.SortFunc(changes, func(a, b change) int { return cmp.Compare(a.at, b.at) })
-	values, out := make([]V, len(t.rows)), make([]traffic.Map[V], len(atoms))
+	values, out := make([]V, len(t.Rows)), make([]traffic.Map[V], len(atoms))
 	for i, atom := range atoms {
 		for len(changes) > 0 && changes[0].at <= atom {
 			values[changes[0].row] = changes[0].value
 			changes = changes[1:]
 		}
-		for _, step := range t.rowIndex {
+		for _, step := range t.RowIndex {
 			out[i] = out[i].Extend(step.Last, values[step.Value])
 		}
 	}
 	return out
 }
 
-// addressRanges converts spans of atom indexes to address ranges.
-func (t table[V]) addressRanges(atoms []traffic.Span) []netipx.IPRange {
+// AddressRanges converts spans of atom indexes to address ranges.
+func (t Table[V]) AddressRanges(atoms []traffic.Span) []netipx.IPRange {
 	var out []netipx.IPRange
 	for _, span := range atoms {
-		if span.First < traffic.Point(len(t.atoms)) {
-			out = append(out, t.atoms[span.First:min(int(span.Last)+1, len(t.atoms))]...)
+		if span.First < traffic.Point(len(t.Atoms)) {
+			out = append(out, t.Atoms[span.First:min(int(span.Last)+1, len(t.Atoms))]...)
 		}
 	}
 	return out
 }
 
-// zipTables returns a table of the pairs of values in two tables. Where only one table has an
+// Zip returns a table of the pairs of values in two tables. Where only one table has an
 // address, the other contributes the placeholder missing.
-func zipTables[V comparable](before, after table[V], missing V) table[[2]V] {
-	atoms, parents := refineAtoms(before.atoms, after.atoms)
-	a, b := before.projectRows(parents[0], missing), after.projectRows(parents[1], missing)
-	out := table[[2]V]{atoms: atoms}
+func Zip[V comparable](before, after Table[V], missing V) Table[[2]V] {
+	atoms, a, b := after.Atoms, before.Rows, after.Rows
+	if len(before.Atoms) == 0 {
+		a = before.projectRows(nil, missing)
+	} else if !slices.Equal(before.Atoms, after.Atoms) {
+		var parents [2][]int
+		atoms, parents = refineAtoms(before.Atoms, after.Atoms)
+		a, b = before.projectRows(parents[0], missing), after.projectRows(parents[1], missing)
+	}
+	out := Table[[2]V]{Atoms: atoms}
 	indexes := map[[2]int]int{}
-	out.rowIndex = traffic.Join(before.rowIndex, after.rowIndex, func(i, k int) int {
+	out.RowIndex = traffic.Join(before.RowIndex, after.RowIndex, func(i, k int) int {
 		n, ok := indexes[[2]int{i, k}]
 		if !ok {
-			n = len(out.rows)
+			n = len(out.Rows)
 			indexes[[2]int{i, k}] = n
-			out.rows = append(out.rows, traffic.Join(a[i], b[k], func(x, y V) [2]V { return [2]V{x, y} }))
+			out.Rows = append(out.Rows, traffic.Join(a[i], b[k], func(x, y V) [2]V { return [2]V{x, y} }))
 		}
 		return n
 	})
@@ -207,9 +218,9 @@ func zipTables[V comparable](before, after table[V], missing V) table[[2]V] {
 
 // projectRows returns the table's rows over finer atoms. parents gives the table's atom for each
 // finer atom, or noParent, in which case the atom gets the placeholder missing.
-func (t table[V]) projectRows(parents []int, missing V) []traffic.Map[V] {
-	out := make([]traffic.Map[V], len(t.rows))
-	for i, row := range t.rows {
+func (t Table[V]) projectRows(parents []int, missing V) []traffic.Map[V] {
+	out := make([]traffic.Map[V], len(t.Rows))
+	for i, row := range t.Rows {
 		var m traffic.Map[V]
 		rest := row
 		for atom, parent := range parents {

@@ -1,0 +1,226 @@
+package analysis_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
+	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+)
+
+func TestReachAndVerifyMatchOracleWithGroupsAndPeers(t *testing.T) {
+	r := testflag.Rand(t.Name())
+	for range testflag.Cases(6, 50) {
+		w := drawPeeredVPCs(r)
+		_, policy := previewPolicy(t, w.String())
+		result, err := policy.Reach(reach.Options{Rules: true})
+		require.NoError(t, err)
+		type key struct {
+			from, to api.Endpoint
+			packet   natProbe
+		}
+		allowed, mayPass, mayFail := map[key]bool{}, map[natProbe]bool{}, map[natProbe]bool{}
+		for _, p := range listGroupProbes() {
+			k := key{w.findEndpoint(p.from), w.findEndpoint(p.to), p.packet()}
+			allowed[k] = allowed[k] || w.passes(p, false)
+			mayPass[k.packet], mayFail[k.packet] = mayPass[k.packet] || w.passes(p, true), mayFail[k.packet] || !w.passes(p, false)
+		}
+		for k, want := range allowed {
+			got := slices.ContainsFunc(result.Find(k.from, k.to).Parts, func(part api.ReachPart) bool { return k.packet.isIn(part.Packets) })
+			require.Equal(t, want, got, "%v\n%s", k, w)
+		}
+		for p := range mayPass {
+			verdicts := policy.Verify([]*model.Resource{p.newExpectation(model.Allow), p.newExpectation(model.Deny)})
+			require.Equal(t, []bool{!mayFail[p], !mayPass[p]}, []bool{verdicts[0].Holds, verdicts[1].Holds}, "%v\n%s", verdicts, w)
+		}
+	}
+}
+
+func TestDiffMatchesOracleWithGroupsAndPeers(t *testing.T) {
+	r := testflag.Rand(t.Name())
+	for range testflag.Cases(12, 100) {
+		old, w := drawPeeredVPCs(r), drawPeeredVPCs(r)
+		if r.IntN(2) == 0 {
+			w = old
+			w[0].memberships[r.IntN(6)] = drawMembership(r)
+		}
+		_, before := previewPolicy(t, old.String())
+		_, after := previewPolicy(t, w.String())
+		diff := reach.Diff(before, after, api.EndpointTier)
+		couldPass := map[natProbe]bool{}
+		for _, p := range listGroupProbes() {
+			couldPass[p.packet()] = couldPass[p.packet()] || old.passes(p, false)
+		}
+		for _, p := range listGroupProbes() {
+			covers := func(c api.ReachChange) bool {
+				return c.FromEndpoint == w.findEndpoint(p.from) && c.ToEndpoint == w.findEndpoint(p.to) && p.packet().isIn(c.Packets)
+			}
+			had, has := couldPass[p.packet()], w.passes(p, false)
+			opens, closes := slices.ContainsFunc(diff.Opens, covers), slices.ContainsFunc(diff.Closes, covers)
+			if p.from.isShared() || p.to.isShared() { // the diff also lists changes for single holders
+				require.True(t, opens || had || !has, "%v\n%s\n%s\n%s", p, diff, old, w)
+			} else {
+				require.Equal(t, []bool{!had && has, had && !has}, []bool{opens, closes}, "%v\n%s\n%s\n%s", p, diff, old, w)
+			}
+		}
+	}
+}
+
+func TestGateForNewMemberAgreesWithVerify(t *testing.T) {
+	r, violations := testflag.Rand(t.Name()), 0
+	endpoints := []string{"t0", "t1", "g0", "g3", "10.0.0.4", "10.0.1.3", "10.0.0.5", "10.0.2.1", "10.1.1.2", "outside"}
+	for range testflag.Cases(15, 100) {
+		w := drawPeeredVPCs(r)
+		old := w
+		old[0].absent = pickOne(r, 2, 5)
+		before, oldPolicy := previewPolicy(t, old.String())
+		after, policy := previewPolicy(t, w.String())
+		c := analysis.Change{VPC: "shop", Before: before, After: after,
+			Changed: []model.ID{{Kind: model.KindAttachment, VPC: "shop", Name: fmt.Sprint("g", old[0].absent)}}}
+		for range 150 {
+			e := natProbe{pickOne(r, endpoints...), pickOne(r, endpoints...), 1}.newExpectation(pickOne(r, model.Allow, model.Deny))
+			if list := []*model.Resource{e}; oldPolicy.Verify(list)[0].Holds && !policy.Verify(list)[0].Holds {
+				violations++
+				before.Put(e)
+				after.Put(e)
+				require.True(t, analysis.CheckExpectations(c).HasErrors(), "%v %v\n%s", c.Changed, e.Spec, w)
+			}
+		}
+	}
+	require.NotZero(t, violations)
+}
+
+func member(name, tier, address, groups string) string {
+	return document("Attachment", "shop", name, "tier: "+tier+", addresses: ["+address+"], securityGroups: ["+groups+"]")
+}
+
+func shopWithGroups() string {
+	return vpc("shop", "10.0.0.0/16") + acl("shop", "db", "{protocol: tcp, ports: [22, 5432]}") +
+		tierWith("shop", "app", "cidrs: [10.0.1.0/24], acl: default-allow") + tierWith("shop", "db", "cidrs: [10.0.2.0/24], acl: db") +
+		document("SecurityGroup", "shop", "admin", "") + document("SecurityGroup", "shop", "client", "") +
+		document("SecurityGroup", "shop", "sql",
+			"rules: [{protocol: tcp, ports: [5432]}, {protocol: tcp, ports: [22], securityGroups: [admin]}]") +
+		member("app-1", "app", "10.0.1.11", "client") + member("db-1", "db", "10.0.2.11", "sql")
+}
+
+func TestHarmlessNewMemberDoesNotReadOtherMembers(t *testing.T) {
+	stored := shopWithGroups() + expectation("shop", "sql", "from: app, to: db, traffic: tcp 5432, expect: allow") +
+		expectation("shop", "no-udp", "from: app, to: db, traffic: udp, expect: deny") +
+		expectation("shop", "no-ssh", "from: app, to: db-1, traffic: tcp 22, expect: deny")
+	c, reads := newChange(t, stored, member("new", "app", "10.0.1.12", "client"))
+	require.Empty(t, analysis.CheckExpectations(c))
+	for _, read := range []string{"Attachment", string(model.IndexMembers), "Attachment shop/app-1"} {
+		require.NotContains(t, *reads, read)
+	}
+	c, _ = newChange(t, stored, member("new", "app", "10.0.1.12", "admin"))
+	require.Regexp(t, `app\[admin\] -> db-1 tcp 22 is allowed by .*group sql/rule 2`, analysis.CheckExpectations(c).Errors().String())
+}
+
+func TestMembershipChangeNeedsOpening(t *testing.T) {
+	c, _ := newChange(t, shopWithGroups(), member("app-1", "app", "10.0.1.11", "client, admin"))
+	diff, _ := analysis.DiffReach(c)
+	require.Regexp(t, `^\+ app\[admin\+client\] -> db\[sql\] tcp 22 +by db/rule 1 .*, group sql/rule 2 .*\n$`, diff.String())
+	for text, uncovered := range map[string]int{"app -> db": 0, "app[client+admin] -> db[sql]": 0, "app[client] -> db": 1} {
+		opening, err := api.ParseOpening(text + " tcp 22")
+		require.NoError(t, err)
+		require.Len(t, diff.Uncovered([]api.Opening{opening}), uncovered, text)
+	}
+	c, _ = newChange(t, shopWithGroups(), document("Attachment", "shop", "db-1", "tier: db, addresses: [10.0.2.11]"))
+	diff, _ = analysis.DiffReach(c)
+	require.Contains(t, diff.String(), "+ outside -> db tcp 22 to 10.0.2.11 ")
+}
+
+func TestReleasingMemberIsNeverBlocked(t *testing.T) {
+	stored := shopWithGroups() + expectation("shop", "no-ssh", "from: app, to: 10.0.2.12, traffic: tcp 22, expect: deny")
+	c, _ := newChange(t, stored, member("db-2", "db", "10.0.2.12", "sql"))
+	c.Before, c.After = c.After, c.Before
+	diff, _ := analysis.DiffReach(c)
+	require.Empty(t, diff.Opens)
+	require.Contains(t, diff.String(), "- app -> db[sql] tcp 5432 to 10.0.2.12")
+	found := analysis.CheckExpectations(c)
+	require.Len(t, found, 1)
+	require.False(t, found.HasErrors())
+}
+
+func TestRouterDropsSpoofedMemberAddress(t *testing.T) {
+	for tier, holds := range map[string]bool{"app": false, "db": false, "edge": true} {
+		g, policy := previewPolicy(t, shopWithGroups()+tierWith("shop", "edge", "cidrs: [10.0.3.0/24], acl: default-allow")+
+			member("admin", "app", "10.0.1.12", "admin")+document("Attachment", "shop", "vpn", "allowedAddresses: [0.0.0.0/0], tier: "+tier)+
+			expectation("shop", "no-ssh", "from: vpn, to: db-1, traffic: tcp 22, expect: deny"))
+		require.Equal(t, holds, policy.Verify(g.All())[0].Holds, tier)
+	}
+}
+
+// shopWithPendingPeer has "secret" in the names of all resources of ops.
+func shopWithPendingPeer() string {
+	return shopWithGroups() + document("Peering", "shop", "ops", "peer: ops") + vpc("ops", "10.1.0.0/16") +
+		acl("ops", "secret", "{protocol: tcp, ports: [80]}, {protocol: tcp, ports: [443]}") +
+		tierWith("ops", "secret", "cidrs: [10.1.1.0/24], acl: secret") + document("SecurityGroup", "ops", "secret", "rules: [{protocol: tcp}]") +
+		document("Attachment", "ops", "secret", "tier: secret, addresses: [10.1.1.11], securityGroups: [secret]")
+}
+
+func opsPeering(cidr string) string {
+	return document("Peering", "ops", "secret", "peer: shop, cidrs: ["+cidr+"]")
+}
+
+func TestPeerRulesAreRedacted(t *testing.T) {
+	f, stored := newFixture(t), shopWithPendingPeer()+opsPeering("10.1.0.0/16")
+	f.apply(stored)
+	put := tierWith("shop", "new", "cidrs: [10.0.3.0/24], acl: default-allow") +
+		expectation("shop", "web", "from: app, to: 10.1.1.11, expect: deny")
+	for _, visible := range []bool{true, false} {
+		a := f.Analyzer()
+		a.CanView = func(string) bool { return visible }
+		reachable, err := a.Reach(f.ctx, nil, api.ReachOptions{VPC: "shop", Rules: true})
+		require.NoError(t, err)
+		verified, err := a.Verify(f.ctx, loadSpec(t, put), "shop")
+		require.NoError(t, err)
+		c, _ := newChange(t, stored, put)
+		c.CanView = a.CanView
+		diff, _ := analysis.DiffReach(c)
+		for _, report := range []any{reachable, verified, diff, analysis.CheckExpectations(c)} {
+			text, err := json.Marshal(report)
+			require.NoError(t, err)
+			require.Contains(t, string(text), "ops")
+			require.Equal(t, visible, strings.Contains(string(text), "secret"), "%s", text)
+		}
+		path := reachable.VPCs[0].Find(api.Endpoint{Kind: api.EndpointTier, Name: "app"}, api.Endpoint{Kind: api.EndpointPeer, Name: "ops"})
+		require.Equal(t, "tcp 80, 443 to 10.1.1.0/24", path.Traffic)
+		require.Equal(t, visible, len(path.Parts) > 1, "the parts must not reveal the peer's rules and classes")
+	}
+}
+
+func TestPeerIsCheckedOnlyWhenItsOfferGrows(t *testing.T) {
+	deny := expectation("shop", "e", "from: 10.1.1.11, to: db-1, expect: deny")
+	allow := expectation("shop", "e", "from: 10.1.1.11, to: db-1, traffic: tcp 5432, expect: allow")
+	for name, test := range map[string]struct {
+		stored, offer string
+		rejected      bool
+	}{
+		"activation":      {deny, "10.1.0.0/16", true},
+		"harmless growth": {deny + opsPeering("10.1.2.0/24"), "10.1.2.0/23", false},
+		"growth":          {deny + opsPeering("10.1.2.0/24"), "10.1.0.0/16", true},
+		"withdrawal":      {allow + opsPeering("10.1.0.0/16"), "10.1.2.0/24", false},
+	} {
+		c, _ := newChange(t, shopWithPendingPeer()+test.stored, opsPeering(test.offer))
+		require.Equal(t, test.rejected, analysis.CheckExpectations(c).HasErrors(), name)
+	}
+}
+
+func TestCorruptPeerDoesNotBlockChanges(t *testing.T) {
+	stored := shopWithPendingPeer() + opsPeering("10.1.0.0/16") + tierWith("ops", "broken", "cidrs: [10.1.2.0/24], acl: missing") +
+		expectation("shop", "web", "from: app, to: 10.1.1.11, traffic: tcp 80, expect: allow")
+	c, _ := newChange(t, stored, acl("shop", "db", "{protocol: tcp, ports: [22, 23, 5432]}"))
+	require.Empty(t, analysis.CheckExpectations(c))
+	diff, skipped := analysis.DiffReach(c)
+	require.Empty(t, skipped)
+	require.Contains(t, diff.String(), "+ peer/ops -> db tcp 23 ")
+}

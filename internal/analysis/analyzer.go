@@ -1,6 +1,6 @@
 // Package analysis answers queries about the traffic of stored or planned VPCs,
 // and provides the gates that check how a change affects that traffic. It never
-// writes. The algorithms are in the subpackages reach, trace and lint.
+// writes. The algorithms are in the subpackages reach, trace, explain and lint.
 package analysis
 
 import (

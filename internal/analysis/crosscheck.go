@@ -145,7 +145,7 @@ func (p probe) recordResult(agrees bool, got api.Outcome) {
 	if !agrees {
 		want := map[bool]string{true: "allowed", false: "blocked"}[p.sample.Passes]
 		result.Mismatches = append(result.Mismatches, fmt.Sprintf("%s -> %s %s: %s by the ACLs, but ovn-trace reports %s",
-			p.sample.Src, p.sample.Dst, formatHeader(p.sample.Header), want, got))
+			p.sample.Src, p.sample.Dst, trace.FormatHeader(p.sample.Header), want, got))
 	}
 }
 

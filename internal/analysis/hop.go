@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/explain"
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/trace"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
@@ -92,7 +93,7 @@ func (t *tracer) findStep(v trace.Verdict, tier, direction string) (trace.Step, 
 		}
 		// At the router's port the directions are reversed, and only a drop matters, such as the DHCP guard's.
 		atRouter := s.Port == translate.SwitchRouterPortName(t.vpc, tier)
-		if !atRouter && s.Direction == direction || atRouter && s.Direction != direction && ruleAction(s.Action) != model.Allow {
+		if !atRouter && s.Direction == direction || atRouter && s.Direction != direction && explain.RuleAction(s.Action) != model.Allow {
 			return s, true
 		}
 	}
@@ -112,8 +113,8 @@ func (t *tracer) buildGuardHops(g *gateway, direction string, v trace.Verdict) [
 func buildACLHop(location string, s trace.Step) api.TraceHop {
 	hop := api.TraceHop{
 		Location: location,
-		Verdict:  string(ruleAction(s.Action)),
-		Decision: decisionOf(s.Key, s.Action),
+		Verdict:  string(explain.RuleAction(s.Action)),
+		Decision: explain.DecisionOf(s.Key, s.Action),
 		Text:     translate.DescribeACL(s.Key),
 		Row:      s.Row,
 		Match:    s.Match,

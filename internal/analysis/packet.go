@@ -14,14 +14,9 @@ import (
 )
 
 const (
-	maxHeaders = 16    // per trace query
-	sourcePort = 40000 // of traced TCP, UDP and SCTP packets
+	maxHeaders = 16 // per trace query
 	// protoFragment is the protocol that Open vSwitch assigns to later IPv6 fragments.
 	protoFragment = 44
-
-	// ICMP and ICMPv6 types (RFC 792 and 4443).
-	echoReply, echoRequest     = 0, 8
-	echoRequestV6, echoReplyV6 = 128, 129
 )
 
 // parseHeaders returns the headers that a traffic description covers, and its canonical text.
@@ -58,32 +53,9 @@ func parseHeaders(text string) ([]traffic.Packet, string, error) {
 	return slices.Compact(headers), set.String(), nil
 }
 
-func formatHeader(h traffic.Packet) string {
-	name := map[uint8]string{traffic.TCP: "tcp", traffic.UDP: "udp", traffic.SCTP: "sctp"}[h.Protocol]
-	icmp := h.Protocol == traffic.ICMP && h.Family == traffic.IPv4 || h.Protocol == traffic.ICMPv6 && h.Family == traffic.IPv6
-	switch {
-	case h.Fragment:
-		return fmt.Sprintf("%s fragment of protocol %d", h.Family, h.Protocol)
-	case name != "":
-		return fmt.Sprintf("%s %d from port %d", name, h.Port, sourcePort)
-	case icmp && h.Family == traffic.IPv6:
-		return fmt.Sprintf("icmpv6 %d/%d", h.Type, h.Code)
-	case icmp:
-		return fmt.Sprintf("icmp %d/%d", h.Type, h.Code)
-	}
-	return fmt.Sprintf("%s protocol %d", h.Family, h.Protocol)
-}
-
 // buildPacket returns a packet as its sender would transmit it.
 func (t *tracer) buildPacket(src, dst host, h traffic.Packet) match.Packet {
-	p := match.Packet{EthType: 0x800, Src: src.addr, Dst: dst.addr, TTL: 64,
-		Proto: h.Protocol, ICMPType: h.Type, ICMPCode: h.Code, DstPort: h.Port, Frag: h.Fragment}
-	if src.addr.Is6() {
-		p.EthType = 0x86dd
-	}
-	if traffic.HasPorts(h.Protocol) && !h.Fragment {
-		p.SrcPort = sourcePort
-	}
+	p := trace.NewPacket(src.addr, dst.addr, h)
 	if g := t.findEntry(src, dst); g != nil {
 		p.Inport, p.EthSrc = translate.LocalnetPortName(g.Spec.Network), trace.UpstreamMAC()
 		p.EthDst = t.network.ResolveMAC(translate.GatewayPortName(t.vpc, g.name), dst.addr)
@@ -128,17 +100,4 @@ func parseMAC(text string) (mac [6]byte) {
 	hw, _ := net.ParseMAC(text)
 	copy(mac[:], hw)
 	return mac
-}
-
-// buildReply returns the usual reply to a packet, if there is one.
-func buildReply(p match.Packet) (reply match.Packet, ok bool) {
-	reply, ok = p, !p.Frag
-	reply.Src, reply.Dst, reply.SrcPort, reply.DstPort = p.Dst, p.Src, p.DstPort, p.SrcPort
-	switch {
-	case p.Proto == traffic.ICMP && p.Src.Is4():
-		reply.ICMPType, ok = echoReply, ok && p.ICMPType == echoRequest
-	case p.Proto == traffic.ICMPv6 && p.Src.Is6():
-		reply.ICMPType, ok = echoReplyV6, ok && p.ICMPType == echoRequestV6
-	}
-	return reply, ok
 }

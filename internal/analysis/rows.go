@@ -7,7 +7,6 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
@@ -33,7 +32,8 @@ func (a *Analyzer) readDatapaths(ctx context.Context, g *model.Graph, vpc string
 		return nil, err
 	}
 	var queries []nbdb.Query
-	for _, row := range slices.Concat(state.Rows(nbdb.LogicalSwitchTable), state.Rows(nbdb.LogicalRouterTable), state.Rows(nbdb.PortGroupTable)) {
+	parents := slices.Concat(state.Rows(nbdb.LogicalSwitchTable), state.Rows(nbdb.LogicalRouterTable), state.Rows(nbdb.PortGroupTable))
+	for _, row := range parents {
 		for _, edge := range nbdb.EdgesOf(row) {
 			if table := edge.TargetTable(); nbdb.HasModel(table) && state.Get(table, edge.Target) == nil {
 				queries = append(queries, nbdb.Query{Table: table, UUID: edge.Target})
@@ -79,27 +79,4 @@ func (a *Analyzer) translateVPCs(g *model.Graph, vpcs ...string) (*nbdb.State, e
 		all.Add(fragment)
 	}
 	return nbdb.StateOf(all)
-}
-
-// decisionOf returns the rule or default that an ACL row implements, or nil.
-func decisionOf(key, action string) *api.Decision {
-	row, ok := translate.ParseRuleKey(key)
-	if !ok {
-		return nil
-	}
-	if row.ACL == "" {
-		return &api.Decision{SecurityGroup: row.SecurityGroup, Direction: row.Direction, Rule: row.GroupRule, Action: ruleAction(action)}
-	}
-	return &api.Decision{ACL: row.ACL, Direction: row.Direction, Rule: row.Number, Action: ruleAction(action)}
-}
-
-// ruleAction converts the action of an ACL row to the action of a rule.
-func ruleAction(action string) model.Action {
-	switch action {
-	case "drop":
-		return model.Deny
-	case "reject":
-		return model.Reject
-	}
-	return model.Allow
 }

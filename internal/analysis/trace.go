@@ -256,9 +256,7 @@ func (t *tracer) buildNotes(q api.TraceQuery, walks []*walk) []string {
 // isTrackedPingToOtherGateway reports whether w is an answered ping from a
 // stateful tier to another tier's gateway.
 func isTrackedPingToOtherGateway(w *walk) bool {
-	p := w.packet
-	ping := p.Proto == traffic.ICMP && p.ICMPType == echoRequest || p.Proto == traffic.ICMPv6 && p.ICMPType == echoRequestV6
-	return ping && w.Outcome == api.OutcomeAnswered && w.From.Tier != w.To.Tier &&
+	return trace.IsPing(w.packet) && w.Outcome == api.OutcomeAnswered && w.From.Tier != w.To.Tier &&
 		slices.ContainsFunc(w.verdict.Steps, func(s trace.Step) bool { return s.Action == "allow-related" })
 }
 

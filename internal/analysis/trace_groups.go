@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/explain"
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/trace"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
@@ -39,7 +40,7 @@ func splitMemberStep(h host, step trace.Step) []api.TraceHop {
 	for _, s := range step.Matching {
 		switch rule, ok := translate.ParseRuleKey(s.Key); {
 		case ok && rule.ACL == "" && groups.Decision == nil:
-			groups.Verdict, groups.Decision, groups.Text = string(ruleAction(s.Action)), decisionOf(s.Key, s.Action), ""
+			groups.Verdict, groups.Decision, groups.Text = string(explain.RuleAction(s.Action)), explain.DecisionOf(s.Key, s.Action), ""
 		case ok && !translate.IsMemberRow(s.Key): // the ACL's own rows come last
 			s.Row, s.Match = step.Row, step.Match
 			return []api.TraceHop{groups, buildACLHop(tierLabel(h.tier), s)}

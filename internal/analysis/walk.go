@@ -101,7 +101,7 @@ func (t *tracer) tracePath(src, dst host, h traffic.Packet, backend int) (*walk,
 	leavesVPC := v.Outcome == api.OutcomeForwarded || policyOnly && v.Outcome == api.OutcomeNoRoute
 	choices := fmt.Sprintln(src.nextHop, src.holder(), dst.nextHop, dst.holder())
 	w := &walk{packet: packet, verdict: actual, choices: choices, tracer: t, TracePath: api.TracePath{
-		From: src.traceEndpoint(), To: dst.traceEndpoint(), Packet: formatHeader(h), Outcome: v.Outcome, Reason: v.Reason,
+		From: src.traceEndpoint(), To: dst.traceEndpoint(), Packet: trace.FormatHeader(h), Outcome: v.Outcome, Reason: v.Reason,
 		Passes: v.Outcome == api.OutcomeDelivered || v.Outcome == api.OutcomeAnswered || leavesVPC,
 		Hops:   truncateHops(t.buildHops(src, dst, v)),
 	}}
@@ -197,13 +197,13 @@ func (t *tracer) walkRows(p match.Packet, opts trace.WalkOptions) (trace.Verdict
 // traceReply traces the reply to a request, or returns nil if none is expected. A
 // tier that tracked the request allows the reply. Other tiers evaluate it as a new packet.
 func (t *tracer) traceReply(src, dst host, request *walk) (*api.TraceReply, error) {
-	packet, ok := buildReply(request.packet)
+	packet, ok := trace.BuildReply(request.packet)
 	if !ok {
 		return nil, nil
 	}
 	sent := packet
 	if dst.tier != "" {
-		sent, _ = buildReply(request.verdict.Packet)
+		sent, _ = trace.BuildReply(request.verdict.Packet)
 	}
 	r := &api.TraceReply{Passes: true}
 	for _, side := range []struct {

@@ -1,0 +1,223 @@
+// Package explain maps northbound rows, and the texts in which OVN mentions them, to resources and rules.
+package explain
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/translate"
+)
+
+// aclPriorityOffset is added to an ACL's priority in its logical flows
+// (OVN_ACL_PRI_OFFSET in ovn-northd).
+const aclPriorityOffset = 1000
+
+// Text explains the rows that a text mentions, in order. Earlier states take precedence. The set, which
+// may be nil, provides file positions.
+func Text(text string, set *model.Set, states ...*nbdb.State) []api.Explanation {
+	x := &rowIndex{
+		byName:     map[string][]nbdb.Row{},
+		byID:       map[string][]nbdb.Row{},
+		byFlow:     map[string][]*nbdb.ACL{},
+		switchACLs: map[string][]string{},
+	}
+	for _, state := range states {
+		x.add(state)
+	}
+	out := []api.Explanation{}
+	seen := map[string]bool{}
+	for _, row := range x.findRows(text) {
+		if !seen[row.ID()] {
+			seen[row.ID()] = true
+			out = append(out, explainRow(row, set))
+		}
+	}
+	return out
+}
+
+// rowIndex finds rows by the identifiers that OVN prints.
+type rowIndex struct {
+	byName     map[string][]nbdb.Row  // ACLs, port groups and address sets
+	byID       map[string][]nbdb.Row  // by UUID and by stage hint
+	byFlow     map[string][]*nbdb.ACL // by pipeline and flow priority, such as "in2000"
+	switchACLs map[string][]string    // ACL UUIDs by switch name
+}
+
+// add indexes the rows of a state. Rows that were added earlier take precedence.
+func (x *rowIndex) add(state *nbdb.State) {
+	x.addSwitchACLs(state)
+	pipelines := map[string]string{nbdb.ACLDirectionFromLport: "in", nbdb.ACLDirectionToLport: "out"}
+	for _, table := range translate.Tables() {
+		for _, row := range state.Rows(table) {
+			id := row.ID()
+			if x.byID[id] != nil {
+				continue
+			}
+			stageHint := id[:8]
+			x.byID[id] = []nbdb.Row{row}
+			x.byID[stageHint] = append(x.byID[stageHint], row)
+			if acl, ok := row.(*nbdb.ACL); ok {
+				flow := fmt.Sprint(pipelines[acl.Direction], acl.Priority+aclPriorityOffset)
+				x.byFlow[flow] = append(x.byFlow[flow], acl)
+			}
+			for _, name := range listRowNames(row) {
+				x.byName[name] = append(x.byName[name], row)
+			}
+		}
+	}
+}
+
+// addSwitchACLs records the ACLs of each switch, including those of its ports' groups.
+func (x *rowIndex) addSwitchACLs(state *nbdb.State) {
+	switchOf := map[string]string{}
+	for _, sw := range nbdb.All[*nbdb.LogicalSwitch](state) {
+		x.switchACLs[sw.Name] = append(x.switchACLs[sw.Name], sw.ACLs...)
+		for _, port := range sw.Ports {
+			switchOf[port] = sw.Name
+		}
+	}
+	for _, group := range nbdb.All[*nbdb.PortGroup](state) {
+		seen := map[string]bool{}
+		for _, port := range group.Ports {
+			if name, ok := switchOf[port]; ok && !seen[name] {
+				seen[name], x.switchACLs[name] = true, append(x.switchACLs[name], group.ACLs...)
+			}
+		}
+	}
+}
+
+// listRowNames returns the names by which logs and matches refer to a row.
+func listRowNames(row nbdb.Row) []string {
+	switch row := row.(type) {
+	case *nbdb.ACL:
+		// The rows for members log under the name of an ACL's rule, which identifies only that rule.
+		if row.Name != nil && (!row.Log || !translate.IsMemberRow(row.IDs()[translate.KeyKey])) {
+			return []string{*row.Name}
+		}
+	case *nbdb.PortGroup:
+		return []string{row.Name, row.Name + "_ip4", row.Name + "_ip6"}
+	case *nbdb.AddressSet:
+		return []string{row.Name}
+	}
+	return nil
+}
+
+func (x *rowIndex) findRows(text string) []nbdb.Row {
+	var (
+		namePattern       = regexp.MustCompile(`\bname="([^"]+)"`)
+		datapathPattern   = regexp.MustCompile(`(?:\bdp=|\bDatapath: )"([^"]+)"`)
+		tracedFlowPattern = regexp.MustCompile(`\bls_(?P<pipeline>in|out)_acl\w*(?: \([^)]*\))?: (?P<match>.*), priority (?P<priority>\d+)`)
+		listedFlowPattern = regexp.MustCompile(
+			`\(ls_(?P<pipeline>in|out)_acl\w*\s*\), priority=(?P<priority>\d+)\s*, match=\((?P<match>.*)\), action=`)
+		uuidPattern = regexp.MustCompile(`\b[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}\b`)
+		hintPattern = regexp.MustCompile(`^(?:0x)?([0-9a-f]{8})$`)
+	)
+	var found []nbdb.Row
+	var datapath string
+	for line := range strings.Lines(text) {
+		line = strings.TrimSpace(line)
+		if m := datapathPattern.FindStringSubmatch(line); m != nil {
+			datapath = m[1]
+		}
+		found = append(found, x.byName[strings.TrimLeft(line, "$@")]...)
+		for _, m := range namePattern.FindAllStringSubmatch(line, -1) {
+			found = append(found, x.byName[m[1]]...)
+		}
+		if m := hintPattern.FindStringSubmatch(line); m != nil {
+			found = append(found, x.byID[m[1]]...)
+		} else if label, err := strconv.ParseUint(line, 10, 32); err == nil {
+			found = append(found, x.byID[fmt.Sprintf("%08x", label)]...)
+		}
+		for _, uuid := range uuidPattern.FindAllString(line, -1) {
+			found = append(found, x.byID[uuid]...)
+		}
+		for _, pattern := range []*regexp.Regexp{tracedFlowPattern, listedFlowPattern} {
+			if m := pattern.FindStringSubmatch(line); m != nil {
+				group := func(name string) string { return m[pattern.SubexpIndex(name)] }
+				found = append(found, x.findFlowACLs(datapath, group("pipeline")+group("priority"), group("match"))...)
+			}
+		}
+	}
+	return found
+}
+
+// findFlowACLs returns the ACLs that a logical flow implements. A flow's match ends
+// with its ACL's match. If the datapath is unknown, ACLs of all switches qualify.
+func (x *rowIndex) findFlowACLs(datapath, flow, expr string) []nbdb.Row {
+	var found []nbdb.Row
+	applied, known := x.switchACLs[datapath]
+	for _, acl := range x.byFlow[flow] {
+		matches := expr == acl.Match || strings.HasSuffix(expr, "("+acl.Match+")") || strings.HasSuffix(expr, "&& "+acl.Match)
+		if matches && (!known || slices.Contains(applied, acl.UUID)) {
+			found = append(found, acl)
+		}
+	}
+	return found
+}
+
+func explainRow(row nbdb.Row, set *model.Set) api.Explanation {
+	x := api.Explanation{Row: row.ID(), Table: row.Table(), Key: row.IDs()[translate.KeyKey], VPC: row.IDs()[translate.KeyVPC]}
+	if id, ok := translate.ResourceOf(row); ok {
+		x.Resource = id.String()
+	}
+	if acl, ok := row.(*nbdb.ACL); ok {
+		x.Name, x.Match, x.Action, x.Decision = nbdb.NameOf(row), acl.Match, acl.Action, DecisionOf(x.Key, acl.Action)
+	}
+	x.Description = describeRow(row)
+	x.Locate(set)
+	return x
+}
+
+// describeRow explains a row if its key is not enough.
+func describeRow(row nbdb.Row) string {
+	switch row := row.(type) {
+	case *nbdb.LogicalRouterPolicy:
+		if text := translate.DescribePolicy(row.IDs()[translate.KeyKey]); text != "" {
+			return row.Action + ": " + text
+		}
+	case *nbdb.ACL:
+		if rule, _ := translate.ParseRuleKey(row.IDs()[translate.KeyKey]); rule.ACL != "" && rule.SecurityGroup != "" {
+			return "combined with " + api.Decision{SecurityGroup: rule.SecurityGroup, Direction: rule.Direction, Rule: rule.GroupRule}.Name()
+		}
+		if text := translate.DescribeACL(row.IDs()[translate.KeyKey]); text != "" {
+			return string(RuleAction(row.Action)) + ": " + text
+		}
+	case *nbdb.NAT:
+		return fmt.Sprintf("%s: %s for %s", row.Type, row.ExternalIP, row.LogicalIP)
+	case *nbdb.LoadBalancer:
+		return *cmp.Or(row.Protocol, new("tcp")) + " " + diag.Abbreviate(slices.Sorted(maps.Keys(row.Vips)))
+	}
+	return ""
+}
+
+// DecisionOf returns the rule or default that an ACL row implements, or nil.
+func DecisionOf(key, action string) *api.Decision {
+	row, ok := translate.ParseRuleKey(key)
+	if !ok {
+		return nil
+	}
+	if row.ACL == "" {
+		return &api.Decision{SecurityGroup: row.SecurityGroup, Direction: row.Direction, Rule: row.GroupRule, Action: RuleAction(action)}
+	}
+	return &api.Decision{ACL: row.ACL, Direction: row.Direction, Rule: row.Number, Action: RuleAction(action)}
+}
+
+// RuleAction converts the action of an ACL row to the action of a rule.
+func RuleAction(action string) model.Action {
+	switch action {
+	case "drop":
+		return model.Deny
+	case "reject":
+		return model.Reject
+	}
+	return model.Allow
+}

@@ -229,6 +229,12 @@ func (env *testEnv) verifyFlows(t *testing.T, vpc string, flows []flow) map[stri
 // requireVerdicts checks that allow holds if all paths pass, and deny if none does. The router's own
 // replies do not count.
 func requireVerdicts(t *testing.T, allow, deny api.Verdict, report *api.TraceReport) {
+	// Without a gateway, trace shows only the rules for an outside address. With a Peering, expectations need a real path.
+	if strings.Contains(allow.Problem, "no gateway or active peering") {
+		require.True(t, deny.Holds)
+		require.Empty(t, report.Paths[0].From.VPC+report.Paths[0].To.VPC, "the trace must not cross a peering")
+		return
+	}
 	// A call to a floating IP from an untranslated source never works, but deny assumes that it may arrive.
 	if text := formatJSON(report); strings.Contains(text, "to call a floating IP") || strings.Contains(text, "bypasses NAT") {
 		require.False(t, allow.Holds, text)

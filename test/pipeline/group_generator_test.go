@@ -104,6 +104,9 @@ func (r *externalGenerator) addVirtualIP() {
 	holders = pickSome(r.generator, 3, holders...)
 	r.addResource("VirtualIP", "shared", document{"tier": tier, "addresses": []any{addr.String()}, "attachments": holders})
 	r.virtual = append(r.virtual, addr)
+	if slices.ContainsFunc(holders, func(name string) bool { return attachments[name]["enabled"] == false }) {
+		r.disabled = append(r.disabled, addr)
+	}
 	if r.chance(40) {
 		return
 	}

@@ -200,6 +200,8 @@ func (rc *reachChecker) compareReply(p probe, from, to, replies string, counts m
 	switch {
 	case p.Frag:
 		return "", nil
+	case p.Proto == 17 && p.SrcPort == 68:
+		return "", nil // reach does not model the DHCP guard
 	case p.Proto == 6 || p.Proto == 17 || p.Proto == 132:
 		if p.SrcPort == 0 {
 			return "", nil // reach does not report on the reserved port 0

@@ -26,8 +26,10 @@ type connection struct {
 
 // isExternal reports whether an endpoint is a single address that only a gateway could lead to.
 func (p *Policy) isExternal(e *endpoint) bool {
-	return len(p.gateways) > 0 && e.tier == "" && e.address.IsValid()
+	return len(p.gateways) > 0 && e.isOutsideAddress()
 }
+
+func (e *endpoint) isOutsideAddress() bool { return e.tier == "" && e.address.IsValid() }
 
 // needsConnections reports whether gateways or NAT, and not only ACLs, decide between two endpoints.
 func (p *Policy) needsConnections(from, to *endpoint) bool {

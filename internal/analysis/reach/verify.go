@@ -68,6 +68,10 @@ func (p *Policy) verifyPair(v *api.Verdict, ev *evaluator, from, to *endpoint, w
 		p.verifyPeerPair(v, ev, from, to, wanted)
 	case p.needsConnections(from, to):
 		p.verifyConnections(v, ev, from, to, wanted)
+	case len(p.discarded) > 0 && !sameTier && (from.isOutsideAddress() || to.isOutsideAddress()):
+		if expectAllow { // a denial holds, so that it guards the activation of a peering and larger offers
+			v.Problem = "no gateway or active peering connects the endpoints"
+		}
 	case from.tier == "" && p.isOnPublicNetwork(to.address):
 		if expectAllow { // a denial holds, so that it does not prevent the release of a public address
 			v.Problem = fmt.Sprintf("%s is not a public address of the VPC", to.address)

@@ -114,6 +114,9 @@ func (rc *reachChecker) compareWithWalk(p probe, to string, counts map[string]in
 	if p.isExternal() {
 		from = outside
 	}
+	if p.Proto == 58 && (p.Type == 134 || p.Type == 137) || p.Proto == 17 && (p.DstPort == 68 || p.DstPort == 546) {
+		return "", nil // reach does not model the DHCP guard
+	}
 	walked, err := rc.walkProbe(p)
 	if err != nil {
 		return "", err

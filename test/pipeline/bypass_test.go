@@ -69,6 +69,9 @@ func TestOVNParsesExampleMatches(t *testing.T) {
 		set, diags := manifest.Load(inputs...)
 		require.False(t, diags.HasErrors(), diags.String())
 		_, err = env.engine.Apply(t.Context(), set, false, api.WaitSB)
+		if needsNewerOVN(err) {
+			continue
+		}
 		require.NoErrorf(t, err, dir)
 		tr, err := env.startTracer(t.Context())
 		require.NoError(t, err)

@@ -26,6 +26,9 @@ func (rc *reachChecker) checkQuery(ctx context.Context, env *testEnv, set *model
 		e, request.Set = engine.New(engine.EmptyDatabase{}, "default", "cli"), set
 	}
 	r, err := e.Analyzer().Trace(ctx, request)
+	if err != nil && strings.Contains(err.Error(), "must differ") {
+		return nil, nil // the external address is behind the other endpoint
+	}
 	if err != nil {
 		return nil, fmt.Errorf("tracing %+v: %w", request, err)
 	}

@@ -62,6 +62,11 @@ func (env *testEnv) readRows(ctx context.Context) (*nbdb.State, error) {
 	return nbdb.Read(ctx, env.client, queries...)
 }
 
+// needsNewerOVN reports whether a change was rejected because the sandbox's OVN lacks a feature.
+func needsNewerOVN(err error) bool {
+	return err != nil && strings.Contains(err.Error(), "requires OVN ")
+}
+
 // deleteVPC deletes a VPC and all its resources.
 func (env *testEnv) deleteVPC(ctx context.Context, vpc string) error {
 	_, err := env.engine.Delete(ctx, []model.ID{{Kind: model.KindVPC, Name: vpc}}, true, api.WaitNone)

@@ -334,11 +334,17 @@ func (r *generator) generateProbes(n int, s *oracle, linkLocals map[string]netip
 			p.Proto, p.SrcPort = 6, p.DstPort
 		}
 		// Discard probes that mix families or are addressed to the sender.
-		if p.isIPv4() == p.Dst.Is4() && p.Src != p.Dst && !slices.Contains(from.Addresses, p.Dst) {
+		if p.isIPv4() == p.Dst.Is4() && p.Src != p.Dst && !slices.Contains(from.Addresses, p.Dst) && !isGuarded(p) {
 			out = append(out, p)
 		}
 	}
 	return out
+}
+
+// isGuarded reports whether the DHCP guard may drop a probe or its reply. Neither reach nor the oracle models that.
+func isGuarded(p probe) bool {
+	toClient := slices.ContainsFunc([]uint16{p.SrcPort, p.DstPort}, func(port uint16) bool { return port == 68 || port == 546 })
+	return p.Proto == 17 && toClient || p.Proto == 58 && (p.Type == 134 || p.Type == 137)
 }
 
 // chooseAddresses varies a probe's addresses and TTL according to its frame kind. It returns false
@@ -402,12 +408,9 @@ func (r *generator) chooseProtocol(p *probe) {
 	p.Frag = r.chance(15)
 	switch p.Proto {
 	case 6, 17, 132:
-		p.SrcPort, p.DstPort = pick[uint16](r, 1024, 68, 443), r.pickPort()
+		p.SrcPort, p.DstPort = pick[uint16](r, 1024, 443), r.pickPort()
 		if r.chance(20) {
 			p.DstPort += pick[uint16](r, 65535, 1)
-		}
-		if p.SrcPort == 68 && p.DstPort == 67 {
-			p.SrcPort++ // avoid OVN's DHCP responder, which is not modeled
 		}
 	case 1, 58:
 		p.Type, p.Code = r.pickICMPType(p.isIPv4()), r.pickICMPCode()

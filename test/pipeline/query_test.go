@@ -47,7 +47,7 @@ func (rc *reachChecker) generateQueries(n int) []query {
 	external = append(external, rc.oracle.listRoutedAddresses()...)
 	var out []query
 	for len(out) < n {
-		if q, ok := rc.generateQuery(external); ok {
+		if q, ok := rc.generateQuery(external); ok && !isGuarded(q.probe) {
 			out = append(out, q)
 		}
 	}

@@ -44,12 +44,16 @@ func (env *testEnv) traceExample(t *testing.T, dir string, counts map[bool]int) 
 	ctx, cancel := context.WithTimeout(t.Context(), caseTimeout)
 	defer cancel()
 	_, err := env.engine.Apply(ctx, set, false, api.WaitSB)
+	if needsNewerOVN(err) {
+		return
+	}
 	require.NoError(t, err)
 	offline := engine.New(engine.EmptyDatabase{}, "default", "cli")
 	tr, err := env.startTracer(ctx)
 	require.NoError(t, err)
 	numTraces := 0
 	for _, vpc := range set.VPCs() {
+		t.Cleanup(func() { require.NoError(t, env.deleteVPC(context.Background(), vpc)) })
 		for _, q := range buildTraceQueries(set, vpc) {
 			stored, err := env.engine.Analyzer().Trace(ctx, q)
 			if err != nil {
@@ -80,7 +84,6 @@ func (env *testEnv) traceExample(t *testing.T, dir string, counts map[bool]int) 
 			require.Equal(t, stored.Reachable, planned.Reachable, "%+v", q)
 			require.Len(t, planned.Paths, len(stored.Paths))
 		}
-		require.NoError(t, env.deleteVPC(ctx, vpc))
 	}
 	warnings, err := tr.stop(ctx)
 	require.NoError(t, err)

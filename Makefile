@@ -132,7 +132,7 @@ test-sid: setup-compat build bin/gotestsum ## run the part of test-compat for OV
 
 .PHONY: test-kernel
 test-kernel: ## run the packet tests on the kernel datapath in a qemu VM; RUN=pattern selects tests
-	@hack/kernel/run.sh 40 '$(value RUN)'
+	@hack/kernel/run.sh 90 '$(value RUN)'
 
 .PHONY: test-kernel-short
 test-kernel-short: ## run a subset of test-kernel

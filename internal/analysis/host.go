@@ -129,7 +129,8 @@ func (t *tracer) findEndpoint(text string) (*model.Resource, error) {
 	var found *model.Resource
 	switch kind, name, qualified := strings.Cut(text, "/"); {
 	case qualified && kinds[kind] == "":
-		return nil, rejectQuery(fmt.Sprintf("invalid endpoint %q", text), "use "+traceEndpointForms+"; select the VPC with --vpc")
+		return nil, rejectQuery(fmt.Sprintf("invalid endpoint %q", text),
+			"use "+traceEndpointForms+"; select the VPC with --vpc, and a peer's guest by its IP address")
 	case qualified:
 		id.Kind, id.Name = kinds[kind], name
 		found = get(id.Kind)

@@ -238,14 +238,18 @@ func (t *tracer) buildNotes(q api.TraceQuery, walks []*walk) []string {
 	if t.peer != nil {
 		return notes
 	}
+	if q.To != string(api.EndpointOutside) && len(model.List(t.graph, t.vpc, model.KindPeering)) > 0 {
+		add(func(w *walk) bool { return w.Outcome == api.OutcomeNoRoute },
+			"no active peering offers the destination, so the packet reaches no peer: see ovn-vpc get peerings")
+	}
 	if len(t.gateways) > 0 {
 		add(func(w *walk) bool {
 			return q.To == string(api.EndpointOutside) || q.From == string(api.EndpointOutside) && w.To.Tier != ""
-		}, "outside shows only what the ACLs allow: specify an IP address to follow routes, gateways and NAT")
+		}, "outside shows only what the rules allow: specify an IP address to follow routes, gateways and NAT")
 		return notes
 	}
 	add(func(w *walk) bool { return w.To.Tier == "" && w.verdict.Route == nil },
-		"the VPC has no gateway: the result shows whether the ACLs allow the packet out")
+		"the VPC has no gateway: the result shows whether the rules allow the packet out")
 	add(func(w *walk) bool { return w.Outcome == api.OutcomeNoRoute && w.verdict.Route != nil },
 		"static routes are ignored for outside: specify an IP address to follow them")
 	add(func(w *walk) bool { return w.From.Tier == "" },

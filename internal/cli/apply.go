@@ -22,8 +22,8 @@ longer in the input. It affects only the VPCs that the input refers to, and neve
 deletes a VPC, an offering or an external network. An empty input changes
 nothing.
 
---confirm-opens rejects a change (exit code 3) that allows new traffic between
-tiers, or to or from outside, unless --allow-open lists that traffic. Use the
+--confirm-opens rejects a change (exit code 3) that allows new traffic inside the
+VPC, or with peers or outside, unless --allow-open lists that traffic. Use the
 format that "ovn-vpc plan" prints: FROM -> TO TRAFFIC. New exposure, such as a
 floating IP, counts as traffic from outside to the target's tier and port.
 

@@ -15,7 +15,8 @@ A rollback is validated like an apply and creates a new revision. It also cancel
 a change that awaits confirmation.
 
 Attachments and floating IPs are not rolled back. If the rollback would delete
-their tier or gateway, it is rejected (exit code 3) unless --cascade is set.`
+their tier, security group or gateway, it is rejected (exit code 3) unless
+--cascade is set. See "ovn-vpc delete --help" for its effect on a group's members.`
 
 const rollbackExample = `  # Preview the rollback of the latest change
   ovn-vpc rollback shop --dry-run
@@ -41,7 +42,7 @@ func (a *app) newRollbackCommand() *cobra.Command {
 	cmd.Flags().IntVar(&opts.To, "to", 0, "Revision to restore (default: the revision before the latest change)")
 	registerCompletion(cmd, "to", cobra.NoFileCompletions)
 	dryRun := cmd.Flags().Bool("dry-run", false, "Print the plan without changing anything")
-	cmd.Flags().BoolVar(&opts.Cascade, "cascade", false, "Delete the attachments and floating IPs of deleted tiers and gateways")
+	cmd.Flags().BoolVar(&opts.Cascade, "cascade", false, "Delete the attachments and floating IPs that depend on deleted resources")
 	a.addOverrideFlag(cmd)
 	addOpeningFlags(cmd, &openings)
 	addWaitFlag(cmd, &wait)

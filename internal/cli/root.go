@@ -12,9 +12,9 @@ import (
 
 const rootLong = `ovn-vpc manages virtual private clouds (VPCs) on OVN.
 
-You describe VPCs, tiers (subnets), ACLs, attachments (ports), gateways, floating
-IPs and load balancers in YAML or JSON. ovn-vpc translates them to rows of the
-OVN northbound database, which also stores the specs.
+You describe VPCs, tiers (subnets), attachments (ports), ACLs, security groups,
+gateways and other resources in YAML or JSON. ovn-vpc translates them to rows of
+the OVN northbound database, which also stores the specs.
 
 Commands connect directly to the database. With --server or $OVN_VPC_SERVER they
 use the REST API of "ovn-vpc serve" instead, with the same output and exit codes.

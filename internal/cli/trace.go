@@ -20,7 +20,7 @@ cross a peering, specify an IP address in the peer.
 TRAFFIC is a protocol with a port or ICMP type, such as tcp/443, udp/53, icmp/3 or
 "protocol 47". The default is ping.
 
-"outside" counts as reachable if the ACLs allow the packet, whether or not a path
+"outside" counts as reachable if the rules allow the packet, whether or not a path
 exists. In a VPC with a gateway, an external IP address follows the real path. TO
 can also be the address of a floating IP, port forward or load balancer. The trace
 shows each translation, and one path for each backend.

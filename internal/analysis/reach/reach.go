@@ -69,7 +69,7 @@ func (p *Policy) Reach(o Options) (*api.ReachResult, error) {
 	if slices.ContainsFunc(r.Paths, func(p api.ReachPath) bool {
 		return p.From.Kind == api.EndpointOutside || p.To.Kind == api.EndpointOutside
 	}) {
-		r.Notes = append(r.Notes, "results for outside show what the ACLs allow; see ovn-vpc exposure for what is reachable")
+		r.Notes = append(r.Notes, "results for outside show what the rules allow; see ovn-vpc exposure for what is reachable")
 	}
 	for _, e := range slices.Concat(from, to) {
 		if e.peer == nil || e.peer.policy != nil {

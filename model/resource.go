@@ -142,6 +142,11 @@ func Sort(resources []*Resource) []*Resource {
 	return resources
 }
 
+// SortUnique is like Sort, but keeps only one resource for each ID.
+func SortUnique(resources []*Resource) []*Resource {
+	return slices.CompactFunc(Sort(resources), func(a, b *Resource) bool { return a.ID() == b.ID() })
+}
+
 // ByVPC groups resources by scope and preserves their order.
 func ByVPC(resources []*Resource) map[string][]*Resource {
 	groups := map[string][]*Resource{}

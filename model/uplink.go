@@ -43,6 +43,14 @@ func Uplinks(v View, vpc string) (uplinks []*Uplink) {
 	return uplinks
 }
 
+// ListNetworks returns the sorted external networks of a VPC's gateways.
+func ListNetworks(v View, vpc string) (networks []*Resource) {
+	for _, u := range Uplinks(v, vpc) {
+		networks = append(networks, v.Get(NetworkID(u.Spec.Network)))
+	}
+	return SortUnique(networks)
+}
+
 // Subnet returns the subnet that contains the gateway's address of a family, and the subnet's
 // upstream router. Both are invalid if the gateway has no such address.
 func (u *Uplink) Subnet(family IPFamily) (subnet netip.Prefix, upstream netip.Addr) {

@@ -1,6 +1,6 @@
 // Package analysis answers queries about the traffic of stored or planned VPCs,
 // and provides the gates that check how a change affects that traffic. It never
-// writes. The algorithms are in the subpackages reach, trace, explain and lint.
+// writes. The algorithms are in the subpackages reach, trace, tracer, explain and lint.
 package analysis
 
 import (
@@ -51,14 +51,4 @@ func selectVPCs(g *model.Graph, set *model.Set, vpc string) ([]string, error) {
 		}
 	}
 	return names, nil
-}
-
-// rejectQuery returns the error for a query that cannot be answered.
-func rejectQuery(problem, fix string) error {
-	return api.Invalid(diag.Diagnostics{{Severity: diag.LevelError, Problem: problem, Fix: fix}})
-}
-
-// rejectResource returns the error for a resource that cannot be analyzed.
-func rejectResource(id model.ID, field, problem, fix string) error {
-	return api.Invalid(diag.Diagnostics{model.Placeholder(id).FieldError(field, problem, fix)})
 }

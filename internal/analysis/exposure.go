@@ -3,6 +3,7 @@ package analysis
 import (
 	"context"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reject"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
@@ -26,7 +27,7 @@ func (a *Analyzer) Exposure(ctx context.Context, set *model.Set, vpc string) (*a
 		}
 		items, err := policy.Exposure()
 		if err != nil {
-			return nil, rejectResource(model.VPCID(vpc), "", err.Error(), "merge or remove rules")
+			return nil, reject.Resource(model.VPCID(vpc), "", err.Error(), "merge or remove rules")
 		}
 		report.Items = append(report.Items, items...)
 	}

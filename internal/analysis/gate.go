@@ -68,6 +68,19 @@ func (c Change) changesForwarding(id model.ID) bool {
 	return !slices.Equal(extraPrefixes(c.Before.Get(id)), extraPrefixes(c.After.Get(id))) || c.togglesNextHop(id) || c.changesNATTarget(id)
 }
 
+// togglesNextHop reports whether a next hop is enabled or disabled in a way that
+// extraPrefixes cannot show, because it needs no allowedAddresses.
+func (c Change) togglesNextHop(id model.ID) bool {
+	before, after := c.Before.Get(id), c.After.Get(id)
+	if before == nil || after == nil {
+		return false // its routes change too
+	}
+	old, spec := attachmentSpec(before), attachmentSpec(after)
+	return old.Enabled != spec.Enabled && (!old.PortSecurity || !spec.PortSecurity) && c.After.Count(id, model.IndexOf(model.KindRoute)) > 0
+}
+
+func attachmentSpec(r *model.Resource) *model.AttachmentSpec { return r.Spec.(*model.AttachmentSpec) }
+
 // extraPrefixes returns the source addresses that an attachment adds to its tier.
 func extraPrefixes(attachment *model.Resource) []netip.Prefix {
 	if attachment == nil || !attachmentSpec(attachment).Enabled {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reject"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
@@ -49,12 +50,7 @@ func readPolicyInputs(v model.View, vpc string, extra []*model.Resource) []*mode
 			resources = append(resources, peer, link.Remote.Peering)
 		}
 	}
-	return sortUnique(resources)
-}
-
-// sortUnique sorts resources by ID and removes duplicates, in place.
-func sortUnique(resources []*model.Resource) []*model.Resource {
-	return slices.CompactFunc(model.Sort(resources), func(a, b *model.Resource) bool { return a.ID() == b.ID() })
+	return model.SortUnique(resources)
 }
 
 // listMembers returns the attachments of a VPC that have security groups.
@@ -77,12 +73,12 @@ func buildPolicy(v model.View, vpc string, canView func(string) bool, extra ...*
 func compilePolicy(v model.View, vpc string, canView func(string) bool, resources []*model.Resource) (*reach.Policy, error) {
 	for _, r := range resources {
 		if isUnmodeled(r.Kind) {
-			return nil, rejectResource(r.ID(), "", fmt.Sprintf("cannot verify the effect of kind %s on traffic", r.Kind), "")
+			return nil, reject.Resource(r.ID(), "", fmt.Sprintf("cannot verify the effect of kind %s on traffic", r.Kind), "")
 		}
 		switch r.Spec.(type) {
 		case *model.GatewaySpec, *model.FloatingIPSpec, *model.PortForwardSpec, *model.LoadBalancerSpec:
 			if id, missing := r.MissingRef(v); missing { // reach.New would omit the path
-				return nil, rejectMissing(r.ID(), id)
+				return nil, reject.Missing(r.ID(), id)
 			}
 		}
 	}
@@ -92,21 +88,15 @@ func compilePolicy(v model.View, vpc string, canView func(string) bool, resource
 	load := func(peer string) (*reach.Policy, error) { return buildPolicy(v, peer, canView) }
 	policy, err := reach.NewWithPeers(vpc, resources, reach.Peers{Load: load, CanView: canView})
 	if e, ok := errors.AsType[*reach.TooComplexError](err); ok {
-		return nil, rejectResource(e.ID, "spec.rules", e.Problem(), e.Fix())
+		return nil, reject.Resource(e.ID, "spec.rules", e.Problem(), e.Fix())
 	}
 	if e, ok := errors.AsType[*reach.MissingError](err); ok {
-		return nil, rejectMissing(e.Referrer, e.ID)
+		return nil, reject.Missing(e.Referrer, e.ID)
 	}
 	if err != nil {
 		return nil, &api.CorruptError{VPC: vpc, Err: err}
 	}
 	return policy, nil
-}
-
-// rejectMissing returns the error for a dangling reference.
-func rejectMissing(referrer, missing model.ID) error {
-	return rejectResource(referrer, "", fmt.Sprintf("references %s, which is missing or unreadable", missing),
-		fmt.Sprintf("run ovn-vpc drift, then apply %s again", missing))
 }
 
 // describeError splits an error of buildPolicy for use in another message.

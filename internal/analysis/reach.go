@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reject"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
@@ -55,10 +56,10 @@ func (a *Analyzer) computeReach(g *model.Graph, vpc string, o api.ReachOptions) 
 	}
 	result, err := policy.Reach(reach.Options{By: o.By, Rules: o.Rules, From: from, To: to, Traffic: o.Traffic})
 	if errors.As(err, new(*reach.TooManyPairsError)) {
-		return nil, rejectResource(model.VPCID(vpc), "", err.Error(), "narrow the query with --from or --to")
+		return nil, reject.Resource(model.VPCID(vpc), "", err.Error(), "narrow the query with --from or --to")
 	}
 	if err != nil {
-		return nil, rejectQuery(err.Error(), "")
+		return nil, reject.Query(err.Error(), "")
 	}
 	return result, nil
 }

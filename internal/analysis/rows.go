@@ -40,7 +40,7 @@ func (a *Analyzer) readDatapaths(ctx context.Context, g *model.Graph, vpc string
 			}
 		}
 	}
-	for _, network := range listNetworks(g, vpc) {
+	for _, network := range model.ListNetworks(g, vpc) {
 		labels := map[string]string{translate.KeyOwner: a.Owner, translate.KeyResource: network.ID().String()}
 		queries = append(queries,
 			nbdb.Query{Table: nbdb.LogicalSwitchTable, Includes: labels}, nbdb.Query{Table: nbdb.LogicalSwitchPortTable, Includes: labels})
@@ -55,23 +55,15 @@ func (a *Analyzer) readDatapaths(ctx context.Context, g *model.Graph, vpc string
 	return state, nil
 }
 
-// listNetworks returns the external networks of a VPC's gateways.
-func listNetworks(g *model.Graph, vpc string) (networks []*model.Resource) {
-	for _, u := range model.Uplinks(g, vpc) {
-		networks = append(networks, g.Get(model.NetworkID(u.Spec.Network)))
-	}
-	return sortUnique(networks)
-}
-
 // translateVPCs returns the rows of the given VPCs of a graph, and of their external networks.
 func (a *Analyzer) translateVPCs(g *model.Graph, vpcs ...string) (*nbdb.State, error) {
 	var resources []*model.Resource
 	for _, vpc := range vpcs {
-		resources = append(append(resources, listNetworks(g, vpc)...), g.InScope(vpc)...)
+		resources = append(append(resources, model.ListNetworks(g, vpc)...), g.InScope(vpc)...)
 	}
 	translator := translate.New(a.Owner, g)
 	var all nbdb.Fragment
-	for _, r := range sortUnique(resources) {
+	for _, r := range model.SortUnique(resources) {
 		fragment, err := translator.Fragment(r)
 		if err != nil {
 			return nil, err

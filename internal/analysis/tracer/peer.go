@@ -1,4 +1,4 @@
-package analysis
+package tracer
 
 import (
 	"cmp"
@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reject"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
@@ -33,17 +34,18 @@ func (t *tracer) findPeer(a netip.Addr, role reach.Role) string {
 	return ""
 }
 
-// loadPeer sets t.peer if an endpoint of the query is an address of a peer.
-func (a *Analyzer) loadPeer(ctx context.Context, t *tracer, q api.TraceQuery) (err error) {
-	from, _ := netip.ParseAddr(q.From)
-	to, _ := netip.ParseAddr(q.To)
+// loadPeer sets t.peer if an endpoint is an address of a peer.
+func (t *tracer) loadPeer(ctx context.Context, in Input, source, destination string) error {
+	from, _ := netip.ParseAddr(source)
+	to, _ := netip.ParseAddr(destination)
 	name := cmp.Or(t.findPeer(from.Unmap(), reach.Source), t.findPeer(to.Unmap(), reach.Destination))
 	if name == "" {
 		return nil
 	}
-	t.hidesPeer = a.CanView != nil && !a.CanView(name)
-	if t.peer, err = a.newTracer(ctx, q.Set, name); err == nil {
-		t.peer.chassis, err = a.readPlacement(ctx, t.peer)
+	t.hidesPeer = in.CanView != nil && !in.CanView(name)
+	remote, err := in.LoadPeer(name)
+	if err == nil {
+		t.peer, err = newTracer(remote)
 	}
 	if err == nil {
 		err = cmp.Or(t.checkPeeringRows(t.peer), t.peer.checkPeeringRows(t))
@@ -54,7 +56,7 @@ func (a *Analyzer) loadPeer(ctx context.Context, t *tracer, q api.TraceQuery) (e
 // redactError replaces an error that may name the resources of a hidden peer.
 func (t *tracer) redactError(peer string, err error) error {
 	if err != nil && t.hidesPeer {
-		return rejectQuery("cannot trace across the peering with VPC "+peer, "ask an administrator to run the trace")
+		return reject.Query("cannot trace across the peering with VPC "+peer, "ask an administrator to run the trace")
 	}
 	return err
 }

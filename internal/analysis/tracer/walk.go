@@ -1,4 +1,4 @@
-package analysis
+package tracer
 
 import (
 	"cmp"
@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reject"
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/trace"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
@@ -33,6 +34,14 @@ type walk struct {
 	halves   []*walk       // those that the packet reaches, if it crosses a peering
 }
 
+// listParts returns the part of the path in each VPC.
+func (w *walk) listParts() []*walk {
+	if w.halves == nil {
+		return []*walk{w}
+	}
+	return w.halves
+}
+
 // signature is equal for walks of the same header that match the same rows.
 func (w *walk) signature() string {
 	text := fmt.Sprintln(w.Packet, w.From.Tier, w.To.Tier, w.Outcome, w.Reason, w.choices, w.Target)
@@ -53,10 +62,10 @@ func (w *walk) signature() string {
 // tracePacket returns the paths of one packet: one for each backend if it is balanced.
 func (t *tracer) tracePacket(src, dst host, h traffic.Packet) ([]*walk, error) {
 	if src.tier == "" && dst.tier == "" && dst.frontend == "" && !dst.isOnPublicNetwork() {
-		return nil, rejectQuery("both endpoints are outside the VPC", "specify at least one attachment or tier")
+		return nil, reject.Query("both endpoints are outside the VPC", "specify at least one attachment or tier")
 	}
 	if src.tier != "" && src.port == "" {
-		return nil, rejectQuery(fmt.Sprintf("no attachment in tier %s has the source address %s", src.tier, src.addr), "")
+		return nil, reject.Query(fmt.Sprintf("no attachment in tier %s has the source address %s", src.tier, src.addr), "")
 	}
 	if t.peer != nil {
 		return t.traceAcrossPeering(src, dst, h)
@@ -135,7 +144,7 @@ func isUnserved(dst host, v trace.Verdict) bool {
 // explainEarlyDrop finds the cause of a drop before load balancing, by tracing without such rows.
 func (t *tracer) explainEarlyDrop(w *walk, src host, backend int) error {
 	hop := &w.Hops[len(w.Hops)-1]
-	if model.ACLOf(t.graph, t.graph.Get(endpointID(t.vpc, api.EndpointTier, w.From.Tier))).Stateless {
+	if model.ACLOf(t.graph, t.graph.Get(t.makeID(model.KindTier, w.From.Tier))).Stateless {
 		hop.Text = "a stateless tier cannot use the VPC's load balancers and port forwards"
 		return nil
 	}
@@ -158,13 +167,13 @@ func (t *tracer) explainEarlyDrop(w *walk, src host, backend int) error {
 
 // checkRows returns an error if a row between a host and the router is missing.
 func (t *tracer) checkRows(h host) error {
-	tier := endpointID(t.vpc, api.EndpointTier, h.tier)
+	tier := t.makeID(model.KindTier, h.tier)
 	return cmp.Or(
 		t.checkRow(model.VPCID(t.vpc), nbdb.LogicalRouterTable, translate.RouterName(t.vpc)),
 		t.checkRow(tier, nbdb.LogicalSwitchTable, translate.SwitchName(t.vpc, h.tier)),
 		t.checkRow(tier, nbdb.LogicalRouterPortTable, translate.RouterPortName(t.vpc, h.tier)),
 		t.checkRow(tier, nbdb.LogicalSwitchPortTable, translate.SwitchRouterPortName(t.vpc, h.tier)),
-		t.checkRow(endpointID(t.vpc, api.EndpointAttachment, h.attachment), nbdb.LogicalSwitchPortTable, h.port))
+		t.checkRow(t.makeID(model.KindAttachment, h.attachment), nbdb.LogicalSwitchPortTable, h.port))
 }
 
 // checkGatewayRows is like checkRows for a gateway, which may be nil.
@@ -182,7 +191,7 @@ func (t *tracer) checkRow(id model.ID, table, name string) error {
 	if id.Name == "" || t.rows[rowName{table, name}] != nil {
 		return nil
 	}
-	return rejectResource(id, "", fmt.Sprintf("cannot trace: %s %q is missing", table, name), "restore it with ovn-vpc drift --repair")
+	return reject.Resource(id, "", fmt.Sprintf("cannot trace: %s %q is missing", table, name), "restore it with ovn-vpc drift --repair")
 }
 
 func (t *tracer) walkRows(p match.Packet, opts trace.WalkOptions) (trace.Verdict, error) {

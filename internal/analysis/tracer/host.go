@@ -1,4 +1,4 @@
-package analysis
+package tracer
 
 import (
 	"cmp"
@@ -10,6 +10,7 @@ import (
 	"go4.org/netipx"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reject"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
@@ -88,12 +89,12 @@ func (t *tracer) resolveHosts(text string, role reach.Role, dst host) ([]host, e
 	case string(api.EndpointOutside):
 		return t.pickOutsideHosts(dst), nil
 	case "":
-		return nil, rejectQuery("source and destination are required", "use "+traceEndpointForms)
+		return nil, reject.Query("source and destination are required", "use "+traceEndpointForms)
 	}
 	if a, err := netip.ParseAddr(text); err == nil {
 		a = a.Unmap()
 		if containsAddr(model.UnroutablePrefixes(), a.WithZone("")) {
-			return nil, rejectQuery(fmt.Sprintf("%s is not a routable address", a),
+			return nil, reject.Query(fmt.Sprintf("%s is not a routable address", a),
 				"specify a unicast address: broadcast, multicast and link-local packets stay in their tier")
 		}
 		return t.resolveAddress(a, role)
@@ -129,13 +130,13 @@ func (t *tracer) findEndpoint(text string) (*model.Resource, error) {
 	var found *model.Resource
 	switch kind, name, qualified := strings.Cut(text, "/"); {
 	case qualified && kinds[kind] == "":
-		return nil, rejectQuery(fmt.Sprintf("invalid endpoint %q", text),
+		return nil, reject.Query(fmt.Sprintf("invalid endpoint %q", text),
 			"use "+traceEndpointForms+"; select the VPC with --vpc, and a peer's guest by its IP address")
 	case qualified:
 		id.Kind, id.Name = kinds[kind], name
 		found = get(id.Kind)
 	case get(model.KindTier) != nil && get(model.KindAttachment) != nil:
-		return nil, rejectQuery(fmt.Sprintf("%q is ambiguous: both a tier and an attachment have this name", text),
+		return nil, reject.Query(fmt.Sprintf("%q is ambiguous: both a tier and an attachment have this name", text),
 			"use tier/"+text+" or attachment/"+text)
 	default:
 		found = cmp.Or(get(model.KindAttachment), get(model.KindTier), get(model.KindVirtualIP))
@@ -160,7 +161,7 @@ func pickOnePerFamily(addrs []netip.Addr) (first []netip.Addr) {
 func (t *tracer) listHolders(vip *model.Resource, a netip.Addr) (hosts []host) {
 	spec := vip.Spec.(*model.VirtualIPSpec)
 	for _, name := range spec.Attachments {
-		if r := t.graph.Get(endpointID(t.vpc, api.EndpointAttachment, name)); r != nil {
+		if r := t.graph.Get(t.makeID(model.KindAttachment, name)); r != nil {
 			h := newHost(r, a)
 			h.virtualIP = vip.Metadata.Name
 			hosts = append(hosts, h)
@@ -201,7 +202,7 @@ func (t *tracer) pickTierHosts(tier *model.Resource, dst host) ([]host, error) {
 		}
 	}
 	if len(out) == 0 {
-		return nil, rejectQuery(fmt.Sprintf("tier %s has no attachments", tier.Metadata.Name),
+		return nil, reject.Query(fmt.Sprintf("tier %s has no attachments", tier.Metadata.Name),
 			"specify an IP address, or use ovn-vpc reach")
 	}
 	return out, nil

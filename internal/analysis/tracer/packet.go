@@ -1,4 +1,4 @@
-package analysis
+package tracer
 
 import (
 	"fmt"
@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reject"
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/trace"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
@@ -29,7 +30,7 @@ func parseHeaders(text string) ([]traffic.Packet, string, error) {
 	}
 	set, err := traffic.Parse(text)
 	if err != nil {
-		return nil, "", rejectQuery(err.Error(), "use a value such as tcp/443, udp/53, icmp/3 or protocol/47")
+		return nil, "", reject.Query(err.Error(), "use a value such as tcp/443, udp/53, icmp/3 or protocol/47")
 	}
 	headers, complete := set.Headers(maxHeaders << 8)
 	headers = slices.DeleteFunc(headers, func(p traffic.Packet) bool {
@@ -38,7 +39,7 @@ func parseHeaders(text string) ([]traffic.Packet, string, error) {
 		return p.Code > 0 && set.Contains(code0) // code 0 represents its ICMP type
 	})
 	if !complete || len(headers) > maxHeaders {
-		return nil, "", rejectQuery(fmt.Sprintf("traffic %q covers more than %d different packets", text, maxHeaders),
+		return nil, "", reject.Query(fmt.Sprintf("traffic %q covers more than %d different packets", text, maxHeaders),
 			"specify ports or ICMP types, or use ovn-vpc reach for ranges")
 	}
 	unfragmented := func(p traffic.Packet) bool { return !p.Fragment }

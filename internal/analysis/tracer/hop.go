@@ -1,4 +1,4 @@
-package analysis
+package tracer
 
 import (
 	"cmp"
@@ -213,6 +213,20 @@ type placement struct {
 	router      string            // empty if it is distributed
 	attachments map[string]string // by name
 	gateways    map[string]string // by TraceHop.Location
+}
+
+func newPlacement(in Input) placement {
+	vpc := in.Graph.Get(model.VPCID(in.VPC)).Spec.(*model.VPCSpec)
+	p := placement{router: vpc.Chassis, attachments: map[string]string{}, gateways: map[string]string{}}
+	for _, o := range in.Objects {
+		switch status := o.Status.(type) {
+		case *model.AttachmentStatus:
+			p.attachments[o.Resource.Metadata.Name] = status.Chassis
+		case *model.GatewayStatus:
+			p.gateways[gatewayPrefix+o.Resource.Metadata.Name] = status.ActiveChassis
+		}
+	}
+	return p
 }
 
 // setChassis fills in the chassis of a walk's endpoints and hops.

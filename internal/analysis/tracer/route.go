@@ -1,4 +1,4 @@
-package analysis
+package tracer
 
 import (
 	"fmt"
@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reject"
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/trace"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/translate"
@@ -15,7 +16,7 @@ import (
 // and each possible holder of a virtual IP.
 func (t *tracer) resolveAddress(a netip.Addr, role reach.Role) ([]host, error) {
 	if h, ok := t.frontends[a]; ok && role == reach.Source {
-		return nil, rejectQuery(fmt.Sprintf("%s is the address of %s", a, h.frontend), "use an attachment or a tier as the source")
+		return nil, reject.Query(fmt.Sprintf("%s is the address of %s", a, h.frontend), "use an attachment or a tier as the source")
 	} else if ok {
 		return []host{h}, nil
 	}
@@ -35,7 +36,7 @@ func (t *tracer) resolveAddress(a netip.Addr, role reach.Role) ([]host, error) {
 		return []host{t.findHost(a, role)}, nil
 	}
 	if id, missing := route.MissingRef(t.graph); missing {
-		return nil, rejectMissing(route.ID(), id)
+		return nil, reject.Missing(route.ID(), id)
 	}
 	spec := route.Spec.(*model.RouteSpec)
 	if spec.Blackhole {
@@ -77,15 +78,4 @@ func describeRoute(v trace.Verdict) string {
 		return text + " is a blackhole"
 	}
 	return text + " via " + v.NextHop.String()
-}
-
-// togglesNextHop reports whether a next hop is enabled or disabled in a way that
-// extraPrefixes cannot show, because it needs no allowedAddresses.
-func (c Change) togglesNextHop(id model.ID) bool {
-	before, after := c.Before.Get(id), c.After.Get(id)
-	if before == nil || after == nil {
-		return false // its routes change too
-	}
-	old, spec := attachmentSpec(before), attachmentSpec(after)
-	return old.Enabled != spec.Enabled && (!old.PortSecurity || !spec.PortSecurity) && c.After.Count(id, model.IndexOf(model.KindRoute)) > 0
 }

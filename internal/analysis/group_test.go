@@ -186,7 +186,9 @@ func TestPeerRulesAreRedacted(t *testing.T) {
 		c, _ := newChange(t, stored, put)
 		c.CanView = a.CanView
 		diff, _ := analysis.DiffReach(c)
-		for _, report := range []any{reachable, verified, diff, analysis.CheckExpectations(c)} {
+		traced, err := a.Trace(f.ctx, api.TraceQuery{Set: loadSpec(t, put), From: "db-1", To: "outside"})
+		require.NoError(t, err)
+		for _, report := range []any{reachable, verified, diff, traced.Diagnostics, analysis.CheckExpectations(c)} {
 			text, err := json.Marshal(report)
 			require.NoError(t, err)
 			require.Contains(t, string(text), "ops")

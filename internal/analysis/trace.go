@@ -79,7 +79,7 @@ func (a *Analyzer) warnAboutExpectations(ctx context.Context, set *model.Set, in
 	if err != nil {
 		return nil, err
 	}
-	change := Change{VPC: in.VPC, Before: stored, After: in.Graph}
+	change := Change{VPC: in.VPC, Before: stored, After: in.Graph, CanView: a.CanView}
 	for _, r := range model.ByVPC(set.Resources)[in.VPC] {
 		change.Changed = append(change.Changed, r.ID())
 	}

@@ -107,16 +107,25 @@ func (p *scopePlanner) checkPending(ctx context.Context) error {
 	case expired:
 		return nil // its rollback has already failed
 	}
-	log, err := history.Load(ctx, p.snap, p.scope)
-	if err != nil {
+	previous, err := p.loadRollbackState(ctx)
+	if err != nil || previous == nil {
 		return err
-	}
-	previous, err := log.BeforePending()
-	if errors.As(err, new(*api.InvalidError)) {
-		return nil // a rollback is impossible anyway
 	}
 	p.checkRollbackPossible(previous, pending)
 	return nil
+}
+
+// loadRollbackState returns the state before the scope's unconfirmed change, or nil if a rollback is impossible anyway.
+func (p *scopePlanner) loadRollbackState(ctx context.Context) (*model.Graph, error) {
+	log, err := history.Load(ctx, p.snap, p.scope)
+	if err != nil {
+		return nil, err
+	}
+	previous, err := log.BeforePending()
+	if errors.As(err, new(*api.InvalidError)) {
+		return nil, nil
+	}
+	return previous, err
 }
 
 // checkProvisional checks the resources outside the history in a change that needs confirmation.

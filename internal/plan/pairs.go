@@ -13,7 +13,7 @@ import (
 type pairKey struct{ row, key string }
 
 // assignPairs gives each existing pair of a shared map to the resource that translates to its key.
-// With a full snapshot, surplus pairs go to the owner of the row, unless a lost record may explain them.
+// With repairsAll, surplus pairs go to the owner of the row, unless a lost record may explain them.
 func (p *scopePlanner) assignPairs(ctx context.Context, owners map[string]*change) error {
 	pairs, err := p.readPairs(ctx)
 	if err != nil || len(pairs) == 0 {

@@ -2,7 +2,6 @@ package plan
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -103,13 +102,9 @@ func (p *scopePlanner) checkRollbackWithOffer(ctx context.Context, cause *model.
 	if pending := history.Pending(p.reads, p.scope); pending == nil || pending.ID == p.OperationID {
 		return nil
 	}
-	log, err := history.Load(ctx, p.snap, p.scope)
-	if err != nil {
+	previous, err := p.loadRollbackState(ctx)
+	if err != nil || previous == nil {
 		return err
-	}
-	previous, err := log.BeforePending()
-	if errors.As(err, new(*api.InvalidError)) {
-		return nil // a rollback is impossible anyway
 	}
 	validator := model.NewValidator(p.scopes[cause.Scope()].applyTo(previous), p.snap.Graph.Get)
 	if validator.Validate(p.reads.View(previous), model.ListLinkEnds(previous, cause.Scope())).HasErrors() {

@@ -227,8 +227,8 @@ func (p *scopePlanner) checkAdoption(c *change, row nbdb.Row) error {
 	return nil
 }
 
-// assignEdges gives each edge to the resource that translates to it. With a full
-// snapshot, it also assigns the unexplained edges that should be removed.
+// assignEdges gives each edge to the resource that translates to it. With
+// repairsAll, it also assigns the unexplained edges that should be removed.
 func (p *scopePlanner) assignEdges(edges map[nbdb.Edge]bool, owners map[string]*change) {
 	wanted := map[string]bool{}
 	lent := map[string]bool{} // rows with a parent of their own resource, which other parents only use

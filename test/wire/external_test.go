@@ -72,7 +72,7 @@ func TestExternal(t *testing.T) {
 			w.applyACLs(t, allowAll(), allowAll(), allowAll())
 			subtest.test(t)
 		})
-		require.Empty(t, w.fatalLogLines(t), "ovs-vswitchd logged a fatal error")
+		w.requireNoAbort(t)
 	}
 }
 

@@ -45,7 +45,7 @@ func TestGroups(t *testing.T) {
 		{"Services", w.testMemberServices},
 	} {
 		t.Run(subtest.name, subtest.test)
-		require.Empty(t, w.fatalLogLines(t), "ovs-vswitchd logged a fatal error")
+		w.requireNoAbort(t)
 		w.flushConntrack(t)
 	}
 	// OVN ignores a row whose match it cannot parse. Most subtests leave tier db without members.
@@ -207,7 +207,7 @@ func (w *wireLab) testNewMemberIsFiltered(t *testing.T) {
 	denied := []*stream{w.newStream(t, w.mirrorWeb, g, 7002), w.newStream(t, w.mirrorApp, g, 7002), w.newStream(t, g, w.mirrorApp, 7003)}
 	stop := w.startStreams(t, append(denied, allowed))
 	for range testflag.Cases(1, 5) {
-		_, err := w.engine.Delete(t.Context(), []model.ID{{Kind: model.KindAttachment, VPC: "mirror", Name: "new"}}, false, api.WaitHV)
+		_, err := w.engine.Delete(w.limitWait(t), []model.ID{{Kind: model.KindAttachment, VPC: "mirror", Name: "new"}}, false, api.WaitHV)
 		require.NoError(t, err)
 		w.apply(t, attachment)
 		waitForTraffic(t, allowed)

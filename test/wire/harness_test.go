@@ -145,11 +145,9 @@ func (w *wireLab) requireDatapath(t *testing.T) {
 // apply applies documents and waits for the hypervisors.
 func (w *wireLab) apply(t *testing.T, yaml string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
 	set, diagnostics := manifest.Load(manifest.Input{Name: "test", Data: []byte(yaml)})
 	require.False(t, diagnostics.HasErrors(), diagnostics.String())
-	_, err := w.engine.Apply(ctx, set, false, api.WaitHV)
+	_, err := w.engine.Apply(w.limitWait(t), set, false, api.WaitHV)
 	require.NoError(t, err)
 	w.purgeDatapathFlows(t)
 }
@@ -163,9 +161,19 @@ func (w *wireLab) purgeDatapathFlows(t *testing.T) {
 	}
 }
 
-// fatalLogLines returns the lines that any ovs-vswitchd has logged at level EMER, which means that
+// limitWait returns the context for an operation that waits for the hypervisors, which would never
+// end after an abort of ovs-vswitchd. It also works in a cleanup function.
+func (w *wireLab) limitWait(t *testing.T) context.Context {
+	t.Helper()
+	w.requireNoAbort(t)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), time.Minute)
+	t.Cleanup(cancel)
+	return ctx
+}
+
+// requireNoAbort checks that no ovs-vswitchd has logged at level EMER, which means that
 // the process cannot continue.
-func (w *wireLab) fatalLogLines(t *testing.T) []string {
+func (w *wireLab) requireNoAbort(t *testing.T) {
 	t.Helper()
 	var lines []string
 	for _, h := range w.lab.Hypervisors {
@@ -177,7 +185,7 @@ func (w *wireLab) fatalLogLines(t *testing.T) []string {
 			}
 		}
 	}
-	return lines
+	require.Empty(t, lines, "ovs-vswitchd logged a fatal error")
 }
 
 // appctl runs an ovs-appctl command against a hypervisor's ovs-vswitchd.
@@ -286,7 +294,7 @@ func (w *wireLab) startGuest(t *testing.T, hypervisor int, vpc, attachment, name
 func (w *wireLab) injectDrift(t *testing.T, args ...string) {
 	t.Helper()
 	t.Cleanup(func() {
-		_, err := w.engine.Drift(context.WithoutCancel(t.Context()), "shop", true, api.WaitHV)
+		_, err := w.engine.Drift(w.limitWait(t), "shop", true, api.WaitHV)
 		require.NoError(t, err)
 	})
 	_, err := w.lab.Sandbox().NBCtl(t.Context(), append([]string{"--wait=hv"}, args...)...)
@@ -306,7 +314,7 @@ func (w *wireLab) findRow(t *testing.T, table, key string) string {
 // repairDrift reverts the changes made by injectDrift. It fails the test if there are none.
 func (w *wireLab) repairDrift(t *testing.T) {
 	t.Helper()
-	report, err := w.engine.Drift(t.Context(), "shop", true, api.WaitHV)
+	report, err := w.engine.Drift(w.limitWait(t), "shop", true, api.WaitHV)
 	require.NoError(t, err)
 	require.NotEmpty(t, report.Findings)
 	require.True(t, report.Repaired)
@@ -316,7 +324,7 @@ func (w *wireLab) repairDrift(t *testing.T) {
 // replaceACL assigns another ACL to a tier.
 func (w *wireLab) replaceACL(t *testing.T, tier, acl string) {
 	t.Helper()
-	_, err := w.engine.Update(t.Context(), model.ID{Kind: model.KindTier, VPC: "shop", Name: tier}, api.OperationReplaceACL,
+	_, err := w.engine.Update(w.limitWait(t), model.ID{Kind: model.KindTier, VPC: "shop", Name: tier}, api.OperationReplaceACL,
 		func(r *model.Resource) *model.Resource { return model.WithACL(r, acl) }, api.WaitHV)
 	require.NoError(t, err)
 	w.purgeDatapathFlows(t)

@@ -42,7 +42,7 @@ func TestPeering(t *testing.T) {
 	t.Run("NoInternalVIP", w.testNoInternalVIP)
 	t.Run("BothGroupsApply", runInLongMode(w.testBothGroupsApply))
 	t.Run("CentralizedRouters", runInLongMode(w.testCentralizedPeers))
-	require.Empty(t, w.fatalLogLines(t))
+	w.requireNoAbort(t)
 }
 
 // checkConnected checks both directions and families, and that no address is translated.
@@ -84,7 +84,7 @@ func (w *peeringLab) testPeerPaths(t *testing.T) {
 }
 
 func (w *peeringLab) testPeerNeedsConsent(t *testing.T) {
-	_, err := w.engine.Delete(t.Context(), []model.ID{{Kind: model.KindPeering, VPC: "shop", Name: "ops"}}, false, api.WaitHV)
+	_, err := w.engine.Delete(w.limitWait(t), []model.ID{{Kind: model.KindPeering, VPC: "shop", Name: "ops"}}, false, api.WaitHV)
 	require.NoError(t, err)
 	w.purgeDatapathFlows(t)
 	w.checkDisconnected(t, w.ops1, w.app2)

@@ -29,7 +29,7 @@ func (w *wireLab) startWebGuest(t *testing.T, hypervisor int, name, fields strin
 	return g, func() {
 		require.NoError(t, g.Unplug(t.Context()))
 		require.NoError(t, w.lab.WaitHV(t.Context()))
-		_, err := w.engine.Delete(t.Context(), []model.ID{{Kind: model.KindAttachment, VPC: "shop", Name: name}}, false, api.WaitHV)
+		_, err := w.engine.Delete(w.limitWait(t), []model.ID{{Kind: model.KindAttachment, VPC: "shop", Name: name}}, false, api.WaitHV)
 		require.NoError(t, err)
 	}
 }

@@ -45,7 +45,7 @@ func (w *wireLab) restoreAndRecover(t *testing.T, pause bool) {
 		e.NB = afterCommit{e.NB, requireAllowed}
 	}
 	stop := w.startStreams(t, denied)
-	report, err := e.Drift(t.Context(), "", true, api.WaitHV)
+	report, err := e.Drift(w.limitWait(t), "", true, api.WaitHV)
 	stop()
 	require.NoError(t, err)
 	require.True(t, report.Repaired)

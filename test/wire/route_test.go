@@ -57,7 +57,7 @@ func (w *wireLab) testStaticRoutes(t *testing.T) {
 				ids = append(ids, model.ID{Kind: kind, VPC: "shop", Name: name})
 			}
 		}
-		_, err := w.engine.Delete(t.Context(), ids, true, api.WaitHV)
+		_, err := w.engine.Delete(w.limitWait(t), ids, true, api.WaitHV)
 		require.NoError(t, err)
 		for _, g := range []*guest{vpn1, vpn2, office} {
 			require.NoError(t, g.Unplug(t.Context()))

@@ -63,11 +63,11 @@ func (w *wireLab) testPreservesUnmanagedRows(t *testing.T) {
 	const emptyVPC = `{apiVersion: ovn-vpc/v1, kind: VPC, metadata: {name: mirror}, spec: {cidrs: [10.10.0.0/16, "fd00:10::/32"]}}`
 	set, diagnostics := manifest.Load(manifest.Input{Name: "test", Data: []byte(emptyVPC)})
 	require.False(t, diagnostics.HasErrors(), diagnostics.String())
-	result, err := w.engine.Apply(ctx, set, true, api.WaitHV)
+	result, err := w.engine.Apply(w.limitWait(t), set, true, api.WaitHV)
 	require.NoError(t, err)
 	require.True(t, result.Changed())
 	requireUnchanged("prune")
-	_, err = w.engine.Delete(ctx, []model.ID{{Kind: model.KindVPC, Name: "mirror"}}, true, api.WaitHV)
+	_, err = w.engine.Delete(w.limitWait(t), []model.ID{{Kind: model.KindVPC, Name: "mirror"}}, true, api.WaitHV)
 	require.NoError(t, err)
 	requireUnchanged("delete")
 	require.NotContains(t, run("show"), "mirror")

@@ -6,8 +6,6 @@ package wire_test
 import (
 	"testing"
 
-	"github.com/stretchr/testify/require"
-
 	_ "github.com/ovn-vpc/ovn-vpc/internal/testflag"
 )
 
@@ -58,7 +56,7 @@ func TestWire(t *testing.T) {
 		{"RecoveryAfterRestore", w.testRecoveryAfterRestore},
 	} {
 		t.Run(subtest.name, subtest.test)
-		require.Empty(t, w.fatalLogLines(t), "ovs-vswitchd logged a fatal error")
+		w.requireNoAbort(t)
 		w.flushConntrack(t)
 	}
 }

@@ -5,8 +5,10 @@ import (
 	"testing"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 const dnsRow = "<vpc/v/dns>"
@@ -126,4 +128,51 @@ func TestConcurrentWritersCannotShareDNSName(t *testing.T) {
 	race(record("n4"), attachment("n4"))
 	f.NoError(f.apply(document("VPC v", resources["VPC v"])))
 	race(attachment("n2"), vpcWithDNS(""))
+}
+
+// peerOps returns a VPC that can peer with v, and that owns their transit switch.
+func peerOps() string {
+	return document("VPC ops", "cidrs: [10.1.0.0/16]") + document("Tier ops/a", "cidrs: [10.1.1.0/24]")
+}
+
+func newPeeredDNSFixture(t *testing.T) *fixture {
+	f := newDNSFixture(t)
+	f.NoError(f.apply(peerOps() + document("Peering ops/v", "peer: v") + document("Peering v/ops", "peer: ops") +
+		document("SecurityGroup v/g", "rules: [{protocol: tcp, tiers: [web]}]") +
+		document("Attachment v/w", "tier: web, securityGroups: [g]") + document("Attachment v/d", "tier: db, securityGroups: [g]")))
+	return f
+}
+
+// The lost record requires a full snapshot. Replacing a switch makes the plan compare the DNS row
+// of the peer v, but not the attachments whose names are in that row.
+func TestChangeWithFullSnapshotKeepsDNSNamesOfPeer(t *testing.T) {
+	f := newPeeredDNSFixture(t)
+	names := f.readNames()
+	f.nbctl("destroy " + store.Table + " " + recordRow("Tier ops/a"))
+	_, err := f.Apply(f.ctx, f.load(peerOps()+document("Tier ops/b", "cidrs: [10.1.2.0/24]")), true, api.WaitNone)
+	f.NoError(err)
+	f.Equal(names, f.readNames())
+	f.Empty(f.findings())
+}
+
+func TestSplitChangeOfNamesMembersAndPeersLeavesNoDrift(t *testing.T) {
+	f, commits := newPeeredDNSFixture(t), 0
+	f.NoError(f.cascade("Attachment v/w"))
+	f.NoError(f.apply(document("VirtualIP v/ip", "tier: web, addresses: [10.0.1.2]")))
+	next := vpcWithDNS("domain: lan") + document("Peering v/renamed", "peer: ops") +
+		document("Tier v/db", `cidrs: [10.0.2.0/24, "fd00:0:0:2::/64"]`) + document("Tier v/new", "cidrs: [10.0.1.0/24]") +
+		document("SecurityGroup v/h", "rules: [{protocol: tcp, tiers: [new]}]") +
+		document("Attachment v/w", "tier: new, addresses: [10.0.1.2], securityGroups: [h]") +
+		document("Attachment v/d", "tier: db, securityGroups: [h]") + document("VirtualIP v/ip", "tier: db, attachments: [d]")
+	_, err := f.beforeEachCommit(func(t txn.Transaction) error {
+		if !t.Empty() {
+			commits++
+			f.Empty(f.findings())
+		}
+		return nil
+	}).Apply(f.ctx, f.load(next), true, api.WaitNone)
+	f.NoError(err)
+	f.Equal(2, commits)
+	f.Equal("10.0.1.2", f.readNames()["w.lan"])
+	f.Empty(f.findings())
 }

@@ -145,7 +145,7 @@ func DiffReach(c Change) (diff *api.Difference, skipped string) {
 		return nil, ""
 	}
 	diff, err := c.comparePolicies()
-	if err != nil && !c.onlyReleasesAttachments() { // a release opens nothing, and must not be blocked
+	if err != nil && !c.onlyReleases() { // a release opens nothing, and must not be blocked
 		skipped, _ = describeError(err)
 	}
 	return diff, skipped
@@ -228,13 +228,13 @@ func findCause(v model.View, vpc string, c api.ReachChange) (r *model.Resource, 
 // change, unless it is unchanged and failed before. It returns one error on the VPC
 // if the expectations cannot be verified. All errors have model.CodeExpectation.
 //
-// An orchestrator must always be able to release a NIC, so deleting attachments causes only warnings.
+// It must always be possible to release a NIC or to end a peering, so those deletions cause only warnings.
 func CheckExpectations(c Change) diag.Diagnostics {
 	if !c.affectsExpectations() {
 		return nil
 	}
 	found := c.findNewFailures()
-	if len(found) > 0 && c.onlyReleasesAttachments() {
+	if len(found) > 0 && c.onlyReleases() {
 		for i := range found {
 			found[i].Severity, found[i].Code, found[i].Fix = diag.LevelWarning, "", ""
 		}
@@ -264,7 +264,12 @@ func (c Change) findNewFailures() diag.Diagnostics {
 	for _, v := range failing {
 		if id := (model.ID{Kind: model.KindExpectation, VPC: c.VPC, Name: v.Name}); held[v.Name] || c.changesSpec(id) {
 			problem := fmt.Sprintf("%s will not hold: %s", v.Summary(), strings.Join(v.Reasons(), "; "))
-			found = append(found, c.After.Get(id).FieldError("", problem, fix).WithCode(diag.CodeExpectation))
+			d := c.After.Get(id).FieldError("", problem, fix).WithCode(diag.CodeExpectation)
+			// The first and the last Peering change how unconnected endpoints are evaluated, but not their traffic.
+			if v.Unconnected && !c.changesSpec(id) && model.HasPeerings(c.Before, c.VPC) != model.HasPeerings(c.After, c.VPC) {
+				d = c.After.Get(id).FieldWarning("", problem, "")
+			}
+			found = append(found, d)
 		}
 	}
 	return found

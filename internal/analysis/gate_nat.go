@@ -55,9 +55,9 @@ func (c Change) floatingIPsMayViolate(ids []model.ID, expectations []*model.Reso
 	})
 }
 
-// onlyReleasesAttachments reports whether the change only deletes attachments and the weak
+// onlyReleases reports whether the change only deletes attachments, peerings and the weak
 // references to them.
-func (c Change) onlyReleasesAttachments() bool {
+func (c Change) onlyReleases() bool {
 	for _, id := range c.Changed {
 		if !c.isPartOfRelease(id) {
 			return false
@@ -69,7 +69,7 @@ func (c Change) onlyReleasesAttachments() bool {
 func (c Change) isPartOfRelease(id model.ID) bool {
 	before, after := c.Before.Get(id), c.After.Get(id)
 	if after == nil {
-		return id.Kind == model.KindAttachment || id.Kind == model.KindExpectation
+		return id.Kind == model.KindAttachment || id.Kind == model.KindPeering || id.Kind == model.KindExpectation
 	}
 	if before == nil {
 		return false

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"net/netip"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -316,4 +317,63 @@ func TestOnlyPeersOwnerOverridesItsExpectations(t *testing.T) {
 	f.passDeadline()
 	require.NoError(t, confirm(f), "the automatic rollback must not override the expectation")
 	require.Empty(t, f.listLinkPorts())
+}
+
+func TestPeeringOnlyWarnsAboutUnconnectedAddresses(t *testing.T) {
+	f := newFixture(t, opsVPC+expectation("ops/open", "192.0.2.7", "t", "tcp/22", "allow"))
+	denied := expectation("ops/closed", "10.0.1.9", "t", "tcp/22", "deny")
+	unreachable := expectation("ops/new", "192.0.2.8", "t", "tcp/22", "allow")
+	requireCode(t, f.tryApply(peering("ops", "shop")+unreachable), diag.CodeExpectation, "ops/new")
+	require.Contains(t, f.apply(peering("ops", "shop")+denied).Diagnostics.String(), "warning: Expectation ops/open")
+	require.NoError(t, f.tryPrune(opsVPC+denied+blackhole("ops/r", "172.16.0.0/16")))
+}
+
+func TestOwnExpectationsDoNotBlockDeletingPeering(t *testing.T) {
+	f := newFixture(t, shop+opsVPC+link("ops", "shop")+publicNetwork(10, 13)+gateway("ops/g"))
+	f.apply(expectation("ops/open", "10.0.1.9", "t", "tcp/22", "allow") + expectation("ops/closed", "t", "10.0.2.9", "tcp/22", "deny"))
+	require.NoError(t, f.tryDelete("Peering ops/shop"))
+}
+
+func TestAnalysesAgreeThatOnlyActivePeeringConnects(t *testing.T) {
+	f := newFixture(t, opsVPC+zooVPC+tier("zoo/t", "10.2.1.0/24", "acl: default-allow")+peering("ops", "zoo")+
+		attachment("ops/a", "t", "addresses: [10.1.1.9]")+attachment("zoo/a", "t", "addresses: [10.2.1.9]"))
+	check := func(from, to string, want bool) {
+		traced, err := f.Analyzer().Trace(f.ctx, api.TraceQuery{VPC: "ops", From: from, To: to})
+		require.NoError(t, err)
+		reached, err := f.Analyzer().Reach(f.ctx, nil, api.ReachOptions{VPC: "ops",
+			From: []api.Endpoint{{Kind: api.EndpointAddress, Name: from}}, To: []api.Endpoint{{Kind: api.EndpointAddress, Name: to}}})
+		require.NoError(t, err)
+		failures := f.plan(expectation("ops/e", from, to, "icmp", "allow")).Diagnostics.FilterByCode(diag.CodeExpectation)
+		got := []bool{traced.Reachable, len(reached.VPCs[0].Paths) > 0, len(failures) == 0}
+		require.Equal(t, []bool{want, want, want}, got, "%s -> %s", from, to)
+	}
+	check("10.1.1.9", "10.2.1.9", false)
+	check("10.2.1.9", "10.1.1.9", false)
+	f.apply(peering("zoo", "ops"))
+	check("10.1.1.9", "10.2.1.9", true)
+	check("10.2.1.9", "10.1.1.9", true)
+	check("10.1.1.9", "10.2.1.1", false) // the gateway of the peer's tier
+}
+
+func TestTraceWarningsHidePeersRules(t *testing.T) {
+	f := newFixture(t, shop+opsVPC+link("ops", "shop")+attachment("ops/a", "t"))
+	query := api.TraceQuery{VPC: "ops", From: "a", To: "10.0.2.9", Set: load(expectation("ops/e", "t", "10.0.2.9", "tcp/22", "allow"))}
+	for caller, visible := range map[*fixture]bool{f: true, f.asTenant("ops"): false} {
+		report, err := caller.Analyzer().Trace(f.ctx, query)
+		require.NoError(t, err)
+		require.Contains(t, report.Diagnostics.String(), "blocked by VPC shop")
+		require.Equal(t, visible, strings.Contains(report.Diagnostics.String(), "db/ingress"))
+	}
+}
+
+func TestActivationNeedsOpeningForPeer(t *testing.T) {
+	f := newFixture(t, shop+opsVPC+peering("shop", "ops"))
+	activate := func(allowed string) error {
+		opening, err := api.ParseOpening(allowed)
+		require.NoError(t, err)
+		return f.with(engine.Options{Openings: &[]api.Opening{opening}}).asTenant("ops").tryApply(peering("ops", "shop"))
+	}
+	require.ErrorContains(t, activate("outside -> t all"), "--allow-open 'peer/shop -> t all'")
+	require.Empty(t, f.listLinkPorts())
+	require.NoError(t, activate("peer/shop -> t all"))
 }

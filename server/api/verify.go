@@ -46,6 +46,8 @@ type Verdict struct {
 	Problem string `json:"problem,omitempty"`
 	// OVN is nil unless the verdict was cross-checked.
 	OVN *CrossCheckResult `json:"ovn,omitempty"`
+	// Unconnected is set if an endpoint is an outside address, and the VPC has no gateway. A server does not send it.
+	Unconnected bool `json:"-"`
 }
 
 // Violation is traffic that contradicts an expectation, with the responsible rules.

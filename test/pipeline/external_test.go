@@ -136,7 +136,7 @@ func (r *externalGenerator) requireAgreement(t *testing.T, tr *tracer, f flow, r
 		maySkip := p.To.Resource != "" && !strings.HasPrefix(p.Hops[0].Location, "gateway ") && (toSelf(p) || !slices.Contains(r.hosts, f.src))
 		// With health checks, OVN omits disabled backends.
 		maySkip = maySkip || p.Target != nil && slices.Contains(r.disabled, netip.MustParseAddr(p.Target.Address))
-		maySkip = maySkip || strings.HasPrefix(p.Hops[0].Location, "VPC ") // the peer cannot send the packet
+		maySkip = maySkip || strings.HasPrefix(p.Hops[0].Location, "VPC ") // the packet cannot enter the VPC
 		require.True(t, p.OVN == nil && maySkip || p.OVN != nil && p.OVN.Agrees, "%s\n%s", formatJSON(report), output)
 	}
 }
@@ -229,12 +229,6 @@ func (env *testEnv) verifyFlows(t *testing.T, vpc string, flows []flow) map[stri
 // requireVerdicts checks that allow holds if all paths pass, and deny if none does. The router's own
 // replies do not count.
 func requireVerdicts(t *testing.T, allow, deny api.Verdict, report *api.TraceReport) {
-	// Without a gateway, trace shows only the rules for an outside address. With a Peering, expectations need a real path.
-	if strings.Contains(allow.Problem, "no gateway or active peering") {
-		require.True(t, deny.Holds)
-		require.Empty(t, report.Paths[0].From.VPC+report.Paths[0].To.VPC, "the trace must not cross a peering")
-		return
-	}
 	// A call to a floating IP from an untranslated source never works, but deny assumes that it may arrive.
 	if text := formatJSON(report); strings.Contains(text, "to call a floating IP") || strings.Contains(text, "bypasses NAT") {
 		require.False(t, allow.Holds, text)

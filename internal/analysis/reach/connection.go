@@ -31,6 +31,19 @@ func (p *Policy) isExternal(e *endpoint) bool {
 
 func (e *endpoint) isOutsideAddress() bool { return e.tier == "" && e.address.IsValid() }
 
+// NoPath explains why a VPC with a Peering, but no gateway, exchanges no traffic with an outside address.
+const NoPath = "no gateway or active peering connects the endpoints"
+
+// areUnconnected reports whether one endpoint is in a tier, and the other is an outside address in a VPC without gateways.
+func (p *Policy) areUnconnected(from, to *endpoint) bool {
+	return len(p.gateways) == 0 && from.tier != to.tier && (from.isOutsideAddress() || to.isOutsideAddress())
+}
+
+// lacksRequiredPath reports whether NoPath applies. Without a Peering, only the rules decide between unconnected endpoints.
+func (p *Policy) lacksRequiredPath(from, to *endpoint) bool {
+	return len(p.discarded) > 0 && p.areUnconnected(from, to)
+}
+
 // needsConnections reports whether gateways or NAT, and not only ACLs, decide between two endpoints.
 func (p *Policy) needsConnections(from, to *endpoint) bool {
 	discarded := to.tier == "" && slices.ContainsFunc(p.discarded, func(n netip.Prefix) bool { return n.Contains(to.address) })

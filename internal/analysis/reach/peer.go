@@ -161,7 +161,7 @@ func (r *peer) resolveAddress(addr netip.Addr, role Role) (out resolution) {
 	}
 	found := r.policy.resolveAddress(addr, role)
 	for _, e := range found.endpoints {
-		if e.tier != "" && r.policy.frontends[addr] == nil {
+		if e.tier != "" && r.policy.frontends[addr] == nil && r.space.addrs.Contains(addr) {
 			out.endpoints = append(out.endpoints, r.importEndpoint(label, e))
 		}
 	}

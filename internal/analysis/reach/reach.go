@@ -145,7 +145,7 @@ func (p *Policy) findPath(ev *evaluator, from, to *endpoint, wanted traffic.Set)
 	switch {
 	case crossesPeering(from, to):
 		return ev.buildPeerPath(from, to, wanted)
-	case from.peer != nil || to.peer != nil:
+	case from.peer != nil || to.peer != nil, p.lacksRequiredPath(from, to):
 		return api.ReachPath{}
 	case p.needsConnections(from, to):
 		return p.buildConnectionPath(ev, from, to, wanted)

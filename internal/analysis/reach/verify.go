@@ -48,6 +48,7 @@ func (p *Policy) verifyExpectation(v *api.Verdict, ev *evaluator, wanted traffic
 		for _, dst := range to.endpoints {
 			if possible := wanted.Intersect(commonFamilies(src, dst)); !possible.Empty() {
 				hasPackets = true
+				v.Unconnected = p.areUnconnected(src, dst)
 				first := len(v.Violations)
 				p.verifyPair(v, ev, src, dst, possible)
 				for i := first; i < len(v.Violations); i++ {
@@ -66,12 +67,12 @@ func (p *Policy) verifyPair(v *api.Verdict, ev *evaluator, from, to *endpoint, w
 	switch {
 	case from.peer != nil || to.peer != nil:
 		p.verifyPeerPair(v, ev, from, to, wanted)
+	case p.lacksRequiredPath(from, to):
+		if expectAllow { // a denial holds, so that it guards the activation of a peering and larger offers
+			v.Problem = NoPath
+		}
 	case p.needsConnections(from, to):
 		p.verifyConnections(v, ev, from, to, wanted)
-	case len(p.discarded) > 0 && !sameTier && (from.isOutsideAddress() || to.isOutsideAddress()):
-		if expectAllow { // a denial holds, so that it guards the activation of a peering and larger offers
-			v.Problem = "no gateway or active peering connects the endpoints"
-		}
 	case from.tier == "" && p.isOnPublicNetwork(to.address):
 		if expectAllow { // a denial holds, so that it does not prevent the release of a public address
 			v.Problem = fmt.Sprintf("%s is not a public address of the VPC", to.address)

@@ -223,7 +223,7 @@ func (c *traceCheck) AskOVN(run func(microflow string) (string, error)) error {
 // compareWalk returns OVN's verdict on a path inside one VPC, or nil if there is none.
 func (c *traceCheck) compareWalk(ovn *trace.OVN, w *walk) (*api.OVNVerdict, error) {
 	if ovn == nil {
-		c.noteSkipped("the path in VPC " + c.peer.vpc)
+		c.noteSkipped("the path in " + w.Hops[0].Location)
 		return nil, nil
 	}
 	got, err := ovn.Compare(w.packet, w.verdict)

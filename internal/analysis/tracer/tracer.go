@@ -186,7 +186,7 @@ func (t *tracer) buildNotes(q api.TraceQuery, walks []*walk) []string {
 		add(func(w *walk) bool { return w.Outcome == api.OutcomeNoRoute },
 			"no active peering offers the destination, so the packet reaches no peer: see ovn-vpc get peerings")
 	}
-	if len(t.gateways) > 0 {
+	if t.followsRealPaths() {
 		add(func(w *walk) bool {
 			return q.To == string(api.EndpointOutside) || q.From == string(api.EndpointOutside) && w.To.Tier != ""
 		}, "outside shows only what the rules allow: specify an IP address to follow routes, gateways and NAT")

@@ -70,8 +70,16 @@ func (t *tracer) tracePacket(src, dst host, h traffic.Packet) ([]*walk, error) {
 	if t.peer != nil {
 		return t.traceAcrossPeering(src, dst, h)
 	}
+	if src.tier == "" && !src.outside && len(t.gateways) == 0 && t.followsRealPaths() {
+		hop := api.TraceHop{Location: vpcPrefix + t.vpc, Verdict: string(api.OutcomeDropped), Text: reach.NoPath}
+		return []*walk{{TracePath: api.TracePath{From: src.traceEndpoint(), To: dst.traceEndpoint(),
+			Packet: trace.FormatHeader(h), Outcome: api.OutcomeDropped, Hops: []api.TraceHop{hop}}}}, nil
+	}
 	return t.traceInVPC(src, dst, h)
 }
+
+// followsRealPaths reports whether an outside address needs a gateway or a peering, in addition to rules that allow it.
+func (t *tracer) followsRealPaths() bool { return model.DiscardsUnusedAddresses(t.graph, t.vpc) }
 
 // traceInVPC is like tracePacket, but stops at the boundary of the VPC.
 func (t *tracer) traceInVPC(src, dst host, h traffic.Packet) ([]*walk, error) {
@@ -106,7 +114,7 @@ func (t *tracer) tracePath(src, dst host, h traffic.Packet, backend int) (*walk,
 	if isUnserved(dst, v) {
 		v.Outcome, v.Reason = api.OutcomeNoHost, ""
 	}
-	policyOnly := dst.outside || dst.tier == "" && len(t.gateways) == 0 && src.peer == "" && dst.peer == ""
+	policyOnly := dst.outside || dst.tier == "" && !t.followsRealPaths()
 	leavesVPC := v.Outcome == api.OutcomeForwarded || policyOnly && v.Outcome == api.OutcomeNoRoute
 	choices := fmt.Sprintln(src.nextHop, src.holder(), dst.nextHop, dst.holder())
 	w := &walk{packet: packet, verdict: actual, choices: choices, tracer: t, TracePath: api.TracePath{

@@ -187,7 +187,12 @@ func mayDiffer(from, to *endpointVersions) bool {
 	case isSameGuest(src, dst) && isSameGuest(cmp.Or(from.before, src), cmp.Or(to.before, dst)):
 		return false
 	}
-	return !staysInTier(src, dst) || from.hasGroups() || to.hasGroups()
+	return !staysInTier(src, dst) || from.hasGroups() || to.hasGroups() || from.gainsMemberAddress() || to.gainsMemberAddress()
+}
+
+// gainsMemberAddress reports whether an unfiltered guest can now hold a virtual IP that only members could hold.
+func (v *endpointVersions) gainsMemberAddress() bool {
+	return v.before != nil && v.after != nil && v.before.filtered != nil && v.after.dstAddrs.addrs.Overlaps(v.before.filtered)
 }
 
 // diffPair adds the changes between two endpoints to the result.

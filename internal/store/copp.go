@@ -40,6 +40,8 @@ type entry struct {
 	key    string
 	uuid   string
 	fields map[string]string // external_ids
+	// wrongName is the row's name if it was changed by hand. Only a read by UUID finds such a row.
+	wrongName *string
 }
 
 // field returns a field of the entry, which may be nil.
@@ -85,6 +87,11 @@ func scanQuery(labels map[string]string) nbdb.Query {
 func (s Store) insertRow(e *entry) txn.RowChange {
 	return txn.RowChange{Op: txn.Insert, Table: Table, UUID: s.rowUUID(e.key), Key: e.key, Columns: []txn.ColumnChange{
 		{Column: "name", New: s.rowName(e.key)}, {Column: "external_ids", New: e.fields}}}
+}
+
+func (s Store) restoreName(e *entry) txn.RowChange {
+	return txn.RowChange{Op: txn.Update, Table: Table, UUID: e.uuid, Key: e.key, Columns: []txn.ColumnChange{
+		{Column: "name", Old: *e.wrongName, New: s.rowName(e.key)}}}
 }
 
 func deleteRow(e *entry) txn.RowChange {

@@ -62,8 +62,8 @@ func (r *ReadSet) Verify(ctx context.Context) error {
 		if r.snap.store.isMisplaced(seen) {
 			return &api.FormatError{Err: ErrRestored}
 		}
-		if seen == nil && entries[i].field(labelClass) == "" {
-			continue // a row without labels is invisible to every snapshot
+		if seen == nil && (entries[i].field(labelClass) == "" || entries[i].wrongName != nil) {
+			continue // a row without its labels or name is invisible to every snapshot
 		}
 		for _, field := range r.reads[key] {
 			if cmp.Or(seen.field(field), initialToken) != cmp.Or(entries[i].field(field), initialToken) {

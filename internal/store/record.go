@@ -54,6 +54,9 @@ func recordID(key string) (model.ID, bool) {
 }
 
 func (s Store) decodeRecord(id model.ID, e *entry) (*model.Resource, error) {
+	if e.wrongName != nil {
+		return nil, errors.New("its name was changed")
+	}
 	if !s.hasLabels(e, id.Scope()) {
 		return nil, errors.New("its labels were changed")
 	}

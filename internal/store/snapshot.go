@@ -211,7 +211,7 @@ func (s *Snapshot) Probe(ctx context.Context, resources []*model.Resource) (bool
 		if e == nil {
 			continue
 		}
-		if id, isRecord := recordID(e.key); isRecord && s.store.hasLabels(e, id.Scope()) {
+		if id, isRecord := recordID(e.key); isRecord && e.wrongName == nil && s.store.hasLabels(e, id.Scope()) {
 			return false, &nbdb.ConflictError{What: id.String() + " was created"}
 		}
 		s.setEntry(e.key, e)

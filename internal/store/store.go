@@ -131,6 +131,9 @@ func (s Store) fetchEntries(ctx context.Context, keys []string) ([]*entry, error
 	for i, rows := range results {
 		for _, row := range rows {
 			entries[i] = &entry{key: keys[i], uuid: row.ID(), fields: row.IDs()}
+			if name := nbdb.NameOf(row); name != s.rowName(keys[i]) {
+				entries[i].wrongName = &name
+			}
 		}
 	}
 	return entries, err

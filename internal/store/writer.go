@@ -229,6 +229,9 @@ func (b *Batch) Finish(t *txn.Transaction) error {
 			t.Rows = append(t.Rows, deleteRow(old))
 		case old != nil && !maps.Equal(old.fields, e.fields):
 			t.Entries = append(t.Entries, diffFields(old, e))
+			if old.wrongName != nil {
+				t.Rows = append(t.Rows, b.snap.store.restoreName(old))
+			}
 		}
 	}
 	maps.Copy(b.written, b.pending)

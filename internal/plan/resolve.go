@@ -147,7 +147,7 @@ func (p *planner) applyDeletions() {
 		}
 		if len(users) > 0 {
 			p.report(p.changes[m.ID].subject().FieldError("", "still in use by "+diag.Abbreviate(users),
-				"change or delete those first, or delete them too with --cascade").WithCode(diag.CodeInUse))
+				"change or delete those first, or use --cascade to do that automatically").WithCode(diag.CodeInUse))
 		}
 	}
 }

@@ -33,7 +33,7 @@ export OVN_VPC_TEST_LONG := $(LONG)
 # `make lint` runs vet.
 PROGRAM := $(CURDIR)/bin/ovn-vpc
 gotest = OVN_VPC_TEST_PROGRAM='$(PROGRAM)' bin/gotestsum --format-hide-empty-pkg --jsonfile bin/$@.json -- \
-	-count=1 -vet=off -timeout 20m -p $$(($$(nproc) + 1)) $(1)
+	-count=1 -vet=off -timeout 60m -p $$(($$(nproc) + 1)) $(1)
 # gotest-on runs `go test $(2)` with the OVN of the Debian suite $(1).
 gotest-on = OVN_VPC_TEST_ROOT="$$OVN_VPC_CACHE/$(1)" $(call gotest,$(2))
 

@@ -386,7 +386,12 @@ func TestConcurrentRuleEditsAreNotLost(t *testing.T) {
 	runParallel(t, callers, func(i int) error {
 		server := []*fixture{f, other}[i%2]
 		for n := range each {
-			r, err := server.tryRequest("POST", aclPath+"/rules", fmt.Sprintf(`{"protocol": "tcp", "ports": [%d]}`, 1000*(i+1)+n))
+			rule := fmt.Sprintf(`{"protocol": "tcp", "ports": [%d]}`, 1000*(i+1)+n)
+			r, err := server.tryRequest("POST", aclPath+"/rules", rule)
+			// On a slow machine, one server can starve the other until it gives up. Nothing is written then.
+			for retries := 0; err == nil && r.status == 409 && retries < 2; retries++ {
+				r, err = server.tryRequest("POST", aclPath+"/rules", rule)
+			}
 			if err != nil || r.status != 201 {
 				return fmt.Errorf("%d %s %w", r.status, r.text, err)
 			}

@@ -52,5 +52,5 @@ func ExampleParseRuleKey() {
 	if rule, ok := translate.ParseRuleKey("acl-rule/shop/db/ingress/20"); ok {
 		fmt.Printf("%+v\n", rule)
 	}
-	// Output: {VPC:shop ACL:db Direction:ingress Number:20}
+	// Output: {VPC:shop ACL:db Direction:ingress Number:20 SecurityGroup: GroupRule:0}
 }

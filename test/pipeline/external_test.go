@@ -234,6 +234,10 @@ func requireVerdicts(t *testing.T, allow, deny api.Verdict, report *api.TraceRep
 		require.False(t, allow.Holds, text)
 		return
 	}
+	if strings.Contains(allow.Problem, "to call a floating IP") && report.Reachable { // a rule stops the reply even earlier
+		require.False(t, report.Paths[0].Reply.Passes, formatJSON(report))
+		return
+	}
 	passing := 0
 	for _, p := range report.Paths {
 		if p.Passes && p.Outcome != api.OutcomeAnswered {

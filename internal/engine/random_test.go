@@ -204,6 +204,9 @@ func TestConcurrentEditsChangeOnlyWhatTheyReport(t *testing.T) {
 		}
 		require.True(t, writers[0].Cache.Ready(f.ctx)) // waits for events that cancel each other out
 		for _, event := range w.catchUp() {
+			if id, _ := model.ParseID(event[1:]); id.Kind == model.KindPeering && reported[model.VPCID(id.VPC).String()] {
+				continue // the status of a pending peering shows the VPC's prefixes
+			}
 			require.Contains(t, reported, event[1:])
 		}
 		f.requireConsistent()

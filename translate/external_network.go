@@ -25,18 +25,15 @@ func (b *builder) addExternalNetwork(spec *model.ExternalNetworkSpec) {
 	key := externalNetworkKey(name)
 	sw := &nbdb.LogicalSwitch{UUID: ExternalSwitchUUID(b.owner, name), Name: ExternalSwitchName(name), ExternalIDs: b.ownerLabels(key)}
 	port := &nbdb.LogicalSwitchPort{
-		UUID:        b.rowUUID(nbdb.LogicalSwitchPortTable, key+"/localnet"),
-		Name:        LocalnetPortName(name),
-		Type:        "localnet",
-		Addresses:   []string{"unknown"},
-		Options:     map[string]string{"network_name": spec.PhysicalNetwork},
-		ExternalIDs: b.ownerLabels(key + "/localnet"),
+		Name:      LocalnetPortName(name),
+		Type:      "localnet",
+		Addresses: []string{"unknown"},
+		Options:   map[string]string{"network_name": spec.PhysicalNetwork},
 	}
 	if spec.VLAN != 0 {
 		// ovn-northd copies tag_request to tag, which would otherwise look like drift.
 		port.TagRequest, port.Tag = new(spec.VLAN), new(spec.VLAN)
 	}
 	b.addRow(sw)
-	b.addRow(port)
-	b.addEdge(nbdb.LogicalSwitchTable, sw.UUID, "ports", port.UUID)
+	b.addPortToSwitch(sw.UUID, key+"/localnet", port)
 }

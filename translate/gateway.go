@@ -88,18 +88,13 @@ func (b *builder) addGatewayPort(uplink *model.Uplink, router string) {
 	}
 	b.addPortToRouter(router, b.rowKey("port"), port)
 
-	key := b.rowKey("switch-port")
-	switchPort := &nbdb.LogicalSwitchPort{
-		UUID:      b.rowUUID(nbdb.LogicalSwitchPortTable, key),
+	b.addPortToSwitch(ExternalSwitchUUID(b.owner, uplink.Spec.Network), b.rowKey("switch-port"), &nbdb.LogicalSwitchPort{
 		Name:      GatewaySwitchPortName(m.VPC, m.Name),
 		Type:      RouterPortType,
 		Addresses: []string{"router"},
 		// nat-addresses makes the active chassis announce all public addresses with gratuitous ARP.
-		Options:     map[string]string{"router-port": port.Name, "nat-addresses": "router"},
-		ExternalIDs: b.ownerLabels(key),
-	}
-	b.addRow(switchPort)
-	b.addEdge(nbdb.LogicalSwitchTable, ExternalSwitchUUID(b.owner, uplink.Spec.Network), "ports", switchPort.UUID)
+		Options: map[string]string{"router-port": port.Name, "nat-addresses": "router"},
+	})
 }
 
 // addChassisGroup adds the gateway's HA_Chassis_Group and returns its UUID.

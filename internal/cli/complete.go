@@ -67,17 +67,39 @@ func (a *app) completeVPCs(cmd *cobra.Command, _ []string, _ string) ([]string, 
 
 // completeKindAndName completes the arguments KIND NAME, where KIND is one of kinds.
 func (a *app) completeKindAndName(kinds []string) cobra.CompletionFunc {
-	return completeFirstArgs(2, func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
-		if len(args) == 0 {
-			return kinds, cobra.ShellCompDirectiveNoFileComp
+	return completeFirstArgs(2, a.completeKindsAndNames(kinds))
+}
+
+// completeKindsAndNames completes the arguments of parseFilters.
+func (a *app) completeKindsAndNames(kinds []string) cobra.CompletionFunc {
+	return func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
+		vpc, _ := cmd.Flags().GetString("vpc") // without the flag, all VPCs are searched
+		listNames := func(word, prefix string) []string {
+			if kind, ok := model.ParseKind(word); ok {
+				return a.completeName(cmd, kind, vpc, prefix)
+			}
+			return nil
 		}
-		kind, ok := model.ParseKind(args[0])
-		vpc, err := cmd.Flags().GetString("vpc")
-		if !ok || err != nil {
-			return nil, cobra.ShellCompDirectiveNoFileComp
+		var words []string
+		switch word, rest, hasSlash := strings.Cut(prefix, "/"); {
+		case len(args) > 0 && !strings.Contains(args[0], "/"):
+			words = listNames(args[0], prefix)
+		case hasSlash:
+			words = prependToEach(word+"/", listNames(word, rest))
+		default:
+			words = prependToEach(prefix[:strings.LastIndex(prefix, ",")+1], kinds)
 		}
-		return a.completeName(cmd, kind, vpc, prefix), cobra.ShellCompDirectiveNoFileComp
-	})
+		isTyped := func(word string) bool { return len(args) > 0 && slices.Contains(args[1:], word) }
+		return slices.DeleteFunc(words, isTyped), cobra.ShellCompDirectiveNoFileComp
+	}
+}
+
+func prependToEach(prefix string, words []string) []string {
+	prefixed := make([]string, len(words))
+	for i, word := range words {
+		prefixed[i] = prefix + word
+	}
+	return prefixed
 }
 
 // completeName completes NAME, or VPC/NAME if the prefix contains a slash.
@@ -86,11 +108,7 @@ func (a *app) completeName(cmd *cobra.Command, kind model.Kind, vpc, prefix stri
 	if !ok {
 		return a.listNames(cmd, kind, vpc)
 	}
-	names := a.listNames(cmd, kind, scope)
-	for i := range names {
-		names[i] = scope + "/" + names[i]
-	}
-	return names
+	return prependToEach(scope+"/", a.listNames(cmd, kind, scope))
 }
 
 // completeACLReplace completes the arguments VPC TIER NEWACL.

@@ -50,10 +50,11 @@ func (a *app) newGetCommand() *cobra.Command {
 	selector := cmd.Flags().StringP("selector", "l", "", "Label selector, such as key1=value1,key2=value2")
 	a.addOutputFlag(cmd, outputTable, outputWide, outputJSON, outputYAML, outputName)
 	cmd.RunE = a.runWithTimeout(func(ctx context.Context, args []string) error {
-		filter, err := parseFilter(args, *vpc, kinds)
+		filters, err := parseFilters(args, *vpc, kinds)
 		if err != nil {
 			return err
 		}
+		filter := filters[0]
 		if filter.Labels, err = api.ParseLabels(*selector); err != nil {
 			return &usageError{err}
 		}

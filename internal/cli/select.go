@@ -23,48 +23,118 @@ func kindNames() []string {
 	return names
 }
 
-// parseFilter parses the arguments "KIND [[VPC/]NAME]" or "KIND/[VPC/]NAME", the form that -o name
-// prints. vpc is the value of --vpc. KIND may be kindAll only if validKinds contains it.
-func parseFilter(args []string, vpc string, validKinds []string) (api.Filter, error) {
-	kindArg, name, hasSlash := strings.Cut(args[0], "/")
-	if len(args) > 1 {
-		if hasSlash {
-			return api.Filter{}, usageErrorf("unexpected argument %q: %q already includes a name", args[1], args[0])
-		}
-		name = args[1]
+// parseFilters parses the arguments "KIND[,KIND...] [[VPC/]NAME...]" or "KIND/[VPC/]NAME...", the form
+// that -o name prints. It returns one filter for each kind and name, in the order of the arguments. vpc
+// is the value of --vpc. KIND may be kindAll only if validKinds contains it. args must not be empty.
+func parseFilters(args []string, vpc string, validKinds []string) ([]api.Filter, error) {
+	pairs, err := splitArgs(args)
+	if err != nil {
+		return nil, err
 	}
+	var filters []api.Filter
+	for _, pair := range pairs {
+		f, err := parseKindAndName(pair[0], pair[1], vpc, validKinds)
+		if err != nil {
+			return nil, err
+		}
+		filters = append(filters, f)
+	}
+	hasScoped := slices.ContainsFunc(filters, func(f api.Filter) bool { return !f.Kind.Global() })
+	var unique []api.Filter
+	for _, f := range filters {
+		if f.Kind.Global() && f.VPC != "" {
+			if !hasScoped || vpc == "" {
+				return nil, usageErrorf("kind %s is not scoped to a VPC: specify only its name", f.Kind)
+			}
+			if f.Kind != model.KindVPC || f.Name != "" {
+				f.VPC = "" // --vpc is meant for the other kinds
+			}
+		}
+		if !slices.ContainsFunc(unique, func(other api.Filter) bool { return filterToID(other) == filterToID(f) }) {
+			unique = append(unique, f)
+		}
+	}
+	return unique, nil
+}
+
+// splitArgs returns a pair of KIND and [VPC/]NAME for each selection. The name may be empty.
+func splitArgs(args []string) (pairs [][2]string, err error) {
+	if strings.Contains(args[0], "/") {
+		for _, arg := range args {
+			kind, name, hasSlash := strings.Cut(arg, "/")
+			if !hasSlash {
+				return nil, usageErrorf("unexpected argument %q: %q already includes a name, so write each as KIND/NAME", arg, args[0])
+			}
+			if name == "" {
+				return nil, usageErrorf("invalid name in %q: must be NAME or VPC/NAME", arg)
+			}
+			pairs = append(pairs, [2]string{kind, name})
+		}
+		return pairs, nil
+	}
+	for kind := range strings.SplitSeq(args[0], ",") {
+		if len(args) == 1 {
+			pairs = append(pairs, [2]string{kind, ""})
+		}
+		for _, name := range args[1:] {
+			pairs = append(pairs, [2]string{kind, name})
+		}
+	}
+	return pairs, nil
+}
+
+func parseKindAndName(kindArg, name, vpc string, validKinds []string) (api.Filter, error) {
 	f := api.Filter{VPC: vpc, Name: name}
 	if kindArg != kindAll || !slices.Contains(validKinds, kindAll) {
 		kind, ok := model.ParseKind(kindArg)
 		if !ok {
-			return f, usageErrorf("unknown kind %q: must be one of %s", kindArg, strings.Join(validKinds, ", "))
+			return f, newUnknownKindError(kindArg, validKinds)
 		}
 		f.Kind = kind
 	}
 	if scope, rest, ok := strings.Cut(name, "/"); ok {
+		if scope == "" || rest == "" || strings.Contains(rest, "/") {
+			return f, usageErrorf("invalid name %q: must be NAME or VPC/NAME", name)
+		}
 		if vpc != "" && vpc != scope {
 			return f, usageErrorf("the VPC in %q does not match --vpc %s", name, vpc)
 		}
 		f.VPC, f.Name = scope, rest
 	}
-	switch {
-	case f.Name == "" && (hasSlash || len(args) > 1) || strings.Contains(f.Name, "/"):
-		return f, usageErrorf("invalid name in %q: must be NAME or VPC/NAME", strings.Join(args, " "))
-	case f.Kind == "" && f.Name != "":
+	if f.Kind == "" && f.Name != "" {
 		return f, usageErrorf("a name requires a specific kind: one of %s", strings.Join(kindNames(), ", "))
-	case f.Kind != "" && f.Kind.Global() && f.VPC != "":
-		return f, usageErrorf("kind %s is not scoped to a VPC: specify only its name", f.Kind)
 	}
 	return f, nil
 }
 
-// parseNamedFilter is like parseFilter, but requires a name.
-func parseNamedFilter(args []string, vpc string) (api.Filter, error) {
-	f, err := parseFilter(args, vpc, kindNames())
-	if err == nil && f.Name == "" {
-		err = usageErrorf("expected a name after %q", args[0])
+func newUnknownKindError(word string, validKinds []string) error {
+	var words []string
+	for _, kind := range model.Kinds() {
+		info, _ := kind.Info()
+		words = append(append(words, strings.ToLower(string(kind)), info.Plural), info.Aliases...)
 	}
-	return f, err
+	return usageErrorf("unknown kind %q: %s", word, diag.Suggest(word, words, "must be one of "+strings.Join(validKinds, ", ")))
+}
+
+// parseNamedFilters is like parseFilters, but requires names.
+func parseNamedFilters(args []string, vpc string) ([]api.Filter, error) {
+	filters, err := parseFilters(args, vpc, kindNames())
+	if err == nil && filters[0].Name == "" {
+		return nil, usageErrorf("expected a name after %q", args[0])
+	}
+	return filters, err
+}
+
+// parseNamedFilter is like parseNamedFilters, but accepts only one resource.
+func parseNamedFilter(args []string, vpc string) (api.Filter, error) {
+	filters, err := parseNamedFilters(args, vpc)
+	if err != nil {
+		return api.Filter{}, err
+	}
+	if len(filters) > 1 {
+		return api.Filter{}, usageErrorf("expected one resource, but got %d", len(filters))
+	}
+	return filters[0], nil
 }
 
 func filterToID(f api.Filter) model.ID { return model.ID{Kind: f.Kind, VPC: f.VPC, Name: f.Name} }

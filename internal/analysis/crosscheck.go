@@ -37,7 +37,10 @@ func (a *Analyzer) CrossCheck(ctx context.Context, set *model.Set, r *api.Verify
 			if expectation == nil {
 				continue // deleted since Verify
 			}
-			samples, total := policy.Samples(expectation, set != nil, maxSamples)
+			samples, total, err := policy.Samples(ctx, expectation, set != nil, maxSamples)
+			if err != nil {
+				return nil, err
+			}
 			v.OVN.Total = total
 			if len(samples) > 0 {
 				sampled = append(sampled, tracer.Expectation{Verdict: v, Samples: samples})

@@ -25,7 +25,10 @@ func (a *Analyzer) Exposure(ctx context.Context, set *model.Set, vpc string) (*a
 		if err != nil {
 			return nil, err
 		}
-		items, err := policy.Exposure()
+		items, err := policy.Exposure(ctx)
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
 		if err != nil {
 			return nil, reject.Resource(model.VPCID(vpc), "", err.Error(), "merge or remove rules")
 		}

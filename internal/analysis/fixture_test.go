@@ -134,3 +134,11 @@ func (h *commitHook) Commit(ctx context.Context, tx txn.Transaction, bump bool) 
 	}
 	return h.Database.Commit(ctx, tx, bump)
 }
+
+// must returns the result of a query that can fail only if its context ends.
+func must[T any](result T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return result
+}

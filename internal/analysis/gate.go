@@ -2,6 +2,7 @@ package analysis
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -18,6 +19,8 @@ import (
 // Every read through a planner's view becomes a precondition of the transaction.
 // A gate must therefore read everything that its result depends on, to exclude
 // races, and little else, to avoid needless conflicts.
+//
+// A gate stops early if its context ends. The caller must then discard the result.
 type Change struct {
 	VPC           string
 	Before, After model.View
@@ -90,7 +93,7 @@ func extraPrefixes(attachment *model.Resource) []netip.Prefix {
 }
 
 // affectsExpectations reports whether the change can make an expectation fail.
-func (c Change) affectsExpectations() bool {
+func (c Change) affectsExpectations(ctx context.Context) bool {
 	if slices.ContainsFunc(c.Changed, c.isInPeer) && c.receivesNewPrefixes() {
 		return true
 	}
@@ -127,8 +130,8 @@ func (c Change) affectsExpectations() bool {
 			return true
 		}
 	}
-	return len(floatingIPs) > 0 && c.floatingIPsMayViolate(floatingIPs, expectations) ||
-		len(members) > 0 && c.membersMayViolate(members, expectations)
+	return len(floatingIPs) > 0 && c.floatingIPsMayViolate(ctx, floatingIPs, expectations) ||
+		len(members) > 0 && c.membersMayViolate(ctx, members, expectations)
 }
 
 // receivesNewPrefixes reports whether a peer offers addresses that it did not offer before.
@@ -140,18 +143,18 @@ func (c Change) receivesNewPrefixes() bool {
 // DiffReach returns the traffic that a change opens and closes between tiers and from external networks, or
 // the reason why it cannot be computed. It returns neither if the change cannot
 // affect such traffic.
-func DiffReach(c Change) (diff *api.Difference, skipped string) {
+func DiffReach(ctx context.Context, c Change) (diff *api.Difference, skipped string) {
 	if !slices.ContainsFunc(c.Changed, c.affectsReach) {
 		return nil, ""
 	}
-	diff, err := c.comparePolicies()
+	diff, err := c.comparePolicies(ctx)
 	if err != nil && !c.onlyReleases() { // a release opens nothing, and must not be blocked
 		skipped, _ = describeError(err)
 	}
 	return diff, skipped
 }
 
-func (c Change) comparePolicies() (*api.Difference, error) {
+func (c Change) comparePolicies(ctx context.Context) (*api.Difference, error) {
 	// A changed attachment is needed even without groups, to distinguish leaving them from releasing its addresses.
 	attachments := slices.DeleteFunc(slices.Clone(c.Changed), func(id model.ID) bool {
 		return id.Kind != model.KindAttachment || c.isInPeer(id)
@@ -161,11 +164,14 @@ func (c Change) comparePolicies() (*api.Difference, error) {
 	if err := cmp.Or(afterErr, beforeErr); err != nil {
 		return nil, err
 	}
-	exposure, err := reach.DiffExposure(before, after)
+	exposure, err := reach.DiffExposure(ctx, before, after)
 	if err != nil {
 		return nil, err
 	}
-	diff := reach.Diff(before, after, api.EndpointTier)
+	diff, err := reach.Diff(ctx, before, after, api.EndpointTier)
+	if err != nil {
+		return nil, err
+	}
 	diff.Exposure = exposure
 	return diff, nil
 }
@@ -229,11 +235,11 @@ func findCause(v model.View, vpc string, c api.ReachChange) (r *model.Resource, 
 // if the expectations cannot be verified. All errors have model.CodeExpectation.
 //
 // It must always be possible to release a NIC or to end a peering, so those deletions cause only warnings.
-func CheckExpectations(c Change) diag.Diagnostics {
-	if !c.affectsExpectations() {
+func CheckExpectations(ctx context.Context, c Change) diag.Diagnostics {
+	if !c.affectsExpectations(ctx) {
 		return nil
 	}
-	found := c.findNewFailures()
+	found := c.findNewFailures(ctx)
 	if len(found) > 0 && c.onlyReleases() {
 		for i := range found {
 			found[i].Severity, found[i].Code, found[i].Fix = diag.LevelWarning, "", ""
@@ -242,8 +248,8 @@ func CheckExpectations(c Change) diag.Diagnostics {
 	return found
 }
 
-func (c Change) findNewFailures() diag.Diagnostics {
-	verdicts, err := verifyVPC(c.After, c.VPC, c.CanView)
+func (c Change) findNewFailures(ctx context.Context) diag.Diagnostics {
+	verdicts, err := verifyVPC(ctx, c.After, c.VPC, c.CanView)
 	if err != nil {
 		problem, fix := describeError(err)
 		vpc := model.Placeholder(model.VPCID(c.VPC))
@@ -254,7 +260,7 @@ func (c Change) findNewFailures() diag.Diagnostics {
 		return nil
 	}
 	// If the previous state cannot be verified, no expectation counts as held.
-	previous, _ := verifyVPC(c.Before, c.VPC, c.CanView)
+	previous, _ := verifyVPC(ctx, c.Before, c.VPC, c.CanView)
 	held := map[string]bool{}
 	for _, v := range previous {
 		held[v.Name] = v.Holds

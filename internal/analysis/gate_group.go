@@ -1,6 +1,7 @@
 package analysis
 
 import (
+	"context"
 	"net/netip"
 	"slices"
 
@@ -35,7 +36,7 @@ func (c Change) addsOrRemovesMember(id model.ID) bool {
 //
 // Groups only allow, so a new member never makes another member's groups deny more. Treating the other
 // members as unfiltered is therefore safe for an allow. A deny that involves them must hold without any groups.
-func (c Change) membersMayViolate(ids []model.ID, expectations []*model.Resource) bool {
+func (c Change) membersMayViolate(ctx context.Context, ids []model.ID, expectations []*model.Resource) bool {
 	created, deleted := getExisting(c.After, ids), getExisting(c.Before, ids)
 	var addresses []netip.Addr
 	for _, r := range slices.Concat(created, deleted) {
@@ -59,18 +60,19 @@ func (c Change) membersMayViolate(ids []model.ID, expectations []*model.Resource
 			withGroups = append(withGroups, r)
 		}
 	}
-	if !allHold(policy, withGroups) {
+	if !allHold(ctx, policy, withGroups) {
 		return true
 	}
 	if len(withoutGroups) == 0 {
 		return false
 	}
 	policy, err = compilePolicy(c.After, c.VPC, c.CanView, removeMemberships(resources))
-	return err != nil || !allHold(policy, withoutGroups)
+	return err != nil || !allHold(ctx, policy, withoutGroups)
 }
 
-func allHold(policy *reach.Policy, expectations []*model.Resource) bool {
-	return !slices.ContainsFunc(policy.Verify(expectations), func(v api.Verdict) bool { return !v.Holds })
+func allHold(ctx context.Context, policy *reach.Policy, expectations []*model.Resource) bool {
+	verdicts, err := policy.Verify(ctx, expectations)
+	return err == nil && !slices.ContainsFunc(verdicts, func(v api.Verdict) bool { return !v.Holds })
 }
 
 // removeMemberships returns copies of the resources in which no attachment has security groups.

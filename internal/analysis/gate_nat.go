@@ -1,6 +1,7 @@
 package analysis
 
 import (
+	"context"
 	"reflect"
 	"slices"
 
@@ -40,14 +41,16 @@ func (c Change) changesNATTarget(id model.ID) bool {
 // floatingIPsMayViolate reports whether changing some floating IPs may make an expectation fail. It
 // reads no other floating IP, so a harmless assignment neither slows down with their number nor
 // conflicts with their changes.
-func (c Change) floatingIPsMayViolate(ids []model.ID, expectations []*model.Resource) bool {
+func (c Change) floatingIPsMayViolate(ctx context.Context, ids []model.ID, expectations []*model.Resource) bool {
 	var verdicts [2][]api.Verdict
 	for i, v := range []model.View{c.Before, c.After} {
 		policy, err := compilePolicy(v, c.VPC, c.CanView, readPolicyInputs(v, c.VPC, getExisting(v, ids)))
 		if err != nil || policy == nil || slices.ContainsFunc(expectations, policy.DependsOnHairpin) {
 			return true
 		}
-		verdicts[i] = policy.Verify(expectations)
+		if verdicts[i], err = policy.Verify(ctx, expectations); err != nil {
+			return true
+		}
 	}
 	// An expectation that needs another floating IP has the same verdict in both partial policies.
 	return !slices.EqualFunc(verdicts[0], verdicts[1], func(before, after api.Verdict) bool {

@@ -1,6 +1,7 @@
 package analysis_test
 
 import (
+	"context"
 	"slices"
 	"strings"
 	"testing"
@@ -60,10 +61,10 @@ func TestHarmlessChangesReadNothing(t *testing.T) {
 		"metadata":       strings.ReplaceAll(shopWithExpectations(), "metadata: {", "metadata: {labels: {a: b}, "),
 	} {
 		c, reads := newChange(t, shopWithExpectations(), put)
-		diff, skipped := analysis.DiffReach(c)
+		diff, skipped := analysis.DiffReach(context.Background(), c)
 		require.Nil(t, diff, name)
 		require.Empty(t, skipped, name)
-		require.Empty(t, analysis.CheckExpectations(c), name)
+		require.Empty(t, analysis.CheckExpectations(context.Background(), c), name)
 		require.Empty(t, *reads, name)
 	}
 }
@@ -76,7 +77,7 @@ func TestGateReadsOnlyTheEmptyListOfExpectations(t *testing.T) {
 		document("Attachment", "shop", "vpn", "tier: app, allowedAddresses: [192.0.2.0/24]"),
 	} {
 		c, reads := newChange(t, shopSpec()+attachment("shop", "plain", "app"), put)
-		require.Empty(t, analysis.CheckExpectations(c), put)
+		require.Empty(t, analysis.CheckExpectations(context.Background(), c), put)
 		require.Equal(t, []string{"Expectation"}, *reads, put)
 	}
 }
@@ -94,12 +95,12 @@ func TestCheckExpectationsReportsNewFailures(t *testing.T) {
 	} {
 		c, reads := newChange(t, shopWithExpectations(), put)
 		var got []string
-		for _, d := range analysis.CheckExpectations(c).Errors() {
+		for _, d := range analysis.CheckExpectations(context.Background(), c).Errors() {
 			require.Equal(t, diag.CodeExpectation, d.Code)
 			got = append(got, strings.TrimPrefix(d.Resource, "Expectation shop/"))
 		}
 		require.Equal(t, want, got, put)
-		analysis.DiffReach(c)
+		analysis.DiffReach(context.Background(), c)
 		for _, read := range []string{"Attachment", string(model.IndexAll), "Attachment shop/plain"} {
 			require.NotContains(t, *reads, read, put)
 		}
@@ -110,7 +111,7 @@ func TestUnmodeledKindCannotBeVerified(t *testing.T) {
 	stored := shopSpec() + attachment("shop", "plain", "app") + expectation("shop", "closed", "from: outside, to: db, expect: deny")
 	countHeld := func() *int {
 		g, status := model.NewGraph(loadSpec(t, stored).Resources...), &model.VPCStatus{}
-		analysis.AddStatus(&api.Object{Resource: g.Get(model.VPCID("shop")), Status: status}, g)
+		require.NoError(t, analysis.AddStatus(t.Context(), &api.Object{Resource: g.Get(model.VPCID("shop")), Status: status}, g))
 		return status.ExpectationsHeld
 	}
 	require.Equal(t, new(1), countHeld())
@@ -123,9 +124,9 @@ func TestUnmodeledKindCannotBeVerified(t *testing.T) {
 			require.Regexp(t, want, err)
 			for _, put := range []string{tier("shop", "web", "10.0.3.0/24"), acl("shop", "new", "") + attachment("shop", "new", "app")} {
 				c, _ := newChange(t, stored, put)
-				require.Regexp(t, want, analysis.CheckExpectations(c).Errors().String())
+				require.Regexp(t, want, analysis.CheckExpectations(context.Background(), c).Errors().String())
 				part := api.VPCPlan{VPC: "shop"}
-				part.Reach, part.ReachSkipped = analysis.DiffReach(c)
+				part.Reach, part.ReachSkipped = analysis.DiffReach(context.Background(), c)
 				require.Regexp(t, want, analysis.CheckOpenings(part, nil, nil).Errors().String())
 			}
 		})

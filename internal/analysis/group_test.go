@@ -1,6 +1,7 @@
 package analysis_test
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -21,7 +22,7 @@ func TestReachAndVerifyMatchOracleWithGroupsAndPeers(t *testing.T) {
 	for range testflag.Cases(6, 50) {
 		w := drawPeeredVPCs(r)
 		_, policy := previewPolicy(t, w.String())
-		result, err := policy.Reach(reach.Options{Rules: true})
+		result, err := policy.Reach(context.Background(), reach.Options{Rules: true})
 		require.NoError(t, err)
 		type key struct {
 			from, to api.Endpoint
@@ -38,7 +39,7 @@ func TestReachAndVerifyMatchOracleWithGroupsAndPeers(t *testing.T) {
 			require.Equal(t, want, got, "%v\n%s", k, w)
 		}
 		for p := range mayPass {
-			verdicts := policy.Verify([]*model.Resource{p.newExpectation(model.Allow), p.newExpectation(model.Deny)})
+			verdicts := must(policy.Verify(context.Background(), []*model.Resource{p.newExpectation(model.Allow), p.newExpectation(model.Deny)}))
 			require.Equal(t, []bool{!mayFail[p], !mayPass[p]}, []bool{verdicts[0].Holds, verdicts[1].Holds}, "%v\n%s", verdicts, w)
 		}
 	}
@@ -54,7 +55,7 @@ func TestDiffMatchesOracleWithGroupsAndPeers(t *testing.T) {
 		}
 		_, before := previewPolicy(t, old.String())
 		_, after := previewPolicy(t, w.String())
-		diff := reach.Diff(before, after, api.EndpointTier)
+		diff := must(reach.Diff(context.Background(), before, after, api.EndpointTier))
 		couldPass := map[natProbe]bool{}
 		for _, p := range listGroupProbes() {
 			couldPass[p.packet()] = couldPass[p.packet()] || old.passes(p, false)
@@ -87,11 +88,11 @@ func TestGateForNewMemberAgreesWithVerify(t *testing.T) {
 			Changed: []model.ID{{Kind: model.KindAttachment, VPC: "shop", Name: fmt.Sprint("g", old[0].absent)}}}
 		for range 150 {
 			e := natProbe{pickOne(r, endpoints...), pickOne(r, endpoints...), 1}.newExpectation(pickOne(r, model.Allow, model.Deny))
-			if list := []*model.Resource{e}; oldPolicy.Verify(list)[0].Holds && !policy.Verify(list)[0].Holds {
+			if list := []*model.Resource{e}; must(oldPolicy.Verify(context.Background(), list))[0].Holds && !must(policy.Verify(context.Background(), list))[0].Holds {
 				violations++
 				before.Put(e)
 				after.Put(e)
-				require.True(t, analysis.CheckExpectations(c).HasErrors(), "%v %v\n%s", c.Changed, e.Spec, w)
+				require.True(t, analysis.CheckExpectations(context.Background(), c).HasErrors(), "%v %v\n%s", c.Changed, e.Spec, w)
 			}
 		}
 	}
@@ -116,17 +117,17 @@ func TestHarmlessNewMemberDoesNotReadOtherMembers(t *testing.T) {
 		expectation("shop", "no-udp", "from: app, to: db, traffic: udp, expect: deny") +
 		expectation("shop", "no-ssh", "from: app, to: db-1, traffic: tcp 22, expect: deny")
 	c, reads := newChange(t, stored, member("new", "app", "10.0.1.12", "client"))
-	require.Empty(t, analysis.CheckExpectations(c))
+	require.Empty(t, analysis.CheckExpectations(context.Background(), c))
 	for _, read := range []string{"Attachment", string(model.IndexMembers), "Attachment shop/app-1"} {
 		require.NotContains(t, *reads, read)
 	}
 	c, _ = newChange(t, stored, member("new", "app", "10.0.1.12", "admin"))
-	require.Regexp(t, `app\[admin\] -> db-1 tcp 22 is allowed by .*group sql/rule 2`, analysis.CheckExpectations(c).Errors().String())
+	require.Regexp(t, `app\[admin\] -> db-1 tcp 22 is allowed by .*group sql/rule 2`, analysis.CheckExpectations(context.Background(), c).Errors().String())
 }
 
 func TestMembershipChangeNeedsOpening(t *testing.T) {
 	c, _ := newChange(t, shopWithGroups(), member("app-1", "app", "10.0.1.11", "client, admin"))
-	diff, _ := analysis.DiffReach(c)
+	diff, _ := analysis.DiffReach(context.Background(), c)
 	require.Regexp(t, `^\+ app\[admin\+client\] -> db\[sql\] tcp 22 +by db/rule 1 .*, group sql/rule 2 .*\n$`, diff.String())
 	for text, uncovered := range map[string]int{"app -> db": 0, "app[client+admin] -> db[sql]": 0, "app[client] -> db": 1} {
 		opening, err := api.ParseOpening(text + " tcp 22")
@@ -134,7 +135,7 @@ func TestMembershipChangeNeedsOpening(t *testing.T) {
 		require.Len(t, diff.Uncovered([]api.Opening{opening}), uncovered, text)
 	}
 	c, _ = newChange(t, shopWithGroups(), document("Attachment", "shop", "db-1", "tier: db, addresses: [10.0.2.11]"))
-	diff, _ = analysis.DiffReach(c)
+	diff, _ = analysis.DiffReach(context.Background(), c)
 	require.Contains(t, diff.String(), "+ outside -> db tcp 22 to 10.0.2.11 ")
 }
 
@@ -142,10 +143,10 @@ func TestReleasingMemberIsNeverBlocked(t *testing.T) {
 	stored := shopWithGroups() + expectation("shop", "no-ssh", "from: app, to: 10.0.2.12, traffic: tcp 22, expect: deny")
 	c, _ := newChange(t, stored, member("db-2", "db", "10.0.2.12", "sql"))
 	c.Before, c.After = c.After, c.Before
-	diff, _ := analysis.DiffReach(c)
+	diff, _ := analysis.DiffReach(context.Background(), c)
 	require.Empty(t, diff.Opens)
 	require.Contains(t, diff.String(), "- app -> db[sql] tcp 5432 to 10.0.2.12")
-	found := analysis.CheckExpectations(c)
+	found := analysis.CheckExpectations(context.Background(), c)
 	require.Len(t, found, 1)
 	require.False(t, found.HasErrors())
 }
@@ -155,7 +156,7 @@ func TestRouterDropsSpoofedMemberAddress(t *testing.T) {
 		g, policy := previewPolicy(t, shopWithGroups()+tierWith("shop", "edge", "cidrs: [10.0.3.0/24], acl: default-allow")+
 			member("admin", "app", "10.0.1.12", "admin")+document("Attachment", "shop", "vpn", "allowedAddresses: [0.0.0.0/0], tier: "+tier)+
 			expectation("shop", "no-ssh", "from: vpn, to: db-1, traffic: tcp 22, expect: deny"))
-		require.Equal(t, holds, policy.Verify(g.All())[0].Holds, tier)
+		require.Equal(t, holds, must(policy.Verify(context.Background(), g.All()))[0].Holds, tier)
 	}
 }
 
@@ -185,10 +186,10 @@ func TestPeerRulesAreRedacted(t *testing.T) {
 		require.NoError(t, err)
 		c, _ := newChange(t, stored, put)
 		c.CanView = a.CanView
-		diff, _ := analysis.DiffReach(c)
+		diff, _ := analysis.DiffReach(context.Background(), c)
 		traced, err := a.Trace(f.ctx, api.TraceQuery{Set: loadSpec(t, put), From: "db-1", To: "outside"})
 		require.NoError(t, err)
-		for _, report := range []any{reachable, verified, diff, traced.Diagnostics, analysis.CheckExpectations(c)} {
+		for _, report := range []any{reachable, verified, diff, traced.Diagnostics, analysis.CheckExpectations(context.Background(), c)} {
 			text, err := json.Marshal(report)
 			require.NoError(t, err)
 			require.Contains(t, string(text), "ops")
@@ -213,7 +214,7 @@ func TestPeerIsCheckedOnlyWhenItsOfferGrows(t *testing.T) {
 		"withdrawal":      {allow + opsPeering("10.1.0.0/16"), "10.1.2.0/24", false},
 	} {
 		c, _ := newChange(t, shopWithPendingPeer()+test.stored, opsPeering(test.offer))
-		require.Equal(t, test.rejected, analysis.CheckExpectations(c).HasErrors(), name)
+		require.Equal(t, test.rejected, analysis.CheckExpectations(context.Background(), c).HasErrors(), name)
 	}
 }
 
@@ -221,8 +222,8 @@ func TestCorruptPeerDoesNotBlockChanges(t *testing.T) {
 	stored := shopWithPendingPeer() + opsPeering("10.1.0.0/16") + tierWith("ops", "broken", "cidrs: [10.1.2.0/24], acl: missing") +
 		expectation("shop", "web", "from: app, to: 10.1.1.11, traffic: tcp 80, expect: allow")
 	c, _ := newChange(t, stored, acl("shop", "db", "{protocol: tcp, ports: [22, 23, 5432]}"))
-	require.Empty(t, analysis.CheckExpectations(c))
-	diff, skipped := analysis.DiffReach(c)
+	require.Empty(t, analysis.CheckExpectations(context.Background(), c))
+	diff, skipped := analysis.DiffReach(context.Background(), c)
 	require.Empty(t, skipped)
 	require.Contains(t, diff.String(), "+ peer/ops -> db tcp 23 ")
 }

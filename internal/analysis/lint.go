@@ -29,7 +29,10 @@ func (a *Analyzer) Lint(ctx context.Context, set *model.Set) (diag.Diagnostics, 
 				resources = append(resources, r)
 			}
 		}
-		warnings, err := lint.Check(vpc, resources, lint.CountAddresses(vpc, resources))
+		warnings, err := lint.Check(ctx, vpc, resources, lint.CountAddresses(vpc, resources))
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
 		if err != nil {
 			found = append(found, model.Placeholder(model.VPCID(vpc)).FieldWarning("", "cannot lint: "+err.Error(), ""))
 		}

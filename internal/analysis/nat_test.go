@@ -2,6 +2,7 @@ package analysis_test
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -79,9 +80,9 @@ func TestExposureMatchesOracle(t *testing.T) {
 		old, v := drawNATVPC(r), drawNATVPC(r)
 		_, before := previewPolicy(t, old.String())
 		_, after := previewPolicy(t, v.String())
-		exposures, err := after.Exposure()
+		exposures, err := after.Exposure(context.Background())
 		require.NoError(t, err)
-		diff, err := reach.DiffExposure(before, after)
+		diff, err := reach.DiffExposure(context.Background(), before, after)
 		require.NoError(t, err)
 		for _, p := range listNATProbes(natClients) {
 			had, _ := old.send(p.src, p.dst, p.port)
@@ -101,8 +102,8 @@ func TestReachAndVerifyMatchOracleThroughNAT(t *testing.T) {
 		for _, p := range listNATProbes(slices.Concat(natClients, listGuestAddresses())) {
 			_, works := v.send(p.src, p.dst, p.port)
 			reaches := v.reaches(p.src, p.dst, p.port)
-			verdicts := policy.Verify([]*model.Resource{p.newExpectation(model.Allow), p.newExpectation(model.Deny)})
-			result, err := policy.Reach(reach.Options{Traffic: new(p.headers()),
+			verdicts := must(policy.Verify(context.Background(), []*model.Resource{p.newExpectation(model.Allow), p.newExpectation(model.Deny)}))
+			result, err := policy.Reach(context.Background(), reach.Options{Traffic: new(p.headers()),
 				From: []api.Endpoint{{Kind: api.EndpointAddress, Name: p.src}}, To: []api.Endpoint{{Kind: api.EndpointAddress, Name: p.dst}}})
 			require.NoError(t, err)
 			require.Equal(t, []bool{works, !reaches, reaches}, []bool{verdicts[0].Holds, verdicts[1].Holds, len(result.Paths) > 0}, "%v\n%s", p, v)
@@ -122,7 +123,7 @@ func TestGatesMatchOracleWhenFloatingIPMoves(t *testing.T) {
 		after, _ := previewPolicy(t, v.String())
 		c := analysis.Change{VPC: "shop", Before: before, After: after,
 			Changed: []model.ID{{Kind: model.KindFloatingIP, VPC: "shop", Name: "f0"}}}
-		diff, _ := analysis.DiffReach(c)
+		diff, _ := analysis.DiffReach(context.Background(), c)
 		for _, p := range listNATProbes(slices.Concat(natClients, listGuestAddresses())) {
 			_, worked := old.send(p.src, p.dst, p.port)
 			_, works := v.send(p.src, p.dst, p.port)
@@ -131,7 +132,7 @@ func TestGatesMatchOracleWhenFloatingIPMoves(t *testing.T) {
 				if violated := expect == model.Allow && worked && !works || expect == model.Deny && opens; violated || r.IntN(50) == 0 {
 					before.Put(p.newExpectation(expect))
 					after.Put(p.newExpectation(expect))
-					require.Equal(t, violated, analysis.CheckExpectations(c).HasErrors(), "%s %v, was %v\n%s", expect, p, old.floating, v)
+					require.Equal(t, violated, analysis.CheckExpectations(context.Background(), c).HasErrors(), "%s %v, was %v\n%s", expect, p, old.floating, v)
 				}
 			}
 			from, to := slices.Index(listGuestAddresses(), p.src), slices.Index(listGuestAddresses(), p.dst)
@@ -159,7 +160,7 @@ func TestHarmlessAssignmentReadsNoOtherFloatingIP(t *testing.T) {
 	after, _ := previewPolicy(t, stored+document("FloatingIP", "shop", "new", "attachment: app-1"))
 	ids, reads := []model.ID{{Kind: model.KindFloatingIP, VPC: "shop", Name: "new"}}, new([]string)
 	c := analysis.Change{VPC: "shop", Before: recorder{before, ids, reads}, After: recorder{after, ids, reads}, Changed: ids}
-	require.Empty(t, analysis.CheckExpectations(c))
+	require.Empty(t, analysis.CheckExpectations(context.Background(), c))
 	require.Contains(t, *reads, "Attachment shop/app-1")
 	for _, read := range []string{"FloatingIP", "Attachment", "Attachment shop/other"} {
 		require.NotContains(t, *reads, read)
@@ -182,9 +183,9 @@ func TestExpectationsFollowTheReleaseOfAPublicAddress(t *testing.T) {
 		released, _ := previewPolicy(t, stored)
 		assigned, _ := previewPolicy(t, stored+floatingIP)
 		release := analysis.Change{VPC: "shop", Before: assigned, After: released, Changed: changed}
-		require.Equal(t, test.blocksRelease, analysis.CheckExpectations(release).HasErrors(), test)
+		require.Equal(t, test.blocksRelease, analysis.CheckExpectations(context.Background(), release).HasErrors(), test)
 		creation := analysis.Change{VPC: "shop", Before: released, After: assigned, Changed: changed}
-		require.Equal(t, test.blocksCreation, analysis.CheckExpectations(creation).HasErrors(), test)
+		require.Equal(t, test.blocksCreation, analysis.CheckExpectations(context.Background(), creation).HasErrors(), test)
 	}
 }
 
@@ -193,7 +194,7 @@ func TestGatewayRoutesOverrideShorterRoutes(t *testing.T) {
 		document("Route", "shop", "vpn", "destination: 172.16.0.0/12, nextHops: [{attachment: vpn}]")+externalNetwork("office", "192.168.0.0/24")+
 		document("Gateway", "shop", "office", "network: office, type: private, routes: [{destination: 172.16.0.0/16}]"))
 	for dst, want := range map[string]bool{"172.16.0.7": true, "172.17.0.7": false, "10.0.99.7": false} {
-		require.Equal(t, want, policy.Verify([]*model.Resource{natProbe{"app", dst, 22}.newExpectation(model.Allow)})[0].Holds, dst)
+		require.Equal(t, want, must(policy.Verify(context.Background(), []*model.Resource{natProbe{"app", dst, 22}.newExpectation(model.Allow)}))[0].Holds, dst)
 	}
 }
 
@@ -201,6 +202,6 @@ func TestMissingNetworkCannotBeAnalyzed(t *testing.T) {
 	g, _ := previewPolicy(t, shopWithGateway())
 	g.Delete(model.NetworkID("public"))
 	changed := []model.ID{{Kind: model.KindGateway, VPC: "shop", Name: "public"}}
-	_, skipped := analysis.DiffReach(analysis.Change{VPC: "shop", Before: model.NewGraph(), After: g, Changed: changed})
+	_, skipped := analysis.DiffReach(context.Background(), analysis.Change{VPC: "shop", Before: model.NewGraph(), After: g, Changed: changed})
 	require.Contains(t, skipped, "ExternalNetwork public, which is missing")
 }

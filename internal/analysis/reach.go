@@ -25,7 +25,10 @@ func (a *Analyzer) Reach(ctx context.Context, set *model.Set, o api.ReachOptions
 	report := &api.ReachReport{VPCs: []*api.ReachResult{}, Diagnostics: warnings}
 	var missing *api.NotFoundError
 	for _, vpc := range vpcs {
-		result, err := a.computeReach(g, vpc, o)
+		result, err := a.computeReach(ctx, g, vpc, o)
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
 		if errors.As(err, &missing) && len(vpcs) > 1 {
 			continue
 		}
@@ -41,7 +44,7 @@ func (a *Analyzer) Reach(ctx context.Context, set *model.Set, o api.ReachOptions
 	return report, nil
 }
 
-func (a *Analyzer) computeReach(g *model.Graph, vpc string, o api.ReachOptions) (*api.ReachResult, error) {
+func (a *Analyzer) computeReach(ctx context.Context, g *model.Graph, vpc string, o api.ReachOptions) (*api.ReachResult, error) {
 	from, err := resolveEndpoints(g, vpc, o.From, o.By)
 	if err != nil {
 		return nil, err
@@ -54,7 +57,7 @@ func (a *Analyzer) computeReach(g *model.Graph, vpc string, o api.ReachOptions) 
 	if err != nil {
 		return nil, err
 	}
-	result, err := policy.Reach(reach.Options{By: o.By, Rules: o.Rules, From: from, To: to, Traffic: o.Traffic})
+	result, err := policy.Reach(ctx, reach.Options{By: o.By, Rules: o.Rules, From: from, To: to, Traffic: o.Traffic})
 	if errors.As(err, new(*reach.TooManyPairsError)) {
 		return nil, reject.Resource(model.VPCID(vpc), "", err.Error(), "narrow the query with --from or --to")
 	}

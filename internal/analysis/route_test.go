@@ -1,6 +1,7 @@
 package analysis_test
 
 import (
+	"context"
 	"strings"
 	"testing"
 
@@ -79,7 +80,7 @@ func TestDiffReachAccountsForRoutes(t *testing.T) {
 			document("Attachment", "shop", "b", "tier: edge, portSecurity: false, enabled: false"), "", "edge tcp 80 to 0.0.0.0/0"},
 	} {
 		change, _ := newChange(t, shopWithAppliances()+c.stored, c.put)
-		diff, skipped := analysis.DiffReach(change)
+		diff, skipped := analysis.DiffReach(context.Background(), change)
 		require.NotNil(t, diff, skipped)
 		assert.Equal(t, c.opens, fromApp(diff.Opens), c.put)
 		assert.Equal(t, c.closes, fromApp(diff.Closes), c.put)

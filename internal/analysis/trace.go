@@ -83,11 +83,11 @@ func (a *Analyzer) warnAboutExpectations(ctx context.Context, set *model.Set, in
 	for _, r := range model.ByVPC(set.Resources)[in.VPC] {
 		change.Changed = append(change.Changed, r.ID())
 	}
-	found := CheckExpectations(change)
+	found := CheckExpectations(ctx, change)
 	for i := range found {
 		found[i].Severity = diag.LevelWarning
 	}
-	return found, nil
+	return found, ctx.Err()
 }
 
 // readTraceInput returns the state of a VPC after applying the set, which may be nil, and warnings.

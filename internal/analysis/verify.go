@@ -21,7 +21,7 @@ func (a *Analyzer) Verify(ctx context.Context, set *model.Set, vpc string) (*api
 	}
 	report := &api.VerifyReport{Expectations: []api.Verdict{}, Diagnostics: warnings}
 	for _, vpc := range vpcs {
-		verdicts, err := verifyVPC(g, vpc, a.CanView)
+		verdicts, err := verifyVPC(ctx, g, vpc, a.CanView)
 		if err != nil {
 			return nil, err
 		}
@@ -31,7 +31,7 @@ func (a *Analyzer) Verify(ctx context.Context, set *model.Set, vpc string) (*api
 }
 
 // verifyVPC evaluates a VPC's expectations. If there are none, it reads nothing else.
-func verifyVPC(v model.View, vpc string, canView func(string) bool) ([]api.Verdict, error) {
+func verifyVPC(ctx context.Context, v model.View, vpc string, canView func(string) bool) ([]api.Verdict, error) {
 	expectations := model.List(v, vpc, model.KindExpectation)
 	if len(expectations) == 0 {
 		return nil, nil
@@ -43,18 +43,19 @@ func verifyVPC(v model.View, vpc string, canView func(string) bool) ([]api.Verdi
 	if policy == nil {
 		return nil, &api.NotFoundError{ID: model.VPCID(vpc)}
 	}
-	return policy.Verify(expectations), nil
+	return policy.Verify(ctx, expectations)
 }
 
 // AddStatus sets ExpectationsHeld in the status of a VPC, if the VPC has
-// expectations and they can be verified. It ignores other kinds.
-func AddStatus(o *api.Object, v model.View) {
+// expectations and they can be verified. It ignores other kinds, and fails only if the context ends.
+func AddStatus(ctx context.Context, o *api.Object, v model.View) error {
 	status, ok := o.Status.(*model.VPCStatus)
 	if !ok {
-		return
+		return nil
 	}
-	if verdicts, err := verifyVPC(v, o.Resource.Metadata.Name, nil); err == nil && len(verdicts) > 0 {
+	if verdicts, err := verifyVPC(ctx, v, o.Resource.Metadata.Name, nil); err == nil && len(verdicts) > 0 {
 		held := slices.DeleteFunc(verdicts, func(v api.Verdict) bool { return !v.Holds })
 		status.ExpectationsHeld = new(len(held))
 	}
+	return ctx.Err()
 }

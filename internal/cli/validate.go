@@ -52,14 +52,14 @@ func (a *app) newValidateCommand() *cobra.Command {
 	paths := addFilenameFlag(cmd)
 	strict := cmd.Flags().Bool("strict", false, "Treat likely mistakes as errors")
 	a.addOutputFlag(cmd, outputText, outputJSON)
-	cmd.RunE = a.runWithTimeout(func(context.Context, []string) error {
+	cmd.RunE = a.runWithTimeout(func(ctx context.Context, _ []string) error {
 		set, diags, err := a.loadFiles(*paths, validateCompleteVPCs)
 		if err != nil {
 			return err
 		}
 		diags = append(diags, validateCompleteVPCs(set)...)
 		if !diags.HasErrors() {
-			findings, err := lintVPCs(set, *strict)
+			findings, err := lintVPCs(ctx, set, *strict)
 			if err != nil {
 				return err
 			}
@@ -79,14 +79,15 @@ func (a *app) newValidateCommand() *cobra.Command {
 }
 
 // lintVPCs lints each VPC that set defines. The findings are warnings, or errors if strict is set.
-func lintVPCs(set *model.Set, strict bool) (diag.Diagnostics, error) {
+func lintVPCs(ctx context.Context, set *model.Set, strict bool) (diag.Diagnostics, error) {
 	var diags diag.Diagnostics
 	byVPC := model.ByVPC(set.Resources)
 	for _, r := range set.Resources {
 		if r.Kind != model.KindVPC {
 			continue
 		}
-		findings, err := lint.Check(r.Metadata.Name, byVPC[r.Metadata.Name], lint.CountAddresses(r.Metadata.Name, byVPC[r.Metadata.Name]))
+		vpc := r.Metadata.Name
+		findings, err := lint.Check(ctx, vpc, byVPC[vpc], lint.CountAddresses(vpc, byVPC[vpc]))
 		if err != nil {
 			return nil, err
 		}

@@ -34,7 +34,9 @@ func (e *Engine) Get(ctx context.Context, f api.Filter) (objects []api.Object, e
 		for i, r := range resources {
 			if o := (api.Object{Resource: r, Status: r.Status(view, states[i])}); f.Matches(o) {
 				if !selection.All && snap.CheckKnown() == nil {
-					analysis.AddStatus(&o, view)
+					if err := analysis.AddStatus(ctx, &o, view); err != nil {
+						return err
+					}
 				}
 				objects = append(objects, o)
 			}

@@ -77,15 +77,15 @@ func selectScopes(ids []model.ID) store.Selection {
 }
 
 // checkTraffic is the plan.Gate for expectations and openings.
-func (op *operation) checkTraffic(part *api.VPCPlan, before, after model.View, changed []model.ID) diag.Diagnostics {
+func (op *operation) checkTraffic(ctx context.Context, part *api.VPCPlan, before, after model.View, changed []model.ID) diag.Diagnostics {
 	change := analysis.Change{VPC: part.VPC, Before: before, After: after, Changed: changed, CanView: op.request.CanView}
 	if !slices.ContainsFunc(changed, func(id model.ID) bool { return id.Scope() == part.VPC || id.Scope() == "" }) {
-		return analysis.CheckExpectations(change) // only a peer changes, and its own plan shows the openings
+		return analysis.CheckExpectations(ctx, change) // only a peer changes, and its own plan shows the openings
 	}
 	if op.request.DryRun || op.Openings != nil {
-		part.Reach, part.ReachSkipped = analysis.DiffReach(change)
+		part.Reach, part.ReachSkipped = analysis.DiffReach(ctx, change)
 	}
-	found := analysis.CheckExpectations(change)
+	found := analysis.CheckExpectations(ctx, change)
 	if op.Openings != nil {
 		found = append(found, analysis.CheckOpenings(*part, after, *op.Openings)...)
 	}

@@ -15,7 +15,7 @@ import (
 
 // runGate checks each VPC once against all changes that affect it: in its own scope if the plan
 // modifies the VPC or its links, and otherwise with the Shared resources that it depends on.
-func (p *scopePlanner) runGate() {
+func (p *scopePlanner) runGate(ctx context.Context) {
 	changed := p.listModified()
 	for _, peer := range p.changedPeers {
 		changed = append(changed, peer.listModified()...)
@@ -27,15 +27,18 @@ func (p *scopePlanner) runGate() {
 		if shared := p.scopes[""]; shared != nil && shared.findDependentScopes()[p.scope] {
 			changed = append(changed, shared.listModified()...)
 		}
-		p.overridden = p.callGate(&p.result, changed)
+		p.overridden = p.callGate(ctx, &p.result, changed)
 		return
 	}
 	for _, vpc := range slices.Sorted(maps.Keys(p.findDependentScopes())) {
+		if ctx.Err() != nil {
+			return
+		}
 		if own := p.scopes[vpc]; own != nil && len(own.listModified())+len(own.changedPeers) > 0 {
 			continue
 		}
 		part := api.VPCPlan{VPC: vpc}
-		p.callGate(&part, changed)
+		p.callGate(ctx, &part, changed)
 		addImpact(&p.result, part)
 	}
 }
@@ -65,8 +68,8 @@ func (p *scopePlanner) findDependentScopes() map[string]bool {
 }
 
 // callGate reports the gate's findings for one VPC, and returns the names of overridden expectations.
-func (p *scopePlanner) callGate(part *api.VPCPlan, changed []model.ID) (overridden []string) {
-	for _, d := range p.Gate(part, p.before, p.after, changed) {
+func (p *scopePlanner) callGate(ctx context.Context, part *api.VPCPlan, changed []model.ID) (overridden []string) {
+	for _, d := range p.Gate(ctx, part, p.before, p.after, changed) {
 		if d.Code == diag.CodeExpectation && (p.DryRun || p.OverrideExpectations && p.mayOverride()) {
 			id, _ := model.ParseID(d.Resource)
 			d.Severity, overridden = diag.LevelWarning, append(overridden, id.Name)

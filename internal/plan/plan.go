@@ -56,8 +56,8 @@ type Authorizer interface {
 }
 
 // Gate inspects the changes that affect one VPC, including those of its peers, and may add to its
-// plan. Reads through the views become preconditions.
-type Gate func(part *api.VPCPlan, before, after model.View, changed []model.ID) diag.Diagnostics
+// plan. Reads through the views become preconditions. If the context ends, a gate may stop early, and planning fails.
+type Gate func(ctx context.Context, part *api.VPCPlan, before, after model.View, changed []model.ID) diag.Diagnostics
 
 // Request describes one planning attempt.
 type Request struct {

@@ -67,8 +67,8 @@ func (p *scopePlanner) runChecks(ctx context.Context, rows txn.Transaction) erro
 			return err
 		}
 	}
-	p.runGate()
-	return nil
+	p.runGate(ctx)
+	return ctx.Err() // an interrupted gate proves nothing, even if its findings are only warnings
 }
 
 // mergeResults returns the result of the first requested scope, extended by those of the others.

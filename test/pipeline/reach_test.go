@@ -1,6 +1,7 @@
 package pipeline_test
 
 import (
+	"context"
 	"fmt"
 	"net/netip"
 	"strings"
@@ -67,10 +68,10 @@ func newReachChecker(c *testCase, set *model.Set, state *nbdb.State) (rc *reachC
 	if err != nil {
 		return nil, err
 	}
-	if rc.byTier, err = p.Reach(reach.Options{Rules: true}); err != nil {
+	if rc.byTier, err = p.Reach(context.Background(), reach.Options{Rules: true}); err != nil {
 		return nil, err
 	}
-	rc.byAttachment, err = p.Reach(reach.Options{By: api.EndpointAttachment, Rules: true})
+	rc.byAttachment, err = p.Reach(context.Background(), reach.Options{By: api.EndpointAttachment, Rules: true})
 	return rc, err
 }
 

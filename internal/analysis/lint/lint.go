@@ -4,6 +4,7 @@
 package lint
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -53,7 +54,7 @@ func CountAddresses(vpc string, resources []*model.Resource) UsageFunc {
 // Check returns warnings about a VPC, sorted by file position. The resources must be complete and
 // must have passed validation. If usage is nil, Check does not warn about address exhaustion.
 // It ignores the resources of other VPCs, so the warnings reveal nothing about a peer.
-func Check(vpc string, resources []*model.Resource, usage UsageFunc) (diag.Diagnostics, error) {
+func Check(ctx context.Context, vpc string, resources []*model.Resource, usage UsageFunc) (diag.Diagnostics, error) {
 	resources = model.ByVPC(resources)[vpc]
 	p, err := reach.New(vpc, resources)
 	var tooComplex *reach.TooComplexError
@@ -76,6 +77,9 @@ func Check(vpc string, resources []*model.Resource, usage UsageFunc) (diag.Diagn
 		}
 	}
 	for _, r := range byKind[model.KindSecurityGroup] {
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
 		l.checkRedundantRules(r)
 	}
 	for _, r := range byKind[model.KindVirtualIP] {
@@ -83,10 +87,13 @@ func Check(vpc string, resources []*model.Resource, usage UsageFunc) (diag.Diagn
 	}
 	l.checkOpenEgress(byKind[model.KindAttachment])
 	for _, s := range model.Services(l.view, vpc) {
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
 		l.checkService(s)
 	}
 	for _, r := range byKind[model.KindACL] {
-		if err := l.checkACL(r, r.Spec.(*model.ACLSpec)); err != nil {
+		if err := l.checkACL(ctx, r, r.Spec.(*model.ACLSpec)); err != nil {
 			return nil, fmt.Errorf("checking %s: %w", r.ID(), err)
 		}
 	}
@@ -173,7 +180,10 @@ type analyzedACL struct {
 	classes  map[model.Direction][]reach.RemoteClass
 }
 
-func (l *linter) checkACL(r *model.Resource, spec *model.ACLSpec) error {
+func (l *linter) checkACL(ctx context.Context, r *model.Resource, spec *model.ACLSpec) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
 	tiers := l.tiersByACL[r.Metadata.Name]
 	if len(tiers) == 0 {
 		l.addWarning(r, "metadata.name", "ACL is not used by any tier", "set it as spec.acl of a tier, or delete it")
@@ -187,6 +197,9 @@ func (l *linter) checkACL(r *model.Resource, spec *model.ACLSpec) error {
 	}
 	usage := acl.computeUsage()
 	for i := range spec.Rules {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
 		switch usage[i] {
 		case usedNever:
 			l.reportUnusedRule(acl, i)

@@ -1,6 +1,7 @@
 package lint_test
 
 import (
+	"context"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -39,7 +40,7 @@ func renderArchive(t *testing.T, archive *txtar.Archive) []byte {
 	set, found := manifest.Load(inputs...)
 	found = append(found, model.Validate(set.Resources, func(model.ID) *model.Resource { return nil }, func(string) bool { return true })...)
 	require.Empty(t, found.Errors(), found.String())
-	found, err := lint.Check("v", set.Resources, used)
+	found, err := lint.Check(context.Background(), "v", set.Resources, used)
 	require.NoError(t, err)
 	require.Empty(t, found.Errors())
 	return []byte(found.String())
@@ -69,7 +70,7 @@ func TestExamplesHaveNoWarnings(t *testing.T) {
 		set, found := manifest.Load(inputs...)
 		require.Empty(t, found.String())
 		for _, vpc := range set.VPCs() {
-			found, err := lint.Check(vpc, set.Resources, nil)
+			found, err := lint.Check(context.Background(), vpc, set.Resources, nil)
 			require.NoError(t, err)
 			require.Empty(t, found.String(), dir)
 		}
@@ -96,6 +97,6 @@ func TestCountAddressesByTierAndFamily(t *testing.T) {
 
 func TestCheckRejectsMissingACL(t *testing.T) {
 	tier := &model.Resource{Kind: model.KindTier, Metadata: model.Metadata{Name: "t", VPC: "v"}, Spec: &model.TierSpec{ACL: "x"}}
-	_, err := lint.Check("v", []*model.Resource{tier}, nil)
+	_, err := lint.Check(context.Background(), "v", []*model.Resource{tier}, nil)
 	require.ErrorContains(t, err, "ACL v/x not found")
 }

@@ -1,6 +1,7 @@
 package lint_test
 
 import (
+	"context"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -82,7 +83,7 @@ func checkRandomACL(t *rapid.T, seen map[string]int) {
 		rules = append(rules, genRule(t, i+1))
 	}
 	stateless := rapid.Bool().Draw(t, "stateless")
-	found, err := lint.Check("v", buildVPC(rules, stateless), nil)
+	found, err := lint.Check(context.Background(), "v", buildVPC(rules, stateless), nil)
 	require.NoError(t, err)
 	for _, d := range found {
 		changed := slices.Clone(rules)
@@ -119,7 +120,7 @@ func diffRules(t require.TestingT, before, after []model.Rule, stateless bool) [
 	require.NoError(t, err)
 	b, err := reach.New("v", buildVPC(after, stateless))
 	require.NoError(t, err)
-	d := reach.Diff(a, b, api.EndpointTier)
+	d := must(reach.Diff(context.Background(), a, b, api.EndpointTier))
 	var out []string
 	for _, c := range slices.Concat(d.Opens, d.Closes) {
 		remote := c.From
@@ -162,7 +163,15 @@ func TestCheckHandlesLargeACL(t *testing.T) {
 		}
 		rules = append(rules, r)
 	}
-	found, err := lint.Check("v", buildVPC(rules, false), nil)
+	found, err := lint.Check(context.Background(), "v", buildVPC(rules, false), nil)
 	require.NoError(t, err)
 	require.NotEmpty(t, found)
+}
+
+// must returns the result of a query that can fail only if its context ends.
+func must[T any](result T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return result
 }

@@ -1,6 +1,7 @@
 package reach_test
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"net/netip"
@@ -68,7 +69,7 @@ func buildLargeVPC(tiersPerACL int) []*model.Resource {
 func reachLarge(t require.TestingT, resources []*model.Resource) *api.ReachResult {
 	p, err := reach.New("v", resources)
 	require.NoError(t, err)
-	r, err := p.Reach(reach.Options{})
+	r, err := p.Reach(context.Background(), reach.Options{})
 	require.NoError(t, err)
 	return r
 }
@@ -113,7 +114,7 @@ func BenchmarkDiff(b *testing.B) {
 		after, err := reach.New("v", changed)
 		require.NoError(b, err)
 		for b.Loop() {
-			reach.Diff(before, after, api.EndpointTier)
+			must(reach.Diff(context.Background(), before, after, api.EndpointTier))
 		}
 	})
 }
@@ -134,7 +135,7 @@ func BenchmarkVerify(b *testing.B) {
 			expectations = append(expectations, &model.Resource{Kind: model.KindExpectation, Metadata: meta, Spec: spec})
 		}
 		for b.Loop() {
-			p.Verify(expectations)
+			must(p.Verify(context.Background(), expectations))
 		}
 	})
 }

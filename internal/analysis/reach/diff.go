@@ -2,6 +2,7 @@ package reach
 
 import (
 	"cmp"
+	"context"
 	"slices"
 	"sync"
 
@@ -57,7 +58,7 @@ func compareOutcomes(before, after outcome) change {
 
 // Diff returns the traffic that a change opens and closes between tiers or attachments. before is
 // nil for a new VPC, and after is nil for a deleted VPC.
-func Diff(before, after *Policy, by api.EndpointKind) *api.Difference {
+func Diff(ctx context.Context, before, after *Policy, by api.EndpointKind) (*api.Difference, error) {
 	d := newDiffer()
 	endpoints := matchEndpoints(before.listEndpoints(by), after.listEndpoints(by))
 	if before != nil && after != nil {
@@ -86,6 +87,9 @@ func Diff(before, after *Policy, by api.EndpointKind) *api.Difference {
 			clear(d.dstAxes)
 		}
 		for _, to := range destinations {
+			if err := ctx.Err(); err != nil {
+				return nil, err
+			}
 			d.diffPair(from, to)
 		}
 	}
@@ -96,7 +100,7 @@ func Diff(before, after *Policy, by api.EndpointKind) *api.Difference {
 			}
 		}
 	}
-	return d.result
+	return d.result, nil
 }
 
 // mergePeerChanges applies mergeClasses to the changes of one peer, and moves them to the end.

@@ -2,6 +2,7 @@ package reach
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"maps"
 	"net/netip"
@@ -125,19 +126,22 @@ func (a admission) buildEndpoints() (from, to *endpoint) {
 }
 
 // Exposure returns all traffic from external networks that reaches guests, or ErrExposureTooLarge.
-func (p *Policy) Exposure() ([]api.Exposure, error) {
-	d, err := DiffExposure(nil, p)
+func (p *Policy) Exposure(ctx context.Context) ([]api.Exposure, error) {
+	d, err := DiffExposure(ctx, nil, p)
 	return d.Opens, err
 }
 
 // DiffExposure returns the exposure that a change adds and removes, or ErrExposureTooLarge. Either
 // policy may be nil. Traffic that moves to another attachment or target port is in both lists.
-func DiffExposure(before, after *Policy) (api.ExposureDifference, error) {
+func DiffExposure(ctx context.Context, before, after *Policy) (api.ExposureDifference, error) {
 	d := &exposureDiffer{flows: map[[2]admission][]flow[change]{}, parts: listRoutedParts(before, after)}
 	old, current := before.listEntrances(d.parts, 0), after.listEntrances(d.parts, 1)
 	keys := slices.AppendSeq(slices.Collect(maps.Keys(old)), maps.Keys(current))
 	slices.SortFunc(keys, compareEntrances)
 	for _, key := range slices.Compact(keys) {
+		if err := ctx.Err(); err != nil {
+			return api.ExposureDifference{}, err
+		}
 		a, b := old[key], current[key]
 		d.addChanges(key, a.admission, b.admission, a.headers.Intersect(b.headers))
 		d.addChanges(key, a.admission, admission{}, a.headers.Minus(b.headers))

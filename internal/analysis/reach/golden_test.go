@@ -1,6 +1,7 @@
 package reach_test
 
 import (
+	"context"
 	"encoding/json"
 	"strings"
 	"testing"
@@ -26,19 +27,19 @@ func renderArchive(t *testing.T, archive *txtar.Archive) []byte {
 	hasKeyword := func(word string) bool { return strings.Contains(string(archive.Comment), word) }
 	if hasKeyword("diff") {
 		before, after := loadArchiveDir(t, archive, "before/"), loadArchiveDir(t, archive, "after/")
-		d := reach.Diff(before, after, api.EndpointTier)
-		require.Empty(t, reach.Diff(after, after, api.EndpointTier).String())
-		return []byte(d.String() + "== by attachment\n" + reach.Diff(before, after, api.EndpointAttachment).String())
+		d := must(reach.Diff(context.Background(), before, after, api.EndpointTier))
+		require.Empty(t, must(reach.Diff(context.Background(), after, after, api.EndpointTier)).String())
+		return []byte(d.String() + "== by attachment\n" + must(reach.Diff(context.Background(), before, after, api.EndpointAttachment)).String())
 	}
 	p := loadArchiveDir(t, archive, "")
 	o := reach.Options{Rules: true}
 	if hasKeyword("attachments") {
 		o.By = api.EndpointAttachment
 	}
-	r, err := p.Reach(o)
+	r, err := p.Reach(context.Background(), o)
 	require.NoError(t, err)
 	o.Rules = false
-	short, err := p.Reach(o)
+	short, err := p.Reach(context.Background(), o)
 	require.NoError(t, err)
 	require.Equal(t, reach.FormatTable(r), reach.FormatTable(short))
 	out := reach.FormatTable(r) + "\n" + reach.FormatRuleTable(r)
@@ -75,4 +76,12 @@ func loadPolicy(t require.TestingT, inputs ...manifest.Input) *reach.Policy {
 	p, err := reach.New("v", set.Resources)
 	require.NoError(t, err)
 	return p
+}
+
+// must returns the result of a query that can fail only if its context ends.
+func must[T any](result T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return result
 }

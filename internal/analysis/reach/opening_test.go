@@ -1,6 +1,7 @@
 package reach_test
 
 import (
+	"context"
 	"encoding/json"
 	"testing"
 
@@ -14,7 +15,7 @@ import (
 func TestUncoveredSubtractsOpenings(t *testing.T) {
 	archive, err := txtar.ParseFile("testdata/change.txtar")
 	require.NoError(t, err)
-	d := reach.Diff(loadArchiveDir(t, archive, "before/"), loadArchiveDir(t, archive, "after/"), api.EndpointTier)
+	d := must(reach.Diff(context.Background(), loadArchiveDir(t, archive, "before/"), loadArchiveDir(t, archive, "after/"), api.EndpointTier))
 	require.Equal(t, d.Opens, d.Uncovered(nil))
 	var all []api.Opening
 	for _, c := range d.Opens {

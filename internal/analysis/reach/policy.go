@@ -45,7 +45,8 @@ func (e *TooComplexError) Fix() string {
 }
 
 // Policy is the model of one VPC: its endpoints, the rules that apply to them, and its routes. It is
-// immutable and safe for concurrent use.
+// immutable and safe for concurrent use. If the context of a query ends, the query returns its error
+// before the next pair of endpoints. The work for one pair is limited by maxCost.
 type Policy struct {
 	vpc         string
 	tiers       []*endpoint             // sorted by name

@@ -1,6 +1,7 @@
 package reach_test
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"net/netip"
@@ -211,7 +212,7 @@ func forEachPacket(visit func(from, to string, src, dst netip.Addr, k traffic.Pa
 func TestReachAgainstBruteForce(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := genSmallVPC(t)
-		r, err := s.buildPolicy(t).Reach(reach.Options{})
+		r, err := s.buildPolicy(t).Reach(context.Background(), reach.Options{})
 		require.NoError(t, err)
 		forEachPacket(func(from, to string, src, dst netip.Addr, k traffic.Packet) {
 			want := s.allows(from, model.Egress, dst, k) && s.allows(to, model.Ingress, src, k)
@@ -264,10 +265,10 @@ func TestDiffAgainstBruteForce(t *testing.T) {
 		if rapid.Bool().Draw(t, "change only one ACL") {
 			after.acls = map[string]*model.ACLSpec{"a": before.acls["a"], "b": after.acls["b"]}
 		}
-		d := reach.Diff(before.buildPolicy(t), after.buildPolicy(t), api.EndpointTier)
-		old, err := before.buildPolicy(t).Reach(reach.Options{})
+		d := must(reach.Diff(context.Background(), before.buildPolicy(t), after.buildPolicy(t), api.EndpointTier))
+		old, err := before.buildPolicy(t).Reach(context.Background(), reach.Options{})
 		require.NoError(t, err)
-		now, err := after.buildPolicy(t).Reach(reach.Options{})
+		now, err := after.buildPolicy(t).Reach(context.Background(), reach.Options{})
 		require.NoError(t, err)
 		passes := func(s smallVPC, from, to string, src, dst netip.Addr, k traffic.Packet) bool {
 			return s.allows(from, model.Egress, dst, k) && s.allows(to, model.Ingress, src, k)
@@ -319,11 +320,11 @@ func TestEquivalentRulesProduceSameOutput(t *testing.T) {
 			}
 			rewritten.acls[tier] = other
 		}
-		want, err := s.buildPolicy(t).Reach(reach.Options{})
+		want, err := s.buildPolicy(t).Reach(context.Background(), reach.Options{})
 		require.NoError(t, err)
-		got, err := rewritten.buildPolicy(t).Reach(reach.Options{})
+		got, err := rewritten.buildPolicy(t).Reach(context.Background(), reach.Options{})
 		require.NoError(t, err)
 		require.Equal(t, reach.FormatTable(want), reach.FormatTable(got))
-		require.Empty(t, reach.Diff(s.buildPolicy(t), rewritten.buildPolicy(t), api.EndpointTier).String())
+		require.Empty(t, must(reach.Diff(context.Background(), s.buildPolicy(t), rewritten.buildPolicy(t), api.EndpointTier)).String())
 	})
 }

@@ -2,6 +2,7 @@ package reach
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -37,7 +38,7 @@ func (e *TooManyPairsError) Error() string {
 
 // Reach returns the allowed traffic between the selected endpoints. It returns an error if an
 // endpoint does not exist, and a *TooManyPairsError if the query is too large.
-func (p *Policy) Reach(o Options) (*api.ReachResult, error) {
+func (p *Policy) Reach(ctx context.Context, o Options) (*api.ReachResult, error) {
 	if o.By == "" {
 		o.By = api.EndpointTier
 	}
@@ -61,6 +62,9 @@ func (p *Policy) Reach(o Options) (*api.ReachResult, error) {
 	for _, src := range from {
 		ev.dropSourceCaches()
 		for _, dst := range to {
+			if err := ctx.Err(); err != nil {
+				return nil, err
+			}
 			if path := p.findPath(ev, src, dst, wanted); len(path.Parts) > 0 {
 				r.Paths = append(r.Paths, path)
 			}

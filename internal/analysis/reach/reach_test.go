@@ -1,6 +1,7 @@
 package reach_test
 
 import (
+	"context"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -22,20 +23,20 @@ func TestReachFiltersEndpointsAndTraffic(t *testing.T) {
 	p := loadTestdata(t, "tiers")
 	ssh, err := traffic.Parse("tcp 22")
 	require.NoError(t, err)
-	r, err := p.Reach(reach.Options{To: []api.Endpoint{{Kind: api.EndpointTier, Name: "app"}}, Traffic: &ssh})
+	r, err := p.Reach(context.Background(), reach.Options{To: []api.Endpoint{{Kind: api.EndpointTier, Name: "app"}}, Traffic: &ssh})
 	require.NoError(t, err)
 	require.Equal(t, ""+
 		"FROM  TO   TRAFFIC\n"+
 		"app   app  tcp 22 (same tier, not filtered)\n"+
 		"web   app  tcp 22 from 10.0.1.0/25\n", reach.FormatTable(r))
-	r, err = p.Reach(reach.Options{From: []api.Endpoint{{Kind: api.EndpointOutside}}})
+	r, err = p.Reach(context.Background(), reach.Options{From: []api.Endpoint{{Kind: api.EndpointOutside}}})
 	require.NoError(t, err)
 	require.Len(t, r.Paths, 1)
 	require.Equal(t, "tcp 80, 443; icmp echo", r.Paths[0].Traffic)
 	require.Len(t, r.Notes, 1)
 	// Endpoints of different kinds may be mixed.
 	p = loadTestdata(t, "attachments")
-	r, err = p.Reach(reach.Options{From: []api.Endpoint{{Kind: api.EndpointAttachment, Name: "a1"}}, To: []api.Endpoint{{Kind: api.EndpointTier, Name: "b"}}})
+	r, err = p.Reach(context.Background(), reach.Options{From: []api.Endpoint{{Kind: api.EndpointAttachment, Name: "a1"}}, To: []api.Endpoint{{Kind: api.EndpointTier, Name: "b"}}})
 	require.NoError(t, err)
 	require.Equal(t, "tcp 22 from 10.0.1.5", r.Paths[0].Traffic)
 	require.Equal(t, "none", r.Find(api.Endpoint{Kind: api.EndpointOutside}, api.Endpoint{Kind: api.EndpointOutside}).Traffic)
@@ -44,11 +45,11 @@ func TestReachFiltersEndpointsAndTraffic(t *testing.T) {
 func TestMissingResourcesAreReported(t *testing.T) {
 	p := loadTestdata(t, "attachments")
 	for _, e := range []api.Endpoint{{Kind: api.EndpointTier, Name: "c"}, {Kind: api.EndpointAttachment, Name: "a9"}} {
-		_, err := p.Reach(reach.Options{To: []api.Endpoint{e}})
+		_, err := p.Reach(context.Background(), reach.Options{To: []api.Endpoint{e}})
 		require.ErrorContains(t, err, e.Name)
 	}
 	// A disabled attachment exists, but has no paths.
-	r, err := p.Reach(reach.Options{From: []api.Endpoint{{Kind: api.EndpointAttachment, Name: "a4"}}})
+	r, err := p.Reach(context.Background(), reach.Options{From: []api.Endpoint{{Kind: api.EndpointAttachment, Name: "a4"}}})
 	require.NoError(t, err)
 	require.Empty(t, r.Paths)
 	tier := &model.Resource{Kind: model.KindTier, Metadata: model.Metadata{Name: "t", VPC: "v"}, Spec: &model.TierSpec{ACL: "x"}}
@@ -60,7 +61,7 @@ func TestMissingResourcesAreReported(t *testing.T) {
 	// Resources of other VPCs are ignored.
 	p, err = reach.New("w", []*model.Resource{tier, guest})
 	require.NoError(t, err)
-	r, err = p.Reach(reach.Options{})
+	r, err = p.Reach(context.Background(), reach.Options{})
 	require.NoError(t, err)
 	require.Empty(t, r.Paths)
 }

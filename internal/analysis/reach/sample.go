@@ -1,6 +1,7 @@
 package reach
 
 import (
+	"context"
 	"iter"
 	"net/netip"
 
@@ -31,24 +32,29 @@ type Sample struct {
 // last header from the highest source to the lowest destination.
 //
 // There are no samples for traffic through a gateway or NAT.
-func (p *Policy) Samples(expectation *model.Resource, includeFree bool, limit int) (selected []Sample, total int) {
-	samples := p.generateSamples(expectation.Spec.(*model.ExpectationSpec), includeFree)
+func (p *Policy) Samples(ctx context.Context, expectation *model.Resource, includeFree bool, limit int) ([]Sample, int, error) {
+	samples := p.generateSamples(ctx, expectation.Spec.(*model.ExpectationSpec), includeFree)
+	var selected []Sample
+	var total, i int
 	for range samples {
 		total++
 	}
-	i := 0
 	for s := range samples {
 		if i++; total <= limit || i*limit/total > (i-1)*limit/total {
 			selected = append(selected, s)
 		}
 	}
-	return selected, total
+	return selected, total, ctx.Err()
 }
 
-func (p *Policy) generateSamples(spec *model.ExpectationSpec, includeFree bool) iter.Seq[Sample] {
+// generateSamples ends early if the context ends.
+func (p *Policy) generateSamples(ctx context.Context, spec *model.ExpectationSpec, includeFree bool) iter.Seq[Sample] {
 	return func(yield func(Sample) bool) {
 		for _, from := range p.resolveEndpoint(spec.From, Source).endpoints {
 			for _, to := range p.resolveEndpoint(spec.To, Destination).endpoints {
+				if ctx.Err() != nil {
+					return
+				}
 				if !p.canSample(from, to) {
 					continue
 				}

@@ -1,6 +1,7 @@
 package reach_test
 
 import (
+	"context"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -27,7 +28,8 @@ func attachmentDocuments() (out []string) {
 
 func sampleExpectation(p *reach.Policy, from, to string, wanted traffic.Set, includeFree bool, limit int) ([]reach.Sample, int) {
 	spec := &model.ExpectationSpec{From: from, To: to, Traffic: wanted, Expect: model.Allow}
-	return p.Samples(&model.Resource{Kind: model.KindExpectation, Metadata: model.Metadata{Name: "e", VPC: "v"}, Spec: spec}, includeFree, limit)
+	samples, total, err := p.Samples(context.Background(), &model.Resource{Kind: model.KindExpectation, Metadata: model.Metadata{Name: "e", VPC: "v"}, Spec: spec}, includeFree, limit)
+	return must(samples, err), total
 }
 
 // Each sample must have the correct result, addresses and header, and each result that occurs

@@ -2,6 +2,7 @@ package reach
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -11,7 +12,7 @@ import (
 
 // Verify evaluates the VPC's expectations and ignores other resources. It considers only the first
 // packet of a connection, not replies.
-func (p *Policy) Verify(expectations []*model.Resource) []api.Verdict {
+func (p *Policy) Verify(ctx context.Context, expectations []*model.Resource) ([]api.Verdict, error) {
 	ev := newEvaluator(true)
 	out := []api.Verdict{}
 	for _, r := range expectations {
@@ -27,15 +28,17 @@ func (p *Policy) Verify(expectations []*model.Resource) []api.Verdict {
 			v.File = r.Source.File
 			v.Line, _ = r.Source.Pos("")
 		}
-		p.verifyExpectation(&v, ev, spec.Traffic)
+		if err := p.verifyExpectation(ctx, &v, ev, spec.Traffic); err != nil {
+			return nil, err
+		}
 		v.Holds = v.Problem == "" && len(v.Violations) == 0
 		out = append(out, v)
 	}
-	return out
+	return out, nil
 }
 
 // verifyExpectation fills in the problem or the violations of a verdict.
-func (p *Policy) verifyExpectation(v *api.Verdict, ev *evaluator, wanted traffic.Set) {
+func (p *Policy) verifyExpectation(ctx context.Context, v *api.Verdict, ev *evaluator, wanted traffic.Set) error {
 	from, to := p.resolveEndpoint(v.From, Source), p.resolveEndpoint(v.To, Destination)
 	if v.Problem = cmp.Or(from.problem, to.problem); v.Expect == model.Allow {
 		v.Problem = cmp.Or(v.Problem, from.loss, to.loss)
@@ -46,6 +49,9 @@ func (p *Policy) verifyExpectation(v *api.Verdict, ev *evaluator, wanted traffic
 			ev.dropSourceCaches()
 		}
 		for _, dst := range to.endpoints {
+			if err := ctx.Err(); err != nil {
+				return err
+			}
 			if possible := wanted.Intersect(commonFamilies(src, dst)); !possible.Empty() {
 				hasPackets = true
 				v.Unconnected = p.areUnconnected(src, dst)
@@ -60,6 +66,7 @@ func (p *Policy) verifyExpectation(v *api.Verdict, ev *evaluator, wanted traffic
 	if !hasPackets && v.Expect == model.Allow {
 		v.Problem = cmp.Or(v.Problem, "the endpoints have no address family in common for this traffic")
 	}
+	return nil
 }
 
 func (p *Policy) verifyPair(v *api.Verdict, ev *evaluator, from, to *endpoint, wanted traffic.Set) {

@@ -1,6 +1,7 @@
 package reach_test
 
 import (
+	"context"
 	"strings"
 	"testing"
 
@@ -16,7 +17,7 @@ func verifyOne(t *testing.T, p *reach.Policy, vpc, from, to, text string, expect
 	set, err := traffic.Parse(text)
 	require.NoError(t, err)
 	spec := &model.ExpectationSpec{From: from, To: to, Traffic: set, Expect: expect}
-	found := p.Verify([]*model.Resource{{Kind: model.KindExpectation, Metadata: model.Metadata{Name: "e", VPC: vpc}, Spec: spec}})
+	found := must(p.Verify(context.Background(), []*model.Resource{{Kind: model.KindExpectation, Metadata: model.Metadata{Name: "e", VPC: vpc}, Spec: spec}}))
 	require.Len(t, found, 1)
 	require.Equal(t, found[0].Holds, len(found[0].Reasons()) == 0)
 	return found[0]
@@ -24,7 +25,7 @@ func verifyOne(t *testing.T, p *reach.Policy, vpc, from, to, text string, expect
 
 func TestVerdictsAgreeWithReach(t *testing.T) {
 	p := loadTestdata(t, "tiers")
-	r, err := p.Reach(reach.Options{})
+	r, err := p.Reach(context.Background(), reach.Options{})
 	require.NoError(t, err)
 	for _, from := range []string{"web", "app", "outside"} {
 		for _, to := range []string{"tier/web", "app", "outside"} {

@@ -31,8 +31,10 @@ func compareValues(path string, old, value any, changes *[]api.FieldChange) {
 		return
 	}
 	oldMembers, members := membersOf(old), membersOf(value)
-	if len(oldMembers)+len(members) == 0 {
+	isWholeElement := strings.HasSuffix(path, "]") && (old == nil || value == nil) // such as an added rule
+	if isWholeElement || len(oldMembers)+len(members) == 0 {
 		*changes = append(*changes, api.FieldChange{Field: strings.TrimPrefix(path, "."), Old: old, New: value})
+		return
 	}
 	if members["[0]"] != nil { // omit the elements that an insertion or removal has only shifted
 		removed, added := subtractMembers(oldMembers, members), subtractMembers(members, oldMembers)

@@ -73,12 +73,32 @@ func (p *Printer) printChange(prefix string, c api.ResourceChange) {
 	for _, f := range c.Fields {
 		before, _ := f.Old.([]any)
 		after, _ := f.New.([]any)
-		if max(len(before), len(after)) > maxListElements {
+		removed, _ := f.Old.(map[string]any)
+		added, _ := f.New.(map[string]any)
+		switch {
+		case added != nil && f.Old == nil:
+			p.Printf("      %s %s: %s\n", p.colorize(green, "+"), f.Field, formatElement(added))
+		case removed != nil && f.New == nil:
+			p.Printf("      %s %s: %s\n", p.colorize(red, "-"), f.Field, formatElement(removed))
+		case max(len(before), len(after)) > maxListElements:
 			p.Printf("      %s: %s\n", f.Field, formatListDiff(before, after))
-			continue
+		default:
+			p.Printf("      %s: %s -> %s\n", f.Field, formatValue(f.Old), formatValue(f.New))
 		}
-		p.Printf("      %s: %s -> %s\n", f.Field, formatValue(f.Old), formatValue(f.New))
 	}
+}
+
+// formatElement formats an element of a list, such as a rule. It omits the number, which is part of
+// the field's path, and abbreviates long lists.
+func formatElement(element map[string]any) string {
+	element = maps.Clone(element)
+	delete(element, "number")
+	for name, value := range element {
+		if list, _ := value.([]any); len(list) > maxListElements {
+			element[name] = append(slices.Clone(list[:maxListElements]), fmt.Sprintf("and %d more", len(list)-maxListElements))
+		}
+	}
+	return formatValue(element)
 }
 
 // formatListDiff returns the added and removed elements, as in "+[a, b] -[c]".

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -11,16 +12,19 @@ import (
 const aclReplaceLong = `Replace the ACL of a tier atomically. The tier is never left without an ACL.
 
 NEWACL is an ACL of the same VPC, or the built-in default-allow or default-deny.
+The tier can also be written as "VPC TIER", or as TIER with --vpc.
 
 The change is rejected (exit code 3) if it violates an expectation, or if
 --confirm-opens is set and it opens traffic that --allow-open does not list.
 See "ovn-vpc apply --help" for these checks.`
 
 const aclReplaceExample = `  # Switch tier "web" of VPC "shop" to the ACL "maintenance"
-  ovn-vpc acl replace shop web maintenance
+  ovn-vpc acl replace shop/web maintenance
 
   # Switch to the ACL "public" only if that opens nothing but HTTPS
-  ovn-vpc acl replace shop web public --confirm-opens --allow-open 'outside -> web tcp 443'`
+  ovn-vpc acl replace shop/web public --confirm-opens --allow-open 'outside -> web tcp 443'`
+
+const aclReplaceArgs = "expected VPC/TIER NEWACL, or TIER NEWACL with --vpc"
 
 func (a *app) newACLCommand() *cobra.Command {
 	return a.newParentCommand("acl", "Manage the ACLs of tiers", a.newACLReplaceCommand())
@@ -28,13 +32,14 @@ func (a *app) newACLCommand() *cobra.Command {
 
 func (a *app) newACLReplaceCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:               "replace VPC TIER NEWACL",
+		Use:               "replace VPC/TIER NEWACL",
 		Short:             "Replace the ACL of a tier",
 		Long:              aclReplaceLong,
 		Example:           aclReplaceExample,
-		Args:              a.requireArgs(3, 3, "expected VPC TIER NEWACL"),
+		Args:              a.requireArgs(2, 3, aclReplaceArgs),
 		ValidArgsFunction: a.completeACLReplace,
 	}
+	vpcFlag := a.addVPCFlag(cmd, "VPC of the tier")
 	var openings openingFlags
 	var wait api.Wait
 	addOpeningFlags(cmd, &openings)
@@ -45,16 +50,37 @@ func (a *app) newACLReplaceCommand() *cobra.Command {
 		if err := openings.parse(); err != nil {
 			return err
 		}
+		vpc, tier, acl, err := parseACLReplaceArgs(args, *vpcFlag)
+		if err != nil {
+			return err
+		}
 		b, err := a.openBackend(ctx, northboundOnly)
 		if err != nil {
 			return err
 		}
 		defer b.Close()
-		vpc, tier, acl := args[0], args[1], args[2]
 		if openings.confirm {
 			return a.reportResult(b.ReplaceACLConfirmed(ctx, vpc, tier, acl, openings.allowed, wait))
 		}
 		return a.reportResult(b.ReplaceACL(ctx, vpc, tier, acl, wait))
 	})
 	return cmd
+}
+
+// parseACLReplaceArgs parses "[VPC] TIER NEWACL", where both names can have the prefix "VPC/".
+func parseACLReplaceArgs(args []string, vpcFlag string) (vpc, tier, acl string, err error) {
+	vpc = vpcFlag
+	if len(args) == 3 {
+		err, args = mergeVPC(&vpc, args[0]), args[1:]
+	}
+	names := [2]string(args)
+	for i, arg := range names {
+		if scope, name, ok := strings.Cut(arg, "/"); ok && scope != "" && name != "" && err == nil {
+			err, names[i] = mergeVPC(&vpc, scope), name
+		}
+	}
+	if err == nil && (vpc == "" || strings.Contains(vpc+names[0]+names[1], "/")) {
+		err = usageErrorf(aclReplaceArgs)
+	}
+	return vpc, names[0], names[1], err
 }

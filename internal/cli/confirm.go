@@ -26,21 +26,20 @@ const confirmPollInterval = 500 * time.Millisecond
 
 func (a *app) newConfirmCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:               "confirm VPC",
-		Short:             "Confirm a change that was applied with --confirm-within",
-		Long:              confirmLong,
-		Example:           confirmExample,
-		Args:              a.requireArgs(1, 1, "expected one VPC name"),
-		ValidArgsFunction: completeFirstArgs(1, a.completeVPCs),
+		Use:     "confirm VPC",
+		Short:   "Confirm a change that was applied with --confirm-within",
+		Long:    confirmLong,
+		Example: confirmExample,
 	}
+	vpc := a.addRequiredVPCArg(cmd)
 	a.addOutputFlag(cmd, outputText, outputJSON)
-	cmd.RunE = a.runWithTimeout(func(ctx context.Context, args []string) error {
+	cmd.RunE = a.runWithTimeout(func(ctx context.Context, _ []string) error {
 		b, err := a.openBackend(ctx, northboundOnly)
 		if err != nil {
 			return err
 		}
 		defer b.Close()
-		change, err := b.Confirm(ctx, args[0])
+		change, err := b.Confirm(ctx, *vpc)
 		if err != nil {
 			return err
 		}

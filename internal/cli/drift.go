@@ -28,17 +28,16 @@ const driftExample = `  # Check all VPCs
   ovn-vpc drift --exit-code
 
   # Repair one VPC and wait for ovn-northd
-  ovn-vpc drift --vpc shop --repair --wait sb`
+  ovn-vpc drift shop --repair --wait sb`
 
 func (a *app) newDriftCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:     "drift",
+		Use:     "drift [VPC]",
 		Short:   "Find and repair differences between OVN rows and stored specs",
 		Long:    driftLong,
 		Example: driftExample,
-		Args:    a.requireNoArgs(),
 	}
-	vpc := a.addVPCFlag(cmd, "Check only this VPC")
+	vpc := a.addVPCArg(cmd, "Check only this VPC")
 	repair := cmd.Flags().Bool("repair", false, "Rebuild the rows from the stored specs")
 	useExitCode := cmd.Flags().Bool("exit-code", false, "Exit with 2 if there is unrepaired drift")
 	var wait api.Wait

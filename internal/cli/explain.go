@@ -5,8 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/spf13/cobra"
+
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 const explainLong = `Find the resource and rule that an OVN row, logical flow or log line comes from.
@@ -45,6 +48,7 @@ func (a *app) newExplainCommand() *cobra.Command {
 		Args:    a.requireArgs(1, 1, "expected a UUID, a stage hint, an ACL name, or - for standard input"),
 	}
 	paths := addFilenameFlag(cmd)
+	vpc := a.addVPCFlag(cmd, "Show only the rows of this VPC")
 	a.addOutputFlag(cmd, outputTable, outputJSON)
 	cmd.RunE = a.runWithTimeout(func(ctx context.Context, args []string) error {
 		text := args[0]
@@ -61,6 +65,7 @@ func (a *app) newExplainCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			explanations = slices.DeleteFunc(explanations, func(e api.Explanation) bool { return *vpc != "" && e.VPC != *vpc })
 			if len(explanations) == 0 {
 				return errors.New("no managed OVN row matches the input")
 			}

@@ -19,17 +19,16 @@ const exportExample = `  # Back up all resources
   ovn-vpc export > all.yaml
 
   # Copy a VPC to another database
-  ovn-vpc export --vpc shop | ovn-vpc --nb tcp:[2001:db8::1]:6641 apply -f -`
+  ovn-vpc export shop | ovn-vpc --nb tcp:[2001:db8::1]:6641 apply -f -`
 
 func (a *app) newExportCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:     "export",
+		Use:     "export [VPC]",
 		Short:   "Export resources as specs that can be applied again",
 		Long:    exportLong,
 		Example: exportExample,
-		Args:    a.requireNoArgs(),
 	}
-	vpc := a.addVPCFlag(cmd, "Export only this VPC, with its offering and external networks")
+	vpc := a.addVPCArg(cmd, "Export only this VPC, with its offering and external networks")
 	a.addOutputFlag(cmd, outputYAML, outputJSON)
 	cmd.RunE = a.runWithTimeout(func(ctx context.Context, _ []string) error {
 		b, err := a.openBackend(ctx, northboundOnly)

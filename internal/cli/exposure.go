@@ -16,7 +16,7 @@ The source "any" means every address that the public gateway accepts.
 ` + analysisFilesHelp
 
 const exposureExample = `  # Show what external networks can reach in a VPC
-  ovn-vpc exposure --vpc shop
+  ovn-vpc exposure shop
 
   # Evaluate files before applying them
   ovn-vpc exposure -f shop.yaml
@@ -26,14 +26,13 @@ const exposureExample = `  # Show what external networks can reach in a VPC
 
 func (a *app) newExposureCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:     "exposure",
+		Use:     "exposure [VPC]",
 		Short:   "List what external networks can reach",
 		Long:    exposureLong,
 		Example: exposureExample,
-		Args:    a.requireNoArgs(),
 	}
 	paths := addFilenameFlag(cmd)
-	vpc := a.addVPCFlag(cmd, "Show only this VPC (default: all VPCs, or with -f the VPCs in the files)")
+	vpc := a.addVPCArg(cmd, "Show only this VPC (default: all VPCs, or with -f the VPCs in the files)")
 	a.addOutputFlag(cmd, outputTable, outputJSON)
 	cmd.RunE = a.runWithTimeout(func(ctx context.Context, _ []string) error {
 		return a.runAnalysis(ctx, *paths, northboundOnly, func(b backend, in analysisInput) error {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
@@ -40,7 +41,7 @@ type globalFlags struct {
 
 func (a *app) addGlobalFlags(cmd *cobra.Command) {
 	f, flags := &a.flags, cmd.PersistentFlags()
-	flags.StringVar(&f.nb, "nb", "", "Northbound database, in the format of ovn-nbctl --db (default $OVN_NB_DB or "+defaultNB+")")
+	flags.StringVar(&f.nb, "nb", "", "Northbound database, as in ovn-nbctl; also --db (default $OVN_NB_DB or "+defaultNB+")")
 	flags.StringVar(&f.sb, "sb", "", "Southbound database, used to look up chassis, port bindings and backend health (default $OVN_SB_DB)")
 	flags.StringVar(&f.owner, "owner", "default", "Name of this installation; rows of other owners are never changed")
 	flags.StringVar(&f.manager, "manager", "cli", "Name recorded with changes; --prune deletes only resources of the same manager")
@@ -52,6 +53,12 @@ func (a *app) addGlobalFlags(cmd *cobra.Command) {
 	flags.StringVar(&f.server, "server", "", "URL of an ovn-vpc server (default $OVN_VPC_SERVER, unless --nb, --sb or --owner is set)")
 	flags.StringVar(&f.tokenFile, "token-file", "", "File that contains the bearer token for --server (default $OVN_VPC_TOKEN_FILE)")
 	flags.StringVar(&f.serverCA, "cacert", "", "CA certificate file (PEM) for --server (default: the system's CAs)")
+	cmd.SetGlobalNormalizationFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
+		if name == "db" { // as in ovn-nbctl
+			return "nb"
+		}
+		return pflag.NormalizedName(name)
+	})
 	f.isSet = flags.Changed
 	for _, name := range []string{"server", "nb", "sb", "owner", "manager", "timeout"} {
 		registerCompletion(cmd, name, cobra.NoFileCompletions)
@@ -131,13 +138,14 @@ func (a *app) addOutputFlag(cmd *cobra.Command, formats ...string) {
 
 func addWaitFlag(cmd *cobra.Command, wait *api.Wait) {
 	*wait = api.WaitNone
-	addEnumFlag(cmd, wait, "wait", "", "Wait until the change reaches the southbound database (sb) or all hypervisors (hv)",
+	addEnumFlag(cmd, wait, "wait", "",
+		"Wait until the change reaches the southbound database (sb, or --wait alone) or the hypervisors (hv)",
 		api.WaitNone, api.WaitSB, api.WaitHV)
 }
 
 func addFilenameFlag(cmd *cobra.Command) *[]string {
 	return cmd.Flags().StringArrayP("filename", "f", nil,
-		"Spec file, directory (read recursively), or - for standard input; can be repeated")
+		"Spec file, directory (read recursively), or - for standard input; can be repeated, or followed by more files")
 }
 
 func addPruneFlag(cmd *cobra.Command, prune *bool) {

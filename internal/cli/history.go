@@ -22,17 +22,16 @@ const historyExample = `  # List the revisions of VPC "shop"
 
 func (a *app) newHistoryCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:               "history VPC",
-		Short:             "Show the revision history of a VPC",
-		Long:              historyLong,
-		Example:           historyExample,
-		Args:              a.requireArgs(1, 1, "expected one VPC name"),
-		ValidArgsFunction: completeFirstArgs(1, a.completeVPCs),
+		Use:     "history VPC",
+		Short:   "Show the revision history of a VPC",
+		Long:    historyLong,
+		Example: historyExample,
 	}
+	vpc := a.addRequiredVPCArg(cmd)
 	revision := cmd.Flags().Int("show", 0, "Print the specs of this revision as YAML")
 	registerCompletion(cmd, "show", cobra.NoFileCompletions)
 	a.addOutputFlag(cmd, outputTable, outputJSON, outputYAML)
-	cmd.RunE = a.runWithTimeout(func(ctx context.Context, args []string) error {
+	cmd.RunE = a.runWithTimeout(func(ctx context.Context, _ []string) error {
 		if cmd.Flags().Changed("show") && *revision < 1 {
 			return usageErrorf("invalid --show %d: revisions are numbered from 1", *revision)
 		}
@@ -42,13 +41,13 @@ func (a *app) newHistoryCommand() *cobra.Command {
 		}
 		defer b.Close()
 		if *revision > 0 {
-			resources, err := b.HistoryState(ctx, args[0], *revision)
+			resources, err := b.HistoryState(ctx, *vpc, *revision)
 			if err != nil {
 				return err
 			}
 			return manifest.EncodeYAML(a.printer.Out, toDocuments(resources)...)
 		}
-		history, err := b.History(ctx, args[0])
+		history, err := b.History(ctx, *vpc)
 		if err != nil {
 			return err
 		}

@@ -23,7 +23,7 @@ func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	a := newApp(&interruptibleReader{ctx, stdin}, stdout, stderr, os.Getenv)
 	root := a.newRootCommand()
 	a.addCompletionCommand(root)
-	root.SetArgs(args)
+	root.SetArgs(expandBareWait(args))
 	err := root.ExecuteContext(ctx)
 	if err != nil && !a.started {
 		err = &usageError{err}

@@ -17,7 +17,7 @@ import (
 
 const planLong = `Show the changes that "ovn-vpc apply" would make, and the traffic that they would
 open or close. Changes in what external networks can reach come first. The
-database is not modified.
+database is not modified. "ovn-vpc diff" is the same command.
 
 Each resource is marked with its action:
 
@@ -47,6 +47,7 @@ const planExample = `  # Preview the specs in a directory
 func (a *app) newPlanCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "plan -f FILE",
+		Aliases: []string{"diff"},
 		Short:   "Show the changes that apply would make",
 		Long:    planLong,
 		Example: planExample,

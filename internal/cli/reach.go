@@ -29,7 +29,7 @@ traffic such as tcp/22, udp/53, icmp, "tcp 80, 443" or "tcp; icmp echo".
 ` + analysisFilesHelp
 
 const reachExample = `  # Show the allowed traffic between the tiers of a VPC
-  ovn-vpc reach --vpc shop
+  ovn-vpc reach shop
 
   # Evaluate files, and show the matching rules with file and line
   ovn-vpc reach -f examples/three-tier/ --rules
@@ -38,25 +38,24 @@ const reachExample = `  # Show the allowed traffic between the tiers of a VPC
   ovn-vpc reach --port tcp/22
 
   # List the attachments that can reach db-1
-  ovn-vpc reach --vpc shop --by attachment --to db-1
+  ovn-vpc reach shop --by attachment --to db-1
 
   # Print the traffic that is allowed from outside as JSON
-  ovn-vpc reach --vpc shop --from outside -o json
+  ovn-vpc reach shop --from outside -o json
 
   # Draw a diagram with Graphviz
-  ovn-vpc reach --vpc shop -o dot | dot -Tsvg > shop.svg`
+  ovn-vpc reach shop -o dot | dot -Tsvg > shop.svg`
 
 func (a *app) newReachCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:     "reach",
+		Use:     "reach [VPC]",
 		Short:   "Show the traffic that the rules allow",
 		Long:    reachLong,
 		Example: reachExample,
-		Args:    a.requireNoArgs(),
 	}
 	opts := api.ReachOptions{By: api.EndpointTier}
 	paths := addFilenameFlag(cmd)
-	vpc := a.addVPCFlag(cmd, "Show only this VPC (default: all VPCs, or with -f the VPCs in the files)")
+	vpc := a.addVPCArg(cmd, "Show only this VPC (default: all VPCs, or with -f the VPCs in the files)")
 	addEnumFlag(cmd, &opts.By, "by", "", "Kind of endpoint to group the result by", api.EndpointTier, api.EndpointAttachment)
 	from := cmd.Flags().StringSlice("from", nil, "Show only traffic from this endpoint; can be repeated")
 	to := cmd.Flags().StringSlice("to", nil, "Show only traffic to this endpoint; can be repeated")

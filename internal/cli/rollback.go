@@ -29,13 +29,12 @@ const rollbackExample = `  # Preview the rollback of the latest change
 
 func (a *app) newRollbackCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:               "rollback VPC",
-		Short:             "Roll back a VPC to an earlier revision",
-		Long:              rollbackLong,
-		Example:           rollbackExample,
-		Args:              a.requireArgs(1, 1, "expected one VPC name"),
-		ValidArgsFunction: completeFirstArgs(1, a.completeVPCs),
+		Use:     "rollback VPC",
+		Short:   "Roll back a VPC to an earlier revision",
+		Long:    rollbackLong,
+		Example: rollbackExample,
 	}
+	vpc := a.addRequiredVPCArg(cmd)
 	var opts api.RollbackOptions
 	var openings openingFlags
 	var wait api.Wait
@@ -47,7 +46,7 @@ func (a *app) newRollbackCommand() *cobra.Command {
 	addOpeningFlags(cmd, &openings)
 	addWaitFlag(cmd, &wait)
 	a.addOutputFlag(cmd, outputText, outputJSON)
-	cmd.RunE = a.runWithTimeout(func(ctx context.Context, args []string) error {
+	cmd.RunE = a.runWithTimeout(func(ctx context.Context, _ []string) error {
 		if err := openings.parse(); err != nil {
 			return err
 		}
@@ -61,9 +60,9 @@ func (a *app) newRollbackCommand() *cobra.Command {
 		}
 		defer b.Close()
 		if !*dryRun {
-			return a.reportResult(b.Rollback(ctx, args[0], opts, wait))
+			return a.reportResult(b.Rollback(ctx, *vpc, opts, wait))
 		}
-		plan, err := b.PlanRollback(ctx, args[0], opts)
+		plan, err := b.PlanRollback(ctx, *vpc, opts)
 		if err != nil {
 			return err
 		}

@@ -62,13 +62,14 @@ func (a *app) newRootCommand() *cobra.Command {
 	a.commandPath = root.Name()
 	a.addGlobalFlags(root)
 
-	addHelpGroup(root, "Resource Commands:", a.newValidateCommand(), a.newPlanCommand(), a.newApplyCommand(),
+	addHelpGroup(root, "Resource Commands:", a.newInitCommand(), a.newValidateCommand(), a.newPlanCommand(), a.newApplyCommand(),
 		a.newGetCommand(), a.newDescribeCommand(), a.newDeleteCommand(), a.newExportCommand(), a.newACLCommand())
 	addHelpGroup(root, "Change Management Commands:",
 		a.newHistoryCommand(), a.newRollbackCommand(), a.newConfirmCommand(), a.newDriftCommand())
 	addHelpGroup(root, "Traffic Analysis Commands:",
 		a.newReachCommand(), a.newExposureCommand(), a.newVerifyCommand(), a.newTraceCommand(), a.newExplainCommand())
 	addHelpGroup(root, "Service Commands:", a.newServeCommand(), a.newTokenCommand(), a.newAgentCommand(), a.newSandboxCommand())
+	acceptFileArgs(root)
 	return root
 }
 
@@ -165,9 +166,4 @@ func (a *app) requireArgs(minArgs, maxArgs int, message string) cobra.Positional
 
 func (a *app) requireNoArgs() cobra.PositionalArgs {
 	return a.requireArgs(0, 0, "this command takes no arguments")
-}
-
-// requireNoFileArgs is like requireNoArgs, but suggests -f.
-func (a *app) requireNoFileArgs() cobra.PositionalArgs {
-	return a.requireArgs(0, 0, "unexpected argument: specify files with -f")
 }

@@ -87,6 +87,9 @@ func (a *app) newTokenNewCommand() *cobra.Command {
 		if flags.Changed("offering") && grant.Offering == "" {
 			return usageErrorf("--offering must not be empty: omit the flag for a token without limits")
 		}
+		if len(grant.VPCs) == 0 {
+			return usageErrorf("--vpc is required: specify a VPC, a pattern such as 'shop-*', or '*' for all VPCs")
+		}
 		if *validFor < 0 {
 			return usageErrorf("invalid --valid-for %s: must be positive", *validFor)
 		}

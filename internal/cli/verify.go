@@ -26,7 +26,7 @@ The exit code is 0 if all expectations hold, 2 if any does not, and 1 if ovn-tra
 disagrees.`
 
 const verifyExample = `  # Verify the stored expectations of a VPC
-  ovn-vpc verify --vpc shop
+  ovn-vpc verify shop
 
   # Verify specs before applying them
   ovn-vpc verify -f examples/expectations/
@@ -39,14 +39,13 @@ const verifyExample = `  # Verify the stored expectations of a VPC
 
 func (a *app) newVerifyCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:     "verify",
+		Use:     "verify [VPC]",
 		Short:   "Check expectations against the rules",
 		Long:    verifyLong,
 		Example: verifyExample,
-		Args:    a.requireNoArgs(),
 	}
 	paths := addFilenameFlag(cmd)
-	vpc := a.addVPCFlag(cmd, "Verify only this VPC (default: all VPCs, or with -f the VPCs in the files)")
+	vpc := a.addVPCArg(cmd, "Verify only this VPC (default: all VPCs, or with -f the VPCs in the files)")
 	useOVN := cmd.Flags().Bool("ovn", false, "Cross-check sample packets with ovn-trace, and fail if it disagrees")
 	a.addOutputFlag(cmd, outputTable, outputJSON, outputJUnit)
 	cmd.RunE = a.runWithTimeout(func(ctx context.Context, _ []string) error {

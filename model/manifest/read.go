@@ -105,8 +105,7 @@ func (r *pathReader) readDirectory(root string) {
 			}
 			return nil
 		}
-		extension := strings.ToLower(filepath.Ext(name))
-		if slices.Contains([]string{".yaml", ".yml", ".json"}, extension) && isRegularFile(fullPath, entry) {
+		if HasSpecExtension(name) && isRegularFile(fullPath, entry) {
 			r.readFile(fullPath)
 		}
 		return nil
@@ -117,6 +116,11 @@ func (r *pathReader) readDirectory(root string) {
 	if len(r.inputs)+len(r.diags) == before {
 		r.report(diag.LevelWarning, root, "no *.yaml, *.yml or *.json files found", "check that this is the intended directory")
 	}
+}
+
+// HasSpecExtension reports whether a path ends in .yaml, .yml or .json, in any case.
+func HasSpecExtension(path string) bool {
+	return slices.Contains([]string{".yaml", ".yml", ".json"}, strings.ToLower(filepath.Ext(path)))
 }
 
 // isRegularFile reports whether entry is a regular file or a symbolic link to one. Reading a pipe or

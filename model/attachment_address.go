@@ -39,7 +39,8 @@ func (f IPFamily) findFirst(addrs []netip.Addr) netip.Addr {
 
 // addressClaim has no value if the address is not allocated yet.
 func addressClaim(tier ID, addr netip.Addr) Claim {
-	c := Claim{Within: tier, Type: "address", DelayReuse: true, problem: "%s is already used by", fix: "choose another address"}
+	c := Claim{Within: tier, Type: "address", isAddress: true, DelayReuse: true,
+		problem: "%s is already used by", fix: "choose another address"}
 	if addr.IsValid() {
 		c.Value = addr.String()
 	}
@@ -52,7 +53,7 @@ func sharedAddressClaim(tier ID, addr netip.Addr) Claim {
 }
 
 func macClaim(tier ID, mac MAC) Claim {
-	return Claim{Within: tier, Type: "mac", Value: string(mac), Field: "spec.mac", problem: "%s is already used by",
+	return Claim{Within: tier, Type: "mac", isAddress: true, Value: string(mac), Field: "spec.mac", problem: "%s is already used by",
 		fix: "choose another MAC"}
 }
 

@@ -24,6 +24,8 @@ type Claim struct {
 	// Field is the path of the field that holds the value.
 	Field string
 
+	// isAddress is set if Value is an IP or MAC address by which the holder can be looked up.
+	isAddress bool
 	// problem and fix describe a conflict. problem is a format with one verb for the value, and
 	// the name of the other holder is appended to it.
 	problem string
@@ -53,6 +55,11 @@ func (r *Resource) Claims() []Claim {
 		claims = append(claims, r.RequestClaim())
 	}
 	return claims
+}
+
+// HasAddress reports whether the resource holds an IP or MAC address, given in its canonical form.
+func (r *Resource) HasAddress(address string) bool {
+	return slices.ContainsFunc(r.Claims(), func(c Claim) bool { return c.isAddress && c.Value == address })
 }
 
 // RequestClaim returns the claim on the resource's idempotency key.

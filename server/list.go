@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"encoding/base64"
 	"net/http"
 	"slices"
@@ -50,6 +51,17 @@ func (s *Server) addListRoutes(routes *router) {
 			responses:   responsesWith(listSchema(kindSchema(col.Kind)), http.StatusOK),
 			handle:      func(c *requestContext) (*response, error) { return s.listCollection(c, col) },
 		})
+		if !col.Global {
+			routes.add(route{
+				method: http.MethodGet, path: "/v1/" + col.Path, id: "list-all-" + col.Path, tag: col.Path,
+				summary:     "List " + col.Path + " of all VPCs that the caller may view",
+				description: "Built-in ACLs are omitted.",
+				params:      slices.Concat(params, []*huma.Param{vpcParam()}),
+				problems:    problemStatuses(),
+				responses:   responsesWith(listSchema(kindSchema(col.Kind)), http.StatusOK),
+				handle:      func(c *requestContext) (*response, error) { return s.listResources(c, col.Kind) },
+			})
+		}
 	}
 	params := append(pageParams(), attachmentParams()...)
 	resources := listSchema(schemaRef("Resource"))
@@ -63,14 +75,14 @@ func (s *Server) addListRoutes(routes *router) {
 			queryParam("managers", "include the manager of each item", boolSchema())),
 		responses: responsesWith(resources, http.StatusOK),
 		problems:  problemStatuses(),
-		handle:    s.listResources,
+		handle:    func(c *requestContext) (*response, error) { return s.listResources(c, "") },
 	})
 }
 
 func pageParams() []*huma.Param {
 	minimum, maximum := 1.0, float64(maxPageSize)
 	return []*huma.Param{
-		labelsParam(),
+		labelsParam(), addressParam(),
 		queryParam("limit", "maximum number of items per page", &huma.Schema{Type: huma.TypeInteger, Minimum: &minimum, Maximum: &maximum}),
 		queryParam("continue", "continue token from the previous page", stringSchema()),
 	}
@@ -93,7 +105,11 @@ func kindParam() *huma.Param {
 func tierParam() *huma.Param { return queryParam("tier", "filter attachments by tier", filterSchema()) }
 
 func labelsParam() *huma.Param {
-	return queryParam("labels", "label selector: key=value,key=value", stringSchema())
+	return queryParam("labels", "label selector, as in Kubernetes, such as env in (dev,test),app!=db,!old", stringSchema())
+}
+
+func addressParam() *huma.Param {
+	return queryParam("address", "filter by an IP or MAC address that the resource holds", filterSchema())
 }
 
 // parseFilter builds a filter from the query parameters.
@@ -110,8 +126,13 @@ func (c *requestContext) parseFilter() (api.Filter, error) {
 		f.Kind = kind
 	}
 	var err error
-	if f.Labels, err = api.ParseLabels(c.stringParam("labels")); err != nil {
+	if f.Selector, err = api.ParseSelector(c.stringParam("labels")); err != nil {
 		return f, problem.New(problem.Malformed, "%s", err)
+	}
+	if address := c.stringParam("address"); address != "" {
+		if f.Address, err = api.ParseAddress(address); err != nil {
+			return f, problem.New(problem.Malformed, "%s", err)
+		}
 	}
 	return f, nil
 }
@@ -145,12 +166,13 @@ func (s *Server) checkVPCExists(c *requestContext, vpc string) error {
 	return err
 }
 
-// listResources lists resources across kinds and VPCs.
-func (s *Server) listResources(c *requestContext) (*response, error) {
+// listResources lists resources across VPCs. If kind is empty, the query selects the kinds.
+func (s *Server) listResources(c *requestContext, kind model.Kind) (*response, error) {
 	f, err := c.parseFilter()
 	if err != nil {
 		return nil, err
 	}
+	f.Kind = cmp.Or(kind, f.Kind)
 	if f.VPC != "" && !c.principal.CanView(f.VPC) {
 		return nil, roleRequired(auth.Viewer, f.VPC)
 	}

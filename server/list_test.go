@@ -22,14 +22,16 @@ func TestListAppliesFilters(t *testing.T) {
 		"spec": {"tier": "db", "chassis": "hv2", "migratingTo": "hv1"}}`).requireStatus(201)
 	f.request("PUT", attachmentsPath+"/c", `{"spec": {"tier": "db"}}`).requireStatus(201)
 	for query, want := range map[string][]string{
-		"":                        {"a", "b", "c"},
-		"labels=env=prod":         {"a", "b"},
-		"labels=env%3Dprod%2Cn=1": {"a"},
-		"tier=db":                 {"b", "c"},
-		"chassis=hv1":             {"a", "b"},
-		"tier=db&chassis=hv1":     {"b"},
-		"tier=none":               {},
-		"up=true":                 {},
+		"":                            {"a", "b", "c"},
+		"labels=env=prod":             {"a", "b"},
+		"labels=env%3Dprod%2Cn=1":     {"a"},
+		"labels=env!=prod":            {"c"},
+		"labels=env+in+(dev,prod),!n": {"b"},
+		"tier=db":                     {"b", "c"},
+		"chassis=hv1":                 {"a", "b"},
+		"tier=db&chassis=hv1":         {"b"},
+		"tier=none":                   {},
+		"up=true":                     {},
 	} {
 		require.Equal(t, want, f.request("GET", attachmentsPath+"?"+query, "").requireStatus(200).itemNames(), query)
 	}
@@ -45,7 +47,8 @@ func TestListAppliesFilters(t *testing.T) {
 	} {
 		require.Equal(t, want, f.request("GET", "/v1/resources?"+query, "").requireStatus(200).itemNames(), query)
 	}
-	for _, query := range []string{"labels=x", "labels=env!=prod", "limit=0", "limit=1001", "limit=x", "limit=", "continue=x", "continue=eA",
+	for _, query := range []string{"labels=x+y", "labels=env+in+prod", "address=", "address=web", "address=10.0.0.0/8",
+		"limit=0", "limit=1001", "limit=x", "limit=", "continue=x", "continue=eA",
 		"up=yes", "kind=nothing", "vpc=A", "builtin=true",
 		"kind=", "vpc=", "name=", "tier=", "chassis="} {
 		f.request("GET", "/v1/resources?"+query, "").requireProblem(400, "malformed")

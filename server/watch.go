@@ -19,7 +19,7 @@ func (s *Server) addWatchRoute(routes *router) {
 	params := []*huma.Param{
 		vpcParam(), kindParam(), tierParam(),
 		queryParam("chassis", "filter attachments by spec.chassis or spec.migratingTo", filterSchema()),
-		labelsParam(),
+		labelsParam(), addressParam(),
 		queryParam("initial", "send the current state before any changes (default true)", boolSchema()),
 		queryParam("lastEventId", "alternative to the Last-Event-ID header", stringSchema()),
 		headerParam("Last-Event-ID", "resume after the event with this ID"),
@@ -77,7 +77,8 @@ func (s *Server) openSubscription(r *http.Request, params []*huma.Param) (*watch
 	}
 	initial, isSet := query["initial"].(bool)
 	subscription, err := s.hub.Subscribe(
-		watch.Filter{Principal: c.principal, Kind: f.Kind, VPC: f.VPC, Labels: f.Labels, Tier: f.Tier, Chassis: f.Chassis},
+		watch.Filter{Principal: c.principal, Kind: f.Kind, VPC: f.VPC, Selector: f.Selector, Address: f.Address,
+			Tier: f.Tier, Chassis: f.Chassis},
 		watch.Options{LastEventID: cmp.Or(r.Header.Get("Last-Event-ID"), c.stringParam("lastEventId")), SkipInitial: isSet && !initial})
 	switch {
 	case errors.Is(err, watch.ErrTooManyWatches):

@@ -200,7 +200,7 @@ func TestWatchReportsErrorsBeforeStreaming(t *testing.T) {
 	s := newWatchServer(t, shopLine)
 	for query, status := range map[string]int{
 		"vpc=other": http.StatusForbidden, "vpc=nosuch": http.StatusForbidden, "kind=nonsense": http.StatusBadRequest,
-		"labels=x": http.StatusBadRequest, "initial=perhaps": http.StatusBadRequest, "vpc=%zz": http.StatusBadRequest,
+		"labels=x+y": http.StatusBadRequest, "initial=perhaps": http.StatusBadRequest, "vpc=%zz": http.StatusBadRequest,
 		"chasis=hv1": http.StatusBadRequest, "chassis=hv1&chassis=hv2": http.StatusBadRequest, "vpc=SHOP": http.StatusBadRequest,
 	} {
 		w := s.openWatch(t, shop, query, "")

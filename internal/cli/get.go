@@ -55,7 +55,7 @@ func (a *app) newGetCommand() *cobra.Command {
 			return err
 		}
 		filter := filters[0]
-		if filter.Labels, err = api.ParseLabels(*selector); err != nil {
+		if filter.Selector, err = api.ParseSelector(*selector); err != nil {
 			return &usageError{err}
 		}
 		b, err := a.openBackend(ctx, withSouthbound)

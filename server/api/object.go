@@ -5,7 +5,9 @@ package api
 
 import (
 	"fmt"
-	"strings"
+	"maps"
+	"net/netip"
+	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 )
@@ -25,10 +27,12 @@ type Event struct {
 
 // Filter selects resources. Empty fields match everything.
 type Filter struct {
-	Kind   model.Kind
-	VPC    string
-	Name   string
-	Labels map[string]string
+	Kind     model.Kind
+	VPC      string
+	Name     string
+	Labels   map[string]string // shorthand for key=value requirements in Selector
+	Selector Selector
+	Address  string // an IP or MAC address that the resource holds, as ParseAddress returns it
 
 	// If one of the following fields is set, only attachments match.
 
@@ -66,26 +70,28 @@ func (f Filter) MatchesResource(r *model.Resource) bool {
 	if f.Kind != "" && id.Kind != f.Kind || f.Name != "" && id.Name != f.Name || f.VPC != "" && id.Scope() != f.VPC {
 		return false
 	}
-	for k, v := range f.Labels {
-		if got, ok := r.Metadata.Labels[k]; !ok || got != v {
-			return false
-		}
-	}
-	return true
+	return f.LabelSelector().Matches(r.Metadata.Labels) && (f.Address == "" || r.HasAddress(f.Address))
 }
 
-// ParseLabels parses a label selector such as "env=prod,tier=web".
-func ParseLabels(selector string) (map[string]string, error) {
-	labels := map[string]string{}
-	for part := range strings.SplitSeq(selector, ",") {
-		if part == "" {
-			continue
-		}
-		k, v, ok := strings.Cut(part, "=")
-		if !ok || k == "" || strings.HasSuffix(k, "!") {
-			return nil, fmt.Errorf("invalid label selector %q: expected key=value,key=value", selector)
-		}
-		labels[k] = strings.TrimPrefix(v, "=")
+// LabelSelector returns the requirements of both Labels and Selector.
+func (f Filter) LabelSelector() Selector {
+	if len(f.Labels) == 0 {
+		return f.Selector
 	}
-	return labels, nil
+	var selector Selector
+	for _, key := range slices.Sorted(maps.Keys(f.Labels)) {
+		selector = append(selector, Requirement{Key: key, Values: []string{f.Labels[key]}})
+	}
+	return append(selector, f.Selector...)
+}
+
+// ParseAddress parses an IP or MAC address in any notation, and returns the form for Filter.Address.
+func ParseAddress(text string) (string, error) {
+	if ip, err := netip.ParseAddr(text); err == nil {
+		return ip.Unmap().WithZone("").String(), nil
+	}
+	if mac, err := model.ParseMAC(text); err == nil {
+		return string(mac), nil
+	}
+	return "", fmt.Errorf("invalid address %q: expected an IP or MAC address", text)
 }

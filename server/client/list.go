@@ -2,10 +2,8 @@ package client
 
 import (
 	"context"
-	"maps"
 	"net/http"
 	"net/url"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -87,11 +85,8 @@ func filterQuery(filter api.Filter) url.Values {
 	set("name", filter.Name)
 	set("tier", filter.Tier)
 	set("chassis", filter.Chassis)
-	var labels []string
-	for _, k := range slices.Sorted(maps.Keys(filter.Labels)) {
-		labels = append(labels, k+"="+filter.Labels[k])
-	}
-	set("labels", strings.Join(labels, ","))
+	set("labels", filter.LabelSelector().String())
+	set("address", filter.Address)
 	if filter.Up != nil {
 		query.Set("up", strconv.FormatBool(*filter.Up))
 	}

@@ -123,7 +123,7 @@ func TestClientViewsConvergeToHubState(t *testing.T) {
 			{Principal: auth.Principal{Name: "a", Role: auth.Viewer, VPCs: []string{"a"}}},
 			{Principal: globalViewer(), Chassis: "h1"},
 			{Principal: globalViewer(), VPC: "a", Tier: "t1"},
-			{Principal: globalViewer(), Labels: map[string]string{"l": "x"}},
+			{Principal: globalViewer(), Selector: api.Selector{{Key: "l", Values: []string{"x"}}}},
 			{Principal: globalViewer(), Kind: model.KindTier},
 		} {
 			clients = append(clients, &fakeClient{t: t, hub: h, filter: c})

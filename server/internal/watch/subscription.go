@@ -18,7 +18,8 @@ type Filter struct {
 	Principal auth.Principal
 	Kind      model.Kind
 	VPC       string
-	Labels    map[string]string
+	Selector  api.Selector
+	Address   string
 
 	// If one of the following fields is set, only attachments match.
 
@@ -30,7 +31,7 @@ func (f *Filter) matches(o *api.Object) bool {
 	if o == nil {
 		return false
 	}
-	filter := api.Filter{Kind: f.Kind, VPC: f.VPC, Labels: f.Labels, Tier: f.Tier, Chassis: f.Chassis}
+	filter := api.Filter{Kind: f.Kind, VPC: f.VPC, Selector: f.Selector, Address: f.Address, Tier: f.Tier, Chassis: f.Chassis}
 	withoutStatus := api.Object{Resource: o.Resource}
 	return filter.Matches(withoutStatus) && f.Principal.CanViewResource(o.Resource)
 }

@@ -80,6 +80,7 @@ func expectedAccess() map[string][]accessCase {
 		"GET /metrics":      {{"", "", globalViewers}},
 		"GET /v1/watch":     {{"/v1/watch?vpc=shop", "", viewers}},
 
+		"GET /v1":           {{"", "", authenticated}},
 		"GET /v1/vpcs":      {{"", "", authenticated}},
 		"GET /v1/resources": {{"", "", authenticated}, {"/v1/resources?vpc=shop", "", viewers}},
 		"POST /v1/vpcs":     {{"", vpc, editors}},

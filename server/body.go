@@ -19,7 +19,7 @@ import (
 // readBody returns the request body, which must be non-empty and have one of the media types. It
 // checks the syntax of JSON bodies.
 func (c *requestContext) readBody(types ...string) (data []byte, err error) {
-	mediaType := jsonType
+	mediaType, hint := formType, ""
 	if header := c.request.Header.Get("Content-Type"); header != "" {
 		if mediaType, _, err = mime.ParseMediaType(header); err != nil {
 			return nil, problem.New(problem.UnsupportedMedia, "invalid Content-Type %q: %s", header, err)
@@ -27,6 +27,9 @@ func (c *requestContext) readBody(types ...string) (data []byte, err error) {
 	}
 	if mediaType == formType {
 		mediaType = jsonType
+		if slices.Contains(types, yamlType) {
+			hint = " (to send YAML, set the header Content-Type: " + yamlType + "; with curl, also use --data-binary instead of -d)"
+		}
 	}
 	if !slices.Contains(types, mediaType) {
 		return nil, problem.New(problem.UnsupportedMedia, "unsupported Content-Type %s: must be %s", mediaType, strings.Join(types, " or "))
@@ -46,7 +49,7 @@ func (c *requestContext) readBody(types ...string) (data []byte, err error) {
 	}
 	if mediaType != yamlType && !json.Valid(data) {
 		err := json.Unmarshal(data, new(json.RawMessage))
-		return nil, problem.New(problem.Malformed, "invalid JSON: %s%s", syntaxErrorPosition(err, data), err)
+		return nil, problem.New(problem.Malformed, "invalid JSON: %s%s%s", syntaxErrorPosition(err, data), err, hint)
 	}
 	return data, nil
 }

@@ -67,6 +67,7 @@ func (s *Server) newRouter() *router {
 	s.addHistoryRoutes(routes)
 	s.addWatchRoute(routes)
 	s.addSystemRoutes(routes)
+	addIndexRoute(routes)
 	return routes
 }
 
@@ -137,7 +138,7 @@ func (routes *router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	handler, pattern := routes.mux.Handler(r)
 	switch {
 	case path.Clean(escaped) != escaped:
-		problem.Write(w, problem.New(problem.NotFound, "path not found"))
+		problem.Write(w, pathNotFound())
 	case pattern != "":
 		routes.mux.ServeHTTP(w, r)
 	default:
@@ -149,8 +150,12 @@ func (routes *router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			problem.Write(w, problem.New(problem.MethodNotAllowed, "method %s is not allowed (use %s)", r.Method, allowed))
 			return
 		}
-		problem.Write(w, problem.New(problem.NotFound, "path not found"))
+		problem.Write(w, pathNotFound())
 	}
+}
+
+func pathNotFound() *problem.Problem {
+	return problem.New(problem.NotFound, "path not found (the API is below /v1; see /docs for its documentation)")
 }
 
 // headerRecorder is an http.ResponseWriter that discards the body.

@@ -134,6 +134,8 @@ func suggestConnectionFix(err error) string {
 	case isResponse && response.Status == http.StatusBadRequest && response.Type == "":
 		// net/http sends a bare 400 in response to plain HTTP on a TLS port.
 		return " (use https:// if the server has TLS enabled)"
+	case errors.Is(err, http.ErrSchemeMismatch):
+		return " (the server does not have TLS enabled: use http://, or start it with --tls-cert and --tls-key)"
 	case errors.As(err, new(*tls.CertificateVerificationError)) && errors.As(err, new(x509.UnknownAuthorityError)):
 		return " (specify the CA certificate with --cacert)"
 	}

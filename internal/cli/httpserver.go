@@ -39,6 +39,14 @@ func listenHTTP(ctx context.Context, address string, handler http.Handler, tlsCo
 	}}, nil
 }
 
+// formatURL returns the server's base URL, with the port that was actually bound.
+func (s *httpServer) formatURL() string {
+	if s.TLSConfig != nil {
+		return "https://" + s.listener.Addr().String()
+	}
+	return "http://" + s.listener.Addr().String()
+}
+
 // serveUntilClosed serves requests. It returns nil after Close or Shutdown.
 func (s *httpServer) serveUntilClosed() error {
 	var err error

@@ -34,7 +34,7 @@ requires TLS and --tokens, unless --insecure is set.
 A request times out after 30 seconds, plus any wait that it asks for; --timeout
 has no effect. On SIGTERM, requests in progress have 10 seconds to finish.`
 
-const serveExample = `  # Serve on the loopback address without authentication
+const serveExample = `  # Serve http://127.0.0.1:8080 without authentication
   ovn-vpc serve
 
   # Serve on all addresses with TLS and bearer tokens
@@ -43,7 +43,11 @@ const serveExample = `  # Serve on the loopback address without authentication
   # Serve a test network; every client has the admin role
   ovn-vpc serve --listen 192.0.2.1:8080 --insecure`
 
-const defaultListen = "127.0.0.1:8443"
+// The default addresses, without and with TLS.
+const (
+	defaultListen    = "127.0.0.1:8080"
+	defaultTLSListen = "127.0.0.1:8443"
+)
 
 type serveFlags struct {
 	listen, metricsListen string
@@ -63,7 +67,8 @@ func (a *app) newServeCommand() *cobra.Command {
 	}
 	f := serveFlags{logFormat: outputText}
 	flags := cmd.Flags()
-	flags.StringVar(&f.listen, "listen", defaultListen, "Address and port to listen on")
+	flags.StringVar(&f.listen, "listen", "",
+		"Address and port to listen on (default "+defaultListen+", or "+defaultTLSListen+" with --tls-cert)")
 	flags.StringVar(&f.cert, "tls-cert", "", "Server certificate chain file (PEM); reloaded for each connection")
 	flags.StringVar(&f.key, "tls-key", "", "Private key file (PEM) for --tls-cert")
 	flags.StringVar(&f.clientCA, "client-ca", "", "CA file (PEM) for client certificates, which the token file maps to roles")
@@ -74,6 +79,9 @@ func (a *app) newServeCommand() *cobra.Command {
 	addEnumFlag(cmd, &f.logFormat, "log-format", "", "Format of the log on standard error", outputText, outputJSON)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		a.started, a.commandPath = true, cmd.CommandPath()
+		if !cmd.Flags().Changed("listen") {
+			f.listen = f.chooseDefaultListen()
+		}
 		if err := errors.Join(a.flags.validate(), f.validate()); err != nil {
 			return err
 		}
@@ -85,11 +93,18 @@ func (a *app) newServeCommand() *cobra.Command {
 	return cmd
 }
 
+func (f *serveFlags) chooseDefaultListen() string {
+	if f.cert != "" {
+		return defaultTLSListen
+	}
+	return defaultListen
+}
+
 func (f *serveFlags) validate() error {
 	host, _, err := net.SplitHostPort(f.listen)
 	switch {
 	case err != nil:
-		return usageErrorf("invalid --listen %q: must be ADDRESS:PORT, such as %s: %w", f.listen, defaultListen, err)
+		return usageErrorf("invalid --listen %q: must be ADDRESS:PORT, such as %s: %w", f.listen, f.chooseDefaultListen(), err)
 	case (f.cert == "") != (f.key == ""):
 		return usageErrorf("--tls-cert and --tls-key must be used together")
 	case f.clientCA != "" && (f.cert == "" || f.tokens == ""):
@@ -191,6 +206,6 @@ func (a *app) runServe(ctx context.Context, f serveFlags) error {
 		}
 		servers = append(servers, metricsServer)
 	}
-	log.Info("listening", "address", apiServer.listener.Addr().String(), "tls", tlsConfig != nil)
+	log.Info("listening", "url", apiServer.formatURL(), "address", apiServer.listener.Addr().String(), "tls", tlsConfig != nil)
 	return runServers(ctx, handler.Run, servers)
 }

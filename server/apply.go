@@ -8,7 +8,6 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/server/auth"
@@ -56,7 +55,7 @@ func (s *Server) addApplyRoutes(routes *router) {
 		method: http.MethodPost, path: "/v1/apply", id: "apply", tag: "bulk",
 		summary:     "Create or update resources from documents or a saved plan",
 		description: "Each VPC is changed in one atomic transaction. On failure, the problem's vpcs field shows which were committed.",
-		params:      slices.Concat(planParams, []*huma.Param{confirmParam}, gateParams(), waitParams()),
+		params:      slices.Concat(planParams, []*huma.Param{confirmParam, planDigestParam()}, gateParams(), writeParams()),
 		body:        documentsOrPlan,
 		responses:   responsesWith(schemaOf[resultBody](routes.doc), http.StatusOK, http.StatusAccepted),
 		problems:    problems,
@@ -139,17 +138,11 @@ func (s *Server) applyPlan(c *requestContext) (*response, error) {
 	if err != nil {
 		return nil, err
 	}
+	if e.PlanDigest != "" {
+		return nil, problem.New(problem.Malformed, "planDigest is not supported for saved plans, which have their own preconditions")
+	}
 	if e.ConfirmWithin != 0 {
 		return nil, problem.New(problem.Malformed, "confirmWithin is not supported for saved plans (send the documents instead)")
-	}
-	if e.Openings != nil {
-		var diags diag.Diagnostics
-		for _, part := range p.VPCs {
-			diags = append(diags, analysis.CheckOpenings(part, nil, *e.Openings)...)
-		}
-		if err := api.Invalid(diags); err != nil {
-			return nil, err
-		}
 	}
 	result, err := e.ApplyPlan(c, &p, api.WaitNone)
 	if err != nil && problem.FromError(err).Status == http.StatusInternalServerError {

@@ -31,7 +31,7 @@ func (s *Server) addDeleteRoute(routes *router) {
 	routes.add(route{
 		method: http.MethodPost, path: "/v1/delete", id: "delete", tag: "bulk",
 		summary:   "Delete multiple resources",
-		params:    slices.Concat(waitParams(), overrideParams(), []*huma.Param{cascadeParam(), managerParam()}),
+		params:    slices.Concat(writeParams(), overrideParams(), []*huma.Param{cascadeParam(), managerParam(), planDigestParam()}),
 		body:      map[string]*huma.Schema{jsonType: schemaOf[deleteRequest](routes.doc)},
 		responses: responsesWith(schemaOf[resultBody](routes.doc), http.StatusOK, http.StatusAccepted),
 		problems:  problemStatuses(bodyProblems(http.StatusNotFound)...),
@@ -68,7 +68,7 @@ func (s *Server) handleBulkDelete(c *requestContext) (*response, error) {
 	}
 	ids := slices.SortedFunc(maps.Keys(unique), model.CompareIDs)
 	if len(ids) == 0 {
-		return s.resultResponse(c, &api.Result{VPCs: []api.VPCResult{}}, nil)
+		return s.resultResponse(c, &api.Result{VPCs: []api.VPCResult{}, DryRun: c.boolParam("dryRun")}, nil)
 	}
 	return s.deleteResources(c, ids...)
 }

@@ -28,7 +28,7 @@ func (s *Server) addDriftRoutes(routes *router) {
 	routes.add(route{
 		method: http.MethodPost, path: "/v1/drift/repair", id: "repair-drift", tag: "drift",
 		summary:   "Repair OVN rows that differ from the stored specs",
-		params:    append(waitParams(), vpcParam()),
+		params:    append(waitParams(), vpcParam(), dryRunParam()),
 		responses: responsesWith(report, http.StatusOK, http.StatusAccepted),
 		problems:  problemStatuses(http.StatusNotFound, http.StatusUnprocessableEntity),
 		handle:    s.repairDrift,
@@ -47,7 +47,9 @@ func (s *Server) driftReport(c *requestContext, role auth.Role, repair bool) (*r
 	if err := c.requireRole(role, c.stringParam("vpc")); err != nil {
 		return nil, err
 	}
-	report, err := s.engine.Drift(c, c.stringParam("vpc"), repair, api.WaitNone)
+	options := s.engine.Options
+	options.DryRun = c.boolParam("dryRun")
+	report, err := s.engine.With(options).Drift(c, c.stringParam("vpc"), repair, api.WaitNone)
 	if err != nil {
 		return nil, err
 	}

@@ -35,6 +35,11 @@ func (s *Server) planEngine(c *requestContext) *engine.Engine {
 // options of the query.
 func (s *Server) writeEngine(c *requestContext) (*engine.Engine, error) {
 	o := s.engineOptions(c, c.principal)
+	o.User, o.DryRun = c.principal.Name, c.boolParam("dryRun")
+	o.Message, o.PlanDigest = c.stringParam("message"), c.stringParam("planDigest")
+	if err := api.CheckMessage(o.Message); err != nil {
+		return nil, problem.New(problem.Malformed, "invalid query parameter message: %s", err)
+	}
 	openings, err := c.parseAllowedOpenings()
 	if err != nil {
 		return nil, err
@@ -66,6 +71,21 @@ const managerPattern = `^[A-Za-z0-9][A-Za-z0-9._/@:-]{0,62}$`
 func managerParam() *huma.Param {
 	return queryParam("manager", `name of the tool or person that makes the change (default "server")`,
 		&huma.Schema{Type: huma.TypeString, Pattern: managerPattern})
+}
+
+// writeParams returns the parameters of every route that changes resources.
+func writeParams() []*huma.Param {
+	message := &huma.Schema{Type: huma.TypeString, MaxLength: new(api.MaxMessageLength)}
+	return append(waitParams(), dryRunParam(), queryParam("message", "reason for the change, recorded in the history; one line", message))
+}
+
+func dryRunParam() *huma.Param {
+	return queryParam("dryRun", "authorize, validate and respond as usual, but store nothing and do not wait", boolSchema())
+}
+
+func planDigestParam() *huma.Param {
+	return queryParam("planDigest", "planDigest of a dry run of this request; fail with 409 if it would now delete or overwrite something else",
+		&huma.Schema{Type: huma.TypeString, Pattern: `^[0-9a-f]{32}$`, Examples: []any{"5d41402abc4b2a76b9719d911017c592"}})
 }
 
 // gateParams returns the parameters that control the safety checks of a write.

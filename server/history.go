@@ -25,7 +25,8 @@ func (s *Server) addHistoryRoutes(routes *router) {
 		revisionParam("to", "revision to restore (default: the revision before the latest change)"),
 		queryParam("cascade", "also delete the attachments and floating IPs that depend on a resource that the rollback removes", boolSchema()),
 	}
-	unconfirmedParam := revisionParam("unconfirmed", "fail with 409 unless this revision is awaiting confirmation")
+	preconditions := []*huma.Param{
+		revisionParam("unconfirmed", "fail with 409 unless this revision is awaiting confirmation"), planDigestParam()}
 	problems := problemStatuses(http.StatusNotFound, http.StatusConflict, http.StatusUnprocessableEntity)
 	for _, rt := range []route{
 		{
@@ -53,7 +54,7 @@ func (s *Server) addHistoryRoutes(routes *router) {
 			method: http.MethodPost, path: "/v1/vpcs/{vpc}/rollback", id: "rollback", role: auth.Editor,
 			summary:     "Roll a VPC back to an earlier revision",
 			description: "Attachments and floating IPs are not rolled back. A pending confirmation is canceled.",
-			params:      slices.Concat(rollbackParams, []*huma.Param{unconfirmedParam, managerParam()}, gateParams(), waitParams()),
+			params:      slices.Concat(rollbackParams, preconditions, []*huma.Param{managerParam()}, gateParams(), writeParams()),
 			responses:   responsesWith(result, http.StatusOK, http.StatusAccepted),
 			problems:    problems,
 			handle:      s.handleRollback,
@@ -61,6 +62,7 @@ func (s *Server) addHistoryRoutes(routes *router) {
 			method: http.MethodPost, path: "/v1/vpcs/{vpc}/confirm", id: "confirm", role: auth.Editor,
 			summary:     "Confirm the pending change",
 			description: "Fails with 409 if no change is pending or the deadline has passed. An expired change is rolled back.",
+			params:      []*huma.Param{dryRunParam()},
 			responses:   responsesWith(schemaOf[api.Unconfirmed](routes.doc), http.StatusOK),
 			problems:    problems,
 			handle:      s.handleConfirm,

@@ -88,7 +88,7 @@ func (s *Server) addResourceRoutes(routes *router, col collection) {
 		method: http.MethodPut, path: col.itemPattern(), id: "put-" + name, tag: name, role: auth.Editor,
 		summary:     "Create or replace the specified " + kind,
 		description: "The body may omit the kind, name and VPC. The operation is idempotent.",
-		params:      slices.Concat(matchParams(), []*huma.Param{ifNoneMatch}, gateParams(), waitParams()),
+		params:      slices.Concat(matchParams(), []*huma.Param{ifNoneMatch}, gateParams(), writeParams()),
 		body:        jsonOrYAML(schema),
 		responses:   responsesWith(schema, http.StatusOK, http.StatusCreated, http.StatusAccepted),
 		headers:     []string{"ETag", "Location"},
@@ -98,7 +98,7 @@ func (s *Server) addResourceRoutes(routes *router, col collection) {
 	routes.add(route{
 		method: http.MethodPatch, path: col.itemPattern(), id: "patch-" + name, tag: name, role: auth.Editor,
 		summary:   "Partially update the specified " + kind,
-		params:    slices.Concat(matchParams(), gateParams(), waitParams()),
+		params:    slices.Concat(matchParams(), gateParams(), writeParams()),
 		body:      map[string]*huma.Schema{mergePatchType: patch, jsonType: patch},
 		responses: responsesWith(schema, http.StatusOK, http.StatusAccepted),
 		headers:   []string{"ETag"},
@@ -108,7 +108,7 @@ func (s *Server) addResourceRoutes(routes *router, col collection) {
 	routes.add(route{
 		method: http.MethodDelete, path: col.itemPattern(), id: "delete-" + name, tag: name, role: auth.Editor,
 		summary:   "Delete the specified " + kind,
-		params:    slices.Concat(matchParams(), []*huma.Param{cascadeParam()}, overrideParams(), waitParams()),
+		params:    slices.Concat(matchParams(), []*huma.Param{cascadeParam()}, overrideParams(), writeParams()),
 		responses: responsesWith(result, http.StatusOK, http.StatusAccepted),
 		problems:  problemStatuses(append(writeProblems, http.StatusUnprocessableEntity)...),
 		handle:    func(c *requestContext) (*response, error) { return s.deleteResource(c, col) },

@@ -61,7 +61,7 @@ func acceptedIfPending(pending *api.Pending, status int) int {
 
 // waitStage returns the propagation stage that the request waits for.
 func (c *requestContext) waitStage() api.Wait {
-	if wait := api.Wait(c.stringParam("wait")); wait != "" {
+	if wait := api.Wait(c.stringParam("wait")); wait != "" && !c.boolParam("dryRun") {
 		return wait
 	}
 	return api.WaitNone

@@ -154,6 +154,15 @@ func DiffReach(ctx context.Context, c Change) (diff *api.Difference, skipped str
 	return diff, skipped
 }
 
+// ReportReach is DiffReach for a change that needs no check. It skips attachments that only come, go
+// or change their groups, because those changes are frequent and must stay cheap.
+func ReportReach(ctx context.Context, c Change) (diff *api.Difference, skipped string) {
+	if !slices.ContainsFunc(c.Changed, func(id model.ID) bool { return id.Kind != model.KindAttachment || c.changesForwarding(id) }) {
+		return nil, ""
+	}
+	return DiffReach(ctx, c)
+}
+
 func (c Change) comparePolicies(ctx context.Context) (*api.Difference, error) {
 	// A changed attachment is needed even without groups, to distinguish leaving them from releasing its addresses.
 	attachments := slices.DeleteFunc(slices.Clone(c.Changed), func(id model.ID) bool {

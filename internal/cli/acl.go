@@ -40,29 +40,18 @@ func (a *app) newACLReplaceCommand() *cobra.Command {
 		ValidArgsFunction: a.completeACLReplace,
 	}
 	vpcFlag := a.addVPCFlag(cmd, "VPC of the tier")
-	var openings openingFlags
-	var wait api.Wait
-	addOpeningFlags(cmd, &openings)
-	a.addOverrideFlag(cmd)
-	addWaitFlag(cmd, &wait)
-	a.addOutputFlag(cmd, outputText, outputJSON)
-	cmd.RunE = a.runWithTimeout(func(ctx context.Context, args []string) error {
-		if err := openings.parse(); err != nil {
-			return err
-		}
-		vpc, tier, acl, err := parseACLReplaceArgs(args, *vpcFlag)
-		if err != nil {
-			return err
-		}
+	w := a.newWriteCommand(cmd)
+	w.addOpeningFlags()
+	w.setRun(func(ctx context.Context, args []string) error {
 		b, err := a.openBackend(ctx, northboundOnly)
 		if err != nil {
 			return err
 		}
 		defer b.Close()
-		if openings.confirm {
-			return a.reportResult(b.ReplaceACLConfirmed(ctx, vpc, tier, acl, openings.allowed, wait))
-		}
-		return a.reportResult(b.ReplaceACL(ctx, vpc, tier, acl, wait))
+		_, err = w.run(ctx, b, change{execute: func(ctx context.Context, b backend) (*api.Result, error) {
+			return b.ReplaceACL(ctx, vpc, tier, acl, w.wait)
+		}})
+		return err
 	})
 	return cmd
 }

@@ -22,7 +22,8 @@ type app struct {
 	stdin        io.Reader
 	printer      *view.Printer
 	getenv       func(string) string
-	showProgress bool // standard error is a terminal
+	showProgress bool      // standard error is a terminal
+	terminal     io.Writer // shows prompts; nil if the command is not interactive
 
 	flags       globalFlags
 	output      string           // value of -o
@@ -42,8 +43,8 @@ func newApp(stdin io.Reader, stdout, stderr io.Writer, getenv func(string) strin
 	}
 }
 
-func isTerminal(w io.Writer) bool {
-	f, ok := w.(*os.File)
+func isTerminal(stream any) bool {
+	f, ok := stream.(*os.File)
 	return ok && term.IsTerminal(int(f.Fd()))
 }
 

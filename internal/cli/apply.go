@@ -7,8 +7,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
-	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
@@ -16,11 +14,12 @@ const applyLong = `Create or update resources from files, or apply a saved plan.
 
 The changes to a VPC are normally committed in one transaction; "ovn-vpc plan"
 shows when more are needed. Applying the same files again changes nothing.
+The output lists the traffic that the change opened and closed.
 
 --prune deletes resources that the same --manager applied earlier and that are no
 longer in the input. It affects only the VPCs that the input refers to, and never
 deletes a VPC, an offering or an external network. An empty input changes
-nothing.
+nothing. On a terminal, a prune that deletes shows the plan and asks first.
 
 --confirm-opens rejects a change (exit code 3) that allows new traffic inside the
 VPC, or with peers or outside, unless --allow-open lists that traffic. Use the
@@ -60,12 +59,6 @@ const applyExample = `  # Apply all specs in a directory
   # Roll back unless "ovn-vpc confirm shop" is run within a minute
   ovn-vpc apply -f shop/ --confirm-within 60s`
 
-type applyOptions struct {
-	prune    bool
-	openings openingFlags
-	wait     api.Wait
-}
-
 func (a *app) newApplyCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "apply {-f FILE | --plan FILE}",
@@ -74,70 +67,60 @@ func (a *app) newApplyCommand() *cobra.Command {
 		Example: applyExample,
 		Args:    a.requireNoFileArgs(),
 	}
-	var opts applyOptions
+	var prune bool
+	w := a.newWriteCommand(cmd)
+	w.addOpeningFlags()
+	w.addYesFlag()
 	paths := addFilenameFlag(cmd)
 	planFile := cmd.Flags().String("plan", "", `Apply a plan file saved by "ovn-vpc plan --out"`)
-	addPruneFlag(cmd, &opts.prune)
+	addPruneFlag(cmd, &prune)
 	a.addRepairFlag(cmd, "Overwrite corrupt records")
-	a.addOverrideFlag(cmd)
-	addOpeningFlags(cmd, &opts.openings)
 	cmd.Flags().Var((*confirmTimeout)(&a.flags.confirmWithin), "confirm-within",
 		"Roll back the change unless it is confirmed within this time, such as 60s")
 	registerCompletion(cmd, "confirm-within", cobra.NoFileCompletions)
-	addWaitFlag(cmd, &opts.wait)
-	a.addOutputFlag(cmd, outputText, outputJSON)
-	cmd.RunE = a.runWithTimeout(func(ctx context.Context, _ []string) error {
-		if err := opts.openings.parse(); err != nil {
-			return err
-		}
+	w.setRun(func(ctx context.Context, _ []string) error {
 		switch {
 		case *planFile == "":
-			return a.applyFiles(ctx, cmd.Context(), *paths, opts)
+			return a.applyFiles(ctx, w, *paths, prune)
 		case a.flags.confirmWithin != 0:
 			return usageErrorf("--plan and --confirm-within cannot be used together: apply the files with -f")
 		case len(*paths) > 0:
 			return usageErrorf("--plan and -f cannot be used together")
-		case opts.prune:
+		case prune:
 			return usageErrorf(`--plan and --prune cannot be used together: pass --prune to "ovn-vpc plan"`)
 		case a.flags.overrideExpectations:
 			return usageErrorf("--plan and --override-expectations cannot be used together: apply the files with -f")
 		}
-		return a.applyPlanFile(ctx, *planFile, opts)
+		return a.applyPlanFile(ctx, w, *planFile)
 	})
 	return cmd
 }
 
-// applyFiles applies the specs in paths. The wait for confirmation uses confirmCtx, which is not
-// limited by --timeout.
-func (a *app) applyFiles(ctx, confirmCtx context.Context, paths []string, opts applyOptions) error {
+// applyFiles applies the specs in paths. The wait for confirmation is not limited by --timeout.
+func (a *app) applyFiles(ctx context.Context, w *writeCommand, paths []string, prune bool) error {
 	set, warnings, err := a.loadFiles(paths, a.newOnlineValidator(ctx))
 	if err != nil {
 		return err
 	}
 	if len(set.Resources) == 0 {
-		return a.reportResult(&api.Result{VPCs: []api.VPCResult{}, Diagnostics: warnings}, nil)
+		return w.reportNoChanges(warnings)
 	}
 	b, err := a.openBackend(ctx, withSouthbound)
 	if err != nil {
 		return err
 	}
 	defer b.Close()
-	var result *api.Result
-	if opts.openings.confirm {
-		result, err = b.ApplyConfirmed(ctx, set, opts.prune, opts.openings.allowed, opts.wait)
-	} else {
-		result, err = b.Apply(ctx, set, opts.prune, opts.wait)
+	c := change{warnings: warnings, execute: func(ctx context.Context, b backend) (*api.Result, error) {
+		return b.Apply(ctx, set, prune, w.wait)
+	}}
+	if prune {
+		c.ask = askAboutDeletions
 	}
-	var unconfirmed []api.Unconfirmed
-	if result != nil {
-		result.Diagnostics = mergeDiagnostics(warnings, result.Diagnostics)
-		unconfirmed = result.Unconfirmed
-	}
-	err = a.reportResult(result, prependWarnings(warnings, err))
-	if a.flags.confirmWithin == 0 || err != nil && len(unconfirmed) == 0 {
+	result, err := w.run(ctx, b, c)
+	if a.flags.confirmWithin == 0 || w.options.DryRun || err != nil && (result == nil || len(result.Unconfirmed) == 0) {
 		return err
 	}
-	confirmErr := a.awaitConfirmations(confirmCtx, b, unconfirmed)
+	confirmErr := a.awaitConfirmations(w.cmd.Context(), b, result.Unconfirmed)
 	if confirmErr != nil && err != nil {
 		// Only confirmErr is wrapped, so that it determines the exit code.
 		return fmt.Errorf("%w; earlier error: %s", confirmErr, err.Error())
@@ -145,24 +128,18 @@ func (a *app) applyFiles(ctx, confirmCtx context.Context, paths []string, opts a
 	return cmp.Or(confirmErr, err)
 }
 
-func (a *app) applyPlanFile(ctx context.Context, path string, opts applyOptions) error {
+func (a *app) applyPlanFile(ctx context.Context, w *writeCommand, path string) error {
 	plan, err := readPlanFile(path)
 	if err != nil {
 		return err
-	}
-	if opts.openings.confirm {
-		var diags diag.Diagnostics
-		for _, vpc := range plan.VPCs {
-			diags = append(diags, analysis.CheckOpenings(vpc, nil, opts.openings.allowed)...)
-		}
-		if err := api.Invalid(diags); err != nil {
-			return err
-		}
 	}
 	b, err := a.openBackend(ctx, northboundOnly)
 	if err != nil {
 		return err
 	}
 	defer b.Close()
-	return a.reportResult(b.ApplyPlan(ctx, plan, opts.wait))
+	_, err = w.run(ctx, b, change{execute: func(ctx context.Context, b backend) (*api.Result, error) {
+		return b.ApplyPlan(ctx, plan, w.wait)
+	}})
+	return err
 }

@@ -25,14 +25,11 @@ type backend interface {
 	Validate(ctx context.Context, set *model.Set) (diag.Diagnostics, error)
 	Plan(ctx context.Context, set *model.Set, prune bool) (*api.Plan, error)
 	Apply(ctx context.Context, set *model.Set, prune bool, wait api.Wait) (*api.Result, error)
-	ApplyConfirmed(ctx context.Context, set *model.Set, prune bool, allowed []api.Opening, wait api.Wait) (*api.Result, error)
 	ApplyPlan(ctx context.Context, p *api.Plan, wait api.Wait) (*api.Result, error)
 	Delete(ctx context.Context, ids []model.ID, cascade bool, wait api.Wait) (*api.Result, error)
 	ReplaceACL(ctx context.Context, vpc, tier, acl string, wait api.Wait) (*api.Result, error)
-	ReplaceACLConfirmed(ctx context.Context, vpc, tier, acl string, allowed []api.Opening, wait api.Wait) (*api.Result, error)
 	History(ctx context.Context, vpc string) (*api.History, error)
 	HistoryState(ctx context.Context, vpc string, number int) ([]*model.Resource, error)
-	PlanRollback(ctx context.Context, vpc string, o api.RollbackOptions) (*api.Plan, error)
 	Rollback(ctx context.Context, vpc string, o api.RollbackOptions, wait api.Wait) (*api.Result, error)
 	Confirm(ctx context.Context, vpc string) (*api.Unconfirmed, error)
 	Reach(ctx context.Context, set *model.Set, o api.ReachOptions) (*api.ReachReport, error)
@@ -42,6 +39,18 @@ type backend interface {
 	Trace(ctx context.Context, q api.TraceQuery) (*api.TraceReport, error)
 	Explain(ctx context.Context, text string, set *model.Set) ([]api.Explanation, error)
 	Close()
+}
+
+// withOptions returns a backend that shares b's connections, and makes its changes with the given options.
+func withOptions(b backend, o api.ChangeOptions) backend {
+	local, isLocal := b.(localBackend)
+	if !isLocal {
+		return b.(*client.Client).With(o)
+	}
+	options := local.Options
+	options.ChangeOptions = o
+	local.Engine = local.With(options)
+	return local
 }
 
 // databases selects the databases that a local backend connects to.

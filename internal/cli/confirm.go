@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/cli/view"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
@@ -32,6 +33,8 @@ func (a *app) newConfirmCommand() *cobra.Command {
 		Example: confirmExample,
 	}
 	vpc := a.addRequiredVPCArg(cmd)
+	var options api.ChangeOptions
+	addDryRunFlag(cmd, &options.DryRun)
 	a.addOutputFlag(cmd, outputText, outputJSON)
 	cmd.RunE = a.runWithTimeout(func(ctx context.Context, _ []string) error {
 		b, err := a.openBackend(ctx, northboundOnly)
@@ -39,11 +42,15 @@ func (a *app) newConfirmCommand() *cobra.Command {
 			return err
 		}
 		defer b.Close()
-		change, err := b.Confirm(ctx, *vpc)
+		change, err := withOptions(b, options).Confirm(ctx, *vpc)
 		if err != nil {
 			return err
 		}
-		a.printOutput(change, func() { a.printer.Printf("VPC %s: revision %d confirmed.\n", change.VPC, change.Number) })
+		outcome := "confirmed."
+		if options.DryRun {
+			outcome = "would be confirmed.\n" + view.DryRunNotice
+		}
+		a.printOutput(change, func() { a.printer.Printf("VPC %s: revision %d %s\n", change.VPC, change.Number, outcome) })
 		return nil
 	})
 	return cmd

@@ -16,8 +16,10 @@ import (
 const deleteLong = `Delete a resource by name, or all resources that are listed in files.
 
 A resource that is in use cannot be deleted; the error lists its dependents.
---cascade deletes the dependents too. A deletion that violates a remaining
-expectation is rejected (exit code 3) unless --override-expectations is set.
+--cascade deletes the dependents too; on a terminal, it shows the plan and asks
+first. A VPC with spec.deletionProtection cannot be deleted. A deletion that
+violates a remaining expectation is rejected (exit code 3) unless
+--override-expectations is set.
 
 Deleting an attachment unassigns its floating IPs and removes it from load
 balancers and virtual IPs.
@@ -43,8 +45,19 @@ const deleteExample = `  # Delete an attachment
   ovn-vpc delete -f examples/three-tier/`
 
 type deleteOptions struct {
+	*writeCommand
 	cascade bool
-	wait    api.Wait
+}
+
+// newChange returns the deletion of some resources.
+func (o deleteOptions) newChange(ids []model.ID, warnings diag.Diagnostics) change {
+	c := change{warnings: warnings, execute: func(ctx context.Context, b backend) (*api.Result, error) {
+		return b.Delete(ctx, ids, o.cascade, o.wait)
+	}}
+	if o.cascade {
+		c.ask = askAboutDeletions
+	}
+	return c
 }
 
 func (a *app) newDeleteCommand() *cobra.Command {
@@ -57,15 +70,13 @@ func (a *app) newDeleteCommand() *cobra.Command {
 		Args:              a.requireArgs(0, 2, expectedArgs),
 		ValidArgsFunction: a.completeKindAndName(kindNames()),
 	}
-	var opts deleteOptions
+	opts := deleteOptions{writeCommand: a.newWriteCommand(cmd)}
+	opts.addYesFlag()
 	paths := addFilenameFlag(cmd)
 	vpc := a.addVPCFlag(cmd, "VPC of the resource")
 	cmd.Flags().BoolVar(&opts.cascade, "cascade", false, "Also delete dependent resources")
-	a.addOverrideFlag(cmd)
 	a.addRepairFlag(cmd, "Allow deleting corrupt records")
-	addWaitFlag(cmd, &opts.wait)
-	a.addOutputFlag(cmd, outputText, outputJSON)
-	cmd.RunE = a.runWithTimeout(func(ctx context.Context, args []string) error {
+	opts.setRun(func(ctx context.Context, args []string) error {
 		switch {
 		case len(*paths) > 0 && len(args) > 0:
 			return usageErrorf("KIND NAME and -f cannot be used together")
@@ -108,11 +119,11 @@ func (a *app) deleteByName(ctx context.Context, filter api.Filter, opts deleteOp
 		return usageErrorf("%s is built in and cannot be deleted", id)
 	}
 	// A resource that was not found may still have rows or a corrupt record.
-	result, err := b.Delete(ctx, []model.ID{id}, opts.cascade, opts.wait)
+	_, err = opts.run(ctx, b, opts.newChange([]model.ID{id}, nil))
 	if findErr != nil && errors.As(err, new(*api.NotFoundError)) {
 		return findErr // includes suggestions
 	}
-	return a.reportResult(result, err)
+	return err
 }
 
 func (a *app) deleteFromFiles(ctx context.Context, paths []string, opts deleteOptions) error {
@@ -121,7 +132,7 @@ func (a *app) deleteFromFiles(ctx context.Context, paths []string, opts deleteOp
 		return err
 	}
 	if len(set.Resources) == 0 {
-		return a.reportResult(&api.Result{VPCs: []api.VPCResult{}, Diagnostics: warnings}, nil)
+		return opts.reportNoChanges(warnings)
 	}
 	b, err := a.openBackend(ctx, northboundOnly)
 	if err != nil {
@@ -141,9 +152,6 @@ func (a *app) deleteFromFiles(ctx context.Context, paths []string, opts deleteOp
 			warnings = append(warnings, r.FieldWarning("metadata.name", "not found", "nothing to delete"))
 		}
 	}
-	result, err := b.Delete(ctx, ids, opts.cascade, opts.wait)
-	if err == nil {
-		result.Diagnostics = mergeDiagnostics(warnings, result.Diagnostics)
-	}
-	return a.reportResult(result, prependWarnings(warnings, err))
+	_, err = opts.run(ctx, b, opts.newChange(ids, warnings))
+	return err
 }

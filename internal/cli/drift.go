@@ -40,16 +40,21 @@ func (a *app) newDriftCommand() *cobra.Command {
 	vpc := a.addVPCArg(cmd, "Check only this VPC")
 	repair := cmd.Flags().Bool("repair", false, "Rebuild the rows from the stored specs")
 	useExitCode := cmd.Flags().Bool("exit-code", false, "Exit with 2 if there is unrepaired drift")
+	var options api.ChangeOptions
+	addDryRunFlag(cmd, &options.DryRun)
 	var wait api.Wait
 	addWaitFlag(cmd, &wait)
 	a.addOutputFlag(cmd, outputText, outputJSON)
 	cmd.RunE = a.runWithTimeout(func(ctx context.Context, _ []string) error {
+		if options.DryRun && !*repair {
+			return usageErrorf("--dry-run requires --repair")
+		}
 		b, err := a.openBackend(ctx, northboundOnly)
 		if err != nil {
 			return err
 		}
 		defer b.Close()
-		report, err := b.Drift(ctx, *vpc, *repair, wait)
+		report, err := withOptions(b, options).Drift(ctx, *vpc, *repair, wait)
 		if err != nil {
 			return err
 		}
@@ -75,8 +80,8 @@ func (a *app) newDriftCommand() *cobra.Command {
 // It always returns an error.
 func (a *app) reportIncompleteRepair(ctx context.Context, b backend, vpc string, before *api.DriftReport) error {
 	incomplete := errors.New("some findings cannot be repaired automatically")
-	if a.output == outputJSON {
-		a.printer.PrintJSON(before)
+	if a.output == outputJSON || before.DryRun {
+		a.printOutput(before, func() { a.printer.PrintDrift(before) })
 		a.suppressJSONError()
 		return incomplete
 	}

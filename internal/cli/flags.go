@@ -166,31 +166,3 @@ func (a *app) addOverrideFlag(cmd *cobra.Command) {
 func (a *app) addRepairFlag(cmd *cobra.Command, usage string) {
 	cmd.Flags().BoolVar(&a.flags.repair, "repair", false, usage)
 }
-
-// openingFlags limits the traffic that a change may open.
-type openingFlags struct {
-	confirm bool          // --confirm-opens; if false, there is no limit
-	values  []string      // --allow-open
-	allowed []api.Opening // set by parse
-}
-
-func addOpeningFlags(cmd *cobra.Command, f *openingFlags) {
-	cmd.Flags().BoolVar(&f.confirm, "confirm-opens", false, "Reject the change if it opens traffic that is not listed in --allow-open")
-	cmd.Flags().StringArrayVar(&f.values, "allow-open", nil,
-		"Traffic that the change may open, such as 'app -> db tcp 3306'; can be repeated")
-	registerCompletion(cmd, "allow-open", cobra.NoFileCompletions)
-}
-
-func (f *openingFlags) parse() error {
-	if len(f.values) > 0 && !f.confirm {
-		return usageErrorf("--allow-open requires --confirm-opens")
-	}
-	for _, value := range f.values {
-		opening, err := api.ParseOpening(value)
-		if err != nil {
-			return usageErrorf("--allow-open: %w", err)
-		}
-		f.allowed = append(f.allowed, opening)
-	}
-	return nil
-}

@@ -8,7 +8,8 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 )
 
-const historyLong = `Show the last 20 changes to a VPC, with their time and manager.
+const historyLong = `Show the last 20 changes to a VPC, with their time, user, manager and message.
+The user is the name of the token, or the login name for direct database access.
 
 Each change creates a numbered revision. Changes to attachments and floating IPs
 are not recorded.

@@ -3,6 +3,9 @@ package cli
 import (
 	"context"
 	"fmt"
+	"os"
+	"os/user"
+	"strconv"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
@@ -36,7 +39,7 @@ func (a *app) openLocalBackend(ctx context.Context, dbs databases) (backend, err
 		return nil, err
 	}
 	e := engine.New(nb, a.flags.owner, a.flags.manager)
-	e.Log, e.Progress = log, a.newProgressFunc()
+	e.Log, e.Progress, e.User = log, a.newProgressFunc(), a.findUser()
 	e.Skipped = func(_ string, d diag.Diagnostic) { a.warnSkipped(d) }
 	e.OverrideExpectations, e.ConfirmWithin, e.Repair = a.flags.overrideExpectations, a.flags.confirmWithin, a.flags.repair
 
@@ -61,26 +64,18 @@ func (b localBackend) Close() {
 	}
 }
 
-// withOpenings returns a backend whose changes may open only the allowed traffic.
-func (b localBackend) withOpenings(allowed []api.Opening) localBackend {
-	options := b.Options
-	options.Openings = &allowed
-	return newLocalBackend(b.With(options))
-}
-
-func (b localBackend) ApplyConfirmed(
-	ctx context.Context, set *model.Set, prune bool, allowed []api.Opening, wait api.Wait,
-) (*api.Result, error) {
-	return b.withOpenings(allowed).Apply(ctx, set, prune, wait)
-}
-
 func (b localBackend) ReplaceACL(ctx context.Context, vpc, tier, acl string, wait api.Wait) (*api.Result, error) {
 	return b.Update(ctx, model.ID{Kind: model.KindTier, VPC: vpc, Name: tier}, api.OperationReplaceACL,
 		func(stored *model.Resource) *model.Resource { return model.WithACL(stored, acl) }, wait)
 }
 
-func (b localBackend) ReplaceACLConfirmed(
-	ctx context.Context, vpc, tier, acl string, allowed []api.Opening, wait api.Wait,
-) (*api.Result, error) {
-	return b.withOpenings(allowed).ReplaceACL(ctx, vpc, tier, acl, wait)
+// findUser returns the name of the person who runs the command. Under sudo, that is not the current user.
+func (a *app) findUser() string {
+	if name := a.getenv("SUDO_USER"); name != "" && api.CheckMessage(name) == nil {
+		return name
+	}
+	if current, err := user.Current(); err == nil {
+		return current.Username
+	}
+	return "uid:" + strconv.Itoa(os.Getuid())
 }

@@ -21,6 +21,7 @@ func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	defer stop()
 	context.AfterFunc(ctx, stop)
 	a := newApp(&interruptibleReader{ctx, stdin}, stdout, stderr, os.Getenv)
+	a.terminal = findTerminal(stdin, stdout, stderr)
 	root := a.newRootCommand()
 	a.addCompletionCommand(root)
 	root.SetArgs(expandBareWait(args))

@@ -12,7 +12,8 @@ const rollbackLong = `Undo the latest change to a VPC, or restore the revision g
 "ovn-vpc history" lists the revisions.
 
 A rollback is validated like an apply and creates a new revision. It also cancels
-a change that awaits confirmation.
+a change that awaits confirmation. A second rollback undoes the first; use --to to
+go further back. On a terminal, the command shows the plan and asks first.
 
 Attachments and floating IPs are not rolled back. If the rollback would delete
 their tier, security group or gateway, it is rejected (exit code 3) unless
@@ -36,38 +37,33 @@ func (a *app) newRollbackCommand() *cobra.Command {
 	}
 	vpc := a.addRequiredVPCArg(cmd)
 	var opts api.RollbackOptions
-	var openings openingFlags
-	var wait api.Wait
+	w := a.newWriteCommand(cmd)
+	w.addOpeningFlags()
+	w.addYesFlag()
 	cmd.Flags().IntVar(&opts.To, "to", 0, "Revision to restore (default: the revision before the latest change)")
 	registerCompletion(cmd, "to", cobra.NoFileCompletions)
-	dryRun := cmd.Flags().Bool("dry-run", false, "Print the plan without changing anything")
 	cmd.Flags().BoolVar(&opts.Cascade, "cascade", false, "Delete the attachments and floating IPs that depend on deleted resources")
-	a.addOverrideFlag(cmd)
-	addOpeningFlags(cmd, &openings)
-	addWaitFlag(cmd, &wait)
-	a.addOutputFlag(cmd, outputText, outputJSON)
-	cmd.RunE = a.runWithTimeout(func(ctx context.Context, _ []string) error {
-		if err := openings.parse(); err != nil {
-			return err
-		}
+	w.setRun(func(ctx context.Context, args []string) error {
 		if cmd.Flags().Changed("to") && opts.To < 1 {
 			return usageErrorf("invalid --to %d: revisions are numbered from 1", opts.To)
 		}
-		opts.ConfirmOpens, opts.Openings = openings.confirm, openings.allowed
 		b, err := a.openBackend(ctx, withSouthbound)
 		if err != nil {
 			return err
 		}
 		defer b.Close()
-		if !*dryRun {
-			return a.reportResult(b.Rollback(ctx, *vpc, opts, wait))
-		}
-		plan, err := b.PlanRollback(ctx, *vpc, opts)
-		if err != nil {
-			return err
-		}
-		a.printOutput(plan, func() { a.printer.PrintPlan(plan, false) })
-		return nil
+		_, err = w.run(ctx, b, change{
+			execute: func(ctx context.Context, b backend) (*api.Result, error) {
+				return b.Rollback(ctx, args[0], opts, w.wait)
+			},
+			ask: func(planned *api.Result) string {
+				if len(planned.VPCs) == 0 {
+					return ""
+				}
+				return "Roll back VPC " + args[0] + "?"
+			},
+		})
+		return err
 	})
 	return cmd
 }

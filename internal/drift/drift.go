@@ -29,6 +29,8 @@ type Result struct {
 	Repair *plan.Plan
 	// Blocked explains why some VPCs are missing from Repair, or is nil.
 	Blocked error
+	// Repairable is the number of findings that a repair removes, unless it is blocked.
+	Repairable int
 }
 
 // Detect compares rows with records in the request's scopes, or in all if it
@@ -40,7 +42,9 @@ func Detect(ctx context.Context, db nbdb.Database, snap *store.Snapshot, r plan.
 	d := &detector{snap: snap, db: db, Result: Result{Report: api.DriftReport{Findings: []api.DriftFinding{}}}}
 	repair, err := plan.Reconcile(ctx, db, snap, r, func(c plan.Comparison) error {
 		d.reportRecords(c)
+		others := len(d.Report.Findings)
 		d.reportDifferences(c)
+		d.Repairable += len(d.Report.Findings) - others
 		d.reportBlocked(c)
 		return d.reportUnmanaged(ctx, c)
 	})

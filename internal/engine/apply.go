@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
 	"github.com/ovn-vpc/ovn-vpc/internal/history"
 	"github.com/ovn-vpc/ovn-vpc/internal/plan"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
@@ -38,7 +39,7 @@ func (e *Engine) Apply(ctx context.Context, set *model.Set, prune bool, wait api
 
 // Plan returns the changes that Apply would make.
 func (e *Engine) Plan(ctx context.Context, set *model.Set, prune bool) (*api.Plan, error) {
-	return e.applyOperation(set, prune).dryRun(ctx)
+	return e.applyOperation(set, prune).preview(ctx)
 }
 
 func (e *Engine) applyOperation(set *model.Set, prune bool) *operation {
@@ -80,7 +81,7 @@ func (e *Engine) Delete(ctx context.Context, ids []model.ID, cascade bool, wait 
 
 // PlanDelete returns the changes that Delete would make.
 func (e *Engine) PlanDelete(ctx context.Context, ids []model.ID, cascade bool) (*api.Plan, error) {
-	return e.deleteOperation(ids, cascade).dryRun(ctx)
+	return e.deleteOperation(ids, cascade).preview(ctx)
 }
 
 func (e *Engine) deleteOperation(ids []model.ID, cascade bool) *operation {
@@ -116,9 +117,15 @@ func (e *Engine) ApplyPlan(ctx context.Context, saved *api.Plan, wait api.Wait) 
 	p, op := &plan.Plan{Plan: *saved, Global: global}, e.newOperation(api.OperationApply, nil, nil)
 	for _, s := range stepsOf(p) {
 		store.SetTime(s.transaction(), e.Now())
+		history.SetAuthor(s.transaction(), e.User, e.Message)
 	}
 	op.bump = wait.Enabled()
-	switch err := op.commitSteps(ctx, p, 0); commitResult(err) {
+	if e.DryRun {
+		err = op.trySavedPlan(ctx, p)
+	} else {
+		err = op.commitSteps(ctx, p, 0)
+	}
+	switch commitResult(err) {
 	case CommitSucceeded:
 		return &op.result, e.waitFor(ctx, wait, op.nbCfg)
 	case CommitConflict:
@@ -128,7 +135,7 @@ func (e *Engine) ApplyPlan(ctx context.Context, saved *api.Plan, wait api.Wait) 
 	}
 }
 
-// checkSavedPlan rejects the errors that were only warnings in the dry run.
+// checkSavedPlan rejects the errors that were only warnings in the preview.
 func (e *Engine) checkSavedPlan(ctx context.Context, saved *api.Plan) error {
 	if err := api.Invalid(saved.Diagnostics.FilterByCode(diag.CodeExpectation).AsErrors()); err != nil {
 		return err
@@ -137,7 +144,11 @@ func (e *Engine) checkSavedPlan(ctx context.Context, saved *api.Plan) error {
 		return err
 	}
 	var scopes, structural []string
+	var opened diag.Diagnostics
 	for _, part := range saved.VPCs {
+		if e.Openings != nil {
+			opened = append(opened, analysis.CheckOpenings(part, nil, *e.Openings)...)
+		}
 		if len(part.Transactions) == 0 {
 			return &api.ConflictError{Err: fmt.Errorf("the plan for VPC %s has no transactions: plan again with access to its peers", part.VPC)}
 		}
@@ -147,6 +158,9 @@ func (e *Engine) checkSavedPlan(ctx context.Context, saved *api.Plan) error {
 			}
 		}
 		scopes = append(scopes, part.VPC)
+	}
+	if err := api.Invalid(opened); err != nil {
+		return err
 	}
 	scopes = slices.Compact(slices.Sorted(slices.Values(append(scopes, structural...))))
 	return e.store().Read(ctx, store.Selection{Scopes: scopes}, func(snap *store.Snapshot) error {

@@ -97,7 +97,8 @@ func (op *operation) addToResult(s step) *api.VPCResult {
 	part := s.plan.VPCs[s.part]
 	i := slices.IndexFunc(op.result.VPCs, func(v api.VPCResult) bool { return v.VPC == part.VPC })
 	if i < 0 { // a later attempt plans only the remainder of these changes
-		i, op.result.VPCs = len(op.result.VPCs), append(op.result.VPCs, api.VPCResult{VPC: part.VPC, Changes: part.Changes, Done: true})
+		i, op.result.VPCs = len(op.result.VPCs), append(op.result.VPCs, api.VPCResult{VPC: part.VPC, Changes: part.Changes, Done: true,
+			Reach: part.Reach, ReachSkipped: part.ReachSkipped, Affected: part.Affected})
 	}
 	op.result.VPCs[i].Planned++
 	return &op.result.VPCs[i]

@@ -49,6 +49,9 @@ func (e *Engine) Confirm(ctx context.Context, vpc string) (confirmed *api.Unconf
 func (e *Engine) checkConfirmable(ctx context.Context, u *api.Unconfirmed) error {
 	if u.Expired(e.Now()) {
 		err := e.rollBackUnconfirmed(ctx, u)
+		if err == nil && e.DryRun {
+			return &api.ConflictError{Err: fmt.Errorf("VPC %s: the confirmation is too late: revision %d would be rolled back", u.VPC, u.Number)}
+		}
 		if err == nil {
 			return &api.ConflictError{Err: fmt.Errorf("VPC %s: the confirmation is too late: revision %d was rolled back", u.VPC, u.Number)}
 		}
@@ -90,16 +93,21 @@ func checkAlreadyConfirmed(ctx context.Context, snap *store.Snapshot, vpc string
 // rollBackUnconfirmed rolls back an unconfirmed change. The caller that triggers it is not
 // the change's author, so the caller's options do not apply.
 func (e *Engine) rollBackUnconfirmed(ctx context.Context, u *api.Unconfirmed) error {
-	author := e.With(Options{Manager: u.Manager, OverrideExpectations: true})
+	author := e.With(Options{Manager: u.Manager, OverrideExpectations: true, ChangeOptions: api.ChangeOptions{DryRun: e.DryRun}})
 	if _, err := author.Rollback(ctx, u.VPC, api.RollbackOptions{Unconfirmed: u.Number}, api.WaitNone); err != nil {
 		return fmt.Errorf("VPC %s: cannot roll back the expired revision %d: %w", u.VPC, u.Number, err)
 	}
-	e.Log.Info("rolled back an expired change", "vpc", u.VPC, "number", u.Number, "manager", u.Manager)
+	if !e.DryRun {
+		e.Log.Info("rolled back an expired change", "vpc", u.VPC, "number", u.Number, "manager", u.Manager)
+	}
 	return nil
 }
 
 // findExpired returns another operation's expired change in one of this operation's VPCs, or nil.
 func (op *operation) findExpired(snap *store.Snapshot) *api.Unconfirmed {
+	if op.request.DryRun {
+		return nil // the planner warns instead
+	}
 	for _, u := range history.Expired(snap, op.request.Now) {
 		if slices.Contains(op.checkExpiry, u.VPC) && u.ID != op.request.OperationID {
 			return u

@@ -15,6 +15,8 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
+const restoredProblem = "the northbound database was restored with new row UUIDs"
+
 // Drift compares the rows of a VPC, or of all for "", with their records. With
 // repair it corrects them, VPC by VPC. The report lists the findings before the
 // repair, and may accompany an error. Only a repair of all VPCs recovers from store.ErrRestored.
@@ -33,10 +35,14 @@ func (e *Engine) Drift(ctx context.Context, vpc string, repair bool, wait api.Wa
 	if vpc != "" { // the caller may have no permission for the other VPCs
 		return report, &api.FormatError{Err: err}
 	}
+	if e.DryRun {
+		report.Findings[0].Problem, report.Repaired, report.DryRun = restoredProblem, true, true
+		return report, nil
+	}
 	if err := e.recoverUUIDs(ctx); err != nil {
 		return report, err
 	}
-	report.Findings[0].Problem = "the northbound database was restored with new row UUIDs"
+	report.Findings[0].Problem = restoredProblem
 	rest, err := e.reconcile(ctx, "", true, wait)
 	if rest != nil {
 		report.Repaired = err == nil && (rest.Repaired || len(rest.Findings) == 0)
@@ -94,13 +100,17 @@ func (e *Engine) waitBeforeRecoveryStep(ctx context.Context, t txn.Transaction) 
 func (e *Engine) reconcile(ctx context.Context, vpc string, repair bool, wait api.Wait) (*api.DriftReport, error) {
 	var report *api.DriftReport
 	var blocked error
-	op := e.With(Options{Manager: e.Manager, Progress: e.Progress}).newOperation("", []model.ID{model.VPCID(vpc)},
+	options := Options{Manager: e.Manager, Progress: e.Progress, ChangeOptions: api.ChangeOptions{DryRun: e.DryRun}}
+	op := e.With(options).newOperation("", []model.ID{model.VPCID(vpc)},
 		func(ctx context.Context, snap *store.Snapshot, r plan.Request) (*plan.Plan, error) {
 			found, err := drift.Detect(ctx, e.NB, snap, r)
 			if err != nil {
 				return nil, err
 			}
 			report, blocked = cmp.Or(report, &found.Report), found.Blocked
+			if n := len(report.Findings); repair && e.DryRun {
+				report.DryRun, report.Repaired = true, n > 0 && n == found.Repairable && blocked == nil
+			}
 			return found.Repair, nil
 		})
 	op.selection.All, op.selection.Tables, op.checkExpiry = vpc == "", translate.Tables(), nil
@@ -109,13 +119,13 @@ func (e *Engine) reconcile(ctx context.Context, vpc string, repair bool, wait ap
 		op.request.Scopes = []string{vpc}
 	}
 	if !repair {
-		if _, err := op.dryRun(ctx); err != nil {
+		if _, err := op.preview(ctx); err != nil {
 			return report, err
 		}
 		return report, e.waitFor(ctx, wait, 0)
 	}
 	result, err := op.executeAndWait(ctx, wait)
-	if err != nil || blocked != nil || len(report.Findings) == 0 || !result.Changed() && op.attempt == 0 {
+	if err != nil || blocked != nil || e.DryRun || len(report.Findings) == 0 || !result.Changed() && op.attempt == 0 {
 		return report, cmp.Or(err, blocked)
 	}
 	after, err := e.Drift(ctx, vpc, false, api.WaitNone)

@@ -28,6 +28,8 @@ type Edit struct {
 	Cascade, SkipRepair bool
 	// Bump requests Edited.NBCfg.
 	Bump bool
+	// ReportReach adds the opened and closed traffic to the result of a change to a VPC's structure.
+	ReportReach bool
 }
 
 // Edited is the outcome of an Edit.
@@ -77,7 +79,7 @@ func (e *Engine) Edit(ctx context.Context, edit Edit) (Edited, error) {
 // Update replaces an existing resource with change(stored), and waits for propagation.
 func (e *Engine) Update(ctx context.Context, id model.ID, kind api.Operation, change func(*model.Resource) *model.Resource,
 	wait api.Wait) (*api.Result, error) {
-	o := e.queues.submit(ctx, e, Edit{ID: id, Operation: kind, Bump: wait.Enabled(),
+	o := e.queues.submit(ctx, e, Edit{ID: id, Operation: kind, Bump: wait.Enabled(), ReportReach: true,
 		Change: func(stored *model.Resource) (*model.Resource, error) {
 			if stored == nil {
 				return nil, &api.NotFoundError{ID: id}
@@ -106,6 +108,9 @@ func executeEdits(ctx context.Context, edits []*queuedEdit) []editOutcome {
 	b.selection.All = first.ID.Scope() == "" // for the status
 	if first.ID.Kind.Lifecycle() == model.Versioned {
 		b.attemptLimit = maxSerializedAttempts
+		if first.ReportReach {
+			b.request.Report = b.reportTraffic
+		}
 	}
 	b.request.Checks.Tables, b.request.Authorizers = false, nil
 	for _, edit := range edits {
@@ -202,7 +207,7 @@ func (b *editBatch) resultFor(id model.ID) api.Result {
 	isOther := func(other model.ID) bool {
 		return other != id && slices.ContainsFunc(b.edits, func(edit *queuedEdit) bool { return edit.ID == other })
 	}
-	result := api.Result{VPCs: []api.VPCResult{}}
+	result := api.Result{VPCs: []api.VPCResult{}, DryRun: b.DryRun}
 	for _, v := range b.result.VPCs {
 		v.Changes = slices.DeleteFunc(slices.Clone(v.Changes), func(c api.ResourceChange) bool { return isOther(c.ID()) })
 		if len(v.Changes) > 0 {

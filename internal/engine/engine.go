@@ -43,6 +43,9 @@ type Engine struct {
 type Options struct {
 	// Manager is recorded as the creator of resources and the author of changes.
 	Manager string
+	// User is the person or program that the history names.
+	User string
+	api.ChangeOptions
 	// Authorizer restricts the caller's changes; nil allows all. ApplyPlan and Drift
 	// bypass it, so authorize those calls as a whole.
 	Authorizer plan.Authorizer
@@ -50,8 +53,6 @@ type Options struct {
 	OverrideExpectations bool
 	// Repair allows overwriting and deleting corrupt records.
 	Repair bool
-	// Openings, if not nil, lists all the traffic that a change may open.
-	Openings *[]api.Opening
 	// ConfirmWithin, if not zero, is the time after which the structural changes
 	// of Apply are rolled back unless Confirm is called.
 	ConfirmWithin time.Duration

@@ -65,16 +65,12 @@ func existingState(log *history.Log, number int) (*model.Graph, error) {
 // Rollback restores an earlier structure of a VPC, and ends any wait for confirmation.
 // Runtime resources are not restored.
 func (e *Engine) Rollback(ctx context.Context, vpc string, o api.RollbackOptions, wait api.Wait) (*api.Result, error) {
-	options := e.Options
-	if o.ConfirmOpens {
-		options.Openings = &o.Openings
-	}
-	return e.With(options).rollbackOperation(vpc, o).executeAndWait(ctx, wait)
+	return e.rollbackOperation(vpc, o).executeAndWait(ctx, wait)
 }
 
 // PlanRollback returns the changes that Rollback would make.
 func (e *Engine) PlanRollback(ctx context.Context, vpc string, o api.RollbackOptions) (*api.Plan, error) {
-	return e.rollbackOperation(vpc, o).dryRun(ctx)
+	return e.rollbackOperation(vpc, o).preview(ctx)
 }
 
 // rollback is the state of Rollback across its attempts.
@@ -90,6 +86,9 @@ func (e *Engine) rollbackOperation(vpc string, o api.RollbackOptions) *operation
 	b := &rollback{RollbackOptions: o, vpc: vpc}
 	b.operation = e.newOperation(api.OperationRollback, []model.ID{model.VPCID(vpc)}, b.buildPlan)
 	b.checkExpiry = nil
+	if o.Unconfirmed != 0 { // an automatic rollback must not wait for a report that nobody reads
+		b.request.Report = nil
+	}
 	return b.operation
 }
 
@@ -136,6 +135,7 @@ func (b *rollback) buildPlan(ctx context.Context, snap *store.Snapshot, r plan.R
 		}
 	}
 	r.Scopes, r.RollbackTo, r.EndPending = []string{b.vpc}, &target, pending != nil
+	b.result.RollbackTo = &target
 	return plan.Build(ctx, b.NB, snap, r)
 }
 

@@ -50,6 +50,8 @@ type operation struct {
 	uncertain    []step           // transactions whose reply was lost
 	lostReply    error
 
+	approved map[model.ID]bool // the deletions of the plan that matched PlanDigest
+
 	final            *plan.Plan // the plan that completed the operation
 	result           api.Result
 	nbCfg            int  // of the last transaction that incremented it
@@ -59,10 +61,14 @@ type operation struct {
 // newOperation returns an operation on the scopes of some resources.
 func (e *Engine) newOperation(kind api.Operation, ids []model.ID, build buildFunc) *operation {
 	op := &operation{Engine: e, attemptLimit: maxAttempts, selection: selectScopes(ids), build: build,
-		result: api.Result{VPCs: []api.VPCResult{}}}
+		result: api.Result{VPCs: []api.VPCResult{}, DryRun: e.DryRun}}
 	op.checkExpiry = slices.Clone(op.selection.Scopes)
 	op.request = plan.Request{OperationID: rand.Text()[:16], Operation: kind, Manager: e.Manager, Authorizers: []plan.Authorizer{e.Authorizer},
+		User: e.User, Message: e.Message, DryRun: e.DryRun,
 		OverrideExpectations: e.OverrideExpectations, Repair: e.Repair, Gate: op.checkTraffic, Checks: plan.Checks{Tables: true}}
+	if kind == api.OperationApply || kind == api.OperationRollback {
+		op.request.Report = op.reportTraffic
+	}
 	return op
 }
 
@@ -79,10 +85,10 @@ func selectScopes(ids []model.ID) store.Selection {
 // checkTraffic is the plan.Gate for expectations and openings.
 func (op *operation) checkTraffic(ctx context.Context, part *api.VPCPlan, before, after model.View, changed []model.ID) diag.Diagnostics {
 	change := analysis.Change{VPC: part.VPC, Before: before, After: after, Changed: changed, CanView: op.request.CanView}
-	if !slices.ContainsFunc(changed, func(id model.ID) bool { return id.Scope() == part.VPC || id.Scope() == "" }) {
-		return analysis.CheckExpectations(ctx, change) // only a peer changes, and its own plan shows the openings
+	if onlyPeerChanges(part, changed) {
+		return analysis.CheckExpectations(ctx, change)
 	}
-	if op.request.DryRun || op.Openings != nil {
+	if op.guardsReach() {
 		part.Reach, part.ReachSkipped = analysis.DiffReach(ctx, change)
 	}
 	found := analysis.CheckExpectations(ctx, change)
@@ -90,6 +96,22 @@ func (op *operation) checkTraffic(ctx context.Context, part *api.VPCPlan, before
 		found = append(found, analysis.CheckOpenings(*part, after, *op.Openings)...)
 	}
 	return found
+}
+
+// reportTraffic is the plan.Request.Report that adds the opened and closed traffic to a result.
+func (op *operation) reportTraffic(ctx context.Context, part *api.VPCPlan, before, after model.View, changed []model.ID) {
+	if !op.guardsReach() && !onlyPeerChanges(part, changed) {
+		change := analysis.Change{VPC: part.VPC, Before: before, After: after, Changed: changed, CanView: op.request.CanView}
+		part.Reach, part.ReachSkipped = analysis.ReportReach(ctx, change)
+	}
+}
+
+// guardsReach reports whether the opened traffic must still be accurate when the plan commits.
+func (op *operation) guardsReach() bool { return op.request.Lenient || op.Openings != nil }
+
+// onlyPeerChanges reports whether all changes are in a peer, whose own plan shows the openings.
+func onlyPeerChanges(part *api.VPCPlan, changed []model.ID) bool {
+	return !slices.ContainsFunc(changed, func(id model.ID) bool { return id.Scope() == part.VPC || id.Scope() == "" })
 }
 
 // chassisChecker returns a plan.Request.UnknownChassis that reads the chassis on first use.
@@ -110,9 +132,11 @@ func (e *Engine) chassisChecker(ctx context.Context) func(string) bool {
 	}
 }
 
-// dryRun returns the operation's plan without committing it.
-func (op *operation) dryRun(ctx context.Context) (*api.Plan, error) {
-	op.request.DryRun, op.request.Checks.Claims, op.checkExpiry = true, true, nil
+// preview returns the operation's plan, to be shown or saved. Unlike a dry run, it
+// tolerates the errors that a user can override or wait out.
+func (op *operation) preview(ctx context.Context) (*api.Plan, error) {
+	op.request.Lenient, op.request.DryRun, op.request.Checks.Claims = true, true, true
+	op.request.User, op.request.Message = "", "" // ApplyPlan sets them
 	if err := op.execute(ctx); err != nil {
 		return nil, err
 	}
@@ -131,6 +155,9 @@ func (op *operation) executeAndWait(ctx context.Context, wait api.Wait) (*api.Re
 // execute plans and commits until a plan succeeds or is rejected.
 func (op *operation) execute(ctx context.Context) error {
 	op.request.UnknownChassis = op.chassisChecker(ctx)
+	if op.DryRun { // look for everything that would make the commit fail
+		op.request.Checks = plan.Checks{Claims: true, Tables: true, Referrers: true}
+	}
 	delays := backoff.NewExponentialBackOff(backoff.WithInitialInterval(20*time.Millisecond), backoff.WithMultiplier(2),
 		backoff.WithMaxInterval(320*time.Millisecond), backoff.WithRandomizationFactor(1), backoff.WithMaxElapsedTime(0))
 	err := backoff.Retry(func() error {
@@ -199,9 +226,15 @@ func (op *operation) tryOnce(ctx context.Context) error {
 			return op.commitSteps(ctx, s.plan, s.number+1)
 		}
 	}
-	if err != nil || op.request.DryRun {
-		op.final = p
+	if err == nil {
+		err = op.checkDigest(p)
+	}
+	if err != nil {
 		return err
+	}
+	if op.request.DryRun {
+		op.recordDryRun(p)
+		return nil
 	}
 	if op.Observer != nil {
 		op.Observer.Planned(op.attempt)

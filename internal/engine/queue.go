@@ -107,7 +107,8 @@ func (q *queuedEdit) canJoin(batch []*queuedEdit) bool {
 // isBatchable excludes the options that apply to a whole plan.
 func (q *queuedEdit) isBatchable() bool {
 	o := q.engine.Options
-	return q.ID.Kind.Lifecycle() == model.Runtime && !q.Cascade && !o.OverrideExpectations && !o.Repair && o.Openings == nil
+	return q.ID.Kind.Lifecycle() == model.Runtime && !q.Cascade && !o.OverrideExpectations && !o.Repair &&
+		o.Openings == nil && !o.DryRun && o.PlanDigest == ""
 }
 
 // executeBatch runs until all callers have given up. It recovers from panics,

@@ -16,6 +16,9 @@ const progressTimeout = 2 * time.Second
 
 // Bump increments nb_cfg and returns the new value. Awaiting it awaits all earlier changes.
 func (e *Engine) Bump(ctx context.Context) (nbCfg int, err error) {
+	if e.DryRun {
+		return 0, nil
+	}
 	if nbCfg, err = e.NB.Commit(ctx, txn.Transaction{}, true); err != nil {
 		return 0, fmt.Errorf("incrementing nb_cfg: %w", err)
 	}
@@ -24,7 +27,7 @@ func (e *Engine) Bump(ctx context.Context) (nbCfg int, err error) {
 
 // waitFor waits until nbCfg has propagated. If nbCfg is 0, it waits for all earlier changes.
 func (e *Engine) waitFor(ctx context.Context, wait api.Wait, nbCfg int) (err error) {
-	if !wait.Enabled() {
+	if !wait.Enabled() || e.DryRun {
 		return nil
 	}
 	start := e.Now()

@@ -14,6 +14,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
@@ -23,6 +24,8 @@ const (
 	// maxCompressed and maxDecompressed limit the previous versions in one revision, in bytes.
 	maxCompressed   = 512 << 10
 	maxDecompressed = 64 << 20
+
+	revisionPrefix = "revision/"
 )
 
 // head points to the newest revision of a VPC.
@@ -37,7 +40,7 @@ type head struct {
 func headKey(vpc string) string { return "head/" + vpc }
 
 func (h head) revisionKey(vpc string, number int) string {
-	return fmt.Sprintf("revision/%s/%s/%d", vpc, h.Epoch, number)
+	return fmt.Sprintf("%s%s/%s/%d", revisionPrefix, vpc, h.Epoch, number)
 }
 
 // revisionKeys returns the keys of the kept revisions, newest first.
@@ -95,6 +98,11 @@ func Append(b *store.Batch, vpc, operationID string, entry api.HistoryEntry, pre
 		b.Delete(h.revisionKey(vpc, entry.Number-maxRevisions), store.ClassArchive)
 	}
 	return entry, nil
+}
+
+// SetAuthor replaces the user and the message in the revisions of a saved transaction.
+func SetAuthor(t txn.Transaction, user, message string) {
+	store.EditInserted(t, revisionPrefix, func(r *revision) { r.User, r.Message = user, message })
 }
 
 // Delete removes all history of a VPC.

@@ -50,6 +50,7 @@ func ClearPending(b *store.Batch, vpc string) { b.Delete(pendingPrefix+vpc, stor
 // It also covers Runtime changes, which have no revision.
 type Override struct {
 	Manager      string    `json:"manager"`
+	User         string    `json:"user,omitempty"`
 	Time         time.Time `json:"time"`
 	Expectations []string  `json:"expectations"`
 }

@@ -70,11 +70,15 @@ func (p *scopePlanner) findDependentScopes() map[string]bool {
 // callGate reports the gate's findings for one VPC, and returns the names of overridden expectations.
 func (p *scopePlanner) callGate(ctx context.Context, part *api.VPCPlan, changed []model.ID) (overridden []string) {
 	for _, d := range p.Gate(ctx, part, p.before, p.after, changed) {
-		if d.Code == diag.CodeExpectation && (p.DryRun || p.OverrideExpectations && p.mayOverride()) {
+		if d.Code == diag.CodeExpectation && (p.Lenient || p.OverrideExpectations && p.mayOverride()) {
 			id, _ := model.ParseID(d.Resource)
 			d.Severity, overridden = diag.LevelWarning, append(overridden, id.Name)
 		}
 		p.report(d)
+	}
+	if p.Report != nil {
+		untracked := p.snap.NewReadSet()
+		p.Report(ctx, part, untracked.View(p.snap.Graph), untracked.View(p.plan.Desired), changed)
 	}
 	return overridden
 }
@@ -103,7 +107,7 @@ func (p *scopePlanner) checkPending(ctx context.Context) error {
 		p.report(vpc.FieldWarning("", pending.String()+" and has expired: it will be rolled back first, so the result may differ from this plan",
 			"roll it back, and plan again"))
 		return nil
-	case p.changesStructure() && !p.DryRun:
+	case p.changesStructure() && !p.Lenient:
 		return PendingError(pending)
 	case p.changesStructure():
 		p.report(vpc.FieldWarning("", pending.String()+": the VPC's structure cannot change until then", "confirm it, or roll it back"))
@@ -137,6 +141,10 @@ func (p *scopePlanner) checkProvisional() {
 	for _, c := range p.affected {
 		if c.modified && (!c.isVersioned() && c.before != nil || p.snap.Corrupt[c.id] != nil) {
 			p.report(c.subject().FieldError("", "this change cannot be rolled back", "apply it separately, without a confirmation deadline"))
+		}
+		if c.before == nil && isProtected(c.after) {
+			p.report(c.after.FieldError(protectionField, "would prevent the rollback, which deletes the new VPC",
+				"set it after the change is confirmed"))
 		}
 		for _, claim := range p.snap.Graph.StoredClaims(c.before) {
 			if isWithinShared(claim) && !slices.ContainsFunc(p.plan.Desired.Holders(claim), inScope) {

@@ -67,6 +67,8 @@ type Request struct {
 	// Authorizers restrict the changes that follow from the mutations. Elements may be nil.
 	Authorizers []Authorizer
 	Gate        Gate // may be nil
+	// Report, if not nil, is called like Gate, but only informs: its reads are not preconditions.
+	Report func(ctx context.Context, part *api.VPCPlan, before, after model.View, changed []model.ID)
 	// UnknownChassis is passed to model.Validator.
 	UnknownChassis func(name string) bool
 
@@ -75,6 +77,8 @@ type Request struct {
 	Operation   api.Operation
 	Manager     string
 	Now         time.Time
+	// User and Message are recorded in the history.
+	User, Message string
 	// RollbackTo is the state that a rollback restores.
 	RollbackTo *int
 	// ConfirmWithin makes structural changes provisional if it is not zero.
@@ -82,7 +86,9 @@ type Request struct {
 	// EndPending ends the wait for confirmation in the request's VPCs.
 	EndPending bool
 
-	// DryRun reports as warnings the errors that a user can override or wait out.
+	// Lenient reports as warnings the errors that a user can override or wait out. It is for plans that the caller receives.
+	Lenient bool
+	// DryRun means that the plan is not committed, so an expired change was not rolled back first.
 	DryRun bool
 	// OverrideExpectations turns the gate's model.CodeExpectation errors into warnings.
 	OverrideExpectations bool

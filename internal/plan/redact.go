@@ -65,7 +65,7 @@ func (p *planner) redactPlan() {
 				}
 			}
 		}
-		if readsHidden && p.DryRun {
+		if readsHidden && p.Lenient {
 			part.Transactions = part.Transactions[:0]
 		}
 	}

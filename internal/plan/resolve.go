@@ -321,6 +321,7 @@ func (p *planner) validateDesired() error {
 			}
 			if c.modified {
 				p.authorizeChange(c, c.before)
+				p.checkProtection(c)
 			}
 		}
 		for _, d := range validator.Validate(sp.after, resources) {
@@ -394,7 +395,7 @@ func (p *planner) checkCorruptRecords() error {
 			p.report(d)
 		}
 	}
-	if p.DryRun {
+	if p.Lenient {
 		return nil
 	}
 	return CorruptError(p.plan.Diagnostics)

@@ -171,9 +171,11 @@ func (p *scopePlanner) writeHistory(batch *store.Batch, changes []*change, last 
 	}
 	now := p.Now.UTC()
 	if last && len(p.overridden) > 0 {
-		history.SetOverride(batch, p.scope, history.Override{Manager: p.Manager, Time: now.Truncate(time.Second), Expectations: p.overridden})
+		history.SetOverride(batch, p.scope, history.Override{Manager: p.Manager, User: p.User,
+			Time: now.Truncate(time.Second), Expectations: p.overridden})
 	}
-	entry := api.HistoryEntry{Manager: p.Manager, Operation: p.Operation, To: p.RollbackTo, Overridden: len(p.overridden) > 0}
+	entry := api.HistoryEntry{Manager: p.Manager, User: p.User, Message: p.Message, Operation: p.Operation,
+		To: p.RollbackTo, Overridden: len(p.overridden) > 0}
 	var previous []*model.Resource
 	for _, c := range changes {
 		recovers := c.before == nil && c.after != nil && (c.action != api.ActionCreate || p.snap.Corrupt[c.id] != nil)

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -289,6 +290,24 @@ func SetTime(t txn.Transaction, now time.Time) {
 		for _, column := range row.Columns {
 			if fields, _ := column.New.(map[string]string); row.Table == Table && fields[fieldTime] != "" {
 				fields[fieldTime] = now.UTC().Format(time.RFC3339)
+			}
+		}
+	}
+}
+
+// EditInserted calls edit with the value of each entry that t inserts under a key prefix, and stores the result in t.
+// It skips values that are not a valid T, as readers do.
+func EditInserted[T any](t txn.Transaction, prefix string, edit func(*T)) {
+	for _, row := range t.Rows {
+		for _, column := range row.Columns {
+			var value T
+			fields, _ := column.New.(map[string]string)
+			if row.Table != Table || !strings.HasPrefix(row.Key, prefix) || json.Unmarshal([]byte(fields[fieldData]), &value) != nil {
+				continue
+			}
+			edit(&value)
+			if data, err := json.Marshal(value); err == nil {
+				fields[fieldData] = string(data)
 			}
 		}
 	}

@@ -15,6 +15,8 @@ type Transaction struct {
 	Rows    []RowChange   `json:"rows,omitempty"`
 	Edges   []EdgeChange  `json:"edges,omitempty"`
 	Entries []EntryChange `json:"entries,omitempty"`
+	// Abort makes the database check the transaction, and then discard it (RFC 7047, 5.2.8).
+	Abort bool `json:"-"`
 }
 
 // Empty reports whether the transaction changes nothing. Guards are not changes.

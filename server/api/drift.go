@@ -8,6 +8,8 @@ type DriftReport struct {
 	// Notes lists unmanaged rows, which a repair preserves.
 	Notes    []DriftFinding `json:"notes,omitempty"`
 	Repaired bool           `json:"repaired"`
+	// DryRun is set if a repair was only planned. Repaired then reports whether it would remove all findings.
+	DryRun bool `json:"dryRun,omitempty"`
 }
 
 // DriftFinding is one difference.

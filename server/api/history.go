@@ -30,6 +30,8 @@ type HistoryEntry struct {
 	Number     int              `json:"number"` // identifies the resulting state
 	Time       time.Time        `json:"time"`
 	Manager    string           `json:"manager"`
+	User       string           `json:"user,omitempty"` // the token's name, or the operating system's user for direct access
+	Message    string           `json:"message,omitempty"`
 	Operation  Operation        `json:"operation"`
 	To         *int             `json:"to,omitempty"`         // the state that a rollback restored
 	Part       int              `json:"part,omitempty"`       // index of the transaction, if the change needed several
@@ -61,9 +63,6 @@ type RollbackOptions struct {
 	Cascade bool
 	// Unconfirmed, if not zero, requires that this change still awaits confirmation.
 	Unconfirmed int
-	// ConfirmOpens rejects a rollback that opens traffic not listed in Openings.
-	ConfirmOpens bool
-	Openings     []Opening
 }
 
 // MinConfirm and MaxConfirm bound the time allowed for confirming a change.

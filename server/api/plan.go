@@ -87,6 +87,12 @@ type Result struct {
 	Diagnostics diag.Diagnostics `json:"diagnostics,omitempty"` // warnings
 	// Unconfirmed lists the changes that are rolled back unless they are confirmed.
 	Unconfirmed []Unconfirmed `json:"unconfirmed,omitempty"`
+	// RollbackTo is the revision that a rollback restored. It is 0 if the rollback deleted a new VPC.
+	RollbackTo *int `json:"rollbackTo,omitempty"`
+	// DryRun is set if the changes were only planned.
+	DryRun bool `json:"dryRun,omitempty"`
+	// PlanDigest is set by a dry run. See ChangeOptions.
+	PlanDigest string `json:"planDigest,omitempty"`
 }
 
 // Changed reports whether any transaction was committed.
@@ -102,6 +108,16 @@ type VPCResult struct {
 	Planned   int              `json:"planned"`   // number of planned transactions
 	Done      bool             `json:"done"`
 	Error     string           `json:"error,omitempty"` // why a transaction failed
+	// Reach, ReachSkipped and Affected are as in VPCPlan. They are computed for an apply, an ACL
+	// replacement and a rollback, unless it only adds or removes attachments.
+	Reach        *Difference `json:"reach,omitempty"`
+	ReachSkipped string      `json:"reachSkipped,omitempty"`
+	Affected     []Impact    `json:"affected,omitempty"`
+}
+
+// Impacts returns the effect on the result's own VPC, followed by Affected.
+func (r VPCResult) Impacts() []Impact {
+	return append([]Impact{{r.VPC, r.Reach, r.ReachSkipped}}, r.Affected...)
 }
 
 // Wait specifies how far a change must propagate before an operation returns.

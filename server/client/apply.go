@@ -28,11 +28,7 @@ func (c *Client) Plan(ctx context.Context, set *model.Set, prune bool) (*api.Pla
 	}
 	p.Diagnostics = locateDiagnostics(set, p.Diagnostics)
 	for _, part := range p.VPCs {
-		for _, impact := range part.Impacts() {
-			if impact.Reach != nil {
-				impact.Reach.Locate(impact.VPC, set.Get)
-			}
-		}
+		locateImpacts(set, part.Impacts())
 	}
 	return p, nil
 }
@@ -43,20 +39,7 @@ func (c *Client) Plan(ctx context.Context, set *model.Set, prune bool) (*api.Pla
 // Apply can take several transactions. If one fails, the result is returned along with the error
 // and shows which were committed.
 func (c *Client) Apply(ctx context.Context, set *model.Set, prune bool, wait api.Wait) (*api.Result, error) {
-	return c.applySet(ctx, set, c.applyQuery(prune), wait)
-}
-
-// ApplyConfirmed is like [Client.Apply], but fails if the change would open traffic that is not
-// listed in allowed.
-func (c *Client) ApplyConfirmed(
-	ctx context.Context, set *model.Set, prune bool, allowed []api.Opening, wait api.Wait,
-) (*api.Result, error) {
 	query := c.applyQuery(prune)
-	setAllowedOpenings(query, allowed)
-	return c.applySet(ctx, set, query, wait)
-}
-
-func (c *Client) applySet(ctx context.Context, set *model.Set, query url.Values, wait api.Wait) (*api.Result, error) {
 	body, err := encodeJSON(newDocumentList(set.Resources))
 	if err != nil {
 		return nil, err
@@ -67,7 +50,18 @@ func (c *Client) applySet(ctx context.Context, set *model.Set, query url.Values,
 	req := request{method: http.MethodPost, path: "/v1/apply", query: query, body: body, wait: wait, overridable: true}
 	r, err := c.sendWrite(ctx, req)
 	r.Diagnostics = locateDiagnostics(set, r.Diagnostics)
+	for _, vpc := range r.VPCs {
+		locateImpacts(set, vpc.Impacts())
+	}
 	return r, locateError(set, err)
+}
+
+func locateImpacts(set *model.Set, impacts []api.Impact) {
+	for _, impact := range impacts {
+		if impact.Reach != nil {
+			impact.Reach.Locate(impact.VPC, set.Get)
+		}
+	}
 }
 
 // ApplyPlan commits a plan from [Client.Plan]. It returns an [*api.ConflictError] if the plan is
@@ -79,7 +73,7 @@ func (c *Client) ApplyPlan(ctx context.Context, p *api.Plan, wait api.Wait) (*ap
 	}
 	query := url.Values{}
 	c.setRepair(query)
-	req := request{method: http.MethodPost, path: "/v1/apply", query: query, body: body, contentType: mediaPlan, wait: wait}
+	req := request{method: http.MethodPost, path: "/v1/apply", query: query, body: body, contentType: mediaPlan, wait: wait, overridable: true}
 	return c.sendWrite(ctx, req)
 }
 
@@ -102,25 +96,12 @@ func (c *Client) Delete(ctx context.Context, ids []model.ID, cascade bool, wait 
 	query := url.Values{"cascade": {strconv.FormatBool(cascade)}}
 	c.setManager(query)
 	c.setRepair(query)
-	return c.sendWrite(ctx, request{method: http.MethodPost, path: "/v1/delete", query: query, body: body, wait: wait, overridable: true})
+	req := request{method: http.MethodPost, path: "/v1/delete", query: query, body: body, wait: wait, overridable: true, opensNothing: true}
+	return c.sendWrite(ctx, req)
 }
 
 // ReplaceACL atomically switches a tier to another ACL.
 func (c *Client) ReplaceACL(ctx context.Context, vpc, tier, acl string, wait api.Wait) (*api.Result, error) {
-	return c.replaceACL(ctx, vpc, tier, acl, url.Values{}, wait)
-}
-
-// ReplaceACLConfirmed is like [Client.ReplaceACL], but fails if the change would open traffic that
-// is not listed in allowed.
-func (c *Client) ReplaceACLConfirmed(
-	ctx context.Context, vpc, tier, acl string, allowed []api.Opening, wait api.Wait,
-) (*api.Result, error) {
-	query := url.Values{}
-	setAllowedOpenings(query, allowed)
-	return c.replaceACL(ctx, vpc, tier, acl, query, wait)
-}
-
-func (c *Client) replaceACL(ctx context.Context, vpc, tier, acl string, query url.Values, wait api.Wait) (*api.Result, error) {
 	path, err := resourcePathOrNotFound(model.ID{Kind: model.KindTier, VPC: vpc, Name: tier})
 	if err != nil {
 		return nil, err
@@ -129,6 +110,7 @@ func (c *Client) replaceACL(ctx context.Context, vpc, tier, acl string, query ur
 	if err != nil {
 		return nil, err
 	}
+	query := url.Values{}
 	c.setManager(query)
 	return c.sendWrite(ctx, request{method: http.MethodPost, path: path + "/acl", query: query, body: body, wait: wait, overridable: true})
 }

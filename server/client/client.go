@@ -15,6 +15,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/tlsfiles"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // Options configures a [Client]. Only URL is required.
@@ -70,6 +71,7 @@ type Options struct {
 // one.
 type Client struct {
 	options     Options
+	change      api.ChangeOptions
 	base        *url.URL
 	http        *http.Client
 	log         *slog.Logger
@@ -137,6 +139,15 @@ func New(opts Options) (*Client, error) {
 		retryDelay:  firstRetryDelay,
 		idleTimeout: watchIdleTimeout,
 	}, nil
+}
+
+// With returns a client that shares c's connections, and makes its changes with the given options:
+//
+//	result, err := c.With(api.ChangeOptions{DryRun: true}).Delete(ctx, ids, true, api.WaitNone)
+func (c *Client) With(o api.ChangeOptions) *Client {
+	other := *c
+	other.change = o
+	return &other
 }
 
 // ignoreRedirect disables redirects, so that the token is sent only to the configured server.

@@ -44,9 +44,6 @@ func (c *Client) Rollback(ctx context.Context, vpc string, opts api.RollbackOpti
 	if opts.Unconfirmed != 0 {
 		query.Set("unconfirmed", strconv.Itoa(opts.Unconfirmed))
 	}
-	if opts.ConfirmOpens {
-		setAllowedOpenings(query, opts.Openings)
-	}
 	c.setManager(query)
 	return c.sendWrite(ctx, request{method: http.MethodPost, path: path + "/rollback", query: query, wait: wait, overridable: true})
 }

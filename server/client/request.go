@@ -30,9 +30,10 @@ type request struct {
 	contentType string // of the body; the default is JSON
 	wait        api.Wait
 
-	readOnly    bool // the request changes nothing
-	idempotent  bool // the request writes, but is safe to repeat
-	overridable bool // the endpoint accepts the overrideExpectations parameter
+	readOnly     bool // the request changes nothing
+	idempotent   bool // the request writes, but is safe to repeat
+	overridable  bool // the endpoint accepts the overrideExpectations and message parameters
+	opensNothing bool // the endpoint deletes resources, and has no confirmOpens parameter
 }
 
 // response is an HTTP response whose body has been read completely.
@@ -102,7 +103,7 @@ func (c *Client) send(ctx context.Context, req request) (*response, error) {
 		case isPermanent(err):
 			return nil, wrap(err)
 		case !isDialError(err):
-			outcomeUnknown = outcomeUnknown || !req.readOnly
+			outcomeUnknown = outcomeUnknown || !req.readOnly && !c.change.DryRun
 		}
 		giveUp := outcomeUnknown && !req.idempotent || attempt >= c.options.MaxAttempts
 		if giveUp || !sleepContext(ctx, max(minDelay, delays.NextBackOff())) {
@@ -171,9 +172,7 @@ func (c *Client) wrapTransportError(err error) error {
 func (c *Client) newHTTPRequest(ctx context.Context, req request) (*http.Request, error) {
 	query := url.Values{}
 	maps.Copy(query, req.query)
-	if req.overridable && c.options.OverrideExpectations {
-		query.Set("overrideExpectations", "true")
-	}
+	c.setChangeOptions(query, req)
 	if req.wait.Enabled() {
 		query.Set("wait", string(req.wait))
 		query.Set("timeout", strconv.FormatInt(waitTimeout(ctx).Milliseconds(), 10)+"ms")

@@ -140,6 +140,7 @@ func (c *Client) DeleteOne(ctx context.Context, id model.ID, opts WriteOptions) 
 		return nil, err
 	}
 	req := opts.newRequest(http.MethodDelete, path, nil)
+	req.opensNothing = true
 	if opts.Cascade {
 		req.query = url.Values{"cascade": {"true"}}
 	}

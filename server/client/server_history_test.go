@@ -37,7 +37,7 @@ func TestClientHistoryMatchesTheEngine(t *testing.T) {
 		sameAs(t, func() ([]model.Document, error) { return toDocuments(e.HistoryState(ctx, vpc, number)) })(
 			toDocuments(c.HistoryState(ctx, vpc, number)))
 	}
-	_, err = c.Rollback(ctx, vpc, api.RollbackOptions{ConfirmOpens: true}, api.WaitNone)
+	_, err = c.With(api.ChangeOptions{Openings: &[]api.Opening{}}).Rollback(ctx, vpc, api.RollbackOptions{}, api.WaitNone)
 	require.ErrorContains(t, err, "the plan opens")
 	done, err := c.Rollback(ctx, vpc, api.RollbackOptions{}, api.WaitNone)
 	require.NoError(t, err)

@@ -4,9 +4,35 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"net/url"
 
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
+
+// setChangeOptions adds the query parameters of a write.
+func (c *Client) setChangeOptions(query url.Values, req request) {
+	if req.readOnly {
+		return
+	}
+	if c.change.DryRun {
+		query.Set("dryRun", "true")
+	}
+	if c.change.PlanDigest != "" {
+		query.Set("planDigest", c.change.PlanDigest)
+	}
+	if !req.overridable {
+		return
+	}
+	if c.options.OverrideExpectations {
+		query.Set("overrideExpectations", "true")
+	}
+	if c.change.Message != "" {
+		query.Set("message", c.change.Message)
+	}
+	if c.change.Openings != nil && !req.opensNothing {
+		setAllowedOpenings(query, *c.change.Openings)
+	}
+}
 
 // sendWrite sends a write and waits for its propagation. The result is never nil.
 func (c *Client) sendWrite(ctx context.Context, req request) (*api.Result, error) {

@@ -16,10 +16,15 @@ func (p *Printer) PrintDrift(report *api.DriftReport) {
 	switch n := len(report.Findings); {
 	case n == 0:
 		p.Printf("No drift.\n")
+	case report.Repaired && report.DryRun:
+		p.Printf("Plan: %s to repair.\n", FormatCount(n, "finding"))
 	case report.Repaired:
 		p.Printf("Repaired: %s.\n", FormatCount(n, "finding"))
 	default:
 		p.Printf("Drift: %s.\n", FormatCount(n, "finding"))
+	}
+	if report.DryRun {
+		p.Printf("%s\n", DryRunNotice)
 	}
 }
 

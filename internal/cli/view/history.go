@@ -9,11 +9,11 @@ import (
 
 // PrintHistory prints a table of a VPC's revisions, and the change that awaits confirmation, if any.
 func (p *Printer) PrintHistory(history *api.History) {
-	rows := [][]string{{"REVISION", "TIME", "MANAGER", "OPERATION", "CHANGES"}}
+	rows := [][]string{{"REVISION", "TIME", "USER", "MANAGER", "OPERATION", "CHANGES", "MESSAGE"}}
 	for _, e := range history.Entries {
 		rows = append(rows, []string{
-			strconv.Itoa(e.Number), formatTime(e.Time), stripControl(e.Manager),
-			stripControl(formatOperation(e)), stripControl(summarizeRevision(e)),
+			strconv.Itoa(e.Number), formatTime(e.Time), stripControl(e.User), stripControl(e.Manager),
+			stripControl(formatOperation(e)), stripControl(summarizeRevision(e)), stripControl(e.Message),
 		})
 	}
 	p.printTable("", rows)

@@ -22,12 +22,7 @@ func (p *Printer) PrintPlan(plan *api.Plan, showRows bool) {
 	for _, vpc := range plan.VPCs {
 		impacts = append(impacts, vpc.Impacts()...)
 	}
-	for _, impact := range impacts {
-		if impact.Reach != nil && !impact.Reach.Exposure.Empty() {
-			p.Printf("Exposure changes in VPC %s (+ opened, - closed):\n", impact.VPC)
-			p.printDiffLines(impact.Reach.Exposure.String())
-		}
-	}
+	p.printExposureDiffs(impacts)
 	var changes []api.ResourceChange
 	for _, vpc := range plan.VPCs {
 		p.Printf("%s:\n", formatScope(vpc.VPC))
@@ -44,6 +39,15 @@ func (p *Printer) PrintPlan(plan *api.Plan, showRows bool) {
 	p.Printf("Plan: %s.\n", summarizeChanges(changes, plannedVerb))
 	for _, impact := range impacts {
 		p.printReachDiff(impact)
+	}
+}
+
+func (p *Printer) printExposureDiffs(impacts []api.Impact) {
+	for _, impact := range impacts {
+		if impact.Reach != nil && !impact.Reach.Exposure.Empty() {
+			p.Printf("Exposure changes in VPC %s (+ opened, - closed):\n", impact.VPC)
+			p.printDiffLines(impact.Reach.Exposure.String())
+		}
 	}
 }
 

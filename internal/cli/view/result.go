@@ -4,22 +4,59 @@ import (
 	"errors"
 
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/server/client"
 )
 
+// DryRunNotice is the last line of the output of a dry run.
+const DryRunNotice = "Dry run: nothing was changed."
+
+// PrintPlannedResult prints the result of a dry run as a plan.
+func (p *Printer) PrintPlannedResult(result *api.Result) {
+	plan := &api.Plan{Diagnostics: result.Diagnostics}
+	for _, r := range result.VPCs {
+		plan.VPCs = append(plan.VPCs, api.VPCPlan{VPC: r.VPC, Changes: r.Changes, Transactions: make([]txn.Transaction, r.Planned),
+			Reach: r.Reach, ReachSkipped: r.ReachSkipped, Affected: r.Affected})
+	}
+	p.PrintPlan(plan, false)
+	p.printRollbackTarget("The rollback restores", result)
+}
+
+func (p *Printer) printRollbackTarget(prefix string, result *api.Result) {
+	switch {
+	case result.RollbackTo == nil || len(result.VPCs) == 0:
+	case *result.RollbackTo == 0:
+		p.Printf("%s the state before the VPC was created.\n", prefix)
+	default:
+		p.Printf("%s revision %d.\n", prefix, *result.RollbackTo)
+	}
+}
+
 // PrintResult prints the changes that an operation made. err is the operation's error, if any;
 // it affects the summary line but is not printed.
 func (p *Printer) PrintResult(result *api.Result, err error) {
+	if result.DryRun {
+		p.PrintPlannedResult(result)
+		p.Printf("%s\n", DryRunNotice)
+		return
+	}
 	p.PrintDiagnostics(result.Diagnostics)
 	var completed []api.ResourceChange
+	var impacts []api.Impact
 	failed := false
 	for _, vpc := range result.VPCs {
 		p.printVPCResult(vpc)
 		if vpc.Done {
-			completed = append(completed, vpc.Changes...)
+			completed, impacts = append(completed, vpc.Changes...), append(impacts, vpc.Impacts()...)
 		} else {
 			failed = true
+		}
+	}
+	p.printExposureDiffs(impacts)
+	for _, impact := range impacts {
+		if impact.Reach == nil || !impact.Reach.Empty() {
+			p.printReachDiff(impact)
 		}
 	}
 	switch {
@@ -32,6 +69,7 @@ func (p *Printer) PrintResult(result *api.Result, err error) {
 	case len(result.VPCs) == 0:
 		p.Printf("No changes.\n")
 	default:
+		p.printRollbackTarget("Restored", result)
 		p.Printf("Done: %s.\n", summarizeChanges(completed, completedVerb))
 	}
 }

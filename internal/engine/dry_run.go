@@ -1,0 +1,98 @@
+package engine
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/plan"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+)
+
+// recordDryRun completes the operation with a plan that is not committed.
+func (op *operation) recordDryRun(p *plan.Plan) {
+	for _, s := range stepsOf(p) {
+		op.addToResult(s)
+	}
+	op.final, op.result.Diagnostics, op.result.PlanDigest = p, p.Diagnostics, op.digestPlan(p)
+}
+
+// digestPlan identifies the resources that a plan deletes. Unless the new values come from the caller's
+// own documents, it also covers the values that the plan overwrites. Allocated values are
+// left out, because they vary between attempts.
+func (op *operation) digestPlan(p *plan.Plan) string {
+	affected := map[string][]any{}
+	for _, part := range p.VPCs {
+		for _, c := range part.Changes {
+			if c.Action == api.ActionDelete {
+				affected[c.String()] = nil
+			} else if c.Action == api.ActionUpdate && op.request.Operation != api.OperationApply {
+				for _, f := range c.Fields {
+					affected[c.String()] = append(affected[c.String()], f.Field, f.Old)
+				}
+			}
+		}
+	}
+	hash := sha256.New()
+	_ = json.NewEncoder(hash).Encode([]any{op.result.RollbackTo, affected}) // the values were decoded from JSON
+	return hex.EncodeToString(hash.Sum(nil)[:16])
+}
+
+// checkDigest rejects a plan that differs from the one that the caller has approved.
+func (op *operation) checkDigest(p *plan.Plan) error {
+	if op.PlanDigest == "" {
+		return nil
+	}
+	deleted := map[model.ID]bool{}
+	for _, part := range p.VPCs {
+		for _, c := range part.Changes {
+			if c.Action == api.ActionDelete {
+				deleted[c.ID()] = true
+			}
+		}
+	}
+	if op.digestPlan(p) == op.PlanDigest {
+		op.approved = deleted
+		return nil
+	}
+	// After a commit, the next attempt plans only the remainder.
+	isNew := func(id model.ID) bool { return !op.approved[id] }
+	if op.result.Changed() && !slices.ContainsFunc(slices.Collect(maps.Keys(deleted)), isNew) {
+		return nil
+	}
+	return &api.ConflictError{Err: errors.New("the resources have changed since the plan was shown (run the command again)")}
+}
+
+// trySavedPlan lets the database check a saved plan without committing it: the first
+// transaction, and the guards of later ones on the rows that no earlier one writes.
+func (op *operation) trySavedPlan(ctx context.Context, p *plan.Plan) error {
+	steps := stepsOf(p)
+	if len(steps) > 0 {
+		trial, written := steps[0].transaction(), map[string]bool{}
+		trial.Abort, trial.Guards = true, nil
+		for _, s := range steps {
+			t := s.transaction()
+			for _, guard := range t.Guards {
+				if !written[guard.Row] {
+					trial.Guards = append(trial.Guards, guard)
+				}
+			}
+			for _, row := range t.Rows {
+				written[row.UUID] = true
+			}
+			for _, entry := range t.Entries {
+				written[entry.Row] = true
+			}
+		}
+		if _, err := op.NB.Commit(ctx, trial, false); err != nil {
+			return err
+		}
+	}
+	op.recordDryRun(p)
+	return nil
+}

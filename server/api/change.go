@@ -1,0 +1,33 @@
+package api
+
+import (
+	"fmt"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+)
+
+// ChangeOptions control how a change is checked and recorded.
+type ChangeOptions struct {
+	// DryRun authorizes, validates and plans the change, but writes nothing and does not wait.
+	DryRun bool
+	// Message is recorded in the history. See CheckMessage.
+	Message string
+	// Openings, if not nil, lists all the traffic that the change may open.
+	Openings *[]Opening
+	// PlanDigest, if not empty, is Result.PlanDigest of a dry run of the same apply, deletion or
+	// rollback. The change fails with a *ConflictError if it would now delete or overwrite something else.
+	PlanDigest string
+}
+
+// MaxMessageLength limits the message of a change, in characters.
+const MaxMessageLength = 256
+
+// CheckMessage returns an error if a message is too long, or cannot be printed safely on one line.
+func CheckMessage(message string) error {
+	isUnprintable := func(r rune) bool { return !unicode.IsGraphic(r) && r != '\u200c' && r != '\u200d' } // some scripts need joiners
+	if !utf8.ValidString(message) || utf8.RuneCountInString(message) > MaxMessageLength || strings.ContainsFunc(message, isUnprintable) {
+		return fmt.Errorf("must be one line of at most %d characters, without control characters", MaxMessageLength)
+	}
+	return nil
+}

@@ -43,6 +43,10 @@ func (a *app) newACLReplaceCommand() *cobra.Command {
 	w := a.newWriteCommand(cmd)
 	w.addOpeningFlags()
 	w.setRun(func(ctx context.Context, args []string) error {
+		vpc, tier, acl, err := parseACLReplaceArgs(args, *vpcFlag)
+		if err != nil {
+			return err
+		}
 		b, err := a.openBackend(ctx, northboundOnly)
 		if err != nil {
 			return err

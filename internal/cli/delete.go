@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -13,7 +14,8 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
-const deleteLong = `Delete a resource by name, or all resources that are listed in files.
+const deleteLong = `Delete resources by name, or all resources that are listed in files. The resources
+of one VPC are deleted in one transaction.
 
 A resource that is in use cannot be deleted; the error lists its dependents.
 --cascade deletes the dependents too; on a terminal, it shows the plan and asks
@@ -27,8 +29,8 @@ balancers and virtual IPs.
 With --cascade, a group is removed from the rules and attachments that name it. An
 attachment that has no other security group is deleted, not left unfiltered.
 
-A NAME that does not exist is an error. With -f, resources that do not exist are
-skipped with a warning.
+If a NAME does not exist, nothing is deleted. With -f, resources that do not exist
+are skipped with a warning.
 
 If a resource's stored record is missing, specify VPC/NAME to delete its remaining
 OVN rows. Deleting a corrupt record requires --repair, even with --cascade.
@@ -37,6 +39,13 @@ To delete thousands of attachments, increase --timeout, for example to 5m.`
 
 const deleteExample = `  # Delete an attachment
   ovn-vpc delete attachment shop/web-1
+
+  # Delete several resources
+  ovn-vpc delete attachment web-1 web-2 --vpc shop
+  ovn-vpc delete tier/shop/db acl/shop/db
+
+  # Preview the deletion of a VPC
+  ovn-vpc delete vpc shop --cascade --dry-run
 
   # Delete a VPC and everything in it
   ovn-vpc delete vpc shop --cascade
@@ -63,17 +72,17 @@ func (o deleteOptions) newChange(ids []model.ID, warnings diag.Diagnostics) chan
 func (a *app) newDeleteCommand() *cobra.Command {
 	const expectedArgs = "expected KIND NAME or -f FILE"
 	cmd := &cobra.Command{
-		Use:               "delete {KIND NAME | -f FILE}",
+		Use:               "delete {KIND NAME... | KIND/NAME... | -f FILE}",
 		Short:             "Delete resources by name or from files",
 		Long:              deleteLong,
 		Example:           deleteExample,
-		Args:              a.requireArgs(0, 2, expectedArgs),
+		Args:              a.requireArgs(0, math.MaxInt, expectedArgs),
 		ValidArgsFunction: a.completeKindAndName(kindNames()),
 	}
 	opts := deleteOptions{writeCommand: a.newWriteCommand(cmd)}
 	opts.addYesFlag()
 	paths := addFilenameFlag(cmd)
-	vpc := a.addVPCFlag(cmd, "VPC of the resource")
+	vpc := a.addVPCFlag(cmd, "VPC of the resources")
 	cmd.Flags().BoolVar(&opts.cascade, "cascade", false, "Also delete dependent resources")
 	a.addRepairFlag(cmd, "Allow deleting corrupt records")
 	opts.setRun(func(ctx context.Context, args []string) error {
@@ -87,43 +96,63 @@ func (a *app) newDeleteCommand() *cobra.Command {
 		case len(args) == 0:
 			return usageErrorf(expectedArgs)
 		}
-		filter, err := parseNamedFilter(args, *vpc)
+		filters, err := parseNamedFilters(args, *vpc)
 		if err != nil {
 			return err
 		}
-		return a.deleteByName(ctx, filter, opts)
+		return a.deleteByName(ctx, filters, opts)
 	})
 	return cmd
 }
 
-func (a *app) deleteByName(ctx context.Context, filter api.Filter, opts deleteOptions) error {
+func (a *app) deleteByName(ctx context.Context, filters []api.Filter, opts deleteOptions) error {
 	b, err := a.openBackend(ctx, northboundOnly)
 	if err != nil {
 		return err
 	}
 	defer b.Close()
-	id := filterToID(filter)
-	object, _, findErr := findObject(ctx, b, filter)
-	switch {
-	case findErr == nil:
-		id = object.Resource.ID()
-	case !errors.As(findErr, new(*api.NotFoundError)):
-		return findErr
-	case filter.VPC == "" && !filter.Kind.Global():
-		if len(a.skipped) > 0 {
-			return fmt.Errorf("%w; to delete a resource with a corrupt record, specify VPC/NAME", findErr)
-		}
-		return findErr
+	ids, missing, err := a.resolveNames(ctx, b, filters)
+	if err != nil {
+		return err
 	}
-	if isBuiltin(id) {
-		return usageErrorf("%s is built in and cannot be deleted", id)
-	}
-	// A resource that was not found may still have rows or a corrupt record.
-	_, err = opts.run(ctx, b, opts.newChange([]model.ID{id}, nil))
-	if findErr != nil && errors.As(err, new(*api.NotFoundError)) {
-		return findErr // includes suggestions
+	_, err = opts.run(ctx, b, opts.newChange(ids, nil))
+	if notFound, ok := errors.AsType[*api.NotFoundError](err); ok && missing[notFound.ID] != nil {
+		return missing[notFound.ID] // includes suggestions
 	}
 	return err
+}
+
+// resolveNames returns the distinct IDs that the filters name. They include the missing resources whose
+// VPC is known, because those may still have rows or a corrupt record.
+func (a *app) resolveNames(ctx context.Context, b backend, filters []api.Filter) (ids []model.ID, missing map[model.ID]error, err error) {
+	missing = map[model.ID]error{}
+	searched := map[string][]api.Object{}
+	for _, f := range filters {
+		if _, ok := searched[f.VPC]; !ok {
+			if searched[f.VPC], err = b.Get(ctx, api.Filter{VPC: f.VPC}); err != nil {
+				return nil, nil, err
+			}
+		}
+		id := filterToID(f)
+		switch object, err := matchObject(f, searched[f.VPC]); {
+		case err == nil:
+			id = object.Resource.ID()
+		case !errors.As(err, new(*api.NotFoundError)):
+			return nil, nil, err
+		case f.VPC != "" || f.Kind.Global():
+			missing[id] = err
+		case len(a.skipped) > 0:
+			return nil, nil, fmt.Errorf("%w; to delete a resource with a corrupt record, specify VPC/NAME", err)
+		default:
+			return nil, nil, err
+		}
+		if isBuiltin(id) {
+			return nil, nil, usageErrorf("%s is built in and cannot be deleted", id)
+		}
+		ids = append(ids, id)
+	}
+	slices.SortFunc(ids, model.CompareIDs)
+	return slices.Compact(ids), missing, nil
 }
 
 func (a *app) deleteFromFiles(ctx context.Context, paths []string, opts deleteOptions) error {

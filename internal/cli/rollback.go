@@ -43,7 +43,7 @@ func (a *app) newRollbackCommand() *cobra.Command {
 	cmd.Flags().IntVar(&opts.To, "to", 0, "Revision to restore (default: the revision before the latest change)")
 	registerCompletion(cmd, "to", cobra.NoFileCompletions)
 	cmd.Flags().BoolVar(&opts.Cascade, "cascade", false, "Delete the attachments and floating IPs that depend on deleted resources")
-	w.setRun(func(ctx context.Context, args []string) error {
+	w.setRun(func(ctx context.Context, _ []string) error {
 		if cmd.Flags().Changed("to") && opts.To < 1 {
 			return usageErrorf("invalid --to %d: revisions are numbered from 1", opts.To)
 		}
@@ -54,13 +54,13 @@ func (a *app) newRollbackCommand() *cobra.Command {
 		defer b.Close()
 		_, err = w.run(ctx, b, change{
 			execute: func(ctx context.Context, b backend) (*api.Result, error) {
-				return b.Rollback(ctx, args[0], opts, w.wait)
+				return b.Rollback(ctx, *vpc, opts, w.wait)
 			},
 			ask: func(planned *api.Result) string {
 				if len(planned.VPCs) == 0 {
 					return ""
 				}
-				return "Roll back VPC " + args[0] + "?"
+				return "Roll back VPC " + *vpc + "?"
 			},
 		})
 		return err

@@ -146,6 +146,12 @@ func findObject(ctx context.Context, b backend, f api.Filter) (object api.Object
 	if err != nil {
 		return api.Object{}, nil, err
 	}
+	object, err = matchObject(f, searched)
+	return object, searched, err
+}
+
+// matchObject returns the only one of the searched resources that has the filter's kind and name.
+func matchObject(f api.Filter, searched []api.Object) (object api.Object, err error) {
 	var matches []string
 	for _, o := range searched {
 		if o.Resource.Kind == f.Kind && o.Resource.Metadata.Name == f.Name {
@@ -155,11 +161,11 @@ func findObject(ctx context.Context, b backend, f api.Filter) (object api.Object
 	}
 	switch len(matches) {
 	case 0:
-		return api.Object{}, nil, newNotFoundError(f, searched)
+		return api.Object{}, newNotFoundError(f, searched)
 	case 1:
-		return object, searched, nil
+		return object, nil
 	}
-	return api.Object{}, nil, usageErrorf("%s name %q is ambiguous: specify one of %s", f.Kind, f.Name, strings.Join(matches, ", "))
+	return api.Object{}, usageErrorf("%s name %q is ambiguous: specify one of %s", f.Kind, f.Name, strings.Join(matches, ", "))
 }
 
 // qualifiedName returns VPC/NAME, or NAME for a global resource.

@@ -126,6 +126,8 @@ func addResourceAccess(table map[string][]accessCase, authenticated, viewers, ed
 			continue
 		} else if info.Global {
 			path, readers, writers = " /v1/"+info.Path, authenticated, []string{"admin-of-all"}
+		} else {
+			table["GET /v1/"+info.Path] = []accessCase{{"", "", authenticated}, {"/v1/" + info.Path + "?vpc=shop", "", viewers}}
 		}
 		table["GET"+path] = []accessCase{{"", "", readers}}
 		table["POST"+path] = []accessCase{{"", `{"spec": {}}`, writers}}
@@ -208,6 +210,30 @@ func newTwoVPCs(t *testing.T) (f *fixture, all, mine []string) {
 		f.request("PUT", "/v1/vpcs/"+vpc+"/tiers/web", `{"spec": {"cidrs": ["10.10.1.0/24"]}}`, all...).requireStatus(201)
 	}
 	return f, all, mine
+}
+
+func TestListsAcrossVPCsShowOnlyVisibleResources(t *testing.T) {
+	f, all, mine := newTwoVPCs(t)
+	for path, address := range map[string]string{"mine/attachments/a": "10.10.1.5", "mine/attachments/b": "10.10.1.6",
+		"theirs/attachments/c": "10.10.1.5"} {
+		f.request("PUT", "/v1/vpcs/"+path, `{"spec": {"tier": "web", "addresses": ["`+address+`"]}}`, all...).requireStatus(201)
+	}
+	for path, want := range map[string][2][]string{ // for all and for mine
+		"/v1/attachments":                             {{"a", "b", "c"}, {"a", "b"}},
+		"/v1/attachments?address=10.10.1.5":           {{"a", "c"}, {"a"}},
+		"/v1/attachments?address=10.10.1.5&vpc=mine":  {{"a"}, {"a"}},
+		"/v1/resources?address=0A-58-0A-0A-01-05":     {{"a", "c"}, {"a"}},
+		"/v1/vpcs/mine/attachments?address=10.10.1.6": {{"b"}, {"b"}},
+		"/v1/tiers?address=10.10.1.5":                 {{}, {}},
+	} {
+		require.Equal(t, want[0], f.request("GET", path, "", all...).requireStatus(200).itemNames(), path)
+		require.Equal(t, want[1], f.request("GET", path, "", mine...).requireStatus(200).itemNames(), path)
+	}
+	var page struct{ Continue string }
+	f.request("GET", "/v1/attachments?limit=2", "", mine...).decodeInto(&page)
+	require.Empty(t, page.Continue, "the token reveals a hidden resource")
+	f.request("GET", "/v1/attachments?limit=2", "", all...).decodeInto(&page)
+	require.Equal(t, []string{"c"}, f.request("GET", "/v1/attachments?continue="+page.Continue, "", all...).itemNames())
 }
 
 // A caller must not learn whether a VPC outside its patterns exists.

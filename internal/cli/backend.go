@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"context"
+	"iter"
 	"log/slog"
 	"slices"
 	"time"
@@ -21,6 +22,7 @@ const optionalDialTimeout = 5 * time.Second
 // backend is the API that commands use. localBackend and *client.Client implement it.
 type backend interface {
 	Get(ctx context.Context, f api.Filter) ([]api.Object, error)
+	Watch(ctx context.Context, opts client.WatchOptions) iter.Seq2[client.Event, error]
 	Export(ctx context.Context, vpc string) ([]*model.Resource, error)
 	Validate(ctx context.Context, set *model.Set) (diag.Diagnostics, error)
 	Plan(ctx context.Context, set *model.Set, prune bool) (*api.Plan, error)

@@ -3,10 +3,10 @@ package cli
 import (
 	"cmp"
 	"context"
+	"math"
 
 	"github.com/spf13/cobra"
 
-	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
@@ -14,7 +14,8 @@ const describeLong = `Show the fields and status of a resource, with related det
 of an ACL, the attachments of a tier or security group, or the health of a load
 balancer's backends.
 
-If several VPCs contain a resource with the name, use VPC/NAME or --vpc.`
+If several VPCs contain a resource with the name, use VPC/NAME or --vpc.
+Several kinds, names and IP or MAC addresses are accepted as in "ovn-vpc get".`
 
 const describeExample = `  # Describe a VPC
   ovn-vpc describe vpc shop
@@ -23,54 +24,67 @@ const describeExample = `  # Describe a VPC
   ovn-vpc describe tier shop/web
 
   # Select the VPC with a flag
-  ovn-vpc describe attachment web-1 --vpc shop`
+  ovn-vpc describe attachment web-1 --vpc shop
+
+  # Describe the attachment that has an address
+  ovn-vpc describe attachment 10.10.3.10`
 
 func (a *app) newDescribeCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:               "describe KIND NAME",
+		Use:               "describe KIND[,KIND...] {NAME | ADDRESS}...",
 		Short:             "Show the details of a resource",
 		Long:              describeLong,
 		Example:           describeExample,
-		Args:              a.requireArgs(1, 2, "expected KIND NAME"),
-		ValidArgsFunction: a.completeKindAndName(kindNames()),
+		Args:              a.requireArgs(1, math.MaxInt, "expected KIND NAME"),
+		ValidArgsFunction: a.completeKindsAndNames(kindNames()),
 	}
 	vpc := a.addVPCFlag(cmd, "VPC of the resource")
 	a.addOutputFlag(cmd, outputText, outputJSON, outputYAML)
 	cmd.RunE = a.runWithTimeout(func(ctx context.Context, args []string) error {
-		filter, err := parseNamedFilter(args, *vpc)
+		filters, err := parseLookup(args, *vpc, "", kindNames())
 		if err != nil {
 			return err
 		}
-		return a.runDescribe(ctx, filter)
+		if filters[0].Name == "" {
+			return usageErrorf("expected a name after %q", args[0])
+		}
+		return a.runDescribe(ctx, filters)
 	})
 	return cmd
 }
 
-func (a *app) runDescribe(ctx context.Context, filter api.Filter) error {
+func (a *app) runDescribe(ctx context.Context, filters []api.Filter) error {
 	b, err := a.openBackend(ctx, withSouthbound)
 	if err != nil {
 		return err
 	}
 	defer b.Close()
-	object, others, err := findObject(ctx, b, filter)
+	if err := resolveAddresses(ctx, b, filters); err != nil {
+		return err
+	}
+	found, err := lookUp(ctx, b, filters)
+	for _, f := range filters {
+		err = cmp.Or(err, checkUnambiguous(f, found.objects))
+	}
 	if err != nil {
-		// Listing skips corrupt records. A read by name distinguishes them from missing ones.
-		_, readErr := b.Get(ctx, filter)
-		return cmp.Or(readErr, err)
+		return err
 	}
-	if object.Resource.Kind == model.KindVPC {
-		// A VPC's expectations are evaluated only when it is read by name.
-		byName, err := b.Get(ctx, api.Filter{Kind: filter.Kind, Name: filter.Name})
-		if err != nil {
-			return err
-		}
-		if len(byName) == 1 {
-			object.Status = byName[0].Status
-		}
-	}
+	missing := found.checkMissing(ctx, b)
 	if a.output != outputText {
-		return a.printObjects([]api.Object{object}, filter)
+		return a.printFound(found.objects, missing, filters, getOptions{})
 	}
-	a.printer.Describe(object, withoutBuiltins(others))
-	return nil
+	related := map[string][]api.Object{} // by VPC; a global resource may relate to those of all VPCs
+	for i, o := range found.objects {
+		vpc := o.Resource.Metadata.VPC
+		if related[vpc] == nil {
+			if related[vpc], err = b.Get(ctx, api.Filter{VPC: vpc}); err != nil {
+				return err
+			}
+		}
+		if i > 0 {
+			a.printer.Printf("\n\n")
+		}
+		a.printer.Describe(o, withoutBuiltins(related[vpc]))
+	}
+	return missing
 }

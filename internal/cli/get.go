@@ -3,8 +3,10 @@ package cli
 import (
 	"context"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
+	"text/template"
 
 	"github.com/spf13/cobra"
 
@@ -19,7 +21,20 @@ KIND is "all" or one of the following, with short names in parentheses:
 
 %s
 Kinds are case-insensitive, and can be plural or hyphenated, as in floating-ips.
-NAME can be written as VPC/NAME.
+Separate several kinds with commas. NAME can be written as VPC/NAME, and several
+resources as KIND/NAME KIND/VPC/NAME. An IP or MAC address in place of NAME selects
+the resources that hold it. If a name or address is not found, the command prints
+the others and exits with 1.
+
+-l takes a Kubernetes label selector: a comma-separated list of key=value,
+key!=value, key in (a,b), key notin (a,b), key and !key.
+
+A Go template receives the JSON output: the resource if one name selects one
+resource, and otherwise a list in .items.
+
+--watch prints the resources and then each change, until it is interrupted or an
+explicit --timeout expires. The column EVENT, or the field "event" in JSON, YAML
+and templates, is ADDED, MODIFIED or DELETED. Templates run once for each change.
 
 JSON and YAML output can be passed to "ovn-vpc apply". The built-in ACLs
 default-allow and default-deny are shown only when requested by name.`
@@ -34,36 +49,70 @@ const getExample = `  # List the tiers of all VPCs
   ovn-vpc get acl shop/web -o yaml
 
   # List the names of all resources
-  ovn-vpc get all -o name`
+  ovn-vpc get all -o name
+
+  # List two kinds
+  ovn-vpc get tiers,acls --vpc shop
+
+  # Find the holder of an address
+  ovn-vpc get all 10.10.3.10
+
+  # Print the MAC address of an attachment
+  ovn-vpc get attachment shop/web-1 -o go-template='{{.status.mac}}'
+
+  # Follow the changes of attachments
+  ovn-vpc get attachments --watch`
+
+// getOptions holds the flags of the get command that affect its output.
+type getOptions struct {
+	noHeaders bool
+	template  *template.Template // nil unless -o selects a template
+}
 
 func (a *app) newGetCommand() *cobra.Command {
 	kinds := append(kindNames(), kindAll)
 	cmd := &cobra.Command{
-		Use:               "get KIND [NAME]",
+		Use:               "get KIND[,KIND...] [NAME | ADDRESS]...",
 		Short:             "List resources with their status",
 		Long:              fmt.Sprintf(getLong, formatKindList()),
 		Example:           getExample,
-		Args:              a.requireArgs(1, 2, "expected KIND [NAME]"),
-		ValidArgsFunction: a.completeKindAndName(kinds),
+		Args:              a.requireArgs(1, math.MaxInt, "expected KIND [NAME]"),
+		ValidArgsFunction: a.completeKindsAndNames(kinds),
 	}
 	vpc := a.addVPCFlag(cmd, "List only resources of this VPC")
-	selector := cmd.Flags().StringP("selector", "l", "", "Label selector, such as key1=value1,key2=value2")
-	a.addOutputFlag(cmd, outputTable, outputWide, outputJSON, outputYAML, outputName)
+	selector := addSelectorFlag(cmd)
+	watch := cmd.Flags().BoolP("watch", "w", false, "Print each change after the current state")
+	var opts getOptions
+	cmd.Flags().BoolVar(&opts.noHeaders, "no-headers", false, "Omit the headers of tables")
+	a.addOutputFlag(cmd, outputTable, outputWide, outputJSON, outputYAML, outputName, outputTemplate, outputTemplateFile)
+	templateFlags := addTemplateFlags(cmd)
 	cmd.RunE = a.runWithTimeout(func(ctx context.Context, args []string) error {
-		filters, err := parseFilters(args, *vpc, kinds)
+		filters, err := parseLookup(args, *vpc, *selector, kinds)
 		if err != nil {
 			return err
 		}
-		filter := filters[0]
-		if filter.Selector, err = api.ParseSelector(*selector); err != nil {
-			return &usageError{err}
+		if opts.template, err = a.parseTemplate(cmd, templateFlags); err != nil {
+			return err
 		}
 		b, err := a.openBackend(ctx, withSouthbound)
 		if err != nil {
 			return err
 		}
 		defer b.Close()
-		return a.runGet(ctx, b, filter)
+		if err := resolveAddresses(ctx, b, filters); err != nil {
+			return err
+		}
+		found, err := lookUp(ctx, b, filters)
+		if err != nil {
+			return err
+		}
+		if missing := found.checkMissing(ctx, b); missing != nil || !*watch {
+			return a.printFound(found.objects, missing, filters, opts)
+		}
+		if !a.flags.isSet("timeout") {
+			ctx = cmd.Context()
+		}
+		return a.runWatch(ctx, b, filters, found.objects, opts)
 	})
 	return cmd
 }
@@ -81,39 +130,10 @@ func formatKindList() string {
 	return b.String()
 }
 
-func (a *app) runGet(ctx context.Context, b backend, filter api.Filter) error {
-	objects, err := b.Get(ctx, filter)
-	if err != nil {
-		return err
-	}
-	if len(objects) == 0 {
-		if err := checkEmptyResult(ctx, b, filter); err != nil {
-			return err
-		}
-	}
-	if filter.Name == "" {
-		objects = withoutBuiltins(objects)
-	}
-	return a.printObjects(objects, filter)
-}
-
-// checkEmptyResult is called for a filter that matched nothing. It returns a not-found error if the
-// filter names a resource, or a VPC that does not exist.
-func checkEmptyResult(ctx context.Context, b backend, filter api.Filter) error {
-	if filter.Name == "" {
-		if filter.VPC == "" {
-			return nil
-		}
-		filter = api.Filter{Kind: model.KindVPC, Name: filter.VPC}
-		if vpc, err := b.Get(ctx, filter); err != nil || len(vpc) != 0 {
-			return err
-		}
-	}
-	all, err := b.Get(ctx, api.Filter{Kind: filter.Kind})
-	if err != nil {
-		return err
-	}
-	return newNotFoundError(filter, all)
+func addSelectorFlag(cmd *cobra.Command) *string {
+	selector := cmd.Flags().StringP("selector", "l", "", "Label selector, such as 'env=prod,app in (web,db),!old'")
+	registerCompletion(cmd, "selector", cobra.NoFileCompletions)
+	return selector
 }
 
 func isBuiltin(id model.ID) bool { return id.Kind == model.KindACL && model.IsBuiltinACL(id.Name) }
@@ -122,26 +142,47 @@ func withoutBuiltins(objects []api.Object) []api.Object {
 	return slices.DeleteFunc(slices.Clone(objects), func(o api.Object) bool { return isBuiltin(o.Resource.ID()) })
 }
 
-// printObjects prints resources in the format of -o. In JSON, a single resource that was requested
-// by name is printed as an object instead of a list.
-func (a *app) printObjects(objects []api.Object, filter api.Filter) error {
+// printFound prints the resources that were found, and passes on the error about the missing ones.
+func (a *app) printFound(objects []api.Object, missing error, filters []api.Filter, opts getOptions) error {
+	if len(objects) == 0 && missing != nil {
+		return missing
+	}
+	if err := a.printObjects(objects, filters, opts); err != nil {
+		return err
+	}
+	a.suppressJSONError()
+	return missing
+}
+
+// printObjects prints resources in the format of -o. In JSON and templates, a single resource that was
+// requested by kind and name or address is an object instead of a list.
+func (a *app) printObjects(objects []api.Object, filters []api.Filter, opts getOptions) error {
+	documents := make([]model.Document, len(objects))
+	for i, o := range objects {
+		documents[i] = model.NewDocument(o.Resource, o.Status)
+	}
+	var value any = map[string]any{"items": documents}
+	if f := filters[0]; len(filters) == 1 && f.Kind != "" && (f.Name != "" || f.Address != "") && len(documents) == 1 {
+		value = documents[0]
+	}
 	switch a.output {
-	case outputJSON, outputYAML:
-		documents := make([]model.Document, len(objects))
-		for i, o := range objects {
-			documents[i] = model.NewDocument(o.Resource, o.Status)
-		}
-		if a.output == outputJSON && filter.Name != "" && len(documents) == 1 {
-			a.printer.PrintJSON(documents[0])
-			return nil
-		}
+	case outputJSON:
+		a.printer.PrintJSON(value)
+	case outputYAML:
 		return a.printDocuments(documents)
+	case outputTemplate, outputTemplateFile:
+		return a.printTemplate(opts.template, value)
 	case outputName:
 		for _, o := range objects {
-			a.printer.Printf("%s/%s\n", strings.ToLower(string(o.Resource.Kind)), qualifiedName(o.Resource.ID()))
+			a.printer.Printf("%s\n", formatRef(o.Resource.ID()))
 		}
 	default:
-		a.printer.PrintResources(objects, view.TableOptions{Wide: a.output == outputWide, ShowKind: filter.Kind == ""})
+		a.printer.PrintResources(objects, a.tableOptions(filters, opts))
 	}
 	return nil
+}
+
+func (a *app) tableOptions(filters []api.Filter, opts getOptions) view.TableOptions {
+	severalKinds := slices.ContainsFunc(filters, func(f api.Filter) bool { return f.Kind == "" || f.Kind != filters[0].Kind })
+	return view.TableOptions{Wide: a.output == outputWide, ShowKind: severalKinds, NoHeaders: opts.noHeaders}
 }

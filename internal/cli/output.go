@@ -17,6 +17,9 @@ const (
 	outputMermaid = "mermaid"
 	outputDOT     = "dot"
 	outputJUnit   = "junit"
+
+	outputTemplate     = "go-template"
+	outputTemplateFile = "go-template-file"
 )
 
 // printOutput prints v if the output format is JSON, and calls printText otherwise.

@@ -63,7 +63,8 @@ func (a *app) newRootCommand() *cobra.Command {
 	a.addGlobalFlags(root)
 
 	addHelpGroup(root, "Resource Commands:", a.newInitCommand(), a.newValidateCommand(), a.newPlanCommand(), a.newApplyCommand(),
-		a.newGetCommand(), a.newDescribeCommand(), a.newDeleteCommand(), a.newExportCommand(), a.newACLCommand())
+		a.newGetCommand(), a.newDescribeCommand(), a.newWaitCommand(),
+		a.newDeleteCommand(), a.newExportCommand(), a.newACLCommand())
 	addHelpGroup(root, "Change Management Commands:",
 		a.newHistoryCommand(), a.newRollbackCommand(), a.newConfirmCommand(), a.newDriftCommand())
 	addHelpGroup(root, "Traffic Analysis Commands:",

@@ -101,7 +101,7 @@ func parseKindAndName(kindArg, name, vpc string, validKinds []string) (api.Filte
 		}
 		f.VPC, f.Name = scope, rest
 	}
-	if f.Kind == "" && f.Name != "" {
+	if f.Kind == "" && f.Name != "" && !isAddress(f.Name) {
 		return f, usageErrorf("a name requires a specific kind: one of %s", strings.Join(kindNames(), ", "))
 	}
 	return f, nil
@@ -151,21 +151,30 @@ func findObject(ctx context.Context, b backend, f api.Filter) (object api.Object
 }
 
 // matchObject returns the only one of the searched resources that has the filter's kind and name.
-func matchObject(f api.Filter, searched []api.Object) (object api.Object, err error) {
-	var matches []string
+func matchObject(f api.Filter, searched []api.Object) (api.Object, error) {
+	if err := checkUnambiguous(f, searched); err != nil {
+		return api.Object{}, err
+	}
 	for _, o := range searched {
 		if o.Resource.Kind == f.Kind && o.Resource.Metadata.Name == f.Name {
-			object = o
+			return o, nil
+		}
+	}
+	return api.Object{}, newNotFoundError(f, searched)
+}
+
+// checkUnambiguous returns an error if the filter has a name that matches several of the objects.
+func checkUnambiguous(f api.Filter, objects []api.Object) error {
+	var matches []string
+	for _, o := range objects {
+		if f.Name != "" && f.Matches(o) {
 			matches = append(matches, qualifiedName(o.Resource.ID()))
 		}
 	}
-	switch len(matches) {
-	case 0:
-		return api.Object{}, newNotFoundError(f, searched)
-	case 1:
-		return object, nil
+	if len(matches) > 1 {
+		return usageErrorf("%s name %q is ambiguous: specify one of %s", f.Kind, f.Name, strings.Join(matches, ", "))
 	}
-	return api.Object{}, usageErrorf("%s name %q is ambiguous: specify one of %s", f.Kind, f.Name, strings.Join(matches, ", "))
+	return nil
 }
 
 // qualifiedName returns VPC/NAME, or NAME for a global resource.

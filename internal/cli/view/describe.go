@@ -158,7 +158,7 @@ func (p *Printer) printChildren(kind model.Kind, candidates []api.Object, isChil
 	}
 	p.Printf("\n%s:\n", pluralizeKind(kind))
 	columns := slices.DeleteFunc(columnsFor(kind), func(c column) bool { return c.wide || c.title == "VPC" })
-	p.printResourceTable(columns, children)
+	p.printTable("", formatTable(columns, children))
 }
 
 func (p *Printer) describeTier(props properties, o api.Object, spec *model.TierSpec, candidates []api.Object) {

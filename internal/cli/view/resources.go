@@ -2,14 +2,17 @@ package view
 
 import (
 	"slices"
+	"strings"
 
+	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // TableOptions controls the layout of resource tables.
 type TableOptions struct {
-	Wide     bool // include the columns of -o wide
-	ShowKind bool // print the kind above each table
+	Wide      bool // include the columns of -o wide
+	ShowKind  bool // print the kind above each table or, with NoHeaders, before each name
+	NoHeaders bool // print only the rows
 }
 
 // PrintResources prints one table per kind. The objects must be grouped by kind.
@@ -23,29 +26,42 @@ func (p *Printer) PrintResources(objects []api.Object, opts TableOptions) {
 		for end < len(objects) && objects[end].Resource.Kind == kind {
 			end++
 		}
-		if start > 0 {
-			p.Printf("\n")
+		p.printTableTitle(kind, start == 0, opts)
+		rows := formatTable(opts.columns(kind), objects[start:end])
+		if opts.NoHeaders {
+			rows = rows[1:]
 		}
-		if opts.ShowKind {
-			p.Printf("%s:\n", pluralizeKind(kind))
-		}
-		columns := slices.DeleteFunc(columnsFor(kind), func(c column) bool { return c.wide && !opts.Wide })
-		p.printResourceTable(columns, objects[start:end])
+		p.printTable("", rows)
 		start = end
 	}
 }
 
-func (p *Printer) printResourceTable(columns []column, objects []api.Object) {
-	rows := make([][]string, 1, len(objects)+1)
+func (p *Printer) printTableTitle(kind model.Kind, isFirst bool, opts TableOptions) {
+	if !isFirst && !opts.NoHeaders {
+		p.Printf("\n")
+	}
+	if opts.ShowKind && !opts.NoHeaders {
+		p.Printf("%s:\n", pluralizeKind(kind))
+	}
+}
+
+func (opts TableOptions) columns(kind model.Kind) []column {
+	columns := slices.DeleteFunc(columnsFor(kind), func(c column) bool { return c.wide && !opts.Wide })
+	if opts.ShowKind && opts.NoHeaders {
+		name := slices.IndexFunc(columns, func(c column) bool { return c.title == "NAME" })
+		columns[name].cell = func(o api.Object) string { return strings.ToLower(string(kind)) + "/" + o.Resource.Metadata.Name }
+	}
+	return columns
+}
+
+// formatTable returns the header and one row for each object.
+func formatTable(columns []column, objects []api.Object) [][]string {
+	rows := make([][]string, len(objects)+1)
 	for _, c := range columns {
 		rows[0] = append(rows[0], c.title)
-	}
-	for _, o := range objects {
-		var cells []string
-		for _, c := range columns {
-			cells = append(cells, c.cell(o))
+		for i, o := range objects {
+			rows[i+1] = append(rows[i+1], c.cell(o))
 		}
-		rows = append(rows, cells)
 	}
-	p.printTable("", rows)
+	return rows
 }

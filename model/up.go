@@ -1,0 +1,28 @@
+package model
+
+import "cmp"
+
+// UpReporter is the status of a kind whose resources can be up or down.
+type UpReporter interface {
+	// DownReason returns why the resource passes no traffic, or "" if it is up.
+	DownReason() string
+}
+
+// DownReason implements UpReporter.
+func (s *AttachmentStatus) DownReason() string {
+	if s.Up != nil && *s.Up {
+		return s.Reason
+	}
+	return cmp.Or(s.Reason, "no chassis has bound the port")
+}
+
+// DownReason implements UpReporter.
+func (s *GatewayStatus) DownReason() string { return s.Reason }
+
+// DownReason implements UpReporter.
+func (s *PeeringStatus) DownReason() string {
+	if s.State == PeeringActive {
+		return ""
+	}
+	return "the peering is " + string(s.State)
+}

@@ -165,7 +165,7 @@ func (f *fixture) applyWithOpenings(text string, allowed ...string) error {
 		require.NoError(f.t, err)
 		openings = append(openings, o)
 	}
-	_, err := f.With(engine.Options{Manager: f.Manager, Openings: &openings}).Apply(f.ctx, loadSpec(f.t, text), false, api.WaitNone)
+	_, err := f.With(engine.Options{Manager: f.Manager, ChangeOptions: api.ChangeOptions{Openings: &openings}}).Apply(f.ctx, loadSpec(f.t, text), false, api.WaitNone)
 	return err
 }
 

@@ -371,7 +371,7 @@ func TestActivationNeedsOpeningForPeer(t *testing.T) {
 	activate := func(allowed string) error {
 		opening, err := api.ParseOpening(allowed)
 		require.NoError(t, err)
-		return f.with(engine.Options{Openings: &[]api.Opening{opening}}).asTenant("ops").tryApply(peering("ops", "shop"))
+		return f.with(engine.Options{ChangeOptions: api.ChangeOptions{Openings: &[]api.Opening{opening}}}).asTenant("ops").tryApply(peering("ops", "shop"))
 	}
 	require.ErrorContains(t, activate("outside -> t all"), "--allow-open 'peer/shop -> t all'")
 	require.Empty(t, f.listLinkPorts())

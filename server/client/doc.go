@@ -20,6 +20,11 @@
 // [github.com/ovn-vpc/ovn-vpc/model/manifest.Load] reads from YAML. Their diagnostics refer to the
 // files and lines from which the set was loaded.
 //
+// # Dry runs and messages
+//
+// [Client.With] returns a client whose writes are dry runs, record a message in the history, or
+// limit the traffic that they open. See [api.ChangeOptions].
+//
 // # Waiting for propagation
 //
 // By default a write returns as soon as it is committed to the northbound database. With

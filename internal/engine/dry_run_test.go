@@ -1,0 +1,122 @@
+package engine_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+)
+
+func (f *fixture) dryRun() *fixture {
+	return f.with(engine.Options{ChangeOptions: api.ChangeOptions{DryRun: true}})
+}
+
+// approve returns an engine that is bound to the plan of a dry run.
+func (f *fixture) approve(planned *api.Result, err error) *fixture {
+	require.NoError(f.t, err)
+	require.NotEmpty(f.t, planned.PlanDigest)
+	return f.with(engine.Options{ChangeOptions: api.ChangeOptions{PlanDigest: planned.PlanDigest}})
+}
+
+func TestDryRunIsNotBatchedWithRealEdits(t *testing.T) {
+	f := newFixture(t, shop)
+	release := f.blockQueue(id("Attachment a"))
+	waits := []func() outcome{
+		f.enqueue(f.ctx, create(attachment("a", "app"))),
+		f.dryRun().enqueue(f.ctx, create(attachment("b", "app"))),
+		f.enqueue(f.ctx, create(attachment("c", "app"))),
+	}
+	release()
+	for i, wait := range waits {
+		require.NoError(t, wait().err)
+		require.Equal(t, i == 1, wait().Result.DryRun)
+	}
+	require.Equal(t, []string{"a", "c"}, f.attachmentNames())
+}
+
+func TestDryRunLeavesUnconfirmedChanges(t *testing.T) {
+	f := newFixture(t, shop)
+	u := f.applyProvisional(webTier)
+	f.intercept()
+	require.NoError(t, confirm(f.dryRun()))
+	requireError[*api.ConflictError](t, f.dryRun().tryApply(acl("other")), "awaits confirmation")
+	f.passDeadline()
+	require.Contains(t, f.dryRun().apply(acl("other")).Diagnostics.String(), "it will be rolled back first")
+	requireError[*api.ConflictError](t, confirm(f.dryRun()), "would be rolled back")
+	require.Zero(t, f.db.sent.Load())
+	require.Equal(t, u, f.history().Unconfirmed)
+}
+
+func TestDryRunChecksAllTransactionsOfSavedPlan(t *testing.T) {
+	f := newFixture(t, shop+vpc("zoo", "10.0.0.0/8"))
+	p, before := f.plan(webTier+vpc("zoo", "10.0.0.0/9")), f.export()
+	require.NoError(t, f.dryRun().applyPlan(p))
+	require.Equal(t, before, f.export())
+	f.apply(vpc("zoo", "10.0.0.0/10"))
+	requireError[*api.ConflictError](t, f.dryRun().applyPlan(p), "stale")
+
+	f.apply(shopWithTier("old"))
+	p, err := f.Plan(f.ctx, load(shopWithTier("new")), true)
+	require.NoError(t, err)
+	require.Len(t, p.VPCs[0].Transactions, 2)
+	require.NoError(t, f.dryRun().applyPlan(p))
+}
+
+func TestApprovedPruneDeletesNothingElse(t *testing.T) {
+	f := newFixture(t, shopWithTier("old"))
+	renamed := shopWithTier("new")
+	addLate := func(peer *fixture) error { return peer.with(f.Options).tryApply(acl("late")) } // as the same manager
+	approved := f.approve(f.dryRun().Apply(f.ctx, load(renamed), true, api.WaitNone))
+	f.intercept(f.preempt(addLate))
+	requireError[*api.ConflictError](t, approved.tryPrune(renamed), "changed since the plan was shown")
+	f.delete("ACL late")
+
+	f.intercept(pass, failWith(errConflict)) // the retry plans only the second transaction
+	require.NoError(t, approved.tryPrune(renamed))
+
+	approved = f.approve(f.dryRun().Apply(f.ctx, load(shopWithTier("old")), true, api.WaitNone))
+	f.intercept(pass, f.preempt(addLate))
+	requireError[*api.ConflictError](t, approved.tryPrune(shopWithTier("old")), "only partly committed")
+	f.get(id("ACL late"))
+}
+
+func TestApprovedRollbackUndoesNothingElse(t *testing.T) {
+	f := newFixture(t, shop)
+	for _, o := range []api.RollbackOptions{{}, {To: 1}} {
+		f.apply(acl("db", "protocol: udp"))
+		approved := f.approve(f.dryRun().Rollback(f.ctx, "shop", o, api.WaitNone))
+		f.apply(acl("db", "protocol: sctp"))
+		requireError[*api.ConflictError](t, approved.tryRollback(o), "changed since the plan was shown")
+		require.NoError(t, f.approve(f.dryRun().Rollback(f.ctx, "shop", o, api.WaitNone)).tryRollback(o))
+	}
+}
+
+func TestReportedTrafficAddsNoPreconditions(t *testing.T) {
+	f := newFixture(t, shop+document("SecurityGroup g")+attachment("first", "app"))
+	f.intercept(f.preempt(applying(attachment("a", "app", "securityGroups: [g]"))))
+	result := f.apply(acl("db", "protocol: udp"))
+	require.EqualValues(t, 1, f.db.sent.Load())
+	require.NotEmpty(t, result.VPCs[0].Reach.Opens)
+	require.Nil(t, f.apply(attachment("b", "app", "securityGroups: [g]")).VPCs[0].Reach)
+}
+
+func TestProtectedVPCCannotBeDeleted(t *testing.T) {
+	lab := func(protection string) string {
+		return vpc("lab", "10.0.0.0/8", "offering: small", "deletionProtection: "+protection)
+	}
+	f := newFixture(t, offering("small", ""))
+	f.provisional().requireRejected(lab("true"), "would prevent the rollback")
+	f.apply(lab("false"))
+	f.intercept(f.preempt(applying(lab("true"))))
+	for _, err := range []error{
+		f.tryDelete("VPC lab"), f.tryCascade("VPC lab"), f.tryCascade("VPCOffering small"), editing(remove("VPC lab"))(f),
+	} {
+		requireCode(t, err, diag.CodeInUse, "protected from deletion")
+	}
+	f.apply(lab("false"))
+	f.delete("VPCOffering small")
+	f.requireEmpty()
+}

@@ -229,7 +229,10 @@ func TestListsAcrossVPCsShowOnlyVisibleResources(t *testing.T) {
 		require.Equal(t, want[0], f.request("GET", path, "", all...).requireStatus(200).itemNames(), path)
 		require.Equal(t, want[1], f.request("GET", path, "", mine...).requireStatus(200).itemNames(), path)
 	}
-	var page struct{ Continue string }
+	var page struct {
+		Items    []any
+		Continue string
+	}
 	f.request("GET", "/v1/attachments?limit=2", "", mine...).decodeInto(&page)
 	require.Empty(t, page.Continue, "the token reveals a hidden resource")
 	f.request("GET", "/v1/attachments?limit=2", "", all...).decodeInto(&page)

@@ -113,6 +113,9 @@ func newUnknownKindError(word string, validKinds []string) error {
 		info, _ := kind.Info()
 		words = append(append(words, strings.ToLower(string(kind)), info.Plural), info.Aliases...)
 	}
+	if word == kindAll { // not a misspelling
+		words = nil
+	}
 	return usageErrorf("unknown kind %q: %s", word, diag.Suggest(word, words, "must be one of "+strings.Join(validKinds, ", ")))
 }
 

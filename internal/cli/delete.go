@@ -77,7 +77,7 @@ func (a *app) newDeleteCommand() *cobra.Command {
 		Long:              deleteLong,
 		Example:           deleteExample,
 		Args:              a.requireArgs(0, math.MaxInt, expectedArgs),
-		ValidArgsFunction: a.completeKindAndName(kindNames()),
+		ValidArgsFunction: a.completeKindsAndNames(kindNames()),
 	}
 	opts := deleteOptions{writeCommand: a.newWriteCommand(cmd)}
 	opts.addYesFlag()

@@ -101,6 +101,7 @@ func expectedAccess() map[string][]accessCase {
 		"GET /v1/verify":                       {{"", "", globalViewers}, {"/v1/verify?vpc=shop", "", viewers}},
 		"POST /v1/verify":                      {{"", vpc, viewers}, {"/v1/verify?vpc=other", vpc, append([]string{"admin-of-shop"}, globalViewers...)}},
 		"GET /v1/drift":                        {{"", "", globalViewers}, {"/v1/drift?vpc=shop", "", viewers}},
+		"GET /v1/drift/summary":                {{"", "", authenticated}},
 		"POST /v1/drift/repair":                {{"", "", []string{"admin-of-all"}}, {"/v1/drift/repair?vpc=shop", "", admins}},
 		"GET /v1/vpcs/{vpc}":                   {{"", "", viewers}},
 		"PUT /v1/vpcs/{vpc}":                   {{"", vpc, editors}},

@@ -33,6 +33,16 @@ func (s *Server) addDriftRoutes(routes *router) {
 		problems:  problemStatuses(http.StatusNotFound, http.StatusUnprocessableEntity),
 		handle:    s.repairDrift,
 	})
+	routes.add(route{
+		method: http.MethodGet, path: "/v1/drift/summary", id: "get-drift-summary", tag: "drift",
+		summary:     "Get the latest result of the periodic drift check for each VPC",
+		description: "The result comes from this server's memory. Use GET /v1/drift for the current findings of a VPC.",
+		responses:   responsesWith(schemaOf[api.DriftSummary](routes.doc), http.StatusOK),
+		problems:    problemStatuses(),
+		handle: func(c *requestContext) (*response, error) {
+			return &response{status: http.StatusOK, body: s.driftLoop.Summary(c.principal)}, nil
+		},
+	})
 }
 
 func (s *Server) getDrift(c *requestContext) (*response, error) {

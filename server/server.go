@@ -6,9 +6,11 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"net/http"
+	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -16,8 +18,10 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/server/auth"
 	"github.com/ovn-vpc/ovn-vpc/server/internal/metrics"
+	"github.com/ovn-vpc/ovn-vpc/server/internal/reconcile"
 	"github.com/ovn-vpc/ovn-vpc/server/internal/watch"
 )
 
@@ -32,6 +36,10 @@ type Options struct {
 	// LoopbackOnly rejects requests whose Host header is not localhost or a loopback address.
 	// This protects an insecure local server from DNS rebinding.
 	LoopbackOnly bool
+	// Drift selects the periodic drift check; the zero value disables it. DriftInterval is the pause
+	// between two passes over all VPCs, and must be positive if the check is enabled.
+	Drift         api.DriftMode
+	DriftInterval time.Duration
 	// Metrics receives the server's metrics and is served at /metrics.
 	Metrics *prometheus.Registry
 	// Version is served as JSON at /version.
@@ -47,6 +55,7 @@ type Server struct {
 	engine        *engine.Engine
 	hub           *watch.Hub
 	authenticator *auth.Authenticator
+	driftLoop     *reconcile.Loop
 	registry      *prometheus.Registry
 	version       any
 	log           *slog.Logger
@@ -68,6 +77,11 @@ func New(o Options) (*Server, error) {
 	}
 	e.Observer, e.Cache = recorder, &store.Cache{}
 	s := &Server{engine: &e, hub: hub, authenticator: authenticator, registry: o.Metrics, version: o.Version, log: o.Log, rand: o.Rand}
+	s.driftLoop = reconcile.New(reconcile.Options{Mode: cmp.Or(o.Drift, api.DriftModeOff), Interval: o.DriftInterval,
+		Engine: &e, Ready: hub.Ready, Log: o.Log, Now: o.Now})
+	if err := o.Metrics.Register(s.driftLoop); err != nil {
+		return nil, err
+	}
 	s.Handler = negroni.New(
 		&requestLogger{log: o.Log, now: o.Now, rand: o.Rand},
 		recordMetrics(recorder),
@@ -78,11 +92,14 @@ func New(o Options) (*Server, error) {
 	return s, nil
 }
 
-// Run monitors the database, reloads the token file and rolls back changes that are not confirmed
-// in time. It blocks until ctx is done and closes all watches before it returns.
+// Run monitors the database, reloads the token file, checks for drift and rolls back changes that are
+// not confirmed in time. It blocks until ctx is done and closes all watches before it returns.
 func (s *Server) Run(ctx context.Context) error {
 	go s.authenticator.Run(ctx)
 	go s.engine.RollBackExpired(ctx)
+	var checking sync.WaitGroup
+	checking.Go(func() { s.driftLoop.Run(ctx) })
+	defer checking.Wait()
 	defer s.hub.Close()
 	return s.engine.Watch(ctx, s.hub)
 }

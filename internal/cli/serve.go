@@ -19,6 +19,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/tlsfiles"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/server"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 const serveLong = `Run the REST API server.
@@ -31,6 +32,10 @@ until it is connected.
 Without it, every client has the admin role. Listening on a non-loopback address
 requires TLS and --tokens, unless --insecure is set.
 
+The server checks for drift in the background, one VPC at a time. It logs the
+findings and exports them as metrics. With --drift=repair it also restores the
+rows, but keeps unmanaged rows and those whose record is missing or corrupt.
+
 A request times out after 30 seconds, plus any wait that it asks for; --timeout
 has no effect. On SIGTERM, requests in progress have 10 seconds to finish.`
 
@@ -39,6 +44,9 @@ const serveExample = `  # Serve http://127.0.0.1:8080 without authentication
 
   # Serve on all addresses with TLS and bearer tokens
   ovn-vpc serve --listen [::]:8443 --tls-cert cert.pem --tls-key key.pem --tokens tokens
+
+  # Undo manual changes to OVN's rows within about a minute
+  ovn-vpc serve --drift=repair --drift-interval 1m
 
   # Serve a test network; every client has the admin role
   ovn-vpc serve --listen 192.0.2.1:8080 --insecure`
@@ -49,12 +57,19 @@ const (
 	defaultTLSListen = "127.0.0.1:8443"
 )
 
+const (
+	defaultDriftInterval = 5 * time.Minute
+	minDriftInterval     = 100 * time.Millisecond
+)
+
 type serveFlags struct {
 	listen, metricsListen string
 	cert, key, clientCA   string
 	tokens                string
 	insecure              bool
 	logFormat             string
+	drift                 api.DriftMode
+	driftInterval         time.Duration
 }
 
 func (a *app) newServeCommand() *cobra.Command {
@@ -65,7 +80,7 @@ func (a *app) newServeCommand() *cobra.Command {
 		Example: serveExample,
 		Args:    a.requireNoArgs(),
 	}
-	f := serveFlags{logFormat: outputText}
+	f := serveFlags{logFormat: outputText, drift: api.DriftModeReport}
 	flags := cmd.Flags()
 	flags.StringVar(&f.listen, "listen", "",
 		"Address and port to listen on (default "+defaultListen+", or "+defaultTLSListen+" with --tls-cert)")
@@ -76,6 +91,9 @@ func (a *app) newServeCommand() *cobra.Command {
 	flags.BoolVar(&f.insecure, "insecure", false, "Allow a non-loopback address without TLS or --tokens")
 	flags.StringVar(&f.metricsListen, "metrics-listen", "",
 		"Also serve /metrics, /healthz, /readyz and /version on this address, without authentication")
+	addEnumFlag(cmd, &f.drift, "drift", "", "What to do about drift in the background",
+		api.DriftModeReport, api.DriftModeRepair, api.DriftModeOff)
+	flags.DurationVar(&f.driftInterval, "drift-interval", defaultDriftInterval, "Pause between two drift checks of all VPCs")
 	addEnumFlag(cmd, &f.logFormat, "log-format", "", "Format of the log on standard error", outputText, outputJSON)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		a.started, a.commandPath = true, cmd.CommandPath()
@@ -105,6 +123,9 @@ func (f *serveFlags) validate() error {
 	switch {
 	case err != nil:
 		return usageErrorf("invalid --listen %q: must be ADDRESS:PORT, such as %s: %w", f.listen, f.chooseDefaultListen(), err)
+	case f.driftInterval < minDriftInterval:
+		return usageErrorf("invalid --drift-interval %s: must be at least %s (use --drift=off to disable the check)",
+			f.driftInterval, minDriftInterval)
 	case (f.cert == "") != (f.key == ""):
 		return usageErrorf("--tls-cert and --tls-key must be used together")
 	case f.clientCA != "" && (f.cert == "" || f.tokens == ""):
@@ -186,6 +207,7 @@ func (a *app) runServe(ctx context.Context, f serveFlags) error {
 	noAuth := f.tokens == ""
 	handler, err := server.New(server.Options{
 		Engine: e, TokenFile: f.tokens, Insecure: noAuth, LoopbackOnly: noAuth && !f.insecure,
+		Drift: f.drift, DriftInterval: f.driftInterval,
 		Metrics: prometheus.NewRegistry(), Version: readBuildInfo(), Log: log, Now: time.Now, Rand: rand.Uint64,
 	})
 	if err != nil {
@@ -206,6 +228,6 @@ func (a *app) runServe(ctx context.Context, f serveFlags) error {
 		}
 		servers = append(servers, metricsServer)
 	}
-	log.Info("listening", "url", apiServer.formatURL(), "address", apiServer.listener.Addr().String(), "tls", tlsConfig != nil)
+	log.Info("listening", "url", apiServer.formatURL(), "address", apiServer.listener.Addr().String(), "tls", tlsConfig != nil, "drift", f.drift)
 	return runServers(ctx, handler.Run, servers)
 }

@@ -9,10 +9,8 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/drift"
 	"github.com/ovn-vpc/ovn-vpc/internal/plan"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
-	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
-	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
 const restoredProblem = "the northbound database was restored with new row UUIDs"
@@ -100,24 +98,12 @@ func (e *Engine) waitBeforeRecoveryStep(ctx context.Context, t txn.Transaction) 
 func (e *Engine) reconcile(ctx context.Context, vpc string, repair bool, wait api.Wait) (*api.DriftReport, error) {
 	var report *api.DriftReport
 	var blocked error
-	options := Options{Manager: e.Manager, Progress: e.Progress, ChangeOptions: api.ChangeOptions{DryRun: e.DryRun}}
-	op := e.With(options).newOperation("", []model.ID{model.VPCID(vpc)},
-		func(ctx context.Context, snap *store.Snapshot, r plan.Request) (*plan.Plan, error) {
-			found, err := drift.Detect(ctx, e.NB, snap, r)
-			if err != nil {
-				return nil, err
-			}
-			report, blocked = cmp.Or(report, &found.Report), found.Blocked
-			if n := len(report.Findings); repair && e.DryRun {
-				report.DryRun, report.Repaired = true, n > 0 && n == found.Repairable && blocked == nil
-			}
-			return found.Repair, nil
-		})
-	op.selection.All, op.selection.Tables, op.checkExpiry = vpc == "", translate.Tables(), nil
-	op.request.Checks.Referrers = true
-	if vpc != "" {
-		op.request.Scopes = []string{vpc}
-	}
+	op := e.newDriftOperation(vpc, func(found *drift.Result) {
+		report, blocked = cmp.Or(report, &found.Report), found.Blocked
+		if n := len(report.Findings); repair && e.DryRun {
+			report.DryRun, report.Repaired = true, n > 0 && n == found.Repairable && blocked == nil
+		}
+	})
 	if !repair {
 		if _, err := op.preview(ctx); err != nil {
 			return report, err

@@ -41,6 +41,10 @@ type Selection struct {
 // maxScans is the number of scopes above which reading everything is cheaper.
 const maxScans = 5
 
+// maxFullScans replaces maxScans if the selection has Tables. Everything then includes all OVN rows,
+// which can take gigabytes.
+const maxFullScans = 32
+
 // Read calls fn with a consistent snapshot that includes every change committed
 // before the call. If fn reads beyond the selection, its result is discarded
 // and it is called again with a larger snapshot.
@@ -51,8 +55,12 @@ func (s Store) Read(ctx context.Context, sel Selection, fn func(*Snapshot) error
 			return fn(snap)
 		}
 	}
+	limit := maxScans
+	if sel.Tables != nil {
+		limit = maxFullScans
+	}
 	for {
-		sel.All = sel.All || len(sel.Scopes) > maxScans
+		sel.All = sel.All || len(sel.Scopes) > limit
 		snap, err := s.loadSnapshot(ctx, sel)
 		if err != nil {
 			return err

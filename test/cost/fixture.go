@@ -115,7 +115,7 @@ type Server struct {
 
 // Serve starts a server and waits until it is ready.
 func (f *Fixture) Serve() Server {
-	process := program.Serve(f.t, f.path, "--nb", f.Remote, "--owner", owner)
+	process := program.Serve(f.t, f.path, "--nb", f.Remote, "--owner", owner, "--drift=off") // the check would add to the counts
 	c, err := client.New(client.Options{URL: process.URL(), MaxAttempts: 1})
 	require.NoError(f.t, err)
 	f.t.Cleanup(c.Close)

@@ -1,0 +1,86 @@
+package engine
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/drift"
+	"github.com/ovn-vpc/ovn-vpc/internal/plan"
+	"github.com/ovn-vpc/ovn-vpc/internal/store"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/translate"
+)
+
+// ScopeDrift is the result of ReconcileScope.
+type ScopeDrift struct {
+	// Found lists the findings before the repair, and Remaining those after it.
+	Found, Remaining []api.DriftFinding
+	// Repaired is set if this call committed a repair. It is not set if another process was first.
+	Repaired bool
+}
+
+// CheckWritable returns the error with which every change would fail, if any.
+func (e *Engine) CheckWritable(ctx context.Context) error {
+	return e.store().Read(ctx, store.Selection{}, (*store.Snapshot).CheckWritable)
+}
+
+// ListDriftScopes returns the sorted arguments for ReconcileScope: "" and every VPC that has records or rows.
+func (e *Engine) ListDriftScopes(ctx context.Context) (scopes []string, err error) {
+	err = e.store().Read(ctx, store.Selection{All: true}, func(snap *store.Snapshot) (err error) {
+		if err = snap.CheckWritable(); err == nil {
+			scopes, err = drift.ListScopes(ctx, e.NB, snap)
+		}
+		return err
+	})
+	return scopes, err
+}
+
+// ReconcileScope is Drift for unattended use. It covers one VPC, or for "" only the Shared resources.
+// It never recovers from store.ErrRestored, and writes only if a finding can be repaired.
+// The result is nil if the check failed. Otherwise an error concerns the repair.
+func (e *Engine) ReconcileScope(ctx context.Context, scope string, repair bool) (*ScopeDrift, error) {
+	var latest *drift.Result
+	newOperation := func() *operation {
+		op := e.newDriftOperation(scope, func(found *drift.Result) { latest = found })
+		op.selection.All, op.request.Scopes = false, []string{scope}
+		return op
+	}
+	if _, err := newOperation().preview(ctx); err != nil {
+		return nil, err
+	}
+	result := &ScopeDrift{Found: latest.Report.Findings, Remaining: latest.Report.Findings}
+	if !repair || len(result.Found) == 0 {
+		return result, nil
+	}
+	if len(latest.Repair.VPCs) == 0 {
+		return result, latest.Blocked
+	}
+	committed, repairErr := newOperation().executeAndWait(ctx, api.WaitNone)
+	result.Repaired = committed.Changed()
+	if _, err := newOperation().preview(ctx); err != nil {
+		return result, cmp.Or(repairErr, err)
+	}
+	result.Remaining = latest.Report.Findings
+	return result, cmp.Or(repairErr, latest.Blocked)
+}
+
+// newDriftOperation returns the repair of a VPC, or of everything for "". Each attempt calls observe.
+func (e *Engine) newDriftOperation(vpc string, observe func(*drift.Result)) *operation {
+	options := Options{Manager: e.Manager, Progress: e.Progress, ChangeOptions: api.ChangeOptions{DryRun: e.DryRun}}
+	op := e.With(options).newOperation("", []model.ID{model.VPCID(vpc)},
+		func(ctx context.Context, snap *store.Snapshot, r plan.Request) (*plan.Plan, error) {
+			found, err := drift.Detect(ctx, e.NB, snap, r)
+			if err != nil {
+				return nil, err
+			}
+			observe(found)
+			return found.Repair, nil
+		})
+	op.selection.All, op.selection.Tables, op.checkExpiry = vpc == "", translate.Tables(), nil
+	op.request.Checks.Referrers = true
+	if vpc != "" {
+		op.request.Scopes = []string{vpc}
+	}
+	return op
+}

@@ -1,0 +1,262 @@
+// Package reconcile checks the database for drift at an interval, one VPC at a time. It logs the
+// findings, exports them as metrics and optionally repairs them.
+//
+// Servers need no coordination. A repair is an ordinary guarded transaction, so only one of several
+// concurrent repairs commits, and the others find nothing to do when they plan again.
+package reconcile
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"log/slog"
+	"maps"
+	"runtime/debug"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/server/auth"
+	"github.com/ovn-vpc/ovn-vpc/server/internal/problem"
+)
+
+const (
+	// checkTimeout limits the listing of the VPCs, and the check and repair of each.
+	checkTimeout = 2 * time.Minute
+	// Each check scans all tables in the single-threaded ovsdb-server. A pause of pauseFactor times
+	// its duration, but at most maxPause, leaves most of the database's time to other clients.
+	pauseFactor = 4
+	maxPause    = 10 * time.Second
+	// readyInterval is how often Run looks for a database connection while there is none.
+	readyInterval = 200 * time.Millisecond
+	// maxLogged limits the findings of one VPC that are logged individually.
+	maxLogged = 10
+)
+
+// Engine is the part of engine.Engine that a Loop uses.
+type Engine interface {
+	CheckWritable(ctx context.Context) error
+	ListDriftScopes(ctx context.Context) ([]string, error)
+	ReconcileScope(ctx context.Context, scope string, repair bool) (*engine.ScopeDrift, error)
+}
+
+// Options configures a Loop. All fields are required.
+type Options struct {
+	Mode api.DriftMode
+	// Interval is the pause between two passes over all VPCs.
+	Interval time.Duration
+	Engine   Engine
+	// Ready returns an error while the database is not connected.
+	Ready func() error
+	Log   *slog.Logger
+	Now   func() time.Time
+}
+
+// Loop runs the checks and holds their latest results. It is a prometheus.Collector, and is safe
+// for concurrent use with one call of Run.
+type Loop struct {
+	opts Options
+
+	mu          sync.Mutex
+	scopes      map[string]scopeState // by VPC; "" is for the Shared resources
+	passErr     error
+	completedAt time.Time
+	duration    time.Duration // of the last completed pass
+	failures    int
+}
+
+// scopeState keeps only a digest of the findings, so that its size is constant.
+type scopeState struct {
+	findings  int
+	digest    [sha256.Size]byte
+	checkedAt time.Time
+	err       error
+	repairs   int
+}
+
+// New returns a loop that has no results yet.
+func New(o Options) *Loop { return &Loop{opts: o, scopes: map[string]scopeState{}} }
+
+// Run checks all VPCs as soon as the database is ready, and again after each interval, until the
+// context ends. It returns at once if the mode is api.DriftModeOff.
+func (l *Loop) Run(ctx context.Context) {
+	for l.opts.Mode != api.DriftModeOff && ctx.Err() == nil {
+		if l.opts.Ready() != nil {
+			sleep(ctx, readyInterval)
+			continue
+		}
+		l.runPass(ctx)
+		sleep(ctx, l.opts.Interval)
+	}
+}
+
+func sleep(ctx context.Context, d time.Duration) {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
+	}
+}
+
+// runPass checks all VPCs once, and records the outcome.
+func (l *Loop) runPass(ctx context.Context) {
+	start := l.opts.Now()
+	err := l.checkAll(ctx)
+	if ctx.Err() != nil {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.recordError(l.opts.Log, l.passErr, err)
+	if l.passErr = err; err == nil {
+		l.completedAt = l.opts.Now()
+		l.duration = l.completedAt.Sub(start)
+	}
+}
+
+// checkAll continues after a VPC has failed, unless the cause affects the whole database.
+func (l *Loop) checkAll(ctx context.Context) error {
+	var scopes []string
+	err := l.runStep(ctx, func(ctx context.Context) (err error) {
+		scopes, err = l.opts.Engine.ListDriftScopes(ctx)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	l.forgetOthers(scopes)
+	for _, scope := range scopes { // VPCs may need the rows of the Shared resources, which are first
+		var result *engine.ScopeDrift
+		err := l.runStep(ctx, func(ctx context.Context) (err error) {
+			if result, err = l.opts.Engine.ReconcileScope(ctx, scope, l.opts.Mode == api.DriftModeRepair); result != nil {
+				l.recordResult(scope, result)
+			}
+			return err
+		})
+		if result == nil && ctx.Err() == nil {
+			if err := l.runStep(ctx, l.opts.Engine.CheckWritable); err != nil {
+				return err
+			}
+		}
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		l.recordScopeError(scope, err)
+	}
+	return nil
+}
+
+// runStep calls fn with a deadline, and then pauses. As in a request handler, a panic does not end the server.
+func (l *Loop) runStep(ctx context.Context, fn func(context.Context) error) (err error) {
+	start := l.opts.Now()
+	limited, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer func() {
+		cancel()
+		if cause := recover(); cause != nil {
+			err = fmt.Errorf("panic: %v", cause)
+			l.opts.Log.Error("drift check panicked", "cause", fmt.Sprint(cause), "stack", string(debug.Stack()))
+		}
+		sleep(ctx, min(pauseFactor*l.opts.Now().Sub(start), maxPause))
+	}()
+	return fn(limited)
+}
+
+// forgetOthers drops the results of deleted VPCs. The scopes must be sorted.
+func (l *Loop) forgetOthers(scopes []string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	maps.DeleteFunc(l.scopes, func(scope string, state scopeState) bool {
+		_, exists := slices.BinarySearch(scopes, scope)
+		if !exists && state.findings > 0 {
+			l.opts.Log.Info("drift cleared", "vpc", scope)
+		}
+		return !exists
+	})
+}
+
+// recordResult stores the result of a check, and logs how it differs from the previous one.
+func (l *Loop) recordResult(scope string, result *engine.ScopeDrift) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	log, state := l.opts.Log.With("vpc", scope), l.scopes[scope]
+	if len(result.Found) > 0 && digestOf(result.Found) != state.digest {
+		log.Warn("drift detected", "findings", len(result.Found))
+		for _, f := range result.Found[:min(len(result.Found), maxLogged)] {
+			log.Warn("drift finding", "kind", f.Kind, "resource", f.Resource, "table", f.Table, "row", cmp.Or(f.Key, f.Name, f.Row),
+				"problem", f.Problem)
+		}
+	}
+	if result.Repaired {
+		state.repairs++
+		log.Info("drift repaired", "findings", len(result.Found), "remaining", len(result.Remaining))
+	} else if len(result.Remaining) == 0 && state.findings+len(result.Found) > 0 {
+		log.Info("drift cleared")
+	}
+	state.findings, state.digest, state.checkedAt = len(result.Remaining), digestOf(result.Remaining), l.opts.Now()
+	l.scopes[scope] = state
+}
+
+// digestOf does not depend on the order of the findings.
+func digestOf(findings []api.DriftFinding) [sha256.Size]byte {
+	lines := make([]string, len(findings))
+	for i, f := range findings {
+		lines[i] = fmt.Sprint(f)
+	}
+	slices.Sort(lines)
+	return sha256.Sum256(fmt.Append(nil, lines))
+}
+
+func (l *Loop) recordScopeError(scope string, err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	state := l.scopes[scope]
+	l.recordError(l.opts.Log.With("vpc", scope), state.err, err)
+	state.err = err
+	l.scopes[scope] = state
+}
+
+// recordError counts err, which may be nil, and logs it if it differs from the previous one. The caller must hold l.mu.
+func (l *Loop) recordError(log *slog.Logger, previous, err error) {
+	if err != nil {
+		l.failures++
+	}
+	switch {
+	case err == nil && previous != nil:
+		log.Info("drift check recovered")
+	case err != nil && (previous == nil || previous.Error() != err.Error()):
+		log.Warn("drift check failed", "error", err)
+	}
+}
+
+// Summary returns the latest results that a caller may view. It does not access the database.
+func (l *Loop) Summary(caller auth.Principal) api.DriftSummary {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	summary := api.DriftSummary{Mode: l.opts.Mode, CheckedAt: l.completedAt.UTC(), Error: describeError(l.passErr, caller),
+		VPCs: []api.DriftStatus{}}
+	for _, scope := range slices.Sorted(maps.Keys(l.scopes)) {
+		state := l.scopes[scope]
+		status := api.DriftStatus{VPC: scope, Findings: state.findings, CheckedAt: state.checkedAt.UTC(), Error: describeError(state.err, caller)}
+		if scope == "" && caller.HasGlobalRole(auth.Viewer) {
+			summary.Shared = &status
+		} else if scope != "" && caller.CanView(scope) {
+			summary.VPCs = append(summary.VPCs, status)
+		}
+	}
+	return summary
+}
+
+// describeError reveals no more than the response to the caller's own request would.
+func describeError(err error, caller auth.Principal) string {
+	if err == nil {
+		return ""
+	}
+	p := problem.FromError(err)
+	if p.Type == problem.New(problem.Internal, "").Type {
+		return "internal error: see the server log"
+	}
+	p.Redact(caller.CanView)
+	return p.Detail
+}

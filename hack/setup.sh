@@ -18,6 +18,10 @@ packages=(ovn-central ovn-host openvswitch-switch iproute2 iputils-ping tcpdump 
 packages+=(bind9-dnsutils)
 # busybox-static works too, and conflicts with busybox.
 command -v busybox >/dev/null || packages+=(busybox)
+# promtool tests the alert rules. It is part of the package prometheus until Debian 12.
+if ! command -v promtool >/dev/null; then
+	if grep -qs '^12\.' /etc/debian_version; then packages+=(prometheus); else packages+=(promtool); fi
+fi
 suites=(trixie sid)
 # `compat SUITE...` unpacks only the given suites.
 if [ "${1:-}" = compat ] && [ $# -gt 1 ]; then suites=("${@:2}"); fi
@@ -33,7 +37,7 @@ policy=/usr/sbin/policy-rc.d
 
 command -v dpkg-query >/dev/null || {
 	echo "setup: automatic setup requires Debian (dpkg-query not found). Install these with your package manager:" >&2
-	echo "  OVN, Open vSwitch, iproute2, ping, tcpdump, ethtool, dhclient, keepalived, dig, busybox, curl, jq" >&2
+	echo "  OVN, Open vSwitch, iproute2, ping, tcpdump, ethtool, dhclient, keepalived, dig, busybox, curl, jq, promtool" >&2
 	exit 1
 }
 

@@ -1,0 +1,126 @@
+# Prometheus alert rules for ovn-vpc. See docs/how-to/monitoring.md.
+#
+# The names of the scrape jobs must start with ovn-vpc-server and ovn-vpc-agent. Use one job for
+# all servers of an installation.
+groups:
+  - name: ovn-vpc-server
+    rules:
+      - alert: OVNVPCServerDown
+        expr: up{job=~"ovn-vpc-server.*"} == 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: Server {{ $labels.instance }} is down.
+          description: Existing traffic is not affected. See journalctl -u ovn-vpc-server.
+
+      - alert: OVNVPCServerMissing
+        expr: absent(up{job=~"ovn-vpc-server.*"})
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Prometheus scrapes no ovn-vpc server.
+          description: Add a scrape job named ovn-vpc-server.
+
+      - alert: OVNVPCDatabaseDisconnected
+        expr: ovn_vpc_nb_connected == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: Server {{ $labels.instance }} is not connected to the northbound database.
+          description: Its API requests fail. Run ovn-vpc doctor.
+
+      - alert: OVNVPCHighErrorRate
+        expr: |
+          sum by (job, instance) (rate(ovn_vpc_http_requests_total{route=~"/v1.*", code=~"5.."}[5m]))
+            / sum by (job, instance) (rate(ovn_vpc_http_requests_total{route=~"/v1.*"}[5m])) > 0.05
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Server {{ $labels.instance }} fails {{ $value | humanizePercentage }} of API requests.
+          description: Search its log for "request failed".
+
+  - name: ovn-vpc-drift
+    rules:
+      - alert: OVNVPCDrift
+        expr: max by (job, vpc) (ovn_vpc_drift_findings) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: The OVN rows of {{ or $labels.vpc "the shared resources" }} differ from the specs.
+          description: Run ovn-vpc drift.
+
+      - alert: OVNVPCDriftCheckFailing
+        expr: max by (job, vpc) (ovn_vpc_drift_check_failing) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: The drift check or repair of {{ or $labels.vpc "the shared resources" }} fails.
+          description: See GET /v1/drift/summary, or search the server log for "drift check failed".
+
+      - alert: OVNVPCDriftCheckStale
+        expr: time() - ovn_vpc_drift_last_check_timestamp_seconds > ovn_vpc_drift_check_interval_seconds + 1800
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: Server {{ $labels.instance }} has not completed a drift check recently.
+          description: See GET /v1/drift/summary, or search the server log for "drift check failed".
+
+      - alert: OVNVPCRepeatedRepairs
+        expr: sum by (job, vpc) (increase(ovn_vpc_drift_repairs_total[1h])) > 3
+        labels: {severity: warning}
+        annotations:
+          summary: The OVN rows of {{ or $labels.vpc "the shared resources" }} are repaired again and again.
+          description: Another tool, or a server of another version, keeps changing them. Search the server log for "drift finding".
+
+  - name: ovn-vpc-capacity
+    rules:
+      - alert: OVNVPCDatapathsNearLimit
+        expr: max by (job) (ovn_vpc_vxlan_datapaths_used / ovn_vpc_vxlan_datapaths_limit) > 0.8
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of OVN's switches and routers are in use."
+          description: New VPCs and tiers fail at the limit. Delete unused ones, or move from VXLAN to Geneve.
+
+      # The next two rules ignore IPv6, whose free addresses would hide a shortage of IPv4 addresses.
+      - alert: OVNVPCTierFull
+        expr: sum by (job, vpc, tier) (min without (instance) (ovn_vpc_tier_addresses_free{cidr!~".*:.*"})) == 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Tier {{ $labels.vpc }}/{{ $labels.tier }} has no free IPv4 address.
+          description: Grow its CIDR, or delete unused attachments.
+
+      - alert: OVNVPCExternalAddressesLow
+        expr: sum by (job, network) (min without (instance) (ovn_vpc_external_network_addresses_free{cidr!~".*:.*"})) < 5
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: External network {{ $labels.network }} has {{ $value }} free IPv4 addresses.
+          description: Extend its pools, or release unused floating IPs.
+
+  - name: ovn-vpc-agent
+    rules:
+      - alert: OVNVPCAgentDown
+        expr: up{job=~"ovn-vpc-agent.*"} == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Agent {{ $labels.instance }} is down.
+          description: New attachments are not plugged on its hypervisor. See journalctl -u ovn-vpc-agent.
+
+      - alert: OVNVPCAgentDisconnected
+        expr: ovn_vpc_agent_connected == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Agent {{ $labels.instance }} is not connected to the southbound database.
+          description: New attachments are not plugged on its hypervisor. See journalctl -u ovn-vpc-agent.
+
+      - alert: OVNVPCAgentFailing
+        expr: ovn_vpc_agent_failing > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Agent {{ $labels.instance }} cannot plug {{ $value }} of its attachments.
+          description: Run ovn-vpc agent status on its hypervisor.

@@ -1,0 +1,211 @@
+# Unit tests for "promtool test rules". Each alert is checked shortly before and after it fires.
+rule_files: [ovn-vpc.rules.yml]
+tests:
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="ovn-vpc-server", instance="a"}', values: 1x4 0x60}
+      - {series: 'up{job="ovn-vpc-server", instance="b"}', values: 1 0 1x60}
+    alert_rule_test:
+      - {alertname: OVNVPCServerDown, eval_time: 9m}
+      - alertname: OVNVPCServerDown
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {job: ovn-vpc-server, instance: a, severity: critical}
+            exp_annotations:
+              summary: Server a is down.
+              description: Existing traffic is not affected. See journalctl -u ovn-vpc-server.
+
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="ovn-vpc-server", instance="a"}', values: 1x4 stale}
+      - {series: 'up{job="ovn-vpc-agent", instance="a"}', values: 1x60}
+    alert_rule_test:
+      - {alertname: OVNVPCServerMissing, eval_time: 15m}
+      - alertname: OVNVPCServerMissing
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations:
+              summary: Prometheus scrapes no ovn-vpc server.
+              description: Add a scrape job named ovn-vpc-server.
+
+  - interval: 1m
+    input_series:
+      - {series: 'ovn_vpc_nb_connected{job="ovn-vpc-server", instance="a"}', values: 1x4 0x60}
+      - {series: 'ovn_vpc_nb_connected{job="ovn-vpc-server", instance="b"}', values: 1x60}
+    alert_rule_test:
+      - {alertname: OVNVPCDatabaseDisconnected, eval_time: 6m}
+      - alertname: OVNVPCDatabaseDisconnected
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: {job: ovn-vpc-server, instance: a, severity: critical}
+            exp_annotations:
+              summary: Server a is not connected to the northbound database.
+              description: Its API requests fail. Run ovn-vpc doctor.
+
+  - interval: 1m
+    input_series:
+      - {series: 'ovn_vpc_http_requests_total{job="ovn-vpc-server", instance="a", route="/v1/vpcs", code="200"}', values: 0+9x60}
+      - {series: 'ovn_vpc_http_requests_total{job="ovn-vpc-server", instance="a", route="/v1/apply", code="504"}', values: 0+1x60}
+      - {series: 'ovn_vpc_http_requests_total{job="ovn-vpc-server", instance="b", route="/v1/vpcs", code="404"}', values: 0+9x60}
+      - {series: 'ovn_vpc_http_requests_total{job="ovn-vpc-server", instance="b", route="/readyz", code="503"}', values: 0+9x60}
+    alert_rule_test:
+      - {alertname: OVNVPCHighErrorRate, eval_time: 9m}
+      - alertname: OVNVPCHighErrorRate
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {job: ovn-vpc-server, instance: a, severity: warning}
+            exp_annotations:
+              summary: Server a fails 10% of API requests.
+              description: Search its log for "request failed".
+
+  - interval: 1m
+    input_series:
+      - {series: 'ovn_vpc_drift_findings{job="ovn-vpc-server", instance="a", vpc="shop"}', values: 3x60}
+      - {series: 'ovn_vpc_drift_findings{job="ovn-vpc-server", instance="b", vpc="shop"}', values: 3x60}
+      - {series: 'ovn_vpc_drift_findings{job="ovn-vpc-server", instance="a", vpc="lab"}', values: 1x5 0x60}
+      - {series: 'ovn_vpc_drift_findings{job="ovn-vpc-server", instance="a"}', values: 1x60}
+    alert_rule_test:
+      - {alertname: OVNVPCDrift, eval_time: 14m}
+      - alertname: OVNVPCDrift
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {job: ovn-vpc-server, vpc: shop, severity: warning}
+            exp_annotations:
+              summary: The OVN rows of shop differ from the specs.
+              description: Run ovn-vpc drift.
+          - exp_labels: {job: ovn-vpc-server, severity: warning}
+            exp_annotations:
+              summary: The OVN rows of the shared resources differ from the specs.
+              description: Run ovn-vpc drift.
+
+  - interval: 1m
+    input_series:
+      - {series: 'ovn_vpc_drift_check_failing{job="ovn-vpc-server", instance="a", vpc="shop"}', values: 1x60}
+      - {series: 'ovn_vpc_drift_check_failing{job="ovn-vpc-server", instance="a", vpc="lab"}', values: 1x5 0x60}
+    alert_rule_test:
+      - {alertname: OVNVPCDriftCheckFailing, eval_time: 14m}
+      - alertname: OVNVPCDriftCheckFailing
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {job: ovn-vpc-server, vpc: shop, severity: warning}
+            exp_annotations:
+              summary: The drift check or repair of shop fails.
+              description: See GET /v1/drift/summary, or search the server log for "drift check failed".
+
+  - interval: 1m
+    input_series:
+      - {series: 'ovn_vpc_drift_last_check_timestamp_seconds{job="ovn-vpc-server", instance="a"}', values: 60x80}
+      - {series: 'ovn_vpc_drift_check_interval_seconds{job="ovn-vpc-server", instance="a"}', values: 300x80}
+      - {series: 'ovn_vpc_drift_last_check_timestamp_seconds{job="ovn-vpc-server", instance="b"}', values: 60x80}
+      - {series: 'ovn_vpc_drift_check_interval_seconds{job="ovn-vpc-server", instance="b"}', values: 7200x80}
+    alert_rule_test:
+      - {alertname: OVNVPCDriftCheckStale, eval_time: 60m}
+      - alertname: OVNVPCDriftCheckStale
+        eval_time: 70m
+        exp_alerts:
+          - exp_labels: {job: ovn-vpc-server, instance: a, severity: warning}
+            exp_annotations:
+              summary: Server a has not completed a drift check recently.
+              description: See GET /v1/drift/summary, or search the server log for "drift check failed".
+
+  - interval: 1m
+    input_series:
+      - {series: 'ovn_vpc_drift_repairs_total{job="ovn-vpc-server", instance="a", vpc="shop"}', values: 0x20 1x10 2x60}
+      - {series: 'ovn_vpc_drift_repairs_total{job="ovn-vpc-server", instance="b", vpc="shop"}', values: 0x40 1x10 2x60}
+      - {series: 'ovn_vpc_drift_repairs_total{job="ovn-vpc-server", instance="a", vpc="lab"}', values: 0x20 1x60}
+    alert_rule_test:
+      - {alertname: OVNVPCRepeatedRepairs, eval_time: 40m}
+      - alertname: OVNVPCRepeatedRepairs
+        eval_time: 60m
+        exp_alerts:
+          - exp_labels: {job: ovn-vpc-server, vpc: shop, severity: warning}
+            exp_annotations:
+              summary: The OVN rows of shop are repaired again and again.
+              description: Another tool, or a server of another version, keeps changing them. Search the server log for "drift finding".
+
+  - interval: 1m
+    input_series:
+      - {series: 'ovn_vpc_vxlan_datapaths_used{job="ovn-vpc-server", instance="a"}', values: 3000x19 3600x60}
+      - {series: 'ovn_vpc_vxlan_datapaths_limit{job="ovn-vpc-server", instance="a"}', values: 4000x80}
+    alert_rule_test:
+      - {alertname: OVNVPCDatapathsNearLimit, eval_time: 30m}
+      - alertname: OVNVPCDatapathsNearLimit
+        eval_time: 40m
+        exp_alerts:
+          - exp_labels: {job: ovn-vpc-server, severity: warning}
+            exp_annotations:
+              summary: 90% of OVN's switches and routers are in use.
+              description: New VPCs and tiers fail at the limit. Delete unused ones, or move from VXLAN to Geneve.
+
+  - interval: 1m
+    input_series:
+      - {series: 'ovn_vpc_tier_addresses_free{job="ovn-vpc-server", instance="a", vpc="shop", tier="web", cidr="10.0.1.0/24"}', values: 0x60}
+      - {series: 'ovn_vpc_tier_addresses_free{job="ovn-vpc-server", instance="a", vpc="shop", tier="web", cidr="fd00::/64"}', values: 1000x60}
+      - {series: 'ovn_vpc_tier_addresses_free{job="ovn-vpc-server", instance="a", vpc="shop", tier="db", cidr="10.0.2.0/24"}', values: 1x60}
+    alert_rule_test:
+      - {alertname: OVNVPCTierFull, eval_time: 14m}
+      - alertname: OVNVPCTierFull
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {job: ovn-vpc-server, vpc: shop, tier: web, severity: warning}
+            exp_annotations:
+              summary: Tier shop/web has no free IPv4 address.
+              description: Grow its CIDR, or delete unused attachments.
+
+  - interval: 1m
+    input_series:
+      - {series: 'ovn_vpc_external_network_addresses_free{job="ovn-vpc-server", instance="a", network="public", cidr="203.0.113.0/24"}', values: 5x19 4x60}
+      - {series: 'ovn_vpc_external_network_addresses_free{job="ovn-vpc-server", instance="b", network="public", cidr="203.0.113.0/24"}', values: 5x19 4x60}
+    alert_rule_test:
+      - {alertname: OVNVPCExternalAddressesLow, eval_time: 30m}
+      - alertname: OVNVPCExternalAddressesLow
+        eval_time: 40m
+        exp_alerts:
+          - exp_labels: {job: ovn-vpc-server, network: public, severity: warning}
+            exp_annotations:
+              summary: External network public has 4 free IPv4 addresses.
+              description: Extend its pools, or release unused floating IPs.
+
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="ovn-vpc-agent", instance="a"}', values: 0x60}
+      - {series: 'up{job="ovn-vpc-agent", instance="b"}', values: 1x60}
+      - {series: 'up{job="ovn-vpc-server", instance="c"}', values: 0x60}
+    alert_rule_test:
+      - {alertname: OVNVPCAgentDown, eval_time: 4m}
+      - alertname: OVNVPCAgentDown
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {job: ovn-vpc-agent, instance: a, severity: warning}
+            exp_annotations:
+              summary: Agent a is down.
+              description: New attachments are not plugged on its hypervisor. See journalctl -u ovn-vpc-agent.
+
+  - interval: 1m
+    input_series:
+      - {series: 'ovn_vpc_agent_connected{job="ovn-vpc-agent", instance="a"}', values: 0x60}
+      - {series: 'ovn_vpc_agent_connected{job="ovn-vpc-agent", instance="b"}', values: 1x60}
+    alert_rule_test:
+      - {alertname: OVNVPCAgentDisconnected, eval_time: 4m}
+      - alertname: OVNVPCAgentDisconnected
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {job: ovn-vpc-agent, instance: a, severity: warning}
+            exp_annotations:
+              summary: Agent a is not connected to the southbound database.
+              description: New attachments are not plugged on its hypervisor. See journalctl -u ovn-vpc-agent.
+
+  - interval: 1m
+    input_series:
+      - {series: 'ovn_vpc_agent_failing{job="ovn-vpc-agent", instance="a"}', values: 2x60}
+      - {series: 'ovn_vpc_agent_failing{job="ovn-vpc-agent", instance="b"}', values: 0x60}
+    alert_rule_test:
+      - {alertname: OVNVPCAgentFailing, eval_time: 9m}
+      - alertname: OVNVPCAgentFailing
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {job: ovn-vpc-agent, instance: a, severity: warning}
+            exp_annotations:
+              summary: Agent a cannot plug 2 of its attachments.
+              description: Run ovn-vpc agent status on its hypervisor.

@@ -1,0 +1,83 @@
+// Package alerts_test checks the Prometheus alert rules in packaging/prometheus.
+package alerts_test
+
+import (
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/agent"
+	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
+	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
+	"github.com/ovn-vpc/ovn-vpc/test/program"
+)
+
+const (
+	rulesFile = "../../packaging/prometheus/ovn-vpc.rules.yml"
+	testsFile = "../../packaging/prometheus/ovn-vpc.test.yml"
+)
+
+func readFile(t *testing.T, path string) string {
+	data, err := os.ReadFile(path)
+	require.NoError(t, err)
+	return string(data)
+}
+
+func runPromtool(t *testing.T, stdin string, args ...string) {
+	cmd := exec.CommandContext(t.Context(), "promtool", args...)
+	cmd.Stdin = strings.NewReader(stdin)
+	out, err := cmd.CombinedOutput()
+	require.NoError(t, err, "make setup installs promtool\n%s", out)
+}
+
+func TestRulesPassPromtool(t *testing.T) {
+	runPromtool(t, "", "check", "rules", rulesFile)
+	runPromtool(t, "", "test", "rules", testsFile)
+}
+
+func TestEveryAlertIsTestedAndDocumented(t *testing.T) {
+	alerts := regexp.MustCompile(`alert: (\w+)`).FindAllStringSubmatch(readFile(t, rulesFile), -1)
+	require.NotEmpty(t, alerts)
+	for _, alert := range alerts {
+		require.Contains(t, readFile(t, testsFile), "alertname: "+alert[1]+"\n")
+		require.Contains(t, readFile(t, "../../docs/how-to/monitoring.md"), "`"+alert[1]+"`")
+	}
+}
+
+func TestRulesUseExportedMetrics(t *testing.T) {
+	binary, nb := program.Build(t, "../.."), labtest.NewTestSandbox(t, sandbox.Options{NoNorthd: true}).NB()
+	out, err := exec.CommandContext(t.Context(), binary, "apply", "--nb", nb, "-f", "../../examples/public-web").CombinedOutput()
+	require.NoError(t, err, "%s", out)
+	server := program.Serve(t, binary, "--nb", nb)
+	var exported []byte
+	require.Eventually(t, func() bool {
+		exported, err = server.Get(t.Context(), "/metrics")
+		return err == nil && strings.Contains(string(exported), "\novn_vpc_drift_findings{")
+	}, time.Minute, 20*time.Millisecond)
+	runPromtool(t, string(exported), "check", "metrics")
+
+	registry, scraped := prometheus.NewRegistry(), httptest.NewRecorder()
+	_, err = agent.New(agent.Options{Registerer: registry, Now: time.Now})
+	require.NoError(t, err)
+	promhttp.HandlerFor(registry, promhttp.HandlerOpts{}).ServeHTTP(scraped, httptest.NewRequest("GET", "/metrics", nil))
+	samples := string(exported) + scraped.Body.String()
+
+	// The unit tests have the label names on which the rules rely.
+	for _, selector := range regexp.MustCompile(`(ovn_vpc_\w+)(\{.*?\})?`).FindAllStringSubmatch(readFile(t, rulesFile)+readFile(t, testsFile), -1) {
+		sample := regexp.MustCompile(`(?m)^` + selector[1] + `[{ ].*`).FindString(samples)
+		require.NotEmpty(t, sample, "%s is not exported", selector[1])
+		for _, label := range regexp.MustCompile(`(\w+)[=!]`).FindAllStringSubmatch(selector[2], -1) {
+			if label[1] != "job" && label[1] != "instance" {
+				require.Contains(t, sample, label[1]+`="`)
+			}
+		}
+	}
+}

@@ -122,7 +122,7 @@ func TestUnusableDatabaseEndsThePass(t *testing.T) {
 }
 
 func TestSummaryHidesOtherVPCs(t *testing.T) {
-	taken := api.Invalid(diag.Diagnostics{{Severity: diag.LevelError, Problem: "taken by blue", RevealedVPC: "blue"}})
+	taken := api.Invalid(diag.Diagnostics{{Severity: diag.LevelError, Problem: "taken by VPC blue", RevealedVPC: "blue"}})
 	f := newFixture(t, map[string]check{"": finding("x"), "blue": finding("x"), "red-1": failing(errors.New("blue")), "red-2": failing(taken)})
 	f.runPass(t.Context())
 	all := f.Summary(auth.Principal{Role: auth.Viewer, VPCs: []string{auth.AllVPCs}})

@@ -1,6 +1,9 @@
 # `make lint` installs the pinned version of golangci-lint and runs it.
 version: "2"
 
+run:
+  build-tags: [dist]
+
 formatters:
   enable: [gofmt]
 

@@ -5,6 +5,7 @@ SHELL := bash
 MODULE := github.com/ovn-vpc/ovn-vpc
 GOLANGCI_LINT := github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
 ACTIONLINT := github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
+NFPM := github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
 GOTESTSUM := gotest.tools/gotestsum@v1.13.0
 # Where `make setup-compat` unpacks other versions of Debian.
 OVN_VPC_CACHE ?= $(HOME)/.cache/ovn-vpc
@@ -67,6 +68,21 @@ bin/golangci-lint: Makefile
 bin/actionlint: Makefile
 	GOBIN='$(CURDIR)/bin' go install $(ACTIONLINT)
 
+bin/nfpm: Makefile
+	GOBIN='$(CURDIR)/bin' go install $(NFPM)
+
+ARCHS := amd64 arm64
+IMAGE := ovn-vpc
+
+.PHONY: dist
+dist: build bin/nfpm ## build static binaries, deb and rpm packages and checksums into dist/; ARCHS=amd64 selects
+	@hack/dist.sh $(ARCHS)
+
+.PHONY: image
+image: build ## build the server's container image with Docker; IMAGE=NAME:TAG names it
+	umask 022; CGO_ENABLED=0 GOOS=linux go build -trimpath -ldflags '-s -w' -o bin/image/ovn-vpc ./cmd/ovn-vpc
+	docker build -f packaging/Dockerfile -t '$(IMAGE)' bin/image
+
 .PHONY: demo
 demo: setup build ## run two VPCs on hypervisors in network namespaces (root)
 	@go run ./hack/demo
@@ -98,7 +114,7 @@ test: setup build bin/gotestsum ## run the tests; LONG=1 adds the slow ones, SEE
 	@$(call gotest,$(SLOW) ./...)
 
 # test-kernel runs in the background, alongside the stages after it.
-STAGES := test test-race test-kernel test-trixie test-lab test-bench lint fuzz test-sid
+STAGES := test test-race test-kernel test-trixie test-lab test-dist test-bench lint fuzz test-sid
 
 .PHONY: test-all
 test-all: ## run all stages in long mode with a new seed; SEED=N replays, STAGES=... selects (root)
@@ -107,6 +123,11 @@ test-all: ## run all stages in long mode with a new seed; SEED=N replays, STAGES
 .PHONY: test-lab
 test-lab: ## start, test and stop the lab
 	@trap 'hack/lab.sh down' EXIT; make lab-up; make lab-test
+
+.PHONY: test-dist
+test-dist: setup dist bin/gotestsum ## install the deb package in a clean container, and run the container image (root)
+	@hack/setup.sh engine
+	@hack/lab.sh with-docker bin/gotestsum -- -count=1 -vet=off -tags dist ./test/dist
 
 .PHONY: test-compat-short
 test-compat-short: setup build bin/gotestsum ## run the most version-dependent tests on OVN 26.03 (root)
@@ -187,5 +208,5 @@ microbench: ## run the Go benchmarks of single packages
 	go test -run '^$$' -bench . -benchmem $$(go list ./... | grep -v /hack/bench)
 
 .PHONY: clean
-clean: ## remove bin/
-	rm -rf bin
+clean: ## remove bin/ and dist/
+	rm -rf bin dist

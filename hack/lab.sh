@@ -8,6 +8,7 @@
 #   hack/lab.sh purge   also remove the volumes, the image and the private Docker engine
 #   hack/lab.sh env     print the shell commands that point ovn-vpc and docker at the lab
 #   hack/lab.sh exec HOST COMMAND...   run a command in a service (hv1) or a guest (hv1/www-1)
+#   hack/lab.sh with-docker COMMAND... run a command with a Docker engine and Debian's base image
 #
 # The lab uses the running Docker engine. If there is none and the user is root, "up" starts a
 # private dockerd and "down" stops it. Its files are in $OVN_VPC_ENGINE, which defaults to
@@ -163,6 +164,16 @@ run_in() {
 	if [ -t 0 ] && [ -t 1 ]; then compose exec "${host%%/*}" "$@"; else compose exec -T "${host%%/*}" "$@"; fi
 }
 
+# with_docker runs a command. If that needs a private engine, it stops the engine afterwards.
+with_docker() {
+	if ! docker_reachable; then
+		trap stop_engine EXIT
+		start_engine
+	fi
+	ensure_base_image
+	LAB_BASE_IMAGE=$base "$@"
+}
+
 usage() {
 	sed -n 's/^#   //p' hack/lab.sh >&2
 	exit 1
@@ -194,5 +205,6 @@ down) down ;;
 purge) purge ;;
 env) print_env ;;
 exec) run_in "${@:2}" ;;
+with-docker) with_docker "${@:2}" ;;
 *) usage ;;
 esac

@@ -43,7 +43,7 @@ type Options struct {
 	// Metrics receives the server's metrics and is served at /metrics.
 	Metrics *prometheus.Registry
 	// Version is served as JSON at /version.
-	Version any
+	Version api.BuildInfo
 	Log     *slog.Logger
 	Now     func() time.Time
 	Rand    func() uint64
@@ -57,7 +57,7 @@ type Server struct {
 	authenticator *auth.Authenticator
 	driftLoop     *reconcile.Loop
 	registry      *prometheus.Registry
-	version       any
+	version       api.BuildInfo
 	log           *slog.Logger
 	rand          func() uint64
 }

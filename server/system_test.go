@@ -40,5 +40,5 @@ func TestReadinessRequiresMonitoredDatabase(t *testing.T) {
 	require.Equal(t, http.StatusOK, code)
 	require.Equal(t, map[string]any{"status": "ok"}, body)
 	_, body = get(s.serveVersion)
-	require.Equal(t, map[string]any{"version": "v1"}, body)
+	require.Subset(t, body, map[string]any{"version": "v1"})
 }

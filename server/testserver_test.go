@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/server/auth"
 	"github.com/ovn-vpc/ovn-vpc/server/internal/servertest"
 )
@@ -36,7 +37,7 @@ func newTestServer(t *testing.T, lines ...string) *testServer {
 		Engine:    engine.New(engine.EmptyDatabase{}, "default", "server"),
 		TokenFile: s.tokenFile,
 		Metrics:   prometheus.NewRegistry(),
-		Version:   map[string]string{"version": "v1"},
+		Version:   api.BuildInfo{Version: "v1"},
 		Log:       slog.New(slog.NewTextHandler(s.logs, nil)),
 		Now:       time.Now,
 		Rand:      func() uint64 { return 7 },

@@ -38,3 +38,4 @@ jobs:
         with:
           go-version-file: go.mod
       - run: make test-lab
+      - run: make test-dist

@@ -9,10 +9,20 @@ import (
 	"os"
 	"os/signal"
 	"syscall"
+
+	"github.com/spf13/cobra"
 )
 
 // Main runs the command in os.Args and exits the process with its exit code.
 func Main() { os.Exit(run(os.Args[1:], os.Stdin, os.Stdout, os.Stderr)) }
+
+// Commands returns the command tree, for generating manual pages and shell completions.
+func Commands() *cobra.Command {
+	a := newApp(nil, io.Discard, io.Discard, os.Getenv)
+	root := a.newRootCommand()
+	a.addCompletionCommand(root)
+	return root
+}
 
 // run executes a command and returns its exit code. args excludes the program name.
 // The first SIGINT or SIGTERM cancels the command; a second one kills the process.

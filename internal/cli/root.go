@@ -46,7 +46,7 @@ func (a *app) newRootCommand() *cobra.Command {
 	root := a.newParentCommand("ovn-vpc", "Declarative VPCs on OVN", a.newVersionCommand())
 	root.Long, root.Example = rootLong, rootExample
 	root.SilenceErrors, root.SilenceUsage = true, true
-	root.Version = readBuildInfo().String()
+	root.Version = formatBuildInfo(root.Name(), readBuildInfo())
 	root.SetVersionTemplate("{{.Version}}")
 	root.SetHelpCommand(newHelpCommand())
 	root.SetIn(a.stdin)

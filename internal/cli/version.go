@@ -2,16 +2,34 @@ package cli
 
 import (
 	"context"
+	"fmt"
+	"regexp"
 	"runtime"
 	"runtime/debug"
 
 	"github.com/spf13/cobra"
+
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
-const versionLong = `Print the version, commit, Go version and platform of this binary.`
+// nextRelease is the version that unreleased builds lead up to. Raise it after tagging a release.
+const nextRelease = "v0.1.0"
+
+const versionLong = `Print the version, commit, Go version and platform of this binary.
+
+With --server or $OVN_VPC_SERVER, also print those of the server.`
 
 const versionExample = `  # Print the version as JSON
-  ovn-vpc version -o json`
+  ovn-vpc version -o json
+
+  # Print the versions of this binary and of a server
+  ovn-vpc version --server https://net.example:8443`
+
+// versionReport is the output of the version command.
+type versionReport struct {
+	api.BuildInfo
+	Server *api.BuildInfo `json:"server,omitempty"`
+}
 
 func (a *app) newVersionCommand() *cobra.Command {
 	cmd := &cobra.Command{
@@ -21,27 +39,40 @@ func (a *app) newVersionCommand() *cobra.Command {
 		Example: versionExample,
 		Args:    a.requireNoArgs(),
 	}
+	clientOnly := cmd.Flags().Bool("client", false, "Do not ask the server for its version")
 	a.addOutputFlag(cmd, outputText, outputJSON)
-	cmd.RunE = a.runWithTimeout(func(context.Context, []string) error {
-		info := readBuildInfo()
-		a.printOutput(info, func() { a.printer.Printf("%s", info) })
-		return nil
+	cmd.RunE = a.runWithTimeout(func(ctx context.Context, _ []string) (err error) {
+		report := versionReport{BuildInfo: readBuildInfo()}
+		if url := a.serverURL(); url != "" && !*clientOnly {
+			report.Server, err = a.readServerVersion(ctx, url)
+		}
+		a.printOutput(report, func() {
+			a.printer.Printf("%s", formatBuildInfo("ovn-vpc", report.BuildInfo))
+			if report.Server != nil {
+				a.printer.Printf("\n%s", formatBuildInfo("server", *report.Server))
+			}
+		})
+		a.suppressJSONError()
+		return err
 	})
 	return cmd
 }
 
-// buildInfo describes this binary. The version command and the server's /version endpoint return it.
-type buildInfo struct {
-	Version  string `json:"version"`
-	Commit   string `json:"commit,omitempty"`
-	Time     string `json:"time,omitempty"` // commit time in RFC 3339 format
-	Modified bool   `json:"modified,omitempty"`
-	Go       string `json:"go"`
-	Platform string `json:"platform"`
+func (a *app) readServerVersion(ctx context.Context, url string) (*api.BuildInfo, error) {
+	c, err := a.newClient(url)
+	if err != nil {
+		return nil, &usageError{err}
+	}
+	defer c.Close()
+	info, err := c.ServerVersion(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("reading the server's version: %w", err)
+	}
+	return info, nil
 }
 
-func (b buildInfo) String() string {
-	text := "ovn-vpc " + b.Version + "\n"
+func formatBuildInfo(name string, b api.BuildInfo) string {
+	text := name + " " + b.Version + "\n"
 	if b.Commit != "" {
 		text += "commit " + b.Commit + " (" + b.Time + ")"
 		if b.Modified {
@@ -52,13 +83,12 @@ func (b buildInfo) String() string {
 	return text + b.Go + " " + b.Platform + "\n"
 }
 
-func readBuildInfo() buildInfo {
-	info := buildInfo{Version: "unknown", Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
+func readBuildInfo() api.BuildInfo {
 	embedded, ok := debug.ReadBuildInfo()
 	if !ok {
-		return info
+		embedded = &debug.BuildInfo{}
 	}
-	info.Version = embedded.Main.Version
+	info := api.BuildInfo{Version: formatVersion(embedded.Main.Version), Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
 	for _, s := range embedded.Settings {
 		switch s.Key {
 		case "vcs.revision":
@@ -70,4 +100,20 @@ func readBuildInfo() buildInfo {
 		}
 	}
 	return info
+}
+
+// pseudoVersion matches the commit time in the version that Go gives an untagged commit. See
+// https://go.dev/ref/mod#pseudo-versions.
+var pseudoVersion = regexp.MustCompile(`[-.](\d{14})-[0-9a-f]{12}`)
+
+// formatVersion returns the tag of a release. For other builds it returns a pre-release of
+// nextRelease that package managers sort by commit time.
+func formatVersion(moduleVersion string) string {
+	if match := pseudoVersion.FindStringSubmatch(moduleVersion); match != nil {
+		return nextRelease + "-dev." + match[1]
+	}
+	if moduleVersion == "" || moduleVersion == "(devel)" {
+		return nextRelease + "-dev"
+	}
+	return moduleVersion
 }

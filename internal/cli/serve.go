@@ -228,6 +228,7 @@ func (a *app) runServe(ctx context.Context, f serveFlags) error {
 		}
 		servers = append(servers, metricsServer)
 	}
-	log.Info("listening", "url", apiServer.formatURL(), "address", apiServer.listener.Addr().String(), "tls", tlsConfig != nil, "drift", f.drift)
+	log.Info("listening", "url", apiServer.formatURL(), "address", apiServer.listener.Addr().String(),
+		"tls", tlsConfig != nil, "drift", f.drift)
 	return runServers(ctx, handler.Run, servers)
 }

@@ -101,7 +101,7 @@ func TestServeAuthenticatesClientsOverTLS(t *testing.T) {
 	var out, log bytes.Buffer
 	a := newTestApp(&out, &log)
 	a.flags.nb, a.flags.owner = "unix:"+ca.file("none.sock"), "default"
-	f := serveFlags{listen: address, cert: ca.file("server.pem"), key: ca.file("server.key"), clientCA: ca.file("ca.pem"), tokens: ca.file("tokens")}
+	f := serveFlags{driftInterval: defaultDriftInterval, listen: address, cert: ca.file("server.pem"), key: ca.file("server.key"), clientCA: ca.file("ca.pem"), tokens: ca.file("tokens")}
 	require.NoError(t, f.validate())
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()

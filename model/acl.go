@@ -43,7 +43,7 @@ type ACLDefaults struct {
 // or any address if all are nil. Ports are ascending and disjoint; nil means all
 // ports. A slice that is empty but not nil is invalid.
 type Rule struct {
-	Number        int            `json:"number" doc:"Evaluation order, from 1 to 2147483647 and unique in the ACL. Default: the previous rule's number plus 1, starting at 1."`
+	Number        int            `json:"number" minimum:"1" maximum:"2147483647" doc:"Evaluation order, from 1 to 2147483647 and unique in the ACL. Default: the previous rule's number plus 1, starting at 1."`
 	Action        Action         `json:"action" doc:"One of allow, deny (drop silently) or reject (drop and notify the sender). Default: allow."`
 	Direction     Direction      `json:"direction" doc:"Either ingress (entering the tier) or egress (leaving it). Default: ingress."`
 	Protocol      Protocol       `json:"protocol" doc:"One of all, tcp, udp, sctp, icmp, icmpv6, or an IP protocol number from 0 to 255. Default: all."`
@@ -58,8 +58,8 @@ type Rule struct {
 
 // ICMP restricts a rule to an ICMP type and code. The value -1 matches any.
 type ICMP struct {
-	Type int `json:"type" doc:"ICMP type from 0 to 255, or -1 for any. Default: -1."`
-	Code int `json:"code" doc:"ICMP code from 0 to 255, or -1 for any. Requires a type. Default: -1."`
+	Type int `json:"type" minimum:"-1" maximum:"255" doc:"ICMP type from 0 to 255, or -1 for any. Default: -1."`
+	Code int `json:"code" minimum:"-1" maximum:"255" doc:"ICMP code from 0 to 255, or -1 for any. Requires a type. Default: -1."`
 }
 
 // Equal reports whether all fields of the two rules are equal.

@@ -15,12 +15,12 @@ import (
 type DHCPSpec struct {
 	Enabled      bool              `json:"enabled" doc:"Whether OVN serves DHCPv4, DHCPv6 and router advertisements. Default: true."`
 	Guard        *bool             `json:"guard,omitempty" doc:"Whether DHCP replies and IPv6 redirects from guests are dropped. Default: the value of enabled."`
-	LeaseTime    int               `json:"leaseTime" doc:"Lease time in seconds, at least 10. Default: 3600."`
+	LeaseTime    int               `json:"leaseTime" minimum:"10" maximum:"4294967295" doc:"Lease time in seconds, at least 10. Default: 3600."`
 	DNSServers   []netip.Addr      `json:"dnsServers,omitempty" doc:"DNS servers announced to guests. Default: the gateway if the VPC has DNS enabled, and otherwise none."`
 	Domain       string            `json:"domain,omitempty" doc:"DNS domain announced to guests. Default: the VPC's domain if it has DNS enabled, and otherwise none."`
-	DefaultRoute *bool             `json:"defaultRoute,omitempty" doc:"Whether the gateway is announced as the default router. Default: true."`
+	DefaultRoute *bool             `json:"defaultRoute,omitempty" default:"true" doc:"Whether the gateway is announced as the default router. Default: true."`
 	Routes       []DHCPRoute       `json:"routes,omitempty" doc:"Additional routes announced to guests. They do not affect the VPC's router."`
-	IPv6Mode     IPv6Mode          `json:"ipv6Mode,omitempty" doc:"How guests get their IPv6 address: dhcpv6, or slaac, which requires a single /64. Default: dhcpv6."`
+	IPv6Mode     IPv6Mode          `json:"ipv6Mode,omitempty" default:"dhcpv6" doc:"How guests get their IPv6 address: dhcpv6, or slaac, which requires a single /64. Default: dhcpv6."`
 	Options      map[string]string `json:"options,omitempty" doc:"Additional DHCPv4 options by their ovn-nb(5) names, such as ntp_server. Only a fixed set is supported."`
 }
 

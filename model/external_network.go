@@ -26,7 +26,7 @@ const (
 // connect VPCs. After normalization, Gateways[i] is the upstream router of CIDRs[i].
 type ExternalNetworkSpec struct {
 	PhysicalNetwork        string         `json:"physicalNetwork" doc:"Name of the network in ovn-bridge-mappings on the gateway chassis. Required."`
-	VLAN                   int            `json:"vlan,omitempty" doc:"VLAN ID, 1 to 4094. Default: untagged."`
+	VLAN                   int            `json:"vlan,omitempty" minimum:"0" maximum:"4094" doc:"VLAN ID, 1 to 4094. Default: untagged."`
 	CIDRs                  []netip.Prefix `json:"cidrs" doc:"IPv4 and IPv6 subnets of the network. Required."`
 	Gateways               []netip.Addr   `json:"gateways,omitempty" doc:"Addresses of the upstream routers, at most one per subnet. Default: the first host address of each subnet."`
 	Pools                  []AddrRange    `json:"pools,omitzero" doc:"Addresses or ranges (FIRST-LAST) that VPCs may use. Default: all host addresses except the upstream routers."`

@@ -159,7 +159,7 @@ func rejectDistributedBackend(v *Validator, attachment ID) {
 // FloatingIPStatus is the status of a FloatingIP.
 type FloatingIPStatus struct {
 	Address       netip.Addr `json:"address" doc:"The public address."`
-	State         string     `json:"state" doc:"assigned, or held if there is no attachment."`
+	State         string     `json:"state" enum:"assigned,held" doc:"assigned, or held if there is no attachment."`
 	TargetAddress netip.Addr `json:"targetAddress,omitzero" doc:"The private address, if the floating IP is assigned."`
 }
 

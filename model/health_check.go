@@ -20,10 +20,10 @@ const (
 // HealthCheck configures OVN's service monitor (ovn-nb(5), Load_Balancer_Health_Check). Zero
 // values are omitted when it is encoded, so the server uses their defaults.
 type HealthCheck struct {
-	Interval           int           `json:"interval,omitempty" doc:"Seconds between probes. Default: 5."`
-	Timeout            int           `json:"timeout,omitempty" doc:"Seconds to wait for a response. Default: 3."`
-	HealthyThreshold   int           `json:"healthyThreshold,omitempty" doc:"Successful probes after which a backend is healthy. Default: 2."`
-	UnhealthyThreshold int           `json:"unhealthyThreshold,omitempty" doc:"Failed probes after which a backend is unhealthy. Default: 3."`
+	Interval           int           `json:"interval,omitempty" minimum:"1" maximum:"3600" doc:"Seconds between probes. Default: 5."`
+	Timeout            int           `json:"timeout,omitempty" minimum:"1" maximum:"3600" doc:"Seconds to wait for a response. Default: 3."`
+	HealthyThreshold   int           `json:"healthyThreshold,omitempty" minimum:"1" maximum:"100" doc:"Successful probes after which a backend is healthy. Default: 2."`
+	UnhealthyThreshold int           `json:"unhealthyThreshold,omitempty" minimum:"1" maximum:"100" doc:"Failed probes after which a backend is unhealthy. Default: 3."`
 	Sources            []ProbeSource `json:"sources,omitempty" doc:"Source address of the probes in each tier with backends. Default: allocated, and shared by the VPC's load balancers."`
 }
 

@@ -48,9 +48,9 @@ type LoadBalancerSpec struct {
 
 // Listener maps a port of a virtual IP address to a port of the backends.
 type Listener struct {
-	Protocol   Protocol `json:"protocol,omitempty" doc:"tcp or udp. Default: tcp."`
-	Port       int      `json:"port" doc:"Port that clients connect to. Required."`
-	TargetPort int      `json:"targetPort,omitempty" doc:"Port on the backends. ACLs see this port. Default: the same as port."`
+	Protocol   Protocol `json:"protocol,omitempty" enum:"tcp,udp" default:"tcp" doc:"tcp or udp. Default: tcp."`
+	Port       int      `json:"port" minimum:"1" maximum:"65535" doc:"Port that clients connect to. Required."`
+	TargetPort int      `json:"targetPort,omitempty" minimum:"0" maximum:"65535" doc:"Port on the backends. ACLs see this port. Default: the same as port."`
 }
 
 // SyntaxHint returns the fix to suggest if a listener is not written as a mapping.

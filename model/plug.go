@@ -33,10 +33,10 @@ const (
 
 // PlugSpec describes the interface that the agent on the attachment's chassis creates.
 type PlugSpec struct {
-	Type PlugType `json:"type" doc:"Interface to create: netns (eth0 in a network namespace), tap (a persistent tap device for a VM), internal (an Open vSwitch internal port) or none. Default: none."`
+	Type PlugType `json:"type" default:"none" doc:"Interface to create: netns (eth0 in a network namespace), tap (a persistent tap device for a VM), internal (an Open vSwitch internal port) or none. Default: none."`
 	Name string   `json:"name,omitempty" doc:"Name of the namespace for netns (default: VPC.NAME), or of the interface for tap and internal (at most 15 characters; default: generated)."`
 	// Configure is empty for PlugStatic.
-	Configure      PlugConfigure `json:"configure,omitempty" doc:"How a netns interface gets addresses and routes: static (from the specs) or dhcp (from DHCP and router advertisements). Default: static."`
+	Configure      PlugConfigure `json:"configure,omitempty" default:"static" doc:"How a netns interface gets addresses and routes: static (from the specs) or dhcp (from DHCP and router advertisements). Default: static."`
 	PostCreateExec []string      `json:"postCreateExec,omitempty" doc:"Absolute program path and arguments to run after the interface is created. ${ifname}, ${address} and ${mac} are expanded in arguments. No shell is used."`
 	PostDeleteExec []string      `json:"postDeleteExec,omitempty" doc:"Command to run after the interface is taken out of service, in the same format as postCreateExec."`
 }

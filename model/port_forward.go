@@ -19,7 +19,7 @@ const (
 // PortForwardSpec is the spec of a PortForward, which forwards ports of a public address to an attachment.
 type PortForwardSpec struct {
 	Address     netip.Addr  `json:"address,omitzero" doc:"Public address in the network's pools. Port forwards of one VPC can share it. Default: the public gateway's address, IPv4 if it has one."`
-	Protocol    Protocol    `json:"protocol,omitempty" doc:"tcp or udp. Default: tcp."`
+	Protocol    Protocol    `json:"protocol,omitempty" enum:"tcp,udp" default:"tcp" doc:"tcp or udp. Default: tcp."`
 	Ports       []PortRange `json:"ports" doc:"Public ports or ranges, up to 1,000 ports in total. On the SNAT address they must be below 32768. Required."`
 	Attachment  string      `json:"attachment" doc:"Attachment to forward to. Required."`
 	TargetPorts []PortRange `json:"targetPorts,omitzero" doc:"The attachment's ports: one for each public port, in the same order. Default: the public ports."`

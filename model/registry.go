@@ -36,63 +36,79 @@ const (
 var registry = sync.OnceValue(func() []KindInfo {
 	return []KindInfo{
 		{Kind: KindVPCOffering, Plural: "vpcofferings", Path: "offerings", NamePrefix: "o", Aliases: []string{"offering", "offerings"},
-			Global: true, Lifecycle: Shared, Strict: true, NewSpec: newSpec[VPCOfferingSpec], NewStatus: newStatus[OfferingStatus]},
+			Global: true, Lifecycle: Shared, Strict: true, NewSpec: newSpec[VPCOfferingSpec], NewStatus: newStatus[OfferingStatus],
+			Doc: "A set of capabilities and quotas that VPCs can refer to."},
 		{Kind: KindExternalNetwork, Plural: "externalnetworks", Path: "externalnetworks", NamePrefix: "n", Aliases: []string{"extnet", "extnets"},
-			Global: true, Lifecycle: Shared, Strict: true, NewSpec: newSpec[ExternalNetworkSpec], NewStatus: newStatus[ExternalNetworkStatus]},
+			Global: true, Lifecycle: Shared, Strict: true, NewSpec: newSpec[ExternalNetworkSpec], NewStatus: newStatus[ExternalNetworkStatus],
+			Doc: "A physical network outside OVN, which gateways connect VPCs to."},
 		{Kind: KindVPC, Plural: "vpcs", Path: "vpcs", NamePrefix: "v",
-			Global: true, Lifecycle: Versioned, NewSpec: newSpec[VPCSpec], NewStatus: newStatus[VPCStatus]},
+			Global: true, Lifecycle: Versioned, NewSpec: newSpec[VPCSpec], NewStatus: newStatus[VPCStatus],
+			Doc: "An isolated network with its own address space and router."},
 		{Kind: KindAddressGroup, Plural: "addressgroups", Path: "addressgroups", NamePrefix: "ag", Aliases: []string{"ag", "ags"},
 			maxPerVPC: MaxAddressGroups, Lifecycle: Versioned, AffectsTraffic: true, Strict: true,
-			NewSpec: newSpec[AddressGroupSpec], NewStatus: newStatus[AddressGroupStatus]},
+			NewSpec: newSpec[AddressGroupSpec], NewStatus: newStatus[AddressGroupStatus],
+			Doc: "A named set of prefixes for the rules of ACLs and security groups."},
 		{Kind: KindACL, Plural: "acls", Path: "acls", NamePrefix: "l", maxPerVPC: MaxACLs,
-			Lifecycle: Versioned, AffectsTraffic: true, Strict: true, NewSpec: newSpec[ACLSpec], NewStatus: newStatus[ACLStatus]},
+			Lifecycle: Versioned, AffectsTraffic: true, Strict: true, NewSpec: newSpec[ACLSpec], NewStatus: newStatus[ACLStatus],
+			Doc: "An ordered list of rules that filters the traffic entering and leaving a tier."},
 		{Kind: KindTier, Plural: "tiers", Path: "tiers", NamePrefix: "t", Aliases: []string{"subnet", "subnets"}, maxPerVPC: MaxTiers,
-			Lifecycle: Versioned, AffectsTraffic: true, NewSpec: newSpec[TierSpec], NewStatus: newStatus[TierStatus]},
+			Lifecycle: Versioned, AffectsTraffic: true, NewSpec: newSpec[TierSpec], NewStatus: newStatus[TierStatus],
+			Doc: "A subnet of a VPC, with a gateway address, DHCP and an ACL."},
 		{Kind: KindSecurityGroup, Plural: "securitygroups", Path: "securitygroups", NamePrefix: "sg", Aliases: []string{"sg", "sgs"},
 			maxPerVPC: MaxSecurityGroups, Lifecycle: Versioned, AffectsTraffic: true, Strict: true,
-			NewSpec: newSpec[SecurityGroupSpec], NewStatus: newStatus[SecurityGroupStatus]},
+			NewSpec: newSpec[SecurityGroupSpec], NewStatus: newStatus[SecurityGroupStatus],
+			Doc: "A set of rules that allow traffic to and from the attachments in the group."},
 		{Kind: KindAttachment, Plural: "attachments", Path: "attachments", NamePrefix: "a", Aliases: []string{"port", "ports"},
-			Lifecycle: Runtime, AffectsTraffic: true, NewSpec: newSpec[AttachmentSpec], NewStatus: newStatus[AttachmentStatus]},
+			Lifecycle: Runtime, AffectsTraffic: true, NewSpec: newSpec[AttachmentSpec], NewStatus: newStatus[AttachmentStatus],
+			Doc: "A port in a tier, for the network interface of a VM or container."},
 		{Kind: KindVirtualIP, Plural: "virtualips", Path: "virtualips", NamePrefix: "vip", Aliases: []string{"vip", "vips"},
 			maxPerVPC: MaxVirtualIPs, Lifecycle: Versioned, AffectsTraffic: true, Strict: true,
-			NewSpec: newSpec[VirtualIPSpec], NewStatus: newStatus[VirtualIPStatus]},
+			NewSpec: newSpec[VirtualIPSpec], NewStatus: newStatus[VirtualIPStatus],
+			Doc: "An address that can move between attachments, for example with VRRP."},
 		{Kind: KindRoute, Plural: "routes", Path: "routes", NamePrefix: "r", maxPerVPC: MaxRoutes,
-			Lifecycle: Versioned, AffectsTraffic: true, Strict: true, NewSpec: newSpec[RouteSpec]},
+			Lifecycle: Versioned, AffectsTraffic: true, Strict: true, NewSpec: newSpec[RouteSpec],
+			Doc: "A static route in the router of a VPC."},
 		{Kind: KindPeering, Plural: "peerings", Path: "peerings", NamePrefix: "peer",
 			maxPerVPC: MaxPeerings, Lifecycle: Versioned, AffectsTraffic: true, Strict: true,
-			NewSpec: newSpec[PeeringSpec], NewStatus: newStatus[PeeringStatus]},
+			NewSpec: newSpec[PeeringSpec], NewStatus: newStatus[PeeringStatus],
+			Doc: "One side of a connection between two VPCs."},
 		{Kind: KindGateway, Plural: "gateways", Path: "gateways", NamePrefix: "g", Aliases: []string{"gw", "gws"},
 			maxPerVPC: MaxGateways, Lifecycle: Versioned, AffectsTraffic: true, Strict: true,
-			NewSpec: newSpec[GatewaySpec], NewStatus: newStatus[GatewayStatus]},
+			NewSpec: newSpec[GatewaySpec], NewStatus: newStatus[GatewayStatus],
+			Doc: "A connection from a VPC to an external network."},
 		{Kind: KindFloatingIP, Plural: "floatingips", Path: "floatingips", NamePrefix: "f", Aliases: []string{"fip", "fips"},
 			Lifecycle: Runtime, AffectsTraffic: true, Strict: true,
-			NewSpec: newSpec[FloatingIPSpec], NewStatus: newStatus[FloatingIPStatus]},
+			NewSpec: newSpec[FloatingIPSpec], NewStatus: newStatus[FloatingIPStatus],
+			Doc: "A public IPv4 address that is translated to one attachment."},
 		{Kind: KindPortForward, Plural: "portforwards", Path: "portforwards", NamePrefix: "p", Aliases: []string{"pf", "pfs"},
 			maxPerVPC: MaxPortForwards, Lifecycle: Versioned, AffectsTraffic: true, Strict: true,
-			NewSpec: newSpec[PortForwardSpec], NewStatus: newStatus[PortForwardStatus]},
+			NewSpec: newSpec[PortForwardSpec], NewStatus: newStatus[PortForwardStatus],
+			Doc: "A translation of ports on a public address to ports of an attachment."},
 		{Kind: KindLoadBalancer, Plural: "loadbalancers", Path: "loadbalancers", NamePrefix: "b", Aliases: []string{"lb", "lbs"},
 			maxPerVPC: MaxLoadBalancers, Lifecycle: Versioned, AffectsTraffic: true, Strict: true,
-			NewSpec: newSpec[LoadBalancerSpec], NewStatus: newStatus[LoadBalancerStatus]},
+			NewSpec: newSpec[LoadBalancerSpec], NewStatus: newStatus[LoadBalancerStatus],
+			Doc: "An address whose TCP or UDP connections are distributed across attachments."},
 		{Kind: KindExpectation, Plural: "expectations", Path: "expectations", NamePrefix: "e", maxPerVPC: MaxExpectations,
-			Lifecycle: Versioned, Strict: true, NewSpec: newSpec[ExpectationSpec]},
+			Lifecycle: Versioned, Strict: true, NewSpec: newSpec[ExpectationSpec],
+			Doc: "Traffic that must be allowed or denied. Changes that violate it are rejected."},
 	}
 })
 
 // Limits are the quotas of an offering. A nil limit means unlimited.
 type Limits struct {
-	VPCs           *int `json:"vpcs,omitempty" doc:"Maximum number of VPCs that use the offering. Default: no quota."`
-	Tiers          *int `json:"tiers,omitempty" doc:"Maximum number of tiers per VPC. Default: no quota."`
-	Attachments    *int `json:"attachments,omitempty" doc:"Maximum number of attachments per VPC. Default: no quota."`
-	Routes         *int `json:"routes,omitempty" doc:"Maximum number of routes per VPC. Default: no quota."`
-	Gateways       *int `json:"gateways,omitempty" doc:"Maximum number of gateways per VPC. Default: no quota."`
-	FloatingIPs    *int `json:"floatingIPs,omitempty" doc:"Maximum number of floating IPs per VPC. Default: no quota."`
-	PortForwards   *int `json:"portForwards,omitempty" doc:"Maximum number of port forwards per VPC. Default: no quota."`
-	LoadBalancers  *int `json:"loadBalancers,omitempty" doc:"Maximum number of load balancers per VPC. Default: no quota."`
-	SecurityGroups *int `json:"securityGroups,omitempty" doc:"Maximum number of security groups per VPC. Default: no quota."`
-	AddressGroups  *int `json:"addressGroups,omitempty" doc:"Maximum number of address groups per VPC. Default: no quota."`
-	VirtualIPs     *int `json:"virtualIPs,omitempty" doc:"Maximum number of virtual IPs per VPC. Default: no quota."`
-	Peerings       *int `json:"peerings,omitempty" doc:"Maximum number of peerings per VPC. Default: no quota."`
-	ACLRules       *int `json:"aclRules,omitempty" doc:"Maximum number of ACL rules per VPC. A rule counts once per prefix in its cidrs, tiers and addressGroups, and more if it has many ports. Default: no quota."`
+	VPCs           *int `json:"vpcs,omitempty" minimum:"0" doc:"Maximum number of VPCs that use the offering. Default: no quota."`
+	Tiers          *int `json:"tiers,omitempty" minimum:"0" doc:"Maximum number of tiers per VPC. Default: no quota."`
+	Attachments    *int `json:"attachments,omitempty" minimum:"0" doc:"Maximum number of attachments per VPC. Default: no quota."`
+	Routes         *int `json:"routes,omitempty" minimum:"0" doc:"Maximum number of routes per VPC. Default: no quota."`
+	Gateways       *int `json:"gateways,omitempty" minimum:"0" doc:"Maximum number of gateways per VPC. Default: no quota."`
+	FloatingIPs    *int `json:"floatingIPs,omitempty" minimum:"0" doc:"Maximum number of floating IPs per VPC. Default: no quota."`
+	PortForwards   *int `json:"portForwards,omitempty" minimum:"0" doc:"Maximum number of port forwards per VPC. Default: no quota."`
+	LoadBalancers  *int `json:"loadBalancers,omitempty" minimum:"0" doc:"Maximum number of load balancers per VPC. Default: no quota."`
+	SecurityGroups *int `json:"securityGroups,omitempty" minimum:"0" doc:"Maximum number of security groups per VPC. Default: no quota."`
+	AddressGroups  *int `json:"addressGroups,omitempty" minimum:"0" doc:"Maximum number of address groups per VPC. Default: no quota."`
+	VirtualIPs     *int `json:"virtualIPs,omitempty" minimum:"0" doc:"Maximum number of virtual IPs per VPC. Default: no quota."`
+	Peerings       *int `json:"peerings,omitempty" minimum:"0" doc:"Maximum number of peerings per VPC. Default: no quota."`
+	ACLRules       *int `json:"aclRules,omitempty" minimum:"0" doc:"Maximum number of ACL rules per VPC. A rule counts once per prefix in its cidrs, tiers and addressGroups, and more if it has many ports. Default: no quota."`
 }
 
 // byKind returns the limits on the number of resources. Each is named like its kind's plural.
@@ -118,6 +134,7 @@ const (
 // KindInfo is the registry's entry for a kind.
 type KindInfo struct {
 	Kind       Kind
+	Doc        string   // describes the kind in a sentence or two
 	Plural     string   // lowercase, as in "get tiers"
 	Aliases    []string // other words that the command line accepts
 	Path       string   // the REST collection

@@ -29,8 +29,7 @@ func TestParseKind(t *testing.T) {
 	}
 }
 
-// TestKindsAreComplete checks that every kind has valid and invalid golden tests, an example, and
-// documentation for each field.
+// TestKindsAreComplete checks that every kind has valid and invalid golden tests, and an example.
 func TestKindsAreComplete(t *testing.T) {
 	hasExample := kindsInExamples(t)
 	for _, kind := range model.Kinds() {
@@ -39,12 +38,6 @@ func TestKindsAreComplete(t *testing.T) {
 			require.Contains(t, "\n"+readGoldenOutput(t, base+".txtar"), "\n"+string(kind)+" {", "%s.txtar needs a valid %s", base, kind)
 			require.Contains(t, readGoldenOutput(t, base+"-bad.txtar"), ": error: "+string(kind)+" ", "%s-bad.txtar needs an invalid %s", base, kind)
 			require.True(t, hasExample[kind], "no directory in examples/ contains a %s", kind)
-			docs := model.FieldDocs(kind)
-			require.NotEmpty(t, docs)
-			for _, field := range docs {
-				require.NotEmpty(t, field.Doc, "%s needs a doc tag", field.Path)
-				require.NotEmpty(t, field.Type, "%s has no type name", field.Path)
-			}
 		})
 	}
 }

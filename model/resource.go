@@ -67,8 +67,8 @@ func CompareIDs(a, b ID) int {
 
 // Metadata holds the fields that all kinds share.
 type Metadata struct {
-	Name        string            `json:"name" doc:"Name of the resource. Must be a DNS label: 1 to 63 lowercase letters, digits and hyphens."`
-	VPC         string            `json:"vpc,omitempty" doc:"VPC that the resource belongs to. Required, except for VPC, VPCOffering and ExternalNetwork, which must omit it."`
+	Name        string            `json:"name" pattern:"^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$" doc:"Name of the resource. Must be a DNS label: 1 to 63 lowercase letters, digits and hyphens."`
+	VPC         string            `json:"vpc,omitempty" pattern:"^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$" doc:"VPC that the resource belongs to. Required, except for VPC, VPCOffering and ExternalNetwork, which must omit it."`
 	Description string            `json:"description,omitempty" doc:"Free-form description: one line of at most 255 characters."`
 	Labels      map[string]string `json:"labels,omitempty" doc:"Up to 64 key-value pairs for selecting resources, in Kubernetes label syntax."`
 	Annotations map[string]string `json:"annotations,omitempty" doc:"Arbitrary strings for other tools, with keys in label syntax. At most 16 KiB in total."`

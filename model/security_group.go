@@ -35,7 +35,7 @@ type SecurityGroupSpec struct {
 // GroupDefaults holds a security group's action for traffic that matches no rule. The field stays
 // empty unless the user sets it, so that adding the first egress rule restricts egress.
 type GroupDefaults struct {
-	Egress Action `json:"egress,omitempty" doc:"allow or deny. Default: allow if the group has no egress rule, otherwise deny."`
+	Egress Action `json:"egress,omitempty" enum:"allow,deny" doc:"allow or deny. Default: allow if the group has no egress rule, otherwise deny."`
 }
 
 // GroupRule is one rule of a security group. Its remote side is the union of CIDRs, Tiers,
@@ -216,7 +216,7 @@ type SecurityGroupStatus struct {
 	Members       int    `json:"members" doc:"Number of attachments in the group."`
 	Ingress       int    `json:"ingress" doc:"Number of ingress rules."`
 	Egress        int    `json:"egress" doc:"Number of egress rules."`
-	DefaultEgress Action `json:"defaultEgress" doc:"The effective action for egress traffic that matches no rule."`
+	DefaultEgress Action `json:"defaultEgress" enum:"allow,deny" doc:"The effective action for egress traffic that matches no rule."`
 }
 
 func (s *SecurityGroupSpec) status(r *Resource, v View, _ OVNState) any {

@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=../ovn-vpc.schema.json
 # A centralized router: all traffic between tiers passes through one chassis. Replace h3
 # with one of your chassis (ovs-vsctl get Open_vSwitch . external_ids:system-id).
 apiVersion: ovn-vpc/v1

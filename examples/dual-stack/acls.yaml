@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=../ovn-vpc.schema.json
 # A rule without cidrs or tiers matches both IPv4 and IPv6. A rule with cidrs
 # matches only the address families of those prefixes.
 apiVersion: ovn-vpc/v1

@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=../ovn-vpc.schema.json
 # By default, an attachment gets one address in each address family of its tier.
 apiVersion: ovn-vpc/v1
 kind: Attachment

@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=../ovn-vpc.schema.json
 # A dual-stack VPC. The web tier has two IPv4 subnets and one IPv6 subnet on the
 # same segment. The api tier is IPv6-only.
 apiVersion: ovn-vpc/v1

@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=../ovn-vpc.schema.json
 # Expectations assert which traffic the ACLs must allow or deny.
 apiVersion: ovn-vpc/v1
 kind: Expectation

@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=../ovn-vpc.schema.json
 # A public web tier, and a database tier that only the web tier can reach.
 apiVersion: ovn-vpc/v1
 kind: VPC

@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=../ovn-vpc.schema.json
 # A tier for the migrating guest (see 1-before.yaml), and a second guest to ping it from.
 apiVersion: ovn-vpc/v1
 kind: VPC

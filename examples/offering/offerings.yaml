@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=../ovn-vpc.schema.json
 # The small offering has quotas and requires centralized routing. The large
 # offering has no quotas and allows distributed routing.
 apiVersion: ovn-vpc/v1

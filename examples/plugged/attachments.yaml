@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=../ovn-vpc.schema.json
 # The network namespace edge.static. The agent sets its addresses, routes and MTU.
 apiVersion: ovn-vpc/v1
 kind: Attachment

@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=../ovn-vpc.schema.json
 # A dual-stack VPC with one tier for services and one for virtual machines.
 apiVersion: ovn-vpc/v1
 kind: VPC

@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=../ovn-vpc.schema.json
 # With chassis and plug, the agent creates a network namespace for each guest.
 # Omit both fields if your virtual machine manager plugs the interfaces.
 apiVersion: ovn-vpc/v1

@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=../ovn-vpc.schema.json
 # An administrator describes the physical network once, for all VPCs.
 apiVersion: ovn-vpc/v1
 kind: ExternalNetwork

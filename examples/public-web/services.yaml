@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=../ovn-vpc.schema.json
 # Outgoing connections use the address of the gateway (SNAT).
 # Addresses and chassis are chosen automatically if you omit them.
 apiVersion: ovn-vpc/v1

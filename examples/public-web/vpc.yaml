@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=../ovn-vpc.schema.json
 apiVersion: ovn-vpc/v1
 kind: VPC
 metadata: {name: site}

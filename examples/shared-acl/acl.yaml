@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=../ovn-vpc.schema.json
 # Rules are evaluated in ascending order of number. Gaps leave room for new rules.
 # A rule without a number gets the previous rule's number plus 1.
 apiVersion: ovn-vpc/v1

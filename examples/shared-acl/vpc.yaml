@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=../ovn-vpc.schema.json
 # Three tiers that share one ACL.
 apiVersion: ovn-vpc/v1
 kind: VPC

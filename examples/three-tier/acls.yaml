@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=../ovn-vpc.schema.json
 # The matching rule with the lowest number wins. If no rule matches, the
 # defaults apply: deny ingress and allow egress.
 apiVersion: ovn-vpc/v1

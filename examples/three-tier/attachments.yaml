@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=../ovn-vpc.schema.json
 # Each attachment is one guest interface. Addresses and MACs are allocated
 # automatically unless the spec sets them, as it does for the address of db-1.
 apiVersion: ovn-vpc/v1

@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=../ovn-vpc.schema.json
 # Traffic that the ACLs must deny. `ovn-vpc verify` checks these expectations,
 # and a change that violates them is rejected.
 apiVersion: ovn-vpc/v1

@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=../ovn-vpc.schema.json
 # A VPC with three tiers. The web tier accepts connections from anywhere, the app
 # tier only from web, and the db tier only from app.
 apiVersion: ovn-vpc/v1

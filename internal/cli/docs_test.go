@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/require"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/schema"
 	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/dhcpopt"
@@ -72,24 +73,43 @@ func generateSection(t *testing.T, name string) string {
 			fmt.Fprintf(&b, "| `%s` | %s |\n", option, types[option])
 		}
 	case "metadata":
-		writeFieldTable(t, &b, model.KindVPC, "metadata.")
+		writeFieldTable(t, &b, model.KindTier, "metadata")
 	default:
-		writeFieldTable(t, &b, model.Kind(name), "spec.")
+		writeFieldTable(t, &b, model.Kind(name), "spec")
 	}
 	return b.String()
 }
 
-// writeFieldTable documents the fields of a kind whose path has a prefix.
-func writeFieldTable(t *testing.T, b *strings.Builder, kind model.Kind, prefix string) {
-	fields := model.FieldDocs(kind)
-	require.NotEmpty(t, fields, "unknown section %q", kind)
+// writeFieldTable documents a top-level field of a kind.
+func writeFieldTable(t *testing.T, b *strings.Builder, kind model.Kind, name string) {
+	require.Contains(t, model.Kinds(), kind, "unknown section")
+	parent, err := schema.Describe(kind).Lookup(name)
+	require.NoError(t, err)
 	b.WriteString("\n| Field | Type | Description |\n|---|---|---|\n")
-	for _, f := range fields {
-		require.NotEmpty(t, f.Doc, "%s %s is not documented", kind, f.Path)
-		if strings.HasPrefix(f.Path, prefix) {
-			fmt.Fprintf(b, "| `%s` | %s | %s |\n", f.Path, f.Type, f.Doc)
-		}
+	writeFieldRows(b, name, parent)
+}
+
+func writeFieldRows(b *strings.Builder, path string, parent schema.Field) {
+	if strings.HasPrefix(parent.Type, "list of ") {
+		path += "[]"
 	}
+	for _, f := range parent.Fields {
+		fmt.Fprintf(b, "| `%s.%s` | %s | %s |\n", path, f.Name, f.Type, f.Description)
+		writeFieldRows(b, path+"."+f.Name, f)
+	}
+}
+
+// Run this test with -update to regenerate the schema that the examples refer to.
+func TestDocsSchemaIsUpToDate(t *testing.T) {
+	const path = "../../examples/ovn-vpc.schema.json"
+	var out bytes.Buffer
+	a := newTestApp(&out, io.Discard)
+	a.newSchemaCommand().Run(nil, nil)
+	require.NoError(t, a.printer.Out.Flush())
+	if testflag.Update() {
+		require.NoError(t, os.WriteFile(path, out.Bytes(), 0o644))
+	}
+	require.True(t, out.String() == readFile(t, path), "%s is out of date: run make docs", path)
 }
 
 // writeCommands documents all commands below parent. Commands that only contain subcommands have

@@ -12,9 +12,13 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
-const explainLong = `Find the resource and rule that an OVN row, logical flow or log line comes from.
+const explainLong = `Describe the fields of a kind, or find the resource and rule that an OVN row,
+logical flow or log line comes from.
 
-The argument is one of:
+For KIND or KIND.FIELD, such as tier.spec.dhcp, it prints the type and meaning of
+the field and of the fields inside it. No database is needed.
+
+Any other argument is one of:
 
     UUID      the UUID of a northbound row
     HINT      its first 8 digits, as in a flow's stage-hint, or an ACL's label
@@ -27,7 +31,13 @@ With -f, the output includes the file and line of each resource or rule. If no
 database is configured and the default socket does not respond, only the files
 are used.`
 
-const explainExample = `  # Look up an ACL name from a log
+const explainExample = `  # Describe the fields of a tier
+  ovn-vpc explain tier.spec
+
+  # List all fields of an ACL
+  ovn-vpc explain acl --recursive
+
+  # Look up an ACL name from a log
   ovn-vpc explain shop/db/ingress/20
 
   # Find the file and line for a stage-hint
@@ -41,18 +51,25 @@ const explainExample = `  # Look up an ACL name from a log
 
 func (a *app) newExplainCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:     "explain {UUID | HINT | ACL-NAME | SET-NAME | -}",
-		Short:   "Map OVN rows, flows and log lines to resources and rules",
+		Use:     "explain {KIND[.FIELD]... | UUID | HINT | ACL-NAME | SET-NAME | -}",
+		Short:   "Describe spec fields, or map OVN rows and log lines to resources",
 		Long:    explainLong,
 		Example: explainExample,
-		Args:    a.requireArgs(1, 1, "expected a UUID, a stage hint, an ACL name, or - for standard input"),
+		Args:    a.requireArgs(1, 1, "expected KIND[.FIELD], a UUID, a stage hint, an ACL name, or - for standard input"),
 	}
+	cmd.ValidArgsFunction = completeFirstArgs(1, completeFieldPath)
+	recursive := cmd.Flags().Bool("recursive", false, "list all nested fields of a kind, without descriptions")
 	paths := addFilenameFlag(cmd)
 	vpc := a.addVPCFlag(cmd, "Show only the rows of this VPC")
 	a.addOutputFlag(cmd, outputTable, outputJSON)
 	cmd.RunE = a.runWithTimeout(func(ctx context.Context, args []string) error {
 		text := args[0]
-		if text == "-" {
+		switch {
+		case isFieldPath(text):
+			return a.explainField(text, *recursive)
+		case *recursive:
+			return usageErrorf("--recursive requires KIND[.FIELD], such as tier.spec")
+		case text == "-":
 			data, err := io.ReadAll(a.stdin)
 			if err != nil {
 				return fmt.Errorf("reading standard input: %w", err)

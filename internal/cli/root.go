@@ -62,8 +62,8 @@ func (a *app) newRootCommand() *cobra.Command {
 	a.commandPath = root.Name()
 	a.addGlobalFlags(root)
 
-	addHelpGroup(root, "Resource Commands:", a.newInitCommand(), a.newValidateCommand(), a.newPlanCommand(), a.newApplyCommand(),
-		a.newGetCommand(), a.newDescribeCommand(), a.newWaitCommand(),
+	addHelpGroup(root, "Resource Commands:", a.newInitCommand(), a.newSchemaCommand(), a.newValidateCommand(),
+		a.newPlanCommand(), a.newApplyCommand(), a.newGetCommand(), a.newDescribeCommand(), a.newWaitCommand(),
 		a.newDeleteCommand(), a.newExportCommand(), a.newACLCommand())
 	addHelpGroup(root, "Change Management Commands:",
 		a.newHistoryCommand(), a.newRollbackCommand(), a.newConfirmCommand(), a.newDriftCommand())

@@ -18,7 +18,7 @@ const MaxFileSize = 64 << 20
 
 // ReadPaths reads files, directories and, for the path "-", stdin. It searches directories
 // recursively and in lexical order for *.yaml, *.yml and *.json, skipping names that start with a
-// dot. It continues after an error and returns the inputs that it could read.
+// dot and *.schema.json. It continues after an error and returns the inputs that it could read.
 func ReadPaths(paths []string, stdin io.Reader) ([]Input, diag.Diagnostics) {
 	r := &pathReader{stdin: stdin}
 	for _, path := range paths {
@@ -97,7 +97,7 @@ func (r *pathReader) readDirectory(root string) {
 		case err != nil:
 			r.reportError(fullPath, err)
 			return nil
-		case name == ".":
+		case name == ".", strings.HasSuffix(name, ".schema.json"):
 			return nil
 		case strings.HasPrefix(entry.Name(), "."):
 			if entry.IsDir() {

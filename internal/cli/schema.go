@@ -1,0 +1,98 @@
+package cli
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/schema"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+)
+
+const schemaLong = `Print a JSON Schema (draft-07) for spec files. No database is needed.
+
+Editors use it to complete fields, show their documentation and mark mistakes.
+With yaml-language-server, start a spec with this comment:
+
+    # yaml-language-server: $schema=ovn-vpc.schema.json
+
+Files named *.schema.json are skipped when -f reads a directory. The schema
+checks single fields; "ovn-vpc validate" also checks how they fit together.`
+
+const schemaExample = `  # Save the schema next to the specs
+  ovn-vpc schema > ovn-vpc.schema.json`
+
+func (a *app) newSchemaCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:     "schema",
+		Short:   "Print a JSON Schema of the specs, for editors",
+		Long:    schemaLong,
+		Example: schemaExample,
+		Args:    a.requireNoArgs(),
+		Run:     func(*cobra.Command, []string) { a.printer.PrintJSON(schema.ForEditors()) },
+	}
+}
+
+var (
+	// fieldPath matches KIND[.FIELD]..., but no name of an OVN row: those contain a slash or an underscore.
+	fieldPath = regexp.MustCompile(`^[A-Za-z][A-Za-z-]*(\.[][\w.-]*)?$`)
+	stageHint = regexp.MustCompile(`^[0-9A-Fa-f]{8}\b`)
+	listIndex = regexp.MustCompile(`\[\d*]`)
+)
+
+// isFieldPath reports whether the argument of explain is meant as a kind or a field.
+func isFieldPath(text string) bool {
+	return fieldPath.MatchString(text) && !stageHint.MatchString(text)
+}
+
+// lookupField resolves a path such as tier.spec.cidrs. It ignores list indexes, so that the path of a diagnostic works too.
+func lookupField(text string) (model.Kind, []string, schema.Field, error) {
+	words := strings.Split(listIndex.ReplaceAllString(strings.TrimSuffix(text, "."), ""), ".")
+	kind, ok := model.ParseKind(words[0])
+	if !ok {
+		kinds := listKindWords()
+		return "", nil, schema.Field{}, usageErrorf("unknown kind %q (%s)", words[0],
+			diag.Suggest(words[0], kinds, "use one of "+strings.Join(kinds, ", ")))
+	}
+	field, err := schema.Describe(kind).Lookup(words[1:]...)
+	if err != nil {
+		err = &usageError{err}
+	}
+	return kind, words[1:], field, err
+}
+
+func listKindWords() []string {
+	var words []string
+	for _, kind := range model.Kinds() {
+		words = append(words, strings.ToLower(string(kind)))
+	}
+	return words
+}
+
+// explainField prints the documentation of a kind or field.
+func (a *app) explainField(text string, recursive bool) error {
+	kind, path, field, err := lookupField(text)
+	if err != nil {
+		return err
+	}
+	a.printOutput(field, func() { a.printer.PrintField(kind, path, field, recursive) })
+	return nil
+}
+
+// completeFieldPath completes a kind, or the last field of a path.
+func completeFieldPath(_ *cobra.Command, _ []string, prefix string) ([]string, cobra.ShellCompDirective) {
+	words := listKindWords()
+	if dot := strings.LastIndex(prefix, "."); dot >= 0 {
+		words = nil
+		if _, _, parent, err := lookupField(prefix[:dot]); err == nil {
+			for _, field := range parent.Fields {
+				words = append(words, prefix[:dot+1]+field.Name)
+			}
+		}
+	}
+	return slices.DeleteFunc(words, func(word string) bool { return !strings.HasPrefix(word, prefix) }),
+		cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveNoSpace
+}

@@ -12,7 +12,7 @@ OVN_VPC_CACHE ?= $(HOME)/.cache/ovn-vpc
 export OVN_VPC_CACHE
 
 # These tests create network namespaces, so they need root.
-WIRE := ^$(MODULE)/(internal/lab|test/(wire|demo|agent|limits|faults/nb).*)$$
+WIRE := ^$(MODULE)/(internal/lab|test/(wire|demo|agent|status|limits|faults/nb).*)$$
 # The Debian suites that provide OVN 25.03 and 26.03.
 SUITES := trixie sid
 # The packages that depend most on the OVN version, besides test/pipeline.
@@ -22,7 +22,7 @@ SLOW_WIRE := ^TestWire$$/^(Recovery|Reject|DenyStops|ACLReplacement|Fragments|Mi
 # The packages with concurrent code.
 RACE := ./internal/engine ./server/... ./nbdb ./internal/agent ./test/agent ./test/server
 # These packages mostly wait. They start first, so that the others run meanwhile.
-SLOW := ./test/faults/nb ./test/wire ./test/agent
+SLOW := ./test/faults/nb ./test/wire ./test/agent ./test/status
 
 # SEED=N and LONG=1 apply to all test targets: see internal/testflag.
 SEED := $(OVN_VPC_TEST_SEED)

@@ -192,17 +192,21 @@ func (s *AttachmentSpec) validateRelations(v *Validator, r *Resource) {
 
 // AttachmentStatus is the status of an Attachment.
 type AttachmentStatus struct {
-	Addresses   []netip.Addr `json:"addresses" doc:"Assigned IP addresses."`
-	MAC         MAC          `json:"mac" doc:"Assigned MAC address."`
-	InterfaceID string       `json:"interfaceID" doc:"Value to set as external_ids:iface-id on the Open vSwitch interface."`
-	Up          *bool        `json:"up,omitempty" doc:"Whether a chassis has bound the port. Absent until ovn-northd has processed the port."`
-	Chassis     string       `json:"chassis,omitempty" doc:"Chassis that has bound the port, if the southbound database is available."`
-	Reason      string       `json:"reason,omitempty" doc:"Why the attachment passes no traffic. Absent if it is up and enabled."`
+	Addresses           []netip.Addr `json:"addresses" doc:"Assigned IP addresses."`
+	MAC                 MAC          `json:"mac" doc:"Assigned MAC address."`
+	InterfaceID         string       `json:"interfaceID" doc:"Value to set as external_ids:iface-id on the Open vSwitch interface."`
+	Up                  *bool        `json:"up,omitempty" doc:"Whether a chassis has bound the port and is not unresponsive. Absent until ovn-northd has processed the port."`
+	Chassis             string       `json:"chassis,omitempty" doc:"Chassis that has bound the port, if the southbound database is available."`
+	ChassisUnresponsive bool         `json:"chassisUnresponsive,omitempty" doc:"True if the port's chassis has stopped applying changes. The guest may or may not pass traffic."`
+	Reason              string       `json:"reason,omitempty" doc:"Why the attachment passes no traffic. Absent if it is up and enabled."`
 }
 
 func (s *AttachmentSpec) status(_ *Resource, _ View, port OVNState) any {
+	if port.Unresponsive { // OVN does not reset the state of a port whose chassis has failed
+		port.Up = new(false)
+	}
 	return &AttachmentStatus{Addresses: s.Addresses, MAC: s.MAC, InterfaceID: s.InterfaceID,
-		Up: port.Up, Chassis: port.Chassis, Reason: s.downReason(port)}
+		Up: port.Up, Chassis: port.Chassis, ChassisUnresponsive: port.Unresponsive, Reason: s.downReason(port)}
 }
 
 func (s *AttachmentSpec) downReason(port OVNState) string {
@@ -211,6 +215,8 @@ func (s *AttachmentSpec) downReason(port OVNState) string {
 		return "logical switch port is missing: run ovn-vpc drift --repair"
 	case !s.Enabled:
 		return "attachment is disabled (spec.enabled is false)"
+	case port.Unresponsive:
+		return port.unresponsiveReason()
 	case port.Up != nil && *port.Up:
 		return ""
 	case port.Up == nil || port.SouthboundKnown && !port.HasBinding:

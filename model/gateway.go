@@ -174,15 +174,16 @@ func (s *GatewaySpec) allocate(a *Allocator, r *Resource, written Spec) (Spec, d
 
 // GatewayStatus is the status of a Gateway.
 type GatewayStatus struct {
-	Addresses      []netip.Addr   `json:"addresses" doc:"The gateway's addresses on the external network."`
-	Chassis        []string       `json:"chassis,omitempty" doc:"Chassis that can host the gateway, in order of preference."`
-	ActiveChassis  string         `json:"activeChassis,omitempty" doc:"Chassis that hosts the gateway, if the southbound database is available."`
-	Reason         string         `json:"reason,omitempty" doc:"Why there is no active chassis."`
-	UpstreamRoutes []GatewayRoute `json:"upstreamRoutes,omitempty" doc:"Routes that the upstream router needs to reach the routed tiers."`
+	Addresses           []netip.Addr   `json:"addresses" doc:"The gateway's addresses on the external network."`
+	Chassis             []string       `json:"chassis,omitempty" doc:"Chassis that can host the gateway, in order of preference."`
+	ActiveChassis       string         `json:"activeChassis,omitempty" doc:"Chassis that hosts the gateway, if the southbound database is available."`
+	ChassisUnresponsive bool           `json:"chassisUnresponsive,omitempty" doc:"True if the active chassis has stopped applying changes."`
+	Reason              string         `json:"reason,omitempty" doc:"Why there is no responsive active chassis."`
+	UpstreamRoutes      []GatewayRoute `json:"upstreamRoutes,omitempty" doc:"Routes that the upstream router needs to reach the routed tiers."`
 }
 
 func (s *GatewaySpec) status(r *Resource, v View, port OVNState) any {
-	status := &GatewayStatus{Addresses: s.Addresses, ActiveChassis: port.Chassis}
+	status := &GatewayStatus{Addresses: s.Addresses, ActiveChassis: port.Chassis, ChassisUnresponsive: port.Unresponsive}
 	switch {
 	case !port.SouthboundKnown:
 		status.Reason = "the southbound database is not available"
@@ -190,6 +191,8 @@ func (s *GatewaySpec) status(r *Resource, v View, port OVNState) any {
 		status.Reason = "ovn-northd has not processed the gateway yet, or its port is missing: see ovn-vpc drift"
 	case port.Chassis == "":
 		status.Reason = "no chassis has claimed the gateway: check the chassis names, and that ovn-controller is running"
+	case port.Unresponsive:
+		status.Reason = port.unresponsiveReason()
 	}
 	if uplink := UplinkOf(v, r); uplink != nil {
 		status.Chassis = uplink.Chassis()

@@ -2,6 +2,7 @@ package model
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -167,8 +168,14 @@ type OVNState struct {
 	Chassis          string // the chassis that has claimed the port
 	RequestedChassis string // empty unless the requested chassis is registered
 	VirtualParent    string // the port that holds a virtual port's address
+	// Unresponsive is set if Chassis, or RequestedChassis for an unbound port, does not apply changes.
+	Unresponsive bool
 	// Probes reports whether each probe succeeds. It omits those that have no result yet.
 	Probes map[Probe]bool
+}
+
+func (s OVNState) unresponsiveReason() string {
+	return fmt.Sprintf("chassis %q is unresponsive: check the host and its ovn-controller", cmp.Or(s.Chassis, s.RequestedChassis))
 }
 
 // statusReporter is a Spec whose kind has a status.

@@ -159,7 +159,7 @@ func (s *Server) resultResponse(c *requestContext, result *api.Result, err error
 	if err != nil {
 		return nil, withPartialResult(err, result)
 	}
-	pending := s.bumpAndAwait(c)
+	pending := s.bumpAndAwait(c, result.WaitScope)
 	return &response{status: acceptedIfPending(pending, http.StatusOK), body: resultBody{*result, pending}}, nil
 }
 

@@ -5,6 +5,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/server/auth"
 )
@@ -68,6 +69,6 @@ func (s *Server) driftReport(c *requestContext, role auth.Role, repair bool) (*r
 			return nil, err
 		}
 	}
-	pending := s.bumpAndAwait(c)
+	pending := s.bumpAndAwait(c, engine.ScopeOfDrift(c.stringParam("vpc"), report))
 	return &response{status: acceptedIfPending(pending, http.StatusOK), body: driftBody{*report, pending}}, nil
 }

@@ -40,6 +40,7 @@ func (s *Server) writeEngine(c *requestContext) (*engine.Engine, error) {
 	if err := api.CheckMessage(o.Message); err != nil {
 		return nil, problem.New(problem.Malformed, "invalid query parameter message: %s", err)
 	}
+	o.AwaitsChassis = c.waitStage() == api.WaitHV
 	openings, err := c.parseAllowedOpenings()
 	if err != nil {
 		return nil, err

@@ -78,6 +78,22 @@ func TestTenantManagesPeeringWithoutSeeingPeer(t *testing.T) {
 	require.Contains(t, f.requestAs("root", "GET", "/v1/drift", "").text, `"findings": []`)
 }
 
+func TestTenantSeesOnlyThatPeerHasDrift(t *testing.T) {
+	f := newTenancy(t)
+	f.createPeer()
+	f.requestAs("root", "PUT", consentPath, `{"spec": {"peer": "red", "cidrs": ["10.1.0.0/16"]}}`).requireStatus(201)
+	f.requestAs("tenant", "PUT", peeringPath, `{"spec": {"peer": "blue"}}`).requireStatus(201)
+	f.requestAs("tenant", "PUT", redPath+"/expectations/e", `{"spec": {"from": "a", "to": "10.1.1.5", "traffic": "udp/9", "expect": "deny"}}`).requireStatus(201)
+	_, err := f.sandbox.NBCtl(t.Context(), "acl-del", "blue/secret")
+	require.NoError(t, err)
+	for _, path := range []string{"/v1/verify?vpc=red", "/v1/reach?vpc=red"} {
+		text := f.requestAs("tenant", "GET", path, "").requireStatus(200).text
+		require.Contains(t, text, "have drifted")
+		require.NotContains(t, text, "secret")
+	}
+	require.Contains(t, f.requestAs("root", "GET", "/v1/verify?vpc=red", "").text, "Tier blue/secret")
+}
+
 func TestTenantWatchesPeeringBecomeActive(t *testing.T) {
 	f := newTenancy(t)
 	f.createPeer()

@@ -216,7 +216,7 @@ func (s *Server) executeEdit(c *requestContext, edit engine.Edit) (engine.Edited
 	if err != nil {
 		return edited, nil, withPartialResult(err, &edited.Result)
 	}
-	pending := s.awaitPropagation(c, edited.NBCfg)
+	pending := s.awaitPropagation(c, edited.NBCfg, edited.Result.WaitScope)
 	if edit.Bump {
 		s.refreshStatus(c, &edited.Object)
 	}

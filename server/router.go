@@ -58,6 +58,7 @@ func (s *Server) newRouter() *router {
 	s.addDeleteRoute(routes)
 	s.addExportRoute(routes)
 	s.addDriftRoutes(routes)
+	s.addStatusRoutes(routes)
 	s.addReplaceACLRoute(routes)
 	s.addTraceRoute(routes)
 	s.addExplainRoute(routes)

@@ -92,13 +92,14 @@ func New(o Options) (*Server, error) {
 	return s, nil
 }
 
-// Run monitors the database, reloads the token file, checks for drift and rolls back changes that are
-// not confirmed in time. It blocks until ctx is done and closes all watches before it returns.
+// Run monitors the database, reloads the token file, checks for drift, probes the chassis and rolls back changes
+// that are not confirmed in time. It blocks until ctx is done and closes all watches before it returns.
 func (s *Server) Run(ctx context.Context) error {
 	go s.authenticator.Run(ctx)
 	go s.engine.RollBackExpired(ctx)
 	var checking sync.WaitGroup
 	checking.Go(func() { s.driftLoop.Run(ctx) })
+	checking.Go(func() { s.engine.MonitorChassis(ctx) })
 	defer checking.Wait()
 	defer s.hub.Close()
 	return s.engine.Watch(ctx, s.hub)

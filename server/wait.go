@@ -4,6 +4,8 @@ import (
 	"context"
 	"net/http"
 	"net/url"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -19,7 +21,7 @@ const (
 // awaitPropagation waits until the change committed with nbCfg reaches the requested stage. It
 // returns nil on success and the progress so far otherwise. Errors are only logged, because the
 // change is already committed.
-func (s *Server) awaitPropagation(c *requestContext, nbCfg int) *api.Pending {
+func (s *Server) awaitPropagation(c *requestContext, nbCfg int, scope api.WaitScope) *api.Pending {
 	wait := c.waitStage()
 	if wait == api.WaitNone {
 		return nil
@@ -29,7 +31,10 @@ func (s *Server) awaitPropagation(c *requestContext, nbCfg int) *api.Pending {
 	}
 	ctx, cancel := context.WithTimeout(c, waitTimeout(c.request.URL.Query()))
 	defer cancel()
-	pending, err := s.engine.Await(ctx, wait, nbCfg)
+	if names := c.stringParam("waitChassis"); names != "" {
+		scope.Chassis = slices.Concat(scope.Chassis, strings.Split(names, ","))
+	}
+	pending, err := s.engine.Await(ctx, wait, nbCfg, scope)
 	if err != nil {
 		s.log.WarnContext(c, "failed to wait for propagation", "request", c.id, "error", err)
 		return &api.Pending{For: wait, Target: nbCfg}
@@ -39,7 +44,7 @@ func (s *Server) awaitPropagation(c *requestContext, nbCfg int) *api.Pending {
 
 // bumpAndAwait is like awaitPropagation for a change whose nb_cfg is unknown. It increments nb_cfg
 // first.
-func (s *Server) bumpAndAwait(c *requestContext) *api.Pending {
+func (s *Server) bumpAndAwait(c *requestContext, scope api.WaitScope) *api.Pending {
 	if c.waitStage() == api.WaitNone {
 		return nil
 	}
@@ -48,7 +53,7 @@ func (s *Server) bumpAndAwait(c *requestContext) *api.Pending {
 		s.log.WarnContext(c, "failed to wait for propagation", "request", c.id, "error", err)
 		return &api.Pending{For: c.waitStage()}
 	}
-	return s.awaitPropagation(c, nbCfg)
+	return s.awaitPropagation(c, nbCfg, scope)
 }
 
 // acceptedIfPending returns 202 if the change is still propagating, and status otherwise.
@@ -85,8 +90,9 @@ func waitParams() []*huma.Param {
 	timeout := stringSchema()
 	timeout.Pattern, timeout.Examples = `^[0-9]{1,5}(ms|s|m)$`, []any{"10s"}
 	return []*huma.Param{
-		queryParam("wait", "wait until the change reaches the southbound database (sb) or all hypervisors (hv); 202 on timeout",
+		queryParam("wait", "wait until the change reaches the southbound database (sb) or the hypervisors that it concerns (hv); 202 on timeout",
 			enumSchema(api.WaitNone, api.WaitSB, api.WaitHV)),
 		queryParam("timeout", "maximum time to wait, up to 60s (default 10s)", timeout),
+		queryParam("waitChassis", "with wait=hv, further chassis to wait for, separated by commas", stringSchema()),
 	}
 }

@@ -27,7 +27,8 @@ func TestWaitReturnsAcceptedUntilChangePropagates(t *testing.T) {
 	_, err = f.sandbox.SBCtl(t.Context(), "chassis-add", "hv9", "geneve", "192.0.2.9",
 		"--", "--id=@p", "create", "Chassis_Private", "name=hv9")
 	require.NoError(t, err)
-	put := f.request("PUT", attachmentsPath+"/web-2?wait=hv&timeout=2s", `{"spec": {"tier": "web"}}`).requireStatus(202)
+	f.request("PUT", attachmentsPath+"/web-1?wait=hv&timeout=60s", `{"spec": {"tier": "web"}}`).requireStatus(200)
+	put := f.request("PUT", attachmentsPath+"/web-2?wait=hv&timeout=2s", `{"spec": {"tier": "web", "chassis": "hv9"}}`).requireStatus(202)
 	require.NotEmpty(t, put.header.Get("Location"))
 	pending := put.document().Pending
 	require.Equal(t, api.WaitHV, pending.For)

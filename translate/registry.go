@@ -67,6 +67,21 @@ func StatusSourceOf(owner string, r *model.Resource) StatusSource {
 	return StatusSource{}
 }
 
+// RequestedChassis returns the names or hostnames of the chassis on which a resource asks to run.
+func RequestedChassis(v model.View, r *model.Resource) (chassis []string) {
+	switch spec := r.Spec.(type) {
+	case *model.VPCSpec:
+		chassis = []string{spec.Chassis}
+	case *model.AttachmentSpec:
+		chassis = []string{spec.Chassis, spec.MigratingTo}
+	case *model.GatewaySpec:
+		if uplink := model.UplinkOf(v, r); uplink != nil {
+			return uplink.Chassis()
+		}
+	}
+	return slices.DeleteFunc(chassis, func(name string) bool { return name == "" })
+}
+
 // Managed returns the columns and map keys that ovn-vpc keeps in sync with the translation. Some
 // are never written, but are included because any value would change forwarding or isolation. All
 // others are left to the administrator; see docs/reference/ovn-rows.md. The result must not be

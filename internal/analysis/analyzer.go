@@ -21,6 +21,8 @@ type Source interface {
 	Preview(ctx context.Context, set *model.Set, vpc string) (*model.Graph, diag.Diagnostics, error)
 	// Get returns stored resources with their status.
 	Get(ctx context.Context, f api.Filter) ([]api.Object, error)
+	// TrafficDrift returns, by scope, the drift and the unmanaged rows that can change which packets pass.
+	TrafficDrift(ctx context.Context, scopes []string) (map[string][]api.DriftFinding, error)
 }
 
 // Analyzer runs queries for one installation. It is safe for concurrent use.

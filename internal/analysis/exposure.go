@@ -34,5 +34,8 @@ func (a *Analyzer) Exposure(ctx context.Context, set *model.Set, vpc string) (*a
 		}
 		report.Items = append(report.Items, items...)
 	}
-	return report, nil
+	if set == nil {
+		report.Diagnostics, err = a.warnAboutDrift(ctx, g, vpcs, warnings)
+	}
+	return report, err
 }

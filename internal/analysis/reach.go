@@ -41,7 +41,10 @@ func (a *Analyzer) Reach(ctx context.Context, set *model.Set, o api.ReachOptions
 		missing.ID.VPC = ""
 		return nil, missing
 	}
-	return report, nil
+	if set == nil {
+		report.Diagnostics, err = a.warnAboutDrift(ctx, g, vpcs, warnings)
+	}
+	return report, err
 }
 
 func (a *Analyzer) computeReach(ctx context.Context, g *model.Graph, vpc string, o api.ReachOptions) (*api.ReachResult, error) {

@@ -28,6 +28,11 @@ func (a *Analyzer) Trace(ctx context.Context, q api.TraceQuery) (*api.TraceRepor
 	if err != nil {
 		return nil, err
 	}
+	if q.Set == nil {
+		if r.Drift, err = a.findTraceDrift(ctx, in.Graph, r); err != nil {
+			return nil, err
+		}
+	}
 	broken, err := a.warnAboutExpectations(ctx, q.Set, in)
 	if err != nil {
 		return nil, err

@@ -9,7 +9,7 @@ import (
 )
 
 // Verify evaluates the expectations of a VPC. An empty vpc selects the VPCs of the
-// set, or all VPCs if the set is nil.
+// set, or all VPCs if the set is nil. Without a set, an expectation that drift can affect does not hold.
 func (a *Analyzer) Verify(ctx context.Context, set *model.Set, vpc string) (*api.VerifyReport, error) {
 	g, warnings, err := a.Source.Preview(ctx, set, vpc)
 	if err != nil {
@@ -27,7 +27,10 @@ func (a *Analyzer) Verify(ctx context.Context, set *model.Set, vpc string) (*api
 		}
 		report.Expectations = append(report.Expectations, verdicts...)
 	}
-	return report, nil
+	if set == nil {
+		err = a.markUnverified(ctx, g, report)
+	}
+	return report, err
 }
 
 // verifyVPC evaluates a VPC's expectations. If there are none, it reads nothing else.

@@ -15,6 +15,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/cli/view"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // app holds the streams, flags and state of one invocation.
@@ -25,11 +26,12 @@ type app struct {
 	showProgress bool      // standard error is a terminal
 	terminal     io.Writer // shows prompts; nil if the command is not interactive
 
-	flags       globalFlags
-	output      string           // value of -o
-	commandPath string           // current command, for the usage hint in errors
-	started     bool             // the command line was parsed successfully
-	skipped     diag.Diagnostics // corrupt records that were already reported
+	flags         globalFlags
+	output        string           // value of -o
+	commandPath   string           // current command, for the usage hint in errors
+	started       bool             // the command line was parsed successfully
+	awaitsChassis bool             // --wait hv, which needs the southbound database
+	skipped       diag.Diagnostics // corrupt records that were already reported
 }
 
 func newApp(stdin io.Reader, stdout, stderr io.Writer, getenv func(string) string) *app {
@@ -56,6 +58,8 @@ func (a *app) runWithTimeout(fn func(ctx context.Context, args []string) error) 
 		if err := cmp.Or(a.flags.validate(), rejectEmptyFlags(cmd)); err != nil {
 			return err
 		}
+		wait := cmd.Flags().Lookup("wait")
+		a.awaitsChassis = wait != nil && wait.Value.String() == string(api.WaitHV)
 		ctx, cancel := context.WithTimeout(cmd.Context(), a.flags.timeout)
 		defer cancel()
 		return fn(ctx, args)

@@ -117,8 +117,8 @@ func (a *app) formatError(err error) string {
 	text := strings.Join(lines, "; ") + suggestConnectionFix(err)
 	if errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, errInterrupted) {
 		text += fmt.Sprintf(" (--timeout is %s)", a.flags.timeout)
-		// Both nbdb and the REST client use this wording when --wait times out.
-		if strings.Contains(text, "_cfg to reach ") {
+		// Both nbdb and api.Pending use this wording when ovn-northd is behind.
+		if strings.Contains(text, "sb_cfg to reach ") {
 			text += " (is ovn-northd running?)"
 		}
 	}

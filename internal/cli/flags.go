@@ -139,7 +139,7 @@ func (a *app) addOutputFlag(cmd *cobra.Command, formats ...string) {
 func addWaitFlag(cmd *cobra.Command, wait *api.Wait) {
 	*wait = api.WaitNone
 	addEnumFlag(cmd, wait, "wait", "",
-		"Wait until the change reaches the southbound database (sb, or --wait alone) or the hypervisors (hv)",
+		"Wait until the change reaches the southbound database (sb, or --wait alone) or the hypervisors concerned (hv)",
 		api.WaitNone, api.WaitSB, api.WaitHV)
 }
 

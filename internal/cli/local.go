@@ -44,7 +44,7 @@ func (a *app) openLocalBackend(ctx context.Context, dbs databases) (backend, err
 	e.OverrideExpectations, e.ConfirmWithin, e.Repair = a.flags.overrideExpectations, a.flags.confirmWithin, a.flags.repair
 
 	opts.Remotes, opts.Database = a.southboundRemotes(), nbdb.Southbound
-	if dbs == northboundOnly || opts.Remotes == "" {
+	if dbs == northboundOnly && !a.awaitsChassis || opts.Remotes == "" {
 		return newLocalBackend(e, nb), nil
 	}
 	ctx, cancel := a.withOptionalDialTimeout(ctx)

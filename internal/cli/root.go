@@ -24,7 +24,7 @@ Exit codes:
     0  success
     1  failure
     2  pending changes or drift (--exit-code), destination not reachable (trace),
-       or an expectation does not hold (verify)
+       an expectation does not hold (verify), or a problem was found (doctor)
     3  invalid input or usage
     4  conflict with another change`
 
@@ -54,7 +54,7 @@ func (a *app) newRootCommand() *cobra.Command {
 	root.SetErr(a.printer.Err)
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		a.commandPath = cmd.CommandPath()
-		if cmd.HasSubCommands() { // the flag may belong to a misspelled subcommand
+		if cmd.HasSubCommands() && cmd.ValidArgsFunction == nil { // the flag may belong to a misspelled subcommand
 			return cmp.Or(rejectUnknownCommand(cmd, cmd.Flags().Args()), err)
 		}
 		return err
@@ -63,10 +63,10 @@ func (a *app) newRootCommand() *cobra.Command {
 	a.addGlobalFlags(root)
 
 	addHelpGroup(root, "Resource Commands:", a.newInitCommand(), a.newSchemaCommand(), a.newValidateCommand(),
-		a.newPlanCommand(), a.newApplyCommand(), a.newGetCommand(), a.newDescribeCommand(), a.newWaitCommand(),
+		a.newPlanCommand(), a.newApplyCommand(), a.addChassisCommand(a.newGetCommand()), a.newDescribeCommand(), a.newWaitCommand(),
 		a.newDeleteCommand(), a.newExportCommand(), a.newACLCommand())
 	addHelpGroup(root, "Change Management Commands:",
-		a.newHistoryCommand(), a.newRollbackCommand(), a.newConfirmCommand(), a.newDriftCommand())
+		a.newHistoryCommand(), a.newRollbackCommand(), a.newConfirmCommand(), a.newDriftCommand(), a.newDoctorCommand())
 	addHelpGroup(root, "Traffic Analysis Commands:",
 		a.newReachCommand(), a.newExposureCommand(), a.newVerifyCommand(), a.newTraceCommand(), a.newExplainCommand())
 	addHelpGroup(root, "Service Commands:", a.newServeCommand(), a.newTokenCommand(), a.newAgentCommand(), a.newSandboxCommand())

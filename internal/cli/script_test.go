@@ -39,6 +39,7 @@ func TestMain(m *testing.M) {
 //	exits CODE PROGRAM...  run a program and check its exit code
 //	eventually PROGRAM...  retry a program until it succeeds
 //	nbctl ...              run ovn-nbctl on the script's database
+//	sbctl ...              run ovn-sbctl on the script's database
 //	entry VARIABLE REGEXP  set VARIABLE to the UUID of the store entry with a matching key
 //	unresponsive SOCKET    listen on a Unix socket and never respond
 //	connected SOCKET       wait until a client connects to an unresponsive socket
@@ -96,6 +97,7 @@ func runScript(t *testing.T, file string, s *sandbox.Sandbox, vars ...string) {
 		vars = append(vars, s.Env()...)
 		vars = append(vars, "NB="+s.NB(), "SB="+s.SB())
 		commands["nbctl"], commands["entry"] = newNbctlCmd(s), newEntryCmd(s)
+		commands["sbctl"] = newCtlCmd(s, "ovn-sbctl", s.SB())
 	}
 	testscript.Run(t, testscript.Params{
 		Files: []string{file}, Cmds: commands, UpdateScripts: testflag.Update(), RequireExplicitExec: true, RequireUniqueNames: true,
@@ -139,11 +141,15 @@ func cmdEventually(ts *testscript.TestScript, neg bool, args []string) {
 }
 
 func newNbctlCmd(s *sandbox.Sandbox) func(*testscript.TestScript, bool, []string) {
+	return newCtlCmd(s, "ovn-nbctl", s.NB())
+}
+
+func newCtlCmd(s *sandbox.Sandbox, program, remote string) func(*testscript.TestScript, bool, []string) {
 	return func(ts *testscript.TestScript, neg bool, args []string) {
-		argv, err := s.Binaries().Argv("ovn-nbctl", append([]string{"--db=" + s.NB()}, args...)...)
+		argv, err := s.Binaries().Argv(program, append([]string{"--db=" + remote}, args...)...)
 		ts.Check(err)
 		if err := ts.Exec(argv[0], argv[1:]...); (err != nil) != neg {
-			ts.Fatalf("ovn-nbctl %s: %v", strings.Join(args, " "), err)
+			ts.Fatalf("%s %s: %v", program, strings.Join(args, " "), err)
 		}
 	}
 }

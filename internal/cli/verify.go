@@ -14,6 +14,9 @@ For each expectation that does not hold, the output shows the violating traffic
 and the rules that match it. Expectations apply to the first packet of a
 connection. A tier includes its free addresses, which no security group filters.
 
+Without -f, the command also compares OVN's rows with the specs. An expectation
+cannot be verified if drift or unmanaged rows can affect its traffic.
+
 ` + analysisFilesHelp + `
 
 --ovn cross-checks up to 100 sample packets per expectation with ovn-trace(8): the
@@ -22,8 +25,8 @@ southbound database (--sb), and skips endpoints that have no attachment. With -f
 it uses a temporary OVN instance and adds placeholder attachments as needed.
 Traffic through a gateway or NAT is reported as skipped; use trace --ovn for it.
 
-The exit code is 0 if all expectations hold, 2 if any does not, and 1 if ovn-trace
-disagrees.`
+The exit code is 0 if all expectations hold, 2 if any does not or cannot be
+verified, and 1 if ovn-trace disagrees.`
 
 const verifyExample = `  # Verify the stored expectations of a VPC
   ovn-vpc verify shop
@@ -101,5 +104,6 @@ func (a *app) printVerifyReport(report *api.VerifyReport) error {
 		return a.printer.PrintJUnit(report.Expectations)
 	}
 	a.printer.PrintVerdicts(report.Expectations)
+	a.printer.PrintTrafficDrift(report.Drift)
 	return nil
 }

@@ -31,21 +31,41 @@ type Result struct {
 	Blocked error
 	// Repairable is the number of findings that a repair removes, unless it is blocked.
 	Repairable int
+	// Traffic lists, by scope, the findings and notes that can change which packets pass. Each has a Fix.
+	Traffic map[string][]api.DriftFinding
 }
 
 // Detect compares rows with records in the request's scopes, or in all if it
 // has none. The snapshot must be full.
 func Detect(ctx context.Context, db nbdb.Database, snap *store.Snapshot, r plan.Request) (*Result, error) {
+	return detect(ctx, db, snap, r, map[string]string{translate.KeyOwner: snap.Owner()})
+}
+
+// DetectThoroughly is like Detect, but also finds the scopes' ports in the port groups of other
+// VPCs, which Detect reports only for those VPCs. It reads all port groups.
+func DetectThoroughly(ctx context.Context, db nbdb.Database, snap *store.Snapshot, r plan.Request) (*Result, error) {
+	return detect(ctx, db, snap, r, nil)
+}
+
+// detect ignores the port groups of other scopes that have one of the skipped labels.
+func detect(ctx context.Context, db nbdb.Database, snap *store.Snapshot, r plan.Request, skipped map[string]string) (*Result, error) {
+	groups, err := readFilteringGroups(ctx, db, skipped)
+	if err != nil {
+		return nil, err
+	}
 	if len(r.Scopes) == 0 {
 		r.Scopes = allScopes(snap)
 	}
 	d := &detector{snap: snap, db: db, Result: Result{Report: api.DriftReport{Findings: []api.DriftFinding{}}}}
+	d.Traffic = map[string][]api.DriftFinding{}
 	repair, err := plan.Reconcile(ctx, db, snap, r, func(c plan.Comparison) error {
+		d.scope = c.Scope
 		d.reportRecords(c)
 		others := len(d.Report.Findings)
 		d.reportDifferences(c)
 		d.Repairable += len(d.Report.Findings) - others
 		d.reportBlocked(c)
+		d.reportForeignGroups(c, groups)
 		return d.reportUnmanaged(ctx, c)
 	})
 	d.Repair = repair
@@ -68,11 +88,31 @@ func allScopes(snap *store.Snapshot) []string {
 
 type detector struct {
 	Result
-	snap *store.Snapshot
-	db   nbdb.Database
+	snap  *store.Snapshot
+	db    nbdb.Database
+	scope string // of the current comparison
 }
 
-func (d *detector) add(f api.DriftFinding) { d.Report.Findings = append(d.Report.Findings, f) }
+func (d *detector) add(f api.DriftFinding) { d.addFinding(f, affectsTraffic(f.Table, f.Columns)) }
+
+func (d *detector) addFinding(f api.DriftFinding, affectsTraffic bool) {
+	d.Report.Findings = append(d.Report.Findings, f)
+	if affectsTraffic {
+		d.addTraffic(f)
+	}
+}
+
+func (d *detector) addNote(f api.DriftFinding, affectsTraffic bool) {
+	d.Report.Notes = append(d.Report.Notes, f)
+	if affectsTraffic {
+		d.addTraffic(f)
+	}
+}
+
+func (d *detector) addTraffic(f api.DriftFinding) {
+	f.Fix = SuggestFix(f, d.scope)
+	d.Traffic[d.scope] = append(d.Traffic[d.scope], f)
+}
 
 func rowFinding(kind api.DriftKind, row nbdb.Row, problem string) api.DriftFinding {
 	return api.DriftFinding{Kind: kind, Resource: diag.Truncate(row.IDs()[translate.KeyResource]), Table: row.Table(), Row: row.ID(),
@@ -155,11 +195,11 @@ func (d *detector) reportEdge(c plan.Comparison, from nbdb.Row, e nbdb.Edge, mis
 	if row := c.Rows.Get(e.TargetTable(), e.Target); row != nil {
 		target = diag.Truncate(row.IDs()[translate.KeyKey])
 	}
+	f := rowFinding(api.DriftOrphan, from, fmt.Sprintf("column %s has an unexpected reference to %s", e.Column, target))
 	if missing {
-		d.add(rowFinding(api.DriftMissing, from, fmt.Sprintf("column %s is missing %s", e.Column, target)))
-	} else {
-		d.add(rowFinding(api.DriftOrphan, from, fmt.Sprintf("column %s has an unexpected reference to %s", e.Column, target)))
+		f.Kind, f.Problem = api.DriftMissing, fmt.Sprintf("column %s is missing %s", e.Column, target)
 	}
+	d.addFinding(f, affectsTraffic(e.TargetTable(), nil))
 }
 
 // reportPairs reports the keys of one resource in a map that several resources share.
@@ -210,8 +250,8 @@ func (d *detector) reportUnmanaged(ctx context.Context, c plan.Comparison) error
 			continue // a reference into another VPC is a difference
 		}
 		parent := c.Rows.Get(t.Table, t.From)
-		d.Report.Notes = append(d.Report.Notes, rowFinding(api.DriftUnmanaged, parent,
-			fmt.Sprintf("column %s refers to the unmanaged %s", t.Column, t.Description)))
+		d.addNote(rowFinding(api.DriftUnmanaged, parent, fmt.Sprintf("column %s refers to the unmanaged %s", t.Column, t.Description)),
+			d.unmanagedAffectsTraffic(t))
 		id, _ := translate.ResourceOf(parent)
 		for _, addr := range portAddresses(t.Row) {
 			conflict, key := model.ExplainAddressConflict(d.snap.Graph, id, addr), [2]string{t.From, addr.String()}

@@ -119,7 +119,7 @@ func (e *Engine) ApplyPlan(ctx context.Context, saved *api.Plan, wait api.Wait) 
 		store.SetTime(s.transaction(), e.Now())
 		history.SetAuthor(s.transaction(), e.User, e.Message)
 	}
-	op.bump = wait.Enabled()
+	op.prepareWait(wait)
 	if e.DryRun {
 		err = op.trySavedPlan(ctx, p)
 	} else {
@@ -127,7 +127,7 @@ func (e *Engine) ApplyPlan(ctx context.Context, saved *api.Plan, wait api.Wait) 
 	}
 	switch commitResult(err) {
 	case CommitSucceeded:
-		return &op.result, e.waitFor(ctx, wait, op.nbCfg)
+		return &op.result, e.waitFor(ctx, wait, op.nbCfg, op.result.WaitScope)
 	case CommitConflict:
 		return &op.result, &api.ConflictError{Err: fmt.Errorf("the plan is stale: %w (run ovn-vpc plan again)", err)}
 	default:

@@ -37,6 +37,7 @@ func (op *operation) commitSteps(ctx context.Context, p *plan.Plan, first int) e
 	steps := stepsOf(p)
 	op.result.Diagnostics = slices.Concat(op.warnings, p.Diagnostics)
 	op.nbCfg = 0
+	op.extendWaitScope(ctx, p)
 	// If ovn-northd is behind, another process may just have deleted a datapath.
 	op.deletedDatapaths = op.deletedDatapaths || p.Global.NbCfg > p.Global.SbCfg
 	for _, s := range steps[first:] {
@@ -77,7 +78,7 @@ func (op *operation) commitStep(ctx context.Context, s step, last bool) error {
 func (op *operation) waitForNorthd(ctx context.Context, nbCfg int) {
 	limited, cancel := context.WithTimeout(ctx, northdTimeout)
 	defer cancel()
-	if err := op.waitFor(limited, api.WaitSB, nbCfg); err != nil && ctx.Err() == nil {
+	if err := op.waitFor(limited, api.WaitSB, nbCfg, api.WaitScope{}); err != nil && ctx.Err() == nil {
 		op.Log.Warn("ovn-northd is not responding; continuing", "error", err)
 	}
 	op.deletedDatapaths = false

@@ -108,7 +108,7 @@ func (e *Engine) reconcile(ctx context.Context, vpc string, repair bool, wait ap
 		if _, err := op.preview(ctx); err != nil {
 			return report, err
 		}
-		return report, e.waitFor(ctx, wait, 0)
+		return report, e.waitFor(ctx, wait, 0, ScopeOfDrift(vpc, report))
 	}
 	result, err := op.executeAndWait(ctx, wait)
 	if err != nil || blocked != nil || e.DryRun || len(report.Findings) == 0 || !result.Changed() && op.attempt == 0 {

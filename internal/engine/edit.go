@@ -79,6 +79,8 @@ func (e *Engine) Edit(ctx context.Context, edit Edit) (Edited, error) {
 // Update replaces an existing resource with change(stored), and waits for propagation.
 func (e *Engine) Update(ctx context.Context, id model.ID, kind api.Operation, change func(*model.Resource) *model.Resource,
 	wait api.Wait) (*api.Result, error) {
+	e = e.With(e.Options)
+	e.AwaitsChassis = e.AwaitsChassis || wait == api.WaitHV
 	o := e.queues.submit(ctx, e, Edit{ID: id, Operation: kind, Bump: wait.Enabled(), ReportReach: true,
 		Change: func(stored *model.Resource) (*model.Resource, error) {
 			if stored == nil {
@@ -89,7 +91,7 @@ func (e *Engine) Update(ctx context.Context, id model.ID, kind api.Operation, ch
 	if o.err != nil {
 		return &o.Result, o.err
 	}
-	return &o.Result, e.waitFor(ctx, wait, o.NBCfg)
+	return &o.Result, e.waitFor(ctx, wait, o.NBCfg, o.Result.WaitScope)
 }
 
 // editBatch is an operation that executes edits of distinct resources together.
@@ -115,6 +117,7 @@ func executeEdits(ctx context.Context, edits []*queuedEdit) []editOutcome {
 	b.request.Checks.Tables, b.request.Authorizers = false, nil
 	for _, edit := range edits {
 		b.bump, b.request.Authorizers = b.bump || edit.Bump, append(b.request.Authorizers, edit.engine.Authorizer)
+		b.awaitsChassis = b.awaitsChassis || edit.engine.AwaitsChassis
 	}
 	err := b.execute(ctx)
 	if err == nil && b.bump && b.nbCfg == 0 && slices.ContainsFunc(b.outcomes[b.final], func(o editOutcome) bool { return o.err == nil }) {
@@ -207,7 +210,7 @@ func (b *editBatch) resultFor(id model.ID) api.Result {
 	isOther := func(other model.ID) bool {
 		return other != id && slices.ContainsFunc(b.edits, func(edit *queuedEdit) bool { return edit.ID == other })
 	}
-	result := api.Result{VPCs: []api.VPCResult{}, DryRun: b.DryRun}
+	result := api.Result{VPCs: []api.VPCResult{}, DryRun: b.DryRun, WaitScope: b.result.WaitScope}
 	for _, v := range b.result.VPCs {
 		v.Changes = slices.DeleteFunc(slices.Clone(v.Changes), func(c api.ResourceChange) bool { return isOther(c.ID()) })
 		if len(v.Changes) > 0 {

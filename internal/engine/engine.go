@@ -7,6 +7,7 @@ import (
 	"errors"
 	"log/slog"
 	"math/rand/v2"
+	"sync"
 	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
@@ -36,7 +37,8 @@ type Engine struct {
 	Rand func() uint64
 	Options
 
-	queues *queues
+	queues  *queues
+	probing *sync.Mutex // held while a probe decides whether to increment nb_cfg
 }
 
 // Options are the settings that can differ between callers.
@@ -56,6 +58,8 @@ type Options struct {
 	// ConfirmWithin, if not zero, is the time after which the structural changes
 	// of Apply are rolled back unless Confirm is called.
 	ConfirmWithin time.Duration
+	// AwaitsChassis requests the WaitScope of results, for a caller that calls Await with api.WaitHV.
+	AwaitsChassis bool
 	// Progress, if not nil, is called after each committed transaction.
 	Progress func(done, total int)
 	// Skipped, if not nil, is called for each corrupt record that Get or Export omits.
@@ -67,13 +71,13 @@ type Southbound interface {
 	ReadBindings(ctx context.Context, ports ...string) (map[string]ovs.Binding, error)
 	ReadProbes(ctx context.Context) (map[model.Probe]bool, error)
 	ReadChassis(ctx context.Context) ([]ovs.Chassis, error)
-	ReadLaggingChassis(ctx context.Context, nbCfg int) ([]string, error)
+	ReadProgress(ctx context.Context) (map[string]ovs.Progress, error)
 }
 
 // New returns an engine for an installation.
 func New(nb nbdb.Database, owner, manager string) *Engine {
 	return &Engine{NB: nb, Owner: owner, Options: Options{Manager: manager}, Now: time.Now, Rand: rand.Uint64,
-		Log: slog.New(slog.DiscardHandler), queues: &queues{waiting: map[queueKey][]*queuedEdit{}}}
+		Log: slog.New(slog.DiscardHandler), queues: &queues{waiting: map[queueKey][]*queuedEdit{}}, probing: &sync.Mutex{}}
 }
 
 // With returns an engine with other options that shares everything else.

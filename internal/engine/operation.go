@@ -40,6 +40,9 @@ type operation struct {
 	build     buildFunc
 	// bump increments nb_cfg in the last transaction, for waiting.
 	bump bool
+	// ids lists the requested resources, and awaitsChassis requests a WaitScope for them.
+	ids           []model.ID
+	awaitsChassis bool
 	// checkExpiry lists the VPCs in which an expired change is rolled back first.
 	checkExpiry []string
 
@@ -61,7 +64,7 @@ type operation struct {
 // newOperation returns an operation on the scopes of some resources.
 func (e *Engine) newOperation(kind api.Operation, ids []model.ID, build buildFunc) *operation {
 	op := &operation{Engine: e, attemptLimit: maxAttempts, selection: selectScopes(ids), build: build,
-		result: api.Result{VPCs: []api.VPCResult{}, DryRun: e.DryRun}}
+		ids: ids, awaitsChassis: e.AwaitsChassis, result: api.Result{VPCs: []api.VPCResult{}, DryRun: e.DryRun}}
 	op.checkExpiry = slices.Clone(op.selection.Scopes)
 	op.request = plan.Request{OperationID: rand.Text()[:16], Operation: kind, Manager: e.Manager, Authorizers: []plan.Authorizer{e.Authorizer},
 		User: e.User, Message: e.Message, DryRun: e.DryRun,
@@ -145,11 +148,11 @@ func (op *operation) preview(ctx context.Context) (*api.Plan, error) {
 
 // executeAndWait commits the operation and waits for it to propagate. The result is never nil.
 func (op *operation) executeAndWait(ctx context.Context, wait api.Wait) (*api.Result, error) {
-	op.bump = wait.Enabled()
+	op.prepareWait(wait)
 	if err := op.execute(ctx); err != nil {
 		return &op.result, err
 	}
-	return &op.result, op.waitFor(ctx, wait, op.nbCfg)
+	return &op.result, op.waitFor(ctx, wait, op.nbCfg, op.result.WaitScope)
 }
 
 // execute plans and commits until a plan succeeds or is rejected.

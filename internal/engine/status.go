@@ -1,12 +1,15 @@
 package engine
 
 import (
+	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
@@ -31,6 +34,7 @@ func (e *Engine) readStates(ctx context.Context, snap *store.Snapshot, resources
 	states := make([]model.OVNState, len(resources))
 	if sb != nil {
 		e.logSouthboundError(readSouthboundStates(ctx, sb, sources, states))
+		e.logSouthboundError(e.markUnresponsive(ctx, states))
 	}
 	for i, port := range ports {
 		states[positions[i]].Missing = port == nil
@@ -67,6 +71,24 @@ func readSouthboundStates(ctx context.Context, sb Southbound, sources []translat
 		b, bound := bindings[source.Port]
 		states[i] = model.OVNState{SouthboundKnown: true, HasBinding: bound, Chassis: b.Chassis, RequestedChassis: b.RequestedChassis,
 			VirtualParent: b.VirtualParent, Probes: probes}
+	}
+	return nil
+}
+
+// markUnresponsive marks the ports on unresponsive chassis. It relies on earlier probes, and writes nothing.
+func (e *Engine) markUnresponsive(ctx context.Context, states []model.OVNState) error {
+	chassisOf := func(s model.OVNState) string { return cmp.Or(s.Chassis, s.RequestedChassis) }
+	if !slices.ContainsFunc(states, func(s model.OVNState) bool { return chassisOf(s) != "" }) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, southboundTimeout)
+	defer cancel()
+	health, err := e.readHealth(ctx)
+	if err != nil {
+		return err
+	}
+	for i := range states {
+		states[i].Unresponsive = health.livenessOf(chassisOf(states[i])) == api.LivenessUnresponsive
 	}
 	return nil
 }

@@ -3,6 +3,7 @@ package engine_test
 import (
 	"context"
 	"fmt"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -18,7 +19,7 @@ import (
 )
 
 // newNorthdFixture starts both databases and ovn-northd, and applies shop.
-// The chassis are registered, but run no ovn-controller.
+// The chassis are registered, and look up to date, but run no ovn-controller.
 func newNorthdFixture(t *testing.T, chassis ...string) *fixture {
 	f := connect(t, labtest.NewTestSandbox(t, sandbox.Options{}))
 	client, err := nbdb.Dial(f.ctx, nbdb.Options{Remotes: f.sandbox.SB(), Database: nbdb.Southbound})
@@ -29,8 +30,14 @@ func newNorthdFixture(t *testing.T, chassis ...string) *fixture {
 	for _, name := range chassis {
 		f.sbctl("chassis-add", name, "geneve", name)
 		f.sbctl("create", "Chassis_Private", "name="+name, "chassis="+f.sbctl("get", "Chassis", name, "_uuid"))
+		f.setProgress(name, 1_000_000)
 	}
 	return f
+}
+
+// setProgress sets the nb_cfg that a chassis has applied.
+func (f *fixture) setProgress(chassis string, nbCfg int) {
+	f.sbctl("set", "Chassis_Private", chassis, fmt.Sprint("nb_cfg=", nbCfg))
 }
 
 func (f *fixture) sbctl(args ...string) string {
@@ -59,23 +66,76 @@ func TestAwaitReportsLaggingChassis(t *testing.T) {
 	await := func(wait api.Wait, timeout time.Duration) *api.Pending {
 		ctx, cancel := context.WithTimeout(f.ctx, timeout)
 		defer cancel()
-		pending, err := f.Await(ctx, wait, target)
+		pending, err := f.Await(ctx, wait, target, api.WaitScope{})
 		require.NoError(t, err)
 		return pending
 	}
 	require.Nil(t, await(api.WaitNone, 0))
 	require.Nil(t, await(api.WaitSB, time.Minute))
 	f.sbctl("list", "Port_Binding", "shop/a")
-	f.sbctl("set", "Chassis_Private", "hv2", fmt.Sprint("nb_cfg=", target))
-	require.Equal(t, &api.Pending{For: api.WaitHV, Target: target, Chassis: []string{"hv1"}}, await(api.WaitHV, 100*time.Millisecond))
-	f.sbctl("set", "Chassis_Private", "hv1", fmt.Sprint("nb_cfg=", target))
+	f.setProgress("hv1", 0)
+	require.Equal(t, &api.Pending{For: api.WaitHV, Target: target, Chassis: []string{"hv1"}, Selective: true}, await(api.WaitHV, 100*time.Millisecond))
+	f.setProgress("hv1", target)
 	require.Nil(t, await(api.WaitHV, time.Minute))
 
 	require.Error(t, editing(invalid)(f))
 	require.Equal(t, target+1, f.edit(edit).NBCfg, "an edit without effect increments nb_cfg, a rejected one does not")
 	canceled, cancel := context.WithCancel(f.ctx)
 	cancel()
-	require.ErrorIs(t, errorOf(f.Await(canceled, api.WaitHV, target+1)), context.Canceled)
+	require.ErrorIs(t, errorOf(f.Await(canceled, api.WaitHV, target+1, api.WaitScope{})), context.Canceled)
+}
+
+func TestWaitScopeHasOnlyConcernedChassis(t *testing.T) {
+	f := newNorthdFixture(t, "hv1", "bound", "asked", "peer", "other")
+	f.applyAndWait(attachment("a", "app") + attachment("b", "app", "chassis: asked") +
+		document("VPC ops", "cidrs: [10.9.0.0/16], distributedRouting: false, chassis: peer"))
+	f.bind("a", "bound")
+	for _, name := range []string{"hv1", "bound", "asked", "peer", "other"} {
+		f.setProgress(name, 0)
+	}
+	f.AwaitsChassis = true
+	listLagging := func(result *api.Result, err error) []string {
+		require.NoError(t, err)
+		nbCfg, err := f.Bump(f.ctx)
+		require.NoError(t, err)
+		expired, cancel := context.WithTimeout(f.ctx, 0)
+		defer cancel()
+		pending, err := f.Await(expired, api.WaitHV, nbCfg, result.WaitScope)
+		require.NoError(t, err)
+		return pending.Chassis
+	}
+	apply := func(text string) []string { return listLagging(f.Apply(f.ctx, load(text), false, api.WaitNone)) }
+	remove := func(name string) []string {
+		return listLagging(f.Delete(f.ctx, []model.ID{id(name)}, false, api.WaitSB))
+	}
+
+	require.Equal(t, []string{"asked", "bound"}, apply(shop), "a change without effect waits too")
+	require.Equal(t, []string{"asked", "bound"}, remove("Attachment a"), "the chassis that loses its last port is concerned")
+	require.Equal(t, []string{"asked", "peer"}, apply(document("Peering ops", "peer: ops")+document("Peering ops/shop", "peer: shop")))
+	require.Equal(t, []string{"asked", "peer"}, apply(shop))
+	require.Equal(t, []string{"asked", "peer"}, remove("Peering ops"))
+	require.Equal(t, []string{"asked", "hv1"}, apply(connected))
+}
+
+func TestIncrementDoesNotMakeChassisUnresponsive(t *testing.T) {
+	f := newNorthdFixture(t, "hv1")
+	f.applyAndWait(attachment("a", "app"))
+	f.bind("a", "hv1")
+	f.setProgress("hv1", 1)
+	f.applyAndWait(shop)
+	f.applyAndWait(shop)
+	incremented, err := strconv.ParseInt(strings.TrimSpace(f.nbctl("get", "NB_Global", ".", "sb_cfg_timestamp")), 10, 64)
+	require.NoError(t, err)
+	statusAfter := func(d time.Duration) *model.AttachmentStatus {
+		f.Now = func() time.Time { return time.UnixMilli(incremented).Add(d) }
+		return f.get(id("Attachment a")).Status.(*model.AttachmentStatus)
+	}
+	require.Equal(t, new(true), statusAfter(time.Second).Up)
+	status := statusAfter(time.Minute)
+	require.Equal(t, new(false), status.Up)
+	require.True(t, status.ChassisUnresponsive)
+	require.Contains(t, status.Reason, `chassis "hv1" is unresponsive`)
+	require.Equal(t, "3", strings.TrimSpace(f.nbctl("get", "NB_Global", ".", "nb_cfg")), "Get must not probe")
 }
 
 func TestEditReportsPortStatus(t *testing.T) {

@@ -4,8 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
@@ -25,51 +28,127 @@ func (e *Engine) Bump(ctx context.Context) (nbCfg int, err error) {
 	return nbCfg, nil
 }
 
-// waitFor waits until nbCfg has propagated. If nbCfg is 0, it waits for all earlier changes.
-func (e *Engine) waitFor(ctx context.Context, wait api.Wait, nbCfg int) (err error) {
-	if !wait.Enabled() || e.DryRun {
-		return nil
-	}
-	start := e.Now()
-	if nbCfg == 0 {
-		nbCfg, err = e.Bump(ctx)
-	}
-	if err == nil {
-		err = e.NB.WaitCfg(ctx, string(wait)+"_cfg", nbCfg)
+// waitFor is Await for the CLI: it returns an error that names the lagging components.
+func (e *Engine) waitFor(ctx context.Context, wait api.Wait, nbCfg int, scope api.WaitScope) error {
+	pending, err := e.Await(ctx, wait, nbCfg, scope)
+	if pending != nil {
+		err = fmt.Errorf("%s: %w", pending, context.DeadlineExceeded)
 	}
 	if err != nil {
 		return fmt.Errorf("the change is in the northbound database, but waiting for %s failed: %w", wait, err)
 	}
-	if e.Observer != nil {
-		e.Observer.Propagated(wait, e.Now().Sub(start))
-	}
 	return nil
 }
 
-// Await waits until the change with this nb_cfg has propagated. If the context's
-// deadline passes first, it returns the progress so far and no error.
-func (e *Engine) Await(ctx context.Context, wait api.Wait, nbCfg int) (*api.Pending, error) {
-	if err := e.waitFor(ctx, wait, nbCfg); err == nil || !errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		return nil, err
+// Await waits until the change with this nb_cfg has propagated, or all earlier changes if nbCfg is 0.
+// If the context's deadline passes first, it returns the progress so far and no error. Without
+// a southbound database, api.WaitHV ignores the scope and waits for all chassis.
+func (e *Engine) Await(ctx context.Context, wait api.Wait, nbCfg int, scope api.WaitScope) (_ *api.Pending, err error) {
+	if !wait.Enabled() || e.DryRun {
+		return nil, nil
 	}
+	start := e.Now()
+	if nbCfg == 0 {
+		if nbCfg, err = e.Bump(ctx); err != nil {
+			return nil, err
+		}
+	}
+	if err = e.NB.WaitCfg(ctx, "sb_cfg", nbCfg); err == nil && wait == api.WaitHV {
+		err = e.waitForChassis(ctx, nbCfg, scope)
+	}
+	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		return e.readPending(ctx, wait, nbCfg, scope)
+	}
+	if err == nil && e.Observer != nil {
+		e.Observer.Propagated(wait, e.Now().Sub(start))
+	}
+	return nil, err
+}
+
+// waitForChassis waits until the chassis of a scope have applied nbCfg.
+func (e *Engine) waitForChassis(ctx context.Context, nbCfg int, scope api.WaitScope) error {
+	if e.SB != nil {
+		isConcerned, err := e.resolveScope(ctx, scope)
+		if err == nil {
+			err = e.pollChassis(ctx, nbCfg, isConcerned)
+		}
+		if err == nil || ctx.Err() != nil {
+			return err
+		}
+		e.logSouthboundError(err)
+	}
+	return e.NB.WaitCfg(ctx, "hv_cfg", nbCfg)
+}
+
+// pollChassis waits until the selected chassis have applied nbCfg.
+func (e *Engine) pollChassis(ctx context.Context, nbCfg int, isSelected func(string) bool) error {
+	for delay := 5 * time.Millisecond; ; delay = min(delay*3/2, 250*time.Millisecond) {
+		limited, cancel := context.WithTimeout(ctx, southboundTimeout)
+		progress, err := e.SB.ReadProgress(limited)
+		cancel()
+		if err != nil || len(listLagging(progress, nbCfg, isSelected)) == 0 {
+			return err
+		}
+		if err := sleep(ctx, delay); err != nil {
+			return err
+		}
+	}
+}
+
+func listLagging(progress map[string]ovs.Progress, nbCfg int, isSelected func(string) bool) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(progress)),
+		func(name string) bool { return progress[name].NBCfg >= nbCfg || !isSelected(name) })
+}
+
+func sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// readPending explains an expired wait. It returns nil if the change has propagated in the meantime.
+func (e *Engine) readPending(ctx context.Context, wait api.Wait, nbCfg int, scope api.WaitScope) (*api.Pending, error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), progressTimeout)
 	defer cancel()
 	global, err := e.readGlobal(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("reading the progress: %w", err)
 	}
-	pending := &api.Pending{For: wait, Target: nbCfg, Reached: global.SbCfg}
+	pending := &api.Pending{For: wait, Target: nbCfg, Reached: global.SbCfg, Northd: global.SbCfg < nbCfg}
 	if wait == api.WaitHV {
-		pending.Reached = global.HvCfg
+		if err := e.addLaggingChassis(ctx, pending, scope); err != nil && !pending.Northd {
+			pending.Reached = global.HvCfg
+		}
 	}
-	if nbCfg > 0 && pending.Reached >= nbCfg {
+	if pending.Reached >= nbCfg {
 		return nil, nil
 	}
-	if wait == api.WaitHV && e.SB != nil {
-		pending.Chassis, err = e.SB.ReadLaggingChassis(ctx, nbCfg)
-		e.logSouthboundError(err)
-	}
 	return pending, nil
+}
+
+func (e *Engine) addLaggingChassis(ctx context.Context, pending *api.Pending, scope api.WaitScope) error {
+	if e.SB == nil {
+		return errNoSouthbound
+	}
+	isConcerned, err := e.resolveScope(ctx, scope)
+	if err != nil {
+		return err
+	}
+	progress, err := e.SB.ReadProgress(ctx)
+	if err != nil {
+		return err
+	}
+	pending.Selective = true
+	for _, name := range listLagging(progress, pending.Target, isConcerned) {
+		pending.Chassis = append(pending.Chassis, name)
+		if !pending.Northd {
+			pending.Reached = min(pending.Reached, progress[name].NBCfg)
+		}
+	}
+	return nil
 }
 
 func (e *Engine) readGlobal(ctx context.Context) (*nbdb.NBGlobal, error) {

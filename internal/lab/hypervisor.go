@@ -79,7 +79,7 @@ func (h *Hypervisor) setUp(ctx context.Context) error {
 		externalID("system-id", h.Name), externalID("hostname", h.Name),
 		externalID("ovn-remote", fmt.Sprintf("tcp:%s:%d", underlayAddr(0).Addr(), sbPort)),
 		externalID("ovn-encap-type", h.lab.options.Encap), externalID("ovn-encap-ip", h.underlay.Addr().String()),
-		externalID("ovn-bridge-datapath-type", h.lab.datapathType())); err != nil {
+		externalID("ovn-monitor-all", "true"), externalID("ovn-bridge-datapath-type", h.lab.datapathType())); err != nil {
 		return fmt.Errorf("start %s: %w", h.Name, err)
 	}
 	if err := h.Start(ctx, "vswitchd"); err != nil {

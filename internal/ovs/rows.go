@@ -44,10 +44,11 @@ func (r *requestRow) ID() string             { return r.UUID }
 func (r *requestRow) IDs() map[string]string { return r.ExternalIDs }
 
 type chassisRow struct {
-	UUID     string   `ovsdb:"_uuid"`
-	Name     string   `ovsdb:"name"`
-	Hostname string   `ovsdb:"hostname"`
-	Encaps   []string `ovsdb:"encaps"`
+	UUID        string            `ovsdb:"_uuid"`
+	Name        string            `ovsdb:"name"`
+	Hostname    string            `ovsdb:"hostname"`
+	Encaps      []string          `ovsdb:"encaps"`
+	OtherConfig map[string]string `ovsdb:"other_config"`
 }
 
 func (*chassisRow) Table() string          { return "Chassis" }
@@ -56,8 +57,9 @@ func (*chassisRow) IDs() map[string]string { return nil }
 
 type chassisPrivateRow struct {
 	baseRow
-	Name  string `ovsdb:"name"`
-	NbCfg int    `ovsdb:"nb_cfg"`
+	Name      string `ovsdb:"name"`
+	NbCfg     int    `ovsdb:"nb_cfg"`
+	Timestamp int    `ovsdb:"nb_cfg_timestamp"`
 }
 
 func (*chassisPrivateRow) Table() string { return "Chassis_Private" }

@@ -1,10 +1,12 @@
 package ovs
 
 import (
+	"cmp"
 	"context"
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
@@ -25,9 +27,23 @@ type Binding struct {
 
 // Chassis is a hypervisor or gateway.
 type Chassis struct {
-	Name       string // the system-id
-	Hostname   string
-	EncapTypes []string // such as geneve and vxlan; sorted
+	Name     string // the system-id
+	Hostname string
+	Encaps   []Encap // sorted
+	// Config holds the settings and features that ovn-controller reports (other_config in ovn-sb(5)).
+	Config map[string]string
+}
+
+// Encap is a tunnel endpoint.
+type Encap struct {
+	Type string // such as geneve or vxlan
+	IP   string
+}
+
+// Progress is the last nb_cfg that a chassis has applied.
+type Progress struct {
+	NBCfg int
+	Time  time.Time // by the clock of the chassis; zero if it has applied none
 }
 
 // maxPortQueries limits the selects by name, because each one scans the table.
@@ -97,12 +113,13 @@ func (s Southbound) ReadChassis(ctx context.Context) ([]Chassis, error) {
 	}
 	all := []Chassis{}
 	for _, row := range nbdb.All[*chassisRow](state) {
-		var types []string
+		var encaps []Encap
 		for _, uuid := range row.Encaps {
-			types = append(types, nbdb.Lookup[*encapRow](state, uuid).Type)
+			encap := nbdb.Lookup[*encapRow](state, uuid)
+			encaps = append(encaps, Encap{encap.Type, encap.IP})
 		}
-		slices.Sort(types)
-		all = append(all, Chassis{Name: row.Name, Hostname: row.Hostname, EncapTypes: slices.Compact(types)})
+		slices.SortFunc(encaps, func(a, b Encap) int { return cmp.Or(strings.Compare(a.Type, b.Type), strings.Compare(a.IP, b.IP)) })
+		all = append(all, Chassis{Name: row.Name, Hostname: row.Hostname, Encaps: encaps, Config: row.OtherConfig})
 	}
 	slices.SortFunc(all, func(a, b Chassis) int { return strings.Compare(a.Name, b.Name) })
 	return all, nil
@@ -124,19 +141,20 @@ func (s Southbound) ReadTunnelAddresses(ctx context.Context) ([]netip.Addr, erro
 	return addresses, nil
 }
 
-// ReadLaggingChassis returns the sorted names of the chassis that have not yet applied
-// the changes committed with nbCfg.
-func (s Southbound) ReadLaggingChassis(ctx context.Context, nbCfg int) ([]string, error) {
+// ReadProgress returns the progress of each chassis by name. It omits chassis that do not
+// report any, such as those of another availability zone.
+func (s Southbound) ReadProgress(ctx context.Context) (map[string]Progress, error) {
 	state, err := nbdb.Read(ctx, s, nbdb.Query{Model: &chassisPrivateRow{}})
 	if err != nil {
 		return nil, err
 	}
-	var names []string
+	all := map[string]Progress{}
 	for _, row := range nbdb.All[*chassisPrivateRow](state) {
-		if row.NbCfg < nbCfg {
-			names = append(names, row.Name)
+		progress := Progress{NBCfg: row.NbCfg}
+		if row.Timestamp > 0 {
+			progress.Time = time.UnixMilli(int64(row.Timestamp)).UTC()
 		}
+		all[row.Name] = progress
 	}
-	slices.Sort(names)
-	return names, nil
+	return all, nil
 }

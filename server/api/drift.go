@@ -1,6 +1,12 @@
 package api
 
-import "github.com/ovn-vpc/ovn-vpc/nbdb/txn"
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
+)
 
 // DriftReport lists the differences between stored specs and northbound rows.
 type DriftReport struct {
@@ -22,6 +28,26 @@ type DriftFinding struct {
 	Name     string             `json:"name,omitempty"`
 	Problem  string             `json:"problem"`
 	Columns  []txn.ColumnChange `json:"columns,omitempty"`
+	Fix      string             `json:"fix,omitempty" doc:"Suggested fix. Only the reports of verify and trace have it."`
+}
+
+// Summary returns the resource, the row and the problem on one line.
+func (f DriftFinding) Summary() string {
+	var parts []string
+	if f.Resource != "" {
+		parts = append(parts, f.Resource)
+	}
+	if f.Table != "" {
+		parts = append(parts, f.Table+" "+cmp.Or(f.Name, f.Key, f.Row))
+	}
+	if len(f.Columns) > 0 {
+		var columns []string
+		for _, c := range f.Columns {
+			columns = append(columns, c.Column)
+		}
+		f.Problem += fmt.Sprintf(" (%s)", strings.Join(columns, ", "))
+	}
+	return strings.Join(append(parts, f.Problem), ": ")
 }
 
 // DriftKind classifies a finding.

@@ -3,6 +3,7 @@ package api
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
@@ -93,6 +94,8 @@ type Result struct {
 	DryRun bool `json:"dryRun,omitempty"`
 	// PlanDigest is set by a dry run. See ChangeOptions.
 	PlanDigest string `json:"planDigest,omitempty"`
+	// WaitScope is set if the caller waits for hypervisors. A server does not send it.
+	WaitScope WaitScope `json:"-"`
 }
 
 // Changed reports whether any transaction was committed.
@@ -128,16 +131,41 @@ type Wait string
 const (
 	WaitNone Wait = "none" // the northbound database
 	WaitSB   Wait = "sb"   // the southbound database
-	WaitHV   Wait = "hv"   // every hypervisor
+	WaitHV   Wait = "hv"   // the hypervisors that the change concerns
 )
 
 // Enabled reports whether w requires waiting after the commit.
 func (w Wait) Enabled() bool { return w != "" && w != WaitNone }
 
+// WaitScope selects the chassis for which WaitHV waits. The zero value selects all.
+type WaitScope struct {
+	// Resources selects the chassis that have ports of these resources' VPCs or of their peers.
+	// A resource outside any VPC stands for the VPCs that use it.
+	Resources []model.ID
+	// Chassis lists further chassis by name.
+	Chassis []string
+	// All selects all chassis, whatever the other fields contain.
+	All bool
+}
+
 // Pending describes a committed change that has not finished propagating.
 type Pending struct {
-	For     Wait     `json:"for"`
-	Target  int      `json:"target"`            // nb_cfg of the change
-	Reached int      `json:"reached"`           // current sb_cfg or hv_cfg
-	Chassis []string `json:"chassis,omitempty"` // lagging chassis, if the southbound database is available
+	For       Wait     `json:"for"`
+	Target    int      `json:"target"`  // nb_cfg of the change
+	Reached   int      `json:"reached"` // nb_cfg that ovn-northd, or else the slowest chassis, has applied
+	Northd    bool     `json:"northd,omitempty" doc:"True if ovn-northd has not processed the change yet."`
+	Chassis   []string `json:"chassis,omitempty"` // lagging chassis, if the southbound database is available
+	Selective bool     `json:"selective,omitempty" doc:"True if the change concerns no lagging chassis other than those listed."`
+}
+
+// String names the component that has not applied the change.
+func (p *Pending) String() string {
+	switch {
+	case p.Northd || p.For == WaitSB:
+		return fmt.Sprintf("waiting for sb_cfg to reach %d, at %d", p.Target, p.Reached)
+	case len(p.Chassis) > 0:
+		return fmt.Sprintf("not applied by chassis %s (see ovn-vpc get chassis)", strings.Join(p.Chassis, ", "))
+	}
+	return fmt.Sprintf("waiting for hv_cfg to reach %d, at %d (a hypervisor is down or behind; ovn-vpc needs --sb to name it)",
+		p.Target, p.Reached)
 }

@@ -28,6 +28,7 @@ type TraceReport struct {
 	Planned     bool             `json:"planned"`   // the query had a set
 	Reachable   bool             `json:"reachable"` // all packets pass
 	Paths       []TracePath      `json:"paths"`
+	Drift       []DriftFinding   `json:"drift,omitempty" doc:"Drift and unmanaged rows that can affect the result."`
 	Notes       []string         `json:"notes,omitempty"`
 	Diagnostics diag.Diagnostics `json:"diagnostics,omitempty"` // warnings
 	// CrossCheck fills in TracePath.OVN. It is nil in a report from a server.

@@ -11,6 +11,7 @@ import (
 // VerifyReport is the result of verifying expectations.
 type VerifyReport struct {
 	Expectations []Verdict        `json:"expectations"` // sorted by VPC and name
+	Drift        []DriftFinding   `json:"drift,omitempty" doc:"Drift and unmanaged rows that prevent the verification of an expectation."`
 	Diagnostics  diag.Diagnostics `json:"diagnostics,omitempty"`
 }
 
@@ -42,12 +43,15 @@ type Verdict struct {
 	Line       int          `json:"line,omitempty"`
 	Holds      bool         `json:"holds"`
 	Violations []Violation  `json:"violations,omitempty"`
+	Unverified bool         `json:"unverified,omitempty" doc:"True if the specs satisfy the expectation, but OVN's rows differ from them. holds is then false."`
 	// Problem explains a failure that no rule causes.
 	Problem string `json:"problem,omitempty"`
 	// OVN is nil unless the verdict was cross-checked.
 	OVN *CrossCheckResult `json:"ovn,omitempty"`
 	// Unconnected is set if an endpoint is an outside address, and the VPC has no gateway. A server does not send it.
 	Unconnected bool `json:"-"`
+	// RemoteScopes lists the peers that contain an endpoint, and "" for an endpoint outside. A server does not send it.
+	RemoteScopes []string `json:"-"`
 }
 
 // Violation is traffic that contradicts an expectation, with the responsible rules.

@@ -28,7 +28,7 @@
 // # Waiting for propagation
 //
 // By default a write returns as soon as it is committed to the northbound database. With
-// [api.WaitSB] or [api.WaitHV] it also waits for the southbound database or for all hypervisors.
+// [api.WaitSB] or [api.WaitHV] it also waits for the southbound database or for the hypervisors concerned.
 // The change stays committed even if the wait times out:
 //
 //   - Create, Put, Patch, AddRule and PutRule wait for up to a minute, or less if the context's

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
@@ -65,14 +66,19 @@ func (c *Client) sendWrite(ctx context.Context, req request) (*api.Result, error
 func (c *Client) waitForPropagation(ctx context.Context, wait api.Wait, p *api.Pending) error {
 	for p != nil {
 		if waitTimeout(ctx) < minWait || !sleepContext(ctx, c.retryDelay) {
-			return propagationError(p.For,
-				fmt.Errorf("waiting for %s_cfg to reach %d, at %d: %w", p.For, p.Target, p.Reached, context.DeadlineExceeded))
+			return propagationError(wait, fmt.Errorf("%s: %w", p, context.DeadlineExceeded))
 		}
 		body, err := encodeJSON(newDocumentList(nil))
 		if err != nil {
 			return err
 		}
-		resp, err := c.send(ctx, request{method: http.MethodPost, path: "/v1/apply", body: body, wait: wait, readOnly: true})
+		req := request{method: http.MethodPost, path: "/v1/apply", body: body, wait: wait, readOnly: true}
+		if p.Selective && len(p.Chassis) > 0 { // an empty set would concern all chassis
+			req.query = url.Values{"waitChassis": {strings.Join(p.Chassis, ",")}}
+		} else if p.Selective {
+			req.wait = api.WaitSB
+		}
+		resp, err := c.send(ctx, req)
 		if err != nil {
 			return propagationError(wait, err)
 		}
@@ -82,7 +88,12 @@ func (c *Client) waitForPropagation(ctx context.Context, wait api.Wait, p *api.P
 		if err := decodeJSON(resp, &r); err != nil {
 			return err
 		}
-		p = r.Pending
+		if r.Pending == nil {
+			return nil
+		}
+		if r.Pending.For == wait && (p.Northd || !r.Pending.Northd) { // a short poll must not blame ovn-northd for its own increment
+			p = r.Pending
+		}
 	}
 	return nil
 }

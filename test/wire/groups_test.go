@@ -198,11 +198,9 @@ func (w *wireLab) testRevocation(t *testing.T) {
 // testNewMemberIsFiltered creates and deletes the attachment of a running guest under traffic. It is
 // the only member in its VPC, and the VPC's only port on its hypervisor.
 func (w *wireLab) testNewMemberIsFiltered(t *testing.T) {
-	// Without this setting, ovn-controller requests some flows of a switch only after it has bound the
+	// Without ovn-monitor-all, ovn-controller requests some flows of a switch only after it has bound the
 	// first port there. With the delay, OVN 23.03 then leaks packets. See docs/how-to/hypervisors.md.
 	h := w.lab.Hypervisors[2]
-	setControllerOption(t, h, "ovn-monitor-all", "true")
-	defer setControllerOption(t, h, "ovn-monitor-all", "false")
 	defer w.delaySouthbound(t, h)()
 	attachment := resourceYAML("Attachment", "new, vpc: mirror",
 		`tier: app, mac: "02:00:00:00:00:40", addresses: [10.10.2.40], securityGroups: [server]`)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
@@ -55,6 +56,8 @@ func (p *Policy) verifyExpectation(ctx context.Context, v *api.Verdict, ev *eval
 			if possible := wanted.Intersect(commonFamilies(src, dst)); !possible.Empty() {
 				hasPackets = true
 				v.Unconnected = p.areUnconnected(src, dst)
+				addRemoteScope(v, src)
+				addRemoteScope(v, dst)
 				first := len(v.Violations)
 				p.verifyPair(v, ev, src, dst, possible)
 				for i := first; i < len(v.Violations); i++ {
@@ -67,6 +70,17 @@ func (p *Policy) verifyExpectation(ctx context.Context, v *api.Verdict, ev *eval
 		v.Problem = cmp.Or(v.Problem, "the endpoints have no address family in common for this traffic")
 	}
 	return nil
+}
+
+// addRemoteScope records the scope of an endpoint that is not in a tier of the VPC.
+func addRemoteScope(v *api.Verdict, e *endpoint) {
+	scope := ""
+	if e.peer != nil {
+		scope = e.peer.name
+	}
+	if (e.peer != nil || e.tier == "") && !slices.Contains(v.RemoteScopes, scope) {
+		v.RemoteScopes = append(v.RemoteScopes, scope)
+	}
 }
 
 func (p *Policy) verifyPair(v *api.Verdict, ev *evaluator, from, to *endpoint, wanted traffic.Set) {

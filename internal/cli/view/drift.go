@@ -1,6 +1,8 @@
 package view
 
 import (
+	"slices"
+
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
@@ -25,6 +27,32 @@ func (p *Printer) PrintDrift(report *api.DriftReport) {
 	}
 	if report.DryRun {
 		p.Printf("%s\n", DryRunNotice)
+	}
+}
+
+// maxTrafficFindings limits the findings that accompany the result of an analysis.
+const maxTrafficFindings = 10
+
+// PrintTrafficDrift prints the drift that can affect the result of an analysis, and its fixes.
+func (p *Printer) PrintTrafficDrift(findings []api.DriftFinding) {
+	if len(findings) == 0 {
+		return
+	}
+	p.Printf("\nDrift that can affect traffic:\n")
+	var fixes []string
+	for i, f := range findings {
+		if i < maxTrafficFindings {
+			p.Printf("  %s  %s\n", p.colorize(red, string(f.Kind)), stripControl(f.Summary()))
+		}
+		if !slices.Contains(fixes, f.Fix) {
+			fixes = append(fixes, f.Fix)
+		}
+	}
+	if more := len(findings) - maxTrafficFindings; more > 0 {
+		p.Printf("  and %d more, which ovn-vpc drift lists\n", more)
+	}
+	for _, fix := range fixes {
+		p.Printf("Fix: %s\n", stripControl(fix))
 	}
 }
 

@@ -23,6 +23,9 @@ func (p *Printer) PrintTrace(report *api.TraceReport) {
 	case passing < len(report.Paths):
 		verdict, color = "partially reachable", yellow
 	}
+	if len(report.Drift) > 0 {
+		verdict, color = verdict+", but drift can affect this result", yellow
+	}
 	p.Printf("%s -> %s  %s: %s\n", report.From, report.To, report.Traffic, p.colorize(color, verdict))
 	for _, path := range report.Paths {
 		p.printTracePath(path)
@@ -33,6 +36,7 @@ func (p *Printer) PrintTrace(report *api.TraceReport) {
 	for _, note := range report.Notes {
 		p.Printf("note: %s\n", note)
 	}
+	p.PrintTrafficDrift(report.Drift)
 }
 
 func (p *Printer) printTracePath(path api.TracePath) {

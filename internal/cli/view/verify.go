@@ -18,6 +18,9 @@ func (p *Printer) PrintVerdicts(verdicts []api.Verdict) {
 	}
 	for _, v := range verdicts {
 		row := []string{v.VPC, v.Name, string(v.Expect), v.From, v.To, v.Traffic, formatBool(v.Holds)}
+		if v.Unverified {
+			row[len(row)-1] = "unknown"
+		}
 		if v.OVN != nil {
 			row = append(row, formatCrossCheck(v.OVN))
 		}

@@ -1,0 +1,136 @@
+package doctor
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/translate"
+)
+
+func (d *doctor) checkChassis(_ context.Context, c *check) {
+	if d.chassis == nil {
+		c.skip(noSouthbound)
+		if d.health.HypervisorsBehind {
+			c.addFinding("run ovn-vpc doctor with access to the southbound database to find it",
+				"a chassis is unresponsive: hv_cfg is %d, but nb_cfg is %d", d.health.Global.HvCfg, d.health.Global.NbCfg)
+		}
+		return
+	}
+	alive := 0
+	for _, chassis := range d.chassis {
+		switch chassis.Liveness {
+		case api.LivenessAlive, api.LivenessLagging:
+			alive++
+		case api.LivenessUnresponsive:
+			c.addFinding("start ovn-controller and Open vSwitch on that host, or remove a retired host with ovn-sbctl chassis-del "+chassis.Name,
+				"chassis %q is unresponsive: %s", chassis.Name, chassis.Reason)
+		}
+		if !strings.EqualFold(chassis.Config["ovn-monitor-all"], "true") {
+			c.addFinding("on that host, run ovs-vsctl set Open_vSwitch . external_ids:ovn-monitor-all=true",
+				"chassis %q does not have ovn-monitor-all=true, so a new port may not be filtered from its first packet", chassis.Name)
+		}
+	}
+	c.Summary = fmt.Sprintf("%d registered, %d alive", len(d.chassis), alive)
+	if d.health.NorthdUnresponsive {
+		c.Summary = fmt.Sprintf("%d registered; liveness needs ovn-northd", len(d.chassis))
+	}
+	d.checkEncapsulation(c)
+	if d.graph != nil {
+		d.checkRequestedChassis(c)
+	}
+}
+
+// checkEncapsulation requires a tunnel type that all chassis have.
+func (d *doctor) checkEncapsulation(c *check) {
+	users := map[string][]string{} // by type
+	for _, chassis := range d.chassis {
+		for _, encap := range chassis.Encaps {
+			users[encap.Type] = slices.Compact(append(users[encap.Type], chassis.Name))
+		}
+	}
+	var groups []string
+	for _, encap := range slices.Sorted(maps.Keys(users)) {
+		if len(users[encap]) == len(d.chassis) {
+			return
+		}
+		groups = append(groups, encap+" on "+formatNames(users[encap]))
+	}
+	if len(groups) > 0 {
+		c.addFinding("set the same external_ids:ovn-encap-type on all hosts",
+			"the chassis have no encapsulation in common: %s", strings.Join(groups, "; "))
+	}
+}
+
+// checkRequestedChassis reports the chassis that specs name, but that are not registered.
+func (d *doctor) checkRequestedChassis(c *check) {
+	names, hostnames := map[string]bool{}, map[string]bool{}
+	for _, chassis := range d.chassis {
+		names[chassis.Name], hostnames[chassis.Hostname] = true, true
+	}
+	users := map[string][]string{}
+	for _, r := range model.Sort(d.graph.All()) {
+		requested := translate.RequestedChassis(d.graph, r)
+		if network, ok := r.Spec.(*model.ExternalNetworkSpec); ok {
+			requested = network.Chassis
+		}
+		for _, name := range requested {
+			if !names[name] && (r.Kind != model.KindAttachment || !hostnames[name]) { // only requested-chassis accepts a hostname
+				users[name] = append(users[name], r.ID().String())
+			}
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(users)) {
+		c.addFinding("start ovn-controller on the host with that system-id, or correct the specs",
+			"chassis %q is not registered, but is requested by %s", name, formatNames(users[name]))
+	}
+}
+
+func (d *doctor) checkBridgeMappings(_ context.Context, c *check) {
+	if d.graph == nil {
+		c.skip(noResources)
+		return
+	}
+	networks := 0
+	for _, r := range model.Sort(d.graph.InScope("")) {
+		network, ok := r.Spec.(*model.ExternalNetworkSpec)
+		if !ok {
+			continue
+		}
+		networks++
+		for _, chassis := range d.chassis {
+			purpose := "can host its gateways"
+			if !slices.Contains(network.Chassis, chassis.Name) {
+				if !network.DistributedFloatingIPs {
+					continue
+				}
+				purpose = "can host its distributed floating IPs"
+			}
+			if chassis.BridgeMappings[network.PhysicalNetwork] == "" {
+				c.addFinding(fmt.Sprintf("on that host, add %s:BRIDGE to external_ids:ovn-bridge-mappings of Open_vSwitch", network.PhysicalNetwork),
+					"%s: chassis %q %s, but has no bridge mapping for %q", r.ID(), chassis.Name, purpose, network.PhysicalNetwork)
+			}
+		}
+	}
+	switch {
+	case networks == 0:
+		c.Summary = "no external network needs one"
+	case d.chassis == nil:
+		c.skip(noSouthbound)
+	case c.Status == api.CheckOK:
+		c.Summary = "no registered chassis lacks one"
+	}
+}
+
+// formatNames lists the first few names.
+func formatNames(names []string) string {
+	const limit = 5
+	if len(names) > limit {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:limit], ", "), len(names)-limit)
+	}
+	return strings.Join(names, ", ")
+}

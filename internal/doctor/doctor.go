@@ -1,0 +1,182 @@
+// Package doctor checks an installation and the OVN deployment below it, and suggests a fix for
+// each problem. It repairs nothing.
+package doctor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/drift"
+	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+)
+
+const (
+	// connectTimeout limits the first read of each database.
+	connectTimeout = 5 * time.Second
+	// maxDriftFindings limits the findings of the drift check.
+	maxDriftFindings = 10
+	// maxCapacityPercent is the usage at which plans start to warn, too.
+	maxCapacityPercent = 80
+
+	noNorthbound = "the northbound database is not available"
+	noSouthbound = "the southbound database is not available (--sb or $OVN_SB_DB)"
+	noResources  = "the stored resources cannot be read"
+)
+
+// doctor holds what the checks have read. A field is nil if it is not available.
+type doctor struct {
+	engine   *engine.Engine // without the southbound database if that is unreachable
+	health   *engine.Health
+	chassis  []api.Chassis
+	graph    *model.Graph
+	graphErr error // why graph is nil although the northbound database is available
+}
+
+// check collects the result of one check.
+type check struct{ api.DoctorCheck }
+
+func (c *check) addFinding(fix, format string, args ...any) {
+	c.Status = api.CheckFailed
+	c.Findings = append(c.Findings, api.DoctorFinding{Problem: fmt.Sprintf(format, args...), Fix: fix})
+}
+
+func (c *check) skip(reason string) { c.Status, c.Summary = api.CheckSkipped, reason }
+
+// Run runs all checks. Errors become findings.
+func Run(ctx context.Context, e *engine.Engine) *api.DoctorReport {
+	d, report := &doctor{engine: e.With(engine.Options{Manager: e.Manager})}, &api.DoctorReport{}
+	for i, step := range []struct {
+		name string
+		run  func(context.Context, *check)
+	}{
+		{"databases", d.checkDatabases}, {"northd", d.checkNorthd}, {"versions", d.checkVersions}, {"chassis", d.checkChassis},
+		{"bridge-mappings", d.checkBridgeMappings}, {"capacity", d.checkCapacity}, {"drift", d.checkDrift},
+	} {
+		c := check{api.DoctorCheck{Name: step.name, Status: api.CheckOK}}
+		if i > 0 && d.health == nil {
+			c.skip(noNorthbound)
+		} else {
+			step.run(ctx, &c)
+		}
+		report.Checks = append(report.Checks, c.DoctorCheck)
+	}
+	return report
+}
+
+// checkDatabases also reads the state for the other checks.
+func (d *doctor) checkDatabases(ctx context.Context, c *check) {
+	e := d.engine
+	limited, cancel := context.WithTimeout(ctx, connectTimeout)
+	_, _, nbErr := e.Capacity(limited)
+	cancel()
+	if errors.As(nbErr, new(*api.UninitializedError)) {
+		c.addFinding("run ovn-nbctl init, or start ovn-northd", "%s", nbErr)
+	} else if nbErr != nil {
+		c.addFinding("start the database, or correct --nb or $OVN_NB_DB", "cannot read the northbound database: %s", nbErr)
+	}
+	var registered []ovs.Chassis
+	if e.SB != nil {
+		limited, cancel := context.WithTimeout(ctx, connectTimeout)
+		defer cancel()
+		var err error
+		if registered, err = e.SB.ReadChassis(limited); err != nil {
+			c.addFinding("start the database, or correct --sb or $OVN_SB_DB", "cannot read the southbound database: %s", err)
+			e.SB = nil
+		}
+	}
+	if nbErr != nil {
+		return
+	}
+	var err error
+	if d.health, err = e.Probe(ctx); err != nil {
+		c.addFinding("check the logs of the databases, or increase --timeout", "%s", err)
+		return
+	}
+	if d.health.ReadOnly != nil {
+		c.addFinding("connect to the active server, and check its disk space and the client's role",
+			"the northbound database is not writable: %s", d.health.ReadOnly)
+	}
+	c.Summary = "northbound schema " + e.NB.SchemaVersion()
+	if e.SB != nil {
+		c.Summary += ", southbound reachable"
+		d.chassis = []api.Chassis{}
+	}
+	for _, chassis := range registered {
+		if chassis.Config["is-remote"] != "true" { // belongs to another availability zone
+			d.chassis = append(d.chassis, d.health.Describe(chassis))
+		}
+	}
+	if resources, err := e.Export(ctx, ""); err != nil {
+		d.graphErr = err
+	} else {
+		d.graph = model.NewGraph(resources...)
+	}
+}
+
+func (d *doctor) checkNorthd(_ context.Context, c *check) {
+	switch global := d.health.Global; {
+	case d.health.NorthdUnresponsive:
+		c.addFinding("start ovn-northd, and check in its log that it is connected to both databases",
+			"ovn-northd is not running or not responding: sb_cfg is %d, but nb_cfg is %d", global.SbCfg, global.NbCfg)
+	case d.health.ReadOnly != nil:
+		c.skip("the northbound database is not writable")
+	default:
+		c.Summary = "ovn-northd processes changes"
+	}
+}
+
+func (d *doctor) checkCapacity(ctx context.Context, c *check) {
+	used, limit, err := d.engine.Capacity(ctx)
+	if err != nil {
+		c.addFinding("check the northbound database, or increase --timeout", "cannot count the datapaths: %s", err)
+		return
+	}
+	c.Summary = fmt.Sprintf("%d of %d datapaths", used, limit)
+	if used*100 >= limit*maxCapacityPercent {
+		c.addFinding("delete unused tiers and VPCs, or move all hypervisors from VXLAN to Geneve",
+			"%d of the %d tunnel keys for logical switches and routers are in use", used, limit)
+	}
+}
+
+func (d *doctor) checkDrift(ctx context.Context, c *check) {
+	if errors.As(d.graphErr, new(*api.FormatError)) {
+		c.skip(noResources)
+		return
+	}
+	found, err := d.engine.InspectDrift(ctx, nil)
+	if err != nil {
+		c.addFinding("run ovn-vpc drift, and follow its advice", "cannot compare the rows with the specs: %s", err)
+		return
+	}
+	// Findings that affect traffic come first. They include notes about unmanaged rows.
+	var findings []api.DriftFinding
+	for _, scope := range slices.Sorted(maps.Keys(found.Traffic)) {
+		findings = append(findings, found.Traffic[scope]...)
+	}
+	for _, f := range found.Report.Findings {
+		id, _ := model.ParseID(f.Resource)
+		f.Fix = drift.SuggestFix(f, id.Scope())
+		findings = append(findings, f)
+	}
+	seen := map[string]bool{}
+	for _, f := range findings {
+		if key := f.Row + f.Summary(); !seen[key] {
+			if seen[key] = true; len(seen) <= maxDriftFindings {
+				c.addFinding(f.Fix, "%s", f.Summary())
+			}
+		}
+	}
+	switch {
+	case len(seen) == 0:
+		c.Summary = "the rows match the specs"
+	case len(seen) > maxDriftFindings:
+		c.Summary = fmt.Sprintf("the first %d of %d findings; ovn-vpc drift lists all", maxDriftFindings, len(seen))
+	}
+}

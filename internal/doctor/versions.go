@@ -1,0 +1,58 @@
+package doctor
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+)
+
+// The supported releases of OVN. In the form YY.github.com/ovn-vpc/ovn-vpc/, releases sort as strings.
+const (
+	oldestRelease = "22.03"
+	newestRelease = "26.03"
+)
+
+// controllerFeatures returns, by release, a key that ovn-controller sets in the other_config of its
+// chassis from that release on. The southbound database does not have the version itself.
+func controllerFeatures() map[string]string {
+	return map[string]string{"22.09": "mac-binding-timestamp", "23.09": "fdb-timestamp", "24.09": "ct-commit-to-zone"}
+}
+
+func (d *doctor) checkVersions(_ context.Context, c *check) {
+	if errors.As(d.graphErr, new(*api.FormatError)) {
+		c.addFinding("see docs/how-to/upgrade.md", "%s", d.graphErr)
+	}
+	version, _, _ := strings.Cut(d.health.Global.Options["northd_internal_version"], "-")
+	release := regexp.MustCompile(`^\d\d\.\d\d`).FindString(version)
+	if release == "" {
+		if c.Status == api.CheckOK {
+			c.skip("ovn-northd has not reported its version")
+		}
+		return
+	}
+	c.Summary = "ovn-northd " + version
+	switch {
+	case release < oldestRelease:
+		c.addFinding("upgrade OVN", "OVN %s is older than the oldest supported release, %s", version, oldestRelease)
+	case release > newestRelease:
+		c.addFinding("upgrade ovn-vpc", "OVN %s is newer than the newest supported release, %s", version, newestRelease)
+	}
+	features := controllerFeatures()
+	for _, chassis := range d.chassis {
+		if chassis.Config["port-up-notif"] == "" { // every supported ovn-controller sets it
+			continue
+		}
+		for _, since := range slices.Sorted(maps.Keys(features)) {
+			if since <= release && chassis.Config[features[since]] == "" {
+				c.addFinding("upgrade OVN on that host; ovn-controller must not be older than ovn-northd",
+					"ovn-controller on chassis %q is older than %s, but ovn-northd is %s", chassis.Name, since, version)
+				break
+			}
+		}
+	}
+}

@@ -1,0 +1,108 @@
+package drift
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/plan"
+	"github.com/ovn-vpc/ovn-vpc/internal/store"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/translate"
+)
+
+// affectsTraffic reports whether a row, or the changed columns if there are any, can decide which
+// packets pass. It lists the exceptions, so that a new table or column counts.
+func affectsTraffic(table string, columns []txn.ColumnChange) bool {
+	switch table {
+	case store.Table, nbdb.DHCPOptionsTable, nbdb.DNSTable, nbdb.QoSTable, nbdb.MeterTable, nbdb.MeterBandTable, "Mirror":
+		return false
+	}
+	return len(columns) == 0 || slices.ContainsFunc(columns, func(c txn.ColumnChange) bool { return columnAffectsTraffic(table, c) })
+}
+
+func columnAffectsTraffic(table string, c txn.ColumnChange) bool {
+	switch c.Column {
+	case "external_ids", "log", "severity", "meter", "label", "dhcpv4_options", "dhcpv6_options", "ipv6_ra_configs":
+		return false
+	case "name": // matches and options refer to the other rows by name
+		return table != nbdb.ACLTable && !plan.IsDatapath(table)
+	case "options", "other_config":
+		before, _ := c.Old.(map[string]string)
+		after, _ := c.New.(map[string]string)
+		return slices.ContainsFunc(slices.AppendSeq(slices.Collect(maps.Keys(before)), maps.Keys(after)), func(key string) bool {
+			return before[key] != after[key] && key != "hostname" && key != "mac_binding_age_threshold" && key != "fdb_age_threshold"
+		})
+	}
+	return true
+}
+
+// unmanagedAffectsTraffic is affectsTraffic for an unmanaged row to which a managed row refers.
+func (d *detector) unmanagedAffectsTraffic(t plan.Target) bool {
+	if port, ok := t.Row.(*nbdb.LogicalSwitchPort); ok && t.Table == nbdb.LogicalSwitchTable {
+		// A guest's port is filtered like an attachment, and anything may connect to an external
+		// network. Other ports, such as that of another router, can bypass the ACLs.
+		return d.scope != "" && port.Type != "" && port.Type != "virtual" && port.Type != "localport" && port.Type != "external"
+	}
+	return affectsTraffic(t.TargetTable(), nil)
+}
+
+// SuggestFix returns the fix for a finding in a scope. An empty scope stands for all VPCs.
+func SuggestFix(f api.DriftFinding, scope string) string {
+	flag := ""
+	if scope != "" {
+		flag = " --vpc " + scope
+	}
+	switch f.Kind {
+	case api.DriftUnmanaged:
+		return "remove the unmanaged row or the reference to it with ovn-nbctl"
+	case api.DriftUnreadable:
+		return "recover the record as described by ovn-vpc drift" + flag
+	}
+	return "run ovn-vpc drift --repair" + flag
+}
+
+// readFilteringGroups returns the port groups that have ACLs and none of the skipped labels, by the UUIDs of their ports.
+func readFilteringGroups(ctx context.Context, db nbdb.Database, skipped map[string]string) (map[string][]*nbdb.PortGroup, error) {
+	state, err := nbdb.Read(ctx, db, nbdb.Query{Table: nbdb.PortGroupTable, Excludes: skipped})
+	if err != nil {
+		return nil, err
+	}
+	byPort := map[string][]*nbdb.PortGroup{}
+	for _, group := range nbdb.All[*nbdb.PortGroup](state) {
+		if len(group.ACLs) > 0 {
+			for _, port := range group.Ports {
+				byPort[port] = append(byPort[port], group)
+			}
+		}
+	}
+	return byPort, nil
+}
+
+// reportForeignGroups notes the port groups outside the scope that contain a port of one of its
+// switches. OVN applies the ACLs of such a group to the whole switch (ovn-nb(5), Port_Group).
+func (d *detector) reportForeignGroups(c plan.Comparison, groups map[string][]*nbdb.PortGroup) {
+	for _, sw := range nbdb.All[*nbdb.LogicalSwitch](c.Rows) {
+		if plan.ScopeOf(sw) != c.Scope {
+			continue
+		}
+		seen := map[string]bool{}
+		for _, port := range sw.Ports {
+			for _, group := range groups[port] {
+				owner := group.ExternalIDs[translate.KeyOwner]
+				if seen[group.UUID] || c.Rows.Get(nbdb.PortGroupTable, group.UUID) != nil || owner == d.snap.Owner() && plan.ScopeOf(group) == c.Scope {
+					continue
+				}
+				seen[group.UUID] = true
+				name := "the unmanaged " + plan.Describe(group)
+				if owner != "" { // the name of the group would reveal its VPC
+					name = fmt.Sprintf("a port group of another VPC (row %s)", group.UUID)
+				}
+				d.addNote(rowFinding(api.DriftUnmanaged, sw, "the ACL rows of "+name+" apply, because it contains a port of this switch"), true)
+			}
+		}
+	}
+}

@@ -1,0 +1,137 @@
+package engine
+
+import (
+	"context"
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/plan"
+	"github.com/ovn-vpc/ovn-vpc/internal/store"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/translate"
+)
+
+// prepareWait makes the operation provide the arguments of Await.
+func (op *operation) prepareWait(wait api.Wait) {
+	op.bump, op.awaitsChassis = wait.Enabled(), op.awaitsChassis || wait == api.WaitHV
+}
+
+// extendWaitScope adds the resources of a plan to the result's WaitScope. It must run before the
+// commit, to record the chassis that lose their last port or their peer.
+func (op *operation) extendWaitScope(ctx context.Context, p *plan.Plan) {
+	if !op.awaitsChassis || op.SB == nil {
+		return
+	}
+	scope, ids, createsOnly := &op.result.WaitScope, slices.Clone(op.ids), true
+	for _, part := range p.VPCs {
+		for _, c := range part.Changes {
+			ids, createsOnly = append(ids, c.ID()), createsOnly && c.Action == api.ActionCreate
+		}
+	}
+	scope.Resources = reduceToVPCs(append(ids, scope.Resources...))
+	if !createsOnly {
+		chassis, err := op.listConcernedChassis(ctx, scope.Resources)
+		op.logSouthboundError(err)
+		scope.Chassis, scope.All = append(scope.Chassis, chassis...), scope.All || err != nil
+	}
+}
+
+// ScopeOfDrift returns the WaitScope for the result of Drift.
+func ScopeOfDrift(vpc string, report *api.DriftReport) api.WaitScope {
+	ids := []model.ID{model.VPCID(vpc)}
+	for _, f := range report.Findings {
+		id, ok := model.ParseID(f.Resource)
+		if !ok {
+			return api.WaitScope{All: true}
+		}
+		ids = append(ids, id)
+	}
+	return api.WaitScope{Resources: reduceToVPCs(ids)}
+}
+
+// reduceToVPCs replaces each resource with its VPC, if it has one, and removes duplicates.
+func reduceToVPCs(ids []model.ID) (reduced []model.ID) {
+	for _, id := range ids {
+		if id.Scope() != "" {
+			id = model.VPCID(id.Scope())
+		}
+		if id.Name != "" {
+			reduced = append(reduced, id)
+		}
+	}
+	slices.SortFunc(reduced, model.CompareIDs)
+	return slices.Compact(reduced)
+}
+
+// resolveScope returns a function that reports whether a scope includes a chassis.
+func (e *Engine) resolveScope(ctx context.Context, scope api.WaitScope) (func(string) bool, error) {
+	if scope.All || len(scope.Resources)+len(scope.Chassis) == 0 {
+		return func(string) bool { return true }, nil
+	}
+	chassis, err := e.listConcernedChassis(ctx, scope.Resources)
+	return func(name string) bool { return slices.Contains(chassis, name) || slices.Contains(scope.Chassis, name) }, err
+}
+
+// listConcernedChassis returns the chassis on which a port is bound or requested. See api.WaitScope.Resources.
+func (e *Engine) listConcernedChassis(ctx context.Context, ids []model.ID) (names []string, err error) {
+	var ports []string
+	concerned := map[string]bool{} // by name or hostname
+	err = e.store().Read(ctx, selectScopes(ids), func(snap *store.Snapshot) error {
+		view := snap.View()
+		ports = nil
+		for _, vpc := range listConcernedVPCs(view, ids) {
+			for _, r := range snap.Graph.InScope(vpc) {
+				for _, name := range translate.RequestedChassis(view, r) {
+					concerned[name] = true
+				}
+				if port := translate.StatusSourceOf(e.Owner, r).Port; port != "" {
+					ports = append(ports, port)
+				}
+			}
+		}
+		return nil
+	})
+	if err != nil || len(ports)+len(concerned) == 0 {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, southboundTimeout)
+	defer cancel()
+	if len(ports) > 0 {
+		bindings, err := e.SB.ReadBindings(ctx, ports...)
+		if err != nil {
+			return nil, err
+		}
+		for _, b := range bindings {
+			for _, name := range append(b.AdditionalChassis, b.Chassis, b.RequestedChassis) {
+				concerned[name] = name != ""
+			}
+		}
+	}
+	all, err := e.SB.ReadChassis(ctx)
+	for _, c := range all {
+		if concerned[c.Name] || concerned[c.Hostname] {
+			names = append(names, c.Name)
+		}
+	}
+	return names, err
+}
+
+// listConcernedVPCs returns the VPCs among the resources, the VPCs that use the others, and the peers of both.
+func listConcernedVPCs(view model.View, ids []model.ID) (vpcs []string) {
+	for _, id := range ids {
+		if id.Scope() != "" {
+			vpcs = append(vpcs, id.Scope())
+			continue
+		}
+		for _, user := range view.Referrers(id, model.IndexAll) {
+			vpcs = append(vpcs, user.Scope())
+		}
+	}
+	for _, vpc := range vpcs {
+		for _, link := range model.PeerLinks(view, vpc) {
+			vpcs = append(vpcs, link.Remote.VPC)
+		}
+	}
+	slices.Sort(vpcs)
+	return slices.Compact(vpcs)
+}

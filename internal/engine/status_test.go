@@ -86,11 +86,11 @@ func TestAwaitReportsLaggingChassis(t *testing.T) {
 }
 
 func TestWaitScopeHasOnlyConcernedChassis(t *testing.T) {
-	f := newNorthdFixture(t, "hv1", "bound", "asked", "peer", "other")
+	f := newNorthdFixture(t, "a", "bound", "asked", "peer", "other")
 	f.applyAndWait(attachment("a", "app") + attachment("b", "app", "chassis: asked") +
 		document("VPC ops", "cidrs: [10.9.0.0/16], distributedRouting: false, chassis: peer"))
 	f.bind("a", "bound")
-	for _, name := range []string{"hv1", "bound", "asked", "peer", "other"} {
+	for _, name := range []string{"a", "bound", "asked", "peer", "other"} {
 		f.setProgress(name, 0)
 	}
 	f.AwaitsChassis = true
@@ -114,7 +114,7 @@ func TestWaitScopeHasOnlyConcernedChassis(t *testing.T) {
 	require.Equal(t, []string{"asked", "peer"}, apply(document("Peering ops", "peer: ops")+document("Peering ops/shop", "peer: shop")))
 	require.Equal(t, []string{"asked", "peer"}, apply(shop))
 	require.Equal(t, []string{"asked", "peer"}, remove("Peering ops"))
-	require.Equal(t, []string{"asked", "hv1"}, apply(connected))
+	require.Equal(t, []string{"a", "asked"}, apply(connected), "chassis a can host the gateway")
 }
 
 func TestIncrementDoesNotMakeChassisUnresponsive(t *testing.T) {
@@ -126,6 +126,7 @@ func TestIncrementDoesNotMakeChassisUnresponsive(t *testing.T) {
 	f.applyAndWait(shop)
 	incremented, err := strconv.ParseInt(strings.TrimSpace(f.nbctl("get", "NB_Global", ".", "sb_cfg_timestamp")), 10, 64)
 	require.NoError(t, err)
+	nbCfg := f.nbctl("get", "NB_Global", ".", "nb_cfg")
 	statusAfter := func(d time.Duration) *model.AttachmentStatus {
 		f.Now = func() time.Time { return time.UnixMilli(incremented).Add(d) }
 		return f.get(id("Attachment a")).Status.(*model.AttachmentStatus)
@@ -135,7 +136,7 @@ func TestIncrementDoesNotMakeChassisUnresponsive(t *testing.T) {
 	require.Equal(t, new(false), status.Up)
 	require.True(t, status.ChassisUnresponsive)
 	require.Contains(t, status.Reason, `chassis "hv1" is unresponsive`)
-	require.Equal(t, "3", strings.TrimSpace(f.nbctl("get", "NB_Global", ".", "nb_cfg")), "Get must not probe")
+	require.Equal(t, nbCfg, f.nbctl("get", "NB_Global", ".", "nb_cfg"), "Get must not probe")
 }
 
 func TestEditReportsPortStatus(t *testing.T) {

@@ -29,6 +29,9 @@ const maxAttempts = 12
 // a VPC conflict, so an edit may have to outlast another server's whole queue.
 const maxSerializedAttempts = 72
 
+// reportTimeout limits the analysis that only informs, so that it cannot make a change time out.
+const reportTimeout = 5 * time.Second
+
 // buildFunc plans one attempt of an operation. It completes the request and calls the planner.
 type buildFunc func(ctx context.Context, snap *store.Snapshot, r plan.Request) (*plan.Plan, error)
 
@@ -103,9 +106,18 @@ func (op *operation) checkTraffic(ctx context.Context, part *api.VPCPlan, before
 
 // reportTraffic is the plan.Request.Report that adds the opened and closed traffic to a result.
 func (op *operation) reportTraffic(ctx context.Context, part *api.VPCPlan, before, after model.View, changed []model.ID) {
-	if !op.guardsReach() && !onlyPeerChanges(part, changed) {
-		change := analysis.Change{VPC: part.VPC, Before: before, After: after, Changed: changed, CanView: op.request.CanView}
-		part.Reach, part.ReachSkipped = analysis.ReportReach(ctx, change)
+	if op.guardsReach() || onlyPeerChanges(part, changed) {
+		return
+	}
+	limit := reportTimeout
+	if deadline, ok := ctx.Deadline(); ok {
+		limit = min(limit, time.Until(deadline)/4)
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	change := analysis.Change{VPC: part.VPC, Before: before, After: after, Changed: changed, CanView: op.request.CanView}
+	if part.Reach, part.ReachSkipped = analysis.ReportReach(ctx, change); part.ReachSkipped != "" && ctx.Err() != nil {
+		part.ReachSkipped = "the analysis takes too long"
 	}
 }
 

@@ -45,6 +45,7 @@ func specSamples() map[string][]any {
 		"VPCSpec.offering":        anyStrings(sampleNames("VPCOffering")...),
 		"distributedRouting":      {true, true, true, false},
 		"TierSpec.cidrs":          tierCIDRs,
+		"deletionProtection":      {false}, // the fuzzer starts over by deleting the VPCs
 		"TierSpec.gateways":       anyStrings("10.10.1.1", "10.10.2.254"),
 		"TierSpec.reserved":       anyStrings("10.10.1.10", "10.10.1.20-10.10.1.30"),
 		"acl":                     acls,
@@ -145,6 +146,7 @@ func parameterSamples() map[string][]any {
 		"lastEventId":     anyStrings("0123456789abcdef-1", "x"),
 		"Last-Event-ID":   anyStrings("0123456789abcdef-7.3.9"),
 		"If-None-Match":   anyStrings("*"),
+		"planDigest":      anyStrings("5d41402abc4b2a76b9719d911017c592"),
 		"confirmWithin":   anyStrings("1s"),
 		"If-Match":        anyStrings("*", `"0123456789abcdef"`),
 		"Idempotency-Key": anyStrings("k1", "k2", "k3", "k4"),

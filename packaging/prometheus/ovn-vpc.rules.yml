@@ -57,9 +57,13 @@ groups:
           summary: The drift check or repair of {{ or $labels.vpc "the shared resources" }} fails.
           description: See GET /v1/drift/summary, or search the server log for "drift check failed".
 
+      # The first pass can take an hour in a large installation, so it counts as late only after errors.
       - alert: OVNVPCDriftCheckStale
-        expr: time() - ovn_vpc_drift_last_check_timestamp_seconds > ovn_vpc_drift_check_interval_seconds + 1800
-        for: 30m
+        expr: |
+          time() - ovn_vpc_drift_last_check_timestamp_seconds
+            > ovn_vpc_drift_check_interval_seconds + 2 * ovn_vpc_drift_last_check_duration_seconds + 900
+          and (ovn_vpc_drift_last_check_timestamp_seconds > 0 or increase(ovn_vpc_drift_check_errors_total[1h]) > 0)
+        for: 15m
         labels: {severity: warning}
         annotations:
           summary: Server {{ $labels.instance }} has not completed a drift check recently.

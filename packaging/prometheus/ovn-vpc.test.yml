@@ -95,18 +95,34 @@ tests:
 
   - interval: 1m
     input_series:
-      - {series: 'ovn_vpc_drift_last_check_timestamp_seconds{job="ovn-vpc-server", instance="a"}', values: 60x80}
-      - {series: 'ovn_vpc_drift_check_interval_seconds{job="ovn-vpc-server", instance="a"}', values: 300x80}
-      - {series: 'ovn_vpc_drift_last_check_timestamp_seconds{job="ovn-vpc-server", instance="b"}', values: 60x80}
-      - {series: 'ovn_vpc_drift_check_interval_seconds{job="ovn-vpc-server", instance="b"}', values: 7200x80}
+      - {series: 'ovn_vpc_drift_last_check_timestamp_seconds{job="ovn-vpc-server", instance="stuck"}', values: 60x80}
+      - {series: 'ovn_vpc_drift_last_check_duration_seconds{job="ovn-vpc-server", instance="stuck"}', values: 10x80}
+      - {series: 'ovn_vpc_drift_check_interval_seconds{job="ovn-vpc-server", instance="stuck"}', values: 300x80}
+      - {series: 'ovn_vpc_drift_check_errors_total{job="ovn-vpc-server", instance="stuck"}', values: 0x80}
+      - {series: 'ovn_vpc_drift_last_check_timestamp_seconds{job="ovn-vpc-server", instance="large"}', values: 60x80}
+      - {series: 'ovn_vpc_drift_last_check_duration_seconds{job="ovn-vpc-server", instance="large"}', values: 3600x80}
+      - {series: 'ovn_vpc_drift_check_interval_seconds{job="ovn-vpc-server", instance="large"}', values: 300x80}
+      - {series: 'ovn_vpc_drift_check_errors_total{job="ovn-vpc-server", instance="large"}', values: 0x80}
+      - {series: 'ovn_vpc_drift_last_check_timestamp_seconds{job="ovn-vpc-server", instance="starting"}', values: 0x80}
+      - {series: 'ovn_vpc_drift_last_check_duration_seconds{job="ovn-vpc-server", instance="starting"}', values: 0x80}
+      - {series: 'ovn_vpc_drift_check_interval_seconds{job="ovn-vpc-server", instance="starting"}', values: 300x80}
+      - {series: 'ovn_vpc_drift_check_errors_total{job="ovn-vpc-server", instance="starting"}', values: 0x80}
+      - {series: 'ovn_vpc_drift_last_check_timestamp_seconds{job="ovn-vpc-server", instance="failing"}', values: 0x80}
+      - {series: 'ovn_vpc_drift_last_check_duration_seconds{job="ovn-vpc-server", instance="failing"}', values: 0x80}
+      - {series: 'ovn_vpc_drift_check_interval_seconds{job="ovn-vpc-server", instance="failing"}', values: 300x80}
+      - {series: 'ovn_vpc_drift_check_errors_total{job="ovn-vpc-server", instance="failing"}', values: 0+1x80}
     alert_rule_test:
-      - {alertname: OVNVPCDriftCheckStale, eval_time: 60m}
+      - {alertname: OVNVPCDriftCheckStale, eval_time: 34m}
       - alertname: OVNVPCDriftCheckStale
-        eval_time: 70m
+        eval_time: 40m
         exp_alerts:
-          - exp_labels: {job: ovn-vpc-server, instance: a, severity: warning}
+          - exp_labels: {job: ovn-vpc-server, instance: stuck, severity: warning}
             exp_annotations:
-              summary: Server a has not completed a drift check recently.
+              summary: Server stuck has not completed a drift check recently.
+              description: See GET /v1/drift/summary, or search the server log for "drift check failed".
+          - exp_labels: {job: ovn-vpc-server, instance: failing, severity: warning}
+            exp_annotations:
+              summary: Server failing has not completed a drift check recently.
               description: See GET /v1/drift/summary, or search the server log for "drift check failed".
 
   - interval: 1m

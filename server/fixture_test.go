@@ -88,7 +88,7 @@ func startServer(t testing.TB, s *sandbox.Sandbox, o server.Options) *fixture {
 	if testing.Verbose() && os.Getenv("SERVER_LOG") != "" {
 		level = slog.LevelInfo
 	}
-	o.Engine, o.Metrics, o.Version = e, prometheus.NewRegistry(), map[string]string{"version": "test"}
+	o.Engine, o.Metrics, o.Version = e, prometheus.NewRegistry(), api.BuildInfo{Version: "test"}
 	o.Log = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: level}))
 	o.Now, o.Rand = time.Now, testflag.Rand(t.Name()).Uint64
 	handler, err := server.New(o)

@@ -41,7 +41,7 @@ func TestPlanListsOnlyTheRemovedRule(t *testing.T) {
 	p, err := f.Plan(f.ctx, loadSpec(t, acl("shop", "db", "{number: 10, protocol: tcp, ports: [5432], tiers: [app]}")), false)
 	require.NoError(t, err)
 	for _, field := range p.VPCs[0].Changes[0].Fields {
-		require.Contains(t, field.Field, "spec.rules[number=20].")
+		require.Contains(t, field.Field, "spec.rules[number=20]")
 	}
 }
 

@@ -85,7 +85,7 @@ func dryRunParam() *huma.Param {
 }
 
 func planDigestParam() *huma.Param {
-	return queryParam("planDigest", "planDigest of a dry run of this request; fail with 409 if it would now delete or overwrite something else",
+	return queryParam("planDigest", "planDigest of a dry run; fail with 409 if the request would now delete or overwrite something else",
 		&huma.Schema{Type: huma.TypeString, Pattern: `^[0-9a-f]{32}$`, Examples: []any{"5d41402abc4b2a76b9719d911017c592"}})
 }
 

@@ -50,6 +50,13 @@ setup: ## install missing Debian packages (uses sudo unless run as root)
 setup-compat: ## also unpack OVN 25.03 and 26.03 into OVN_VPC_CACHE (root)
 	@hack/setup.sh compat $(SUITES)
 
+.PHONY: setup-node
+setup-node: test/openapi/node_modules/.package-lock.json ## install the npm packages that test/openapi needs
+
+test/openapi/node_modules/.package-lock.json: test/openapi/package-lock.json
+	@command -v npm >/dev/null || hack/setup.sh
+	cd test/openapi && npm ci
+
 .PHONY: build
 build: ## build bin/ovn-vpc
 	go build -o bin/ovn-vpc ./cmd/ovn-vpc
@@ -109,7 +116,7 @@ lab-purge: ## stop the lab and delete its volumes, image and private Docker engi
 	@hack/lab.sh purge
 
 .PHONY: test
-test: setup build bin/gotestsum ## run the tests; LONG=1 adds the slow ones, SEED=N changes the seed (root)
+test: setup setup-node build bin/gotestsum ## run the tests; LONG=1 adds the slow ones, SEED=N changes the seed (root)
 	@[ "$$(id -u)" = 0 ] || echo "make test: the packet tests will fail without root. Run as root, or use make test-unit." >&2
 	@$(call gotest,$(SLOW) ./...)
 
@@ -135,7 +142,7 @@ test-compat-short: setup build bin/gotestsum ## run the most version-dependent t
 	@$(call gotest-on,sid,./test/pipeline $(COMPAT) -skip '$(SLOW_WIRE)')
 
 .PHONY: test-unit
-test-unit: build bin/gotestsum ## run the tests that do not need root
+test-unit: setup-node build bin/gotestsum ## run the tests that do not need root
 	@$(call gotest,$$(go list ./... | grep -Ev '$(WIRE)'))
 
 .PHONY: test-compat

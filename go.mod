@@ -2,6 +2,8 @@ module github.com/ovn-vpc/ovn-vpc
 
 go 1.26.0
 
+ignore node_modules
+
 require (
 	github.com/cenkalti/rpc2 v1.0.4
 	github.com/danielgtaylor/huma/v2 v2.37.2

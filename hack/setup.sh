@@ -22,6 +22,9 @@ command -v busybox >/dev/null || packages+=(busybox)
 if ! command -v promtool >/dev/null; then
 	if grep -qs '^12\.' /etc/debian_version; then packages+=(prometheus); else packages+=(promtool); fi
 fi
+# test/openapi needs Node.js. Debian's packages would conflict with one from another source.
+command -v node >/dev/null || packages+=(nodejs)
+command -v npm >/dev/null || packages+=(npm)
 suites=(trixie sid)
 # `compat SUITE...` unpacks only the given suites.
 if [ "${1:-}" = compat ] && [ $# -gt 1 ]; then suites=("${@:2}"); fi
@@ -37,7 +40,7 @@ policy=/usr/sbin/policy-rc.d
 
 command -v dpkg-query >/dev/null || {
 	echo "setup: automatic setup requires Debian (dpkg-query not found). Install these with your package manager:" >&2
-	echo "  OVN, Open vSwitch, iproute2, ping, tcpdump, ethtool, dhclient, keepalived, dig, busybox, curl, jq, promtool" >&2
+	echo "  OVN, Open vSwitch, iproute2, ping, tcpdump, ethtool, dhclient, keepalived, dig, busybox, curl, jq, Node.js, npm, promtool" >&2
 	exit 1
 }
 

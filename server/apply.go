@@ -16,7 +16,7 @@ import (
 
 // validationBody is the response body of /v1/validate.
 type validationBody struct {
-	Diagnostics diag.Diagnostics `json:"diagnostics"`
+	Diagnostics diag.Diagnostics `json:"diagnostics" doc:"Warnings about the documents."`
 }
 
 // addApplyRoutes registers the routes that validate, plan and apply documents.
@@ -33,7 +33,7 @@ func (s *Server) addApplyRoutes(routes *router) {
 	documentsOrPlan[planType] = schemaOf[api.Plan](routes.doc)
 	problems := problemStatuses(bodyProblems(http.StatusNotFound)...)
 	routes.add(route{
-		method: http.MethodPost, path: "/v1/validate", id: "validate", tag: "bulk",
+		method: http.MethodPost, path: "/v1/validate", id: "validate", tag: "apply",
 		summary:     "Validate documents on their own and against the stored resources",
 		description: "Also warns about configuration that is valid but probably unintended.",
 		params:      []*huma.Param{queryParam("strict", "report lint warnings as errors", boolSchema())},
@@ -43,16 +43,17 @@ func (s *Server) addApplyRoutes(routes *router) {
 		handle:      s.handleValidate,
 	})
 	routes.add(route{
-		method: http.MethodPost, path: "/v1/plan", id: "plan", tag: "bulk",
-		summary:   "Preview the changes that applying documents would make",
-		params:    slices.Concat(planParams, []*huma.Param{repairParam()}),
-		body:      documentsBody(),
-		responses: responsesWith(schemaOf[api.Plan](routes.doc), http.StatusOK),
-		problems:  problems,
-		handle:    s.handlePlan,
+		method: http.MethodPost, path: "/v1/plan", id: "plan", tag: "apply",
+		summary:     "Preview the changes that applying documents would make",
+		description: "Nothing is stored. The plan can be sent to /v1/apply later.",
+		params:      slices.Concat(planParams, []*huma.Param{repairParam()}),
+		body:        documentsBody(),
+		responses:   responsesWith(schemaOf[api.Plan](routes.doc), http.StatusOK),
+		problems:    problems,
+		handle:      s.handlePlan,
 	})
 	routes.add(route{
-		method: http.MethodPost, path: "/v1/apply", id: "apply", tag: "bulk",
+		method: http.MethodPost, path: "/v1/apply", id: "apply", tag: "apply",
 		summary:     "Create or update resources from documents or a saved plan",
 		description: "Each VPC is changed in one atomic transaction. On failure, the problem's vpcs field shows which were committed.",
 		params:      slices.Concat(planParams, []*huma.Param{confirmParam, planDigestParam()}, gateParams(), writeParams()),

@@ -12,6 +12,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/ovn-vpc/ovn-vpc/internal/schema"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/server/auth"
 	"github.com/ovn-vpc/ovn-vpc/server/internal/problem"
@@ -27,7 +28,7 @@ const (
 )
 
 func (s *Server) addCreateRoute(routes *router, col collection) {
-	documents := jsonOrYAML(kindSchema(col.Kind))
+	documents := jsonOrYAML(routes.doc.schemas.Kind(col.Kind, schema.Input))
 	created := responsesWith(kindSchema(col.Kind), http.StatusCreated, http.StatusAccepted)
 	keyParam := headerParam(idempotencyKeyHeader, "client-chosen key of 1 to 255 printable ASCII characters, unique for each resource")
 	var role auth.Role // a VPC's name is in the body, so createResource checks the role
@@ -35,7 +36,7 @@ func (s *Server) addCreateRoute(routes *router, col collection) {
 		role = auth.Editor
 	}
 	routes.add(route{
-		method: http.MethodPost, path: col.listPattern(), id: "create-" + col.Path, tag: col.Path, role: role,
+		method: http.MethodPost, path: col.listPattern(), id: "create" + string(col.Kind), tag: col.Path, role: role,
 		summary: "Create a new " + string(col.Kind),
 		description: "If metadata.name is omitted, a name is generated. Repeating a request with the same Idempotency-Key " +
 			"returns the resource that it created, on any server, for as long as that resource exists.",

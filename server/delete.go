@@ -17,25 +17,26 @@ import (
 
 // deleteRequest is the request body of /v1/delete.
 type deleteRequest struct {
-	Items []reference `json:"items"`
+	Items []reference `json:"items" doc:"The resources to delete."`
 }
 
 // reference identifies a resource in a deleteRequest.
 type reference struct {
-	Kind model.Kind `json:"kind"`
-	VPC  string     `json:"vpc,omitempty"`
-	Name string     `json:"name"`
+	Kind model.Kind `json:"kind" doc:"Kind of the resource."`
+	VPC  string     `json:"vpc,omitempty" doc:"VPC of the resource. Omit it for kinds that belong to no VPC."`
+	Name string     `json:"name" doc:"Name of the resource."`
 }
 
 func (s *Server) addDeleteRoute(routes *router) {
 	routes.add(route{
-		method: http.MethodPost, path: "/v1/delete", id: "delete", tag: "bulk",
-		summary:   "Delete multiple resources",
-		params:    slices.Concat(writeParams(), overrideParams(), []*huma.Param{cascadeParam(), managerParam(), planDigestParam()}),
-		body:      map[string]*huma.Schema{jsonType: schemaOf[deleteRequest](routes.doc)},
-		responses: responsesWith(schemaOf[resultBody](routes.doc), http.StatusOK, http.StatusAccepted),
-		problems:  problemStatuses(bodyProblems(http.StatusNotFound)...),
-		handle:    s.handleBulkDelete,
+		method: http.MethodPost, path: "/v1/delete", id: "deleteResources", tag: "apply",
+		summary:     "Delete multiple resources",
+		description: "Fails with 409 if other resources depend on one of them, unless cascade is set.",
+		params:      slices.Concat(writeParams(), overrideParams(), []*huma.Param{cascadeParam(), managerParam(), planDigestParam()}),
+		body:        map[string]*huma.Schema{jsonType: schemaOf[deleteRequest](routes.doc)},
+		responses:   responsesWith(schemaOf[resultBody](routes.doc), http.StatusOK, http.StatusAccepted),
+		problems:    problemStatuses(bodyProblems(http.StatusNotFound)...),
+		handle:      s.handleBulkDelete,
 	})
 }
 

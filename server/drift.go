@@ -13,29 +13,31 @@ import (
 // driftBody is the response body of the drift routes.
 type driftBody struct {
 	api.DriftReport
-	Pending *api.Pending `json:"pending,omitempty"`
+	Pending *api.Pending `json:"pending,omitempty" doc:"Set if the change is committed, but the wait for its propagation timed out. The status is then 202."`
 }
 
 func (s *Server) addDriftRoutes(routes *router) {
 	report := schemaOf[driftBody](routes.doc)
 	routes.add(route{
-		method: http.MethodGet, path: "/v1/drift", id: "drift", tag: "drift",
-		summary:   "Compare the OVN rows with the stored specs",
-		params:    []*huma.Param{vpcParam()},
-		responses: responsesWith(report, http.StatusOK),
-		problems:  problemStatuses(http.StatusNotFound),
-		handle:    s.getDrift,
+		method: http.MethodGet, path: "/v1/drift", id: "getDrift", tag: "drift",
+		summary:     "Compare the OVN rows with the stored specs",
+		description: "Compares the northbound rows with the stored specs. Nothing is changed.",
+		params:      []*huma.Param{vpcParam()},
+		responses:   responsesWith(report, http.StatusOK),
+		problems:    problemStatuses(http.StatusNotFound),
+		handle:      s.getDrift,
 	})
 	routes.add(route{
-		method: http.MethodPost, path: "/v1/drift/repair", id: "repair-drift", tag: "drift",
-		summary:   "Repair OVN rows that differ from the stored specs",
-		params:    append(waitParams(), vpcParam(), dryRunParam()),
-		responses: responsesWith(report, http.StatusOK, http.StatusAccepted),
-		problems:  problemStatuses(http.StatusNotFound, http.StatusUnprocessableEntity),
-		handle:    s.repairDrift,
+		method: http.MethodPost, path: "/v1/drift/repair", id: "repairDrift", tag: "drift",
+		summary:     "Repair OVN rows that differ from the stored specs",
+		description: "Restores the northbound rows from the stored specs. Unmanaged rows are preserved.",
+		params:      append(waitParams(), vpcParam(), dryRunParam()),
+		responses:   responsesWith(report, http.StatusOK, http.StatusAccepted),
+		problems:    problemStatuses(http.StatusNotFound, http.StatusUnprocessableEntity),
+		handle:      s.repairDrift,
 	})
 	routes.add(route{
-		method: http.MethodGet, path: "/v1/drift/summary", id: "get-drift-summary", tag: "drift",
+		method: http.MethodGet, path: "/v1/drift/summary", id: "getDriftSummary", tag: "drift",
 		summary:     "Get the latest result of the periodic drift check for each VPC",
 		description: "The result comes from this server's memory. Use GET /v1/drift for the current findings of a VPC.",
 		responses:   responsesWith(schemaOf[api.DriftSummary](routes.doc), http.StatusOK),

@@ -18,7 +18,7 @@ type explainRequest struct {
 
 // explainBody is the response body of /v1/explain.
 type explainBody struct {
-	Items []api.Explanation `json:"items"`
+	Items []api.Explanation `json:"items" doc:"The matching rows."`
 }
 
 func (s *Server) addExplainRoute(routes *router) {
@@ -29,11 +29,12 @@ func (s *Server) addExplainRoute(routes *router) {
 	}}
 	routes.add(route{
 		method: http.MethodPost, path: "/v1/explain", id: "explain", tag: "analysis",
-		summary:   "Find the resource and rule behind an OVN row, flow or log line",
-		body:      map[string]*huma.Schema{jsonType: body},
-		responses: responsesWith(schemaOf[explainBody](routes.doc), http.StatusOK),
-		problems:  problemStatuses(bodyProblems(http.StatusNotFound, http.StatusConflict)...),
-		handle:    s.handleExplain,
+		summary:     "Find the resource and rule behind an OVN row, flow or log line",
+		description: "Only rows of VPCs that the caller may view are returned.",
+		body:        map[string]*huma.Schema{jsonType: body},
+		responses:   responsesWith(schemaOf[explainBody](routes.doc), http.StatusOK),
+		problems:    problemStatuses(bodyProblems(http.StatusNotFound, http.StatusConflict)...),
+		handle:      s.handleExplain,
 	})
 }
 

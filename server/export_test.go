@@ -21,6 +21,9 @@ type Checker func(*http.Request, *http.Response, []byte) error
 // NewChecker returns a Checker for the routes of s.
 func NewChecker(s *Server) Checker {
 	routes := s.newRouter()
+	for _, component := range routes.doc.registry.Map() {
+		component.PrecomputeMessages() // required by huma.Validate
+	}
 	return func(r *http.Request, response *http.Response, body []byte) error {
 		_, pattern := routes.mux.Handler(&http.Request{Method: r.Method, URL: r.URL})
 		_, path, _ := strings.Cut(pattern, " ")

@@ -10,11 +10,12 @@ import (
 
 func (s *Server) addExposureRoutes(routes *router) {
 	routes.addReport(route{
-		id:        "exposure",
-		summary:   "List what external networks can reach",
-		params:    []*huma.Param{vpcParam()},
-		responses: responsesWith(schemaOf[api.ExposureReport](routes.doc), http.StatusOK),
-		handle:    s.handleExposure,
+		id:          "exposure",
+		summary:     "List what external networks can reach",
+		description: "Covers floating IPs, port forwards, public load balancers and routed tiers.",
+		params:      []*huma.Param{vpcParam()},
+		responses:   responsesWith(schemaOf[api.ExposureReport](routes.doc), http.StatusOK),
+		handle:      s.handleExposure,
 	}, "List the exposure as if the documents were applied")
 }
 

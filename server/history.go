@@ -30,26 +30,27 @@ func (s *Server) addHistoryRoutes(routes *router) {
 	problems := problemStatuses(http.StatusNotFound, http.StatusConflict, http.StatusUnprocessableEntity)
 	for _, rt := range []route{
 		{
-			method: http.MethodGet, path: "/v1/vpcs/{vpc}/history", id: "history", role: auth.Viewer,
+			method: http.MethodGet, path: "/v1/vpcs/{vpc}/history", id: "getHistory", role: auth.Viewer,
 			summary:     "List the recent revisions of a VPC",
 			description: "Revisions cover the VPC and its resources, except attachments and floating IPs.",
 			responses:   responsesWith(schemaOf[api.History](routes.doc), http.StatusOK),
 			problems:    problemStatuses(http.StatusNotFound),
 			handle:      s.getHistory,
 		}, {
-			method: http.MethodGet, path: "/v1/vpcs/{vpc}/history/{number}", id: "history-state", role: auth.Viewer,
+			method: http.MethodGet, path: "/v1/vpcs/{vpc}/history/{number}", id: "getRevision", role: auth.Viewer,
 			summary:     "Get the documents of a revision",
 			description: "The YAML response is a multi-document stream. Fails with 404 if the revision is unknown or no longer retained.",
-			responses:   responsesWith(schemaRef("ResourceList"), http.StatusOK),
+			responses:   responsesWith(listSchema(schemaRef("ResourceManifest")), http.StatusOK),
 			problems:    problemStatuses(http.StatusNotFound),
 			handle:      s.getRevision,
 		}, {
-			method: http.MethodGet, path: "/v1/vpcs/{vpc}/rollback", id: "plan-rollback", role: auth.Viewer,
-			summary:   "Preview a rollback",
-			params:    rollbackParams,
-			responses: responsesWith(schemaOf[api.Plan](routes.doc), http.StatusOK),
-			problems:  problems,
-			handle:    s.planRollback,
+			method: http.MethodGet, path: "/v1/vpcs/{vpc}/rollback", id: "planRollback", role: auth.Viewer,
+			summary:     "Preview a rollback",
+			description: "Nothing is stored.",
+			params:      rollbackParams,
+			responses:   responsesWith(schemaOf[api.Plan](routes.doc), http.StatusOK),
+			problems:    problems,
+			handle:      s.planRollback,
 		}, {
 			method: http.MethodPost, path: "/v1/vpcs/{vpc}/rollback", id: "rollback", role: auth.Editor,
 			summary:     "Roll a VPC back to an earlier revision",

@@ -20,10 +20,11 @@ func addIndexRoute(routes *router) {
 		index.Collections[kind] = collectionOf(kind).listPattern()
 	}
 	routes.add(route{
-		method: http.MethodGet, path: "/v1", id: "get-index", tag: "server",
-		summary:   "List the collections and the location of the documentation",
-		responses: responsesWith(schemaOf[indexBody](routes.doc), http.StatusOK),
-		problems:  problemStatuses(),
-		handle:    func(*requestContext) (*response, error) { return &response{status: http.StatusOK, body: index}, nil },
+		method: http.MethodGet, path: "/v1", id: "getIndex", tag: "server",
+		summary:     "List the collections and the location of the documentation",
+		description: "A starting point for exploring the API.",
+		responses:   responsesWith(schemaOf[indexBody](routes.doc), http.StatusOK),
+		problems:    problemStatuses(),
+		handle:      func(*requestContext) (*response, error) { return &response{status: http.StatusOK, body: index}, nil },
 	})
 }

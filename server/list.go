@@ -30,7 +30,10 @@ type listBody struct {
 func (s *Server) addListRoutes(routes *router) {
 	for _, kind := range model.Kinds() {
 		col := collectionOf(kind)
-		params := pageParams()
+		params, description := pageParams(), "The items are sorted by VPC and name. Use limit and continue to read them in pages."
+		if col.Kind == model.KindACL {
+			description += " Built-in ACLs are omitted."
+		}
 		var role auth.Role // any caller may list VPCs; pageResponse filters them
 		if col.Kind != model.KindVPC {
 			role = auth.Viewer
@@ -43,37 +46,39 @@ func (s *Server) addListRoutes(routes *router) {
 			params = append(params, attachmentParams()...)
 		}
 		routes.add(route{
-			method: http.MethodGet, path: col.listPattern(), id: "list-" + col.Path, tag: col.Path, role: role,
-			summary:     "List " + col.Path,
-			description: "Built-in ACLs are omitted.",
+			method: http.MethodGet, path: col.listPattern(), id: "list" + string(kind) + "s", tag: col.Path, role: role,
+			summary:     "List " + kind.Noun() + "s",
+			description: description,
 			params:      params,
 			problems:    problems,
-			responses:   responsesWith(listSchema(kindSchema(col.Kind)), http.StatusOK),
+			responses:   responsesWith(kindListSchema(kind), http.StatusOK),
 			handle:      func(c *requestContext) (*response, error) { return s.listCollection(c, col) },
 		})
 		if !col.Global {
 			routes.add(route{
-				method: http.MethodGet, path: "/v1/" + col.Path, id: "list-all-" + col.Path, tag: col.Path,
-				summary:     "List " + col.Path + " of all VPCs that the caller may view",
-				description: "Built-in ACLs are omitted.",
+				method: http.MethodGet, path: "/v1/" + col.Path, id: "listAll" + string(kind) + "s", tag: col.Path,
+				summary:     "List the " + kind.Noun() + "s of all VPCs that the caller may view",
+				description: description,
 				params:      slices.Concat(params, []*huma.Param{vpcParam()}),
 				problems:    problemStatuses(),
-				responses:   responsesWith(listSchema(kindSchema(col.Kind)), http.StatusOK),
+				responses:   responsesWith(kindListSchema(kind), http.StatusOK),
 				handle:      func(c *requestContext) (*response, error) { return s.listResources(c, col.Kind) },
 			})
 		}
 	}
+	s.addResourceListRoute(routes)
+}
+
+func (s *Server) addResourceListRoute(routes *router) {
 	params := append(pageParams(), attachmentParams()...)
-	resources := listSchema(schemaRef("Resource"))
-	resources.Properties["managers"] = &huma.Schema{Type: huma.TypeArray, Items: stringSchema(),
-		Description: "manager of each item, in the same order; only with managers=true"}
 	routes.add(route{
-		method: http.MethodGet, path: "/v1/resources", id: "list-resources", tag: "resources",
-		summary: "List resources of all kinds that the caller may view",
+		method: http.MethodGet, path: "/v1/resources", id: "listResources", tag: "resources",
+		summary:     "List resources of all kinds that the caller may view",
+		description: "The items are sorted by kind, VPC and name. Use limit and continue to read them in pages.",
 		params: append(params, kindParam(), vpcParam(), queryParam("name", "filter by name", filterSchema()),
 			queryParam("builtins", "include built-in ACLs", boolSchema()),
 			queryParam("managers", "include the manager of each item", boolSchema())),
-		responses: responsesWith(resources, http.StatusOK),
+		responses: responsesWith(schemaRef("ResourceList"), http.StatusOK),
 		problems:  problemStatuses(),
 		handle:    func(c *requestContext) (*response, error) { return s.listResources(c, "") },
 	})
@@ -235,11 +240,11 @@ func (c *requestContext) parseContinueToken() (*model.ID, error) {
 
 func (s *Server) addExportRoute(routes *router) {
 	routes.add(route{
-		method: http.MethodGet, path: "/v1/export", id: "export", tag: "bulk",
+		method: http.MethodGet, path: "/v1/export", id: "exportResources", tag: "apply",
 		summary:     "Export documents that recreate the stored resources",
 		description: "The YAML response is a multi-document stream.",
 		params:      []*huma.Param{vpcParam()},
-		responses:   responsesWith(schemaRef("ResourceList"), http.StatusOK),
+		responses:   responsesWith(listSchema(schemaRef("ResourceManifest")), http.StatusOK),
 		problems:    problemStatuses(http.StatusNotFound),
 		handle:      s.handleExport,
 	})

@@ -8,13 +8,13 @@ import (
 	"reflect"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/schema"
 	"github.com/ovn-vpc/ovn-vpc/model"
-	"github.com/ovn-vpc/ovn-vpc/model/traffic"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/server/internal/problem"
 )
@@ -27,22 +27,16 @@ const schemaPrefix = "#/components/schemas/"
 type openAPIDocument struct {
 	*huma.OpenAPI
 	registry huma.Registry
+	schemas  *schema.Generator
 }
 
 func newOpenAPIDocument() *openAPIDocument {
-	registry := huma.NewMapRegistry(schemaPrefix, schemaName)
-	for plain, documented := range map[reflect.Type]reflect.Type{
-		reflect.TypeFor[model.PortRange](): reflect.TypeFor[intOrString](),
-		reflect.TypeFor[model.Protocol]():  reflect.TypeFor[intOrString](),
-		reflect.TypeFor[model.Severity]():  reflect.TypeFor[boolOrString](),
-		reflect.TypeFor[uint64]():          reflect.TypeFor[unsignedInt](),
-		reflect.TypeFor[traffic.Set]():     reflect.TypeFor[string](),
-	} {
-		registry.RegisterTypeAlias(plain, documented)
-	}
-	d := &openAPIDocument{registry: registry, OpenAPI: &huma.OpenAPI{
+	registry := huma.NewMapRegistry(schemaPrefix, huma.DefaultSchemaNamer)
+	d := &openAPIDocument{registry: registry, schemas: schema.NewGenerator(schemaPrefix, registry.Map()), OpenAPI: &huma.OpenAPI{
 		OpenAPI: "3.1.0",
-		Info: &huma.Info{Title: "ovn-vpc", Version: "v1",
+		Servers: []*huma.Server{{URL: "/", Description: "The server that provides this document."}},
+		Tags:    listTags(),
+		Info: &huma.Info{Title: "ovn-vpc", Version: "v1", License: &huma.License{Name: "Apache-2.0", Identifier: "Apache-2.0"},
 			Description: "Declarative VPCs on OVN. Errors are problem details (RFC 9457) with the same diagnostics as the CLI.\n\n" +
 				"The roles are viewer, editor, operator and admin. Setting, changing or removing spec.chassis, spec.migratingTo, " +
 				"spec.plug or a custom spec.interfaceID requires an operator. Changing a VPC's spec.offering or an attachment " +
@@ -58,95 +52,99 @@ func newOpenAPIDocument() *openAPIDocument {
 	return d
 }
 
-// schemaName returns the name of a type's component.
-func schemaName(t reflect.Type, hint string) string {
-	return strings.TrimSuffix(huma.DefaultSchemaNamer(t, hint), "Body")
-}
-
-// These types provide schemas that cannot be derived from the Go types by reflection.
-type (
-	intOrString  struct{}
-	boolOrString struct{}
-	unsignedInt  struct{}
-)
-
-// Schema implements huma.SchemaProvider.
-func (intOrString) Schema(huma.Registry) *huma.Schema {
-	return &huma.Schema{OneOf: []*huma.Schema{{Type: huma.TypeInteger}, {Type: huma.TypeString}}}
-}
-
-// Schema implements huma.SchemaProvider.
-func (boolOrString) Schema(huma.Registry) *huma.Schema {
-	return &huma.Schema{OneOf: []*huma.Schema{{Type: huma.TypeBoolean}, {Type: huma.TypeString}}}
-}
-
-// Schema implements huma.SchemaProvider.
-func (unsignedInt) Schema(huma.Registry) *huma.Schema {
-	return &huma.Schema{Type: huma.TypeInteger, Minimum: new(0.0)}
-}
-
-// schemaOfType registers a type and returns its schema. For a struct, that is a reference to a
-// component.
-func (d *openAPIDocument) schemaOfType(t reflect.Type) *huma.Schema {
-	return d.registry.Schema(t, true, "")
-}
-
-func schemaOf[T any](d *openAPIDocument) *huma.Schema { return d.schemaOfType(reflect.TypeFor[T]()) }
-
-// addKinds registers a component for each kind, plus Resource and ResourceList. The schemas also
-// describe requests, so only spec fields without a default are required.
-func (d *openAPIDocument) addKinds() {
-	schemas := d.registry.Map()
-	d.schemaOfType(reflect.TypeFor[model.Metadata]())
-	var specs []*huma.Schema
+// listTags returns the groups of operations, in the order in which documentation shows them.
+func listTags() []*huma.Tag {
+	tags := []*huma.Tag{{Name: "apply", Description: "Validate, plan, apply, export and delete many resources at once."}}
+	var shared []*huma.Tag
 	for _, kind := range model.Kinds() {
-		specs = append(specs, d.schemaOfType(reflect.TypeOf(model.NewSpec(kind)).Elem()))
+		col := collectionOf(kind)
+		if tag := (&huma.Tag{Name: col.Path, Description: col.Doc}); col.Lifecycle == model.Shared {
+			shared = append(shared, tag)
+		} else {
+			tags = append(tags, tag)
+		}
 	}
-	for _, s := range schemas {
-		s.Required = listRequiredFields(s)
+	return slices.Concat(tags, shared, []*huma.Tag{
+		{Name: "rules", Description: "Read and change single rules of an ACL."},
+		{Name: "resources", Description: "List and watch resources of all kinds."},
+		{Name: "analysis", Description: "Find out which traffic is allowed, and why."},
+		{Name: "history", Description: "List, confirm and roll back the changes of a VPC."},
+		{Name: "drift", Description: "Find and repair differences between the specs and OVN's rows."},
+		{Name: "status", Description: "Chassis, capacity and health of the OVN deployment."},
+		{Name: "server", Description: "Health, version, metrics and documentation of the server."},
+	})
+}
+
+// schemaOf returns the schema of a type in which only fields with omitempty are optional.
+// For a struct, that is a reference to a component.
+func schemaOf[T any](d *openAPIDocument) *huma.Schema {
+	return d.schemas.Type(reflect.TypeFor[T](), schema.Output)
+}
+
+// inputSchemaOf returns the schema of a part of a spec in a request, which may omit fields that have a default.
+func inputSchemaOf[T any](d *openAPIDocument) *huma.Schema {
+	return d.schemas.Type(reflect.TypeFor[T](), schema.Input)
+}
+
+// addKinds registers the components of each kind, their unions and lists.
+func (d *openAPIDocument) addKinds() {
+	components := d.registry.Map()
+	for _, variant := range []schema.Variant{schema.Output, schema.Manifest} {
+		union := &huma.Schema{Description: "A resource of any kind.",
+			Discriminator: &huma.Discriminator{PropertyName: "kind", Mapping: map[string]string{}}}
+		for _, kind := range model.Kinds() {
+			ref := d.schemas.Kind(kind, variant)
+			union.OneOf, union.Discriminator.Mapping[string(kind)] = append(union.OneOf, ref), ref.Ref
+		}
+		components["Resource"+string(variant)] = union
 	}
+	schemaOf[diag.Diagnostic](d)
 	pending := schemaOf[api.Pending](d)
-	var all []*huma.Schema
-	for i, kind := range model.Kinds() {
-		schemas[string(kind)] = &huma.Schema{
-			Type: huma.TypeObject, AdditionalProperties: false,
-			Properties: map[string]*huma.Schema{
-				"apiVersion": {Type: huma.TypeString, Enum: []any{model.APIVersion}},
-				"kind":       {Type: huma.TypeString, Enum: []any{string(kind)}},
-				"metadata":   schemaOf[model.Metadata](d),
-				"spec":       specs[i],
-				"pending":    pending,
-			},
-		}
-		if info, _ := kind.Info(); info.NewStatus != nil {
-			schemas[string(kind)].Properties["status"] = d.schemaOfType(reflect.TypeOf(info.NewStatus()).Elem())
-		}
-		all = append(all, kindSchema(kind))
+	pending.Description = "Set if the change is committed, but the wait for its propagation timed out. The status is then 202."
+	pending.ReadOnly = true
+	for _, kind := range model.Kinds() {
+		components[string(kind)].Properties["pending"] = pending
+		components[string(kind)+"List"] = listSchema(kindSchema(kind))
 	}
-	schemas["Resource"] = &huma.Schema{OneOf: all}
-	schemas["ResourceList"] = listSchema(schemaRef("Resource"))
+	components["ResourceList"] = listSchema(schemaRef("Resource"))
+	components["ResourceList"].Properties["managers"] = &huma.Schema{Type: huma.TypeArray, Items: stringSchema(),
+		Description: "The manager of each item, in the same order. Only with managers=true."}
+	components["ResourceManifestList"] = objectSchema(map[string]*huma.Schema{"items": documentsSchema("The resources.")}, "items")
 }
 
 func kindSchema(kind model.Kind) *huma.Schema { return schemaRef(string(kind)) }
 
-func listSchema(item *huma.Schema) *huma.Schema {
-	properties := map[string]*huma.Schema{
-		"items":    {Type: huma.TypeArray, Items: item},
-		"continue": {Type: huma.TypeString, Description: "token for the next page; absent on the last page"},
-		"diagnostics": {Type: huma.TypeArray, Items: schemaRef("Diagnostic"),
-			Description: "warnings about corrupt records that were skipped; only on the first page"},
-	}
-	return &huma.Schema{Type: huma.TypeObject, AdditionalProperties: false, Required: []string{"items"}, Properties: properties}
+func kindListSchema(kind model.Kind) *huma.Schema { return schemaRef(string(kind) + "List") }
+
+func objectSchema(properties map[string]*huma.Schema, required ...string) *huma.Schema {
+	return &huma.Schema{Type: huma.TypeObject, AdditionalProperties: false, Required: required, Properties: properties}
 }
 
-// listRequiredFields returns the properties whose doc tag says that they are always required.
-func listRequiredFields(s *huma.Schema) (required []string) {
-	for _, name := range slices.Sorted(maps.Keys(s.Properties)) {
-		if doc := s.Properties[name].Description; strings.Contains(doc, "Required.") || strings.Contains(doc, "Required and immutable.") {
-			required = append(required, name)
-		}
+func listSchema(item *huma.Schema) *huma.Schema {
+	return objectSchema(map[string]*huma.Schema{
+		"items":    {Type: huma.TypeArray, Items: item, Description: "The resources."},
+		"continue": {Type: huma.TypeString, Description: "Token for the next page. Absent on the last page."},
+		"diagnostics": {Type: huma.TypeArray, Items: schemaRef("Diagnostic"),
+			Description: "Warnings about corrupt records that were skipped. Only on the first page."},
+	}, "items")
+}
+
+// watchEventSchema registers and returns the schema of one server-sent event, with its data decoded.
+func (d *openAPIDocument) watchEventSchema() *huma.Schema {
+	union := &huma.Schema{Description: "One server-sent event. Its data field contains JSON."}
+	add := func(name, doc string, data *huma.Schema, events ...string) {
+		event := enumSchema(events...)
+		event.Description, data.Description = "Type of the event.", doc
+		d.registry.Map()[name] = objectSchema(map[string]*huma.Schema{"event": event, "data": data,
+			"id": {Type: huma.TypeString, Description: "Value for Last-Event-ID. Absent before the synced event."}}, "event", "data")
+		union.OneOf = append(union.OneOf, schemaRef(name))
 	}
-	return required
+	add("ResourceEvent", "The resource after the change, or before its deletion.", schemaRef("Resource"), "added", "modified", "deleted")
+	add("SyncedEvent", "Empty. The current state has been sent.", objectSchema(nil), "synced")
+	reason := map[string]*huma.Schema{"reason": {Type: huma.TypeString, Description: "Why the stream cannot be resumed."}}
+	add("ResetEvent", "The client must discard its state, because the stream starts over.", objectSchema(reason, "reason"), "reset")
+	d.registry.Map()["WatchEvent"] = union
+	return schemaRef("WatchEvent")
 }
 
 // addRoute adds a route to the document and prepares its parameter schemas for validation.
@@ -242,6 +240,12 @@ func enumSchema[T ~string](values ...T) *huma.Schema {
 	return s
 }
 
+// withDefault documents the value that an omitted parameter stands for.
+func withDefault(s *huma.Schema, value any) *huma.Schema {
+	s.Default = value
+	return s
+}
+
 func nameSchema() *huma.Schema { return &huma.Schema{Type: huma.TypeString, Pattern: dnsLabelPattern} }
 
 func schemaRef(name string) *huma.Schema { return &huma.Schema{Ref: schemaPrefix + name} }
@@ -261,10 +265,10 @@ func jsonOrYAML(schema *huma.Schema) map[string]*huma.Schema {
 
 // documentsBody describes a request body with one or more resources.
 func documentsBody() map[string]*huma.Schema {
-	return jsonOrYAML(&huma.Schema{OneOf: []*huma.Schema{schemaRef("ResourceList"), schemaRef("Resource")}})
+	return jsonOrYAML(&huma.Schema{OneOf: []*huma.Schema{schemaRef("ResourceManifestList"), schemaRef("ResourceManifest")}})
 }
 
 // documentsSchema describes an array of resources.
 func documentsSchema(description string) *huma.Schema {
-	return &huma.Schema{Type: huma.TypeArray, Items: schemaRef("Resource"), Description: description}
+	return &huma.Schema{Type: huma.TypeArray, Items: schemaRef("ResourceManifest"), Description: description}
 }

@@ -14,7 +14,7 @@ import (
 func (s *Server) addReachRoutes(routes *router) {
 	params := []*huma.Param{
 		vpcParam(),
-		queryParam("by", "type of endpoint to report on (default tier)", enumSchema(api.EndpointTier, api.EndpointAttachment)),
+		queryParam("by", "type of endpoint to report on", withDefault(enumSchema(api.EndpointTier, api.EndpointAttachment), api.EndpointTier)),
 		queryParam("from", "comma-separated sources: NAME, tier/NAME, TIER[GROUPS], attachment/NAME, peer/VPC, an IP address or outside",
 			stringSchema()),
 		queryParam("to", "comma-separated destinations, in the same format as from", stringSchema()),
@@ -22,11 +22,12 @@ func (s *Server) addReachRoutes(routes *router) {
 		queryParam("rules", "include the matching rules", boolSchema()),
 	}
 	routes.addReport(route{
-		id:        "reach",
-		summary:   "Show which endpoints can reach each other",
-		params:    params,
-		responses: responsesWith(schemaOf[api.ReachReport](routes.doc), http.StatusOK),
-		handle:    s.handleReach,
+		id:          "reach",
+		summary:     "Show which endpoints can reach each other",
+		description: "The result is computed from the stored specs.",
+		params:      params,
+		responses:   responsesWith(schemaOf[api.ReachReport](routes.doc), http.StatusOK),
+		handle:      s.handleReach,
 	}, "Show reachability as if the documents were applied")
 }
 

@@ -18,13 +18,14 @@ type replaceRequest struct {
 
 func (s *Server) addReplaceACLRoute(routes *router) {
 	routes.add(route{
-		method: http.MethodPost, path: "/v1/vpcs/{vpc}/tiers/{tier}/acl", id: "replace-acl", tag: "tiers", role: auth.Editor,
-		summary:   "Replace the ACL of a tier",
-		params:    slices.Concat(writeParams(), gateParams(), []*huma.Param{managerParam()}),
-		body:      map[string]*huma.Schema{jsonType: schemaOf[replaceRequest](routes.doc)},
-		responses: responsesWith(schemaOf[resultBody](routes.doc), http.StatusOK, http.StatusAccepted),
-		problems:  problemStatuses(bodyProblems(http.StatusNotFound)...),
-		handle:    s.replaceACL,
+		method: http.MethodPost, path: "/v1/vpcs/{vpc}/tiers/{tier}/acl", id: "replaceACL", tag: "tiers", role: auth.Editor,
+		summary:     "Replace the ACL of a tier",
+		description: "The tier's rules change in one transaction.",
+		params:      slices.Concat(writeParams(), gateParams(), []*huma.Param{managerParam()}),
+		body:        map[string]*huma.Schema{jsonType: schemaOf[replaceRequest](routes.doc)},
+		responses:   responsesWith(schemaOf[resultBody](routes.doc), http.StatusOK, http.StatusAccepted),
+		problems:    problemStatuses(bodyProblems(http.StatusNotFound)...),
+		handle:      s.replaceACL,
 	})
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/ovn-vpc/ovn-vpc/internal/schema"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
@@ -64,54 +65,55 @@ type resourceBody struct {
 // resultBody is the response body that lists the changes made.
 type resultBody struct {
 	api.Result
-	Pending *api.Pending `json:"pending,omitempty"`
+	Pending *api.Pending `json:"pending,omitempty" doc:"Set if the change is committed, but the wait for its propagation timed out. The status is then 202."`
 }
 
 // addResourceRoutes registers the routes that read and write single resources of a kind.
 func (s *Server) addResourceRoutes(routes *router, col collection) {
-	schema := kindSchema(col.Kind)
-	patch := &huma.Schema{Type: huma.TypeObject,
-		Description: "JSON merge patch (RFC 7396) of metadata.labels, metadata.description, metadata.annotations and spec"}
+	stored, patch := kindSchema(col.Kind), routes.doc.schemas.Kind(col.Kind, schema.Patch)
 	ifNoneMatch := headerParam("If-None-Match", "* to create only; fails with 412 if the resource already exists")
 	result := schemaOf[resultBody](routes.doc)
 	name, kind := col.Path, string(col.Kind)
 	writeProblems := []int{http.StatusNotFound, http.StatusConflict, http.StatusPreconditionFailed}
 	routes.add(route{
-		method: http.MethodGet, path: col.itemPattern(), id: "get-" + name, tag: name, role: auth.Viewer,
-		summary:   "Get the specified " + kind,
-		responses: responsesWith(schema, http.StatusOK),
-		headers:   []string{"ETag"},
-		problems:  problemStatuses(http.StatusNotFound, http.StatusConflict),
-		handle:    func(c *requestContext) (*response, error) { return s.getResource(c, col) },
+		method: http.MethodGet, path: col.itemPattern(), id: "get" + kind, tag: name, role: auth.Viewer,
+		summary:     "Get the specified " + kind,
+		description: "The ETag header can be used as If-Match of a later change.",
+		responses:   responsesWith(stored, http.StatusOK),
+		headers:     []string{"ETag"},
+		problems:    problemStatuses(http.StatusNotFound, http.StatusConflict),
+		handle:      func(c *requestContext) (*response, error) { return s.getResource(c, col) },
 	})
 	routes.add(route{
-		method: http.MethodPut, path: col.itemPattern(), id: "put-" + name, tag: name, role: auth.Editor,
+		method: http.MethodPut, path: col.itemPattern(), id: "put" + kind, tag: name, role: auth.Editor,
 		summary:     "Create or replace the specified " + kind,
 		description: "The body may omit the kind, name and VPC. The operation is idempotent.",
 		params:      slices.Concat(matchParams(), []*huma.Param{ifNoneMatch}, gateParams(), writeParams()),
-		body:        jsonOrYAML(schema),
-		responses:   responsesWith(schema, http.StatusOK, http.StatusCreated, http.StatusAccepted),
+		body:        jsonOrYAML(routes.doc.schemas.Kind(col.Kind, schema.Input)),
+		responses:   responsesWith(stored, http.StatusOK, http.StatusCreated, http.StatusAccepted),
 		headers:     []string{"ETag", "Location"},
 		problems:    problemStatuses(bodyProblems(writeProblems...)...),
 		handle:      func(c *requestContext) (*response, error) { return s.putResource(c, col) },
 	})
 	routes.add(route{
-		method: http.MethodPatch, path: col.itemPattern(), id: "patch-" + name, tag: name, role: auth.Editor,
-		summary:   "Partially update the specified " + kind,
-		params:    slices.Concat(matchParams(), gateParams(), writeParams()),
-		body:      map[string]*huma.Schema{mergePatchType: patch, jsonType: patch},
-		responses: responsesWith(schema, http.StatusOK, http.StatusAccepted),
-		headers:   []string{"ETag"},
-		problems:  problemStatuses(bodyProblems(writeProblems...)...),
-		handle:    func(c *requestContext) (*response, error) { return s.patchResource(c, col) },
+		method: http.MethodPatch, path: col.itemPattern(), id: "patch" + kind, tag: name, role: auth.Editor,
+		summary:     "Partially update the specified " + kind,
+		description: "The body is a JSON merge patch (RFC 7396): null resets a field to its default, and a list is replaced as a whole.",
+		params:      slices.Concat(matchParams(), gateParams(), writeParams()),
+		body:        map[string]*huma.Schema{mergePatchType: patch, jsonType: patch},
+		responses:   responsesWith(stored, http.StatusOK, http.StatusAccepted),
+		headers:     []string{"ETag"},
+		problems:    problemStatuses(bodyProblems(writeProblems...)...),
+		handle:      func(c *requestContext) (*response, error) { return s.patchResource(c, col) },
 	})
 	routes.add(route{
-		method: http.MethodDelete, path: col.itemPattern(), id: "delete-" + name, tag: name, role: auth.Editor,
-		summary:   "Delete the specified " + kind,
-		params:    slices.Concat(matchParams(), []*huma.Param{cascadeParam()}, overrideParams(), writeParams()),
-		responses: responsesWith(result, http.StatusOK, http.StatusAccepted),
-		problems:  problemStatuses(append(writeProblems, http.StatusUnprocessableEntity)...),
-		handle:    func(c *requestContext) (*response, error) { return s.deleteResource(c, col) },
+		method: http.MethodDelete, path: col.itemPattern(), id: "delete" + kind, tag: name, role: auth.Editor,
+		summary:     "Delete the specified " + kind,
+		description: "Fails with 409 if other resources depend on it, unless cascade is set.",
+		params:      slices.Concat(matchParams(), []*huma.Param{cascadeParam()}, overrideParams(), writeParams()),
+		responses:   responsesWith(result, http.StatusOK, http.StatusAccepted),
+		problems:    problemStatuses(append(writeProblems, http.StatusUnprocessableEntity)...),
+		handle:      func(c *requestContext) (*response, error) { return s.deleteResource(c, col) },
 	})
 	s.addCreateRoute(routes, col)
 }

@@ -199,7 +199,11 @@ func pathParams(pattern string) []*huma.Param {
 	for part := range strings.SplitSeq(pattern, "/") {
 		if name, ok := strings.CutPrefix(part, "{"); ok {
 			name = strings.TrimSuffix(name, "}")
-			out = append(out, &huma.Param{Name: name, In: "path", Required: true, Description: docs[name], Schema: nameSchema()})
+			p := &huma.Param{Name: name, In: "path", Required: true, Description: docs[name], Schema: nameSchema()}
+			if name == "number" {
+				p.Schema = &huma.Schema{Type: huma.TypeInteger, Minimum: new(0.0)}
+			}
+			out = append(out, p)
 		}
 	}
 	return out
@@ -212,7 +216,8 @@ func (routes *router) addReport(get route, postSummary string) {
 	routes.add(get)
 
 	post := get
-	post.method, post.id, post.summary = http.MethodPost, get.id+"-documents", postSummary
+	post.method, post.id, post.summary = http.MethodPost, get.id+"Documents", postSummary
+	post.description = "Like GET, but as if the documents in the body were applied. Nothing is stored."
 	post.body = documentsBody()
 	post.problems = problemStatuses(bodyProblems(http.StatusNotFound, http.StatusConflict)...)
 	routes.add(post)

@@ -21,12 +21,12 @@ import (
 // storedRule is the response body for a single rule.
 type storedRule struct {
 	model.Rule
-	Pending *api.Pending `json:"pending,omitempty"`
+	Pending *api.Pending `json:"pending,omitempty" doc:"Set if the change is committed, but the wait for its propagation timed out. The status is then 202."`
 }
 
 // ruleList is the response body for the rules of an ACL.
 type ruleList struct {
-	Items []model.Rule `json:"items"`
+	Items []model.Rule `json:"items" doc:"The rules, in ascending order of number."`
 }
 
 const rulesPattern = "/v1/vpcs/{vpc}/acls/{name}/rules"
@@ -35,23 +35,25 @@ const rulesPattern = "/v1/vpcs/{vpc}/acls/{name}/rules"
 func (s *Server) addRuleRoutes(routes *router) {
 	rule := schemaOf[storedRule](routes.doc)
 	result := schemaOf[resultBody](routes.doc)
-	body := jsonOrYAML(schemaOf[model.Rule](routes.doc))
+	body := jsonOrYAML(inputSchemaOf[model.Rule](routes.doc))
 	writeProblems := bodyProblems(http.StatusNotFound, http.StatusConflict)
 	for _, rt := range []route{
 		{
-			method: http.MethodGet, path: rulesPattern, id: "list-rules", role: auth.Viewer,
-			summary:   "List the rules of an ACL",
-			responses: responsesWith(schemaOf[ruleList](routes.doc), http.StatusOK),
-			problems:  problemStatuses(http.StatusNotFound, http.StatusConflict),
-			handle:    s.listRules,
+			method: http.MethodGet, path: rulesPattern, id: "listRules", role: auth.Viewer,
+			summary:     "List the rules of an ACL",
+			description: "The rules are sorted by number.",
+			responses:   responsesWith(schemaOf[ruleList](routes.doc), http.StatusOK),
+			problems:    problemStatuses(http.StatusNotFound, http.StatusConflict),
+			handle:      s.listRules,
 		}, {
-			method: http.MethodGet, path: rulesPattern + "/{number}", id: "get-rule", role: auth.Viewer,
-			summary:   "Get a rule",
-			responses: responsesWith(rule, http.StatusOK),
-			problems:  problemStatuses(http.StatusNotFound, http.StatusConflict),
-			handle:    s.getRule,
+			method: http.MethodGet, path: rulesPattern + "/{number}", id: "getRule", role: auth.Viewer,
+			summary:     "Get a rule",
+			description: "A rule is identified by its number.",
+			responses:   responsesWith(rule, http.StatusOK),
+			problems:    problemStatuses(http.StatusNotFound, http.StatusConflict),
+			handle:      s.getRule,
 		}, {
-			method: http.MethodPost, path: rulesPattern, id: "create-rule", role: auth.Editor,
+			method: http.MethodPost, path: rulesPattern, id: "createRule", role: auth.Editor,
 			summary:     "Add a rule to an ACL",
 			description: "The number defaults to the last rule's number plus 1. Fails with 409 if the number is in use.",
 			params:      append(gateParams(), writeParams()...),
@@ -61,7 +63,7 @@ func (s *Server) addRuleRoutes(routes *router) {
 			problems:    problemStatuses(writeProblems...),
 			handle:      s.createRule,
 		}, {
-			method: http.MethodPut, path: rulesPattern + "/{number}", id: "put-rule", role: auth.Editor,
+			method: http.MethodPut, path: rulesPattern + "/{number}", id: "putRule", role: auth.Editor,
 			summary:     "Create or replace a rule",
 			description: "The body may omit the number. The operation is idempotent.",
 			params:      append(gateParams(), writeParams()...),
@@ -71,12 +73,13 @@ func (s *Server) addRuleRoutes(routes *router) {
 			problems:    problemStatuses(writeProblems...),
 			handle:      s.putRule,
 		}, {
-			method: http.MethodDelete, path: rulesPattern + "/{number}", id: "delete-rule", role: auth.Editor,
-			summary:   "Delete a rule",
-			params:    append(gateParams(), writeParams()...),
-			responses: responsesWith(result, http.StatusOK, http.StatusAccepted),
-			problems:  problemStatuses(http.StatusNotFound, http.StatusConflict, http.StatusUnprocessableEntity),
-			handle:    s.deleteRule,
+			method: http.MethodDelete, path: rulesPattern + "/{number}", id: "deleteRule", role: auth.Editor,
+			summary:     "Delete a rule",
+			description: "The other rules keep their numbers.",
+			params:      append(gateParams(), writeParams()...),
+			responses:   responsesWith(result, http.StatusOK, http.StatusAccepted),
+			problems:    problemStatuses(http.StatusNotFound, http.StatusConflict, http.StatusUnprocessableEntity),
+			handle:      s.deleteRule,
 		},
 	} {
 		rt.tag = "rules"

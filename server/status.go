@@ -20,7 +20,7 @@ type chassisList struct {
 func (s *Server) addStatusRoutes(routes *router) {
 	add := func(name, id, summary string, schema *huma.Schema, read func(context.Context) (any, error), problems ...int) {
 		routes.add(route{
-			method: http.MethodGet, path: "/v1/" + name, id: id, tag: "server",
+			method: http.MethodGet, path: "/v1/" + name, id: id, tag: "status",
 			summary:     summary,
 			description: "Requires the role viewer in all VPCs.",
 			responses:   responsesWith(schema, http.StatusOK),
@@ -34,12 +34,12 @@ func (s *Server) addStatusRoutes(routes *router) {
 			},
 		})
 	}
-	add("chassis", "list-chassis", "List the chassis and probe their liveness", schemaOf[chassisList](routes.doc),
+	add("chassis", "listChassis", "List the chassis and probe their liveness", schemaOf[chassisList](routes.doc),
 		func(ctx context.Context) (any, error) {
 			chassis, err := s.engine.Chassis(ctx)
 			return chassisList{chassis}, err
 		}, http.StatusUnprocessableEntity)
-	add("capacity", "get-capacity", "Get the usage of OVN's tunnel keys", schemaOf[api.Capacity](routes.doc),
+	add("capacity", "getCapacity", "Get the usage of OVN's tunnel keys", schemaOf[api.Capacity](routes.doc),
 		func(ctx context.Context) (any, error) {
 			used, limit, err := s.engine.Capacity(ctx)
 			return api.Capacity{Datapaths: api.Usage{Used: used, Limit: limit}}, err

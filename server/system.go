@@ -5,43 +5,46 @@ import (
 	_ "embed" // for docs.html
 	"encoding/json"
 	"net/http"
-	"strings"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/server/auth"
 	"github.com/ovn-vpc/ovn-vpc/server/internal/problem"
 )
 
 // addSystemRoutes registers the routes that describe the server itself.
 func (s *Server) addSystemRoutes(routes *router) {
-	add := func(path, summary, mediaType string, handler http.HandlerFunc, problems ...int) {
-		schema := &huma.Schema{Type: huma.TypeObject}
-		if strings.HasPrefix(mediaType, "text/") {
-			schema = stringSchema()
-		}
-		routes.addRaw(route{
-			method: http.MethodGet, path: path, id: "get-" + path[1:], tag: "server",
-			summary:    summary,
-			responses:  responsesWith(schema, http.StatusOK),
-			mediaTypes: []string{mediaType},
-			problems:   problems,
-		}, handler)
+	add := func(rt route, mediaType string, body *huma.Schema, handler http.HandlerFunc) {
+		rt.method, rt.tag = http.MethodGet, "server"
+		rt.responses, rt.mediaTypes = responsesWith(body, http.StatusOK), []string{mediaType}
+		rt.problems = append(rt.problems, http.StatusForbidden) // for a foreign Host or Origin
+		routes.addRaw(rt, handler)
 	}
-	add("/healthz", "Check that the process is running", jsonType, serveHealthz)
-	add("/readyz", "Check that the database is usable and the server is not shutting down", jsonType, s.serveReadyz,
-		http.StatusServiceUnavailable)
-	add("/version", "Get version and build information", jsonType, s.serveVersion)
-	add("/openapi.json", "Get the OpenAPI document", openAPIType, routes.doc.newHandler())
-	add("/docs", "Browse the API documentation", "text/html", serveDocs)
-	add("/metrics", "Get Prometheus metrics (requires the role viewer in all VPCs)", "text/plain", s.serveMetrics,
-		http.StatusUnauthorized, http.StatusForbidden)
+	health := schemaOf[healthBody](routes.doc)
+	add(route{path: "/healthz", id: "getHealth", summary: "Check that the process is running",
+		description: "A liveness probe. It does not use the database."}, jsonType, health, serveHealthz)
+	add(route{path: "/readyz", id: "getReadiness", summary: "Check that the database is usable and the server is not shutting down",
+		description: "A readiness probe for load balancers.", problems: []int{http.StatusServiceUnavailable}}, jsonType, health, s.serveReadyz)
+	add(route{path: "/version", id: "getVersion", summary: "Get version and build information",
+		description: "Describes the server's binary."}, jsonType, schemaOf[api.BuildInfo](routes.doc), s.serveVersion)
+	add(route{path: "/openapi.json", id: "getOpenAPI", summary: "Get the OpenAPI document", description: "Returns this document."},
+		openAPIType, &huma.Schema{Type: huma.TypeObject, AdditionalProperties: true}, routes.doc.newHandler())
+	add(route{path: "/docs", id: "getDocs", summary: "Browse the API documentation",
+		description: "A page that shows this document. It works offline."}, "text/html", stringSchema(), serveDocs)
+	add(route{path: "/metrics", id: "getMetrics", summary: "Get Prometheus metrics", description: "Requires the role viewer in all VPCs.",
+		problems: []int{http.StatusUnauthorized}}, "text/plain", stringSchema(), s.serveMetrics)
+}
+
+// healthBody is the response body of /healthz and /readyz.
+type healthBody struct {
+	Status string `json:"status" enum:"ok,ready" doc:"ok for /healthz, ready for /readyz."`
 }
 
 func serveHealthz(w http.ResponseWriter, _ *http.Request) {
-	writeJSON(w, map[string]string{"status": "ok"})
+	writeJSON(w, healthBody{"ok"})
 }
 
 // readyTimeout limits the database read of a readiness check.
@@ -63,7 +66,7 @@ func (s *Server) serveReadyz(w http.ResponseWriter, r *http.Request) {
 		problem.Write(w, problem.New(problem.Unavailable, "%s", err))
 		return
 	}
-	writeJSON(w, map[string]string{"status": "ready"})
+	writeJSON(w, healthBody{"ready"})
 }
 
 func (s *Server) serveVersion(w http.ResponseWriter, _ *http.Request) { writeJSON(w, s.version) }

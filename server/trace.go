@@ -19,10 +19,8 @@ type traceRequest struct {
 }
 
 func (s *Server) addTraceRoute(routes *router) {
-	query := schemaOf[api.TraceQuery](routes.doc)
-	body := &huma.Schema{AllOf: []*huma.Schema{query, {Type: huma.TypeObject, Properties: map[string]*huma.Schema{
-		"items": documentsSchema("trace as if these documents were applied"),
-	}}}}
+	body := schemaOf[traceRequest](routes.doc)
+	routes.doc.registry.SchemaFromRef(body.Ref).Properties["items"] = documentsSchema("Trace as if these documents were applied.")
 	routes.add(route{
 		method: http.MethodPost, path: "/v1/trace", id: "trace", tag: "analysis",
 		summary: "Trace a packet and show the rules that match it",

@@ -91,8 +91,8 @@ func waitParams() []*huma.Param {
 	timeout.Pattern, timeout.Examples = `^[0-9]{1,5}(ms|s|m)$`, []any{"10s"}
 	return []*huma.Param{
 		queryParam("wait", "wait until the change reaches the southbound database (sb) or the hypervisors that it concerns (hv); 202 on timeout",
-			enumSchema(api.WaitNone, api.WaitSB, api.WaitHV)),
-		queryParam("timeout", "maximum time to wait, up to 60s (default 10s)", timeout),
+			withDefault(enumSchema(api.WaitNone, api.WaitSB, api.WaitHV), api.WaitNone)),
+		queryParam("timeout", "maximum time to wait, up to 60s", withDefault(timeout, "10s")),
 		queryParam("waitChassis", "with wait=hv, further chassis to wait for, separated by commas", stringSchema()),
 	}
 }

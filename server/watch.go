@@ -20,18 +20,18 @@ func (s *Server) addWatchRoute(routes *router) {
 		vpcParam(), kindParam(), tierParam(),
 		queryParam("chassis", "filter attachments by spec.chassis or spec.migratingTo", filterSchema()),
 		labelsParam(), addressParam(),
-		queryParam("initial", "send the current state before any changes (default true)", boolSchema()),
+		queryParam("initial", "send the current state before any changes", withDefault(boolSchema(), true)),
 		queryParam("lastEventId", "alternative to the Last-Event-ID header", stringSchema()),
 		headerParam("Last-Event-ID", "resume after the event with this ID"),
 	}
 	routes.addRaw(route{
-		method: http.MethodGet, path: watchPath, id: "watch", tag: "server",
+		method: http.MethodGet, path: watchPath, id: "watch", tag: "resources",
 		summary: "Watch resources as server-sent events",
 		description: "The events added, modified and deleted contain the complete resource. " +
 			"The stream starts with an added event for each existing resource, followed by synced. " +
 			"If the server cannot resume after Last-Event-ID, it sends reset and starts over. Slow clients are disconnected.",
 		params:     params,
-		responses:  responsesWith(stringSchema(), http.StatusOK),
+		responses:  responsesWith(routes.doc.watchEventSchema(), http.StatusOK),
 		mediaTypes: []string{"text/event-stream"},
 		problems: []int{http.StatusBadRequest, http.StatusUnauthorized, http.StatusForbidden, http.StatusConflict,
 			http.StatusTooManyRequests, http.StatusServiceUnavailable},

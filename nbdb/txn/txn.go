@@ -8,13 +8,11 @@ package txn
 
 // Transaction is a set of changes that commit together or not at all.
 type Transaction struct {
-	// ID is a random value that the author of the transaction may store in rows,
-	// to recognize the commit after a lost reply.
-	ID      string        `json:"id,omitempty"`
-	Guards  []Guard       `json:"guards,omitempty"`
-	Rows    []RowChange   `json:"rows,omitempty"`
-	Edges   []EdgeChange  `json:"edges,omitempty"`
-	Entries []EntryChange `json:"entries,omitempty"`
+	ID      string        `json:"id,omitempty" doc:"Random value that identifies the commit after a lost reply."`
+	Guards  []Guard       `json:"guards,omitempty" doc:"Preconditions of the transaction."`
+	Rows    []RowChange   `json:"rows,omitempty" doc:"Rows to insert, update or delete."`
+	Edges   []EdgeChange  `json:"edges,omitempty" doc:"Changes to set columns."`
+	Entries []EntryChange `json:"entries,omitempty" doc:"Changes to map columns."`
 	// Abort makes the database check the transaction, and then discard it (RFC 7047, 5.2.8).
 	Abort bool `json:"-"`
 }
@@ -28,16 +26,14 @@ func (t Transaction) Size() int { return len(t.Rows) + len(t.Edges) + len(t.Entr
 // Guard is a precondition on one row (RFC 7047, 5.2.6). The row must exist,
 // unless Absent is set.
 type Guard struct {
-	Table string `json:"table"`
-	Row   string `json:"row"`
-	// Name describes the row in errors.
-	Name   string `json:"name,omitempty"`
-	Absent bool   `json:"absent,omitempty"`
-	// Includes lists pairs that the row's external_ids must contain.
-	Includes map[string]string `json:"includes,omitempty"`
+	Table    string            `json:"table" doc:"Name of the northbound table."`
+	Row      string            `json:"row" doc:"UUID of the northbound row."`
+	Name     string            `json:"name,omitempty" doc:"Describes the row in errors."`
+	Absent   bool              `json:"absent,omitempty" doc:"If true, the row must not exist. Otherwise it must."`
+	Includes map[string]string `json:"includes,omitempty" doc:"Pairs that the row's external_ids must contain."`
 	// Defaults lists pairs that are first added to external_ids if their key is
 	// missing, and then required like Includes. OVSDB cannot test for a missing key.
-	Defaults map[string]string `json:"defaults,omitempty"`
+	Defaults map[string]string `json:"defaults,omitempty" doc:"Pairs that are first added to external_ids if their key is missing, and then required like includes."`
 }
 
 // Op is the operation on a row.
@@ -54,45 +50,42 @@ const (
 // in use. An update fails unless the row has the old values. Deleting a missing
 // row is not an error, unless Children is set.
 type RowChange struct {
-	Op    Op     `json:"op"`
-	Table string `json:"table"`
-	UUID  string `json:"uuid"`
-	// Key and Name describe the row: its ovn-vpc:key label and its name column.
-	Key     string         `json:"key,omitempty"`
-	Name    string         `json:"name,omitempty"`
-	Columns []ColumnChange `json:"columns,omitempty"`
+	Op      Op             `json:"op" doc:"Operation on the row."`
+	Table   string         `json:"table" doc:"Name of the northbound table."`
+	UUID    string         `json:"uuid" doc:"UUID of the row."`
+	Key     string         `json:"key,omitempty" doc:"The row's ovn-vpc:key label."`
+	Name    string         `json:"name,omitempty" doc:"Name of the row."`
+	Columns []ColumnChange `json:"columns,omitempty" doc:"The changed columns."`
 	// Children applies to deletions. The transaction fails if one of these
 	// reference columns holds a UUID that is not listed, so that OVSDB cannot
 	// garbage-collect a row that was added after planning.
-	Children map[string][]string `json:"children,omitempty"`
+	Children map[string][]string `json:"children,omitempty" doc:"For a deletion, the only UUIDs that these reference columns may hold."`
 }
 
 // ColumnChange holds the old and the new value of a column.
 type ColumnChange struct {
-	Column string `json:"column"`
-	Old    any    `json:"old,omitempty"`
-	New    any    `json:"new,omitempty"`
-	// Partial is set if Old and New hold only the changed keys of a map.
-	// Other keys are preserved.
-	Partial bool `json:"partial,omitempty"`
+	Column  string `json:"column" doc:"Name of the column."`
+	Old     any    `json:"old,omitempty" doc:"The previous value. Absent if there was none."`
+	New     any    `json:"new,omitempty" doc:"The new value. Absent if there is none."`
+	Partial bool   `json:"partial,omitempty" doc:"True if old and new hold only the changed keys of a map. Other keys are preserved."`
 }
 
 // EdgeChange adds elements to a set column and removes others. It has no
 // precondition, and does nothing if the row is missing.
 type EdgeChange struct {
-	Table  string   `json:"table"`
-	From   string   `json:"from"`
-	Column string   `json:"column"`
-	Add    []string `json:"add,omitempty"`
-	Remove []string `json:"remove,omitempty"`
+	Table  string   `json:"table" doc:"Name of the northbound table."`
+	From   string   `json:"from" doc:"UUID of the row that has the set."`
+	Column string   `json:"column" doc:"Name of the column."`
+	Add    []string `json:"add,omitempty" doc:"Elements to add."`
+	Remove []string `json:"remove,omitempty" doc:"Elements to remove."`
 }
 
 // EntryChange removes keys from a map of strings, and then overwrites others. It has no
 // precondition, and does nothing if the row is missing.
 type EntryChange struct {
-	Table  string            `json:"table"`
-	Row    string            `json:"row"`
-	Column string            `json:"column,omitempty"` // the default is external_ids
-	Set    map[string]string `json:"set,omitempty"`
-	Remove []string          `json:"remove,omitempty"`
+	Table  string            `json:"table" doc:"Name of the northbound table."`
+	Row    string            `json:"row" doc:"UUID of the northbound row."`
+	Column string            `json:"column,omitempty" doc:"Name of the column. Default: external_ids."`
+	Set    map[string]string `json:"set,omitempty" doc:"Keys to add or overwrite."`
+	Remove []string          `json:"remove,omitempty" doc:"Keys to remove."`
 }

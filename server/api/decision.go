@@ -11,16 +11,14 @@ import (
 
 // Decision identifies the rule or default of an ACL or security group that matched traffic.
 type Decision struct {
-	// VPC is set if the rule belongs to a peer. If the caller may not view that VPC, the only other
-	// fields are Direction and Action.
-	VPC           string          `json:"vpc,omitempty"`
-	ACL           string          `json:"acl,omitempty"`
-	SecurityGroup string          `json:"securityGroup,omitempty"` // set instead of ACL
-	Direction     model.Direction `json:"direction"`
-	Rule          int             `json:"rule,omitempty"` // number, or position in a security group from 1; 0 for the default
-	Action        model.Action    `json:"action"`
-	File          string          `json:"file,omitempty"`
-	Line          int             `json:"line,omitempty"`
+	VPC           string          `json:"vpc,omitempty" doc:"Set if the rule belongs to a peer. If the caller may not view that VPC, the only other fields are direction and action."`
+	ACL           string          `json:"acl,omitempty" doc:"Name of the ACL."`
+	SecurityGroup string          `json:"securityGroup,omitempty" doc:"Name of the security group. Set instead of acl."`
+	Direction     model.Direction `json:"direction" doc:"Direction of the rule."`
+	Rule          int             `json:"rule,omitempty" doc:"Number of the rule, or its position in a security group, starting at 1. Absent for the default action."`
+	Action        model.Action    `json:"action" doc:"Action of the rule or default."`
+	File          string          `json:"file,omitempty" doc:"Name of the input file with the definition."`
+	Line          int             `json:"line,omitempty" doc:"Line of the definition in the input, starting at 1."`
 }
 
 // String returns a text such as "db/rule 20 (db.yaml:14)", "web/egress default" or "group backend/rule 1".

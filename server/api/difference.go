@@ -12,11 +12,10 @@ import (
 // Difference lists the traffic that a change opens and closes. It omits traffic
 // within a tier that no security group filters before or after the change.
 type Difference struct {
-	Opens   []ReachChange `json:"opens"`
-	Closes  []ReachChange `json:"closes"`
-	Replies []ReachChange `json:"replies"` // still allowed, but replies are treated differently
-	// Exposure is the change in what external networks can reach.
-	Exposure ExposureDifference `json:"exposure,omitzero"`
+	Opens    []ReachChange      `json:"opens" doc:"Traffic that is allowed only after the change."`
+	Closes   []ReachChange      `json:"closes" doc:"Traffic that is allowed only before the change."`
+	Replies  []ReachChange      `json:"replies" doc:"Traffic that stays allowed, but whose replies are treated differently."`
+	Exposure ExposureDifference `json:"exposure,omitzero" doc:"Change in the traffic that external networks can send to guests."`
 }
 
 // Empty reports whether reachability and exposure are unchanged.
@@ -89,19 +88,16 @@ func (d *Difference) Uncovered(allowed []Opening) []ReachChange {
 
 // ReachChange is traffic that is treated differently after a change.
 type ReachChange struct {
-	FromEndpoint Endpoint   `json:"from"`
-	ToEndpoint   Endpoint   `json:"to"`
-	Traffic      string     `json:"traffic"`
-	From         *Addresses `json:"fromAddresses,omitempty"` // nil: all addresses of the endpoint
-	To           *Addresses `json:"toAddresses,omitempty"`
-	Via          string     `json:"via,omitempty"`     // the destination NAT that the traffic passes, if any
-	Outside      bool       `json:"outside,omitempty"` // one endpoint is outside the VPC
-	// By lists the rules that match after the change, on the sides that blocked the
-	// traffic before or block it now. It is empty if an endpoint is deleted.
-	By []Decision `json:"by,omitempty"`
-	// Replies is ReachPart.Replies after the change.
-	Replies string    `json:"replies,omitempty"`
-	Packets PacketSet `json:"-"`
+	FromEndpoint Endpoint   `json:"from" doc:"Source of the traffic."`
+	ToEndpoint   Endpoint   `json:"to" doc:"Destination of the traffic."`
+	Traffic      string     `json:"traffic" doc:"Protocols and ports, such as 'tcp 80, 443; icmp echo'."`
+	From         *Addresses `json:"fromAddresses,omitempty" doc:"Source addresses. Absent for all addresses of the endpoint."`
+	To           *Addresses `json:"toAddresses,omitempty" doc:"Destination addresses. Absent for all addresses of the endpoint."`
+	Via          string     `json:"via,omitempty" doc:"The destination NAT that the traffic passes, if any."`
+	Outside      bool       `json:"outside,omitempty" doc:"True if one endpoint is outside the VPC."`
+	By           []Decision `json:"by,omitempty" doc:"Rules that match after the change, on the sides that blocked the traffic before or block it now. Absent if an endpoint is deleted."`
+	Replies      string     `json:"replies,omitempty" doc:"Absent if replies are allowed. Otherwise dropped, or the source ports that get replies, as in 'to ports 1024-65535'."`
+	Packets      PacketSet  `json:"-"`
 	// Possible is all traffic of the address families that both endpoints have.
 	Possible traffic.Set `json:"-"`
 }

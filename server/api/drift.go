@@ -10,24 +10,22 @@ import (
 
 // DriftReport lists the differences between stored specs and northbound rows.
 type DriftReport struct {
-	Findings []DriftFinding `json:"findings"`
-	// Notes lists unmanaged rows, which a repair preserves.
-	Notes    []DriftFinding `json:"notes,omitempty"`
-	Repaired bool           `json:"repaired"`
-	// DryRun is set if a repair was only planned. Repaired then reports whether it would remove all findings.
-	DryRun bool `json:"dryRun,omitempty"`
+	Findings []DriftFinding `json:"findings" doc:"Differences between the specs and the northbound rows."`
+	Notes    []DriftFinding `json:"notes,omitempty" doc:"Unmanaged rows, which a repair preserves."`
+	Repaired bool           `json:"repaired" doc:"Whether a repair removed the findings."`
+	DryRun   bool           `json:"dryRun,omitempty" doc:"True if a repair was only planned. repaired then reports whether it would remove all findings."`
 }
 
 // DriftFinding is one difference.
 type DriftFinding struct {
-	Kind     DriftKind          `json:"kind"`
-	Resource string             `json:"resource,omitempty"`
-	Table    string             `json:"table,omitempty"`
-	Row      string             `json:"row,omitempty"` // UUID
-	Key      string             `json:"key,omitempty"`
-	Name     string             `json:"name,omitempty"`
-	Problem  string             `json:"problem"`
-	Columns  []txn.ColumnChange `json:"columns,omitempty"`
+	Kind     DriftKind          `json:"kind" doc:"Type of the difference."`
+	Resource string             `json:"resource,omitempty" doc:"Affected resource, such as Tier shop/web."`
+	Table    string             `json:"table,omitempty" doc:"Name of the northbound table."`
+	Row      string             `json:"row,omitempty" doc:"UUID of the northbound row."`
+	Key      string             `json:"key,omitempty" doc:"The row's ovn-vpc:key label."`
+	Name     string             `json:"name,omitempty" doc:"Name of the row."`
+	Problem  string             `json:"problem" doc:"Description of the difference."`
+	Columns  []txn.ColumnChange `json:"columns,omitempty" doc:"The columns that differ."`
 	Fix      string             `json:"fix,omitempty" doc:"Suggested fix. Only the reports of verify and trace have it."`
 }
 

@@ -26,11 +26,11 @@ const GroupSeparator = "+"
 
 // Endpoint is a source or destination of traffic.
 type Endpoint struct {
-	Kind EndpointKind `json:"kind"`
-	Name string       `json:"name,omitempty"` // empty for outside
+	Kind EndpointKind `json:"kind" doc:"Type of the endpoint."`
+	Name string       `json:"name,omitempty" doc:"Name of the tier, attachment or peer VPC, or an IP address. Absent for outside."`
 	// Groups selects the attachments with exactly these security groups, such as "admin+web". The names are sorted.
 	// If it is empty, a tier includes the members of security groups in a query, and excludes them in a result.
-	Groups string `json:"groups,omitempty"`
+	Groups string `json:"groups,omitempty" doc:"Selects the attachments with exactly these security groups, such as admin+web. In a result, a tier without groups excludes the members of security groups."`
 }
 
 // Contains reports whether an endpoint of a query includes an endpoint of a result.
@@ -92,8 +92,8 @@ func appendGroups(name, groups string) string {
 
 // Addresses is the set of addresses that are in In and not in Except.
 type Addresses struct {
-	In     []netip.Prefix `json:"in"`
-	Except []netip.Prefix `json:"except,omitempty"`
+	In     []netip.Prefix `json:"in" doc:"The included prefixes."`
+	Except []netip.Prefix `json:"except,omitempty" doc:"Prefixes that are excluded from them."`
 }
 
 // String returns a text such as "10.1.0.0/24, 10.2.0.0/24 (except 10.1.0.7)".

@@ -12,36 +12,32 @@ import (
 
 // ExposureReport lists the traffic from external networks that reaches guests.
 type ExposureReport struct {
-	Items       []Exposure       `json:"items"`                 // sorted by VPC, network and address
-	Diagnostics diag.Diagnostics `json:"diagnostics,omitempty"` // warnings
+	Items       []Exposure       `json:"items" doc:"The exposed traffic, sorted by VPC, network and address."`
+	Diagnostics diag.Diagnostics `json:"diagnostics,omitempty" doc:"Warnings about the input or the stored resources."`
 }
 
 // Exposure is traffic from an external network that reaches one attachment or a routed tier.
 type Exposure struct {
-	VPC     string `json:"vpc"`
-	Network string `json:"network"`
-	// Address is the destination that clients use: an IP address, or a CIDR of a routed tier.
-	Address string `json:"address"`
-	Traffic string `json:"traffic"` // as clients send it
-	// Sources is nil if all sources that the public gateway accepts are allowed.
-	Sources *Addresses `json:"sources,omitempty"`
-	// Kind and Name identify the FloatingIP, PortForward or LoadBalancer, or the Gateway of a routed tier.
-	Kind model.Kind `json:"kind"`
-	Name string     `json:"name"`
+	VPC     string     `json:"vpc" doc:"Name of the VPC."`
+	Network string     `json:"network" doc:"Name of the external network."`
+	Address string     `json:"address" doc:"Destination that clients use: an IP address, or a CIDR of a routed tier."`
+	Traffic string     `json:"traffic" doc:"Protocols and ports as clients send them."`
+	Sources *Addresses `json:"sources,omitempty" doc:"Allowed sources. Absent if all sources that the public gateway accepts are allowed."`
+	Kind    model.Kind `json:"kind" doc:"FloatingIP, PortForward, LoadBalancer, or Gateway for a routed tier."`
+	Name    string     `json:"name" doc:"Name of that resource."`
 
-	Tier          string     `json:"tier"`
-	Attachment    string     `json:"attachment,omitempty"`   // empty for a routed tier
-	TargetAddress netip.Addr `json:"targetAddress,omitzero"` // invalid for a routed tier
-	TargetTraffic string     `json:"targetTraffic"`          // as the guest receives it
+	Tier          string     `json:"tier" doc:"Tier that receives the traffic."`
+	Attachment    string     `json:"attachment,omitempty" doc:"Attachment that receives the traffic. Absent for a routed tier."`
+	TargetAddress netip.Addr `json:"targetAddress,omitzero" doc:"Address of the attachment. Absent for a routed tier."`
+	TargetTraffic string     `json:"targetTraffic" doc:"Protocols and ports as the guest receives them."`
 	// Groups selects the members of a routed tier; see Endpoint.Groups.
-	Groups string `json:"groups,omitempty"`
-	// Destinations is set if a plan affects only some addresses of a routed tier.
-	Destinations *Addresses `json:"destinations,omitempty"`
+	Groups       string     `json:"groups,omitempty" doc:"Selects the members of a routed tier by their security groups, such as admin+web."`
+	Destinations *Addresses `json:"destinations,omitempty" doc:"Set if a plan affects only some addresses of a routed tier."`
 	// Rule and GroupRule are the matching ingress rules of the ACL and, for a member, of a security group.
 	// For traffic that a plan closes, only the one that blocks it is set, or neither if the path is removed.
-	Rule      *Decision `json:"rule,omitempty"`
-	GroupRule *Decision `json:"groupRule,omitempty"`
-	Replies   string    `json:"replies,omitempty"` // see ReachPart.Replies
+	Rule      *Decision `json:"rule,omitempty" doc:"The matching ingress rule of the ACL."`
+	GroupRule *Decision `json:"groupRule,omitempty" doc:"The matching ingress rule of a security group."`
+	Replies   string    `json:"replies,omitempty" doc:"Absent if replies are allowed. Otherwise dropped, or the source ports that get replies, as in 'to ports 1024-65535'."`
 	// Packets holds the packets as clients send them. From and To are not nil unless it was decoded.
 	Packets PacketSet `json:"-"`
 }
@@ -77,8 +73,8 @@ func (e *Exposure) AsChange() ReachChange {
 
 // ExposureDifference lists the exposure that a change adds and removes.
 type ExposureDifference struct {
-	Opens  []Exposure `json:"opens,omitempty"`
-	Closes []Exposure `json:"closes,omitempty"`
+	Opens  []Exposure `json:"opens,omitempty" doc:"Exposure that the change adds."`
+	Closes []Exposure `json:"closes,omitempty" doc:"Exposure that the change removes."`
 }
 
 // Empty reports whether the exposure is unchanged.

@@ -9,9 +9,9 @@ import (
 // History lists the recent changes of a VPC's structure, newest first. The
 // structure does not include attachments.
 type History struct {
-	VPC         string         `json:"vpc"`
-	Entries     []HistoryEntry `json:"entries"`
-	Unconfirmed *Unconfirmed   `json:"unconfirmed,omitempty"` // set if the newest change awaits confirmation
+	VPC         string         `json:"vpc" doc:"Name of the VPC."`
+	Entries     []HistoryEntry `json:"entries" doc:"The recent changes, newest first."`
+	Unconfirmed *Unconfirmed   `json:"unconfirmed,omitempty" doc:"Set if the newest change awaits confirmation."`
 }
 
 // RolledBack reports whether a change that no longer awaits confirmation was
@@ -27,19 +27,18 @@ func (h *History) RolledBack(u *Unconfirmed) bool {
 
 // HistoryEntry is one change of a VPC's structure.
 type HistoryEntry struct {
-	Number     int              `json:"number"` // identifies the resulting state
-	Time       time.Time        `json:"time"`
-	Manager    string           `json:"manager"`
-	User       string           `json:"user,omitempty"` // the token's name, or the operating system's user for direct access
-	Message    string           `json:"message,omitempty"`
-	Operation  Operation        `json:"operation"`
-	To         *int             `json:"to,omitempty"`         // the state that a rollback restored
-	Part       int              `json:"part,omitempty"`       // index of the transaction, if the change needed several
-	Overridden bool             `json:"overridden,omitempty"` // the change overrode expectations
-	Summary    string           `json:"summary"`
-	Changes    []ResourceChange `json:"changes,omitempty"`
-	// NoRollbackReason explains why earlier states cannot be restored. Changes is then empty.
-	NoRollbackReason string `json:"notKept,omitempty"`
+	Number           int              `json:"number" doc:"Revision number, which identifies the resulting state."`
+	Time             time.Time        `json:"time" doc:"Time of the change."`
+	Manager          string           `json:"manager" doc:"Tool that made the change."`
+	User             string           `json:"user,omitempty" doc:"Name of the token, or the operating system's user for direct access."`
+	Message          string           `json:"message,omitempty" doc:"Reason that the user gave for the change."`
+	Operation        Operation        `json:"operation" doc:"Type of request that made the change."`
+	To               *int             `json:"to,omitempty" doc:"Revision that a rollback restored."`
+	Part             int              `json:"part,omitempty" doc:"Index of the transaction, if the change needed several."`
+	Overridden       bool             `json:"overridden,omitempty" doc:"True if the change overrode expectations."`
+	Summary          string           `json:"summary" doc:"The change in one line."`
+	Changes          []ResourceChange `json:"changes,omitempty" doc:"The changed resources."`
+	NoRollbackReason string           `json:"notKept,omitempty" doc:"Why earlier states cannot be restored. changes is then absent."`
 }
 
 // Operation is the type of request that caused a history entry.
@@ -73,11 +72,11 @@ const (
 
 // Unconfirmed is a change that is rolled back unless it is confirmed in time.
 type Unconfirmed struct {
-	VPC     string    `json:"vpc"`
-	Number  int       `json:"number"` // of the change's first history entry
-	Until   time.Time `json:"until"`  // the deadline, by the writer's clock
-	Manager string    `json:"manager"`
-	ID      string    `json:"id"` // distinguishes changes with the same number
+	VPC     string    `json:"vpc" doc:"Name of the VPC."`
+	Number  int       `json:"number" doc:"Revision number of the change's first history entry."`
+	Until   time.Time `json:"until" doc:"Deadline for the confirmation, by the writer's clock."`
+	Manager string    `json:"manager" doc:"Tool that made the change."`
+	ID      string    `json:"id" doc:"Distinguishes changes with the same number."`
 }
 
 // String describes the change and its deadline.

@@ -13,10 +13,10 @@ import (
 // Plan lists the changes that an operation would make. It can be saved as JSON
 // and committed later, as long as its preconditions hold.
 type Plan struct {
-	Database    string           `json:"database"` // UUID of the NB_Global row
-	Owner       string           `json:"owner"`
-	VPCs        []VPCPlan        `json:"vpcs"`
-	Diagnostics diag.Diagnostics `json:"diagnostics,omitempty"` // warnings
+	Database    string           `json:"database" doc:"UUID of the NB_Global row of the database that the plan is for."`
+	Owner       string           `json:"owner" doc:"Name of the installation that owns the rows."`
+	VPCs        []VPCPlan        `json:"vpcs" doc:"The part of the plan for each VPC."`
+	Diagnostics diag.Diagnostics `json:"diagnostics,omitempty" doc:"Warnings about the input or the stored resources."`
 }
 
 // Empty reports whether the plan changes nothing.
@@ -25,22 +25,19 @@ func (p *Plan) Empty() bool { return len(p.VPCs) == 0 }
 // VPCPlan is the part of a plan for one VPC, and for the peers that commit together with it.
 // Transactions is empty if they depend on a VPC that the caller may not view.
 type VPCPlan struct {
-	VPC          string            `json:"vpc"` // empty for resources that belong to no VPC
-	Changes      []ResourceChange  `json:"changes"`
-	Transactions []txn.Transaction `json:"transactions"`
-	// Reach is the traffic that the changes open and close between tiers. It is
-	// nil if they cannot affect traffic.
-	Reach        *Difference `json:"reach,omitempty"`
-	ReachSkipped string      `json:"reachSkipped,omitempty"` // why Reach could not be computed
-	// Affected lists the other VPCs that this part changes, directly or through a resource outside any VPC.
-	Affected []Impact `json:"affected,omitempty"`
+	VPC          string            `json:"vpc" doc:"Name of the VPC. Empty for resources that belong to no VPC."`
+	Changes      []ResourceChange  `json:"changes" doc:"The changed resources."`
+	Transactions []txn.Transaction `json:"transactions" doc:"The OVSDB transactions. Empty if they depend on a VPC that the caller may not view."`
+	Reach        *Difference       `json:"reach,omitempty" doc:"Traffic that the changes open and close. Absent if it cannot change, or was not computed."`
+	ReachSkipped string            `json:"reachSkipped,omitempty" doc:"Why reach could not be computed."`
+	Affected     []Impact          `json:"affected,omitempty" doc:"Effect on other VPCs."`
 }
 
 // Impact is the effect of a plan on the traffic of one VPC. The fields are those of VPCPlan.
 type Impact struct {
-	VPC          string      `json:"vpc"`
-	Reach        *Difference `json:"reach,omitempty"`
-	ReachSkipped string      `json:"reachSkipped,omitempty"`
+	VPC          string      `json:"vpc" doc:"Name of the VPC."`
+	Reach        *Difference `json:"reach,omitempty" doc:"Traffic that the changes open and close. Absent if it cannot change, or was not computed."`
+	ReachSkipped string      `json:"reachSkipped,omitempty" doc:"Why reach could not be computed."`
 }
 
 // Impacts returns the effect on the plan's own VPC, followed by Affected.
@@ -62,11 +59,11 @@ const (
 
 // ResourceChange is the change of one resource.
 type ResourceChange struct {
-	Action Action        `json:"action"`
-	Kind   model.Kind    `json:"kind"`
-	VPC    string        `json:"vpc,omitempty"`
-	Name   string        `json:"name"`
-	Fields []FieldChange `json:"fields,omitempty"`
+	Action Action        `json:"action" doc:"Effect on the resource. repair and dependent-update change only its rows."`
+	Kind   model.Kind    `json:"kind" doc:"Kind of the resource."`
+	VPC    string        `json:"vpc,omitempty" doc:"Name of the VPC."`
+	Name   string        `json:"name" doc:"Name of the resource."`
+	Fields []FieldChange `json:"fields,omitempty" doc:"The changed fields."`
 }
 
 // ID returns the ID of the changed resource.
@@ -77,23 +74,19 @@ func (c ResourceChange) String() string { return fmt.Sprintf("%s %s", c.Action, 
 
 // FieldChange holds the old and the new value of a field. An absent value is nil.
 type FieldChange struct {
-	Field string `json:"field"`
-	Old   any    `json:"old,omitempty"`
-	New   any    `json:"new,omitempty"`
+	Field string `json:"field" doc:"Path of the field, such as spec.acl."`
+	Old   any    `json:"old,omitempty" doc:"The previous value. Absent if there was none."`
+	New   any    `json:"new,omitempty" doc:"The new value. Absent if there is none."`
 }
 
 // Result describes the changes that an operation made.
 type Result struct {
-	VPCs        []VPCResult      `json:"vpcs"`
-	Diagnostics diag.Diagnostics `json:"diagnostics,omitempty"` // warnings
-	// Unconfirmed lists the changes that are rolled back unless they are confirmed.
-	Unconfirmed []Unconfirmed `json:"unconfirmed,omitempty"`
-	// RollbackTo is the revision that a rollback restored. It is 0 if the rollback deleted a new VPC.
-	RollbackTo *int `json:"rollbackTo,omitempty"`
-	// DryRun is set if the changes were only planned.
-	DryRun bool `json:"dryRun,omitempty"`
-	// PlanDigest is set by a dry run. See ChangeOptions.
-	PlanDigest string `json:"planDigest,omitempty"`
+	VPCs        []VPCResult      `json:"vpcs" doc:"The result for each VPC."`
+	Diagnostics diag.Diagnostics `json:"diagnostics,omitempty" doc:"Warnings about the input or the stored resources."`
+	Unconfirmed []Unconfirmed    `json:"unconfirmed,omitempty" doc:"Changes that are rolled back unless they are confirmed."`
+	RollbackTo  *int             `json:"rollbackTo,omitempty" doc:"Revision that a rollback restored. It is 0 if the rollback deleted a new VPC."`
+	DryRun      bool             `json:"dryRun,omitempty" doc:"True if the changes were only planned."`
+	PlanDigest  string           `json:"planDigest,omitempty" doc:"Set by a dry run. Pass it to the real request to ensure that nothing else is deleted or overwritten."`
 	// WaitScope is set if the caller waits for hypervisors. A server does not send it.
 	WaitScope WaitScope `json:"-"`
 }
@@ -105,17 +98,17 @@ func (r *Result) Changed() bool {
 
 // VPCResult is the outcome of one VPCPlan.
 type VPCResult struct {
-	VPC       string           `json:"vpc"`
-	Changes   []ResourceChange `json:"changes"`
-	Committed int              `json:"committed"` // number of committed transactions
-	Planned   int              `json:"planned"`   // number of planned transactions
-	Done      bool             `json:"done"`
-	Error     string           `json:"error,omitempty"` // why a transaction failed
+	VPC       string           `json:"vpc" doc:"Name of the VPC. Empty for resources that belong to no VPC."`
+	Changes   []ResourceChange `json:"changes" doc:"The changed resources."`
+	Committed int              `json:"committed" doc:"Number of committed transactions."`
+	Planned   int              `json:"planned" doc:"Number of planned transactions."`
+	Done      bool             `json:"done" doc:"Whether all transactions were committed."`
+	Error     string           `json:"error,omitempty" doc:"Why a transaction failed."`
 	// Reach, ReachSkipped and Affected are as in VPCPlan. They are computed for an apply, an ACL
 	// replacement and a rollback, unless it only adds or removes attachments.
-	Reach        *Difference `json:"reach,omitempty"`
-	ReachSkipped string      `json:"reachSkipped,omitempty"`
-	Affected     []Impact    `json:"affected,omitempty"`
+	Reach        *Difference `json:"reach,omitempty" doc:"Traffic that the changes open and close. Absent if it cannot change, or was not computed."`
+	ReachSkipped string      `json:"reachSkipped,omitempty" doc:"Why reach could not be computed."`
+	Affected     []Impact    `json:"affected,omitempty" doc:"Effect on other VPCs."`
 }
 
 // Impacts returns the effect on the result's own VPC, followed by Affected.
@@ -150,11 +143,11 @@ type WaitScope struct {
 
 // Pending describes a committed change that has not finished propagating.
 type Pending struct {
-	For       Wait     `json:"for"`
-	Target    int      `json:"target"`  // nb_cfg of the change
-	Reached   int      `json:"reached"` // nb_cfg that ovn-northd, or else the slowest chassis, has applied
+	For       Wait     `json:"for" doc:"The stage that was waited for."`
+	Target    int      `json:"target" doc:"nb_cfg of the change."`
+	Reached   int      `json:"reached" doc:"nb_cfg that ovn-northd, or else the slowest chassis, has applied."`
 	Northd    bool     `json:"northd,omitempty" doc:"True if ovn-northd has not processed the change yet."`
-	Chassis   []string `json:"chassis,omitempty"` // lagging chassis, if the southbound database is available
+	Chassis   []string `json:"chassis,omitempty" doc:"The lagging chassis, if the southbound database is available."`
 	Selective bool     `json:"selective,omitempty" doc:"True if the change concerns no lagging chassis other than those listed."`
 }
 

@@ -25,16 +25,16 @@ type ReachOptions struct {
 
 // ReachReport is the result of a reachability query.
 type ReachReport struct {
-	VPCs        []*ReachResult   `json:"vpcs"`
-	Diagnostics diag.Diagnostics `json:"diagnostics,omitempty"` // warnings
+	VPCs        []*ReachResult   `json:"vpcs" doc:"The result for each VPC."`
+	Diagnostics diag.Diagnostics `json:"diagnostics,omitempty" doc:"Warnings about the input or the stored resources."`
 }
 
 // ReachResult lists the allowed traffic of one VPC.
 type ReachResult struct {
-	VPC   string       `json:"vpc"`
-	By    EndpointKind `json:"by"`
-	Paths []ReachPath  `json:"paths"`
-	Notes []string     `json:"notes,omitempty"`
+	VPC   string       `json:"vpc" doc:"Name of the VPC."`
+	By    EndpointKind `json:"by" doc:"Type of the endpoints."`
+	Paths []ReachPath  `json:"paths" doc:"The pairs of endpoints between which traffic is allowed."`
+	Notes []string     `json:"notes,omitempty" doc:"Remarks on the result."`
 }
 
 // Find returns the path between two endpoints. It has no parts if no traffic is allowed.
@@ -61,11 +61,11 @@ func (r *ReachResult) Locate(find func(model.ID) *model.Resource) {
 
 // ReachPath is the allowed traffic from one endpoint to another.
 type ReachPath struct {
-	From    Endpoint    `json:"from"`
-	To      Endpoint    `json:"to"`
-	Traffic string      `json:"traffic"`          // summary of all parts; see Terms
-	InTier  bool        `json:"inTier,omitempty"` // the traffic stays in one tier, and no security group applies
-	Parts   []ReachPart `json:"parts"`
+	From    Endpoint    `json:"from" doc:"Source of the traffic."`
+	To      Endpoint    `json:"to" doc:"Destination of the traffic."`
+	Traffic string      `json:"traffic" doc:"Summary of all parts, as terms separated by ' + '."`
+	InTier  bool        `json:"inTier,omitempty" doc:"True if the traffic stays in one tier, and no security group applies."`
+	Parts   []ReachPart `json:"parts" doc:"Subsets of the traffic that are each treated uniformly."`
 }
 
 // TermSeparator separates the terms in ReachPath.Traffic.
@@ -87,22 +87,17 @@ func (p ReachPath) Part(src, dst netip.Addr, packet traffic.Packet) (ReachPart, 
 
 // ReachPart is a subset of a path's traffic that is treated uniformly.
 type ReachPart struct {
-	Traffic string     `json:"traffic"`
-	From    *Addresses `json:"fromAddresses,omitempty"` // nil: all addresses of the endpoint
-	To      *Addresses `json:"toAddresses,omitempty"`
-	Via     string     `json:"via,omitempty"` // the destination NAT that the traffic passes, if any
-	// Routed is set if the destination endpoint is the next hop of a static route to the addresses.
-	Routed bool `json:"routed,omitempty"`
-	// Egress and Ingress are set if rules were requested and an ACL applies.
-	Egress  *Decision `json:"egress,omitempty"`
-	Ingress *Decision `json:"ingress,omitempty"`
-	// EgressGroup and IngressGroup are the first matching rules of the security groups, in the same way.
-	EgressGroup  *Decision `json:"egressGroup,omitempty"`
-	IngressGroup *Decision `json:"ingressGroup,omitempty"`
-	// Replies is empty if replies are allowed. Otherwise it is "dropped", or names
-	// the source ports that get replies, as in "to ports 1024-65535".
-	Replies string    `json:"replies,omitempty"`
-	Packets PacketSet `json:"-"`
+	Traffic      string     `json:"traffic" doc:"Protocols and ports, such as 'tcp 80, 443; icmp echo'."`
+	From         *Addresses `json:"fromAddresses,omitempty" doc:"Source addresses. Absent for all addresses of the endpoint."`
+	To           *Addresses `json:"toAddresses,omitempty" doc:"Destination addresses. Absent for all addresses of the endpoint."`
+	Via          string     `json:"via,omitempty" doc:"The destination NAT that the traffic passes, if any."`
+	Routed       bool       `json:"routed,omitempty" doc:"True if the destination endpoint is the next hop of a static route to the addresses."`
+	Egress       *Decision  `json:"egress,omitempty" doc:"The matching rule of the source's ACL, if rules were requested."`
+	Ingress      *Decision  `json:"ingress,omitempty" doc:"The matching rule of the destination's ACL, if rules were requested."`
+	EgressGroup  *Decision  `json:"egressGroup,omitempty" doc:"The first matching rule of the source's security groups, if rules were requested."`
+	IngressGroup *Decision  `json:"ingressGroup,omitempty" doc:"The first matching rule of the destination's security groups, if rules were requested."`
+	Replies      string     `json:"replies,omitempty" doc:"Absent if replies are allowed. Otherwise dropped, or the source ports that get replies, as in 'to ports 1024-65535'."`
+	Packets      PacketSet  `json:"-"`
 }
 
 // String returns the traffic with its addresses.

@@ -10,27 +10,26 @@ import (
 
 // TraceQuery describes the packets to trace.
 type TraceQuery struct {
-	VPC string `json:"vpc,omitempty"` // may be empty if there is only one VPC
-	// From and To are NAME, attachment/NAME, tier/NAME, virtualip/NAME, an IP address or outside.
-	From    string `json:"from"`
-	To      string `json:"to"`
-	Traffic string `json:"traffic,omitempty"` // in the syntax of traffic.Parse; empty: ping
+	VPC     string `json:"vpc,omitempty" doc:"Name of the VPC. It may be omitted if there is only one."`
+	From    string `json:"from" doc:"Source: NAME, attachment/NAME, tier/NAME, virtualip/NAME, an IP address or outside."`
+	To      string `json:"to" doc:"Destination, in the same format as from."`
+	Traffic string `json:"traffic,omitempty" doc:"Protocols and ports, such as tcp/443. Default: ping."`
 	// Set, if not nil, selects the state that applying the set would produce.
 	Set *model.Set `json:"-"`
 }
 
 // TraceReport is the result of a trace.
 type TraceReport struct {
-	VPC         string           `json:"vpc"`
-	From        string           `json:"from"`
-	To          string           `json:"to"`
-	Traffic     string           `json:"traffic"`
-	Planned     bool             `json:"planned"`   // the query had a set
-	Reachable   bool             `json:"reachable"` // all packets pass
-	Paths       []TracePath      `json:"paths"`
+	VPC         string           `json:"vpc" doc:"Name of the VPC."`
+	From        string           `json:"from" doc:"Source of the traffic."`
+	To          string           `json:"to" doc:"Destination of the traffic."`
+	Traffic     string           `json:"traffic" doc:"Protocols and ports, such as 'tcp 80, 443; icmp echo'."`
+	Planned     bool             `json:"planned" doc:"True if the query included documents."`
+	Reachable   bool             `json:"reachable" doc:"True if all packets pass."`
+	Paths       []TracePath      `json:"paths" doc:"One path for each set of packets that match the same rules."`
 	Drift       []DriftFinding   `json:"drift,omitempty" doc:"Drift and unmanaged rows that can affect the result."`
-	Notes       []string         `json:"notes,omitempty"`
-	Diagnostics diag.Diagnostics `json:"diagnostics,omitempty"` // warnings
+	Notes       []string         `json:"notes,omitempty" doc:"Remarks on the result."`
+	Diagnostics diag.Diagnostics `json:"diagnostics,omitempty" doc:"Warnings about the input or the stored resources."`
 	// CrossCheck fills in TracePath.OVN. It is nil in a report from a server.
 	CrossCheck CrossChecker `json:"-"`
 }
@@ -58,17 +57,17 @@ func (r *TraceReport) Locate(set *model.Set) {
 // TracePath is the path of one packet, which represents all packets that match
 // the same rules.
 type TracePath struct {
-	From    TraceEndpoint  `json:"from"`
-	To      TraceEndpoint  `json:"to"`
-	Target  *TraceEndpoint `json:"target,omitempty"` // the attachment behind To, if To is translated
-	Packet  string         `json:"packet"`
-	Passes  bool           `json:"passes"` // also true if the ACLs allow a packet to outside
-	Outcome Outcome        `json:"outcome"`
-	Reason  string         `json:"reason,omitempty"` // explains an outcome that no row caused
-	Hops    []TraceHop     `json:"hops"`
-	Reply   *TraceReply    `json:"reply,omitempty"` // nil if no reply is expected
-	Pairs   int            `json:"pairs"`           // number of endpoint pairs that the path represents
-	OVN     *OVNVerdict    `json:"ovn,omitempty"`   // nil unless cross-checked
+	From    TraceEndpoint  `json:"from" doc:"Source of the traffic."`
+	To      TraceEndpoint  `json:"to" doc:"Destination of the traffic."`
+	Target  *TraceEndpoint `json:"target,omitempty" doc:"The attachment behind the destination, if that is translated."`
+	Packet  string         `json:"packet" doc:"Protocol and port of the traced packet."`
+	Passes  bool           `json:"passes" doc:"Whether the packet arrives. Also true if the ACLs allow a packet to outside."`
+	Outcome Outcome        `json:"outcome" doc:"Final result for the packet."`
+	Reason  string         `json:"reason,omitempty" doc:"Explains an outcome that no row caused."`
+	Hops    []TraceHop     `json:"hops" doc:"The steps of the path, in order."`
+	Reply   *TraceReply    `json:"reply,omitempty" doc:"Path of the reply. Absent if no reply is expected."`
+	Pairs   int            `json:"pairs" doc:"Number of endpoint pairs that the path represents."`
+	OVN     *OVNVerdict    `json:"ovn,omitempty" doc:"Result of ovn-trace. Absent unless the result was cross-checked."`
 }
 
 // AllHops returns the hops of the request, followed by those of the reply.
@@ -95,65 +94,63 @@ const (
 
 // TraceEndpoint is the source or destination of a packet.
 type TraceEndpoint struct {
-	VPC        string `json:"vpc,omitempty"`        // set if the endpoint is in a peer
-	Attachment string `json:"attachment,omitempty"` // empty if no attachment has the address
-	Tier       string `json:"tier,omitempty"`       // empty for outside
-	Resource   string `json:"resource,omitempty"`   // owner of a VIP or public address, such as "LoadBalancer www"
-	VirtualIP  string `json:"virtualIP,omitempty"`  // assumed to be held by the attachment
-	Address    string `json:"address"`
-	Chassis    string `json:"chassis,omitempty"` // where the port is bound, if known
+	VPC        string `json:"vpc,omitempty" doc:"Set if the endpoint is in a peer."`
+	Attachment string `json:"attachment,omitempty" doc:"Attachment that has the address, if any."`
+	Tier       string `json:"tier,omitempty" doc:"Tier of the address. Absent for outside."`
+	Resource   string `json:"resource,omitempty" doc:"Owner of a virtual or public address, such as LoadBalancer www."`
+	VirtualIP  string `json:"virtualIP,omitempty" doc:"Virtual IP that the attachment is assumed to hold."`
+	Address    string `json:"address" doc:"IP address of the endpoint."`
+	Chassis    string `json:"chassis,omitempty" doc:"Chassis that has bound the port, if known."`
 }
 
 // TraceHop is a tier boundary, an attachment's security groups, or a router, gateway or translation on a packet's path.
 type TraceHop struct {
-	VPC      string    `json:"vpc,omitempty"` // set if the hop is in a peer
-	Location string    `json:"location"`      // such as "tier web", "attachment web-1", "router shop" or "gateway internet"
-	Chassis  string    `json:"chassis,omitempty"`
-	Verdict  string    `json:"verdict"` // allow, deny, reject, routed, translated or an Outcome
-	Decision *Decision `json:"decision,omitempty"`
-	Text     string    `json:"text,omitempty"` // explains the hop, unless the Decision suffices
-	Row      string    `json:"row,omitempty"`  // UUID of the matching northbound row
-	Match    string    `json:"match,omitempty"`
-	// Translation is set if the verdict is translated.
-	Translation *Translation `json:"translation,omitempty"`
+	VPC         string       `json:"vpc,omitempty" doc:"Set if the hop is in a peer."`
+	Location    string       `json:"location" doc:"Such as tier web, attachment web-1, router shop or gateway internet."`
+	Chassis     string       `json:"chassis,omitempty" doc:"Chassis on which this happens, if known."`
+	Verdict     string       `json:"verdict" doc:"One of allow, deny, reject, routed and translated, or an outcome."`
+	Decision    *Decision    `json:"decision,omitempty" doc:"The matching rule or default."`
+	Text        string       `json:"text,omitempty" doc:"Explains the hop, unless decision suffices."`
+	Row         string       `json:"row,omitempty" doc:"UUID of the northbound row."`
+	Match       string       `json:"match,omitempty" doc:"Match expression of the OVN row."`
+	Translation *Translation `json:"translation,omitempty" doc:"Set if the verdict is translated."`
 }
 
 // Translation is a change of a packet's address by NAT or load balancing.
 type Translation struct {
-	Resource string `json:"resource"` // such as "FloatingIP web-1"
-	Field    string `json:"field"`    // source or destination
-	From     string `json:"from"`     // an address, with a port for load balancers and port forwards
-	To       string `json:"to"`
+	Resource string `json:"resource" doc:"Resource that causes the translation, such as FloatingIP web-1."`
+	Field    string `json:"field" doc:"The translated address: source or destination."`
+	From     string `json:"from" doc:"Original address, with a port for load balancers and port forwards."`
+	To       string `json:"to" doc:"Translated address, in the same format."`
 }
 
 // TraceReply is the path of the reply to a packet.
 type TraceReply struct {
-	Passes bool       `json:"passes"`
-	Hops   []TraceHop `json:"hops"`
+	Passes bool       `json:"passes" doc:"Whether the reply arrives."`
+	Hops   []TraceHop `json:"hops" doc:"The steps of the path, in order."`
 }
 
 // OVNVerdict is the result of ovn-trace(8) for a packet.
 type OVNVerdict struct {
-	Outcome Outcome `json:"outcome"`
-	Routed  bool    `json:"routed"` // the packet reached the router
-	Agrees  bool    `json:"agrees"`
+	Outcome Outcome `json:"outcome" doc:"Final result for the packet."`
+	Routed  bool    `json:"routed" doc:"True if the packet reached the router."`
+	Agrees  bool    `json:"agrees" doc:"True if OVN agrees with the analysis."`
 }
 
 // Explanation maps a northbound row to the resource that it implements.
 type Explanation struct {
-	Row      string    `json:"row"` // UUID
-	Table    string    `json:"table"`
-	Name     string    `json:"name,omitempty"`
-	Key      string    `json:"key"`
-	Resource string    `json:"resource"` // such as "ACL shop/db"
-	VPC      string    `json:"vpc,omitempty"`
-	Decision *Decision `json:"decision,omitempty"` // set if the row implements a rule or default
-	File     string    `json:"file,omitempty"`
-	Line     int       `json:"line,omitempty"`
-	Match    string    `json:"match,omitempty"` // of an ACL row
-	Action   string    `json:"action,omitempty"`
-	// Description explains a built-in row, or names the security group rule that narrows the Decision.
-	Description string `json:"description,omitempty"`
+	Row         string    `json:"row" doc:"UUID of the northbound row."`
+	Table       string    `json:"table" doc:"Name of the northbound table."`
+	Name        string    `json:"name,omitempty" doc:"Name of the row."`
+	Key         string    `json:"key" doc:"The row's ovn-vpc:key label."`
+	Resource    string    `json:"resource" doc:"Resource that the row implements, such as ACL shop/db."`
+	VPC         string    `json:"vpc,omitempty" doc:"Name of the VPC."`
+	Decision    *Decision `json:"decision,omitempty" doc:"Set if the row implements a rule or default."`
+	File        string    `json:"file,omitempty" doc:"Name of the input file with the definition."`
+	Line        int       `json:"line,omitempty" doc:"Line of the definition in the input, starting at 1."`
+	Match       string    `json:"match,omitempty" doc:"Match expression of the OVN row."`
+	Action      string    `json:"action,omitempty" doc:"Action of an ACL row."`
+	Description string    `json:"description,omitempty" doc:"Explains a built-in row, or names the security group rule that narrows the decision."`
 }
 
 // Locate sets the file position of the resource or rule, if the set defines it.

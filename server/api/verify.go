@@ -10,9 +10,9 @@ import (
 
 // VerifyReport is the result of verifying expectations.
 type VerifyReport struct {
-	Expectations []Verdict        `json:"expectations"` // sorted by VPC and name
+	Expectations []Verdict        `json:"expectations" doc:"The result for each expectation, sorted by VPC and name."`
 	Drift        []DriftFinding   `json:"drift,omitempty" doc:"Drift and unmanaged rows that prevent the verification of an expectation."`
-	Diagnostics  diag.Diagnostics `json:"diagnostics,omitempty"`
+	Diagnostics  diag.Diagnostics `json:"diagnostics,omitempty" doc:"Warnings about the input or the stored resources."`
 }
 
 // Holds reports whether all expectations hold.
@@ -33,21 +33,19 @@ func (r *VerifyReport) Mismatches() (n, total int) {
 
 // Verdict is the result for one expectation.
 type Verdict struct {
-	VPC        string       `json:"vpc"`
-	Name       string       `json:"name"`
-	Expect     model.Action `json:"expect"`
-	From       string       `json:"from"`
-	To         string       `json:"to"`
-	Traffic    string       `json:"traffic"`
-	File       string       `json:"file,omitempty"` // of the expectation
-	Line       int          `json:"line,omitempty"`
-	Holds      bool         `json:"holds"`
-	Violations []Violation  `json:"violations,omitempty"`
-	Unverified bool         `json:"unverified,omitempty" doc:"True if the specs satisfy the expectation, but OVN's rows differ from them. holds is then false."`
-	// Problem explains a failure that no rule causes.
-	Problem string `json:"problem,omitempty"`
-	// OVN is nil unless the verdict was cross-checked.
-	OVN *CrossCheckResult `json:"ovn,omitempty"`
+	VPC        string            `json:"vpc" doc:"Name of the VPC."`
+	Name       string            `json:"name" doc:"Name of the expectation."`
+	Expect     model.Action      `json:"expect" doc:"Whether the traffic must be allowed or denied."`
+	From       string            `json:"from" doc:"Source of the traffic."`
+	To         string            `json:"to" doc:"Destination of the traffic."`
+	Traffic    string            `json:"traffic" doc:"Protocols and ports, such as 'tcp 80, 443; icmp echo'."`
+	File       string            `json:"file,omitempty" doc:"Name of the input file with the definition."`
+	Line       int               `json:"line,omitempty" doc:"Line of the definition in the input, starting at 1."`
+	Holds      bool              `json:"holds" doc:"Whether the expectation holds."`
+	Violations []Violation       `json:"violations,omitempty" doc:"Traffic that contradicts the expectation."`
+	Unverified bool              `json:"unverified,omitempty" doc:"True if the specs satisfy the expectation, but OVN's rows differ from them. holds is then false."`
+	Problem    string            `json:"problem,omitempty" doc:"Explains a failure that no rule causes."`
+	OVN        *CrossCheckResult `json:"ovn,omitempty" doc:"Result of ovn-trace. Absent unless the result was cross-checked."`
 	// Unconnected is set if an endpoint is an outside address, and the VPC has no gateway. A server does not send it.
 	Unconnected bool `json:"-"`
 	// RemoteScopes lists the peers that contain an endpoint, and "" for an endpoint outside. A server does not send it.
@@ -56,21 +54,21 @@ type Verdict struct {
 
 // Violation is traffic that contradicts an expectation, with the responsible rules.
 type Violation struct {
-	Traffic string     `json:"traffic"`
-	From    *Addresses `json:"fromAddresses,omitempty"` // nil: all addresses of the endpoint
-	To      *Addresses `json:"toAddresses,omitempty"`
-	Via     string     `json:"via,omitempty"` // the destination NAT that the traffic passes, if any
-	By      []Decision `json:"by"`
+	Traffic string     `json:"traffic" doc:"Protocols and ports, such as 'tcp 80, 443; icmp echo'."`
+	From    *Addresses `json:"fromAddresses,omitempty" doc:"Source addresses. Absent for all addresses of the endpoint."`
+	To      *Addresses `json:"toAddresses,omitempty" doc:"Destination addresses. Absent for all addresses of the endpoint."`
+	Via     string     `json:"via,omitempty" doc:"The destination NAT that the traffic passes, if any."`
+	By      []Decision `json:"by" doc:"The responsible rules."`
 	// FromGroups and ToGroups select the members of a tier or the holders of an address; see Endpoint.Groups.
-	FromGroups string `json:"fromGroups,omitempty"`
-	ToGroups   string `json:"toGroups,omitempty"`
+	FromGroups string `json:"fromGroups,omitempty" doc:"Selects the sources by their security groups, such as admin+web."`
+	ToGroups   string `json:"toGroups,omitempty" doc:"Selects the destinations by their security groups."`
 }
 
 // CrossCheckResult compares a verdict with ovn-trace(8) on sample packets.
 type CrossCheckResult struct {
-	Packets    int      `json:"packets"`              // number of traced samples
-	Total      int      `json:"total"`                // number of samples needed for full coverage
-	Mismatches []string `json:"mismatches,omitempty"` // samples on which OVN disagrees
+	Packets    int      `json:"packets" doc:"Number of traced samples."`
+	Total      int      `json:"total" doc:"Number of samples needed for full coverage."`
+	Mismatches []string `json:"mismatches,omitempty" doc:"Samples on which OVN disagrees."`
 }
 
 // Summary returns a text such as "deny outside -> db tcp 5432".

@@ -255,7 +255,7 @@ func (g *generator) randomResource(kind string, id map[string]string) map[string
 	if len(metadata) > 0 {
 		document["metadata"] = metadata
 	}
-	document["spec"] = g.randomValue(g.doc.Components.Schemas[kind].Properties["spec"], "", "")
+	document["spec"] = g.randomValue(g.doc.Components.Schemas[kind+"Input"].Properties["spec"], "", "")
 	return document
 }
 
@@ -274,7 +274,7 @@ func (g *generator) randomPatch(kind string) map[string]any {
 	if g.withChance(30) {
 		return map[string]any{"metadata": map[string]any{"labels": map[string]any{"a": oneOf[any](g, nil, "b", "d")}}}
 	}
-	spec := g.randomValue(g.doc.Components.Schemas[kind].Properties["spec"], "", "").(map[string]any)
+	spec := g.randomValue(g.doc.Components.Schemas[kind+"Input"].Properties["spec"], "", "").(map[string]any)
 	for _, field := range slices.Sorted(maps.Keys(spec)) {
 		if g.withChance(50) {
 			delete(spec, field)
@@ -291,16 +291,10 @@ func (g *generator) randomValue(s *schema, component, field string) any {
 		if s.componentName() == "Reference" {
 			return g.randomReference()
 		}
-		return g.randomValue(g.doc.Components.Schemas[s.componentName()], s.componentName(), "")
+		return g.randomValue(g.doc.Components.Schemas[s.componentName()], strings.TrimSuffix(s.componentName(), "Input"), "")
 	}
-	if s != nil && len(s.AllOf) > 0 {
-		object := map[string]any{}
-		for _, part := range s.AllOf {
-			if fields, ok := g.randomValue(part, component, field).(map[string]any); ok {
-				maps.Copy(object, fields)
-			}
-		}
-		return object
+	if s != nil && len(s.AllOf) == 1 {
+		return g.randomValue(s.AllOf[0], component, field)
 	}
 	if s != nil && s.allowsType("array") {
 		list := []any{}
@@ -315,6 +309,8 @@ func (g *generator) randomValue(s *schema, component, field string) any {
 		}
 	}
 	switch {
+	case len(s.AnyOf) > 0:
+		return g.randomValue(s.AnyOf[0], component, field)
 	case len(s.Enum) > 0:
 		return oneOf(g, s.Enum...)
 	case s.allowsType("object"):

@@ -30,7 +30,6 @@ type document struct {
 	Paths      map[string]map[string]*operation
 	Components struct{ Schemas map[string]*schema }
 	operations []*operation // sorted, so that a seed is reproducible
-	resource   *jsonschema.Schema
 }
 
 // operation is an OpenAPI operation.
@@ -67,6 +66,7 @@ type schema struct {
 	Items      *schema
 	OneOf      []*schema
 	AllOf      []*schema
+	AnyOf      []*schema
 }
 
 // componentName returns the name of the component that $ref points to.
@@ -115,8 +115,7 @@ func parseDocument(data []byte) (*document, error) {
 		}
 	}
 	slices.SortFunc(d.operations, func(x, y *operation) int { return strings.Compare(x.OperationID+x.path, y.OperationID+y.path) })
-	d.resource, err = compile("components", "schemas", "Resource")
-	return d, err
+	return d, nil
 }
 
 // resourceKind returns the kind of the resources at the operation's path, or "" if there is none.
@@ -128,7 +127,7 @@ func (d *document) resourceKind(op *operation) string {
 		}
 		name := other.RequestBody.Content[jsonType].Schema.componentName()
 		if s := d.Components.Schemas[name]; s != nil && s.Properties["spec"] != nil {
-			return name
+			return strings.TrimSuffix(name, "Input")
 		}
 	}
 	return ""
@@ -190,13 +189,13 @@ func (d *document) checkResponse(r *request, resp *response) error {
 func (d *document) checkBody(r *request, resp *response, mediaType string, bodySchema *jsonschema.Schema) error {
 	switch {
 	case mediaType == eventType:
-		return d.checkEvents(resp.body)
+		return checkEvents(resp.body, bodySchema)
 	case mediaType == yamlType:
 		documents, err := readYAML(resp.body)
 		if err != nil {
 			return fmt.Errorf("invalid YAML response: %w", err)
 		}
-		if r.op.OperationID == "export" || r.op.OperationID == "history-state" { // a YAML stream instead of a list
+		if r.op.OperationID == "exportResources" || r.op.OperationID == "getRevision" { // a YAML stream instead of a list
 			return bodySchema.Validate(map[string]any{"items": documents})
 		}
 		if len(documents) != 1 {
@@ -235,7 +234,7 @@ func readYAML(data []byte) ([]any, error) {
 }
 
 // checkEvents validates the event types and the resources in a watch stream.
-func (d *document) checkEvents(body []byte) error {
+func checkEvents(body []byte, eventSchema *jsonschema.Schema) error {
 	for block := range strings.SplitSeq(string(body), "\n\n") {
 		name, data := "", ""
 		for line := range strings.SplitSeq(block, "\n") {
@@ -245,18 +244,15 @@ func (d *document) checkEvents(body []byte) error {
 				data = value
 			}
 		}
-		switch name {
-		case "added", "modified", "deleted":
-			value, err := jsonschema.UnmarshalJSON(strings.NewReader(data))
-			if err != nil {
-				return fmt.Errorf("invalid JSON in event: %w", err)
-			}
-			if err := d.resource.Validate(value); err != nil {
-				return err
-			}
-		case "", "synced", "reset":
-		default:
-			return fmt.Errorf("unknown event type %q", name)
+		if name == "" {
+			continue
+		}
+		value, err := jsonschema.UnmarshalJSON(strings.NewReader(data))
+		if err != nil {
+			return fmt.Errorf("invalid JSON in event: %w", err)
+		}
+		if err := eventSchema.Validate(map[string]any{"event": name, "data": value}); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -89,7 +89,7 @@ func inputSchemaOf[T any](d *openAPIDocument) *huma.Schema {
 // addKinds registers the components of each kind, their unions and lists.
 func (d *openAPIDocument) addKinds() {
 	components := d.registry.Map()
-	for _, variant := range []schema.Variant{schema.Output, schema.Manifest} {
+	for _, variant := range []schema.Variant{schema.Output, schema.Watched, schema.Manifest} {
 		union := &huma.Schema{Description: "A resource of any kind.",
 			Discriminator: &huma.Discriminator{PropertyName: "kind", Mapping: map[string]string{}}}
 		for _, kind := range model.Kinds() {
@@ -139,7 +139,8 @@ func (d *openAPIDocument) watchEventSchema() *huma.Schema {
 			"id": {Type: huma.TypeString, Description: "Value for Last-Event-ID. Absent before the synced event."}}, "event", "data")
 		union.OneOf = append(union.OneOf, schemaRef(name))
 	}
-	add("ResourceEvent", "The resource after the change, or before its deletion.", schemaRef("Resource"), "added", "modified", "deleted")
+	add("ResourceEvent", "The resource after the change, or before its deletion.", schemaRef("ResourceWatched"),
+		"added", "modified", "deleted")
 	add("SyncedEvent", "Empty. The current state has been sent.", objectSchema(nil), "synced")
 	reason := map[string]*huma.Schema{"reason": {Type: huma.TypeString, Description: "Why the stream cannot be resumed."}}
 	add("ResetEvent", "The client must discard its state, because the stream starts over.", objectSchema(reason, "reason"), "reset")

@@ -21,6 +21,8 @@ type Variant string
 const (
 	// Output describes a response. It requires the fields that are always present.
 	Output Variant = ""
+	// Watched is like Output, but for a resource in a watch event, which may lack its status.
+	Watched Variant = "Watched"
 	// Input describes a request. It requires the fields that have no default. A resource may omit its identity, which the URL provides.
 	Input Variant = "Input"
 	// Manifest is like Input, but a resource must have apiVersion, kind and metadata, as in a file.
@@ -59,7 +61,7 @@ func (g *Generator) Kind(kind model.Kind, v Variant) *huma.Schema {
 			if v == Patch && f.Name != "metadata" && f.Name != "spec" {
 				continue
 			}
-			if v == Output || v == Manifest && f.Required || v == Input && f.Required && f.Name == "spec" {
+			if v == Output || v == Watched && !f.ReadOnly || v == Manifest && f.Required || v == Input && f.Required && f.Name == "spec" {
 				s.Required = append(s.Required, f.Name)
 			}
 			p := g.envelopeSchema(kind, f, v)
@@ -72,6 +74,9 @@ func (g *Generator) Kind(kind model.Kind, v Variant) *huma.Schema {
 
 // envelopeSchema returns the schema of a top-level field of a resource.
 func (g *Generator) envelopeSchema(kind model.Kind, f Field, v Variant) *huma.Schema {
+	if v == Watched {
+		v = Output
+	}
 	switch {
 	case f.ReadOnly:
 		return g.valueSchema(f, f.goType, Output)

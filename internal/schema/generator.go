@@ -36,25 +36,30 @@ type Generator struct {
 	prefix      string
 	definitions map[string]*huma.Schema
 	types       map[string]reflect.Type // by definition name
+	fields      map[reflect.Type]Field  // a cache: every error response has the same large type
 	forEditors  bool
 }
 
 // NewGenerator returns a generator for OpenAPI 3.1 that adds schemas to definitions,
 // and refers to them by prefix and name.
 func NewGenerator(prefix string, definitions map[string]*huma.Schema) *Generator {
-	return &Generator{prefix: prefix, definitions: definitions, types: map[string]reflect.Type{}}
+	return &Generator{prefix: prefix, definitions: definitions, types: map[string]reflect.Type{}, fields: map[reflect.Type]Field{}}
 }
 
 // Type returns the schema of a Go type. It panics if two structs have the same name.
 func (g *Generator) Type(t reflect.Type, v Variant) *huma.Schema {
-	f := newField(t, "", reflect.Value{})
+	f, ok := g.fields[t]
+	if !ok {
+		f = newField(t, "", reflect.Value{})
+		g.fields[t] = f
+	}
 	return g.valueSchema(f, f.goType, v)
 }
 
 // Kind returns a reference to the schema of a resource.
 func (g *Generator) Kind(kind model.Kind, v Variant) *huma.Schema {
-	root := Describe(kind)
-	return g.define(root.Name+string(v), nil, func() *huma.Schema {
+	return g.define(string(kind)+string(v), nil, func() *huma.Schema {
+		root := Describe(kind)
 		s := &huma.Schema{Type: huma.TypeObject, Description: root.Description, AdditionalProperties: false,
 			Properties: map[string]*huma.Schema{}}
 		for _, f := range root.Fields {

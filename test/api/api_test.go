@@ -63,7 +63,7 @@ func newFuzzer(t *testing.T) *fuzzer {
 	sandbox := labtest.NewTestSandbox(t, sandbox.Options{NoNorthd: true})
 	f := &fuzzer{
 		t:        t,
-		server:   program.Serve(t, program.Build(t, "../.."), "--nb", sandbox.NB()),
+		server:   program.Serve(t, program.Build(t, "../.."), "--nb", sandbox.NB(), "--sb", sandbox.SB()),
 		client:   &http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }},
 		seed:     testflag.Seed(),
 		statuses: map[string]map[int]int{},

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/aclrules"
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
@@ -111,7 +112,7 @@ func (s *Server) loadRules(c *requestContext) ([]model.Rule, error) {
 	if err != nil {
 		return nil, err
 	}
-	return acl.Resource.Spec.(*model.ACLSpec).Rules, nil
+	return aclrules.Of(acl.Resource), nil
 }
 
 func (s *Server) listRules(c *requestContext) (*response, error) {
@@ -166,24 +167,11 @@ func (s *Server) createRule(c *requestContext) (*response, error) {
 			"%s is not supported for rules (set a rule number to make retries safe)", idempotencyKeyHeader)
 	}
 	rule, index := model.Rule{}, 0
-	_, pending, err := s.editRules(c, func(spec *model.ACLSpec) error {
-		rule = *requested // a copy, because the edit may be retried
-		if rule.Number == 0 {
-			rule.Number = 1
-			if len(spec.Rules) > 0 {
-				rule.Number = spec.Rules[len(spec.Rules)-1].Number + 1
-			}
-			if rule.Number > math.MaxInt32 {
-				return problem.New(problem.Invalid, "cannot append a rule after the highest possible number (set a rule number)")
-			}
+	_, pending, err := s.editRules(c, func(acl *model.Resource) (changed *model.Resource, err error) {
+		if changed, index, err = aclrules.Add(acl, *requested); err == nil {
+			rule = aclrules.Of(changed)[index]
 		}
-		i, exists := model.FindRule(spec.Rules, rule.Number)
-		if exists {
-			return problem.New(problem.Exists, "rule %d already exists in %s", rule.Number, aclID(c))
-		}
-		spec.Rules = slices.Insert(spec.Rules, i, rule)
-		index = i
-		return nil
+		return changed, err
 	})
 	if err != nil {
 		return nil, relativeToRule(err, index)
@@ -201,15 +189,13 @@ func (s *Server) putRule(c *requestContext) (*response, error) {
 		return nil, err
 	}
 	status, index := http.StatusOK, 0
-	_, pending, err := s.editRules(c, func(spec *model.ACLSpec) error {
-		i, exists := model.FindRule(spec.Rules, number)
-		index = i
-		if exists {
-			status, spec.Rules[i] = http.StatusOK, *rule
-			return nil
+	_, pending, err := s.editRules(c, func(acl *model.Resource) (changed *model.Resource, err error) {
+		status = http.StatusCreated
+		if _, exists := model.FindRule(aclrules.Of(acl), number); exists {
+			status = http.StatusOK
 		}
-		status, spec.Rules = http.StatusCreated, slices.Insert(spec.Rules, i, *rule)
-		return nil
+		changed, index, err = aclrules.Put(acl, *rule)
+		return changed, err
 	})
 	if err != nil {
 		return nil, relativeToRule(err, index)
@@ -244,23 +230,15 @@ func (s *Server) deleteRule(c *requestContext) (*response, error) {
 	if err != nil {
 		return nil, err
 	}
-	edited, pending, err := s.editRules(c, func(spec *model.ACLSpec) error {
-		i, exists := model.FindRule(spec.Rules, number)
-		if !exists {
-			return ruleNotFound(aclID(c), number)
-		}
-		spec.Rules = slices.Delete(spec.Rules, i, i+1)
-		return nil
-	})
+	edited, pending, err := s.editRules(c, func(acl *model.Resource) (*model.Resource, error) { return aclrules.Remove(acl, number) })
 	if err != nil {
 		return nil, err
 	}
 	return &response{status: acceptedIfPending(pending, http.StatusOK), body: resultBody{edited.Result, pending}}, nil
 }
 
-// editRules applies change to the ACL in the path. change may modify the Rules slice, and is called
-// again if the edit is retried.
-func (s *Server) editRules(c *requestContext, change func(*model.ACLSpec) error) (engine.Edited, *api.Pending, error) {
+// editRules applies change to the ACL in the path. change is called again if the edit is retried.
+func (s *Server) editRules(c *requestContext, change func(*model.Resource) (*model.Resource, error)) (engine.Edited, *api.Pending, error) {
 	id := aclID(c)
 	for _, name := range []string{"If-Match", "If-None-Match"} {
 		if c.request.Header.Get(name) != "" {
@@ -272,17 +250,15 @@ func (s *Server) editRules(c *requestContext, change func(*model.ACLSpec) error)
 		if current == nil {
 			return nil, &api.NotFoundError{ID: id}
 		}
-		next, spec := *current, *current.Spec.(*model.ACLSpec)
-		spec.Rules = slices.Clone(spec.Rules)
-		next.Spec = &spec
-		if err := change(&spec); err != nil {
-			return nil, err
+		changed, err := change(current)
+		switch {
+		case errors.Is(err, aclrules.ErrExists):
+			err = problem.New(problem.Exists, "%s", err)
+		case errors.Is(err, aclrules.ErrNotFound):
+			err = problem.New(problem.NotFound, "%s", err)
+		case errors.Is(err, aclrules.ErrExhausted):
+			err = problem.New(problem.Invalid, "%s", err)
 		}
-		if len(spec.Rules) > model.MaxRules { // the limit is per direction, so the ACL may still be valid
-			if diags := next.Check(); diags.HasErrors() {
-				return nil, &api.InvalidError{Diagnostics: diags}
-			}
-		}
-		return &next, nil
+		return changed, err
 	}})
 }

@@ -87,6 +87,7 @@ func expectedAccess() map[string][]accessCase {
 		"POST /v1/validate": {{"", vpc, viewers}, {"", offering, globalViewers}},
 		"POST /v1/plan":     {{"", vpc, viewers}},
 		"POST /v1/apply":    {{"", vpc, editors}, {"", offering, []string{"admin-of-all"}}, {"/v1/apply?wait=sb&timeout=1ms", `{"items": []}`, anyEditors}},
+		"POST /v1/replace":  {{"/v1/replace?version=1", vpc, editors}},
 		"POST /v1/delete": {{"/v1/delete?wait=sb&timeout=1ms", `{"items": []}`, anyEditors},
 			{"", `{"items": [{"kind": "VPC", "name": "shop"}]}`, editors},
 			{"", `{"items": [{"kind": "VPCOffering", "name": "shop"}]}`, []string{"admin-of-all"}}},

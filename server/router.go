@@ -55,6 +55,7 @@ func (s *Server) newRouter() *router {
 	s.addRuleRoutes(routes)
 	s.addListRoutes(routes)
 	s.addApplyRoutes(routes)
+	s.addReplaceRoute(routes)
 	s.addDeleteRoute(routes)
 	s.addExportRoute(routes)
 	s.addDriftRoutes(routes)

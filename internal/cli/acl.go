@@ -27,7 +27,7 @@ const aclReplaceExample = `  # Switch tier "web" of VPC "shop" to the ACL "maint
 const aclReplaceArgs = "expected VPC/TIER NEWACL, or TIER NEWACL with --vpc"
 
 func (a *app) newACLCommand() *cobra.Command {
-	return a.newParentCommand("acl", "Manage the ACLs of tiers", a.newACLReplaceCommand())
+	return a.newParentCommand("acl", "Change the rules of an ACL, or the ACL of a tier", a.newACLReplaceCommand(), a.newACLRuleCommand())
 }
 
 func (a *app) newACLReplaceCommand() *cobra.Command {

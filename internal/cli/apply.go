@@ -117,6 +117,9 @@ func (a *app) applyFiles(ctx context.Context, w *writeCommand, paths []string, p
 		c.ask = askAboutDeletions
 	}
 	result, err := w.run(ctx, b, c)
+	if err == nil {
+		a.noteNewImplicitDeny(set.Resources, listResultChanges(result))
+	}
 	if a.flags.confirmWithin == 0 || w.options.DryRun || err != nil && (result == nil || len(result.Unconfirmed) == 0) {
 		return err
 	}

@@ -48,18 +48,17 @@ func (d *draft) load() error {
 	return nil
 }
 
-// annotate replaces the header with a list of errors. It returns the errors with their new line numbers.
+// annotate replaces the header with a list of errors. It returns the errors with their new positions.
 func (d *draft) annotate(diags diag.Diagnostics) (diag.Diagnostics, error) {
 	const intro = "# The resource was not changed. Fix these errors, or close the editor to give up:\n"
 	shift := 1 + len(diags) - strings.Count(d.header, "\n")
 	diags, d.header = slices.Clone(diags), intro
 	for i, found := range diags {
 		position := ""
-		if found.File == d.path && found.Line > 0 {
-			diags[i].Line += shift
+		if found.Line > 0 {
+			diags[i].File, diags[i].Line = d.path, found.Line+shift
 			position = fmt.Sprintf("line %d: ", diags[i].Line)
 		}
-		found.File = ""
 		d.header += "#   " + position + strings.Join(strings.Fields(found.String()), " ") + "\n"
 	}
 	return diags, d.save()

@@ -95,6 +95,11 @@ func (a *app) buildPlan(ctx context.Context, paths []string, prune bool) (*api.P
 		return nil, prependWarnings(warnings, err)
 	}
 	plan.Diagnostics = mergeDiagnostics(warnings, plan.Diagnostics)
+	var changes []api.ResourceChange
+	for _, vpc := range plan.VPCs {
+		changes = append(changes, vpc.Changes...)
+	}
+	a.noteNewImplicitDeny(set.Resources, changes)
 	return plan, nil
 }
 

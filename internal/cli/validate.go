@@ -71,6 +71,7 @@ func (a *app) newValidateCommand() *cobra.Command {
 		}
 		a.printOutput(newValidateOutput(set, diags), func() {
 			a.printer.PrintDiagnostics(diags)
+			a.noteImplicitDeny(set.Resources)
 			a.printer.Printf("Valid: %s.\n", view.SummarizeKinds(set))
 		})
 		return nil

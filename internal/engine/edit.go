@@ -79,15 +79,31 @@ func (e *Engine) Edit(ctx context.Context, edit Edit) (Edited, error) {
 // Update replaces an existing resource with change(stored), and waits for propagation.
 func (e *Engine) Update(ctx context.Context, id model.ID, kind api.Operation, change func(*model.Resource) *model.Resource,
 	wait api.Wait) (*api.Result, error) {
-	e = e.With(e.Options)
-	e.AwaitsChassis = e.AwaitsChassis || wait == api.WaitHV
-	o := e.queues.submit(ctx, e, Edit{ID: id, Operation: kind, Bump: wait.Enabled(), ReportReach: true,
+	return e.editAndWait(ctx, wait, Edit{ID: id, Operation: kind,
 		Change: func(stored *model.Resource) (*model.Resource, error) {
 			if stored == nil {
 				return nil, &api.NotFoundError{ID: id}
 			}
 			return change(stored), nil
 		}})
+}
+
+// Replace overwrites a resource that still has the given model.Version, and waits for propagation.
+// Otherwise the error matches api.ErrModified.
+func (e *Engine) Replace(ctx context.Context, r *model.Resource, version string, wait api.Wait) (*api.Result, error) {
+	return e.editAndWait(ctx, wait, Edit{ID: r.ID(), Change: func(stored *model.Resource) (*model.Resource, error) {
+		if stored == nil || model.Version(stored) != version {
+			return nil, api.Modified(r.ID())
+		}
+		return r, nil
+	}})
+}
+
+func (e *Engine) editAndWait(ctx context.Context, wait api.Wait, edit Edit) (*api.Result, error) {
+	e = e.With(e.Options)
+	e.AwaitsChassis = e.AwaitsChassis || wait == api.WaitHV
+	edit.Bump, edit.ReportReach = wait.Enabled(), true
+	o := e.queues.submit(ctx, e, edit)
 	if o.err != nil {
 		return &o.Result, o.err
 	}

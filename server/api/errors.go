@@ -1,6 +1,7 @@
 package api
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 
@@ -33,6 +34,12 @@ type ConflictError struct {
 
 func (e *ConflictError) Error() string { return e.Err.Error() }
 func (e *ConflictError) Unwrap() error { return e.Err }
+
+// ErrModified is the cause of a ConflictError if a resource no longer has the version that a change was based on.
+var ErrModified = errors.New("was changed or deleted by someone else")
+
+// Modified returns a *ConflictError that matches ErrModified.
+func Modified(id model.ID) error { return &ConflictError{Err: fmt.Errorf("%s %w", id, ErrModified)} }
 
 // NotFoundError reports that a resource does not exist.
 type NotFoundError struct {

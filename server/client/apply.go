@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -98,6 +99,27 @@ func (c *Client) Delete(ctx context.Context, ids []model.ID, cascade bool, wait 
 	c.setRepair(query)
 	req := request{method: http.MethodPost, path: "/v1/delete", query: query, body: body, wait: wait, overridable: true, opensNothing: true}
 	return c.sendWrite(ctx, req)
+}
+
+// Replace overwrites a resource that still has the given version, which is [StoredResource].Version
+// or the [model.Version] of a listed resource. Otherwise the error matches [api.ErrModified].
+// Unlike [Client.Put], it returns the changes and the traffic that they open or close.
+func (c *Client) Replace(ctx context.Context, r *model.Resource, version string, wait api.Wait) (*api.Result, error) {
+	body, err := encodeResource(r)
+	if err != nil {
+		return nil, err
+	}
+	query := c.applyQuery(false)
+	query.Set("version", version)
+	req := request{method: http.MethodPost, path: "/v1/replace", query: query, body: body, wait: wait, overridable: true}
+	result, err := c.sendWrite(ctx, req)
+	if errors.As(err, new(*PreconditionError)) {
+		err = api.Modified(r.ID())
+	}
+	set := &model.Set{}
+	set.Add(r)
+	result.Diagnostics = locateDiagnostics(set, result.Diagnostics)
+	return result, locateError(set, err)
 }
 
 // ReplaceACL atomically switches a tier to another ACL.

@@ -1,0 +1,55 @@
+package server
+
+import (
+	"errors"
+	"net/http"
+	"slices"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/server/auth"
+	"github.com/ovn-vpc/ovn-vpc/server/internal/problem"
+)
+
+func (s *Server) addReplaceRoute(routes *router) {
+	version := queryParam("version", "the resource's ETag without quotes; fails with 412 unless it exists and matches", stringSchema())
+	version.Required = true
+	routes.add(route{
+		method: http.MethodPost, path: "/v1/replace", id: "replace", tag: "bulk",
+		summary:     "Replace one resource of any kind if it is unchanged",
+		description: "Like a conditional PUT, but the response lists the changes and the traffic that they open or close.",
+		params:      slices.Concat([]*huma.Param{version, managerParam()}, gateParams(), writeParams()),
+		body:        documentsBody(),
+		responses:   responsesWith(schemaOf[resultBody](routes.doc), http.StatusOK, http.StatusAccepted),
+		problems:    problemStatuses(bodyProblems(http.StatusConflict, http.StatusPreconditionFailed)...),
+		handle:      s.handleReplace,
+	})
+}
+
+func (s *Server) handleReplace(c *requestContext) (*response, error) {
+	if err := c.requireRoleInAnyVPC(auth.Editor); err != nil {
+		return nil, err
+	}
+	e, err := s.writeEngine(c)
+	if err != nil {
+		return nil, err
+	}
+	set, warnings, err := s.readValidDocuments(c, auth.Editor)
+	if err != nil {
+		return nil, err
+	}
+	if len(set.Resources) != 1 {
+		return nil, problem.New(problem.Invalid, "the body has %d resources (send exactly one)", len(set.Resources))
+	}
+	version := c.stringParam("version")
+	if version == "" {
+		return nil, problem.New(problem.Malformed, "query parameter version is required (use the resource's ETag)")
+	}
+	result, err := e.Replace(c, set.Resources[0], version, api.WaitNone)
+	if errors.Is(err, api.ErrModified) {
+		return nil, problem.New(problem.Precondition, "%s", err)
+	}
+	result.Diagnostics = append(warnings, result.Diagnostics...)
+	return s.resultResponse(c, result, err)
+}

@@ -9,7 +9,7 @@ spec:
 apiVersion: ovn-vpc/v1
 kind: Tier
 metadata: {name: app, vpc: fleet}
-spec: {cidrs: [10.50.1.0/24]}
+spec: {cidrs: [10.50.1.0/24], acl: default-deny}
 ---
 apiVersion: ovn-vpc/v1
 kind: Attachment

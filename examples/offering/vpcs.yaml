@@ -11,7 +11,7 @@ spec:
 apiVersion: ovn-vpc/v1
 kind: Tier
 metadata: {name: only, vpc: bronze}
-spec: {cidrs: [10.60.1.0/24]}
+spec: {cidrs: [10.60.1.0/24], acl: default-deny}
 ---
 # VPCs are isolated from each other, so gold can use the same addresses as bronze.
 apiVersion: ovn-vpc/v1
@@ -24,4 +24,4 @@ spec:
 apiVersion: ovn-vpc/v1
 kind: Tier
 metadata: {name: only, vpc: gold}
-spec: {cidrs: [10.60.1.0/24]}
+spec: {cidrs: [10.60.1.0/24], acl: default-deny}

@@ -47,7 +47,7 @@ func (a *app) newEditCommand() *cobra.Command {
 		Long:              editLong,
 		Example:           editExample,
 		Args:              a.requireArgs(1, 2, "expected KIND NAME"),
-		ValidArgsFunction: completeFirstArgs(2, a.completeKindAndName(kindNames())),
+		ValidArgsFunction: completeFirstArgs(2, a.completeKindsAndNames(kindNames())),
 	}
 	vpc := a.addVPCFlag(cmd, "VPC of the resource")
 	w := a.newWriteCommand(cmd)

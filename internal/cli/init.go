@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"bufio"
+	"bytes"
 	"cmp"
 	"context"
 	_ "embed"
@@ -8,10 +10,13 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/cli/view"
+	"github.com/ovn-vpc/ovn-vpc/internal/schema"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 )
@@ -19,7 +24,8 @@ import (
 const initLong = `Write a commented starter spec with a VPC, a tier, an ACL and an attachment.
 
 NAME is the name of the VPC; the default is "example". The spec is written to
-NAME.yaml. An existing file is never overwritten. No database is needed.`
+NAME.yaml, and the JSON Schema for editors to ovn-vpc.schema.json next to it. An
+existing file is never overwritten. No database is needed.`
 
 const initExample = `  # Write shop.yaml, and apply it
   ovn-vpc init shop
@@ -79,6 +85,17 @@ func (a *app) writeStarter(path, vpc, spec string) error {
 	}
 	if err != nil {
 		return fmt.Errorf("writing the spec: %w", err)
+	}
+	var data bytes.Buffer
+	printer := view.Printer{Out: bufio.NewWriter(&data), Err: a.printer.Err}
+	printer.PrintJSON(schema.ForEditors())
+	_ = printer.Out.Flush() // writing to a buffer cannot fail
+	schemaPath := filepath.Join(filepath.Dir(path), "ovn-vpc.schema.json") // as in starter.yaml
+	switch err := createFile(schemaPath, data.Bytes()); {
+	case err == nil:
+		a.printer.Printf("Created %s for editors.\n", schemaPath)
+	case !errors.Is(err, fs.ErrExist):
+		return fmt.Errorf("writing the schema: %w", err)
 	}
 	a.printer.Printf(`Created %[1]s. Edit it, then run:
 

@@ -37,6 +37,12 @@ func parseFilters(args []string, vpc string, validKinds []string) ([]api.Filter,
 		if err != nil {
 			return nil, err
 		}
+		if f.Kind == model.KindVPC && len(pairs) == 1 && vpc != "" { // --vpc names the resource itself
+			if err := mergeVPC(&vpc, f.Name); err != nil {
+				return nil, err
+			}
+			f.VPC, f.Name = "", vpc
+		}
 		filters = append(filters, f)
 	}
 	hasScoped := slices.ContainsFunc(filters, func(f api.Filter) bool { return !f.Kind.Global() })

@@ -1,4 +1,5 @@
-# A VPC with one tier, its ACL and one guest interface.
+# yaml-language-server: $schema=ovn-vpc.schema.json
+# To create or update that schema, run: ovn-vpc schema > ovn-vpc.schema.json
 # For the meaning of a field, run for example: ovn-vpc explain tier.spec
 
 # A VPC is an isolated network with its own router.

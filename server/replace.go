@@ -16,7 +16,7 @@ func (s *Server) addReplaceRoute(routes *router) {
 	version := queryParam("version", "the resource's ETag without quotes; fails with 412 unless it exists and matches", stringSchema())
 	version.Required = true
 	routes.add(route{
-		method: http.MethodPost, path: "/v1/replace", id: "replace", tag: "bulk",
+		method: http.MethodPost, path: "/v1/replace", id: "replaceResource", tag: "apply",
 		summary:     "Replace one resource of any kind if it is unchanged",
 		description: "Like a conditional PUT, but the response lists the changes and the traffic that they open or close.",
 		params:      slices.Concat([]*huma.Param{version, managerParam()}, gateParams(), writeParams()),

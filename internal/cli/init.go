@@ -89,7 +89,7 @@ func (a *app) writeStarter(path, vpc, spec string) error {
 	var data bytes.Buffer
 	printer := view.Printer{Out: bufio.NewWriter(&data), Err: a.printer.Err}
 	printer.PrintJSON(schema.ForEditors())
-	_ = printer.Out.Flush() // writing to a buffer cannot fail
+	_ = printer.Out.Flush()                                                // writing to a buffer cannot fail
 	schemaPath := filepath.Join(filepath.Dir(path), "ovn-vpc.schema.json") // as in starter.yaml
 	switch err := createFile(schemaPath, data.Bytes()); {
 	case err == nil:

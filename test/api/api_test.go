@@ -60,10 +60,12 @@ type fuzzer struct {
 
 func newFuzzer(t *testing.T) *fuzzer {
 	// Without ovn-northd, every wait for propagation times out.
-	sandbox := labtest.NewTestSandbox(t, sandbox.Options{NoNorthd: true})
+	// /v1/chassis needs a southbound database, which therefore comes from another sandbox.
+	nb := labtest.NewTestSandbox(t, sandbox.Options{NoNorthd: true}).NB()
+	sb := labtest.NewTestSandbox(t, sandbox.Options{}).SB()
 	f := &fuzzer{
 		t:        t,
-		server:   program.Serve(t, program.Build(t, "../.."), "--nb", sandbox.NB(), "--sb", sandbox.SB()),
+		server:   program.Serve(t, program.Build(t, "../.."), "--nb", nb, "--sb", sb),
 		client:   &http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }},
 		seed:     testflag.Seed(),
 		statuses: map[string]map[int]int{},

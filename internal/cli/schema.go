@@ -37,15 +37,18 @@ func (a *app) newSchemaCommand() *cobra.Command {
 }
 
 var (
-	// fieldPath matches KIND[.FIELD]..., but no name of an OVN row: those contain a slash or an underscore.
 	fieldPath = regexp.MustCompile(`^[A-Za-z][A-Za-z-]*(\.[][\w.-]*)?$`)
-	stageHint = regexp.MustCompile(`^[0-9A-Fa-f]{8}\b`)
 	listIndex = regexp.MustCompile(`\[\d*]`)
 )
 
-// isFieldPath reports whether the argument of explain is meant as a kind or a field.
+// isFieldPath reports whether the argument of explain is meant as a kind or a field, possibly misspelled.
+// The name of an OVN ACL contains a slash, and the name of a set starts with "ovnvpc".
 func isFieldPath(text string) bool {
-	return fieldPath.MatchString(text) && !stageHint.MatchString(text)
+	if !fieldPath.MatchString(text) || strings.HasPrefix(text, "ovnvpc") {
+		return false
+	}
+	_, isKind := model.ParseKind(text)
+	return isKind || strings.Contains(text, ".") || diag.Closest(text, listKindWords()) != ""
 }
 
 // lookupField resolves a path such as tier.spec.cidrs. It ignores list indexes, so that the path of a diagnostic works too.

@@ -171,6 +171,11 @@ func (s *cachedSource) Preview(ctx context.Context, _ *model.Set, vpc string) (_
 // Get returns no status, because the sandbox has no chassis.
 func (s *cachedSource) Get(context.Context, api.Filter) ([]api.Object, error) { return nil, nil }
 
+// TrafficDrift returns no findings, because only the engine writes to the northbound database in these tests.
+func (s *cachedSource) TrafficDrift(context.Context, []string) (map[string][]api.DriftFinding, error) {
+	return nil, nil
+}
+
 // loadDocuments parses documents, and logs them if the test fails.
 func loadDocuments(t *testing.T, docs []document) *model.Set {
 	spec, err := encodeYAML(docs)

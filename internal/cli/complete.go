@@ -65,11 +65,6 @@ func (a *app) completeVPCs(cmd *cobra.Command, _ []string, _ string) ([]string, 
 	return a.listNames(cmd, model.KindVPC, ""), cobra.ShellCompDirectiveNoFileComp
 }
 
-// completeKindAndName completes the arguments KIND NAME, where KIND is one of kinds.
-func (a *app) completeKindAndName(kinds []string) cobra.CompletionFunc {
-	return completeFirstArgs(2, a.completeKindsAndNames(kinds))
-}
-
 // completeKindsAndNames completes the arguments of parseFilters.
 func (a *app) completeKindsAndNames(kinds []string) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {

@@ -14,7 +14,7 @@ func isProtected(r *model.Resource) bool {
 	if r == nil {
 		return false
 	}
-	spec, isVPC := r.Spec.(*model.VPCSpec)
+	spec, isVPC := r.Spec.(*model.VPCSpec) //nolint:forbidigo // VPC is the one kind that the core may name
 	return isVPC && spec.DeletionProtection
 }
 

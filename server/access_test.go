@@ -23,6 +23,10 @@ import (
 // newFixtureWithTokens starts a server that accepts the given callers, and returns their tokens by
 // name.
 func newFixtureWithTokens(t *testing.T, callers ...auth.Principal) (*fixture, map[string]string) {
+	return serveWithTokens(t, sandbox.Options{NoNorthd: true}, callers...)
+}
+
+func serveWithTokens(t *testing.T, o sandbox.Options, callers ...auth.Principal) (*fixture, map[string]string) {
 	t.Helper()
 	tokens, lines := map[string]string{}, ""
 	for i, p := range callers {
@@ -33,7 +37,7 @@ func newFixtureWithTokens(t *testing.T, callers ...auth.Principal) (*fixture, ma
 	}
 	file := filepath.Join(t.TempDir(), "tokens")
 	require.NoError(t, os.WriteFile(file, []byte(lines), 0o600))
-	sandbox := labtest.NewTestSandbox(t, sandbox.Options{NoNorthd: true})
+	sandbox := labtest.NewTestSandbox(t, o)
 	return startServer(t, sandbox, server.Options{TokenFile: file}), tokens
 }
 
@@ -163,7 +167,7 @@ func TestEveryRouteRequiresItsRole(t *testing.T) {
 		{Name: "admin-of-all", Role: auth.Admin, VPCs: []string{"*"}},
 	}
 	table := expectedAccess()
-	f, tokens := newFixtureWithTokens(t, principals...)
+	f, tokens := serveWithTokens(t, sandbox.Options{}, principals...) // /v1/doctor would wait for a missing ovn-northd
 	var doc struct{ Paths map[string]map[string]any }
 	require.NoError(t, json.Unmarshal([]byte(f.request("GET", "/openapi.json", "").text), &doc))
 	for pattern, methods := range doc.Paths {

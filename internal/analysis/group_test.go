@@ -151,6 +151,14 @@ func TestReleasingMemberIsNeverBlocked(t *testing.T) {
 	require.False(t, found.HasErrors())
 }
 
+func TestDiffNamesReleasedMemberIfAnotherTakesItsPlace(t *testing.T) {
+	_, before := previewPolicy(t, shopWithGroups()+member("db-2", "db", "10.0.2.12", "admin")+member("db-3", "db", "10.0.2.13", "client, sql"))
+	_, after := previewPolicy(t, shopWithGroups()+member("db-2", "db", "10.0.2.12", "client, sql"))
+	diff := must(reach.Diff(context.Background(), before, after, api.EndpointTier)).String()
+	require.Contains(t, diff, "+ app -> db[client+sql] tcp 5432 ")
+	require.Contains(t, diff, "- app -> db[client+sql] tcp 5432 to 10.0.2.13")
+}
+
 func TestRouterDropsSpoofedMemberAddress(t *testing.T) {
 	for tier, holds := range map[string]bool{"app": false, "db": false, "edge": true} {
 		g, policy := previewPolicy(t, shopWithGroups()+tierWith("shop", "edge", "cidrs: [10.0.3.0/24], acl: default-allow")+

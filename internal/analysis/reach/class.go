@@ -159,6 +159,14 @@ func matchClasses(before, after []*endpoint) []*endpointVersions {
 			from.before, to.after = from.before.remove(&moved), to.after.subtract(&moved)
 		}
 	}
+	for _, v := range joined {
+		if v.before != nil && v.after == nil { // the class has only new members, so reports must list the old addresses
+			old := *v.before
+			old.srcAddrs.whole = unionAddrs(old.srcAddrs.addrs, gained[v].srcAddrs.addrs)
+			old.dstAddrs.whole = unionAddrs(old.dstAddrs.addrs, gained[v].dstAddrs.addrs)
+			v.before = &old
+		}
+	}
 	return slices.DeleteFunc(matched, func(v *endpointVersions) bool { return v.latest() == nil })
 }
 

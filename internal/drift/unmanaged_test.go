@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
-	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
@@ -130,7 +129,7 @@ func TestApplyRejectsTakenNames(t *testing.T) {
 
 func TestRowsOfAnotherInstallationAreNotChanged(t *testing.T) {
 	f := newFixture(t)
-	saved, err := f.PlanDelete(f.ctx, []model.ID{model.VPCID("v")}, true)
+	saved, err := f.Plan(f.ctx, f.load(document("VPC v", resources["VPC v"])), true) // deletes all rows but the VPC's own
 	f.NoError(err)
 	for _, table := range translate.Tables() {
 		for _, row := range f.readRows(table) {
@@ -143,8 +142,10 @@ func TestRowsOfAnotherInstallationAreNotChanged(t *testing.T) {
 			for _, err := range []error{f.tryRepair(), f.apply(allDocuments()), f.cascade("VPC v")} {
 				f.ErrorContains(err, row.ID()+`) belongs to the installation "theirs"`)
 			}
-			_, err = f.ApplyPlan(f.ctx, saved, api.WaitNone)
-			f.ErrorContains(err, "stale")
+			if row.IDs()[translate.KeyResource] != "VPC v" {
+				_, err = f.ApplyPlan(f.ctx, saved, api.WaitNone)
+				f.ErrorContains(err, "stale")
+			}
 			f.Equal(before, f.dumpAll())
 			f.nbctl(setOwner + "default")
 			break

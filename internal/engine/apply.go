@@ -79,11 +79,6 @@ func (e *Engine) Delete(ctx context.Context, ids []model.ID, cascade bool, wait 
 	return e.deleteOperation(ids, cascade).executeAndWait(ctx, wait)
 }
 
-// PlanDelete returns the changes that Delete would make.
-func (e *Engine) PlanDelete(ctx context.Context, ids []model.ID, cascade bool) (*api.Plan, error) {
-	return e.deleteOperation(ids, cascade).preview(ctx)
-}
-
 func (e *Engine) deleteOperation(ids []model.ID, cascade bool) *operation {
 	firstPlan := true // a later attempt may find that this operation has deleted the resource
 	op := e.newOperation(api.OperationDelete, ids, func(ctx context.Context, snap *store.Snapshot, r plan.Request) (*plan.Plan, error) {

@@ -1,5 +1,17 @@
 package engine
 
+import (
+	"context"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/api"
+)
+
+// PlanDelete returns the changes that Delete would make.
+func (e *Engine) PlanDelete(ctx context.Context, ids []model.ID, cascade bool) (*api.Plan, error) {
+	return e.deleteOperation(ids, cascade).preview(ctx)
+}
+
 // QueuedEdits returns the number of edits that no worker has taken yet.
 func (e *Engine) QueuedEdits() (count int) {
 	e.queues.mu.Lock()

@@ -41,9 +41,9 @@ func Detect(ctx context.Context, db nbdb.Database, snap *store.Snapshot, r plan.
 	return detect(ctx, db, snap, r, map[string]string{translate.KeyOwner: snap.Owner()})
 }
 
-// DetectThoroughly is like Detect, but also finds the scopes' ports in the port groups of other
+// DetectWithAllGroups is like Detect, but also finds the scopes' ports in the port groups of other
 // VPCs, which Detect reports only for those VPCs. It reads all port groups.
-func DetectThoroughly(ctx context.Context, db nbdb.Database, snap *store.Snapshot, r plan.Request) (*Result, error) {
+func DetectWithAllGroups(ctx context.Context, db nbdb.Database, snap *store.Snapshot, r plan.Request) (*Result, error) {
 	return detect(ctx, db, snap, r, nil)
 }
 
@@ -95,16 +95,16 @@ type detector struct {
 
 func (d *detector) add(f api.DriftFinding) { d.addFinding(f, affectsTraffic(f.Table, f.Columns)) }
 
-func (d *detector) addFinding(f api.DriftFinding, affectsTraffic bool) {
+func (d *detector) addFinding(f api.DriftFinding, canAffectTraffic bool) {
 	d.Report.Findings = append(d.Report.Findings, f)
-	if affectsTraffic {
+	if canAffectTraffic {
 		d.addTraffic(f)
 	}
 }
 
-func (d *detector) addNote(f api.DriftFinding, affectsTraffic bool) {
+func (d *detector) addNote(f api.DriftFinding, canAffectTraffic bool) {
 	d.Report.Notes = append(d.Report.Notes, f)
-	if affectsTraffic {
+	if canAffectTraffic {
 		d.addTraffic(f)
 	}
 }

@@ -9,8 +9,11 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/drift"
 	"github.com/ovn-vpc/ovn-vpc/internal/plan"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
 const restoredProblem = "the northbound database was restored with new row UUIDs"
@@ -19,7 +22,7 @@ const restoredProblem = "the northbound database was restored with new row UUIDs
 // repair it corrects them, VPC by VPC. The report lists the findings before the
 // repair, and may accompany an error. Only a repair of all VPCs recovers from store.ErrRestored.
 func (e *Engine) Drift(ctx context.Context, vpc string, repair bool, wait api.Wait) (*api.DriftReport, error) {
-	report, err := e.reconcile(ctx, vpc, repair, wait)
+	report, err := e.checkOrRepair(ctx, vpc, repair, wait)
 	if !errors.Is(err, store.ErrRestored) {
 		return report, err
 	}
@@ -41,7 +44,7 @@ func (e *Engine) Drift(ctx context.Context, vpc string, repair bool, wait api.Wa
 		return report, err
 	}
 	report.Findings[0].Problem = restoredProblem
-	rest, err := e.reconcile(ctx, "", true, wait)
+	rest, err := e.checkOrRepair(ctx, "", true, wait)
 	if rest != nil {
 		report.Repaired = err == nil && (rest.Repaired || len(rest.Findings) == 0)
 		report.Findings, report.Notes = append(report.Findings, rest.Findings...), rest.Notes
@@ -94,11 +97,15 @@ func (e *Engine) waitBeforeRecoveryStep(ctx context.Context, t txn.Transaction) 
 	return nil
 }
 
-// reconcile is Drift for a database whose rows have the correct UUIDs.
-func (e *Engine) reconcile(ctx context.Context, vpc string, repair bool, wait api.Wait) (*api.DriftReport, error) {
+// checkOrRepair is Drift for a database whose rows have the correct UUIDs.
+func (e *Engine) checkOrRepair(ctx context.Context, vpc string, repair bool, wait api.Wait) (*api.DriftReport, error) {
 	var report *api.DriftReport
 	var blocked error
-	op := e.newDriftOperation(vpc, func(found *drift.Result) {
+	var scopes []string
+	if vpc != "" {
+		scopes = []string{vpc}
+	}
+	op := e.newDriftOperation(scopes, drift.Detect, func(found *drift.Result) {
 		report, blocked = cmp.Or(report, &found.Report), found.Blocked
 		if n := len(report.Findings); repair && e.DryRun {
 			report.DryRun, report.Repaired = true, n > 0 && n == found.Repairable && blocked == nil
@@ -117,4 +124,27 @@ func (e *Engine) reconcile(ctx context.Context, vpc string, repair bool, wait ap
 	after, err := e.Drift(ctx, vpc, false, api.WaitNone)
 	report.Repaired = err == nil && len(after.Findings) == 0
 	return report, err
+}
+
+// detectFunc is drift.Detect or drift.DetectWithAllGroups.
+type detectFunc func(context.Context, nbdb.Database, *store.Snapshot, plan.Request) (*drift.Result, error)
+
+// newDriftOperation returns the repair of the scopes, or of all if there are none. Each attempt calls observe.
+func (e *Engine) newDriftOperation(scopes []string, detect detectFunc, observe func(*drift.Result)) *operation {
+	var ids []model.ID
+	for _, scope := range scopes {
+		ids = append(ids, model.VPCID(scope))
+	}
+	options := Options{Manager: e.Manager, Progress: e.Progress, ChangeOptions: api.ChangeOptions{DryRun: e.DryRun}}
+	op := e.With(options).newOperation("", ids, func(ctx context.Context, snap *store.Snapshot, r plan.Request) (*plan.Plan, error) {
+		found, err := detect(ctx, e.NB, snap, r)
+		if err != nil {
+			return nil, err
+		}
+		observe(found)
+		return found.Repair, nil
+	})
+	op.selection.All, op.selection.Tables, op.checkExpiry = len(scopes) == 0, translate.Tables(), nil
+	op.request.Scopes, op.request.Checks.Referrers = scopes, true
+	return op
 }

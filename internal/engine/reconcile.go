@@ -5,11 +5,8 @@ import (
 	"context"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/drift"
-	"github.com/ovn-vpc/ovn-vpc/internal/plan"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
-	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
-	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
 // ScopeDrift is the result of ReconcileScope.
@@ -42,9 +39,7 @@ func (e *Engine) ListDriftScopes(ctx context.Context) (scopes []string, err erro
 func (e *Engine) ReconcileScope(ctx context.Context, scope string, repair bool) (*ScopeDrift, error) {
 	var latest *drift.Result
 	newOperation := func() *operation {
-		op := e.newDriftOperation(scope, func(found *drift.Result) { latest = found })
-		op.selection.All, op.request.Scopes = false, []string{scope}
-		return op
+		return e.newDriftOperation([]string{scope}, drift.Detect, func(found *drift.Result) { latest = found })
 	}
 	if _, err := newOperation().preview(ctx); err != nil {
 		return nil, err
@@ -63,24 +58,4 @@ func (e *Engine) ReconcileScope(ctx context.Context, scope string, repair bool) 
 	}
 	result.Remaining = latest.Report.Findings
 	return result, cmp.Or(repairErr, latest.Blocked)
-}
-
-// newDriftOperation returns the repair of a VPC, or of everything for "". Each attempt calls observe.
-func (e *Engine) newDriftOperation(vpc string, observe func(*drift.Result)) *operation {
-	options := Options{Manager: e.Manager, Progress: e.Progress, ChangeOptions: api.ChangeOptions{DryRun: e.DryRun}}
-	op := e.With(options).newOperation("", []model.ID{model.VPCID(vpc)},
-		func(ctx context.Context, snap *store.Snapshot, r plan.Request) (*plan.Plan, error) {
-			found, err := drift.Detect(ctx, e.NB, snap, r)
-			if err != nil {
-				return nil, err
-			}
-			observe(found)
-			return found.Repair, nil
-		})
-	op.selection.All, op.selection.Tables, op.checkExpiry = vpc == "", translate.Tables(), nil
-	op.request.Checks.Referrers = true
-	if vpc != "" {
-		op.request.Scopes = []string{vpc}
-	}
-	return op
 }

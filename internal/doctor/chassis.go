@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
@@ -58,7 +59,7 @@ func (d *doctor) checkEncapsulation(c *check) {
 		if len(users[encap]) == len(d.chassis) {
 			return
 		}
-		groups = append(groups, encap+" on "+formatNames(users[encap]))
+		groups = append(groups, encap+" on "+diag.Abbreviate(users[encap]))
 	}
 	if len(groups) > 0 {
 		c.addFinding("set the same external_ids:ovn-encap-type on all hosts",
@@ -86,7 +87,7 @@ func (d *doctor) checkRequestedChassis(c *check) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(users)) {
 		c.addFinding("start ovn-controller on the host with that system-id, or correct the specs",
-			"chassis %q is not registered, but is requested by %s", name, formatNames(users[name]))
+			"chassis %q is not registered, but is requested by %s", name, diag.Abbreviate(users[name]))
 	}
 }
 
@@ -124,13 +125,4 @@ func (d *doctor) checkBridgeMappings(_ context.Context, c *check) {
 	case c.Status == api.CheckOK:
 		c.Summary = "no registered chassis lacks one"
 	}
-}
-
-// formatNames lists the first few names.
-func formatNames(names []string) string {
-	const limit = 5
-	if len(names) > limit {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:limit], ", "), len(names)-limit)
-	}
-	return strings.Join(names, ", ")
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/drift"
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/plan"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
@@ -22,8 +23,6 @@ const (
 	connectTimeout = 5 * time.Second
 	// maxDriftFindings limits the findings of the drift check.
 	maxDriftFindings = 10
-	// maxCapacityPercent is the usage at which plans start to warn, too.
-	maxCapacityPercent = 80
 
 	noNorthbound = "the northbound database is not available"
 	noSouthbound = "the southbound database is not available (--sb or $OVN_SB_DB)"
@@ -139,7 +138,7 @@ func (d *doctor) checkCapacity(ctx context.Context, c *check) {
 		return
 	}
 	c.Summary = fmt.Sprintf("%d of %d datapaths", used, limit)
-	if used*100 >= limit*maxCapacityPercent {
+	if plan.IsNearLimit(used, limit) {
 		c.addFinding("delete unused tiers and VPCs, or move all hypervisors from VXLAN to Geneve",
 			"%d of the %d tunnel keys for logical switches and routers are in use", used, limit)
 	}
@@ -167,11 +166,11 @@ func (d *doctor) checkDrift(ctx context.Context, c *check) {
 	}
 	seen := map[string]bool{}
 	for _, f := range findings {
-		if key := f.Row + f.Summary(); !seen[key] {
-			if seen[key] = true; len(seen) <= maxDriftFindings {
-				c.addFinding(f.Fix, "%s", f.Summary())
-			}
+		key := f.Row + f.Summary()
+		if !seen[key] && len(seen) < maxDriftFindings {
+			c.addFinding(f.Fix, "%s", f.Summary())
 		}
+		seen[key] = true
 	}
 	switch {
 	case len(seen) == 0:

@@ -11,7 +11,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
-// The supported releases of OVN. In the form YY.github.com/ovn-vpc/ovn-vpc/, releases sort as strings.
+// The supported releases of OVN. A release is named after its year and month, so releases sort as strings.
 const (
 	oldestRelease = "22.03"
 	newestRelease = "26.03"

@@ -118,7 +118,7 @@ func (k *rowChecker) checkPorts(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if isNearLimit(used+added[uuid], limit) {
+		if IsNearLimit(used+added[uuid], limit) {
 			k.reads.AddReferrers(owner)
 			k.checkLimit(owner, "ports on its switch, the router's included", used, added[uuid], limit)
 		}
@@ -136,7 +136,7 @@ func (k *rowChecker) countPorts(ctx context.Context, uuid string, limit int) (ow
 	if !labeled {
 		owner = model.VPCID(k.scope)
 	}
-	if !k.Checks.Tables && !isNearLimit(k.plan.Desired.Count(owner, model.IndexAll), limit) {
+	if !k.Checks.Tables && !IsNearLimit(k.plan.Desired.Count(owner, model.IndexAll), limit) {
 		return owner, 0, nil
 	}
 	results, err := k.selectRows(ctx, []nbdb.Query{{Table: nbdb.LogicalSwitchTable, UUID: uuid, Columns: []string{"ports"}}})
@@ -146,7 +146,8 @@ func (k *rowChecker) countPorts(ctx context.Context, uuid string, limit int) (ow
 	return owner, used, err
 }
 
-func isNearLimit(count, limit int) bool { return count*10 >= limit*8 }
+// IsNearLimit reports whether at least 80% of a limit is in use.
+func IsNearLimit(count, limit int) bool { return count*10 >= limit*8 }
 
 func (p *planner) checkLimit(id model.ID, what string, used, added, limit int) {
 	r, encapsulation := cmp.Or(p.plan.Desired.Get(id), model.Placeholder(id)), "Geneve"
@@ -157,7 +158,7 @@ func (p *planner) checkLimit(id model.ID, what string, used, added, limit int) {
 		limit, encapsulation)
 	if used+added > limit {
 		p.report(r.FieldError("", problem, "use fewer, or move all hypervisors from VXLAN to Geneve").WithCode(diag.CodeLimit))
-	} else if isNearLimit(used+added, limit) {
+	} else if IsNearLimit(used+added, limit) {
 		p.report(r.FieldWarning("", problem, ""))
 	}
 }

@@ -12,7 +12,8 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
-// nextRelease is the version that unreleased builds lead up to. Raise it after tagging a release.
+// nextRelease is the version of builds that see no earlier Git tag, such as those of a shallow clone or
+// a source archive. Raise it after tagging a release.
 const nextRelease = "v0.1.0"
 
 const versionLong = `Print the version, commit, Go version and platform of this binary.
@@ -102,15 +103,19 @@ func readBuildInfo() api.BuildInfo {
 	return info
 }
 
-// pseudoVersion matches the commit time in the version that Go gives an untagged commit. See
-// https://go.dev/ref/mod#pseudo-versions.
-var pseudoVersion = regexp.MustCompile(`[-.](\d{14})-[0-9a-f]{12}`)
+// pseudoVersion matches the version that Go gives an untagged commit. Its groups are the release
+// after the last tag, that tag's pre-release, and the commit time. See https://go.dev/ref/mod#pseudo-versions.
+var pseudoVersion = regexp.MustCompile(`^(v[\d.]+)-(?:(.+\.)?0\.)?(\d{14})-[0-9a-f]{12}`)
 
-// formatVersion returns the tag of a release. For other builds it returns a pre-release of
-// nextRelease that package managers sort by commit time.
+// formatVersion returns the tag of a release. For other builds it returns a pre-release that package
+// managers sort after the last tag, and then by commit time.
 func formatVersion(moduleVersion string) string {
 	if match := pseudoVersion.FindStringSubmatch(moduleVersion); match != nil {
-		return nextRelease + "-dev." + match[1]
+		release, preRelease, commitTime := match[1], match[2], match[3]
+		if release == "v0.0.0" {
+			release = nextRelease
+		}
+		return release + "-" + preRelease + "dev." + commitTime
 	}
 	if moduleVersion == "" || moduleVersion == "(devel)" {
 		return nextRelease + "-dev"

@@ -31,3 +31,9 @@ dpkg --purge ovn-vpc
 test ! -e /usr/bin/ovn-vpc
 test ! -e /etc/default/ovn-vpc-server
 test -e /etc/ovn-vpc/tokens
+
+# The group may exist without the user.
+userdel ovn-vpc
+groupadd -f --system ovn-vpc
+dpkg -i /ovn-vpc.deb
+test "$(id -gn ovn-vpc)" = ovn-vpc

@@ -64,16 +64,22 @@ func (a *app) newACLReplaceCommand() *cobra.Command {
 func parseACLReplaceArgs(args []string, vpcFlag string) (vpc, tier, acl string, err error) {
 	vpc = vpcFlag
 	if len(args) == 3 {
-		err, args = mergeVPC(&vpc, args[0]), args[1:]
+		if err := mergeVPC(&vpc, args[0]); err != nil {
+			return "", "", "", err
+		}
+		args = args[1:]
 	}
 	names := [2]string(args)
 	for i, arg := range names {
-		if scope, name, ok := strings.Cut(arg, "/"); ok && scope != "" && name != "" && err == nil {
-			err, names[i] = mergeVPC(&vpc, scope), name
+		if scope, name, ok := strings.Cut(arg, "/"); ok && scope != "" && name != "" {
+			if err := mergeVPC(&vpc, scope); err != nil {
+				return "", "", "", err
+			}
+			names[i] = name
 		}
 	}
-	if err == nil && (vpc == "" || strings.Contains(vpc+names[0]+names[1], "/")) {
-		err = usageErrorf(aclReplaceArgs)
+	if vpc == "" || strings.Contains(vpc+names[0]+names[1], "/") {
+		return "", "", "", usageErrorf(aclReplaceArgs)
 	}
-	return vpc, names[0], names[1], err
+	return vpc, names[0], names[1], nil
 }

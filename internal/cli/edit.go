@@ -83,7 +83,10 @@ func findEditable(ctx context.Context, b backend, f api.Filter) (*model.Resource
 	if len(objects) == 1 {
 		return objects[0].Resource, nil
 	}
-	object, _, err := findObject(ctx, b, f) // reads more, to suggest names
+	if objects, err = b.Get(ctx, api.Filter{Kind: f.Kind, VPC: f.VPC}); err != nil { // to suggest names
+		return nil, err
+	}
+	object, err := matchObject(f, objects)
 	return object.Resource, err
 }
 

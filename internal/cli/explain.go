@@ -58,7 +58,7 @@ func (a *app) newExplainCommand() *cobra.Command {
 		Args:    a.requireArgs(1, 1, "expected KIND[.FIELD], a UUID, a stage hint, an ACL name, or - for standard input"),
 	}
 	cmd.ValidArgsFunction = completeFirstArgs(1, completeFieldPath)
-	recursive := cmd.Flags().Bool("recursive", false, "list all nested fields of a kind, without descriptions")
+	recursive := cmd.Flags().Bool("recursive", false, "List all nested fields of a kind, without descriptions")
 	paths := addFilenameFlag(cmd)
 	vpc := a.addVPCFlag(cmd, "Show only the rows of this VPC")
 	a.addOutputFlag(cmd, outputTable, outputJSON)

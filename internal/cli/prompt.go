@@ -67,11 +67,9 @@ func askAboutDeletions(planned *api.Result) string {
 }
 
 func listDeletions(result *api.Result) (ids []model.ID) {
-	for _, vpc := range result.VPCs {
-		for _, c := range vpc.Changes {
-			if c.Action == api.ActionDelete {
-				ids = append(ids, c.ID())
-			}
+	for _, c := range listResultChanges(result) {
+		if c.Action == api.ActionDelete {
+			ids = append(ids, c.ID())
 		}
 	}
 	return ids

@@ -48,7 +48,7 @@ func isFieldPath(text string) bool {
 		return false
 	}
 	_, isKind := model.ParseKind(text)
-	return isKind || strings.Contains(text, ".") || diag.Closest(text, listKindWords()) != ""
+	return isKind || strings.Contains(text, ".") || diag.Closest(text, kindNames()) != ""
 }
 
 // lookupField resolves a path such as tier.spec.cidrs. It ignores list indexes, so that the path of a diagnostic works too.
@@ -56,7 +56,7 @@ func lookupField(text string) (model.Kind, []string, schema.Field, error) {
 	words := strings.Split(listIndex.ReplaceAllString(strings.TrimSuffix(text, "."), ""), ".")
 	kind, ok := model.ParseKind(words[0])
 	if !ok {
-		kinds := listKindWords()
+		kinds := kindNames()
 		return "", nil, schema.Field{}, usageErrorf("unknown kind %q (%s)", words[0],
 			diag.Suggest(words[0], kinds, "use one of "+strings.Join(kinds, ", ")))
 	}
@@ -65,14 +65,6 @@ func lookupField(text string) (model.Kind, []string, schema.Field, error) {
 		err = &usageError{err}
 	}
 	return kind, words[1:], field, err
-}
-
-func listKindWords() []string {
-	var words []string
-	for _, kind := range model.Kinds() {
-		words = append(words, strings.ToLower(string(kind)))
-	}
-	return words
 }
 
 // explainField prints the documentation of a kind or field.
@@ -87,7 +79,7 @@ func (a *app) explainField(text string, recursive bool) error {
 
 // completeFieldPath completes a kind, or the last field of a path.
 func completeFieldPath(_ *cobra.Command, _ []string, prefix string) ([]string, cobra.ShellCompDirective) {
-	words := listKindWords()
+	words := kindNames()
 	if dot := strings.LastIndex(prefix, "."); dot >= 0 {
 		words = nil
 		if _, _, parent, err := lookupField(prefix[:dot]); err == nil {

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -147,17 +146,6 @@ func parseNamedFilter(args []string, vpc string) (api.Filter, error) {
 }
 
 func filterToID(f api.Filter) model.ID { return model.ID{Kind: f.Kind, VPC: f.VPC, Name: f.Name} }
-
-// findObject returns the only resource with the filter's kind and name. It also returns all
-// resources that it searched: those of the filter's VPC, or of every VPC.
-func findObject(ctx context.Context, b backend, f api.Filter) (object api.Object, searched []api.Object, err error) {
-	searched, err = b.Get(ctx, api.Filter{VPC: f.VPC})
-	if err != nil {
-		return api.Object{}, nil, err
-	}
-	object, err = matchObject(f, searched)
-	return object, searched, err
-}
 
 // matchObject returns the only one of the searched resources that has the filter's kind and name.
 func matchObject(f api.Filter, searched []api.Object) (api.Object, error) {

@@ -20,7 +20,7 @@ import (
 const (
 	// responseTimeout is the time that ovn-northd, and then each chassis, has to apply an increment.
 	responseTimeout = 5 * time.Second
-	// minProbeInterval is the shortest time between an increment and that of a probe.
+	// minProbeInterval is the time that a probe lets pass after the previous increment.
 	minProbeInterval = time.Second
 	// probeInterval is the time between the probes of MonitorChassis.
 	probeInterval = 20 * time.Second
@@ -164,27 +164,7 @@ func (e *Engine) probe(ctx context.Context, maxAge time.Duration) (*Health, erro
 	if err != nil {
 		return nil, err
 	}
-	// Increments must not pile up while ovn-northd is stopped.
-	target := before.Global.NbCfg
-	waitForNorthd := func(ctx context.Context) error { return e.NB.WaitCfg(ctx, "sb_cfg", target) }
-	northdFailed, err := exceedsResponseTimeout(ctx, waitForNorthd)
-	var readOnly error
-	if err == nil && !northdFailed {
-		if target, err = e.incrementForProbe(ctx, target, maxAge); hasErrorType[*nbdb.RejectedError](err) {
-			target, readOnly, err = before.Global.NbCfg, err, nil
-		} else if err == nil {
-			northdFailed, err = exceedsResponseTimeout(ctx, waitForNorthd)
-		}
-	}
-	chassisFailed := false
-	if err == nil && !northdFailed {
-		chassisFailed, err = exceedsResponseTimeout(ctx, func(ctx context.Context) error {
-			if e.SB == nil {
-				return e.NB.WaitCfg(ctx, "hv_cfg", target)
-			}
-			return e.pollChassis(ctx, target, func(name string) bool { return before.livenessOf(name) != api.LivenessUnresponsive })
-		})
-	}
+	result, err := e.sendProbe(ctx, before, maxAge)
 	if err != nil {
 		return nil, fmt.Errorf("probing ovn-northd and the chassis: %w", err)
 	}
@@ -192,12 +172,48 @@ func (e *Engine) probe(ctx context.Context, maxAge time.Duration) (*Health, erro
 	if err != nil {
 		return nil, err
 	}
-	h.NorthdUnresponsive, h.ReadOnly, h.HypervisorsBehind = northdFailed, readOnly, chassisFailed && e.SB == nil
-	if h.dueCfg = max(h.dueCfg, before.dueCfg); chassisFailed {
-		h.dueCfg = max(h.dueCfg, target)
+	h.NorthdUnresponsive, h.ReadOnly, h.HypervisorsBehind = result.northdFailed, result.readOnly, result.chassisFailed && e.SB == nil
+	h.dueCfg = max(h.dueCfg, before.dueCfg)
+	if result.chassisFailed {
+		h.dueCfg = max(h.dueCfg, result.nbCfg)
 	}
 	e.recordMissedCfg(ctx, h)
 	return h, nil
+}
+
+// probeResult records who did not apply nbCfg within responseTimeout.
+type probeResult struct {
+	nbCfg                       int
+	northdFailed, chassisFailed bool
+	readOnly                    error // why the database rejected the increment
+}
+
+// sendProbe increments nb_cfg, and waits for ovn-northd and then for the chassis that were responsive before.
+func (e *Engine) sendProbe(ctx context.Context, before *Health, maxAge time.Duration) (r probeResult, err error) {
+	r.nbCfg = before.Global.NbCfg
+	waitForNorthd := func(ctx context.Context) error { return e.NB.WaitCfg(ctx, "sb_cfg", r.nbCfg) }
+	// Wait for the previous increment first, so that increments do not pile up while ovn-northd is stopped.
+	if r.northdFailed, err = exceedsResponseTimeout(ctx, waitForNorthd); err != nil || r.northdFailed {
+		return r, err
+	}
+	switch next, err := e.incrementForProbe(ctx, r.nbCfg, maxAge); {
+	case hasErrorType[*nbdb.RejectedError](err):
+		r.readOnly = err
+	case err != nil:
+		return r, err
+	default:
+		r.nbCfg = next
+		if r.northdFailed, err = exceedsResponseTimeout(ctx, waitForNorthd); err != nil || r.northdFailed {
+			return r, err
+		}
+	}
+	r.chassisFailed, err = exceedsResponseTimeout(ctx, func(ctx context.Context) error {
+		if e.SB == nil {
+			return e.NB.WaitCfg(ctx, "hv_cfg", r.nbCfg)
+		}
+		return e.pollChassis(ctx, r.nbCfg, func(name string) bool { return before.livenessOf(name) != api.LivenessUnresponsive })
+	})
+	return r, err
 }
 
 // exceedsResponseTimeout reports whether wait is still waiting after responseTimeout.
@@ -236,7 +252,7 @@ func (e *Engine) incrementForProbe(ctx context.Context, seen int, maxAge time.Du
 	}
 }
 
-// recordMissedCfg updates keyMissedCfg if its value does not cover all unresponsive chassis.
+// recordMissedCfg updates keyMissedCfg if a chassis has become unresponsive since the last update.
 func (e *Engine) recordMissedCfg(ctx context.Context, h *Health) {
 	isNew := func(name string) bool { return h.progress[name].NBCfg >= readMissedCfg(h.Global) }
 	if h.ReadOnly != nil || len(listLagging(h.progress, h.dueCfg, isNew)) == 0 {

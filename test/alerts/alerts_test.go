@@ -17,6 +17,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/agent"
 	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
+	_ "github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/test/program"
 )
 

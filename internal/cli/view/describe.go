@@ -119,11 +119,14 @@ func (p *Printer) describeVPC(props properties, o api.Object, candidates []api.O
 	if status, ok := o.Status.(*model.VPCStatus); ok && status.Expectations > 0 {
 		text := strconv.Itoa(status.Expectations)
 		if status.ExpectationsHeld != nil {
-			text = fmt.Sprintf("%d of %d hold", *status.ExpectationsHeld, status.Expectations)
+			text = fmt.Sprintf("%d of %d hold in the specs (verify also checks OVN's rows)", *status.ExpectationsHeld, status.Expectations)
 		}
 		props.add("Expectations", text)
 	}
 	props.addColumns(o)
+	if o.Resource.Spec.(*model.VPCSpec).DeletionProtection {
+		props.add("Protected", "yes (spec.deletionProtection)")
+	}
 	if domain := model.DNSDomain(o.Resource); domain != "" {
 		props.add("DNS domain", domain)
 		for _, record := range o.Resource.Spec.(*model.VPCSpec).DNS.Records {

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"os"
@@ -38,7 +39,7 @@ func (a *app) addVPCArg(cmd *cobra.Command, usage string) *string {
 		case cmd.Flags().Lookup("filename") != nil && looksLikeFile(args[0]):
 			return errors.New(fileArgMessage)
 		}
-		return mergeVPC(vpc, args[0])
+		return mergeVPC(vpc, cmp.Or(strings.TrimPrefix(args[0], "vpc/"), args[0])) // as "get -o name" prints it
 	})
 	return vpc
 }

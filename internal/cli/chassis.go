@@ -42,8 +42,13 @@ func (a *app) addChassisCommand(get *cobra.Command) *cobra.Command {
 		ValidArgsFunction: cobra.NoFileCompletions,
 	}
 	noHeaders := cmd.Flags().Bool("no-headers", false, "Omit the header line of the table")
-	a.addOutputFlag(cmd, outputTable, outputWide, outputJSON, outputYAML, outputName)
+	a.addOutputFlag(cmd, outputTable, outputWide, outputJSON, outputYAML, outputName, outputTemplate, outputTemplateFile)
+	templateFlags := addTemplateFlags(cmd)
 	cmd.RunE = a.runWithTimeout(func(ctx context.Context, names []string) error {
+		tmpl, err := a.parseTemplate(cmd, templateFlags)
+		if err != nil {
+			return err
+		}
 		in, err := a.openInspector()
 		if err != nil {
 			return err
@@ -56,7 +61,7 @@ func (a *app) addChassisCommand(get *cobra.Command) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return a.printChassis(chassis, len(names) == 1, !*noHeaders)
+		return a.printChassis(chassis, len(names) == 1, getOptions{noHeaders: *noHeaders, template: tmpl})
 	})
 	get.AddCommand(cmd)
 	return get
@@ -76,8 +81,12 @@ func selectChassis(all []api.Chassis, names []string) (selected []api.Chassis, e
 	return selected, nil
 }
 
-func (a *app) printChassis(chassis []api.Chassis, single, headers bool) error {
+func (a *app) printChassis(chassis []api.Chassis, single bool, opts getOptions) error {
 	switch {
+	case opts.template != nil && single:
+		return a.printTemplate(opts.template, chassis[0])
+	case opts.template != nil:
+		return a.printTemplate(opts.template, map[string]any{"items": chassis})
 	case a.output == outputJSON && single:
 		a.printer.PrintJSON(chassis[0])
 	case a.output == outputJSON:
@@ -89,7 +98,7 @@ func (a *app) printChassis(chassis []api.Chassis, single, headers bool) error {
 			a.printer.Printf("chassis/%s\n", c.Name)
 		}
 	default:
-		a.printer.PrintChassis(chassis, a.output == outputWide, headers)
+		a.printer.PrintChassis(chassis, a.output == outputWide, !opts.noHeaders)
 	}
 	return nil
 }

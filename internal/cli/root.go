@@ -57,7 +57,7 @@ func (a *app) newRootCommand() *cobra.Command {
 		if cmd.HasSubCommands() && cmd.ValidArgsFunction == nil { // the flag may belong to a misspelled subcommand
 			return cmp.Or(rejectUnknownCommand(cmd, cmd.Flags().Args()), err)
 		}
-		return err
+		return suggestFlag(cmd, err)
 	})
 	a.commandPath = root.Name()
 	a.addGlobalFlags(root)
@@ -71,6 +71,7 @@ func (a *app) newRootCommand() *cobra.Command {
 		a.newReachCommand(), a.newExposureCommand(), a.newVerifyCommand(), a.newTraceCommand(), a.newExplainCommand())
 	addHelpGroup(root, "Service Commands:", a.newServeCommand(), a.newTokenCommand(), a.newAgentCommand(), a.newSandboxCommand())
 	acceptFileArgs(root)
+	addForeignCommandNames(root)
 	return root
 }
 

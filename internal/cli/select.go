@@ -113,6 +113,9 @@ func parseKindAndName(kindArg, name, vpc string, validKinds []string) (api.Filte
 }
 
 func newUnknownKindError(word string, validKinds []string) error {
+	if isChassisWord(word) {
+		return usageErrorf("unknown kind %q: chassis are not stored resources; list them with ovn-vpc get chassis", word)
+	}
 	var words []string
 	for _, kind := range model.Kinds() {
 		info, _ := kind.Info()
@@ -186,6 +189,9 @@ func qualifiedName(id model.ID) string {
 // lists the existing names.
 func newNotFoundError(f api.Filter, all []api.Object) error {
 	err := &api.NotFoundError{ID: filterToID(f)}
+	if isAddress(f.Name) {
+		return fmt.Errorf("%w (this command needs a name; to find it, run: ovn-vpc get all %s)", err, f.Name)
+	}
 	var names, qualified []string
 	for _, o := range all {
 		if id := o.Resource.ID(); id.Kind == f.Kind && (f.VPC == "" || id.Kind.Global() || id.VPC == f.VPC) {

@@ -10,6 +10,7 @@ metadata:
 spec:
   cidrs: [10.0.0.0/16]  # the tiers take their subnets from here
 ---
+# yaml-language-server: $schema=ovn-vpc.schema.json
 # A tier is a subnet. Its guests get their addresses by DHCP.
 apiVersion: ovn-vpc/v1
 kind: Tier
@@ -18,6 +19,7 @@ spec:
   cidrs: [10.0.1.0/24]
   acl: web  # without an ACL, the tier denies all routed traffic
 ---
+# yaml-language-server: $schema=ovn-vpc.schema.json
 # An ACL filters the traffic that enters or leaves a tier. The matching rule
 # with the lowest number decides. Replies are allowed automatically.
 apiVersion: ovn-vpc/v1
@@ -29,6 +31,7 @@ spec:
     # - {number: 20, protocol: tcp, ports: [22], cidrs: [192.0.2.0/24]}
   defaults: {ingress: deny, egress: allow}
 ---
+# yaml-language-server: $schema=ovn-vpc.schema.json
 # An attachment is the network interface of a VM or container. Its IP and MAC
 # addresses are allocated unless you set them.
 apiVersion: ovn-vpc/v1

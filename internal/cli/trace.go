@@ -1,10 +1,14 @@
 package cli
 
 import (
+	"cmp"
 	"context"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
@@ -15,7 +19,7 @@ FROM and TO are each an attachment, a tier, a virtual IP, an IP address, or
 ambiguous, write attachment/NAME, tier/NAME or virtualip/NAME. A tier represents all
 its attachments: pairs that match the same rules are grouped, and one packet is
 traced for each group. A virtual IP has one path for each of its attachments. To
-cross a peering, specify an IP address in the peer.
+cross a peering, specify an IP address in the peer. VPC/NAME selects the VPC too.
 
 TRAFFIC is a protocol with a port or ICMP type, such as tcp/443, udp/53, icmp/3 or
 "protocol 47". The default is ping.
@@ -65,8 +69,13 @@ func (a *app) newTraceCommand() *cobra.Command {
 		if err := a.validateOVNFlag(*useOVN); err != nil {
 			return err
 		}
+		from, fromErr := cutEndpointVPC(args[0], vpc)
+		to, toErr := cutEndpointVPC(args[1], vpc)
+		if err := cmp.Or(fromErr, toErr); err != nil {
+			return err
+		}
 		return a.runAnalysis(ctx, *paths, withSouthbound, func(b backend, in analysisInput) error {
-			query := api.TraceQuery{VPC: *vpc, From: args[0], To: args[1], Set: in.set}
+			query := api.TraceQuery{VPC: *vpc, From: from, To: to, Set: in.set}
 			if len(args) > 2 {
 				query.Traffic = args[2]
 			}
@@ -84,6 +93,22 @@ func (a *app) newTraceCommand() *cobra.Command {
 		})
 	})
 	return cmd
+}
+
+// cutEndpointVPC removes the VPC from an endpoint of the form [KIND/]VPC/NAME, and merges it into *vpc.
+func cutEndpointVPC(endpoint string, vpc *string) (string, error) {
+	parts := strings.Split(endpoint, "/")
+	i := len(parts) - 2
+	if i < 0 || i > 1 || !model.VPCID(parts[i]).HasValidNames() {
+		return endpoint, nil
+	}
+	if _, isKind := model.ParseKind(parts[0]); i == 0 && (isKind || parts[0] == "peer") {
+		return endpoint, nil
+	}
+	if err := mergeVPC(vpc, parts[i]); err != nil {
+		return "", usageErrorf("endpoint %q is not in VPC %s: to cross a peering, specify an IP address in the peer", endpoint, *vpc)
+	}
+	return strings.Join(slices.Delete(parts, i, i+1), "/"), nil
 }
 
 // reportTrace prints a trace and returns the error that determines the exit code.

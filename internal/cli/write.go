@@ -1,9 +1,12 @@
 package cli
 
 import (
+	"cmp"
 	"context"
+	"errors"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
@@ -45,6 +48,21 @@ func (a *app) newWriteCommand(cmd *cobra.Command) *writeCommand {
 
 func addDryRunFlag(cmd *cobra.Command, dryRun *bool) {
 	cmd.Flags().BoolVar(dryRun, "dry-run", false, "Check the change and print the plan, but write nothing")
+	flag := cmd.Flags().Lookup("dry-run")
+	flag.Value = dryRunValue{flag.Value}
+}
+
+// dryRunValue is a boolean flag that also accepts the values of kubectl's --dry-run.
+type dryRunValue struct{ pflag.Value }
+
+func (dryRunValue) IsBoolFlag() bool { return true }
+
+func (v dryRunValue) Set(text string) error {
+	kubectl := map[string]string{"client": "true", "server": "true", "none": "false"}
+	if v.Value.Set(cmp.Or(kubectl[text], text)) != nil {
+		return errors.New("omit the value, or use one of true, false, client, server, none")
+	}
+	return nil
 }
 
 // addYesFlag is for commands that set change.ask.

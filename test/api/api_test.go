@@ -107,7 +107,7 @@ func (f *fuzzer) coverAllOperations() {
 			if n%baselineInterval == 0 {
 				if n > 0 { // resources from earlier random requests may block the operation
 					for _, vpc := range sampleNames("VPC") {
-						f.sendAndCheck(g, g.deleteVPCRequest(vpc))
+						f.sendAndCheck(g, g.vpcRequest("delete", vpc, "cascade=true"))
 					}
 				}
 				f.sendAndCheck(g, g.baselineRequest())
@@ -116,8 +116,12 @@ func (f *fuzzer) coverAllOperations() {
 				f.sendAndCheck(g, g.validRequest(put))
 			}
 			request := g.validRequest(op)
-			if op.OperationID == "confirm" {
+			switch op.OperationID {
+			case "confirm":
 				f.sendAndCheck(g, g.unconfirmedRequest(path.Base(path.Dir(request.path))))
+			case "replaceResource":
+				f.sendAndCheck(g, g.vpcRequest("get", "v1"))
+				request = g.replaceVPCRequest(op, "v1")
 			}
 			f.sendAndCheck(g, request)
 		}

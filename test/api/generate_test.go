@@ -91,10 +91,17 @@ func (g *generator) baselineRequest() *request {
 		body: mustEncode(jsonType, map[string]any{"items": items})}
 }
 
-// deleteVPCRequest deletes a VPC and everything in it.
-func (g *generator) deleteVPCRequest(vpc string) *request {
-	op := g.doc.Paths["/v1/vpcs/{vpc}"]["delete"]
-	return &request{op: op, method: op.method, path: "/v1/vpcs/" + vpc, query: []string{"cascade=true"}, header: http.Header{}}
+// vpcRequest reads or deletes a VPC.
+func (g *generator) vpcRequest(method, vpc string, query ...string) *request {
+	op := g.doc.Paths["/v1/vpcs/{vpc}"][method]
+	return &request{op: op, method: op.method, path: "/v1/vpcs/" + vpc, query: query, header: http.Header{}}
+}
+
+// replaceVPCRequest changes a VPC if it has the ETag of the last response. A random version would never match.
+func (g *generator) replaceVPCRequest(op *operation, vpc string) *request {
+	r := g.unconfirmedRequest(vpc)
+	r.op, r.path, r.query = op, op.path, []string{"version=" + strings.Trim(g.etags[len(g.etags)-1], `"`)}
+	return r
 }
 
 // unconfirmedRequest makes a change to a VPC that is rolled back unless it is confirmed.
@@ -148,7 +155,8 @@ func (g *generator) validRequest(op *operation) *request {
 // addParameters adds a random subset of the operation's query and header parameters.
 func (g *generator) addParameters(r *request) {
 	for _, p := range r.op.Parameters {
-		if p.In == "path" || !g.withChance(15) || p.Name == "timeout" || (p.Name == "prune" || p.Name == "confirmWithin") && g.withChance(70) {
+		if p.In == "path" || !p.Required && !g.withChance(15) || p.Name == "timeout" ||
+			(p.Name == "prune" || p.Name == "confirmWithin") && g.withChance(70) {
 			continue
 		}
 		value := ""

@@ -36,6 +36,7 @@ type document struct {
 type operation struct {
 	OperationID string
 	Parameters  []struct {
+		Required bool
 		Name, In string
 		Schema   *schema
 	}

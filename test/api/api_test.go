@@ -107,7 +107,8 @@ func (f *fuzzer) coverAllOperations() {
 			if n%baselineInterval == 0 {
 				if n > 0 { // resources from earlier random requests may block the operation
 					for _, vpc := range sampleNames("VPC") {
-						f.sendAndCheck(g, g.vpcRequest("delete", vpc, "cascade=true"))
+						f.sendAndCheck(g, g.vpcRequest("post", vpc, "/confirm")) // a pending change blocks the deletion
+						f.sendAndCheck(g, g.vpcRequest("delete", vpc, "", "cascade=true"))
 					}
 				}
 				f.sendAndCheck(g, g.baselineRequest())
@@ -120,7 +121,7 @@ func (f *fuzzer) coverAllOperations() {
 			case "confirm":
 				f.sendAndCheck(g, g.unconfirmedRequest(path.Base(path.Dir(request.path))))
 			case "replaceResource":
-				f.sendAndCheck(g, g.vpcRequest("get", "v1"))
+				f.sendAndCheck(g, g.vpcRequest("get", "v1", ""))
 				request = g.replaceVPCRequest(op, "v1")
 			}
 			f.sendAndCheck(g, request)

@@ -91,10 +91,10 @@ func (g *generator) baselineRequest() *request {
 		body: mustEncode(jsonType, map[string]any{"items": items})}
 }
 
-// vpcRequest reads or deletes a VPC.
-func (g *generator) vpcRequest(method, vpc string, query ...string) *request {
-	op := g.doc.Paths["/v1/vpcs/{vpc}"][method]
-	return &request{op: op, method: op.method, path: "/v1/vpcs/" + vpc, query: query, header: http.Header{}}
+// vpcRequest returns a request without a body for the path of a VPC, followed by suffix.
+func (g *generator) vpcRequest(method, vpc, suffix string, query ...string) *request {
+	op := g.doc.Paths["/v1/vpcs/{vpc}"+suffix][method]
+	return &request{op: op, method: op.method, path: "/v1/vpcs/" + vpc + suffix, query: query, header: http.Header{}}
 }
 
 // replaceVPCRequest changes a VPC if it has the ETag of the last response. A random version would never match.

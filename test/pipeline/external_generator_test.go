@@ -16,6 +16,7 @@ type externalGenerator struct {
 	frontends   []netip.Addr // VIPs and public addresses
 	listeners   []flow       // without a source
 	virtual     []netip.Addr // a virtual IP, and an address behind it
+	holders     []string     // attachments that may hold the virtual IP
 	peer        *externalGenerator
 }
 

@@ -114,7 +114,18 @@ func (r *externalGenerator) isModeled(f flow, report *api.TraceReport) bool {
 		inTier := p.To.Resource == "" && p.To.Tier == p.From.Tier && p.To.VPC == p.From.VPC
 		return inTier && !slices.ContainsFunc(r.cidrs[p.To.Tier], func(prefix netip.Prefix) bool { return prefix.Contains(f.dst) })
 	})
-	return !slices.Contains(special, f.src) && !slices.Contains(special, f.dst) && !viaOwnTier
+	return !slices.Contains(special, f.src) && !slices.Contains(special, f.dst) && !viaOwnTier &&
+		!slices.ContainsFunc(report.Paths, r.mayEndAtUnfilteredSender)
+}
+
+// mayEndAtUnfilteredSender reports whether a guest without security groups sends to a virtual IP that it may hold
+// itself. A deny expectation then fails, but a trace shows only the paths to the other holders.
+func (r *externalGenerator) mayEndAtUnfilteredSender(p api.TracePath) bool {
+	if p.To.VirtualIP == "" || p.To.VPC != p.From.VPC || !slices.Contains(r.holders, p.From.Attachment) {
+		return false
+	}
+	_, attachments := r.listSpecs("Attachment")
+	return attachments[p.From.Attachment]["securityGroups"] == nil
 }
 
 // requireAgreement cross-checks a report with ovn-trace.

@@ -103,7 +103,7 @@ func (r *externalGenerator) addVirtualIP() {
 	holders = slices.DeleteFunc(holders, func(name string) bool { return attachments[name]["tier"] != tier })
 	holders = pickSome(r.generator, 3, holders...)
 	r.addResource("VirtualIP", "shared", document{"tier": tier, "addresses": []any{addr.String()}, "attachments": holders})
-	r.virtual = append(r.virtual, addr)
+	r.virtual, r.holders = append(r.virtual, addr), holders
 	if slices.ContainsFunc(holders, func(name string) bool { return attachments[name]["enabled"] == false }) {
 		r.disabled = append(r.disabled, addr)
 	}

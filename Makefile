@@ -11,6 +11,10 @@ GOTESTSUM := gotest.tools/gotestsum@v1.13.0
 OVN_VPC_CACHE ?= $(HOME)/.cache/ovn-vpc
 export OVN_VPC_CACHE
 
+# npm and the console's build write these files last.
+NODE_MODULES := node_modules/.package-lock.json
+CONSOLE_ASSETS := server/console/static/assets/licenses.txt
+
 # These tests create network namespaces, so they need root.
 WIRE := ^$(MODULE)/(internal/lab|test/(wire|demo|agent|status|limits|faults/nb).*)$$
 # The Debian suites that provide OVN 25.03 and 26.03.
@@ -51,14 +55,22 @@ setup-compat: ## also unpack OVN 25.03 and 26.03 into OVN_VPC_CACHE (root)
 	@hack/setup.sh compat $(SUITES)
 
 .PHONY: setup-node
-setup-node: test/openapi/node_modules/.package-lock.json ## install the npm packages that test/openapi needs
+setup-node: test/openapi/$(NODE_MODULES) test/console/$(NODE_MODULES) ## install the npm packages and the browser that the tests need
+	@command -v chromium >/dev/null || hack/setup.sh browser
 
-test/openapi/node_modules/.package-lock.json: test/openapi/package-lock.json
-	@command -v npm >/dev/null || hack/setup.sh
-	cd test/openapi && npm ci
+%/$(NODE_MODULES): %/package-lock.json
+	@command -v npm >/dev/null || hack/setup.sh node
+	cd $* && npm ci --ignore-scripts --no-audit --no-fund --no-update-notifier
+
+# The server embeds the compiled web console.
+$(CONSOLE_ASSETS): server/console/$(NODE_MODULES) server/console/build.js $(shell find server/console/src ! -name '*.d.ts' -type f)
+	cd server/console && node build.js
+
+.PHONY: build-console
+build-console: $(CONSOLE_ASSETS) ## only compile the web console
 
 .PHONY: build
-build: ## build bin/ovn-vpc
+build: build-console ## build bin/ovn-vpc with the web console; installs Node.js if it is missing
 	go build -o bin/ovn-vpc ./cmd/ovn-vpc
 
 .PHONY: generate
@@ -94,8 +106,16 @@ image: build ## build the server's container image with Docker; IMAGE=NAME:TAG n
 demo: setup build ## run two VPCs on hypervisors in network namespaces (root)
 	@go run ./hack/demo
 
+.PHONY: console
+console: setup build ## serve the web console for a sandbox with an example; PORT=N sets the port
+	@hack/console/run.sh
+
+.PHONY: screenshot
+screenshot: setup setup-node build ## update the README's screenshot of the console
+	OVN_VPC_TEST_PROGRAM='$(PROGRAM)' go test -count=1 ./test/console -run '^TestScreenshot$$' -update
+
 .PHONY: lab-up
-lab-up: ## start the Docker Compose lab
+lab-up: build-console ## start the Docker Compose lab
 	@hack/setup.sh engine
 	@hack/lab.sh up
 
@@ -189,9 +209,14 @@ test-race: setup bin/gotestsum ## run the race detector on the concurrent packag
 	@CGO_ENABLED=1 GOFLAGS=-race OVN_VPC_TEST_LONG=0 OVN_VPC_TEST_SEED=1 $(call gotest,$(RACE) -timeout 60m)
 
 .PHONY: lint
-lint: bin/golangci-lint bin/actionlint ## run golangci-lint and actionlint
+lint: bin/golangci-lint bin/actionlint lint-console ## run golangci-lint, actionlint and lint-console
 	bin/golangci-lint run
 	bin/actionlint .github/workflows/*.yml
+
+.PHONY: lint-console
+lint-console: server/console/$(NODE_MODULES) ## generate the console's API types, and check its types and formatting
+	go run ./hack/openapi | (cd server/console && npx openapi-typescript -o src/openapi.d.ts)
+	cd server/console && npm run --silent lint
 
 .PHONY: docs
 docs: ## regenerate the reference pages and the command output in the documentation
@@ -215,5 +240,5 @@ microbench: ## run the Go benchmarks of single packages
 	go test -run '^$$' -bench . -benchmem $$(go list ./... | grep -v /hack/bench)
 
 .PHONY: clean
-clean: ## remove bin/ and dist/
-	rm -rf bin dist
+clean: ## remove the build results
+	rm -rf bin dist $(dir $(CONSOLE_ASSETS))

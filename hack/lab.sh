@@ -140,6 +140,7 @@ up() {
 	cat <<END
 
 The lab is running (see docs/how-to/lab.md). Stop it with "make lab-down".
+  Web console     $api/
   REST API        $api/v1/vpcs
   API reference   $api/docs
   Load balancer   http://203.0.113.50 (only from inside the lab)

@@ -2,6 +2,8 @@
 # Installs missing Debian packages that the project needs.
 #
 #   hack/setup.sh          OVN, Open vSwitch and network tools
+#   hack/setup.sh node     only Node.js and npm, which build the web console
+#   hack/setup.sh browser  also Chromium, which tests it
 #   hack/setup.sh compat   also unpacks Debian trixie and sid, with their OVN,
 #                          into ${OVN_VPC_CACHE:-$HOME/.cache/ovn-vpc}
 #   hack/setup.sh engine   Docker and Compose, unless they are already available
@@ -22,9 +24,11 @@ command -v busybox >/dev/null || packages+=(busybox)
 if ! command -v promtool >/dev/null; then
 	if grep -qs '^12\.' /etc/debian_version; then packages+=(prometheus); else packages+=(promtool); fi
 fi
-# test/openapi needs Node.js. Debian's packages would conflict with one from another source.
-command -v node >/dev/null || packages+=(nodejs)
-command -v npm >/dev/null || packages+=(npm)
+# Debian's Node.js would conflict with one from another source.
+node_packages=()
+command -v node >/dev/null || node_packages+=(nodejs)
+command -v npm >/dev/null || node_packages+=(npm)
+packages+=("${node_packages[@]}")
 suites=(trixie sid)
 # `compat SUITE...` unpacks only the given suites.
 if [ "${1:-}" = compat ] && [ $# -gt 1 ]; then suites=("${@:2}"); fi
@@ -32,9 +36,9 @@ suite_packages=ovn-central,ovn-host,openvswitch-switch,iproute2,iputils-ping,eth
 cache=${OVN_VPC_CACHE:-$HOME/.cache/ovn-vpc}
 mode=${1:-}
 case "$*" in
-'' | compat | engine | kernel) ;;
+'' | browser | compat | engine | kernel | node) ;;
 'compat trixie' | 'compat sid' | 'compat trixie sid') ;;
-*) echo "usage: $0 [compat|engine|kernel]" >&2; exit 1 ;;
+*) echo "usage: $0 [browser|compat|engine|kernel|node]" >&2; exit 1 ;;
 esac
 policy=/usr/sbin/policy-rc.d
 
@@ -83,6 +87,13 @@ fi
 
 to_unpack=()
 case $mode in
+node)
+	packages=("${node_packages[@]}")
+	[ ${#packages[@]} != 0 ] || exit 0
+	;;
+browser)
+	command -v chromium >/dev/null || packages+=(chromium fonts-dejavu-core)
+	;;
 compat)
 	for suite in "${suites[@]}"; do is_unpacked "$suite" || to_unpack+=("$suite"); done
 	[ ${#to_unpack[@]} = 0 ] || packages+=(debootstrap debian-archive-keyring)

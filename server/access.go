@@ -12,7 +12,7 @@ import (
 // isPublicPath reports whether a path is served without authentication.
 func isPublicPath(path string) bool {
 	switch path {
-	case "/healthz", "/readyz", "/version", "/openapi.json", "/docs":
+	case "/healthz", "/readyz", "/version", "/openapi.json":
 		return true
 	}
 	return false

@@ -80,7 +80,6 @@ func expectedAccess() map[string][]accessCase {
 		"GET /readyz":       {{"", "", public}},
 		"GET /version":      {{"", "", public}},
 		"GET /openapi.json": {{"", "", public}},
-		"GET /docs":         {{"", "", public}},
 		"GET /metrics":      {{"", "", globalViewers}},
 		"GET /v1/watch":     {{"/v1/watch?vpc=shop", "", viewers}},
 

@@ -72,6 +72,20 @@ func recordMetrics(recorder *metrics.Recorder) negroni.HandlerFunc {
 	}
 }
 
+// serveConsole returns middleware that serves the files of the web console, which need no authentication.
+func serveConsole(files map[string]http.Handler) negroni.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request, next http.HandlerFunc) {
+		file, ok := files[r.URL.Path]
+		if !ok || r.Method != http.MethodGet && r.Method != http.MethodHead {
+			next(w, r)
+			return
+		}
+		r, info := withRequestInfo(r)
+		info.route = r.URL.Path
+		file.ServeHTTP(w, r)
+	}
+}
+
 // requestLogger is the outermost middleware. It assigns a request ID, recovers from panics and
 // writes the access log.
 type requestLogger struct {

@@ -50,7 +50,7 @@ func TestProtectedPathsRequireValidToken(t *testing.T) {
 		}
 		require.Equal(t, firstBody, w.Body.String(), "%s: all 401 responses must be identical", name)
 	}
-	for _, path := range []string{"/healthz", "/readyz", "/version", "/openapi.json", "/docs"} {
+	for _, path := range []string{"/healthz", "/readyz", "/version", "/openapi.json"} {
 		w, principal := s.authenticateRequest(path, "")
 		require.Equal(t, http.StatusOK, w.Code, path)
 		require.Empty(t, principal)

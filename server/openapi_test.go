@@ -63,10 +63,3 @@ func TestOpenAPIDocumentIsComplete(t *testing.T) {
 		require.Contains(t, doc.Components.Schemas, ref[1])
 	}
 }
-
-func TestDocsPageIsSelfContained(t *testing.T) {
-	f := newFixture(t, sandbox.Options{NoNorthd: true})
-	r := f.request("GET", "/docs", "").requireStatus(200)
-	require.Contains(t, r.header.Get("Content-Security-Policy"), "default-src 'none'")
-	require.NotRegexp(t, `https?://|src=|@import`, r.text)
-}

@@ -148,7 +148,7 @@ func TestUnknownMethodsAndPathsReturnProblems(t *testing.T) {
 	r := f.request("DELETE", "/v1/vpcs", "")
 	r.requireProblem(405, "method-not-allowed")
 	require.Equal(t, "GET, HEAD, POST", r.header.Get("Allow"))
-	for _, path := range []string{"/", "/v2", "/v1/nothing", "/v1/vpcs/", "/v1//vpcs", "/v1/x/../vpcs", "/v1/vpcs/a%2fb", "/v1/vpcs/a%00b", "/v1/vpcs/%ff"} {
+	for _, path := range []string{"/assets/", "/v2", "/v1/nothing", "/v1/vpcs/", "/v1//vpcs", "/v1/x/../vpcs", "/v1/vpcs/a%2fb", "/v1/vpcs/a%00b", "/v1/vpcs/%ff"} {
 		f.request("GET", path, "").requireProblem(404, "not-found")
 	}
 	require.Equal(t, "mine-7", f.request("GET", "/v1/vpcs", "", "X-Request-Id", "mine-7").header.Get("X-Request-Id"))

@@ -20,6 +20,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/server/auth"
+	"github.com/ovn-vpc/ovn-vpc/server/console"
 	"github.com/ovn-vpc/ovn-vpc/server/internal/metrics"
 	"github.com/ovn-vpc/ovn-vpc/server/internal/reconcile"
 	"github.com/ovn-vpc/ovn-vpc/server/internal/watch"
@@ -69,6 +70,10 @@ func New(o Options) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
+	consoleFiles, err := console.Handlers()
+	if err != nil {
+		return nil, err
+	}
 	e := *o.Engine // a copy, so that the caller's engine does not get the cache and the observer
 	hub := watch.NewHub(o.Rand(), o.Now)
 	recorder, err := metrics.Register(o.Metrics, metrics.Options{Hub: hub, Engine: &e, Log: o.Log, Now: o.Now})
@@ -86,6 +91,7 @@ func New(o Options) (*Server, error) {
 		&requestLogger{log: o.Log, now: o.Now, rand: o.Rand},
 		recordMetrics(recorder),
 		&requestGuard{loopbackOnly: o.LoopbackOnly, origin: http.NewCrossOriginProtection()},
+		serveConsole(consoleFiles),
 		requireAuthentication(authenticator),
 		negroni.Wrap(recordRoute(s.newRouter())),
 	)

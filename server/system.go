@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	_ "embed" // for docs.html
 	"encoding/json"
 	"net/http"
 	"time"
@@ -32,8 +31,6 @@ func (s *Server) addSystemRoutes(routes *router) {
 		description: "Describes the server's binary."}, jsonType, schemaOf[api.BuildInfo](routes.doc), s.serveVersion)
 	add(route{path: "/openapi.json", id: "getOpenAPI", summary: "Get the OpenAPI document", description: "Returns this document."},
 		openAPIType, &huma.Schema{Type: huma.TypeObject, AdditionalProperties: true}, routes.doc.newHandler())
-	add(route{path: "/docs", id: "getDocs", summary: "Browse the API documentation",
-		description: "A page that shows this document. It works offline."}, "text/html", stringSchema(), serveDocs)
 	add(route{path: "/metrics", id: "getMetrics", summary: "Get Prometheus metrics", description: "Requires the role viewer in all VPCs.",
 		problems: []int{http.StatusUnauthorized}}, "text/plain", stringSchema(), s.serveMetrics)
 }
@@ -89,17 +86,4 @@ func writeJSON(w http.ResponseWriter, v any) {
 	w.Header().Set("Cache-Control", "no-store")
 	// An error means that the client has disconnected.
 	_ = json.NewEncoder(w).Encode(v)
-}
-
-//go:embed docs.html
-var docsPage string
-
-// serveDocs serves a self-contained page that renders the OpenAPI document.
-func serveDocs(w http.ResponseWriter, _ *http.Request) {
-	h := w.Header()
-	h.Set("Content-Type", "text/html; charset=utf-8")
-	h.Set("Content-Security-Policy", "default-src 'none'; connect-src 'self'; script-src 'unsafe-inline'; "+
-		"style-src 'unsafe-inline'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'")
-	h.Set("Referrer-Policy", "no-referrer")
-	_, _ = w.Write([]byte(docsPage))
 }

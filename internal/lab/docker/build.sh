@@ -4,6 +4,7 @@
 set -eu
 mkdir -p "$1"
 if command -v go >/dev/null; then
+	make build-console # installs Node.js
 	CGO_ENABLED=0 go build -o "$1/" ./cmd/ovn-vpc ./internal/lab/docker/lab-node
 else
 	cp "bin/linux-$(dpkg --print-architecture)/ovn-vpc" "bin/linux-$(dpkg --print-architecture)/lab-node" "$1/"

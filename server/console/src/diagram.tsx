@@ -1,0 +1,207 @@
+// Draws the topology of a VPC with React Flow. Every element is a link, so the keyboard reaches it.
+import {
+  BaseEdge,
+  Controls,
+  Handle,
+  Position,
+  ReactFlow,
+  useReactFlow,
+  useStoreApi,
+  type Edge,
+  type EdgeProps,
+  type Node,
+  type NodeProps,
+} from "@xyflow/react";
+import { useEffect, useMemo } from "react";
+import { buildTopology, gap, type Card, type Topology } from "./layout";
+import { addressesOf, healthOf, keyOf, nounOf, type Inventory, type Resource } from "./resources";
+import { Badge, formatNumber, plural } from "./ui";
+
+export interface DiagramProps {
+  inventory: Inventory;
+  /** linkTo returns the link of the element with a key. */
+  linkTo: (key: string) => string;
+  selected?: string;
+  /** If set, the elements with these keys stand out, and the others fade. */
+  highlighted?: ReadonlySet<string>;
+  /** Texts to attach to cards, by key. */
+  callouts?: ReadonlyMap<string, { text: string; tone: string }>;
+  /** Whether to highlight the links between highlighted cards. */
+  showPath?: boolean;
+}
+
+type CardNode = Node<{ card: Card; props: DiagramProps }>;
+type TierEdge = Edge<{ tierTop: number }>;
+
+const minReadableZoom = 0.6;
+const fitOptions = { maxZoom: 1.1, padding: 0.08 };
+
+const contains = (card: Card, key: string | undefined) =>
+  card.key === key || card.visibleMembers.some((r) => keyOf(r) === key);
+
+function Member({ resource, props }: { resource: Resource; props: DiagramProps }) {
+  const key = keyOf(resource);
+  const health = healthOf(resource);
+  const label = `${nounOf(resource.kind)} ${resource.metadata.name}${health ? `, ${health.label}` : ""}`;
+  const className = `member ${props.highlighted?.has(key) ? "marked" : ""}`;
+  return (
+    <a
+      className={className}
+      href={props.linkTo(key)}
+      aria-current={props.selected === key}
+      aria-label={label}
+      title={label}
+    >
+      {health ? <span className={`dot ${health.tone}`} /> : <small>{resource.kind.replace(/[a-z]/g, "")}</small>}
+      <span className="name">{resource.metadata.name}</span>
+      <span className="muted">{addressesOf(resource)[0]}</span>
+    </a>
+  );
+}
+
+/** MemberSummary stands for the members of a collapsed card. */
+function MemberSummary({ card, link }: { card: Card; link: string }) {
+  const attachments = card.members.filter((r) => r.kind === "Attachment");
+  const tones = attachments.map((r) => healthOf(r)?.tone);
+  const up = tones.filter((tone) => tone === "good").length;
+  return (
+    <a className="member" href={link} tabIndex={-1}>
+      {attachments.length > 0 && (
+        <span className={`dot ${tones.includes("bad") ? "bad" : up === tones.length ? "good" : "idle"}`} />
+      )}
+      {attachments.length > 0
+        ? `${plural(attachments.length, "attachment")}, ${formatNumber(up)} up`
+        : plural(card.members.length, "resource")}
+    </a>
+  );
+}
+
+function CardView({ data: { card, props } }: NodeProps<CardNode>) {
+  const { highlighted, linkTo } = props;
+  const flow = useReveal();
+  const health = card.resource && healthOf(card.resource);
+  const callout = props.callouts?.get(card.key);
+  const isLit = highlighted?.has(card.key) || card.members.some((r) => highlighted?.has(keyOf(r)));
+  return (
+    <div
+      className={`card ${card.key.split("/")[0]} ${highlighted ? (isLit ? "lit" : "faded") : ""}`}
+      onFocus={(event) => event.target.matches(":focus-visible") && flow(card)}
+    >
+      <Handle type="target" position={Position.Top} isConnectable={false} />
+      <a
+        className="title"
+        href={linkTo(card.key)}
+        aria-current={props.selected === card.key}
+        aria-label={`${card.caption} ${card.name}`}
+      >
+        <span className="caption">
+          {card.caption}
+          {health && <Badge {...health} />}
+        </span>
+        <strong title={card.name}>{card.name}</strong>
+        <span className="muted" title={card.detail}>
+          {card.detail}
+        </span>
+      </a>
+      {card.members.length > 0 && (
+        <div className="members">
+          {card.visibleMembers.map((r) => (
+            <Member key={keyOf(r)} resource={r} props={props} />
+          ))}
+          {card.visibleMembers.length < card.members.length && <MemberSummary card={card} link={linkTo(card.key)} />}
+        </div>
+      )}
+      {callout && <span className={`callout badge ${callout.tone}`}>{callout.text}</span>}
+      <Handle type="source" position={Position.Bottom} isConnectable={false} />
+    </div>
+  );
+}
+
+/** TierEdgeView connects the router to a tier. It reaches the lower rows of a grid through the gaps between the cards. */
+function TierEdgeView({ sourceX, sourceY, target, targetX, targetY, data }: EdgeProps<TierEdge>) {
+  const { x, y } = useReactFlow().getNode(target)?.position ?? { x: targetX, y: targetY };
+  const detour = y > data!.tierTop ? `H ${x - gap / 2} V ${y - gap / 2}` : "";
+  return <BaseEdge path={`M ${sourceX} ${sourceY} V ${data!.tierTop - gap} ${detour} H ${targetX} V ${targetY}`} />;
+}
+
+const nodeTypes = { card: CardView };
+const edgeTypes = { tier: TierEdgeView };
+
+/** useReveal returns a function that moves the view to a card, unless the card is visible and readable. */
+function useReveal() {
+  const store = useStoreApi();
+  const flow = useReactFlow();
+  return (card: Card) => {
+    const { width, height } = store.getState();
+    const { x, y, zoom } = flow.getViewport();
+    const [left, top] = [card.x * zoom + x, card.y * zoom + y];
+    const isVisible = left >= 0 && top >= 0 && left + card.width * zoom <= width && top + card.height * zoom <= height;
+    if (isVisible && zoom >= minReadableZoom) return;
+    void flow.setCenter(card.x + card.width / 2, card.y + card.height / 2, { zoom: zoom < minReadableZoom ? 1 : zoom });
+  };
+}
+
+/** Camera fits the view to the cards when they change, and reveals the selection. */
+function Camera({ topology, props }: { topology: Topology; props: DiagramProps }) {
+  const flow = useReactFlow();
+  const reveal = useReveal();
+  const shown = topology.cards.filter((card) => !props.showPath || props.highlighted?.has(card.key));
+  const selected = topology.cards.find((card) => contains(card, props.selected));
+  useEffect(() => {
+    const nodes = shown.map((card) => ({ id: card.key }));
+    // Context matters more than size, so a path is enlarged only in a large topology.
+    const isLarge = topology.cards.length > 20;
+    void flow.fitView({ ...fitOptions, nodes: isLarge ? nodes : undefined }).then(() => selected && reveal(selected));
+  }, [shown.map((card) => card.key).join()]);
+  useEffect(() => void (selected && reveal(selected)), [props.selected]);
+  return null;
+}
+
+export function Diagram(props: DiagramProps) {
+  const { inventory, selected, highlighted, showPath } = props;
+  const topology = useMemo(
+    () => buildTopology(inventory, new Set([selected ?? "", ...(highlighted ?? [])])),
+    [inventory, selected, highlighted],
+  );
+  const nodes = topology.cards.map((card): CardNode => {
+    const { key, x, y, width, height } = card;
+    return {
+      id: key,
+      type: "card",
+      position: { x, y },
+      width,
+      height,
+      measured: { width, height },
+      data: { card, props },
+    };
+  });
+  const edges = topology.links.map(({ source, target, kind }): TierEdge => {
+    const isOnPath = showPath && highlighted?.has(source) && highlighted.has(target);
+    return {
+      id: `${source} ${target}`,
+      source,
+      target,
+      type: kind === "tier" ? "tier" : "default",
+      className: `${kind} ${isOnPath ? "lit" : highlighted ? "faded" : ""}`,
+      data: { tierTop: topology.tierTop },
+    };
+  });
+  return (
+    <div className="diagram">
+      <ReactFlow
+        aria-label={`Topology of VPC ${inventory.vpc}`}
+        {...{ nodes, nodeTypes, edgeTypes }}
+        edges={edges.toSorted((a, b) => Number(a.className!.endsWith("lit")) - Number(b.className!.endsWith("lit")))}
+        minZoom={0.1}
+        nodesDraggable={false}
+        nodesConnectable={false}
+        nodesFocusable={false}
+        edgesFocusable={false}
+        elementsSelectable={false}
+      >
+        <Controls showInteractive={false} fitViewOptions={fitOptions} />
+        <Camera topology={topology} props={props} />
+      </ReactFlow>
+    </div>
+  );
+}

@@ -1,0 +1,106 @@
+// Helpers that identify, summarize and search the resources of a VPC.
+import type { Schemas } from "./api";
+
+export type Resource = Schemas["ResourceWatched"];
+export type Kind = Resource["kind"];
+export type ResourceOf<K extends Kind> = Extract<Resource, { kind: K }>;
+
+/** keyOf identifies a resource within a VPC, as in "Tier/web". */
+export const keyOf = (r: Resource) => `${r.kind}/${r.metadata.name}`;
+
+/** nounOf returns a kind's name for display, such as "Floating IP". */
+export const nounOf = (kind: string) =>
+  kind.replace(/(?<=[a-z])[A-Z][a-z]*[A-Z]*/g, (word) => ` ${/[a-z]/.test(word) ? word.toLowerCase() : word}`);
+
+export const compareNames = new Intl.Collator("en", { numeric: true }).compare;
+
+/** Inventory is a snapshot of the resources of one VPC, sorted by name. */
+export class Inventory {
+  readonly all: Resource[];
+  private readonly byKey: Map<string, Resource>;
+
+  constructor(
+    readonly vpc: string,
+    resources: Resource[],
+  ) {
+    this.all = resources.sort((a, b) => compareNames(a.metadata.name, b.metadata.name));
+    this.byKey = new Map(resources.map((r) => [keyOf(r), r]));
+  }
+
+  get(key: string) {
+    return this.byKey.get(key);
+  }
+
+  find<K extends Kind>(kind: K, name: string | undefined) {
+    return this.get(`${kind}/${name}`) as ResourceOf<K> | undefined;
+  }
+
+  list<K extends Kind>(kind: K) {
+    return this.all.filter((r): r is ResourceOf<K> => r.kind === kind);
+  }
+}
+
+export function addressesOf({ spec }: Resource): string[] {
+  if ("addresses" in spec) return spec.addresses ?? [];
+  if ("address" in spec) return spec.address ? [spec.address] : [];
+  if ("cidrs" in spec) return spec.cidrs ?? [];
+  return "destination" in spec ? [spec.destination] : [];
+}
+
+/** endpointOf returns the text that selects a resource in a trace, if the resource can be an endpoint. */
+export function endpointOf(r: Resource | undefined) {
+  if (r?.kind === "Tier" || r?.kind === "Attachment" || r?.kind === "VirtualIP") return keyOf(r).toLowerCase();
+  return r && "address" in r.spec ? r.spec.address : undefined;
+}
+
+/** Health is the state of a resource. The tone "idle" is for states that are often intended. */
+export interface Health {
+  tone: "good" | "bad" | "idle";
+  label: string;
+  reason?: string;
+}
+
+export function healthOf(r: Resource): Health | undefined {
+  if (!("status" in r) || !r.status) return undefined;
+  switch (r.kind) {
+    case "Attachment": {
+      const { up, chassisUnresponsive, reason } = r.status;
+      if (!r.spec.enabled) return { tone: "idle", label: "disabled" };
+      if (chassisUnresponsive) return { tone: "bad", label: "unresponsive", reason };
+      return up ? { tone: "good", label: "up" } : { tone: "idle", label: "down", reason };
+    }
+    case "Gateway": {
+      const { activeChassis, chassisUnresponsive, reason } = r.status;
+      if (chassisUnresponsive) return { tone: "bad", label: "unresponsive", reason };
+      return activeChassis ? { tone: "good", label: "active" } : { tone: "idle", label: "inactive", reason };
+    }
+    case "LoadBalancer": {
+      const count = (health: string) => r.status!.backends.filter((b) => b.health === health).length;
+      if (count("unhealthy")) return { tone: "bad", label: `${count("unhealthy")} unhealthy` };
+      return count("healthy") ? { tone: "good", label: `${count("healthy")} healthy` } : undefined;
+    }
+    case "Peering":
+      return { tone: r.status.state === "active" ? "good" : "idle", label: r.status.state };
+  }
+}
+
+/** canonicalIPv6 returns the RFC 5952 form of an IPv6 address, in which the server sends addresses. */
+function canonicalIPv6(text: string) {
+  const url = `http://[${text}]`;
+  return URL.canParse(url) ? new URL(url).hostname.slice(1, -1) : text;
+}
+
+/** search returns the resources whose name, IP address or MAC address contains the text. Exact matches come first. */
+export function search(resources: Resource[], text: string) {
+  const query = canonicalIPv6(text.trim().toLowerCase());
+  const macQuery = query.replaceAll("-", ":");
+  const exact: Resource[] = [];
+  const partial: Resource[] = [];
+  for (const r of resources) {
+    const terms = [r.metadata.name, ...addressesOf(r), ...(r.kind === "Tier" ? r.spec.gateways : [])];
+    const mac = r.kind === "Attachment" ? r.spec.mac : r.kind === "Tier" ? r.status?.routerMAC : undefined;
+    if (terms.includes(query) || mac === macQuery) exact.push(r);
+    else if (terms.some((term) => term.includes(query)) || mac?.includes(macQuery)) partial.push(r);
+  }
+  return exact.concat(partial);
+}

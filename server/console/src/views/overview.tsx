@@ -1,0 +1,236 @@
+// The start page: VPCs, chassis and usage.
+import { client, useApi, type Schemas } from "../api";
+import { healthOf, type Health } from "../resources";
+import { href, useRoute, useTitle, vpcHref } from "../route";
+import { Await, Badge, Diagnostics, Filter, formatNumber, formatTime, plural, Table, Usage } from "../ui";
+import { useDrift } from "./drift";
+
+const often = { refetchInterval: 5000 };
+/** For requests that make the server read much, or probe the chassis. */
+const seldom = { refetchInterval: 30_000 };
+/** With more VPCs, the page relies on the server's periodic drift check instead of checking each VPC. */
+const maxDriftChecks = 10;
+
+export function OverviewView() {
+  useTitle("Overview");
+  const { q = "" } = useRoute().params;
+  const vpcs = useApi(["vpcs"], (signal) => client.GET("/v1/vpcs", { signal }), often);
+  const drift = useApi(["drift summary"], (signal) => client.GET("/v1/drift/summary", { signal }), often);
+  const noVPCs = (
+    <>
+      There are no VPCs that you can view. Create one with <code>ovn-vpc init</code> and <code>ovn-vpc apply</code>, or{" "}
+      <a href={href("plan")}>preview a plan</a>.
+    </>
+  );
+  return (
+    <div className="page">
+      <div className="heading">
+        <h1>VPCs</h1>
+        <Filter param="q" label="Filter by name" />
+      </div>
+      <Await query={vpcs}>
+        {({ items, diagnostics }) => (
+          <>
+            <Diagnostics diagnostics={diagnostics} />
+            <Table
+              columns={["Name", "CIDRs", "Tiers", "Health", "Drift", "Addresses (fullest tier)"]}
+              pageSize={20}
+              empty={q ? "No VPC matches the filter." : noVPCs}
+            >
+              {items
+                .filter((vpc) => vpc.metadata.name.includes(q.trim()))
+                .map((vpc) => (
+                  <VPCRow
+                    key={vpc.metadata.name}
+                    vpc={vpc}
+                    lastCheck={drift.data?.vpcs.find((check) => check.vpc === vpc.metadata.name)}
+                    checkNow={items.length <= maxDriftChecks}
+                  />
+                ))}
+            </Table>
+          </>
+        )}
+      </Await>
+      <h2>Chassis</h2>
+      <Chassis />
+      <div className="columns">
+        <section>
+          <h2>External addresses</h2>
+          <ExternalAddresses />
+        </section>
+        <section>
+          <h2>Tunnel keys</h2>
+          <TunnelKeys />
+        </section>
+      </div>
+    </div>
+  );
+}
+
+function VPCRow({
+  vpc: { metadata, spec, status },
+  ...drift
+}: {
+  vpc: Schemas["VPC"];
+  lastCheck?: Schemas["DriftStatus"];
+  checkNow: boolean;
+}) {
+  const vpc = metadata.name;
+  const interval = status.attachments > 500 ? seldom : often;
+  const query = useApi(
+    ["resources", vpc],
+    (signal) => client.GET("/v1/resources", { params: { query: { vpc } }, signal }),
+    interval,
+  );
+  const resources = query.error ? undefined : query.data?.items;
+  const prefixes = resources?.flatMap((r) =>
+    r.kind === "Tier" ? r.status.prefixes.map((p) => ({ ...p, tier: r.metadata.name })) : [],
+  );
+  const fullest = prefixes?.sort((a, b) => b.used / (b.used + b.free) - a.used / (a.used + a.free))[0];
+  return (
+    <tr>
+      <td>
+        <a href={vpcHref(vpc, "topology")}>{vpc}</a>
+        <div className="muted">{metadata.description}</div>
+      </td>
+      <td>{spec.cidrs.join(", ")}</td>
+      <td>{status.tiers}</td>
+      <td className="badges">
+        {resources
+          ? summarizeHealth(resources).map((health) => <Badge key={health.label} {...health} />)
+          : query.error
+            ? "unknown"
+            : "..."}
+      </td>
+      <td>
+        <Drift vpc={vpc} {...drift} />
+      </td>
+      <td>{fullest && <Usage label={fullest.tier} used={fullest.used} total={fullest.used + fullest.free} />}</td>
+    </tr>
+  );
+}
+
+/** summarizeHealth counts the attachments that are up, and the resources that have a problem. */
+function summarizeHealth(resources: Schemas["Resource"][]): Health[] {
+  const count = (kind: string, tone?: Health["tone"]) =>
+    resources.filter((r) => r.kind === kind && (!tone || healthOf(r)?.tone === tone)).length;
+  const [total, up] = [count("Attachment"), count("Attachment", "good")];
+  const problems: [number, string, string, Health["tone"]][] = [
+    [count("Attachment", "bad"), "attachment", "unresponsive", "bad"],
+    [count("Gateway", "bad"), "gateway", "unresponsive", "bad"],
+    [count("LoadBalancer", "bad"), "load balancer", "degraded", "bad"],
+    [count("Gateway", "idle"), "gateway", "inactive", "idle"],
+    [count("Peering", "idle"), "peering", "pending", "idle"],
+  ];
+  return [
+    {
+      tone: total > 0 && up === total ? "good" : "idle",
+      label: total ? `${formatNumber(up)} of ${plural(total, "attachment")} up` : "no attachments",
+    },
+    ...problems
+      .filter(([n]) => n > 0)
+      .map(([n, noun, state, tone]) => ({ tone, label: `${plural(n, noun)} ${state}` })),
+  ];
+}
+
+/** Drift shows the newer of the server's periodic check and this page's own. */
+function Drift({ vpc, lastCheck, checkNow }: { vpc: string; lastCheck?: Schemas["DriftStatus"]; checkNow: boolean }) {
+  const { data, dataUpdatedAt } = useDrift(vpc, checkNow);
+  const isOwnNewer = data && !(Date.parse(lastCheck?.checkedAt ?? "") > dataUpdatedAt);
+  const check = isOwnNewer
+    ? { findings: data.findings.length, checkedAt: new Date(dataUpdatedAt).toISOString() }
+    : lastCheck;
+  let health: Health = { tone: "idle", label: "not checked" };
+  if (check?.error) health = { tone: "bad", label: "check failed", reason: check.error };
+  else if (check?.checkedAt)
+    health = check.findings
+      ? { tone: "bad", label: plural(check.findings, "finding") }
+      : { tone: "good", label: "in sync" };
+  return (
+    <>
+      <a href={vpcHref(vpc, "drift")}>
+        <Badge {...health} />
+      </a>
+      {check?.checkedAt && <span className="muted"> at {new Date(check.checkedAt).toLocaleTimeString()}</span>}
+    </>
+  );
+}
+
+function Chassis() {
+  const query = useApi(["chassis"], (signal) => client.GET("/v1/chassis", { signal }), seldom);
+  const tones = { alive: "good", unresponsive: "bad", lagging: "idle", unknown: "idle" } as const;
+  return (
+    <Await query={query}>
+      {({ items }) => (
+        <Table
+          columns={["Name", "Liveness", "Encapsulation", "Bridge mappings", "Last seen"]}
+          pageSize={20}
+          empty="No hypervisor has registered with OVN."
+        >
+          {items
+            .toSorted((a, b) => Number(a.liveness === "alive") - Number(b.liveness === "alive"))
+            .map((chassis) => (
+              <tr key={chassis.name}>
+                <td>
+                  {chassis.name} <span className="muted">{chassis.hostname !== chassis.name && chassis.hostname}</span>
+                </td>
+                <td>
+                  <Badge tone={tones[chassis.liveness]} label={chassis.liveness} />{" "}
+                  <span className="muted">{chassis.reason}</span>
+                </td>
+                <td>{chassis.encaps.map(({ type, ip }) => `${type} ${ip}`).join(", ")}</td>
+                <td>
+                  {Object.entries(chassis.bridgeMappings)
+                    .map((mapping) => mapping.join(":"))
+                    .join(", ")}
+                </td>
+                <td>{chassis.lastSeen && formatTime(chassis.lastSeen)}</td>
+              </tr>
+            ))}
+        </Table>
+      )}
+    </Await>
+  );
+}
+
+function ExternalAddresses() {
+  const query = useApi(["networks"], (signal) => client.GET("/v1/externalnetworks", { signal }), often);
+  return (
+    <Await query={query}>
+      {({ items }) => (
+        <Table columns={["Network", "Addresses"]} empty="There are no external networks.">
+          {items.map(({ metadata, status }) => (
+            <tr key={metadata.name}>
+              <td>{metadata.name}</td>
+              <td>
+                {status?.prefixes.map((p) => (
+                  <Usage key={p.cidr} label={p.cidr} used={p.used} total={p.used + p.free} />
+                ))}
+              </td>
+            </tr>
+          ))}
+        </Table>
+      )}
+    </Await>
+  );
+}
+
+function TunnelKeys() {
+  const query = useApi(["capacity"], (signal) => client.GET("/v1/capacity", { signal }), seldom);
+  return (
+    <Await query={query}>
+      {({ datapaths }) => (
+        <Table columns={["Used by", "Keys"]}>
+          {[
+            <tr key="datapaths">
+              <td>Switches and routers</td>
+              <td>
+                <Usage label="Datapaths" used={datapaths.used} total={datapaths.limit} />
+              </td>
+            </tr>,
+          ]}
+        </Table>
+      )}
+    </Await>
+  );
+}

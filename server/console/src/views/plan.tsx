@@ -1,0 +1,161 @@
+// Previews the effect of YAML documents. It never applies them.
+import { useRef, useState } from "react";
+import { ApiError, client, useApi, type Schemas } from "../api";
+import { ChangeTable } from "../changes";
+import { useTitle } from "../route";
+import { Decisions } from "../rules";
+import { ExposureCells, exposureColumns, formatEndpoint, formatTraffic } from "../traffic";
+import { Await, Badge, Empty, formatDiagnostic, Table, useMore } from "../ui";
+
+const placeholder = `apiVersion: ovn-vpc/v1
+kind: VPC
+metadata: {name: demo}
+spec: {cidrs: [10.0.0.0/16]}`;
+
+export function PlanView() {
+  useTitle("Plan");
+  const editor = useRef<HTMLTextAreaElement>(null);
+  const [text, setText] = useState(() => sessionStorage.getItem("plan") ?? "");
+  const [submitted, setSubmitted] = useState("");
+  const query = useApi(
+    ["plan", submitted],
+    (signal) =>
+      client.POST("/v1/plan", {
+        body: { items: [] },
+        bodySerializer: () => submitted,
+        headers: { "Content-Type": "application/yaml" },
+        signal,
+      }),
+    { enabled: submitted !== "" },
+  );
+  const errors = query.error instanceof ApiError ? query.error.problem?.diagnostics : undefined;
+  const diagnostics = (query.error ? errors : query.data?.diagnostics) ?? [];
+  const isCurrent = text === submitted;
+  const lines = text.split("\n");
+
+  const submit = () => (isCurrent && text ? void query.refetch() : setSubmitted(text));
+  const selectLine = (line: number) => {
+    const start = lines.slice(0, line - 1).reduce((sum, { length }) => sum + length + 1, 0);
+    editor.current!.focus({ preventScroll: true });
+    editor.current!.setSelectionRange(start, start + (lines[line - 1]?.length ?? 0));
+    editor.current!.previousElementSibling!.children[line - 1]?.scrollIntoView({ block: "center" });
+  };
+  const severities = new Map(isCurrent ? diagnostics.map((d) => [d.line, d.severity]) : []);
+  return (
+    <div className="page plan">
+      <section>
+        <div className="heading">
+          <h1>Plan preview</h1>
+          <button className="primary" onClick={submit} disabled={text.trim() === ""}>
+            Preview
+          </button>
+        </div>
+        <div className="editor">
+          <div aria-hidden>
+            {lines.map((_, i) => (
+              <div key={i} className={severities.get(i + 1)}>
+                {i + 1}
+              </div>
+            ))}
+          </div>
+          <textarea
+            ref={editor}
+            aria-label="YAML documents"
+            {...{ placeholder, value: text, rows: lines.length + 1 }}
+            wrap="off"
+            spellCheck={false}
+            onKeyDown={(event) => event.key === "Enter" && (event.ctrlKey || event.metaKey) && submit()}
+            onChange={({ target }) => {
+              setText(target.value);
+              sessionStorage.setItem("plan", target.value.length < 1e6 ? target.value : ""); // browsers limit the storage
+            }}
+          />
+        </div>
+      </section>
+      <section aria-label="Result" aria-live="polite">
+        {!submitted && (
+          <Empty>Paste YAML and press Ctrl+Enter. Nothing is written; make the change with ovn-vpc apply.</Empty>
+        )}
+        {submitted && !isCurrent && <p className="note">The text has changed since this preview.</p>}
+        <LineDiagnostics diagnostics={diagnostics} onSelect={selectLine} />
+        {submitted && !errors?.length && <Await query={query}>{(plan) => <Plan plan={plan} />}</Await>}
+      </section>
+    </div>
+  );
+}
+
+function LineDiagnostics({
+  diagnostics,
+  onSelect,
+}: {
+  diagnostics: Schemas["Diagnostic"][];
+  onSelect: (line: number) => void;
+}) {
+  const [shown, more] = useMore(diagnostics, 100);
+  return (
+    <>
+      {shown.map((d, i) => (
+        <p key={i} className={`message ${d.severity}`}>
+          {d.line && <button onClick={() => onSelect(d.line!)}>Line {d.line}</button>} {d.severity}:{" "}
+          {formatDiagnostic(d)}
+        </p>
+      ))}
+      {more}
+    </>
+  );
+}
+
+function Plan({ plan }: { plan: Schemas["Plan"] }) {
+  if (plan.vpcs.length === 0) return <Empty>No changes. The database already matches these documents.</Empty>;
+  return plan.vpcs.map((part, i) => (
+    <section key={i}>
+      <h2>{part.vpc ? `Changes in VPC ${part.vpc}` : "Changes to shared resources"}</h2>
+      <ChangeTable changes={part.changes} />
+      {[...(part.vpc ? [part] : []), ...(part.affected ?? [])].map((impact) => (
+        <Impact key={impact.vpc} impact={impact} />
+      ))}
+    </section>
+  ));
+}
+
+function Impact({ impact: { vpc, reach, reachSkipped } }: { impact: Schemas["Impact"] }) {
+  const opens = <Badge tone="bad" label="opens" />;
+  const closes = <Badge tone="idle" label="closes" />;
+  const label = <T,>(badge: React.ReactNode, items: T[] = []) => items.map((item) => ({ badge, item }));
+  const changes = [
+    ...label(opens, reach?.opens),
+    ...label(closes, reach?.closes),
+    ...label(<Badge tone="idle" label="replies" />, reach?.replies),
+  ];
+  const exposure = [...label(opens, reach?.exposure?.opens), ...label(closes, reach?.exposure?.closes)];
+  return (
+    <>
+      <h3>Reachability in VPC {vpc}</h3>
+      <Table
+        columns={["Change", "From", "To", "Traffic", "Rules"]}
+        empty={reachSkipped ? `Not computed: ${reachSkipped}.` : "Nothing opens or closes."}
+      >
+        {changes.map(({ badge, item }, i) => (
+          <tr key={i}>
+            <td>{badge}</td>
+            <td>{formatEndpoint(item.from)}</td>
+            <td>{formatEndpoint(item.to)}</td>
+            <td>{formatTraffic(item)}</td>
+            <td>
+              <Decisions decisions={item.by ?? []} />
+            </td>
+          </tr>
+        ))}
+      </Table>
+      {exposure.length > 0 && <h3>Exposure of VPC {vpc}</h3>}
+      <Table columns={["Change", ...exposureColumns]}>
+        {exposure.map(({ badge, item }, i) => (
+          <tr key={i}>
+            <td>{badge}</td>
+            <ExposureCells exposure={item} />
+          </tr>
+        ))}
+      </Table>
+    </>
+  );
+}

@@ -1,0 +1,217 @@
+// The topology of a VPC, with search and the details of the selected element.
+import { useMemo, useState } from "react";
+import { client, useApi } from "../api";
+import { Diagram } from "../diagram";
+import { parentOf } from "../layout";
+import { addressesOf, endpointOf, healthOf, keyOf, nounOf, search, type Inventory, type Resource } from "../resources";
+import { replaceParams, useRoute, vpcHref, withParams } from "../route";
+import { RuleTable } from "../rules";
+import { Await, Badge, Empty, Filter, formatNumber, plural, Table, toYAML, Usage } from "../ui";
+
+const linkTo = (key: string) => withParams({ select: key });
+
+export function TopologyView({ inventory }: { inventory: Inventory }) {
+  const { select, q = "" } = useRoute().params;
+  const matches = useMemo(() => (q.trim() ? search(inventory.all, q) : undefined), [inventory, q]);
+  const highlighted = useMemo(() => matches && new Set(matches.map(keyOf)), [matches]);
+  return (
+    <div className="split" onKeyDown={(event) => event.key === "Escape" && replaceParams({ select: undefined })}>
+      <aside aria-label="Details">
+        <form
+          role="search"
+          onInput={() => replaceParams({ select: undefined })}
+          onSubmit={(event) => {
+            event.preventDefault();
+            if (matches?.[0]) location.hash = linkTo(keyOf(matches[0]));
+          }}
+        >
+          <Filter param="q" label="Search by name, IP or MAC" />
+        </form>
+        {select ? (
+          <Selection key={select} inventory={inventory} select={select} />
+        ) : matches ? (
+          <>
+            <h2 role="status">{plural(matches.length, "result")}</h2>
+            <ResourceTable resources={matches} />
+          </>
+        ) : (
+          <Summary inventory={inventory} />
+        )}
+      </aside>
+      <Diagram inventory={inventory} linkTo={linkTo} selected={select} highlighted={highlighted} />
+    </div>
+  );
+}
+
+function ResourceTable({ resources }: { resources: Resource[] }) {
+  return (
+    <Table columns={["Name", "Address", "State"]} pageSize={50}>
+      {resources.map((r) => (
+        <ResourceRow key={keyOf(r)} resource={r} />
+      ))}
+    </Table>
+  );
+}
+
+function ResourceRow({ resource: r }: { resource: Resource }) {
+  const health = healthOf(r);
+  return (
+    <tr>
+      <td>
+        <a href={linkTo(keyOf(r))}>{r.metadata.name}</a> <span className="muted">{nounOf(r.kind)}</span>
+      </td>
+      <td>{addressesOf(r).slice(0, 2).join(", ")}</td>
+      <td>{health && <Badge {...health} />}</td>
+    </tr>
+  );
+}
+
+/** Summary describes the VPC, and lists the resources that the diagram does not show. */
+function Summary({ inventory }: { inventory: Inventory }) {
+  const attachments = inventory.list("Attachment");
+  const up = attachments.filter((r) => healthOf(r)?.tone === "good").length;
+  const tiers = inventory.list("Tier").length;
+  return (
+    <>
+      <h2>VPC {inventory.vpc}</h2>
+      <p>{inventory.find("VPC", inventory.vpc)?.metadata.description}</p>
+      {tiers === 0 ? (
+        <Empty>This VPC has no tiers yet.</Empty>
+      ) : (
+        <p className="muted">
+          {plural(tiers, "tier")} and {plural(attachments.length, "attachment")} ({formatNumber(up)} up). Select an
+          element to see its spec, status and rules.
+        </p>
+      )}
+      {(["ACL", "SecurityGroup", "AddressGroup", "Expectation"] as const).map((kind) => {
+        const resources = inventory.list(kind);
+        return (
+          resources.length > 0 && (
+            <section key={kind}>
+              <h3>{nounOf(kind)}s</h3>
+              <p className="links">
+                {resources.map((r) => (
+                  <a key={keyOf(r)} href={linkTo(keyOf(r))}>
+                    {r.metadata.name}
+                  </a>
+                ))}
+              </p>
+            </section>
+          )
+        );
+      })}
+    </>
+  );
+}
+
+function Selection({ inventory, select }: { inventory: Inventory; select: string }) {
+  const [kind = "", name = ""] = select.split("/");
+  const resource = inventory.get(select);
+  return (
+    <>
+      <div className="heading">
+        <h2>{`${nounOf(kind)} ${name}`}</h2>
+        <a href={withParams({ select: undefined })}>Close</a>
+      </div>
+      {kind === "ExternalNetwork" ? (
+        <ExternalNetwork inventory={inventory} name={name} />
+      ) : resource ? (
+        <Details inventory={inventory} resource={resource} />
+      ) : (
+        <Empty>This resource does not exist. It may have been deleted.</Empty>
+      )}
+    </>
+  );
+}
+
+/** ExternalNetwork loads a network, which belongs to no VPC and is therefore not in the inventory. */
+function ExternalNetwork({ inventory, name }: { inventory: Inventory; name: string }) {
+  const query = useApi(["vpc", inventory.vpc, "network", name], (signal) =>
+    client.GET("/v1/externalnetworks/{name}", { params: { path: { name } }, signal }),
+  );
+  return <Await query={query}>{(network) => <Details inventory={inventory} resource={network} />}</Await>;
+}
+
+function Details({ inventory, resource: r }: { inventory: Inventory; resource: Resource }) {
+  const { name, description, labels = {}, annotations } = r.metadata;
+  const health = healthOf(r);
+  const endpoint = endpointOf(r);
+  return (
+    <>
+      {description && <p>{description}</p>}
+      {health && (
+        <p>
+          <Badge {...health} /> <span className="muted">{health.reason}</span>
+        </p>
+      )}
+      <p className="links">
+        {Object.entries(labels).map(([key, value]) => (
+          <code key={key}>{`${key}=${value}`}</code>
+        ))}
+        {endpoint && !("address" in r.spec) && (
+          <a href={vpcHref(inventory.vpc, "trace", { from: endpoint })}>Trace from here</a>
+        )}
+        {endpoint && <a href={vpcHref(inventory.vpc, "trace", { to: endpoint })}>Trace to here</a>}
+        {r.kind === "Peering" && <a href={vpcHref(r.spec.peer, "topology")}>Open VPC {r.spec.peer}</a>}
+      </p>
+      {(r.kind === "Tier" || r.kind === "ExternalNetwork") &&
+        r.status?.prefixes.map((p) => <Usage key={p.cidr} label={p.cidr} used={p.used} total={p.used + p.free} />)}
+      {(r.kind === "ACL" || r.kind === "SecurityGroup") && (
+        <RuleTable inventory={inventory} kind={r.kind} name={name} />
+      )}
+      <AppliedRules inventory={inventory} resource={r} />
+      <Members inventory={inventory} resource={r} />
+      {Object.entries({ Spec: r.spec, Status: "status" in r && r.status, Annotations: annotations }).map(
+        ([title, value]) =>
+          value && (
+            <section key={title}>
+              <h3>{title}</h3>
+              <pre>{toYAML(value)}</pre>
+            </section>
+          ),
+      )}
+    </>
+  );
+}
+
+/** AppliedRules shows the ACL and the security groups that filter a resource's traffic. */
+function AppliedRules({ inventory, resource: r }: { inventory: Inventory; resource: Resource }) {
+  const tier = r.kind === "Tier" ? r : "tier" in r.spec ? inventory.find("Tier", r.spec.tier) : undefined;
+  const groups = r.kind === "Attachment" ? r.spec.securityGroups : [];
+  return (
+    <>
+      {tier && <RuleTable inventory={inventory} kind="ACL" name={tier.spec.acl} />}
+      {groups?.map((name) => (
+        <RuleTable key={name} inventory={inventory} kind="SecurityGroup" name={name} />
+      ))}
+    </>
+  );
+}
+
+/** Members lists the resources in a card, the backends of a load balancer, or the members of a security group. */
+function Members({ inventory, resource: r }: { inventory: Inventory; resource: Resource }) {
+  const [filter, setFilter] = useState("");
+  const members = inventory.all.filter((member) => {
+    if (member.kind === "Attachment" && r.kind === "LoadBalancer")
+      return r.spec.backends?.includes(member.metadata.name);
+    if (member.kind === "Attachment" && r.kind === "SecurityGroup")
+      return member.spec.securityGroups?.includes(r.metadata.name);
+    return parentOf(member, inventory.vpc) === keyOf(r) || (member.kind === "LoadBalancer" && r.kind === "VPC");
+  });
+  if (members.length === 0) return null;
+  return (
+    <details open={members.length <= 10}>
+      <summary>{plural(members.length, r.kind === "LoadBalancer" ? "backend" : "member")}</summary>
+      {members.length > 10 && (
+        <input
+          type="search"
+          aria-label="Filter members"
+          placeholder="Filter members"
+          value={filter}
+          onChange={(e) => setFilter(e.target.value)}
+        />
+      )}
+      <ResourceTable resources={search(members, filter)} />
+    </details>
+  );
+}

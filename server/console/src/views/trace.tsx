@@ -1,0 +1,213 @@
+// Traces a packet, and shows its path on the topology.
+import { useMemo, useState } from "react";
+import { client, useApi, type Schemas } from "../api";
+import { Diagram } from "../diagram";
+import { addressesOf, endpointOf, keyOf, search, type Inventory } from "../resources";
+import { useRoute, vpcHref, withParams } from "../route";
+import { Decisions, formatDecision } from "../rules";
+import { Await, Badge, Diagnostics, Empty, Notes, plural } from "../ui";
+
+type Path = Schemas["TracePath"];
+type Hop = Schemas["TraceHop"];
+
+const isBlocked = (hop: Hop) => ["deny", "reject", "dropped", "rejected", "no route", "no host"].includes(hop.verdict);
+
+/** locatePath returns the keys of the elements that a packet passes, and the decisions to show on their cards. */
+function locatePath(inventory: Inventory, path: Path) {
+  const highlighted = new Set<string>();
+  const callouts = new Map<string, { text: string; tone: string }>();
+  const peerKey = (vpc: string) =>
+    `Peering/${inventory.list("Peering").find((r) => r.spec.peer === vpc)?.metadata.name}`;
+  const cardOf = ({ vpc, location }: Hop) => {
+    const [type, name = ""] = location.split(" ");
+    if (vpc || (type === "VPC" && name !== inventory.vpc)) return peerKey(vpc ?? name);
+    if (type === "attachment") return `Tier/${inventory.find("Attachment", name)?.spec.tier}`;
+    return type === "tier" ? `Tier/${name}` : type === "gateway" ? `Gateway/${name}` : `VPC/${inventory.vpc}`;
+  };
+  const isDelivered = !path.hops.some(isBlocked);
+  for (const hop of path.hops) {
+    highlighted.add(cardOf(hop));
+    if (hop.translation) highlighted.add(hop.translation.resource.replace(" ", "/"));
+    if (hop.decision || isBlocked(hop)) {
+      const text = hop.decision ? `${hop.verdict}: ${formatDecision(hop.decision)}` : hop.verdict;
+      callouts.set(cardOf(hop), { text, tone: isBlocked(hop) ? "bad" : "good" });
+    }
+  }
+  for (const endpoint of isDelivered ? [path.from, path.target ?? path.to] : [path.from]) {
+    if (endpoint.vpc) highlighted.add(peerKey(endpoint.vpc));
+    else if (endpoint.tier) highlighted.add(`Tier/${endpoint.tier}`).add(`Attachment/${endpoint.attachment}`);
+    else {
+      const gateways = inventory.list("Gateway").filter((r) => highlighted.has(keyOf(r)));
+      for (const r of gateways) highlighted.add(`ExternalNetwork/${r.spec.network}`);
+    }
+  }
+  return { highlighted, callouts };
+}
+
+export function TraceView({ inventory }: { inventory: Inventory }) {
+  const { from = "", to = "", traffic = "", path: index } = useRoute().params;
+  const body = {
+    vpc: inventory.vpc,
+    from,
+    to,
+    traffic: /^\d+$/.test(traffic) ? `tcp/${traffic}` : traffic || undefined,
+  };
+  const isComplete = from !== "" && to !== "";
+  const query = useApi(["vpc", inventory.vpc, "trace", body], (signal) => client.POST("/v1/trace", { body, signal }), {
+    enabled: isComplete,
+  });
+  const paths = (!query.error && query.data?.paths) || [];
+  const path = paths[Number(index)] ?? paths.find((p) => !p.passes) ?? paths[0];
+  const located = useMemo(() => path && locatePath(inventory, path), [inventory, path]);
+
+  // A click fills in the missing endpoint, or starts a new trace.
+  const linkTo = (key: string) => {
+    const endpoint = key.startsWith("ExternalNetwork/") ? "outside" : endpointOf(inventory.get(key));
+    if (!endpoint) return vpcHref(inventory.vpc, "topology", { select: key });
+    return withParams(
+      isComplete ? { from: endpoint, to: undefined, path: undefined } : from ? { to: endpoint } : { from: endpoint },
+    );
+  };
+  return (
+    <div className="split">
+      <aside aria-label="Details">
+        <form
+          className="fields"
+          onSubmit={(event) => {
+            event.preventDefault();
+            const fields = new FormData(event.currentTarget);
+            const link = vpcHref(
+              inventory.vpc,
+              "trace",
+              Object.fromEntries([...fields].map(([name, value]) => [name, String(value).trim()])),
+            );
+            if (link === location.hash) void query.refetch();
+            location.hash = link;
+          }}
+        >
+          <EndpointField key={`from ${from}`} inventory={inventory} name="from" label="From" initial={from} />
+          <EndpointField key={`to ${to}`} inventory={inventory} name="to" label="To" initial={to} />
+          <label htmlFor="traffic">Port</label>
+          <input
+            key={`traffic ${traffic}`}
+            id="traffic"
+            name="traffic"
+            defaultValue={traffic}
+            placeholder="443 or udp/53; empty for ping"
+          />
+          <button className="primary">Trace</button>
+        </form>
+        {isComplete ? (
+          <Await query={query}>{(report) => <Report inventory={inventory} report={report} selected={path} />}</Await>
+        ) : (
+          <Empty>Enter two endpoints, or select the {from ? "destination" : "source"} in the topology.</Empty>
+        )}
+      </aside>
+      <Diagram inventory={inventory} linkTo={linkTo} {...located} showPath={!!path} />
+    </div>
+  );
+}
+
+function EndpointField({
+  inventory,
+  name,
+  label,
+  initial,
+}: {
+  inventory: Inventory;
+  name: string;
+  label: string;
+  initial: string;
+}) {
+  const [value, setValue] = useState(initial);
+  const suggestions = search(inventory.all.filter(endpointOf), value.split("/").pop()!).slice(0, 50);
+  return (
+    <>
+      <label htmlFor={name}>{label}</label>
+      <input
+        id={name}
+        name={name}
+        list={`${name}-suggestions`}
+        required
+        autoComplete="off"
+        placeholder="name, IP address or outside"
+        value={value}
+        onChange={(event) => setValue(event.target.value)}
+      />
+      <datalist id={`${name}-suggestions`}>
+        <option value="outside" />
+        {suggestions.map((r) => (
+          <option key={keyOf(r)} value={endpointOf(r)} label={`${r.metadata.name} ${addressesOf(r).join(", ")}`} />
+        ))}
+      </datalist>
+    </>
+  );
+}
+
+function Report({
+  inventory,
+  report,
+  selected,
+}: {
+  inventory: Inventory;
+  report: Schemas["TraceReport"];
+  selected?: Path;
+}) {
+  const nameOf = (e: Schemas["TraceEndpoint"]) => (e.attachment ? `${e.attachment} (${e.address})` : e.address);
+  const verdict = report.reachable
+    ? "Reachable"
+    : report.paths.some((path) => path.passes)
+      ? "Partly reachable"
+      : "Not reachable";
+  return (
+    <>
+      <h2 role="status" className={report.reachable ? "good" : "bad"}>
+        {verdict}
+      </h2>
+      {!!report.drift?.length && (
+        <p className="message warning">
+          The rows in OVN differ from the specs, which can affect this result: {report.drift[0]!.problem}.{" "}
+          <a href={vpcHref(inventory.vpc, "drift")}>Show the drift</a>
+        </p>
+      )}
+      <Diagnostics diagnostics={report.diagnostics} />
+      {report.paths.map((path, i) => (
+        <section key={i} className="path">
+          <a href={withParams({ path: String(i) })} aria-current={path === selected}>
+            <Badge tone={path.passes ? "good" : "bad"} label={path.outcome} /> {nameOf(path.from)} to{" "}
+            {nameOf(path.target ?? path.to)}
+          </a>
+          {path === selected && (
+            <>
+              <p className="muted">
+                {path.packet}
+                {path.pairs > 1 && `; stands for ${plural(path.pairs, "pair")} of endpoints`}
+              </p>
+              {path.reason && <p>{path.reason}</p>}
+              <Hops inventory={inventory} hops={path.hops} />
+              {path.reply && <h3>{path.reply.passes ? "Reply" : "Reply (blocked)"}</h3>}
+              {path.reply && <Hops inventory={inventory} hops={path.reply.hops} />}
+            </>
+          )}
+        </section>
+      ))}
+      <Notes notes={report.notes} />
+    </>
+  );
+}
+
+function Hops({ inventory, hops }: { inventory: Inventory; hops: Hop[] }) {
+  return (
+    <ol className="hops">
+      {hops.map((hop, i) => (
+        <li key={i}>
+          <strong>{hop.vpc ? `VPC ${hop.vpc}: ${hop.location}` : hop.location}</strong>{" "}
+          <Badge tone={isBlocked(hop) ? "bad" : hop.verdict === "allow" ? "good" : "idle"} label={hop.verdict} />
+          {hop.chassis && <span className="muted"> on {hop.chassis}</span>}
+          <Decisions decisions={[hop.decision && { vpc: hop.vpc, ...hop.decision }]} inventory={inventory} />
+          <div className="muted">{hop.text}</div>
+        </li>
+      ))}
+    </ol>
+  );
+}

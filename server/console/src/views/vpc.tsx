@@ -1,0 +1,55 @@
+// The frame of the views of one VPC. They share one watch.
+import { hasStatus } from "../api";
+import { href, useTitle, vpcHref } from "../route";
+import { Badge, Empty, Failure, Loading } from "../ui";
+import { useWatch } from "../watch";
+import { DriftView } from "./drift";
+import { HistoryView } from "./history";
+import { ExposureView, ReachView } from "./reach";
+import { TopologyView } from "./topology";
+import { TraceView } from "./trace";
+
+const tabs = [
+  { path: "topology", title: "Topology", View: TopologyView },
+  { path: "reach", title: "Reachability", View: ReachView },
+  { path: "exposure", title: "Exposure", View: ExposureView },
+  { path: "trace", title: "Trace", View: TraceView },
+  { path: "history", title: "History", View: HistoryView },
+  { path: "drift", title: "Drift", View: DriftView },
+];
+
+export const NotFound = ({ children }: { children: string }) => (
+  <Empty>
+    {children} <a href={href("")}>Show all VPCs</a>
+  </Empty>
+);
+
+export function VPCView({ vpc, path }: { vpc: string; path: string }) {
+  const { inventory, error } = useWatch(vpc);
+  const current = tabs.find((tab) => tab.path === path);
+  useTitle(`${current?.title ?? "Not found"} - ${vpc}`);
+  const renderTab = () => {
+    if (error && (!inventory || hasStatus(error, 403))) return <Failure error={error} />;
+    if (!inventory) return <Loading />;
+    if (!inventory.find("VPC", vpc)) return <NotFound>{`VPC ${vpc} does not exist.`}</NotFound>;
+    return current ? <current.View inventory={inventory} /> : <NotFound>This page does not exist.</NotFound>;
+  };
+  return (
+    <>
+      <div className="tabs">
+        <h1>{vpc}</h1>
+        <nav aria-label="Views of the VPC">
+          {tabs.map((tab) => (
+            <a key={tab.path} href={vpcHref(vpc, tab.path)} aria-current={tab === current && "page"}>
+              {tab.title}
+            </a>
+          ))}
+        </nav>
+        <span role="status">
+          {inventory && (error ? <Badge tone="bad" label="disconnected" /> : <Badge tone="good" label="live" />)}
+        </span>
+      </div>
+      {renderTab()}
+    </>
+  );
+}

@@ -1,0 +1,156 @@
+// Keeps the resources of a VPC up to date.
+import { createParser } from "eventsource-parser";
+import { useEffect, useState, useSyncExternalStore } from "react";
+import { client, hasStatus, queryClient, unwrap, withTimeout, type Schemas } from "./api";
+import { Inventory, keyOf, type Resource } from "./resources";
+
+const reconnectMs = 1000;
+/** The server sends a keepalive every 15 seconds. */
+const idleTimeoutMs = 40_000;
+const renderDelayMs = 100;
+const statusIntervalMs = 5000;
+
+const sleep = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
+
+export interface WatchState {
+  /** The latest complete snapshot. It is kept while the watch reconnects. */
+  inventory?: Inventory;
+  /** Why the watch is not connected. */
+  error?: Error;
+}
+
+/** readEvents calls onEvent until the stream fails or ends, and then throws. EventSource cannot send a token. */
+async function readEvents(vpc: string, signal: AbortSignal, onEvent: (event: Schemas["WatchEvent"]) => void) {
+  const idle = new AbortController();
+  const startTimer = () => setTimeout(() => idle.abort(), idleTimeoutMs);
+  let timer = startTimer();
+  try {
+    const body = await unwrap(
+      client.GET("/v1/watch", {
+        params: { query: { vpc } },
+        parseAs: "stream",
+        signal: AbortSignal.any([signal, idle.signal]),
+      }),
+    );
+    const parser = createParser({
+      onEvent: ({ event, data }) => onEvent({ event, data: JSON.parse(data) } as Schemas["WatchEvent"]),
+    });
+    const reader = body!.pipeThrough(new TextDecoderStream()).getReader();
+    for (let chunk = await reader.read(); !chunk.done; chunk = await reader.read()) {
+      clearTimeout(timer);
+      timer = startTimer();
+      parser.feed(chunk.value);
+    }
+    throw new Error("the server closed the connection");
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
+/** Watcher combines the watch stream with the statuses that the stream lacks, such as a gateway's chassis. */
+class Watcher {
+  private resources?: Map<string, Resource>;
+  /** The current state, while the server is still sending it. */
+  private incoming?: Map<string, Resource>;
+  private statuses = new Map<string, unknown>();
+  /** The resources that have changed since the latest read of the statuses began. */
+  private changed = new Set<string>();
+  private renderTimer?: number;
+  private error?: Error;
+
+  constructor(
+    private readonly vpc: string,
+    private readonly signal: AbortSignal,
+    private readonly onChange: (state: WatchState) => void,
+  ) {}
+
+  async watch() {
+    while (!this.signal.aborted) {
+      this.incoming = new Map();
+      await readEvents(this.vpc, this.signal, (event) => this.handle(event)).catch((error) => (this.error = error));
+      this.publish();
+      if (hasStatus(this.error, 400, 401, 403)) return;
+      await sleep(reconnectMs);
+    }
+  }
+
+  /** poll reads the statuses after changes and at an interval. After changes it also reloads the VPC's other data. */
+  async poll() {
+    let due = 0;
+    while (!this.signal.aborted) {
+      const start = Date.now();
+      if (this.resources && !this.error && (this.changed.size > 0 || start >= due)) {
+        const reload = this.changed.size > 0 && queryClient.invalidateQueries({ queryKey: ["vpc", this.vpc] });
+        this.changed.clear();
+        await Promise.allSettled([this.readStatuses(), reload]);
+        await sleep(10 * (Date.now() - start)); // a large VPC must not keep the server busy
+        due = Date.now() + statusIntervalMs;
+      }
+      await sleep(5 * renderDelayMs);
+    }
+  }
+
+  private async readStatuses() {
+    const { items } = await unwrap(
+      client.GET("/v1/resources", { params: { query: { vpc: this.vpc } }, signal: withTimeout(this.signal) }),
+    );
+    for (const r of items) {
+      if ("status" in r && !this.changed.has(keyOf(r))) this.statuses.set(keyOf(r), r.status);
+    }
+    this.publish();
+  }
+
+  private handle({ event, data }: Schemas["WatchEvent"]) {
+    if (event === "reset") {
+      this.incoming = new Map();
+    } else if (event === "synced") {
+      if (this.resources) this.changed.add(`VPC/${this.vpc}`); // events may have been missed
+      this.resources = this.incoming;
+      this.incoming = this.error = undefined;
+      this.statuses.clear();
+    } else {
+      const key = keyOf(data);
+      const resources = this.incoming ?? this.resources;
+      if (event === "deleted") resources?.delete(key);
+      else resources?.set(key, data);
+      if (event === "deleted" || "status" in data) this.statuses.delete(key);
+      if (!this.incoming) this.changed.add(key);
+    }
+    if (!this.incoming) this.publish();
+  }
+
+  /** publish reports the state after a short delay, which combines the events of one change. */
+  private publish() {
+    this.renderTimer ??= setTimeout(() => {
+      this.renderTimer = undefined;
+      if (this.signal.aborted) return;
+      const withStatus = ([key, r]: [string, Resource]) =>
+        this.statuses.has(key) ? ({ ...r, status: this.statuses.get(key) } as Resource) : r;
+      const inventory = this.resources && new Inventory(this.vpc, Array.from(this.resources, withStatus));
+      this.onChange({ inventory, error: this.error });
+    }, renderDelayMs);
+  }
+}
+
+function subscribeToVisibility(notify: () => void) {
+  document.addEventListener("visibilitychange", notify);
+  return () => document.removeEventListener("visibilitychange", notify);
+}
+
+/** useWatch returns the live state of a VPC. Hidden tabs pause, because browsers allow few connections per server. */
+export function useWatch(vpc: string) {
+  const [state, setState] = useState<WatchState>({});
+  const hidden = useSyncExternalStore(subscribeToVisibility, () => document.hidden);
+  useEffect(() => {
+    if (hidden) return;
+    const stop = new AbortController();
+    const watcher = new Watcher(vpc, stop.signal, (next) =>
+      setState((previous) => ({ ...next, inventory: next.inventory ?? previous.inventory })),
+    );
+    void watcher.watch();
+    void watcher.poll();
+    void queryClient.invalidateQueries({ queryKey: ["vpc", vpc] }, { cancelRefetch: false });
+    return () => stop.abort();
+  }, [vpc, hidden]);
+  return state;
+}

@@ -1,8 +1,9 @@
 // Displays the resource changes of a plan or a revision.
+import { stringify } from "yaml";
 import type { Schemas } from "./api";
 import { Badge, Table } from "./ui";
 
-const formatValue = (value: unknown) => (typeof value === "string" ? value : JSON.stringify(value));
+const formatValue = (value: unknown) => stringify(value, { collectionStyle: "flow", flowCollectionPadding: false, lineWidth: 0 }).trim();
 
 export function ChangeTable({ changes }: { changes: Schemas["ResourceChange"][] }) {
   return (

@@ -97,6 +97,7 @@ function CardView({ data: { card, props } }: NodeProps<CardNode>) {
         <span className="caption">
           {card.caption}
           {health && <Badge {...health} />}
+          {card.resource?.kind === "Tier" && <span className="muted">ACL {card.resource.spec.acl}</span>}
         </span>
         <strong title={card.name}>{card.name}</strong>
         <span className="muted" title={card.detail}>
@@ -199,7 +200,7 @@ export function Diagram(props: DiagramProps) {
         edgesFocusable={false}
         elementsSelectable={false}
       >
-        <Controls showInteractive={false} fitViewOptions={fitOptions} />
+        <Controls position="top-right" showInteractive={false} fitViewOptions={fitOptions} />
         <Camera topology={topology} props={props} />
       </ReactFlow>
     </div>

@@ -70,7 +70,7 @@ export function buildTopology(inventory: Inventory, pinned: ReadonlySet<string>)
   }
   // The events of one change may not all have arrived, so a link can lack a card.
   const complete = links.filter((link) => cards.has(link.source) && cards.has(link.target));
-  return { cards: [...cards.values()], links: complete, tierTop: placeCards([...cards.values()], complete) };
+  return { cards: [...cards.values()], links: complete, tierTop: placeCards([...cards.values()], complete, `VPC/${inventory.vpc}`) };
 }
 
 function collectCards(inventory: Inventory) {
@@ -131,31 +131,37 @@ function collectCards(inventory: Inventory) {
   return { cards, links };
 }
 
-/** placeCards sets the cards' positions, and returns the top of the tiers. Each column of tiers is one node for dagre. */
-function placeCards(cards: Card[], links: Link[]) {
+/** placeCards sets the cards' positions, and returns the top of the tiers. */
+function placeCards(cards: Card[], links: Link[], router: string) {
+  // dagre arranges the cards in rows with few crossings. Each column of a grid of tiers is one of its nodes.
   const tiers = cards.filter((card) => card.resource?.kind === "Tier");
   const columns = tiers.length <= maxTiersInRow ? tiers.length : Math.ceil(Math.sqrt(tiers.length));
   const columnOf = new Map(tiers.map((tier, i) => [tier.key, `column ${i % columns}`]));
   const nodeOf = (key: string) => columnOf.get(key) ?? key;
+  const graph = new Graph().setGraph({ ranksep: 2 * gap });
+  for (const { key, width, height } of cards) graph.setNode(nodeOf(key), { width, height: columnOf.has(key) ? 1 : height });
+  for (const link of links) graph.setEdge(link.source, nodeOf(link.target), {});
+  const constraints = cards.flatMap(({ key, resource: r }) =>
+    r?.kind !== "LoadBalancer" ? [] : r.spec.scheme === "public" ? { left: key, right: router } : { left: router, right: key },
+  );
+  layout(graph, { constraints });
 
-  const graph = new Graph().setGraph({ nodesep: gap, ranksep: 2 * gap });
-  for (const card of cards)
-    graph.setNode(nodeOf(card.key), { width: cardWidth, height: columnOf.has(card.key) ? 1 : card.height });
-  for (const link of links)
-    graph.setEdge(link.source, nodeOf(link.target), { weight: link.kind === "backend" ? 1 : 2 });
-  layout(graph);
+  // Centered rows are more compact than dagre's coordinates.
+  const nodes = graph.nodes().map((name) => graph.node(name));
   for (const card of cards) {
-    const { x, y, height } = graph.node(nodeOf(card.key));
-    Object.assign(card, { x: x - cardWidth / 2, y: y - height / 2 });
+    const node = graph.node(nodeOf(card.key));
+    const row = nodes.filter((other) => other.y === node.y);
+    card.x = offsetInRow(row.filter((other) => other.x < node.x).length, row.length);
+    card.y = node.y - node.height / 2;
   }
 
   const tierTop = tiers[0]?.y ?? 0;
-  const xs = tiers.slice(0, columns).map((tier) => tier.x);
-  if (tiers.length > columns) xs.sort((a, b) => a - b); // a grid is in alphabetical order
-  for (let i = 0, y = tierTop; i < tiers.length; i += columns) {
+  for (let i = 0, y = tierTop; tiers.length > columns && i < tiers.length; i += columns) {
     const row = tiers.slice(i, i + columns);
-    row.forEach((tier, column) => Object.assign(tier, { x: xs[column], y }));
+    row.forEach((tier, column) => Object.assign(tier, { x: offsetInRow(column, columns), y }));
     y += Math.max(...row.map((tier) => tier.height)) + gap;
   }
   return tierTop;
 }
+
+const offsetInRow = (index: number, count: number) => (index - count / 2) * (cardWidth + gap);

@@ -62,7 +62,6 @@ function Reach({ inventory, report }: { inventory: Inventory; report: Schemas["R
               Each cell lists the connections that its row may open to its column. Select a cell to see the rules that
               decide it.
             </p>
-            <Notes notes={result?.notes} />
           </>
         )}
       </aside>
@@ -81,6 +80,7 @@ function Reach({ inventory, report }: { inventory: Inventory; report: Schemas["R
           paths={paths}
           selected={from && to && cellKey(from, to)}
         />
+        <Notes notes={result?.notes} />
       </div>
     </div>
   );

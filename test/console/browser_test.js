@@ -1,0 +1,261 @@
+// Drives the console in headless Chromium. Run it with "go test ./test/console".
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { apply, cli, createToken, launchBrowser, resource, run, Server, signIn, withPage } from "./fixture.js";
+
+cli("apply", "-f", "../../hack/console/vpcs.yaml");
+const tokens = { all: createToken("all", "*"), tenant: createToken("tenant", "monitoring"), none: createToken("none", "other") };
+const server = new Server();
+await server.start();
+const browser = await launchBrowser();
+
+/** see waits until an element shows a text. */
+const see = (scope, text) => scope.getByText(text).first().waitFor();
+const link = (scope, name) => scope.getByRole("link", { name, exact: typeof name === "string" });
+const row = (scope, text) => scope.getByRole("row").filter({ hasText: text });
+const details = (page) => page.getByRole("complementary");
+const diagram = (page) => page.locator(".diagram");
+const litCards = async (page) => (await page.locator(".card.lit strong").allInnerTexts()).sort();
+
+/** The scenarios run in order, and share the database. */
+const scenarios = [];
+const scenario = (name, path, use, token = tokens.all) => scenarios.push({ name, path, use, token });
+
+scenario("overview shows VPCs and usage", "", async (page) => {
+  await see(row(page, "The online shop"), "0 of 8 attachments up");
+  await see(row(page, "The online shop"), "in sync");
+  await see(row(page, "The online shop"), "3 of 13");
+  await see(row(page, "203.0.113.0/24"), "3 of 51");
+  await see(row(page, "Datapaths"), /^9 of /);
+  await see(page, "No hypervisor has registered");
+  await page.getByLabel("Filter by name").fill("nosuch");
+  await see(page, "No VPC matches the filter.");
+});
+
+scenario("topology shows every element and its details", "#/vpcs/shop/topology", async (page) => {
+  const names = ["External network public", "Gateway internet", "Floating IP bastion", "Router shop", "Peer VPC monitoring"];
+  for (const name of [...names, "Load balancer www", "Internal load balancer api", "Virtual IP primary", "Attachment web-1, down"]) {
+    await link(diagram(page), name).waitFor();
+  }
+  await link(diagram(page), "Tier db").click();
+  await see(row(details(page), "reject"), "tcp 5432 from tier web");
+  await see(details(page), "routerMAC: 0e:58:0a:0a:03:01");
+  await see(diagram(page), "inactive");
+  assert.equal(await page.locator(".react-flow__edge").count(), 10);
+  if (process.env.SCREENSHOT) await page.screenshot({ path: process.env.SCREENSHOT });
+
+  await page.reload(); // the URL holds the selection
+  await see(details(page), "acl: db");
+  await link(diagram(page), "External network public").click();
+  await see(details(page), "physicalNetwork: physnet1");
+});
+
+scenario("search and selection work with the keyboard", "#/vpcs/shop/topology", async (page) => {
+  await link(diagram(page), "Tier db").waitFor();
+  await page.keyboard.press("/");
+  for (const text of ["app-2", "10.10.2.12", "0A-58-0A-0A-02-0C"]) {
+    await page.keyboard.press("Control+a");
+    await page.keyboard.type(text);
+    await see(details(page), "1 result");
+    assert.deepEqual(await litCards(page), ["app"]);
+    await page.keyboard.press("Enter");
+    await see(details(page), "Attachment app-2");
+  }
+  await link(diagram(page), "Tier web").focus();
+  await page.keyboard.press("Tab");
+  await page.keyboard.press("Enter");
+  await see(details(page), "Attachment web-1");
+  await page.keyboard.press("Escape");
+  await see(details(page), "1 result");
+});
+
+scenario("matrix cells show the deciding rules", "#/vpcs/shop/reach", async (page) => {
+  await link(page, "app to db: tcp 5432").click();
+  await see(row(details(page), "ACL db, rule 10"), "tcp 5432");
+  await see(details(page).locator(".marked"), "tcp 5432 from tier app");
+  await page.keyboard.press("ArrowDown");
+  await page.keyboard.press("ArrowDown");
+  await page.keyboard.press("Enter");
+  await see(details(page), "web to db");
+  await see(details(page), "No traffic is allowed.");
+  await see(row(details(page), "reject"), "tcp 5432 from tier web");
+});
+
+scenario("exposure lists public services", "#/vpcs/shop/exposure", async (page) => {
+  await see(row(page, "Floating IP bastion"), "tcp 22 from 198.51.100.0/24");
+  assert.equal(await row(page, "Load balancer www").count(), 3);
+  await page.goto(`${server.url}/#/vpcs/monitoring/exposure`);
+  await see(page, "External networks can reach nothing");
+});
+
+scenario("trace draws the path and the deciding rule", "#/vpcs/shop/trace", async (page) => {
+  await link(diagram(page), /^Attachment web-1/).click();
+  await see(details(page), "select the destination");
+  await link(diagram(page), /^Attachment db-1/).click();
+  await see(diagram(page), "deny: ACL db, ingress default");
+  await page.getByLabel("Port").fill("5432");
+  await page.keyboard.press("Enter");
+  await see(diagram(page), "reject: ACL db, rule 20");
+  await see(details(page), "Not reachable");
+  assert.deepEqual(await litCards(page), ["db", "shop", "web"]);
+
+  await page.goto(`${server.url}/#/vpcs/shop/trace?from=outside&to=203.0.113.50&traffic=tcp/443`);
+  await see(diagram(page), "allow: ACL web, rule 10");
+  assert.deepEqual(await litCards(page), ["internet", "public", "shop", "web", "www"]);
+  await page.goto(`${server.url}/#/vpcs/shop/trace?from=nosuch&to=web-1`);
+  await see(page.getByRole("alert"), "nosuch");
+});
+
+scenario("plan shows errors by line, then changes and openings", "#/plan", async (page) => {
+  const before = cli("export");
+  const editor = page.getByLabel("YAML documents");
+  const acl = (port) => `apiVersion: ovn-vpc/v1\nkind: ACL\nmetadata: {name: web, vpc: shop}\nspec:\n  rules: [{number: 10, protocol: tcp, ports: [${port}]}]\n`;
+  await editor.fill(acl(99999));
+  await page.keyboard.press("Control+Enter");
+  await page.getByRole("button", { name: "Line 5" }).click();
+  assert.match(await editor.evaluate((e) => e.value.slice(e.selectionStart, e.selectionEnd)), /^ {2}rules.*\]$/);
+
+  await editor.fill(acl(8443));
+  await page.getByRole("button", { name: "Preview" }).click();
+  await see(row(page, "ACL shop/web"), "[8443]");
+  await see(row(page, "opens").filter({ hasText: "outside" }), "tcp 8443");
+  await see(row(page, "closes"), "Load balancer www");
+  assert.equal(cli("export"), before);
+});
+
+scenario("history shows a new revision and its diff", "#/vpcs/shop/history", async (page) => {
+  await see(page, "create Tier web");
+  cli("acl", "replace", "shop/admin", "default-deny", "-m", "Lock the door");
+  await see(details(page), "Lock the door");
+  await see(page.locator("del"), "acl: admin");
+  await see(page.locator("ins"), "acl: default-deny");
+  await link(page, /^Revision 1/).click();
+  await see(page, "create Tier web");
+});
+
+scenario("topology follows changes", "#/vpcs/shop/topology?select=Attachment/web-3", async (page) => {
+  await see(details(page), "10.10.1.13");
+  apply([
+    resource("Tier", { name: "cache", vpc: "shop" }, { cidrs: ["10.10.4.0/24"] }),
+    resource("Attachment", { name: "cache-1", vpc: "shop" }, { tier: "cache" }),
+  ]);
+  await link(diagram(page), /^Attachment cache-1/).waitFor();
+  cli("delete", "attachment", "shop/web-3");
+  await link(diagram(page), /^Attachment web-3/).waitFor({ state: "detached" });
+  await see(details(page), "This resource does not exist.");
+});
+
+scenario("console recovers from a server restart", "#/vpcs/shop/topology", async (page) => {
+  await link(diagram(page), "Tier cache").waitFor();
+  await server.kill();
+  await see(page.getByRole("alert"), "Disconnected");
+  await see(page.locator(".tabs"), "disconnected");
+  await link(diagram(page), "Tier cache").waitFor(); // the last state stays visible
+  cli("delete", "tier", "shop/cache", "--cascade");
+  await server.start();
+  await link(diagram(page), "Tier cache").waitFor({ state: "detached" });
+  await see(page.locator(".tabs"), "live");
+  await page.getByRole("alert").waitFor({ state: "detached" });
+});
+
+scenario("a tenant sees only its own VPCs", "", async (page) => {
+  await link(page, "monitoring").waitFor();
+  await see(page, "Forbidden");
+  assert.doesNotMatch(await page.innerText("main"), /shop/);
+  await page.goto(`${server.url}/#/vpcs/monitoring/trace?from=prometheus&to=10.10.2.11&traffic=22`);
+  await see(details(page), "denied by VPC shop");
+  assert.doesNotMatch(await page.innerText("main"), /app-1|ACL app/);
+  await page.goto(`${server.url}/#/vpcs/shop/topology`);
+  await see(page, 'Forbidden: the role viewer is required in VPC "shop"');
+
+  await page.getByRole("button", { name: "Sign out" }).click();
+  await signIn(page, "ovt_wrong");
+  await see(page, "The server rejected the token.");
+  await signIn(page, tokens.none);
+  await link(page, "Overview").click();
+  await see(page, "There are no VPCs that you can view.");
+}, tokens.tenant);
+
+scenario("HTML in specs is shown as text", "", async (page) => {
+  const html = "<img id=injected src=x onerror=alert(1)>";
+  const metadata = { description: html, labels: { note: html }, annotations: { note: html } };
+  const acl = resource("ACL", { name: "html", vpc: "html", ...metadata }, { rules: [{ number: 1, description: html }] });
+  apply([resource("VPC", { name: "html", ...metadata }, { cidrs: ["10.9.0.0/16"] }), acl], "-m", html);
+  const expectText = async (text) => {
+    await see(page.getByRole("main"), text);
+    assert.equal(await page.locator("#injected").count(), 0);
+  };
+  await expectText(html);
+  await page.goto(`${server.url}/#/vpcs/html/topology?select=ACL/html`);
+  await expectText(`note=${html}`);
+  await page.goto(`${server.url}/#/vpcs/html/history`);
+  await expectText(`description: ${html}`);
+  await page.goto(`${server.url}/#/vpcs/html/topology?select=${encodeURIComponent(html)}`);
+  await expectText("This resource does not exist.");
+  await page.goto(`${server.url}/#/vpcs/nosuch/topology`);
+  await expectText("VPC nosuch does not exist.");
+});
+
+scenario("drift and an unresponsive chassis are reported", "#/vpcs/shop/drift", async (page) => {
+  await see(page, "No drift.");
+  run("ovn-nbctl", ["--wait=sb", "acl-del", "shop/db"]);
+  await page.getByRole("button", { name: "Check again" }).click();
+  await see(row(page, "missing"), "shop/db");
+  await page.goto(`${server.url}/#/vpcs/shop/trace?from=web-1&to=db-1`);
+  await link(details(page), "Show the drift").waitFor();
+
+  // No ovn-controller runs for this chassis.
+  run("ovn-sbctl", "chassis-add hv9 geneve 192.0.2.9 -- create Chassis_Private name=hv9".split(" "));
+  run("ovn-sbctl", "lsp-bind shop/web-1 hv9 -- set Port_Binding shop/web-1 up=true".split(" "));
+  await link(page, "Overview").click();
+  await see(row(page, "The online shop"), /\d+ findings/);
+  await see(row(page, "geneve 192.0.2.9"), "unresponsive");
+  await see(row(page, "The online shop"), "1 attachment unresponsive");
+  await link(page, "shop").click();
+  await link(diagram(page), "Attachment web-1, unresponsive").waitFor();
+});
+
+scenario("the theme follows the system and the menu", "", async (page) => {
+  const background = () => page.evaluate(() => getComputedStyle(document.documentElement).backgroundColor);
+  const light = await background();
+  await page.emulateMedia({ colorScheme: "dark" });
+  assert.notEqual(await background(), light);
+  await page.getByLabel("Theme").selectOption("light");
+  await page.reload();
+  assert.equal(await background(), light);
+});
+
+scenario("/docs browses the API without a token", "docs", async (page) => {
+  await see(page, "Declarative VPCs on OVN");
+  await page.locator("#operations-tag-apply").click();
+  await page.getByText("/v1/plan").first().click();
+  await page.getByRole("button", { name: "Try it out" }).waitFor();
+  const { headers } = await fetch(server.url);
+  assert.match(headers.get("Content-Security-Policy"), /^default-src 'none'; script-src 'self'; style-src 'self';/);
+}, null);
+
+scenario("large tiers collapse", "#/vpcs/large/topology", async (page) => {
+  const perTier = Number(process.env.ATTACHMENTS_PER_TIER);
+  const items = [resource("VPC", { name: "large" }, { cidrs: ["10.50.0.0/16"] })];
+  for (let t = 0; t < 50; t++) {
+    items.push(resource("Tier", { name: `t${t}`, vpc: "large" }, { cidrs: [`10.50.${t}.0/24`] }));
+    for (let a = 0; a < perTier; a++) items.push(resource("Attachment", { name: `vm-${t}-${a}`, vpc: "large" }, { tier: `t${t}` }));
+  }
+  apply(items);
+  await diagram(page).getByText(`${perTier} attachments, 0 up`).nth(49).waitFor();
+  await page.getByRole("searchbox").fill("vm-");
+  await see(details(page), `${(50 * perTier).toLocaleString("en")} results`);
+  assert.ok((await page.locator("*").count()) < 4000);
+  await page.getByRole("searchbox").fill("vm-49-7");
+  await page.keyboard.press("Enter");
+  await see(details(page), "Attachment vm-49-7");
+  await link(diagram(page), "Attachment vm-49-7, down").click();
+});
+
+await test("console", async (t) => {
+  try {
+    for (const { name, use, ...options } of scenarios) await t.test(name, () => withPage({ browser, server, ...options }, use));
+  } finally {
+    await Promise.all([browser.close(), server.kill()]);
+  }
+});

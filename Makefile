@@ -108,11 +108,11 @@ demo: setup build ## run two VPCs on hypervisors in network namespaces (root)
 
 .PHONY: console
 console: setup build ## serve the web console for a sandbox with an example; PORT=N sets the port
-	@hack/console/run.sh
+	@hack/console/run.sh '$(CURDIR)/bin'
 
 .PHONY: screenshot
 screenshot: setup setup-node build ## update the README's screenshot of the console
-	OVN_VPC_TEST_PROGRAM='$(PROGRAM)' go test -count=1 ./test/console -run '^TestScreenshot$$' -update
+	OVN_VPC_TEST_PROGRAM='$(PROGRAM)' go test -count=1 ./test/console -run '^TestConsoleInBrowser$$' -update
 
 .PHONY: lab-up
 lab-up: build-console ## start the Docker Compose lab

@@ -1,8 +1,9 @@
 #!/bin/bash
 # Serves the web console for a temporary sandbox with an example, until interrupted. Run it with "make console".
+# $1 is the directory that contains ovn-vpc.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-PATH=$PWD/bin:$PATH
+PATH=$1:$PATH
 unset OVN_VPC_SERVER
 dir=$(mktemp -d)
 server=

@@ -4,7 +4,11 @@ import { test } from "node:test";
 import { apply, cli, createToken, launchBrowser, resource, run, Server, signIn, withPage } from "./fixture.js";
 
 cli("apply", "-f", "../../hack/console/vpcs.yaml");
-const tokens = { all: createToken("all", "*"), tenant: createToken("tenant", "monitoring"), none: createToken("none", "other") };
+const tokens = {
+  all: createToken("all", "*"),
+  tenant: createToken("tenant", "monitoring"),
+  none: createToken("none", "other"),
+};
 const server = new Server();
 await server.start();
 const browser = await launchBrowser();
@@ -33,8 +37,20 @@ scenario("overview shows VPCs and usage", "", async (page) => {
 });
 
 scenario("topology shows every element and its details", "#/vpcs/shop/topology", async (page) => {
-  const names = ["External network public", "Gateway internet", "Floating IP bastion", "Router shop", "Peer VPC monitoring"];
-  for (const name of [...names, "Load balancer www", "Internal load balancer api", "Virtual IP primary", "Attachment web-1, down"]) {
+  const names = [
+    "External network public",
+    "Gateway internet",
+    "Floating IP bastion",
+    "Router shop",
+    "Peer VPC monitoring",
+  ];
+  for (const name of [
+    ...names,
+    "Load balancer www",
+    "Internal load balancer api",
+    "Virtual IP primary",
+    "Attachment web-1, down",
+  ]) {
     await link(diagram(page), name).waitFor();
   }
   await link(diagram(page), "Tier db").click();
@@ -109,7 +125,8 @@ scenario("trace draws the path and the deciding rule", "#/vpcs/shop/trace", asyn
 scenario("plan shows errors by line, then changes and openings", "#/plan", async (page) => {
   const before = cli("export");
   const editor = page.getByLabel("YAML documents");
-  const acl = (port) => `apiVersion: ovn-vpc/v1\nkind: ACL\nmetadata: {name: web, vpc: shop}\nspec:\n  rules: [{number: 10, protocol: tcp, ports: [${port}]}]\n`;
+  const acl = (port) =>
+    `apiVersion: ovn-vpc/v1\nkind: ACL\nmetadata: {name: web, vpc: shop}\nspec:\n  rules: [{number: 10, protocol: tcp, ports: [${port}]}]\n`;
   await editor.fill(acl(99999));
   await page.keyboard.press("Control+Enter");
   await page.getByRole("button", { name: "Line 5" }).click();
@@ -158,28 +175,41 @@ scenario("console recovers from a server restart", "#/vpcs/shop/topology", async
   await page.getByRole("alert").waitFor({ state: "detached" });
 });
 
-scenario("a tenant sees only its own VPCs", "", async (page) => {
-  await link(page, "monitoring").waitFor();
-  await see(page, "Forbidden");
-  assert.doesNotMatch(await page.innerText("main"), /shop/);
-  await page.goto(`${server.url}/#/vpcs/monitoring/trace?from=prometheus&to=10.10.2.11&traffic=22`);
-  await see(details(page), "denied by VPC shop");
-  assert.doesNotMatch(await page.innerText("main"), /app-1|ACL app/);
-  await page.goto(`${server.url}/#/vpcs/shop/topology`);
-  await see(page, 'Forbidden: the role viewer is required in VPC "shop"');
+scenario(
+  "a tenant sees only its own VPCs",
+  "",
+  async (page) => {
+    await link(page, "monitoring").waitFor();
+    await see(page, "Forbidden");
+    assert.doesNotMatch(await page.innerText("main"), /shop/);
+    await page.goto(`${server.url}/#/vpcs/monitoring/trace?from=prometheus&to=10.10.2.11&traffic=22`);
+    await see(details(page), "denied by VPC shop");
+    assert.doesNotMatch(await page.innerText("main"), /app-1|ACL app/);
+    await page.goto(`${server.url}/#/vpcs/shop/topology`);
+    await see(page, 'Forbidden: the role viewer is required in VPC "shop"');
 
-  await page.getByRole("button", { name: "Sign out" }).click();
-  await signIn(page, "ovt_wrong");
-  await see(page, "The server rejected the token.");
-  await signIn(page, tokens.none);
-  await link(page, "Overview").click();
-  await see(page, "There are no VPCs that you can view.");
-}, tokens.tenant);
+    await page.getByRole("button", { name: "Sign out" }).click();
+    await signIn(page, "ovt_wrong");
+    await see(page, "The server rejected the token.");
+    await signIn(page, tokens.none);
+    await link(page, "Overview").click();
+    await see(page, "There are no VPCs that you can view.");
+  },
+  tokens.tenant,
+);
 
 scenario("HTML in specs is shown as text", "", async (page) => {
   const html = "<img id=injected src=x onerror=alert(1)>";
-  const metadata = { description: html, labels: { note: html }, annotations: { note: html } };
-  const acl = resource("ACL", { name: "html", vpc: "html", ...metadata }, { rules: [{ number: 1, description: html }] });
+  assert.throws(
+    () => apply([resource("VPC", { name: "html", labels: { note: html } }, { cidrs: ["10.9.0.0/16"] })]),
+    /invalid label value/,
+  );
+  const metadata = { description: html, labels: { note: "plain" }, annotations: { note: html } };
+  const acl = resource(
+    "ACL",
+    { name: "html", vpc: "html", ...metadata },
+    { rules: [{ number: 1, description: html }] },
+  );
   apply([resource("VPC", { name: "html", ...metadata }, { cidrs: ["10.9.0.0/16"] }), acl], "-m", html);
   const expectText = async (text) => {
     await see(page.getByRole("main"), text);
@@ -187,11 +217,18 @@ scenario("HTML in specs is shown as text", "", async (page) => {
   };
   await expectText(html);
   await page.goto(`${server.url}/#/vpcs/html/topology?select=ACL/html`);
-  await expectText(`note=${html}`);
+  await expectText("note=plain");
+  await expectText(`note: ${html}`);
   await page.goto(`${server.url}/#/vpcs/html/history`);
   await expectText(`description: ${html}`);
   await page.goto(`${server.url}/#/vpcs/html/topology?select=${encodeURIComponent(html)}`);
   await expectText("This resource does not exist.");
+  await link(page, "Plan").click();
+  await page
+    .getByLabel("YAML documents")
+    .fill(JSON.stringify(resource("VPC", { name: "x", labels: { note: html } }, {})));
+  await page.keyboard.press("Control+Enter");
+  await expectText(`invalid label value "${html}"`);
   await page.goto(`${server.url}/#/vpcs/nosuch/topology`);
   await expectText("VPC nosuch does not exist.");
 });
@@ -225,21 +262,27 @@ scenario("the theme follows the system and the menu", "", async (page) => {
   assert.equal(await background(), light);
 });
 
-scenario("/docs browses the API without a token", "docs", async (page) => {
-  await see(page, "Declarative VPCs on OVN");
-  await page.locator("#operations-tag-apply").click();
-  await page.getByText("/v1/plan").first().click();
-  await page.getByRole("button", { name: "Try it out" }).waitFor();
-  const { headers } = await fetch(server.url);
-  assert.match(headers.get("Content-Security-Policy"), /^default-src 'none'; script-src 'self'; style-src 'self';/);
-}, null);
+scenario(
+  "/docs browses the API without a token",
+  "docs",
+  async (page) => {
+    await see(page, "Declarative VPCs on OVN");
+    await page.locator("#operations-tag-apply").click();
+    await page.getByText("/v1/plan").first().click();
+    await page.getByRole("button", { name: "Try it out" }).waitFor();
+    const { headers } = await fetch(server.url);
+    assert.match(headers.get("Content-Security-Policy"), /^default-src 'none'; script-src 'self'; style-src 'self';/);
+  },
+  null,
+);
 
 scenario("large tiers collapse", "#/vpcs/large/topology", async (page) => {
   const perTier = Number(process.env.ATTACHMENTS_PER_TIER);
   const items = [resource("VPC", { name: "large" }, { cidrs: ["10.50.0.0/16"] })];
   for (let t = 0; t < 50; t++) {
     items.push(resource("Tier", { name: `t${t}`, vpc: "large" }, { cidrs: [`10.50.${t}.0/24`] }));
-    for (let a = 0; a < perTier; a++) items.push(resource("Attachment", { name: `vm-${t}-${a}`, vpc: "large" }, { tier: `t${t}` }));
+    for (let a = 0; a < perTier; a++)
+      items.push(resource("Attachment", { name: `vm-${t}-${a}`, vpc: "large" }, { tier: `t${t}` }));
   }
   apply(items);
   await diagram(page).getByText(`${perTier} attachments, 0 up`).nth(49).waitFor();
@@ -254,7 +297,8 @@ scenario("large tiers collapse", "#/vpcs/large/topology", async (page) => {
 
 await test("console", async (t) => {
   try {
-    for (const { name, use, ...options } of scenarios) await t.test(name, () => withPage({ browser, server, ...options }, use));
+    for (const { name, use, ...options } of scenarios)
+      await t.test(name, () => withPage({ browser, server, ...options }, use));
   } finally {
     await Promise.all([browser.close(), server.kill()]);
   }

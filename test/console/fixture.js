@@ -16,7 +16,11 @@ export const cli = (...args) => run(PROGRAM, [...args, "--timeout=5m"]);
 export const resource = (kind, metadata, spec) => ({ apiVersion: "ovn-vpc/v1", kind, metadata, spec });
 
 export const apply = (items, ...args) =>
-  run(PROGRAM, ["apply", "-f", "-", "--timeout=5m", ...args], items.map((item) => JSON.stringify(item)).join("\n---\n"));
+  run(
+    PROGRAM,
+    ["apply", "-f", "-", "--timeout=5m", ...args],
+    items.map((item) => JSON.stringify(item)).join("\n---\n"),
+  );
 
 export const createToken = (name, vpc) =>
   cli("token", "new", "--name", name, "--role", "viewer", "--vpc", vpc, "--append", tokenFile).trim();
@@ -54,7 +58,8 @@ export async function withPage({ browser, server, token, path }, use) {
   const problems = [];
   page.on("pageerror", (error) => problems.push(error.stack));
   page.on("console", (message) => {
-    if (message.type() === "error" && !message.text().startsWith("Failed to load resource")) problems.push(message.text());
+    if (message.type() === "error" && !message.text().startsWith("Failed to load resource"))
+      problems.push(message.text());
   });
   page.on("request", (request) => {
     const url = new URL(request.url());

@@ -3,7 +3,8 @@ import { stringify } from "yaml";
 import type { Schemas } from "./api";
 import { Badge, Table } from "./ui";
 
-const formatValue = (value: unknown) => stringify(value, { collectionStyle: "flow", flowCollectionPadding: false, lineWidth: 0 }).trim();
+const formatValue = (value: unknown) =>
+  stringify(value, { collectionStyle: "flow", flowCollectionPadding: false, lineWidth: 0 }).trim();
 
 export function ChangeTable({ changes }: { changes: Schemas["ResourceChange"][] }) {
   return (

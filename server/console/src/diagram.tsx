@@ -78,14 +78,14 @@ function MemberSummary({ card, link }: { card: Card; link: string }) {
 
 function CardView({ data: { card, props } }: NodeProps<CardNode>) {
   const { highlighted, linkTo } = props;
-  const flow = useReveal();
+  const reveal = useReveal();
   const health = card.resource && healthOf(card.resource);
   const callout = props.callouts?.get(card.key);
   const isLit = highlighted?.has(card.key) || card.members.some((r) => highlighted?.has(keyOf(r)));
   return (
     <div
       className={`card ${card.key.split("/")[0]} ${highlighted ? (isLit ? "lit" : "faded") : ""}`}
-      onFocus={(event) => event.target.matches(":focus-visible") && flow(card)}
+      onFocus={(event) => event.target.matches(":focus-visible") && reveal(card)}
     >
       <Handle type="target" position={Position.Top} isConnectable={false} />
       <a
@@ -170,6 +170,7 @@ export function Diagram(props: DiagramProps) {
       id: key,
       type: "card",
       position: { x, y },
+      zIndex: props.callouts?.has(key) ? 1 : 0,
       width,
       height,
       measured: { width, height },

@@ -70,7 +70,11 @@ export function buildTopology(inventory: Inventory, pinned: ReadonlySet<string>)
   }
   // The events of one change may not all have arrived, so a link can lack a card.
   const complete = links.filter((link) => cards.has(link.source) && cards.has(link.target));
-  return { cards: [...cards.values()], links: complete, tierTop: placeCards([...cards.values()], complete, `VPC/${inventory.vpc}`) };
+  return {
+    cards: [...cards.values()],
+    links: complete,
+    tierTop: placeCards([...cards.values()], complete, `VPC/${inventory.vpc}`),
+  };
 }
 
 function collectCards(inventory: Inventory) {
@@ -139,10 +143,15 @@ function placeCards(cards: Card[], links: Link[], router: string) {
   const columnOf = new Map(tiers.map((tier, i) => [tier.key, `column ${i % columns}`]));
   const nodeOf = (key: string) => columnOf.get(key) ?? key;
   const graph = new Graph().setGraph({ ranksep: 2 * gap });
-  for (const { key, width, height } of cards) graph.setNode(nodeOf(key), { width, height: columnOf.has(key) ? 1 : height });
+  for (const { key, width, height } of cards)
+    graph.setNode(nodeOf(key), { width, height: columnOf.has(key) ? 1 : height });
   for (const link of links) graph.setEdge(link.source, nodeOf(link.target), {});
   const constraints = cards.flatMap(({ key, resource: r }) =>
-    r?.kind !== "LoadBalancer" ? [] : r.spec.scheme === "public" ? { left: key, right: router } : { left: router, right: key },
+    r?.kind !== "LoadBalancer"
+      ? []
+      : r.spec.scheme === "public"
+        ? { left: key, right: router }
+        : { left: router, right: key },
   );
   layout(graph, { constraints });
 
@@ -153,6 +162,10 @@ function placeCards(cards: Card[], links: Link[], router: string) {
     const row = nodes.filter((other) => other.y === node.y);
     card.x = offsetInRow(row.filter((other) => other.x < node.x).length, row.length);
     card.y = node.y - node.height / 2;
+  }
+  for (const network of cards.filter((card) => card.key.startsWith("ExternalNetwork/"))) {
+    const gateway = links.find((link) => link.source === network.key)?.target;
+    network.x = cards.find((card) => card.key === gateway)?.x ?? network.x;
   }
 
   const tierTop = tiers[0]?.y ?? 0;

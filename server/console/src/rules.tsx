@@ -95,11 +95,12 @@ export function RuleTable(props: {
 }) {
   const { inventory, kind, name, marked = [] } = props;
   const rules = listRules(inventory, kind, name);
+  const isStateless = kind === "ACL" && inventory.find(kind, name)?.spec.stateless;
   const isMarked = (rule: Rule) =>
     marked.some((d) => !d.vpc && ownerOf(d).join() === `${kind},${name}` && isRuleOf(d, rule));
   return (props.direction ? [props.direction] : ["ingress", "egress"]).map((direction) => (
     <section key={direction}>
-      <h3>{`${nounOf(kind)} ${name}: ${direction}`}</h3>
+      <h3>{`${nounOf(kind)} ${name}: ${direction}${isStateless ? " (stateless)" : ""}`}</h3>
       <Table columns={["Rule", "Action", "Traffic"]}>
         {rules
           .filter((rule) => rule.direction === direction)

@@ -30,6 +30,11 @@ func (d *doctor) checkChassis(_ context.Context, c *check) {
 		case api.LivenessUnresponsive:
 			c.addFinding("start ovn-controller and Open vSwitch on that host, or remove a retired host with ovn-sbctl chassis-del "+chassis.Name,
 				"chassis %q is unresponsive: %s", chassis.Name, chassis.Reason)
+		case api.LivenessUnknown:
+			if !d.health.NorthdUnresponsive {
+				c.addFinding("start ovn-controller on that host, or remove a retired host with ovn-sbctl chassis-del "+chassis.Name,
+					"chassis %q is registered, but no ovn-controller reports for it", chassis.Name)
+			}
 		}
 		if !strings.EqualFold(chassis.Config["ovn-monitor-all"], "true") {
 			c.addFinding("on that host, run ovs-vsctl set Open_vSwitch . external_ids:ovn-monitor-all=true",

@@ -252,21 +252,21 @@ func ACLOf(v View, tier *Resource) *ACLSpec {
 }
 
 // ExplainAddressConflict describes why an unmanaged port on the switch of parent
-// must not have this address. It returns "" if the address is safe to use.
-func ExplainAddressConflict(v View, parent ID, addr netip.Addr) string {
+// must not have this address. It returns "" if the address is safe to use. inUse is false for a conflict that can only arise later.
+func ExplainAddressConflict(v View, parent ID, addr netip.Addr) (conflict string, inUse bool) {
 	tier := v.Get(parent)
 	if tier == nil || parent.Kind != KindTier {
-		return ""
+		return "", false
 	}
 	spec := tier.Spec.(*TierSpec)
 	reserved := func(r AddrRange) bool { return netipx.IPRangeFrom(r.First, r.Last).Contains(addr) }
 	switch holders := v.Holders(addressClaim(parent, addr)); {
 	case len(holders) > 0:
-		return "a duplicate of the address of " + holders[0].String()
+		return "a duplicate of the address of " + holders[0].String(), true
 	case slices.Contains(spec.Gateways, addr):
-		return "a duplicate of the gateway's address"
+		return "a duplicate of the gateway's address", true
 	case iputil.FindPrefix(spec.CIDRs, addr) >= 0 && !slices.ContainsFunc(spec.Reserved, reserved):
-		return "which is not reserved, so an attachment may get it too: add it to spec.reserved"
+		return "which is not reserved, so an attachment may get it too: add it to spec.reserved", false
 	}
-	return ""
+	return "", false
 }

@@ -53,6 +53,10 @@ func detect(ctx context.Context, db nbdb.Database, snap *store.Snapshot, r plan.
 	if err != nil {
 		return nil, err
 	}
+	sets, err := readUnmanagedSets(ctx, db, snap.Owner())
+	if err != nil {
+		return nil, err
+	}
 	if len(r.Scopes) == 0 {
 		r.Scopes = allScopes(snap)
 	}
@@ -66,6 +70,7 @@ func detect(ctx context.Context, db nbdb.Database, snap *store.Snapshot, r plan.
 		d.Repairable += len(d.Report.Findings) - others
 		d.reportBlocked(c)
 		d.reportForeignGroups(c, groups)
+		d.reportConflictingSets(c, sets)
 		return d.reportUnmanaged(ctx, c)
 	})
 	d.Repair = repair
@@ -254,13 +259,15 @@ func (d *detector) reportUnmanaged(ctx context.Context, c plan.Comparison) error
 			d.unmanagedAffectsTraffic(t))
 		id, _ := translate.ResourceOf(parent)
 		for _, addr := range portAddresses(t.Row) {
-			conflict, key := model.ExplainAddressConflict(d.snap.Graph, id, addr), [2]string{t.From, addr.String()}
+			conflict, inUse := model.ExplainAddressConflict(d.snap.Graph, id, addr)
+			key := [2]string{t.From, addr.String()}
 			if other := users[key]; other != "" && other != t.Description {
-				conflict = "a duplicate of the address of " + other
+				conflict, inUse = "a duplicate of the address of "+other, true
 			}
 			users[key] = t.Description
 			if conflict != "" {
-				d.add(rowFinding(api.DriftUnmanaged, parent, fmt.Sprintf("the unmanaged %s has the address %s, %s", t.Description, addr, conflict)))
+				problem := fmt.Sprintf("the unmanaged %s has the address %s, %s", t.Description, addr, conflict)
+				d.addFinding(rowFinding(api.DriftUnmanaged, parent, problem), inUse)
 			}
 		}
 	}

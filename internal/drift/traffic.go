@@ -106,3 +106,26 @@ func (d *detector) reportForeignGroups(c plan.Comparison, groups map[string][]*n
 		}
 	}
 }
+
+// readUnmanagedSets returns the address sets that lack the owner's label, by name.
+func readUnmanagedSets(ctx context.Context, db nbdb.Database, owner string) (map[string]nbdb.Row, error) {
+	results, err := db.Select(ctx,
+		nbdb.Query{Table: nbdb.AddressSetTable, Excludes: map[string]string{translate.KeyOwner: owner}, Columns: []string{"name"}})
+	byName := map[string]nbdb.Row{}
+	for _, set := range slices.Concat(results...) {
+		byName[nbdb.NameOf(set)] = set
+	}
+	return byName, err
+}
+
+// reportConflictingSets reports the address sets that have the name of one that OVN generates for a port group
+// (ovn-nb(5), Port_Group). Rules cannot tell the two apart, and ovn-northd 23.03 stops committing altogether.
+func (d *detector) reportConflictingSets(c plan.Comparison, sets map[string]nbdb.Row) {
+	for _, group := range nbdb.All[*nbdb.PortGroup](c.Rows) {
+		for _, suffix := range []string{"_ip4", "_ip6"} {
+			if set := sets[group.Name+suffix]; set != nil && plan.ScopeOf(group) == c.Scope {
+				d.add(rowFinding(api.DriftUnmanaged, group, "the unmanaged "+plan.Describe(set)+" has the name of this group's own address set"))
+			}
+		}
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"strconv"
@@ -224,7 +225,8 @@ func (d ruleDocument) appendList(field string) func(string) error {
 
 // load returns the rule. Its number is 0 if --number is not set.
 func (d ruleDocument) load(acl model.ID) (*model.Rule, error) {
-	if len(d) == 0 {
+	describesRule := func(field string) bool { return !slices.Contains([]string{"number", "direction", "log", "description"}, field) }
+	if !slices.ContainsFunc(slices.Collect(maps.Keys(d)), describesRule) {
 		return nil, usageErrorf("describe the rule with flags, such as --protocol tcp --ports 443; to allow everything, use --protocol all")
 	}
 	data, err := json.Marshal(d)

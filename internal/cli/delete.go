@@ -18,10 +18,11 @@ const deleteLong = `Delete resources by name, or all resources that are listed i
 of one VPC are deleted in one transaction.
 
 A resource that is in use cannot be deleted; the error lists its dependents.
---cascade deletes the dependents too; on a terminal, it shows the plan and asks
-first. A VPC with spec.deletionProtection cannot be deleted. A deletion that
-violates a remaining expectation is rejected (exit code 3) unless
---override-expectations is set.
+--cascade deletes the dependents too. On a terminal, that shows the plan and asks
+first, and so does deleting a VPC together with other resources.
+
+A VPC with spec.deletionProtection cannot be deleted. A deletion that violates a
+remaining expectation is rejected (exit code 3) unless --override-expectations is set.
 
 Deleting an attachment unassigns its floating IPs and removes it from load
 balancers and virtual IPs.
@@ -63,7 +64,8 @@ func (o deleteOptions) newChange(ids []model.ID, warnings diag.Diagnostics) chan
 	c := change{warnings: warnings, execute: func(ctx context.Context, b backend) (*api.Result, error) {
 		return b.Delete(ctx, ids, o.cascade, o.wait)
 	}}
-	if o.cascade {
+	deletesVPC := slices.ContainsFunc(ids, func(id model.ID) bool { return id.Kind == model.KindVPC })
+	if o.cascade || deletesVPC && len(ids) > 1 {
 		c.ask = askAboutDeletions
 	}
 	return c

@@ -15,6 +15,17 @@ mkdir -p dist
 go run ./hack/mangen bin/dist "$VERSION"
 gzip -9n bin/dist/man/*
 
+# The licenses of the libraries in the binary: first the Go modules, then the web console's packages.
+{
+	GOOS=linux go list -deps -f '{{with .Module}}{{if not .Main}}{{.Path}} {{.Dir}}{{end}}{{end}}' ./cmd/ovn-vpc | LC_ALL=C sort -u |
+		while read -r module dir; do
+			find "$dir" -maxdepth 1 -type f -iregex '.*/\(licen[cs]e\|copying\|notice\)[^/]*' | LC_ALL=C sort | while read -r file; do
+				printf '== %s: %s\n\n%s\n\n' "$module" "${file##*/}" "$(<"$file")"
+			done
+		done
+	cat server/console/static/assets/licenses.txt
+} >bin/dist/third-party-licenses.txt
+
 for ARCH in "$@"; do
 	binary=dist/ovn-vpc_${VERSION}_linux_$ARCH
 	GOOS=linux GOARCH=$ARCH go build -trimpath -ldflags '-s -w' -o "$binary" ./cmd/ovn-vpc

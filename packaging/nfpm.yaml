@@ -25,6 +25,7 @@ contents:
   - {src: packaging/prometheus/ovn-vpc.rules.yml, dst: /usr/share/ovn-vpc/prometheus/ovn-vpc.rules.yml}
   - {src: LICENSE, dst: /usr/share/doc/ovn-vpc/copyright, packager: deb}
   - {src: LICENSE, dst: /usr/share/licenses/ovn-vpc/LICENSE, type: license, packager: rpm}
+  - {src: bin/dist/third-party-licenses.txt, dst: /usr/share/ovn-vpc/third-party-licenses.txt}
 umask: 0o022
 
 scripts:

@@ -62,8 +62,8 @@ setup-node: test/openapi/$(NODE_MODULES) test/console/$(NODE_MODULES) ## install
 	@command -v npm >/dev/null || hack/setup.sh node
 	cd $* && npm ci --ignore-scripts --no-audit --no-fund --no-update-notifier
 
-# The server embeds the compiled web console.
-$(CONSOLE_ASSETS): server/console/$(NODE_MODULES) server/console/build.js $(shell find server/console/src ! -name '*.d.ts' -type f)
+# The server embeds the compiled web console. The list includes directories, so that deleting a file causes a rebuild.
+$(CONSOLE_ASSETS): $(addprefix server/console/,$(NODE_MODULES) build.js tsconfig.json) $(shell find server/console/src ! -name '*.d.ts')
 	cd server/console && node build.js
 
 .PHONY: build-console

@@ -3,7 +3,7 @@
 #
 #   hack/setup.sh          OVN, Open vSwitch and network tools
 #   hack/setup.sh node     only Node.js and npm, which build the web console
-#   hack/setup.sh browser  also Chromium, which tests it
+#   hack/setup.sh browser  only Chromium, which tests it
 #   hack/setup.sh compat   also unpacks Debian trixie and sid, with their OVN,
 #                          into ${OVN_VPC_CACHE:-$HOME/.cache/ovn-vpc}
 #   hack/setup.sh engine   Docker and Compose, unless they are already available
@@ -92,7 +92,7 @@ node)
 	[ ${#packages[@]} != 0 ] || exit 0
 	;;
 browser)
-	command -v chromium >/dev/null || packages+=(chromium fonts-dejavu-core)
+	packages=(chromium fonts-dejavu-core)
 	;;
 compat)
 	for suite in "${suites[@]}"; do is_unpacked "$suite" || to_unpack+=("$suite"); done

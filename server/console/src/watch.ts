@@ -8,7 +8,9 @@ const reconnectMs = 1000;
 /** The server sends a keepalive every 15 seconds. */
 const idleTimeoutMs = 40_000;
 const renderDelayMs = 100;
+const pollTickMs = 500;
 const statusIntervalMs = 5000;
+const maxPauseMs = 30_000;
 
 const sleep = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
 
@@ -80,14 +82,21 @@ class Watcher {
     while (!this.signal.aborted) {
       const start = Date.now();
       if (this.resources && !this.error && (this.changed.size > 0 || start >= due)) {
-        const reload = this.changed.size > 0 && queryClient.invalidateQueries({ queryKey: ["vpc", this.vpc] });
+        const reload = this.changed.size > 0 && this.reloadQueries();
         this.changed.clear();
         await Promise.allSettled([this.readStatuses(), reload]);
-        await sleep(10 * (Date.now() - start)); // a large VPC must not keep the server busy
+        // A large VPC must not keep the server busy. The limit is for timeouts and suspended computers.
+        await sleep(Math.min(10 * (Date.now() - start), maxPauseMs));
         due = Date.now() + statusIntervalMs;
       }
-      await sleep(5 * renderDelayMs);
+      await sleep(pollTickMs);
     }
+  }
+
+  private async reloadQueries() {
+    const filter = { queryKey: ["vpc", this.vpc] };
+    await queryClient.cancelQueries(filter); // invalidation alone keeps the result of a running first request
+    await queryClient.invalidateQueries(filter);
   }
 
   private async readStatuses() {

@@ -3,15 +3,15 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { apply, cli, createToken, launchBrowser, resource, run, Server, signIn, withPage } from "./fixture.js";
 
-cli("apply", "-f", "../../hack/console/vpcs.yaml");
+cli("apply", "-f", "../../hack/console/vpcs.yaml", "--wait=sb");
 const tokens = {
   all: createToken("all", "*"),
   tenant: createToken("tenant", "monitoring"),
   none: createToken("none", "other"),
 };
+const browser = await launchBrowser(); // first, so that a failure leaves no server behind
 const server = new Server();
 await server.start();
-const browser = await launchBrowser();
 
 /** see waits until an element shows a text. */
 const see = (scope, text) => scope.getByText(text).first().waitFor();
@@ -19,7 +19,19 @@ const link = (scope, name) => scope.getByRole("link", { name, exact: typeof name
 const row = (scope, text) => scope.getByRole("row").filter({ hasText: text });
 const details = (page) => page.getByRole("complementary");
 const diagram = (page) => page.locator(".diagram");
-const litCards = async (page) => (await page.locator(".card.lit strong").allInnerTexts()).sort();
+
+/** seeCount waits until exactly count elements match. */
+async function seeCount(locator, count) {
+  await locator.nth(count - 1).waitFor({ state: "attached" });
+  await locator.nth(count).waitFor({ state: "detached" });
+}
+
+/** seeLitCards waits until the topology highlights exactly the cards with these names. */
+async function seeLitCards(page, names) {
+  const titles = page.locator(".card.lit strong");
+  for (const name of names) await see(titles, new RegExp(`^${name}$`));
+  await seeCount(titles, names.length);
+}
 
 /** The scenarios run in order, and share the database. */
 const scenarios = [];
@@ -57,7 +69,7 @@ scenario("topology shows every element and its details", "#/vpcs/shop/topology",
   await see(row(details(page), "reject"), "tcp 5432 from tier web");
   await see(details(page), "routerMAC: 0e:58:0a:0a:03:01");
   await see(diagram(page), "inactive");
-  assert.equal(await page.locator(".react-flow__edge").count(), 10);
+  await seeCount(page.locator(".react-flow__edge"), 10);
   if (process.env.SCREENSHOT) await page.screenshot({ path: process.env.SCREENSHOT });
 
   await page.reload(); // the URL holds the selection
@@ -73,7 +85,7 @@ scenario("search and selection work with the keyboard", "#/vpcs/shop/topology", 
     await page.keyboard.press("Control+a");
     await page.keyboard.type(text);
     await see(details(page), "1 result");
-    assert.deepEqual(await litCards(page), ["app"]);
+    await seeLitCards(page, ["app"]);
     await page.keyboard.press("Enter");
     await see(details(page), "Attachment app-2");
   }
@@ -99,7 +111,7 @@ scenario("matrix cells show the deciding rules", "#/vpcs/shop/reach", async (pag
 
 scenario("exposure lists public services", "#/vpcs/shop/exposure", async (page) => {
   await see(row(page, "Floating IP bastion"), "tcp 22 from 198.51.100.0/24");
-  assert.equal(await row(page, "Load balancer www").count(), 3);
+  await seeCount(row(page, "Load balancer www"), 3);
   await page.goto(`${server.url}/#/vpcs/monitoring/exposure`);
   await see(page, "External networks can reach nothing");
 });
@@ -113,11 +125,11 @@ scenario("trace draws the path and the deciding rule", "#/vpcs/shop/trace", asyn
   await page.keyboard.press("Enter");
   await see(diagram(page), "reject: ACL db, rule 20");
   await see(details(page), "Not reachable");
-  assert.deepEqual(await litCards(page), ["db", "shop", "web"]);
+  await seeLitCards(page, ["db", "shop", "web"]);
 
   await page.goto(`${server.url}/#/vpcs/shop/trace?from=outside&to=203.0.113.50&traffic=tcp/443`);
   await see(diagram(page), "allow: ACL web, rule 10");
-  assert.deepEqual(await litCards(page), ["internet", "public", "shop", "web", "www"]);
+  await seeLitCards(page, ["internet", "public", "shop", "web", "www"]);
   await page.goto(`${server.url}/#/vpcs/shop/trace?from=nosuch&to=web-1`);
   await see(page.getByRole("alert"), "nosuch");
 });
@@ -162,6 +174,13 @@ scenario("topology follows changes", "#/vpcs/shop/topology?select=Attachment/web
   await see(details(page), "This resource does not exist.");
 });
 
+scenario("a view shows a change that happens while it loads", "#/vpcs/shop/topology", async (page) => {
+  await page.route("**/history", () => {}, { times: 1 }); // never responds
+  await Promise.all([page.waitForRequest("**/history"), link(page, "History").click()]);
+  cli("acl", "replace", "shop/admin", "admin", "-m", "Unlock the door");
+  await see(details(page), "Unlock the door");
+});
+
 scenario("console recovers from a server restart", "#/vpcs/shop/topology", async (page) => {
   await link(diagram(page), "Tier cache").waitFor();
   await server.kill();
@@ -179,7 +198,7 @@ scenario(
   "a tenant sees only its own VPCs",
   "",
   async (page) => {
-    await link(page, "monitoring").waitFor();
+    await see(row(page, "monitoring"), "0 of 1 attachment up");
     await see(page, "Forbidden");
     assert.doesNotMatch(await page.innerText("main"), /shop/);
     await page.goto(`${server.url}/#/vpcs/monitoring/trace?from=prometheus&to=10.10.2.11&traffic=22`);

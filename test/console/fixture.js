@@ -27,7 +27,7 @@ export const createToken = (name, vpc) =>
 
 /** Server is an "ovn-vpc serve" process that keeps its address when it is restarted. */
 export class Server {
-  url = "http://127.0.0.1:0";
+  url = "http://127.0.0.19:0"; // on 127.0.0.1, another test could take the port during a restart
 
   async start() {
     const args = ["serve", "--listen", new URL(this.url).host, "--tokens", tokenFile];
@@ -82,5 +82,6 @@ export async function withPage({ browser, server, token, path }, use) {
 
 export async function signIn(page, token) {
   await page.getByLabel("API token").fill(token);
+  await page.waitForLoadState(); // so that the next load event is that of the reload
   await Promise.all([page.waitForEvent("load"), page.keyboard.press("Enter")]);
 }

@@ -57,7 +57,7 @@ export const queryClient = new QueryClient({
   defaultOptions: { queries: { retry: false, refetchOnWindowFocus: false, networkMode: "always" } },
 });
 
-/** useApi sends a request, and caches the response under a key. */
+/** useApi sends a request, and caches the response. useWatch reloads the keys ["vpc", NAME, ...] after changes. */
 export function useApi<T>(
   key: unknown[],
   send: (signal: AbortSignal) => Promise<{ data?: T; error?: unknown; response: Response }>,

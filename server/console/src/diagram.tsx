@@ -13,7 +13,7 @@ import {
   type NodeProps,
 } from "@xyflow/react";
 import { useEffect, useMemo } from "react";
-import { buildTopology, gap, type Card, type Topology } from "./layout";
+import { buildTopology, gap, type Card, type Link, type Topology } from "./layout";
 import { addressesOf, healthOf, keyOf, nounOf, type Inventory, type Resource } from "./resources";
 import { Badge, formatNumber, plural } from "./ui";
 
@@ -148,6 +148,7 @@ function Camera({ topology, props }: { topology: Topology; props: DiagramProps }
   const reveal = useReveal();
   const shown = topology.cards.filter((card) => !props.showPath || props.highlighted?.has(card.key));
   const selected = topology.cards.find((card) => contains(card, props.selected));
+  // The effects depend only on keys, so that a status update does not undo the user's panning.
   useEffect(() => {
     const nodes = shown.map((card) => ({ id: card.key }));
     // Context matters more than size, so a path is enlarged only in a large topology.
@@ -177,23 +178,22 @@ export function Diagram(props: DiagramProps) {
       data: { card, props },
     };
   });
-  const edges = topology.links.map(({ source, target, kind }): TierEdge => {
-    const isOnPath = showPath && highlighted?.has(source) && highlighted.has(target);
-    return {
-      id: `${source} ${target}`,
-      source,
-      target,
-      type: kind === "tier" ? "tier" : "default",
-      className: `${kind} ${isOnPath ? "lit" : highlighted ? "faded" : ""}`,
+  const isOnPath = (link: Link) => !!showPath && !!highlighted?.has(link.source) && highlighted.has(link.target);
+  const edges = topology.links
+    .toSorted((a, b) => Number(isOnPath(a)) - Number(isOnPath(b))) // draw the path last, because links overlap
+    .map((link): TierEdge => ({
+      id: `${link.source} ${link.target}`,
+      source: link.source,
+      target: link.target,
+      type: link.kind === "tier" ? "tier" : "default",
+      className: `${link.kind} ${isOnPath(link) ? "lit" : highlighted ? "faded" : ""}`,
       data: { tierTop: topology.tierTop },
-    };
-  });
+    }));
   return (
     <div className="diagram">
       <ReactFlow
         aria-label={`Topology of VPC ${inventory.vpc}`}
-        {...{ nodes, nodeTypes, edgeTypes }}
-        edges={edges.toSorted((a, b) => Number(a.className!.endsWith("lit")) - Number(b.className!.endsWith("lit")))}
+        {...{ nodes, edges, nodeTypes, edgeTypes }}
         minZoom={0.1}
         nodesDraggable={false}
         nodesConnectable={false}

@@ -6,6 +6,7 @@ import { addressesOf, keyOf, nounOf, type Inventory, type Resource } from "./res
 const cardWidth = 208;
 const headerHeight = 66;
 const rowHeight = 22;
+const membersPadding = 9;
 export const gap = 32;
 
 /** A card with more members shows only their number. */
@@ -66,7 +67,7 @@ export function buildTopology(inventory: Inventory, pinned: ReadonlySet<string>)
       ? card.members.filter((r) => pinned.has(keyOf(r))).slice(0, maxMembers)
       : card.members;
     const rows = card.visibleMembers.length + Number(card.visibleMembers.length < card.members.length);
-    card.height = headerHeight + (rows && rows * rowHeight + 9);
+    card.height = headerHeight + (rows > 0 ? rows * rowHeight + membersPadding : 0);
   }
   // The events of one change may not all have arrived, so a link can lack a card.
   const complete = links.filter((link) => cards.has(link.source) && cards.has(link.target));
@@ -146,13 +147,11 @@ function placeCards(cards: Card[], links: Link[], router: string) {
   for (const { key, width, height } of cards)
     graph.setNode(nodeOf(key), { width, height: columnOf.has(key) ? 1 : height });
   for (const link of links) graph.setEdge(link.source, nodeOf(link.target), {});
-  const constraints = cards.flatMap(({ key, resource: r }) =>
-    r?.kind !== "LoadBalancer"
-      ? []
-      : r.spec.scheme === "public"
-        ? { left: key, right: router }
-        : { left: router, right: key },
-  );
+  // Public load balancers go to the left of the router, and internal ones to the right.
+  const constraints = cards.flatMap(({ key, resource: r }) => {
+    if (r?.kind !== "LoadBalancer") return [];
+    return r.spec.scheme === "public" ? { left: key, right: router } : { left: router, right: key };
+  });
   layout(graph, { constraints });
 
   // Centered rows are more compact than dagre's coordinates.
@@ -163,13 +162,15 @@ function placeCards(cards: Card[], links: Link[], router: string) {
     card.x = offsetInRow(row.filter((other) => other.x < node.x).length, row.length);
     card.y = node.y - node.height / 2;
   }
+  // Each external network goes above its gateway.
   for (const network of cards.filter((card) => card.key.startsWith("ExternalNetwork/"))) {
     const gateway = links.find((link) => link.source === network.key)?.target;
     network.x = cards.find((card) => card.key === gateway)?.x ?? network.x;
   }
 
   const tierTop = tiers[0]?.y ?? 0;
-  for (let i = 0, y = tierTop; tiers.length > columns && i < tiers.length; i += columns) {
+  if (tiers.length <= maxTiersInRow) return tierTop;
+  for (let i = 0, y = tierTop; i < tiers.length; i += columns) {
     const row = tiers.slice(i, i + columns);
     row.forEach((tier, column) => Object.assign(tier, { x: offsetInRow(column, columns), y }));
     y += Math.max(...row.map((tier) => tier.height)) + gap;

@@ -97,7 +97,10 @@ export function RuleTable(props: {
   const rules = listRules(inventory, kind, name);
   const isStateless = kind === "ACL" && inventory.find(kind, name)?.spec.stateless;
   const isMarked = (rule: Rule) =>
-    marked.some((d) => !d.vpc && ownerOf(d).join() === `${kind},${name}` && isRuleOf(d, rule));
+    marked.some((d) => {
+      const [ownerKind, ownerName] = ownerOf(d);
+      return !d.vpc && ownerKind === kind && ownerName === name && isRuleOf(d, rule);
+    });
   return (props.direction ? [props.direction] : ["ingress", "egress"]).map((direction) => (
     <section key={direction}>
       <h3>{`${nounOf(kind)} ${name}: ${direction}${isStateless ? " (stateless)" : ""}`}</h3>

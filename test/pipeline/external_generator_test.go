@@ -17,6 +17,7 @@ type externalGenerator struct {
 	listeners   []flow       // without a source
 	virtual     []netip.Addr // a virtual IP, and an address behind it
 	holders     []string     // attachments that may hold the virtual IP
+	privateSNAT bool         // the private gateway translates sources
 	peer        *externalGenerator
 }
 
@@ -45,7 +46,8 @@ func generateExternalVPC(seed uint64) *externalGenerator {
 		for _, destination := range r.selectFamilies("192.168.0.0/16", "3fff:9::/32") {
 			routes = append(routes, document{"destination": destination})
 		}
-		r.addGateway("private", "100.64.0.", "3fff:2::", document{"snat": r.v4 && r.chance(40), "routes": routes})
+		r.privateSNAT = r.v4 && r.chance(40)
+		r.addGateway("private", "100.64.0.", "3fff:2::", document{"snat": r.privateSNAT, "routes": routes})
 	}
 	if r.chance(70) {
 		r.addInternalLoadBalancer()
@@ -192,6 +194,8 @@ func (r *externalGenerator) generateFlows(n int) (flows []flow) {
 		f := flow{dst: pick(g, destinations...), traffic: fmt.Sprint(pick(g, "tcp/", "udp/"), r.pickPort())}
 		if len(r.listeners) > 0 && r.chance(35) {
 			f = pick(g, r.listeners...)
+		} else if r.privateSNAT && r.chance(30) { // few flows would take this path otherwise
+			f.dst = netip.MustParseAddr("192.168.1.1")
 		} else if r.chance(20) || slices.Contains(r.gateways, f.dst) {
 			f.traffic = "icmp 8/0; icmpv6 128/0"
 		}

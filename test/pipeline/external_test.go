@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/netip"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -34,16 +35,7 @@ const (
 // read the specs, and ovn-trace reads the flows. All must agree. Subtests are named for their seeds.
 func TestAllKindsAgreeWithOVN(t *testing.T) {
 	env, cases := newTestEnv(t), testflag.Cases(5, 60)
-	var seen strings.Builder
-	for i := range cases {
-		seed := testflag.Seed() + uint64(i)
-		t.Run(fmt.Sprint(seed), func(t *testing.T) { env.checkExternalVPC(t, generateExternalVPC(seed), &seen) })
-	}
-	require.NotContains(t, seen.String(), "contradict")
-	if cases < minCasesForNATCoverage {
-		return
-	}
-	for _, pattern := range []string{
+	uncovered := []string{
 		"forwarded .*Gateway public: source", "forwarded .*Gateway private: source", "forwarded .*FloatingIP .*: source",
 		"delivered .*gateway public to tier", "delivered .*gateway private to tier", "delivered .*: source .*FloatingIP .*: destination",
 		"delivered .*PortForward", "delivered .*LoadBalancer public", "delivered .*LoadBalancer internal", "always reach itself",
@@ -51,9 +43,19 @@ func TestAllKindsAgreeWithOVN(t *testing.T) {
 		"delivered .*group g-./rule .*same tier", "delivered .*router .*group g-./rule ", "rejected .*group g-./rule ",
 		" allow l./.*no rule of its security groups", " deny l./.*no rule of its security groups", "delivered .*route shared",
 		"delivered .*to VPC [az]v", "delivered .*to VPC v", "outside the prefixes that the peering offers",
-	} {
-		require.Regexp(t, pattern, seen.String(), "insufficient coverage")
 	}
+	if cases < minCasesForNATCoverage {
+		uncovered = nil
+	}
+	// Some paths are so rare that a seed may need more cases to cover them.
+	for i := 0; i < cases || len(uncovered) > 0 && i < 5*cases && !t.Failed(); i++ {
+		var seen strings.Builder
+		seed := testflag.Seed() + uint64(i)
+		t.Run(fmt.Sprint(seed), func(t *testing.T) { env.checkExternalVPC(t, generateExternalVPC(seed), &seen) })
+		require.NotContains(t, seen.String(), "contradict")
+		uncovered = slices.DeleteFunc(uncovered, func(pattern string) bool { return regexp.MustCompile(pattern).MatchString(seen.String()) })
+	}
+	require.Empty(t, uncovered, "insufficient coverage")
 }
 
 // checkExternalVPC applies and checks one VPC. It writes one line to seen for each path.

@@ -122,6 +122,9 @@ func (r *externalGenerator) addVirtualIP() {
 	}
 	r.addResource("Route", "shared", document{"destination": destination.String(), "nextHops": []any{document{"virtualIP": "shared"}}})
 	r.virtual = append(r.virtual, destination.Addr().Next())
+	if slices.Contains(r.disabled, addr) {
+		r.disabled = append(r.disabled, destination.Addr().Next())
+	}
 }
 
 // addPeer generates a second VPC and connects it. The groups of either VPC may name the other's addresses.

@@ -175,7 +175,8 @@ scenario("topology follows changes", "#/vpcs/shop/topology?select=Attachment/web
 });
 
 scenario("a view shows a change that happens while it loads", "#/vpcs/shop/topology", async (page) => {
-  await page.route("**/history", () => {}, { times: 1 }); // never responds
+  let requests = 0;
+  await page.route("**/history", (route) => requests++ > 0 && route.continue()); // the first request hangs
   await Promise.all([page.waitForRequest("**/history"), link(page, "History").click()]);
   cli("acl", "replace", "shop/admin", "admin", "-m", "Unlock the door");
   await see(details(page), "Unlock the door");
@@ -286,8 +287,8 @@ scenario(
   "docs",
   async (page) => {
     await see(page, "Declarative VPCs on OVN");
-    await page.locator("#operations-tag-apply").click();
-    await page.getByText("/v1/plan").first().click();
+    await page.locator("#operations-tag-server").click();
+    await page.getByText("/healthz").first().click();
     await page.getByRole("button", { name: "Try it out" }).waitFor();
     const { headers } = await fetch(server.url);
     assert.match(headers.get("Content-Security-Policy"), /^default-src 'none'; script-src 'self'; style-src 'self';/);

@@ -214,7 +214,7 @@ lint: bin/golangci-lint bin/actionlint lint-console ## run golangci-lint, action
 	bin/actionlint .github/workflows/*.yml
 
 .PHONY: lint-console
-lint-console: server/console/$(NODE_MODULES) ## generate the console's API types, and check its types and formatting
+lint-console: build-console ## generate the console's API types, and check its types and formatting
 	go run ./hack/openapi | (cd server/console && npx openapi-typescript -o src/openapi.d.ts)
 	cd server/console && npm run --silent lint
 

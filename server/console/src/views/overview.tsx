@@ -91,7 +91,9 @@ function VPCRow({
     <tr>
       <td>
         <a href={vpcHref(vpc, "topology")}>{vpc}</a>
-        <div className="muted">{metadata.description}</div>
+        <div className="muted description" title={metadata.description}>
+          {metadata.description}
+        </div>
       </td>
       <td>{spec.cidrs.join(", ")}</td>
       <td>{status.tiers}</td>
@@ -150,8 +152,8 @@ function Drift({ vpc, lastCheck, checkNow }: { vpc: string; lastCheck?: Schemas[
     <>
       <a href={vpcHref(vpc, "drift")}>
         <Badge {...health} />
-      </a>
-      {check?.checkedAt && <span className="muted"> at {new Date(check.checkedAt).toLocaleTimeString()}</span>}
+      </a>{" "}
+      {check?.checkedAt && <time className="muted">at {new Date(check.checkedAt).toLocaleTimeString()}</time>}
     </>
   );
 }

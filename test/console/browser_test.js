@@ -95,6 +95,10 @@ scenario("search and selection work with the keyboard", "#/vpcs/shop/topology", 
   await see(details(page), "Attachment web-1");
   await page.keyboard.press("Escape");
   await see(details(page), "1 result");
+  await link(details(page), "app-2").press("Enter"); // the focused link disappears
+  await see(details(page), "Attachment app-2");
+  await page.keyboard.press("Escape");
+  await see(details(page), "1 result");
 });
 
 scenario("matrix cells show the deciding rules", "#/vpcs/shop/reach", async (page) => {
@@ -107,6 +111,10 @@ scenario("matrix cells show the deciding rules", "#/vpcs/shop/reach", async (pag
   await see(details(page), "web to db");
   await see(details(page), "No traffic is allowed.");
   await see(row(details(page), "reject"), "tcp 5432 from tier web");
+  await page.goBack();
+  await see(details(page), "app to db");
+  await link(details(page), "Trace").click();
+  await see(diagram(page), "allow: ACL db, rule 10");
 });
 
 scenario("exposure lists public services", "#/vpcs/shop/exposure", async (page) => {
@@ -119,13 +127,16 @@ scenario("exposure lists public services", "#/vpcs/shop/exposure", async (page) 
 scenario("trace draws the path and the deciding rule", "#/vpcs/shop/trace", async (page) => {
   await link(diagram(page), /^Attachment web-1/).click();
   await see(details(page), "select the destination");
+  await page.getByLabel("Port").fill("22");
   await link(diagram(page), /^Attachment db-1/).click();
+  await see(details(page), "tcp 22 from port");
   await see(diagram(page), "deny: ACL db, ingress default");
   await page.getByLabel("Port").fill("5432");
   await page.keyboard.press("Enter");
   await see(diagram(page), "reject: ACL db, rule 20");
   await see(details(page), "Not reachable");
   await seeLitCards(page, ["db", "shop", "web"]);
+  assert.equal(await page.locator("#traffic:focus").count(), 1);
 
   await page.goto(`${server.url}/#/vpcs/shop/trace?from=outside&to=203.0.113.50&traffic=tcp/443`);
   await see(diagram(page), "allow: ACL web, rule 10");
@@ -164,6 +175,9 @@ scenario("history shows a new revision and its diff", "#/vpcs/shop/history", asy
 
 scenario("topology follows changes", "#/vpcs/shop/topology?select=Attachment/web-3", async (page) => {
   await see(details(page), "10.10.1.13");
+  const viewport = () => page.locator(".react-flow__viewport").getAttribute("style");
+  await page.getByRole("button", { name: "Zoom in" }).click();
+  const zoomed = await viewport();
   apply([
     resource("Tier", { name: "cache", vpc: "shop" }, { cidrs: ["10.10.4.0/24"] }),
     resource("Attachment", { name: "cache-1", vpc: "shop" }, { tier: "cache" }),
@@ -172,6 +186,7 @@ scenario("topology follows changes", "#/vpcs/shop/topology?select=Attachment/web
   cli("delete", "attachment", "shop/web-3");
   await link(diagram(page), /^Attachment web-3/).waitFor({ state: "detached" });
   await see(details(page), "This resource does not exist.");
+  assert.equal(await viewport(), zoomed);
 });
 
 scenario("a view shows a change that happens while it loads", "#/vpcs/shop/topology", async (page) => {

@@ -12,7 +12,7 @@ import {
   type Node,
   type NodeProps,
 } from "@xyflow/react";
-import { useEffect, useMemo } from "react";
+import { useEffect, useMemo, useRef } from "react";
 import { buildTopology, gap, type Card, type Link, type Topology } from "./layout";
 import { addressesOf, healthOf, keyOf, nounOf, type Inventory, type Resource } from "./resources";
 import { Badge, formatNumber, plural } from "./ui";
@@ -148,12 +148,19 @@ function Camera({ topology, props }: { topology: Topology; props: DiagramProps }
   const reveal = useReveal();
   const shown = topology.cards.filter((card) => !props.showPath || props.highlighted?.has(card.key));
   const selected = topology.cards.find((card) => contains(card, props.selected));
-  // The effects depend only on keys, so that a status update does not undo the user's panning.
+  const fitted = useRef<string>(undefined);
+  const viewport = () => JSON.stringify(flow.getViewport());
+  // The effects depend only on keys, so that a status update does not move the view.
   useEffect(() => {
+    // A new or deleted card must not undo the user's panning and zooming.
+    if (!props.showPath && fitted.current && fitted.current !== viewport()) return;
     const nodes = shown.map((card) => ({ id: card.key }));
     // Context matters more than size, so a path is enlarged only in a large topology.
     const isLarge = topology.cards.length > 20;
-    void flow.fitView({ ...fitOptions, nodes: isLarge ? nodes : undefined }).then(() => selected && reveal(selected));
+    void flow.fitView({ ...fitOptions, nodes: isLarge ? nodes : undefined }).then(() => {
+      fitted.current = viewport();
+      if (selected) reveal(selected);
+    });
   }, [shown.map((card) => card.key).join()]);
   useEffect(() => void (selected && reveal(selected)), [props.selected]);
   return null;

@@ -59,8 +59,8 @@ function Reach({ inventory, report }: { inventory: Inventory; report: Schemas["R
           <>
             <h2>Who can reach whom</h2>
             <p className="muted">
-              Each cell lists the connections that its row may open to its column. Select a cell to see the rules that
-              decide it.
+              Each cell lists the connections that its row may open to its column. Green cells allow some traffic, and
+              orange cells allow all of it. Select a cell to see the rules that decide it.
             </p>
           </>
         )}
@@ -189,11 +189,13 @@ function CellDetails({
   const [source, destination] = [from, to].map((e) =>
     e.kind === "tier" ? `tier/${e.name}` : e.kind === "outside" ? e.kind : undefined,
   );
+  // The link traces the first allowed port. Without one, a trace sends a ping.
+  const traffic = path?.parts[0]?.traffic.match(/^(tcp|udp|sctp) \d+/)?.[0].replace(" ", "/");
   return (
     <>
       <div className="heading">
         <h2>{`${formatEndpoint(from)} to ${formatEndpoint(to)}`}</h2>
-        <a href={vpcHref(inventory.vpc, "trace", { from: source, to: destination })}>Trace</a>
+        <a href={vpcHref(inventory.vpc, "trace", { from: source, to: destination, traffic })}>Trace</a>
       </div>
       <Table
         columns={["Allowed", "By"]}

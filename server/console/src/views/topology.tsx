@@ -1,5 +1,5 @@
 // The topology of a VPC, with search and the details of the selected element.
-import { useMemo, useState } from "react";
+import { useEffect, useMemo, useRef, useState } from "react";
 import { client, useApi } from "../api";
 import { Diagram } from "../diagram";
 import { parentOf } from "../layout";
@@ -14,9 +14,17 @@ export function TopologyView({ inventory }: { inventory: Inventory }) {
   const { select, q = "" } = useRoute().params;
   const matches = useMemo(() => (q.trim() ? search(inventory.all, q) : undefined), [inventory, q]);
   const highlighted = useMemo(() => matches && new Set(matches.map(keyOf)), [matches]);
+  const details = useRef<HTMLElement>(null);
+  useEffect(() => void details.current!.scrollTo(0, 0), [select]);
+  useEffect(() => {
+    // The listener is on the window, because a link in the details disappears with the focus when it is followed.
+    const clear = (event: KeyboardEvent) => event.key === "Escape" && replaceParams({ select: undefined });
+    addEventListener("keydown", clear);
+    return () => removeEventListener("keydown", clear);
+  }, []);
   return (
-    <div className="split" onKeyDown={(event) => event.key === "Escape" && replaceParams({ select: undefined })}>
-      <aside aria-label="Details">
+    <div className="split">
+      <aside aria-label="Details" ref={details}>
         <form
           role="search"
           onInput={() => replaceParams({ select: undefined })}
@@ -60,7 +68,7 @@ function ResourceRow({ resource: r }: { resource: Resource }) {
       <td>
         <a href={linkTo(keyOf(r))}>{r.metadata.name}</a> <span className="muted">{nounOf(r.kind)}</span>
       </td>
-      <td>{addressesOf(r).slice(0, 2).join(", ")}</td>
+      <td className="address">{addressesOf(r).slice(0, 2).join(", ")}</td>
       <td>{health && <Badge {...health} />}</td>
     </tr>
   );

@@ -1,5 +1,5 @@
 // Traces a packet, and shows its path on the topology.
-import { useMemo, useState } from "react";
+import { useEffect, useMemo, useState } from "react";
 import { client, useApi, type Schemas } from "../api";
 import { Diagram } from "../diagram";
 import { addressesOf, endpointOf, keyOf, search, type Inventory } from "../resources";
@@ -44,8 +44,16 @@ function locatePath(inventory: Inventory, path: Path) {
   return { highlighted, callouts };
 }
 
+/** useDraft holds the text of a field, and resets it when its parameter in the URL changes. */
+function useDraft(param: string) {
+  const [text, setText] = useState(param);
+  useEffect(() => setText(param), [param]);
+  return [text, setText] as const;
+}
+
 export function TraceView({ inventory }: { inventory: Inventory }) {
   const { from = "", to = "", traffic = "", path: index } = useRoute().params;
+  const [port, setPort] = useDraft(traffic);
   const body = {
     vpc: inventory.vpc,
     from,
@@ -64,9 +72,8 @@ export function TraceView({ inventory }: { inventory: Inventory }) {
   const linkTo = (key: string) => {
     const endpoint = key.startsWith("ExternalNetwork/") ? "outside" : endpointOf(inventory.get(key));
     if (!endpoint) return vpcHref(inventory.vpc, "topology", { select: key });
-    return withParams(
-      isComplete ? { from: endpoint, to: undefined, path: undefined } : from ? { to: endpoint } : { from: endpoint },
-    );
+    const endpoints = isComplete ? { from: endpoint, to: undefined } : from ? { to: endpoint } : { from: endpoint };
+    return withParams({ ...endpoints, traffic: port.trim(), path: undefined });
   };
   return (
     <div className="split">
@@ -85,14 +92,14 @@ export function TraceView({ inventory }: { inventory: Inventory }) {
             location.hash = link;
           }}
         >
-          <EndpointField key={`from ${from}`} inventory={inventory} name="from" label="From" initial={from} />
-          <EndpointField key={`to ${to}`} inventory={inventory} name="to" label="To" initial={to} />
+          <EndpointField inventory={inventory} name="from" label="From" initial={from} />
+          <EndpointField inventory={inventory} name="to" label="To" initial={to} />
           <label htmlFor="traffic">Port</label>
           <input
-            key={`traffic ${traffic}`}
             id="traffic"
             name="traffic"
-            defaultValue={traffic}
+            value={port}
+            onChange={(event) => setPort(event.target.value)}
             placeholder="443 or udp/53; empty for ping"
           />
           <button className="primary">Trace</button>
@@ -119,7 +126,7 @@ function EndpointField({
   label: string;
   initial: string;
 }) {
-  const [value, setValue] = useState(initial);
+  const [value, setValue] = useDraft(initial);
   const suggestions = search(inventory.all.filter(endpointOf), value.split("/").pop()!).slice(0, 50);
   return (
     <>

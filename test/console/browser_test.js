@@ -197,6 +197,22 @@ scenario("a view shows a change that happens while it loads", "#/vpcs/shop/topol
   await see(details(page), "Unlock the door");
 });
 
+scenario("the matrix follows changes in a peer", "#/vpcs/monitoring/reach", async (page) => {
+  await link(page, /peer.shop: tcp 9100 to/).waitFor();
+  cli("acl", "rule", "add", "shop/app", "--protocol=tcp", "--ports=9200");
+  await link(page, /peer.shop: tcp 9100, 9200 to/).waitFor();
+});
+
+scenario("a gateway has no state without the southbound database", "#/vpcs/shop/topology", async (page) => {
+  await see(diagram(page), "inactive");
+  await server.kill();
+  await server.start("--sb=");
+  await link(diagram(page), "Gateway internet").click();
+  await see(details(page), "reason: the southbound database is not available");
+  assert.doesNotMatch(await diagram(page).innerText(), /inactive/);
+});
+
+// This also restores the southbound database.
 scenario("console recovers from a server restart", "#/vpcs/shop/topology", async (page) => {
   await link(diagram(page), "Tier cache").waitFor();
   await server.kill();

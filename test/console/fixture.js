@@ -29,8 +29,8 @@ export const createToken = (name, vpc) =>
 export class Server {
   url = "http://127.0.0.19:0"; // on 127.0.0.1, another test could take the port during a restart
 
-  async start() {
-    const args = ["serve", "--listen", new URL(this.url).host, "--tokens", tokenFile];
+  async start(...flags) {
+    const args = ["serve", "--listen", new URL(this.url).host, "--tokens", tokenFile, ...flags];
     this.process = spawn(PROGRAM, args, { stdio: ["ignore", "ignore", "pipe"] });
     this.url = await new Promise((resolve, reject) => {
       this.process.on("exit", () => reject(new Error("the server exited")));

@@ -65,3 +65,10 @@ export function useApi<T>(
 ) {
   return useQuery({ queryKey: key, queryFn: ({ signal }) => unwrap(send(withTimeout(signal))), ...options });
 }
+
+/** The server checks its database for at most five seconds. */
+const readyTimeoutMs = 15_000;
+
+/** useReady reports whether the server and its database are available. */
+export const useReady = (options?: { refetchInterval: number }) =>
+  useApi(["ready"], () => client.GET("/readyz", { signal: AbortSignal.timeout(readyTimeoutMs) }), options);

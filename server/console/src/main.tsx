@@ -3,7 +3,7 @@ import { QueryClientProvider } from "@tanstack/react-query";
 import "@xyflow/react/dist/base.css";
 import { Component, useEffect, useRef, useState, type ReactNode } from "react";
 import { createRoot } from "react-dom/client";
-import { ApiError, client, hasToken, queryClient, setToken, unauthenticatedEvent, useApi } from "./api";
+import { ApiError, client, hasToken, queryClient, setToken, unauthenticatedEvent, useApi, useReady } from "./api";
 import { href, useRoute, useTitle } from "./route";
 import "./style.css";
 import { getTheme, setTheme, themes } from "./theme";
@@ -57,8 +57,7 @@ function App() {
 
 /** ConnectionBanner warns while the server or its database is unavailable, and reloads all data afterwards. */
 function ConnectionBanner() {
-  const send = (signal: AbortSignal) => client.GET("/readyz", { signal });
-  const { error, isSuccess } = useApi(["ready"], send, { refetchInterval: 3000 });
+  const { error, isSuccess } = useReady({ refetchInterval: 3000 });
   const hasFailed = useRef(false);
   useEffect(() => {
     if (isSuccess && hasFailed.current) void queryClient.invalidateQueries();

@@ -72,6 +72,7 @@ export function healthOf(r: Resource): Health | undefined {
     case "Gateway": {
       const { activeChassis, chassisUnresponsive, reason } = r.status;
       if (chassisUnresponsive) return { tone: "bad", label: "unresponsive", reason };
+      if (reason?.includes("southbound database is not available")) return undefined; // the state is unknown
       return activeChassis ? { tone: "good", label: "active" } : { tone: "idle", label: "inactive", reason };
     }
     case "LoadBalancer": {

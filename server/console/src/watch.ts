@@ -11,6 +11,8 @@ const renderDelayMs = 100;
 const pollTickMs = 500;
 const statusIntervalMs = 5000;
 const maxPauseMs = 30_000;
+/** In a VPC with more resources, an analysis takes too long to repeat at an interval. */
+const maxRefreshedResources = 1000;
 
 const sleep = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
 
@@ -76,13 +78,13 @@ class Watcher {
     }
   }
 
-  /** poll reads the statuses after changes and at an interval. After changes it also reloads the VPC's other data. */
+  /** poll reads the statuses after changes and at an interval. It also reloads the VPC's other data. */
   async poll() {
     let due = 0;
     while (!this.signal.aborted) {
       const start = Date.now();
       if (this.resources && !this.error && (this.changed.size > 0 || start >= due)) {
-        const reload = this.changed.size > 0 && this.reloadQueries();
+        const reload = this.changed.size > 0 ? this.reloadQueries() : this.refreshQueries();
         this.changed.clear();
         await Promise.allSettled([this.readStatuses(), reload]);
         // A large VPC must not keep the server busy. The limit is for timeouts and suspended computers.
@@ -97,6 +99,15 @@ class Watcher {
     const filter = { queryKey: ["vpc", this.vpc] };
     await queryClient.cancelQueries(filter); // invalidation alone keeps the result of a running first request
     await queryClient.invalidateQueries(filter);
+  }
+
+  /** refreshQueries picks up the changes that cause no event in this VPC, such as a new rule in a peer. */
+  private async refreshQueries() {
+    if (this.resources!.size > maxRefreshedResources) return;
+    await queryClient.invalidateQueries({
+      queryKey: ["vpc", this.vpc],
+      predicate: ({ state }) => state.data !== undefined, // a retry would make an error message flicker
+    });
   }
 
   private async readStatuses() {

@@ -20,6 +20,7 @@ export function DriftView({ inventory: { vpc } }: { inventory: Inventory }) {
       <Await query={query}>
         {({ findings, notes = [] }) => (
           <>
+            <p className="muted">Checked at {new Date(query.dataUpdatedAt).toLocaleString()}.</p>
             <FindingTable findings={findings} empty="No drift. The rows in OVN match the specs." />
             {findings.length > 0 && (
               <p>

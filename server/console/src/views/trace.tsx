@@ -182,7 +182,8 @@ function Report({
         <section key={i} className="path">
           <a href={withParams({ path: String(i) })} aria-current={path === selected}>
             <Badge tone={path.passes ? "good" : "bad"} label={path.outcome} /> {nameOf(path.from)} to{" "}
-            {nameOf(path.target ?? path.to)}
+            {nameOf(path.target ?? path.to)}{" "}
+            {path.passes && path.reply?.passes === false && <Badge tone="bad" label="reply blocked" />}
           </a>
           {path === selected && (
             <>

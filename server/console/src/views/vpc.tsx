@@ -1,5 +1,5 @@
 // The frame of the views of one VPC. They share one watch.
-import { hasStatus } from "../api";
+import { hasStatus, useReady } from "../api";
 import { href, useTitle, vpcHref } from "../route";
 import { Badge, Empty, Failure, Loading } from "../ui";
 import { useWatch } from "../watch";
@@ -26,6 +26,7 @@ export const NotFound = ({ children }: { children: string }) => (
 
 export function VPCView({ vpc, path }: { vpc: string; path: string }) {
   const { inventory, error } = useWatch(vpc);
+  const ready = useReady(); // the watch stays open while the database is unavailable
   const current = tabs.find((tab) => tab.path === path);
   useTitle(`${current?.title ?? "Not found"} - ${vpc}`);
   const renderTab = () => {
@@ -46,7 +47,8 @@ export function VPCView({ vpc, path }: { vpc: string; path: string }) {
           ))}
         </nav>
         <span role="status">
-          {inventory && (error ? <Badge tone="bad" label="disconnected" /> : <Badge tone="good" label="live" />)}
+          {inventory &&
+            (error || ready.error ? <Badge tone="bad" label="disconnected" /> : <Badge tone="good" label="live" />)}
         </span>
       </div>
       {renderTab()}

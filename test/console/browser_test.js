@@ -287,6 +287,7 @@ scenario("HTML in specs is shown as text", "", async (page) => {
 scenario("drift and an unresponsive chassis are reported", "#/vpcs/shop/drift", async (page) => {
   await see(page, "No drift.");
   run("ovn-nbctl", ["--wait=sb", "acl-del", "shop/db"]);
+  run("ovn-nbctl", "--wait=sb acl-add shop/app to-lport 31000 tcp allow".split(" "));
   await page.getByRole("button", { name: "Check again" }).click();
   await see(row(page, "missing"), "shop/db");
   await page.goto(`${server.url}/#/vpcs/shop/trace?from=web-1&to=db-1`);
@@ -297,6 +298,7 @@ scenario("drift and an unresponsive chassis are reported", "#/vpcs/shop/drift", 
   run("ovn-sbctl", "lsp-bind shop/web-1 hv9 -- set Port_Binding shop/web-1 up=true".split(" "));
   await link(page, "Overview").click();
   await see(row(page, "The online shop"), /\d+ findings/);
+  await see(row(page, "The online shop"), "1 unmanaged row");
   await see(row(page, "geneve 192.0.2.9"), "unresponsive");
   await see(row(page, "The online shop"), "1 attachment unresponsive");
   await link(page, "shop").click();

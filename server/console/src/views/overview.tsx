@@ -151,7 +151,8 @@ function Drift({ vpc, lastCheck, checkNow }: { vpc: string; lastCheck?: Schemas[
   return (
     <>
       <a href={vpcHref(vpc, "drift")}>
-        <Badge {...health} />
+        <Badge {...health} />{" "}
+        {!!data?.notes?.length && <Badge tone="idle" label={plural(data.notes.length, "unmanaged row")} />}
       </a>{" "}
       {check?.checkedAt && <time className="muted">at {new Date(check.checkedAt).toLocaleTimeString()}</time>}
     </>

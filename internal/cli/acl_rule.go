@@ -225,7 +225,9 @@ func (d ruleDocument) appendList(field string) func(string) error {
 
 // load returns the rule. Its number is 0 if --number is not set.
 func (d ruleDocument) load(acl model.ID) (*model.Rule, error) {
-	describesRule := func(field string) bool { return !slices.Contains([]string{"number", "direction", "log", "description"}, field) }
+	describesRule := func(field string) bool {
+		return !slices.Contains([]string{"number", "direction", "log", "description"}, field)
+	}
 	if !slices.ContainsFunc(slices.Collect(maps.Keys(d)), describesRule) {
 		return nil, usageErrorf("describe the rule with flags, such as --protocol tcp --ports 443; to allow everything, use --protocol all")
 	}

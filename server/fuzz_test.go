@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"syscall"
 	"testing"
 	"unicode"
 
@@ -59,6 +60,11 @@ func FuzzCall(f *testing.F) {
 		{remove, "/v1/vpcs/v?cascade=true", "", ""},
 	} {
 		f.Add(seed.method, seed.target, seed.mediaType, []byte(seed.body))
+	}
+	// A fuzz worker inherits these descriptors. If ovsdb-server kept them open after
+	// the worker is killed, "go test -fuzz" would never end.
+	for fd := 3; fd <= 5; fd++ {
+		syscall.CloseOnExec(fd)
 	}
 	s := newFixture(f, sandbox.Options{NoNorthd: true})
 	set, diags := manifest.Load(manifest.Input{Name: "fuzzed", Data: []byte(fuzzResources)})

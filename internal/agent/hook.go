@@ -64,6 +64,7 @@ func (h hookRunner) run(ctx context.Context, argv []string, cfg plugConfig, ifna
 	if !slices.Contains(h.allowed, argv[0]) {
 		return Execution{State: hookNotAllowed, Error: fmt.Sprintf("program %s is not in --allowed-programs", argv[0])}
 	}
+	started := h.now()
 	hookCtx, cancel := context.WithTimeout(ctx, h.timeout)
 	defer cancel()
 	output := &tailBuffer{}
@@ -75,7 +76,6 @@ func (h hookRunner) run(ctx context.Context, argv []string, cfg plugConfig, ifna
 	// Pdeathsig is sent when the parent thread exits, so keep this thread alive.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	started := h.now()
 	err := cmd.Run()
 	result := Execution{
 		Started: started.UTC().Format(time.RFC3339),

@@ -8,6 +8,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	_ "github.com/ovn-vpc/ovn-vpc/internal/testflag"
 )
 
 func readPages(t *testing.T) fstest.MapFS {

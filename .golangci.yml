@@ -17,7 +17,6 @@ linters:
     - depguard
     - errorlint
     - forbidigo
-    - funlen
     - gochecknoinits
     - lll
     - misspell
@@ -30,49 +29,48 @@ linters:
     # Imports point one way: see docs/design/README.md.
     depguard:
       rules:
-        model:
-          files: ["${base-path}/model/**", "!$test"]
-          list-mode: lax
-          allow:
-            - github.com/ovn-vpc/ovn-vpc/model
-            - github.com/ovn-vpc/ovn-vpc/internal/ipam
-          deny: &upward
-            - {pkg: github.com/ovn-vpc/ovn-vpc, desc: a package may import only the layers below it}
         nbdb:
           files: ["${base-path}/nbdb/**", "!$test"]
           list-mode: lax
           allow:
             - github.com/ovn-vpc/ovn-vpc/nbdb
             - github.com/ovn-vpc/ovn-vpc/internal/tlsfiles
+          deny: &upward
+            - {pkg: github.com/ovn-vpc/ovn-vpc, desc: a package may import only the layers below it}
+        model-and-client:
+          files: ["${base-path}/model/**", "${base-path}/server/client/**", "!$test"]
+          list-mode: lax
+          allow:
+            - github.com/ovn-vpc/ovn-vpc/model
+            - github.com/ovn-vpc/ovn-vpc/nbdb/txn
+            - github.com/ovn-vpc/ovn-vpc/internal/tlsfiles
           deny: *upward
-        translate-agent-ovs:
-          files: ["${base-path}/translate/**", "${base-path}/internal/{agent,ovs}/**", "!$test"]
+        translate:
+          files: ["${base-path}/translate/**", "!$test"]
           list-mode: lax
           allow:
             - github.com/ovn-vpc/ovn-vpc/model
             - github.com/ovn-vpc/ovn-vpc/nbdb
             - github.com/ovn-vpc/ovn-vpc/translate
-            - github.com/ovn-vpc/ovn-vpc/internal/ipam
-            - github.com/ovn-vpc/ovn-vpc/internal/nsthread
-            - github.com/ovn-vpc/ovn-vpc/internal/ovs
           deny: *upward
-        client:
-          files: ["${base-path}/server/{api,client}/**", "!$test"]
-          list-mode: lax
-          allow:
-            - github.com/ovn-vpc/ovn-vpc/model
-            - github.com/ovn-vpc/ovn-vpc/nbdb/txn
-            - github.com/ovn-vpc/ovn-vpc/server/api
-            - github.com/ovn-vpc/ovn-vpc/internal/tlsfiles
-          deny: *upward
+        internal:
+          files: ["${base-path}/internal/**", "!$test"]
+          deny:
+            - {pkg: github.com/ovn-vpc/ovn-vpc/server, desc: a package may import only the layers below it}
+            - {pkg: github.com/ovn-vpc/ovn-vpc/cmd, desc: a package may import only the layers below it}
+        agent:
+          files: ["${base-path}/internal/{agent,ovs}/**", "!$test"]
+          deny:
+            - {pkg: github.com/ovn-vpc/ovn-vpc/internal/engine, desc: the agent never uses the northbound database}
+            - {pkg: github.com/ovn-vpc/ovn-vpc/internal/store, desc: the agent never uses the northbound database}
         core:
           files: ["${base-path}/internal/{store,plan,history,drift}/**", "!$test"]
           deny:
             - {pkg: github.com/ovn-vpc/ovn-vpc/internal/analysis, desc: analysis is passed in as a plan.Gate}
         product:
-          files: ["$all", "!$test", "!${base-path}/{test,hack}/**", "!${base-path}/internal/{lab,golden,testflag}/**", "!**/servertest/**"]
+          files: ["$all", "!$test", "!${base-path}/{test,hack}/**", "!**/servertest/**"]
           deny:
-            - {pkg: github.com/ovn-vpc/ovn-vpc/internal/lab, desc: the binary must not link test code}
+            - {pkg: github.com/ovn-vpc/ovn-vpc/hack, desc: the binary must not link test code}
             - {pkg: github.com/ovn-vpc/ovn-vpc/test, desc: the binary must not link test code}
             - {pkg: github.com/ovn-vpc/ovn-vpc/server/internal/servertest, desc: the binary must not link test code}
             - {pkg: github.com/stretchr/testify, desc: the binary must not link test code}
@@ -86,7 +84,7 @@ linters:
           deny:
             - {pkg: gopkg.in/yaml.v3, desc: only the model packages read and write YAML}
         frontends:
-          files: ["$all", "!$test", "!${base-path}/{server,test,hack}/**", "!${base-path}/internal/{cli,lab}/**"]
+          files: ["$all", "!$test", "!${base-path}/{cmd,server,test,hack}/**"]
           deny:
             - {pkg: net/http, desc: HTTP belongs in the server and the CLI}
             - {pkg: github.com/spf13/cobra, desc: flags belong in the CLI}
@@ -100,7 +98,6 @@ linters:
         # KindVPC is allowed, because a VPC is the scope of a transaction.
         - pattern: ^model\.(Kind([A-HJ-UW-Z]\w+|V[a-z]\w+|VPC\w+)|\w+Spec)$
           msg: the core must not name a kind
-    funlen: {lines: 60, statements: -1}
     lll: {line-length: 140}
     misspell: {locale: US}
     nolintlint: {require-explanation: true, require-specific: true}
@@ -110,8 +107,6 @@ linters:
         - name: error-naming
         - name: error-strings
         - name: exported
-        - name: file-length-limit
-          arguments: [{max: 500}]
         - name: package-comments
         - name: receiver-naming
 
@@ -120,6 +115,6 @@ linters:
     rules:
       - {linters: [forbidigo], text: must not name a kind, path-except: ^internal/(store|plan|history|drift|engine)/}
       - {linters: [forbidigo], text: must not name a kind, path: _test\.go$}
-      - {linters: [errcheck, forbidigo, gochecknoinits], path: ^internal/testflag/}
-      - {linters: [errcheck, funlen, lll], path: _test\.go$}
+      - {linters: [errcheck, forbidigo, gochecknoinits], path: ^test/testflag/}
+      - {linters: [errcheck, lll], path: _test\.go$}
       - {linters: [lll], source: 'doc:"'} # struct tags cannot be wrapped

@@ -16,11 +16,11 @@ NODE_MODULES := node_modules/.package-lock.json
 CONSOLE_ASSETS := server/console/static/assets/licenses.txt
 
 # These tests create network namespaces, so they need root.
-WIRE := ^$(MODULE)/(internal/lab|test/(wire|demo|agent|status|limits|faults/nb).*)$$
+WIRE := ^$(MODULE)/(hack/lab|test/(wire|demo|agent|status|limits|faults/nb).*)$$
 # The Debian suites that provide OVN 25.03 and 26.03.
 SUITES := trixie sid
 # The packages that depend most on the OVN version, besides test/pipeline.
-COMPAT := ./test/wire ./test/conformance ./test/limits ./examples ./internal/analysis/trace ./internal/ovs ./internal/sandbox
+COMPAT := ./test/wire ./test/conformance ./test/limits ./examples ./internal/analysis/simulate ./internal/ovs ./internal/sandbox
 # The slow packet tests that test-compat-short leaves out.
 SLOW_WIRE := ^TestWire$$/^(Recovery|Reject|DenyStops|ACLReplacement|Fragments|Migration|Logging|Preserves)
 # The packages with concurrent code.
@@ -28,7 +28,7 @@ RACE := ./internal/engine ./server/... ./nbdb ./internal/agent ./test/agent ./te
 # These packages mostly wait. They start first, so that the others run meanwhile.
 SLOW := ./test/faults/nb ./test/wire ./test/agent ./test/status
 
-# SEED=N and LONG=1 apply to all test targets: see internal/testflag.
+# SEED=N and LONG=1 apply to all test targets: see test/testflag.
 SEED := $(OVN_VPC_TEST_SEED)
 LONG := $(OVN_VPC_TEST_LONG)
 export OVN_VPC_TEST_SEED := $(SEED)
@@ -193,7 +193,7 @@ test-faults: setup build bin/gotestsum ## run the fault injection tests; COUNT=N
 		awk '{t += $$2; s += $$4; v += $$7} END {print "faults: " t " tried, " s " states checked, " v " violations"}'
 
 # go test -fuzz takes one target at a time.
-FUZZ := model/manifest:FuzzLoad translate/match:FuzzParse internal/analysis/trace:FuzzParseSummary internal/analysis:FuzzExplain server:FuzzCall
+FUZZ := model/manifest:FuzzLoad translate/match:FuzzParse internal/analysis/simulate:FuzzParseSummary internal/analysis:FuzzExplain server:FuzzCall
 FUZZTIME ?= 10s
 
 .PHONY: fuzz
@@ -220,7 +220,7 @@ lint-console: build-console ## generate the console's API types, and check its t
 
 .PHONY: docs
 docs: ## regenerate the reference pages and the command output in the documentation
-	go test ./internal/cli -run '^TestDocs' -update
+	go test ./cmd/ovn-vpc/cli -run '^TestDocs' -update
 	go test ./test/docs -update
 
 SCALE ?= 1

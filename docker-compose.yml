@@ -66,7 +66,7 @@ services:
     <<: *central
     build:
       context: .
-      dockerfile: internal/lab/docker/Dockerfile
+      dockerfile: hack/lab/docker/Dockerfile
       network: "${LAB_BUILD_NETWORK:-default}"
       args:
         DEBIAN: "${LAB_DEBIAN:-bookworm}"

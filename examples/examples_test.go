@@ -15,10 +15,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
+	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
-	_ "github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/test/program"
+	_ "github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 func TestExamplesApplyAndConverge(t *testing.T) {

@@ -109,7 +109,7 @@ build_binaries() {
 	local arch
 	arch=$(docker version --format '{{.Server.Arch}}')
 	mkdir -p "bin/linux-$arch"
-	CGO_ENABLED=0 GOOS=linux GOARCH=$arch go build -o "bin/linux-$arch/" ./cmd/ovn-vpc ./internal/lab/docker/lab-node
+	CGO_ENABLED=0 GOOS=linux GOARCH=$arch go build -o "bin/linux-$arch/" ./cmd/ovn-vpc ./hack/lab/docker/lab-node
 	export LAB_BUILDER=$base
 }
 

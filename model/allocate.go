@@ -9,8 +9,8 @@ import (
 	"path"
 	"slices"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/ipam"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/model/ipam"
 )
 
 // allocatable is a Spec with fields that are allocated if the user omits them.

@@ -5,10 +5,10 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/ipam"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/model/internal/fieldpath"
 	"github.com/ovn-vpc/ovn-vpc/model/internal/iputil"
+	"github.com/ovn-vpc/ovn-vpc/model/ipam"
 )
 
 // IPFamily is an IP version.

@@ -8,11 +8,11 @@ import (
 
 	"go4.org/netipx"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/ipam"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/model/internal/fieldpath"
 	"github.com/ovn-vpc/ovn-vpc/model/internal/iputil"
 	"github.com/ovn-vpc/ovn-vpc/model/internal/syntax"
+	"github.com/ovn-vpc/ovn-vpc/model/ipam"
 )
 
 // Size limits of an external network.

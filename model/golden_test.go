@@ -9,10 +9,10 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/tools/txtar"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/golden"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
+	"github.com/ovn-vpc/ovn-vpc/test/golden"
 )
 
 // TestGolden loads and validates each archive. Files under stored/ represent the database, and the

@@ -5,9 +5,9 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/ipam"
 	"github.com/ovn-vpc/ovn-vpc/model/internal/fieldpath"
 	"github.com/ovn-vpc/ovn-vpc/model/internal/iputil"
+	"github.com/ovn-vpc/ovn-vpc/model/ipam"
 )
 
 // normalizeGateways orders spec.gateways like the prefixes and fills in the defaults. It moves gateways

@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 func drawFragment(t *rapid.T) (f Fragment) {

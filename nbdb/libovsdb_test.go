@@ -17,7 +17,7 @@ import (
 	"github.com/ovn-kubernetes/libovsdb/ovsdb"
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 // The tests in this file reproduce the failures of libovsdb's client that justify

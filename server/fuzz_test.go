@@ -13,8 +13,8 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 

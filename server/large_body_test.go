@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
-	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 // Worst-case bodies just below the size limit must fail validation rather than time out.

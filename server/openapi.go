@@ -14,8 +14,8 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/schema"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/server/internal/problem"
 )
 

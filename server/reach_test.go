@@ -11,9 +11,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/history"
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 const openToWorld = `{"apiVersion": "ovn-vpc/v1", "kind": "ACL", "metadata": {"name": "db", "vpc": "shop"},

@@ -11,7 +11,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/server/auth"
 )
 

@@ -13,8 +13,8 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/aclrules"
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/server/auth"
 	"github.com/ovn-vpc/ovn-vpc/server/internal/problem"
 )

@@ -18,7 +18,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/server/auth"
 	"github.com/ovn-vpc/ovn-vpc/server/console"
 	"github.com/ovn-vpc/ovn-vpc/server/internal/metrics"

@@ -8,9 +8,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
+	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
 func TestWaitReturnsAcceptedUntilChangePropagates(t *testing.T) {

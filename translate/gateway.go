@@ -6,8 +6,8 @@ import (
 	"net/netip"
 	"strconv"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/ipam"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/ipam"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 

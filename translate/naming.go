@@ -10,8 +10,8 @@ import (
 
 	"github.com/google/uuid"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/ipam"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/ipam"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 

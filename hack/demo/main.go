@@ -1,4 +1,4 @@
-// Command demo runs the scenarios of internal/lab/demo. It must be run from the repository root.
+// Command demo runs the scenarios of hack/lab/demo. It must be run from the repository root.
 //
 // By default, it uses bin/ovn-vpc and a temporary lab of three hypervisors in network namespaces,
 // which requires root. With -compose, it uses the running container lab and leaves it running.
@@ -14,9 +14,9 @@ import (
 	"path/filepath"
 	"syscall"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/lab"
-	"github.com/ovn-vpc/ovn-vpc/internal/lab/compose"
-	"github.com/ovn-vpc/ovn-vpc/internal/lab/demo"
+	"github.com/ovn-vpc/ovn-vpc/hack/lab"
+	"github.com/ovn-vpc/ovn-vpc/hack/lab/compose"
+	"github.com/ovn-vpc/ovn-vpc/hack/lab/demo"
 )
 
 func main() {

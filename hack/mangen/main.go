@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra/doc"
 	"github.com/spf13/pflag"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/cli"
+	"github.com/ovn-vpc/ovn-vpc/cmd/ovn-vpc/cli"
 )
 
 func main() {

@@ -9,7 +9,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/lab"
+	"github.com/ovn-vpc/ovn-vpc/hack/lab"
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 )
 

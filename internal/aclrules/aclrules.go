@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
 // The errors of this package match one of these, or are an *api.InvalidError.

@@ -1,6 +1,6 @@
 // Package analysis answers queries about the traffic of stored or planned VPCs,
 // and provides the gates that check how a change affects that traffic. It never
-// writes. The algorithms are in the subpackages reach, trace, tracer, explain and lint.
+// writes. The algorithms are in the subpackages reach, simulate, trace, explain and lint.
 package analysis
 
 import (
@@ -8,9 +8,9 @@ import (
 	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // Source provides the resources to analyze.

@@ -5,9 +5,9 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/analysis/tracer"
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/trace"
 	"github.com/ovn-vpc/ovn-vpc/model"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
 // maxSamples limits the packets that are cross-checked for one expectation.
@@ -15,12 +15,12 @@ const maxSamples = 100
 
 // CrossCheck selects sample packets for a report that Verify returned for the same
 // set. With a set, samples may use free addresses, which get placeholder attachments.
-func (a *Analyzer) CrossCheck(ctx context.Context, set *model.Set, r *api.VerifyReport) (*tracer.CrossCheck, error) {
+func (a *Analyzer) CrossCheck(ctx context.Context, set *model.Set, r *api.VerifyReport) (*trace.CrossCheck, error) {
 	byVPC := map[string][]*api.Verdict{}
 	for i, v := range r.Expectations {
 		byVPC[v.VPC] = append(byVPC[v.VPC], &r.Expectations[i])
 	}
-	c := &tracer.CrossCheck{}
+	c := &trace.CrossCheck{}
 	for _, vpc := range slices.Sorted(maps.Keys(byVPC)) {
 		in, _, err := a.readTraceInput(ctx, set, vpc)
 		if err != nil {
@@ -30,7 +30,7 @@ func (a *Analyzer) CrossCheck(ctx context.Context, set *model.Set, r *api.Verify
 		if err != nil {
 			return nil, err
 		}
-		var sampled []tracer.Expectation
+		var sampled []trace.Expectation
 		for _, v := range byVPC[vpc] {
 			v.OVN = &api.CrossCheckResult{}
 			expectation := in.Graph.Get(model.ID{Kind: model.KindExpectation, VPC: vpc, Name: v.Name})
@@ -43,7 +43,7 @@ func (a *Analyzer) CrossCheck(ctx context.Context, set *model.Set, r *api.Verify
 			}
 			v.OVN.Total = total
 			if len(samples) > 0 {
-				sampled = append(sampled, tracer.Expectation{Verdict: v, Samples: samples})
+				sampled = append(sampled, trace.Expectation{Verdict: v, Samples: samples})
 			}
 		}
 		if err := c.AddVPC(ctx, in, sampled); err != nil {

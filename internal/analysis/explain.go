@@ -5,7 +5,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/explain"
 	"github.com/ovn-vpc/ovn-vpc/model"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
 // Explain returns the owned rows that a text mentions, in order. It recognizes row

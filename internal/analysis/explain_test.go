@@ -8,9 +8,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
-	_ "github.com/ovn-vpc/ovn-vpc/internal/testflag"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
+	_ "github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 func TestExplainFindsStoredAndPlannedRows(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reject"
 	"github.com/ovn-vpc/ovn-vpc/model"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
 // Exposure returns the traffic from external networks that reaches guests. An empty vpc selects

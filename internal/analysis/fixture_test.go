@@ -8,15 +8,15 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
+	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
-	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // fixture is an engine on a real database.

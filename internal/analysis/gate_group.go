@@ -7,7 +7,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
 	"github.com/ovn-vpc/ovn-vpc/model"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
 func isMember(attachment *model.Resource) bool {

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
 // changesGatewayPrefixes reports whether the update of a VPC or an external network can change the

@@ -10,8 +10,8 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // recorder logs the reads from a view, except those of the changed resources.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
 // peeredVPCs holds the random VPCs shop and ops. Its methods follow single TCP packets, and share no code

@@ -12,9 +12,9 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
-	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 func TestReachAndVerifyMatchOracleWithGroupsAndPeers(t *testing.T) {

@@ -6,8 +6,8 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/lint"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // Lint returns warnings about likely mistakes in a valid set. It takes stored

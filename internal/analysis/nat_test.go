@@ -12,10 +12,10 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
-	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 func previewPolicy(t *testing.T, text string) (*model.Graph, *reach.Policy) {

@@ -8,7 +8,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reject"
 	"github.com/ovn-vpc/ovn-vpc/model"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
 // modeledKinds lists the kinds whose effect on traffic package reach accounts for.

@@ -8,7 +8,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reject"
 	"github.com/ovn-vpc/ovn-vpc/model"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
 // Reach returns the allowed traffic between endpoints. If the query covers several

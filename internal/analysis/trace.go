@@ -7,10 +7,10 @@ import (
 	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reject"
-	"github.com/ovn-vpc/ovn-vpc/internal/analysis/tracer"
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/trace"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // Trace walks packets over the northbound rows, or over the planned rows if the
@@ -24,7 +24,7 @@ func (a *Analyzer) Trace(ctx context.Context, q api.TraceQuery) (*api.TraceRepor
 	if err != nil {
 		return nil, err
 	}
-	r, err := tracer.Trace(ctx, in, q)
+	r, err := trace.Trace(ctx, in, q)
 	if err != nil {
 		return nil, err
 	}
@@ -73,7 +73,7 @@ func (a *Analyzer) selectTraceVPC(ctx context.Context, q api.TraceQuery) (string
 
 // warnAboutExpectations returns a warning for each expectation of the traced VPC that
 // applying the set would break.
-func (a *Analyzer) warnAboutExpectations(ctx context.Context, set *model.Set, in tracer.Input) (diag.Diagnostics, error) {
+func (a *Analyzer) warnAboutExpectations(ctx context.Context, set *model.Set, in trace.Input) (diag.Diagnostics, error) {
 	if set == nil {
 		return nil, nil
 	}
@@ -96,13 +96,13 @@ func (a *Analyzer) warnAboutExpectations(ctx context.Context, set *model.Set, in
 }
 
 // readTraceInput returns the state of a VPC after applying the set, which may be nil, and warnings.
-func (a *Analyzer) readTraceInput(ctx context.Context, set *model.Set, vpc string) (tracer.Input, diag.Diagnostics, error) {
+func (a *Analyzer) readTraceInput(ctx context.Context, set *model.Set, vpc string) (trace.Input, diag.Diagnostics, error) {
 	g, warnings, err := a.Source.Preview(ctx, set, vpc)
 	if err != nil {
-		return tracer.Input{}, nil, err
+		return trace.Input{}, nil, err
 	}
-	in := tracer.Input{VPC: vpc, Graph: g, CanView: a.CanView}
-	in.LoadPeer = func(peer string) (tracer.Input, error) {
+	in := trace.Input{VPC: vpc, Graph: g, CanView: a.CanView}
+	in.LoadPeer = func(peer string) (trace.Input, error) {
 		remote, _, err := a.readTraceInput(ctx, set, peer)
 		return remote, err
 	}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
 	"github.com/ovn-vpc/ovn-vpc/model"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
 // natTraceSpec has two VPCs with equal prefixes on one external network.

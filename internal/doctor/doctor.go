@@ -15,7 +15,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/internal/plan"
 	"github.com/ovn-vpc/ovn-vpc/model"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
 // The supported releases of OVN. A release is named after its year and month, so releases sort as strings.

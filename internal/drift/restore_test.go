@@ -11,14 +11,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
-	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/internal/plan"
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // restore gives every row a new UUID.

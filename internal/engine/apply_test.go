@@ -7,9 +7,9 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 func TestApplyCommitsOnceAndIsIdempotent(t *testing.T) {

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // OVN has no heartbeat. A probe increments nb_cfg, which ovn-northd copies to sb_cfg and each

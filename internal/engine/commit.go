@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/plan"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // northdTimeout limits the wait for ovn-northd after deleting switches or routers.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/plan"
 	"github.com/ovn-vpc/ovn-vpc/model"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
 // recordDryRun completes the operation with a plan that is not committed.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 func TestExpectationBlocksChangeUnlessOverridden(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
 // PlanDelete returns the changes that Delete would make.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // setFormat writes the format entry as another version of the program would.

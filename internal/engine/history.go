@@ -9,7 +9,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/plan"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
 // History returns the recent changes to a VPC's structure.

@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // Observer receives measurements. Its methods are called concurrently and must not block.

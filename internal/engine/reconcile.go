@@ -6,7 +6,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/drift"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
 // ScopeDrift is the result of ReconcileScope.

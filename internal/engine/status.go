@@ -9,7 +9,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 

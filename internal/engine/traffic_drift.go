@@ -6,7 +6,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/drift"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
 // InspectDrift finds the drift of the scopes, or of all if there are none, and classifies it by its

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // progressTimeout limits the reads that explain an unfinished wait.

@@ -10,8 +10,8 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // EventHandler receives the results of Watch. Its methods are called one at a

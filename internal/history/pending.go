@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
 const (

@@ -7,9 +7,9 @@ import (
 	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 

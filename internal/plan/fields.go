@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
 // changedFields returns the fields in which two versions of a resource differ, sorted by path.

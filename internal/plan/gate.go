@@ -9,8 +9,8 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/history"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // runGate checks each VPC once against all changes that affect it: in its own scope if the plan

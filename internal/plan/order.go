@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // commitGroup is a set of scopes that share their transactions.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/history"
 	"github.com/ovn-vpc/ovn-vpc/model"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
 // linkPeers adds the VPCs whose rows follow the changes of this scope, and joins their commit groups.

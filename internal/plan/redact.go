@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // CanView reports whether every caller that shares the request may view a VPC.

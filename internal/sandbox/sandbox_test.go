@@ -9,9 +9,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
+	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
-	_ "github.com/ovn-vpc/ovn-vpc/internal/testflag"
+	_ "github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 func TestRestartKeepsDatabases(t *testing.T) {

@@ -19,9 +19,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"gopkg.in/yaml.v3"
 
-	_ "github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
+	_ "github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 func compileForEditors(t *testing.T) *jsonschema.Schema {

@@ -6,10 +6,10 @@ import (
 	"sync"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // enumValues lists the values of the string types that have constants. A test compares it with the source code.

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"log"
 
-	_ "github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model/dhcpopt"
+	_ "github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 func ExampleParse() {

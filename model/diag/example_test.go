@@ -3,8 +3,8 @@ package diag_test
 import (
 	"fmt"
 
-	_ "github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	_ "github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 func ExampleDiagnostics() {

@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
-	_ "github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
+	_ "github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 // samplePackets returns headers for a selection of protocols, ports and ICMP types.

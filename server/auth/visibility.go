@@ -8,7 +8,7 @@ import (
 	"sync"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
 // CanViewResource reports whether the principal may view a resource. An external network is visible

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
 // Trace traces a packet and reports the rules that match it. If q.Set is not nil, the trace runs as

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
 // Plan returns the changes that [Client.Apply] would make, without making them. The plan can be

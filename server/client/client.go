@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/tlsfiles"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // Options configures a [Client]. Only URL is required.

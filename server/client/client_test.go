@@ -20,9 +20,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	_ "github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	_ "github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 // newStubClient starts a server with the given handler and returns a client with short retry

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/server/client"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strconv"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
 // History returns the recent changes of a VPC's structure, newest first. The structure does not

@@ -17,7 +17,7 @@ import (
 	"github.com/cenkalti/backoff/v4"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
 // request describes an API request. Each attempt builds a new http.Request from it.

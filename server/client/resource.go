@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
 // StoredResource is a resource as stored by the server, including allocated values and status.

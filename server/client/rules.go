@@ -7,7 +7,7 @@ import (
 	"strconv"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
 // StoredRule is an ACL rule as stored by the server.

@@ -3,7 +3,7 @@ package client
 import (
 	"context"
 
-	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
 // Chassis probes the chassis and returns them, sorted by name. It requires access to all VPCs.

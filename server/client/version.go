@@ -4,7 +4,7 @@ import (
 	"context"
 	"net/http"
 
-	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
 // ServerVersion returns the version of the server's binary. It needs no credentials.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 // TestAgent runs all subtests on one lab. Each subtest creates its own attachments, so it can also

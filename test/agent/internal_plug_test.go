@@ -10,8 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/ovn-vpc/ovn-vpc/hack/lab"
 	"github.com/ovn-vpc/ovn-vpc/internal/agent"
-	"github.com/ovn-vpc/ovn-vpc/internal/lab"
 )
 
 const allowInternal = "--allow-internal-plugs"

@@ -10,8 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/lab"
-	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
+	"github.com/ovn-vpc/ovn-vpc/hack/lab"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 // testSurvivesChassisRename checks that the agent recognizes interfaces created under the old

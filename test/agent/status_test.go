@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/agent"
-	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 // listStatus returns the items printed by "ovn-vpc agent status".

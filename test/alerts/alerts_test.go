@@ -14,11 +14,11 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"github.com/stretchr/testify/require"
 
+	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/internal/agent"
-	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
-	_ "github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/test/program"
+	_ "github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 const (

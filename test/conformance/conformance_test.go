@@ -19,18 +19,18 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/tools/txtar"
 
+	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
-	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
-	_ "github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/server/client"
 	"github.com/ovn-vpc/ovn-vpc/test/program"
+	_ "github.com/ovn-vpc/ovn-vpc/test/testflag"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 

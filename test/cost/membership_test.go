@@ -8,9 +8,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
-	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/server/client"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 func testGroupTraffic(t *testing.T, path string) {

@@ -13,12 +13,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/lab"
-	"github.com/ovn-vpc/ovn-vpc/internal/lab/compose"
-	"github.com/ovn-vpc/ovn-vpc/internal/lab/demo"
-	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
-	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
+	"github.com/ovn-vpc/ovn-vpc/hack/lab"
+	"github.com/ovn-vpc/ovn-vpc/hack/lab/compose"
+	"github.com/ovn-vpc/ovn-vpc/hack/lab/demo"
+	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/test/program"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 const repoRoot = "../.."

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/lab/compose"
+	"github.com/ovn-vpc/ovn-vpc/hack/lab/compose"
 )
 
 const (

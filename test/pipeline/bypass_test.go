@@ -12,11 +12,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/analysis/trace"
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/simulate"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
@@ -30,7 +30,7 @@ func (env *testEnv) loadEvaluators(t *testing.T, vpc string, set *model.Set) *ev
 	return ev
 }
 
-// evaluateProbe traces a packet through the current rows with both trace.Walk and a new ovn-trace,
+// evaluateProbe traces a packet through the current rows with both simulate.Walk and a new ovn-trace,
 // and requires them to agree. It returns the verdict and the output of ovn-trace.
 func (env *testEnv) evaluateProbe(t *testing.T, ev *evaluators, p probe) (verdict, string) {
 	t.Helper()
@@ -46,7 +46,7 @@ func (env *testEnv) evaluateProbe(t *testing.T, ev *evaluators, p probe) (verdic
 	warnings, err := ev.tracer.stop(t.Context())
 	require.NoError(t, err)
 	require.Empty(t, warnings)
-	walked, err := trace.Walk(state, trace.WalkOptions{Port: packet.Inport}, packet)
+	walked, err := simulate.Walk(state, simulate.WalkOptions{Port: packet.Inport}, packet)
 	require.NoError(t, err)
 	require.Equal(t, traced, normalizeDrop(verdict{walked.Outcome, walked.Ports}), output)
 	return traced, output

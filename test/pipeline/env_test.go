@@ -14,14 +14,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/analysis/trace"
+	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/simulate"
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
-	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
-	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 // caseTimeout limits the time that one test case waits for OVN.
@@ -203,6 +203,6 @@ func (t *tracer) traceVerdict(flow, router, sender string) (verdict, string, err
 	if err != nil {
 		return verdict{}, "", err
 	}
-	v := trace.ParseSummary(output, router, sender)
+	v := simulate.ParseSummary(output, router, sender)
 	return verdict{v.Outcome, v.Ports}, output, nil
 }

@@ -1,7 +1,7 @@
 // Package pipeline_test tests the whole pipeline from specs to OVN's logical flows.
 //
 // It generates random VPCs and packets, and compares three independent evaluators: an oracle that
-// reads only the specs, trace.Walk on the northbound rows, and ovn-trace on the flows from a real
+// reads only the specs, simulate.Walk on the northbound rows, and ovn-trace on the flows from a real
 // ovn-northd. The results of trace, reach and verify must agree with them.
 package pipeline_test
 
@@ -15,18 +15,18 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/analysis/trace"
-	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/simulate"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
 const (
 	minCasesForCoverage = 20 // with at least this many cases, every outcome must occur
-	probesPerCase       = 40 // packets for the oracle, trace.Walk and ovn-trace
+	probesPerCase       = 40 // packets for the oracle, simulate.Walk and ovn-trace
 	queriesPerCase      = 40 // packets for trace, reach and ovn-trace
 )
 
@@ -181,7 +181,7 @@ type evaluators struct {
 	oracle  *oracle
 	ports   *portIndex
 	tierOf  map[string]string
-	network *trace.Network
+	network *simulate.Network
 	tracer  *tracer
 }
 
@@ -194,7 +194,7 @@ func newEvaluators(vpc string, set *model.Set, state *nbdb.State) (ev *evaluator
 	if ev.ports, err = newPortIndex(vpc, set, state); err != nil {
 		return nil, err
 	}
-	ev.network, err = trace.NewNetwork(state)
+	ev.network, err = simulate.NewNetwork(state)
 	return ev, err
 }
 
@@ -203,7 +203,7 @@ func (ev *evaluators) checkProbe(p probe, counts map[api.Outcome]int) (*failure,
 	p.linkLocals = ev.ports.linkLocals
 	packet := ev.ports.buildPacket(p, ev.tierOf)
 	var output string
-	byOVN, err := (&trace.OVN{Network: ev.network, Router: ev.vpc, Run: func(flow string) (_ string, err error) {
+	byOVN, err := (&simulate.OVN{Network: ev.network, Router: ev.vpc, Run: func(flow string) (_ string, err error) {
 		output, err = ev.tracer.traceSummary(flow)
 		return output, err
 	}}).Trace(packet, p.NextHop)
@@ -213,7 +213,7 @@ func (ev *evaluators) checkProbe(p probe, counts map[api.Outcome]int) (*failure,
 	traced := verdict{byOVN.Outcome, byOVN.Ports}
 	p.NextHop = byOVN.NextHop
 	want := ev.withPortNames(ev.oracle.evaluateProbe(p))
-	walked, err := ev.network.Walk(trace.WalkOptions{Port: packet.Inport, NextHop: p.NextHop}, packet)
+	walked, err := ev.network.Walk(simulate.WalkOptions{Port: packet.Inport, NextHop: p.NextHop}, packet)
 	if err != nil {
 		return nil, err
 	}

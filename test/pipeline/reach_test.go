@@ -11,17 +11,17 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
-	"github.com/ovn-vpc/ovn-vpc/internal/analysis/trace"
-	"github.com/ovn-vpc/ovn-vpc/internal/ipam"
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/simulate"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/ipam"
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
-// For random VPCs, reach and trace.Walk must agree on whether a packet passes, which rules match
+// For random VPCs, reach and simulate.Walk must agree on whether a packet passes, which rules match
 // it, and whether its reply passes.
 func TestReachAgreesWithWalk(t *testing.T) {
 	counts := map[string]int{}
@@ -108,7 +108,7 @@ func (rc *reachChecker) resolveEndpoints(name string) (tier, attachment api.Endp
 	return api.Endpoint{Kind: api.EndpointTier, Name: rc.tierOf[name]}, api.Endpoint{Kind: api.EndpointAttachment, Name: name}
 }
 
-// compareWithWalk describes how reach differs from trace.Walk for a packet. It returns "" if they
+// compareWithWalk describes how reach differs from simulate.Walk for a packet. It returns "" if they
 // agree. Addresses in no tier represent outside here, so static routes are ignored.
 func (rc *reachChecker) compareWithWalk(p probe, to string, counts map[string]int) (string, error) {
 	from := p.From
@@ -186,7 +186,7 @@ func decisionKey(vpc string, d *api.Decision) string {
 }
 
 // matchedRuleKeys returns the keys of the egress and ingress rules that matched a packet.
-func matchedRuleKeys(v trace.Verdict) string {
+func matchedRuleKeys(v simulate.Verdict) string {
 	keys := map[string]string{"from-lport": "-", "to-lport": "-"}
 	for _, s := range v.Steps {
 		if strings.HasPrefix(s.Key, "acl-") {
@@ -261,13 +261,13 @@ func allowsReply(replies string, port uint16) bool {
 	return err == nil && open.Contains(traffic.Packet{Protocol: traffic.TCP, Port: port})
 }
 
-func (rc *reachChecker) walkProbe(p probe) (trace.Verdict, error) {
+func (rc *reachChecker) walkProbe(p probe) (simulate.Verdict, error) {
 	packet := rc.ports.buildPacket(p, rc.tierOf)
-	return rc.network.Walk(trace.WalkOptions{Port: packet.Inport, IgnoreRoutes: true}, packet)
+	return rc.network.Walk(simulate.WalkOptions{Port: packet.Inport, IgnoreRoutes: true}, packet)
 }
 
 // matchedAction returns the action of the rule or default that matched in a direction, or "".
-func matchedAction(v trace.Verdict, direction string) (action string) {
+func matchedAction(v simulate.Verdict, direction string) (action string) {
 	for _, s := range v.Steps {
 		if s.Direction == direction && strings.HasPrefix(s.Key, "acl-") {
 			action = s.Action

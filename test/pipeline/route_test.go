@@ -9,7 +9,7 @@ import (
 	"go4.org/netipx"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
 // Keys of the coverage counters for routes.

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
 // maxShrinkAttempts limits how often shrink reruns a failing case.

@@ -21,12 +21,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
-	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/server/client"
 	"github.com/ovn-vpc/ovn-vpc/test/faults"
 	"github.com/ovn-vpc/ovn-vpc/test/informer"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 var calls = flag.Int("calls", testflag.Size(600, 1500), "number of attach and detach calls; use 5000 for a full run")

@@ -7,8 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/lab"
-	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
+	"github.com/ovn-vpc/ovn-vpc/hack/lab"
+	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
 )
 
 // checkBypassIsBlocked tries an ACL bypass three times: with the row that blocks it, after remove

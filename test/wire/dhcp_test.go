@@ -6,7 +6,7 @@ import (
 	"net"
 	"net/netip"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/lab"
+	"github.com/ovn-vpc/ovn-vpc/hack/lab"
 )
 
 // Message types of DHCP (RFC 2132, section 9.6) and DHCPv6 (RFC 8415, section 7.3).

@@ -13,8 +13,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/lab"
-	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
+	"github.com/ovn-vpc/ovn-vpc/hack/lab"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 // policy predicts the fate of packets in VPC shop. It shares no code with the product.

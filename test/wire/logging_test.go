@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/lab"
+	"github.com/ovn-vpc/ovn-vpc/hack/lab"
 )
 
 // testLoggingIsRateLimited checks that a guest cannot flood the log of a

@@ -8,10 +8,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/lab"
+	"github.com/ovn-vpc/ovn-vpc/hack/lab"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // testPreservesUnmanagedRows checks that apply, repair, prune and delete affect neither an
@@ -23,7 +23,7 @@ func (w *wireLab) testPreservesUnmanagedRows(t *testing.T) {
 		require.NoError(t, err)
 		return out
 	}
-	// Create the switch before its ports; see the tests for OVN 26.03 in internal/lab.
+	// Create the switch before its ports; see the tests for OVN 26.03 in hack/lab.
 	run("--wait=sb", "ls-add", "foreign")
 	run("lsp-add", "foreign", "foreign-1", "--", "lsp-set-addresses", "foreign-1", "0a:58:cb:00:71:01 203.0.113.1",
 		"--", "lsp-add", "foreign", "foreign-2", "--", "lsp-set-addresses", "foreign-2", "0a:58:cb:00:71:02 203.0.113.2",

@@ -6,7 +6,7 @@ package wire_test
 import (
 	"testing"
 
-	_ "github.com/ovn-vpc/ovn-vpc/internal/testflag"
+	_ "github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 // TestWire runs all subtests on one lab. Each subtest applies its own ACLs first, so it can also

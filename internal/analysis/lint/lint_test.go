@@ -13,10 +13,10 @@ import (
 	"golang.org/x/tools/txtar"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/lint"
-	"github.com/ovn-vpc/ovn-vpc/internal/golden"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
+	"github.com/ovn-vpc/ovn-vpc/test/golden"
 )
 
 // TestGolden lints VPC v of each archive. The optional file "used" gives the address usage in lines

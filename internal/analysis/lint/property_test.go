@@ -14,9 +14,9 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/lint"
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
-	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 // buildVPC returns a VPC in which tier a uses the rules and tier b allows everything.

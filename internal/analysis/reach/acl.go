@@ -11,8 +11,8 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach/table"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // DefaultRule is the rule index that represents an ACL's default action.

@@ -9,8 +9,8 @@ import (
 	"go4.org/netipx"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // addrSpace is the set of addresses that an endpoint can use, with the prefixes that describe it in

@@ -7,8 +7,8 @@ import (
 	"go4.org/netipx"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach/table"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // axis is one side of a product: the tables over one endpoint's addresses, with caches for the

@@ -9,11 +9,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/ovn-vpc/ovn-vpc/cmd/ovn-vpc/cli/view"
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
-	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 const (
@@ -78,7 +79,7 @@ func TestReachHandlesLargeVPC(t *testing.T) {
 	testflag.LongOnly(t)
 	r := reachLarge(t, buildLargeVPC(1))
 	require.Greater(t, len(r.Paths), manyTiers)
-	require.NotEmpty(t, reach.FormatTable(r))
+	require.NotEmpty(t, view.FormatReachTable(r))
 }
 
 // runWithSharedACLs runs a benchmark with different numbers of tiers per ACL.

@@ -10,8 +10,8 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach/table"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // change describes how the outcome of a packet differs between two policies.

@@ -8,8 +8,8 @@ import (
 	"go4.org/netipx"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // sourceNAT maps private addresses to the public addresses that they send from.

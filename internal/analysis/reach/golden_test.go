@@ -9,11 +9,12 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/tools/txtar"
 
+	"github.com/ovn-vpc/ovn-vpc/cmd/ovn-vpc/cli/view"
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
-	"github.com/ovn-vpc/ovn-vpc/internal/golden"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/test/golden"
 )
 
 // TestGolden analyzes VPC v of each archive. Keywords in the archive's comment select the output:
@@ -41,15 +42,15 @@ func renderArchive(t *testing.T, archive *txtar.Archive) []byte {
 	o.Rules = false
 	short, err := p.Reach(context.Background(), o)
 	require.NoError(t, err)
-	require.Equal(t, reach.FormatTable(r), reach.FormatTable(short))
-	out := reach.FormatTable(r) + "\n" + reach.FormatRuleTable(r)
+	require.Equal(t, view.FormatReachTable(r), view.FormatReachTable(short))
+	out := view.FormatReachTable(r) + "\n" + view.FormatReachRuleTable(r)
 	for _, note := range r.Notes {
 		out += "note: " + note + "\n"
 	}
 	if hasKeyword("views") {
 		data, err := json.MarshalIndent(r, "", " ")
 		require.NoError(t, err)
-		out += "\n" + reach.FormatMermaid(r) + "\n" + reach.FormatDOT(r) + "\n" + string(data) + "\n"
+		out += "\n" + view.FormatMermaid(r) + "\n" + view.FormatDOT(r) + "\n" + string(data) + "\n"
 	}
 	return []byte(out)
 }

@@ -4,8 +4,8 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // product maps each source address, destination address and header to a result of type V. It is

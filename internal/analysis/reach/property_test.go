@@ -11,12 +11,13 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"github.com/ovn-vpc/ovn-vpc/cmd/ovn-vpc/cli/view"
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
-	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 type object = map[string]any
@@ -217,7 +218,7 @@ func TestReachAgainstBruteForce(t *testing.T) {
 		forEachPacket(func(from, to string, src, dst netip.Addr, k traffic.Packet) {
 			want := s.allows(from, model.Egress, dst, k) && s.allows(to, model.Ingress, src, k)
 			if _, got := r.Find(tierEndpoint(from), tierEndpoint(to)).Part(src, dst, k); got != want {
-				t.Fatalf("%s -> %s, %s -> %s %+v: allowed = %v, want %v\n%s", from, to, src, dst, k, got, want, reach.FormatRuleTable(r))
+				t.Fatalf("%s -> %s, %s -> %s %+v: allowed = %v, want %v\n%s", from, to, src, dst, k, got, want, view.FormatReachRuleTable(r))
 			}
 		})
 		// No part may appear twice.
@@ -324,7 +325,7 @@ func TestEquivalentRulesProduceSameOutput(t *testing.T) {
 		require.NoError(t, err)
 		got, err := rewritten.buildPolicy(t).Reach(context.Background(), reach.Options{})
 		require.NoError(t, err)
-		require.Equal(t, reach.FormatTable(want), reach.FormatTable(got))
+		require.Equal(t, view.FormatReachTable(want), view.FormatReachTable(got))
 		require.Empty(t, must(reach.Diff(context.Background(), s.buildPolicy(t), rewritten.buildPolicy(t), api.EndpointTier)).String())
 	})
 }

@@ -7,10 +7,11 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/tools/txtar"
 
+	"github.com/ovn-vpc/ovn-vpc/cmd/ovn-vpc/cli/view"
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 func loadTestdata(t *testing.T, name string) *reach.Policy {
@@ -28,7 +29,7 @@ func TestReachFiltersEndpointsAndTraffic(t *testing.T) {
 	require.Equal(t, ""+
 		"FROM  TO   TRAFFIC\n"+
 		"app   app  tcp 22 (same tier, not filtered)\n"+
-		"web   app  tcp 22 from 10.0.1.0/25\n", reach.FormatTable(r))
+		"web   app  tcp 22 from 10.0.1.0/25\n", view.FormatReachTable(r))
 	r, err = p.Reach(context.Background(), reach.Options{From: []api.Endpoint{{Kind: api.EndpointOutside}}})
 	require.NoError(t, err)
 	require.Len(t, r.Paths, 1)

@@ -11,9 +11,9 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
-	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 // attachmentDocuments returns an attachment for each host address in a tier.

@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 // Verify evaluates the VPC's expectations and ignores other resources. It considers only the first

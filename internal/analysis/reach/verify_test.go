@@ -9,8 +9,8 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
 )
 
 func verifyOne(t *testing.T, p *reach.Policy, vpc, from, to, text string, expect model.Action) api.Verdict {

@@ -1,66 +1,62 @@
 package trace
 
 import (
-	"fmt"
-	"net/netip"
 	"slices"
 	"strings"
 
-	"github.com/ovn-vpc/ovn-vpc/nbdb"
-	"github.com/ovn-vpc/ovn-vpc/translate/match"
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/explain"
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/simulate"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
-// addGroups adds the address sets and port groups, after the switches.
-func (n *Network) addGroups(state *nbdb.State) error {
-	// ovn-northd defines svc_monitor_mac for health checks, which are not traced.
-	n.sets = match.Sets{Addresses: map[string][]netip.Prefix{"svc_monitor_mac": nil}, Ports: map[string]map[string]bool{}}
-	for _, row := range nbdb.All[*nbdb.AddressSet](state) {
-		prefixes := make([]netip.Prefix, len(row.Addresses))
-		for i, text := range row.Addresses {
-			var err error
-			if prefixes[i], err = parseAddrOrPrefix(text); err != nil {
-				return fmt.Errorf("address set %q: %w", row.Name, err)
-			}
-		}
-		n.sets.Addresses[row.Name] = prefixes
-	}
-	for _, row := range nbdb.All[*nbdb.PortGroup](state) {
-		n.addPortGroup(state, row)
-	}
-	return nil
-}
-
-// addPortGroup derives a group's address sets, and applies its ACLs to each switch that has one of
-// its ports (ovn-nb(5), Port_Group).
-func (n *Network) addPortGroup(state *nbdb.State, row *nbdb.PortGroup) {
-	names, switches := map[string]bool{}, map[*logicalSwitch]bool{}
-	var addrs []netip.Prefix
-	for _, uuid := range row.Ports {
-		lsp := nbdb.Lookup[*nbdb.LogicalSwitchPort](state, uuid)
-		if lsp == nil || n.switchPorts[lsp.Name] == nil {
-			continue
-		}
-		port := n.switchPorts[lsp.Name]
-		names[lsp.Name], switches[port.sw] = true, true
-		for _, entry := range port.addresses {
-			addrs = append(addrs, entry.addrs...)
-		}
-	}
-	// A field never matches the addresses of the other family, so the two sets can be the same.
-	n.sets.Ports[row.Name], n.sets.Addresses[row.Name+"_ip4"], n.sets.Addresses[row.Name+"_ip6"] = names, addrs, addrs
-	for sw := range switches {
-		sw.addACLs(state, row.ACLs)
-	}
-}
-
-// findHolder returns the port that WalkOptions.Holder names, if it can hold a virtual IP behind a router port.
-func (w *walker) findHolder(out *routerPort, a netip.Addr) *switchPort {
-	holder := w.network.switchPorts[w.opts.Holder]
-	if holder == nil || out.peer == nil || isFalse(holder.row.Enabled) || len(holder.addresses) == 0 {
+// buildFilterHops returns the hops for the ACL of a host's tier and for its security groups, if the packet got there.
+func (t *tracer) buildFilterHops(h host, direction string, v simulate.Verdict) []api.TraceHop {
+	step, ok := t.findStep(v, h.tier, direction)
+	if !ok {
 		return nil
 	}
-	if !slices.Contains(strings.Split(out.peer.sw.virtualParents[a.String()], ","), w.opts.Holder) {
-		return nil
+	actual := buildACLHop(tierLabel(h.tier), step)
+	if step.Matching == nil {
+		return []api.TraceHop{actual}
 	}
-	return holder
+	hops := splitMemberStep(h, step)
+	if slices.ContainsFunc(hops, endsPath) != endsPath(actual) {
+		actual.Text = "the rows for security groups contradict each other: run ovn-vpc drift"
+		return []api.TraceHop{actual}
+	}
+	if direction == toPort {
+		slices.Reverse(hops)
+	}
+	return hops
+}
+
+// splitMemberStep returns the verdict of a member's security groups, followed by that of the ACL if the
+// packet is routed. Both hops name the one row that OVN applies.
+func splitMemberStep(h host, step simulate.Step) []api.TraceHop {
+	groups := api.TraceHop{Location: attachmentPrefix + h.attachment, Verdict: string(model.Deny), Row: step.Row, Match: step.Match,
+		Text: "no rule of its security groups matches: " + strings.Join(h.groups, ", ")}
+	for _, s := range step.Matching {
+		switch rule, ok := translate.ParseRuleKey(s.Key); {
+		case ok && rule.ACL == "" && groups.Decision == nil:
+			groups.Verdict, groups.Decision, groups.Text = string(explain.RuleAction(s.Action)), explain.DecisionOf(s.Key, s.Action), ""
+		case ok && !translate.IsMemberRow(s.Key): // the ACL's own rows come last
+			s.Row, s.Match = step.Row, step.Match
+			return []api.TraceHop{groups, buildACLHop(tierLabel(h.tier), s)}
+		}
+	}
+	return []api.TraceHop{groups}
+}
+
+// buildSwitchedHops returns the hops of a packet that stays in its tier.
+func (t *tracer) buildSwitchedHops(src, dst host, v simulate.Verdict) []api.TraceHop {
+	isUnfiltered := func(h api.TraceHop) bool { return h.Decision == nil && !endsPath(h) }
+	egress := slices.DeleteFunc(t.buildFilterHops(src, fromPort, v), isUnfiltered)
+	ingress := slices.DeleteFunc(t.buildFilterHops(dst, toPort, v), isUnfiltered)
+	hop := api.TraceHop{Location: tierLabel(src.tier), Verdict: string(v.Outcome), Text: "same tier: no ACL applies"}
+	if len(ingress) > 0 && v.Reason == "" {
+		hop.Verdict = string(model.Allow)
+	}
+	return slices.Concat(egress, []api.TraceHop{hop}, ingress)
 }

@@ -8,10 +8,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	_ "github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
+	_ "github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 // If a change may have been committed, the retry's rejection could be caused by that change.

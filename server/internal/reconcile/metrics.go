@@ -3,7 +3,7 @@ package reconcile
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
 var (

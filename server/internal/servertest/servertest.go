@@ -16,9 +16,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"github.com/stretchr/testify/require"
 
-	_ "github.com/ovn-vpc/ovn-vpc/internal/testflag" // registers the shared test flags
 	"github.com/ovn-vpc/ovn-vpc/model"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	_ "github.com/ovn-vpc/ovn-vpc/test/testflag" // registers the shared test flags
 )
 
 // Timeout limits how long a test waits for a condition.

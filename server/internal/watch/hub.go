@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
 // historySize is the number of changes retained for resuming clients.

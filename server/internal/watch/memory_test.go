@@ -11,9 +11,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/server/internal/servertest"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 // Memory grows until the ring buffer is full and then stays constant.

@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
 // Names of the server-sent events.

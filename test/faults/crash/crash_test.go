@@ -19,16 +19,16 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
-	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
-	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
-	"github.com/ovn-vpc/ovn-vpc/server/api"
 	"github.com/ovn-vpc/ovn-vpc/test/faults"
 	"github.com/ovn-vpc/ovn-vpc/test/program"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 

@@ -14,11 +14,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/server/client"
 	"github.com/ovn-vpc/ovn-vpc/test/faults"
 	"github.com/ovn-vpc/ovn-vpc/test/program"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 var random = testflag.Rand("faults")

@@ -7,10 +7,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/lab/labtest"
+	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
-	"github.com/ovn-vpc/ovn-vpc/internal/testflag"
 	"github.com/ovn-vpc/ovn-vpc/test/faults"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 func TestWritesSurviveDatabaseRestarts(t *testing.T) {

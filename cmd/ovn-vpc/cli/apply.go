@@ -1,0 +1,148 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+)
+
+const applyLong = `Create or update resources from files, or apply a saved plan.
+
+The changes to a VPC are normally committed in one transaction; "ovn-vpc plan"
+shows when more are needed. Applying the same files again changes nothing.
+The output lists the traffic that the change opened and closed.
+
+--prune deletes resources that the same --manager applied earlier and that are no
+longer in the input. It affects only the VPCs that the input refers to, and never
+deletes a VPC, an offering or an external network. An empty input changes
+nothing. On a terminal, a prune that deletes shows the plan and asks first.
+
+--confirm-opens rejects a change (exit code 3) that allows new traffic inside the
+VPC, or with peers or outside, unless --allow-open lists that traffic. Use the
+format that "ovn-vpc plan" prints: FROM -> TO TRAFFIC. New exposure, such as a
+floating IP, counts as traffic from outside to the target's tier and port.
+
+A change that violates an existing or new expectation is rejected (exit code 3).
+--override-expectations applies it anyway and records the override.
+
+--confirm-within rolls the change back unless "ovn-vpc confirm" is run in time.
+Changes to attachments and floating IPs are not rolled back. The command waits,
+and exits with 0 after a confirmation or 1 after a rollback. SIGINT and SIGTERM
+roll back immediately. If the process is killed, a running server or the next
+command that changes the VPC rolls back after the deadline. While a change is
+unconfirmed, only attachments and floating IPs can be changed; other changes to
+the VPC fail with exit code 4.
+
+A corrupt stored record blocks changes to its VPC (exit code 1), except to
+unrelated attachments and floating IPs. Other VPCs in the input are still
+applied. --repair replaces the record with the spec from the input.`
+
+const applyExample = `  # Apply all specs in a directory
+  ovn-vpc apply -f examples/three-tier/
+
+  # Also delete resources that were removed from the files, and wait for ovn-northd
+  ovn-vpc apply -f shop/ --prune --wait sb
+
+  # Apply specs from standard input
+  ovn-vpc get tiers -o json | ovn-vpc apply -f -
+
+  # Apply a saved plan; exits with 4 if the plan is stale
+  ovn-vpc apply --plan shop.plan
+
+  # Fail if the change opens anything but MySQL from app to db
+  ovn-vpc apply -f shop/ --confirm-opens --allow-open 'app -> db tcp 3306'
+
+  # Roll back unless "ovn-vpc confirm shop" is run within a minute
+  ovn-vpc apply -f shop/ --confirm-within 60s`
+
+func (a *app) newApplyCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "apply {-f FILE | --plan FILE}",
+		Short:   "Create or update resources from files",
+		Long:    applyLong,
+		Example: applyExample,
+		Args:    a.requireNoFileArgs(),
+	}
+	var prune bool
+	w := a.newWriteCommand(cmd)
+	w.addOpeningFlags()
+	w.addYesFlag()
+	paths := addFilenameFlag(cmd)
+	planFile := cmd.Flags().String("plan", "", `Apply a plan file saved by "ovn-vpc plan --out"`)
+	addPruneFlag(cmd, &prune)
+	a.addRepairFlag(cmd, "Overwrite corrupt records")
+	cmd.Flags().Var((*confirmTimeout)(&a.flags.confirmWithin), "confirm-within",
+		"Roll back the change unless it is confirmed within this time, such as 60s")
+	registerCompletion(cmd, "confirm-within", cobra.NoFileCompletions)
+	w.setRun(func(ctx context.Context, _ []string) error {
+		switch {
+		case *planFile == "":
+			return a.applyFiles(ctx, w, *paths, prune)
+		case a.flags.confirmWithin != 0:
+			return usageErrorf("--plan and --confirm-within cannot be used together: apply the files with -f")
+		case len(*paths) > 0:
+			return usageErrorf("--plan and -f cannot be used together")
+		case prune:
+			return usageErrorf(`--plan and --prune cannot be used together: pass --prune to "ovn-vpc plan"`)
+		case a.flags.overrideExpectations:
+			return usageErrorf("--plan and --override-expectations cannot be used together: apply the files with -f")
+		}
+		return a.applyPlanFile(ctx, w, *planFile)
+	})
+	return cmd
+}
+
+// applyFiles applies the specs in paths. The wait for confirmation is not limited by --timeout.
+func (a *app) applyFiles(ctx context.Context, w *writeCommand, paths []string, prune bool) error {
+	set, warnings, err := a.loadFiles(paths, a.newOnlineValidator(ctx))
+	if err != nil {
+		return err
+	}
+	if len(set.Resources) == 0 {
+		return w.reportNoChanges(warnings)
+	}
+	b, err := a.openBackend(ctx, withSouthbound)
+	if err != nil {
+		return err
+	}
+	defer b.Close()
+	c := change{warnings: warnings, execute: func(ctx context.Context, b backend) (*api.Result, error) {
+		return b.Apply(ctx, set, prune, w.wait)
+	}}
+	if prune {
+		c.ask = askAboutDeletions
+	}
+	result, err := w.run(ctx, b, c)
+	if err == nil {
+		a.noteNewImplicitDeny(set.Resources, listResultChanges(result))
+	}
+	if a.flags.confirmWithin == 0 || w.options.DryRun || err != nil && (result == nil || len(result.Unconfirmed) == 0) {
+		return err
+	}
+	confirmErr := a.awaitConfirmations(w.cmd.Context(), b, result.Unconfirmed)
+	if confirmErr != nil && err != nil {
+		// Only confirmErr is wrapped, so that it determines the exit code.
+		return fmt.Errorf("%w; earlier error: %s", confirmErr, err.Error())
+	}
+	return cmp.Or(confirmErr, err)
+}
+
+func (a *app) applyPlanFile(ctx context.Context, w *writeCommand, path string) error {
+	plan, err := readPlanFile(path)
+	if err != nil {
+		return err
+	}
+	b, err := a.openBackend(ctx, northboundOnly)
+	if err != nil {
+		return err
+	}
+	defer b.Close()
+	_, err = w.run(ctx, b, change{execute: func(ctx context.Context, b backend) (*api.Result, error) {
+		return b.ApplyPlan(ctx, plan, w.wait)
+	}})
+	return err
+}

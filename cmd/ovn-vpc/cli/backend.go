@@ -1,0 +1,146 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"iter"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/server/client"
+)
+
+// optionalDialTimeout limits the wait for a database that the command can work without.
+const optionalDialTimeout = 5 * time.Second
+
+// backend is the API that commands use. localBackend and *client.Client implement it.
+type backend interface {
+	Get(ctx context.Context, f api.Filter) ([]api.Object, error)
+	Watch(ctx context.Context, opts client.WatchOptions) iter.Seq2[client.Event, error]
+	Export(ctx context.Context, vpc string) ([]*model.Resource, error)
+	Validate(ctx context.Context, set *model.Set) (diag.Diagnostics, error)
+	Plan(ctx context.Context, set *model.Set, prune bool) (*api.Plan, error)
+	Apply(ctx context.Context, set *model.Set, prune bool, wait api.Wait) (*api.Result, error)
+	ApplyPlan(ctx context.Context, p *api.Plan, wait api.Wait) (*api.Result, error)
+	Delete(ctx context.Context, ids []model.ID, cascade bool, wait api.Wait) (*api.Result, error)
+	Replace(ctx context.Context, r *model.Resource, version string, wait api.Wait) (*api.Result, error)
+	ReplaceACL(ctx context.Context, vpc, tier, acl string, wait api.Wait) (*api.Result, error)
+	History(ctx context.Context, vpc string) (*api.History, error)
+	HistoryState(ctx context.Context, vpc string, number int) ([]*model.Resource, error)
+	Rollback(ctx context.Context, vpc string, o api.RollbackOptions, wait api.Wait) (*api.Result, error)
+	Confirm(ctx context.Context, vpc string) (*api.Unconfirmed, error)
+	Reach(ctx context.Context, set *model.Set, o api.ReachOptions) (*api.ReachReport, error)
+	Exposure(ctx context.Context, set *model.Set, vpc string) (*api.ExposureReport, error)
+	Verify(ctx context.Context, set *model.Set, vpc string) (*api.VerifyReport, error)
+	Drift(ctx context.Context, vpc string, repair bool, wait api.Wait) (*api.DriftReport, error)
+	Trace(ctx context.Context, q api.TraceQuery) (*api.TraceReport, error)
+	Explain(ctx context.Context, text string, set *model.Set) ([]api.Explanation, error)
+	Close()
+}
+
+// withOptions returns a backend that shares b's connections, and makes its changes with the given options.
+func withOptions(b backend, o api.ChangeOptions) backend {
+	local, isLocal := b.(localBackend)
+	if !isLocal {
+		return b.(*client.Client).With(o)
+	}
+	options := local.Options
+	options.ChangeOptions = o
+	local.Engine = local.With(options)
+	return local
+}
+
+// databases selects the databases that a local backend connects to.
+type databases int
+
+const (
+	northboundOnly databases = iota
+	withSouthbound           // also the southbound database, if it is configured and reachable
+)
+
+// openBackend returns a REST client if a server is configured, and a local backend otherwise.
+// The caller must close it.
+func (a *app) openBackend(ctx context.Context, dbs databases) (backend, error) {
+	url := a.serverURL()
+	if url == "" {
+		return a.openLocalBackend(ctx, dbs)
+	}
+	c, err := a.newClient(url)
+	if err != nil {
+		return nil, &usageError{err}
+	}
+	return c, nil
+}
+
+// openBackendOrEmpty is like openBackend, but falls back to an empty database if no server or
+// database is configured and the default socket does not respond.
+func (a *app) openBackendOrEmpty(ctx context.Context, dbs databases) (backend, error) {
+	if a.serverURL() != "" || a.isNorthboundConfigured() {
+		return a.openBackend(ctx, dbs)
+	}
+	ctx, cancel := a.withOptionalDialTimeout(ctx)
+	defer cancel()
+	b, err := a.openLocalBackend(ctx, dbs)
+	if err != nil {
+		a.newLogger().Info("no database available, using only the input files", "error", err)
+		b = newLocalBackend(engine.New(engine.EmptyDatabase{}, a.flags.owner, a.flags.manager))
+	}
+	return b, nil
+}
+
+// withOptionalDialTimeout returns a short-lived context that leaves most of --timeout to the command.
+func (a *app) withOptionalDialTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(ctx, min(optionalDialTimeout, a.flags.timeout/4))
+}
+
+// serverURL returns the server's URL, or "" for direct database access. Flags take precedence over
+// the environment, so --nb overrides $OVN_VPC_SERVER.
+func (a *app) serverURL() string {
+	if a.flags.isSet("server") || slices.ContainsFunc(directAccessFlags(), a.flags.isSet) {
+		return a.flags.server
+	}
+	return a.getenv("OVN_VPC_SERVER")
+}
+
+func (a *app) newClient(url string) (*client.Client, error) {
+	opts := client.Options{
+		URL:                  url,
+		CACert:               a.flags.serverCA,
+		Certificate:          a.flags.certificate,
+		Key:                  a.flags.key,
+		Manager:              a.flags.manager,
+		OverrideExpectations: a.flags.overrideExpectations,
+		Repair:               a.flags.repair,
+		ConfirmWithin:        a.flags.confirmWithin,
+		MaxAttempts:          1,
+		OnCorrupt:            a.warnSkipped,
+		UserAgent:            "ovn-vpc/" + readBuildInfo().Version,
+		Log:                  a.newLogger(),
+	}
+	if path := cmp.Or(a.flags.tokenFile, a.getenv("OVN_VPC_TOKEN_FILE")); path != "" {
+		opts.Token = client.TokenFile(path)
+	}
+	return client.New(opts)
+}
+
+func (a *app) isNorthboundConfigured() bool { return a.flags.nb != "" || a.getenv("OVN_NB_DB") != "" }
+
+func (a *app) northboundOptions(log *slog.Logger) nbdb.Options {
+	return nbdb.Options{Remotes: cmp.Or(a.flags.nb, a.getenv("OVN_NB_DB"), defaultNB), PrivateKey: a.flags.key,
+		Certificate: a.flags.certificate, CACert: a.flags.caCert, Logger: log}
+}
+
+// southboundRemotes returns the southbound database's address, or "" if there is none.
+// An empty --sb overrides $OVN_SB_DB.
+func (a *app) southboundRemotes() string {
+	if a.flags.isSet("sb") {
+		return a.flags.sb
+	}
+	return a.getenv("OVN_SB_DB")
+}

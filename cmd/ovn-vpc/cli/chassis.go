@@ -1,0 +1,104 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/manifest"
+)
+
+const chassisLong = `List the hypervisors and gateways that are registered with OVN.
+
+NAME is the name or the hostname of a chassis. The command needs the southbound
+database (--sb), or with --server the role viewer in all VPCs.
+
+To determine liveness, the command increments nb_cfg in the northbound database
+and waits up to 5 seconds for each ovn-controller to apply it:
+
+    alive         the chassis has applied the increment
+    lagging       it has not yet applied a later increment
+    unresponsive  it did not apply the increment in time
+    unknown       ovn-northd is not responding, or the chassis has no ovn-controller`
+
+const chassisExample = `  # List all chassis
+  ovn-vpc get chassis
+
+  # Show when a chassis last responded
+  ovn-vpc get chassis hv1 -o wide`
+
+// addChassisCommand adds "chassis" to the get command. A chassis is not a stored resource.
+func (a *app) addChassisCommand(get *cobra.Command) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:               "chassis [NAME...]",
+		Short:             "List chassis with their encapsulation, bridge mappings and liveness",
+		Long:              chassisLong,
+		Example:           chassisExample,
+		Args:              a.requireArgs(0, math.MaxInt, "expected [NAME...]"),
+		ValidArgsFunction: cobra.NoFileCompletions,
+	}
+	noHeaders := cmd.Flags().Bool("no-headers", false, "Omit the header line of the table")
+	a.addOutputFlag(cmd, outputTable, outputWide, outputJSON, outputYAML, outputName, outputTemplate, outputTemplateFile)
+	templateFlags := addTemplateFlags(cmd)
+	cmd.RunE = a.runWithTimeout(func(ctx context.Context, names []string) error {
+		tmpl, err := a.parseTemplate(cmd, templateFlags)
+		if err != nil {
+			return err
+		}
+		in, err := a.openInspector()
+		if err != nil {
+			return err
+		}
+		defer in.Close()
+		chassis, err := in.Chassis(ctx)
+		if err == nil && len(names) > 0 {
+			chassis, err = selectChassis(chassis, names)
+		}
+		if err != nil {
+			return err
+		}
+		return a.printChassis(chassis, len(names) == 1, getOptions{noHeaders: *noHeaders, template: tmpl})
+	})
+	get.AddCommand(cmd)
+	return get
+}
+
+func selectChassis(all []api.Chassis, names []string) (selected []api.Chassis, err error) {
+	for _, name := range names {
+		i := slices.IndexFunc(all, func(c api.Chassis) bool { return c.Name == name })
+		if i < 0 {
+			i = slices.IndexFunc(all, func(c api.Chassis) bool { return c.Hostname == name })
+		}
+		if i < 0 {
+			return nil, fmt.Errorf("chassis %q not found (list them with ovn-vpc get chassis)", name)
+		}
+		selected = append(selected, all[i])
+	}
+	return selected, nil
+}
+
+func (a *app) printChassis(chassis []api.Chassis, single bool, opts getOptions) error {
+	switch {
+	case opts.template != nil && single:
+		return a.printTemplate(opts.template, chassis[0])
+	case opts.template != nil:
+		return a.printTemplate(opts.template, map[string]any{"items": chassis})
+	case a.output == outputJSON && single:
+		a.printer.PrintJSON(chassis[0])
+	case a.output == outputJSON:
+		a.printer.PrintJSONList(chassis)
+	case a.output == outputYAML:
+		return manifest.EncodeYAML(a.printer.Out, chassis...)
+	case a.output == outputName:
+		for _, c := range chassis {
+			a.printer.Printf("chassis/%s\n", c.Name)
+		}
+	default:
+		a.printer.PrintChassis(chassis, a.output == outputWide, !opts.noHeaders)
+	}
+	return nil
+}

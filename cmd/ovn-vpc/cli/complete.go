@@ -1,0 +1,135 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+)
+
+// completionTimeout limits how long shell completion waits for the backend.
+const completionTimeout = 2 * time.Second
+
+// registerCompletion sets the completion function of a flag. It panics if the flag is not defined.
+func registerCompletion(cmd *cobra.Command, flag string, fn cobra.CompletionFunc) {
+	if err := cmd.RegisterFlagCompletionFunc(flag, fn); err != nil {
+		panic(fmt.Sprintf("flag --%s of %s: %v", flag, cmd.Name(), err))
+	}
+}
+
+// listNames returns the sorted names of a kind's resources. It discards errors and warnings, which
+// would garble the shell's prompt.
+func (a *app) listNames(cmd *cobra.Command, kind model.Kind, vpc string) []string {
+	ctx := cmd.Context()
+	if ctx == nil {
+		ctx = context.Background()
+	}
+	ctx, cancel := context.WithTimeout(ctx, min(completionTimeout, a.flags.timeout))
+	defer cancel()
+	b, err := a.openBackend(ctx, northboundOnly)
+	if err != nil {
+		return nil
+	}
+	defer b.Close()
+	a.printer.Err = io.Discard
+	objects, err := b.Get(ctx, api.Filter{Kind: kind, VPC: vpc})
+	if err != nil {
+		return nil
+	}
+	var names []string
+	for _, o := range objects {
+		names = append(names, o.Resource.Metadata.Name)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// completeFirstArgs restricts a completion function to the first n arguments.
+func completeFirstArgs(n int, complete cobra.CompletionFunc) cobra.CompletionFunc {
+	return func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
+		if len(args) >= n {
+			return nil, cobra.ShellCompDirectiveNoFileComp
+		}
+		return complete(cmd, args, prefix)
+	}
+}
+
+func (a *app) completeVPCs(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
+	return a.listNames(cmd, model.KindVPC, ""), cobra.ShellCompDirectiveNoFileComp
+}
+
+// completeKindsAndNames completes the arguments of parseFilters.
+func (a *app) completeKindsAndNames(kinds []string) cobra.CompletionFunc {
+	return func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
+		vpc, _ := cmd.Flags().GetString("vpc") // without the flag, all VPCs are searched
+		listNames := func(word, prefix string) []string {
+			if kind, ok := model.ParseKind(word); ok {
+				return a.completeName(cmd, kind, vpc, prefix)
+			}
+			return nil
+		}
+		var words []string
+		switch word, rest, hasSlash := strings.Cut(prefix, "/"); {
+		case len(args) > 0 && !strings.Contains(args[0], "/"):
+			words = listNames(args[0], prefix)
+		case hasSlash:
+			words = prependToEach(word+"/", listNames(word, rest))
+		default:
+			words = prependToEach(prefix[:strings.LastIndex(prefix, ",")+1], kinds)
+		}
+		isTyped := func(word string) bool { return len(args) > 0 && slices.Contains(args[1:], word) }
+		return slices.DeleteFunc(words, isTyped), cobra.ShellCompDirectiveNoFileComp
+	}
+}
+
+func prependToEach(prefix string, words []string) []string {
+	prefixed := make([]string, len(words))
+	for i, word := range words {
+		prefixed[i] = prefix + word
+	}
+	return prefixed
+}
+
+// completeName completes NAME, or VPC/NAME if the prefix contains a slash.
+func (a *app) completeName(cmd *cobra.Command, kind model.Kind, vpc, prefix string) []string {
+	scope, _, ok := strings.Cut(prefix, "/")
+	if !ok {
+		return a.listNames(cmd, kind, vpc)
+	}
+	return prependToEach(scope+"/", a.listNames(cmd, kind, scope))
+}
+
+// completeACLReplace completes the arguments of parseACLReplaceArgs.
+func (a *app) completeACLReplace(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
+	vpc := cmd.Flag("vpc").Value.String()
+	if vpc == "" && len(args) > 0 {
+		args = slices.Concat(strings.Split(args[0], "/"), args[1:])
+		vpc, args = args[0], args[1:]
+	}
+	var names []string
+	switch {
+	case vpc == "" && !strings.Contains(prefix, "/"):
+		names = a.listNames(cmd, model.KindVPC, "")
+	case len(args) == 0:
+		names = a.completeName(cmd, model.KindTier, vpc, prefix)
+	case len(args) == 1:
+		names = a.listNames(cmd, model.KindACL, vpc)
+	}
+	return names, cobra.ShellCompDirectiveNoFileComp
+}
+
+func (a *app) completeEndpoints(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
+	vpc, err := cmd.Flags().GetString("vpc")
+	if err != nil {
+		return nil, cobra.ShellCompDirectiveError
+	}
+	names := append(a.listNames(cmd, model.KindAttachment, vpc), a.listNames(cmd, model.KindTier, vpc)...)
+	return append(names, "outside"), cobra.ShellCompDirectiveNoFileComp
+}

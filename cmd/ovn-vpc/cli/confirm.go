@@ -1,0 +1,151 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os/signal"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/ovn-vpc/ovn-vpc/cmd/ovn-vpc/cli/view"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+)
+
+const confirmLong = `Confirm a change that was applied with --confirm-within, so that it is not rolled
+back.
+
+The command fails with exit code 4 if no change awaits confirmation or the
+deadline has passed.`
+
+const confirmExample = `  # Keep the pending change to VPC "shop"
+  ovn-vpc confirm shop`
+
+const confirmPollInterval = 500 * time.Millisecond
+
+func (a *app) newConfirmCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "confirm VPC",
+		Short:   "Confirm a change that was applied with --confirm-within",
+		Long:    confirmLong,
+		Example: confirmExample,
+	}
+	vpc := a.addRequiredVPCArg(cmd)
+	var options api.ChangeOptions
+	addDryRunFlag(cmd, &options.DryRun)
+	a.addOutputFlag(cmd, outputText, outputJSON)
+	cmd.RunE = a.runWithTimeout(func(ctx context.Context, _ []string) error {
+		b, err := a.openBackend(ctx, northboundOnly)
+		if err != nil {
+			return err
+		}
+		defer b.Close()
+		change, err := withOptions(b, options).Confirm(ctx, *vpc)
+		if err != nil {
+			return err
+		}
+		outcome := "confirmed."
+		if options.DryRun {
+			outcome = "would be confirmed.\n" + view.DryRunNotice
+		}
+		a.printOutput(change, func() { a.printer.Printf("VPC %s: revision %d %s\n", change.VPC, change.Number, outcome) })
+		return nil
+	})
+	return cmd
+}
+
+// confirmTimeout is the value of --confirm-within. Zero means that no confirmation is required.
+type confirmTimeout time.Duration
+
+func (t *confirmTimeout) Type() string { return "duration" }
+
+func (t *confirmTimeout) String() string {
+	if *t == 0 {
+		return ""
+	}
+	return time.Duration(*t).String()
+}
+
+func (t *confirmTimeout) Set(text string) error {
+	d, err := time.ParseDuration(text)
+	if err != nil || d < api.MinConfirm || d > api.MaxConfirm || d%time.Second != 0 {
+		return fmt.Errorf("must be a whole number of seconds between %s and %s", api.MinConfirm, api.MaxConfirm)
+	}
+	*t = confirmTimeout(d)
+	return nil
+}
+
+// awaitConfirmations waits until all changes are confirmed. When the deadline passes or ctx is
+// canceled, it rolls back the unconfirmed changes and returns an error for each.
+func (a *app) awaitConfirmations(ctx context.Context, b backend, changes []api.Unconfirmed) error {
+	if len(changes) == 0 {
+		a.printer.Noticef("No changes require confirmation.")
+		return nil
+	}
+	// The rollback must happen even if the output is closed. finishCommand handles write errors.
+	signal.Ignore(syscall.SIGPIPE)
+	_ = a.printer.Out.Flush()
+	for _, change := range changes {
+		a.printer.Noticef("VPC %s: revision %d will be rolled back in %s unless you run: ovn-vpc confirm %s",
+			change.VPC, change.Number, a.flags.confirmWithin, change.VPC)
+	}
+	ctx, cancel := context.WithTimeout(ctx, a.flags.confirmWithin)
+	defer cancel()
+	var errs []error
+	for _, change := range changes {
+		errs = append(errs, a.awaitOrRollBack(ctx, b, change))
+	}
+	return errors.Join(errs...)
+}
+
+// awaitOrRollBack polls for the confirmation of a change, and rolls it back when ctx is done.
+func (a *app) awaitOrRollBack(ctx context.Context, b backend, change api.Unconfirmed) error {
+	ticker := time.NewTicker(confirmPollInterval)
+	defer ticker.Stop()
+	for ctx.Err() == nil {
+		select {
+		case <-ctx.Done():
+		case <-ticker.C:
+			if resolved, err := a.pollConfirmation(ctx, b, change); resolved {
+				return err
+			}
+		}
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), a.flags.timeout)
+	defer cancel()
+	_, rollbackErr := b.Rollback(ctx, change.VPC, api.RollbackOptions{Unconfirmed: change.Number}, api.WaitNone)
+	if rollbackErr == nil {
+		return newRolledBackError(change)
+	}
+	// Another client may have confirmed or rolled back the change since the last poll.
+	if resolved, err := a.pollConfirmation(ctx, b, change); resolved {
+		return err
+	}
+	return fmt.Errorf("VPC %s: cannot roll back revision %d (a server or the next command that changes the VPC will retry): %w",
+		change.VPC, change.Number, rollbackErr)
+}
+
+// pollConfirmation reports whether a change was confirmed or rolled back; a rollback is returned as
+// an error. If the history cannot be read, the change counts as unresolved.
+func (a *app) pollConfirmation(ctx context.Context, b backend, change api.Unconfirmed) (resolved bool, err error) {
+	history, err := b.History(ctx, change.VPC)
+	switch {
+	case errors.As(err, new(*api.NotFoundError)): // rolling back a new VPC deletes it
+		return true, newRolledBackError(change)
+	case err != nil:
+		a.newLogger().Info("cannot read the confirmation status", "vpc", change.VPC, "error", err)
+		return false, nil
+	case history.Unconfirmed != nil && history.Unconfirmed.ID == change.ID:
+		return false, nil
+	case history.RolledBack(&change):
+		return true, newRolledBackError(change)
+	}
+	a.printer.Noticef("VPC %s: revision %d confirmed.", change.VPC, change.Number)
+	return true, nil
+}
+
+func newRolledBackError(change api.Unconfirmed) error {
+	return fmt.Errorf("VPC %s: revision %d was not confirmed and has been rolled back", change.VPC, change.Number)
+}

@@ -1,0 +1,188 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+)
+
+const deleteLong = `Delete resources by name, or all resources that are listed in files. The resources
+of one VPC are deleted in one transaction.
+
+A resource that is in use cannot be deleted; the error lists its dependents.
+--cascade deletes the dependents too. On a terminal, that shows the plan and asks
+first, and so does deleting a VPC together with other resources.
+
+A VPC with spec.deletionProtection cannot be deleted. A deletion that violates a
+remaining expectation is rejected (exit code 3) unless --override-expectations is set.
+
+Deleting an attachment unassigns its floating IPs and removes it from load
+balancers and virtual IPs.
+
+With --cascade, a group is removed from the rules and attachments that name it. An
+attachment that has no other security group is deleted, not left unfiltered.
+
+If a NAME does not exist, nothing is deleted. With -f, resources that do not exist
+are skipped with a warning.
+
+If a resource's stored record is missing, specify VPC/NAME to delete its remaining
+OVN rows. Deleting a corrupt record requires --repair, even with --cascade.
+
+To delete thousands of attachments, increase --timeout, for example to 5m.`
+
+const deleteExample = `  # Delete an attachment
+  ovn-vpc delete attachment shop/web-1
+
+  # Delete several resources
+  ovn-vpc delete attachment web-1 web-2 --vpc shop
+  ovn-vpc delete tier/shop/db acl/shop/db
+
+  # Preview the deletion of a VPC
+  ovn-vpc delete vpc shop --cascade --dry-run
+
+  # Delete a VPC and everything in it
+  ovn-vpc delete vpc shop --cascade
+
+  # Delete the resources that are listed in a directory
+  ovn-vpc delete -f examples/three-tier/`
+
+type deleteOptions struct {
+	*writeCommand
+	cascade bool
+}
+
+// newChange returns the deletion of some resources.
+func (o deleteOptions) newChange(ids []model.ID, warnings diag.Diagnostics) change {
+	c := change{warnings: warnings, execute: func(ctx context.Context, b backend) (*api.Result, error) {
+		return b.Delete(ctx, ids, o.cascade, o.wait)
+	}}
+	deletesVPC := slices.ContainsFunc(ids, func(id model.ID) bool { return id.Kind == model.KindVPC })
+	if o.cascade || deletesVPC && len(ids) > 1 {
+		c.ask = askAboutDeletions
+	}
+	return c
+}
+
+func (a *app) newDeleteCommand() *cobra.Command {
+	const expectedArgs = "expected KIND NAME or -f FILE"
+	cmd := &cobra.Command{
+		Use:               "delete {KIND NAME... | KIND/NAME... | -f FILE}",
+		Short:             "Delete resources by name or from files",
+		Long:              deleteLong,
+		Example:           deleteExample,
+		Args:              a.requireArgs(0, math.MaxInt, expectedArgs),
+		ValidArgsFunction: a.completeKindsAndNames(kindNames()),
+	}
+	opts := deleteOptions{writeCommand: a.newWriteCommand(cmd)}
+	opts.addYesFlag()
+	paths := addFilenameFlag(cmd)
+	vpc := a.addVPCFlag(cmd, "VPC of the resources")
+	cmd.Flags().BoolVar(&opts.cascade, "cascade", false, "Also delete dependent resources")
+	a.addRepairFlag(cmd, "Allow deleting corrupt records")
+	opts.setRun(func(ctx context.Context, args []string) error {
+		switch {
+		case len(*paths) > 0 && len(args) > 0:
+			return usageErrorf("KIND NAME and -f cannot be used together")
+		case len(*paths) > 0 && *vpc != "":
+			return usageErrorf("-f and --vpc cannot be used together")
+		case len(*paths) > 0:
+			return a.deleteFromFiles(ctx, *paths, opts)
+		case len(args) == 0:
+			return usageErrorf(expectedArgs)
+		}
+		filters, err := parseNamedFilters(args, *vpc)
+		if err != nil {
+			return err
+		}
+		return a.deleteByName(ctx, filters, opts)
+	})
+	return cmd
+}
+
+func (a *app) deleteByName(ctx context.Context, filters []api.Filter, opts deleteOptions) error {
+	b, err := a.openBackend(ctx, northboundOnly)
+	if err != nil {
+		return err
+	}
+	defer b.Close()
+	ids, missing, err := a.resolveNames(ctx, b, filters)
+	if err != nil {
+		return err
+	}
+	_, err = opts.run(ctx, b, opts.newChange(ids, nil))
+	if notFound, ok := errors.AsType[*api.NotFoundError](err); ok && missing[notFound.ID] != nil {
+		return missing[notFound.ID] // includes suggestions
+	}
+	return err
+}
+
+// resolveNames returns the distinct IDs that the filters name. They include the missing resources whose
+// VPC is known, because those may still have rows or a corrupt record.
+func (a *app) resolveNames(ctx context.Context, b backend, filters []api.Filter) (ids []model.ID, missing map[model.ID]error, err error) {
+	missing = map[model.ID]error{}
+	searched := map[string][]api.Object{}
+	for _, f := range filters {
+		if _, ok := searched[f.VPC]; !ok {
+			if searched[f.VPC], err = b.Get(ctx, api.Filter{VPC: f.VPC}); err != nil {
+				return nil, nil, err
+			}
+		}
+		id := filterToID(f)
+		switch object, err := matchObject(f, searched[f.VPC]); {
+		case err == nil:
+			id = object.Resource.ID()
+		case !errors.As(err, new(*api.NotFoundError)):
+			return nil, nil, err
+		case f.VPC != "" || f.Kind.Global():
+			missing[id] = err
+		case len(a.skipped) > 0:
+			return nil, nil, fmt.Errorf("%w; to delete a resource with a corrupt record, specify VPC/NAME", err)
+		default:
+			return nil, nil, err
+		}
+		if isBuiltin(id) {
+			return nil, nil, usageErrorf("%s is built in and cannot be deleted", id)
+		}
+		ids = append(ids, id)
+	}
+	slices.SortFunc(ids, model.CompareIDs)
+	return slices.Compact(ids), missing, nil
+}
+
+func (a *app) deleteFromFiles(ctx context.Context, paths []string, opts deleteOptions) error {
+	set, warnings, err := a.loadFiles(paths, validateOffline)
+	if err != nil {
+		return err
+	}
+	if len(set.Resources) == 0 {
+		return opts.reportNoChanges(warnings)
+	}
+	b, err := a.openBackend(ctx, northboundOnly)
+	if err != nil {
+		return err
+	}
+	defer b.Close()
+	stored, err := b.Get(ctx, api.Filter{})
+	if err != nil {
+		return err
+	}
+	var ids []model.ID
+	for _, r := range set.Resources {
+		corrupt := slices.ContainsFunc(a.skipped, func(d diag.Diagnostic) bool { return d.Resource == r.ID().String() })
+		if corrupt || slices.ContainsFunc(stored, func(o api.Object) bool { return o.Resource.ID() == r.ID() }) {
+			ids = append(ids, r.ID())
+		} else {
+			warnings = append(warnings, r.FieldWarning("metadata.name", "not found", "nothing to delete"))
+		}
+	}
+	_, err = opts.run(ctx, b, opts.newChange(ids, warnings))
+	return err
+}

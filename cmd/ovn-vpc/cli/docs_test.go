@@ -1,0 +1,184 @@
+package cli
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/schema"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/dhcpopt"
+	"github.com/ovn-vpc/ovn-vpc/model/manifest"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
+)
+
+const (
+	cliReference      = "../../../docs/reference/cli.md"
+	resourceReference = "../../../docs/reference/resources.md"
+)
+
+// The reference pages contain generated sections between "<!-- begin NAME -->" and "<!-- end -->".
+// Run this test with -update to regenerate them.
+func TestDocsAreUpToDate(t *testing.T) {
+	for _, kind := range model.Kinds() {
+		require.Contains(t, readFile(t, resourceReference), "<!-- begin "+string(kind)+" -->")
+	}
+	require.Contains(t, readFile(t, cliReference), "<!-- begin commands -->")
+	require.Contains(t, readFile(t, cliReference), "<!-- begin flags -->")
+	section := regexp.MustCompile(`(?s)<!-- begin ([A-Za-z]+) -->\n.*?<!-- end -->`)
+	for _, path := range []string{cliReference, resourceReference} {
+		got := readFile(t, path)
+		want := section.ReplaceAllStringFunc(got, func(match string) string {
+			name := section.FindStringSubmatch(match)[1]
+			return "<!-- begin " + name + " -->\n" + generateSection(t, name) + "\n<!-- end -->"
+		})
+		if testflag.Update() {
+			require.NoError(t, os.WriteFile(path, []byte(want), 0o644))
+			continue
+		}
+		require.Equal(t, want, got, "%s is out of date: run this test with -update", path)
+	}
+}
+
+func readFile(t *testing.T, path string) string {
+	data, err := os.ReadFile(path)
+	require.NoError(t, err)
+	return string(data)
+}
+
+// generateSection returns the Markdown for "commands", "flags" (global flags), "options" (DHCP
+// options), or the name of a kind.
+func generateSection(t *testing.T, name string) string {
+	var b strings.Builder
+	root := newTestApp(io.Discard, io.Discard).newRootCommand()
+	switch name {
+	case "commands":
+		writeCommands(&b, root)
+	case "flags":
+		writeFlagTable(&b, root.PersistentFlags())
+	case "options":
+		b.WriteString("\n| Option | Value |\n|---|---|\n")
+		types := dhcpopt.Types()
+		for _, option := range slices.Sorted(maps.Keys(types)) {
+			fmt.Fprintf(&b, "| `%s` | %s |\n", option, types[option])
+		}
+	case "metadata":
+		writeFieldTable(t, &b, model.KindTier, "metadata")
+	default:
+		writeFieldTable(t, &b, model.Kind(name), "spec")
+	}
+	return b.String()
+}
+
+// writeFieldTable documents a top-level field of a kind.
+func writeFieldTable(t *testing.T, b *strings.Builder, kind model.Kind, name string) {
+	require.Contains(t, model.Kinds(), kind, "unknown section")
+	parent, err := schema.Describe(kind).Lookup(name)
+	require.NoError(t, err)
+	b.WriteString("\n| Field | Type | Description |\n|---|---|---|\n")
+	writeFieldRows(b, name, parent)
+}
+
+func writeFieldRows(b *strings.Builder, path string, parent schema.Field) {
+	if strings.HasPrefix(parent.Type, "list of ") {
+		path += "[]"
+	}
+	for _, f := range parent.Fields {
+		fmt.Fprintf(b, "| `%s.%s` | %s | %s |\n", path, f.Name, f.Type, f.Description)
+		writeFieldRows(b, path+"."+f.Name, f)
+	}
+}
+
+// Run this test with -update to regenerate the schema that the examples refer to.
+func TestDocsSchemaIsUpToDate(t *testing.T) {
+	const path = "../../../examples/ovn-vpc.schema.json"
+	var out bytes.Buffer
+	a := newTestApp(&out, io.Discard)
+	a.newSchemaCommand().Run(nil, nil)
+	require.NoError(t, a.printer.Out.Flush())
+	if testflag.Update() {
+		require.NoError(t, os.WriteFile(path, out.Bytes(), 0o644))
+	}
+	require.True(t, out.String() == readFile(t, path), "%s is out of date: run make docs", path)
+}
+
+// writeCommands documents all commands below parent. Commands that only contain subcommands have
+// no example and are skipped.
+func writeCommands(b *strings.Builder, parent *cobra.Command) {
+	for _, cmd := range parent.Commands() {
+		if cmd.HasExample() && !cmd.Hidden {
+			flags := pflag.NewFlagSet("", pflag.ContinueOnError)
+			flags.AddFlagSet(cmd.LocalFlags())
+			for p := parent; p.HasParent(); p = p.Parent() {
+				flags.AddFlagSet(p.PersistentFlags())
+			}
+			fmt.Fprintf(b, "\n### %s\n\n```text\n%s\n```\n\n%s\n", cmd.CommandPath(), cmd.UseLine(), cmd.Long)
+			writeFlagTable(b, flags)
+			fmt.Fprintf(b, "\n```sh%s\n```\n", strings.ReplaceAll("\n"+cmd.Example, "\n  ", "\n"))
+		}
+		writeCommands(b, cmd)
+	}
+}
+
+func writeFlagTable(b *strings.Builder, flags *pflag.FlagSet) {
+	if flags.HasFlags() {
+		b.WriteString("\n| Flag | Description |\n|---|---|\n")
+	}
+	escape := strings.NewReplacer("|", `\|`).Replace
+	flags.VisitAll(func(f *pflag.Flag) {
+		syntax, usage := "--"+f.Name, f.Usage
+		if f.Shorthand != "" {
+			syntax = "-" + f.Shorthand + ", " + syntax
+		}
+		if f.NoOptDefVal == "" { // the flag takes a value
+			syntax += " " + strings.NewReplacer("stringArray", "string", "stringSlice", "strings").Replace(f.Value.Type())
+		}
+		if !slices.Contains([]string{"", "false", "[]", "0", "0s"}, f.DefValue) {
+			usage += " (default `" + f.DefValue + "`)"
+		}
+		fmt.Fprintf(b, "| `%s` | %s |\n", escape(syntax), escape(usage))
+	})
+}
+
+func TestEveryCommandHasHelpAndExamples(t *testing.T) {
+	var walk func(cmd *cobra.Command)
+	walk = func(cmd *cobra.Command) {
+		require.NotEmpty(t, cmd.Short, cmd.CommandPath())
+		if !cmd.HasSubCommands() && !cmd.Hidden {
+			require.NotEmpty(t, cmd.Long, cmd.CommandPath())
+			require.NotEmpty(t, cmd.Example, cmd.CommandPath())
+		}
+		for _, sub := range cmd.Commands() {
+			walk(sub)
+		}
+	}
+	walk(newTestApp(io.Discard, io.Discard).newRootCommand())
+}
+
+func TestDocumentedSpecsAreValid(t *testing.T) {
+	block := regexp.MustCompile("(?s)```yaml\n(.*?)```")
+	blocks := block.FindAllStringSubmatch(readFile(t, resourceReference), -1)
+	require.NotEmpty(t, blocks)
+	var all bytes.Buffer
+	for _, b := range blocks {
+		all.WriteString("---\n" + b[1])
+	}
+	set, diags := manifest.Load(manifest.Input{Name: resourceReference, Data: all.Bytes()})
+	diags = append(diags, model.Validate(set.Resources, func(model.ID) *model.Resource { return nil }, func(string) bool { return true })...)
+	require.Empty(t, diags, diags.String())
+	kinds := map[model.Kind]bool{}
+	for _, r := range set.Resources {
+		kinds[r.Kind] = true
+	}
+	require.Len(t, kinds, len(model.Kinds()), "every kind needs an example")
+}

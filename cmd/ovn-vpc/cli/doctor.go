@@ -1,0 +1,101 @@
+package cli
+
+import (
+	"context"
+	"errors"
+
+	"github.com/spf13/cobra"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/doctor"
+	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+)
+
+const doctorLong = `Check the installation, and suggest a fix for each problem.
+
+    databases        both databases are reachable, and the northbound is writable
+    northd           ovn-northd processes changes
+    versions         OVN and the storage format are supported, and no ovn-controller
+                     lacks a feature of ovn-northd's release
+    chassis          all chassis respond, share an encapsulation and have
+                     ovn-monitor-all=true, and all requested chassis exist
+    bridge-mappings  the chassis of each external network map its physical network
+    capacity         fewer than 80% of the tunnel keys for datapaths are in use
+    drift            OVN's rows match the specs, and no unmanaged row affects traffic
+
+The command increments nb_cfg to probe ovn-northd and the chassis, and repairs
+nothing. Some checks need the southbound database (--sb). With --server, the
+server runs the checks, which requires the role viewer in all VPCs.
+
+The exit code is 0 if there is no problem, and 2 if there is one.`
+
+const doctorExample = `  # Check the installation
+  ovn-vpc doctor
+
+  # Check it through a server, for monitoring
+  ovn-vpc --server https://net.example:8443 --token-file token doctor -o json`
+
+func (a *app) newDoctorCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "doctor",
+		Short:   "Check the databases, ovn-northd, chassis and drift",
+		Long:    doctorLong,
+		Example: doctorExample,
+		Args:    a.requireNoArgs(),
+	}
+	a.addOutputFlag(cmd, outputText, outputJSON)
+	cmd.RunE = a.runWithTimeout(func(ctx context.Context, _ []string) error {
+		in, err := a.openInspector()
+		if err != nil {
+			return err
+		}
+		defer in.Close()
+		report, err := in.Doctor(ctx)
+		if err != nil {
+			return err
+		}
+		a.printOutput(report, func() { a.printer.PrintDoctorReport(report) })
+		if !report.Healthy() {
+			return errCheckFailed
+		}
+		return nil
+	})
+	return cmd
+}
+
+// inspector reports the state of the OVN deployment. localInspector and *client.Client implement it.
+type inspector interface {
+	Chassis(ctx context.Context) ([]api.Chassis, error)
+	Doctor(ctx context.Context) (*api.DoctorReport, error)
+	Close()
+}
+
+// openInspector is like openBackend, but does not connect yet, because an unreachable database is a
+// finding. The caller must close the result.
+func (a *app) openInspector() (inspector, error) {
+	if url := a.serverURL(); url != "" {
+		c, err := a.newClient(url)
+		if err != nil {
+			return nil, &usageError{err}
+		}
+		return c, nil
+	}
+	e, closeEngine, err := a.newLazyEngine(a.newLogger())
+	return localInspector{e, closeEngine}, err
+}
+
+// localInspector implements inspector with an in-process engine.
+type localInspector struct {
+	*engine.Engine
+	closeEngine func()
+}
+
+func (in localInspector) Close() { in.closeEngine() }
+
+func (in localInspector) Doctor(ctx context.Context) (*api.DoctorReport, error) {
+	report := doctor.Run(ctx, in.Engine)
+	if errors.Is(ctx.Err(), context.Canceled) {
+		return nil, ctx.Err()
+	}
+	return report, nil
+}

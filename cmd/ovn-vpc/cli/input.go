@@ -1,0 +1,91 @@
+package cli
+
+import (
+	"context"
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/model/manifest"
+)
+
+// validator checks the relations between resources, such as references and overlapping prefixes.
+type validator func(*model.Set) diag.Diagnostics
+
+// loadFiles reads the resources in paths and returns them with any warnings. If the files contain
+// errors, it also runs validate, so that the returned api.InvalidError lists all errors at once.
+func (a *app) loadFiles(paths []string, validate validator) (*model.Set, diag.Diagnostics, error) {
+	if len(paths) == 0 || slices.Contains(paths, "") {
+		return nil, nil, usageErrorf("-f is required: specify a file, a directory, or - for standard input")
+	}
+	inputs, diags := manifest.ReadPaths(paths, a.stdin)
+	set, loadDiags := manifest.Load(inputs...)
+	diags = append(diags, loadDiags...)
+	if diags.HasErrors() {
+		diags = append(diags, validate(set).Errors()...)
+		diags.Sort()
+		return nil, nil, &api.InvalidError{Diagnostics: diags}
+	}
+	if len(set.Resources) == 0 {
+		diags = append(diags, diag.Diagnostic{Severity: diag.LevelWarning, Problem: "the input contains no resources"})
+	}
+	return set, diags, nil
+}
+
+// validateOffline validates without a database. It assumes that unresolved references may exist there.
+func validateOffline(set *model.Set) diag.Diagnostics {
+	return model.Validate(set.Resources, func(model.ID) *model.Resource { return nil }, func(string) bool { return false })
+}
+
+// validateCompleteVPCs is like validateOffline, but treats each VPC that the input defines as
+// complete, so an unresolved reference in that VPC is an error.
+func validateCompleteVPCs(set *model.Set) diag.Diagnostics {
+	return model.Validate(set.Resources, func(model.ID) *model.Resource { return nil }, func(vpc string) bool {
+		return vpc != "" && set.Get(model.ID{Kind: model.KindVPC, Name: vpc}) != nil
+	})
+}
+
+// newOnlineValidator returns a validator that also consults the database. It runs only on input that
+// is already invalid, so it falls back to validateOffline rather than wait for a slow database.
+func (a *app) newOnlineValidator(ctx context.Context) validator {
+	return func(set *model.Set) diag.Diagnostics {
+		diags, err := a.validateOnline(ctx, set)
+		if err != nil {
+			a.newLogger().Info("skipping validation against the database", "error", err)
+			return validateOffline(set)
+		}
+		return diags
+	}
+}
+
+func (a *app) validateOnline(ctx context.Context, set *model.Set) (diag.Diagnostics, error) {
+	ctx, cancel := a.withOptionalDialTimeout(ctx)
+	defer cancel()
+	b, err := a.openBackend(ctx, northboundOnly)
+	if err != nil {
+		return nil, err
+	}
+	defer b.Close()
+	return b.Validate(ctx, set)
+}
+
+// prependWarnings adds the input's warnings to an api.InvalidError. Other errors are unchanged.
+func prependWarnings(warnings diag.Diagnostics, err error) error {
+	if invalid, ok := err.(*api.InvalidError); ok { //nolint:errorlint // Replacing a wrapped error would lose its context.
+		return &api.InvalidError{Diagnostics: mergeDiagnostics(warnings, invalid.Diagnostics)}
+	}
+	return err
+}
+
+// mergeDiagnostics appends the diagnostics of b that are not in a. Duplicates occur because a server
+// parses the input again.
+func mergeDiagnostics(a, b diag.Diagnostics) diag.Diagnostics {
+	merged := slices.Clone(a)
+	for _, d := range b {
+		if !slices.Contains(a, d) {
+			merged = append(merged, d)
+		}
+	}
+	return merged
+}

@@ -1,0 +1,81 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/user"
+	"strconv"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
+	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+)
+
+// localBackend implements backend with an in-process engine.
+type localBackend struct {
+	*engine.Engine
+	*analysis.Analyzer
+	connections []*nbdb.Client
+}
+
+func newLocalBackend(e *engine.Engine, connections ...*nbdb.Client) localBackend {
+	return localBackend{e, e.Analyzer(), connections}
+}
+
+// openLocalBackend connects to the databases. An unreachable southbound database is only a warning.
+func (a *app) openLocalBackend(ctx context.Context, dbs databases) (backend, error) {
+	log := a.newLogger()
+	opts := a.northboundOptions(log)
+	nb, err := nbdb.Dial(ctx, opts)
+	if err != nil {
+		if !a.isNorthboundConfigured() {
+			err = fmt.Errorf("%w (specify the database with --nb or $OVN_NB_DB, or a server with --server)", err)
+		}
+		return nil, err
+	}
+	e := engine.New(nb, a.flags.owner, a.flags.manager)
+	e.Log, e.Progress, e.User = log, a.newProgressFunc(), a.findUser()
+	e.Skipped = func(_ string, d diag.Diagnostic) { a.warnSkipped(d) }
+	e.OverrideExpectations, e.ConfirmWithin, e.Repair = a.flags.overrideExpectations, a.flags.confirmWithin, a.flags.repair
+
+	opts.Remotes, opts.Database = a.southboundRemotes(), nbdb.Southbound
+	if dbs == northboundOnly && !a.awaitsChassis || opts.Remotes == "" {
+		return newLocalBackend(e, nb), nil
+	}
+	ctx, cancel := a.withOptionalDialTimeout(ctx)
+	defer cancel()
+	sb, err := nbdb.Dial(ctx, opts)
+	if err != nil {
+		a.printer.Noticef("warning: continuing without the southbound database: %s", a.formatError(err))
+		return newLocalBackend(e, nb), nil
+	}
+	e.SB = ovs.Southbound{Client: sb}
+	return newLocalBackend(e, nb, sb), nil
+}
+
+func (b localBackend) Close() {
+	for _, c := range b.connections {
+		c.Close()
+	}
+}
+
+func (b localBackend) ReplaceACL(ctx context.Context, vpc, tier, acl string, wait api.Wait) (*api.Result, error) {
+	return b.Update(ctx, model.ID{Kind: model.KindTier, VPC: vpc, Name: tier}, api.OperationReplaceACL,
+		func(stored *model.Resource) *model.Resource { return model.WithACL(stored, acl) }, wait)
+}
+
+// findUser returns the name of the person who runs the command. Under sudo, that is not the current user.
+func (a *app) findUser() string {
+	if name := a.getenv("SUDO_USER"); name != "" && api.CheckMessage(name) == nil {
+		return name
+	}
+	if current, err := user.Current(); err == nil {
+		return current.Username
+	}
+	return "uid:" + strconv.Itoa(os.Getuid())
+}

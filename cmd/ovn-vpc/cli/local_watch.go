@@ -1,0 +1,76 @@
+package cli
+
+import (
+	"context"
+	"iter"
+	"log/slog"
+
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/server/client"
+)
+
+// Watch yields the same events as client.Client.Watch, but without IDs.
+func (b localBackend) Watch(ctx context.Context, opts client.WatchOptions) iter.Seq2[client.Event, error] {
+	return func(yield func(client.Event, error) bool) {
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		sender := &eventSender{filter: opts.Filter, log: b.Log, events: make(chan client.Event), done: ctx.Done()}
+		result := make(chan error, 1)
+		go func() { result <- b.Engine.Watch(ctx, sender) }()
+		for {
+			select {
+			case event := <-sender.events:
+				if !yield(event, nil) {
+					return
+				}
+			case err := <-result:
+				yield(client.Event{}, err)
+				return
+			}
+		}
+	}
+}
+
+// eventSender is the engine.EventHandler of a local watch. A slow reader delays the monitor, which
+// serves nobody else. At worst the monitor reconnects.
+type eventSender struct {
+	filter api.Filter
+	log    *slog.Logger
+	events chan client.Event
+	done   <-chan struct{}
+	synced bool // the state was sent at least once
+}
+
+func (s *eventSender) send(event client.Event) {
+	select {
+	case s.events <- event:
+	case <-s.done:
+	}
+}
+
+func (s *eventSender) Reset(all []api.Object) {
+	if s.synced {
+		s.send(client.Event{Type: client.Reset, Reason: "reconnected to the database"})
+	}
+	for i := range all {
+		s.Change([]api.Event{{After: &all[i]}})
+	}
+	s.send(client.Event{Type: client.Synced})
+	s.synced = true
+}
+
+func (s *eventSender) Change(events []api.Event) {
+	for _, e := range events {
+		matched, matches := e.Before != nil && s.filter.Matches(*e.Before), e.After != nil && s.filter.Matches(*e.After)
+		switch {
+		case matched && matches:
+			s.send(client.Event{Type: client.Modified, Object: *e.After})
+		case matches:
+			s.send(client.Event{Type: client.Added, Object: *e.After})
+		case matched:
+			s.send(client.Event{Type: client.Deleted, Object: *e.Before})
+		}
+	}
+}
+
+func (s *eventSender) Lost(err error) { s.log.Info("reconnecting watch", "error", err) }

@@ -1,0 +1,136 @@
+package cli
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+)
+
+const planLong = `Show the changes that "ovn-vpc apply" would make, and the traffic that they would
+open or close. Changes in what external networks can reach come first. The
+database is not modified. "ovn-vpc diff" is the same command.
+
+Each resource is marked with its action:
+
+    +  create
+    ~  update
+    -  delete
+    !  repair
+    >  dependent update: only its OVN rows change, because of another resource
+
+--out saves the plan for "ovn-vpc apply --plan", which fails if the plan has
+become stale. A plan that overwrites a corrupt record can be applied only if one
+of the two commands is run with --repair.`
+
+const planExample = `  # Preview the specs in a directory
+  ovn-vpc plan -f examples/three-tier/
+
+  # Include the changes to OVN rows and columns
+  ovn-vpc plan -f shop.yaml --rows
+
+  # Exit with 2 if there are changes
+  ovn-vpc plan -f shop.yaml --exit-code
+
+  # Save a plan and apply it later
+  ovn-vpc plan -f shop.yaml --prune --out shop.plan
+  ovn-vpc apply --plan shop.plan`
+
+func (a *app) newPlanCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "plan -f FILE",
+		Aliases: []string{"diff"},
+		Short:   "Show the changes that apply would make",
+		Long:    planLong,
+		Example: planExample,
+		Args:    a.requireNoFileArgs(),
+	}
+	paths := addFilenameFlag(cmd)
+	var prune bool
+	addPruneFlag(cmd, &prune)
+	outFile := cmd.Flags().String("out", "", `Save the plan to this file, for "ovn-vpc apply --plan"`)
+	useExitCode := cmd.Flags().Bool("exit-code", false, "Exit with 2 if there are changes")
+	a.addRepairFlag(cmd, "Allow the plan to overwrite corrupt records")
+	showRows := cmd.Flags().Bool("rows", false, "Also show the changes to OVN rows and columns")
+	a.addOutputFlag(cmd, outputText, outputJSON)
+	cmd.RunE = a.runWithTimeout(func(ctx context.Context, _ []string) error {
+		plan, err := a.buildPlan(ctx, *paths, prune)
+		if err != nil {
+			return err
+		}
+		if *outFile != "" {
+			if err := writePlanFile(*outFile, plan); err != nil {
+				return err
+			}
+		}
+		a.printOutput(plan, func() { a.printer.PrintPlan(plan, *showRows) })
+		if *useExitCode && !plan.Empty() {
+			return errCheckFailed
+		}
+		return nil
+	})
+	return cmd
+}
+
+func (a *app) buildPlan(ctx context.Context, paths []string, prune bool) (*api.Plan, error) {
+	set, warnings, err := a.loadFiles(paths, a.newOnlineValidator(ctx))
+	if err != nil {
+		return nil, err
+	}
+	b, err := a.openBackend(ctx, withSouthbound)
+	if err != nil {
+		return nil, err
+	}
+	defer b.Close()
+	plan, err := b.Plan(ctx, set, prune)
+	if err != nil {
+		return nil, prependWarnings(warnings, err)
+	}
+	plan.Diagnostics = mergeDiagnostics(warnings, plan.Diagnostics)
+	var changes []api.ResourceChange
+	for _, vpc := range plan.VPCs {
+		changes = append(changes, vpc.Changes...)
+	}
+	a.noteNewImplicitDeny(set.Resources, changes)
+	return plan, nil
+}
+
+// writePlanFile saves a plan as JSON. A new file is readable only by its owner.
+func writePlanFile(path string, plan *api.Plan) error {
+	data, err := json.Marshal(plan)
+	if err != nil {
+		return fmt.Errorf("encoding the plan: %w", err)
+	}
+	if err := os.WriteFile(path, append(data, '\n'), 0o600); err != nil {
+		return fmt.Errorf("saving the plan: %w", err)
+	}
+	return nil
+}
+
+func readPlanFile(path string) (*api.Plan, error) {
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return nil, usageErrorf("reading the plan: %w", err)
+	}
+	if nbdb.ContainsNUL(data) {
+		return nil, usageErrorf("invalid plan file %s: contains a NUL character", path)
+	}
+	plan := &api.Plan{}
+	decoder := json.NewDecoder(bytes.NewReader(data))
+	decoder.DisallowUnknownFields()
+	if err := decoder.Decode(plan); err != nil {
+		return nil, usageErrorf("%s is not a plan file for this version of ovn-vpc: %w", path, err)
+	}
+	if _, err := decoder.Token(); !errors.Is(err, io.EOF) || plan.Database == "" {
+		return nil, usageErrorf("%s is not a plan file", path)
+	}
+	return plan, nil
+}

@@ -1,0 +1,129 @@
+package cli
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"github.com/ovn-vpc/ovn-vpc/cmd/ovn-vpc/cli/view"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/traffic"
+)
+
+const reachLong = `Show all traffic that the ACLs and security groups allow between tiers or
+attachments, and to or from peers and outside. Traffic that is not listed is blocked.
+
+In the output, app[admin+web] means the attachments of tier app that have exactly
+the security groups admin and web, and app means all other addresses of the tier.
+Results for a peer, such as peer/ops, include the effect of the peer's rules.
+
+The result applies to the first packet of a connection. Replies are allowed unless
+the output says otherwise. "outside" means any address that is not in a tier; it
+reflects only the rules. "ovn-vpc exposure" shows what external networks can reach.
+
+--from and --to accept outside, tier/NAME, TIER[GROUPS], attachment/NAME, peer/VPC,
+NAME or an IP address. A tier includes its members of security groups. An address
+follows the real path through gateways, NAT and peerings. --port accepts
+traffic such as tcp/22, udp/53, icmp, "tcp 80, 443" or "tcp; icmp echo".
+
+` + analysisFilesHelp
+
+const reachExample = `  # Show the allowed traffic between the tiers of a VPC
+  ovn-vpc reach shop
+
+  # Evaluate files, and show the matching rules with file and line
+  ovn-vpc reach -f examples/three-tier/ --rules
+
+  # Find all paths that allow SSH
+  ovn-vpc reach --port tcp/22
+
+  # List the attachments that can reach db-1
+  ovn-vpc reach shop --by attachment --to db-1
+
+  # Print the traffic that is allowed from outside as JSON
+  ovn-vpc reach shop --from outside -o json
+
+  # Draw a diagram with Graphviz
+  ovn-vpc reach shop -o dot | dot -Tsvg > shop.svg`
+
+func (a *app) newReachCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "reach [VPC]",
+		Short:   "Show the traffic that the rules allow",
+		Long:    reachLong,
+		Example: reachExample,
+	}
+	opts := api.ReachOptions{By: api.EndpointTier}
+	paths := addFilenameFlag(cmd)
+	vpc := a.addVPCArg(cmd, "Show only this VPC (default: all VPCs, or with -f the VPCs in the files)")
+	addEnumFlag(cmd, &opts.By, "by", "", "Kind of endpoint to group the result by", api.EndpointTier, api.EndpointAttachment)
+	from := cmd.Flags().StringSlice("from", nil, "Show only traffic from this endpoint; can be repeated")
+	to := cmd.Flags().StringSlice("to", nil, "Show only traffic to this endpoint; can be repeated")
+	port := cmd.Flags().String("port", "", "Show only this traffic, such as tcp/22")
+	cmd.Flags().BoolVar(&opts.Rules, "rules", false, "Also show the rules that allow the traffic")
+	registerCompletion(cmd, "from", a.completeEndpoints)
+	registerCompletion(cmd, "to", a.completeEndpoints)
+	registerCompletion(cmd, "port", cobra.NoFileCompletions)
+	a.addOutputFlag(cmd, outputTable, outputJSON, outputMermaid, outputDOT)
+	cmd.RunE = a.runWithTimeout(func(ctx context.Context, _ []string) error {
+		opts.VPC = *vpc
+		var err error
+		if opts.From, err = parseEndpointFlag(cmd, "from", *from); err != nil {
+			return err
+		}
+		if opts.To, err = parseEndpointFlag(cmd, "to", *to); err != nil {
+			return err
+		}
+		if cmd.Flags().Changed("port") {
+			set, err := traffic.Parse(*port)
+			if err != nil {
+				return usageErrorf("--port: %w", err)
+			}
+			opts.Traffic = &set
+		}
+		return a.runReach(ctx, *paths, opts)
+	})
+	return cmd
+}
+
+func parseEndpointFlag(cmd *cobra.Command, flag string, values []string) ([]api.Endpoint, error) {
+	if cmd.Flags().Changed(flag) && len(values) == 0 {
+		return nil, usageErrorf("--%s must not be empty", flag)
+	}
+	var endpoints []api.Endpoint
+	for _, value := range values {
+		e, err := api.ParseEndpoint(value)
+		if err != nil {
+			return nil, usageErrorf("--%s: %w", flag, err)
+		}
+		endpoints = append(endpoints, e)
+	}
+	return endpoints, nil
+}
+
+func (a *app) runReach(ctx context.Context, paths []string, opts api.ReachOptions) error {
+	return a.runAnalysis(ctx, paths, northboundOnly, func(b backend, in analysisInput) error {
+		report, err := b.Reach(ctx, in.set, opts)
+		if err != nil {
+			return prependWarnings(in.warnings, err)
+		}
+		report.Diagnostics = mergeDiagnostics(in.warnings, report.Diagnostics)
+		a.printOutput(report, func() { a.printReachReport(report, opts.Rules) })
+		return nil
+	})
+}
+
+func (a *app) printReachReport(report *api.ReachReport, showRules bool) {
+	a.printer.PrintDiagnostics(report.Diagnostics)
+	if len(report.VPCs) == 0 {
+		a.printer.Noticef("No VPCs found.")
+	}
+	switch a.output {
+	case outputMermaid:
+		a.printer.Printf("%s", view.FormatMermaid(report.VPCs...))
+	case outputDOT:
+		a.printer.Printf("%s", view.FormatDOT(report.VPCs...))
+	default:
+		a.printer.PrintReach(report.VPCs, showRules)
+	}
+}

@@ -1,0 +1,234 @@
+package cli
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"net"
+	"net/netip"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/spf13/cobra"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/tlsfiles"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/server"
+)
+
+const serveLong = `Run the REST API server.
+
+All state is in the northbound database, so several servers can share one
+database. The server starts even if the database is unavailable; /readyz fails
+until it is connected.
+
+--tokens enables authentication and authorization; see "ovn-vpc token new".
+Without it, every client has the admin role. Listening on a non-loopback address
+requires TLS and --tokens, unless --insecure is set.
+
+The server checks for drift in the background, one VPC at a time. It logs the
+findings and exports them as metrics. With --drift=repair it also restores the
+rows, but keeps unmanaged rows and those whose record is missing or corrupt.
+
+A request times out after 30 seconds, plus any wait that it asks for; --timeout
+has no effect. On SIGTERM, requests in progress have 10 seconds to finish.`
+
+const serveExample = `  # Serve http://127.0.0.1:8080 without authentication
+  ovn-vpc serve
+
+  # Serve on all addresses with TLS and bearer tokens
+  ovn-vpc serve --listen [::]:8443 --tls-cert cert.pem --tls-key key.pem --tokens tokens
+
+  # Undo manual changes to OVN's rows within about a minute
+  ovn-vpc serve --drift=repair --drift-interval 1m
+
+  # Serve a test network; every client has the admin role
+  ovn-vpc serve --listen 192.0.2.1:8080 --insecure`
+
+// The default addresses, without and with TLS.
+const (
+	defaultListen    = "127.0.0.1:8080"
+	defaultTLSListen = "127.0.0.1:8443"
+)
+
+const (
+	defaultDriftInterval = 5 * time.Minute
+	minDriftInterval     = 100 * time.Millisecond
+)
+
+type serveFlags struct {
+	listen, metricsListen string
+	cert, key, clientCA   string
+	tokens                string
+	insecure              bool
+	logFormat             string
+	drift                 api.DriftMode
+	driftInterval         time.Duration
+}
+
+func (a *app) newServeCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "serve",
+		Short:   "Run the REST API server",
+		Long:    serveLong,
+		Example: serveExample,
+		Args:    a.requireNoArgs(),
+	}
+	f := serveFlags{logFormat: outputText, drift: api.DriftModeReport}
+	flags := cmd.Flags()
+	flags.StringVar(&f.listen, "listen", "",
+		"Address and port to listen on (default "+defaultListen+", or "+defaultTLSListen+" with --tls-cert)")
+	flags.StringVar(&f.cert, "tls-cert", "", "Server certificate chain file (PEM); reloaded for each connection")
+	flags.StringVar(&f.key, "tls-key", "", "Private key file (PEM) for --tls-cert")
+	flags.StringVar(&f.clientCA, "client-ca", "", "CA file (PEM) for client certificates, which the token file maps to roles")
+	flags.StringVar(&f.tokens, "tokens", "", "Token file that maps credentials to roles; reloaded when it changes")
+	flags.BoolVar(&f.insecure, "insecure", false, "Allow a non-loopback address without TLS or --tokens")
+	flags.StringVar(&f.metricsListen, "metrics-listen", "",
+		"Also serve /metrics, /healthz, /readyz and /version on this address, without authentication")
+	addEnumFlag(cmd, &f.drift, "drift", "", "What to do about drift in the background",
+		api.DriftModeReport, api.DriftModeRepair, api.DriftModeOff)
+	flags.DurationVar(&f.driftInterval, "drift-interval", defaultDriftInterval, "Pause between two drift checks of all VPCs")
+	addEnumFlag(cmd, &f.logFormat, "log-format", "", "Format of the log on standard error", outputText, outputJSON)
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		a.started, a.commandPath = true, cmd.CommandPath()
+		if !cmd.Flags().Changed("listen") {
+			f.listen = f.chooseDefaultListen()
+		}
+		if err := errors.Join(a.flags.validate(), f.validate()); err != nil {
+			return err
+		}
+		if !cmd.Flags().Changed("manager") {
+			a.flags.manager = "server"
+		}
+		return a.runServe(cmd.Context(), f)
+	}
+	return cmd
+}
+
+func (f *serveFlags) chooseDefaultListen() string {
+	if f.cert != "" {
+		return defaultTLSListen
+	}
+	return defaultListen
+}
+
+func (f *serveFlags) validate() error {
+	host, _, err := net.SplitHostPort(f.listen)
+	switch {
+	case err != nil:
+		return usageErrorf("invalid --listen %q: must be ADDRESS:PORT, such as %s: %w", f.listen, f.chooseDefaultListen(), err)
+	case f.driftInterval < minDriftInterval:
+		return usageErrorf("invalid --drift-interval %s: must be at least %s (use --drift=off to disable the check)",
+			f.driftInterval, minDriftInterval)
+	case (f.cert == "") != (f.key == ""):
+		return usageErrorf("--tls-cert and --tls-key must be used together")
+	case f.clientCA != "" && (f.cert == "" || f.tokens == ""):
+		return usageErrorf("--client-ca requires --tls-cert and --tokens")
+	case isLoopback(host) || f.insecure:
+		return nil
+	case f.cert == "" || f.tokens == "":
+		return usageErrorf("--listen %s is not a loopback address: specify --tls-cert, --tls-key and --tokens, or --insecure", f.listen)
+	}
+	return nil
+}
+
+func isLoopback(host string) bool {
+	addr, err := netip.ParseAddr(host)
+	return host == "localhost" || err == nil && addr.IsLoopback()
+}
+
+// newTLSConfig returns nil if TLS is disabled. The files are read for each connection, so they can
+// be rotated without a restart.
+func (f *serveFlags) newTLSConfig() (*tls.Config, error) {
+	if f.cert == "" {
+		return nil, nil
+	}
+	if _, err := f.readTLSConfig(nil); err != nil {
+		return nil, &usageError{err}
+	}
+	return &tls.Config{MinVersion: tls.VersionTLS12, GetConfigForClient: f.readTLSConfig}, nil
+}
+
+func (f *serveFlags) readTLSConfig(*tls.ClientHelloInfo) (*tls.Config, error) {
+	pair, err := tls.LoadX509KeyPair(f.cert, f.key)
+	if err != nil {
+		return nil, fmt.Errorf("reading the server's certificate: %w", err)
+	}
+	config := &tls.Config{MinVersion: tls.VersionTLS12, Certificates: []tls.Certificate{pair}, NextProtos: []string{"h2", "http/1.1"}}
+	if f.clientCA == "" {
+		return config, nil
+	}
+	// A resumed session must not outlive the CA that signed its client certificate.
+	config.ClientAuth, config.SessionTicketsDisabled = tls.VerifyClientCertIfGiven, true
+	if config.ClientCAs, err = tlsfiles.ReadPool(f.clientCA); err != nil {
+		return nil, fmt.Errorf("--client-ca: %w", err)
+	}
+	return config, nil
+}
+
+// newLazyEngine returns an engine that connects on first use, so the databases may still be down.
+func (a *app) newLazyEngine(log *slog.Logger) (e *engine.Engine, closeEngine func(), err error) {
+	options := a.northboundOptions(log)
+	nb, err := nbdb.New(options)
+	if err != nil {
+		return nil, nil, err
+	}
+	e = engine.New(nb, a.flags.owner, a.flags.manager)
+	e.Log = log
+	options.Remotes, options.Database = a.southboundRemotes(), nbdb.Southbound
+	if options.Remotes == "" {
+		return e, nb.Close, nil
+	}
+	sb, err := nbdb.New(options)
+	if err != nil {
+		return nil, nil, err
+	}
+	e.SB = ovs.Southbound{Client: sb}
+	return e, func() { nb.Close(); sb.Close() }, nil
+}
+
+func (a *app) runServe(ctx context.Context, f serveFlags) error {
+	log := a.newServiceLogger(f.logFormat)
+	tlsConfig, err := f.newTLSConfig()
+	if err != nil {
+		return err
+	}
+	e, closeEngine, err := a.newLazyEngine(log)
+	if err != nil {
+		return err
+	}
+	defer closeEngine()
+	noAuth := f.tokens == ""
+	handler, err := server.New(server.Options{
+		Engine: e, TokenFile: f.tokens, Insecure: noAuth, LoopbackOnly: noAuth && !f.insecure,
+		Drift: f.drift, DriftInterval: f.driftInterval,
+		Metrics: prometheus.NewRegistry(), Version: readBuildInfo(), Log: log, Now: time.Now, Rand: rand.Uint64,
+	})
+	if err != nil {
+		return &usageError{err} // the token file is unreadable or invalid
+	}
+	if noAuth {
+		log.Warn("authentication is disabled: without --tokens, every client has the admin role", "listen", f.listen)
+	}
+	apiServer, err := listenHTTP(ctx, f.listen, handler, tlsConfig, log)
+	if err != nil {
+		return fmt.Errorf("--listen: %w", err)
+	}
+	servers := []*httpServer{apiServer}
+	if f.metricsListen != "" {
+		metricsServer, err := listenHTTP(ctx, f.metricsListen, handler.ProbeHandler(), nil, log)
+		if err != nil {
+			return errors.Join(fmt.Errorf("--metrics-listen: %w", err), apiServer.listener.Close())
+		}
+		servers = append(servers, metricsServer)
+	}
+	log.Info("listening", "url", apiServer.formatURL(), "address", apiServer.listener.Addr().String(),
+		"tls", tlsConfig != nil, "drift", f.drift)
+	return runServers(ctx, handler.Run, servers)
+}

@@ -1,0 +1,131 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+)
+
+const traceLong = `Trace a packet through a VPC and show the rules that match it.
+
+FROM and TO are each an attachment, a tier, a virtual IP, an IP address, or
+"outside" for the addresses that are not in a tier or a peer. If a name is
+ambiguous, write attachment/NAME, tier/NAME or virtualip/NAME. A tier represents all
+its attachments: pairs that match the same rules are grouped, and one packet is
+traced for each group. A virtual IP has one path for each of its attachments. To
+cross a peering, specify an IP address in the peer. VPC/NAME selects the VPC too.
+
+TRAFFIC is a protocol with a port or ICMP type, such as tcp/443, udp/53, icmp/3 or
+"protocol 47". The default is ping.
+
+"outside" counts as reachable if the rules allow the packet, whether or not a path
+exists. In a VPC with a gateway, an external IP address follows the real path. TO
+can also be the address of a floating IP, port forward or load balancer. The trace
+shows each translation, and one path for each backend.
+
+` + analysisFilesHelp + `
+
+--ovn cross-checks each packet with ovn-trace(8). It uses the southbound database
+(--sb), or with -f a temporary OVN instance that is removed afterward.
+
+The exit code is 0 if all packets reach the destination, 2 if any does not, and 1
+if ovn-trace disagrees.`
+
+const traceExample = `  # Check whether web-1 can connect to PostgreSQL on db-1
+  ovn-vpc trace web-1 db-1 tcp/5432
+
+  # Check the same for specs that are not applied yet
+  ovn-vpc trace web-1 db-1 tcp/5432 -f examples/three-tier/
+
+  # Cross-check the result with ovn-trace
+  ovn-vpc trace web-1 db-1 tcp/5432 -f examples/three-tier/ --ovn
+
+  # Follow a request from the internet through a load balancer
+  ovn-vpc trace 192.0.2.7 203.0.113.50 tcp/80 -f examples/public-web/
+
+  # Trace DNS queries from a tier to an external address
+  ovn-vpc trace tier/web 198.51.100.7 udp/53 --vpc shop -o json`
+
+func (a *app) newTraceCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:               "trace FROM TO [TRAFFIC]",
+		Short:             "Trace a packet and show the rules that match it",
+		Long:              traceLong,
+		Example:           traceExample,
+		Args:              a.requireArgs(2, 3, "expected FROM TO [TRAFFIC], such as web-1 db-1 tcp/443"),
+		ValidArgsFunction: completeFirstArgs(2, a.completeEndpoints),
+	}
+	paths := addFilenameFlag(cmd)
+	vpc := a.addVPCFlag(cmd, "VPC to trace in; optional if there is only one")
+	useOVN := cmd.Flags().Bool("ovn", false, "Cross-check with ovn-trace, and fail if it disagrees")
+	a.addOutputFlag(cmd, outputTable, outputJSON)
+	cmd.RunE = a.runWithTimeout(func(ctx context.Context, args []string) error {
+		if err := a.validateOVNFlag(*useOVN); err != nil {
+			return err
+		}
+		from, fromErr := cutEndpointVPC(args[0], vpc)
+		to, toErr := cutEndpointVPC(args[1], vpc)
+		if err := cmp.Or(fromErr, toErr); err != nil {
+			return err
+		}
+		return a.runAnalysis(ctx, *paths, withSouthbound, func(b backend, in analysisInput) error {
+			query := api.TraceQuery{VPC: *vpc, From: from, To: to, Set: in.set}
+			if len(args) > 2 {
+				query.Traffic = args[2]
+			}
+			report, err := b.Trace(ctx, query)
+			if err != nil {
+				return prependWarnings(in.warnings, err)
+			}
+			report.Diagnostics = mergeDiagnostics(in.warnings, report.Diagnostics)
+			if *useOVN {
+				if err := a.crossCheck(ctx, report.CrossCheck, report.Planned); err != nil {
+					return err
+				}
+			}
+			return a.reportTrace(report)
+		})
+	})
+	return cmd
+}
+
+// cutEndpointVPC removes the VPC from an endpoint of the form [KIND/]VPC/NAME, and merges it into *vpc.
+func cutEndpointVPC(endpoint string, vpc *string) (string, error) {
+	parts := strings.Split(endpoint, "/")
+	i := len(parts) - 2
+	if i < 0 || i > 1 || !model.VPCID(parts[i]).HasValidNames() {
+		return endpoint, nil
+	}
+	if _, isKind := model.ParseKind(parts[0]); i == 0 && (isKind || parts[0] == "peer") {
+		return endpoint, nil
+	}
+	if err := mergeVPC(vpc, parts[i]); err != nil {
+		return "", usageErrorf("endpoint %q is not in VPC %s: to cross a peering, specify an IP address in the peer", endpoint, *vpc)
+	}
+	return strings.Join(slices.Delete(parts, i, i+1), "/"), nil
+}
+
+// reportTrace prints a trace and returns the error that determines the exit code.
+func (a *app) reportTrace(report *api.TraceReport) error {
+	a.printOutput(report, func() { a.printer.PrintTrace(report) })
+	mismatches := 0
+	for _, path := range report.Paths {
+		if path.OVN != nil && !path.OVN.Agrees {
+			mismatches++
+		}
+	}
+	if mismatches > 0 {
+		a.suppressJSONError()
+		return newMismatchError(mismatches, len(report.Paths), report.Planned)
+	}
+	if !report.Reachable {
+		return errCheckFailed
+	}
+	return nil
+}

@@ -1,0 +1,109 @@
+package cli
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+)
+
+const verifyLong = `Check that the ACLs and security groups satisfy all Expectation resources.
+
+For each expectation that does not hold, the output shows the violating traffic
+and the rules that match it. Expectations apply to the first packet of a
+connection. A tier includes its free addresses, which no security group filters.
+
+Without -f, the command also compares OVN's rows with the specs. An expectation
+cannot be verified if drift or unmanaged rows can affect its traffic.
+
+` + analysisFilesHelp + `
+
+--ovn cross-checks up to 100 sample packets per expectation with ovn-trace(8): the
+first and last packet of each range that matches the same rules. It uses the
+southbound database (--sb), and skips endpoints that have no attachment. With -f,
+it uses a temporary OVN instance and adds placeholder attachments as needed.
+Traffic through a gateway or NAT is reported as skipped; use trace --ovn for it.
+
+The exit code is 0 if all expectations hold, 2 if any does not or cannot be
+verified, and 1 if ovn-trace disagrees.`
+
+const verifyExample = `  # Verify the stored expectations of a VPC
+  ovn-vpc verify shop
+
+  # Verify specs before applying them
+  ovn-vpc verify -f examples/expectations/
+
+  # Cross-check the result with ovn-trace
+  ovn-vpc verify -f shop/ --ovn
+
+  # Write a JUnit report for CI
+  ovn-vpc verify -f shop/ -o junit > verify.xml`
+
+func (a *app) newVerifyCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "verify [VPC]",
+		Short:   "Check expectations against the rules",
+		Long:    verifyLong,
+		Example: verifyExample,
+	}
+	paths := addFilenameFlag(cmd)
+	vpc := a.addVPCArg(cmd, "Verify only this VPC (default: all VPCs, or with -f the VPCs in the files)")
+	useOVN := cmd.Flags().Bool("ovn", false, "Cross-check sample packets with ovn-trace, and fail if it disagrees")
+	a.addOutputFlag(cmd, outputTable, outputJSON, outputJUnit)
+	cmd.RunE = a.runWithTimeout(func(ctx context.Context, _ []string) error {
+		if err := a.validateOVNFlag(*useOVN); err != nil {
+			return err
+		}
+		return a.runAnalysis(ctx, *paths, northboundOnly, func(b backend, in analysisInput) error {
+			return a.runVerify(ctx, b, in, *vpc, *useOVN)
+		})
+	})
+	return cmd
+}
+
+func (a *app) runVerify(ctx context.Context, b backend, in analysisInput, vpc string, useOVN bool) error {
+	report, err := b.Verify(ctx, in.set, vpc)
+	if err != nil {
+		return prependWarnings(in.warnings, err)
+	}
+	report.Diagnostics = mergeDiagnostics(in.warnings, report.Diagnostics)
+	planned := in.set != nil
+	if local, ok := b.(localBackend); ok && useOVN && len(report.Expectations) > 0 {
+		checker, err := local.CrossCheck(ctx, in.set, report)
+		if err != nil {
+			return err
+		}
+		if err := a.crossCheck(ctx, checker, planned); err != nil {
+			return err
+		}
+	}
+	if err := a.printVerifyReport(report); err != nil {
+		return err
+	}
+	if mismatches, total := report.Mismatches(); mismatches > 0 {
+		a.suppressJSONError()
+		return newMismatchError(mismatches, total, planned)
+	}
+	if !report.Holds() {
+		return errCheckFailed
+	}
+	return nil
+}
+
+func (a *app) printVerifyReport(report *api.VerifyReport) error {
+	if a.output == outputJSON {
+		a.printer.PrintJSON(report)
+		return nil
+	}
+	a.printer.PrintDiagnostics(report.Diagnostics)
+	if len(report.Expectations) == 0 {
+		a.printer.Noticef("No expectations found.")
+	}
+	if a.output == outputJUnit {
+		return a.printer.PrintJUnit(report.Expectations)
+	}
+	a.printer.PrintVerdicts(report.Expectations)
+	a.printer.PrintTrafficDrift(report.Drift)
+	return nil
+}

@@ -1,0 +1,124 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"runtime"
+	"runtime/debug"
+
+	"github.com/spf13/cobra"
+
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+)
+
+// nextRelease is the version of builds that see no earlier Git tag, such as those of a shallow clone or
+// a source archive. Raise it after tagging a release.
+const nextRelease = "v0.1.0"
+
+const versionLong = `Print the version, commit, Go version and platform of this binary.
+
+With --server or $OVN_VPC_SERVER, also print those of the server.`
+
+const versionExample = `  # Print the version as JSON
+  ovn-vpc version -o json
+
+  # Print the versions of this binary and of a server
+  ovn-vpc version --server https://net.example:8443`
+
+// versionReport is the output of the version command.
+type versionReport struct {
+	api.BuildInfo
+	Server *api.BuildInfo `json:"server,omitempty"`
+}
+
+func (a *app) newVersionCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "version",
+		Short:   "Print version information",
+		Long:    versionLong,
+		Example: versionExample,
+		Args:    a.requireNoArgs(),
+	}
+	clientOnly := cmd.Flags().Bool("client", false, "Do not ask the server for its version")
+	a.addOutputFlag(cmd, outputText, outputJSON)
+	cmd.RunE = a.runWithTimeout(func(ctx context.Context, _ []string) (err error) {
+		report := versionReport{BuildInfo: readBuildInfo()}
+		if url := a.serverURL(); url != "" && !*clientOnly {
+			report.Server, err = a.readServerVersion(ctx, url)
+		}
+		a.printOutput(report, func() {
+			a.printer.Printf("%s", formatBuildInfo("ovn-vpc", report.BuildInfo))
+			if report.Server != nil {
+				a.printer.Printf("\n%s", formatBuildInfo("server", *report.Server))
+			}
+		})
+		a.suppressJSONError()
+		return err
+	})
+	return cmd
+}
+
+func (a *app) readServerVersion(ctx context.Context, url string) (*api.BuildInfo, error) {
+	c, err := a.newClient(url)
+	if err != nil {
+		return nil, &usageError{err}
+	}
+	defer c.Close()
+	info, err := c.ServerVersion(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("reading the server's version: %w", err)
+	}
+	return info, nil
+}
+
+func formatBuildInfo(name string, b api.BuildInfo) string {
+	text := name + " " + b.Version + "\n"
+	if b.Commit != "" {
+		text += "commit " + b.Commit + " (" + b.Time + ")"
+		if b.Modified {
+			text += ", modified"
+		}
+		text += "\n"
+	}
+	return text + b.Go + " " + b.Platform + "\n"
+}
+
+func readBuildInfo() api.BuildInfo {
+	embedded, ok := debug.ReadBuildInfo()
+	if !ok {
+		embedded = &debug.BuildInfo{}
+	}
+	info := api.BuildInfo{Version: formatVersion(embedded.Main.Version), Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
+	for _, s := range embedded.Settings {
+		switch s.Key {
+		case "vcs.revision":
+			info.Commit = s.Value
+		case "vcs.time":
+			info.Time = s.Value
+		case "vcs.modified":
+			info.Modified = s.Value == "true"
+		}
+	}
+	return info
+}
+
+// pseudoVersion matches the version that Go gives an untagged commit. Its groups are the release
+// after the last tag, that tag's pre-release, and the commit time. See https://go.dev/ref/mod#pseudo-versions.
+var pseudoVersion = regexp.MustCompile(`^(v[\d.]+)-(?:(.+\.)?0\.)?(\d{14})-[0-9a-f]{12}`)
+
+// formatVersion returns the tag of a release. For other builds it returns a pre-release that package
+// managers sort after the last tag, and then by commit time.
+func formatVersion(moduleVersion string) string {
+	if match := pseudoVersion.FindStringSubmatch(moduleVersion); match != nil {
+		release, preRelease, commitTime := match[1], match[2], match[3]
+		if release == "v0.0.0" {
+			release = nextRelease
+		}
+		return release + "-" + preRelease + "dev." + commitTime
+	}
+	if moduleVersion == "" || moduleVersion == "(devel)" {
+		return nextRelease + "-dev"
+	}
+	return moduleVersion
+}

@@ -1,0 +1,30 @@
+package view
+
+import (
+	"cmp"
+
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+)
+
+// PrintExposure prints a table of the traffic from external networks that reaches guests.
+func (p *Printer) PrintExposure(report *api.ExposureReport) {
+	p.PrintDiagnostics(report.Diagnostics)
+	if len(report.Items) == 0 {
+		p.Printf("Nothing is reachable from external networks.\n")
+		return
+	}
+	rows := [][]string{{"VPC", "NETWORK", "ADDRESS", "TRAFFIC", "SOURCES", "VIA", "TARGET", "RULE"}}
+	for _, e := range report.Items {
+		sources, rule := "any", api.JoinDecisions(api.ListDecisions(e.Rule, e.GroupRule))
+		if e.Sources != nil {
+			sources = e.Sources.String()
+		}
+		if e.Replies != "" {
+			rule += ", replies " + e.Replies
+		}
+		tier := api.Endpoint{Kind: api.EndpointTier, Name: e.Tier, Groups: e.Groups}
+		target := cmp.Or(e.Attachment, tier.Reference()) + " " + e.TargetTraffic
+		rows = append(rows, []string{e.VPC, e.Network, e.Address, e.Traffic, sources, string(e.Kind) + " " + e.Name, target, rule})
+	}
+	p.printTable("", rows)
+}

@@ -1,0 +1,154 @@
+package view
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"strconv"
+	"strings"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+)
+
+func externalNetworkColumns() []column {
+	type spec = model.ExternalNetworkSpec
+	type status = model.ExternalNetworkStatus
+	return []column{
+		{"PHYSICAL-NETWORK", false, typedCell(func(s *spec, _ *status) string { return s.PhysicalNetwork })},
+		{"VLAN", false, typedCell(func(s *spec, _ *status) string { return formatVLAN(s.VLAN) })},
+		{"CIDRS", false, typedCell(func(s *spec, _ *status) string { return formatList(s.CIDRs) })},
+		{"GATEWAYS", false, typedCell(func(_ *spec, s *status) string { return strconv.Itoa(s.Gateways) })},
+		{"USED", false, typedCell(func(_ *spec, s *status) string { return joinFunc(s.Prefixes, formatUsed) })},
+		{"FREE", false, typedCell(func(_ *spec, s *status) string { return joinFunc(s.Prefixes, formatFree) })},
+		{"POOLS", true, typedCell(func(s *spec, _ *status) string { return cmp.Or(formatList(s.Pools), "(all)") })},
+		{"UPSTREAM-ROUTERS", true, typedCell(func(s *spec, _ *status) string { return formatList(s.Gateways) })},
+		{"CHASSIS", true, typedCell(func(s *spec, _ *status) string { return strings.Join(s.Chassis, ",") })},
+		{"ROUTABLE-PREFIXES", true, typedCell(func(s *spec, _ *status) string { return formatList(s.RoutablePrefixes) })},
+		{"DISTRIBUTED-IPS", true, typedCell(func(s *spec, _ *status) string { return formatBool(s.DistributedFloatingIPs) })},
+		{"VPCS", true, typedCell(func(s *spec, _ *status) string { return cmp.Or(strings.Join(s.VPCs, ","), "*") })},
+	}
+}
+
+func gatewayColumns() []column {
+	type spec = model.GatewaySpec
+	type status = model.GatewayStatus
+	return []column{
+		{"TYPE", false, typedCell(func(s *spec, _ *status) string { return string(s.Type) })},
+		{"NETWORK", false, typedCell(func(s *spec, _ *status) string { return s.Network })},
+		{"ADDRESSES", false, typedCell(func(s *spec, _ *status) string { return formatList(s.Addresses) })},
+		{"SNAT", false, typedCell(func(s *spec, _ *status) string { return formatBool(*s.SNAT) })},
+		{"ACTIVE-CHASSIS", false, typedCell(func(_ *spec, s *status) string { return formatChassis(s.ActiveChassis, s.ChassisUnresponsive) })},
+		{"CHASSIS", true, typedCell(func(_ *spec, s *status) string { return strings.Join(s.Chassis, ",") })},
+		{"REASON", true, typedCell(func(_ *spec, s *status) string { return s.Reason })},
+	}
+}
+
+func floatingIPColumns() []column {
+	type spec = model.FloatingIPSpec
+	type status = model.FloatingIPStatus
+	return []column{
+		{"ADDRESS", false, typedCell(func(s *spec, _ *status) string { return formatAddress(s.Address) })},
+		{"STATE", false, typedCell(func(_ *spec, s *status) string { return s.State })},
+		{"ATTACHMENT", false, typedCell(func(s *spec, _ *status) string { return s.Attachment })},
+		{"TARGET-ADDRESS", false, typedCell(func(_ *spec, s *status) string { return formatAddress(s.TargetAddress) })},
+		{"DISTRIBUTED", true, typedCell(func(s *spec, _ *status) string { return formatBool(s.Distributed) })},
+		{"NETWORK", true, typedCell(func(s *spec, _ *status) string { return s.Network })},
+	}
+}
+
+func portForwardColumns() []column {
+	type spec = model.PortForwardSpec
+	type status = model.PortForwardStatus
+	return []column{
+		{"ADDRESS", false, typedCell(func(s *spec, _ *status) string { return formatAddress(s.Address) })},
+		{"PROTOCOL", false, typedCell(func(s *spec, _ *status) string { return string(s.Protocol) })},
+		{"PORTS", false, typedCell(func(s *spec, _ *status) string { return formatList(s.Ports) })},
+		{"ATTACHMENT", false, typedCell(func(s *spec, _ *status) string { return s.Attachment })},
+		{"TARGET-PORTS", false, typedCell(func(s *spec, _ *status) string { return cmp.Or(formatList(s.TargetPorts), formatList(s.Ports)) })},
+		{"TARGET-ADDRESS", true, typedCell(func(_ *spec, s *status) string { return formatAddress(s.TargetAddress) })},
+		{"NETWORK", true, typedCell(func(s *spec, _ *status) string { return s.Network })},
+	}
+}
+
+func loadBalancerColumns() []column {
+	type spec = model.LoadBalancerSpec
+	type status = model.LoadBalancerStatus
+	return []column{
+		{"SCHEME", false, typedCell(func(s *spec, _ *status) string { return string(s.Scheme) })},
+		{"ADDRESS", false, typedCell(func(s *spec, _ *status) string { return formatAddress(s.Address) })},
+		{"LISTENERS", false, typedCell(func(s *spec, _ *status) string { return joinFunc(s.Listeners, formatListener) })},
+		{"BACKENDS", false, typedCell(func(_ *spec, s *status) string { return summarizeHealth(s.Backends) })},
+		{"TIER", true, typedCell(func(s *spec, _ *status) string { return s.Tier })},
+		{"NETWORK", true, typedCell(func(s *spec, _ *status) string { return s.Network })},
+	}
+}
+
+func formatVLAN(id int) string {
+	if id == 0 {
+		return "untagged"
+	}
+	return strconv.Itoa(id)
+}
+
+// formatAddress returns "" for an invalid address.
+func formatAddress(addr netip.Addr) string { return string(addr.AppendTo(nil)) }
+
+func formatListener(l model.Listener) string {
+	if l.TargetPort == l.Port {
+		return fmt.Sprintf("%s/%d", l.Protocol, l.Port)
+	}
+	return fmt.Sprintf("%s/%d->%d", l.Protocol, l.Port, l.TargetPort)
+}
+
+// summarizeHealth returns a text such as "2 healthy, 1 unhealthy".
+func summarizeHealth(backends []model.BackendStatus) string {
+	counts := map[model.Health]int{}
+	for _, backend := range backends {
+		counts[backend.Health]++
+	}
+	var parts []string
+	for _, health := range []model.Health{model.Healthy, model.Unhealthy, model.HealthUnknown, model.HealthUnchecked} {
+		if counts[health] > 0 {
+			parts = append(parts, fmt.Sprintf("%d %s", counts[health], health))
+		}
+	}
+	return cmp.Or(strings.Join(parts, ", "), "0")
+}
+
+func (p *Printer) describeGateway(props properties, o api.Object, spec *model.GatewaySpec) {
+	props.addColumns(o)
+	for _, route := range spec.Routes {
+		props.add("Route", formatGatewayRoute(route))
+	}
+	if status, ok := o.Status.(*model.GatewayStatus); ok {
+		for _, route := range status.UpstreamRoutes {
+			props.add("Upstream route", formatGatewayRoute(route))
+		}
+	}
+	p.printTable("", props)
+}
+
+func formatGatewayRoute(route model.GatewayRoute) string {
+	return route.Destination.String() + " via " + cmp.Or(formatAddress(route.NextHop), "the upstream router")
+}
+
+func (p *Printer) describeLoadBalancer(props properties, o api.Object, spec *model.LoadBalancerSpec) {
+	props.addColumns(o)
+	if h := spec.HealthCheck; h == nil {
+		props.add("Health check", "off")
+	} else {
+		props.add("Health check", fmt.Sprintf("every %ds, timeout %ds, healthy after %d, unhealthy after %d",
+			h.Interval, h.Timeout, h.HealthyThreshold, h.UnhealthyThreshold))
+		props.add("Probe sources", joinFunc(h.Sources, func(s model.ProbeSource) string { return s.Address.String() }))
+	}
+	p.printTable("", props)
+	if status, ok := o.Status.(*model.LoadBalancerStatus); ok && len(status.Backends) > 0 {
+		rows := [][]string{{"ATTACHMENT", "ADDRESS", "HEALTH", "REASON"}}
+		for _, backend := range status.Backends {
+			rows = append(rows, []string{backend.Attachment, formatAddress(backend.Address), string(backend.Health), backend.Reason})
+		}
+		p.Printf("\nBackends:\n")
+		p.printTable("", rows)
+	}
+}

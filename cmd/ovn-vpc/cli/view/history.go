@@ -1,0 +1,45 @@
+package view
+
+import (
+	"strconv"
+	"strings"
+
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+)
+
+// PrintHistory prints a table of a VPC's revisions, and the change that awaits confirmation, if any.
+func (p *Printer) PrintHistory(history *api.History) {
+	rows := [][]string{{"REVISION", "TIME", "USER", "MANAGER", "OPERATION", "CHANGES", "MESSAGE"}}
+	for _, e := range history.Entries {
+		rows = append(rows, []string{
+			strconv.Itoa(e.Number), formatTime(e.Time), stripControl(e.User), stripControl(e.Manager),
+			stripControl(formatOperation(e)), stripControl(summarizeRevision(e)), stripControl(e.Message),
+		})
+	}
+	p.printTable("", rows)
+	if history.Unconfirmed != nil {
+		p.Printf("%s (by the clock of the host that applied it).\n", history.Unconfirmed)
+	}
+}
+
+func formatOperation(e api.HistoryEntry) string {
+	text := string(e.Operation)
+	if e.To != nil {
+		text += " to " + strconv.Itoa(*e.To)
+	}
+	if e.Overridden {
+		text += ", override"
+	}
+	return text
+}
+
+func summarizeRevision(e api.HistoryEntry) string {
+	text := e.Summary
+	if e.Part > 0 {
+		text += " (continues the previous revision)"
+	}
+	if e.NoRollbackReason != "" {
+		text += " (cannot be rolled back: " + joinLines(e.NoRollbackReason) + ")"
+	}
+	return strings.TrimSpace(text)
+}

@@ -1,0 +1,125 @@
+package view
+
+import (
+	"cmp"
+	"fmt"
+	"strconv"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+)
+
+// FormatReachTable returns a table of the allowed traffic, with one row for each term of a path.
+func FormatReachTable(r *api.ReachResult) string {
+	rows := [][]string{{"FROM", "TO", "TRAFFIC"}}
+	for _, p := range r.Paths {
+		for i, term := range p.Terms() {
+			if p.InTier && i == 0 { // any further terms are routed
+				term += " (same tier, not filtered)"
+			}
+			rows = append(rows, []string{p.From.String(), p.To.String(), term})
+		}
+	}
+	return alignColumns(rows)
+}
+
+// FormatReachRuleTable returns a table with one row for each part of a path and the rules that allow it.
+func FormatReachRuleTable(r *api.ReachResult) string {
+	rows := [][]string{{"FROM", "TO", "TRAFFIC", "EGRESS RULE", "INGRESS RULE", "REPLIES"}}
+	for _, p := range r.Paths {
+		for _, part := range p.Parts {
+			rows = append(rows, []string{
+				p.From.String(), p.To.String(), part.String(),
+				formatDecisions(part.Egress, part.EgressGroup), formatDecisions(part.Ingress, part.IngressGroup), cmp.Or(part.Replies, "allowed"),
+			})
+		}
+	}
+	return alignColumns(rows)
+}
+
+func formatDecisions(acl, group *api.Decision) string {
+	return cmp.Or(api.JoinDecisions(api.ListDecisions(acl, group)), "-")
+}
+
+func alignColumns(rows [][]string) string {
+	var b strings.Builder
+	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
+	for _, row := range rows {
+		fmt.Fprintln(w, strings.Join(row, "\t"))
+	}
+	_ = w.Flush() // writing to a strings.Builder cannot fail
+	return b.String()
+}
+
+// FormatMermaid returns a Mermaid flowchart (https://mermaid.js.org/syntax/flowchart.html). If
+// there are several VPCs, each is a subgraph. Unfiltered traffic within a tier is omitted.
+func FormatMermaid(results ...*api.ReachResult) string {
+	var b strings.Builder
+	b.WriteString("flowchart LR\n")
+	for i, r := range results {
+		if len(results) > 1 {
+			fmt.Fprintf(&b, "  subgraph v%d[\"%s\"]\n", i, r.VPC)
+		}
+		names := declareNodes(r, nodePrefix(i, results), func(id string, e api.Endpoint) { fmt.Fprintf(&b, "  %s[\"%s\"]\n", id, e) })
+		for _, p := range r.Paths {
+			if !p.InTier {
+				fmt.Fprintf(&b, "  %s -->|\"%s\"| %s\n", names[p.From], strings.Join(p.Terms(), "<br>"), names[p.To])
+			}
+		}
+		if len(results) > 1 {
+			b.WriteString("  end\n")
+		}
+	}
+	return b.String()
+}
+
+// FormatDOT is like FormatMermaid, but returns a Graphviz graph
+// (https://graphviz.org/doc/info/lang.html).
+func FormatDOT(results ...*api.ReachResult) string {
+	var b strings.Builder
+	name := "VPCs"
+	if len(results) == 1 {
+		name = results[0].VPC
+	}
+	fmt.Fprintf(&b, "digraph %q {\n  rankdir=LR;\n", name)
+	for i, r := range results {
+		if len(results) > 1 {
+			fmt.Fprintf(&b, "  subgraph %q {\n  label=%q;\n", "cluster_"+r.VPC, r.VPC)
+		}
+		names := declareNodes(r, nodePrefix(i, results), func(id string, e api.Endpoint) { fmt.Fprintf(&b, "  %s [label=%q];\n", id, e) })
+		for _, p := range r.Paths {
+			if !p.InTier {
+				fmt.Fprintf(&b, "  %s -> %s [label=%q];\n", names[p.From], names[p.To], strings.Join(p.Terms(), "\n"))
+			}
+		}
+		if len(results) > 1 {
+			b.WriteString("  }\n")
+		}
+	}
+	b.WriteString("}\n")
+	return b.String()
+}
+
+// nodePrefix returns the prefix for the node IDs of results[i].
+func nodePrefix(i int, results []*api.ReachResult) string {
+	if len(results) == 1 {
+		return "n"
+	}
+	return fmt.Sprintf("v%dn", i)
+}
+
+// declareNodes assigns node IDs to the endpoints in order of appearance, and calls declare for
+// each.
+func declareNodes(r *api.ReachResult, prefix string, declare func(id string, e api.Endpoint)) map[api.Endpoint]string {
+	names := map[api.Endpoint]string{}
+	for _, p := range r.Paths {
+		for _, e := range []api.Endpoint{p.From, p.To} {
+			if names[e] == "" {
+				names[e] = prefix + strconv.Itoa(len(names))
+				declare(names[e], e)
+			}
+		}
+	}
+	return names
+}

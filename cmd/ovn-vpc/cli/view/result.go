@@ -1,0 +1,98 @@
+package view
+
+import (
+	"errors"
+
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
+	"github.com/ovn-vpc/ovn-vpc/server/client"
+)
+
+// DryRunNotice is the last line of the output of a dry run.
+const DryRunNotice = "Dry run: nothing was changed."
+
+// PrintPlannedResult prints the result of a dry run as a plan.
+func (p *Printer) PrintPlannedResult(result *api.Result) {
+	plan := &api.Plan{Diagnostics: result.Diagnostics}
+	for _, r := range result.VPCs {
+		plan.VPCs = append(plan.VPCs, api.VPCPlan{VPC: r.VPC, Changes: r.Changes, Transactions: make([]txn.Transaction, r.Planned),
+			Reach: r.Reach, ReachSkipped: r.ReachSkipped, Affected: r.Affected})
+	}
+	p.PrintPlan(plan, false)
+	p.printRollbackTarget("The rollback restores", result)
+}
+
+func (p *Printer) printRollbackTarget(prefix string, result *api.Result) {
+	switch {
+	case result.RollbackTo == nil || len(result.VPCs) == 0:
+	case *result.RollbackTo == 0:
+		p.Printf("%s the state before the VPC was created.\n", prefix)
+	default:
+		p.Printf("%s revision %d.\n", prefix, *result.RollbackTo)
+	}
+}
+
+// PrintResult prints the changes that an operation made. err is the operation's error, if any;
+// it affects the summary line but is not printed.
+func (p *Printer) PrintResult(result *api.Result, err error) {
+	if result.DryRun {
+		p.PrintPlannedResult(result)
+		p.Printf("%s\n", DryRunNotice)
+		return
+	}
+	p.PrintDiagnostics(result.Diagnostics)
+	var completed []api.ResourceChange
+	var impacts []api.Impact
+	failed := false
+	for _, vpc := range result.VPCs {
+		p.printVPCResult(vpc)
+		if vpc.Done {
+			completed, impacts = append(completed, vpc.Changes...), append(impacts, vpc.Impacts()...)
+		} else {
+			failed = true
+		}
+	}
+	p.printExposureDiffs(impacts)
+	for _, impact := range impacts {
+		if impact.Reach == nil || !impact.Reach.Empty() {
+			p.printReachDiff(impact)
+		}
+	}
+	switch {
+	case failed && isUnknownOutcome(err):
+		p.Printf("The outcome of the last transaction is unknown. Run the command again to finish.\n")
+	case failed && !result.Changed():
+		p.Printf("Nothing was changed.\n")
+	case failed:
+		p.Printf("Incomplete: %s. Run the command again to finish.\n", summarizeChanges(completed, completedVerb))
+	case len(result.VPCs) == 0:
+		p.Printf("No changes.\n")
+	default:
+		p.printRollbackTarget("Restored", result)
+		p.Printf("Done: %s.\n", summarizeChanges(completed, completedVerb))
+	}
+}
+
+func (p *Printer) printVPCResult(r api.VPCResult) {
+	p.Printf("%s: ", formatScope(r.VPC))
+	verb := completedVerb
+	switch {
+	case r.Done:
+		p.Printf("%s\n", p.colorize(green, "done"))
+	case r.Committed > 0:
+		p.Printf("%s after %d of %s: %s\n",
+			p.colorize(red, "failed"), r.Committed, FormatCount(r.Planned, "transaction"), joinLines(r.Error))
+		verb = plannedVerb // the result does not say which of the changes were committed
+	default:
+		p.Printf("%s: %s\n", p.colorize(red, "failed"), joinLines(r.Error))
+		return
+	}
+	for _, c := range r.Changes {
+		p.printChange(verb(c.Action), c)
+	}
+}
+
+func isUnknownOutcome(err error) bool {
+	return errors.As(err, new(*nbdb.UnknownOutcomeError)) || errors.As(err, new(*client.UnknownOutcomeError))
+}

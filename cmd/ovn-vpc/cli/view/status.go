@@ -1,0 +1,83 @@
+package view
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+)
+
+// PrintChassis prints a table of chassis.
+func (p *Printer) PrintChassis(all []api.Chassis, wide, headers bool) {
+	if len(all) == 0 {
+		p.Noticef("No chassis found.")
+		return
+	}
+	var rows [][]string
+	add := func(cells ...string) {
+		const narrowColumns = 6
+		if !wide {
+			cells = cells[:narrowColumns]
+		}
+		rows = append(rows, cells)
+	}
+	if headers {
+		add("NAME", "HOSTNAME", "ENCAP", "IP", "BRIDGE-MAPPINGS", "LIVENESS", "NB-CFG", "LAST-SEEN", "REASON")
+	}
+	for _, c := range all {
+		var types, addresses, mappings []string
+		for _, encap := range c.Encaps {
+			types, addresses = append(types, encap.Type), append(addresses, encap.IP)
+		}
+		for network, bridge := range c.BridgeMappings {
+			mappings = append(mappings, network+":"+bridge)
+		}
+		add(quoteIfNeeded(c.Name), quoteIfNeeded(c.Hostname), formatSet(types), formatSet(addresses), formatSet(mappings),
+			string(c.Liveness), strconv.Itoa(c.NBCfg), formatTime(c.LastSeen), c.Reason)
+	}
+	p.printTable("", rows)
+	for _, c := range all {
+		if !wide && c.Reason != "" {
+			p.Noticef("warning: chassis %s: %s", quoteIfNeeded(c.Name), c.Reason)
+		}
+	}
+}
+
+func formatSet(values []string) string {
+	slices.Sort(values)
+	return quoteIfNeeded(strings.Join(slices.Compact(values), ","))
+}
+
+// formatChassis formats the chassis of a port, which is empty if the port is not bound.
+func formatChassis(name string, unresponsive bool) string {
+	if unresponsive {
+		return name + "(unresponsive)"
+	}
+	return name
+}
+
+// PrintDoctorReport prints one line for each check, followed by its findings, and a summary.
+func (p *Printer) PrintDoctorReport(report *api.DoctorReport) {
+	colors := map[api.CheckStatus]string{api.CheckOK: green, api.CheckFailed: red, api.CheckSkipped: yellow}
+	problems, skipped := 0, 0
+	for _, check := range report.Checks {
+		status := p.colorize(colors[check.Status], fmt.Sprintf("%-7s", check.Status))
+		p.Printf("%s\n", strings.TrimSpace(fmt.Sprintf("%s  %-15s  %s", status, check.Name, stripControl(check.Summary))))
+		for _, f := range check.Findings {
+			p.Printf("  problem: %s\n      fix: %s\n", stripControl(f.Problem), stripControl(f.Fix))
+		}
+		if problems += len(check.Findings); check.Status == api.CheckSkipped {
+			skipped++
+		}
+	}
+	summary := "No problems found"
+	if problems > 0 {
+		summary = FormatCount(problems, "problem") + " found"
+	}
+	if skipped > 0 {
+		summary += ", " + FormatCount(skipped, "check") + " skipped"
+	}
+	p.Printf("%s.\n", summary)
+}

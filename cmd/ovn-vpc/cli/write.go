@@ -1,0 +1,150 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+)
+
+// writeCommand holds the flags that commands which change resources share, and runs their changes.
+type writeCommand struct {
+	app     *app
+	cmd     *cobra.Command
+	wait    api.Wait
+	options api.ChangeOptions
+	yes     bool
+
+	confirmOpens bool
+	allowOpen    []string
+}
+
+// change is one call that changes resources.
+type change struct {
+	// execute makes the call. If the user is asked, it is called twice: first with a backend for dry runs.
+	execute func(ctx context.Context, b backend) (*api.Result, error)
+	// warnings are about the input.
+	warnings diag.Diagnostics
+	// ask, if not nil, returns the question to ask on a terminal about a planned change, or "" to proceed without one.
+	ask func(planned *api.Result) string
+}
+
+// newWriteCommand adds --dry-run, --message, --wait, --override-expectations and -o to a command.
+func (a *app) newWriteCommand(cmd *cobra.Command) *writeCommand {
+	w := &writeCommand{app: a, cmd: cmd}
+	addDryRunFlag(cmd, &w.options.DryRun)
+	cmd.Flags().StringVarP(&w.options.Message, "message", "m", "", "Reason for the change, recorded in the history")
+	registerCompletion(cmd, "message", cobra.NoFileCompletions)
+	addWaitFlag(cmd, &w.wait)
+	a.addOverrideFlag(cmd)
+	a.addOutputFlag(cmd, outputText, outputJSON)
+	return w
+}
+
+func addDryRunFlag(cmd *cobra.Command, dryRun *bool) {
+	cmd.Flags().BoolVar(dryRun, "dry-run", false, "Check the change and print the plan, but write nothing")
+	flag := cmd.Flags().Lookup("dry-run")
+	flag.Value = dryRunValue{flag.Value}
+}
+
+// dryRunValue is a boolean flag that also accepts the values of kubectl's --dry-run.
+type dryRunValue struct{ pflag.Value }
+
+func (dryRunValue) IsBoolFlag() bool { return true }
+
+func (v dryRunValue) Set(text string) error {
+	kubectl := map[string]string{"client": "true", "server": "true", "none": "false"}
+	if v.Value.Set(cmp.Or(kubectl[text], text)) != nil {
+		return errors.New("omit the value, or use one of true, false, client, server, none")
+	}
+	return nil
+}
+
+// addYesFlag is for commands that set change.ask.
+func (w *writeCommand) addYesFlag() {
+	w.cmd.Flags().BoolVarP(&w.yes, "yes", "y", false, "Do not ask for approval on a terminal")
+}
+
+// addOpeningFlags adds the flags that limit the traffic that a change may open.
+func (w *writeCommand) addOpeningFlags() {
+	flags := w.cmd.Flags()
+	flags.BoolVar(&w.confirmOpens, "confirm-opens", false, "Reject the change if it opens traffic that is not listed in --allow-open")
+	flags.StringArrayVar(&w.allowOpen, "allow-open", nil, "Traffic that the change may open, such as 'app -> db tcp 3306'; can be repeated")
+	registerCompletion(w.cmd, "allow-open", cobra.NoFileCompletions)
+}
+
+// setRun sets the command's function. It is called as by app.runWithTimeout, if the shared flags are valid.
+func (w *writeCommand) setRun(fn func(ctx context.Context, args []string) error) {
+	w.cmd.RunE = w.app.runWithTimeout(func(ctx context.Context, args []string) error {
+		if err := w.parseFlags(); err != nil {
+			return err
+		}
+		return fn(ctx, args)
+	})
+}
+
+func (w *writeCommand) parseFlags() error {
+	if err := api.CheckMessage(w.options.Message); err != nil {
+		return usageErrorf("invalid --message: %w", err)
+	}
+	if len(w.allowOpen) > 0 && !w.confirmOpens {
+		return usageErrorf("--allow-open requires --confirm-opens")
+	}
+	var allowed []api.Opening
+	for _, value := range w.allowOpen {
+		opening, err := api.ParseOpening(value)
+		if err != nil {
+			return usageErrorf("--allow-open: %w", err)
+		}
+		allowed = append(allowed, opening)
+	}
+	if w.confirmOpens {
+		w.options.Openings = &allowed
+	}
+	return nil
+}
+
+// run asks for approval if necessary, makes the change with the shared flags, and prints its result.
+// The result may be nil, and may accompany an error.
+func (w *writeCommand) run(ctx context.Context, b backend, c change) (*api.Result, error) {
+	options := w.options
+	if c.ask != nil && w.isInteractive() {
+		options.DryRun = true
+		planned, err := c.executeWith(ctx, b, options)
+		if err == nil {
+			err = w.askApproval(ctx, b, planned, c.ask(planned))
+		}
+		if err != nil {
+			return nil, err
+		}
+		options.DryRun, options.PlanDigest = false, planned.PlanDigest
+		var cancel context.CancelFunc // the user's time does not count
+		ctx, cancel = context.WithTimeout(w.cmd.Context(), w.app.flags.timeout)
+		defer cancel()
+	}
+	result, err := c.executeWith(ctx, b, options)
+	if err == nil && options.DryRun {
+		if warning := describeActiveDeletions(ctx, b, result); warning != "" {
+			w.app.printer.Noticef("%s", warning)
+		}
+	}
+	return result, w.app.reportResult(result, err)
+}
+
+func (c change) executeWith(ctx context.Context, b backend, options api.ChangeOptions) (*api.Result, error) {
+	result, err := c.execute(ctx, withOptions(b, options))
+	if result != nil {
+		result.Diagnostics = mergeDiagnostics(c.warnings, result.Diagnostics)
+	}
+	return result, prependWarnings(c.warnings, err)
+}
+
+// reportNoChanges prints the result for an empty input.
+func (w *writeCommand) reportNoChanges(warnings diag.Diagnostics) error {
+	return w.app.reportResult(&api.Result{VPCs: []api.VPCResult{}, Diagnostics: warnings, DryRun: w.options.DryRun}, nil)
+}

@@ -1,0 +1,89 @@
+package demo
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"os/exec"
+	"strings"
+	"sync"
+
+	"github.com/ovn-vpc/ovn-vpc/hack/lab"
+	"github.com/ovn-vpc/ovn-vpc/hack/lab/node"
+)
+
+// NamespaceEnvironment is an Environment backed by a lab in network namespaces.
+type NamespaceEnvironment struct {
+	lab         *lab.Lab
+	internet    *lab.Guest
+	program     string
+	dir         string
+	hypervisors []*node.Client
+	servers     sync.WaitGroup
+
+	mu  sync.Mutex
+	err error
+}
+
+// LabOptions returns the options of a lab that can run the demo.
+func LabOptions() lab.Options {
+	return lab.Options{Hypervisors: minHypervisors, PhysicalNetwork: "physnet1"}
+}
+
+// NewNamespaceEnvironment adds the internet host to l, and starts an in-process RPC server for each
+// hypervisor. program is the path of ovn-vpc, and dir is the repository root. The caller must call Close.
+func NewNamespaceEnvironment(ctx context.Context, l *lab.Lab, program, dir string) (*NamespaceEnvironment, error) {
+	internet, err := l.PlugExternal(ctx, 0, lab.GuestSpec{
+		Name: "internet", MAC: "02:00:00:00:00:01", Addresses: []netip.Prefix{netip.MustParsePrefix("203.0.113.1/24")},
+	})
+	if err != nil {
+		return nil, err
+	}
+	e := &NamespaceEnvironment{lab: l, internet: internet, program: program, dir: dir}
+	for _, h := range l.Hypervisors {
+		clientConn, serverConn := net.Pipe()
+		e.servers.Go(func() { e.recordError(node.NewPluggingServer(h).Serve(ctx, serverConn)) })
+		e.hypervisors = append(e.hypervisors, node.NewClient(h.Name, clientConn))
+	}
+	return e, nil
+}
+
+func (e *NamespaceEnvironment) recordError(err error) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.err = errors.Join(e.err, err)
+}
+
+// Close stops the RPC servers. The lab and its guests keep running.
+func (e *NamespaceEnvironment) Close() error {
+	for _, hypervisor := range e.hypervisors {
+		e.recordError(hypervisor.Close())
+	}
+	e.servers.Wait()
+	return e.err
+}
+
+// Hypervisors implements Environment.
+func (e *NamespaceEnvironment) Hypervisors() []*node.Client { return e.hypervisors }
+
+// RunCurl implements Environment.
+func (e *NamespaceEnvironment) RunCurl(ctx context.Context, args ...string) (string, error) {
+	return e.internet.Exec(ctx, "curl", args...)
+}
+
+// RunCLI implements Environment.
+func (e *NamespaceEnvironment) RunCLI(ctx context.Context, stdin string, args ...string) (string, error) {
+	cmd := exec.CommandContext(ctx, e.program, args...)
+	cmd.Dir, cmd.Stdin = e.dir, strings.NewReader(stdin)
+	cmd.Env = append(os.Environ(), e.lab.Sandbox().Env()...)
+	var stderr strings.Builder
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		err = fmt.Errorf("ovn-vpc %s: %w: %s", strings.Join(args, " "), err, strings.TrimSpace(stderr.String()))
+	}
+	return string(out), err
+}

@@ -1,0 +1,45 @@
+package labtest
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/hack/lab"
+)
+
+// KernelDatapath reports whether test labs use the kernel datapath.
+// `make test-kernel` selects it by setting OVN_VPC_TEST_DATAPATH=kernel.
+func KernelDatapath() bool { return os.Getenv("OVN_VPC_TEST_DATAPATH") == "kernel" }
+
+// NewTestLab removes orphaned labs and starts a new lab, which is stopped when the test finishes.
+// o.Root defaults to Root(). The test fails if the lab leaks a namespace or its temporary
+// directory.
+func NewTestLab(t testing.TB, o lab.Options) *lab.Lab {
+	t.Helper()
+	require.NoError(t, lab.Sweep(t.Context()))
+	if o.Root == "" {
+		o.Root = Root()
+	}
+	o.KernelDatapath = o.KernelDatapath || KernelDatapath()
+	l, err := lab.Up(t.Context(), o)
+	require.NoError(t, err)
+	dir := l.Dir()
+	t.Cleanup(func() {
+		// t.Context is canceled before cleanup functions run.
+		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+		defer cancel()
+		require.NoError(t, l.Down(ctx))
+		leaked, err := filepath.Glob(filepath.Join("/run/netns", filepath.Base(dir)+"-*"))
+		require.NoError(t, err)
+		require.Empty(t, leaked)
+		if o.Dir == "" {
+			require.NoDirExists(t, dir)
+		}
+	})
+	return l
+}

@@ -1,0 +1,65 @@
+// Package labtest starts sandboxes, clusters and labs for tests, and cleans them up afterward.
+package labtest
+
+import (
+	"context"
+	"os"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/hack/lab"
+	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
+)
+
+// RootEnv is the environment variable that selects the Debian root file system from which tests run
+// OVN. If it is unset, they use the host's OVN. "make test-compat" sets it.
+const RootEnv = "OVN_VPC_TEST_ROOT"
+
+// Root returns the value of RootEnv, for the Root option of a lab or sandbox.
+func Root() string { return os.Getenv(RootEnv) }
+
+// NewTestCluster starts a three-server cluster that is purged when the test finishes. It requires
+// root.
+func NewTestCluster(t testing.TB, o sandbox.Options) *lab.Cluster {
+	t.Helper()
+	require.NoError(t, lab.Sweep(t.Context()))
+	o.Root, o.Dir, o.NBServers = Root(), TempDir(t), 3
+	c, err := lab.ClusterUp(t.Context(), o)
+	require.NoError(t, err)
+	t.Cleanup(func() { runCleanup(t, c.Purge) })
+	return c
+}
+
+// NewTestSandbox starts a sandbox that is purged when the test finishes. o.Dir defaults to
+// TempDir(t) and o.Root to Root().
+func NewTestSandbox(t testing.TB, o sandbox.Options) *sandbox.Sandbox {
+	t.Helper()
+	if o.Root == "" {
+		o.Root = Root()
+	}
+	if o.Dir == "" {
+		o.Dir = TempDir(t)
+	}
+	s, err := sandbox.Up(t.Context(), o)
+	require.NoError(t, err)
+	t.Cleanup(func() { runCleanup(t, s.Purge) })
+	return s
+}
+
+func runCleanup(t testing.TB, cleanup func(context.Context) error) {
+	// t.Context is canceled before cleanup functions run.
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
+	require.NoError(t, cleanup(ctx))
+}
+
+// TempDir is like t.TempDir, but returns a path that is short enough for Unix sockets.
+func TempDir(t testing.TB) string {
+	t.Helper()
+	dir, err := os.MkdirTemp("", "ovn")
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, os.RemoveAll(dir)) })
+	return dir
+}

@@ -1,0 +1,66 @@
+package simulate
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/translate/match"
+)
+
+// addGroups adds the address sets and port groups, after the switches.
+func (n *Network) addGroups(state *nbdb.State) error {
+	// ovn-northd defines svc_monitor_mac for health checks, which are not traced.
+	n.sets = match.Sets{Addresses: map[string][]netip.Prefix{"svc_monitor_mac": nil}, Ports: map[string]map[string]bool{}}
+	for _, row := range nbdb.All[*nbdb.AddressSet](state) {
+		prefixes := make([]netip.Prefix, len(row.Addresses))
+		for i, text := range row.Addresses {
+			var err error
+			if prefixes[i], err = parseAddrOrPrefix(text); err != nil {
+				return fmt.Errorf("address set %q: %w", row.Name, err)
+			}
+		}
+		n.sets.Addresses[row.Name] = prefixes
+	}
+	for _, row := range nbdb.All[*nbdb.PortGroup](state) {
+		n.addPortGroup(state, row)
+	}
+	return nil
+}
+
+// addPortGroup derives a group's address sets, and applies its ACLs to each switch that has one of
+// its ports (ovn-nb(5), Port_Group).
+func (n *Network) addPortGroup(state *nbdb.State, row *nbdb.PortGroup) {
+	names, switches := map[string]bool{}, map[*logicalSwitch]bool{}
+	var addrs []netip.Prefix
+	for _, uuid := range row.Ports {
+		lsp := nbdb.Lookup[*nbdb.LogicalSwitchPort](state, uuid)
+		if lsp == nil || n.switchPorts[lsp.Name] == nil {
+			continue
+		}
+		port := n.switchPorts[lsp.Name]
+		names[lsp.Name], switches[port.sw] = true, true
+		for _, entry := range port.addresses {
+			addrs = append(addrs, entry.addrs...)
+		}
+	}
+	// A field never matches the addresses of the other family, so the two sets can be the same.
+	n.sets.Ports[row.Name], n.sets.Addresses[row.Name+"_ip4"], n.sets.Addresses[row.Name+"_ip6"] = names, addrs, addrs
+	for sw := range switches {
+		sw.addACLs(state, row.ACLs)
+	}
+}
+
+// findHolder returns the port that WalkOptions.Holder names, if it can hold a virtual IP behind a router port.
+func (w *walker) findHolder(out *routerPort, a netip.Addr) *switchPort {
+	holder := w.network.switchPorts[w.opts.Holder]
+	if holder == nil || out.peer == nil || isFalse(holder.row.Enabled) || len(holder.addresses) == 0 {
+		return nil
+	}
+	if !slices.Contains(strings.Split(out.peer.sw.virtualParents[a.String()], ","), w.opts.Holder) {
+		return nil
+	}
+	return holder
+}

@@ -1,0 +1,266 @@
+// Package simulate follows the path of a packet through northbound database rows, and reports the
+// outcome and the rows that matched. It does not need a running OVN, so it also works on planned
+// rows. [OVN] obtains the same result from ovn-trace(8) for comparison.
+//
+// The simulation follows ovn-northd(8) for switches, ACLs, routers, router policies, static routes,
+// NAT and load balancers. It covers the first packet of a connection, and handles multicast frames
+// as OVN 23.03 does. A packet that leaves through a gateway is followed only to the external switch.
+// One that crosses a peering is followed to the peer's router, where another walk can start.
+//
+// It does not model the ARP, neighbor discovery, DHCP and DNS responders, health checks, learned MACs,
+// dynamic addresses, unmanaged routes, NAT and load balancers, or port types other than VIF, router,
+// localnet and virtual.
+package simulate
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/translate"
+	"github.com/ovn-vpc/ovn-vpc/translate/match"
+)
+
+// Network is a logical topology built from northbound rows. It is immutable and safe for concurrent
+// use.
+type Network struct {
+	switchPorts map[string]*switchPort // guest and localnet ports, by name
+	routerPorts map[string]*routerPort
+	balancers   []*nbdb.LoadBalancer
+	sets        match.Sets
+	matches     sync.Map // parsed expressions, by text
+}
+
+// logicalSwitch is a Logical_Switch with its ports and ACLs.
+type logicalSwitch struct {
+	name      string
+	stateful  bool // has an allow-related ACL, so OVN tracks connections
+	external  bool // has a localnet port
+	balancers []*nbdb.LoadBalancer
+	ports     []*switchPort
+	acls      map[string][]*nbdb.ACL // by stage, highest priority first
+	// virtualParents holds the comma-separated ports that may hold each virtual IP.
+	virtualParents map[string]string
+}
+
+// switchPort is a Logical_Switch_Port that connects to a guest, a router or a physical network.
+type switchPort struct {
+	row        *nbdb.LogicalSwitchPort
+	sw         *logicalSwitch
+	addresses  []addressEntry
+	security   []addressEntry // empty if port security is off
+	routerPort *routerPort    // nil for a guest port
+}
+
+// addressEntry is an element of the addresses or port_security column. In port_security, an entry
+// without IP addresses allows all of them.
+type addressEntry struct {
+	mac   [6]byte
+	addrs []netip.Prefix
+}
+
+// logicalRouter is a Logical_Router with its ports, routes and policies.
+type logicalRouter struct {
+	name       string
+	disabled   bool
+	hasGateway bool // the router, or one of its ports, is bound to a chassis
+	nat        []natRule
+	balancers  []*nbdb.LoadBalancer
+	policies   []*nbdb.LogicalRouterPolicy // highest priority first
+	routes     []staticRoute
+	ports      []*routerPort
+}
+
+// routerPort is a Logical_Router_Port.
+type routerPort struct {
+	name      string
+	router    *logicalRouter
+	disabled  bool
+	mac       [6]byte
+	networks  []netip.Prefix // the port's addresses, with their prefix lengths
+	linkLocal netip.Addr
+	peer      *switchPort // nil if no switch is connected
+	link      string      // name of the directly connected port of another router
+	peering   bool        // leads to another VPC
+}
+
+// NewNetwork builds a Network from the rows in state. It returns an error if a row contains an
+// invalid address or a managed static route uses unsupported columns.
+func NewNetwork(state *nbdb.State) (*Network, error) {
+	n := &Network{switchPorts: map[string]*switchPort{}, routerPorts: map[string]*routerPort{}}
+	n.balancers = slices.DeleteFunc(nbdb.All[*nbdb.LoadBalancer](state), func(row *nbdb.LoadBalancer) bool { return !isManaged(row) })
+	for _, row := range nbdb.All[*nbdb.LogicalRouter](state) {
+		if err := n.addRouter(state, row); err != nil {
+			return nil, fmt.Errorf("router %q: %w", row.Name, err)
+		}
+	}
+	for _, row := range nbdb.All[*nbdb.LogicalSwitch](state) {
+		if err := n.addSwitch(state, row); err != nil {
+			return nil, fmt.Errorf("switch %q: %w", row.Name, err)
+		}
+	}
+	return n, n.addGroups(state)
+}
+
+func (n *Network) addRouter(state *nbdb.State, row *nbdb.LogicalRouter) error {
+	r := &logicalRouter{name: row.Name, disabled: isFalse(row.Enabled), hasGateway: row.Options["chassis"] != ""}
+	r.balancers = lookupManaged[*nbdb.LoadBalancer](state, nbdb.LoadBalancerTable, row.LoadBalancer)
+	var err error
+	if r.nat, err = parseNATRules(lookupManaged[*nbdb.NAT](state, nbdb.NATTable, row.Nat)); err != nil {
+		return err
+	}
+	for _, uuid := range row.Policies {
+		if p := nbdb.Lookup[*nbdb.LogicalRouterPolicy](state, uuid); p != nil {
+			r.policies = append(r.policies, p)
+		}
+	}
+	slices.SortStableFunc(r.policies, func(a, b *nbdb.LogicalRouterPolicy) int { return cmp.Compare(b.Priority, a.Priority) })
+	for _, uuid := range row.StaticRoutes {
+		if err := r.addRoute(nbdb.Lookup[*nbdb.LogicalRouterStaticRoute](state, uuid)); err != nil {
+			return err
+		}
+	}
+	for _, uuid := range row.Ports {
+		lrp := nbdb.Lookup[*nbdb.LogicalRouterPort](state, uuid)
+		if lrp == nil {
+			continue
+		}
+		rp := &routerPort{name: lrp.Name, router: r, disabled: isFalse(lrp.Enabled), link: *cmp.Or(lrp.Peer, new(""))}
+		owner, _ := translate.ResourceOf(lrp)
+		rp.peering = owner.Kind == model.KindPeering
+		r.hasGateway = r.hasGateway || lrp.HaChassisGroup != nil
+		if rp.mac, err = parseMAC(lrp.MAC); err != nil {
+			return fmt.Errorf("port %s: %w", lrp.Name, err)
+		}
+		rp.linkLocal = linkLocal(rp.mac)
+		for _, text := range lrp.Networks {
+			p, err := netip.ParsePrefix(text)
+			if err != nil {
+				return fmt.Errorf("port %s: %w", lrp.Name, err)
+			}
+			rp.networks = append(rp.networks, p)
+		}
+		r.ports = append(r.ports, rp)
+		n.routerPorts[rp.name] = rp
+	}
+	return nil
+}
+
+func (n *Network) addSwitch(state *nbdb.State, row *nbdb.LogicalSwitch) error {
+	sw := &logicalSwitch{name: row.Name, acls: map[string][]*nbdb.ACL{}, virtualParents: map[string]string{}}
+	sw.balancers = lookupManaged[*nbdb.LoadBalancer](state, nbdb.LoadBalancerTable, row.LoadBalancer)
+	sw.addACLs(state, row.ACLs)
+	for _, uuid := range row.Ports {
+		lsp := nbdb.Lookup[*nbdb.LogicalSwitchPort](state, uuid)
+		if lsp == nil {
+			continue
+		}
+		p := &switchPort{row: lsp, sw: sw}
+		switch lsp.Type {
+		case "":
+			sw.ports = append(sw.ports, p)
+		case "localnet":
+			sw.external = true
+		case "virtual":
+			sw.virtualParents[lsp.Options["virtual-ip"]] = lsp.Options["virtual-parents"]
+			continue
+		case "router":
+			if p.routerPort = n.routerPorts[lsp.Options["router-port"]]; p.routerPort != nil {
+				p.routerPort.peer = p
+				sw.ports = append(sw.ports, p)
+			}
+			continue
+		default:
+			continue
+		}
+		n.switchPorts[lsp.Name] = p
+		var err error
+		if p.addresses, err = parseAddressEntries(lsp.Addresses); err != nil {
+			return fmt.Errorf("addresses of port %s: %w", lsp.Name, err)
+		}
+		if p.security, err = parseAddressEntries(lsp.PortSecurity); err != nil {
+			return fmt.Errorf("port security of port %s: %w", lsp.Name, err)
+		}
+	}
+	return nil
+}
+
+func (sw *logicalSwitch) addACLs(state *nbdb.State, uuids []string) {
+	for _, uuid := range uuids {
+		if acl := nbdb.Lookup[*nbdb.ACL](state, uuid); acl != nil {
+			stage := acl.Direction
+			if stage == fromLport && acl.Options[afterLB] == "true" {
+				stage = afterLB
+			}
+			sw.acls[stage] = append(sw.acls[stage], acl)
+			sw.stateful = sw.stateful || acl.Action == "allow-related"
+		}
+	}
+	for _, acls := range sw.acls {
+		slices.SortFunc(acls, func(a, b *nbdb.ACL) int {
+			if a.Priority != b.Priority {
+				return cmp.Compare(b.Priority, a.Priority)
+			}
+			return cmp.Compare(keyOf(a), keyOf(b)) // for a reproducible result
+		})
+	}
+}
+
+// parseAddressEntries parses the addresses or port_security column of a Logical_Switch_Port. As in
+// ovn-nb(5), a prefix with host bits means that single address, and a prefix without them means the
+// whole subnet.
+func parseAddressEntries(texts []string) ([]addressEntry, error) {
+	var out []addressEntry
+	for _, text := range texts {
+		words := slices.DeleteFunc(strings.Fields(text), func(w string) bool { return w == "unknown" || w == "dynamic" })
+		if len(words) == 0 {
+			continue
+		}
+		mac, err := parseMAC(words[0])
+		if err != nil {
+			return nil, err
+		}
+		entry := addressEntry{mac: mac}
+		for _, word := range words[1:] {
+			p, err := parseAddrOrPrefix(word)
+			if err != nil {
+				return nil, err
+			}
+			if p != p.Masked() {
+				p = netip.PrefixFrom(p.Addr(), p.Addr().BitLen())
+			}
+			entry.addrs = append(entry.addrs, p)
+		}
+		out = append(out, entry)
+	}
+	return out, nil
+}
+
+func parseAddrOrPrefix(text string) (netip.Prefix, error) {
+	if a, err := netip.ParseAddr(text); err == nil {
+		return netip.PrefixFrom(a, a.BitLen()), nil
+	}
+	return netip.ParsePrefix(text)
+}
+
+// allowsAddr reports whether a port security entry allows an address. If the entry has any IPv6
+// address, OVN also allows the link-local address derived from its MAC.
+func (entry addressEntry) allowsAddr(a netip.Addr) bool {
+	return len(entry.addrs) == 0 || containsAddr(entry.addrs, a) ||
+		a == linkLocal(entry.mac) && slices.ContainsFunc(entry.addrs, func(p netip.Prefix) bool { return p.Addr().Is6() })
+}
+
+func containsAddr(prefixes []netip.Prefix, addr netip.Addr) bool {
+	return slices.ContainsFunc(prefixes, func(p netip.Prefix) bool { return p.Contains(addr) })
+}
+
+func isFalse(b *bool) bool { return b != nil && !*b }
+
+func matchesPredicate(p match.Predicate, packet match.Packet) bool {
+	return match.Eval(match.Is(p), packet)
+}

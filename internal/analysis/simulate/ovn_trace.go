@@ -1,0 +1,109 @@
+package simulate
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/translate/match"
+)
+
+// maxECMPAttempts makes the chance of missing one of 16 next hops about one in a billion.
+const maxECMPAttempts = 320
+
+// OVN obtains the verdicts of ovn-trace(8) for a network. It is not safe for concurrent use.
+//
+// Unlike ovn-controller, ovn-trace ignores prefix lengths in port_security. For an
+// address inside such a prefix, that one check is taken from the network's rows.
+type OVN struct {
+	Network *Network
+	Router  string
+	// Run returns the output of ovn-trace --summary.
+	Run func(microflow string) (string, error)
+
+	repeated match.Packet // see getAttempt
+	attempts []Verdict
+}
+
+// Trace returns OVN's verdict on a packet. nextHop, if valid, selects a member of an ECMP group.
+func (o *OVN) Trace(p match.Packet, nextHop netip.Addr) (Verdict, error) {
+	sender := o.Network.switchPorts[p.Inport]
+	substitute, ok := sender.findSubstitute(p.Src)
+	if !ok {
+		return o.traceVia(p, nextHop)
+	}
+	// Egress rules do not match the source, so a substitute can take the packet to the router.
+	substituted := p
+	substituted.Src = substitute
+	first, err := o.traceVia(substituted, netip.Addr{})
+	i := slices.IndexFunc(sender.sw.ports, func(sp *switchPort) bool { return sp.routerPort != nil })
+	if err != nil || i < 0 {
+		return first, err
+	}
+	if !first.Routed && o.Network.switchPorts[first.lastPort] != nil {
+		// A neighbor's security groups must see the real source. The router's port has no port security.
+		p.Inport = sender.sw.ports[i].row.Name
+		return o.traceVia(p, netip.Addr{})
+	}
+	if !first.Routed || !sender.sw.ports[i].hasRouterMAC(p.EthDst) {
+		return first, nil
+	}
+	p.Inport = sender.sw.ports[i].routerPort.name
+	second, err := o.traceVia(p, nextHop)
+	if first.Outcome == api.OutcomeAnswered && second.NextHop.IsValid() {
+		return first, err // only the first trace knows the connection of the router's reply
+	}
+	return second, err
+}
+
+// traceVia repeats a trace until ovn-trace, which chooses at random, selects nextHop.
+func (o *OVN) traceVia(p match.Packet, nextHop netip.Addr) (Verdict, error) {
+	var v Verdict
+	flow := match.Microflow(p)
+	for range maxECMPAttempts {
+		summary, err := o.Run(flow)
+		if err != nil {
+			return v, fmt.Errorf("running ovn-trace for %s: %w", flow, err)
+		}
+		v = ParseSummary(summary, o.Router, p.Inport)
+		if out := o.Network.routerPorts[v.lastPort]; v.Outcome == api.OutcomeNoHost && out != nil && out.peering {
+			v.Outcome = api.OutcomeForwarded // a router with a gateway learns the peer's MAC only with the first packet
+		}
+		receiver := findCheckedPort(summary)
+		if _, ok := o.Network.switchPorts[receiver].findSubstitute(p.Dst); ok && v.Outcome == api.OutcomeDropped {
+			v.Outcome, v.Ports = api.OutcomeDelivered, []string{receiver}
+		}
+		if !nextHop.IsValid() || v.NextHop == nextHop || !strings.Contains(summary, "select(") {
+			break
+		}
+	}
+	return v, nil
+}
+
+// findCheckedPort returns the last output port in a summary, if the packet passed
+// its ACLs and reached its port security check.
+func findCheckedPort(summary string) string {
+	last := summary[max(0, strings.LastIndex(summary, "outport=")):]
+	if !strings.Contains(last, "check_out_port_sec()") {
+		return ""
+	}
+	return firstQuoted(last)
+}
+
+// findSubstitute returns an address that ovn-trace accepts for the port, if port
+// security allows a only as part of a prefix. p may be nil.
+func (p *switchPort) findSubstitute(a netip.Addr) (netip.Addr, bool) {
+	if p == nil || isFalse(p.row.Enabled) {
+		return a, false
+	}
+	for _, entry := range p.security {
+		listed := slices.ContainsFunc(entry.addrs, func(x netip.Prefix) bool { return x.Addr() == a })
+		if p.hasMAC(entry.mac) && containsAddr(entry.addrs, a) && !listed {
+			i := slices.IndexFunc(entry.addrs, func(x netip.Prefix) bool { return x.Addr().Is4() == a.Is4() })
+			return entry.addrs[i].Addr(), true
+		}
+	}
+	return a, false
+}

@@ -1,0 +1,164 @@
+package simulate
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/translate"
+)
+
+// Agrees reports whether v is consistent with a verdict from ovn-trace. ovn-trace does not report
+// why a packet was dropped, so all causes are treated as equal.
+func (v Verdict) Agrees(ovn Verdict) bool {
+	passes := v.Outcome == api.OutcomeDelivered || v.Outcome == api.OutcomeForwarded
+	if passes && !slices.Equal(v.listNATAddresses(), ovn.listNATAddresses()) {
+		return false
+	}
+	return normalizeDrop(v.Outcome) == normalizeDrop(ovn.Outcome) && v.Routed == ovn.Routed && slices.Equal(v.Ports, ovn.Ports)
+}
+
+// listNATAddresses returns the results of all translations except load balancing.
+func (v Verdict) listNATAddresses() (addrs []netip.Addr) {
+	for _, t := range v.Translations {
+		if t.To.Port() == 0 {
+			addrs = append(addrs, t.To.Addr())
+		}
+	}
+	return addrs
+}
+
+func normalizeDrop(o api.Outcome) api.Outcome {
+	if o == api.OutcomeNoRoute || o == api.OutcomeNoHost {
+		return api.OutcomeDropped
+	}
+	return o
+}
+
+// ParseSummary converts the output of ovn-trace --summary to a Verdict. router is the name of the
+// VPC's router, and sender is the name of the input port. Parsing ends when the packet leaves a
+// gateway or reaches a peer, because ovn-trace may follow it into another VPC.
+//
+// If the packet was tracked, a router reply that reaches the sender's egress pipeline counts as
+// received. ovn-trace may show a drop there, because it treats the reply as a new connection.
+func ParseSummary(summary, router, sender string) (v Verdict) {
+	var stack, outputs []string
+	tracked := false
+	for line := range strings.Lines(summary) {
+		line = strings.TrimSpace(line)
+		opensBlock, datapath := strings.HasSuffix(line, "{"), currentDatapath(stack)
+		inRouter := datapath == router || strings.HasPrefix(datapath, translate.GatewayName(router, ""))
+		v.Routed = v.Routed || inRouter
+		v.parseAssignment(line, inRouter)
+		switch {
+		case strings.HasPrefix(line, "reject {"):
+			v.Outcome = api.OutcomeRejected
+			return v
+		case strings.HasPrefix(line, "ct_next(ct_state=") || opensBlock && strings.HasPrefix(line, "ct_lb"):
+			tracked = tracked || !v.Replied
+		case opensBlock && (strings.HasPrefix(line, "arp {") || strings.HasPrefix(line, "nd_ns {")):
+			v.Outcome = api.OutcomeNoHost
+			return v
+		case inRouter && (opensBlock && isRouterReply(line) || isEchoReply(line)):
+			v.Replied = true
+		case v.Replied && (leavesGateway(line, router) ||
+			tracked && strings.HasPrefix(line, "egress(") && strings.Contains(line, fmt.Sprintf("outport=%q", sender))):
+			v.Outcome = api.OutcomeAnswered
+			return v
+		case leavesGateway(line, router) || reachesPeer(line, router):
+			v.Outcome = api.OutcomeForwarded
+			return v
+		case strings.HasPrefix(line, "ingress("):
+			v.inports = append(v.inports, parseInport(line))
+		case strings.HasPrefix(line, "/* output to ") && strings.Contains(line, `type "" */`):
+			outputs = append(outputs, firstQuoted(line))
+		}
+		switch {
+		case opensBlock:
+			stack = append(stack, line)
+		case line == "};" && len(stack) > 0:
+			stack = stack[:len(stack)-1]
+		}
+	}
+	slices.Sort(outputs)
+	switch {
+	case len(outputs) == 0:
+		v.Outcome = api.OutcomeDropped
+	case v.Replied:
+		v.Outcome = api.OutcomeAnswered
+	default:
+		v.Outcome, v.Ports = api.OutcomeDelivered, outputs
+	}
+	return v
+}
+
+// parseAssignment records an action that selects a next hop, an output port, backends or a NAT address.
+func (v *Verdict) parseAssignment(line string, inRouter bool) {
+	name, value, _ := strings.Cut(line, "=")
+	value, _, _ = strings.Cut(value, ";")
+	value, _, _ = strings.Cut(strings.TrimSpace(value), ")")
+	switch {
+	case inRouter && (name == "reg0 " || name == "xxreg0 "):
+		// For a connected network the value is a field name, which leaves NextHop invalid.
+		v.NextHop, _ = netip.ParseAddr(value)
+	case name == "outport ":
+		v.lastPort = firstQuoted(value)
+	case strings.HasSuffix(name, "(backends"):
+		v.candidates = strings.Split(value, ",")
+	case strings.HasPrefix(name, "ct_snat") || strings.HasPrefix(name, "ct_dnat"):
+		if a, err := netip.ParseAddr(value); err == nil {
+			v.Translations = append(v.Translations, Translation{Source: strings.HasSuffix(name, ".src"), To: netip.AddrPortFrom(a, 0)})
+		}
+	}
+}
+
+// leavesGateway reports whether a line starts the egress pipeline of an external switch for a
+// packet from one of the VPC's gateways.
+func leavesGateway(line, vpc string) bool {
+	return strings.HasPrefix(line, `egress(dp="`+translate.ExternalSwitchName("")) &&
+		strings.Contains(line, `inport="`+translate.GatewayName(vpc, ""))
+}
+
+// reachesPeer reports whether a line starts the pipeline of a peer's router for a packet from the VPC.
+func reachesPeer(line, vpc string) bool {
+	return strings.HasPrefix(line, "ingress(") && parseInport(line) == translate.PeeringPortName(firstQuoted(line), vpc)
+}
+
+func parseInport(line string) string {
+	_, rest, _ := strings.Cut(line, "inport=")
+	return firstQuoted(rest)
+}
+
+// isRouterReply reports whether a line starts an action that generates an error or reset packet.
+func isRouterReply(line string) bool {
+	switch line {
+	case "icmp4 {", "icmp6 {", "tcp_reset {", "sctp_abort {":
+		return true
+	}
+	return false
+}
+
+// isEchoReply reports whether an action turns an echo request into an echo reply.
+func isEchoReply(action string) bool {
+	protocol, icmpType, ok := strings.Cut(action, ".type = ")
+	return ok && (protocol == "icmp4" && icmpType == "0;" || protocol == "icmp6" && icmpType == "129;")
+}
+
+// currentDatapath returns the switch or router of the innermost open pipeline block.
+func currentDatapath(stack []string) string {
+	for _, section := range slices.Backward(stack) {
+		if strings.HasPrefix(section, "ingress(dp=") || strings.HasPrefix(section, "egress(dp=") {
+			return firstQuoted(section)
+		}
+	}
+	return ""
+}
+
+// firstQuoted returns the first double-quoted string in line, or "".
+func firstQuoted(line string) string {
+	_, rest, _ := strings.Cut(line, `"`)
+	text, _, _ := strings.Cut(rest, `"`)
+	return text
+}

@@ -1,0 +1,97 @@
+package trace
+
+import (
+	"cmp"
+	"net/netip"
+
+	"go4.org/netipx"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+)
+
+// gateway is a Gateway with the external addresses that are behind it.
+type gateway struct {
+	*model.Uplink
+	name   string
+	remote *netipx.IPSet
+}
+
+// addFrontends indexes the gateways, and the addresses of the VPC that no guest has.
+func (t *tracer) addFrontends() {
+	t.frontends = map[netip.Addr]host{}
+	byName := map[string]*gateway{}
+	add := func(r *model.Resource, a netip.Addr, tier, gateway string) {
+		if _, taken := t.frontends[a]; !taken {
+			t.frontends[a] = host{addr: a, tier: tier, frontend: formatResource(r.ID()), gateway: byName[gateway]}
+		}
+	}
+	for _, u := range model.Uplinks(t.graph, t.vpc) {
+		g := &gateway{u, u.Gateway.Metadata.Name, u.RemoteAddresses()}
+		t.gateways, byName[g.name] = append(t.gateways, g), g
+		for _, a := range u.Spec.Addresses {
+			add(u.Gateway, a, "", g.name)
+		}
+	}
+	for _, r := range model.List(t.graph, t.vpc, model.KindFloatingIP) {
+		spec := r.Spec.(*model.FloatingIPSpec)
+		add(r, spec.Address, "", spec.Gateway)
+	}
+	for _, s := range model.Services(t.graph, t.vpc) {
+		add(s.Resource, s.Address, s.Tier, s.Gateway)
+		h := t.frontends[s.Address]
+		h.backends = max(h.backends, len(s.Backends))
+		t.frontends[s.Address] = h
+	}
+}
+
+// formatResource names a resource of the traced VPC.
+func formatResource(id model.ID) string { return string(id.Kind) + " " + id.Name }
+
+// findGateway returns the gateway that an external address is behind, or nil.
+func (t *tracer) findGateway(a netip.Addr) *gateway {
+	for _, g := range t.gateways {
+		if g.remote.Contains(a) {
+			return g
+		}
+	}
+	return nil
+}
+
+// findEntry returns the gateway at which a packet arrives, or nil if it does not come from an
+// external network. If no gateway would accept the source, any of them can show the drop.
+func (t *tracer) findEntry(src, dst host) *gateway {
+	if src.tier != "" || src.outside || src.peer != "" || len(t.gateways) == 0 {
+		return nil
+	}
+	return cmp.Or(dst.gateway, src.gateway, t.gateways[0])
+}
+
+// listGatewayPrefixes returns the private prefixes that gateways treat differently from the rest of a tier.
+func (t *tracer) listGatewayPrefixes() (prefixes []netip.Prefix) {
+	for _, g := range t.gateways {
+		prefixes = append(prefixes, g.RoutedPrefixes()...)
+	}
+	return prefixes
+}
+
+// listTranslatedSources returns the guest addresses that have their own translation on the way to dst.
+func (t *tracer) listTranslatedSources(dst host) (addrs []netip.Addr) {
+	if dst.gateway == nil && dst.frontend == "" {
+		return nil
+	}
+	for _, s := range model.Services(t.graph, t.vpc) {
+		if s.Address != dst.addr {
+			continue
+		}
+		for _, backend := range s.Backends {
+			addrs = append(addrs, backend.Address)
+		}
+	}
+	for _, r := range model.List(t.graph, t.vpc, model.KindFloatingIP) {
+		spec := r.Spec.(*model.FloatingIPSpec)
+		if attachment := t.graph.Get(model.ID{Kind: model.KindAttachment, VPC: t.vpc, Name: spec.Attachment}); attachment != nil {
+			addrs = append(addrs, spec.Target(attachmentSpec(attachment)))
+		}
+	}
+	return addrs
+}

@@ -1,0 +1,185 @@
+package trace
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reject"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/traffic"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/translate"
+)
+
+// A packet that crosses a peering is traced in two halves, each by the tracer of its own VPC. The local
+// half never sees the peer's rows, so hiding the peer means replacing the remote half.
+
+// findPeer returns the VPC to which an address is routed, or "".
+func (t *tracer) findPeer(a netip.Addr, role reach.Role) string {
+	longest := -1
+	if route := reach.FindRoute(model.List(t.graph, t.vpc, model.KindRoute), a, role); route != nil {
+		longest = route.Spec.(*model.RouteSpec).Destination.Bits()
+	}
+	wins := func(p netip.Prefix) bool { return p.Contains(a) && p.Bits() > longest }
+	for _, link := range t.links {
+		if slices.ContainsFunc(link.Remote.Prefixes, wins) && t.findGateway(a) == nil {
+			return link.Remote.VPC
+		}
+	}
+	return ""
+}
+
+// loadPeer sets t.peer if an endpoint is an address of a peer.
+func (t *tracer) loadPeer(ctx context.Context, in Input, source, destination string) error {
+	from, _ := netip.ParseAddr(source)
+	to, _ := netip.ParseAddr(destination)
+	name := cmp.Or(t.findPeer(from.Unmap(), reach.Source), t.findPeer(to.Unmap(), reach.Destination))
+	if name == "" {
+		return nil
+	}
+	t.hidesPeer = in.CanView != nil && !in.CanView(name)
+	remote, err := in.LoadPeer(name)
+	if err == nil {
+		t.peer, err = newTracer(remote)
+	}
+	if err == nil {
+		err = cmp.Or(t.checkPeeringRows(t.peer), t.peer.checkPeeringRows(t))
+	}
+	return cmp.Or(ctx.Err(), t.redactError(name, err))
+}
+
+// redactError replaces an error that may name the resources of a hidden peer.
+func (t *tracer) redactError(peer string, err error) error {
+	if err != nil && t.hidesPeer {
+		return reject.Query("cannot trace across the peering with VPC "+peer, "ask an administrator to run the trace")
+	}
+	return err
+}
+
+// checkPeeringRows is like checkRows for the VPC's side of a peering. Either VPC may own the transit switch.
+func (t *tracer) checkPeeringRows(peer *tracer) error {
+	id, port := model.VPCID(t.vpc), translate.PeeringSwitchPortName(t.vpc, peer.vpc)
+	if err := t.checkRow(id, nbdb.LogicalSwitchPortTable, port); err != nil && peer.checkRow(id, nbdb.LogicalSwitchPortTable, port) != nil {
+		return err
+	}
+	return t.checkRow(id, nbdb.LogicalRouterPortTable, translate.PeeringPortName(t.vpc, peer.vpc))
+}
+
+// traceAcrossPeering returns the paths of a packet from or to t.peer.
+func (t *tracer) traceAcrossPeering(src, dst host, h traffic.Packet) (walks []*walk, err error) {
+	local, err := t.traceInVPC(src, dst, h)
+	if err != nil {
+		return nil, err
+	}
+	inbound, traceRemote := src.peer != "", t.peer.traceFromPeer
+	if inbound {
+		traceRemote = t.peer.traceToPeer
+	}
+	remote, err := traceRemote(t.vpc, src.addr, dst.addr, h)
+	if err != nil {
+		return nil, t.redactError(t.peer.vpc, err)
+	}
+	if t.hidesPeer {
+		remote = []*walk{t.peer.redactWalks(remote)}
+	}
+	for _, half := range remote {
+		half.setVPC(t.peer.vpc)
+		walks = append(walks, joinHalves(local[0], half, inbound))
+	}
+	return walks, nil
+}
+
+// traceFromPeer returns the second halves of a packet's paths.
+func (t *tracer) traceFromPeer(peer string, src, dst netip.Addr, h traffic.Packet) (walks []*walk, err error) {
+	receivers, err := t.resolveAddress(dst, reach.Destination)
+	for _, receiver := range receivers {
+		paths, err := t.traceInVPC(host{addr: src, peer: peer}, receiver, h)
+		if err != nil {
+			return nil, err
+		}
+		walks = append(walks, paths...)
+	}
+	return walks, err
+}
+
+// traceToPeer returns the first halves of a packet's paths.
+func (t *tracer) traceToPeer(peer string, src, dst netip.Addr, h traffic.Packet) (walks []*walk, err error) {
+	drop := func(text string) []*walk {
+		hop := api.TraceHop{Location: vpcPrefix + t.vpc, Verdict: string(api.OutcomeDropped), Text: text}
+		from := api.TraceEndpoint{Address: src.String()}
+		return []*walk{{TracePath: api.TracePath{From: from, Outcome: api.OutcomeDropped, Hops: []api.TraceHop{hop}}}}
+	}
+	if t.findPeer(dst, reach.Destination) != peer {
+		return drop(fmt.Sprintf("%s is not routed across the peering", dst)), nil
+	}
+	senders, err := t.resolveAddress(src, reach.Source)
+	if _, isFrontend := t.frontends[src]; err != nil && !isFrontend {
+		return nil, err
+	}
+	for _, sender := range slices.DeleteFunc(senders, func(s host) bool { return s.port == "" }) {
+		paths, err := t.traceInVPC(sender, host{addr: dst, peer: peer}, h)
+		if err != nil {
+			return nil, err
+		}
+		walks = append(walks, paths...)
+	}
+	if len(walks) == 0 {
+		return drop(fmt.Sprintf("no attachment has the source address %s", src)), nil
+	}
+	return walks, nil
+}
+
+// redactWalks merges the alternative halves of one packet into a half that shows only whether all of them pass.
+func (t *tracer) redactWalks(walks []*walk) *walk {
+	buildHops := func(passes bool) []api.TraceHop {
+		if passes {
+			return []api.TraceHop{{Location: vpcPrefix + t.vpc, Verdict: string(model.Allow), Text: "allowed by VPC " + t.vpc}}
+		}
+		return []api.TraceHop{{Location: vpcPrefix + t.vpc, Verdict: string(model.Deny), Text: "denied by VPC " + t.vpc}}
+	}
+	p := api.TracePath{Outcome: api.OutcomeDropped, Passes: !slices.ContainsFunc(walks, func(w *walk) bool { return !w.Passes })}
+	p.From.Address, p.To.Address, p.Hops = walks[0].From.Address, walks[0].To.Address, buildHops(p.Passes)
+	if p.Passes {
+		replies := !slices.ContainsFunc(walks, func(w *walk) bool { return w.Reply != nil && !w.Reply.Passes })
+		p.Outcome, p.Reply = api.OutcomeDelivered, &api.TraceReply{Passes: replies, Hops: buildHops(replies)}
+	}
+	return &walk{TracePath: p}
+}
+
+// setVPC marks the endpoints and hops of a remote half.
+func (w *walk) setVPC(vpc string) {
+	w.From.VPC, w.To.VPC = vpc, vpc
+	for _, hops := range [][]api.TraceHop{w.Hops, cmp.Or(w.Reply, &api.TraceReply{}).Hops} {
+		for i := range hops {
+			hops[i].VPC = vpc
+		}
+	}
+}
+
+// joinHalves returns the whole path of a packet across a peering.
+func joinHalves(local, remote *walk, inbound bool) *walk {
+	first, second := local, remote
+	if inbound {
+		first, second = remote, local
+	}
+	w := &walk{TracePath: first.TracePath, packet: local.packet, halves: []*walk{first}, choices: first.choices + second.choices}
+	w.To, w.Packet, w.Reply = second.To, local.Packet, nil
+	if !first.Passes {
+		return w
+	}
+	w.halves, w.Hops = append(w.halves, second), slices.Concat(first.Hops, second.Hops)
+	w.Passes, w.Outcome, w.Reason = second.Passes, second.Outcome, second.Reason
+	switch {
+	case first.Reply == nil || second.Reply == nil:
+	case second.Reply.Passes:
+		w.Reply = &api.TraceReply{Passes: first.Reply.Passes, Hops: slices.Concat(second.Reply.Hops, first.Reply.Hops)}
+	default:
+		w.Reply = second.Reply
+	}
+	return w
+}

@@ -1,0 +1,223 @@
+// Package trace answers trace queries in terms of resources. It turns endpoints into packets, has
+// package simulate walk them over the rows, and reports the hops. It also compares results with
+// ovn-trace(8). It reads no database.
+package trace
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reject"
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/simulate"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/traffic"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/translate"
+)
+
+// maxWalks limits the number of packets that one query traces.
+const maxWalks = 4096
+
+// Input is the state of one VPC.
+type Input struct {
+	VPC   string
+	Graph *model.Graph // includes the VPC's peers and external networks
+	Rows  *nbdb.State
+	// Objects holds the stored attachments and gateways, whose status names their chassis.
+	Objects []api.Object
+	// LoadPeer is called when an endpoint is in another VPC.
+	LoadPeer func(vpc string) (Input, error)
+	// CanView reports whether results may name the resources of a peer. nil allows that for all peers.
+	CanView func(vpc string) bool
+}
+
+// Trace reports one path for all packets of a query that match the same rules.
+func Trace(ctx context.Context, in Input, q api.TraceQuery) (*api.TraceReport, error) {
+	headers, text, err := parseHeaders(q.Traffic)
+	if err != nil {
+		return nil, err
+	}
+	t, err := newTracer(in)
+	if err != nil {
+		return nil, err
+	}
+	if err := t.loadPeer(ctx, in, q.From, q.To); err != nil {
+		return nil, err
+	}
+	r := &api.TraceReport{VPC: in.VPC, From: q.From, To: q.To, Traffic: text, Planned: q.Set != nil, Reachable: true}
+	walks, err := t.traceAll(ctx, r, headers)
+	if err != nil {
+		return nil, err
+	}
+	for _, w := range walks {
+		r.Paths = append(r.Paths, w.TracePath)
+		r.Reachable = r.Reachable && w.Passes
+	}
+	r.Notes = append(t.buildNotes(q, walks), t.buildChassisNotes(walks)...)
+	r.CrossCheck = &traceCheck{t, r, walks}
+	return r, nil
+}
+
+// tracer holds the resources and rows of one VPC.
+type tracer struct {
+	vpc                string
+	graph              *model.Graph
+	tiers, attachments []*model.Resource
+	rows               map[rowName]nbdb.Row
+	network            *simulate.Network
+	gateways           []*gateway
+	frontends          map[netip.Addr]host // VIPs and public addresses
+	chassis            placement
+	links              []model.PeerLink
+	peer               *tracer // set if an endpoint is in a peer
+	hidesPeer          bool    // the caller may not view that peer
+}
+
+type rowName struct{ table, name string }
+
+func newTracer(in Input) (*tracer, error) {
+	network, err := simulate.NewNetwork(in.Rows)
+	if err != nil {
+		return nil, &api.CorruptError{VPC: in.VPC, Err: fmt.Errorf("tracing: %w", err)}
+	}
+	t := &tracer{
+		vpc:         in.VPC,
+		graph:       in.Graph,
+		tiers:       model.List(in.Graph, in.VPC, model.KindTier),
+		attachments: model.List(in.Graph, in.VPC, model.KindAttachment),
+		rows:        map[rowName]nbdb.Row{},
+		network:     network,
+		chassis:     newPlacement(in),
+		links:       model.PeerLinks(in.Graph, in.VPC),
+	}
+	t.addFrontends()
+	for _, table := range translate.Tables() {
+		for _, row := range in.Rows.Rows(table) {
+			t.rows[rowName{table, nbdb.NameOf(row)}] = row
+		}
+	}
+	return t, nil
+}
+
+func (t *tracer) makeID(kind model.Kind, name string) model.ID {
+	return model.ID{Kind: kind, VPC: t.vpc, Name: name}
+}
+
+// traceAll traces each header between each pair of hosts, and merges equivalent paths.
+func (t *tracer) traceAll(ctx context.Context, r *api.TraceReport, headers []traffic.Packet) ([]*walk, error) {
+	to, toErr := t.resolveHosts(r.To, reach.Destination, host{})
+	var firstDst host
+	if len(to) > 0 {
+		firstDst = to[0]
+	}
+	from, fromErr := t.resolveHosts(r.From, reach.Source, firstDst)
+	if err := cmp.Or(fromErr, toErr); err != nil {
+		return nil, err
+	}
+	if n := len(from) * len(to) * len(headers) * max(1, firstDst.backends); n > maxWalks {
+		return nil, reject.Query(
+			fmt.Sprintf("query too large: tracing %s to %s needs %d packets, the limit is %d", r.From, r.To, n, maxWalks),
+			"specify an attachment or an IP address, or use ovn-vpc reach")
+	}
+	var walks []*walk
+	bySignature := map[string]*walk{}
+	for _, s := range from {
+		for _, d := range to {
+			src, dst, pairs := pickPair(s, d)
+			for _, h := range headers {
+				if pairs == 0 || s.addr.Is4() != d.addr.Is4() || s.addr.Is4() != (h.Family == traffic.IPv4) {
+					continue
+				}
+				paths, err := t.tracePacket(src, dst, h)
+				if err = cmp.Or(err, ctx.Err()); err != nil {
+					return nil, err
+				}
+				for _, w := range paths {
+					key := w.signature()
+					if bySignature[key] == nil {
+						bySignature[key], walks = w, append(walks, w)
+					}
+					bySignature[key].Pairs += pairs
+				}
+			}
+		}
+	}
+	if len(walks) == 0 {
+		fix := "the endpoints and the traffic must have an address family in common"
+		if r.From == r.To || len(from) > 0 && from[0].isSameGuest(firstDst) {
+			fix = "source and destination must differ"
+		}
+		return nil, reject.Query(fmt.Sprintf("cannot send %s from %s to %s", r.Traffic, r.From, r.To), fix)
+	}
+	return walks, nil
+}
+
+// buildNotes returns the caveats that apply to a trace.
+func (t *tracer) buildNotes(q api.TraceQuery, walks []*walk) []string {
+	var notes []string
+	add := func(applies func(*walk) bool, text string) {
+		if slices.ContainsFunc(walks, applies) {
+			notes = append(notes, text)
+		}
+	}
+	if q.Traffic == "" {
+		notes = append(notes, "no traffic specified: tracing ICMP echo (ping)")
+	}
+	add(func(w *walk) bool { return w.Pairs > 1 }, "one packet is shown for each group of addresses that match the same rules")
+	add(func(w *walk) bool { return w.packet.Frag },
+		"on the kernel datapath, stateful ACLs see the reassembled packet: trace its port or ICMP type instead")
+	add(isTrackedPingToOtherGateway,
+		"on the kernel datapath, the echo reply from another tier's gateway arrives only if the sender's ingress rules allow it")
+	add(func(w *walk) bool { return w.backends > 1 }, "one path is shown for each backend; a connection takes one of them")
+	add(func(w *walk) bool { return w.verdict.Balancer != nil && len(w.verdict.Balancer.HealthCheck) > 0 },
+		"backends are traced even if their health checks fail")
+	add(func(w *walk) bool { return w.From.VirtualIP != "" || w.To.VirtualIP != "" },
+		"one path is shown for each attachment that may hold the virtual IP")
+	if t.peer != nil {
+		return notes
+	}
+	if q.To != string(api.EndpointOutside) && len(model.List(t.graph, t.vpc, model.KindPeering)) > 0 {
+		add(func(w *walk) bool { return w.Outcome == api.OutcomeNoRoute },
+			"no active peering offers the destination, so the packet reaches no peer: see ovn-vpc get peerings")
+	}
+	if t.followsRealPaths() {
+		add(func(w *walk) bool {
+			return q.To == string(api.EndpointOutside) || q.From == string(api.EndpointOutside) && w.To.Tier != ""
+		}, "outside shows only what the rules allow: specify an IP address to follow routes, gateways and NAT")
+		return notes
+	}
+	add(func(w *walk) bool { return w.To.Tier == "" && w.verdict.Route == nil },
+		"the VPC has no gateway: the result shows whether the rules allow the packet out")
+	add(func(w *walk) bool { return w.Outcome == api.OutcomeNoRoute && w.verdict.Route != nil },
+		"static routes are ignored for outside: specify an IP address to follow them")
+	add(func(w *walk) bool { return w.From.Tier == "" },
+		"the VPC has no gateway: the packet is traced as if it had arrived at the router")
+	return notes
+}
+
+// isTrackedPingToOtherGateway reports whether w is an answered ping from a
+// stateful tier to another tier's gateway.
+func isTrackedPingToOtherGateway(w *walk) bool {
+	return simulate.IsPing(w.packet) && w.Outcome == api.OutcomeAnswered && w.From.Tier != w.To.Tier &&
+		slices.ContainsFunc(w.verdict.Steps, func(s simulate.Step) bool { return s.Action == "allow-related" })
+}
+
+// buildChassisNotes lists the candidates for each gateway on the paths whose active chassis is unknown.
+func (t *tracer) buildChassisNotes(walks []*walk) (notes []string) {
+	for _, g := range t.gateways {
+		atGateway := func(h api.TraceHop) bool {
+			return h.Location == gatewayPrefix+g.name && t.chassis.gateways[h.Location] == ""
+		}
+		if slices.ContainsFunc(walks, func(w *walk) bool { return slices.ContainsFunc(w.Hops, atGateway) }) {
+			notes = append(notes, fmt.Sprintf("gateway %s has no known active chassis; its order of preference is %s",
+				g.name, strings.Join(g.Chassis(), ", ")))
+		}
+	}
+	return notes
+}

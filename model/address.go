@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
 // ParsePrefix parses an IPv4 or IPv6 prefix in CIDR notation. It rejects host bits, and IPv4-mapped
@@ -56,7 +57,7 @@ func parseHostPrefix(text string) (netip.Prefix, error) {
 	if err != nil {
 		return netip.Prefix{}, err
 	}
-	return netip.PrefixFrom(addr, addr.BitLen()), nil
+	return iputil.HostPrefix(addr), nil
 }
 
 // AddrRange is an inclusive range of IP addresses, written "10.0.0.5" or "10.0.0.5-10.0.0.9".

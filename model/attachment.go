@@ -7,8 +7,8 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/model/internal/fieldpath"
-	"github.com/ovn-vpc/ovn-vpc/model/internal/iputil"
 	"github.com/ovn-vpc/ovn-vpc/model/internal/syntax"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
 // AttachmentSpec is the spec of an Attachment: a guest's network interface in a tier. Addresses and
@@ -50,7 +50,7 @@ func (s *AttachmentSpec) checkFields(c *checker) {
 		if !addr.IsValid() {
 			continue
 		}
-		if special, ok := iputil.FindSpecialRange(netip.PrefixFrom(addr, addr.BitLen())); ok {
+		if special, ok := iputil.FindSpecialRange(iputil.HostPrefix(addr)); ok {
 			c.reject(fieldpath.Index("spec.addresses", i), fmt.Sprintf("%s is in %s", addr, special), "use an address in the tier")
 		}
 	}

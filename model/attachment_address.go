@@ -7,8 +7,8 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/model/internal/fieldpath"
-	"github.com/ovn-vpc/ovn-vpc/model/internal/iputil"
 	"github.com/ovn-vpc/ovn-vpc/model/ipam"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
 // IPFamily is an IP version.
@@ -218,7 +218,7 @@ func validateAddress(v *Validator, at fieldRef, addr netip.Addr, tier *Resource)
 	spec := tier.Spec.(*TierSpec)
 	prefix := iputil.FindPrefix(spec.CIDRs, addr)
 	if prefix < 0 {
-		if iputil.FindPrefix(v.removedPrefixes(tier), addr) < 0 { // otherwise the tier reports it
+		if !iputil.ContainsAddr(v.removedPrefixes(tier), addr) { // otherwise the tier reports it
 			v.reject(at, "", fmt.Sprintf("%s is outside %s", addr, tier.ID()), "use an address in "+joinValues(spec.CIDRs))
 		}
 		return

@@ -10,8 +10,8 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/model/internal/fieldpath"
-	"github.com/ovn-vpc/ovn-vpc/model/internal/iputil"
 	"github.com/ovn-vpc/ovn-vpc/model/internal/syntax"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
 // Check validates the fields of the resource, without regard to other resources. Package manifest

@@ -6,7 +6,7 @@ import (
 	"net/netip"
 
 	"github.com/ovn-vpc/ovn-vpc/model/internal/fieldpath"
-	"github.com/ovn-vpc/ovn-vpc/model/internal/iputil"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
 // DHCPRoute is a route that is announced to guests.

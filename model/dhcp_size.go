@@ -5,8 +5,8 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/model/dhcpopt"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
-	"github.com/ovn-vpc/ovn-vpc/model/internal/iputil"
 	"github.com/ovn-vpc/ovn-vpc/model/internal/syntax"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
 // Size limits for DHCP replies and router advertisements. OVN checks none of them, never splits an

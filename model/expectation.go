@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
-	"github.com/ovn-vpc/ovn-vpc/model/internal/iputil"
 	"github.com/ovn-vpc/ovn-vpc/model/internal/syntax"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
@@ -70,7 +70,7 @@ func checkEndpoint(text string) error {
 		if addr.Zone() != "" || addr.Is4In6() {
 			return diag.NewError("invalid endpoint address "+diag.Quote(text), "use an address that has no zone and is not IPv4-mapped")
 		}
-		if iputil.FindPrefix(UnroutablePrefixes(), addr) >= 0 {
+		if iputil.ContainsAddr(UnroutablePrefixes(), addr) {
 			return diag.NewError(diag.Quote(text)+" is not a routable address", "use the unicast address of a host")
 		}
 		return nil

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
-	"github.com/ovn-vpc/ovn-vpc/model/internal/iputil"
 	"github.com/ovn-vpc/ovn-vpc/model/internal/syntax"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
 // externalAddressClaim returns the claim on an address of an external network. Offline validation

@@ -10,9 +10,9 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/model/internal/fieldpath"
-	"github.com/ovn-vpc/ovn-vpc/model/internal/iputil"
 	"github.com/ovn-vpc/ovn-vpc/model/internal/syntax"
 	"github.com/ovn-vpc/ovn-vpc/model/ipam"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
 // Size limits of an external network.

@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
-	"github.com/ovn-vpc/ovn-vpc/model/internal/iputil"
 	"github.com/ovn-vpc/ovn-vpc/model/internal/syntax"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
 // FloatingIPSpec is the spec of a FloatingIP: a public IPv4 address with static NAT to one attachment.
@@ -133,7 +133,7 @@ func (s *FloatingIPSpec) validateTarget(v *Validator, r, attachment, gateway *Re
 		return
 	}
 	// Replies to direct connections would leave with the floating IP as their source.
-	if uplink := UplinkOf(v.view, gateway); uplink != nil && iputil.FindPrefix(uplink.RoutedPrefixes(), target) >= 0 {
+	if uplink := UplinkOf(v.view, gateway); uplink != nil && iputil.ContainsAddr(uplink.RoutedPrefixes(), target) {
 		tier := cmp.Or(v.view.Get(r.siblingID(KindTier, spec.Tier)), attachment)
 		v.rejectFirstInput(fmt.Sprintf("%s is routed by %s, so it cannot be the target of %s", target, gateway.ID(), r.ID()),
 			"use either the floating IP or routedTiers", at, fieldRef{gateway, "spec.routedTiers"}, addresses, fieldRef{tier, "spec.cidrs"})

@@ -7,8 +7,8 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/model/internal/fieldpath"
-	"github.com/ovn-vpc/ovn-vpc/model/internal/iputil"
 	"github.com/ovn-vpc/ovn-vpc/model/internal/syntax"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
 // The upper limits of a health check's settings.
@@ -107,7 +107,7 @@ func allocateProbeSources(a *Allocator, r *Resource, written *HealthCheck) (*Hea
 	fits := func(source ProbeSource) bool {
 		tier := a.View.Get(r.siblingID(KindTier, source.Tier))
 		return tier != nil && family.contains(source.Address) && source.Address != service.Address &&
-			iputil.FindPrefix(tier.Spec.(*TierSpec).CIDRs, source.Address) >= 0
+			iputil.ContainsAddr(tier.Spec.(*TierSpec).CIDRs, source.Address)
 	}
 	check := service.HealthCheck.withoutSources(func(s ProbeSource) bool { return !fits(s) && !slices.Contains(written.Sources, s) })
 	for _, backend := range service.Backends {

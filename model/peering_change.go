@@ -4,7 +4,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/ovn-vpc/ovn-vpc/model/internal/iputil"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
 // DefinesLinks reports whether the resources of a kind determine the PeerLinks of their VPC.

@@ -7,7 +7,7 @@ import (
 
 	"go4.org/netipx"
 
-	"github.com/ovn-vpc/ovn-vpc/model/internal/iputil"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
 // Selector is the set of packets that a rule matches, or that two rules have in common.

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/model/internal/fieldpath"
-	"github.com/ovn-vpc/ovn-vpc/model/internal/iputil"
 	"github.com/ovn-vpc/ovn-vpc/model/ipam"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
 // normalizeGateways orders spec.gateways like the prefixes and fills in the defaults. It moves gateways

@@ -12,9 +12,9 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/model/internal/fieldpath"
-	"github.com/ovn-vpc/ovn-vpc/model/internal/iputil"
 	"github.com/ovn-vpc/ovn-vpc/model/internal/syntax"
 	"github.com/ovn-vpc/ovn-vpc/model/ipam"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
 // TierSpec is the spec of a Tier: a layer 2 segment with one or more subnets. After normalization,
@@ -265,7 +265,7 @@ func ExplainAddressConflict(v View, parent ID, addr netip.Addr) (conflict string
 		return "a duplicate of the address of " + holders[0].String(), true
 	case slices.Contains(spec.Gateways, addr):
 		return "a duplicate of the gateway's address", true
-	case iputil.FindPrefix(spec.CIDRs, addr) >= 0 && !slices.ContainsFunc(spec.Reserved, reserved):
+	case iputil.ContainsAddr(spec.CIDRs, addr) && !slices.ContainsFunc(spec.Reserved, reserved):
 		return "which is not reserved, so an attachment may get it too: add it to spec.reserved", false
 	}
 	return "", false

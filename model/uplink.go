@@ -10,7 +10,7 @@ import (
 
 	"go4.org/netipx"
 
-	"github.com/ovn-vpc/ovn-vpc/model/internal/iputil"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
 // Uplink is a gateway together with its external network. Its methods derive the gateway's

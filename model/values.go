@@ -11,6 +11,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/model/internal/syntax"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
 // Action is the verdict of an ACL rule.
@@ -162,20 +163,17 @@ func mergePorts(ranges []PortRange) []PortRange {
 
 // ParseMAC parses a 48-bit Ethernet address and returns its canonical form.
 func ParseMAC(text string) (MAC, error) {
-	hw, err := net.ParseMAC(text)
-	if err != nil || len(hw) != 6 {
+	mac, err := iputil.ParseMAC(text)
+	if err != nil {
 		return "", diag.NewError("invalid MAC address "+diag.Quote(text), "use six hexadecimal bytes, such as 0a:00:00:00:00:01")
 	}
-	return MAC(hw.String()), nil
+	return MAC(net.HardwareAddr(mac[:]).String()), nil
 }
 
 // hardwareAddr returns the six bytes of the MAC. They are zero if the MAC is invalid.
 func (m MAC) hardwareAddr() net.HardwareAddr {
-	hw, err := net.ParseMAC(string(m))
-	if err != nil || len(hw) != 6 {
-		return make(net.HardwareAddr, 6)
-	}
-	return hw
+	mac, _ := iputil.ParseMAC(string(m))
+	return mac[:]
 }
 
 func parseEnum[T ~string](text, noun string, values ...T) (T, error) {

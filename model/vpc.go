@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
-	"github.com/ovn-vpc/ovn-vpc/model/internal/iputil"
 	"github.com/ovn-vpc/ovn-vpc/model/internal/syntax"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
 // VPCSpec is the spec of a VPC: an isolated network whose tiers are connected by a router.

@@ -3,8 +3,7 @@ package translate
 import (
 	"net/netip"
 
-	"go4.org/netipx"
-
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
@@ -18,16 +17,8 @@ func matchDestination(prefixes ...netip.Prefix) match.Expr {
 	return match.Or(match.Addrs(match.IP4Dst, prefixes...), match.Addrs(match.IP6Dst, prefixes...))
 }
 
-func hostPrefix(addr netip.Addr) netip.Prefix { return netip.PrefixFrom(addr, addr.BitLen()) }
-
 // complementOf returns all other IPv4 and IPv6 addresses. Matching them needs fewer OpenFlow flows
 // than "!=", whose expansion is the cross product of its operands.
 func complementOf(prefixes []netip.Prefix) []netip.Prefix {
-	var b netipx.IPSetBuilder
-	for _, p := range prefixes {
-		b.AddPrefix(p)
-	}
-	b.Complement()
-	set, _ := b.IPSet() // the prefixes are valid
-	return set.Prefixes()
+	return iputil.Complement(iputil.SetOf(prefixes)).Prefixes()
 }

@@ -60,7 +60,7 @@ func (b *builder) addTierDNS(switchUUID string) {
 // matchDNSQueries matches queries to a tier's gateways. If the switch has no answer, they end at the
 // router. Answers need no row, because ovn-northd allows the packets that ovn-controller generates.
 func matchDNSQueries(spec *model.TierSpec) match.Expr {
-	v4, v6 := hostPrefixes(spec.Gateways)
+	v4, v6 := hostPrefixesByFamily(spec.Gateways)
 	return match.And(matchDestination(slices.Concat(v4, v6)...), matchNumber(match.UDPDst, dnsPort))
 }
 

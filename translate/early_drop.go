@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
@@ -69,7 +70,7 @@ func matchClientsExcept(backends []model.Backend) match.Expr {
 	}
 	var addresses []netip.Prefix
 	for _, backend := range backends {
-		addresses = append(addresses, hostPrefix(backend.Address))
+		addresses = append(addresses, iputil.HostPrefix(backend.Address))
 	}
 	return matchSource(complementOf(addresses)...)
 }
@@ -86,7 +87,7 @@ func matchListeners(s *model.Service, listeners []model.Listener, action model.A
 		selector := model.Selector{Protocol: protocol, Ports: ports[protocol]}
 		matches = append(matches, matchProtocol(model.ResolvedRule{Selector: selector, Action: action}))
 	}
-	return match.And(matchDestination(hostPrefix(s.Address)), match.Or(matches...))
+	return match.And(matchDestination(iputil.HostPrefix(s.Address)), match.Or(matches...))
 }
 
 // mayAllowBackend reports whether egress rules can allow any backend of a listener. It ignores the
@@ -95,7 +96,7 @@ func mayAllowBackend(rules []model.ResolvedRule, s *model.Service, l model.Liste
 	port := model.PortRange{First: uint16(l.TargetPort), Last: uint16(l.TargetPort)}
 	return slices.ContainsFunc(s.Backends, func(backend model.Backend) bool {
 		packet := model.Selector{Direction: model.Egress, Protocol: l.Protocol, Ports: []model.PortRange{port},
-			Remotes: []model.Remote{{Prefixes: []netip.Prefix{hostPrefix(backend.Address)}}}}
+			Remotes: []model.Remote{{Prefixes: []netip.Prefix{iputil.HostPrefix(backend.Address)}}}}
 		for _, rule := range rules {
 			if _, overlap := rule.Intersect(packet); overlap && (rule.Action == model.Allow || !rule.HasGroups()) {
 				return rule.Action == model.Allow

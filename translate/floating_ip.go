@@ -2,6 +2,7 @@ package translate
 
 import (
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
@@ -13,7 +14,7 @@ func (b *builder) addFloatingIP(spec *model.FloatingIPSpec) {
 		b.fail("gateway is not resolved")
 		return
 	}
-	b.addGuardExceptions(gateway, hostPrefix(spec.Address))
+	b.addGuardExceptions(gateway, iputil.HostPrefix(spec.Address))
 	if spec.Attachment == "" {
 		return
 	}

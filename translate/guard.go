@@ -17,7 +17,7 @@ func (b *builder) addGuard(uplink *model.Uplink) {
 	spoofed := complementOf(append(uplink.RemoteAddresses().Prefixes(), linkLocal))
 	b.addGuardRow(uplink.Gateway, toLport, prioGuardSpoofed, matchSource(spoofed...), actionDrop)
 
-	v4, v6 := hostPrefixes(uplink.Spec.Addresses)
+	v4, v6 := hostPrefixesByFamily(uplink.Spec.Addresses)
 	own := slices.Concat(v4, v6, uplink.RoutedPrefixes())
 	if len(v6) > 0 {
 		own = append(own, linkLocal, linkMulticast) // for neighbor discovery

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
@@ -25,7 +26,7 @@ func (b *builder) addService() {
 	for _, gateway := range model.List(b.view, vpc, model.KindGateway) {
 		spec := gateway.Spec.(*model.GatewaySpec)
 		if gateway.Metadata.Name == s.Gateway {
-			b.addGuardExceptions(gateway, hostPrefix(s.Address))
+			b.addGuardExceptions(gateway, iputil.HostPrefix(s.Address))
 		} else if s.Tier == "" || spec.Type == model.GatewayPublic {
 			continue
 		}
@@ -52,7 +53,7 @@ func (b *builder) addService() {
 			b.addEdge(nbdb.LogicalSwitchTable, sw, "load_balancer", uuid)
 		}
 	}
-	hairpin := match.And(matchNumber(match.Loopback, 1), matchSource(hostPrefix(hairpinSource)))
+	hairpin := match.And(matchNumber(match.Loopback, 1), matchSource(iputil.HostPrefix(hairpinSource)))
 	b.addSwitchACL(b.newACLRow(b.rowKey("hairpin"), toLport, prioHairpin, hairpin, actionTracked), switches...)
 	if b.hasSecurityGroups() {
 		b.addMemberEarlyDrop(s)
@@ -139,7 +140,7 @@ func formatHost(addr netip.Addr) string {
 // ovn-northd exempts the answers only from the rules that apply before load balancing.
 func (b *builder) addProbeReplyRows(check *model.HealthCheck, switches []string) {
 	for _, source := range check.Sources {
-		m := match.And(match.AddrsOrSets(match.EthDst, nil, "svc_monitor_mac"), matchDestination(hostPrefix(source.Address)),
+		m := match.And(match.AddrsOrSets(match.EthDst, nil, "svc_monitor_mac"), matchDestination(iputil.HostPrefix(source.Address)),
 			match.Or(match.Is(match.TCP), match.Is(match.ICMP)))
 		row := b.newACLRow(b.rowKey("probe-reply/"+source.Tier), fromLport, prioProbeReply, m, actionTracked)
 		applyAfterLoadBalancing(row)

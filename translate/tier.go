@@ -4,6 +4,7 @@ import (
 	"net/netip"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
@@ -137,7 +138,7 @@ func (b *builder) newSystemACL(direction string, priority int, m match.Expr, act
 // requests and unicast DHCP renewals (RFC 2131, 4.3.2). For a stateless switch it also matches
 // unicast neighbor discovery (RFC 4861, 7.3), for which ovn-northd adds no flows there.
 func matchGatewayRequests(vpc string, spec *model.TierSpec, stateless bool) []match.Expr {
-	v4, v6 := hostPrefixes(spec.Gateways)
+	v4, v6 := hostPrefixesByFamily(spec.Gateways)
 	var out []match.Expr
 	if len(v4) > 0 {
 		out = append(out,
@@ -168,7 +169,7 @@ func (b *builder) matchRouterReplies(spec *model.TierSpec, stateless bool) []mat
 			gateways = append(gateways, t.Spec.(*model.TierSpec).Gateways...)
 		}
 	}
-	v4, v6 := hostPrefixes(gateways)
+	v4, v6 := hostPrefixesByFamily(gateways)
 	var out []match.Expr
 	if len(v4) > 0 {
 		out = append(out, match.And(match.Addrs(match.IP4Src, v4...), match.Is(match.ICMP4),
@@ -196,15 +197,15 @@ func (b *builder) addGatewayPolicies(spec *model.TierSpec) {
 	port := RouterPortName(m.VPC, m.Name)
 	b.addPolicy(m.VPC, tierPolicyKey(m.VPC, m.Name, "same-tier"), prioSameTierPolicy, "allow",
 		match.And(match.Port(match.Inport, port), match.Port(match.Outport, port)))
-	v4, v6 := hostPrefixes(spec.Gateways)
+	v4, v6 := hostPrefixesByFamily(spec.Gateways)
 	b.addPolicy(m.VPC, tierPolicyKey(m.VPC, m.Name, "gateway-source"), prioGatewaySourcePolicy, "drop",
 		match.And(matchRouted(toLport), match.Or(match.Addrs(match.IP4Src, v4...), match.Addrs(match.IP6Src, v6...))))
 }
 
-// hostPrefixes converts addresses to /32 and /128 prefixes.
-func hostPrefixes(addrs []netip.Addr) (v4, v6 []netip.Prefix) {
+// hostPrefixesByFamily converts addresses to /32 and /128 prefixes.
+func hostPrefixesByFamily(addrs []netip.Addr) (v4, v6 []netip.Prefix) {
 	for _, a := range addrs {
-		p := netip.PrefixFrom(a, a.BitLen())
+		p := iputil.HostPrefix(a)
 		if a.Is4() {
 			v4 = append(v4, p)
 		} else {

@@ -40,7 +40,7 @@ func (b *builder) buildTrackedInTierACLs(spec *model.TierSpec) (rows []*nbdb.ACL
 		applyAfterLoadBalancing(tracked)
 		rows = append(rows, tracked)
 	}
-	if v4, v6 := hostPrefixes(b.listInternalVIPs()); len(v4)+len(v6) > 0 {
+	if v4, v6 := hostPrefixesByFamily(b.listInternalVIPs()); len(v4)+len(v6) > 0 {
 		m := match.And(matchInTier(fromLport), matchDestination(append(v4, v6...)...))
 		rows = append(rows, b.newSystemACL(fromLport, prioSwitchedVIP, m, actionUntracked))
 	}

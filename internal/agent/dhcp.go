@@ -21,6 +21,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/nsthread"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
 const (
@@ -203,7 +204,7 @@ func (l *Lease) addDHCPv6Reply(cfg plugConfig, reply *dhcpv6.Message) error {
 	for _, ip := range reply.Options.DNS() {
 		l.DNS = append(l.DNS, toAddr(ip))
 	}
-	return l.addAddress(cfg, netip.PrefixFrom(a, a.BitLen()), server, int64(offered.ValidLifetime.Seconds()))
+	return l.addAddress(cfg, iputil.HostPrefix(a), server, int64(offered.ValidLifetime.Seconds()))
 }
 
 // listenDHCPv6 opens the client socket. It binds to the guest's interface instead of the link-local

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
@@ -37,7 +38,7 @@ type reservation struct {
 }
 
 func reserveAddress(kind string, a netip.Addr) reservation {
-	return reservation{netip.PrefixFrom(a, a.BitLen()), kind + " " + a.String()}
+	return reservation{iputil.HostPrefix(a), kind + " " + a.String()}
 }
 
 // enforceHostPolicy returns an error if the desired plug is not allowed on this host. An existing

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
 // requireConsistent checks the records, and that the rows equal their translation.
@@ -172,7 +173,7 @@ func (c *invariants) checkPublicAddress(r *model.Resource, gateway string, addr 
 
 func (c *invariants) checkLoadBalancer(r *model.Resource, spec *model.LoadBalancerSpec) {
 	describe := func(addr netip.Addr, tier string) string {
-		c.requireInside(r, netip.PrefixFrom(addr, addr.BitLen()), c.resolve(r, model.KindTier, tier).(*model.TierSpec).CIDRs)
+		c.requireInside(r, iputil.HostPrefix(addr), c.resolve(r, model.KindTier, tier).(*model.TierSpec).CIDRs)
 		return fmt.Sprintf("address %s in %s", addr, r.Scope())
 	}
 	if spec.Scheme == model.SchemePublic {
@@ -220,7 +221,7 @@ func (c *invariants) checkAttachment(r *model.Resource, spec *model.AttachmentSp
 func (c *invariants) checkAddresses(r *model.Resource, addresses []netip.Addr, tier *model.TierSpec) {
 	for _, addr := range addresses {
 		c.claim(r, fmt.Sprintf("address %s in %s", addr, r.Scope()))
-		c.requireInside(r, netip.PrefixFrom(addr, addr.BitLen()), tier.CIDRs)
+		c.requireInside(r, iputil.HostPrefix(addr), tier.CIDRs)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
@@ -57,7 +58,7 @@ func admittedPrefixesOf(acl *row) (prefixes []netip.Prefix) {
 		if prefix, err := netip.ParsePrefix(word); err == nil {
 			prefixes = append(prefixes, prefix)
 		} else if address, err := netip.ParseAddr(word); err == nil {
-			prefixes = append(prefixes, netip.PrefixFrom(address, address.BitLen()))
+			prefixes = append(prefixes, iputil.HostPrefix(address))
 		}
 	}
 	return slices.DeleteFunc(prefixes, func(p netip.Prefix) bool { return !p.Addr().IsGlobalUnicast() })

@@ -13,11 +13,12 @@ package match
 import (
 	"cmp"
 	"fmt"
-	"net"
 	"net/netip"
 	"slices"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
 // Expr is an immutable expression tree. It is safe for concurrent use. Two trees are equal if and
@@ -334,11 +335,11 @@ func EthMasked(f Field, value, mask string, equal bool) Expr {
 }
 
 func mustParseMAC(s string) uint128 {
-	mac, err := net.ParseMAC(s)
-	if err != nil || len(mac) != 6 {
+	mac, err := iputil.ParseMAC(s)
+	if err != nil {
 		panic(fmt.Sprintf("match.EthMasked: invalid MAC address %q", s))
 	}
-	return fromBytes(mac)
+	return fromBytes(mac[:])
 }
 
 // Port matches packets whose [Inport] or [Outport] is the named logical port, and panics for any

@@ -3,7 +3,8 @@ package match
 import (
 	"fmt"
 	"net/netip"
-	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
 // Sets holds the content of address sets and port groups, by name without "$" or "@". A set of
@@ -63,5 +64,5 @@ func (c constant) matchesValue(v uint128, bits int, sets *Sets) bool {
 		return v.and(c.mask) == c.value
 	}
 	addr := v.toAddr(bits)
-	return slices.ContainsFunc(sets.Addresses[c.reference[1:]], func(p netip.Prefix) bool { return p.Contains(addr) })
+	return iputil.ContainsAddr(sets.Addresses[c.reference[1:]], addr)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
@@ -29,7 +30,7 @@ func (l *linter) compileGroup(spec *model.SecurityGroupSpec) (rules []groupRule)
 		rule := groupRule{ResolvedRule: resolved}
 		rule.traffic = reach.RuleTraffic(model.Rule{Action: model.Allow, Protocol: rule.Protocol, Ports: rule.Ports, ICMP: rule.ICMP})
 		for _, remote := range rule.Remotes {
-			rule.prefixes, rule.groups = newPrefixSet(remote.Prefixes), remote.Groups
+			rule.prefixes, rule.groups = iputil.SetOf(remote.Prefixes), remote.Groups
 			rule.ranges = rule.prefixes.Ranges()
 		}
 		rules = append(rules, rule)
@@ -115,14 +116,4 @@ func (l *linter) matchesAny(rule groupRule, hosts remoteHosts) bool {
 		}
 		return slices.ContainsFunc(l.addressGroups[id.Name], hosts.addresses.OverlapsPrefix)
 	})
-}
-
-// newPrefixSet returns the union of valid prefixes.
-func newPrefixSet(prefixes []netip.Prefix) *netipx.IPSet {
-	var b netipx.IPSetBuilder
-	for _, p := range prefixes {
-		b.AddPrefix(p)
-	}
-	set, _ := b.IPSet() // fails only for invalid prefixes
-	return set
 }

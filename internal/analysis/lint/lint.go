@@ -16,6 +16,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
@@ -32,7 +33,7 @@ func CountAddresses(vpc string, resources []*model.Resource) UsageFunc {
 	count := map[key]uint64{}
 	add := func(tier string, addresses []netip.Addr) {
 		for _, a := range addresses {
-			count[key{tier, familyOf(netip.PrefixFrom(a, a.BitLen()))}]++
+			count[key{tier, iputil.FamilyOf(a)}]++
 		}
 		if len(addresses) == 0 {
 			for _, f := range traffic.Families() {
@@ -157,7 +158,7 @@ func (l *linter) checkFreeAddresses(r *model.Resource, spec *model.TierSpec, usa
 	for _, f := range traffic.Families() {
 		var size uint64
 		for _, p := range spec.CIDRs {
-			if familyOf(p) != f {
+			if iputil.FamilyOf(p.Addr()) != f {
 				continue
 			}
 			size += spec.Pool(p).Size()
@@ -232,7 +233,7 @@ func (l *linter) resolveRemotes(rule model.Rule) *netipx.IPSet {
 	for _, name := range rule.AddressGroups {
 		prefixes = append(prefixes, l.addressGroups[name]...)
 	}
-	return newPrefixSet(prefixes)
+	return iputil.SetOf(prefixes)
 }
 
 // checkAllowOnly warns about a direction that has only allow rules and allows
@@ -316,7 +317,7 @@ func (l *linter) checkStatelessReplies(acl *analyzedACL, tiers []string) {
 	var possible traffic.Set
 	for _, tier := range tiers {
 		for _, p := range l.tierPrefixes(tier) {
-			possible = possible.Union(traffic.All().Only(familyOf(p)))
+			possible = possible.Union(traffic.All().Only(iputil.FamilyOf(p.Addr())))
 		}
 	}
 	reverse := map[model.Direction]model.Direction{model.Ingress: model.Egress, model.Egress: model.Ingress}
@@ -345,12 +346,7 @@ func (l *linter) checkStatelessReplies(acl *analyzedACL, tiers []string) {
 func isIPv4(p netip.Prefix) bool { return p.Addr().Is4() }
 func isIPv6(p netip.Prefix) bool { return p.Addr().Is6() }
 
-func familyOf(p netip.Prefix) traffic.Family {
-	if isIPv4(p) {
-		return traffic.IPv4
-	}
-	return traffic.IPv6
-}
+func sameFamily(p, q netip.Prefix) bool { return isIPv4(p) == isIPv4(q) }
 
 func familyName(f traffic.Family) string {
 	if f == traffic.IPv4 {

@@ -8,6 +8,7 @@ import (
 	"go4.org/netipx"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
 // checkRemotes warns about CIDRs and tiers in rules that cannot contain a remote address. aclTiers
@@ -57,7 +58,7 @@ func (c *remoteChecker) computePossible() (*netipx.IPSet, error) {
 	for _, tier := range c.aclTiers {
 		var remotes netipx.IPSetBuilder
 		for _, p := range []netip.Prefix{netip.PrefixFrom(netip.IPv4Unspecified(), 0), netip.PrefixFrom(netip.IPv6Unspecified(), 0)} {
-			if slices.ContainsFunc(c.tierPrefixes(tier), func(own netip.Prefix) bool { return familyOf(own) == familyOf(p) }) {
+			if slices.ContainsFunc(c.tierPrefixes(tier), func(own netip.Prefix) bool { return sameFamily(own, p) }) {
 				remotes.AddPrefix(p)
 			}
 		}
@@ -119,12 +120,12 @@ func (c *remoteChecker) explainUnmatched(rule model.Rule, prefixes []netip.Prefi
 		allTiers = append(allTiers, spec.CIDRs...)
 	}
 	hasFamily := func(p netip.Prefix) bool {
-		return slices.ContainsFunc(own, func(o netip.Prefix) bool { return familyOf(o) == familyOf(p) })
+		return slices.ContainsFunc(own, func(o netip.Prefix) bool { return sameFamily(o, p) })
 	}
 	overlapsTier := func(p netip.Prefix) bool { return slices.ContainsFunc(allTiers, p.Overlaps) }
 	switch {
 	case !slices.ContainsFunc(candidates, hasFamily):
-		return fmt.Sprintf("no tier that uses the ACL has an %s CIDR", familyName(familyOf(candidates[0])))
+		return fmt.Sprintf("no tier that uses the ACL has an %s CIDR", familyName(iputil.FamilyOf(candidates[0].Addr())))
 	case allWithin(own):
 		return fmt.Sprintf("the ACL is applied to tier %s and does not filter traffic within that tier", c.aclTiers[0])
 	case allWithin(model.UnroutablePrefixes()):

@@ -6,11 +6,10 @@ import (
 	"net/netip"
 	"slices"
 
-	"go4.org/netipx"
-
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
@@ -97,11 +96,7 @@ func (l *linter) findAdmitted(key admissionKey) traffic.Set {
 }
 
 func (l *linter) findAdmittedByGroup(key admissionKey, excluded []netip.Prefix) (admitted traffic.Set) {
-	var addresses netipx.IPSetBuilder
-	addresses.AddSet(newPrefixSet(excluded))
-	addresses.Complement()
-	var clients remoteHosts
-	clients.addresses, _ = addresses.IPSet() // fails only for invalid prefixes
+	clients := remoteHosts{addresses: iputil.Complement(iputil.SetOf(excluded))}
 	if !key.public {
 		clients.securityGroups = slices.Collect(maps.Keys(l.groupRules))
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
 // protoVRRP is the IP protocol of VRRP (RFC 9568).
@@ -33,10 +34,7 @@ func (l *linter) findBlockedVRRP(name, otherName string) model.Direction {
 	if own == nil || other == nil || name == otherName || len(own.SecurityGroups) == 0 {
 		return ""
 	}
-	var unicast []netip.Prefix
-	for _, addr := range other.Addresses {
-		unicast = append(unicast, netip.PrefixFrom(addr, addr.BitLen()))
-	}
+	unicast := iputil.HostPrefixes(other.Addresses)
 	if len(unicast) == 0 { // not allocated yet
 		unicast = l.tierPrefixes(other.Tier)
 	}
@@ -45,7 +43,7 @@ func (l *linter) findBlockedVRRP(name, otherName string) model.Direction {
 		model.Egress:  {netip.MustParsePrefix("224.0.0.18/32"), netip.MustParsePrefix("ff02::12/128")},
 	}
 	for _, d := range []model.Direction{model.Ingress, model.Egress} {
-		hosts := remoteHosts{newPrefixSet(slices.Concat(unicast, forMulticast[d])), other.SecurityGroups}
+		hosts := remoteHosts{iputil.SetOf(slices.Concat(unicast, forMulticast[d])), other.SecurityGroups}
 		allows := func(rule groupRule) bool {
 			return (rule.Protocol == protoVRRP || rule.Protocol == model.ProtoAll) && rule.Direction == d && l.matchesAny(rule, hosts)
 		}

@@ -1,13 +1,42 @@
-// Package iputil classifies IP addresses and searches lists of prefixes.
+// Package iputil has the operations on addresses, prefixes and address sets that net/netip and
+// go4.org/netipx lack.
 package iputil
 
 import (
 	"fmt"
+	"net"
 	"net/netip"
 	"slices"
 
 	"go4.org/netipx"
+
+	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
+
+// FamilyOf returns the family of a valid address.
+func FamilyOf(addr netip.Addr) traffic.Family {
+	if addr.Is4() {
+		return traffic.IPv4
+	}
+	return traffic.IPv6
+}
+
+// HostPrefix returns the /32 or /128 prefix that contains only addr.
+func HostPrefix(addr netip.Addr) netip.Prefix { return netip.PrefixFrom(addr, addr.BitLen()) }
+
+// HostPrefixes returns the [HostPrefix] of each address.
+func HostPrefixes(addrs []netip.Addr) []netip.Prefix {
+	var prefixes []netip.Prefix
+	for _, addr := range addrs {
+		prefixes = append(prefixes, HostPrefix(addr))
+	}
+	return prefixes
+}
+
+// ContainsAddr reports whether any of the prefixes contains addr.
+func ContainsAddr(prefixes []netip.Prefix, addr netip.Addr) bool {
+	return FindPrefix(prefixes, addr) >= 0
+}
 
 // FindPrefix returns the index of the first prefix that contains addr, or -1.
 func FindPrefix(prefixes []netip.Prefix, addr netip.Addr) int {
@@ -83,17 +112,15 @@ func FindSpecialRange(p netip.Prefix) (SpecialRange, bool) {
 	return SpecialRange{}, false
 }
 
-// BuildSet returns the builder's set. It ignores invalid prefixes, which validation reports separately.
-func BuildSet(b *netipx.IPSetBuilder) *netipx.IPSet {
-	set, _ := b.IPSet()
-	return set
-}
-
-// SetOf returns the union of the valid prefixes.
-func SetOf(prefixes []netip.Prefix) *netipx.IPSet {
-	var b netipx.IPSetBuilder
-	for _, p := range prefixes {
-		b.AddPrefix(p)
+// ParseMAC parses a 48-bit Ethernet address. Unlike [net.ParseMAC], it rejects longer addresses.
+// The result is zero if there is an error.
+func ParseMAC(text string) ([6]byte, error) {
+	hw, err := net.ParseMAC(text)
+	if err != nil {
+		return [6]byte{}, err
 	}
-	return BuildSet(&b)
+	if len(hw) != 6 {
+		return [6]byte{}, fmt.Errorf("invalid MAC address %q", text)
+	}
+	return [6]byte(hw), nil
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach/table"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
@@ -107,7 +108,7 @@ func estimateCost(rules []compiledRule) int {
 				boundaries = append(boundaries, s.First, s.Last+1)
 			}
 			for _, remote := range r.remotes {
-				if familyOf(remote.From()) == f {
+				if iputil.FamilyOf(remote.From()) == f {
 					atoms += 2
 				}
 			}

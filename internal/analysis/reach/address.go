@@ -10,6 +10,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
@@ -37,9 +38,9 @@ func newAddrSpace(prefixes []netip.Prefix, excluded ...netip.Prefix) (addrSpace,
 		return addrSpace{}, err
 	}
 	return addrSpace{
-		addrs:    subtractAddrs(covered, unusable),
+		addrs:    iputil.Subtract(covered, unusable),
 		prefixes: covered.Prefixes(),
-		unusable: intersectAddrs(unusable, covered),
+		unusable: iputil.Intersect(unusable, covered),
 	}, nil
 }
 
@@ -56,17 +57,17 @@ func newHostSpace(addrs ...netip.Addr) addrSpace {
 			b.Add(a)
 		}
 	}
-	return newExactSpace(mustBuild(&b))
+	return newExactSpace(iputil.BuildSet(&b))
 }
 
 func (s addrSpace) ofFamily(f traffic.Family) *netipx.IPSet {
-	return mustRangeSet(splitByFamily(s.addrs)[f])
+	return iputil.SetOfRanges(splitByFamily(s.addrs)[f])
 }
 
 // restrict returns the addresses of a family that are in keep, as a space and as a subset of s.
 // If keep has all of them, it returns s and nil.
 func (s addrSpace) restrict(keep *netipx.IPSet, f traffic.Family) (addrSpace, *addrSubset) {
-	kept := intersectAddrs(s.ofFamily(f), keep)
+	kept := iputil.Intersect(s.ofFamily(f), keep)
 	if kept.Equal(s.ofFamily(f)) {
 		return s, nil
 	}
@@ -78,7 +79,7 @@ func (s addrSpace) narrow(keep *netipx.IPSet) addrSpace {
 	if s.addrs == keep {
 		return s
 	}
-	if kept := intersectAddrs(s.addrs, keep); !kept.Equal(s.addrs) {
+	if kept := iputil.Intersect(s.addrs, keep); !kept.Equal(s.addrs) {
 		s.addrs, s.whole = kept, cmp.Or(s.whole, s.addrs)
 	}
 	return s
@@ -86,24 +87,22 @@ func (s addrSpace) narrow(keep *netipx.IPSet) addrSpace {
 
 // without returns a space in which some addresses are unusable, so that reports do not mention them.
 func (s addrSpace) without(addrs *netipx.IPSet) addrSpace {
-	s.addrs, s.unusable = subtractAddrs(s.addrs, addrs), unionAddrs(s.unusable, addrs)
+	s.addrs, s.unusable = iputil.Subtract(s.addrs, addrs), iputil.Union(s.unusable, addrs)
 	return s
 }
-
-func isEmpty(s *netipx.IPSet) bool { return s.Equal(&netipx.IPSet{}) }
 
 // union returns the addresses that are in s or t.
 func (s addrSpace) union(t addrSpace) addrSpace {
 	if s.whole == t.whole && s.addrs.Equal(t.addrs) && s.unusable.Equal(t.unusable) && slices.Equal(s.prefixes, t.prefixes) {
 		return s
 	}
-	addrs := unionAddrs(s.addrs, t.addrs)
-	covered := mustPrefixSet(append(slices.Clone(s.prefixes), t.prefixes...))
-	unusable := subtractAddrs(unionAddrs(s.unusable, t.unusable), addrs)
+	addrs := iputil.Union(s.addrs, t.addrs)
+	covered := iputil.SetOf(append(slices.Clone(s.prefixes), t.prefixes...))
+	unusable := iputil.Subtract(iputil.Union(s.unusable, t.unusable), addrs)
 	out := addrSpace{addrs: addrs, prefixes: covered.Prefixes(), unusable: unusable, routed: s.routed}
 	if s.whole != nil || t.whole != nil {
-		if whole := unionAddrs(addrs, s.whole, t.whole); !whole.Equal(addrs) {
-			out.whole, out.unusable = whole, subtractAddrs(unusable, whole)
+		if whole := iputil.Union(addrs, s.whole, t.whole); !whole.Equal(addrs) {
+			out.whole, out.unusable = whole, iputil.Subtract(unusable, whole)
 		}
 	}
 	return out
@@ -111,7 +110,7 @@ func (s addrSpace) union(t addrSpace) addrSpace {
 
 // intersect returns the addresses that are in both s and t, which must have the same prefixes.
 func (s addrSpace) intersect(t addrSpace) addrSpace {
-	return addrSpace{addrs: intersectAddrs(s.addrs, t.addrs), prefixes: s.prefixes, unusable: unionAddrs(s.unusable, t.unusable)}
+	return addrSpace{addrs: iputil.Intersect(s.addrs, t.addrs), prefixes: s.prefixes, unusable: iputil.Union(s.unusable, t.unusable)}
 }
 
 // describeSubset returns the shorter description of a subset for each family: either its prefixes,
@@ -120,11 +119,11 @@ func (s addrSpace) describeSubset(subset *netipx.IPSet) api.Addresses {
 	var a api.Addresses
 	all := cmp.Or(s.whole, s.addrs)
 	if s.routed {
-		all = subtractAddrs(mustPrefixSet(s.prefixes), s.unusable) // longer routes must appear as exceptions
+		all = iputil.Subtract(iputil.SetOf(s.prefixes), s.unusable) // longer routes must appear as exceptions
 	}
 	for _, f := range traffic.Families() {
-		in, except := s.coverSubset(subset, f), s.coverSubset(subtractAddrs(all, subset), f)
-		entire := slices.DeleteFunc(slices.Clone(s.prefixes), func(p netip.Prefix) bool { return familyOf(p.Addr()) != f })
+		in, except := s.coverSubset(subset, f), s.coverSubset(iputil.Subtract(all, subset), f)
+		entire := slices.DeleteFunc(slices.Clone(s.prefixes), func(p netip.Prefix) bool { return iputil.FamilyOf(p.Addr()) != f })
 		if len(in) > 0 && len(entire)+len(except) < len(in) {
 			a.In, a.Except = append(a.In, entire...), append(a.Except, except...)
 			continue
@@ -137,16 +136,16 @@ func (s addrSpace) describeSubset(subset *netipx.IPSet) api.Addresses {
 // describeSparseSubset is like describeSubset, but does not mention the prefixes that the subset does not overlap.
 func (s addrSpace) describeSparseSubset(subset *netipx.IPSet) api.Addresses {
 	s.prefixes = slices.DeleteFunc(slices.Clone(s.prefixes), func(p netip.Prefix) bool { return !subset.OverlapsPrefix(p) })
-	s.whole = intersectAddrs(cmp.Or(s.whole, s.addrs), mustPrefixSet(s.prefixes))
+	s.whole = iputil.Intersect(cmp.Or(s.whole, s.addrs), iputil.SetOf(s.prefixes))
 	return s.describeSubset(subset)
 }
 
 // coverSubset returns the fewest prefixes of a family that cover a subset. They may also cover
 // unusable addresses.
 func (s addrSpace) coverSubset(subset *netipx.IPSet, f traffic.Family) []netip.Prefix {
-	prefixes, ranges := unionAddrs(subset, s.unusable).Prefixes(), subset.Ranges()
+	prefixes, ranges := iputil.Union(subset, s.unusable).Prefixes(), subset.Ranges()
 	return slices.DeleteFunc(prefixes, func(p netip.Prefix) bool {
-		return familyOf(p.Addr()) != f || !overlapsAny(ranges, netipx.RangeOfPrefix(p))
+		return iputil.FamilyOf(p.Addr()) != f || !overlapsAny(ranges, netipx.RangeOfPrefix(p))
 	})
 }
 
@@ -154,7 +153,7 @@ func (s addrSpace) coverSubset(subset *netipx.IPSet, f traffic.Family) []netip.P
 // broadcast, subnet-router anycast and gateway addresses.
 func reservedAddresses(spec *model.TierSpec) []netip.Prefix {
 	var reserved []netip.Prefix
-	add := func(a netip.Addr) { reserved = append(reserved, netip.PrefixFrom(a, a.BitLen())) }
+	add := func(a netip.Addr) { reserved = append(reserved, iputil.HostPrefix(a)) }
 	for _, p := range spec.CIDRs {
 		add(p.Masked().Addr())
 		if p.Addr().Is4() {
@@ -181,13 +180,6 @@ func NonUnicastPrefixes() []netip.Prefix {
 	return out
 }
 
-func familyOf(a netip.Addr) traffic.Family {
-	if a.Is4() {
-		return traffic.IPv4
-	}
-	return traffic.IPv6
-}
-
 func newPrefixSet(prefixes []netip.Prefix) (*netipx.IPSet, error) {
 	var b netipx.IPSetBuilder
 	for _, p := range prefixes {
@@ -198,54 +190,6 @@ func newPrefixSet(prefixes []netip.Prefix) (*netipx.IPSet, error) {
 		return nil, fmt.Errorf("reading prefixes: %w", err)
 	}
 	return s, nil
-}
-
-// mustPrefixSet is like newPrefixSet, but panics if a prefix is invalid.
-func mustPrefixSet(prefixes []netip.Prefix) *netipx.IPSet {
-	var b netipx.IPSetBuilder
-	for _, p := range prefixes {
-		b.AddPrefix(p)
-	}
-	return mustBuild(&b)
-}
-
-func mustRangeSet(ranges []netipx.IPRange) *netipx.IPSet {
-	var b netipx.IPSetBuilder
-	for _, r := range ranges {
-		b.AddRange(r)
-	}
-	return mustBuild(&b)
-}
-
-func unionAddrs(sets ...*netipx.IPSet) *netipx.IPSet {
-	var b netipx.IPSetBuilder
-	for _, s := range sets {
-		b.AddSet(s)
-	}
-	return mustBuild(&b)
-}
-
-func subtractAddrs(a, b *netipx.IPSet) *netipx.IPSet {
-	var out netipx.IPSetBuilder
-	out.AddSet(a)
-	out.RemoveSet(b)
-	return mustBuild(&out)
-}
-
-func intersectAddrs(a, b *netipx.IPSet) *netipx.IPSet {
-	var out netipx.IPSetBuilder
-	out.AddSet(a)
-	out.Intersect(b)
-	return mustBuild(&out)
-}
-
-// mustBuild returns the builder's set. It panics if the builder was given invalid input.
-func mustBuild(b *netipx.IPSetBuilder) *netipx.IPSet {
-	s, err := b.IPSet()
-	if err != nil {
-		panic(err)
-	}
-	return s
 }
 
 func splitByFamily(s *netipx.IPSet) [2][]netipx.IPRange {
@@ -281,11 +225,4 @@ func clipRanges(ranges, bounds []netipx.IPRange) []netipx.IPRange {
 	first, _ := slices.BinarySearchFunc(ranges, bounds[0].From(), compareRangeEnd)
 	last, _ := slices.BinarySearchFunc(ranges, bounds[len(bounds)-1].To(), compareRangeEnd)
 	return ranges[first:min(last+1, len(ranges))]
-}
-
-func hostPrefixes(addrs []netip.Addr) (prefixes []netip.Prefix) {
-	for _, a := range addrs {
-		prefixes = append(prefixes, netip.PrefixFrom(a, a.BitLen()))
-	}
-	return prefixes
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach/table"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
@@ -117,7 +118,7 @@ func (x *axis[V]) resolveSubset(key subsetKey) *addrSubset {
 			ranges = append(ranges, x.tables[f].AddressRanges(x.atomSets[f].lookup(id))...)
 		}
 	}
-	subset := &addrSubset{set: mustRangeSet(ranges)}
+	subset := &addrSubset{set: iputil.SetOfRanges(ranges)}
 	subset.description = x.space.describeSubset(subset.set)
 	if x.subsets == nil {
 		x.subsets = map[subsetKey]*addrSubset{}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
 // maxClasses limits the classes of members in a VPC, because queries compare all pairs of them.
@@ -26,7 +27,7 @@ type guest struct {
 func (g *guest) listAddresses() []netip.Addr { return slices.Concat(g.Addresses, g.virtual) }
 
 func (g *guest) listSources() []netip.Prefix {
-	return append(hostPrefixes(g.listAddresses()), g.AllowedPrefixes()...)
+	return append(iputil.HostPrefixes(g.listAddresses()), g.AllowedPrefixes()...)
 }
 
 // ensureClass returns the class of an attachment. A new class has no addresses until fillClasses is called.
@@ -57,10 +58,10 @@ func (b *policyBuilder) fillClasses(tier *endpoint) {
 	usable := tier.dstAddrs
 	for _, class := range tier.classes[1:] {
 		sources, _, assigned := b.collectAddresses(class)
-		class.srcAddrs = newExactSpace(subtractAddrs(sources, usable.unusable))
-		class.srcAddrs.prefixes = unionAddrs(sources, mustPrefixSet(usable.prefixes)).Prefixes()
-		class.srcAddrs.unusable = intersectAddrs(sources, usable.unusable)
-		class.dstAddrs = addrSpace{addrs: intersectAddrs(sources, usable.addrs), prefixes: usable.prefixes, unusable: class.srcAddrs.unusable}
+		class.srcAddrs = newExactSpace(iputil.Subtract(sources, usable.unusable))
+		class.srcAddrs.prefixes = iputil.Union(sources, iputil.SetOf(usable.prefixes)).Prefixes()
+		class.srcAddrs.unusable = iputil.Intersect(sources, usable.unusable)
+		class.dstAddrs = addrSpace{addrs: iputil.Intersect(sources, usable.addrs), prefixes: usable.prefixes, unusable: class.srcAddrs.unusable}
 		class.assigned, class.assignable = assigned, assigned
 		var enabled []string
 		for _, g := range b.guests[class] {
@@ -80,11 +81,11 @@ func (b *policyBuilder) fillClasses(tier *endpoint) {
 		}
 	}
 	tier.unfiltered = newHostSpace(unfiltered...).addrs
-	tier.filtered = subtractAddrs(newHostSpace(filtered...).addrs, tier.unfiltered)
+	tier.filtered = iputil.Subtract(newHostSpace(filtered...).addrs, tier.unfiltered)
 	sources, disabled, assigned := b.collectAddresses(tier)
 	tier.sources, tier.dstAddrs = sources, usable.without(tier.filtered)
 	tier.srcAddrs = tier.dstAddrs.union(newExactSpace(sources).without(usable.unusable))
-	tier.assigned, tier.assignable = assigned, subtractAddrs(tier.assignable, unionAddrs(tier.filtered, disabled))
+	tier.assigned, tier.assignable = assigned, iputil.Subtract(tier.assignable, iputil.Union(tier.filtered, disabled))
 }
 
 // collectAddresses returns the addresses that a class can send from, and the own addresses of its disabled and enabled attachments.
@@ -97,7 +98,7 @@ func (b *policyBuilder) collectAddresses(class *endpoint) (sources, disabled, en
 			prefixes = append(prefixes, g.listSources()...)
 		}
 	}
-	return mustPrefixSet(prefixes), newHostSpace(byEnabled[false]...).addrs, newHostSpace(byEnabled[true]...).addrs
+	return iputil.SetOf(prefixes), newHostSpace(byEnabled[false]...).addrs, newHostSpace(byEnabled[true]...).addrs
 }
 
 // listClasses returns the classes of a tier or peer, or else the endpoint itself. e may be nil.
@@ -162,8 +163,8 @@ func matchClasses(before, after []*endpoint) []*endpointVersions {
 	for _, v := range joined {
 		if v.before != nil && v.after == nil { // the class has only new members, so reports must list the old addresses
 			old := *v.before
-			old.srcAddrs.whole = unionAddrs(old.srcAddrs.addrs, gained[v].srcAddrs.addrs)
-			old.dstAddrs.whole = unionAddrs(old.dstAddrs.addrs, gained[v].dstAddrs.addrs)
+			old.srcAddrs.whole = iputil.Union(old.srcAddrs.addrs, gained[v].srcAddrs.addrs)
+			old.dstAddrs.whole = iputil.Union(old.dstAddrs.addrs, gained[v].dstAddrs.addrs)
 			v.before = &old
 		}
 	}
@@ -176,9 +177,9 @@ func (e *endpoint) subtract(other *endpoint) *endpoint {
 		return e
 	}
 	rest := *e
-	rest.srcAddrs = e.srcAddrs.narrow(subtractAddrs(e.srcAddrs.addrs, other.srcAddrs.addrs))
-	rest.dstAddrs = e.dstAddrs.narrow(subtractAddrs(e.dstAddrs.addrs, other.dstAddrs.addrs))
-	if isEmpty(rest.srcAddrs.addrs) && isEmpty(rest.dstAddrs.addrs) {
+	rest.srcAddrs = e.srcAddrs.narrow(iputil.Subtract(e.srcAddrs.addrs, other.srcAddrs.addrs))
+	rest.dstAddrs = e.dstAddrs.narrow(iputil.Subtract(e.dstAddrs.addrs, other.dstAddrs.addrs))
+	if iputil.IsEmpty(rest.srcAddrs.addrs) && iputil.IsEmpty(rest.dstAddrs.addrs) {
 		return nil
 	}
 	return &rest
@@ -197,9 +198,9 @@ func (e *endpoint) remove(other *endpoint) *endpoint {
 // that a member releases has no guest afterwards, so it does not count as unfiltered.
 func (v *endpointVersions) matchOwnClasses() []*endpointVersions {
 	after := slices.Clone(v.after.listClasses())
-	if v.before != nil && v.after != nil && v.after.Kind == api.EndpointTier && !isEmpty(v.before.filtered) {
-		tier, released := *v.after, subtractAddrs(v.before.filtered, v.after.unfiltered)
-		tier.srcAddrs, tier.dstAddrs = tier.srcAddrs.without(subtractAddrs(released, tier.sources)), tier.dstAddrs.without(released)
+	if v.before != nil && v.after != nil && v.after.Kind == api.EndpointTier && !iputil.IsEmpty(v.before.filtered) {
+		tier, released := *v.after, iputil.Subtract(v.before.filtered, v.after.unfiltered)
+		tier.srcAddrs, tier.dstAddrs = tier.srcAddrs.without(iputil.Subtract(released, tier.sources)), tier.dstAddrs.without(released)
 		after[0] = &tier
 	}
 	return matchClasses(v.before.listClasses(), after)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach/table"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
@@ -27,7 +28,7 @@ func (p *Policy) ClassifyRemotes(aclName string, d model.Direction) []RemoteClas
 	if acl == nil {
 		return nil
 	}
-	return acl.classifyRemotes(mustPrefixSet(defaultPrefixes()), d)
+	return acl.classifyRemotes(iputil.SetOf(defaultPrefixes()), d)
 }
 
 // classifyRemotes partitions remotes into classes, ordered by their first address.
@@ -49,7 +50,7 @@ func (acl *compiledACL) classifyRemotes(remotes *netipx.IPSet, d model.Direction
 		classes, representatives := table.ClassifyAtoms(all...)
 		atoms, rules := classes.ByValue(), t.ExtractColumns(representatives)
 		for class := range representatives {
-			out = append(out, RemoteClass{Family: f, Addresses: mustRangeSet(t.AddressRanges(atoms[class])), Rules: rules[class]})
+			out = append(out, RemoteClass{Family: f, Addresses: iputil.SetOfRanges(t.AddressRanges(atoms[class])), Rules: rules[class]})
 		}
 		if acl.stateless {
 			for class, rules := range reverse[f].ExtractColumns(representatives) {
@@ -62,7 +63,7 @@ func (acl *compiledACL) classifyRemotes(remotes *netipx.IPSet, d model.Direction
 
 // FindAdmitted returns the headers that an existing tier admits from at least one source that is not excluded.
 func (p *Policy) FindAdmitted(tier string, excluded []netip.Prefix) (admitted traffic.Set) {
-	from := &endpoint{srcAddrs: newExactSpace(subtractAddrs(mustPrefixSet(defaultPrefixes()), mustPrefixSet(excluded)))}
+	from := &endpoint{srcAddrs: newExactSpace(iputil.Subtract(iputil.SetOf(defaultPrefixes()), iputil.SetOf(excluded)))}
 	for _, f := range newEvaluator(false).buildProduct(from, findEndpoint(p.tiers, tier)).listFlows(outcome.isAllowed) {
 		admitted = admitted.Union(f.traffic)
 	}

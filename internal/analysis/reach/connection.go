@@ -11,6 +11,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
@@ -60,14 +61,14 @@ func (p *Policy) findConnections(from, to *endpoint, wanted traffic.Set) (found 
 	if from.tier == "" {
 		remote = from.address
 	}
-	g, f := p.findGateway(remote), familyOf(remote)
+	g, f := p.findGateway(remote), iputil.FamilyOf(remote)
 	switch {
 	case g == nil:
 		return nil, fmt.Sprintf("no gateway has a route to %s", remote)
 	case from.tier != "":
 		return []connection{c.restrictSources(g.outbound, f)}, g.explainOutboundLoss(from, f)
 	}
-	if lost := subtractAddrs(to.dstAddrs.ofFamily(f), g.routed); len(lost.Ranges()) > 0 {
+	if lost := iputil.Subtract(to.dstAddrs.ofFamily(f), g.routed); len(lost.Ranges()) > 0 {
 		loss = fmt.Sprintf("gateway %s does not route %s; use a public address as the destination",
 			g.Gateway.Metadata.Name, to.dstAddrs.describeSubset(lost))
 		c.to = &endpoint{acl: to.acl}
@@ -78,7 +79,7 @@ func (p *Policy) findConnections(from, to *endpoint, wanted traffic.Set) (found 
 
 // explainOutboundLoss returns "" if all addresses of a family can send through the gateway.
 func (g *gateway) explainOutboundLoss(from *endpoint, f traffic.Family) string {
-	lost := subtractAddrs(from.srcAddrs.ofFamily(f), g.outbound)
+	lost := iputil.Subtract(from.srcAddrs.ofFamily(f), g.outbound)
 	if len(lost.Ranges()) == 0 {
 		return ""
 	}
@@ -113,7 +114,7 @@ func (p *Policy) findFrontendConnections(from, to *endpoint, wanted traffic.Set)
 
 // connectTarget is like findConnections for one target and translated headers.
 func (p *Policy) connectTarget(from *endpoint, t *target, headers traffic.Set) (found []connection, loss string) {
-	c, f := connection{from: from, to: t.to, headers: headers, offset: t.offset, via: t.String()}, familyOf(t.address)
+	c, f := connection{from: from, to: t.to, headers: headers, offset: t.offset, via: t.String()}, iputil.FamilyOf(t.address)
 	switch {
 	case t.to == nil:
 		return nil, fmt.Sprintf("attachment %s is disabled", t.attachment)
@@ -123,7 +124,7 @@ func (p *Policy) connectTarget(from *endpoint, t *target, headers traffic.Set) (
 	case t.isFloating():
 		c.to = &endpoint{acl: t.to.acl.hairpin, dstAddrs: t.to.dstAddrs}
 		// The packets of an untranslated source may arrive, but the replies bypass the NAT.
-		if lost := subtractAddrs(from.srcAddrs.ofFamily(f), subtractAddrs(p.public.outbound, p.public.routed)); len(lost.Ranges()) > 0 {
+		if lost := iputil.Subtract(from.srcAddrs.ofFamily(f), iputil.Subtract(p.public.outbound, p.public.routed)); len(lost.Ranges()) > 0 {
 			loss = fmt.Sprintf("%s needs SNAT or its own floating IP to call a floating IP", from.srcAddrs.describeSubset(lost))
 		}
 	case from.acl.stateless:
@@ -132,7 +133,7 @@ func (p *Policy) connectTarget(from *endpoint, t *target, headers traffic.Set) (
 		// No rule applies to a backend that is balanced to itself.
 		self := c.restrictSources(t.to.dstAddrs.addrs, f)
 		self.from, self.to = self.from.withoutRules(), self.to.withoutRules()
-		return []connection{self, c.restrictSources(subtractAddrs(from.srcAddrs.addrs, t.to.dstAddrs.addrs), f)}, ""
+		return []connection{self, c.restrictSources(iputil.Subtract(from.srcAddrs.addrs, t.to.dstAddrs.addrs), f)}, ""
 	}
 	return []connection{c}, loss
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
@@ -67,8 +68,8 @@ func listRoutedParts(before, after *Policy) (parts []routedPart) {
 			label, a, b := v.latest().Endpoint, old.dstAddrs, current.dstAddrs
 			parts = append(parts,
 				routedPart{label, b.narrow(a.addrs), [2]*compiledACL{old.acl, current.acl}},
-				routedPart{label, a.narrow(subtractAddrs(a.addrs, b.addrs)), [2]*compiledACL{old.acl, nil}},
-				routedPart{label, b.narrow(subtractAddrs(b.addrs, a.addrs)), [2]*compiledACL{nil, current.acl}})
+				routedPart{label, a.narrow(iputil.Subtract(a.addrs, b.addrs)), [2]*compiledACL{old.acl, nil}},
+				routedPart{label, b.narrow(iputil.Subtract(b.addrs, a.addrs)), [2]*compiledACL{nil, current.acl}})
 		}
 	}
 	return parts
@@ -84,7 +85,7 @@ func (p *Policy) listEntrances(parts []routedPart, version int) map[entranceKey]
 	for _, g := range p.gateways {
 		for _, prefix := range g.RoutedPrefixes() {
 			for i, part := range parts {
-				if f := familyOf(prefix.Addr()); part.acls[version] != nil && part.space.addrs.OverlapsPrefix(prefix) {
+				if f := iputil.FamilyOf(prefix.Addr()); part.acls[version] != nil && part.space.addrs.OverlapsPrefix(prefix) {
 					key := entranceKey{network: g.Spec.Network, address: prefix, resource: g.Gateway.ID(), tier: part.Name, part: i}
 					entrances[key] = entrance{admission{g, f, part.acls[version]}, traffic.All().Only(f)}
 				}
@@ -93,9 +94,9 @@ func (p *Policy) listEntrances(parts []routedPart, version int) map[entranceKey]
 		for _, class := range expandTiers(p.tiers) {
 			for _, t := range p.findTargets(class) {
 				if p.serves(g, t.address) {
-					key := entranceKey{network: g.Spec.Network, address: netip.PrefixFrom(t.address, t.address.BitLen()), resource: t.resource,
+					key := entranceKey{network: g.Spec.Network, address: iputil.HostPrefix(t.address), resource: t.resource,
 						tier: t.tier, attachment: t.attachment, private: t.private, offset: t.offset}
-					entrances[key] = entrance{admission{g, familyOf(t.address), class.acl}, t.headers}
+					entrances[key] = entrance{admission{g, iputil.FamilyOf(t.address), class.acl}, t.headers}
 				}
 			}
 		}
@@ -106,8 +107,8 @@ func (p *Policy) listEntrances(parts []routedPart, version int) map[entranceKey]
 // restrictExposure limits the exposure of a routed prefix to the addresses of the part.
 func (part routedPart) restrictExposure(e *api.Exposure) {
 	prefix := e.Packets.To
-	e.Groups, e.Packets.To = part.Groups, intersectAddrs(prefix, part.space.addrs)
-	if part.space.whole != nil && !intersectAddrs(prefix, part.space.whole).Equal(e.Packets.To) {
+	e.Groups, e.Packets.To = part.Groups, iputil.Intersect(prefix, part.space.addrs)
+	if part.space.whole != nil && !iputil.Intersect(prefix, part.space.whole).Equal(e.Packets.To) {
 		e.Destinations = new(part.space.describeSubset(e.Packets.To))
 	}
 }
@@ -117,10 +118,10 @@ func (a admission) buildEndpoints() (from, to *endpoint) {
 	if a.gateway == nil {
 		return nil, nil
 	}
-	all := newExactSpace(mustPrefixSet(defaultPrefixes()))
-	sources := newExactSpace(intersectAddrs(a.gateway.remote, all.ofFamily(a.family)))
+	all := newExactSpace(iputil.SetOf(defaultPrefixes()))
+	sources := newExactSpace(iputil.Intersect(a.gateway.remote, all.ofFamily(a.family)))
 	if a.gateway.Spec.Type == model.GatewayPublic { // descriptions need not exclude the VPC's own addresses
-		sources.prefixes, sources.unusable = all.prefixes, subtractAddrs(all.addrs, sources.addrs)
+		sources.prefixes, sources.unusable = all.prefixes, iputil.Subtract(all.addrs, sources.addrs)
 	}
 	return &endpoint{srcAddrs: sources}, &endpoint{acl: a.acl, dstAddrs: all}
 }
@@ -206,13 +207,13 @@ func (d *exposureDiffer) addChanges(key entranceKey, before, after admission, he
 }
 
 func (k entranceKey) describeFlow(f flow[change]) api.Exposure {
-	public, possible := shiftPorts(f.traffic, -k.offset), traffic.All().Only(familyOf(k.address.Addr()))
+	public, possible := shiftPorts(f.traffic, -k.offset), traffic.All().Only(iputil.FamilyOf(k.address.Addr()))
 	address := api.Addresses{In: []netip.Prefix{k.address}}
 	e := api.Exposure{
 		VPC: k.resource.VPC, Network: k.network, Address: address.String(), Traffic: public.Describe(possible),
 		Kind: k.resource.Kind, Name: k.resource.Name,
 		Tier: k.tier, Attachment: k.attachment, TargetAddress: k.private, TargetTraffic: f.traffic.Describe(possible),
-		Replies: f.value.replies, Packets: api.PacketSet{Traffic: public, From: f.from.set, To: mustPrefixSet(address.In)},
+		Replies: f.value.replies, Packets: api.PacketSet{Traffic: public, From: f.from.set, To: iputil.SetOf(address.In)},
 	}
 	if len(f.from.description.In) > 0 {
 		e.Sources = f.from.apiAddresses()

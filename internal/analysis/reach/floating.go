@@ -9,6 +9,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
@@ -38,9 +39,9 @@ func (p *Policy) addFloatingIPs(view model.View) error {
 		}
 	}
 	holders := newHostSpace(slices.Collect(maps.Keys(nat.floating))...).addrs
-	snat := mustPrefixSet(p.public.SNATPrefixes())
-	nat.shared, nat.translated = subtractAddrs(snat, holders), unionAddrs(snat, holders)
-	p.public.outbound = unionAddrs(p.public.outbound, holders)
+	snat := iputil.SetOf(p.public.SNATPrefixes())
+	nat.shared, nat.translated = iputil.Subtract(snat, holders), iputil.Union(snat, holders)
+	p.public.outbound = iputil.Union(p.public.outbound, holders)
 	for _, e := range slices.Concat(expandTiers(p.tiers), p.attachments) {
 		if e.acl.hairpin == nil && slices.ContainsFunc(p.findTargets(e), (*target).isFloating) {
 			e.acl.hairpin = nat.rewriteACL(e.acl)
@@ -60,8 +61,8 @@ func (n sourceNAT) rewriteACL(acl *compiledACL) *compiledACL {
 	public := newHostSpace(slices.Collect(maps.Values(n.floating))...).addrs
 	for i, rule := range acl.rules {
 		var b netipx.IPSetBuilder
-		remotes := mustRangeSet(rule.remotes)
-		b.AddSet(subtractAddrs(remotes, n.translated))
+		remotes := iputil.SetOfRanges(rule.remotes)
+		b.AddSet(iputil.Subtract(remotes, n.translated))
 		if remotes.Contains(n.address) {
 			b.AddSet(n.shared)
 		}
@@ -72,7 +73,7 @@ func (n sourceNAT) rewriteACL(acl *compiledACL) *compiledACL {
 				}
 			}
 		}
-		rewritten.rules[i].remotes = mustBuild(&b).Ranges()
+		rewritten.rules[i].remotes = iputil.BuildSet(&b).Ranges()
 	}
 	return &rewritten
 }
@@ -128,7 +129,7 @@ func (v *endpointVersions) matchFloating(before, after *Policy) []*endpointVersi
 		if len(moved) > 0 {
 			kept, removed := *v.before, *v.before
 			removed.dstAddrs.addrs = newHostSpace(moved...).addrs
-			kept.dstAddrs.addrs = subtractAddrs(kept.dstAddrs.addrs, removed.dstAddrs.addrs)
+			kept.dstAddrs.addrs = iputil.Subtract(kept.dstAddrs.addrs, removed.dstAddrs.addrs)
 			v.before = &kept
 			matched = append(matched, &endpointVersions{before: &removed})
 		}
@@ -163,8 +164,8 @@ func (p *Policy) DependsOnHairpin(expectation *model.Resource) bool {
 	if p.public == nil {
 		return false
 	}
-	spec, network := expectation.Spec.(*model.ExpectationSpec), mustPrefixSet(p.public.Network.CIDRs)
-	snat := mustPrefixSet(p.public.SNATPrefixes())
+	spec, network := expectation.Spec.(*model.ExpectationSpec), iputil.SetOf(p.public.Network.CIDRs)
+	snat := iputil.SetOf(p.public.SNATPrefixes())
 	for _, from := range p.resolveEndpoint(spec.From, Source).endpoints {
 		for _, to := range p.resolveEndpoint(spec.To, Destination).endpoints {
 			switch {
@@ -173,8 +174,8 @@ func (p *Policy) DependsOnHairpin(expectation *model.Resource) bool {
 				f := p.frontends[to.address]
 				return f == nil || len(f.targets) == 0 || f.targets[0].isFloating()
 			case to.tier != "" && spec.Expect == model.Deny:
-				untranslated := subtractAddrs(from.srcAddrs.addrs, snat)
-				caller := &endpoint{acl: from.acl, srcAddrs: newExactSpace(unionAddrs(network, untranslated))}
+				untranslated := iputil.Subtract(from.srcAddrs.addrs, snat)
+				caller := &endpoint{acl: from.acl, srcAddrs: newExactSpace(iputil.Union(network, untranslated))}
 				callee := &endpoint{acl: to.acl, dstAddrs: newExactSpace(network)}
 				if len(splitByFamily(untranslated)[traffic.IPv4]) > 0 { // the groups may name members that the policy lacks
 					callee.acl = findEndpoint(p.tiers, to.tier).acl

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
 // maxGroupWork limits the rules and prefixes that are processed to compile the groups of one VPC.
@@ -73,7 +74,7 @@ func (b *policyBuilder) intersectRules(rule, other compiledRule) (both compiledR
 		both.remotes, both.anyRemote = other.remotes, other.anyRemote
 	case !other.anyRemote:
 		nearby := clipRanges(other.remotes, rule.remotes)
-		both.remotes = intersectAddrs(mustRangeSet(rule.remotes), mustRangeSet(nearby)).Ranges()
+		both.remotes = iputil.Intersect(iputil.SetOfRanges(rule.remotes), iputil.SetOfRanges(nearby)).Ranges()
 		b.work += len(rule.remotes) + len(nearby)
 	}
 	both.origins = slices.Concat(rule.origins, other.origins)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
@@ -64,9 +65,9 @@ func (b *policyBuilder) addNAT() error {
 	for _, u := range model.Uplinks(view, p.vpc) {
 		g := &gateway{
 			Uplink:   u,
-			remote:   subtractAddrs(u.RemoteAddresses(), mustPrefixSet(model.UnroutablePrefixes())),
-			routed:   mustPrefixSet(u.RoutedPrefixes()),
-			outbound: mustPrefixSet(slices.Concat(u.RoutedPrefixes(), u.SNATPrefixes())),
+			remote:   iputil.Subtract(u.RemoteAddresses(), iputil.SetOf(model.UnroutablePrefixes())),
+			routed:   iputil.SetOf(u.RoutedPrefixes()),
+			outbound: iputil.SetOf(slices.Concat(u.RoutedPrefixes(), u.SNATPrefixes())),
 		}
 		p.gateways = append(p.gateways, g)
 		p.discarded = view.Get(model.VPCID(p.vpc)).Spec.(*model.VPCSpec).CIDRs
@@ -94,12 +95,12 @@ func (p *Policy) addService(s *model.Service) {
 		p.frontends[s.Address] = &frontend{internal: s.Tier != ""}
 	}
 	for _, tier := range p.tiers {
-		tier.assignable = subtractAddrs(tier.assignable, newHostSpace(s.Address, s.HealthCheck.Source(tier.Name)).addrs)
+		tier.assignable = iputil.Subtract(tier.assignable, newHostSpace(s.Address, s.HealthCheck.Source(tier.Name)).addrs)
 	}
 	byOffset := map[int]traffic.Set{}
 	for _, l := range s.Listeners {
 		offset := l.TargetPort - l.Port
-		byOffset[offset] = byOffset[offset].Union(TargetTraffic(l).Only(familyOf(s.Address)))
+		byOffset[offset] = byOffset[offset].Union(TargetTraffic(l).Only(iputil.FamilyOf(s.Address)))
 	}
 	for _, backend := range s.Backends {
 		to := p.newTargetEndpoint(backend.Name, backend.Address)
@@ -154,7 +155,7 @@ func (p *Policy) findGateway(addr netip.Addr) *gateway {
 
 // isOnPublicNetwork reports whether an address is in the network of the public gateway, and no Route diverts it.
 func (p *Policy) isOnPublicNetwork(addr netip.Addr) bool {
-	return p.public != nil && p.public.remote.Contains(addr) && mustPrefixSet(p.public.Network.CIDRs).Contains(addr)
+	return p.public != nil && p.public.remote.Contains(addr) && iputil.SetOf(p.public.Network.CIDRs).Contains(addr)
 }
 
 // serves reports whether clients behind a gateway, which may be nil, can use a frontend.
@@ -167,14 +168,14 @@ func (p *Policy) serves(g *gateway, addr netip.Addr) bool {
 
 // findDiverted returns the addresses that a Route loses to the longer routes that come with gateways and peerings.
 func (p *Policy) findDiverted(route *model.RouteSpec) *netipx.IPSet {
-	diverted := mustPrefixSet(slices.DeleteFunc(slices.Clone(p.discarded), func(n netip.Prefix) bool {
+	diverted := iputil.SetOf(slices.DeleteFunc(slices.Clone(p.discarded), func(n netip.Prefix) bool {
 		return n.Bits() <= route.Destination.Bits()
 	}))
 	for _, g := range p.gateways {
-		diverted = unionAddrs(diverted, g.remote)
+		diverted = iputil.Union(diverted, g.remote)
 	}
 	for _, link := range p.peerings {
-		diverted = unionAddrs(diverted, link.outbound)
+		diverted = iputil.Union(diverted, link.outbound)
 	}
 	return diverted
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
@@ -48,7 +49,7 @@ func (b *policyBuilder) addPeerings(peers Peers) {
 		p.discarded = vpc.Spec.(*model.VPCSpec).CIDRs
 	}
 	for _, l := range model.PeerLinks(b.view, p.vpc) {
-		link := &peering{name: l.Remote.VPC, offered: mustPrefixSet(l.Local.Prefixes), received: mustPrefixSet(l.Remote.Prefixes),
+		link := &peering{name: l.Remote.VPC, offered: iputil.SetOf(l.Local.Prefixes), received: iputil.SetOf(l.Remote.Prefixes),
 			outbound: b.findUndiverted(l.Remote.Prefixes)}
 		link.load = sync.OnceValue(func() *endpoint { return p.loadPeer(link, peers) })
 		p.peerings = append(p.peerings, link)
@@ -68,9 +69,9 @@ func (b *policyBuilder) findUndiverted(prefixes []netip.Prefix) *netipx.IPSet {
 	var sets []*netipx.IPSet
 	for _, prefix := range prefixes {
 		longer := slices.DeleteFunc(slices.Clone(others), func(other netip.Prefix) bool { return other.Bits() <= prefix.Bits() })
-		sets = append(sets, subtractAddrs(mustPrefixSet([]netip.Prefix{prefix}), mustPrefixSet(longer)))
+		sets = append(sets, iputil.Subtract(iputil.SetOf([]netip.Prefix{prefix}), iputil.SetOf(longer)))
 	}
-	return unionAddrs(sets...)
+	return iputil.Union(sets...)
 }
 
 // findPeering returns the peering that an address is behind, or nil. The router does not check reverse paths.
@@ -98,7 +99,7 @@ func (p *Policy) listFrontends() *netipx.IPSet {
 
 // loadPeer returns the endpoint of a peer. A peer that cannot be analyzed is assumed to allow everything.
 func (p *Policy) loadPeer(link *peering, peers Peers) *endpoint {
-	remote := &peer{peering: link, inbound: subtractAddrs(link.offered, p.listFrontends()), space: newExactSpace(link.received),
+	remote := &peer{peering: link, inbound: iputil.Subtract(link.offered, p.listFrontends()), space: newExactSpace(link.received),
 		redacted: peers.CanView != nil && !peers.CanView(link.name)}
 	label := api.Endpoint{Kind: api.EndpointPeer, Name: link.name}
 	e := remote.importEndpoint(label, &endpoint{srcAddrs: remote.space, dstAddrs: remote.space})
@@ -107,25 +108,25 @@ func (p *Policy) loadPeer(link *peering, peers Peers) *endpoint {
 	if err != nil || policy == nil || policy.findPeeringWith(p.vpc) == nil {
 		return e
 	}
-	remote.policy, remote.inbound = policy, intersectAddrs(remote.inbound, policy.findPeeringWith(p.vpc).outbound)
+	remote.policy, remote.inbound = policy, iputil.Intersect(remote.inbound, policy.findPeeringWith(p.vpc).outbound)
 	e.classes = []*endpoint{}
 	for _, tier := range policy.tiers {
-		remote.space = remote.space.without(intersectAddrs(subtractAddrs(tier.dstAddrs.unusable, tier.filtered), link.received))
+		remote.space = remote.space.without(iputil.Intersect(iputil.Subtract(tier.dstAddrs.unusable, tier.filtered), link.received))
 	}
 	var used []netip.Prefix
 	for _, class := range expandTiers(policy.tiers) {
 		used = append(used, class.srcAddrs.prefixes...)
 	}
-	remote.space.prefixes = intersectAddrs(mustPrefixSet(used), link.received).Prefixes()
+	remote.space.prefixes = iputil.Intersect(iputil.SetOf(used), link.received).Prefixes()
 	e.srcAddrs, e.dstAddrs = remote.space, remote.space
-	reachable := subtractAddrs(link.outbound, policy.listFrontends())
+	reachable := iputil.Subtract(link.outbound, policy.listFrontends())
 	for _, class := range expandTiers(policy.tiers) {
 		imported, destinations := remote.importEndpoint(label, class), class.dstAddrs.addrs
 		if class.routed != nil {
-			destinations = unionAddrs(destinations, class.routed.dstAddrs.addrs)
+			destinations = iputil.Union(destinations, class.routed.dstAddrs.addrs)
 		}
 		imported.srcAddrs = remote.space.narrow(class.srcAddrs.addrs)
-		imported.dstAddrs = remote.space.narrow(intersectAddrs(destinations, reachable))
+		imported.dstAddrs = remote.space.narrow(iputil.Intersect(destinations, reachable))
 		e.classes = append(e.classes, imported)
 	}
 	slices.SortFunc(e.classes, compareEndpoints)
@@ -189,13 +190,13 @@ func (p *Policy) verifyPeerPair(v *api.Verdict, ev *evaluator, from, to *endpoin
 	if crossesPeering(from, to) && p.frontends[to.address] == nil {
 		src, dst := ev.connect(from, to)
 		v.Violations = append(v.Violations, ev.findViolations(src, dst, wanted, v.Expect == model.Allow)...)
-		f, local := familyOf(inPeer.address), to.dstAddrs
-		carried := unionAddrs(inPeer.peer.inbound, p.listFrontends())
+		f, local := iputil.FamilyOf(inPeer.address), to.dstAddrs
+		carried := iputil.Union(inPeer.peer.inbound, p.listFrontends())
 		if to == inPeer {
 			local, carried = from.srcAddrs, to.peer.offered
 		}
-		lost := subtractAddrs(local.ofFamily(f), carried)
-		if isEmpty(lost) {
+		lost := iputil.Subtract(local.ofFamily(f), carried)
+		if iputil.IsEmpty(lost) {
 			return
 		}
 		loss = fmt.Sprintf("the peering with VPC %s does not carry traffic for %s", inPeer.peer.name, local.describeSubset(lost))
@@ -259,7 +260,7 @@ func mergeClasses[T fmt.Stringer](items []T, space addrSpace, peerSide func(*T) 
 	}
 	for i := range merged {
 		description, addrs := peerSide(&merged[i])
-		if *addrs = unionAddrs(sets[i]...); !cmp.Or(space.whole, space.addrs).Equal(*addrs) {
+		if *addrs = iputil.Union(sets[i]...); !cmp.Or(space.whole, space.addrs).Equal(*addrs) {
 			*description = new(space.describeSparseSubset(*addrs))
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
 // MissingError reports a reference to a resource that does not exist.
@@ -185,8 +186,8 @@ func (b *policyBuilder) addTiers() error {
 		tier.classes, tier.assignable, tier.tierUsage = []*endpoint{tier}, tier.dstAddrs.addrs, &tierUsage{}
 		b.policy.tiers, b.tierPrefixes = append(b.policy.tiers, tier), append(b.tierPrefixes, spec.CIDRs...)
 	}
-	external := newExactSpace(mustPrefixSet(defaultPrefixes())).without(mustPrefixSet(b.tierPrefixes))
-	unicast := subtractAddrs(external.addrs, mustPrefixSet(NonUnicastPrefixes()))
+	external := newExactSpace(iputil.SetOf(defaultPrefixes())).without(iputil.SetOf(b.tierPrefixes))
+	unicast := iputil.Subtract(external.addrs, iputil.SetOf(NonUnicastPrefixes()))
 	b.policy.outside = &endpoint{
 		Endpoint: api.Endpoint{Kind: api.EndpointOutside},
 		srcAddrs: external, dstAddrs: external,
@@ -226,7 +227,7 @@ func (b *policyBuilder) addVirtualIPs() error {
 			b.policy.holders[addr] = spec.Attachments
 		}
 		tier := findEndpoint(b.policy.tiers, spec.Tier)
-		tier.assignable = subtractAddrs(tier.assignable, newHostSpace(spec.Addresses...).addrs)
+		tier.assignable = iputil.Subtract(tier.assignable, newHostSpace(spec.Addresses...).addrs)
 	}
 	return nil
 }
@@ -282,7 +283,7 @@ func (p *Policy) addAttachment(g *guest, tier *endpoint) error {
 		assigned: own, assignable: own,
 	}
 	if len(g.Addresses) > 0 {
-		e.srcAddrs, e.dstAddrs = newExactSpace(sources), newExactSpace(intersectAddrs(sources, tier.dstAddrs.addrs))
+		e.srcAddrs, e.dstAddrs = newExactSpace(sources), newExactSpace(iputil.Intersect(sources, tier.dstAddrs.addrs))
 	}
 	p.attachments = append(p.attachments, e)
 	return nil

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
@@ -254,7 +255,7 @@ func compareDecisions(d, e *api.Decision) int {
 func commonFamilies(from, to *endpoint) traffic.Set {
 	var set traffic.Set
 	for _, f := range traffic.Families() {
-		inFamily := func(r netipx.IPRange) bool { return familyOf(r.From()) == f }
+		inFamily := func(r netipx.IPRange) bool { return iputil.FamilyOf(r.From()) == f }
 		if slices.ContainsFunc(from.srcAddrs.addrs.Ranges(), inFamily) && slices.ContainsFunc(to.dstAddrs.addrs.Ranges(), inFamily) {
 			set = set.Union(traffic.All().Only(f))
 		}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
 // resolution is the result of resolving the source or destination of an expectation.
@@ -128,14 +129,14 @@ func (p *Policy) newAddressEndpoint(addr netip.Addr) *endpoint {
 		address:    addr,
 		srcAddrs:   single,
 		dstAddrs:   single,
-		assigned:   intersectAddrs(single.addrs, p.outside.assigned),
-		assignable: intersectAddrs(single.addrs, p.outside.assignable),
+		assigned:   iputil.Intersect(single.addrs, p.outside.assigned),
+		assignable: iputil.Intersect(single.addrs, p.outside.assignable),
 	}
 	for _, t := range p.tiers {
 		if slices.ContainsFunc(t.dstAddrs.prefixes, func(n netip.Prefix) bool { return n.Contains(addr) }) {
 			e.tier, e.acl = t.tier, t.acl
 			e.floating = p.newFloatingEndpoint(e)
-			e.assigned, e.assignable = intersectAddrs(single.addrs, t.assigned), intersectAddrs(single.addrs, t.assignable)
+			e.assigned, e.assignable = iputil.Intersect(single.addrs, t.assigned), iputil.Intersect(single.addrs, t.assignable)
 		}
 	}
 	return e

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
@@ -41,13 +42,13 @@ func (b *policyBuilder) addRoutes() error {
 	slices.SortFunc(p.routes, func(x, y *model.Resource) int {
 		return cmp.Compare(routeSpec(y).Destination.Bits(), routeSpec(x).Destination.Bits())
 	})
-	unroutable := mustPrefixSet(slices.Concat(b.tierPrefixes, model.UnroutablePrefixes()))
+	unroutable := iputil.SetOf(slices.Concat(b.tierPrefixes, model.UnroutablePrefixes()))
 	taken := unroutable
 	destinations, forwarded := map[*endpoint][]netip.Prefix{}, map[*endpoint][]*netipx.IPSet{}
 	for _, r := range p.routes {
 		spec := routeSpec(r)
-		matched := subtractAddrs(mustPrefixSet([]netip.Prefix{spec.Destination}), unionAddrs(taken, p.findDiverted(spec)))
-		taken = unionAddrs(taken, matched)
+		matched := iputil.Subtract(iputil.SetOf([]netip.Prefix{spec.Destination}), iputil.Union(taken, p.findDiverted(spec)))
+		taken = iputil.Union(taken, matched)
 		for _, hop := range spec.NextHops {
 			if b.view.Get(hop.ID(p.vpc)) == nil {
 				return &MissingError{r.ID(), hop.ID(p.vpc)}
@@ -58,10 +59,10 @@ func (b *policyBuilder) addRoutes() error {
 		}
 	}
 	for e, prefixes := range destinations {
-		all := mustPrefixSet(prefixes)
-		s := addrSpace{addrs: subtractAddrs(all, unroutable), prefixes: all.Prefixes(), unusable: intersectAddrs(all, unroutable)}
+		all := iputil.SetOf(prefixes)
+		s := addrSpace{addrs: iputil.Subtract(all, unroutable), prefixes: all.Prefixes(), unusable: iputil.Intersect(all, unroutable)}
 		e.srcAddrs = e.srcAddrs.union(s) // a next hop without port security has no allowedAddresses
-		s.addrs, s.routed = unionAddrs(forwarded[e]...), true
+		s.addrs, s.routed = iputil.Union(forwarded[e]...), true
 		e.routed = &endpoint{Endpoint: e.Endpoint, tier: e.tier, class: e.class, acl: e.acl, srcAddrs: s, dstAddrs: s}
 	}
 	return nil
@@ -95,13 +96,13 @@ func (b *policyBuilder) addSourceValidation() {
 			prefixes = append(prefixes, tier.dstAddrs.prefixes...)
 		}
 	}
-	protected, spoofed := mustPrefixSet(prefixes), map[string]*netipx.IPSet{}
+	protected, spoofed := iputil.SetOf(prefixes), map[string]*netipx.IPSet{}
 	for _, tier := range p.tiers {
-		spoofed[tier.Name] = subtractAddrs(protected, mustPrefixSet(tier.dstAddrs.prefixes))
+		spoofed[tier.Name] = iputil.Subtract(protected, iputil.SetOf(tier.dstAddrs.prefixes))
 	}
 	for _, e := range slices.Concat(expandTiers(p.tiers), p.attachments) {
 		if e.srcAddrs.addrs.Overlaps(spoofed[e.tier]) {
-			e.validSources = subtractAddrs(mustPrefixSet(defaultPrefixes()), spoofed[e.tier])
+			e.validSources = iputil.Subtract(iputil.SetOf(defaultPrefixes()), spoofed[e.tier])
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach/table"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
@@ -122,7 +123,7 @@ func classifyHosts(t table.Table[cell], hosts *netipx.IPSet) (groups []hostClass
 	classes, representatives := table.ClassifyAtoms(t)
 	spans := classes.ByValue()
 	for class, column := range t.ExtractColumns(representatives) {
-		if members := intersectAddrs(mustRangeSet(t.AddressRanges(spans[class])), hosts).Ranges(); len(members) > 0 {
+		if members := iputil.Intersect(iputil.SetOfRanges(t.AddressRanges(spans[class])), hosts).Ranges(); len(members) > 0 {
 			groups = append(groups, hostClass{column, members})
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reject"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
 const traceEndpointForms = "NAME, attachment/NAME, tier/NAME, virtualip/NAME, an IP address or outside"
@@ -61,7 +62,7 @@ func (h host) isSameGuest(dst host) bool {
 
 // isOnPublicNetwork reports whether the host's address is in the network of the public gateway.
 func (h host) isOnPublicNetwork() bool {
-	return h.gateway != nil && h.gateway.Spec.Type == model.GatewayPublic && containsAddr(h.gateway.Network.CIDRs, h.addr)
+	return h.gateway != nil && h.gateway.Spec.Type == model.GatewayPublic && iputil.ContainsAddr(h.gateway.Network.CIDRs, h.addr)
 }
 
 // pickPair returns one of the n pairs of distinct addresses that two hosts represent.
@@ -93,7 +94,7 @@ func (t *tracer) resolveHosts(text string, role reach.Role, dst host) ([]host, e
 	}
 	if a, err := netip.ParseAddr(text); err == nil {
 		a = a.Unmap()
-		if containsAddr(model.UnroutablePrefixes(), a.WithZone("")) {
+		if iputil.ContainsAddr(model.UnroutablePrefixes(), a.WithZone("")) {
 			return nil, reject.Query(fmt.Sprintf("%s is not a routable address", a),
 				"specify a unicast address: broadcast, multicast and link-local packets stay in their tier")
 		}
@@ -239,7 +240,7 @@ func (t *tracer) pickOutsideHosts(dst host) []host {
 		excluded = append(excluded, link.Remote.Prefixes...)
 	}
 	for a := range t.frontends {
-		excluded = append(excluded, netip.PrefixFrom(a, a.BitLen()))
+		excluded = append(excluded, iputil.HostPrefix(a))
 	}
 	prefixes := t.rulePrefixes(netip.MustParsePrefix("0.0.0.0/0"), netip.MustParsePrefix("::/0"))
 	var hosts []host
@@ -287,7 +288,7 @@ func (t *tracer) findOwner(a netip.Addr) host {
 		}
 	}
 	for _, r := range t.tiers {
-		if containsAddr(r.Spec.(*model.TierSpec).CIDRs, a) {
+		if iputil.ContainsAddr(r.Spec.(*model.TierSpec).CIDRs, a) {
 			return host{addr: a, tier: r.Metadata.Name}
 		}
 	}
@@ -301,7 +302,7 @@ func (t *tracer) findHost(a netip.Addr, role reach.Role) host {
 		if role == reach.Destination && owner.tier != "" && !t.staysInTier(newHost(r, a), owner) {
 			continue // allowedAddresses such as 0.0.0.0/0 attract no traffic from gateways or other tiers
 		}
-		if owner.port == "" && containsAddr(attachmentSpec(r).AllowedPrefixes(), a) {
+		if owner.port == "" && iputil.ContainsAddr(attachmentSpec(r).AllowedPrefixes(), a) {
 			return newHost(r, a)
 		}
 	}
@@ -316,8 +317,4 @@ func (t *tracer) staysInTier(src, dst host) bool {
 	return !slices.ContainsFunc(t.tiers, func(r *model.Resource) bool {
 		return slices.Contains(r.Spec.(*model.TierSpec).Gateways, dst.addr)
 	})
-}
-
-func containsAddr(prefixes []netip.Prefix, a netip.Addr) bool {
-	return slices.ContainsFunc(prefixes, func(p netip.Prefix) bool { return p.Contains(a) })
 }

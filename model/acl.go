@@ -56,16 +56,47 @@ type Rule struct {
 	Description   string         `json:"description,omitempty" doc:"Free-form description: one line of at most 255 characters."`
 }
 
-// ICMP restricts a rule to an ICMP type and code. The value -1 matches any.
+// AnyICMP is the type or code that matches all types or codes.
+const AnyICMP = -1
+
+// ICMP restricts a rule to an ICMP type and code. The fields are pointers because 0 is a valid type
+// and code. Nil means AnyICMP.
 type ICMP struct {
-	Type int `json:"type" minimum:"-1" maximum:"255" doc:"ICMP type from 0 to 255, or -1 for any. Default: -1."`
-	Code int `json:"code" minimum:"-1" maximum:"255" doc:"ICMP code from 0 to 255, or -1 for any. Requires a type. Default: -1."`
+	Type *int `json:"type,omitzero" output:"always" default:"-1" minimum:"-1" maximum:"255" doc:"ICMP type from 0 to 255, or -1 for any. Default: -1."`
+	Code *int `json:"code,omitzero" output:"always" default:"-1" minimum:"-1" maximum:"255" doc:"ICMP code from 0 to 255, or -1 for any. Requires a type. Default: -1."`
+}
+
+// NewICMP returns a match on a type and a code. Either may be AnyICMP.
+func NewICMP(icmpType, code int) *ICMP { return &ICMP{Type: &icmpType, Code: &code} }
+
+// TypeOrAny returns the type, or AnyICMP if it is not set.
+func (i *ICMP) TypeOrAny() int {
+	if i.Type == nil {
+		return AnyICMP
+	}
+	return *i.Type
+}
+
+// CodeOrAny returns the code, or AnyICMP if it is not set.
+func (i *ICMP) CodeOrAny() int {
+	if i.Code == nil {
+		return AnyICMP
+	}
+	return *i.Code
+}
+
+// equal reports whether two matches have the same type and code. Either may be nil.
+func (i *ICMP) equal(other *ICMP) bool {
+	if i == nil || other == nil {
+		return i == other
+	}
+	return i.TypeOrAny() == other.TypeOrAny() && i.CodeOrAny() == other.CodeOrAny()
 }
 
 // Equal reports whether all fields of the two rules are equal.
 func (r Rule) Equal(other Rule) bool {
 	return r.Number == other.Number && r.Action == other.Action && r.Direction == other.Direction && r.Protocol == other.Protocol &&
-		slices.Equal(r.Ports, other.Ports) && (r.ICMP == other.ICMP || r.ICMP != nil && other.ICMP != nil && *r.ICMP == *other.ICMP) &&
+		slices.Equal(r.Ports, other.Ports) && r.ICMP.equal(other.ICMP) &&
 		slices.Equal(r.CIDRs, other.CIDRs) && slices.Equal(r.Tiers, other.Tiers) && slices.Equal(r.AddressGroups, other.AddressGroups) &&
 		r.Log == other.Log && r.Description == other.Description
 }
@@ -84,7 +115,7 @@ func (r *Rule) SetDefaults() {
 }
 
 // SetDefaults resets the match to any type and code.
-func (i *ICMP) SetDefaults() { *i = ICMP{Type: -1, Code: -1} }
+func (i *ICMP) SetDefaults() { *i = *NewICMP(AnyICMP, AnyICMP) }
 
 // normalize numbers the rules in document order, then sorts them by number.
 func (s *ACLSpec) normalize(r *Resource) {
@@ -115,7 +146,11 @@ func (s *ACLSpec) normalize(r *Resource) {
 // rule matches.
 func (r *Rule) normalize() {
 	r.Ports = mergePorts(r.Ports)
-	if r.ICMP != nil && *r.ICMP == (ICMP{Type: -1, Code: -1}) && r.Protocol.IsICMP() {
+	if r.ICMP == nil {
+		return
+	}
+	r.ICMP = NewICMP(r.ICMP.TypeOrAny(), r.ICMP.CodeOrAny())
+	if r.ICMP.equal(NewICMP(AnyICMP, AnyICMP)) && r.Protocol.IsICMP() {
 		r.ICMP = nil
 	}
 }
@@ -215,13 +250,13 @@ func (r *Rule) checkICMP(c *checker, field string) {
 		c.reject(field, fmt.Sprintf("must not be set with protocol %s", r.Protocol), "set protocol to icmp or icmpv6, or remove the field")
 		return
 	}
-	if r.ICMP.Type < -1 || r.ICMP.Type > 255 {
-		c.reject(field+".type", fmt.Sprintf("%d is out of range", r.ICMP.Type), "must be between 0 and 255, or -1 for any")
+	if r.ICMP.TypeOrAny() < -1 || r.ICMP.TypeOrAny() > 255 {
+		c.reject(field+".type", fmt.Sprintf("%d is out of range", r.ICMP.TypeOrAny()), "must be between 0 and 255, or -1 for any")
 	}
-	if r.ICMP.Code < -1 || r.ICMP.Code > 255 {
-		c.reject(field+".code", fmt.Sprintf("%d is out of range", r.ICMP.Code), "must be between 0 and 255, or -1 for any")
+	if r.ICMP.CodeOrAny() < -1 || r.ICMP.CodeOrAny() > 255 {
+		c.reject(field+".code", fmt.Sprintf("%d is out of range", r.ICMP.CodeOrAny()), "must be between 0 and 255, or -1 for any")
 	}
-	if r.ICMP.Code >= 0 && r.ICMP.Type == -1 {
+	if r.ICMP.CodeOrAny() >= 0 && r.ICMP.TypeOrAny() == AnyICMP {
 		c.reject(field+".code", "requires an ICMP type", "set icmp.type, or remove the code")
 	}
 }

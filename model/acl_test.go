@@ -17,7 +17,7 @@ import (
 func TestRuleEqualComparesEveryField(t *testing.T) {
 	full := func() model.Rule {
 		return model.Rule{Number: 1, Action: model.Allow, Direction: model.Ingress, Protocol: model.ProtoTCP, Ports: []model.PortRange{{First: 1, Last: 2}},
-			ICMP: &model.ICMP{Type: 8, Code: 0}, CIDRs: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}, Tiers: []string{"web"},
+			ICMP: model.NewICMP(8, 0), CIDRs: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}, Tiers: []string{"web"},
 			AddressGroups: []string{"office"}, Log: model.SeverityInfo, Description: "d"}
 	}
 	require.True(t, full().Equal(full()))
@@ -28,7 +28,7 @@ func TestRuleEqualComparesEveryField(t *testing.T) {
 		require.False(t, other.Equal(full()), reflect.TypeFor[model.Rule]().Field(i).Name)
 	}
 	other := full()
-	other.ICMP = &model.ICMP{Type: 8, Code: 1}
+	other.ICMP = model.NewICMP(8, 1)
 	require.False(t, full().Equal(other))
 }
 

@@ -21,24 +21,32 @@ type AttachmentSpec struct {
 	InterfaceID      string           `json:"interfaceID" doc:"Value of external_ids:iface-id on the Open vSwitch interface. Must be unique across all VPCs. Default: VPC/NAME."`
 	Chassis          string           `json:"chassis,omitempty" doc:"The only chassis (hypervisor) that may bind the interface. Default: any chassis."`
 	MigratingTo      string           `json:"migratingTo,omitempty" doc:"Destination chassis, which may also bind the interface during a live migration. Requires chassis, and OVN 22.09 or newer."`
-	PortSecurity     bool             `json:"portSecurity" doc:"If true, the guest may use only its own MAC and IP addresses and allowedAddresses. Default: true."`
+	PortSecurity     *bool            `json:"portSecurity,omitzero" output:"always" default:"true" doc:"If true, the guest may use only its own MAC and IP addresses and allowedAddresses. Default: true."`
 	AllowedAddresses []AllowedAddress `json:"allowedAddresses,omitempty" doc:"Additional addresses or prefixes that port security permits. Write 'MAC ADDRESS' to permit another MAC, and fe80::/64 for RFC 7217 link-local addresses."`
 	SecurityGroups   []string         `json:"securityGroups,omitzero" minItems:"1" nullable:"false" doc:"Up to 16 security groups. The attachment passes only traffic that one of them allows. Requires port security and a stateful tier. Default: none; only the ACLs apply."`
 	Bandwidth        Bandwidth        `json:"bandwidth,omitzero" doc:"Limits on the rate of all traffic of the interface. Default: unlimited."`
 	Hostname         string           `json:"hostname,omitempty" doc:"Host name sent to the guest by DHCP. Default: none."`
-	Enabled          bool             `json:"enabled" doc:"If false, the interface passes no traffic. Default: true."`
+	Enabled          *bool            `json:"enabled,omitzero" output:"always" default:"true" doc:"If false, the interface passes no traffic. Default: true."`
 	Plug             *PlugSpec        `json:"plug,omitempty" doc:"Makes the agent on the chassis create the interface. Default: another tool, such as libvirt, creates it."`
 }
 
 func (s *AttachmentSpec) setDefaults() {
-	s.PortSecurity = true
-	s.Enabled = true
+	s.PortSecurity = new(true)
+	s.Enabled = new(true)
 }
+
+// HasPortSecurity returns the value of PortSecurity, which is true by default.
+func (s *AttachmentSpec) HasPortSecurity() bool { return s.PortSecurity == nil || *s.PortSecurity }
+
+// IsEnabled returns the value of Enabled, which is true by default.
+func (s *AttachmentSpec) IsEnabled() bool { return s.Enabled == nil || *s.Enabled }
 
 func (s *AttachmentSpec) normalize(r *Resource) {
 	if s.InterfaceID == "" {
 		s.InterfaceID = r.Metadata.VPC + "/" + r.Metadata.Name
 	}
+	s.PortSecurity = new(s.HasPortSecurity())
+	s.Enabled = new(s.IsEnabled())
 	s.Plug = normalizePlug(s.Plug)
 }
 
@@ -74,7 +82,7 @@ func (s *AttachmentSpec) checkFields(c *checker) {
 	if s.Plug != nil {
 		s.Plug.checkFields(c, s.Chassis)
 	}
-	if !s.PortSecurity && len(s.AllowedAddresses) > 0 {
+	if !s.HasPortSecurity() && len(s.AllowedAddresses) > 0 {
 		c.warn("spec.allowedAddresses", "has no effect when portSecurity is false", "remove the field")
 	}
 }
@@ -170,7 +178,7 @@ func (s *AttachmentSpec) validateRelations(v *Validator, r *Resource) {
 		validateMemberTier(v, r, tier)
 	}
 	if isValid(tier, "spec.dhcp") {
-		if s.Plug != nil && s.Plug.Configure == PlugDHCP && !tier.Spec.(*TierSpec).DHCP.Enabled {
+		if s.Plug != nil && s.Plug.Configure == PlugDHCP && !tier.Spec.(*TierSpec).DHCP.IsEnabled() {
 			v.rejectEither(
 				conflictSide{fieldRef{r, "spec.plug.configure"}, "", fmt.Sprintf("%s has DHCP disabled", tier.ID())},
 				conflictSide{fieldRef{tier, "spec.dhcp.enabled"}, diag.CodeInUse, fmt.Sprintf("%s is configured by DHCP", r.ID())},
@@ -213,7 +221,7 @@ func (s *AttachmentSpec) downReason(port OVNState) string {
 	switch {
 	case port.Missing:
 		return "logical switch port is missing: run ovn-vpc drift --repair"
-	case !s.Enabled:
+	case !s.IsEnabled():
 		return "attachment is disabled (spec.enabled is false)"
 	case port.Unresponsive:
 		return port.unresponsiveReason()

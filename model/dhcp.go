@@ -13,7 +13,7 @@ import (
 // DefaultRoute and IPv6Mode are zero if they have their default values, and Options are in canonical
 // form. Package dhcpopt lists the supported options.
 type DHCPSpec struct {
-	Enabled      bool              `json:"enabled" doc:"Whether OVN serves DHCPv4, DHCPv6 and router advertisements. Default: true."`
+	Enabled      *bool             `json:"enabled,omitzero" output:"always" default:"true" doc:"Whether OVN serves DHCPv4, DHCPv6 and router advertisements. Default: true."`
 	Guard        *bool             `json:"guard,omitempty" doc:"Whether DHCP replies and IPv6 redirects from guests are dropped. Default: the value of enabled."`
 	LeaseTime    int               `json:"leaseTime" minimum:"10" maximum:"4294967295" doc:"Lease time in seconds, at least 10. Default: 3600."`
 	DNSServers   []netip.Addr      `json:"dnsServers,omitempty" doc:"DNS servers announced to guests. Default: the gateway if the VPC has DNS enabled, and otherwise none."`
@@ -24,16 +24,20 @@ type DHCPSpec struct {
 	Options      map[string]string `json:"options,omitempty" doc:"Additional DHCPv4 options by their ovn-nb(5) names, such as ntp_server. Only a fixed set is supported."`
 }
 
+// IsEnabled returns the value of Enabled, which is true by default.
+func (d *DHCPSpec) IsEnabled() bool { return d.Enabled == nil || *d.Enabled }
+
 // HasGuard reports whether the tier drops DHCP replies from guests.
 func (d *DHCPSpec) HasGuard() bool {
 	if d.Guard != nil {
 		return *d.Guard
 	}
-	return d.Enabled
+	return d.IsEnabled()
 }
 
 // normalize gives equivalent specs the same stored form.
 func (d *DHCPSpec) normalize() {
+	d.Enabled = new(d.IsEnabled())
 	d.Domain = strings.ToLower(d.Domain)
 	if d.HasDefaultRoute() {
 		d.DefaultRoute = nil

@@ -59,7 +59,7 @@ func (s *TierSpec) ClasslessRoutes(prefix int) []DHCPRoute {
 // checkRoutes validates the routes and reports whether their number is within the limits.
 func (s *TierSpec) checkRoutes(c *checker) bool {
 	const field = "spec.dhcp.routes"
-	if s.DHCP.Enabled && !s.DHCP.HasDefaultRoute() && len(s.ipv6Prefixes()) > 0 {
+	if s.DHCP.IsEnabled() && !s.DHCP.HasDefaultRoute() && len(s.ipv6Prefixes()) > 0 {
 		c.warn("spec.dhcp.defaultRoute", "OVN still advertises an IPv6 default route, with low preference",
 			"to ignore it, set accept_ra_defrtr=0 in the guest")
 	}

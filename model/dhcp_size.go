@@ -61,7 +61,7 @@ func (s *TierSpec) routeOptionSize() int {
 // server sends to a guest with this host name, or 0 if there is no server.
 func (s *TierSpec) replySize(hostname string) int {
 	d := s.DHCP
-	if !d.Enabled || !s.hasIPv4() {
+	if !d.IsEnabled() || !s.hasIPv4() {
 		return 0
 	}
 	servers, _ := iputil.CountFamilies(d.DNSServers)
@@ -88,7 +88,7 @@ func (s *TierSpec) replySize(hostname string) int {
 }
 
 func (s *TierSpec) checkReplySize(c *checker) {
-	if size := s.routeOptionSize(); s.DHCP.Enabled && size > dhcpopt.MaxValueSize {
+	if size := s.routeOptionSize(); s.DHCP.IsEnabled() && size > dhcpopt.MaxValueSize {
 		field := "spec.cidrs"
 		if len(s.DHCP.Routes) > 0 {
 			field = "spec.dhcp.routes"

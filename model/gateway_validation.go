@@ -33,7 +33,7 @@ func (s *GatewaySpec) validateRelations(v *Validator, r *Resource) {
 	if !isValid(vpc, "spec") {
 		return
 	}
-	if !vpc.Spec.(*VPCSpec).DistributedRouting {
+	if !vpc.Spec.(*VPCSpec).IsDistributed() {
 		v.rejectFirstInput(fmt.Sprintf("%s requires distributed routing", r.ID()), "set spec.distributedRouting of the VPC to true",
 			fieldRef{r, "metadata.vpc"}, fieldRef{vpc, "spec.distributedRouting"})
 	}

@@ -52,7 +52,7 @@ func (s *LoadBalancerSpec) evaluateHealth(backend Backend, state OVNState) (heal
 	switch {
 	case s.HealthCheck == nil:
 		return HealthUnchecked, ""
-	case !backend.Attachment.Enabled: // OVN does not probe it
+	case !backend.Attachment.IsEnabled(): // OVN does not probe it
 		return Unhealthy, "the attachment is disabled"
 	case !state.SouthboundKnown:
 		return HealthUnknown, "the southbound database is not available"

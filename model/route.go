@@ -192,7 +192,7 @@ func (s *RouteSpec) validateAllowedAddresses(v *Validator, at fieldRef, hop *Res
 	for _, p := range spec.AllowedPrefixes() {
 		allowed.AddPrefix(p)
 	}
-	if set, err := allowed.IPSet(); spec.PortSecurity && (err != nil || !set.ContainsPrefix(s.Destination)) {
+	if set, err := allowed.IPSet(); spec.HasPortSecurity() && (err != nil || !set.ContainsPrefix(s.Destination)) {
 		v.rejectEither(
 			conflictSide{at, "", fmt.Sprintf("the allowedAddresses of %s do not cover %s", hop.ID(), s.Destination)},
 			conflictSide{fieldRef{hop, "spec.allowedAddresses"}, diag.CodeInUse,

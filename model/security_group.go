@@ -169,7 +169,7 @@ func (s *AttachmentSpec) checkSecurityGroups(c *checker) {
 		c.reject(field, "must not be empty", "name a group, or remove the field to leave the attachment unfiltered")
 	}
 	c.checkNames(field, s.SecurityGroups, MaxGroupsPerAttachment, syntax.DNSLabel)
-	if len(s.SecurityGroups) > 0 && !s.PortSecurity {
+	if len(s.SecurityGroups) > 0 && !s.HasPortSecurity() {
 		c.reject(field, "requires port security", "set spec.portSecurity to true, and list other addresses in spec.allowedAddresses")
 	}
 }

@@ -174,6 +174,8 @@ func intersectICMP(a, b *ICMP) (common *ICMP, overlap bool) {
 	if a == nil || b == nil {
 		return cmp.Or(a, b), true
 	}
-	codesOverlap := a.Code == b.Code || a.Code < 0 || b.Code < 0
-	return &ICMP{Type: a.Type, Code: max(a.Code, b.Code)}, a.Type == b.Type && codesOverlap
+	codeA := a.CodeOrAny()
+	codeB := b.CodeOrAny()
+	codesOverlap := codeA == codeB || codeA == AnyICMP || codeB == AnyICMP
+	return NewICMP(a.TypeOrAny(), max(codeA, codeB)), a.TypeOrAny() == b.TypeOrAny() && codesOverlap
 }

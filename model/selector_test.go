@@ -34,7 +34,7 @@ func listSamplePackets() (packets []samplePacket) {
 				for i := range 12 {
 					for _, direction := range []model.Direction{model.Ingress, model.Egress} {
 						packets = append(packets,
-							samplePacket{direction, protocol, uint16(i), model.ICMP{Type: i / 3, Code: i % 3}, netip.MustParseAddr(text), groups})
+							samplePacket{direction, protocol, uint16(i), *model.NewICMP(i/3, i%3), netip.MustParseAddr(text), groups})
 					}
 				}
 			}
@@ -54,7 +54,7 @@ func (p samplePacket) isSelectedBy(s model.Selector) bool {
 	hasPort := func(r model.PortRange) bool { return r.First <= p.port && p.port <= r.Last }
 	return s.Direction == p.direction && (s.Protocol == model.ProtoAll || s.Protocol == p.protocol) &&
 		(s.Ports == nil || slices.ContainsFunc(s.Ports, hasPort)) &&
-		(s.ICMP == nil || s.ICMP.Type == p.icmp.Type && (s.ICMP.Code == -1 || s.ICMP.Code == p.icmp.Code))
+		(s.ICMP == nil || s.ICMP.TypeOrAny() == p.icmp.TypeOrAny() && (s.ICMP.CodeOrAny() == -1 || s.ICMP.CodeOrAny() == p.icmp.CodeOrAny()))
 }
 
 // drawSelector prefers one protocol, so that two selectors often overlap.
@@ -68,7 +68,7 @@ func drawSelector(t *rapid.T, preferred model.Protocol) model.Selector {
 		s.Ports = append(s.Ports, model.PortRange{First: bounds[i-1], Last: bounds[i] - 1})
 	}
 	if s.Protocol.IsICMP() && rapid.Bool().Draw(t, "has type") {
-		s.ICMP = &model.ICMP{Type: rapid.IntRange(0, 1).Draw(t, "type"), Code: rapid.IntRange(-1, 1).Draw(t, "code")}
+		s.ICMP = model.NewICMP(rapid.IntRange(0, 1).Draw(t, "type"), rapid.IntRange(-1, 1).Draw(t, "code"))
 	}
 	prefixes := rapid.SampledFrom([]string{"10.0.0.0/24", "10.0.1.0/24", "10.0.0.0/23", "0.0.0.0/0", "fd00::/64", "::/0"})
 	remote := model.Remote{

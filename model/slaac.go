@@ -43,7 +43,7 @@ func (s *TierSpec) checkIPv6Mode(c *checker) {
 	case mode == "" || mode == IPv6DHCP:
 	case mode != IPv6SLAAC:
 		c.reject(field, "unknown IPv6 mode "+diag.Quote(string(mode)), "use dhcpv6 or slaac")
-	case !s.DHCP.Enabled:
+	case !s.DHCP.IsEnabled():
 		c.reject(field, "SLAAC requires router advertisements", "set spec.dhcp.enabled to true, or remove the mode")
 	case allValid(s.CIDRs) && (len(prefixes) != 1 || prefixes[0].Bits() != 64):
 		c.reject(field, "SLAAC requires exactly one IPv6 prefix, of length 64", "change spec.cidrs, or use dhcpv6")

@@ -42,7 +42,7 @@ const (
 
 func (s *TierSpec) setDefaults() {
 	s.ACL = ACLDefaultDeny
-	s.DHCP = DHCPSpec{Enabled: true, LeaseTime: DefaultLeaseTime}
+	s.DHCP = DHCPSpec{Enabled: new(true), LeaseTime: DefaultLeaseTime}
 }
 
 func (s *TierSpec) normalize(r *Resource) {

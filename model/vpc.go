@@ -14,7 +14,7 @@ import (
 // VPCSpec is the spec of a VPC: an isolated network whose tiers are connected by a router.
 type VPCSpec struct {
 	CIDRs              []netip.Prefix `json:"cidrs" doc:"IPv4 and IPv6 address space of the VPC. Every tier must be inside these prefixes. Required."`
-	DistributedRouting bool           `json:"distributedRouting" doc:"If true, every hypervisor routes between tiers locally. If false, one chassis routes all traffic. Default: true."`
+	DistributedRouting *bool          `json:"distributedRouting,omitzero" output:"always" default:"true" doc:"If true, every hypervisor routes between tiers locally. If false, one chassis routes all traffic. Default: true."`
 	Chassis            string         `json:"chassis,omitempty" doc:"Chassis that routes between tiers. Required if distributedRouting is false, and not allowed otherwise."`
 	Offering           string         `json:"offering,omitempty" doc:"Name of the VPCOffering whose capabilities and quotas apply. Default: none."`
 	MTU                int            `json:"mtu" minimum:"576" maximum:"9000" doc:"MTU announced to guests, in bytes: 576 (1280 with IPv6) to 9000. Default: 1442, which fits Geneve or VXLAN on a 1500-byte IPv4 underlay."`
@@ -31,11 +31,17 @@ const (
 )
 
 func (s *VPCSpec) setDefaults() {
-	s.DistributedRouting = true
+	s.DistributedRouting = new(true)
 	s.MTU = DefaultMTU
 }
 
-func (s *VPCSpec) normalize(*Resource) { s.DNS.normalize() }
+// IsDistributed returns the value of DistributedRouting, which is true by default.
+func (s *VPCSpec) IsDistributed() bool { return s.DistributedRouting == nil || *s.DistributedRouting }
+
+func (s *VPCSpec) normalize(*Resource) {
+	s.DistributedRouting = new(s.IsDistributed())
+	s.DNS.normalize()
+}
 
 func (s *VPCSpec) checkFields(c *checker) {
 	if len(s.CIDRs) == 0 {
@@ -47,10 +53,10 @@ func (s *VPCSpec) checkFields(c *checker) {
 		c.reject("metadata.name", `must not start with "cr-": port names start with the VPC's name, and OVN reserves this prefix`,
 			"choose another name")
 	}
-	if s.DistributedRouting && s.Chassis != "" {
+	if s.IsDistributed() && s.Chassis != "" {
 		c.reject("spec.chassis", "must not be set when distributedRouting is true", "remove the field, or set distributedRouting to false")
 	}
-	if !s.DistributedRouting && s.Chassis == "" {
+	if !s.IsDistributed() && s.Chassis == "" {
 		c.reject("spec.chassis", "is required when distributedRouting is false", "name the chassis that should route the VPC's traffic")
 	}
 	c.checkOptional("spec.chassis", s.Chassis, syntax.ChassisName)
@@ -92,7 +98,7 @@ func (s *VPCSpec) validateRelations(v *Validator, r *Resource) {
 	if isInput(r) && isValid(r, "spec.cidrs") {
 		s.checkCoversTiers(v, r)
 	}
-	if s.Offering == "" || !s.DistributedRouting || !isValid(r, "spec.distributedRouting") {
+	if s.Offering == "" || !s.IsDistributed() || !isValid(r, "spec.distributedRouting") {
 		return
 	}
 	offering := v.view.Get(s.offeringID())

@@ -50,7 +50,7 @@ func TestEmptyGroupListsAreRejected(t *testing.T) {
 
 func TestClientCreatesAndWatchesGroupsAndRouting(t *testing.T) {
 	f := newGroupTenancy(t)
-	rule := model.GroupRule{Protocol: model.ProtoICMP, ICMP: &model.ICMP{Type: 8, Code: -1}, SecurityGroups: []string{"g"}}
+	rule := model.GroupRule{Protocol: model.ProtoICMP, ICMP: model.NewICMP(8, -1), SecurityGroups: []string{"g"}}
 	for kind, spec := range map[model.Kind]model.Spec{
 		model.KindAddressGroup:  &model.AddressGroupSpec{},
 		model.KindSecurityGroup: &model.SecurityGroupSpec{Rules: []model.GroupRule{rule}},

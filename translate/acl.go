@@ -239,7 +239,7 @@ func matchProtocol(r model.ResolvedRule) match.Expr {
 	switch {
 	case r.Action != model.Allow:
 		detail = match.Or(detail, match.Is(match.IsFrag))
-	case r.ICMP != nil && r.ICMP.Type == 0:
+	case r.ICMP != nil && r.ICMP.TypeOrAny() == 0:
 		// Open vSwitch reads the type of a fragment as 0, which is echo reply.
 		detail = match.And(detail, match.Not(match.Is(match.IsFrag)))
 	}
@@ -260,12 +260,12 @@ func matchPorts(f match.Field, ports []model.PortRange) match.Expr {
 
 // matchICMP returns nil if the rule applies to all ICMP types.
 func matchICMP(typ, code match.Field, icmp *model.ICMP) match.Expr {
-	if icmp == nil || icmp.Type < 0 {
+	if icmp == nil || icmp.TypeOrAny() < 0 {
 		return nil
 	}
-	e := matchNumber(typ, icmp.Type)
-	if icmp.Code >= 0 {
-		e = match.And(e, matchNumber(code, icmp.Code))
+	e := matchNumber(typ, icmp.TypeOrAny())
+	if icmp.CodeOrAny() >= 0 {
+		e = match.And(e, matchNumber(code, icmp.CodeOrAny()))
 	}
 	return e
 }

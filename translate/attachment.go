@@ -24,16 +24,16 @@ func (b *builder) addAttachment(spec *model.AttachmentSpec) {
 		Options:     portOptions(spec),
 		ExternalIDs: b.ownerLabels(AddressKey(m.VPC, spec.Addresses[0])),
 	}
-	if spec.PortSecurity {
+	if spec.HasPortSecurity() {
 		port.PortSecurity, b.err = portSecurity(spec, model.VirtualAddressesOf(b.view, b.resource.ID()), RouterMAC(m.VPC, tier.Gateways))
 	}
 	if spec.Plug != nil {
 		b.addAgentData(port, spec, tier)
 	}
-	if !spec.Enabled {
+	if !spec.IsEnabled() {
 		port.Enabled = new(false)
 	}
-	if tier.DHCP.Enabled {
+	if tier.DHCP.IsEnabled() {
 		port.Dhcpv4Options = b.findDHCPOptions(spec, tier, netip.Addr.Is4)
 		port.Dhcpv6Options = b.findDHCPOptions(spec, tier, netip.Addr.Is6)
 	}

@@ -21,7 +21,7 @@ func portAddresses(spec *model.AttachmentSpec) []string {
 	addresses := []string{formatPortAddresses(spec.MAC, spec.Addresses)}
 	hasOtherMAC := func(a model.AllowedAddress) bool { return a.MAC != "" && a.MAC != spec.MAC }
 	// For a disabled port, ovn-northd would refer to a multicast group that it does not create.
-	if spec.Enabled && (!spec.PortSecurity || slices.ContainsFunc(spec.AllowedAddresses, hasOtherMAC)) {
+	if spec.IsEnabled() && (!spec.HasPortSecurity() || slices.ContainsFunc(spec.AllowedAddresses, hasOtherMAC)) {
 		addresses = append(addresses, "unknown")
 	}
 	return addresses

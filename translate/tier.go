@@ -41,7 +41,7 @@ func (b *builder) addTier(spec *model.TierSpec) {
 	for _, uuid := range b.aclRowUUIDs(spec.ACL, acl) {
 		b.addEdge(nbdb.LogicalSwitchTable, sw.UUID, "acls", uuid)
 	}
-	if spec.DHCP.Enabled {
+	if spec.DHCP.IsEnabled() {
 		b.addDHCPRows(spec, vpc)
 	}
 }
@@ -61,7 +61,7 @@ func (b *builder) addRouterPort(spec *model.TierSpec, vpc *model.VPCSpec) {
 	for i, p := range spec.CIDRs {
 		port.Networks = append(port.Networks, netip.PrefixFrom(spec.Gateways[i], p.Bits()).String())
 	}
-	if spec.DHCP.Enabled && hasIPv6(spec.CIDRs) {
+	if spec.DHCP.IsEnabled() && hasIPv6(spec.CIDRs) {
 		port.Ipv6RaConfigs = buildRAConfigs(spec.DHCP, vpc.MTU)
 	}
 	b.addPortToRouter(RouterUUID(b.owner, m.VPC), tierGatewayKey(m.VPC, m.Name), port)

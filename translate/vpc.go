@@ -24,7 +24,7 @@ func (b *builder) addVPC(spec *model.VPCSpec) {
 	if model.DiscardsUnusedAddresses(b.view, name) {
 		b.addDiscardRoutes(spec)
 	}
-	if !spec.DistributedRouting {
+	if !spec.IsDistributed() {
 		router.Options["chassis"] = spec.Chassis
 	}
 	b.addRow(router)

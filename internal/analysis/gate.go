@@ -79,14 +79,14 @@ func (c Change) togglesNextHop(id model.ID) bool {
 		return false // its routes change too
 	}
 	old, spec := attachmentSpec(before), attachmentSpec(after)
-	return old.Enabled != spec.Enabled && (!old.PortSecurity || !spec.PortSecurity) && c.After.Count(id, model.IndexOf(model.KindRoute)) > 0
+	return old.IsEnabled() != spec.IsEnabled() && (!old.HasPortSecurity() || !spec.HasPortSecurity()) && c.After.Count(id, model.IndexOf(model.KindRoute)) > 0
 }
 
 func attachmentSpec(r *model.Resource) *model.AttachmentSpec { return r.Spec.(*model.AttachmentSpec) }
 
 // extraPrefixes returns the source addresses that an attachment adds to its tier.
 func extraPrefixes(attachment *model.Resource) []netip.Prefix {
-	if attachment == nil || !attachmentSpec(attachment).Enabled {
+	if attachment == nil || !attachmentSpec(attachment).IsEnabled() {
 		return nil
 	}
 	return attachmentSpec(attachment).AllowedPrefixes()

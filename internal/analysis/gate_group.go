@@ -21,7 +21,7 @@ func (c Change) changesMember(id model.ID) bool {
 		return isMember(before) || isMember(after)
 	}
 	old, spec := attachmentSpec(before), attachmentSpec(after)
-	return old.Enabled != spec.Enabled || old.Tier != spec.Tier ||
+	return old.IsEnabled() != spec.IsEnabled() || old.Tier != spec.Tier ||
 		!slices.Equal(old.Addresses, spec.Addresses) || !slices.Equal(old.SecurityGroups, spec.SecurityGroups)
 }
 

@@ -31,7 +31,7 @@ func (c Change) changesNATTarget(id model.ID) bool {
 		return false // its users change too
 	}
 	old, spec := attachmentSpec(before), attachmentSpec(after)
-	if old.Enabled == spec.Enabled && old.Tier == spec.Tier && slices.Equal(old.Addresses, spec.Addresses) {
+	if old.IsEnabled() == spec.IsEnabled() && old.Tier == spec.Tier && slices.Equal(old.Addresses, spec.Addresses) {
 		return false
 	}
 	return slices.ContainsFunc([]model.Kind{model.KindFloatingIP, model.KindPortForward, model.KindLoadBalancer, model.KindVirtualIP},

@@ -10,6 +10,7 @@
 //	minimum, maximum  the range of an integer
 //	minItems          the minimum length of a list
 //	pattern           a regular expression for a string
+//	output:"always"   responses contain the field, although the json tag lets a Go literal omit it
 //	nullable:"true"   responses may contain null
 package schema
 
@@ -105,7 +106,8 @@ func newField(t reflect.Type, tag reflect.StructTag, defaults reflect.Value) Fie
 	}
 	doc := tag.Get("doc")
 	name, options, _ := strings.Cut(tag.Get("json"), ",")
-	f := Field{Name: name, Type: typeName(t), Description: doc, goType: t, tag: tag, omittable: strings.Contains(options, "omit"),
+	omittable := strings.Contains(options, "omit") && tag.Get("output") != "always"
+	f := Field{Name: name, Type: typeName(t), Description: doc, goType: t, tag: tag, omittable: omittable,
 		Required: strings.Contains(doc, "Required.") || strings.Contains(doc, "Required and immutable.")}
 	item := itemType(t)
 	if f.Enum = enumValues()[item]; tag.Get("enum") != "" {
@@ -148,6 +150,8 @@ func findDefault(t reflect.Type, tag reflect.StructTag, value reflect.Value) any
 	switch {
 	case tagged && t.Kind() == reflect.Bool:
 		return text == "true"
+	case tagged && t.Kind() == reflect.Int:
+		return *intTag(tag, "default")
 	case tagged:
 		return text
 	case !value.IsValid():

@@ -150,8 +150,10 @@ func (d *decoder) decodeByKind(n *yaml.Node, path string, v reflect.Value) {
 	case reflect.Struct:
 		d.decodeStruct(n, path, v)
 	case reflect.Pointer:
-		v.Set(reflect.New(v.Type().Elem()))
-		setDefaults(v)
+		if v.IsNil() { // otherwise it points to the default
+			v.Set(reflect.New(v.Type().Elem()))
+			setDefaults(v)
+		}
 		d.decodeValue(n, path, v.Elem())
 	case reflect.Slice:
 		d.decodeList(n, path, v)

@@ -40,7 +40,7 @@ func TestNormalizedResourcesRoundTrip(t *testing.T) {
 func drawResources(t *rapid.T) []*model.Resource {
 	vpc := model.NewSpec(model.KindVPC).(*model.VPCSpec)
 	vpc.CIDRs = []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8"), netip.MustParsePrefix("fd00::/16")}
-	if vpc.DistributedRouting = rapid.Bool().Draw(t, "distributed"); !vpc.DistributedRouting {
+	if vpc.DistributedRouting = new(rapid.Bool().Draw(t, "distributed")); !vpc.IsDistributed() {
 		vpc.Chassis = rapid.StringMatching(`[!#-&*+\-./0-:<-Z^_a-z|~]{1,20}`).Draw(t, "chassis")
 	}
 	offering := &model.VPCOfferingSpec{Capabilities: model.Capabilities{DistributedRouting: true}}
@@ -105,7 +105,7 @@ func drawACL(t *rapid.T) *model.ACLSpec {
 			rule.Ports = []model.PortRange{{First: first, Last: rapid.Uint16Range(first, 60000).Draw(t, "last")}, {First: 60002, Last: 60002}}
 		}
 		if rule.Protocol.IsICMP() && rapid.Bool().Draw(t, "icmp") {
-			rule.ICMP = &model.ICMP{Type: rapid.IntRange(0, 255).Draw(t, "type"), Code: rapid.IntRange(-1, 255).Draw(t, "code")}
+			rule.ICMP = model.NewICMP(rapid.IntRange(0, 255).Draw(t, "type"), rapid.IntRange(-1, 255).Draw(t, "code"))
 		}
 		if rapid.Bool().Draw(t, "cidrs") {
 			rule.CIDRs = []netip.Prefix{netip.MustParsePrefix("0.0.0.0/0"), netip.MustParsePrefix("::/0"), netip.MustParsePrefix("2001:db8::/32")}
@@ -143,13 +143,13 @@ func drawAttachment(t *rapid.T, i int) *model.AttachmentSpec {
 	spec := model.NewSpec(model.KindAttachment).(*model.AttachmentSpec)
 	spec.Tier = fmt.Sprintf("t%d", i)
 	spec.InterfaceID = fmt.Sprintf("%s-%d", rapid.StringMatching(`[!#-&*+\-./0-:<-Z^_a-z|~]{1,20}`).Draw(t, "interface"), i)
-	spec.Enabled = rapid.Bool().Draw(t, "enabled")
-	spec.PortSecurity = rapid.Bool().Draw(t, "security")
+	spec.Enabled = new(rapid.Bool().Draw(t, "enabled"))
+	spec.PortSecurity = new(rapid.Bool().Draw(t, "security"))
 	if rapid.Bool().Draw(t, "fixed") {
 		spec.Addresses = []netip.Addr{netip.MustParseAddr(fmt.Sprintf("fd00:%d::%x", i, rapid.IntRange(2, 0xffff).Draw(t, "host")))}
 		spec.MAC = model.MAC(fmt.Sprintf("0a:00:00:00:00:%02x", rapid.IntRange(0, 255).Draw(t, "mac")))
 	}
-	if spec.PortSecurity && rapid.Bool().Draw(t, "allowed") {
+	if spec.HasPortSecurity() && rapid.Bool().Draw(t, "allowed") {
 		spec.AllowedAddresses = []model.AllowedAddress{{Prefix: netip.MustParsePrefix("10.9.9.9/32"), MAC: "00:00:5e:00:01:07"},
 			{Prefix: netip.MustParsePrefix("fd00::/8")}}
 	}

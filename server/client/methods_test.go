@@ -43,7 +43,7 @@ func TestResourceMethodsBuildRequests(t *testing.T) {
 	require.Equal(t, nic, got.Resource.ID())
 	spec := got.Resource.Spec.(*model.AttachmentSpec)
 	require.Equal(t, []netip.Addr{netip.MustParseAddr("10.0.1.5")}, spec.Addresses)
-	require.False(t, spec.PortSecurity)
+	require.False(t, spec.HasPortSecurity())
 	require.True(t, *got.Status.(*model.AttachmentStatus).Up)
 	require.Equal(t, "v1", got.Version)
 	require.False(t, got.Created)

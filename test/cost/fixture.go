@@ -129,7 +129,7 @@ func AttachmentID(n int) model.ID {
 
 // Attach creates an attachment in Tier. It is safe for concurrent use.
 func (s Server) Attach(n int, wait api.Wait) error {
-	r := model.Placeholder(AttachmentID(n)).WithSpec(&model.AttachmentSpec{Tier: Tier, Enabled: true, PortSecurity: true})
+	r := model.Placeholder(AttachmentID(n)).WithSpec(&model.AttachmentSpec{Tier: Tier})
 	stored, err := s.Create(s.t.Context(), r, client.CreateOptions{Wait: wait})
 	if err == nil && stored.Pending != nil {
 		return fmt.Errorf("%s did not reach %s in time", r.ID(), wait)

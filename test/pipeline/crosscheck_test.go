@@ -127,7 +127,7 @@ func (rc *reachChecker) crossCheckExpectations(ctx context.Context, env *testEnv
 }
 
 func (rc *reachChecker) isDisabled(name string) bool {
-	return name != outside && !rc.oracle.attachments[name].Enabled
+	return name != outside && !rc.oracle.attachments[name].IsEnabled()
 }
 
 // asSeenByOVS returns the header as Open vSwitch parses it. Later IPv6 fragments have protocol 44

@@ -387,7 +387,7 @@ func (r *generator) chooseAddresses(p *probe, to string, s *oracle) bool {
 	switch {
 	case p.Frame == fromOutside:
 	case p.TTL == 1 || s.isGateway(p.Dst, *p): // the router replies to the source, so keep it genuine
-	case !from.PortSecurity && r.chance(30):
+	case !from.HasPortSecurity() && r.chance(30):
 		p.Src = pick(r, append(r.hosts, parseAddrs("192.0.2.7", "2001:db8::7")...)...)
 	case p.Dst.Is6() && (p.Frame != toMulticast || p.Dst.IsMulticast()) && r.chance(20):
 		p.Src = p.linkLocals[p.From]

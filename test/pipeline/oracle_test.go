@@ -37,7 +37,7 @@ func newOracle(set *model.Set) *oracle {
 	for _, r := range set.Resources {
 		switch spec := r.Spec.(type) {
 		case *model.VPCSpec:
-			o.centralized = !spec.DistributedRouting
+			o.centralized = !spec.IsDistributed()
 		case *model.TierSpec:
 			o.tiers[r.Metadata.Name] = spec
 		case *model.RouteSpec:
@@ -65,7 +65,7 @@ func (o *oracle) evaluateProbe(p probe) verdict {
 		return o.routePacket(p)
 	}
 	from := o.attachments[p.From]
-	if !from.Enabled || !o.maySend(from, p) {
+	if !from.IsEnabled() || !o.maySend(from, p) {
 		return dropped
 	}
 	switch p.Frame {
@@ -102,14 +102,14 @@ func (o *oracle) floodTier(p probe) verdict {
 func (o *oracle) deliverTo(p probe, name string) verdict {
 	attachment := o.attachments[name]
 	flooded := p.Frame == toBroadcast || p.Frame == toMulticast
-	if !attachment.Enabled || attachment.PortSecurity && !flooded && !o.mayUse(attachment, name, p.Dst, p) {
+	if !attachment.IsEnabled() || attachment.HasPortSecurity() && !flooded && !o.mayUse(attachment, name, p.Dst, p) {
 		return dropped
 	}
 	return verdict{api.OutcomeDelivered, []string{name}}
 }
 
 func (o *oracle) maySend(from *model.AttachmentSpec, p probe) bool {
-	return !from.PortSecurity || o.mayUse(from, p.From, p.Src, p)
+	return !from.HasPortSecurity() || o.mayUse(from, p.From, p.Src, p)
 }
 
 func (o *oracle) mayUse(attachment *model.AttachmentSpec, name string, a netip.Addr, p probe) bool {
@@ -224,7 +224,7 @@ func (o *oracle) findTier(a netip.Addr) string {
 // findHost returns the name of the enabled attachment that has an address, or "".
 func (o *oracle) findHost(a netip.Addr) string {
 	for name, attachment := range o.attachments {
-		if attachment.Enabled && slices.Contains(attachment.Addresses, a) {
+		if attachment.IsEnabled() && slices.Contains(attachment.Addresses, a) {
 			return name
 		}
 	}
@@ -272,11 +272,11 @@ func (o *oracle) matchesRule(r model.Rule, p probe, remote netip.Addr) bool {
 		}
 		return slices.ContainsFunc(r.Ports, func(x model.PortRange) bool { return x.First <= p.DstPort && p.DstPort <= x.Last })
 	}
-	if r.ICMP != nil && r.ICMP.Type >= 0 {
+	if r.ICMP != nil && r.ICMP.TypeOrAny() >= 0 {
 		if p.Frag {
 			return r.Action != model.Allow
 		}
-		return r.ICMP.Type == int(p.Type) && (r.ICMP.Code < 0 || r.ICMP.Code == int(p.Code))
+		return r.ICMP.TypeOrAny() == int(p.Type) && (r.ICMP.CodeOrAny() < 0 || r.ICMP.CodeOrAny() == int(p.Code))
 	}
 	return true
 }

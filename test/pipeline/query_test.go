@@ -142,7 +142,7 @@ func (rc *reachChecker) moveToRuleBoundary(p *probe, from, to string) {
 		p.DstPort = pick(r, ports.First-1, ports.First, ports.Last, ports.Last+1)
 	}
 	if rule.ICMP != nil {
-		p.Type, p.Code = uint8(rule.ICMP.Type)+pick[uint8](r, 0, 0, 0, 1, 255), uint8(rule.ICMP.Code)+pick[uint8](r, 0, 0, 0, 1, 255)
+		p.Type, p.Code = uint8(rule.ICMP.TypeOrAny())+pick[uint8](r, 0, 0, 0, 1, 255), uint8(rule.ICMP.CodeOrAny())+pick[uint8](r, 0, 0, 0, 1, 255)
 	}
 	if p.Proto == traffic.ICMPv6 && p.Type == 136 {
 		// Port security in ovn-trace treats type 136 as a neighbor advertisement regardless of TTL

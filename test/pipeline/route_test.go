@@ -100,7 +100,7 @@ func (o *oracle) followRoute(p probe, r *model.RouteSpec) verdict {
 	chosen := func(h model.NextHop) bool { return slices.Contains(o.attachments[h.Attachment].Addresses, p.NextHop) }
 	name := r.NextHops[max(0, slices.IndexFunc(r.NextHops, chosen))].Attachment
 	hop := o.attachments[name]
-	if !hop.Enabled {
+	if !hop.IsEnabled() {
 		return verdict{outcome: api.OutcomeNoHost}
 	}
 	if action := o.evaluateACL(o.acls[o.tiers[hop.Tier].ACL], model.Ingress, p, p.Src); action != model.Allow {

@@ -173,12 +173,12 @@ func matchPorts(protocol uint8, ports []model.PortRange) (all, subset traffic.Se
 func matchICMP(f traffic.Family, protocol uint8, icmp *model.ICMP) (all, subset traffic.Set, restricted bool) {
 	all = traffic.Protocol(protocol).Only(f)
 	switch {
-	case icmp == nil || icmp.Type < 0:
+	case icmp == nil || icmp.TypeOrAny() < 0:
 		return all, traffic.Set{}, false
-	case icmp.Code < 0:
-		return all, traffic.ICMPTypes(f, uint8(icmp.Type), uint8(icmp.Type)), true
+	case icmp.CodeOrAny() < 0:
+		return all, traffic.ICMPTypes(f, uint8(icmp.TypeOrAny()), uint8(icmp.TypeOrAny())), true
 	}
-	return all, traffic.ICMPCodes(f, uint8(icmp.Type), uint8(icmp.Code), uint8(icmp.Code)), true
+	return all, traffic.ICMPCodes(f, uint8(icmp.TypeOrAny()), uint8(icmp.CodeOrAny()), uint8(icmp.CodeOrAny())), true
 }
 
 // matchFragments returns the fragments of a protocol that has ports or ICMP types.

@@ -65,7 +65,7 @@ func (b *policyBuilder) fillClasses(tier *endpoint) {
 		var enabled []string
 		for _, g := range b.guests[class] {
 			filtered = append(filtered, g.listAddresses()...)
-			if g.Enabled {
+			if g.IsEnabled() {
 				enabled = append(enabled, g.name)
 			}
 		}
@@ -75,7 +75,7 @@ func (b *policyBuilder) fillClasses(tier *endpoint) {
 	}
 	for _, g := range b.guests[tier] {
 		unfiltered = append(unfiltered, g.Addresses...)
-		if g.Enabled {
+		if g.IsEnabled() {
 			unfiltered = append(unfiltered, g.virtual...)
 		}
 	}
@@ -92,8 +92,8 @@ func (b *policyBuilder) collectAddresses(class *endpoint) (sources, disabled, en
 	var prefixes []netip.Prefix
 	byEnabled := map[bool][]netip.Addr{}
 	for _, g := range b.guests[class] {
-		byEnabled[g.Enabled] = append(byEnabled[g.Enabled], g.Addresses...)
-		if g.Enabled {
+		byEnabled[g.IsEnabled()] = append(byEnabled[g.IsEnabled()], g.Addresses...)
+		if g.IsEnabled() {
 			prefixes = append(prefixes, g.listSources()...)
 		}
 	}

@@ -118,7 +118,7 @@ func TargetTraffic(l model.Listener) traffic.Set {
 
 func (p *Policy) newTargetEndpoint(attachment string, addr netip.Addr) *endpoint {
 	g := p.guests[attachment]
-	if !g.Enabled {
+	if !g.IsEnabled() {
 		return nil
 	}
 	return &endpoint{tier: g.Tier, acl: g.class.acl, dstAddrs: newHostSpace(addr)}

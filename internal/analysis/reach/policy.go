@@ -262,11 +262,11 @@ func (b *policyBuilder) addAttachments() error {
 // addAttachment adds the endpoint of an attachment. An attachment that has no address yet is
 // assumed to have any address of its tier.
 func (p *Policy) addAttachment(g *guest, tier *endpoint) error {
-	if !g.Enabled {
+	if !g.IsEnabled() {
 		p.addNote("attachment %s is disabled and cannot send or receive traffic", g.name)
 		return nil
 	}
-	if !g.PortSecurity {
+	if !g.HasPortSecurity() {
 		p.addNote("attachment %s has portSecurity false: it can spoof any address and bypass the egress rules of ACL %s",
 			g.name, tier.acl.id.Name)
 	}

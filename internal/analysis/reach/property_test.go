@@ -90,7 +90,7 @@ func genRule(t *rapid.T, number int) model.Rule {
 	if r.Protocol == model.ProtoICMP {
 		remotes = remotes[:8]
 		if rapid.Bool().Draw(t, "typed") {
-			r.ICMP = &model.ICMP{Type: rapid.SampledFrom([]int{0, 8}).Draw(t, "type"), Code: rapid.SampledFrom([]int{-1, 0}).Draw(t, "code")}
+			r.ICMP = model.NewICMP(rapid.SampledFrom([]int{0, 8}).Draw(t, "type"), rapid.SampledFrom([]int{-1, 0}).Draw(t, "code"))
 		}
 	}
 	if r.Protocol.HasPorts() {
@@ -175,7 +175,7 @@ func matchesHeader(r model.Rule, k traffic.Packet) bool {
 	case k.Fragment:
 		return r.Action != model.Allow
 	case r.ICMP != nil:
-		return r.ICMP.Type == int(k.Type) && (r.ICMP.Code < 0 || r.ICMP.Code == int(k.Code))
+		return r.ICMP.TypeOrAny() == int(k.Type) && (r.ICMP.CodeOrAny() < 0 || r.ICMP.CodeOrAny() == int(k.Code))
 	}
 	return slices.ContainsFunc(r.Ports, func(p model.PortRange) bool { return p.First <= k.Port && k.Port <= p.Last })
 }

@@ -40,7 +40,7 @@ func (p *Policy) resolveEndpoint(text string, role Role) resolution {
 		return resolution{endpoints: tier.classes}
 	case g == nil || e.Kind == api.EndpointTier:
 		return resolution{problem: fmt.Sprintf("endpoint %q not found", text)}
-	case !g.Enabled:
+	case !g.IsEnabled():
 		return resolution{loss: "an attachment is disabled and cannot send or receive traffic"}
 	}
 	return resolution{endpoints: []*endpoint{findEndpoint(p.attachments, e.Name)}}
@@ -71,7 +71,7 @@ func (p *Policy) resolveAddress(addr netip.Addr, role Role) resolution {
 		for _, name := range candidates {
 			via := *e
 			via.nextHop, via.virtual, via.dstAddrs.routed = name, hop.VirtualIP != "", true
-			if g := p.guests[name]; g.Enabled {
+			if g := p.guests[name]; g.IsEnabled() {
 				r.addCandidate(&via, g)
 			} else {
 				r.loss = fmt.Sprintf("next hop %s of route %s is disabled", name, route.Metadata.Name)
@@ -88,7 +88,7 @@ func (p *Policy) resolveHolders(e *endpoint, holders []string) (r resolution) {
 	}
 	for _, name := range holders {
 		g, held := p.guests[name], *e
-		if !g.Enabled {
+		if !g.IsEnabled() {
 			r.loss = fmt.Sprintf("attachment %s is disabled and cannot send or receive traffic", name)
 			continue
 		}

@@ -78,7 +78,7 @@ func (p *Policy) listCandidates(hop model.NextHop) []string {
 // listForwarders returns the enabled candidates of a next hop, and their classes.
 func (p *Policy) listForwarders(hop model.NextHop) (endpoints []*endpoint) {
 	for _, name := range p.listCandidates(hop) {
-		if g := p.guests[name]; g.Enabled {
+		if g := p.guests[name]; g.IsEnabled() {
 			endpoints = append(endpoints, findEndpoint(p.attachments, name), g.class)
 		}
 	}

@@ -96,7 +96,7 @@ func (c *CrossCheck) ensureHost(t *tracer, a netip.Addr, role reach.Role, nextHo
 	}
 	r := model.Placeholder(t.makeID(model.KindAttachment, name))
 	r.Spec = &model.AttachmentSpec{Tier: owner.tier, Addresses: []netip.Addr{a}, MAC: model.MAC(ipam.MAC(t.vpc, a, 0)),
-		InterfaceID: t.vpc + "/" + name, PortSecurity: true, Enabled: true}
+		InterfaceID: t.vpc + "/" + name}
 	t.attachments, c.resources = append(t.attachments, r), append(c.resources, r)
 	return newHost(r, a)
 }

@@ -184,7 +184,7 @@ func (t *tracer) pickTierHosts(tier *model.Resource, dst host) ([]host, error) {
 			continue
 		}
 		for _, a := range spec.Addresses {
-			class := fmt.Append(nil, a.Is4(), spec.Enabled, spec.PortSecurity, slices.Index(translated, a), spec.SecurityGroups)
+			class := fmt.Append(nil, a.Is4(), spec.IsEnabled(), spec.HasPortSecurity(), slices.Index(translated, a), spec.SecurityGroups)
 			if t.peer != nil {
 				class = a.AsSlice() // the peer's rules may distinguish any addresses
 			}

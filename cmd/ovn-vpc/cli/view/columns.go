@@ -118,7 +118,7 @@ func tierColumns() []column {
 		{"USED", true, typedCell(func(_ *spec, s *status) string { return joinFunc(s.Prefixes, formatUsed) })},
 		{"FREE", true, typedCell(func(_ *spec, s *status) string { return joinFunc(s.Prefixes, formatFree) })},
 		{"ROUTER-MAC", true, typedCell(func(_ *spec, s *status) string { return string(s.RouterMAC) })},
-		{"DHCP", true, typedCell(func(s *spec, _ *status) string { return formatBool(s.DHCP.Enabled) })},
+		{"DHCP", true, typedCell(func(s *spec, _ *status) string { return formatBool(s.DHCP.IsEnabled()) })},
 	}
 }
 
@@ -149,7 +149,7 @@ func attachmentColumns() []column {
 }
 
 func formatRouting(s *model.VPCSpec) string {
-	if s.DistributedRouting {
+	if s.IsDistributed() {
 		return "distributed"
 	}
 	return "centralized"

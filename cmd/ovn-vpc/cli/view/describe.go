@@ -168,9 +168,9 @@ func (p *Printer) describeTier(props properties, o api.Object, spec *model.TierS
 	meta, dhcp := o.Resource.Metadata, spec.DHCP
 	props.add("ACL", spec.ACL)
 	props.add("Reserved", formatList(spec.Reserved))
-	props.add("DHCP", formatBool(dhcp.Enabled))
+	props.add("DHCP", formatBool(dhcp.IsEnabled()))
 	props.add("DHCP guard", formatBool(dhcp.HasGuard()))
-	if dhcp.Enabled {
+	if dhcp.IsEnabled() {
 		props.add("Lease time", strconv.Itoa(dhcp.LeaseTime)+"s")
 		props.add("DNS servers", formatList(dhcp.DNSServers))
 		props.add("Domain", dhcp.Domain)
@@ -237,10 +237,10 @@ func formatPorts(ports []model.PortRange, icmp *model.ICMP) string {
 	switch {
 	case icmp == nil:
 		return formatList(ports)
-	case icmp.Code < 0:
-		return fmt.Sprintf("type %d", icmp.Type)
+	case icmp.CodeOrAny() < 0:
+		return fmt.Sprintf("type %d", icmp.TypeOrAny())
 	}
-	return fmt.Sprintf("type %d code %d", icmp.Type, icmp.Code)
+	return fmt.Sprintf("type %d code %d", icmp.TypeOrAny(), icmp.CodeOrAny())
 }
 
 // formatRemote formats the remote side of a rule.
@@ -263,11 +263,11 @@ func formatRemote(cidrs []netip.Prefix, tiers, addressGroups, securityGroups []s
 func (p *Printer) describeAttachment(props properties, o api.Object, spec *model.AttachmentSpec) {
 	props.add("Requested chassis", spec.Chassis)
 	props.add("Migrating to", spec.MigratingTo)
-	props.add("Port security", formatBool(spec.PortSecurity))
+	props.add("Port security", formatBool(spec.HasPortSecurity()))
 	props.add("Allowed addresses", formatList(spec.AllowedAddresses))
 	props.add("IP families", formatField(reflect.ValueOf(spec.IPFamilies)))
 	props.add("Hostname", spec.Hostname)
-	props.add("Enabled", formatBool(spec.Enabled))
+	props.add("Enabled", formatBool(spec.IsEnabled()))
 	if spec.Bandwidth != (model.Bandwidth{}) {
 		props.add("Ingress limit", string(spec.Bandwidth.Ingress))
 		props.add("Egress limit", string(spec.Bandwidth.Egress))

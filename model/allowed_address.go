@@ -3,6 +3,7 @@ package model
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
@@ -89,4 +90,21 @@ func (s *AttachmentSpec) AllowedPrefixes() []netip.Prefix {
 		prefixes = append(prefixes, a.Prefix)
 	}
 	return prefixes
+}
+
+// ExtraSources returns the source addresses that the guest can use besides its own and its virtual
+// IPs. Without port security, these are all addresses. A disabled attachment has none.
+func (s *AttachmentSpec) ExtraSources() []netip.Prefix {
+	switch {
+	case !s.IsEnabled():
+		return nil
+	case !s.HasPortSecurity():
+		return []netip.Prefix{defaultRoute(netip.IPv4Unspecified()), defaultRoute(netip.IPv6Unspecified())}
+	}
+	return s.AllowedPrefixes()
+}
+
+// listsAddress reports whether ExtraSources has the address in a prefix of more than the given length.
+func (s *AttachmentSpec) listsAddress(addr netip.Addr, bits int) bool {
+	return slices.ContainsFunc(s.ExtraSources(), func(p netip.Prefix) bool { return p.Bits() > bits && p.Contains(addr) })
 }

@@ -142,13 +142,14 @@ func checkPortNameNotReserved(name string) error {
 	return nil
 }
 
-// IndexAllowedAddresses selects the attachments of a VPC that have allowedAddresses.
-const IndexAllowedAddresses Index = "allowedAddresses"
+// IndexExtraSources selects the attachments of a VPC that have allowedAddresses or lack port security.
+// The value is part of the stored format.
+const IndexExtraSources Index = "allowedAddresses"
 
 func (s *AttachmentSpec) refs(r *Resource) []Ref {
 	refs := []Ref{{To: r.siblingID(KindTier, s.Tier), Field: "spec.tier"}}
-	if len(s.AllowedAddresses) > 0 {
-		refs = append(refs, Ref{To: VPCID(r.Metadata.VPC), Field: "metadata.vpc", Index: IndexAllowedAddresses})
+	if len(s.AllowedAddresses) > 0 || !s.HasPortSecurity() {
+		refs = append(refs, Ref{To: VPCID(r.Metadata.VPC), Field: "metadata.vpc", Index: IndexExtraSources})
 	}
 	if len(s.SecurityGroups) > 0 {
 		refs = append(refs, Ref{To: r.siblingID(KindTier, s.Tier), Field: "spec.tier", Index: IndexMembers, Optional: true})

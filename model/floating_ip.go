@@ -89,6 +89,10 @@ func (s *FloatingIPSpec) allocate(a *Allocator, r *Resource, _ Spec) (Spec, diag
 	return &spec, diags
 }
 
+func (s *FloatingIPSpec) frontends(r *Resource) []Frontend {
+	return []Frontend{{Address: s.Address, Owner: r, Gateway: s.Gateway}}
+}
+
 func (s *FloatingIPSpec) validateRelations(v *Validator, r *Resource) {
 	if !isValid(r, "spec") {
 		return

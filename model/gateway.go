@@ -111,6 +111,22 @@ func (s *GatewaySpec) withoutRef(target ID) Spec {
 	return &spec
 }
 
+func (s *GatewaySpec) routeEntries(v View, r *Resource) []RouteEntry {
+	uplink := UplinkOf(v, r)
+	if uplink == nil {
+		return nil
+	}
+	return append(uplink.listNetworkEntries(), uplink.listStaticEntries()...)
+}
+
+func (s *GatewaySpec) frontends(r *Resource) []Frontend {
+	var frontends []Frontend
+	for _, addr := range s.Addresses {
+		frontends = append(frontends, Frontend{Address: addr, Owner: r, Gateway: r.Metadata.Name})
+	}
+	return frontends
+}
+
 func (s *GatewaySpec) claims(r *Resource) []Claim {
 	vpc := VPCID(r.Scope())
 	claims := []Claim{{Within: vpc, Type: "gateway-network", Value: s.Network, Field: "spec.network",

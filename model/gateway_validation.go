@@ -51,6 +51,7 @@ func (s *GatewaySpec) validateRelations(v *Validator, r *Resource) {
 	}
 	g.checkChassis()
 	g.checkNetworkOverlaps()
+	g.checkRoutesLeaveVPC()
 	g.checkRoutes()
 	g.checkRoutedTiers()
 }
@@ -103,37 +104,38 @@ func warnAboutGatewayLoad(v *Validator, at fieldRef, network *Resource) {
 
 // checkNetworkOverlaps rejects everything in the VPC's routing table that would hide the network.
 func (g gatewayValidator) checkNetworkOverlaps() {
-	reject := func(p netip.Prefix, causes ...fieldRef) {
-		g.v.rejectFirstInput(fmt.Sprintf("%s of %s overlaps %s, the network of %s", p, causes[0].r.ID(), g.network.ID(), g.Gateway.ID()),
-			"use addresses outside "+joinValues(g.Network.CIDRs),
-			append(causes, fieldRef{g.Gateway, "spec.network"}, fieldRef{g.network, "spec.cidrs"})...)
-	}
-	for i, p := range g.vpcSpec().CIDRs {
-		if slices.ContainsFunc(g.Network.CIDRs, p.Overlaps) {
-			reject(p, fieldRef{g.vpc, fieldpath.Index("spec.cidrs", i)})
-		}
-	}
-	for _, route := range List(g.view, g.vpc.Scope(), KindRoute) {
-		if p := route.Spec.(*RouteSpec).Destination; iputil.CoveredBy(p, g.Network.CIDRs) {
-			reject(p, fieldRef{route, "spec.destination"})
-		}
-	}
-	for _, link := range PeerLinks(g.view, g.vpc.Scope()) {
-		for _, p := range link.Remote.Prefixes {
-			if isInput(g.network) && slices.ContainsFunc(g.Network.CIDRs, p.Overlaps) { // otherwise the peering reports it
-				reject(p, fieldRef{link.Local.Peering, "spec.peer"})
+	table := g.v.routingTable(g.vpc.Scope())
+	for _, entry := range g.listNetworkEntries() {
+		for _, other := range table.findConflicts(entry) {
+			cause := other.cause()
+			switch other.Type {
+			case RoutePeer:
+				if !isInput(g.network) {
+					continue // the peering reports the conflict
+				}
+			case RouteExternalNetwork:
+				network := g.view.Get(NetworkID(other.Owner.Spec.(*GatewaySpec).Network))
+				if network.ID() == g.network.ID() || !isUsableBy(network, g.vpc.Scope()) {
+					continue // the other gateway is rejected for that reason
+				}
+				cause = fieldRef{network, "spec.cidrs"}
 			}
+			g.v.rejectFirstInput(
+				fmt.Sprintf("%s of %s overlaps %s, the network of %s", other.Prefix, cause.r.ID(), g.network.ID(), g.Gateway.ID()),
+				"use addresses outside "+joinValues(g.Network.CIDRs),
+				cause, entry.cause(), fieldRef{g.network, "spec.cidrs"})
 		}
 	}
-	for _, other := range Uplinks(g.view, g.vpc.Scope()) {
-		for i, route := range other.Spec.Routes {
-			if iputil.CoveredBy(route.Destination, g.Network.CIDRs) {
-				reject(route.Destination, fieldRef{other.Gateway, fieldpath.Index("spec.routes", i) + ".destination"})
-			}
-		}
-		for _, p := range other.Network.CIDRs {
-			if other.Spec.Network != g.Spec.Network && other.Network.Admits(g.vpc.Scope()) && slices.ContainsFunc(g.Network.CIDRs, p.Overlaps) {
-				reject(p, fieldRef{g.view.Get(NetworkID(other.Spec.Network)), "spec.cidrs"})
+}
+
+// checkRoutesLeaveVPC rejects the gateway's routes to addresses of its own VPC.
+func (g gatewayValidator) checkRoutesLeaveVPC() {
+	table := g.v.routingTable(g.vpc.Scope())
+	for _, entry := range g.listStaticEntries() {
+		for _, other := range table.findConflicts(entry) {
+			if other.Type == RouteUnused {
+				g.v.rejectFirstInput(fmt.Sprintf("destination %s of %s is inside %s", entry.Prefix, g.Gateway.ID(), g.vpc.ID()),
+					"change one of the two prefixes", entry.cause(), other.cause())
 			}
 		}
 	}
@@ -141,11 +143,8 @@ func (g gatewayValidator) checkNetworkOverlaps() {
 
 func (g gatewayValidator) checkRoutes() {
 	for i, route := range g.Spec.Routes {
-		field, family := fieldpath.Index("spec.routes", i), familyOf(route.Destination.Addr())
-		if iputil.CoveredBy(route.Destination, g.vpcSpec().CIDRs) {
-			g.v.rejectFirstInput(fmt.Sprintf("destination %s of %s is inside %s", route.Destination, g.Gateway.ID(), g.vpc.ID()),
-				"change one of the two prefixes", fieldRef{g.Gateway, field + ".destination"}, fieldRef{g.vpc, "spec.cidrs"})
-		}
+		field := fieldpath.Index("spec.routes", i)
+		family := familyOf(route.Destination.Addr())
 		if !g.hasFamily(family) {
 			g.v.reject(fieldRef{g.Gateway, field + ".destination"}, "", fmt.Sprintf("the gateway has no %s address", family),
 				"add an address of that family, or remove the route")

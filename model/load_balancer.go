@@ -213,6 +213,10 @@ func (a *Allocator) allocateVirtualAddress(r *Resource, field, name string, fami
 	return netip.Addr{}, nil
 }
 
+func (s *LoadBalancerSpec) frontends(r *Resource) []Frontend {
+	return []Frontend{{Address: s.Address, Owner: r, Gateway: s.Gateway, Tier: s.Tier}}
+}
+
 func (s *LoadBalancerSpec) validateRelations(v *Validator, r *Resource) {
 	if !isValid(r, "spec") {
 		return

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"net/netip"
-	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/model/internal/fieldpath"
@@ -90,6 +89,23 @@ func (s *PeeringSpec) claims(r *Resource) []Claim {
 		problem: "%q is already the peer of", fix: "use one Peering for each peer"}}
 }
 
+func (s *PeeringSpec) routeEntries(v View, r *Resource) []RouteEntry {
+	link, active := LinkOf(v, r)
+	if !active {
+		return nil
+	}
+	return link.listRouteEntries()
+}
+
+// listRouteEntries returns the entries that the link adds to the local VPC's routing table.
+func (l PeerLink) listRouteEntries() []RouteEntry {
+	var entries []RouteEntry
+	for _, p := range l.Remote.Prefixes {
+		entries = append(entries, RouteEntry{Prefix: p, Type: RoutePeer, Owner: l.Local.Peering, field: "spec.peer"})
+	}
+	return entries
+}
+
 func (s *PeeringSpec) validateRelations(v *Validator, r *Resource) {
 	vpc := v.view.Get(VPCID(r.Scope()))
 	if !isValid(r, "spec") || !isValid(vpc, "spec.cidrs") {
@@ -116,7 +132,7 @@ func (s *PeeringSpec) validateRelations(v *Validator, r *Resource) {
 func validateLink(v *Validator, link PeerLink, vpc *Resource) {
 	const fix = "use other addresses, or offer fewer prefixes in spec.cidrs of the Peering"
 	r := link.Local.Peering
-	if p, cause := findPeerConflict(v.view, link); p.IsValid() {
+	if p, cause := findPeerConflict(v, link); p.IsValid() {
 		v.rejectFirstInput(fmt.Sprintf("%s, which VPC %s offers, overlaps %s", p, link.Remote.VPC, cause.r.ID()),
 			fix, fieldRef{r, "spec.peer"}, cause)
 		return
@@ -124,7 +140,7 @@ func validateLink(v *Validator, link PeerLink, vpc *Resource) {
 	if !isInput(r) && !isInput(vpc) {
 		return
 	}
-	if p, _ := findPeerConflict(v.view, link.Reverse()); p.IsValid() {
+	if p, _ := findPeerConflict(v, link.Reverse()); p.IsValid() {
 		v.rejectFirstInput(fmt.Sprintf("%s overlaps addresses that the peer VPC %s already uses", p, link.Remote.VPC),
 			fix, fieldRef{r, "spec.cidrs"}, fieldRef{vpc, "spec.cidrs"})
 	}
@@ -132,29 +148,13 @@ func validateLink(v *Validator, link PeerLink, vpc *Resource) {
 
 // findPeerConflict returns a remote prefix that does not fit into the local routing table, with the
 // field that it conflicts with. The prefix is invalid if there is no conflict.
-func findPeerConflict(v View, link PeerLink) (netip.Prefix, fieldRef) {
-	name := link.Local.VPC
-	vpc, others, routes, uplinks := v.Get(VPCID(name)), PeerLinks(v, name), List(v, name, KindRoute), Uplinks(v, name)
-	for _, p := range link.Remote.Prefixes {
-		if slices.ContainsFunc(prefixesOf(vpc), p.Overlaps) {
-			return p, fieldRef{vpc, "spec.cidrs"}
-		}
-		for _, other := range others {
-			if other.Remote.VPC != link.Remote.VPC && slices.ContainsFunc(other.Remote.Prefixes, p.Overlaps) {
-				return p, fieldRef{other.Local.Peering, "spec.peer"}
-			}
-		}
-		for _, route := range routes {
-			if route.Spec.(*RouteSpec).Destination == p {
-				return p, fieldRef{route, "spec.destination"}
-			}
-		}
-		for _, uplink := range uplinks {
-			if slices.ContainsFunc(uplink.Network.CIDRs, p.Overlaps) {
-				return p, fieldRef{uplink.Gateway, "spec.network"}
-			}
-			if slices.Contains(uplink.Destinations(), p) {
-				return p, fieldRef{uplink.Gateway, "spec.routes"}
+func findPeerConflict(v *Validator, link PeerLink) (netip.Prefix, fieldRef) {
+	table := v.routingTable(link.Local.VPC)
+	for _, entry := range link.listRouteEntries() {
+		for _, other := range table.findConflicts(entry) {
+			// A claim reports a second Peering with the same peer.
+			if PeerOf(other.Owner) != link.Remote.VPC {
+				return entry.Prefix, other.cause()
 			}
 		}
 	}

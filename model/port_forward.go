@@ -114,6 +114,10 @@ func (s *PortForwardSpec) addressOn(gateway *Resource) netip.Addr {
 	return cmp.Or(s.Address, spec.Address(IPv4), spec.Address(IPv6))
 }
 
+func (s *PortForwardSpec) frontends(r *Resource) []Frontend {
+	return []Frontend{{Address: s.Address, Owner: r, Gateway: s.Gateway}}
+}
+
 func (s *PortForwardSpec) validateRelations(v *Validator, r *Resource) {
 	if !isValid(r, "spec") {
 		return

@@ -124,6 +124,18 @@ func destinationClaim(r *Resource, destination netip.Prefix, field string) Claim
 		problem: "%s is already the destination of", fix: "use another prefix, or list all next hops in one route"}
 }
 
+func (s *RouteSpec) routeEntries(_ View, r *Resource) []RouteEntry {
+	return []RouteEntry{s.newRouteEntry(r)}
+}
+
+func (s *RouteSpec) newRouteEntry(r *Resource) RouteEntry {
+	entry := RouteEntry{Prefix: s.Destination, Type: RouteNextHop, Owner: r, field: "spec.destination"}
+	if s.Blackhole {
+		entry.Type = RouteBlackhole
+	}
+	return entry
+}
+
 func (s *RouteSpec) validateRelations(v *Validator, r *Resource) {
 	if !isValid(r, "spec.destination") {
 		return
@@ -155,14 +167,15 @@ func (s *RouteSpec) validateRelations(v *Validator, r *Resource) {
 	}
 }
 
-// validateDestination rejects a route that would take traffic from a tier.
+// validateDestination rejects a route that would take traffic from a tier. Gateways and peerings
+// report their own conflicts with routes.
 func (s *RouteSpec) validateDestination(v *Validator, r *Resource) {
-	for _, tier := range List(v.view, r.Metadata.VPC, KindTier) {
-		if isValid(tier, "spec.cidrs") && iputil.CoveredBy(s.Destination, tier.Spec.(*TierSpec).CIDRs) {
+	entry := s.newRouteEntry(r)
+	for _, other := range v.routingTable(r.Scope()).findConflicts(entry) {
+		if other.Type == RouteTier {
 			v.rejectEither(
-				conflictSide{fieldRef{r, "spec.destination"}, diag.CodeTaken, fmt.Sprintf("%s is inside %s", s.Destination, tier.ID())},
-				conflictSide{fieldRef{tier, "spec.cidrs"}, diag.CodeTaken,
-					fmt.Sprintf("covers %s, the destination of %s", s.Destination, r.ID())},
+				conflictSide{entry.cause(), diag.CodeTaken, fmt.Sprintf("%s is inside %s", s.Destination, other.Owner.ID())},
+				conflictSide{other.cause(), diag.CodeTaken, fmt.Sprintf("covers %s, the destination of %s", s.Destination, r.ID())},
 				"change one of the two prefixes")
 		}
 	}

@@ -98,6 +98,17 @@ func (s *TierSpec) affectsReferrers(old Spec) bool {
 	return !reflect.DeepEqual(&previous, s)
 }
 
+func (s *TierSpec) routeEntries(_ View, r *Resource) []RouteEntry {
+	if !isValid(r, "spec.cidrs") {
+		return nil
+	}
+	var entries []RouteEntry
+	for _, p := range s.CIDRs {
+		entries = append(entries, RouteEntry{Prefix: p, Type: RouteTier, Owner: r, field: "spec.cidrs"})
+	}
+	return entries
+}
+
 func (s *TierSpec) validateRelations(v *Validator, r *Resource) {
 	validateStatelessTier(v, r)
 	v.checkDNSDefaultsFit(r, "", fieldRef{r, "spec.dhcp"})

@@ -10,6 +10,7 @@ import (
 
 	"go4.org/netipx"
 
+	"github.com/ovn-vpc/ovn-vpc/model/internal/fieldpath"
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
@@ -99,26 +100,31 @@ func (u *Uplink) Destinations() (prefixes []netip.Prefix) {
 // RemoteAddresses returns the addresses that the VPC's router forwards to this gateway, by longest
 // prefix match. They are also the only sources that the gateway accepts (RFC 3704, 2.2).
 func (u *Uplink) RemoteAddresses() *netipx.IPSet {
-	own, all := u.Destinations(), slices.Clone(u.vpcSpec().CIDRs)
-	for _, uplink := range Uplinks(u.view, u.Gateway.Scope()) {
-		all = append(all, uplink.Destinations()...)
+	return RoutingTableOf(u.view, u.Gateway.Scope()).Destinations(u.Gateway.ID())
+}
+
+// listNetworkEntries returns the routing table's entries for the network's subnets. A subnet in
+// which the gateway has no address is only reserved.
+func (u *Uplink) listNetworkEntries() []RouteEntry {
+	var entries []RouteEntry
+	for _, p := range u.Network.CIDRs {
+		connected := slices.ContainsFunc(u.Spec.Addresses, p.Contains)
+		entries = append(entries, RouteEntry{Prefix: p, Type: RouteExternalNetwork, Owner: u.Gateway, field: "spec.network", reserved: !connected})
 	}
-	for _, route := range List(u.view, u.Gateway.Scope(), KindRoute) {
-		all = append(all, route.Spec.(*RouteSpec).Destination)
-	}
-	for _, link := range PeerLinks(u.view, u.Gateway.Scope()) {
-		all = append(all, link.Remote.Prefixes...)
-	}
-	slices.SortFunc(all, func(a, b netip.Prefix) int { return cmp.Compare(a.Bits(), b.Bits()) })
-	var b netipx.IPSetBuilder
-	for _, p := range all {
-		if slices.Contains(own, p) {
-			b.AddPrefix(p)
-		} else {
-			b.RemovePrefix(p)
+	return entries
+}
+
+// listStaticEntries returns the routing table's entries for Routes, in the same order.
+func (u *Uplink) listStaticEntries() []RouteEntry {
+	var entries []RouteEntry
+	for i, route := range u.Routes() {
+		field := "spec.type" // which implies the default routes
+		if i < len(u.Spec.Routes) {
+			field = fieldpath.Index("spec.routes", i) + ".destination"
 		}
+		entries = append(entries, RouteEntry{Prefix: route.Destination, Type: RouteGateway, Owner: u.Gateway, field: field})
 	}
-	return iputil.BuildSet(&b)
+	return entries
 }
 
 func (u *Uplink) vpcSpec() *VPCSpec { return u.view.Get(VPCID(u.Gateway.Scope())).Spec.(*VPCSpec) }

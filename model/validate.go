@@ -30,8 +30,9 @@ type Validator struct {
 	position map[ID]int             // in the input, starting at 1; 0 for a stored resource
 	warned   map[ID]bool            // resources that already have a warning
 
-	view  View
-	diags diag.Diagnostics
+	view   View
+	tables map[string]*RoutingTable // of the view, by VPC
+	diags  diag.Diagnostics
 }
 
 // NewValidator returns a validator for the input resources of one operation.
@@ -55,7 +56,9 @@ func Validate(set []*Resource, previous func(ID) *Resource, complete func(vpc st
 // Validate checks some resources of the desired state: input resources, and the
 // stored ones that depend on them.
 func (v *Validator) Validate(desired View, resources []*Resource) diag.Diagnostics {
-	v.view, v.diags = desired, nil
+	v.view = desired
+	v.tables = map[string]*RoutingTable{}
+	v.diags = nil
 	for _, r := range resources {
 		if isInput(r) {
 			v.checkRefs(r)
@@ -75,6 +78,14 @@ func (v *Validator) Validate(desired View, resources []*Resource) diag.Diagnosti
 	}
 	v.diags.Sort()
 	return slices.Compact(v.diags) // both sides of a conflict may report it
+}
+
+// routingTable returns the routing table of a VPC in the desired state, building it on first use.
+func (v *Validator) routingTable(vpc string) *RoutingTable {
+	if v.tables[vpc] == nil {
+		v.tables[vpc] = RoutingTableOf(v.view, vpc)
+	}
+	return v.tables[vpc]
 }
 
 func isInput(r *Resource) bool { return r.Source != nil }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/model/internal/fieldpath"
 	"github.com/ovn-vpc/ovn-vpc/model/internal/syntax"
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
@@ -90,6 +91,15 @@ func (s *VPCSpec) affectsReferrers(old Spec) bool {
 	previous := old.(*VPCSpec)
 	return s.MTU != previous.MTU || !slices.Equal(s.CIDRs, previous.CIDRs) ||
 		s.DNS.Enabled != previous.DNS.Enabled || s.DNS.Domain != previous.DNS.Domain
+}
+
+func (s *VPCSpec) routeEntries(v View, r *Resource) []RouteEntry {
+	var entries []RouteEntry
+	discards := DiscardsUnusedAddresses(v, r.Scope())
+	for i, p := range s.CIDRs {
+		entries = append(entries, RouteEntry{Prefix: p, Type: RouteUnused, Owner: r, field: fieldpath.Index("spec.cidrs", i), reserved: !discards})
+	}
+	return entries
 }
 
 func (s *VPCSpec) validateRelations(v *Validator, r *Resource) {

@@ -29,7 +29,7 @@ func isUnmodeled(kind model.Kind) bool {
 // its traffic between tiers. It does not list attachments, because a gate would
 // then conflict with every concurrent attachment change.
 func readPolicyInputs(v model.View, vpc string, extra []*model.Resource) []*model.Resource {
-	resources := slices.Concat(model.Structure(v, vpc), v.Referrers(model.VPCID(vpc), model.IndexAllowedAddresses), extra)
+	resources := slices.Concat(model.Structure(v, vpc), v.Referrers(model.VPCID(vpc), model.IndexExtraSources), extra)
 	for _, kind := range model.Kinds() {
 		if isUnmodeled(kind) {
 			resources = append(resources, model.List(v, vpc, kind)...)

@@ -1,0 +1,275 @@
+package model
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+
+	"go4.org/netipx"
+
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
+)
+
+// RoutingTable decides where an address leads in a VPC, and who can send from it. Validation, the
+// analysis and the gateways' source filters all use it.
+//
+// Each kind contributes its own entries (see routeProvider). The longest prefix wins, and between
+// equal prefixes the lowest RouteType. For example:
+//
+//	10.1.1.0/24      RouteTier              Tier web
+//	203.0.113.0/24   RouteExternalNetwork   Gateway internet
+//	10.2.7.0/24      RouteBlackhole         Route blocked       (hides a part of the peer)
+//	10.2.0.0/16      RoutePeer              Peering ops
+//	10.1.0.0/16      RouteUnused            VPC shop            (keeps the default route out of the VPC)
+//	0.0.0.0/0        RouteGateway           Gateway internet
+//
+// Package translate derives OVN's static routes without this table, so that tests can check each against the other.
+//
+// A table is immutable. It is safe for concurrent use if its View is.
+type RoutingTable struct {
+	view    View
+	vpc     string
+	entries []RouteEntry // in order of precedence
+}
+
+// RouteType says what the router does with the packets for a prefix.
+type RouteType int
+
+// The route types, in order of precedence.
+const (
+	RouteTier            RouteType = iota + 1 // delivered to a guest in the tier
+	RouteExternalNetwork                      // sent through a gateway to a host on its network
+	RouteGateway                              // sent through a gateway to an upstream router
+	RoutePeer                                 // sent across an active peering
+	RouteNextHop                              // sent to the next hops of a Route
+	RouteBlackhole                            // dropped by a Route
+	RouteUnused                               // dropped, because the address is in the VPC but has no other route
+)
+
+// RouteEntry is one line of a RoutingTable.
+type RouteEntry struct {
+	Prefix netip.Prefix
+	Type   RouteType
+	Owner  *Resource
+
+	// field is the owner's field that causes the entry.
+	field string
+	// reserved is set if the router has no such route now. The entry only causes conflicts.
+	reserved bool
+}
+
+// routeProvider is a Spec of a Versioned kind that adds entries to its VPC's routing table.
+type routeProvider interface {
+	routeEntries(v View, r *Resource) []RouteEntry
+}
+
+// frontendProvider is a Spec that holds addresses for destination NAT.
+type frontendProvider interface {
+	frontends(r *Resource) []Frontend
+}
+
+var (
+	_ routeProvider = (*VPCSpec)(nil)
+	_ routeProvider = (*TierSpec)(nil)
+	_ routeProvider = (*RouteSpec)(nil)
+	_ routeProvider = (*PeeringSpec)(nil)
+	_ routeProvider = (*GatewaySpec)(nil)
+
+	_ frontendProvider = (*GatewaySpec)(nil)
+	_ frontendProvider = (*FloatingIPSpec)(nil)
+	_ frontendProvider = (*PortForwardSpec)(nil)
+	_ frontendProvider = (*LoadBalancerSpec)(nil)
+)
+
+// RoutingTableOf returns the routing table of a VPC. It reads only Versioned resources and external networks.
+func RoutingTableOf(v View, vpc string) *RoutingTable {
+	t := &RoutingTable{view: v, vpc: vpc}
+	for _, r := range listImplementing[routeProvider](v, vpc) {
+		t.entries = append(t.entries, r.Spec.(routeProvider).routeEntries(v, r)...)
+	}
+	slices.SortStableFunc(t.entries, func(a, b RouteEntry) int {
+		return cmp.Or(cmp.Compare(b.Prefix.Bits(), a.Prefix.Bits()), cmp.Compare(a.Type, b.Type))
+	})
+	return t
+}
+
+// listImplementing returns a VPC and its resources, as far as their specs implement an interface. It
+// does not read the other kinds.
+func listImplementing[I any](v View, vpc string) []*Resource {
+	var found []*Resource
+	for _, info := range registry() {
+		if _, ok := info.NewSpec().(I); !ok {
+			continue
+		}
+		if info.Kind != KindVPC {
+			found = append(found, List(v, vpc, info.Kind)...)
+		} else if r := v.Get(VPCID(vpc)); r != nil {
+			found = append(found, r)
+		}
+	}
+	return found
+}
+
+// Lookup returns the entry that the router applies to a destination, or false if there is no route.
+// Destination NAT comes first: see Frontends.
+func (t *RoutingTable) Lookup(destination netip.Addr) (RouteEntry, bool) {
+	for _, e := range t.entries {
+		if !e.reserved && e.Prefix.Contains(destination) {
+			return e, true
+		}
+	}
+	return RouteEntry{}, false
+}
+
+// Destinations returns all addresses for which Lookup returns an entry of the owner.
+func (t *RoutingTable) Destinations(owner ID) *netipx.IPSet {
+	var won []*netipx.IPSet
+	for i, e := range t.entries {
+		if e.reserved || e.Owner.ID() != owner {
+			continue
+		}
+		var b netipx.IPSetBuilder
+		b.AddPrefix(e.Prefix)
+		for _, preferred := range t.entries[:i] {
+			if !preferred.reserved && preferred.Prefix.Overlaps(e.Prefix) {
+				b.RemovePrefix(preferred.Prefix)
+			}
+		}
+		won = append(won, iputil.BuildSet(&b))
+	}
+	return iputil.Union(won...)
+}
+
+// Senders lists everyone whose packets can have a certain source address.
+type Senders struct {
+	// Entries lead to the regular users of the address: a tier, a gateway, next hops or a peer.
+	Entries []RouteEntry
+	// Guests are the attachments that use the address regularly, because their allowedAddresses
+	// list it and it is in their tier or has no route.
+	Guests []*Resource
+	// Forgers are the other attachments that port security lets use the address.
+	Forgers []*Resource
+}
+
+// Senders returns who can send from an address. Only enabled attachments count. The router may still
+// drop a forged packet that has the address of another tier.
+//
+// Senders reads the attachments in IndexExtraSources.
+func (t *RoutingTable) Senders(source netip.Addr) Senders {
+	var s Senders
+	best, routed := t.Lookup(source)
+	// A gateway accepts only the sources that are routed back to it (RFC 3704, 2.2).
+	if routed && best.Type != RouteBlackhole && best.Type != RouteUnused {
+		s.Entries = append(s.Entries, best)
+	}
+	// A peering has no such check, so a peer can use an address that a longer prefix leads elsewhere.
+	for _, e := range t.entries {
+		if e.Type == RoutePeer && e.Owner != best.Owner && e.Prefix.Contains(source) {
+			s.Entries = append(s.Entries, e)
+			break // the prefixes of different peers are disjoint
+		}
+	}
+	for _, r := range t.view.Referrers(VPCID(t.vpc), IndexExtraSources) {
+		spec := r.Spec.(*AttachmentSpec)
+		if !iputil.ContainsAddr(spec.ExtraSources(), source) {
+			continue
+		}
+		// Without a route, a guest that lists the address is its only user. 0.0.0.0/0 lists no address.
+		isOnlyUser := len(s.Entries) == 0 && spec.listsAddress(source, 0)
+		if isOnlyUser || best.isHeldBy(spec, source) {
+			s.Guests = append(s.Guests, r)
+		} else {
+			s.Forgers = append(s.Forgers, r)
+		}
+	}
+	return s
+}
+
+// Holders returns the enabled attachments whose allowedAddresses set aside an address of their own
+// tier, as for VRRP. It reads the attachments in IndexExtraSources.
+func (t *RoutingTable) Holders(addr netip.Addr) []*Resource {
+	best, _ := t.Lookup(addr)
+	return slices.DeleteFunc(t.view.Referrers(VPCID(t.vpc), IndexExtraSources), func(r *Resource) bool {
+		return !best.isHeldBy(r.Spec.(*AttachmentSpec), addr)
+	})
+}
+
+// isHeldBy reports whether the entry is the attachment's tier, and the attachment lists a part of
+// that tier with the address. A wider prefix is meant for forwarding.
+func (e RouteEntry) isHeldBy(attachment *AttachmentSpec, addr netip.Addr) bool {
+	isOwnTier := e.Type == RouteTier && e.Owner.Metadata.Name == attachment.Tier
+	return isOwnTier && attachment.listsAddress(addr, e.Prefix.Bits())
+}
+
+// Frontend is an address of a VPC that no guest has: a gateway's address, a floating IP or a VIP.
+type Frontend struct {
+	Address netip.Addr
+	// Owner is the first resource that holds the address. Port forwards can share one.
+	Owner *Resource
+	// Gateway names the gateway whose network has the address. It is empty for an internal load balancer.
+	Gateway string
+	// Tier names the tier of an internal load balancer.
+	Tier string
+}
+
+// Frontends returns the allocated addresses to which destination NAT applies before routing. It
+// lists the VPC's floating IPs.
+func (t *RoutingTable) Frontends() map[netip.Addr]Frontend {
+	frontends := map[netip.Addr]Frontend{}
+	for _, r := range listImplementing[frontendProvider](t.view, t.vpc) {
+		for _, f := range r.Spec.(frontendProvider).frontends(r) {
+			if _, taken := frontends[f.Address]; !taken && f.Address.IsValid() {
+				frontends[f.Address] = f
+			}
+		}
+	}
+	return frontends
+}
+
+// findConflicts returns the entries that cannot be in one table with e. Claims detect equal
+// destinations of Routes and gateways.
+func (t *RoutingTable) findConflicts(e RouteEntry) []RouteEntry {
+	var conflicts []RouteEntry
+	for _, other := range t.entries {
+		if e.hides(other) || other.hides(e) {
+			conflicts = append(conflicts, other)
+		}
+	}
+	return conflicts
+}
+
+// hides reports whether e would take traffic that must stay with the other entry.
+func (e RouteEntry) hides(other RouteEntry) bool {
+	if !e.Prefix.Overlaps(other.Prefix) {
+		return false
+	}
+	if e.isAddressSpace() && other.isAddressSpace() {
+		return e.Owner.ID() != other.Owner.ID()
+	}
+	if !e.isStatic() {
+		return false
+	}
+	inside := e.Prefix.Bits() >= other.Prefix.Bits()
+	switch other.Type {
+	case RouteTier, RouteExternalNetwork:
+		return inside
+	case RouteUnused:
+		return inside && e.Type == RouteGateway
+	case RoutePeer:
+		return e.Prefix == other.Prefix // OVN would balance between both
+	}
+	return false
+}
+
+// isAddressSpace reports whether the prefix belongs to the VPC, a peer or an external network.
+func (e RouteEntry) isAddressSpace() bool {
+	return e.Type == RouteUnused || e.Type == RoutePeer || e.Type == RouteExternalNetwork
+}
+
+// isStatic reports whether the prefix is the destination of a static route.
+func (e RouteEntry) isStatic() bool {
+	return e.Type == RouteGateway || e.Type == RouteNextHop || e.Type == RouteBlackhole
+}
+
+// cause returns the field that a diagnostic about the entry points to.
+func (e RouteEntry) cause() fieldRef { return fieldRef{e.Owner, e.field} }

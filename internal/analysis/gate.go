@@ -68,28 +68,33 @@ func (c Change) affectsReach(id model.ID) bool {
 
 // changesForwarding reports whether an attachment's change affects addresses other than its own.
 func (c Change) changesForwarding(id model.ID) bool {
-	return !slices.Equal(extraPrefixes(c.Before.Get(id)), extraPrefixes(c.After.Get(id))) || c.togglesNextHop(id) || c.changesNATTarget(id)
+	return c.changesExtraSources(id) || c.changesNATTarget(id)
 }
 
-// togglesNextHop reports whether a next hop is enabled or disabled in a way that
-// extraPrefixes cannot show, because it needs no allowedAddresses.
-func (c Change) togglesNextHop(id model.ID) bool {
-	before, after := c.Before.Get(id), c.After.Get(id)
-	if before == nil || after == nil {
-		return false // its routes change too
+// changesExtraSources reports whether an attachment's change affects the addresses that a tier can
+// send from. That includes enabling and disabling a next hop, which always has extra sources.
+func (c Change) changesExtraSources(id model.ID) bool {
+	before := c.Before.Get(id)
+	after := c.After.Get(id)
+	if !slices.Equal(listExtraSources(before), listExtraSources(after)) {
+		return true
 	}
-	old, spec := attachmentSpec(before), attachmentSpec(after)
-	return old.IsEnabled() != spec.IsEnabled() && (!old.HasPortSecurity() || !spec.HasPortSecurity()) && c.After.Count(id, model.IndexOf(model.KindRoute)) > 0
+	if len(listExtraSources(after)) == 0 {
+		return false
+	}
+	old := attachmentSpec(before)
+	spec := attachmentSpec(after)
+	return old.Tier != spec.Tier || old.HasPortSecurity() != spec.HasPortSecurity()
 }
 
 func attachmentSpec(r *model.Resource) *model.AttachmentSpec { return r.Spec.(*model.AttachmentSpec) }
 
-// extraPrefixes returns the source addresses that an attachment adds to its tier.
-func extraPrefixes(attachment *model.Resource) []netip.Prefix {
-	if attachment == nil || !attachmentSpec(attachment).IsEnabled() {
+// listExtraSources returns the source addresses that an attachment adds to its tier. attachment may be nil.
+func listExtraSources(attachment *model.Resource) []netip.Prefix {
+	if attachment == nil {
 		return nil
 	}
-	return attachmentSpec(attachment).AllowedPrefixes()
+	return attachmentSpec(attachment).ExtraSources()
 }
 
 // affectsExpectations reports whether the change can make an expectation fail.
@@ -279,12 +284,7 @@ func (c Change) findNewFailures(ctx context.Context) diag.Diagnostics {
 	for _, v := range failing {
 		if id := (model.ID{Kind: model.KindExpectation, VPC: c.VPC, Name: v.Name}); held[v.Name] || c.changesSpec(id) {
 			problem := fmt.Sprintf("%s will not hold: %s", v.Summary(), strings.Join(v.Reasons(), "; "))
-			d := c.After.Get(id).FieldError("", problem, fix).WithCode(diag.CodeExpectation)
-			// The first and the last Peering change how unconnected endpoints are evaluated, but not their traffic.
-			if v.Unconnected && !c.changesSpec(id) && model.HasPeerings(c.Before, c.VPC) != model.HasPeerings(c.After, c.VPC) {
-				d = c.After.Get(id).FieldWarning("", problem, "")
-			}
-			found = append(found, d)
+			found = append(found, c.After.Get(id).FieldError("", problem, fix).WithCode(diag.CodeExpectation))
 		}
 	}
 	return found

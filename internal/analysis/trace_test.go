@@ -114,7 +114,7 @@ func TestTraceReportsHops(t *testing.T) {
 			"198.51.100.1 10.0.1.10: delivered x1: " +
 				"router v routed outside to tier a; tier a allow a/rule 30 (spec.yaml:29) | tier a allow established connection"},
 		"a1 203.0.113.9 udp/53": {"10.0.1.10 203.0.113.9: no route x1: tier a allow a/egress default (spec.yaml:26); " +
-			"router v no route to 203.0.113.9 | tier a allow established connection"},
+			"router v no route to 203.0.113.9"},
 		"a1 a2 ipv4 udp 1": {"10.0.1.10 10.0.1.20: dropped x1: tier a dropped same tier: no ACL applies"},
 		"a2 b1 ipv4 udp 1": {"10.0.1.20 10.0.2.10: dropped x1: tier a dropped the port is disabled"},
 		"a1 10.0.1.1":      {"10.0.1.10 10.0.1.1: answered x1: tier a allow built-in tier rule; router v answered by the router itself"},

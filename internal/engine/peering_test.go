@@ -319,13 +319,14 @@ func TestOnlyPeersOwnerOverridesItsExpectations(t *testing.T) {
 	require.Empty(t, f.listLinkPorts())
 }
 
-func TestPeeringOnlyWarnsAboutUnconnectedAddresses(t *testing.T) {
-	f := newFixture(t, opsVPC+expectation("ops/open", "192.0.2.7", "t", "tcp/22", "allow"))
+func TestPendingPeeringChangesNoVerdict(t *testing.T) {
 	denied := expectation("ops/closed", "10.0.1.9", "t", "tcp/22", "deny")
-	unreachable := expectation("ops/new", "192.0.2.8", "t", "tcp/22", "allow")
-	requireCode(t, f.tryApply(peering("ops", "shop")+unreachable), diag.CodeExpectation, "ops/new")
-	require.Contains(t, f.apply(peering("ops", "shop")+denied).Diagnostics.String(), "warning: Expectation ops/open")
-	require.NoError(t, f.tryPrune(opsVPC+denied+blackhole("ops/r", "172.16.0.0/16")))
+	unreachable := expectation("ops/open", "192.0.2.8", "t", "tcp/22", "allow")
+	f := newFixture(t, opsVPC+denied)
+	requireCode(t, f.tryApply(unreachable), diag.CodeExpectation, "ops/open")
+	require.NotContains(t, f.apply(peering("ops", "shop")).Diagnostics.String(), "Expectation")
+	requireCode(t, f.tryApply(unreachable), diag.CodeExpectation, "ops/open")
+	require.NoError(t, f.tryPrune(opsVPC+denied))
 }
 
 func TestOwnExpectationsDoNotBlockDeletingPeering(t *testing.T) {

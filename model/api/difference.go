@@ -93,7 +93,7 @@ type ReachChange struct {
 	Traffic      string     `json:"traffic" doc:"Protocols and ports, such as 'tcp 80, 443; icmp echo'."`
 	From         *Addresses `json:"fromAddresses,omitempty" doc:"Source addresses. Absent for all addresses of the endpoint."`
 	To           *Addresses `json:"toAddresses,omitempty" doc:"Destination addresses. Absent for all addresses of the endpoint."`
-	Via          string     `json:"via,omitempty" doc:"The destination NAT that the traffic passes, if any."`
+	Via          string     `json:"via,omitempty" doc:"The destination NAT that the traffic passes, or the gateway whose routes or NAT change."`
 	Outside      bool       `json:"outside,omitempty" doc:"True if one endpoint is outside the VPC."`
 	By           []Decision `json:"by,omitempty" doc:"Rules that match after the change, on the sides that blocked the traffic before or block it now. Absent if an endpoint is deleted."`
 	Replies      string     `json:"replies,omitempty" doc:"Absent if replies are allowed. Otherwise dropped, or the source ports that get replies, as in 'to ports 1024-65535'."`

@@ -65,6 +65,7 @@ type ReachPath struct {
 	To      Endpoint    `json:"to" doc:"Destination of the traffic."`
 	Traffic string      `json:"traffic" doc:"Summary of all parts, as terms separated by ' + '."`
 	InTier  bool        `json:"inTier,omitempty" doc:"True if the traffic stays in one tier, and no security group applies."`
+	Forger  string      `json:"forger,omitempty" doc:"Set if the source is an address that a guest must forge. Names that guest, such as attachment web-1."`
 	Parts   []ReachPart `json:"parts" doc:"Subsets of the traffic that are each treated uniformly."`
 }
 

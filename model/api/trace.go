@@ -100,6 +100,7 @@ type TraceEndpoint struct {
 	Resource   string `json:"resource,omitempty" doc:"Owner of a virtual or public address, such as LoadBalancer www."`
 	VirtualIP  string `json:"virtualIP,omitempty" doc:"Virtual IP that the attachment is assumed to hold."`
 	Address    string `json:"address" doc:"IP address of the endpoint."`
+	Forged     bool   `json:"forged,omitempty" doc:"True if the sender is not a regular user of the address, but port security lets it use it."`
 	Chassis    string `json:"chassis,omitempty" doc:"Chassis that has bound the port, if known."`
 }
 

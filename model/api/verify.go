@@ -46,8 +46,6 @@ type Verdict struct {
 	Unverified bool              `json:"unverified,omitempty" doc:"True if the specs satisfy the expectation, but OVN's rows differ from them. holds is then false."`
 	Problem    string            `json:"problem,omitempty" doc:"Explains a failure that no rule causes."`
 	OVN        *CrossCheckResult `json:"ovn,omitempty" doc:"Result of ovn-trace. Absent unless the result was cross-checked."`
-	// Unconnected is set if an endpoint is an outside address, and the VPC has no gateway. A server does not send it.
-	Unconnected bool `json:"-"`
 	// RemoteScopes lists the peers that contain an endpoint, and "" for an endpoint outside. A server does not send it.
 	RemoteScopes []string `json:"-"`
 }
@@ -59,6 +57,7 @@ type Violation struct {
 	To      *Addresses `json:"toAddresses,omitempty" doc:"Destination addresses. Absent for all addresses of the endpoint."`
 	Via     string     `json:"via,omitempty" doc:"The destination NAT that the traffic passes, if any."`
 	By      []Decision `json:"by" doc:"The responsible rules."`
+	Forger  string     `json:"forger,omitempty" doc:"A guest that can cause this traffic by forging an address, such as attachment web-1. Absent for regular traffic."`
 	// FromGroups and ToGroups select the members of a tier or the holders of an address; see Endpoint.Groups.
 	FromGroups string `json:"fromGroups,omitempty" doc:"Selects the sources by their security groups, such as admin+web."`
 	ToGroups   string `json:"toGroups,omitempty" doc:"Selects the destinations by their security groups."`
@@ -92,13 +91,25 @@ func (v *Verdict) Reasons() []string {
 		if violation.FromGroups != "" || violation.ToGroups != "" {
 			text = fmt.Sprintf("%s -> %s %s", appendGroups(v.From, violation.FromGroups), appendGroups(v.To, violation.ToGroups), text)
 		}
-		cause := "by " + JoinDecisions(violation.By)
-		if len(violation.By) == 0 {
-			cause = "because a backend can always reach itself"
-		}
-		out = append(out, fmt.Sprintf("%s %s %s", text, actual, cause))
+		out = append(out, fmt.Sprintf("%s %s %s", text, actual, violation.describeCause()))
 	}
 	return out
+}
+
+func (v Violation) describeCause() string {
+	var cause string
+	switch {
+	case len(v.By) > 0:
+		cause = "by " + JoinDecisions(v.By)
+	case v.Via != "":
+		cause = "because a backend can always reach itself"
+	default:
+		cause = "inside the tier"
+	}
+	if v.Forger != "" {
+		cause += ", if " + v.Forger + " forges an address"
+	}
+	return cause
 }
 
 // Mismatches describes the packets on which OVN disagrees with the analysis.

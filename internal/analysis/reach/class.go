@@ -58,10 +58,13 @@ func (b *policyBuilder) fillClasses(tier *endpoint) {
 	usable := tier.dstAddrs
 	for _, class := range tier.classes[1:] {
 		sources, _, assigned := b.collectAddresses(class)
-		class.srcAddrs = newExactSpace(iputil.Subtract(sources, usable.unusable))
+		class.srcAddrs = newExactSpace(sources)
 		class.srcAddrs.prefixes = iputil.Union(sources, iputil.SetOf(usable.prefixes)).Prefixes()
-		class.srcAddrs.unusable = iputil.Intersect(sources, usable.unusable)
-		class.dstAddrs = addrSpace{addrs: iputil.Intersect(sources, usable.addrs), prefixes: usable.prefixes, unusable: class.srcAddrs.unusable}
+		class.dstAddrs = addrSpace{
+			addrs:    iputil.Intersect(sources, usable.addrs),
+			prefixes: usable.prefixes,
+			unusable: iputil.Intersect(sources, usable.unusable),
+		}
 		class.assigned, class.assignable = assigned, assigned
 		var enabled []string
 		for _, g := range b.guests[class] {
@@ -84,7 +87,7 @@ func (b *policyBuilder) fillClasses(tier *endpoint) {
 	tier.filtered = iputil.Subtract(newHostSpace(filtered...).addrs, tier.unfiltered)
 	sources, disabled, assigned := b.collectAddresses(tier)
 	tier.sources, tier.dstAddrs = sources, usable.without(tier.filtered)
-	tier.srcAddrs = tier.dstAddrs.union(newExactSpace(sources).without(usable.unusable))
+	tier.srcAddrs = tier.dstAddrs.union(newExactSpace(sources))
 	tier.assigned, tier.assignable = assigned, iputil.Subtract(tier.assignable, iputil.Union(tier.filtered, disabled))
 }
 

@@ -25,30 +25,19 @@ type connection struct {
 	sources, destinations *addrSubset
 }
 
-// isExternal reports whether an endpoint is a single address that only a gateway could lead to.
-func (p *Policy) isExternal(e *endpoint) bool {
-	return len(p.gateways) > 0 && e.isOutsideAddress()
-}
-
+// isOutsideAddress reports whether an endpoint is a single address that only a gateway could lead to.
 func (e *endpoint) isOutsideAddress() bool { return e.tier == "" && e.address.IsValid() }
 
-// NoPath explains why a VPC with a Peering, but no gateway, exchanges no traffic with an outside address.
-const NoPath = "no gateway or active peering connects the endpoints"
-
-// areUnconnected reports whether one endpoint is in a tier, and the other is an outside address in a VPC without gateways.
-func (p *Policy) areUnconnected(from, to *endpoint) bool {
-	return len(p.gateways) == 0 && from.tier != to.tier && (from.isOutsideAddress() || to.isOutsideAddress())
-}
-
-// lacksRequiredPath reports whether NoPath applies. Without a Peering, only the rules decide between unconnected endpoints.
-func (p *Policy) lacksRequiredPath(from, to *endpoint) bool {
-	return len(p.discarded) > 0 && p.areUnconnected(from, to)
-}
-
-// needsConnections reports whether gateways or NAT, and not only ACLs, decide between two endpoints.
+// needsConnections reports whether gateways or NAT, and not only rules, decide between two endpoints.
 func (p *Policy) needsConnections(from, to *endpoint) bool {
-	discarded := to.tier == "" && slices.ContainsFunc(p.discarded, func(n netip.Prefix) bool { return n.Contains(to.address) })
-	return p.frontends[to.address] != nil || p.isExternal(from) && to.tier != "" || (p.isExternal(to) || discarded) && from.tier != ""
+	isInbound := from.isOutsideAddress() && to.tier != ""
+	isOutbound := to.isOutsideAddress() && from.tier != ""
+	return isInbound || isOutbound || p.frontends[to.address] != nil
+}
+
+// DescribeNoPath explains why a VPC without a gateway exchanges no traffic with an address.
+func DescribeNoPath(addr netip.Addr) string {
+	return fmt.Sprintf("the VPC has no gateway, and no route or active peering leads to %s", addr)
 }
 
 // findConnections returns the ways that packets to the destination's addresses take. If some of
@@ -63,10 +52,12 @@ func (p *Policy) findConnections(from, to *endpoint, wanted traffic.Set) (found 
 	}
 	g, f := p.findGateway(remote), iputil.FamilyOf(remote)
 	switch {
+	case len(p.gateways) == 0:
+		return nil, DescribeNoPath(remote)
 	case g == nil:
 		return nil, fmt.Sprintf("no gateway has a route to %s", remote)
 	case from.tier != "":
-		return []connection{c.restrictSources(g.outbound, f)}, g.explainOutboundLoss(from, f)
+		return []connection{c.restrictSources(g.listAccepted(), f)}, g.explainOutboundLoss(from, f)
 	}
 	if lost := iputil.Subtract(to.dstAddrs.ofFamily(f), g.routed); len(lost.Ranges()) > 0 {
 		loss = fmt.Sprintf("gateway %s does not route %s; use a public address as the destination",
@@ -118,7 +109,7 @@ func (p *Policy) connectTarget(from *endpoint, t *target, headers traffic.Set) (
 	switch {
 	case t.to == nil:
 		return nil, fmt.Sprintf("attachment %s is disabled", t.attachment)
-	case p.isExternal(from) && !p.serves(p.findGateway(from.address), t.address):
+	case from.isOutsideAddress() && !p.serves(p.findGateway(from.address), t.address):
 		return nil, fmt.Sprintf("no gateway accepts traffic from %s to %s", from.address, t.address)
 	case from.tier == "": // the remaining cases apply only to guests
 	case t.isFloating():

@@ -76,6 +76,7 @@ func Diff(ctx context.Context, before, after *Policy, by api.EndpointKind) (*api
 		floating = append(floating, v.matchFloating(before, after)...)
 	}
 	destinations := slices.Concat(sources, routed, floating)
+	paths := listChangedPaths(before, after)
 	for _, to := range destinations {
 		to.unchanged = to.isUnchanged()
 	}
@@ -92,6 +93,9 @@ func Diff(ctx context.Context, before, after *Policy, by api.EndpointKind) (*api
 			}
 			d.diffPair(from, to)
 		}
+		for _, path := range paths {
+			d.diffPath(from, path)
+		}
 	}
 	for _, v := range endpoints {
 		if v.latest().peer != nil {
@@ -106,22 +110,25 @@ func Diff(ctx context.Context, before, after *Policy, by api.EndpointKind) (*api
 // mergePeerChanges applies mergeClasses to the changes of one peer, and moves them to the end.
 func (v *endpointVersions) mergePeerChanges(changes []api.ReachChange) []api.ReachChange {
 	label := v.latest().Endpoint
-	var involved []api.ReachChange
+	var inbound, outbound []api.ReachChange
 	others := changes[:0]
 	for _, c := range changes {
-		if c.FromEndpoint == label || c.ToEndpoint == label {
-			involved = append(involved, c)
-		} else {
+		switch label {
+		case c.FromEndpoint:
+			inbound = append(inbound, c)
+		case c.ToEndpoint:
+			outbound = append(outbound, c)
+		default:
 			others = append(others, c)
 		}
 	}
-	space := cmp.Or(v.before, v.after).peer.space.union(v.latest().peer.space)
-	return append(others, mergeClasses(involved, space, func(c *api.ReachChange) (**api.Addresses, **netipx.IPSet) {
-		if c.FromEndpoint == label {
-			return &c.From, &c.Packets.From
-		}
-		return &c.To, &c.Packets.To
-	})...)
+	oldest := cmp.Or(v.before, v.after).peer
+	latest := v.latest().peer
+	outbound = mergeClasses(outbound, oldest.destinations.union(latest.destinations),
+		func(c *api.ReachChange) (**api.Addresses, **netipx.IPSet) { return &c.To, &c.Packets.To })
+	inbound = mergeClasses(inbound, oldest.sources.union(latest.sources),
+		func(c *api.ReachChange) (**api.Addresses, **netipx.IPSet) { return &c.From, &c.Packets.From })
+	return slices.Concat(others, outbound, inbound)
 }
 
 // endpointVersions holds one endpoint before and after a change.
@@ -215,7 +222,7 @@ func (d *differ) diffPair(from, to *endpointVersions) {
 	possible := prod.possibleTraffic()
 	for _, f := range d.listChanges(prod, from, to) {
 		c := api.ReachChange{FromEndpoint: from.latest().Endpoint, ToEndpoint: to.latest().Endpoint, Traffic: f.traffic.Describe(possible),
-			Replies: f.value.replies, Packets: f.packetSet(), Possible: possible, Via: to.latest().describeNAT()}
+			Replies: f.value.replies, Packets: f.packetSet(), Possible: possible, Via: to.latest().via}
 		c.Outside = c.FromEndpoint.Kind == api.EndpointOutside || c.ToEndpoint.Kind == api.EndpointOutside ||
 			crossesPeering(from.latest(), to.latest())
 		c.From, c.To = f.from.apiAddresses(), f.to.apiAddresses()
@@ -341,6 +348,9 @@ func (v *endpointVersions) dstAddrs() addrSpace {
 func (v *endpointVersions) isUnchanged() bool {
 	a, b := v.before, v.after
 	if a == nil || b == nil || !cmp.Or(a.validSources, a.srcAddrs.addrs).Equal(cmp.Or(b.validSources, b.srcAddrs.addrs)) {
+		return false
+	}
+	if a.forgesMAC != b.forgesMAC {
 		return false
 	}
 	if a.peer != nil && (!a.peer.offered.Equal(b.peer.offered) || !a.peer.inbound.Equal(b.peer.inbound)) {

@@ -96,9 +96,17 @@ func (ev *evaluator) dropSourceCaches() {
 // connect returns two endpoints with only the rules and addresses that apply to traffic between them.
 func (ev *evaluator) connect(from, to *endpoint) (_, _ *endpoint) {
 	if staysInTier(from, to) {
-		return from.withOnlyGroups(), to.withOnlyGroups()
+		return connectBySwitch(from, to)
 	}
 	return ev.connectByRouter(from, to)
+}
+
+// connectBySwitch is connect for traffic that does not pass the router.
+func connectBySwitch(from, to *endpoint) (_, _ *endpoint) {
+	if from.forgesMAC {
+		return from.withOnlyGroups(), to.withoutRules()
+	}
+	return from.withOnlyGroups(), to.withOnlyGroups()
 }
 
 // connectByRouter is connect for traffic that passes the router, even if it returns to its tier.

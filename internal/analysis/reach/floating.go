@@ -28,7 +28,6 @@ func (p *Policy) addFloatingIPs(view model.View) error {
 		if !spec.Address.IsValid() {
 			continue
 		}
-		p.frontends[spec.Address] = &frontend{}
 		if attachment := view.Get(model.ID{Kind: model.KindAttachment, VPC: p.vpc, Name: spec.Attachment}); attachment != nil {
 			guest := attachment.Spec.(*model.AttachmentSpec)
 			if private := spec.Target(guest); private.IsValid() {
@@ -91,15 +90,7 @@ func (p *Policy) newFloatingEndpoint(e *endpoint) *endpoint {
 	}
 	s := newHostSpace(addrs...)
 	s.routed = true
-	return &endpoint{Endpoint: e.Endpoint, tier: e.tier, class: e.class, acl: e.acl.hairpin, srcAddrs: s, dstAddrs: s, owner: e}
-}
-
-// describeNAT returns the value of the Via fields for traffic to the endpoint.
-func (e *endpoint) describeNAT() string {
-	if e.owner == nil {
-		return ""
-	}
-	return "floating IP"
+	return &endpoint{Endpoint: e.Endpoint, tier: e.tier, class: e.class, acl: e.acl.hairpin, srcAddrs: s, dstAddrs: s, owner: e, via: "floating IP"}
 }
 
 // listFloating returns the floating counterparts of an endpoint's classes. e may be nil.
@@ -166,10 +157,10 @@ func (p *Policy) DependsOnHairpin(expectation *model.Resource) bool {
 	}
 	spec, network := expectation.Spec.(*model.ExpectationSpec), iputil.SetOf(p.public.Network.CIDRs)
 	snat := iputil.SetOf(p.public.SNATPrefixes())
-	for _, from := range p.resolveEndpoint(spec.From, Source).endpoints {
-		for _, to := range p.resolveEndpoint(spec.To, Destination).endpoints {
+	for _, from := range p.resolveEndpoint(spec.From, Source).listAll() {
+		for _, to := range p.resolveEndpoint(spec.To, Destination).listAll() {
 			switch {
-			case from.tier == "" || from.peer != nil || to.peer != nil:
+			case from.tier == "", from.peer != nil, to.peer != nil, from.linkLocal, to.linkLocal:
 			case network.Contains(to.address):
 				f := p.frontends[to.address]
 				return f == nil || len(f.targets) == 0 || f.targets[0].isFloating()

@@ -115,10 +115,10 @@ func (p *Policy) FindInvolvement(expectation *model.Resource, addresses []netip.
 	var contains, mayHaveMembers [2]bool
 	for role, text := range [2]string{Source: spec.From, Destination: spec.To} {
 		addr, _ := netip.ParseAddr(text)
-		if p.findPeering(addr, Destination) != nil {
+		if entry, _ := p.table.Lookup(addr); entry.Type == model.RoutePeer && !p.mayBeForged(addr, Role(role)) {
 			continue // avoids loading the peer
 		}
-		for _, e := range p.resolveEndpoint(text, Role(role)).endpoints {
+		for _, e := range p.resolveEndpoint(text, Role(role)).listAll() {
 			contains[role] = contains[role] || e.srcAddrs.addrs.Overlaps(changed)
 			mayHaveMembers[role] = mayHaveMembers[role] || e.tier != "" && e.attachment == ""
 		}

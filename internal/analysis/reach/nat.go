@@ -20,12 +20,16 @@ type gateway struct {
 	remote   *netipx.IPSet // external addresses that are behind the gateway
 	routed   *netipx.IPSet // private addresses that are reached without NAT
 	outbound *netipx.IPSet // private addresses that can send through the gateway
+	public   *netipx.IPSet // the VPC's addresses on the external network, which a guest could forge
 }
 
-// frontend is an address of the VPC that no guest has: a floating IP, a VIP or a gateway's address.
+// listAccepted returns all source addresses that the gateway lets out.
+func (g *gateway) listAccepted() *netipx.IPSet { return iputil.Union(g.outbound, g.public) }
+
+// frontend is a model.Frontend with the attachments that it leads to.
 type frontend struct {
-	internal bool
-	targets  []*target
+	model.Frontend
+	targets []*target
 }
 
 // target is a destination NAT from a frontend to one attachment.
@@ -60,23 +64,15 @@ func shiftPorts(headers traffic.Set, offset int) (shifted traffic.Set) {
 // addNAT adds gateways, services and floating IPs. It omits those whose network is unknown or whose
 // addresses are not allocated, so that files can be linted offline.
 func (b *policyBuilder) addNAT() error {
-	p, view := b.policy, b.view
-	p.frontends, p.targets = map[netip.Addr]*frontend{}, map[api.Endpoint][]*target{}
+	p := b.policy
+	view := b.view
+	p.targets = map[api.Endpoint][]*target{}
+	p.frontends = map[netip.Addr]*frontend{}
+	for addr, f := range p.table.Frontends() {
+		p.frontends[addr] = &frontend{Frontend: f}
+	}
 	for _, u := range model.Uplinks(view, p.vpc) {
-		g := &gateway{
-			Uplink:   u,
-			remote:   iputil.Subtract(u.RemoteAddresses(), iputil.SetOf(model.UnroutablePrefixes())),
-			routed:   iputil.SetOf(u.RoutedPrefixes()),
-			outbound: iputil.SetOf(slices.Concat(u.RoutedPrefixes(), u.SNATPrefixes())),
-		}
-		p.gateways = append(p.gateways, g)
-		p.discarded = view.Get(model.VPCID(p.vpc)).Spec.(*model.VPCSpec).CIDRs
-		if u.Spec.Type == model.GatewayPublic {
-			p.public = g
-		}
-		for _, addr := range u.Spec.Addresses {
-			p.frontends[addr] = &frontend{}
-		}
+		p.addGateway(u)
 	}
 	for _, s := range model.Services(view, p.vpc) {
 		if s.Address.IsValid() {
@@ -89,11 +85,29 @@ func (b *policyBuilder) addNAT() error {
 	return p.addFloatingIPs(view)
 }
 
+func (p *Policy) addGateway(u *model.Uplink) {
+	var public []netip.Addr
+	for addr, f := range p.frontends {
+		// OVN drops IPv4 packets that come to a router with its own address as the source.
+		if f.Gateway == u.Gateway.Metadata.Name && addr != u.Spec.Address(model.IPv4) {
+			public = append(public, addr)
+		}
+	}
+	g := &gateway{
+		Uplink:   u,
+		remote:   iputil.Subtract(p.table.Destinations(u.Gateway.ID()), iputil.SetOf(model.UnroutablePrefixes())),
+		routed:   iputil.SetOf(u.RoutedPrefixes()),
+		outbound: iputil.SetOf(slices.Concat(u.RoutedPrefixes(), u.SNATPrefixes())),
+		public:   newHostSpace(public...).addrs,
+	}
+	p.gateways = append(p.gateways, g)
+	if u.Spec.Type == model.GatewayPublic {
+		p.public = g
+	}
+}
+
 // addService adds one target for each backend and each distance between public and target ports.
 func (p *Policy) addService(s *model.Service) {
-	if p.frontends[s.Address] == nil {
-		p.frontends[s.Address] = &frontend{internal: s.Tier != ""}
-	}
 	for _, tier := range p.tiers {
 		tier.assignable = iputil.Subtract(tier.assignable, newHostSpace(s.Address, s.HealthCheck.Source(tier.Name)).addrs)
 	}
@@ -160,22 +174,8 @@ func (p *Policy) isOnPublicNetwork(addr netip.Addr) bool {
 
 // serves reports whether clients behind a gateway, which may be nil, can use a frontend.
 func (p *Policy) serves(g *gateway, addr netip.Addr) bool {
-	if p.frontends[addr].internal {
+	if p.frontends[addr].Tier != "" {
 		return g != nil && g != p.public && g.routed.Contains(addr)
 	}
 	return g != nil && g == p.public
-}
-
-// findDiverted returns the addresses that a Route loses to the longer routes that come with gateways and peerings.
-func (p *Policy) findDiverted(route *model.RouteSpec) *netipx.IPSet {
-	diverted := iputil.SetOf(slices.DeleteFunc(slices.Clone(p.discarded), func(n netip.Prefix) bool {
-		return n.Bits() <= route.Destination.Bits()
-	}))
-	for _, g := range p.gateways {
-		diverted = iputil.Union(diverted, g.remote)
-	}
-	for _, link := range p.peerings {
-		diverted = iputil.Union(diverted, link.outbound)
-	}
-	return diverted
 }

@@ -37,51 +37,26 @@ type peering struct {
 // peer is a peering with the peer's policy.
 type peer struct {
 	*peering
-	policy   *Policy       // nil if it cannot be analyzed
-	inbound  *netipx.IPSet // offered addresses to which the peer's packets are delivered
-	space    addrSpace     // describes the peer's addresses
-	redacted bool
+	policy  *Policy       // nil if it cannot be analyzed
+	inbound *netipx.IPSet // offered addresses to which the peer's packets are delivered
+	// sources and destinations describe the peer's addresses in reports.
+	sources, destinations addrSpace
+	redacted              bool
 }
 
 func (b *policyBuilder) addPeerings(peers Peers) {
 	p := b.policy
-	if vpc := b.view.Get(model.VPCID(p.vpc)); vpc != nil && model.HasPeerings(b.view, p.vpc) {
-		p.discarded = vpc.Spec.(*model.VPCSpec).CIDRs
-	}
 	for _, l := range model.PeerLinks(b.view, p.vpc) {
-		link := &peering{name: l.Remote.VPC, offered: iputil.SetOf(l.Local.Prefixes), received: iputil.SetOf(l.Remote.Prefixes),
-			outbound: b.findUndiverted(l.Remote.Prefixes)}
+		link := &peering{
+			name:     l.Remote.VPC,
+			offered:  iputil.SetOf(l.Local.Prefixes),
+			received: iputil.SetOf(l.Remote.Prefixes),
+			outbound: p.table.Destinations(l.Local.Peering.ID()),
+		}
 		link.load = sync.OnceValue(func() *endpoint { return p.loadPeer(link, peers) })
 		p.peerings = append(p.peerings, link)
 	}
 	slices.SortFunc(p.peerings, func(a, b *peering) int { return strings.Compare(a.name, b.name) })
-}
-
-// findUndiverted returns the addresses for which one of a peer's prefixes is the longest route.
-func (b *policyBuilder) findUndiverted(prefixes []netip.Prefix) *netipx.IPSet {
-	var others []netip.Prefix
-	for _, r := range b.policy.routes {
-		others = append(others, routeSpec(r).Destination)
-	}
-	for _, u := range model.Uplinks(b.view, b.policy.vpc) {
-		others = append(others, u.Destinations()...)
-	}
-	var sets []*netipx.IPSet
-	for _, prefix := range prefixes {
-		longer := slices.DeleteFunc(slices.Clone(others), func(other netip.Prefix) bool { return other.Bits() <= prefix.Bits() })
-		sets = append(sets, iputil.Subtract(iputil.SetOf([]netip.Prefix{prefix}), iputil.SetOf(longer)))
-	}
-	return iputil.Union(sets...)
-}
-
-// findPeering returns the peering that an address is behind, or nil. The router does not check reverse paths.
-func (p *Policy) findPeering(addr netip.Addr, role Role) *peering {
-	for _, link := range p.peerings {
-		if link.outbound.Contains(addr) || role == Source && link.received.Contains(addr) {
-			return link
-		}
-	}
-	return nil
 }
 
 func (p *Policy) findPeeringWith(vpc string) *peering {
@@ -99,38 +74,58 @@ func (p *Policy) listFrontends() *netipx.IPSet {
 
 // loadPeer returns the endpoint of a peer. A peer that cannot be analyzed is assumed to allow everything.
 func (p *Policy) loadPeer(link *peering, peers Peers) *endpoint {
-	remote := &peer{peering: link, inbound: iputil.Subtract(link.offered, p.listFrontends()), space: newExactSpace(link.received),
-		redacted: peers.CanView != nil && !peers.CanView(link.name)}
+	received := newExactSpace(link.received)
+	remote := &peer{
+		peering:      link,
+		inbound:      iputil.Subtract(link.offered, p.listFrontends()),
+		sources:      received,
+		destinations: received,
+		redacted:     peers.CanView != nil && !peers.CanView(link.name),
+	}
 	label := api.Endpoint{Kind: api.EndpointPeer, Name: link.name}
-	e := remote.importEndpoint(label, &endpoint{srcAddrs: remote.space, dstAddrs: remote.space})
-	e.dstAddrs = remote.space.narrow(link.outbound)
+	e := remote.importEndpoint(label, &endpoint{srcAddrs: received, dstAddrs: received.narrow(link.outbound)})
 	policy, err := peers.Load(link.name)
 	if err != nil || policy == nil || policy.findPeeringWith(p.vpc) == nil {
 		return e
 	}
-	remote.policy, remote.inbound = policy, iputil.Intersect(remote.inbound, policy.findPeeringWith(p.vpc).outbound)
+	remote.policy = policy
+	remote.inbound = iputil.Intersect(remote.inbound, policy.findPeeringWith(p.vpc).outbound)
+	remote.hideUnusedAddresses()
+	e.srcAddrs = remote.sources
+	e.dstAddrs = remote.destinations
+
 	e.classes = []*endpoint{}
-	for _, tier := range policy.tiers {
-		remote.space = remote.space.without(iputil.Intersect(iputil.Subtract(tier.dstAddrs.unusable, tier.filtered), link.received))
-	}
-	var used []netip.Prefix
-	for _, class := range expandTiers(policy.tiers) {
-		used = append(used, class.srcAddrs.prefixes...)
-	}
-	remote.space.prefixes = iputil.Intersect(iputil.SetOf(used), link.received).Prefixes()
-	e.srcAddrs, e.dstAddrs = remote.space, remote.space
 	reachable := iputil.Subtract(link.outbound, policy.listFrontends())
 	for _, class := range expandTiers(policy.tiers) {
-		imported, destinations := remote.importEndpoint(label, class), class.dstAddrs.addrs
+		destinations := class.dstAddrs.addrs
 		if class.routed != nil {
 			destinations = iputil.Union(destinations, class.routed.dstAddrs.addrs)
 		}
-		imported.srcAddrs = remote.space.narrow(class.srcAddrs.addrs)
-		imported.dstAddrs = remote.space.narrow(iputil.Intersect(destinations, reachable))
+		imported := remote.importEndpoint(label, class)
+		imported.srcAddrs = remote.sources.narrow(class.srcAddrs.addrs)
+		imported.dstAddrs = remote.destinations.narrow(iputil.Intersect(destinations, reachable))
 		e.classes = append(e.classes, imported)
 	}
 	slices.SortFunc(e.classes, compareEndpoints)
 	return e
+}
+
+// hideUnusedAddresses keeps reports from mentioning the offered addresses that the peer's guests cannot use.
+func (r *peer) hideUnusedAddresses() {
+	var used []netip.Prefix
+	var sources, reserved []*netipx.IPSet
+	for _, class := range expandTiers(r.policy.tiers) {
+		used = append(used, class.srcAddrs.prefixes...)
+		sources = append(sources, class.srcAddrs.addrs)
+	}
+	for _, tier := range r.policy.tiers {
+		reserved = append(reserved, iputil.Subtract(tier.dstAddrs.unusable, tier.filtered))
+	}
+	unusable := iputil.Intersect(iputil.Union(reserved...), r.received)
+	space := newExactSpace(r.received)
+	space.prefixes = iputil.Intersect(iputil.SetOf(used), r.received).Prefixes()
+	r.destinations = space.without(unusable)
+	r.sources = space.without(iputil.Subtract(unusable, iputil.Union(sources...))) // a guest may forge a reserved address
 }
 
 // importEndpoint returns an endpoint of the peer's policy as this VPC sees it.
@@ -142,6 +137,9 @@ func (r *peer) importEndpoint(label api.Endpoint, e *endpoint) *endpoint {
 		assigned: e.assignable, // the peer's policy lacks most attachments without groups
 	}
 	imported.dstAddrs.routed = false
+	if e.forger != "" {
+		imported.forger = "a guest of VPC " + r.name
+	}
 	if r.redacted && e.acl != nil {
 		acl := *e.acl
 		acl.redacted, imported.acl = true, &acl
@@ -160,11 +158,18 @@ func (r *peer) resolveAddress(addr netip.Addr, role Role) (out resolution) {
 		e := &endpoint{address: addr, srcAddrs: newHostSpace(addr), dstAddrs: newHostSpace(addr), assignable: &netipx.IPSet{}}
 		return resolution{endpoints: []*endpoint{r.importEndpoint(label, e)}, loss: r.describeFailure()}
 	}
-	found := r.policy.resolveAddress(addr, role)
+	found := r.policy.resolveDestination(addr)
+	if role == Source {
+		found = r.policy.resolveSource(addr)
+	}
+	isGuestAddress := r.policy.frontends[addr] == nil && r.destinations.addrs.Contains(addr)
 	for _, e := range found.endpoints {
-		if e.tier != "" && r.policy.frontends[addr] == nil && r.space.addrs.Contains(addr) {
+		if e.tier != "" && isGuestAddress {
 			out.endpoints = append(out.endpoints, r.importEndpoint(label, e))
 		}
+	}
+	for _, e := range found.irregular {
+		out.irregular = append(out.irregular, r.importEndpoint(label, e))
 	}
 	if found.loss != "" || len(out.endpoints) == 0 {
 		out.loss = "denied by VPC " + r.name

@@ -55,15 +55,16 @@ type Policy struct {
 	guests      map[string]*guest       // all attachments
 	holders     map[netip.Addr][]string // names of attachments, for the addresses of members and virtual IPs
 	virtualIPs  map[string]*model.VirtualIPSpec
-	routes      []*model.Resource // longest prefix first
+	table       *model.RoutingTable
+	spoofed     map[string]*netipx.IPSet // sources that the router does not accept from a tier
 	outside     *endpoint
 	acls        map[string]*compiledACL
 	notes       []string   // caveats to include in reports
 	peerings    []*peering // active ones, sorted by peer
 
 	gateways  []*gateway
-	public    *gateway       // nil if there is none
-	discarded []netip.Prefix // the VPC's prefixes, if it has a Gateway or Peering and thus discard routes
+	public    *gateway // nil if there is none
+	connected bool     // the VPC has a Gateway or a Peering
 	frontends map[netip.Addr]*frontend
 	targets   map[api.Endpoint][]*target // of enabled attachments, by class and by attachment
 }
@@ -93,6 +94,13 @@ type endpoint struct {
 	nextHop string    // name of the attachment, if the endpoint is a single routed or virtual address
 	virtual bool      // a virtual IP leads to nextHop
 
+	// These fields describe irregular traffic; see forgery.go.
+	regular   *endpoint // the same endpoint if all guests had port security, or nil if they have
+	forger    string    // names a guest that can forge srcAddrs
+	forgesMAC bool      // that guest has no port security
+	linkLocal bool      // the addresses are valid only inside the tier
+
+	via      string     // the value of the Via fields for traffic to the endpoint
 	address  netip.Addr // valid if a query names the endpoint by its address
 	floating *endpoint  // the floating IPs that lead to this endpoint, or nil
 	owner    *endpoint  // the inverse of floating
@@ -122,13 +130,15 @@ func NewWithPeers(vpc string, resources []*model.Resource, peers Peers) (*Policy
 	b := &policyBuilder{policy: p, view: model.NewGraph(relevant...),
 		groupPrefixes: map[model.ID][]netip.Prefix{}, groupRules: map[string][]compiledRule{}, guests: map[*endpoint][]*guest{}}
 	b.indexGroups()
-	p.routes = b.list(model.KindRoute)
+	p.table = model.RoutingTableOf(b.view, vpc)
+	p.connected = model.DiscardsUnusedAddresses(b.view, vpc)
 	b.addPeerings(peers)
 	for _, step := range []func() error{b.addTiers, b.addVirtualIPs, b.addAttachments, b.addNAT, b.addRoutes} {
 		if err := step(); err != nil {
 			return nil, fmt.Errorf("analyzing VPC %s: %w", vpc, err)
 		}
 	}
+	b.addGuestsWithoutPortSecurity()
 	b.addSourceValidation()
 	slices.Sort(p.notes)
 	return p, nil
@@ -268,8 +278,7 @@ func (p *Policy) addAttachment(g *guest, tier *endpoint) error {
 		return nil
 	}
 	if !g.HasPortSecurity() {
-		p.addNote("attachment %s has portSecurity false: it can spoof any address and bypass the egress rules of ACL %s",
-			g.name, tier.acl.id.Name)
+		p.addNote("attachment %s has portSecurity false, so it and tier %s can send from any address", g.name, g.Tier)
 	}
 	sources, err := newPrefixSet(g.listSources())
 	if err != nil {
@@ -283,7 +292,10 @@ func (p *Policy) addAttachment(g *guest, tier *endpoint) error {
 		assigned: own, assignable: own,
 	}
 	if len(g.Addresses) > 0 {
-		e.srcAddrs, e.dstAddrs = newExactSpace(sources), newExactSpace(iputil.Intersect(sources, tier.dstAddrs.addrs))
+		e.srcAddrs = newExactSpace(sources)
+		e.dstAddrs = newExactSpace(iputil.Intersect(sources, tier.dstAddrs.addrs))
+	} else {
+		e.srcAddrs = e.srcAddrs.union(newExactSpace(sources))
 	}
 	p.attachments = append(p.attachments, e)
 	return nil

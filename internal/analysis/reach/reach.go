@@ -67,6 +67,9 @@ func (p *Policy) Reach(ctx context.Context, o Options) (*api.ReachResult, error)
 				return nil, err
 			}
 			if path := p.findPath(ev, src, dst, wanted); len(path.Parts) > 0 {
+				if src.address.IsValid() {
+					path.Forger = src.forger
+				}
 				r.Paths = append(r.Paths, path)
 			}
 		}
@@ -116,7 +119,7 @@ func (p *Policy) selectEndpoints(by api.EndpointKind, wanted []api.Endpoint, rol
 			if r.problem != "" {
 				return nil, errors.New(r.problem)
 			}
-			out = append(out, r.endpoints...)
+			out = append(out, r.listAll()...)
 			continue
 		case api.EndpointOutside:
 			found = p.outside
@@ -150,7 +153,7 @@ func (p *Policy) findPath(ev *evaluator, from, to *endpoint, wanted traffic.Set)
 	switch {
 	case crossesPeering(from, to):
 		return ev.buildPeerPath(from, to, wanted)
-	case from.peer != nil || to.peer != nil, p.lacksRequiredPath(from, to):
+	case from.peer != nil, to.peer != nil, !p.canExchange(from, to):
 		return api.ReachPath{}
 	case p.needsConnections(from, to):
 		return p.buildConnectionPath(ev, from, to, wanted)
@@ -216,7 +219,7 @@ func newPart[V comparable](f flow[V], possible traffic.Set, to *endpoint) api.Re
 		From:    f.from.apiAddresses(),
 		To:      f.to.apiAddresses(),
 		Routed:  to.dstAddrs.routed && to.owner == nil,
-		Via:     to.describeNAT(),
+		Via:     to.via,
 		Packets: f.packetSet(),
 	}
 }

@@ -5,64 +5,137 @@ import (
 	"net/netip"
 	"slices"
 
+	"go4.org/netipx"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
-// resolution is the result of resolving the source or destination of an expectation.
+// Role distinguishes the two endpoints of a packet.
+type Role int
+
+// The roles of an address in a packet.
+const (
+	Source Role = iota
+	Destination
+)
+
+// resolution is the result of resolving the source or destination of a query.
 type resolution struct {
-	endpoints []*endpoint // one for each class that may send or receive the traffic
-	loss      string      // why traffic is lost regardless of rules
-	problem   string      // why the endpoint is invalid
+	// endpoints has one endpoint for each class that regularly sends or receives the traffic. An
+	// expectation of allowed traffic must hold for all of them.
+	endpoints []*endpoint
+	// irregular has the endpoints for forged and link-local addresses; see forgery.go. Nobody relies on
+	// their traffic, but an expectation of denied traffic must hold for them too.
+	irregular []*endpoint
+	loss      string // why traffic is lost regardless of rules
+	problem   string // why the endpoint is invalid
 }
+
+func (r resolution) listAll() []*endpoint { return slices.Concat(r.endpoints, r.irregular) }
 
 // resolveEndpoint resolves a name or an address.
 func (p *Policy) resolveEndpoint(text string, role Role) resolution {
-	if addr, err := netip.ParseAddr(text); err == nil {
-		if link := p.findPeering(addr, role); link != nil {
-			r := link.load().peer.resolveAddress(addr, role)
-			if local := p.resolveAddress(addr, role); !link.outbound.Contains(addr) && len(local.endpoints) > 0 {
-				local.endpoints = append(local.endpoints, r.endpoints...) // a longer route leads elsewhere, but the peer can still send
-				return local
-			}
-			return r
-		}
-		return p.resolveAddress(addr, role)
+	addr, err := netip.ParseAddr(text)
+	switch {
+	case err != nil:
+		return p.resolveName(text)
+	case role == Destination:
+		return p.resolveDestination(addr)
+	case p.frontends[addr] != nil:
+		return resolution{problem: fmt.Sprintf("%s is a NAT or load balancer address; use a tier or an attachment as the source", addr)}
 	}
+	return p.resolveSource(addr)
+}
+
+func (p *Policy) resolveName(text string) resolution {
 	e, err := api.ParseEndpoint(text)
 	if err != nil {
 		return resolution{problem: err.Error()}
 	}
-	tier, g := findEndpoint(p.tiers, e.Name), p.guests[e.Name]
+	tier := findEndpoint(p.tiers, e.Name)
+	g := p.guests[e.Name]
 	switch {
 	case e.Kind == api.EndpointOutside:
 		return resolution{endpoints: []*endpoint{p.outside}}
 	case tier != nil && e.Kind != api.EndpointAttachment:
-		return resolution{endpoints: tier.classes}
+		return splitIrregular(tier.classes...)
 	case g == nil || e.Kind == api.EndpointTier:
 		return resolution{problem: fmt.Sprintf("endpoint %q not found", text)}
 	case !g.IsEnabled():
 		return resolution{loss: "an attachment is disabled and cannot send or receive traffic"}
 	}
-	return resolution{endpoints: []*endpoint{findEndpoint(p.attachments, e.Name)}}
+	return splitIrregular(findEndpoint(p.attachments, e.Name))
 }
 
-// resolveAddress follows virtual IPs and routes, but not peerings.
-func (p *Policy) resolveAddress(addr netip.Addr, role Role) resolution {
-	if role == Source && p.frontends[addr] != nil {
-		return resolution{problem: fmt.Sprintf("%s is a NAT or load balancer address; use a tier or an attachment as the source", addr)}
+// resolveDestination returns the receivers of an address.
+func (p *Policy) resolveDestination(addr netip.Addr) resolution {
+	entry, routed := p.table.Lookup(addr)
+	if !routed || p.frontends[addr] != nil {
+		return resolution{endpoints: []*endpoint{p.newAddressEndpoint(addr)}}
 	}
+	r := p.resolveEntry(entry, addr, Destination)
+	if _, hasOwner := p.holders[addr]; !hasOwner {
+		for _, holder := range p.table.Holders(addr) {
+			r.addCandidate(newUnassignedEndpoint(addr), p.guests[holder.Metadata.Name])
+		}
+	}
+	return r
+}
+
+// resolveSource returns everyone who can send from an address.
+func (p *Policy) resolveSource(addr netip.Addr) resolution {
+	senders := p.table.Senders(addr)
+	var r resolution
+	for i, entry := range senders.Entries {
+		found := p.resolveEntry(entry, addr, Source)
+		r.endpoints = append(r.endpoints, found.endpoints...)
+		r.irregular = append(r.irregular, found.irregular...)
+		// A second entry is a peer whose prefix a longer route hides. It need not use the address.
+		if i == 0 {
+			r.loss = found.loss
+		}
+	}
+	forgers := senders.Forgers
+	if _, hasOwner := p.holders[addr]; hasOwner {
+		forgers = slices.Concat(senders.Guests, forgers)
+	} else {
+		for _, sender := range senders.Guests {
+			r.addCandidate(newUnassignedEndpoint(addr), p.guests[sender.Metadata.Name])
+		}
+	}
+	if len(senders.Entries) == 0 && len(senders.Guests) == 0 {
+		r.endpoints = []*endpoint{p.newAddressEndpoint(addr)} // findConnections reports that it has no path
+	}
+	for _, forger := range forgers {
+		p.addForger(&r, addr, p.guests[forger.Metadata.Name])
+	}
+	return r
+}
+
+// resolveEntry returns the endpoints that an entry of the routing table leads to.
+func (p *Policy) resolveEntry(entry model.RouteEntry, addr netip.Addr, role Role) resolution {
 	e := p.newAddressEndpoint(addr)
-	if holders, ok := p.holders[addr]; ok {
-		return p.resolveHolders(e, holders)
+	switch entry.Type {
+	case model.RouteTier:
+		if holders, ok := p.holders[addr]; ok {
+			return p.resolveHolders(e, holders)
+		}
+	case model.RoutePeer:
+		return p.findPeeringWith(model.PeerOf(entry.Owner)).load().peer.resolveAddress(addr, role)
+	case model.RouteNextHop:
+		return p.resolveNextHops(e, entry.Owner)
+	case model.RouteBlackhole:
+		return resolution{loss: fmt.Sprintf("blackhole route %s drops all traffic to %s", entry.Owner.Metadata.Name, addr)}
+	case model.RouteExternalNetwork, model.RouteGateway, model.RouteUnused:
+		// findConnections decides whether a gateway carries the traffic.
 	}
-	route := FindRoute(p.routes, addr, role)
-	if route == nil || e.tier != "" || p.findGateway(addr) != nil || role == Destination && p.findDiverted(routeSpec(route)).Contains(addr) {
-		return resolution{endpoints: []*endpoint{e}}
-	}
-	if routeSpec(route).Blackhole {
-		return resolution{loss: fmt.Sprintf("blackhole route %s drops all traffic to %s", route.Metadata.Name, addr)}
-	}
+	return resolution{endpoints: []*endpoint{e}}
+}
+
+// resolveNextHops resolves an address behind a route.
+func (p *Policy) resolveNextHops(e *endpoint, route *model.Resource) resolution {
 	var r resolution
 	for _, hop := range routeSpec(route).NextHops {
 		candidates := p.listCandidates(hop)
@@ -70,33 +143,40 @@ func (p *Policy) resolveAddress(addr netip.Addr, role Role) resolution {
 			r.loss = fmt.Sprintf("next hop %s of route %s has no attachments", hop, route.Metadata.Name)
 		}
 		for _, name := range candidates {
-			via := *e
-			via.nextHop, via.virtual, via.dstAddrs.routed = name, hop.VirtualIP != "", true
-			if g := p.guests[name]; g.IsEnabled() {
-				r.addCandidate(&via, g)
-			} else {
+			g := p.guests[name]
+			if !g.IsEnabled() {
 				r.loss = fmt.Sprintf("next hop %s of route %s is disabled", name, route.Metadata.Name)
+				continue
 			}
+			via := *e
+			via.nextHop = name
+			via.virtual = hop.VirtualIP != ""
+			via.dstAddrs.routed = true
+			r.addCandidate(&via, g)
 		}
 	}
 	return r
 }
 
 // resolveHolders resolves the address of a member or a virtual IP.
-func (p *Policy) resolveHolders(e *endpoint, holders []string) (r resolution) {
+func (p *Policy) resolveHolders(e *endpoint, holders []string) resolution {
+	var r resolution
 	if len(holders) == 0 {
 		r.loss = fmt.Sprintf("virtual IP %s has no attachments", e.address)
 	}
 	for _, name := range holders {
-		g, held := p.guests[name], *e
+		g := p.guests[name]
 		if !g.IsEnabled() {
 			r.loss = fmt.Sprintf("attachment %s is disabled and cannot send or receive traffic", name)
 			continue
 		}
+		held := *e
 		if slices.Contains(g.virtual, e.address) {
-			held.nextHop, held.virtual = name, true
+			held.nextHop = name
+			held.virtual = true
 		}
-		held.assigned, held.assignable = e.dstAddrs.addrs, e.dstAddrs.addrs
+		held.assigned = e.dstAddrs.addrs
+		held.assignable = e.dstAddrs.addrs
 		r.addCandidate(&held, g)
 	}
 	for _, held := range r.endpoints {
@@ -107,37 +187,61 @@ func (p *Policy) resolveHolders(e *endpoint, holders []string) (r resolution) {
 
 // addCandidate adds an address with the rules of an attachment, unless another attachment of its class is a candidate.
 func (r *resolution) addCandidate(e *endpoint, g *guest) {
-	e.tier, e.class, e.acl, e.attachment = g.Tier, g.class.class, g.class.acl, g.name
-	if e.nextHop != "" {
-		e.Groups = e.class
-	}
-	for _, other := range r.endpoints {
-		if other.tier == e.tier && other.class == e.class {
-			other.attachment = ""
-			return
-		}
+	e.assignTo(g)
+	if other := findSameClass(r.endpoints, e); other != nil {
+		other.attachment = ""
+		return
 	}
 	r.endpoints = append(r.endpoints, e)
+}
+
+// assignTo gives an address endpoint the rules of an attachment.
+func (e *endpoint) assignTo(g *guest) {
+	e.tier = g.Tier
+	e.class = g.class.class
+	e.acl = g.class.acl
+	e.attachment = g.name
+	// Reports must tell the candidates apart, if an address can have several.
+	if !slices.Contains(g.Addresses, e.address) {
+		e.Groups = e.class
+	}
+}
+
+// findSameClass returns the endpoint that has the same tier and security groups as e, or nil.
+func findSameClass(endpoints []*endpoint, e *endpoint) *endpoint {
+	for _, other := range endpoints {
+		if other.tier == e.tier && other.class == e.class {
+			return other
+		}
+	}
+	return nil
 }
 
 // newAddressEndpoint returns an endpoint with a single address, in the tier that contains it or
 // outside.
 func (p *Policy) newAddressEndpoint(addr netip.Addr) *endpoint {
+	e := newUnassignedEndpoint(addr)
+	parent := p.outside
+	if entry, _ := p.table.Lookup(addr); entry.Type == model.RouteTier {
+		parent = findEndpoint(p.tiers, entry.Owner.Metadata.Name)
+		e.tier = parent.tier
+		e.acl = parent.acl
+		e.floating = p.newFloatingEndpoint(e)
+	}
+	e.assigned = iputil.Intersect(e.dstAddrs.addrs, parent.assigned)
+	e.assignable = iputil.Intersect(e.dstAddrs.addrs, parent.assignable)
+	return e
+}
+
+// newUnassignedEndpoint returns an endpoint with a single address, which has no rules and yields no samples.
+func newUnassignedEndpoint(addr netip.Addr) *endpoint {
 	single := newHostSpace(addr)
-	e := &endpoint{
+	return &endpoint{
 		Endpoint:   api.Endpoint{Kind: api.EndpointAddress, Name: addr.String()},
 		address:    addr,
 		srcAddrs:   single,
 		dstAddrs:   single,
-		assigned:   iputil.Intersect(single.addrs, p.outside.assigned),
-		assignable: iputil.Intersect(single.addrs, p.outside.assignable),
+		assigned:   &netipx.IPSet{},
+		assignable: &netipx.IPSet{},
 	}
-	for _, t := range p.tiers {
-		if slices.ContainsFunc(t.dstAddrs.prefixes, func(n netip.Prefix) bool { return n.Contains(addr) }) {
-			e.tier, e.acl = t.tier, t.acl
-			e.floating = p.newFloatingEndpoint(e)
-			e.assigned, e.assignable = iputil.Intersect(single.addrs, t.assigned), iputil.Intersect(single.addrs, t.assignable)
-		}
-	}
-	return e
 }

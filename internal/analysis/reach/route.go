@@ -13,57 +13,43 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
-// Role distinguishes the two endpoints of a packet.
-type Role int
-
-// The roles of an address in a packet.
-const (
-	Source Role = iota
-	Destination
-)
-
 func routeSpec(r *model.Resource) *model.RouteSpec { return r.Spec.(*model.RouteSpec) }
-
-// FindRoute returns the longest route that contains an address in no tier, or nil.
-// For a source it skips blackholes, because the router does not check reverse paths.
-func FindRoute(routes []*model.Resource, addr netip.Addr, role Role) (found *model.Resource) {
-	longest := -1
-	for _, r := range routes {
-		if s := routeSpec(r); s.Destination.Contains(addr) && s.Destination.Bits() > longest && (role == Destination || !s.Blackhole) {
-			found, longest = r, s.Destination.Bits()
-		}
-	}
-	return found
-}
 
 // addRoutes assigns the addresses behind each enabled next hop to it and to its class.
 func (b *policyBuilder) addRoutes() error {
 	p := b.policy
-	slices.SortFunc(p.routes, func(x, y *model.Resource) int {
-		return cmp.Compare(routeSpec(y).Destination.Bits(), routeSpec(x).Destination.Bits())
-	})
-	unroutable := iputil.SetOf(slices.Concat(b.tierPrefixes, model.UnroutablePrefixes()))
-	taken := unroutable
-	destinations, forwarded := map[*endpoint][]netip.Prefix{}, map[*endpoint][]*netipx.IPSet{}
-	for _, r := range p.routes {
+	prefixes := map[*endpoint][]netip.Prefix{}  // the destinations of an endpoint's routes
+	received := map[*endpoint][]*netipx.IPSet{} // those addresses, unless a longer prefix leads elsewhere
+	for _, r := range b.list(model.KindRoute) {
 		spec := routeSpec(r)
-		matched := iputil.Subtract(iputil.SetOf([]netip.Prefix{spec.Destination}), iputil.Union(taken, p.findDiverted(spec)))
-		taken = iputil.Union(taken, matched)
+		addrs := p.table.Destinations(r.ID())
 		for _, hop := range spec.NextHops {
 			if b.view.Get(hop.ID(p.vpc)) == nil {
 				return &MissingError{r.ID(), hop.ID(p.vpc)}
 			}
 			for _, e := range p.listForwarders(hop) {
-				destinations[e], forwarded[e] = append(destinations[e], spec.Destination), append(forwarded[e], matched)
+				prefixes[e] = append(prefixes[e], spec.Destination)
+				received[e] = append(received[e], addrs)
 			}
 		}
 	}
-	for e, prefixes := range destinations {
-		all := iputil.SetOf(prefixes)
-		s := addrSpace{addrs: iputil.Subtract(all, unroutable), prefixes: all.Prefixes(), unusable: iputil.Intersect(all, unroutable)}
-		e.srcAddrs = e.srcAddrs.union(s) // a next hop without port security has no allowedAddresses
-		s.addrs, s.routed = iputil.Union(forwarded[e]...), true
-		e.routed = &endpoint{Endpoint: e.Endpoint, tier: e.tier, class: e.class, acl: e.acl, srcAddrs: s, dstAddrs: s}
+	// Reports do not mention that a route excludes these addresses.
+	neverRouted := iputil.SetOf(slices.Concat(b.tierPrefixes, model.UnroutablePrefixes()))
+	for e := range prefixes {
+		behind := newExactSpace(iputil.SetOf(prefixes[e]))
+		behind = behind.without(iputil.Intersect(behind.addrs, neverRouted))
+		e.srcAddrs = e.srcAddrs.union(behind) // a next hop without port security has no allowedAddresses
+
+		behind.addrs = iputil.Subtract(iputil.Union(received[e]...), iputil.SetOf(model.UnroutablePrefixes()))
+		behind.routed = true
+		e.routed = &endpoint{
+			Endpoint: e.Endpoint,
+			tier:     e.tier,
+			class:    e.class,
+			acl:      e.acl,
+			srcAddrs: behind,
+			dstAddrs: behind,
+		}
 	}
 	return nil
 }
@@ -84,27 +70,6 @@ func (p *Policy) listForwarders(hop model.NextHop) (endpoints []*endpoint) {
 		}
 	}
 	return endpoints
-}
-
-// addSourceValidation models the router policies that accept a tier's addresses only from that tier.
-func (b *policyBuilder) addSourceValidation() {
-	p := b.policy
-	allTiers := model.HasSecurityGroups(b.view, p.vpc) || model.HasPeerings(b.view, p.vpc)
-	var prefixes []netip.Prefix
-	for _, tier := range p.tiers {
-		if allTiers || !tier.acl.stateless && model.HasServices(b.view, p.vpc) {
-			prefixes = append(prefixes, tier.dstAddrs.prefixes...)
-		}
-	}
-	protected, spoofed := iputil.SetOf(prefixes), map[string]*netipx.IPSet{}
-	for _, tier := range p.tiers {
-		spoofed[tier.Name] = iputil.Subtract(protected, iputil.SetOf(tier.dstAddrs.prefixes))
-	}
-	for _, e := range slices.Concat(expandTiers(p.tiers), p.attachments) {
-		if e.srcAddrs.addrs.Overlaps(spoofed[e.tier]) {
-			e.validSources = iputil.Subtract(iputil.SetOf(defaultPrefixes()), spoofed[e.tier])
-		}
-	}
 }
 
 // staysInTier reports whether traffic between two endpoints bypasses the router.

@@ -74,7 +74,7 @@ func (p *Policy) canSample(from, to *endpoint) bool {
 	if from.peer != nil || to.peer != nil {
 		return crossesPeering(from, to) && (from.peer == nil || from.peer.outbound.Contains(from.address))
 	}
-	leavesVPC := len(p.discarded) > 0 && (from.tier == "" || to.tier == "")
+	leavesVPC := p.connected && (from.tier == "" || to.tier == "")
 	return !p.needsConnections(from, to) && !leavesVPC
 }
 

@@ -40,36 +40,61 @@ func (p *Policy) Verify(ctx context.Context, expectations []*model.Resource) ([]
 
 // verifyExpectation fills in the problem or the violations of a verdict.
 func (p *Policy) verifyExpectation(ctx context.Context, v *api.Verdict, ev *evaluator, wanted traffic.Set) error {
-	from, to := p.resolveEndpoint(v.From, Source), p.resolveEndpoint(v.To, Destination)
-	if v.Problem = cmp.Or(from.problem, to.problem); v.Expect == model.Allow {
+	from := p.resolveEndpoint(v.From, Source)
+	to := p.resolveEndpoint(v.To, Destination)
+	v.Problem = cmp.Or(from.problem, to.problem)
+	if v.Expect == model.Allow {
 		v.Problem = cmp.Or(v.Problem, from.loss, to.loss)
 	}
+	hasPackets, err := p.verifyPairs(ctx, v, ev, from.endpoints, to.endpoints, wanted)
+	if err != nil {
+		return err
+	}
+	if v.Expect == model.Allow {
+		if !hasPackets {
+			v.Problem = cmp.Or(v.Problem, "the endpoints have no address family in common for this traffic")
+		}
+		return nil
+	}
+	// Irregular endpoints include the regular addresses, so they would repeat the violations.
+	if v.Problem != "" || len(v.Violations) > 0 {
+		return nil
+	}
+	if _, err := p.verifyPairs(ctx, v, ev, from.irregular, to.listAll(), wanted); err != nil {
+		return err
+	}
+	_, err = p.verifyPairs(ctx, v, ev, from.endpoints, to.irregular, wanted)
+	return err
+}
+
+// verifyPairs verifies each source against each destination. It reports whether the wanted traffic has any such packet.
+func (p *Policy) verifyPairs(ctx context.Context, v *api.Verdict, ev *evaluator, from, to []*endpoint, wanted traffic.Set) (bool, error) {
 	hasPackets := false
-	for _, src := range from.endpoints {
+	for _, src := range from {
 		if src.hasGroups() {
 			ev.dropSourceCaches()
 		}
-		for _, dst := range to.endpoints {
+		for _, dst := range to {
 			if err := ctx.Err(); err != nil {
-				return err
+				return false, err
 			}
-			if possible := wanted.Intersect(commonFamilies(src, dst)); !possible.Empty() {
-				hasPackets = true
-				v.Unconnected = p.areUnconnected(src, dst)
-				addRemoteScope(v, src)
-				addRemoteScope(v, dst)
-				first := len(v.Violations)
-				p.verifyPair(v, ev, src, dst, possible)
-				for i := first; i < len(v.Violations); i++ {
-					v.Violations[i].FromGroups, v.Violations[i].ToGroups = src.Groups, dst.Groups
-				}
+			possible := wanted.Intersect(commonFamilies(src, dst))
+			if possible.Empty() || !p.canExchange(src, dst) {
+				continue
+			}
+			hasPackets = true
+			addRemoteScope(v, src)
+			addRemoteScope(v, dst)
+			first := len(v.Violations)
+			p.verifyPair(v, ev, src, dst, possible)
+			for i := first; i < len(v.Violations); i++ {
+				v.Violations[i].FromGroups = src.Groups
+				v.Violations[i].ToGroups = dst.Groups
+				v.Violations[i].Forger = cmp.Or(src.forger, dst.forger)
 			}
 		}
 	}
-	if !hasPackets && v.Expect == model.Allow {
-		v.Problem = cmp.Or(v.Problem, "the endpoints have no address family in common for this traffic")
-	}
-	return nil
+	return hasPackets, nil
 }
 
 // addRemoteScope records the scope of an endpoint that is not in a tier of the VPC.
@@ -84,14 +109,12 @@ func addRemoteScope(v *api.Verdict, e *endpoint) {
 }
 
 func (p *Policy) verifyPair(v *api.Verdict, ev *evaluator, from, to *endpoint, wanted traffic.Set) {
-	expectAllow, sameTier := v.Expect == model.Allow, from.tier == to.tier
+	expectAllow := v.Expect == model.Allow
+	sameTier := from.tier == to.tier
+	isUnfiltered := sameTier && !from.hasGroups() && !to.hasGroups()
 	switch {
 	case from.peer != nil || to.peer != nil:
 		p.verifyPeerPair(v, ev, from, to, wanted)
-	case p.lacksRequiredPath(from, to):
-		if expectAllow { // a denial holds, so that it guards the activation of a peering and larger offers
-			v.Problem = NoPath
-		}
 	case p.needsConnections(from, to):
 		p.verifyConnections(v, ev, from, to, wanted)
 	case from.tier == "" && p.isOnPublicNetwork(to.address):
@@ -100,19 +123,30 @@ func (p *Policy) verifyPair(v *api.Verdict, ev *evaluator, from, to *endpoint, w
 		}
 	case sameTier && from.tier == "":
 		v.Problem = "both endpoints are outside the VPC, so no ACL applies"
-	case sameTier && !expectAllow && !from.hasGroups() && !to.hasGroups():
+	case isUnfiltered && !expectAllow && from.forger == "":
 		v.Problem = fmt.Sprintf("both endpoints are in tier %s, and ACLs do not filter traffic within a tier", from.tier)
-	case !isSameGuest(from, to):
+	case isSameGuest(from, to):
+	case expectAllow:
 		src, dst := ev.connect(from, to)
-		if sameTier && !expectAllow { // a guest can bypass the router, and thus the ACL, to reach a next hop in its own tier
-			src, dst = from.withOnlyGroups(), to.withOnlyGroups()
-		}
-		v.Violations = append(v.Violations, ev.findViolations(src, dst, wanted, expectAllow)...)
-		if !expectAllow && to.floating != nil {
-			src, dst = ev.connect(from, to.floating)
-			v.Violations = append(v.Violations, ev.findViolations(src, dst, wanted.Intersect(ev.findBypassable(from, to)), false)...)
-		}
+		v.Violations = append(v.Violations, ev.findViolations(src, dst, wanted, true)...)
+	default:
+		v.Violations = append(v.Violations, ev.findAllowed(from, to, wanted)...)
 	}
+}
+
+// findAllowed returns the violations of a denial between two endpoints that need no gateway.
+func (ev *evaluator) findAllowed(from, to *endpoint, wanted traffic.Set) []api.Violation {
+	src, dst := ev.connect(from, to)
+	// A guest can bypass the router, and thus the ACL, to reach a next hop in its own tier.
+	if from.tier == to.tier {
+		src, dst = connectBySwitch(from, to)
+	}
+	violations := ev.findViolations(src, dst, wanted, false)
+	if to.floating == nil {
+		return violations
+	}
+	src, dst = ev.connect(from, to.floating)
+	return append(violations, ev.findViolations(src, dst, wanted.Intersect(ev.findBypassable(from, to)), false)...)
 }
 
 // findViolations returns the part of the wanted traffic whose outcome contradicts the expectation.
@@ -126,7 +160,7 @@ func (ev *evaluator) findViolations(from, to *endpoint, wanted traffic.Set, expe
 			continue
 		}
 		v := api.Violation{Traffic: set.Describe(possible), From: f.from.apiAddresses(), To: f.to.apiAddresses(), By: []api.Decision{}}
-		v.Via = to.describeNAT()
+		v.Via = to.via
 		if f.value.egress.isAllowed() != expectAllow {
 			v.By = append(v.By, from.describeDecision(f.value.egress, model.Egress)...)
 		}

@@ -146,7 +146,8 @@ func (t *tracer) traceSample(s reach.Sample) (walks []*walk, err error) {
 	destinations, dstErr := t.resolveAddress(s.Dst, reach.Destination)
 	for _, src := range sources {
 		for _, dst := range destinations {
-			if src.port != "" && src.port == dst.port {
+			isSameGuest := src.port != "" && src.port == dst.port
+			if isSameGuest || areBothOutside(src, dst) {
 				continue
 			}
 			paths, err := t.tracePacket(src, dst, s.Header)
@@ -159,7 +160,7 @@ func (t *tracer) traceSample(s reach.Sample) (walks []*walk, err error) {
 	walks = slices.DeleteFunc(walks, func(w *walk) bool {
 		from, to := w.From.Attachment, w.To.Attachment
 		isFreeInPeer := w.From.VPC != "" && from == "" || w.To.VPC != "" && to == ""
-		return isFreeInPeer || from != cmp.Or(s.SrcNextHop, from) || to != cmp.Or(s.DstNextHop, to)
+		return isFreeInPeer || w.From.Forged || from != cmp.Or(s.SrcNextHop, from) || to != cmp.Or(s.DstNextHop, to)
 	})
 	return walks, cmp.Or(srcErr, dstErr)
 }

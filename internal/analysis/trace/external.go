@@ -18,39 +18,32 @@ type gateway struct {
 
 // addFrontends indexes the gateways, and the addresses of the VPC that no guest has.
 func (t *tracer) addFrontends() {
-	t.frontends = map[netip.Addr]host{}
-	byName := map[string]*gateway{}
-	add := func(r *model.Resource, a netip.Addr, tier, gateway string) {
-		if _, taken := t.frontends[a]; !taken {
-			t.frontends[a] = host{addr: a, tier: tier, frontend: formatResource(r.ID()), gateway: byName[gateway]}
-		}
-	}
 	for _, u := range model.Uplinks(t.graph, t.vpc) {
-		g := &gateway{u, u.Gateway.Metadata.Name, u.RemoteAddresses()}
-		t.gateways, byName[g.name] = append(t.gateways, g), g
-		for _, a := range u.Spec.Addresses {
-			add(u.Gateway, a, "", g.name)
-		}
+		t.gateways = append(t.gateways, &gateway{Uplink: u, name: u.Gateway.Metadata.Name, remote: t.table.Destinations(u.Gateway.ID())})
 	}
-	for _, r := range model.List(t.graph, t.vpc, model.KindFloatingIP) {
-		spec := r.Spec.(*model.FloatingIPSpec)
-		add(r, spec.Address, "", spec.Gateway)
-	}
+	backends := map[netip.Addr]int{}
 	for _, s := range model.Services(t.graph, t.vpc) {
-		add(s.Resource, s.Address, s.Tier, s.Gateway)
-		h := t.frontends[s.Address]
-		h.backends = max(h.backends, len(s.Backends))
-		t.frontends[s.Address] = h
+		backends[s.Address] = max(backends[s.Address], len(s.Backends))
+	}
+	t.frontends = map[netip.Addr]host{}
+	for a, f := range t.table.Frontends() {
+		t.frontends[a] = host{
+			addr:     a,
+			tier:     f.Tier,
+			frontend: formatResource(f.Owner.ID()),
+			gateway:  t.findGateway(f.Gateway),
+			backends: backends[a],
+		}
 	}
 }
 
 // formatResource names a resource of the traced VPC.
 func formatResource(id model.ID) string { return string(id.Kind) + " " + id.Name }
 
-// findGateway returns the gateway that an external address is behind, or nil.
-func (t *tracer) findGateway(a netip.Addr) *gateway {
+// findGateway returns the gateway with a name, or nil.
+func (t *tracer) findGateway(name string) *gateway {
 	for _, g := range t.gateways {
-		if g.remote.Contains(a) {
+		if g.name == name {
 			return g
 		}
 	}

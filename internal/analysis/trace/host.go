@@ -26,6 +26,8 @@ type host struct {
 	mac              [6]byte
 	nextHop          netip.Addr // the attachment's own or virtual address, if addr is behind a route
 	virtualIP        string     // the VirtualIP that has addr or nextHop; the attachment is assumed to hold it
+	allowed          bool       // the attachment has addr in its allowedAddresses, and is assumed to hold it
+	forged           bool       // the attachment can send from addr, but is not its regular user
 	groups           []string   // the attachment's security groups
 	peer             string     // the other VPC, if addr is behind a peering
 	outside          bool       // stands for the endpoint "outside", to which routes do not apply
@@ -44,16 +46,26 @@ func newHost(attachment *model.Resource, a netip.Addr) host {
 func attachmentSpec(r *model.Resource) *model.AttachmentSpec { return r.Spec.(*model.AttachmentSpec) }
 
 func (h host) traceEndpoint() api.TraceEndpoint {
-	return api.TraceEndpoint{Attachment: h.attachment, Tier: h.tier, Address: h.addr.String(), Resource: h.frontend, VirtualIP: h.virtualIP}
+	return api.TraceEndpoint{
+		Attachment: h.attachment,
+		Tier:       h.tier,
+		Address:    h.addr.String(),
+		Resource:   h.frontend,
+		VirtualIP:  h.virtualIP,
+		Forged:     h.forged,
+	}
 }
 
-// holder returns the host's port if it holds a virtual IP, or else "".
+// holder returns the host's port if the router must learn that it has the address, or else "".
 func (h host) holder() string {
-	if h.virtualIP == "" {
+	if h.virtualIP == "" && !h.allowed {
 		return ""
 	}
 	return h.port
 }
+
+// isFree reports whether the address is in a tier, and no attachment or virtual IP has it.
+func (h host) isFree() bool { return h.tier != "" && h.port == "" && h.virtualIP == "" }
 
 // isSameGuest reports whether a packet would stay inside a guest that has both addresses.
 func (h host) isSameGuest(dst host) bool {
@@ -280,33 +292,17 @@ func pickAddress(set *netipx.IPSet) netip.Addr {
 	return first
 }
 
-// findOwner returns the host for an address, ignoring allowedAddresses.
+// findOwner returns the host for an address, ignoring allowedAddresses, virtual IPs and routes.
 func (t *tracer) findOwner(a netip.Addr) host {
 	for _, r := range t.attachments {
 		if slices.Contains(attachmentSpec(r).Addresses, a) {
 			return newHost(r, a)
 		}
 	}
-	for _, r := range t.tiers {
-		if iputil.ContainsAddr(r.Spec.(*model.TierSpec).CIDRs, a) {
-			return host{addr: a, tier: r.Metadata.Name}
-		}
+	if entry, _ := t.table.Lookup(a); entry.Type == model.RouteTier {
+		return host{addr: a, tier: entry.Owner.Metadata.Name}
 	}
 	return host{addr: a}
-}
-
-// findHost is like findOwner, but falls back to an attachment that may use the address.
-func (t *tracer) findHost(a netip.Addr, role reach.Role) host {
-	owner := t.findOwner(a)
-	for _, r := range t.attachments {
-		if role == reach.Destination && owner.tier != "" && !t.staysInTier(newHost(r, a), owner) {
-			continue // allowedAddresses such as 0.0.0.0/0 attract no traffic from gateways or other tiers
-		}
-		if owner.port == "" && iputil.ContainsAddr(attachmentSpec(r).AllowedPrefixes(), a) {
-			return newHost(r, a)
-		}
-	}
-	return owner
 }
 
 // staysInTier reports whether a packet is switched without reaching the router.

@@ -7,7 +7,6 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reject"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
@@ -20,25 +19,20 @@ import (
 // half never sees the peer's rows, so hiding the peer means replacing the remote half.
 
 // findPeer returns the VPC to which an address is routed, or "".
-func (t *tracer) findPeer(a netip.Addr, role reach.Role) string {
-	longest := -1
-	if route := reach.FindRoute(model.List(t.graph, t.vpc, model.KindRoute), a, role); route != nil {
-		longest = route.Spec.(*model.RouteSpec).Destination.Bits()
-	}
-	wins := func(p netip.Prefix) bool { return p.Contains(a) && p.Bits() > longest }
-	for _, link := range t.links {
-		if slices.ContainsFunc(link.Remote.Prefixes, wins) && t.findGateway(a) == nil {
-			return link.Remote.VPC
-		}
-	}
-	return ""
+func (t *tracer) findPeer(destination netip.Addr) string {
+	entry, _ := t.table.Lookup(destination)
+	return model.PeerOf(entry.Owner)
 }
 
-// loadPeer sets t.peer if an endpoint is an address of a peer.
+// loadPeer sets t.peer if the destination is an address of a peer, or else if a peer can send from the source.
 func (t *tracer) loadPeer(ctx context.Context, in Input, source, destination string) error {
+	// A name parses to the zero address, which has no route.
 	from, _ := netip.ParseAddr(source)
 	to, _ := netip.ParseAddr(destination)
-	name := cmp.Or(t.findPeer(from.Unmap(), reach.Source), t.findPeer(to.Unmap(), reach.Destination))
+	name := t.findPeer(to.Unmap())
+	for _, entry := range t.table.Senders(from.Unmap()).Entries {
+		name = cmp.Or(name, model.PeerOf(entry.Owner))
+	}
 	if name == "" {
 		return nil
 	}
@@ -71,22 +65,25 @@ func (t *tracer) checkPeeringRows(peer *tracer) error {
 }
 
 // traceAcrossPeering returns the paths of a packet from or to t.peer.
-func (t *tracer) traceAcrossPeering(src, dst host, h traffic.Packet) (walks []*walk, err error) {
+func (t *tracer) traceAcrossPeering(src, dst host, h traffic.Packet) ([]*walk, error) {
 	local, err := t.traceInVPC(src, dst, h)
 	if err != nil {
 		return nil, err
 	}
-	inbound, traceRemote := src.peer != "", t.peer.traceFromPeer
+	inbound := src.peer != ""
+	var remote []*walk
 	if inbound {
-		traceRemote = t.peer.traceToPeer
+		remote, err = t.peer.traceToPeer(t.vpc, src.addr, dst.addr, h)
+	} else {
+		remote, err = t.peer.traceFromPeer(t.vpc, src.addr, dst.addr, h)
 	}
-	remote, err := traceRemote(t.vpc, src.addr, dst.addr, h)
 	if err != nil {
 		return nil, t.redactError(t.peer.vpc, err)
 	}
 	if t.hidesPeer {
-		remote = []*walk{t.peer.redactWalks(remote)}
+		remote = t.peer.redactWalks(remote)
 	}
+	var walks []*walk
 	for _, half := range remote {
 		half.setVPC(t.peer.vpc)
 		walks = append(walks, joinHalves(local[0], half, inbound))
@@ -96,7 +93,7 @@ func (t *tracer) traceAcrossPeering(src, dst host, h traffic.Packet) (walks []*w
 
 // traceFromPeer returns the second halves of a packet's paths.
 func (t *tracer) traceFromPeer(peer string, src, dst netip.Addr, h traffic.Packet) (walks []*walk, err error) {
-	receivers, err := t.resolveAddress(dst, reach.Destination)
+	receivers, err := t.resolveDestination(dst)
 	for _, receiver := range receivers {
 		paths, err := t.traceInVPC(host{addr: src, peer: peer}, receiver, h)
 		if err != nil {
@@ -108,47 +105,64 @@ func (t *tracer) traceFromPeer(peer string, src, dst netip.Addr, h traffic.Packe
 }
 
 // traceToPeer returns the first halves of a packet's paths.
-func (t *tracer) traceToPeer(peer string, src, dst netip.Addr, h traffic.Packet) (walks []*walk, err error) {
-	drop := func(text string) []*walk {
-		hop := api.TraceHop{Location: vpcPrefix + t.vpc, Verdict: string(api.OutcomeDropped), Text: text}
-		from := api.TraceEndpoint{Address: src.String()}
-		return []*walk{{TracePath: api.TracePath{From: from, Outcome: api.OutcomeDropped, Hops: []api.TraceHop{hop}}}}
+func (t *tracer) traceToPeer(peer string, src, dst netip.Addr, h traffic.Packet) ([]*walk, error) {
+	from := host{addr: src}
+	if t.findPeer(dst) != peer {
+		return []*walk{t.newUnsentWalk(from, host{}, h, fmt.Sprintf("%s is not routed across the peering", dst))}, nil
 	}
-	if t.findPeer(dst, reach.Destination) != peer {
-		return drop(fmt.Sprintf("%s is not routed across the peering", dst)), nil
-	}
-	senders, err := t.resolveAddress(src, reach.Source)
-	if _, isFrontend := t.frontends[src]; err != nil && !isFrontend {
+	senders, err := t.resolveSource(src)
+	if err != nil {
 		return nil, err
 	}
-	for _, sender := range slices.DeleteFunc(senders, func(s host) bool { return s.port == "" }) {
+	var walks []*walk
+	for _, sender := range senders {
+		if sender.port == "" {
+			continue
+		}
 		paths, err := t.traceInVPC(sender, host{addr: dst, peer: peer}, h)
 		if err != nil {
 			return nil, err
 		}
-		walks = append(walks, paths...)
+		walks = append(walks, omitBlockedForgeries(paths)...)
 	}
-	if len(walks) == 0 {
-		return drop(fmt.Sprintf("no attachment has the source address %s", src)), nil
+	if !slices.ContainsFunc(walks, func(w *walk) bool { return !w.From.Forged }) {
+		unsent := t.newUnsentWalk(from, host{}, h, fmt.Sprintf("no attachment has the source address %s", src))
+		walks = slices.Insert(walks, 0, unsent)
 	}
 	return walks, nil
 }
 
-// redactWalks merges the alternative halves of one packet into a half that shows only whether all of them pass.
-func (t *tracer) redactWalks(walks []*walk) *walk {
+// redactWalks merges the alternative halves of one packet into at most two, which show only that
+// some pass and some do not.
+func (t *tracer) redactWalks(walks []*walk) []*walk {
 	buildHops := func(passes bool) []api.TraceHop {
 		if passes {
 			return []api.TraceHop{{Location: vpcPrefix + t.vpc, Verdict: string(model.Allow), Text: "allowed by VPC " + t.vpc}}
 		}
 		return []api.TraceHop{{Location: vpcPrefix + t.vpc, Verdict: string(model.Deny), Text: "denied by VPC " + t.vpc}}
 	}
-	p := api.TracePath{Outcome: api.OutcomeDropped, Passes: !slices.ContainsFunc(walks, func(w *walk) bool { return !w.Passes })}
-	p.From.Address, p.To.Address, p.Hops = walks[0].From.Address, walks[0].To.Address, buildHops(p.Passes)
-	if p.Passes {
-		replies := !slices.ContainsFunc(walks, func(w *walk) bool { return w.Reply != nil && !w.Reply.Passes })
-		p.Outcome, p.Reply = api.OutcomeDelivered, &api.TraceReply{Passes: replies, Hops: buildHops(replies)}
+	var redacted []*walk
+	for _, passes := range []bool{false, true} {
+		merged := slices.DeleteFunc(slices.Clone(walks), func(w *walk) bool { return w.Passes != passes })
+		if len(merged) == 0 {
+			continue
+		}
+		first := merged[0] // regular senders come first
+		p := api.TracePath{
+			From:    api.TraceEndpoint{Address: first.From.Address, Forged: first.From.Forged},
+			To:      api.TraceEndpoint{Address: first.To.Address},
+			Outcome: api.OutcomeDropped,
+			Passes:  passes,
+			Hops:    buildHops(passes),
+		}
+		if passes {
+			replies := !slices.ContainsFunc(merged, func(w *walk) bool { return w.Reply != nil && !w.Reply.Passes })
+			p.Outcome = api.OutcomeDelivered
+			p.Reply = &api.TraceReply{Passes: replies, Hops: buildHops(replies)}
+		}
+		redacted = append(redacted, &walk{TracePath: p})
 	}
-	return &walk{TracePath: p}
+	return redacted
 }
 
 // setVPC marks the endpoints and hops of a remote half.

@@ -12,41 +12,121 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
-// resolveAddress returns the host for an address, or one host for each next hop
-// and each possible holder of a virtual IP.
+// resolveAddress returns one host for each possible sender or receiver of an address.
 func (t *tracer) resolveAddress(a netip.Addr, role reach.Role) ([]host, error) {
-	if h, ok := t.frontends[a]; ok && role == reach.Source {
+	if role == reach.Destination {
+		return t.resolveDestination(a)
+	}
+	if h, ok := t.frontends[a]; ok {
 		return nil, reject.Query(fmt.Sprintf("%s is the address of %s", a, h.frontend), "use an attachment or a tier as the source")
-	} else if ok {
+	}
+	return t.resolveSource(a)
+}
+
+func (t *tracer) resolveDestination(a netip.Addr) ([]host, error) {
+	if h, ok := t.frontends[a]; ok {
 		return []host{h}, nil
 	}
-	if g := t.findGateway(a); g != nil {
-		return []host{{addr: a, gateway: g}}, nil
+	entry, routed := t.table.Lookup(a)
+	if !routed {
+		return []host{{addr: a}}, nil
 	}
-	if peer := t.findPeer(a, role); peer != "" {
-		return []host{{addr: a, peer: peer}}, nil
+	hosts, err := t.resolveEntry(entry, a)
+	if err != nil {
+		return nil, err
 	}
-	for _, vip := range model.List(t.graph, t.vpc, model.KindVirtualIP) {
-		if slices.Contains(vip.Spec.(*model.VirtualIPSpec).Addresses, a) {
-			return t.listHolders(vip, a), nil
+	if holders := t.table.Holders(a); len(holders) > 0 && hosts[0].isFree() {
+		return listAllowedHosts(holders, a), nil
+	}
+	return hosts, nil
+}
+
+// resolveSource returns the regular senders of an address, followed by the guests that can forge it.
+func (t *tracer) resolveSource(a netip.Addr) ([]host, error) {
+	senders := t.table.Senders(a)
+	var hosts []host
+	for _, entry := range senders.Entries {
+		found, err := t.resolveEntry(entry, a)
+		if err != nil {
+			return nil, err
 		}
+		hosts = append(hosts, found...)
 	}
-	route := reach.FindRoute(model.List(t.graph, t.vpc, model.KindRoute), a, role)
-	if route == nil || t.findOwner(a).tier != "" {
-		return []host{t.findHost(a, role)}, nil
+	forgers := senders.Forgers
+	hasUser := len(hosts) > 0 && !hosts[0].isFree()
+	switch {
+	case hasUser:
+		forgers = slices.Concat(senders.Guests, forgers)
+	case len(senders.Guests) > 0:
+		hosts = listAllowedHosts(senders.Guests, a)
+	case len(hosts) == 0:
+		hosts = []host{{addr: a}}
 	}
+	return append(hosts, listForgers(forgers, hosts, a)...), nil
+}
+
+// resolveEntry returns the hosts that an entry of the routing table leads to. There is at least one.
+func (t *tracer) resolveEntry(entry model.RouteEntry, a netip.Addr) ([]host, error) {
+	switch entry.Type {
+	case model.RouteTier:
+		for _, vip := range model.List(t.graph, t.vpc, model.KindVirtualIP) {
+			if slices.Contains(vip.Spec.(*model.VirtualIPSpec).Addresses, a) {
+				return t.listHolders(vip, a), nil
+			}
+		}
+		return []host{t.findOwner(a)}, nil
+	case model.RouteExternalNetwork, model.RouteGateway:
+		return []host{{addr: a, gateway: t.findGateway(entry.Owner.Metadata.Name)}}, nil
+	case model.RoutePeer:
+		return []host{{addr: a, peer: model.PeerOf(entry.Owner)}}, nil
+	case model.RouteNextHop:
+		return t.resolveNextHops(entry.Owner, a)
+	case model.RouteBlackhole, model.RouteUnused:
+	}
+	return []host{{addr: a}}, nil
+}
+
+func (t *tracer) resolveNextHops(route *model.Resource, a netip.Addr) ([]host, error) {
 	if id, missing := route.MissingRef(t.graph); missing {
 		return nil, reject.Missing(route.ID(), id)
 	}
-	spec := route.Spec.(*model.RouteSpec)
-	if spec.Blackhole {
-		return []host{{addr: a}}, nil
-	}
 	var hosts []host
+	spec := route.Spec.(*model.RouteSpec)
 	for _, hop := range spec.NextHops {
 		hosts = append(hosts, t.listRoutedHosts(spec, t.graph.Get(hop.ID(t.vpc)), a)...)
 	}
 	return hosts, nil
+}
+
+// listAllowedHosts returns a host for each attachment that has an address in its allowedAddresses.
+func listAllowedHosts(attachments []*model.Resource, a netip.Addr) []host {
+	var hosts []host
+	for _, r := range attachments {
+		h := newHost(r, a)
+		h.allowed = true
+		hosts = append(hosts, h)
+	}
+	return hosts
+}
+
+// listForgers returns hosts for the attachments that are not among the regular senders. One host
+// represents all that have the same tier and security groups.
+func listForgers(attachments []*model.Resource, regular []host, a netip.Addr) []host {
+	var forgers []host
+	for _, r := range attachments {
+		h := newHost(r, a)
+		h.forged = true
+		if slices.ContainsFunc(regular, func(other host) bool { return other.port == h.port }) {
+			continue
+		}
+		i := slices.IndexFunc(forgers, func(other host) bool { return other.tier == h.tier && slices.Equal(other.groups, h.groups) })
+		if i < 0 {
+			forgers = append(forgers, h)
+		} else {
+			forgers[i].others = append(forgers[i].others, h)
+		}
+	}
+	return forgers
 }
 
 // listRoutedHosts returns the hosts for an address behind an attachment or a virtual IP.

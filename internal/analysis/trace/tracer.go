@@ -16,6 +16,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/simulate"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/translate"
@@ -71,6 +72,7 @@ type tracer struct {
 	tiers, attachments []*model.Resource
 	rows               map[rowName]nbdb.Row
 	network            *simulate.Network
+	table              *model.RoutingTable
 	gateways           []*gateway
 	frontends          map[netip.Addr]host // VIPs and public addresses
 	chassis            placement
@@ -93,6 +95,7 @@ func newTracer(in Input) (*tracer, error) {
 		attachments: model.List(in.Graph, in.VPC, model.KindAttachment),
 		rows:        map[rowName]nbdb.Row{},
 		network:     network,
+		table:       model.RoutingTableOf(in.Graph, in.VPC),
 		chassis:     newPlacement(in),
 		links:       model.PeerLinks(in.Graph, in.VPC),
 	}
@@ -129,33 +132,77 @@ func (t *tracer) traceAll(ctx context.Context, r *api.TraceReport, headers []tra
 	bySignature := map[string]*walk{}
 	for _, s := range from {
 		for _, d := range to {
-			src, dst, pairs := pickPair(s, d)
-			for _, h := range headers {
-				if pairs == 0 || s.addr.Is4() != d.addr.Is4() || s.addr.Is4() != (h.Family == traffic.IPv4) {
+			paths, err := t.traceHosts(ctx, s, d, headers)
+			if err != nil {
+				return nil, err
+			}
+			for _, w := range paths {
+				key := w.signature()
+				if first := bySignature[key]; first != nil {
+					first.Pairs += w.Pairs
 					continue
 				}
-				paths, err := t.tracePacket(src, dst, h)
-				if err = cmp.Or(err, ctx.Err()); err != nil {
-					return nil, err
-				}
-				for _, w := range paths {
-					key := w.signature()
-					if bySignature[key] == nil {
-						bySignature[key], walks = w, append(walks, w)
-					}
-					bySignature[key].Pairs += pairs
-				}
+				bySignature[key] = w
+				walks = append(walks, w)
 			}
 		}
 	}
-	if len(walks) == 0 {
-		fix := "the endpoints and the traffic must have an address family in common"
-		if r.From == r.To || len(from) > 0 && from[0].isSameGuest(firstDst) {
-			fix = "source and destination must differ"
-		}
-		return nil, reject.Query(fmt.Sprintf("cannot send %s from %s to %s", r.Traffic, r.From, r.To), fix)
+	if err := checkWalks(r, from, firstDst, walks); err != nil {
+		return nil, err
 	}
 	return walks, nil
+}
+
+// traceHosts traces the headers of the hosts' family between one pair of the addresses that they represent.
+func (t *tracer) traceHosts(ctx context.Context, from, to host, headers []traffic.Packet) ([]*walk, error) {
+	src, dst, pairs := pickPair(from, to)
+	family := iputil.FamilyOf(from.addr)
+	if pairs == 0 || family != iputil.FamilyOf(to.addr) || areBothOutside(from, to) {
+		return nil, nil
+	}
+	var walks []*walk
+	for _, h := range headers {
+		if h.Family != family {
+			continue
+		}
+		paths, err := t.tracePacket(src, dst, h)
+		if err := cmp.Or(err, ctx.Err()); err != nil {
+			return nil, err
+		}
+		walks = append(walks, omitBlockedForgeries(paths)...)
+	}
+	for _, w := range walks {
+		w.Pairs = pairs
+	}
+	return walks, nil
+}
+
+// areBothOutside reports whether a packet between two hosts would not involve the VPC.
+func areBothOutside(src, dst host) bool {
+	return src.tier == "" && dst.tier == "" && dst.frontend == "" && !dst.isOnPublicNetwork()
+}
+
+// checkWalks returns an error if the query names no packet that anyone can send.
+func checkWalks(r *api.TraceReport, from []host, dst host, walks []*walk) error {
+	var src host
+	if len(from) > 0 {
+		src = from[0]
+	}
+	isForged := func(w *walk) bool { return w.From.Forged }
+	hasSender := src.tier == "" || src.port != "" || slices.ContainsFunc(walks, isForged)
+	switch {
+	case len(walks) > 0 && hasSender:
+		return nil
+	case len(walks) > 0:
+		return reject.Query(fmt.Sprintf("no attachment in tier %s has the source address %s", src.tier, src.addr), "")
+	case src.addr.IsValid() && dst.addr.IsValid() && areBothOutside(src, dst):
+		return reject.Query("both endpoints are outside the VPC", "specify at least one attachment or tier")
+	}
+	fix := "the endpoints and the traffic must have an address family in common"
+	if r.From == r.To || src.isSameGuest(dst) {
+		fix = "source and destination must differ"
+	}
+	return reject.Query(fmt.Sprintf("cannot send %s from %s to %s", r.Traffic, r.From, r.To), fix)
 }
 
 // buildNotes returns the caveats that apply to a trace.
@@ -179,25 +226,38 @@ func (t *tracer) buildNotes(q api.TraceQuery, walks []*walk) []string {
 		"backends are traced even if their health checks fail")
 	add(func(w *walk) bool { return w.From.VirtualIP != "" || w.To.VirtualIP != "" },
 		"one path is shown for each attachment that may hold the virtual IP")
-	if t.peer != nil {
-		return notes
+	add(func(w *walk) bool { return w.From.Forged },
+		"a guest can forge the source address, because it has wide allowedAddresses or no port security")
+	if _, err := netip.ParseAddr(q.From); err != nil {
+		add(func(w *walk) bool { return !w.Passes && t.hasExtraSources(w.From.Attachment) },
+			"the sender can also use other source addresses: trace one of them, or use ovn-vpc reach")
 	}
-	if q.To != string(api.EndpointOutside) && len(model.List(t.graph, t.vpc, model.KindPeering)) > 0 {
-		add(func(w *walk) bool { return w.Outcome == api.OutcomeNoRoute },
-			"no active peering offers the destination, so the packet reaches no peer: see ovn-vpc get peerings")
+	return append(notes, t.buildRouteNotes(q, walks)...)
+}
+
+// hasExtraSources reports whether an attachment, which need not exist, can send from addresses that are not its own.
+func (t *tracer) hasExtraSources(attachment string) bool {
+	r := t.graph.Get(t.makeID(model.KindAttachment, attachment))
+	return r != nil && len(attachmentSpec(r).ExtraSources()) > 0
+}
+
+// buildRouteNotes explains a missing route, or that routes were ignored.
+func (t *tracer) buildRouteNotes(q api.TraceQuery, walks []*walk) []string {
+	// From outside to a public address, the packets come from ordinary addresses.
+	comesFromOutside := q.From == string(api.EndpointOutside) && walks[0].To.Tier != ""
+	if comesFromOutside || q.To == string(api.EndpointOutside) {
+		return []string{"outside shows only what the rules allow: specify an IP address to follow routes, gateways and NAT"}
 	}
-	if t.followsRealPaths() {
-		add(func(w *walk) bool {
-			return q.To == string(api.EndpointOutside) || q.From == string(api.EndpointOutside) && w.To.Tier != ""
-		}, "outside shows only what the rules allow: specify an IP address to follow routes, gateways and NAT")
-		return notes
+	if t.peer != nil || !slices.ContainsFunc(walks, func(w *walk) bool { return w.Outcome == api.OutcomeNoRoute }) {
+		return nil
 	}
-	add(func(w *walk) bool { return w.To.Tier == "" && w.verdict.Route == nil },
-		"the VPC has no gateway: the result shows whether the rules allow the packet out")
-	add(func(w *walk) bool { return w.Outcome == api.OutcomeNoRoute && w.verdict.Route != nil },
-		"static routes are ignored for outside: specify an IP address to follow them")
-	add(func(w *walk) bool { return w.From.Tier == "" },
-		"the VPC has no gateway: the packet is traced as if it had arrived at the router")
+	var notes []string
+	if model.HasPeerings(t.graph, t.vpc) {
+		notes = append(notes, "no active peering offers the destination, so the packet reaches no peer: see ovn-vpc get peerings")
+	}
+	if len(t.gateways) == 0 {
+		notes = append(notes, "the VPC has no gateway: to see only what the rules allow, trace to outside")
+	}
 	return notes
 }
 

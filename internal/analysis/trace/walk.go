@@ -61,25 +61,33 @@ func (w *walk) signature() string {
 
 // tracePacket returns the paths of one packet: one for each backend if it is balanced.
 func (t *tracer) tracePacket(src, dst host, h traffic.Packet) ([]*walk, error) {
-	if src.tier == "" && dst.tier == "" && dst.frontend == "" && !dst.isOnPublicNetwork() {
-		return nil, reject.Query("both endpoints are outside the VPC", "specify at least one attachment or tier")
-	}
-	if src.tier != "" && src.port == "" {
-		return nil, reject.Query(fmt.Sprintf("no attachment in tier %s has the source address %s", src.tier, src.addr), "")
-	}
-	if t.peer != nil {
+	isExternal := src.tier == "" && !src.outside
+	switch {
+	case src.peer != "" || dst.peer != "":
 		return t.traceAcrossPeering(src, dst, h)
-	}
-	if src.tier == "" && !src.outside && len(t.gateways) == 0 && t.followsRealPaths() {
-		hop := api.TraceHop{Location: vpcPrefix + t.vpc, Verdict: string(api.OutcomeDropped), Text: reach.NoPath}
-		return []*walk{{TracePath: api.TracePath{From: src.traceEndpoint(), To: dst.traceEndpoint(),
-			Packet: simulate.FormatHeader(h), Outcome: api.OutcomeDropped, Hops: []api.TraceHop{hop}}}}, nil
+	case src.tier != "" && src.port == "":
+		return []*walk{t.newUnsentWalk(src, dst, h, fmt.Sprintf("no attachment in tier %s has the source address %s", src.tier, src.addr))}, nil
+	case isExternal && len(t.gateways) == 0:
+		return []*walk{t.newUnsentWalk(src, dst, h, reach.DescribeNoPath(src.addr))}, nil
 	}
 	return t.traceInVPC(src, dst, h)
 }
 
-// followsRealPaths reports whether an outside address needs a gateway or a peering, in addition to rules that allow it.
-func (t *tracer) followsRealPaths() bool { return model.DiscardsUnusedAddresses(t.graph, t.vpc) }
+// newUnsentWalk returns the path of a packet that has no way into the VPC's rows.
+func (t *tracer) newUnsentWalk(src, dst host, h traffic.Packet, reason string) *walk {
+	return &walk{TracePath: api.TracePath{
+		From:    src.traceEndpoint(),
+		To:      dst.traceEndpoint(),
+		Packet:  simulate.FormatHeader(h),
+		Outcome: api.OutcomeDropped,
+		Hops:    []api.TraceHop{{Location: vpcPrefix + t.vpc, Verdict: string(api.OutcomeDropped), Text: reason}},
+	}}
+}
+
+// omitBlockedForgeries removes the paths of forged packets that do not pass. Nobody relies on such a packet.
+func omitBlockedForgeries(walks []*walk) []*walk {
+	return slices.DeleteFunc(walks, func(w *walk) bool { return w.From.Forged && !w.Passes })
+}
 
 // traceInVPC is like tracePacket, but stops at the boundary of the VPC.
 func (t *tracer) traceInVPC(src, dst host, h traffic.Packet) ([]*walk, error) {
@@ -114,9 +122,8 @@ func (t *tracer) tracePath(src, dst host, h traffic.Packet, backend int) (*walk,
 	if isUnserved(dst, v) {
 		v.Outcome, v.Reason = api.OutcomeNoHost, ""
 	}
-	policyOnly := dst.outside || dst.tier == "" && !t.followsRealPaths()
-	leavesVPC := v.Outcome == api.OutcomeForwarded || policyOnly && v.Outcome == api.OutcomeNoRoute
-	choices := fmt.Sprintln(src.nextHop, src.holder(), dst.nextHop, dst.holder())
+	leavesVPC := v.Outcome == api.OutcomeForwarded || (dst.outside && v.Outcome == api.OutcomeNoRoute)
+	choices := fmt.Sprintln(src.forged, src.nextHop, src.holder(), dst.nextHop, dst.holder())
 	w := &walk{packet: packet, verdict: actual, choices: choices, tracer: t, TracePath: api.TracePath{
 		From: src.traceEndpoint(), To: dst.traceEndpoint(), Packet: simulate.FormatHeader(h), Outcome: v.Outcome, Reason: v.Reason,
 		Passes: v.Outcome == api.OutcomeDelivered || v.Outcome == api.OutcomeAnswered || leavesVPC,
@@ -254,7 +261,7 @@ func (t *tracer) traceReply(src, dst host, request *walk) (*api.TraceReply, erro
 		}
 		r.Hops, r.Passes = append(r.Hops, hop), hop.Verdict == string(model.Allow)
 	}
-	if r.Passes && src.peer != "" && t.findPeer(src.addr, reach.Destination) != src.peer {
+	if r.Passes && src.peer != "" && t.findPeer(src.addr) != src.peer {
 		return &api.TraceReply{Hops: append(r.Hops, api.TraceHop{Location: routerPrefix + t.vpc, Verdict: string(api.OutcomeDropped),
 			Text: "a longer route keeps the reply from crossing the peering"})}, nil
 	}

@@ -18,7 +18,7 @@ func FormatReachTable(r *api.ReachResult) string {
 			if p.InTier && i == 0 { // any further terms are routed
 				term += " (same tier, not filtered)"
 			}
-			rows = append(rows, []string{p.From.String(), p.To.String(), term})
+			rows = append(rows, []string{formatSource(p), p.To.String(), term})
 		}
 	}
 	return alignColumns(rows)
@@ -30,12 +30,19 @@ func FormatReachRuleTable(r *api.ReachResult) string {
 	for _, p := range r.Paths {
 		for _, part := range p.Parts {
 			rows = append(rows, []string{
-				p.From.String(), p.To.String(), part.String(),
+				formatSource(p), p.To.String(), part.String(),
 				formatDecisions(part.Egress, part.EgressGroup), formatDecisions(part.Ingress, part.IngressGroup), cmp.Or(part.Replies, "allowed"),
 			})
 		}
 	}
 	return alignColumns(rows)
+}
+
+func formatSource(p api.ReachPath) string {
+	if p.Forger == "" {
+		return p.From.String()
+	}
+	return fmt.Sprintf("%s (forged by %s)", p.From, p.Forger)
 }
 
 func formatDecisions(acl, group *api.Decision) string {

@@ -115,6 +115,9 @@ func formatEndpoint(e api.TraceEndpoint) string {
 	if e.VirtualIP != "" {
 		e.Address += " (virtual IP " + e.VirtualIP + ")"
 	}
+	if e.Forged {
+		e.Address += " (forged)"
+	}
 	switch {
 	case e.VPC != "" && e.Attachment != "":
 		return fmt.Sprintf("%s/%s %s", e.VPC, e.Attachment, e.Address)

@@ -1,0 +1,154 @@
+package reach
+
+import (
+	"net/netip"
+	"slices"
+
+	"go4.org/netipx"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
+)
+
+// This file models the packets that a guest can send, although its spec does not intend them:
+//
+//   - Without port security, a guest can use any address. It can also pose as OVN's health monitor,
+//     whose packets pass the security groups of the members in its tier.
+//   - With allowedAddresses, a guest can use an address that regularly belongs to someone else.
+//   - With IPv6, a guest can use its link-local address inside its tier.
+//
+// Reach, Diff and expectations of denied traffic include these packets. Expectations of allowed traffic do not.
+
+// addGuestsWithoutPortSecurity lets each such attachment, and thus its tier, send from all addresses.
+func (b *policyBuilder) addGuestsWithoutPortSecurity() {
+	p := b.policy
+	all := newExactSpace(iputil.SetOf(defaultPrefixes()))
+	widen := func(e *endpoint, g *guest) {
+		regular := *e
+		e.regular = &regular
+		e.srcAddrs = all
+		e.forger = g.describe()
+		e.forgesMAC = true
+	}
+	for _, e := range p.attachments {
+		g := p.guests[e.Name]
+		if g.HasPortSecurity() {
+			continue
+		}
+		tier := g.class // a member always has port security
+		widen(e, g)
+		e.dstAddrs = e.dstAddrs.union(tier.dstAddrs) // it can answer ARP for any free address
+		if tier.regular == nil {
+			widen(tier, g)
+			tier.sources = all.addrs
+		}
+	}
+}
+
+func (g *guest) describe() string { return "attachment " + g.name }
+
+// addSourceValidation models the router policies that accept a tier's addresses only from that tier.
+func (b *policyBuilder) addSourceValidation() {
+	p := b.policy
+	validatesAll := model.HasSecurityGroups(b.view, p.vpc) || model.HasPeerings(b.view, p.vpc)
+	validatesStateful := model.HasServices(b.view, p.vpc)
+	var prefixes []netip.Prefix
+	for _, tier := range p.tiers {
+		if validatesAll || (validatesStateful && !tier.acl.stateless) {
+			prefixes = append(prefixes, tier.dstAddrs.prefixes...)
+		}
+	}
+	protected := iputil.SetOf(prefixes)
+	p.spoofed = map[string]*netipx.IPSet{}
+	for _, tier := range p.tiers {
+		p.spoofed[tier.Name] = iputil.Subtract(protected, iputil.SetOf(tier.dstAddrs.prefixes))
+	}
+	for _, e := range slices.Concat(expandTiers(p.tiers), p.attachments) {
+		p.validateSources(e)
+		if e.regular != nil {
+			p.validateSources(e.regular)
+		}
+	}
+}
+
+// validateSources sets validSources, if the router drops some of the endpoint's source addresses.
+func (p *Policy) validateSources(e *endpoint) {
+	if spoofed := p.spoofed[e.tier]; e.srcAddrs.addrs.Overlaps(spoofed) {
+		e.validSources = iputil.Complement(spoofed)
+	}
+}
+
+// splitIrregular returns the resolution of a tier's classes or of an attachment.
+func splitIrregular(endpoints ...*endpoint) resolution {
+	var r resolution
+	for _, e := range endpoints {
+		if e.regular != nil {
+			r.endpoints = append(r.endpoints, e.regular)
+			r.irregular = append(r.irregular, e)
+			continue
+		}
+		r.endpoints = append(r.endpoints, e)
+		if e.dstAddrs.addrs.OverlapsPrefix(netip.MustParsePrefix("::/0")) {
+			r.irregular = append(r.irregular, e.withLinkLocalAddresses())
+		}
+	}
+	return r
+}
+
+// withLinkLocalAddresses returns an endpoint with the same rules for the link-local addresses of its guests.
+func (e *endpoint) withLinkLocalAddresses() *endpoint {
+	s := newExactSpace(iputil.SetOf([]netip.Prefix{netip.MustParsePrefix("fe80::/64")}))
+	s.whole = s.addrs // reports must list the addresses
+	return &endpoint{
+		Endpoint:   e.Endpoint,
+		tier:       e.tier,
+		class:      e.class,
+		acl:        e.acl,
+		attachment: e.attachment,
+		srcAddrs:   s,
+		dstAddrs:   s,
+		linkLocal:  true,
+	}
+}
+
+// addForger adds a guest that can forge a source address. One endpoint stands for all such guests of a class.
+func (p *Policy) addForger(r *resolution, addr netip.Addr, g *guest) {
+	e := newUnassignedEndpoint(addr)
+	e.assignTo(g)
+	e.forger = g.describe()
+	e.forgesMAC = !g.HasPortSecurity()
+	p.validateSources(e)
+
+	regular := findSameClass(r.endpoints, e)
+	isCovered := regular != nil && (regular.attachment == "" || regular.attachment == g.name)
+	if isCovered && !e.forgesMAC {
+		return
+	}
+	other := findSameClass(r.irregular, e)
+	if other == nil {
+		r.irregular = append(r.irregular, e)
+		return
+	}
+	other.attachment = ""
+	if e.forgesMAC && !other.forgesMAC {
+		other.forger = e.forger
+		other.forgesMAC = true
+	}
+}
+
+// canExchange reports whether one endpoint can send to the other. That is always true of regular endpoints.
+func (p *Policy) canExchange(from, to *endpoint) bool {
+	if from.linkLocal || to.linkLocal {
+		return staysInTier(from, to)
+	}
+	// A forger does not send to itself. isSameGuest cannot tell, because an unfiltered address has no attachment.
+	if sender := p.guests[from.attachment]; sender != nil && from.forger != "" {
+		return !slices.Contains(sender.Addresses, to.address)
+	}
+	return true
+}
+
+// mayBeForged reports whether an address is a source that a guest of this VPC can forge.
+func (p *Policy) mayBeForged(addr netip.Addr, role Role) bool {
+	return role == Source && len(p.table.Senders(addr).Forgers) > 0
+}

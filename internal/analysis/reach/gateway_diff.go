@@ -1,0 +1,83 @@
+package reach
+
+import (
+	"slices"
+
+	"go4.org/netipx"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
+	"github.com/ovn-vpc/ovn-vpc/model/traffic"
+)
+
+// changedPath is outbound traffic of one family that gains or loses its way through a gateway. The
+// comparison of the rules misses it, because outside ignores routes.
+type changedPath struct {
+	opens   bool
+	sources *netipx.IPSet
+	to      *endpoint // the part of outside that is concerned
+}
+
+// listChangedPaths compares the gateways that both policies have. Outbound access is the purpose of
+// a new gateway, so it does not count. Either policy may be nil.
+func listChangedPaths(before, after *Policy) []changedPath {
+	if before == nil || after == nil {
+		return nil
+	}
+	var paths []changedPath
+	for _, current := range after.gateways {
+		i := slices.IndexFunc(before.gateways, func(g *gateway) bool { return g.Gateway.ID() == current.Gateway.ID() })
+		if i < 0 {
+			continue
+		}
+		old := before.gateways[i]
+		paths = append(paths, after.listExtraPaths(current, old, true)...)
+		paths = append(paths, before.listExtraPaths(old, current, false)...)
+	}
+	return paths
+}
+
+// listExtraPaths returns the traffic that a gateway of p carries, and its other version does not.
+func (p *Policy) listExtraPaths(g, other *gateway, opens bool) []changedPath {
+	var paths []changedPath
+	add := func(sources, destinations *netipx.IPSet) {
+		for _, f := range traffic.Families() {
+			family := iputil.SetOf(defaultPrefixes()[f : f+1])
+			addrs := iputil.Intersect(destinations, family)
+			if iputil.IsEmpty(addrs) || !sources.Overlaps(family) {
+				continue
+			}
+			to := *p.outside
+			to.dstAddrs = to.dstAddrs.without(iputil.SetOf(model.UnroutablePrefixes())).narrow(addrs)
+			to.via = "gateway " + g.Gateway.Metadata.Name
+			// Keeping the other family spares reports from listing the sources of a dual-stack tier.
+			paths = append(paths, changedPath{opens: opens, sources: iputil.Union(sources, iputil.Complement(family)), to: &to})
+		}
+	}
+	// A route leads more destinations to the gateway.
+	add(g.listAccepted(), iputil.Subtract(g.remote, other.remote))
+	// More sources have SNAT, a floating IP or a routed tier.
+	add(iputil.Subtract(g.outbound, other.outbound), iputil.Intersect(g.remote, other.remote))
+	return paths
+}
+
+// diffPath adds the traffic that the rules allow from an endpoint along a changed path.
+func (d *differ) diffPath(from *endpointVersions, path changedPath) {
+	// The comparison of the rules already reports all traffic of a new or deleted endpoint.
+	if from.before == nil || from.after == nil {
+		return
+	}
+	src := *from.before
+	if path.opens {
+		src = *from.after
+	}
+	if src.tier == "" || src.peer != nil {
+		return // only the VPC's own guests can use its gateways
+	}
+	src.srcAddrs = src.srcAddrs.narrow(path.sources)
+	if path.opens {
+		d.diffPair(&endpointVersions{after: &src}, &endpointVersions{after: path.to})
+	} else {
+		d.diffPair(&endpointVersions{before: &src}, &endpointVersions{before: path.to})
+	}
+}

@@ -37,18 +37,16 @@ func TestRacesKeepExternalResourcesValid(t *testing.T) {
 		"pool shrinks":     {oneLeft, allocate, applying(publicNetwork(10, 12))},
 		"network deletion": {corpNetwork, deleting("ExternalNetwork corp"), applying(privateGateway("c"))},
 		"routed tiers":     {corpNetwork + labVPC + privateGateway("c") + privateGateway("lab/c"), applying(webTier), applying(labTier)},
-	}
-	if testflag.Long() {
-		races["routed gateways"] = race{connected + webTier + labTier, applying(privateGateway("c")), applying(privateGateway("lab/c"))}
-		races["shareable address"] = race{connected, applying(portForward("p", "22", "a", address12)),
-			applying(gateway("lab/g", "addresses: [203.0.113.12]"))}
-		races["gateway deletion"] = race{connected, allocate, deleting("Gateway lab/g")}
-		races["same target"] = race{connected, assign, applying(floatingIP("other", "attachment: a"))}
-		races["routed target"] = race{connected, assign, applying(gateway("g", "routedTiers: [app]"))}
-		races["same port"] = race{connected, applying(portForward("p", "22", "a")), applying(portForward("q", "22", "a"))}
-		races["quota"] = race{connected + offering("o", "floatingIPs: 1") + shopWith("offering: o"), assign, applying(floatingIP("other"))}
-		races["distributed backend"] = race{publicNetwork(10, 99, "distributedFloatingIPs: true") + gateway("g") + attachment("a", "app"),
-			applying(floatingIP("f", "attachment: a, distributed: true")), applying(portForward("p", "22", "a"))}
+		"routed gateways":  {connected + webTier + labTier, applying(privateGateway("c")), applying(privateGateway("lab/c"))},
+		"shareable address": {connected, applying(portForward("p", "22", "a", address12)),
+			applying(gateway("lab/g", "addresses: [203.0.113.12]"))},
+		"gateway deletion": {connected, allocate, deleting("Gateway lab/g")},
+		"same target":      {connected, assign, applying(floatingIP("other", "attachment: a"))},
+		"routed target":    {connected, assign, applying(gateway("g", "routedTiers: [app]"))},
+		"same port":        {connected, applying(portForward("p", "22", "a")), applying(portForward("q", "22", "a"))},
+		"quota":            {connected + offering("o", "floatingIPs: 1") + shopWith("offering: o"), assign, applying(floatingIP("other"))},
+		"distributed backend": {publicNetwork(10, 99, "distributedFloatingIPs: true") + gateway("g") + attachment("a", "app"),
+			applying(floatingIP("f", "attachment: a, distributed: true")), applying(portForward("p", "22", "a"))},
 	}
 	runRaces(t, races, rejectedWith(""))
 }

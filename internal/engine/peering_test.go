@@ -166,29 +166,25 @@ func TestTransitSwitchOfPeerCountsTowardsLimit(t *testing.T) {
 func TestRacesKeepPeersFromOverlapping(t *testing.T) {
 	waiting, activate := opsVPC+peering("shop", "ops"), editing(create(peering("ops", "shop")))
 	races := map[string]race{
-		"two peers": {waiting + vpc("zoo", "10.1.0.0/17") + peering("shop", "zoo"), activate, applying(peering("zoo", "shop"))},
-		"route":     {waiting, activate, applying(blackhole("r", "10.1.0.0/16"))},
-	}
-	if testflag.Long() {
-		races["gateway route"] = race{waiting + corpNetwork, activate, applying(privateGateway("c", "routes: [{destination: 10.1.0.0/16}]"))}
-		races["VPC grows"] = race{waiting, activate, applying(vpc("shop", "10.0.0.0/15"))}
+		"two peers":     {waiting + vpc("zoo", "10.1.0.0/17") + peering("shop", "zoo"), activate, applying(peering("zoo", "shop"))},
+		"route":         {waiting, activate, applying(blackhole("r", "10.1.0.0/16"))},
+		"gateway route": {waiting + corpNetwork, activate, applying(privateGateway("c", "routes: [{destination: 10.1.0.0/16}]"))},
+		"VPC grows":     {waiting, activate, applying(vpc("shop", "10.0.0.0/15"))},
 	}
 	runRaces(t, races, rejectedWith("overlaps"))
 }
 
 func TestRacesKeepBothSidesOfLinks(t *testing.T) {
 	waiting, activate := opsVPC+peering("shop", "ops"), editing(create(peering("ops", "shop")))
+	hub := opsVPC + zooVPC + shopGateway + link("shop", "ops") + link("shop", "zoo")
 	races := map[string]race{
-		"both sides":   {opsVPC, activate, editing(create(peering("shop", "ops")))},
-		"gateway":      {waiting + publicNetwork(10, 13), activate, applying(gateway("g"))},
-		"VPC deletion": {waiting, activate, cascading("VPC shop")},
-	}
-	if testflag.Long() {
-		hub := opsVPC + zooVPC + shopGateway + link("shop", "ops") + link("shop", "zoo")
-		races["new VPC"] = race{"", applying(opsVPC + peering("ops", "shop")), applying(peering("shop", "ops"))}
-		races["withdrawal"] = race{waiting, activate, deleting("Peering shop/ops")}
-		races["two peers leave"] = race{hub, deleting("Peering ops/shop"), cascading("VPC zoo")}
-		races["both VPCs deleted"] = race{hub, cascading("VPC ops"), cascading("VPC shop")}
+		"both sides":        {opsVPC, activate, editing(create(peering("shop", "ops")))},
+		"gateway":           {waiting + publicNetwork(10, 13), activate, applying(gateway("g"))},
+		"VPC deletion":      {waiting, activate, cascading("VPC shop")},
+		"new VPC":           {"", applying(opsVPC + peering("ops", "shop")), applying(peering("shop", "ops"))},
+		"withdrawal":        {waiting, activate, deleting("Peering shop/ops")},
+		"two peers leave":   {hub, deleting("Peering ops/shop"), cascading("VPC zoo")},
+		"both VPCs deleted": {hub, cascading("VPC ops"), cascading("VPC shop")},
 	}
 	runRaces(t, races, func(f *fixture, err error) {
 		require.NoError(f.t, err)

@@ -8,7 +8,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/hack/lab"
-	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 // newUDPToEndpoint returns a UDP packet with a unique payload and without MAC addresses.
@@ -50,7 +49,6 @@ func (w *wireLab) testDHCPGuard(t *testing.T) {
 
 // testNoBypassOfGroups attacks the closed members web1 and app1.
 func (w *wireLab) testNoBypassOfGroups(t *testing.T) {
-	testflag.LongOnly(t)
 	w.applyMembers(t, memberships{w.web1: "closed", w.web3: "open", w.app1: "closed"})
 	require.Zero(t, w.countRogueReplies(t, w.web3), "an open group must not override the DHCP guard")
 	require.Empty(t, w.reflectOffRouter(t, w.rogue, w.app1))
@@ -94,7 +92,6 @@ func (w *wireLab) testNoBypassOfGroups(t *testing.T) {
 
 // testNoBypassOfACLsByMembers repeats the attacks on ACLs with members whose group allows everything.
 func (w *wireLab) testNoBypassOfACLsByMembers(t *testing.T) {
-	testflag.LongOnly(t)
 	w.applyMembers(t, memberships{w.web1: "open", w.web2: "open", w.app1: "open"})
 	t.Run("MulticastMAC", w.testNoBypassByMulticastMAC)
 	t.Run("Conntrack", func(t *testing.T) { w.checkConntrackBypass(t, map[family]string{ipv4: "62", ipv6: "60"}) })

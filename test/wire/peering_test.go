@@ -40,7 +40,7 @@ func TestPeering(t *testing.T) {
 	t.Run("BothACLsApply", w.testBothACLsApply)
 	t.Run("NoTransitOrSpoofing", w.testNoTransitOrSpoofing)
 	t.Run("NoInternalVIP", w.testNoInternalVIP)
-	t.Run("BothGroupsApply", runInLongMode(w.testBothGroupsApply))
+	t.Run("BothGroupsApply", w.testBothGroupsApply)
 	t.Run("CentralizedRouters", runInLongMode(w.testCentralizedPeers))
 	w.requireNoAbort(t)
 }

@@ -55,7 +55,6 @@ func (w *wireLab) testFlowCountIsBounded(t *testing.T) {
 	require.NoError(t, err)
 	_, err = w.lab.Sandbox().NBCtl(t.Context(), "--timeout=120", "wait-until", "Logical_Switch_Port", "many/a9-19", "up=true")
 	require.NoError(t, err)
-	require.NoError(t, w.lab.WaitHV(t.Context()))
 	withoutRules := w.flowCounts(t)
 	w.apply(t, rulesYAML.String())
 	withRules := w.flowCounts(t)
@@ -67,9 +66,13 @@ func (w *wireLab) testFlowCountIsBounded(t *testing.T) {
 	require.InDeltaSlice(t, before[:2], withRules[:2], tierCount, "hypervisors without a guest of the VPC")
 }
 
-// flowCounts returns the number of OpenFlow flows on each hypervisor.
+// flowCounts returns the number of OpenFlow flows on each hypervisor. It first deletes the MAC
+// addresses that OVN has learned, because their flows would otherwise expire between two counts.
 func (w *wireLab) flowCounts(t *testing.T) []int {
 	t.Helper()
+	_, err := w.lab.Sandbox().SBCtl(t.Context(), "--all", "destroy", "MAC_Binding", "--", "--all", "destroy", "FDB")
+	require.NoError(t, err)
+	require.NoError(t, w.lab.WaitHV(t.Context()))
 	var counts []int
 	for _, h := range w.lab.Hypervisors {
 		n, err := h.CountFlows(t.Context())

@@ -6,6 +6,9 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
 // The size of the VPC whose OpenFlow flows are counted.
@@ -30,7 +33,7 @@ func (w *wireLab) testFlowCountIsBounded(t *testing.T) {
 	before := w.flowCounts(t)
 	var baseYAML, rulesYAML strings.Builder
 	baseYAML.WriteString("{apiVersion: ovn-vpc/v1, kind: VPC, metadata: {name: many}, spec: {cidrs: [10.20.0.0/16]}}\n---\n")
-	var addPorts []string
+	var addPorts, deletePorts []string
 	for tier := range tierCount {
 		const doc = "{apiVersion: ovn-vpc/v1, kind: Tier, metadata: {name: t%d, vpc: many}, spec: {cidrs: [10.20.%d.0/24], acl: %s}}\n---\n"
 		fmt.Fprintf(&baseYAML, doc, tier, tier, "default-allow")
@@ -40,6 +43,7 @@ func (w *wireLab) testFlowCountIsBounded(t *testing.T) {
 			port := fmt.Sprintf("m%d_%d", tier, i)
 			addPorts = append(addPorts, "--", "add-port", "br-int", port, "--", "set", "Interface", port, "type=internal",
 				fmt.Sprintf(`external_ids:iface-id="many/a%d-%d"`, tier, i))
+			deletePorts = append(deletePorts, "--", "--if-exists", "del-port", "br-int", port)
 		}
 	}
 	var rules []string
@@ -51,6 +55,13 @@ func (w *wireLab) testFlowCountIsBounded(t *testing.T) {
 	}
 	fmt.Fprintf(&rulesYAML, "{apiVersion: ovn-vpc/v1, kind: ACL, metadata: {name: rules, vpc: many}, spec: {rules: [%s]}}", strings.Join(rules, ", "))
 	w.apply(t, baseYAML.String())
+	// A VPC of this size would slow down the later subtests.
+	t.Cleanup(func() {
+		_, err := w.engine.Delete(w.limitWait(t), []model.ID{model.VPCID("many")}, true, api.WaitHV)
+		require.NoError(t, err)
+		_, err = h.Vsctl(w.limitWait(t), deletePorts...)
+		require.NoError(t, err)
+	})
 	_, err := h.Vsctl(t.Context(), addPorts...)
 	require.NoError(t, err)
 	_, err = w.lab.Sandbox().NBCtl(t.Context(), "--timeout=120", "wait-until", "Logical_Switch_Port", "many/a9-19", "up=true")

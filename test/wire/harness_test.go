@@ -33,6 +33,9 @@ import (
 // waitTimeout limits the wait for an expected event.
 const waitTimeout = 20 * time.Second
 
+// changeTimeout limits the time until the hypervisors have applied one change.
+const changeTimeout = time.Minute
+
 // wireLab is a lab with the VPCs "shop" and "mirror" and their guests.
 type wireLab struct {
 	lab    *lab.Lab
@@ -166,7 +169,7 @@ func (w *wireLab) purgeDatapathFlows(t *testing.T) {
 func (w *wireLab) limitWait(t *testing.T) context.Context {
 	t.Helper()
 	w.requireNoAbort(t)
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), time.Minute)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), changeTimeout)
 	t.Cleanup(cancel)
 	return ctx
 }

@@ -3,6 +3,7 @@ package wire_test
 import (
 	"context"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -16,10 +17,12 @@ import (
 // testRecoveryAfterRestore checks that no denied packet passes while drift --repair
 // recovers from ovsdb-client restore, and that allowed ones pass after each step.
 func (w *wireLab) testRecoveryAfterRestore(t *testing.T) {
-	if testflag.Long() {
+	t.Run("WithPauses", func(t *testing.T) {
+		testflag.LongOnly(t)
 		w.restoreAndRecover(t, true)
-	}
-	w.restoreAndRecover(t, false) // without pauses, hypervisors may lag behind
+	})
+	// Without pauses, hypervisors may lag behind.
+	t.Run("WithoutPauses", func(t *testing.T) { w.restoreAndRecover(t, false) })
 }
 
 func (w *wireLab) restoreAndRecover(t *testing.T, pause bool) {
@@ -40,13 +43,25 @@ func (w *wireLab) restoreAndRecover(t *testing.T, pause bool) {
 	// mirrorApp has the address of app1, in another VPC.
 	denied := []*stream{w.newStream(t, w.web1, w.app1, 7002), w.newStream(t, w.web1, w.app2, 7002), w.newStream(t, w.web1, w.mirrorApp, 7001)}
 	denied[1].newConnections = true
+
+	// The recovery has a dozen steps that each wait for OVN. The timeout applies to each
+	// step, and excludes the pauses.
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	timeout := time.AfterFunc(changeTimeout, cancel)
+	defer timeout.Stop()
 	e := w.engine.With(w.engine.Options)
-	if pause {
-		e.NB = afterCommit{e.NB, requireAllowed}
-	}
+	e.NB = afterCommit{e.NB, func() {
+		timeout.Stop()
+		if pause {
+			requireAllowed()
+		}
+		timeout.Reset(changeTimeout)
+	}}
 	stop := w.startStreams(t, denied)
-	report, err := e.Drift(w.limitWait(t), "", true, api.WaitHV)
+	report, err := e.Drift(ctx, "", true, api.WaitHV)
 	stop()
+	require.NoError(t, ctx.Err(), "a step took longer than %v: %v", changeTimeout, err)
 	require.NoError(t, err)
 	require.True(t, report.Repaired)
 	requireAllowed()

@@ -52,8 +52,8 @@ func TestWire(t *testing.T) {
 		{"Migration", w.testMigration},
 		{"StatusMatchesConnectivity", w.testStatusMatchesConnectivity},
 		{"FlowCountIsBounded", w.testFlowCountIsBounded},
-		{"PreservesUnmanagedRows", w.testPreservesUnmanagedRows},
 		{"RecoveryAfterRestore", w.testRecoveryAfterRestore},
+		{"PreservesUnmanagedRows", w.testPreservesUnmanagedRows}, // last, because it deletes the VPC "mirror"
 	} {
 		t.Run(subtest.name, subtest.test)
 		w.requireNoAbort(t)

@@ -35,9 +35,9 @@ export OVN_VPC_TEST_SEED := $(SEED)
 export OVN_VPC_TEST_LONG := $(LONG)
 
 # gotest runs `go test $(1)`. The tests share one build of the program, and
-# `make lint` runs vet.
+# `make lint` runs vet. The summary shows failed tests, and only counts skipped ones.
 PROGRAM := $(CURDIR)/bin/ovn-vpc
-gotest = OVN_VPC_TEST_PROGRAM='$(PROGRAM)' bin/gotestsum --format-hide-empty-pkg --jsonfile bin/$@.json -- \
+gotest = OVN_VPC_TEST_PROGRAM='$(PROGRAM)' bin/gotestsum --format-hide-empty-pkg --hide-summary skipped --jsonfile bin/$@.json -- \
 	-count=1 -vet=off -timeout 60m -p $$(($$(nproc) + 1)) $(1)
 # gotest-on runs `go test $(2)` with the OVN of the Debian suite $(1).
 gotest-on = OVN_VPC_TEST_ROOT="$$OVN_VPC_CACHE/$(1)" $(call gotest,$(2))
@@ -140,12 +140,32 @@ test: setup setup-node build bin/gotestsum ## run the tests; LONG=1 adds the slo
 	@[ "$$(id -u)" = 0 ] || echo "make test: the packet tests will fail without root. Run as root, or use make test-unit." >&2
 	@$(call gotest,$(SLOW) ./...)
 
-# test-kernel runs in the background, alongside the stages after it.
-STAGES := test test-race test-kernel test-trixie test-lab test-dist test-bench lint fuzz test-sid
+# An interrupted stage starts again, so each should take less than 40 minutes on two cores.
+# fuzz is last, because it changes the source when it saves a failing input.
+STAGES := lint test-namespaces test-internal test-rest test-race test-trixie test-sid test-lab test-dist test-bench \
+	test-kernel-wire test-kernel-groups test-kernel-rest fuzz
 
 .PHONY: test-all
-test-all: ## run all stages in long mode with a new seed; SEED=N replays, STAGES=... selects (root)
+test-all: ## run or resume all stages in long mode; SEED=N sets the seed, STAGES=... selects (root)
 	@SEED='$(SEED)' hack/test-all.sh $(STAGES)
+
+# These three stages together run the same packages as `make test`.
+.PHONY: test-namespaces test-internal test-rest
+test-namespaces: setup build bin/gotestsum
+	@$(call gotest,$(SLOW) $$(go list ./... | grep -E '$(WIRE)'))
+test-internal: setup build bin/gotestsum
+	@$(call gotest,./internal/...)
+test-rest: setup setup-node build bin/gotestsum
+	@$(call gotest,$$(go list ./... | grep -Ev -e '$(WIRE)' -e '^$(MODULE)/internal/'))
+
+# These three stages together run the same tests as `make test-kernel`.
+.PHONY: test-kernel-wire test-kernel-groups test-kernel-rest
+test-kernel-wire:
+	@hack/kernel/run.sh 60 '^TestWire$$'
+test-kernel-groups:
+	@hack/kernel/run.sh 60 '^TestGroups$$'
+test-kernel-rest:
+	@hack/kernel/run.sh 60 '' '^(TestWire|TestGroups)$$'
 
 .PHONY: test-lab
 test-lab: ## start, test and stop the lab

@@ -1,15 +1,16 @@
 #!/bin/bash
 # Runs the wire tests on Open vSwitch's kernel datapath.
 #
-#   hack/kernel/run.sh MINUTES [PATTERN]
+#   hack/kernel/run.sh MINUTES [PATTERN [SKIP]]
 #
-# MINUTES is the deadline; PATTERN selects tests as `go test -run` does.
+# MINUTES is the deadline; PATTERN and SKIP select tests as `go test -run` and `-skip` do.
 # The tests run in an emulated machine with Debian's kernel and no network
 # device. It sees the host's files read-only, so it uses the host's OVN, or the
 # one in OVN_VPC_TEST_ROOT.
 set -euo pipefail
-minutes=${1:?usage: $0 MINUTES [PATTERN]}
+minutes=${1:?usage: $0 MINUTES [PATTERN [SKIP]]}
 pattern=${2:-}
+skip=${3:-}
 cd -P "$(dirname "$0")/../.."
 PATH=$PATH:/usr/sbin:/sbin
 
@@ -43,6 +44,7 @@ kernel=${kernel@Q}
 source=${PWD@Q}
 ovn_root=${ovn_root@Q}
 pattern=${pattern@Q}
+skip=${skip@Q}
 export OVN_VPC_TEST_SEED=${OVN_VPC_TEST_SEED:-} OVN_VPC_TEST_LONG=${OVN_VPC_TEST_LONG:-}
 END
 (cd "$initramfs" && find . | cpio --quiet -o -H newc) >"$work/initrd"

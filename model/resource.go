@@ -50,7 +50,16 @@ func (id ID) HasValidNames() bool {
 	return syntax.DNSLabel(id.Name) == nil && (id.VPC == "" || syntax.DNSLabel(id.VPC) == nil)
 }
 
-// Scope returns the VPC that the resource is or belongs to, or "" for a Shared kind.
+// A scope is the name of a VPC, or SharedScope. The empty string has a second meaning where a
+// query takes an optional VPC, so each meaning has its own name.
+const (
+	// SharedScope is the scope of the Shared resources, such as external networks, which are in no VPC.
+	SharedScope = ""
+	// AllVPCs takes the place of a VPC's name in a query that is not restricted to one VPC.
+	AllVPCs = ""
+)
+
+// Scope returns the VPC that the resource is or belongs to, or SharedScope for a Shared kind.
 func (id ID) Scope() string {
 	if id.Kind == KindVPC {
 		return id.Name

@@ -52,8 +52,10 @@ func datapathLimit(global *nbdb.NBGlobal) int {
 // Capacity returns the number of switches and routers of all owners, and OVN's limit for it.
 func Capacity(ctx context.Context, db nbdb.Database) (used, limit int, err error) {
 	p := &planner{db: db, plan: &Plan{}}
-	results, err := p.selectRows(ctx, []nbdb.Query{{Table: nbdb.LogicalSwitchTable, Columns: []string{}},
-		{Table: nbdb.LogicalRouterTable, Columns: []string{}}})
+	results, err := p.selectRows(ctx, []nbdb.Query{
+		{Table: nbdb.LogicalSwitchTable, Columns: []string{}},
+		{Table: nbdb.LogicalRouterTable, Columns: []string{}},
+	})
 	if err != nil {
 		return 0, 0, err
 	}
@@ -81,10 +83,11 @@ func (p *planner) checkDatapaths(ctx context.Context) error {
 		cause = sp.cause.ID()
 	}
 	used, limit, err := Capacity(ctx, p.db)
-	if err == nil {
-		p.checkLimit(cause, "logical switches and routers in the database, of all owners", used, added, limit)
+	if err != nil {
+		return err
 	}
-	return err
+	p.checkLimit(cause, "logical switches and routers in the database, of all owners", used, added, limit)
+	return nil
 }
 
 func hasDatapath(f nbdb.Fragment) bool {
@@ -98,17 +101,17 @@ func (k *rowChecker) checkPorts(ctx context.Context) error {
 	if datapathLimit(k.plan.Global) <= vxlanDatapaths {
 		limit = vxlanPorts
 	}
-	added := map[string]int{}
-	for _, c := range k.affected {
-		for i, e := range slices.Concat(c.want.Edges, c.have.Edges) {
-			switch {
-			case e.Table != nbdb.LogicalSwitchTable || e.Column != "ports":
-			case i < len(c.want.Edges):
-				added[e.From]++
-			default:
-				added[e.From]--
+	added := map[string]int{} // by the UUID of the switch
+	count := func(edges []nbdb.Edge, delta int) {
+		for _, e := range edges {
+			if e.Table == nbdb.LogicalSwitchTable && e.Column == "ports" {
+				added[e.From] += delta
 			}
 		}
+	}
+	for _, c := range k.affected {
+		count(c.want.Edges, +1)
+		count(c.have.Edges, -1)
 	}
 	for _, uuid := range slices.Sorted(maps.Keys(added)) {
 		if added[uuid] <= 0 {
@@ -129,7 +132,7 @@ func (k *rowChecker) checkPorts(ctx context.Context) error {
 // countPorts returns a switch's resource and its ports, or 0 if it is far from the limit.
 func (k *rowChecker) countPorts(ctx context.Context, uuid string, limit int) (owner model.ID, used int, err error) {
 	row := k.rows.Get(nbdb.LogicalSwitchTable, uuid)
-	if row == nil {
+	if row == nil { // the plan inserts the switch
 		return cmp.Or(k.want[uuid], k.inserted[uuid]).id, 0, nil
 	}
 	owner, labeled := translate.ResourceOf(row)
@@ -140,22 +143,26 @@ func (k *rowChecker) countPorts(ctx context.Context, uuid string, limit int) (ow
 		return owner, 0, nil
 	}
 	results, err := k.selectRows(ctx, []nbdb.Query{{Table: nbdb.LogicalSwitchTable, UUID: uuid, Columns: []string{"ports"}}})
+	if err != nil {
+		return owner, 0, err
+	}
 	for _, row := range slices.Concat(results...) {
 		used = len(row.(*nbdb.LogicalSwitch).Ports)
 	}
-	return owner, used, err
+	return owner, used, nil
 }
 
 // IsNearLimit reports whether at least 80% of a limit is in use.
 func IsNearLimit(count, limit int) bool { return count*10 >= limit*8 }
 
 func (p *planner) checkLimit(id model.ID, what string, used, added, limit int) {
-	r, encapsulation := cmp.Or(p.plan.Desired.Get(id), model.Placeholder(id)), "Geneve"
+	r := cmp.Or(p.plan.Desired.Get(id), model.Placeholder(id))
+	encapsulation := "Geneve"
 	if limit <= vxlanDatapaths {
 		encapsulation = "VXLAN"
 	}
-	problem := fmt.Sprintf("%d %s: there are %d and the plan adds %d; OVN supports at most %d with %s", used+added, what, used, added,
-		limit, encapsulation)
+	problem := fmt.Sprintf("%d %s: there are %d and the plan adds %d; OVN supports at most %d with %s",
+		used+added, what, used, added, limit, encapsulation)
 	if used+added > limit {
 		p.report(r.FieldError("", problem, "use fewer, or move all hypervisors from VXLAN to Geneve").WithCode(diag.CodeLimit))
 	} else if IsNearLimit(used+added, limit) {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
@@ -23,7 +24,13 @@ type rowChecker struct {
 }
 
 func (p *scopePlanner) checkRows(ctx context.Context, t txn.Transaction) error {
-	k := &rowChecker{scopePlanner: p, diff: t, have: map[string]*change{}, want: map[string]*change{}, explained: map[nbdb.Edge]bool{}}
+	k := &rowChecker{
+		scopePlanner: p,
+		diff:         t,
+		have:         map[string]*change{},
+		want:         map[string]*change{},
+		explained:    map[nbdb.Edge]bool{},
+	}
 	for _, c := range p.affected {
 		for _, e := range c.have.Edges {
 			k.explained[e] = true
@@ -34,7 +41,7 @@ func (p *scopePlanner) checkRows(ctx context.Context, t txn.Transaction) error {
 		}
 		for _, row := range c.want.Rows {
 			k.want[row.ID()] = c
-			if p.scope == "" && p.rows.Get(row.Table(), row.ID()) == nil {
+			if p.scope == model.SharedScope && p.rows.Get(row.Table(), row.ID()) == nil {
 				p.inserted[row.ID()] = c
 			}
 		}
@@ -77,25 +84,29 @@ func (k *rowChecker) checkOwner(c *change, row nbdb.Row) {
 	}
 }
 
-// checkEdges requires that both ends of every edge exist or will be inserted.
+// checkEdges requires that both ends of every wanted edge exist or will be inserted. It also checks
+// the owners of the rows at the ends of all edges that may change.
 func (k *rowChecker) checkEdges() error {
+	type edgeEnd struct{ table, uuid string }
 	seen := map[string]bool{}
 	for _, c := range k.affected {
-		if c.action == "" {
+		if c.action == actionNone {
 			continue
 		}
 		for i, e := range slices.Concat(c.want.Edges, c.have.Edges) {
-			for _, end := range [][2]string{{e.Table, e.From}, {e.TargetTable(), e.Target}} {
-				table, uuid := end[0], end[1]
-				if table == "" || k.want[uuid] != nil || k.have[uuid] != nil || k.inserted[uuid] != nil || seen[uuid] {
+			isWanted := i < len(c.want.Edges)
+			for _, end := range []edgeEnd{{e.Table, e.From}, {e.TargetTable(), e.Target}} {
+				isRow := end.table != "" // the target of a pair is a value
+				isPlanned := k.want[end.uuid] != nil || k.have[end.uuid] != nil || k.inserted[end.uuid] != nil
+				if !isRow || isPlanned || seen[end.uuid] {
 					continue
 				}
-				if row := k.rows.Get(table, uuid); row != nil {
-					seen[uuid] = true
+				if row := k.rows.Get(end.table, end.uuid); row != nil {
+					seen[end.uuid] = true
 					k.checkOwner(c, row)
-				} else if i < len(c.want.Edges) {
-					return &api.CorruptError{VPC: k.scope, Err: fmt.Errorf("%s needs %s row %s, which is missing: run ovn-vpc drift --repair", c.id,
-						table, uuid)}
+				} else if isWanted {
+					err := fmt.Errorf("%s needs %s row %s, which is missing: run ovn-vpc drift --repair", c.id, end.table, end.uuid)
+					return &api.CorruptError{VPC: k.scope, Err: err}
 				}
 			}
 		}
@@ -111,7 +122,8 @@ func (k *rowChecker) checkChildren(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		changes = append(slices.DeleteFunc(diffAll(first).Rows, func(row txn.RowChange) bool { return k.want[row.UUID] == nil }), changes...)
+		reinserted := slices.DeleteFunc(diffAll(first).Rows, func(row txn.RowChange) bool { return k.want[row.UUID] == nil })
+		changes = append(reinserted, changes...)
 	}
 	var edges []nbdb.Edge
 	for _, change := range changes {
@@ -120,24 +132,30 @@ func (k *rowChecker) checkChildren(ctx context.Context) error {
 		}
 		for column, children := range ChildrenOf(change.Table, k.rows.Get(change.Table, change.UUID)) {
 			for _, child := range children {
-				if e := (nbdb.Edge{Table: change.Table, From: change.UUID, Column: column, Target: child}); !k.explained[e] && !k.unlinked[e] {
+				e := nbdb.Edge{Table: change.Table, From: change.UUID, Column: column, Target: child}
+				if !k.explained[e] && !k.unlinked[e] {
 					edges = append(edges, e)
 				}
 			}
 		}
 	}
 	targets, err := ReadTargets(ctx, k.db, edges)
+	if err != nil {
+		return err
+	}
 	for _, t := range targets {
-		problem, fix := "deleting it would destroy the unmanaged "+t.Description, "remove that row first, with ovn-nbctl"
+		problem := "deleting it would destroy the unmanaged " + t.Description
+		fix := "remove that row first, with ovn-nbctl"
 		if t.Row != nil && t.Row.IDs()[translate.KeyOwner] == k.snap.Owner() {
 			if !k.snap.Full() {
-				return ErrNeedFull
+				return ErrNeedFull // a full snapshot may show that the row is surplus, and can be deleted too
 			}
-			problem, fix = "deleting it would destroy the orphaned "+t.Description, "see ovn-vpc drift"
+			problem = "deleting it would destroy the orphaned " + t.Description
+			fix = "see ovn-vpc drift"
 		}
 		k.report(k.have[t.From].subject().FieldError("", problem, fix).WithCode(diag.CodeInUse))
 	}
-	return err
+	return nil
 }
 
 // ChildrenOf returns, by column, the references that keep other rows alive. row may be nil.
@@ -191,33 +209,43 @@ func ReadTargets(ctx context.Context, db nbdb.Database, edges []nbdb.Edge) ([]Ta
 
 // checkReferrers names the rows that prevent a deletion by referring to the deleted row.
 func (k *rowChecker) checkReferrers(ctx context.Context) error {
-	deleted, removed := map[string]bool{}, map[[2]string]bool{}
+	deletedRows := map[string]bool{}
+	deletedTables := map[string]bool{}
 	for _, change := range k.diff.Rows {
 		if change.Op == txn.Delete {
-			deleted[change.UUID], deleted[change.Table] = true, true
+			deletedRows[change.UUID] = true
+			deletedTables[change.Table] = true
 		}
 	}
+	type reference struct{ from, target string }
+	removed := map[reference]bool{}
 	for _, change := range k.diff.Edges {
 		for _, target := range change.Remove {
-			removed[[2]string{change.From, target}] = true
+			removed[reference{change.From, target}] = true
 		}
 	}
 	var queries []nbdb.Query
 	for _, table := range translate.Tables() {
 		for _, ref := range nbdb.References(table) {
-			if k.Checks.Referrers && ref.Owning && deleted[ref.Target] {
+			if k.Checks.Referrers && ref.Owning && deletedTables[ref.Target] {
 				queries = append(queries, nbdb.Query{Table: table, Columns: []string{"name", "external_ids", ref.Column}})
 			}
 		}
 	}
 	results, err := k.selectRows(ctx, queries)
+	if err != nil {
+		return err
+	}
 	for _, row := range slices.Concat(results...) {
 		for _, e := range nbdb.EdgesOf(row) {
-			if deleted[e.Target] && !deleted[e.From] && !removed[[2]string{e.From, e.Target}] {
-				problem := fmt.Sprintf("%s cannot be deleted while %s refers to it", Describe(k.rows.Get(e.TargetTable(), e.Target)), Describe(row))
-				k.report(k.have[e.Target].subject().FieldError("", problem, "remove that reference; see ovn-vpc drift").WithCode(diag.CodeInUse))
+			remains := !deletedRows[e.From] && !removed[reference{e.From, e.Target}]
+			if !remains || !deletedRows[e.Target] {
+				continue
 			}
+			target := k.rows.Get(e.TargetTable(), e.Target)
+			problem := fmt.Sprintf("%s cannot be deleted while %s refers to it", Describe(target), Describe(row))
+			k.report(k.have[e.Target].subject().FieldError("", problem, "remove that reference; see ovn-vpc drift").WithCode(diag.CodeInUse))
 		}
 	}
-	return err
+	return nil
 }

@@ -16,7 +16,8 @@ import (
 // compareRows sets the fragments and the action of every affected resource.
 func (g *commitGroup) compareRows(ctx context.Context) error {
 	for _, sp := range g.scopes {
-		if !g.snap.Full() && (sp.changesStructure() || len(sp.changedPeers) > 0) && sp.mayHaveStaleLinks() {
+		mayChangeLinks := sp.changesStructure() || len(sp.changedPeers) > 0
+		if !g.snap.Full() && mayChangeLinks && sp.mayHaveStaleLinks() {
 			return ErrNeedFull
 		}
 		slices.SortFunc(sp.affected, func(a, b *change) int { return model.CompareIDs(a.id, b.id) })
@@ -39,13 +40,13 @@ func (g *commitGroup) compareRows(ctx context.Context) error {
 // describeChanges adds the actions to the result, and authorizes those that only the rows have revealed.
 func (p *scopePlanner) describeChanges() error {
 	for _, c := range p.affected {
-		if m := p.mutations[c.id]; m != nil && m.MustExist && c.action == "" {
+		if m := p.mutations[c.id]; m != nil && m.MustExist && c.action == actionNone {
 			return &api.NotFoundError{ID: c.id}
 		}
-		if c.action == "" {
+		if c.action == actionNone {
 			continue
 		}
-		if c.before == nil && (c.action != api.ActionCreate || p.snap.Corrupt[c.id] != nil) {
+		if p.hadUnreadableRecord(c) {
 			p.authorizeChange(c, model.Placeholder(c.id))
 		} else if !c.modified && p.isRequested() {
 			p.authorizeChange(c, c.before)
@@ -59,6 +60,15 @@ func (p *scopePlanner) describeChanges() error {
 	return nil
 }
 
+// hadUnreadableRecord reports whether a resource existed before the plan, although the snapshot
+// has no readable record of it. The action must have been chosen.
+func (p *scopePlanner) hadUnreadableRecord(c *change) bool {
+	if c.before != nil {
+		return false
+	}
+	return c.action != api.ActionCreate || p.snap.Corrupt[c.id] != nil
+}
+
 // classifyAll repeats the comparison if a partly read resource has drifted,
 // because restoring only some of its rows could leave a policy with holes.
 func (p *scopePlanner) classifyAll(ctx context.Context) error {
@@ -67,7 +77,7 @@ func (p *scopePlanner) classifyAll(ctx context.Context) error {
 			return err
 		}
 		if !p.group.split {
-			p.dropUnchangedRows()
+			p.dropUnchanged()
 		}
 		if err := p.readRows(ctx); err != nil {
 			return err
@@ -79,9 +89,11 @@ func (p *scopePlanner) classifyAll(ctx context.Context) error {
 				continue
 			}
 			if err := p.checkListedRecords(c); err != nil {
-				p.kept[c.id], again = err, true
+				p.kept[c.id] = err
+				again = true
 			} else if !c.repair {
-				c.repair, again = true, true
+				c.repair = true
+				again = true
 			}
 		}
 	}
@@ -92,12 +104,15 @@ func (p *scopePlanner) classifyAll(ctx context.Context) error {
 // The rows of that resource are kept, so a repair must not remove the rows that make them safe.
 func (p *scopePlanner) checkListedRecords(c *change) error {
 	for _, id := range p.snap.CorruptIDs() {
-		if c.modified || id.VPC != p.scope || id.Kind.Lifecycle() != model.Versioned || p.changes[id] != nil || p.changesStructure() {
+		isStructure := id.VPC == p.scope && id.Kind.Lifecycle() == model.Versioned
+		staysUnreadable := p.changes[id] == nil
+		if !isStructure || !staysUnreadable || c.modified || p.changesStructure() {
 			continue
 		}
 		reads := p.snap.NewReadSet()
 		_, err := translate.New(p.snap.Owner(), reads.View(p.plan.Desired)).Fragment(c.after)
-		if err != nil || reads.HasIndex(model.VPCID(p.scope), model.IndexOf(id.Kind)) || reads.HasIndex(c.id, model.IndexOf(id.Kind)) {
+		index := model.IndexOf(id.Kind)
+		if err != nil || reads.HasIndex(model.VPCID(p.scope), index) || reads.HasIndex(c.id, index) {
 			return fmt.Errorf("cannot translate %s: the record of %s is missing or corrupt", c.id, id)
 		}
 	}
@@ -107,24 +122,32 @@ func (p *scopePlanner) checkListedRecords(c *change) error {
 // translateAffected translates the affected resources before and after the change.
 // Resources that depend on a lost record cannot be translated, and keep their rows.
 func (p *scopePlanner) translateAffected() error {
-	before, after := translate.New(p.snap.Owner(), p.before), translate.New(p.snap.Owner(), p.after)
+	before := translate.New(p.snap.Owner(), p.before)
+	after := translate.New(p.snap.Owner(), p.after)
 	for _, c := range p.affected {
 		var oldErr, err error
 		if c.after != nil {
 			c.want, err = after.Fragment(c.after)
 		}
-		if len(p.Mutations) == 0 {
-			c.old, oldErr = c.want, err
+		if len(p.Mutations) == 0 { // a reconciliation changes no record
+			c.old = c.want
+			oldErr = err
 		} else if c.before != nil {
 			c.old, oldErr = before.Fragment(c.before)
 		}
-		deletesAll := c.after == nil && (c.before == nil || c.id == model.VPCID(p.scope))
-		switch {
-		case err != nil && (c.modified || oldErr == nil):
-			return &api.CorruptError{VPC: p.scope, Err: err}
-		case err != nil:
+		if err != nil {
+			// Only a resource that was already untranslatable, and that the plan leaves alone, can be skipped.
+			if c.modified || oldErr == nil {
+				return &api.CorruptError{VPC: p.scope, Err: err}
+			}
 			p.kept[c.id] = err
-		case !p.snap.Full() && (oldErr != nil || deletesAll || p.snap.Corrupt[c.id] != nil):
+			continue
+		}
+		// In these cases, only their labels show which rows exist.
+		deletesLeftovers := c.after == nil && c.before == nil
+		deletesVPC := c.after == nil && c.id == model.VPCID(p.scope)
+		hasUnknownRows := deletesLeftovers || deletesVPC || oldErr != nil || p.snap.Corrupt[c.id] != nil
+		if hasUnknownRows && !p.snap.Full() {
 			return ErrNeedFull
 		}
 	}
@@ -132,33 +155,44 @@ func (p *scopePlanner) translateAffected() error {
 	return nil
 }
 
-// dropUnchangedRows removes from the fragments whatever needs neither a change
+// dropUnchanged removes from the fragments whatever needs neither a change
 // nor a repair, so that the cost of reading follows the size of the change.
-func (p *scopePlanner) dropUnchangedRows() {
-	remaining := map[string]bool{}
+func (p *scopePlanner) dropUnchanged() {
 	for _, c := range p.affected {
 		if !c.repair {
-			old, unchanged := nbdb.NewState(c.old.Rows...), map[string]bool{}
-			for _, row := range c.want.Rows {
-				unchanged[row.ID()] = reflect.DeepEqual(old.Get(row.Table(), row.ID()), row)
-			}
-			drop := func(row nbdb.Row) bool { return unchanged[row.ID()] }
-			c.old.Rows, c.want.Rows = slices.DeleteFunc(c.old.Rows, drop), slices.DeleteFunc(c.want.Rows, drop)
-		}
-		for _, row := range c.want.Rows {
-			remaining[row.ID()] = true
+			c.dropUnchangedRows()
 		}
 	}
+	remaining := p.findWantedRows()
 	for _, c := range p.affected {
 		if !c.repair {
-			// A remaining row may turn out to be missing, and then needs its edges again.
-			old, want, own := setOf(c.old.Edges), setOf(c.want.Edges), nbdb.NewState(c.want.Rows...)
-			drop := func(e nbdb.Edge) bool {
-				return old[e] && want[e] && !remaining[e.Target] && own.Get(e.Table, e.From) == nil
-			}
-			c.old.Edges, c.want.Edges = slices.DeleteFunc(c.old.Edges, drop), slices.DeleteFunc(c.want.Edges, drop)
+			c.dropUnchangedEdges(remaining)
 		}
 	}
+}
+
+func (c *change) dropUnchangedRows() {
+	old := nbdb.NewState(c.old.Rows...)
+	unchanged := map[string]bool{}
+	for _, row := range c.want.Rows {
+		unchanged[row.ID()] = reflect.DeepEqual(old.Get(row.Table(), row.ID()), row)
+	}
+	drop := func(row nbdb.Row) bool { return unchanged[row.ID()] }
+	c.old.Rows = slices.DeleteFunc(c.old.Rows, drop)
+	c.want.Rows = slices.DeleteFunc(c.want.Rows, drop)
+}
+
+// dropUnchangedEdges keeps the edges of the remaining rows, which are given by UUID. Such a row may
+// turn out to be missing, and then needs its edges again.
+func (c *change) dropUnchangedEdges(remaining map[string]bool) {
+	old := setOf(c.old.Edges)
+	want := setOf(c.want.Edges)
+	ownRows := nbdb.NewState(c.want.Rows...)
+	drop := func(e nbdb.Edge) bool {
+		return old[e] && want[e] && !remaining[e.Target] && ownRows.Get(e.Table, e.From) == nil
+	}
+	c.old.Edges = slices.DeleteFunc(c.old.Edges, drop)
+	c.want.Edges = slices.DeleteFunc(c.want.Edges, drop)
 }
 
 func setOf[T comparable](values []T) map[T]bool {
@@ -177,7 +211,7 @@ func (c *change) chooseAction() {
 	claimsDiffer := len(c.missingClaims)+len(c.surplusClaims) > 0
 	switch {
 	case !c.modified && !claimsDiffer && diffFragments(c.have, c.want).Empty():
-		c.action = ""
+		c.action = actionNone
 	case c.after == nil:
 		c.action = api.ActionDelete
 	case c.before == nil && len(c.have.Rows) == 0:

@@ -30,16 +30,20 @@ func compareValues(path string, old, value any, changes *[]api.FieldChange) {
 	if reflect.DeepEqual(old, value) {
 		return
 	}
-	oldMembers, members := membersOf(old), membersOf(value)
-	isWholeElement := strings.HasSuffix(path, "]") && (old == nil || value == nil) // such as an added rule
+	oldMembers := membersOf(old)
+	members := membersOf(value)
+	isAddedOrRemoved := old == nil || value == nil
+	isWholeElement := isAddedOrRemoved && strings.HasSuffix(path, "]") // such as an added rule
 	if isWholeElement || len(oldMembers)+len(members) == 0 {
 		*changes = append(*changes, api.FieldChange{Field: strings.TrimPrefix(path, "."), Old: old, New: value})
 		return
 	}
 	if members["[0]"] != nil { // omit the elements that an insertion or removal has only shifted
-		removed, added := subtractMembers(oldMembers, members), subtractMembers(members, oldMembers)
+		removed := subtractMembers(oldMembers, members)
+		added := subtractMembers(members, oldMembers)
 		if len(removed)+len(added) > 0 {
-			oldMembers, members = removed, added
+			oldMembers = removed
+			members = added
 		}
 	}
 	all := maps.Clone(members)

@@ -23,8 +23,8 @@ func (p *scopePlanner) runGate(ctx context.Context) {
 	if p.Gate == nil || len(changed) == 0 {
 		return
 	}
-	if p.scope != "" {
-		if shared := p.scopes[""]; shared != nil && shared.findDependentScopes()[p.scope] {
+	if p.scope != model.SharedScope {
+		if shared := p.scopes[model.SharedScope]; shared != nil && shared.findDependentScopes()[p.scope] {
 			changed = append(changed, shared.listModified()...)
 		}
 		p.overridden = p.callGate(ctx, &p.result, changed)
@@ -35,7 +35,7 @@ func (p *scopePlanner) runGate(ctx context.Context) {
 			return
 		}
 		if own := p.scopes[vpc]; own != nil && len(own.listModified())+len(own.changedPeers) > 0 {
-			continue
+			continue // the VPC's own scope runs the gate
 		}
 		part := api.VPCPlan{VPC: vpc}
 		p.callGate(ctx, &part, changed)
@@ -45,7 +45,8 @@ func (p *scopePlanner) runGate(ctx context.Context) {
 
 // addImpact adds another VPC's effect on traffic to a plan, if there is any.
 func addImpact(to *api.VPCPlan, other api.VPCPlan) {
-	if other.ReachSkipped != "" || other.Reach != nil && !other.Reach.Empty() {
+	changesTraffic := other.Reach != nil && !other.Reach.Empty()
+	if changesTraffic || other.ReachSkipped != "" {
 		to.Affected = append(to.Affected, other.Impacts()...)
 	}
 }
@@ -70,9 +71,10 @@ func (p *scopePlanner) findDependentScopes() map[string]bool {
 // callGate reports the gate's findings for one VPC, and returns the names of overridden expectations.
 func (p *scopePlanner) callGate(ctx context.Context, part *api.VPCPlan, changed []model.ID) (overridden []string) {
 	for _, d := range p.Gate(ctx, part, p.before, p.after, changed) {
-		if d.Code == diag.CodeExpectation && (p.Lenient || p.OverrideExpectations && p.mayOverride()) {
+		if d.Code == diag.CodeExpectation && p.toleratesViolations() {
 			id, _ := model.ParseID(d.Resource)
-			d.Severity, overridden = diag.LevelWarning, append(overridden, id.Name)
+			d.Severity = diag.LevelWarning
+			overridden = append(overridden, id.Name)
 		}
 		p.report(d)
 	}
@@ -81,6 +83,14 @@ func (p *scopePlanner) callGate(ctx context.Context, part *api.VPCPlan, changed 
 		p.Report(ctx, part, untracked.View(p.snap.Graph), untracked.View(p.plan.Desired), changed)
 	}
 	return overridden
+}
+
+// toleratesViolations reports whether a violated expectation of the scope is only a warning.
+func (p *scopePlanner) toleratesViolations() bool {
+	if p.Lenient {
+		return true
+	}
+	return p.OverrideExpectations && p.mayOverride()
 }
 
 // PendingError returns the *api.ConflictError for a structural change while u awaits confirmation.
@@ -139,7 +149,10 @@ func (p *scopePlanner) loadRollbackState(ctx context.Context) (*model.Graph, err
 func (p *scopePlanner) checkProvisional() {
 	inScope := func(id model.ID) bool { return id.Scope() == p.scope }
 	for _, c := range p.affected {
-		if c.modified && (!c.isVersioned() && c.before != nil || p.snap.Corrupt[c.id] != nil) {
+		// The history keeps only the previous versions of readable, Versioned resources.
+		overwritesUnversioned := c.before != nil && !c.isVersioned()
+		losesPrevious := overwritesUnversioned || p.snap.Corrupt[c.id] != nil
+		if c.modified && losesPrevious {
 			p.report(c.subject().FieldError("", "this change cannot be rolled back", "apply it separately, without a confirmation deadline"))
 		}
 		if c.before == nil && isProtected(c.after) {
@@ -178,7 +191,8 @@ func (p *scopePlanner) checkRollbackPossible(previous *model.Graph, pending *api
 			if !missing {
 				break
 			}
-			if pending != nil && (c.before == nil || !refersTo(c.before, id)) { // only the provisional change may use what it creates
+			isNewReference := c.before == nil || !refersTo(c.before, id)
+			if pending != nil && isNewReference { // only the provisional change may use what it creates
 				reject(fmt.Sprintf("a rollback would delete %s", id))
 			}
 			survivor = survivor.Detach(id)
@@ -188,7 +202,8 @@ func (p *scopePlanner) checkRollbackPossible(previous *model.Graph, pending *api
 		}
 		previous.Put(survivor)
 		validator := model.NewValidator([]*model.Resource{survivor}, p.snap.Graph.Get)
-		for _, d := range validator.Validate(p.reads.View(previous), append(previous.Referrers(c.id, model.IndexAll), survivor)).Errors() {
+		resources := append(previous.Referrers(c.id, model.IndexAll), survivor)
+		for _, d := range validator.Validate(p.reads.View(previous), resources).Errors() {
 			reject("it would prevent a rollback: " + d.Problem)
 		}
 	}

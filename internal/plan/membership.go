@@ -14,16 +14,20 @@ import (
 // port's resource. It is a weak reference, so a port that loses it stays connected, but unfiltered.
 func isMembership(e nbdb.Edge) bool { return e.Table == nbdb.PortGroupTable && e.Column == "ports" }
 
-// assignSurplusMember assigns a membership that no fragment has, so that it is removed. A port of
-// the same VPC whose resource cannot be translated stays in its groups.
-func (p *scopePlanner) assignSurplusMember(edges map[nbdb.Edge]bool, e nbdb.Edge, owners map[string]*change) {
-	group, port := owners[e.From], p.labeledRows.Get(e.TargetTable(), e.Target)
-	switch {
-	case owners[e.Target] != nil:
-		owners[e.Target].takeEdge(edges, e)
-	case group != nil && (port == nil || ScopeOf(port) != group.id.Scope()):
-		group.takeEdge(edges, e)
+// findMembershipRemover is findRemover for a membership that no fragment has.
+func (p *scopePlanner) findMembershipRemover(e nbdb.Edge, owners map[string]*change) *change {
+	if portOwner := owners[e.Target]; portOwner != nil {
+		return portOwner
 	}
+	groupOwner := owners[e.From]
+	if groupOwner == nil {
+		return nil
+	}
+	port := p.labeledRows.Get(e.TargetTable(), e.Target)
+	if port != nil && ScopeOf(port) == groupOwner.id.Scope() {
+		return nil // the port's resource cannot be translated, and the port must stay filtered
+	}
+	return groupOwner
 }
 
 // checkMembers ensures that a missing port group is restored with all its members, and that a port
@@ -42,6 +46,9 @@ func (k *rowChecker) checkMembers(ctx context.Context) error {
 	}
 	remaining := slices.DeleteFunc(members, func(e nbdb.Edge) bool { return !isMembership(e) || k.explained[e] })
 	ports, err := ReadTargets(ctx, k.db, remaining)
+	if err != nil {
+		return err
+	}
 	reported := map[string]bool{}
 	for _, port := range ports {
 		if port.Row.IDs()[translate.KeyOwner] != k.snap.Owner() || reported[port.Target] {
@@ -54,5 +61,5 @@ func (k *rowChecker) checkMembers(ctx context.Context) error {
 		k.report(k.have[port.From].subject().FieldError("", "the change would remove the rules that filter "+port.Description,
 			"recover the missing or corrupt record first; see ovn-vpc drift").WithCode(diag.CodeInUse))
 	}
-	return err
+	return nil
 }

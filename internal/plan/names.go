@@ -60,17 +60,22 @@ func (k *rowChecker) checkNames(ctx context.Context) error {
 		}
 	}
 	results, err := k.selectRows(ctx, duplicates)
+	if err != nil {
+		return err
+	}
 	for _, row := range slices.Concat(results...) {
 		c := wanted[row.Table()][nbdb.NameOf(row)]
 		if c == nil {
 			continue // renamed since
 		}
-		if holder, _ := translate.ResourceOf(row); holder == c.id && row.IDs()[translate.KeyOwner] == k.snap.Owner() && !k.snap.Full() {
+		holder, _ := translate.ResourceOf(row)
+		isLeftover := holder == c.id && row.IDs()[translate.KeyOwner] == k.snap.Owner()
+		if isLeftover && !k.snap.Full() {
 			return ErrNeedFull
 		}
 		k.reportTakenName(c, row)
 	}
-	return err
+	return nil
 }
 
 func (p *planner) findByName(ctx context.Context, table string, names []string) (rows []nbdb.Row, err error) {
@@ -101,7 +106,8 @@ func (p *planner) findByName(ctx context.Context, table string, names []string) 
 }
 
 func (k *rowChecker) reportTakenName(c *change, row nbdb.Row) {
-	name, field := nbdb.NameOf(row), "metadata.name"
+	name := nbdb.NameOf(row)
+	field := "metadata.name"
 	for _, claim := range c.after.Claims() {
 		if claim.Value == name {
 			field = claim.Field
@@ -116,7 +122,8 @@ func (k *rowChecker) reportTakenName(c *change, row nbdb.Row) {
 		if holder, ok := translate.ResourceOf(row); ok && holder.Scope() == k.scope {
 			k.before.Get(holder) // a concurrent change of the holder makes this a conflict
 		}
-		d.Problem, d.RevealedVPC = d.Problem+"VPC "+ScopeOf(row), ScopeOf(row)
+		d.Problem += "VPC " + ScopeOf(row)
+		d.RevealedVPC = ScopeOf(row)
 	default:
 		d.Problem += fmt.Sprintf("the installation %q", owner)
 	}

@@ -22,8 +22,9 @@ func (p *scopePlanner) joinGroups(other *scopePlanner) {
 	if p.group == other.group {
 		return
 	}
-	for _, sp := range other.group.scopes {
-		sp.group, p.group.scopes = p.group, append(p.group.scopes, sp)
+	for _, member := range other.group.scopes {
+		member.group = p.group
+		p.group.scopes = append(p.group.scopes, member)
 	}
 	slices.SortFunc(p.group.scopes, compareScopes)
 }
@@ -51,8 +52,9 @@ func (p *planner) sortedGroups() (groups []*commitGroup) {
 // that use them, unless they are deleted or chooseCommitOrder has reversed the order.
 func (p *planner) sortedScopes() []*scopePlanner {
 	sorted := slices.SortedFunc(maps.Values(p.scopes), compareScopes)
-	if shared := p.scopes[""]; shared != nil && slices.ContainsFunc(shared.affected, func(c *change) bool { return c.after == nil }) {
-		return append(sorted[1:], shared)
+	isDeletion := func(c *change) bool { return c.after == nil }
+	if shared := p.scopes[model.SharedScope]; shared != nil && slices.ContainsFunc(shared.affected, isDeletion) {
+		return append(sorted[1:], shared) // SharedScope sorts before all names
 	}
 	if p.reversed {
 		slices.Reverse(sorted)
@@ -70,8 +72,11 @@ func (p *planner) chooseCommitOrder() error {
 		return nil
 	}
 	found := p.validateIntermediateStates()
-	p.reversed = len(found) > 0
-	if !p.reversed || len(p.validateIntermediateStates()) == 0 {
+	if len(found) == 0 {
+		return nil
+	}
+	p.reversed = true
+	if len(p.validateIntermediateStates()) == 0 {
 		return nil
 	}
 	for _, d := range found {
@@ -83,14 +88,16 @@ func (p *planner) chooseCommitOrder() error {
 
 // validateIntermediateStates returns the errors of the first invalid state in the current commit order.
 func (p *planner) validateIntermediateStates() diag.Diagnostics {
-	state, groups := p.snap.Graph.Clone(), p.sortedGroups()
+	state := p.snap.Graph.Clone()
+	groups := p.sortedGroups()
 	for _, g := range groups[:len(groups)-1] {
 		var inputs, structure []*model.Resource
 		for _, sp := range g.scopes {
 			inputs = append(inputs, sp.applyTo(state)...)
 			structure = append(structure, model.Structure(state, sp.scope)...)
 		}
-		view, resources := g.scopes[0].reads.View(state), slices.Concat(inputs, structure)
+		view := g.scopes[0].reads.View(state)
+		resources := slices.Concat(inputs, structure)
 		for _, r := range inputs {
 			if before := p.snap.Graph.Get(r.ID()); before != nil {
 				resources = append(resources, model.Dependents(view, before, r)...)

@@ -2,7 +2,6 @@ package plan
 
 import (
 	"context"
-	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
@@ -21,9 +20,14 @@ func (p *scopePlanner) assignPairs(ctx context.Context, owners map[string]*chang
 	}
 	holders := map[pairKey]*change{}
 	for _, c := range p.affected {
-		for i, e := range slices.Concat(c.old.Edges, c.want.Edges) {
+		for _, e := range c.old.Edges {
+			if e.IsPair() {
+				holders[pairKey{e.From, e.Key}] = c
+			}
+		}
+		for _, e := range c.want.Edges {
 			// If a key passes from one resource to another, the existing pair belongs to the first.
-			if key := (pairKey{e.From, e.Key}); e.IsPair() && (i < len(c.old.Edges) || holders[key] == nil) {
+			if key := (pairKey{e.From, e.Key}); e.IsPair() && holders[key] == nil {
 				holders[key] = c
 			}
 		}
@@ -78,16 +82,27 @@ func (p *scopePlanner) readPairs(ctx context.Context) (pairs []nbdb.Edge, err er
 
 // verifyPairs returns the expected pairs of one map if they all exist, and otherwise the whole map.
 func (p *scopePlanner) verifyPairs(ctx context.Context, expected []nbdb.Edge) ([]nbdb.Edge, error) {
-	first, values := expected[0], map[string]string{}
+	first := expected[0]
+	values := map[string]string{}
 	for _, e := range expected {
 		values[e.Key] = e.Target
 	}
-	query := nbdb.Query{Table: first.Table, UUID: first.From, Columns: []string{}, Pairs: map[string]map[string]string{first.Column: values}}
-	results, err := p.db.Select(ctx, query)
-	if err != nil || len(results[0]) > 0 {
-		return expected, err
+	query := nbdb.Query{
+		Table:   first.Table,
+		UUID:    first.From,
+		Columns: []string{},
+		Pairs:   map[string]map[string]string{first.Column: values},
 	}
-	query.Columns, query.Pairs = []string{first.Column}, nil
-	results, err = p.db.Select(ctx, query)
-	return nbdb.PairsOf(first.Column, slices.Concat(results...)...), err
+	results, err := p.db.Select(ctx, query)
+	if err != nil {
+		return nil, err
+	}
+	if len(results[0]) > 0 {
+		return expected, nil
+	}
+	results, err = p.db.Select(ctx, nbdb.Query{Table: first.Table, UUID: first.From, Columns: []string{first.Column}})
+	if err != nil {
+		return nil, err
+	}
+	return nbdb.PairsOf(first.Column, results[0]...), nil
 }

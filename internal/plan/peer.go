@@ -51,7 +51,8 @@ func (p *scopePlanner) includePeer(vpc string) {
 // findCause returns the resource on which to report the problems that this scope causes in a peer.
 func (p *scopePlanner) findCause(peer string) *model.Resource {
 	for _, c := range p.affected {
-		if c.modified && (model.PeerOf(c.before) == peer || model.PeerOf(c.after) == peer) {
+		linksToPeer := model.PeerOf(c.before) == peer || model.PeerOf(c.after) == peer
+		if c.modified && linksToPeer {
 			return c.subject()
 		}
 	}
@@ -87,8 +88,8 @@ func (p *scopePlanner) checkNewOffers(ctx context.Context) error {
 		}
 		cause := from.findCause(p.scope)
 		if slices.ContainsFunc(p.snap.CorruptIDs(), isUnreadable) {
-			return &api.CorruptError{VPC: from.scope,
-				Err: fmt.Errorf("cannot check %s: the peer VPC %s has a missing or corrupt record", cause.ID(), p.scope)}
+			err := fmt.Errorf("cannot check %s: the peer VPC %s has a missing or corrupt record", cause.ID(), p.scope)
+			return &api.CorruptError{VPC: from.scope, Err: err}
 		}
 		if err := p.checkRollbackWithOffer(ctx, cause); err != nil {
 			return err
@@ -134,5 +135,6 @@ func (p *scopePlanner) mayOverride() bool {
 		return false
 	}
 	vpc := p.after.Get(model.VPCID(p.scope))
-	return vpc != nil && !slices.ContainsFunc(p.Authorizers, func(a Authorizer) bool { return a != nil && a.Authorize(vpc, vpc).HasErrors() })
+	forbids := func(a Authorizer) bool { return a != nil && a.Authorize(vpc, vpc).HasErrors() }
+	return vpc != nil && !slices.ContainsFunc(p.Authorizers, forbids)
 }

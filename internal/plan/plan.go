@@ -1,12 +1,12 @@
 // Package plan turns requested changes into guarded transactions. It is the only
-// planner, it never writes, and it knows no resource kind.
+// planner, and it never writes. Of the resource kinds, it knows only the VPC and the links between VPCs.
 //
 // Build applies mutations to a copy of a snapshot, allocates, validates and
 // authorizes (resolve.go); translates the affected resources (compare.go); reads
-// their rows (read.go); checks limits and ownership (check.go); and encodes
+// their rows (read.go, edges.go); checks limits and ownership (check.go); and encodes
 // the difference (transaction.go).
 //
-// A scope is a VPC, or "" for the resources outside any VPC. Each scope commits separately (order.go),
+// A scope is a VPC, or model.SharedScope. Each scope commits separately (order.go),
 // except that peers whose changes depend on each other form one commit group (peer.go).
 // A fragment is the set of rows that a resource owns, plus its edges:
 // the elements that it adds to set columns, such as a port in Logical_Switch.ports.
@@ -47,7 +47,7 @@ type Authorizer interface {
 	// Default returns after with the caller's defaults. It is called for new
 	// resources, with a nil before, and for every resource of an apply.
 	Default(before, after *model.Resource) *model.Resource
-	// Authorize returns an error with model.CodeForbidden for each forbidden part of
+	// Authorize returns an error with diag.CodeForbidden for each forbidden part of
 	// a change. before is nil for a creation, after for a deletion. They are equal
 	// if only the resource's rows change. before has no Spec if its record is lost or corrupt.
 	Authorize(before, after *model.Resource) diag.Diagnostics
@@ -90,7 +90,7 @@ type Request struct {
 	Lenient bool
 	// DryRun means that the plan is not committed, so an expired change was not rolled back first.
 	DryRun bool
-	// OverrideExpectations turns the gate's model.CodeExpectation errors into warnings.
+	// OverrideExpectations turns the gate's diag.CodeExpectation errors into warnings.
 	OverrideExpectations bool
 	// Repair allows overwriting and deleting corrupt records.
 	Repair bool
@@ -128,7 +128,12 @@ type Plan struct {
 // with a full snapshot, which also repairs all drift in the request's VPCs.
 var ErrNeedFull = errors.New("planning needs a full snapshot")
 
-// planner holds the state of one call of Build.
+// planner holds the state of one call of Build that all scopes share. The work is divided as follows:
+//
+//	planner              one for each request: resolves the mutations, and orders the commits
+//	  commitGroup        one for each set of scopes that commit together: builds the transactions
+//	    scopePlanner     one for each scope: translates, reads and compares
+//	      change         one for each affected resource
 type planner struct {
 	Request
 	db        nbdb.Database
@@ -136,32 +141,35 @@ type planner struct {
 	plan      *Plan
 	mutations map[model.ID]*Mutation
 	scopes    map[string]*scopePlanner
-	changes   map[model.ID]*change
-	inputs    []*model.Resource
-	reversed  bool // see sortedScopes
+	changes   map[model.ID]*change // of all scopes
+	inputs    []*model.Resource    // the written resources, with their allocated values
+	reversed  bool                 // see sortedScopes
 
-	names map[string]map[string][]nbdb.Row // tables that were read completely, by name
+	names       map[string]map[string][]nbdb.Row // tables that were read completely, by name
+	nameLookups int                              // see maxNameLookups
+
 	// inserted holds the Shared rows that the plan inserts, and unlinked the edges that it removes,
 	// for the checks of the scopes that commit later.
-	inserted    map[string]*change
-	unlinked    map[nbdb.Edge]bool
-	nameLookups int
+	inserted map[string]*change
+	unlinked map[nbdb.Edge]bool
+
 	labeledRows *nbdb.State // of all scopes of a full snapshot
 	// sharedRows holds the UUIDs of the Shared rows of a full snapshot, and sharedEdges their edges by target.
 	sharedRows  map[string]bool
 	sharedEdges map[string][]nbdb.Edge
 }
 
-// scopePlanner plans the transactions of one scope: a VPC, or "" for the Shared resources.
+// scopePlanner plans the transactions of one scope: a VPC, or the Shared resources.
 type scopePlanner struct {
 	*planner
+
 	scope         string
 	reads         *store.ReadSet
 	before, after model.View
 	affected      []*change
 	dependents    []*model.Resource // to validate here, even if another scope writes them
 	result        api.VPCPlan
-	overridden    []string
+	overridden    []string // the names of the overridden expectations
 
 	group        *commitGroup
 	changedPeers []*scopePlanner // whose changes alter their link to this scope
@@ -191,8 +199,11 @@ type change struct {
 	have      nbdb.Fragment // the rows and edges in the database
 	// missingClaims and surplusClaims are keys of claim rows.
 	missingClaims, surplusClaims []string
-	action                       api.Action // "" if nothing changes
+	action                       api.Action
 }
+
+// actionNone is the action of a resource whose record and rows stay as they are.
+const actionNone api.Action = ""
 
 // Build plans a request. The snapshot must include the scopes of the request.
 //
@@ -221,10 +232,21 @@ func Preview(ctx context.Context, db nbdb.Database, snap *store.Snapshot, r Requ
 }
 
 func newPlanner(db nbdb.Database, snap *store.Snapshot, r Request) *planner {
-	p := &planner{Request: r, db: db, snap: snap, mutations: map[model.ID]*Mutation{}, scopes: map[string]*scopePlanner{},
-		changes: map[model.ID]*change{}, names: map[string]map[string][]nbdb.Row{},
-		inserted: map[string]*change{}, unlinked: map[nbdb.Edge]bool{},
-		plan: &Plan{Plan: api.Plan{Owner: snap.Owner(), VPCs: []api.VPCPlan{}}, Desired: snap.Graph.Clone()}}
+	p := &planner{
+		Request: r,
+		db:      db,
+		snap:    snap,
+		plan: &Plan{
+			Plan:    api.Plan{Owner: snap.Owner(), VPCs: []api.VPCPlan{}},
+			Desired: snap.Graph.Clone(),
+		},
+		mutations: map[model.ID]*Mutation{},
+		scopes:    map[string]*scopePlanner{},
+		changes:   map[model.ID]*change{},
+		names:     map[string]map[string][]nbdb.Row{},
+		inserted:  map[string]*change{},
+		unlinked:  map[nbdb.Edge]bool{},
+	}
 	for i, m := range r.Mutations {
 		p.mutations[m.ID] = &r.Mutations[i]
 	}
@@ -234,15 +256,25 @@ func newPlanner(db nbdb.Database, snap *store.Snapshot, r Request) *planner {
 	return p
 }
 
+// scopeFor returns the planner of a scope. A new scope starts in a commit group of its own.
 func (p *planner) scopeFor(scope string) *scopePlanner {
-	if p.scopes[scope] == nil {
-		reads := p.snap.NewReadSet()
-		p.scopes[scope] = &scopePlanner{planner: p, scope: scope, reads: reads, before: reads.View(p.snap.Graph),
-			after:  reads.View(p.plan.Desired),
-			result: api.VPCPlan{VPC: scope}, claimRows: map[model.ID][]string{}, kept: map[model.ID]error{}}
-		p.scopes[scope].group = &commitGroup{planner: p, scopes: []*scopePlanner{p.scopes[scope]}}
+	if sp := p.scopes[scope]; sp != nil {
+		return sp
 	}
-	return p.scopes[scope]
+	reads := p.snap.NewReadSet()
+	sp := &scopePlanner{
+		planner:   p,
+		scope:     scope,
+		reads:     reads,
+		before:    reads.View(p.snap.Graph),
+		after:     reads.View(p.plan.Desired),
+		result:    api.VPCPlan{VPC: scope},
+		claimRows: map[model.ID][]string{},
+		kept:      map[model.ID]error{},
+	}
+	sp.group = &commitGroup{planner: p, scopes: []*scopePlanner{sp}}
+	p.scopes[scope] = sp
+	return sp
 }
 
 func (p *planner) planScopes(ctx context.Context) error {
@@ -281,7 +313,8 @@ func (p *planner) report(found ...diag.Diagnostic) {
 // Rows are read after the snapshot, so a concurrent change can look like corruption.
 func (p *planner) confirmRejection(ctx context.Context, err error) error {
 	rejected := errors.Is(err, ErrNeedFull) || errors.As(err, new(*api.InvalidError)) || errors.As(err, new(*api.CorruptError))
-	if !rejected || p.snap.Incomplete() || p.plan.Global == nil && len(p.snap.ClaimRows()) == 0 {
+	hasReadRows := p.plan.Global != nil || len(p.snap.ClaimRows()) > 0
+	if !rejected || !hasReadRows || p.snap.Incomplete() {
 		return err
 	}
 	for _, sp := range p.scopes {

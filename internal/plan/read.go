@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
@@ -36,11 +37,13 @@ func (p *scopePlanner) readRows(ctx context.Context) error {
 	if err := p.indexSharedRows(ctx); err != nil {
 		return err
 	}
-	p.rows, p.orphans = nbdb.NewState(p.labeled...), nil
+	p.rows = nbdb.NewState(p.labeled...)
+	p.orphans = nil
 	for _, c := range p.affected {
 		c.have = nbdb.Fragment{}
 	}
-	rowQueries, edgeQueries := p.rowQueries(), p.edgeQueries()
+	rowQueries := p.rowQueries()
+	edgeQueries := p.edgeQueries()
 	results, err := p.selectRows(ctx, slices.Concat(rowQueries, edgeQueries))
 	if err != nil {
 		return err
@@ -73,43 +76,54 @@ func (p *scopePlanner) readOtherScopes(ctx context.Context, edges map[nbdb.Edge]
 	var queries []nbdb.Query
 	for e := range edges {
 		if p.snap.Full() && nbdb.HasModel(e.TargetTable()) && p.labeledRows.Get(e.TargetTable(), e.Target) == nil {
-			queries = append(queries, nbdb.Query{Table: e.TargetTable(), UUID: e.Target,
-				Includes: map[string]string{translate.KeyOwner: p.snap.Owner()}})
+			queries = append(queries, nbdb.Query{
+				Table:    e.TargetTable(),
+				UUID:     e.Target,
+				Includes: map[string]string{translate.KeyOwner: p.snap.Owner()},
+			})
 		}
 	}
 	results, err := p.selectRows(ctx, queries)
+	if err != nil {
+		return err
+	}
 	for _, row := range slices.Concat(results...) {
 		p.labeledRows.Put(row)
 	}
-	return err
+	return nil
 }
 
 // rowQueries returns point reads for the rows of the fragments and the ends of
 // their edges. Large sets are read only from rows that will be deleted.
 func (p *scopePlanner) rowQueries() []nbdb.Query {
 	var queries []nbdb.Query
+	var allColumns []string // a query without a list of columns reads all
 	seen := map[string]bool{}
 	add := func(table, uuid string, columns []string) {
-		if table != "" && !seen[uuid] && p.rows.Get(table, uuid) == nil {
-			seen[uuid] = true
-			if p.snap.Full() && (p.scope == "" || !p.sharedRows[uuid]) {
-				columns = nil
-			}
-			queries = append(queries, nbdb.Query{Table: table, UUID: uuid, Columns: columns})
+		isRow := table != "" // the target of a pair is a value
+		if !isRow || seen[uuid] || p.rows.Get(table, uuid) != nil {
+			return
 		}
+		seen[uuid] = true
+		// A VPC must not see the edges of a Shared row that lead to other VPCs.
+		isForeign := p.scope != model.SharedScope && p.sharedRows[uuid]
+		if p.snap.Full() && !isForeign {
+			columns = allColumns
+		}
+		queries = append(queries, nbdb.Query{Table: table, UUID: uuid, Columns: columns})
 	}
 	split := p.group.split
 	for _, c := range p.affected {
 		for _, row := range c.want.Rows {
 			if split { // the first transaction may delete the row
-				add(row.Table(), row.ID(), nil)
+				add(row.Table(), row.ID(), allColumns)
 			}
 			add(row.Table(), row.ID(), slices.AppendSeq([]string{"external_ids"}, maps.Keys(translate.Managed()[row.Table()])))
 		}
 	}
 	for _, c := range p.affected {
 		for _, row := range c.old.Rows {
-			add(row.Table(), row.ID(), nil)
+			add(row.Table(), row.ID(), allColumns)
 		}
 	}
 	for _, c := range p.affected {
@@ -145,8 +159,12 @@ func (p *scopePlanner) edgeQueries() (queries []nbdb.Query) {
 		}
 	}
 	for set, targets := range sets {
-		queries = append(queries, nbdb.Query{Table: set.Table, UUID: set.From, Columns: []string{},
-			Contains: map[string][]string{set.Column: slices.Collect(maps.Keys(targets))}})
+		queries = append(queries, nbdb.Query{
+			Table:    set.Table,
+			UUID:     set.From,
+			Columns:  []string{},
+			Contains: map[string][]string{set.Column: slices.Collect(maps.Keys(targets))},
+		})
 	}
 	return queries
 }
@@ -167,6 +185,9 @@ func (p *scopePlanner) existingEdges(ctx context.Context, queries []nbdb.Query, 
 		}
 	}
 	results, err := p.selectRows(ctx, incomplete)
+	if err != nil {
+		return nil, err
+	}
 	if p.snap.Full() {
 		for _, table := range translate.Tables() {
 			results = append(results, p.rows.Rows(table))
@@ -175,7 +196,7 @@ func (p *scopePlanner) existingEdges(ctx context.Context, queries []nbdb.Query, 
 	for _, row := range slices.Concat(results...) {
 		maps.Copy(edges, setOf(nbdb.EdgesOf(row)))
 	}
-	return edges, err
+	return edges, nil
 }
 
 // assignRows gives each row to the resource that it belongs to: by the old
@@ -185,7 +206,8 @@ func (p *scopePlanner) assignRows() (map[string]*change, error) {
 	owners := map[string]*change{}
 	assign := func(c *change, row nbdb.Row) {
 		if row != nil && owners[row.ID()] == nil {
-			owners[row.ID()], c.have.Rows = c, append(c.have.Rows, row)
+			owners[row.ID()] = c
+			c.have.Rows = append(c.have.Rows, row)
 		}
 	}
 	for _, c := range p.affected {
@@ -204,9 +226,13 @@ func (p *scopePlanner) assignRows() (map[string]*change, error) {
 		}
 	}
 	for _, row := range p.labeled {
-		if id, _ := translate.ResourceOf(row); p.changes[id] != nil && p.kept[id] == nil {
-			assign(p.changes[id], row)
-		} else if owners[row.ID()] == nil && p.kept[id] == nil {
+		id, _ := translate.ResourceOf(row)
+		if p.kept[id] != nil {
+			continue
+		}
+		if c := p.changes[id]; c != nil {
+			assign(c, row)
+		} else if owners[row.ID()] == nil {
 			p.orphans = append(p.orphans, row)
 		}
 	}
@@ -215,72 +241,21 @@ func (p *scopePlanner) assignRows() (map[string]*change, error) {
 
 // checkAdoption checks an existing row that a resource would insert.
 func (p *scopePlanner) checkAdoption(c *change, row nbdb.Row) error {
-	switch holder, labeled := translate.ResourceOf(row); {
-	case labeled && holder != c.id && !p.Checks.Claims:
+	holder, labeled := translate.ResourceOf(row)
+	isTaken := labeled && holder != c.id
+	switch {
+	case isTaken && !p.Checks.Claims:
+		// The snapshot may be out of date. The next attempt has the check, and can tell.
 		return &nbdb.ConflictError{What: fmt.Sprintf("%s was taken by %s", Describe(row), holder)}
-	case labeled && holder != c.id:
+	case isTaken:
 		p.before.Get(holder) // a concurrent change of the holder makes this a conflict
-		p.report(c.subject().FieldError("", fmt.Sprintf("%s belongs to %s", Describe(row), holder), "see ovn-vpc drift").WithCode(diag.CodeTaken))
+		problem := fmt.Sprintf("%s belongs to %s", Describe(row), holder)
+		p.report(c.subject().FieldError("", problem, "see ovn-vpc drift").WithCode(diag.CodeTaken))
 	case c.before == nil && !p.snap.Full():
+		// The row has outlived its record, so the resource may have left other rows too.
 		return ErrNeedFull
 	}
 	return nil
-}
-
-// assignEdges gives each edge to the resource that translates to it. With
-// repairsAll, it also assigns the unexplained edges that should be removed.
-func (p *scopePlanner) assignEdges(edges map[nbdb.Edge]bool, owners map[string]*change) {
-	wanted := map[string]bool{}
-	lent := map[string]bool{} // rows with a parent of their own resource, which other parents only use
-	for e := range edges {
-		lent[e.Target] = lent[e.Target] || owners[e.From] == owners[e.Target]
-	}
-	for _, c := range p.affected {
-		for _, e := range c.old.Edges {
-			c.takeEdge(edges, e)
-		}
-	}
-	for _, c := range p.affected {
-		for _, e := range c.want.Edges {
-			c.takeEdge(edges, e)
-		}
-		for _, row := range c.want.Rows {
-			wanted[row.ID()] = true
-		}
-	}
-	if !p.repairsAll {
-		return
-	}
-	anchored := map[string]bool{} // rows that a kept row protects from garbage collection
-	for e := range edges {
-		anchored[e.Target] = anchored[e.Target] || owners[e.From] == nil && !isMembership(e)
-	}
-	for e := range edges {
-		_, wholeColumn := translate.Managed()[e.Table][e.Column]
-		target := p.labeledRows.Get(e.TargetTable(), e.Target)
-		switch {
-		case wholeColumn:
-		case isMembership(e):
-			p.assignSurplusMember(edges, e, owners)
-		case p.scope == "" || p.sharedRows[e.From]: // the scope of the target decides
-			if owners[e.Target] != nil {
-				owners[e.Target].takeEdge(edges, e)
-			}
-		case owners[e.From] == nil && lent[e.Target]: // a kept row must not lose its policy
-		case owners[e.Target] != nil && !wanted[e.Target]: // the target is deleted
-			owners[e.Target].takeEdge(edges, e)
-		case owners[e.From] != nil && (owners[e.Target] != nil || target != nil && (anchored[e.Target] || ScopeOf(target) != p.scope)):
-			owners[e.From].takeEdge(edges, e)
-		}
-	}
-}
-
-// takeEdge moves an edge from the unassigned ones to the change, if it exists.
-func (c *change) takeEdge(unassigned map[nbdb.Edge]bool, e nbdb.Edge) {
-	if unassigned[e] {
-		delete(unassigned, e)
-		c.have.Edges = append(c.have.Edges, e)
-	}
 }
 
 // indexSharedRows sets sharedRows and sharedEdges once. A Shared row has edges to many VPCs, and
@@ -292,10 +267,10 @@ func (p *planner) indexSharedRows(ctx context.Context) error {
 	var unlabeled []nbdb.Query
 	rows := slices.DeleteFunc(slices.Clone(p.snap.Rows), func(row nbdb.Row) bool {
 		id, labeled := translate.ResourceOf(row)
-		return !labeled || id.Scope() != ""
+		return !labeled || id.Scope() != model.SharedScope
 	})
 	labeled := nbdb.NewState(rows...)
-	for _, r := range p.snap.Graph.InScope("") {
+	for _, r := range p.snap.Graph.InScope(model.SharedScope) {
 		fragment, _ := translate.New(p.snap.Owner(), p.snap.Graph).Fragment(r) // its own scope reports an error
 		for _, row := range fragment.Rows {
 			if labeled.Get(row.Table(), row.ID()) == nil {
@@ -304,12 +279,16 @@ func (p *planner) indexSharedRows(ctx context.Context) error {
 		}
 	}
 	results, err := p.selectRows(ctx, unlabeled)
-	p.sharedRows, p.sharedEdges = map[string]bool{}, map[string][]nbdb.Edge{}
+	if err != nil {
+		return err
+	}
+	p.sharedRows = map[string]bool{}
+	p.sharedEdges = map[string][]nbdb.Edge{}
 	for _, row := range append(rows, slices.Concat(results...)...) {
 		p.sharedRows[row.ID()] = true
 		for _, e := range nbdb.EdgesOf(row) {
 			p.sharedEdges[e.Target] = append(p.sharedEdges[e.Target], e)
 		}
 	}
-	return err
+	return nil
 }

@@ -67,11 +67,21 @@ func Reconcile(ctx context.Context, db nbdb.Database, snap *store.Snapshot, r Re
 }
 
 func (p *scopePlanner) buildComparison() Comparison {
-	c := Comparison{Scope: p.scope, Rows: p.rows, Orphans: p.orphans, Untranslatable: p.kept, OrphanedClaims: map[model.ID][]string{}}
+	c := Comparison{
+		Scope:          p.scope,
+		Rows:           p.rows,
+		Orphans:        p.orphans,
+		OrphanedClaims: map[model.ID][]string{},
+		Untranslatable: p.kept,
+	}
 	for _, change := range p.affected {
-		if change.action != "" {
-			c.Differences = append(c.Differences, Difference{change.id, diffFragments(change.have, change.want), change.missingClaims,
-				change.surplusClaims})
+		if change.action != actionNone {
+			c.Differences = append(c.Differences, Difference{
+				ID:            change.id,
+				Repair:        diffFragments(change.have, change.want),
+				MissingClaims: change.missingClaims,
+				SurplusClaims: change.surplusClaims,
+			})
 		}
 	}
 	for holder, keys := range p.claimRows {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
+	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
@@ -17,7 +18,10 @@ func (r *Request) CanView(vpc string) bool {
 
 // isHidden reports whether a VPC is outside the request, and a caller may not view it.
 func (p *planner) isHidden(vpc string) bool {
-	if sp := p.scopes[vpc]; vpc == "" || sp != nil && sp.isRequested() {
+	if vpc == model.SharedScope {
+		return false
+	}
+	if sp := p.scopes[vpc]; sp != nil && sp.isRequested() {
 		return false
 	}
 	return !p.CanView(vpc)
@@ -47,7 +51,10 @@ func (p *scopePlanner) report(found ...diag.Diagnostic) {
 // redactError removes the details of corruption in a hidden peer.
 func (p *planner) redactError(err error) error {
 	if corrupt, ok := errors.AsType[*api.CorruptError](err); ok && p.isHidden(corrupt.VPC) {
-		return &api.CorruptError{VPC: corrupt.VPC, Err: fmt.Errorf("the peer VPC %s needs a repair: ask its owner", corrupt.VPC)}
+		return &api.CorruptError{
+			VPC: corrupt.VPC,
+			Err: fmt.Errorf("the peer VPC %s needs a repair: ask its owner", corrupt.VPC),
+		}
 	}
 	return err
 }
@@ -56,12 +63,14 @@ func (p *planner) redactError(err error) error {
 // such a VPC, because even a guard shows whether it exists, and a part of a transaction is unsafe to commit.
 func (p *planner) redactPlan() {
 	for i := range p.plan.VPCs {
-		part, readsHidden := &p.plan.VPCs[i], false
+		part := &p.plan.VPCs[i]
 		part.Changes = slices.DeleteFunc(part.Changes, func(c api.ResourceChange) bool { return p.isHidden(c.ID().Scope()) })
+		readsHidden := false
 		for _, t := range part.Transactions {
 			for k, guard := range t.Guards {
 				if p.isHidden(store.FindGuardedScope(guard)) {
-					t.Guards[k].Name, readsHidden = "another VPC", true // a conflict reports this name
+					t.Guards[k].Name = "another VPC" // a conflict reports this name
+					readsHidden = true
 				}
 			}
 		}

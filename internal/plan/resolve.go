@@ -85,7 +85,9 @@ func (p *scopePlanner) includeResource(id model.ID) *change {
 // setDesired puts a resource into the desired state, or deletes it if r is nil.
 func (p *planner) setDesired(id model.ID, r *model.Resource) {
 	c := p.scopeFor(id.Scope()).includeResource(id)
-	c.after, c.repair = r, p.mutations[id] == nil || !p.mutations[id].SkipRepair
+	c.after = r
+	m := p.mutations[id]
+	c.repair = m == nil || !m.SkipRepair
 	if r == nil {
 		p.plan.Desired.Delete(id)
 	} else {
@@ -98,8 +100,10 @@ func (p *planner) applyPuts() {
 		if m.Resource == nil {
 			continue
 		}
-		r, old := m.Resource, p.snap.Graph.Get(m.ID)
-		if m.Authorizer != nil && (old == nil || p.Operation == api.OperationApply) {
+		r := m.Resource
+		old := p.snap.Graph.Get(m.ID)
+		needsDefaults := old == nil || p.Operation == api.OperationApply
+		if m.Authorizer != nil && needsDefaults {
 			r = m.Authorizer.Default(old, r)
 		}
 		r = r.AsInput()
@@ -120,9 +124,9 @@ func (p *planner) applyDeletions() {
 	}
 	// Users are looked up before anything is deleted, because a deletion can
 	// change which resource an ambiguous reference denotes.
-	var blocked [][]*model.Resource
+	var users [][]*model.Resource
 	for _, m := range deleted {
-		blocked = append(blocked, model.Users(p.scopeFor(m.ID.Scope()).after, m.ID))
+		users = append(users, model.Users(p.scopeFor(m.ID.Scope()).after, m.ID))
 	}
 	for _, m := range deleted {
 		if m.Cascade {
@@ -132,23 +136,34 @@ func (p *planner) applyDeletions() {
 		}
 	}
 	for i, m := range deleted {
-		var users []string
-		for _, user := range blocked[i] {
-			switch current := p.plan.Desired.Get(user.ID()); {
-			case m.Cascade || current == nil:
-			case !user.RefersWeakly(m.ID):
-				users = append(users, user.ID().String())
-			case p.mutations[user.ID()] == nil: // otherwise validation reports the missing reference
-				p.setDesired(user.ID(), current.Detach(m.ID))
-			}
-			if c := p.changes[user.ID()]; c != nil && m.ID.Kind.Lifecycle() == model.Runtime && user.RefersWeakly(m.ID) {
-				c.detached = c.after != nil && p.mutations[c.id] == nil
-			}
+		p.releaseUsers(m, users[i])
+	}
+}
+
+// releaseUsers removes the weak references to a deleted resource, and rejects the deletion if other
+// references remain. users lists the resource's users from before the deletion.
+func (p *planner) releaseUsers(deletion Mutation, users []*model.Resource) {
+	id := deletion.ID
+	var blocking []string
+	for _, user := range users {
+		current := p.plan.Desired.Get(user.ID())
+		isWeak := user.RefersWeakly(id)
+		isMutated := p.mutations[user.ID()] != nil
+		switch {
+		case deletion.Cascade || current == nil:
+			// The user is already detached or deleted.
+		case !isWeak:
+			blocking = append(blocking, user.ID().String())
+		case !isMutated: // otherwise validation reports the missing reference
+			p.setDesired(user.ID(), current.Detach(id))
 		}
-		if len(users) > 0 {
-			p.report(p.changes[m.ID].subject().FieldError("", "still in use by "+diag.Abbreviate(users),
-				"change or delete those first, or use --cascade to do that automatically").WithCode(diag.CodeInUse))
+		if c := p.changes[user.ID()]; c != nil && isWeak && id.Kind.Lifecycle() == model.Runtime {
+			c.detached = c.after != nil && !isMutated
 		}
+	}
+	if len(blocking) > 0 {
+		p.report(p.changes[id].subject().FieldError("", "still in use by "+diag.Abbreviate(blocking),
+			"change or delete those first, or use --cascade to do that automatically").WithCode(diag.CodeInUse))
 	}
 }
 
@@ -253,7 +268,8 @@ func (p *planner) addFullSnapshot() {
 	scopes := map[string]*scopePlanner{}
 	for scope, sp := range p.scopes {
 		if sp.isRequested() || sp.mayHaveStaleLinks() {
-			scopes[scope], sp.repairsAll = sp, true
+			scopes[scope] = sp
+			sp.repairsAll = true
 		}
 	}
 	p.labeledRows = nbdb.NewState(p.snap.Rows...)
@@ -271,7 +287,7 @@ func (p *planner) addFullSnapshot() {
 		for _, r := range p.plan.Desired.InScope(sp.scope) {
 			sp.includeResource(r.ID())
 		}
-		if m := p.mutations[model.VPCID(sp.scope)]; m != nil && m.Resource == nil && m.Cascade {
+		if p.deletesWithCascade(sp.scope) {
 			for id := range sp.findUnreadable() {
 				sp.includeResource(id).modified = p.snap.Corrupt[id] != nil
 			}
@@ -283,7 +299,13 @@ func (p *planner) addFullSnapshot() {
 	}
 }
 
-// ScopeOf returns the VPC that a labeled row belongs to.
+// deletesWithCascade reports whether the request deletes a VPC with all that it contains.
+func (p *planner) deletesWithCascade(vpc string) bool {
+	m := p.mutations[model.VPCID(vpc)]
+	return m != nil && m.Resource == nil && m.Cascade
+}
+
+// ScopeOf returns the scope that a labeled row belongs to.
 func ScopeOf(row nbdb.Row) string {
 	if id, ok := translate.ResourceOf(row); ok {
 		return id.Scope()
@@ -310,13 +332,16 @@ func (p *scopePlanner) findUnreadable() map[model.ID]bool {
 
 func (p *planner) validateDesired() error {
 	validator := model.NewValidator(p.inputs, p.snap.Graph.Get)
-	validator.SchemaVersion, validator.UnknownChassis = p.db.SchemaVersion(), p.UnknownChassis
+	validator.SchemaVersion = p.db.SchemaVersion()
+	validator.UnknownChassis = p.UnknownChassis
 	validator.Untracked = p.snap.NewReadSet().View(p.plan.Desired)
 	seen := map[diag.Diagnostic]bool{} // two scopes may validate the same dependent
 	for _, sp := range p.sortedScopes() {
 		resources := sp.dependents
 		for _, c := range sp.affected {
-			if c.after != nil && (c.after != c.before || c.isVersioned() && sp.isRequested()) {
+			isRequestedStructure := c.isVersioned() && sp.isRequested()
+			needsValidation := c.after != c.before || isRequestedStructure
+			if c.after != nil && needsValidation {
 				resources = append(resources, c.after)
 			}
 			if c.modified {
@@ -367,12 +392,13 @@ func CorruptRecord(id model.ID, cause error) diag.Diagnostic {
 		"overwrite it with apply --repair (?repair=true), or remove it with delete --repair").WithCode(diag.CodeCorrupt)
 }
 
-// CorruptError returns an *api.CorruptError for the model.CodeCorrupt diagnostics, or nil.
+// CorruptError returns an *api.CorruptError for the diag.CodeCorrupt diagnostics, or nil.
 func CorruptError(found diag.Diagnostics) error {
 	corrupt := &api.CorruptError{Diagnostics: found.FilterByCode(diag.CodeCorrupt).AsErrors()}
 	for _, d := range corrupt.Diagnostics {
 		id, _ := model.ParseID(d.Resource)
-		corrupt.VPC, corrupt.Err = id.Scope(), errors.Join(corrupt.Err, fmt.Errorf("%s: %s (%s)", d.Resource, d.Problem, d.Fix))
+		corrupt.VPC = id.Scope()
+		corrupt.Err = errors.Join(corrupt.Err, fmt.Errorf("%s: %s (%s)", d.Resource, d.Problem, d.Fix))
 	}
 	if corrupt.Err == nil {
 		return nil
@@ -406,12 +432,14 @@ func (p *planner) isBlockedBy(id model.ID) bool {
 	if p.changes[id] != nil {
 		return !errors.Is(p.snap.Corrupt[id], store.ErrLost)
 	}
-	if m := p.mutations[model.VPCID(id.Scope())]; m != nil && m.Resource == nil && m.Cascade {
+	if p.deletesWithCascade(id.Scope()) {
 		return false // the plan with a full snapshot includes the record
 	}
 	sp := p.scopes[id.Scope()]
-	return sp != nil && id.Kind.Lifecycle() == model.Versioned && sp.changesStructure() ||
-		slices.ContainsFunc(p.inputs, func(r *model.Resource) bool { return refersTo(r, id) })
+	if sp != nil && id.Kind.Lifecycle() == model.Versioned && sp.changesStructure() {
+		return true // the structure of a VPC is validated as a whole
+	}
+	return slices.ContainsFunc(p.inputs, func(r *model.Resource) bool { return refersTo(r, id) })
 }
 
 func refersTo(r *model.Resource, id model.ID) bool {

@@ -28,7 +28,8 @@ func (g *commitGroup) splitTransactions() ([][]*change, error) {
 		if err != nil {
 			return nil, err
 		}
-		deletions, rest = append(deletions, first...), append(rest, second...)
+		deletions = append(deletions, first...)
+		rest = append(rest, second...)
 	}
 	return append(g.splitBySize(deletions), g.splitBySize(rest)...), nil
 }
@@ -53,8 +54,9 @@ func (g *commitGroup) replacesDatapaths() bool {
 func (g *commitGroup) buildIntermediateState() *model.Graph {
 	state := g.snap.Graph.Clone()
 	for _, c := range g.listAffected() {
-		// The datapath of a link may belong to the other side.
-		if c.after == nil && (hasDatapath(c.old) || model.PeerOf(c.before) != "") {
+		isLink := model.PeerOf(c.before) != "" // its datapath may belong to the other side
+		usesDatapath := hasDatapath(c.old) || isLink
+		if c.after == nil && usesDatapath {
 			for _, user := range model.Users(state, c.id) {
 				state.Put(user.Inline(c.before))
 			}
@@ -74,21 +76,41 @@ func (p *scopePlanner) splitAtDeletions() (first, second []*change, err error) {
 	state := p.group.buildIntermediateState()
 	translator := translate.New(p.snap.Owner(), state)
 	for _, c := range p.affected {
-		r, rows := state.Get(c.id), nbdb.Fragment{}
-		if c.before == nil {
+		if c.before == nil { // the intermediate state has no new resources
 			second = append(second, c)
 			continue
 		}
-		if r != nil {
-			if rows, err = translator.Fragment(r); err != nil {
+		intermediate := state.Get(c.id)
+		var rows nbdb.Fragment
+		if intermediate != nil {
+			rows, err = translator.Fragment(intermediate)
+			if err != nil {
 				return nil, nil, &api.CorruptError{VPC: p.scope, Err: err}
 			}
 		}
-		a := &change{id: c.id, before: c.before, after: r, modified: r != c.before, old: c.old, have: c.have, want: rows}
-		b := &change{id: c.id, before: r, after: c.after, modified: !model.Equal(r, c.after), old: rows, have: rows, want: c.want}
-		a.chooseAction()
-		b.chooseAction()
-		first, second = append(first, a), append(second, b)
+		toIntermediate := &change{
+			id:       c.id,
+			before:   c.before,
+			after:    intermediate,
+			modified: intermediate != c.before,
+			old:      c.old,
+			have:     c.have,
+			want:     rows,
+		}
+		toIntermediate.chooseAction()
+		first = append(first, toIntermediate)
+
+		toDesired := &change{
+			id:       c.id,
+			before:   intermediate,
+			after:    c.after,
+			modified: !model.Equal(intermediate, c.after),
+			old:      rows,
+			have:     rows,
+			want:     c.want,
+		}
+		toDesired.chooseAction()
+		second = append(second, toDesired)
 	}
 	return first, second, nil
 }
@@ -96,12 +118,13 @@ func (p *scopePlanner) splitAtDeletions() (first, second []*change, err error) {
 // splitBySize moves Runtime resources out of an oversized transaction:
 // deletions before it, creations after it. Resources with referrers stay.
 func (p *planner) splitBySize(changes []*change) [][]*change {
-	changes = slices.DeleteFunc(slices.Clone(changes), func(c *change) bool { return c.action == "" })
+	changes = slices.DeleteFunc(slices.Clone(changes), func(c *change) bool { return c.action == actionNone })
 	rows := 0
 	var deleted, main, created []*change
 	for _, c := range changes {
 		rows += max(len(c.have.Rows), len(c.want.Rows))
-		switch runtime := c.id.Kind.Lifecycle() == model.Runtime; {
+		runtime := c.id.Kind.Lifecycle() == model.Runtime
+		switch {
 		case runtime && c.after == nil && p.snap.Graph.Count(c.id, model.IndexAll) == 0:
 			deleted = append(deleted, c)
 		case runtime && c.after != nil && len(c.have.Rows) == 0 && p.plan.Desired.Count(c.id, model.IndexAll) == 0:

@@ -25,7 +25,10 @@ func (g *commitGroup) buildTransactions(ctx context.Context, writer *store.Write
 		}
 	}
 	result := g.mergeResults()
-	if len(result.Changes) == 0 && !g.EndPending || g.plan.Diagnostics.HasErrors() {
+	if len(result.Changes) == 0 && !g.EndPending {
+		return nil
+	}
+	if g.plan.Diagnostics.HasErrors() {
 		return nil // the caller collects the errors of all scopes
 	}
 	steps, err := g.splitTransactions()
@@ -33,10 +36,11 @@ func (g *commitGroup) buildTransactions(ctx context.Context, writer *store.Write
 		return err
 	}
 	for i, changes := range steps {
-		t, batch := rows, writer.NewBatch()
+		t := rows // normally the difference that was checked is the whole transaction
 		if len(steps) > 1 || len(g.scopes) > 1 {
 			t = diffAll(changes)
 		}
+		batch := writer.NewBatch()
 		g.writeRecords(batch, changes)
 		for _, sp := range g.scopes {
 			if err := sp.writeHistory(batch, changes, i == len(steps)-1); err != nil {
@@ -98,7 +102,7 @@ func (g *commitGroup) findRow(table, uuid string) nbdb.Row {
 func diffAll(changes []*change) txn.Transaction {
 	var have, want nbdb.Fragment
 	for _, c := range changes {
-		if c.action != "" {
+		if c.action != actionNone {
 			have.Add(c.have)
 			want.Add(c.want)
 		}
@@ -111,13 +115,16 @@ func diffAll(changes []*change) txn.Transaction {
 func (g *commitGroup) guardRows(t txn.Transaction) (guards []txn.Guard) {
 	seen := map[string]bool{}
 	guard := func(table, uuid string) {
+		if seen[uuid] {
+			return
+		}
+		seen[uuid] = true
 		owned := txn.Guard{Table: table, Row: uuid}
 		if row := g.findRow(table, uuid); row != nil && row.IDs()[translate.KeyOwner] != "" {
-			owned.Name, owned.Includes = row.IDs()[translate.KeyKey], map[string]string{translate.KeyOwner: g.snap.Owner()}
+			owned.Name = row.IDs()[translate.KeyKey]
+			owned.Includes = map[string]string{translate.KeyOwner: g.snap.Owner()}
 		}
-		if !seen[uuid] {
-			seen[uuid], guards = true, append(guards, owned)
-		}
+		guards = append(guards, owned)
 	}
 	for i, row := range t.Rows {
 		if row.Op != txn.Insert {
@@ -153,34 +160,63 @@ func (g *commitGroup) writeRecords(batch *store.Batch, changes []*change) {
 	// Thousands of Runtime resources may be written in other transactions. Each is guarded in its own.
 	skip := func(id model.ID) bool {
 		c := g.changes[id]
-		return c != nil && c.modified && !members[id] && id.Kind.Lifecycle() == model.Runtime && g.plan.Desired.Count(id, model.IndexAll) == 0
+		isWrittenElsewhere := c != nil && c.modified && !members[id]
+		return isWrittenElsewhere && id.Kind.Lifecycle() == model.Runtime && g.plan.Desired.Count(id, model.IndexAll) == 0
 	}
 	for _, sp := range g.scopes {
 		batch.Guard(sp.reads, skip)
 	}
 }
 
+// writeHistory adds the scope's history to one transaction. last is set for the group's last transaction.
 func (p *scopePlanner) writeHistory(batch *store.Batch, changes []*change, last bool) error {
-	vpc := model.VPCID(p.scope)
-	if slices.ContainsFunc(changes, func(c *change) bool { return c.id == vpc && c.after == nil }) {
+	deletesVPC := func(c *change) bool { return c.id == model.VPCID(p.scope) && c.after == nil }
+	if slices.ContainsFunc(changes, deletesVPC) {
 		history.Delete(batch, p.scope)
 		return nil
 	}
 	if last && p.EndPending && p.isRequested() {
 		history.ClearPending(batch, p.scope)
 	}
-	now := p.Now.UTC()
 	if last && len(p.overridden) > 0 {
-		history.SetOverride(batch, p.scope, history.Override{Manager: p.Manager, User: p.User,
-			Time: now.Truncate(time.Second), Expectations: p.overridden})
+		history.SetOverride(batch, p.scope, history.Override{
+			Manager:      p.Manager,
+			User:         p.User,
+			Time:         p.Now.UTC().Truncate(time.Second),
+			Expectations: p.overridden,
+		})
 	}
-	entry := api.HistoryEntry{Manager: p.Manager, User: p.User, Message: p.Message, Operation: p.Operation,
-		To: p.RollbackTo, Overridden: len(p.overridden) > 0}
-	var previous []*model.Resource
+	entry, previous := p.buildHistoryEntry(changes)
+	if len(entry.Changes) == 0 {
+		return nil
+	}
+	entry, err := history.Append(batch, p.scope, p.OperationID, entry, previous)
+	if err != nil {
+		return err
+	}
+	if p.ConfirmWithin != 0 {
+		p.requireConfirmation(batch, entry)
+	}
+	return nil
+}
+
+// buildHistoryEntry describes the changes to the scope's structure. It also returns the versions
+// that they replace.
+func (p *scopePlanner) buildHistoryEntry(changes []*change) (entry api.HistoryEntry, previous []*model.Resource) {
+	entry = api.HistoryEntry{
+		Manager:    p.Manager,
+		User:       p.User,
+		Message:    p.Message,
+		Operation:  p.Operation,
+		To:         p.RollbackTo,
+		Overridden: len(p.overridden) > 0,
+	}
 	for _, c := range changes {
-		recovers := c.before == nil && c.after != nil && (c.action != api.ActionCreate || p.snap.Corrupt[c.id] != nil)
-		if c.id.Scope() != p.scope || !c.entersHistory() || recovers {
+		if c.id.Scope() != p.scope || !c.entersHistory() {
 			continue
+		}
+		if c.after != nil && p.hadUnreadableRecord(c) {
+			continue // a rollback must not delete a resource that was only recovered
 		}
 		entry.Changes = append(entry.Changes, c.toResourceChange())
 		if c.before != nil {
@@ -189,22 +225,26 @@ func (p *scopePlanner) writeHistory(batch *store.Batch, changes []*change, last 
 			entry.NoRollbackReason = fmt.Sprintf("the record of %s was unreadable", c.id)
 		}
 	}
-	if len(entry.Changes) == 0 {
-		return nil
-	}
-	entry, err := history.Append(batch, p.scope, p.OperationID, entry, previous)
-	if err != nil || p.ConfirmWithin == 0 {
-		return err
-	}
+	return entry, previous
+}
+
+// requireConfirmation makes a revision provisional.
+func (p *scopePlanner) requireConfirmation(batch *store.Batch, entry api.HistoryEntry) {
 	if entry.NoRollbackReason != "" {
-		p.report(model.Placeholder(vpc).FieldError("", "the change cannot be rolled back: "+entry.NoRollbackReason,
+		vpc := model.Placeholder(model.VPCID(p.scope))
+		p.report(vpc.FieldError("", "the change cannot be rolled back: "+entry.NoRollbackReason,
 			"apply it in parts, or without a confirmation deadline"))
 	}
-	if history.Pending(batch, p.scope) == nil {
-		u := api.Unconfirmed{VPC: p.scope, Number: entry.Number, Until: now.Add(p.ConfirmWithin).Truncate(time.Millisecond),
-			Manager: p.Manager, ID: p.OperationID}
-		history.SetPending(batch, u)
-		p.plan.Unconfirmed = append(p.plan.Unconfirmed, u)
+	if history.Pending(batch, p.scope) != nil {
+		return // an earlier transaction of the operation has set the deadline
 	}
-	return nil
+	u := api.Unconfirmed{
+		VPC:     p.scope,
+		Number:  entry.Number,
+		Until:   p.Now.UTC().Add(p.ConfirmWithin).Truncate(time.Millisecond),
+		Manager: p.Manager,
+		ID:      p.OperationID,
+	}
+	history.SetPending(batch, u)
+	p.plan.Unconfirmed = append(p.plan.Unconfirmed, u)
 }

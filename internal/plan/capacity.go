@@ -98,7 +98,7 @@ func hasDatapath(f nbdb.Fragment) bool {
 // resource approximate its ports, so the set is read and guarded only near the limit.
 func (k *rowChecker) checkPorts(ctx context.Context) error {
 	limit := genevePorts
-	if datapathLimit(k.plan.Global) <= vxlanDatapaths {
+	if datapathLimit(k.sp.planner.plan.Global) <= vxlanDatapaths {
 		limit = vxlanPorts
 	}
 	added := map[string]int{} // by the UUID of the switch
@@ -109,7 +109,7 @@ func (k *rowChecker) checkPorts(ctx context.Context) error {
 			}
 		}
 	}
-	for _, c := range k.affected {
+	for _, c := range k.sp.affected {
 		count(c.want.Edges, +1)
 		count(c.have.Edges, -1)
 	}
@@ -122,8 +122,8 @@ func (k *rowChecker) checkPorts(ctx context.Context) error {
 			return err
 		}
 		if IsNearLimit(used+added[uuid], limit) {
-			k.reads.AddReferrers(owner)
-			k.checkLimit(owner, "ports on its switch, the router's included", used, added[uuid], limit)
+			k.sp.reads.AddReferrers(owner)
+			k.sp.planner.checkLimit(owner, "ports on its switch, the router's included", used, added[uuid], limit)
 		}
 	}
 	return nil
@@ -131,18 +131,18 @@ func (k *rowChecker) checkPorts(ctx context.Context) error {
 
 // countPorts returns a switch's resource and its ports, or 0 if it is far from the limit.
 func (k *rowChecker) countPorts(ctx context.Context, uuid string, limit int) (owner model.ID, used int, err error) {
-	row := k.rows.Get(nbdb.LogicalSwitchTable, uuid)
+	row := k.sp.rows.Get(nbdb.LogicalSwitchTable, uuid)
 	if row == nil { // the plan inserts the switch
-		return cmp.Or(k.want[uuid], k.inserted[uuid]).id, 0, nil
+		return cmp.Or(k.want[uuid], k.sp.planner.inserted[uuid]).id, 0, nil
 	}
 	owner, labeled := translate.ResourceOf(row)
 	if !labeled {
-		owner = model.VPCID(k.scope)
+		owner = model.VPCID(k.sp.scope)
 	}
-	if !k.Checks.Tables && !IsNearLimit(k.plan.Desired.Count(owner, model.IndexAll), limit) {
+	if !k.sp.request.Checks.Tables && !IsNearLimit(k.sp.planner.plan.Desired.Count(owner, model.IndexAll), limit) {
 		return owner, 0, nil
 	}
-	results, err := k.selectRows(ctx, []nbdb.Query{{Table: nbdb.LogicalSwitchTable, UUID: uuid, Columns: []string{"ports"}}})
+	results, err := k.sp.planner.selectRows(ctx, []nbdb.Query{{Table: nbdb.LogicalSwitchTable, UUID: uuid, Columns: []string{"ports"}}})
 	if err != nil {
 		return owner, 0, err
 	}

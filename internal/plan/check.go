@@ -17,21 +17,21 @@ import (
 
 // rowChecker checks a scope's row changes against rows that the scope does not own.
 type rowChecker struct {
-	*scopePlanner
+	sp         *scopePlanner
 	diff       txn.Transaction
 	have, want map[string]*change // by row UUID
 	explained  map[nbdb.Edge]bool // the existing edges of the affected resources
 }
 
-func (p *scopePlanner) checkRows(ctx context.Context, t txn.Transaction) error {
+func (sp *scopePlanner) checkRows(ctx context.Context, t txn.Transaction) error {
 	k := &rowChecker{
-		scopePlanner: p,
-		diff:         t,
-		have:         map[string]*change{},
-		want:         map[string]*change{},
-		explained:    map[nbdb.Edge]bool{},
+		sp:        sp,
+		diff:      t,
+		have:      map[string]*change{},
+		want:      map[string]*change{},
+		explained: map[nbdb.Edge]bool{},
 	}
-	for _, c := range p.affected {
+	for _, c := range sp.affected {
 		for _, e := range c.have.Edges {
 			k.explained[e] = true
 		}
@@ -41,14 +41,14 @@ func (p *scopePlanner) checkRows(ctx context.Context, t txn.Transaction) error {
 		}
 		for _, row := range c.want.Rows {
 			k.want[row.ID()] = c
-			if p.scope == model.SharedScope && p.rows.Get(row.Table(), row.ID()) == nil {
-				p.inserted[row.ID()] = c
+			if sp.scope == model.SharedScope && sp.rows.Get(row.Table(), row.ID()) == nil {
+				sp.planner.inserted[row.ID()] = c
 			}
 		}
 	}
 	for _, e := range t.Edges {
 		for _, target := range e.Remove {
-			p.unlinked[nbdb.Edge{Table: e.Table, From: e.From, Column: e.Column, Target: target}] = true
+			sp.planner.unlinked[nbdb.Edge{Table: e.Table, From: e.From, Column: e.Column, Target: target}] = true
 		}
 	}
 	if err := k.checkEdges(); err != nil {
@@ -78,8 +78,8 @@ func Describe(row nbdb.Row) string {
 
 // checkOwner rejects a row that has been labeled as another installation's.
 func (k *rowChecker) checkOwner(c *change, row nbdb.Row) {
-	if owner := row.IDs()[translate.KeyOwner]; owner != "" && owner != k.snap.Owner() {
-		k.report(c.subject().FieldError("", fmt.Sprintf("%s belongs to the installation %q", Describe(row), owner),
+	if owner := row.IDs()[translate.KeyOwner]; owner != "" && owner != k.sp.snap.Owner() {
+		k.sp.report(c.subject().FieldError("", fmt.Sprintf("%s belongs to the installation %q", Describe(row), owner),
 			"delete the row, or restore its external_ids:"+translate.KeyOwner).WithCode(diag.CodeTaken))
 	}
 }
@@ -89,7 +89,7 @@ func (k *rowChecker) checkOwner(c *change, row nbdb.Row) {
 func (k *rowChecker) checkEdges() error {
 	type edgeEnd struct{ table, uuid string }
 	seen := map[string]bool{}
-	for _, c := range k.affected {
+	for _, c := range k.sp.affected {
 		if c.action == actionNone {
 			continue
 		}
@@ -97,16 +97,16 @@ func (k *rowChecker) checkEdges() error {
 			isWanted := i < len(c.want.Edges)
 			for _, end := range []edgeEnd{{e.Table, e.From}, {e.TargetTable(), e.Target}} {
 				isRow := end.table != "" // the target of a pair is a value
-				isPlanned := k.want[end.uuid] != nil || k.have[end.uuid] != nil || k.inserted[end.uuid] != nil
+				isPlanned := k.want[end.uuid] != nil || k.have[end.uuid] != nil || k.sp.planner.inserted[end.uuid] != nil
 				if !isRow || isPlanned || seen[end.uuid] {
 					continue
 				}
-				if row := k.rows.Get(end.table, end.uuid); row != nil {
+				if row := k.sp.rows.Get(end.table, end.uuid); row != nil {
 					seen[end.uuid] = true
 					k.checkOwner(c, row)
 				} else if isWanted {
 					err := fmt.Errorf("%s needs %s row %s, which is missing: run ovn-vpc drift --repair", c.id, end.table, end.uuid)
-					return &api.CorruptError{VPC: k.scope, Err: err}
+					return &api.CorruptError{VPC: k.sp.scope, Err: err}
 				}
 			}
 		}
@@ -117,8 +117,8 @@ func (k *rowChecker) checkEdges() error {
 // checkChildren rejects deletions that would make OVSDB garbage-collect rows of others.
 func (k *rowChecker) checkChildren(ctx context.Context) error {
 	changes := k.diff.Rows
-	if k.group.split { // the first transaction may delete rows that the second inserts again
-		first, _, err := k.splitAtDeletions()
+	if k.sp.group.split { // the first transaction may delete rows that the second inserts again
+		first, _, err := k.sp.splitAtDeletions()
 		if err != nil {
 			return err
 		}
@@ -130,30 +130,30 @@ func (k *rowChecker) checkChildren(ctx context.Context) error {
 		if change.Op != txn.Delete {
 			continue
 		}
-		for column, children := range ChildrenOf(change.Table, k.rows.Get(change.Table, change.UUID)) {
+		for column, children := range ChildrenOf(change.Table, k.sp.rows.Get(change.Table, change.UUID)) {
 			for _, child := range children {
 				e := nbdb.Edge{Table: change.Table, From: change.UUID, Column: column, Target: child}
-				if !k.explained[e] && !k.unlinked[e] {
+				if !k.explained[e] && !k.sp.planner.unlinked[e] {
 					edges = append(edges, e)
 				}
 			}
 		}
 	}
-	targets, err := ReadTargets(ctx, k.db, edges)
+	targets, err := ReadTargets(ctx, k.sp.planner.db, edges)
 	if err != nil {
 		return err
 	}
 	for _, t := range targets {
 		problem := "deleting it would destroy the unmanaged " + t.Description
 		fix := "remove that row first, with ovn-nbctl"
-		if t.Row != nil && t.Row.IDs()[translate.KeyOwner] == k.snap.Owner() {
-			if !k.snap.Full() {
+		if t.Row != nil && t.Row.IDs()[translate.KeyOwner] == k.sp.snap.Owner() {
+			if !k.sp.snap.Full() {
 				return ErrNeedFull // a full snapshot may show that the row is surplus, and can be deleted too
 			}
 			problem = "deleting it would destroy the orphaned " + t.Description
 			fix = "see ovn-vpc drift"
 		}
-		k.report(k.have[t.From].subject().FieldError("", problem, fix).WithCode(diag.CodeInUse))
+		k.sp.report(k.have[t.From].subject().FieldError("", problem, fix).WithCode(diag.CodeInUse))
 	}
 	return nil
 }
@@ -227,12 +227,12 @@ func (k *rowChecker) checkReferrers(ctx context.Context) error {
 	var queries []nbdb.Query
 	for _, table := range translate.Tables() {
 		for _, ref := range nbdb.References(table) {
-			if k.Checks.Referrers && ref.Owning && deletedTables[ref.Target] {
+			if k.sp.request.Checks.Referrers && ref.Owning && deletedTables[ref.Target] {
 				queries = append(queries, nbdb.Query{Table: table, Columns: []string{"name", "external_ids", ref.Column}})
 			}
 		}
 	}
-	results, err := k.selectRows(ctx, queries)
+	results, err := k.sp.planner.selectRows(ctx, queries)
 	if err != nil {
 		return err
 	}
@@ -242,9 +242,9 @@ func (k *rowChecker) checkReferrers(ctx context.Context) error {
 			if !remains || !deletedRows[e.Target] {
 				continue
 			}
-			target := k.rows.Get(e.TargetTable(), e.Target)
+			target := k.sp.rows.Get(e.TargetTable(), e.Target)
 			problem := fmt.Sprintf("%s cannot be deleted while %s refers to it", Describe(target), Describe(row))
-			k.report(k.have[e.Target].subject().FieldError("", problem, "remove that reference; see ovn-vpc drift").WithCode(diag.CodeInUse))
+			k.sp.report(k.have[e.Target].subject().FieldError("", problem, "remove that reference; see ovn-vpc drift").WithCode(diag.CodeInUse))
 		}
 	}
 	return nil

@@ -17,7 +17,7 @@ import (
 func (g *commitGroup) compareRows(ctx context.Context) error {
 	for _, sp := range g.scopes {
 		mayChangeLinks := sp.changesStructure() || len(sp.changedPeers) > 0
-		if !g.snap.Full() && mayChangeLinks && sp.mayHaveStaleLinks() {
+		if !g.planner.snap.Full() && mayChangeLinks && sp.mayHaveStaleLinks() {
 			return ErrNeedFull
 		}
 		slices.SortFunc(sp.affected, func(a, b *change) int { return model.CompareIDs(a.id, b.id) })
@@ -38,58 +38,58 @@ func (g *commitGroup) compareRows(ctx context.Context) error {
 }
 
 // describeChanges adds the actions to the result, and authorizes those that only the rows have revealed.
-func (p *scopePlanner) describeChanges() error {
-	for _, c := range p.affected {
-		if m := p.mutations[c.id]; m != nil && m.MustExist && c.action == actionNone {
+func (sp *scopePlanner) describeChanges() error {
+	for _, c := range sp.affected {
+		if m := sp.planner.mutations[c.id]; m != nil && m.MustExist && c.action == actionNone {
 			return &api.NotFoundError{ID: c.id}
 		}
 		if c.action == actionNone {
 			continue
 		}
-		if p.hadUnreadableRecord(c) {
-			p.authorizeChange(c, model.Placeholder(c.id))
-		} else if !c.modified && p.isRequested() {
-			p.authorizeChange(c, c.before)
+		if sp.hadUnreadableRecord(c) {
+			sp.planner.authorizeChange(c, model.Placeholder(c.id))
+		} else if !c.modified && sp.isRequested() {
+			sp.planner.authorizeChange(c, c.before)
 		}
 		described := c.toResourceChange()
 		if c.action == api.ActionUpdate {
 			described.Fields = changedFields(c.before, c.after)
 		}
-		p.result.Changes = append(p.result.Changes, described)
+		sp.result.Changes = append(sp.result.Changes, described)
 	}
 	return nil
 }
 
 // hadUnreadableRecord reports whether a resource existed before the plan, although the snapshot
 // has no readable record of it. The action must have been chosen.
-func (p *scopePlanner) hadUnreadableRecord(c *change) bool {
+func (sp *scopePlanner) hadUnreadableRecord(c *change) bool {
 	if c.before != nil {
 		return false
 	}
-	return c.action != api.ActionCreate || p.snap.Corrupt[c.id] != nil
+	return c.action != api.ActionCreate || sp.snap.Corrupt[c.id] != nil
 }
 
 // classifyAll repeats the comparison if a partly read resource has drifted,
 // because restoring only some of its rows could leave a policy with holes.
-func (p *scopePlanner) classifyAll(ctx context.Context) error {
+func (sp *scopePlanner) classifyAll(ctx context.Context) error {
 	for again := true; again; {
-		if err := p.translateAffected(); err != nil {
+		if err := sp.translateAffected(); err != nil {
 			return err
 		}
-		if !p.group.split {
-			p.dropUnchanged()
+		if !sp.group.split {
+			sp.dropUnchanged()
 		}
-		if err := p.readRows(ctx); err != nil {
+		if err := sp.readRows(ctx); err != nil {
 			return err
 		}
 		again = false
-		for _, c := range p.affected {
+		for _, c := range sp.affected {
 			c.chooseAction()
 			if c.action != api.ActionRepair {
 				continue
 			}
-			if err := p.checkListedRecords(c); err != nil {
-				p.kept[c.id] = err
+			if err := sp.checkListedRecords(c); err != nil {
+				sp.kept[c.id] = err
 				again = true
 			} else if !c.repair {
 				c.repair = true
@@ -102,17 +102,17 @@ func (p *scopePlanner) classifyAll(ctx context.Context) error {
 
 // checkListedRecords returns an error if a translation lists a kind of which a record is unreadable.
 // The rows of that resource are kept, so a repair must not remove the rows that make them safe.
-func (p *scopePlanner) checkListedRecords(c *change) error {
-	for _, id := range p.snap.CorruptIDs() {
-		isStructure := id.VPC == p.scope && id.Kind.Lifecycle() == model.Versioned
-		staysUnreadable := p.changes[id] == nil
-		if !isStructure || !staysUnreadable || c.modified || p.changesStructure() {
+func (sp *scopePlanner) checkListedRecords(c *change) error {
+	for _, id := range sp.snap.CorruptIDs() {
+		isStructure := id.VPC == sp.scope && id.Kind.Lifecycle() == model.Versioned
+		staysUnreadable := sp.planner.changes[id] == nil
+		if !isStructure || !staysUnreadable || c.modified || sp.changesStructure() {
 			continue
 		}
-		reads := p.snap.NewReadSet()
-		_, err := translate.New(p.snap.Owner(), reads.View(p.plan.Desired)).Fragment(c.after)
+		reads := sp.snap.NewReadSet()
+		_, err := translate.New(sp.snap.Owner(), reads.View(sp.planner.plan.Desired)).Fragment(c.after)
 		index := model.IndexOf(id.Kind)
-		if err != nil || reads.HasIndex(model.VPCID(p.scope), index) || reads.HasIndex(c.id, index) {
+		if err != nil || reads.HasIndex(model.VPCID(sp.scope), index) || reads.HasIndex(c.id, index) {
 			return fmt.Errorf("cannot translate %s: the record of %s is missing or corrupt", c.id, id)
 		}
 	}
@@ -121,15 +121,15 @@ func (p *scopePlanner) checkListedRecords(c *change) error {
 
 // translateAffected translates the affected resources before and after the change.
 // Resources that depend on a lost record cannot be translated, and keep their rows.
-func (p *scopePlanner) translateAffected() error {
-	before := translate.New(p.snap.Owner(), p.before)
-	after := translate.New(p.snap.Owner(), p.after)
-	for _, c := range p.affected {
+func (sp *scopePlanner) translateAffected() error {
+	before := translate.New(sp.snap.Owner(), sp.before)
+	after := translate.New(sp.snap.Owner(), sp.after)
+	for _, c := range sp.affected {
 		var oldErr, err error
 		if c.after != nil {
 			c.want, err = after.Fragment(c.after)
 		}
-		if len(p.Mutations) == 0 { // a reconciliation changes no record
+		if len(sp.request.Mutations) == 0 { // a reconciliation changes no record
 			c.old = c.want
 			oldErr = err
 		} else if c.before != nil {
@@ -138,33 +138,33 @@ func (p *scopePlanner) translateAffected() error {
 		if err != nil {
 			// Only a resource that was already untranslatable, and that the plan leaves alone, can be skipped.
 			if c.modified || oldErr == nil {
-				return &api.CorruptError{VPC: p.scope, Err: err}
+				return &api.CorruptError{VPC: sp.scope, Err: err}
 			}
-			p.kept[c.id] = err
+			sp.kept[c.id] = err
 			continue
 		}
 		// In these cases, only their labels show which rows exist.
 		deletesLeftovers := c.after == nil && c.before == nil
-		deletesVPC := c.after == nil && c.id == model.VPCID(p.scope)
-		hasUnknownRows := deletesLeftovers || deletesVPC || oldErr != nil || p.snap.Corrupt[c.id] != nil
-		if hasUnknownRows && !p.snap.Full() {
+		deletesVPC := c.after == nil && c.id == model.VPCID(sp.scope)
+		hasUnknownRows := deletesLeftovers || deletesVPC || oldErr != nil || sp.snap.Corrupt[c.id] != nil
+		if hasUnknownRows && !sp.snap.Full() {
 			return ErrNeedFull
 		}
 	}
-	p.affected = slices.DeleteFunc(p.affected, func(c *change) bool { return p.kept[c.id] != nil })
+	sp.affected = slices.DeleteFunc(sp.affected, func(c *change) bool { return sp.kept[c.id] != nil })
 	return nil
 }
 
 // dropUnchanged removes from the fragments whatever needs neither a change
 // nor a repair, so that the cost of reading follows the size of the change.
-func (p *scopePlanner) dropUnchanged() {
-	for _, c := range p.affected {
+func (sp *scopePlanner) dropUnchanged() {
+	for _, c := range sp.affected {
 		if !c.repair {
 			c.dropUnchangedRows()
 		}
 	}
-	remaining := p.findWantedRows()
-	for _, c := range p.affected {
+	remaining := sp.findWantedRows()
+	for _, c := range sp.affected {
 		if !c.repair {
 			c.dropUnchangedEdges(remaining)
 		}

@@ -20,21 +20,21 @@ import (
 //	of another tool                 no resource        stays
 //
 // The first two edges are in a fragment. The others are surplus edges: see findRemover.
-func (p *scopePlanner) assignEdges(unassigned map[nbdb.Edge]bool, owners map[string]*change) {
-	if !p.repairsAll {
-		p.assignTranslatedEdges(unassigned)
+func (sp *scopePlanner) assignEdges(unassigned map[nbdb.Edge]bool, owners map[string]*change) {
+	if !sp.repairsAll {
+		sp.assignTranslatedEdges(unassigned)
 		return
 	}
 	hasOwnParent := findRowsWithOwnParent(unassigned, owners) // needs the translated edges too
-	p.assignTranslatedEdges(unassigned)
+	sp.assignTranslatedEdges(unassigned)
 	rows := rowFacts{
 		owners:        owners,
-		wanted:        p.findWantedRows(),
+		wanted:        sp.findWantedRows(),
 		hasOwnParent:  hasOwnParent,
 		hasKeptParent: findRowsWithKeptParent(unassigned, owners),
 	}
 	for e := range unassigned {
-		if c := p.findRemover(e, rows); c != nil {
+		if c := sp.findRemover(e, rows); c != nil {
 			c.takeEdge(unassigned, e)
 		}
 	}
@@ -42,13 +42,13 @@ func (p *scopePlanner) assignEdges(unassigned map[nbdb.Edge]bool, owners map[str
 
 // assignTranslatedEdges assigns the edges that are in a fragment. If an edge passes from one
 // resource to another, the existing edge belongs to the first.
-func (p *scopePlanner) assignTranslatedEdges(unassigned map[nbdb.Edge]bool) {
-	for _, c := range p.affected {
+func (sp *scopePlanner) assignTranslatedEdges(unassigned map[nbdb.Edge]bool) {
+	for _, c := range sp.affected {
 		for _, e := range c.old.Edges {
 			c.takeEdge(unassigned, e)
 		}
 	}
-	for _, c := range p.affected {
+	for _, c := range sp.affected {
 		for _, e := range c.want.Edges {
 			c.takeEdge(unassigned, e)
 		}
@@ -76,9 +76,9 @@ type rowFacts struct {
 	hasKeptParent map[string]bool
 }
 
-func (p *scopePlanner) findWantedRows() map[string]bool {
+func (sp *scopePlanner) findWantedRows() map[string]bool {
 	wanted := map[string]bool{}
-	for _, c := range p.affected {
+	for _, c := range sp.affected {
 		for _, row := range c.want.Rows {
 			wanted[row.ID()] = true
 		}
@@ -107,16 +107,16 @@ func findRowsWithKeptParent(edges map[nbdb.Edge]bool, owners map[string]*change)
 }
 
 // findRemover returns the resource whose repair removes a surplus edge, or nil if the edge stays.
-func (p *scopePlanner) findRemover(e nbdb.Edge, rows rowFacts) *change {
+func (sp *scopePlanner) findRemover(e nbdb.Edge, rows rowFacts) *change {
 	if _, isManaged := translate.Managed()[e.Table][e.Column]; isManaged {
 		return nil // the column is compared as a whole, with its row
 	}
 	if isMembership(e) {
-		return p.findMembershipRemover(e, rows.owners)
+		return sp.findMembershipRemover(e, rows.owners)
 	}
 	parentOwner := rows.owners[e.From]
 	targetOwner := rows.owners[e.Target]
-	if p.scope == model.SharedScope || p.sharedRows[e.From] {
+	if sp.scope == model.SharedScope || sp.planner.sharedRows[e.From] {
 		// A Shared row has edges to many VPCs, and each scope decides only about its own targets.
 		return targetOwner
 	}
@@ -131,11 +131,11 @@ func (p *scopePlanner) findRemover(e nbdb.Edge, rows rowFacts) *change {
 	}
 
 	// The target is not ours to delete, so it must outlive the edge.
-	target := p.labeledRows.Get(e.TargetTable(), e.Target)
+	target := sp.planner.labeledRows.Get(e.TargetTable(), e.Target)
 	if target == nil {
 		return nil // the target is unmanaged
 	}
-	if rows.hasKeptParent[e.Target] || ScopeOf(target) != p.scope {
+	if rows.hasKeptParent[e.Target] || ScopeOf(target) != sp.scope {
 		return parentOwner
 	}
 	return nil // this edge may be all that keeps the row of a lost record alive

@@ -15,31 +15,31 @@ import (
 
 // runGate checks each VPC once against all changes that affect it: in its own scope if the plan
 // modifies the VPC or its links, and otherwise with the Shared resources that it depends on.
-func (p *scopePlanner) runGate(ctx context.Context) {
-	changed := p.listModified()
-	for _, peer := range p.changedPeers {
+func (sp *scopePlanner) runGate(ctx context.Context) {
+	changed := sp.listModified()
+	for _, peer := range sp.changedPeers {
 		changed = append(changed, peer.listModified()...)
 	}
-	if p.Gate == nil || len(changed) == 0 {
+	if sp.request.Gate == nil || len(changed) == 0 {
 		return
 	}
-	if p.scope != model.SharedScope {
-		if shared := p.scopes[model.SharedScope]; shared != nil && shared.findDependentScopes()[p.scope] {
+	if sp.scope != model.SharedScope {
+		if shared := sp.planner.scopes[model.SharedScope]; shared != nil && shared.findDependentScopes()[sp.scope] {
 			changed = append(changed, shared.listModified()...)
 		}
-		p.overridden = p.callGate(ctx, &p.result, changed)
+		sp.overridden = sp.callGate(ctx, &sp.result, changed)
 		return
 	}
-	for _, vpc := range slices.Sorted(maps.Keys(p.findDependentScopes())) {
+	for _, vpc := range slices.Sorted(maps.Keys(sp.findDependentScopes())) {
 		if ctx.Err() != nil {
 			return
 		}
-		if own := p.scopes[vpc]; own != nil && len(own.listModified())+len(own.changedPeers) > 0 {
+		if own := sp.planner.scopes[vpc]; own != nil && len(own.listModified())+len(own.changedPeers) > 0 {
 			continue // the VPC's own scope runs the gate
 		}
 		part := api.VPCPlan{VPC: vpc}
-		p.callGate(ctx, &part, changed)
-		addImpact(&p.result, part)
+		sp.callGate(ctx, &part, changed)
+		addImpact(&sp.result, part)
 	}
 }
 
@@ -51,8 +51,8 @@ func addImpact(to *api.VPCPlan, other api.VPCPlan) {
 	}
 }
 
-func (p *scopePlanner) listModified() (ids []model.ID) {
-	for _, c := range p.affected {
+func (sp *scopePlanner) listModified() (ids []model.ID) {
+	for _, c := range sp.affected {
 		if c.modified {
 			ids = append(ids, c.id)
 		}
@@ -60,37 +60,37 @@ func (p *scopePlanner) listModified() (ids []model.ID) {
 	return ids
 }
 
-func (p *scopePlanner) findDependentScopes() map[string]bool {
+func (sp *scopePlanner) findDependentScopes() map[string]bool {
 	scopes := map[string]bool{}
-	for _, r := range p.dependents {
+	for _, r := range sp.dependents {
 		scopes[r.Scope()] = true
 	}
 	return scopes
 }
 
 // callGate reports the gate's findings for one VPC, and returns the names of overridden expectations.
-func (p *scopePlanner) callGate(ctx context.Context, part *api.VPCPlan, changed []model.ID) (overridden []string) {
-	for _, d := range p.Gate(ctx, part, p.before, p.after, changed) {
-		if d.Code == diag.CodeExpectation && p.toleratesViolations() {
+func (sp *scopePlanner) callGate(ctx context.Context, part *api.VPCPlan, changed []model.ID) (overridden []string) {
+	for _, d := range sp.request.Gate(ctx, part, sp.before, sp.after, changed) {
+		if d.Code == diag.CodeExpectation && sp.toleratesViolations() {
 			id, _ := model.ParseID(d.Resource)
 			d.Severity = diag.LevelWarning
 			overridden = append(overridden, id.Name)
 		}
-		p.report(d)
+		sp.report(d)
 	}
-	if p.Report != nil {
-		untracked := p.snap.NewReadSet()
-		p.Report(ctx, part, untracked.View(p.snap.Graph), untracked.View(p.plan.Desired), changed)
+	if sp.request.Report != nil {
+		untracked := sp.snap.NewReadSet()
+		sp.request.Report(ctx, part, untracked.View(sp.snap.Graph), untracked.View(sp.planner.plan.Desired), changed)
 	}
 	return overridden
 }
 
 // toleratesViolations reports whether a violated expectation of the scope is only a warning.
-func (p *scopePlanner) toleratesViolations() bool {
-	if p.Lenient {
+func (sp *scopePlanner) toleratesViolations() bool {
+	if sp.request.Lenient {
 		return true
 	}
-	return p.OverrideExpectations && p.mayOverride()
+	return sp.request.OverrideExpectations && sp.mayOverride()
 }
 
 // PendingError returns the *api.ConflictError for a structural change while u awaits confirmation.
@@ -99,42 +99,42 @@ func PendingError(u *api.Unconfirmed) error {
 }
 
 // checkPending ensures that a change which awaits confirmation can still be rolled back.
-func (p *scopePlanner) checkPending(ctx context.Context) error {
-	if !p.isRequested() {
+func (sp *scopePlanner) checkPending(ctx context.Context) error {
+	if !sp.isRequested() {
 		return nil
 	}
-	pending := history.Pending(p.reads, p.scope)
-	if p.ConfirmWithin > 0 {
-		p.checkProvisional()
-		p.warnAboutWithdrawals()
+	pending := history.Pending(sp.reads, sp.scope)
+	if sp.request.ConfirmWithin > 0 {
+		sp.checkProvisional()
+		sp.warnAboutWithdrawals()
 	}
-	if pending == nil || pending.ID == p.OperationID || p.EndPending {
+	if pending == nil || pending.ID == sp.request.OperationID || sp.request.EndPending {
 		return nil
 	}
-	vpc := model.Placeholder(model.VPCID(p.scope))
-	switch expired := pending.Expired(p.Now); {
-	case p.DryRun && expired:
-		p.report(vpc.FieldWarning("", pending.String()+" and has expired: it will be rolled back first, so the result may differ from this plan",
-			"roll it back, and plan again"))
+	vpc := model.Placeholder(model.VPCID(sp.scope))
+	switch expired := pending.Expired(sp.request.Now); {
+	case sp.request.DryRun && expired:
+		problem := pending.String() + " and has expired: it will be rolled back first, so the result may differ from this plan"
+		sp.report(vpc.FieldWarning("", problem, "roll it back, and plan again"))
 		return nil
-	case p.changesStructure() && !p.Lenient:
+	case sp.changesStructure() && !sp.request.Lenient:
 		return PendingError(pending)
-	case p.changesStructure():
-		p.report(vpc.FieldWarning("", pending.String()+": the VPC's structure cannot change until then", "confirm it, or roll it back"))
+	case sp.changesStructure():
+		sp.report(vpc.FieldWarning("", pending.String()+": the VPC's structure cannot change until then", "confirm it, or roll it back"))
 	case expired:
 		return nil // its rollback has already failed
 	}
-	previous, err := p.loadRollbackState(ctx)
+	previous, err := sp.loadRollbackState(ctx)
 	if err != nil || previous == nil {
 		return err
 	}
-	p.checkRollbackPossible(previous, pending)
+	sp.checkRollbackPossible(previous, pending)
 	return nil
 }
 
 // loadRollbackState returns the state before the scope's unconfirmed change, or nil if a rollback is impossible anyway.
-func (p *scopePlanner) loadRollbackState(ctx context.Context) (*model.Graph, error) {
-	log, err := history.Load(ctx, p.snap, p.scope)
+func (sp *scopePlanner) loadRollbackState(ctx context.Context) (*model.Graph, error) {
+	log, err := history.Load(ctx, sp.snap, sp.scope)
 	if err != nil {
 		return nil, err
 	}
@@ -146,33 +146,33 @@ func (p *scopePlanner) loadRollbackState(ctx context.Context) (*model.Graph, err
 }
 
 // checkProvisional checks the resources outside the history in a change that needs confirmation.
-func (p *scopePlanner) checkProvisional() {
-	inScope := func(id model.ID) bool { return id.Scope() == p.scope }
-	for _, c := range p.affected {
+func (sp *scopePlanner) checkProvisional() {
+	inScope := func(id model.ID) bool { return id.Scope() == sp.scope }
+	for _, c := range sp.affected {
 		// The history keeps only the previous versions of readable, Versioned resources.
 		overwritesUnversioned := c.before != nil && !c.isVersioned()
-		losesPrevious := overwritesUnversioned || p.snap.Corrupt[c.id] != nil
+		losesPrevious := overwritesUnversioned || sp.snap.Corrupt[c.id] != nil
 		if c.modified && losesPrevious {
-			p.report(c.subject().FieldError("", "this change cannot be rolled back", "apply it separately, without a confirmation deadline"))
+			sp.report(c.subject().FieldError("", "this change cannot be rolled back", "apply it separately, without a confirmation deadline"))
 		}
 		if c.before == nil && isProtected(c.after) {
-			p.report(c.after.FieldError(protectionField, "would prevent the rollback, which deletes the new VPC",
+			sp.report(c.after.FieldError(protectionField, "would prevent the rollback, which deletes the new VPC",
 				"set it after the change is confirmed"))
 		}
-		for _, claim := range p.snap.Graph.StoredClaims(c.before) {
-			if isWithinShared(claim) && !slices.ContainsFunc(p.plan.Desired.Holders(claim), inScope) {
-				p.report(c.subject().FieldWarning("", fmt.Sprintf("a rollback fails if another VPC takes the released %s", claim.Value),
+		for _, claim := range sp.snap.Graph.StoredClaims(c.before) {
+			if isWithinShared(claim) && !slices.ContainsFunc(sp.planner.plan.Desired.Holders(claim), inScope) {
+				sp.report(c.subject().FieldWarning("", fmt.Sprintf("a rollback fails if another VPC takes the released %s", claim.Value),
 					"release it after the change is confirmed"))
 			}
 		}
 	}
-	p.checkRollbackPossible(p.snap.Graph.Clone(), nil)
+	sp.checkRollbackPossible(sp.snap.Graph.Clone(), nil)
 }
 
 // checkRollbackPossible validates the written Runtime resources against the structure
 // that a rollback would restore. pending is nil if this plan is the provisional change.
-func (p *scopePlanner) checkRollbackPossible(previous *model.Graph, pending *api.Unconfirmed) {
-	for _, c := range p.affected {
+func (sp *scopePlanner) checkRollbackPossible(previous *model.Graph, pending *api.Unconfirmed) {
+	for _, c := range sp.affected {
 		if !c.modified || c.after == nil || c.id.Kind.Lifecycle() != model.Runtime {
 			continue
 		}
@@ -180,7 +180,7 @@ func (p *scopePlanner) checkRollbackPossible(previous *model.Graph, pending *api
 			if pending != nil {
 				problem += " (" + pending.String() + ")"
 			}
-			p.report(c.after.FieldError("", problem, "apply it after the change is confirmed").WithCode(diag.CodeInUse))
+			sp.report(c.after.FieldError("", problem, "apply it after the change is confirmed").WithCode(diag.CodeInUse))
 		}
 		if host, ok := c.after.Spec.(model.HostConfigurer); ok && host.ConfiguresHost() && pending != nil {
 			reject("a rollback could change the host routes that it configures")
@@ -201,9 +201,9 @@ func (p *scopePlanner) checkRollbackPossible(previous *model.Graph, pending *api
 			continue
 		}
 		previous.Put(survivor)
-		validator := model.NewValidator([]*model.Resource{survivor}, p.snap.Graph.Get)
+		validator := model.NewValidator([]*model.Resource{survivor}, sp.snap.Graph.Get)
 		resources := append(previous.Referrers(c.id, model.IndexAll), survivor)
-		for _, d := range validator.Validate(p.reads.View(previous), resources).Errors() {
+		for _, d := range validator.Validate(sp.reads.View(previous), resources).Errors() {
 			reject("it would prevent a rollback: " + d.Problem)
 		}
 	}

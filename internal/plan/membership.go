@@ -15,7 +15,7 @@ import (
 func isMembership(e nbdb.Edge) bool { return e.Table == nbdb.PortGroupTable && e.Column == "ports" }
 
 // findMembershipRemover is findRemover for a membership that no fragment has.
-func (p *scopePlanner) findMembershipRemover(e nbdb.Edge, owners map[string]*change) *change {
+func (sp *scopePlanner) findMembershipRemover(e nbdb.Edge, owners map[string]*change) *change {
 	if portOwner := owners[e.Target]; portOwner != nil {
 		return portOwner
 	}
@@ -23,7 +23,7 @@ func (p *scopePlanner) findMembershipRemover(e nbdb.Edge, owners map[string]*cha
 	if groupOwner == nil {
 		return nil
 	}
-	port := p.labeledRows.Get(e.TargetTable(), e.Target)
+	port := sp.planner.labeledRows.Get(e.TargetTable(), e.Target)
 	if port != nil && ScopeOf(port) == groupOwner.id.Scope() {
 		return nil // the port's resource cannot be translated, and the port must stay filtered
 	}
@@ -38,27 +38,27 @@ func (k *rowChecker) checkMembers(ctx context.Context) error {
 		isSame := func(other nbdb.Row) bool { return other.ID() == row.UUID }
 		switch {
 		case row.Table != nbdb.PortGroupTable:
-		case row.Op == txn.Insert && !k.snap.Full() && slices.ContainsFunc(k.want[row.UUID].old.Rows, isSame):
+		case row.Op == txn.Insert && !k.sp.snap.Full() && slices.ContainsFunc(k.want[row.UUID].old.Rows, isSame):
 			return ErrNeedFull
 		case row.Op == txn.Delete:
-			members = append(members, nbdb.EdgesOf(k.rows.Get(row.Table, row.UUID))...)
+			members = append(members, nbdb.EdgesOf(k.sp.rows.Get(row.Table, row.UUID))...)
 		}
 	}
 	remaining := slices.DeleteFunc(members, func(e nbdb.Edge) bool { return !isMembership(e) || k.explained[e] })
-	ports, err := ReadTargets(ctx, k.db, remaining)
+	ports, err := ReadTargets(ctx, k.sp.planner.db, remaining)
 	if err != nil {
 		return err
 	}
 	reported := map[string]bool{}
 	for _, port := range ports {
-		if port.Row.IDs()[translate.KeyOwner] != k.snap.Owner() || reported[port.Target] {
+		if port.Row.IDs()[translate.KeyOwner] != k.sp.snap.Owner() || reported[port.Target] {
 			continue
 		}
-		if !k.snap.Full() {
+		if !k.sp.snap.Full() {
 			return ErrNeedFull
 		}
 		reported[port.Target] = true
-		k.report(k.have[port.From].subject().FieldError("", "the change would remove the rules that filter "+port.Description,
+		k.sp.report(k.have[port.From].subject().FieldError("", "the change would remove the rules that filter "+port.Description,
 			"recover the missing or corrupt record first; see ovn-vpc drift").WithCode(diag.CodeInUse))
 	}
 	return nil

@@ -27,7 +27,7 @@ func (k *rowChecker) tablesSharingNames(table string) []string {
 	case nbdb.LogicalRouterPortTable:
 		tables = []string{nbdb.LogicalSwitchPortTable}
 	}
-	if k.Checks.Tables || IsDatapath(table) { // the others have a unique index
+	if k.sp.request.Checks.Tables || IsDatapath(table) { // the others have a unique index
 		tables = append(tables, table)
 	}
 	return tables
@@ -49,7 +49,7 @@ func (k *rowChecker) checkNames(ctx context.Context) error {
 	}
 	var duplicates []nbdb.Query
 	for _, table := range slices.Sorted(maps.Keys(wanted)) {
-		rows, err := k.findByName(ctx, table, slices.Sorted(maps.Keys(wanted[table])))
+		rows, err := k.sp.planner.findByName(ctx, table, slices.Sorted(maps.Keys(wanted[table])))
 		if err != nil {
 			return err
 		}
@@ -59,7 +59,7 @@ func (k *rowChecker) checkNames(ctx context.Context) error {
 			}
 		}
 	}
-	results, err := k.selectRows(ctx, duplicates)
+	results, err := k.sp.planner.selectRows(ctx, duplicates)
 	if err != nil {
 		return err
 	}
@@ -69,8 +69,8 @@ func (k *rowChecker) checkNames(ctx context.Context) error {
 			continue // renamed since
 		}
 		holder, _ := translate.ResourceOf(row)
-		isLeftover := holder == c.id && row.IDs()[translate.KeyOwner] == k.snap.Owner()
-		if isLeftover && !k.snap.Full() {
+		isLeftover := holder == c.id && row.IDs()[translate.KeyOwner] == k.sp.snap.Owner()
+		if isLeftover && !k.sp.snap.Full() {
 			return ErrNeedFull
 		}
 		k.reportTakenName(c, row)
@@ -118,14 +118,14 @@ func (k *rowChecker) reportTakenName(c *change, row nbdb.Row) {
 	switch owner := row.IDs()[translate.KeyOwner]; owner {
 	case "":
 		d.Problem += "another tool"
-	case k.snap.Owner():
-		if holder, ok := translate.ResourceOf(row); ok && holder.Scope() == k.scope {
-			k.before.Get(holder) // a concurrent change of the holder makes this a conflict
+	case k.sp.snap.Owner():
+		if holder, ok := translate.ResourceOf(row); ok && holder.Scope() == k.sp.scope {
+			k.sp.before.Get(holder) // a concurrent change of the holder makes this a conflict
 		}
 		d.Problem += "VPC " + ScopeOf(row)
 		d.RevealedVPC = ScopeOf(row)
 	default:
 		d.Problem += fmt.Sprintf("the installation %q", owner)
 	}
-	k.report(d)
+	k.sp.report(d)
 }

@@ -12,21 +12,21 @@ import (
 
 // commitGroup is a set of scopes that share their transactions.
 type commitGroup struct {
-	*planner
-	scopes []*scopePlanner // sorted by name
-	split  bool            // see replacesDatapaths
+	planner *planner
+	scopes  []*scopePlanner // sorted by name
+	split   bool            // see replacesDatapaths
 }
 
 // joinGroups makes two scopes commit together.
-func (p *scopePlanner) joinGroups(other *scopePlanner) {
-	if p.group == other.group {
+func (sp *scopePlanner) joinGroups(other *scopePlanner) {
+	if sp.group == other.group {
 		return
 	}
 	for _, member := range other.group.scopes {
-		member.group = p.group
-		p.group.scopes = append(p.group.scopes, member)
+		member.group = sp.group
+		sp.group.scopes = append(sp.group.scopes, member)
 	}
-	slices.SortFunc(p.group.scopes, compareScopes)
+	slices.SortFunc(sp.group.scopes, compareScopes)
 }
 
 func compareScopes(a, b *scopePlanner) int { return cmp.Compare(a.scope, b.scope) }
@@ -113,8 +113,8 @@ func (p *planner) validateIntermediateStates() diag.Diagnostics {
 }
 
 // applyTo makes the scope's changes in a state, and returns the resources that it has written.
-func (p *scopePlanner) applyTo(state *model.Graph) (written []*model.Resource) {
-	for _, c := range p.affected {
+func (sp *scopePlanner) applyTo(state *model.Graph) (written []*model.Resource) {
+	for _, c := range sp.affected {
 		if c.after == nil {
 			state.Delete(c.id)
 		} else if c.modified {

@@ -13,13 +13,13 @@ type pairKey struct{ row, key string }
 
 // assignPairs gives each existing pair of a shared map to the resource that translates to its key.
 // With repairsAll, surplus pairs go to the owner of the row, unless a lost record may explain them.
-func (p *scopePlanner) assignPairs(ctx context.Context, owners map[string]*change) error {
-	pairs, err := p.readPairs(ctx)
+func (sp *scopePlanner) assignPairs(ctx context.Context, owners map[string]*change) error {
+	pairs, err := sp.readPairs(ctx)
 	if err != nil || len(pairs) == 0 {
 		return err
 	}
 	holders := map[pairKey]*change{}
-	for _, c := range p.affected {
+	for _, c := range sp.affected {
 		for _, e := range c.old.Edges {
 			if e.IsPair() {
 				holders[pairKey{e.From, e.Key}] = c
@@ -32,12 +32,12 @@ func (p *scopePlanner) assignPairs(ctx context.Context, owners map[string]*chang
 			}
 		}
 	}
-	complete := p.repairsAll && len(p.orphans)+len(p.kept) == 0
+	complete := sp.repairsAll && len(sp.orphans)+len(sp.kept) == 0
 	for _, e := range pairs {
 		holder := holders[pairKey{e.From, e.Key}]
 		if holder == nil && complete && owners[e.From] != nil {
 			holder = owners[e.From]
-			p.reads.AddReferrers(model.VPCID(p.scope)) // a new resource could take the key before the commit
+			sp.reads.AddReferrers(model.VPCID(sp.scope)) // a new resource could take the key before the commit
 		}
 		if holder != nil {
 			holder.have.Edges = append(holder.have.Edges, e)
@@ -48,19 +48,19 @@ func (p *scopePlanner) assignPairs(ctx context.Context, owners map[string]*chang
 
 // readPairs returns existing pairs of shared maps, including all with a key in the old fragments.
 // Without a full snapshot, it reads a whole map only if one of the old pairs is missing.
-func (p *scopePlanner) readPairs(ctx context.Context) (pairs []nbdb.Edge, err error) {
-	if p.snap.Full() {
+func (sp *scopePlanner) readPairs(ctx context.Context) (pairs []nbdb.Edge, err error) {
+	if sp.snap.Full() {
 		for _, table := range translate.Tables() {
 			if column := translate.SharedMap(table); column != "" {
-				pairs = append(pairs, nbdb.PairsOf(column, p.rows.Rows(table)...)...)
+				pairs = append(pairs, nbdb.PairsOf(column, sp.rows.Rows(table)...)...)
 			}
 		}
 		return pairs, nil
 	}
 	byRow := map[string][]nbdb.Edge{}
-	for _, c := range p.affected {
+	for _, c := range sp.affected {
 		for _, row := range c.old.Rows {
-			if translate.SharedMap(row.Table()) != "" && p.rows.Get(row.Table(), row.ID()) == nil {
+			if translate.SharedMap(row.Table()) != "" && sp.rows.Get(row.Table(), row.ID()) == nil {
 				return nil, ErrNeedFull // the row must be restored with the pairs of all resources
 			}
 		}
@@ -71,7 +71,7 @@ func (p *scopePlanner) readPairs(ctx context.Context) (pairs []nbdb.Edge, err er
 		}
 	}
 	for _, expected := range byRow {
-		found, err := p.verifyPairs(ctx, expected)
+		found, err := sp.verifyPairs(ctx, expected)
 		if err != nil {
 			return nil, err
 		}
@@ -81,7 +81,7 @@ func (p *scopePlanner) readPairs(ctx context.Context) (pairs []nbdb.Edge, err er
 }
 
 // verifyPairs returns the expected pairs of one map if they all exist, and otherwise the whole map.
-func (p *scopePlanner) verifyPairs(ctx context.Context, expected []nbdb.Edge) ([]nbdb.Edge, error) {
+func (sp *scopePlanner) verifyPairs(ctx context.Context, expected []nbdb.Edge) ([]nbdb.Edge, error) {
 	first := expected[0]
 	values := map[string]string{}
 	for _, e := range expected {
@@ -93,14 +93,14 @@ func (p *scopePlanner) verifyPairs(ctx context.Context, expected []nbdb.Edge) ([
 		Columns: []string{},
 		Pairs:   map[string]map[string]string{first.Column: values},
 	}
-	results, err := p.db.Select(ctx, query)
+	results, err := sp.planner.db.Select(ctx, query)
 	if err != nil {
 		return nil, err
 	}
 	if len(results[0]) > 0 {
 		return expected, nil
 	}
-	results, err = p.db.Select(ctx, nbdb.Query{Table: first.Table, UUID: first.From, Columns: []string{first.Column}})
+	results, err = sp.planner.db.Select(ctx, nbdb.Query{Table: first.Table, UUID: first.From, Columns: []string{first.Column}})
 	if err != nil {
 		return nil, err
 	}

@@ -135,7 +135,7 @@ var ErrNeedFull = errors.New("planning needs a full snapshot")
 //	    scopePlanner     one for each scope: translates, reads and compares
 //	      change         one for each affected resource
 type planner struct {
-	Request
+	request   *Request
 	db        nbdb.Database
 	snap      *store.Snapshot
 	plan      *Plan
@@ -161,7 +161,10 @@ type planner struct {
 
 // scopePlanner plans the transactions of one scope: a VPC, or the Shared resources.
 type scopePlanner struct {
-	*planner
+	// planner has the state that all scopes share. request and snap are the same as its fields.
+	planner *planner
+	request *Request
+	snap    *store.Snapshot
 
 	scope         string
 	reads         *store.ReadSet
@@ -233,7 +236,7 @@ func Preview(ctx context.Context, db nbdb.Database, snap *store.Snapshot, r Requ
 
 func newPlanner(db nbdb.Database, snap *store.Snapshot, r Request) *planner {
 	p := &planner{
-		Request: r,
+		request: &r,
 		db:      db,
 		snap:    snap,
 		plan: &Plan{
@@ -264,6 +267,8 @@ func (p *planner) scopeFor(scope string) *scopePlanner {
 	reads := p.snap.NewReadSet()
 	sp := &scopePlanner{
 		planner:   p,
+		request:   p.request,
+		snap:      p.snap,
 		scope:     scope,
 		reads:     reads,
 		before:    reads.View(p.snap.Graph),
@@ -281,7 +286,7 @@ func (p *planner) planScopes(ctx context.Context) error {
 	if err := p.chooseCommitOrder(); err != nil {
 		return err
 	}
-	writer := p.snap.NewWriter(p.Now)
+	writer := p.snap.NewWriter(p.request.Now)
 	groups := p.sortedGroups()
 	for _, sp := range p.scopes {
 		if sp.group != groups[0] {

@@ -33,87 +33,87 @@ func (p *planner) selectRows(ctx context.Context, queries []nbdb.Query) ([][]nbd
 }
 
 // readRows reads the rows and edges of the affected resources, and sets change.have.
-func (p *scopePlanner) readRows(ctx context.Context) error {
-	if err := p.indexSharedRows(ctx); err != nil {
+func (sp *scopePlanner) readRows(ctx context.Context) error {
+	if err := sp.planner.indexSharedRows(ctx); err != nil {
 		return err
 	}
-	p.rows = nbdb.NewState(p.labeled...)
-	p.orphans = nil
-	for _, c := range p.affected {
+	sp.rows = nbdb.NewState(sp.labeled...)
+	sp.orphans = nil
+	for _, c := range sp.affected {
 		c.have = nbdb.Fragment{}
 	}
-	rowQueries := p.rowQueries()
-	edgeQueries := p.edgeQueries()
-	results, err := p.selectRows(ctx, slices.Concat(rowQueries, edgeQueries))
+	rowQueries := sp.rowQueries()
+	edgeQueries := sp.edgeQueries()
+	results, err := sp.planner.selectRows(ctx, slices.Concat(rowQueries, edgeQueries))
 	if err != nil {
 		return err
 	}
 	for _, row := range slices.Concat(results[:len(rowQueries)]...) {
-		p.rows.Put(row)
+		sp.rows.Put(row)
 	}
-	edges, err := p.existingEdges(ctx, edgeQueries, results[len(rowQueries):])
+	edges, err := sp.existingEdges(ctx, edgeQueries, results[len(rowQueries):])
 	if err != nil {
 		return err
 	}
-	owners, err := p.assignRows()
+	owners, err := sp.assignRows()
 	if err != nil {
 		return err
 	}
 	for uuid := range owners {
-		for _, e := range p.sharedEdges[uuid] {
+		for _, e := range sp.planner.sharedEdges[uuid] {
 			edges[e] = true
 		}
 	}
-	if err := p.readOtherScopes(ctx, edges); err != nil {
+	if err := sp.readOtherScopes(ctx, edges); err != nil {
 		return err
 	}
-	p.assignEdges(edges, owners)
-	return p.assignPairs(ctx, owners)
+	sp.assignEdges(edges, owners)
+	return sp.assignPairs(ctx, owners)
 }
 
 // readOtherScopes adds to labeledRows the edges' targets in VPCs that a full snapshot does not cover.
-func (p *scopePlanner) readOtherScopes(ctx context.Context, edges map[nbdb.Edge]bool) error {
+func (sp *scopePlanner) readOtherScopes(ctx context.Context, edges map[nbdb.Edge]bool) error {
 	var queries []nbdb.Query
 	for e := range edges {
-		if p.snap.Full() && nbdb.HasModel(e.TargetTable()) && p.labeledRows.Get(e.TargetTable(), e.Target) == nil {
+		if sp.snap.Full() && nbdb.HasModel(e.TargetTable()) && sp.planner.labeledRows.Get(e.TargetTable(), e.Target) == nil {
 			queries = append(queries, nbdb.Query{
 				Table:    e.TargetTable(),
 				UUID:     e.Target,
-				Includes: map[string]string{translate.KeyOwner: p.snap.Owner()},
+				Includes: map[string]string{translate.KeyOwner: sp.snap.Owner()},
 			})
 		}
 	}
-	results, err := p.selectRows(ctx, queries)
+	results, err := sp.planner.selectRows(ctx, queries)
 	if err != nil {
 		return err
 	}
 	for _, row := range slices.Concat(results...) {
-		p.labeledRows.Put(row)
+		sp.planner.labeledRows.Put(row)
 	}
 	return nil
 }
 
 // rowQueries returns point reads for the rows of the fragments and the ends of
 // their edges. Large sets are read only from rows that will be deleted.
-func (p *scopePlanner) rowQueries() []nbdb.Query {
+func (sp *scopePlanner) rowQueries() []nbdb.Query {
 	var queries []nbdb.Query
 	var allColumns []string // a query without a list of columns reads all
 	seen := map[string]bool{}
 	add := func(table, uuid string, columns []string) {
 		isRow := table != "" // the target of a pair is a value
-		if !isRow || seen[uuid] || p.rows.Get(table, uuid) != nil {
+		if !isRow || seen[uuid] || sp.rows.Get(table, uuid) != nil {
 			return
 		}
 		seen[uuid] = true
 		// A VPC must not see the edges of a Shared row that lead to other VPCs.
-		isForeign := p.scope != model.SharedScope && p.sharedRows[uuid]
-		if p.snap.Full() && !isForeign {
+		isForeign := sp.scope != model.SharedScope && sp.planner.sharedRows[uuid]
+		if sp.snap.Full() && !isForeign {
 			columns = allColumns
 		}
 		queries = append(queries, nbdb.Query{Table: table, UUID: uuid, Columns: columns})
 	}
-	split := p.group.split
-	for _, c := range p.affected {
+	split := sp.group.split
+	for _, c := range sp.affected {
 		for _, row := range c.want.Rows {
 			if split { // the first transaction may delete the row
 				add(row.Table(), row.ID(), allColumns)
@@ -121,19 +121,19 @@ func (p *scopePlanner) rowQueries() []nbdb.Query {
 			add(row.Table(), row.ID(), slices.AppendSeq([]string{"external_ids"}, maps.Keys(translate.Managed()[row.Table()])))
 		}
 	}
-	for _, c := range p.affected {
+	for _, c := range sp.affected {
 		for _, row := range c.old.Rows {
 			add(row.Table(), row.ID(), allColumns)
 		}
 	}
-	for _, c := range p.affected {
+	for _, c := range sp.affected {
 		for _, e := range slices.Concat(c.old.Edges, c.want.Edges) {
 			add(e.Table, e.From, []string{"external_ids"})
 			add(e.TargetTable(), e.Target, []string{"external_ids"})
 		}
 	}
-	for _, row := range p.labeled {
-		for _, e := range p.sharedEdges[row.ID()] {
+	for _, row := range sp.labeled {
+		for _, e := range sp.planner.sharedEdges[row.ID()] {
 			add(e.Table, e.From, []string{"external_ids"})
 		}
 	}
@@ -141,12 +141,12 @@ func (p *scopePlanner) rowQueries() []nbdb.Query {
 }
 
 // edgeQueries returns one query per set, which tests for all the elements that the set should have.
-func (p *scopePlanner) edgeQueries() (queries []nbdb.Query) {
-	if p.snap.Full() {
+func (sp *scopePlanner) edgeQueries() (queries []nbdb.Query) {
+	if sp.snap.Full() {
 		return nil
 	}
 	sets := map[nbdb.Edge]map[string]bool{}
-	for _, c := range p.affected {
+	for _, c := range sp.affected {
 		for _, e := range c.old.Edges {
 			if e.IsPair() {
 				continue
@@ -170,7 +170,7 @@ func (p *scopePlanner) edgeQueries() (queries []nbdb.Query) {
 }
 
 // existingEdges evaluates the edgeQueries. It reads a whole set only if an element is missing.
-func (p *scopePlanner) existingEdges(ctx context.Context, queries []nbdb.Query, results [][]nbdb.Row) (map[nbdb.Edge]bool, error) {
+func (sp *scopePlanner) existingEdges(ctx context.Context, queries []nbdb.Query, results [][]nbdb.Row) (map[nbdb.Edge]bool, error) {
 	edges := map[nbdb.Edge]bool{}
 	var incomplete []nbdb.Query
 	for i, q := range queries {
@@ -184,13 +184,13 @@ func (p *scopePlanner) existingEdges(ctx context.Context, queries []nbdb.Query, 
 			}
 		}
 	}
-	results, err := p.selectRows(ctx, incomplete)
+	results, err := sp.planner.selectRows(ctx, incomplete)
 	if err != nil {
 		return nil, err
 	}
-	if p.snap.Full() {
+	if sp.snap.Full() {
 		for _, table := range translate.Tables() {
-			results = append(results, p.rows.Rows(table))
+			results = append(results, sp.rows.Rows(table))
 		}
 	}
 	for _, row := range slices.Concat(results...) {
@@ -202,7 +202,7 @@ func (p *scopePlanner) existingEdges(ctx context.Context, queries []nbdb.Query, 
 // assignRows gives each row to the resource that it belongs to: by the old
 // translation, by the new one, or else by its label. It returns the owners by UUID.
 // A row with a translated UUID is ours even if it has lost its labels.
-func (p *scopePlanner) assignRows() (map[string]*change, error) {
+func (sp *scopePlanner) assignRows() (map[string]*change, error) {
 	owners := map[string]*change{}
 	assign := func(c *change, row nbdb.Row) {
 		if row != nil && owners[row.ID()] == nil {
@@ -210,48 +210,48 @@ func (p *scopePlanner) assignRows() (map[string]*change, error) {
 			c.have.Rows = append(c.have.Rows, row)
 		}
 	}
-	for _, c := range p.affected {
+	for _, c := range sp.affected {
 		for _, row := range c.old.Rows {
-			assign(c, p.rows.Get(row.Table(), row.ID()))
+			assign(c, sp.rows.Get(row.Table(), row.ID()))
 		}
 	}
-	for _, c := range p.affected {
+	for _, c := range sp.affected {
 		for _, wanted := range c.want.Rows {
-			if row := p.rows.Get(wanted.Table(), wanted.ID()); row != nil && owners[row.ID()] == nil {
-				if err := p.checkAdoption(c, row); err != nil {
+			if row := sp.rows.Get(wanted.Table(), wanted.ID()); row != nil && owners[row.ID()] == nil {
+				if err := sp.checkAdoption(c, row); err != nil {
 					return nil, err
 				}
 				assign(c, row)
 			}
 		}
 	}
-	for _, row := range p.labeled {
+	for _, row := range sp.labeled {
 		id, _ := translate.ResourceOf(row)
-		if p.kept[id] != nil {
+		if sp.kept[id] != nil {
 			continue
 		}
-		if c := p.changes[id]; c != nil {
+		if c := sp.planner.changes[id]; c != nil {
 			assign(c, row)
 		} else if owners[row.ID()] == nil {
-			p.orphans = append(p.orphans, row)
+			sp.orphans = append(sp.orphans, row)
 		}
 	}
 	return owners, nil
 }
 
 // checkAdoption checks an existing row that a resource would insert.
-func (p *scopePlanner) checkAdoption(c *change, row nbdb.Row) error {
+func (sp *scopePlanner) checkAdoption(c *change, row nbdb.Row) error {
 	holder, labeled := translate.ResourceOf(row)
 	isTaken := labeled && holder != c.id
 	switch {
-	case isTaken && !p.Checks.Claims:
+	case isTaken && !sp.request.Checks.Claims:
 		// The snapshot may be out of date. The next attempt has the check, and can tell.
 		return &nbdb.ConflictError{What: fmt.Sprintf("%s was taken by %s", Describe(row), holder)}
 	case isTaken:
-		p.before.Get(holder) // a concurrent change of the holder makes this a conflict
+		sp.before.Get(holder) // a concurrent change of the holder makes this a conflict
 		problem := fmt.Sprintf("%s belongs to %s", Describe(row), holder)
-		p.report(c.subject().FieldError("", problem, "see ovn-vpc drift").WithCode(diag.CodeTaken))
-	case c.before == nil && !p.snap.Full():
+		sp.report(c.subject().FieldError("", problem, "see ovn-vpc drift").WithCode(diag.CodeTaken))
+	case c.before == nil && !sp.snap.Full():
 		// The row has outlived its record, so the resource may have left other rows too.
 		return ErrNeedFull
 	}

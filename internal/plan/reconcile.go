@@ -66,15 +66,15 @@ func Reconcile(ctx context.Context, db nbdb.Database, snap *store.Snapshot, r Re
 	return p.plan, nil
 }
 
-func (p *scopePlanner) buildComparison() Comparison {
+func (sp *scopePlanner) buildComparison() Comparison {
 	c := Comparison{
-		Scope:          p.scope,
-		Rows:           p.rows,
-		Orphans:        p.orphans,
+		Scope:          sp.scope,
+		Rows:           sp.rows,
+		Orphans:        sp.orphans,
 		OrphanedClaims: map[model.ID][]string{},
-		Untranslatable: p.kept,
+		Untranslatable: sp.kept,
 	}
-	for _, change := range p.affected {
+	for _, change := range sp.affected {
 		if change.action != actionNone {
 			c.Differences = append(c.Differences, Difference{
 				ID:            change.id,
@@ -84,8 +84,8 @@ func (p *scopePlanner) buildComparison() Comparison {
 			})
 		}
 	}
-	for holder, keys := range p.claimRows {
-		if p.changes[holder] == nil {
+	for holder, keys := range sp.claimRows {
+		if sp.planner.changes[holder] == nil {
 			c.OrphanedClaims[holder] = keys
 		}
 	}

@@ -24,26 +24,26 @@ func (p *planner) isHidden(vpc string) bool {
 	if sp := p.scopes[vpc]; sp != nil && sp.isRequested() {
 		return false
 	}
-	return !p.CanView(vpc)
+	return !p.request.CanView(vpc)
 }
 
 // report adds the diagnostics of a scope to the plan. For a hidden peer it adds only their type.
-func (p *scopePlanner) report(found ...diag.Diagnostic) {
-	if !p.isHidden(p.scope) {
-		p.planner.report(found...)
+func (sp *scopePlanner) report(found ...diag.Diagnostic) {
+	if !sp.planner.isHidden(sp.scope) {
+		sp.planner.report(found...)
 		return
 	}
 	for _, d := range found {
-		problem := "the rows of the peer VPC " + p.scope + " cannot be updated"
+		problem := "the rows of the peer VPC " + sp.scope + " cannot be updated"
 		if d.Code == diag.CodeExpectation {
-			problem = "the change is denied by an expectation of the peer VPC " + p.scope
+			problem = "the change is denied by an expectation of the peer VPC " + sp.scope
 		} else if d.Severity == diag.LevelWarning {
 			continue
 		}
-		redacted := p.cause.FieldError("", problem, "ask the owner of that VPC").WithCode(d.Code)
+		redacted := sp.cause.FieldError("", problem, "ask the owner of that VPC").WithCode(d.Code)
 		redacted.Severity = d.Severity
-		if !slices.Contains(p.plan.Diagnostics, redacted) {
-			p.planner.report(redacted)
+		if !slices.Contains(sp.planner.plan.Diagnostics, redacted) {
+			sp.planner.report(redacted)
 		}
 	}
 }
@@ -74,7 +74,7 @@ func (p *planner) redactPlan() {
 				}
 			}
 		}
-		if readsHidden && p.Lenient {
+		if readsHidden && p.request.Lenient {
 			part.Transactions = part.Transactions[:0]
 		}
 	}

@@ -46,12 +46,12 @@ func resolveMutations(ctx context.Context, db nbdb.Database, snap *store.Snapsho
 // listResourcesToProbe returns the arguments for store.Snapshot.Probe. An apply always probes the values
 // that VPCs compete for, so that it is not rejected after its first transaction has committed.
 func (p *planner) listResourcesToProbe() (resources []*model.Resource) {
-	if !p.Checks.Claims && !p.snap.Full() {
+	if !p.request.Checks.Claims && !p.snap.Full() {
 		return slices.DeleteFunc(slices.Clone(p.inputs), func(r *model.Resource) bool {
-			return p.Operation != api.OperationApply || !slices.ContainsFunc(r.Claims(), isWithinShared)
+			return p.request.Operation != api.OperationApply || !slices.ContainsFunc(r.Claims(), isWithinShared)
 		})
 	}
-	for _, m := range p.Mutations {
+	for _, m := range p.request.Mutations {
 		resources = append(resources, p.changes[m.ID].subject())
 	}
 	for _, c := range p.changes {
@@ -73,13 +73,13 @@ func isWithinShared(c model.Claim) bool { return c.Within.Kind.Lifecycle() == mo
 func (c *change) subject() *model.Resource { return cmp.Or(c.after, c.before, model.Placeholder(c.id)) }
 
 // includeResource returns the change for a resource, and adds it to the scope if it is new.
-func (p *scopePlanner) includeResource(id model.ID) *change {
-	if p.changes[id] == nil {
-		stored := p.snap.Graph.Get(id)
-		p.changes[id] = &change{id: id, before: stored, after: stored}
-		p.affected = append(p.affected, p.changes[id])
+func (sp *scopePlanner) includeResource(id model.ID) *change {
+	if sp.planner.changes[id] == nil {
+		stored := sp.snap.Graph.Get(id)
+		sp.planner.changes[id] = &change{id: id, before: stored, after: stored}
+		sp.affected = append(sp.affected, sp.planner.changes[id])
 	}
-	return p.changes[id]
+	return sp.planner.changes[id]
 }
 
 // setDesired puts a resource into the desired state, or deletes it if r is nil.
@@ -96,18 +96,18 @@ func (p *planner) setDesired(id model.ID, r *model.Resource) {
 }
 
 func (p *planner) applyPuts() {
-	for _, m := range p.Mutations {
+	for _, m := range p.request.Mutations {
 		if m.Resource == nil {
 			continue
 		}
 		r := m.Resource
 		old := p.snap.Graph.Get(m.ID)
-		needsDefaults := old == nil || p.Operation == api.OperationApply
+		needsDefaults := old == nil || p.request.Operation == api.OperationApply
 		if m.Authorizer != nil && needsDefaults {
 			r = m.Authorizer.Default(old, r)
 		}
 		r = r.AsInput()
-		r.Manager = cmp.Or(r.Manager, p.Manager)
+		r.Manager = cmp.Or(r.Manager, p.request.Manager)
 		if old != nil {
 			r = r.Inherit(old)
 		}
@@ -117,7 +117,7 @@ func (p *planner) applyPuts() {
 
 func (p *planner) applyDeletions() {
 	var deleted []Mutation
-	for _, m := range p.Mutations {
+	for _, m := range p.request.Mutations {
 		if m.Resource == nil {
 			deleted = append(deleted, m)
 		}
@@ -186,14 +186,14 @@ func deleteWithUsers(id model.ID, viewFor func(model.ID) model.View, set func(mo
 
 // allocateValues runs after all mutations, so that it avoids their fixed values and can reuse released ones.
 func (p *planner) allocateValues() {
-	puts := slices.DeleteFunc(slices.Clone(p.Mutations), func(m Mutation) bool { return p.changes[m.ID].after == nil })
+	puts := slices.DeleteFunc(slices.Clone(p.request.Mutations), func(m Mutation) bool { return p.changes[m.ID].after == nil })
 	for _, m := range puts { // claims can depend on the resolved references
 		r := p.changes[m.ID].after
 		if resolved := r.ResolveRefs(p.scopes[r.Scope()].after); resolved != r {
 			p.setDesired(m.ID, resolved)
 		}
 	}
-	allocator := model.Allocator{Released: p.snap.Released, Held: p.snap.ClaimRows(), Salt: p.Salt}
+	allocator := model.Allocator{Released: p.snap.Released, Held: p.snap.ClaimRows(), Salt: p.request.Salt}
 	for _, kind := range model.Kinds() { // a kind can use the allocated values of earlier kinds
 		for _, m := range puts {
 			if m.ID.Kind == kind {
@@ -243,13 +243,13 @@ func (p *planner) addAffected() {
 
 // includeDependent adds a resource whose rows may follow a change in this scope. A resource of
 // another VPC commits with that VPC if the plan changes it, and otherwise with this scope.
-func (p *scopePlanner) includeDependent(r *model.Resource) {
-	owner := cmp.Or(p.scopes[r.Scope()], p)
+func (sp *scopePlanner) includeDependent(r *model.Resource) {
+	owner := cmp.Or(sp.planner.scopes[r.Scope()], sp)
 	owner.includeResource(r.ID())
 	if !owner.isRequested() { // a retry would not know that these rows are outdated
-		p.joinGroups(owner)
+		sp.joinGroups(owner)
 	}
-	if r.Scope() != p.scope && r.Kind.Lifecycle() == model.Versioned && !r.Kind.Global() {
+	if r.Scope() != sp.scope && r.Kind.Lifecycle() == model.Versioned && !r.Kind.Global() {
 		// Resources of one kind can depend on each other without a reference, by sharing a routing table.
 		for _, sibling := range model.List(owner.after, r.Scope(), r.Kind) {
 			owner.includeResource(sibling.ID())
@@ -314,26 +314,26 @@ func ScopeOf(row nbdb.Row) string {
 }
 
 // findUnreadable returns the resources that have left a trace but have no readable record.
-func (p *scopePlanner) findUnreadable() map[model.ID]bool {
-	ids := setOf(slices.Collect(maps.Keys(p.claimRows)))
-	for _, row := range p.labeled {
+func (sp *scopePlanner) findUnreadable() map[model.ID]bool {
+	ids := setOf(slices.Collect(maps.Keys(sp.claimRows)))
+	for _, row := range sp.labeled {
 		if id, ok := translate.ResourceOf(row); ok {
 			ids[id] = true
 		}
 	}
-	for id := range p.snap.Corrupt {
-		if id.Scope() == p.scope {
+	for id := range sp.snap.Corrupt {
+		if id.Scope() == sp.scope {
 			ids[id] = true
 		}
 	}
-	maps.DeleteFunc(ids, func(id model.ID, _ bool) bool { return p.snap.Graph.Get(id) != nil })
+	maps.DeleteFunc(ids, func(id model.ID, _ bool) bool { return sp.snap.Graph.Get(id) != nil })
 	return ids
 }
 
 func (p *planner) validateDesired() error {
 	validator := model.NewValidator(p.inputs, p.snap.Graph.Get)
 	validator.SchemaVersion = p.db.SchemaVersion()
-	validator.UnknownChassis = p.UnknownChassis
+	validator.UnknownChassis = p.request.UnknownChassis
 	validator.Untracked = p.snap.NewReadSet().View(p.plan.Desired)
 	seen := map[diag.Diagnostic]bool{} // two scopes may validate the same dependent
 	for _, sp := range p.sortedScopes() {
@@ -371,7 +371,7 @@ func (p *planner) authorizeChange(c *change, before *model.Resource) {
 	if before == nil && c.after == nil {
 		return
 	}
-	authorizers := p.Authorizers
+	authorizers := p.request.Authorizers
 	if m := p.mutations[c.id]; m != nil {
 		authorizers = []Authorizer{m.Authorizer}
 	}
@@ -409,7 +409,7 @@ func CorruptError(found diag.Diagnostics) error {
 // checkCorruptRecords protects corrupt records from being overwritten. It also
 // rejects changes that cannot be validated because such a record is unreadable.
 func (p *planner) checkCorruptRecords() error {
-	if p.Repair {
+	if p.request.Repair {
 		return nil
 	}
 	for _, id := range p.snap.CorruptIDs() {
@@ -421,7 +421,7 @@ func (p *planner) checkCorruptRecords() error {
 			p.report(d)
 		}
 	}
-	if p.Lenient {
+	if p.request.Lenient {
 		return nil
 	}
 	return CorruptError(p.plan.Diagnostics)
@@ -447,6 +447,6 @@ func refersTo(r *model.Resource, id model.ID) bool {
 }
 
 // changesStructure does not count the recovery of unreadable records.
-func (p *scopePlanner) changesStructure() bool {
-	return slices.ContainsFunc(p.affected, func(c *change) bool { return c.entersHistory() && p.snap.Corrupt[c.id] == nil })
+func (sp *scopePlanner) changesStructure() bool {
+	return slices.ContainsFunc(sp.affected, func(c *change) bool { return c.entersHistory() && sp.snap.Corrupt[c.id] == nil })
 }

@@ -20,7 +20,7 @@ const (
 // splitTransactions groups the changes into transactions. There is normally one.
 func (g *commitGroup) splitTransactions() ([][]*change, error) {
 	if !g.split {
-		return g.splitBySize(g.listAffected()), nil
+		return g.planner.splitBySize(g.listAffected()), nil
 	}
 	var deletions, rest []*change
 	for _, sp := range g.scopes {
@@ -31,7 +31,7 @@ func (g *commitGroup) splitTransactions() ([][]*change, error) {
 		deletions = append(deletions, first...)
 		rest = append(rest, second...)
 	}
-	return append(g.splitBySize(deletions), g.splitBySize(rest)...), nil
+	return append(g.planner.splitBySize(deletions), g.planner.splitBySize(rest)...), nil
 }
 
 func (c *change) deletesDatapath() bool {
@@ -52,7 +52,7 @@ func (g *commitGroup) replacesDatapaths() bool {
 // buildIntermediateState returns the stored state after a cascading deletion of the datapaths.
 // That state has no dangling references, and its policies still match the same packets.
 func (g *commitGroup) buildIntermediateState() *model.Graph {
-	state := g.snap.Graph.Clone()
+	state := g.planner.snap.Graph.Clone()
 	for _, c := range g.listAffected() {
 		isLink := model.PeerOf(c.before) != "" // its datapath may belong to the other side
 		usesDatapath := hasDatapath(c.old) || isLink
@@ -72,10 +72,10 @@ func (g *commitGroup) buildIntermediateState() *model.Graph {
 }
 
 // splitAtDeletions divides every change at the group's intermediate state.
-func (p *scopePlanner) splitAtDeletions() (first, second []*change, err error) {
-	state := p.group.buildIntermediateState()
-	translator := translate.New(p.snap.Owner(), state)
-	for _, c := range p.affected {
+func (sp *scopePlanner) splitAtDeletions() (first, second []*change, err error) {
+	state := sp.group.buildIntermediateState()
+	translator := translate.New(sp.snap.Owner(), state)
+	for _, c := range sp.affected {
 		if c.before == nil { // the intermediate state has no new resources
 			second = append(second, c)
 			continue
@@ -85,7 +85,7 @@ func (p *scopePlanner) splitAtDeletions() (first, second []*change, err error) {
 		if intermediate != nil {
 			rows, err = translator.Fragment(intermediate)
 			if err != nil {
-				return nil, nil, &api.CorruptError{VPC: p.scope, Err: err}
+				return nil, nil, &api.CorruptError{VPC: sp.scope, Err: err}
 			}
 		}
 		toIntermediate := &change{

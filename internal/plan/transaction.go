@@ -25,10 +25,10 @@ func (g *commitGroup) buildTransactions(ctx context.Context, writer *store.Write
 		}
 	}
 	result := g.mergeResults()
-	if len(result.Changes) == 0 && !g.EndPending {
+	if len(result.Changes) == 0 && !g.planner.request.EndPending {
 		return nil
 	}
-	if g.plan.Diagnostics.HasErrors() {
+	if g.planner.plan.Diagnostics.HasErrors() {
 		return nil // the caller collects the errors of all scopes
 	}
 	steps, err := g.splitTransactions()
@@ -54,24 +54,24 @@ func (g *commitGroup) buildTransactions(ctx context.Context, writer *store.Write
 		t.Guards = append(t.Guards, rowGuards...)
 		result.Transactions = append(result.Transactions, t)
 	}
-	g.plan.VPCs = append(g.plan.VPCs, result)
+	g.planner.plan.VPCs = append(g.planner.plan.VPCs, result)
 	return nil
 }
 
 // runChecks checks the compared scope, whose row changes are given.
-func (p *scopePlanner) runChecks(ctx context.Context, rows txn.Transaction) error {
-	if err := p.checkPending(ctx); err != nil {
+func (sp *scopePlanner) runChecks(ctx context.Context, rows txn.Transaction) error {
+	if err := sp.checkPending(ctx); err != nil {
 		return err
 	}
-	if err := p.checkNewOffers(ctx); err != nil {
+	if err := sp.checkNewOffers(ctx); err != nil {
 		return err
 	}
-	if len(p.result.Changes) > 0 {
-		if err := p.checkRows(ctx, rows); err != nil {
+	if len(sp.result.Changes) > 0 {
+		if err := sp.checkRows(ctx, rows); err != nil {
 			return err
 		}
 	}
-	p.runGate(ctx)
+	sp.runGate(ctx)
 	return ctx.Err() // an interrupted gate proves nothing, even if its findings are only warnings
 }
 
@@ -122,7 +122,7 @@ func (g *commitGroup) guardRows(t txn.Transaction) (guards []txn.Guard) {
 		owned := txn.Guard{Table: table, Row: uuid}
 		if row := g.findRow(table, uuid); row != nil && row.IDs()[translate.KeyOwner] != "" {
 			owned.Name = row.IDs()[translate.KeyKey]
-			owned.Includes = map[string]string{translate.KeyOwner: g.snap.Owner()}
+			owned.Includes = map[string]string{translate.KeyOwner: g.planner.snap.Owner()}
 		}
 		guards = append(guards, owned)
 	}
@@ -159,9 +159,9 @@ func (g *commitGroup) writeRecords(batch *store.Batch, changes []*change) {
 	}
 	// Thousands of Runtime resources may be written in other transactions. Each is guarded in its own.
 	skip := func(id model.ID) bool {
-		c := g.changes[id]
+		c := g.planner.changes[id]
 		isWrittenElsewhere := c != nil && c.modified && !members[id]
-		return isWrittenElsewhere && id.Kind.Lifecycle() == model.Runtime && g.plan.Desired.Count(id, model.IndexAll) == 0
+		return isWrittenElsewhere && id.Kind.Lifecycle() == model.Runtime && g.planner.plan.Desired.Count(id, model.IndexAll) == 0
 	}
 	for _, sp := range g.scopes {
 		batch.Guard(sp.reads, skip)
@@ -169,53 +169,53 @@ func (g *commitGroup) writeRecords(batch *store.Batch, changes []*change) {
 }
 
 // writeHistory adds the scope's history to one transaction. last is set for the group's last transaction.
-func (p *scopePlanner) writeHistory(batch *store.Batch, changes []*change, last bool) error {
-	deletesVPC := func(c *change) bool { return c.id == model.VPCID(p.scope) && c.after == nil }
+func (sp *scopePlanner) writeHistory(batch *store.Batch, changes []*change, last bool) error {
+	deletesVPC := func(c *change) bool { return c.id == model.VPCID(sp.scope) && c.after == nil }
 	if slices.ContainsFunc(changes, deletesVPC) {
-		history.Delete(batch, p.scope)
+		history.Delete(batch, sp.scope)
 		return nil
 	}
-	if last && p.EndPending && p.isRequested() {
-		history.ClearPending(batch, p.scope)
+	if last && sp.request.EndPending && sp.isRequested() {
+		history.ClearPending(batch, sp.scope)
 	}
-	if last && len(p.overridden) > 0 {
-		history.SetOverride(batch, p.scope, history.Override{
-			Manager:      p.Manager,
-			User:         p.User,
-			Time:         p.Now.UTC().Truncate(time.Second),
-			Expectations: p.overridden,
+	if last && len(sp.overridden) > 0 {
+		history.SetOverride(batch, sp.scope, history.Override{
+			Manager:      sp.request.Manager,
+			User:         sp.request.User,
+			Time:         sp.request.Now.UTC().Truncate(time.Second),
+			Expectations: sp.overridden,
 		})
 	}
-	entry, previous := p.buildHistoryEntry(changes)
+	entry, previous := sp.buildHistoryEntry(changes)
 	if len(entry.Changes) == 0 {
 		return nil
 	}
-	entry, err := history.Append(batch, p.scope, p.OperationID, entry, previous)
+	entry, err := history.Append(batch, sp.scope, sp.request.OperationID, entry, previous)
 	if err != nil {
 		return err
 	}
-	if p.ConfirmWithin != 0 {
-		p.requireConfirmation(batch, entry)
+	if sp.request.ConfirmWithin != 0 {
+		sp.requireConfirmation(batch, entry)
 	}
 	return nil
 }
 
 // buildHistoryEntry describes the changes to the scope's structure. It also returns the versions
 // that they replace.
-func (p *scopePlanner) buildHistoryEntry(changes []*change) (entry api.HistoryEntry, previous []*model.Resource) {
+func (sp *scopePlanner) buildHistoryEntry(changes []*change) (entry api.HistoryEntry, previous []*model.Resource) {
 	entry = api.HistoryEntry{
-		Manager:    p.Manager,
-		User:       p.User,
-		Message:    p.Message,
-		Operation:  p.Operation,
-		To:         p.RollbackTo,
-		Overridden: len(p.overridden) > 0,
+		Manager:    sp.request.Manager,
+		User:       sp.request.User,
+		Message:    sp.request.Message,
+		Operation:  sp.request.Operation,
+		To:         sp.request.RollbackTo,
+		Overridden: len(sp.overridden) > 0,
 	}
 	for _, c := range changes {
-		if c.id.Scope() != p.scope || !c.entersHistory() {
+		if c.id.Scope() != sp.scope || !c.entersHistory() {
 			continue
 		}
-		if c.after != nil && p.hadUnreadableRecord(c) {
+		if c.after != nil && sp.hadUnreadableRecord(c) {
 			continue // a rollback must not delete a resource that was only recovered
 		}
 		entry.Changes = append(entry.Changes, c.toResourceChange())
@@ -229,22 +229,22 @@ func (p *scopePlanner) buildHistoryEntry(changes []*change) (entry api.HistoryEn
 }
 
 // requireConfirmation makes a revision provisional.
-func (p *scopePlanner) requireConfirmation(batch *store.Batch, entry api.HistoryEntry) {
+func (sp *scopePlanner) requireConfirmation(batch *store.Batch, entry api.HistoryEntry) {
 	if entry.NoRollbackReason != "" {
-		vpc := model.Placeholder(model.VPCID(p.scope))
-		p.report(vpc.FieldError("", "the change cannot be rolled back: "+entry.NoRollbackReason,
+		vpc := model.Placeholder(model.VPCID(sp.scope))
+		sp.report(vpc.FieldError("", "the change cannot be rolled back: "+entry.NoRollbackReason,
 			"apply it in parts, or without a confirmation deadline"))
 	}
-	if history.Pending(batch, p.scope) != nil {
+	if history.Pending(batch, sp.scope) != nil {
 		return // an earlier transaction of the operation has set the deadline
 	}
 	u := api.Unconfirmed{
-		VPC:     p.scope,
+		VPC:     sp.scope,
 		Number:  entry.Number,
-		Until:   p.Now.UTC().Add(p.ConfirmWithin).Truncate(time.Millisecond),
-		Manager: p.Manager,
-		ID:      p.OperationID,
+		Until:   sp.request.Now.UTC().Add(sp.request.ConfirmWithin).Truncate(time.Millisecond),
+		Manager: sp.request.Manager,
+		ID:      sp.request.OperationID,
 	}
 	history.SetPending(batch, u)
-	p.plan.Unconfirmed = append(p.plan.Unconfirmed, u)
+	sp.planner.plan.Unconfirmed = append(sp.planner.plan.Unconfirmed, u)
 }

@@ -80,7 +80,8 @@ func Append(b *store.Batch, vpc, operationID string, entry api.HistoryEntry, pre
 	if h.OperationID == operationID {
 		entry.Part = h.Part + 1
 	}
-	entry.Number, entry.Summary = h.Number+1, summarize(entry.Changes)
+	entry.Number = h.Number + 1
+	entry.Summary = summarize(entry.Changes)
 	versions, err := compress(previous)
 	if err != nil {
 		return entry, fmt.Errorf("encoding a revision: %w", err)
@@ -90,7 +91,8 @@ func Append(b *store.Batch, vpc, operationID string, entry api.HistoryEntry, pre
 			maxCompressed>>10)
 	}
 	if entry.NoRollbackReason != "" {
-		entry.Changes, versions = nil, nil
+		entry.Changes = nil
+		versions = nil
 	}
 	b.Put(headKey(vpc), store.ClassState, vpc, head{entry.Number, h.Epoch, operationID, entry.Part})
 	b.Put(h.revisionKey(vpc, entry.Number), store.ClassArchive, vpc, revision{HistoryEntry: entry, Previous: versions})
@@ -102,7 +104,10 @@ func Append(b *store.Batch, vpc, operationID string, entry api.HistoryEntry, pre
 
 // SetAuthor replaces the user and the message in the revisions of a saved transaction.
 func SetAuthor(t txn.Transaction, user, message string) {
-	store.EditInserted(t, revisionPrefix, func(r *revision) { r.User, r.Message = user, message })
+	store.EditInserted(t, revisionPrefix, func(r *revision) {
+		r.User = user
+		r.Message = message
+	})
 }
 
 // Delete removes all history of a VPC.

@@ -31,8 +31,11 @@ func Load(ctx context.Context, snap *store.Snapshot, vpc string) (*Log, error) {
 	if err != nil {
 		return nil, fmt.Errorf("reading the history: %w", err)
 	}
-	l := &Log{History: api.History{VPC: vpc, Entries: []api.HistoryEntry{}, Unconfirmed: Pending(snap, vpc)},
-		OperationID: h.OperationID, current: snap.Graph}
+	l := &Log{
+		History:     api.History{VPC: vpc, Entries: []api.HistoryEntry{}, Unconfirmed: Pending(snap, vpc)},
+		OperationID: h.OperationID,
+		current:     snap.Graph,
+	}
 	for i, a := range archived {
 		if len(a.Data) == 0 {
 			break
@@ -43,7 +46,8 @@ func Load(ctx context.Context, snap *store.Snapshot, vpc string) (*Log, error) {
 		}
 		r.Time = a.Time
 		r.Operation = cmp.Or(r.Operation, r.LegacyOperation)
-		l.Entries, l.previous = append(l.Entries, r.HistoryEntry), append(l.previous, r.Previous)
+		l.Entries = append(l.Entries, r.HistoryEntry)
+		l.previous = append(l.previous, r.Previous)
 	}
 	return l, nil
 }
@@ -54,7 +58,9 @@ func (r revision) isValid(vpc string, number int) bool {
 			return false
 		}
 	}
-	return r.Number == number && r.Part >= 0 && r.Part < number && (len(r.Changes) > 0 || r.NoRollbackReason != "")
+	hasValidNumbers := r.Number == number && r.Part >= 0 && r.Part < number
+	hasContent := len(r.Changes) > 0 || r.NoRollbackReason != ""
+	return hasValidNumbers && hasContent
 }
 
 // Newest returns the newest entry, or the zero entry if there is none.
@@ -139,7 +145,8 @@ func undoEntry(state *model.Graph, entry api.HistoryEntry, previous []byte) erro
 		if err != nil {
 			return err
 		}
-		r.Manager, r.Request = old.Manager, old.Request
+		r.Manager = old.Manager
+		r.Request = old.Request
 		state.Put(r)
 	}
 	return nil

@@ -68,7 +68,7 @@ func (p *planner) redactPlan() {
 		readsHidden := false
 		for _, t := range part.Transactions {
 			for k, guard := range t.Guards {
-				if p.isHidden(store.FindGuardedScope(guard)) {
+				if scope, ok := store.FindGuardedScope(guard); ok && p.isHidden(scope) {
 					t.Guards[k].Name = "another VPC" // a conflict reports this name
 					readsHidden = true
 				}

@@ -43,8 +43,15 @@ func (c *Cache) currentSnapshot(ctx context.Context) *Snapshot {
 
 // clone copies a cached snapshot without copying its trees.
 func (s *Snapshot) clone() *Snapshot {
-	return &Snapshot{Graph: s.Graph.Clone(), Corrupt: maps.Clone(s.Corrupt), store: s.store, selected: s.selected,
-		entries: s.entries.Copy(), unknown: s.unknown.Copy(), ports: s.ports.Copy()}
+	return &Snapshot{
+		Graph:    s.Graph.Clone(),
+		Corrupt:  maps.Clone(s.Corrupt),
+		store:    s.store,
+		selected: s.selected,
+		entries:  s.entries.Copy(),
+		unknown:  s.unknown.Copy(),
+		ports:    s.ports.Copy(),
+	}
 }
 
 // WatchFunc receives the sorted IDs of the resources whose record or port has
@@ -55,7 +62,10 @@ type WatchFunc func(before, after *Snapshot, changed []model.ID)
 // the connection fails. It always returns an error. A cache allows one Watch at a time.
 func (s Store) Watch(ctx context.Context, fn WatchFunc) error {
 	m := &monitor{store: s, notify: fn}
-	defer m.publish(func(c *Cache) { c.latest, c.sync = nil, nil })
+	defer m.publish(func(c *Cache) {
+		c.latest = nil
+		c.sync = nil
+	})
 	return s.DB.Monitor(ctx, m, scanQuery(map[string]string{labelOwner: s.Owner, labelClass: string(ClassState)}), s.portsQuery())
 }
 

@@ -85,13 +85,26 @@ func scanQuery(labels map[string]string) nbdb.Query {
 }
 
 func (s Store) insertRow(e *entry) txn.RowChange {
-	return txn.RowChange{Op: txn.Insert, Table: Table, UUID: s.rowUUID(e.key), Key: e.key, Columns: []txn.ColumnChange{
-		{Column: "name", New: s.rowName(e.key)}, {Column: "external_ids", New: e.fields}}}
+	return txn.RowChange{
+		Op:    txn.Insert,
+		Table: Table,
+		UUID:  s.rowUUID(e.key),
+		Key:   e.key,
+		Columns: []txn.ColumnChange{
+			{Column: "name", New: s.rowName(e.key)},
+			{Column: "external_ids", New: e.fields},
+		},
+	}
 }
 
 func (s Store) restoreName(e *entry) txn.RowChange {
-	return txn.RowChange{Op: txn.Update, Table: Table, UUID: e.uuid, Key: e.key, Columns: []txn.ColumnChange{
-		{Column: "name", Old: *e.wrongName, New: s.rowName(e.key)}}}
+	return txn.RowChange{
+		Op:      txn.Update,
+		Table:   Table,
+		UUID:    e.uuid,
+		Key:     e.key,
+		Columns: []txn.ColumnChange{{Column: "name", Old: *e.wrongName, New: s.rowName(e.key)}},
+	}
 }
 
 func deleteRow(e *entry) txn.RowChange {

@@ -58,10 +58,11 @@ func (s Store) FindMisplaced(rows []nbdb.Row) (misplaced []nbdb.Row, targets map
 func (s *Snapshot) CheckWritable() error {
 	var f format
 	exists, err := decodeData(s.entry(formatKey), &f)
+	if err != nil {
+		return &api.FormatError{Err: fmt.Errorf("unknown storage format: %w", err)}
+	}
 	unknown := slices.IndexFunc(f.Kinds, func(k model.Kind) bool { return k.Lifecycle() == 0 })
 	switch {
-	case err != nil:
-		err = fmt.Errorf("unknown storage format: %w", err)
 	case f.Version > formatVersion:
 		err = fmt.Errorf("the database has storage format %d, but this version supports only %d: upgrade ovn-vpc", f.Version, formatVersion)
 	case unknown >= 0:
@@ -80,14 +81,22 @@ func (s *Snapshot) CheckWritable() error {
 // checkUnformatted rejects a database without a format entry if it is not
 // initialized, or stores specs in OVN rows as development versions did.
 func (s Store) checkUnformatted(ctx context.Context) error {
-	results, err := s.DB.Select(ctx, nbdb.Query{Table: nbdb.NBGlobalTable, Columns: []string{}},
-		nbdb.Query{Table: nbdb.LogicalRouterTable, Includes: map[string]string{labelOwner: s.Owner}, Columns: []string{"external_ids"}})
-	switch {
-	case err != nil:
+	results, err := s.DB.Select(ctx,
+		nbdb.Query{Table: nbdb.NBGlobalTable, Columns: []string{}},
+		nbdb.Query{
+			Table:    nbdb.LogicalRouterTable,
+			Includes: map[string]string{labelOwner: s.Owner},
+			Columns:  []string{"external_ids"},
+		})
+	if err != nil {
 		return err
-	case len(results[0]) != 1:
-		return &api.UninitializedError{Globals: len(results[0])}
-	case slices.ContainsFunc(results[1], func(r nbdb.Row) bool { return r.IDs()[nbdb.KeyPrefix+"spec"] != "" }):
+	}
+	globals := results[0]
+	if len(globals) != 1 {
+		return &api.UninitializedError{Globals: len(globals)}
+	}
+	routers := results[1]
+	if slices.ContainsFunc(routers, func(r nbdb.Row) bool { return r.IDs()[nbdb.KeyPrefix+"spec"] != "" }) {
 		return &api.FormatError{Err: errors.New("the database has the storage format of an earlier development version: " +
 			"export and delete the resources with that version, then apply the export with this one (see docs/how-to/upgrade.md)")}
 	}
@@ -102,7 +111,7 @@ func (b *Batch) useKind(kind model.Kind) {
 	var f format
 	b.Get(formatKey, &f)
 	if !slices.Contains(f.Kinds, kind) {
-		b.Put(formatKey, ClassState, "", format{formatVersion, append(f.Kinds, kind)})
+		b.Put(formatKey, ClassState, model.SharedScope, format{formatVersion, append(f.Kinds, kind)})
 	}
 	b.kinds = append(b.kinds, kind)
 }

@@ -62,7 +62,8 @@ func (r *ReadSet) Verify(ctx context.Context) error {
 		if r.snap.store.isMisplaced(seen) {
 			return &api.FormatError{Err: ErrRestored}
 		}
-		if seen == nil && (entries[i].field(labelClass) == "" || entries[i].wrongName != nil) {
+		isInvisible := entries[i].field(labelClass) == "" || entries[i].wrongName != nil
+		if seen == nil && isInvisible {
 			continue // a row without its labels or name is invisible to every snapshot
 		}
 		for _, field := range r.reads[key] {
@@ -96,7 +97,7 @@ func (v trackedView) readIndex(to model.ID, index model.Index) {
 	if to == (model.ID{}) {
 		return
 	}
-	if to.Scope() == "" { // any VPC may refer to a Shared resource
+	if to.Scope() == model.SharedScope { // any VPC may refer to a Shared resource
 		snap.RequireAll()
 	}
 	v.set.add(recordKey(to), tokenPrefix+string(index))
@@ -115,9 +116,16 @@ func (v trackedView) Count(to model.ID, index model.Index) int {
 // Holders needs no guard, because inserting the claim decides (concurrency rule 3). It
 // includes the holder in a claim row if the snapshot lacks that holder's record.
 func (v trackedView) Holders(c model.Claim) []model.ID {
-	snap, holders := v.set.snap, v.graph.Holders(c)
+	snap := v.set.snap
+	holders := v.graph.Holders(c)
 	id, ok := model.ParseID(snap.entry(claimKey(c)).field(fieldHolder))
-	if ok && !slices.Contains(holders, id) && (snap.Graph.Get(id) == nil || !snap.Full() && len(snap.Graph.Holders(c)) == 0) {
+	if !ok || slices.Contains(holders, id) {
+		return holders
+	}
+	lacksRecord := snap.Graph.Get(id) == nil
+	// Only a plan with a full snapshot removes a claim row that no record explains.
+	isUnexplained := !snap.Full() && len(snap.Graph.Holders(c)) == 0
+	if lacksRecord || isUnexplained {
 		holders = append(holders, id)
 	}
 	return holders

@@ -64,7 +64,8 @@ func (s Store) decodeRecord(id model.ID, e *entry) (*model.Resource, error) {
 	if err != nil {
 		return nil, err
 	}
-	r.Manager, r.Request = e.field(fieldManager), e.field(fieldRequest)
+	r.Manager = e.field(fieldManager)
+	r.Request = e.field(fieldRequest)
 	return r, nil
 }
 

@@ -36,8 +36,14 @@ type Snapshot struct {
 
 func newSnapshot(s Store, sel Selection) *Snapshot {
 	byKey := func(a, b *entry) bool { return a.key < b.key }
-	return &Snapshot{Graph: model.NewGraph(), Corrupt: map[model.ID]error{}, store: s, selected: sel,
-		entries: btree.NewBTreeG(byKey), unknown: btree.NewBTreeG(byKey)}
+	return &Snapshot{
+		Graph:    model.NewGraph(),
+		Corrupt:  map[model.ID]error{},
+		store:    s,
+		selected: sel,
+		entries:  btree.NewBTreeG(byKey),
+		unknown:  btree.NewBTreeG(byKey),
+	}
 }
 
 // Owner returns the installation.
@@ -99,14 +105,14 @@ func (s *Snapshot) setEntry(key string, e *entry) bool {
 	}
 	s.Graph.Delete(id)
 	delete(s.Corrupt, id)
-	if e != nil {
-		if r, err := s.store.decodeRecord(id, e); err != nil {
-			s.Corrupt[id] = err
-		} else {
-			s.Graph.Put(r)
-		}
-	} else {
+	if e == nil {
 		s.updateLost(id)
+		return true
+	}
+	if r, err := s.store.decodeRecord(id, e); err != nil {
+		s.Corrupt[id] = err
+	} else {
+		s.Graph.Put(r)
 	}
 	return true
 }
@@ -114,6 +120,7 @@ func (s *Snapshot) setEntry(key string, e *entry) bool {
 func (s *Snapshot) updateLost(id model.ID) {
 	switch {
 	case s.entry(recordKey(id)) != nil:
+		// The record exists, and setEntry has decided whether it is readable.
 	case s.entry(markerKey(id)) != nil:
 		s.Corrupt[id] = ErrLost
 	default:
@@ -162,12 +169,15 @@ type Archived struct {
 // Fetch reads ClassArchive entries from the database.
 func (s *Snapshot) Fetch(ctx context.Context, keys []string) ([]Archived, error) {
 	entries, err := s.store.fetchEntries(ctx, keys)
+	if err != nil {
+		return nil, err
+	}
 	archived := make([]Archived, len(entries))
 	for i, e := range entries {
 		archived[i].Data = []byte(e.field(fieldData))
 		archived[i].Time, _ = time.Parse(time.RFC3339, e.field(fieldTime)) // zero if corrupt
 	}
-	return archived, err
+	return archived, nil
 }
 
 // Released returns the values that were recently released within a resource, with Unix times.
@@ -197,15 +207,21 @@ func (s *Snapshot) Probe(ctx context.Context, resources []*model.Resource) (bool
 		if r.Kind.Lifecycle() != model.Runtime && s.Graph.Get(r.ID()) == nil {
 			keys = append(keys, markerKey(r.ID()))
 		}
-		if r.Spec != nil {
-			for _, c := range r.Claims() {
-				if !c.Advisory && (len(s.Graph.Holders(c)) == 0 || s.Full()) {
-					keys = append(keys, claimKey(c))
-				}
+		if r.Spec == nil { // a placeholder has no claims
+			continue
+		}
+		for _, c := range r.Claims() {
+			// A holder's record normally implies the claim row, but a repair must not rely on that.
+			isImplied := len(s.Graph.Holders(c)) > 0 && !s.Full()
+			if !c.Advisory && !isImplied {
+				keys = append(keys, claimKey(c))
 			}
 		}
 	}
 	entries, err := s.store.fetchEntries(ctx, slices.DeleteFunc(keys, func(key string) bool { return s.entry(key) != nil }))
+	if err != nil {
+		return false, err
+	}
 	found := false
 	for _, e := range entries {
 		if e == nil {
@@ -217,7 +233,7 @@ func (s *Snapshot) Probe(ctx context.Context, resources []*model.Resource) (bool
 		s.setEntry(e.key, e)
 		found = true
 	}
-	return found, err
+	return found, nil
 }
 
 // Ports returns the switch ports with these names, with only name and up set. A
@@ -249,7 +265,11 @@ func (s *Snapshot) Ports(ctx context.Context, uuids, names []string) ([]*nbdb.Lo
 }
 
 func (s Store) portsQuery() nbdb.Query {
-	return nbdb.Query{Table: nbdb.LogicalSwitchPortTable, Includes: map[string]string{labelOwner: s.Owner}, Columns: []string{"name", "up"}}
+	return nbdb.Query{
+		Table:    nbdb.LogicalSwitchPortTable,
+		Includes: map[string]string{labelOwner: s.Owner},
+		Columns:  []string{"name", "up"},
+	}
 }
 
 func newPortTree() *btree.BTreeG[*nbdb.LogicalSwitchPort] {

@@ -31,7 +31,7 @@ type Store struct {
 // Selection specifies the contents of a snapshot.
 type Selection struct {
 	All    bool
-	Scopes []string   // VPCs, or "" for the Shared resources; each costs a table scan
+	Scopes []string   // VPCs, or model.SharedScope; each costs a table scan
 	IDs    []model.ID // single resources; these cost no scan
 	// Tables adds the scopes' claims and their labeled rows in these tables.
 	// Such a snapshot never comes from the cache.
@@ -77,7 +77,8 @@ func (s Store) Read(ctx context.Context, sel Selection, fn func(*Snapshot) error
 		if err := fn(snap); !snap.Incomplete() {
 			return err
 		}
-		sel.All, sel.Scopes = snap.missed.All, slices.Concat(sel.Scopes, snap.missed.Scopes)
+		sel.All = snap.missed.All
+		sel.Scopes = slices.Concat(sel.Scopes, snap.missed.Scopes)
 	}
 }
 
@@ -135,6 +136,9 @@ func (s Store) fetchEntries(ctx context.Context, keys []string) ([]*entry, error
 		queries[i] = s.pointQuery(key)
 	}
 	results, err := s.DB.Select(ctx, queries...)
+	if err != nil {
+		return nil, err
+	}
 	entries := make([]*entry, len(keys))
 	for i, rows := range results {
 		for _, row := range rows {
@@ -144,5 +148,5 @@ func (s Store) fetchEntries(ctx context.Context, keys []string) ([]*entry, error
 			}
 		}
 	}
-	return entries, err
+	return entries, nil
 }

@@ -31,7 +31,13 @@ type Writer struct {
 
 // NewWriter returns a writer that uses now for timestamps.
 func (s *Snapshot) NewWriter(now time.Time) *Writer {
-	return &Writer{snap: s, now: now, graph: s.Graph.Clone(), written: map[string]*entry{}, expected: s.NewReadSet()}
+	return &Writer{
+		snap:     s,
+		now:      now,
+		graph:    s.Graph.Clone(),
+		written:  map[string]*entry{},
+		expected: s.NewReadSet(),
+	}
 }
 
 // ExpectGuards announces the reads of a later batch. A batch that replaces one of their index tokens
@@ -90,7 +96,7 @@ func (b *Batch) Guard(reads *ReadSet, skip func(model.ID) bool) {
 // tokens on Shared resources, which is how the writers of other VPCs notice the change.
 func (b *Batch) AddDependent(r *model.Resource) {
 	b.guarded.add(recordKey(r.ID()), fieldVersion)
-	b.refs = append(b.refs, slices.DeleteFunc(r.Refs(), func(ref model.Ref) bool { return ref.To.Scope() != "" })...)
+	b.refs = append(b.refs, slices.DeleteFunc(r.Refs(), func(ref model.Ref) bool { return ref.To.Scope() != model.SharedScope })...)
 }
 
 func (b *Batch) currentEntry(key string) *entry {
@@ -159,6 +165,7 @@ func (b *Batch) PutRecord(id model.ID, before, after *model.Resource) {
 	}
 	switch {
 	case id.Kind.Lifecycle() == model.Runtime:
+		// Runtime resources have no marker.
 	case after == nil:
 		b.Delete(markerKey(id), classClaim) // the record's guard suffices
 	case before == nil:
@@ -172,7 +179,8 @@ func (b *Batch) PutRecord(id model.ID, before, after *model.Resource) {
 	b.err = errors.Join(b.err, err)
 	b.useKind(id.Kind)
 	fields := b.editWithGuard(recordKey(id), ClassState, id.Scope())
-	fields[fieldSpec], fields[fieldManager] = string(spec), after.Manager
+	fields[fieldSpec] = string(spec)
+	fields[fieldManager] = after.Manager
 	delete(fields, fieldRequest)
 	if after.Request != "" {
 		fields[fieldRequest] = after.Request
@@ -182,7 +190,8 @@ func (b *Batch) PutRecord(id model.ID, before, after *model.Resource) {
 // replaceToken invalidates every read of an index (concurrency rule 2). It normally adds
 // no guard, so writers of referrers do not conflict with each other.
 func (b *Batch) replaceToken(to model.ID, index model.Index) {
-	key, field := recordKey(to), tokenPrefix+string(index)
+	key := recordKey(to)
+	field := tokenPrefix + string(index)
 	if b.currentEntry(key) == nil {
 		return
 	}
@@ -223,7 +232,9 @@ func (b *Batch) Finish(t *txn.Transaction) error {
 		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(b.pending)) {
-		switch old, e := b.committedEntry(key), b.pending[key]; {
+		old := b.committedEntry(key)
+		e := b.pending[key]
+		switch {
 		case old == nil && e != nil:
 			t.Rows = append(t.Rows, b.snap.store.insertRow(e))
 		case old != nil && e == nil:
@@ -248,7 +259,8 @@ func (b *Batch) buildGuard(key string) txn.Guard {
 	if e.uuid != g.Row {
 		b.err = &api.FormatError{Err: ErrRestored}
 	}
-	g.Includes, g.Defaults = map[string]string{}, map[string]string{}
+	g.Includes = map[string]string{}
+	g.Defaults = map[string]string{}
 	for _, field := range b.guarded.reads[key] {
 		if value, ok := e.fields[field]; ok {
 			g.Includes[field] = value
@@ -259,12 +271,12 @@ func (b *Batch) buildGuard(key string) txn.Guard {
 	return g
 }
 
-// FindGuardedScope returns the scope of the record that a guard protects, or "" for other guards.
-func FindGuardedScope(g txn.Guard) string {
+// FindGuardedScope returns the scope of the record that a guard protects. It returns false for other guards.
+func FindGuardedScope(g txn.Guard) (scope string, ok bool) {
 	if id, isRecord := recordID(g.Name); isRecord && g.Table == Table {
-		return id.Scope()
+		return id.Scope(), true
 	}
-	return ""
+	return "", false
 }
 
 // diffFields changes only the fields that differ, and so preserves concurrently replaced tokens.
@@ -329,9 +341,11 @@ func (s Store) Committed(ctx context.Context, t txn.Transaction) (bool, error) {
 		return s.recordsDeleted(ctx, t)
 	}
 	results, err := s.DB.Select(ctx, queries...)
-	return slices.ContainsFunc(slices.Concat(results...), func(row nbdb.Row) bool {
-		return slices.Contains(slices.Collect(maps.Values(row.IDs())), t.ID)
-	}), err
+	if err != nil {
+		return false, err
+	}
+	hasTransactionID := func(row nbdb.Row) bool { return slices.Contains(slices.Collect(maps.Values(row.IDs())), t.ID) }
+	return slices.ContainsFunc(slices.Concat(results...), hasTransactionID), nil
 }
 
 // recordsDeleted reports whether t deletes records and they are all gone. That is
@@ -344,5 +358,8 @@ func (s Store) recordsDeleted(ctx context.Context, t txn.Transaction) (bool, err
 		}
 	}
 	results, err := s.DB.Select(ctx, queries...)
-	return len(results) > 0 && len(slices.Concat(results...)) == 0, err
+	if err != nil {
+		return false, err
+	}
+	return len(results) > 0 && len(slices.Concat(results...)) == 0, nil
 }

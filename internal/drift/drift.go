@@ -60,7 +60,8 @@ func detect(ctx context.Context, db nbdb.Database, snap *store.Snapshot, r plan.
 	if len(r.Scopes) == 0 {
 		r.Scopes = allScopes(snap)
 	}
-	d := &detector{snap: snap, db: db, Result: Result{Report: api.DriftReport{Findings: []api.DriftFinding{}}}}
+	d := &detector{snap: snap, db: db}
+	d.Report.Findings = []api.DriftFinding{}
 	d.Traffic = map[string][]api.DriftFinding{}
 	repair, err := plan.Reconcile(ctx, db, snap, r, func(c plan.Comparison) error {
 		d.scope = c.Scope
@@ -73,12 +74,15 @@ func detect(ctx context.Context, db nbdb.Database, snap *store.Snapshot, r plan.
 		d.reportConflictingSets(c, sets)
 		return d.reportUnmanaged(ctx, c)
 	})
+	if err != nil {
+		return nil, err
+	}
 	d.Repair = repair
-	return &d.Result, err
+	return &d.Result, nil
 }
 
 func allScopes(snap *store.Snapshot) []string {
-	scopes := map[string]bool{"": true}
+	scopes := map[string]bool{model.SharedScope: true}
 	for _, r := range snap.Graph.All() {
 		scopes[r.Scope()] = true
 	}
@@ -120,8 +124,15 @@ func (d *detector) addTraffic(f api.DriftFinding) {
 }
 
 func rowFinding(kind api.DriftKind, row nbdb.Row, problem string) api.DriftFinding {
-	return api.DriftFinding{Kind: kind, Resource: diag.Truncate(row.IDs()[translate.KeyResource]), Table: row.Table(), Row: row.ID(),
-		Key: diag.Truncate(row.IDs()[translate.KeyKey]), Name: diag.Truncate(nbdb.NameOf(row)), Problem: problem}
+	return api.DriftFinding{
+		Kind:     kind,
+		Resource: diag.Truncate(row.IDs()[translate.KeyResource]),
+		Table:    row.Table(),
+		Row:      row.ID(),
+		Key:      diag.Truncate(row.IDs()[translate.KeyKey]),
+		Name:     diag.Truncate(nbdb.NameOf(row)),
+		Problem:  problem,
+	}
 }
 
 // reportRecords reports missing and corrupt records, which only the user can replace.
@@ -147,11 +158,18 @@ func (d *detector) reportRecords(c plan.Comparison) {
 		}
 	}
 	if vpc := model.VPCID(c.Scope); history.HasCorruptPending(d.snap, c.Scope) {
-		d.Report.Notes = append(d.Report.Notes, api.DriftFinding{Kind: api.DriftUnreadable, Resource: vpc.String(),
-			Problem: "the deadline of an unconfirmed change is corrupt, so that change will not be rolled back automatically"})
+		d.Report.Notes = append(d.Report.Notes, api.DriftFinding{
+			Kind:     api.DriftUnreadable,
+			Resource: vpc.String(),
+			Problem:  "the deadline of an unconfirmed change is corrupt, so that change will not be rolled back automatically",
+		})
 	}
 	for _, id := range slices.SortedFunc(maps.Keys(problems), model.CompareIDs) {
-		d.add(api.DriftFinding{Kind: api.DriftUnreadable, Resource: diag.Truncate(id.String()), Problem: problems[id]})
+		d.add(api.DriftFinding{
+			Kind:     api.DriftUnreadable,
+			Resource: diag.Truncate(id.String()),
+			Problem:  problems[id],
+		})
 	}
 }
 
@@ -160,16 +178,7 @@ func (d *detector) reportDifferences(c plan.Comparison) {
 	for _, difference := range c.Differences {
 		resource := difference.ID.String()
 		for _, row := range difference.Repair.Rows {
-			f := api.DriftFinding{Resource: resource, Table: row.Table, Row: row.UUID, Key: diag.Truncate(row.Key), Name: diag.Truncate(row.Name)}
-			switch row.Op {
-			case txn.Insert:
-				f.Kind, f.Problem = api.DriftMissing, "the row is missing"
-			case txn.Delete:
-				f.Kind, f.Problem = api.DriftOrphan, "the row belongs to no spec"
-			default:
-				f.Kind, f.Problem, f.Columns = api.DriftChanged, "the row was changed", row.Columns
-			}
-			d.add(f)
+			d.reportRow(resource, row)
 			replaced[row.UUID] = row.Op != txn.Update
 		}
 		for _, change := range difference.Repair.Entries {
@@ -178,21 +187,54 @@ func (d *detector) reportDifferences(c plan.Comparison) {
 			}
 		}
 		for _, key := range difference.MissingClaims {
-			d.add(api.DriftFinding{Kind: api.DriftMissing, Resource: resource, Table: store.Table, Key: key, Problem: "the claim is missing"})
+			d.add(claimFinding(api.DriftMissing, resource, key, "the claim is missing"))
 		}
 		for _, key := range difference.SurplusClaims {
-			d.add(api.DriftFinding{Kind: api.DriftOrphan, Resource: resource, Table: store.Table, Key: key, Problem: "the claim belongs to no spec"})
+			d.add(claimFinding(api.DriftOrphan, resource, key, "the claim belongs to no spec"))
 		}
 	}
 	for _, difference := range c.Differences {
 		for _, e := range difference.Repair.Edges {
+			from := c.Rows.Get(e.Table, e.From)
+			if from == nil {
+				continue // the missing row is a finding already
+			}
 			for i, target := range slices.Concat(e.Add, e.Remove) {
-				if from := c.Rows.Get(e.Table, e.From); from != nil && !replaced[target] {
-					d.reportEdge(c, from, nbdb.Edge{Table: e.Table, Column: e.Column, Target: target}, i < len(e.Add))
+				isMissing := i < len(e.Add)
+				if !replaced[target] {
+					d.reportEdge(c, from, nbdb.Edge{Table: e.Table, Column: e.Column, Target: target}, isMissing)
 				}
 			}
 		}
 	}
+}
+
+// reportRow reports the drift that a change of the repair would undo.
+func (d *detector) reportRow(resource string, repair txn.RowChange) {
+	f := api.DriftFinding{
+		Resource: resource,
+		Table:    repair.Table,
+		Row:      repair.UUID,
+		Key:      diag.Truncate(repair.Key),
+		Name:     diag.Truncate(repair.Name),
+	}
+	switch repair.Op {
+	case txn.Insert:
+		f.Kind = api.DriftMissing
+		f.Problem = "the row is missing"
+	case txn.Delete:
+		f.Kind = api.DriftOrphan
+		f.Problem = "the row belongs to no spec"
+	default:
+		f.Kind = api.DriftChanged
+		f.Problem = "the row was changed"
+		f.Columns = repair.Columns
+	}
+	d.add(f)
+}
+
+func claimFinding(kind api.DriftKind, resource, key, problem string) api.DriftFinding {
+	return api.DriftFinding{Kind: kind, Resource: resource, Table: store.Table, Key: key, Problem: problem}
 }
 
 func (d *detector) reportEdge(c plan.Comparison, from nbdb.Row, e nbdb.Edge, missing bool) {
@@ -202,7 +244,8 @@ func (d *detector) reportEdge(c plan.Comparison, from nbdb.Row, e nbdb.Edge, mis
 	}
 	f := rowFinding(api.DriftOrphan, from, fmt.Sprintf("column %s has an unexpected reference to %s", e.Column, target))
 	if missing {
-		f.Kind, f.Problem = api.DriftMissing, fmt.Sprintf("column %s is missing %s", e.Column, target)
+		f.Kind = api.DriftMissing
+		f.Problem = fmt.Sprintf("column %s is missing %s", e.Column, target)
 	}
 	d.addFinding(f, affectsTraffic(e.TargetTable(), nil))
 }
@@ -233,8 +276,11 @@ func (d *detector) reportBlocked(c plan.Comparison) {
 	var invalid *api.InvalidError
 	if errors.As(c.Blocked, &invalid) {
 		for _, found := range invalid.Diagnostics.Errors() {
-			d.Report.Notes = append(d.Report.Notes, api.DriftFinding{Kind: api.DriftUnmanaged, Resource: found.Resource,
-				Problem: found.Redacted().Problem + ": this blocks the repair of the VPC"})
+			d.Report.Notes = append(d.Report.Notes, api.DriftFinding{
+				Kind:     api.DriftUnmanaged,
+				Resource: found.Resource,
+				Problem:  found.Redacted().Problem + ": this blocks the repair of the VPC",
+			})
 		}
 	}
 }
@@ -249,7 +295,14 @@ func (d *detector) reportUnmanaged(ctx context.Context, c plan.Comparison) error
 		}
 	}
 	targets, err := plan.ReadTargets(ctx, d.db, edges)
-	users := map[[2]string]string{} // unmanaged ports by switch and address
+	if err != nil {
+		return err
+	}
+	type switchAddress struct {
+		switchUUID string
+		addr       netip.Addr
+	}
+	users := map[switchAddress]string{} // the descriptions of unmanaged ports
 	for _, t := range targets {
 		if t.Row != nil && t.Row.IDs()[translate.KeyOwner] == d.snap.Owner() {
 			continue // a reference into another VPC is a difference
@@ -260,9 +313,10 @@ func (d *detector) reportUnmanaged(ctx context.Context, c plan.Comparison) error
 		id, _ := translate.ResourceOf(parent)
 		for _, addr := range portAddresses(t.Row) {
 			conflict, inUse := model.ExplainAddressConflict(d.snap.Graph, id, addr)
-			key := [2]string{t.From, addr.String()}
+			key := switchAddress{t.From, addr}
 			if other := users[key]; other != "" && other != t.Description {
-				conflict, inUse = "a duplicate of the address of "+other, true
+				conflict = "a duplicate of the address of " + other
+				inUse = true
 			}
 			users[key] = t.Description
 			if conflict != "" {
@@ -271,7 +325,7 @@ func (d *detector) reportUnmanaged(ctx context.Context, c plan.Comparison) error
 			}
 		}
 	}
-	return err
+	return nil
 }
 
 // portAddresses returns the IP addresses of a switch port, and none for other rows.

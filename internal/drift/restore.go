@@ -77,10 +77,13 @@ func PlanRecovery(ctx context.Context, s store.Store) ([]txn.Transaction, error)
 		}
 		if count := min(len(misplaced), maxPrepared); count > 0 {
 			used, limit, err := plan.Capacity(ctx, s.DB)
-			if plan.IsDatapath(table) {
+			if err != nil {
+				return nil, err
+			}
+			if plan.IsDatapath(table) { // each placeholder is one more datapath
 				count = min(count, max(limit-used, 1))
 			}
-			return []txn.Transaction{r.prepareRows(misplaced[:count], s.Owner)}, err
+			return []txn.Transaction{r.prepareRows(misplaced[:count], s.Owner)}, nil
 		}
 	}
 	if rows, err = nbdb.Read(ctx, s.DB, nbdb.Query{Table: store.Table}); err != nil {
@@ -96,16 +99,20 @@ func (r *recovery) findMisplaced(owner string) (err error) {
 	for _, table := range translate.Tables() {
 		for _, row := range r.rows.Rows(table) {
 			key := row.IDs()[translate.KeyKey]
-			target := translate.RowUUID(owner, table, key)
-			occupant := r.rows.Get(table, target)
-			if row.IDs()[translate.KeyOwner] != owner || key == "" || occupant != nil && !isPlaceholder(occupant) {
+			if row.IDs()[translate.KeyOwner] != owner || key == "" {
 				continue
+			}
+			target := translate.RowUUID(owner, table, key)
+			if occupant := r.rows.Get(table, target); occupant != nil && !isPlaceholder(occupant) {
+				continue // the row is in its place, or is a copy of the row that is
 			}
 			if other := sources[target]; other != nil {
 				err = errors.Join(err, fmt.Errorf("%s and %s have the same labels: clear the external_ids of the copy", plan.Describe(other),
 					plan.Describe(row)))
 			}
-			sources[target], r.targets[row.ID()], r.misplaced[table] = row, target, append(r.misplaced[table], row)
+			sources[target] = row
+			r.targets[row.ID()] = target
+			r.misplaced[table] = append(r.misplaced[table], row)
 		}
 	}
 	return err
@@ -121,6 +128,7 @@ func (r *recovery) findMembers(owner string) (err error) {
 		for _, uuid := range group.Ports {
 			switch port := r.rows.Get(nbdb.LogicalSwitchPortTable, uuid); {
 			case !slices.ContainsFunc(r.referrers[uuid], moves):
+				// Neither the switch nor any group of the port moves.
 			case group.IDs()[translate.KeyOwner] == owner && port.IDs()[translate.KeyOwner] == owner:
 				r.members = append(r.members, uuid)
 			default:
@@ -144,8 +152,13 @@ func (r *recovery) suspendMembers() (transactions []txn.Transaction) {
 		for _, uuid := range chunk {
 			port := r.rows.Get(nbdb.LogicalSwitchPortTable, uuid)
 			t.Guards = append(t.Guards, guardRow(port))
-			t.Rows = append(t.Rows, txn.RowChange{Op: txn.Update, Table: port.Table(), UUID: uuid, Name: nbdb.NameOf(port),
-				Columns: []txn.ColumnChange{{Column: "enabled", Old: nbdb.Columns(port)["enabled"], New: false}}})
+			t.Rows = append(t.Rows, txn.RowChange{
+				Op:      txn.Update,
+				Table:   port.Table(),
+				UUID:    uuid,
+				Name:    nbdb.NameOf(port),
+				Columns: []txn.ColumnChange{{Column: "enabled", Old: nbdb.Columns(port)["enabled"], New: false}},
+			})
 			for _, e := range r.referrers[uuid] {
 				if e.Table == nbdb.PortGroupTable {
 					t.Edges = append(t.Edges, txn.EdgeChange{Table: e.Table, From: e.From, Column: e.Column, Remove: []string{uuid}})
@@ -179,21 +192,31 @@ func isPlaceholder(row nbdb.Row) bool {
 // aborts if datapaths are deleted and inserted at once, and loses a port group that
 // is deleted and inserted under one name.
 func (r *recovery) needsPreparation(row nbdb.Row) bool {
-	return plan.IsDatapath(row.Table()) && r.rows.Get(row.Table(), r.targets[row.ID()]) == nil ||
-		row.Table() == nbdb.PortGroupTable && !hasTemporaryName(row)
+	if plan.IsDatapath(row.Table()) {
+		placeholder := r.rows.Get(row.Table(), r.targets[row.ID()])
+		return placeholder == nil
+	}
+	return row.Table() == nbdb.PortGroupTable && !hasTemporaryName(row)
 }
 
 // prepareRows inserts an empty placeholder for each datapath, and renames port groups.
 func (r *recovery) prepareRows(rows []nbdb.Row, owner string) (t txn.Transaction) {
 	for _, row := range rows {
 		name := nbdb.NameOf(row)
-		c := txn.RowChange{Op: txn.Update, Table: row.Table(), UUID: row.ID(), Name: name,
-			Columns: []txn.ColumnChange{{Column: "name", Old: name, New: name + temporarySuffix}}}
+		c := txn.RowChange{
+			Op:      txn.Update,
+			Table:   row.Table(),
+			UUID:    row.ID(),
+			Name:    name,
+			Columns: []txn.ColumnChange{{Column: "name", Old: name, New: name + temporarySuffix}},
+		}
 		if plan.IsDatapath(c.Table) {
-			c.Op, c.UUID = txn.Insert, r.targets[row.ID()]
+			c.Op = txn.Insert
+			c.UUID = r.targets[row.ID()]
 			c.Columns = append(c.Columns, txn.ColumnChange{Column: "external_ids", New: map[string]string{translate.KeyOwner: owner}})
 		}
-		t.Guards, t.Rows = append(t.Guards, guardRow(row)), append(t.Rows, c)
+		t.Guards = append(t.Guards, guardRow(row))
+		t.Rows = append(t.Rows, c)
 	}
 	return t
 }
@@ -206,15 +229,28 @@ func (r *recovery) moveRows(rows []nbdb.Row) (transactions []txn.Transaction) {
 	size := maxBytes
 	for _, row := range rows {
 		if size >= maxBytes {
-			transactions, size = append(transactions, txn.Transaction{}), 0
+			transactions = append(transactions, txn.Transaction{})
+			size = 0
 		}
-		t, copied := &transactions[len(transactions)-1], r.copyRow(row)
+		t := &transactions[len(transactions)-1]
+		copied := r.copyRow(row)
 		t.Guards = append(t.Guards, guardRow(row))
-		t.Rows = append(t.Rows, copied, txn.RowChange{Op: txn.Delete, Table: row.Table(), UUID: row.ID(), Name: nbdb.NameOf(row),
-			Children: plan.ChildrenOf(row.Table(), row)})
+		t.Rows = append(t.Rows, copied)
+		t.Rows = append(t.Rows, txn.RowChange{
+			Op:       txn.Delete,
+			Table:    row.Table(),
+			UUID:     row.ID(),
+			Name:     nbdb.NameOf(row),
+			Children: plan.ChildrenOf(row.Table(), row),
+		})
 		for _, e := range r.referrers[row.ID()] {
-			t.Edges = append(t.Edges, txn.EdgeChange{Table: e.Table, From: e.From, Column: e.Column, Add: []string{copied.UUID},
-				Remove: []string{row.ID()}})
+			t.Edges = append(t.Edges, txn.EdgeChange{
+				Table:  e.Table,
+				From:   e.From,
+				Column: e.Column,
+				Add:    []string{copied.UUID},
+				Remove: []string{row.ID()},
+			})
 		}
 		size += len(fmt.Sprint(copied, r.referrers[row.ID()]))
 	}
@@ -224,9 +260,11 @@ func (r *recovery) moveRows(rows []nbdb.Row) (transactions []txn.Transaction) {
 // copyRow inserts a copy of the row at its correct UUID, or fills the placeholder there.
 func (r *recovery) copyRow(row nbdb.Row) txn.RowChange {
 	c := txn.RowChange{Op: txn.Insert, Table: row.Table(), UUID: r.targets[row.ID()], Name: nbdb.NameOf(row)}
-	columns, old := nbdb.Columns(row), map[string]any{}
+	columns := nbdb.Columns(row)
+	old := map[string]any{}
 	if plan.IsDatapath(c.Table) {
-		c.Op, old = txn.Update, nbdb.Columns(r.rows.Get(c.Table, c.UUID))
+		c.Op = txn.Update
+		old = nbdb.Columns(r.rows.Get(c.Table, c.UUID))
 	} else if c.Table == nbdb.PortGroupTable {
 		c.Name = strings.TrimSuffix(c.Name, temporarySuffix)
 		columns["name"] = c.Name

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/plan"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
+	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
@@ -45,15 +46,17 @@ func (d *detector) unmanagedAffectsTraffic(t plan.Target) bool {
 	if port, ok := t.Row.(*nbdb.LogicalSwitchPort); ok && t.Table == nbdb.LogicalSwitchTable {
 		// A guest's port is filtered like an attachment, and anything may connect to an external
 		// network. Other ports, such as that of another router, can bypass the ACLs.
-		return d.scope != "" && port.Type != "" && port.Type != "virtual" && port.Type != "localport" && port.Type != "external"
+		isGuest := slices.Contains([]string{"", "virtual", "localport", "external"}, port.Type)
+		return d.scope != model.SharedScope && !isGuest
 	}
 	return affectsTraffic(t.TargetTable(), nil)
 }
 
-// SuggestFix returns the fix for a finding in a scope. An empty scope stands for all VPCs.
+// SuggestFix returns the fix for a finding in a scope. No flag selects the Shared resources, so
+// the command for model.SharedScope covers all VPCs.
 func SuggestFix(f api.DriftFinding, scope string) string {
 	flag := ""
-	if scope != "" {
+	if scope != model.SharedScope {
 		flag = " --vpc " + scope
 	}
 	switch f.Kind {
@@ -93,7 +96,9 @@ func (d *detector) reportForeignGroups(c plan.Comparison, groups map[string][]*n
 		for _, port := range sw.Ports {
 			for _, group := range groups[port] {
 				owner := group.ExternalIDs[translate.KeyOwner]
-				if seen[group.UUID] || c.Rows.Get(nbdb.PortGroupTable, group.UUID) != nil || owner == d.snap.Owner() && plan.ScopeOf(group) == c.Scope {
+				isLabeledOurs := owner == d.snap.Owner() && plan.ScopeOf(group) == c.Scope
+				wasCompared := c.Rows.Get(nbdb.PortGroupTable, group.UUID) != nil // even without its labels
+				if isLabeledOurs || wasCompared || seen[group.UUID] {
 					continue
 				}
 				seen[group.UUID] = true
@@ -109,13 +114,19 @@ func (d *detector) reportForeignGroups(c plan.Comparison, groups map[string][]*n
 
 // readUnmanagedSets returns the address sets that lack the owner's label, by name.
 func readUnmanagedSets(ctx context.Context, db nbdb.Database, owner string) (map[string]nbdb.Row, error) {
-	results, err := db.Select(ctx,
-		nbdb.Query{Table: nbdb.AddressSetTable, Excludes: map[string]string{translate.KeyOwner: owner}, Columns: []string{"name"}})
+	results, err := db.Select(ctx, nbdb.Query{
+		Table:    nbdb.AddressSetTable,
+		Excludes: map[string]string{translate.KeyOwner: owner},
+		Columns:  []string{"name"},
+	})
+	if err != nil {
+		return nil, err
+	}
 	byName := map[string]nbdb.Row{}
-	for _, set := range slices.Concat(results...) {
+	for _, set := range results[0] {
 		byName[nbdb.NameOf(set)] = set
 	}
-	return byName, err
+	return byName, nil
 }
 
 // reportConflictingSets reports the address sets that have the name of one that OVN generates for a port group

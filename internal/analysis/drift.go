@@ -21,54 +21,79 @@ func (a *Analyzer) readDrift(ctx context.Context, scopes []string) (driftByScope
 	return a.Source.TrafficDrift(ctx, slices.Compact(slices.Sorted(slices.Values(scopes))))
 }
 
-// selectDrift returns the findings of a VPC and of the remote scopes: peers, and "" for the VPC's
-// external networks. It omits the details that may name a VPC that the caller may not view.
-func (a *Analyzer) selectDrift(all driftByScope, g *model.Graph, vpc string, remote []string) []api.DriftFinding {
+// selectDrift returns the findings that can affect the traffic between a VPC and some remote scopes.
+// A remote scope is a peer, or model.SharedScope for traffic that leaves the VPC through an external
+// network. The result omits the details that may name a VPC that the caller may not view.
+func (a *Analyzer) selectDrift(all driftByScope, g *model.Graph, vpc string, remoteScopes []string) []api.DriftFinding {
 	found := slices.Clone(all[vpc])
-	addSummary := func(f api.DriftFinding, id model.ID) {
-		found = append(found, api.DriftFinding{Kind: f.Kind, Resource: id.String(),
-			Problem: "its rows have drifted or include unmanaged rows", Fix: "an administrator can see the details with ovn-vpc drift"})
-	}
-	for _, scope := range remote {
+	for _, scope := range remoteScopes {
+		findings := all[scope]
+		if len(findings) == 0 {
+			continue
+		}
 		switch {
-		case len(all[scope]) == 0:
-		case scope == "":
-			for _, network := range model.ListNetworks(g, vpc) {
-				if i := slices.IndexFunc(all[""], func(f api.DriftFinding) bool { return f.Resource == network.ID().String() }); i >= 0 {
-					addSummary(all[""][i], network.ID())
-				}
-			}
+		case scope == model.SharedScope:
+			found = append(found, selectNetworkDrift(findings, model.ListNetworks(g, vpc))...)
 		case a.CanView == nil || a.CanView(scope):
-			found = append(found, all[scope]...)
+			found = append(found, findings...)
 		default:
-			addSummary(all[scope][0], model.VPCID(scope))
+			found = append(found, redactFinding(findings[0], model.VPCID(scope)))
 		}
 	}
 	return found
+}
+
+// selectNetworkDrift returns one finding for each of the external networks that has drifted. The
+// findings are redacted, because the rows of a network refer to all VPCs that use it.
+func selectNetworkDrift(shared []api.DriftFinding, networks []*model.Resource) []api.DriftFinding {
+	var found []api.DriftFinding
+	for _, network := range networks {
+		isAboutNetwork := func(f api.DriftFinding) bool { return f.Resource == network.ID().String() }
+		if i := slices.IndexFunc(shared, isAboutNetwork); i >= 0 {
+			found = append(found, redactFinding(shared[i], network.ID()))
+		}
+	}
+	return found
+}
+
+// redactFinding returns a finding that says only that a resource has drifted.
+func redactFinding(f api.DriftFinding, id model.ID) api.DriftFinding {
+	return api.DriftFinding{
+		Kind:     f.Kind,
+		Resource: id.String(),
+		Problem:  "its rows have drifted or include unmanaged rows",
+		Fix:      "an administrator can see the details with ovn-vpc drift",
+	}
 }
 
 // markUnverified fails the expectations that hold according to the specs, but that drift can affect.
 func (a *Analyzer) markUnverified(ctx context.Context, g *model.Graph, report *api.VerifyReport) error {
 	var scopes []string
 	for _, v := range report.Expectations {
-		scopes = append(append(scopes, v.VPC), v.RemoteScopes...)
+		scopes = append(scopes, v.VPC)
+		scopes = append(scopes, v.RemoteScopes...)
 	}
 	all, err := a.readDrift(ctx, scopes)
+	if err != nil {
+		return err
+	}
 	reported := map[string]bool{}
 	for i := range report.Expectations {
 		v := &report.Expectations[i]
 		found := a.selectDrift(all, g, v.VPC, v.RemoteScopes)
 		if len(found) > 0 && v.Holds {
-			v.Holds, v.Unverified = false, true
+			v.Holds = false
+			v.Unverified = true
 			v.Problem = fmt.Sprintf("cannot verify: OVN's rows of %s differ from the specs (%s)", describeSubject(found[0]), found[0].Fix)
 		}
 		for _, f := range found {
 			if key := f.Row + f.Summary(); !reported[key] {
-				reported[key], report.Drift = true, append(report.Drift, f)
+				reported[key] = true
+				report.Drift = append(report.Drift, f)
 			}
 		}
 	}
-	return err
+	return nil
 }
 
 func describeSubject(f api.DriftFinding) string {
@@ -80,34 +105,60 @@ func describeSubject(f api.DriftFinding) string {
 
 // findTraceDrift returns the drift in the scopes that contain an endpoint of a trace.
 func (a *Analyzer) findTraceDrift(ctx context.Context, g *model.Graph, r *api.TraceReport) ([]api.DriftFinding, error) {
-	var remote []string
+	var remoteScopes []string
 	for _, path := range r.Paths {
 		for _, end := range []api.TraceEndpoint{path.From, path.To} {
-			if (end.VPC != "" || end.Tier == "") && end.VPC != r.VPC && !slices.Contains(remote, end.VPC) {
-				remote = append(remote, end.VPC)
+			scope := scopeOfEndpoint(end, r.VPC)
+			if scope != r.VPC && !slices.Contains(remoteScopes, scope) {
+				remoteScopes = append(remoteScopes, scope)
 			}
 		}
 	}
-	all, err := a.readDrift(ctx, append(remote, r.VPC))
-	return a.selectDrift(all, g, r.VPC, remote), err
+	all, err := a.readDrift(ctx, append(remoteScopes, r.VPC))
+	if err != nil {
+		return nil, err
+	}
+	return a.selectDrift(all, g, r.VPC, remoteScopes), nil
+}
+
+// scopeOfEndpoint returns the scope whose rows lead to an endpoint of a trace in a VPC.
+func scopeOfEndpoint(end api.TraceEndpoint, vpc string) string {
+	switch {
+	case end.VPC != "": // in a peer
+		return end.VPC
+	case end.Tier != "":
+		return vpc
+	default: // on or behind an external network
+		return model.SharedScope
+	}
 }
 
 // warnAboutDrift appends a warning for each VPC whose traffic may differ from its specs.
 func (a *Analyzer) warnAboutDrift(ctx context.Context, g *model.Graph, vpcs []string, warnings diag.Diagnostics) (diag.Diagnostics, error) {
-	scopes, remote := slices.Clone(vpcs), map[string][]string{}
+	scopes := slices.Clone(vpcs)
+	remoteScopes := map[string][]string{}
 	for _, vpc := range vpcs {
-		remote[vpc] = []string{""}
+		remoteScopes[vpc] = []string{model.SharedScope}
 		for _, link := range model.PeerLinks(g, vpc) {
-			remote[vpc] = append(remote[vpc], link.Remote.VPC)
+			remoteScopes[vpc] = append(remoteScopes[vpc], link.Remote.VPC)
 		}
-		scopes = append(scopes, remote[vpc]...)
+		scopes = append(scopes, remoteScopes[vpc]...)
 	}
 	all, err := a.readDrift(ctx, scopes)
-	for _, vpc := range vpcs {
-		if found := a.selectDrift(all, g, vpc, remote[vpc]); len(found) > 0 {
-			warnings = append(warnings, diag.Diagnostic{Severity: diag.LevelWarning, Resource: model.VPCID(vpc).String(),
-				Problem: "the result follows the specs, but drift can affect the traffic: " + found[0].Summary(), Fix: found[0].Fix})
-		}
+	if err != nil {
+		return warnings, err
 	}
-	return warnings, err
+	for _, vpc := range vpcs {
+		found := a.selectDrift(all, g, vpc, remoteScopes[vpc])
+		if len(found) == 0 {
+			continue
+		}
+		warnings = append(warnings, diag.Diagnostic{
+			Severity: diag.LevelWarning,
+			Resource: model.VPCID(vpc).String(),
+			Problem:  "the result follows the specs, but drift can affect the traffic: " + found[0].Summary(),
+			Fix:      found[0].Fix,
+		})
+	}
+	return warnings, nil
 }

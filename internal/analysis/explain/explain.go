@@ -89,7 +89,8 @@ func (x *rowIndex) addSwitchACLs(state *nbdb.State) {
 		seen := map[string]bool{}
 		for _, port := range group.Ports {
 			if name, ok := switchOf[port]; ok && !seen[name] {
-				seen[name], x.switchACLs[name] = true, append(x.switchACLs[name], group.ACLs...)
+				seen[name] = true
+				x.switchACLs[name] = append(x.switchACLs[name], group.ACLs...)
 			}
 		}
 	}
@@ -100,7 +101,8 @@ func listRowNames(row nbdb.Row) []string {
 	switch row := row.(type) {
 	case *nbdb.ACL:
 		// The rows for members log under the name of an ACL's rule, which identifies only that rule.
-		if row.Name != nil && (!row.Log || !translate.IsMemberRow(row.IDs()[translate.KeyKey])) {
+		borrowsName := row.Log && translate.IsMemberRow(row.IDs()[translate.KeyKey])
+		if row.Name != nil && !borrowsName {
 			return []string{*row.Name}
 		}
 	case *nbdb.PortGroup:
@@ -157,7 +159,10 @@ func (x *rowIndex) findFlowACLs(datapath, flow, expr string) []nbdb.Row {
 	applied, known := x.switchACLs[datapath]
 	for _, acl := range x.byFlow[flow] {
 		matches := expr == acl.Match || strings.HasSuffix(expr, "("+acl.Match+")") || strings.HasSuffix(expr, "&& "+acl.Match)
-		if matches && (!known || slices.Contains(applied, acl.UUID)) {
+		if !matches {
+			continue
+		}
+		if !known || slices.Contains(applied, acl.UUID) {
 			found = append(found, acl)
 		}
 	}
@@ -165,12 +170,20 @@ func (x *rowIndex) findFlowACLs(datapath, flow, expr string) []nbdb.Row {
 }
 
 func explainRow(row nbdb.Row, set *model.Set) api.Explanation {
-	x := api.Explanation{Row: row.ID(), Table: row.Table(), Key: row.IDs()[translate.KeyKey], VPC: row.IDs()[translate.KeyVPC]}
+	x := api.Explanation{
+		Row:   row.ID(),
+		Table: row.Table(),
+		Key:   row.IDs()[translate.KeyKey],
+		VPC:   row.IDs()[translate.KeyVPC],
+	}
 	if id, ok := translate.ResourceOf(row); ok {
 		x.Resource = id.String()
 	}
 	if acl, ok := row.(*nbdb.ACL); ok {
-		x.Name, x.Match, x.Action, x.Decision = nbdb.NameOf(row), acl.Match, acl.Action, DecisionOf(x.Key, acl.Action)
+		x.Name = nbdb.NameOf(row)
+		x.Match = acl.Match
+		x.Action = acl.Action
+		x.Decision = DecisionOf(x.Key, acl.Action)
 	}
 	x.Description = describeRow(row)
 	x.Locate(set)
@@ -206,7 +219,12 @@ func DecisionOf(key, action string) *api.Decision {
 		return nil
 	}
 	if row.ACL == "" {
-		return &api.Decision{SecurityGroup: row.SecurityGroup, Direction: row.Direction, Rule: row.GroupRule, Action: RuleAction(action)}
+		return &api.Decision{
+			SecurityGroup: row.SecurityGroup,
+			Direction:     row.Direction,
+			Rule:          row.GroupRule,
+			Action:        RuleAction(action),
+		}
 	}
 	return &api.Decision{ACL: row.ACL, Direction: row.Direction, Rule: row.Number, Action: RuleAction(action)}
 }

@@ -30,7 +30,8 @@ func (l *linter) compileGroup(spec *model.SecurityGroupSpec) (rules []groupRule)
 		rule := groupRule{ResolvedRule: resolved}
 		rule.traffic = reach.RuleTraffic(model.Rule{Action: model.Allow, Protocol: rule.Protocol, Ports: rule.Ports, ICMP: rule.ICMP})
 		for _, remote := range rule.Remotes {
-			rule.prefixes, rule.groups = iputil.SetOf(remote.Prefixes), remote.Groups
+			rule.prefixes = iputil.SetOf(remote.Prefixes)
+			rule.groups = remote.Groups
 			rule.ranges = rule.prefixes.Ranges()
 		}
 		rules = append(rules, rule)
@@ -44,11 +45,15 @@ func (l *linter) checkRedundantRules(r *model.Resource) {
 	rules := l.groupRules[r.Metadata.Name][:count]
 	for i, rule := range rules {
 		for k, other := range rules {
-			if other.covers(rule) && (k < i || !rule.covers(other)) {
-				l.addWarning(r, ruleField(i), fmt.Sprintf("rule is redundant: %s allows all of its traffic", ruleField(k)),
-					"remove this rule, or narrow the other")
-				break
+			if !other.covers(rule) {
+				continue
 			}
+			if k >= i && rule.covers(other) {
+				continue // the rule itself, or a later one that is equal
+			}
+			l.addWarning(r, ruleField(i), fmt.Sprintf("rule is redundant: %s allows all of its traffic", ruleField(k)),
+				"remove this rule, or narrow the other")
+			break
 		}
 	}
 }
@@ -78,9 +83,11 @@ func (r groupRule) allowsAllEgress() bool {
 // checkOpenEgress warns if a group that says nothing about egress cancels the restriction of another
 // group. It reports each such group on one attachment only, because a group can have thousands.
 func (l *linter) checkOpenEgress(attachments []*model.Resource) {
-	restricts, implicit := map[string]bool{}, map[string]bool{}
+	restricts := map[string]bool{}
+	implicit := map[string]bool{}
 	for _, r := range model.List(l.view, l.vpc, model.KindSecurityGroup) {
-		name, spec := r.Metadata.Name, r.Spec.(*model.SecurityGroupSpec)
+		name := r.Metadata.Name
+		spec := r.Spec.(*model.SecurityGroupSpec)
 		restricts[name] = !slices.ContainsFunc(l.groupRules[name], groupRule.allowsAllEgress)
 		implicit[name] = spec.Defaults.Egress == "" && spec.DefaultEgress() == model.Allow
 	}

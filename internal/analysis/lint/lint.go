@@ -121,10 +121,18 @@ type linter struct {
 
 // newLinter indexes the resources of one VPC.
 func newLinter(vpc string, resources []*model.Resource, policy *reach.Policy) *linter {
-	l := &linter{vpc: vpc, view: model.NewGraph(resources...), policy: policy,
-		tiers: map[string]*model.TierSpec{}, attachments: map[string]*model.AttachmentSpec{},
-		addressGroups: map[string][]netip.Prefix{}, groupRules: map[string][]groupRule{},
-		tiersByACL: map[string][]string{}, backendTiers: map[string]bool{}, admitted: map[admissionKey]traffic.Set{}}
+	l := &linter{
+		vpc:           vpc,
+		view:          model.NewGraph(resources...),
+		policy:        policy,
+		tiers:         map[string]*model.TierSpec{},
+		attachments:   map[string]*model.AttachmentSpec{},
+		addressGroups: map[string][]netip.Prefix{},
+		groupRules:    map[string][]groupRule{},
+		tiersByACL:    map[string][]string{},
+		backendTiers:  map[string]bool{},
+		admitted:      map[admissionKey]traffic.Set{},
+	}
 	for _, r := range resources {
 		name := r.Metadata.Name
 		switch spec := r.Spec.(type) {
@@ -191,7 +199,8 @@ func (l *linter) checkACL(ctx context.Context, r *model.Resource, spec *model.AC
 	}
 	acl := &analyzedACL{resource: r, spec: spec, classes: map[model.Direction][]reach.RemoteClass{}}
 	for _, rule := range spec.Rules {
-		acl.traffic, acl.remotes = append(acl.traffic, reach.RuleTraffic(rule)), append(acl.remotes, l.resolveRemotes(rule))
+		acl.traffic = append(acl.traffic, reach.RuleTraffic(rule))
+		acl.remotes = append(acl.remotes, l.resolveRemotes(rule))
 	}
 	for _, d := range []model.Direction{model.Ingress, model.Egress} {
 		acl.classes[d] = l.policy.ClassifyRemotes(r.Metadata.Name, d)

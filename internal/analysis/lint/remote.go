@@ -99,7 +99,13 @@ func (c *remoteChecker) computePossible() (*netipx.IPSet, error) {
 // rule. It returns "" if they can match.
 func (c *remoteChecker) explainUnmatched(rule model.Rule, prefixes []netip.Prefix) string {
 	candidates := slices.DeleteFunc(slices.Clone(prefixes), func(p netip.Prefix) bool {
-		return rule.Protocol == model.ProtoICMP && isIPv6(p) || rule.Protocol == model.ProtoICMPv6 && isIPv4(p)
+		switch rule.Protocol {
+		case model.ProtoICMP:
+			return isIPv6(p)
+		case model.ProtoICMPv6:
+			return isIPv4(p)
+		}
+		return false
 	})
 	if len(candidates) == 0 && len(prefixes) > 0 {
 		return fmt.Sprintf("wrong address family for protocol %s", rule.Protocol)

@@ -47,7 +47,8 @@ func (l *linter) findBlockers(s *model.Service, targets traffic.Set) (blockers [
 	}
 	public := s.Tier == ""
 	for _, backend := range s.Backends {
-		tier, groups := backend.Attachment.Tier, backend.Attachment.SecurityGroups
+		tier := backend.Attachment.Tier
+		groups := backend.Attachment.SecurityGroups
 		passed := targets.Intersect(l.findAdmitted(admissionKey{model.KindTier, tier, public}))
 		if passed.Empty() {
 			blockers = append(blockers, "ACL "+l.tiers[tier].ACL)

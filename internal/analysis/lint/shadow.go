@@ -45,7 +45,8 @@ const shadowedFix = "give the rule a lower number, or remove it"
 func (l *linter) checkShadowedDeny(acl *analyzedACL, i int) {
 	rule := acl.spec.Rules[i]
 	shadowing := slices.DeleteFunc(acl.findFirstMatches(i), func(k int) bool { return k == i })
-	if rule.Action == model.Allow || len(rule.Ports) == 0 && rule.ICMP == nil || len(shadowing) == 0 {
+	hasPortsOrTypes := len(rule.Ports) > 0 || rule.ICMP != nil
+	if rule.Action == model.Allow || !hasPortsOrTypes || len(shadowing) == 0 {
 		return
 	}
 	problem := "rule matches only fragments: all other traffic is shadowed by " + acl.formatRules(shadowing)
@@ -86,7 +87,8 @@ func (acl *analyzedACL) formatRules(indexes []int) string {
 
 // isDuplicate reports whether two rules have the same match and action.
 func (acl *analyzedACL) isDuplicate(i, k int) bool {
-	a, b := acl.spec.Rules[i], acl.spec.Rules[k]
+	a := acl.spec.Rules[i]
+	b := acl.spec.Rules[k]
 	if a.Direction != b.Direction || a.Action != b.Action || !acl.traffic[i].Equal(acl.traffic[k]) {
 		return false
 	}

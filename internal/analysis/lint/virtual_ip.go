@@ -30,7 +30,8 @@ func (l *linter) checkVRRP(r *model.Resource) {
 // findBlockedVRRP returns a direction in which an attachment's groups allow neither multicast nor
 // unicast VRRP with the other attachment. It returns "" if there is none.
 func (l *linter) findBlockedVRRP(name, otherName string) model.Direction {
-	own, other := l.attachments[name], l.attachments[otherName]
+	own := l.attachments[name]
+	other := l.attachments[otherName]
 	if own == nil || other == nil || name == otherName || len(own.SecurityGroups) == 0 {
 		return ""
 	}
@@ -45,7 +46,8 @@ func (l *linter) findBlockedVRRP(name, otherName string) model.Direction {
 	for _, d := range []model.Direction{model.Ingress, model.Egress} {
 		hosts := remoteHosts{iputil.SetOf(slices.Concat(unicast, forMulticast[d])), other.SecurityGroups}
 		allows := func(rule groupRule) bool {
-			return (rule.Protocol == protoVRRP || rule.Protocol == model.ProtoAll) && rule.Direction == d && l.matchesAny(rule, hosts)
+			matchesVRRP := rule.Protocol == protoVRRP || rule.Protocol == model.ProtoAll
+			return matchesVRRP && rule.Direction == d && l.matchesAny(rule, hosts)
 		}
 		if !slices.ContainsFunc(own.SecurityGroups, func(group string) bool { return slices.ContainsFunc(l.groupRules[group], allows) }) {
 			return d

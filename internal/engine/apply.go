@@ -25,7 +25,7 @@ func (e *Engine) Apply(ctx context.Context, set *model.Set, prune bool, wait api
 	op.request.ConfirmWithin = e.ConfirmWithin
 	result, err := op.executeAndWait(ctx, wait)
 	corrupt, ok := errors.AsType[*api.CorruptError](err)
-	if !ok || corrupt.VPC == "" || result.Changed() {
+	if !ok || corrupt.VPC == model.SharedScope || result.Changed() {
 		return result, err
 	}
 	others := *set // a corrupt record blocks only its own VPC
@@ -47,13 +47,7 @@ func (e *Engine) applyOperation(set *model.Set, prune bool) *operation {
 		func(ctx context.Context, snap *store.Snapshot, r plan.Request) (*plan.Plan, error) {
 			r.Mutations = e.putMutations(set.Resources)
 			if prune {
-				for _, vpc := range set.VPCs() {
-					for _, stored := range snap.Graph.InScope(vpc) {
-						if !stored.Kind.Global() && stored.Manager == e.Manager && set.Get(stored.ID()) == nil {
-							r.Mutations = append(r.Mutations, plan.Mutation{ID: stored.ID(), Authorizer: e.Authorizer})
-						}
-					}
-				}
+				r.Mutations = append(r.Mutations, e.pruneMutations(snap, set)...)
 			}
 			return plan.Build(ctx, e.NB, snap, r)
 		})
@@ -62,6 +56,18 @@ func (e *Engine) applyOperation(set *model.Set, prune bool) *operation {
 func (e *Engine) putMutations(resources []*model.Resource) (mutations []plan.Mutation) {
 	for _, r := range resources {
 		mutations = append(mutations, plan.Mutation{ID: r.ID(), Resource: r, Authorizer: e.Authorizer})
+	}
+	return mutations
+}
+
+// pruneMutations deletes the resources that this manager created in the set's VPCs, and that the set lacks.
+func (e *Engine) pruneMutations(snap *store.Snapshot, set *model.Set) (mutations []plan.Mutation) {
+	for _, vpc := range set.VPCs() {
+		for _, stored := range snap.Graph.InScope(vpc) {
+			if !stored.Kind.Global() && stored.Manager == e.Manager && set.Get(stored.ID()) == nil {
+				mutations = append(mutations, plan.Mutation{ID: stored.ID(), Authorizer: e.Authorizer})
+			}
+		}
 	}
 	return mutations
 }
@@ -109,7 +115,8 @@ func (e *Engine) ApplyPlan(ctx context.Context, saved *api.Plan, wait api.Wait) 
 	if err := e.checkSavedPlan(ctx, saved); err != nil {
 		return nil, err
 	}
-	p, op := &plan.Plan{Plan: *saved, Global: global}, e.newOperation(api.OperationApply, nil, nil)
+	p := &plan.Plan{Plan: *saved, Global: global}
+	op := e.newOperation(api.OperationApply, nil, nil)
 	for _, s := range stepsOf(p) {
 		store.SetTime(s.transaction(), e.Now())
 		history.SetAuthor(s.transaction(), e.User, e.Message)
@@ -148,7 +155,8 @@ func (e *Engine) checkSavedPlan(ctx context.Context, saved *api.Plan) error {
 			return &api.ConflictError{Err: fmt.Errorf("the plan for VPC %s has no transactions: plan again with access to its peers", part.VPC)}
 		}
 		for _, c := range part.Changes {
-			if c.Kind.Lifecycle() == model.Versioned && c.Action != api.ActionDependent && !slices.Contains(structural, c.ID().Scope()) {
+			changesStructure := c.Kind.Lifecycle() == model.Versioned && c.Action != api.ActionDependent
+			if changesStructure && !slices.Contains(structural, c.ID().Scope()) {
 				structural = append(structural, c.ID().Scope())
 			}
 		}
@@ -174,16 +182,17 @@ func (e *Engine) Validate(ctx context.Context, set *model.Set) (found diag.Diagn
 	ids := idsOf(set.Resources)
 	selection := selectScopes(ids)
 	err = e.store().Read(ctx, selection, func(snap *store.Snapshot) error {
-		desired, resources := snap.Graph.Clone(), []*model.Resource{}
+		desired := snap.Graph.Clone()
 		for _, r := range set.Resources {
 			desired.Put(r)
 		}
 		desired.ResolveRefs(set.Resources)
+		var resources []*model.Resource
 		for _, scope := range selection.Scopes {
 			resources = append(resources, desired.InScope(scope)...)
 		}
 		view := snap.NewReadSet().View(desired)
-		for _, r := range model.ByVPC(set.Resources)[""] {
+		for _, r := range model.ByVPC(set.Resources)[model.SharedScope] {
 			resources = append(resources, view.Referrers(r.ID(), model.IndexAll)...)
 		}
 		found = model.NewValidator(set.Resources, snap.Graph.Get).Validate(view, slices.Compact(model.Sort(resources)))
@@ -197,12 +206,18 @@ func (e *Engine) Validate(ctx context.Context, set *model.Set) (found diag.Diagn
 func (e *Engine) Preview(ctx context.Context, set *model.Set, vpc string) (graph *model.Graph, warnings diag.Diagnostics, err error) {
 	resources := cmp.Or(set, &model.Set{}).Resources
 	selection := selectScopes(append(idsOf(resources), model.VPCID(vpc)))
-	selection.All = set == nil && vpc == ""
+	selection.All = set == nil && vpc == model.AllVPCs
 	err = e.store().Read(ctx, selection, func(snap *store.Snapshot) (err error) {
-		graph, warnings, err = plan.Preview(ctx, e.NB, snap, plan.Request{Mutations: e.putMutations(resources), Operation: api.OperationApply,
-			Manager: e.Manager, Repair: true, UnknownChassis: e.chassisChecker(ctx)})
+		// The error is returned last: an unknown kind or a corrupt record is the more likely cause.
+		graph, warnings, err = plan.Preview(ctx, e.NB, snap, plan.Request{
+			Mutations:      e.putMutations(resources),
+			Operation:      api.OperationApply,
+			Manager:        e.Manager,
+			Repair:         true,
+			UnknownChassis: e.chassisChecker(ctx),
+		})
 		for _, scope := range selection.Scopes {
-			if scope != "" {
+			if scope != model.SharedScope {
 				model.PeerLinks(snap.NewReadSet().View(graph), scope) // makes the store load the peers
 			}
 		}
@@ -215,7 +230,8 @@ func (e *Engine) Preview(ctx context.Context, set *model.Set, vpc string) (graph
 // findCorrupt reports the resources of the selected scopes that the graph lacks because their records are unreadable.
 func findCorrupt(snap *store.Snapshot, graph *model.Graph, selection store.Selection, l model.Lifecycle) (corrupt diag.Diagnostics) {
 	for _, id := range snap.CorruptIDs() {
-		if id.Kind.Lifecycle() == l && graph.Get(id) == nil && (selection.All || slices.Contains(selection.Scopes, id.Scope())) {
+		isSelected := selection.All || slices.Contains(selection.Scopes, id.Scope())
+		if isSelected && id.Kind.Lifecycle() == l && graph.Get(id) == nil {
 			corrupt = append(corrupt, plan.CorruptRecord(id, snap.Corrupt[id]))
 		}
 	}

@@ -43,7 +43,8 @@ func (op *operation) commitSteps(ctx context.Context, p *plan.Plan, first int) e
 	for _, s := range steps[first:] {
 		if err := op.commitStep(ctx, s, s.number == len(steps)-1); err != nil {
 			if hasErrorType[*nbdb.UnknownOutcomeError](err) {
-				op.uncertain, op.lostReply = append(op.uncertain, s), err
+				op.uncertain = append(op.uncertain, s)
+				op.lostReply = err
 			}
 			op.recordFailure(steps[s.number:], err)
 			return err
@@ -60,19 +61,27 @@ func (op *operation) commitSteps(ctx context.Context, p *plan.Plan, first int) e
 // commitStep lets ovn-northd process deleted datapaths before any are inserted,
 // because version 26.03 aborts if it sees both at once.
 func (op *operation) commitStep(ctx context.Context, s step, last bool) error {
-	t, hasNorthd := s.transaction(), s.plan.Global.Options["northd_internal_version"] != ""
+	t := s.transaction()
+	hasNorthd := hasNorthdRun(s.plan.Global)
 	if hasNorthd && op.deletedDatapaths && plan.CountDatapaths(t, txn.Insert) > 0 {
 		op.waitForNorthd(ctx, op.nbCfg)
 	}
 	deletes := hasNorthd && plan.CountDatapaths(t, txn.Delete) > 0
 	op.deletedDatapaths = op.deletedDatapaths || deletes
-	nbCfg, err := op.commit(ctx, t, deletes || last && op.bump)
+	callerWaits := last && op.bump
+	nbCfg, err := op.commit(ctx, t, deletes || callerWaits)
+	if err != nil {
+		return err
+	}
 	op.nbCfg = nbCfg
-	if err == nil && deletes && last {
+	if deletes && last { // the caller's next operation may insert a datapath
 		op.waitForNorthd(ctx, nbCfg)
 	}
-	return err
+	return nil
 }
+
+// hasNorthdRun reports whether ovn-northd has ever connected to the database.
+func hasNorthdRun(global *nbdb.NBGlobal) bool { return global.Options["northd_internal_version"] != "" }
 
 // waitForNorthd gives up after a while, so that a stopped ovn-northd does not block changes.
 func (op *operation) waitForNorthd(ctx context.Context, nbCfg int) {
@@ -89,7 +98,9 @@ func (op *operation) clearFailures() {
 	op.result.VPCs = slices.DeleteFunc(op.result.VPCs, func(v api.VPCResult) bool { return v.Committed == 0 })
 	for i := range op.result.VPCs {
 		v := &op.result.VPCs[i]
-		v.Planned, v.Done, v.Error = v.Committed, true, ""
+		v.Planned = v.Committed
+		v.Done = true
+		v.Error = ""
 	}
 }
 
@@ -98,8 +109,15 @@ func (op *operation) addToResult(s step) *api.VPCResult {
 	part := s.plan.VPCs[s.part]
 	i := slices.IndexFunc(op.result.VPCs, func(v api.VPCResult) bool { return v.VPC == part.VPC })
 	if i < 0 { // a later attempt plans only the remainder of these changes
-		i, op.result.VPCs = len(op.result.VPCs), append(op.result.VPCs, api.VPCResult{VPC: part.VPC, Changes: part.Changes, Done: true,
-			Reach: part.Reach, ReachSkipped: part.ReachSkipped, Affected: part.Affected})
+		i = len(op.result.VPCs)
+		op.result.VPCs = append(op.result.VPCs, api.VPCResult{
+			VPC:          part.VPC,
+			Changes:      part.Changes,
+			Done:         true,
+			Reach:        part.Reach,
+			ReachSkipped: part.ReachSkipped,
+			Affected:     part.Affected,
+		})
 	}
 	op.result.VPCs[i].Planned++
 	return &op.result.VPCs[i]
@@ -121,7 +139,8 @@ func (op *operation) recordCommit(s step) {
 func (op *operation) recordFailure(steps []step, err error) {
 	for _, s := range steps {
 		result := op.addToResult(s)
-		result.Done, result.Error = false, "not tried"
+		result.Done = false
+		result.Error = "not tried"
 		if s.part == steps[0].part {
 			result.Error = err.Error()
 		}

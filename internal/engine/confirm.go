@@ -25,11 +25,17 @@ const (
 // Confirm makes a VPC's provisional change permanent, and returns it. After the
 // deadline it rolls the change back instead, if possible, and returns an *api.ConflictError.
 func (e *Engine) Confirm(ctx context.Context, vpc string) (confirmed *api.Unconfirmed, err error) {
-	op := e.newOperation("", []model.ID{model.VPCID(vpc)},
+	op := e.newOperation(noRevision, []model.ID{model.VPCID(vpc)},
 		func(ctx context.Context, snap *store.Snapshot, r plan.Request) (*plan.Plan, error) {
+			pending := history.Pending(snap, vpc)
+			if pending != nil && confirmed != nil && pending.ID != confirmed.ID {
+				pending = nil // a retry must not confirm a change that began after the first attempt
+			}
 			var err error
-			if pending := history.Pending(snap, vpc); pending != nil && (confirmed == nil || confirmed.ID == pending.ID) {
-				confirmed, r.Scopes, r.EndPending = pending, []string{vpc}, true
+			if pending != nil {
+				confirmed = pending
+				r.Scopes = []string{vpc}
+				r.EndPending = true
 				err = e.checkConfirmable(ctx, pending)
 			} else {
 				err = checkAlreadyConfirmed(ctx, snap, vpc, confirmed)
@@ -80,8 +86,11 @@ func (e *Engine) authorizeEndOfWait(ctx context.Context, u *api.Unconfirmed) err
 // checkAlreadyConfirmed returns nil if seen, which an earlier attempt found pending, still stands.
 func checkAlreadyConfirmed(ctx context.Context, snap *store.Snapshot, vpc string, seen *api.Unconfirmed) error {
 	log, err := loadLog(ctx, snap, vpc)
-	if err != nil || seen != nil && !log.RolledBack(seen) {
+	if err != nil {
 		return err
+	}
+	if seen != nil && !log.RolledBack(seen) {
+		return nil
 	}
 	err = fmt.Errorf("VPC %s: no change awaits confirmation", vpc)
 	if newest := log.Newest(); newest.Operation == api.OperationExpiry {
@@ -93,7 +102,11 @@ func checkAlreadyConfirmed(ctx context.Context, snap *store.Snapshot, vpc string
 // rollBackUnconfirmed rolls back an unconfirmed change. The caller that triggers it is not
 // the change's author, so the caller's options do not apply.
 func (e *Engine) rollBackUnconfirmed(ctx context.Context, u *api.Unconfirmed) error {
-	author := e.With(Options{Manager: u.Manager, OverrideExpectations: true, ChangeOptions: api.ChangeOptions{DryRun: e.DryRun}})
+	author := e.With(Options{
+		Manager:              u.Manager,
+		OverrideExpectations: true,
+		ChangeOptions:        api.ChangeOptions{DryRun: e.DryRun},
+	})
 	if _, err := author.Rollback(ctx, u.VPC, api.RollbackOptions{Unconfirmed: u.Number}, api.WaitNone); err != nil {
 		return fmt.Errorf("VPC %s: cannot roll back the expired revision %d: %w", u.VPC, u.Number, err)
 	}
@@ -153,7 +166,11 @@ func (e *Engine) expireAll(ctx context.Context, logged map[string]bool) {
 	}
 	err := e.store().Read(ctx, store.Selection{All: true}, func(snap *store.Snapshot) error {
 		for _, u := range history.Expired(snap, e.Now()) {
-			if err := e.rollBackUnconfirmed(ctx, u); err != nil && !hasErrorType[*api.ConflictError](err) && !logged[u.ID+u.VPC] {
+			err := e.rollBackUnconfirmed(ctx, u)
+			if err == nil || hasErrorType[*api.ConflictError](err) {
+				continue // after a conflict, another process has ended the wait or the next round tries again
+			}
+			if !logged[u.ID+u.VPC] {
 				logged[u.ID+u.VPC] = true
 				e.Log.Warn("an expired change remains", "error", err)
 			}

@@ -18,38 +18,59 @@ import (
 
 const restoredProblem = "the northbound database was restored with new row UUIDs"
 
-// Drift compares the rows of a VPC, or of all for "", with their records. With
+// Drift compares the rows of a VPC, or of model.AllVPCs, with their records. With
 // repair it corrects them, VPC by VPC. The report lists the findings before the
 // repair, and may accompany an error. Only a repair of all VPCs recovers from store.ErrRestored.
 func (e *Engine) Drift(ctx context.Context, vpc string, repair bool, wait api.Wait) (*api.DriftReport, error) {
-	report, err := e.checkOrRepair(ctx, vpc, repair, wait)
+	run := e.checkDrift
+	if repair {
+		run = e.repairDrift
+	}
+	report, err := run(ctx, vpc, wait)
 	if !errors.Is(err, store.ErrRestored) {
 		return report, err
 	}
-	if err = store.ErrRestored; vpc != "" {
-		err = fmt.Errorf("%w without --vpc", err)
+
+	// The rows have the wrong UUIDs, so they cannot be compared with the records.
+	restored := store.ErrRestored
+	if vpc != model.AllVPCs {
+		restored = fmt.Errorf("%w without --vpc", restored)
 	}
-	report = &api.DriftReport{Findings: []api.DriftFinding{{Kind: api.DriftChanged, Problem: err.Error()}}}
-	if !repair {
-		return report, nil
+	switch {
+	case !repair:
+		return newRestoredReport(restored.Error()), nil
+	case vpc != model.AllVPCs: // the caller may have no permission for the other VPCs
+		return newRestoredReport(restored.Error()), &api.FormatError{Err: restored}
+	default:
+		return e.repairRestored(ctx, wait)
 	}
-	if vpc != "" { // the caller may have no permission for the other VPCs
-		return report, &api.FormatError{Err: err}
-	}
+}
+
+func newRestoredReport(problem string) *api.DriftReport {
+	return &api.DriftReport{Findings: []api.DriftFinding{{Kind: api.DriftChanged, Problem: problem}}}
+}
+
+// repairRestored moves all rows to their correct UUIDs, and then repairs the remaining drift.
+func (e *Engine) repairRestored(ctx context.Context, wait api.Wait) (*api.DriftReport, error) {
+	report := newRestoredReport(restoredProblem)
 	if e.DryRun {
-		report.Findings[0].Problem, report.Repaired, report.DryRun = restoredProblem, true, true
+		report.Repaired = true
+		report.DryRun = true
 		return report, nil
 	}
 	if err := e.recoverUUIDs(ctx); err != nil {
+		return newRestoredReport(store.ErrRestored.Error()), err
+	}
+	rest, err := e.repairDrift(ctx, model.AllVPCs, wait)
+	if rest != nil {
+		report.Findings = append(report.Findings, rest.Findings...)
+		report.Notes = rest.Notes
+	}
+	if err != nil {
 		return report, err
 	}
-	report.Findings[0].Problem = restoredProblem
-	rest, err := e.checkOrRepair(ctx, "", true, wait)
-	if rest != nil {
-		report.Repaired = err == nil && (rest.Repaired || len(rest.Findings) == 0)
-		report.Findings, report.Notes = append(report.Findings, rest.Findings...), rest.Notes
-	}
-	return report, err
+	report.Repaired = rest.Repaired || len(rest.Findings) == 0
+	return report, nil
 }
 
 // recoverUUIDs commits the steps of drift.PlanRecovery.
@@ -66,7 +87,10 @@ func (e *Engine) recoverUUIDs(ctx context.Context) error {
 		}
 		first := step[0].Rows[0].UUID
 		attempts[first]++
-		if err != nil && (commitResult(err) == CommitFailed || attempts[first] >= maxAttempts) {
+		if err == nil {
+			continue
+		}
+		if commitResult(err) == CommitFailed || attempts[first] >= maxAttempts {
 			return fmt.Errorf("the recovery is incomplete: %w (run ovn-vpc drift --repair again)", err)
 		}
 	}
@@ -75,7 +99,7 @@ func (e *Engine) recoverUUIDs(ctx context.Context) error {
 // waitBeforeRecoveryStep lets ovn-northd process the earlier steps, also those of other processes.
 func (e *Engine) waitBeforeRecoveryStep(ctx context.Context, t txn.Transaction) error {
 	global, err := e.readGlobal(ctx)
-	if err != nil || global.Options["northd_internal_version"] == "" {
+	if err != nil || !hasNorthdRun(global) {
 		return err
 	}
 	nbCfg, err := e.Bump(ctx)
@@ -97,54 +121,95 @@ func (e *Engine) waitBeforeRecoveryStep(ctx context.Context, t txn.Transaction) 
 	return nil
 }
 
-// checkOrRepair is Drift for a database whose rows have the correct UUIDs.
-func (e *Engine) checkOrRepair(ctx context.Context, vpc string, repair bool, wait api.Wait) (*api.DriftReport, error) {
-	var report *api.DriftReport
-	var blocked error
-	var scopes []string
-	if vpc != "" {
-		scopes = []string{vpc}
+// checkDrift is Drift without repair, for a database whose rows have the correct UUIDs.
+func (e *Engine) checkDrift(ctx context.Context, vpc string, wait api.Wait) (*api.DriftReport, error) {
+	op := e.newDriftOperation(scopesOf(vpc), drift.Detect)
+	if _, err := op.preview(ctx); err != nil {
+		return op.report, err
 	}
-	op := e.newDriftOperation(scopes, drift.Detect, func(found *drift.Result) {
-		report, blocked = cmp.Or(report, &found.Report), found.Blocked
-		if n := len(report.Findings); repair && e.DryRun {
-			report.DryRun, report.Repaired = true, n > 0 && n == found.Repairable && blocked == nil
-		}
-	})
-	if !repair {
-		if _, err := op.preview(ctx); err != nil {
-			return report, err
-		}
-		return report, e.waitFor(ctx, wait, 0, ScopeOfDrift(vpc, report))
-	}
+	return op.report, e.waitFor(ctx, wait, 0, ScopeOfDrift(vpc, op.report))
+}
+
+// repairDrift is Drift with repair, for a database whose rows have the correct UUIDs.
+func (e *Engine) repairDrift(ctx context.Context, vpc string, wait api.Wait) (*api.DriftReport, error) {
+	op := e.newDriftOperation(scopesOf(vpc), drift.Detect)
 	result, err := op.executeAndWait(ctx, wait)
-	if err != nil || blocked != nil || e.DryRun || len(report.Findings) == 0 || !result.Changed() && op.attempt == 0 {
-		return report, cmp.Or(err, blocked)
+	report := op.report
+	if report == nil { // no attempt got as far as the comparison
+		return nil, err
+	}
+	findings := len(report.Findings)
+	if e.DryRun {
+		report.DryRun = true
+		report.Repaired = findings > 0 && findings == op.latest.Repairable && op.latest.Blocked == nil
+	}
+	if err := cmp.Or(err, op.latest.Blocked); err != nil {
+		return report, err
+	}
+	// After a conflict, another process may have made the repair.
+	mayBeRepaired := result.Changed() || op.attempt > 0
+	if e.DryRun || findings == 0 || !mayBeRepaired {
+		return report, nil
 	}
 	after, err := e.Drift(ctx, vpc, false, api.WaitNone)
-	report.Repaired = err == nil && len(after.Findings) == 0
-	return report, err
+	if err != nil {
+		return report, err
+	}
+	report.Repaired = len(after.Findings) == 0
+	return report, nil
+}
+
+// scopesOf converts a VPC, or model.AllVPCs, to the argument of newDriftOperation.
+func scopesOf(vpc string) []string {
+	if vpc == model.AllVPCs {
+		return nil
+	}
+	return []string{vpc}
+}
+
+// driftOperation is an operation that plans a repair. Its preview is a check for drift.
+// Its own fields are nil until an attempt has compared the rows.
+type driftOperation struct {
+	*operation
+	report *api.DriftReport // of the first attempt, so it precedes all repairs
+	latest *drift.Result    // of the latest attempt
+}
+
+// check returns the drift without repairing it.
+func (op *driftOperation) check(ctx context.Context) (*drift.Result, error) {
+	_, err := op.preview(ctx)
+	return op.latest, err
 }
 
 // detectFunc is drift.Detect or drift.DetectWithAllGroups.
 type detectFunc func(context.Context, nbdb.Database, *store.Snapshot, plan.Request) (*drift.Result, error)
 
-// newDriftOperation returns the repair of the scopes, or of all if there are none. Each attempt calls observe.
-func (e *Engine) newDriftOperation(scopes []string, detect detectFunc, observe func(*drift.Result)) *operation {
-	var ids []model.ID
-	for _, scope := range scopes {
-		ids = append(ids, model.VPCID(scope))
-	}
-	options := Options{Manager: e.Manager, Progress: e.Progress, ChangeOptions: api.ChangeOptions{DryRun: e.DryRun}}
-	op := e.With(options).newOperation("", ids, func(ctx context.Context, snap *store.Snapshot, r plan.Request) (*plan.Plan, error) {
+// newDriftOperation returns the repair of the scopes, or of all if there are none.
+func (e *Engine) newDriftOperation(scopes []string, detect detectFunc) *driftOperation {
+	op := &driftOperation{}
+	build := func(ctx context.Context, snap *store.Snapshot, r plan.Request) (*plan.Plan, error) {
 		found, err := detect(ctx, e.NB, snap, r)
 		if err != nil {
 			return nil, err
 		}
-		observe(found)
+		op.report = cmp.Or(op.report, &found.Report)
+		op.latest = found
 		return found.Repair, nil
-	})
-	op.selection.All, op.selection.Tables, op.checkExpiry = len(scopes) == 0, translate.Tables(), nil
-	op.request.Scopes, op.request.Checks.Referrers = scopes, true
+	}
+	var ids []model.ID
+	for _, scope := range scopes {
+		ids = append(ids, model.VPCID(scope))
+	}
+	options := Options{
+		Manager:       e.Manager,
+		Progress:      e.Progress,
+		ChangeOptions: api.ChangeOptions{DryRun: e.DryRun},
+	}
+	op.operation = e.With(options).newOperation(noRevision, ids, build)
+	op.selection.All = len(scopes) == 0
+	op.selection.Tables = translate.Tables()
+	op.checkExpiry = nil
+	op.request.Scopes = scopes
+	op.request.Checks.Referrers = true
 	return op
 }

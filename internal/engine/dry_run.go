@@ -19,7 +19,9 @@ func (op *operation) recordDryRun(p *plan.Plan) {
 	for _, s := range stepsOf(p) {
 		op.addToResult(s)
 	}
-	op.final, op.result.Diagnostics, op.result.PlanDigest = p, p.Diagnostics, op.digestPlan(p)
+	op.final = p
+	op.result.Diagnostics = p.Diagnostics
+	op.result.PlanDigest = op.digestPlan(p)
 }
 
 // digestPlan identifies the resources that a plan deletes. Unless the new values come from the caller's
@@ -73,8 +75,10 @@ func (op *operation) checkDigest(p *plan.Plan) error {
 func (op *operation) trySavedPlan(ctx context.Context, p *plan.Plan) error {
 	steps := stepsOf(p)
 	if len(steps) > 0 {
-		trial, written := steps[0].transaction(), map[string]bool{}
-		trial.Abort, trial.Guards = true, nil
+		trial := steps[0].transaction()
+		written := map[string]bool{}
+		trial.Abort = true
+		trial.Guards = nil
 		for _, s := range steps {
 			t := s.transaction()
 			for _, guard := range t.Guards {

@@ -57,12 +57,16 @@ type editOutcome struct {
 // reply leaves that unclear, the error is an *nbdb.UnknownOutcomeError.
 func (e *Engine) Edit(ctx context.Context, edit Edit) (Edited, error) {
 	o := e.queues.submit(ctx, e, edit)
-	if o.err != nil || o.before == nil && o.after == nil {
+	if o.err != nil {
 		return o.Edited, o.err
 	}
-	r, graph := *cmp.Or(o.after, o.before), o.desired
+	if o.before == nil && o.after == nil { // there is no resource to return
+		return o.Edited, nil
+	}
+	r := *cmp.Or(o.after, o.before)
 	r.Source = nil
-	if o.after == nil {
+	graph := o.desired
+	if o.after == nil { // a deleted resource has its last status
 		graph = o.snap.Graph
 	}
 	var state model.OVNState
@@ -79,30 +83,32 @@ func (e *Engine) Edit(ctx context.Context, edit Edit) (Edited, error) {
 // Update replaces an existing resource with change(stored), and waits for propagation.
 func (e *Engine) Update(ctx context.Context, id model.ID, kind api.Operation, change func(*model.Resource) *model.Resource,
 	wait api.Wait) (*api.Result, error) {
-	return e.editAndWait(ctx, wait, Edit{ID: id, Operation: kind,
-		Change: func(stored *model.Resource) (*model.Resource, error) {
-			if stored == nil {
-				return nil, &api.NotFoundError{ID: id}
-			}
-			return change(stored), nil
-		}})
+	changeExisting := func(stored *model.Resource) (*model.Resource, error) {
+		if stored == nil {
+			return nil, &api.NotFoundError{ID: id}
+		}
+		return change(stored), nil
+	}
+	return e.editAndWait(ctx, wait, Edit{ID: id, Operation: kind, Change: changeExisting})
 }
 
 // Replace overwrites a resource that still has the given model.Version, and waits for propagation.
 // Otherwise the error matches api.ErrModified.
 func (e *Engine) Replace(ctx context.Context, r *model.Resource, version string, wait api.Wait) (*api.Result, error) {
-	return e.editAndWait(ctx, wait, Edit{ID: r.ID(), Change: func(stored *model.Resource) (*model.Resource, error) {
+	replace := func(stored *model.Resource) (*model.Resource, error) {
 		if stored == nil || model.Version(stored) != version {
 			return nil, api.Modified(r.ID())
 		}
 		return r, nil
-	}})
+	}
+	return e.editAndWait(ctx, wait, Edit{ID: r.ID(), Change: replace})
 }
 
 func (e *Engine) editAndWait(ctx context.Context, wait api.Wait, edit Edit) (*api.Result, error) {
 	e = e.With(e.Options)
 	e.AwaitsChassis = e.AwaitsChassis || wait == api.WaitHV
-	edit.Bump, edit.ReportReach = wait.Enabled(), true
+	edit.Bump = wait.Enabled()
+	edit.ReportReach = true
 	o := e.queues.submit(ctx, e, edit)
 	if o.err != nil {
 		return &o.Result, o.err
@@ -117,49 +123,76 @@ type editBatch struct {
 	outcomes map[*plan.Plan][]editOutcome
 }
 
-// executeEdits returns one outcome for each edit. If the edits are rejected
-// together, it executes them one by one, so that each fails only by itself.
-func executeEdits(ctx context.Context, edits []*queuedEdit) []editOutcome {
+// newEditBatch returns the operation for some edits. The first edit determines its options.
+func newEditBatch(edits []*queuedEdit) *editBatch {
 	first := edits[0]
 	b := &editBatch{edits: edits, outcomes: map[*plan.Plan][]editOutcome{}}
 	b.operation = first.engine.newOperation(cmp.Or(first.Operation, api.OperationEdit), []model.ID{first.ID}, b.buildPlan)
-	b.selection.All = first.ID.Scope() == "" // for the status
+	b.selection.All = first.ID.Scope() == model.SharedScope // for the status
 	if first.ID.Kind.Lifecycle() == model.Versioned {
 		b.attemptLimit = maxSerializedAttempts
 		if first.ReportReach {
 			b.request.Report = b.reportTraffic
 		}
 	}
-	b.request.Checks.Tables, b.request.Authorizers = false, nil
+	b.request.Checks.Tables = false
+	b.request.Authorizers = nil
 	for _, edit := range edits {
-		b.bump, b.request.Authorizers = b.bump || edit.Bump, append(b.request.Authorizers, edit.engine.Authorizer)
+		b.request.Authorizers = append(b.request.Authorizers, edit.engine.Authorizer)
+		b.bump = b.bump || edit.Bump
 		b.awaitsChassis = b.awaitsChassis || edit.engine.AwaitsChassis
 	}
-	err := b.execute(ctx)
-	if err == nil && b.bump && b.nbCfg == 0 && slices.ContainsFunc(b.outcomes[b.final], func(o editOutcome) bool { return o.err == nil }) {
-		b.nbCfg, err = b.Bump(ctx)
-	}
-	rejected := hasErrorType[*api.InvalidError](err) || hasErrorType[*api.CorruptError](err) || hasErrorType[*nbdb.FeatureError](err) ||
-		b.violations > 0 && hasErrorType[*api.ConflictError](err)
+	return b
+}
+
+// executeEdits returns one outcome for each edit. If the edits are rejected
+// together, it executes them one by one, so that each fails only by itself.
+func executeEdits(ctx context.Context, edits []*queuedEdit) []editOutcome {
+	b := newEditBatch(edits)
+	err := b.executeAndBump(ctx)
 	outcomes := make([]editOutcome, len(edits))
 	for i, edit := range edits {
 		switch {
-		case rejected && len(edits) > 1:
+		case len(edits) > 1 && b.isRejection(err):
 			outcomes[i] = executeEdits(ctx, edits[i:i+1])[0]
 		case err != nil:
 			outcomes[i] = editOutcome{Edited: Edited{Result: b.resultFor(edit.ID)}, err: err}
 		default:
 			outcomes[i] = b.outcomes[b.final][i]
-			outcomes[i].Result, outcomes[i].NBCfg = b.resultFor(edit.ID), b.nbCfg
+			outcomes[i].Result = b.resultFor(edit.ID)
+			outcomes[i].NBCfg = b.nbCfg
 		}
 	}
 	return outcomes
 }
 
+// executeAndBump executes the batch. If a caller waits, it increments nb_cfg even if nothing has changed.
+func (b *editBatch) executeAndBump(ctx context.Context) error {
+	if err := b.execute(ctx); err != nil {
+		return err
+	}
+	succeeded := func(o editOutcome) bool { return o.err == nil }
+	if !b.bump || b.nbCfg != 0 || !slices.ContainsFunc(b.outcomes[b.final], succeeded) {
+		return nil
+	}
+	var err error
+	b.nbCfg, err = b.Bump(ctx)
+	return err
+}
+
+// isRejection reports whether a single edit may have caused an error of the batch.
+func (b *editBatch) isRejection(err error) bool {
+	if b.violations > 0 && hasErrorType[*api.ConflictError](err) {
+		return true // the database has rejected a row
+	}
+	return hasErrorType[*api.InvalidError](err) || hasErrorType[*api.CorruptError](err) || hasErrorType[*nbdb.FeatureError](err)
+}
+
 func (b *editBatch) buildPlan(ctx context.Context, snap *store.Snapshot, r plan.Request) (*plan.Plan, error) {
 	outcomes := make([]editOutcome, len(b.edits))
 	for i, edit := range b.edits {
-		o, stored := &outcomes[i], snap.Graph.Get(edit.ID)
+		o := &outcomes[i]
+		stored := snap.Graph.Get(edit.ID)
 		if peer := model.PeerOf(stored); peer != "" {
 			snap.View().Get(model.VPCID(peer)) // extends the snapshot for the status, even if nothing changes
 		}
@@ -169,8 +202,13 @@ func (b *editBatch) buildPlan(ctx context.Context, snap *store.Snapshot, r plan.
 		o.before = stored
 		o.after, o.err = edit.applyChange(snap, stored)
 		if o.err == nil && o.after != stored {
-			r.Mutations = append(r.Mutations, plan.Mutation{ID: edit.ID, Resource: o.after, Cascade: edit.Cascade,
-				SkipRepair: edit.SkipRepair, Authorizer: edit.engine.Authorizer})
+			r.Mutations = append(r.Mutations, plan.Mutation{
+				ID:         edit.ID,
+				Resource:   o.after,
+				Cascade:    edit.Cascade,
+				SkipRepair: edit.SkipRepair,
+				Authorizer: edit.engine.Authorizer,
+			})
 		}
 	}
 	p, err := plan.Build(ctx, b.NB, snap, r)
@@ -179,7 +217,9 @@ func (b *editBatch) buildPlan(ctx context.Context, snap *store.Snapshot, r plan.
 	}
 	for i, edit := range b.edits {
 		o := &outcomes[i]
-		o.snap, o.desired, o.after = snap, p.Desired, p.Desired.Get(edit.ID)
+		o.snap = snap
+		o.desired = p.Desired
+		o.after = p.Desired.Get(edit.ID)
 		o.Existed = o.before != nil || snap.Corrupt[edit.ID] != nil
 	}
 	b.outcomes[p] = outcomes
@@ -191,13 +231,16 @@ func (b *editBatch) buildPlan(ctx context.Context, snap *store.Snapshot, r plan.
 func (b *editBatch) resolveLostReply(i int, snap *store.Snapshot, o *editOutcome) (resolved bool) {
 	id := b.edits[i].ID
 	for _, s := range b.uncertain {
-		switch earlier := b.outcomes[s.plan][i]; {
+		earlier := b.outcomes[s.plan][i]
+		switch {
 		case earlier.err != nil || snap.Version(id) == earlier.snap.Version(id):
-		case model.Equal(snap.Graph.Get(id), earlier.after):
+			// That transaction has not written the record, so the edit can be repeated.
+		case model.Equal(snap.Graph.Get(id), earlier.after): // the edit has taken effect
 			*o = earlier
 			return true
-		default:
-			o.err, resolved = b.lostReply, true
+		default: // another writer hides whether the edit took effect
+			o.err = b.lostReply
+			resolved = true
 		}
 	}
 	return resolved
@@ -209,11 +252,13 @@ func (q *queuedEdit) applyChange(snap *store.Snapshot, stored *model.Resource) (
 		return nil, plan.CorruptError(diag.Diagnostics{plan.CorruptRecord(q.ID, cause)})
 	}
 	r, err := q.Change(stored)
-	switch {
-	case err != nil || r == nil:
-	case r.ID() != q.ID:
-		err = fmt.Errorf("an edit of %s returned %s", q.ID, r.ID())
-	case stored == nil && r.Request != "":
+	if err != nil || r == nil {
+		return r, err
+	}
+	if r.ID() != q.ID {
+		return r, fmt.Errorf("an edit of %s returned %s", q.ID, r.ID())
+	}
+	if stored == nil && r.Request != "" { // the same request may have created a resource with another name
 		for _, holder := range snap.Graph.Holders(r.RequestClaim()) {
 			err = &api.RepeatedError{ID: holder}
 		}

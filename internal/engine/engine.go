@@ -1,5 +1,6 @@
 // Package engine is the entry point that the CLI and the server share. It reads
-// resources, and plans, commits, retries and batches changes. It knows no resource kind.
+// resources, and plans, commits, retries and batches changes. Of the resource kinds,
+// it knows only the VPC and the links between VPCs.
 package engine
 
 import (
@@ -76,8 +77,16 @@ type Southbound interface {
 
 // New returns an engine for an installation.
 func New(nb nbdb.Database, owner, manager string) *Engine {
-	return &Engine{NB: nb, Owner: owner, Options: Options{Manager: manager}, Now: time.Now, Rand: rand.Uint64,
-		Log: slog.New(slog.DiscardHandler), queues: &queues{waiting: map[queueKey][]*queuedEdit{}}, probing: &sync.Mutex{}}
+	return &Engine{
+		NB:      nb,
+		Owner:   owner,
+		Options: Options{Manager: manager},
+		Now:     time.Now,
+		Rand:    rand.Uint64,
+		Log:     slog.New(slog.DiscardHandler),
+		queues:  &queues{waiting: map[queueKey][]*queuedEdit{}},
+		probing: &sync.Mutex{},
+	}
 }
 
 // With returns an engine with other options that shares everything else.

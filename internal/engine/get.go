@@ -15,16 +15,10 @@ import (
 // Get returns the matching resources with their status, sorted by ID. It skips
 // corrupt records, unless the filter names one: that is an *api.CorruptError.
 func (e *Engine) Get(ctx context.Context, f api.Filter) (objects []api.Object, err error) {
-	id := model.ID{Kind: f.Kind, VPC: f.VPC, Name: f.Name}
-	if f.Kind.Global() {
-		id.VPC = ""
-	}
-	selection := store.Selection{All: f.VPC == "", Scopes: []string{f.VPC}}
-	if f.Kind != "" && f.Name != "" && (f.VPC != "" || f.Kind.Global()) {
-		selection = store.Selection{IDs: []model.ID{id, model.VPCID(id.Scope())}}
-	}
+	selection := selectFiltered(f)
 	err = e.store().Read(ctx, selection, func(snap *store.Snapshot) error {
-		resources := model.Sort(slices.DeleteFunc(listSelected(snap, selection), func(r *model.Resource) bool { return !f.MatchesResource(r) }))
+		resources := slices.DeleteFunc(listSelected(snap, selection), func(r *model.Resource) bool { return !f.MatchesResource(r) })
+		model.Sort(resources)
 		states, err := e.readStates(ctx, snap, resources, e.SB)
 		if err != nil {
 			return err
@@ -32,18 +26,41 @@ func (e *Engine) Get(ctx context.Context, f api.Filter) (objects []api.Object, e
 		objects = nil
 		view := snap.View()
 		for i, r := range resources {
-			if o := (api.Object{Resource: r, Status: r.Status(view, states[i])}); f.Matches(o) {
-				if !selection.All && snap.CheckKnown() == nil {
-					if err := analysis.AddStatus(ctx, &o, view); err != nil {
-						return err
-					}
-				}
-				objects = append(objects, o)
+			o := api.Object{Resource: r, Status: r.Status(view, states[i])}
+			if !f.Matches(o) {
+				continue
 			}
+			// The analysis is too slow for all VPCs, and would be incomplete with an unknown kind.
+			if !selection.All && snap.CheckKnown() == nil {
+				if err := analysis.AddStatus(ctx, &o, view); err != nil {
+					return err
+				}
+			}
+			objects = append(objects, o)
 		}
 		return e.reportCorrupt(snap, f)
 	})
 	return objects, err
+}
+
+// namesOneResource reports whether the filter has a name, and the VPC in which to look for it if one is needed.
+func namesOneResource(f api.Filter) bool {
+	if f.Name == "" {
+		return false
+	}
+	return f.VPC != model.AllVPCs || f.Kind.Global()
+}
+
+// selectFiltered returns the smallest selection that covers a filter.
+func selectFiltered(f api.Filter) store.Selection {
+	if f.Kind == "" || !namesOneResource(f) {
+		return store.Selection{All: f.VPC == model.AllVPCs, Scopes: []string{f.VPC}}
+	}
+	id := model.ID{Kind: f.Kind, Name: f.Name}
+	if !f.Kind.Global() {
+		id.VPC = f.VPC
+	}
+	return store.Selection{IDs: []model.ID{id, model.VPCID(id.Scope())}}
 }
 
 // listSelected returns the selected resources and the built-in ones of the selected VPCs.
@@ -66,13 +83,22 @@ func listSelected(snap *store.Snapshot, selection store.Selection) (resources []
 	return resources
 }
 
+// reportCorrupt passes the corrupt records that the filter may match to Skipped. It returns an
+// error instead if the filter names such a record.
 func (e *Engine) reportCorrupt(snap *store.Snapshot, f api.Filter) error {
+	if snap.Incomplete() {
+		return nil // store.Read calls again
+	}
+	byID := api.Filter{Kind: f.Kind, VPC: f.VPC, Name: f.Name} // nothing else is known of a corrupt record
 	for _, id := range snap.CorruptIDs() {
-		switch d := plan.CorruptRecord(id, snap.Corrupt[id]); {
-		case snap.Incomplete() || !(api.Filter{Kind: f.Kind, VPC: f.VPC, Name: f.Name}).MatchesResource(model.Placeholder(id)):
-		case f.Name != "" && (f.VPC != "" || f.Kind.Global()):
+		if !byID.MatchesResource(model.Placeholder(id)) {
+			continue
+		}
+		d := plan.CorruptRecord(id, snap.Corrupt[id])
+		if namesOneResource(f) {
 			return plan.CorruptError(diag.Diagnostics{d})
-		case e.Skipped != nil:
+		}
+		if e.Skipped != nil {
 			d.Problem = "skipped, because " + d.Problem
 			e.Skipped(id.Scope(), d)
 		}
@@ -80,19 +106,20 @@ func (e *Engine) reportCorrupt(snap *store.Snapshot, f api.Filter) error {
 	return nil
 }
 
-// Export returns the resources of a VPC, or of all for "", with their allocated
+// Export returns the resources of a VPC, or of model.AllVPCs, with their allocated
 // values and the Shared resources they need. Applying them reproduces the state.
 func (e *Engine) Export(ctx context.Context, vpc string) (resources []*model.Resource, err error) {
-	err = e.store().Read(ctx, store.Selection{All: vpc == "", Scopes: []string{"", vpc}}, func(snap *store.Snapshot) error {
+	selection := store.Selection{All: vpc == model.AllVPCs, Scopes: []string{model.SharedScope, vpc}}
+	err = e.store().Read(ctx, selection, func(snap *store.Snapshot) error {
 		if err := snap.CheckKnown(); err != nil {
 			return err
 		}
-		if vpc == "" {
+		if vpc == model.AllVPCs {
 			resources = snap.Graph.All()
 			return e.reportCorrupt(snap, api.Filter{})
 		}
 		resources = snap.Graph.InScope(vpc)
-		for _, shared := range snap.Graph.InScope("") {
+		for _, shared := range snap.Graph.InScope(model.SharedScope) {
 			if slices.ContainsFunc(snap.Graph.Referrers(shared.ID(), model.IndexAll), func(r *model.Resource) bool { return r.Scope() == vpc }) {
 				resources = append(resources, shared)
 			}

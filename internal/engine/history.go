@@ -47,19 +47,25 @@ func loadLog(ctx context.Context, snap *store.Snapshot, vpc string) (*history.Lo
 		return nil, err
 	}
 	log, err := history.Load(ctx, snap, vpc)
-	if id := model.VPCID(vpc); err == nil && snap.Graph.Get(id) == nil && len(log.Entries) == 0 && log.Unconfirmed == nil {
+	if err != nil {
+		return nil, err
+	}
+	if id := model.VPCID(vpc); snap.Graph.Get(id) == nil && len(log.Entries) == 0 && log.Unconfirmed == nil {
 		return nil, &api.NotFoundError{ID: id}
 	}
-	return log, err
+	return log, nil
 }
 
 // existingState is Log.StateAt, but rejects a state without the VPC.
 func existingState(log *history.Log, number int) (*model.Graph, error) {
 	state, err := log.StateAt(number)
-	if err == nil && state.Get(model.VPCID(log.VPC)) == nil {
+	if err != nil {
+		return nil, err
+	}
+	if state.Get(model.VPCID(log.VPC)) == nil {
 		return nil, log.Errorf("revision %d not found: the VPC did not exist before revision %d", number, number+1)
 	}
-	return state, err
+	return state, nil
 }
 
 // Rollback restores an earlier structure of a VPC, and ends any wait for confirmation.
@@ -94,7 +100,8 @@ func (e *Engine) rollbackOperation(vpc string, o api.RollbackOptions) *operation
 
 func (b *rollback) buildPlan(ctx context.Context, snap *store.Snapshot, r plan.Request) (*plan.Plan, error) {
 	pending := history.Pending(snap, b.vpc)
-	if b.Unconfirmed != 0 && (pending == nil || pending.Number != b.Unconfirmed) {
+	isStillPending := pending != nil && pending.Number == b.Unconfirmed
+	if b.Unconfirmed != 0 && !isStillPending {
 		return nil, &api.ConflictError{Err: fmt.Errorf("VPC %s: revision %d does not await confirmation", b.vpc, b.Unconfirmed)}
 	}
 	log, err := loadLog(ctx, snap, b.vpc)
@@ -110,7 +117,8 @@ func (b *rollback) buildPlan(ctx context.Context, snap *store.Snapshot, r plan.R
 	if undoesPending {
 		state, err = log.BeforePending()
 		if pending.Expired(r.Now) {
-			r.Operation, r.Manager = api.OperationExpiry, pending.Manager
+			r.Operation = api.OperationExpiry
+			r.Manager = pending.Manager
 		}
 	} else {
 		state, err = existingState(log, target)
@@ -134,7 +142,9 @@ func (b *rollback) buildPlan(ctx context.Context, snap *store.Snapshot, r plan.R
 			r.Mutations = append(r.Mutations, plan.Mutation{ID: current.ID(), Cascade: b.Cascade || undoesPending, Authorizer: b.Authorizer})
 		}
 	}
-	r.Scopes, r.RollbackTo, r.EndPending = []string{b.vpc}, &target, pending != nil
+	r.Scopes = []string{b.vpc}
+	r.RollbackTo = &target
+	r.EndPending = pending != nil
 	b.result.RollbackTo = &target
 	return plan.Build(ctx, b.NB, snap, r)
 }

@@ -29,6 +29,12 @@ const maxAttempts = 12
 // a VPC conflict, so an edit may have to outlast another server's whole queue.
 const maxSerializedAttempts = 72
 
+// maxViolations limits the attempts that the database rejects for a constraint.
+const maxViolations = 3
+
+// noRevision is the kind of the operations that change no spec, and so do not enter the history.
+const noRevision api.Operation = ""
+
 // reportTimeout limits the analysis that only informs, so that it cannot make a change time out.
 const reportTimeout = 5 * time.Second
 
@@ -66,12 +72,29 @@ type operation struct {
 
 // newOperation returns an operation on the scopes of some resources.
 func (e *Engine) newOperation(kind api.Operation, ids []model.ID, build buildFunc) *operation {
-	op := &operation{Engine: e, attemptLimit: maxAttempts, selection: selectScopes(ids), build: build,
-		ids: ids, awaitsChassis: e.AwaitsChassis, result: api.Result{VPCs: []api.VPCResult{}, DryRun: e.DryRun}}
+	op := &operation{
+		Engine:        e,
+		attemptLimit:  maxAttempts,
+		selection:     selectScopes(ids),
+		build:         build,
+		ids:           ids,
+		awaitsChassis: e.AwaitsChassis,
+		result:        api.Result{VPCs: []api.VPCResult{}, DryRun: e.DryRun},
+	}
 	op.checkExpiry = slices.Clone(op.selection.Scopes)
-	op.request = plan.Request{OperationID: rand.Text()[:16], Operation: kind, Manager: e.Manager, Authorizers: []plan.Authorizer{e.Authorizer},
-		User: e.User, Message: e.Message, DryRun: e.DryRun,
-		OverrideExpectations: e.OverrideExpectations, Repair: e.Repair, Gate: op.checkTraffic, Checks: plan.Checks{Tables: true}}
+	op.request = plan.Request{
+		OperationID:          rand.Text()[:16],
+		Operation:            kind,
+		Manager:              e.Manager,
+		Authorizers:          []plan.Authorizer{e.Authorizer},
+		User:                 e.User,
+		Message:              e.Message,
+		DryRun:               e.DryRun,
+		OverrideExpectations: e.OverrideExpectations,
+		Repair:               e.Repair,
+		Gate:                 op.checkTraffic,
+		Checks:               plan.Checks{Tables: true},
+	}
 	if kind == api.OperationApply || kind == api.OperationRollback {
 		op.request.Report = op.reportTraffic
 	}
@@ -80,7 +103,7 @@ func (e *Engine) newOperation(kind api.Operation, ids []model.ID, build buildFun
 
 // selectScopes selects the scopes of the resources, and the Shared resources that they may refer to.
 func selectScopes(ids []model.ID) store.Selection {
-	scopes := []string{""}
+	scopes := []string{model.SharedScope}
 	for _, id := range ids {
 		scopes = append(scopes, id.Scope())
 	}
@@ -90,7 +113,7 @@ func selectScopes(ids []model.ID) store.Selection {
 
 // checkTraffic is the plan.Gate for expectations and openings.
 func (op *operation) checkTraffic(ctx context.Context, part *api.VPCPlan, before, after model.View, changed []model.ID) diag.Diagnostics {
-	change := analysis.Change{VPC: part.VPC, Before: before, After: after, Changed: changed, CanView: op.request.CanView}
+	change := op.describeChange(part, before, after, changed)
 	if onlyPeerChanges(part, changed) {
 		return analysis.CheckExpectations(ctx, change)
 	}
@@ -115,9 +138,20 @@ func (op *operation) reportTraffic(ctx context.Context, part *api.VPCPlan, befor
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	change := analysis.Change{VPC: part.VPC, Before: before, After: after, Changed: changed, CanView: op.request.CanView}
-	if part.Reach, part.ReachSkipped = analysis.ReportReach(ctx, change); part.ReachSkipped != "" && ctx.Err() != nil {
+	change := op.describeChange(part, before, after, changed)
+	part.Reach, part.ReachSkipped = analysis.ReportReach(ctx, change)
+	if part.ReachSkipped != "" && ctx.Err() != nil {
 		part.ReachSkipped = "the analysis takes too long"
+	}
+}
+
+func (op *operation) describeChange(part *api.VPCPlan, before, after model.View, changed []model.ID) analysis.Change {
+	return analysis.Change{
+		VPC:     part.VPC,
+		Before:  before,
+		After:   after,
+		Changed: changed,
+		CanView: op.request.CanView,
 	}
 }
 
@@ -126,7 +160,7 @@ func (op *operation) guardsReach() bool { return op.request.Lenient || op.Openin
 
 // onlyPeerChanges reports whether all changes are in a peer, whose own plan shows the openings.
 func onlyPeerChanges(part *api.VPCPlan, changed []model.ID) bool {
-	return !slices.ContainsFunc(changed, func(id model.ID) bool { return id.Scope() == part.VPC || id.Scope() == "" })
+	return !slices.ContainsFunc(changed, func(id model.ID) bool { return id.Scope() == part.VPC || id.Scope() == model.SharedScope })
 }
 
 // chassisChecker returns a plan.Request.UnknownChassis that reads the chassis on first use.
@@ -150,8 +184,12 @@ func (e *Engine) chassisChecker(ctx context.Context) func(string) bool {
 // preview returns the operation's plan, to be shown or saved. Unlike a dry run, it
 // tolerates the errors that a user can override or wait out.
 func (op *operation) preview(ctx context.Context) (*api.Plan, error) {
-	op.request.Lenient, op.request.DryRun, op.request.Checks.Claims = true, true, true
-	op.request.User, op.request.Message = "", "" // ApplyPlan sets them
+	op.request.Lenient = true
+	op.request.DryRun = true
+	op.request.Checks.Claims = true
+	// ApplyPlan sets the author.
+	op.request.User = ""
+	op.request.Message = ""
 	if err := op.execute(ctx); err != nil {
 		return nil, err
 	}
@@ -201,7 +239,8 @@ func (op *operation) execute(ctx context.Context) error {
 func (op *operation) prepareRetry(err error) error {
 	if hasErrorType[*nbdb.ConstraintError](err) {
 		// The database does not say which row is in the way, so the next plan looks for it.
-		op.request.Checks.Tables, op.request.Checks.Referrers = true, true
+		op.request.Checks.Tables = true
+		op.request.Checks.Referrers = true
 		op.violations++
 	}
 	if slices.ContainsFunc(op.result.VPCs, updatedShared) {
@@ -212,39 +251,42 @@ func (op *operation) prepareRetry(err error) error {
 	switch {
 	case commitResult(err) == CommitFailed || hasErrorType[*api.ConflictError](err):
 		return backoff.Permanent(err)
-	case op.attempt == op.attemptLimit || op.violations == 3:
+	case op.attempt == op.attemptLimit || op.violations == maxViolations:
 		return backoff.Permanent(&api.ConflictError{Err: fmt.Errorf("transaction conflict: gave up after %d attempts: %w", op.attempt, err)})
 	}
 	op.Log.Info("planning again", "attempt", op.attempt, "reason", err)
-	op.request.Checks.Claims, op.request.Salt = true, op.Rand()
+	op.request.Checks.Claims = true
+	op.request.Salt = op.Rand()
 	return err
 }
 
 // updatedShared reports whether the update of a Shared resource has committed.
 func updatedShared(v api.VPCResult) bool {
 	isUpdate := func(c api.ResourceChange) bool { return c.Action == api.ActionUpdate }
-	return v.VPC == "" && v.Committed > 0 && slices.ContainsFunc(v.Changes, isUpdate)
+	return v.VPC == model.SharedScope && v.Committed > 0 && slices.ContainsFunc(v.Changes, isUpdate)
 }
 
 func (op *operation) tryOnce(ctx context.Context) error {
-	p, err := op.planOnce(ctx)
-	// This check follows planning, so it sees a late commit whenever the plan does.
+	p, planErr := op.planOnce(ctx)
+	// This check follows planning, so it sees a late commit whenever the plan does. Such a commit
+	// can be the cause of planErr.
 	for _, s := range op.uncertain {
-		committed, readErr := op.store().Committed(ctx, s.transaction())
-		if readErr != nil {
-			return readErr
+		committed, err := op.store().Committed(ctx, s.transaction())
+		if err != nil {
+			return err
 		}
 		if committed {
-			op.uncertain, op.lostReply = nil, nil // the others wrote the same records, so they cannot commit
+			op.uncertain = nil // the others wrote the same records, so they cannot commit
+			op.lostReply = nil
 			op.clearFailures()
 			op.recordCommit(s)
 			return op.commitSteps(ctx, s.plan, s.number+1)
 		}
 	}
-	if err == nil {
-		err = op.checkDigest(p)
+	if planErr != nil {
+		return planErr
 	}
-	if err != nil {
+	if err := op.checkDigest(p); err != nil {
 		return err
 	}
 	if op.request.DryRun {

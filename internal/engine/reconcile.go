@@ -22,40 +22,41 @@ func (e *Engine) CheckWritable(ctx context.Context) error {
 	return e.store().Read(ctx, store.Selection{}, (*store.Snapshot).CheckWritable)
 }
 
-// ListDriftScopes returns the sorted arguments for ReconcileScope: "" and every VPC that has records or rows.
+// ListDriftScopes returns the sorted arguments for ReconcileScope: model.SharedScope and every VPC that has records or rows.
 func (e *Engine) ListDriftScopes(ctx context.Context) (scopes []string, err error) {
 	err = e.store().Read(ctx, store.Selection{All: true}, func(snap *store.Snapshot) (err error) {
-		if err = snap.CheckWritable(); err == nil {
-			scopes, err = drift.ListScopes(ctx, e.NB, snap)
+		if err := snap.CheckWritable(); err != nil {
+			return err
 		}
+		scopes, err = drift.ListScopes(ctx, e.NB, snap)
 		return err
 	})
 	return scopes, err
 }
 
-// ReconcileScope is Drift for unattended use. It covers one VPC, or for "" only the Shared resources.
+// ReconcileScope is Drift for unattended use. It covers one VPC, or model.SharedScope.
 // It never recovers from store.ErrRestored, and writes only if a finding can be repaired.
 // The result is nil if the check failed. Otherwise an error concerns the repair.
 func (e *Engine) ReconcileScope(ctx context.Context, scope string, repair bool) (*ScopeDrift, error) {
-	var latest *drift.Result
-	newOperation := func() *operation {
-		return e.newDriftOperation([]string{scope}, drift.Detect, func(found *drift.Result) { latest = found })
-	}
-	if _, err := newOperation().preview(ctx); err != nil {
+	scopes := []string{scope}
+	before, err := e.newDriftOperation(scopes, drift.Detect).check(ctx)
+	if err != nil {
 		return nil, err
 	}
-	result := &ScopeDrift{Found: latest.Report.Findings, Remaining: latest.Report.Findings}
+	result := &ScopeDrift{Found: before.Report.Findings, Remaining: before.Report.Findings}
 	if !repair || len(result.Found) == 0 {
 		return result, nil
 	}
-	if len(latest.Repair.VPCs) == 0 {
-		return result, latest.Blocked
+	if len(before.Repair.VPCs) == 0 { // nothing can be repaired
+		return result, before.Blocked
 	}
-	committed, repairErr := newOperation().executeAndWait(ctx, api.WaitNone)
+	committed, repairErr := e.newDriftOperation(scopes, drift.Detect).executeAndWait(ctx, api.WaitNone)
 	result.Repaired = committed.Changed()
-	if _, err := newOperation().preview(ctx); err != nil {
+	// A failed repair may have committed in part, so the second check runs in any case.
+	after, err := e.newDriftOperation(scopes, drift.Detect).check(ctx)
+	if err != nil {
 		return result, cmp.Or(repairErr, err)
 	}
-	result.Remaining = latest.Report.Findings
-	return result, cmp.Or(repairErr, latest.Blocked)
+	result.Remaining = after.Report.Findings
+	return result, cmp.Or(repairErr, after.Blocked)
 }

@@ -23,8 +23,11 @@ func (e *Engine) readStates(ctx context.Context, snap *store.Snapshot, resources
 	var uuids, names []string
 	sources := make([]translate.StatusSource, len(resources))
 	for i, r := range resources {
-		if sources[i] = translate.StatusSourceOf(e.Owner, r); sources[i].PortUUID != "" {
-			positions, uuids, names = append(positions, i), append(uuids, sources[i].PortUUID), append(names, sources[i].Port)
+		sources[i] = translate.StatusSourceOf(e.Owner, r)
+		if sources[i].PortUUID != "" {
+			positions = append(positions, i)
+			uuids = append(uuids, sources[i].PortUUID)
+			names = append(names, sources[i].Port)
 		}
 	}
 	ports, err := snap.Ports(ctx, uuids, names)
@@ -69,8 +72,14 @@ func readSouthboundStates(ctx context.Context, sb Southbound, sources []translat
 	}
 	for i, source := range sources {
 		b, bound := bindings[source.Port]
-		states[i] = model.OVNState{SouthboundKnown: true, HasBinding: bound, Chassis: b.Chassis, RequestedChassis: b.RequestedChassis,
-			VirtualParent: b.VirtualParent, Probes: probes}
+		states[i] = model.OVNState{
+			SouthboundKnown:  true,
+			HasBinding:       bound,
+			Chassis:          b.Chassis,
+			RequestedChassis: b.RequestedChassis,
+			VirtualParent:    b.VirtualParent,
+			Probes:           probes,
+		}
 	}
 	return nil
 }

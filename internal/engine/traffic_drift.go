@@ -11,11 +11,10 @@ import (
 
 // InspectDrift finds the drift of the scopes, or of all if there are none, and classifies it by its
 // effect on traffic. It writes nothing, and bypasses the Authorizer.
-func (e *Engine) InspectDrift(ctx context.Context, scopes []string) (found *drift.Result, err error) {
-	op := e.newDriftOperation(scopes, drift.DetectWithAllGroups, func(latest *drift.Result) { found = latest })
+func (e *Engine) InspectDrift(ctx context.Context, scopes []string) (*drift.Result, error) {
+	op := e.newDriftOperation(scopes, drift.DetectWithAllGroups)
 	op.request.Checks.Referrers = false // the check only finds the rows that would block a repair
-	_, err = op.preview(ctx)
-	return found, err
+	return op.check(ctx)
 }
 
 // TrafficDrift implements analysis.Source.

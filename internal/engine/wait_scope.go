@@ -13,7 +13,8 @@ import (
 
 // prepareWait makes the operation provide the arguments of Await.
 func (op *operation) prepareWait(wait api.Wait) {
-	op.bump, op.awaitsChassis = wait.Enabled(), op.awaitsChassis || wait == api.WaitHV
+	op.bump = wait.Enabled()
+	op.awaitsChassis = op.awaitsChassis || wait == api.WaitHV
 }
 
 // extendWaitScope adds the resources of a plan to the result's WaitScope. It must run before the
@@ -22,17 +23,21 @@ func (op *operation) extendWaitScope(ctx context.Context, p *plan.Plan) {
 	if !op.awaitsChassis || op.SB == nil {
 		return
 	}
-	scope, ids, createsOnly := &op.result.WaitScope, slices.Clone(op.ids), true
+	scope := &op.result.WaitScope
+	ids := slices.Clone(op.ids)
+	createsOnly := true
 	for _, part := range p.VPCs {
 		for _, c := range part.Changes {
-			ids, createsOnly = append(ids, c.ID()), createsOnly && c.Action == api.ActionCreate
+			ids = append(ids, c.ID())
+			createsOnly = createsOnly && c.Action == api.ActionCreate
 		}
 	}
 	scope.Resources = reduceToVPCs(append(ids, scope.Resources...))
 	if !createsOnly {
 		chassis, err := op.listConcernedChassis(ctx, scope.Resources)
 		op.logSouthboundError(err)
-		scope.Chassis, scope.All = append(scope.Chassis, chassis...), scope.All || err != nil
+		scope.Chassis = append(scope.Chassis, chassis...)
+		scope.All = scope.All || err != nil
 	}
 }
 
@@ -52,7 +57,7 @@ func ScopeOfDrift(vpc string, report *api.DriftReport) api.WaitScope {
 // reduceToVPCs replaces each resource with its VPC, if it has one, and removes duplicates.
 func reduceToVPCs(ids []model.ID) (reduced []model.ID) {
 	for _, id := range ids {
-		if id.Scope() != "" {
+		if id.Scope() != model.SharedScope {
 			id = model.VPCID(id.Scope())
 		}
 		if id.Name != "" {
@@ -69,7 +74,10 @@ func (e *Engine) resolveScope(ctx context.Context, scope api.WaitScope) (func(st
 		return func(string) bool { return true }, nil
 	}
 	chassis, err := e.listConcernedChassis(ctx, scope.Resources)
-	return func(name string) bool { return slices.Contains(chassis, name) || slices.Contains(scope.Chassis, name) }, err
+	if err != nil {
+		return nil, err
+	}
+	return func(name string) bool { return slices.Contains(chassis, name) || slices.Contains(scope.Chassis, name) }, nil
 }
 
 // listConcernedChassis returns the chassis on which a port is bound or requested. See api.WaitScope.Resources.
@@ -108,18 +116,21 @@ func (e *Engine) listConcernedChassis(ctx context.Context, ids []model.ID) (name
 		}
 	}
 	all, err := e.SB.ReadChassis(ctx)
+	if err != nil {
+		return nil, err
+	}
 	for _, c := range all {
 		if concerned[c.Name] || concerned[c.Hostname] {
 			names = append(names, c.Name)
 		}
 	}
-	return names, err
+	return names, nil
 }
 
 // listConcernedVPCs returns the VPCs among the resources, the VPCs that use the others, and the peers of both.
 func listConcernedVPCs(view model.View, ids []model.ID) (vpcs []string) {
 	for _, id := range ids {
-		if id.Scope() != "" {
+		if id.Scope() != model.SharedScope {
 			vpcs = append(vpcs, id.Scope())
 			continue
 		}

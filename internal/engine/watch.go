@@ -61,7 +61,8 @@ func addLinkEnds(before, after *store.Snapshot, changed []model.ID) []model.ID {
 	if before == nil {
 		return changed
 	}
-	all, seen := slices.Clone(changed), map[string]bool{}
+	all := slices.Clone(changed)
+	seen := map[string]bool{}
 	for _, id := range changed {
 		if vpc := id.Scope(); id.Kind.DefinesLinks() && !seen[vpc] {
 			seen[vpc] = true

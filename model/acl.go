@@ -33,6 +33,12 @@ type ACLSpec struct {
 	Stateless bool        `json:"stateless" doc:"If true, connections are not tracked, so replies must be allowed explicitly. Default: false."`
 }
 
+var (
+	_ detacher       = (*ACLSpec)(nil)
+	_ inliner        = (*ACLSpec)(nil)
+	_ statusReporter = (*ACLSpec)(nil)
+)
+
 // ACLDefaults holds the actions for traffic that matches no rule.
 type ACLDefaults struct {
 	Ingress Action `json:"ingress" doc:"Action for traffic entering the tier: allow, deny or reject. Default: deny."`

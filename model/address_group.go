@@ -15,6 +15,8 @@ type AddressGroupSpec struct {
 	CIDRs []netip.Prefix `json:"cidrs,omitempty" doc:"Up to 10,000 IPv4 and IPv6 prefixes. Default: none; the group matches nothing."`
 }
 
+var _ statusReporter = (*AddressGroupSpec)(nil)
+
 func (s *AddressGroupSpec) setDefaults()                            {}
 func (s *AddressGroupSpec) refs(*Resource) []Ref                    { return nil }
 func (s *AddressGroupSpec) validateRelations(*Validator, *Resource) {}

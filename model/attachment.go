@@ -30,6 +30,14 @@ type AttachmentSpec struct {
 	Plug             *PlugSpec        `json:"plug,omitempty" doc:"Makes the agent on the chassis create the interface. Default: another tool, such as libvirt, creates it."`
 }
 
+var (
+	_ claimer        = (*AttachmentSpec)(nil)
+	_ detacher       = (*AttachmentSpec)(nil)
+	_ allocatable    = (*AttachmentSpec)(nil)
+	_ statusReporter = (*AttachmentSpec)(nil)
+	_ HostConfigurer = (*AttachmentSpec)(nil)
+)
+
 func (s *AttachmentSpec) setDefaults() {
 	s.PortSecurity = new(true)
 	s.Enabled = new(true)

@@ -36,6 +36,11 @@ type ExternalNetworkSpec struct {
 	VPCs                   []string       `json:"vpcs,omitzero" doc:"Glob patterns for the names of the VPCs that may use the network. Default: all VPCs."`
 }
 
+var (
+	_ claimer        = (*ExternalNetworkSpec)(nil)
+	_ statusReporter = (*ExternalNetworkSpec)(nil)
+)
+
 // NetworkID returns the ID of the named external network.
 func NetworkID(name string) ID { return ID{Kind: KindExternalNetwork, Name: name} }
 

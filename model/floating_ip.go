@@ -21,6 +21,14 @@ type FloatingIPSpec struct {
 	Network       string     `json:"network,omitempty" doc:"The external network of that gateway. Set automatically."`
 }
 
+var (
+	_ claimer        = (*FloatingIPSpec)(nil)
+	_ refResolver    = (*FloatingIPSpec)(nil)
+	_ detacher       = (*FloatingIPSpec)(nil)
+	_ allocatable    = (*FloatingIPSpec)(nil)
+	_ statusReporter = (*FloatingIPSpec)(nil)
+)
+
 // Target returns the private address that the floating IP translates to, given its attachment.
 func (s *FloatingIPSpec) Target(attachment *AttachmentSpec) netip.Addr {
 	return cmp.Or(s.TargetAddress, IPv4.findFirst(attachment.Addresses))

@@ -48,6 +48,13 @@ type GatewaySpec struct {
 	Chassis     []string       `json:"chassis,omitempty" doc:"Up to five of the network's chassis, in order of preference. Default: a selection that spreads gateways across the chassis."`
 }
 
+var (
+	_ claimer        = (*GatewaySpec)(nil)
+	_ detacher       = (*GatewaySpec)(nil)
+	_ allocatable    = (*GatewaySpec)(nil)
+	_ statusReporter = (*GatewaySpec)(nil)
+)
+
 // GatewayRoute is a static route between a VPC and an external network.
 type GatewayRoute struct {
 	Destination netip.Prefix `json:"destination" doc:"IPv4 or IPv6 prefix to route. Required."`

@@ -46,6 +46,14 @@ type LoadBalancerSpec struct {
 	Network     string       `json:"network,omitempty" doc:"The external network of that gateway. Set automatically for public."`
 }
 
+var (
+	_ claimer        = (*LoadBalancerSpec)(nil)
+	_ refResolver    = (*LoadBalancerSpec)(nil)
+	_ detacher       = (*LoadBalancerSpec)(nil)
+	_ allocatable    = (*LoadBalancerSpec)(nil)
+	_ statusReporter = (*LoadBalancerSpec)(nil)
+)
+
 // Listener maps a port of a virtual IP address to a port of the backends.
 type Listener struct {
 	Protocol   Protocol `json:"protocol,omitempty" enum:"tcp,udp" default:"tcp" doc:"tcp or udp. Default: tcp."`

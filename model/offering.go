@@ -14,6 +14,8 @@ type VPCOfferingSpec struct {
 	Limits       Limits       `json:"limits" doc:"Quotas for VPCs with this offering."`
 }
 
+var _ statusReporter = (*VPCOfferingSpec)(nil)
+
 // Capabilities are the features that an offering permits.
 type Capabilities struct {
 	DistributedRouting bool `json:"distributedRouting" doc:"Whether VPCs may use distributed routing. Default: false."`

@@ -22,6 +22,11 @@ type PeeringSpec struct {
 	CIDRs []netip.Prefix `json:"cidrs,omitzero" minItems:"1" nullable:"false" doc:"Prefixes of this VPC that can exchange traffic with the peer. Default: all of the VPC's cidrs."`
 }
 
+var (
+	_ claimer        = (*PeeringSpec)(nil)
+	_ statusReporter = (*PeeringSpec)(nil)
+)
+
 // PeerLink is an active peering, seen from one of its two VPCs.
 type PeerLink struct{ Local, Remote PeeringSide }
 

@@ -27,6 +27,13 @@ type PortForwardSpec struct {
 	Network     string      `json:"network,omitempty" doc:"The external network of that gateway. Set automatically."`
 }
 
+var (
+	_ claimer        = (*PortForwardSpec)(nil)
+	_ refResolver    = (*PortForwardSpec)(nil)
+	_ allocatable    = (*PortForwardSpec)(nil)
+	_ statusReporter = (*PortForwardSpec)(nil)
+)
+
 func (s *PortForwardSpec) publicAddress() publicAddress {
 	return publicAddress{s.Address, s.Gateway, s.Network}
 }

@@ -26,6 +26,11 @@ type RouteSpec struct {
 	Blackhole   bool         `json:"blackhole,omitempty" doc:"If true, the traffic is dropped. Cannot be combined with nextHops. Default: false."`
 }
 
+var (
+	_ claimer  = (*RouteSpec)(nil)
+	_ detacher = (*RouteSpec)(nil)
+)
+
 // NextHop names the guest that forwards a route's traffic. Exactly one field is set.
 type NextHop struct {
 	Attachment string `json:"attachment,omitempty" doc:"Name of the attachment to forward to. With port security, its allowedAddresses must cover the destination."`

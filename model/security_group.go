@@ -32,6 +32,13 @@ type SecurityGroupSpec struct {
 	Defaults GroupDefaults `json:"defaults,omitzero" doc:"Action for traffic that matches no rule. For ingress it is always deny."`
 }
 
+var (
+	_ detacher         = (*SecurityGroupSpec)(nil)
+	_ inliner          = (*SecurityGroupSpec)(nil)
+	_ dependencyFilter = (*SecurityGroupSpec)(nil)
+	_ statusReporter   = (*SecurityGroupSpec)(nil)
+)
+
 // GroupDefaults holds a security group's action for traffic that matches no rule. The field stays
 // empty unless the user sets it, so that adding the first egress rule restricts egress.
 type GroupDefaults struct {

@@ -27,6 +27,11 @@ type TierSpec struct {
 	DHCP     DHCPSpec       `json:"dhcp" doc:"Settings for DHCP and IPv6 router advertisements."`
 }
 
+var (
+	_ dependencyFilter = (*TierSpec)(nil)
+	_ statusReporter   = (*TierSpec)(nil)
+)
+
 // The default and limits of a DHCP lease time, in seconds.
 const (
 	DefaultLeaseTime = 3600

@@ -8,6 +8,12 @@ type UpReporter interface {
 	DownReason() string
 }
 
+var (
+	_ UpReporter = (*AttachmentStatus)(nil)
+	_ UpReporter = (*GatewayStatus)(nil)
+	_ UpReporter = (*PeeringStatus)(nil)
+)
+
 // DownReason implements UpReporter.
 func (s *AttachmentStatus) DownReason() string {
 	if s.Up != nil && *s.Up {

@@ -24,6 +24,13 @@ type VirtualIPSpec struct {
 	Attachments []string     `json:"attachments,omitempty" doc:"Up to 16 attachments that may hold the addresses. Deleting an attachment removes it from this list. Default: none; the addresses are only reserved."`
 }
 
+var (
+	_ claimer        = (*VirtualIPSpec)(nil)
+	_ detacher       = (*VirtualIPSpec)(nil)
+	_ allocatable    = (*VirtualIPSpec)(nil)
+	_ statusReporter = (*VirtualIPSpec)(nil)
+)
+
 // VirtualAddressesOf returns the addresses of the virtual IPs that an attachment may hold.
 func VirtualAddressesOf(v View, attachment ID) (addresses []netip.Addr) {
 	for _, r := range v.Referrers(attachment, IndexOf(KindVirtualIP)) {

@@ -22,6 +22,11 @@ type VPCSpec struct {
 	DeletionProtection bool           `json:"deletionProtection,omitempty" doc:"If true, the VPC cannot be deleted, even by a cascading deletion. Resources in the VPC are not protected. Default: false."`
 }
 
+var (
+	_ dependencyFilter = (*VPCSpec)(nil)
+	_ statusReporter   = (*VPCSpec)(nil)
+)
+
 // The default and limits of a VPC's MTU, in bytes.
 const (
 	DefaultMTU = 1442

@@ -32,6 +32,20 @@ type defaulter interface{ SetDefaults() }
 // syntaxHinter is implemented by structs that users are likely to write as a scalar by mistake.
 type syntaxHinter interface{ SyntaxHint() string }
 
+var (
+	_ defaulter = (*model.Rule)(nil)
+	_ defaulter = (*model.ICMP)(nil)
+	_ defaulter = (*model.HealthCheck)(nil)
+	_ defaulter = (*model.GroupRule)(nil)
+
+	_ syntaxHinter = (*model.Bandwidth)(nil)
+	_ syntaxHinter = (*model.DNSSpec)(nil)
+	_ syntaxHinter = (*model.DNSRecord)(nil)
+	_ syntaxHinter = (*model.HealthCheck)(nil)
+	_ syntaxHinter = (*model.Listener)(nil)
+	_ syntaxHinter = (*model.NextHop)(nil)
+)
+
 // decoder decodes the nodes of one resource into Go values, using their json tags. A value that
 // cannot be decoded keeps its default, so that later list items keep their indexes.
 type decoder struct {

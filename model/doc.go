@@ -7,6 +7,32 @@
 // Validation has two stages. [Resource.Check] examines the fields of a single resource. A
 // [Validator] then checks resources against each other: references, conflicts and quotas.
 //
+// # Files
+//
+// The files form three groups. The generic files provide what all kinds share:
+//
+//	resources and kinds   resource, registry, document, stored, source, set
+//	relations             reference, graph, claim, allocate
+//	validation            check, validate, limits
+//	field types           values, address
+//
+// Each kind has a file with its name, such as floating_ip.go. Some have further files:
+//
+//	Attachment      attachment_address, allowed_address, bandwidth, plug
+//	Gateway         gateway_validation
+//	LoadBalancer    health_check, load_balancer_status
+//	Peering         peering_change
+//	SecurityGroup   security_group_limits
+//	Tier            dhcp, dhcp_routes, dhcp_size, slaac
+//	several kinds   dns, external_address, subnet, up
+//
+// The derived views combine several resources into the form that translation and analysis need:
+//
+//	selector   [ResolvedRule]: a rule with the addresses and groups that it selects
+//	service    [Service]: a load balancer or port forward with its backends
+//	uplink     [Uplink]: a gateway with its external network
+//	peering    [PeerLink]: both sides of a peering
+//
 // To add a kind, implement [Spec] in a new file and add an entry to registry.go. route.go is a
 // small, complete example.
 package model

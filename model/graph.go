@@ -126,7 +126,7 @@ func indexKey(to ID, index Index) string { return string(index) + " of " + to.St
 // indexKeys returns the distinct keys of the indexes that list r.
 func indexKeys(r *Resource) []string {
 	var keys []string
-	if r.Scope() == "" {
+	if r.Scope() == SharedScope {
 		keys = append(keys, indexKey(ID{}, IndexOf(r.Kind)))
 	}
 	for _, ref := range r.Refs() {
@@ -171,7 +171,7 @@ func (g *Graph) Holders(c Claim) (ids []ID) {
 	return ids
 }
 
-// InScope returns a VPC and all its resources, sorted by ID. For "" it returns the Shared resources.
+// InScope returns a VPC and all its resources, sorted by ID. For SharedScope it returns the Shared resources.
 func (g *Graph) InScope(vpc string) []*Resource { return resourcesUnder(g.resources, vpc) }
 
 // All returns all resources, sorted by ID.

@@ -30,7 +30,7 @@ func (s *Set) Get(id ID) *Resource { return s.byID[id] }
 func (s *Set) VPCs() []string {
 	names := make(map[string]bool)
 	for _, r := range s.Resources {
-		if scope := r.Scope(); scope != "" {
+		if scope := r.Scope(); scope != SharedScope {
 			names[scope] = true
 		}
 	}

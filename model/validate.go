@@ -65,7 +65,7 @@ func (v *Validator) Validate(desired View, resources []*Resource) diag.Diagnosti
 		v.checkDNSName(r)
 	}
 	for _, vpc := range sortedKeys(ByVPC(resources)) {
-		if vpc != "" {
+		if vpc != SharedScope {
 			v.checkQuotas(vpc)
 			v.checkTierOverlaps(vpc)
 			v.checkVPCSize(vpc)
@@ -190,7 +190,7 @@ func (v *Validator) reportMissing(at fieldRef, id ID) {
 // It never reveals a VPC that the input does not mention, or a network that is closed to forVPC.
 func (v *Validator) alternativeNames(id ID, forVPC string) []string {
 	if id.Kind == KindVPC {
-		return slices.DeleteFunc(sortedKeys(v.input), func(vpc string) bool { return vpc == "" || v.view.Get(VPCID(vpc)) == nil })
+		return slices.DeleteFunc(sortedKeys(v.input), func(vpc string) bool { return vpc == SharedScope || v.view.Get(VPCID(vpc)) == nil })
 	}
 	builtins := slices.DeleteFunc(Builtins(id.VPC), func(r *Resource) bool { return r.Kind != id.Kind })
 	usable := slices.DeleteFunc(List(v.view, id.VPC, id.Kind), func(r *Resource) bool { return !isUsableBy(r, forVPC) })

@@ -5,6 +5,7 @@ import (
 
 	"github.com/urfave/negroni/v3"
 
+	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/server/auth"
 	"github.com/ovn-vpc/ovn-vpc/server/internal/problem"
 )
@@ -43,19 +44,22 @@ func callerOf(r *http.Request) auth.Caller {
 	return info.caller
 }
 
-// roleRequired returns the problem for a caller that lacks a role in a VPC, or in all VPCs if vpc
-// is empty. It does not reveal whether the VPC exists.
+// roleRequired returns the problem for a caller that lacks a role in a VPC, or in model.AllVPCs.
+// It does not reveal whether the VPC exists.
 func roleRequired(role auth.Role, vpc string) *problem.Problem {
-	if vpc == "" {
+	if vpc == model.AllVPCs {
 		return problem.New(problem.Forbidden, "the role %s is required in all VPCs (pattern %s)", role, auth.AllVPCs)
 	}
 	return problem.New(problem.Forbidden, "the role %s is required in VPC %q", role, vpc)
 }
 
-// requireRole returns an error unless the caller has the role in a VPC, or in all VPCs if vpc is
-// empty.
+// requireRole returns an error unless the caller has the role in a VPC, or in model.AllVPCs.
 func (c *requestContext) requireRole(role auth.Role, vpc string) error {
-	if vpc != "" && !c.principal.HasRole(role, vpc) || vpc == "" && !c.principal.HasGlobalRole(role) {
+	allowed := c.principal.HasRole(role, vpc)
+	if vpc == model.AllVPCs {
+		allowed = c.principal.HasGlobalRole(role)
+	}
+	if !allowed {
 		return roleRequired(role, vpc)
 	}
 	return nil

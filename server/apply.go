@@ -8,6 +8,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/server/auth"
@@ -125,7 +126,7 @@ func (s *Server) handleApply(c *requestContext) (*response, error) {
 // all VPCs.
 func (s *Server) applyPlan(c *requestContext) (*response, error) {
 	if !c.principal.HasGlobalRole(auth.Admin) {
-		return nil, roleRequired(auth.Admin, "")
+		return nil, roleRequired(auth.Admin, model.AllVPCs)
 	}
 	data, err := c.readBody(planType)
 	if err != nil {

@@ -77,7 +77,7 @@ func (c *requestContext) loadDocuments(role auth.Role, data []byte) (*model.Set,
 		return nil, nil, loadError(diags)
 	}
 	for _, r := range set.Resources {
-		if r.Kind.Lifecycle() == model.Shared && !c.principal.HasRole(role, "") {
+		if r.Kind.Lifecycle() == model.Shared && !c.principal.HasRole(role, model.SharedScope) {
 			return nil, nil, problem.New(problem.Forbidden,
 				"%s: the role %s is required in all VPCs (remove it from the documents)", r.ID(), auth.Admin)
 		}

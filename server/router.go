@@ -96,8 +96,8 @@ func (rt *route) serve(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	if vpc := r.PathValue("vpc"); rt.role != "" && !callerOf(r).HasRole(rt.role, vpc) {
-		if vpc == "" && rt.role == auth.Editor {
-			return roleRequired(auth.Admin, "") // only admins may edit shared resources
+		if vpc == model.SharedScope && rt.role == auth.Editor {
+			return roleRequired(auth.Admin, model.AllVPCs) // only admins may edit shared resources
 		}
 		return roleRequired(rt.role, vpc)
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/doctor"
+	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/server/auth"
 )
@@ -26,7 +27,7 @@ func (s *Server) addStatusRoutes(routes *router) {
 			responses:   responsesWith(schema, http.StatusOK),
 			problems:    problemStatuses(problems...),
 			handle: func(c *requestContext) (*response, error) {
-				if err := c.requireRole(auth.Viewer, ""); err != nil {
+				if err := c.requireRole(auth.Viewer, model.AllVPCs); err != nil {
 					return nil, err
 				}
 				body, err := read(c)

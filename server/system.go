@@ -9,6 +9,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/server/auth"
 	"github.com/ovn-vpc/ovn-vpc/server/internal/problem"
@@ -71,7 +72,7 @@ func (s *Server) serveVersion(w http.ResponseWriter, _ *http.Request) { writeJSO
 // serveMetrics requires access to all VPCs, because metric labels contain their names.
 func (s *Server) serveMetrics(w http.ResponseWriter, r *http.Request) {
 	if !callerOf(r).HasGlobalRole(auth.Viewer) {
-		problem.Write(w, roleRequired(auth.Viewer, ""))
+		problem.Write(w, roleRequired(auth.Viewer, model.AllVPCs))
 		return
 	}
 	s.metricsHandler().ServeHTTP(w, r)

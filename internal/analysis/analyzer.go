@@ -40,7 +40,7 @@ type Analyzer struct {
 // selectVPCs returns the VPCs that a query covers: the named VPC, or else those
 // of the set, or else all.
 func selectVPCs(g *model.Graph, set *model.Set, vpc string) ([]string, error) {
-	if vpc != "" {
+	if vpc != model.AllVPCs {
 		if id := model.VPCID(vpc); g.Get(id) == nil {
 			return nil, &api.NotFoundError{ID: id}
 		}

@@ -20,7 +20,7 @@ func (a *Analyzer) Explain(ctx context.Context, text string, set *model.Set) ([]
 	if set == nil {
 		return explain.Text(text, nil, stored), nil
 	}
-	g, _, err := a.Source.Preview(ctx, set, "")
+	g, _, err := a.Source.Preview(ctx, set, model.AllVPCs)
 	if err != nil {
 		return nil, err
 	}

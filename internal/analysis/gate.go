@@ -30,7 +30,9 @@ type Change struct {
 	CanView func(vpc string) bool // see Analyzer.CanView
 }
 
-func (c Change) isInPeer(id model.ID) bool { return id.Scope() != "" && id.Scope() != c.VPC }
+func (c Change) isInPeer(id model.ID) bool {
+	return id.Scope() != model.SharedScope && id.Scope() != c.VPC
+}
 
 // getExisting returns the resources that a view has.
 func getExisting(v model.View, ids []model.ID) (resources []*model.Resource) {
@@ -241,7 +243,7 @@ func findCause(v model.View, vpc string, c api.ReachChange) (r *model.Resource, 
 
 // CheckExpectations returns an error for each expectation that fails after the
 // change, unless it is unchanged and failed before. It returns one error on the VPC
-// if the expectations cannot be verified. All errors have model.CodeExpectation.
+// if the expectations cannot be verified. All errors have diag.CodeExpectation.
 //
 // It must always be possible to release a NIC or to end a peering, so those deletions cause only warnings.
 func CheckExpectations(ctx context.Context, c Change) diag.Diagnostics {

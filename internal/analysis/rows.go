@@ -13,7 +13,7 @@ import (
 // readOwnedRows reads the installation's rows for a VPC, or for all VPCs if vpc is empty.
 func (a *Analyzer) readOwnedRows(ctx context.Context, vpc string) (*nbdb.State, error) {
 	labels := map[string]string{translate.KeyOwner: a.Owner}
-	if vpc != "" {
+	if vpc != model.AllVPCs {
 		labels[translate.KeyVPC] = vpc
 	}
 	var queries []nbdb.Query

@@ -102,7 +102,7 @@ func (d *doctor) checkBridgeMappings(_ context.Context, c *check) {
 		return
 	}
 	networks := 0
-	for _, r := range model.Sort(d.graph.InScope("")) {
+	for _, r := range model.Sort(d.graph.InScope(model.SharedScope)) {
 		network, ok := r.Spec.(*model.ExternalNetworkSpec)
 		if !ok {
 			continue

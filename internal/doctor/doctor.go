@@ -112,7 +112,7 @@ func (d *doctor) checkDatabases(ctx context.Context, c *check) {
 			d.chassis = append(d.chassis, d.health.Describe(chassis))
 		}
 	}
-	if resources, err := e.Export(ctx, ""); err != nil {
+	if resources, err := e.Export(ctx, model.AllVPCs); err != nil {
 		d.graphErr = err
 	} else {
 		d.graph = model.NewGraph(resources...)

@@ -77,7 +77,7 @@ type CorruptError struct {
 
 func (e *CorruptError) Error() string {
 	subject := "stored data"
-	if e.VPC != "" {
+	if e.VPC != model.SharedScope {
 		subject += " of VPC " + e.VPC
 	}
 	return fmt.Sprintf("%s is corrupt (see ovn-vpc drift): %s", subject, e.Err)

@@ -48,7 +48,8 @@ type Verdict struct {
 	OVN        *CrossCheckResult `json:"ovn,omitempty" doc:"Result of ovn-trace. Absent unless the result was cross-checked."`
 	// Unconnected is set if an endpoint is an outside address, and the VPC has no gateway. A server does not send it.
 	Unconnected bool `json:"-"`
-	// RemoteScopes lists the peers that contain an endpoint, and "" for an endpoint outside. A server does not send it.
+	// RemoteScopes lists the peers that contain an endpoint, and model.SharedScope for an endpoint outside.
+	// A server does not send it.
 	RemoteScopes []string `json:"-"`
 }
 

@@ -16,7 +16,7 @@ type requirement struct {
 	field  string
 	action string // subject of the error message, such as "changing this field"
 	role   Role
-	vpc    string // where the role is needed; "" for all VPCs
+	vpc    string // where the role is needed; for model.SharedScope, see Principal.HasRole
 	fix    string // an alternative to obtaining the role, if there is one
 }
 
@@ -68,7 +68,7 @@ func (p Principal) checkRequirements(r *model.Resource, needs []requirement) dia
 			continue
 		}
 		scope := "all VPCs"
-		if n.vpc != "" {
+		if n.vpc != model.SharedScope {
 			scope = fmt.Sprintf("VPC %q", n.vpc)
 		}
 		problem := fmt.Sprintf("%s needs the role %s in %s", n.action, n.role, scope)

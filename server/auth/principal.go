@@ -5,7 +5,11 @@
 // generate and check token files. See docs/reference/security.md for the rules.
 package auth
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+)
 
 // Role is a level of access to a VPC.
 type Role string
@@ -39,14 +43,14 @@ type Principal struct {
 	Offering string
 }
 
-// HasRole reports whether the principal has at least the given role in a VPC. An empty vpc stands
-// for shared resources: any principal may view them, subject to CanViewResource, but only an admin
-// of all VPCs may change them.
+// HasRole reports whether the principal has at least the given role in a VPC. The VPC may be
+// model.SharedScope: any principal may view the shared resources, subject to CanViewResource, but
+// only an admin of all VPCs may change them.
 func (p Principal) HasRole(role Role, vpc string) bool {
 	if !p.Role.Includes(role) {
 		return false
 	}
-	if vpc == "" {
+	if vpc == model.SharedScope {
 		return role == Viewer || p.HasGlobalRole(Admin)
 	}
 	return slices.ContainsFunc(p.VPCs, func(pattern string) bool {

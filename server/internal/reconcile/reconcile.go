@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/server/auth"
 	"github.com/ovn-vpc/ovn-vpc/server/internal/problem"
@@ -239,9 +240,9 @@ func (l *Loop) Summary(caller auth.Principal) api.DriftSummary {
 	for _, scope := range slices.Sorted(maps.Keys(l.scopes)) {
 		state := l.scopes[scope]
 		status := api.DriftStatus{VPC: scope, Findings: state.findings, CheckedAt: state.checkedAt.UTC(), Error: describeError(state.err, caller)}
-		if scope == "" && caller.HasGlobalRole(auth.Viewer) {
+		if scope == model.SharedScope && caller.HasGlobalRole(auth.Viewer) {
 			summary.Shared = &status
-		} else if scope != "" && caller.CanView(scope) {
+		} else if scope != model.SharedScope && caller.CanView(scope) {
 			summary.VPCs = append(summary.VPCs, status)
 		}
 	}

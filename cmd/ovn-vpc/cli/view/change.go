@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
@@ -55,9 +56,9 @@ func summarizeChanges(changes []api.ResourceChange, verb func(api.Action) string
 	return strings.Join(parts, ", ")
 }
 
-// formatScope returns the heading for the changes to a VPC, or to global resources if vpc is empty.
+// formatScope returns the heading for the changes to a VPC, or to the global resources.
 func formatScope(vpc string) string {
-	if vpc == "" {
+	if vpc == model.SharedScope {
 		return "Global resources"
 	}
 	return "VPC " + vpc

@@ -77,8 +77,7 @@ func (s *Server) openSubscription(r *http.Request, params []*huma.Param) (*watch
 	}
 	initial, isSet := query["initial"].(bool)
 	subscription, err := s.hub.Subscribe(
-		watch.Filter{Principal: c.principal, Kind: f.Kind, VPC: f.VPC, Selector: f.Selector, Address: f.Address,
-			Tier: f.Tier, Chassis: f.Chassis},
+		watch.Filter{Principal: c.principal, Resources: f},
 		watch.Options{LastEventID: cmp.Or(r.Header.Get("Last-Event-ID"), c.stringParam("lastEventId")), SkipInitial: isSet && !initial})
 	switch {
 	case errors.Is(err, watch.ErrTooManyWatches):

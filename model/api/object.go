@@ -25,6 +25,19 @@ type Event struct {
 	Before, After *Object
 }
 
+// Restrict returns the event as seen by a watcher of only some objects. A resource that starts to
+// match appears to be created, and one that stops matching appears to be deleted. If the resource
+// matches neither before nor after, the result is the zero Event.
+func (e Event) Restrict(matches func(Object) bool) Event {
+	if e.Before != nil && !matches(*e.Before) {
+		e.Before = nil
+	}
+	if e.After != nil && !matches(*e.After) {
+		e.After = nil
+	}
+	return e
+}
+
 // Filter selects resources. Empty fields match everything.
 type Filter struct {
 	Kind     model.Kind

@@ -61,13 +61,13 @@ func (s *eventSender) Reset(all []api.Object) {
 
 func (s *eventSender) Change(events []api.Event) {
 	for _, e := range events {
-		matched, matches := e.Before != nil && s.filter.Matches(*e.Before), e.After != nil && s.filter.Matches(*e.After)
+		e = e.Restrict(s.filter.Matches)
 		switch {
-		case matched && matches:
+		case e.Before != nil && e.After != nil:
 			s.send(client.Event{Type: client.Modified, Object: *e.After})
-		case matches:
+		case e.After != nil:
 			s.send(client.Event{Type: client.Added, Object: *e.After})
-		case matched:
+		case e.Before != nil:
 			s.send(client.Event{Type: client.Deleted, Object: *e.Before})
 		}
 	}

@@ -52,8 +52,8 @@ type Hub struct {
 
 // change is a transition of one resource. A nil object means that the resource does not exist.
 type change struct {
-	sequence      uint64
-	before, after *api.Object
+	api.Event
+	sequence uint64
 }
 
 // NewHub returns a hub with the default limits. It is not ready until the first Reset. The epoch
@@ -123,7 +123,7 @@ func (h *Hub) publishLocked(id model.ID, after *api.Object) {
 		return
 	}
 	h.sequence++
-	c := change{h.sequence, before, after}
+	c := change{Event: api.Event{Before: before, After: after}, sequence: h.sequence}
 	h.history[c.sequence%uint64(len(h.history))] = c
 	for q := range h.queues {
 		q.add(c)

@@ -85,7 +85,7 @@ func (c *fakeClient) receive(n int) {
 		id := e.object.Resource.ID()
 		known := c.view[id] != nil
 		require.Equal(c.t, e.name != eventAdded, known, "%s of %s", e.name, id)
-		require.True(c.t, c.filter.matches(e.object))
+		require.True(c.t, c.filter.matches(*e.object))
 		if e.name == eventDeleted {
 			delete(c.view, id)
 		} else {
@@ -105,7 +105,7 @@ func (c *fakeClient) requireConverged() {
 	c.receive(len(c.inFlight))
 	want := map[model.ID]*api.Object{}
 	for id, o := range c.hub.state {
-		if c.filter.matches(o) {
+		if c.filter.matches(*o) {
 			want[id] = o
 		}
 	}
@@ -121,10 +121,10 @@ func TestClientViewsConvergeToHubState(t *testing.T) {
 		for _, c := range []Filter{
 			{Principal: globalViewer()},
 			{Principal: auth.Principal{Name: "a", Role: auth.Viewer, VPCs: []string{"a"}}},
-			{Principal: globalViewer(), Chassis: "h1"},
-			{Principal: globalViewer(), VPC: "a", Tier: "t1"},
-			{Principal: globalViewer(), Selector: api.Selector{{Key: "l", Values: []string{"x"}}}},
-			{Principal: globalViewer(), Kind: model.KindTier},
+			{Principal: globalViewer(), Resources: api.Filter{Chassis: "h1"}},
+			{Principal: globalViewer(), Resources: api.Filter{VPC: "a", Tier: "t1"}},
+			{Principal: globalViewer(), Resources: api.Filter{Selector: api.Selector{{Key: "l", Values: []string{"x"}}}}},
+			{Principal: globalViewer(), Resources: api.Filter{Kind: model.KindTier}},
 		} {
 			clients = append(clients, &fakeClient{t: t, hub: h, filter: c})
 			clients[len(clients)-1].connect()
@@ -207,7 +207,7 @@ func drainEvents(t *testing.T, q *queue) []string {
 
 func TestQueueKeepsOnlyNewestState(t *testing.T) {
 	h := newTestHub(t)
-	sub, err := h.Subscribe(Filter{Principal: globalViewer(), Chassis: "h1"}, Options{})
+	sub, err := h.Subscribe(Filter{Principal: globalViewer(), Resources: api.Filter{Chassis: "h1"}}, Options{})
 	require.NoError(t, err)
 	put := func(name, chassis, label string) {
 		h.Change([]api.Event{{After: servertest.Attachment("a", name, "t", chassis, label)}})

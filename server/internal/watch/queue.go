@@ -58,28 +58,25 @@ func newQueue(filter Filter, capacity int, start uint64) *queue {
 	}
 }
 
-// add queues a change without blocking. A resource that starts to match the filter counts as
-// added, and one that stops matching counts as deleted.
+// add queues a change without blocking.
 func (q *queue) add(c change) {
-	matchedBefore, matchesNow := q.filter.matches(c.before), q.filter.matches(c.after)
+	visible := c.Restrict(q.filter.matches)
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.lastAdded = c.sequence
-	if !matchedBefore && !matchesNow || q.pending == nil {
+	if visible == (api.Event{}) || q.pending == nil {
 		return
 	}
-	id := cmp.Or(c.after, c.before).Resource.ID()
+	id := cmp.Or(visible.After, visible.Before).Resource.ID()
 	p := q.pending[id]
 	if p == nil {
-		p = &pendingChange{knownToClient: matchedBefore}
+		p = &pendingChange{knownToClient: visible.Before != nil}
 		q.pending[id] = p
 	}
-	p.sequence, p.current = c.sequence, nil
-	if matchedBefore {
-		p.previous = c.before
-	}
-	if matchesNow {
-		p.current = c.after
+	p.sequence = c.sequence
+	p.current = visible.After
+	if visible.Before != nil {
+		p.previous = visible.Before
 	}
 	switch {
 	case !p.knownToClient && p.current == nil:

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/server/auth"
 )
@@ -12,28 +11,16 @@ import (
 // ErrTooManyWatches reports that a principal has reached Limits.MaxPerPrincipal.
 var ErrTooManyWatches = errors.New("too many open watches for this token or certificate name")
 
-// Filter selects resources among those that Principal may view. Other fields match everything
-// when empty.
+// Filter selects resources among those that Principal may view.
 type Filter struct {
 	Principal auth.Principal
-	Kind      model.Kind
-	VPC       string
-	Selector  api.Selector
-	Address   string
-
-	// If one of the following fields is set, only attachments match.
-
-	Tier    string
-	Chassis string // matches spec.chassis or spec.migratingTo, but not status.chassis
+	// Resources is applied without the status, so its Chassis matches only the spec, and its Up must be nil.
+	Resources api.Filter
 }
 
-func (f *Filter) matches(o *api.Object) bool {
-	if o == nil {
-		return false
-	}
-	filter := api.Filter{Kind: f.Kind, VPC: f.VPC, Selector: f.Selector, Address: f.Address, Tier: f.Tier, Chassis: f.Chassis}
+func (f *Filter) matches(o api.Object) bool {
 	withoutStatus := api.Object{Resource: o.Resource}
-	return filter.Matches(withoutStatus) && f.Principal.CanViewResource(o.Resource)
+	return f.Resources.Matches(withoutStatus) && f.Principal.CanViewResource(o.Resource)
 }
 
 // Options determines where a subscription starts. By default it starts with the current state.
@@ -76,7 +63,7 @@ func (h *Hub) Subscribe(filter Filter, o Options) (*Subscription, error) {
 	}
 	if !s.resumed && !o.SkipInitial {
 		for _, object := range h.state {
-			if filter.matches(object) {
+			if filter.matches(*object) {
 				s.initial = append(s.initial, object)
 			}
 		}

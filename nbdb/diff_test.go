@@ -3,7 +3,6 @@ package nbdb
 import (
 	"encoding/json"
 	"fmt"
-	"os"
 	"slices"
 	"testing"
 
@@ -81,20 +80,4 @@ func TestReferencesFollowTheSchema(t *testing.T) {
 	}
 	require.Empty(t, EdgesOf(&LogicalSwitchPort{Dhcpv4Options: new(uid(1)), Addresses: []string{"unknown"}}))
 	require.Equal(t, "Sample", EdgesOf(&ACL{SampleNew: new(uid(1))})[0].TargetTable())
-}
-
-func ExampleDump() {
-	_ = Dump(os.Stdout, Fragment{
-		Rows:  []Row{&ACL{UUID: "2", Name: new("web"), Match: `inport == "a"`, Priority: 1, ExternalIDs: ids("rule/web")}},
-		Edges: []Edge{{PortGroupTable, "1", "acls", "", "2"}, {PortGroupTable, "1", "acls", "", "3"}},
-	})
-	// Output:
-	// to Port_Group 1
-	//     acls += [3, @rule/web]
-	//
-	// ACL @rule/web 2
-	//     name = "web"
-	//     match = `inport == "a"`
-	//     priority = 1
-	//     external_ids:ovn-vpc:key = "rule/web"
 }

@@ -21,7 +21,7 @@ import (
 const KeyPrefix = "ovn-vpc:"
 
 const (
-	// keyLabel is the external_ids key that names a row in plans and dumps.
+	// keyLabel is the external_ids key that names a row in plans.
 	keyLabel = KeyPrefix + "key"
 
 	columnUUID        = "_uuid"

@@ -12,6 +12,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/test/golden"
+	"github.com/ovn-vpc/ovn-vpc/test/nbdump"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
@@ -81,7 +82,7 @@ func translateAll(t require.TestingT, resources []*model.Resource) nbdb.Fragment
 
 func dumpRows(t require.TestingT, f nbdb.Fragment) []byte {
 	var text bytes.Buffer
-	require.NoError(t, nbdb.Dump(&text, f))
+	require.NoError(t, nbdump.Write(&text, f))
 	return text.Bytes()
 }
 

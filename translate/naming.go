@@ -141,11 +141,6 @@ func SwitchUUID(owner, vpc, tier string) string {
 	return RowUUID(owner, nbdb.LogicalSwitchTable, TierKey(vpc, tier))
 }
 
-// PortGroupUUID returns the UUID of an ACL's Port_Group.
-func PortGroupUUID(owner, vpc, acl string) string {
-	return RowUUID(owner, nbdb.PortGroupTable, aclKey(vpc, acl))
-}
-
 // PortUUID returns the UUID of an attachment's Logical_Switch_Port, given its first address.
 func PortUUID(owner, vpc string, first netip.Addr) string {
 	return RowUUID(owner, nbdb.LogicalSwitchPortTable, AddressKey(vpc, first))

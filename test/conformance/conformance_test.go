@@ -29,6 +29,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
 	"github.com/ovn-vpc/ovn-vpc/server/client"
+	"github.com/ovn-vpc/ovn-vpc/test/nbdump"
 	"github.com/ovn-vpc/ovn-vpc/test/program"
 	_ "github.com/ovn-vpc/ovn-vpc/test/testflag"
 	"github.com/ovn-vpc/ovn-vpc/translate"
@@ -336,7 +337,7 @@ func (f *fixture) rows(tables ...string) (rows []nbdb.Row) {
 
 func (f *fixture) dump(tables ...string) string {
 	var text bytes.Buffer
-	require.NoError(f, nbdb.Dump(&text, nbdb.Fragment{Rows: f.rows(tables...)}))
+	require.NoError(f, nbdump.Write(&text, nbdb.Fragment{Rows: f.rows(tables...)}))
 	return text.String()
 }
 

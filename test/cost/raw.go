@@ -117,7 +117,8 @@ func BuildAttach(n int) []any {
 // BuildReplaceACL returns the minimal operations that move Tier from one existing ACL to another.
 func (c *Conn) BuildReplaceACL(from, to string) []any {
 	rowsOf := func(acl string) any {
-		return c.Select(nbdb.PortGroupTable, matchUUID(translate.PortGroupUUID(owner, VPC, acl)))[0]["acls"]
+		group := translate.RowUUID(owner, nbdb.PortGroupTable, "acl/"+VPC+"/"+acl)
+		return c.Select(nbdb.PortGroupTable, matchUUID(group))[0]["acls"]
 	}
 	return []any{mutateSwitch("acls", "delete", rowsOf(from)), mutateSwitch("acls", "insert", rowsOf(to))}
 }

@@ -115,12 +115,6 @@ func joinOperands(isAnd bool, exprs []Expr) Expr {
 	return logicalExpr{isAnd, operands}
 }
 
-// Constant returns the value of e if it is the constant true or false. Otherwise ok is false.
-func Constant(e Expr) (value, ok bool) {
-	b, ok := e.(boolExpr)
-	return bool(b), ok
-}
-
 // Not returns the negation of e. As in OVN, the negation is pushed down to the leaves, which keep
 // their prerequisites: "tcp.dst == 80" becomes "tcp.dst != 80", which matches only TCP packets, and
 // "ip.is_frag" becomes "ip && !ip.is_frag".

@@ -230,15 +230,9 @@ func TestParseReportsColumnAndCause(t *testing.T) {
 	require.Equal(t, Is(TCP), e)
 }
 
-func TestConstantDetectsTrueAndFalse(t *testing.T) {
-	v, ok := Constant(Num(TCPDst))
-	require.True(t, ok)
-	require.False(t, v)
-	v, ok = Constant(And())
-	require.True(t, ok)
-	require.True(t, v)
-	_, ok = Constant(Is(IP))
-	require.False(t, ok)
+func TestEmptyOperandListsAreConstants(t *testing.T) {
+	require.Equal(t, boolExpr(false), Num(TCPDst))
+	require.Equal(t, boolExpr(true), And())
 }
 
 func TestConstructorsPanicOnInvalidArguments(t *testing.T) {

@@ -27,6 +27,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/test/faults"
+	"github.com/ovn-vpc/ovn-vpc/test/nbdump"
 	"github.com/ovn-vpc/ovn-vpc/test/program"
 	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 	"github.com/ovn-vpc/ovn-vpc/translate"
@@ -265,7 +266,7 @@ func (r *runner) dumpDatabase() string {
 			row.Up = nil
 		}
 	}
-	require.NoError(r.t, nbdb.Dump(&text, nbdb.Fragment{Rows: rows}))
+	require.NoError(r.t, nbdump.Write(&text, nbdb.Fragment{Rows: rows}))
 	return text.String()
 }
 

@@ -29,8 +29,11 @@ const (
 	keyMissedCfg = nbdb.KeyPrefix + "missed-nb-cfg"
 )
 
-var errNoSouthbound = &api.InvalidError{Diagnostics: diag.Diagnostics{{Severity: diag.LevelError,
-	Problem: "no southbound database is configured", Fix: "specify it with --sb or $OVN_SB_DB; with --server, on the server"}}}
+var errNoSouthbound = &api.InvalidError{Diagnostics: diag.Diagnostics{{
+	Severity: diag.LevelError,
+	Problem:  "no southbound database is configured",
+	Fix:      "specify it with --sb or $OVN_SB_DB; with --server, on the server",
+}}}
 
 // Health is the state of ovn-northd and the chassis.
 type Health struct {
@@ -86,8 +89,16 @@ func (h *Health) livenessOf(chassis string) api.Liveness {
 // Describe returns a chassis with its liveness.
 func (h *Health) Describe(c ovs.Chassis) api.Chassis {
 	progress, reports := h.progress[c.Name]
-	out := api.Chassis{Name: c.Name, Hostname: c.Hostname, Encaps: []api.Encap{}, BridgeMappings: map[string]string{},
-		Liveness: h.livenessOf(c.Name), NBCfg: progress.NBCfg, LastSeen: progress.Time, Config: c.Config}
+	out := api.Chassis{
+		Name:           c.Name,
+		Hostname:       c.Hostname,
+		Encaps:         []api.Encap{},
+		BridgeMappings: map[string]string{},
+		Liveness:       h.livenessOf(c.Name),
+		NBCfg:          progress.NBCfg,
+		LastSeen:       progress.Time,
+		Config:         c.Config,
+	}
 	for _, encap := range c.Encaps {
 		out.Encaps = append(out.Encaps, api.Encap(encap))
 	}
@@ -172,7 +183,9 @@ func (e *Engine) probe(ctx context.Context, maxAge time.Duration) (*Health, erro
 	if err != nil {
 		return nil, err
 	}
-	h.NorthdUnresponsive, h.ReadOnly, h.HypervisorsBehind = result.northdFailed, result.readOnly, result.chassisFailed && e.SB == nil
+	h.NorthdUnresponsive = result.northdFailed
+	h.ReadOnly = result.readOnly
+	h.HypervisorsBehind = result.chassisFailed && e.SB == nil
 	h.dueCfg = max(h.dueCfg, before.dueCfg)
 	if result.chassisFailed {
 		h.dueCfg = max(h.dueCfg, result.nbCfg)
@@ -258,7 +271,11 @@ func (e *Engine) recordMissedCfg(ctx context.Context, h *Health) {
 	if h.ReadOnly != nil || len(listLagging(h.progress, h.dueCfg, isNew)) == 0 {
 		return
 	}
-	change := txn.EntryChange{Table: nbdb.NBGlobalTable, Row: h.Global.UUID, Set: map[string]string{keyMissedCfg: strconv.Itoa(h.dueCfg)}}
+	change := txn.EntryChange{
+		Table: nbdb.NBGlobalTable,
+		Row:   h.Global.UUID,
+		Set:   map[string]string{keyMissedCfg: strconv.Itoa(h.dueCfg)},
+	}
 	if _, err := e.NB.Commit(ctx, txn.Transaction{Entries: []txn.EntryChange{change}}, false); err != nil {
 		e.Log.Warn("cannot record the result of the probe", "error", err)
 	}

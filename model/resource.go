@@ -50,7 +50,16 @@ func (id ID) HasValidNames() bool {
 	return syntax.DNSLabel(id.Name) == nil && (id.VPC == "" || syntax.DNSLabel(id.VPC) == nil)
 }
 
-// Scope returns the VPC that the resource is or belongs to, or "" for a Shared kind.
+// A scope is the name of a VPC, or SharedScope. The empty string has a second meaning where a
+// query takes an optional VPC, so each meaning has its own name.
+const (
+	// SharedScope is the scope of the Shared resources, such as external networks, which are in no VPC.
+	SharedScope = ""
+	// AllVPCs takes the place of a VPC's name in a query that is not restricted to one VPC.
+	AllVPCs = ""
+)
+
+// Scope returns the VPC that the resource is or belongs to, or SharedScope for a Shared kind.
 func (id ID) Scope() string {
 	if id.Kind == KindVPC {
 		return id.Name
@@ -93,6 +102,8 @@ type Resource struct {
 
 // Spec is the kind-specific part of a resource. A kind may also implement the optional interfaces
 // claimer, refResolver, detacher, inliner, dependencyFilter, allocatable, statusReporter and HostConfigurer.
+// They are found by type assertion, so a method with a wrong name or signature would be ignored.
+// Each kind therefore declares its own, as in "var _ claimer = (*RouteSpec)(nil)".
 type Spec interface {
 	// setDefaults sets the default values, before a document is decoded over them.
 	setDefaults()

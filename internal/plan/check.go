@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
@@ -16,15 +17,21 @@ import (
 
 // rowChecker checks a scope's row changes against rows that the scope does not own.
 type rowChecker struct {
-	*scopePlanner
+	sp         *scopePlanner
 	diff       txn.Transaction
 	have, want map[string]*change // by row UUID
 	explained  map[nbdb.Edge]bool // the existing edges of the affected resources
 }
 
-func (p *scopePlanner) checkRows(ctx context.Context, t txn.Transaction) error {
-	k := &rowChecker{scopePlanner: p, diff: t, have: map[string]*change{}, want: map[string]*change{}, explained: map[nbdb.Edge]bool{}}
-	for _, c := range p.affected {
+func (sp *scopePlanner) checkRows(ctx context.Context, t txn.Transaction) error {
+	k := &rowChecker{
+		sp:        sp,
+		diff:      t,
+		have:      map[string]*change{},
+		want:      map[string]*change{},
+		explained: map[nbdb.Edge]bool{},
+	}
+	for _, c := range sp.affected {
 		for _, e := range c.have.Edges {
 			k.explained[e] = true
 		}
@@ -34,14 +41,14 @@ func (p *scopePlanner) checkRows(ctx context.Context, t txn.Transaction) error {
 		}
 		for _, row := range c.want.Rows {
 			k.want[row.ID()] = c
-			if p.scope == "" && p.rows.Get(row.Table(), row.ID()) == nil {
-				p.inserted[row.ID()] = c
+			if sp.scope == model.SharedScope && sp.rows.Get(row.Table(), row.ID()) == nil {
+				sp.planner.inserted[row.ID()] = c
 			}
 		}
 	}
 	for _, e := range t.Edges {
 		for _, target := range e.Remove {
-			p.unlinked[nbdb.Edge{Table: e.Table, From: e.From, Column: e.Column, Target: target}] = true
+			sp.planner.unlinked[nbdb.Edge{Table: e.Table, From: e.From, Column: e.Column, Target: target}] = true
 		}
 	}
 	if err := k.checkEdges(); err != nil {
@@ -71,31 +78,35 @@ func Describe(row nbdb.Row) string {
 
 // checkOwner rejects a row that has been labeled as another installation's.
 func (k *rowChecker) checkOwner(c *change, row nbdb.Row) {
-	if owner := row.IDs()[translate.KeyOwner]; owner != "" && owner != k.snap.Owner() {
-		k.report(c.subject().FieldError("", fmt.Sprintf("%s belongs to the installation %q", Describe(row), owner),
+	if owner := row.IDs()[translate.KeyOwner]; owner != "" && owner != k.sp.snap.Owner() {
+		k.sp.report(c.subject().FieldError("", fmt.Sprintf("%s belongs to the installation %q", Describe(row), owner),
 			"delete the row, or restore its external_ids:"+translate.KeyOwner).WithCode(diag.CodeTaken))
 	}
 }
 
-// checkEdges requires that both ends of every edge exist or will be inserted.
+// checkEdges requires that both ends of every wanted edge exist or will be inserted. It also checks
+// the owners of the rows at the ends of all edges that may change.
 func (k *rowChecker) checkEdges() error {
+	type edgeEnd struct{ table, uuid string }
 	seen := map[string]bool{}
-	for _, c := range k.affected {
-		if c.action == "" {
+	for _, c := range k.sp.affected {
+		if c.action == actionNone {
 			continue
 		}
 		for i, e := range slices.Concat(c.want.Edges, c.have.Edges) {
-			for _, end := range [][2]string{{e.Table, e.From}, {e.TargetTable(), e.Target}} {
-				table, uuid := end[0], end[1]
-				if table == "" || k.want[uuid] != nil || k.have[uuid] != nil || k.inserted[uuid] != nil || seen[uuid] {
+			isWanted := i < len(c.want.Edges)
+			for _, end := range []edgeEnd{{e.Table, e.From}, {e.TargetTable(), e.Target}} {
+				isRow := end.table != "" // the target of a pair is a value
+				isPlanned := k.want[end.uuid] != nil || k.have[end.uuid] != nil || k.sp.planner.inserted[end.uuid] != nil
+				if !isRow || isPlanned || seen[end.uuid] {
 					continue
 				}
-				if row := k.rows.Get(table, uuid); row != nil {
-					seen[uuid] = true
+				if row := k.sp.rows.Get(end.table, end.uuid); row != nil {
+					seen[end.uuid] = true
 					k.checkOwner(c, row)
-				} else if i < len(c.want.Edges) {
-					return &api.CorruptError{VPC: k.scope, Err: fmt.Errorf("%s needs %s row %s, which is missing: run ovn-vpc drift --repair", c.id,
-						table, uuid)}
+				} else if isWanted {
+					err := fmt.Errorf("%s needs %s row %s, which is missing: run ovn-vpc drift --repair", c.id, end.table, end.uuid)
+					return &api.CorruptError{VPC: k.sp.scope, Err: err}
 				}
 			}
 		}
@@ -106,38 +117,45 @@ func (k *rowChecker) checkEdges() error {
 // checkChildren rejects deletions that would make OVSDB garbage-collect rows of others.
 func (k *rowChecker) checkChildren(ctx context.Context) error {
 	changes := k.diff.Rows
-	if k.group.split { // the first transaction may delete rows that the second inserts again
-		first, _, err := k.splitAtDeletions()
+	if k.sp.group.split { // the first transaction may delete rows that the second inserts again
+		first, _, err := k.sp.splitAtDeletions()
 		if err != nil {
 			return err
 		}
-		changes = append(slices.DeleteFunc(diffAll(first).Rows, func(row txn.RowChange) bool { return k.want[row.UUID] == nil }), changes...)
+		reinserted := slices.DeleteFunc(diffAll(first).Rows, func(row txn.RowChange) bool { return k.want[row.UUID] == nil })
+		changes = append(reinserted, changes...)
 	}
 	var edges []nbdb.Edge
 	for _, change := range changes {
 		if change.Op != txn.Delete {
 			continue
 		}
-		for column, children := range ChildrenOf(change.Table, k.rows.Get(change.Table, change.UUID)) {
+		for column, children := range ChildrenOf(change.Table, k.sp.rows.Get(change.Table, change.UUID)) {
 			for _, child := range children {
-				if e := (nbdb.Edge{Table: change.Table, From: change.UUID, Column: column, Target: child}); !k.explained[e] && !k.unlinked[e] {
+				e := nbdb.Edge{Table: change.Table, From: change.UUID, Column: column, Target: child}
+				if !k.explained[e] && !k.sp.planner.unlinked[e] {
 					edges = append(edges, e)
 				}
 			}
 		}
 	}
-	targets, err := ReadTargets(ctx, k.db, edges)
-	for _, t := range targets {
-		problem, fix := "deleting it would destroy the unmanaged "+t.Description, "remove that row first, with ovn-nbctl"
-		if t.Row != nil && t.Row.IDs()[translate.KeyOwner] == k.snap.Owner() {
-			if !k.snap.Full() {
-				return ErrNeedFull
-			}
-			problem, fix = "deleting it would destroy the orphaned "+t.Description, "see ovn-vpc drift"
-		}
-		k.report(k.have[t.From].subject().FieldError("", problem, fix).WithCode(diag.CodeInUse))
+	targets, err := ReadTargets(ctx, k.sp.planner.db, edges)
+	if err != nil {
+		return err
 	}
-	return err
+	for _, t := range targets {
+		problem := "deleting it would destroy the unmanaged " + t.Description
+		fix := "remove that row first, with ovn-nbctl"
+		if t.Row != nil && t.Row.IDs()[translate.KeyOwner] == k.sp.snap.Owner() {
+			if !k.sp.snap.Full() {
+				return ErrNeedFull // a full snapshot may show that the row is surplus, and can be deleted too
+			}
+			problem = "deleting it would destroy the orphaned " + t.Description
+			fix = "see ovn-vpc drift"
+		}
+		k.sp.report(k.have[t.From].subject().FieldError("", problem, fix).WithCode(diag.CodeInUse))
+	}
+	return nil
 }
 
 // ChildrenOf returns, by column, the references that keep other rows alive. row may be nil.
@@ -191,33 +209,43 @@ func ReadTargets(ctx context.Context, db nbdb.Database, edges []nbdb.Edge) ([]Ta
 
 // checkReferrers names the rows that prevent a deletion by referring to the deleted row.
 func (k *rowChecker) checkReferrers(ctx context.Context) error {
-	deleted, removed := map[string]bool{}, map[[2]string]bool{}
+	deletedRows := map[string]bool{}
+	deletedTables := map[string]bool{}
 	for _, change := range k.diff.Rows {
 		if change.Op == txn.Delete {
-			deleted[change.UUID], deleted[change.Table] = true, true
+			deletedRows[change.UUID] = true
+			deletedTables[change.Table] = true
 		}
 	}
+	type reference struct{ from, target string }
+	removed := map[reference]bool{}
 	for _, change := range k.diff.Edges {
 		for _, target := range change.Remove {
-			removed[[2]string{change.From, target}] = true
+			removed[reference{change.From, target}] = true
 		}
 	}
 	var queries []nbdb.Query
 	for _, table := range translate.Tables() {
 		for _, ref := range nbdb.References(table) {
-			if k.Checks.Referrers && ref.Owning && deleted[ref.Target] {
+			if k.sp.request.Checks.Referrers && ref.Owning && deletedTables[ref.Target] {
 				queries = append(queries, nbdb.Query{Table: table, Columns: []string{"name", "external_ids", ref.Column}})
 			}
 		}
 	}
-	results, err := k.selectRows(ctx, queries)
+	results, err := k.sp.planner.selectRows(ctx, queries)
+	if err != nil {
+		return err
+	}
 	for _, row := range slices.Concat(results...) {
 		for _, e := range nbdb.EdgesOf(row) {
-			if deleted[e.Target] && !deleted[e.From] && !removed[[2]string{e.From, e.Target}] {
-				problem := fmt.Sprintf("%s cannot be deleted while %s refers to it", Describe(k.rows.Get(e.TargetTable(), e.Target)), Describe(row))
-				k.report(k.have[e.Target].subject().FieldError("", problem, "remove that reference; see ovn-vpc drift").WithCode(diag.CodeInUse))
+			remains := !deletedRows[e.From] && !removed[reference{e.From, e.Target}]
+			if !remains || !deletedRows[e.Target] {
+				continue
 			}
+			target := k.sp.rows.Get(e.TargetTable(), e.Target)
+			problem := fmt.Sprintf("%s cannot be deleted while %s refers to it", Describe(target), Describe(row))
+			k.sp.report(k.have[e.Target].subject().FieldError("", problem, "remove that reference; see ovn-vpc drift").WithCode(diag.CodeInUse))
 		}
 	}
-	return err
+	return nil
 }

@@ -14,16 +14,20 @@ import (
 // port's resource. It is a weak reference, so a port that loses it stays connected, but unfiltered.
 func isMembership(e nbdb.Edge) bool { return e.Table == nbdb.PortGroupTable && e.Column == "ports" }
 
-// assignSurplusMember assigns a membership that no fragment has, so that it is removed. A port of
-// the same VPC whose resource cannot be translated stays in its groups.
-func (p *scopePlanner) assignSurplusMember(edges map[nbdb.Edge]bool, e nbdb.Edge, owners map[string]*change) {
-	group, port := owners[e.From], p.labeledRows.Get(e.TargetTable(), e.Target)
-	switch {
-	case owners[e.Target] != nil:
-		owners[e.Target].takeEdge(edges, e)
-	case group != nil && (port == nil || ScopeOf(port) != group.id.Scope()):
-		group.takeEdge(edges, e)
+// findMembershipRemover is findRemover for a membership that no fragment has.
+func (sp *scopePlanner) findMembershipRemover(e nbdb.Edge, owners map[string]*change) *change {
+	if portOwner := owners[e.Target]; portOwner != nil {
+		return portOwner
 	}
+	groupOwner := owners[e.From]
+	if groupOwner == nil {
+		return nil
+	}
+	port := sp.planner.labeledRows.Get(e.TargetTable(), e.Target)
+	if port != nil && ScopeOf(port) == groupOwner.id.Scope() {
+		return nil // the port's resource cannot be translated, and the port must stay filtered
+	}
+	return groupOwner
 }
 
 // checkMembers ensures that a missing port group is restored with all its members, and that a port
@@ -34,25 +38,28 @@ func (k *rowChecker) checkMembers(ctx context.Context) error {
 		isSame := func(other nbdb.Row) bool { return other.ID() == row.UUID }
 		switch {
 		case row.Table != nbdb.PortGroupTable:
-		case row.Op == txn.Insert && !k.snap.Full() && slices.ContainsFunc(k.want[row.UUID].old.Rows, isSame):
+		case row.Op == txn.Insert && !k.sp.snap.Full() && slices.ContainsFunc(k.want[row.UUID].old.Rows, isSame):
 			return ErrNeedFull
 		case row.Op == txn.Delete:
-			members = append(members, nbdb.EdgesOf(k.rows.Get(row.Table, row.UUID))...)
+			members = append(members, nbdb.EdgesOf(k.sp.rows.Get(row.Table, row.UUID))...)
 		}
 	}
 	remaining := slices.DeleteFunc(members, func(e nbdb.Edge) bool { return !isMembership(e) || k.explained[e] })
-	ports, err := ReadTargets(ctx, k.db, remaining)
+	ports, err := ReadTargets(ctx, k.sp.planner.db, remaining)
+	if err != nil {
+		return err
+	}
 	reported := map[string]bool{}
 	for _, port := range ports {
-		if port.Row.IDs()[translate.KeyOwner] != k.snap.Owner() || reported[port.Target] {
+		if port.Row.IDs()[translate.KeyOwner] != k.sp.snap.Owner() || reported[port.Target] {
 			continue
 		}
-		if !k.snap.Full() {
+		if !k.sp.snap.Full() {
 			return ErrNeedFull
 		}
 		reported[port.Target] = true
-		k.report(k.have[port.From].subject().FieldError("", "the change would remove the rules that filter "+port.Description,
+		k.sp.report(k.have[port.From].subject().FieldError("", "the change would remove the rules that filter "+port.Description,
 			"recover the missing or corrupt record first; see ovn-vpc drift").WithCode(diag.CodeInUse))
 	}
-	return err
+	return nil
 }

@@ -66,16 +66,26 @@ func Reconcile(ctx context.Context, db nbdb.Database, snap *store.Snapshot, r Re
 	return p.plan, nil
 }
 
-func (p *scopePlanner) buildComparison() Comparison {
-	c := Comparison{Scope: p.scope, Rows: p.rows, Orphans: p.orphans, Untranslatable: p.kept, OrphanedClaims: map[model.ID][]string{}}
-	for _, change := range p.affected {
-		if change.action != "" {
-			c.Differences = append(c.Differences, Difference{change.id, diffFragments(change.have, change.want), change.missingClaims,
-				change.surplusClaims})
+func (sp *scopePlanner) buildComparison() Comparison {
+	c := Comparison{
+		Scope:          sp.scope,
+		Rows:           sp.rows,
+		Orphans:        sp.orphans,
+		OrphanedClaims: map[model.ID][]string{},
+		Untranslatable: sp.kept,
+	}
+	for _, change := range sp.affected {
+		if change.action != actionNone {
+			c.Differences = append(c.Differences, Difference{
+				ID:            change.id,
+				Repair:        diffFragments(change.have, change.want),
+				MissingClaims: change.missingClaims,
+				SurplusClaims: change.surplusClaims,
+			})
 		}
 	}
-	for holder, keys := range p.claimRows {
-		if p.changes[holder] == nil {
+	for holder, keys := range sp.claimRows {
+		if sp.planner.changes[holder] == nil {
 			c.OrphanedClaims[holder] = keys
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
+	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
@@ -17,29 +18,32 @@ func (r *Request) CanView(vpc string) bool {
 
 // isHidden reports whether a VPC is outside the request, and a caller may not view it.
 func (p *planner) isHidden(vpc string) bool {
-	if sp := p.scopes[vpc]; vpc == "" || sp != nil && sp.isRequested() {
+	if vpc == model.SharedScope {
 		return false
 	}
-	return !p.CanView(vpc)
+	if sp := p.scopes[vpc]; sp != nil && sp.isRequested() {
+		return false
+	}
+	return !p.request.CanView(vpc)
 }
 
 // report adds the diagnostics of a scope to the plan. For a hidden peer it adds only their type.
-func (p *scopePlanner) report(found ...diag.Diagnostic) {
-	if !p.isHidden(p.scope) {
-		p.planner.report(found...)
+func (sp *scopePlanner) report(found ...diag.Diagnostic) {
+	if !sp.planner.isHidden(sp.scope) {
+		sp.planner.report(found...)
 		return
 	}
 	for _, d := range found {
-		problem := "the rows of the peer VPC " + p.scope + " cannot be updated"
+		problem := "the rows of the peer VPC " + sp.scope + " cannot be updated"
 		if d.Code == diag.CodeExpectation {
-			problem = "the change is denied by an expectation of the peer VPC " + p.scope
+			problem = "the change is denied by an expectation of the peer VPC " + sp.scope
 		} else if d.Severity == diag.LevelWarning {
 			continue
 		}
-		redacted := p.cause.FieldError("", problem, "ask the owner of that VPC").WithCode(d.Code)
+		redacted := sp.cause.FieldError("", problem, "ask the owner of that VPC").WithCode(d.Code)
 		redacted.Severity = d.Severity
-		if !slices.Contains(p.plan.Diagnostics, redacted) {
-			p.planner.report(redacted)
+		if !slices.Contains(sp.planner.plan.Diagnostics, redacted) {
+			sp.planner.report(redacted)
 		}
 	}
 }
@@ -47,7 +51,10 @@ func (p *scopePlanner) report(found ...diag.Diagnostic) {
 // redactError removes the details of corruption in a hidden peer.
 func (p *planner) redactError(err error) error {
 	if corrupt, ok := errors.AsType[*api.CorruptError](err); ok && p.isHidden(corrupt.VPC) {
-		return &api.CorruptError{VPC: corrupt.VPC, Err: fmt.Errorf("the peer VPC %s needs a repair: ask its owner", corrupt.VPC)}
+		return &api.CorruptError{
+			VPC: corrupt.VPC,
+			Err: fmt.Errorf("the peer VPC %s needs a repair: ask its owner", corrupt.VPC),
+		}
 	}
 	return err
 }
@@ -56,16 +63,18 @@ func (p *planner) redactError(err error) error {
 // such a VPC, because even a guard shows whether it exists, and a part of a transaction is unsafe to commit.
 func (p *planner) redactPlan() {
 	for i := range p.plan.VPCs {
-		part, readsHidden := &p.plan.VPCs[i], false
+		part := &p.plan.VPCs[i]
 		part.Changes = slices.DeleteFunc(part.Changes, func(c api.ResourceChange) bool { return p.isHidden(c.ID().Scope()) })
+		readsHidden := false
 		for _, t := range part.Transactions {
 			for k, guard := range t.Guards {
-				if p.isHidden(store.FindGuardedScope(guard)) {
-					t.Guards[k].Name, readsHidden = "another VPC", true // a conflict reports this name
+				if scope, ok := store.FindGuardedScope(guard); ok && p.isHidden(scope) {
+					t.Guards[k].Name = "another VPC" // a conflict reports this name
+					readsHidden = true
 				}
 			}
 		}
-		if readsHidden && p.Lenient {
+		if readsHidden && p.request.Lenient {
 			part.Transactions = part.Transactions[:0]
 		}
 	}

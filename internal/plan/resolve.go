@@ -46,12 +46,12 @@ func resolveMutations(ctx context.Context, db nbdb.Database, snap *store.Snapsho
 // listResourcesToProbe returns the arguments for store.Snapshot.Probe. An apply always probes the values
 // that VPCs compete for, so that it is not rejected after its first transaction has committed.
 func (p *planner) listResourcesToProbe() (resources []*model.Resource) {
-	if !p.Checks.Claims && !p.snap.Full() {
+	if !p.request.Checks.Claims && !p.snap.Full() {
 		return slices.DeleteFunc(slices.Clone(p.inputs), func(r *model.Resource) bool {
-			return p.Operation != api.OperationApply || !slices.ContainsFunc(r.Claims(), isWithinShared)
+			return p.request.Operation != api.OperationApply || !slices.ContainsFunc(r.Claims(), isWithinShared)
 		})
 	}
-	for _, m := range p.Mutations {
+	for _, m := range p.request.Mutations {
 		resources = append(resources, p.changes[m.ID].subject())
 	}
 	for _, c := range p.changes {
@@ -73,19 +73,21 @@ func isWithinShared(c model.Claim) bool { return c.Within.Kind.Lifecycle() == mo
 func (c *change) subject() *model.Resource { return cmp.Or(c.after, c.before, model.Placeholder(c.id)) }
 
 // includeResource returns the change for a resource, and adds it to the scope if it is new.
-func (p *scopePlanner) includeResource(id model.ID) *change {
-	if p.changes[id] == nil {
-		stored := p.snap.Graph.Get(id)
-		p.changes[id] = &change{id: id, before: stored, after: stored}
-		p.affected = append(p.affected, p.changes[id])
+func (sp *scopePlanner) includeResource(id model.ID) *change {
+	if sp.planner.changes[id] == nil {
+		stored := sp.snap.Graph.Get(id)
+		sp.planner.changes[id] = &change{id: id, before: stored, after: stored}
+		sp.affected = append(sp.affected, sp.planner.changes[id])
 	}
-	return p.changes[id]
+	return sp.planner.changes[id]
 }
 
 // setDesired puts a resource into the desired state, or deletes it if r is nil.
 func (p *planner) setDesired(id model.ID, r *model.Resource) {
 	c := p.scopeFor(id.Scope()).includeResource(id)
-	c.after, c.repair = r, p.mutations[id] == nil || !p.mutations[id].SkipRepair
+	c.after = r
+	m := p.mutations[id]
+	c.repair = m == nil || !m.SkipRepair
 	if r == nil {
 		p.plan.Desired.Delete(id)
 	} else {
@@ -94,16 +96,18 @@ func (p *planner) setDesired(id model.ID, r *model.Resource) {
 }
 
 func (p *planner) applyPuts() {
-	for _, m := range p.Mutations {
+	for _, m := range p.request.Mutations {
 		if m.Resource == nil {
 			continue
 		}
-		r, old := m.Resource, p.snap.Graph.Get(m.ID)
-		if m.Authorizer != nil && (old == nil || p.Operation == api.OperationApply) {
+		r := m.Resource
+		old := p.snap.Graph.Get(m.ID)
+		needsDefaults := old == nil || p.request.Operation == api.OperationApply
+		if m.Authorizer != nil && needsDefaults {
 			r = m.Authorizer.Default(old, r)
 		}
 		r = r.AsInput()
-		r.Manager = cmp.Or(r.Manager, p.Manager)
+		r.Manager = cmp.Or(r.Manager, p.request.Manager)
 		if old != nil {
 			r = r.Inherit(old)
 		}
@@ -113,16 +117,16 @@ func (p *planner) applyPuts() {
 
 func (p *planner) applyDeletions() {
 	var deleted []Mutation
-	for _, m := range p.Mutations {
+	for _, m := range p.request.Mutations {
 		if m.Resource == nil {
 			deleted = append(deleted, m)
 		}
 	}
 	// Users are looked up before anything is deleted, because a deletion can
 	// change which resource an ambiguous reference denotes.
-	var blocked [][]*model.Resource
+	var users [][]*model.Resource
 	for _, m := range deleted {
-		blocked = append(blocked, model.Users(p.scopeFor(m.ID.Scope()).after, m.ID))
+		users = append(users, model.Users(p.scopeFor(m.ID.Scope()).after, m.ID))
 	}
 	for _, m := range deleted {
 		if m.Cascade {
@@ -132,23 +136,34 @@ func (p *planner) applyDeletions() {
 		}
 	}
 	for i, m := range deleted {
-		var users []string
-		for _, user := range blocked[i] {
-			switch current := p.plan.Desired.Get(user.ID()); {
-			case m.Cascade || current == nil:
-			case !user.RefersWeakly(m.ID):
-				users = append(users, user.ID().String())
-			case p.mutations[user.ID()] == nil: // otherwise validation reports the missing reference
-				p.setDesired(user.ID(), current.Detach(m.ID))
-			}
-			if c := p.changes[user.ID()]; c != nil && m.ID.Kind.Lifecycle() == model.Runtime && user.RefersWeakly(m.ID) {
-				c.detached = c.after != nil && p.mutations[c.id] == nil
-			}
+		p.releaseUsers(m, users[i])
+	}
+}
+
+// releaseUsers removes the weak references to a deleted resource, and rejects the deletion if other
+// references remain. users lists the resource's users from before the deletion.
+func (p *planner) releaseUsers(deletion Mutation, users []*model.Resource) {
+	id := deletion.ID
+	var blocking []string
+	for _, user := range users {
+		current := p.plan.Desired.Get(user.ID())
+		isWeak := user.RefersWeakly(id)
+		isMutated := p.mutations[user.ID()] != nil
+		switch {
+		case deletion.Cascade || current == nil:
+			// The user is already detached or deleted.
+		case !isWeak:
+			blocking = append(blocking, user.ID().String())
+		case !isMutated: // otherwise validation reports the missing reference
+			p.setDesired(user.ID(), current.Detach(id))
 		}
-		if len(users) > 0 {
-			p.report(p.changes[m.ID].subject().FieldError("", "still in use by "+diag.Abbreviate(users),
-				"change or delete those first, or use --cascade to do that automatically").WithCode(diag.CodeInUse))
+		if c := p.changes[user.ID()]; c != nil && isWeak && id.Kind.Lifecycle() == model.Runtime {
+			c.detached = c.after != nil && !isMutated
 		}
+	}
+	if len(blocking) > 0 {
+		p.report(p.changes[id].subject().FieldError("", "still in use by "+diag.Abbreviate(blocking),
+			"change or delete those first, or use --cascade to do that automatically").WithCode(diag.CodeInUse))
 	}
 }
 
@@ -171,14 +186,14 @@ func deleteWithUsers(id model.ID, viewFor func(model.ID) model.View, set func(mo
 
 // allocateValues runs after all mutations, so that it avoids their fixed values and can reuse released ones.
 func (p *planner) allocateValues() {
-	puts := slices.DeleteFunc(slices.Clone(p.Mutations), func(m Mutation) bool { return p.changes[m.ID].after == nil })
+	puts := slices.DeleteFunc(slices.Clone(p.request.Mutations), func(m Mutation) bool { return p.changes[m.ID].after == nil })
 	for _, m := range puts { // claims can depend on the resolved references
 		r := p.changes[m.ID].after
 		if resolved := r.ResolveRefs(p.scopes[r.Scope()].after); resolved != r {
 			p.setDesired(m.ID, resolved)
 		}
 	}
-	allocator := model.Allocator{Released: p.snap.Released, Held: p.snap.ClaimRows(), Salt: p.Salt}
+	allocator := model.Allocator{Released: p.snap.Released, Held: p.snap.ClaimRows(), Salt: p.request.Salt}
 	for _, kind := range model.Kinds() { // a kind can use the allocated values of earlier kinds
 		for _, m := range puts {
 			if m.ID.Kind == kind {
@@ -228,13 +243,13 @@ func (p *planner) addAffected() {
 
 // includeDependent adds a resource whose rows may follow a change in this scope. A resource of
 // another VPC commits with that VPC if the plan changes it, and otherwise with this scope.
-func (p *scopePlanner) includeDependent(r *model.Resource) {
-	owner := cmp.Or(p.scopes[r.Scope()], p)
+func (sp *scopePlanner) includeDependent(r *model.Resource) {
+	owner := cmp.Or(sp.planner.scopes[r.Scope()], sp)
 	owner.includeResource(r.ID())
 	if !owner.isRequested() { // a retry would not know that these rows are outdated
-		p.joinGroups(owner)
+		sp.joinGroups(owner)
 	}
-	if r.Scope() != p.scope && r.Kind.Lifecycle() == model.Versioned && !r.Kind.Global() {
+	if r.Scope() != sp.scope && r.Kind.Lifecycle() == model.Versioned && !r.Kind.Global() {
 		// Resources of one kind can depend on each other without a reference, by sharing a routing table.
 		for _, sibling := range model.List(owner.after, r.Scope(), r.Kind) {
 			owner.includeResource(sibling.ID())
@@ -253,7 +268,8 @@ func (p *planner) addFullSnapshot() {
 	scopes := map[string]*scopePlanner{}
 	for scope, sp := range p.scopes {
 		if sp.isRequested() || sp.mayHaveStaleLinks() {
-			scopes[scope], sp.repairsAll = sp, true
+			scopes[scope] = sp
+			sp.repairsAll = true
 		}
 	}
 	p.labeledRows = nbdb.NewState(p.snap.Rows...)
@@ -271,7 +287,7 @@ func (p *planner) addFullSnapshot() {
 		for _, r := range p.plan.Desired.InScope(sp.scope) {
 			sp.includeResource(r.ID())
 		}
-		if m := p.mutations[model.VPCID(sp.scope)]; m != nil && m.Resource == nil && m.Cascade {
+		if p.deletesWithCascade(sp.scope) {
 			for id := range sp.findUnreadable() {
 				sp.includeResource(id).modified = p.snap.Corrupt[id] != nil
 			}
@@ -283,7 +299,13 @@ func (p *planner) addFullSnapshot() {
 	}
 }
 
-// ScopeOf returns the VPC that a labeled row belongs to.
+// deletesWithCascade reports whether the request deletes a VPC with all that it contains.
+func (p *planner) deletesWithCascade(vpc string) bool {
+	m := p.mutations[model.VPCID(vpc)]
+	return m != nil && m.Resource == nil && m.Cascade
+}
+
+// ScopeOf returns the scope that a labeled row belongs to.
 func ScopeOf(row nbdb.Row) string {
 	if id, ok := translate.ResourceOf(row); ok {
 		return id.Scope()
@@ -292,31 +314,34 @@ func ScopeOf(row nbdb.Row) string {
 }
 
 // findUnreadable returns the resources that have left a trace but have no readable record.
-func (p *scopePlanner) findUnreadable() map[model.ID]bool {
-	ids := setOf(slices.Collect(maps.Keys(p.claimRows)))
-	for _, row := range p.labeled {
+func (sp *scopePlanner) findUnreadable() map[model.ID]bool {
+	ids := setOf(slices.Collect(maps.Keys(sp.claimRows)))
+	for _, row := range sp.labeled {
 		if id, ok := translate.ResourceOf(row); ok {
 			ids[id] = true
 		}
 	}
-	for id := range p.snap.Corrupt {
-		if id.Scope() == p.scope {
+	for id := range sp.snap.Corrupt {
+		if id.Scope() == sp.scope {
 			ids[id] = true
 		}
 	}
-	maps.DeleteFunc(ids, func(id model.ID, _ bool) bool { return p.snap.Graph.Get(id) != nil })
+	maps.DeleteFunc(ids, func(id model.ID, _ bool) bool { return sp.snap.Graph.Get(id) != nil })
 	return ids
 }
 
 func (p *planner) validateDesired() error {
 	validator := model.NewValidator(p.inputs, p.snap.Graph.Get)
-	validator.SchemaVersion, validator.UnknownChassis = p.db.SchemaVersion(), p.UnknownChassis
+	validator.SchemaVersion = p.db.SchemaVersion()
+	validator.UnknownChassis = p.request.UnknownChassis
 	validator.Untracked = p.snap.NewReadSet().View(p.plan.Desired)
 	seen := map[diag.Diagnostic]bool{} // two scopes may validate the same dependent
 	for _, sp := range p.sortedScopes() {
 		resources := sp.dependents
 		for _, c := range sp.affected {
-			if c.after != nil && (c.after != c.before || c.isVersioned() && sp.isRequested()) {
+			isRequestedStructure := c.isVersioned() && sp.isRequested()
+			needsValidation := c.after != c.before || isRequestedStructure
+			if c.after != nil && needsValidation {
 				resources = append(resources, c.after)
 			}
 			if c.modified {
@@ -346,7 +371,7 @@ func (p *planner) authorizeChange(c *change, before *model.Resource) {
 	if before == nil && c.after == nil {
 		return
 	}
-	authorizers := p.Authorizers
+	authorizers := p.request.Authorizers
 	if m := p.mutations[c.id]; m != nil {
 		authorizers = []Authorizer{m.Authorizer}
 	}
@@ -367,12 +392,13 @@ func CorruptRecord(id model.ID, cause error) diag.Diagnostic {
 		"overwrite it with apply --repair (?repair=true), or remove it with delete --repair").WithCode(diag.CodeCorrupt)
 }
 
-// CorruptError returns an *api.CorruptError for the model.CodeCorrupt diagnostics, or nil.
+// CorruptError returns an *api.CorruptError for the diag.CodeCorrupt diagnostics, or nil.
 func CorruptError(found diag.Diagnostics) error {
 	corrupt := &api.CorruptError{Diagnostics: found.FilterByCode(diag.CodeCorrupt).AsErrors()}
 	for _, d := range corrupt.Diagnostics {
 		id, _ := model.ParseID(d.Resource)
-		corrupt.VPC, corrupt.Err = id.Scope(), errors.Join(corrupt.Err, fmt.Errorf("%s: %s (%s)", d.Resource, d.Problem, d.Fix))
+		corrupt.VPC = id.Scope()
+		corrupt.Err = errors.Join(corrupt.Err, fmt.Errorf("%s: %s (%s)", d.Resource, d.Problem, d.Fix))
 	}
 	if corrupt.Err == nil {
 		return nil
@@ -383,7 +409,7 @@ func CorruptError(found diag.Diagnostics) error {
 // checkCorruptRecords protects corrupt records from being overwritten. It also
 // rejects changes that cannot be validated because such a record is unreadable.
 func (p *planner) checkCorruptRecords() error {
-	if p.Repair {
+	if p.request.Repair {
 		return nil
 	}
 	for _, id := range p.snap.CorruptIDs() {
@@ -395,7 +421,7 @@ func (p *planner) checkCorruptRecords() error {
 			p.report(d)
 		}
 	}
-	if p.Lenient {
+	if p.request.Lenient {
 		return nil
 	}
 	return CorruptError(p.plan.Diagnostics)
@@ -406,12 +432,14 @@ func (p *planner) isBlockedBy(id model.ID) bool {
 	if p.changes[id] != nil {
 		return !errors.Is(p.snap.Corrupt[id], store.ErrLost)
 	}
-	if m := p.mutations[model.VPCID(id.Scope())]; m != nil && m.Resource == nil && m.Cascade {
+	if p.deletesWithCascade(id.Scope()) {
 		return false // the plan with a full snapshot includes the record
 	}
 	sp := p.scopes[id.Scope()]
-	return sp != nil && id.Kind.Lifecycle() == model.Versioned && sp.changesStructure() ||
-		slices.ContainsFunc(p.inputs, func(r *model.Resource) bool { return refersTo(r, id) })
+	if sp != nil && id.Kind.Lifecycle() == model.Versioned && sp.changesStructure() {
+		return true // the structure of a VPC is validated as a whole
+	}
+	return slices.ContainsFunc(p.inputs, func(r *model.Resource) bool { return refersTo(r, id) })
 }
 
 func refersTo(r *model.Resource, id model.ID) bool {
@@ -419,6 +447,6 @@ func refersTo(r *model.Resource, id model.ID) bool {
 }
 
 // changesStructure does not count the recovery of unreadable records.
-func (p *scopePlanner) changesStructure() bool {
-	return slices.ContainsFunc(p.affected, func(c *change) bool { return c.entersHistory() && p.snap.Corrupt[c.id] == nil })
+func (sp *scopePlanner) changesStructure() bool {
+	return slices.ContainsFunc(sp.affected, func(c *change) bool { return c.entersHistory() && sp.snap.Corrupt[c.id] == nil })
 }

@@ -46,7 +46,8 @@ type Verdict struct {
 	Unverified bool              `json:"unverified,omitempty" doc:"True if the specs satisfy the expectation, but OVN's rows differ from them. holds is then false."`
 	Problem    string            `json:"problem,omitempty" doc:"Explains a failure that no rule causes."`
 	OVN        *CrossCheckResult `json:"ovn,omitempty" doc:"Result of ovn-trace. Absent unless the result was cross-checked."`
-	// RemoteScopes lists the peers that contain an endpoint, and "" for an endpoint outside. A server does not send it.
+	// RemoteScopes lists the peers that contain an endpoint, and model.SharedScope for an endpoint outside.
+	// A server does not send it.
 	RemoteScopes []string `json:"-"`
 }
 

@@ -35,18 +35,18 @@ type ACLSpec struct {
 
 // ACLDefaults holds the actions for traffic that matches no rule.
 type ACLDefaults struct {
-	Ingress Action `json:"ingress" doc:"Action for traffic entering the tier: allow, deny or reject. Default: deny."`
-	Egress  Action `json:"egress" doc:"Action for traffic leaving the tier: allow, deny or reject. Default: allow."`
+	Ingress Action `json:"ingress,omitzero" output:"always" doc:"Action for traffic entering the tier: allow, deny or reject. Default: deny."`
+	Egress  Action `json:"egress,omitzero" output:"always" doc:"Action for traffic leaving the tier: allow, deny or reject. Default: allow."`
 }
 
 // Rule is one rule of an ACL. Its remote side is the union of CIDRs, Tiers and AddressGroups,
 // or any address if all are nil. Ports are ascending and disjoint; nil means all
 // ports. A slice that is empty but not nil is invalid.
 type Rule struct {
-	Number        int            `json:"number" minimum:"1" maximum:"2147483647" doc:"Evaluation order, from 1 to 2147483647 and unique in the ACL. Default: the previous rule's number plus 1, starting at 1."`
-	Action        Action         `json:"action" doc:"One of allow, deny (drop silently) or reject (drop and notify the sender). Default: allow."`
-	Direction     Direction      `json:"direction" doc:"Either ingress (entering the tier) or egress (leaving it). Default: ingress."`
-	Protocol      Protocol       `json:"protocol" doc:"One of all, tcp, udp, sctp, icmp, icmpv6, or an IP protocol number from 0 to 255. Default: all."`
+	Number        int            `json:"number,omitzero" output:"always" minimum:"1" maximum:"2147483647" doc:"Evaluation order, from 1 to 2147483647 and unique in the ACL. Default: the previous rule's number plus 1, starting at 1."`
+	Action        Action         `json:"action,omitzero" output:"always" doc:"One of allow, deny (drop silently) or reject (drop and notify the sender). Default: allow."`
+	Direction     Direction      `json:"direction,omitzero" output:"always" doc:"Either ingress (entering the tier) or egress (leaving it). Default: ingress."`
+	Protocol      Protocol       `json:"protocol,omitzero" output:"always" doc:"One of all, tcp, udp, sctp, icmp, icmpv6, or an IP protocol number from 0 to 255. Default: all."`
 	Ports         []PortRange    `json:"ports,omitzero" minItems:"1" nullable:"false" doc:"Destination ports or ranges, such as 80 or 8000-9000. Only for tcp, udp and sctp. Default: all ports."`
 	ICMP          *ICMP          `json:"icmp,omitempty" doc:"ICMP type and code to match. Only for icmp and icmpv6. Default: all types."`
 	CIDRs         []netip.Prefix `json:"cidrs,omitzero" minItems:"1" nullable:"false" doc:"Remote prefixes: the source for ingress, the destination for egress. Default: any address, unless the rule names tiers or address groups."`

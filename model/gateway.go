@@ -45,7 +45,7 @@ type GatewaySpec struct {
 	SNAT        *bool          `json:"snat,omitempty" doc:"If true, outgoing IPv4 connections of tiers that are not routed use the gateway's address. Default: true for public, false for private."`
 	RoutedTiers []string       `json:"routedTiers,omitzero" doc:"Tiers that are reached without NAT. Their prefixes must be in the network's routablePrefixes. Default: all tiers for a private gateway without SNAT, otherwise none."`
 	Routes      []GatewayRoute `json:"routes,omitempty" doc:"Remote networks behind a private gateway. Default: none."`
-	Chassis     []string       `json:"chassis,omitempty" doc:"Up to five of the network's chassis, in order of preference. Default: a selection that spreads gateways across the chassis."`
+	Chassis     []string       `json:"chassis,omitzero" doc:"Up to five of the network's chassis, in order of preference. Default: a selection that spreads gateways across the chassis."`
 }
 
 // GatewayRoute is a static route between a VPC and an external network.

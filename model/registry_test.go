@@ -31,7 +31,10 @@ func TestParseKind(t *testing.T) {
 
 // TestKindsAreComplete checks that every kind has valid and invalid golden tests, and an example.
 func TestKindsAreComplete(t *testing.T) {
-	hasExample := kindsInExamples(t)
+	hasExample := map[model.Kind]bool{}
+	for _, r := range loadExamples(t) {
+		hasExample[r.Kind] = true
+	}
 	for _, kind := range model.Kinds() {
 		t.Run(string(kind), func(t *testing.T) {
 			base := "testdata/" + strings.ToLower(string(kind))
@@ -51,13 +54,13 @@ func readGoldenOutput(t *testing.T, path string) string {
 	return string(archive.Files[i].Data)
 }
 
-// kindsInExamples loads every directory in examples/ and returns the kinds that occur.
-func kindsInExamples(t *testing.T) map[model.Kind]bool {
+// loadExamples returns the resources of every directory in examples/.
+func loadExamples(t *testing.T) []*model.Resource {
 	t.Helper()
 	const root = "../examples"
 	entries, err := os.ReadDir(root)
 	require.NoError(t, err)
-	kinds := map[model.Kind]bool{}
+	var resources []*model.Resource
 	for _, entry := range entries {
 		if !entry.IsDir() {
 			continue
@@ -66,9 +69,7 @@ func kindsInExamples(t *testing.T) map[model.Kind]bool {
 		require.Empty(t, diags.String())
 		set, diags := manifest.Load(inputs...)
 		require.Empty(t, diags.String())
-		for _, r := range set.Resources {
-			kinds[r.Kind] = true
-		}
+		resources = append(resources, set.Resources...)
 	}
-	return kinds
+	return resources
 }

@@ -93,6 +93,9 @@ type Resource struct {
 
 // Spec is the kind-specific part of a resource. A kind may also implement the optional interfaces
 // claimer, refResolver, detacher, inliner, dependencyFilter, allocatable, statusReporter and HostConfigurer.
+//
+// A field that a Go literal omits means the same as a field that a document omits. A field whose
+// default is not zero is therefore not encoded if it is zero, and is a pointer if zero is valid.
 type Spec interface {
 	// setDefaults sets the default values, before a document is decoded over them.
 	setDefaults()

@@ -155,7 +155,7 @@ func TestCorruptRevisionBlocksOnlyEarlierStates(t *testing.T) {
 func TestHistoryReadsRevisionsOfFormatOne(t *testing.T) {
 	f := newFixture(t, shop)
 	f.apply(leakyACL)
-	f.setEntry("revision/shop/*/2", "data", `{"number":2,"manager":"ops","through":"edit","summary":"~1 acl",`+
+	f.setEntry("revision/shop/*/2", "data", `{"number":2,"manager":"ops","operation":"edit","summary":"~1 acl",`+
 		`"changes":[{"action":"update","kind":"ACL","vpc":"shop","name":"db"}],"previous":"`+
 		`H4sIAAAAAAACAz2MQQoCMQxFryJ/XVBwNztx6w3ERWzjWGib0nYUGXp3G2TcvYT334rT+bKrT8l7d8e0ojYp7JQiN3LUSDlRZEwYisEr24E6QTeoma0ajh+0`+
 		`hFaVfZoL16oDTp8x4e2mEOSts7IEHo/rSC/xzgXT8WBAtnlJf8/A+cLbb6sa5CJNrISfiH7roxgp0awh2ODR+xc8+lK02gAAAA=="}`)

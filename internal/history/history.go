@@ -55,8 +55,6 @@ func (h head) revisionKeys(vpc string) (keys []string) {
 type revision struct {
 	api.HistoryEntry
 	Previous []byte `json:"previous,omitempty"` // gzip of a JSON object from IDs to storedVersions
-	// LegacyOperation is HistoryEntry.Operation under the name that earlier versions stored.
-	LegacyOperation api.Operation `json:"through,omitempty"`
 }
 
 // storedVersion is the version of a resource before it was updated or deleted.

@@ -1,7 +1,6 @@
 package history
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -42,7 +41,6 @@ func Load(ctx context.Context, snap *store.Snapshot, vpc string) (*Log, error) {
 			r = revision{HistoryEntry: api.HistoryEntry{Number: number, NoRollbackReason: "the revision is corrupt"}}
 		}
 		r.Time = a.Time
-		r.Operation = cmp.Or(r.Operation, r.LegacyOperation)
 		l.Entries, l.previous = append(l.Entries, r.HistoryEntry), append(l.previous, r.Previous)
 	}
 	return l, nil

@@ -1,5 +1,10 @@
 package model
 
+import (
+	"encoding/json"
+	"fmt"
+)
+
 // Document is the external form of a resource, as used in files and in the REST API.
 type Document struct {
 	APIVersion string   `json:"apiVersion"`
@@ -12,6 +17,41 @@ type Document struct {
 // NewDocument returns the document for a resource. The status may be nil.
 func NewDocument(r *Resource, status any) Document {
 	return Document{APIVersion: APIVersion, Kind: r.Kind, Metadata: r.Metadata, Spec: r.Spec, Status: status}
+}
+
+// UnmarshalJSON decodes a document that ovn-vpc has written, such as a response of the REST API. Use
+// package manifest for other input, which needs validation.
+//
+// Because a newer version may have written the document, unknown fields are ignored, and an unknown
+// kind is not an error but leaves Spec and Status nil.
+func (d *Document) UnmarshalJSON(data []byte) error {
+	type withoutMethods Document
+	var raw struct {
+		withoutMethods
+		Spec   json.RawMessage `json:"spec"`
+		Status json.RawMessage `json:"status"`
+	}
+	if err := json.Unmarshal(data, &raw); err != nil {
+		return err
+	}
+	*d = Document(raw.withoutMethods)
+	info, known := d.Kind.Info()
+	if !known {
+		return nil
+	}
+	id := ID{Kind: d.Kind, VPC: d.Metadata.VPC, Name: d.Metadata.Name}
+	d.Spec = info.NewSpec()
+	if err := json.Unmarshal(raw.Spec, d.Spec); err != nil {
+		return fmt.Errorf("decoding the spec of %s: %w", id, err)
+	}
+	if len(raw.Status) == 0 || info.NewStatus == nil {
+		return nil
+	}
+	d.Status = info.NewStatus()
+	if err := json.Unmarshal(raw.Status, d.Status); err != nil {
+		return fmt.Errorf("decoding the status of %s: %w", id, err)
+	}
+	return nil
 }
 
 // MarshalDocument returns the resource's document as JSON. It omits an empty

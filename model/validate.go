@@ -52,6 +52,28 @@ func Validate(set []*Resource, previous func(ID) *Resource, complete func(vpc st
 	return v.Validate(desired, desired.ResolveRefs(set))
 }
 
+// ValidateSet checks a set of input resources against each other and against the stored resources,
+// which it does not modify. All reads of the desired state go through the view that newView returns
+// for it, so that a store can find out what it has yet to load.
+func ValidateSet(set *Set, stored *Graph, newView func(desired *Graph) View) diag.Diagnostics {
+	desired := stored.Clone()
+	for _, r := range set.Resources {
+		desired.Put(r)
+	}
+	desired.ResolveRefs(set.Resources)
+	view := newView(desired)
+	affected := desired.InScope("") // the Shared resources
+	for _, vpc := range set.VPCs() {
+		affected = append(affected, desired.InScope(vpc)...)
+	}
+	for _, r := range set.Resources {
+		if r.Kind.Lifecycle() == Shared {
+			affected = append(affected, view.Referrers(r.ID(), IndexAll)...)
+		}
+	}
+	return NewValidator(set.Resources, stored.Get).Validate(view, SortUnique(affected))
+}
+
 // Validate checks some resources of the desired state: input resources, and the
 // stored ones that depend on them.
 func (v *Validator) Validate(desired View, resources []*Resource) diag.Diagnostics {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/urfave/negroni/v3"
 
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/server/auth"
 	"github.com/ovn-vpc/ovn-vpc/server/internal/problem"
 )
@@ -45,7 +46,7 @@ func callerOf(r *http.Request) auth.Caller {
 
 // roleRequired returns the problem for a caller that lacks a role in a VPC, or in all VPCs if vpc
 // is empty. It does not reveal whether the VPC exists.
-func roleRequired(role auth.Role, vpc string) *problem.Problem {
+func roleRequired(role auth.Role, vpc string) *api.Problem {
 	if vpc == "" {
 		return problem.New(problem.Forbidden, "the role %s is required in all VPCs (pattern %s)", role, auth.AllVPCs)
 	}

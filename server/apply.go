@@ -9,15 +9,9 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/ovn-vpc/ovn-vpc/model/api"
-	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/server/auth"
 	"github.com/ovn-vpc/ovn-vpc/server/internal/problem"
 )
-
-// validationBody is the response body of /v1/validate.
-type validationBody struct {
-	Diagnostics diag.Diagnostics `json:"diagnostics" doc:"Warnings about the documents."`
-}
 
 // addApplyRoutes registers the routes that validate, plan and apply documents.
 func (s *Server) addApplyRoutes(routes *router) {
@@ -30,7 +24,7 @@ func (s *Server) addApplyRoutes(routes *router) {
 		"roll back structural changes unless they are confirmed within this time, 1s to 24h; not supported for saved plans",
 		&huma.Schema{Type: huma.TypeString, Pattern: `^[0-9]{1,5}[smh]$`, Examples: []any{"60s"}})
 	documentsOrPlan := documentsBody()
-	documentsOrPlan[planType] = schemaOf[api.Plan](routes.doc)
+	documentsOrPlan[api.MediaTypePlan] = schemaOf[api.Plan](routes.doc)
 	problems := problemStatuses(bodyProblems(http.StatusNotFound)...)
 	routes.add(route{
 		method: http.MethodPost, path: "/v1/validate", id: "validate", tag: "apply",
@@ -38,7 +32,7 @@ func (s *Server) addApplyRoutes(routes *router) {
 		description: "Also warns about configuration that is valid but probably unintended.",
 		params:      []*huma.Param{queryParam("strict", "report lint warnings as errors", boolSchema())},
 		body:        documentsBody(),
-		responses:   responsesWith(schemaOf[validationBody](routes.doc), http.StatusOK),
+		responses:   responsesWith(schemaOf[api.ValidationBody](routes.doc), http.StatusOK),
 		problems:    problemStatuses(bodyProblems()...),
 		handle:      s.handleValidate,
 	})
@@ -58,7 +52,7 @@ func (s *Server) addApplyRoutes(routes *router) {
 		description: "Each VPC is changed in one atomic transaction. On failure, the problem's vpcs field shows which were committed.",
 		params:      slices.Concat(planParams, []*huma.Param{confirmParam, planDigestParam()}, gateParams(), writeParams()),
 		body:        documentsOrPlan,
-		responses:   responsesWith(schemaOf[resultBody](routes.doc), http.StatusOK, http.StatusAccepted),
+		responses:   responsesWith(schemaOf[api.ResultBody](routes.doc), http.StatusOK, http.StatusAccepted),
 		problems:    problems,
 		handle:      s.handleApply,
 	})
@@ -83,7 +77,7 @@ func (s *Server) handleValidate(c *requestContext) (*response, error) {
 		diags = append(diags, warnings...)
 		diags.Sort()
 	}
-	return &response{body: validationBody{diags}}, nil
+	return &response{body: api.ValidationBody{Diagnostics: diags}}, nil
 }
 
 func (s *Server) handlePlan(c *requestContext) (*response, error) {
@@ -103,7 +97,7 @@ func (s *Server) handleApply(c *requestContext) (*response, error) {
 	if err := c.requireRoleInAnyVPC(auth.Editor); err != nil {
 		return nil, err
 	}
-	if kind, _, _ := mime.ParseMediaType(c.request.Header.Get("Content-Type")); kind == planType {
+	if kind, _, _ := mime.ParseMediaType(c.request.Header.Get("Content-Type")); kind == api.MediaTypePlan {
 		return s.applyPlan(c)
 	}
 	e, err := s.writeEngine(c)
@@ -127,7 +121,7 @@ func (s *Server) applyPlan(c *requestContext) (*response, error) {
 	if !c.principal.HasGlobalRole(auth.Admin) {
 		return nil, roleRequired(auth.Admin, "")
 	}
-	data, err := c.readBody(planType)
+	data, err := c.readBody(api.MediaTypePlan)
 	if err != nil {
 		return nil, err
 	}
@@ -161,7 +155,7 @@ func (s *Server) resultResponse(c *requestContext, result *api.Result, err error
 		return nil, withPartialResult(err, result)
 	}
 	pending := s.bumpAndAwait(c, result.WaitScope)
-	return &response{status: acceptedIfPending(pending, http.StatusOK), body: resultBody{*result, pending}}, nil
+	return &response{status: acceptedIfPending(pending, http.StatusOK), body: api.ResultBody{Result: *result, Pending: pending}}, nil
 }
 
 // withPartialResult attaches the per-VPC results of a failed change to err.

@@ -14,14 +14,13 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/schema"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/server/auth"
 	"github.com/ovn-vpc/ovn-vpc/server/internal/problem"
 )
 
 const (
-	idempotencyKeyHeader = "Idempotency-Key"
-	replayedHeader       = "Idempotency-Replayed"
-	maxKeyLength         = 255
+	maxKeyLength = 255
 	// A generated name ends with suffixLength digits in base suffixBase.
 	suffixLength = 10
 	suffixBase   = 36 // 0-9 and a-z
@@ -30,7 +29,7 @@ const (
 func (s *Server) addCreateRoute(routes *router, col collection) {
 	documents := jsonOrYAML(routes.doc.schemas.Kind(col.Kind, schema.Input))
 	created := responsesWith(kindSchema(col.Kind), http.StatusCreated, http.StatusAccepted)
-	keyParam := headerParam(idempotencyKeyHeader, "client-chosen key of 1 to 255 printable ASCII characters, unique for each resource")
+	keyParam := headerParam(api.HeaderIdempotencyKey, "client-chosen key of 1 to 255 printable ASCII characters, unique for each resource")
 	var role auth.Role // a VPC's name is in the body, so createResource checks the role
 	if col.Kind != model.KindVPC {
 		role = auth.Editor
@@ -43,7 +42,7 @@ func (s *Server) addCreateRoute(routes *router, col collection) {
 		params:    slices.Concat([]*huma.Param{keyParam}, gateParams(), writeParams()),
 		body:      documents,
 		responses: created,
-		headers:   []string{"ETag", "Location", replayedHeader},
+		headers:   []string{"ETag", "Location", api.HeaderIdempotencyReplayed},
 		problems:  problemStatuses(bodyProblems(http.StatusNotFound, http.StatusConflict)...),
 		handle:    func(c *requestContext) (*response, error) { return s.createResource(c, col) },
 	})
@@ -79,7 +78,7 @@ func (s *Server) createResource(c *requestContext, col collection) (*response, e
 	resp := c.resourceResponse(edited.Object, http.StatusCreated, pending)
 	resp.header["Location"] = resourcePath(r.ID())
 	if edited.Existed {
-		resp.header[replayedHeader] = "true"
+		resp.header[api.HeaderIdempotencyReplayed] = "true"
 	}
 	return resp, nil
 }
@@ -104,7 +103,7 @@ func resolveCreate(current, r *model.Resource) (*model.Resource, error) {
 // idempotencyKey returns a hash of the Idempotency-Key header, scoped to the caller and the
 // collection, or "" if there is no header. All servers compute the same value.
 func idempotencyKey(c *requestContext, pattern string) (string, error) {
-	values := c.request.Header.Values(idempotencyKeyHeader)
+	values := c.request.Header.Values(api.HeaderIdempotencyKey)
 	if len(values) == 0 {
 		return "", nil
 	}
@@ -112,7 +111,7 @@ func idempotencyKey(c *requestContext, pattern string) (string, error) {
 	isUnprintable := func(r rune) bool { return r < ' ' || r > '~' }
 	if len(values) > 1 || key == "" || len(key) > maxKeyLength || strings.ContainsFunc(key, isUnprintable) {
 		return "", problem.New(problem.Malformed,
-			"%s must be a single value of 1 to %d printable ASCII characters", idempotencyKeyHeader, maxKeyLength)
+			"%s must be a single value of 1 to %d printable ASCII characters", api.HeaderIdempotencyKey, maxKeyLength)
 	}
 	return hashParts(c.principal.Name, pattern, c.pathParam("vpc"), key), nil
 }

@@ -15,26 +15,14 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/server/internal/problem"
 )
 
-// deleteRequest is the request body of /v1/delete.
-type deleteRequest struct {
-	Items []reference `json:"items" doc:"The resources to delete."`
-}
-
-// reference identifies a resource in a deleteRequest.
-type reference struct {
-	Kind model.Kind `json:"kind" doc:"Kind of the resource."`
-	VPC  string     `json:"vpc,omitempty" doc:"VPC of the resource. Omit it for kinds that belong to no VPC."`
-	Name string     `json:"name" doc:"Name of the resource."`
-}
-
 func (s *Server) addDeleteRoute(routes *router) {
 	routes.add(route{
 		method: http.MethodPost, path: "/v1/delete", id: "deleteResources", tag: "apply",
 		summary:     "Delete multiple resources",
 		description: "Fails with 409 if other resources depend on one of them, unless cascade is set.",
 		params:      slices.Concat(writeParams(), overrideParams(), []*huma.Param{cascadeParam(), managerParam(), planDigestParam()}),
-		body:        map[string]*huma.Schema{jsonType: schemaOf[deleteRequest](routes.doc)},
-		responses:   responsesWith(schemaOf[resultBody](routes.doc), http.StatusOK, http.StatusAccepted),
+		body:        map[string]*huma.Schema{jsonType: schemaOf[api.DeleteRequest](routes.doc)},
+		responses:   responsesWith(schemaOf[api.ResultBody](routes.doc), http.StatusOK, http.StatusAccepted),
 		problems:    problemStatuses(bodyProblems(http.StatusNotFound)...),
 		handle:      s.handleBulkDelete,
 	})
@@ -45,7 +33,7 @@ func cascadeParam() *huma.Param {
 }
 
 func (s *Server) handleBulkDelete(c *requestContext) (*response, error) {
-	var request deleteRequest
+	var request api.DeleteRequest
 	if err := c.requireRoleInAnyVPC(auth.Editor); err != nil {
 		return nil, err
 	}
@@ -99,7 +87,7 @@ func (s *Server) deleteResource(c *requestContext, col collection) (*response, e
 	if err != nil {
 		return nil, err
 	}
-	return &response{status: acceptedIfPending(pending, http.StatusOK), body: resultBody{edited.Result, pending}}, nil
+	return &response{status: acceptedIfPending(pending, http.StatusOK), body: api.ResultBody{Result: edited.Result, Pending: pending}}, nil
 }
 
 // deleteResources deletes resources by ID, including those whose record is lost or corrupt.

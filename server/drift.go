@@ -10,14 +10,8 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/server/auth"
 )
 
-// driftBody is the response body of the drift routes.
-type driftBody struct {
-	api.DriftReport
-	Pending *api.Pending `json:"pending,omitempty" doc:"Set if the change is committed, but the wait for its propagation timed out. The status is then 202."`
-}
-
 func (s *Server) addDriftRoutes(routes *router) {
-	report := schemaOf[driftBody](routes.doc)
+	report := schemaOf[api.DriftBody](routes.doc)
 	routes.add(route{
 		method: http.MethodGet, path: "/v1/drift", id: "getDrift", tag: "drift",
 		summary:     "Compare the OVN rows with the stored specs",
@@ -72,5 +66,5 @@ func (s *Server) driftReport(c *requestContext, role auth.Role, repair bool) (*r
 		}
 	}
 	pending := s.bumpAndAwait(c, engine.ScopeOfDrift(c.stringParam("vpc"), report))
-	return &response{status: acceptedIfPending(pending, http.StatusOK), body: driftBody{*report, pending}}, nil
+	return &response{status: acceptedIfPending(pending, http.StatusOK), body: api.DriftBody{DriftReport: *report, Pending: pending}}, nil
 }

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"encoding/json"
 	"net/http"
 	"slices"
 
@@ -9,17 +8,6 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
-
-// explainRequest is the request body of /v1/explain.
-type explainRequest struct {
-	Text  string          `json:"text"`
-	Items json.RawMessage `json:"items,omitempty"`
-}
-
-// explainBody is the response body of /v1/explain.
-type explainBody struct {
-	Items []api.Explanation `json:"items" doc:"The matching rows."`
-}
 
 func (s *Server) addExplainRoute(routes *router) {
 	body := &huma.Schema{Type: huma.TypeObject, Required: []string{"text"}, Properties: map[string]*huma.Schema{
@@ -32,7 +20,7 @@ func (s *Server) addExplainRoute(routes *router) {
 		summary:     "Find the resource and rule behind an OVN row, flow or log line",
 		description: "Only rows of VPCs that the caller may view are returned.",
 		body:        map[string]*huma.Schema{jsonType: body},
-		responses:   responsesWith(schemaOf[explainBody](routes.doc), http.StatusOK),
+		responses:   responsesWith(schemaOf[api.ExplainBody](routes.doc), http.StatusOK),
 		problems:    problemStatuses(bodyProblems(http.StatusNotFound, http.StatusConflict)...),
 		handle:      s.handleExplain,
 	})
@@ -40,7 +28,7 @@ func (s *Server) addExplainRoute(routes *router) {
 
 // handleExplain omits results in VPCs that the caller may not view.
 func (s *Server) handleExplain(c *requestContext) (*response, error) {
-	var request explainRequest
+	var request api.ExplainRequest
 	if err := c.decodeBody(&request); err != nil {
 		return nil, err
 	}
@@ -53,5 +41,5 @@ func (s *Server) handleExplain(c *requestContext) (*response, error) {
 		return nil, err
 	}
 	explanations = slices.DeleteFunc(explanations, func(x api.Explanation) bool { return !c.principal.CanView(x.VPC) })
-	return &response{body: explainBody{explanations}}, nil
+	return &response{body: api.ExplainBody{Items: explanations}}, nil
 }

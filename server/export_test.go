@@ -10,8 +10,7 @@ import (
 	"strings"
 
 	"github.com/danielgtaylor/huma/v2"
-
-	"github.com/ovn-vpc/ovn-vpc/server/internal/problem"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
 // Checker validates the status, media type and body of a response against the OpenAPI document.
@@ -55,7 +54,7 @@ func (d *openAPIDocument) validateResponse(op *huma.Operation, response *http.Re
 	if media == nil {
 		return fmt.Errorf("the type %s is not documented", mediaType)
 	}
-	if mediaType != jsonType && mediaType != problem.MediaType {
+	if mediaType != jsonType && mediaType != api.MediaTypeProblem {
 		return nil
 	}
 	var value any

@@ -25,7 +25,6 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
 	"github.com/ovn-vpc/ovn-vpc/server"
-	"github.com/ovn-vpc/ovn-vpc/server/internal/problem"
 	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
@@ -164,11 +163,11 @@ func (r reply) requireStatus(status int) reply {
 }
 
 // requireProblem checks that the response is a problem of the given kind and returns it.
-func (r reply) requireProblem(status int, problemKind string) problem.Problem {
+func (r reply) requireProblem(status int, problemKind string) api.Problem {
 	r.t.Helper()
 	r.requireStatus(status)
 	require.Equal(r.t, "application/problem+json", r.header.Get("Content-Type"))
-	var p problem.Problem
+	var p api.Problem
 	r.decodeInto(&p)
 	require.Equal(r.t, "urn:ovn-vpc:problem:"+problemKind, p.Type, r.text)
 	require.Equal(r.t, status, p.Status)

@@ -17,7 +17,7 @@ import (
 
 // addHistoryRoutes registers the routes for revisions, rollback and confirmation.
 func (s *Server) addHistoryRoutes(routes *router) {
-	result := schemaOf[resultBody](routes.doc)
+	result := schemaOf[api.ResultBody](routes.doc)
 	revisionParam := func(name, doc string) *huma.Param {
 		return queryParam(name, doc, &huma.Schema{Type: huma.TypeInteger, Minimum: new(1.0)})
 	}
@@ -97,7 +97,7 @@ func (s *Server) getRevision(c *requestContext) (*response, error) {
 	if err != nil {
 		return nil, err
 	}
-	list := listBody{Items: []model.Document{}}
+	list := api.ResourceList{Items: []model.Document{}}
 	for _, r := range state {
 		list.Items = append(list.Items, model.NewDocument(r, nil))
 	}

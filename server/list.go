@@ -18,15 +18,6 @@ import (
 
 const maxPageSize = 1000
 
-// listBody is the response body for a list of resources.
-type listBody struct {
-	Items    []model.Document `json:"items"`
-	Continue string           `json:"continue,omitempty"`
-	Managers []string         `json:"managers,omitempty"` // parallel to Items
-	// Diagnostics warns about skipped corrupt records. Only the first page has them.
-	Diagnostics diag.Diagnostics `json:"diagnostics,omitempty"`
-}
-
 func (s *Server) addListRoutes(routes *router) {
 	for _, kind := range model.Kinds() {
 		col := collectionOf(kind)
@@ -195,7 +186,7 @@ func (c *requestContext) pageResponse(objects []api.Object, warnings diag.Diagno
 	if err != nil {
 		return nil, err
 	}
-	list := listBody{Items: []model.Document{}}
+	list := api.ResourceList{Items: []model.Document{}}
 	if after == nil {
 		list.Diagnostics = warnings
 	}
@@ -254,7 +245,7 @@ func (s *Server) handleExport(c *requestContext) (*response, error) {
 	if err := c.requireRole(auth.Viewer, c.stringParam("vpc")); err != nil {
 		return nil, err
 	}
-	list := listBody{Items: []model.Document{}}
+	list := api.ResourceList{Items: []model.Document{}}
 	resources, err := s.listEngine(c, &list.Diagnostics).Export(c, c.stringParam("vpc"))
 	if err != nil {
 		return nil, err

@@ -15,6 +15,7 @@ import (
 
 	"github.com/urfave/negroni/v3"
 
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/server/auth"
 	"github.com/ovn-vpc/ovn-vpc/server/internal/metrics"
 	"github.com/ovn-vpc/ovn-vpc/server/internal/problem"
@@ -97,11 +98,11 @@ type requestLogger struct {
 // ServeHTTP implements negroni.Handler.
 func (l *requestLogger) ServeHTTP(w http.ResponseWriter, r *http.Request, next http.HandlerFunc) {
 	started := l.now()
-	id := r.Header.Get(problem.RequestIDHeader)
+	id := r.Header.Get(api.HeaderRequestID)
 	if !isValidRequestID(id) {
 		id = fmt.Sprintf("%016x", l.rand())
 	}
-	w.Header().Set(problem.RequestIDHeader, id)
+	w.Header().Set(api.HeaderRequestID, id)
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	r, info := withRequestInfo(r)
 	rw := negroni.NewResponseWriter(w)
@@ -129,7 +130,7 @@ func (l *requestLogger) handlePanic(w negroni.ResponseWriter, r *http.Request, c
 }
 
 // requestID returns the ID that requestLogger assigned.
-func requestID(w http.ResponseWriter) string { return w.Header().Get(problem.RequestIDHeader) }
+func requestID(w http.ResponseWriter) string { return w.Header().Get(api.HeaderRequestID) }
 
 // isValidRequestID reports whether a client-supplied ID is safe to log and echo.
 func isValidRequestID(id string) bool {

@@ -16,7 +16,6 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
-	"github.com/ovn-vpc/ovn-vpc/server/internal/problem"
 )
 
 const openAPIType = "application/openapi+json"
@@ -140,10 +139,10 @@ func (d *openAPIDocument) watchEventSchema() *huma.Schema {
 		union.OneOf = append(union.OneOf, schemaRef(name))
 	}
 	add("ResourceEvent", "The resource after the change, or before its deletion.", schemaRef("ResourceWatched"),
-		"added", "modified", "deleted")
-	add("SyncedEvent", "Empty. The current state has been sent.", objectSchema(nil), "synced")
+		api.EventAdded, api.EventModified, api.EventDeleted)
+	add("SyncedEvent", "Empty. The current state has been sent.", objectSchema(nil), api.EventSynced)
 	reason := map[string]*huma.Schema{"reason": {Type: huma.TypeString, Description: "Why the stream cannot be resumed."}}
-	add("ResetEvent", "The client must discard its state, because the stream starts over.", objectSchema(reason, "reason"), "reset")
+	add("ResetEvent", "The client must discard its state, because the stream starts over.", objectSchema(reason, "reason"), api.EventReset)
 	d.registry.Map()["WatchEvent"] = union
 	return schemaRef("WatchEvent")
 }
@@ -167,7 +166,7 @@ func (d *openAPIDocument) addRoute(rt route) *huma.Operation {
 	}
 	for _, status := range slices.Sorted(maps.Keys(rt.responses)) {
 		r := &huma.Response{Description: http.StatusText(status), Content: map[string]*huma.MediaType{},
-			Headers: map[string]*huma.Param{problem.RequestIDHeader: responseHeader("request ID")}}
+			Headers: map[string]*huma.Param{api.HeaderRequestID: responseHeader("request ID")}}
 		media := rt.mediaTypes
 		if media == nil {
 			media = []string{jsonType, yamlType}
@@ -182,7 +181,7 @@ func (d *openAPIDocument) addRoute(rt route) *huma.Operation {
 	}
 	for _, status := range rt.problems {
 		op.Responses[strconv.Itoa(status)] = &huma.Response{Description: http.StatusText(status),
-			Content: map[string]*huma.MediaType{problem.MediaType: {Schema: schemaOf[problem.Problem](d)}}}
+			Content: map[string]*huma.MediaType{api.MediaTypeProblem: {Schema: schemaOf[api.Problem](d)}}}
 	}
 	d.AddOperation(op)
 	return op

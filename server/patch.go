@@ -2,24 +2,13 @@ package server
 
 import (
 	"bytes"
-	"cmp"
-	"crypto/rand"
 	"encoding/json"
 	"fmt"
-
-	jsonpatch "github.com/evanphx/json-patch/v5"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/server/internal/problem"
-)
-
-// The merge library needs quadratic time in the depth of a patch and in the size
-// of its objects.
-const (
-	maxPatchDepth = 10
-	maxPatchKeys  = 1000 // of one object
 )
 
 func (s *Server) patchResource(c *requestContext, col collection) (*response, error) {
@@ -28,7 +17,7 @@ func (s *Server) patchResource(c *requestContext, col collection) (*response, er
 	if err != nil {
 		return nil, err
 	}
-	data, err := c.readBody(mergePatchType, jsonType)
+	data, err := c.readBody(api.MediaTypeMergePatch, jsonType)
 	if err != nil {
 		return nil, err
 	}
@@ -48,57 +37,59 @@ func (s *Server) patchResource(c *requestContext, col collection) (*response, er
 }
 
 // mergePatch is a JSON merge patch (RFC 7396).
-type mergePatch struct {
-	data []byte
-	// placeholder is a random string that stands for null inside arrays. Contrary to
-	// the RFC, the library drops such nulls, which would widen a rule with "cidrs": null.
-	placeholder string
+type mergePatch map[string]any
+
+func parsePatch(data []byte) (mergePatch, error) {
+	patch, err := decodeObject(data)
+	if err != nil || patch == nil {
+		return nil, problem.New(problem.Malformed, "patch must be a JSON object")
+	}
+	return patch, rejectDuplicateKeys(data)
 }
 
-func parsePatch(data []byte) (*mergePatch, error) {
+// decodeObject decodes a JSON object, and keeps the text of its numbers.
+func decodeObject(data []byte) (map[string]any, error) {
 	var object map[string]any
 	decoder := json.NewDecoder(bytes.NewReader(data))
 	decoder.UseNumber()
-	if decoder.Decode(&object) != nil || object == nil {
-		return nil, problem.New(problem.Malformed, "patch must be a JSON object")
-	}
-	p := &mergePatch{placeholder: rand.Text()}
-	err := cmp.Or(rejectDuplicateKeys(data), p.prepareValue(object, 0, false))
-	if err == nil {
-		p.data, err = json.Marshal(object)
-	}
-	return p, err
-}
-
-// prepareValue checks the limits and inserts the placeholders.
-func (p *mergePatch) prepareValue(value any, depth int, inArray bool) error {
-	children, isArray := value.([]any)
-	object, _ := value.(map[string]any)
-	if depth > maxPatchDepth || len(object) > maxPatchKeys {
-		return problem.New(problem.Invalid, "patch exceeds %d nesting levels or %d keys per object", maxPatchDepth, maxPatchKeys)
-	}
-	for key, child := range object {
-		if child == nil && inArray {
-			object[key] = p.placeholder
-		}
-		children = append(children, child)
-	}
-	for _, child := range children {
-		if err := p.prepareValue(child, depth+1, inArray || isArray); err != nil {
-			return err
-		}
-	}
-	return nil
+	err := decoder.Decode(&object)
+	return object, err
 }
 
 // applyTo returns the patched resource, checked like the body of a PUT.
-func (p *mergePatch) applyTo(r *model.Resource) (*model.Resource, error) {
-	document, err := json.Marshal(model.NewDocument(r, nil))
-	if err == nil {
-		document, err = jsonpatch.MergePatch(document, p.data)
-	}
+func (p mergePatch) applyTo(r *model.Resource) (*model.Resource, error) {
+	original, err := model.MarshalDocument(r)
 	if err != nil {
 		return nil, fmt.Errorf("patching %s: %w", r.ID(), err)
 	}
-	return parseResource(bytes.ReplaceAll(document, []byte(`"`+p.placeholder+`"`), []byte("null")), r.ID(), true)
+	document, err := decodeObject(original)
+	if err != nil {
+		return nil, fmt.Errorf("patching %s: %w", r.ID(), err)
+	}
+	p.mergeInto(document)
+	patched, err := json.Marshal(document)
+	if err != nil {
+		return nil, fmt.Errorf("patching %s: %w", r.ID(), err)
+	}
+	return parseResource(patched, r.ID(), true)
+}
+
+// mergeInto changes target as in RFC 7396, section 2. An array is copied with any nulls in it, so
+// that the loader can reject them: dropping "cidrs": null would widen a rule.
+func (p mergePatch) mergeInto(target map[string]any) {
+	for key, value := range p {
+		switch value := value.(type) {
+		case nil:
+			delete(target, key)
+		case map[string]any:
+			child, isObject := target[key].(map[string]any)
+			if !isObject {
+				child = map[string]any{}
+				target[key] = child
+			}
+			mergePatch(value).mergeInto(child)
+		default:
+			target[key] = value
+		}
+	}
 }

@@ -21,7 +21,7 @@ func (s *Server) addReplaceRoute(routes *router) {
 		description: "Like a conditional PUT, but the response lists the changes and the traffic that they open or close.",
 		params:      slices.Concat([]*huma.Param{version, managerParam()}, gateParams(), writeParams()),
 		body:        documentsBody(),
-		responses:   responsesWith(schemaOf[resultBody](routes.doc), http.StatusOK, http.StatusAccepted),
+		responses:   responsesWith(schemaOf[api.ResultBody](routes.doc), http.StatusOK, http.StatusAccepted),
 		problems:    problemStatuses(bodyProblems(http.StatusConflict, http.StatusPreconditionFailed)...),
 		handle:      s.handleReplace,
 	})

@@ -12,25 +12,21 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/server/internal/problem"
 )
 
-type replaceRequest struct {
-	ACL string `json:"acl" doc:"name of the ACL to apply to the tier"`
-}
-
 func (s *Server) addReplaceACLRoute(routes *router) {
 	routes.add(route{
 		method: http.MethodPost, path: "/v1/vpcs/{vpc}/tiers/{tier}/acl", id: "replaceACL", tag: "tiers", role: auth.Editor,
 		summary:     "Replace the ACL of a tier",
 		description: "The tier's rules change in one transaction.",
 		params:      slices.Concat(writeParams(), gateParams(), []*huma.Param{managerParam()}),
-		body:        map[string]*huma.Schema{jsonType: schemaOf[replaceRequest](routes.doc)},
-		responses:   responsesWith(schemaOf[resultBody](routes.doc), http.StatusOK, http.StatusAccepted),
+		body:        map[string]*huma.Schema{jsonType: schemaOf[api.ReplaceACLRequest](routes.doc)},
+		responses:   responsesWith(schemaOf[api.ResultBody](routes.doc), http.StatusOK, http.StatusAccepted),
 		problems:    problemStatuses(bodyProblems(http.StatusNotFound)...),
 		handle:      s.replaceACL,
 	})
 }
 
 func (s *Server) replaceACL(c *requestContext) (*response, error) {
-	var request replaceRequest
+	var request api.ReplaceACLRequest
 	if err := c.decodeBody(&request); err != nil {
 		return nil, err
 	}

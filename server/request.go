@@ -17,6 +17,7 @@ import (
 	"github.com/munnerz/goautoneg"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/server/auth"
 	"github.com/ovn-vpc/ovn-vpc/server/internal/problem"
@@ -24,10 +25,8 @@ import (
 
 // Media types of request and response bodies.
 const (
-	jsonType       = "application/json"
-	yamlType       = "application/yaml"
-	mergePatchType = "application/merge-patch+json"
-	planType       = "application/vnd.ovn-vpc.plan+json"
+	jsonType = "application/json"
+	yamlType = "application/yaml"
 	// formType is the default of curl -d. Such bodies are read as JSON.
 	formType = "application/x-www-form-urlencoded"
 )
@@ -73,7 +72,7 @@ func (rt *route) newRequestContext(r *http.Request, id string) (*requestContext,
 	c := &requestContext{Context: r.Context(), request: r, principal: callerOf(r).Principal, id: id}
 	if accept := r.Header.Get("Accept"); accept != "" {
 		c.compact = strings.Contains(accept, jsonType) // programs ask for JSON; curl and browsers do not
-		switch goautoneg.Negotiate(accept, []string{jsonType, yamlType, problem.MediaType}) {
+		switch goautoneg.Negotiate(accept, []string{jsonType, yamlType, api.MediaTypeProblem}) {
 		case yamlType:
 			c.wantsYAML = true
 		case "":

@@ -56,23 +56,11 @@ func (c collection) resourceID(req *requestContext) model.ID {
 	return model.ID{Kind: c.Kind, VPC: req.pathParam("vpc"), Name: req.pathParam("name")}
 }
 
-// resourceBody is the response body for a single resource.
-type resourceBody struct {
-	model.Document
-	Pending *api.Pending `json:"pending,omitempty"`
-}
-
-// resultBody is the response body that lists the changes made.
-type resultBody struct {
-	api.Result
-	Pending *api.Pending `json:"pending,omitempty" doc:"Set if the change is committed, but the wait for its propagation timed out. The status is then 202."`
-}
-
 // addResourceRoutes registers the routes that read and write single resources of a kind.
 func (s *Server) addResourceRoutes(routes *router, col collection) {
 	stored, patch := kindSchema(col.Kind), routes.doc.schemas.Kind(col.Kind, schema.Patch)
 	ifNoneMatch := headerParam("If-None-Match", "* to create only; fails with 412 if the resource already exists")
-	result := schemaOf[resultBody](routes.doc)
+	result := schemaOf[api.ResultBody](routes.doc)
 	name, kind := col.Path, string(col.Kind)
 	writeProblems := []int{http.StatusNotFound, http.StatusConflict, http.StatusPreconditionFailed}
 	routes.add(route{
@@ -100,7 +88,7 @@ func (s *Server) addResourceRoutes(routes *router, col collection) {
 		summary:     "Partially update the specified " + kind,
 		description: "The body is a JSON merge patch (RFC 7396): null resets a field to its default, and a list is replaced as a whole.",
 		params:      slices.Concat(matchParams(), gateParams(), writeParams()),
-		body:        map[string]*huma.Schema{mergePatchType: patch, jsonType: patch},
+		body:        map[string]*huma.Schema{api.MediaTypeMergePatch: patch, jsonType: patch},
 		responses:   responsesWith(stored, http.StatusOK, http.StatusAccepted),
 		headers:     []string{"ETag"},
 		problems:    problemStatuses(bodyProblems(writeProblems...)...),
@@ -142,7 +130,7 @@ func (c *requestContext) resourceResponse(o api.Object, status int, pending *api
 	document := c.principal.Redact(&o)
 	version := model.Version(o.Resource.WithSpec(document.Spec)) // a hash of redacted names would confirm guesses
 	return &response{status: acceptedIfPending(pending, status), header: map[string]string{"ETag": `"` + version + `"`},
-		body: resourceBody{document, pending}}
+		body: api.ResourceBody{Document: document, Pending: pending}}
 }
 
 func (s *Server) putResource(c *requestContext, col collection) (*response, error) {

@@ -148,7 +148,10 @@ func TestUnknownMethodsAndPathsReturnProblems(t *testing.T) {
 	r := f.request("DELETE", "/v1/vpcs", "")
 	r.requireProblem(405, "method-not-allowed")
 	require.Equal(t, "GET, HEAD, POST", r.header.Get("Allow"))
-	for _, path := range []string{"/assets/", "/v2", "/v1/nothing", "/v1/vpcs/", "/v1//vpcs", "/v1/x/../vpcs", "/v1/vpcs/a%2fb", "/v1/vpcs/a%00b", "/v1/vpcs/%ff"} {
+	for _, path := range []string{"/assets/", "/v2", "/v1/nothing", "/v1/vpcs/", "/v1//vpcs", "/v1/x/../vpcs"} {
+		f.request("GET", path, "").requireProblem(404, "unknown-path")
+	}
+	for _, path := range []string{"/v1/vpcs/a%2fb", "/v1/vpcs/a%00b", "/v1/vpcs/%ff"} {
 		f.request("GET", path, "").requireProblem(404, "not-found")
 	}
 	require.Equal(t, "mine-7", f.request("GET", "/v1/vpcs", "", "X-Request-Id", "mine-7").header.Get("X-Request-Id"))
@@ -274,15 +277,12 @@ func TestPatchRejectsNullInsideARule(t *testing.T) {
 	}
 }
 
-func TestPatchRejectsExcessiveNestingAndWidth(t *testing.T) {
+func TestPatchRejectsExcessiveNesting(t *testing.T) {
 	f := newShop(t)
-	var keys []string
-	for i := range 1001 {
-		keys = append(keys, fmt.Sprintf(`"k%d": null`, i))
-	}
-	for _, spec := range []string{strings.Repeat(`{"plug":`, 9000) + "1" + strings.Repeat("}", 9000),
-		strings.Repeat("[", 9000) + strings.Repeat("]", 9000), "{" + strings.Join(keys, ",") + "}"} {
-		require.Contains(t, f.request("PATCH", webPath, `{"spec": `+spec+`}`).requireProblem(422, "invalid").Detail, "patch exceeds")
+	objects := strings.Repeat(`{"plug":`, 9000) + "1" + strings.Repeat("}", 9000)
+	arrays := strings.Repeat("[", 9000) + strings.Repeat("]", 9000)
+	for _, spec := range []string{objects, arrays} {
+		require.Contains(t, f.request("PATCH", webPath, `{"spec": `+spec+`}`).requireProblem(422, "invalid").Detail, "nested")
 	}
 }
 

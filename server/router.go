@@ -14,6 +14,7 @@ import (
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/server/auth"
 	"github.com/ovn-vpc/ovn-vpc/server/internal/problem"
 )
@@ -156,8 +157,8 @@ func (routes *router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func pathNotFound() *problem.Problem {
-	return problem.New(problem.NotFound, "path not found (the API is below /v1; see /docs for its documentation)")
+func pathNotFound() *api.Problem {
+	return problem.New(problem.UnknownPath, "path not found (the API is below /v1; see /docs for its documentation)")
 }
 
 // headerRecorder is an http.ResponseWriter that discards the body.
@@ -173,7 +174,7 @@ func (d *headerRecorder) WriteHeader(status int)      { d.status = status }
 // writeError sends an error as a problem. It logs server errors unless the client has disconnected.
 func (s *Server) writeError(w http.ResponseWriter, r *http.Request, err error) {
 	p := problem.FromError(err)
-	p.Redact(callerOf(r).CanView)
+	problem.Redact(p, callerOf(r).CanView)
 	if p.Status >= http.StatusInternalServerError && !errors.Is(r.Context().Err(), context.Canceled) {
 		s.log.ErrorContext(r.Context(), "request failed", "request", requestID(w), "status", p.Status, "error", err)
 	}

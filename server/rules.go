@@ -19,23 +19,12 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/server/internal/problem"
 )
 
-// storedRule is the response body for a single rule.
-type storedRule struct {
-	model.Rule
-	Pending *api.Pending `json:"pending,omitempty" doc:"Set if the change is committed, but the wait for its propagation timed out. The status is then 202."`
-}
-
-// ruleList is the response body for the rules of an ACL.
-type ruleList struct {
-	Items []model.Rule `json:"items" doc:"The rules, in ascending order of number."`
-}
-
 const rulesPattern = "/v1/vpcs/{vpc}/acls/{name}/rules"
 
 // addRuleRoutes registers the routes that read and write single rules of an ACL.
 func (s *Server) addRuleRoutes(routes *router) {
-	rule := schemaOf[storedRule](routes.doc)
-	result := schemaOf[resultBody](routes.doc)
+	rule := schemaOf[api.StoredRule](routes.doc)
+	result := schemaOf[api.ResultBody](routes.doc)
 	body := jsonOrYAML(inputSchemaOf[model.Rule](routes.doc))
 	writeProblems := bodyProblems(http.StatusNotFound, http.StatusConflict)
 	for _, rt := range []route{
@@ -43,7 +32,7 @@ func (s *Server) addRuleRoutes(routes *router) {
 			method: http.MethodGet, path: rulesPattern, id: "listRules", role: auth.Viewer,
 			summary:     "List the rules of an ACL",
 			description: "The rules are sorted by number.",
-			responses:   responsesWith(schemaOf[ruleList](routes.doc), http.StatusOK),
+			responses:   responsesWith(schemaOf[api.RuleList](routes.doc), http.StatusOK),
 			problems:    problemStatuses(http.StatusNotFound, http.StatusConflict),
 			handle:      s.listRules,
 		}, {
@@ -102,7 +91,7 @@ func parseRuleNumber(c *requestContext) (int, error) {
 	return number, nil
 }
 
-func ruleNotFound(id model.ID, number int) *problem.Problem {
+func ruleNotFound(id model.ID, number int) *api.Problem {
 	return problem.New(problem.NotFound, "rule %d not found in %s", number, id)
 }
 
@@ -120,7 +109,7 @@ func (s *Server) listRules(c *requestContext) (*response, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &response{body: ruleList{rules}}, nil
+	return &response{body: api.RuleList{Items: rules}}, nil
 }
 
 func (s *Server) getRule(c *requestContext) (*response, error) {
@@ -136,7 +125,7 @@ func (s *Server) getRule(c *requestContext) (*response, error) {
 	if !exists {
 		return nil, ruleNotFound(aclID(c), number)
 	}
-	return &response{body: storedRule{Rule: rules[i]}}, nil
+	return &response{body: api.StoredRule{Rule: rules[i]}}, nil
 }
 
 // readRule parses the body as a rule. If number is not zero, the body must have that number or
@@ -162,9 +151,9 @@ func (s *Server) createRule(c *requestContext) (*response, error) {
 	if err != nil {
 		return nil, err
 	}
-	if c.request.Header.Get(idempotencyKeyHeader) != "" && requested.Number == 0 {
+	if c.request.Header.Get(api.HeaderIdempotencyKey) != "" && requested.Number == 0 {
 		return nil, problem.New(problem.Malformed,
-			"%s is not supported for rules (set a rule number to make retries safe)", idempotencyKeyHeader)
+			"%s is not supported for rules (set a rule number to make retries safe)", api.HeaderIdempotencyKey)
 	}
 	rule, index := model.Rule{}, 0
 	_, pending, err := s.editRules(c, func(acl *model.Resource) (changed *model.Resource, err error) {
@@ -207,7 +196,7 @@ func (s *Server) putRule(c *requestContext) (*response, error) {
 // client sent only the rule.
 func relativeToRule(err error, index int) error {
 	var invalid *api.InvalidError
-	if !errors.As(err, &invalid) || errors.As(err, new(*problem.Problem)) {
+	if !errors.As(err, &invalid) || errors.As(err, new(*api.Problem)) {
 		return err
 	}
 	diags := slices.Clone(invalid.Diagnostics)
@@ -218,7 +207,7 @@ func relativeToRule(err error, index int) error {
 }
 
 func (c *requestContext) ruleResponse(r *model.Rule, status int, pending *api.Pending) *response {
-	resp := &response{status: acceptedIfPending(pending, status), body: storedRule{*r, pending}}
+	resp := &response{status: acceptedIfPending(pending, status), body: api.StoredRule{Rule: *r, Pending: pending}}
 	if status == http.StatusCreated {
 		resp.header = map[string]string{"Location": resourcePath(aclID(c)) + "/rules/" + strconv.Itoa(r.Number)}
 	}
@@ -234,7 +223,7 @@ func (s *Server) deleteRule(c *requestContext) (*response, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &response{status: acceptedIfPending(pending, http.StatusOK), body: resultBody{edited.Result, pending}}, nil
+	return &response{status: acceptedIfPending(pending, http.StatusOK), body: api.ResultBody{Result: edited.Result, Pending: pending}}, nil
 }
 
 // editRules applies change to the ACL in the path. change is called again if the edit is retried.

@@ -11,11 +11,6 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/server/auth"
 )
 
-// chassisList is the response body of /v1/chassis.
-type chassisList struct {
-	Items []api.Chassis `json:"items" doc:"The chassis, sorted by name."`
-}
-
 // addStatusRoutes registers the routes that describe the OVN deployment, which all VPCs share.
 func (s *Server) addStatusRoutes(routes *router) {
 	add := func(name, id, summary string, schema *huma.Schema, read func(context.Context) (any, error), problems ...int) {
@@ -34,10 +29,10 @@ func (s *Server) addStatusRoutes(routes *router) {
 			},
 		})
 	}
-	add("chassis", "listChassis", "List the chassis and probe their liveness", schemaOf[chassisList](routes.doc),
+	add("chassis", "listChassis", "List the chassis and probe their liveness", schemaOf[api.ChassisList](routes.doc),
 		func(ctx context.Context) (any, error) {
 			chassis, err := s.engine.Chassis(ctx)
-			return chassisList{chassis}, err
+			return api.ChassisList{Items: chassis}, err
 		}, http.StatusUnprocessableEntity)
 	add("capacity", "getCapacity", "Get the usage of OVN's tunnel keys", schemaOf[api.Capacity](routes.doc),
 		func(ctx context.Context) (any, error) {

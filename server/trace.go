@@ -1,7 +1,6 @@
 package server
 
 import (
-	"encoding/json"
 	"net/http"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -11,15 +10,8 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/server/internal/problem"
 )
 
-// traceRequest is the request body of /v1/trace. Items optionally holds documents to treat as
-// applied.
-type traceRequest struct {
-	api.TraceQuery
-	Items json.RawMessage `json:"items,omitempty"`
-}
-
 func (s *Server) addTraceRoute(routes *router) {
-	body := schemaOf[traceRequest](routes.doc)
+	body := schemaOf[api.TraceRequest](routes.doc)
 	routes.doc.registry.SchemaFromRef(body.Ref).Properties["items"] = documentsSchema("Trace as if these documents were applied.")
 	routes.add(route{
 		method: http.MethodPost, path: "/v1/trace", id: "trace", tag: "analysis",
@@ -36,7 +28,7 @@ func (s *Server) addTraceRoute(routes *router) {
 }
 
 func (s *Server) handleTrace(c *requestContext) (*response, error) {
-	var request traceRequest
+	var request api.TraceRequest
 	if err := c.decodeBody(&request); err != nil {
 		return nil, err
 	}

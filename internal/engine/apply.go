@@ -171,22 +171,8 @@ func (e *Engine) checkSavedPlan(ctx context.Context, saved *api.Plan) error {
 // Validate checks the set's resources against each other and against the stored
 // ones. It allocates nothing, so the set may already have errors.
 func (e *Engine) Validate(ctx context.Context, set *model.Set) (found diag.Diagnostics, err error) {
-	ids := idsOf(set.Resources)
-	selection := selectScopes(ids)
-	err = e.store().Read(ctx, selection, func(snap *store.Snapshot) error {
-		desired, resources := snap.Graph.Clone(), []*model.Resource{}
-		for _, r := range set.Resources {
-			desired.Put(r)
-		}
-		desired.ResolveRefs(set.Resources)
-		for _, scope := range selection.Scopes {
-			resources = append(resources, desired.InScope(scope)...)
-		}
-		view := snap.NewReadSet().View(desired)
-		for _, r := range model.ByVPC(set.Resources)[""] {
-			resources = append(resources, view.Referrers(r.ID(), model.IndexAll)...)
-		}
-		found = model.NewValidator(set.Resources, snap.Graph.Get).Validate(view, slices.Compact(model.Sort(resources)))
+	err = e.store().Read(ctx, selectScopes(idsOf(set.Resources)), func(snap *store.Snapshot) error {
+		found = model.ValidateSet(set, snap.Graph, func(desired *model.Graph) model.View { return snap.NewReadSet().View(desired) })
 		return nil
 	})
 	return found, err

@@ -44,9 +44,16 @@ func Modified(id model.ID) error { return &ConflictError{Err: fmt.Errorf("%s %w"
 // NotFoundError reports that a resource does not exist.
 type NotFoundError struct {
 	ID model.ID
+	// Detail replaces ID if the missing thing is not a resource, such as a rule of an ACL.
+	Detail string
 }
 
-func (e *NotFoundError) Error() string { return e.ID.String() + " not found" }
+func (e *NotFoundError) Error() string {
+	if e.Detail != "" {
+		return e.Detail
+	}
+	return e.ID.String() + " not found"
+}
 
 // RepeatedError reports that a request with the same idempotency key has already
 // created the resource ID.

@@ -15,11 +15,11 @@ import (
 // if the set had been applied, and rules from the set are reported with their file positions.
 func (c *Client) Trace(ctx context.Context, q api.TraceQuery) (*api.TraceReport, error) {
 	set := cmp.Or(q.Set, &model.Set{})
-	payload := struct {
-		api.TraceQuery
-		Items []model.Document `json:"items,omitempty"`
-	}{q, newDocumentList(set.Resources).Items}
-	body, err := encodeJSON(payload)
+	items, err := encodeItems(set)
+	if err != nil {
+		return nil, err
+	}
+	body, err := encodeJSON(api.TraceRequest{TraceQuery: q, Items: items})
 	if err != nil {
 		return nil, err
 	}
@@ -41,10 +41,11 @@ func (c *Client) Trace(ctx context.Context, q api.TraceQuery) (*api.TraceReport,
 // nil, Explain also searches the rows that the set would create, and reports file positions.
 func (c *Client) Explain(ctx context.Context, text string, set *model.Set) ([]api.Explanation, error) {
 	set = cmp.Or(set, &model.Set{})
-	body, err := encodeJSON(struct {
-		Text  string           `json:"text"`
-		Items []model.Document `json:"items,omitempty"`
-	}{text, newDocumentList(set.Resources).Items})
+	items, err := encodeItems(set)
+	if err != nil {
+		return nil, err
+	}
+	body, err := encodeJSON(api.ExplainRequest{Text: text, Items: items})
 	if err != nil {
 		return nil, err
 	}
@@ -52,7 +53,7 @@ func (c *Client) Explain(ctx context.Context, text string, set *model.Set) ([]ap
 	if err != nil {
 		return nil, locateError(set, err)
 	}
-	var found struct{ Items []api.Explanation }
+	var found api.ExplainBody
 	if err := decodeJSON(resp, &found); err != nil {
 		return nil, err
 	}
@@ -133,7 +134,7 @@ func (c *Client) fetchReport(ctx context.Context, path string, query url.Values,
 	if set == nil {
 		set = &model.Set{}
 	} else {
-		body, err := encodeJSON(newDocumentList(set.Resources))
+		body, err := encodeSet(set)
 		if err != nil {
 			return nil, err
 		}

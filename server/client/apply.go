@@ -15,7 +15,7 @@ import (
 // Plan returns the changes that [Client.Apply] would make, without making them. The plan can be
 // committed later with [Client.ApplyPlan].
 func (c *Client) Plan(ctx context.Context, set *model.Set, prune bool) (*api.Plan, error) {
-	body, err := encodeJSON(newDocumentList(set.Resources))
+	body, err := encodeSet(set)
 	if err != nil {
 		return nil, err
 	}
@@ -41,7 +41,7 @@ func (c *Client) Plan(ctx context.Context, set *model.Set, prune bool) (*api.Pla
 // and shows which were committed.
 func (c *Client) Apply(ctx context.Context, set *model.Set, prune bool, wait api.Wait) (*api.Result, error) {
 	query := c.applyQuery(prune)
-	body, err := encodeJSON(newDocumentList(set.Resources))
+	body, err := encodeSet(set)
 	if err != nil {
 		return nil, err
 	}
@@ -74,23 +74,19 @@ func (c *Client) ApplyPlan(ctx context.Context, p *api.Plan, wait api.Wait) (*ap
 	}
 	query := url.Values{}
 	c.setRepair(query)
-	req := request{method: http.MethodPost, path: "/v1/apply", query: query, body: body, contentType: mediaPlan, wait: wait, overridable: true}
+	req := request{method: http.MethodPost, path: "/v1/apply", query: query, body: body, contentType: api.MediaTypePlan,
+		wait: wait, overridable: true}
 	return c.sendWrite(ctx, req)
 }
 
 // Delete deletes resources. If other resources still use one of them, Delete returns an
 // [*api.InvalidError], or with cascade deletes those too.
 func (c *Client) Delete(ctx context.Context, ids []model.ID, cascade bool, wait api.Wait) (*api.Result, error) {
-	type reference struct {
-		Kind model.Kind `json:"kind"`
-		VPC  string     `json:"vpc,omitempty"`
-		Name string     `json:"name"`
-	}
-	items := make([]reference, len(ids))
+	items := make([]api.Reference, len(ids))
 	for i, id := range ids {
-		items[i] = reference(id)
+		items[i] = api.Reference(id)
 	}
-	body, err := encodeJSON(map[string]any{"items": items})
+	body, err := encodeJSON(api.DeleteRequest{Items: items})
 	if err != nil {
 		return nil, err
 	}
@@ -128,7 +124,7 @@ func (c *Client) ReplaceACL(ctx context.Context, vpc, tier, acl string, wait api
 	if err != nil {
 		return nil, err
 	}
-	body, err := encodeJSON(map[string]string{"acl": acl})
+	body, err := encodeJSON(api.ReplaceACLRequest{ACL: acl})
 	if err != nil {
 		return nil, err
 	}
@@ -148,10 +144,7 @@ func (c *Client) Drift(ctx context.Context, vpc string, repair bool, wait api.Wa
 	if err != nil {
 		return nil, err
 	}
-	var r struct {
-		api.DriftReport
-		Pending *api.Pending `json:"pending"`
-	}
+	var r api.DriftBody
 	if err := decodeJSON(resp, &r); err != nil {
 		return nil, err
 	}

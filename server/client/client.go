@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/tlsfiles"
+	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
@@ -60,6 +61,9 @@ type Options struct {
 	// OnCorrupt, if not nil, is called for each resource that Get or Export skips because its
 	// stored data is corrupt.
 	OnCorrupt func(diag.Diagnostic)
+	// OnUnknownKind, if not nil, is called for each resource that a list skips because the server is
+	// newer than the client and has more kinds. Watch skips such resources without calling it.
+	OnUnknownKind func(model.ID)
 	// UserAgent identifies the calling program in the server's log. The default is
 	// "ovn-vpc-client".
 	UserAgent string

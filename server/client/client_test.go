@@ -54,7 +54,7 @@ func dropConnection(t *testing.T, w http.ResponseWriter) {
 func writeResponse(w http.ResponseWriter, status int, body string) {
 	w.Header().Set("Content-Type", mediaJSON)
 	if status >= 400 {
-		w.Header().Set("Content-Type", mediaProblem)
+		w.Header().Set("Content-Type", api.MediaTypeProblem)
 	}
 	w.Header().Set("ETag", `"v1"`)
 	w.WriteHeader(status)
@@ -327,8 +327,9 @@ func TestResponsesMapToErrorTypes(t *testing.T) {
 		{409, urn + `conflict","detail":"the plan is stale"`, &conflict, "the plan is stale"},
 		{412, urn + `precondition","detail":"version mismatch"`, &precondition, "version mismatch"},
 		{412, urn + `precondition","detail":"version mismatch"`, &conflict, "version mismatch"},
-		{404, urn + `not-found","detail":"Tier shop/web not found"`, &notFound, "Tier shop/web not found"},
-		{404, urn + `not-found","title":"Not found","detail":"unknown path"`, &httpErr, "server returned 404 Not found: unknown path (request r1)"},
+		{404, urn + `not-found","detail":"gone","resource":{"kind":"Tier","vpc":"shop","name":"web"}`, &notFound, "Tier shop/web not found"},
+		{404, urn + `not-found","detail":"no rule 7"`, &notFound, "no rule 7"},
+		{404, urn + `unknown-path","title":"Unknown path","detail":"see /docs"`, &httpErr, "server returned 404 Unknown path: see /docs (request r1)"},
 		{409, urn + `exists","title":"Already exists"`, &httpErr, "server returned 409 Already exists (request r1)"},
 		{401, urn + `unauthenticated","title":"Unauthenticated"`, &httpErr, "server returned 401 Unauthenticated (request r1)"},
 		{403, urn + `forbidden"`, &httpErr, "server returned 403 Forbidden (request r1)"},
@@ -352,7 +353,7 @@ func TestResponsesMapToErrorTypes(t *testing.T) {
 			require.ErrorAs(t, err, test.as, test.text)
 		}
 	}
-	forbidden := &response{403, http.Header{"Content-Type": {mediaProblem}}, []byte("{" + urn + `forbidden"}`)}
+	forbidden := &response{403, http.Header{"Content-Type": {api.MediaTypeProblem}}, []byte("{" + urn + `forbidden"}`)}
 	require.ErrorAs(t, errorFromResponse(forbidden), &httpErr)
 	require.Equal(t, "urn:ovn-vpc:problem:forbidden", httpErr.Type)
 }

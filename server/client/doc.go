@@ -5,13 +5,31 @@
 //
 // # Managing single resources
 //
-// Orchestrators usually work on one resource at a time, with [Client.Create], [Client.GetOne],
-// [Client.Put], [Client.Patch] and [Client.DeleteOne]. [Client.AddRule], [Client.PutRule] and
-// [Client.DeleteRule] edit one rule of an ACL. [Client.Get] lists resources, and [Client.Watch]
-// streams their changes.
+// Orchestrators usually work on one resource at a time. Each kind has a [Collection], whose specs and
+// statuses have the kind's types:
 //
-// Always start from [model.NewSpec], which sets the defaults. The zero value of a spec is not the
-// default: a zero [model.AttachmentSpec] is disabled and has no port security.
+//	nic, err := c.Attachments().Create(ctx, model.Metadata{VPC: "shop", Name: "web-2"},
+//		&model.AttachmentSpec{Tier: "web"}, client.CreateOptions{})
+//
+// [Client.Create], [Client.GetOne], [Client.Put], [Client.Patch], [Client.DeleteOne] and [Client.Get]
+// do the same for any kind. [Client.AddRule], [Client.PutRule] and [Client.DeleteRule] edit one rule
+// of an ACL. [Client.Watch] streams changes.
+//
+// # Defaults
+//
+// A field that a literal omits has its documented default, as in YAML. The attachment above is enabled
+// and has port security. A field is a pointer if false or 0 is not its default:
+//
+//	&model.AttachmentSpec{Tier: "web", PortSecurity: new(false)}
+//
+// In a rule, a nil slice of ports or prefixes means "all". A slice that is empty but not nil is
+// rejected, so build such a slice with make if it could end up empty.
+//
+// # Newer servers
+//
+// Lists and watches skip kinds that the client does not know; see Options.OnUnknownKind. Unknown
+// fields are ignored, so reading a resource and writing it back with Put or Replace resets them to
+// their defaults. Use Patch to change a resource that others also write.
 //
 // # Managing sets of resources
 //
@@ -51,15 +69,16 @@
 // # Errors
 //
 // Apart from network and context errors, methods return these types. Use [errors.As] to test for
-// them.
+// them, or [IsNotFound] and [IsAlreadyExists] for the most common cases.
 //
 //   - [*api.InvalidError]: the input is invalid, a resource is in use, or a unique value such as
 //     an address is already allocated.
-//   - [*api.NotFoundError]: the resource does not exist.
+//   - [*api.NotFoundError]: the resource or rule does not exist.
 //   - [*api.ConflictError]: the write conflicted with other changes, or a saved plan is stale.
 //   - [*api.FormatError]: the storage format of the database prevents the operation.
 //   - [*PreconditionError]: a precondition in [WriteOptions] does not hold.
 //   - [*UnknownOutcomeError]: the write may or may not have been committed. Test for this type
 //     first: it wraps the error of the last attempt, which can have any of the other types.
-//   - [*Error]: any other error response, such as 401, 403 or 503.
+//   - [*Error]: any other error response, such as 401, 403 or 503. Its Type is a constant such as
+//     [api.ProblemForbidden].
 package client

@@ -2,72 +2,62 @@ package client
 
 import (
 	"encoding/json"
-	"fmt"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
-	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
-// document is the wire form of a resource, with the kind-specific parts still encoded.
-type document struct {
-	Kind     model.Kind      `json:"kind"`
-	Metadata model.Metadata  `json:"metadata"`
-	Spec     json.RawMessage `json:"spec"`
-	Status   json.RawMessage `json:"status"`
+// toObject converts a decoded document. It returns false if the client does not know the kind.
+func toObject(d model.Document) (api.Object, bool) {
+	r := &model.Resource{Kind: d.Kind, Metadata: d.Metadata, Spec: d.Spec}
+	return api.Object{Resource: r, Status: d.Status}, d.Spec != nil
 }
 
-// toObject decodes the spec and the status into the types of the document's kind.
-func (d *document) toObject() (api.Object, error) {
-	info, ok := d.Kind.Info()
-	if !ok {
-		return api.Object{}, fmt.Errorf("decoding the response: unknown kind %q", d.Kind)
-	}
-	spec := info.NewSpec()
-	o := api.Object{Resource: &model.Resource{Kind: d.Kind, Metadata: d.Metadata, Spec: spec}}
-	if err := json.Unmarshal(d.Spec, spec); err != nil {
-		return o, fmt.Errorf("decoding the spec of %s: %w", o.Resource.ID(), err)
-	}
-	if len(d.Status) == 0 || info.NewStatus == nil {
-		return o, nil
-	}
-	o.Status = info.NewStatus()
-	if err := json.Unmarshal(d.Status, o.Status); err != nil {
-		return o, fmt.Errorf("decoding the status of %s: %w", o.Resource.ID(), err)
-	}
-	return o, nil
-}
-
-// listPage is one page of a resource list.
-type listPage struct {
-	Items    []document `json:"items"`
-	Continue string     `json:"continue"`
-	Managers []string   `json:"managers"` // one per item, if requested
-	// Diagnostics describes the corrupt resources that the server skipped.
-	Diagnostics diag.Diagnostics `json:"diagnostics"`
-}
-
-func (l *listPage) toResources() ([]*model.Resource, error) {
-	var out []*model.Resource
-	for i := range l.Items {
-		o, err := l.Items[i].toObject()
-		if err != nil {
-			return nil, err
+// toObjects converts the items of a list. It skips and reports those of unknown kinds.
+func (c *Client) toObjects(list api.ResourceList) []api.Object {
+	var objects []api.Object
+	for i, d := range list.Items {
+		o, known := toObject(d)
+		if !known {
+			if c.options.OnUnknownKind != nil {
+				c.options.OnUnknownKind(o.Resource.ID())
+			}
+			continue
 		}
-		out = append(out, o.Resource)
+		if len(list.Managers) == len(list.Items) {
+			o.Resource.Manager = list.Managers[i]
+		}
+		objects = append(objects, o)
 	}
-	return out, nil
+	return objects
 }
 
-// documentList is the body of a request that carries several resources.
-type documentList struct {
-	Items []model.Document `json:"items"`
+func resourcesOf(objects []api.Object) []*model.Resource {
+	var resources []*model.Resource
+	for _, o := range objects {
+		resources = append(resources, o.Resource)
+	}
+	return resources
 }
 
-func newDocumentList(resources []*model.Resource) documentList {
-	d := documentList{Items: make([]model.Document, len(resources))}
-	for i, r := range resources {
-		d.Items[i] = model.NewDocument(r, nil)
+func toDocuments(set *model.Set) []model.Document {
+	documents := make([]model.Document, len(set.Resources))
+	for i, r := range set.Resources {
+		documents[i] = model.NewDocument(r, nil)
 	}
-	return d
+	return documents
+}
+
+// encodeSet encodes the resources of a set as a request body.
+func encodeSet(set *model.Set) ([]byte, error) {
+	return encodeJSON(api.ResourceList{Items: toDocuments(set)})
+}
+
+// encodeItems encodes the resources of a set for the Items field of a request. It returns nil for an
+// empty set.
+func encodeItems(set *model.Set) (json.RawMessage, error) {
+	if len(set.Resources) == 0 {
+		return nil, nil
+	}
+	return encodeJSON(toDocuments(set))
 }

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"crypto/tls"
 	"encoding/json"
 	"errors"
@@ -12,14 +13,13 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
-	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
 // Error is an error response that has no more specific Go type. Its fields come from the problem
 // details (RFC 9457) in the response.
 type Error struct {
 	Status    int    // HTTP status code
-	Type      string // such as "urn:ovn-vpc:problem:exists"; empty if the response has no such type
+	Type      string // such as [api.ProblemExists]; empty if the response has no such type
 	Title     string // summary of the problem type
 	Detail    string // explanation of this occurrence
 	RequestID string // identifies the request in the server's log
@@ -42,7 +42,10 @@ func (e *Error) Error() string {
 
 // PreconditionError reports that the stored version differs from WriteOptions.Version, or that the
 // resource exists although WriteOptions.CreateOnly is set. Nothing was written.
-type PreconditionError struct{ *api.ConflictError }
+type PreconditionError struct {
+	*api.ConflictError
+	exists bool // the failed precondition is CreateOnly
+}
 
 // Unwrap returns the [*api.ConflictError], so that code that handles conflicts covers this error.
 func (e *PreconditionError) Unwrap() error { return e.ConflictError }
@@ -60,56 +63,54 @@ func (e *UnknownOutcomeError) Error() string {
 // Unwrap returns the cause.
 func (e *UnknownOutcomeError) Unwrap() error { return e.Err }
 
-const (
-	mediaProblem = "application/problem+json"
-	problemURN   = "urn:ovn-vpc:problem:"
-)
+// IsNotFound reports whether err means that the resource or rule of a request does not exist. It is
+// false for a status 404 that says nothing about the resource, such as that of a wrong Options.URL.
+func IsNotFound(err error) bool { return errors.As(err, new(*api.NotFoundError)) }
 
-// problem holds the members of a problem details object (RFC 9457) that the client uses.
-type problem struct {
-	Type        string           `json:"type"`
-	Title       string           `json:"title"`
-	Detail      string           `json:"detail"`
-	Diagnostics diag.Diagnostics `json:"diagnostics"`
+// IsAlreadyExists reports whether Create, AddRule, or Put with WriteOptions.CreateOnly failed because
+// the resource or rule already exists.
+func IsAlreadyExists(err error) bool {
+	if failed, ok := errors.AsType[*PreconditionError](err); ok {
+		return failed.exists
+	}
+	response, ok := errors.AsType[*Error](err)
+	return ok && response.Type == api.ProblemExists
 }
 
 // errorFromResponse converts an error response to the most specific error type.
 func errorFromResponse(resp *response) error {
-	p := problem{Title: http.StatusText(resp.status)}
+	p := api.Problem{Title: http.StatusText(resp.status)}
 	mediaType, _, _ := mime.ParseMediaType(resp.header.Get("Content-Type"))
-	if mediaType == mediaProblem {
+	if mediaType == api.MediaTypeProblem {
 		if err := json.Unmarshal(resp.body, &p); err != nil {
 			p.Detail = "invalid problem details: " + err.Error()
 		}
 	}
-	slug, isAPIProblem := strings.CutPrefix(p.Type, problemURN)
+	generic := &Error{Status: resp.status, Title: p.Title, Detail: p.Detail, RequestID: resp.header.Get(api.HeaderRequestID)}
+	if !strings.HasPrefix(p.Type, api.ProblemPrefix) {
+		return generic
+	}
+	generic.Type = p.Type
 	conflict := &api.ConflictError{Err: errors.New(p.Detail)}
 	switch {
-	case !isAPIProblem, resp.status == http.StatusForbidden:
-		// These become an *Error even if they carry diagnostics.
-	case slug == "storage-format":
+	case p.Type == api.ProblemForbidden: // even if it carries diagnostics
+		return generic
+	case p.Type == api.ProblemStorageFormat:
 		return &api.FormatError{Err: errors.New(p.Detail)}
 	case p.Diagnostics.HasErrors():
 		return &api.InvalidError{Diagnostics: p.Diagnostics}
-	case resp.status == http.StatusPreconditionFailed:
-		return &PreconditionError{conflict}
-	case slug == "conflict":
+	case p.Type == api.ProblemPrecondition:
+		return &PreconditionError{ConflictError: conflict}
+	case p.Type == api.ProblemConflict:
 		return conflict
-	case slug == "not-found":
-		if name, found := strings.CutSuffix(p.Detail, " not found"); found {
-			if id, ok := model.ParseID(name); ok {
-				return &api.NotFoundError{ID: id}
-			}
-		}
+	case p.Type == api.ProblemNotFound && p.Resource != nil:
+		return &api.NotFoundError{ID: model.ID(*p.Resource)}
+	case p.Type == api.ProblemNotFound:
+		return &api.NotFoundError{Detail: cmp.Or(p.Detail, p.Title)}
+	case p.Type == api.ProblemTimeout:
+		return &UnknownOutcomeError{generic}
 	}
-	e := &Error{Status: resp.status, Title: p.Title, Detail: p.Detail, RequestID: resp.header.Get("X-Request-Id")}
-	if isAPIProblem {
-		e.Type = p.Type
-	}
-	if slug == "timeout" {
-		return &UnknownOutcomeError{e}
-	}
-	return e
+	return generic
 }
 
 // errTooLarge reports a response or event that exceeds maxResponseBytes.

@@ -31,43 +31,36 @@ func Example() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 
-	spec := model.NewSpec(model.KindAttachment).(*model.AttachmentSpec)
-	spec.Tier = "web"
-	nic, err := c.Create(ctx, &model.Resource{
-		Kind:     model.KindAttachment,
-		Metadata: model.Metadata{VPC: "shop", Name: "web-2"},
-		Spec:     spec,
-	}, client.CreateOptions{})
+	// Omitted fields have their defaults, as in YAML.
+	spec := &model.AttachmentSpec{Tier: "web"}
+	nic, err := c.Attachments().Create(ctx, model.Metadata{VPC: "shop", Name: "web-2"}, spec, client.CreateOptions{})
 	if err != nil {
 		log.Fatal(err)
 	}
 
-	status := nic.Status.(*model.AttachmentStatus)
-	fmt.Println("addresses:", status.Addresses)
-	fmt.Println("OVS iface-id:", status.InterfaceID)
+	fmt.Println("addresses:", nic.Status.Addresses)
+	fmt.Println("OVS iface-id:", nic.Status.InterfaceID)
+	fmt.Println("port security:", nic.Spec.HasPortSecurity())
 	// Output:
 	// addresses: [10.10.1.23]
 	// OVS iface-id: shop/web-2
+	// port security: true
 }
 
 // With an idempotency key, an orchestrator can repeat a request after a crash without creating a
 // second attachment.
-func ExampleClient_Create() {
+func ExampleCollection_Create() {
 	c, stop := newExampleClient()
 	defer stop()
 
-	spec := model.NewSpec(model.KindAttachment).(*model.AttachmentSpec)
-	spec.Tier = "web"
-	// The resource has no name, so the server generates one.
-	nic := &model.Resource{Kind: model.KindAttachment, Metadata: model.Metadata{VPC: "shop"}, Spec: spec}
-
+	metadata := model.Metadata{VPC: "shop"} // without a name, so the server generates one
+	opts := client.CreateOptions{IdempotencyKey: "vm-42/nic-0"}
 	for range 2 {
-		stored, err := c.Create(context.Background(), nic, client.CreateOptions{IdempotencyKey: "vm-42/nic-0"})
+		nic, err := c.Attachments().Create(context.Background(), metadata, &model.AttachmentSpec{Tier: "web"}, opts)
 		if err != nil {
 			log.Fatal(err)
 		}
-		status := stored.Status.(*model.AttachmentStatus)
-		fmt.Printf("%s created=%t replayed=%t\n", status.Addresses, stored.Created, stored.Replayed)
+		fmt.Printf("%s created=%t replayed=%t\n", nic.Status.Addresses, nic.Created, nic.Replayed)
 	}
 	// Output:
 	// [10.10.1.134] created=true replayed=false
@@ -75,19 +68,19 @@ func ExampleClient_Create() {
 }
 
 // Passing the version that was read prevents a write from overwriting a concurrent update.
-func ExampleClient_Put() {
+func ExampleCollection_Put() {
 	c, stop := newExampleClient()
 	defer stop()
 	ctx := context.Background()
 
-	nic, err := c.GetOne(ctx, model.ID{Kind: model.KindAttachment, VPC: "shop", Name: "web-1"})
+	nic, err := c.Attachments().Get(ctx, "shop", "web-1")
 	if err != nil {
 		log.Fatal(err)
 	}
 	// The first write changes the version, so the second one fails.
 	for _, hostname := range []string{"first", "second"} {
-		nic.Resource.Spec.(*model.AttachmentSpec).Hostname = hostname
-		_, err := c.Put(ctx, nic.Resource, client.WriteOptions{Version: nic.Version})
+		nic.Spec.Hostname = hostname
+		_, err := c.Attachments().Put(ctx, nic.Metadata, nic.Spec, client.WriteOptions{Version: nic.Version})
 		var stale *client.PreconditionError
 		switch {
 		case errors.As(err, &stale):
@@ -104,25 +97,44 @@ func ExampleClient_Put() {
 }
 
 // A live migration takes two patches: one before the virtual machine moves, and one after.
-func ExampleClient_Patch() {
+func ExampleCollection_Patch() {
 	c, stop := newExampleClient()
 	defer stop()
 
-	id := model.ID{Kind: model.KindAttachment, VPC: "shop", Name: "web-1"}
 	for _, patch := range []string{
 		`{"spec": {"migratingTo": "hv2"}}`,
 		`{"spec": {"chassis": "hv2", "migratingTo": null}}`,
 	} {
-		nic, err := c.Patch(context.Background(), id, json.RawMessage(patch), client.WriteOptions{})
+		nic, err := c.Attachments().Patch(context.Background(), "shop", "web-1", json.RawMessage(patch), client.WriteOptions{})
 		if err != nil {
 			log.Fatal(err)
 		}
-		spec := nic.Resource.Spec.(*model.AttachmentSpec)
-		fmt.Printf("chassis=%q migratingTo=%q\n", spec.Chassis, spec.MigratingTo)
+		fmt.Printf("chassis=%q migratingTo=%q\n", nic.Spec.Chassis, nic.Spec.MigratingTo)
 	}
 	// Output:
 	// chassis="hv1" migratingTo="hv2"
 	// chassis="hv2" migratingTo=""
+}
+
+// A deletion that may be repeated treats a missing resource as success.
+func ExampleIsNotFound() {
+	c, stop := newExampleClient()
+	defer stop()
+
+	for range 2 {
+		_, err := c.Attachments().Delete(context.Background(), "shop", "web-1", client.WriteOptions{})
+		switch {
+		case client.IsNotFound(err):
+			fmt.Println("already deleted")
+		case err != nil:
+			log.Fatal(err)
+		default:
+			fmt.Println("deleted")
+		}
+	}
+	// Output:
+	// deleted
+	// already deleted
 }
 
 // A rule without a number is appended to the ACL, whose last rule has the number 10 here.

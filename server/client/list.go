@@ -13,8 +13,8 @@ import (
 )
 
 // Get returns all resources that match the filter, with their status, sorted by kind, VPC and name.
-// The result includes the built-in ACLs. Corrupt resources are skipped and reported to
-// Options.OnCorrupt.
+// The result includes the built-in ACLs. Corrupt resources and unknown kinds are skipped, and reported
+// to Options.OnCorrupt and Options.OnUnknownKind.
 func (c *Client) Get(ctx context.Context, filter api.Filter) ([]api.Object, error) {
 	query := filterQuery(filter)
 	query.Set("builtins", "true")
@@ -25,15 +25,15 @@ func (c *Client) Get(ctx context.Context, filter api.Filter) ([]api.Object, erro
 }
 
 // Export returns the resources needed to recreate a VPC in an empty database. An empty vpc selects
-// all VPCs. Corrupt resources are skipped and reported to Options.OnCorrupt.
+// all VPCs. It skips the same resources as [Client.Get], and the export is then incomplete.
 func (c *Client) Export(ctx context.Context, vpc string) ([]*model.Resource, error) {
-	var items listPage
+	var items api.ResourceList
 	err := c.sendAndDecode(ctx, request{method: http.MethodGet, path: "/v1/export", query: vpcQuery(vpc), readOnly: true}, &items)
 	if err != nil {
 		return nil, err
 	}
 	c.reportCorrupt(items.Diagnostics)
-	return items.toResources()
+	return resourcesOf(c.toObjects(items)), nil
 }
 
 // listAll fetches every page of a resource list. The diagnostics describe skipped resources.
@@ -42,22 +42,13 @@ func (c *Client) listAll(ctx context.Context, query url.Values) (out []api.Objec
 		return nil, nil, nil
 	}
 	for {
-		var page listPage
+		var page api.ResourceList
 		err := c.sendAndDecode(ctx, request{method: http.MethodGet, path: "/v1/resources", query: query, readOnly: true}, &page)
 		if err != nil {
 			return nil, nil, err
 		}
 		diags = append(diags, page.Diagnostics...)
-		for i := range page.Items {
-			o, err := page.Items[i].toObject()
-			if err != nil {
-				return nil, nil, err
-			}
-			if len(page.Managers) == len(page.Items) {
-				o.Resource.Manager = page.Managers[i]
-			}
-			out = append(out, o)
-		}
+		out = append(out, c.toObjects(page)...)
 		if page.Continue == "" {
 			return out, diags, nil
 		}

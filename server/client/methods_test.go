@@ -62,7 +62,7 @@ func TestResourceMethodsBuildRequests(t *testing.T) {
 
 	_, err = c.Patch(testContext(t), nic, json.RawMessage(`{"spec":{"chassis":"h2"}}`), WriteOptions{})
 	require.NoError(t, err)
-	require.Equal(t, mediaPatch, last.Header.Get("Content-Type"))
+	require.Equal(t, api.MediaTypeMergePatch, last.Header.Get("Content-Type"))
 	require.JSONEq(t, `{"spec":{"chassis":"h2"}}`, last.body)
 
 	for id, path := range map[model.ID]string{

@@ -44,9 +44,7 @@ type response struct {
 }
 
 const (
-	mediaJSON  = "application/json"
-	mediaPatch = "application/merge-patch+json"
-	mediaPlan  = "application/vnd.ovn-vpc.plan+json"
+	mediaJSON = "application/json"
 
 	// maxRetryDelay limits Retry-After, and the backoff before jitter.
 	maxRetryDelay = 5 * time.Second

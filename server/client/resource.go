@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -65,8 +66,8 @@ func (opts WriteOptions) newRequest(method, path string, body []byte) request {
 }
 
 // Create creates a resource. The server generates a name if r has none, and allocates the IP and
-// MAC addresses that r does not specify. If the name already exists, Create returns an
-// [*Error] with status 409.
+// MAC addresses that r does not specify. If the name already exists, the error satisfies
+// [IsAlreadyExists].
 //
 // Create is retried after a lost response only if opts has an idempotency key.
 func (c *Client) Create(ctx context.Context, r *model.Resource, opts CreateOptions) (*StoredResource, error) {
@@ -81,13 +82,14 @@ func (c *Client) Create(ctx context.Context, r *model.Resource, opts CreateOptio
 	req := request{method: http.MethodPost, path: path, body: body, header: http.Header{}, wait: opts.Wait, overridable: true}
 	if opts.IdempotencyKey != "" {
 		req.idempotent = true
-		req.header.Set("Idempotency-Key", opts.IdempotencyKey)
+		req.header.Set(api.HeaderIdempotencyKey, opts.IdempotencyKey)
 	}
 	return c.sendForResource(ctx, req)
 }
 
 // Put creates or replaces a resource. An existing resource keeps its IP and MAC addresses if r
-// does not specify them.
+// does not specify them. All other fields that r omits are reset to their defaults, including those
+// of a newer server that this client does not know. Use [Client.Patch] to keep them.
 func (c *Client) Put(ctx context.Context, r *model.Resource, opts WriteOptions) (*StoredResource, error) {
 	path, err := resourcePath(r.ID())
 	if err != nil {
@@ -97,7 +99,11 @@ func (c *Client) Put(ctx context.Context, r *model.Resource, opts WriteOptions) 
 	if err != nil {
 		return nil, err
 	}
-	return c.sendForResource(ctx, opts.newRequest(http.MethodPut, path, body))
+	stored, err := c.sendForResource(ctx, opts.newRequest(http.MethodPut, path, body))
+	if failed, ok := errors.AsType[*PreconditionError](err); ok {
+		failed.exists = opts.CreateOnly && opts.Version == ""
+	}
+	return stored, err
 }
 
 // Patch applies a JSON merge patch (RFC 7396) to the labels and the spec of a resource. The patch
@@ -115,7 +121,7 @@ func (c *Client) Patch(ctx context.Context, id model.ID, patch any, opts WriteOp
 		return nil, err
 	}
 	req := opts.newRequest(http.MethodPatch, path, body)
-	req.contentType = mediaPatch
+	req.contentType = api.MediaTypeMergePatch
 	return c.sendForResource(ctx, req)
 }
 
@@ -153,20 +159,20 @@ func (c *Client) sendForResource(ctx context.Context, req request) (*StoredResou
 	if err != nil {
 		return nil, err
 	}
-	var body struct {
-		document
-		Pending *api.Pending `json:"pending"`
-	}
+	var body api.ResourceBody
 	if err := decodeJSON(resp, &body); err != nil {
 		return nil, err
 	}
-	replayed := resp.header.Get("Idempotency-Replayed") == "true"
+	replayed := resp.header.Get(api.HeaderIdempotencyReplayed) == "true"
 	stored := &StoredResource{Pending: body.Pending, Created: resp.header.Get("Location") != "" && !replayed, Replayed: replayed}
 	if stored.Version, err = strconv.Unquote(resp.header.Get("ETag")); err != nil {
 		return nil, fmt.Errorf("decoding the response: invalid ETag %q: %w", resp.header.Get("ETag"), err)
 	}
-	stored.Object, err = body.toObject()
-	return stored, err
+	var known bool
+	if stored.Object, known = toObject(body.Document); !known {
+		return nil, fmt.Errorf("decoding the response: unknown kind %q", body.Kind)
+	}
+	return stored, nil
 }
 
 // encodeResource encodes a resource as a request body, omitting an empty name.

@@ -14,13 +14,13 @@ import (
 type StoredRule struct {
 	model.Rule
 	// Created reports whether the request created the rule instead of replacing it.
-	Created bool `json:"-"`
+	Created bool
 	// Pending is not nil if the wait for propagation timed out. The change is committed anyway.
-	Pending *api.Pending `json:"pending"`
+	Pending *api.Pending
 }
 
 // AddRule adds a rule to an ACL. If rule.Number is zero, the server appends the rule and assigns a
-// number. If the number is already in use, AddRule returns an [*Error] with status 409.
+// number. If the number is already in use, the error satisfies [IsAlreadyExists].
 //
 // AddRule is not idempotent, so it is not retried after a lost response. [Client.PutRule] is.
 func (c *Client) AddRule(ctx context.Context, acl model.ID, rule model.Rule, wait api.Wait) (*StoredRule, error) {
@@ -33,7 +33,7 @@ func (c *Client) PutRule(ctx context.Context, acl model.ID, rule model.Rule, wai
 	return c.writeRule(ctx, acl, req, rule)
 }
 
-// DeleteRule deletes the rule with the given number. It returns an [*Error] with status 404 if
+// DeleteRule deletes the rule with the given number. It returns an [*api.NotFoundError] if
 // there is no such rule. After a retry, this can mean that an earlier attempt deleted the rule.
 func (c *Client) DeleteRule(ctx context.Context, acl model.ID, number int, wait api.Wait) (*api.Result, error) {
 	path, err := rulesPath(acl)
@@ -51,26 +51,18 @@ func (c *Client) writeRule(ctx context.Context, acl model.ID, req request, rule 
 		return nil, err
 	}
 	req.path = path + req.path
-	var body any = rule
-	if rule.Number == 0 {
-		// Omit the number, so that the server assigns one.
-		body = struct {
-			model.Rule
-			Number int `json:"number,omitempty"`
-		}{Rule: rule}
-	}
-	if req.body, err = encodeJSON(body); err != nil {
+	if req.body, err = encodeJSON(rule); err != nil {
 		return nil, err
 	}
 	resp, err := c.send(ctx, req)
 	if err != nil {
 		return nil, err
 	}
-	stored := &StoredRule{Created: resp.header.Get("Location") != ""}
-	if err := decodeJSON(resp, stored); err != nil {
+	var body api.StoredRule
+	if err := decodeJSON(resp, &body); err != nil {
 		return nil, err
 	}
-	return stored, nil
+	return &StoredRule{Rule: body.Rule, Created: resp.header.Get("Location") != "", Pending: body.Pending}, nil
 }
 
 func rulesPath(acl model.ID) (string, error) {

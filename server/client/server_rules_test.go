@@ -76,8 +76,7 @@ func TestRuleLifecycleAcrossServers(t *testing.T) {
 		require.NoError(t, err)
 		require.True(t, done.Changed())
 		_, err = clientA.DeleteRule(ctx, dbACL, number, api.WaitNone)
-		require.ErrorAs(t, err, &httpErr)
-		require.Equal(t, 404, httpErr.Status)
+		require.True(t, client.IsNotFound(err), err)
 	}
 	require.Equal(t, before, f.storedRules(dbACL))
 	drift, err := clientA.Drift(ctx, "", false, api.WaitNone)
@@ -120,10 +119,8 @@ func TestRuleEditsApplyOnceAfterLostResponse(t *testing.T) {
 	require.NoError(t, err)
 	require.False(t, put.Created, "the first attempt created the rule")
 	require.Len(t, f.storedRules(dbACL), len(before)+2)
-	var httpErr *client.Error
 	_, err = c.DeleteRule(ctx, dbACL, 5000, api.WaitNone)
-	require.ErrorAs(t, err, &httpErr)
-	require.Equal(t, 404, httpErr.Status)
+	require.True(t, client.IsNotFound(err), err)
 	require.Len(t, f.storedRules(dbACL), len(before)+1)
 }
 

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
@@ -206,6 +207,47 @@ func TestClientDiagnosticsMatchTheEngine(t *testing.T) {
 	for _, set := range []*model.Set{set, broken, f.loadYAML("apiVersion: ovn-vpc/v1\nkind: VPCOffering\nmetadata: {name: small}\nspec: {}\n")} {
 		sameAs(t, func() (diag.Diagnostics, error) { return e.Validate(ctx, set) })(c.Validate(ctx, set))
 	}
+}
+
+// Validation also depends on VPCs that the set does not mention.
+func TestValidateReadsTheSameVPCsAsTheEngine(t *testing.T) {
+	f := newFixture(t)
+	c := f.newClient()
+	_, err := f.engine.Apply(f.ctx, f.loadYAML(`
+{apiVersion: ovn-vpc/v1, kind: ExternalNetwork, metadata: {name: n}, spec: {physicalNetwork: p, cidrs: [203.0.113.0/24], chassis: [a, b]}}
+---
+{apiVersion: ovn-vpc/v1, kind: VPC, metadata: {name: a}, spec: {cidrs: [10.0.0.0/16]}}
+---
+{apiVersion: ovn-vpc/v1, kind: Peering, metadata: {name: p, vpc: a}, spec: {peer: b}}
+---
+{apiVersion: ovn-vpc/v1, kind: Gateway, metadata: {name: g, vpc: a}, spec: {network: n, addresses: [203.0.113.9]}}
+---
+{apiVersion: ovn-vpc/v1, kind: VPC, metadata: {name: b}, spec: {cidrs: [10.0.0.0/16]}}
+`), false, api.WaitNone)
+	require.NoError(t, err)
+	for name, text := range map[string]string{
+		"overlapping peer": `kind: Peering, metadata: {name: p, vpc: b}, spec: {peer: a}`,
+		"address in use":   `kind: Gateway, metadata: {name: g, vpc: b}, spec: {network: n, addresses: [203.0.113.9]}`,
+		"network in use":   `kind: ExternalNetwork, metadata: {name: n}, spec: {physicalNetwork: p, cidrs: [192.0.2.0/24], chassis: [a, b]}`,
+	} {
+		set := f.loadYAML("{apiVersion: ovn-vpc/v1, " + text + "}")
+		want, err := f.engine.Validate(f.ctx, set)
+		require.NoError(t, err)
+		assert.True(t, want.HasErrors(), name)
+		got, err := c.Validate(f.ctx, set)
+		require.NoError(t, err)
+		assert.Equal(t, want, got, name)
+	}
+}
+
+func TestValidateChecksLiterals(t *testing.T) {
+	f := newFixture(t)
+	set := &model.Set{}
+	set.Add(&model.Resource{Kind: model.KindVPC, Metadata: model.Metadata{Name: "shop"}, Spec: &model.VPCSpec{}})
+	diags, err := f.newClient().Validate(f.ctx, set)
+	require.NoError(t, err)
+	require.Len(t, diags, 1)
+	require.Equal(t, "spec.cidrs", diags[0].Field)
 }
 
 func TestAttachmentLifecycleAcrossServers(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 
 // Chassis probes the chassis and returns them, sorted by name. It requires access to all VPCs.
 func (c *Client) Chassis(ctx context.Context) ([]api.Chassis, error) {
-	var list struct{ Items []api.Chassis }
+	var list api.ChassisList
 	_, err := c.fetchReport(ctx, "/v1/chassis", nil, nil, &list)
 	return list.Items, err
 }

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -12,35 +13,108 @@ import (
 // Validate checks the resources of a set against each other and against the stored resources. It
 // returns validation errors as diagnostics; the error is only for failed requests.
 //
-// The check runs in the client, so it also works for a set that was loaded with errors.
+// A set that package manifest has loaded is checked in the client, so it may already have errors.
+// Resources that were built in Go are sent to the server, which fills in their defaults and also
+// warns about configuration that is probably unintended.
 func (c *Client) Validate(ctx context.Context, set *model.Set) (diag.Diagnostics, error) {
-	var filters []api.Filter
-	for _, kind := range model.Kinds() {
-		if kind.Lifecycle() == model.Shared {
-			filters = append(filters, api.Filter{Kind: kind})
-		}
-	}
-	for _, vpc := range set.VPCs() {
-		filters = append(filters, api.Filter{VPC: vpc})
-	}
-	if slices.ContainsFunc(set.Resources, func(r *model.Resource) bool { return r.Kind.Lifecycle() == model.Shared }) {
-		filters = []api.Filter{{}} // a shared resource can affect any VPC
-	}
-	all := slices.Clone(set.Resources)
-	stored := map[model.ID]*model.Resource{}
-	for _, filter := range filters {
-		objects, _, err := c.listAll(ctx, filterQuery(filter))
-		if err != nil {
+	if slices.ContainsFunc(set.Resources, func(r *model.Resource) bool { return r.Source == nil }) {
+		var body api.ValidationBody
+		if _, err := c.fetchReport(ctx, "/v1/validate", nil, set, &body); err != nil {
 			return nil, err
 		}
-		for _, o := range objects {
-			stored[o.Resource.ID()] = o.Resource
-			if set.Get(o.Resource.ID()) == nil {
-				all = append(all, o.Resource)
-			}
+		return locateDiagnostics(set, body.Diagnostics), nil
+	}
+	var needed []api.Filter
+	for _, kind := range model.Kinds() {
+		if kind.Lifecycle() == model.Shared {
+			needed = append(needed, api.Filter{Kind: kind})
 		}
 	}
-	return model.Validate(all, func(id model.ID) *model.Resource { return stored[id] }, func(string) bool { return true }), nil
+	view := &recordingView{vpcs: map[string]bool{}}
+	for _, vpc := range set.VPCs() {
+		view.vpcs[vpc] = true
+		needed = append(needed, api.Filter{VPC: vpc})
+	}
+	// Like the engine, repeat the validation until it reads nothing that is not loaded.
+	stored := model.NewGraph()
+	for {
+		if err := c.loadInto(ctx, stored, needed, set); err != nil {
+			return nil, err
+		}
+		view.missing = nil
+		diags := model.ValidateSet(set, stored, func(desired *model.Graph) model.View {
+			view.graph = desired
+			return view
+		})
+		if len(view.missing) == 0 {
+			return diags, nil
+		}
+		needed = view.missing
+	}
+}
+
+// loadInto adds the resources that match the filters to a graph. It skips VPCs outside the set that
+// the caller may not view, such as the peer of another tenant.
+func (c *Client) loadInto(ctx context.Context, graph *model.Graph, filters []api.Filter, set *model.Set) error {
+	for _, filter := range filters {
+		objects, _, err := c.listAll(ctx, filterQuery(filter))
+		response, isResponse := errors.AsType[*Error](err)
+		isForbidden := isResponse && response.Type == api.ProblemForbidden
+		if isForbidden && filter.VPC != "" && !slices.Contains(set.VPCs(), filter.VPC) {
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		for _, o := range objects {
+			graph.Put(o.Resource)
+		}
+	}
+	return nil
+}
+
+// recordingView is a model.View that records which other VPCs its reads need.
+type recordingView struct {
+	graph   *model.Graph
+	vpcs    map[string]bool // VPCs that are loaded or in missing
+	all     bool            // all VPCs are loaded or in missing
+	missing []api.Filter
+}
+
+func (v *recordingView) Get(id model.ID) *model.Resource {
+	v.requireVPC(id.Scope())
+	return v.graph.Get(id)
+}
+
+func (v *recordingView) Referrers(to model.ID, index model.Index) []*model.Resource {
+	v.requireUsers(to)
+	return v.graph.Referrers(to, index)
+}
+
+func (v *recordingView) Count(to model.ID, index model.Index) int {
+	v.requireUsers(to)
+	return v.graph.Count(to, index)
+}
+
+func (v *recordingView) Holders(claim model.Claim) []model.ID {
+	v.requireUsers(claim.Within)
+	return v.graph.Holders(claim)
+}
+
+// requireUsers requires the VPCs that can use a resource. Any VPC can use a Shared resource.
+func (v *recordingView) requireUsers(id model.ID) {
+	if id.Kind.Lifecycle() == model.Shared && !v.all {
+		v.all = true
+		v.missing = []api.Filter{{}}
+	}
+	v.requireVPC(id.Scope())
+}
+
+func (v *recordingView) requireVPC(vpc string) {
+	if vpc != "" && !v.all && !v.vpcs[vpc] {
+		v.vpcs[vpc] = true
+		v.missing = append(v.missing, api.Filter{VPC: vpc})
+	}
 }
 
 // locateDiagnostics gives diagnostics their positions in the set's files and sorts them, in place.

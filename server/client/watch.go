@@ -12,6 +12,7 @@ import (
 
 	"github.com/cenkalti/backoff/v4"
 
+	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
@@ -22,16 +23,16 @@ type EventType string
 const (
 	// Added reports a resource that is part of the initial state, was created, or has started to
 	// match the filter.
-	Added EventType = "added"
+	Added EventType = api.EventAdded
 	// Modified reports a change of a resource or its status.
-	Modified EventType = "modified"
+	Modified EventType = api.EventModified
 	// Deleted reports the last state of a resource that was deleted or no longer matches the filter.
-	Deleted EventType = "deleted"
+	Deleted EventType = api.EventDeleted
 	// Synced reports that the initial state has been delivered completely.
-	Synced EventType = "synced"
+	Synced EventType = api.EventSynced
 	// Reset reports that the watch could not be resumed. The caller must discard its cached state.
 	// The current state follows as Added events, and then Synced.
-	Reset EventType = "reset"
+	Reset EventType = api.EventReset
 )
 
 // Event is a notification from [Client.Watch].
@@ -56,7 +57,7 @@ type WatchOptions struct {
 }
 
 // Watch returns an iterator over resource changes. It yields the current state as [Added] events,
-// then [Synced], and then each change as it happens.
+// then [Synced], and then each change as it happens. It skips kinds that only the server knows.
 //
 // If the connection breaks, Watch reconnects with backoff and resumes after the last event. If that
 // is not possible, for example after a server restart, it yields [Reset] and starts over.
@@ -175,28 +176,30 @@ func (w *watcher) openStream(ctx context.Context) (io.ReadCloser, error) {
 	return nil, errorFromResponse(&response{resp.StatusCode, resp.Header, body})
 }
 
-// deliverEvent decodes an event and yields it. It skips unknown types, which newer servers may add.
+// deliverEvent decodes an event and yields it. It skips unknown types and kinds, which newer servers
+// may add.
 func (w *watcher) deliverEvent(raw sseEvent) error {
 	e := Event{Type: EventType(raw.event)}
 	switch e.Type {
 	case Added, Modified, Deleted:
-		var d document
-		err := json.Unmarshal([]byte(raw.data), &d)
-		if err == nil {
-			e.Object, err = d.toObject()
-		}
-		if err != nil {
+		var d model.Document
+		if err := json.Unmarshal([]byte(raw.data), &d); err != nil {
 			return fmt.Errorf("%w: %w", errInvalidEvent, err)
+		}
+		var known bool
+		if e.Object, known = toObject(d); !known {
+			w.skipEvent(raw)
+			return nil
 		}
 	case Synced:
 		w.synced = true
 	case Reset:
 		w.synced, w.lastID = false, ""
-		reason := struct{ Reason string }{}
-		if err := json.Unmarshal([]byte(raw.data), &reason); err != nil {
+		var body api.ResetBody
+		if err := json.Unmarshal([]byte(raw.data), &body); err != nil {
 			return fmt.Errorf("%w: %w", errInvalidEvent, err)
 		}
-		e.Reason = reason.Reason
+		e.Reason = body.Reason
 	default:
 		return nil
 	}
@@ -212,6 +215,14 @@ func (w *watcher) deliverEvent(raw sseEvent) error {
 		w.lastID = e.ID
 	}
 	return nil
+}
+
+// skipEvent makes the watch resume after an event that the caller does not receive. Otherwise many
+// such events could push the last ID out of the server's buffer.
+func (w *watcher) skipEvent(raw sseEvent) {
+	if w.synced && raw.id != "" {
+		w.lastID = raw.id
+	}
 }
 
 // idleReader restarts an idle timer after every read.

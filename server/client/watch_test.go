@@ -148,7 +148,7 @@ func TestIdleReaderRestartsTimer(t *testing.T) {
 }
 
 func TestWatchStopsOnFatalErrorOrCancellation(t *testing.T) {
-	for _, body := range []string{"event: added\ndata: {\n\n", "event: added\ndata: {\"kind\":\"X\"}\n\n", "event: reset\ndata: x\n\n"} {
+	for _, body := range []string{"event: added\ndata: {\n\n", "event: added\ndata: {\"kind\":\"VPC\"}\n\n", "event: reset\ndata: x\n\n"} {
 		c, lastEventIDs := newScriptedClient(t, body)
 		for _, err := range c.Watch(testContext(t), WatchOptions{}) {
 			require.ErrorIs(t, err, errInvalidEvent)

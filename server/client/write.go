@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
@@ -37,10 +38,7 @@ func (c *Client) setChangeOptions(query url.Values, req request) {
 
 // sendWrite sends a write and waits for its propagation. The result is never nil.
 func (c *Client) sendWrite(ctx context.Context, req request) (*api.Result, error) {
-	var r struct {
-		api.Result
-		Pending *api.Pending `json:"pending"`
-	}
+	var r api.ResultBody
 	resp, err := c.send(ctx, req)
 	switch {
 	case err == nil:
@@ -68,7 +66,7 @@ func (c *Client) waitForPropagation(ctx context.Context, wait api.Wait, p *api.P
 		if waitTimeout(ctx) < minWait || !sleepContext(ctx, c.retryDelay) {
 			return propagationError(wait, fmt.Errorf("%s: %w", p, context.DeadlineExceeded))
 		}
-		body, err := encodeJSON(newDocumentList(nil))
+		body, err := encodeSet(&model.Set{})
 		if err != nil {
 			return err
 		}
@@ -82,9 +80,7 @@ func (c *Client) waitForPropagation(ctx context.Context, wait api.Wait, p *api.P
 		if err != nil {
 			return propagationError(wait, err)
 		}
-		var r struct {
-			Pending *api.Pending `json:"pending"`
-		}
+		var r api.ResultBody
 		if err := decodeJSON(resp, &r); err != nil {
 			return err
 		}

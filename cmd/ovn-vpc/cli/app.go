@@ -14,6 +14,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/ovn-vpc/ovn-vpc/cmd/ovn-vpc/cli/view"
+	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
@@ -32,6 +33,7 @@ type app struct {
 	started       bool             // the command line was parsed successfully
 	awaitsChassis bool             // --wait hv, which needs the southbound database
 	skipped       diag.Diagnostics // corrupt records that were already reported
+	unknownKinds  []model.Kind     // already reported by warnUnknownKind
 }
 
 func newApp(stdin io.Reader, stdout, stderr io.Writer, getenv func(string) string) *app {
@@ -97,6 +99,15 @@ func (a *app) newProgressFunc() func(done, total int) {
 			line += "\n"
 		}
 		_, _ = io.WriteString(a.printer.Err, line)
+	}
+}
+
+// warnUnknownKind reports that the resources of a kind are skipped, at most once per invocation.
+func (a *app) warnUnknownKind(id model.ID) {
+	if !slices.Contains(a.unknownKinds, id.Kind) {
+		a.unknownKinds = append(a.unknownKinds, id.Kind)
+		a.printer.PrintWarning(diag.Diagnostic{Severity: diag.LevelWarning,
+			Problem: "skipping resources of unknown kind " + diag.Quote(string(id.Kind)), Fix: "upgrade ovn-vpc to the server's version"})
 	}
 }
 

@@ -120,6 +120,7 @@ func (a *app) newClient(url string) (*client.Client, error) {
 		ConfirmWithin:        a.flags.confirmWithin,
 		MaxAttempts:          1,
 		OnCorrupt:            a.warnSkipped,
+		OnUnknownKind:        a.warnUnknownKind,
 		UserAgent:            "ovn-vpc/" + readBuildInfo().Version,
 		Log:                  a.newLogger(),
 	}

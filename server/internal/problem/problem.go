@@ -16,40 +16,34 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
-const (
-	// MediaType is the content type of an encoded Problem.
-	MediaType = "application/problem+json"
-	// RequestIDHeader is the response header from which Write takes Problem.Instance.
-	RequestIDHeader = "X-Request-Id"
-)
-
-// Kind is the last segment of a problem's type URN. It determines the status and the title.
+// Kind is the type of a problem. It determines the status and the title.
 type Kind string
 
-// Problem kinds. The values are part of the REST API.
+// The problem types of package api.
 const (
-	Malformed        Kind = "malformed"
-	Unauthenticated  Kind = "unauthenticated"
-	Forbidden        Kind = "forbidden"
-	NotFound         Kind = "not-found"
-	MethodNotAllowed Kind = "method-not-allowed"
-	NotAcceptable    Kind = "not-acceptable"
-	InUse            Kind = "in-use"
-	Taken            Kind = "taken"
-	Exists           Kind = "exists"
-	Conflict         Kind = "conflict"
-	Corrupt          Kind = "corrupt"
-	StorageFormat    Kind = "storage-format"
-	Precondition     Kind = "precondition"
-	TooLarge         Kind = "too-large"
-	UnsupportedMedia Kind = "unsupported-media-type"
-	Invalid          Kind = "invalid"
-	KeyReused        Kind = "key-reused"
-	Internal         Kind = "internal"
-	Unavailable      Kind = "unavailable"
-	Rejected         Kind = "rejected"
-	Timeout          Kind = "timeout"
-	TooManyWatches   Kind = "too-many-watches"
+	Malformed        Kind = api.ProblemMalformed
+	Unauthenticated  Kind = api.ProblemUnauthenticated
+	Forbidden        Kind = api.ProblemForbidden
+	NotFound         Kind = api.ProblemNotFound
+	UnknownPath      Kind = api.ProblemUnknownPath
+	MethodNotAllowed Kind = api.ProblemMethodNotAllowed
+	NotAcceptable    Kind = api.ProblemNotAcceptable
+	InUse            Kind = api.ProblemInUse
+	Taken            Kind = api.ProblemTaken
+	Exists           Kind = api.ProblemExists
+	Conflict         Kind = api.ProblemConflict
+	Corrupt          Kind = api.ProblemCorrupt
+	StorageFormat    Kind = api.ProblemStorageFormat
+	Precondition     Kind = api.ProblemPrecondition
+	TooLarge         Kind = api.ProblemTooLarge
+	UnsupportedMedia Kind = api.ProblemUnsupportedMedia
+	Invalid          Kind = api.ProblemInvalid
+	KeyReused        Kind = api.ProblemKeyReused
+	Internal         Kind = api.ProblemInternal
+	Unavailable      Kind = api.ProblemUnavailable
+	Rejected         Kind = api.ProblemRejected
+	Timeout          Kind = api.ProblemTimeout
+	TooManyWatches   Kind = api.ProblemTooManyWatches
 )
 
 // retryAfterSeconds is the Retry-After header of 429 and 503 responses.
@@ -65,6 +59,8 @@ func (k Kind) statusAndTitle() (status int, title string) {
 		return http.StatusForbidden, "Forbidden"
 	case NotFound:
 		return http.StatusNotFound, "Not found"
+	case UnknownPath:
+		return http.StatusNotFound, "Unknown path"
 	case MethodNotAllowed:
 		return http.StatusMethodNotAllowed, "Method not allowed"
 	case NotAcceptable:
@@ -103,35 +99,22 @@ func (k Kind) statusAndTitle() (status int, title string) {
 	return http.StatusInternalServerError, "Internal server error"
 }
 
-// Problem is the body of an error response. Handlers can return it as an error.
-type Problem struct {
-	Type        string           `json:"type" doc:"machine-readable problem type: urn:ovn-vpc:problem:<kind>"`
-	Title       string           `json:"title" doc:"summary of the problem type"`
-	Status      int              `json:"status" doc:"HTTP status code"`
-	Detail      string           `json:"detail,omitempty" doc:"explanation of this occurrence"`
-	Instance    string           `json:"instance,omitempty" doc:"request ID, also sent in the X-Request-Id header"`
-	Diagnostics diag.Diagnostics `json:"diagnostics,omitempty" doc:"all errors and warnings about the input"`
-	VPCs        []api.VPCResult  `json:"vpcs,omitempty" doc:"result for each VPC, if the change failed partway"`
-}
-
-func (p *Problem) Error() string { return p.Title + ": " + p.Detail }
-
 // New returns a problem of the given kind with a formatted detail message.
-func New(k Kind, format string, args ...any) *Problem {
+func New(k Kind, format string, args ...any) *api.Problem {
 	status, title := k.statusAndTitle()
-	return &Problem{Type: "urn:ovn-vpc:problem:" + string(k), Title: title, Status: status, Detail: fmt.Sprintf(format, args...)}
+	return &api.Problem{Type: string(k), Title: title, Status: status, Detail: fmt.Sprintf(format, args...)}
 }
 
 // NewKeyReused returns the problem for an idempotency key that a different request has already used
 // to create a resource.
-func NewKeyReused(id model.ID) *Problem {
+func NewKeyReused(id model.ID) *api.Problem {
 	return New(KeyReused, "idempotency key was already used to create %s (update it with PUT or PATCH, or use a new key)", id)
 }
 
 // FromError maps an error to a new Problem. Unknown errors become Internal, and their text is not
 // exposed.
-func FromError(err error) *Problem {
-	var problem *Problem
+func FromError(err error) *api.Problem {
+	var problem *api.Problem
 	var invalid *api.InvalidError
 	var missing *api.NotFoundError
 	var repeated *api.RepeatedError
@@ -148,7 +131,9 @@ func FromError(err error) *Problem {
 	case errors.As(err, &corrupt):
 		return New(Corrupt, "%s", corrupt)
 	case errors.As(err, &missing):
-		return New(NotFound, "%s", missing)
+		p := New(NotFound, "%s", missing)
+		p.Resource = new(api.Reference(missing.ID))
+		return p
 	case errors.As(err, &repeated):
 		return NewKeyReused(repeated.ID)
 	case errors.As(err, &conflict):
@@ -173,7 +158,7 @@ func hasType[T error](err error) bool {
 
 // fromDiagnostics returns the problem for a rejected input. The status is 409 instead of 422 if all
 // errors are conflicts with other resources.
-func fromDiagnostics(diags diag.Diagnostics) *Problem {
+func fromDiagnostics(diags diag.Diagnostics) *api.Problem {
 	// Other diagnostics could reveal the outcome of a change that the caller may not make.
 	if denied := diags.FilterByCode(diag.CodeForbidden); len(denied) > 0 {
 		p := New(Forbidden, "%s", &api.InvalidError{Diagnostics: denied})
@@ -198,7 +183,7 @@ func fromDiagnostics(diags diag.Diagnostics) *Problem {
 }
 
 // Redact removes the names of VPCs that the caller cannot view from the diagnostics and the detail.
-func (p *Problem) Redact(canView func(vpc string) bool) {
+func Redact(p *api.Problem, canView func(vpc string) bool) {
 	reveals := func(d diag.Diagnostic) bool { return d.RevealedVPC != "" && !canView(d.RevealedVPC) }
 	if !slices.ContainsFunc(p.Diagnostics, reveals) {
 		return
@@ -213,8 +198,8 @@ func (p *Problem) Redact(canView func(vpc string) bool) {
 }
 
 // Write sets p.Instance to the request ID and sends p as the response.
-func Write(w http.ResponseWriter, p *Problem) {
-	p.Instance = w.Header().Get(RequestIDHeader)
+func Write(w http.ResponseWriter, p *api.Problem) {
+	p.Instance = w.Header().Get(api.HeaderRequestID)
 	data, err := json.MarshalIndent(p, "", "  ")
 	if err != nil {
 		panic(fmt.Errorf("encoding a problem: %w", err)) // a Problem is always encodable
@@ -222,7 +207,7 @@ func Write(w http.ResponseWriter, p *Problem) {
 	if p.Status == http.StatusServiceUnavailable || p.Status == http.StatusTooManyRequests {
 		w.Header().Set("Retry-After", strconv.Itoa(retryAfterSeconds))
 	}
-	w.Header().Set("Content-Type", MediaType)
+	w.Header().Set("Content-Type", api.MediaTypeProblem)
 	w.WriteHeader(p.Status)
 	_, _ = w.Write(append(data, '\n')) // fails only if the client has disconnected
 }

@@ -254,9 +254,9 @@ func describeError(err error, caller auth.Principal) string {
 		return ""
 	}
 	p := problem.FromError(err)
-	if p.Type == problem.New(problem.Internal, "").Type {
+	if p.Type == api.ProblemInternal {
 		return "internal error: see the server log"
 	}
-	p.Redact(caller.CanView)
+	problem.Redact(p, caller.CanView)
 	return p.Detail
 }

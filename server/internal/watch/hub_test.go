@@ -84,9 +84,9 @@ func (c *fakeClient) receive(n int) {
 		c.inFlight = c.inFlight[1:]
 		id := e.object.Resource.ID()
 		known := c.view[id] != nil
-		require.Equal(c.t, e.name != eventAdded, known, "%s of %s", e.name, id)
+		require.Equal(c.t, e.name != api.EventAdded, known, "%s of %s", e.name, id)
 		require.True(c.t, c.filter.matches(e.object))
-		if e.name == eventDeleted {
+		if e.name == api.EventDeleted {
 			delete(c.view, id)
 		} else {
 			c.view[id] = e.object

@@ -9,19 +9,10 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
-// Names of the server-sent events.
-const (
-	eventAdded    = "added"
-	eventModified = "modified"
-	eventDeleted  = "deleted"
-	eventSynced   = "synced"
-	eventReset    = "reset"
-)
-
 // event is a change of a resource as one client sees it.
 type event struct {
 	name   string
-	object *api.Object // for eventDeleted, the last state that matched the filter
+	object *api.Object // for api.EventDeleted, the last state that matched the filter
 	cursor
 }
 
@@ -102,12 +93,12 @@ func (q *queue) drain() ([]event, bool) {
 	}
 	batch := make([]event, 0, len(pending))
 	for _, p := range pending {
-		name, object := eventModified, p.current
+		name, object := api.EventModified, p.current
 		switch {
 		case !p.knownToClient:
-			name = eventAdded
+			name = api.EventAdded
 		case p.current == nil:
-			name, object = eventDeleted, p.previous
+			name, object = api.EventDeleted, p.previous
 		}
 		batch = append(batch, event{name, object, cursor{p.sequence, from, to}})
 	}

@@ -74,18 +74,18 @@ func (s *Subscription) writeInitialEvents(out *eventWriter) error {
 		return s.writeBatch(out, s.remainder)
 	}
 	if s.resetReason != "" {
-		if err := out.writeEvent(eventReset, "", map[string]string{"reason": s.resetReason}); err != nil {
+		if err := out.writeEvent(api.EventReset, "", api.ResetBody{Reason: s.resetReason}); err != nil {
 			return err
 		}
 	}
 	slices.SortFunc(s.initial, func(a, b *api.Object) int { return model.CompareIDs(a.Resource.ID(), b.Resource.ID()) })
 	for _, o := range s.initial {
-		if err := out.writeEvent(eventAdded, "", s.queue.filter.Principal.Redact(o)); err != nil {
+		if err := out.writeEvent(api.EventAdded, "", s.queue.filter.Principal.Redact(o)); err != nil {
 			return err
 		}
 	}
 	s.initial = nil
-	if err := out.writeEvent(eventSynced, formatEventID(s.hub.epoch, cursorAfter(s.queue.lastDrained)), struct{}{}); err != nil {
+	if err := out.writeEvent(api.EventSynced, formatEventID(s.hub.epoch, cursorAfter(s.queue.lastDrained)), struct{}{}); err != nil {
 		return err
 	}
 	return out.flush()

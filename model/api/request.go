@@ -1,0 +1,53 @@
+package api
+
+import (
+	"encoding/json"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+)
+
+// The media types of the REST API, other than plain JSON and YAML.
+const (
+	MediaTypeProblem    = "application/problem+json"          // a Problem
+	MediaTypeMergePatch = "application/merge-patch+json"      // RFC 7396
+	MediaTypePlan       = "application/vnd.ovn-vpc.plan+json" // a saved Plan
+)
+
+// The HTTP headers of the REST API that RFC 9110 does not define.
+const (
+	HeaderRequestID           = "X-Request-Id"
+	HeaderIdempotencyKey      = "Idempotency-Key"
+	HeaderIdempotencyReplayed = "Idempotency-Replayed"
+)
+
+// Reference is the JSON form of a model.ID. The two types can be converted to each other.
+type Reference struct {
+	Kind model.Kind `json:"kind" doc:"Kind of the resource."`
+	VPC  string     `json:"vpc,omitempty" doc:"VPC of the resource. Omit it for kinds that belong to no VPC."`
+	Name string     `json:"name" doc:"Name of the resource."`
+}
+
+// DeleteRequest is the request body of /v1/delete.
+type DeleteRequest struct {
+	Items []Reference `json:"items" doc:"The resources to delete."`
+}
+
+// ReplaceACLRequest is the request body of /v1/vpcs/VPC/tiers/TIER/acl.
+type ReplaceACLRequest struct {
+	ACL string `json:"acl" doc:"name of the ACL to apply to the tier"`
+}
+
+// TraceRequest is the request body of /v1/trace.
+type TraceRequest struct {
+	TraceQuery
+	// Items is an optional array of documents to treat as applied. It stays encoded, because only
+	// package manifest applies the defaults and reports positions.
+	Items json.RawMessage `json:"items,omitempty"`
+}
+
+// ExplainRequest is the request body of /v1/explain.
+type ExplainRequest struct {
+	Text string `json:"text"`
+	// Items is like TraceRequest.Items.
+	Items json.RawMessage `json:"items,omitempty"`
+}

@@ -101,9 +101,13 @@ type Resource struct {
 }
 
 // Spec is the kind-specific part of a resource. A kind may also implement the optional interfaces
-// claimer, refResolver, detacher, inliner, dependencyFilter, allocatable, statusReporter and HostConfigurer.
+// claimer, refResolver, detacher, inliner, dependencyFilter, allocatable, statusReporter, routeProvider,
+// frontendProvider and HostConfigurer.
 // They are found by type assertion, so a method with a wrong name or signature would be ignored.
 // Each kind therefore declares its own, as in "var _ claimer = (*RouteSpec)(nil)".
+//
+// A field that a Go literal omits means the same as a field that a document omits. A field whose
+// default is not zero is therefore not encoded if it is zero, and is a pointer if zero is valid.
 type Spec interface {
 	// setDefaults sets the default values, before a document is decoded over them.
 	setDefaults()

@@ -6,6 +6,7 @@ import (
 	"github.com/urfave/negroni/v3"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/server/auth"
 	"github.com/ovn-vpc/ovn-vpc/server/internal/problem"
 )
@@ -46,7 +47,7 @@ func callerOf(r *http.Request) auth.Caller {
 
 // roleRequired returns the problem for a caller that lacks a role in a VPC, or in model.AllVPCs.
 // It does not reveal whether the VPC exists.
-func roleRequired(role auth.Role, vpc string) *problem.Problem {
+func roleRequired(role auth.Role, vpc string) *api.Problem {
 	if vpc == model.AllVPCs {
 		return problem.New(problem.Forbidden, "the role %s is required in all VPCs (pattern %s)", role, auth.AllVPCs)
 	}

@@ -23,7 +23,9 @@ import (
 	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
 // Field describes a resource or one of its fields.
@@ -103,6 +105,9 @@ func (f Field) Lookup(path ...string) (Field, error) {
 func newField(t reflect.Type, tag reflect.StructTag, defaults reflect.Value) Field {
 	if t.Kind() == reflect.Pointer {
 		t, defaults = t.Elem(), reflect.Value{}
+	}
+	if t == reflect.TypeFor[api.Protocols]() {
+		t = reflect.TypeFor[[]traffic.ProtocolMatch]() // its JSON form
 	}
 	doc := tag.Get("doc")
 	name, options, _ := strings.Cut(tag.Get("json"), ",")

@@ -80,6 +80,7 @@ func (d *Difference) Uncovered(allowed []Opening) []ReachChange {
 		}
 		if !rest.Equal(set) {
 			c.Packets.Traffic, c.Traffic = rest, rest.Describe(possible)
+			c.Protocols.Set = c.Protocols.Intersect(rest)
 		}
 		out = append(out, c)
 	}
@@ -91,6 +92,7 @@ type ReachChange struct {
 	FromEndpoint Endpoint   `json:"from" doc:"Source of the traffic."`
 	ToEndpoint   Endpoint   `json:"to" doc:"Destination of the traffic."`
 	Traffic      string     `json:"traffic" doc:"Protocols and ports, such as 'tcp 80, 443; icmp echo'."`
+	Protocols    Protocols  `json:"protocols" doc:"The same traffic as lists of protocols and port ranges."`
 	From         *Addresses `json:"fromAddresses,omitempty" doc:"Source addresses. Absent for all addresses of the endpoint."`
 	To           *Addresses `json:"toAddresses,omitempty" doc:"Destination addresses. Absent for all addresses of the endpoint."`
 	Via          string     `json:"via,omitempty" doc:"The destination NAT that the traffic passes, if any."`

@@ -18,18 +18,20 @@ type ExposureReport struct {
 
 // Exposure is traffic from an external network that reaches one attachment or a routed tier.
 type Exposure struct {
-	VPC     string     `json:"vpc" doc:"Name of the VPC."`
-	Network string     `json:"network" doc:"Name of the external network."`
-	Address string     `json:"address" doc:"Destination that clients use: an IP address, or a CIDR of a routed tier."`
-	Traffic string     `json:"traffic" doc:"Protocols and ports as clients send them."`
-	Sources *Addresses `json:"sources,omitempty" doc:"Allowed sources. Absent if all sources that the public gateway accepts are allowed."`
-	Kind    model.Kind `json:"kind" doc:"FloatingIP, PortForward, LoadBalancer, or Gateway for a routed tier."`
-	Name    string     `json:"name" doc:"Name of that resource."`
+	VPC       string     `json:"vpc" doc:"Name of the VPC."`
+	Network   string     `json:"network" doc:"Name of the external network."`
+	Address   string     `json:"address" doc:"Destination that clients use: an IP address, or a CIDR of a routed tier."`
+	Traffic   string     `json:"traffic" doc:"Protocols and ports as clients send them."`
+	Protocols Protocols  `json:"protocols" doc:"The same traffic as lists of protocols and port ranges."`
+	Sources   *Addresses `json:"sources,omitempty" doc:"Allowed sources. Absent if all sources that the public gateway accepts are allowed."`
+	Kind      model.Kind `json:"kind" doc:"FloatingIP, PortForward, LoadBalancer, or Gateway for a routed tier."`
+	Name      string     `json:"name" doc:"Name of that resource."`
 
-	Tier          string     `json:"tier" doc:"Tier that receives the traffic."`
-	Attachment    string     `json:"attachment,omitempty" doc:"Attachment that receives the traffic. Absent for a routed tier."`
-	TargetAddress netip.Addr `json:"targetAddress,omitzero" doc:"Address of the attachment. Absent for a routed tier."`
-	TargetTraffic string     `json:"targetTraffic" doc:"Protocols and ports as the guest receives them."`
+	Tier            string     `json:"tier" doc:"Tier that receives the traffic."`
+	Attachment      string     `json:"attachment,omitempty" doc:"Attachment that receives the traffic. Absent for a routed tier."`
+	TargetAddress   netip.Addr `json:"targetAddress,omitzero" doc:"Address of the attachment. Absent for a routed tier."`
+	TargetTraffic   string     `json:"targetTraffic" doc:"Protocols and ports as the guest receives them."`
+	TargetProtocols Protocols  `json:"targetProtocols" doc:"targetTraffic as lists of protocols and port ranges."`
 	// Groups selects the members of a routed tier; see Endpoint.Groups.
 	Groups       string     `json:"groups,omitempty" doc:"Selects the members of a routed tier by their security groups, such as admin+web."`
 	Destinations *Addresses `json:"destinations,omitempty" doc:"Set if a plan affects only some addresses of a routed tier."`
@@ -55,7 +57,7 @@ func (e *Exposure) Locate(find func(model.ID) *model.Resource) {
 func (e *Exposure) AsChange() ReachChange {
 	c := ReachChange{
 		FromEndpoint: Endpoint{Kind: EndpointOutside}, ToEndpoint: Endpoint{Kind: EndpointTier, Name: e.Tier, Groups: e.Groups},
-		Traffic: e.TargetTraffic, From: e.Sources, To: e.Destinations, Outside: true, Replies: e.Replies,
+		Traffic: e.TargetTraffic, Protocols: e.TargetProtocols, From: e.Sources, To: e.Destinations, Outside: true, Replies: e.Replies,
 		Via: fmt.Sprintf("%s %s (%s)", e.Kind, e.Name, e.Address), By: ListDecisions(e.Rule, e.GroupRule),
 	}
 	family := traffic.IPv4

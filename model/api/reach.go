@@ -61,11 +61,23 @@ func (r *ReachResult) Locate(find func(model.ID) *model.Resource) {
 
 // ReachPath is the allowed traffic from one endpoint to another.
 type ReachPath struct {
-	From    Endpoint    `json:"from" doc:"Source of the traffic."`
-	To      Endpoint    `json:"to" doc:"Destination of the traffic."`
-	Traffic string      `json:"traffic" doc:"Summary of all parts, as terms separated by ' + '."`
-	InTier  bool        `json:"inTier,omitempty" doc:"True if the traffic stays in one tier, and no security group applies."`
-	Parts   []ReachPart `json:"parts" doc:"Subsets of the traffic that are each treated uniformly."`
+	From      Endpoint    `json:"from" doc:"Source of the traffic."`
+	To        Endpoint    `json:"to" doc:"Destination of the traffic."`
+	Traffic   string      `json:"traffic" doc:"Summary of all parts, as terms separated by ' + '."`
+	Protocols Protocols   `json:"protocols" doc:"The protocols and port ranges of all parts together. A part may allow its traffic only for some addresses."`
+	InTier    bool        `json:"inTier,omitempty" doc:"True if the traffic stays in one tier, and no security group applies."`
+	Parts     []ReachPart `json:"parts" doc:"Subsets of the traffic that are each treated uniformly."`
+}
+
+// SetProtocols derives the Protocols of the path and of its parts from the parts' Packets.
+func (p *ReachPath) SetProtocols() {
+	var all traffic.Set
+	for i := range p.Parts {
+		part := &p.Parts[i]
+		part.Protocols.Set = part.Packets.Traffic
+		all = all.Union(part.Packets.Traffic)
+	}
+	p.Protocols.Set = all
 }
 
 // TermSeparator separates the terms in ReachPath.Traffic.
@@ -88,6 +100,7 @@ func (p ReachPath) Part(src, dst netip.Addr, packet traffic.Packet) (ReachPart, 
 // ReachPart is a subset of a path's traffic that is treated uniformly.
 type ReachPart struct {
 	Traffic      string     `json:"traffic" doc:"Protocols and ports, such as 'tcp 80, 443; icmp echo'."`
+	Protocols    Protocols  `json:"protocols" doc:"The same traffic as lists of protocols and port ranges."`
 	From         *Addresses `json:"fromAddresses,omitempty" doc:"Source addresses. Absent for all addresses of the endpoint."`
 	To           *Addresses `json:"toAddresses,omitempty" doc:"Destination addresses. Absent for all addresses of the endpoint."`
 	Via          string     `json:"via,omitempty" doc:"The destination NAT that the traffic passes, if any."`

@@ -24,6 +24,7 @@ type TraceReport struct {
 	From        string           `json:"from" doc:"Source of the traffic."`
 	To          string           `json:"to" doc:"Destination of the traffic."`
 	Traffic     string           `json:"traffic" doc:"Protocols and ports, such as 'tcp 80, 443; icmp echo'."`
+	Protocols   Protocols        `json:"protocols" doc:"The same traffic as lists of protocols and port ranges."`
 	Planned     bool             `json:"planned" doc:"True if the query included documents."`
 	Reachable   bool             `json:"reachable" doc:"True if all packets pass."`
 	Paths       []TracePath      `json:"paths" doc:"One path for each set of packets that match the same rules."`
@@ -57,17 +58,18 @@ func (r *TraceReport) Locate(set *model.Set) {
 // TracePath is the path of one packet, which represents all packets that match
 // the same rules.
 type TracePath struct {
-	From    TraceEndpoint  `json:"from" doc:"Source of the traffic."`
-	To      TraceEndpoint  `json:"to" doc:"Destination of the traffic."`
-	Target  *TraceEndpoint `json:"target,omitempty" doc:"The attachment behind the destination, if that is translated."`
-	Packet  string         `json:"packet" doc:"Protocol and port of the traced packet."`
-	Passes  bool           `json:"passes" doc:"Whether the packet arrives. Also true if the ACLs allow a packet to outside."`
-	Outcome Outcome        `json:"outcome" doc:"Final result for the packet."`
-	Reason  string         `json:"reason,omitempty" doc:"Explains an outcome that no row caused."`
-	Hops    []TraceHop     `json:"hops" doc:"The steps of the path, in order."`
-	Reply   *TraceReply    `json:"reply,omitempty" doc:"Path of the reply. Absent if no reply is expected."`
-	Pairs   int            `json:"pairs" doc:"Number of endpoint pairs that the path represents."`
-	OVN     *OVNVerdict    `json:"ovn,omitempty" doc:"Result of ovn-trace. Absent unless the result was cross-checked."`
+	From      TraceEndpoint  `json:"from" doc:"Source of the traffic."`
+	To        TraceEndpoint  `json:"to" doc:"Destination of the traffic."`
+	Target    *TraceEndpoint `json:"target,omitempty" doc:"The attachment behind the destination, if that is translated."`
+	Packet    string         `json:"packet" doc:"Protocol and port of the traced packet."`
+	Protocols Protocols      `json:"protocols" doc:"Protocol and port of the packets that the path represents, as they are sent."`
+	Passes    bool           `json:"passes" doc:"Whether the packet arrives. Also true if the ACLs allow a packet to outside."`
+	Outcome   Outcome        `json:"outcome" doc:"Final result for the packet."`
+	Reason    string         `json:"reason,omitempty" doc:"Explains an outcome that no row caused."`
+	Hops      []TraceHop     `json:"hops" doc:"The steps of the path, in order."`
+	Reply     *TraceReply    `json:"reply,omitempty" doc:"Path of the reply. Absent if no reply is expected."`
+	Pairs     int            `json:"pairs" doc:"Number of endpoint pairs that the path represents."`
+	OVN       *OVNVerdict    `json:"ovn,omitempty" doc:"Result of ovn-trace. Absent unless the result was cross-checked."`
 }
 
 // AllHops returns the hops of the request, followed by those of the reply.

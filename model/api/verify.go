@@ -39,6 +39,7 @@ type Verdict struct {
 	From       string            `json:"from" doc:"Source of the traffic."`
 	To         string            `json:"to" doc:"Destination of the traffic."`
 	Traffic    string            `json:"traffic" doc:"Protocols and ports, such as 'tcp 80, 443; icmp echo'."`
+	Protocols  Protocols         `json:"protocols" doc:"The same traffic as lists of protocols and port ranges."`
 	File       string            `json:"file,omitempty" doc:"Name of the input file with the definition."`
 	Line       int               `json:"line,omitempty" doc:"Line of the definition in the input, starting at 1."`
 	Holds      bool              `json:"holds" doc:"Whether the expectation holds."`
@@ -54,11 +55,12 @@ type Verdict struct {
 
 // Violation is traffic that contradicts an expectation, with the responsible rules.
 type Violation struct {
-	Traffic string     `json:"traffic" doc:"Protocols and ports, such as 'tcp 80, 443; icmp echo'."`
-	From    *Addresses `json:"fromAddresses,omitempty" doc:"Source addresses. Absent for all addresses of the endpoint."`
-	To      *Addresses `json:"toAddresses,omitempty" doc:"Destination addresses. Absent for all addresses of the endpoint."`
-	Via     string     `json:"via,omitempty" doc:"The destination NAT that the traffic passes, if any."`
-	By      []Decision `json:"by" doc:"The responsible rules."`
+	Traffic   string     `json:"traffic" doc:"Protocols and ports, such as 'tcp 80, 443; icmp echo'."`
+	Protocols Protocols  `json:"protocols" doc:"The same traffic as lists of protocols and port ranges."`
+	From      *Addresses `json:"fromAddresses,omitempty" doc:"Source addresses. Absent for all addresses of the endpoint."`
+	To        *Addresses `json:"toAddresses,omitempty" doc:"Destination addresses. Absent for all addresses of the endpoint."`
+	Via       string     `json:"via,omitempty" doc:"The destination NAT that the traffic passes, if any."`
+	By        []Decision `json:"by" doc:"The responsible rules."`
 	// FromGroups and ToGroups select the members of a tier or the holders of an address; see Endpoint.Groups.
 	FromGroups string `json:"fromGroups,omitempty" doc:"Selects the sources by their security groups, such as admin+web."`
 	ToGroups   string `json:"toGroups,omitempty" doc:"Selects the destinations by their security groups."`

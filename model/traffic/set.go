@@ -85,6 +85,16 @@ func (p Packet) Point() Point {
 	return makePoint(p.Protocol, value)
 }
 
+// Set returns the set that contains only this header.
+func (p Packet) Set() Set {
+	span := Span{p.Point(), p.Point()}
+	hasValue := HasPorts(p.Protocol) || p.Protocol == icmpProtocol(p.Family)
+	if !p.Fragment && !hasValue {
+		span.Last = makePoint(p.Protocol, numValues-1)
+	}
+	return FromSpans(p.Family, []Span{span})
+}
+
 // HasPorts reports whether the protocol is TCP, UDP or SCTP.
 func HasPorts(protocol uint8) bool { return protocol == TCP || protocol == UDP || protocol == SCTP }
 

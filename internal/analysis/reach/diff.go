@@ -216,6 +216,7 @@ func (d *differ) diffPair(from, to *endpointVersions) {
 	for _, f := range d.listChanges(prod, from, to) {
 		c := api.ReachChange{FromEndpoint: from.latest().Endpoint, ToEndpoint: to.latest().Endpoint, Traffic: f.traffic.Describe(possible),
 			Replies: f.value.replies, Packets: f.packetSet(), Possible: possible, Via: to.latest().describeNAT()}
+		c.Protocols.Set = f.traffic
 		c.Outside = c.FromEndpoint.Kind == api.EndpointOutside || c.ToEndpoint.Kind == api.EndpointOutside ||
 			crossesPeering(from.latest(), to.latest())
 		c.From, c.To = f.from.apiAddresses(), f.to.apiAddresses()

@@ -215,6 +215,8 @@ func (k entranceKey) describeFlow(f flow[change]) api.Exposure {
 		Tier: k.tier, Attachment: k.attachment, TargetAddress: k.private, TargetTraffic: f.traffic.Describe(possible),
 		Replies: f.value.replies, Packets: api.PacketSet{Traffic: public, From: f.from.set, To: iputil.SetOf(address.In)},
 	}
+	e.Protocols.Set = public
+	e.TargetProtocols.Set = f.traffic
 	if len(f.from.description.In) > 0 {
 		e.Sources = f.from.apiAddresses()
 	}

@@ -24,6 +24,7 @@ func (p *Policy) Verify(ctx context.Context, expectations []*model.Resource) ([]
 		v := api.Verdict{
 			VPC: p.vpc, Name: r.Metadata.Name,
 			Expect: spec.Expect, From: spec.From, To: spec.To, Traffic: spec.Traffic.String(),
+			Protocols: api.Protocols{Set: spec.Traffic},
 		}
 		if r.Source != nil {
 			v.File = r.Source.File
@@ -126,6 +127,7 @@ func (ev *evaluator) findViolations(from, to *endpoint, wanted traffic.Set, expe
 			continue
 		}
 		v := api.Violation{Traffic: set.Describe(possible), From: f.from.apiAddresses(), To: f.to.apiAddresses(), By: []api.Decision{}}
+		v.Protocols.Set = set
 		v.Via = to.describeNAT()
 		if f.value.egress.isAllowed() != expectAllow {
 			v.By = append(v.By, from.describeDecision(f.value.egress, model.Egress)...)

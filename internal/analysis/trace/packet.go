@@ -20,8 +20,8 @@ const (
 	protoFragment = 44
 )
 
-// parseHeaders returns the headers that a traffic description covers, and its canonical text.
-func parseHeaders(text string) ([]traffic.Packet, string, error) {
+// parseHeaders returns the headers to trace for a traffic description, and the set that it denotes.
+func parseHeaders(text string) ([]traffic.Packet, traffic.Set, error) {
 	switch strings.TrimSpace(text) {
 	case "":
 		text = "icmp echo; icmpv6 echo"
@@ -30,7 +30,7 @@ func parseHeaders(text string) ([]traffic.Packet, string, error) {
 	}
 	set, err := traffic.Parse(text)
 	if err != nil {
-		return nil, "", reject.Query(err.Error(), "use a value such as tcp/443, udp/53, icmp/3 or protocol/47")
+		return nil, traffic.Set{}, reject.Query(err.Error(), "use a value such as tcp/443, udp/53, icmp/3 or protocol/47")
 	}
 	headers, complete := set.Headers(maxHeaders << 8)
 	headers = slices.DeleteFunc(headers, func(p traffic.Packet) bool {
@@ -39,7 +39,7 @@ func parseHeaders(text string) ([]traffic.Packet, string, error) {
 		return p.Code > 0 && set.Contains(code0) // code 0 represents its ICMP type
 	})
 	if !complete || len(headers) > maxHeaders {
-		return nil, "", reject.Query(fmt.Sprintf("traffic %q covers more than %d different packets", text, maxHeaders),
+		return nil, traffic.Set{}, reject.Query(fmt.Sprintf("traffic %q covers more than %d different packets", text, maxHeaders),
 			"specify ports or ICMP types, or use ovn-vpc reach for ranges")
 	}
 	unfragmented := func(p traffic.Packet) bool { return !p.Fragment }
@@ -51,7 +51,7 @@ func parseHeaders(text string) ([]traffic.Packet, string, error) {
 			h.Protocol = protoFragment
 		}
 	}
-	return slices.Compact(headers), set.String(), nil
+	return slices.Compact(headers), set, nil
 }
 
 // buildPacket returns a packet as its sender would transmit it.

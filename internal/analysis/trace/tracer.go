@@ -39,7 +39,7 @@ type Input struct {
 
 // Trace reports one path for all packets of a query that match the same rules.
 func Trace(ctx context.Context, in Input, q api.TraceQuery) (*api.TraceReport, error) {
-	headers, text, err := parseHeaders(q.Traffic)
+	headers, set, err := parseHeaders(q.Traffic)
 	if err != nil {
 		return nil, err
 	}
@@ -50,7 +50,8 @@ func Trace(ctx context.Context, in Input, q api.TraceQuery) (*api.TraceReport, e
 	if err := t.loadPeer(ctx, in, q.From, q.To); err != nil {
 		return nil, err
 	}
-	r := &api.TraceReport{VPC: in.VPC, From: q.From, To: q.To, Traffic: text, Planned: q.Set != nil, Reachable: true}
+	r := &api.TraceReport{VPC: in.VPC, From: q.From, To: q.To, Traffic: set.String(), Planned: q.Set != nil, Reachable: true}
+	r.Protocols.Set = set
 	walks, err := t.traceAll(ctx, r, headers)
 	if err != nil {
 		return nil, err
@@ -144,6 +145,7 @@ func (t *tracer) traceAll(ctx context.Context, r *api.TraceReport, headers []tra
 						bySignature[key], walks = w, append(walks, w)
 					}
 					bySignature[key].Pairs += pairs
+					bySignature[key].Protocols.Set = bySignature[key].Protocols.Union(h.Set())
 				}
 			}
 		}

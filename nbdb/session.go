@@ -38,6 +38,7 @@ type session struct {
 	schema   *schema
 	conn     *timeoutConn
 	rpc      *rpc2.Client
+	changes  changeCounter
 	monitors sync.Map        // database name to *updateReceiver
 	ctx      context.Context // its cause is the reason why the session ended
 	end      context.CancelCauseFunc

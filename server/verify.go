@@ -10,12 +10,13 @@ import (
 
 func (s *Server) addVerifyRoutes(routes *router) {
 	routes.addReport(route{
-		id:          "verify",
-		summary:     "Verify the stored expectations",
-		description: "A violated expectation is not an error: check holds in each result.",
-		params:      []*huma.Param{vpcParam()},
-		responses:   responsesWith(schemaOf[api.VerifyReport](routes.doc), http.StatusOK),
-		handle:      s.handleVerify,
+		id:      "verify",
+		summary: "Verify the stored expectations",
+		description: "A violated expectation is not an error: check holds in each result. " +
+			"To verify the stored state, a server with a southbound database probes ovn-northd, unless nothing has changed since its last probe.",
+		params:    []*huma.Param{vpcParam()},
+		responses: responsesWith(schemaOf[api.VerifyReport](routes.doc), http.StatusOK),
+		handle:    s.handleVerify,
 	}, "Verify expectations as if the documents were applied")
 }
 

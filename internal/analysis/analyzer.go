@@ -35,6 +35,9 @@ type Analyzer struct {
 	Owner  string
 	// CanView reports whether results may name the resources of a peer VPC. nil allows that for all peers.
 	CanView func(vpc string) bool
+	// CheckSouthbound checks that the southbound database reflects all changes that were committed
+	// before the call. It is nil if there is no southbound database.
+	CheckSouthbound func(ctx context.Context) (SouthboundCheck, error)
 }
 
 // selectVPCs returns the VPCs that a query covers: the named VPC, or else those

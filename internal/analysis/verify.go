@@ -9,7 +9,8 @@ import (
 )
 
 // Verify evaluates the expectations of a VPC. An empty vpc selects the VPCs of the
-// set, or all VPCs if the set is nil. Without a set, an expectation that drift can affect does not hold.
+// set, or all VPCs if the set is nil. Without a set, an expectation does not hold if drift can
+// affect it, or if ovn-northd has not processed the stored state.
 func (a *Analyzer) Verify(ctx context.Context, set *model.Set, vpc string) (*api.VerifyReport, error) {
 	g, warnings, err := a.Source.Preview(ctx, set, vpc)
 	if err != nil {
@@ -27,10 +28,16 @@ func (a *Analyzer) Verify(ctx context.Context, set *model.Set, vpc string) (*api
 		}
 		report.Expectations = append(report.Expectations, verdicts...)
 	}
-	if set == nil {
-		err = a.markUnverified(ctx, g, report)
+	if set != nil {
+		return report, nil
 	}
-	return report, err
+	if err := a.markUnverified(ctx, g, report); err != nil {
+		return nil, err
+	}
+	if err := a.markUnprocessed(ctx, report); err != nil {
+		return nil, err
+	}
+	return report, nil
 }
 
 // verifyVPC evaluates a VPC's expectations. If there are none, it reads nothing else.

@@ -190,22 +190,10 @@ type probeResult struct {
 
 // sendProbe increments nb_cfg, and waits for ovn-northd and then for the chassis that were responsive before.
 func (e *Engine) sendProbe(ctx context.Context, before *Health, maxAge time.Duration) (r probeResult, err error) {
-	r.nbCfg = before.Global.NbCfg
-	waitForNorthd := func(ctx context.Context) error { return e.NB.WaitCfg(ctx, "sb_cfg", r.nbCfg) }
-	// Wait for the previous increment first, so that increments do not pile up while ovn-northd is stopped.
-	if r.northdFailed, err = exceedsResponseTimeout(ctx, waitForNorthd); err != nil || r.northdFailed {
+	seen := before.Global.NbCfg
+	r, err = e.probeNorthd(ctx, seen, func() (int, error) { return e.incrementForProbe(ctx, seen, maxAge) })
+	if err != nil || r.northdFailed {
 		return r, err
-	}
-	switch next, err := e.incrementForProbe(ctx, r.nbCfg, maxAge); {
-	case hasErrorType[*nbdb.RejectedError](err):
-		r.readOnly = err
-	case err != nil:
-		return r, err
-	default:
-		r.nbCfg = next
-		if r.northdFailed, err = exceedsResponseTimeout(ctx, waitForNorthd); err != nil || r.northdFailed {
-			return r, err
-		}
 	}
 	r.chassisFailed, err = exceedsResponseTimeout(ctx, func(ctx context.Context) error {
 		if e.SB == nil {
@@ -213,6 +201,29 @@ func (e *Engine) sendProbe(ctx context.Context, before *Health, maxAge time.Dura
 		}
 		return e.pollChassis(ctx, r.nbCfg, func(name string) bool { return before.livenessOf(name) != api.LivenessUnresponsive })
 	})
+	return r, err
+}
+
+// probeNorthd calls increment, and waits until ovn-northd has applied the nb_cfg that it returns.
+// seen is the current nb_cfg.
+func (e *Engine) probeNorthd(ctx context.Context, seen int, increment func() (int, error)) (r probeResult, err error) {
+	r.nbCfg = seen
+	waitForNorthd := func(ctx context.Context) error { return e.NB.WaitCfg(ctx, "sb_cfg", r.nbCfg) }
+	// Wait for the previous increment first, so that increments do not pile up while ovn-northd is stopped.
+	r.northdFailed, err = exceedsResponseTimeout(ctx, waitForNorthd)
+	if err != nil || r.northdFailed {
+		return r, err
+	}
+	next, err := increment()
+	if hasErrorType[*nbdb.RejectedError](err) {
+		r.readOnly = err
+		return r, nil
+	}
+	if err != nil {
+		return r, err
+	}
+	r.nbCfg = next
+	r.northdFailed, err = exceedsResponseTimeout(ctx, waitForNorthd)
 	return r, err
 }
 

@@ -37,8 +37,9 @@ type Engine struct {
 	Rand func() uint64
 	Options
 
-	queues  *queues
-	probing *sync.Mutex // held while a probe decides whether to increment nb_cfg
+	queues    *queues
+	probing   *sync.Mutex // held while a probe decides whether to increment nb_cfg
+	lastProbe *coveringProbe
 }
 
 // Options are the settings that can differ between callers.
@@ -72,12 +73,14 @@ type Southbound interface {
 	ReadProbes(ctx context.Context) (map[model.Probe]bool, error)
 	ReadChassis(ctx context.Context) ([]ovs.Chassis, error)
 	ReadProgress(ctx context.Context) (map[string]ovs.Progress, error)
+	ReadCfg(ctx context.Context) (nbCfg int, initialized bool, err error)
 }
 
 // New returns an engine for an installation.
 func New(nb nbdb.Database, owner, manager string) *Engine {
 	return &Engine{NB: nb, Owner: owner, Options: Options{Manager: manager}, Now: time.Now, Rand: rand.Uint64,
-		Log: slog.New(slog.DiscardHandler), queues: &queues{waiting: map[queueKey][]*queuedEdit{}}, probing: &sync.Mutex{}}
+		Log: slog.New(slog.DiscardHandler), queues: &queues{waiting: map[queueKey][]*queuedEdit{}}, probing: &sync.Mutex{},
+		lastProbe: &coveringProbe{}}
 }
 
 // With returns an engine with other options that shares everything else.
@@ -89,7 +92,11 @@ func (e *Engine) With(o Options) *Engine {
 
 // Analyzer returns an analyzer for the engine's resources.
 func (e *Engine) Analyzer() *analysis.Analyzer {
-	return &analysis.Analyzer{Source: e, NB: e.NB, Owner: e.Owner, CanView: e.canView}
+	a := &analysis.Analyzer{Source: e, NB: e.NB, Owner: e.Owner, CanView: e.canView}
+	if e.SB != nil {
+		a.CheckSouthbound = e.checkSouthbound
+	}
+	return a
 }
 
 func (e *Engine) canView(vpc string) bool { return e.Authorizer == nil || e.Authorizer.CanView(vpc) }
@@ -139,6 +146,11 @@ func (EmptyDatabase) WaitCfg(context.Context, string, int) error { return errNoD
 // Monitor fails.
 func (EmptyDatabase) Monitor(context.Context, nbdb.Handler, ...nbdb.Query) error {
 	return errNoDatabase
+}
+
+// MarkChanges fails.
+func (EmptyDatabase) MarkChanges(context.Context) (nbdb.ChangeMark, error) {
+	return nbdb.ChangeMark{}, errNoDatabase
 }
 
 // SchemaVersion returns "".

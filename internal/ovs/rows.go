@@ -55,6 +55,13 @@ func (*chassisRow) Table() string          { return "Chassis" }
 func (r *chassisRow) ID() string           { return r.UUID }
 func (*chassisRow) IDs() map[string]string { return nil }
 
+type globalRow struct {
+	baseRow
+	NbCfg int `ovsdb:"nb_cfg"`
+}
+
+func (*globalRow) Table() string { return "SB_Global" }
+
 type chassisPrivateRow struct {
 	baseRow
 	Name      string `ovsdb:"name"`

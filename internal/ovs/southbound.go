@@ -141,6 +141,16 @@ func (s Southbound) ReadTunnelAddresses(ctx context.Context) ([]netip.Addr, erro
 	return addresses, nil
 }
 
+// ReadCfg returns the nb_cfg that ovn-northd has copied from the northbound database. A database is
+// not initialized if it has no SB_Global row.
+func (s Southbound) ReadCfg(ctx context.Context) (nbCfg int, initialized bool, err error) {
+	results, err := s.Select(ctx, nbdb.Query{Model: &globalRow{}})
+	if err != nil || len(results[0]) == 0 {
+		return 0, false, err
+	}
+	return results[0][0].(*globalRow).NbCfg, true, nil
+}
+
 // ReadProgress returns the progress of each chassis by name. It omits chassis that do not
 // report any, such as those of another availability zone.
 func (s Southbound) ReadProgress(ctx context.Context) (map[string]Progress, error) {

@@ -44,7 +44,7 @@ type Verdict struct {
 	Line       int               `json:"line,omitempty" doc:"Line of the definition in the input, starting at 1."`
 	Holds      bool              `json:"holds" doc:"Whether the expectation holds."`
 	Violations []Violation       `json:"violations,omitempty" doc:"Traffic that contradicts the expectation."`
-	Unverified bool              `json:"unverified,omitempty" doc:"True if the specs satisfy the expectation, but OVN's rows differ from them. holds is then false."`
+	Unverified bool              `json:"unverified,omitempty" doc:"True if the specs satisfy the expectation, but OVN's rows differ from them, or ovn-northd has not processed them. holds is then false."`
 	Problem    string            `json:"problem,omitempty" doc:"Explains a failure that no rule causes."`
 	OVN        *CrossCheckResult `json:"ovn,omitempty" doc:"Result of ovn-trace. Absent unless the result was cross-checked."`
 	// Unconnected is set if an endpoint is an outside address, and the VPC has no gateway. A server does not send it.

@@ -60,8 +60,9 @@ func withOptions(b backend, o api.ChangeOptions) backend {
 type databases int
 
 const (
-	northboundOnly databases = iota
-	withSouthbound           // also the southbound database, if it is configured and reachable
+	northboundOnly     databases = iota
+	withSouthbound               // also the southbound database, if it is configured and reachable
+	withLazySouthbound           // also the southbound database, if it is configured; it is connected on first use
 )
 
 // openBackend returns a REST client if a server is configured, and a local backend otherwise.

@@ -47,6 +47,15 @@ func (a *app) openLocalBackend(ctx context.Context, dbs databases) (backend, err
 	if dbs == northboundOnly && !a.awaitsChassis || opts.Remotes == "" {
 		return newLocalBackend(e, nb), nil
 	}
+	if dbs == withLazySouthbound {
+		sb, err := nbdb.New(opts)
+		if err != nil {
+			nb.Close()
+			return nil, err
+		}
+		e.SB = ovs.Southbound{Client: sb}
+		return newLocalBackend(e, nb, sb), nil
+	}
 	ctx, cancel := a.withOptionalDialTimeout(ctx)
 	defer cancel()
 	sb, err := nbdb.Dial(ctx, opts)

@@ -15,7 +15,10 @@ and the rules that match it. Expectations apply to the first packet of a
 connection. A tier includes its free addresses, which no security group filters.
 
 Without -f, the command also compares OVN's rows with the specs. An expectation
-cannot be verified if drift or unmanaged rows can affect its traffic.
+cannot be verified if drift or unmanaged rows can affect its traffic, or if
+ovn-northd has not processed the current state. To find that out, the command
+increments nb_cfg and waits up to 5 seconds. It warns instead if there is no
+southbound database (--sb), or if the northbound database is read-only.
 
 ` + analysisFilesHelp + `
 
@@ -55,7 +58,11 @@ func (a *app) newVerifyCommand() *cobra.Command {
 		if err := a.validateOVNFlag(*useOVN); err != nil {
 			return err
 		}
-		return a.runAnalysis(ctx, *paths, northboundOnly, func(b backend, in analysisInput) error {
+		dbs := northboundOnly
+		if len(*paths) == 0 {
+			dbs = withLazySouthbound // an unreachable database must make the result unknown
+		}
+		return a.runAnalysis(ctx, *paths, dbs, func(b backend, in analysisInput) error {
 			return a.runVerify(ctx, b, in, *vpc, *useOVN)
 		})
 	})

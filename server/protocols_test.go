@@ -9,6 +9,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
+	"github.com/ovn-vpc/ovn-vpc/server/client"
 )
 
 // countTrafficFields checks that each traffic text in a JSON value has the same IPv4 traffic as data
@@ -87,6 +88,15 @@ func TestResultsGiveTrafficAsData(t *testing.T) {
 		if c.user == "tenant" {
 			require.NotContains(t, text, "secret")
 		}
+	}
+
+	c, err := client.New(client.Options{URL: f.url, Token: func() (string, error) { return f.tokens["tenant"], nil }})
+	require.NoError(t, err)
+	defer c.Close()
+	for _, omit := range []bool{false, true} {
+		reach, err := c.Reach(t.Context(), nil, api.ReachOptions{VPC: "red", OmitProtocols: omit})
+		require.NoError(t, err)
+		require.Equal(t, omit, reach.VPCs[0].Paths[0].Protocols.Empty())
 	}
 
 	var report api.TraceReport

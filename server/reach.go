@@ -20,6 +20,7 @@ func (s *Server) addReachRoutes(routes *router) {
 		queryParam("to", "comma-separated destinations, in the same format as from", stringSchema()),
 		queryParam("port", "restrict to this traffic, such as tcp/22 or icmp", stringSchema()),
 		queryParam("rules", "include the matching rules", boolSchema()),
+		queryParam("omitProtocols", "give traffic only as text, which makes the response much smaller", boolSchema()),
 	}
 	routes.addReport(route{
 		id:          "reach",
@@ -50,6 +51,7 @@ func (s *Server) handleReach(c *requestContext) (*response, error) {
 
 func (c *requestContext) parseReachOptions() (api.ReachOptions, error) {
 	o := api.ReachOptions{VPC: c.stringParam("vpc"), By: api.EndpointKind(c.stringParam("by")), Rules: c.boolParam("rules")}
+	o.OmitProtocols = c.boolParam("omitProtocols")
 	for name, endpoints := range map[string]*[]api.Endpoint{"from": &o.From, "to": &o.To} {
 		if c.stringParam(name) == "" {
 			continue

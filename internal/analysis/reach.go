@@ -67,6 +67,11 @@ func (a *Analyzer) computeReach(ctx context.Context, g *model.Graph, vpc string,
 	if err != nil {
 		return nil, reject.Query(err.Error(), "")
 	}
+	if !o.OmitProtocols {
+		for i := range result.Paths {
+			result.Paths[i].SetProtocols()
+		}
+	}
 	return result, nil
 }
 

@@ -21,6 +21,8 @@ type ReachOptions struct {
 	// tier and an attachment have its name, By decides.
 	From, To []Endpoint
 	Traffic  *traffic.Set // nil: all traffic
+	// OmitProtocols leaves the Protocols of paths and parts empty. They make up most of the JSON form.
+	OmitProtocols bool
 }
 
 // ReachReport is the result of a reachability query.
@@ -64,7 +66,7 @@ type ReachPath struct {
 	From      Endpoint    `json:"from" doc:"Source of the traffic."`
 	To        Endpoint    `json:"to" doc:"Destination of the traffic."`
 	Traffic   string      `json:"traffic" doc:"Summary of all parts, as terms separated by ' + '."`
-	Protocols Protocols   `json:"protocols" doc:"The protocols and port ranges of all parts together. A part may allow its traffic only for some addresses."`
+	Protocols Protocols   `json:"protocols,omitzero" doc:"The protocols and port ranges of all parts together. A part may allow its traffic only for some addresses. Absent with omitProtocols."`
 	InTier    bool        `json:"inTier,omitempty" doc:"True if the traffic stays in one tier, and no security group applies."`
 	Parts     []ReachPart `json:"parts" doc:"Subsets of the traffic that are each treated uniformly."`
 }
@@ -100,7 +102,7 @@ func (p ReachPath) Part(src, dst netip.Addr, packet traffic.Packet) (ReachPart, 
 // ReachPart is a subset of a path's traffic that is treated uniformly.
 type ReachPart struct {
 	Traffic      string     `json:"traffic" doc:"Protocols and ports, such as 'tcp 80, 443; icmp echo'."`
-	Protocols    Protocols  `json:"protocols" doc:"The same traffic as lists of protocols and port ranges."`
+	Protocols    Protocols  `json:"protocols,omitzero" doc:"The same traffic as lists of protocols and port ranges. Absent with omitProtocols."`
 	From         *Addresses `json:"fromAddresses,omitempty" doc:"Source addresses. Absent for all addresses of the endpoint."`
 	To           *Addresses `json:"toAddresses,omitempty" doc:"Destination addresses. Absent for all addresses of the endpoint."`
 	Via          string     `json:"via,omitempty" doc:"The destination NAT that the traffic passes, if any."`

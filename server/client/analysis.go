@@ -84,6 +84,9 @@ func (c *Client) Reach(ctx context.Context, set *model.Set, opts api.ReachOption
 	if opts.Rules {
 		query.Set("rules", "true")
 	}
+	if opts.OmitProtocols {
+		query.Set("omitProtocols", "true")
+	}
 	r := &api.ReachReport{}
 	set, err := c.fetchReport(ctx, "/v1/reach", query, set, r)
 	if err != nil {

@@ -67,6 +67,7 @@ func (a *app) newReachCommand() *cobra.Command {
 	a.addOutputFlag(cmd, outputTable, outputJSON, outputMermaid, outputDOT)
 	cmd.RunE = a.runWithTimeout(func(ctx context.Context, _ []string) error {
 		opts.VPC = *vpc
+		opts.OmitProtocols = a.output != outputJSON
 		var err error
 		if opts.From, err = parseEndpointFlag(cmd, "from", *from); err != nil {
 			return err

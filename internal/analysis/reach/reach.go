@@ -67,7 +67,6 @@ func (p *Policy) Reach(ctx context.Context, o Options) (*api.ReachResult, error)
 				return nil, err
 			}
 			if path := p.findPath(ev, src, dst, wanted); len(path.Parts) > 0 {
-				path.SetProtocols()
 				r.Paths = append(r.Paths, path)
 			}
 		}

@@ -35,7 +35,7 @@ function listEndpoints(inventory: Inventory, paths: Path[]) {
 export function ReachView({ inventory }: { inventory: Inventory }) {
   const { vpc } = inventory;
   const query = useApi(["vpc", vpc, "reach"], (signal) =>
-    client.GET("/v1/reach", { params: { query: { vpc, rules: true } }, signal }),
+    client.GET("/v1/reach", { params: { query: { vpc, rules: true, omitProtocols: true } }, signal }),
   );
   if (inventory.list("Tier").length === 0) return <Empty>This VPC has no tiers yet.</Empty>;
   return <Await query={query}>{(report) => <Reach inventory={inventory} report={report} />}</Await>;

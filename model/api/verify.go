@@ -39,11 +39,12 @@ type Verdict struct {
 	From       string            `json:"from" doc:"Source of the traffic."`
 	To         string            `json:"to" doc:"Destination of the traffic."`
 	Traffic    string            `json:"traffic" doc:"Protocols and ports, such as 'tcp 80, 443; icmp echo'."`
+	Protocols  Protocols         `json:"protocols" doc:"The same traffic as lists of protocols and port ranges."`
 	File       string            `json:"file,omitempty" doc:"Name of the input file with the definition."`
 	Line       int               `json:"line,omitempty" doc:"Line of the definition in the input, starting at 1."`
 	Holds      bool              `json:"holds" doc:"Whether the expectation holds."`
 	Violations []Violation       `json:"violations,omitempty" doc:"Traffic that contradicts the expectation."`
-	Unverified bool              `json:"unverified,omitempty" doc:"True if the specs satisfy the expectation, but OVN's rows differ from them. holds is then false."`
+	Unverified bool              `json:"unverified,omitempty" doc:"True if the specs satisfy the expectation, but OVN's rows differ from them, or ovn-northd has not processed them. holds is then false."`
 	Problem    string            `json:"problem,omitempty" doc:"Explains a failure that no rule causes."`
 	OVN        *CrossCheckResult `json:"ovn,omitempty" doc:"Result of ovn-trace. Absent unless the result was cross-checked."`
 	// RemoteScopes lists the peers that contain an endpoint, and model.SharedScope for an endpoint outside.
@@ -53,12 +54,13 @@ type Verdict struct {
 
 // Violation is traffic that contradicts an expectation, with the responsible rules.
 type Violation struct {
-	Traffic string     `json:"traffic" doc:"Protocols and ports, such as 'tcp 80, 443; icmp echo'."`
-	From    *Addresses `json:"fromAddresses,omitempty" doc:"Source addresses. Absent for all addresses of the endpoint."`
-	To      *Addresses `json:"toAddresses,omitempty" doc:"Destination addresses. Absent for all addresses of the endpoint."`
-	Via     string     `json:"via,omitempty" doc:"The destination NAT that the traffic passes, if any."`
-	By      []Decision `json:"by" doc:"The responsible rules."`
-	Forger  string     `json:"forger,omitempty" doc:"A guest that can cause this traffic by forging an address, such as attachment web-1. Absent for regular traffic."`
+	Traffic   string     `json:"traffic" doc:"Protocols and ports, such as 'tcp 80, 443; icmp echo'."`
+	Protocols Protocols  `json:"protocols" doc:"The same traffic as lists of protocols and port ranges."`
+	From      *Addresses `json:"fromAddresses,omitempty" doc:"Source addresses. Absent for all addresses of the endpoint."`
+	To        *Addresses `json:"toAddresses,omitempty" doc:"Destination addresses. Absent for all addresses of the endpoint."`
+	Via       string     `json:"via,omitempty" doc:"The destination NAT that the traffic passes, if any."`
+	By        []Decision `json:"by" doc:"The responsible rules."`
+	Forger    string     `json:"forger,omitempty" doc:"A guest that can cause this traffic by forging an address, such as attachment web-1. Absent for regular traffic."`
 	// FromGroups and ToGroups select the members of a tier or the holders of an address; see Endpoint.Groups.
 	FromGroups string `json:"fromGroups,omitempty" doc:"Selects the sources by their security groups, such as admin+web."`
 	ToGroups   string `json:"toGroups,omitempty" doc:"Selects the destinations by their security groups."`

@@ -40,7 +40,7 @@ type Input struct {
 
 // Trace reports one path for all packets of a query that match the same rules.
 func Trace(ctx context.Context, in Input, q api.TraceQuery) (*api.TraceReport, error) {
-	headers, text, err := parseHeaders(q.Traffic)
+	headers, set, err := parseHeaders(q.Traffic)
 	if err != nil {
 		return nil, err
 	}
@@ -51,7 +51,8 @@ func Trace(ctx context.Context, in Input, q api.TraceQuery) (*api.TraceReport, e
 	if err := t.loadPeer(ctx, in, q.From, q.To); err != nil {
 		return nil, err
 	}
-	r := &api.TraceReport{VPC: in.VPC, From: q.From, To: q.To, Traffic: text, Planned: q.Set != nil, Reachable: true}
+	r := &api.TraceReport{VPC: in.VPC, From: q.From, To: q.To, Traffic: set.String(), Planned: q.Set != nil, Reachable: true}
+	r.Protocols.Set = set
 	walks, err := t.traceAll(ctx, r, headers)
 	if err != nil {
 		return nil, err
@@ -140,6 +141,7 @@ func (t *tracer) traceAll(ctx context.Context, r *api.TraceReport, headers []tra
 				key := w.signature()
 				if first := bySignature[key]; first != nil {
 					first.Pairs += w.Pairs
+					first.Protocols.Set = first.Protocols.Union(w.Protocols.Set)
 					continue
 				}
 				bySignature[key] = w
@@ -169,10 +171,11 @@ func (t *tracer) traceHosts(ctx context.Context, from, to host, headers []traffi
 		if err := cmp.Or(err, ctx.Err()); err != nil {
 			return nil, err
 		}
-		walks = append(walks, omitBlockedForgeries(paths)...)
-	}
-	for _, w := range walks {
-		w.Pairs = pairs
+		for _, w := range omitBlockedForgeries(paths) {
+			w.Pairs = pairs
+			w.Protocols.Set = h.Set()
+			walks = append(walks, w)
+		}
 	}
 	return walks, nil
 }

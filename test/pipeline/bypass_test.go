@@ -30,7 +30,7 @@ func (env *testEnv) loadEvaluators(t *testing.T, vpc string, set *model.Set) *ev
 	return ev
 }
 
-// evaluateProbe traces a packet through the current rows with both simulate.Walk and a new ovn-trace,
+// evaluateProbe traces a packet through the current rows with both Network.Walk and a new ovn-trace,
 // and requires them to agree. It returns the verdict and the output of ovn-trace.
 func (env *testEnv) evaluateProbe(t *testing.T, ev *evaluators, p probe) (verdict, string) {
 	t.Helper()
@@ -46,7 +46,9 @@ func (env *testEnv) evaluateProbe(t *testing.T, ev *evaluators, p probe) (verdic
 	warnings, err := ev.tracer.stop(t.Context())
 	require.NoError(t, err)
 	require.Empty(t, warnings)
-	walked, err := simulate.Walk(state, simulate.WalkOptions{Port: packet.Inport}, packet)
+	network, err := simulate.NewNetwork(state)
+	require.NoError(t, err)
+	walked, err := network.Walk(simulate.WalkOptions{Port: packet.Inport}, packet)
 	require.NoError(t, err)
 	require.Equal(t, traced, normalizeDrop(verdict{walked.Outcome, walked.Ports}), output)
 	return traced, output

@@ -1,7 +1,7 @@
 // Package pipeline_test tests the whole pipeline from specs to OVN's logical flows.
 //
 // It generates random VPCs and packets, and compares three independent evaluators: an oracle that
-// reads only the specs, simulate.Walk on the northbound rows, and ovn-trace on the flows from a real
+// reads only the specs, Network.Walk on the northbound rows, and ovn-trace on the flows from a real
 // ovn-northd. The results of trace, reach and verify must agree with them.
 package pipeline_test
 
@@ -26,7 +26,7 @@ import (
 
 const (
 	minCasesForCoverage = 20 // with at least this many cases, every outcome must occur
-	probesPerCase       = 40 // packets for the oracle, simulate.Walk and ovn-trace
+	probesPerCase       = 40 // packets for the oracle, Network.Walk and ovn-trace
 	queriesPerCase      = 40 // packets for trace, reach and ovn-trace
 )
 

@@ -21,7 +21,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
-// For random VPCs, reach and simulate.Walk must agree on whether a packet passes, which rules match
+// For random VPCs, reach and Network.Walk must agree on whether a packet passes, which rules match
 // it, and whether its reply passes.
 func TestReachAgreesWithWalk(t *testing.T) {
 	counts := map[string]int{}
@@ -108,7 +108,7 @@ func (rc *reachChecker) resolveEndpoints(name string) (tier, attachment api.Endp
 	return api.Endpoint{Kind: api.EndpointTier, Name: rc.tierOf[name]}, api.Endpoint{Kind: api.EndpointAttachment, Name: name}
 }
 
-// compareWithWalk describes how reach differs from simulate.Walk for a packet. It returns "" if they
+// compareWithWalk describes how reach differs from Network.Walk for a packet. It returns "" if they
 // agree. Addresses in no tier represent outside here, so static routes are ignored.
 func (rc *reachChecker) compareWithWalk(p probe, to string, counts map[string]int) (string, error) {
 	from := p.From
@@ -188,7 +188,7 @@ func decisionKey(vpc string, d *api.Decision) string {
 // matchedRuleKeys returns the keys of the egress and ingress rules that matched a packet.
 func matchedRuleKeys(v simulate.Verdict) string {
 	keys := map[string]string{"from-lport": "-", "to-lport": "-"}
-	for _, s := range v.Steps {
+	for _, s := range simulate.StepsOf[*simulate.ACLStep](v) {
 		if strings.HasPrefix(s.Key, "acl-") {
 			keys[s.Direction] = strings.TrimSuffix(strings.TrimSuffix(s.Key, "/ipv4"), "/ipv6")
 		}
@@ -268,7 +268,7 @@ func (rc *reachChecker) walkProbe(p probe) (simulate.Verdict, error) {
 
 // matchedAction returns the action of the rule or default that matched in a direction, or "".
 func matchedAction(v simulate.Verdict, direction string) (action string) {
-	for _, s := range v.Steps {
+	for _, s := range simulate.StepsOf[*simulate.ACLStep](v) {
 		if s.Direction == direction && strings.HasPrefix(s.Key, "acl-") {
 			action = s.Action
 		}

@@ -12,8 +12,11 @@ import (
 
 // addGroups adds the address sets and port groups, after the switches.
 func (n *Network) addGroups(state *nbdb.State) error {
-	// ovn-northd defines svc_monitor_mac for health checks, which are not traced.
-	n.sets = match.Sets{Addresses: map[string][]netip.Prefix{"svc_monitor_mac": nil}, Ports: map[string]map[string]bool{}}
+	n.sets = match.Sets{
+		// ovn-northd defines svc_monitor_mac for health checks, which are not traced.
+		Addresses: map[string][]netip.Prefix{"svc_monitor_mac": nil},
+		Ports:     map[string]map[string]bool{},
+	}
 	for _, row := range nbdb.All[*nbdb.AddressSet](state) {
 		prefixes := make([]netip.Prefix, len(row.Addresses))
 		for i, text := range row.Addresses {
@@ -33,7 +36,8 @@ func (n *Network) addGroups(state *nbdb.State) error {
 // addPortGroup derives a group's address sets, and applies its ACLs to each switch that has one of
 // its ports (ovn-nb(5), Port_Group).
 func (n *Network) addPortGroup(state *nbdb.State, row *nbdb.PortGroup) {
-	names, switches := map[string]bool{}, map[*logicalSwitch]bool{}
+	names := map[string]bool{}
+	switches := map[*logicalSwitch]bool{}
 	var addrs []netip.Prefix
 	for _, uuid := range row.Ports {
 		lsp := nbdb.Lookup[*nbdb.LogicalSwitchPort](state, uuid)
@@ -41,13 +45,16 @@ func (n *Network) addPortGroup(state *nbdb.State, row *nbdb.PortGroup) {
 			continue
 		}
 		port := n.switchPorts[lsp.Name]
-		names[lsp.Name], switches[port.sw] = true, true
+		names[lsp.Name] = true
+		switches[port.sw] = true
 		for _, entry := range port.addresses {
 			addrs = append(addrs, entry.addrs...)
 		}
 	}
+	n.sets.Ports[row.Name] = names
 	// A field never matches the addresses of the other family, so the two sets can be the same.
-	n.sets.Ports[row.Name], n.sets.Addresses[row.Name+"_ip4"], n.sets.Addresses[row.Name+"_ip6"] = names, addrs, addrs
+	n.sets.Addresses[row.Name+"_ip4"] = addrs
+	n.sets.Addresses[row.Name+"_ip6"] = addrs
 	for sw := range switches {
 		sw.addACLs(state, row.ACLs)
 	}
@@ -59,7 +66,8 @@ func (w *walker) findHolder(out *routerPort, a netip.Addr) *switchPort {
 	if holder == nil || out.peer == nil || isFalse(holder.row.Enabled) || len(holder.addresses) == 0 {
 		return nil
 	}
-	if !slices.Contains(strings.Split(out.peer.sw.virtualParents[a.String()], ","), w.opts.Holder) {
+	parents := strings.Split(out.peer.sw.virtualParents[a.String()], ",")
+	if !slices.Contains(parents, w.opts.Holder) {
 		return nil
 	}
 	return holder

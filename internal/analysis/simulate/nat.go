@@ -8,17 +8,10 @@ import (
 	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
-
-// Translation is a change of a packet's source or destination.
-type Translation struct {
-	Row      nbdb.Row       // a NAT or Load_Balancer row
-	Source   bool           // the source changes, not the destination
-	OnSwitch bool           // the sender's switch translates, not a gateway
-	From, To netip.AddrPort // the ports are 0 if only the address changes
-}
 
 // natRule is a NAT row.
 type natRule struct {
@@ -44,22 +37,35 @@ func lookupManaged[T nbdb.Row](state *nbdb.State, table string, uuids []string) 
 }
 
 // parseNATRules returns the rules in order of precedence: longest logical prefix first.
-func parseNATRules(rows []*nbdb.NAT) (rules []natRule, err error) {
+func parseNATRules(rows []*nbdb.NAT) ([]natRule, error) {
+	var rules []natRule
 	for _, row := range rows {
-		rule := natRule{row: row}
-		var externalErr, logicalErr, macErr error
-		rule.external, externalErr = netip.ParseAddr(row.ExternalIP)
-		rule.logical, logicalErr = parseAddrOrPrefix(row.LogicalIP)
-		if row.ExternalMAC != nil {
-			rule.mac, macErr = parseMAC(*row.ExternalMAC)
-		}
-		if err := cmp.Or(externalErr, logicalErr, macErr); err != nil {
+		rule, err := parseNATRule(row)
+		if err != nil {
 			return nil, fmt.Errorf("NAT %s: %w", row.UUID, err)
 		}
 		rules = append(rules, rule)
 	}
 	slices.SortStableFunc(rules, func(a, b natRule) int { return cmp.Compare(b.logical.Bits(), a.logical.Bits()) })
 	return rules, nil
+}
+
+func parseNATRule(row *nbdb.NAT) (natRule, error) {
+	external, err := netip.ParseAddr(row.ExternalIP)
+	if err != nil {
+		return natRule{}, err
+	}
+	logical, err := parseAddrOrPrefix(row.LogicalIP)
+	if err != nil {
+		return natRule{}, err
+	}
+	rule := natRule{row: row, external: external, logical: logical}
+	if row.ExternalMAC != nil {
+		if rule.mac, err = iputil.ParseMAC(*row.ExternalMAC); err != nil {
+			return natRule{}, err
+		}
+	}
+	return rule, nil
 }
 
 // findDNAT returns the rule that translates a destination, or nil.
@@ -72,50 +78,59 @@ func (r *logicalRouter) findDNAT(dst netip.Addr) *natRule {
 	return nil
 }
 
-// ResolveMAC returns the MAC to which a neighbor of a router port sends packets for dst.
-func (n *Network) ResolveMAC(routerPort string, dst netip.Addr) (mac [6]byte) {
+// ResolveMAC returns the MAC to which a neighbor of a router port sends packets for dst. The result
+// is zero if the port does not exist.
+func (n *Network) ResolveMAC(routerPort string, dst netip.Addr) [6]byte {
 	rp := n.routerPorts[routerPort]
 	if rp == nil {
-		return mac
+		return [6]byte{}
 	}
 	if rule := rp.router.findDNAT(dst); rule != nil && rp.isExternal() {
-		mac = rule.mac
+		return cmp.Or(rule.mac, rp.mac) // a distributed floating IP has its own MAC
 	}
-	return cmp.Or(mac, rp.mac)
+	return rp.mac
 }
 
 // acceptsMAC reports whether a MAC belongs to the port or to one of its distributed NAT rules.
 func (rp *routerPort) acceptsMAC(mac [6]byte) bool {
-	return mac == rp.mac || rp.isExternal() && slices.ContainsFunc(rp.router.nat, func(rule natRule) bool { return rule.mac == mac })
+	if mac == rp.mac {
+		return true
+	}
+	return rp.isExternal() && slices.ContainsFunc(rp.router.nat, func(rule natRule) bool { return rule.mac == mac })
 }
 
 // isExternal reports whether the port is on a switch that leads to a physical network.
 func (rp *routerPort) isExternal() bool { return rp.peer != nil && rp.peer.sw.external }
 
-// translateAddress records a translation that keeps the port, and applies it to p.
-func (w *walker) translateAddress(p *match.Packet, t Translation, to netip.Addr) {
-	field := &p.Dst
-	if t.Source {
-		field = &p.Src
-	}
-	t.From, t.To = netip.AddrPortFrom(*field, 0), netip.AddrPortFrom(to, 0)
-	*field = to
-	w.verdict.Translations = append(w.verdict.Translations, t)
+// translateSource changes the source address of p, and keeps the port.
+func (w *walker) translateSource(at Place, row nbdb.Row, p *match.Packet, to netip.Addr) {
+	w.addStep(&TranslationStep{Place: at, Row: row, Source: true, From: withoutPort(p.Src), To: withoutPort(to)})
+	p.Src = to
 }
+
+// translateDestination changes the destination address of p, and keeps the port.
+func (w *walker) translateDestination(at Place, row nbdb.Row, p *match.Packet, to netip.Addr) {
+	w.addStep(&TranslationStep{Place: at, Row: row, From: withoutPort(p.Dst), To: withoutPort(to)})
+	p.Dst = to
+}
+
+func withoutPort(a netip.Addr) netip.AddrPort { return netip.AddrPortFrom(a, 0) }
 
 // leaveGateway applies SNAT and sends a packet to the external switch. A packet to one of the
 // router's own floating IPs enters the router again instead (ovn-northd(8), Egress Loopback).
 func (w *walker) leaveGateway(out *routerPort, p match.Packet) api.Outcome {
 	for _, rule := range out.router.nat {
 		if rule.row.Type != nbdb.NATTypeDNAT && rule.logical.Contains(p.Src) {
-			w.translateAddress(&p, Translation{Row: rule.row, Source: true}, rule.external)
+			w.translateSource(out.place(), rule.row, &p, rule.external)
 			break
 		}
 	}
 	if out.router.findDNAT(p.Dst) != nil {
 		return w.translateAndForward(out, p)
 	}
-	p.Inport, p.Outport, p.EthDst = out.peer.row.Name, "", UpstreamMAC()
+	p.Inport = out.peer.row.Name
+	p.Outport = ""
+	p.EthDst = UpstreamMAC()
 	w.verdict.Packet = p
 	if outcome, stopped := w.filterRoutedPacket(out.peer, p); stopped {
 		return outcome
@@ -131,35 +146,53 @@ func UpstreamMAC() [6]byte { return [6]byte{2, 0, 0, 0, 0, 1} }
 
 // balancePacket translates a packet to a backend, if it is addressed to one of the VIPs. It
 // returns false if that VIP has no backends.
-func (w *walker) balancePacket(balancers []*nbdb.LoadBalancer, p *match.Packet, onSwitch bool) bool {
-	vip := netip.AddrPortFrom(p.Dst, p.DstPort)
-	protocol := map[uint8]string{protoTCP: "tcp", protoUDP: "udp"}[p.Proto]
-	for _, row := range balancers {
-		list, found := row.Vips[vip.String()]
-		if !found || p.Frag || *cmp.Or(row.Protocol, new("tcp")) != protocol {
-			continue
-		}
-		w.verdict.Balancer = row
-		if list == "" {
-			return false
-		}
-		backends := strings.Split(list, ",")
-		backend, err := netip.ParseAddrPort(backends[w.opts.Backend%len(backends)])
-		if err != nil {
-			w.err = fmt.Errorf("invalid backend in Load_Balancer %s: %w", row.UUID, err)
-			return false
-		}
-		p.Dst, p.DstPort, w.verdict.Backends = backend.Addr(), backend.Port(), len(backends)
-		w.verdict.Translations = append(w.verdict.Translations, Translation{Row: row, OnSwitch: onSwitch, From: vip, To: backend})
-		break
+func (w *walker) balancePacket(at Place, balancers []*nbdb.LoadBalancer, p *match.Packet) bool {
+	row := findBalancer(balancers, *p)
+	if row == nil {
+		return true
 	}
+	w.verdict.Balancer = row
+	vip := netip.AddrPortFrom(p.Dst, p.DstPort)
+	list := row.Vips[vip.String()]
+	if list == "" {
+		w.addStep(&NoBackendsStep{Place: at, Row: row})
+		return false
+	}
+	backends := strings.Split(list, ",")
+	backend, err := netip.ParseAddrPort(backends[w.opts.Backend%len(backends)])
+	if err != nil {
+		w.fail(fmt.Errorf("invalid backend in Load_Balancer %s: %w", row.UUID, err))
+		return false
+	}
+	w.addStep(&TranslationStep{Place: at, Row: row, From: vip, To: backend})
+	w.verdict.Backends = len(backends)
+	p.Dst = backend.Addr()
+	p.DstPort = backend.Port()
 	return true
+}
+
+// findBalancer returns the load balancer that has a packet's destination as a VIP, or nil.
+func findBalancer(balancers []*nbdb.LoadBalancer, p match.Packet) *nbdb.LoadBalancer {
+	if p.Frag {
+		return nil // a later fragment has no ports
+	}
+	vip := netip.AddrPortFrom(p.Dst, p.DstPort).String()
+	for _, row := range balancers {
+		protocol := nbdb.LoadBalancerProtocolTCP // OVN's default
+		if row.Protocol != nil {
+			protocol = *row.Protocol
+		}
+		if _, found := row.Vips[vip]; found && protocol == protocolNames[p.Proto] {
+			return row
+		}
+	}
+	return nil
 }
 
 // injectPacket routes a packet as if it had arrived from outside, by way of any load balancer
 // unless it comes from a peer.
 func (w *walker) injectPacket(in *routerPort, p match.Packet) api.Outcome {
-	if !in.peering && !w.balancePacket(w.network.balancers, &p, true) {
+	if !in.peering && !w.balancePacket(in.place(), w.network.balancers, &p) {
 		return api.OutcomeRejected
 	}
 	return w.routePacket(in, p)
@@ -167,15 +200,19 @@ func (w *walker) injectPacket(in *routerPort, p match.Packet) api.Outcome {
 
 // returnToSender delivers a packet that was balanced to its own sender (ovn-northd(8), Hairpin).
 func (w *walker) returnToSender(sender *switchPort, p match.Packet, vip netip.Addr) api.Outcome {
-	source, _ := netip.ParseAddr(w.verdict.Balancer.Options["hairpin_snat_ip"])
-	w.translateAddress(&p, Translation{Row: w.verdict.Balancer, Source: true, OnSwitch: true}, cmp.Or(source, vip))
-	p.EthSrc, p.EthDst, p.Loopback = p.EthDst, p.EthSrc, 1
+	source, err := netip.ParseAddr(w.verdict.Balancer.Options["hairpin_snat_ip"])
+	if err != nil {
+		source = vip // OVN's default
+	}
+	w.translateSource(sender.place(), w.verdict.Balancer, &p, source)
+	p.EthSrc, p.EthDst = p.EthDst, p.EthSrc
+	p.Loopback = 1
 	return w.deliverToGuest(sender, p)
 }
 
 // Target returns the translated destination. The result is invalid if there is no destination NAT.
 func (v Verdict) Target() (target netip.AddrPort) {
-	for _, t := range v.Translations {
+	for _, t := range StepsOf[*TranslationStep](v) {
 		if !t.Source {
 			target = t.To
 		}
@@ -185,5 +222,8 @@ func (v Verdict) Target() (target netip.AddrPort) {
 
 // IsSelfBalanced reports whether a load balancer returned the packet to its sender.
 func (v Verdict) IsSelfBalanced() bool {
-	return slices.ContainsFunc(v.Translations, func(t Translation) bool { return t.Source && t.OnSwitch })
+	return slices.ContainsFunc(StepsOf[*TranslationStep](v), func(t *TranslationStep) bool {
+		_, byBalancer := t.Row.(*nbdb.LoadBalancer)
+		return byBalancer && t.Source
+	})
 }

@@ -1,5 +1,5 @@
 // Package simulate follows the path of a packet through northbound database rows, and reports the
-// outcome and the rows that matched. It does not need a running OVN, so it also works on planned
+// outcome and each [Step] on the way. It does not need a running OVN, so it also works on planned
 // rows. [OVN] obtains the same result from ovn-trace(8) for comparison.
 //
 // The simulation follows ovn-northd(8) for switches, ACLs, routers, router policies, static routes,
@@ -21,6 +21,7 @@ import (
 	"sync"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
@@ -93,7 +94,12 @@ type routerPort struct {
 // invalid address or a managed static route uses unsupported columns.
 func NewNetwork(state *nbdb.State) (*Network, error) {
 	n := &Network{switchPorts: map[string]*switchPort{}, routerPorts: map[string]*routerPort{}}
-	n.balancers = slices.DeleteFunc(nbdb.All[*nbdb.LoadBalancer](state), func(row *nbdb.LoadBalancer) bool { return !isManaged(row) })
+	for _, row := range nbdb.All[*nbdb.LoadBalancer](state) {
+		if isManaged(row) {
+			n.balancers = append(n.balancers, row)
+		}
+	}
+	// Switches refer to the ports of routers, and groups to those of switches.
 	for _, row := range nbdb.All[*nbdb.LogicalRouter](state) {
 		if err := n.addRouter(state, row); err != nil {
 			return nil, fmt.Errorf("router %q: %w", row.Name, err)
@@ -104,15 +110,23 @@ func NewNetwork(state *nbdb.State) (*Network, error) {
 			return nil, fmt.Errorf("switch %q: %w", row.Name, err)
 		}
 	}
-	return n, n.addGroups(state)
+	if err := n.addGroups(state); err != nil {
+		return nil, err
+	}
+	return n, nil
 }
 
 func (n *Network) addRouter(state *nbdb.State, row *nbdb.LogicalRouter) error {
-	r := &logicalRouter{name: row.Name, disabled: isFalse(row.Enabled), hasGateway: row.Options["chassis"] != ""}
-	r.balancers = lookupManaged[*nbdb.LoadBalancer](state, nbdb.LoadBalancerTable, row.LoadBalancer)
-	var err error
-	if r.nat, err = parseNATRules(lookupManaged[*nbdb.NAT](state, nbdb.NATTable, row.Nat)); err != nil {
+	nat, err := parseNATRules(lookupManaged[*nbdb.NAT](state, nbdb.NATTable, row.Nat))
+	if err != nil {
 		return err
+	}
+	r := &logicalRouter{
+		name:       row.Name,
+		disabled:   isFalse(row.Enabled),
+		hasGateway: row.Options["chassis"] != "",
+		nat:        nat,
+		balancers:  lookupManaged[*nbdb.LoadBalancer](state, nbdb.LoadBalancerTable, row.LoadBalancer),
 	}
 	for _, uuid := range row.Policies {
 		if p := nbdb.Lookup[*nbdb.LogicalRouterPolicy](state, uuid); p != nil {
@@ -130,20 +144,12 @@ func (n *Network) addRouter(state *nbdb.State, row *nbdb.LogicalRouter) error {
 		if lrp == nil {
 			continue
 		}
-		rp := &routerPort{name: lrp.Name, router: r, disabled: isFalse(lrp.Enabled), link: *cmp.Or(lrp.Peer, new(""))}
-		owner, _ := translate.ResourceOf(lrp)
-		rp.peering = owner.Kind == model.KindPeering
-		r.hasGateway = r.hasGateway || lrp.HaChassisGroup != nil
-		if rp.mac, err = parseMAC(lrp.MAC); err != nil {
+		rp, err := newRouterPort(r, lrp)
+		if err != nil {
 			return fmt.Errorf("port %s: %w", lrp.Name, err)
 		}
-		rp.linkLocal = linkLocal(rp.mac)
-		for _, text := range lrp.Networks {
-			p, err := netip.ParsePrefix(text)
-			if err != nil {
-				return fmt.Errorf("port %s: %w", lrp.Name, err)
-			}
-			rp.networks = append(rp.networks, p)
+		if lrp.HaChassisGroup != nil {
+			r.hasGateway = true
 		}
 		r.ports = append(r.ports, rp)
 		n.routerPorts[rp.name] = rp
@@ -151,9 +157,40 @@ func (n *Network) addRouter(state *nbdb.State, row *nbdb.LogicalRouter) error {
 	return nil
 }
 
+func newRouterPort(r *logicalRouter, row *nbdb.LogicalRouterPort) (*routerPort, error) {
+	mac, err := iputil.ParseMAC(row.MAC)
+	if err != nil {
+		return nil, err
+	}
+	owner, _ := translate.ResourceOf(row) // an unmanaged port has none
+	rp := &routerPort{
+		name:      row.Name,
+		router:    r,
+		disabled:  isFalse(row.Enabled),
+		mac:       mac,
+		linkLocal: linkLocal(mac),
+		peering:   owner.Kind == model.KindPeering,
+	}
+	if row.Peer != nil {
+		rp.link = *row.Peer
+	}
+	for _, text := range row.Networks {
+		p, err := netip.ParsePrefix(text)
+		if err != nil {
+			return nil, err
+		}
+		rp.networks = append(rp.networks, p)
+	}
+	return rp, nil
+}
+
 func (n *Network) addSwitch(state *nbdb.State, row *nbdb.LogicalSwitch) error {
-	sw := &logicalSwitch{name: row.Name, acls: map[string][]*nbdb.ACL{}, virtualParents: map[string]string{}}
-	sw.balancers = lookupManaged[*nbdb.LoadBalancer](state, nbdb.LoadBalancerTable, row.LoadBalancer)
+	sw := &logicalSwitch{
+		name:           row.Name,
+		balancers:      lookupManaged[*nbdb.LoadBalancer](state, nbdb.LoadBalancerTable, row.LoadBalancer),
+		acls:           map[string][]*nbdb.ACL{},
+		virtualParents: map[string]string{},
+	}
 	sw.addACLs(state, row.ACLs)
 	for _, uuid := range row.Ports {
 		lsp := nbdb.Lookup[*nbdb.LogicalSwitchPort](state, uuid)
@@ -162,21 +199,23 @@ func (n *Network) addSwitch(state *nbdb.State, row *nbdb.LogicalSwitch) error {
 		}
 		p := &switchPort{row: lsp, sw: sw}
 		switch lsp.Type {
-		case "":
+		case "": // a guest
 			sw.ports = append(sw.ports, p)
 		case "localnet":
+			// Walks can start at this port, but end before it, so it is not among the receivers.
 			sw.external = true
 		case "virtual":
 			sw.virtualParents[lsp.Options["virtual-ip"]] = lsp.Options["virtual-parents"]
 			continue
 		case "router":
-			if p.routerPort = n.routerPorts[lsp.Options["router-port"]]; p.routerPort != nil {
+			p.routerPort = n.routerPorts[lsp.Options["router-port"]]
+			if p.routerPort != nil {
 				p.routerPort.peer = p
 				sw.ports = append(sw.ports, p)
 			}
 			continue
 		default:
-			continue
+			continue // not modeled
 		}
 		n.switchPorts[lsp.Name] = p
 		var err error
@@ -192,13 +231,17 @@ func (n *Network) addSwitch(state *nbdb.State, row *nbdb.LogicalSwitch) error {
 
 func (sw *logicalSwitch) addACLs(state *nbdb.State, uuids []string) {
 	for _, uuid := range uuids {
-		if acl := nbdb.Lookup[*nbdb.ACL](state, uuid); acl != nil {
-			stage := acl.Direction
-			if stage == fromLport && acl.Options[afterLB] == "true" {
-				stage = afterLB
-			}
-			sw.acls[stage] = append(sw.acls[stage], acl)
-			sw.stateful = sw.stateful || acl.Action == "allow-related"
+		acl := nbdb.Lookup[*nbdb.ACL](state, uuid)
+		if acl == nil {
+			continue
+		}
+		stage := acl.Direction
+		if stage == fromLport && acl.Options[afterLB] == "true" {
+			stage = afterLB
+		}
+		sw.acls[stage] = append(sw.acls[stage], acl)
+		if acl.Action == nbdb.ACLActionAllowRelated {
+			sw.stateful = true
 		}
 	}
 	for _, acls := range sw.acls {
@@ -221,7 +264,7 @@ func parseAddressEntries(texts []string) ([]addressEntry, error) {
 		if len(words) == 0 {
 			continue
 		}
-		mac, err := parseMAC(words[0])
+		mac, err := iputil.ParseMAC(words[0])
 		if err != nil {
 			return nil, err
 		}
@@ -232,7 +275,7 @@ func parseAddressEntries(texts []string) ([]addressEntry, error) {
 				return nil, err
 			}
 			if p != p.Masked() {
-				p = netip.PrefixFrom(p.Addr(), p.Addr().BitLen())
+				p = iputil.HostPrefix(p.Addr())
 			}
 			entry.addrs = append(entry.addrs, p)
 		}
@@ -243,7 +286,7 @@ func parseAddressEntries(texts []string) ([]addressEntry, error) {
 
 func parseAddrOrPrefix(text string) (netip.Prefix, error) {
 	if a, err := netip.ParseAddr(text); err == nil {
-		return netip.PrefixFrom(a, a.BitLen()), nil
+		return iputil.HostPrefix(a), nil
 	}
 	return netip.ParsePrefix(text)
 }
@@ -251,12 +294,11 @@ func parseAddrOrPrefix(text string) (netip.Prefix, error) {
 // allowsAddr reports whether a port security entry allows an address. If the entry has any IPv6
 // address, OVN also allows the link-local address derived from its MAC.
 func (entry addressEntry) allowsAddr(a netip.Addr) bool {
-	return len(entry.addrs) == 0 || containsAddr(entry.addrs, a) ||
-		a == linkLocal(entry.mac) && slices.ContainsFunc(entry.addrs, func(p netip.Prefix) bool { return p.Addr().Is6() })
-}
-
-func containsAddr(prefixes []netip.Prefix, addr netip.Addr) bool {
-	return slices.ContainsFunc(prefixes, func(p netip.Prefix) bool { return p.Contains(addr) })
+	if len(entry.addrs) == 0 || iputil.ContainsAddr(entry.addrs, a) {
+		return true
+	}
+	hasIPv6 := slices.ContainsFunc(entry.addrs, func(p netip.Prefix) bool { return p.Addr().Is6() })
+	return hasIPv6 && a == linkLocal(entry.mac)
 }
 
 func isFalse(b *bool) bool { return b != nil && !*b }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
@@ -29,64 +30,105 @@ type Comparison struct {
 
 // Compare traces a packet along the next hop or to the backend that want selected.
 func (o *OVN) Compare(p match.Packet, want Verdict) (Comparison, error) {
-	sender := o.Network.switchPorts[p.Inport]
-	_, substituted := sender.findSubstitute(p.Src)
-	switch {
-	case sender != nil && !sender.sw.external && p.Proto == protoICMPv6 && p.ICMPType == neighborAdvertisement && !p.Frag:
-		return Comparison{Skipped: "ICMPv6 type 136: ovn-trace always drops it"}, nil
-	case sender == nil && want.Balancer != nil:
-		return Comparison{Skipped: "traffic from outside to an internal load balancer: it has no real path"}, nil
-	case want.IsSelfBalanced():
-		return Comparison{Skipped: "a backend that is balanced to itself: ovn-trace does not translate its source"}, nil
-	case want.Backends > 0 && substituted:
-		return Comparison{Skipped: "a load balancer's client in allowedAddresses: ovn-trace ignores prefixes in port security"}, nil
-	case want.Backends > 0:
+	if reason := o.findLimitation(p, want); reason != "" {
+		return Comparison{Skipped: reason}, nil
+	}
+	if want.Backends > 0 {
 		return o.compareBackend(p, want)
-	case want.toHolder.Inport != "" && want.Replied:
-		return Comparison{Skipped: "the router's reply to a virtual IP: ovn-trace cannot select the holder"}, nil
-	case want.toHolder.Inport != "":
+	}
+	if want.reachesHolder() {
 		return o.compareHolder(p, want)
 	}
 	got, err := o.Trace(p, want.NextHop)
-	if err == nil && o.isUnresolvedHairpin(got, p.Dst) {
+	if err != nil {
+		return Comparison{}, err
+	}
+	if o.isUnresolvedHairpin(got, p.Dst) {
 		return Comparison{Skipped: "a floating IP outside the gateway's subnet: OVN has not learned the upstream router's MAC"}, nil
 	}
-	if err != nil || !o.isUnresolved(got, want) {
-		return Comparison{Verdict: got, Agrees: want.Agrees(got)}, err
+	if !o.isUnresolved(got, want) {
+		return Comparison{Verdict: got, Agrees: want.Agrees(got)}, nil
 	}
 	// Without a MAC binding, ovn-trace stops before SNAT. A second trace covers the external switch.
 	rest, err := o.Trace(want.Packet, netip.Addr{})
-	got.Outcome, got.Translations = rest.Outcome, want.Translations
+	if err != nil {
+		return Comparison{}, err
+	}
+	got.Outcome = rest.Outcome
 	if got.Replied && got.Outcome == api.OutcomeForwarded {
 		got.Outcome = api.OutcomeAnswered
 	}
-	return Comparison{Verdict: got, Agrees: want.Agrees(got), AssumedSNAT: len(want.Translations) > 0}, err
+	got.Steps = want.Steps // neither trace shows the translations, so they are assumed
+	isTranslated := len(StepsOf[*TranslationStep](want)) > 0
+	return Comparison{Verdict: got, Agrees: want.Agrees(got), AssumedSNAT: isTranslated}, nil
 }
+
+// findLimitation returns the reason why ovn-trace cannot evaluate a packet, or "" if it can.
+func (o *OVN) findLimitation(p match.Packet, want Verdict) string {
+	sender := o.Network.switchPorts[p.Inport] // nil if the packet starts at a router port
+	fromGuest := sender != nil && !sender.sw.external
+	isAdvertisement := p.Proto == traffic.ICMPv6 && p.ICMPType == neighborAdvertisement && !p.Frag
+	_, needsSubstitute := sender.findSubstitute(p.Src)
+	switch {
+	case fromGuest && isAdvertisement:
+		return "ICMPv6 type 136: ovn-trace always drops it"
+	case sender == nil && want.Balancer != nil:
+		return "traffic from outside to an internal load balancer: it has no real path"
+	case want.IsSelfBalanced():
+		return "a backend that is balanced to itself: ovn-trace does not translate its source"
+	case want.Backends > 0 && needsSubstitute:
+		return "a load balancer's client in allowedAddresses: ovn-trace ignores prefixes in port security"
+	case want.Backends == 0 && want.reachesHolder() && want.Replied:
+		return "the router's reply to a virtual IP: ovn-trace cannot select the holder"
+	}
+	return ""
+}
+
+// reachesHolder reports whether the router sent a frame to WalkOptions.Holder.
+func (v Verdict) reachesHolder() bool { return v.toHolder.Inport != "" }
 
 // compareHolder traces a packet that is routed to a virtual IP. OVN knows at most the current holder,
 // so the first trace counts up to the last switch, and a second one leads from there to the wanted holder.
 func (o *OVN) compareHolder(p match.Packet, want Verdict) (Comparison, error) {
 	got, err := o.Trace(p, want.NextHop)
-	unresolved := got.Outcome == api.OutcomeNoHost && got.lastPort == want.toHolder.Outport
-	if err != nil || !unresolved && !slices.Contains(got.inports, want.toHolder.Inport) {
-		return Comparison{Verdict: got}, err
+	if err != nil {
+		return Comparison{}, err
+	}
+	stoppedBeforeSwitch := got.Outcome == api.OutcomeNoHost && got.lastPort == want.toHolder.Outport
+	enteredSwitch := slices.Contains(got.inports, want.toHolder.Inport)
+	if !stoppedBeforeSwitch && !enteredSwitch {
+		return Comparison{Verdict: got}, nil // OVN took another path
 	}
 	rest, err := o.Trace(want.toHolder, netip.Addr{})
-	got.Outcome, got.Ports = rest.Outcome, rest.Ports
-	return Comparison{Verdict: got, Agrees: want.Agrees(got)}, err
+	if err != nil {
+		return Comparison{}, err
+	}
+	got.Outcome = rest.Outcome
+	got.Ports = rest.Ports
+	return Comparison{Verdict: got, Agrees: want.Agrees(got)}, nil
+}
+
+// findUnresolvedPort returns the external port at which ovn-trace lacked the next hop's MAC, or nil.
+func (o *OVN) findUnresolvedPort(got Verdict) *routerPort {
+	// "cr-" marks the instance of a gateway port on its active chassis.
+	out := o.Network.routerPorts[strings.TrimPrefix(got.lastPort, "cr-")]
+	if got.Outcome != api.OutcomeNoHost || out == nil || !out.isExternal() {
+		return nil
+	}
+	return out
 }
 
 // isUnresolved reports whether ovn-trace lacks the next hop's MAC at the gateway that want leaves through.
 func (o *OVN) isUnresolved(got, want Verdict) bool {
-	out := o.Network.routerPorts[strings.TrimPrefix(got.lastPort, "cr-")]
-	return got.Outcome == api.OutcomeNoHost && out != nil && out.isExternal() && out.peer.row.Name == want.Packet.Inport
+	out := o.findUnresolvedPort(got)
+	return out != nil && out.peer.row.Name == want.Packet.Inport
 }
 
 // isUnresolvedHairpin reports whether ovn-trace stopped on the default route to one of the router's own
 // floating IPs. OVN resolves that route's next hop before it loops the packet back.
 func (o *OVN) isUnresolvedHairpin(got Verdict, dst netip.Addr) bool {
-	out := o.Network.routerPorts[strings.TrimPrefix(got.lastPort, "cr-")]
-	if got.Outcome != api.OutcomeNoHost || out == nil || !out.isExternal() {
+	out := o.findUnresolvedPort(got)
+	if out == nil {
 		return false
 	}
 	_, onLink := out.selectSource(dst)
@@ -99,23 +141,30 @@ func (o *OVN) isUnresolvedHairpin(got Verdict, dst netip.Addr) bool {
 // Only the output port reveals the choice. If the packet is dropped before that, any attempt that
 // ends at the same port with the same outcome counts.
 func (o *OVN) compareBackend(p match.Packet, want Verdict) (Comparison, error) {
+	backend := want.Target().String()
 	var got Verdict
 	for attempt := range attemptsPerBackend * want.Backends {
 		var err error
 		if got, err = o.getAttempt(p, attempt); err != nil {
 			return Comparison{}, err
 		}
-		if !slices.Contains(got.candidates, want.Target().String()) {
-			if len(want.Balancer.HealthCheck) > 0 && (len(got.candidates) > 0 || got.Outcome == api.OutcomeRejected) {
-				return Comparison{Skipped: "backend " + want.Target().String() + ": OVN omits it, as it does if health checks fail"}, nil
+		if !slices.Contains(got.candidates, backend) {
+			// OVN rejects the packet if all backends are offline.
+			reachedBalancer := len(got.candidates) > 0 || got.Outcome == api.OutcomeRejected
+			if reachedBalancer && len(want.Balancer.HealthCheck) > 0 {
+				return Comparison{Skipped: "backend " + backend + ": OVN omits it, as it does if health checks fail"}, nil
 			}
-			break
+			break // no attempt can select the backend
 		}
 		if o.Network.switchPorts[got.lastPort] == nil {
 			got.lastPort = "" // not a guest
 		}
-		if got.lastPort == want.lastPort && (got.lastPort != "" || want.Agrees(got)) {
-			return Comparison{Verdict: got, Agrees: want.Agrees(got)}, nil
+		if got.lastPort != want.lastPort {
+			continue // another backend
+		}
+		agrees := want.Agrees(got)
+		if reachedGuest := got.lastPort != ""; reachedGuest || agrees {
+			return Comparison{Verdict: got, Agrees: agrees}, nil
 		}
 	}
 	return Comparison{Verdict: got}, nil
@@ -124,7 +173,8 @@ func (o *OVN) compareBackend(p match.Packet, want Verdict) (Comparison, error) {
 // getAttempt returns the nth verdict on a packet. All backends share these verdicts.
 func (o *OVN) getAttempt(p match.Packet, n int) (Verdict, error) {
 	if o.repeated != p {
-		o.repeated, o.attempts = p, nil
+		o.repeated = p
+		o.attempts = nil
 	}
 	if n == len(o.attempts) {
 		v, err := o.Trace(p, netip.Addr{})
@@ -133,7 +183,7 @@ func (o *OVN) getAttempt(p match.Packet, n int) (Verdict, error) {
 			v, err = o.Trace(p, netip.Addr{})
 		}
 		if err != nil {
-			return v, err
+			return Verdict{}, err
 		}
 		o.attempts = append(o.attempts, v)
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
@@ -38,24 +39,32 @@ func (o *OVN) Trace(p match.Packet, nextHop netip.Addr) (Verdict, error) {
 	substituted := p
 	substituted.Src = substitute
 	first, err := o.traceVia(substituted, netip.Addr{})
-	i := slices.IndexFunc(sender.sw.ports, func(sp *switchPort) bool { return sp.routerPort != nil })
-	if err != nil || i < 0 {
-		return first, err
+	if err != nil {
+		return Verdict{}, err
 	}
+	i := slices.IndexFunc(sender.sw.ports, func(sp *switchPort) bool { return sp.routerPort != nil })
+	if i < 0 {
+		return first, nil // no other port can send the real source
+	}
+	toRouter := sender.sw.ports[i]
 	if !first.Routed && o.Network.switchPorts[first.lastPort] != nil {
 		// A neighbor's security groups must see the real source. The router's port has no port security.
-		p.Inport = sender.sw.ports[i].row.Name
+		p.Inport = toRouter.row.Name
 		return o.traceVia(p, netip.Addr{})
 	}
-	if !first.Routed || !sender.sw.ports[i].hasRouterMAC(p.EthDst) {
+	if !first.Routed || !toRouter.hasRouterMAC(p.EthDst) {
 		return first, nil
 	}
-	p.Inport = sender.sw.ports[i].routerPort.name
+	// The second trace continues from the router, with the real source.
+	p.Inport = toRouter.routerPort.name
 	second, err := o.traceVia(p, nextHop)
-	if first.Outcome == api.OutcomeAnswered && second.NextHop.IsValid() {
-		return first, err // only the first trace knows the connection of the router's reply
+	if err != nil {
+		return Verdict{}, err
 	}
-	return second, err
+	if first.Outcome == api.OutcomeAnswered && second.NextHop.IsValid() {
+		return first, nil // only the first trace knows the connection of the router's reply
+	}
+	return second, nil
 }
 
 // traceVia repeats a trace until ovn-trace, which chooses at random, selects nextHop.
@@ -65,17 +74,22 @@ func (o *OVN) traceVia(p match.Packet, nextHop netip.Addr) (Verdict, error) {
 	for range maxECMPAttempts {
 		summary, err := o.Run(flow)
 		if err != nil {
-			return v, fmt.Errorf("running ovn-trace for %s: %w", flow, err)
+			return Verdict{}, fmt.Errorf("running ovn-trace for %s: %w", flow, err)
 		}
 		v = ParseSummary(summary, o.Router, p.Inport)
-		if out := o.Network.routerPorts[v.lastPort]; v.Outcome == api.OutcomeNoHost && out != nil && out.peering {
+		out := o.Network.routerPorts[v.lastPort]
+		if v.Outcome == api.OutcomeNoHost && out != nil && out.peering {
 			v.Outcome = api.OutcomeForwarded // a router with a gateway learns the peer's MAC only with the first packet
 		}
 		receiver := findCheckedPort(summary)
-		if _, ok := o.Network.switchPorts[receiver].findSubstitute(p.Dst); ok && v.Outcome == api.OutcomeDropped {
-			v.Outcome, v.Ports = api.OutcomeDelivered, []string{receiver}
+		_, allowedByPrefix := o.Network.switchPorts[receiver].findSubstitute(p.Dst)
+		if allowedByPrefix && v.Outcome == api.OutcomeDropped {
+			// Only ovn-trace's port security drops this packet. See OVN.
+			v.Outcome = api.OutcomeDelivered
+			v.Ports = []string{receiver}
 		}
-		if !nextHop.IsValid() || v.NextHop == nextHop || !strings.Contains(summary, "select(") {
+		choseOtherHop := nextHop.IsValid() && v.NextHop != nextHop && strings.Contains(summary, "select(")
+		if !choseOtherHop {
 			break
 		}
 	}
@@ -100,7 +114,7 @@ func (p *switchPort) findSubstitute(a netip.Addr) (netip.Addr, bool) {
 	}
 	for _, entry := range p.security {
 		listed := slices.ContainsFunc(entry.addrs, func(x netip.Prefix) bool { return x.Addr() == a })
-		if p.hasMAC(entry.mac) && containsAddr(entry.addrs, a) && !listed {
+		if p.hasMAC(entry.mac) && iputil.ContainsAddr(entry.addrs, a) && !listed {
 			i := slices.IndexFunc(entry.addrs, func(x netip.Prefix) bool { return x.Addr().Is4() == a.Is4() })
 			return entry.addrs[i].Addr(), true
 		}

@@ -8,37 +8,78 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
+// EtherTypes.
 const (
-	sourcePort = 40000 // of traced TCP, UDP and SCTP packets
-
-	// ICMP and ICMPv6 types (RFC 792 and 4443).
-	echoReply, echoRequest     = 0, 8
-	echoRequestV6, echoReplyV6 = 128, 129
+	ethTypeIPv4 = 0x0800
+	ethTypeIPv6 = 0x86dd
 )
+
+// Transport ports.
+const (
+	sourcePort     = 40000 // of traced TCP, UDP and SCTP packets
+	dhcpServerPort = 67
+	dhcpClientPort = 68
+)
+
+// ICMP types and codes (RFC 792).
+const (
+	echoReply    = 0
+	unreachable  = 3
+	echoRequest  = 8
+	timeExceeded = 11
+
+	codeProtocolUnreachable = 2
+	codePortUnreachable     = 3
+)
+
+// ICMPv6 types and codes (RFC 4443, 2710, 3810 and 4861).
+const (
+	unreachableV6         = 1
+	timeExceededV6        = 3
+	echoRequestV6         = 128
+	echoReplyV6           = 129
+	mldQuery              = 130
+	mldDone               = 132
+	neighborAdvertisement = 136
+	mldReportV2           = 143
+
+	codeAddressUnreachableV6 = 3
+	codePortUnreachableV6    = 4
+)
+
+// protocolNames has the protocols with ports, named as in OVN.
+var protocolNames = map[uint8]string{traffic.TCP: "tcp", traffic.UDP: "udp", traffic.SCTP: "sctp"}
 
 // FormatHeader describes the packet that NewPacket returns for a header.
 func FormatHeader(h traffic.Packet) string {
-	name := map[uint8]string{traffic.TCP: "tcp", traffic.UDP: "udp", traffic.SCTP: "sctp"}[h.Protocol]
-	icmp := h.Protocol == traffic.ICMP && h.Family == traffic.IPv4 || h.Protocol == traffic.ICMPv6 && h.Family == traffic.IPv6
 	switch {
 	case h.Fragment:
 		return fmt.Sprintf("%s fragment of protocol %d", h.Family, h.Protocol)
-	case name != "":
-		return fmt.Sprintf("%s %d from port %d", name, h.Port, sourcePort)
-	case icmp && h.Family == traffic.IPv6:
-		return fmt.Sprintf("icmpv6 %d/%d", h.Type, h.Code)
-	case icmp:
+	case traffic.HasPorts(h.Protocol):
+		return fmt.Sprintf("%s %d from port %d", protocolNames[h.Protocol], h.Port, sourcePort)
+	case h.Protocol == traffic.ICMP && h.Family == traffic.IPv4:
 		return fmt.Sprintf("icmp %d/%d", h.Type, h.Code)
+	case h.Protocol == traffic.ICMPv6 && h.Family == traffic.IPv6:
+		return fmt.Sprintf("icmpv6 %d/%d", h.Type, h.Code)
 	}
 	return fmt.Sprintf("%s protocol %d", h.Family, h.Protocol)
 }
 
 // NewPacket returns a packet without Ethernet addresses and logical ports.
 func NewPacket(src, dst netip.Addr, h traffic.Packet) match.Packet {
-	p := match.Packet{EthType: 0x800, Src: src, Dst: dst, TTL: 64,
-		Proto: h.Protocol, ICMPType: h.Type, ICMPCode: h.Code, DstPort: h.Port, Frag: h.Fragment}
+	p := match.Packet{
+		EthType:  ethTypeIPv4,
+		Src:      src,
+		Dst:      dst,
+		TTL:      64,
+		Proto:    h.Protocol,
+		ICMPType: h.Type,
+		ICMPCode: h.Code,
+		DstPort:  h.Port,
+		Frag:     h.Fragment,
+	}
 	if src.Is6() {
-		p.EthType = 0x86dd
+		p.EthType = ethTypeIPv6
 	}
 	if traffic.HasPorts(h.Protocol) && !h.Fragment {
 		p.SrcPort = sourcePort
@@ -48,18 +89,49 @@ func NewPacket(src, dst netip.Addr, h traffic.Packet) match.Packet {
 
 // IsPing reports whether a packet is an echo request.
 func IsPing(p match.Packet) bool {
-	return p.Proto == traffic.ICMP && p.ICMPType == echoRequest || p.Proto == traffic.ICMPv6 && p.ICMPType == echoRequestV6
+	switch p.Proto {
+	case traffic.ICMP:
+		return p.ICMPType == echoRequest
+	case traffic.ICMPv6:
+		return p.ICMPType == echoRequestV6
+	}
+	return false
 }
 
-// BuildReply returns the usual reply to a packet, if there is one.
+// BuildReply returns the usual reply to a packet. ok is false if no reply is expected: for a
+// fragment, and for ICMP other than an echo request.
 func BuildReply(p match.Packet) (reply match.Packet, ok bool) {
-	reply, ok = p, !p.Frag
-	reply.Src, reply.Dst, reply.SrcPort, reply.DstPort = p.Dst, p.Src, p.DstPort, p.SrcPort
-	switch {
-	case p.Proto == traffic.ICMP && p.Src.Is4():
-		reply.ICMPType, ok = echoReply, ok && p.ICMPType == echoRequest
-	case p.Proto == traffic.ICMPv6 && p.Src.Is6():
-		reply.ICMPType, ok = echoReplyV6, ok && p.ICMPType == echoRequestV6
+	if p.Frag {
+		return match.Packet{}, false
 	}
-	return reply, ok
+	reply = reverseEndpoints(p)
+	if !isICMP(p) {
+		return reply, true
+	}
+	if !IsPing(p) {
+		return match.Packet{}, false
+	}
+	reply.ICMPType = echoReply
+	if p.Src.Is6() {
+		reply.ICMPType = echoReplyV6
+	}
+	return reply, true
+}
+
+// isICMP reports whether a packet has the ICMP protocol of its own address family.
+func isICMP(p match.Packet) bool {
+	if p.Src.Is6() {
+		return p.Proto == traffic.ICMPv6
+	}
+	return p.Proto == traffic.ICMP
+}
+
+// reverseEndpoints returns p with the IP addresses and ports of source and destination exchanged.
+func reverseEndpoints(p match.Packet) match.Packet {
+	reversed := p
+	reversed.Src = p.Dst
+	reversed.Dst = p.Src
+	reversed.SrcPort = p.DstPort
+	reversed.DstPort = p.SrcPort
+	return reversed
 }

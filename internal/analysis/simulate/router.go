@@ -3,64 +3,54 @@ package simulate
 import (
 	"fmt"
 	"net/netip"
-	"slices"
 
 	"go4.org/netipx"
 
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
+	"github.com/ovn-vpc/ovn-vpc/model/traffic"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
-
-// IP protocol numbers.
-const (
-	protoICMP   = 1
-	protoTCP    = 6
-	protoUDP    = 17
-	protoICMPv6 = 58
-	protoSCTP   = 132
-)
-
-// neighborAdvertisement is an ICMPv6 type (RFC 4861).
-const neighborAdvertisement = 136
 
 // routePacket runs the router's ingress pipeline (ovn-northd(8), Logical Router Datapaths).
 func (w *walker) routePacket(in *routerPort, p match.Packet) api.Outcome {
 	w.verdict.Routed = true
 	if in.router.disabled || in.disabled {
-		return w.dropPacket("the router is disabled")
+		return w.dropPacket(in.place(), "the router is disabled")
 	}
 	// OVN 23.03 also routes unicast packets that arrive in multicast frames.
 	if !in.acceptsMAC(p.EthDst) && !matchesPredicate(match.EthMcast, p) {
-		return w.dropPacket("the destination MAC is not the router's")
+		return w.dropPacket(in.place(), "the destination MAC is not the router's")
 	}
 	if !matchesPredicate(match.IP, p) || matchesPredicate(match.ND, p) {
-		return w.dropPacket("non-IP and neighbor discovery packets are not routed")
+		return w.dropPacket(in.place(), "non-IP and neighbor discovery packets are not routed")
 	}
 	if p.Src.Is4() && in.router.hasAddress(p.Src) {
-		return w.dropPacket("the source address belongs to the router")
+		return w.dropPacket(in.place(), "the source address belongs to the router")
 	}
 	if in.router.hasBroadcast(p.Src) {
-		return w.dropPacket("the source is a broadcast address")
+		return w.dropPacket(in.place(), "the source is a broadcast address")
 	}
 	if matchesPredicate(match.NDRS, p) || matchesPredicate(match.NDRA, p) {
-		return w.dropPacket("router discovery is not routed")
+		return w.dropPacket(in.place(), "router discovery is not routed")
 	}
 	return w.translateAndForward(in, p)
 }
 
 // translateAndForward applies destination NAT to a packet that the router has admitted, and routes it.
 func (w *walker) translateAndForward(in *routerPort, p match.Packet) api.Outcome {
-	if !w.balancePacket(in.router.balancers, &p, false) {
+	if !w.balancePacket(in.place(), in.router.balancers, &p) {
 		return api.OutcomeRejected
 	}
 	if rule := in.router.findDNAT(p.Dst); rule != nil && in.isExternal() {
-		w.translateAddress(&p, Translation{Row: rule.row}, rule.logical.Addr())
+		w.translateDestination(in.place(), rule.row, &p, rule.logical.Addr())
 	}
 	if in.router.hasAddress(p.Dst) {
 		return w.handleLocalPacket(in, p)
 	}
 	if matchesPredicate(match.EthBcast, p) || matchesPredicate(match.IP4Mcast, p) || matchesPredicate(match.IP6Mcast, p) {
-		return w.dropPacket("broadcast and multicast are not routed")
+		return w.dropPacket(in.place(), "broadcast and multicast are not routed")
 	}
 	if p.TTL <= 1 {
 		return w.sendTimeExceeded(in, p)
@@ -72,10 +62,10 @@ func (w *walker) translateAndForward(in *routerPort, p match.Packet) api.Outcome
 func (w *walker) forwardPacket(in *routerPort, p match.Packet) api.Outcome {
 	out, nextHop := w.selectRoute(in, p.Dst)
 	if !nextHop.IsValid() {
-		return w.dropPacket(Blackhole)
+		return w.dropPacket(in.place(), Blackhole)
 	}
 	if out == nil {
-		return api.OutcomeNoRoute
+		return w.stopPacket(in.place(), api.OutcomeNoRoute)
 	}
 	p.TTL--
 	return w.sendToNextHop(in, out, nextHop, p)
@@ -83,8 +73,10 @@ func (w *walker) forwardPacket(in *routerPort, p match.Packet) api.Outcome {
 
 // sendToNextHop applies the policies, and sends a packet to another router, an external network or a guest.
 func (w *walker) sendToNextHop(in, out *routerPort, nextHop netip.Addr, p match.Packet) api.Outcome {
-	p.EthSrc, p.Inport, p.Outport = out.mac, in.name, out.name
-	if !w.applyPolicies(in.router, in.name, p) {
+	p.EthSrc = out.mac
+	p.Inport = in.name
+	p.Outport = out.name
+	if !w.applyPolicies(in, p) {
 		return api.OutcomeDropped
 	}
 	if link := w.network.routerPorts[out.link]; link != nil {
@@ -95,19 +87,22 @@ func (w *walker) sendToNextHop(in, out *routerPort, nextHop netip.Addr, p match.
 		return w.leaveGateway(out, p)
 	}
 	if out.peering {
-		return api.OutcomeForwarded
+		return api.OutcomeForwarded // the peer's rows are not part of this network
 	}
-	to, holder := out.findNeighbor(nextHop), w.findHolder(out, nextHop)
-	switch {
+	to := out.findNeighbor(nextHop)
+	switch holder := w.findHolder(out, nextHop); {
 	case holder != nil:
-		to, p.EthDst, p.Inport = holder, holder.addresses[0].mac, out.peer.row.Name
+		// The router learns the MAC for a virtual IP from the guest that holds the address.
+		to = holder
+		p.EthDst = holder.addresses[0].mac
+		p.Inport = out.peer.row.Name
 		w.verdict.toHolder = p
-	case to == nil && w.verdict.Replied:
-		return w.dropPacket("no host for the router's reply")
-	case to == nil:
-		return api.OutcomeNoHost
-	default:
+	case to != nil:
 		p.EthDst = to.lookupMAC(nextHop)
+	case w.verdict.Replied:
+		return w.dropPacket(in.place(), "no host for the router's reply")
+	default:
+		return w.stopPacket(in.place(), api.OutcomeNoHost)
 	}
 	if w.verdict.Replied {
 		return w.deliverReply(out, to, p)
@@ -117,16 +112,20 @@ func (w *walker) sendToNextHop(in, out *routerPort, nextHop netip.Addr, p match.
 
 // applyPolicies reports whether the router's policies allow the packet. The first match applies,
 // and the default is to allow.
-func (w *walker) applyPolicies(r *logicalRouter, in string, p match.Packet) bool {
-	for _, row := range r.policies {
-		if !w.evalMatch(row.Match, p, "Logical_Router_Policy", row.UUID) {
+func (w *walker) applyPolicies(in *routerPort, p match.Packet) bool {
+	for _, row := range in.router.policies {
+		if !w.evalMatch(row, row.Match, p) {
 			continue
 		}
-		w.addStep(Step{r.name, policy, in, keyOf(row), row.Priority, row.Match, row.Action, row.UUID, nil})
-		if row.Action != "allow" && row.Action != "drop" {
-			w.err = fmt.Errorf("unsupported action %q in Logical_Router_Policy %s", row.Action, row.UUID)
+		if row.Action != nbdb.LogicalRouterPolicyActionAllow && row.Action != nbdb.LogicalRouterPolicyActionDrop {
+			w.fail(fmt.Errorf("unsupported action %q in %s %s", row.Action, nbdb.LogicalRouterPolicyTable, row.UUID))
+			return false
 		}
-		return row.Action == "allow"
+		w.addStep(&PolicyStep{
+			Place:      in.place(),
+			MatchedRow: MatchedRow{UUID: row.UUID, Key: keyOf(row), Match: row.Match, Action: row.Action},
+		})
+		return row.Action == nbdb.LogicalRouterPolicyActionAllow
 	}
 	return true
 }
@@ -135,55 +134,66 @@ func (w *walker) applyPolicies(r *logicalRouter, in string, p match.Packet) bool
 // or for IPv6 sources outside the networks of the input port.
 func (w *walker) sendTimeExceeded(in *routerPort, p match.Packet) api.Outcome {
 	from, onLink := in.selectSource(p.Src)
-	if p.Frag || p.Src.Is6() && !onLink {
-		return w.dropPacket("TTL exceeded")
+	isRemoteIPv6 := p.Src.Is6() && !onLink
+	if p.Frag || isRemoteIPv6 {
+		return w.dropPacket(in.place(), "TTL exceeded")
 	}
 	reply := p
-	reply.Src, reply.Dst = from, p.Src
-	reply.Proto, reply.ICMPType, reply.ICMPCode = protoICMP, 11, 0
+	reply.Src = from
+	reply.Dst = p.Src
+	reply.ICMPCode = 0
 	if p.Src.Is6() {
-		reply.Proto, reply.ICMPType = protoICMPv6, 3
+		reply.Proto = traffic.ICMPv6
+		reply.ICMPType = timeExceededV6
 		return w.routeReply(in, reply)
 	}
+	reply.Proto = traffic.ICMP
+	reply.ICMPType = timeExceeded
 	// The IPv4 error is not routed: it returns to the sender's MAC.
-	reply.EthSrc, reply.EthDst, reply.TTL = in.mac, p.EthSrc, 254
+	reply.EthSrc = in.mac
+	reply.EthDst = p.EthSrc
+	reply.TTL = 254
 	if in.peer != nil {
 		for _, to := range in.peer.sw.ports {
 			if to.hasMAC(reply.EthDst) {
+				w.addStep(&ReplyStep{Place: in.place()})
 				return w.deliverReply(in, to, reply)
 			}
 		}
 	}
-	return w.dropPacket("TTL exceeded")
+	return w.dropPacket(in.place(), "TTL exceeded")
 }
 
 // handleLocalPacket handles a packet addressed to the router. The router sends an echo reply for an
 // echo request, and a reset or an ICMP unreachable error for anything else.
 func (w *walker) handleLocalPacket(in *routerPort, p match.Packet) api.Outcome {
 	if p.Frag {
-		return w.dropPacket("the router does not accept fragments")
+		return w.dropPacket(in.place(), "the router does not accept fragments")
 	}
-	v6 := p.Dst.Is6()
-	reply := p
-	reply.Src, reply.Dst, reply.SrcPort, reply.DstPort = p.Dst, p.Src, p.DstPort, p.SrcPort
+	isEchoRequest := isICMP(p) && IsPing(p) && p.ICMPCode == 0
+	reply := reverseEndpoints(p)
 	switch {
-	case !v6 && p.Proto == protoICMP && p.ICMPType == 8 && p.ICMPCode == 0:
-		reply.ICMPType = 0
-	case v6 && p.Proto == protoICMPv6 && p.ICMPType == 128 && p.ICMPCode == 0:
-		reply.ICMPType = 129
+	case isEchoRequest && p.Dst.Is6():
+		reply.ICMPType = echoReplyV6
+	case isEchoRequest:
+		reply.ICMPType = echoReply
 	case in.router.hasGateway:
-		return w.dropPacket("a gateway router replies only to ping")
-	case p.Proto == protoTCP || p.Proto == protoSCTP:
+		return w.dropPacket(in.place(), "a gateway router replies only to ping")
+	case p.Proto == traffic.TCP || p.Proto == traffic.SCTP:
 		// A TCP reset or SCTP abort keeps the protocol.
-	case v6:
-		reply.Proto, reply.ICMPType, reply.ICMPCode = protoICMPv6, 1, 3
-		if p.Proto == protoUDP {
-			reply.ICMPCode = 4
+	case p.Dst.Is6():
+		reply.Proto = traffic.ICMPv6
+		reply.ICMPType = unreachableV6
+		reply.ICMPCode = codeAddressUnreachableV6
+		if p.Proto == traffic.UDP {
+			reply.ICMPCode = codePortUnreachableV6
 		}
 	default:
-		reply.Proto, reply.ICMPType, reply.ICMPCode = protoICMP, 3, 2
-		if p.Proto == protoUDP {
-			reply.ICMPCode = 3
+		reply.Proto = traffic.ICMP
+		reply.ICMPType = unreachable
+		reply.ICMPCode = codeProtocolUnreachable
+		if p.Proto == traffic.UDP {
+			reply.ICMPCode = codePortUnreachable
 		}
 	}
 	return w.routeReply(in, reply)
@@ -192,12 +202,14 @@ func (w *walker) handleLocalPacket(in *routerPort, p match.Packet) api.Outcome {
 // routeReply routes a packet that the router generated.
 func (w *walker) routeReply(in *routerPort, p match.Packet) api.Outcome {
 	if w.verdict.Replied {
-		return w.dropPacket("routing loop")
+		return w.dropPacket(in.place(), "routing loop")
 	}
-	p.TTL, w.verdict.Replied = 255, true
+	w.addStep(&ReplyStep{Place: in.place()})
+	w.verdict.Replied = true
+	p.TTL = 255
 	out, nextHop := w.selectRoute(in, p.Dst)
 	if out == nil {
-		return w.dropPacket("no route for the router's reply")
+		return w.dropPacket(in.place(), "no route for the router's reply")
 	}
 	return w.sendToNextHop(in, out, nextHop, p)
 }
@@ -209,7 +221,7 @@ func (w *walker) deliverReply(out *routerPort, to *switchPort, p match.Packet) a
 		return api.OutcomeAnswered
 	}
 	outcome := w.receiveFromRouter(out, to, p)
-	w.verdict.Ports = nil
+	w.verdict.Ports = nil // the guest receives the reply, not the traced packet
 	if outcome == api.OutcomeDelivered {
 		return api.OutcomeAnswered
 	}
@@ -233,9 +245,18 @@ func (r *logicalRouter) hasAddress(a netip.Addr) bool {
 
 // hasBroadcast reports whether a is the broadcast address of a connected IPv4 network.
 func (r *logicalRouter) hasBroadcast(a netip.Addr) bool {
-	return a.Is4() && slices.ContainsFunc(r.ports, func(rp *routerPort) bool {
-		return slices.ContainsFunc(rp.networks, func(p netip.Prefix) bool { return p.Bits() < 31 && netipx.PrefixLastIP(p) == a })
-	})
+	if !a.Is4() {
+		return false
+	}
+	for _, rp := range r.ports {
+		for _, p := range rp.networks {
+			// A /31 (RFC 3021) and a /32 have no broadcast address.
+			if p.Bits() < 31 && netipx.PrefixLastIP(p) == a {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // findConnectedRoute returns the port with the longest prefix that contains a, and the length of
@@ -248,7 +269,8 @@ func (r *logicalRouter) findConnectedRoute(in *routerPort, a netip.Addr) (out *r
 	for _, rp := range r.ports {
 		for _, p := range rp.networks {
 			if !rp.disabled && p.Bits() > longest && p.Contains(a) {
-				longest, out = p.Bits(), rp
+				out = rp
+				longest = p.Bits()
 			}
 		}
 	}
@@ -280,7 +302,7 @@ func (rp *routerPort) findNeighbor(a netip.Addr) *switchPort {
 			continue
 		}
 		for _, entry := range p.addresses {
-			if containsAddr(entry.addrs, a) {
+			if iputil.ContainsAddr(entry.addrs, a) {
 				return p
 			}
 		}
@@ -291,7 +313,7 @@ func (rp *routerPort) findNeighbor(a netip.Addr) *switchPort {
 // lookupMAC returns the MAC for one of the port's IP addresses.
 func (p *switchPort) lookupMAC(a netip.Addr) [6]byte {
 	for _, entry := range p.addresses {
-		if containsAddr(entry.addrs, a) {
+		if iputil.ContainsAddr(entry.addrs, a) {
 			return entry.mac
 		}
 	}

@@ -22,7 +22,7 @@ func (v Verdict) Agrees(ovn Verdict) bool {
 
 // listNATAddresses returns the results of all translations except load balancing.
 func (v Verdict) listNATAddresses() (addrs []netip.Addr) {
-	for _, t := range v.Translations {
+	for _, t := range StepsOf[*TranslationStep](v) {
 		if t.To.Port() == 0 {
 			addrs = append(addrs, t.To.Addr())
 		}
@@ -43,28 +43,38 @@ func normalizeDrop(o api.Outcome) api.Outcome {
 //
 // If the packet was tracked, a router reply that reaches the sender's egress pipeline counts as
 // received. ovn-trace may show a drop there, because it treats the reply as a new connection.
-func ParseSummary(summary, router, sender string) (v Verdict) {
-	var stack, outputs []string
-	tracked := false
+func ParseSummary(summary, router, sender string) Verdict {
+	var (
+		v       Verdict
+		stack   []string // the first line of each open block
+		outputs []string // the guest ports that receive the packet
+		tracked bool     // the request has a conntrack entry
+	)
 	for line := range strings.Lines(summary) {
 		line = strings.TrimSpace(line)
-		opensBlock, datapath := strings.HasSuffix(line, "{"), currentDatapath(stack)
+		datapath := currentDatapath(stack)
 		inRouter := datapath == router || strings.HasPrefix(datapath, translate.GatewayName(router, ""))
-		v.Routed = v.Routed || inRouter
+		if inRouter {
+			v.Routed = true
+		}
 		v.parseAssignment(line, inRouter)
 		switch {
 		case strings.HasPrefix(line, "reject {"):
 			v.Outcome = api.OutcomeRejected
 			return v
-		case strings.HasPrefix(line, "ct_next(ct_state=") || opensBlock && strings.HasPrefix(line, "ct_lb"):
-			tracked = tracked || !v.Replied
-		case opensBlock && (strings.HasPrefix(line, "arp {") || strings.HasPrefix(line, "nd_ns {")):
+		case entersConntrack(line):
+			if !v.Replied {
+				tracked = true
+			}
+		case resolvesNeighbor(line):
 			v.Outcome = api.OutcomeNoHost
 			return v
-		case inRouter && (opensBlock && isRouterReply(line) || isEchoReply(line)):
+		case inRouter && generatesReply(line):
 			v.Replied = true
-		case v.Replied && (leavesGateway(line, router) ||
-			tracked && strings.HasPrefix(line, "egress(") && strings.Contains(line, fmt.Sprintf("outport=%q", sender))):
+		case v.Replied && leavesGateway(line, router):
+			v.Outcome = api.OutcomeAnswered
+			return v
+		case v.Replied && tracked && startsEgress(line, sender):
 			v.Outcome = api.OutcomeAnswered
 			return v
 		case leavesGateway(line, router) || reachesPeer(line, router):
@@ -76,7 +86,7 @@ func ParseSummary(summary, router, sender string) (v Verdict) {
 			outputs = append(outputs, firstQuoted(line))
 		}
 		switch {
-		case opensBlock:
+		case opensBlock(line):
 			stack = append(stack, line)
 		case line == "};" && len(stack) > 0:
 			stack = stack[:len(stack)-1]
@@ -89,7 +99,8 @@ func ParseSummary(summary, router, sender string) (v Verdict) {
 	case v.Replied:
 		v.Outcome = api.OutcomeAnswered
 	default:
-		v.Outcome, v.Ports = api.OutcomeDelivered, outputs
+		v.Outcome = api.OutcomeDelivered
+		v.Ports = outputs
 	}
 	return v
 }
@@ -109,9 +120,25 @@ func (v *Verdict) parseAssignment(line string, inRouter bool) {
 		v.candidates = strings.Split(value, ",")
 	case strings.HasPrefix(name, "ct_snat") || strings.HasPrefix(name, "ct_dnat"):
 		if a, err := netip.ParseAddr(value); err == nil {
-			v.Translations = append(v.Translations, Translation{Source: strings.HasSuffix(name, ".src"), To: netip.AddrPortFrom(a, 0)})
+			v.Steps = append(v.Steps, &TranslationStep{Source: strings.HasSuffix(name, ".src"), To: withoutPort(a)})
 		}
 	}
+}
+
+func opensBlock(line string) bool { return strings.HasSuffix(line, "{") }
+
+// entersConntrack reports whether a line sends the packet through connection tracking.
+func entersConntrack(line string) bool {
+	balances := opensBlock(line) && strings.HasPrefix(line, "ct_lb")
+	return balances || strings.HasPrefix(line, "ct_next(ct_state=")
+}
+
+// resolvesNeighbor reports whether a line replaces the packet with a request for the next hop's MAC.
+func resolvesNeighbor(line string) bool { return line == "arp {" || line == "nd_ns {" }
+
+// startsEgress reports whether a line starts the egress pipeline for a port.
+func startsEgress(line, port string) bool {
+	return strings.HasPrefix(line, "egress(") && strings.Contains(line, fmt.Sprintf("outport=%q", port))
 }
 
 // leavesGateway reports whether a line starts the egress pipeline of an external switch for a
@@ -131,19 +158,15 @@ func parseInport(line string) string {
 	return firstQuoted(rest)
 }
 
-// isRouterReply reports whether a line starts an action that generates an error or reset packet.
-func isRouterReply(line string) bool {
+// generatesReply reports whether a line of a router's pipeline turns the packet into a reply.
+func generatesReply(line string) bool {
 	switch line {
-	case "icmp4 {", "icmp6 {", "tcp_reset {", "sctp_abort {":
+	case "icmp4 {", "icmp6 {", "tcp_reset {", "sctp_abort {": // an error or a reset
+		return true
+	case "icmp4.type = 0;", "icmp6.type = 129;": // an echo reply
 		return true
 	}
 	return false
-}
-
-// isEchoReply reports whether an action turns an echo request into an echo reply.
-func isEchoReply(action string) bool {
-	protocol, icmpType, ok := strings.Cut(action, ".type = ")
-	return ok && (protocol == "icmp4" && icmpType == "0;" || protocol == "icmp6" && icmpType == "129;")
 }
 
 // currentDatapath returns the switch or router of the innermost open pipeline block.

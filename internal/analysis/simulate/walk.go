@@ -2,11 +2,11 @@ package simulate
 
 import (
 	"fmt"
-	"net"
 	"net/netip"
 	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
@@ -16,53 +16,38 @@ import (
 type WalkOptions struct {
 	// Port names a guest's switch port, a localnet port, or a router port for a packet that comes
 	// from a peer or has no real path.
-	Port string `json:"port"`
+	Port string
 	// NextHop selects a member of an ECMP group. The default is any member.
-	NextHop netip.Addr `json:"nextHop,omitzero"`
+	NextHop netip.Addr
 	// IgnoreRoutes disables static routes and the routes to external networks.
-	IgnoreRoutes bool `json:"ignoreRoutes,omitempty"`
+	IgnoreRoutes bool
 	// Backend selects a load balancer's backend by its index. See Verdict.Backends.
-	Backend int `json:"backend,omitempty"`
+	Backend int
 	// Holder names the guest port that holds the virtual IP to which the router sends the packet.
-	Holder string `json:"holder,omitempty"`
+	Holder string
 	// IgnoreEarlyDrops disables the ACL rows that drop packets before load balancing.
-	IgnoreEarlyDrops bool `json:"ignoreEarlyDrops,omitempty"`
+	IgnoreEarlyDrops bool
 }
 
-// Step describes an ACL or router policy that matched a packet.
-type Step struct {
-	Datapath  string `json:"datapath"`      // the switch or router
-	Direction string `json:"direction"`     // from-lport, to-lport or policy
-	Port      string `json:"port"`          // output port for to-lport, otherwise input port
-	Key       string `json:"key,omitempty"` // row key; empty for unmanaged rows
-	Priority  int    `json:"priority"`
-	Match     string `json:"match"`
-	Action    string `json:"action"`
-	Row       string `json:"row"` // UUID
-	// Matching lists all matching rows by priority, if this row applies security groups. Such a row
-	// combines an ACL with the groups; the rows below it show what each decides alone.
-	Matching []Step `json:"-"`
-}
-
-// Verdict is the result of tracing a packet.
+// Verdict is the result of tracing a packet. Steps has the whole path; the other fields summarize it.
 type Verdict struct {
-	Outcome api.Outcome `json:"outcome"`
-	Ports   []string    `json:"ports,omitempty"`  // guest ports that receive the packet, sorted
-	Reason  string      `json:"reason,omitempty"` // cause of a drop, unless it was an ACL or policy
-	Routed  bool        `json:"routed,omitempty"` // whether the packet reached a router
-	Steps   []Step      `json:"steps"`            // in path order
+	// Steps is in path order. The copies of a flooded frame follow each other. A verdict from
+	// ovn-trace has only the results of NAT.
+	Steps   []Step
+	Outcome api.Outcome
+	Ports   []string // guest ports that receive the packet, sorted
+	Reason  string   // cause of a drop, unless it was an ACL or policy
+	Routed  bool     // whether the packet reached a router
 	// Route and NextHop are set if the packet, or the router's reply, takes a static route.
-	Route   *nbdb.LogicalRouterStaticRoute `json:"-"`
-	NextHop netip.Addr                     `json:"nextHop,omitzero"`
+	Route   *nbdb.LogicalRouterStaticRoute
+	NextHop netip.Addr
 	// Replied is true if a router generated a reply, whose outcome the verdict describes.
-	Replied bool `json:"replied,omitempty"`
-	// Translations are in path order.
-	Translations []Translation `json:"-"`
+	Replied bool
 	// Balancer is set if the packet matches a VIP, and Backends is the number of the VIP's backends.
-	Balancer *nbdb.LoadBalancer `json:"-"`
-	Backends int                `json:"backends,omitempty"`
+	Balancer *nbdb.LoadBalancer
+	Backends int
 	// Packet is the packet as it arrives at a guest's port or leaves a gateway.
-	Packet match.Packet `json:"-"`
+	Packet match.Packet
 
 	lastPort   string       // the last output port; Walk records only those of guests
 	candidates []string     // the backends that ovn-trace chose from
@@ -73,24 +58,12 @@ type Verdict struct {
 // PortSecurity is the Reason for a packet that port security drops.
 const PortSecurity = "port security"
 
-// Values of Step.Direction.
+// The stages of a switch that apply ACLs.
 const (
 	fromLport = "from-lport"
+	afterLB   = "apply-after-lb" // also the option that moves a from-lport ACL behind load balancing
 	toLport   = "to-lport"
-	policy    = "policy"
 )
-
-// afterLB is the option that moves a from-lport ACL behind load balancing, and the name of that stage.
-const afterLB = "apply-after-lb"
-
-// Walk builds a Network from state and calls [Network.Walk].
-func Walk(state *nbdb.State, opts WalkOptions, p match.Packet) (Verdict, error) {
-	n, err := NewNetwork(state)
-	if err != nil {
-		return Verdict{}, err
-	}
-	return n.Walk(opts, p)
-}
 
 // Walk traces p as the first packet of a connection, ignoring its Inport and Outport. It returns an
 // error if the starting port does not exist, or if a row on the path has an invalid or unsupported
@@ -125,35 +98,54 @@ type walker struct {
 	err     error
 }
 
-func (w *walker) dropPacket(reason string) api.Outcome {
+func (w *walker) addStep(s Step) { w.verdict.Steps = append(w.verdict.Steps, s) }
+
+// fail records the first error of a walk, whose verdict is then discarded.
+func (w *walker) fail(err error) {
+	if w.err == nil {
+		w.err = err
+	}
+}
+
+// dropPacket ends the path with a drop that no ACL or policy caused.
+func (w *walker) dropPacket(at Place, reason string) api.Outcome {
+	w.addStep(&StopStep{Place: at, Outcome: api.OutcomeDropped, Reason: reason})
 	w.verdict.Reason = reason
 	return api.OutcomeDropped
+}
+
+// stopPacket ends the path for lack of a route or a host.
+func (w *walker) stopPacket(at Place, outcome api.Outcome) api.Outcome {
+	w.addStep(&StopStep{Place: at, Outcome: outcome})
+	return outcome
 }
 
 // receiveFromGuest runs the switch's ingress pipeline for a packet from a guest or a physical network.
 func (w *walker) receiveFromGuest(from *switchPort, p match.Packet) api.Outcome {
 	if isFalse(from.row.Enabled) {
-		return w.dropPacket("the port is disabled")
+		return w.dropPacket(from.place(), "the port is disabled")
 	}
 	if !from.maySend(p) {
-		return w.dropPacket(PortSecurity)
+		return w.dropPacket(from.place(), PortSecurity)
 	}
-	p.Inport, p.Outport = from.row.Name, ""
-	action := w.applyACLs(from.sw, fromLport, from.row.Name, p)
+	p.Inport = from.row.Name
+	p.Outport = ""
+	action := w.applyACLs(from, fromLport, p)
 	if outcome, stopped := terminalOutcome(action); stopped {
 		return outcome
 	}
-	if from.sw.stateful && action != "allow-stateless" {
+	// Load balancing needs connection tracking.
+	if from.sw.stateful && action != nbdb.ACLActionAllowStateless {
 		w.tracked = from
 		vip := p.Dst
-		if !w.balancePacket(from.sw.balancers, &p, true) {
+		if !w.balancePacket(from.place(), from.sw.balancers, &p) {
 			return api.OutcomeRejected
 		}
 		if p.Dst != vip && p.Dst == p.Src {
 			return w.returnToSender(from, p, vip)
 		}
 	}
-	if outcome, stopped := terminalOutcome(w.applyACLs(from.sw, afterLB, from.row.Name, p)); stopped {
+	if outcome, stopped := terminalOutcome(w.applyACLs(from, afterLB, p)); stopped {
 		return outcome
 	}
 	return w.switchFrame(from, p)
@@ -162,16 +154,23 @@ func (w *walker) receiveFromGuest(from *switchPort, p match.Packet) api.Outcome 
 // switchFrame forwards a frame by its destination MAC.
 func (w *walker) switchFrame(from *switchPort, p match.Packet) api.Outcome {
 	flood := matchesPredicate(match.EthMcast, p)
-	unknown := !slices.ContainsFunc(from.sw.ports, func(to *switchPort) bool {
+	isKnownMAC := slices.ContainsFunc(from.sw.ports, func(to *switchPort) bool {
 		return to.hasMAC(p.EthDst) || to.hasRouterMAC(p.EthDst)
 	})
 	outcomes := map[api.Outcome]bool{}
 	for _, to := range from.sw.ports {
-		switch {
-		case to == from:
-		case to.routerPort != nil && (flood || to.hasRouterMAC(p.EthDst)):
-			outcomes[w.deliverToRouter(to, p)] = true
-		case to.routerPort == nil && (flood || to.hasMAC(p.EthDst) || unknown && slices.Contains(to.row.Addresses, "unknown")):
+		if to == from {
+			continue
+		}
+		if to.routerPort != nil {
+			if flood || to.hasRouterMAC(p.EthDst) {
+				outcomes[w.deliverToRouter(to, p)] = true
+			}
+			continue
+		}
+		// A port with the address "unknown" receives the frames for MACs that no port has.
+		isFallback := !isKnownMAC && slices.Contains(to.row.Addresses, "unknown")
+		if flood || to.hasMAC(p.EthDst) || isFallback {
 			outcomes[w.deliverToGuest(to, p)] = true
 		}
 	}
@@ -184,21 +183,22 @@ func (w *walker) switchFrame(from *switchPort, p match.Packet) api.Outcome {
 			return o
 		}
 	}
-	return api.OutcomeNoHost
+	return w.stopPacket(from.place(), api.OutcomeNoHost)
 }
 
 // deliverToGuest runs the switch's egress pipeline for a guest port.
 func (w *walker) deliverToGuest(to *switchPort, p match.Packet) api.Outcome {
 	if isFalse(to.row.Enabled) {
-		return w.dropPacket("the port is disabled")
+		return w.dropPacket(to.place(), "the port is disabled")
 	}
 	p.Outport = to.row.Name
-	w.verdict.Packet, w.verdict.lastPort = p, to.row.Name
-	if outcome, stopped := terminalOutcome(w.applyACLs(to.sw, toLport, to.row.Name, p)); stopped {
+	w.verdict.Packet = p
+	w.verdict.lastPort = to.row.Name
+	if outcome, stopped := terminalOutcome(w.applyACLs(to, toLport, p)); stopped {
 		return outcome
 	}
 	if !to.mayReceive(p) {
-		return w.dropPacket(PortSecurity)
+		return w.dropPacket(to.place(), PortSecurity)
 	}
 	w.verdict.Ports = append(w.verdict.Ports, to.row.Name)
 	return api.OutcomeDelivered
@@ -207,7 +207,7 @@ func (w *walker) deliverToGuest(to *switchPort, p match.Packet) api.Outcome {
 // deliverToRouter runs the switch's egress pipeline for a router port, and then routes the packet.
 func (w *walker) deliverToRouter(to *switchPort, p match.Packet) api.Outcome {
 	p.Outport = to.row.Name
-	if outcome, stopped := terminalOutcome(w.applyACLs(to.sw, toLport, to.row.Name, p)); stopped {
+	if outcome, stopped := terminalOutcome(w.applyACLs(to, toLport, p)); stopped {
 		return outcome
 	}
 	return w.routePacket(to.routerPort, p)
@@ -215,7 +215,8 @@ func (w *walker) deliverToRouter(to *switchPort, p match.Packet) api.Outcome {
 
 // receiveFromRouter runs the switch's ingress pipeline for a routed packet, and then delivers it.
 func (w *walker) receiveFromRouter(rp *routerPort, to *switchPort, p match.Packet) api.Outcome {
-	p.Inport, p.Outport = rp.peer.row.Name, ""
+	p.Inport = rp.peer.row.Name
+	p.Outport = ""
 	if outcome, stopped := w.filterRoutedPacket(rp.peer, p); stopped {
 		return outcome
 	}
@@ -224,69 +225,84 @@ func (w *walker) receiveFromRouter(rp *routerPort, to *switchPort, p match.Packe
 
 // filterRoutedPacket applies both from-lport stages to a packet that a router sends to a switch.
 func (w *walker) filterRoutedPacket(from *switchPort, p match.Packet) (outcome api.Outcome, stopped bool) {
-	if outcome, stopped = terminalOutcome(w.applyACLs(from.sw, fromLport, from.row.Name, p)); stopped {
+	if outcome, stopped := terminalOutcome(w.applyACLs(from, fromLport, p)); stopped {
 		return outcome, true
 	}
-	return terminalOutcome(w.applyACLs(from.sw, afterLB, from.row.Name, p))
+	return terminalOutcome(w.applyACLs(from, afterLB, p))
 }
 
-// applyACLs returns the action of the first matching ACL row. OVN's default is to allow.
-func (w *walker) applyACLs(sw *logicalSwitch, stage, portName string, p match.Packet) (action string) {
+// applyACLs returns the action of the first ACL row of a stage that matches. OVN's default is to allow.
+func (w *walker) applyACLs(port *switchPort, stage string, p match.Packet) nbdb.ACLAction {
 	if bypassesACLs(p) {
-		return "allow"
+		return nbdb.ACLActionAllow
 	}
-	var steps []Step
-	for _, row := range sw.acls[stage] {
-		if w.opts.IgnoreEarlyDrops && translate.IsEarlyDrop(keyOf(row)) || !w.evalMatch(row.Match, p, "ACL", row.UUID) {
+	var step *ACLStep
+	for _, row := range port.sw.acls[stage] {
+		key := keyOf(row)
+		if w.opts.IgnoreEarlyDrops && translate.IsEarlyDrop(key) {
 			continue
 		}
-		steps = append(steps, Step{sw.name, row.Direction, portName, keyOf(row), row.Priority, row.Match, row.Action, row.UUID, nil})
-		if !translate.IsMemberRow(steps[0].Key) {
-			break
+		if !w.evalMatch(row, row.Match, p) {
+			continue
 		}
+		matched := MatchedRow{UUID: row.UUID, Key: key, Match: row.Match, Action: row.Action}
+		if step == nil {
+			step = &ACLStep{Place: port.place(), MatchedRow: matched, Direction: row.Direction}
+		}
+		if !translate.IsMemberRow(step.Key) {
+			break // only a row for security groups needs the rows below it as an explanation
+		}
+		step.Matching = append(step.Matching, matched)
 	}
-	if len(steps) == 0 {
-		return "allow"
+	if step == nil {
+		return nbdb.ACLActionAllow
 	}
-	first := steps[0]
-	if translate.IsMemberRow(first.Key) {
-		first.Matching = steps
+	if !isSupportedACLAction(step.Action) {
+		w.fail(fmt.Errorf("unsupported action %q in %s %s", step.Action, nbdb.ACLTable, step.UUID))
 	}
-	w.addStep(first)
-	return first.Action
+	w.addStep(step)
+	return step.Action
 }
 
-func (w *walker) addStep(s Step) { w.verdict.Steps = append(w.verdict.Steps, s) }
-
-// evalMatch reports whether the packet matches a row's expression. It records an error in w.err.
-func (w *walker) evalMatch(text string, p match.Packet, table, uuid string) (matches bool) {
-	e, err := w.network.parseMatch(text)
-	if err == nil {
-		matches, err = w.network.sets.Eval(e, p)
+// isSupportedACLAction reports whether an action decides by itself. "pass" does not: it defers to
+// the next tier of ACLs, which is not modeled.
+func isSupportedACLAction(action nbdb.ACLAction) bool {
+	switch action {
+	case nbdb.ACLActionAllow, nbdb.ACLActionAllowRelated, nbdb.ACLActionAllowStateless, nbdb.ACLActionDrop, nbdb.ACLActionReject:
+		return true
 	}
+	return false
+}
+
+// evalMatch reports whether the packet matches a row's expression. It fails the walk if it cannot tell.
+func (w *walker) evalMatch(row nbdb.Row, text string, p match.Packet) bool {
+	matches, err := w.network.evalMatch(text, p)
 	if err != nil {
-		w.err = fmt.Errorf("cannot evaluate %s %s: %w", table, uuid, err)
+		w.fail(fmt.Errorf("unsupported match in %s %s: %w", row.Table(), row.ID(), err))
+		return false
 	}
 	return matches
 }
 
-func (n *Network) parseMatch(text string) (match.Expr, error) {
-	if e, ok := n.matches.Load(text); ok {
-		return e.(match.Expr), nil
+// evalMatch evaluates an expression, which it parses only once.
+func (n *Network) evalMatch(text string, p match.Packet) (bool, error) {
+	if cached, ok := n.matches.Load(text); ok {
+		return n.sets.Eval(cached.(match.Expr), p)
 	}
-	e, err := match.Parse(text)
-	if err == nil {
-		n.matches.Store(text, e)
+	expr, err := match.Parse(text)
+	if err != nil {
+		return false, err
 	}
-	return e, err
+	n.matches.Store(text, expr)
+	return n.sets.Eval(expr, p)
 }
 
 // terminalOutcome returns the outcome of an ACL action, and true if the action stops the packet.
-func terminalOutcome(action string) (api.Outcome, bool) {
+func terminalOutcome(action nbdb.ACLAction) (api.Outcome, bool) {
 	switch action {
-	case "drop":
+	case nbdb.ACLActionDrop:
 		return api.OutcomeDropped, true
-	case "reject":
+	case nbdb.ACLActionReject:
 		return api.OutcomeRejected, true
 	}
 	return "", false
@@ -303,8 +319,9 @@ func bypassesACLs(p match.Packet) bool {
 	if !matchesPredicate(match.ICMP6, p) || p.Frag {
 		return false
 	}
-	return isLinkLocal(p.Src) && p.ICMPType >= 130 && p.ICMPType <= 132 ||
-		p.Dst == netip.MustParseAddr("ff02::16") && p.ICMPType == 143
+	isMLDv1 := isLinkLocal(p.Src) && p.ICMPType >= mldQuery && p.ICMPType <= mldDone
+	isMLDv2 := p.Dst == netip.MustParseAddr("ff02::16") && p.ICMPType == mldReportV2
+	return isMLDv1 || isMLDv2
 }
 
 func isLinkLocal(a netip.Addr) bool { return netip.MustParsePrefix("fe80::/10").Contains(a) }
@@ -324,10 +341,13 @@ func (p *switchPort) maySend(pkt match.Packet) bool {
 	if len(p.security) == 0 {
 		return true
 	}
+	isDHCP := matchesPredicate(match.IP4, pkt) && pkt.Proto == traffic.UDP &&
+		pkt.SrcPort == dhcpClientPort && pkt.DstPort == dhcpServerPort
+	isICMPv6 := matchesPredicate(match.IP6, pkt) && pkt.Proto == traffic.ICMPv6
+	needsNoAddress := pkt.Src.IsUnspecified() && (isDHCP || isICMPv6)
 	return slices.ContainsFunc(p.security, func(entry addressEntry) bool {
-		dhcp := matchesPredicate(match.IP4, pkt) && pkt.Src.IsUnspecified() && pkt.Proto == protoUDP && pkt.SrcPort == 68 && pkt.DstPort == 67
-		unspecified := matchesPredicate(match.IP6, pkt) && pkt.Src.IsUnspecified() && pkt.Proto == protoICMPv6
-		return entry.mac == pkt.EthSrc && (entry.allowsAddr(pkt.Src) || dhcp || unspecified)
+		isAllowedSource := needsNoAddress || entry.allowsAddr(pkt.Src)
+		return entry.mac == pkt.EthSrc && isAllowedSource
 	})
 }
 
@@ -338,7 +358,8 @@ func (p *switchPort) mayReceive(pkt match.Packet) bool {
 		return true
 	}
 	return slices.ContainsFunc(p.security, func(entry addressEntry) bool {
-		return entry.mac == pkt.EthDst && (entry.allowsAddr(pkt.Dst) || isMulticastOrBroadcast(pkt.Dst))
+		isAllowedDestination := entry.allowsAddr(pkt.Dst) || isMulticastOrBroadcast(pkt.Dst)
+		return entry.mac == pkt.EthDst && isAllowedDestination
 	})
 }
 
@@ -346,20 +367,11 @@ func isMulticastOrBroadcast(a netip.Addr) bool {
 	return a.IsMulticast() || a == netip.AddrFrom4([4]byte{255, 255, 255, 255})
 }
 
-func parseMAC(text string) (mac [6]byte, err error) {
-	hw, err := net.ParseMAC(text)
-	if err != nil {
-		return mac, err
-	}
-	if len(hw) != len(mac) {
-		return mac, fmt.Errorf("invalid MAC address %q", text)
-	}
-	return [6]byte(hw), nil
-}
-
 // linkLocal returns the EUI-64 link-local address (RFC 4291, appendix A) that OVN derives from a
 // MAC.
 func linkLocal(mac [6]byte) netip.Addr {
-	return netip.AddrFrom16([16]byte{0: 0xfe, 1: 0x80,
-		8: mac[0] ^ 2, 9: mac[1], 10: mac[2], 11: 0xff, 12: 0xfe, 13: mac[3], 14: mac[4], 15: mac[5]})
+	return netip.AddrFrom16([16]byte{
+		0xfe, 0x80, 0, 0, 0, 0, 0, 0,
+		mac[0] ^ 2, mac[1], mac[2], 0xff, 0xfe, mac[3], mac[4], mac[5],
+	})
 }

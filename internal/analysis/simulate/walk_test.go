@@ -65,6 +65,13 @@ func (topo *topology) buildState() *nbdb.State {
 	return nbdb.NewState(append(rows, &topo.router)...)
 }
 
+func (topo *topology) walk(t *testing.T, port string, p match.Packet) (simulate.Verdict, error) {
+	t.Helper()
+	network, err := simulate.NewNetwork(topo.buildState())
+	require.NoError(t, err)
+	return network.Walk(simulate.WalkOptions{Port: port}, p)
+}
+
 // guestAddrs returns the MAC and IPv4 address of a guest.
 func guestAddrs(name string) (mac [6]byte, addr netip.Addr) {
 	n, pkt := name[0]-'a'+1, name[1]-'0'
@@ -261,6 +268,80 @@ func TestWalkGeneratesRouterReplies(t *testing.T) {
 	})
 }
 
+func TestWalkListsStepsInPathOrder(t *testing.T) {
+	topo := newTopology().withACL("a", fromLport, 1, "ip4", "allow").withACL("b", toLport, 1, "ip4", "allow")
+	managed := map[string]string{"ovn-vpc:key": "managed"}
+	balancer := &nbdb.LoadBalancer{
+		UUID:        "lb",
+		Protocol:    new("udp"),
+		Vips:        map[string]string{"10.9.0.1:53": "172.16.0.9:5353", "10.9.0.2:53": ""},
+		ExternalIDs: managed,
+	}
+	route := &nbdb.LogicalRouterStaticRoute{UUID: "route", IPPrefix: "172.16.0.0/24", Nexthop: "10.0.2.11", ExternalIDs: managed}
+	policy := &nbdb.LogicalRouterPolicy{UUID: "policy", Match: "ip4", Action: "allow"}
+	topo.rows = append(topo.rows, balancer, route, policy)
+	topo.router.LoadBalancer = []string{balancer.UUID}
+	topo.router.StaticRoutes = []string{route.UUID}
+	topo.router.Policies = []string{policy.UUID}
+
+	network, err := simulate.NewNetwork(topo.buildState())
+	require.NoError(t, err)
+
+	inRouter := simulate.Place{Datapath: "r", InRouter: true, Port: "a-gw"}
+	egress := &simulate.ACLStep{
+		Place:      simulate.Place{Datapath: "a", Port: "a1"},
+		MatchedRow: simulate.MatchedRow{UUID: "a-from-lport-1", Key: "a-from-lport-1", Match: "ip4", Action: "allow"},
+		Direction:  fromLport,
+	}
+	ingress := &simulate.ACLStep{
+		Place:      simulate.Place{Datapath: "b", Port: "b1"},
+		MatchedRow: simulate.MatchedRow{UUID: "b-to-lport-1", Key: "b-to-lport-1", Match: "ip4", Action: "allow"},
+		Direction:  toLport,
+	}
+	allowed := &simulate.PolicyStep{
+		Place:      inRouter,
+		MatchedRow: simulate.MatchedRow{UUID: "policy", Match: "ip4", Action: "allow"},
+	}
+	for destination, want := range map[string][]simulate.Step{
+		"10.9.0.1": {
+			egress,
+			&simulate.TranslationStep{
+				Place: inRouter,
+				Row:   balancer,
+				From:  netip.MustParseAddrPort("10.9.0.1:53"),
+				To:    netip.MustParseAddrPort("172.16.0.9:5353"),
+			},
+			&simulate.RouteStep{Place: inRouter, Static: route, NextHop: netip.MustParseAddr("10.0.2.11")},
+			allowed,
+			ingress,
+		},
+		"10.9.0.2": {
+			egress,
+			&simulate.NoBackendsStep{Place: inRouter, Row: balancer},
+		},
+		"10.9.0.3": {
+			egress,
+			&simulate.StopStep{Place: inRouter, Outcome: api.OutcomeNoRoute},
+		},
+		"10.0.1.1": {
+			egress,
+			&simulate.ReplyStep{Place: inRouter},
+			&simulate.RouteStep{Place: inRouter, NextHop: netip.MustParseAddr("10.0.1.11")},
+			allowed,
+			// The switch is stateless, so its ACL also applies to the reply.
+			&simulate.ACLStep{
+				Place:      simulate.Place{Datapath: "a", Port: "a-rtr"},
+				MatchedRow: egress.MatchedRow,
+				Direction:  fromLport,
+			},
+		},
+	} {
+		v, err := network.Walk(simulate.WalkOptions{Port: "a1"}, udpPacket("a1", destination))
+		require.NoError(t, err)
+		require.Equal(t, want, v.Steps, destination)
+	}
+}
+
 func runWalkTests(t *testing.T, tests map[string]walkTest) {
 	t.Helper()
 	for name, c := range tests {
@@ -269,14 +350,19 @@ func runWalkTests(t *testing.T, tests map[string]walkTest) {
 			if start == "" {
 				start = "a1"
 			}
-			v, err := simulate.Walk(c.topology.buildState(), simulate.WalkOptions{Port: start}, c.packet)
+			v, err := c.topology.walk(t, start, c.packet)
 			require.NoError(t, err)
 			require.Equal(t, c.want, v.Outcome, v)
 			require.Equal(t, c.ports, v.Ports)
 			require.Equal(t, c.reason, v.Reason)
 			var keys []string
-			for _, s := range v.Steps {
-				keys = append(keys, s.Key)
+			for _, step := range v.Steps {
+				switch s := step.(type) {
+				case *simulate.ACLStep:
+					keys = append(keys, s.Key)
+				case *simulate.PolicyStep:
+					keys = append(keys, s.Key)
+				}
 			}
 			require.Equal(t, c.steps, keys)
 		})
@@ -284,10 +370,12 @@ func runWalkTests(t *testing.T, tests map[string]walkTest) {
 }
 
 func TestWalkRejectsInvalidInput(t *testing.T) {
-	_, err := simulate.Walk(newTopology().buildState(), simulate.WalkOptions{Port: "missing"}, udpPacket("a1", "b1"))
+	_, err := newTopology().walk(t, "missing", udpPacket("a1", "b1"))
 	require.ErrorContains(t, err, `"missing"`)
-	_, err = simulate.Walk(newTopology().withACL("b", "to-lport", 1, "ip4.src == $set", "drop").buildState(), simulate.WalkOptions{Port: "a1"}, udpPacket("a1", "b1"))
-	require.ErrorContains(t, err, "b-to-lport-1")
+	_, err = newTopology().withACL("b", toLport, 1, "ip4.src == $set", "drop").walk(t, "a1", udpPacket("a1", "b1"))
+	require.ErrorContains(t, err, "unsupported match in ACL b-to-lport-1")
+	_, err = newTopology().withACL("b", toLport, 1, "ip4", "pass").walk(t, "a1", udpPacket("a1", "b1"))
+	require.ErrorContains(t, err, `unsupported action "pass" in ACL b-to-lport-1`)
 	broken := newTopology()
 	broken.rows = append(broken.rows, &nbdb.LogicalSwitch{UUID: "x", Name: "x", Ports: []string{"x1"}},
 		&nbdb.LogicalSwitchPort{UUID: "x1", Name: "x1", Addresses: []string{"unknown", "0a:00 10.0.0.1"}})

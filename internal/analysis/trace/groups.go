@@ -11,52 +11,84 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
-// buildFilterHops returns the hops for the ACL of a host's tier and for its security groups, if the packet got there.
-func (t *tracer) buildFilterHops(h host, direction string, v simulate.Verdict) []api.TraceHop {
-	step, ok := t.findStep(v, h.tier, direction)
-	if !ok {
+// formatFilterHops returns the hops for the ACL of a host's tier and for its security groups. step
+// is the result of findTierStep: if it is nil, there are no hops.
+func (t *tracer) formatFilterHops(h host, direction string, step *simulate.ACLStep) []api.TraceHop {
+	if step == nil {
 		return nil
 	}
-	actual := buildACLHop(tierLabel(h.tier), step)
-	if step.Matching == nil {
-		return []api.TraceHop{actual}
+	actual := formatACLRow(tierLabel(h.tier), step.MatchedRow)
+	hops := []api.TraceHop{actual}
+	if len(step.Matching) > 0 {
+		hops = splitMemberStep(h, step)
 	}
-	hops := splitMemberStep(h, step)
+	// The parts explain the row that OVN applies only if they lead to the same result.
 	if slices.ContainsFunc(hops, endsPath) != endsPath(actual) {
 		actual.Text = "the rows for security groups contradict each other: run ovn-vpc drift"
-		return []api.TraceHop{actual}
+		hops = []api.TraceHop{actual}
 	}
 	if direction == toPort {
-		slices.Reverse(hops)
+		slices.Reverse(hops) // an arriving packet meets the tier before the attachment
+	}
+	for i := range hops {
+		hops[i].Chassis = t.chassis.attachments[h.attachment]
 	}
 	return hops
 }
 
 // splitMemberStep returns the verdict of a member's security groups, followed by that of the ACL if the
 // packet is routed. Both hops name the one row that OVN applies.
-func splitMemberStep(h host, step simulate.Step) []api.TraceHop {
-	groups := api.TraceHop{Location: attachmentPrefix + h.attachment, Verdict: string(model.Deny), Row: step.Row, Match: step.Match,
-		Text: "no rule of its security groups matches: " + strings.Join(h.groups, ", ")}
-	for _, s := range step.Matching {
-		switch rule, ok := translate.ParseRuleKey(s.Key); {
-		case ok && rule.ACL == "" && groups.Decision == nil:
-			groups.Verdict, groups.Decision, groups.Text = string(explain.RuleAction(s.Action)), explain.DecisionOf(s.Key, s.Action), ""
-		case ok && !translate.IsMemberRow(s.Key): // the ACL's own rows come last
-			s.Row, s.Match = step.Row, step.Match
-			return []api.TraceHop{groups, buildACLHop(tierLabel(h.tier), s)}
+func splitMemberStep(h host, step *simulate.ACLStep) []api.TraceHop {
+	groups := api.TraceHop{
+		Location: attachmentPrefix + h.attachment,
+		Verdict:  string(model.Deny),
+		Text:     "no rule of its security groups matches: " + strings.Join(h.groups, ", "),
+		Row:      step.UUID,
+		Match:    step.Match,
+	}
+	for _, row := range step.Matching {
+		rule, ok := translate.ParseRuleKey(row.Key)
+		if !ok {
+			continue // a built-in row
+		}
+		isGroupRule := rule.ACL == ""
+		switch {
+		case isGroupRule && groups.Decision == nil: // the first rule of a group decides
+			groups.Verdict = string(explain.RuleAction(row.Action))
+			groups.Decision = explain.DecisionOf(row.Key, row.Action)
+			groups.Text = ""
+		case !translate.IsMemberRow(row.Key): // the ACL's own rows come last
+			acl := formatACLRow(tierLabel(h.tier), row)
+			acl.Row = step.UUID
+			acl.Match = step.Match
+			return []api.TraceHop{groups, acl}
 		}
 	}
 	return []api.TraceHop{groups}
 }
 
-// buildSwitchedHops returns the hops of a packet that stays in its tier.
-func (t *tracer) buildSwitchedHops(src, dst host, v simulate.Verdict) []api.TraceHop {
-	isUnfiltered := func(h api.TraceHop) bool { return h.Decision == nil && !endsPath(h) }
-	egress := slices.DeleteFunc(t.buildFilterHops(src, fromPort, v), isUnfiltered)
-	ingress := slices.DeleteFunc(t.buildFilterHops(dst, toPort, v), isUnfiltered)
-	hop := api.TraceHop{Location: tierLabel(src.tier), Verdict: string(v.Outcome), Text: "same tier: no ACL applies"}
-	if len(ingress) > 0 && v.Reason == "" {
-		hop.Verdict = string(model.Allow)
+// formatSwitchedHops returns the hops of a packet that stays in its tier: the sender's security
+// groups, the tier, and the receiver's security groups.
+func (t *tracer) formatSwitchedHops(src, dst host, v simulate.Verdict) []api.TraceHop {
+	formatFilter := func(h host, direction string) []api.TraceHop {
+		hops := t.formatFilterHops(h, direction, t.findTierStep(v, h.tier, direction))
+		// The tier's hop stands for the built-in rows that allow traffic inside a tier.
+		return slices.DeleteFunc(hops, func(hop api.TraceHop) bool { return hop.Decision == nil && !endsPath(hop) })
 	}
-	return slices.Concat(egress, []api.TraceHop{hop}, ingress)
+	egress := formatFilter(src, fromPort)
+	if slices.ContainsFunc(egress, endsPath) {
+		return egress
+	}
+	tier := api.TraceHop{
+		Location: tierLabel(src.tier),
+		Chassis:  t.chassis.attachments[src.attachment],
+		Verdict:  string(v.Outcome),
+		Text:     "same tier: no ACL applies",
+	}
+	ingress := formatFilter(dst, toPort)
+	if len(ingress) == 0 || v.Reason != "" {
+		return append(egress, tier) // no rule of the receiver explains the outcome
+	}
+	tier.Verdict = string(model.Allow)
+	return slices.Concat(egress, []api.TraceHop{tier}, ingress)
 }

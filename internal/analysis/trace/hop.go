@@ -26,170 +26,323 @@ const (
 	verdictTranslated = "translated"
 )
 
-// buildHops returns a packet's hops. They may continue past the end of its path: see truncateHops.
-func (t *tracer) buildHops(src, dst host, v simulate.Verdict) []api.TraceHop {
+// hopFormatter turns the steps of a packet into hops, in the same order:
+//
+//	Step                                    Hops
+//	the deciding ACL row of a tier          the tier's ACL and the security groups
+//	an ACL row on the external switch       the gateway's filter
+//	a translation, or a lack of backends    one each
+//	routes, policies, replies and stops     one for all routers together
+//	a stop on a switch                      one
+type hopFormatter struct {
+	*tracer
+	verdict  simulate.Verdict
+	src, dst host
+	receiver host              // dst after destination NAT, or src if the router replies
+	egress   *simulate.ACLStep // the step that decides in the sender's tier, or nil
+	ingress  *simulate.ACLStep // the step that decides in the receiver's tier, or nil
+
+	hops       []api.TraceHop
+	pastRouter bool // hops includes the router's
+}
+
+func (t *tracer) newHopFormatter(src, dst host, v simulate.Verdict) *hopFormatter {
+	receiver := t.findTarget(dst, v)
+	if v.Replied {
+		receiver = src
+	}
+	return &hopFormatter{
+		tracer:   t,
+		verdict:  v,
+		src:      src,
+		dst:      dst,
+		receiver: receiver,
+		egress:   t.findTierStep(v, src.tier, fromPort),
+		ingress:  t.findTierStep(v, receiver.tier, toPort),
+	}
+}
+
+// formatHops returns a packet's hops, up to the step that ends its path.
+func (t *tracer) formatHops(src, dst host, v simulate.Verdict) []api.TraceHop {
 	if t.staysInTier(src, dst) {
-		return t.buildSwitchedHops(src, dst, v)
+		return t.formatSwitchedHops(src, dst, v)
 	}
-	if v.Reason != "" && len(v.Steps) == 0 && src.peer == "" {
-		return []api.TraceHop{{Location: tierLabel(src.tier), Verdict: string(v.Outcome), Text: v.Reason}}
+	f := t.newHopFormatter(src, dst, v)
+	for _, step := range v.Steps {
+		f.addStep(step)
+		if slices.ContainsFunc(f.hops, endsPath) {
+			break
+		}
 	}
-	var hops []api.TraceHop
-	target, entry := t.findTarget(dst, v), t.findEntry(src, dst)
-	if entry != nil {
-		hops = append(t.buildGuardHops(entry, toPort, v), buildNATHops(gatewayPrefix+entry.name, v, false)...)
-	} else {
-		hops = append(buildNATHops(tierLabel(src.tier), v, true), t.buildFilterHops(src, fromPort, v)...)
-	}
-	switch {
-	case v.Balancer != nil && v.Backends == 0:
-		id, _ := translate.ResourceOf(v.Balancer)
-		hops = append(hops, api.TraceHop{Location: t.formatOrigin(src, dst), Verdict: string(model.Reject),
-			Text: formatResource(id) + " has no backends", Row: v.Balancer.UUID})
-	case !v.IsSelfBalanced():
-		hops = append(hops, t.buildRouterHop(src, dst, v))
-	}
-	if exit := dst.gateway; exit != nil && entry == nil {
-		hops = slices.Concat(hops, buildNATHops(gatewayPrefix+exit.name, v, false), t.buildGuardHops(exit, fromPort, v))
-	}
-	if target.port != "" {
-		hops = append(hops, t.buildFilterHops(target, toPort, v)...)
-	}
-	return hops
+	return f.hops
 }
 
 func endsPath(h api.TraceHop) bool {
 	return h.Verdict != string(model.Allow) && h.Verdict != verdictRouted && h.Verdict != verdictTranslated
 }
 
-// truncateHops removes the hops after the row that ends a path. One row can apply both an ACL and security groups.
-func truncateHops(hops []api.TraceHop) []api.TraceHop {
-	i := slices.IndexFunc(hops, endsPath)
-	if i < 0 {
-		return hops
-	}
-	if i+1 < len(hops) && hops[i].Row != "" && hops[i+1].Row == hops[i].Row {
-		i++
-	}
-	return hops[:i+1]
-}
-
-// formatOrigin returns the location from which a packet comes to the router.
-func (t *tracer) formatOrigin(src, dst host) string {
-	if entry := t.findEntry(src, dst); entry != nil {
-		return gatewayPrefix + entry.name
-	}
-	if src.peer != "" {
-		return vpcPrefix + src.peer
-	}
-	return tierLabel(src.tier)
-}
-
-// findStep returns the last ACL row that matched on a tier's switch in a direction.
-func (t *tracer) findStep(v simulate.Verdict, tier, direction string) (simulate.Step, bool) {
-	for _, s := range slices.Backward(v.Steps) {
+// findTierStep returns the ACL row that decides whether a packet may leave (fromPort) or enter
+// (toPort) a tier, or nil. A switch has several stages, so this is the last row that matched.
+func (t *tracer) findTierStep(v simulate.Verdict, tier, direction string) *simulate.ACLStep {
+	for _, s := range slices.Backward(simulate.StepsOf[*simulate.ACLStep](v)) {
 		if s.Datapath != translate.SwitchName(t.vpc, tier) {
 			continue
 		}
-		// At the router's port the directions are reversed, and only a drop matters, such as the DHCP guard's.
-		atRouter := s.Port == translate.SwitchRouterPortName(t.vpc, tier)
-		if !atRouter && s.Direction == direction || atRouter && s.Direction != direction && explain.RuleAction(s.Action) != model.Allow {
-			return s, true
+		if s.Port != translate.SwitchRouterPortName(t.vpc, tier) {
+			if s.Direction == direction {
+				return s
+			}
+			continue
 		}
-	}
-	return simulate.Step{}, false
-}
-
-// buildGuardHops returns the hop for a gateway's filter on the external switch, if the packet got there.
-func (t *tracer) buildGuardHops(g *gateway, direction string, v simulate.Verdict) []api.TraceHop {
-	for _, s := range v.Steps {
-		if s.Port == translate.GatewaySwitchPortName(t.vpc, g.name) && s.Direction == direction {
-			return []api.TraceHop{buildACLHop(gatewayPrefix+g.name, s)}
+		// At the router's port the directions are reversed, and only a drop matters, such as the DHCP guard's.
+		if s.Direction != direction && explain.RuleAction(s.Action) != model.Allow {
+			return s
 		}
 	}
 	return nil
 }
 
-func buildACLHop(location string, s simulate.Step) api.TraceHop {
+func (f *hopFormatter) addStep(step simulate.Step) {
+	switch s := step.(type) {
+	case *simulate.ACLStep:
+		f.addACLStep(s)
+	case *simulate.TranslationStep:
+		f.hops = append(f.hops, f.formatTranslation(s))
+	case *simulate.NoBackendsStep:
+		f.hops = append(f.hops, f.formatNoBackends(s))
+	case *simulate.RouteStep, *simulate.PolicyStep, *simulate.ReplyStep:
+		f.addRouterHop()
+	case *simulate.StopStep:
+		if s.InRouter {
+			f.addRouterHop()
+		} else {
+			f.hops = append(f.hops, f.formatSwitchStop(s))
+		}
+	}
+}
+
+// addACLStep adds the hops for an ACL row. It omits the rows that only let a packet on to the deciding row.
+func (f *hopFormatter) addACLStep(s *simulate.ACLStep) {
+	switch g := f.findGatewayAt(s.Place); {
+	case g != nil:
+		hop := formatACLRow(gatewayPrefix+g.name, s.MatchedRow)
+		// The filter runs wherever the packet's NAT does.
+		hop.Chassis = f.locateGateway(g, simulate.StepsOf[*simulate.TranslationStep](f.verdict))
+		f.hops = append(f.hops, hop)
+	case s == f.egress:
+		f.hops = append(f.hops, f.formatFilterHops(f.src, fromPort, s)...)
+	case s == f.ingress:
+		f.hops = append(f.hops, f.formatFilterHops(f.receiver, toPort, s)...)
+	}
+}
+
+// findGatewayAt returns the gateway that has a place as its port on the external network, or nil.
+func (t *tracer) findGatewayAt(at simulate.Place) *gateway {
+	for _, g := range t.gateways {
+		if at.Port == translate.GatewayPortName(t.vpc, g.name) || at.Port == translate.GatewaySwitchPortName(t.vpc, g.name) {
+			return g
+		}
+	}
+	return nil
+}
+
+func formatACLRow(location string, row simulate.MatchedRow) api.TraceHop {
 	hop := api.TraceHop{
 		Location: location,
-		Verdict:  string(explain.RuleAction(s.Action)),
-		Decision: explain.DecisionOf(s.Key, s.Action),
-		Text:     translate.DescribeACL(s.Key),
-		Row:      s.Row,
-		Match:    s.Match,
+		Verdict:  string(explain.RuleAction(row.Action)),
+		Decision: explain.DecisionOf(row.Key, row.Action),
+		Text:     translate.DescribeACL(row.Key),
+		Row:      row.UUID,
+		Match:    row.Match,
 	}
 	switch {
-	case s.Key == "":
+	case row.Key == "":
 		hop.Text = "unmanaged ACL row"
-	case hop.Text == "" && strings.HasPrefix(s.Key, "tier-acl/"):
+	case hop.Text == "" && strings.HasPrefix(row.Key, "tier-acl/"):
 		hop.Text = "built-in tier rule"
 	}
 	return hop
 }
 
-// buildNATHops returns the translations of either the sender's switch or the gateway.
-func buildNATHops(location string, v simulate.Verdict, onSwitch bool) (hops []api.TraceHop) {
-	format := func(a netip.AddrPort) string {
-		if a.Port() == 0 {
-			return a.Addr().String()
-		}
-		return a.String()
+func (f *hopFormatter) formatTranslation(s *simulate.TranslationStep) api.TraceHop {
+	owner, _ := translate.ResourceOf(s.Row) // the simulator ignores unmanaged rows
+	change := &api.Translation{
+		Resource: formatResource(owner),
+		Field:    "destination",
+		From:     formatAddrPort(s.From),
+		To:       formatAddrPort(s.To),
 	}
-	for _, x := range v.Translations {
-		if x.OnSwitch != onSwitch {
-			continue
-		}
-		id, _ := translate.ResourceOf(x.Row)
-		change := &api.Translation{Resource: formatResource(id), Field: "destination", From: format(x.From), To: format(x.To)}
-		if x.Source {
-			change.Field = "source"
-		}
-		hops = append(hops, api.TraceHop{Location: location, Verdict: verdictTranslated, Row: x.Row.ID(), Translation: change,
-			Text: fmt.Sprintf("%s: %s %s to %s", change.Resource, change.Field, change.From, change.To)})
+	if s.Source {
+		change.Field = "source"
 	}
-	return hops
-}
-
-func (t *tracer) buildRouterHop(src, dst host, v simulate.Verdict) api.TraceHop {
-	hop := api.TraceHop{Location: routerPrefix + t.vpc, Verdict: string(v.Outcome), Text: v.Reason}
-	drop := slices.IndexFunc(v.Steps, func(s simulate.Step) bool { return s.Direction == "policy" && s.Action == "drop" })
-	route, target := describeRoute(v), t.findTarget(dst, v)
-	switch {
-	case drop >= 0:
-		s := v.Steps[drop]
-		hop.Verdict, hop.Text, hop.Row, hop.Match = string(model.Deny), "router policy", s.Row, s.Match
-		if text := translate.DescribePolicy(s.Key); text != "" {
-			hop.Text += ": " + text
-		} else if dst.gateway != nil && v.Target().IsValid() {
-			hop.Text += ": a guest needs SNAT or its own floating IP to call a floating IP"
-		}
-	case v.Outcome == api.OutcomeAnswered:
-		hop.Text = "by the router itself"
-	case isUnserved(dst, v):
-		hop.Verdict, hop.Text = string(api.OutcomeNoHost), dst.frontend+" does not forward this traffic to an attachment"
-	case route != "":
-		hop.Text, hop.Row = route, v.Route.UUID
-		if v.Reason == "" && v.Outcome != api.OutcomeNoHost {
-			hop.Verdict = verdictRouted
-		}
-	case v.Outcome == api.OutcomeNoRoute:
-		hop.Text = "to " + dst.addr.String()
-	case v.Outcome == api.OutcomeNoHost:
-		hop.Text = "no attachment has address " + target.addr.String()
-		if target.attachment != "" && (dst.frontend != "" || dst.virtualIP != "") {
-			hop.Text = "attachment " + target.attachment + " is disabled"
-		}
-	case v.Reason == "":
-		next := tierLabel(target.tier)
-		if dst.peer != "" {
-			next = vpcPrefix + dst.peer
-		} else if dst.gateway != nil && src.tier != "" && v.Balancer == nil {
-			next = fmt.Sprintf("%s%s, next hop %s", gatewayPrefix, dst.gateway.name, findUpstream(dst, v))
-		}
-		hop.Verdict, hop.Text = verdictRouted, t.formatOrigin(src, dst)+" to "+next
+	hop := api.TraceHop{
+		Location:    f.formatOrigin(),
+		Chassis:     f.chassis.attachments[f.src.attachment],
+		Verdict:     verdictTranslated,
+		Text:        fmt.Sprintf("%s: %s %s to %s", change.Resource, change.Field, change.From, change.To),
+		Row:         s.Row.ID(),
+		Translation: change,
+	}
+	if g := f.findGatewayAt(s.Place); g != nil {
+		hop.Location = gatewayPrefix + g.name
+		hop.Chassis = f.locateGateway(g, []*simulate.TranslationStep{s})
 	}
 	return hop
+}
+
+// formatAddrPort omits the port if it is 0.
+func formatAddrPort(a netip.AddrPort) string {
+	if a.Port() == 0 {
+		return a.Addr().String()
+	}
+	return a.String()
+}
+
+func (f *hopFormatter) formatNoBackends(s *simulate.NoBackendsStep) api.TraceHop {
+	owner, _ := translate.ResourceOf(s.Row) // the simulator ignores unmanaged rows
+	hop := api.TraceHop{
+		Location: f.formatOrigin(),
+		Chassis:  f.chassis.attachments[f.src.attachment],
+		Verdict:  string(model.Reject),
+		Text:     formatResource(owner) + " has no backends",
+		Row:      s.Row.UUID,
+	}
+	if g := f.findGatewayAt(s.Place); g != nil {
+		hop.Location = gatewayPrefix + g.name
+		hop.Chassis = f.chassis.gateways[g.name]
+	}
+	return hop
+}
+
+func (f *hopFormatter) formatSwitchStop(s *simulate.StopStep) api.TraceHop {
+	guest := f.src
+	if f.pastRouter {
+		guest = f.receiver
+	}
+	return api.TraceHop{
+		Location: tierLabel(guest.tier),
+		Chassis:  f.chassis.attachments[guest.attachment],
+		Verdict:  string(s.Outcome),
+		Text:     s.Reason,
+	}
+}
+
+// addRouterHop adds the router's hop, unless an earlier step has. A packet is routed twice if it
+// passes a private gateway's router or calls a floating IP, but users know only one router.
+func (f *hopFormatter) addRouterHop() {
+	if f.pastRouter {
+		return
+	}
+	f.pastRouter = true
+	hop := f.formatRouterHop()
+	hop.Chassis = f.chassis.locateRouter(f.hops)
+	f.hops = append(f.hops, hop)
+}
+
+// formatRouterHop describes the result of all steps in routers.
+func (f *hopFormatter) formatRouterHop() api.TraceHop {
+	v := f.verdict
+	hop := api.TraceHop{Location: routerPrefix + f.vpc, Verdict: verdictRouted}
+	stop := findRouterStop(v)
+	if stop != nil {
+		hop.Verdict = string(stop.Outcome)
+	}
+	policy := findDroppingPolicy(v)
+	route := describeRoute(v)
+	switch {
+	case policy != nil:
+		hop.Verdict = string(model.Deny)
+		hop.Text = f.describePolicy(policy)
+		hop.Row = policy.UUID
+		hop.Match = policy.Match
+	case v.Outcome == api.OutcomeAnswered:
+		hop.Verdict = string(api.OutcomeAnswered)
+		hop.Text = "by the router itself"
+	case isUnserved(f.dst, v):
+		hop.Verdict = string(api.OutcomeNoHost)
+		hop.Text = f.dst.frontend + " does not forward this traffic to an attachment"
+	case route != "":
+		hop.Text = route
+		hop.Row = v.Route.UUID
+	case stop != nil:
+		hop.Text = f.describeStop(stop)
+	case v.Replied:
+		// A later step drops the reply.
+		hop.Text = "the router's own reply to " + f.formatOrigin()
+	default:
+		hop.Text = f.formatOrigin() + " to " + f.formatNextLocation()
+	}
+	return hop
+}
+
+// findRouterStop returns the step with which a router ends a path, or nil.
+func findRouterStop(v simulate.Verdict) *simulate.StopStep {
+	for _, s := range simulate.StepsOf[*simulate.StopStep](v) {
+		if s.InRouter {
+			return s
+		}
+	}
+	return nil
+}
+
+// findDroppingPolicy returns the router policy that drops a packet, or nil.
+func findDroppingPolicy(v simulate.Verdict) *simulate.PolicyStep {
+	for _, s := range simulate.StepsOf[*simulate.PolicyStep](v) {
+		if s.Action == nbdb.LogicalRouterPolicyActionDrop {
+			return s
+		}
+	}
+	return nil
+}
+
+func (f *hopFormatter) describePolicy(s *simulate.PolicyStep) string {
+	if text := translate.DescribePolicy(s.Key); text != "" {
+		return "router policy: " + text
+	}
+	if f.dst.gateway != nil && f.verdict.Target().IsValid() {
+		// The packet has returned to the router with a private source, which source validation drops.
+		return "router policy: a guest needs SNAT or its own floating IP to call a floating IP"
+	}
+	return "router policy"
+}
+
+func (f *hopFormatter) describeStop(s *simulate.StopStep) string {
+	switch s.Outcome {
+	case api.OutcomeNoRoute:
+		return "to " + f.dst.addr.String()
+	case api.OutcomeNoHost:
+		// The user named another resource, and may not know which attachment is behind it.
+		isIndirect := f.dst.frontend != "" || f.dst.virtualIP != ""
+		if isIndirect && f.receiver.attachment != "" {
+			return "attachment " + f.receiver.attachment + " is disabled"
+		}
+		return "no attachment has address " + f.receiver.addr.String()
+	}
+	return s.Reason
+}
+
+// formatOrigin returns the location from which the packet comes to the router.
+func (f *hopFormatter) formatOrigin() string {
+	if entry := f.findEntry(f.src, f.dst); entry != nil {
+		return gatewayPrefix + entry.name
+	}
+	if f.src.peer != "" {
+		return vpcPrefix + f.src.peer
+	}
+	return tierLabel(f.src.tier)
+}
+
+// formatNextLocation returns the location to which the router sends the packet.
+func (f *hopFormatter) formatNextLocation() string {
+	if f.dst.peer != "" {
+		return vpcPrefix + f.dst.peer
+	}
+	// A guest's packet for a public load balancer is translated on its switch, and never reaches the gateway.
+	goesToGateway := f.dst.gateway != nil && f.src.tier != "" && f.verdict.Balancer == nil
+	if goesToGateway {
+		return fmt.Sprintf("%s%s, next hop %s", gatewayPrefix, f.dst.gateway.name, findUpstream(f.dst, f.verdict))
+	}
+	return tierLabel(f.receiver.tier)
 }
 
 // findUpstream returns a packet's next hop on the external network.
@@ -206,71 +359,4 @@ func tierLabel(tier string) string {
 		return string(api.EndpointOutside)
 	}
 	return "tier " + tier
-}
-
-// placement holds the chassis of a VPC's resources. Unknown chassis are empty.
-type placement struct {
-	router      string            // empty if it is distributed
-	attachments map[string]string // by name
-	gateways    map[string]string // by TraceHop.Location
-}
-
-func newPlacement(in Input) placement {
-	vpc := in.Graph.Get(model.VPCID(in.VPC)).Spec.(*model.VPCSpec)
-	p := placement{router: vpc.Chassis, attachments: map[string]string{}, gateways: map[string]string{}}
-	for _, o := range in.Objects {
-		switch status := o.Status.(type) {
-		case *model.AttachmentStatus:
-			p.attachments[o.Resource.Metadata.Name] = status.Chassis
-		case *model.GatewayStatus:
-			p.gateways[gatewayPrefix+o.Resource.Metadata.Name] = status.ActiveChassis
-		}
-	}
-	return p
-}
-
-// setChassis fills in the chassis of a walk's endpoints and hops.
-func (p placement) setChassis(w *walk) {
-	w.From.Chassis, w.To.Chassis = p.attachments[w.From.Attachment], p.attachments[w.To.Attachment]
-	to := cmp.Or(w.Target, &w.To)
-	to.Chassis = p.attachments[to.Attachment]
-	p.setHopChassis(w.Hops, w.From, *to, w.verdict.Translations)
-	if w.Reply != nil {
-		p.setHopChassis(w.Reply.Hops, *to, w.From, nil)
-	}
-}
-
-func (p placement) setHopChassis(hops []api.TraceHop, from, to api.TraceEndpoint, translations []simulate.Translation) {
-	current := from.Chassis
-	pastSender := from.Tier == "" // both endpoints can be in one tier, so the location is not enough
-	for i := range hops {
-		h := &hops[i]
-		switch {
-		case strings.HasPrefix(h.Location, gatewayPrefix):
-			current = p.gateways[h.Location]
-			if guest := findDistributedNAT(*h, translations, &from, &to); guest != nil {
-				current = guest.Chassis
-			}
-		case strings.HasPrefix(h.Location, routerPrefix):
-			current = cmp.Or(p.router, current) // a distributed router runs where the packet is
-		case pastSender && (h.Location == tierLabel(to.Tier) || h.Location == attachmentPrefix+to.Attachment):
-			current = to.Chassis
-		}
-		h.Chassis = current
-		pastSender = pastSender || h.Translation == nil && !strings.HasPrefix(h.Location, attachmentPrefix)
-	}
-}
-
-// findDistributedNAT returns the endpoint whose hypervisor takes the gateway's place at a hop, or nil.
-func findDistributedNAT(h api.TraceHop, translations []simulate.Translation, from, to *api.TraceEndpoint) *api.TraceEndpoint {
-	for _, x := range translations {
-		if nat, ok := x.Row.(*nbdb.NAT); !ok || nat.LogicalPort == nil || h.Translation != nil && h.Row != nat.UUID {
-			continue
-		}
-		if x.Source {
-			return from
-		}
-		return to
-	}
-	return nil
 }

@@ -205,14 +205,14 @@ func (t *tracer) buildNotes(q api.TraceQuery, walks []*walk) []string {
 // stateful tier to another tier's gateway.
 func isTrackedPingToOtherGateway(w *walk) bool {
 	return simulate.IsPing(w.packet) && w.Outcome == api.OutcomeAnswered && w.From.Tier != w.To.Tier &&
-		slices.ContainsFunc(w.verdict.Steps, func(s simulate.Step) bool { return s.Action == "allow-related" })
+		slices.ContainsFunc(simulate.StepsOf[*simulate.ACLStep](w.verdict), func(s *simulate.ACLStep) bool { return s.Action == "allow-related" })
 }
 
 // buildChassisNotes lists the candidates for each gateway on the paths whose active chassis is unknown.
 func (t *tracer) buildChassisNotes(walks []*walk) (notes []string) {
 	for _, g := range t.gateways {
 		atGateway := func(h api.TraceHop) bool {
-			return h.Location == gatewayPrefix+g.name && t.chassis.gateways[h.Location] == ""
+			return h.Location == gatewayPrefix+g.name && t.chassis.gateways[g.name] == ""
 		}
 		if slices.ContainsFunc(walks, func(w *walk) bool { return slices.ContainsFunc(w.Hops, atGateway) }) {
 			notes = append(notes, fmt.Sprintf("gateway %s has no known active chassis; its order of preference is %s",

@@ -47,7 +47,7 @@ func (w *walk) signature() string {
 	text := fmt.Sprintln(w.Packet, w.From.Tier, w.To.Tier, w.Outcome, w.Reason, w.choices, w.Target)
 	for _, h := range w.AllHops() {
 		// Members can match the same row, although their security groups differ.
-		if strings.HasPrefix(h.Location, attachmentPrefix) {
+		if w.isAtAttachment(h) {
 			text += fmt.Sprintln(h.Decision, h.Text)
 			continue
 		}
@@ -57,6 +57,17 @@ func (w *walk) signature() string {
 		}
 	}
 	return text
+}
+
+// isAtAttachment reports whether a hop shows the security groups of the sender or the receiver.
+func (w *walk) isAtAttachment(h api.TraceHop) bool {
+	for _, part := range w.listParts() {
+		receiver := cmp.Or(part.Target, &part.To)
+		if h.Location == attachmentPrefix+part.From.Attachment || h.Location == attachmentPrefix+receiver.Attachment {
+			return true
+		}
+	}
+	return false
 }
 
 // tracePacket returns the paths of one packet: one for each backend if it is balanced.
@@ -83,10 +94,12 @@ func (t *tracer) followsRealPaths() bool { return model.DiscardsUnusedAddresses(
 
 // traceInVPC is like tracePacket, but stops at the boundary of the VPC.
 func (t *tracer) traceInVPC(src, dst host, h traffic.Packet) ([]*walk, error) {
-	if err := cmp.Or(t.checkRows(src), t.checkRows(dst), t.checkGatewayRows(cmp.Or(t.findEntry(src, dst), dst.gateway))); err != nil {
+	gateway := cmp.Or(t.findEntry(src, dst), dst.gateway)
+	if err := cmp.Or(t.checkRows(src), t.checkRows(dst), t.checkGatewayRows(gateway)); err != nil {
 		return nil, err
 	}
 	var walks []*walk
+	// The first walk reveals the number of backends.
 	for len(walks) == 0 || len(walks) < walks[0].backends {
 		w, err := t.tracePath(src, dst, h, len(walks))
 		if err != nil {
@@ -101,38 +114,68 @@ func (t *tracer) traceInVPC(src, dst host, h traffic.Packet) ([]*walk, error) {
 // tracePath traces one packet and its reply. backend selects a load balancer's backend by index.
 func (t *tracer) tracePath(src, dst host, h traffic.Packet, backend int) (*walk, error) {
 	packet := t.buildPacket(src, dst, h)
-	// The router's own replies take the route to the source.
-	opts := simulate.WalkOptions{NextHop: cmp.Or(dst.nextHop, src.nextHop), Holder: cmp.Or(dst.holder(), src.holder()), Backend: backend}
-	actual, err := t.walkRows(packet, opts)
-	v := actual
-	if err == nil && dst.outside {
-		v, err = t.walkRows(packet, simulate.WalkOptions{IgnoreRoutes: true})
-	}
+	actual, err := t.walkRows(packet, simulate.WalkOptions{
+		// The router's own replies take the route to the source.
+		NextHop: cmp.Or(dst.nextHop, src.nextHop),
+		Holder:  cmp.Or(dst.holder(), src.holder()),
+		Backend: backend,
+	})
 	if err != nil {
 		return nil, err
 	}
+	// The report shows v. The cross-check needs actual, because ovn-trace always follows routes.
+	v := actual
+	if dst.outside {
+		v, err = t.walkRows(packet, simulate.WalkOptions{IgnoreRoutes: true})
+		if err != nil {
+			return nil, err
+		}
+	}
 	if isUnserved(dst, v) {
-		v.Outcome, v.Reason = api.OutcomeNoHost, ""
+		v.Outcome = api.OutcomeNoHost
+		v.Reason = ""
 	}
 	policyOnly := dst.outside || dst.tier == "" && !t.followsRealPaths()
-	leavesVPC := v.Outcome == api.OutcomeForwarded || policyOnly && v.Outcome == api.OutcomeNoRoute
-	choices := fmt.Sprintln(src.nextHop, src.holder(), dst.nextHop, dst.holder())
-	w := &walk{packet: packet, verdict: actual, choices: choices, tracer: t, TracePath: api.TracePath{
-		From: src.traceEndpoint(), To: dst.traceEndpoint(), Packet: simulate.FormatHeader(h), Outcome: v.Outcome, Reason: v.Reason,
-		Passes: v.Outcome == api.OutcomeDelivered || v.Outcome == api.OutcomeAnswered || leavesVPC,
-		Hops:   truncateHops(t.buildHops(src, dst, v)),
-	}}
-	if step, _ := t.findStep(v, src.tier, fromPort); translate.IsEarlyDrop(step.Key) {
-		return w, t.explainEarlyDrop(w, src, backend)
+	isAllowedOut := policyOnly && v.Outcome == api.OutcomeNoRoute
+	leavesVPC := v.Outcome == api.OutcomeForwarded || isAllowedOut
+	w := &walk{
+		TracePath: api.TracePath{
+			From:    src.traceEndpoint(),
+			To:      dst.traceEndpoint(),
+			Packet:  simulate.FormatHeader(h),
+			Passes:  v.Outcome == api.OutcomeDelivered || v.Outcome == api.OutcomeAnswered || leavesVPC,
+			Outcome: v.Outcome,
+			Reason:  v.Reason,
+			Hops:    t.formatHops(src, dst, v),
+		},
+		packet:  packet,
+		verdict: actual,
+		choices: fmt.Sprintln(src.nextHop, src.holder(), dst.nextHop, dst.holder()),
+		tracer:  t,
+	}
+	if step := t.findTierStep(v, src.tier, fromPort); step != nil && translate.IsEarlyDrop(step.Key) {
+		if err := t.explainEarlyDrop(w, src, backend); err != nil {
+			return nil, err
+		}
+		return w, nil
 	}
 	target := t.findTarget(dst, v)
+	if err := t.checkRows(target); err != nil {
+		return nil, err
+	}
 	if v.Target().IsValid() {
-		w.Target, w.backends = new(target.traceEndpoint()), v.Backends
+		w.Target = new(target.traceEndpoint())
+		w.backends = v.Backends
 	}
-	if v.Outcome == api.OutcomeDelivered && !t.staysInTier(src, dst) && !v.IsSelfBalanced() || leavesVPC {
+	// Only a reply that is routed can meet a stateless ACL.
+	isRoutedToGuest := v.Outcome == api.OutcomeDelivered && !t.staysInTier(src, dst) && !v.IsSelfBalanced()
+	if isRoutedToGuest || leavesVPC {
 		w.Reply, err = t.traceReply(src, target, w)
+		if err != nil {
+			return nil, err
+		}
 	}
-	return w, cmp.Or(t.checkRows(target), err)
+	return w, nil
 }
 
 // findTarget returns the host that a packet is addressed to after destination NAT.
@@ -157,19 +200,25 @@ func (t *tracer) explainEarlyDrop(w *walk, src host, backend int) error {
 		return nil
 	}
 	v, err := t.walkRows(w.packet, simulate.WalkOptions{Backend: backend, IgnoreEarlyDrops: true})
-	causes := t.buildFilterHops(src, fromPort, v)
-	if err != nil || v.Backends == 0 || !slices.ContainsFunc(causes, endsPath) {
+	if err != nil {
 		return err
+	}
+	causes := t.formatFilterHops(src, fromPort, t.findTierStep(v, src.tier, fromPort))
+	if v.Backends == 0 || !slices.ContainsFunc(causes, endsPath) {
+		return nil // no rule is the cause, so the row's own description stays
 	}
 	for i := range causes {
 		cause := &causes[i]
-		cause.Row, cause.Match = hop.Row, hop.Match
+		cause.Row = hop.Row
+		cause.Match = hop.Match
 		if endsPath(*cause) {
 			cause.Verdict = hop.Verdict
 			cause.Text = strings.TrimPrefix(cause.Text+"; dropped before load balancing, because all backends are denied", "; ")
 		}
 	}
-	w.Hops, w.Target, w.backends = causes, new(t.findOwner(v.Target().Addr()).traceEndpoint()), v.Backends
+	w.Hops = causes
+	w.Target = new(t.findOwner(v.Target().Addr()).traceEndpoint())
+	w.backends = v.Backends
 	return nil
 }
 
@@ -211,52 +260,83 @@ func (t *tracer) walkRows(p match.Packet, opts simulate.WalkOptions) (simulate.V
 	return v, nil
 }
 
-// traceReply traces the reply to a request, or returns nil if none is expected. A
-// tier that tracked the request allows the reply. Other tiers evaluate it as a new packet.
+// traceReply traces the reply to a request, or returns nil if none is expected. src and dst are
+// those of the request, so the reply leaves the tier of dst, is routed, and enters the tier of src.
 func (t *tracer) traceReply(src, dst host, request *walk) (*api.TraceReply, error) {
-	packet, ok := simulate.BuildReply(request.packet)
+	// received is the reply as src sees it, and sent as dst sends it. NAT makes them differ.
+	received, ok := simulate.BuildReply(request.packet)
 	if !ok {
 		return nil, nil
 	}
-	sent := packet
-	if dst.tier != "" {
-		sent, _ = simulate.BuildReply(request.verdict.Packet)
-	}
+	sent := received
+	opts := simulate.WalkOptions{NextHop: src.nextHop, Holder: src.holder(), IgnoreRoutes: src.outside}
 	r := &api.TraceReply{Passes: true}
-	for _, side := range []struct {
-		tier, requestDirection, replyDirection string
-		packet                                 match.Packet
-	}{
-		{dst.tier, toPort, fromPort, t.sendFromHost(sent, dst)},
-		{src.tier, fromPort, toPort, t.sendFromOutside(packet, src.tier)},
-	} {
-		if side.tier == "" || !r.Passes {
-			continue
-		}
-		toFloatingIP := request.Target != nil && request.backends == 0
-		if side.replyDirection == toPort && toFloatingIP && sent.Dst == src.addr {
-			return &api.TraceReply{Hops: append(r.Hops, api.TraceHop{Location: routerPrefix + t.vpc, Verdict: verdictRouted,
-				Text: "the reply bypasses NAT, because the caller has no SNAT or floating IP"})}, nil
-		}
-		v, err := t.walkRows(side.packet, simulate.WalkOptions{NextHop: src.nextHop, Holder: src.holder(), IgnoreRoutes: src.outside})
+
+	if dst.tier != "" {
+		sent, _ = simulate.BuildReply(request.verdict.Packet) // NAT keeps the protocol, so there is a reply
+		v, err := t.walkRows(t.sendFromHost(sent, dst), opts)
 		if err != nil {
 			return nil, err
 		}
-		if v.Reason == simulate.Blackhole && side.replyDirection == toPort {
-			return &api.TraceReply{Hops: append(r.Hops, t.buildRouterHop(dst, src, v))}, nil
-		}
-		hop := api.TraceHop{Location: tierLabel(side.tier), Verdict: string(model.Allow), Text: "established connection"}
-		if step, _ := t.findStep(request.verdict, side.tier, side.requestDirection); step.Action != "allow-related" {
-			hop.Verdict, hop.Text = string(v.Outcome), v.Reason
-			if step, ok := t.findStep(v, side.tier, side.replyDirection); ok {
-				hop = buildACLHop(hop.Location, step)
-			}
-		}
-		r.Hops, r.Passes = append(r.Hops, hop), hop.Verdict == string(model.Allow)
+		t.addReplyHop(r, dst, fromPort, request.verdict, v)
 	}
+
+	if r.Passes && src.tier != "" {
+		toFloatingIP := request.Target != nil && request.backends == 0
+		if toFloatingIP && sent.Dst == src.addr {
+			// The caller discards the reply, because it comes from an address that was not called.
+			return t.stopReply(r, api.TraceHop{
+				Verdict: verdictRouted,
+				Text:    "the reply bypasses NAT, because the caller has no SNAT or floating IP",
+			}), nil
+		}
+		v, err := t.walkRows(t.sendFromOutside(received, src.tier), opts)
+		if err != nil {
+			return nil, err
+		}
+		if v.Reason == simulate.Blackhole {
+			return t.stopReply(r, t.newHopFormatter(dst, src, v).formatRouterHop()), nil
+		}
+		t.addReplyHop(r, src, toPort, request.verdict, v)
+	}
+
 	if r.Passes && src.peer != "" && t.findPeer(src.addr, reach.Destination) != src.peer {
-		return &api.TraceReply{Hops: append(r.Hops, api.TraceHop{Location: routerPrefix + t.vpc, Verdict: string(api.OutcomeDropped),
-			Text: "a longer route keeps the reply from crossing the peering"})}, nil
+		return t.stopReply(r, api.TraceHop{
+			Verdict: string(api.OutcomeDropped),
+			Text:    "a longer route keeps the reply from crossing the peering",
+		}), nil
 	}
 	return r, nil
+}
+
+// addReplyHop adds the hop for a reply that leaves (fromPort) or enters (toPort) a host's tier. A
+// tier that tracked the request allows the reply. Other tiers evaluate it as a new packet.
+func (t *tracer) addReplyHop(r *api.TraceReply, h host, direction string, request, reply simulate.Verdict) {
+	requestDirection := fromPort
+	if direction == fromPort {
+		requestDirection = toPort
+	}
+	requestStep := t.findTierStep(request, h.tier, requestDirection)
+	replyStep := t.findTierStep(reply, h.tier, direction)
+	hop := api.TraceHop{Location: tierLabel(h.tier)}
+	switch {
+	case requestStep != nil && requestStep.Action == nbdb.ACLActionAllowRelated:
+		hop.Verdict = string(model.Allow)
+		hop.Text = "established connection"
+	case replyStep != nil:
+		hop = formatACLRow(hop.Location, replyStep.MatchedRow)
+	default: // the reply ended before the tier's ACL
+		hop.Verdict = string(reply.Outcome)
+		hop.Text = reply.Reason
+	}
+	hop.Chassis = t.chassis.attachments[h.attachment]
+	r.Hops = append(r.Hops, hop)
+	r.Passes = hop.Verdict == string(model.Allow)
+}
+
+// stopReply returns a reply that fails after the hops of r, with the given hop at the router.
+func (t *tracer) stopReply(r *api.TraceReply, hop api.TraceHop) *api.TraceReply {
+	hop.Location = routerPrefix + t.vpc
+	hop.Chassis = t.chassis.locateRouter(r.Hops)
+	return &api.TraceReply{Hops: append(r.Hops, hop)}
 }

@@ -1,7 +1,6 @@
 package trace
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"net/netip"
@@ -47,7 +46,7 @@ func (c *CrossCheck) AddVPC(ctx context.Context, in Input, expectations []Expect
 	}
 	c.resources = append(c.resources, t.Resources()...)
 	for _, e := range expectations {
-		withPeer := *t
+		withPeer := *t // each expectation may name another peer
 		if err := withPeer.loadPeer(ctx, in, e.Verdict.From, e.Verdict.To); err != nil {
 			return err
 		}
@@ -72,33 +71,53 @@ func (c *CrossCheck) AddVPC(ctx context.Context, in Input, expectations []Expect
 func (c *CrossCheck) addDirectProbe(t *tracer, v *api.Verdict, s reach.Sample) {
 	src := c.ensureHost(t, s.Src, reach.Source, s.SrcNextHop)
 	dst := c.ensureHost(t, s.Dst, reach.Destination, s.DstNextHop)
-	if src.port == "" || src.port != dst.port {
-		packet := t.buildPacket(src, dst, s.Header)
-		c.probes = append(c.probes, probe{tracer: t, verdict: v, sample: s, packet: packet, dstPort: dst.port, nextHop: dst.nextHop})
+	if src.port != "" && src.port == dst.port {
+		return // the packet never leaves the guest
 	}
+	c.probes = append(c.probes, probe{
+		tracer:  t,
+		verdict: v,
+		sample:  s,
+		packet:  t.buildPacket(src, dst, s.Header),
+		dstPort: dst.port,
+		nextHop: dst.nextHop,
+	})
 }
 
 // ensureHost returns the host for an address. It adds a placeholder attachment if
 // the address is in a tier and free.
 func (c *CrossCheck) ensureHost(t *tracer, a netip.Addr, role reach.Role, nextHop string) host {
 	hosts, _ := t.resolveAddress(a, role) // an address that does not resolve has no attachment
-	if i := slices.IndexFunc(hosts, func(h host) bool { return h.attachment == nextHop }); i >= 0 && nextHop != "" {
-		return hosts[i]
+	for _, h := range hosts {
+		if nextHop != "" && h.attachment == nextHop {
+			return h
+		}
 	}
 	owner := t.findOwner(a)
 	if owner.port != "" || owner.tier == "" {
 		return owner
 	}
-	var name string
-	taken := func(r *model.Resource) bool { return r.Metadata.Name == name }
-	for n := len(t.attachments); name == "" || slices.ContainsFunc(t.attachments, taken); n++ {
-		name = fmt.Sprintf("placeholder-%d", n)
-	}
+	name := t.pickPlaceholderName()
 	r := model.Placeholder(t.makeID(model.KindAttachment, name))
-	r.Spec = &model.AttachmentSpec{Tier: owner.tier, Addresses: []netip.Addr{a}, MAC: model.MAC(ipam.MAC(t.vpc, a, 0)),
-		InterfaceID: t.vpc + "/" + name}
-	t.attachments, c.resources = append(t.attachments, r), append(c.resources, r)
+	r.Spec = &model.AttachmentSpec{
+		Tier:        owner.tier,
+		Addresses:   []netip.Addr{a},
+		MAC:         model.MAC(ipam.MAC(t.vpc, a, 0)),
+		InterfaceID: t.vpc + "/" + name,
+	}
+	t.attachments = append(t.attachments, r)
+	c.resources = append(c.resources, r)
 	return newHost(r, a)
+}
+
+// pickPlaceholderName returns a name that no attachment has.
+func (t *tracer) pickPlaceholderName() string {
+	for n := len(t.attachments); ; n++ {
+		name := fmt.Sprintf("placeholder-%d", n)
+		if !slices.ContainsFunc(t.attachments, func(r *model.Resource) bool { return r.Metadata.Name == name }) {
+			return name
+		}
+	}
 }
 
 // Resources implements api.CrossChecker.
@@ -133,21 +152,32 @@ func (c *CrossCheck) AskOVN(run func(microflow string) (string, error)) error {
 func (p probe) recordResult(agrees bool, got api.Outcome) {
 	result := p.verdict.OVN
 	result.Packets++
-	if !agrees {
-		want := map[bool]string{true: "allowed", false: "blocked"}[p.sample.Passes]
-		result.Mismatches = append(result.Mismatches, fmt.Sprintf("%s -> %s %s: %s by the ACLs, but ovn-trace reports %s",
-			p.sample.Src, p.sample.Dst, simulate.FormatHeader(p.sample.Header), want, got))
+	if agrees {
+		return
 	}
+	want := "blocked"
+	if p.sample.Passes {
+		want = "allowed"
+	}
+	result.Mismatches = append(result.Mismatches, fmt.Sprintf("%s -> %s %s: %s by the ACLs, but ovn-trace reports %s",
+		p.sample.Src, p.sample.Dst, simulate.FormatHeader(p.sample.Header), want, got))
 }
 
 // traceSample returns the paths of a sample through the attachments that it names.
-func (t *tracer) traceSample(s reach.Sample) (walks []*walk, err error) {
-	sources, srcErr := t.resolveAddress(s.Src, reach.Source)
-	destinations, dstErr := t.resolveAddress(s.Dst, reach.Destination)
+func (t *tracer) traceSample(s reach.Sample) ([]*walk, error) {
+	sources, err := t.resolveAddress(s.Src, reach.Source)
+	if err != nil {
+		return nil, err
+	}
+	destinations, err := t.resolveAddress(s.Dst, reach.Destination)
+	if err != nil {
+		return nil, err
+	}
+	var walks []*walk
 	for _, src := range sources {
 		for _, dst := range destinations {
 			if src.port != "" && src.port == dst.port {
-				continue
+				continue // the packet never leaves the guest
 			}
 			paths, err := t.tracePacket(src, dst, s.Header)
 			if err != nil {
@@ -156,24 +186,35 @@ func (t *tracer) traceSample(s reach.Sample) (walks []*walk, err error) {
 			walks = append(walks, paths...)
 		}
 	}
-	walks = slices.DeleteFunc(walks, func(w *walk) bool {
-		from, to := w.From.Attachment, w.To.Attachment
-		isFreeInPeer := w.From.VPC != "" && from == "" || w.To.VPC != "" && to == ""
-		return isFreeInPeer || from != cmp.Or(s.SrcNextHop, from) || to != cmp.Or(s.DstNextHop, to)
-	})
-	return walks, cmp.Or(srcErr, dstErr)
+	return slices.DeleteFunc(walks, func(w *walk) bool {
+		return !matchesSample(w.From, s.SrcNextHop) || !matchesSample(w.To, s.DstNextHop)
+	}), nil
+}
+
+// matchesSample reports whether an end of a path can stand for that of a sample. nextHop is the
+// attachment that the sample names, if any.
+func matchesSample(end api.TraceEndpoint, nextHop string) bool {
+	if end.VPC != "" && end.Attachment == "" {
+		return false // a free address in a peer, which gets no placeholder
+	}
+	return nextHop == "" || nextHop == end.Attachment
 }
 
 // compareWalks checks an indirect sample, which a single run of ovn-trace cannot follow. The sample
 // must agree with its paths, and each part of a path with OVN.
 func (p probe) compareWalks(run func(microflow string) (string, error)) error {
 	for _, w := range p.walks {
-		parts := w.listParts()
 		got := simulate.Comparison{Agrees: true}
-		for i := 0; i < len(parts) && got.Agrees && parts[i].tracer != nil; i++ {
+		for _, part := range w.listParts() {
+			if part.tracer == nil {
+				break // the part has no packet for OVN, as in a hidden peer
+			}
 			var err error
-			if got, err = parts[i].tracer.newOVN(run).Compare(parts[i].packet, parts[i].verdict); err != nil {
+			if got, err = part.tracer.newOVN(run).Compare(part.packet, part.verdict); err != nil {
 				return err
+			}
+			if !got.Agrees {
+				break
 			}
 		}
 		if got.Skipped == "" {
@@ -187,7 +228,9 @@ func (p probe) compareWalks(run func(microflow string) (string, error)) error {
 // destination is outside.
 func (p probe) arrived(v simulate.Verdict) bool {
 	if p.dstPort == "" {
-		return v.Routed && (v.Outcome != api.OutcomeRejected || v.NextHop.IsValid())
+		// A rejection after a static route comes from the next hop's tier, not from the sender's rules.
+		rejectedBySender := v.Outcome == api.OutcomeRejected && !v.NextHop.IsValid()
+		return v.Routed && !rejectedBySender
 	}
 	return v.Outcome == api.OutcomeDelivered && slices.Equal(v.Ports, []string{p.dstPort})
 }

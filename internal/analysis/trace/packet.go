@@ -2,12 +2,12 @@ package trace
 
 import (
 	"fmt"
-	"net"
 	"slices"
 	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reject"
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/simulate"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/translate"
@@ -15,13 +15,15 @@ import (
 )
 
 const (
-	maxHeaders = 16 // per trace query
+	maxHeaders       = 16 // per trace query
+	codesPerICMPType = 256
 	// protoFragment is the protocol that Open vSwitch assigns to later IPv6 fragments.
 	protoFragment = 44
 )
 
 // parseHeaders returns the headers that a traffic description covers, and its canonical text.
 func parseHeaders(text string) ([]traffic.Packet, string, error) {
+	// Without a type, ICMP means a ping.
 	switch strings.TrimSpace(text) {
 	case "":
 		text = "icmp echo; icmpv6 echo"
@@ -32,7 +34,7 @@ func parseHeaders(text string) ([]traffic.Packet, string, error) {
 	if err != nil {
 		return nil, "", reject.Query(err.Error(), "use a value such as tcp/443, udp/53, icmp/3 or protocol/47")
 	}
-	headers, complete := set.Headers(maxHeaders << 8)
+	headers, complete := set.Headers(maxHeaders * codesPerICMPType)
 	headers = slices.DeleteFunc(headers, func(p traffic.Packet) bool {
 		code0 := p
 		code0.Code = 0
@@ -42,6 +44,7 @@ func parseHeaders(text string) ([]traffic.Packet, string, error) {
 		return nil, "", reject.Query(fmt.Sprintf("traffic %q covers more than %d different packets", text, maxHeaders),
 			"specify ports or ICMP types, or use ovn-vpc reach for ranges")
 	}
+	// Fragments are traced only if the query asks for nothing else.
 	unfragmented := func(p traffic.Packet) bool { return !p.Fragment }
 	if slices.ContainsFunc(headers, unfragmented) {
 		headers = slices.DeleteFunc(headers, func(p traffic.Packet) bool { return p.Fragment })
@@ -58,16 +61,19 @@ func parseHeaders(text string) ([]traffic.Packet, string, error) {
 func (t *tracer) buildPacket(src, dst host, h traffic.Packet) match.Packet {
 	p := simulate.NewPacket(src.addr, dst.addr, h)
 	if g := t.findEntry(src, dst); g != nil {
-		p.Inport, p.EthSrc = translate.LocalnetPortName(g.Spec.Network), simulate.UpstreamMAC()
+		p.Inport = translate.LocalnetPortName(g.Spec.Network)
+		p.EthSrc = simulate.UpstreamMAC()
 		p.EthDst = t.network.ResolveMAC(translate.GatewayPortName(t.vpc, g.name), dst.addr)
 		return p
 	}
 	if src.peer != "" {
-		p.Inport, p.EthSrc = translate.PeeringPortName(t.vpc, src.peer), simulate.UpstreamMAC()
+		p.Inport = translate.PeeringPortName(t.vpc, src.peer)
+		p.EthSrc = simulate.UpstreamMAC()
 		p.EthDst = t.network.ResolveMAC(p.Inport, dst.addr)
 		return p
 	}
 	if src.tier == "" {
+		// The packet has no real path into the VPC, so it starts at the router.
 		return t.sendFromOutside(p, dst.tier)
 	}
 	p = t.sendFromHost(p, src)
@@ -79,26 +85,32 @@ func (t *tracer) buildPacket(src, dst host, h traffic.Packet) match.Packet {
 
 // sendFromHost returns p as a frame from a host to its gateway.
 func (t *tracer) sendFromHost(p match.Packet, h host) match.Packet {
-	p.Inport, p.EthSrc, p.EthDst = h.port, h.mac, t.gatewayMAC(h.tier)
+	p.Inport = h.port
+	p.EthSrc = h.mac
+	p.EthDst = t.gatewayMAC(h.tier)
 	return p
 }
 
 // sendFromOutside returns p as a frame from an external router to a tier's router port.
 func (t *tracer) sendFromOutside(p match.Packet, tier string) match.Packet {
-	p.Inport, p.EthSrc, p.EthDst = translate.RouterPortName(t.vpc, tier), simulate.UpstreamMAC(), t.gatewayMAC(tier)
+	p.Inport = translate.RouterPortName(t.vpc, tier)
+	p.EthSrc = simulate.UpstreamMAC()
+	p.EthDst = t.gatewayMAC(tier)
 	return p
 }
 
+// gatewayMAC returns the MAC of a tier's router port, or zero if the port is missing.
 func (t *tracer) gatewayMAC(tier string) [6]byte {
-	if port, ok := t.rows[rowName{nbdb.LogicalRouterPortTable, translate.RouterPortName(t.vpc, tier)}].(*nbdb.LogicalRouterPort); ok {
-		return parseMAC(port.MAC)
+	name := rowName{table: nbdb.LogicalRouterPortTable, name: translate.RouterPortName(t.vpc, tier)}
+	port, ok := t.rows[name].(*nbdb.LogicalRouterPort)
+	if !ok {
+		return [6]byte{}
 	}
-	return [6]byte{}
+	return parseMAC(port.MAC)
 }
 
 // parseMAC parses a MAC address that has already been validated.
-func parseMAC(text string) (mac [6]byte) {
-	hw, _ := net.ParseMAC(text)
-	copy(mac[:], hw)
+func parseMAC(text string) [6]byte {
+	mac, _ := iputil.ParseMAC(text)
 	return mac
 }

@@ -245,6 +245,36 @@ func TestTraceIncludesUnmanagedRows(t *testing.T) {
 	require.True(t, planned.Planned)
 }
 
+func TestTraceRejectsUnsupportedRows(t *testing.T) {
+	for name, c := range map[string]struct {
+		command []string
+		want    string
+	}{
+		"action": {
+			command: []string{"lr-policy-add", "v", "32767", "ip4", "reroute", "10.0.2.200"},
+			want:    `cannot trace: unsupported action "reroute" in Logical_Router_Policy `,
+		},
+		"match": {
+			command: []string{"acl-add", "v/a", "from-lport", "32767", "reg0[7] == 1", "drop"},
+			want:    "cannot trace: unsupported match in ACL ",
+		},
+		"address": {
+			command: []string{"lsp-add", "v/a", "extra", "--", "lsp-set-port-security", "extra", "nonsense"},
+			want:    `cannot trace: switch "v/a": port security of port extra`,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t)
+			f.apply(traceSpec)
+			f.nbctl(c.command...)
+			_, err := f.Analyzer().Trace(f.ctx, api.TraceQuery{From: "a1", To: "b1", Traffic: "tcp/22"})
+			var invalid *api.InvalidError
+			require.ErrorAs(t, err, &invalid)
+			require.ErrorContains(t, err, c.want)
+		})
+	}
+}
+
 func TestTraceReportsMissingRows(t *testing.T) {
 	f := newFixture(t)
 	f.apply(traceSpec)

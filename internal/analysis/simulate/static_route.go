@@ -25,7 +25,7 @@ func (r *logicalRouter) addRoute(row *nbdb.LogicalRouterStaticRoute) error {
 	}
 	route, ok := parseStaticRoute(row)
 	if !ok {
-		return fmt.Errorf("static route %s has been modified: run ovn-vpc drift --repair", row.UUID)
+		return fmt.Errorf("static route %s has been modified", row.UUID)
 	}
 	r.routes = append(r.routes, route)
 	return nil

@@ -84,7 +84,7 @@ type rowName struct{ table, name string }
 func newTracer(in Input) (*tracer, error) {
 	network, err := simulate.NewNetwork(in.Rows)
 	if err != nil {
-		return nil, &api.CorruptError{VPC: in.VPC, Err: fmt.Errorf("tracing: %w", err)}
+		return nil, rejectUnsupportedRow(in.VPC, err)
 	}
 	t := &tracer{
 		vpc:         in.VPC,

@@ -255,9 +255,16 @@ func (t *tracer) walkRows(p match.Packet, opts simulate.WalkOptions) (simulate.V
 	opts.Port = p.Inport
 	v, err := t.network.Walk(opts, p)
 	if err != nil {
-		return v, &api.CorruptError{VPC: t.vpc, Err: fmt.Errorf("tracing: %w", err)}
+		return simulate.Verdict{}, rejectUnsupportedRow(t.vpc, err)
 	}
 	return v, nil
+}
+
+// rejectUnsupportedRow returns the error for a row that the simulator cannot evaluate. Such a row
+// may be valid in OVN, so it is no sign of corrupt data.
+func rejectUnsupportedRow(vpc string, err error) error {
+	return reject.Resource(model.VPCID(vpc), "", "cannot trace: "+err.Error(),
+		"check the row with ovn-vpc drift, or use ovn-trace")
 }
 
 // traceReply traces the reply to a request, or returns nil if none is expected. src and dst are

@@ -118,6 +118,9 @@ func TestTraceReportsHops(t *testing.T) {
 		"a1 a2 ipv4 udp 1": {"10.0.1.10 10.0.1.20: dropped x1: tier a dropped same tier: no ACL applies"},
 		"a2 b1 ipv4 udp 1": {"10.0.1.20 10.0.2.10: dropped x1: tier a dropped the port is disabled"},
 		"a1 10.0.1.1":      {"10.0.1.10 10.0.1.1: answered x1: tier a allow built-in tier rule; router v answered by the router itself"},
+		"b1 10.0.1.1 tcp/40000": {"10.0.2.10 10.0.1.1: dropped x1: tier b allow b/rule 3 (spec.yaml:39); " +
+			"router v routed the router's own reply to tier b; tier b deny b/ingress default (spec.yaml:41)"},
+		"outside 10.0.1.1 udp/53": {"192.0.2.1 10.0.1.1: dropped x2: router v dropped no route for the router's reply"},
 		"a1 10.0.3.7": {"10.0.1.10 10.0.3.7: no host x1: tier a allow a/egress default (spec.yaml:26); " +
 			"router v no host no attachment has address 10.0.3.7"},
 		"10.9.0.1 b1 ipv4 tcp 23": {"10.9.0.1 10.0.2.10: delivered x1: tier a allow a/egress default (spec.yaml:26); " +
@@ -240,6 +243,36 @@ func TestTraceIncludesUnmanagedRows(t *testing.T) {
 	require.Equal(t, "unmanaged ACL row", unmanaged.Paths[0].Hops[2].Text)
 	planned := trace(loadSpec(t, strings.Split(traceSpec, "---\n")[4]))
 	require.True(t, planned.Planned)
+}
+
+func TestTraceRejectsUnsupportedRows(t *testing.T) {
+	for name, c := range map[string]struct {
+		command []string
+		want    string
+	}{
+		"action": {
+			command: []string{"lr-policy-add", "v", "32767", "ip4", "reroute", "10.0.2.200"},
+			want:    `cannot trace: unsupported action "reroute" in Logical_Router_Policy `,
+		},
+		"match": {
+			command: []string{"acl-add", "v/a", "from-lport", "32767", "reg0[7] == 1", "drop"},
+			want:    "cannot trace: unsupported match in ACL ",
+		},
+		"address": {
+			command: []string{"lsp-add", "v/a", "extra", "--", "lsp-set-port-security", "extra", "nonsense"},
+			want:    `cannot trace: switch "v/a": port security of port extra`,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t)
+			f.apply(traceSpec)
+			f.nbctl(c.command...)
+			_, err := f.Analyzer().Trace(f.ctx, api.TraceQuery{From: "a1", To: "b1", Traffic: "tcp/22"})
+			var invalid *api.InvalidError
+			require.ErrorAs(t, err, &invalid)
+			require.ErrorContains(t, err, c.want)
+		})
+	}
 }
 
 func TestTraceReportsMissingRows(t *testing.T) {

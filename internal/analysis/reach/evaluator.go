@@ -111,8 +111,11 @@ func connectBySwitch(from, to *endpoint) (_, _ *endpoint) {
 
 // connectByRouter is connect for traffic that passes the router, even if it returns to its tier.
 func (ev *evaluator) connectByRouter(from, to *endpoint) (_, _ *endpoint) {
-	src, dst := *from, *to
-	if from.validSources != nil {
+	src := *from
+	dst := *to
+	// The router validates sources only on the way to another tier or a peer. A floating IP is behind the gateway.
+	entersOtherTier := to.tier != "" && to.tier != from.tier && to.owner == nil
+	if from.validSources != nil && entersOtherTier {
 		src.srcAddrs = ev.narrow(src.srcAddrs, from.validSources)
 	}
 	if to.peer != nil {

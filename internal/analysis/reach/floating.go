@@ -134,6 +134,9 @@ func (ev *evaluator) findBypassable(from, to *endpoint) (blocked traffic.Set) {
 	if from.tier == "" || isSameGuest(from, to) {
 		return blocked
 	}
+	if from.validSources != nil && from.tier != to.tier {
+		return traffic.All() // the router drops some of the sources, but not on their way to a floating IP
+	}
 	for _, f := range reduceToAllowed(ev.buildProduct(ev.connect(from, to))).listFlows(func(allowed bool) bool { return !allowed }) {
 		blocked = blocked.Union(f.traffic)
 	}

@@ -120,8 +120,7 @@ func (p *Policy) addForger(r *resolution, addr netip.Addr, g *guest) {
 	p.validateSources(e)
 
 	regular := findSameClass(r.endpoints, e)
-	isCovered := regular != nil && (regular.attachment == "" || regular.attachment == g.name)
-	if isCovered && !e.forgesMAC {
+	if regular != nil && regular.standsFor(g) && !e.forgesMAC {
 		return
 	}
 	other := findSameClass(r.irregular, e)
@@ -134,6 +133,12 @@ func (p *Policy) addForger(r *resolution, addr netip.Addr, g *guest) {
 		other.forger = e.forger
 		other.forgesMAC = true
 	}
+}
+
+// standsFor reports whether an address endpoint of the guest's class already has the guest's traffic.
+func (e *endpoint) standsFor(g *guest) bool {
+	hasSeveralHolders := e.nextHop != "" && e.attachment == ""
+	return e.attachment == g.name || hasSeveralHolders
 }
 
 // canExchange reports whether one endpoint can send to the other. That is always true of regular endpoints.

@@ -159,10 +159,12 @@ func (r *peer) resolveAddress(addr netip.Addr, role Role) (out resolution) {
 		return resolution{endpoints: []*endpoint{r.importEndpoint(label, e)}, loss: r.describeFailure()}
 	}
 	found := r.policy.resolveDestination(addr)
+	isGuestAddress := r.policy.frontends[addr] == nil && r.destinations.addrs.Contains(addr)
 	if role == Source {
 		found = r.policy.resolveSource(addr)
+		// allowedAddresses may include an address that no guest could be assigned.
+		isGuestAddress = isGuestAddress || len(r.policy.table.Senders(addr).Guests) > 0
 	}
-	isGuestAddress := r.policy.frontends[addr] == nil && r.destinations.addrs.Contains(addr)
 	for _, e := range found.endpoints {
 		if e.tier != "" && isGuestAddress {
 			out.endpoints = append(out.endpoints, r.importEndpoint(label, e))

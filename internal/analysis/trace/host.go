@@ -30,6 +30,7 @@ type host struct {
 	forged           bool       // the attachment can send from addr, but is not its regular user
 	groups           []string   // the attachment's security groups
 	peer             string     // the other VPC, if addr is behind a peering
+	optional         bool       // a longer route leads addr away from that peer, so the peer need not use it
 	outside          bool       // stands for the endpoint "outside", to which routes do not apply
 	frontend         string     // the resource that has the address, if it is a VIP or a public address
 	gateway          *gateway   // set for a public address, and for an address behind a gateway

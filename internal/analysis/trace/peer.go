@@ -80,6 +80,9 @@ func (t *tracer) traceAcrossPeering(src, dst host, h traffic.Packet) ([]*walk, e
 	if err != nil {
 		return nil, t.redactError(t.peer.vpc, err)
 	}
+	if src.optional {
+		remote = slices.DeleteFunc(remote, func(w *walk) bool { return w.noSender })
+	}
 	if t.hidesPeer {
 		remote = t.peer.redactWalks(remote)
 	}
@@ -127,6 +130,7 @@ func (t *tracer) traceToPeer(peer string, src, dst netip.Addr, h traffic.Packet)
 	}
 	if !slices.ContainsFunc(walks, func(w *walk) bool { return !w.From.Forged }) {
 		unsent := t.newUnsentWalk(from, host{}, h, fmt.Sprintf("no attachment has the source address %s", src))
+		unsent.noSender = true
 		walks = slices.Insert(walks, 0, unsent)
 	}
 	return walks, nil

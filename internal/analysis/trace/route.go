@@ -45,11 +45,12 @@ func (t *tracer) resolveDestination(a netip.Addr) ([]host, error) {
 func (t *tracer) resolveSource(a netip.Addr) ([]host, error) {
 	senders := t.table.Senders(a)
 	var hosts []host
-	for _, entry := range senders.Entries {
+	for i, entry := range senders.Entries {
 		found, err := t.resolveEntry(entry, a)
 		if err != nil {
 			return nil, err
 		}
+		found[0].optional = i > 0 // only a peer follows another entry
 		hosts = append(hosts, found...)
 	}
 	forgers := senders.Forgers

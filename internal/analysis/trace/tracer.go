@@ -87,7 +87,7 @@ type rowName struct{ table, name string }
 func newTracer(in Input) (*tracer, error) {
 	network, err := simulate.NewNetwork(in.Rows)
 	if err != nil {
-		return nil, &api.CorruptError{VPC: in.VPC, Err: fmt.Errorf("tracing: %w", err)}
+		return nil, rejectUnsupportedRow(in.VPC, err)
 	}
 	t := &tracer{
 		vpc:         in.VPC,
@@ -192,7 +192,7 @@ func checkWalks(r *api.TraceReport, from []host, dst host, walks []*walk) error 
 		src = from[0]
 	}
 	isForged := func(w *walk) bool { return w.From.Forged }
-	hasSender := src.tier == "" || src.port != "" || slices.ContainsFunc(walks, isForged)
+	hasSender := !src.isFree() || slices.ContainsFunc(walks, isForged)
 	switch {
 	case len(walks) > 0 && hasSender:
 		return nil
@@ -268,14 +268,14 @@ func (t *tracer) buildRouteNotes(q api.TraceQuery, walks []*walk) []string {
 // stateful tier to another tier's gateway.
 func isTrackedPingToOtherGateway(w *walk) bool {
 	return simulate.IsPing(w.packet) && w.Outcome == api.OutcomeAnswered && w.From.Tier != w.To.Tier &&
-		slices.ContainsFunc(w.verdict.Steps, func(s simulate.Step) bool { return s.Action == "allow-related" })
+		slices.ContainsFunc(simulate.StepsOf[*simulate.ACLStep](w.verdict), func(s *simulate.ACLStep) bool { return s.Action == "allow-related" })
 }
 
 // buildChassisNotes lists the candidates for each gateway on the paths whose active chassis is unknown.
 func (t *tracer) buildChassisNotes(walks []*walk) (notes []string) {
 	for _, g := range t.gateways {
 		atGateway := func(h api.TraceHop) bool {
-			return h.Location == gatewayPrefix+g.name && t.chassis.gateways[h.Location] == ""
+			return h.Location == gatewayPrefix+g.name && t.chassis.gateways[g.name] == ""
 		}
 		if slices.ContainsFunc(walks, func(w *walk) bool { return slices.ContainsFunc(w.Hops, atGateway) }) {
 			notes = append(notes, fmt.Sprintf("gateway %s has no known active chassis; its order of preference is %s",

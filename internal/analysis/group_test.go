@@ -3,8 +3,6 @@ package analysis_test
 import (
 	"context"
 	"encoding/json"
-	"fmt"
-	"slices"
 	"strings"
 	"testing"
 
@@ -14,90 +12,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
-	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
-
-func TestReachAndVerifyMatchOracleWithGroupsAndPeers(t *testing.T) {
-	r := testflag.Rand(t.Name())
-	for range testflag.Cases(6, 50) {
-		w := drawPeeredVPCs(r)
-		_, policy := previewPolicy(t, w.String())
-		result, err := policy.Reach(context.Background(), reach.Options{Rules: true})
-		require.NoError(t, err)
-		type key struct {
-			from, to api.Endpoint
-			packet   natProbe
-		}
-		allowed, mayPass, mayFail := map[key]bool{}, map[natProbe]bool{}, map[natProbe]bool{}
-		for _, p := range listGroupProbes() {
-			k := key{w.findEndpoint(p.from), w.findEndpoint(p.to), p.packet()}
-			allowed[k] = allowed[k] || w.passes(p, false)
-			mayPass[k.packet], mayFail[k.packet] = mayPass[k.packet] || w.passes(p, true), mayFail[k.packet] || !w.passes(p, false)
-		}
-		for k, want := range allowed {
-			got := slices.ContainsFunc(result.Find(k.from, k.to).Parts, func(part api.ReachPart) bool { return k.packet.isIn(part.Packets) })
-			require.Equal(t, want, got, "%v\n%s", k, w)
-		}
-		for p := range mayPass {
-			verdicts := must(policy.Verify(context.Background(), []*model.Resource{p.newExpectation(model.Allow), p.newExpectation(model.Deny)}))
-			require.Equal(t, []bool{!mayFail[p], !mayPass[p]}, []bool{verdicts[0].Holds, verdicts[1].Holds}, "%v\n%s", verdicts, w)
-		}
-	}
-}
-
-func TestDiffMatchesOracleWithGroupsAndPeers(t *testing.T) {
-	r := testflag.Rand(t.Name())
-	for range testflag.Cases(12, 100) {
-		old, w := drawPeeredVPCs(r), drawPeeredVPCs(r)
-		if r.IntN(2) == 0 {
-			w = old
-			w[0].memberships[r.IntN(6)] = drawMembership(r)
-		}
-		_, before := previewPolicy(t, old.String())
-		_, after := previewPolicy(t, w.String())
-		diff := must(reach.Diff(context.Background(), before, after, api.EndpointTier))
-		couldPass := map[natProbe]bool{}
-		for _, p := range listGroupProbes() {
-			couldPass[p.packet()] = couldPass[p.packet()] || old.passes(p, false)
-		}
-		for _, p := range listGroupProbes() {
-			covers := func(c api.ReachChange) bool {
-				return c.FromEndpoint == w.findEndpoint(p.from) && c.ToEndpoint == w.findEndpoint(p.to) && p.packet().isIn(c.Packets)
-			}
-			had, has := couldPass[p.packet()], w.passes(p, false)
-			opens, closes := slices.ContainsFunc(diff.Opens, covers), slices.ContainsFunc(diff.Closes, covers)
-			if p.from.isShared() || p.to.isShared() { // the diff also lists changes for single holders
-				require.True(t, opens || had || !has, "%v\n%s\n%s\n%s", p, diff, old, w)
-			} else {
-				require.Equal(t, []bool{!had && has, had && !has}, []bool{opens, closes}, "%v\n%s\n%s\n%s", p, diff, old, w)
-			}
-		}
-	}
-}
-
-func TestGateForNewMemberAgreesWithVerify(t *testing.T) {
-	r, violations := testflag.Rand(t.Name()), 0
-	endpoints := []string{"t0", "t1", "g0", "g3", "10.0.0.4", "10.0.1.3", "10.0.0.5", "10.0.2.1", "10.1.1.2", "outside"}
-	for range testflag.Cases(15, 100) {
-		w := drawPeeredVPCs(r)
-		old := w
-		old[0].absent = pickOne(r, 2, 5)
-		before, oldPolicy := previewPolicy(t, old.String())
-		after, policy := previewPolicy(t, w.String())
-		c := analysis.Change{VPC: "shop", Before: before, After: after,
-			Changed: []model.ID{{Kind: model.KindAttachment, VPC: "shop", Name: fmt.Sprint("g", old[0].absent)}}}
-		for range 150 {
-			e := natProbe{pickOne(r, endpoints...), pickOne(r, endpoints...), 1}.newExpectation(pickOne(r, model.Allow, model.Deny))
-			if list := []*model.Resource{e}; must(oldPolicy.Verify(context.Background(), list))[0].Holds && !must(policy.Verify(context.Background(), list))[0].Holds {
-				violations++
-				before.Put(e)
-				after.Put(e)
-				require.True(t, analysis.CheckExpectations(context.Background(), c).HasErrors(), "%v %v\n%s", c.Changed, e.Spec, w)
-			}
-		}
-	}
-	require.NotZero(t, violations)
-}
 
 func member(name, tier, address, groups string) string {
 	return document("Attachment", "shop", name, "tier: "+tier+", addresses: ["+address+"], securityGroups: ["+groups+"]")

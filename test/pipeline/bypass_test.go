@@ -3,7 +3,6 @@ package pipeline_test
 import (
 	"fmt"
 	"net"
-	"net/netip"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -13,37 +12,27 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/simulate"
-	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/test/oracle"
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
-// loadEvaluators returns the evaluators for an applied VPC.
-func (env *testEnv) loadEvaluators(t *testing.T, vpc string, set *model.Set) *evaluators {
-	t.Helper()
-	state, err := env.readRows(t.Context())
-	require.NoError(t, err)
-	ev, err := newEvaluators(vpc, set, state)
-	require.NoError(t, err)
-	return ev
-}
-
 // evaluateProbe traces a packet through the current rows with both simulate.Walk and a new ovn-trace,
 // and requires them to agree. It returns the verdict and the output of ovn-trace.
-func (env *testEnv) evaluateProbe(t *testing.T, ev *evaluators, p probe) (verdict, string) {
+func (env *testEnv) evaluateProbe(t *testing.T, ports *portIndex, p probe) (verdict, string) {
 	t.Helper()
 	_, err := env.sandbox.NBCtl(t.Context(), "--wait=sb", "sync")
 	require.NoError(t, err)
 	state, err := env.readRows(t.Context())
 	require.NoError(t, err)
-	ev.tracer, err = env.startTracer(t.Context())
+	tr, err := env.startTracer(t.Context())
 	require.NoError(t, err)
-	packet := ev.ports.buildPacket(p, ev.tierOf)
-	traced, output, err := ev.tracer.traceVerdict(match.Microflow(packet), ev.vpc, packet.Inport)
+	packet := ports.buildPacket(p)
+	traced, output, err := tr.traceVerdict(match.Microflow(packet), ports.vpc.Name, packet.Inport)
 	require.NoError(t, err)
-	warnings, err := ev.tracer.stop(t.Context())
+	warnings, err := tr.stop(t.Context())
 	require.NoError(t, err)
 	require.Empty(t, warnings)
 	walked, err := simulate.Walk(state, simulate.WalkOptions{Port: packet.Inport}, packet)
@@ -94,39 +83,40 @@ func TestOVNParsesExampleMatches(t *testing.T) {
 
 // fixtureDocuments returns a VPC with three tiers. The ACL of tier a denies everything, that of b
 // allows by default, and that of c is stateless and denies everything.
-func fixtureDocuments() []document {
-	acl := func(name, defaults string, spec document) document {
-		spec["defaults"] = document{"ingress": defaults, "egress": defaults}
-		return newDocument("ACL", "v", name, spec)
+func fixtureDocuments() []oracle.Document {
+	acl := func(name, defaults string, spec oracle.Document) oracle.Document {
+		spec["defaults"] = oracle.Document{"ingress": defaults, "egress": defaults}
+		return oracle.NewDocument("ACL", "v", name, spec)
 	}
-	docs := []document{newDocument("VPC", "", "v", document{"cidrs": []string{"10.0.0.0/16", "fd00::/48"}}),
-		acl("closed", "deny", document{}), acl("stateless", "deny", document{"stateless": true}),
-		acl("open", "allow", document{"rules": []document{
+	docs := []oracle.Document{oracle.NewDocument("VPC", "", "v", oracle.Document{"cidrs": []string{"10.0.0.0/16", "fd00::/48"}}),
+		acl("closed", "deny", oracle.Document{}), acl("stateless", "deny", oracle.Document{"stateless": true}),
+		acl("open", "allow", oracle.Document{"rules": []oracle.Document{
 			{"number": 1, "action": "deny", "protocol": "tcp", "ports": []int{22}},
-			{"number": 2, "action": "reject", "protocol": "icmp", "icmp": document{"type": 8}}}})}
+			{"number": 2, "action": "reject", "protocol": "icmp", "icmp": oracle.Document{"type": 8}}}})}
 	for i, acl := range []string{"closed", "open", "stateless"} {
 		cidrs := []string{fmt.Sprintf("10.0.%d.0/24", i+1), fmt.Sprintf("fd00:0:0:%d::/64", i+1)}
-		docs = append(docs, newDocument("Tier", "v", string(rune('a'+i)), document{"cidrs": cidrs, "acl": acl}))
+		docs = append(docs, oracle.NewDocument("Tier", "v", string(rune('a'+i)), oracle.Document{"cidrs": cidrs, "acl": acl}))
 	}
 	for _, g := range []struct {
 		name       string
 		tier, host int
 	}{{"a1", 1, 5}, {"a2", 1, 6}, {"b1", 2, 5}, {"c1", 3, 5}} {
 		addresses := []string{fmt.Sprintf("10.0.%d.%d", g.tier, g.host), fmt.Sprintf("fd00:0:0:%d::%d", g.tier, g.host)}
-		docs = append(docs, newDocument("Attachment", "v", g.name, document{"tier": g.name[:1], "addresses": addresses, "portSecurity": g.name != "a2"}))
+		docs = append(docs, oracle.NewDocument("Attachment", "v", g.name, oracle.Document{"tier": g.name[:1], "addresses": addresses, "portSecurity": g.name != "a2"}))
 	}
 	return docs
 }
 
-func (env *testEnv) applyFixture(t *testing.T) *evaluators {
+// applyFixture applies fixtureDocuments and more resources of the same VPC.
+func (env *testEnv) applyFixture(t *testing.T, extra ...oracle.Document) *portIndex {
 	t.Helper()
-	spec, err := encodeYAML(fixtureDocuments())
+	set, err := oracle.Manifest(append(fixtureDocuments(), extra...)).Load()
 	require.NoError(t, err)
-	set, diags := manifest.Load(manifest.Input{Name: "fixed", Data: spec})
-	require.False(t, diags.HasErrors(), diags.String())
 	_, err = env.engine.Apply(t.Context(), set, false, api.WaitSB)
 	require.NoError(t, err)
-	return env.loadEvaluators(t, "v", set)
+	ports, err := env.readPorts(t.Context())
+	require.NoError(t, err)
+	return ports["v"]
 }
 
 // bypass is a way to evade ACLs that the translation must block.
@@ -140,7 +130,7 @@ type bypass struct {
 
 func isDelivered(v verdict, _ string) bool { return v.outcome == api.OutcomeDelivered }
 
-func knownBypasses(linkLocals map[string]netip.Addr) []bypass {
+func knownBypasses(ports *portIndex) []bypass {
 	a, b := parseAddrs("10.0.1.5", "fd00:0:0:1::5"), parseAddrs("10.0.2.5", "fd00:0:0:2::5")
 	return []bypass{
 		{"a multicast frame is routed", probe{From: "a1", Frame: toMulticast, Src: a[0], Dst: b[0], TTL: 64, Proto: 17, SrcPort: 1, DstPort: 2},
@@ -148,7 +138,7 @@ func knownBypasses(linkLocals map[string]netip.Addr) []bypass {
 		{"in-tier traffic creates a conntrack entry",
 			probe{From: "a2", Frame: toNeighbor, Neighbor: "a1", Src: b[0], Dst: a[0], TTL: 64, Proto: 17, SrcPort: 1, DstPort: 2},
 			func(_ verdict, output string) bool { return strings.Contains(output, "ct_next(") }, withoutACLs("v/a", 32009, 2), false},
-		{"MLD reports are routed", probe{From: "a1", Frame: toRouter, Src: linkLocals["a1"], Dst: b[1], TTL: 64, Proto: 58, Type: 131},
+		{"MLD reports are routed", probe{From: "a1", Frame: toRouter, Src: oracle.LinkLocal(ports.macs["a1"]), Dst: b[1], TTL: 64, Proto: 58, Type: 131},
 			isDelivered, withoutLinkLocalPolicy, true},
 		{"fragments pass a deny with ports",
 			probe{From: "a", Frame: fromOutside, Src: parseAddrs("192.0.2.7")[0], Dst: b[0], TTL: 64, Proto: 6, Frag: true},
@@ -198,23 +188,23 @@ func withoutFragments(key string) func(*testing.T, *nbdb.State) []string {
 // drift repair.
 func TestACLBypassesAreBlocked(t *testing.T) {
 	env := newTestEnv(t)
-	ev := env.applyFixture(t)
+	ports := env.applyFixture(t)
 	newer := env.isNewerThan23(t)
-	for _, tc := range knownBypasses(ev.ports.linkLocals) {
+	for _, tc := range knownBypasses(ports) {
 		t.Run(tc.name, func(t *testing.T) {
-			v, output := env.evaluateProbe(t, ev, tc.packet)
+			v, output := env.evaluateProbe(t, ports, tc.packet)
 			require.False(t, tc.passes(v, output), output)
 			state, err := env.readRows(t.Context())
 			require.NoError(t, err)
 			_, err = env.sandbox.NBCtl(t.Context(), tc.unblock(t, state)...)
 			require.NoError(t, err)
 			if !tc.fixedUpstream || !newer {
-				v, output = env.evaluateProbe(t, ev, tc.packet)
+				v, output = env.evaluateProbe(t, ports, tc.packet)
 				require.True(t, tc.passes(v, output), output)
 			}
 			_, err = env.engine.Drift(t.Context(), "", true, api.WaitSB)
 			require.NoError(t, err)
-			v, output = env.evaluateProbe(t, ev, tc.packet)
+			v, output = env.evaluateProbe(t, ports, tc.packet)
 			require.False(t, tc.passes(v, output), output)
 		})
 	}
@@ -236,12 +226,12 @@ func (env *testEnv) isNewerThan23(t *testing.T) bool {
 // on their replies.
 func TestSystemTrafficPassesDenyAllACL(t *testing.T) {
 	env := newTestEnv(t)
-	ev := env.applyFixture(t)
+	ports := env.applyFixture(t)
 	for _, tier := range []struct{ name, guest, v4, v6, gateway4, gateway6 string }{
 		{"a", "a1", "10.0.1.5", "fd00:0:0:1::5", "10.0.1.1", "fd00:0:0:1::1"},
 		{"c", "c1", "10.0.3.5", "fd00:0:0:3::5", "10.0.3.1", "fd00:0:0:3::1"},
 	} {
-		mac, gateway := formatMAC(ev.ports.macs[tier.guest]), formatMAC(ev.ports.macs[tier.name])
+		mac, gateway := formatMAC(ports.macs[tier.guest]), formatMAC(ports.macs[tier.name])
 		from := `inport == "v/` + tier.guest + `" && eth.src == ` + mac + " && "
 		for name, flow := range map[string]string{
 			"ARP":  "eth.dst == ff:ff:ff:ff:ff:ff && arp.op == 1 && arp.sha == " + mac + " && arp.spa == " + tier.v4 + " && arp.tpa == " + tier.gateway4,
@@ -257,10 +247,10 @@ func TestSystemTrafficPassesDenyAllACL(t *testing.T) {
 	}
 	// A DHCP renewal is sent to the gateway's MAC. ovn-trace does not address the reply, so check
 	// only that it is generated.
-	require.Contains(t, env.traceOnce(t, `inport == "v/a1" && eth.src == `+formatMAC(ev.ports.macs["a1"])+" && eth.dst == "+formatMAC(ev.ports.macs["a"])+
+	require.Contains(t, env.traceOnce(t, `inport == "v/a1" && eth.src == `+formatMAC(ports.macs["a1"])+" && eth.dst == "+formatMAC(ports.macs["a"])+
 		" && ip4.src == 10.0.1.5 && ip4.dst == 10.0.1.1 && ip.ttl == 64 && udp.src == 68 && udp.dst == 67", "new"), "put_dhcp_opts(")
 	// An ICMP error for an allowed outgoing packet must pass the ingress rules.
-	output := env.traceOnce(t, `inport == "v/b1" && eth.src == `+formatMAC(ev.ports.macs["b1"])+" && eth.dst == "+formatMAC(ev.ports.macs["b"])+
+	output := env.traceOnce(t, `inport == "v/b1" && eth.src == `+formatMAC(ports.macs["b1"])+" && eth.dst == "+formatMAC(ports.macs["b"])+
 		" && ip4.src == 10.0.2.5 && ip4.dst == 10.0.1.5 && ip.ttl == 1 && udp.src == 1 && udp.dst == 2", "new", "rel")
 	require.Contains(t, output, `/* output to "v/b1", type "" */`)
 }

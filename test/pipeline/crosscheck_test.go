@@ -2,170 +2,168 @@ package pipeline_test
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
+	"math/rand/v2"
+	"net/netip"
+	"slices"
 	"strings"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
-	"github.com/ovn-vpc/ovn-vpc/model/traffic"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/test/oracle"
 )
 
-// Keys of the coverage counters.
-const (
-	queryPrefix = "query: " // prefix for the outcomes of queries
-	verified    = "verified"
-)
-
-// checkQuery checks that trace, reach and ovn-trace agree on a packet. It normally traces the
-// stored rows. Every eighth query traces a plan against an empty database instead, which is slower.
-func (rc *reachChecker) checkQuery(ctx context.Context, env *testEnv, set *model.Set, q query, counts map[api.Outcome]int) (*failure, error) {
-	request := api.TraceQuery{VPC: rc.vpc, From: q.Src.String(), To: q.Dst.String(), Traffic: formatTraffic(probeHeader(q.probe))}
-	e := env.engine
-	if rc.numQueries++; rc.numQueries%8 == 0 {
-		e, request.Set = engine.New(engine.EmptyDatabase{}, "default", "cli"), set
-	}
-	r, err := e.Analyzer().Trace(ctx, request)
-	if err != nil && strings.Contains(err.Error(), "must differ") {
-		return nil, nil // the external address is behind the other endpoint
-	}
-	if err != nil {
-		return nil, fmt.Errorf("tracing %+v: %w", request, err)
-	}
-	output := ""
-	if err = r.CrossCheck.AskOVN(func(flow string) (string, error) {
-		output, err = rc.tracer.traceSummary(flow)
-		return output, err
-	}); err != nil {
-		return nil, err
-	}
-	want := 1
-	if route := rc.oracle.findRoute(q.Dst); route != nil {
-		want = max(1, len(route.NextHops))
-	}
-	routedSource := rc.oracle.findRoute(q.Src) != nil
-	if len(r.Paths) < want || len(r.Paths) > want && !routedSource {
-		return nil, fmt.Errorf("tracing %+v: got %d paths, want %d", request, len(r.Paths), want)
-	}
-	for _, path := range r.Paths {
-		if path.From.Attachment != q.sender() && !routedSource {
-			continue // attachments can share an allowed address, and trace picks the first
+// drawQuery returns a valid trace query between two addresses, or between an attachment and outside.
+func drawQuery(r *rand.Rand, v *oracle.VPC, boundaries []netip.Addr) api.TraceQuery {
+	for {
+		src, dst := v.DrawAddresses(r, boundaries)
+		p := v.DrawPacket(r, src, dst)
+		q := api.TraceQuery{VPC: v.Name, From: src.String(), To: dst.String(), Traffic: p.Traffic().String()}
+		isSent := func(path oracle.Path) bool {
+			hasPort := path.Sender == nil || path.Sender.Port != "" // a virtual IP may have no attachments
+			return hasPort && path.LeavesSender()
 		}
-		counts[queryPrefix+path.Outcome]++
-		rc.countRouted(q, path, counts)
-		if diff := rc.compareWithTrace(q, path); !path.OVN.Agrees || diff != "" {
-			report := fmt.Sprintf("packet %s\n%+v\ntrace:     %+v\novn-trace: %+v\nreach:     %s\n%s",
-				q, request, path, *path.OVN, diff, output)
-			return &failure{query: &q, mismatch: report}, nil
+		if !slices.ContainsFunc(v.Ask(p).Regular, isSent) {
+			continue
 		}
+		switch {
+		case !oracle.Chance(r, 8):
+		case slices.Contains(v.ListHosts(), src):
+			q.To = string(api.EndpointOutside)
+		case slices.Contains(v.ListHosts(), dst):
+			q.From = string(api.EndpointOutside)
+		}
+		return q
 	}
-	return nil, nil
 }
 
-// compareWithTrace describes how reach differs from a traced path. It returns "" if they agree.
-func (rc *reachChecker) compareWithTrace(q query, path api.TracePath) string {
-	from, to := path.From.Attachment, path.To.Attachment
-	if rc.oracle.isBlackholed(q.Dst) {
-		return rc.checkBlackhole(q, path)
+// checkQuery cross-checks a trace with ovn-trace.
+func (c *checker) checkQuery(ctx context.Context, q api.TraceQuery) (string, error) {
+	analyzer := c.analyzer
+	if q.Set != nil {
+		q.Set = c.set
+		analyzer = engine.New(engine.EmptyDatabase{}, "default", "cli").Analyzer()
 	}
-	if from == to {
-		return "" // reach has no path from a next hop to itself
+	report, err := analyzer.Trace(ctx, q)
+	if err != nil {
+		return "", fmt.Errorf("tracing %s to %s, %s: %w", q.From, q.To, q.Traffic, err)
 	}
-	_, fromAttachment := rc.resolveEndpoints(from)
-	_, toAttachment := rc.resolveEndpoints(to)
-	header := asSeenByOVS(probeHeader(q.probe))
-	byAttachment, attachmentPasses := rc.byAttachment.Find(fromAttachment, toAttachment).Part(q.Src, q.Dst, header)
-	if attachmentPasses != path.Passes {
-		return fmt.Sprintf("by attachment: %v", attachmentPasses)
+	mayLoop := slices.ContainsFunc(report.Paths, func(p api.TracePath) bool { return p.Target != nil && p.Target.Address == p.From.Address })
+	var output string
+	if err := report.CrossCheck.AskOVN(c.tracer.newRunner(mayLoop, &output)); err != nil {
+		return "", err
 	}
-	if rc.isDisabled(from) || rc.isDisabled(to) {
-		return "" // per-tier results ignore disabled attachments
+	text, err := json.Marshal(report)
+	if err != nil {
+		return "", err
 	}
-	fromTier, _ := rc.resolveEndpoints(from)
-	toTier, _ := rc.resolveEndpoints(to)
-	byTier, tierPasses := rc.byTier.Find(fromTier, toTier).Part(q.Src, q.Dst, header)
-	if tierPasses != path.Passes {
-		return fmt.Sprintf("by tier: %v", tierPasses)
+	for _, p := range report.Paths {
+		// ovn-trace cannot follow some packets to a VIP (docs/reference/trace.md), or one that cannot enter the VPC.
+		maySkip := p.To.Resource != "" || strings.HasPrefix(p.Hops[0].Location, "VPC ")
+		switch {
+		case p.OVN == nil && maySkip:
+		case p.OVN == nil, !p.OVN.Agrees, strings.Contains(string(text), "contradict"):
+			return fmt.Sprintf("%s\n%s", text, output), nil
+		default:
+			c.seen["trace "+string(p.Outcome)]++
+		}
 	}
-	if !path.Passes || fromTier == toTier && rc.oracle.findRoute(q.Dst) == nil {
-		return ""
-	}
-	rules := formatDecisions(byTier.Egress, byTier.Ingress)
-	if own := formatDecisions(byAttachment.Egress, byAttachment.Ingress); rules != own || rules != formatDecisions(hopDecisions(path.Hops)...) {
-		return fmt.Sprintf("by tier: %s, by attachment: %s", rules, own)
-	}
-	// Nothing routes replies to an address that is only allowed, or blackholed.
-	if path.Reply != nil && !rc.isAllowedAddress(from, q.Src) && !rc.oracle.isBlackholed(q.Src) && path.Reply.Passes != allowsReply(byAttachment.Replies, 40000) {
-		return fmt.Sprintf("replies: %q", byAttachment.Replies)
-	}
-	return ""
+	return "", nil
 }
 
-// crossCheckExpectations compares the results of verify with ovn-trace.
-func (rc *reachChecker) crossCheckExpectations(ctx context.Context, env *testEnv, counts map[api.Outcome]int) (*failure, error) {
-	r, err := env.engine.Analyzer().Verify(ctx, nil, rc.vpc)
+// drawExpectation returns an expectation between a tier, and another tier, outside or an address.
+func drawExpectation(r *rand.Rand, v *oracle.VPC, name string, boundaries []netip.Addr) oracle.Document {
+	spec := oracle.Document{"expect": "allow"}
+	other := oracle.Pick(r, "outside", oracle.Pick(r, v.Tiers...).Name)
+	if a := oracle.Pick(r, boundaries...); oracle.Chance(r, 50) && !v.IsFrontend(a) {
+		other = a.String()
+		spec["traffic"] = "tcp 22, 80, 443"
+	}
+	endpoints := []string{oracle.Pick(r, v.Tiers...).Name, other}
+	first := r.IntN(2)
+	spec["from"] = endpoints[first]
+	spec["to"] = endpoints[1-first]
+	return oracle.NewDocument("Expectation", v.Name, name, spec)
+}
+
+// checkExpectations stores expectations, and cross-checks the results of verify with ovn-trace.
+func (c *checker) checkExpectations(ctx context.Context, expectations oracle.Manifest) (string, error) {
+	if len(expectations) == 0 {
+		return "", nil
+	}
+	set, err := expectations.Load()
 	if err != nil {
-		return nil, err
+		return "", err
 	}
-	c, err := env.engine.Analyzer().CrossCheck(ctx, nil, r)
+	if _, err := c.env.engine.Apply(ctx, set, false, api.WaitNone); err != nil {
+		return "", err
+	}
+	analyzer := c.env.newCachingAnalyzer()
+	report, err := analyzer.Verify(ctx, nil, "")
 	if err != nil {
-		return nil, err
+		return "", err
 	}
-	if err := c.AskOVN(rc.tracer.traceSummary); err != nil {
-		return nil, err
+	check, err := analyzer.CrossCheck(ctx, nil, report)
+	if err != nil {
+		return "", err
 	}
-	n, total := r.Mismatches()
-	counts[verified] += total
-	if n == 0 {
-		return nil, nil
+	if err := check.AskOVN(c.tracer.traceSummary); err != nil {
+		return "", err
 	}
+	_, total := report.Mismatches()
+	c.seen["verify"] += total
 	var mismatches []string
-	for _, v := range r.Expectations {
-		mismatches = append(mismatches, v.Mismatches()...)
-	}
-	return &failure{verify: true, mismatch: strings.Join(mismatches, "\n")}, nil
-}
-
-func (rc *reachChecker) isDisabled(name string) bool {
-	return name != outside && !rc.oracle.attachments[name].IsEnabled()
-}
-
-// asSeenByOVS returns the header as Open vSwitch parses it. Later IPv6 fragments have protocol 44
-// instead of their transport protocol (docs/reference/packet-flow.md). trace sends them that way,
-// so reach must be queried with the same header. No packet can test the result of reach for "ipv6
-// tcp fragments".
-func asSeenByOVS(h traffic.Packet) traffic.Packet {
-	if h.Family == traffic.IPv6 && h.Fragment {
-		h.Protocol = 44
-	}
-	return h
-}
-
-// formatTraffic returns a traffic expression that selects only the given header.
-func formatTraffic(h traffic.Packet) string {
-	span := traffic.Span{First: h.Point(), Last: h.Point()}
-	set := traffic.FromSpans(h.Family, []traffic.Span{span})
-	icmp := map[traffic.Family]uint8{traffic.IPv4: traffic.ICMP, traffic.IPv6: traffic.ICMPv6}
-	if !h.Fragment && !traffic.HasPorts(h.Protocol) && h.Protocol != icmp[h.Family] {
-		set = traffic.Protocol(h.Protocol).Minus(traffic.Fragments(h.Protocol)).Only(h.Family)
-	}
-	return set.String()
-}
-
-func hopDecisions(hops []api.TraceHop) (out []*api.Decision) {
-	for _, h := range hops {
-		out = append(out, h.Decision)
-	}
-	return out
-}
-
-// formatDecisions joins the names of the non-nil decisions.
-func formatDecisions(decisions ...*api.Decision) string {
-	var texts []string
-	for _, d := range decisions {
-		if d != nil {
-			texts = append(texts, d.Name())
+	for _, v := range report.Expectations {
+		for _, mismatch := range v.Mismatches() {
+			mismatches = append(mismatches, fmt.Sprintf("VPC %s: %s: %s", v.VPC, v.Summary(), mismatch))
 		}
 	}
-	return strings.Join(texts, ", ")
+	return strings.Join(mismatches, "\n"), nil
+}
+
+// newCachingAnalyzer returns an analyzer that reads everything only once, because decoding rows dominates the cost of a trace.
+func (env *testEnv) newCachingAnalyzer() *analysis.Analyzer {
+	analyzer := engine.New(&cachedDatabase{env.client, map[string][][]nbdb.Row{}}, "default", "cli").Analyzer()
+	analyzer.Source = &cachedSource{analyzer.Source, map[string]*model.Graph{}}
+	return analyzer
+}
+
+// cachedDatabase answers repeated queries from memory.
+type cachedDatabase struct {
+	nbdb.Database
+	results map[string][][]nbdb.Row
+}
+
+func (db *cachedDatabase) Select(ctx context.Context, queries ...nbdb.Query) (_ [][]nbdb.Row, err error) {
+	key := fmt.Sprint(queries)
+	if db.results[key] == nil {
+		db.results[key], err = db.Database.Select(ctx, queries...)
+	}
+	return db.results[key], err
+}
+
+// cachedSource does the same for the stored resources.
+type cachedSource struct {
+	source analysis.Source
+	graphs map[string]*model.Graph
+}
+
+func (s *cachedSource) Preview(ctx context.Context, _ *model.Set, vpc string) (_ *model.Graph, _ diag.Diagnostics, err error) {
+	if s.graphs[vpc] == nil {
+		s.graphs[vpc], _, err = s.source.Preview(ctx, nil, vpc)
+	}
+	return s.graphs[vpc], nil, err
+}
+
+// Get returns no status, because the sandbox has no chassis.
+func (s *cachedSource) Get(context.Context, api.Filter) ([]api.Object, error) { return nil, nil }
+
+// TrafficDrift returns no findings, because only the engine writes to the northbound database in these tests.
+func (s *cachedSource) TrafficDrift(context.Context, []string) (map[string][]api.DriftFinding, error) {
+	return nil, nil
 }

@@ -21,7 +21,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/test/oracle"
 	"github.com/ovn-vpc/ovn-vpc/test/testflag"
+	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
 // caseTimeout limits the time that one test case waits for OVN.
@@ -52,14 +54,36 @@ func newTestEnv(t *testing.T) *testEnv {
 	return env
 }
 
-// readRows reads all tables that affect forwarding.
+// readRows reads all tables that the translation writes.
 func (env *testEnv) readRows(ctx context.Context) (*nbdb.State, error) {
 	var queries []nbdb.Query
-	for _, table := range []string{nbdb.LogicalSwitchTable, nbdb.LogicalSwitchPortTable, nbdb.LogicalRouterTable,
-		nbdb.LogicalRouterPortTable, nbdb.LogicalRouterPolicyTable, nbdb.LogicalRouterStaticRouteTable, nbdb.ACLTable} {
+	for _, table := range translate.Tables() {
 		queries = append(queries, nbdb.Query{Table: table})
 	}
 	return nbdb.Read(ctx, env.client, queries...)
+}
+
+// readPorts returns the ports of all stored VPCs, by the name of the VPC.
+func (env *testEnv) readPorts(ctx context.Context) (map[string]*portIndex, error) {
+	graph, _, err := env.engine.Preview(ctx, nil, "")
+	if err != nil {
+		return nil, err
+	}
+	state, err := env.readRows(ctx)
+	if err != nil {
+		return nil, err
+	}
+	network, err := simulate.NewNetwork(state)
+	if err != nil {
+		return nil, err
+	}
+	ports := map[string]*portIndex{}
+	for name, vpc := range oracle.New(graph.All(), oracle.Options{}) {
+		if ports[name], err = newPortIndex(vpc, network, state); err != nil {
+			return nil, err
+		}
+	}
+	return ports, nil
 }
 
 // needsNewerOVN reports whether a change was rejected because the sandbox's OVN lacks a feature.
@@ -116,7 +140,7 @@ type tracer struct {
 
 // numConntrackStates is the number of --ct options passed to the daemon. Each conntrack lookup
 // consumes an option, so there must be enough for a whole test case.
-const numConntrackStates = 5000
+const numConntrackStates = 10000
 
 func (env *testEnv) startTracer(ctx context.Context) (*tracer, error) {
 	args := []string{"--db=" + env.sandbox.SB(), "--detach", "--no-chdir", "--pidfile=" + env.sandboxPath("trace.pid"),
@@ -195,6 +219,32 @@ func (t *tracer) traceSummary(flow string) (string, error) {
 		return "", fmt.Errorf("ovn-trace ran out of connection states: %s", output)
 	}
 	return output, nil
+}
+
+// traceSeparately is traceSummary in a process of its own. A packet that is balanced to its own sender can crash ovn-trace.
+func (t *tracer) traceSeparately(flow string) (string, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), caseTimeout)
+	defer cancel()
+	args := append(slices.Repeat([]string{"--ct=new"}, 32), "--db="+t.env.sandbox.SB(), "--summary", flow)
+	return t.env.bin.Run(ctx, "ovn-trace", args...)
+}
+
+// verdict is the outcome of a packet, and the sorted ports that receive it.
+type verdict struct {
+	outcome   api.Outcome
+	receivers []string
+}
+
+func (v verdict) equals(other verdict) bool {
+	return v.outcome == other.outcome && slices.Equal(v.receivers, other.receivers)
+}
+
+// normalizeDrop merges the outcomes that ovn-trace cannot distinguish from a drop.
+func normalizeDrop(v verdict) verdict {
+	if v.outcome == api.OutcomeNoRoute || v.outcome == api.OutcomeNoHost {
+		return verdict{outcome: api.OutcomeDropped}
+	}
+	return v
 }
 
 // traceVerdict returns the verdict of ovn-trace, with port names as receivers, and its output.

@@ -2,16 +2,21 @@ package pipeline_test
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"net/netip"
+	"slices"
 	"strings"
 
-	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/simulate"
+	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/test/oracle"
+	"github.com/ovn-vpc/ovn-vpc/translate"
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
-// frameKind determines the destination MAC of a probe.
+// frameKind determines where a probe enters the network, and its destination MAC.
 type frameKind string
 
 const (
@@ -19,16 +24,17 @@ const (
 	toNeighbor  frameKind = "neighbor" // an attachment of the same tier
 	toMulticast frameKind = "multicast"
 	toBroadcast frameKind = "broadcast"
-	fromOutside frameKind = "outside" // injected at a router port, as if from outside the VPC
+	toGateway   frameKind = "gateway" // from an external network
+	fromOutside frameKind = "outside" // injected at the router port of a tier
 )
 
 // probe is a test packet. It is always the first packet of its connection.
 type probe struct {
-	From     string // sending attachment; for fromOutside, the tier whose router port receives the packet
+	VPC      string
+	From     string // the sending attachment; for toGateway the gateway, and for fromOutside the tier
 	Frame    frameKind
 	Neighbor string
 	Src, Dst netip.Addr
-	NextHop  netip.Addr // the member of an ECMP group that OVN chose
 	TTL      uint8
 	Proto    uint8
 	SrcPort  uint16
@@ -36,96 +42,87 @@ type probe struct {
 	Type     uint8 // ICMP type
 	Code     uint8
 	Frag     bool // a later fragment
-	// linkLocals are the link-local addresses of attachments and of tiers'
-	// router ports.
-	linkLocals map[string]netip.Addr
 }
 
-func (p probe) isIPv4() bool     { return p.Src.Is4() }
-func (p probe) isIPv6() bool     { return p.Src.Is6() }
-func (p probe) isExternal() bool { return p.Frame == fromOutside }
-
-func (p probe) String() string {
-	type plain probe
-	p.linkLocals = nil
-	return strings.Replace(fmt.Sprintf("%+v", plain(p)), " linkLocals:map[]", "", 1)
+func (p *probe) setPacket(packet oracle.Packet) {
+	p.Src = packet.Src
+	p.Dst = packet.Dst
+	p.TTL = packet.TTL
+	p.Proto = packet.Header.Protocol
+	p.SrcPort = packet.SrcPort
+	p.DstPort = packet.Header.Port
+	p.Type = packet.Header.Type
+	p.Code = packet.Header.Code
+	p.Frag = packet.Header.Fragment
 }
 
-// portIndex holds the port names and addresses of a VPC. Its maps are keyed by attachment name, or
-// by tier name for router ports.
+func (p probe) getPacket() oracle.Packet {
+	header := traffic.Packet{Family: traffic.IPv4, Protocol: p.Proto, Fragment: p.Frag, Port: p.DstPort, Type: p.Type, Code: p.Code}
+	if p.Src.Is6() {
+		header.Family = traffic.IPv6
+	}
+	return oracle.Packet{Src: p.Src, Dst: p.Dst, Header: header, SrcPort: p.SrcPort, TTL: p.TTL}
+}
+
+// portIndex holds the ports of a VPC.
 type portIndex struct {
-	vpc        string
-	portNames  map[string]string
-	macs       map[string][6]byte
-	linkLocals map[string]netip.Addr
+	vpc     *oracle.VPC
+	network *simulate.Network
+	macs    map[string][6]byte // by attachment, or by tier for the router's ports
 }
 
-func newPortIndex(vpc string, set *model.Set, state *nbdb.State) (*portIndex, error) {
-	idx := &portIndex{vpc: vpc, portNames: map[string]string{}, macs: map[string][6]byte{}, linkLocals: map[string]netip.Addr{}}
-	byPort := map[string]string{}
-	for _, r := range set.Resources {
-		if spec, ok := r.Spec.(*model.AttachmentSpec); ok {
-			idx.portNames[r.Metadata.Name] = spec.InterfaceID
-			byPort[spec.InterfaceID] = r.Metadata.Name
-		}
-	}
-	addMAC := func(name, mac string) error {
-		hw, err := net.ParseMAC(mac)
-		if err != nil {
-			return fmt.Errorf("invalid MAC of %s: %w", name, err)
-		}
-		idx.macs[name] = [6]byte(hw)
-		// RFC 4291, appendix A.
-		idx.linkLocals[name] = netip.AddrFrom16([16]byte{0xfe, 0x80, 8: hw[0] ^ 2, 9: hw[1], 10: hw[2], 11: 0xff, 12: 0xfe, 13: hw[3], 14: hw[4], 15: hw[5]})
-		return nil
-	}
-	for _, row := range nbdb.All[*nbdb.LogicalSwitchPort](state) {
-		if name, ok := byPort[row.Name]; ok && len(row.Addresses) > 0 {
-			mac, _, _ := strings.Cut(row.Addresses[0], " ")
-			if err := addMAC(name, mac); err != nil {
-				return nil, err
-			}
-		}
+// newPortIndex also tells the oracle the link-local addresses of the router.
+func newPortIndex(vpc *oracle.VPC, network *simulate.Network, state *nbdb.State) (*portIndex, error) {
+	idx := &portIndex{vpc: vpc, network: network, macs: map[string][6]byte{}}
+	for _, g := range vpc.Guests {
+		idx.macs[g.Name] = g.MAC
 	}
 	for _, row := range nbdb.All[*nbdb.LogicalRouterPort](state) {
-		if tier, ok := strings.CutPrefix(row.Name, vpc+"/"); ok {
-			if err := addMAC(strings.TrimSuffix(tier, "/gw"), row.MAC); err != nil {
-				return nil, err
-			}
+		tier := vpc.Tier(strings.TrimSuffix(strings.TrimPrefix(row.Name, vpc.Name+"/"), "/gw"))
+		if tier == nil {
+			continue
 		}
+		mac, err := net.ParseMAC(row.MAC)
+		if err != nil {
+			return nil, fmt.Errorf("invalid MAC of %s: %w", row.Name, err)
+		}
+		idx.macs[tier.Name] = [6]byte(mac)
+		tier.LinkLocal = oracle.LinkLocal([6]byte(mac))
 	}
 	return idx, nil
 }
 
-// inputPort returns the name of the port where the probe enters the network.
-func (idx *portIndex) inputPort(p probe) string {
-	if p.isExternal() {
-		return idx.vpc + "/" + p.From + "/gw"
+// buildPacket returns the frame for a probe.
+func (idx *portIndex) buildPacket(p probe) match.Packet {
+	frame := match.Packet{EthType: 0x800, Src: p.Src, Dst: p.Dst, Proto: p.Proto, TTL: p.TTL, SrcPort: p.SrcPort, DstPort: p.DstPort,
+		ICMPType: p.Type, ICMPCode: p.Code, Frag: p.Frag, EthSrc: simulate.UpstreamMAC()}
+	if p.Src.Is6() {
+		frame.EthType = 0x86dd
 	}
-	return idx.portNames[p.From]
-}
-
-// buildPacket converts a probe to a match.Packet. tierOf maps attachments to their tiers.
-func (idx *portIndex) buildPacket(p probe, tierOf map[string]string) match.Packet {
-	pkt := match.Packet{EthType: 0x800, Src: p.Src, Dst: p.Dst, Proto: p.Proto, TTL: p.TTL, SrcPort: p.SrcPort, DstPort: p.DstPort,
-		ICMPType: p.Type, ICMPCode: p.Code, Frag: p.Frag, Inport: idx.inputPort(p)}
-	if p.isIPv6() {
-		pkt.EthType = 0x86dd
+	switch p.Frame {
+	case toGateway:
+		frame.Inport = translate.LocalnetPortName(idx.vpc.Gateway(p.From).Network)
+		frame.EthDst = idx.network.ResolveMAC(translate.GatewayPortName(idx.vpc.Name, p.From), p.Dst)
+		return frame
+	case fromOutside:
+		frame.Inport = translate.RouterPortName(idx.vpc.Name, p.From)
+		frame.EthDst = idx.macs[p.From]
+		return frame
 	}
-	pkt.EthSrc = idx.macs[p.From]
+	sender := idx.vpc.Guest(p.From)
+	frame.Inport = sender.Port
+	frame.EthSrc = sender.MAC
 	switch p.Frame {
 	case toRouter:
-		pkt.EthDst = idx.macs[tierOf[p.From]]
+		frame.EthDst = idx.macs[sender.Tier.Name]
 	case toNeighbor:
-		pkt.EthDst = idx.macs[p.Neighbor]
+		frame.EthDst = idx.macs[p.Neighbor]
 	case toMulticast:
-		pkt.EthDst = multicastMAC(p.Dst)
+		frame.EthDst = multicastMAC(p.Dst)
 	case toBroadcast:
-		pkt.EthDst = [6]byte{255, 255, 255, 255, 255, 255}
-	case fromOutside:
-		pkt.EthSrc, pkt.EthDst = [6]byte{2, 2, 2, 2, 2, 2}, idx.macs[p.From]
+		frame.EthDst = [6]byte{255, 255, 255, 255, 255, 255}
 	}
-	return pkt
+	return frame
 }
 
 // multicastMAC returns the MAC for a multicast address (RFC 1112, 6.4; RFC 2464, 7). For other
@@ -139,4 +136,90 @@ func multicastMAC(a netip.Addr) [6]byte {
 		return [6]byte{0x33, 0x33, b[12], b[13], b[14], b[15]}
 	}
 	return [6]byte{1, 0, 0x5e, 0, 0, 1}
+}
+
+// drawProbe returns a random probe of any frame kind except fromOutside.
+func drawProbe(r *rand.Rand, v *oracle.VPC, boundaries []netip.Addr) probe {
+	for {
+		p := probe{VPC: v.Name}
+		p.Frame = oracle.Pick(r, toRouter, toRouter, toRouter, toRouter, toRouter, toRouter, toRouter, toRouter,
+			toNeighbor, toNeighbor, toMulticast, toBroadcast, toGateway, toGateway, toGateway)
+		var src, dst netip.Addr
+		switch {
+		case p.Frame != toGateway:
+			src, dst = drawGuestAddresses(r, &p, v, boundaries)
+		case len(v.Gateways) > 0:
+			src, dst = drawExternalAddresses(r, &p, v, boundaries)
+		}
+		if src.IsValid() && dst.IsValid() && src.Is4() == dst.Is4() && src != dst {
+			p.setPacket(v.DrawPacket(r, src, dst))
+			varyHeader(r, &p, v)
+			return p
+		}
+	}
+}
+
+// drawExternalAddresses selects the gateway of a probe, and returns its addresses. They may be invalid.
+func drawExternalAddresses(r *rand.Rand, p *probe, v *oracle.VPC, boundaries []netip.Addr) (src, dst netip.Addr) {
+	gateway := oracle.Pick(r, v.Gateways...)
+	p.From = gateway.Name
+	dst = oracle.Pick(r, oracle.Pick(r, v.ListHosts(), v.ListFrontends())...)
+	behind := slices.DeleteFunc(slices.Clone(boundaries), func(a netip.Addr) bool { return v.FindGateway(a) != gateway })
+	return oracle.PickInFamily(r, oracle.Pick(r, behind, behind, boundaries), dst), dst
+}
+
+// drawGuestAddresses selects the sender and the neighbor of a probe, and returns its addresses. They may be invalid.
+func drawGuestAddresses(r *rand.Rand, p *probe, v *oracle.VPC, boundaries []netip.Addr) (src, dst netip.Addr) {
+	sender := oracle.Pick(r, v.Guests...)
+	p.From = sender.Name
+	own := sender.ListAddresses()
+	permitted := slices.DeleteFunc(slices.Clone(boundaries), func(a netip.Addr) bool { return !sender.MayUse(a) })
+	linkLocal := []netip.Addr{oracle.LinkLocal(sender.MAC)}
+	src = oracle.Pick(r, oracle.Pick(r, own, own, own, own, own, permitted, permitted, permitted, v.ListHosts(), linkLocal)...)
+
+	other := oracle.Pick(r, v.Guests...)
+	var destinations []netip.Addr
+	switch p.Frame {
+	case toNeighbor:
+		if other != sender && other.Tier == sender.Tier {
+			p.Neighbor = other.Name
+			destinations = oracle.Pick(r, other.Addresses, other.Addresses, v.ListHosts(), boundaries, []netip.Addr{oracle.LinkLocal(other.MAC)})
+		}
+	case toMulticast, toBroadcast:
+		groups := parseAddrs("224.0.0.251", "239.1.2.3", "ff02::1", "ff05::2", "255.255.255.255")
+		if !src.IsLinkLocalUnicast() && oracle.Chance(r, 50) {
+			groups = v.ListHosts()
+		}
+		destinations = groups
+	default:
+		routers := slices.Concat(sender.Tier.Routers, other.Tier.Routers, []netip.Addr{sender.Tier.LinkLocal, other.Tier.LinkLocal})
+		destinations = oracle.Pick(r, v.ListHosts(), v.ListHosts(), boundaries, boundaries, boundaries, v.ListFrontends(), routers)
+		if len(v.Peers) > 0 && oracle.Chance(r, 15) {
+			destinations = v.Peers[0].ListHosts()
+		}
+	}
+	return src, oracle.PickInFamily(r, destinations, src)
+}
+
+// varyHeader adds the headers that only single packets can have, because reach does not model them.
+func varyHeader(r *rand.Rand, p *probe, v *oracle.VPC) {
+	if p.Frame == toRouter {
+		p.TTL = oracle.Pick[uint8](r, 64, 64, 64, 64, 64, 64, 64, 64, 64, 1, 255)
+	}
+	if p.Proto == traffic.ICMPv6 && p.Src.Is6() && oracle.Chance(r, 40) {
+		p.Type = oracle.Pick[uint8](r, 130, 133, 135, 143) // MLD and discovery
+	}
+	isRouter := slices.ContainsFunc(v.Tiers, func(t *oracle.Tier) bool { return slices.Contains(t.Routers, p.Dst) || t.LinkLocal == p.Dst })
+	if isRouter && (p.Proto == traffic.TCP || p.Proto == traffic.SCTP) {
+		// ovn-trace does not swap the ports of a TCP reset, and treats an SCTP abort as a reset.
+		p.Proto = traffic.TCP
+		p.SrcPort = p.DstPort
+	}
+}
+
+func parseAddrs(texts ...string) (addresses []netip.Addr) {
+	for _, text := range texts {
+		addresses = append(addresses, netip.MustParseAddr(text))
+	}
+	return addresses
 }

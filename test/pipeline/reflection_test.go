@@ -4,24 +4,17 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/model/api"
-	"github.com/ovn-vpc/ovn-vpc/model/manifest"
+	"github.com/ovn-vpc/ovn-vpc/test/oracle"
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
-// The random probes never combine a forged source with a reply by the router.
+// The oracle does not predict the router's reply to a forged source.
 func TestRouterDoesNotReplyIntoAnotherTier(t *testing.T) {
 	env := newTestEnv(t)
-	spec, err := encodeYAML(append(fixtureDocuments(), newDocument("Attachment", "v", "rogue",
-		document{"tier": "b", "addresses": []string{"10.0.2.9", "fd00:0:0:2::9"}, "portSecurity": false})))
-	require.NoError(t, err)
-	set, diags := manifest.Load(manifest.Input{Name: "reflection", Data: spec})
-	require.False(t, diags.HasErrors(), diags.String())
-	_, err = env.engine.Apply(t.Context(), set, false, api.WaitSB)
-	require.NoError(t, err)
-	ev := env.loadEvaluators(t, "v", set)
+	ports := env.applyFixture(t, oracle.NewDocument("Attachment", "v", "rogue",
+		oracle.Document{"tier": "b", "addresses": []string{"10.0.2.9", "fd00:0:0:2::9"}, "portSecurity": false}))
 
 	victim, gateway, host := parseAddrs("10.0.3.5", "fd00:0:0:3::5"), parseAddrs("10.0.3.1", "fd00:0:0:3::1"), parseAddrs("10.0.1.5", "fd00:0:0:1::5")
 	for name, p := range map[string]probe{
@@ -35,16 +28,16 @@ func TestRouterDoesNotReplyIntoAnotherTier(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			p.From, p.Frame = "rogue", toRouter
-			if !p.isIPv4() && p.TTL == 1 {
+			if p.Src.Is6() && p.TTL == 1 {
 				// Depending on its version, OVN drops this error or returns it to the sender's MAC.
-				output := env.traceOnce(t, match.Microflow(ev.ports.buildPacket(p, ev.tierOf)), "new", "new")
+				output := env.traceOnce(t, match.Microflow(ports.buildPacket(p)), "new", "new")
 				assert.Contains(t, output, `dp="v"`)
 				assert.NotContains(t, output, `dp="v/c"`)
 				return
 			}
-			got, output := env.evaluateProbe(t, ev, p)
+			got, output := env.evaluateProbe(t, ports, p)
 			want := api.OutcomeDropped
-			if p.isIPv4() && p.TTL == 1 {
+			if p.Src.Is4() && p.TTL == 1 {
 				want = api.OutcomeAnswered // to the sender's MAC
 			}
 			assert.Equal(t, want, got.outcome, output)

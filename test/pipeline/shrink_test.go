@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/test/oracle"
 )
 
 // maxShrinkAttempts limits how often shrink reruns a failing case.
@@ -13,16 +13,9 @@ const maxShrinkAttempts = 400
 
 // shrink minimizes a failing case by removing documents and fields while it still fails.
 func (c *testCase) shrink(ctx context.Context, env *testEnv, f *failure) *failure {
-	reduced := &testCase{vpc: c.vpc, docs: c.docs, generated: true}
-	switch {
-	case f.probe != nil:
-		reduced.probes = []probe{*f.probe}
-	case f.query != nil:
-		reduced.queries = []query{*f.query}
-	case f.verify:
-		reduced.verify = true
-	default:
-		reduced.probes, reduced.queries, reduced.verify = c.probes, c.queries, true
+	reduced := *c
+	if f.only != nil {
+		reduced.checks = f.only
 	}
 	attempts := 0
 	fails := func() bool {
@@ -30,16 +23,16 @@ func (c *testCase) shrink(ctx context.Context, env *testEnv, f *failure) *failur
 			return false
 		}
 		// Keep a reduction only if the spec is still valid and fails in the same way.
-		got, err := reduced.run(ctx, env, map[api.Outcome]int{})
-		if err != nil || got == nil || (got.warnings == "") != (f.warnings == "") {
+		got, err := reduced.run(ctx, env, coverage{})
+		if err != nil || got == nil || (got.only == nil) != (f.only == nil) {
 			return false
 		}
 		f = got
 		return true
 	}
 	reduced.pruneDocuments(fails)
-	for _, d := range reduced.docs {
-		if spec, ok := d["spec"].(document); ok {
+	for _, d := range reduced.manifest {
+		if spec, ok := d["spec"].(oracle.Document); ok {
 			pruneFields(spec, fails)
 		}
 	}
@@ -47,18 +40,18 @@ func (c *testCase) shrink(ctx context.Context, env *testEnv, f *failure) *failur
 	return f
 }
 
-// pruneDocuments removes every document that is not needed to reproduce the failure.
+// pruneDocuments removes every oracle.Document that is not needed to reproduce the failure.
 func (c *testCase) pruneDocuments(fails func() bool) {
-	for i := len(c.docs) - 1; i >= 0; i-- {
-		previous := c.docs
-		if c.docs = slices.Delete(slices.Clone(previous), i, i+1); !fails() {
-			c.docs = previous
+	for i := len(c.manifest) - 1; i >= 0; i-- {
+		previous := c.manifest
+		if c.manifest = slices.Delete(slices.Clone(previous), i, i+1); !fails() {
+			c.manifest = previous
 		}
 	}
 }
 
 // pruneFields removes every field and list element that is not needed to reproduce the failure.
-func pruneFields(tree document, fails func() bool) {
+func pruneFields(tree oracle.Document, fails func() bool) {
 	for _, key := range slices.Sorted(maps.Keys(tree)) {
 		value := tree[key]
 		if delete(tree, key); fails() {
@@ -66,7 +59,7 @@ func pruneFields(tree document, fails func() bool) {
 		}
 		tree[key] = value
 		switch v := value.(type) {
-		case document:
+		case oracle.Document:
 			pruneFields(v, fails)
 		case []any:
 			for i := len(v) - 1; i >= 0; i-- {
@@ -76,7 +69,7 @@ func pruneFields(tree document, fails func() bool) {
 					continue
 				}
 				tree[key] = v
-				if inner, ok := v[i].(document); ok {
+				if inner, ok := v[i].(oracle.Document); ok {
 					pruneFields(inner, fails)
 				}
 			}

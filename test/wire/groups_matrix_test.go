@@ -1,8 +1,6 @@
 package wire_test
 
 import (
-	"cmp"
-	"fmt"
 	"math/rand/v2"
 	"net/netip"
 	"path"
@@ -14,42 +12,18 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/hack/lab"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/traffic"
+	"github.com/ovn-vpc/ovn-vpc/test/oracle"
 	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
-// policy predicts the fate of packets in VPC shop. It shares no code with the product.
+// policy holds the rules of VPC shop. Each rule is a YAML mapping.
 type policy struct {
-	acls          map[string][]policyRule // by tier; the default is deny
-	groups        map[string][]policyRule
+	acls          map[string][]string // by tier; the default is deny
+	groups        map[string][]string
 	addressGroups map[string][]string
 	members       memberships
-}
-
-// policyRule is a rule of an ACL or security group. Empty fields match everything.
-type policyRule struct {
-	egress           bool
-	action, protocol string
-	first, last      int // a port range; for ICMP, first is the type
-
-	cidr, tier, group, addressGroup string
-}
-
-func (r policyRule) formatFields() string {
-	text := "protocol: " + cmp.Or(r.protocol, "all")
-	if r.egress {
-		text += ", direction: egress"
-	}
-	if r.last != 0 {
-		text += fmt.Sprintf(", ports: [%d-%d]", r.first, r.last)
-	} else if r.first != 0 {
-		text += fmt.Sprintf(", icmp: {type: %d}", r.first)
-	}
-	for field, value := range map[string]string{"cidrs": r.cidr, "tiers": r.tier, "securityGroups": r.group, "addressGroups": r.addressGroup} {
-		if value != "" {
-			text += fmt.Sprintf(", %s: [%q]", field, value)
-		}
-	}
-	return text
 }
 
 func addressGroupYAML(name string, cidrs ...string) string {
@@ -63,18 +37,10 @@ func addressGroupYAML(name string, cidrs ...string) string {
 func (w *wireLab) policyYAML(p policy) string {
 	yaml := w.membersYAML(p.members)
 	for tier, rules := range p.acls {
-		var acl aclSpec
-		for i, r := range rules {
-			acl.rules = append(acl.rules, fmt.Sprintf("{number: %d, action: %s, %s}", 10+i, cmp.Or(r.action, "allow"), r.formatFields()))
-		}
-		yaml += aclYAML("shop", tier, acl)
+		yaml += aclYAML("shop", tier, aclSpec{rules: rules})
 	}
 	for name, rules := range p.groups {
-		var texts []string
-		for _, r := range rules {
-			texts = append(texts, "{"+r.formatFields()+"}")
-		}
-		yaml += groupYAML("shop", name, texts...)
+		yaml += groupYAML("shop", name, rules...)
 	}
 	for name, cidrs := range p.addressGroups {
 		yaml += addressGroupYAML(name, cidrs...)
@@ -82,44 +48,25 @@ func (w *wireLab) policyYAML(p policy) string {
 	return yaml
 }
 
-func (p policy) predict(from, to *guest, packet lab.Packet) fate {
-	for _, end := range []struct {
-		local, remote *guest
-		address       netip.Addr
-	}{{from, to, packet.Dst}, {to, from, packet.Src}} {
-		matches := func(r policyRule) bool {
-			return r.egress == (end.local == from) && r.matchesProtocol(packet) && p.matchesRemote(r, end.remote, end.address)
-		}
-		if from.tier != to.tier {
-			acl := p.acls[path.Base(end.local.tier)]
-			switch i := slices.IndexFunc(acl, matches); {
-			case i < 0 || acl[i].action == "deny":
-				return fateDropped
-			case acl[i].action == "reject":
-				return fateRejected
-			}
-		}
-		allows := func(group string) bool { return slices.ContainsFunc(p.groups[group], matches) }
-		if groups := p.members[end.local]; groups != "" && !slices.ContainsFunc(strings.Split(groups, ","), allows) {
-			return fateDropped
-		}
+// predictFate asks the oracle about a packet to a guest that answers everything.
+func predictFate(shop *oracle.VPC, from *guest, packet lab.Packet) fate {
+	header := traffic.Packet{Family: traffic.IPv4, Protocol: packet.Proto}
+	if packet.Src.Is6() {
+		header.Family = traffic.IPv6
 	}
-	return fateAnswered
-}
-
-func (r policyRule) matchesProtocol(p lab.Packet) bool {
-	protocol := map[int]string{1: "icmp", 6: "tcp", 17: "udp", 58: "icmpv6"}[int(p.Proto)]
-	inRange := r.first == 0 || r.first <= portOrType(p) && portOrType(p) <= max(r.first, r.last)
-	return r.protocol == "" || r.protocol == protocol && inRange
-}
-
-func (p policy) matchesRemote(r policyRule, remote *guest, address netip.Addr) bool {
-	contains := func(cidr string) bool { return cidr != "" && netip.MustParsePrefix(cidr).Contains(address) }
-	return r.cidr+r.tier+r.group+r.addressGroup == "" ||
-		contains(r.cidr) ||
-		r.tier == path.Base(remote.tier) ||
-		r.group != "" && slices.Contains(strings.Split(p.members[remote], ","), r.group) ||
-		slices.ContainsFunc(p.addressGroups[r.addressGroup], contains)
+	if traffic.HasPorts(packet.Proto) {
+		_, header.Port = packet.Ports()
+	} else {
+		header.Type = uint8(packet.ICMPType())
+	}
+	sender := oracle.Sender{Guest: shop.Guest(path.Base(from.port))}
+	switch sender.Send(oracle.NewPacket(packet.Src, packet.Dst, header))[0].Outcome {
+	case api.OutcomeDelivered:
+		return fateAnswered
+	case api.OutcomeRejected:
+		return fateRejected
+	}
+	return fateDropped
 }
 
 // The matrix probes all ports in this range.
@@ -160,6 +107,9 @@ func (w *wireLab) checkPolicy(t *testing.T, p policy, receivers ...*guest) map[f
 	}()
 	w.apply(t, yaml)
 	w.flushConntrack(t)
+	stored, _, err := w.engine.Preview(t.Context(), nil, "shop")
+	require.NoError(t, err)
+	shop := oracle.New(stored.All(), oracle.Options{})["shop"]
 	for _, to := range receivers {
 		for _, from := range w.listSecuredGuests() {
 			if from == to {
@@ -167,7 +117,7 @@ func (w *wireLab) checkPolicy(t *testing.T, p policy, receivers ...*guest) map[f
 			}
 			b := batch{from: from, to: to}
 			for _, packet := range w.newMatrixPackets(from, to) {
-				want := p.predict(from, to, packet)
+				want := predictFate(shop, from, packet)
 				b.add(want, packet)
 				counts[want]++
 			}
@@ -183,32 +133,47 @@ func (w *wireLab) testGroupMatrix(t *testing.T) {
 	counts := w.checkPolicy(t, policy{
 		members:       memberships{w.web1: "a", w.web2: "a,b", w.app1: "b", w.app2: "b,c"},
 		addressGroups: map[string][]string{"x": {"10.10.1.11/32", "10.10.3.0/24", "fd00:10:1::12/127"}, "y": {"10.10.2.12/32", "fd00:10:2::/47"}},
-		acls: map[string][]policyRule{
+		acls: map[string][]string{
 			"web": {
-				{action: "deny", protocol: "udp", first: 5003, last: 5003, addressGroup: "y"}, {},
-				{egress: true, action: "reject", protocol: "tcp", first: 5002, last: 5002, addressGroup: "y"},
-				{egress: true, action: "deny", protocol: "icmp", first: 13, tier: "db"}, {egress: true},
+				"{action: deny, protocol: udp, ports: [5003], addressGroups: [y]}",
+				"{protocol: all}",
+				"{direction: egress, action: reject, protocol: tcp, ports: [5002], addressGroups: [y]}",
+				"{direction: egress, action: deny, protocol: icmp, icmp: {type: 13}, tiers: [db]}",
+				"{direction: egress}",
 			},
 			"app": {
-				{action: "reject", protocol: "udp", first: 5004, last: 5004}, {protocol: "tcp", first: 5003, last: 6000, addressGroup: "x"},
-				{action: "deny", protocol: "tcp", first: 5004, last: 5005}, {tier: "web"}, {protocol: "icmp", first: 8},
-				{egress: true, protocol: "udp", first: 5002, last: 5004}, {egress: true, addressGroup: "x"},
+				"{action: reject, protocol: udp, ports: [5004]}",
+				"{protocol: tcp, ports: [5003-6000], addressGroups: [x]}",
+				"{action: deny, protocol: tcp, ports: [5004-5005]}",
+				"{tiers: [web]}",
+				"{protocol: icmp, icmp: {type: 8}}",
+				"{direction: egress, protocol: udp, ports: [5002-5004]}",
+				"{direction: egress, addressGroups: [x]}",
 			},
-			"db": {{}, {egress: true}},
+			"db": listOpenRules(),
 		},
-		groups: map[string][]policyRule{
+		groups: map[string][]string{
 			"a": {
-				{protocol: "udp", first: 5002, last: 5004}, {protocol: "tcp", group: "b"},
-				{protocol: "icmp", first: 13}, {protocol: "icmpv6", first: 129},
-				{egress: true, group: "b"}, {egress: true, protocol: "udp", first: 5001, last: 5003},
-				{egress: true, protocol: "icmp", first: 8},
+				"{protocol: udp, ports: [5002-5004]}",
+				"{protocol: tcp, securityGroups: [b]}",
+				"{protocol: icmp, icmp: {type: 13}}",
+				"{protocol: icmpv6, icmp: {type: 129}}",
+				"{direction: egress, securityGroups: [b]}",
+				"{direction: egress, protocol: udp, ports: [5001-5003]}",
+				"{direction: egress, protocol: icmp, icmp: {type: 8}}",
 			},
 			"b": {
-				{protocol: "tcp", first: 5002, last: 5004, group: "a", cidr: "10.10.3.0/24"}, {protocol: "udp", addressGroup: "x", tier: "app"},
-				{protocol: "icmpv6", first: 128, group: "b"},
-				{egress: true, protocol: "tcp", first: 1, last: 5004}, {egress: true, addressGroup: "y"},
+				"{protocol: tcp, ports: [5002-5004], securityGroups: [a], cidrs: [10.10.3.0/24]}",
+				"{protocol: udp, addressGroups: [x], tiers: [app]}",
+				"{protocol: icmpv6, icmp: {type: 128}, securityGroups: [b]}",
+				"{direction: egress, protocol: tcp, ports: [1-5004]}",
+				"{direction: egress, addressGroups: [y]}",
 			},
-			"c": {{protocol: "icmp", first: 8}, {cidr: "fd00:10:1::/64"}, {egress: true}},
+			"c": {
+				"{protocol: icmp, icmp: {type: 8}}",
+				`{cidrs: ["fd00:10:1::/64"]}`,
+				"{direction: egress}",
+			},
 		},
 	}, w.listSecuredGuests()...)
 	require.Len(t, counts, 3, "some packets must be dropped, some rejected and some answered")
@@ -220,21 +185,12 @@ func listNestedPrefixes() []string {
 		"10.10.1.0/24", "fd00:10:1::/64", "10.10.0.0/22", "fd00:10:2::/47", "0.0.0.0/0", "::/0"}
 }
 
-func pickOne[T any](random *rand.Rand, values ...T) T { return values[random.IntN(len(values))] }
+func listOpenRules() []string { return []string{"{direction: ingress}", "{direction: egress}"} }
 
-// generateRules returns random rules with the given actions and remote security groups.
-func generateRules(random *rand.Rand, actions, groups []string) (rules []policyRule) {
-	for i := range 8 {
-		r := policyRule{
-			egress: i%2 == 0, action: pickOne(random, actions...), protocol: pickOne(random, "", "tcp", "udp"),
-			cidr: pickOne(random, "", "", pickOne(random, listNestedPrefixes()...)), tier: pickOne(random, "", "", "", "web", "app"),
-			group: pickOne(random, groups...), addressGroup: pickOne(random, "", "x", "y"),
-		}
-		if r.protocol != "" {
-			r.first = firstMatrixPort + random.IntN(4)
-			r.last = r.first + random.IntN(4)
-		}
-		rules = append(rules, r)
+// drawRules returns random rules as YAML.
+func drawRules(random *rand.Rand, draw func(*rand.Rand) oracle.Document) (rules []string) {
+	for range 10 {
+		rules = append(rules, oracle.Format(draw(random)))
 	}
 	return rules
 }
@@ -245,20 +201,31 @@ func (w *wireLab) testRandomPolicies(t *testing.T) {
 	testflag.LongOnly(t)
 	w.listenOnMatrixPorts(t)
 	random := testflag.Rand(t.Name())
+	vocabulary := oracle.Vocabulary{
+		Actions:        []string{"allow", "allow", "allow", "deny"},
+		Protocols:      []string{"all", "tcp", "udp"},
+		Ports:          []uint16{firstMatrixPort, 5002, 5003, 5004, lastMatrixPort},
+		Tiers:          []string{"web", "app"},
+		AddressGroups:  []string{"x", "y"},
+		SecurityGroups: []string{"a", "b", "c"},
+	}
+	for _, prefix := range listNestedPrefixes() {
+		vocabulary.Prefixes = append(vocabulary.Prefixes, netip.MustParsePrefix(prefix))
+	}
 	for range testflag.Cases(1, 2) {
-		p := policy{map[string][]policyRule{}, map[string][]policyRule{}, map[string][]string{}, memberships{}}
+		p := policy{acls: map[string][]string{}, groups: map[string][]string{}, addressGroups: map[string][]string{}, members: memberships{}}
 		for _, tier := range []string{"web", "app", "db"} {
-			p.acls[tier] = generateRules(random, []string{"allow", "allow", "allow", "deny"}, []string{""})
+			p.acls[tier] = drawRules(random, vocabulary.DrawACLRule)
 		}
 		for _, group := range []string{"a", "b", "c"} {
-			p.groups[group] = generateRules(random, []string{""}, []string{"", "a", "b", "c"})
+			p.groups[group] = drawRules(random, vocabulary.DrawGroupRule)
 		}
 		for range 2 {
 			for _, name := range []string{"x", "y"} {
 				p.addressGroups[name] = slices.DeleteFunc(listNestedPrefixes(), func(string) bool { return random.IntN(3) > 0 })
 			}
 			for _, g := range w.listSecuredGuests() {
-				p.members[g] = pickOne(random, "", "a", "b", "c", "a,b", "b,c")
+				p.members[g] = oracle.Pick(random, "", "a", "b", "c", "a,b", "b,c")
 			}
 			w.checkPolicy(t, p, w.listSecuredGuests()...)
 		}
@@ -269,18 +236,22 @@ func (w *wireLab) testRandomPolicies(t *testing.T) {
 // them with each other, with themselves, with a security group and with prefixes.
 func (w *wireLab) testAddressGroupChanges(t *testing.T) {
 	w.listenOnMatrixPorts(t)
-	open, prefixes := []policyRule{{}, {egress: true}}, listNestedPrefixes()
+	prefixes := listNestedPrefixes()
 	p := policy{
 		members:       memberships{w.app1: "a", w.web1: "b", w.web2: "b"},
 		addressGroups: map[string][]string{"x": prefixes[:8]},
-		acls: map[string][]policyRule{"web": open, "db": open, "app": {
-			{protocol: "udp", addressGroup: "x"}, {action: "deny", protocol: "tcp", first: 5005, last: 5005, addressGroup: "y"},
-			{protocol: "tcp", tier: "web"},
+		acls: map[string][]string{"web": listOpenRules(), "db": listOpenRules(), "app": {
+			"{protocol: udp, addressGroups: [x]}",
+			"{action: deny, protocol: tcp, ports: [5005], addressGroups: [y]}",
+			"{protocol: tcp, tiers: [web]}",
 		}},
-		groups: map[string][]policyRule{"b": open, "a": {
-			{protocol: "udp", first: 5001, last: 5002, addressGroup: "y"}, {protocol: "udp", first: 5003, last: 5003, addressGroup: "x"},
-			{protocol: "udp", first: 5004, last: 5004, group: "b"}, {protocol: "udp", first: 5005, last: 5005, cidr: "10.10.1.8/29"},
-			{protocol: "tcp", first: 5001, last: 5002, addressGroup: "y", cidr: "10.10.1.11/32"}, {protocol: "tcp", first: 5005, last: 5005},
+		groups: map[string][]string{"b": listOpenRules(), "a": {
+			"{protocol: udp, ports: [5001-5002], addressGroups: [y]}",
+			"{protocol: udp, ports: [5003], addressGroups: [x]}",
+			"{protocol: udp, ports: [5004], securityGroups: [b]}",
+			"{protocol: udp, ports: [5005], cidrs: [10.10.1.8/29]}",
+			"{protocol: tcp, ports: [5001-5002], addressGroups: [y], cidrs: [10.10.1.11/32]}",
+			"{protocol: tcp, ports: [5005]}",
 		}},
 	}
 	for _, content := range [][]string{prefixes[:8], prefixes[2:8], nil, prefixes[2:6]} {
@@ -289,7 +260,7 @@ func (w *wireLab) testAddressGroupChanges(t *testing.T) {
 	}
 	random := testflag.Rand(t.Name())
 	for range testflag.Cases(1, 10) {
-		name, prefix := pickOne(random, "x", "y"), pickOne(random, prefixes...)
+		name, prefix := oracle.Pick(random, "x", "y"), oracle.Pick(random, prefixes...)
 		content := slices.Clone(p.addressGroups[name])
 		if i := slices.Index(content, prefix); i >= 0 {
 			p.addressGroups[name] = slices.Delete(content, i, i+1)

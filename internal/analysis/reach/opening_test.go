@@ -37,7 +37,7 @@ func TestUncoveredSubtractsOpenings(t *testing.T) {
 
 	// An opening may cover part of a change. Openings for other endpoints have no effect.
 	d = &api.Difference{Opens: []api.ReachChange{{
-		FromEndpoint: tierEndpoint("a"), ToEndpoint: tierEndpoint("b"), Traffic: "tcp 22, 80",
+		FromEndpoint: api.Endpoint{Kind: api.EndpointTier, Name: "a"}, ToEndpoint: api.Endpoint{Kind: api.EndpointTier, Name: "b"}, Traffic: "tcp 22, 80",
 	}}}
 	uncovered := d.Uncovered([]api.Opening{mustParseOpening(t, "a -> b tcp 1-79"), mustParseOpening(t, "b -> a all"), mustParseOpening(t, "a -> outside all")})
 	require.Len(t, uncovered, 1)

@@ -4,26 +4,27 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
-	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	"pgregory.net/rapid"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
-	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
-// attachmentDocuments returns an attachment for each host address in a tier.
-func attachmentDocuments() (out []string) {
-	for _, tier := range []string{"a", "b"} {
-		for i, a := range hostAddresses()[tier] {
-			out = append(out, marshalDocument("Attachment", "v", fmt.Sprintf("%s-%d", tier, i), object{"tier": tier, "addresses": []netip.Addr{a}}))
-		}
+// loadClosedTiers returns a VPC with two small tiers that deny everything. All their host addresses are in use.
+func loadClosedTiers(t *testing.T) *reach.Policy {
+	const document = "---\n{apiVersion: ovn-vpc/v1, kind: %s, metadata: {name: %s, vpc: v}, spec: {%s}}\n"
+	text := `{apiVersion: ovn-vpc/v1, kind: VPC, metadata: {name: v}, spec: {cidrs: [10.0.0.0/8, "fd00::/64"]}}` + "\n"
+	text += fmt.Sprintf(document, "Tier", "a", `cidrs: [10.0.0.0/29, "fd00::/125"]`)
+	text += fmt.Sprintf(document, "Tier", "b", "cidrs: [10.0.0.8/29]")
+	for i := range 5 {
+		text += fmt.Sprintf(document, "Attachment", fmt.Sprint("a-", i), fmt.Sprintf(`tier: a, addresses: [10.0.0.%d, "fd00::%[1]d"]`, 2+i))
+		text += fmt.Sprintf(document, "Attachment", fmt.Sprint("b-", i), fmt.Sprintf("tier: b, addresses: [10.0.0.%d]", 10+i))
 	}
-	return out
+	return loadPolicy(t, manifest.Input{Name: "closed", Data: []byte(text)})
 }
 
 func sampleExpectation(p *reach.Policy, from, to string, wanted traffic.Set, includeFree bool, limit int) ([]reach.Sample, int) {
@@ -32,56 +33,8 @@ func sampleExpectation(p *reach.Policy, from, to string, wanted traffic.Set, inc
 	return must(samples, err), total
 }
 
-// Each sample must have the correct result, addresses and header, and each result that occurs
-// between two endpoints must have a sample.
-func TestSamplesAgainstBruteForce(t *testing.T) {
-	wanted := traffic.All().Minus(traffic.Ports(traffic.TCP, 3, 4))
-	testflag.Check(t, 30, 100, func(t *rapid.T) {
-		s := genSmallVPC(t)
-		includeFree := rapid.Bool().Draw(t, "free")
-		p := s.buildPolicy(t, attachmentDocuments()...)
-		passes := func(from, to string, src, dst netip.Addr, k traffic.Packet) bool {
-			return s.allows(from, model.Egress, dst, k) && s.allows(to, model.Ingress, src, k)
-		}
-		type result struct {
-			from, to string
-			family   traffic.Family
-			passes   bool
-		}
-		sampled := map[result]bool{}
-		for _, from := range []string{"", "a", "b"} {
-			for _, to := range []string{"", "a", "b"} {
-				if from == to {
-					continue
-				}
-				selected, total := sampleExpectation(p, tierEndpoint(from).String(), tierEndpoint(to).String(), wanted, includeFree, 1<<20)
-				require.Len(t, selected, total)
-				for _, x := range selected {
-					require.Equal(t, passes(from, to, x.Src, x.Dst, x.Header), x.Passes, "%s -> %s %+v", from, to, x)
-					require.True(t, includeFree || from == "" || slices.Contains(hostAddresses()[from], x.Src), "%+v", x)
-					require.True(t, includeFree || to == "" || slices.Contains(hostAddresses()[to], x.Dst), "%+v", x)
-					require.True(t, wanted.Contains(x.Header), "%+v", x)
-					sampled[result{from, to, x.Header.Family, x.Passes}] = true
-				}
-				limited, limitedTotal := sampleExpectation(p, tierEndpoint(from).String(), tierEndpoint(to).String(), wanted, includeFree, 3)
-				require.Equal(t, total, limitedTotal)
-				require.Len(t, limited, min(3, total))
-				for _, x := range limited {
-					require.Contains(t, selected, x)
-				}
-			}
-		}
-		forEachPacket(func(from, to string, src, dst netip.Addr, k traffic.Packet) {
-			if wanted.Contains(k) && (!k.Fragment || k.Family != traffic.IPv6) {
-				require.True(t, sampled[result{from, to, k.Family, passes(from, to, src, dst, k)}], "%s -> %s %s -> %s %+v", from, to, src, dst, k)
-			}
-		})
-	})
-}
-
 func TestSamplesWithinTierPassAndUseDistinctHosts(t *testing.T) {
-	deny := &model.ACLSpec{Rules: []model.Rule{}, Defaults: model.ACLDefaults{Ingress: model.Deny, Egress: model.Deny}}
-	p := smallVPC{map[string]*model.ACLSpec{"a": deny, "b": deny}}.buildPolicy(t, attachmentDocuments()...)
+	p := loadClosedTiers(t)
 	selected, _ := sampleExpectation(p, "b", "b", traffic.All().Only(traffic.IPv4), false, 10)
 	require.Equal(t, []reach.Sample{
 		{Src: netip.MustParseAddr("10.0.0.10"), Dst: netip.MustParseAddr("10.0.0.14"), Header: traffic.Packet{}, Passes: true},

@@ -1,0 +1,87 @@
+package oracle_test
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/test/oracle"
+)
+
+func TestVerifyAndReachAgreeWithOracleOnAddresses(t *testing.T) {
+	seen := coverage{}
+	forEachVPC(t, 30, 300, func(f *fixture) {
+		for _, p := range f.drawPackets(100) {
+			answer := f.assumed.Ask(p)
+			f.checkVerdicts(p, answer)
+			f.checkReach(p, answer)
+			countPaths(seen, answer)
+		}
+	})
+	seen.require(t, "from a gateway", "to a gateway", "across a peering", "to a next hop", "translated", "only forged", "only translated", "only switched")
+}
+
+func (f *fixture) checkVerdicts(p oracle.Packet, answer oracle.Answer) {
+	allow := f.verify(p.Src.String(), p.Dst.String(), p, model.Allow)
+	if !answer.SatisfiesAllow().Admits(allow.Holds) {
+		f.failf(f.assumed, p, "allow holds: %t %q", allow.Holds, allow.Reasons())
+	}
+	deny := f.verify(p.Src.String(), p.Dst.String(), p, model.Deny)
+	if !answer.BreaksDeny().Admits(!deny.Holds) {
+		f.failf(f.assumed, p, "deny holds: %t %q", deny.Holds, deny.Reasons())
+	}
+	// The assumed guests must only add traffic.
+	if deny.Holds && f.actual.Ask(p).BreaksDeny().Certainly {
+		f.failf(f.actual, p, "deny holds")
+	}
+}
+
+func (f *fixture) checkReach(p oracle.Packet, answer oracle.Answer) {
+	endpoint := func(a netip.Addr) []api.Endpoint {
+		return []api.Endpoint{{Kind: api.EndpointAddress, Name: a.String()}}
+	}
+	result, err := f.policy.Reach(f.t.Context(), reach.Options{From: endpoint(p.Src), To: endpoint(p.Dst), Traffic: new(p.Traffic())})
+	require.NoError(f.t, err)
+	// reach follows the routing table, so it omits the frames that a guest sends straight to a next hop.
+	switched := answer.Switched
+	if f.assumed.FindTier(p.Dst) == nil {
+		switched = nil
+	}
+	if !oracle.AnyArrives(answer.Regular, answer.Forged, answer.Translated, switched).Admits(len(result.Paths) > 0) {
+		f.failf(f.assumed, p, "reach lists %s", formatPaths(result.Paths))
+	}
+}
+
+func formatPaths(paths []api.ReachPath) string {
+	var texts []string
+	for _, p := range paths {
+		texts = append(texts, fmt.Sprintf("%s -> %s %s", p.From, p.To, p.Traffic))
+	}
+	return fmt.Sprintf("%q", texts)
+}
+
+func countPaths(seen coverage, a oracle.Answer) {
+	has := func(matches func(oracle.Path) bool) bool {
+		return slices.ContainsFunc(a.Regular, func(p oracle.Path) bool { return p.Arrives() && matches(p) })
+	}
+	for kind, occurs := range map[string]bool{
+		"from a gateway":   has(func(p oracle.Path) bool { return p.Entry != nil }),
+		"to a gateway":     has(func(p oracle.Path) bool { return p.Exit != nil }),
+		"across a peering": has(func(p oracle.Path) bool { return p.Peer != nil }),
+		"to a next hop":    has(func(p oracle.Path) bool { return p.NextHop.IsValid() }),
+		"translated":       has(func(p oracle.Path) bool { return p.Translated }),
+		"only forged":      oracle.AnyArrives(a.Forged).Certainly && !oracle.AnyArrives(a.Regular).Possibly,
+		"only translated":  oracle.AnyArrives(a.Translated).Certainly && !oracle.AnyArrives(a.Regular, a.Forged).Possibly,
+		"only switched":    oracle.AnyArrives(a.Switched).Certainly && !oracle.AnyArrives(a.Regular, a.Forged).Possibly,
+	} {
+		if occurs {
+			seen[kind]++
+		}
+	}
+}

@@ -1,0 +1,149 @@
+package oracle_test
+
+import (
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
+	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/test/oracle"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
+)
+
+// fixture is one VPC of a scenario, as the oracle and as the analysis see it.
+type fixture struct {
+	t        *testing.T
+	rand     *rand.Rand
+	scenario *oracle.Scenario
+	graph    *model.Graph
+	policy   *reach.Policy
+
+	actual     *oracle.VPC
+	assumed    *oracle.VPC // with oracle.Options.AssumeGuests
+	boundaries []netip.Addr
+}
+
+// forEachVPC runs a check on both VPCs of each random scenario. A subtest is named for its VPC, which is named for its seed.
+func forEachVPC(t *testing.T, short, long int, check func(*fixture)) {
+	for i := range testflag.Cases(short, long) {
+		s := oracle.Generate(testflag.Seed() + uint64(i))
+		graph := loadGraph(t, s)
+		for _, vpc := range s.VPCs {
+			t.Run(vpc, func(t *testing.T) { check(newFixture(t, s, graph, vpc)) })
+		}
+	}
+}
+
+// loadGraph validates a scenario, and returns its resources as they would be stored.
+func loadGraph(t *testing.T, s *oracle.Scenario) *model.Graph {
+	set, err := s.Manifest.Load()
+	require.NoError(t, err, s)
+	graph, _, err := engine.New(engine.EmptyDatabase{}, "default", "cli").Preview(t.Context(), set, "")
+	require.NoError(t, err, s)
+	return graph
+}
+
+func newFixture(t *testing.T, s *oracle.Scenario, graph *model.Graph, vpc string) *fixture {
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Log(s)
+		}
+	})
+	policy, err := reach.New(vpc, graph.All())
+	require.NoError(t, err)
+	actual := oracle.New(graph.All(), oracle.Options{})
+	return &fixture{
+		t:          t,
+		rand:       rand.New(rand.NewPCG(s.Seed, uint64(slices.Index(s.VPCs, vpc)))),
+		scenario:   s,
+		graph:      graph,
+		policy:     policy,
+		actual:     actual[vpc],
+		assumed:    oracle.New(graph.All(), oracle.Options{AssumeGuests: true})[vpc],
+		boundaries: oracle.ListBoundaries(actual),
+	}
+}
+
+// drawPackets returns a packet from and a packet to each boundary, and some more between guests and frontends.
+func (f *fixture) drawPackets(more int) (packets []oracle.Packet) {
+	v := f.actual
+	for _, a := range f.boundaries {
+		host := oracle.PickInFamily(f.rand, v.ListHosts(), a)
+		if !host.IsValid() || host == a {
+			continue
+		}
+		packets = append(packets, f.drawPacket(host, a))
+		if !v.IsFrontend(a) {
+			packets = append(packets, f.drawPacket(a, host))
+		}
+	}
+	for range more {
+		packets = append(packets, f.drawPacket(v.DrawAddresses(f.rand, f.boundaries)))
+	}
+	return packets
+}
+
+// drawPacket prefers a header that arrives, because a packet that the rules block says little about its route.
+func (f *fixture) drawPacket(src, dst netip.Addr) oracle.Packet {
+	p := f.actual.DrawPacket(f.rand, src, dst)
+	if !f.assumed.Ask(p).BreaksDeny().Possibly {
+		return f.actual.DrawPacket(f.rand, src, dst)
+	}
+	return p
+}
+
+func (f *fixture) newExpectation(from, to string, p oracle.Packet, expect model.Action) *model.Resource {
+	r := model.Placeholder(model.ID{Kind: model.KindExpectation, VPC: f.actual.Name, Name: "e"})
+	return r.WithSpec(&model.ExpectationSpec{From: from, To: to, Traffic: p.Traffic(), Expect: expect})
+}
+
+// verify returns the verdict on an expectation about the header of a packet.
+func (f *fixture) verify(from, to string, p oracle.Packet, expect model.Action) api.Verdict {
+	verdicts, err := f.policy.Verify(f.t.Context(), []*model.Resource{f.newExpectation(from, to, p, expect)})
+	require.NoError(f.t, err)
+	return verdicts[0]
+}
+
+// failf ends the test, and shows what the oracle says about a packet.
+func (f *fixture) failf(v *oracle.VPC, p oracle.Packet, format string, args ...any) {
+	f.t.Helper()
+	f.t.Fatalf("%s: %s\n%s", p, fmt.Sprintf(format, args...), formatAnswer(v.Ask(p)))
+}
+
+func formatAnswer(a oracle.Answer) string {
+	var text strings.Builder
+	add := func(kind string, paths []oracle.Path) {
+		for _, path := range paths {
+			fmt.Fprintf(&text, "oracle: %s: %s\n", kind, path)
+		}
+	}
+	add("regular", a.Regular)
+	add("forged", a.Forged)
+	add("translated", a.Translated)
+	add("switched", a.Switched)
+	return text.String()
+}
+
+// coverage counts the kinds of cases that a test has checked.
+type coverage map[string]int
+
+// require fails if a kind did not occur, unless the test ran only some of its cases.
+func (c coverage) require(t *testing.T, kinds ...string) {
+	t.Log(c)
+	isPartial := testflag.Cases(0, 0) > 0 || strings.Contains(flag.Lookup("test.run").Value.String(), "/")
+	if isPartial || t.Failed() {
+		return
+	}
+	for _, kind := range kinds {
+		require.NotZerof(t, c[kind], "insufficient coverage: no case of the kind %q", kind)
+	}
+}

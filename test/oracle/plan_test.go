@@ -1,0 +1,395 @@
+package oracle_test
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/traffic"
+	"github.com/ovn-vpc/ovn-vpc/test/oracle"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
+)
+
+// edit is a change of the first VPC of a scenario, or of its peer.
+type edit struct {
+	t             *testing.T
+	topic         string
+	before, after *fixture
+	change        analysis.Change
+	packets       []oracle.Packet
+}
+
+// forEachEdit runs a check on one edit per topic of each random scenario.
+func forEachEdit(t *testing.T, short, long int, check func(*edit)) {
+	for i := range testflag.Cases(short, long) {
+		s := oracle.Generate(testflag.Seed() + uint64(i))
+		graph := loadGraph(t, s)
+		for _, topic := range s.ListTopics() {
+			t.Run(s.VPCs[0]+"/"+topic, func(t *testing.T) {
+				before := newFixture(t, s, graph, s.VPCs[0])
+				if edited := s.Edit(before.rand, topic); edited != nil {
+					check(newEdit(topic, before, newFixture(t, edited, loadGraph(t, edited), s.VPCs[0])))
+				}
+			})
+		}
+	}
+}
+
+func newEdit(topic string, before, after *fixture) *edit {
+	e := &edit{t: before.t, topic: topic, before: before, after: after}
+	e.change = analysis.Change{VPC: before.actual.Name, Before: before.graph, After: after.graph}
+	for _, r := range model.SortUnique(slices.Concat(before.graph.All(), after.graph.All())) {
+		if !model.Equal(before.graph.Get(r.ID()), after.graph.Get(r.ID())) {
+			e.change.Changed = append(e.change.Changed, r.ID())
+		}
+	}
+	e.packets = slices.Concat(before.drawPackets(100), after.drawPackets(100))
+	return e
+}
+
+func (e *edit) failf(p oracle.Packet, format string, args ...any) {
+	e.t.Helper()
+	e.t.Fatalf("%s: %s\nchanged: %v\nbefore:\n%safter:\n%s", p, fmt.Sprintf(format, args...), e.change.Changed,
+		formatAnswer(e.before.assumed.Ask(p)), formatAnswer(e.after.assumed.Ask(p)))
+}
+
+// The plan of an edit must be the difference between the traffic of its two states.
+func TestPlanAgreesWithOracle(t *testing.T) {
+	seen := coverage{}
+	forEachEdit(t, 8, 100, func(e *edit) {
+		diff, skipped := analysis.DiffReach(e.t.Context(), e.change)
+		require.Empty(e.t, skipped)
+		diff = cmp.Or(diff, &api.Difference{})
+		for _, p := range e.packets {
+			e.checkRuleChanges(diff, p, seen)
+			e.checkGatewayChanges(diff, p, seen)
+			e.checkFloatingIPChanges(diff, p, seen)
+			e.checkExposureChanges(diff.Exposure, p, seen)
+		}
+		e.checkExpectationGate(seen)
+	})
+	seen.require(t, "opens", "closes", "replies change", "opens through a gateway", "opens through a floating IP", "exposes", "violates an expectation")
+}
+
+// dropGroups returns the pair of whole tiers that contains a pair of classes.
+func (p pair) dropGroups() pair {
+	p.from.Groups = ""
+	p.to.Groups = ""
+	return p
+}
+
+// mergeClasses returns whether a packet passes between any classes of each pair of tiers.
+func mergeClasses(pairs map[pair]oracle.Bound) map[pair]oracle.Bound {
+	merged := map[pair]oracle.Bound{}
+	for endpoints, b := range pairs {
+		merged[endpoints.dropGroups()] = merged[endpoints.dropGroups()].Or(b)
+	}
+	return merged
+}
+
+// findChanges returns the changes that contain a packet between two endpoints.
+func findChanges(changes []api.ReachChange, matches func(pair) bool, p oracle.Packet) (found []api.ReachChange) {
+	for _, c := range changes {
+		if matches(pair{c.FromEndpoint, c.ToEndpoint}) && c.Packets.Contains(p.Src, p.Dst, p.Header) {
+			found = append(found, c)
+		}
+	}
+	return found
+}
+
+// withoutVia returns the changes that rules cause, and not gateways or NAT.
+func withoutVia(changes []api.ReachChange) []api.ReachChange {
+	return slices.DeleteFunc(slices.Clone(changes), func(c api.ReachChange) bool { return c.Via != "" })
+}
+
+func (p pair) hasPeer() bool { return p.from.Kind == api.EndpointPeer || p.to.Kind == api.EndpointPeer }
+
+func (p pair) equals(other pair) bool { return p == other }
+
+func (p pair) hasSameTiers(other pair) bool { return p.dropGroups() == other.dropGroups() }
+
+// checkRuleChanges compares the plan with the difference of what reach must list in both states.
+func (e *edit) checkRuleChanges(diff *api.Difference, p oracle.Packet, seen coverage) {
+	if e.before.actual.IsFrontend(p.Dst) || e.after.actual.IsFrontend(p.Dst) {
+		return // the checks of floating IPs and exposure apply instead
+	}
+	before := e.before.predictPairs(api.EndpointTier, p)
+	after := e.after.predictPairs(api.EndpointTier, p)
+	beforeByTier := mergeClasses(before)
+	afterByTier := mergeClasses(after)
+	opens := withoutVia(diff.Opens)
+	closes := withoutVia(diff.Closes)
+
+	for endpoints, now := range after {
+		listed := findChanges(opens, endpoints.equals, p)
+		isNew := now.Certainly && !beforeByTier[endpoints.dropGroups()].Possibly
+		wasOpen := before[endpoints].Certainly && !e.mayListUnchanged(endpoints, p)
+		switch {
+		case isNew && len(listed) == 0 && e.isCompared(endpoints, p, before):
+			e.failf(p, "%v opens, but the plan is\n%s", endpoints, diff)
+		case len(listed) > 0 && (!now.Possibly || wasOpen):
+			e.failf(p, "%v does not open, but the plan has %s", endpoints, listed)
+		case len(listed) > 0:
+			seen["opens"]++
+			isOutside := func(e api.Endpoint) bool { return e.Kind != api.EndpointTier }
+			require.Equal(e.t, isOutside(endpoints.from) || isOutside(endpoints.to), listed[0].Outside, listed[0])
+		}
+		if now.Certainly && before[endpoints].Certainly {
+			e.checkReplyChange(diff, endpoints, p, seen)
+		}
+	}
+	for endpoints, was := range before {
+		isGone := was.Certainly && !afterByTier[endpoints.dropGroups()].Possibly
+		listed := findChanges(closes, endpoints.hasSameTiers, p)
+		if isGone && len(listed) == 0 && e.isCompared(endpoints, p, after) {
+			e.failf(p, "%v closes, but the plan is\n%s", endpoints, diff)
+		}
+		staysOpen := after[endpoints].Certainly && !e.mayListUnchanged(endpoints, p)
+		if listed = findChanges(closes, endpoints.equals, p); len(listed) > 0 && staysOpen {
+			e.failf(p, "%v does not close, but the plan has %s", endpoints, listed)
+		}
+		seen["closes"] += len(listed)
+	}
+}
+
+// isCompared reports whether a plan must list a change of a packet, given the pairs of the other state.
+func (e *edit) isCompared(endpoints pair, p oracle.Packet, other map[pair]oracle.Bound) bool {
+	// An address that moves into or out of a tier is reported for that tier, and not for outside.
+	if endpoints.from == outside && e.changesTier(p.Src) || endpoints.to == outside && e.changesTier(p.Dst) {
+		return false
+	}
+	if e.isReleased(p.Src) || e.isReleased(p.Dst) {
+		return false
+	}
+	// Inside a tier, traffic that no group filters in either state is not listed.
+	isRouted := e.before.actual.FindTier(p.Dst) == nil && e.after.actual.FindTier(p.Dst) == nil
+	if endpoints.from != endpoints.to || endpoints.from.Groups != "" || isRouted {
+		return true
+	}
+	return slices.ContainsFunc(slices.Collect(maps.Keys(other)), endpoints.hasSameTiers)
+}
+
+// mayListUnchanged reports whether a plan may list a packet that passes in both states. It compares
+// each class of a peer separately, and counts an address that enters or leaves a tier as another address.
+func (e *edit) mayListUnchanged(endpoints pair, p oracle.Packet) bool {
+	return endpoints.hasPeer() || e.changesTier(p.Src) || e.changesTier(p.Dst)
+}
+
+func (e *edit) changesTier(a netip.Addr) bool {
+	return (e.before.actual.FindTier(a) == nil) != (e.after.actual.FindTier(a) == nil)
+}
+
+// isReleased reports whether an address of a tier has no enabled guest after the edit, and was or is
+// set aside for one. A plan does not count such an address as free.
+func (e *edit) isReleased(a netip.Addr) bool {
+	isEnabled := func(g *oracle.Guest) bool { return g.Enabled }
+	isMember := func(g *oracle.Guest) bool { return len(g.Groups) > 0 }
+	users := e.after.actual.ListReceivers(a)
+	isSetAside := len(users) > 0 || slices.ContainsFunc(e.before.actual.ListReceivers(a), isMember)
+	return e.after.actual.FindTier(a) != nil && isSetAside && !slices.ContainsFunc(users, isEnabled)
+}
+
+// checkReplyChange takes a ping or a packet with ports that passes in both states.
+func (e *edit) checkReplyChange(diff *api.Difference, endpoints pair, p oracle.Packet, seen coverage) {
+	reply, hasReply := p.Reply()
+	isRouted := endpoints.from.Name != endpoints.to.Name
+	if !hasReply || !isRouted || endpoints.hasPeer() {
+		return
+	}
+	passed := oracle.AllowsReply(e.before.findTier(endpoints.from), e.before.findTier(endpoints.to), reply)
+	passes := oracle.AllowsReply(e.after.findTier(endpoints.from), e.after.findTier(endpoints.to), reply)
+	listed := findChanges(withoutVia(diff.Replies), endpoints.equals, p)
+	if len(listed) == 0 && passed != passes || len(listed) > 0 && allowsReply(listed[0].Replies, p.SrcPort) != passes {
+		e.failf(p, "%v: the reply passed: %t, and passes: %t, but the plan is\n%s", endpoints, passed, passes, diff)
+	}
+	seen["replies change"] += len(listed)
+}
+
+// listArrivals returns the paths on which a packet arrives.
+func (f *fixture) listArrivals(p oracle.Packet) []oracle.Path {
+	answer := f.assumed.Ask(p)
+	return slices.DeleteFunc(slices.Concat(answer.Regular, answer.Forged), func(path oracle.Path) bool { return !path.Arrives() })
+}
+
+func isCertain(path oracle.Path) bool { return oracle.AnyArrives([]oracle.Path{path}).Certainly }
+
+// checkGatewayChanges requires the plan to list each packet that can newly leave through a gateway that existed before.
+func (e *edit) checkGatewayChanges(diff *api.Difference, p oracle.Packet, seen coverage) {
+	for _, path := range e.after.listArrivals(p) {
+		if path.Exit == nil || !isCertain(path) || e.before.actual.Gateway(path.Exit.Name) == nil {
+			continue
+		}
+		couldLeave := slices.ContainsFunc(e.before.listArrivals(p), func(old oracle.Path) bool {
+			return old.Exit != nil && old.Exit.Name == path.Exit.Name && old.Sender.Tier.Name == path.Sender.Tier.Name
+		})
+		if couldLeave {
+			continue
+		}
+		from, _ := e.after.findEndpoint(api.EndpointTier, path.Sender, p.Src)
+		listed := findChanges(diff.Opens, pair{from, outside}.equals, p)
+		if len(listed) == 0 {
+			e.failf(p, "%s can now use gateway %s, but the plan is\n%s", from, path.Exit.Name, diff)
+		}
+		if listed[0].Via != "" {
+			seen["opens through a gateway"]++
+		}
+	}
+}
+
+// checkFloatingIPChanges requires the plan to list each call to a floating IP that gives a guest new access to another.
+func (e *edit) checkFloatingIPChanges(diff *api.Difference, p oracle.Packet, seen coverage) {
+	for _, path := range e.after.listArrivals(p) {
+		if !path.Translated || path.Sender == nil || path.Sender == path.Receiver || !isCertain(path) {
+			continue
+		}
+		private := oracle.NewPacket(p.Src, path.Packet.Dst, path.Packet.Header)
+		fromSameTier := func(other oracle.Path) bool {
+			return other.Sender != nil && other.Sender.Tier.Name == path.Sender.Tier.Name && other.Arrives()
+		}
+		old := e.before.assumed.Ask(private)
+		hadAccess := slices.ContainsFunc(slices.Concat(old.Regular, old.Forged, old.Translated, old.Switched), fromSameTier)
+		now := e.after.assumed.Ask(private)
+		isDirect := slices.ContainsFunc(slices.Concat(now.Regular, now.Forged, now.Switched), fromSameTier) // checkRuleChanges covers it
+		if hadAccess || isDirect {
+			continue
+		}
+		from, _ := e.after.findEndpoint(api.EndpointTier, path.Sender, p.Src)
+		to, _ := e.after.findEndpoint(api.EndpointTier, path.Receiver, private.Dst)
+		if len(findChanges(diff.Opens, pair{from, to}.equals, p)) == 0 {
+			e.failf(p, "%s can now reach %s, but the plan is\n%s", from, to, diff)
+		}
+		seen["opens through a floating IP"]++
+	}
+}
+
+// delivery is a way from an external network to an address in a tier. The attachment is set only if the packet is translated.
+type delivery struct {
+	network, tier, attachment string
+	address                   netip.Addr
+	header                    traffic.Point
+}
+
+// predictDeliveries returns where a packet from an external network arrives.
+func (f *fixture) predictDeliveries(p oracle.Packet) map[delivery]oracle.Bound {
+	deliveries := map[delivery]oracle.Bound{}
+	for _, path := range f.listArrivals(p) {
+		if path.Entry == nil {
+			continue
+		}
+		d := delivery{network: path.Entry.Network, tier: path.Receiver.Tier.Name, address: path.Packet.Dst, header: path.Packet.Header.Point()}
+		if path.Translated {
+			d.attachment = path.Receiver.Name
+		}
+		deliveries[d] = deliveries[d].Or(oracle.AnyArrives([]oracle.Path{path}))
+	}
+	return deliveries
+}
+
+// listDeliveries returns where a list of exposures says that a packet arrives.
+func (f *fixture) listDeliveries(exposures []api.Exposure, p oracle.Packet) map[delivery]bool {
+	deliveries := map[delivery]bool{}
+	for _, e := range exposures {
+		// A routed tier is exposed as a whole, although no guest has the address of its load balancer.
+		if !e.Packets.Contains(p.Src, p.Dst, p.Header) || e.Attachment == "" && f.actual.IsFrontend(p.Dst) {
+			continue
+		}
+		target, err := traffic.Parse(e.TargetTraffic)
+		require.NoError(f.t, err)
+		d := delivery{network: e.Network, tier: e.Tier, attachment: e.Attachment, address: cmp.Or(e.TargetAddress, p.Dst), header: p.Header.Point()}
+		if e.Kind == model.KindLoadBalancer || e.Kind == model.KindPortForward {
+			d.header += target.Spans(p.Header.Family)[0].First - e.Packets.Traffic.Spans(p.Header.Family)[0].First
+		}
+		deliveries[d] = true
+	}
+	return deliveries
+}
+
+func TestExposureAgreesWithOracle(t *testing.T) {
+	seen := coverage{}
+	forEachVPC(t, 30, 300, func(f *fixture) {
+		exposures, err := f.policy.Exposure(f.t.Context())
+		require.NoError(f.t, err)
+		for _, p := range f.drawPackets(300) {
+			want := f.predictDeliveries(p)
+			got := f.listDeliveries(exposures, p)
+			for _, d := range slices.AppendSeq(slices.Collect(maps.Keys(want)), maps.Keys(got)) {
+				if !want[d].Admits(got[d]) {
+					f.failf(f.assumed, p, "%+v is exposed: %t", d, got[d])
+				}
+				seen[fmt.Sprintf("%s, translated: %t", d.network, d.attachment != "")]++
+			}
+		}
+	})
+	seen.require(t, "public, translated: true", "public, translated: false", "private, translated: true", "private, translated: false")
+}
+
+func (e *edit) checkExposureChanges(diff api.ExposureDifference, p oracle.Packet, seen coverage) {
+	before := e.before.predictDeliveries(p)
+	after := e.after.predictDeliveries(p)
+	compare := func(verb string, listed map[delivery]bool, had, has map[delivery]oracle.Bound) {
+		for _, d := range slices.AppendSeq(slices.Collect(maps.Keys(has)), maps.Keys(listed)) {
+			want := oracle.Bound{Certainly: has[d].Certainly && !had[d].Possibly, Possibly: has[d].Possibly && !had[d].Certainly}
+			if !want.Admits(listed[d]) {
+				e.failf(p, "the plan %s %+v: %t\n%s", verb, d, listed[d], diff)
+			}
+		}
+		seen[verb] += len(listed)
+	}
+	compare("exposes", e.after.listDeliveries(diff.Opens, p), before, after)
+	compare("hides", e.before.listDeliveries(diff.Closes, p), after, before)
+}
+
+// checkExpectationGate requires the gate to notice each expectation that an edit violates, although it reads as little as it can.
+func (e *edit) checkExpectationGate(seen coverage) {
+	if e.topic == "peer" { // only a larger offer is checked against the VPC's expectations
+		return
+	}
+	const maxChecks = 20
+	checks := 0
+	for _, p := range e.packets {
+		from := e.nameAddress(p.Src)
+		to := e.nameAddress(p.Dst)
+		expect := model.Allow
+		switch passed, passes := e.before.assumed.Ask(p).BreaksDeny(), e.after.assumed.Ask(p).BreaksDeny(); {
+		case passed == passes:
+			continue
+		case passes.Possibly:
+			expect = model.Deny
+		}
+		if checks == maxChecks || !e.before.verify(from, to, p, expect).Holds || e.after.verify(from, to, p, expect).Holds {
+			continue
+		}
+		checks++
+		seen["violates an expectation"]++
+		before := e.before.graph.Clone()
+		after := e.after.graph.Clone()
+		before.Put(e.before.newExpectation(from, to, p, expect))
+		after.Put(e.before.newExpectation(from, to, p, expect))
+		change := analysis.Change{VPC: e.change.VPC, Before: before, After: after, Changed: e.change.Changed}
+		if len(analysis.CheckExpectations(e.t.Context(), change)) == 0 {
+			e.failf(p, "the gate overlooks that %s from %s to %s fails", expect, from, to)
+		}
+	}
+}
+
+// nameAddress returns an address, or sometimes the name of its tier or attachment, if that exists in both states.
+func (e *edit) nameAddress(a netip.Addr) string {
+	names := []string{a.String()}
+	if tier := e.before.actual.FindTier(a); tier != nil && e.after.actual.Tier(tier.Name) != nil {
+		names = append(names, "tier/"+tier.Name)
+	}
+	for _, g := range e.before.actual.Guests {
+		if slices.Contains(g.Addresses, a) && e.after.actual.Guest(g.Name) != nil {
+			names = append(names, "attachment/"+g.Name)
+		}
+	}
+	return oracle.Pick(e.before.rand, names...)
+}

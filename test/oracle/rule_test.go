@@ -1,0 +1,157 @@
+package oracle_test
+
+import (
+	"net/netip"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/cmd/ovn-vpc/cli/view"
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/traffic"
+	"github.com/ovn-vpc/ovn-vpc/test/oracle"
+)
+
+// Each address must be in exactly one class, which maps each header to the first matching rule.
+func TestRemoteClassesAgreeWithOracle(t *testing.T) {
+	forEachVPC(t, 10, 100, func(f *fixture) {
+		for _, tier := range f.actual.Tiers {
+			f.checkRemoteClasses(tier, model.Ingress, model.Egress)
+			f.checkRemoteClasses(tier, model.Egress, model.Ingress)
+		}
+	})
+}
+
+func (f *fixture) checkRemoteClasses(tier *oracle.Tier, direction, reverse model.Direction) {
+	classes := f.policy.ClassifyRemotes(tier.ACLName, direction)
+	findRule := func(d model.Direction, p oracle.Packet) int {
+		number := tier.Decide(d, p).Rule
+		return slices.IndexFunc(tier.ACL.Rules, func(r model.Rule) bool { return r.Number == number })
+	}
+	for _, remote := range f.boundaries {
+		containing := slices.DeleteFunc(slices.Clone(classes), func(c reach.RemoteClass) bool { return !c.Addresses.Contains(remote) })
+		require.Len(f.t, containing, 1, remote)
+		class := containing[0]
+		for range 10 {
+			p := oracle.NewPacket(remote, remote, oracle.DrawHeader(f.rand, remote))
+			isWrong := class.Family != p.Header.Family || class.Rules.At(p.Header.Point()) != findRule(direction, p)
+			isWrongInReverse := tier.ACL.Stateless && class.ReverseRules.At(p.Header.Point()) != findRule(reverse, p)
+			if isWrong || isWrongInReverse {
+				f.t.Fatalf("%s: wrong %s rule of ACL %s", p, direction, tier.ACLName)
+			}
+		}
+	}
+}
+
+// Each sample must have the correct result, addresses and header, and each result that occurs between two tiers must have a sample.
+func TestSamplesAgreeWithOracle(t *testing.T) {
+	seen := coverage{}
+	forEachVPC(t, 10, 100, func(f *fixture) {
+		for _, from := range f.assumed.Tiers {
+			for _, to := range f.assumed.Tiers {
+				if from != to {
+					f.checkSamples(from, to, seen)
+				}
+			}
+		}
+	})
+	seen.require(t, "passes", "blocked")
+}
+
+func (f *fixture) checkSamples(from, to *oracle.Tier, seen coverage) {
+	wanted := traffic.All().Minus(traffic.Ports(traffic.TCP, 53, 80))
+	includeFree := oracle.Chance(f.rand, 50)
+	expectation := model.Placeholder(model.ID{Kind: model.KindExpectation, VPC: f.actual.Name, Name: "e"}).
+		WithSpec(&model.ExpectationSpec{From: from.Name, To: to.Name, Traffic: wanted, Expect: model.Allow})
+	samples, total, err := f.policy.Samples(f.t.Context(), expectation, includeFree, 1<<20)
+	require.NoError(f.t, err)
+	require.Len(f.t, samples, total)
+
+	type result struct {
+		family traffic.Family
+		passes bool
+	}
+	sampled := map[result]bool{}
+	hosts := f.actual.ListHosts()
+	for _, s := range samples {
+		p := oracle.NewPacket(s.Src, s.Dst, s.Header)
+		hasRightAddresses := f.assumed.FindTier(s.Src) == from && f.assumed.FindTier(s.Dst) == to
+		usesFreeAddress := !slices.Contains(hosts, s.Src) || !slices.Contains(hosts, s.Dst)
+		if !hasRightAddresses || usesFreeAddress && !includeFree || !wanted.Contains(s.Header) {
+			f.failf(f.assumed, p, "unwanted sample from %s to %s", from.Name, to.Name)
+		}
+		if !f.assumed.Ask(p).SatisfiesAllow().Admits(s.Passes) {
+			f.failf(f.assumed, p, "the sample passes: %t", s.Passes)
+		}
+		sampled[result{s.Header.Family, s.Passes}] = true
+		seen[map[bool]string{true: "passes", false: "blocked"}[s.Passes]]++
+	}
+	for _, src := range listEnabledAddresses(from) {
+		for _, dst := range listEnabledAddresses(to) {
+			p := oracle.NewPacket(src, dst, oracle.DrawHeader(f.rand, src))
+			if src.Is4() != dst.Is4() || !wanted.Contains(p.Header) || p.Header.Fragment && src.Is6() {
+				continue
+			}
+			if !sampled[result{p.Header.Family, f.assumed.Ask(p).SatisfiesAllow().Possibly}] {
+				f.failf(f.assumed, p, "no sample has this result")
+			}
+		}
+	}
+
+	limited, limitedTotal, err := f.policy.Samples(f.t.Context(), expectation, includeFree, 3)
+	require.NoError(f.t, err)
+	require.Equal(f.t, total, limitedTotal)
+	require.Len(f.t, limited, min(3, total))
+	require.Subset(f.t, samples, limited)
+}
+
+func listEnabledAddresses(tier *oracle.Tier) (addresses []netip.Addr) {
+	for _, g := range tier.VPC.Guests {
+		if g.Tier == tier && g.Enabled {
+			addresses = append(addresses, g.Addresses...)
+		}
+	}
+	return addresses
+}
+
+func TestEquivalentRulesProduceSameOutput(t *testing.T) {
+	forEachVPC(t, 10, 100, func(f *fixture) {
+		resources := slices.Clone(f.graph.All())
+		for i, r := range resources {
+			if spec, ok := r.Spec.(*model.ACLSpec); ok {
+				resources[i] = r.WithSpec(splitRules(spec))
+			}
+		}
+		rewritten, err := reach.New(f.actual.Name, resources)
+		require.NoError(f.t, err)
+		want, err := f.policy.Reach(f.t.Context(), reach.Options{})
+		require.NoError(f.t, err)
+		got, err := rewritten.Reach(f.t.Context(), reach.Options{})
+		require.NoError(f.t, err)
+		require.Equal(f.t, view.FormatReachTable(want), view.FormatReachTable(got))
+		diff, err := reach.Diff(f.t.Context(), f.policy, rewritten, api.EndpointTier)
+		require.NoError(f.t, err)
+		require.Empty(f.t, diff.String())
+	})
+}
+
+// splitRules returns an equivalent ACL in which each prefix has two rules of its own, in reverse order.
+func splitRules(spec *model.ACLSpec) *model.ACLSpec {
+	split := &model.ACLSpec{Rules: []model.Rule{}, Defaults: spec.Defaults, Stateless: spec.Stateless}
+	for _, rule := range spec.Rules {
+		if len(rule.CIDRs) == 0 {
+			split.Rules = append(split.Rules, rule)
+		}
+		for _, p := range slices.Backward(rule.CIDRs) {
+			rule.CIDRs = []netip.Prefix{p}
+			split.Rules = append(split.Rules, rule, rule)
+		}
+	}
+	for i := range split.Rules {
+		split.Rules[i].Number = i + 1
+	}
+	return split
+}

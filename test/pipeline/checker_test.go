@@ -1,0 +1,214 @@
+package pipeline_test
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/simulate"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/test/oracle"
+	"github.com/ovn-vpc/ovn-vpc/translate"
+	"github.com/ovn-vpc/ovn-vpc/translate/match"
+)
+
+// checker compares the evaluators on applied VPCs. Its methods describe a mismatch, or return "" if there is none.
+type checker struct {
+	env      *testEnv
+	set      *model.Set
+	ports    map[string]*portIndex
+	tracer   *tracer
+	analyzer *analysis.Analyzer
+	seen     coverage
+}
+
+func newChecker(env *testEnv, set *model.Set, ports map[string]*portIndex, tr *tracer, seen coverage) *checker {
+	return &checker{env: env, set: set, ports: ports, tracer: tr, analyzer: env.newCachingAnalyzer(), seen: seen}
+}
+
+// findMismatch returns the first check that fails, or nil.
+func (c *checker) findMismatch(ctx context.Context, all *checks) (*failure, error) {
+	for i, p := range slices.Concat(all.traced, all.walked) {
+		mismatch, err := c.checkProbe(p, i < len(all.traced))
+		if mismatch != "" || err != nil {
+			return &failure{message: fmt.Sprintf("packet %+v\n%s", p, mismatch), only: &checks{traced: []probe{p}}}, err
+		}
+	}
+	for i, q := range all.queries {
+		if i%8 == 7 { // slower, so only some queries trace a plan instead of the stored rows
+			q.Set = c.set
+		}
+		mismatch, err := c.checkQuery(ctx, q)
+		if mismatch != "" || err != nil {
+			return &failure{message: mismatch, only: &checks{queries: []api.TraceQuery{q}}}, err
+		}
+	}
+	mismatch, err := c.checkExpectations(ctx, all.expectations)
+	if mismatch != "" || err != nil {
+		return &failure{message: mismatch, only: &checks{expectations: all.expectations}}, err
+	}
+	return nil, nil
+}
+
+// checkProbe compares the oracle with simulate.Walk, and optionally with ovn-trace, on each path of a packet.
+func (c *checker) checkProbe(p probe, askOVN bool) (string, error) {
+	idx := c.ports[p.VPC]
+	if idx == nil || !hasEndpoints(idx.vpc, p) {
+		return "", fmt.Errorf("an endpoint of %+v is missing", p) // shrinking has removed it
+	}
+	sender, frame := idx.vpc.Guest(p.From), idx.buildPacket(p)
+	var paths []oracle.Path
+	switch p.Frame {
+	case toBroadcast:
+		return c.compare(leg{idx: idx, frame: frame, want: newFloodVerdict(sender.Broadcast(p.getPacket()))}, askOVN)
+	case toMulticast:
+		return c.compare(leg{idx: idx, frame: frame, want: newFloodVerdict(sender.Multicast(p.getPacket()))}, askOVN)
+	case toNeighbor:
+		paths = []oracle.Path{sender.SendToNeighbor(idx.vpc.Guest(p.Neighbor), p.getPacket())}
+	case toGateway:
+		paths = idx.vpc.Gateway(p.From).Receive(p.getPacket())
+	default:
+		paths = sender.SendToRouter(p.getPacket())
+	}
+	for _, path := range paths {
+		for _, l := range c.listLegs(idx, frame, path) {
+			l.mayLoop = idx.vpc.IsFrontend(p.Dst) && slices.ContainsFunc(paths, func(p oracle.Path) bool { return p.Packet.Src == p.Packet.Dst })
+			if mismatch, err := c.compare(l, askOVN); mismatch != "" || err != nil {
+				return fmt.Sprintf("path %s\n%s", path, mismatch), err
+			}
+		}
+		if askOVN {
+			c.countPath(p, path)
+		}
+	}
+	return "", nil
+}
+
+func hasEndpoints(v *oracle.VPC, p probe) bool {
+	if p.Frame == toGateway {
+		return v.Gateway(p.From) != nil
+	}
+	return v.Guest(p.From) != nil && (p.Frame != toNeighbor || v.Guest(p.Neighbor) != nil)
+}
+
+func newFloodVerdict(receivers []*oracle.Guest) verdict {
+	v := verdict{outcome: api.OutcomeDropped}
+	for _, g := range receivers {
+		v.outcome = api.OutcomeDelivered
+		v.receivers = append(v.receivers, g.Port)
+	}
+	slices.Sort(v.receivers)
+	return v
+}
+
+func (c *checker) countPath(p probe, path oracle.Path) {
+	outcome := string(path.Outcome)
+	c.seen[outcome]++
+	for detail, applies := range map[string]bool{
+		"from a gateway": path.Entry != nil,
+		"to a next hop":  path.NextHop.IsValid(),
+		"to a peer":      path.Peer != nil,
+		"after NAT":      path.Packet.Src != p.Src || path.Packet.Dst != p.Dst,
+	} {
+		if applies && path.Arrives() {
+			c.seen[outcome+" "+detail]++
+		}
+	}
+}
+
+// leg is the part of a path that is inside one VPC.
+type leg struct {
+	idx     *portIndex
+	frame   match.Packet
+	options simulate.WalkOptions
+	want    verdict
+	arrival *oracle.Packet // the packet after NAT, if it arrives
+	mayLoop bool           // a load balancer may return the packet to its sender
+}
+
+// listLegs returns two legs for a path that crosses a peering, and otherwise one.
+func (c *checker) listLegs(idx *portIndex, frame match.Packet, path oracle.Path) []leg {
+	last := leg{idx: idx, frame: frame, want: verdict{outcome: path.Outcome}}
+	last.options = simulate.WalkOptions{NextHop: path.NextHop, Backend: path.Backend}
+	if path.Receiver != nil {
+		last.options.Holder = path.Receiver.Port
+	}
+	if path.Outcome == api.OutcomeDelivered {
+		last.want.receivers = []string{path.Receiver.Port}
+	}
+	if path.Arrives() && path.Packet.Src != path.Packet.Dst {
+		last.arrival = &path.Packet
+	}
+	if path.Peer == nil {
+		return []leg{last}
+	}
+	last.idx = c.ports[path.Peer.Name]
+	last.frame.Inport = translate.PeeringPortName(path.Peer.Name, idx.vpc.Name)
+	last.frame.EthSrc = simulate.UpstreamMAC()
+	last.frame.EthDst = idx.network.ResolveMAC(last.frame.Inport, frame.Dst)
+	last.frame.TTL--
+	return []leg{{idx: idx, frame: frame, want: verdict{outcome: api.OutcomeForwarded}}, last}
+}
+
+// agrees reports whether a verdict is one that the oracle predicts.
+func (l leg) agrees(got verdict) bool {
+	if l.want.outcome == oracle.Lost {
+		return len(got.receivers) == 0 || slices.Equal(got.receivers, []string{l.frame.Inport})
+	}
+	return l.want.equals(got)
+}
+
+func (c *checker) compare(l leg, askOVN bool) (string, error) {
+	l.options.Port = l.frame.Inport
+	walked, err := l.idx.network.Walk(l.options, l.frame)
+	if err != nil {
+		return "", err
+	}
+	report := fmt.Sprintf("%s\noracle:    %v\nrows:      %+v", match.Microflow(l.frame), l.want, walked)
+	if !l.agrees(verdict{walked.Outcome, walked.Ports}) {
+		return report, nil
+	}
+	if got := walked.Packet; l.arrival != nil {
+		if got.Src != l.arrival.Src || got.Dst != l.arrival.Dst || got.DstPort != l.arrival.Header.Port {
+			return report, nil
+		}
+	}
+	if !askOVN || l.confusesOVNTrace() {
+		return "", nil
+	}
+
+	var output string
+	ovn := &simulate.OVN{Network: l.idx.network, Router: l.idx.vpc.Name, Run: c.tracer.newRunner(l.mayLoop, &output)}
+	comparison, err := ovn.Compare(l.frame, walked)
+	if err != nil || comparison.Skipped != "" {
+		return "", err
+	}
+	l.want = normalizeDrop(l.want)
+	traced := normalizeDrop(verdict{comparison.Verdict.Outcome, comparison.Verdict.Ports})
+	if !l.agrees(traced) || l.arrival != nil && !comparison.Agrees {
+		return fmt.Sprintf("%s\novn-trace: %v\n%s", report, traced, output), nil
+	}
+	return "", nil
+}
+
+// confusesOVNTrace reports whether the packet has the link-local source of a port without IPv6.
+// ovn-trace accepts it, but ovn-controller does not (test/wire checks this).
+func (l leg) confusesOVNTrace() bool {
+	return slices.ContainsFunc(l.idx.vpc.Guests, func(g *oracle.Guest) bool {
+		return g.Port == l.frame.Inport && l.frame.Src == oracle.LinkLocal(g.MAC) && !g.MayUse(l.frame.Src)
+	})
+}
+
+// newRunner returns a function that runs ovn-trace, and stores its last output.
+func (t *tracer) newRunner(separately bool, output *string) func(flow string) (string, error) {
+	run := t.traceSummary
+	if separately {
+		run = t.traceSeparately
+	}
+	return func(flow string) (_ string, err error) {
+		*output, err = run(flow)
+		return *output, err
+	}
+}

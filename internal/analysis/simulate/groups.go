@@ -60,15 +60,20 @@ func (n *Network) addPortGroup(state *nbdb.State, row *nbdb.PortGroup) {
 	}
 }
 
-// findHolder returns the port that WalkOptions.Holder names, if it can hold a virtual IP behind a router port.
+// findHolder returns the port that WalkOptions.Holder names, if it can hold an address behind a router
+// port: as a virtual IP, or because its port security lets it answer ARP for an address that no port has.
 func (w *walker) findHolder(out *routerPort, a netip.Addr) *switchPort {
 	holder := w.network.switchPorts[w.opts.Holder]
 	if holder == nil || out.peer == nil || isFalse(holder.row.Enabled) || len(holder.addresses) == 0 {
 		return nil
 	}
 	parents := strings.Split(out.peer.sw.virtualParents[a.String()], ",")
-	if !slices.Contains(parents, w.opts.Holder) {
-		return nil
+	if slices.Contains(parents, w.opts.Holder) {
+		return holder
 	}
-	return holder
+	isAllowed := slices.ContainsFunc(holder.security, func(entry addressEntry) bool { return entry.allowsAddr(a) })
+	if isAllowed && holder.sw == out.peer.sw && out.findNeighbor(a) == nil {
+		return holder
+	}
+	return nil
 }

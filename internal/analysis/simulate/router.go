@@ -92,7 +92,7 @@ func (w *walker) sendToNextHop(in, out *routerPort, nextHop netip.Addr, p match.
 	to := out.findNeighbor(nextHop)
 	switch holder := w.findHolder(out, nextHop); {
 	case holder != nil:
-		// The router learns the MAC for a virtual IP from the guest that holds the address.
+		// The router learns the MAC for a virtual or allowed address from the guest that holds the address.
 		to = holder
 		p.EthDst = holder.addresses[0].mac
 		p.Inport = out.peer.row.Name

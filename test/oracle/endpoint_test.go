@@ -136,6 +136,7 @@ func (f *fixture) checkPairs(result *api.ReachResult, p oracle.Packet, seen cove
 	for endpoints, want := range f.predictPairs(result.By, p) {
 		path := result.Find(endpoints.from, endpoints.to)
 		part, listed := path.Part(p.Src, p.Dst, p.Header)
+		want.Possibly = want.Possibly || f.mayOverstate(p.Src) || f.mayOverstate(p.Dst)
 		if !want.Admits(listed) {
 			f.failf(f.assumed, p, "listed: %t, in %s", listed, formatPaths([]api.ReachPath{path}))
 		}

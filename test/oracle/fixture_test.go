@@ -101,6 +101,29 @@ func (f *fixture) drawPacket(src, dst netip.Addr) oracle.Packet {
 	return p
 }
 
+// mayOverstate reports whether a result for a whole tier may include an address that its class cannot
+// use. That is documented for two cases, in the VPC and in its peers:
+//
+//   - The address is set aside, but no enabled guest and no member has it. It counts as free.
+//   - The allowedAddresses of a member in its tier cover it. It counts as an address of that class too.
+func (f *fixture) mayOverstate(a netip.Addr) bool {
+	for _, v := range append([]*oracle.VPC{f.assumed}, f.assumed.Peers...) {
+		tier := v.FindTier(a)
+		if tier == nil {
+			continue
+		}
+		users := v.ListReceivers(a)
+		isInUse := slices.ContainsFunc(users, func(g *oracle.Guest) bool { return g.Enabled || len(g.Groups) > 0 })
+		isCoveredByMember := slices.ContainsFunc(v.Guests, func(g *oracle.Guest) bool {
+			return g.Tier == tier && g.Enabled && len(g.Groups) > 0 && g.MayUse(a) && !slices.Contains(users, g)
+		})
+		if !isInUse || isCoveredByMember {
+			return true
+		}
+	}
+	return false
+}
+
 func (f *fixture) newExpectation(from, to string, p oracle.Packet, expect model.Action) *model.Resource {
 	r := model.Placeholder(model.ID{Kind: model.KindExpectation, VPC: f.actual.Name, Name: "e"})
 	return r.WithSpec(&model.ExpectationSpec{From: from, To: to, Traffic: p.Traffic(), Expect: expect})

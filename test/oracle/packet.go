@@ -400,7 +400,7 @@ func (v *VPC) forward(path Path, in, out link, neighbor netip.Addr) []Path {
 // deliver sends a routed packet to each guest that may have an address.
 func (v *VPC) deliver(path Path, a netip.Addr) (paths []Path) {
 	owners := v.findOwners(a)
-	if v.options.AssumeGuests && !path.Translated && !path.NextHop.IsValid() {
+	if !path.Translated && !path.NextHop.IsValid() {
 		owners = v.listUsers(a)
 	}
 	if len(owners) == 0 {

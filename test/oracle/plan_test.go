@@ -69,6 +69,9 @@ func TestPlanAgreesWithOracle(t *testing.T) {
 		require.Empty(e.t, skipped)
 		diff = cmp.Or(diff, &api.Difference{})
 		for _, p := range e.packets {
+			if e.mayOverstate(p.Src) || e.mayOverstate(p.Dst) {
+				continue // the plan is the difference of two results that need not be exact
+			}
 			e.checkRuleChanges(diff, p, seen)
 			e.checkGatewayChanges(diff, p, seen)
 			e.checkFloatingIPChanges(diff, p, seen)
@@ -77,6 +80,10 @@ func TestPlanAgreesWithOracle(t *testing.T) {
 		e.checkExpectationGate(seen)
 	})
 	seen.require(t, "opens", "closes", "replies change", "opens through a gateway", "opens through a floating IP", "exposes", "violates an expectation")
+}
+
+func (e *edit) mayOverstate(a netip.Addr) bool {
+	return e.before.mayOverstate(a) || e.after.mayOverstate(a)
 }
 
 // dropGroups returns the pair of whole tiers that contains a pair of classes.
@@ -174,6 +181,9 @@ func (e *edit) isCompared(endpoints pair, p oracle.Packet, other map[pair]oracle
 	if endpoints.from != endpoints.to || endpoints.from.Groups != "" || isRouted {
 		return true
 	}
+	if e.changesTier(p.Dst) {
+		return false // the packet is switched in one state and routed in the other
+	}
 	return slices.ContainsFunc(slices.Collect(maps.Keys(other)), endpoints.hasSameTiers)
 }
 
@@ -223,6 +233,10 @@ func isCertain(path oracle.Path) bool { return oracle.AnyArrives([]oracle.Path{p
 
 // checkGatewayChanges requires the plan to list each packet that can newly leave through a gateway that existed before.
 func (e *edit) checkGatewayChanges(diff *api.Difference, p oracle.Packet, seen coverage) {
+	// A public address that the VPC gives up is like any other on its network, and a released address has no guest.
+	if e.before.actual.IsFrontend(p.Dst) || e.isReleased(p.Src) {
+		return
+	}
 	for _, path := range e.after.listArrivals(p) {
 		if path.Exit == nil || !isCertain(path) || e.before.actual.Gateway(path.Exit.Name) == nil {
 			continue
@@ -321,7 +335,8 @@ func TestExposureAgreesWithOracle(t *testing.T) {
 			want := f.predictDeliveries(p)
 			got := f.listDeliveries(exposures, p)
 			for _, d := range slices.AppendSeq(slices.Collect(maps.Keys(want)), maps.Keys(got)) {
-				if !want[d].Admits(got[d]) {
+				isOverstated := got[d] && d.attachment == "" && f.mayOverstate(p.Dst)
+				if !want[d].Admits(got[d]) && !isOverstated {
 					f.failf(f.assumed, p, "%+v is exposed: %t", d, got[d])
 				}
 				seen[fmt.Sprintf("%s, translated: %t", d.network, d.attachment != "")]++

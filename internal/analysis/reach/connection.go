@@ -125,6 +125,8 @@ func (p *Policy) connectTarget(from *endpoint, t *target, headers traffic.Set) (
 		self := c.restrictSources(t.to.dstAddrs.addrs, f)
 		self.from, self.to = self.from.withoutRules(), self.to.withoutRules()
 		return []connection{self, c.restrictSources(iputil.Subtract(from.srcAddrs.addrs, t.to.dstAddrs.addrs), f)}, ""
+	case from.tier != t.tier && from.validSources != nil:
+		c = c.restrictSources(from.validSources, f)
 	}
 	return []connection{c}, loss
 }
@@ -146,7 +148,6 @@ func (p *Policy) findIndirectConnections(from, to *endpoint, wanted traffic.Set)
 
 // verifyConnections is verifyPair for endpoints that satisfy needsConnections.
 func (p *Policy) verifyConnections(v *api.Verdict, ev *evaluator, from, to *endpoint, wanted traffic.Set) {
-	from, to = ev.connectByRouter(from, to)
 	connections, loss := p.findConnections(from, to, wanted)
 	if v.Expect == model.Allow {
 		v.Problem = cmp.Or(v.Problem, loss)
@@ -164,7 +165,6 @@ func (p *Policy) verifyConnections(v *api.Verdict, ev *evaluator, from, to *endp
 
 // buildConnectionPath is buildPath for endpoints that satisfy needsConnections.
 func (p *Policy) buildConnectionPath(ev *evaluator, from, to *endpoint, wanted traffic.Set) api.ReachPath {
-	from, to = ev.connectByRouter(from, to)
 	path, possible := api.ReachPath{From: from.Endpoint, To: to.Endpoint}, commonFamilies(from, to)
 	connections, _ := p.findConnections(from, to, wanted.Intersect(possible))
 	var terms []string

@@ -227,11 +227,9 @@ func (d *differ) diffPair(from, to *endpointVersions) {
 		c.Outside = c.FromEndpoint.Kind == api.EndpointOutside || c.ToEndpoint.Kind == api.EndpointOutside ||
 			crossesPeering(from.latest(), to.latest())
 		c.From, c.To = f.from.apiAddresses(), f.to.apiAddresses()
-		if from.latest().peer != nil { // mergePeerChanges needs the addresses of each class
-			c.Packets.From = cmp.Or(c.Packets.From, prod.src.space.addrs)
-		} else if to.latest().peer != nil {
-			c.Packets.To = cmp.Or(c.Packets.To, prod.dst.space.addrs)
-		}
+		// An endpoint has other addresses too: those of its other classes, or those behind it.
+		c.Packets.From = cmp.Or(c.Packets.From, prod.src.space.addrs)
+		c.Packets.To = cmp.Or(c.Packets.To, prod.dst.space.addrs)
 		c.By = append(src.after.describeDecision(f.value.egress, model.Egress), dst.after.describeDecision(f.value.ingress, model.Ingress)...)
 		switch {
 		case f.value.opens:

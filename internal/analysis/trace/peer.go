@@ -109,29 +109,29 @@ func (t *tracer) traceFromPeer(peer string, src, dst netip.Addr, h traffic.Packe
 
 // traceToPeer returns the first halves of a packet's paths.
 func (t *tracer) traceToPeer(peer string, src, dst netip.Addr, h traffic.Packet) ([]*walk, error) {
-	from := host{addr: src}
-	if t.findPeer(dst) != peer {
-		return []*walk{t.newUnsentWalk(from, host{}, h, fmt.Sprintf("%s is not routed across the peering", dst))}, nil
-	}
 	senders, err := t.resolveSource(src)
 	if err != nil {
 		return nil, err
 	}
+	senders = slices.DeleteFunc(senders, func(h host) bool { return h.port == "" })
+	hasRegularSender := slices.ContainsFunc(senders, func(h host) bool { return !h.forged })
+	if t.findPeer(dst) != peer {
+		unsent := t.newUnsentWalk(host{addr: src}, host{}, h, fmt.Sprintf("%s is not routed across the peering", dst))
+		unsent.noSender = !hasRegularSender
+		return []*walk{unsent}, nil
+	}
 	var walks []*walk
+	if !hasRegularSender {
+		unsent := t.newUnsentWalk(host{addr: src}, host{}, h, fmt.Sprintf("no attachment has the source address %s", src))
+		unsent.noSender = true
+		walks = append(walks, unsent)
+	}
 	for _, sender := range senders {
-		if sender.port == "" {
-			continue
-		}
 		paths, err := t.traceInVPC(sender, host{addr: dst, peer: peer}, h)
 		if err != nil {
 			return nil, err
 		}
 		walks = append(walks, omitBlockedForgeries(paths)...)
-	}
-	if !slices.ContainsFunc(walks, func(w *walk) bool { return !w.From.Forged }) {
-		unsent := t.newUnsentWalk(from, host{}, h, fmt.Sprintf("no attachment has the source address %s", src))
-		unsent.noSender = true
-		walks = slices.Insert(walks, 0, unsent)
 	}
 	return walks, nil
 }

@@ -86,7 +86,8 @@ func (c Change) changesExtraSources(id model.ID) bool {
 	}
 	old := attachmentSpec(before)
 	spec := attachmentSpec(after)
-	return old.Tier != spec.Tier || old.HasPortSecurity() != spec.HasPortSecurity()
+	// Its own addresses matter too, because a guest forges no packets to itself.
+	return old.Tier != spec.Tier || old.HasPortSecurity() != spec.HasPortSecurity() || !slices.Equal(old.Addresses, spec.Addresses)
 }
 
 func attachmentSpec(r *model.Resource) *model.AttachmentSpec { return r.Spec.(*model.AttachmentSpec) }

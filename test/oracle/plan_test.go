@@ -176,15 +176,30 @@ func (e *edit) isCompared(endpoints pair, p oracle.Packet, other map[pair]oracle
 	if e.isReleased(p.Src) || e.isReleased(p.Dst) {
 		return false
 	}
+	if e.before.staysInGuest(p) || e.after.staysInGuest(p) {
+		return false
+	}
 	// Inside a tier, traffic that no group filters in either state is not listed.
 	isRouted := e.before.actual.FindTier(p.Dst) == nil && e.after.actual.FindTier(p.Dst) == nil
 	if endpoints.from != endpoints.to || endpoints.from.Groups != "" || isRouted {
 		return true
 	}
+	if !e.before.arrivesRegularly(p) && !e.after.arrivesRegularly(p) {
+		return false // a forged address gains nothing if no group filters the receiver
+	}
 	if e.changesTier(p.Dst) {
 		return false // the packet is switched in one state and routed in the other
 	}
 	return slices.ContainsFunc(slices.Collect(maps.Keys(other)), endpoints.hasSameTiers)
+}
+
+// staysInGuest reports whether one guest has both addresses of a packet.
+func (f *fixture) staysInGuest(p oracle.Packet) bool {
+	return slices.ContainsFunc(f.actual.Ask(p).Regular, func(path oracle.Path) bool { return !path.LeavesSender() })
+}
+
+func (f *fixture) arrivesRegularly(p oracle.Packet) bool {
+	return oracle.AnyArrives(f.assumed.Ask(p).Regular).Certainly
 }
 
 // mayListUnchanged reports whether a plan may list a packet that passes in both states. It compares
@@ -347,6 +362,13 @@ func TestExposureAgreesWithOracle(t *testing.T) {
 }
 
 func (e *edit) checkExposureChanges(diff api.ExposureDifference, p oracle.Packet, seen coverage) {
+	// A routed prefix that grows or shrinks is listed as removed and added. A released address has no guest.
+	old := e.before.actual.FindTier(p.Dst)
+	current := e.after.actual.FindTier(p.Dst)
+	isRenumbered := old != nil && current != nil && !slices.Equal(old.Prefixes, current.Prefixes)
+	if isRenumbered || e.isReleased(p.Dst) {
+		return
+	}
 	before := e.before.predictDeliveries(p)
 	after := e.after.predictDeliveries(p)
 	compare := func(verb string, listed map[delivery]bool, had, has map[delivery]oracle.Bound) {

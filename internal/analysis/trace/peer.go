@@ -114,14 +114,15 @@ func (t *tracer) traceToPeer(peer string, src, dst netip.Addr, h traffic.Packet)
 		return nil, err
 	}
 	senders = slices.DeleteFunc(senders, func(h host) bool { return h.port == "" })
-	hasRegularSender := slices.ContainsFunc(senders, func(h host) bool { return !h.forged })
+	isRegular := func(h host) bool { return !h.forged }
+	isActive := func(h host) bool { return isRegular(h) && t.isEnabled(h.attachment) }
 	if t.findPeer(dst) != peer {
 		unsent := t.newUnsentWalk(host{addr: src}, host{}, h, fmt.Sprintf("%s is not routed across the peering", dst))
-		unsent.noSender = !hasRegularSender
+		unsent.noSender = !slices.ContainsFunc(senders, isActive)
 		return []*walk{unsent}, nil
 	}
 	var walks []*walk
-	if !hasRegularSender {
+	if !slices.ContainsFunc(senders, isRegular) {
 		unsent := t.newUnsentWalk(host{addr: src}, host{}, h, fmt.Sprintf("no attachment has the source address %s", src))
 		unsent.noSender = true
 		walks = append(walks, unsent)
@@ -131,9 +132,17 @@ func (t *tracer) traceToPeer(peer string, src, dst netip.Addr, h traffic.Packet)
 		if err != nil {
 			return nil, err
 		}
-		walks = append(walks, omitBlockedForgeries(paths)...)
+		for _, w := range omitBlockedForgeries(paths) {
+			w.noSender = !t.isEnabled(sender.attachment)
+			walks = append(walks, w)
+		}
 	}
 	return walks, nil
+}
+
+// isEnabled reports whether an existing attachment is enabled.
+func (t *tracer) isEnabled(attachment string) bool {
+	return attachmentSpec(t.graph.Get(t.makeID(model.KindAttachment, attachment))).IsEnabled()
 }
 
 // redactWalks merges the alternative halves of one packet into at most two, which show only that

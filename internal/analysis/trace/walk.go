@@ -31,7 +31,7 @@ type walk struct {
 	backends int              // number of alternatives, if the packet is addressed to a VIP
 	choices  string           // identifies the next hops and the holders of virtual IPs
 	tracer   *tracer          // nil if the path was not walked over the rows of one VPC
-	noSender bool             // no guest of the peer has the source address
+	noSender bool             // no enabled guest of the peer has the source address
 	halves   []*walk          // those that the packet reaches, if it crosses a peering
 }
 

@@ -307,7 +307,7 @@ func (g *generator) addRules() {
 
 	stateless := map[string]bool{}
 	for _, name := range []string{"l0", "l1", "l2"} {
-		stateless[name] = Chance(g.choose("acl", name+" stateless"), 25)
+		stateless[name] = Chance(g.choose("stateless", name), 25)
 		g.addACL(name, stateless[name])
 	}
 	for _, tier := range g.tiers {

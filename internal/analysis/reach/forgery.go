@@ -17,7 +17,8 @@ import (
 //   - With allowedAddresses, a guest can use an address that regularly belongs to someone else.
 //   - With IPv6, a guest can use its link-local address inside its tier.
 //
-// Reach, Diff and expectations of denied traffic include these packets. Expectations of allowed traffic do not.
+// Expectations of denied traffic include these packets, and those of allowed traffic do not. Reach and
+// Diff include them too, but count link-local addresses as outside, like all others that are in no tier.
 
 // addGuestsWithoutPortSecurity lets each such attachment, and thus its tier, send from all addresses.
 func (b *policyBuilder) addGuestsWithoutPortSecurity() {

@@ -65,6 +65,14 @@ func (h host) holder() string {
 	return h.port
 }
 
+// forger returns the host's port if it forges the address, or else "".
+func (h host) forger() string {
+	if !h.forged {
+		return ""
+	}
+	return h.port
+}
+
 // isFree reports whether the address is in a tier, and no attachment or virtual IP has it.
 func (h host) isFree() bool { return h.tier != "" && h.port == "" && h.virtualIP == "" }
 

@@ -29,7 +29,7 @@ type walk struct {
 	packet   match.Packet
 	verdict  simulate.Verdict // follows routes, even if the path ignores them
 	backends int              // number of alternatives, if the packet is addressed to a VIP
-	choices  string           // identifies the next hops and the holders of virtual IPs
+	choices  string           // identifies the forger, the next hops and the holders of virtual IPs
 	tracer   *tracer          // nil if the path was not walked over the rows of one VPC
 	noSender bool             // no enabled guest of the peer has the source address
 	halves   []*walk          // those that the packet reaches, if it crosses a peering
@@ -162,7 +162,7 @@ func (t *tracer) tracePath(src, dst host, h traffic.Packet, backend int) (*walk,
 		},
 		packet:  packet,
 		verdict: actual,
-		choices: fmt.Sprintln(src.forged, src.nextHop, src.holder(), dst.nextHop, dst.holder()),
+		choices: fmt.Sprintln(src.forger(), src.nextHop, src.holder(), dst.nextHop, dst.holder()),
 		tracer:  t,
 	}
 	if step := t.findTierStep(v, src.tier, fromPort); step != nil && translate.IsEarlyDrop(step.Key) {

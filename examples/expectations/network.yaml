@@ -30,3 +30,8 @@ spec:
   rules:
     - {number: 10, protocol: tcp, ports: [5432], tiers: [web]}
   defaults: {ingress: deny, egress: deny}
+---
+apiVersion: ovn-vpc/v1
+kind: Attachment
+metadata: {name: web-1, vpc: clinic}
+spec: {tier: web}

@@ -23,8 +23,11 @@ reflects only the rules. "ovn-vpc exposure" shows what external networks can rea
 
 --from and --to accept outside, tier/NAME, TIER[GROUPS], attachment/NAME, peer/VPC,
 NAME or an IP address. A tier includes its members of security groups. An address
-follows the real path through gateways, NAT and peerings. --port accepts
+follows the real path through routes, gateways, NAT and peerings. --port accepts
 traffic such as tcp/22, udp/53, icmp, "tcp 80, 443" or "tcp; icmp echo".
+
+The result includes the traffic that a guest can send with a forged source address,
+because of its allowedAddresses or because it has no port security.
 
 ` + analysisFilesHelp
 

@@ -25,9 +25,13 @@ TRAFFIC is a protocol with a port or ICMP type, such as tcp/443, udp/53, icmp/3 
 "protocol 47". The default is ping.
 
 "outside" counts as reachable if the rules allow the packet, whether or not a path
-exists. In a VPC with a gateway, an external IP address follows the real path. TO
-can also be the address of a floating IP, port forward or load balancer. The trace
-shows each translation, and one path for each backend.
+exists. An IP address follows the real path: without a gateway, route or peering
+that leads to it, it is not reachable. TO can also be the address of a floating IP,
+port forward or load balancer. The trace shows each translation, and one path for
+each backend.
+
+If FROM is an IP address, the trace shows each regular sender of that address, and
+each guest that can forge it and whose packet passes.
 
 ` + analysisFilesHelp + `
 

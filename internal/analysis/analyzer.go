@@ -51,7 +51,10 @@ func selectVPCs(g *model.Graph, set *model.Set, vpc string) ([]string, error) {
 	}
 	var names []string
 	for _, r := range g.All() {
-		if r.Kind == model.KindVPC && (set == nil || slices.Contains(set.VPCs(), r.Metadata.Name)) {
+		if r.Kind != model.KindVPC {
+			continue
+		}
+		if set == nil || slices.Contains(set.VPCs(), r.Metadata.Name) {
 			names = append(names, r.Metadata.Name)
 		}
 	}

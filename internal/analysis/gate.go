@@ -46,7 +46,8 @@ func getExisting(v model.View, ids []model.ID) (resources []*model.Resource) {
 
 // changesSpec reports whether a resource is created, deleted or gets another spec.
 func (c Change) changesSpec(id model.ID) bool {
-	before, after := c.Before.Get(id), c.After.Get(id)
+	before := c.Before.Get(id)
+	after := c.After.Get(id)
 	if before == nil || after == nil {
 		return before != after
 	}
@@ -111,7 +112,8 @@ func (c Change) affectsExpectations(ctx context.Context) bool {
 		}
 		// No expectation can have held for a new attachment, and none can name a global resource.
 		isNewAttachment := id.Kind == model.KindAttachment && c.Before.Get(id) == nil
-		return (isNewAttachment || id.Kind.Global()) && !c.affectsReach(id)
+		cannotBeNamed := isNewAttachment || id.Kind.Global()
+		return cannotBeNamed && !c.affectsReach(id)
 	})
 	if len(changed) == 0 {
 		return false
@@ -138,8 +140,10 @@ func (c Change) affectsExpectations(ctx context.Context) bool {
 			return true
 		}
 	}
-	return len(floatingIPs) > 0 && c.floatingIPsMayViolate(ctx, floatingIPs, expectations) ||
-		len(members) > 0 && c.membersMayViolate(ctx, members, expectations)
+	if len(floatingIPs) > 0 && c.floatingIPsMayViolate(ctx, floatingIPs, expectations) {
+		return true
+	}
+	return len(members) > 0 && c.membersMayViolate(ctx, members, expectations)
 }
 
 // receivesNewPrefixes reports whether a peer offers addresses that it did not offer before.
@@ -165,7 +169,8 @@ func DiffReach(ctx context.Context, c Change) (diff *api.Difference, skipped str
 // ReportReach is DiffReach for a change that needs no check. It skips attachments that only come, go
 // or change their groups, because those changes are frequent and must stay cheap.
 func ReportReach(ctx context.Context, c Change) (diff *api.Difference, skipped string) {
-	if !slices.ContainsFunc(c.Changed, func(id model.ID) bool { return id.Kind != model.KindAttachment || c.changesForwarding(id) }) {
+	needsReport := func(id model.ID) bool { return id.Kind != model.KindAttachment || c.changesForwarding(id) }
+	if !slices.ContainsFunc(c.Changed, needsReport) {
 		return nil, ""
 	}
 	return DiffReach(ctx, c)
@@ -259,7 +264,9 @@ func CheckExpectations(ctx context.Context, c Change) diag.Diagnostics {
 	found := c.findNewFailures(ctx)
 	if len(found) > 0 && c.onlyReleases() {
 		for i := range found {
-			found[i].Severity, found[i].Code, found[i].Fix = diag.LevelWarning, "", ""
+			found[i].Severity = diag.LevelWarning
+			found[i].Code = ""
+			found[i].Fix = ""
 		}
 	}
 	return found
@@ -285,7 +292,8 @@ func (c Change) findNewFailures(ctx context.Context) diag.Diagnostics {
 	const fix = "revise the change, update or delete the expectation, or use --override-expectations (?overrideExpectations=true)"
 	var found diag.Diagnostics
 	for _, v := range failing {
-		if id := (model.ID{Kind: model.KindExpectation, VPC: c.VPC, Name: v.Name}); held[v.Name] || c.changesSpec(id) {
+		id := model.ID{Kind: model.KindExpectation, VPC: c.VPC, Name: v.Name}
+		if held[v.Name] || c.changesSpec(id) {
 			problem := fmt.Sprintf("%s will not hold: %s", v.Summary(), strings.Join(v.Reasons(), "; "))
 			found = append(found, c.After.Get(id).FieldError("", problem, fix).WithCode(diag.CodeExpectation))
 		}

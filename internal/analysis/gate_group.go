@@ -16,19 +16,24 @@ func isMember(attachment *model.Resource) bool {
 
 // changesMember reports whether the change of an attachment affects the members of security groups.
 func (c Change) changesMember(id model.ID) bool {
-	before, after := c.Before.Get(id), c.After.Get(id)
+	before := c.Before.Get(id)
+	after := c.After.Get(id)
 	if !isMember(before) || !isMember(after) {
 		return isMember(before) || isMember(after)
 	}
-	old, spec := attachmentSpec(before), attachmentSpec(after)
+	old := attachmentSpec(before)
+	spec := attachmentSpec(after)
 	return old.IsEnabled() != spec.IsEnabled() || old.Tier != spec.Tier ||
 		!slices.Equal(old.Addresses, spec.Addresses) || !slices.Equal(old.SecurityGroups, spec.SecurityGroups)
 }
 
 // addsOrRemovesMember reports whether a resource is a new or deleted member that uses only its own addresses.
 func (c Change) addsOrRemovesMember(id model.ID) bool {
-	return id.Kind == model.KindAttachment && (c.Before.Get(id) == nil || c.After.Get(id) == nil) &&
-		c.changesMember(id) && !c.changesForwarding(id)
+	if id.Kind != model.KindAttachment {
+		return false
+	}
+	isCreatedOrDeleted := c.Before.Get(id) == nil || c.After.Get(id) == nil
+	return isCreatedOrDeleted && c.changesMember(id) && !c.changesForwarding(id)
 }
 
 // membersMayViolate reports whether creating or deleting some members may make an expectation fail. It does
@@ -37,7 +42,8 @@ func (c Change) addsOrRemovesMember(id model.ID) bool {
 // Groups only allow, so a new member never makes another member's groups deny more. Treating the other
 // members as unfiltered is therefore safe for an allow. A deny that involves them must hold without any groups.
 func (c Change) membersMayViolate(ctx context.Context, ids []model.ID, expectations []*model.Resource) bool {
-	created, deleted := getExisting(c.After, ids), getExisting(c.Before, ids)
+	created := getExisting(c.After, ids)
+	deleted := getExisting(c.Before, ids)
 	var addresses []netip.Addr
 	for _, r := range slices.Concat(created, deleted) {
 		addresses = append(addresses, attachmentSpec(r).Addresses...)

@@ -12,7 +12,8 @@ import (
 // changesGatewayPrefixes reports whether the update of a VPC or an external network can change the
 // addresses that pass the VPC's gateways and peerings.
 func (c Change) changesGatewayPrefixes(id model.ID) bool {
-	before, after := c.Before.Get(id), c.After.Get(id)
+	before := c.Before.Get(id)
+	after := c.After.Get(id)
 	if before == nil || after == nil {
 		return false // the gateways change too
 	}
@@ -26,16 +27,18 @@ func (c Change) changesGatewayPrefixes(id model.ID) bool {
 
 // changesNATTarget reports whether the update of an attachment affects a floating IP, a service or a virtual IP.
 func (c Change) changesNATTarget(id model.ID) bool {
-	before, after := c.Before.Get(id), c.After.Get(id)
+	before := c.Before.Get(id)
+	after := c.After.Get(id)
 	if before == nil || after == nil {
 		return false // its users change too
 	}
-	old, spec := attachmentSpec(before), attachmentSpec(after)
+	old := attachmentSpec(before)
+	spec := attachmentSpec(after)
 	if old.IsEnabled() == spec.IsEnabled() && old.Tier == spec.Tier && slices.Equal(old.Addresses, spec.Addresses) {
 		return false
 	}
-	return slices.ContainsFunc([]model.Kind{model.KindFloatingIP, model.KindPortForward, model.KindLoadBalancer, model.KindVirtualIP},
-		func(kind model.Kind) bool { return c.After.Count(id, model.IndexOf(kind)) > 0 })
+	users := []model.Kind{model.KindFloatingIP, model.KindPortForward, model.KindLoadBalancer, model.KindVirtualIP}
+	return slices.ContainsFunc(users, func(kind model.Kind) bool { return c.After.Count(id, model.IndexOf(kind)) > 0 })
 }
 
 // floatingIPsMayViolate reports whether changing some floating IPs may make an expectation fail. It
@@ -48,7 +51,8 @@ func (c Change) floatingIPsMayViolate(ctx context.Context, ids []model.ID, expec
 		if err != nil || policy == nil || slices.ContainsFunc(expectations, policy.DependsOnHairpin) {
 			return true
 		}
-		if verdicts[i], err = policy.Verify(ctx, expectations); err != nil {
+		verdicts[i], err = policy.Verify(ctx, expectations)
+		if err != nil {
 			return true
 		}
 	}
@@ -70,7 +74,8 @@ func (c Change) onlyReleases() bool {
 }
 
 func (c Change) isPartOfRelease(id model.ID) bool {
-	before, after := c.Before.Get(id), c.After.Get(id)
+	before := c.Before.Get(id)
+	after := c.After.Get(id)
 	if after == nil {
 		return id.Kind == model.KindAttachment || id.Kind == model.KindPeering || id.Kind == model.KindExpectation
 	}

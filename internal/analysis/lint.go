@@ -18,9 +18,8 @@ func (a *Analyzer) Lint(ctx context.Context, set *model.Set) (diag.Diagnostics, 
 	for _, vpc := range set.VPCs() {
 		stored, _, err := a.Source.Preview(ctx, nil, vpc)
 		if errors.As(err, new(*api.CorruptError)) {
-			stored, err = model.NewGraph(), nil // the set may be meant to repair the VPC
-		}
-		if err != nil {
+			stored = model.NewGraph() // the set may be meant to repair the VPC
+		} else if err != nil {
 			return nil, err
 		}
 		resources := inputs[vpc]

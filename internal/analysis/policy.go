@@ -22,7 +22,10 @@ var modeledKinds = [...]model.Kind{
 // would overlook.
 func isUnmodeled(kind model.Kind) bool {
 	info, known := kind.Info()
-	return !known || info.AffectsTraffic && !slices.Contains(modeledKinds[:], kind)
+	if !known {
+		return true
+	}
+	return info.AffectsTraffic && !slices.Contains(modeledKinds[:], kind)
 }
 
 // readPolicyInputs returns the resources that determine a VPC's expectations and

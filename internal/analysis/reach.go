@@ -92,7 +92,10 @@ func resolveEndpoints(v model.View, vpc string, endpoints []api.Endpoint, prefer
 			kinds = []api.EndpointKind{preferred, api.EndpointTier, api.EndpointAttachment}
 		}
 		i := slices.IndexFunc(kinds, func(kind api.EndpointKind) bool {
-			return kind == api.EndpointOutside || kind == api.EndpointAddress || kind != "" && v.Get(endpointID(vpc, kind, e.Name)) != nil
+			if kind == api.EndpointOutside || kind == api.EndpointAddress {
+				return true // these need no resource
+			}
+			return kind != "" && v.Get(endpointID(vpc, kind, e.Name)) != nil
 		})
 		if i < 0 {
 			return nil, &api.NotFoundError{ID: endpointID(vpc, kinds[0], e.Name)}

@@ -43,7 +43,8 @@ func (a *Analyzer) readDatapaths(ctx context.Context, g *model.Graph, vpc string
 	for _, network := range model.ListNetworks(g, vpc) {
 		labels := map[string]string{translate.KeyOwner: a.Owner, translate.KeyResource: network.ID().String()}
 		queries = append(queries,
-			nbdb.Query{Table: nbdb.LogicalSwitchTable, Includes: labels}, nbdb.Query{Table: nbdb.LogicalSwitchPortTable, Includes: labels})
+			nbdb.Query{Table: nbdb.LogicalSwitchTable, Includes: labels},
+			nbdb.Query{Table: nbdb.LogicalSwitchPortTable, Includes: labels})
 	}
 	results, err := a.NB.Select(ctx, queries...)
 	if err != nil {
@@ -59,7 +60,8 @@ func (a *Analyzer) readDatapaths(ctx context.Context, g *model.Graph, vpc string
 func (a *Analyzer) translateVPCs(g *model.Graph, vpcs ...string) (*nbdb.State, error) {
 	var resources []*model.Resource
 	for _, vpc := range vpcs {
-		resources = append(append(resources, model.ListNetworks(g, vpc)...), g.InScope(vpc)...)
+		resources = append(resources, model.ListNetworks(g, vpc)...)
+		resources = append(resources, g.InScope(vpc)...)
 	}
 	translator := translate.New(a.Owner, g)
 	var all nbdb.Fragment

@@ -25,8 +25,11 @@ func (a *Analyzer) markUnprocessed(ctx context.Context, report *api.VerifyReport
 		return nil
 	}
 	warnUnchecked := func(reason, fix string) {
-		report.Diagnostics = append(report.Diagnostics, diag.Diagnostic{Severity: diag.LevelWarning,
-			Problem: "did not check that ovn-northd has processed the current state: " + reason, Fix: fix})
+		report.Diagnostics = append(report.Diagnostics, diag.Diagnostic{
+			Severity: diag.LevelWarning,
+			Problem:  "did not check that ovn-northd has processed the current state: " + reason,
+			Fix:      fix,
+		})
 	}
 	if a.CheckSouthbound == nil {
 		warnUnchecked("no southbound database is configured", "specify it with --sb; with --server, on the server")

@@ -29,7 +29,8 @@ func (a *Analyzer) Trace(ctx context.Context, q api.TraceQuery) (*api.TraceRepor
 		return nil, err
 	}
 	if q.Set == nil {
-		if r.Drift, err = a.findTraceDrift(ctx, in.Graph, r); err != nil {
+		r.Drift, err = a.findTraceDrift(ctx, in.Graph, r)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -79,9 +80,8 @@ func (a *Analyzer) warnAboutExpectations(ctx context.Context, set *model.Set, in
 	}
 	stored, _, err := a.Source.Preview(ctx, nil, in.VPC)
 	if errors.As(err, new(*api.CorruptError)) {
-		stored, err = model.NewGraph(), nil // the set replaces the corrupt records
-	}
-	if err != nil {
+		stored = model.NewGraph() // the set replaces the corrupt records
+	} else if err != nil {
 		return nil, err
 	}
 	change := Change{VPC: in.VPC, Before: stored, After: in.Graph, CanView: a.CanView}
@@ -101,31 +101,41 @@ func (a *Analyzer) readTraceInput(ctx context.Context, set *model.Set, vpc strin
 	if err != nil {
 		return trace.Input{}, nil, err
 	}
+	if id := model.VPCID(vpc); g.Get(id) == nil {
+		return trace.Input{}, nil, &api.NotFoundError{ID: id}
+	}
 	in := trace.Input{VPC: vpc, Graph: g, CanView: a.CanView}
 	in.LoadPeer = func(peer string) (trace.Input, error) {
 		remote, _, err := a.readTraceInput(ctx, set, peer)
 		return remote, err
 	}
-	switch id := model.VPCID(vpc); {
-	case g.Get(id) == nil:
-		err = &api.NotFoundError{ID: id}
-	case set != nil:
+	if set != nil {
 		in.Rows, err = a.translateVPCs(g, vpc)
-	default:
+	} else {
 		in.Rows, err = a.readDatapaths(ctx, g, vpc)
 	}
-	if err == nil {
-		in.Objects, err = a.readPlacedObjects(ctx, g, vpc)
+	if err != nil {
+		return trace.Input{}, nil, err
 	}
-	return in, warnings, err
+	in.Objects, err = a.readPlacedObjects(ctx, g, vpc)
+	if err != nil {
+		return trace.Input{}, nil, err
+	}
+	return in, warnings, nil
 }
 
 // readPlacedObjects returns a VPC's attachments and gateways with their status.
 func (a *Analyzer) readPlacedObjects(ctx context.Context, g *model.Graph, vpc string) ([]api.Object, error) {
 	attachments, err := a.Source.Get(ctx, api.Filter{Kind: model.KindAttachment, VPC: vpc})
-	if err != nil || len(model.Uplinks(g, vpc)) == 0 {
-		return attachments, err
+	if err != nil {
+		return nil, err
+	}
+	if len(model.Uplinks(g, vpc)) == 0 {
+		return attachments, nil
 	}
 	gateways, err := a.Source.Get(ctx, api.Filter{Kind: model.KindGateway, VPC: vpc})
-	return slices.Concat(attachments, gateways), err
+	if err != nil {
+		return nil, err
+	}
+	return slices.Concat(attachments, gateways), nil
 }

@@ -54,7 +54,11 @@ type origin struct {
 }
 
 func newCompiledACL(id model.ID) *compiledACL {
-	acl := &compiledACL{id: id, defaults: map[model.Direction]compiledRule{}, wildcardTables: map[model.Direction]func() [2]table.Table[int]{}}
+	acl := &compiledACL{
+		id:             id,
+		defaults:       map[model.Direction]compiledRule{},
+		wildcardTables: map[model.Direction]func() [2]table.Table[int]{},
+	}
 	for _, d := range []model.Direction{model.Ingress, model.Egress} {
 		acl.wildcardTables[d] = sync.OnceValue(func() [2]table.Table[int] { return acl.sweepRules([2][]netipx.IPRange{}, d) })
 	}
@@ -63,11 +67,15 @@ func newCompiledACL(id model.ID) *compiledACL {
 
 // compileRules compiles the rules of an ACL or security group, with the current content of the groups that they name.
 func (b *policyBuilder) compileRules(id model.ID, rules []model.ResolvedRule) ([]compiledRule, error) {
-	compiled, resource := make([]compiledRule, len(rules)), b.view.Get(id)
+	compiled := make([]compiledRule, len(rules))
+	resource := b.view.Get(id)
 	for i, r := range rules {
 		compiled[i] = compiledRule{
-			direction: r.Direction, action: r.Action, anyRemote: len(r.Remotes) == 0, origins: []origin{{id, resource, r.Number}},
-			traffic: RuleTraffic(model.Rule{Action: r.Action, Protocol: r.Protocol, Ports: r.Ports, ICMP: r.ICMP}),
+			direction: r.Direction,
+			action:    r.Action,
+			anyRemote: len(r.Remotes) == 0,
+			origins:   []origin{{id, resource, r.Number}},
+			traffic:   RuleTraffic(model.Rule{Action: r.Action, Protocol: r.Protocol, Ports: r.Ports, ICMP: r.ICMP}),
 		}
 		if compiled[i].anyRemote {
 			continue
@@ -79,7 +87,8 @@ func (b *policyBuilder) compileRules(id model.ID, rules []model.ResolvedRule) ([
 			}
 			prefixes = append(prefixes, b.groupPrefixes[group]...)
 		}
-		if b.work += len(prefixes); b.work > maxGroupWork {
+		b.work += len(prefixes)
+		if b.work > maxGroupWork {
 			return nil, &TooComplexError{ID: id}
 		}
 		remotes, err := newPrefixSet(prefixes)
@@ -131,7 +140,8 @@ func estimateCost(rules []compiledRule) int {
 // A rule that specifies these therefore matches all fragments of its protocol if it denies or
 // rejects, and none if it allows.
 func RuleTraffic(r model.Rule) traffic.Set {
-	all, subset := traffic.All(), traffic.Set{}
+	all := traffic.All()
+	var subset traffic.Set
 	restricted := false
 	switch r.Protocol {
 	case model.ProtoAll:

@@ -80,14 +80,16 @@ func (s addrSpace) narrow(keep *netipx.IPSet) addrSpace {
 		return s
 	}
 	if kept := iputil.Intersect(s.addrs, keep); !kept.Equal(s.addrs) {
-		s.addrs, s.whole = kept, cmp.Or(s.whole, s.addrs)
+		s.whole = cmp.Or(s.whole, s.addrs)
+		s.addrs = kept
 	}
 	return s
 }
 
 // without returns a space in which some addresses are unusable, so that reports do not mention them.
 func (s addrSpace) without(addrs *netipx.IPSet) addrSpace {
-	s.addrs, s.unusable = iputil.Subtract(s.addrs, addrs), iputil.Union(s.unusable, addrs)
+	s.addrs = iputil.Subtract(s.addrs, addrs)
+	s.unusable = iputil.Union(s.unusable, addrs)
 	return s
 }
 
@@ -102,7 +104,8 @@ func (s addrSpace) union(t addrSpace) addrSpace {
 	out := addrSpace{addrs: addrs, prefixes: covered.Prefixes(), unusable: unusable, routed: s.routed}
 	if s.whole != nil || t.whole != nil {
 		if whole := iputil.Union(addrs, s.whole, t.whole); !whole.Equal(addrs) {
-			out.whole, out.unusable = whole, iputil.Subtract(unusable, whole)
+			out.whole = whole
+			out.unusable = iputil.Subtract(unusable, whole)
 		}
 	}
 	return out
@@ -110,7 +113,11 @@ func (s addrSpace) union(t addrSpace) addrSpace {
 
 // intersect returns the addresses that are in both s and t, which must have the same prefixes.
 func (s addrSpace) intersect(t addrSpace) addrSpace {
-	return addrSpace{addrs: iputil.Intersect(s.addrs, t.addrs), prefixes: s.prefixes, unusable: iputil.Union(s.unusable, t.unusable)}
+	return addrSpace{
+		addrs:    iputil.Intersect(s.addrs, t.addrs),
+		prefixes: s.prefixes,
+		unusable: iputil.Union(s.unusable, t.unusable),
+	}
 }
 
 // describeSubset returns the shorter description of a subset for each family: either its prefixes,
@@ -122,10 +129,12 @@ func (s addrSpace) describeSubset(subset *netipx.IPSet) api.Addresses {
 		all = iputil.Subtract(iputil.SetOf(s.prefixes), s.unusable) // longer routes must appear as exceptions
 	}
 	for _, f := range traffic.Families() {
-		in, except := s.coverSubset(subset, f), s.coverSubset(iputil.Subtract(all, subset), f)
+		in := s.coverSubset(subset, f)
+		except := s.coverSubset(iputil.Subtract(all, subset), f)
 		entire := slices.DeleteFunc(slices.Clone(s.prefixes), func(p netip.Prefix) bool { return iputil.FamilyOf(p.Addr()) != f })
 		if len(in) > 0 && len(entire)+len(except) < len(in) {
-			a.In, a.Except = append(a.In, entire...), append(a.Except, except...)
+			a.In = append(a.In, entire...)
+			a.Except = append(a.Except, except...)
 			continue
 		}
 		a.In = append(a.In, in...)
@@ -143,7 +152,8 @@ func (s addrSpace) describeSparseSubset(subset *netipx.IPSet) api.Addresses {
 // coverSubset returns the fewest prefixes of a family that cover a subset. They may also cover
 // unusable addresses.
 func (s addrSpace) coverSubset(subset *netipx.IPSet, f traffic.Family) []netip.Prefix {
-	prefixes, ranges := iputil.Union(subset, s.unusable).Prefixes(), subset.Ranges()
+	prefixes := iputil.Union(subset, s.unusable).Prefixes()
+	ranges := subset.Ranges()
 	return slices.DeleteFunc(prefixes, func(p netip.Prefix) bool {
 		return iputil.FamilyOf(p.Addr()) != f || !overlapsAny(ranges, netipx.RangeOfPrefix(p))
 	})

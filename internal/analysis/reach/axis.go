@@ -25,7 +25,7 @@ type axis[V comparable] struct {
 // atomGroup holds the atoms that have the same value in a row.
 type atomGroup[V comparable] struct {
 	value V
-	atoms []traffic.Span
+	atoms []table.AtomSpan
 }
 
 // allAtomsID and noAtomsID are the reserved atom set IDs. Other IDs start at 1.
@@ -45,19 +45,20 @@ type addrSubset struct {
 
 // atomSetInterner assigns IDs to sets of atoms, so that equal sets have equal IDs.
 type atomSetInterner struct {
-	sets [][]traffic.Span
+	sets [][]table.AtomSpan
 	ids  map[string]int
 	key  []byte
 }
 
 // intern returns the ID of a set.
-func (s *atomSetInterner) intern(spans []traffic.Span) int {
+func (s *atomSetInterner) intern(spans []table.AtomSpan) int {
 	if table.IsAllAtoms(spans) {
 		return allAtomsID
 	}
 	s.key = s.key[:0]
 	for _, span := range spans {
-		s.key = binary.AppendUvarint(binary.AppendUvarint(s.key, uint64(span.First)), uint64(span.Last))
+		s.key = binary.AppendUvarint(s.key, uint64(span.First))
+		s.key = binary.AppendUvarint(s.key, uint64(span.Last))
 	}
 	if id, ok := s.ids[string(s.key)]; ok {
 		return id
@@ -71,7 +72,7 @@ func (s *atomSetInterner) intern(spans []traffic.Span) int {
 }
 
 // lookup returns the set that has an ID.
-func (s *atomSetInterner) lookup(id int) []traffic.Span {
+func (s *atomSetInterner) lookup(id int) []table.AtomSpan {
 	if id == allAtomsID {
 		return table.AllAtoms()
 	}
@@ -88,14 +89,15 @@ func (x *axis[V]) groupAtoms(f traffic.Family, row int) []atomGroup[V] {
 	}
 	indexes := map[V]int{}
 	var out []atomGroup[V]
-	first := traffic.Point(0)
+	first := table.AtomIndex(0)
 	for _, step := range x.tables[f].Rows[row] {
 		i, ok := indexes[step.Value]
 		if !ok {
 			i = len(out)
-			indexes[step.Value], out = i, append(out, atomGroup[V]{value: step.Value})
+			indexes[step.Value] = i
+			out = append(out, atomGroup[V]{value: step.Value})
 		}
-		out[i].atoms = append(out[i].atoms, traffic.Span{First: first, Last: step.Last})
+		out[i].atoms = append(out[i].atoms, table.AtomSpan{First: first, Last: step.Last})
 		first = step.Last + 1
 	}
 	x.groups[f][row] = out
@@ -106,7 +108,8 @@ func (x *axis[V]) groupAtoms(f traffic.Family, row int) []atomGroup[V] {
 // the addresses of any family that it includes, unless the addresses are routed or narrowed.
 func (x *axis[V]) resolveSubset(key subsetKey) *addrSubset {
 	// Only the reserved IDs leave a family unrestricted.
-	if !x.space.routed && x.space.whole == nil && max(key[traffic.IPv4], key[traffic.IPv6]) == allAtomsID {
+	isUnrestricted := max(key[traffic.IPv4], key[traffic.IPv6]) == allAtomsID
+	if isUnrestricted && !x.space.routed && x.space.whole == nil {
 		return nil
 	}
 	if cached, ok := x.subsets[key]; ok {
@@ -128,6 +131,7 @@ func (x *axis[V]) resolveSubset(key subsetKey) *addrSubset {
 }
 
 // appendSpan appends s to sorted spans, merging it with the last span if they are adjacent.
+// The spans may hold headers or atoms.
 func appendSpan(spans []traffic.Span, s traffic.Span) []traffic.Span {
 	if n := len(spans); n > 0 && spans[n-1].Last+1 == s.First {
 		spans[n-1].Last = s.Last
@@ -137,12 +141,12 @@ func appendSpan(spans []traffic.Span, s traffic.Span) []traffic.Span {
 }
 
 // mergeSpans returns the union of disjoint sets of atoms.
-func mergeSpans(sets ...[]traffic.Span) []traffic.Span {
+func mergeSpans(sets ...[]table.AtomSpan) []table.AtomSpan {
 	if len(sets) == 1 {
 		return sets[0]
 	}
 	all := slices.Concat(sets...)
-	slices.SortFunc(all, func(a, b traffic.Span) int { return int(a.First) - int(b.First) })
+	slices.SortFunc(all, func(a, b table.AtomSpan) int { return int(a.First) - int(b.First) })
 	out := all[:0]
 	for _, s := range all {
 		out = appendSpan(out, s)

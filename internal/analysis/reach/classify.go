@@ -40,7 +40,8 @@ func (acl *compiledACL) classifyRemotes(remotes *netipx.IPSet, d model.Direction
 		reverse, _ = acl.buildTables(remotes, reverseDirection(d))
 	}
 	for _, f := range traffic.Families() {
-		t, all := forward[f], []table.Table[int]{forward[f]}
+		t := forward[f]
+		all := []table.Table[int]{t}
 		if acl.stateless {
 			all = append(all, reverse[f])
 		}
@@ -48,9 +49,14 @@ func (acl *compiledACL) classifyRemotes(remotes *netipx.IPSet, d model.Direction
 			continue
 		}
 		classes, representatives := table.ClassifyAtoms(all...)
-		atoms, rules := classes.ByValue(), t.ExtractColumns(representatives)
+		atoms := classes.ByValue()
+		rules := t.ExtractColumns(representatives)
 		for class := range representatives {
-			out = append(out, RemoteClass{Family: f, Addresses: iputil.SetOfRanges(t.AddressRanges(atoms[class])), Rules: rules[class]})
+			out = append(out, RemoteClass{
+				Family:    f,
+				Addresses: iputil.SetOfRanges(t.AddressRanges(atoms[class])),
+				Rules:     rules[class],
+			})
 		}
 		if acl.stateless {
 			for class, rules := range reverse[f].ExtractColumns(representatives) {
@@ -77,10 +83,11 @@ type ReplySplit struct{ Allowed, Dropped traffic.Set }
 // SplitByReplies returns a ReplySplit for each rule index, or DefaultRule, that allows traffic in
 // direction d. It returns nil if the ACL is stateful or unknown.
 func (p *Policy) SplitByReplies(aclName string, d model.Direction) map[int]ReplySplit {
-	out, acl := map[int]ReplySplit{}, p.acls[aclName]
+	acl := p.acls[aclName]
 	if acl == nil || !acl.stateless {
 		return nil
 	}
+	out := map[int]ReplySplit{}
 	for _, class := range p.ClassifyRemotes(aclName, d) {
 		reverse := traffic.Convert(class.ReverseRules, func(rule int) bool { return acl.allows(rule, reverseDirection(d)) })
 		type ruleResult struct {
@@ -91,11 +98,12 @@ func (p *Policy) SplitByReplies(aclName string, d model.Direction) map[int]Reply
 			return ruleResult{rule, status == repliesDropped}
 		})
 		for _, step := range m {
-			split, rule := out[step.Value.rule], step.Value.rule
+			rule := step.Value.rule
 			if !acl.allows(rule, d) {
 				continue
 			}
 			set := traffic.FromSpans(class.Family, m.Spans(func(v ruleResult) bool { return v == step.Value }))
+			split := out[rule]
 			if step.Value.dropped {
 				split.Dropped = split.Dropped.Union(set)
 			} else {

@@ -21,6 +21,20 @@
 // Infrastructure traffic is not modeled: neighbor discovery, DHCP, the packets that the DHCP guard
 // drops, health checks, pings to the local gateway, and packets that the router generates.
 //
+// # Routing
+//
+// The package does not look up routes itself. [model.RoutingTable] decides where an address leads
+// and which guests can send from it. The package turns these answers into endpoints (resolve.go,
+// route.go), and into the addresses behind each gateway and peering (nat.go, peer.go).
+//
+// # Forged sources
+//
+// A guest without port security or with allowedAddresses can send from addresses that are not its
+// own, and an IPv6 guest can use its link-local address within its tier. Such traffic is called
+// irregular (forgery.go). Reach, Diff and expectations of denied traffic include it, and expectations
+// of allowed traffic do not. Where the router validates sources, it drops packets that carry an
+// address of another tier.
+//
 // # Security groups
 //
 // A tier consists of classes (class.go). The attachments with exactly the same security groups form
@@ -76,8 +90,8 @@
 // If the default is deny and the source allows all egress, the allowed flows are "tcp 80" and
 // "tcp 22 from 10.0.1.0/25".
 //
-// Atom indexes are stored as [traffic.Point] values, so that [traffic.Map] and [traffic.Span] serve
-// both dimensions of a table. The last atom also owns all higher indexes. A constant row is
+// [table.AtomIndex] and [table.AtomSpan] are aliases of the types for headers, so that [traffic.Map]
+// serves both dimensions of a table. The last atom also owns all higher indexes. A constant row is
 // therefore valid for any number of atoms, and can be shared between endpoints.
 //
 // # Replies
@@ -93,6 +107,10 @@
 // refinement of their atoms. It then runs steps 4 and 5 with the change of outcome as the result.
 // Addresses that move between classes are compared separately, so joining a group opens only new traffic.
 //
+// Outside ignores routes, so this comparison misses traffic that gains or loses its way through an
+// existing gateway, for example by a new route or SNAT. Diff compares the gateways to find these
+// addresses, and reports the traffic that the rules allow between them (gateway_diff.go).
+//
 // # Gateways and NAT
 //
 // Each way through NAT is reduced to a pair of endpoints with the addresses that the rules see
@@ -104,7 +122,8 @@
 //
 // Tables and products are generic and know nothing about ACLs. Another filter on the header and the
 // remote address can be compiled into the list of rules, as in group.go. A feature that
-// changes which addresses lead to an endpoint can follow route.go.
+// changes which addresses lead to an endpoint belongs in [model.RoutingTable]; route.go shows how
+// its entries become endpoints.
 //
 // Any new input must also become part of the evaluator's cache keys and of
 // endpointVersions.isUnchanged, and its kind must be added to modeledKinds in package analysis.

@@ -28,7 +28,8 @@ func (b *policyBuilder) compileGroups(member model.ID, names []string) (*compile
 			}
 			b.groupRules[name] = rules
 		}
-		acl.rules, defaults = append(acl.rules, b.groupRules[name]...), append(defaults, origin{id: id, resource: r})
+		acl.rules = append(acl.rules, b.groupRules[name]...)
+		defaults = append(defaults, origin{id: id, resource: r})
 	}
 	for _, d := range []model.Direction{model.Ingress, model.Egress} {
 		acl.defaults[d] = compiledRule{direction: d, action: model.Deny, origins: defaults}
@@ -43,7 +44,8 @@ func (b *policyBuilder) combineRules(acl, groups *compiledACL) (*compiledACL, er
 		return nil, &TooComplexError{ID: groups.id}
 	}
 	combined := newCompiledACL(groups.id)
-	combined.groups, combined.defaults = groups, groups.defaults
+	combined.groups = groups
+	combined.defaults = groups.defaults
 	for _, rule := range append(slices.Clip(acl.rules), acl.defaults[model.Ingress], acl.defaults[model.Egress]) {
 		if rule.action == model.Allow {
 			for _, groupRule := range groups.rules {
@@ -51,10 +53,12 @@ func (b *policyBuilder) combineRules(acl, groups *compiledACL) (*compiledACL, er
 					combined.rules = append(combined.rules, both)
 				}
 			}
-			rule.action, rule.origins = model.Deny, nil
+			rule.action = model.Deny
+			rule.origins = nil
 		}
 		combined.rules = append(combined.rules, rule)
-		if b.work += 1 + len(groups.rules); b.work > maxGroupWork {
+		b.work += 1 + len(groups.rules)
+		if b.work > maxGroupWork {
 			return nil, &TooComplexError{ID: groups.id}
 		}
 	}
@@ -71,7 +75,8 @@ func (b *policyBuilder) intersectRules(rule, other compiledRule) (both compiledR
 	case both.traffic.Empty():
 		return both, false
 	case rule.anyRemote:
-		both.remotes, both.anyRemote = other.remotes, other.anyRemote
+		both.remotes = other.remotes
+		both.anyRemote = other.anyRemote
 	case !other.anyRemote:
 		nearby := clipRanges(other.remotes, rule.remotes)
 		both.remotes = iputil.Intersect(iputil.SetOfRanges(rule.remotes), iputil.SetOfRanges(nearby)).Ranges()
@@ -111,7 +116,8 @@ const (
 // FindInvolvement returns how an expectation depends on the group membership of some addresses.
 // The policy need not know the other members.
 func (p *Policy) FindInvolvement(expectation *model.Resource, addresses []netip.Addr) Involvement {
-	spec, changed := expectation.Spec.(*model.ExpectationSpec), newHostSpace(addresses...).addrs
+	spec := expectation.Spec.(*model.ExpectationSpec)
+	changed := newHostSpace(addresses...).addrs
 	var contains, mayHaveMembers [2]bool
 	for role, text := range [2]string{Source: spec.From, Destination: spec.To} {
 		addr, _ := netip.ParseAddr(text)
@@ -119,8 +125,12 @@ func (p *Policy) FindInvolvement(expectation *model.Resource, addresses []netip.
 			continue // avoids loading the peer
 		}
 		for _, e := range p.resolveEndpoint(text, Role(role)).listAll() {
-			contains[role] = contains[role] || e.srcAddrs.addrs.Overlaps(changed)
-			mayHaveMembers[role] = mayHaveMembers[role] || e.tier != "" && e.attachment == ""
+			if e.srcAddrs.addrs.Overlaps(changed) {
+				contains[role] = true
+			}
+			if e.tier != "" && e.attachment == "" {
+				mayHaveMembers[role] = true
+			}
 		}
 	}
 	switch {

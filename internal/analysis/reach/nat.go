@@ -119,8 +119,16 @@ func (p *Policy) addService(s *model.Service) {
 	for _, backend := range s.Backends {
 		to := p.newTargetEndpoint(backend.Name, backend.Address)
 		for _, offset := range slices.Sorted(maps.Keys(byOffset)) {
-			p.addTarget(&target{resource: s.Resource.ID(), address: s.Address, private: backend.Address,
-				attachment: backend.Name, tier: backend.Attachment.Tier, to: to, headers: byOffset[offset], offset: offset})
+			p.addTarget(&target{
+				resource:   s.Resource.ID(),
+				address:    s.Address,
+				private:    backend.Address,
+				attachment: backend.Name,
+				tier:       backend.Attachment.Tier,
+				to:         to,
+				headers:    byOffset[offset],
+				offset:     offset,
+			})
 		}
 	}
 }

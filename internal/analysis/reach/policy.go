@@ -122,13 +122,23 @@ func New(vpc string, resources []*model.Resource) (*Policy, error) {
 
 // NewWithPeers is like New, but needs only the VPC and the Peering of each peer among the resources.
 func NewWithPeers(vpc string, resources []*model.Resource, peers Peers) (*Policy, error) {
-	p := &Policy{vpc: vpc, acls: map[string]*compiledACL{}, guests: map[string]*guest{},
-		holders: map[netip.Addr][]string{}, virtualIPs: map[string]*model.VirtualIPSpec{}}
+	p := &Policy{
+		vpc:        vpc,
+		acls:       map[string]*compiledACL{},
+		guests:     map[string]*guest{},
+		holders:    map[netip.Addr][]string{},
+		virtualIPs: map[string]*model.VirtualIPSpec{},
+	}
 	relevant := slices.DeleteFunc(slices.Clone(resources), func(r *model.Resource) bool {
 		return r.Metadata.VPC != vpc && !r.Kind.Global() && r.Kind != model.KindPeering
 	})
-	b := &policyBuilder{policy: p, view: model.NewGraph(relevant...),
-		groupPrefixes: map[model.ID][]netip.Prefix{}, groupRules: map[string][]compiledRule{}, guests: map[*endpoint][]*guest{}}
+	b := &policyBuilder{
+		policy:        p,
+		view:          model.NewGraph(relevant...),
+		groupPrefixes: map[model.ID][]netip.Prefix{},
+		groupRules:    map[string][]compiledRule{},
+		guests:        map[*endpoint][]*guest{},
+	}
 	b.indexGroups()
 	p.table = model.RoutingTableOf(b.view, vpc)
 	p.connected = model.DiscardsUnusedAddresses(b.view, vpc)
@@ -184,24 +194,35 @@ func (b *policyBuilder) addTiers() error {
 		}
 	}
 	for _, r := range b.list(model.KindTier) {
-		name, spec := r.Metadata.Name, r.Spec.(*model.TierSpec)
-		tier := &endpoint{Endpoint: api.Endpoint{Kind: api.EndpointTier, Name: name}, tier: name, acl: b.policy.acls[spec.ACL]}
+		name := r.Metadata.Name
+		spec := r.Spec.(*model.TierSpec)
+		tier := &endpoint{
+			Endpoint: api.Endpoint{Kind: api.EndpointTier, Name: name},
+			tier:     name,
+			acl:      b.policy.acls[spec.ACL],
+		}
 		if tier.acl == nil {
 			return &MissingError{r.ID(), b.newID(model.KindACL, spec.ACL)}
 		}
-		var err error
-		if tier.dstAddrs, err = newAddrSpace(spec.CIDRs, reservedAddresses(spec)...); err != nil {
+		usable, err := newAddrSpace(spec.CIDRs, reservedAddresses(spec)...)
+		if err != nil {
 			return fmt.Errorf("tier %s: %w", name, err)
 		}
-		tier.classes, tier.assignable, tier.tierUsage = []*endpoint{tier}, tier.dstAddrs.addrs, &tierUsage{}
-		b.policy.tiers, b.tierPrefixes = append(b.policy.tiers, tier), append(b.tierPrefixes, spec.CIDRs...)
+		tier.dstAddrs = usable
+		tier.classes = []*endpoint{tier}
+		tier.assignable = usable.addrs
+		tier.tierUsage = &tierUsage{}
+		b.policy.tiers = append(b.policy.tiers, tier)
+		b.tierPrefixes = append(b.tierPrefixes, spec.CIDRs...)
 	}
 	external := newExactSpace(iputil.SetOf(defaultPrefixes())).without(iputil.SetOf(b.tierPrefixes))
 	unicast := iputil.Subtract(external.addrs, iputil.SetOf(NonUnicastPrefixes()))
 	b.policy.outside = &endpoint{
-		Endpoint: api.Endpoint{Kind: api.EndpointOutside},
-		srcAddrs: external, dstAddrs: external,
-		assigned: unicast, assignable: unicast,
+		Endpoint:   api.Endpoint{Kind: api.EndpointOutside},
+		srcAddrs:   external,
+		dstAddrs:   external,
+		assigned:   unicast,
+		assignable: unicast,
 	}
 	return nil
 }
@@ -213,7 +234,8 @@ func (b *policyBuilder) addACL(r *model.Resource) error {
 		return err
 	}
 	acl := newCompiledACL(r.ID())
-	acl.stateless, acl.rules = spec.Stateless, rules[:len(spec.Rules)]
+	acl.stateless = spec.Stateless
+	acl.rules = rules[:len(spec.Rules)]
 	for _, rule := range rules[len(spec.Rules):] {
 		acl.defaults[rule.direction] = rule
 	}
@@ -245,16 +267,22 @@ func (b *policyBuilder) addVirtualIPs() error {
 func (b *policyBuilder) addAttachments() error {
 	p := b.policy
 	for _, r := range b.list(model.KindAttachment) {
-		g := &guest{AttachmentSpec: r.Spec.(*model.AttachmentSpec), name: r.Metadata.Name, virtual: model.VirtualAddressesOf(b.view, r.ID())}
+		g := &guest{
+			AttachmentSpec: r.Spec.(*model.AttachmentSpec),
+			name:           r.Metadata.Name,
+			virtual:        model.VirtualAddressesOf(b.view, r.ID()),
+		}
 		tier := findEndpoint(p.tiers, g.Tier)
 		if tier == nil {
 			return &MissingError{r.ID(), b.newID(model.KindTier, g.Tier)}
 		}
-		var err error
-		if g.class, err = b.ensureClass(r, tier); err != nil {
+		class, err := b.ensureClass(r, tier)
+		if err != nil {
 			return err
 		}
-		p.guests[g.name], b.guests[g.class] = g, append(b.guests[g.class], g)
+		g.class = class
+		p.guests[g.name] = g
+		b.guests[g.class] = append(b.guests[g.class], g)
 		if g.class != tier {
 			for _, addr := range g.Addresses {
 				p.holders[addr] = []string{g.name}
@@ -286,10 +314,14 @@ func (p *Policy) addAttachment(g *guest, tier *endpoint) error {
 	}
 	own := newHostSpace(g.Addresses...).addrs
 	e := &endpoint{
-		Endpoint: api.Endpoint{Kind: api.EndpointAttachment, Name: g.name},
-		tier:     g.Tier, acl: g.class.acl, attachment: g.name,
-		srcAddrs: tier.dstAddrs, dstAddrs: tier.dstAddrs,
-		assigned: own, assignable: own,
+		Endpoint:   api.Endpoint{Kind: api.EndpointAttachment, Name: g.name},
+		tier:       g.Tier,
+		acl:        g.class.acl,
+		attachment: g.name,
+		srcAddrs:   tier.dstAddrs,
+		dstAddrs:   tier.dstAddrs,
+		assigned:   own,
+		assignable: own,
 	}
 	if len(g.Addresses) > 0 {
 		e.srcAddrs = newExactSpace(sources)

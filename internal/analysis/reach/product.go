@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach/table"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
@@ -83,7 +84,9 @@ func (p *product[A, V]) groupHeaders(f traffic.Family, keep func(V) bool) []*hea
 		return nil
 	}
 	b := &groupBuilder[A, V]{
-		product: p, family: f, keep: keep,
+		product:      p,
+		family:       f,
+		keep:         keep,
 		valueIDs:     map[V]int{},
 		byKey:        map[string]*headerGroup[V]{},
 		unrestricted: map[V][]*headerGroup[V]{},
@@ -114,7 +117,8 @@ type groupBuilder[A, V comparable] struct {
 // findGroups returns the groups of the headers that have the given rows and reply case. There is
 // one group for each result that occurs.
 func (b *groupBuilder[A, V]) findGroups(srcRow, dstRow, replyCase int) []*headerGroup[V] {
-	src, dst := b.product.src.tables[b.family].Rows[srcRow], b.product.dst.tables[b.family].Rows[dstRow]
+	src := b.product.src.tables[b.family].Rows[srcRow]
+	dst := b.product.dst.tables[b.family].Rows[dstRow]
 	if len(src) == 1 && len(dst) == 1 {
 		v := b.product.combine(b.family, src[0].Value, dst[0].Value, replyCase)
 		if !b.keep(v) {
@@ -139,7 +143,7 @@ func (b *groupBuilder[A, V]) findGroups(srcRow, dstRow, replyCase int) []*header
 func (b *groupBuilder[A, V]) crossRows(sources, destinations []atomGroup[A], replyCase int) []*headerGroup[V] {
 	type block struct {
 		destinations []int // indexes of the destination groups that have the result
-		sources      [][]traffic.Span
+		sources      [][]table.AtomSpan
 	}
 	var order []V
 	blocks := map[V][]*block{}
@@ -168,7 +172,7 @@ func (b *groupBuilder[A, V]) crossRows(sources, destinations []atomGroup[A], rep
 	for _, v := range order {
 		var rects []rect
 		for _, p := range blocks[v] {
-			to := make([][]traffic.Span, len(p.destinations))
+			to := make([][]table.AtomSpan, len(p.destinations))
 			for i, k := range p.destinations {
 				to[i] = destinations[k].atoms
 			}
@@ -191,7 +195,8 @@ func (b *groupBuilder[A, V]) internGroup(v V, rects []rect) *headerGroup[V] {
 	}
 	key := binary.AppendUvarint(nil, uint64(id))
 	for _, r := range rects {
-		key = binary.AppendUvarint(binary.AppendUvarint(key, uint64(r.from)), uint64(r.to))
+		key = binary.AppendUvarint(key, uint64(r.from))
+		key = binary.AppendUvarint(key, uint64(r.to))
 	}
 	if existing := b.byKey[string(key)]; existing != nil {
 		return existing
@@ -212,7 +217,8 @@ type restrictedTraffic struct {
 // single flow. Headers that have one rectangle in each family become a dual-stack flow. The rest
 // becomes one flow for each family and rectangle.
 func (p *product[A, V]) mergeFamilies(v V, groups [2][]*headerGroup[V]) []flow[V] {
-	all, families := flow[V]{value: v}, subsetKey{noAtomsID, noAtomsID}
+	all := flow[V]{value: v}
+	families := subsetKey{noAtomsID, noAtomsID}
 	var restricted [2][]restrictedTraffic
 	for _, f := range traffic.Families() {
 		for _, g := range groups[f] {
@@ -221,7 +227,8 @@ func (p *product[A, V]) mergeFamilies(v V, groups [2][]*headerGroup[V]) []flow[V
 				if same := all.traffic.SwapFamilies(); f == traffic.IPv6 && same.Equal(t.traffic) {
 					t.traffic = same // share the IPv4 spans to save memory
 				}
-				all.traffic, families[f] = all.traffic.Union(t.traffic), allAtomsID
+				all.traffic = all.traffic.Union(t.traffic)
+				families[f] = allAtomsID
 				continue
 			}
 			restricted[f] = append(restricted[f], t)
@@ -229,32 +236,41 @@ func (p *product[A, V]) mergeFamilies(v V, groups [2][]*headerGroup[V]) []flow[V
 	}
 	var out []flow[V]
 	if !all.traffic.Empty() {
-		all.from, all.to = p.src.resolveSubset(families), p.dst.resolveSubset(families)
+		all.from = p.src.resolveSubset(families)
+		all.to = p.dst.resolveSubset(families)
 		out = append(out, all)
 	}
+	// Move the headers that both families have into dual-stack flows.
 	for i := range restricted[traffic.IPv4] {
 		for k := range restricted[traffic.IPv6] {
-			a, b := &restricted[traffic.IPv4][i], &restricted[traffic.IPv6][k]
+			a := &restricted[traffic.IPv4][i]
+			b := &restricted[traffic.IPv6][k]
 			if len(a.rects) > 1 || len(b.rects) > 1 {
 				continue
 			}
 			common := a.traffic.Intersect(b.traffic.SwapFamilies())
-			if common = common.Union(common.SwapFamilies()); common.Empty() {
+			common = common.Union(common.SwapFamilies())
+			if common.Empty() {
 				continue
 			}
-			from, to := subsetKey{a.rects[0].from, b.rects[0].from}, subsetKey{a.rects[0].to, b.rects[0].to}
+			from := subsetKey{a.rects[0].from, b.rects[0].from}
+			to := subsetKey{a.rects[0].to, b.rects[0].to}
 			out = append(out, flow[V]{v, common, p.src.resolveSubset(from), p.dst.resolveSubset(to)})
-			a.traffic, b.traffic = a.traffic.Minus(common), b.traffic.Minus(common)
+			a.traffic = a.traffic.Minus(common)
+			b.traffic = b.traffic.Minus(common)
 		}
 	}
+	// The remaining headers apply to one family only.
 	for f := range restricted {
 		for _, t := range restricted[f] {
 			if t.traffic.Empty() {
 				continue
 			}
 			for _, r := range t.rects {
-				from, to := subsetKey{noAtomsID, noAtomsID}, subsetKey{noAtomsID, noAtomsID}
-				from[f], to[f] = r.from, r.to
+				from := subsetKey{noAtomsID, noAtomsID}
+				to := subsetKey{noAtomsID, noAtomsID}
+				from[f] = r.from
+				to[f] = r.to
 				out = append(out, flow[V]{v, t.traffic, p.src.resolveSubset(from), p.dst.resolveSubset(to)})
 			}
 		}

@@ -51,7 +51,9 @@ func (p *Policy) Reach(ctx context.Context, o Options) (*api.ReachResult, error)
 	if err != nil {
 		return nil, err
 	}
-	if sources, destinations := countClasses(from), countClasses(to); sources*destinations > maxPairs {
+	sources := countClasses(from)
+	destinations := countClasses(to)
+	if sources*destinations > maxPairs {
 		return nil, &TooManyPairsError{sources, destinations}
 	}
 	r := &api.ReachResult{VPC: p.vpc, By: o.By, Paths: []api.ReachPath{}, Notes: slices.Clone(p.notes)}
@@ -134,7 +136,7 @@ func (p *Policy) selectEndpoints(by api.EndpointKind, wanted []api.Endpoint, rol
 			found = findEndpoint(p.attachments, e.Name)
 		}
 		if found == nil && e.Kind == api.EndpointAttachment && p.guests[e.Name] != nil {
-			continue
+			continue // the attachment is disabled
 		}
 		if found == nil {
 			return nil, fmt.Errorf("%s %q not found in VPC %s", e.Kind, e.Name, p.vpc)
@@ -175,7 +177,8 @@ func (ev *evaluator) buildPath(from, to *endpoint, wanted traffic.Set) api.Reach
 	if staysInTier(from, to) && from.acl == nil && to.acl == nil {
 		possible := commonFamilies(from, to)
 		if set := wanted.Intersect(possible); !set.Empty() {
-			path.InTier, path.Traffic = true, set.Describe(possible)
+			path.InTier = true
+			path.Traffic = set.Describe(possible)
 			path.Parts = append(path.Parts, api.ReachPart{Traffic: path.Traffic, Packets: api.PacketSet{Traffic: set}})
 		}
 		return path
@@ -186,7 +189,8 @@ func (ev *evaluator) buildPath(from, to *endpoint, wanted traffic.Set) api.Reach
 	// The summary must not depend on rules or replies. Recompute it if they may have split the parts.
 	summary := path.Parts
 	repliesDiffer := slices.ContainsFunc(path.Parts, func(p api.ReachPart) bool { return p.Replies != path.Parts[0].Replies })
-	if len(path.Parts) > 1 && (ev.trackRules || repliesDiffer) {
+	mayBeSplit := ev.trackRules || repliesDiffer
+	if len(path.Parts) > 1 && mayBeSplit {
 		summary = summarizeParts(prod, to, wanted)
 	}
 	path.Traffic = joinTerms(summary)
@@ -205,7 +209,8 @@ func joinTerms(parts []api.ReachPart) string {
 func summarizeParts(prod *product[cell, outcome], to *endpoint, wanted traffic.Set) (parts []api.ReachPart) {
 	possible := prod.possibleTraffic()
 	for _, f := range reduceToAllowed(prod).listFlows(func(allowed bool) bool { return allowed }) {
-		if f.traffic = f.traffic.Intersect(wanted); !f.traffic.Empty() {
+		f.traffic = f.traffic.Intersect(wanted)
+		if !f.traffic.Empty() {
 			parts = append(parts, newPart(f, possible, to))
 		}
 	}
@@ -229,7 +234,8 @@ func (ev *evaluator) buildParts(prod *product[cell, outcome], from, to *endpoint
 	parts := []api.ReachPart{}
 	possible := prod.possibleTraffic()
 	for _, f := range prod.listFlows(outcome.isAllowed) {
-		if f.traffic = f.traffic.Intersect(wanted); f.traffic.Empty() {
+		f.traffic = f.traffic.Intersect(wanted)
+		if f.traffic.Empty() {
 			continue
 		}
 		part := newPart(f, possible, to)
@@ -251,6 +257,7 @@ func compareDecisions(d, e *api.Decision) int {
 	if d == nil || e == nil {
 		return 0
 	}
+	// The default has the number 0, which wraps around to the largest value.
 	return cmp.Compare(uint(d.Rule-1), uint(e.Rule-1))
 }
 

@@ -34,7 +34,8 @@ func (ev *evaluator) buildReplyTable(ingress, egress *filter) *replyTable {
 	for _, f := range traffic.Families() {
 		r.dstClasses[f] = len(egress.reverse[f])
 		if ingress.allowsAllReplies(f) && egress.allowsAllReplies(f) {
-			r.cases[f], r.statuses[f] = traffic.Constant(0), [][]string{{""}}
+			r.cases[f] = traffic.Constant(0)
+			r.statuses[f] = [][]string{{""}}
 			continue
 		}
 		var all []traffic.Map[string]

@@ -103,7 +103,8 @@ func mergePaths(path, routed api.ReachPath, to *endpoint) api.ReachPath {
 		packets.To = cmp.Or(packets.To, to.dstAddrs.addrs)
 	}
 	if len(routed.Parts) > 0 {
-		path.Parts, path.Traffic = append(path.Parts, routed.Parts...), path.Traffic+api.TermSeparator+routed.Traffic
+		path.Parts = append(path.Parts, routed.Parts...)
+		path.Traffic = path.Traffic + api.TermSeparator + routed.Traffic
 	}
 	return path
 }

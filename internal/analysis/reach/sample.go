@@ -41,7 +41,9 @@ func (p *Policy) Samples(ctx context.Context, expectation *model.Resource, inclu
 		total++
 	}
 	for s := range samples {
-		if i++; total <= limit || i*limit/total > (i-1)*limit/total {
+		i++
+		// The quotient rises from 0 to limit in even steps. Each step selects a sample.
+		if total <= limit || i*limit/total > (i-1)*limit/total {
 			selected = append(selected, s)
 		}
 	}
@@ -61,7 +63,10 @@ func (p *Policy) generateSamples(ctx context.Context, spec *model.ExpectationSpe
 				}
 				indirect := crossesPeering(from, to) || to.virtual
 				for s := range samplePair(from, to, spec.Traffic, includeFree && !indirect) {
-					if s.SrcNextHop, s.DstNextHop, s.Indirect = from.nextHop, to.nextHop, indirect; !yield(s) {
+					s.SrcNextHop = from.nextHop
+					s.DstNextHop = to.nextHop
+					s.Indirect = indirect
+					if !yield(s) {
 						return
 					}
 				}
@@ -72,28 +77,34 @@ func (p *Policy) generateSamples(ctx context.Context, spec *model.ExpectationSpe
 
 func (p *Policy) canSample(from, to *endpoint) bool {
 	if from.peer != nil || to.peer != nil {
-		return crossesPeering(from, to) && (from.peer == nil || from.peer.outbound.Contains(from.address))
+		hasReturnRoute := from.peer == nil || from.peer.outbound.Contains(from.address)
+		return crossesPeering(from, to) && hasReturnRoute
 	}
-	leavesVPC := p.connected && (from.tier == "" || to.tier == "")
+	involvesOutside := from.tier == "" || to.tier == ""
+	leavesVPC := p.connected && involvesOutside
 	return !p.needsConnections(from, to) && !leavesVPC
 }
 
 // samplePair generates the samples between two endpoints.
 func samplePair(from, to *endpoint, wanted traffic.Set, includeFree bool) iter.Seq[Sample] {
-	if from.tier == "" && to.tier == "" || isSameGuest(from, to) {
+	bothOutside := from.tier == "" && to.tier == ""
+	if bothOutside || isSameGuest(from, to) {
 		return func(func(Sample) bool) {}
 	}
 	ev := newEvaluator(true)
 	from, to = ev.connect(from, to)
-	senders, receivers := from.assigned, to.assigned
+	senders := from.assigned
+	receivers := to.assigned
 	if includeFree {
-		senders, receivers = from.assignable, to.assignable
+		senders = from.assignable
+		receivers = to.assignable
 	}
 	traceable := traceableTraffic()
 	ingress, egress, replies := ev.buildFilters(from, to)
 	return func(yield func(Sample) bool) {
 		for _, f := range traffic.Families() {
-			sources, targets := classifyHosts(ingress.tables[f], senders), classifyHosts(egress.tables[f], receivers)
+			sources := classifyHosts(ingress.tables[f], senders)
+			targets := classifyHosts(egress.tables[f], receivers)
 			for _, source := range sources {
 				for _, target := range targets {
 					cells := traffic.Join(source.cells, target.cells, func(src, dst cell) [2]cell { return [2]cell{src, dst} })
@@ -136,7 +147,14 @@ func classifyHosts(t table.Table[cell], hosts *netipx.IPSet) (groups []hostClass
 // them, and the packets that the DHCP guard drops.
 func traceableTraffic() traffic.Set {
 	s := traffic.All()
-	const ipv6Frag, routerAdvertisement, advertisement, redirect = 44, 134, 136, 137
+	const (
+		ipv6Frag            = 44
+		routerAdvertisement = 134
+		advertisement       = 136
+		redirect            = 137
+		dhcpClientPort      = 68
+		dhcpv6ClientPort    = 546
+	)
 	for p := range 256 {
 		if p != ipv6Frag {
 			s = s.Minus(traffic.Fragments(uint8(p)).Only(traffic.IPv6))
@@ -145,7 +163,8 @@ func traceableTraffic() traffic.Set {
 	for _, icmpType := range []uint8{routerAdvertisement, advertisement, redirect} {
 		s = s.Minus(traffic.ICMPTypes(traffic.IPv6, icmpType, icmpType))
 	}
-	return s.Minus(traffic.Ports(traffic.UDP, 68, 68).Only(traffic.IPv4)).Minus(traffic.Ports(traffic.UDP, 546, 546).Only(traffic.IPv6))
+	s = s.Minus(traffic.Ports(traffic.UDP, dhcpClientPort, dhcpClientPort).Only(traffic.IPv4))
+	return s.Minus(traffic.Ports(traffic.UDP, dhcpv6ClientPort, dhcpv6ClientPort).Only(traffic.IPv6))
 }
 
 // yieldBoundarySamples yields two samples for each range of wanted headers with the same outcome.
@@ -163,9 +182,22 @@ func yieldBoundarySamples(f traffic.Family, outcomes traffic.Map[outcome], wante
 				continue
 			}
 			allowed := step.Value.isAllowed()
-			first := Sample{Src: src[0].From(), Dst: last(dst), Header: usable[0].First.Packet(f), Passes: allowed}
-			second := Sample{Src: last(src), Dst: dst[0].From(), Header: usable[len(usable)-1].Last.Packet(f), Passes: allowed}
-			if first.Src != first.Dst && !yield(first) || second != first && second.Src != second.Dst && !yield(second) {
+			first := Sample{
+				Src:    src[0].From(),
+				Dst:    last(dst),
+				Header: usable[0].First.Packet(f),
+				Passes: allowed,
+			}
+			second := Sample{
+				Src:    last(src),
+				Dst:    dst[0].From(),
+				Header: usable[len(usable)-1].Last.Packet(f),
+				Passes: allowed,
+			}
+			if first.Src != first.Dst && !yield(first) {
+				return false
+			}
+			if second != first && second.Src != second.Dst && !yield(second) {
 				return false
 			}
 		}

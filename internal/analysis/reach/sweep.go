@@ -20,7 +20,8 @@ import (
 // wildcard reports that no rule names any of the addresses, in which case the tables share their
 // rows with acl.wildcardTables.
 func (acl *compiledACL) buildTables(remotes *netipx.IPSet, d model.Direction) (tables [2]table.Table[int], wildcard bool) {
-	boundaries, atoms := acl.findBoundaries(remotes, d), splitByFamily(remotes)
+	boundaries := acl.findBoundaries(remotes, d)
+	atoms := splitByFamily(remotes)
 	if len(boundaries) > 0 {
 		for f := range atoms {
 			atoms[f] = splitRanges(atoms[f], boundaries)
@@ -40,13 +41,16 @@ func (acl *compiledACL) findBoundaries(remotes *netipx.IPSet, d model.Direction)
 	var boundaries []netip.Addr
 	ranges := remotes.Ranges()
 	for _, r := range acl.rules {
-		if r.anyRemote || !acl.stateless && r.direction != d {
+		// A stateless ACL evaluates replies with the other direction's rules, over the same atoms.
+		applies := r.direction == d || acl.stateless
+		if r.anyRemote || !applies {
 			continue
 		}
 		remaining := ranges
 		for _, matched := range clipRanges(r.remotes, ranges) {
-			if remaining = skipRanges(remaining, matched.From()); len(remaining) == 0 || matched.To().Less(remaining[0].From()) {
-				continue
+			remaining = skipRanges(remaining, matched.From())
+			if len(remaining) == 0 || matched.To().Less(remaining[0].From()) {
+				continue // the range overlaps no remote address
 			}
 			boundaries = append(boundaries, matched.From())
 			if next := matched.To().Next(); next.IsValid() {
@@ -96,7 +100,7 @@ func (acl *compiledACL) sweepRules(atoms [2][]netipx.IPRange, d model.Direction)
 // ruleScope holds the atoms that a rule matches.
 type ruleScope struct {
 	index int // in compiledACL.rules
-	atoms []traffic.Span
+	atoms []table.AtomSpan
 }
 
 // findScopes returns the scopes of a direction's rules in evaluation order. It omits rules that
@@ -120,21 +124,22 @@ func (acl *compiledACL) findScopes(atoms []netipx.IPRange, d model.Direction) []
 
 // findAtoms returns the indexes of the atoms inside ranges. No range may start or end within an
 // atom.
-func findAtoms(atoms, ranges []netipx.IPRange) []traffic.Span {
-	var out []traffic.Span
+func findAtoms(atoms, ranges []netipx.IPRange) []table.AtomSpan {
+	var out []table.AtomSpan
 	remaining := atoms
 	for _, r := range ranges {
 		remaining = skipRanges(remaining, r.From())
-		first, end := len(atoms)-len(remaining), len(atoms)-len(skipRanges(remaining, r.To()))
+		first := len(atoms) - len(remaining)
+		end := len(atoms) - len(skipRanges(remaining, r.To()))
 		if end < len(atoms) && atoms[end].To() == r.To() {
 			end++
 		}
 		if first >= end {
 			continue
 		}
-		span := traffic.Span{First: traffic.Point(first), Last: traffic.Point(end - 1)}
+		span := table.AtomSpan{First: table.AtomIndex(first), Last: table.AtomIndex(end - 1)}
 		if end == len(atoms) {
-			span.Last = traffic.MaxPoint
+			span.Last = table.MaxAtomIndex // the last atom owns all higher indexes
 		}
 		out = appendSpan(out, span)
 	}

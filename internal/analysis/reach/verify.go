@@ -22,8 +22,12 @@ func (p *Policy) Verify(ctx context.Context, expectations []*model.Resource) ([]
 			continue
 		}
 		v := api.Verdict{
-			VPC: p.vpc, Name: r.Metadata.Name,
-			Expect: spec.Expect, From: spec.From, To: spec.To, Traffic: spec.Traffic.String(),
+			VPC:       p.vpc,
+			Name:      r.Metadata.Name,
+			Expect:    spec.Expect,
+			From:      spec.From,
+			To:        spec.To,
+			Traffic:   spec.Traffic.String(),
 			Protocols: api.Protocols{Set: spec.Traffic},
 		}
 		if r.Source != nil {
@@ -100,11 +104,16 @@ func (p *Policy) verifyPairs(ctx context.Context, v *api.Verdict, ev *evaluator,
 
 // addRemoteScope records the scope of an endpoint that is not in a tier of the VPC.
 func addRemoteScope(v *api.Verdict, e *endpoint) {
-	scope := model.SharedScope
-	if e.peer != nil {
+	var scope string
+	switch {
+	case e.peer != nil:
 		scope = e.peer.name
+	case e.tier == "":
+		scope = model.SharedScope
+	default:
+		return
 	}
-	if (e.peer != nil || e.tier == "") && !slices.Contains(v.RemoteScopes, scope) {
+	if !slices.Contains(v.RemoteScopes, scope) {
 		v.RemoteScopes = append(v.RemoteScopes, scope)
 	}
 }
@@ -160,7 +169,12 @@ func (ev *evaluator) findViolations(from, to *endpoint, wanted traffic.Set, expe
 		if set.Empty() {
 			continue
 		}
-		v := api.Violation{Traffic: set.Describe(possible), From: f.from.apiAddresses(), To: f.to.apiAddresses(), By: []api.Decision{}}
+		v := api.Violation{
+			Traffic: set.Describe(possible),
+			From:    f.from.apiAddresses(),
+			To:      f.to.apiAddresses(),
+			By:      []api.Decision{},
+		}
 		v.Protocols.Set = set
 		v.Via = to.via
 		if f.value.egress.isAllowed() != expectAllow {

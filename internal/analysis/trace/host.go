@@ -40,8 +40,14 @@ type host struct {
 
 func newHost(attachment *model.Resource, a netip.Addr) host {
 	spec := attachmentSpec(attachment)
-	return host{addr: a, tier: spec.Tier, attachment: attachment.Metadata.Name, port: spec.InterfaceID,
-		mac: parseMAC(string(spec.MAC)), groups: spec.SecurityGroups}
+	return host{
+		addr:       a,
+		tier:       spec.Tier,
+		attachment: attachment.Metadata.Name,
+		port:       spec.InterfaceID,
+		mac:        parseMAC(string(spec.MAC)),
+		groups:     spec.SecurityGroups,
+	}
 }
 
 func attachmentSpec(r *model.Resource) *model.AttachmentSpec { return r.Spec.(*model.AttachmentSpec) }
@@ -89,7 +95,8 @@ func pickPair(s, d host) (from, to host, n int) {
 				continue
 			}
 			if n == 0 {
-				from, to = a, b
+				from = a
+				to = b
 			}
 			n++
 		}
@@ -136,7 +143,11 @@ func (t *tracer) resolveHosts(text string, role reach.Role, dst host) ([]host, e
 // findEndpoint returns the resource for NAME or KIND/NAME. Without a kind, a tier or attachment
 // takes precedence over a virtual IP, which is often named after its tier.
 func (t *tracer) findEndpoint(text string) (*model.Resource, error) {
-	kinds := map[string]model.Kind{"attachment": model.KindAttachment, "tier": model.KindTier, "virtualip": model.KindVirtualIP}
+	kinds := map[string]model.Kind{
+		"attachment": model.KindAttachment,
+		"tier":       model.KindTier,
+		"virtualip":  model.KindVirtualIP,
+	}
 	id := model.ID{Kind: model.KindAttachment, VPC: t.vpc, Name: text}
 	get := func(kind model.Kind) *model.Resource {
 		return t.graph.Get(model.ID{Kind: kind, VPC: t.vpc, Name: id.Name})
@@ -147,7 +158,8 @@ func (t *tracer) findEndpoint(text string) (*model.Resource, error) {
 		return nil, reject.Query(fmt.Sprintf("invalid endpoint %q", text),
 			"use "+traceEndpointForms+"; select the VPC with --vpc, and a peer's guest by its IP address")
 	case qualified:
-		id.Kind, id.Name = kinds[kind], name
+		id.Kind = kinds[kind]
+		id.Name = name
 		found = get(id.Kind)
 	case get(model.KindTier) != nil && get(model.KindAttachment) != nil:
 		return nil, reject.Query(fmt.Sprintf("%q is ambiguous: both a tier and an attachment have this name", text),
@@ -189,7 +201,8 @@ func (t *tracer) listHolders(vip *model.Resource, a netip.Addr) (hosts []host) {
 
 // pickTierHosts returns one host for each class of a tier's addresses that no rule or NAT distinguishes.
 func (t *tracer) pickTierHosts(tier *model.Resource, dst host) ([]host, error) {
-	prefixes, translated := t.rulePrefixes(t.listGatewayPrefixes()...), t.listTranslatedSources(dst)
+	prefixes := t.rulePrefixes(t.listGatewayPrefixes()...)
+	translated := t.listTranslatedSources(dst)
 	var out []host
 	classes := map[string]int{}
 	for _, r := range t.attachments {

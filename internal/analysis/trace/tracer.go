@@ -51,7 +51,14 @@ func Trace(ctx context.Context, in Input, q api.TraceQuery) (*api.TraceReport, e
 	if err := t.loadPeer(ctx, in, q.From, q.To); err != nil {
 		return nil, err
 	}
-	r := &api.TraceReport{VPC: in.VPC, From: q.From, To: q.To, Traffic: set.String(), Planned: q.Set != nil, Reachable: true}
+	r := &api.TraceReport{
+		VPC:       in.VPC,
+		From:      q.From,
+		To:        q.To,
+		Traffic:   set.String(),
+		Planned:   q.Set != nil,
+		Reachable: true,
+	}
 	r.Protocols.Set = set
 	walks, err := t.traceAll(ctx, r, headers)
 	if err != nil {

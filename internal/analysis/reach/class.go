@@ -42,14 +42,18 @@ func (b *policyBuilder) ensureClass(r *model.Resource, tier *endpoint) (*endpoin
 	if err != nil {
 		return nil, err
 	}
-	if b.classes++; b.classes > maxClasses {
+	b.classes++
+	if b.classes > maxClasses {
 		return nil, &TooComplexError{ID: groups.id, classes: true}
 	}
 	class := &endpoint{Endpoint: tier.Endpoint, tier: tier.Name, class: key}
 	class.Groups = key
 	tier.classes = slices.Insert(tier.classes, i, class)
 	class.acl, err = b.combineRules(tier.acl, groups)
-	return class, err
+	if err != nil {
+		return nil, err
+	}
+	return class, nil
 }
 
 // fillClasses divides a tier's addresses among its classes.
@@ -65,7 +69,8 @@ func (b *policyBuilder) fillClasses(tier *endpoint) {
 			prefixes: usable.prefixes,
 			unusable: iputil.Intersect(sources, usable.unusable),
 		}
-		class.assigned, class.assignable = assigned, assigned
+		class.assigned = assigned
+		class.assignable = assigned
 		var enabled []string
 		for _, g := range b.guests[class] {
 			filtered = append(filtered, g.listAddresses()...)
@@ -86,9 +91,11 @@ func (b *policyBuilder) fillClasses(tier *endpoint) {
 	tier.unfiltered = newHostSpace(unfiltered...).addrs
 	tier.filtered = iputil.Subtract(newHostSpace(filtered...).addrs, tier.unfiltered)
 	sources, disabled, assigned := b.collectAddresses(tier)
-	tier.sources, tier.dstAddrs = sources, usable.without(tier.filtered)
+	tier.sources = sources
+	tier.dstAddrs = usable.without(tier.filtered)
 	tier.srcAddrs = tier.dstAddrs.union(newExactSpace(sources))
-	tier.assigned, tier.assignable = assigned, iputil.Subtract(tier.assignable, iputil.Union(tier.filtered, disabled))
+	tier.assigned = assigned
+	tier.assignable = iputil.Subtract(tier.assignable, iputil.Union(tier.filtered, disabled))
 }
 
 // collectAddresses returns the addresses that a class can send from, and the own addresses of its disabled and enabled attachments.
@@ -134,44 +141,100 @@ func isSameGuest(from, to *endpoint) bool {
 
 // matchClasses pairs the classes of two versions of an endpoint. Addresses that move to another class
 // form their own pair, so that their new rules are compared with their old ones.
+//
+// For example, the attachment with the address .12 replaces its security group "web" by "admin":
+//
+//	class        before     after
+//	app[admin]   .10        .10 .12
+//	app[web]     .11 .12    .11
+//
+// Pairing by name alone would report all traffic of .12 as closed for app[web] and as opened for
+// app[admin], even if both groups allow it. The result therefore has three pairs:
+//
+//	before           after
+//	app[admin] .10   app[admin] .10
+//	app[web]   .11   app[web]   .11
+//	app[web]   .12   app[admin] .12
+//
+// The endpoints belong to immutable policies, so a pair with fewer addresses holds copies of them.
 func matchClasses(before, after []*endpoint) []*endpointVersions {
-	matched := matchEndpoints(before, after)
-	if len(matched) < 2 {
-		return matched
+	pairs := matchEndpoints(before, after)
+	if len(pairs) < 2 {
+		return pairs // there is no other class to move to
 	}
-	var left, joined []*endpointVersions
-	lost, gained := map[*endpointVersions]*endpoint{}, map[*endpointVersions]*endpoint{}
-	for _, v := range matched {
-		if lost[v] = v.before.subtract(v.after); lost[v] != nil {
-			left = append(left, v)
+
+	// Find the addresses that each class loses and gains.
+	var losses, gains []classChange
+	for _, pair := range pairs {
+		if lost := pair.before.subtract(pair.after); lost != nil {
+			losses = append(losses, classChange{pair: pair, part: lost})
 		}
-		if gained[v] = v.after.subtract(v.before); gained[v] != nil {
-			joined = append(joined, v)
+		if gained := pair.after.subtract(pair.before); gained != nil {
+			gains = append(gains, classChange{pair: pair, part: gained})
 		}
 	}
-	for _, to := range joined {
-		for _, from := range left {
-			if !gained[to].srcAddrs.addrs.Overlaps(lost[from].srcAddrs.addrs) && !gained[to].dstAddrs.addrs.Overlaps(lost[from].dstAddrs.addrs) {
+
+	// Addresses that one class loses and another gains leave both pairs, and form a new one.
+	for _, gain := range gains {
+		for _, loss := range losses {
+			if !gain.part.overlaps(loss.part) {
 				continue
 			}
-			old, moved := *lost[from], *gained[to]
-			moved.srcAddrs, moved.dstAddrs = moved.srcAddrs.narrow(old.srcAddrs.addrs), moved.dstAddrs.narrow(old.dstAddrs.addrs)
-			moved.srcAddrs.unusable, moved.dstAddrs.unusable = &netipx.IPSet{}, &netipx.IPSet{} // list exactly these addresses
-			moved.attachment = cmp.Or(moved.attachment, old.attachment)
-			old.srcAddrs, old.dstAddrs, old.attachment = moved.srcAddrs, moved.dstAddrs, moved.attachment
-			matched = append(matched, &endpointVersions{before: &old, after: &moved})
-			from.before, to.after = from.before.remove(&moved), to.after.subtract(&moved)
+			moved := pairMovedAddresses(loss.part, gain.part)
+			pairs = append(pairs, moved)
+			loss.pair.before = loss.pair.before.remove(moved.after)
+			gain.pair.after = gain.pair.after.subtract(moved.after)
 		}
 	}
-	for _, v := range joined {
-		if v.before != nil && v.after == nil { // the class has only new members, so reports must list the old addresses
-			old := *v.before
-			old.srcAddrs.whole = iputil.Union(old.srcAddrs.addrs, gained[v].srcAddrs.addrs)
-			old.dstAddrs.whole = iputil.Union(old.dstAddrs.addrs, gained[v].dstAddrs.addrs)
-			v.before = &old
+
+	// If a class now has only addresses that moved in, its pair is left with the old addresses. Reports
+	// must list those, because the name of the class also stands for the new ones.
+	for _, gain := range gains {
+		if gain.pair.before != nil && gain.pair.after == nil {
+			gain.pair.before = gain.pair.before.sharingNameWith(gain.part)
 		}
 	}
-	return slices.DeleteFunc(matched, func(v *endpointVersions) bool { return v.latest() == nil })
+
+	// A pair is empty if all of its addresses have moved.
+	return slices.DeleteFunc(pairs, func(pair *endpointVersions) bool { return pair.latest() == nil })
+}
+
+// classChange holds the addresses that a class loses or gains.
+type classChange struct {
+	pair *endpointVersions // both versions of the class
+	part *endpoint         // the version that has the addresses, narrowed to them
+}
+
+// overlaps reports whether two endpoints have a source address or a destination address in common.
+func (e *endpoint) overlaps(other *endpoint) bool {
+	return e.srcAddrs.addrs.Overlaps(other.srcAddrs.addrs) || e.dstAddrs.addrs.Overlaps(other.dstAddrs.addrs)
+}
+
+// pairMovedAddresses returns the pair for the addresses that one class loses and another gains. Both
+// versions have the same addresses, and each has the name and the rules of its class.
+func pairMovedAddresses(lost, gained *endpoint) *endpointVersions {
+	after := *gained
+	after.srcAddrs = gained.srcAddrs.narrow(lost.srcAddrs.addrs)
+	after.dstAddrs = gained.dstAddrs.narrow(lost.dstAddrs.addrs)
+	// Without unusable addresses, reports list exactly the moved ones, not a prefix that covers them.
+	after.srcAddrs.unusable = &netipx.IPSet{}
+	after.dstAddrs.unusable = &netipx.IPSet{}
+	after.attachment = cmp.Or(gained.attachment, lost.attachment)
+
+	before := *lost
+	before.srcAddrs = after.srcAddrs
+	before.dstAddrs = after.dstAddrs
+	before.attachment = after.attachment
+	return &endpointVersions{before: &before, after: &after}
+}
+
+// sharingNameWith returns a copy of an endpoint whose name also stands for the addresses of other, so
+// that reports list the endpoint's addresses.
+func (e *endpoint) sharingNameWith(other *endpoint) *endpoint {
+	part := *e
+	part.srcAddrs.whole = iputil.Union(e.srcAddrs.addrs, other.srcAddrs.addrs)
+	part.dstAddrs.whole = iputil.Union(e.dstAddrs.addrs, other.dstAddrs.addrs)
+	return &part
 }
 
 // subtract narrows an endpoint to the addresses that other lacks. Either may be nil, which means no addresses.
@@ -192,7 +255,8 @@ func (e *endpoint) subtract(other *endpoint) *endpoint {
 func (e *endpoint) remove(other *endpoint) *endpoint {
 	rest := e.subtract(other)
 	if rest != nil {
-		rest.srcAddrs.whole, rest.dstAddrs.whole = e.srcAddrs.whole, e.dstAddrs.whole
+		rest.srcAddrs.whole = e.srcAddrs.whole
+		rest.dstAddrs.whole = e.dstAddrs.whole
 	}
 	return rest
 }
@@ -201,9 +265,12 @@ func (e *endpoint) remove(other *endpoint) *endpoint {
 // that a member releases has no guest afterwards, so it does not count as unfiltered.
 func (v *endpointVersions) matchOwnClasses() []*endpointVersions {
 	after := slices.Clone(v.after.listClasses())
-	if v.before != nil && v.after != nil && v.after.Kind == api.EndpointTier && !iputil.IsEmpty(v.before.filtered) {
-		tier, released := *v.after, iputil.Subtract(v.before.filtered, v.after.unfiltered)
-		tier.srcAddrs, tier.dstAddrs = tier.srcAddrs.without(iputil.Subtract(released, tier.sources)), tier.dstAddrs.without(released)
+	isKeptTier := v.before != nil && v.after != nil && v.after.Kind == api.EndpointTier
+	if isKeptTier && !iputil.IsEmpty(v.before.filtered) {
+		tier := *v.after
+		released := iputil.Subtract(v.before.filtered, v.after.unfiltered)
+		tier.srcAddrs = tier.srcAddrs.without(iputil.Subtract(released, tier.sources))
+		tier.dstAddrs = tier.dstAddrs.without(released)
 		after[0] = &tier
 	}
 	return matchClasses(v.before.listClasses(), after)

@@ -46,11 +46,13 @@ func (p *Policy) findConnections(from, to *endpoint, wanted traffic.Set) (found 
 	if p.frontends[to.address] != nil {
 		return p.findFrontendConnections(from, to, wanted)
 	}
-	c, remote := connection{from: from, to: to, headers: wanted}, to.address
+	c := connection{from: from, to: to, headers: wanted}
+	remote := to.address
 	if from.tier == "" {
 		remote = from.address
 	}
-	g, f := p.findGateway(remote), iputil.FamilyOf(remote)
+	g := p.findGateway(remote)
+	f := iputil.FamilyOf(remote)
 	switch {
 	case len(p.gateways) == 0:
 		return nil, DescribeNoPath(remote)
@@ -105,7 +107,8 @@ func (p *Policy) findFrontendConnections(from, to *endpoint, wanted traffic.Set)
 
 // connectTarget is like findConnections for one target and translated headers.
 func (p *Policy) connectTarget(from *endpoint, t *target, headers traffic.Set) (found []connection, loss string) {
-	c, f := connection{from: from, to: t.to, headers: headers, offset: t.offset, via: t.String()}, iputil.FamilyOf(t.address)
+	c := connection{from: from, to: t.to, headers: headers, offset: t.offset, via: t.String()}
+	f := iputil.FamilyOf(t.address)
 	switch {
 	case t.to == nil:
 		return nil, fmt.Sprintf("attachment %s is disabled", t.attachment)
@@ -123,7 +126,8 @@ func (p *Policy) connectTarget(from *endpoint, t *target, headers traffic.Set) (
 	case from.tier == t.tier && from.srcAddrs.addrs.Contains(t.private):
 		// No rule applies to a backend that is balanced to itself.
 		self := c.restrictSources(t.to.dstAddrs.addrs, f)
-		self.from, self.to = self.from.withoutRules(), self.to.withoutRules()
+		self.from = self.from.withoutRules()
+		self.to = self.to.withoutRules()
 		return []connection{self, c.restrictSources(iputil.Subtract(from.srcAddrs.addrs, t.to.dstAddrs.addrs), f)}, ""
 	case from.tier != t.tier && from.validSources != nil:
 		c = c.restrictSources(from.validSources, f)
@@ -156,7 +160,8 @@ func (p *Policy) verifyConnections(v *api.Verdict, ev *evaluator, from, to *endp
 	}
 	for _, c := range connections {
 		for _, found := range ev.findViolations(c.from, c.to, c.headers, v.Expect == model.Allow) {
-			found.From, found.To = cmp.Or(found.From, c.sources.apiAddresses()), cmp.Or(found.To, c.destinations.apiAddresses())
+			found.From = cmp.Or(found.From, c.sources.apiAddresses())
+			found.To = cmp.Or(found.To, c.destinations.apiAddresses())
 			found.Via = c.via
 			v.Violations = append(v.Violations, found)
 		}
@@ -165,7 +170,8 @@ func (p *Policy) verifyConnections(v *api.Verdict, ev *evaluator, from, to *endp
 
 // buildConnectionPath is buildPath for endpoints that satisfy needsConnections.
 func (p *Policy) buildConnectionPath(ev *evaluator, from, to *endpoint, wanted traffic.Set) api.ReachPath {
-	path, possible := api.ReachPath{From: from.Endpoint, To: to.Endpoint}, commonFamilies(from, to)
+	path := api.ReachPath{From: from.Endpoint, To: to.Endpoint}
+	possible := commonFamilies(from, to)
 	connections, _ := p.findConnections(from, to, wanted.Intersect(possible))
 	var terms []string
 	for _, c := range slices.Concat(connections, p.findIndirectConnections(from, to, wanted)) {
@@ -188,7 +194,9 @@ func (c connection) adjustPart(part api.ReachPart, possible traffic.Set) api.Rea
 		From:    cmp.Or(part.Packets.From, c.sources.ipSet()),
 		To:      cmp.Or(part.Packets.To, c.destinations.ipSet()),
 	}
-	part.From, part.To = cmp.Or(part.From, c.sources.apiAddresses()), cmp.Or(part.To, c.destinations.apiAddresses())
-	part.Traffic, part.Via = part.Packets.Traffic.Describe(possible), c.via
+	part.From = cmp.Or(part.From, c.sources.apiAddresses())
+	part.To = cmp.Or(part.To, c.destinations.apiAddresses())
+	part.Traffic = part.Packets.Traffic.Describe(possible)
+	part.Via = c.via
 	return part
 }

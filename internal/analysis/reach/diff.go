@@ -36,7 +36,8 @@ func missingOutcome() outcome {
 // compareOutcomes attributes a change to the ACLs that blocked the packet before or block it now.
 func compareOutcomes(before, after outcome) change {
 	c := change{egress: newDecision(noRule, false), ingress: newDecision(noRule, false)}
-	c.opens, c.closes = !before.isAllowed() && after.isAllowed(), before.isAllowed() && !after.isAllowed()
+	c.opens = !before.isAllowed() && after.isAllowed()
+	c.closes = before.isAllowed() && !after.isAllowed()
 	c.repliesChanged = before.isAllowed() && after.isAllowed() && before.replies != after.replies
 	blocked := after
 	if c.opens {
@@ -141,13 +142,26 @@ type endpointVersions struct {
 func matchEndpoints(before, after []*endpoint) []*endpointVersions {
 	var out []*endpointVersions
 	for len(before) > 0 || len(after) > 0 {
+		var order int
 		switch {
-		case len(after) == 0 || len(before) > 0 && compareEndpoints(before[0], after[0]) < 0:
-			out, before = append(out, &endpointVersions{before: before[0]}), before[1:]
-		case len(before) == 0 || compareEndpoints(after[0], before[0]) < 0:
-			out, after = append(out, &endpointVersions{after: after[0]}), after[1:]
+		case len(after) == 0:
+			order = -1
+		case len(before) == 0:
+			order = 1
 		default:
-			out, before, after = append(out, &endpointVersions{before: before[0], after: after[0]}), before[1:], after[1:]
+			order = compareEndpoints(before[0], after[0])
+		}
+		switch {
+		case order < 0: // deleted
+			out = append(out, &endpointVersions{before: before[0]})
+			before = before[1:]
+		case order > 0: // created
+			out = append(out, &endpointVersions{after: after[0]})
+			after = after[1:]
+		default:
+			out = append(out, &endpointVersions{before: before[0], after: after[0]})
+			before = before[1:]
+			after = after[1:]
 		}
 	}
 	return out
@@ -183,13 +197,18 @@ func newDiffer() *differ {
 		after:   newEvaluator(true),
 		srcAxes: map[[2]*filter]*axis[[2]cell]{},
 		dstAxes: map[[2]*filter]*axis[[2]cell]{},
-		result:  &api.Difference{Opens: []api.ReachChange{}, Closes: []api.ReachChange{}, Replies: []api.ReachChange{}},
+		result: &api.Difference{
+			Opens:   []api.ReachChange{},
+			Closes:  []api.ReachChange{},
+			Replies: []api.ReachChange{},
+		},
 	}
 }
 
 // mayDiffer reports whether rules apply between two endpoints, and either endpoint has changed.
 func mayDiffer(from, to *endpointVersions) bool {
-	src, dst := from.latest(), to.latest()
+	src := from.latest()
+	dst := to.latest()
 	switch {
 	case from.unchanged && to.unchanged:
 		return false
@@ -198,7 +217,11 @@ func mayDiffer(from, to *endpointVersions) bool {
 	case isSameGuest(src, dst) && isSameGuest(cmp.Or(from.before, src), cmp.Or(to.before, dst)):
 		return false
 	}
-	return !staysInTier(src, dst) || from.hasGroups() || to.hasGroups() || from.gainsMemberAddress() || to.gainsMemberAddress()
+	if !staysInTier(src, dst) {
+		return true
+	}
+	// Within a tier, only security groups apply.
+	return from.hasGroups() || to.hasGroups() || from.gainsMemberAddress() || to.gainsMemberAddress()
 }
 
 // gainsMemberAddress reports whether an unfiltered guest can now hold a virtual IP that only members could hold.
@@ -211,7 +234,8 @@ func (d *differ) diffPair(from, to *endpointVersions) {
 	if !mayDiffer(from, to) {
 		return
 	}
-	src, dst := *from, *to
+	src := *from
+	dst := *to
 	if from.before != nil && to.before != nil {
 		src.before, dst.before = d.before.connect(from.before, to.before)
 	}
@@ -221,16 +245,25 @@ func (d *differ) diffPair(from, to *endpointVersions) {
 	prod := d.buildProduct(&src, &dst)
 	possible := prod.possibleTraffic()
 	for _, f := range d.listChanges(prod, from, to) {
-		c := api.ReachChange{FromEndpoint: from.latest().Endpoint, ToEndpoint: to.latest().Endpoint, Traffic: f.traffic.Describe(possible),
-			Replies: f.value.replies, Packets: f.packetSet(), Possible: possible, Via: to.latest().via}
+		c := api.ReachChange{
+			FromEndpoint: from.latest().Endpoint,
+			ToEndpoint:   to.latest().Endpoint,
+			Traffic:      f.traffic.Describe(possible),
+			Replies:      f.value.replies,
+			Packets:      f.packetSet(),
+			Possible:     possible,
+			Via:          to.latest().via,
+		}
 		c.Protocols.Set = f.traffic
 		c.Outside = c.FromEndpoint.Kind == api.EndpointOutside || c.ToEndpoint.Kind == api.EndpointOutside ||
 			crossesPeering(from.latest(), to.latest())
-		c.From, c.To = f.from.apiAddresses(), f.to.apiAddresses()
+		c.From = f.from.apiAddresses()
+		c.To = f.to.apiAddresses()
 		// An endpoint has other addresses too: those of its other classes, or those behind it.
 		c.Packets.From = cmp.Or(c.Packets.From, prod.src.space.addrs)
 		c.Packets.To = cmp.Or(c.Packets.To, prod.dst.space.addrs)
-		c.By = append(src.after.describeDecision(f.value.egress, model.Egress), dst.after.describeDecision(f.value.ingress, model.Ingress)...)
+		c.By = src.after.describeDecision(f.value.egress, model.Egress)
+		c.By = append(c.By, dst.after.describeDecision(f.value.ingress, model.Ingress)...)
 		switch {
 		case f.value.opens:
 			d.result.Opens = append(d.result.Opens, c)
@@ -272,7 +305,10 @@ func (d *differ) buildProduct(from, to *endpointVersions) *product[[2]cell, chan
 	if from.after != nil && to.after != nil {
 		ingress[1], egress[1], replies[1] = d.after.buildFilters(from.after, to.after)
 	}
-	prod := &product[[2]cell, change]{src: zipFilters(d.srcAxes, ingress, from.srcAddrs), dst: zipFilters(d.dstAxes, egress, to.dstAddrs)}
+	prod := &product[[2]cell, change]{
+		src: zipFilters(d.srcAxes, ingress, from.srcAddrs),
+		dst: zipFilters(d.dstAxes, egress, to.dstAddrs),
+	}
 	var casePairs [2][][2]int
 	for f := range prod.replyCases {
 		prod.replyCases[f] = traffic.Join(replies[0].cases[f], replies[1].cases[f], func(b, a int) int {
@@ -345,15 +381,22 @@ func (v *endpointVersions) dstAddrs() addrSpace {
 // isUnchanged reports whether the endpoint exists in both policies with the same addresses and
 // rules.
 func (v *endpointVersions) isUnchanged() bool {
-	a, b := v.before, v.after
-	if a == nil || b == nil || !cmp.Or(a.validSources, a.srcAddrs.addrs).Equal(cmp.Or(b.validSources, b.srcAddrs.addrs)) {
+	a := v.before
+	b := v.after
+	if a == nil || b == nil {
+		return false
+	}
+	if !cmp.Or(a.validSources, a.srcAddrs.addrs).Equal(cmp.Or(b.validSources, b.srcAddrs.addrs)) {
 		return false
 	}
 	if a.forgesMAC != b.forgesMAC {
 		return false
 	}
-	if a.peer != nil && (!a.peer.offered.Equal(b.peer.offered) || !a.peer.inbound.Equal(b.peer.inbound)) {
-		return false
+	if a.peer != nil {
+		carriesSameAddresses := a.peer.offered.Equal(b.peer.offered) && a.peer.inbound.Equal(b.peer.inbound)
+		if !carriesSameAddresses {
+			return false
+		}
 	}
 	return a.srcAddrs.addrs.Equal(b.srcAddrs.addrs) && a.dstAddrs.addrs.Equal(b.dstAddrs.addrs) && a.acl.hasSameRules(b.acl)
 }

@@ -138,7 +138,12 @@ func (ev *evaluator) narrow(s addrSpace, keep *netipx.IPSet) addrSpace {
 // buildProduct returns the outcome of every packet between two endpoints.
 func (ev *evaluator) buildProduct(from, to *endpoint) *product[cell, outcome] {
 	ingress, egress, replies := ev.buildFilters(from, to)
-	return &product[cell, outcome]{src: &ingress.axis, dst: &egress.axis, replyCases: replies.cases, combine: replies.combineCells}
+	return &product[cell, outcome]{
+		src:        &ingress.axis,
+		dst:        &egress.axis,
+		replyCases: replies.cases,
+		combine:    replies.combineCells,
+	}
 }
 
 // buildFilters returns the destination's ingress filter over the source addresses, the source's

@@ -34,9 +34,16 @@ type entranceKey struct {
 }
 
 func compareEntrances(a, b entranceKey) int {
-	return cmp.Or(cmp.Compare(a.network, b.network), netipx.ComparePrefix(a.address, b.address), model.CompareIDs(a.resource, b.resource),
-		cmp.Compare(b.offset, a.offset), cmp.Compare(a.attachment, b.attachment), cmp.Compare(a.tier, b.tier), a.private.Compare(b.private),
-		cmp.Compare(a.part, b.part))
+	return cmp.Or(
+		cmp.Compare(a.network, b.network),
+		netipx.ComparePrefix(a.address, b.address),
+		model.CompareIDs(a.resource, b.resource),
+		cmp.Compare(b.offset, a.offset),
+		cmp.Compare(a.attachment, b.attachment),
+		cmp.Compare(a.tier, b.tier),
+		a.private.Compare(b.private),
+		cmp.Compare(a.part, b.part),
+	)
 }
 
 // entrance is the traffic that arrives at a tier's ACL on one way. The zero value has none.
@@ -64,8 +71,12 @@ func listRoutedParts(before, after *Policy) (parts []routedPart) {
 	for _, tier := range matchEndpoints(cmp.Or(before, &Policy{}).tiers, cmp.Or(after, &Policy{}).tiers) {
 		for _, v := range tier.matchOwnClasses() {
 			absent := &endpoint{dstAddrs: newHostSpace()}
-			old, current := cmp.Or(v.before, absent), cmp.Or(v.after, absent)
-			label, a, b := v.latest().Endpoint, old.dstAddrs, current.dstAddrs
+			old := cmp.Or(v.before, absent)
+			current := cmp.Or(v.after, absent)
+			label := v.latest().Endpoint
+			a := old.dstAddrs
+			b := current.dstAddrs
+			// The addresses that stay, those that are removed, and those that are added.
 			parts = append(parts,
 				routedPart{label, b.narrow(a.addrs), [2]*compiledACL{old.acl, current.acl}},
 				routedPart{label, a.narrow(iputil.Subtract(a.addrs, b.addrs)), [2]*compiledACL{old.acl, nil}},
@@ -86,7 +97,13 @@ func (p *Policy) listEntrances(parts []routedPart, version int) map[entranceKey]
 		for _, prefix := range g.RoutedPrefixes() {
 			for i, part := range parts {
 				if f := iputil.FamilyOf(prefix.Addr()); part.acls[version] != nil && part.space.addrs.OverlapsPrefix(prefix) {
-					key := entranceKey{network: g.Spec.Network, address: prefix, resource: g.Gateway.ID(), tier: part.Name, part: i}
+					key := entranceKey{
+						network:  g.Spec.Network,
+						address:  prefix,
+						resource: g.Gateway.ID(),
+						tier:     part.Name,
+						part:     i,
+					}
 					entrances[key] = entrance{admission{g, f, part.acls[version]}, traffic.All().Only(f)}
 				}
 			}
@@ -94,8 +111,15 @@ func (p *Policy) listEntrances(parts []routedPart, version int) map[entranceKey]
 		for _, class := range expandTiers(p.tiers) {
 			for _, t := range p.findTargets(class) {
 				if p.serves(g, t.address) {
-					key := entranceKey{network: g.Spec.Network, address: iputil.HostPrefix(t.address), resource: t.resource,
-						tier: t.tier, attachment: t.attachment, private: t.private, offset: t.offset}
+					key := entranceKey{
+						network:    g.Spec.Network,
+						address:    iputil.HostPrefix(t.address),
+						resource:   t.resource,
+						tier:       t.tier,
+						attachment: t.attachment,
+						private:    t.private,
+						offset:     t.offset,
+					}
 					entrances[key] = entrance{admission{g, iputil.FamilyOf(t.address), class.acl}, t.headers}
 				}
 			}
@@ -107,7 +131,8 @@ func (p *Policy) listEntrances(parts []routedPart, version int) map[entranceKey]
 // restrictExposure limits the exposure of a routed prefix to the addresses of the part.
 func (part routedPart) restrictExposure(e *api.Exposure) {
 	prefix := e.Packets.To
-	e.Groups, e.Packets.To = part.Groups, iputil.Intersect(prefix, part.space.addrs)
+	e.Groups = part.Groups
+	e.Packets.To = iputil.Intersect(prefix, part.space.addrs)
 	if part.space.whole != nil && !iputil.Intersect(prefix, part.space.whole).Equal(e.Packets.To) {
 		e.Destinations = new(part.space.describeSubset(e.Packets.To))
 	}
@@ -121,7 +146,8 @@ func (a admission) buildEndpoints() (from, to *endpoint) {
 	all := newExactSpace(iputil.SetOf(defaultPrefixes()))
 	sources := newExactSpace(iputil.Intersect(a.gateway.remote, all.ofFamily(a.family)))
 	if a.gateway.Spec.Type == model.GatewayPublic { // descriptions need not exclude the VPC's own addresses
-		sources.prefixes, sources.unusable = all.prefixes, iputil.Subtract(all.addrs, sources.addrs)
+		sources.prefixes = all.prefixes
+		sources.unusable = iputil.Subtract(all.addrs, sources.addrs)
 	}
 	return &endpoint{srcAddrs: sources}, &endpoint{acl: a.acl, dstAddrs: all}
 }
@@ -129,21 +155,26 @@ func (a admission) buildEndpoints() (from, to *endpoint) {
 // Exposure returns all traffic from external networks that reaches guests, or ErrExposureTooLarge.
 func (p *Policy) Exposure(ctx context.Context) ([]api.Exposure, error) {
 	d, err := DiffExposure(ctx, nil, p)
-	return d.Opens, err
+	if err != nil {
+		return nil, err
+	}
+	return d.Opens, nil
 }
 
 // DiffExposure returns the exposure that a change adds and removes, or ErrExposureTooLarge. Either
 // policy may be nil. Traffic that moves to another attachment or target port is in both lists.
 func DiffExposure(ctx context.Context, before, after *Policy) (api.ExposureDifference, error) {
 	d := &exposureDiffer{flows: map[[2]admission][]flow[change]{}, parts: listRoutedParts(before, after)}
-	old, current := before.listEntrances(d.parts, 0), after.listEntrances(d.parts, 1)
+	old := before.listEntrances(d.parts, 0)
+	current := after.listEntrances(d.parts, 1)
 	keys := slices.AppendSeq(slices.Collect(maps.Keys(old)), maps.Keys(current))
 	slices.SortFunc(keys, compareEntrances)
 	for _, key := range slices.Compact(keys) {
 		if err := ctx.Err(); err != nil {
 			return api.ExposureDifference{}, err
 		}
-		a, b := old[key], current[key]
+		a := old[key]
+		b := current[key]
 		d.addChanges(key, a.admission, b.admission, a.headers.Intersect(b.headers))
 		d.addChanges(key, a.admission, admission{}, a.headers.Minus(b.headers))
 		d.addChanges(key, admission{}, b.admission, b.headers.Minus(a.headers))
@@ -189,7 +220,8 @@ func (d *exposureDiffer) addChanges(key entranceKey, before, after admission, he
 	}
 	for _, f := range d.ensureFlows(before, after) {
 		d.examined++
-		if f.traffic = f.traffic.Intersect(headers); f.traffic.Empty() {
+		f.traffic = f.traffic.Intersect(headers)
+		if f.traffic.Empty() {
 			continue
 		}
 		e := key.describeFlow(f)
@@ -207,13 +239,22 @@ func (d *exposureDiffer) addChanges(key entranceKey, before, after admission, he
 }
 
 func (k entranceKey) describeFlow(f flow[change]) api.Exposure {
-	public, possible := shiftPorts(f.traffic, -k.offset), traffic.All().Only(iputil.FamilyOf(k.address.Addr()))
+	public := shiftPorts(f.traffic, -k.offset)
+	possible := traffic.All().Only(iputil.FamilyOf(k.address.Addr()))
 	address := api.Addresses{In: []netip.Prefix{k.address}}
 	e := api.Exposure{
-		VPC: k.resource.VPC, Network: k.network, Address: address.String(), Traffic: public.Describe(possible),
-		Kind: k.resource.Kind, Name: k.resource.Name,
-		Tier: k.tier, Attachment: k.attachment, TargetAddress: k.private, TargetTraffic: f.traffic.Describe(possible),
-		Replies: f.value.replies, Packets: api.PacketSet{Traffic: public, From: f.from.set, To: iputil.SetOf(address.In)},
+		VPC:           k.resource.VPC,
+		Network:       k.network,
+		Address:       address.String(),
+		Traffic:       public.Describe(possible),
+		Kind:          k.resource.Kind,
+		Name:          k.resource.Name,
+		Tier:          k.tier,
+		Attachment:    k.attachment,
+		TargetAddress: k.private,
+		TargetTraffic: f.traffic.Describe(possible),
+		Replies:       f.value.replies,
+		Packets:       api.PacketSet{Traffic: public, From: f.from.set, To: iputil.SetOf(address.In)},
 	}
 	e.Protocols.Set = public
 	e.TargetProtocols.Set = f.traffic

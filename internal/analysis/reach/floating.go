@@ -32,14 +32,22 @@ func (p *Policy) addFloatingIPs(view model.View) error {
 			guest := attachment.Spec.(*model.AttachmentSpec)
 			if private := spec.Target(guest); private.IsValid() {
 				nat.floating[private] = spec.Address
-				p.addTarget(&target{resource: r.ID(), address: spec.Address, private: private, attachment: spec.Attachment,
-					tier: guest.Tier, to: p.newTargetEndpoint(spec.Attachment, spec.Address), headers: traffic.All().Only(traffic.IPv4)})
+				p.addTarget(&target{
+					resource:   r.ID(),
+					address:    spec.Address,
+					private:    private,
+					attachment: spec.Attachment,
+					tier:       guest.Tier,
+					to:         p.newTargetEndpoint(spec.Attachment, spec.Address),
+					headers:    traffic.All().Only(traffic.IPv4),
+				})
 			}
 		}
 	}
 	holders := newHostSpace(slices.Collect(maps.Keys(nat.floating))...).addrs
 	snat := iputil.SetOf(p.public.SNATPrefixes())
-	nat.shared, nat.translated = iputil.Subtract(snat, holders), iputil.Union(snat, holders)
+	nat.shared = iputil.Subtract(snat, holders)
+	nat.translated = iputil.Union(snat, holders)
 	p.public.outbound = iputil.Union(p.public.outbound, holders)
 	for _, e := range slices.Concat(expandTiers(p.tiers), p.attachments) {
 		if e.acl.hairpin == nil && slices.ContainsFunc(p.findTargets(e), (*target).isFloating) {
@@ -90,7 +98,16 @@ func (p *Policy) newFloatingEndpoint(e *endpoint) *endpoint {
 	}
 	s := newHostSpace(addrs...)
 	s.routed = true
-	return &endpoint{Endpoint: e.Endpoint, tier: e.tier, class: e.class, acl: e.acl.hairpin, srcAddrs: s, dstAddrs: s, owner: e, via: "floating IP"}
+	return &endpoint{
+		Endpoint: e.Endpoint,
+		tier:     e.tier,
+		class:    e.class,
+		acl:      e.acl.hairpin,
+		srcAddrs: s,
+		dstAddrs: s,
+		owner:    e,
+		via:      "floating IP",
+	}
 }
 
 // listFloating returns the floating counterparts of an endpoint's classes. e may be nil.
@@ -113,12 +130,14 @@ func (v *endpointVersions) matchFloating(before, after *Policy) []*endpointVersi
 		}
 		var moved []netip.Addr
 		for _, t := range after.findTargets(v.after.owner) {
-			if t.isFloating() && v.before.dstAddrs.addrs.Contains(t.address) && before.frontends[t.address].targets[0].private != t.private {
+			existedBefore := t.isFloating() && v.before.dstAddrs.addrs.Contains(t.address)
+			if existedBefore && before.frontends[t.address].targets[0].private != t.private {
 				moved = append(moved, t.address)
 			}
 		}
 		if len(moved) > 0 {
-			kept, removed := *v.before, *v.before
+			kept := *v.before
+			removed := *v.before
 			removed.dstAddrs.addrs = newHostSpace(moved...).addrs
 			kept.dstAddrs.addrs = iputil.Subtract(kept.dstAddrs.addrs, removed.dstAddrs.addrs)
 			v.before = &kept
@@ -158,12 +177,14 @@ func (p *Policy) DependsOnHairpin(expectation *model.Resource) bool {
 	if p.public == nil {
 		return false
 	}
-	spec, network := expectation.Spec.(*model.ExpectationSpec), iputil.SetOf(p.public.Network.CIDRs)
+	spec := expectation.Spec.(*model.ExpectationSpec)
+	network := iputil.SetOf(p.public.Network.CIDRs)
 	snat := iputil.SetOf(p.public.SNATPrefixes())
 	for _, from := range p.resolveEndpoint(spec.From, Source).listAll() {
 		for _, to := range p.resolveEndpoint(spec.To, Destination).listAll() {
 			switch {
 			case from.tier == "", from.peer != nil, to.peer != nil, from.linkLocal, to.linkLocal:
+				// Such a pair cannot be a call between the VPC's guests through a floating IP.
 			case network.Contains(to.address):
 				f := p.frontends[to.address]
 				return f == nil || len(f.targets) == 0 || f.targets[0].isFloating()

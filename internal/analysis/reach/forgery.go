@@ -51,10 +51,11 @@ func (g *guest) describe() string { return "attachment " + g.name }
 func (b *policyBuilder) addSourceValidation() {
 	p := b.policy
 	validatesAll := model.HasSecurityGroups(b.view, p.vpc) || model.HasPeerings(b.view, p.vpc)
-	validatesStateful := model.HasServices(b.view, p.vpc)
+	hasServices := model.HasServices(b.view, p.vpc)
 	var prefixes []netip.Prefix
 	for _, tier := range p.tiers {
-		if validatesAll || (validatesStateful && !tier.acl.stateless) {
+		validatesForServices := hasServices && !tier.acl.stateless
+		if validatesAll || validatesForServices {
 			prefixes = append(prefixes, tier.dstAddrs.prefixes...)
 		}
 	}

@@ -131,10 +131,18 @@ func (r *peer) hideUnusedAddresses() {
 // importEndpoint returns an endpoint of the peer's policy as this VPC sees it.
 func (r *peer) importEndpoint(label api.Endpoint, e *endpoint) *endpoint {
 	imported := &endpoint{
-		Endpoint: label, tier: "peer/" + r.name, class: e.tier + "/" + e.class, peer: r, acl: e.acl,
-		srcAddrs: e.srcAddrs, dstAddrs: e.dstAddrs, validSources: e.validSources,
-		address: e.address, nextHop: e.nextHop, virtual: e.virtual,
-		assigned: e.assignable, // the peer's policy lacks most attachments without groups
+		Endpoint:     label,
+		tier:         "peer/" + r.name,
+		class:        e.tier + "/" + e.class,
+		peer:         r,
+		acl:          e.acl,
+		srcAddrs:     e.srcAddrs,
+		dstAddrs:     e.dstAddrs,
+		validSources: e.validSources,
+		address:      e.address,
+		nextHop:      e.nextHop,
+		virtual:      e.virtual,
+		assigned:     e.assignable, // the peer's policy lacks most attachments without groups
 	}
 	imported.dstAddrs.routed = false
 	if e.forger != "" {
@@ -142,7 +150,8 @@ func (r *peer) importEndpoint(label api.Endpoint, e *endpoint) *endpoint {
 	}
 	if r.redacted && e.acl != nil {
 		acl := *e.acl
-		acl.redacted, imported.acl = true, &acl
+		acl.redacted = true
+		imported.acl = &acl
 	}
 	return imported
 }
@@ -155,7 +164,12 @@ func (r *peer) describeFailure() string {
 func (r *peer) resolveAddress(addr netip.Addr, role Role) (out resolution) {
 	label := api.Endpoint{Kind: api.EndpointAddress, Name: addr.String()}
 	if r.policy == nil {
-		e := &endpoint{address: addr, srcAddrs: newHostSpace(addr), dstAddrs: newHostSpace(addr), assignable: &netipx.IPSet{}}
+		e := &endpoint{
+			address:    addr,
+			srcAddrs:   newHostSpace(addr),
+			dstAddrs:   newHostSpace(addr),
+			assignable: &netipx.IPSet{},
+		}
 		return resolution{endpoints: []*endpoint{r.importEndpoint(label, e)}, loss: r.describeFailure()}
 	}
 	found := r.policy.resolveDestination(addr)
@@ -197,10 +211,12 @@ func (p *Policy) verifyPeerPair(v *api.Verdict, ev *evaluator, from, to *endpoin
 	if crossesPeering(from, to) && p.frontends[to.address] == nil {
 		src, dst := ev.connect(from, to)
 		v.Violations = append(v.Violations, ev.findViolations(src, dst, wanted, v.Expect == model.Allow)...)
-		f, local := iputil.FamilyOf(inPeer.address), to.dstAddrs
+		f := iputil.FamilyOf(inPeer.address)
+		local := to.dstAddrs
 		carried := iputil.Union(inPeer.peer.inbound, p.listFrontends())
 		if to == inPeer {
-			local, carried = from.srcAddrs, to.peer.offered
+			local = from.srcAddrs
+			carried = to.peer.offered
 		}
 		lost := iputil.Subtract(local.ofFamily(f), carried)
 		if iputil.IsEmpty(lost) {
@@ -215,9 +231,11 @@ func (p *Policy) verifyPeerPair(v *api.Verdict, ev *evaluator, from, to *endpoin
 
 // buildPeerPath is findPath for a pair that crosses a peering. It reports all classes of the peer as one endpoint.
 func (ev *evaluator) buildPeerPath(from, to *endpoint, wanted traffic.Set) api.ReachPath {
-	sources, destinations := []*endpoint{from}, to.listClasses()
+	sources := []*endpoint{from}
+	destinations := to.listClasses()
 	if from.peer != nil {
-		sources, destinations = from.listClasses(), []*endpoint{to}
+		sources = from.listClasses()
+		destinations = []*endpoint{to}
 	}
 	if to.routed != nil {
 		destinations = append(destinations, to.routed)
@@ -244,8 +262,12 @@ func (ev *evaluator) buildPeerPath(from, to *endpoint, wanted traffic.Set) api.R
 	if from.peer != nil {
 		space = from.srcAddrs
 	}
-	return api.ReachPath{From: from.Endpoint, To: to.Endpoint,
-		Parts: mergeClasses(parts, space, peerSide), Traffic: joinTerms(mergeClasses(summary, space, peerSide))}
+	return api.ReachPath{
+		From:    from.Endpoint,
+		To:      to.Endpoint,
+		Parts:   mergeClasses(parts, space, peerSide),
+		Traffic: joinTerms(mergeClasses(summary, space, peerSide)),
+	}
 }
 
 // mergeClasses merges the items that differ only in a peer's addresses, which peerSide selects.
@@ -256,18 +278,22 @@ func mergeClasses[T fmt.Stringer](items []T, space addrSpace, peerSide func(*T) 
 	for _, item := range items {
 		description, addrs := peerSide(&item)
 		set := cmp.Or(*addrs, space.addrs)
-		*description, *addrs = nil, nil
+		*description = nil
+		*addrs = nil
 		key := item.String()
 		i := slices.IndexFunc(indexes[key], func(i int) bool { return reflect.DeepEqual(merged[i], item) })
 		if i < 0 {
-			i, indexes[key] = len(indexes[key]), append(indexes[key], len(merged))
-			merged, sets = append(merged, item), append(sets, nil)
+			i = len(indexes[key])
+			indexes[key] = append(indexes[key], len(merged))
+			merged = append(merged, item)
+			sets = append(sets, nil)
 		}
 		sets[indexes[key][i]] = append(sets[indexes[key][i]], set)
 	}
 	for i := range merged {
 		description, addrs := peerSide(&merged[i])
-		if *addrs = iputil.Union(sets[i]...); !cmp.Or(space.whole, space.addrs).Equal(*addrs) {
+		*addrs = iputil.Union(sets[i]...)
+		if !cmp.Or(space.whole, space.addrs).Equal(*addrs) {
 			*description = new(space.describeSparseSubset(*addrs))
 		}
 	}

@@ -57,9 +57,11 @@ func (t *tracer) redactError(peer string, err error) error {
 
 // checkPeeringRows is like checkRows for the VPC's side of a peering. Either VPC may own the transit switch.
 func (t *tracer) checkPeeringRows(peer *tracer) error {
-	id, port := model.VPCID(t.vpc), translate.PeeringSwitchPortName(t.vpc, peer.vpc)
-	if err := t.checkRow(id, nbdb.LogicalSwitchPortTable, port); err != nil && peer.checkRow(id, nbdb.LogicalSwitchPortTable, port) != nil {
-		return err
+	id := model.VPCID(t.vpc)
+	port := translate.PeeringSwitchPortName(t.vpc, peer.vpc)
+	localErr := t.checkRow(id, nbdb.LogicalSwitchPortTable, port)
+	if localErr != nil && peer.checkRow(id, nbdb.LogicalSwitchPortTable, port) != nil {
+		return localErr
 	}
 	return t.checkRow(id, nbdb.LogicalRouterPortTable, translate.PeeringPortName(t.vpc, peer.vpc))
 }
@@ -180,7 +182,8 @@ func (t *tracer) redactWalks(walks []*walk) []*walk {
 
 // setVPC marks the endpoints and hops of a remote half.
 func (w *walk) setVPC(vpc string) {
-	w.From.VPC, w.To.VPC = vpc, vpc
+	w.From.VPC = vpc
+	w.To.VPC = vpc
 	for _, hops := range [][]api.TraceHop{w.Hops, cmp.Or(w.Reply, &api.TraceReply{}).Hops} {
 		for i := range hops {
 			hops[i].VPC = vpc
@@ -190,22 +193,35 @@ func (w *walk) setVPC(vpc string) {
 
 // joinHalves returns the whole path of a packet across a peering.
 func joinHalves(local, remote *walk, inbound bool) *walk {
-	first, second := local, remote
+	first := local
+	second := remote
 	if inbound {
-		first, second = remote, local
+		first = remote
+		second = local
 	}
-	w := &walk{TracePath: first.TracePath, packet: local.packet, halves: []*walk{first}, choices: first.choices + second.choices}
-	w.To, w.Packet, w.Reply = second.To, local.Packet, nil
+	w := &walk{
+		TracePath: first.TracePath,
+		packet:    local.packet,
+		halves:    []*walk{first},
+		choices:   first.choices + second.choices,
+	}
+	w.To = second.To
+	w.Packet = local.Packet
+	w.Reply = nil
 	if !first.Passes {
 		return w
 	}
-	w.halves, w.Hops = append(w.halves, second), slices.Concat(first.Hops, second.Hops)
-	w.Passes, w.Outcome, w.Reason = second.Passes, second.Outcome, second.Reason
+	w.halves = append(w.halves, second)
+	w.Hops = slices.Concat(first.Hops, second.Hops)
+	w.Passes = second.Passes
+	w.Outcome = second.Outcome
+	w.Reason = second.Reason
 	switch {
 	case first.Reply == nil || second.Reply == nil:
+		// The reply is known only if both halves have one.
 	case second.Reply.Passes:
 		w.Reply = &api.TraceReply{Passes: first.Reply.Passes, Hops: slices.Concat(second.Reply.Hops, first.Reply.Hops)}
-	default:
+	default: // the reply is dropped before it crosses the peering
 		w.Reply = second.Reply
 	}
 	return w

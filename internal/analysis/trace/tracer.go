@@ -123,6 +123,7 @@ func (t *tracer) makeID(kind model.Kind, name string) model.ID {
 // traceAll traces each header between each pair of hosts, and merges equivalent paths.
 func (t *tracer) traceAll(ctx context.Context, r *api.TraceReport, headers []traffic.Packet) ([]*walk, error) {
 	to, toErr := t.resolveHosts(r.To, reach.Destination, host{})
+	// toErr is checked later, so that an error in the source is reported first.
 	var firstDst host
 	if len(to) > 0 {
 		firstDst = to[0]

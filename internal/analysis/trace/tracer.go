@@ -51,7 +51,14 @@ func Trace(ctx context.Context, in Input, q api.TraceQuery) (*api.TraceReport, e
 	if err := t.loadPeer(ctx, in, q.From, q.To); err != nil {
 		return nil, err
 	}
-	r := &api.TraceReport{VPC: in.VPC, From: q.From, To: q.To, Traffic: set.String(), Planned: q.Set != nil, Reachable: true}
+	r := &api.TraceReport{
+		VPC:       in.VPC,
+		From:      q.From,
+		To:        q.To,
+		Traffic:   set.String(),
+		Planned:   q.Set != nil,
+		Reachable: true,
+	}
 	r.Protocols.Set = set
 	walks, err := t.traceAll(ctx, r, headers)
 	if err != nil {
@@ -116,6 +123,7 @@ func (t *tracer) makeID(kind model.Kind, name string) model.ID {
 // traceAll traces each header between each pair of hosts, and merges equivalent paths.
 func (t *tracer) traceAll(ctx context.Context, r *api.TraceReport, headers []traffic.Packet) ([]*walk, error) {
 	to, toErr := t.resolveHosts(r.To, reach.Destination, host{})
+	// toErr is checked later, so that an error in the source is reported first.
 	var firstDst host
 	if len(to) > 0 {
 		firstDst = to[0]

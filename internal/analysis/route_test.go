@@ -41,7 +41,7 @@ func TestTraceAndVerifyFollowRoutes(t *testing.T) {
 		{"client", "172.16.66.5", "tcp/80", false, "dropped route quarantine: 172.16.66.0/24 is a blackhole$"},
 		{"172.16.0.5", "client", "tcp/22", true, "tier edge to tier app"},
 		{"172.16.0.5", "client", "tcp/80", false, "^tier edge deny"},
-		{"172.16.66.5", "client", "tcp/22", true, "established connection.*is a blackhole$"},
+		{"172.16.66.5", "client", "tcp/22", true, "established connection.*is a blackhole .*forged its address$"}, // a lists the address, b forges it
 		{"client", "outside", "tcp/22", true, "no route"},
 	} {
 		query := "from: " + c.from + ", to: " + c.to + ", traffic: " + c.traffic

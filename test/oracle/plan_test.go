@@ -341,12 +341,26 @@ func (f *fixture) listDeliveries(exposures []api.Exposure, p oracle.Packet) map[
 	return deliveries
 }
 
+// sampleExposures returns one packet of each exposure through NAT. Random packets rarely hit a listener.
+func sampleExposures(exposures []api.Exposure) (packets []oracle.Packet) {
+	for _, e := range exposures {
+		if e.Attachment == "" {
+			continue
+		}
+		headers, _ := e.Packets.Traffic.Headers(1)
+		src := e.Packets.From.Ranges()[0].To()
+		dst := e.Packets.To.Ranges()[0].From()
+		packets = append(packets, oracle.NewPacket(src, dst, headers[0]))
+	}
+	return packets
+}
+
 func TestExposureAgreesWithOracle(t *testing.T) {
 	seen := coverage{}
 	forEachVPC(t, 30, 300, func(f *fixture) {
 		exposures, err := f.policy.Exposure(f.t.Context())
 		require.NoError(f.t, err)
-		for _, p := range f.drawPackets(300) {
+		for _, p := range slices.Concat(f.drawPackets(300), sampleExposures(exposures)) {
 			want := f.predictDeliveries(p)
 			got := f.listDeliveries(exposures, p)
 			for _, d := range slices.AppendSeq(slices.Collect(maps.Keys(want)), maps.Keys(got)) {

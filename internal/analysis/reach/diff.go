@@ -129,7 +129,7 @@ func (v *endpointVersions) mergePeerChanges(changes []api.ReachChange) []api.Rea
 		func(c *api.ReachChange) (**api.Addresses, **netipx.IPSet) { return &c.To, &c.Packets.To })
 	inbound = mergeClasses(inbound, oldest.sources.union(latest.sources),
 		func(c *api.ReachChange) (**api.Addresses, **netipx.IPSet) { return &c.From, &c.Packets.From })
-	return slices.Concat(others, outbound, inbound)
+	return append(others, slices.Concat(outbound, inbound)...) // never nil, so that JSON has a list
 }
 
 // endpointVersions holds one endpoint before and after a change.

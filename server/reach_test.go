@@ -117,12 +117,13 @@ func TestSingleWritesCheckExpectationsAndOpenings(t *testing.T) {
 
 // The error names the rule that would block the traffic.
 func TestRemovalsThatViolateExpectationsNeedOverride(t *testing.T) {
-	const vpc, violation = "/v1/vpcs/shop", "Expectation shop/reserved: allow 10.10.2.200 -> db tcp 5432 will not hold: tcp 5432 is blocked by "
-	for name, c := range map[string]struct{ method, path, body, by string }{
-		"delete tier":      {"DELETE", vpc + "/tiers/app?cascade=true", "", "db/ingress default"},
-		"bulk delete tier": {"POST", "/v1/delete?cascade=true", `{"items": [{"kind": "Tier", "vpc": "shop", "name": "app"}]}`, "db/ingress default"},
-		"replace ACL":      {"POST", vpc + "/tiers/db/acl?", `{"acl": "default-deny"}`, "default-deny/ingress default"},
-		"remove all rules": {"PUT", vpc + "/acls/db?", `{"spec": {"defaults": {"egress": "deny"}}}`, "db/ingress default"},
+	const vpc, violation = "/v1/vpcs/shop", "Expectation shop/reserved: allow 10.10.2.200 -> db tcp 5432 will not hold: "
+	const noPath, blocked = "the VPC has no gateway, and no route", "tcp 5432 is blocked by "
+	for name, c := range map[string]struct{ method, path, body, reason string }{
+		"delete tier":      {"DELETE", vpc + "/tiers/app?cascade=true", "", noPath},
+		"bulk delete tier": {"POST", "/v1/delete?cascade=true", `{"items": [{"kind": "Tier", "vpc": "shop", "name": "app"}]}`, noPath},
+		"replace ACL":      {"POST", vpc + "/tiers/db/acl?", `{"acl": "default-deny"}`, blocked + "default-deny/ingress default"},
+		"remove all rules": {"PUT", vpc + "/acls/db?", `{"spec": {"defaults": {"egress": "deny"}}}`, blocked + "db/ingress default"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newFixture(t, sandbox.Options{NoNorthd: true})
@@ -130,7 +131,7 @@ func TestRemovalsThatViolateExpectationsNeedOverride(t *testing.T) {
 			f.request("PUT", vpc+"/expectations/reserved", `{"spec": {"from": "10.10.2.200", "to": "db", "traffic": "tcp/5432", "expect": "allow"}}`).
 				requireStatus(201)
 			before := f.request("GET", "/v1/export", "").requireStatus(200).text
-			require.Contains(t, f.request(c.method, c.path, c.body).requireProblem(422, "invalid").Detail, violation+c.by)
+			require.Contains(t, f.request(c.method, c.path, c.body).requireProblem(422, "invalid").Detail, violation+c.reason)
 			require.Equal(t, before, f.request("GET", "/v1/export", "").requireStatus(200).text)
 			f.request(c.method, c.path+"&overrideExpectations=true", c.body).requireStatus(200)
 			require.Equal(t, []string{"reserved"}, f.lastOverridden())

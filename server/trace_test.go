@@ -65,12 +65,17 @@ func TestTraceHidesThePeerFromTenants(t *testing.T) {
 		require.Contains(t, text, "allowed by VPC blue")
 		require.NotRegexp(t, `secret|virtual|"pairs": 2`, text)
 	}
-	// A denied guest looks like a virtual IP, a free address, a gateway and an address outside all tiers.
+	// A denied guest looks like a free address, a gateway and an address outside all tiers.
 	denied := trace("viewer", "vm", "10.1.1.11", "tcp/23").text
 	require.Contains(t, denied, "denied by VPC blue")
-	for _, to := range []string{"10.1.1.20", "10.1.1.99", "10.1.1.1", "10.1.9.9"} {
+	for _, to := range []string{"10.1.1.99", "10.1.1.1", "10.1.9.9"} {
 		require.Equal(t, strings.ReplaceAll(denied, "10.1.1.11", to), trace("viewer", "vm", to, "tcp/23").text)
 	}
+	// Only one holder of the virtual IP denies the packet. Showing just that would hide that it can arrive.
+	mixed := trace("viewer", "vm", "10.1.1.20", "tcp/23").text
+	require.Contains(t, mixed, "denied by VPC blue")
+	require.Contains(t, mixed, "allowed by VPC blue")
+	require.NotRegexp(t, `secret|virtual|"pairs": 2`, mixed)
 	f.nbctl("lsp-del", "blue/secret-1")
 	require.NotContains(t, trace("viewer", "vm", "10.1.1.11", "tcp/22").requireStatus(422).text, "secret")
 }

@@ -110,6 +110,33 @@ func checkGuestMAC(c *checker, field string, mac MAC) {
 	}
 }
 
+// CheckMonitorMAC returns an error for each field of the resources that lets a guest use the MAC of OVN's
+// health monitor (ovn-nb(5), NB_Global, options:svc_monitor_mac). Its packets pass all security groups.
+// The MAC is random, so only a database knows it. It is empty until ovn-northd has run.
+func CheckMonitorMAC(resources []*Resource, monitor string) diag.Diagnostics {
+	reserved, err := ParseMAC(monitor)
+	if err != nil {
+		return nil
+	}
+	var found diag.Diagnostics
+	for _, r := range resources {
+		spec, ok := r.Spec.(*AttachmentSpec)
+		if !ok {
+			continue
+		}
+		check := func(field string, mac MAC) {
+			if mac == reserved {
+				found = append(found, r.FieldError(field, string(mac)+" is reserved for OVN's health checks", "use another MAC"))
+			}
+		}
+		check("spec.mac", spec.MAC)
+		for i, allowed := range spec.AllowedAddresses {
+			check(fieldpath.Index("spec.allowedAddresses", i), allowed.MAC)
+		}
+	}
+	return found
+}
+
 // isRouterMAC reports whether mac is in the range of router ports,
 // 0e:58:00:00:00:00/ff:fe:00:00:00:00. ACLs recognize routed traffic by this range, so attachments
 // must not use it.

@@ -304,6 +304,7 @@ func (p *planner) planScopes(ctx context.Context) error {
 	if _, err := p.selectRows(ctx, nil); err != nil { // an empty plan names its database too
 		return err
 	}
+	p.report(model.CheckMonitorMAC(p.inputs, p.plan.Global.Options["svc_monitor_mac"])...)
 	if err := p.checkDatapaths(ctx); err != nil {
 		return err
 	}

@@ -33,6 +33,8 @@
 //	uplink     [Uplink]: a gateway with its external network
 //	peering    [PeerLink]: both sides of a peering
 //
+// routing_table.go has the [RoutingTable], which decides where an address leads and who can send from it.
+//
 // To add a kind, implement [Spec] in a new file and add an entry to registry.go. route.go is a
 // small, complete example.
 package model

@@ -109,7 +109,13 @@ func (u *Uplink) listNetworkEntries() []RouteEntry {
 	var entries []RouteEntry
 	for _, p := range u.Network.CIDRs {
 		connected := slices.ContainsFunc(u.Spec.Addresses, p.Contains)
-		entries = append(entries, RouteEntry{Prefix: p, Type: RouteExternalNetwork, Owner: u.Gateway, field: "spec.network", reserved: !connected})
+		entries = append(entries, RouteEntry{
+			Prefix:   p,
+			Type:     RouteExternalNetwork,
+			Owner:    u.Gateway,
+			field:    "spec.network",
+			reserved: !connected,
+		})
 	}
 	return entries
 }

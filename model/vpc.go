@@ -102,7 +102,8 @@ func (s *VPCSpec) routeEntries(v View, r *Resource) []RouteEntry {
 	var entries []RouteEntry
 	discards := DiscardsUnusedAddresses(v, r.Scope())
 	for i, p := range s.CIDRs {
-		entries = append(entries, RouteEntry{Prefix: p, Type: RouteUnused, Owner: r, field: fieldpath.Index("spec.cidrs", i), reserved: !discards})
+		field := fieldpath.Index("spec.cidrs", i)
+		entries = append(entries, RouteEntry{Prefix: p, Type: RouteUnused, Owner: r, field: field, reserved: !discards})
 	}
 	return entries
 }

@@ -22,6 +22,9 @@
 //
 //	&model.AttachmentSpec{Tier: "web", PortSecurity: new(false)}
 //
+// Put and Apply replace the whole spec, so an omitted field returns to its default. That removes a
+// stored resource's security groups or deletion protection. Use Patch to change only some fields.
+//
 // In a rule, a nil slice of ports or prefixes means "all". A slice that is empty but not nil is
 // rejected, so build such a slice with make if it could end up empty.
 //

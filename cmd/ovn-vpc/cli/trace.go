@@ -53,8 +53,8 @@ const traceExample = `  # Check whether web-1 can connect to PostgreSQL on db-1
   # Follow a request from the internet through a load balancer
   ovn-vpc trace 192.0.2.7 203.0.113.50 tcp/80 -f examples/public-web/
 
-  # Trace DNS queries from a tier to an external address
-  ovn-vpc trace tier/web 198.51.100.7 udp/53 --vpc shop -o json`
+  # Check whether the rules let a tier send DNS queries out of the VPC
+  ovn-vpc trace tier/web outside udp/53 --vpc shop -o json`
 
 func (a *app) newTraceCommand() *cobra.Command {
 	cmd := &cobra.Command{

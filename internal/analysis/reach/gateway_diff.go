@@ -18,15 +18,16 @@ type changedPath struct {
 	to      *endpoint // the part of outside that is concerned
 }
 
-// listChangedPaths compares the gateways that both policies have. Outbound access is the purpose of
-// a new gateway, so it does not count. Either policy may be nil.
+// listChangedPaths compares the gateways to the networks that both policies are connected to, even
+// if they are renamed. Outbound access is the purpose of a new gateway, so it does not count.
+// Either policy may be nil.
 func listChangedPaths(before, after *Policy) []changedPath {
 	if before == nil || after == nil {
 		return nil
 	}
 	var paths []changedPath
 	for _, current := range after.gateways {
-		i := slices.IndexFunc(before.gateways, func(g *gateway) bool { return g.Gateway.ID() == current.Gateway.ID() })
+		i := slices.IndexFunc(before.gateways, func(g *gateway) bool { return g.Spec.Network == current.Spec.Network })
 		if i < 0 {
 			continue
 		}

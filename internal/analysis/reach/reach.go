@@ -81,6 +81,9 @@ func (p *Policy) Reach(ctx context.Context, o Options) (*api.ReachResult, error)
 	}) {
 		r.Notes = append(r.Notes, "results for outside show what the rules allow; see ovn-vpc exposure for what is reachable")
 	}
+	if len(p.gateways) == 0 && slices.ContainsFunc(slices.Concat(from, to), (*endpoint).isOutsideAddress) {
+		r.Notes = append(r.Notes, "the VPC has no gateway: to see only what the rules allow, use outside instead of an address")
+	}
 	for _, e := range slices.Concat(from, to) {
 		if e.peer == nil || e.peer.policy != nil {
 			continue

@@ -76,6 +76,11 @@ func (p *Policy) resolveDestination(addr netip.Addr) resolution {
 		return resolution{endpoints: []*endpoint{p.newAddressEndpoint(addr)}}
 	}
 	r := p.resolveEntry(entry, addr, Destination)
+	if entry.Type == model.RouteTier {
+		if err := iputil.CheckHostAddr(entry.Prefix, addr); err != nil {
+			r.loss = err.Error() + ", so no guest has it"
+		}
+	}
 	if _, hasOwner := p.holders[addr]; !hasOwner {
 		for _, holder := range p.table.Holders(addr) {
 			r.addCandidate(newUnassignedEndpoint(addr), p.guests[holder.Metadata.Name])

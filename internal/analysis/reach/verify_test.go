@@ -64,6 +64,7 @@ func TestVerifyExplainsFailures(t *testing.T) {
 				"tcp 8080 is allowed by web/egress default (spec.yaml:20), app/rule 10 (spec.yaml:29)"},
 		{"tiers", "10.0.1.200", "app", "tcp 22", "deny", ""},
 		{"tiers", "10.0.1.100", "10.0.2.9", "tcp 22", "allow", ""},
+		{"tiers", "10.0.1.100", "10.0.2.255", "tcp 22", "allow", "10.0.2.255 is the broadcast address of 10.0.2.0/24, so no guest has it"},
 		{"tiers", "app", "outside", "udp", "allow", "udp is blocked by app/egress default (spec.yaml:33)"},
 		{"tiers", "outside", "web", "tcp 443", "allow", ""},
 		{"tiers", "192.0.2.1", "web", "tcp 443", "allow", "the VPC has no gateway, and no route or active peering leads to 192.0.2.1"},

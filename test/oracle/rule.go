@@ -29,10 +29,19 @@ func (t *Tier) Decide(direction model.Direction, p Packet) api.Decision {
 // Filter applies the ACL of the guest's tier and the guest's security groups to a routed packet.
 func (g *Guest) Filter(direction model.Direction, p Packet) model.Action {
 	action := g.Tier.Decide(direction, p).Action
-	if action == model.Allow && !g.passesGroups(direction, p) {
-		return model.Deny
+	if action != model.Allow || g.passesGroups(direction, p) {
+		return action
 	}
-	return action
+	// If the groups deny a packet, the ACL's blocking rules decide how, even those below the rule that
+	// allows it. See "Security groups" in docs/reference/limitations.md.
+	blocking := *g.Tier.ACL
+	blocking.Rules = filter(blocking.Rules, func(r model.Rule) bool { return r.Action != model.Allow })
+	tier := *g.Tier
+	tier.ACL = &blocking
+	if tier.Decide(direction, p).Action == model.Reject {
+		return model.Reject
+	}
+	return model.Deny
 }
 
 // passesGroups reports whether the guest has no security groups, or one of them allows the packet.

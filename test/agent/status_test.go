@@ -63,7 +63,7 @@ func (f *fixture) testReportsStatus(t *testing.T) {
 	require.True(t, pollUntil(func() bool {
 		return f.statusByState(t, 1, "y2")["failed"].Error != "" && f.statusByState(t, 1, "y3")["failed"].Error != ""
 	}))
-	since := f.statusByState(t, 1, "y2")["failed"].Since
+	since := f.statusByState(t, 1, "y3")["failed"].Since
 	require.True(t, pollUntil(func() bool { return len(f.statusByState(t, 1, "gone")) == 0 }), "the stale failure must be pruned")
 
 	y1 := f.statusByState(t, 1, "y1")["plugged"]

@@ -297,7 +297,7 @@ func (g *Gateway) findPrivateAddress(public netip.Addr) netip.Addr {
 // route follows a packet that arrives at the VPC's router.
 func (v *VPC) route(path Path, in link) []Path {
 	p := path.Packet
-	if v.refusesSource(p.Src) {
+	if v.RefusesSource(p.Src) {
 		if !v.options.AssumeGuests {
 			return path.end(api.OutcomeDropped)
 		}

@@ -385,9 +385,14 @@ func (e *edit) checkExposureChanges(diff api.ExposureDifference, p oracle.Packet
 	}
 	before := e.before.predictDeliveries(p)
 	after := e.after.predictDeliveries(p)
+	// The plan lists each class of the holders of a virtual IP, even if another holder was exposed before.
+	isShared := len(e.before.actual.ListReceivers(p.Dst)) > 1 || len(e.after.actual.ListReceivers(p.Dst)) > 1
 	compare := func(verb string, listed map[delivery]bool, had, has map[delivery]oracle.Bound) {
 		for _, d := range slices.AppendSeq(slices.Collect(maps.Keys(has)), maps.Keys(listed)) {
 			want := oracle.Bound{Certainly: has[d].Certainly && !had[d].Possibly, Possibly: has[d].Possibly && !had[d].Certainly}
+			if isShared {
+				want.Possibly = has[d].Possibly
+			}
 			if !want.Admits(listed[d]) {
 				e.failf(p, "the plan %s %+v: %t\n%s", verb, d, listed[d], diff)
 			}

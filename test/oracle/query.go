@@ -262,7 +262,8 @@ func (a Answer) SatisfiesAllow() Bound {
 		if !staysInGuest && (!path.Arrives() || path.BypassesNAT) {
 			return Bound{}
 		}
-		b.Certainly = b.Certainly && !path.isOverstated()
+		// The analysis may apply the rules to a packet that a guest sends to itself.
+		b.Certainly = b.Certainly && path.Arrives() && !path.isOverstated()
 	}
 	return b
 }

@@ -85,8 +85,8 @@ func (t *Tier) IsReserved(a netip.Addr) bool {
 // Offers reports whether the VPC offers an address to a peer.
 func (v *VPC) Offers(peer *VPC, a netip.Addr) bool { return contains(v.offers[peer.Name], a) }
 
-// refusesSource reports whether a source is an IPv4 address of the router, or the broadcast address of one of its subnets.
-func (v *VPC) refusesSource(a netip.Addr) bool {
+// RefusesSource reports whether a source is an IPv4 address of the router, or the broadcast address of one of its subnets.
+func (v *VPC) RefusesSource(a netip.Addr) bool {
 	if !a.Is4() {
 		return false
 	}

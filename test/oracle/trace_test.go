@@ -145,7 +145,11 @@ func (f *fixture) checkHops(path oracle.Path, p oracle.Packet, traced api.TraceP
 	if !hasReply || !isLocal || !path.Routed || path.Peer != nil {
 		return ""
 	}
-	if passes := oracle.AllowsReply(path.Sender.Tier, getTier(path.Receiver), reply); traced.Reply == nil || traced.Reply.Passes != passes {
+	if f.actual.RefusesSource(reply.Src) {
+		return "" // no host replies from a broadcast address
+	}
+	passes := oracle.AllowsReply(path.Sender.Tier, getTier(path.Receiver), reply)
+	if traced.Reply == nil || traced.Reply.Passes != passes {
 		return fmt.Sprintf("want a reply that passes: %t", passes)
 	}
 	return ""

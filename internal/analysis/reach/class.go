@@ -219,12 +219,16 @@ func pairMovedAddresses(lost, gained *endpoint) *endpointVersions {
 	// Without unusable addresses, reports list exactly the moved ones, not a prefix that covers them.
 	after.srcAddrs.unusable = &netipx.IPSet{}
 	after.dstAddrs.unusable = &netipx.IPSet{}
-	after.attachment = cmp.Or(gained.attachment, lost.attachment)
 
 	before := *lost
 	before.srcAddrs = after.srcAddrs
 	before.dstAddrs = after.dstAddrs
-	before.attachment = after.attachment
+
+	// If a guest moves, both versions are that guest. An allowed or virtual address can move to another guest.
+	if isOwnAddress := lost.assigned != nil && lost.assigned.Overlaps(after.dstAddrs.addrs); isOwnAddress {
+		after.attachment = cmp.Or(gained.attachment, lost.attachment)
+		before.attachment = after.attachment
+	}
 	return &endpointVersions{before: &before, after: &after}
 }
 

@@ -155,6 +155,9 @@ func (e *edit) checkRuleChanges(diff *api.Difference, p oracle.Packet, seen cove
 	}
 	for endpoints, was := range before {
 		isGone := was.Certainly && !afterByTier[endpoints.dropGroups()].Possibly
+		if endpoints.from == endpoints.to && e.isShared(p.Dst) {
+			isGone = false // the plan does not say that an unfiltered neighbor stops holding a virtual IP
+		}
 		listed := findChanges(closes, endpoints.hasSameTiers, p)
 		if isGone && len(listed) == 0 && e.isCompared(endpoints, p, after) {
 			e.failf(p, "%v closes, but the plan is\n%s", endpoints, diff)
@@ -222,6 +225,17 @@ func (e *edit) isReleased(a netip.Addr) bool {
 	return e.after.actual.FindTier(a) != nil && isSetAside && !slices.ContainsFunc(users, isEnabled)
 }
 
+// isShared reports whether an address can lead to several guests in either state.
+func (e *edit) isShared(a netip.Addr) bool {
+	return len(e.before.actual.ListReceivers(a)) > 1 || len(e.after.actual.ListReceivers(a)) > 1
+}
+
+// hasNoSender reports whether no guest has the packet's source after the edit, although it is in a tier.
+func (e *edit) hasNoSender(p oracle.Packet) bool {
+	tier := e.after.actual.FindTier(p.Src)
+	return tier != nil && (tier.IsReserved(p.Src) || e.isReleased(p.Src))
+}
+
 // checkReplyChange takes a ping or a packet with ports that passes in both states.
 func (e *edit) checkReplyChange(diff *api.Difference, endpoints pair, p oracle.Packet, seen coverage) {
 	reply, hasReply := p.Reply()
@@ -248,8 +262,8 @@ func isCertain(path oracle.Path) bool { return oracle.AnyArrives([]oracle.Path{p
 
 // checkGatewayChanges requires the plan to list each packet that can newly leave through a gateway that existed before.
 func (e *edit) checkGatewayChanges(diff *api.Difference, p oracle.Packet, seen coverage) {
-	// A public address that the VPC gives up is like any other on its network, and a released address has no guest.
-	if e.before.actual.IsFrontend(p.Dst) || e.isReleased(p.Src) {
+	// A public address that the VPC gives up is like any other on its network.
+	if e.before.actual.IsFrontend(p.Dst) || e.hasNoSender(p) {
 		return
 	}
 	for _, path := range e.after.listArrivals(p) {
@@ -275,6 +289,9 @@ func (e *edit) checkGatewayChanges(diff *api.Difference, p oracle.Packet, seen c
 
 // checkFloatingIPChanges requires the plan to list each call to a floating IP that gives a guest new access to another.
 func (e *edit) checkFloatingIPChanges(diff *api.Difference, p oracle.Packet, seen coverage) {
+	if e.hasNoSender(p) {
+		return
+	}
 	for _, path := range e.after.listArrivals(p) {
 		if !path.Translated || path.Sender == nil || path.Sender == path.Receiver || !isCertain(path) {
 			continue
@@ -386,7 +403,7 @@ func (e *edit) checkExposureChanges(diff api.ExposureDifference, p oracle.Packet
 	before := e.before.predictDeliveries(p)
 	after := e.after.predictDeliveries(p)
 	// The plan lists each class of the holders of a virtual IP, even if another holder was exposed before.
-	isShared := len(e.before.actual.ListReceivers(p.Dst)) > 1 || len(e.after.actual.ListReceivers(p.Dst)) > 1
+	isShared := e.isShared(p.Dst)
 	compare := func(verb string, listed map[delivery]bool, had, has map[delivery]oracle.Bound) {
 		for _, d := range slices.AppendSeq(slices.Collect(maps.Keys(has)), maps.Keys(listed)) {
 			want := oracle.Bound{Certainly: has[d].Certainly && !had[d].Possibly, Possibly: has[d].Possibly && !had[d].Certainly}

@@ -28,9 +28,10 @@ func (v *VPC) ListSenders(a netip.Addr) (regular, forging []Sender) {
 		}
 		peerRegular, peerForging := peer.listGuestSenders(a)
 		if e.peer != peer { // a longer route leads elsewhere, so the peer need not use the address
+			isOnlyUser := len(regular) == 0
 			peerRegular = filter(peerRegular, func(s Sender) bool {
 				isImpossible := s.Guest.IsAssumed() && s.Guest.Tier.IsReserved(a)
-				return s.Guest.Enabled && !isImpossible
+				return (s.Guest.Enabled || isOnlyUser) && !isImpossible
 			})
 		}
 		regular = append(regular, peerRegular...)

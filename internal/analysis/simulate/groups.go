@@ -60,15 +60,19 @@ func (n *Network) addPortGroup(state *nbdb.State, row *nbdb.PortGroup) {
 	}
 }
 
-// findHolder returns the port that WalkOptions.Holder names, if it can hold an address behind a router
-// port: as a virtual IP, or because its port security lets it answer ARP for an address that no port has.
+// findHolder returns the port that the WalkOptions name as the holder, if it can hold an address behind
+// a router port: as a virtual IP, or because its port security lets it answer ARP for an address that no port has.
 func (w *walker) findHolder(out *routerPort, a netip.Addr) *switchPort {
-	holder := w.network.switchPorts[w.opts.Holder]
+	name := w.opts.Holder
+	if w.verdict.Replied {
+		name = w.opts.SourceHolder
+	}
+	holder := w.network.switchPorts[name]
 	if holder == nil || out.peer == nil || isFalse(holder.row.Enabled) || len(holder.addresses) == 0 {
 		return nil
 	}
 	parents := strings.Split(out.peer.sw.virtualParents[a.String()], ",")
-	if slices.Contains(parents, w.opts.Holder) {
+	if slices.Contains(parents, name) {
 		return holder
 	}
 	isAllowed := slices.ContainsFunc(holder.security, func(entry addressEntry) bool { return entry.allowsAddr(a) })

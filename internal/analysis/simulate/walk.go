@@ -25,6 +25,8 @@ type WalkOptions struct {
 	Backend int
 	// Holder names the guest port that holds the virtual IP to which the router sends the packet.
 	Holder string
+	// SourceHolder is like Holder for the packet's source, to which the router sends its own replies.
+	SourceHolder string
 	// IgnoreEarlyDrops disables the ACL rows that drop packets before load balancing.
 	IgnoreEarlyDrops bool
 }

@@ -111,21 +111,23 @@ func listAllowedHosts(attachments []*model.Resource, a netip.Addr) []host {
 }
 
 // listForgers returns hosts for the attachments that are not among the regular senders. One host
-// represents all that have the same tier and security groups.
+// represents all that have the same tier, security groups and port security.
 func listForgers(attachments []*model.Resource, regular []host, a netip.Addr) []host {
 	var forgers []host
+	classes := map[string]int{} // index in forgers
 	for _, r := range attachments {
 		h := newHost(r, a)
 		h.forged = true
 		if slices.ContainsFunc(regular, func(other host) bool { return other.port == h.port }) {
 			continue
 		}
-		i := slices.IndexFunc(forgers, func(other host) bool { return other.tier == h.tier && slices.Equal(other.groups, h.groups) })
-		if i < 0 {
-			forgers = append(forgers, h)
-		} else {
+		class := fmt.Sprintln(h.tier, h.groups, attachmentSpec(r).HasPortSecurity())
+		if i, ok := classes[class]; ok {
 			forgers[i].others = append(forgers[i].others, h)
+			continue
 		}
+		classes[class] = len(forgers)
+		forgers = append(forgers, h)
 	}
 	return forgers
 }

@@ -75,10 +75,10 @@ func (w *walk) isAtAttachment(h api.TraceHop) bool {
 func (t *tracer) tracePacket(src, dst host, h traffic.Packet) ([]*walk, error) {
 	isExternal := src.tier == "" && !src.outside
 	switch {
-	case src.peer != "" || dst.peer != "":
-		return t.traceAcrossPeering(src, dst, h)
 	case src.tier != "" && src.port == "":
 		return []*walk{t.newUnsentWalk(src, dst, h, fmt.Sprintf("no attachment in tier %s has the source address %s", src.tier, src.addr))}, nil
+	case src.peer != "" || dst.peer != "":
+		return t.traceAcrossPeering(src, dst, h)
 	case isExternal && len(t.gateways) == 0:
 		return []*walk{t.newUnsentWalk(src, dst, h, reach.DescribeNoPath(src.addr))}, nil
 	}
@@ -129,9 +129,10 @@ func (t *tracer) tracePath(src, dst host, h traffic.Packet, backend int) (*walk,
 	packet := t.buildPacket(src, dst, h)
 	actual, err := t.walkRows(packet, simulate.WalkOptions{
 		// The router's own replies take the route to the source.
-		NextHop: cmp.Or(dst.nextHop, src.nextHop),
-		Holder:  cmp.Or(dst.holder(), src.holder()),
-		Backend: backend,
+		NextHop:      cmp.Or(dst.nextHop, src.nextHop),
+		Holder:       dst.holder(),
+		SourceHolder: src.holder(),
+		Backend:      backend,
 	})
 	if err != nil {
 		return nil, err

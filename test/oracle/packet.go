@@ -410,10 +410,8 @@ func (v *VPC) deliver(path Path, a netip.Addr) (paths []Path) {
 		path.Receiver = g
 		action := g.Filter(model.Ingress, path.Packet)
 		switch {
-		case !g.Enabled && slices.Contains(g.Addresses, a): // the router does not know its MAC
+		case !g.Enabled: // the router does not know its MAC
 			paths = append(paths, path.end(api.OutcomeNoHost)...)
-		case !g.Enabled:
-			paths = append(paths, path.end(api.OutcomeDropped)...)
 		case action != model.Allow:
 			paths = append(paths, path.block(action)...)
 		default:

@@ -165,7 +165,13 @@ func drawExternalAddresses(r *rand.Rand, p *probe, v *oracle.VPC, boundaries []n
 	p.From = gateway.Name
 	dst = oracle.Pick(r, oracle.Pick(r, v.ListHosts(), v.ListFrontends())...)
 	behind := slices.DeleteFunc(slices.Clone(boundaries), func(a netip.Addr) bool { return v.FindGateway(a) != gateway })
-	return oracle.PickInFamily(r, oracle.Pick(r, behind, behind, boundaries), dst), dst
+	src = oracle.PickInFamily(r, oracle.Pick(r, behind, behind, boundaries), dst)
+	// With SNAT, OVN lets this source skip the router's input checks (ovn-northd(8), IP Input, priority 120).
+	// No query depends on the outcome: trace rejects the source, and reach assumes that the packet passes.
+	if slices.Contains(gateway.Addresses, src) {
+		return netip.Addr{}, dst
+	}
+	return src, dst
 }
 
 // drawGuestAddresses selects the sender and the neighbor of a probe, and returns its addresses. They may be invalid.

@@ -63,8 +63,10 @@ func (c *checker) checkQuery(ctx context.Context, q api.TraceQuery) (string, err
 		return "", err
 	}
 	for _, p := range report.Paths {
-		// ovn-trace cannot follow some packets to a VIP (docs/reference/trace.md), or one that cannot enter the VPC.
-		maySkip := p.To.Resource != "" || strings.HasPrefix(p.Hops[0].Location, "VPC ")
+		// ovn-trace cannot follow some packets to a VIP, or the router's reply to the holder of an
+		// address (docs/reference/trace.md), or a packet that cannot enter the VPC.
+		isReplyToHolder := slices.ContainsFunc(report.Notes, func(note string) bool { return strings.Contains(note, "cannot select the holder") })
+		maySkip := p.To.Resource != "" || isReplyToHolder || strings.HasPrefix(p.Hops[0].Location, "VPC ")
 		switch {
 		case p.OVN == nil && maySkip:
 		case p.OVN == nil, !p.OVN.Agrees, strings.Contains(string(text), "contradict"):

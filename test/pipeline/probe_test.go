@@ -190,6 +190,8 @@ func drawGuestAddresses(r *rand.Rand, p *probe, v *oracle.VPC, boundaries []neti
 		if other != sender && other.Tier == sender.Tier {
 			p.Neighbor = other.Name
 			destinations = oracle.Pick(r, other.Addresses, other.Addresses, v.ListHosts(), boundaries, []netip.Addr{oracle.LinkLocal(other.MAC)})
+			// The switch balances a packet to a VIP whatever its MAC. The oracle knows VIPs only behind the router's MAC.
+			destinations = slices.DeleteFunc(slices.Clone(destinations), v.IsFrontend)
 		}
 	case toMulticast, toBroadcast:
 		groups := parseAddrs("224.0.0.251", "239.1.2.3", "ff02::1", "ff05::2", "255.255.255.255")

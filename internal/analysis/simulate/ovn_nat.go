@@ -78,6 +78,8 @@ func (o *OVN) findLimitation(p match.Packet, want Verdict) string {
 		return "a backend that is balanced to itself: ovn-trace does not translate its source"
 	case want.Backends > 0 && needsSubstitute:
 		return "a load balancer's client in allowedAddresses: ovn-trace ignores prefixes in port security"
+	case needsSubstitute && matchesPredicate(match.EthMcast, p):
+		return "a multicast frame from an address in allowedAddresses: ovn-trace ignores prefixes in port security"
 	case want.Backends == 0 && want.reachesHolder() && want.Replied:
 		return "the router's reply to a virtual IP: ovn-trace cannot select the holder"
 	}

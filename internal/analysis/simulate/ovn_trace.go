@@ -83,7 +83,8 @@ func (o *OVN) traceVia(p match.Packet, nextHop netip.Addr) (Verdict, error) {
 		}
 		receiver := findCheckedPort(summary)
 		_, allowedByPrefix := o.Network.switchPorts[receiver].findSubstitute(p.Dst)
-		if allowedByPrefix && v.Outcome == api.OutcomeDropped {
+		isForReceiver := allowedByPrefix && (v.Routed || o.Network.switchPorts[receiver].hasMAC(p.EthDst))
+		if isForReceiver && v.Outcome == api.OutcomeDropped {
 			// Only ovn-trace's port security drops this packet. See OVN.
 			v.Outcome = api.OutcomeDelivered
 			v.Ports = []string{receiver}

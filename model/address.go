@@ -111,6 +111,10 @@ func (r *AddrRange) UnmarshalText(text []byte) (err error) {
 // FirstUsable returns the first host address of a prefix, which is the default for its gateway.
 func FirstUsable(p netip.Prefix) netip.Addr { return p.Masked().Addr().Next() }
 
+// LinkLocalIPv4 returns the IPv4 link-local prefix (RFC 3927). It has the address of many metadata
+// services, 169.254.169.254. Unlike the UnroutablePrefixes, OVN routes it like any other prefix.
+func LinkLocalIPv4() netip.Prefix { return netip.MustParsePrefix("169.254.0.0/16") }
+
 // UnroutablePrefixes returns the addresses that are confined to a link or host (RFC 1122, RFC 4291).
 // The VPC's router does not forward packets from or to them.
 func UnroutablePrefixes() []netip.Prefix {

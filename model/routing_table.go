@@ -21,6 +21,7 @@ import (
 //	10.2.7.0/24      RouteBlackhole         Route blocked       (hides a part of the peer)
 //	10.2.0.0/16      RoutePeer              Peering ops
 //	10.1.0.0/16      RouteUnused            VPC shop            (keeps the default route out of the VPC)
+//	169.254.0.0/16   RouteLinkLocal         VPC shop
 //	0.0.0.0/0        RouteGateway           Gateway internet
 //
 // Package translate derives OVN's static routes without this table, so that tests can check each against the other.
@@ -44,6 +45,7 @@ const (
 	RouteNextHop                              // sent to the next hops of a Route
 	RouteBlackhole                            // dropped by a Route
 	RouteUnused                               // dropped, because the address is in the VPC but has no other route
+	RouteLinkLocal                            // dropped, so that guests cannot reach link-local services through a gateway
 )
 
 // RouteEntry is one line of a RoutingTable.
@@ -159,7 +161,7 @@ func (t *RoutingTable) Senders(source netip.Addr) Senders {
 	var s Senders
 	best, routed := t.Lookup(source)
 	// A gateway accepts only the sources that are routed back to it (RFC 3704, 2.2).
-	if routed && best.Type != RouteBlackhole && best.Type != RouteUnused {
+	if routed && !best.drops() {
 		s.Entries = append(s.Entries, best)
 	}
 	// A peering has no such check, so a peer can use an address that a longer prefix leads elsewhere.
@@ -259,6 +261,11 @@ func (e RouteEntry) hides(other RouteEntry) bool {
 		return e.Prefix == other.Prefix // OVN would balance between both
 	}
 	return false
+}
+
+// drops reports whether the router discards the packets for the prefix.
+func (e RouteEntry) drops() bool {
+	return e.Type == RouteBlackhole || e.Type == RouteUnused || e.Type == RouteLinkLocal
 }
 
 // isAddressSpace reports whether the prefix belongs to the VPC, a peer or an external network.

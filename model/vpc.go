@@ -105,6 +105,9 @@ func (s *VPCSpec) routeEntries(v View, r *Resource) []RouteEntry {
 		field := fieldpath.Index("spec.cidrs", i)
 		entries = append(entries, RouteEntry{Prefix: p, Type: RouteUnused, Owner: r, field: field, reserved: !discards})
 	}
+	if HasGateways(v, r.Scope()) {
+		entries = append(entries, RouteEntry{Prefix: LinkLocalIPv4(), Type: RouteLinkLocal, Owner: r})
+	}
 	return entries
 }
 
@@ -166,5 +169,8 @@ func (s *VPCSpec) status(r *Resource, v View, _ OVNState) any {
 // DiscardsUnusedAddresses reports whether a VPC's router has a discard route for each of the VPC's
 // prefixes. Packets to addresses in no tier would otherwise follow a default route.
 func DiscardsUnusedAddresses(v View, vpc string) bool {
-	return v.Count(VPCID(vpc), IndexOf(KindGateway)) > 0 || HasPeerings(v, vpc)
+	return HasGateways(v, vpc) || HasPeerings(v, vpc)
 }
+
+// HasGateways reports whether a VPC has a gateway.
+func HasGateways(v View, vpc string) bool { return v.Count(VPCID(vpc), IndexOf(KindGateway)) > 0 }

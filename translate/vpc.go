@@ -18,8 +18,10 @@ func (b *builder) addVPC(spec *model.VPCSpec) {
 	name := b.resource.Metadata.Name
 	router := &nbdb.LogicalRouter{UUID: RouterUUID(b.owner, name), Name: RouterName(name), ExternalIDs: b.ownerLabels(VPCKey(name))}
 	router.Options = map[string]string{"mac_binding_age_threshold": learnedMACSeconds}
-	if b.view.Count(b.resource.ID(), model.IndexOf(model.KindGateway)) > 0 {
+	if model.HasGateways(b.view, name) {
 		router.Options = gatewayRouterOptions()
+		// The links to peers and private gateways are in this prefix too, but their routes are longer.
+		b.addDiscardRoute(model.LinkLocalIPv4())
 	}
 	if model.DiscardsUnusedAddresses(b.view, name) {
 		b.addDiscardRoutes(spec)
@@ -44,14 +46,18 @@ func (b *builder) addVPC(spec *model.VPCSpec) {
 
 // addDiscardRoutes keeps packets to unused parts of the VPC from following a default route.
 func (b *builder) addDiscardRoutes(spec *model.VPCSpec) {
-	vpc := b.resource.Scope()
-	routes := model.List(b.view, vpc, model.KindRoute)
+	routes := model.List(b.view, b.resource.Scope(), model.KindRoute)
 	for _, p := range spec.CIDRs {
 		// OVN would balance between a Route and a discard route with the same prefix.
 		if !slices.ContainsFunc(routes, func(r *model.Resource) bool { return r.Spec.(*model.RouteSpec).Destination == p }) {
-			b.addStaticRoute(RouterUUID(b.owner, vpc), VPCKey(vpc)+"/discard/"+p.String(), p, "discard")
+			b.addDiscardRoute(p)
 		}
 	}
+}
+
+func (b *builder) addDiscardRoute(p netip.Prefix) {
+	vpc := b.resource.Scope()
+	b.addStaticRoute(RouterUUID(b.owner, vpc), VPCKey(vpc)+"/discard/"+p.String(), p, "discard")
 }
 
 // addLinkLocalPolicy prevents the router from forwarding packets with a link-local source (RFC

@@ -47,6 +47,9 @@ func (v *VPC) listEntries() (entries []entry) {
 			entries = append(entries, entry{prefix: p})
 		}
 	}
+	if len(v.Gateways) > 0 {
+		entries = append(entries, entry{prefix: netip.MustParsePrefix("169.254.0.0/16")})
+	}
 	return entries
 }
 

@@ -196,6 +196,18 @@ func (w *externalLab) testNoLeaks(t *testing.T) {
 	}, nil)
 }
 
+// testNoLinkLocalServices tries to reach a metadata service on the external network, with each kind of NAT.
+func (w *externalLab) testNoLinkLocalServices(t *testing.T) {
+	const metadata = "169.254.169.254:80"
+	w.injectDrift(t, "lr-route-del", "shop", "169.254.0.0/16")
+	w.checkAttacks(t, []attack{
+		{"SNAT", sendFromGuest(w.app1), buildUDP, w.app1.v4.String(), metadata, w.internet},
+		{"floating IP", sendFromGuest(w.web1), buildUDP, w.web1.v4.String(), metadata, w.internet},
+		{"distributed floating IP", sendFromGuest(w.edge), buildUDP, w.edge.v4.String(), metadata, w.internet},
+	}, nil)
+	waitForEcho(t, w.app1.Guest, "tcp", "172.20.0.1:80") // the link to a private gateway is in the same prefix
+}
+
 // testNoBypassFromStatelessTier tries to reach a denied backend through the router's load balancer.
 func (w *externalLab) testNoBypassFromStatelessTier(t *testing.T) {
 	rules := []string{"{number: 10, direction: egress, action: deny, tiers: [app]}"}

@@ -52,6 +52,7 @@ func TestExternal(t *testing.T) {
 		{"NoTransit", w.testNoTransit},
 		{"NoSpoofingFromOutside", w.testNoSpoofingFromOutside},
 		{"NoLeaks", w.testNoLeaks},
+		{"NoLinkLocalServices", w.testNoLinkLocalServices},
 		{"VPNGuest", w.testVPNGuest},
 		{"HealthChecks", w.testHealthChecks},
 		{"VIPObeysACLs", w.testVIPObeysACLs},

@@ -119,6 +119,9 @@ func (p *Policy) resolveSource(addr netip.Addr) resolution {
 	return r
 }
 
+// LinkLocalLoss explains why a packet to model.LinkLocalIPv4 is dropped.
+const LinkLocalLoss = "a VPC with a gateway does not route link-local addresses"
+
 // resolveEntry returns the endpoints that an entry of the routing table leads to.
 func (p *Policy) resolveEntry(entry model.RouteEntry, addr netip.Addr, role Role) resolution {
 	e := p.newAddressEndpoint(addr)
@@ -133,6 +136,8 @@ func (p *Policy) resolveEntry(entry model.RouteEntry, addr netip.Addr, role Role
 		return p.resolveNextHops(e, entry.Owner)
 	case model.RouteBlackhole:
 		return resolution{loss: fmt.Sprintf("blackhole route %s drops all traffic to %s", entry.Owner.Metadata.Name, addr)}
+	case model.RouteLinkLocal:
+		return resolution{loss: LinkLocalLoss}
 	case model.RouteExternalNetwork, model.RouteGateway, model.RouteUnused:
 		// findConnections decides whether a gateway carries the traffic.
 	}

@@ -82,7 +82,7 @@ func (t *tracer) resolveEntry(entry model.RouteEntry, a netip.Addr) ([]host, err
 		return []host{{addr: a, peer: model.PeerOf(entry.Owner)}}, nil
 	case model.RouteNextHop:
 		return t.resolveNextHops(entry.Owner, a)
-	case model.RouteBlackhole, model.RouteUnused:
+	case model.RouteBlackhole, model.RouteUnused, model.RouteLinkLocal:
 	}
 	return []host{{addr: a}}, nil
 }
@@ -151,9 +151,12 @@ func describeRoute(v simulate.Verdict) string {
 		return ""
 	}
 	id, _ := translate.ResourceOf(v.Route)
-	if id.Kind == model.KindVPC {
+	switch {
+	case id.Kind == model.KindVPC && v.Route.IPPrefix == model.LinkLocalIPv4().String():
+		return reach.LinkLocalLoss
+	case id.Kind == model.KindVPC:
 		return "the address is in the VPC, but in no tier"
-	} else if id.Kind != model.KindRoute {
+	case id.Kind != model.KindRoute:
 		return ""
 	}
 	text := "route " + id.Name + ": " + v.Route.IPPrefix

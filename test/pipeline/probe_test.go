@@ -211,7 +211,8 @@ func drawGuestAddresses(r *rand.Rand, p *probe, v *oracle.VPC, boundaries []neti
 
 // varyHeader adds the headers that only single packets can have, because reach does not model them.
 func varyHeader(r *rand.Rand, p *probe, v *oracle.VPC) {
-	if p.Frame == toRouter {
+	// If the TTL expires, ovn-trace does not show which backend it chose.
+	if p.Frame == toRouter && !v.IsFrontend(p.Dst) {
 		p.TTL = oracle.Pick[uint8](r, 64, 64, 64, 64, 64, 64, 64, 64, 64, 1, 255)
 	}
 	if p.Proto == traffic.ICMPv6 && p.Src.Is6() && oracle.Chance(r, 40) {

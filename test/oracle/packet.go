@@ -178,7 +178,10 @@ func (g *Guest) SendToRouter(p Packet) []Path {
 		return path.end(api.OutcomeDropped)
 	}
 	alternatives, isBalanced := g.Tier.VPC.balance(path)
+	isFragmentToFrontend := p.Header.Fragment && g.Tier.VPC.IsFrontend(p.Dst)
 	switch {
+	case isFragmentToFrontend && g.Filter(model.Egress, p) == model.Reject: // an early drop may come first
+		return path.end(Lost)
 	case !isBalanced:
 		return g.leaveTier(path)
 	case g.Tier.ACL.Stateless:

@@ -76,7 +76,7 @@ func (o *OVN) findLimitation(p match.Packet, want Verdict) string {
 		return "traffic from outside to an internal load balancer: it has no real path"
 	case want.IsSelfBalanced():
 		return "a backend that is balanced to itself: ovn-trace does not translate its source"
-	case want.Backends > 0 && needsSubstitute:
+	case needsSubstitute && (want.Backends > 0 || findBalancer(sender.sw.balancers, p) != nil):
 		return "a load balancer's client in allowedAddresses: ovn-trace ignores prefixes in port security"
 	case needsSubstitute && matchesPredicate(match.EthMcast, p):
 		return "a multicast frame from an address in allowedAddresses: ovn-trace ignores prefixes in port security"

@@ -175,7 +175,9 @@ func (c *checker) compare(l leg, askOVN bool) (string, error) {
 			return report, nil
 		}
 	}
-	if !askOVN || l.confusesOVNTrace() {
+	// The router's reply to a forged source can reach another guest, which ovn-trace shows like a delivery.
+	isReplyToForger := l.want.outcome == oracle.Lost && walked.Replied
+	if !askOVN || l.confusesOVNTrace() || isReplyToForger {
 		return "", nil
 	}
 

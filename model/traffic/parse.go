@@ -53,15 +53,27 @@ func parseSet(text string) (Set, error) {
 }
 
 func parseClauses(text string) (Set, error) {
-	var s Set
+	var clauses []Set
 	for clause := range strings.SplitSeq(text, ";") {
 		parsed, err := parseClause(strings.TrimSpace(clause))
 		if err != nil {
 			return Set{}, err
 		}
-		s = s.Union(parsed)
+		clauses = append(clauses, parsed)
 	}
-	return s, nil
+	return unionAll(clauses), nil
+}
+
+// unionAll returns the union of the sets. Adding them one by one would take quadratic time.
+func unionAll(sets []Set) Set {
+	switch len(sets) {
+	case 0:
+		return Set{}
+	case 1:
+		return sets[0]
+	}
+	half := len(sets) / 2
+	return unionAll(sets[:half]).Union(unionAll(sets[half:]))
 }
 
 // UnmarshalText implements encoding.TextUnmarshaler using Parse.
@@ -114,20 +126,20 @@ func parseItems(protocol uint8, all Set, text string, parseItem func(string) (Se
 	case "unfragmented":
 		return all.Minus(Fragments(protocol)), nil
 	}
-	var s Set
+	var items []Set
 	for word := range strings.SplitSeq(text, ",") {
 		word = strings.TrimSpace(word)
 		if word == "fragments" {
-			s = s.Union(Fragments(protocol).Intersect(all))
+			items = append(items, Fragments(protocol).Intersect(all))
 			continue
 		}
 		item, err := parseItem(word)
 		if err != nil {
 			return Set{}, err
 		}
-		s = s.Union(item)
+		items = append(items, item)
 	}
-	return s, nil
+	return unionAll(items), nil
 }
 
 func newPortParser(protocol uint8) func(string) (Set, error) {
@@ -169,24 +181,31 @@ func parseProtocols(text string) (Set, error) {
 		suffix = words[n-1]
 		text = strings.TrimSuffix(strings.TrimSpace(text), suffix)
 	}
-	var s Set
+	var listed [256]bool
 	for word := range strings.SplitSeq(text, ",") {
 		first, last, err := parseRange(strings.TrimSpace(word), "protocol number", 255)
 		if err != nil {
 			return Set{}, err
 		}
 		for p := first; p <= last; p++ {
-			item := Protocol(uint8(p))
-			switch suffix {
-			case "fragments":
-				item = Fragments(uint8(p))
-			case "unfragmented":
-				item = item.Minus(Fragments(uint8(p)))
-			}
-			s = s.Union(item)
+			listed[p] = true
 		}
 	}
-	return s, nil
+	firstValue := uint32(0)
+	lastValue := uint32(numValues) // stands for the fragments
+	switch suffix {
+	case "fragments":
+		firstValue = numValues
+	case "unfragmented":
+		lastValue = numValues - 1
+	}
+	var spans []Span
+	for p, isListed := range listed {
+		if isListed {
+			spans = append(spans, Span{makePoint(uint8(p), firstValue), makePoint(uint8(p), lastValue)})
+		}
+	}
+	return FromSpans(IPv4, slices.Clone(spans)).Union(FromSpans(IPv6, spans)), nil
 }
 
 // parseRange parses N or N-M. noun names the number in errors.

@@ -48,6 +48,8 @@ type Diagnostic struct {
 	// RevealedVPC is set if Problem names another VPC, which the caller may not be authorized to
 	// see. Problem must contain it in the form "VPC name".
 	RevealedVPC string `json:"-"`
+	// Fatal is set on an error because of which other checks were skipped, to bound their work.
+	Fatal bool `json:"-"`
 }
 
 // Redacted returns a copy of the diagnostic that does not name RevealedVPC.
@@ -100,6 +102,18 @@ func (ds Diagnostics) HasErrors() bool {
 	return slices.ContainsFunc(ds, func(d Diagnostic) bool { return d.Severity == LevelError })
 }
 
+// HasFatal reports whether checks were skipped. See Diagnostic.Fatal.
+func (ds Diagnostics) HasFatal() bool {
+	return slices.ContainsFunc(ds, func(d Diagnostic) bool { return d.Fatal })
+}
+
+// MarkFatal sets Fatal on all errors, in place.
+func (ds Diagnostics) MarkFatal() {
+	for i := range ds {
+		ds[i].Fatal = ds[i].Severity == LevelError
+	}
+}
+
 // Errors returns the diagnostics without the warnings.
 func (ds Diagnostics) Errors() Diagnostics {
 	var errs Diagnostics
@@ -123,6 +137,31 @@ func (ds Diagnostics) AsErrors() Diagnostics {
 // FilterByCode returns the diagnostics that have the given code.
 func (ds Diagnostics) FilterByCode(code Code) Diagnostics {
 	return slices.DeleteFunc(slices.Clone(ds), func(d Diagnostic) bool { return d.Code != code })
+}
+
+// MaxReported is the number of diagnostics after which loading and validation stop.
+const MaxReported = 1000
+
+// Limit returns at most MaxReported of the diagnostics, errors before warnings, and a warning that there
+// are more. It returns ds itself if that is no longer.
+func (ds Diagnostics) Limit() Diagnostics {
+	if len(ds) <= MaxReported+1 {
+		return ds
+	}
+	summary := Diagnostic{
+		Severity: LevelWarning,
+		Problem:  fmt.Sprintf("too many problems: showing only %d", MaxReported),
+		Fix:      "fix the problems above and try again",
+	}
+	kept := ds.Errors()
+	for _, d := range ds {
+		if d.Severity != LevelError {
+			kept = append(kept, d)
+		}
+	}
+	kept = kept[:MaxReported]
+	kept.Sort()
+	return append(kept, summary)
 }
 
 // Sort sorts the diagnostics by file, line and column. Those without a position come first.

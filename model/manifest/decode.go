@@ -24,6 +24,8 @@ const (
 	// maxRuleItems replaces maxListItems for ACL rules. It is generous, so that users get the more
 	// helpful error about model.MaxRules.
 	maxRuleItems = 4 * model.MaxRules
+	// maxTextBytes limits a value that is parsed, such as an address or traffic.
+	maxTextBytes = 4 * model.MaxTrafficBytes
 )
 
 // defaulter is implemented by nested types that have defaults, such as model.Rule.
@@ -59,6 +61,9 @@ type decoder struct {
 func (l *loader) newDecoder(doc document) *decoder { return &decoder{loader: l, doc: doc} }
 
 func (d *decoder) reject(n *yaml.Node, path, problem, fix string) {
+	if d.loader.limitReached() {
+		return
+	}
 	d.undecoded = append(d.undecoded, path)
 	d.loader.report(diag.Diagnostic{
 		Severity: diag.LevelError, File: d.doc.file, Line: n.Line + d.doc.lineOffset, Column: n.Column,
@@ -71,6 +76,9 @@ func (d *decoder) rejectType(n *yaml.Node, path, expected, fix string) {
 }
 
 func (d *decoder) rejectUnknownField(e entry, parent string, known []string) {
+	if d.loader.limitReached() {
+		return
+	}
 	fix := diag.Suggest(e.name, known, "valid fields: "+strings.Join(known, ", "))
 	d.reject(e.key, fieldpath.Key(parent, e.name), "unknown field", fix)
 }
@@ -97,22 +105,33 @@ func (d *decoder) mappingEntries(n *yaml.Node, path string) []entry {
 		return nil
 	}
 	entries := make([]entry, 0, len(n.Content)/2)
-	seen := make(map[string]*yaml.Node, len(n.Content)/2)
+	return d.appendEntries(entries, n, path, make(map[string]definition, len(n.Content)/2))
+}
+
+// definition is the latest occurrence of a key while mappings are merged.
+type definition struct {
+	key, mapping *yaml.Node
+}
+
+// appendEntries appends the entries of a mapping whose names are not yet defined.
+func (d *decoder) appendEntries(entries []entry, n *yaml.Node, path string, defined map[string]definition) []entry {
 	var merged []*yaml.Node
 	for i := 0; i+1 < len(n.Content); i += 2 {
 		key := resolveAlias(n.Content[i])
 		e := entry{name: key.Value, key: n.Content[i], value: n.Content[i+1]}
-		switch first := seen[e.name]; {
+		switch first, exists := defined[e.name]; {
 		case isMergeKey(key):
 			merged = append(merged, mergeSources(e.value)...)
 		case key.Kind != yaml.ScalarNode:
 			d.rejectType(e.key, path, "a string as key", "use a plain name as the key")
-		case first != nil:
-			problem := fmt.Sprintf("duplicate key, first defined at line %d, column %d", first.Line+d.doc.lineOffset, first.Column)
+		case first.mapping == n && first.key != e.key: // the same key is seen again if n is merged twice
+			problem := fmt.Sprintf("duplicate key, first defined at line %d, column %d", first.key.Line+d.doc.lineOffset, first.key.Column)
 			d.reject(e.key, fieldpath.Key(path, e.name), problem, "remove one of them")
 		default:
-			seen[e.name] = e.key
-			entries = append(entries, e)
+			defined[e.name] = definition{key: e.key, mapping: n}
+			if !exists {
+				entries = append(entries, e)
+			}
 		}
 	}
 	for _, source := range merged {
@@ -121,12 +140,7 @@ func (d *decoder) mappingEntries(n *yaml.Node, path string) []entry {
 				"merge an alias of a mapping, as in <<: *name")
 			continue
 		}
-		for _, e := range d.mappingEntries(source, path) {
-			if seen[e.name] == nil {
-				seen[e.name] = e.key
-				entries = append(entries, e)
-			}
-		}
+		entries = d.appendEntries(entries, resolveAlias(source), path, defined)
 	}
 	return entries
 }
@@ -140,6 +154,9 @@ func (d *decoder) decodeInto(n *yaml.Node, path string, pointer any) {
 
 // decodeValue decodes n into v. Null keeps the default, or is an error if the decoder is strict.
 func (d *decoder) decodeValue(n *yaml.Node, path string, v reflect.Value) {
+	if d.loader.limitReached() {
+		return
+	}
 	if n = resolveAlias(n); isNull(n) {
 		if d.strict {
 			d.reject(n, path, "must not be null", "set a value, or remove the field to use its default")
@@ -255,6 +272,10 @@ func (d *decoder) decodeList(n *yaml.Node, path string, v reflect.Value) {
 func (d *decoder) decodeText(n *yaml.Node, path string, v reflect.Value) {
 	if !slices.Contains([]string{"!!str", "!!int", "!!float", "!!timestamp"}, n.ShortTag()) {
 		d.rejectType(n, path, "a string", "use a single string value")
+		return
+	}
+	if len(n.Value) > maxTextBytes {
+		d.reject(n, path, fmt.Sprintf("has %d bytes", len(n.Value)), "use a shorter value")
 		return
 	}
 	var err error

@@ -6,7 +6,9 @@
 package manifest
 
 import (
+	"context"
 	"fmt"
+	"math"
 	"reflect"
 	"slices"
 	"strings"
@@ -24,8 +26,8 @@ type Input struct {
 	Data []byte
 }
 
-// maxDiagnostics is the number of diagnostics after which loading stops.
-const maxDiagnostics = 1000
+// MaxRequestDocuments limits the documents of a request, and the resources in them.
+const MaxRequestDocuments = 50_000
 
 // Load decodes resources, applies their defaults and checks each of them individually. A document is
 // either a resource or a list of the form {"items": [...]}. The diagnostics are sorted by position.
@@ -37,15 +39,36 @@ func Load(inputs ...Input) (*model.Set, diag.Diagnostics) {
 	for _, input := range inputs {
 		l.loadInput(input)
 	}
+	return l.set, l.finish()
+}
+
+// LoadRequest is like Load for the body of a request. It accepts at most MaxRequestDocuments, and
+// returns an error if the context ends.
+//
+// After a fatal diagnostic, the set may lack resources and should not be validated.
+func LoadRequest(ctx context.Context, input Input) (*model.Set, diag.Diagnostics, error) {
+	l := newLoader()
+	l.maxDocuments = MaxRequestDocuments
+	l.canceled = func() bool { return ctx.Err() != nil }
+	l.loadInput(input)
+	if err := ctx.Err(); err != nil {
+		return nil, nil, err
+	}
+	return l.set, l.finish(), nil
+}
+
+// finish returns the sorted diagnostics.
+func (l *loader) finish() diag.Diagnostics {
 	l.diags.Sort()
 	if l.limitReached() {
 		l.diags = append(l.diags, diag.Diagnostic{
 			Severity: diag.LevelError,
-			Problem:  fmt.Sprintf("too many problems: stopped reading after %d", maxDiagnostics),
+			Problem:  fmt.Sprintf("too many problems: stopped reading after %d", diag.MaxReported),
 			Fix:      "fix the problems above and try again",
+			Fatal:    true,
 		})
 	}
-	return l.set, l.diags
+	return l.diags
 }
 
 // loader accumulates the resources and diagnostics of all inputs.
@@ -53,18 +76,43 @@ type loader struct {
 	set        *model.Set
 	diags      diag.Diagnostics
 	fieldCache map[reflect.Type][]string // see fieldNames
+	aliased    volume                    // what aliases have added to the documents so far
+
+	maxDocuments     int
+	tooManyDocuments bool
+	canceled         func() bool
 }
 
 func newLoader() *loader {
-	return &loader{set: &model.Set{}, fieldCache: make(map[reflect.Type][]string)}
+	return &loader{
+		set:          &model.Set{},
+		fieldCache:   make(map[reflect.Type][]string),
+		maxDocuments: math.MaxInt,
+		canceled:     func() bool { return false },
+	}
 }
 
 func (l *loader) report(diags ...diag.Diagnostic) {
-	room := maxDiagnostics - len(l.diags)
+	room := diag.MaxReported - len(l.diags)
 	l.diags = append(l.diags, diags[:min(len(diags), room)]...)
 }
 
-func (l *loader) limitReached() bool { return len(l.diags) >= maxDiagnostics }
+func (l *loader) limitReached() bool { return len(l.diags) >= diag.MaxReported }
+
+func (l *loader) shouldStop() bool { return l.limitReached() || l.tooManyDocuments || l.canceled() }
+
+// checkDocumentCount reports whether the input may have that many documents. If not, loading stops.
+func (l *loader) checkDocumentCount(file string, count int) bool {
+	if count <= l.maxDocuments {
+		return true
+	}
+	l.tooManyDocuments = true
+	l.report(diag.Diagnostic{
+		Severity: diag.LevelError, Code: diag.CodeLimit, File: file, Fatal: true,
+		Problem: fmt.Sprintf("input has more than %d documents", l.maxDocuments), Fix: "split it into several requests",
+	})
+	return false
+}
 
 func (l *loader) loadInput(input Input) {
 	if diags := checkEncoding(input); diags != nil {
@@ -72,8 +120,12 @@ func (l *loader) loadInput(input Input) {
 		return
 	}
 	before := len(l.set.Resources) + len(l.diags)
-	for _, c := range splitChunks(input) {
-		if l.limitReached() {
+	chunks := splitChunks(input)
+	if !l.checkDocumentCount(input.Name, len(chunks)) {
+		return
+	}
+	for _, c := range chunks {
+		if l.shouldStop() {
 			return
 		}
 		docs, diags := c.parseDocuments()
@@ -93,12 +145,14 @@ func (l *loader) loadInput(input Input) {
 // loadDocument loads a single resource or a list of resources.
 func (l *loader) loadDocument(doc document) {
 	d := l.newDecoder(doc)
-	if l.limitReached() || !d.checkComplexity() {
+	if l.shouldStop() || !d.checkComplexity() {
 		return
 	}
 	items := lookupKey(doc.root, "items")
 	if items == nil || lookupKey(doc.root, "kind") != nil {
-		l.loadResource(doc, "")
+		if l.checkDocumentCount(doc.file, len(l.set.Resources)+1) {
+			l.loadResource(doc, "")
+		}
 		return
 	}
 	for _, e := range d.mappingEntries(doc.root, "") {
@@ -109,8 +163,11 @@ func (l *loader) loadDocument(doc document) {
 	if items = resolveAlias(items); !d.expectList(items, "items") {
 		return
 	}
+	if !l.checkDocumentCount(doc.file, len(l.set.Resources)+len(items.Content)) {
+		return
+	}
 	for i, item := range items.Content {
-		if l.limitReached() {
+		if l.shouldStop() {
 			return
 		}
 		doc.root = resolveAlias(item)
@@ -127,7 +184,7 @@ func (l *loader) loadResource(doc document, itemPath string) {
 		return
 	}
 	r := d.decodeResource()
-	if r == nil {
+	if r == nil || l.limitReached() { // at the limit, r is only partly decoded
 		return
 	}
 	l.report(r.FinishDecoding(d.undecoded)...)
@@ -156,6 +213,9 @@ func (d *decoder) decodeResource() *model.Resource {
 	}
 	r := &model.Resource{Kind: d.decodeKind(fields["kind"]), Source: d.doc.newSource()}
 	d.decodeInto(fields["metadata"], "metadata", &r.Metadata)
+	// Every diagnostic repeats the names. A truncated name is still too long to be valid.
+	r.Metadata.Name = diag.Truncate(r.Metadata.Name)
+	r.Metadata.VPC = diag.Truncate(r.Metadata.VPC)
 	if r.Kind != "" && r.Metadata.Name != "" {
 		d.resource = r.ID().String()
 	}

@@ -24,11 +24,10 @@ func LoadOne(input Input, id model.ID) (*model.Resource, diag.Diagnostics) {
 		addDefaultIdentity(doc.root, id)
 		l.loadResource(doc, "")
 	}
-	l.diags.Sort()
 	if len(l.set.Resources) == 0 {
-		return nil, l.diags
+		return nil, l.finish()
 	}
-	return l.set.Resources[0], l.diags
+	return l.set.Resources[0], l.finish()
 }
 
 // LoadRule loads a single rule for the given ACL. The rule's Number is 0 if the document omits it.
@@ -47,8 +46,7 @@ func LoadRule(input Input, acl model.ID) (*model.Rule, diag.Diagnostics) {
 		d.decodeInto(doc.root, "", rule)
 	}
 	l.report(rule.FinishDecoding(acl, doc.newSource(), d.undecoded)...)
-	l.diags.Sort()
-	return rule, l.diags
+	return rule, l.finish()
 }
 
 // parseSingleDocument returns the only document of the input, or an error.
@@ -56,8 +54,12 @@ func parseSingleDocument(input Input) (document, diag.Diagnostics) {
 	if diags := checkEncoding(input); diags != nil {
 		return document{}, diags
 	}
+	chunks := splitChunks(input)
+	if len(chunks) > MaxRequestDocuments {
+		return document{}, rejectDocumentCount(input, len(chunks))
+	}
 	var all []document
-	for _, c := range splitChunks(input) {
+	for _, c := range chunks {
 		docs, diags := c.parseDocuments()
 		if diags != nil {
 			return document{}, diags
@@ -65,12 +67,16 @@ func parseSingleDocument(input Input) (document, diag.Diagnostics) {
 		all = append(all, docs...)
 	}
 	if len(all) != 1 {
-		return document{}, diag.Diagnostics{{
-			Severity: diag.LevelError, File: input.Name,
-			Problem: fmt.Sprintf("input contains %d documents", len(all)), Fix: "provide exactly one",
-		}}
+		return document{}, rejectDocumentCount(input, len(all))
 	}
 	return all[0], nil
+}
+
+func rejectDocumentCount(input Input, count int) diag.Diagnostics {
+	return diag.Diagnostics{{
+		Severity: diag.LevelError, File: input.Name,
+		Problem: fmt.Sprintf("input contains %d documents", count), Fix: "provide exactly one",
+	}}
 }
 
 // addDefaultIdentity adds the identifying fields that a resource's document omits.

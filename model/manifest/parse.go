@@ -101,7 +101,7 @@ func (c chunk) parseDocuments() (docs []document, diags diag.Diagnostics) {
 	}
 	for _, root := range roots {
 		if !isNull(root) {
-			docs = append(docs, document{file: c.file, root: resolveAlias(root), lineOffset: c.lineOffset})
+			docs = append(docs, document{file: c.file, root: root, lineOffset: c.lineOffset})
 		}
 	}
 	return docs, diags

@@ -117,6 +117,10 @@ func (s *AttachmentSpec) inherit(old *Resource) Spec {
 	return &merged
 }
 
+// maxMACAttempts limits the search for a free MAC. It is reached only if many attachments ask for the
+// same IPv6 address, which validation rejects.
+const maxMACAttempts = 16
+
 func (s *AttachmentSpec) allocate(a *Allocator, r *Resource, written Spec) (Spec, diag.Diagnostics) {
 	tier := a.View.Get(r.siblingID(KindTier, s.Tier))
 	if tier == nil {
@@ -135,7 +139,7 @@ func (s *AttachmentSpec) allocate(a *Allocator, r *Resource, written Spec) (Spec
 	}
 	for attempt := 0; spec.MAC == "" && len(spec.Addresses) > 0; attempt++ {
 		mac := MAC(ipam.MAC(r.Metadata.VPC, spec.Addresses[0], attempt))
-		if spec.Addresses[0].Is4() || !a.isTaken(r, macClaim(tier.ID(), mac)) {
+		if spec.Addresses[0].Is4() || attempt == maxMACAttempts || !a.isTaken(r, macClaim(tier.ID(), mac)) {
 			spec.MAC = mac
 		}
 	}

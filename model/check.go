@@ -16,26 +16,30 @@ import (
 
 // Check validates the fields of the resource, without regard to other resources. Package manifest
 // has already checked the resources that it returns.
-func (r *Resource) Check() diag.Diagnostics { return r.checkExcept(nil) }
+func (r *Resource) Check() diag.Diagnostics { return r.checkExcept(nil).diags }
 
 // FinishDecoding normalizes and checks a newly decoded resource, which must have a Source. undecoded
 // holds the paths of the fields for which the decoder has reported an error. Neither this method nor
 // a Validator reports those fields again.
 func (r *Resource) FinishDecoding(undecoded []string) diag.Diagnostics {
 	r.Spec.normalize(r)
-	diags := r.checkExcept(undecoded)
+	c := r.checkExcept(undecoded)
+	if c.oversized {
+		r.Source.oversized = true
+		c.diags.MarkFatal()
+	}
 	r.Source.invalid = slices.Clone(undecoded)
-	for _, d := range diags.Errors() {
+	for _, d := range c.diags.Errors() {
 		r.Source.invalid = append(r.Source.invalid, d.Field)
 	}
-	return diags
+	return c.diags
 }
 
-func (r *Resource) checkExcept(undecoded []string) diag.Diagnostics {
+func (r *Resource) checkExcept(undecoded []string) *checker {
 	c := &checker{resource: r, undecoded: undecoded}
 	c.checkMetadata()
 	r.Spec.checkFields(c)
-	return c.diags
+	return c
 }
 
 // checker collects the diagnostics about the fields of one resource.
@@ -43,6 +47,7 @@ type checker struct {
 	resource  *Resource
 	undecoded []string // paths of the fields that could not be decoded
 	diags     diag.Diagnostics
+	oversized bool // see Source.oversized
 }
 
 // report adds a diagnostic, unless it may be a consequence of a decoding error.
@@ -53,7 +58,10 @@ func (c *checker) report(d diag.Diagnostic) {
 }
 
 func (c *checker) reject(field, problem, fix string) {
-	c.report(c.resource.FieldError(field, problem, fix))
+	// This repeats the test of report, because locating a field is expensive.
+	if len(c.diags) < diag.MaxReported && !fieldpath.OverlapsAny(c.originalPath(field), c.undecoded) {
+		c.diags = append(c.diags, c.resource.FieldError(field, problem, fix))
+	}
 }
 
 func (c *checker) warn(field, problem, fix string) {
@@ -93,6 +101,9 @@ func (c *checker) checkOptional(field, text string, rule syntax.Rule) {
 
 // checkSize rejects a field whose size, in the given unit, exceeds limit.
 func (c *checker) checkSize(field string, size, limit int, unit string) {
+	if isFarOverLimit(size, limit) {
+		c.oversized = true
+	}
 	if size > limit {
 		c.reject(field, fmt.Sprintf("has %d %s", size, unit), fmt.Sprintf("use at most %d", limit))
 	}
@@ -207,8 +218,12 @@ func sortedKeys[V any](m map[string]V) []string {
 	return keys
 }
 
-// joinValues formats a list for a message.
+// joinValues formats a list for a message. It shortens a list that is longer than any valid one.
 func joinValues[T any](values []T) string {
+	const limit = maxTierPrefixesV4 + maxTierPrefixesV6
+	if len(values) > limit {
+		return fmt.Sprintf("%s and %d more", joinValues(values[:limit]), len(values)-limit)
+	}
 	texts := make([]string, len(values))
 	for i, value := range values {
 		texts[i] = fmt.Sprint(value)

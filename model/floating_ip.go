@@ -155,15 +155,23 @@ func (s *FloatingIPSpec) validateTarget(v *Validator, r, attachment, gateway *Re
 // rejectDistributedBackend rejects an attachment that has a distributed floating IP and is behind
 // a public service. Its replies would leave at its own hypervisor instead of the gateway chassis.
 func rejectDistributedBackend(v *Validator, attachment ID) {
-	for _, fip := range v.view.Referrers(attachment, IndexOf(KindFloatingIP)) {
-		if !fip.Spec.(*FloatingIPSpec).Distributed {
+	fips := slices.DeleteFunc(v.view.Referrers(attachment, IndexOf(KindFloatingIP)), func(fip *Resource) bool {
+		return !fip.Spec.(*FloatingIPSpec).Distributed
+	})
+	if len(fips) == 0 {
+		return
+	}
+	for _, user := range v.view.Referrers(attachment, IndexAll) {
+		if service := ServiceOf(v.view, user); service == nil || service.Tier != "" {
 			continue
 		}
-		for _, user := range v.view.Referrers(attachment, IndexAll) {
-			if service := ServiceOf(v.view, user); service != nil && service.Tier == "" {
-				v.rejectFirstInput(fmt.Sprintf("%s is a backend of %s, so %s cannot be distributed", attachment, user.ID(), fip.ID()),
-					"remove spec.distributed from the floating IP", fieldRef{fip, "spec.distributed"}, fieldRef{user, user.findRefField(attachment)})
+		cause := fieldRef{user, user.findRefField(attachment)}
+		for _, fip := range fips {
+			if v.hasTooManyErrors() {
+				return
 			}
+			v.rejectFirstInput(fmt.Sprintf("%s is a backend of %s, so %s cannot be distributed", attachment, user.ID(), fip.ID()),
+				"remove spec.distributed from the floating IP", fieldRef{fip, "spec.distributed"}, cause)
 		}
 	}
 }

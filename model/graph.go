@@ -174,6 +174,18 @@ func (g *Graph) Holders(c Claim) (ids []ID) {
 // InScope returns a VPC and all its resources, sorted by ID. For SharedScope it returns the Shared resources.
 func (g *Graph) InScope(vpc string) []*Resource { return resourcesUnder(g.resources, vpc) }
 
+// Scopes returns the sorted scopes that have resources, without visiting those.
+func (g *Graph) Scopes() (scopes []string) {
+	iter := g.resources.Iter()
+	defer iter.Release()
+	for found := iter.First(); found; {
+		scope := iter.Item().key
+		scopes = append(scopes, scope)
+		found = iter.Seek(graphItem{key: scope + "\x00"}) // the smallest greater string
+	}
+	return scopes
+}
+
 // All returns all resources, sorted by ID.
 func (g *Graph) All() []*Resource {
 	byKind := make([][]*Resource, len(registry()))

@@ -72,6 +72,7 @@ func totalPrefixes(tiers []*Resource) int {
 
 func (v *Validator) checkTotal(r *Resource, total, limit int, noun string) {
 	if total > limit {
+		v.noteUsage(r, total, limit)
 		v.reject(fieldRef{r, "metadata.name"}, diag.CodeLimit, fmt.Sprintf("the VPC would have %d %s", total, noun),
 			fmt.Sprintf("use at most %d", limit))
 	}

@@ -127,6 +127,7 @@ func (v *Validator) checkQuota(offering *Resource, q quota) {
 		return
 	}
 	if used := q.usage(); used > limit {
+		v.noteUsage(q.cause.r, used, limit)
 		v.reject(q.cause, code, fmt.Sprintf("quota exceeded: "+q.problem+", but %s permits %d", used, offering.ID(), limit),
 			"reduce the usage, or raise the limit in the offering")
 	}

@@ -18,6 +18,8 @@ type Source struct {
 
 	// invalid holds the original paths of the fields that have errors.
 	invalid []string
+	// oversized is set if a field exceeds its size limit by more than ToleratedExcess.
+	oversized bool
 	// order records how normalization reordered lists. Element i of the list at a path had index
 	// order[path][i] in the document. The index is -1 for an element that was added as a default.
 	order map[string][]int

@@ -13,6 +13,9 @@ import (
 // normalizeGateways orders spec.gateways like the prefixes and fills in the defaults. It moves gateways
 // that match no prefix, or an already matched prefix, to the end, where checkGateways rejects them.
 func normalizeGateways(r *Resource, cidrs []netip.Prefix, written []netip.Addr) []netip.Addr {
+	if isFarOverLimit(len(cidrs), maxTierPrefixesV4+maxTierPrefixesV6) {
+		written = nil // the resource will be rejected, and matching takes quadratic time
+	}
 	gateways := make([]netip.Addr, len(cidrs))
 	order := slices.Repeat([]int{-1}, len(cidrs))
 	for i, gateway := range written {
@@ -62,7 +65,7 @@ func allValid(cidrs []netip.Prefix) bool {
 
 // checkAddrRange checks that a range is inside one of the prefixes. noun is "tier" or "network".
 func (c *checker) checkAddrRange(field, noun string, cidrs []netip.Prefix, r AddrRange) {
-	if !r.First.IsValid() || !allValid(cidrs) {
+	if c.oversized || !r.First.IsValid() || !allValid(cidrs) {
 		return
 	}
 	switch prefix := iputil.FindPrefix(cidrs, r.First); {

@@ -2,6 +2,7 @@ package model
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 
@@ -30,16 +31,26 @@ type Validator struct {
 	position map[ID]int             // in the input, starting at 1; 0 for a stored resource
 	warned   map[ID]bool            // resources that already have a warning
 
-	view   View
-	tables map[string]*RoutingTable // of the view, by VPC
-	diags  diag.Diagnostics
+	view    View
+	tables  map[string]*RoutingTable // of the view, by VPC
+	holders map[string][]ID          // see listHolders
+	diags   diag.Diagnostics
+
+	errors       int  // found in all calls of Validate
+	counted      int  // how many of diags are included in errors
+	suggested    int  // names that were compared to suggest one, in all calls
+	farOverLimit bool // see ToleratedExcess
 }
+
+// maxSuggestionCandidates is the number of compared names after which a Validator makes no more suggestions.
+const maxSuggestionCandidates = 20_000
 
 // NewValidator returns a validator for the input resources of one operation.
 func NewValidator(input []*Resource, previous func(ID) *Resource) *Validator {
 	v := &Validator{Previous: previous, input: ByVPC(input), position: map[ID]int{}, warned: map[ID]bool{}}
 	for i, r := range input {
 		v.position[r.ID()] = i + 1
+		v.farOverLimit = v.farOverLimit || isOversized(r)
 	}
 	return v
 }
@@ -50,19 +61,30 @@ func Validate(set []*Resource, previous func(ID) *Resource, complete func(vpc st
 	v := NewValidator(slices.DeleteFunc(slices.Clone(set), func(r *Resource) bool { return !isInput(r) }), previous)
 	v.Complete = complete
 	desired := NewGraph(set...)
-	return v.Validate(desired, desired.ResolveRefs(set))
+	if found := v.CheckCounts(desired); v.farOverLimit {
+		return found
+	}
+	found, _ := v.Validate(context.Background(), desired, desired.ResolveRefs(set)) // fails only if the context ends
+	return found
 }
 
 // ValidateSet checks a set of input resources against each other and against the stored resources,
 // which it does not modify. All reads of the desired state go through the view that newView returns
-// for it, so that a store can find out what it has yet to load.
-func ValidateSet(set *Set, stored *Graph, newView func(desired *Graph) View) diag.Diagnostics {
+// for it, so that a store can find out what it has yet to load. It fails only if the context ends.
+func ValidateSet(ctx context.Context, set *Set, stored *Graph, newView func(desired *Graph) View) (diag.Diagnostics, error) {
 	desired := stored.Clone()
 	for _, r := range set.Resources {
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
 		desired.Put(r)
 	}
-	desired.ResolveRefs(set.Resources)
 	view := newView(desired)
+	v := NewValidator(set.Resources, stored.Get)
+	if found := v.CheckCounts(view); v.farOverLimit {
+		return found, nil
+	}
+	desired.ResolveRefs(set.Resources)
 	affected := desired.InScope("") // the Shared resources
 	for _, vpc := range set.VPCs() {
 		affected = append(affected, desired.InScope(vpc)...)
@@ -72,16 +94,21 @@ func ValidateSet(set *Set, stored *Graph, newView func(desired *Graph) View) dia
 			affected = append(affected, view.Referrers(r.ID(), IndexAll)...)
 		}
 	}
-	return NewValidator(set.Resources, stored.Get).Validate(view, SortUnique(affected))
+	return v.Validate(ctx, view, SortUnique(affected))
 }
 
 // Validate checks some resources of the desired state: input resources, and the
-// stored ones that depend on them.
-func (v *Validator) Validate(desired View, resources []*Resource) diag.Diagnostics {
-	v.view = desired
-	v.tables = map[string]*RoutingTable{}
-	v.diags = nil
+// stored ones that depend on them. It stops after diag.MaxReported errors, or if a count is
+// far over its limit (see ToleratedExcess). It fails only if the context ends.
+func (v *Validator) Validate(ctx context.Context, desired View, resources []*Resource) (diag.Diagnostics, error) {
+	v.start(desired)
+	scopes := sortedKeys(ByVPC(resources))
+	v.checkCounts(scopes)
+	shouldStop := func() bool { return v.farOverLimit || v.hasTooManyErrors() || ctx.Err() != nil }
 	for _, r := range resources {
+		if shouldStop() {
+			break
+		}
 		if isInput(r) {
 			v.checkRefs(r)
 			v.checkClaims(r)
@@ -89,17 +116,50 @@ func (v *Validator) Validate(desired View, resources []*Resource) diag.Diagnosti
 		r.Spec.validateRelations(v, r)
 		v.checkDNSName(r)
 	}
-	for _, vpc := range sortedKeys(ByVPC(resources)) {
-		if vpc != SharedScope {
-			v.checkQuotas(vpc)
+	for _, vpc := range scopes {
+		if vpc != SharedScope && !shouldStop() {
 			v.checkTierOverlaps(vpc)
-			v.checkVPCSize(vpc)
 			v.checkServiceLimits(vpc)
 			v.checkGroupLimits(vpc)
 		}
 	}
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	return v.finish(), nil
+}
+
+// start prepares for checking a desired state.
+func (v *Validator) start(desired View) {
+	v.view = desired
+	v.tables = map[string]*RoutingTable{}
+	v.holders = map[string][]ID{}
+	v.diags = nil
+	v.counted = 0
+}
+
+// finish returns the diagnostics since start.
+func (v *Validator) finish() diag.Diagnostics {
+	stopped := v.hasTooManyErrors()
 	v.diags.Sort()
-	return slices.Compact(v.diags) // both sides of a conflict may report it
+	found := slices.Compact(v.diags) // both sides of a conflict may report it
+	if stopped {
+		found = append(found, diag.Diagnostic{
+			Severity: diag.LevelError,
+			Problem:  fmt.Sprintf("too many problems: stopped validating after %d", diag.MaxReported),
+			Fix:      "fix the other problems and try again",
+		})
+	}
+	if stopped || v.farOverLimit {
+		found.MarkFatal()
+	}
+	return found
+}
+
+func (v *Validator) hasTooManyErrors() bool {
+	v.errors += len(v.diags[v.counted:].Errors())
+	v.counted = len(v.diags)
+	return v.errors >= diag.MaxReported
 }
 
 // routingTable returns the routing table of a VPC in the desired state, building it on first use.
@@ -150,7 +210,7 @@ type fieldRef struct {
 
 // reject reports an error if the field is part of the input.
 func (v *Validator) reject(at fieldRef, code diag.Code, problem, fix string) {
-	if isInput(at.r) {
+	if isInput(at.r) && !v.hasTooManyErrors() {
 		v.diags = append(v.diags, at.r.FieldError(at.field, problem, fix).WithCode(code))
 	}
 }
@@ -198,6 +258,9 @@ func (v *Validator) checkRefs(r *Resource) {
 		return
 	}
 	for _, ref := range r.Refs() {
+		if v.hasTooManyErrors() {
+			return
+		}
 		if !ref.Optional && ref.To.Name != "" && isValid(r, ref.Field) && ref.isActive(v.view) && v.view.Get(ref.To) == nil {
 			v.reportMissing(fieldRef{r, ref.Field}, cmp.Or(ref.ShadowedBy, ref.To))
 		}
@@ -212,7 +275,12 @@ func (v *Validator) reportMissing(at fieldRef, id ID) {
 		}
 		return
 	}
-	names, fix := v.alternativeNames(id, at.r.Scope()), "create it"
+	var names []string
+	if v.suggested < maxSuggestionCandidates {
+		names = v.alternativeNames(id, at.r.Scope())
+		v.suggested += len(names)
+	}
+	fix := "create it"
 	if len(names) > 0 {
 		fix += ", or use one of " + diag.Abbreviate(names)
 	}
@@ -223,6 +291,7 @@ func (v *Validator) reportMissing(at fieldRef, id ID) {
 // It never reveals a VPC that the input does not mention, or a network that is closed to forVPC.
 func (v *Validator) alternativeNames(id ID, forVPC string) []string {
 	if id.Kind == KindVPC {
+		v.suggested += len(v.input) // most of them may be missing too
 		return slices.DeleteFunc(sortedKeys(v.input), func(vpc string) bool { return vpc == SharedScope || v.view.Get(VPCID(vpc)) == nil })
 	}
 	builtins := slices.DeleteFunc(Builtins(id.VPC), func(r *Resource) bool { return r.Kind != id.Kind })
@@ -234,7 +303,7 @@ func (v *Validator) alternativeNames(id ID, forVPC string) []string {
 func (v *Validator) checkClaims(r *Resource) {
 	for _, c := range r.Claims() {
 		holder, taken := v.earlierHolder(r, c)
-		if !taken || c.derivedFrom != nil && slices.Contains(v.view.Holders(*c.derivedFrom), holder) {
+		if !taken || c.derivedFrom != nil && slices.Contains(v.listHolders(*c.derivedFrom), holder) {
 			continue
 		}
 		d := r.FieldError(c.Field, fmt.Sprintf(c.problem, c.Value), c.fix).WithCode(diag.CodeTaken)
@@ -254,10 +323,26 @@ func (v *Validator) earlierHolder(r *Resource, c Claim) (ID, bool) {
 	if c.Advisory {
 		return ID{}, false
 	}
-	holders := slices.DeleteFunc(v.view.Holders(c), func(id ID) bool { return c.Shareable && id.Scope() == r.Scope() && v.sharesClaim(id, c) })
-	holders = append(holders, r.ID())
-	first := slices.MinFunc(holders, func(a, b ID) int { return cmp.Compare(v.position[a], v.position[b]) })
-	return first, first != r.ID()
+	for _, id := range v.listHolders(c) {
+		if c.Shareable && id.Scope() == r.Scope() && v.sharesClaim(id, c) {
+			continue
+		}
+		return id, id != r.ID() && v.position[id] <= v.position[r.ID()]
+	}
+	return ID{}, false
+}
+
+// listHolders returns the holders of a claim: first the stored ones, then those of the input, in order.
+// It remembers the result, because invalid input can have any number of holders.
+func (v *Validator) listHolders(c Claim) []ID {
+	key := c.Key()
+	holders, known := v.holders[key]
+	if !known {
+		holders = v.view.Holders(c)
+		slices.SortStableFunc(holders, func(a, b ID) int { return cmp.Compare(v.position[a], v.position[b]) })
+		v.holders[key] = holders
+	}
+	return holders
 }
 
 // sharesClaim reports whether a holder's claim on the same value is shareable.

@@ -54,7 +54,9 @@ func (s *VPCSpec) checkFields(c *checker) {
 		c.reject("spec.cidrs", "is required", "add at least one prefix, such as 10.0.0.0/16")
 	}
 	c.checkSize("spec.cidrs", len(s.CIDRs), MaxVPCPrefixes, "prefixes")
-	c.checkCIDRs(s.CIDRs, 1, 1)
+	if !c.oversized {
+		c.checkCIDRs(s.CIDRs, 1, 1)
+	}
 	if strings.HasPrefix(c.resource.Metadata.Name, "cr-") {
 		c.reject("metadata.name", `must not start with "cr-": port names start with the VPC's name, and OVN reserves this prefix`,
 			"choose another name")

@@ -184,9 +184,9 @@ func (e *Engine) checkSavedPlan(ctx context.Context, saved *api.Plan) error {
 // Validate checks the set's resources against each other and against the stored
 // ones. It allocates nothing, so the set may already have errors.
 func (e *Engine) Validate(ctx context.Context, set *model.Set) (found diag.Diagnostics, err error) {
-	err = e.store().Read(ctx, selectScopes(idsOf(set.Resources)), func(snap *store.Snapshot) error {
-		found = model.ValidateSet(set, snap.Graph, func(desired *model.Graph) model.View { return snap.NewReadSet().View(desired) })
-		return nil
+	err = e.store().Read(ctx, selectScopes(idsOf(set.Resources)), func(snap *store.Snapshot) (err error) {
+		found, err = model.ValidateSet(ctx, set, snap.Graph, func(desired *model.Graph) model.View { return snap.NewReadSet().View(desired) })
+		return err
 	})
 	return found, err
 }
@@ -207,7 +207,7 @@ func (e *Engine) Preview(ctx context.Context, set *model.Set, vpc string) (graph
 			UnknownChassis: e.chassisChecker(ctx),
 		})
 		for _, scope := range selection.Scopes {
-			if scope != model.SharedScope {
+			if scope != model.SharedScope && err == nil { // a rejected set may have any number of peerings
 				model.PeerLinks(snap.NewReadSet().View(graph), scope) // makes the store load the peers
 			}
 		}

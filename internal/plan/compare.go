@@ -73,7 +73,7 @@ func (sp *scopePlanner) hadUnreadableRecord(c *change) bool {
 // because restoring only some of its rows could leave a policy with holes.
 func (sp *scopePlanner) classifyAll(ctx context.Context) error {
 	for again := true; again; {
-		if err := sp.translateAffected(); err != nil {
+		if err := sp.translateAffected(ctx); err != nil {
 			return err
 		}
 		if !sp.group.split {
@@ -121,10 +121,13 @@ func (sp *scopePlanner) checkListedRecords(c *change) error {
 
 // translateAffected translates the affected resources before and after the change.
 // Resources that depend on a lost record cannot be translated, and keep their rows.
-func (sp *scopePlanner) translateAffected() error {
+func (sp *scopePlanner) translateAffected(ctx context.Context) error {
 	before := translate.New(sp.snap.Owner(), sp.before)
 	after := translate.New(sp.snap.Owner(), sp.after)
 	for _, c := range sp.affected {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
 		var oldErr, err error
 		if c.after != nil {
 			c.want, err = after.Fragment(c.after)

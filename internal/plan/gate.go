@@ -105,7 +105,9 @@ func (sp *scopePlanner) checkPending(ctx context.Context) error {
 	}
 	pending := history.Pending(sp.reads, sp.scope)
 	if sp.request.ConfirmWithin > 0 {
-		sp.checkProvisional()
+		if err := sp.checkProvisional(ctx); err != nil {
+			return err
+		}
 		sp.warnAboutWithdrawals()
 	}
 	if pending == nil || pending.ID == sp.request.OperationID || sp.request.EndPending {
@@ -128,8 +130,7 @@ func (sp *scopePlanner) checkPending(ctx context.Context) error {
 	if err != nil || previous == nil {
 		return err
 	}
-	sp.checkRollbackPossible(previous, pending)
-	return nil
+	return sp.checkRollbackPossible(ctx, previous, pending)
 }
 
 // loadRollbackState returns the state before the scope's unconfirmed change, or nil if a rollback is impossible anyway.
@@ -146,7 +147,7 @@ func (sp *scopePlanner) loadRollbackState(ctx context.Context) (*model.Graph, er
 }
 
 // checkProvisional checks the resources outside the history in a change that needs confirmation.
-func (sp *scopePlanner) checkProvisional() {
+func (sp *scopePlanner) checkProvisional(ctx context.Context) error {
 	inScope := func(id model.ID) bool { return id.Scope() == sp.scope }
 	for _, c := range sp.affected {
 		// The history keeps only the previous versions of readable, Versioned resources.
@@ -166,12 +167,12 @@ func (sp *scopePlanner) checkProvisional() {
 			}
 		}
 	}
-	sp.checkRollbackPossible(sp.snap.Graph.Clone(), nil)
+	return sp.checkRollbackPossible(ctx, sp.snap.Graph.Clone(), nil)
 }
 
 // checkRollbackPossible validates the written Runtime resources against the structure
 // that a rollback would restore. pending is nil if this plan is the provisional change.
-func (sp *scopePlanner) checkRollbackPossible(previous *model.Graph, pending *api.Unconfirmed) {
+func (sp *scopePlanner) checkRollbackPossible(ctx context.Context, previous *model.Graph, pending *api.Unconfirmed) error {
 	for _, c := range sp.affected {
 		if !c.modified || c.after == nil || c.id.Kind.Lifecycle() != model.Runtime {
 			continue
@@ -203,8 +204,13 @@ func (sp *scopePlanner) checkRollbackPossible(previous *model.Graph, pending *ap
 		previous.Put(survivor)
 		validator := model.NewValidator([]*model.Resource{survivor}, sp.snap.Graph.Get)
 		resources := append(previous.Referrers(c.id, model.IndexAll), survivor)
-		for _, d := range validator.Validate(sp.reads.View(previous), resources).Errors() {
+		found, err := validator.Validate(ctx, sp.reads.View(previous), resources)
+		if err != nil {
+			return err
+		}
+		for _, d := range found.Errors() {
 			reject("it would prevent a rollback: " + d.Problem)
 		}
 	}
+	return nil
 }

@@ -2,6 +2,7 @@ package plan
 
 import (
 	"cmp"
+	"context"
 	"maps"
 	"slices"
 
@@ -64,20 +65,20 @@ func (p *planner) sortedScopes() []*scopePlanner {
 
 // chooseCommitOrder ensures that the states between the commits of the scopes are valid, because an
 // operation can end at any of them. For example, a VPC must release an address before another takes it.
-func (p *planner) chooseCommitOrder() error {
+func (p *planner) chooseCommitOrder(ctx context.Context) error {
 	mayRelease := func(g *commitGroup) bool {
 		return slices.ContainsFunc(g.listAffected(), func(c *change) bool { return c.modified && c.before != nil })
 	}
 	if len(p.inputs) == 0 || !slices.ContainsFunc(p.sortedGroups()[1:], mayRelease) {
 		return nil
 	}
-	found := p.validateIntermediateStates()
-	if len(found) == 0 {
-		return nil
+	found, err := p.validateIntermediateStates(ctx)
+	if err != nil || len(found) == 0 {
+		return err
 	}
 	p.reversed = true
-	if len(p.validateIntermediateStates()) == 0 {
-		return nil
+	if foundReversed, err := p.validateIntermediateStates(ctx); err != nil || len(foundReversed) == 0 {
+		return err
 	}
 	for _, d := range found {
 		d.Fix = "each VPC commits separately, so apply the change that resolves this first, by itself"
@@ -87,7 +88,7 @@ func (p *planner) chooseCommitOrder() error {
 }
 
 // validateIntermediateStates returns the errors of the first invalid state in the current commit order.
-func (p *planner) validateIntermediateStates() diag.Diagnostics {
+func (p *planner) validateIntermediateStates(ctx context.Context) (diag.Diagnostics, error) {
 	state := p.snap.Graph.Clone()
 	groups := p.sortedGroups()
 	for _, g := range groups[:len(groups)-1] {
@@ -105,11 +106,12 @@ func (p *planner) validateIntermediateStates() diag.Diagnostics {
 		}
 		validator := model.NewValidator(inputs, p.snap.Graph.Get)
 		validator.Untracked = p.snap.NewReadSet().View(state)
-		if found := validator.Validate(view, slices.Compact(model.Sort(resources))).Errors(); len(found) > 0 {
-			return found
+		found, err := validator.Validate(ctx, view, slices.Compact(model.Sort(resources)))
+		if err != nil || found.HasErrors() {
+			return found.Errors(), err
 		}
 	}
-	return nil
+	return nil, nil
 }
 
 // applyTo makes the scope's changes in a state, and returns the resources that it has written.

@@ -108,7 +108,11 @@ func (sp *scopePlanner) checkRollbackWithOffer(ctx context.Context, cause *model
 		return err
 	}
 	validator := model.NewValidator(sp.planner.scopes[cause.Scope()].applyTo(previous), sp.snap.Graph.Get)
-	if validator.Validate(sp.reads.View(previous), model.ListLinkEnds(previous, cause.Scope())).HasErrors() {
+	found, err := validator.Validate(ctx, sp.reads.View(previous), model.ListLinkEnds(previous, cause.Scope()))
+	if err != nil {
+		return err
+	}
+	if found.HasErrors() {
 		sp.report(cause.FieldError("", "it would prevent the rollback of an unconfirmed change in the peer VPC "+sp.scope,
 			"apply it after that change is confirmed"))
 	}

@@ -283,7 +283,7 @@ func (p *planner) scopeFor(scope string) *scopePlanner {
 }
 
 func (p *planner) planScopes(ctx context.Context) error {
-	if err := p.chooseCommitOrder(); err != nil {
+	if err := p.chooseCommitOrder(ctx); err != nil {
 		return err
 	}
 	writer := p.snap.NewWriter(p.request.Now)

@@ -25,7 +25,12 @@ func resolveMutations(ctx context.Context, db nbdb.Database, snap *store.Snapsho
 		p := newPlanner(db, snap, r)
 		p.applyPuts()
 		p.applyDeletions()
-		p.allocateValues()
+		if err := p.checkCounts(); err != nil {
+			return p, err
+		}
+		if err := p.allocateValues(ctx); err != nil {
+			return p, err
+		}
 		p.addAffected()
 		if resources := p.listResourcesToProbe(); len(resources) > 0 {
 			found, err := snap.Probe(ctx, resources)
@@ -39,7 +44,7 @@ func resolveMutations(ctx context.Context, db nbdb.Database, snap *store.Snapsho
 				continue // allocation must avoid the claims that were found
 			}
 		}
-		return p, p.validateDesired()
+		return p, p.validateDesired(ctx)
 	}
 }
 
@@ -184,8 +189,23 @@ func deleteWithUsers(id model.ID, viewFor func(model.ID) model.View, set func(mo
 	}
 }
 
+// checkCounts rejects a request that is far over a limit, before any work that relies on the limits.
+func (p *planner) checkCounts() error {
+	var puts []*model.Resource
+	for _, m := range p.request.Mutations {
+		if r := p.changes[m.ID].after; r != nil {
+			puts = append(puts, r)
+		}
+	}
+	if len(puts) <= model.ToleratedExcess {
+		return nil // validateDesired is early enough
+	}
+	validator := model.NewValidator(puts, p.snap.Graph.Get)
+	return api.Invalid(validator.CheckCounts(p.snap.NewReadSet().View(p.plan.Desired)))
+}
+
 // allocateValues runs after all mutations, so that it avoids their fixed values and can reuse released ones.
-func (p *planner) allocateValues() {
+func (p *planner) allocateValues(ctx context.Context) error {
 	puts := slices.DeleteFunc(slices.Clone(p.request.Mutations), func(m Mutation) bool { return p.changes[m.ID].after == nil })
 	for _, m := range puts { // claims can depend on the resolved references
 		r := p.changes[m.ID].after
@@ -197,6 +217,9 @@ func (p *planner) allocateValues() {
 	for _, kind := range model.Kinds() { // a kind can use the allocated values of earlier kinds
 		for _, m := range puts {
 			if m.ID.Kind == kind {
+				if err := ctx.Err(); err != nil {
+					return err
+				}
 				allocator.View = p.scopes[m.ID.Scope()].after
 				allocated, found := allocator.Allocate(p.changes[m.ID].after, m.Resource)
 				p.setDesired(m.ID, allocated)
@@ -207,6 +230,7 @@ func (p *planner) allocateValues() {
 	for _, m := range puts {
 		p.inputs = append(p.inputs, p.changes[m.ID].after)
 	}
+	return nil
 }
 
 // addAffected adds the resources whose validity or rows may depend on the mutations.
@@ -330,7 +354,7 @@ func (sp *scopePlanner) findUnreadable() map[model.ID]bool {
 	return ids
 }
 
-func (p *planner) validateDesired() error {
+func (p *planner) validateDesired(ctx context.Context) error {
 	validator := model.NewValidator(p.inputs, p.snap.Graph.Get)
 	validator.SchemaVersion = p.db.SchemaVersion()
 	validator.UnknownChassis = p.request.UnknownChassis
@@ -349,7 +373,11 @@ func (p *planner) validateDesired() error {
 				p.checkProtection(c)
 			}
 		}
-		for _, d := range validator.Validate(sp.after, resources) {
+		found, err := validator.Validate(ctx, sp.after, resources)
+		if err != nil {
+			return err
+		}
+		for _, d := range found {
 			if !seen[d] {
 				seen[d] = true
 				p.report(d)

@@ -19,7 +19,11 @@ import (
 func (c *Client) Validate(ctx context.Context, set *model.Set) (diag.Diagnostics, error) {
 	if slices.ContainsFunc(set.Resources, func(r *model.Resource) bool { return r.Source == nil }) {
 		var body api.ValidationBody
-		if _, err := c.fetchReport(ctx, "/v1/validate", nil, set, &body); err != nil {
+		_, err := c.fetchReport(ctx, "/v1/validate", nil, set, &body)
+		if invalid, ok := errors.AsType[*api.InvalidError](err); ok { // the set is far over a limit
+			return invalid.Diagnostics, nil
+		}
+		if err != nil {
 			return nil, err
 		}
 		return locateDiagnostics(set, body.Diagnostics), nil
@@ -42,10 +46,13 @@ func (c *Client) Validate(ctx context.Context, set *model.Set) (diag.Diagnostics
 			return nil, err
 		}
 		view.missing = nil
-		diags := model.ValidateSet(set, stored, func(desired *model.Graph) model.View {
+		diags, err := model.ValidateSet(ctx, set, stored, func(desired *model.Graph) model.View {
 			view.graph = desired
 			return view
 		})
+		if err != nil {
+			return nil, err
+		}
 		if len(view.missing) == 0 {
 			return diags, nil
 		}

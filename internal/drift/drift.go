@@ -38,18 +38,19 @@ type Result struct {
 // Detect compares rows with records in the request's scopes, or in all if it
 // has none. The snapshot must be full.
 func Detect(ctx context.Context, db nbdb.Database, snap *store.Snapshot, r plan.Request) (*Result, error) {
-	return detect(ctx, db, snap, r, map[string]string{translate.KeyOwner: snap.Owner()})
-}
-
-// DetectWithAllGroups is like Detect, but also finds the scopes' ports in the port groups of other
-// VPCs, which Detect reports only for those VPCs. It reads all port groups.
-func DetectWithAllGroups(ctx context.Context, db nbdb.Database, snap *store.Snapshot, r plan.Request) (*Result, error) {
 	return detect(ctx, db, snap, r, nil)
 }
 
-// detect ignores the port groups of other scopes that have one of the skipped labels.
-func detect(ctx context.Context, db nbdb.Database, snap *store.Snapshot, r plan.Request, skipped map[string]string) (*Result, error) {
-	groups, err := readFilteringGroups(ctx, db, skipped)
+// DetectWithAllGroups is like Detect, but also finds the scopes' ports in the port groups of other
+// VPCs, which Detect reports only for those VPCs.
+func DetectWithAllGroups(ctx context.Context, db nbdb.Database, snap *store.Snapshot, r plan.Request) (*Result, error) {
+	return detect(ctx, db, snap, r, &groupFinder{db: db, owner: snap.Owner()})
+}
+
+// detect ignores the port groups of other scopes if otherGroups is nil.
+func detect(ctx context.Context, db nbdb.Database, snap *store.Snapshot, r plan.Request, otherGroups *groupFinder) (*Result, error) {
+	groups, err := readFilteringGroups(ctx, db,
+		nbdb.Query{Table: nbdb.PortGroupTable, Excludes: map[string]string{translate.KeyOwner: snap.Owner()}})
 	if err != nil {
 		return nil, err
 	}
@@ -71,6 +72,13 @@ func detect(ctx context.Context, db nbdb.Database, snap *store.Snapshot, r plan.
 		d.Repairable += len(d.Report.Findings) - others
 		d.reportBlocked(c)
 		d.reportForeignGroups(c, groups)
+		if otherGroups != nil {
+			others, err := otherGroups.find(ctx, c)
+			if err != nil {
+				return err
+			}
+			d.reportForeignGroups(c, others)
+		}
 		d.reportConflictingSets(c, sets)
 		return d.reportUnmanaged(ctx, c)
 	})

@@ -68,9 +68,46 @@ func SuggestFix(f api.DriftFinding, scope string) string {
 	return "run ovn-vpc drift --repair" + flag
 }
 
-// readFilteringGroups returns the port groups that have ACLs and none of the skipped labels, by the UUIDs of their ports.
-func readFilteringGroups(ctx context.Context, db nbdb.Database, skipped map[string]string) (map[string][]*nbdb.PortGroup, error) {
-	state, err := nbdb.Read(ctx, db, nbdb.Query{Table: nbdb.PortGroupTable, Excludes: skipped})
+// maxPortLookups is the number of ports above which reading all port groups is cheaper than one
+// table scan for each port.
+const maxPortLookups = 256
+
+// groupFinder finds the installation's port groups that contain ports of another scope.
+type groupFinder struct {
+	db      nbdb.Database
+	owner   string
+	lookups int
+	all     map[string][]*nbdb.PortGroup // set once lookups exceeds maxPortLookups
+}
+
+// find returns at least the groups of other scopes that have a port of this scope, by port.
+func (f *groupFinder) find(ctx context.Context, c plan.Comparison) (groups map[string][]*nbdb.PortGroup, err error) {
+	owned := nbdb.Query{Table: nbdb.PortGroupTable, Includes: map[string]string{translate.KeyOwner: f.owner}}
+	var queries []nbdb.Query
+	for _, sw := range nbdb.All[*nbdb.LogicalSwitch](c.Rows) {
+		if plan.ScopeOf(sw) != c.Scope {
+			continue
+		}
+		for _, port := range sw.Ports {
+			query := owned
+			query.Excludes = map[string]string{translate.KeyVPC: c.Scope}
+			query.Contains = map[string][]string{"ports": {port}}
+			queries = append(queries, query)
+		}
+	}
+	f.lookups += len(queries)
+	if f.lookups <= maxPortLookups {
+		return readFilteringGroups(ctx, f.db, queries...)
+	}
+	if f.all == nil {
+		f.all, err = readFilteringGroups(ctx, f.db, owned)
+	}
+	return f.all, err
+}
+
+// readFilteringGroups returns the selected port groups that have ACLs, by the UUIDs of their ports.
+func readFilteringGroups(ctx context.Context, db nbdb.Database, queries ...nbdb.Query) (map[string][]*nbdb.PortGroup, error) {
+	state, err := nbdb.Read(ctx, db, queries...)
 	if err != nil {
 		return nil, err
 	}

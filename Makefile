@@ -213,7 +213,8 @@ test-faults: setup build bin/gotestsum ## run the fault injection tests; COUNT=N
 		awk '{t += $$2; s += $$4; v += $$7} END {print "faults: " t " tried, " s " states checked, " v " violations"}'
 
 # go test -fuzz takes one target at a time.
-FUZZ := model/manifest:FuzzLoad translate/match:FuzzParse internal/analysis/simulate:FuzzParseSummary internal/analysis:FuzzExplain server:FuzzCall
+FUZZ := model/manifest:FuzzLoad translate/match:FuzzParse internal/analysis/simulate:FuzzParseSummary internal/analysis:FuzzExplain server:FuzzCall \
+	server:FuzzAllocatedBytes
 FUZZTIME ?= 10s
 
 .PHONY: fuzz

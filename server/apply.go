@@ -67,6 +67,9 @@ func (s *Server) handleValidate(c *requestContext) (*response, error) {
 	if diags, err = s.validateAgainstStore(c, set, diags); err != nil {
 		return nil, err
 	}
+	if diags.HasFatal() { // the diagnostics are not a complete result
+		return nil, &api.InvalidError{Diagnostics: diags}
+	}
 	if !diags.HasErrors() {
 		warnings, err := s.engine.Analyzer().Lint(c, set)
 		if err != nil {
@@ -78,7 +81,7 @@ func (s *Server) handleValidate(c *requestContext) (*response, error) {
 		diags = append(diags, warnings...)
 		diags.Sort()
 	}
-	return &response{body: api.ValidationBody{Diagnostics: diags}}, nil
+	return &response{body: api.ValidationBody{Diagnostics: diags.Limit()}}, nil
 }
 
 func (s *Server) handlePlan(c *requestContext) (*response, error) {

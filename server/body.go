@@ -46,6 +46,8 @@ func (c *requestContext) readBody(types ...string) (data []byte, err error) {
 		return nil, problem.New(problem.Malformed, "incomplete request body: %s", err)
 	case len(bytes.TrimSpace(data)) == 0:
 		return nil, problem.New(problem.Malformed, "request body is empty")
+	case countElements(data) > maxBodyElements:
+		return nil, problem.New(problem.TooLarge, "request body has more than %d list items and keys (split the request)", maxBodyElements)
 	}
 	if mediaType != yamlType && !json.Valid(data) {
 		err := json.Unmarshal(data, new(json.RawMessage))

@@ -49,6 +49,9 @@ func (s *Server) addCreateRoute(routes *router, col collection) {
 }
 
 func (s *Server) createResource(c *requestContext, col collection) (*response, error) {
+	if err := c.requireRoleInAnyVPC(auth.Editor); err != nil {
+		return nil, err
+	}
 	id := col.resourceID(c)
 	key, err := idempotencyKey(c, col.listPattern())
 	if err != nil {

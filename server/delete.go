@@ -11,6 +11,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/server/auth"
 	"github.com/ovn-vpc/ovn-vpc/server/internal/problem"
 )
@@ -40,7 +41,11 @@ func (s *Server) handleBulkDelete(c *requestContext) (*response, error) {
 	if err := c.decodeBody(&request); err != nil {
 		return nil, err
 	}
+	if len(request.Items) > manifest.MaxRequestDocuments {
+		return nil, problem.New(problem.Invalid, "the request has more than %d items (split it)", manifest.MaxRequestDocuments)
+	}
 	unique := map[model.ID]bool{}
+	scopes := map[string]bool{}
 	for _, item := range request.Items {
 		kind, ok := model.ParseKind(string(item.Kind))
 		if !ok {
@@ -53,7 +58,14 @@ func (s *Server) handleBulkDelete(c *requestContext) (*response, error) {
 		if isBuiltin(r.ID()) {
 			return nil, problem.New(problem.Invalid, "%s is built in and cannot be deleted", r.ID())
 		}
+		if max(len(item.Name), len(item.VPC)) > maxParamBytes {
+			return nil, problem.New(problem.Invalid, "the name or vpc of an item exceeds %d bytes", maxParamBytes)
+		}
 		unique[r.ID()] = true
+		scopes[r.Scope()] = true
+	}
+	if err := c.checkVPCCount(len(scopes), maxDeletionVPCs); err != nil {
+		return nil, err
 	}
 	ids := slices.SortedFunc(maps.Keys(unique), model.CompareIDs)
 	if len(ids) == 0 {

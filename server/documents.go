@@ -72,8 +72,11 @@ func (c *requestContext) readDocuments(role auth.Role) (*model.Set, diag.Diagnos
 // loadDocuments parses documents and checks that the caller has the role for each. If the
 // diagnostics include errors, the set may only be used for further validation.
 func (c *requestContext) loadDocuments(role auth.Role, data []byte) (*model.Set, diag.Diagnostics, error) {
-	set, diags := manifest.Load(manifest.Input{Data: data})
-	if slices.ContainsFunc(diags, func(d diag.Diagnostic) bool { return d.Code == diag.CodeSyntax }) {
+	set, diags, err := manifest.LoadRequest(c, manifest.Input{Data: data})
+	if err != nil {
+		return nil, nil, err
+	}
+	if diags.HasFatal() || slices.ContainsFunc(diags, func(d diag.Diagnostic) bool { return d.Code == diag.CodeSyntax }) {
 		return nil, nil, loadError(diags)
 	}
 	for _, r := range set.Resources {
@@ -90,7 +93,7 @@ func (c *requestContext) loadDocuments(role auth.Role, data []byte) (*model.Set,
 				"%s: the role %s is required in all VPCs (remove it from the documents)", r.ID(), role)
 		}
 	}
-	return set, diags, nil
+	return set, diags, c.checkVPCCount(len(set.VPCs()), maxDocumentVPCs)
 }
 
 // validateAgainstStore validates documents against the stored resources and merges the result with

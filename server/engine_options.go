@@ -57,10 +57,10 @@ func (s *Server) engineOptions(c *requestContext, a plan.Authorizer) engine.Opti
 		OverrideExpectations: c.boolParam("overrideExpectations"), Repair: c.boolParam("repair")}
 }
 
-// listEngine returns an engine that appends to warnings for each corrupt record that it skips and
-// the caller may view.
+// listEngine returns an engine that lists only the caller's VPCs. It appends to warnings for each
+// corrupt record that it skips and the caller may view.
 func (s *Server) listEngine(c *requestContext, warnings *diag.Diagnostics) *engine.Engine {
-	return s.engine.With(engine.Options{Skipped: func(vpc string, d diag.Diagnostic) {
+	return s.engine.With(engine.Options{Authorizer: c.principal, Skipped: func(vpc string, d diag.Diagnostic) {
 		if id, _ := model.ParseID(d.Resource); c.principal.CanView(vpc) && c.principal.CanViewResource(model.Placeholder(id)) {
 			*warnings = append(*warnings, d)
 		}
@@ -114,6 +114,10 @@ func repairParam() *huma.Param {
 func (c *requestContext) parseAllowedOpenings() ([]api.Opening, error) {
 	var openings []api.Opening
 	for line := range strings.Lines(c.stringParam("allowOpen")) {
+		if len(openings) == maxOpenings || len(line) > maxParamBytes {
+			return nil, problem.New(problem.Malformed,
+				"query parameter allowOpen must have at most %d lines of %d bytes", maxOpenings, maxParamBytes)
+		}
 		o, err := api.ParseOpening(strings.TrimSpace(line))
 		if err != nil {
 			return nil, problem.New(problem.Malformed, "invalid query parameter allowOpen: %s", err)

@@ -7,6 +7,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/server/auth"
 )
 
 func (s *Server) addExplainRoute(routes *router) {
@@ -36,7 +37,12 @@ func (s *Server) handleExplain(c *requestContext) (*response, error) {
 	if err != nil {
 		return nil, err
 	}
-	explanations, err := s.previewAnalyzer(c).Explain(c, request.Text, set)
+	analyzer := s.previewAnalyzer(c)
+	explain := analyzer.ExplainVisible
+	if c.principal.HasGlobalRole(auth.Viewer) {
+		explain = analyzer.Explain
+	}
+	explanations, err := explain(c, request.Text, set)
 	if err != nil {
 		return nil, err
 	}

@@ -28,10 +28,10 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
-// countingDatabase counts transactions and table scans.
+// countingDatabase counts transactions, table scans and the rows that queries return.
 type countingDatabase struct {
 	*nbdb.Client
-	commits, scans atomic.Int64
+	commits, scans, rowsRead atomic.Int64
 	// beforeCommit, if set, runs once before the next transaction.
 	beforeCommit atomic.Pointer[func()]
 }
@@ -50,7 +50,11 @@ func (c *countingDatabase) Select(ctx context.Context, queries ...nbdb.Query) ([
 			c.scans.Add(1)
 		}
 	}
-	return c.Client.Select(ctx, queries...)
+	results, err := c.Client.Select(ctx, queries...)
+	for _, rows := range results {
+		c.rowsRead.Add(int64(len(rows)))
+	}
+	return results, err
 }
 
 // fixture is a server on a real database.

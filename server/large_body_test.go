@@ -8,7 +8,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
-// Worst-case bodies just below the size limit must fail validation rather than time out.
+// Worst-case bodies just below the size limit must be rejected rather than time out.
 func TestHugeBodiesAreRejected(t *testing.T) {
 	testflag.LongOnly(t)
 	f := newFixture(t, sandbox.Options{NoNorthd: true})
@@ -18,16 +18,16 @@ func TestHugeBodiesAreRejected(t *testing.T) {
 		status                   int
 	}{
 		"elements":  {"PUT", "/v1/vpcs/shop", `{"spec": {"cidrs": [` + strings.Repeat(`"10.0.0.0/8",`, 600_000) + `"x"]}}`, "", 422},
-		"fields":    {"PUT", "/v1/vpcs/shop", `{"spec": {` + strings.Repeat(`"a":1,`, 1_300_000) + `"x":1}}`, "", 422},
+		"fields":    {"PUT", "/v1/vpcs/shop", `{"spec": {` + strings.Repeat(`"a":1,`, 1_300_000) + `"x":1}}`, "", 413},
 		"depth":     {"PUT", "/v1/vpcs/shop", `{"spec": ` + strings.Repeat(`{"a":`, 9_000) + "1" + strings.Repeat("}", 9_000) + "}", "", 422},
-		"rules":     {"PUT", "/v1/vpcs/shop/acls/x", `{"spec": {"rules": [` + strings.Repeat(`{"ports":[1]},`, 500_000) + `{}]}}`, "", 422},
-		"patch":     {"PATCH", "/v1/vpcs/shop", `{"spec": {` + strings.Repeat(`"a":{},`, 1_100_000) + `"x":1}}`, "", 422},
-		"documents": {"POST", "/v1/plan", strings.Repeat("---\na: 1\n", 900_000), yamlType, 422},
-		"lines":     {"POST", "/v1/plan", strings.Repeat("a: 1\n", 1_600_000), yamlType, 422},
-		"flow":      {"POST", "/v1/plan", strings.Repeat("[", 8_000_000), yamlType, 400},
+		"rules":     {"PUT", "/v1/vpcs/shop/acls/x", `{"spec": {"rules": [` + strings.Repeat(`{"ports":[1]},`, 500_000) + `{}]}}`, "", 413},
+		"patch":     {"PATCH", "/v1/vpcs/shop", `{"spec": {` + strings.Repeat(`"a":{},`, 1_100_000) + `"x":1}}`, "", 413},
+		"documents": {"POST", "/v1/plan", strings.Repeat("---\na: 1\n", 900_000), yamlType, 413},
+		"lines":     {"POST", "/v1/plan", strings.Repeat("a: 1\n", 1_600_000), yamlType, 413},
+		"flow":      {"POST", "/v1/plan", strings.Repeat("[", 8_000_000), yamlType, 413},
 		"quotes":    {"POST", "/v1/plan", strings.Repeat(`"`, 8_000_000), yamlType, 400},
-		"items":     {"POST", "/v1/plan", `{"items": [` + strings.Repeat(`{"kind":"VPC"},`, 500_000) + `{}]}`, "", 422},
-		"deletions": {"POST", "/v1/delete", `{"items": [` + strings.Repeat(`{"kind":"VPC","name":"a"},`, 300_000) + `{"kind":"VPC","name":"b"}]}`, "", 404},
+		"items":     {"POST", "/v1/plan", `{"items": [` + strings.Repeat(`{"kind":"VPC"},`, 500_000) + `{}]}`, "", 413},
+		"deletions": {"POST", "/v1/delete", `{"items": [` + strings.Repeat(`{"kind":"VPC","name":"a"},`, 300_000) + `{"kind":"VPC","name":"b"}]}`, "", 422},
 	} {
 		t.Run(name, func(t *testing.T) {
 			kind := c.kind

@@ -22,7 +22,6 @@ import (
 )
 
 const (
-	maxBodyBytes = 8 << 20
 	// requestTimeout limits a request, excluding the time it asks to wait for propagation.
 	requestTimeout = 30 * time.Second
 	// writeTimeout is the extra time for writing the response after the request's deadline.

@@ -107,6 +107,9 @@ func parseQuery(raw string, params []*huma.Param) (map[string]any, error) {
 		if len(given) > 1 {
 			return nil, problem.New(problem.Malformed, "query parameter %s is specified %d times", name, len(given))
 		}
+		if len(given[0]) > maxParamBytes && !isListParam(name) {
+			return nil, problem.New(problem.Malformed, "query parameter %s exceeds %d bytes", name, maxParamBytes)
+		}
 		if query[name], err = parseQueryValue(params[i], given[0]); err != nil {
 			return nil, err
 		}

@@ -32,6 +32,12 @@ func (s *Server) handleTrace(c *requestContext) (*response, error) {
 	if err := c.decodeBody(&request); err != nil {
 		return nil, err
 	}
+	if request.VPC != "" && !c.principal.CanView(request.VPC) {
+		return nil, problem.New(problem.Forbidden, "the role %s is required in the VPC", auth.Viewer)
+	}
+	if max(len(request.VPC), len(request.From), len(request.To), len(request.Traffic)) > maxParamBytes {
+		return nil, problem.New(problem.Invalid, "vpc, from, to and traffic must not exceed %d bytes", maxParamBytes)
+	}
 	set, diags, err := s.loadInlineDocuments(c, request.Items)
 	if err != nil {
 		return nil, err
@@ -39,7 +45,7 @@ func (s *Server) handleTrace(c *requestContext) (*response, error) {
 	switch q := request.TraceQuery; {
 	case q.VPC == "" && set != nil && len(set.VPCs()) == 1:
 		request.VPC = set.VPCs()[0]
-	case q.VPC == "" && !c.principal.HasGlobalRole(auth.Viewer), q.VPC != "" && !c.principal.CanView(q.VPC):
+	case q.VPC == "" && !c.principal.HasGlobalRole(auth.Viewer):
 		return nil, problem.New(problem.Forbidden, "the role %s is required in the VPC", auth.Viewer)
 	}
 	request.Set = set

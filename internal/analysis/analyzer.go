@@ -5,7 +5,6 @@ package analysis
 
 import (
 	"context"
-	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
@@ -49,13 +48,16 @@ func selectVPCs(g *model.Graph, set *model.Set, vpc string) ([]string, error) {
 		}
 		return []string{vpc}, nil
 	}
+	var scopes []string
+	if set != nil {
+		scopes = set.VPCs()
+	} else {
+		scopes = g.Scopes()
+	}
 	var names []string
-	for _, r := range g.All() {
-		if r.Kind != model.KindVPC {
-			continue
-		}
-		if set == nil || slices.Contains(set.VPCs(), r.Metadata.Name) {
-			names = append(names, r.Metadata.Name)
+	for _, scope := range scopes {
+		if g.Get(model.VPCID(scope)) != nil {
+			names = append(names, scope)
 		}
 	}
 	return names, nil

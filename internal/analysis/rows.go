@@ -41,10 +41,7 @@ func (a *Analyzer) readDatapaths(ctx context.Context, g *model.Graph, vpc string
 		}
 	}
 	for _, network := range model.ListNetworks(g, vpc) {
-		labels := map[string]string{translate.KeyOwner: a.Owner, translate.KeyResource: network.ID().String()}
-		queries = append(queries,
-			nbdb.Query{Table: nbdb.LogicalSwitchTable, Includes: labels},
-			nbdb.Query{Table: nbdb.LogicalSwitchPortTable, Includes: labels})
+		queries = append(queries, a.networkQueries(network.ID())...)
 	}
 	results, err := a.NB.Select(ctx, queries...)
 	if err != nil {
@@ -54,6 +51,15 @@ func (a *Analyzer) readDatapaths(ctx context.Context, g *model.Graph, vpc string
 		state.Put(row)
 	}
 	return state, nil
+}
+
+// networkQueries selects the switch and the localnet port of an external network.
+func (a *Analyzer) networkQueries(network model.ID) []nbdb.Query {
+	labels := map[string]string{translate.KeyOwner: a.Owner, translate.KeyResource: network.String()}
+	return []nbdb.Query{
+		{Table: nbdb.LogicalSwitchTable, Includes: labels},
+		{Table: nbdb.LogicalSwitchPortTable, Includes: labels},
+	}
 }
 
 // translateVPCs returns the rows of the given VPCs of a graph, and of their external networks.

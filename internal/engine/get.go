@@ -14,10 +14,11 @@ import (
 
 // Get returns the matching resources with their status, sorted by ID. It skips
 // corrupt records, unless the filter names one: that is an *api.CorruptError.
+// A filter for all VPCs covers only those that the Authorizer may view.
 func (e *Engine) Get(ctx context.Context, f api.Filter) (objects []api.Object, err error) {
 	selection := selectFiltered(f)
 	err = e.store().Read(ctx, selection, func(snap *store.Snapshot) error {
-		resources := slices.DeleteFunc(listSelected(snap, selection), func(r *model.Resource) bool { return !f.MatchesResource(r) })
+		resources := slices.DeleteFunc(e.listSelected(snap, selection), func(r *model.Resource) bool { return !f.MatchesResource(r) })
 		model.Sort(resources)
 		states, err := e.readStates(ctx, snap, resources, e.SB)
 		if err != nil {
@@ -26,6 +27,9 @@ func (e *Engine) Get(ctx context.Context, f api.Filter) (objects []api.Object, e
 		objects = nil
 		view := snap.View()
 		for i, r := range resources {
+			if err := ctx.Err(); err != nil {
+				return err
+			}
 			o := api.Object{Resource: r, Status: r.Status(view, states[i])}
 			if !f.Matches(o) {
 				continue
@@ -64,9 +68,13 @@ func selectFiltered(f api.Filter) store.Selection {
 }
 
 // listSelected returns the selected resources and the built-in ones of the selected VPCs.
-func listSelected(snap *store.Snapshot, selection store.Selection) (resources []*model.Resource) {
+func (e *Engine) listSelected(snap *store.Snapshot, selection store.Selection) (resources []*model.Resource) {
 	if selection.All {
-		resources = snap.Graph.All()
+		for _, scope := range snap.Graph.Scopes() {
+			if e.canView(scope) {
+				resources = append(resources, snap.Graph.InScope(scope)...)
+			}
+		}
 	} else if len(selection.Scopes) > 0 {
 		resources = snap.Graph.InScope(selection.Scopes[0])
 	}

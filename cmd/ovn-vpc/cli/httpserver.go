@@ -15,6 +15,8 @@ const (
 	readHeaderTimeout = 10 * time.Second
 	idleTimeout       = 2 * time.Minute
 	shutdownTimeout   = 10 * time.Second
+	// maxHeaderBytes includes the query, which can name thousands of chassis to wait for.
+	maxHeaderBytes = 128 << 10
 )
 
 // httpServer is an HTTP server with a bound listener.
@@ -34,6 +36,7 @@ func listenHTTP(ctx context.Context, address string, handler http.Handler, tlsCo
 		Handler:           handler,
 		TLSConfig:         tlsConfig,
 		ReadHeaderTimeout: readHeaderTimeout,
+		MaxHeaderBytes:    maxHeaderBytes,
 		IdleTimeout:       idleTimeout,
 		ErrorLog:          slog.NewLogLogger(log.Handler(), slog.LevelDebug),
 	}}, nil

@@ -3,6 +3,7 @@ package explain
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"maps"
 	"regexp"
@@ -22,8 +23,8 @@ import (
 const aclPriorityOffset = 1000
 
 // Text explains the rows that a text mentions, in order. Earlier states take precedence. The set, which
-// may be nil, provides file positions.
-func Text(text string, set *model.Set, states ...*nbdb.State) []api.Explanation {
+// may be nil, provides file positions. It fails only if the context ends.
+func Text(ctx context.Context, text string, set *model.Set, states ...*nbdb.State) ([]api.Explanation, error) {
 	x := &rowIndex{
 		byName:     map[string][]nbdb.Row{},
 		byID:       map[string][]nbdb.Row{},
@@ -33,15 +34,15 @@ func Text(text string, set *model.Set, states ...*nbdb.State) []api.Explanation 
 	for _, state := range states {
 		x.add(state)
 	}
-	out := []api.Explanation{}
-	seen := map[string]bool{}
-	for _, row := range x.findRows(text) {
-		if !seen[row.ID()] {
-			seen[row.ID()] = true
-			out = append(out, explainRow(row, set))
-		}
+	rows, err := x.findRows(ctx, text)
+	if err != nil {
+		return nil, err
 	}
-	return out
+	out := []api.Explanation{}
+	for _, row := range rows {
+		out = append(out, explainRow(row, set))
+	}
+	return out, nil
 }
 
 // rowIndex finds rows by the identifiers that OVN prints.
@@ -113,7 +114,8 @@ func listRowNames(row nbdb.Row) []string {
 	return nil
 }
 
-func (x *rowIndex) findRows(text string) []nbdb.Row {
+// findRows returns the distinct rows that a text mentions, in order.
+func (x *rowIndex) findRows(ctx context.Context, text string) ([]nbdb.Row, error) {
 	var (
 		namePattern       = regexp.MustCompile(`\bname="([^"]+)"`)
 		datapathPattern   = regexp.MustCompile(`(?:\bdp=|\bDatapath: )"([^"]+)"`)
@@ -124,32 +126,44 @@ func (x *rowIndex) findRows(text string) []nbdb.Row {
 		hintPattern = regexp.MustCompile(`^(?:0x)?([0-9a-f]{8})$`)
 	)
 	var found []nbdb.Row
+	seen := map[string]bool{}
+	add := func(rows []nbdb.Row) {
+		for _, row := range rows {
+			if !seen[row.ID()] {
+				seen[row.ID()] = true
+				found = append(found, row)
+			}
+		}
+	}
 	var datapath string
 	for line := range strings.Lines(text) {
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
 		line = strings.TrimSpace(line)
 		if m := datapathPattern.FindStringSubmatch(line); m != nil {
 			datapath = m[1]
 		}
-		found = append(found, x.byName[strings.TrimLeft(line, "$@")]...)
+		add(x.byName[strings.TrimLeft(line, "$@")])
 		for _, m := range namePattern.FindAllStringSubmatch(line, -1) {
-			found = append(found, x.byName[m[1]]...)
+			add(x.byName[m[1]])
 		}
 		if m := hintPattern.FindStringSubmatch(line); m != nil {
-			found = append(found, x.byID[m[1]]...)
+			add(x.byID[m[1]])
 		} else if label, err := strconv.ParseUint(line, 10, 32); err == nil {
-			found = append(found, x.byID[fmt.Sprintf("%08x", label)]...)
+			add(x.byID[fmt.Sprintf("%08x", label)])
 		}
 		for _, uuid := range uuidPattern.FindAllString(line, -1) {
-			found = append(found, x.byID[uuid]...)
+			add(x.byID[uuid])
 		}
 		for _, pattern := range []*regexp.Regexp{tracedFlowPattern, listedFlowPattern} {
 			if m := pattern.FindStringSubmatch(line); m != nil {
 				group := func(name string) string { return m[pattern.SubexpIndex(name)] }
-				found = append(found, x.findFlowACLs(datapath, group("pipeline")+group("priority"), group("match"))...)
+				add(x.findFlowACLs(datapath, group("pipeline")+group("priority"), group("match")))
 			}
 		}
 	}
-	return found
+	return found, nil
 }
 
 // findFlowACLs returns the ACLs that a logical flow implements. A flow's match ends

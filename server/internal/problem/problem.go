@@ -161,6 +161,7 @@ func hasType[T error](err error) bool {
 func fromDiagnostics(diags diag.Diagnostics) *api.Problem {
 	// Other diagnostics could reveal the outcome of a change that the caller may not make.
 	if denied := diags.FilterByCode(diag.CodeForbidden); len(denied) > 0 {
+		denied = denied.Limit()
 		p := New(Forbidden, "%s", &api.InvalidError{Diagnostics: denied})
 		p.Diagnostics = denied
 		return p
@@ -177,6 +178,7 @@ func fromDiagnostics(diags diag.Diagnostics) *api.Problem {
 	case len(errs) > 0:
 		kind = Taken
 	}
+	diags = diags.Limit()
 	p := New(kind, "%s", (&api.InvalidError{Diagnostics: diags}).Error())
 	p.Diagnostics = diags
 	return p

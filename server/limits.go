@@ -1,0 +1,51 @@
+package server
+
+import (
+	"github.com/ovn-vpc/ovn-vpc/server/auth"
+	"github.com/ovn-vpc/ovn-vpc/server/internal/problem"
+)
+
+// The limits on one request. Package manifest has those on documents, and docs/reference/api.md lists all.
+const (
+	maxBodyBytes = 8 << 20
+	// maxBodyElements limits the memory for parsing. A parsed value takes about 200 bytes, but can be
+	// written with two.
+	maxBodyElements = 1_000_000
+	// maxParamBytes limits a query parameter, or a field of the body with the same purpose.
+	maxParamBytes = 4096
+	maxOpenings   = 1000
+
+	// maxDocumentVPCs limits the VPCs in the documents of a caller that may not view all.
+	maxDocumentVPCs = 1000
+	// maxDeletionVPCs is the same for a deletion, which may scan the tables for each VPC. For a few
+	// more, the store would read the rows of all VPCs instead.
+	maxDeletionVPCs = 30
+)
+
+// isListParam reports whether a query parameter is a list that only the size of the header limits.
+func isListParam(name string) bool { return name == "allowOpen" || name == "waitChassis" }
+
+// countElements estimates the list items and keys in JSON or YAML, without parsing it. Each follows
+// or precedes one of the counted indicators. Indicators inside strings make the estimate too high.
+func countElements(data []byte) (count int) {
+	for i, c := range data {
+		switch c {
+		case ',', '[', '{':
+			count++
+		case '-', '?', ':':
+			// These are indicators only before white space, which includes line breaks outside ASCII.
+			if i+1 == len(data) || data[i+1] <= ' ' || data[i+1] > '~' {
+				count++
+			}
+		}
+	}
+	return count
+}
+
+// checkVPCCount limits the VPCs of a request, unless the caller may view all VPCs.
+func (c *requestContext) checkVPCCount(count, limit int) error {
+	if count > limit && !c.principal.HasGlobalRole(auth.Viewer) {
+		return problem.New(problem.Invalid, "the request names %d VPCs, but the limit is %d (split the request)", count, limit)
+	}
+	return nil
+}

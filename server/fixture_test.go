@@ -92,7 +92,10 @@ func startServer(t testing.TB, s *sandbox.Sandbox, o server.Options) *fixture {
 		level = slog.LevelInfo
 	}
 	o.Engine, o.Metrics, o.Version = e, prometheus.NewRegistry(), api.BuildInfo{Version: "test"}
-	o.Log = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: level}))
+	if o.Log == nil {
+		o.Log = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: level}))
+	}
+	e.Log = o.Log
 	o.Now, o.Rand = time.Now, testflag.Rand(t.Name()).Uint64
 	handler, err := server.New(o)
 	require.NoError(t, err)

@@ -19,6 +19,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/server/auth"
 	"github.com/ovn-vpc/ovn-vpc/server/internal/metrics"
 	"github.com/ovn-vpc/ovn-vpc/server/internal/problem"
+	"github.com/ovn-vpc/ovn-vpc/server/internal/throttle"
 )
 
 const (
@@ -31,8 +32,9 @@ const (
 // requestInfo passes data from inner to outer middleware. It is shared through the context,
 // because inner handlers receive a copy of the http.Request.
 type requestInfo struct {
-	route  string      // matched pattern without the method, if any
-	caller auth.Caller // zero on public paths
+	route  string           // matched pattern without the method, if any
+	caller auth.Caller      // zero on public paths
+	ticket *throttle.Ticket // nil on public paths
 }
 
 type requestInfoKey struct{}

@@ -154,6 +154,8 @@ func (d *openAPIDocument) addRoute(rt route) *huma.Operation {
 		Security: []map[string][]string{{"bearer": {}}, {"certificate": {}}}}
 	if isPublicPath(rt.path) {
 		op.Security = []map[string][]string{}
+	} else {
+		rt.problems = append(slices.Clone(rt.problems), http.StatusTooManyRequests)
 	}
 	for _, p := range rt.params {
 		p.Schema.PrecomputeMessages()
@@ -180,8 +182,12 @@ func (d *openAPIDocument) addRoute(rt route) *huma.Operation {
 		op.Responses[strconv.Itoa(status)] = r
 	}
 	for _, status := range rt.problems {
-		op.Responses[strconv.Itoa(status)] = &huma.Response{Description: http.StatusText(status),
+		r := &huma.Response{Description: http.StatusText(status),
 			Content: map[string]*huma.MediaType{api.MediaTypeProblem: {Schema: schemaOf[api.Problem](d)}}}
+		if status == http.StatusTooManyRequests || status == http.StatusServiceUnavailable {
+			r.Headers = map[string]*huma.Param{"Retry-After": responseHeader("seconds to wait before the next attempt")}
+		}
+		op.Responses[strconv.Itoa(status)] = r
 	}
 	d.AddOperation(op)
 	return op

@@ -23,6 +23,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/server/console"
 	"github.com/ovn-vpc/ovn-vpc/server/internal/metrics"
 	"github.com/ovn-vpc/ovn-vpc/server/internal/reconcile"
+	"github.com/ovn-vpc/ovn-vpc/server/internal/throttle"
 	"github.com/ovn-vpc/ovn-vpc/server/internal/watch"
 )
 
@@ -37,6 +38,9 @@ type Options struct {
 	// LoopbackOnly rejects requests whose Host header is not localhost or a loopback address.
 	// This protects an insecure local server from DNS rebinding.
 	LoopbackOnly bool
+	// TenantLimits applies to each viewer and editor. OperatorLimits applies to each operator and
+	// admin, and to all callers together if authentication is disabled.
+	TenantLimits, OperatorLimits Limits
 	// Drift selects the periodic drift check; the zero value disables it. DriftInterval is the pause
 	// between two passes over all VPCs, and must be positive if the check is enabled.
 	Drift         api.DriftMode
@@ -87,12 +91,17 @@ func New(o Options) (*Server, error) {
 	if err := o.Metrics.Register(s.driftLoop); err != nil {
 		return nil, err
 	}
+	limiter, err := throttle.New(throttle.Options{Tenants: o.TenantLimits, Operators: o.OperatorLimits}, o.Metrics)
+	if err != nil {
+		return nil, err
+	}
 	s.Handler = negroni.New(
 		&requestLogger{log: o.Log, now: o.Now, rand: o.Rand},
 		recordMetrics(recorder),
 		&requestGuard{loopbackOnly: o.LoopbackOnly, origin: http.NewCrossOriginProtection()},
 		serveConsole(consoleFiles),
 		requireAuthentication(authenticator),
+		limitRequests(limiter, s.pingDatabase),
 		negroni.Wrap(recordRoute(s.newRouter())),
 	)
 	return s, nil

@@ -29,18 +29,24 @@ type testServer struct {
 // newTestServer returns a server whose token file contains lines and s.tokenLine. Its hub has the
 // epoch 7 and is not ready yet.
 func newTestServer(t *testing.T, lines ...string) *testServer {
+	return newLimitedTestServer(t, Limits{}, lines...)
+}
+
+// newLimitedTestServer is like newTestServer with limits for viewers and editors.
+func newLimitedTestServer(t *testing.T, limits Limits, lines ...string) *testServer {
 	s := &testServer{logs: &servertest.LogBuffer{}}
 	s.token, s.tokenLine = newToken(t, "all", auth.Viewer, "*")
 	s.tokenFile = servertest.NewTokenFile(t, append(lines, s.tokenLine)...)
 	var err error
 	s.Server, err = New(Options{
-		Engine:    engine.New(engine.EmptyDatabase{}, "default", "server"),
-		TokenFile: s.tokenFile,
-		Metrics:   prometheus.NewRegistry(),
-		Version:   api.BuildInfo{Version: "v1"},
-		Log:       slog.New(slog.NewTextHandler(s.logs, nil)),
-		Now:       time.Now,
-		Rand:      func() uint64 { return 7 },
+		Engine:       engine.New(engine.EmptyDatabase{}, "default", "server"),
+		TokenFile:    s.tokenFile,
+		TenantLimits: limits,
+		Metrics:      prometheus.NewRegistry(),
+		Version:      api.BuildInfo{Version: "v1"},
+		Log:          slog.New(slog.NewTextHandler(s.logs, nil)),
+		Now:          time.Now,
+		Rand:         func() uint64 { return 7 },
 	})
 	require.NoError(t, err)
 	return s

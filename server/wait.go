@@ -29,6 +29,7 @@ func (s *Server) awaitPropagation(c *requestContext, nbCfg int, scope api.WaitSc
 	if nbCfg == 0 { // the connection was lost after the commit
 		return &api.Pending{For: wait}
 	}
+	c.yieldSlot()
 	ctx, cancel := context.WithTimeout(c, waitTimeout(c.request.URL.Query()))
 	defer cancel()
 	if names := c.stringParam("waitChassis"); names != "" {

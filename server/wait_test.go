@@ -1,6 +1,7 @@
 package server_test
 
 import (
+	"context"
 	"net/http"
 	"strings"
 	"testing"
@@ -11,6 +12,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/server"
 )
 
 func TestWaitReturnsAcceptedUntilChangePropagates(t *testing.T) {
@@ -106,4 +108,28 @@ func TestServerIsNotReadyUntilDatabaseIsInitialized(t *testing.T) {
 	require.NoError(t, err)
 	f.waitReady()
 	f.createShop()
+}
+
+func TestWaitingForPropagationDoesNotBlockTheCaller(t *testing.T) {
+	box := labtest.NewTestSandbox(t, sandbox.Options{NoNorthd: true})
+	f := startServer(t, box, server.Options{Insecure: true, OperatorLimits: server.Limits{Concurrency: 1}})
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	request, err := http.NewRequestWithContext(ctx, "PUT", f.url+"/v1/vpcs/shop?wait=sb&timeout=60s",
+		strings.NewReader(`{"spec": {"cidrs": ["10.10.0.0/16"]}}`))
+	require.NoError(t, err)
+	ended := make(chan error, 1)
+	go func() {
+		response, err := http.DefaultClient.Do(request)
+		if err == nil {
+			err = response.Body.Close()
+		}
+		ended <- err
+	}()
+	require.Eventually(t, func() bool {
+		r, err := f.tryRequest("GET", "/v1/vpcs/shop", "")
+		return err == nil && r.status == http.StatusOK
+	}, 30*time.Second, 20*time.Millisecond)
+	cancel()
+	require.ErrorIs(t, <-ended, context.Canceled, "the write must still have been waiting")
 }

@@ -34,7 +34,7 @@ func (s *Server) addWatchRoute(routes *router) {
 		responses:  responsesWith(routes.doc.watchEventSchema(), http.StatusOK),
 		mediaTypes: []string{"text/event-stream"},
 		problems: []int{http.StatusBadRequest, http.StatusUnauthorized, http.StatusForbidden, http.StatusConflict,
-			http.StatusTooManyRequests, http.StatusServiceUnavailable},
+			http.StatusServiceUnavailable},
 	}, func(w http.ResponseWriter, r *http.Request) { s.serveWatch(w, r, params) })
 }
 
@@ -79,10 +79,7 @@ func (s *Server) openSubscription(r *http.Request, params []*huma.Param) (*watch
 	subscription, err := s.hub.Subscribe(
 		watch.Filter{Principal: c.principal, Resources: f},
 		watch.Options{LastEventID: cmp.Or(r.Header.Get("Last-Event-ID"), c.stringParam("lastEventId")), SkipInitial: isSet && !initial})
-	switch {
-	case errors.Is(err, watch.ErrTooManyWatches):
-		return nil, problem.New(problem.TooManyWatches, "%s", err)
-	case err != nil:
+	if err != nil {
 		return nil, problem.New(problem.Unavailable, "%s", err)
 	}
 	return subscription, nil

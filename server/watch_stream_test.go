@@ -216,12 +216,6 @@ func TestWatchReportsErrorsBeforeStreaming(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, http.StatusOK, response.StatusCode)
 
-	s.hub.Limits.MaxPerPrincipal = 1
-	s.openWatch(t, s.token, "", "").requireEvents("synced")
-	w := s.openWatch(t, s.token, "", "")
-	require.Equal(t, http.StatusTooManyRequests, w.response.StatusCode)
-	require.Equal(t, "5", w.response.Header.Get("Retry-After"))
-
 	s.hub.Lost(io.ErrUnexpectedEOF)
 	require.Equal(t, http.StatusServiceUnavailable, s.openWatch(t, shop, "", "").response.StatusCode)
 	s.hub.Reset(nil)

@@ -40,6 +40,7 @@ const (
 	ProblemUnsupportedMedia = ProblemPrefix + "unsupported-media-type" // 415
 	ProblemInvalid          = ProblemPrefix + "invalid"                // 422
 	ProblemKeyReused        = ProblemPrefix + "key-reused"             // 422: see RepeatedError
+	ProblemTooManyRequests  = ProblemPrefix + "too-many-requests"      // 429: the request had no effect
 	ProblemTooManyWatches   = ProblemPrefix + "too-many-watches"       // 429
 	ProblemInternal         = ProblemPrefix + "internal"               // 500
 	ProblemUnavailable      = ProblemPrefix + "unavailable"            // 503: the database is unreachable

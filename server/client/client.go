@@ -56,7 +56,7 @@ type Options struct {
 	// limit a whole method call.
 	Timeout time.Duration
 	// MaxAttempts limits how often a request is sent. The default is 4, and 1 disables retries. It
-	// does not apply to Watch.
+	// does not apply to Watch, nor to attempts that the server turns away with status 429.
 	MaxAttempts int
 	// OnCorrupt, if not nil, is called for each resource that Get or Export skips because its
 	// stored data is corrupt.

@@ -16,6 +16,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -301,8 +302,70 @@ func TestCancellationAndTimeoutStopRetries(t *testing.T) {
 	require.ErrorAs(t, err, &unknown)
 }
 
+// throttleFirst makes a client's first requests get status 429 with Retry-After, and the others 403. It needs no
+// network, so it works with the fake clock of package synctest. It returns the times of all requests.
+func throttleFirst(t *testing.T, count int) (*Client, *[]time.Duration) {
+	c, err := New(Options{URL: "http://localhost", MaxAttempts: 1})
+	require.NoError(t, err)
+	start := time.Now()
+	var times []time.Duration
+	c.http.Transport = roundTripFunc(func(*http.Request) (*http.Response, error) {
+		times = append(times, time.Since(start))
+		if len(times) > count {
+			return &http.Response{StatusCode: http.StatusForbidden, Body: http.NoBody}, nil
+		}
+		return &http.Response{StatusCode: http.StatusTooManyRequests, Header: http.Header{"Retry-After": {"20"}}, Body: http.NoBody}, nil
+	})
+	return c, &times
+}
+
+type roundTripFunc func(*http.Request) (*http.Response, error)
+
+func (f roundTripFunc) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
+
+func requireErrorStatus(t *testing.T, status int, err error) {
+	t.Helper()
+	var response *Error
+	require.ErrorAs(t, err, &response)
+	require.Equal(t, status, response.Status)
+	require.NotErrorAs(t, err, new(*UnknownOutcomeError))
+}
+
+func TestThrottledRequestsAreRepeatedAfterRetryAfter(t *testing.T) {
+	calls := methodCalls()
+	calls["watch"] = methodCall{do: func(ctx context.Context, c *Client) (err error) {
+		for _, err = range c.Watch(ctx, WatchOptions{}) {
+		}
+		return err
+	}}
+	for name, call := range calls {
+		synctest.Test(t, func(t *testing.T) {
+			c, times := throttleFirst(t, 2)
+			requireErrorStatus(t, http.StatusForbidden, call.do(testContext(t), c))
+			require.Equal(t, []time.Duration{0, 20 * time.Second, 40 * time.Second}, *times, name)
+		})
+	}
+}
+
+func TestThrottledRequestsGiveUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, times := throttleFirst(t, 100)
+		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+		defer cancel()
+		_, err := c.Create(ctx, newAttachment(), CreateOptions{})
+		requireErrorStatus(t, http.StatusTooManyRequests, err)
+		require.Len(t, *times, 2)
+		require.NoError(t, ctx.Err(), "the client must not wait for a retry that it cannot make")
+
+		c, times = throttleFirst(t, 100)
+		_, err = c.Create(t.Context(), newAttachment(), CreateOptions{})
+		requireErrorStatus(t, http.StatusTooManyRequests, err)
+		require.Len(t, *times, 1+maxThrottledRetries)
+	})
+}
+
 func TestParseRetryAfter(t *testing.T) {
-	for text, want := range map[string]time.Duration{"": 0, "2": 2 * time.Second, "3600": maxRetryDelay, "-1": 0, "Wed, 21 Oct 2026 07:28:00 GMT": 0} {
+	for text, want := range map[string]time.Duration{"": 0, "2": 2 * time.Second, "3600": time.Hour, "-1": 0, "Wed, 21 Oct 2026 07:28:00 GMT": 0} {
 		require.Equal(t, want, parseRetryAfter(http.Header{"Retry-After": {text}}), text)
 	}
 }

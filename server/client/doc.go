@@ -69,6 +69,10 @@
 //
 // Retries use exponential backoff, honor Retry-After, and are limited by Options.MaxAttempts.
 //
+// Status 429 means that the credential has reached a limit, and that the request had no effect. The
+// client then repeats any request after Retry-After, up to 10 times, regardless of Options.MaxAttempts.
+// If the context's deadline would pass first, it returns the [*Error] at once.
+//
 // # Errors
 //
 // Apart from network and context errors, methods return these types. Use [errors.As] to test for

@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"strings"
+	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
@@ -23,6 +24,8 @@ type Error struct {
 	Title     string // summary of the problem type
 	Detail    string // explanation of this occurrence
 	RequestID string // identifies the request in the server's log
+	// RetryAfter is the delay that the server asks for before another attempt, or 0.
+	RetryAfter time.Duration
 }
 
 // Error returns the status code, the problem details and the request ID.
@@ -87,6 +90,7 @@ func errorFromResponse(resp *response) error {
 		}
 	}
 	generic := &Error{Status: resp.status, Title: p.Title, Detail: p.Detail, RequestID: resp.header.Get(api.HeaderRequestID)}
+	generic.RetryAfter = parseRetryAfter(resp.header)
 	if !strings.HasPrefix(p.Type, api.ProblemPrefix) {
 		return generic
 	}

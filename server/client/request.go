@@ -46,8 +46,10 @@ type response struct {
 const (
 	mediaJSON = "application/json"
 
-	// maxRetryDelay limits Retry-After, and the backoff before jitter.
+	// maxRetryDelay limits the Retry-After of status 503, and the backoff before jitter.
 	maxRetryDelay = 5 * time.Second
+	// maxThrottledRetries limits the retries of a request after status 429.
+	maxThrottledRetries = 10
 	// maxWait is the longest propagation timeout that the server accepts.
 	maxWait = 60 * time.Second
 	// minWait is the shortest propagation timeout that justifies another request.
@@ -82,6 +84,7 @@ func (c *Client) send(ctx context.Context, req request) (*response, error) {
 		return err
 	}
 	delays := c.newBackOff()
+	throttled := 0 // responses with status 429, which do not count against MaxAttempts
 	for attempt := 1; ; attempt++ {
 		httpReq, err := c.newHTTPRequest(ctx, req)
 		if err != nil {
@@ -92,31 +95,37 @@ func (c *Client) send(ctx context.Context, req request) (*response, error) {
 		switch {
 		case err == nil && resp.status < 300:
 			return resp, nil
+		case err == nil && resp.status == http.StatusTooManyRequests: // the request had no effect
+			err = errorFromResponse(resp)
+			throttled++
+			minDelay = parseRetryAfter(resp.header)
 		case err == nil:
 			err = errorFromResponse(resp)
 			if resp.status != http.StatusServiceUnavailable || !req.idempotent && !req.readOnly {
 				return resp, wrap(err)
 			}
-			minDelay = parseRetryAfter(resp.header)
+			minDelay = min(parseRetryAfter(resp.header), maxRetryDelay)
 		case isPermanent(err):
 			return nil, wrap(err)
 		case !isDialError(err):
 			outcomeUnknown = outcomeUnknown || !req.readOnly && !c.change.DryRun
 		}
-		giveUp := outcomeUnknown && !req.idempotent || attempt >= c.options.MaxAttempts
-		if giveUp || !sleepContext(ctx, max(minDelay, delays.NextBackOff())) {
+		isUnsafe := outcomeUnknown && !req.idempotent
+		isExhausted := attempt-throttled >= c.options.MaxAttempts || throttled > maxThrottledRetries
+		if isUnsafe || isExhausted || !sleepContext(ctx, max(minDelay, delays.NextBackOff())) {
 			return resp, wrap(err)
 		}
 		c.log.Info("retrying request", "method", req.method, "path", req.path, "error", err)
 	}
 }
 
+// parseRetryAfter returns the delay that a response asks for, or 0 if it gives no number of seconds.
 func parseRetryAfter(h http.Header) time.Duration {
-	seconds, err := strconv.Atoi(h.Get("Retry-After"))
+	seconds, err := strconv.ParseInt(h.Get("Retry-After"), 10, 32)
 	if err != nil || seconds < 0 {
 		return 0
 	}
-	return min(time.Duration(seconds)*time.Second, maxRetryDelay)
+	return time.Duration(seconds) * time.Second
 }
 
 // newBackOff returns an endless sequence of growing retry delays with jitter.

@@ -81,7 +81,11 @@ func (c *Client) Watch(ctx context.Context, opts WatchOptions) iter.Seq2[Event, 
 				return
 			}
 			c.log.Info("reconnecting watch", "error", err)
-			if !sleepContext(ctx, w.delays.NextBackOff()) {
+			delay := w.delays.NextBackOff()
+			if response, ok := errors.AsType[*Error](err); ok && response.Status == http.StatusTooManyRequests {
+				delay = max(delay, response.RetryAfter)
+			}
+			if !sleepContext(ctx, delay) {
 				<-ctx.Done()
 			}
 		}

@@ -19,6 +19,13 @@ const (
 	maxHeaderBytes = 128 << 10
 )
 
+// The HTTP/2 flow control windows. The server does not read the body of a queued request. With the
+// default windows, one such body would stop the uploads of all other requests on its connection.
+const (
+	streamWindowBytes     = 64 << 10
+	connectionWindowBytes = 63 * streamWindowBytes // net/http requires less than 4 MiB
+)
+
 // httpServer is an HTTP server with a bound listener.
 type httpServer struct {
 	*http.Server
@@ -38,6 +45,7 @@ func listenHTTP(ctx context.Context, address string, handler http.Handler, tlsCo
 		ReadHeaderTimeout: readHeaderTimeout,
 		MaxHeaderBytes:    maxHeaderBytes,
 		IdleTimeout:       idleTimeout,
+		HTTP2:             &http.HTTP2Config{MaxReceiveBufferPerStream: streamWindowBytes, MaxReceiveBufferPerConnection: connectionWindowBytes},
 		ErrorLog:          slog.NewLogLogger(log.Handler(), slog.LevelDebug),
 	}}, nil
 }

@@ -32,6 +32,10 @@ until it is connected.
 Without it, every client has the admin role. Listening on a non-loopback address
 requires TLS and --tokens, unless --insecure is set.
 
+The --tenant-* flags limit each viewer and editor. The --operator-* flags limit
+each operator and admin, or all clients together without --tokens. A surplus
+request waits for up to 10 seconds, and then gets status 429. 0 means no limit.
+
 The server checks for drift in the background, one VPC at a time. It logs the
 findings and exports them as metrics. With --drift=repair it also restores the
 rows, but keeps unmanaged rows and those whose record is missing or corrupt.
@@ -70,6 +74,7 @@ type serveFlags struct {
 	logFormat             string
 	drift                 api.DriftMode
 	driftInterval         time.Duration
+	tenants, operators    server.Limits
 }
 
 func (a *app) newServeCommand() *cobra.Command {
@@ -80,7 +85,7 @@ func (a *app) newServeCommand() *cobra.Command {
 		Example: serveExample,
 		Args:    a.requireNoArgs(),
 	}
-	f := serveFlags{logFormat: outputText, drift: api.DriftModeReport}
+	f := serveFlags{logFormat: outputText, drift: api.DriftModeReport, tenants: server.DefaultTenantLimits()}
 	flags := cmd.Flags()
 	flags.StringVar(&f.listen, "listen", "",
 		"Address and port to listen on (default "+defaultListen+", or "+defaultTLSListen+" with --tls-cert)")
@@ -91,6 +96,8 @@ func (a *app) newServeCommand() *cobra.Command {
 	flags.BoolVar(&f.insecure, "insecure", false, "Allow a non-loopback address without TLS or --tokens")
 	flags.StringVar(&f.metricsListen, "metrics-listen", "",
 		"Also serve /metrics, /healthz, /readyz and /version on this address, without authentication")
+	addLimitFlags(cmd, &f.tenants, "tenant", "viewer or editor")
+	addLimitFlags(cmd, &f.operators, "operator", "operator or admin")
 	addEnumFlag(cmd, &f.drift, "drift", "", "What to do about drift in the background",
 		api.DriftModeReport, api.DriftModeRepair, api.DriftModeOff)
 	flags.DurationVar(&f.driftInterval, "drift-interval", defaultDriftInterval, "Pause between two drift checks of all VPCs")
@@ -100,7 +107,8 @@ func (a *app) newServeCommand() *cobra.Command {
 		if !cmd.Flags().Changed("listen") {
 			f.listen = f.chooseDefaultListen()
 		}
-		if err := errors.Join(a.flags.validate(), f.validate()); err != nil {
+		err := errors.Join(a.flags.validate(), f.validate(), validateLimits(f.tenants, "tenant"), validateLimits(f.operators, "operator"))
+		if err != nil {
 			return err
 		}
 		if !cmd.Flags().Changed("manager") {
@@ -109,6 +117,20 @@ func (a *app) newServeCommand() *cobra.Command {
 		return a.runServe(cmd.Context(), f)
 	}
 	return cmd
+}
+
+// addLimitFlags adds a flag for each limit. Their present values become the defaults.
+func addLimitFlags(cmd *cobra.Command, l *server.Limits, prefix, roles string) {
+	cmd.Flags().IntVar(&l.Concurrency, prefix+"-concurrency", l.Concurrency, "Maximum concurrent requests of each "+roles)
+	cmd.Flags().IntVar(&l.Rate, prefix+"-rate", l.Rate, "Maximum requests per second of each "+roles)
+	cmd.Flags().IntVar(&l.Watches, prefix+"-watches", l.Watches, "Maximum open watches of each "+roles)
+}
+
+func validateLimits(l server.Limits, prefix string) error {
+	if min(l.Concurrency, l.Rate, l.Watches) < 0 {
+		return usageErrorf("--%[1]s-concurrency, --%[1]s-rate and --%[1]s-watches must not be negative (use 0 for no limit)", prefix)
+	}
+	return nil
 }
 
 func (f *serveFlags) chooseDefaultListen() string {
@@ -207,6 +229,7 @@ func (a *app) runServe(ctx context.Context, f serveFlags) error {
 	noAuth := f.tokens == ""
 	handler, err := server.New(server.Options{
 		Engine: e, TokenFile: f.tokens, Insecure: noAuth, LoopbackOnly: noAuth && !f.insecure,
+		TenantLimits: f.tenants, OperatorLimits: f.operators,
 		Drift: f.drift, DriftInterval: f.driftInterval,
 		Metrics: prometheus.NewRegistry(), Version: readBuildInfo(), Log: log, Now: time.Now, Rand: rand.Uint64,
 	})

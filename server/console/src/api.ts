@@ -52,9 +52,12 @@ export async function unwrap<T>(request: Promise<{ data?: T; error?: unknown; re
 
 export const withTimeout = (signal: AbortSignal) => AbortSignal.any([signal, AbortSignal.timeout(requestTimeoutMs)]);
 
+/** A request that exceeds a limit of the token is repeated after 1, 2 and 4 seconds. Other errors are shown at once. */
+const retry = (failures: number, error: Error) => failures < 3 && hasStatus(error, 429);
+
 export const queryClient = new QueryClient({
   // The server can be reachable while the browser considers itself offline.
-  defaultOptions: { queries: { retry: false, refetchOnWindowFocus: false, networkMode: "always" } },
+  defaultOptions: { queries: { retry, refetchOnWindowFocus: false, networkMode: "always" } },
 });
 
 /** useApi sends a request, and caches the response. useWatch reloads the keys ["vpc", NAME, ...] after changes. */

@@ -5,6 +5,8 @@ import { client, hasStatus, queryClient, unwrap, withTimeout, type Schemas } fro
 import { Inventory, keyOf, type Resource } from "./resources";
 
 const reconnectMs = 1000;
+/** The server's Retry-After if the token has too many watches. */
+const throttledReconnectMs = 5000;
 /** The server sends a keepalive every 15 seconds. */
 const idleTimeoutMs = 40_000;
 const renderDelayMs = 100;
@@ -74,7 +76,7 @@ class Watcher {
       await readEvents(this.vpc, this.signal, (event) => this.handle(event)).catch((error) => (this.error = error));
       this.publish();
       if (hasStatus(this.error, 400, 401, 403)) return;
-      await sleep(reconnectMs);
+      await sleep(hasStatus(this.error, 429) ? throttledReconnectMs : reconnectMs);
     }
   }
 

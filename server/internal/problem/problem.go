@@ -43,11 +43,16 @@ const (
 	Unavailable      Kind = api.ProblemUnavailable
 	Rejected         Kind = api.ProblemRejected
 	Timeout          Kind = api.ProblemTimeout
+	TooManyRequests  Kind = api.ProblemTooManyRequests
 	TooManyWatches   Kind = api.ProblemTooManyWatches
 )
 
-// retryAfterSeconds is the Retry-After header of 429 and 503 responses.
-const retryAfterSeconds = 5
+// The Retry-After header of 429 and 503 responses.
+const (
+	retryAfterSeconds = 5
+	// retryRequestAfterSeconds is for TooManyRequests. A rate limit allows at least one request per second.
+	retryRequestAfterSeconds = 1
+)
 
 func (k Kind) statusAndTitle() (status int, title string) {
 	switch k {
@@ -93,6 +98,8 @@ func (k Kind) statusAndTitle() (status int, title string) {
 		return http.StatusServiceUnavailable, "Database rejected the change"
 	case Timeout:
 		return http.StatusGatewayTimeout, "Timed out with unknown outcome"
+	case TooManyRequests:
+		return http.StatusTooManyRequests, "Too many requests"
 	case TooManyWatches:
 		return http.StatusTooManyRequests, "Too many open watches"
 	}
@@ -206,7 +213,9 @@ func Write(w http.ResponseWriter, p *api.Problem) {
 	if err != nil {
 		panic(fmt.Errorf("encoding a problem: %w", err)) // a Problem is always encodable
 	}
-	if p.Status == http.StatusServiceUnavailable || p.Status == http.StatusTooManyRequests {
+	if Kind(p.Type) == TooManyRequests {
+		w.Header().Set("Retry-After", strconv.Itoa(retryRequestAfterSeconds))
+	} else if p.Status == http.StatusServiceUnavailable || p.Status == http.StatusTooManyRequests {
 		w.Header().Set("Retry-After", strconv.Itoa(retryAfterSeconds))
 	}
 	w.Header().Set("Content-Type", api.MediaTypeProblem)

@@ -25,7 +25,6 @@ var errShuttingDown = errors.New("server is shutting down")
 // Limits bounds the resources that clients can tie up.
 type Limits struct {
 	MaxPending        int           // resources with unsent changes, per subscription
-	MaxPerPrincipal   int           // concurrent subscriptions per principal name
 	HeartbeatInterval time.Duration // between keepalive comments
 	WriteTimeout      time.Duration // for a client to accept one chunk
 }
@@ -40,14 +39,13 @@ type Hub struct {
 	now   func() time.Time
 	done  chan struct{} // closed by Close
 
-	mu           sync.Mutex
-	state        map[model.ID]*api.Object
-	sequence     uint64   // of the latest change; the first change is 1
-	history      []change // ring buffer, indexed by sequence number modulo length
-	queues       map[*queue]struct{}
-	perPrincipal map[string]int // number of subscriptions by principal name
-	monitorErr   error          // nil while the database is monitored
-	closed       bool
+	mu         sync.Mutex
+	state      map[model.ID]*api.Object
+	sequence   uint64   // of the latest change; the first change is 1
+	history    []change // ring buffer, indexed by sequence number modulo length
+	queues     map[*queue]struct{}
+	monitorErr error // nil while the database is monitored
+	closed     bool
 }
 
 // change is a transition of one resource. A nil object means that the resource does not exist.
@@ -60,15 +58,14 @@ type change struct {
 // must be random, so that the hub can recognize the event IDs of other server processes.
 func NewHub(epoch uint64, now func() time.Time) *Hub {
 	return &Hub{
-		Limits:       Limits{MaxPending: 16384, MaxPerPrincipal: 1000, HeartbeatInterval: 15 * time.Second, WriteTimeout: 10 * time.Second},
-		epoch:        fmt.Sprintf("%016x", epoch),
-		now:          now,
-		done:         make(chan struct{}),
-		state:        map[model.ID]*api.Object{},
-		history:      make([]change, historySize),
-		queues:       map[*queue]struct{}{},
-		perPrincipal: map[string]int{},
-		monitorErr:   errors.New("northbound database has not been read yet"),
+		Limits:     Limits{MaxPending: 16384, HeartbeatInterval: 15 * time.Second, WriteTimeout: 10 * time.Second},
+		epoch:      fmt.Sprintf("%016x", epoch),
+		now:        now,
+		done:       make(chan struct{}),
+		state:      map[model.ID]*api.Object{},
+		history:    make([]change, historySize),
+		queues:     map[*queue]struct{}{},
+		monitorErr: errors.New("northbound database has not been read yet"),
 	}
 }
 

@@ -161,7 +161,6 @@ func TestClientViewsConvergeToHubState(t *testing.T) {
 			c.disconnect()
 		}
 		require.Empty(t, h.queues)
-		require.Empty(t, h.perPrincipal)
 	})
 }
 
@@ -259,23 +258,6 @@ func TestQueueOverflowIsPermanent(t *testing.T) {
 	require.False(t, ok)
 	h.Change([]api.Event{{After: servertest.Attachment("a", "z", "t", "", "")}})
 	require.Nil(t, sub.queue.pending, "an overflowed queue must stay empty")
-}
-
-func TestSubscriptionsAreLimitedPerPrincipal(t *testing.T) {
-	h := newTestHub(t)
-	h.Limits.MaxPerPrincipal = 2
-	c := Filter{Principal: globalViewer()}
-	first, err := h.Subscribe(c, Options{})
-	require.NoError(t, err)
-	_, err = h.Subscribe(c, Options{})
-	require.NoError(t, err)
-	_, err = h.Subscribe(c, Options{})
-	require.ErrorIs(t, err, ErrTooManyWatches)
-	_, err = h.Subscribe(Filter{Principal: auth.Principal{Name: "other", Role: auth.Viewer, VPCs: []string{"*"}}}, Options{})
-	require.NoError(t, err, "the limit is per principal")
-	first.Close()
-	_, err = h.Subscribe(c, Options{})
-	require.NoError(t, err)
 }
 
 func TestSubscribeResumesOnlyFromRetainedEvents(t *testing.T) {

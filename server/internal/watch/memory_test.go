@@ -87,7 +87,6 @@ func TestClosedSubscriptionsLeakNothing(t *testing.T) {
 		return g <= goroutines+3 && b < heap+16<<20
 	}, servertest.Timeout, 10*time.Millisecond)
 	require.Zero(t, h.Subscribers())
-	require.Empty(t, h.perPrincipal)
 }
 
 // syncRecorder is a ResponseRecorder that accepts write deadlines and signals the synced event.

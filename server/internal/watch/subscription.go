@@ -1,15 +1,11 @@
 package watch
 
 import (
-	"errors"
 	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/server/auth"
 )
-
-// ErrTooManyWatches reports that a principal has reached Limits.MaxPerPrincipal.
-var ErrTooManyWatches = errors.New("too many open watches for this token or certificate name")
 
 // Filter selects resources among those that Principal may view.
 type Filter struct {
@@ -43,15 +39,12 @@ type Subscription struct {
 }
 
 // Subscribe starts a watch. There is no gap or overlap between the initial or replayed events and
-// later changes. It fails with ErrTooManyWatches or the error of Ready.
+// later changes. It fails with the error of Ready.
 func (h *Hub) Subscribe(filter Filter, o Options) (*Subscription, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if err := h.readyLocked(); err != nil {
 		return nil, err
-	}
-	if h.perPrincipal[filter.Principal.Name] >= h.Limits.MaxPerPrincipal {
-		return nil, ErrTooManyWatches
 	}
 	// The queue must fit a full replay. Otherwise it would overflow on every attempt to resume.
 	s := &Subscription{hub: h, queue: newQueue(filter, max(h.Limits.MaxPending, len(h.history)), h.sequence)}
@@ -69,7 +62,6 @@ func (h *Hub) Subscribe(filter Filter, o Options) (*Subscription, error) {
 		}
 	}
 	h.queues[s.queue] = struct{}{}
-	h.perPrincipal[filter.Principal.Name]++
 	return s, nil
 }
 
@@ -105,11 +97,8 @@ func (h *Hub) replayLocked(q *queue, last cursor) []event {
 
 // Close removes the subscription from its hub. Call it exactly once.
 func (s *Subscription) Close() {
-	h, name := s.hub, s.queue.filter.Principal.Name
+	h := s.hub
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	delete(h.queues, s.queue)
-	if h.perPrincipal[name]--; h.perPrincipal[name] == 0 {
-		delete(h.perPrincipal, name)
-	}
 }

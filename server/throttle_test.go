@@ -1,0 +1,145 @@
+package server
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/server/auth"
+	"github.com/ovn-vpc/ovn-vpc/server/internal/servertest"
+	"github.com/ovn-vpc/ovn-vpc/server/internal/throttle"
+)
+
+// These tests call the handler directly, so that they can run on the fake clock of package synctest.
+
+func (s *testServer) serveRequest(ctx context.Context, token, method, path string, body io.Reader) *httptest.ResponseRecorder {
+	r := httptest.NewRequestWithContext(ctx, method, path, body)
+	r.Header.Set("Authorization", "Bearer "+token)
+	w := httptest.NewRecorder()
+	s.ServeHTTP(&deadlineRecorder{ResponseRecorder: w}, r) // a watch needs deadlines
+	return w
+}
+
+// occupySlot starts a request whose body does not arrive before the test ends.
+func (s *testServer) occupySlot(t *testing.T, token string) {
+	body, sender := io.Pipe()
+	t.Cleanup(func() { require.NoError(t, sender.Close()) })
+	go s.serveRequest(t.Context(), token, "POST", "/v1/validate", body)
+	synctest.Wait()
+}
+
+func TestLimitsApplyBeforeTheBodyAndOnlyToTheirCaller(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		red, redLine := newToken(t, "red", auth.Editor, "red-*")
+		operator, operatorLine := newToken(t, "cloud", auth.Operator, "*")
+		s := newLimitedTestServer(t, Limits{Concurrency: 1}, redLine, operatorLine)
+		s.occupySlot(t, red)
+		s.occupySlot(t, operator)
+
+		body := strings.NewReader("{}")
+		w := s.serveRequest(t.Context(), red, "PUT", "/v1/vpcs/red-a", body)
+		require.Equal(t, http.StatusTooManyRequests, w.Code)
+		require.Equal(t, "1", w.Header().Get("Retry-After"))
+		require.Contains(t, w.Body.String(), "limited to 1 concurrent requests")
+		require.NoError(t, NewChecker(s.Server)(httptest.NewRequest("PUT", "/v1/vpcs/red-a", nil), w.Result(), w.Body.Bytes()))
+		require.Equal(t, len("{}"), body.Len(), "the body must not be read")
+
+		require.Equal(t, http.StatusOK, s.serveRequest(t.Context(), red, "GET", "/healthz", nil).Code)
+		require.Equal(t, http.StatusOK, s.serveRequest(t.Context(), s.token, "GET", "/v1", nil).Code)
+		require.Equal(t, http.StatusOK, s.serveRequest(t.Context(), operator, "GET", "/v1", nil).Code)
+	})
+}
+
+func TestDisconnectingDoesNotFreeTheSlotBeforeTheDatabaseAnswers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		limiter, err := throttle.New(throttle.Options{Tenants: Limits{Concurrency: 1}}, prometheus.NewRegistry())
+		require.NoError(t, err)
+		answer := make(chan struct{})
+		limit := limitRequests(limiter, func(ctx context.Context) {
+			select {
+			case <-answer:
+			case <-ctx.Done():
+			}
+		})
+		send := func(ctx context.Context, handle func()) int {
+			w := httptest.NewRecorder()
+			limit(w, httptest.NewRequestWithContext(ctx, "GET", "/v1/drift", nil), func(http.ResponseWriter, *http.Request) { handle() })
+			return w.Code
+		}
+		ctx, disconnect := context.WithCancel(t.Context())
+		go send(ctx, disconnect)
+		synctest.Wait()
+		require.Equal(t, http.StatusTooManyRequests, send(t.Context(), func() {}))
+		close(answer)
+		require.Equal(t, http.StatusOK, send(t.Context(), func() {}))
+	})
+}
+
+func TestLimitsSurviveTokenRotation(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		old, oldLine := newToken(t, "red", auth.Editor, "red-*")
+		s := newLimitedTestServer(t, Limits{Concurrency: 1}, oldLine)
+		go s.authenticator.Run(t.Context())
+		s.occupySlot(t, old)
+
+		rotated, rotatedLine := newToken(t, "red", auth.Editor, "red-*", "pink-*")
+		servertest.WriteTokenFile(t, s.tokenFile, rotatedLine)
+		time.Sleep(2 * time.Second)
+		require.Equal(t, http.StatusTooManyRequests, s.serveRequest(t.Context(), rotated, "GET", "/v1", nil).Code)
+	})
+}
+
+func TestWatchesHaveTheirOwnLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newLimitedTestServer(t, Limits{Concurrency: 1, Watches: 1})
+		s.hub.Reset(nil)
+		ctx, closeWatch := context.WithCancel(t.Context())
+		go s.serveRequest(ctx, s.token, "GET", watchPath, nil)
+		synctest.Wait()
+
+		require.Equal(t, http.StatusOK, s.serveRequest(t.Context(), s.token, "GET", "/v1", nil).Code)
+		w := s.serveRequest(t.Context(), s.token, "HEAD", watchPath, nil)
+		require.Equal(t, http.StatusTooManyRequests, w.Code)
+		require.Equal(t, "5", w.Header().Get("Retry-After"))
+		require.Contains(t, w.Body.String(), api.ProblemTooManyWatches)
+
+		closeWatch()
+		synctest.Wait()
+		require.Equal(t, http.StatusOK, s.serveRequest(t.Context(), s.token, "HEAD", watchPath, nil).Code)
+	})
+}
+
+// With 20 VPCs, the console's overview sends a request for each, and five more.
+func TestDefaultLimitsAdmitTheConsoleAndScripts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newLimitedTestServer(t, DefaultTenantLimits())
+		const parallel = 25
+		statuses := make(chan int, parallel)
+		for range parallel {
+			go func() { statuses <- s.serveRequest(t.Context(), s.token, "POST", "/v1/validate", slowBody{}).Code }()
+		}
+		for range parallel {
+			require.Equal(t, http.StatusBadRequest, <-statuses)
+		}
+		for range 1000 {
+			require.Equal(t, http.StatusOK, s.serveRequest(t.Context(), s.token, "GET", "/v1/drift/summary", nil).Code)
+		}
+	})
+}
+
+// slowBody is an empty body that takes half a second.
+type slowBody struct{}
+
+func (slowBody) Read([]byte) (int, error) {
+	time.Sleep(500 * time.Millisecond)
+	return 0, io.EOF
+}

@@ -34,10 +34,11 @@ func BenchmarkTargets(b *testing.B) {
 	b.Run("flows", s.measureFlows)
 	b.Run("apply", s.measureFirstApply)
 	b.Run("attach", s.measureAttach)
+	b.Run("tenants", s.measureTenants)
 	b.Run("reach", s.measureReach)
 	b.Run("start", s.measureStart)
 	b.Run("memory", s.measureMemory)
-	require.NotEmpty(b, s.rows, "no results; the cases are propagation, floatingip, flows, apply, attach, reach, start and memory")
+	require.NotEmpty(b, s.rows, "no results; the cases are propagation, floatingip, flows, apply, attach, tenants, reach, start and memory")
 
 	fmt.Printf("\n%s\n\n", machine)
 	table := tabwriter.NewWriter(os.Stdout, 0, 0, 1, ' ', 0)
@@ -95,9 +96,13 @@ func (s *samples) measure(fn func()) {
 
 func (s samples) median() float64 { return slices.Sorted(slices.Values(s))[len(s)/2] }
 
-func (s samples) String() string {
-	if s.median() < 1 {
-		return fmt.Sprintf("%.2f ms", s.median()*1000)
+func (s samples) p99() float64 { return slices.Sorted(slices.Values(s))[(len(s)*99-1)/100] }
+
+func (s samples) String() string { return formatSeconds(s.median()) }
+
+func formatSeconds(seconds float64) string {
+	if seconds < 1 {
+		return fmt.Sprintf("%.2f ms", seconds*1000)
 	}
-	return fmt.Sprintf("%.2f s", s.median())
+	return fmt.Sprintf("%.2f s", seconds)
 }

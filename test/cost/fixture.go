@@ -113,9 +113,10 @@ type Server struct {
 	t       testing.TB
 }
 
-// Serve starts a server and waits until it is ready.
-func (f *Fixture) Serve() Server {
-	process := program.Serve(f.t, f.path, "--nb", f.Remote, "--owner", owner, "--drift=off") // the check would add to the counts
+// Serve starts a server with further flags, and waits until it is ready.
+func (f *Fixture) Serve(flags ...string) Server {
+	common := []string{"--nb", f.Remote, "--owner", owner, "--drift=off"} // the check would add to the counts
+	process := program.Serve(f.t, f.path, append(common, flags...)...)
 	c, err := client.New(client.Options{URL: process.URL(), MaxAttempts: 1})
 	require.NoError(f.t, err)
 	f.t.Cleanup(c.Close)

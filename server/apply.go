@@ -155,6 +155,7 @@ func (s *Server) applyPlan(c *requestContext) (*response, error) {
 // resultResponse converts the outcome of an engine write to a response, waiting for propagation if
 // requested.
 func (s *Server) resultResponse(c *requestContext, result *api.Result, err error) (*response, error) {
+	c.recordResult(result)
 	if err != nil {
 		return nil, withPartialResult(err, result)
 	}

@@ -57,6 +57,9 @@ func (s *Server) driftReport(c *requestContext, role auth.Role, repair bool) (*r
 	options := s.engine.Options
 	options.DryRun = c.boolParam("dryRun")
 	report, err := s.engine.With(options).Drift(c, c.stringParam("vpc"), repair, api.WaitNone)
+	if report != nil {
+		c.recordResult(&report.Result)
+	}
 	if err != nil {
 		return nil, err
 	}

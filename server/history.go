@@ -132,6 +132,8 @@ func (s *Server) handleConfirm(c *requestContext) (*response, error) {
 	if err != nil {
 		return nil, err
 	}
+	// A confirmation commits a transaction, but changes no resource.
+	c.recordResult(&api.Result{VPCs: []api.VPCResult{{VPC: c.pathParam("vpc"), Committed: 1}}})
 	return &response{body: confirmed}, nil
 }
 

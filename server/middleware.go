@@ -15,6 +15,7 @@ import (
 
 	"github.com/urfave/negroni/v3"
 
+	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/server/auth"
 	"github.com/ovn-vpc/ovn-vpc/server/internal/metrics"
@@ -35,6 +36,8 @@ type requestInfo struct {
 	route  string           // matched pattern without the method, if any
 	caller auth.Caller      // zero on public paths
 	ticket *throttle.Ticket // nil on public paths
+	result *api.Result      // of a write, if it got as far as the engine
+	target model.ID         // of a write of one resource
 }
 
 type requestInfoKey struct{}
@@ -89,11 +92,12 @@ func serveConsole(files map[string]http.Handler) negroni.HandlerFunc {
 }
 
 // requestLogger is the outermost middleware. It assigns a request ID, recovers from panics and
-// writes the access log.
+// writes the access log, which is also the audit trail.
 type requestLogger struct {
-	log  *slog.Logger
-	now  func() time.Time
-	rand func() uint64
+	log     *slog.Logger
+	now     func() time.Time
+	rand    func() uint64
+	isWrite func(*http.Request) bool
 }
 
 // ServeHTTP implements negroni.Handler.
@@ -107,12 +111,19 @@ func (l *requestLogger) ServeHTTP(w http.ResponseWriter, r *http.Request, next h
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	r, info := withRequestInfo(r)
 	rw := negroni.NewResponseWriter(w)
+	defer func() { // also runs if handlePanic aborts the connection
+		attrs := []any{"method", sanitize(r.Method), "path", sanitize(r.URL.EscapedPath()), "route", info.route,
+			"status", rw.Status(), "bytes", rw.Size(), "duration", l.now().Sub(started),
+			"caller", info.caller.Name, "client", r.RemoteAddr, "request", id}
+		if l.isWrite(r) {
+			attrs = append(attrs, describeWrite(r, info, rw.Status())...)
+		}
+		l.log.InfoContext(r.Context(), "request", attrs...)
+	}()
 	defer func() {
 		if cause := recover(); cause != nil {
 			l.handlePanic(rw, r, cause)
 		}
-		l.log.InfoContext(r.Context(), "request", "method", r.Method, "route", info.route, "status", rw.Status(), "bytes", rw.Size(),
-			"duration", l.now().Sub(started), "caller", info.caller.Name, "request", id)
 	}()
 	next(rw, r)
 }
@@ -135,7 +146,7 @@ func requestID(w http.ResponseWriter) string { return w.Header().Get(api.HeaderR
 
 // isValidRequestID reports whether a client-supplied ID is safe to log and echo.
 func isValidRequestID(id string) bool {
-	if id == "" || len(id) > 64 {
+	if id == "" || len(id) > 64 || strings.Contains(id, auth.TokenPrefix) {
 		return false
 	}
 	for _, c := range []byte(id) {

@@ -46,6 +46,7 @@ func (s *Server) handleReplace(c *requestContext) (*response, error) {
 	if version == "" {
 		return nil, problem.New(problem.Malformed, "query parameter version is required (use the resource's ETag)")
 	}
+	c.recordTarget(set.Resources[0].ID())
 	result, err := e.Replace(c, set.Resources[0], version, api.WaitNone)
 	if errors.Is(err, api.ErrModified) {
 		return nil, problem.New(problem.Precondition, "%s", err)

@@ -193,6 +193,7 @@ func (s *Server) refreshStatus(c *requestContext, o *api.Object) {
 
 // executeEdit commits an edit with the caller's permissions and waits for propagation if requested.
 func (s *Server) executeEdit(c *requestContext, edit engine.Edit) (engine.Edited, *api.Pending, error) {
+	c.recordTarget(edit.ID)
 	if isBuiltin(edit.ID) {
 		return engine.Edited{}, nil, api.Invalid(diag.Diagnostics{
 			model.Placeholder(edit.ID).FieldError("metadata.name", "is built in and cannot be changed", "choose another name")})
@@ -203,6 +204,7 @@ func (s *Server) executeEdit(c *requestContext, edit engine.Edit) (engine.Edited
 	}
 	edit.Bump = c.waitStage().Enabled()
 	edited, err := e.Edit(c, edit)
+	c.recordResult(&edited.Result)
 	if err != nil {
 		return edited, nil, withPartialResult(err, &edited.Result)
 	}

@@ -44,12 +44,14 @@ type router struct {
 	mux        *http.ServeMux
 	adapter    huma.Adapter
 	doc        *openAPIDocument
+	writes     map[string]bool // by pattern
 	writeError func(http.ResponseWriter, *http.Request, error)
 }
 
 func (s *Server) newRouter() *router {
 	mux := http.NewServeMux()
 	routes := &router{mux: mux, adapter: humago.NewAdapter(mux, ""), doc: newOpenAPIDocument(), writeError: s.writeError}
+	routes.writes = map[string]bool{}
 	for _, kind := range model.Kinds() {
 		s.addResourceRoutes(routes, collectionOf(kind))
 	}
@@ -77,6 +79,7 @@ func (s *Server) newRouter() *router {
 // add registers a route and documents it.
 func (routes *router) add(rt route) {
 	rt.pathParams = pathParams(rt.path)
+	routes.writes[rt.method+" "+rt.path] = rt.isWrite()
 	op := routes.doc.addRoute(rt)
 	routes.adapter.Handle(op, func(ctx huma.Context) {
 		r, w := humago.Unwrap(ctx)

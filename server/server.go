@@ -95,14 +95,15 @@ func New(o Options) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
+	routes := s.newRouter()
 	s.Handler = negroni.New(
-		&requestLogger{log: o.Log, now: o.Now, rand: o.Rand},
+		&requestLogger{log: o.Log, now: o.Now, rand: o.Rand, isWrite: routes.isWrite},
 		recordMetrics(recorder),
 		&requestGuard{loopbackOnly: o.LoopbackOnly, origin: http.NewCrossOriginProtection()},
 		serveConsole(consoleFiles),
 		requireAuthentication(authenticator),
 		limitRequests(limiter, s.pingDatabase),
-		negroni.Wrap(recordRoute(s.newRouter())),
+		negroni.Wrap(recordRoute(routes)),
 	)
 	return s, nil
 }

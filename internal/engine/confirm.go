@@ -107,7 +107,9 @@ func (e *Engine) rollBackUnconfirmed(ctx context.Context, u *api.Unconfirmed) er
 		OverrideExpectations: true,
 		ChangeOptions:        api.ChangeOptions{DryRun: e.DryRun},
 	})
-	if _, err := author.Rollback(ctx, u.VPC, api.RollbackOptions{Unconfirmed: u.Number}, api.WaitNone); err != nil {
+	result, err := author.Rollback(ctx, u.VPC, api.RollbackOptions{Unconfirmed: u.Number}, api.WaitNone)
+	e.logAutomaticWrite("expiry", u.VPC, result, err)
+	if err != nil {
 		return fmt.Errorf("VPC %s: cannot roll back the expired revision %d: %w", u.VPC, u.Number, err)
 	}
 	if !e.DryRun {

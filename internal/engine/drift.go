@@ -58,13 +58,17 @@ func (e *Engine) repairRestored(ctx context.Context, wait api.Wait) (*api.DriftR
 		report.DryRun = true
 		return report, nil
 	}
-	if err := e.recoverUUIDs(ctx); err != nil {
-		return newRestoredReport(store.ErrRestored.Error()), err
+	committed, err := e.recoverUUIDs(ctx)
+	report.Result.VPCs = []api.VPCResult{{Committed: committed}}
+	if err != nil {
+		report.Findings[0].Problem = store.ErrRestored.Error()
+		return report, err
 	}
 	rest, err := e.repairDrift(ctx, model.AllVPCs, wait)
 	if rest != nil {
 		report.Findings = append(report.Findings, rest.Findings...)
 		report.Notes = rest.Notes
+		report.Result.VPCs = append(report.Result.VPCs, rest.Result.VPCs...)
 	}
 	if err != nil {
 		return report, err
@@ -73,17 +77,20 @@ func (e *Engine) repairRestored(ctx context.Context, wait api.Wait) (*api.DriftR
 	return report, nil
 }
 
-// recoverUUIDs commits the steps of drift.PlanRecovery.
-func (e *Engine) recoverUUIDs(ctx context.Context) error {
+// recoverUUIDs commits the steps of drift.PlanRecovery. It returns the number of committed transactions, also with an error.
+func (e *Engine) recoverUUIDs(ctx context.Context) (committed int, _ error) {
 	attempts := map[string]int{} // by first row, because losing to another recovery is progress
 	for {
 		step, err := drift.PlanRecovery(ctx, e.store())
 		if err != nil || len(step) == 0 {
-			return err
+			return committed, err
 		}
 		err = e.waitBeforeRecoveryStep(ctx, step[0])
 		for i := 0; i < len(step) && err == nil; i++ {
 			_, err = e.commit(ctx, step[i], false)
+			if err == nil {
+				committed++
+			}
 		}
 		first := step[0].Rows[0].UUID
 		attempts[first]++
@@ -91,7 +98,7 @@ func (e *Engine) recoverUUIDs(ctx context.Context) error {
 			continue
 		}
 		if commitResult(err) == CommitFailed || attempts[first] >= maxAttempts {
-			return fmt.Errorf("the recovery is incomplete: %w (run ovn-vpc drift --repair again)", err)
+			return committed, fmt.Errorf("the recovery is incomplete: %w (run ovn-vpc drift --repair again)", err)
 		}
 	}
 }
@@ -138,6 +145,7 @@ func (e *Engine) repairDrift(ctx context.Context, vpc string, wait api.Wait) (*a
 	if report == nil { // no attempt got as far as the comparison
 		return nil, err
 	}
+	report.Result = *result
 	findings := len(report.Findings)
 	if e.DryRun {
 		report.DryRun = true

@@ -157,6 +157,8 @@ func executeEdits(ctx context.Context, edits []*queuedEdit) []editOutcome {
 			outcomes[i] = executeEdits(ctx, edits[i:i+1])[0]
 		case err != nil:
 			outcomes[i] = editOutcome{Edited: Edited{Result: b.resultFor(edit.ID)}, err: err}
+		case b.outcomes[b.final][i].err != nil: // the committed changes are those of the other edits
+			outcomes[i] = b.outcomes[b.final][i]
 		default:
 			outcomes[i] = b.outcomes[b.final][i]
 			outcomes[i].Result = b.resultFor(edit.ID)

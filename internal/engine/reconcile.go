@@ -51,6 +51,7 @@ func (e *Engine) ReconcileScope(ctx context.Context, scope string, repair bool) 
 		return result, before.Blocked
 	}
 	committed, repairErr := e.newDriftOperation(scopes, drift.Detect).executeAndWait(ctx, api.WaitNone)
+	e.logAutomaticWrite("drift", scope, committed, repairErr)
 	result.Repaired = committed.Changed()
 	// A failed repair may have committed in part, so the second check runs in any case.
 	after, err := e.newDriftOperation(scopes, drift.Detect).check(ctx)

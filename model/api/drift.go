@@ -14,6 +14,8 @@ type DriftReport struct {
 	Notes    []DriftFinding `json:"notes,omitempty" doc:"Unmanaged rows, which a repair preserves."`
 	Repaired bool           `json:"repaired" doc:"Whether a repair removed the findings."`
 	DryRun   bool           `json:"dryRun,omitempty" doc:"True if a repair was only planned. repaired then reports whether it would remove all findings."`
+	// Result has the changes of a repair. A server does not send it.
+	Result Result `json:"-"`
 }
 
 // DriftFinding is one difference.

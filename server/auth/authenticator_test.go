@@ -127,7 +127,7 @@ func TestInvalidTokenFileIsRejectedWithoutLeakingSecrets(t *testing.T) {
 		require.ErrorContains(t, err, c.want, c.line)
 		require.ErrorContains(t, err, fmt.Sprintf("%s:%d: ", path, 2+strings.Count(c.line, "\n")))
 		require.NotContains(t, err.Error(), hash[2:20])
-		require.NotContains(t, err.Error(), token[len(tokenPrefix):])
+		require.NotContains(t, err.Error(), token[len(TokenPrefix):])
 	}
 	_, err := NewAuthenticator(Options{TokenFile: filepath.Join(t.TempDir(), "nosuch")})
 	require.ErrorContains(t, err, "reading token file")

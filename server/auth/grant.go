@@ -39,12 +39,14 @@ type Grant struct {
 }
 
 const (
-	tokenPrefix       = "ovt_" // lets secret scanners recognize tokens
 	tokenBytes        = 32
 	fingerprintPrefix = "cert:sha256:"
 	commonNamePrefix  = "cert:CN="
 	offeringPrefix    = "offering="
 )
+
+// TokenPrefix starts every token that NewToken returns, so that secret scanners can recognize tokens.
+const TokenPrefix = "ovt_"
 
 // dnsLabel matches resource names (RFC 1123).
 var dnsLabel = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$`) })
@@ -56,7 +58,7 @@ func NewToken(random io.Reader) (token, credential string, err error) {
 	if _, err := io.ReadFull(random, secret); err != nil {
 		return "", "", fmt.Errorf("generating token: %w", err)
 	}
-	token = tokenPrefix + base64.RawURLEncoding.EncodeToString(secret)
+	token = TokenPrefix + base64.RawURLEncoding.EncodeToString(secret)
 	sum := sha256.Sum256([]byte(token))
 	return token, hex.EncodeToString(sum[:]), nil
 }
@@ -133,7 +135,7 @@ func normalizeCredential(credential string) string {
 	if fingerprint, ok := strings.CutPrefix(credential, fingerprintPrefix); ok {
 		return fingerprintPrefix + strings.ToLower(strings.ReplaceAll(fingerprint, ":", ""))
 	}
-	if strings.HasPrefix(credential, tokenPrefix) {
+	if strings.HasPrefix(credential, TokenPrefix) {
 		return credential
 	}
 	return strings.ToLower(credential)
@@ -163,7 +165,7 @@ func (g Grant) Check() error {
 }
 
 func checkCredential(credential string) error {
-	if strings.HasPrefix(credential, tokenPrefix) {
+	if strings.HasPrefix(credential, TokenPrefix) {
 		return errors.New("credential is a plaintext token: store its SHA-256 instead (printf %s TOKEN | sha256sum) " +
 			"and replace the token if others could read the file")
 	}

@@ -1,0 +1,118 @@
+// Package auditlog describes the outcome of a write as log attributes. The description names
+// resources, and never includes their contents. See "Audit trail" in docs/reference/server.md.
+package auditlog
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+)
+
+const (
+	// maxChanges keeps a line below the 48 KiB at which journald splits it.
+	maxChanges = 100
+	// maxTextBytes exceeds the length of every valid path and change.
+	maxTextBytes = 256
+)
+
+// Ending is the way in which a write returned.
+type Ending int
+
+// The endings of a write.
+const (
+	Succeeded Ending = iota
+	Failed           // the result has everything that was committed
+	Uncertain        // more may have been committed than the result shows
+)
+
+// Outcome is the effect of a write on the database.
+type Outcome string
+
+// The outcomes of a write.
+const (
+	Committed Outcome = "committed"
+	Unchanged Outcome = "unchanged"
+	DryRun    Outcome = "dry-run"
+	Rejected  Outcome = "rejected"
+	Partial   Outcome = "partial"
+	Unknown   Outcome = "unknown"
+)
+
+// Write is a write that has returned.
+type Write struct {
+	Result api.Result
+	Ending Ending
+}
+
+// Outcome returns the effect of the write.
+func (w Write) Outcome() Outcome {
+	switch {
+	case w.Result.DryRun && w.Ending == Succeeded:
+		return DryRun
+	case w.Result.DryRun:
+		return Rejected
+	case w.Ending == Uncertain:
+		return Unknown
+	case w.Ending == Failed && w.Result.Changed():
+		return Partial
+	case w.Ending == Failed:
+		return Rejected
+	case w.Result.Changed():
+		return Committed
+	default:
+		return Unchanged
+	}
+}
+
+// Attrs returns the attributes outcome, changes and omitted, as keys and values for package slog.
+// It leaves out those that are empty.
+func (w Write) Attrs() []any {
+	attrs := []any{"outcome", string(w.Outcome())}
+	changes := w.listChanges()
+	var shown changeList
+	for _, c := range changes[:min(len(changes), maxChanges)] {
+		shown = append(shown, Truncate(c.String())) // the names in a saved plan are not validated
+	}
+	if len(shown) > 0 {
+		attrs = append(attrs, "changes", shown)
+	}
+	if omitted := len(changes) - len(shown); omitted > 0 {
+		attrs = append(attrs, "omitted", omitted)
+	}
+	return attrs
+}
+
+// listChanges returns the changes that were or may have been committed, or those of a dry run.
+// Changes of Runtime resources are last, so that thousands of attachments do not hide the change of an ACL.
+func (w Write) listChanges() []api.ResourceChange {
+	outcome := w.Outcome()
+	var structure, runtime []api.ResourceChange
+	for _, v := range w.Result.VPCs {
+		if v.Committed == 0 && outcome != DryRun && outcome != Unknown {
+			continue
+		}
+		for _, c := range v.Changes {
+			if c.Kind.Lifecycle() == model.Runtime {
+				runtime = append(runtime, c)
+			} else {
+				structure = append(structure, c)
+			}
+		}
+	}
+	return slices.Concat(structure, runtime)
+}
+
+// changeList is an array in a JSON log, and separated by commas in a text log.
+type changeList []string
+
+func (l changeList) String() string { return strings.Join(l, ", ") }
+
+// Truncate shortens a text whose length a client controls. The log's handler escapes its characters.
+func Truncate(text string) string {
+	if len(text) <= maxTextBytes {
+		return text
+	}
+	return text[:maxTextBytes] + "..."
+}

@@ -49,7 +49,7 @@ func TestLimitsApplyBeforeTheBodyAndOnlyToTheirCaller(t *testing.T) {
 		w := s.serveRequest(t.Context(), red, "PUT", "/v1/vpcs/red-a", body)
 		require.Equal(t, http.StatusTooManyRequests, w.Code)
 		require.Equal(t, "1", w.Header().Get("Retry-After"))
-		require.Contains(t, w.Body.String(), "limited to 1 concurrent requests")
+		require.Contains(t, w.Body.String(), "limit on concurrent requests, which is 1")
 		require.NoError(t, NewChecker(s.Server)(httptest.NewRequest("PUT", "/v1/vpcs/red-a", nil), w.Result(), w.Body.Bytes()))
 		require.Equal(t, len("{}"), body.Len(), "the body must not be read")
 
@@ -136,10 +136,10 @@ func TestDefaultLimitsAdmitTheConsoleAndScripts(t *testing.T) {
 	})
 }
 
-// slowBody is an empty body that takes half a second.
+// slowBody is an empty body that takes a quarter of a second.
 type slowBody struct{}
 
 func (slowBody) Read([]byte) (int, error) {
-	time.Sleep(500 * time.Millisecond)
+	time.Sleep(250 * time.Millisecond)
 	return 0, io.EOF
 }

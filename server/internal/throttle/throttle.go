@@ -64,14 +64,14 @@ type Error struct {
 
 // Error names the limit and its value.
 func (e *Error) Error() string {
+	unit := "concurrent requests"
 	switch e.Limit {
 	case Rate:
-		return fmt.Sprintf("this credential is limited to %d requests per second", e.Value)
+		unit = "requests per second"
 	case Watches:
-		return fmt.Sprintf("this credential is limited to %d open watches", e.Value)
-	default:
-		return fmt.Sprintf("this credential is limited to %d concurrent requests", e.Value)
+		unit = "open watches"
 	}
+	return fmt.Sprintf("the credential has reached its limit on %s, which is %d", unit, e.Value)
 }
 
 // Options configures a Throttle.

@@ -2,7 +2,6 @@ package plan
 
 import (
 	"context"
-	"fmt"
 	"reflect"
 	"slices"
 
@@ -70,7 +69,8 @@ func (sp *scopePlanner) hadUnreadableRecord(c *change) bool {
 }
 
 // classifyAll repeats the comparison if a partly read resource has drifted,
-// because restoring only some of its rows could leave a policy with holes.
+// because restoring only some of its rows could leave a policy with holes. It also repeats
+// the comparison without a resource that turns out to be kept, whose edges then belong to no one.
 func (sp *scopePlanner) classifyAll(ctx context.Context) error {
 	for again := true; again; {
 		if err := sp.translateAffected(ctx); err != nil {
@@ -83,37 +83,18 @@ func (sp *scopePlanner) classifyAll(ctx context.Context) error {
 			return err
 		}
 		again = false
+		unreadable := sp.confirmUnreadable()
 		for _, c := range sp.affected {
 			c.chooseAction()
-			if c.action != api.ActionRepair {
-				continue
+			if err := sp.keepIfIncomplete(c, unreadable); err != nil {
+				return err
 			}
-			if err := sp.checkListedRecords(c); err != nil {
-				sp.kept[c.id] = err
+			if sp.kept[c.id] != nil {
 				again = true
-			} else if !c.repair {
+			} else if c.action == api.ActionRepair && !c.repair {
 				c.repair = true
 				again = true
 			}
-		}
-	}
-	return nil
-}
-
-// checkListedRecords returns an error if a translation lists a kind of which a record is unreadable.
-// The rows of that resource are kept, so a repair must not remove the rows that make them safe.
-func (sp *scopePlanner) checkListedRecords(c *change) error {
-	for _, id := range sp.snap.CorruptIDs() {
-		isStructure := id.VPC == sp.scope && id.Kind.Lifecycle() == model.Versioned
-		staysUnreadable := sp.planner.changes[id] == nil
-		if !isStructure || !staysUnreadable || c.modified || sp.changesStructure() {
-			continue
-		}
-		reads := sp.snap.NewReadSet()
-		_, err := translate.New(sp.snap.Owner(), reads.View(sp.planner.plan.Desired)).Fragment(c.after)
-		index := model.IndexOf(id.Kind)
-		if err != nil || reads.HasIndex(model.VPCID(sp.scope), index) || reads.HasIndex(c.id, index) {
-			return fmt.Errorf("cannot translate %s: the record of %s is missing or corrupt", c.id, id)
 		}
 	}
 	return nil

@@ -28,10 +28,9 @@ func (sp *scopePlanner) assignEdges(unassigned map[nbdb.Edge]bool, owners map[st
 	hasOwnParent := findRowsWithOwnParent(unassigned, owners) // needs the translated edges too
 	sp.assignTranslatedEdges(unassigned)
 	rows := rowFacts{
-		owners:        owners,
-		wanted:        sp.findWantedRows(),
-		hasOwnParent:  hasOwnParent,
-		hasKeptParent: findRowsWithKeptParent(unassigned, owners),
+		owners:       owners,
+		wanted:       sp.findWantedRows(),
+		hasOwnParent: hasOwnParent,
 	}
 	for e := range unassigned {
 		if c := sp.findRemover(e, rows); c != nil {
@@ -72,8 +71,6 @@ type rowFacts struct {
 	wanted map[string]bool
 	// hasOwnParent is set for the rows with a parent of the same resource. Other parents only use them.
 	hasOwnParent map[string]bool
-	// hasKeptParent is set for the rows that a kept row protects from garbage collection.
-	hasKeptParent map[string]bool
 }
 
 func (sp *scopePlanner) findWantedRows() map[string]bool {
@@ -90,16 +87,6 @@ func findRowsWithOwnParent(edges map[nbdb.Edge]bool, owners map[string]*change) 
 	rows := map[string]bool{}
 	for e := range edges {
 		if owners[e.From] == owners[e.Target] {
-			rows[e.Target] = true
-		}
-	}
-	return rows
-}
-
-func findRowsWithKeptParent(edges map[nbdb.Edge]bool, owners map[string]*change) map[string]bool {
-	rows := map[string]bool{}
-	for e := range edges {
-		if owners[e.From] == nil && !isMembership(e) { // a membership is weak, and protects nothing
 			rows[e.Target] = true
 		}
 	}
@@ -130,13 +117,13 @@ func (sp *scopePlanner) findRemover(e nbdb.Edge, rows rowFacts) *change {
 		return parentOwner // the target stays with its proper parent
 	}
 
-	// The target is not ours to delete, so it must outlive the edge.
+	// The target belongs to none of the compared resources.
 	target := sp.planner.labeledRows.Get(e.TargetTable(), e.Target)
 	if target == nil {
 		return nil // the target is unmanaged
 	}
-	if rows.hasKeptParent[e.Target] || ScopeOf(target) != sp.scope {
-		return parentOwner
+	if ScopeOf(target) != sp.scope {
+		return parentOwner // the edge leads into another VPC
 	}
-	return nil // this edge may be all that keeps the row of a lost record alive
+	return nil // the target is kept, and only its resource's translation could tell where it belongs
 }

@@ -71,7 +71,7 @@ func (p *planner) hasUnreadableLinks(vpc string) bool {
 }
 
 // mayHaveStaleLinks reports whether the scope may have rows that the records do not show. A link
-// counts as inactive while the other side is unreadable, but its rows remain until a repair.
+// counts as inactive while the other side is unreadable, but its rows remain.
 func (sp *scopePlanner) mayHaveStaleLinks() bool {
 	return len(sp.snap.Corrupt) > 0 && slices.ContainsFunc(model.ListPeers(sp.scope, sp.before), sp.planner.hasUnreadableLinks)
 }

@@ -4,7 +4,7 @@
 // Build applies mutations to a copy of a snapshot, allocates, validates and
 // authorizes (resolve.go); translates the affected resources (compare.go); reads
 // their rows (read.go, edges.go); checks limits and ownership (check.go); and encodes
-// the difference (transaction.go).
+// the difference (transaction.go). Rows that may depend on an unreadable record are kept (unreadable.go).
 //
 // A scope is a VPC, or model.SharedScope. Each scope commits separately (order.go),
 // except that peers whose changes depend on each other form one commit group (peer.go).
@@ -144,6 +144,8 @@ type planner struct {
 	changes   map[model.ID]*change // of all scopes
 	inputs    []*model.Resource    // the written resources, with their allocated values
 	reversed  bool                 // see sortedScopes
+
+	unreadable []model.ID // see listUnreadable
 
 	names       map[string]map[string][]nbdb.Row // tables that were read completely, by name
 	nameLookups int                              // see maxNameLookups

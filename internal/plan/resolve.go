@@ -253,6 +253,8 @@ func (p *planner) addAffected() {
 	if p.snap.Full() {
 		p.addFullSnapshot()
 	}
+	p.unreadable = p.listUnreadable()
+	p.leaveClaimsOfUnreadable()
 	for _, sp := range p.sortedScopes() {
 		for _, c := range mutated[sp] {
 			if c.modified {

@@ -41,11 +41,6 @@ func (r *ReadSet) AddRecord(id model.ID) { r.add(recordKey(id), fieldVersion) }
 // AddReferrers adds all referrers of a resource to the set.
 func (r *ReadSet) AddReferrers(to model.ID) { r.add(recordKey(to), tokenPrefix+string(model.IndexAll)) }
 
-// HasIndex reports whether the referrers in an index were listed or counted.
-func (r *ReadSet) HasIndex(to model.ID, index model.Index) bool {
-	return slices.Contains(r.reads[recordKey(to)], tokenPrefix+string(index))
-}
-
 // View returns a view that tracks its reads. The graph is the snapshot's, or a modified clone.
 func (r *ReadSet) View(graph *model.Graph) model.View { return trackedView{r, graph} }
 

@@ -2,7 +2,7 @@
 //
 // A kind needs only testdata/KIND.txtar, with two versions of one resource in the
 // files "created" and "updated". They may refer to testdata/base.yaml, and to
-// the resources in an optional third file.
+// the resources in an optional third file. It must also appear in testdata/in-use.yaml.
 package conformance_test
 
 import (
@@ -249,17 +249,22 @@ type fixture struct {
 	id                     model.ID
 }
 
-func newFixture(t *testing.T, binary string, kind model.Kind) *fixture {
+// newEmptyFixture returns a fixture without a binary and a sample.
+func newEmptyFixture(t *testing.T) *fixture {
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	t.Cleanup(cancel)
-	f := &fixture{T: t, ctx: ctx, binary: binary, remote: labtest.NewTestSandbox(t, sandbox.Options{NoNorthd: true}).NB()}
+	f := &fixture{T: t, ctx: ctx, remote: labtest.NewTestSandbox(t, sandbox.Options{NoNorthd: true}).NB()}
 	db, err := nbdb.Dial(ctx, nbdb.Options{Remotes: f.remote})
 	require.NoError(t, err)
 	t.Cleanup(db.Close)
 	f.engine = engine.New(db, "default", "cli")
+	return f
+}
 
-	base, err := os.ReadFile("testdata/base.yaml")
-	require.NoError(t, err)
+func newFixture(t *testing.T, binary string, kind model.Kind) *fixture {
+	f := newEmptyFixture(t)
+	f.binary = binary
+	base := f.readFile("testdata/base.yaml")
 	sample, err := txtar.ParseFile("testdata/" + strings.ToLower(string(kind)) + ".txtar")
 	require.NoError(t, err, "every kind needs a sample")
 	for _, file := range sample.Files[2:] {
@@ -271,6 +276,12 @@ func newFixture(t *testing.T, binary string, kind model.Kind) *fixture {
 	f.id = r.ID()
 	require.Equal(t, kind, f.id.Kind)
 	return f
+}
+
+func (f *fixture) readFile(path string) []byte {
+	data, err := os.ReadFile(path)
+	require.NoError(f, err)
+	return data
 }
 
 func (f *fixture) load(data []byte) *model.Set {

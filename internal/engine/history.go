@@ -10,6 +10,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
 // History returns the recent changes to a VPC's structure.
@@ -137,6 +138,9 @@ func (b *rollback) buildPlan(ctx context.Context, snap *store.Snapshot, r plan.R
 			r.Mutations = append(r.Mutations, plan.Mutation{ID: old.ID(), Resource: old, Authorizer: b.Authorizer})
 		}
 	}
+	if err := b.checkRuntimeRefs(snap, state, r.Mutations, target); err != nil {
+		return nil, err
+	}
 	for _, current := range model.Structure(snap.Graph, b.vpc) {
 		if state.Get(current.ID()) == nil { // only the pending change itself can have added users
 			r.Mutations = append(r.Mutations, plan.Mutation{ID: current.ID(), Cascade: b.Cascade || undoesPending, Authorizer: b.Authorizer})
@@ -147,6 +151,22 @@ func (b *rollback) buildPlan(ctx context.Context, snap *store.Snapshot, r plan.R
 	r.EndPending = pending != nil
 	b.result.RollbackTo = &target
 	return plan.Build(ctx, b.NB, snap, r)
+}
+
+// checkRuntimeRefs rejects the restored resources that need a Runtime resource which has been deleted
+// since the target state. Validation would only suggest creating it, but its tier may be gone too.
+func (b *rollback) checkRuntimeRefs(snap *store.Snapshot, state *model.Graph, restored []plan.Mutation, target int) error {
+	fix := fmt.Sprintf(`apply your earlier files, or save the output of "ovn-vpc history %s --show %d", `+
+		"add the missing resource with the addresses that its guest uses, and apply that", b.vpc, target)
+	var found diag.Diagnostics
+	for _, m := range restored {
+		id, missing := m.Resource.MissingRef(state)
+		if missing && id.Kind.Lifecycle() == model.Runtime && snap.Corrupt[id] == nil {
+			problem := fmt.Sprintf("%s not found, and a rollback does not restore %ss", id, id.Kind.Noun())
+			found = append(found, m.Resource.FieldError("", problem, fix))
+		}
+	}
+	return api.Invalid(found)
 }
 
 // chooseTarget returns the number of the state to restore. By default that is the

@@ -24,6 +24,8 @@ func (s *Server) addApplyRoutes(routes *router) {
 	confirmParam := queryParam("confirmWithin",
 		"roll back structural changes unless they are confirmed within this time, 1s to 24h; not supported for saved plans",
 		&huma.Schema{Type: huma.TypeString, Pattern: `^[0-9]{1,5}[smh]$`, Examples: []any{"60s"}})
+	yesParam := queryParam("yes", "approve a prune that deletes attachments or floating IPs, or releases public addresses, "+
+		"in a VPC with deletionProtection; without it, such a prune or saved plan fails with 422", boolSchema())
 	documentsOrPlan := documentsBody()
 	documentsOrPlan[api.MediaTypePlan] = schemaOf[api.Plan](routes.doc)
 	problems := problemStatuses(bodyProblems(http.StatusNotFound)...)
@@ -51,7 +53,7 @@ func (s *Server) addApplyRoutes(routes *router) {
 		method: http.MethodPost, path: "/v1/apply", id: "apply", tag: "apply",
 		summary:     "Create or update resources from documents or a saved plan",
 		description: "Each VPC is changed in one atomic transaction. On failure, the problem's vpcs field shows which were committed.",
-		params:      slices.Concat(planParams, []*huma.Param{confirmParam, planDigestParam()}, gateParams(), writeParams()),
+		params:      slices.Concat(planParams, []*huma.Param{yesParam, confirmParam, planDigestParam()}, gateParams(), writeParams()),
 		body:        documentsOrPlan,
 		responses:   responsesWith(schemaOf[api.ResultBody](routes.doc), http.StatusOK, http.StatusAccepted),
 		problems:    problems,

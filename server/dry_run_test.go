@@ -96,3 +96,20 @@ func TestHistoryRecordsTokenNameAndMessage(t *testing.T) {
 	require.Equal(t, "alice", history.Entries[0].User)
 	require.Equal(t, "café 17", history.Entries[0].Message)
 }
+
+func TestPruneOfProtectedVPCNeedsYes(t *testing.T) {
+	f := newFixture(t, sandbox.Options{NoNorthd: true})
+	f.createShop()
+	const attachment = "/v1/vpcs/shop/attachments/a"
+	const vpc = `{"apiVersion": "ovn-vpc/v1", "kind": "VPC", "metadata": {"name": "shop"},
+		"spec": {"cidrs": ["10.10.0.0/16"], "deletionProtection": true}}`
+	f.request("PUT", attachment, `{"spec": {"tier": "web"}}`).requireStatus(201)
+	f.request("POST", "/v1/apply", vpc).requireStatus(200)
+	for _, query := range []string{"", "&dryRun=true", "&yes=false"} {
+		rejection := f.request("POST", "/v1/apply?prune=true"+query, vpc).requireProblem(422, "invalid")
+		require.Contains(t, rejection.Detail, "Attachment shop/a")
+	}
+	f.request("GET", attachment, "").requireStatus(200)
+	f.request("POST", "/v1/apply?prune=true&yes=true", vpc).requireStatus(200)
+	f.request("GET", attachment, "").requireStatus(404)
+}

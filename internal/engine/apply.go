@@ -65,7 +65,7 @@ func (e *Engine) pruneMutations(snap *store.Snapshot, set *model.Set) (mutations
 	for _, vpc := range set.VPCs() {
 		for _, stored := range snap.Graph.InScope(vpc) {
 			if !stored.Kind.Global() && stored.Manager == e.Manager && set.Get(stored.ID()) == nil {
-				mutations = append(mutations, plan.Mutation{ID: stored.ID(), Authorizer: e.Authorizer})
+				mutations = append(mutations, plan.Mutation{ID: stored.ID(), Pruned: true, Authorizer: e.Authorizer})
 			}
 		}
 	}
@@ -145,6 +145,9 @@ func (e *Engine) ApplyPlan(ctx context.Context, saved *api.Plan, wait api.Wait) 
 // checkSavedPlan rejects the errors that were only warnings in the preview.
 func (e *Engine) checkSavedPlan(ctx context.Context, saved *api.Plan) error {
 	if err := api.Invalid(saved.Diagnostics.FilterByCode(diag.CodeExpectation).AsErrors()); err != nil {
+		return err
+	}
+	if err := api.Invalid(saved.Diagnostics.FilterByCode(diag.CodeProtected).AsErrors()); err != nil && !e.ApprovePrune {
 		return err
 	}
 	if err := plan.CorruptError(saved.Diagnostics); err != nil && !e.Repair {

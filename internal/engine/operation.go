@@ -92,6 +92,7 @@ func (e *Engine) newOperation(kind api.Operation, ids []model.ID, build buildFun
 		DryRun:               e.DryRun,
 		OverrideExpectations: e.OverrideExpectations,
 		Repair:               e.Repair,
+		ApprovePrune:         e.ApprovePrune,
 		Gate:                 op.checkTraffic,
 		Checks:               plan.Checks{Tables: true},
 	}

@@ -148,7 +148,6 @@ func (sp *scopePlanner) loadRollbackState(ctx context.Context) (*model.Graph, er
 
 // checkProvisional checks the resources outside the history in a change that needs confirmation.
 func (sp *scopePlanner) checkProvisional(ctx context.Context) error {
-	inScope := func(id model.ID) bool { return id.Scope() == sp.scope }
 	for _, c := range sp.affected {
 		// The history keeps only the previous versions of readable, Versioned resources.
 		overwritesUnversioned := c.before != nil && !c.isVersioned()
@@ -161,7 +160,7 @@ func (sp *scopePlanner) checkProvisional(ctx context.Context) error {
 				"set it after the change is confirmed"))
 		}
 		for _, claim := range sp.snap.Graph.StoredClaims(c.before) {
-			if isWithinShared(claim) && !slices.ContainsFunc(sp.planner.plan.Desired.Holders(claim), inScope) {
+			if sp.releasesShared(claim) {
 				sp.report(c.subject().FieldWarning("", fmt.Sprintf("a rollback fails if another VPC takes the released %s", claim.Value),
 					"release it after the change is confirmed"))
 			}

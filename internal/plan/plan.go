@@ -34,6 +34,8 @@ type Mutation struct {
 	Cascade bool
 	// MustExist makes the deletion of a resource without record and rows an *api.NotFoundError.
 	MustExist bool
+	// Pruned marks the deletion of a resource that the user has omitted instead of naming it.
+	Pruned bool
 	// SkipRepair leaves rows unread unless their translation changes.
 	SkipRepair bool
 	// Authorizer restricts this mutation. It may be nil.
@@ -94,6 +96,8 @@ type Request struct {
 	OverrideExpectations bool
 	// Repair allows overwriting and deleting corrupt records.
 	Repair bool
+	// ApprovePrune turns diag.CodeProtected errors into warnings.
+	ApprovePrune bool
 
 	// Salt is passed to model.Allocator.
 	Salt uint64

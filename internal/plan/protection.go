@@ -1,7 +1,9 @@
 package plan
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
@@ -25,4 +27,51 @@ func (p *planner) checkProtection(c *change) {
 		fix := fmt.Sprintf("set it to false first, with apply or with ovn-vpc edit vpc %s", c.id.Name)
 		p.report(c.before.FieldError(protectionField, "the VPC is protected from deletion", fix).WithCode(diag.CodeInUse))
 	}
+}
+
+// checkPruneProtection requires approval for a prune that a rollback cannot undo, if the VPC is
+// protected before or after the plan. The input may be truncated, so the stored protection must count.
+func (sp *scopePlanner) checkPruneProtection() {
+	var losses []string
+	for _, c := range sp.affected {
+		if m := sp.planner.mutations[c.id]; m != nil && m.Pruned && sp.isIrreversibleDeletion(c) {
+			losses = append(losses, c.id.String())
+		}
+	}
+	if len(losses) == 0 {
+		return
+	}
+	id := model.VPCID(sp.scope)
+	stored := sp.before.Get(id) // the guard makes a saved plan stale if the protection is turned on
+	desired := sp.after.Get(id)
+	wasUnreadable := stored == nil
+	if !isProtected(stored) && !isProtected(desired) && !wasUnreadable {
+		return
+	}
+
+	problem := "the VPC is protected, and the prune deletes resources whose addresses a rollback may not restore: " + diag.Abbreviate(losses)
+	d := cmp.Or(desired, model.Placeholder(id)).FieldError(protectionField, problem,
+		"check that the input is complete, and apply with --yes (?yes=true)").WithCode(diag.CodeProtected)
+	if sp.request.ApprovePrune {
+		d.Fix = ""
+	}
+	if sp.request.ApprovePrune || sp.request.Lenient {
+		d.Severity = diag.LevelWarning
+	}
+	sp.report(d)
+}
+
+// isIrreversibleDeletion reports whether a deleted resource is outside the history, like an
+// attachment, or releases a value that another VPC can take, like a public address.
+func (sp *scopePlanner) isIrreversibleDeletion(c *change) bool {
+	if c.id.Kind.Lifecycle() == model.Runtime {
+		return true
+	}
+	return slices.ContainsFunc(c.before.Claims(), sp.releasesShared)
+}
+
+// releasesShared reports whether a claim is on a Shared resource, and the VPC no longer holds it after the plan.
+func (sp *scopePlanner) releasesShared(claim model.Claim) bool {
+	inScope := func(id model.ID) bool { return id.Scope() == sp.scope }
+	return isWithinShared(claim) && !slices.ContainsFunc(sp.planner.plan.Desired.Holders(claim), inScope)
 }

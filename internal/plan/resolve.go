@@ -375,6 +375,7 @@ func (p *planner) validateDesired(ctx context.Context) error {
 				p.checkProtection(c)
 			}
 		}
+		sp.checkPruneProtection()
 		found, err := validator.Validate(ctx, sp.after, resources)
 		if err != nil {
 			return err

@@ -18,6 +18,9 @@ type ChangeOptions struct {
 	// PlanDigest, if not empty, is Result.PlanDigest of a dry run of the same apply, deletion or
 	// rollback. The change fails with a *ConflictError if it would now delete or overwrite something else.
 	PlanDigest string
+	// ApprovePrune lets an apply or a saved plan prune attachments, floating IPs and public
+	// addresses of a VPC with deletion protection. Without it, the change fails with an *InvalidError.
+	ApprovePrune bool
 }
 
 // MaxMessageLength limits the message of a change, in characters.

@@ -27,6 +27,7 @@ const (
 	CodeTaken       Code = "taken"       // the name, address or MAC already has another owner
 	CodeImmutable   Code = "immutable"   // the field cannot be changed
 	CodeExpectation Code = "expectation" // an Expectation would be violated
+	CodeProtected   Code = "protected"   // a prune in a VPC with deletion protection needs approval
 	CodeCorrupt     Code = "corrupt"     // a stored record cannot be decoded
 	CodeLimit       Code = "limit"       // a quota or size limit is exceeded, or a tier is full
 	CodeForbidden   Code = "forbidden"   // the caller lacks the required role
@@ -44,7 +45,7 @@ type Diagnostic struct {
 	Field    string `json:"field,omitempty" doc:"Path of the affected field, such as spec.rules[2].ports[0]."`
 	Problem  string `json:"problem" doc:"Description of the problem."`
 	Fix      string `json:"fix,omitempty" doc:"Suggested fix."`
-	Code     Code   `json:"code,omitempty" doc:"One of in-use, taken, immutable, expectation, corrupt, limit, forbidden or syntax."`
+	Code     Code   `json:"code,omitempty" doc:"One of in-use, taken, immutable, expectation, protected, corrupt, limit, forbidden or syntax."`
 	// RevealedVPC is set if Problem names another VPC, which the caller may not be authorized to
 	// see. Problem must contain it in the form "VPC name".
 	RevealedVPC string `json:"-"`

@@ -35,7 +35,8 @@ func (c *Client) Plan(ctx context.Context, set *model.Set, prune bool) (*api.Pla
 }
 
 // Apply creates or updates the resources of a set. With prune, it also deletes resources in the
-// set's VPCs that have the same manager and are missing from the set.
+// set's VPCs that have the same manager and are missing from the set. In a VPC with deletion
+// protection, that may need [api.ChangeOptions].ApprovePrune.
 //
 // Apply can take several transactions. If one fails, the result is returned along with the error
 // and shows which were committed.
@@ -44,6 +45,9 @@ func (c *Client) Apply(ctx context.Context, set *model.Set, prune bool, wait api
 	body, err := encodeSet(set)
 	if err != nil {
 		return nil, err
+	}
+	if prune {
+		c.setApproval(query)
 	}
 	if within := c.options.ConfirmWithin; within != 0 {
 		query.Set("confirmWithin", strconv.Itoa(int(within.Seconds()))+"s")
@@ -74,6 +78,7 @@ func (c *Client) ApplyPlan(ctx context.Context, p *api.Plan, wait api.Wait) (*ap
 	}
 	query := url.Values{}
 	c.setRepair(query)
+	c.setApproval(query)
 	req := request{method: http.MethodPost, path: "/v1/apply", query: query, body: body, contentType: api.MediaTypePlan,
 		wait: wait, overridable: true}
 	return c.sendWrite(ctx, req)
@@ -176,6 +181,12 @@ func (c *Client) setManager(query url.Values) {
 func (c *Client) setRepair(query url.Values) {
 	if c.options.Repair {
 		query.Set("repair", "true")
+	}
+}
+
+func (c *Client) setApproval(query url.Values) {
+	if c.change.ApprovePrune {
+		query.Set("yes", "true")
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
 const applyLong = `Create or update resources from files, or apply a saved plan.
@@ -20,6 +21,9 @@ The output lists the traffic that the change opened and closed.
 longer in the input. It affects only the VPCs that the input refers to, and never
 deletes a VPC, an offering or an external network. An empty input changes
 nothing. On a terminal, a prune that deletes shows the plan and asks first.
+In a VPC with spec.deletionProtection, a prune that deletes attachments or
+floating IPs, or releases public addresses, is rejected (exit code 3) unless you
+answer that question or set --yes. This also applies to saved plans.
 
 --confirm-opens rejects a change (exit code 3) that allows new traffic inside the
 VPC, or with peers or outside, unless --allow-open lists that traffic. Use the
@@ -71,6 +75,7 @@ func (a *app) newApplyCommand() *cobra.Command {
 	w := a.newWriteCommand(cmd)
 	w.addOpeningFlags()
 	w.addYesFlag()
+	cmd.Flags().Lookup("yes").Usage = "Do not ask for approval on a terminal, and approve a prune in a protected VPC"
 	paths := addFilenameFlag(cmd)
 	planFile := cmd.Flags().String("plan", "", `Apply a plan file saved by "ovn-vpc plan --out"`)
 	addPruneFlag(cmd, &prune)
@@ -141,8 +146,12 @@ func (a *app) applyPlanFile(ctx context.Context, w *writeCommand, path string) e
 		return err
 	}
 	defer b.Close()
-	_, err = w.run(ctx, b, change{execute: func(ctx context.Context, b backend) (*api.Result, error) {
+	c := change{isSavedPlan: true, execute: func(ctx context.Context, b backend) (*api.Result, error) {
 		return b.ApplyPlan(ctx, plan, w.wait)
-	}})
+	}}
+	if len(plan.Diagnostics.FilterByCode(diag.CodeProtected)) > 0 {
+		c.ask = askAboutDeletions
+	}
+	_, err = w.run(ctx, b, c)
 	return err
 }

@@ -32,6 +32,8 @@ type change struct {
 	warnings diag.Diagnostics
 	// ask, if not nil, returns the question to ask on a terminal about a planned change, or "" to proceed without one.
 	ask func(planned *api.Result) string
+	// isSavedPlan is set if the change has its own preconditions, and so takes no plan digest.
+	isSavedPlan bool
 }
 
 // newWriteCommand adds --dry-run, --message, --wait, --override-expectations and -o to a command.
@@ -113,7 +115,9 @@ func (w *writeCommand) parseFlags() error {
 // The result may be nil, and may accompany an error.
 func (w *writeCommand) run(ctx context.Context, b backend, c change) (*api.Result, error) {
 	options := w.options
+	options.ApprovePrune = w.yes
 	if c.ask != nil && w.isInteractive() {
+		options.ApprovePrune = true // the user is asked about every deletion, and the digest prevents others
 		options.DryRun = true
 		planned, err := c.executeWith(ctx, b, options)
 		if err == nil {
@@ -122,7 +126,10 @@ func (w *writeCommand) run(ctx context.Context, b backend, c change) (*api.Resul
 		if err != nil {
 			return nil, err
 		}
-		options.DryRun, options.PlanDigest = false, planned.PlanDigest
+		options.DryRun = false
+		if !c.isSavedPlan {
+			options.PlanDigest = planned.PlanDigest
+		}
 		var cancel context.CancelFunc // the user's time does not count
 		ctx, cancel = context.WithTimeout(w.cmd.Context(), w.app.flags.timeout)
 		defer cancel()

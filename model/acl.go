@@ -28,8 +28,8 @@ const unnumbered = math.MinInt
 // ACLSpec is the spec of an ACL: numbered rules that filter traffic at the boundary of a tier. After
 // normalization, Rules is sorted by number.
 type ACLSpec struct {
-	Rules     []Rule      `json:"rules,omitzero" nullable:"false" doc:"Rules, evaluated in ascending order of number. The first match decides."`
-	Defaults  ACLDefaults `json:"defaults" doc:"Actions for traffic that matches no rule."`
+	Rules     []Rule      `json:"rules,omitzero" absent:"that only the defaults apply" minItems:"0" doc:"Rules, evaluated in ascending order of number. The first match decides."`
+	Defaults  ACLDefaults `json:"defaults,omitzero" output:"always" absent:"that egress is allowed" doc:"Actions for traffic that matches no rule."`
 	Stateless bool        `json:"stateless" doc:"If true, connections are not tracked, so replies must be allowed explicitly. Default: false."`
 }
 
@@ -42,7 +42,7 @@ var (
 // ACLDefaults holds the actions for traffic that matches no rule.
 type ACLDefaults struct {
 	Ingress Action `json:"ingress,omitzero" output:"always" doc:"Action for traffic entering the tier: allow, deny or reject. Default: deny."`
-	Egress  Action `json:"egress,omitzero" output:"always" doc:"Action for traffic leaving the tier: allow, deny or reject. Default: allow."`
+	Egress  Action `json:"egress,omitzero" output:"always" absent:"allow" doc:"Action for traffic leaving the tier: allow, deny or reject. Default: allow."`
 }
 
 // Rule is one rule of an ACL. Its remote side is the union of CIDRs, Tiers and AddressGroups,
@@ -50,14 +50,14 @@ type ACLDefaults struct {
 // ports. A slice that is empty but not nil is invalid.
 type Rule struct {
 	Number        int            `json:"number,omitzero" output:"always" minimum:"1" maximum:"2147483647" doc:"Evaluation order, from 1 to 2147483647 and unique in the ACL. Default: the previous rule's number plus 1, starting at 1."`
-	Action        Action         `json:"action,omitzero" output:"always" doc:"One of allow, deny (drop silently) or reject (drop and notify the sender). Default: allow."`
+	Action        Action         `json:"action,omitzero" output:"always" absent:"allow" doc:"One of allow, deny (drop silently) or reject (drop and notify the sender). Default: allow."`
 	Direction     Direction      `json:"direction,omitzero" output:"always" doc:"Either ingress (entering the tier) or egress (leaving it). Default: ingress."`
-	Protocol      Protocol       `json:"protocol,omitzero" output:"always" doc:"One of all, tcp, udp, sctp, icmp, icmpv6, or an IP protocol number from 0 to 255. Default: all."`
-	Ports         []PortRange    `json:"ports,omitzero" minItems:"1" nullable:"false" doc:"Destination ports or ranges, such as 80 or 8000-9000. Only for tcp, udp and sctp. Default: all ports."`
-	ICMP          *ICMP          `json:"icmp,omitempty" doc:"ICMP type and code to match. Only for icmp and icmpv6. Default: all types."`
-	CIDRs         []netip.Prefix `json:"cidrs,omitzero" minItems:"1" nullable:"false" doc:"Remote prefixes: the source for ingress, the destination for egress. Default: any address, unless the rule names tiers or address groups."`
-	Tiers         []string       `json:"tiers,omitzero" minItems:"1" nullable:"false" doc:"Remote tiers in the same VPC. Their prefixes are matched in addition to cidrs."`
-	AddressGroups []string       `json:"addressGroups,omitzero" minItems:"1" nullable:"false" doc:"Remote address groups in the same VPC. Their prefixes are matched in addition to cidrs."`
+	Protocol      Protocol       `json:"protocol,omitzero" output:"always" absent:"all protocols" doc:"One of all, tcp, udp, sctp, icmp, icmpv6, or an IP protocol number from 0 to 255. Default: all."`
+	Ports         []PortRange    `json:"ports,omitzero" absent:"all ports" doc:"Destination ports or ranges, such as 80 or 8000-9000. Only for tcp, udp and sctp. Default: all ports."`
+	ICMP          *ICMP          `json:"icmp,omitempty" absent:"all ICMP types" doc:"ICMP type and code to match. Only for icmp and icmpv6. Default: all types."`
+	CIDRs         []netip.Prefix `json:"cidrs,omitzero" absent:"any address, unless the rule names other remotes" doc:"Remote prefixes: the source for ingress, the destination for egress. Default: any address, unless the rule names tiers or address groups."`
+	Tiers         []string       `json:"tiers,omitzero" absent:"any address, unless the rule names other remotes" doc:"Remote tiers in the same VPC. Their prefixes are matched in addition to cidrs."`
+	AddressGroups []string       `json:"addressGroups,omitzero" absent:"any address, unless the rule names other remotes" doc:"Remote address groups in the same VPC. Their prefixes are matched in addition to cidrs."`
 	Log           Severity       `json:"log,omitempty" doc:"Severity at which to log matching packets: alert, warning, notice, info or debug; true means info. Default: false."`
 	Description   string         `json:"description,omitempty" doc:"Free-form description: one line of at most 255 characters."`
 }
@@ -68,8 +68,8 @@ const AnyICMP = -1
 // ICMP restricts a rule to an ICMP type and code. The fields are pointers because 0 is a valid type
 // and code. Nil means AnyICMP.
 type ICMP struct {
-	Type *int `json:"type,omitzero" output:"always" default:"-1" minimum:"-1" maximum:"255" doc:"ICMP type from 0 to 255, or -1 for any. Default: -1."`
-	Code *int `json:"code,omitzero" output:"always" default:"-1" minimum:"-1" maximum:"255" doc:"ICMP code from 0 to 255, or -1 for any. Requires a type. Default: -1."`
+	Type *int `json:"type,omitzero" output:"always" default:"-1" minimum:"-1" maximum:"255" absent:"all ICMP types" doc:"ICMP type from 0 to 255, or -1 for any. Default: -1."`
+	Code *int `json:"code,omitzero" output:"always" default:"-1" minimum:"-1" maximum:"255" absent:"all ICMP codes" doc:"ICMP code from 0 to 255, or -1 for any. Requires a type. Default: -1."`
 }
 
 // NewICMP returns a match on a type and a code. Either may be AnyICMP.
@@ -218,25 +218,16 @@ func (r *Rule) checkSelectors(c *checker, field string) {
 		c.reject(fieldpath.Key(field, "ports"), fmt.Sprintf("must not be set with protocol %s", r.Protocol),
 			"set protocol to tcp, udp or sctp, or remove the ports")
 	}
-	checkSelectorNotEmpty(c, fieldpath.Key(field, "ports"), r.Ports)
 	c.checkSize(fieldpath.Key(field, "ports"), len(r.Ports), MaxRulePorts, "ports or ranges")
 	r.checkICMP(c, field)
-	checkSelectorNotEmpty(c, fieldpath.Key(field, "cidrs"), r.CIDRs)
 	checkUnique(c, fieldpath.Key(field, "cidrs"), r.CIDRs)
 	c.checkRemoteNames(fieldpath.Key(field, "tiers"), r.Tiers)
 	c.checkRemoteNames(fieldpath.Key(field, "addressGroups"), r.AddressGroups)
 	c.checkOptional(fieldpath.Key(field, "description"), r.Description, syntax.Description)
 }
 
-func checkSelectorNotEmpty[T any](c *checker, field string, list []T) {
-	if list != nil && len(list) == 0 {
-		c.reject(field, "must not be empty", "add a value or remove the rule; without the field, the rule would match more traffic")
-	}
-}
-
 // checkRemoteNames checks a rule's list of tiers or groups.
 func (c *checker) checkRemoteNames(field string, names []string) {
-	checkSelectorNotEmpty(c, field, names)
 	c.checkNames(field, names, MaxRuleMatches, syntax.DNSLabel)
 }
 

@@ -33,10 +33,10 @@ func TestRuleEqualComparesEveryField(t *testing.T) {
 }
 
 func TestACLLimitsRulesPerDirection(t *testing.T) {
-	rules := strings.Repeat("  - {}\n", model.MaxRules) + strings.Repeat("  - {direction: egress}\n", model.MaxRules)
+	rules := strings.Repeat("  - {protocol: all}\n", model.MaxRules) + strings.Repeat("  - {direction: egress}\n", model.MaxRules)
 	document := "apiVersion: ovn-vpc/v1\nkind: ACL\nmetadata: {name: l, vpc: shop}\nspec:\n  rules:\n" + rules
 	mustLoad(t, document)
-	_, diags := manifest.Load(manifest.Input{Name: "x", Data: []byte(document + "  - {}\n")})
+	_, diags := manifest.Load(manifest.Input{Name: "x", Data: []byte(document + "  - {protocol: all}\n")})
 	require.Equal(t, "x:6:3: error: ACL shop/l: spec.rules: has 29001 ingress rules (use at most 29000 per direction)\n", diags.String())
 }
 

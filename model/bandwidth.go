@@ -10,8 +10,8 @@ import (
 
 // Bandwidth limits the traffic of an attachment. OVN drops packets above a limit; it does not queue them.
 type Bandwidth struct {
-	Ingress Rate `json:"ingress,omitempty" doc:"Highest rate at which the guest receives, such as 100Mbps or 2.5Gbps: 100kbps to 1000Gbps. Default: unlimited."`
-	Egress  Rate `json:"egress,omitempty" doc:"Highest rate at which the guest sends, in the same format. Default: unlimited."`
+	Ingress Rate `json:"ingress,omitempty" absent:"no limit" doc:"Highest rate at which the guest receives, such as 100Mbps or 2.5Gbps: 100kbps to 1000Gbps. Default: unlimited."`
+	Egress  Rate `json:"egress,omitempty" absent:"no limit" doc:"Highest rate at which the guest sends, in the same format. Default: unlimited."`
 }
 
 // SyntaxHint returns the fix to suggest if the limits are not written as a mapping.

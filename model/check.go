@@ -38,6 +38,7 @@ func (r *Resource) FinishDecoding(undecoded []string) diag.Diagnostics {
 func (r *Resource) checkExcept(undecoded []string) *checker {
 	c := &checker{resource: r, undecoded: undecoded}
 	c.checkMetadata()
+	c.checkRestrictions()
 	r.Spec.checkFields(c)
 	return c
 }
@@ -128,13 +129,6 @@ func checkUnique[T comparable](c *checker, field string, list []T) {
 		} else if value != zero {
 			seen[value] = i
 		}
-	}
-}
-
-// checkNotEmpty rejects an explicit empty list, where omitting the field could mean "all".
-func checkNotEmpty[T any](c *checker, field string, list []T) {
-	if list != nil && len(list) == 0 {
-		c.reject(field, "must not be empty", "add an entry, or remove the field to use its default")
 	}
 }
 

@@ -14,7 +14,7 @@ import (
 // form. Package dhcpopt lists the supported options.
 type DHCPSpec struct {
 	Enabled      *bool             `json:"enabled,omitzero" output:"always" default:"true" doc:"Whether OVN serves DHCPv4, DHCPv6 and router advertisements. Default: true."`
-	Guard        *bool             `json:"guard,omitempty" doc:"Whether DHCP replies and IPv6 redirects from guests are dropped. Default: the value of enabled."`
+	Guard        *bool             `json:"guard,omitempty" absent:"no guard if DHCP is disabled" doc:"Whether DHCP replies and IPv6 redirects from guests are dropped. Default: the value of enabled."`
 	LeaseTime    int               `json:"leaseTime,omitzero" output:"always" minimum:"10" maximum:"4294967295" doc:"Lease time in seconds, at least 10. Default: 3600."`
 	DNSServers   []netip.Addr      `json:"dnsServers,omitempty" doc:"DNS servers announced to guests. Default: the gateway if the VPC has DNS enabled, and otherwise none."`
 	Domain       string            `json:"domain,omitempty" doc:"DNS domain announced to guests. Default: the VPC's domain if it has DNS enabled, and otherwise none."`

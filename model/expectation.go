@@ -15,7 +15,7 @@ import (
 type ExpectationSpec struct {
 	From        string      `json:"from" doc:"Source of the traffic: tier/NAME, attachment/NAME, NAME (a tier, or else an attachment), an IP address, or outside. Required."`
 	To          string      `json:"to" doc:"Destination of the traffic, in the same format as from. Required."`
-	Traffic     traffic.Set `json:"traffic,omitzero" output:"always" doc:"Protocols and ports, such as 'tcp/5432' or 'tcp 8080, 8443; icmp echo'. Default: all."`
+	Traffic     traffic.Set `json:"traffic,omitzero" output:"always" absent:"all traffic" doc:"Protocols and ports, such as 'tcp/5432' or 'tcp 8080, 8443; icmp echo'. Default: all."`
 	Expect      Action      `json:"expect" enum:"allow,deny" doc:"Either allow (all of the traffic must pass between all addresses of the endpoints) or deny (none of it may pass). Required."`
 	Description string      `json:"description,omitempty" doc:"Free-form description: one line of at most 255 characters."`
 }

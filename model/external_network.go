@@ -29,11 +29,11 @@ type ExternalNetworkSpec struct {
 	VLAN                   int            `json:"vlan,omitempty" minimum:"0" maximum:"4094" doc:"VLAN ID, 1 to 4094. Default: untagged."`
 	CIDRs                  []netip.Prefix `json:"cidrs" doc:"IPv4 and IPv6 subnets of the network. Required."`
 	Gateways               []netip.Addr   `json:"gateways,omitempty" doc:"Addresses of the upstream routers, at most one per subnet. Default: the first host address of each subnet."`
-	Pools                  []AddrRange    `json:"pools,omitzero" doc:"Addresses or ranges (FIRST-LAST) that VPCs may use. Default: all host addresses except the upstream routers."`
+	Pools                  []AddrRange    `json:"pools,omitzero" absent:"all host addresses" doc:"Addresses or ranges (FIRST-LAST) that VPCs may use. Default: all host addresses except the upstream routers."`
 	Chassis                []string       `json:"chassis" doc:"System IDs of the chassis that are connected to the network and can host gateways. Failover needs at least two. Required."`
 	RoutablePrefixes       []netip.Prefix `json:"routablePrefixes,omitempty" doc:"Address space in which tiers may be routed to the network without NAT. Default: none."`
 	DistributedFloatingIPs bool           `json:"distributedFloatingIPs,omitempty" doc:"Whether floating IPs may be distributed. Set it only if every hypervisor is connected to the network. Default: false."`
-	VPCs                   []string       `json:"vpcs,omitzero" doc:"Glob patterns for the names of the VPCs that may use the network. Default: all VPCs."`
+	VPCs                   []string       `json:"vpcs,omitzero" absent:"all VPCs" doc:"Glob patterns for the names of the VPCs that may use the network. Default: all VPCs."`
 }
 
 var (
@@ -72,7 +72,6 @@ func (s *ExternalNetworkSpec) checkFields(c *checker) {
 		c.checkCIDRs(s.CIDRs, minTierBitsV4, minTierBitsV6)
 	}
 	c.checkGateways("network", s.CIDRs, s.Gateways)
-	checkNotEmpty(c, "spec.pools", s.Pools)
 	c.checkSize("spec.pools", len(s.Pools), maxNetworkEntries, "entries")
 	for i, pool := range s.Pools {
 		c.checkAddrRange(fieldpath.Index("spec.pools", i), "network", s.CIDRs, pool)
@@ -85,7 +84,6 @@ func (s *ExternalNetworkSpec) checkFields(c *checker) {
 		c.warn("spec.chassis", "gateways cannot fail over with only one chassis", "add a second chassis")
 	}
 	c.checkSize("spec.routablePrefixes", len(s.RoutablePrefixes), maxNetworkEntries, "prefixes")
-	checkNotEmpty(c, "spec.vpcs", s.VPCs)
 	c.checkNames("spec.vpcs", s.VPCs, maxNetworkEntries, checkNamePattern)
 }
 

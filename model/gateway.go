@@ -42,8 +42,8 @@ type GatewaySpec struct {
 	Network     string         `json:"network" doc:"Name of the ExternalNetwork. Required and immutable."`
 	Type        GatewayType    `json:"type,omitempty" doc:"public for the VPC's default route and public addresses, or private for specific routes. A VPC can have one public gateway. Immutable. Default: public."`
 	Addresses   []netip.Addr   `json:"addresses,omitempty" doc:"The gateway's addresses in the network's pools, at most one per IP family. Default: one allocated address for each family that has a pool."`
-	SNAT        *bool          `json:"snat,omitempty" doc:"If true, outgoing IPv4 connections of tiers that are not routed use the gateway's address. Default: true for public, false for private."`
-	RoutedTiers []string       `json:"routedTiers,omitzero" doc:"Tiers that are reached without NAT. Their prefixes must be in the network's routablePrefixes. Default: all tiers for a private gateway without SNAT, otherwise none."`
+	SNAT        *bool          `json:"snat,omitempty" absent:"SNAT on a public gateway, and routing without NAT on a private gateway" doc:"If true, outgoing IPv4 connections of tiers that are not routed use the gateway's address. Default: true for public, false for private."`
+	RoutedTiers []string       `json:"routedTiers,omitzero" absent:"all tiers on a private gateway without SNAT" doc:"Tiers that are reached without NAT. Their prefixes must be in the network's routablePrefixes. Default: all tiers for a private gateway without SNAT, otherwise none."`
 	Routes      []GatewayRoute `json:"routes,omitempty" doc:"Remote networks behind a private gateway. Default: none."`
 	Chassis     []string       `json:"chassis,omitzero" doc:"Up to five of the network's chassis, in order of preference. Default: a selection that spreads gateways across the chassis."`
 }
@@ -80,9 +80,10 @@ func (s *GatewaySpec) normalize(*Resource) { s.SNAT = new(s.usesSNAT()) }
 func (s *GatewaySpec) checkFields(c *checker) {
 	c.checkRequired("spec.network", s.Network, syntax.DNSLabel)
 	c.checkSizePerFamily("spec.addresses", "addresses", s.Addresses, 1, 1)
-	checkNotEmpty(c, "spec.routedTiers", s.RoutedTiers)
 	c.checkNames("spec.routedTiers", s.RoutedTiers, MaxTiers, syntax.DNSLabel)
-	checkNotEmpty(c, "spec.chassis", s.Chassis)
+	if s.Chassis != nil && len(s.Chassis) == 0 {
+		c.reject("spec.chassis", "must not be empty", "add an entry, or remove the field to use its default")
+	}
 	c.checkNames("spec.chassis", s.Chassis, MaxGatewayChassis, syntax.ChassisName)
 	if s.Type == GatewayPublic && len(s.Routes) > 0 {
 		c.reject("spec.routes", "is not allowed on a public gateway, which has the default route",

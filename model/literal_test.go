@@ -41,12 +41,14 @@ spec:
 // omits a field from a literal could turn off a protection without noticing.
 func TestGoLiteralsMeanTheSameAsDocuments(t *testing.T) {
 	samples := slices.Concat(loadExamples(t), mustLoad(t, nestedSamples).Resources)
+	omittedIfZero := []reflect.Type{reflect.TypeFor[model.Bandwidth](), reflect.TypeFor[model.Limits](), reflect.TypeFor[model.GroupDefaults]()}
 	checked := map[reflect.Type]bool{}
 	for _, r := range samples {
 		visitStructs(reflect.ValueOf(r.Spec), []any{"spec"}, func(parent reflect.Value, path []any) {
 			checked[parent.Type()] = true
 			for field, value := range parent.Fields() {
 				f := specField{resource: r, parentPath: path, name: jsonName(field), value: value}
+				f.parentOmitsZero = slices.Contains(omittedIfZero, parent.Type())
 				f.checkOmission(t)
 				f.checkEmptyList(t)
 				f.checkExplicitZero(t)
@@ -66,6 +68,8 @@ type specField struct {
 	parentPath []any // the keys and indexes that lead from the document to the field's struct
 	name       string
 	value      reflect.Value
+	// parentOmitsZero is set if the field's struct is itself a field, which is omitted if it is zero.
+	parentOmitsZero bool
 }
 
 func (f specField) String() string {
@@ -117,6 +121,7 @@ func (f specField) encodeWithValue(t *testing.T, value reflect.Value) []byte {
 func (f specField) editDocument(t *testing.T, edit func(parent map[string]any)) []byte {
 	var root any
 	require.NoError(t, json.Unmarshal(f.encodeWithValue(t, reflect.ValueOf(f.value.Interface())), &root))
+	var holder map[string]any // the last object on the way to node
 	node := root
 	for _, step := range f.parentPath {
 		switch step := step.(type) {
@@ -127,10 +132,15 @@ func (f specField) editDocument(t *testing.T, edit func(parent map[string]any)) 
 			if object[step] == nil {
 				object[step] = map[string]any{} // the encoder has omitted an empty struct
 			}
+			holder = object
 			node = object[step]
 		}
 	}
 	edit(node.(map[string]any))
+	// A document omits an object such as spec.limits with its last field, because {} can be invalid.
+	if len(node.(map[string]any)) == 0 && f.parentOmitsZero {
+		delete(holder, f.parentPath[len(f.parentPath)-1].(string))
+	}
 	data, err := json.Marshal(root)
 	require.NoError(t, err)
 	return data

@@ -11,7 +11,7 @@ import (
 // VPCOfferingSpec is the spec of a VPCOffering: the features and quotas granted to VPCs.
 type VPCOfferingSpec struct {
 	Capabilities Capabilities `json:"capabilities" doc:"Features that VPCs with this offering may use."`
-	Limits       Limits       `json:"limits" doc:"Quotas for VPCs with this offering."`
+	Limits       Limits       `json:"limits,omitzero" absent:"no quotas" doc:"Quotas for VPCs with this offering. Default: no quotas."`
 }
 
 var _ statusReporter = (*VPCOfferingSpec)(nil)

@@ -18,7 +18,7 @@ const MaxPeerings = 64
 // reference to the peer, so it neither requires the peer nor prevents its deletion.
 type PeeringSpec struct {
 	Peer  string         `json:"peer" doc:"Name of the other VPC. The peering is pending until that VPC has a Peering that names this one. Required and immutable."`
-	CIDRs []netip.Prefix `json:"cidrs,omitzero" minItems:"1" nullable:"false" doc:"Prefixes of this VPC that can exchange traffic with the peer. Default: all of the VPC's cidrs."`
+	CIDRs []netip.Prefix `json:"cidrs,omitzero" absent:"all prefixes of the VPC" doc:"Prefixes of this VPC that can exchange traffic with the peer. Default: all of the VPC's cidrs."`
 }
 
 var (
@@ -84,7 +84,6 @@ func (s *PeeringSpec) checkFields(c *checker) {
 	if s.Peer != "" && s.Peer == c.resource.Metadata.VPC {
 		c.reject("spec.peer", "a VPC cannot peer with itself", "name another VPC")
 	}
-	checkNotEmpty(c, "spec.cidrs", s.CIDRs)
 	c.checkSize("spec.cidrs", len(s.CIDRs), MaxVPCPrefixes, "prefixes")
 	checkUnique(c, "spec.cidrs", s.CIDRs)
 }

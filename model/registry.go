@@ -96,19 +96,19 @@ var registry = sync.OnceValue(func() []KindInfo {
 
 // Limits are the quotas of an offering. A nil limit means unlimited.
 type Limits struct {
-	VPCs           *int `json:"vpcs,omitempty" minimum:"0" doc:"Maximum number of VPCs that use the offering. Default: no quota."`
-	Tiers          *int `json:"tiers,omitempty" minimum:"0" doc:"Maximum number of tiers per VPC. Default: no quota."`
-	Attachments    *int `json:"attachments,omitempty" minimum:"0" doc:"Maximum number of attachments per VPC. Default: no quota."`
-	Routes         *int `json:"routes,omitempty" minimum:"0" doc:"Maximum number of routes per VPC. Default: no quota."`
-	Gateways       *int `json:"gateways,omitempty" minimum:"0" doc:"Maximum number of gateways per VPC. Default: no quota."`
-	FloatingIPs    *int `json:"floatingIPs,omitempty" minimum:"0" doc:"Maximum number of floating IPs per VPC. Default: no quota."`
-	PortForwards   *int `json:"portForwards,omitempty" minimum:"0" doc:"Maximum number of port forwards per VPC. Default: no quota."`
-	LoadBalancers  *int `json:"loadBalancers,omitempty" minimum:"0" doc:"Maximum number of load balancers per VPC. Default: no quota."`
-	SecurityGroups *int `json:"securityGroups,omitempty" minimum:"0" doc:"Maximum number of security groups per VPC. Default: no quota."`
-	AddressGroups  *int `json:"addressGroups,omitempty" minimum:"0" doc:"Maximum number of address groups per VPC. Default: no quota."`
-	VirtualIPs     *int `json:"virtualIPs,omitempty" minimum:"0" doc:"Maximum number of virtual IPs per VPC. Default: no quota."`
-	Peerings       *int `json:"peerings,omitempty" minimum:"0" doc:"Maximum number of peerings per VPC. Default: no quota."`
-	ACLRules       *int `json:"aclRules,omitempty" minimum:"0" doc:"Maximum number of ACL rules per VPC. A rule counts once per prefix in its cidrs, tiers and addressGroups, and more if it has many ports. Default: no quota."`
+	VPCs           *int `json:"vpcs,omitempty" minimum:"0" absent:"no quota" doc:"Maximum number of VPCs that use the offering. Default: no quota."`
+	Tiers          *int `json:"tiers,omitempty" minimum:"0" absent:"no quota" doc:"Maximum number of tiers per VPC. Default: no quota."`
+	Attachments    *int `json:"attachments,omitempty" minimum:"0" absent:"no quota" doc:"Maximum number of attachments per VPC. Default: no quota."`
+	Routes         *int `json:"routes,omitempty" minimum:"0" absent:"no quota" doc:"Maximum number of routes per VPC. Default: no quota."`
+	Gateways       *int `json:"gateways,omitempty" minimum:"0" absent:"no quota" doc:"Maximum number of gateways per VPC. Default: no quota."`
+	FloatingIPs    *int `json:"floatingIPs,omitempty" minimum:"0" absent:"no quota" doc:"Maximum number of floating IPs per VPC. Default: no quota."`
+	PortForwards   *int `json:"portForwards,omitempty" minimum:"0" absent:"no quota" doc:"Maximum number of port forwards per VPC. Default: no quota."`
+	LoadBalancers  *int `json:"loadBalancers,omitempty" minimum:"0" absent:"no quota" doc:"Maximum number of load balancers per VPC. Default: no quota."`
+	SecurityGroups *int `json:"securityGroups,omitempty" minimum:"0" absent:"no quota" doc:"Maximum number of security groups per VPC. Default: no quota."`
+	AddressGroups  *int `json:"addressGroups,omitempty" minimum:"0" absent:"no quota" doc:"Maximum number of address groups per VPC. Default: no quota."`
+	VirtualIPs     *int `json:"virtualIPs,omitempty" minimum:"0" absent:"no quota" doc:"Maximum number of virtual IPs per VPC. Default: no quota."`
+	Peerings       *int `json:"peerings,omitempty" minimum:"0" absent:"no quota" doc:"Maximum number of peerings per VPC. Default: no quota."`
+	ACLRules       *int `json:"aclRules,omitempty" minimum:"0" absent:"no quota" doc:"Maximum number of ACL rules per VPC. A rule counts once per prefix in its cidrs, tiers and addressGroups, and more if it has many ports. Default: no quota."`
 }
 
 // byKind returns the limits on the number of resources. Each is named like its kind's plural.
@@ -147,9 +147,8 @@ type KindInfo struct {
 	NewSpec func() Spec
 	// NewStatus returns a pointer to an empty status. It is nil if the kind has none.
 	NewStatus func() any
-	// Strict is set for kinds in which an absent field means "all" or "no limit".
-	// Their specs reject null, and keep an empty list distinct from an absent one,
-	// so that an unset template variable cannot widen a policy.
+	// Strict is set for kinds whose documents reject null in every field of the spec, and keep an
+	// empty list distinct from an absent one. A Restriction rejects empty values in any kind.
 	Strict bool
 
 	// maxPerVPC limits the number of resources even without an offering. 0 means no limit.

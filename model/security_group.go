@@ -28,8 +28,8 @@ const indexStateless Index = "stateless"
 // SecurityGroupSpec is the spec of a SecurityGroup: a stateful allow list for the attachments that
 // name the group. It applies inside a tier too, and in addition to the tiers' ACLs.
 type SecurityGroupSpec struct {
-	Rules    []GroupRule   `json:"rules,omitempty" nullable:"false" doc:"Up to 1,000 rules. A packet passes if any rule of any of the attachment's groups matches. Default: none."`
-	Defaults GroupDefaults `json:"defaults,omitzero" doc:"Action for traffic that matches no rule. For ingress it is always deny."`
+	Rules    []GroupRule   `json:"rules,omitzero" absent:"that egress is allowed, unless defaults.egress is deny" minItems:"0" doc:"Up to 1,000 rules. A packet passes if any rule of any of the attachment's groups matches. An empty list requires defaults.egress. Default: none."`
+	Defaults GroupDefaults `json:"defaults,omitzero" absent:"that egress is allowed, unless there is an egress rule" doc:"Action for traffic that matches no rule. For ingress it is always deny."`
 }
 
 var (
@@ -42,20 +42,20 @@ var (
 // GroupDefaults holds a security group's action for traffic that matches no rule. The field stays
 // empty unless the user sets it, so that adding the first egress rule restricts egress.
 type GroupDefaults struct {
-	Egress Action `json:"egress,omitempty" enum:"allow,deny" doc:"allow or deny. Default: allow if the group has no egress rule, otherwise deny."`
+	Egress Action `json:"egress,omitempty" enum:"allow,deny" absent:"allow, unless there is an egress rule" doc:"allow or deny. Default: allow if the group has no egress rule, otherwise deny."`
 }
 
 // GroupRule is one rule of a security group. Its remote side is the union of CIDRs, Tiers,
 // SecurityGroups and AddressGroups, or any address if all are nil. Messages number the rules from 1.
 type GroupRule struct {
 	Direction      Direction      `json:"direction,omitempty" doc:"Either ingress (to a member) or egress (from a member). Default: ingress."`
-	Protocol       Protocol       `json:"protocol,omitempty" doc:"One of all, tcp, udp, sctp, icmp, icmpv6, or an IP protocol number from 0 to 255. Default: all."`
-	Ports          []PortRange    `json:"ports,omitzero" minItems:"1" nullable:"false" doc:"Destination ports or ranges, such as 80 or 8000-9000. Only for tcp, udp and sctp. Default: all ports."`
-	ICMP           *ICMP          `json:"icmp,omitempty" doc:"ICMP type and code to match. Only for icmp and icmpv6. Default: all types."`
-	CIDRs          []netip.Prefix `json:"cidrs,omitzero" minItems:"1" nullable:"false" doc:"Remote prefixes: the source for ingress, the destination for egress. Default: any address, unless the rule names tiers or groups."`
-	Tiers          []string       `json:"tiers,omitzero" minItems:"1" nullable:"false" doc:"Remote tiers in the same VPC. Their prefixes are matched in addition to cidrs."`
-	SecurityGroups []string       `json:"securityGroups,omitzero" minItems:"1" nullable:"false" doc:"Remote security groups in the same VPC, which may include this one. Matches the members' own addresses, but not their allowedAddresses or virtual IPs."`
-	AddressGroups  []string       `json:"addressGroups,omitzero" minItems:"1" nullable:"false" doc:"Remote address groups in the same VPC. Their prefixes are matched in addition to cidrs."`
+	Protocol       Protocol       `json:"protocol,omitempty" absent:"all protocols" doc:"One of all, tcp, udp, sctp, icmp, icmpv6, or an IP protocol number from 0 to 255. Default: all."`
+	Ports          []PortRange    `json:"ports,omitzero" absent:"all ports" doc:"Destination ports or ranges, such as 80 or 8000-9000. Only for tcp, udp and sctp. Default: all ports."`
+	ICMP           *ICMP          `json:"icmp,omitempty" absent:"all ICMP types" doc:"ICMP type and code to match. Only for icmp and icmpv6. Default: all types."`
+	CIDRs          []netip.Prefix `json:"cidrs,omitzero" absent:"any address, unless the rule names other remotes" doc:"Remote prefixes: the source for ingress, the destination for egress. Default: any address, unless the rule names tiers or groups."`
+	Tiers          []string       `json:"tiers,omitzero" absent:"any address, unless the rule names other remotes" doc:"Remote tiers in the same VPC. Their prefixes are matched in addition to cidrs."`
+	SecurityGroups []string       `json:"securityGroups,omitzero" absent:"any address, unless the rule names other remotes" doc:"Remote security groups in the same VPC, which may include this one. Matches the members' own addresses, but not their allowedAddresses or virtual IPs."`
+	AddressGroups  []string       `json:"addressGroups,omitzero" absent:"any address, unless the rule names other remotes" doc:"Remote address groups in the same VPC. Their prefixes are matched in addition to cidrs."`
 	Description    string         `json:"description,omitempty" doc:"Free-form description: one line of at most 255 characters."`
 }
 
@@ -93,7 +93,9 @@ func (s *SecurityGroupSpec) countRules(direction Direction) (count int) {
 func (s *SecurityGroupSpec) setDefaults() {}
 
 func (s *SecurityGroupSpec) normalize(*Resource) {
-	s.Rules = nilIfEmpty(s.Rules)
+	if s.Defaults.Egress != "" { // otherwise checkFields must see an empty list
+		s.Rules = nilIfEmpty(s.Rules)
+	}
 	for i := range s.Rules {
 		rule, normal := &s.Rules[i], s.Rules[i].toACLRule()
 		normal.normalize()
@@ -104,6 +106,10 @@ func (s *SecurityGroupSpec) normalize(*Resource) {
 
 func (s *SecurityGroupSpec) checkFields(c *checker) {
 	c.checkSize("spec.rules", len(s.Rules), MaxGroupRules, "rules")
+	if s.Rules != nil && len(s.Rules) == 0 && s.Defaults.Egress == "" {
+		c.reject("spec.rules", "must not be empty without spec.defaults.egress, because the group would allow all egress",
+			"add a rule, or set spec.defaults.egress to deny or allow")
+	}
 	for i, rule := range s.Rules {
 		field, common := fieldpath.Index("spec.rules", i), rule.toACLRule()
 		common.checkSelectors(c, field)
@@ -172,9 +178,6 @@ func (s *SecurityGroupSpec) validateRelations(*Validator, *Resource) {}
 
 func (s *AttachmentSpec) checkSecurityGroups(c *checker) {
 	const field = "spec.securityGroups"
-	if s.SecurityGroups != nil && len(s.SecurityGroups) == 0 {
-		c.reject(field, "must not be empty", "name a group, or remove the field to leave the attachment unfiltered")
-	}
 	c.checkNames(field, s.SecurityGroups, MaxGroupsPerAttachment, syntax.DNSLabel)
 	if len(s.SecurityGroups) > 0 && !s.HasPortSecurity() {
 		c.reject(field, "requires port security", "set spec.portSecurity to true, and list other addresses in spec.allowedAddresses")

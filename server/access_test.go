@@ -149,7 +149,7 @@ func addResourceAccess(table map[string][]accessCase, authenticated, viewers, ed
 		table[operation] = []accessCase{{"", "", viewers}}
 	}
 	for _, operation := range []string{"POST" + rules, "PUT" + rules + "/{number}"} {
-		table[operation] = []accessCase{{"", `{}`, editors}}
+		table[operation] = []accessCase{{"", allowAllRule, editors}}
 	}
 	table["DELETE"+rules+"/{number}"] = []accessCase{{"", "", editors}}
 }

@@ -121,7 +121,7 @@ func TestReadsHideOtherTenantsOfANetwork(t *testing.T) {
 	_, next := f.watchAsTenant(model.KindExternalNetwork)
 	require.Equal(t, []string{"red"}, next(client.Added).Object.Resource.Spec.(*model.ExternalNetworkSpec).VPCs)
 	next(client.Synced)
-	f.requestAs("root", "PATCH", "/v1/externalnetworks/blue-office", `{"spec": {"vpcs": null}}`).requireStatus(200)
+	f.requestAs("root", "PATCH", "/v1/externalnetworks/blue-office", `{"spec": {"vpcs": ["*"]}}`).requireStatus(200)
 	next(client.Added)
 	f.requestAs("root", "PATCH", "/v1/externalnetworks/blue-office", `{"spec": {"vpcs": ["blue"]}}`).requireStatus(200)
 	next(client.Deleted)

@@ -43,7 +43,7 @@ func TestEmptyGroupListsAreRejected(t *testing.T) {
 	f.requestAs("tenant", "POST", aclPath+"/rules", `{"addressGroups": ["office"]}`).requireStatus(201)
 	f.requestAs("tenant", "DELETE", redPath+"/addressgroups/office", "").requireStatus(409)
 	f.requestAs("tenant", "DELETE", groupPath, "").requireStatus(409)
-	f.requestAs("tenant", "PATCH", vmPath, `{"spec": {"securityGroups": null}}`).requireStatus(200)
+	f.requestAs("tenant", "PUT", vmPath, vmDocument("")).requireStatus(200)
 	f.requestAs("tenant", "DELETE", groupPath, "").requireStatus(200)
 	f.requireNoDrift()
 }
@@ -71,7 +71,7 @@ func TestClientCreatesAndWatchesGroupsAndRouting(t *testing.T) {
 		next(client.Deleted)
 	}
 	require.Contains(t, f.requestAs("root", "GET", "/metrics", "").text, `tier="a",vpc="red"} 252`, "a member counts once")
-	require.Contains(t, f.requestAs("tenant", "PATCH", groupPath, `{"spec": {"rules": [{}]}}`).text, `"members": 1`)
+	require.Contains(t, f.requestAs("tenant", "PATCH", groupPath, `{"spec": {"rules": [{"protocol": "all"}]}}`).text, `"members": 1`)
 }
 
 func TestGroupDeletionCannotChangeAnInternalPlug(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/server/internal/problem"
 )
 
@@ -31,6 +32,9 @@ func (s *Server) patchResource(c *requestContext, col collection) (*response, er
 		}
 		if current == nil {
 			return nil, &api.NotFoundError{ID: id}
+		}
+		if diags := manifest.CheckPatch(manifest.Input{Data: data}, current); diags.HasErrors() {
+			return nil, loadError(diags)
 		}
 		return patch.applyTo(current)
 	}})

@@ -163,14 +163,14 @@ func TestRestrictedVPCFields(t *testing.T) {
 		f.requireForbidden(caller, redPath, vpcDocument("red", `, "offering": "large"`), "spec.offering", auth.Admin)
 	}
 	f.requestAs("tenant", "PUT", redPath, vpcDocument("red", "")).requireRoleError("spec.offering", auth.Admin)
-	f.requestAs("tenant", "PATCH", redPath, `{"spec": {"offering": null}}`).requireRoleError("spec.offering", auth.Admin)
+	f.requestAs("tenant", "PATCH", redPath, `{"spec": {"offering": "large"}}`).requireRoleError("spec.offering", auth.Admin)
 
 	central := vpcDocument("red", `, "offering": "small", "distributedRouting": false, "chassis": "hv1"`)
 	f.requireForbidden("editor", redPath, central, "spec.chassis", auth.Operator)
 	f.requestAs("operator", "PUT", redPath, central).requireStatus(200)
 	f.requestAs("editor", "POST", redPath+"/rollback", "").requireRoleError("spec.chassis", auth.Operator)
 
-	f.requestAs("root", "PATCH", redPath, `{"spec": {"offering": null}}`).requireStatus(200)
+	f.requestAs("root", "PUT", redPath, vpcDocument("red", `, "distributedRouting": false, "chassis": "hv1"`)).requireStatus(200)
 	f.requestAs("root", "PATCH", redPath, `{"spec": {"offering": "small"}}`).requireStatus(200)
 	for _, method := range []string{"GET", "POST"} {
 		f.requestAs("tenant", method, redPath+"/rollback", "").requireRoleError("spec.offering", auth.Admin)

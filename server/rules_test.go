@@ -16,6 +16,8 @@ import (
 // aclPath is the ACL that createShop creates.
 const aclPath = "/v1/vpcs/shop/acls/open"
 
+const allowAllRule = `{"protocol": "all"}`
+
 // listRules returns the rules of an ACL as "NUMBER PORT...".
 func (f *fixture) listRules(acl string) []string {
 	f.t.Helper()
@@ -111,7 +113,7 @@ func TestRuleEditsMatchAFullApply(t *testing.T) {
 		f.request("DELETE", fmt.Sprintf("%s/rules/%d", aclPath, number), "").requireStatus(200)
 	}
 	require.Empty(t, f.listRules(aclPath))
-	first := f.request("POST", aclPath+"/rules", `{}`).requireStatus(201)
+	first := f.request("POST", aclPath+"/rules", allowAllRule).requireStatus(201)
 	require.Equal(t, aclPath+"/rules/1", first.header.Get("Location"))
 	f.requireRowsMatchFullApply()
 }
@@ -164,32 +166,32 @@ func invalidRuleCases() map[string]invalidRuleCase {
 	const rules, one, none = aclPath + "/rules", aclPath + "/rules/1", "/v1/vpcs/shop/acls/none/rules"
 	yaml := []string{"Content-Type", "application/yaml"}
 	return map[string]invalidRuleCase{
-		"precondition":         {"PUT", one, `{}`, []string{"If-Match", `"x"`}, 400, "malformed", "If-Match is not supported"},
-		"no ACL":               {"POST", none, `{}`, nil, 404, "not-found", "ACL shop/none"},
-		"no ACL, PUT":          {"PUT", none + "/1", `{}`, nil, 404, "not-found", "ACL shop/none"},
+		"precondition":         {"PUT", one, allowAllRule, []string{"If-Match", `"x"`}, 400, "malformed", "If-Match is not supported"},
+		"no ACL":               {"POST", none, allowAllRule, nil, 404, "not-found", "ACL shop/none"},
+		"no ACL, PUT":          {"PUT", none + "/1", allowAllRule, nil, 404, "not-found", "ACL shop/none"},
 		"no ACL, DELETE":       {"DELETE", none + "/1", "", nil, 404, "not-found", "ACL shop/none"},
 		"no ACL, GET":          {"GET", none, "", nil, 404, "not-found", "ACL shop/none"},
 		"no ACL, GET one":      {"GET", none + "/1", "", nil, 404, "not-found", "ACL shop/none"},
-		"no VPC":               {"POST", "/v1/vpcs/none/acls/open/rules", `{}`, nil, 404, "not-found", "ACL none/open"},
+		"no VPC":               {"POST", "/v1/vpcs/none/acls/open/rules", allowAllRule, nil, 404, "not-found", "ACL none/open"},
 		"no rule":              {"GET", rules + "/7", "", nil, 404, "not-found", "rule 7 not found in ACL shop/open"},
 		"no rule, DELETE":      {"DELETE", rules + "/7", "", nil, 404, "not-found", "rule 7 not found in ACL shop/open"},
-		"number 0":             {"PUT", rules + "/0", `{}`, nil, 404, "not-found", "invalid rule number"},
+		"number 0":             {"PUT", rules + "/0", allowAllRule, nil, 404, "not-found", "invalid rule number"},
 		"number -1":            {"GET", rules + "/-1", "", nil, 404, "not-found", "-1"},
-		"number 010":           {"PUT", rules + "/010", `{}`, nil, 404, "not-found", "invalid rule number"},
+		"number 010":           {"PUT", rules + "/010", allowAllRule, nil, 404, "not-found", "invalid rule number"},
 		"number +1":            {"DELETE", rules + "/+1", "", nil, 404, "not-found", "+1"},
 		"number x":             {"DELETE", rules + "/x", "", nil, 404, "not-found", "invalid rule number"},
-		"number above int32":   {"PUT", rules + "/2147483648", `{}`, nil, 404, "not-found", "invalid rule number"},
-		"number above int64":   {"PUT", rules + "/9223372036854775808", `{}`, nil, 404, "not-found", "invalid rule number"},
+		"number above int32":   {"PUT", rules + "/2147483648", allowAllRule, nil, 404, "not-found", "invalid rule number"},
+		"number above int64":   {"PUT", rules + "/9223372036854775808", allowAllRule, nil, 404, "not-found", "invalid rule number"},
 		"number mismatch":      {"PUT", one, `{"number": 2}`, nil, 422, "invalid", "number 2 does not match 1 in the URL"},
 		"number 0 in the body": {"PUT", one, `{"number": 0}`, nil, 422, "invalid", "0 is out of range"},
 		"number too large":     {"POST", rules, `{"number": 2147483648}`, nil, 422, "invalid", "2147483648 is out of range"},
 		"number taken":         {"POST", rules, `{"number": 1}`, nil, 409, "exists", "rule 1 already exists"},
-		"built in":             {"POST", "/v1/vpcs/shop/acls/default-deny/rules", `{}`, nil, 422, "invalid", "is built in"},
-		"built in, PUT":        {"PUT", "/v1/vpcs/shop/acls/default-allow/rules/1", `{}`, nil, 422, "invalid", "is built in"},
+		"built in":             {"POST", "/v1/vpcs/shop/acls/default-deny/rules", allowAllRule, nil, 422, "invalid", "is built in"},
+		"built in, PUT":        {"PUT", "/v1/vpcs/shop/acls/default-allow/rules/1", allowAllRule, nil, 422, "invalid", "is built in"},
 		"built in, DELETE":     {"DELETE", "/v1/vpcs/shop/acls/default-allow/rules/1", "", nil, 422, "invalid", "is built in"},
 		"unknown tier":         {"POST", rules, `{"tiers": ["web", "nosuch"]}`, nil, 422, "invalid", "ACL shop/open: tiers[1]: Tier shop/nosuch not found"},
 		"unknown tier, PUT":    {"PUT", rules + "/7", `{"tiers": ["nosuch"]}`, nil, 422, "invalid", "ACL shop/open: tiers[0]: Tier shop/nosuch not found"},
-		"key without a number": {"POST", rules, `{}`, []string{"Idempotency-Key", "k"}, 400, "malformed", "set a rule number"},
+		"key without a number": {"POST", rules, allowAllRule, []string{"Idempotency-Key", "k"}, 400, "malformed", "set a rule number"},
 		"unknown field":        {"POST", rules, `{"port": 22}`, nil, 422, "invalid", "unknown field"},
 		"duplicate key":        {"POST", rules, `{"protocol": "tcp", "protocol": "udp"}`, nil, 422, "invalid", "duplicate key"},
 		"duplicate key, YAML":  {"POST", rules, "protocol: tcp\nprotocol: udp\n", yaml, 422, "invalid", "duplicate key"},
@@ -203,8 +205,8 @@ func invalidRuleCases() map[string]invalidRuleCase {
 		"empty":                {"POST", rules, "", nil, 400, "malformed", "empty"},
 		"XML":                  {"POST", rules, `<rule/>`, []string{"Content-Type", "application/xml"}, 415, "unsupported-media-type", "application/xml"},
 		"bad wait":             {"DELETE", one + "?wait=long", "", nil, 400, "malformed", "wait"},
-		"unknown query":        {"POST", rules + "?number=7", `{}`, nil, 400, "malformed", "number"},
-		"bad allowOpen":        {"POST", rules + "?allowOpen=x", `{}`, nil, 400, "malformed", "allowOpen"},
+		"unknown query":        {"POST", rules + "?number=7", allowAllRule, nil, 400, "malformed", "number"},
+		"bad allowOpen":        {"POST", rules + "?allowOpen=x", allowAllRule, nil, 400, "malformed", "allowOpen"},
 	}
 }
 
@@ -225,7 +227,7 @@ func TestInvalidRulesAreRejected(t *testing.T) {
 	}
 	require.Equal(t, before, f.aclRows())
 	f.request("POST", rules, last).requireStatus(201)
-	f.request("POST", rules, `{}`).requireProblem(422, "invalid")
+	f.request("POST", rules, allowAllRule).requireProblem(422, "invalid")
 	f.request("DELETE", aclPath+"/rules/2147483647", "").requireStatus(200)
 	require.Equal(t, before, f.aclRows())
 	f.requireNoDrift()
@@ -265,21 +267,21 @@ func TestRuleEditsEnforceLimits(t *testing.T) {
 	f.request("PUT", "/v1/offerings/small", `{"spec": {"capabilities": {"distributedRouting": true}, "limits": {"aclRules": 2}}}`).requireStatus(201)
 	f.request("PATCH", "/v1/vpcs/shop", `{"spec": {"offering": "small"}}`).requireStatus(200)
 	f.waitReady()
-	f.request("POST", aclPath+"/rules", `{}`).requireStatus(201)
+	f.request("POST", aclPath+"/rules", allowAllRule).requireStatus(201)
 	for _, c := range [][2]string{{"POST", ""}, {"PUT", "/7"}} {
-		require.Contains(t, f.request(c[0], aclPath+"/rules"+c[1], `{}`).requireProblem(422, "invalid").Detail, "would have 3 ACL rules")
+		require.Contains(t, f.request(c[0], aclPath+"/rules"+c[1], allowAllRule).requireProblem(422, "invalid").Detail, "would have 3 ACL rules")
 	}
 	f.request("PUT", aclPath+"/rules/2", `{"protocol": "udp"}`).requireStatus(200)
 	f.request("DELETE", aclPath+"/rules/1", "").requireStatus(200)
-	f.request("POST", aclPath+"/rules", `{}`).requireStatus(201)
+	f.request("POST", aclPath+"/rules", allowAllRule).requireStatus(201)
 	f.requireRowsMatchFullApply()
 
-	f.request("PATCH", "/v1/vpcs/shop", `{"spec": {"offering": null}}`).requireStatus(200)
+	f.request("PUT", "/v1/vpcs/shop", `{"spec": {"cidrs": ["10.10.0.0/16"]}}`).requireStatus(200)
 	f.request("PUT", aclPath, `{"spec": {}}`).requireStatus(200)
 	f.storeRules(model.MaxRules)
 	require.Len(t, f.listRules(aclPath), model.MaxRules)
 	for _, c := range [][2]string{{"POST", ""}, {"PUT", "/40000"}} {
-		p := f.request(c[0], aclPath+"/rules"+c[1], `{}`).requireProblem(422, "invalid")
+		p := f.request(c[0], aclPath+"/rules"+c[1], allowAllRule).requireProblem(422, "invalid")
 		require.Contains(t, p.Detail, fmt.Sprintf("at most %d per direction", model.MaxRules))
 	}
 }
@@ -329,12 +331,12 @@ func TestUnconfirmedChangeBlocksRuleEdits(t *testing.T) {
 	const change = `{"apiVersion": "ovn-vpc/v1", "kind": "VPC", "metadata": {"name": "shop", "labels": {"a": "c"}}, "spec": {"cidrs": ["10.10.0.0/16"]}}`
 	f.request("POST", "/v1/apply?confirmWithin=10m", change).requireStatus(200)
 	before := f.aclRows()
-	f.request("POST", aclPath+"/rules", `{}`).requireProblem(409, "conflict")
-	f.request("PUT", aclPath+"/rules/1", `{}`).requireProblem(409, "conflict")
+	f.request("POST", aclPath+"/rules", allowAllRule).requireProblem(409, "conflict")
+	f.request("PUT", aclPath+"/rules/1", allowAllRule).requireProblem(409, "conflict")
 	f.request("DELETE", aclPath+"/rules/1", "").requireProblem(409, "conflict")
 	require.Equal(t, before, f.aclRows())
 	f.request("POST", "/v1/vpcs/shop/confirm", "").requireStatus(200)
-	f.request("POST", aclPath+"/rules", `{}`).requireStatus(201)
+	f.request("POST", aclPath+"/rules", allowAllRule).requireStatus(201)
 	f.requireRowsMatchFullApply()
 
 	// Each rule edit is a revision that can be rolled back.
@@ -356,7 +358,7 @@ func TestRuleEditsWaitForPropagation(t *testing.T) {
 	f.request("DELETE", aclPath+"/rules/2?wait=sb&timeout=60s", "").requireStatus(200)
 
 	require.NoError(t, f.sandbox.Stop(t.Context(), "northd"))
-	for _, c := range [][3]string{{"POST", "", `{}`}, {"PUT", "/7", `{}`}, {"PUT", "/7", `{"protocol": "tcp"}`}, {"DELETE", "/7", ""}} {
+	for _, c := range [][3]string{{"POST", "", allowAllRule}, {"PUT", "/7", allowAllRule}, {"PUT", "/7", `{"protocol": "tcp"}`}, {"DELETE", "/7", ""}} {
 		r := f.request(c[0], aclPath+"/rules"+c[1]+"?wait=hv&timeout=1ms", c[2]).requireStatus(202)
 		require.Contains(t, r.text, `"pending": {`)
 	}

@@ -50,6 +50,9 @@ func document(resource string, fields ...string) string {
 }
 
 func offering(name, limits string) string {
+	if limits == "" {
+		return document("VPCOffering "+name, "capabilities: {distributedRouting: true}")
+	}
 	return document("VPCOffering "+name, "capabilities: {distributedRouting: true}", "limits: {"+limits+"}")
 }
 

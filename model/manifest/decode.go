@@ -210,20 +210,17 @@ func (d *decoder) decodeStruct(n *yaml.Node, path string, v reflect.Value) {
 		d.rejectType(n, path, "a mapping", hinter.SyntaxHint())
 		return
 	}
-	entries := d.mappingEntries(n, path)
-	// After decoding, "icmp: {}" looks the same as an explicit match on any type.
-	if v.Type() == reflect.TypeFor[model.ICMP]() && n.Kind == yaml.MappingNode && len(entries) == 0 {
-		d.reject(n, path, "must not be empty", "set a type, or remove the field to match all ICMP types")
-	}
 	names := d.loader.fieldNames(v.Type())
-	for _, e := range entries {
-		if i := slices.Index(names, e.name); i >= 0 {
-			strict := d.strict
-			d.strict = strict || v.Type().Field(i).Tag.Get("nullable") == "false"
-			d.decodeValue(e.value, fieldpath.Key(path, e.name), v.Field(i))
-			d.strict = strict
-		} else {
+	for _, e := range d.mappingEntries(n, path) {
+		i := slices.Index(names, e.name)
+		if i < 0 {
 			d.rejectUnknownField(e, path, names)
+			continue
+		}
+		if restriction, ok := model.RestrictionOf(v.Type().Field(i).Tag); ok {
+			d.decodeRestriction(e.value, fieldpath.Key(path, e.name), v.Field(i), restriction)
+		} else {
+			d.decodeValue(e.value, fieldpath.Key(path, e.name), v.Field(i))
 		}
 	}
 }
@@ -264,7 +261,7 @@ func (d *decoder) decodeList(n *yaml.Node, path string, v reflect.Value) {
 			d.reject(item, fieldpath.Index(path, i), "must not be null", "set a value, or remove the item")
 			continue
 		}
-		d.decodeValue(item, fieldpath.Index(path, i), v.Index(i))
+		d.decodeItem(item, fieldpath.Index(path, i), v.Index(i))
 	}
 }
 

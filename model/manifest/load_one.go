@@ -2,6 +2,7 @@ package manifest
 
 import (
 	"fmt"
+	"reflect"
 
 	"gopkg.in/yaml.v3"
 
@@ -43,7 +44,7 @@ func LoadRule(input Input, acl model.ID) (*model.Rule, diag.Diagnostics) {
 	rule := &model.Rule{}
 	rule.SetDefaults()
 	if d.checkComplexity() {
-		d.decodeInto(doc.root, "", rule)
+		d.decodeItem(doc.root, "", reflect.ValueOf(rule).Elem())
 	}
 	l.report(rule.FinishDecoding(acl, doc.newSource(), d.undecoded)...)
 	return rule, l.finish()

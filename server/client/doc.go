@@ -26,7 +26,8 @@
 // stored resource's security groups or deletion protection. Use Patch to change only some fields.
 //
 // In a rule, a nil slice of ports or prefixes means "all". A slice that is empty but not nil is
-// rejected, so build such a slice with make if it could end up empty.
+// rejected, there and in every other [model.Restriction], so build such a slice with make if it could
+// end up empty. A rule without any field is rejected too.
 //
 // # Newer servers
 //

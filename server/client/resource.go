@@ -111,6 +111,8 @@ func (c *Client) Put(ctx context.Context, r *model.Resource, opts WriteOptions) 
 // A null value removes a field:
 //
 //	{"spec": {"chassis": "hv2", "migratingTo": null}}
+//
+// Null is an error for a [model.Restriction], such as securityGroups. Use [Client.Put] to remove one.
 func (c *Client) Patch(ctx context.Context, id model.ID, patch any, opts WriteOptions) (*StoredResource, error) {
 	path, err := resourcePath(id)
 	if err != nil {

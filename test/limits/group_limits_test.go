@@ -48,7 +48,7 @@ var groupLimits = map[string]struct {
 		return formatTiers(1, 0) + formatResources(n, "VirtualIP", "tier: r1001")
 	}},
 	"spec.cidrs: has 10001": {model.MaxAddressGroupPrefixes, func(n int) string { return formatResources(1, "AddressGroup", formatCIDRs(n)) }},
-	"spec.rules: has 1001":  {model.MaxGroupRules, func(n int) string { return formatGroup(n, "") }},
+	"spec.rules: has 1001":  {model.MaxGroupRules, func(n int) string { return formatGroup(n, "protocol: all") }},
 	"spec.securityGroups: has 17": {model.MaxGroupsPerAttachment, func(n int) string {
 		return formatTiers(1, 0) + formatResources(n, "SecurityGroup", "") +
 			formatResources(1, "Attachment", "tier: r1001, securityGroups: ["+formatList(n, "r%d")+"]")
@@ -61,7 +61,7 @@ var groupLimits = map[string]struct {
 			formatResources(1, "VirtualIP", "tier: r1001, attachments: ["+formatList(n, "r%d")+"]")
 	}},
 	"1801 ingress rules": {model.MaxRulesWithGroups, func(n int) string { return formatTiers(1, n) + formatGroup(0, "") }},
-	"5100 intersections": {model.MaxIntersections / 100, func(n int) string { return formatTiers(2, 100) + formatGroup(n, "") }},
+	"5100 intersections": {model.MaxIntersections / 100, func(n int) string { return formatTiers(2, 100) + formatGroup(n, "protocol: all") }},
 	"5100 pairs of a security group and a tier": {model.MaxGroupsTimesTiers / 100, func(n int) string {
 		return formatTiers(100, 0) + formatResources(n, "SecurityGroup", "")
 	}},

@@ -1,0 +1,59 @@
+package manifest_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/manifest"
+)
+
+func TestCheckPatchRejectsOnlyTheRemovalOfRestrictions(t *testing.T) {
+	const guarded = "{cidrs: [10.0.1.0/24], dhcp: {enabled: false, guard: true}}"
+	for _, c := range []struct {
+		kind        model.Kind
+		spec, patch string
+		want        string // the error, if there is one
+	}{
+		{model.KindTier, guarded, `{"dhcp": null}`, "spec.dhcp: must not be null, because that would remove spec.dhcp.guard"},
+		{model.KindTier, guarded, `null`, "spec: must not be null, because that would remove spec.dhcp.guard"},
+		{model.KindTier, guarded, `{"dhcp": {"enabled": null}, "acl": null}`, ""},
+		{model.KindTier, "{cidrs: [10.0.1.0/24], dhcp: {leaseTime: 60}}", `{"dhcp": null}`, ""},
+		{model.KindSecurityGroup, "{rules: [{direction: egress}]}", `null`, "that would remove spec.rules"},
+		{model.KindACL, "{rules: [{action: deny}]}", `{"rules": [], "defaults": {"ingress": null}}`, ""},
+		{model.KindAttachment, "{tier: a, securityGroups: [g]}", `{"chassis": null, "migratingTo": null, "plug": null}`, ""},
+		{model.KindFloatingIP, "{attachment: a}", `{"attachment": null}`, ""},
+	} {
+		r, diags := manifest.LoadOne(manifest.Input{Data: []byte("spec: " + c.spec)}, model.ID{Kind: c.kind, VPC: "v", Name: "a"})
+		require.Empty(t, diags)
+		diags = manifest.CheckPatch(manifest.Input{Data: []byte(`{"spec": ` + c.patch + `}`)}, r)
+		if c.want == "" {
+			assert.Empty(t, diags, c.patch)
+		} else {
+			assert.Contains(t, diags.String(), c.want)
+		}
+	}
+}
+
+// A spec in which nothing is set is where the encoder could write an empty value.
+func TestUnrestrictedRecordsCanBeExportedAndLoaded(t *testing.T) {
+	for kind, spec := range map[model.Kind]string{
+		model.KindVPCOffering:   `{"capabilities":{"distributedRouting":true},"limits":{}}`, // as earlier versions stored it
+		model.KindACL:           `{"rules":[],"defaults":{"ingress":"deny","egress":"allow"},"stateless":false}`,
+		model.KindSecurityGroup: `{}`,
+	} {
+		id := model.ID{Kind: kind, Name: "a"}
+		if !kind.Global() {
+			id.VPC = "v"
+		}
+		stored, err := model.ParseRecord(id, []byte(`{"metadata":{"name":"a","vpc":"`+id.VPC+`"},"spec":`+spec+`}`))
+		require.NoError(t, err)
+		exported, err := model.MarshalDocument(stored)
+		require.NoError(t, err)
+		loaded, diags := manifest.LoadOne(manifest.Input{Data: exported}, id)
+		require.Empty(t, diags)
+		assert.True(t, model.Equal(stored, loaded), kind)
+	}
+}

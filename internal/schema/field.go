@@ -8,7 +8,8 @@
 //	default           a default that takes effect after decoding
 //	enum              comma-separated values, if the type does not determine them
 //	minimum, maximum  the range of an integer
-//	minItems          the minimum length of a list
+//	absent            what the absence of a model.Restriction means; input must not be null or empty
+//	minItems:"0"      such a list may be empty nevertheless
 //	pattern           a regular expression for a string
 //	output:"always"   responses contain the field, although the json tag lets a Go literal omit it
 //	nullable:"true"   responses may contain null
@@ -37,6 +38,7 @@ type Field struct {
 	ReadOnly    bool     `json:"readOnly,omitempty"`
 	Default     any      `json:"default,omitempty"` // nil unless the default is a constant
 	Enum        []string `json:"enum,omitempty"`
+	Absent      string   `json:"absent,omitempty"` // empty unless the field is a model.Restriction
 	Fields      []Field  `json:"fields,omitempty"` // of an object, or of the items of a list
 
 	goType    reflect.Type // never a pointer
@@ -114,6 +116,9 @@ func newField(t reflect.Type, tag reflect.StructTag, defaults reflect.Value) Fie
 	omittable := strings.Contains(options, "omit") && tag.Get("output") != "always"
 	f := Field{Name: name, Type: typeName(t), Description: doc, goType: t, tag: tag, omittable: omittable,
 		Required: strings.Contains(doc, "Required.") || strings.Contains(doc, "Required and immutable.")}
+	if restriction, ok := model.RestrictionOf(tag); ok {
+		f.Absent = restriction.Absent
+	}
 	item := itemType(t)
 	if f.Enum = enumValues()[item]; tag.Get("enum") != "" {
 		f.Enum = strings.Split(tag.Get("enum"), ",")

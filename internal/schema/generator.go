@@ -27,7 +27,8 @@ const (
 	Input Variant = "Input"
 	// Manifest is like Input, but a resource must have apiVersion, kind and metadata, as in a file.
 	Manifest Variant = "Manifest"
-	// Patch describes a JSON merge patch (RFC 7396). Nothing is required, and null resets an optional field.
+	// Patch describes a JSON merge patch (RFC 7396). Nothing is required, and null resets an optional field
+	// that is not a model.Restriction.
 	Patch Variant = "Patch"
 )
 
@@ -125,7 +126,9 @@ func (g *Generator) objectSchema(fields []Field, v Variant) *huma.Schema {
 			s.Required = append(s.Required, f.Name)
 		}
 		p := g.valueSchema(f, f.goType, v)
-		if v == Patch && !f.Required || v == Output && f.tag.Get("nullable") == "true" {
+		isRemovable := v == Patch && !f.Required && f.Absent == ""
+		isNullable := v == Output && f.tag.Get("nullable") == "true"
+		if isRemovable || isNullable {
 			p = allowNull(p)
 		}
 		switch {
@@ -170,8 +173,10 @@ func (g *Generator) valueSchema(f Field, t reflect.Type, v Variant) *huma.Schema
 		if v == Patch {
 			v = Input // a patch replaces a list as a whole
 		}
-		s := &huma.Schema{Type: huma.TypeArray, Items: g.valueSchema(f, t.Elem(), v), MinItems: intTag(f.tag, "minItems")}
-		if f.Required {
+		s := &huma.Schema{Type: huma.TypeArray, Items: g.valueSchema(f, t.Elem(), v)}
+		restriction, isRestriction := model.RestrictionOf(f.tag)
+		rejectsEmptyList := isRestriction && !restriction.AllowsEmptyList
+		if f.Required || rejectsEmptyList {
 			s.MinItems = new(1)
 		}
 		return s
@@ -186,14 +191,21 @@ func (g *Generator) valueSchema(f Field, t reflect.Type, v Variant) *huma.Schema
 		}
 		return &huma.Schema{Type: huma.TypeObject, AdditionalProperties: value}
 	case isObject(t):
-		name := strings.TrimSuffix(huma.DefaultSchemaNamer(t, ""), "Body")
-		return g.define(name+string(v), t, func() *huma.Schema { return g.objectSchema(f.Fields, v) })
+		name := strings.TrimSuffix(huma.DefaultSchemaNamer(t, ""), "Body") + string(v)
+		ref := g.define(name, t, func() *huma.Schema { return g.objectSchema(f.Fields, v) })
+		if f.Absent != "" && v != Output {
+			g.definitions[name].MinProperties = new(1)
+		}
+		return ref
 	}
 	return g.scalarSchema(f, t, v)
 }
 
 func (g *Generator) scalarSchema(f Field, t reflect.Type, v Variant) *huma.Schema {
 	s := &huma.Schema{Type: jsonType(t), Pattern: f.tag.Get("pattern")}
+	if f.Absent != "" && s.Type == huma.TypeString && f.Enum == nil && v != Output {
+		s.MinLength = new(1)
+	}
 	for _, value := range f.Enum {
 		s.Enum = append(s.Enum, value)
 	}

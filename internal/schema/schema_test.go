@@ -93,6 +93,9 @@ func TestEditorSchemaRejectsMistakes(t *testing.T) {
 		{"kind: ACL, spec: {rules: [{protocol: tcp, ports: [70000]}]}, " + scoped, "/ports/0"},
 		{"kind: ACL, spec: {rules: [{cidrs: []}]}, " + scoped, "/cidrs"},
 		{"kind: ACL, spec: {rules: [{cidrs: null}]}, " + scoped, "/cidrs"},
+		{"kind: ACL, spec: {rules: [{}]}, " + scoped, "/rules/0"},
+		{"kind: VPCOffering, spec: {limits: {}}, metadata: {name: a}", "/spec/limits"},
+		{"kind: VPC, spec: {cidrs: [10.0.0.0/16], offering: ''}, metadata: {name: a}", "/spec/offering"},
 	} {
 		assert.ErrorContains(t, validateYAML(t, s, []byte("{apiVersion: ovn-vpc/v1, "+c.document+"}")), c.want, c.document)
 	}
@@ -185,6 +188,19 @@ func TestDescriptionsAgreeWithDefaults(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestFieldsThatDefaultToEverythingAreRestrictions(t *testing.T) {
+	everything := regexp.MustCompile(`Default: (all|any|unlimited|no quotas?|no limit)\b`)
+	forEachField("spec", func(kind model.Kind, path string, f Field) {
+		isPlacement := kind == model.KindAttachment && path == "spec.chassis" // filters no traffic
+		if everything.MatchString(f.Description) && !isPlacement {
+			assert.NotEmpty(t, f.Absent, "%s %s needs an absent tag", kind, path)
+		}
+		if f.Absent != "" {
+			assert.Contains(t, f.tag.Get("json"), ",omit", "%s %s: output must omit an empty value", kind, path)
+		}
+	})
 }
 
 func TestEnumsListAllConstants(t *testing.T) {

@@ -94,7 +94,11 @@ func writeFieldRows(b *strings.Builder, path string, parent schema.Field) {
 		path += "[]"
 	}
 	for _, f := range parent.Fields {
-		fmt.Fprintf(b, "| `%s.%s` | %s | %s |\n", path, f.Name, f.Type, f.Description)
+		typeName := f.Type
+		if f.Absent != "" {
+			typeName += ", [restriction](#empty-values)"
+		}
+		fmt.Fprintf(b, "| `%s.%s` | %s | %s |\n", path, f.Name, typeName, f.Description)
 		writeFieldRows(b, path+"."+f.Name, f)
 	}
 }

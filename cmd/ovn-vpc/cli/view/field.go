@@ -23,6 +23,9 @@ func (p *Printer) PrintField(kind model.Kind, path []string, field schema.Field,
 	if field.Default != nil {
 		p.Printf("DEFAULT:  %v\n", field.Default)
 	}
+	if field.Absent != "" {
+		p.Printf("EMPTY:    rejected; omitting the field means %s\n", field.Absent)
+	}
 	p.Printf("\nDESCRIPTION:\n")
 	p.printWrapped("    ", field.Description)
 	if len(field.Fields) == 0 {
@@ -56,6 +59,8 @@ func formatFieldType(field schema.Field) string {
 		text += " -required-"
 	case field.ReadOnly:
 		text += " -read-only-"
+	case field.Absent != "":
+		text += " -restriction-"
 	}
 	return text
 }

@@ -62,10 +62,10 @@ func countPortMatches(ranges []PortRange) int {
 	return max(count, 1)
 }
 
-func totalPrefixes(tiers []*Resource) int {
+func totalPrefixes(resources []*Resource) int {
 	total := 0
-	for _, tier := range tiers {
-		total += len(tier.Spec.(*TierSpec).CIDRs)
+	for _, r := range resources {
+		total += len(prefixesOf(r))
 	}
 	return total
 }

@@ -26,7 +26,12 @@ type OfferingStatus struct {
 	UsedBy []string `json:"usedBy" doc:"Names of the VPCs that use the offering."`
 }
 
-const ruleLimitField = "spec.limits.aclRules"
+// The paths of the limits that do not count the resources of a kind.
+const (
+	aclRulesField             = "spec.limits.aclRules"
+	securityGroupRulesField   = "spec.limits.securityGroupRules"
+	addressGroupPrefixesField = "spec.limits.addressGroupPrefixes"
+)
 
 // limitField returns the path of a kind's limit, such as spec.limits.vpcs or spec.limits.floatingIPs.
 func limitField(kind Kind) string {
@@ -38,16 +43,38 @@ func (s *VPCOfferingSpec) setDefaults()         {}
 func (s *VPCOfferingSpec) normalize(*Resource)  {}
 func (s *VPCOfferingSpec) refs(*Resource) []Ref { return nil }
 
+// byField returns all limits by field path.
+func (l Limits) byField() map[string]*int {
+	limits := map[string]*int{
+		aclRulesField:             l.ACLRules,
+		securityGroupRulesField:   l.SecurityGroupRules,
+		addressGroupPrefixesField: l.AddressGroupPrefixes,
+	}
+	for kind, limit := range l.byKind() {
+		limits[limitField(kind)] = limit
+	}
+	return limits
+}
+
+// Missing returns the sorted names of the limits that are not set, such as "floatingIPs".
+func (l Limits) Missing() []string {
+	var names []string
+	limits := l.byField()
+	for _, field := range sortedKeys(limits) {
+		if limits[field] == nil {
+			names = append(names, strings.TrimPrefix(field, "spec.limits."))
+		}
+	}
+	return names
+}
+
 // limits returns the limits that are set, by field path.
 func (s *VPCOfferingSpec) limits() map[string]int {
 	limits := map[string]int{}
-	for kind, limit := range s.Limits.byKind() {
+	for field, limit := range s.Limits.byField() {
 		if limit != nil {
-			limits[limitField(kind)] = *limit
+			limits[field] = *limit
 		}
-	}
-	if s.Limits.ACLRules != nil {
-		limits[ruleLimitField] = *s.Limits.ACLRules
 	}
 	return limits
 }
@@ -107,9 +134,19 @@ func (v *Validator) checkQuotas(name string) {
 		v.checkQuota(offering, quota{limitField(kind), cause,
 			func() int { return v.view.Count(vpc.ID(), IndexOf(kind)) }, vpc.ID().String() + " would have %d " + kind.Noun() + "s"})
 	}
-	v.checkQuota(offering, quota{ruleLimitField, cmp.Or(v.ruleUsageCause(name), joining),
-		func() int { return ruleUsage(v.view, name) },
+	v.checkQuota(offering, quota{aclRulesField, cmp.Or(v.ruleUsageCause(name, KindACL), joining),
+		func() int { return aclRuleUsage(v.view, name) },
 		vpc.ID().String() + " would have %d ACL rules (counting prefixes and long port lists)"})
+	v.checkQuota(offering, quota{securityGroupRulesField, cmp.Or(v.ruleUsageCause(name, KindSecurityGroup), joining),
+		func() int { return groupRuleUsage(v.view, name) },
+		vpc.ID().String() + " would have %d security group rules (counting prefixes, remote groups and long port lists)"})
+	prefixCause := joining
+	if group := v.lastInput(name, KindAddressGroup); group != nil {
+		prefixCause = fieldRef{group, "spec.cidrs"}
+	}
+	v.checkQuota(offering, quota{addressGroupPrefixesField, prefixCause,
+		func() int { return totalPrefixes(List(v.view, name, KindAddressGroup)) },
+		vpc.ID().String() + " would have %d prefixes in address groups"})
 }
 
 func (v *Validator) checkQuota(offering *Resource, q quota) {
@@ -133,10 +170,10 @@ func (v *Validator) checkQuota(offering *Resource, q quota) {
 	}
 }
 
-// ruleUsageCause returns the input that may raise the VPC's ruleUsage, if any.
-func (v *Validator) ruleUsageCause(vpc string) fieldRef {
-	if acl := v.lastInput(vpc, KindACL); acl != nil {
-		return fieldRef{acl, "spec.rules"}
+// ruleUsageCause returns the input that may raise the usage by the rules of a kind, if any.
+func (v *Validator) ruleUsageCause(vpc string, kind Kind) fieldRef {
+	if r := v.lastInput(vpc, kind); r != nil {
+		return fieldRef{r, "spec.rules"}
 	}
 	if r := v.lastInput(vpc, KindAddressGroup, KindTier); r != nil {
 		return fieldRef{r, "spec.cidrs"}
@@ -144,13 +181,34 @@ func (v *Validator) ruleUsageCause(vpc string) fieldRef {
 	return fieldRef{}
 }
 
-// ruleUsage returns how much of the rule quota the ACLs use.
-func ruleUsage(v View, vpc string) int {
+// aclRuleUsage returns how much of Limits.ACLRules a VPC uses.
+func aclRuleUsage(v View, vpc string) int {
 	used := 0
 	for _, acl := range List(v, vpc, KindACL) {
 		for _, rule := range acl.Spec.(*ACLSpec).Rules {
-			used += rule.countPrefixes(v, acl) * ((countPortMatches(rule.Ports) + portsPerQuotaRule - 1) / portsPerQuotaRule)
+			used += rule.countPrefixes(v, acl) * quotaWeight(rule.Ports)
 		}
 	}
 	return used
+}
+
+// groupRuleUsage returns how much of Limits.SecurityGroupRules a VPC uses. A remote security group
+// counts once, because MaxHypervisorMatches limits the cost of its members.
+func groupRuleUsage(v View, vpc string) int {
+	used := 0
+	for _, group := range List(v, vpc, KindSecurityGroup) {
+		for _, rule := range group.Spec.(*SecurityGroupSpec).Rules {
+			remotes := len(rule.SecurityGroups)
+			if common := rule.toACLRule(); common.HasRemote() {
+				remotes += common.countPrefixes(v, group)
+			}
+			used += max(remotes, 1) * quotaWeight(rule.Ports)
+		}
+	}
+	return used
+}
+
+// quotaWeight returns how often a rule with these ports counts in a quota, for each of its prefixes.
+func quotaWeight(ports []PortRange) int {
+	return (countPortMatches(ports) + portsPerQuotaRule - 1) / portsPerQuotaRule
 }

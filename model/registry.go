@@ -109,6 +109,9 @@ type Limits struct {
 	VirtualIPs     *int `json:"virtualIPs,omitempty" minimum:"0" absent:"no quota" doc:"Maximum number of virtual IPs per VPC. Default: no quota."`
 	Peerings       *int `json:"peerings,omitempty" minimum:"0" absent:"no quota" doc:"Maximum number of peerings per VPC. Default: no quota."`
 	ACLRules       *int `json:"aclRules,omitempty" minimum:"0" absent:"no quota" doc:"Maximum number of ACL rules per VPC. A rule counts once per prefix in its cidrs, tiers and addressGroups, and more if it has many ports. Default: no quota."`
+
+	SecurityGroupRules   *int `json:"securityGroupRules,omitempty" minimum:"0" absent:"no quota" doc:"Maximum number of security group rules per VPC. A rule counts as for aclRules, and once per remote security group. Default: no quota."`
+	AddressGroupPrefixes *int `json:"addressGroupPrefixes,omitempty" minimum:"0" absent:"no quota" doc:"Maximum number of prefixes in all address groups of a VPC, whether or not a rule uses them. Default: no quota."`
 }
 
 // byKind returns the limits on the number of resources. Each is named like its kind's plural.

@@ -130,6 +130,8 @@ func groupSamples() map[string][]any {
 		"addressGroups":          anyStrings(sampleNames("AddressGroup")...),
 		"Limits.securityGroups":  {1, 100},
 		"Limits.addressGroups":   {1, 100},
+		"securityGroupRules":     {5, 1000},
+		"addressGroupPrefixes":   {1, 1000},
 		"GroupRule.cidrs":        anyStrings("10.0.0.0/8", "::/0"),
 		"AddressGroupSpec.cidrs": anyStrings("10.10.1.0/24", "192.0.2.7/32", "2001:db8::/32"),
 	}

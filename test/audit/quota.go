@@ -40,6 +40,13 @@ func countUsage(v model.View, offering model.ID, vpc, limit string) (used int, k
 	switch i := slices.IndexFunc(kinds, func(k model.Kind) bool { return k.Plural() == strings.ToLower(limit) }); {
 	case limit == "aclRules":
 		return countRules(v, vpc), true
+	case limit == "securityGroupRules":
+		return countGroupRules(v, vpc), true
+	case limit == "addressGroupPrefixes":
+		for _, group := range model.List(v, vpc, model.KindAddressGroup) {
+			used += len(group.Spec.(*model.AddressGroupSpec).CIDRs)
+		}
+		return used, true
 	case i < 0:
 		return 0, false
 	case kinds[i].Global():
@@ -53,18 +60,31 @@ func countUsage(v model.View, offering model.ID, vpc, limit string) (used int, k
 func countRules(v model.View, vpc string) (count int) {
 	for _, acl := range model.List(v, vpc, model.KindACL) {
 		for _, rule := range acl.Spec.(*model.ACLSpec).Rules {
-			prefixes := len(rule.CIDRs)
-			for _, name := range rule.Tiers {
-				if tier := v.Get(model.ID{Kind: model.KindTier, VPC: vpc, Name: name}); tier != nil {
-					prefixes += len(tier.Spec.(*model.TierSpec).CIDRs)
-				}
-			}
-			for _, name := range rule.AddressGroups {
-				if group := v.Get(model.ID{Kind: model.KindAddressGroup, VPC: vpc, Name: name}); group != nil {
-					prefixes += len(group.Spec.(*model.AddressGroupSpec).CIDRs)
-				}
-			}
-			count += max(prefixes, 1)
+			count += max(len(rule.CIDRs)+countPrefixes(v, vpc, rule.Tiers, rule.AddressGroups), 1)
+		}
+	}
+	return count
+}
+
+// countGroupRules is like countRules, and also counts each remote security group.
+func countGroupRules(v model.View, vpc string) (count int) {
+	for _, group := range model.List(v, vpc, model.KindSecurityGroup) {
+		for _, rule := range group.Spec.(*model.SecurityGroupSpec).Rules {
+			count += max(len(rule.CIDRs)+len(rule.SecurityGroups)+countPrefixes(v, vpc, rule.Tiers, rule.AddressGroups), 1)
+		}
+	}
+	return count
+}
+
+func countPrefixes(v model.View, vpc string, tiers, addressGroups []string) (count int) {
+	for _, name := range tiers {
+		if tier := v.Get(model.ID{Kind: model.KindTier, VPC: vpc, Name: name}); tier != nil {
+			count += len(tier.Spec.(*model.TierSpec).CIDRs)
+		}
+	}
+	for _, name := range addressGroups {
+		if group := v.Get(model.ID{Kind: model.KindAddressGroup, VPC: vpc, Name: name}); group != nil {
+			count += len(group.Spec.(*model.AddressGroupSpec).CIDRs)
 		}
 	}
 	return count

@@ -41,5 +41,7 @@ func (s *Server) addStatusRoutes(routes *router) {
 			return api.Capacity{Datapaths: api.Usage{Used: used, Limit: limit}}, err
 		})
 	add("doctor", "doctor", "Check the installation and suggest fixes", schemaOf[api.DoctorReport](routes.doc),
-		func(ctx context.Context) (any, error) { return doctor.Run(ctx, s.engine), nil })
+		func(ctx context.Context) (any, error) {
+			return doctor.Run(ctx, s.engine, s.authenticator.Offerings()...), nil
+		})
 }

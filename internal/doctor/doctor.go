@@ -36,6 +36,8 @@ type doctor struct {
 	chassis  []api.Chassis
 	graph    *model.Graph
 	graphErr error // why graph is nil although the northbound database is available
+
+	tenantOfferings []string // see Run
 }
 
 // check collects the result of one check.
@@ -46,17 +48,27 @@ func (c *check) addFinding(fix, format string, args ...any) {
 	c.Findings = append(c.Findings, api.DoctorFinding{Problem: fmt.Sprintf(format, args...), Fix: fix})
 }
 
+// addWarning adds a finding that does not make the installation unhealthy.
+func (c *check) addWarning(fix, format string, args ...any) {
+	if c.Status != api.CheckFailed {
+		c.Status = api.CheckWarning
+	}
+	c.Findings = append(c.Findings, api.DoctorFinding{Problem: fmt.Sprintf(format, args...), Fix: fix})
+}
+
 func (c *check) skip(reason string) { c.Status, c.Summary = api.CheckSkipped, reason }
 
-// Run runs all checks. Errors become findings.
-func Run(ctx context.Context, e *engine.Engine) *api.DoctorReport {
-	d, report := &doctor{engine: e.With(engine.Options{Manager: e.Manager})}, &api.DoctorReport{}
+// Run runs all checks. Errors become findings. tenantOfferings are the offerings that credentials
+// name, which only a server knows.
+func Run(ctx context.Context, e *engine.Engine, tenantOfferings ...string) *api.DoctorReport {
+	d := &doctor{engine: e.With(engine.Options{Manager: e.Manager}), tenantOfferings: tenantOfferings}
+	report := &api.DoctorReport{}
 	for i, step := range []struct {
 		name string
 		run  func(context.Context, *check)
 	}{
 		{"databases", d.checkDatabases}, {"northd", d.checkNorthd}, {"versions", d.checkVersions}, {"chassis", d.checkChassis},
-		{"bridge-mappings", d.checkBridgeMappings}, {"capacity", d.checkCapacity}, {"drift", d.checkDrift},
+		{"bridge-mappings", d.checkBridgeMappings}, {"capacity", d.checkCapacity}, {"quotas", d.checkQuotas}, {"drift", d.checkDrift},
 	} {
 		c := check{api.DoctorCheck{Name: step.name, Status: api.CheckOK}}
 		if i > 0 && d.health == nil {

@@ -52,17 +52,17 @@ type DoctorReport struct {
 	Checks []DoctorCheck `json:"checks" doc:"All checks, in a fixed order."`
 }
 
-// Healthy reports whether no check has a finding.
+// Healthy reports whether no check has failed. Warnings do not count.
 func (r *DoctorReport) Healthy() bool {
-	return !slices.ContainsFunc(r.Checks, func(c DoctorCheck) bool { return len(c.Findings) > 0 })
+	return !slices.ContainsFunc(r.Checks, func(c DoctorCheck) bool { return c.Status == CheckFailed })
 }
 
 // DoctorCheck is the result of one check.
 type DoctorCheck struct {
-	Name     string          `json:"name" doc:"One of databases, northd, versions, chassis, bridge-mappings, capacity and drift."`
-	Status   CheckStatus     `json:"status" enum:"ok,failed,skipped" doc:"Outcome of the check."`
+	Name     string          `json:"name" doc:"One of databases, northd, versions, chassis, bridge-mappings, capacity, quotas and drift."`
+	Status   CheckStatus     `json:"status" enum:"ok,warning,failed,skipped" doc:"Outcome of the check."`
 	Summary  string          `json:"summary,omitempty" doc:"What the check has seen, or why it was skipped."`
-	Findings []DoctorFinding `json:"findings,omitempty" doc:"Problems, if the check has failed."`
+	Findings []DoctorFinding `json:"findings,omitempty" doc:"Problems, if the status is warning or failed."`
 }
 
 // CheckStatus is the outcome of a DoctorCheck.
@@ -71,6 +71,7 @@ type CheckStatus string
 // The values of CheckStatus.
 const (
 	CheckOK      CheckStatus = "ok"
+	CheckWarning CheckStatus = "warning"
 	CheckFailed  CheckStatus = "failed"
 	CheckSkipped CheckStatus = "skipped"
 )

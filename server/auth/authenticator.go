@@ -92,6 +92,20 @@ func (a *Authenticator) Authenticate(r *http.Request) (Caller, bool) {
 	return Caller{Principal: grant.Principal, Revoked: grant.revoked}, true
 }
 
+// Offerings returns the offerings that unexpired grants name. The result may have duplicates.
+func (a *Authenticator) Offerings() []string {
+	if a.path == "" {
+		return nil
+	}
+	var offerings []string
+	for _, g := range *a.grants.Load() {
+		if g.Offering != "" && !g.isExpired(a.now()) {
+			offerings = append(offerings, g.Offering)
+		}
+	}
+	return offerings
+}
+
 // Run reloads the token file and revokes expired grants every second until ctx is done. While the
 // file is unreadable or invalid, the previous grants stay active. Call Run at most once.
 func (a *Authenticator) Run(ctx context.Context) {

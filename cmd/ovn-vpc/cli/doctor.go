@@ -21,13 +21,17 @@ const doctorLong = `Check the installation, and suggest a fix for each problem.
                      ovn-monitor-all=true, and all requested chassis exist
     bridge-mappings  the chassis of each external network map its physical network
     capacity         fewer than 80% of the tunnel keys for datapaths are in use
+    quotas           each tenant's offering sets every limit (only a warning)
     drift            OVN's rows match the specs, and no unmanaged row affects traffic
 
 The command increments nb_cfg to probe ovn-northd and the chassis, and repairs
 nothing. Some checks need the southbound database (--sb). With --server, the
 server runs the checks, which requires the role viewer in all VPCs.
 
-The exit code is 0 if there is no problem, and 2 if there is one.`
+An offering counts as a tenant's if it limits vpcs or, with --server, if a
+credential names it.
+
+The exit code is 2 if a check has failed, and otherwise 0, also with warnings.`
 
 const doctorExample = `  # Check the installation
   ovn-vpc doctor

@@ -60,21 +60,29 @@ func formatChassis(name string, unresponsive bool) string {
 
 // PrintDoctorReport prints one line for each check, followed by its findings, and a summary.
 func (p *Printer) PrintDoctorReport(report *api.DoctorReport) {
-	colors := map[api.CheckStatus]string{api.CheckOK: green, api.CheckFailed: red, api.CheckSkipped: yellow}
-	problems, skipped := 0, 0
+	colors := map[api.CheckStatus]string{api.CheckOK: green, api.CheckWarning: yellow, api.CheckFailed: red, api.CheckSkipped: yellow}
+	problems, warnings, skipped := 0, 0, 0
 	for _, check := range report.Checks {
 		status := p.colorize(colors[check.Status], fmt.Sprintf("%-7s", check.Status))
 		p.Printf("%s\n", strings.TrimSpace(fmt.Sprintf("%s  %-15s  %s", status, check.Name, stripControl(check.Summary))))
 		for _, f := range check.Findings {
 			p.Printf("  problem: %s\n      fix: %s\n", stripControl(f.Problem), stripControl(f.Fix))
 		}
-		if problems += len(check.Findings); check.Status == api.CheckSkipped {
+		switch check.Status {
+		case api.CheckFailed:
+			problems += len(check.Findings)
+		case api.CheckWarning:
+			warnings += len(check.Findings)
+		case api.CheckSkipped:
 			skipped++
 		}
 	}
 	summary := "No problems found"
 	if problems > 0 {
 		summary = FormatCount(problems, "problem") + " found"
+	}
+	if warnings > 0 {
+		summary += ", " + FormatCount(warnings, "warning")
 	}
 	if skipped > 0 {
 		summary += ", " + FormatCount(skipped, "check") + " skipped"

@@ -95,6 +95,9 @@ func (g *Graph) Put(r *Resource) {
 		g.referrers.Set(graphItem{key, r})
 		g.addCount(key, 1)
 	}
+	for key, count := range memberCounts(r) {
+		g.addCount(key, count)
+	}
 	for _, c := range r.Claims() {
 		g.holders.Set(graphItem{c.Key(), r})
 	}
@@ -109,6 +112,9 @@ func (g *Graph) Delete(id ID) {
 	for _, key := range indexKeys(old.resource) {
 		g.referrers.Delete(graphItem{key, old.resource})
 		g.addCount(key, -1)
+	}
+	for key, count := range memberCounts(old.resource) {
+		g.addCount(key, -count)
 	}
 	for _, c := range old.resource.Claims() {
 		g.holders.Delete(graphItem{c.Key(), old.resource})

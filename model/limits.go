@@ -78,6 +78,16 @@ func (v *Validator) checkTotal(r *Resource, total, limit int, noun string) {
 	}
 }
 
+// checkGrowth is like checkTotal, but accepts a VPC that is stored above the limit as long as its usage does not increase.
+func (v *Validator) checkGrowth(r *Resource, measure func(v View, vpc string) int, limit int, noun string) {
+	if v.Stored == nil {
+		return
+	}
+	if total := measure(v.view, r.Scope()); total > limit && total > measure(v.Stored, r.Scope()) {
+		v.checkTotal(r, total, limit, noun)
+	}
+}
+
 // checkVPCSize checks the limits that span the resources of one VPC.
 func (v *Validator) checkVPCSize(vpc string) {
 	for _, info := range registry() {

@@ -12,6 +12,9 @@ import (
 const (
 	// MaxRulesWithGroups limits the rules per direction in the ACL of a stateful tier. Each needs a second OVN priority.
 	MaxRulesWithGroups = 1800
+	// MaxVPCGroupRules limits the rules of all groups. They have one priority, so rules with a member or
+	// address in common share an OpenFlow flow. ovn-controller needs quadratic time to build that flow.
+	MaxVPCGroupRules = 2000
 	// MaxIntersections limits the overlapping pairs of a group's rule and an ACL's allow rule. A pair
 	// with remote addresses counts once for each IP family.
 	MaxIntersections = 5000
@@ -45,6 +48,7 @@ func (v *Validator) checkGroupLimits(vpc string) {
 	groups := List(v.view, vpc, KindSecurityGroup)
 	v.checkTotal(changed, len(groups)*v.view.Count(VPCID(vpc), IndexOf(KindTier)), MaxGroupsTimesTiers,
 		"pairs of a security group and a tier")
+	v.checkGrowth(changed, countGroupRules, MaxVPCGroupRules, "security group rules")
 	var groupRules []ResolvedRule
 	for _, group := range groups {
 		rules := group.Spec.(*SecurityGroupSpec).ResolveRules(v.view, vpc)
@@ -66,6 +70,13 @@ func (v *Validator) checkGroupLimits(vpc string) {
 	v.checkTotal(changed, pairs, MaxRulePairs, "pairs of a security group rule and an ACL rule, counting each prefix in cidrs and tiers")
 	v.checkTotal(changed, intersections, MaxIntersections, "intersections of a security group rule with an ACL's allow rule")
 	v.checkTotal(changed, matches, MaxGroupMatches, "matches for security groups (prefixes x ports, for each tier)")
+}
+
+func countGroupRules(v View, vpc string) (count int) {
+	for _, group := range List(v, vpc, KindSecurityGroup) {
+		count += len(group.Spec.(*SecurityGroupSpec).Rules)
+	}
+	return count
 }
 
 // countLiteralPrefixes counts the prefixes outside of groups, and at least one for each rule.
@@ -129,15 +140,21 @@ func measureIntersections(v View, aclRules, groupRules []ResolvedRule) (rows, ma
 }
 
 // countMatches returns the prefixes multiplied by the port matches. A security group counts as one
-// prefix, so that joining it never exceeds a limit.
+// prefix here, and checkMemberLimits counts its members.
 func (s Selector) countMatches(v View) int {
+	prefixes := s.countRemotes(func(group ID) int { return len(prefixesOf(v.Get(group))) })
+	return prefixes * countPortMatches(s.Ports)
+}
+
+// countRemotes returns the number of prefixes in the largest remote, and at least 1. An empty group counts as one prefix.
+func (s Selector) countRemotes(sizeOf func(group ID) int) int {
 	prefixes := 1
 	for _, remote := range s.Remotes {
 		count := len(remote.Prefixes)
 		for _, id := range remote.Groups {
-			count += max(len(prefixesOf(v.Get(id))), 1)
+			count += max(sizeOf(id), 1)
 		}
 		prefixes = max(prefixes, count)
 	}
-	return prefixes * countPortMatches(s.Ports)
+	return prefixes
 }

@@ -26,6 +26,13 @@ type Validator struct {
 	// Untracked is the desired state without preconditions, for reads that only lead to warnings or that
 	// another precondition covers. It may be nil.
 	Untracked View
+	// Stored is the state before the operation. It lets a VPC keep what it uses beyond a limit. If it
+	// is nil, as for intermediate states, such limits are not checked.
+	Stored View
+
+	// Invalidated is a result of Validate: the indexes whose tokens the change must replace, although
+	// it writes none of their referrers.
+	Invalidated []Ref
 
 	input    map[string][]*Resource // by scope
 	position map[ID]int             // in the input, starting at 1; 0 for a stored resource
@@ -60,6 +67,13 @@ func NewValidator(input []*Resource, previous func(ID) *Resource) *Validator {
 func Validate(set []*Resource, previous func(ID) *Resource, complete func(vpc string) bool) diag.Diagnostics {
 	v := NewValidator(slices.DeleteFunc(slices.Clone(set), func(r *Resource) bool { return !isInput(r) }), previous)
 	v.Complete = complete
+	stored := NewGraph()
+	for _, r := range set {
+		if old := previous(r.ID()); old != nil {
+			stored.Put(old)
+		}
+	}
+	v.Stored = stored
 	desired := NewGraph(set...)
 	if found := v.CheckCounts(desired); v.farOverLimit {
 		return found
@@ -81,6 +95,7 @@ func ValidateSet(ctx context.Context, set *Set, stored *Graph, newView func(desi
 	}
 	view := newView(desired)
 	v := NewValidator(set.Resources, stored.Get)
+	v.Stored = stored
 	if found := v.CheckCounts(view); v.farOverLimit {
 		return found, nil
 	}
@@ -120,7 +135,9 @@ func (v *Validator) Validate(ctx context.Context, desired View, resources []*Res
 		if vpc != SharedScope && !shouldStop() {
 			v.checkTierOverlaps(vpc)
 			v.checkServiceLimits(vpc)
+			v.checkEarlyDropLimit(vpc)
 			v.checkGroupLimits(vpc)
+			v.checkMemberLimits(vpc)
 		}
 	}
 	if err := ctx.Err(); err != nil {
@@ -136,6 +153,7 @@ func (v *Validator) start(desired View) {
 	v.holders = map[string][]ID{}
 	v.diags = nil
 	v.counted = 0
+	v.Invalidated = nil
 }
 
 // finish returns the diagnostics since start.

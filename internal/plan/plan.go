@@ -177,6 +177,7 @@ type scopePlanner struct {
 	before, after model.View
 	affected      []*change
 	dependents    []*model.Resource // to validate here, even if another scope writes them
+	invalidated   []model.Ref       // see model.Validator.Invalidated
 	result        api.VPCPlan
 	overridden    []string // the names of the overridden expectations
 

@@ -361,6 +361,7 @@ func (p *planner) validateDesired(ctx context.Context) error {
 	validator.SchemaVersion = p.db.SchemaVersion()
 	validator.UnknownChassis = p.request.UnknownChassis
 	validator.Untracked = p.snap.NewReadSet().View(p.plan.Desired)
+	validator.Stored = p.snap.Graph
 	seen := map[diag.Diagnostic]bool{} // two scopes may validate the same dependent
 	for _, sp := range p.sortedScopes() {
 		resources := sp.dependents
@@ -386,6 +387,7 @@ func (p *planner) validateDesired(ctx context.Context) error {
 				p.report(d)
 			}
 		}
+		sp.invalidated = validator.Invalidated
 	}
 	if p.snap.Incomplete() {
 		return errors.New("the snapshot is incomplete") // store.Read calls again

@@ -165,6 +165,7 @@ func (g *commitGroup) writeRecords(batch *store.Batch, changes []*change) {
 	}
 	for _, sp := range g.scopes {
 		batch.Guard(sp.reads, skip)
+		batch.ReplaceTokens(sp.invalidated)
 	}
 }
 

@@ -99,6 +99,9 @@ func (b *Batch) AddDependent(r *model.Resource) {
 	b.refs = append(b.refs, slices.DeleteFunc(r.Refs(), func(ref model.Ref) bool { return ref.To.Scope() != model.SharedScope })...)
 }
 
+// ReplaceTokens invalidates the reads of some indexes, as writing a resource with these references would.
+func (b *Batch) ReplaceTokens(refs []model.Ref) { b.refs = append(b.refs, refs...) }
+
 func (b *Batch) currentEntry(key string) *entry {
 	if e, ok := b.pending[key]; ok {
 		return e

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/server/client"
 	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
@@ -57,4 +58,51 @@ func measureGroupChanges(t *testing.T, path string, n Network) (measured []traff
 	}
 	require.ElementsMatch(t, versions, readVersions())
 	return measured
+}
+
+// countingView counts the resources and sums that are read through it.
+type countingView struct {
+	*model.Graph
+	reads int
+}
+
+func (v *countingView) Get(id model.ID) *model.Resource {
+	v.reads++
+	return v.Graph.Get(id)
+}
+
+func (v *countingView) Count(to model.ID, index model.Index) int {
+	v.reads++
+	return v.Graph.Count(to, index)
+}
+
+func (v *countingView) Referrers(to model.ID, index model.Index) []*model.Resource {
+	referrers := v.Graph.Referrers(to, index)
+	v.reads += len(referrers)
+	return referrers
+}
+
+// The server's cache hides these reads from the proxy of the other tests.
+func TestLimitOfRemoteGroupDoesNotReadItsMembers(t *testing.T) {
+	countReads := func(members, rules int, isNearLimit bool) int {
+		text := strings.ReplaceAll(Network{VPCs: 1, Tiers: 1, Attachments: members}.YAML(), "{tier:", "{securityGroups: [g], tier:") +
+			"---\n{apiVersion: ovn-vpc/v1, kind: SecurityGroup, metadata: {name: g, vpc: " + VPC + "}, spec: {rules: [" +
+			strings.Repeat("{securityGroups: [g]}, ", rules) + "]}}"
+		set, diags := manifest.Load(manifest.Input{Name: "specs", Data: []byte(text)})
+		require.Empty(t, diags)
+		joining := set.Get(model.ID{Kind: model.KindAttachment, VPC: VPC, Name: "vm-0"})
+		desired := model.NewGraph(set.Resources...)
+		stored := desired.Clone()
+		stored.Delete(joining.ID())
+
+		view := &countingView{Graph: desired}
+		storedView := &countingView{Graph: stored}
+		validator := model.NewValidator([]*model.Resource{joining}, stored.Get)
+		validator.Stored = storedView
+		require.Empty(t, validator.Validate(view, []*model.Resource{joining}))
+		require.Equal(t, isNearLimit, len(validator.Invalidated) > 0)
+		return view.reads + storedView.reads
+	}
+	require.Equal(t, countReads(10, 3, false), countReads(1000, 3, false))
+	require.Equal(t, countReads(10, 350, true), countReads(500, 350, true))
 }

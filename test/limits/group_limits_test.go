@@ -37,6 +37,27 @@ func formatTiers(n, rules int) string {
 	return formatResources(n, "Tier", "cidrs: ['fd00:#::/64'], acl: r1001") + formatResources(1, "ACL", formatRules(rules, "protocol: tcp"))
 }
 
+// formatMembers returns members of the first group, which take turns among the first tiers.
+func formatMembers(members, addresses, tiers int) string {
+	var out strings.Builder
+	for i := range members {
+		tier := 1001 + 2*(i%tiers)
+		fmt.Fprintf(&out, "---\n{apiVersion: ovn-vpc/v1, kind: Attachment, metadata: {name: m%d, vpc: v}, "+
+			"spec: {tier: r%d, securityGroups: [r1001], addresses: [%s]}}\n",
+			i, tier, formatList(addresses, fmt.Sprintf("'fd00:%d::%x:%%x'", tier, i)))
+	}
+	return out.String()
+}
+
+// formatUDPLoadBalancer returns a load balancer with the most listeners, and backends that are far
+// apart. Their tier denies egress, so that its datagrams are dropped before load balancing.
+func formatUDPLoadBalancer(backends int) string {
+	return formatResources(1, "Tier", "cidrs: ['fd00:1::/64'], acl: default-deny") +
+		formatResources(backends, "Attachment", "tier: r1001, addresses: ['fd00:1::#:0:0:2']") +
+		formatResources(1, "LoadBalancer", "scheme: internal, tier: r1001, address: 'fd00:1::9', listeners: ["+
+			formatList(model.MaxListeners, "{protocol: udp, port: %d}")+"], backends: ["+formatList(backends, "r%d")+"]")
+}
+
 // groupLimits holds, by a substring of the error, the largest valid argument of a function that builds specs.
 var groupLimits = map[string]struct {
 	maximum int
@@ -60,8 +81,18 @@ var groupLimits = map[string]struct {
 		return formatTiers(1, 0) + formatResources(n, "Attachment", "tier: r1001") +
 			formatResources(1, "VirtualIP", "tier: r1001, attachments: ["+formatList(n, "r%d")+"]")
 	}},
-	"1801 ingress rules": {model.MaxRulesWithGroups, func(n int) string { return formatTiers(1, n) + formatGroup(0, "") }},
-	"5100 intersections": {model.MaxIntersections / 100, func(n int) string { return formatTiers(2, 100) + formatGroup(n, "protocol: all") }},
+	"2100 security group rules": {model.MaxVPCGroupRules / 100, func(n int) string {
+		return formatResources(n, "SecurityGroup", formatRules(100, "protocol: all"))
+	}},
+	// Each tier needs 30 rules x 2 rows x a little more than 1,000 addresses.
+	"matches on a hypervisor": {3, func(n int) string {
+		return formatResources(n, "Tier", "cidrs: ['fd00:#::/64'], acl: default-allow") +
+			formatGroup(30, "securityGroups: [r1001]") + formatMembers(20, 50, n)
+	}},
+	// 51 ports x about 50 prefixes for each backend.
+	"matches for UDP load balancers": {18, formatUDPLoadBalancer},
+	"1801 ingress rules":             {model.MaxRulesWithGroups, func(n int) string { return formatTiers(1, n) + formatGroup(0, "") }},
+	"5100 intersections":             {model.MaxIntersections / 100, func(n int) string { return formatTiers(2, 100) + formatGroup(n, "protocol: all") }},
 	"5100 pairs of a security group and a tier": {model.MaxGroupsTimesTiers / 100, func(n int) string {
 		return formatTiers(100, 0) + formatResources(n, "SecurityGroup", "")
 	}},
@@ -80,19 +111,29 @@ var groupLimits = map[string]struct {
 	}},
 }
 
+// loadAndValidate adds the VPC v to some documents, and returns their errors.
+func loadAndValidate(text string) (*model.Set, diag.Diagnostics) {
+	const vpc = "{apiVersion: ovn-vpc/v1, kind: VPC, metadata: {name: v}, spec: {cidrs: ['fd00::/16']}}\n"
+	set, diags := manifest.Load(manifest.Input{Name: "limits", Data: []byte(vpc + text)})
+	return set, append(diags, model.Validate(set.Resources, func(model.ID) *model.Resource { return nil }, nil)...).Errors()
+}
+
 func TestGroupLimitsAreExact(t *testing.T) {
-	validate := func(text string) diag.Diagnostics {
-		const vpc = "{apiVersion: ovn-vpc/v1, kind: VPC, metadata: {name: v}, spec: {cidrs: ['fd00::/16']}}\n"
-		set, diags := manifest.Load(manifest.Input{Name: "limits", Data: []byte(vpc + text)})
-		return append(diags, model.Validate(set.Resources, func(model.ID) *model.Resource { return nil }, nil)...).Errors()
-	}
 	for message, l := range groupLimits {
 		t.Run(message, func(t *testing.T) {
-			require.Empty(t, validate(l.build(l.maximum)).String())
-			diags := validate(l.build(l.maximum + 1))
+			_, diags := loadAndValidate(l.build(l.maximum))
+			require.Empty(t, diags.String())
+			_, diags = loadAndValidate(l.build(l.maximum + 1))
 			require.Contains(t, diags.String(), message)
 			require.Len(t, diags, 1)
 			require.NotZero(t, diags[0].Line)
 		})
 	}
+}
+
+func TestOrdinaryGroupsFitTheLimits(t *testing.T) {
+	const rule = "protocol: tcp, ports: [22, 8000-9000], securityGroups: [r1001]"
+	_, diags := loadAndValidate(formatResources(3, "Tier", "cidrs: ['fd00:#::/64'], acl: default-allow") +
+		formatGroup(5, rule) + formatMembers(5000, 1, 3))
+	require.Empty(t, diags.String())
 }

@@ -25,7 +25,8 @@ import (
 // numbers for docs/design/performance.md.
 func TestLimitsBoundTheFlows(t *testing.T) {
 	testflag.LongOnly(t)
-	const flowsPerMatch, baseFlows = 2, 20_000
+	const flowsPerMatch = 2
+	const baseFlows = 40_000 // for the tiers, ports and addresses themselves
 	openTiers := func(n int) string { return formatResources(n, "Tier", "cidrs: ['fd00:#::/64'], acl: default-allow") }
 	for name, shape := range map[string]struct {
 		largest int // argument of build

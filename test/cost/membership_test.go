@@ -50,7 +50,9 @@ func measureGroupChanges(t *testing.T, path string, n Network) (measured []traff
 		require.NoError(t, err)
 		return p.take()
 	}
-	patch(model.KindAttachment, "vm-1", "hostname", "first") // This traffic includes the server's start.
+	// This traffic includes the server's start, and the creation of tokens that are guarded for the first time.
+	patch(model.KindAttachment, "vm-1", "securityGroups", nil)
+	patch(model.KindAttachment, "vm-1", "securityGroups", []string{"g"})
 	measured = []traffic{
 		patch(model.KindAttachment, "vm-0", "securityGroups", nil),
 		patch(model.KindAttachment, "vm-0", "securityGroups", []string{"g"}),

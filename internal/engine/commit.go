@@ -3,16 +3,12 @@ package engine
 import (
 	"context"
 	"slices"
-	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/plan"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
 )
-
-// northdTimeout limits the wait for ovn-northd after deleting switches or routers.
-const northdTimeout = 15 * time.Second
 
 // step is one transaction of a plan.
 type step struct {
@@ -38,10 +34,10 @@ func (op *operation) commitSteps(ctx context.Context, p *plan.Plan, first int) e
 	op.result.Diagnostics = slices.Concat(op.warnings, p.Diagnostics)
 	op.nbCfg = 0
 	op.extendWaitScope(ctx, p)
-	// If ovn-northd is behind, another process may just have deleted a datapath.
-	op.deletedDatapaths = op.deletedDatapaths || p.Global.NbCfg > p.Global.SbCfg
 	for _, s := range steps[first:] {
-		if err := op.commitStep(ctx, s, s.number == len(steps)-1); err != nil {
+		callerWaits := op.bump && s.number == len(steps)-1
+		nbCfg, err := op.datapaths.commit(ctx, p.Global, s.transaction(), callerWaits)
+		if err != nil {
 			if hasErrorType[*nbdb.UnknownOutcomeError](err) {
 				op.uncertain = append(op.uncertain, s)
 				op.lostReply = err
@@ -49,6 +45,7 @@ func (op *operation) commitSteps(ctx context.Context, p *plan.Plan, first int) e
 			op.recordFailure(steps[s.number:], err)
 			return err
 		}
+		op.nbCfg = nbCfg
 		op.recordCommit(s)
 		if op.Progress != nil {
 			op.Progress(s.number+1, len(steps))
@@ -56,41 +53,6 @@ func (op *operation) commitSteps(ctx context.Context, p *plan.Plan, first int) e
 	}
 	op.final = p
 	return nil
-}
-
-// commitStep lets ovn-northd process deleted datapaths before any are inserted,
-// because version 26.03 aborts if it sees both at once.
-func (op *operation) commitStep(ctx context.Context, s step, last bool) error {
-	t := s.transaction()
-	hasNorthd := hasNorthdRun(s.plan.Global)
-	if hasNorthd && op.deletedDatapaths && plan.CountDatapaths(t, txn.Insert) > 0 {
-		op.waitForNorthd(ctx, op.nbCfg)
-	}
-	deletes := hasNorthd && plan.CountDatapaths(t, txn.Delete) > 0
-	op.deletedDatapaths = op.deletedDatapaths || deletes
-	callerWaits := last && op.bump
-	nbCfg, err := op.commit(ctx, t, deletes || callerWaits)
-	if err != nil {
-		return err
-	}
-	op.nbCfg = nbCfg
-	if deletes && last { // the caller's next operation may insert a datapath
-		op.waitForNorthd(ctx, nbCfg)
-	}
-	return nil
-}
-
-// hasNorthdRun reports whether ovn-northd has ever connected to the database.
-func hasNorthdRun(global *nbdb.NBGlobal) bool { return global.Options["northd_internal_version"] != "" }
-
-// waitForNorthd gives up after a while, so that a stopped ovn-northd does not block changes.
-func (op *operation) waitForNorthd(ctx context.Context, nbCfg int) {
-	limited, cancel := context.WithTimeout(ctx, northdTimeout)
-	defer cancel()
-	if err := op.waitFor(limited, api.WaitSB, nbCfg, api.WaitScope{}); err != nil && ctx.Err() == nil {
-		op.Log.Warn("ovn-northd is not responding; continuing", "error", err)
-	}
-	op.deletedDatapaths = false
 }
 
 // clearFailures reduces the result to what earlier attempts have committed.

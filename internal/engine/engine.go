@@ -41,6 +41,8 @@ type Engine struct {
 	queues    *queues
 	probing   *sync.Mutex // held while a probe decides whether to increment nb_cfg
 	lastProbe *coveringProbe
+	// northdTimeout limits a wait for OVN that the caller has not asked for.
+	northdTimeout time.Duration
 }
 
 // Options are the settings that can differ between callers.
@@ -80,15 +82,16 @@ type Southbound interface {
 // New returns an engine for an installation.
 func New(nb nbdb.Database, owner, manager string) *Engine {
 	return &Engine{
-		NB:        nb,
-		Owner:     owner,
-		Options:   Options{Manager: manager},
-		Now:       time.Now,
-		Rand:      rand.Uint64,
-		Log:       slog.New(slog.DiscardHandler),
-		queues:    &queues{waiting: map[queueKey][]*queuedEdit{}},
-		probing:   &sync.Mutex{},
-		lastProbe: &coveringProbe{},
+		NB:            nb,
+		Owner:         owner,
+		Options:       Options{Manager: manager},
+		Now:           time.Now,
+		Rand:          rand.Uint64,
+		Log:           slog.New(slog.DiscardHandler),
+		queues:        &queues{waiting: map[queueKey][]*queuedEdit{}},
+		probing:       &sync.Mutex{},
+		lastProbe:     &coveringProbe{},
+		northdTimeout: 15 * time.Second,
 	}
 }
 

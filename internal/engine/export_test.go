@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
@@ -21,3 +22,6 @@ func (e *Engine) QueuedEdits() (count int) {
 	}
 	return count
 }
+
+// SetNorthdTimeout replaces the time after which a creation proceeds without ovn-northd.
+func (e *Engine) SetNorthdTimeout(timeout time.Duration) { e.northdTimeout = timeout }

@@ -20,6 +20,7 @@ type hookedDB struct {
 	nbdb.Database
 	sent, committed atomic.Int64 // transactions
 	beforeSelect    func()
+	beforeWait      func(target int)
 	schemaVersion   string
 
 	mu    sync.Mutex
@@ -73,6 +74,13 @@ func (db *hookedDB) Select(ctx context.Context, queries ...nbdb.Query) ([][]nbdb
 		db.beforeSelect()
 	}
 	return db.Database.Select(ctx, queries...)
+}
+
+func (db *hookedDB) WaitCfg(ctx context.Context, column string, target int) error {
+	if db.beforeWait != nil {
+		db.beforeWait(target)
+	}
+	return db.Database.WaitCfg(ctx, column, target)
 }
 
 func (db *hookedDB) SchemaVersion() string {

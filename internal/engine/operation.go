@@ -64,10 +64,10 @@ type operation struct {
 
 	approved map[model.ID]bool // the deletions of the plan that matched PlanDigest
 
-	final            *plan.Plan // the plan that completed the operation
-	result           api.Result
-	nbCfg            int  // of the last transaction that incremented it
-	deletedDatapaths bool // ovn-northd may not have seen a deletion yet
+	final     *plan.Plan // the plan that completed the operation
+	result    api.Result
+	nbCfg     int // of the last transaction, if that incremented it
+	datapaths datapathCommitter
 }
 
 // newOperation returns an operation on the scopes of some resources.
@@ -77,6 +77,7 @@ func (e *Engine) newOperation(kind api.Operation, ids []model.ID, build buildFun
 		attemptLimit:  maxAttempts,
 		selection:     selectScopes(ids),
 		build:         build,
+		datapaths:     datapathCommitter{engine: e},
 		ids:           ids,
 		awaitsChassis: e.AwaitsChassis,
 		result:        api.Result{VPCs: []api.VPCResult{}, DryRun: e.DryRun},

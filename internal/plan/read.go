@@ -19,7 +19,7 @@ func (p *planner) selectRows(ctx context.Context, queries []nbdb.Query) ([][]nbd
 		return p.db.Select(ctx, queries...)
 	}
 	results, err := p.db.Select(ctx, append(queries,
-		nbdb.Query{Table: nbdb.NBGlobalTable, Columns: []string{"options", "nb_cfg", "sb_cfg"}})...)
+		nbdb.Query{Table: nbdb.NBGlobalTable, Columns: []string{"options"}})...)
 	if err != nil {
 		return nil, err
 	}

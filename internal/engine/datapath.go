@@ -1,0 +1,185 @@
+package engine
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/plan"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
+)
+
+// maxDeletionWaits limits the deletions that one creation waits for, so that other writers cannot starve it.
+const maxDeletionWaits = 3
+
+// All owners in a database share one deletion row.
+const (
+	deletionTable   = "Chassis_Template_Var"
+	deletionUUID    = "7d0f3c52-5b1e-4c7a-9f64-0e58a9fe0001"
+	deletionChassis = nbdb.KeyPrefix + "datapath-deletion" // no such chassis exists
+	// keyDeletion is a key of external_ids. Its value is the nb_cfg of the latest deletion,
+	// or a random text until the deleting writer has learned that number.
+	keyDeletion = nbdb.KeyPrefix + "nb-cfg"
+)
+
+// deletionRow is the row that every deletion of a switch or router changes.
+type deletionRow struct {
+	UUID        string            `ovsdb:"_uuid"`
+	ExternalIDs map[string]string `ovsdb:"external_ids"`
+}
+
+func (*deletionRow) Table() string            { return deletionTable }
+func (r *deletionRow) ID() string             { return r.UUID }
+func (r *deletionRow) IDs() map[string]string { return r.ExternalIDs }
+
+// guard requires that keyDeletion has a value.
+func (r *deletionRow) guard(value string) txn.Guard {
+	// Defaults also accepts a row from which the key was removed by hand.
+	return txn.Guard{Table: deletionTable, Row: r.UUID, Name: deletionChassis, Defaults: map[string]string{keyDeletion: value}}
+}
+
+// set replaces the value of keyDeletion.
+func (r *deletionRow) set(value string) txn.EntryChange {
+	return txn.EntryChange{Table: deletionTable, Row: r.UUID, Set: map[string]string{keyDeletion: value}}
+}
+
+// datapathCommitter commits the transactions of one operation so that ovn-northd 26.03 survives them.
+// That version aborts if one incremental run has both a deleted and a new switch, or both a deleted
+// and a new router. See docs/design/datapaths.md.
+type datapathCommitter struct {
+	engine *Engine
+	// northdStopped is set after a wait has timed out. The operation then waits no more.
+	northdStopped bool
+}
+
+// hasNorthdRun reports whether ovn-northd has ever connected to the database.
+func hasNorthdRun(global *nbdb.NBGlobal) bool { return global.Options["northd_internal_version"] != "" }
+
+// commit is Engine.commit for a transaction that may insert or delete datapaths.
+func (c *datapathCommitter) commit(ctx context.Context, global *nbdb.NBGlobal, t txn.Transaction, bump bool) (nbCfg int, err error) {
+	deletes := plan.CountDatapaths(t, txn.Delete) > 0
+	inserts := plan.CountDatapaths(t, txn.Insert) > 0
+	changesDatapaths := deletes || inserts
+	if !changesDatapaths || !hasNorthdRun(global) {
+		return c.engine.commit(ctx, t, bump)
+	}
+	row, err := c.ensureDeletionRow(ctx)
+	switch {
+	case hasErrorType[*nbdb.FeatureError](err): // OVN before 22.12 has neither the table nor the defect
+		return c.engine.commit(ctx, t, bump)
+	case err != nil:
+		return 0, fmt.Errorf("reading the latest deletion of a switch or router: %w", err)
+	case deletes:
+		return c.commitDeletion(ctx, row, t)
+	default:
+		return c.commitCreation(ctx, row, t, bump)
+	}
+}
+
+// ensureDeletionRow reads the deletion row, and inserts it if it is missing.
+func (c *datapathCommitter) ensureDeletionRow(ctx context.Context) (*deletionRow, error) {
+	// The UUID differs in a restored database.
+	results, err := c.engine.NB.Select(ctx, nbdb.Query{Model: &deletionRow{}, Where: map[string]any{"chassis": deletionChassis}})
+	if err != nil {
+		return nil, err
+	}
+	if len(results[0]) > 0 {
+		return results[0][0].(*deletionRow), nil
+	}
+	row := &deletionRow{UUID: deletionUUID, ExternalIDs: map[string]string{keyDeletion: "0"}}
+	insert := txn.RowChange{
+		Op:      txn.Insert,
+		Table:   deletionTable,
+		UUID:    row.UUID,
+		Columns: []txn.ColumnChange{{Column: "chassis", New: deletionChassis}, {Column: "external_ids", New: row.ExternalIDs}},
+	}
+	_, err = c.engine.NB.Commit(ctx, txn.Transaction{Rows: []txn.RowChange{insert}}, false)
+	if err != nil && !hasErrorType[*nbdb.ConflictError](err) { // after a conflict, another writer has inserted it
+		return nil, err
+	}
+	return row, nil
+}
+
+// commitDeletion commits a transaction that deletes datapaths, and increments nb_cfg. It does not wait.
+func (c *datapathCommitter) commitDeletion(ctx context.Context, row *deletionRow, t txn.Transaction) (nbCfg int, err error) {
+	token := "pending-" + rand.Text()[:16]
+	// ovn-northd has no incremental handler for this column, so the run that sees the deletion is a full recompute.
+	recompute := txn.EntryChange{Table: deletionTable, Row: row.UUID, Column: "variables", Set: map[string]string{"deletion": token}}
+	t.Entries = append(slices.Clip(t.Entries), row.set(token), recompute)
+	nbCfg, err = c.engine.commit(ctx, t, true)
+	if err != nil {
+		return 0, err
+	}
+
+	// OVSDB cannot copy one column to another, so recording nb_cfg takes a second transaction.
+	record := txn.Transaction{
+		Guards:  []txn.Guard{row.guard(token)},
+		Entries: []txn.EntryChange{row.set(strconv.Itoa(nbCfg))},
+	}
+	_, err = c.engine.NB.Commit(ctx, record, false)
+	if err != nil && !hasErrorType[*nbdb.ConflictError](err) { // after a conflict, the row describes a later deletion
+		c.engine.Log.Warn("cannot record the nb_cfg of a deletion", "error", err)
+	}
+	return nbCfg, nil
+}
+
+// commitCreation commits a transaction that inserts datapaths, after ovn-northd has processed the latest deletion.
+func (c *datapathCommitter) commitCreation(ctx context.Context, row *deletionRow, t txn.Transaction, bump bool) (nbCfg int, err error) {
+	for range maxDeletionWaits {
+		deletion := row.ExternalIDs[keyDeletion]
+		if err := c.waitForDeletion(ctx, deletion); err != nil {
+			return 0, err
+		}
+		if c.northdStopped {
+			break
+		}
+		guarded := t
+		guarded.Guards = append(slices.Clip(t.Guards), row.guard(deletion))
+		nbCfg, commitErr := c.engine.commit(ctx, guarded, bump)
+		if !hasErrorType[*nbdb.ConflictError](commitErr) {
+			return nbCfg, commitErr
+		}
+		row, err = c.ensureDeletionRow(ctx)
+		if err != nil {
+			return 0, err
+		}
+		if row.ExternalIDs[keyDeletion] == deletion { // one of the plan's own guards has failed
+			return 0, commitErr
+		}
+	}
+	// The recompute that each deletion causes still protects ovn-northd.
+	return c.engine.commit(ctx, t, bump)
+}
+
+// waitForDeletion waits until ovn-northd has processed the deletion with this value of keyDeletion, or sets northdStopped.
+func (c *datapathCommitter) waitForDeletion(ctx context.Context, deletion string) error {
+	if c.northdStopped {
+		return nil
+	}
+	global, err := c.engine.readGlobal(ctx)
+	if err != nil {
+		return err
+	}
+	target := global.NbCfg // this covers a deletion whose number is unknown, or from before a reset of nb_cfg
+	if recorded, err := strconv.Atoi(deletion); err == nil {
+		target = min(target, recorded)
+	}
+	if global.SbCfg >= target {
+		return nil
+	}
+	limited, cancel := context.WithTimeout(ctx, c.engine.northdTimeout)
+	defer cancel()
+	err = c.engine.NB.WaitCfg(limited, "sb_cfg", target)
+	switch {
+	case err == nil:
+		return nil
+	case ctx.Err() != nil:
+		return fmt.Errorf("ovn-northd has not processed the deletion of a switch or router: %w", err)
+	}
+	c.engine.Log.Warn("ovn-northd is not responding; continuing", "error", err)
+	c.northdStopped = true
+	return nil
+}

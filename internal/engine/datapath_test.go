@@ -1,0 +1,116 @@
+package engine_test
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+)
+
+// fakeNorthd advances sb_cfg only when the engine waits for it.
+type fakeNorthd struct {
+	waits   []int // the awaited values of nb_cfg
+	stopped bool
+}
+
+// newFakeNorthdFixture returns shop and the VPCs v0 to v9 in a database that ovn-northd seems to have connected to.
+func newFakeNorthdFixture(t *testing.T) (*fixture, *fakeNorthd) {
+	f := newFixture(t, shop)
+	f.storeEachKind()
+	f.nbctl("set", "NB_Global", ".", "options:northd_internal_version=test")
+	northd := &fakeNorthd{}
+	f.db.beforeWait = func(target int) {
+		northd.waits = append(northd.waits, target)
+		if !northd.stopped {
+			f.nbctl("set", "NB_Global", ".", "sb_cfg="+strconv.Itoa(target))
+		}
+	}
+	for i := range 10 {
+		f.apply(vpc(fmt.Sprint("v", i), "10.0.0.0/16"))
+	}
+	return f, northd
+}
+
+func (f *fixture) nbCfg() int { return f.rows(nbdb.NBGlobalTable)[0].(*nbdb.NBGlobal).NbCfg }
+
+func TestCreationWaitsForDeletionAfterPlanning(t *testing.T) {
+	f, northd := newFakeNorthdFixture(t)
+	f.nbctl("ls-del", "shop/db")
+	for i, creation := range []action{
+		func(f *fixture) error { return errorOf(f.Drift(f.ctx, "shop", true, api.WaitNone)) },
+		func(f *fixture) error { return f.applyPlan(f.plan(labVPC)) },
+		applying(webTier),
+		applying(corpNetwork),
+		editing(create(vpc("new", "10.0.0.0/16"))),
+	} {
+		northd.waits = nil
+		f.intercept(f.preempt(deleting(fmt.Sprint("VPC v", i))))
+		require.NoError(t, creation(f), i)
+		require.Equal(t, []int{f.nbCfg()}, northd.waits, i)
+		require.EqualValues(t, 2, f.db.sent.Load(), i)
+	}
+	f.requireConsistent()
+}
+
+func TestCreationWaitsOnlyForDeletions(t *testing.T) {
+	f, northd := newFakeNorthdFixture(t)
+	bump := func(f *fixture) error { return errorOf(f.Bump(f.ctx)) }
+	f.delete("VPC v0")
+	require.Empty(t, northd.waits, "a deletion does not wait")
+	deletion := f.nbCfg()
+
+	require.NoError(t, bump(f))
+	f.intercept(f.preempt(bump))
+	f.apply(webTier)
+	require.EqualValues(t, 1, f.db.sent.Load())
+	f.apply(labVPC)
+	require.Equal(t, []int{deletion}, northd.waits)
+}
+
+func TestCreationWaitsForDeletionWithoutRecordedNumber(t *testing.T) {
+	f, northd := newFakeNorthdFixture(t)
+	f.intercept(pass, loseRequest)
+	f.delete("VPC v0")
+	f.apply(webTier)
+	require.Equal(t, []int{f.nbCfg()}, northd.waits)
+}
+
+func TestDeletionsDoNotStarveCreation(t *testing.T) {
+	f, northd := newFakeNorthdFixture(t)
+	saved := f.plan(webTier) // a saved plan gets no second attempt
+	peer := f.newPeer()
+	deleted := 0
+	deleteFirst := func(commit func() error) error {
+		peer.delete(fmt.Sprint("VPC v", deleted))
+		deleted++
+		return commit()
+	}
+	f.intercept(slices.Repeat([]hook{deleteFirst}, 4)...)
+	require.NoError(t, f.applyPlan(saved))
+	require.Len(t, northd.waits, 2)
+	require.EqualValues(t, 4, f.db.sent.Load())
+}
+
+func TestStalePlanIsNotMistakenForDeletion(t *testing.T) {
+	f, _ := newFakeNorthdFixture(t)
+	saved := f.plan(webTier)
+	f.intercept(f.preempt(applying(tier("half", "10.0.3.0/25")), deleting("VPC v0")))
+	requireError[*api.ConflictError](t, f.applyPlan(saved), "stale")
+	require.EqualValues(t, 2, f.db.sent.Load())
+}
+
+func TestCreationProceedsWithoutNorthd(t *testing.T) {
+	f, northd := newFakeNorthdFixture(t)
+	northd.stopped = true
+	f.SetNorthdTimeout(time.Millisecond)
+	f.delete("VPC v0")
+	f.apply(webTier + labVPC)
+	require.Len(t, northd.waits, 1, "an operation gives up only once")
+	f.requireConsistent()
+}

@@ -160,7 +160,7 @@ func (g gatewayValidator) checkRoutes() {
 
 func (g gatewayValidator) checkRoutedTiers() {
 	at := fieldRef{g.Gateway, "spec.routedTiers"}
-	changed := !Equal(g.v.Previous(g.Gateway.ID()), g.Gateway)
+	changed := g.mayRouteMore()
 	takenByOthers := sync.OnceValue(g.collectPrefixesOfOtherVPCs)
 	for _, tier := range g.routedTiers() {
 		prefixes, cidrs := g.routedPrefixesOf(tier), fieldRef{tier, "spec.cidrs"}
@@ -188,6 +188,31 @@ func (g gatewayValidator) checkRoutedTiers() {
 			}
 		}
 	}
+}
+
+// mayRouteMore reports whether the gateway is new, or changes a field that selects its routed prefixes.
+func (g gatewayValidator) mayRouteMore() bool {
+	stored := g.v.Previous(g.Gateway.ID())
+	if stored == nil {
+		return true
+	}
+	previous := stored.Spec.(*GatewaySpec)
+	return !slices.Equal(previous.RoutedTiers, g.Spec.RoutedTiers) || !slices.Equal(previous.Addresses, g.Spec.Addresses) ||
+		previous.usesSNAT() != g.Spec.usesSNAT()
+}
+
+// routesNewPrefix reports whether a change lets a gateway route addresses that it did not route before.
+func routesNewPrefix(before, after View, gateway ID) bool {
+	listRouted := func(v View) []netip.Prefix {
+		if r := v.Get(gateway); r != nil {
+			if uplink := UplinkOf(v, r); uplink != nil {
+				return uplink.RoutedPrefixes()
+			}
+		}
+		return nil
+	}
+	old := iputil.SetOf(listRouted(before))
+	return slices.ContainsFunc(listRouted(after), func(p netip.Prefix) bool { return !old.ContainsPrefix(p) })
 }
 
 // collectPrefixesOfOtherVPCs guards only the network's index, so that a plan names no other VPC. That

@@ -21,6 +21,24 @@ type View interface {
 	Holders(Claim) []ID
 }
 
+// GuardingView is a View whose reads become preconditions. It lets a reader depend on less than a
+// whole record, which matters if another tenant can write that record.
+type GuardingView interface {
+	View
+	// Unguarded returns the same resources without preconditions.
+	Unguarded() View
+	// GuardOffer adds a precondition on the Offer of a VPC to a peer, or on its absence.
+	GuardOffer(vpc, peer string)
+}
+
+// Unguarded returns a view of the same resources whose reads add no preconditions.
+func Unguarded(v View) View {
+	if guarding, ok := v.(GuardingView); ok {
+		return guarding.Unguarded()
+	}
+	return v
+}
+
 // List returns a VPC's resources of one kind, or all resources of a Shared kind.
 // Listing a Shared kind adds no precondition, so concurrent additions are not detected.
 func List(v View, vpc string, kind Kind) []*Resource {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net/netip"
+	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/model/internal/fieldpath"
@@ -40,26 +41,51 @@ type PeeringSide struct {
 func (l PeerLink) Reverse() PeerLink { return PeerLink{Local: l.Remote, Remote: l.Local} }
 
 // LinkOf returns the link of a Peering, or false if the peering is pending. It is also pending
-// if the view lacks one of the VPCs.
+// if the view lacks one of the VPCs. Its only preconditions are the offers of both sides.
 func LinkOf(v View, peering *Resource) (PeerLink, bool) {
 	if !isValid(peering, "spec") {
 		return PeerLink{}, false
 	}
-	for _, other := range List(v, peering.Spec.(*PeeringSpec).Peer, KindPeering) {
-		if isValid(other, "spec") && other.Spec.(*PeeringSpec).Peer == peering.Scope() {
-			link := PeerLink{Local: newPeeringSide(v, peering), Remote: newPeeringSide(v, other)}
-			return link, v.Get(VPCID(link.Local.VPC)) != nil && v.Get(VPCID(link.Remote.VPC)) != nil
+	vpc := peering.Scope()
+	peer := PeerOf(peering)
+	guardOffer(v, vpc, peer)
+	other := FindPeering(v, peer, vpc)
+	if other == nil {
+		return PeerLink{}, false
+	}
+	v = Unguarded(v)
+	link := PeerLink{Local: newPeeringSide(v, peering), Remote: newPeeringSide(v, other)}
+	return link, v.Get(VPCID(vpc)) != nil && v.Get(VPCID(peer)) != nil
+}
+
+// FindPeering returns the Peering of a VPC that names a peer, or nil. Its only precondition is that offer.
+func FindPeering(v View, vpc, peer string) *Resource {
+	guardOffer(v, vpc, peer)
+	for _, peering := range List(Unguarded(v), vpc, KindPeering) {
+		if isValid(peering, "spec") && PeerOf(peering) == peer {
+			return peering
 		}
 	}
-	return PeerLink{}, false
+	return nil
+}
+
+func guardOffer(v View, vpc, peer string) {
+	if guarding, ok := v.(GuardingView); ok {
+		guarding.GuardOffer(vpc, peer)
+	}
 }
 
 func newPeeringSide(v View, peering *Resource) PeeringSide {
-	side := PeeringSide{VPC: peering.Scope(), Peering: peering, Prefixes: peering.Spec.(*PeeringSpec).CIDRs}
-	if side.Prefixes == nil {
-		side.Prefixes = prefixesOf(v.Get(VPCID(side.VPC)))
+	vpc := v.Get(VPCID(peering.Scope()))
+	return PeeringSide{VPC: peering.Scope(), Peering: peering, Prefixes: peering.Spec.(*PeeringSpec).listOffered(vpc)}
+}
+
+// listOffered returns the prefixes that the Peering offers. vpc is its own VPC, or nil.
+func (s *PeeringSpec) listOffered(vpc *Resource) []netip.Prefix {
+	if s.CIDRs == nil {
+		return prefixesOf(vpc)
 	}
-	return side
+	return s.CIDRs
 }
 
 // PeerLinks returns the active peerings of a VPC, sorted by name.
@@ -141,13 +167,27 @@ func validateLink(v *Validator, link PeerLink, vpc *Resource) {
 			fix, fieldRef{r, "spec.peer"}, cause)
 		return
 	}
-	if !isInput(r) && !isInput(vpc) {
+	// Reading the peer's routing table conflicts with the peer's writers, so only new prefixes do it.
+	hasInput := isInput(r) || isInput(vpc)
+	if !hasInput || !offersNewPrefix(v, link.Local) {
 		return
 	}
 	if p, _ := findPeerConflict(v, link.Reverse()); p.IsValid() {
 		v.rejectFirstInput(fmt.Sprintf("%s overlaps addresses that the peer VPC %s already uses", p, link.Remote.VPC),
 			fix, fieldRef{r, "spec.cidrs"}, fieldRef{vpc, "spec.cidrs"})
 	}
+}
+
+// offersNewPrefix reports whether a side has a prefix that its stored Peering does not offer. A part of
+// a stored prefix is new too, because it can be the destination of a route in the peer.
+func offersNewPrefix(v *Validator, side PeeringSide) bool {
+	peering := v.Previous(side.Peering.ID())
+	vpc := v.Previous(VPCID(side.VPC))
+	if peering == nil || vpc == nil {
+		return true
+	}
+	stored := peering.Spec.(*PeeringSpec).listOffered(vpc)
+	return slices.ContainsFunc(side.Prefixes, func(p netip.Prefix) bool { return !slices.Contains(stored, p) })
 }
 
 // findPeerConflict returns a remote prefix that does not fit into the local routing table, with the

@@ -10,6 +10,45 @@ import (
 // DefinesLinks reports whether the resources of a kind determine the PeerLinks of their VPC.
 func (k Kind) DefinesLinks() bool { return k == KindVPC || k == KindPeering }
 
+// MustAgreeWithLinks reports whether the PeerLinks of a VPC can affect the validity of a change to
+// a resource of this kind, or the rows that must follow it. Tiers are inside their VPC's prefixes, which no peer overlaps.
+func (k Kind) MustAgreeWithLinks() bool {
+	return k.DefinesLinks() || k == KindRoute || k == KindGateway || k == KindExternalNetwork
+}
+
+// Offer is one VPC's part of a link. The peer's rows depend on nothing else in that VPC.
+type Offer struct {
+	Peering  ID
+	Prefixes []netip.Prefix
+}
+
+// Equal reports whether two offers are the same.
+func (o Offer) Equal(other Offer) bool {
+	return o.Peering == other.Peering && slices.Equal(o.Prefixes, other.Prefixes)
+}
+
+// ListOffers returns the offers of a VPC by peer, whether active or pending.
+func ListOffers(v View, vpc string) map[string]Offer {
+	offers := map[string]Offer{}
+	if v.Get(VPCID(vpc)) == nil {
+		return offers
+	}
+	for _, peering := range List(v, vpc, KindPeering) {
+		offers[PeerOf(peering)] = Offer{Peering: peering.ID(), Prefixes: newPeeringSide(v, peering).Prefixes}
+	}
+	return offers
+}
+
+// ListLinkDependents returns the resources of a VPC whose rows depend on its link to a peer. Gateways
+// do, because they accept only the sources that are not routed to a peer.
+func ListLinkDependents(v View, vpc, peer string) []*Resource {
+	dependents := List(v, vpc, KindGateway)
+	if peering := FindPeering(v, vpc, peer); peering != nil {
+		dependents = append(dependents, peering)
+	}
+	return dependents
+}
+
 // PeerOf returns the other VPC on which a resource's rows and status depend, or "". r may be nil.
 func PeerOf(r *Resource) string {
 	if r == nil || r.Kind != KindPeering {

@@ -49,10 +49,31 @@ func (r *Resource) Refs() []Ref {
 
 func (ref Ref) isActive(v View) bool { return ref.ShadowedBy == ID{} || v.Get(ref.ShadowedBy) == nil }
 
+// AffectsIndex reports whether a write of the referrer, or of something that it depends on, matters to the
+// readers of the reference's index. That is always so within a VPC. The tenants that share an offering or
+// a network read its index only to check that there is room, so only taking more matters to them.
+func (ref Ref) AffectsIndex(before, after View, referrer ID) bool {
+	switch {
+	case ref.Index == indexRoutedGateways:
+		return routesNewPrefix(before, after, referrer)
+	case ref.To.Kind == KindVPCOffering:
+		uses := func(v View) bool {
+			vpc := v.Get(referrer)
+			return vpc != nil && vpc.Spec.(*VPCSpec).offeringID() == ref.To
+		}
+		return uses(after) && !uses(before)
+	}
+	return true
+}
+
 // MissingRef returns a resource that r requires and the view lacks, if there is one.
 func (r *Resource) MissingRef(v View) (ID, bool) {
 	for _, ref := range r.Refs() {
-		if !ref.Optional && ref.isActive(v) && v.Get(ref.To) == nil {
+		view := v
+		if ref.To.Kind == KindVPC { // it is deleted only together with r, so its other changes need not conflict
+			view = Unguarded(v)
+		}
+		if !ref.Optional && ref.isActive(v) && view.Get(ref.To) == nil {
 			return ref.To, true
 		}
 	}

@@ -87,6 +87,14 @@ func Equal(a, b *Resource) bool {
 	return errX == nil && errY == nil && bytes.Equal(x, y) && a.Manager == b.Manager && a.Request == b.Request
 }
 
+// EqualSpecs reports whether two versions of a resource differ at most in their metadata. Either may be nil.
+func EqualSpecs(a, b *Resource) bool {
+	if a == nil || b == nil {
+		return a == b
+	}
+	return Equal(a, a.WithSpec(b.Spec))
+}
+
 // nilIfEmpty normalizes a list that the stored form omits when it is empty.
 func nilIfEmpty[T any](list []T) []T {
 	if len(list) == 0 {

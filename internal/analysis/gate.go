@@ -46,12 +46,7 @@ func getExisting(v model.View, ids []model.ID) (resources []*model.Resource) {
 
 // changesSpec reports whether a resource is created, deleted or gets another spec.
 func (c Change) changesSpec(id model.ID) bool {
-	before := c.Before.Get(id)
-	after := c.After.Get(id)
-	if before == nil || after == nil {
-		return before != after
-	}
-	return !model.Equal(before, before.WithSpec(after.Spec))
+	return !model.EqualSpecs(c.Before.Get(id), c.After.Get(id))
 }
 
 // affectsReach reports whether a resource's change can affect traffic between tiers, or the exposure.
@@ -103,7 +98,7 @@ func listExtraSources(attachment *model.Resource) []netip.Prefix {
 
 // affectsExpectations reports whether the change can make an expectation fail.
 func (c Change) affectsExpectations(ctx context.Context) bool {
-	if slices.ContainsFunc(c.Changed, c.isInPeer) && c.receivesNewPrefixes() {
+	if c.receivesNewPrefixes() {
 		return true
 	}
 	changed := slices.DeleteFunc(slices.Clone(c.Changed), func(id model.ID) bool {
@@ -148,8 +143,18 @@ func (c Change) affectsExpectations(ctx context.Context) bool {
 
 // receivesNewPrefixes reports whether a peer offers addresses that it did not offer before.
 func (c Change) receivesNewPrefixes() bool {
-	offersMore := func(peer string) bool { return model.OffersMore(c.Before, c.After, peer, c.VPC) }
-	return slices.ContainsFunc(model.ListPeers(c.VPC, c.After), offersMore)
+	checked := map[string]bool{}
+	for _, id := range c.Changed {
+		peer := id.Scope()
+		if !c.isInPeer(id) || checked[peer] {
+			continue
+		}
+		if model.OffersMore(c.Before, c.After, peer, c.VPC) {
+			return true
+		}
+		checked[peer] = true
+	}
+	return false
 }
 
 // DiffReach returns the traffic that a change opens and closes between tiers and from external networks, or

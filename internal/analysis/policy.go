@@ -49,7 +49,7 @@ func readPolicyInputs(v model.View, vpc string, extra []*model.Resource) []*mode
 		}
 	}
 	for _, link := range model.PeerLinks(v, vpc) {
-		if peer := v.Get(model.VPCID(link.Remote.VPC)); peer != nil {
+		if peer := model.Unguarded(v).Get(model.VPCID(link.Remote.VPC)); peer != nil { // only its offer is used
 			resources = append(resources, peer, link.Remote.Peering)
 		}
 	}
@@ -88,7 +88,9 @@ func compilePolicy(v model.View, vpc string, canView func(string) bool, resource
 	if v.Get(model.VPCID(vpc)) == nil {
 		return nil, nil
 	}
-	load := func(peer string) (*reach.Policy, error) { return buildPolicy(v, peer, canView) }
+	// A peer may change its policy right after a commit, without any check of this VPC's expectations.
+	// A precondition on that policy would thus guarantee nothing, but let the peer starve this VPC's writers.
+	load := func(peer string) (*reach.Policy, error) { return buildPolicy(model.Unguarded(v), peer, canView) }
 	policy, err := reach.NewWithPeers(vpc, resources, reach.Peers{Load: load, CanView: canView})
 	if e, ok := errors.AsType[*reach.TooComplexError](err); ok {
 		return nil, reject.Resource(e.ID, "spec.rules", e.Problem(), e.Fix())

@@ -209,6 +209,14 @@ func (c *change) chooseAction() {
 	}
 }
 
+// changesOnlyMetadata reports whether an update changes neither the spec nor any row. The action must have been chosen.
+func (c *change) changesOnlyMetadata() bool {
+	if c.action != api.ActionUpdate || len(c.missingClaims)+len(c.surplusClaims) > 0 {
+		return false
+	}
+	return model.EqualSpecs(c.before, c.after) && diffFragments(c.have, c.want).Empty()
+}
+
 func (c *change) toResourceChange() api.ResourceChange {
 	return api.ResourceChange{Action: c.action, Kind: c.id.Kind, VPC: c.id.VPC, Name: c.id.Name}
 }

@@ -42,7 +42,7 @@ func (sp *scopePlanner) includePeer(vpc string) {
 	}
 	peer := sp.planner.scopes[vpc]
 	peer.changedPeers = append(peer.changedPeers, sp)
-	for _, r := range model.Structure(peer.after, vpc) {
+	for _, r := range model.ListLinkDependents(peer.after, vpc, sp.scope) {
 		peer.includeResource(r.ID())
 	}
 	sp.joinGroups(peer)
@@ -65,6 +65,28 @@ func (sp *scopePlanner) findCause(peer string) *model.Resource {
 // isRequested reports whether the request names the scope. Otherwise the scope is a peer that has only
 // dependent updates. Its consent authorizes those, and the request's options do not apply to it.
 func (sp *scopePlanner) isRequested() bool { return sp.cause == nil }
+
+// isForeign reports whether a scope is a VPC that the request does not name.
+func (p *planner) isForeign(scope string) bool {
+	sp := p.scopes[scope]
+	isRequested := sp != nil && sp.isRequested()
+	return scope != model.SharedScope && !isRequested
+}
+
+// forgetUnusedOffers drops the preconditions on links if the group's changes do not depend on them.
+// A VPC's structure is validated and translated as a whole, so even a change to an ACL has read its links.
+// It must follow the comparison, and precede the gate, whose reads do count.
+func (g *commitGroup) forgetUnusedOffers() {
+	usesLinks := func(c *change) bool {
+		return c.action != actionNone && c.id.Kind.MustAgreeWithLinks() && !c.changesOnlyMetadata()
+	}
+	if slices.ContainsFunc(g.listAffected(), usesLinks) {
+		return
+	}
+	for _, sp := range g.scopes {
+		sp.reads.ForgetOffers()
+	}
+}
 
 func (p *planner) hasUnreadableLinks(vpc string) bool {
 	return slices.ContainsFunc(p.snap.CorruptIDs(), func(id model.ID) bool { return id.Scope() == vpc && id.Kind.DefinesLinks() })

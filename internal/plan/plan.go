@@ -272,6 +272,7 @@ func (p *planner) scopeFor(scope string) *scopePlanner {
 		return sp
 	}
 	reads := p.snap.NewReadSet()
+	reads.IsForeign = p.isForeign
 	sp := &scopePlanner{
 		planner:   p,
 		request:   p.request,

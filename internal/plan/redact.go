@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
-	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
@@ -17,15 +16,7 @@ func (r *Request) CanView(vpc string) bool {
 }
 
 // isHidden reports whether a VPC is outside the request, and a caller may not view it.
-func (p *planner) isHidden(vpc string) bool {
-	if vpc == model.SharedScope {
-		return false
-	}
-	if sp := p.scopes[vpc]; sp != nil && sp.isRequested() {
-		return false
-	}
-	return !p.request.CanView(vpc)
-}
+func (p *planner) isHidden(vpc string) bool { return p.isForeign(vpc) && !p.request.CanView(vpc) }
 
 // report adds the diagnostics of a scope to the plan. For a hidden peer it adds only their type.
 func (sp *scopePlanner) report(found ...diag.Diagnostic) {

@@ -17,6 +17,7 @@ import (
 
 // buildTransactions checks the compared scopes and adds their transactions to the plan.
 func (g *commitGroup) buildTransactions(ctx context.Context, writer *store.Writer) error {
+	g.forgetUnusedOffers()
 	var rows txn.Transaction
 	for _, sp := range g.scopes {
 		rows = diffAll(sp.affected)
@@ -150,9 +151,12 @@ func (g *commitGroup) writeRecords(batch *store.Batch, changes []*change) {
 		for _, key := range c.surplusClaims {
 			batch.DeleteClaim(key)
 		}
-		if c.action == api.ActionDependent {
+		switch {
+		case c.action == api.ActionDependent:
 			batch.AddDependent(c.after)
-		} else {
+		case c.changesOnlyMetadata():
+			batch.PutMetadata(c.before, c.after)
+		default:
 			// A repair writes the record too, which invalidates plans that saw the drift.
 			batch.PutRecord(c.id, c.before, c.after)
 		}

@@ -8,16 +8,10 @@ import (
 )
 
 // writeClaims releases and takes the claims of the batch's records.
-func (b *Batch) writeClaims() {
-	before := b.graph.Clone()
+func (b *Batch) writeClaims(before *model.Graph) {
 	var ids []model.ID
 	for _, u := range b.updates {
 		ids = append(ids, u.id)
-		if u.after == nil {
-			b.graph.Delete(u.id)
-		} else {
-			b.graph.Put(u.after)
-		}
 	}
 	for _, u := range b.updates { // the row of a shareable claim may pass to or from another holder
 		for _, c := range slices.Concat(before.StoredClaims(u.before), b.graph.StoredClaims(u.after)) {

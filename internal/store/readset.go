@@ -13,6 +13,10 @@ import (
 
 // ReadSet tracks the reads on which a decision depends.
 type ReadSet struct {
+	// IsForeign reports whether a scope may belong to another tenant. Reading a record there does not
+	// guard its metadata. It may be nil.
+	IsForeign func(scope string) bool
+
 	snap  *Snapshot
 	reads map[string][]string // entry key to fields: the version, or index tokens
 }
@@ -75,17 +79,26 @@ type trackedView struct {
 	graph *model.Graph
 }
 
+var _ model.GuardingView = trackedView{}
+
+// Unguarded still makes the store load the scopes that are read.
+func (v trackedView) Unguarded() model.View { return v.set.snap.NewReadSet().View(v.graph) }
+
 // Get guards the record's version or absence (concurrency rule 1).
 func (v trackedView) Get(id model.ID) *model.Resource {
 	if !slices.Contains(v.set.snap.selected.IDs, id) {
 		v.set.snap.requireScope(id.Scope())
 	}
-	v.set.add(recordKey(id), fieldVersion)
+	field := fieldVersion
+	if v.set.IsForeign != nil && v.set.IsForeign(id.Scope()) {
+		field = specVersionField(id)
+	}
+	v.set.add(recordKey(id), field)
 	return v.graph.Get(id)
 }
 
-// readIndex guards the index token (concurrency rule 2). That covers the content of the
-// referrers too, because every write of a referrer replaces the token.
+// readIndex guards the index token (concurrency rule 2). That covers the specs of the
+// referrers too, because writing one replaces the token; see model.Ref.AffectsIndex for the exceptions.
 func (v trackedView) readIndex(to model.ID, index model.Index) {
 	snap := v.set.snap
 	snap.requireScope(to.Scope())

@@ -17,6 +17,8 @@ const (
 	fieldSpec    = "spec"
 	fieldManager = "manager"
 	fieldRequest = "request"
+	// fieldSpecVersion is like fieldVersion, but Batch.PutMetadata leaves it alone. Only Versioned records have it.
+	fieldSpecVersion = "spec-version"
 	// A record has a token for each index of its referrers, and the Unix time
 	// for each value that was recently released within it.
 	tokenPrefix    = "index/"
@@ -36,6 +38,14 @@ const (
 )
 
 func recordKey(id model.ID) string { return recordPrefix + strings.Replace(id.String(), " ", "/", 1) }
+
+// specVersionField returns the field that changes with a record's spec, and with its resource's rows.
+func specVersionField(id model.ID) string {
+	if id.Kind.Lifecycle() == model.Versioned {
+		return fieldSpecVersion
+	}
+	return fieldVersion
+}
 
 func markerKey(id model.ID) string {
 	return markerPrefix + strings.TrimPrefix(recordKey(id), recordPrefix)

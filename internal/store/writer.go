@@ -65,8 +65,13 @@ type Batch struct {
 	guarded *ReadSet
 	pending map[string]*entry // nil if deleted
 	updates []recordUpdate
-	refs    []model.Ref // whose tokens are replaced
+	refs    []reference // whose tokens are replaced
 	err     error
+}
+
+type reference struct {
+	from model.ID
+	model.Ref
 }
 
 type recordUpdate struct {
@@ -92,11 +97,15 @@ func (b *Batch) Guard(reads *ReadSet, skip func(model.ID) bool) {
 	}
 }
 
-// AddDependent guards the record of a resource whose rows change without it. It also replaces the
+// AddDependent guards the spec of a resource whose rows change without it. It also replaces the
 // tokens on Shared resources, which is how the writers of other VPCs notice the change.
 func (b *Batch) AddDependent(r *model.Resource) {
-	b.guarded.add(recordKey(r.ID()), fieldVersion)
-	b.refs = append(b.refs, slices.DeleteFunc(r.Refs(), func(ref model.Ref) bool { return ref.To.Scope() != model.SharedScope })...)
+	b.guarded.add(recordKey(r.ID()), specVersionField(r.ID()))
+	for _, ref := range r.Refs() {
+		if ref.To.Scope() == model.SharedScope {
+			b.refs = append(b.refs, reference{r.ID(), ref})
+		}
+	}
 }
 
 // ReplaceTokens invalidates the reads of some indexes, as writing a resource with these references would.
@@ -160,12 +169,26 @@ func (b *Batch) Delete(key string, class Class) {
 // PutRecord replaces a resource's record and claims. before is nil if there is
 // no readable record, and after is nil for a deletion.
 func (b *Batch) PutRecord(id model.ID, before, after *model.Resource) {
-	b.updates = append(b.updates, recordUpdate{id, before, after})
 	for _, r := range []*model.Resource{before, after} {
-		if r != nil {
-			b.refs = append(b.refs, r.Refs()...)
+		if r == nil {
+			continue
+		}
+		for _, ref := range r.Refs() {
+			b.refs = append(b.refs, reference{id, ref})
 		}
 	}
+	b.writeRecord(id, before, after)
+	if after != nil {
+		b.editFields(recordKey(id))[specVersionField(id)] = b.id
+	}
+}
+
+// PutMetadata is PutRecord for a change that leaves the resource's spec and rows as they are. It
+// replaces no index token, because no plan depends on the metadata of the resources that it lists.
+func (b *Batch) PutMetadata(before, after *model.Resource) { b.writeRecord(after.ID(), before, after) }
+
+func (b *Batch) writeRecord(id model.ID, before, after *model.Resource) {
+	b.updates = append(b.updates, recordUpdate{id, before, after})
 	switch {
 	case id.Kind.Lifecycle() == model.Runtime:
 		// Runtime resources have no marker.
@@ -223,11 +246,22 @@ func (b *Batch) rememberReleased(c model.Claim) {
 
 // Finish adds the batch's guards and changes to a transaction.
 func (b *Batch) Finish(t *txn.Transaction) error {
+	before := b.graph.Clone()
+	for _, u := range b.updates {
+		if u.after == nil {
+			b.graph.Delete(u.id)
+		} else {
+			b.graph.Put(u.after)
+		}
+	}
 	for _, ref := range b.refs {
-		b.replaceToken(ref.To, ref.Index)
+		if ref.AffectsIndex(before, b.graph, ref.from) {
+			b.replaceToken(ref.To, ref.Index)
+		}
 		b.replaceToken(ref.To, model.IndexAll)
 	}
-	b.writeClaims()
+	b.writeClaims(before)
+	b.writeOffers(before)
 	t.ID = b.id
 	for _, key := range slices.Sorted(maps.Keys(b.guarded.reads)) {
 		if isInsert := b.committedEntry(key) == nil && b.pending[key] != nil; !isInsert { // an insert guards itself
@@ -274,12 +308,15 @@ func (b *Batch) buildGuard(key string) txn.Guard {
 	return g
 }
 
-// FindGuardedScope returns the scope of the record that a guard protects. It returns false for other guards.
+// FindGuardedScope returns the scope of the record or offer that a guard protects. It returns false for other guards.
 func FindGuardedScope(g txn.Guard) (scope string, ok bool) {
-	if id, isRecord := recordID(g.Name); isRecord && g.Table == Table {
+	if g.Table != Table {
+		return "", false
+	}
+	if id, isRecord := recordID(g.Name); isRecord {
 		return id.Scope(), true
 	}
-	return "", false
+	return offerScope(g.Name)
 }
 
 // diffFields changes only the fields that differ, and so preserves concurrently replaced tokens.

@@ -1,0 +1,77 @@
+package store
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+)
+
+// offerPrefix starts the key of an offer entry, whose version changes whenever a model.Offer does. The
+// plans of the peer guard that entry instead of the records from which the offer follows.
+const offerPrefix = "offer/"
+
+// fieldExists is a field that never changes, so guarding it requires only that the entry exists.
+const fieldExists = labelClass
+
+func offerKey(vpc, peer string) string { return offerPrefix + vpc + "/" + peer }
+
+// offerScope returns the VPC that makes an offer. It returns false for the keys of other entries.
+func offerScope(key string) (string, bool) {
+	path, isOffer := strings.CutPrefix(key, offerPrefix)
+	vpc, _, _ := strings.Cut(path, "/")
+	return vpc, isOffer
+}
+
+// GuardOffer guards the version or absence of an offer entry (concurrency rule 5).
+func (v trackedView) GuardOffer(vpc, peer string) {
+	snap := v.set.snap
+	snap.requireScope(vpc)
+	v.set.add(offerKey(vpc, peer), fieldVersion)
+	if snap.entry(offerKey(vpc, peer)) != nil {
+		return
+	}
+	// If the entry was lost, only the record shows that the offer is withdrawn.
+	if peering := model.FindPeering(snap.Graph, vpc, peer); peering != nil {
+		v.set.add(recordKey(peering.ID()), fieldExists)
+	}
+}
+
+// ForgetOffers removes the reads of GuardOffer so far.
+func (r *ReadSet) ForgetOffers() {
+	for key, fields := range r.reads {
+		r.reads[key] = slices.DeleteFunc(fields, func(field string) bool { return field == fieldExists })
+		if strings.HasPrefix(key, offerPrefix) || len(r.reads[key]) == 0 {
+			delete(r.reads, key)
+		}
+	}
+}
+
+// writeOffers updates the offer entries of the VPCs whose links the batch may change.
+func (b *Batch) writeOffers(before *model.Graph) {
+	vpcs := map[string]bool{}
+	for _, u := range b.updates {
+		if u.id.Kind.DefinesLinks() {
+			vpcs[u.id.Scope()] = true
+		}
+	}
+	for vpc := range vpcs {
+		old := model.ListOffers(before, vpc)
+		offers := model.ListOffers(b.graph, vpc)
+		for peer, offer := range offers {
+			if key := offerKey(vpc, peer); !offer.Equal(old[peer]) || b.currentEntry(key) == nil {
+				b.editWithGuard(key, ClassState, vpc)
+			}
+		}
+		peers := slices.Collect(maps.Keys(old))
+		for _, key := range b.snap.Keys(offerKey(vpc, "")) { // the record of a Peering may be unreadable
+			peers = append(peers, strings.TrimPrefix(key, offerKey(vpc, "")))
+		}
+		for _, peer := range peers {
+			if _, remains := offers[peer]; !remains {
+				b.Delete(offerKey(vpc, peer), ClassState)
+			}
+		}
+	}
+}

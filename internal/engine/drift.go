@@ -80,18 +80,14 @@ func (e *Engine) repairRestored(ctx context.Context, wait api.Wait) (*api.DriftR
 // recoverUUIDs commits the steps of drift.PlanRecovery. It returns the number of committed transactions, also with an error.
 func (e *Engine) recoverUUIDs(ctx context.Context) (committed int, _ error) {
 	attempts := map[string]int{} // by first row, because losing to another recovery is progress
-	datapaths := datapathCommitter{engine: e}
 	for {
 		step, err := drift.PlanRecovery(ctx, e.store())
 		if err != nil || len(step) == 0 {
 			return committed, err
 		}
-		global, err := e.readGlobal(ctx)
-		if err == nil && hasNorthdRun(global) {
-			err = e.waitBeforeRecoveryStep(ctx, step[0])
-		}
+		err = e.waitBeforeRecoveryStep(ctx, step[0])
 		for i := 0; i < len(step) && err == nil; i++ {
-			_, err = datapaths.commit(ctx, global, step[i], false)
+			_, err = e.commit(ctx, step[i], false)
 			if err == nil {
 				committed++
 			}
@@ -109,6 +105,10 @@ func (e *Engine) recoverUUIDs(ctx context.Context) (committed int, _ error) {
 
 // waitBeforeRecoveryStep lets ovn-northd process the earlier steps, also those of other processes.
 func (e *Engine) waitBeforeRecoveryStep(ctx context.Context, t txn.Transaction) error {
+	global, err := e.readGlobal(ctx)
+	if err != nil || !hasNorthdRun(global) {
+		return err
+	}
 	nbCfg, err := e.Bump(ctx)
 	if err != nil {
 		return err
@@ -119,7 +119,7 @@ func (e *Engine) waitBeforeRecoveryStep(ctx context.Context, t txn.Transaction) 
 	if plan.CountDatapaths(t, txn.Insert) > 0 {
 		// The new datapaths may get the tunnel keys of deleted ones, which hypervisors
 		// should no longer use. A hypervisor that is down must not block the recovery.
-		limited, cancel := context.WithTimeout(ctx, e.northdTimeout)
+		limited, cancel := context.WithTimeout(ctx, northdTimeout)
 		defer cancel()
 		if err := e.NB.WaitCfg(limited, "hv_cfg", nbCfg); err != nil {
 			e.Log.Warn("a hypervisor is not responding; continuing", "error", err)

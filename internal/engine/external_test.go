@@ -116,7 +116,7 @@ func TestApplyReleasesAddressesBeforeTheirNextUse(t *testing.T) {
 func TestEarlierTransactionDoesNotHideAConcurrentWriter(t *testing.T) {
 	f := newFixture(t, shop+corpNetwork+labVPC+privateGateway("lab/c")+privateGateway("c"))
 	f.intercept(f.preempt(applying(vpc("rival", "10.0.0.0/16") + tier("rival/t", "10.0.3.0/24") + privateGateway("rival/c"))))
-	f.requireRejected(privateGateway("lab/c", "chassis: [a]")+webTier, "another VPC routes")
+	f.requireRejected(tier("lab/t", "10.0.8.0/24")+webTier, "another VPC routes")
 
 	saved, err := json.Marshal(f.plan(tier("far", "10.0.9.0/24")))
 	require.NoError(t, err)

@@ -119,7 +119,7 @@ func (e *Engine) waitBeforeRecoveryStep(ctx context.Context, t txn.Transaction) 
 	if plan.CountDatapaths(t, txn.Insert) > 0 {
 		// The new datapaths may get the tunnel keys of deleted ones, which hypervisors
 		// should no longer use. A hypervisor that is down must not block the recovery.
-		limited, cancel := context.WithTimeout(ctx, northdTimeout)
+		limited, cancel := context.WithTimeout(ctx, e.northdTimeout)
 		defer cancel()
 		if err := e.NB.WaitCfg(limited, "hv_cfg", nbCfg); err != nil {
 			e.Log.Warn("a hypervisor is not responding; continuing", "error", err)

@@ -27,6 +27,8 @@ func (c *checker) checkUnmanaged(changes []change) {
 	for _, x := range changes {
 		owner := c.ownerOf(x)
 		switch {
+		case isDeletionRow(x.after):
+			// All owners share this row.
 		case x.before != nil && x.after != nil:
 			mayChange := c.permittedChanges(x, deleted)
 			if owner != "" && len(c.differingColumns(x.before, x.after, mayChange)) > 0 {
@@ -52,6 +54,11 @@ func (c *checker) checkUnmanaged(changes []change) {
 	for _, f := range found {
 		c.addViolation(f)
 	}
+}
+
+// isDeletionRow reports whether r is the row that each deletion of a datapath changes. r may be nil.
+func isDeletionRow(r *row) bool {
+	return r != nil && r.table == "Chassis_Template_Var" && r.label(nbdb.KeyPrefix+"nb-cfg") != ""
 }
 
 // ownerOf returns the owner of a changed row, or "". A row that has lost its

@@ -109,7 +109,11 @@ func (b *Batch) AddDependent(r *model.Resource) {
 }
 
 // ReplaceTokens invalidates the reads of some indexes, as writing a resource with these references would.
-func (b *Batch) ReplaceTokens(refs []model.Ref) { b.refs = append(b.refs, refs...) }
+func (b *Batch) ReplaceTokens(refs []model.Ref) {
+	for _, ref := range refs {
+		b.refs = append(b.refs, reference{Ref: ref})
+	}
+}
 
 func (b *Batch) currentEntry(key string) *entry {
 	if e, ok := b.pending[key]; ok {

@@ -101,7 +101,9 @@ func TestLimitOfRemoteGroupDoesNotReadItsMembers(t *testing.T) {
 		storedView := &countingView{Graph: stored}
 		validator := model.NewValidator([]*model.Resource{joining}, stored.Get)
 		validator.Stored = storedView
-		require.Empty(t, validator.Validate(view, []*model.Resource{joining}))
+		found, err := validator.Validate(t.Context(), view, []*model.Resource{joining})
+		require.NoError(t, err)
+		require.Empty(t, found)
 		require.Equal(t, isNearLimit, len(validator.Invalidated) > 0)
 		return view.reads + storedView.reads
 	}

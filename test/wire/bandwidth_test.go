@@ -21,17 +21,17 @@ const (
 // testBandwidthLimits uses the lowest limit, which even an emulated machine can exceed.
 func (w *wireLab) testBandwidthLimits(t *testing.T) {
 	w.applyACLs(t, allowAll(), allowAll(), aclSpec{})
-	setLimits := func(limits string) {
+	applyWith := func(fields string) {
 		w.apply(t, fmt.Sprintf(`{apiVersion: ovn-vpc/v1, kind: Attachment, metadata: {name: app-2, vpc: shop},
-			spec: {tier: app, addresses: [%s, "%s"], bandwidth: {%s}}}`, w.app2.v4, w.app2.v6, limits))
+			spec: {tier: app, addresses: [%s, "%s"], %s}}`, w.app2.v4, w.app2.v6, fields))
 	}
-	defer setLimits("")
+	defer applyWith("")
 
-	setLimits("egress: 100kbps")
+	applyWith("bandwidth: {egress: 100kbps}")
 	w.requireRateLimit(t, w.app2, w.app1)
 	require.Equal(t, packetsPerBatch, w.sendBatch(t, w.app1, w.app2), "the other direction")
 
-	setLimits("ingress: 100kbps, egress: 1000Gbps")
+	applyWith("bandwidth: {ingress: 100kbps, egress: 1000Gbps}")
 	w.requireRateLimit(t, w.web1, w.app2)
 	require.Equal(t, packetsPerBatch, w.sendBatch(t, w.app2, w.web1), "the raised limit")
 	require.Equal(t, packetsPerBatch, w.sendBatch(t, w.web1, w.app1), "another attachment")

@@ -28,6 +28,7 @@ func TestUnreadBodiesDoNotStopAnHTTP2Connection(t *testing.T) {
 	mux.HandleFunc("/running", func(_ http.ResponseWriter, r *http.Request) { _, _ = io.Copy(io.Discard, r.Body) })
 	s, err := listenHTTP(ctx, "127.0.0.1:0", mux, nil, slog.New(slog.DiscardHandler))
 	require.NoError(t, err)
+	url := s.formatURL()
 	s.Protocols = new(http.Protocols)
 	s.Protocols.SetUnencryptedHTTP2(true)
 	client := &http.Client{Transport: &http.Transport{Protocols: s.Protocols}}
@@ -39,7 +40,7 @@ func TestUnreadBodiesDoNotStopAnHTTP2Connection(t *testing.T) {
 	group.Go(func() { assert.NoError(t, s.serveUntilClosed()) })
 	body := make([]byte, 2<<20)
 	upload := func(path string) error {
-		request, err := http.NewRequestWithContext(ctx, http.MethodPost, s.formatURL()+path, bytes.NewReader(body))
+		request, err := http.NewRequestWithContext(ctx, http.MethodPost, url+path, bytes.NewReader(body))
 		if err != nil {
 			return err
 		}

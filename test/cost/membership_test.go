@@ -50,11 +50,23 @@ func measureGroupChanges(t *testing.T, path string, n Network) (measured []traff
 		require.NoError(t, err)
 		return p.take()
 	}
+	// Only a PUT can remove the last group.
+	leave := func(name string) traffic {
+		id := model.ID{Kind: model.KindAttachment, VPC: VPC, Name: name}
+		stored, err := server.GetOne(t.Context(), id)
+		require.NoError(t, err)
+		stored.Resource.Spec.(*model.AttachmentSpec).SecurityGroups = nil
+		_, err = server.Put(t.Context(), stored.Resource, client.WriteOptions{})
+		require.NoError(t, err)
+		_, err = server.GetOne(t.Context(), id)
+		require.NoError(t, err)
+		return p.take()
+	}
 	// This traffic includes the server's start, and the creation of tokens that are guarded for the first time.
-	patch(model.KindAttachment, "vm-1", "securityGroups", nil)
+	leave("vm-1")
 	patch(model.KindAttachment, "vm-1", "securityGroups", []string{"g"})
 	measured = []traffic{
-		patch(model.KindAttachment, "vm-0", "securityGroups", nil),
+		leave("vm-0"),
 		patch(model.KindAttachment, "vm-0", "securityGroups", []string{"g"}),
 		patch(model.KindAddressGroup, "g", "cidrs", []string{"192.0.2.0/24"}),
 	}

@@ -133,6 +133,9 @@ func (r *runner) recordStates() {
 	out, err := r.newCommand(r.remote).CombinedOutput()
 	r.duration = time.Since(start)
 	require.NoError(r.t, err, "%s", out)
+	if r.northd {
+		r.states = slices.Compact(r.states) // some transactions write only the deletion row, which has no owner
+	}
 	require.Len(r.t, r.states, r.transactions+1)
 	require.Equal(r.t, r.states[r.transactions], r.dumpDatabase())
 	require.Len(r.t, slices.Compact(slices.Sorted(slices.Values(r.states))), r.transactions+1, "every transaction must produce a new state")
@@ -260,7 +263,7 @@ func (r *runner) dumpDatabase() string {
 			// Versions, tokens and the history contain random IDs and times.
 			maps.DeleteFunc(row.ExternalIDs, func(key, _ string) bool {
 				field, _, _ := strings.Cut(key, "/")
-				return slices.Contains([]string{"version", "index", "released", "data"}, field)
+				return slices.Contains([]string{"version", "spec-version", "index", "released", "data"}, field)
 			})
 		case *nbdb.LogicalSwitchPort:
 			row.Up = nil

@@ -3,9 +3,11 @@ package engine
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/plan"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
@@ -20,9 +22,15 @@ const (
 	deletionTable   = "Chassis_Template_Var"
 	deletionUUID    = "7d0f3c52-5b1e-4c7a-9f64-0e58a9fe0001"
 	deletionChassis = nbdb.KeyPrefix + "datapath-deletion" // no such chassis exists
-	// keyDeletion is a key of external_ids. Its value is the nb_cfg of the latest deletion,
-	// or a random text until the deleting writer has learned that number.
-	keyDeletion = nbdb.KeyPrefix + "nb-cfg"
+)
+
+// The external_ids of the deletion row.
+const (
+	// keyDeletion has a random token that identifies the latest deletion.
+	keyDeletion = nbdb.KeyPrefix + "deletion"
+	// keyDeletionCfg has the nb_cfg of that deletion, or pendingCfg until its writer has learned the number.
+	keyDeletionCfg = nbdb.KeyPrefix + "nb-cfg"
+	pendingCfg     = "pending"
 )
 
 // deletionRow is the row that every deletion of a switch or router changes.
@@ -41,9 +49,9 @@ func (r *deletionRow) guard(value string) txn.Guard {
 	return txn.Guard{Table: deletionTable, Row: r.UUID, Name: deletionChassis, Defaults: map[string]string{keyDeletion: value}}
 }
 
-// set replaces the value of keyDeletion.
-func (r *deletionRow) set(value string) txn.EntryChange {
-	return txn.EntryChange{Table: deletionTable, Row: r.UUID, Set: map[string]string{keyDeletion: value}}
+// set replaces a value in external_ids.
+func (r *deletionRow) set(key, value string) txn.EntryChange {
+	return txn.EntryChange{Table: deletionTable, Row: r.UUID, Set: map[string]string{key: value}}
 }
 
 // datapathCommitter commits the transactions of one operation so that ovn-northd 26.03 survives them.
@@ -51,8 +59,10 @@ func (r *deletionRow) set(value string) txn.EntryChange {
 // and a new router. See docs/design/datapaths.md.
 type datapathCommitter struct {
 	engine *Engine
-	// northdStopped is set after a wait has timed out. The operation then waits no more.
-	northdStopped bool
+	// waitBudget is the time that the operation may still spend waiting for ovn-northd.
+	waitBudget time.Duration
+	// gaveUp is set once a wait has exceeded the budget. The operation then waits no more.
+	gaveUp bool
 }
 
 // hasNorthdRun reports whether ovn-northd has ever connected to the database.
@@ -89,15 +99,23 @@ func (c *datapathCommitter) ensureDeletionRow(ctx context.Context) (*deletionRow
 	if len(results[0]) > 0 {
 		return results[0][0].(*deletionRow), nil
 	}
-	row := &deletionRow{UUID: deletionUUID, ExternalIDs: map[string]string{keyDeletion: "0"}}
+	row := &deletionRow{UUID: deletionUUID, ExternalIDs: map[string]string{keyDeletion: "none", keyDeletionCfg: "0"}}
 	insert := txn.RowChange{
 		Op:      txn.Insert,
 		Table:   deletionTable,
 		UUID:    row.UUID,
 		Columns: []txn.ColumnChange{{Column: "chassis", New: deletionChassis}, {Column: "external_ids", New: row.ExternalIDs}},
 	}
-	_, err = c.engine.NB.Commit(ctx, txn.Transaction{Rows: []txn.RowChange{insert}}, false)
-	if err != nil && !hasErrorType[*nbdb.ConflictError](err) { // after a conflict, another writer has inserted it
+	t := txn.Transaction{Rows: []txn.RowChange{insert}}
+	_, err = c.engine.NB.Commit(ctx, t, false)
+	if hasErrorType[*nbdb.UnknownOutcomeError](err) { // the fixed UUID makes it safe to repeat the insertion
+		_, err = c.engine.NB.Commit(ctx, t, false)
+	}
+	if lost, ok := errors.AsType[*nbdb.UnknownOutcomeError](err); ok {
+		// Only the cause is wrapped, because the outcome of the caller's transaction is known.
+		return nil, fmt.Errorf("no response from the database, so the change was not sent: %w", lost.Err)
+	}
+	if err != nil && !hasErrorType[*nbdb.ConflictError](err) { // after a conflict, the row exists
 		return nil, err
 	}
 	return row, nil
@@ -105,10 +123,10 @@ func (c *datapathCommitter) ensureDeletionRow(ctx context.Context) (*deletionRow
 
 // commitDeletion commits a transaction that deletes datapaths, and increments nb_cfg. It does not wait.
 func (c *datapathCommitter) commitDeletion(ctx context.Context, row *deletionRow, t txn.Transaction) (nbCfg int, err error) {
-	token := "pending-" + rand.Text()[:16]
+	token := rand.Text()[:16]
 	// ovn-northd has no incremental handler for this column, so the run that sees the deletion is a full recompute.
 	recompute := txn.EntryChange{Table: deletionTable, Row: row.UUID, Column: "variables", Set: map[string]string{"deletion": token}}
-	t.Entries = append(slices.Clip(t.Entries), row.set(token), recompute)
+	t.Entries = append(slices.Clip(t.Entries), row.set(keyDeletion, token), row.set(keyDeletionCfg, pendingCfg), recompute)
 	nbCfg, err = c.engine.commit(ctx, t, true)
 	if err != nil {
 		return 0, err
@@ -117,7 +135,7 @@ func (c *datapathCommitter) commitDeletion(ctx context.Context, row *deletionRow
 	// OVSDB cannot copy one column to another, so recording nb_cfg takes a second transaction.
 	record := txn.Transaction{
 		Guards:  []txn.Guard{row.guard(token)},
-		Entries: []txn.EntryChange{row.set(strconv.Itoa(nbCfg))},
+		Entries: []txn.EntryChange{row.set(keyDeletionCfg, strconv.Itoa(nbCfg))},
 	}
 	_, err = c.engine.NB.Commit(ctx, record, false)
 	if err != nil && !hasErrorType[*nbdb.ConflictError](err) { // after a conflict, the row describes a later deletion
@@ -130,10 +148,10 @@ func (c *datapathCommitter) commitDeletion(ctx context.Context, row *deletionRow
 func (c *datapathCommitter) commitCreation(ctx context.Context, row *deletionRow, t txn.Transaction, bump bool) (nbCfg int, err error) {
 	for range maxDeletionWaits {
 		deletion := row.ExternalIDs[keyDeletion]
-		if err := c.waitForDeletion(ctx, deletion); err != nil {
+		if err := c.waitForDeletion(ctx, row); err != nil {
 			return 0, err
 		}
-		if c.northdStopped {
+		if c.gaveUp {
 			break
 		}
 		guarded := t
@@ -154,9 +172,9 @@ func (c *datapathCommitter) commitCreation(ctx context.Context, row *deletionRow
 	return c.engine.commit(ctx, t, bump)
 }
 
-// waitForDeletion waits until ovn-northd has processed the deletion with this value of keyDeletion, or sets northdStopped.
-func (c *datapathCommitter) waitForDeletion(ctx context.Context, deletion string) error {
-	if c.northdStopped {
+// waitForDeletion waits until ovn-northd has processed the deletion that the row describes, or sets gaveUp.
+func (c *datapathCommitter) waitForDeletion(ctx context.Context, row *deletionRow) error {
+	if c.gaveUp {
 		return nil
 	}
 	global, err := c.engine.readGlobal(ctx)
@@ -164,15 +182,24 @@ func (c *datapathCommitter) waitForDeletion(ctx context.Context, deletion string
 		return err
 	}
 	target := global.NbCfg // this covers a deletion whose number is unknown, or from before a reset of nb_cfg
-	if recorded, err := strconv.Atoi(deletion); err == nil {
+	if recorded, err := strconv.Atoi(row.ExternalIDs[keyDeletionCfg]); err == nil {
 		target = min(target, recorded)
 	}
 	if global.SbCfg >= target {
 		return nil
 	}
-	limited, cancel := context.WithTimeout(ctx, c.engine.northdTimeout)
+	if deadline, ok := ctx.Deadline(); ok {
+		c.waitBudget = min(c.waitBudget, time.Until(deadline)/2) // the other half is for committing
+	}
+	if c.waitBudget <= 0 {
+		c.gaveUp = true
+		return nil
+	}
+	limited, cancel := context.WithTimeout(ctx, c.waitBudget)
 	defer cancel()
+	start := c.engine.Now()
 	err = c.engine.NB.WaitCfg(limited, "sb_cfg", target)
+	c.waitBudget -= c.engine.Now().Sub(start)
 	switch {
 	case err == nil:
 		return nil
@@ -180,6 +207,6 @@ func (c *datapathCommitter) waitForDeletion(ctx context.Context, deletion string
 		return fmt.Errorf("ovn-northd has not processed the deletion of a switch or router: %w", err)
 	}
 	c.engine.Log.Warn("ovn-northd is not responding; continuing", "error", err)
-	c.northdStopped = true
+	c.gaveUp = true
 	return nil
 }

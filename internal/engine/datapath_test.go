@@ -1,6 +1,7 @@
 package engine_test
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strconv"
@@ -25,7 +26,7 @@ func newFakeNorthdFixture(t *testing.T) (*fixture, *fakeNorthd) {
 	f.storeEachKind()
 	f.nbctl("set", "NB_Global", ".", "options:northd_internal_version=test")
 	northd := &fakeNorthd{}
-	f.db.beforeWait = func(target int) {
+	f.db.beforeWait = func(_ context.Context, target int) {
 		northd.waits = append(northd.waits, target)
 		if !northd.stopped {
 			f.nbctl("set", "NB_Global", ".", "sb_cfg="+strconv.Itoa(target))
@@ -113,4 +114,71 @@ func TestCreationProceedsWithoutNorthd(t *testing.T) {
 	f.apply(webTier + labVPC)
 	require.Len(t, northd.waits, 1, "an operation gives up only once")
 	f.requireConsistent()
+}
+
+func TestWaitsForDeletionsShareOneTimeout(t *testing.T) {
+	f, northd := newFakeNorthdFixture(t)
+	f.SetNorthdTimeout(time.Minute)
+	now := time.Now()
+	f.Now = func() time.Time { return now }
+	process := f.db.beforeWait
+	f.db.beforeWait = func(ctx context.Context, target int) {
+		now = now.Add(time.Minute)
+		process(ctx, target)
+	}
+	f.delete("VPC v0")
+	f.intercept(f.preempt(deleting("VPC v1")), f.preempt(deleting("VPC v2")))
+	f.apply(webTier)
+	require.Len(t, northd.waits, 1)
+	require.EqualValues(t, 2, f.db.sent.Load(), "the second transaction has no guard")
+}
+
+func TestWaitForDeletionLeavesTimeToCommit(t *testing.T) {
+	f, _ := newFakeNorthdFixture(t)
+	f.SetNorthdTimeout(time.Hour)
+	var endOfWait time.Time
+	process := f.db.beforeWait
+	f.db.beforeWait = func(ctx context.Context, target int) {
+		endOfWait, _ = ctx.Deadline()
+		process(ctx, target)
+	}
+	f.delete("VPC v0")
+	f.apply(webTier)
+	endOfRequest, _ := f.ctx.Deadline()
+	require.NotZero(t, endOfWait)
+	require.Less(t, endOfWait, endOfRequest)
+}
+
+func TestRecordingNumberOfDeletionKeepsGuardValid(t *testing.T) {
+	f, _ := newFakeNorthdFixture(t)
+	var record func() error
+	peer := f.newPeer()
+	peer.intercept(pass, func(commit func() error) error {
+		record = commit
+		return errLost
+	})
+	peer.delete("VPC v0")
+	f.intercept(func(commit func() error) error {
+		require.NoError(t, record())
+		return commit()
+	})
+	f.apply(webTier)
+	require.EqualValues(t, 1, f.db.sent.Load())
+}
+
+func TestLostReplyForDeletionRowIsNoUnknownOutcome(t *testing.T) {
+	f, _ := newFakeNorthdFixture(t)
+	removeRow := func() { f.nbctl("--all", "destroy", "Chassis_Template_Var") }
+	for i, lose := range []hook{loseReply, loseRequest} {
+		removeRow()
+		f.intercept(lose)
+		require.NoError(t, f.applyPlan(f.plan(vpc(fmt.Sprint("new", i), "10.0.0.0/16"))))
+	}
+
+	removeRow()
+	f.intercept(loseRequest, loseRequest)
+	err := f.tryApply(webTier)
+	require.ErrorContains(t, err, "the change was not sent")
+	require.False(t, hasErrorType[*nbdb.UnknownOutcomeError](err), err)
+	require.Zero(t, f.db.committed.Load())
 }

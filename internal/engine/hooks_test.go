@@ -20,7 +20,7 @@ type hookedDB struct {
 	nbdb.Database
 	sent, committed atomic.Int64 // transactions
 	beforeSelect    func()
-	beforeWait      func(target int)
+	beforeWait      func(ctx context.Context, target int)
 	schemaVersion   string
 
 	mu    sync.Mutex
@@ -78,7 +78,7 @@ func (db *hookedDB) Select(ctx context.Context, queries ...nbdb.Query) ([][]nbdb
 
 func (db *hookedDB) WaitCfg(ctx context.Context, column string, target int) error {
 	if db.beforeWait != nil {
-		db.beforeWait(target)
+		db.beforeWait(ctx, target)
 	}
 	return db.Database.WaitCfg(ctx, column, target)
 }

@@ -77,7 +77,7 @@ func (e *Engine) newOperation(kind api.Operation, ids []model.ID, build buildFun
 		attemptLimit:  maxAttempts,
 		selection:     selectScopes(ids),
 		build:         build,
-		datapaths:     datapathCommitter{engine: e},
+		datapaths:     datapathCommitter{engine: e, waitBudget: e.northdTimeout},
 		ids:           ids,
 		awaitsChassis: e.AwaitsChassis,
 		result:        api.Result{VPCs: []api.VPCResult{}, DryRun: e.DryRun},

@@ -24,7 +24,8 @@ const (
 	GuestsPerHypervisor = 32
 
 	// growthStep is the number of addresses by which a group can grow unnoticed by concurrent changes.
-	growthStep = 256
+	// A larger step makes conflicts rarer, but more VPCs count as near the limit, where all new members conflict.
+	growthStep = 64
 	// spareAddresses is the growth of every group for which a change must leave room, unless it
 	// guards the members. It allows for one growthStep, and as much again from writers in progress.
 	spareAddresses = 2 * growthStep

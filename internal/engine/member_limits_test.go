@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
@@ -97,6 +99,30 @@ func TestRacesKeepTheMatchLimit(t *testing.T) {
 		"few rules, many members": {idle, applying(namingGroup("h", 25)), applying(wideMembers(2, 17))},
 		"many rules, few members": {idle, applying(namingGroup("h", 250)), applying(wideMembers(2, 2))},
 	}, rejectedWith(tooManyMatches))
+}
+
+func TestJoinsDoNotConflictInOrdinaryVPC(t *testing.T) {
+	const tiers, groups, rules = 4, 8, 6
+	stored := vpc("shop", "10.0.0.0/16")
+	for i := range tiers {
+		stored += tier(fmt.Sprint("t", i), fmt.Sprintf("10.0.%d.0/24", i), "acl: default-allow")
+	}
+	for i := range groups {
+		var naming []string
+		for k := range rules {
+			naming = append(naming, fmt.Sprintf("protocol: tcp, ports: [%d], securityGroups: [g%d]", 8000+k, (i+k)%groups))
+		}
+		stored += securityGroup(fmt.Sprint("g", i), naming...)
+	}
+	f := newFixture(t, stored)
+	f.storeEachKind()
+	for i := range groups {
+		tier := fmt.Sprint("t", i%tiers)
+		group := fmt.Sprint("g", i)
+		f.intercept(f.preempt(applying(member(fmt.Sprint("a", i), tier, group))))
+		f.apply(member(fmt.Sprint("b", i), tier, group))
+		require.EqualValues(t, 1, f.db.sent.Load(), group)
+	}
 }
 
 func TestOfferingLimitsGroupRulesAndPrefixes(t *testing.T) {

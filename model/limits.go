@@ -99,7 +99,7 @@ func (v *Validator) checkVPCSize(vpc string) {
 		v.checkTotal(tier, totalPrefixes(List(v.view, vpc, KindTier)), MaxVPCTierPrefixes, "tier prefixes")
 	}
 	if changed := v.lastInput(vpc, KindACL, KindAddressGroup, KindTier); changed != nil {
-		v.diags = append(v.diags, checkMatchLimits(v.view, changed)...)
+		v.addDiagnostics(checkMatchLimits(v.view, changed)...)
 	}
 }
 

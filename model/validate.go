@@ -43,8 +43,7 @@ type Validator struct {
 	holders map[string][]ID          // see listHolders
 	diags   diag.Diagnostics
 
-	errors       int  // found in all calls of Validate
-	counted      int  // how many of diags are included in errors
+	errors       int  // found in all calls of Validate; see addDiagnostics
 	suggested    int  // names that were compared to suggest one, in all calls
 	farOverLimit bool // see ToleratedExcess
 }
@@ -152,7 +151,6 @@ func (v *Validator) start(desired View) {
 	v.tables = map[string]*RoutingTable{}
 	v.holders = map[string][]ID{}
 	v.diags = nil
-	v.counted = 0
 	v.Invalidated = nil
 }
 
@@ -174,11 +172,13 @@ func (v *Validator) finish() diag.Diagnostics {
 	return found
 }
 
-func (v *Validator) hasTooManyErrors() bool {
-	v.errors += len(v.diags[v.counted:].Errors())
-	v.counted = len(v.diags)
-	return v.errors >= diag.MaxReported
+// addDiagnostics adds diagnostics to the result, and counts the errors among them.
+func (v *Validator) addDiagnostics(found ...diag.Diagnostic) {
+	v.diags = append(v.diags, found...)
+	v.errors += len(diag.Diagnostics(found).Errors())
 }
+
+func (v *Validator) hasTooManyErrors() bool { return v.errors >= diag.MaxReported }
 
 // routingTable returns the routing table of a VPC in the desired state, building it on first use.
 func (v *Validator) routingTable(vpc string) *RoutingTable {
@@ -229,14 +229,14 @@ type fieldRef struct {
 // reject reports an error if the field is part of the input.
 func (v *Validator) reject(at fieldRef, code diag.Code, problem, fix string) {
 	if isInput(at.r) && !v.hasTooManyErrors() {
-		v.diags = append(v.diags, at.r.FieldError(at.field, problem, fix).WithCode(code))
+		v.addDiagnostics(at.r.FieldError(at.field, problem, fix).WithCode(code))
 	}
 }
 
 // warn reports a warning if the field is part of the input.
 func (v *Validator) warn(at fieldRef, problem, fix string) {
 	if isInput(at.r) {
-		v.diags = append(v.diags, at.r.FieldWarning(at.field, problem, fix))
+		v.addDiagnostics(at.r.FieldWarning(at.field, problem, fix))
 	}
 }
 
@@ -332,7 +332,7 @@ func (v *Validator) checkClaims(r *Resource) {
 		} else {
 			d.Problem += fmt.Sprintf(" %s, whose record is missing or corrupt", holder)
 		}
-		v.diags = append(v.diags, d)
+		v.addDiagnostics(d)
 	}
 }
 

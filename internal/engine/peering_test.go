@@ -230,6 +230,20 @@ func TestUnreadablePeerDoesNotBlockWithdrawal(t *testing.T) {
 	}
 }
 
+func TestWithdrawalWarnsAboutKeptRowsOfPeer(t *testing.T) {
+	// The source filter of the gateway depends on both the link and the route.
+	secret := document("Route ops/secret", "destination: 172.16.0.0/16, nextHops: [{attachment: a}]")
+	ops := opsVPC + attachment("ops/a", "t", "allowedAddresses: [172.16.0.0/16]") + secret + gateway("ops/g")
+	f := newFixture(t, shop+shopGateway+ops+link("shop", "ops"))
+	f.setEntry("record/Route/ops/secret", "spec", "{")
+	result, err := f.asTenant("shop").Delete(f.ctx, []model.ID{id("Peering shop/ops")}, false, api.WaitNone)
+	require.NoError(t, err)
+	require.Len(t, result.Diagnostics, 1)
+	require.Equal(t, "Peering shop/ops", result.Diagnostics[0].Resource)
+	require.Contains(t, result.Diagnostics[0].Problem, "some rows of the peer VPC ops are not updated")
+	require.NotContains(t, fmt.Sprintf("%#v", result.Diagnostics), "secret")
+}
+
 func TestDeletingLostPeeringUpdatesPeer(t *testing.T) {
 	f := newFixture(t, shop+shopGateway)
 	for _, resource := range []string{"Peering ops/shop", "VPC ops"} {

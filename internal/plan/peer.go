@@ -98,6 +98,11 @@ func (sp *scopePlanner) mayHaveStaleLinks() bool {
 	return len(sp.snap.Corrupt) > 0 && slices.ContainsFunc(model.ListPeers(sp.scope, sp.before), sp.planner.hasUnreadableLinks)
 }
 
+// getsNewOfferFrom reports whether the changes of a peer offer additional prefixes to this scope.
+func (sp *scopePlanner) getsNewOfferFrom(peer *scopePlanner) bool {
+	return peer.changesStructure() && model.OffersMore(sp.before, sp.after, peer.scope, sp.scope)
+}
+
 // checkNewOffers rejects additional prefixes that a peer cannot safely accept now. Nothing in the
 // peer's records blocks a withdrawal.
 func (sp *scopePlanner) checkNewOffers(ctx context.Context) error {
@@ -105,7 +110,7 @@ func (sp *scopePlanner) checkNewOffers(ctx context.Context) error {
 		return id.Scope() == sp.scope && id.Kind.Lifecycle() == model.Versioned && sp.planner.changes[id] == nil
 	}
 	for _, from := range sp.changedPeers {
-		if !from.changesStructure() || !model.OffersMore(sp.before, sp.after, from.scope, sp.scope) {
+		if !sp.getsNewOfferFrom(from) {
 			continue
 		}
 		cause := from.findCause(sp.scope)

@@ -305,6 +305,9 @@ func (p *planner) planScopes(ctx context.Context) error {
 		if err := g.compareRows(ctx); err != nil {
 			return err
 		}
+		for _, sp := range g.scopes {
+			sp.warnAboutKept()
+		}
 		if err := g.buildTransactions(ctx, writer); err != nil {
 			return err
 		}

@@ -69,8 +69,8 @@ func (sp *scopePlanner) keepIfIncomplete(c *change, candidates []model.ID) error
 	// If the rows equal the old translation, the unreadable record had no effect on them. A change
 	// of the structure around that record can give it one, for example by deleting the last other service.
 	matchesOld := diffFragments(c.have, c.old).Empty()
-	followsStructure := !diffFragments(c.old, c.want).Empty() && sp.changesStructure()
-	mayGainEffect := followsStructure && unreadable.Scope() == sp.scope
+	needsUpdate := !diffFragments(c.old, c.want).Empty()
+	mayGainEffect := needsUpdate && sp.changesStructure() && unreadable.Scope() == sp.scope
 	if matchesOld && !mayGainEffect {
 		return nil
 	}
@@ -80,12 +80,44 @@ func (sp *scopePlanner) keepIfIncomplete(c *change, candidates []model.ID) error
 		record = "a record of the peer VPC " + scope // a tenant must not learn the peer's resources
 	}
 	err := fmt.Errorf("cannot translate %s: %s is missing or corrupt", c.id, record)
-	if c.modified || followsStructure {
+	blocksRequest := needsUpdate && !sp.mayPostponeUpdates()
+	if c.modified || blocksRequest {
 		err = fmt.Errorf("%w (apply or delete that resource first, or in the same command)", err)
 		return &api.CorruptError{VPC: sp.scope, Err: err}
 	}
 	sp.kept[c.id] = err
 	return nil
+}
+
+// mayPostponeUpdates reports whether the request proceeds although kept rows of the scope need an update.
+// An unreadable record must block neither a peer's withdrawal nor the recovery of another record.
+func (sp *scopePlanner) mayPostponeUpdates() bool {
+	if sp.changesStructure() {
+		return false
+	}
+	if len(sp.changedPeers) > 0 {
+		return !slices.ContainsFunc(sp.changedPeers, sp.getsNewOfferFrom)
+	}
+	for _, c := range sp.planner.changes {
+		isRecovery := sp.snap.Corrupt[c.id] != nil
+		if c.modified && !isRecovery {
+			return false
+		}
+	}
+	return true
+}
+
+// warnAboutKept adds a warning for each resource whose rows the plan leaves alone.
+func (sp *scopePlanner) warnAboutKept() {
+	if len(sp.kept) > 0 && sp.planner.isHidden(sp.scope) {
+		problem := fmt.Sprintf("some rows of the peer VPC %s are not updated, because a record is missing or corrupt", sp.scope)
+		sp.planner.report(sp.cause.FieldWarning("", problem, "ask the owner of that VPC to repair it"))
+		return
+	}
+	for _, id := range slices.SortedFunc(maps.Keys(sp.kept), model.CompareIDs) {
+		sp.report(model.Placeholder(id).FieldWarning("", "its rows are not updated: "+sp.kept[id].Error(),
+			"apply or delete the resource with the unreadable record, then run ovn-vpc drift --repair"))
+	}
 }
 
 // findUnreadableInput returns one of the unreadable resources that the translation of r may have missed.
@@ -99,6 +131,9 @@ func (sp *scopePlanner) findUnreadableInput(r *model.Resource, unreadable []mode
 }
 
 // watchedView is a view that notes the unreadable resources that its results could have included.
+//
+// It must not be a model.GuardingView. Links are read through model.Unguarded, which would
+// return the inner view, and an unreadable record of a peer would go unnoticed.
 type watchedView struct {
 	model.View
 	unreadable []model.ID

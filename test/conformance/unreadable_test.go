@@ -2,6 +2,7 @@ package conformance_test
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -59,6 +60,37 @@ func TestRepairKeepsRowsOfUnreadableRecords(t *testing.T) {
 			require.Empty(t, f.drift(false).Findings)
 		})
 	}
+}
+
+func TestUnreadableRecordSkipsNoUpdateSilently(t *testing.T) {
+	const routeTable = "Logical_Router_Static_Route"
+	f := newEmptyFixture(t)
+	text := string(f.readFile("testdata/in-use.yaml"))
+	original := f.load([]byte(text))
+	moved := f.load([]byte(strings.Replace(text, "physicalNetwork: p,", "physicalNetwork: p, gateways: [203.0.113.254, \"2001:db8::1\"],", 1)))
+	network := model.ID{Kind: model.KindExternalNetwork, Name: "public"}
+	gateway := model.ID{Kind: model.KindGateway, VPC: "shop", Name: "internet"}
+	f.apply(original)
+	f.corruptRecord(model.ID{Kind: model.KindRoute, VPC: "shop", Name: "branch"})
+	routes := f.dump(routeTable)
+	require.Contains(t, routes, `"203.0.113.1"`)
+
+	// Applying the gateway compares all its rows, and some of those depend on the corrupt record.
+	// The apply then continues without the documents of shop, and writes only the rows that change.
+	both := setOf(moved.Get(network))
+	both.Add(moved.Get(gateway))
+	_, err := f.engine.Apply(f.ctx, both, false, api.WaitNone)
+	require.ErrorAs(t, err, new(*api.CorruptError))
+	require.ErrorContains(t, err, "Route shop/branch")
+	require.Equal(t, strings.ReplaceAll(routes, `"203.0.113.1"`, `"203.0.113.254"`), f.dump(routeTable))
+
+	warnings := f.apply(setOf(original.Get(gateway))).Diagnostics
+	require.Len(t, warnings, 1)
+	require.Contains(t, warnings[0].Problem, "Route shop/branch")
+
+	// A gateway cannot be translated at all without its VPC, so the need for an update is unknown.
+	f.corruptRecord(model.VPCID("zoo"))
+	require.Contains(t, fmt.Sprint(f.apply(setOf(original.Get(network))).Diagnostics), "Gateway zoo/internet")
 }
 
 // repairInAllWays repairs as "drift --repair" and as "serve --drift=repair" do.

@@ -48,6 +48,8 @@ func (c *requestContext) readBody(types ...string) (data []byte, err error) {
 		return nil, problem.New(problem.Malformed, "request body is empty")
 	case countElements(data) > maxBodyElements:
 		return nil, problem.New(problem.TooLarge, "request body has more than %d list items and keys (split the request)", maxBodyElements)
+	case mediaType == yamlType && countComments(data) > maxBodyComments:
+		return nil, problem.New(problem.TooLarge, "request body has more than %d comments (remove them)", maxBodyComments)
 	}
 	if mediaType != yamlType && !json.Valid(data) {
 		err := json.Unmarshal(data, new(json.RawMessage))

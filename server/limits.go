@@ -11,6 +11,8 @@ const (
 	// maxBodyElements limits the memory for parsing. A parsed value takes about 200 bytes, but can be
 	// written with two.
 	maxBodyElements = 1_000_000
+	// maxBodyComments does the same for YAML comments. The parser also searches them whenever a block ends.
+	maxBodyComments = 100_000
 	// maxParamBytes limits a query parameter, or a field of the body with the same purpose.
 	maxParamBytes = 4096
 	maxOpenings   = 1000
@@ -37,6 +39,21 @@ func countElements(data []byte) (count int) {
 			if i+1 == len(data) || data[i+1] <= ' ' || data[i+1] > '~' {
 				count++
 			}
+		}
+	}
+	return count
+}
+
+// countComments estimates the comments in YAML as the lines that contain "#".
+func countComments(data []byte) (count int) {
+	inComment := false
+	for _, c := range data {
+		switch {
+		case c == '#' && !inComment:
+			inComment = true
+			count++
+		case c < ' ' || c > '~': // includes the line breaks outside ASCII
+			inComment = false
 		}
 	}
 	return count

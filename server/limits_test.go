@@ -67,6 +67,9 @@ func listAttacks() []attack {
 		{name: "alias of another document", path: "/v1/validate",
 			head: "--- &a {<<: *a}", unit: "\r--- *a", count: 10,
 			status: 422, problem: "refers to another document"},
+		{name: "tag prefix", path: "/v1/validate",
+			head: "%TAG !e! @@@@@@@@@@\n--- [", unit: "!e!a b,", tail: "]", count: 9000,
+			status: 400, problem: "%TAG is not supported"},
 		{name: "merged keys", path: "/v1/validate",
 			head: "{status: &a {a: 1, b: 2}, <<: [*a", unit: ",*a", tail: "]}", count: 6000,
 			status: 422, problem: "mapping has more than 10000 keys"},
@@ -150,6 +153,13 @@ func TestHostileBodiesAreRejected(t *testing.T) {
 			require.Less(t, len(r.text), 2<<20)
 		})
 	}
+}
+
+func TestTooManyCommentsAreRejected(t *testing.T) {
+	send := serveTenant(t)
+	body := "a:\n  b: c\n" + strings.Repeat("#\n #\r", 50_001)
+	p := send(t, "POST", "/v1/validate", body).requireProblem(http.StatusRequestEntityTooLarge, "too-large")
+	require.Contains(t, p.Detail, "more than 100000 comments")
 }
 
 func TestLongQueriesAreRejected(t *testing.T) {

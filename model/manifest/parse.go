@@ -94,6 +94,9 @@ func stripByteOrderMarks(data []byte) []byte {
 func (c chunk) parseDocuments() (docs []document, diags diag.Diagnostics) {
 	roots, isJSON := parseJSON(c.data)
 	if !isJSON {
+		if diags := c.checkTagDirectives(); diags != nil {
+			return nil, diags
+		}
 		var err error
 		if roots, err = parseYAML(c.data); err != nil {
 			diags = diag.Diagnostics{c.diagnoseSyntaxError(err)}
@@ -105,6 +108,32 @@ func (c chunk) parseDocuments() (docs []document, diags diag.Diagnostics) {
 		}
 	}
 	return docs, diags
+}
+
+// yamlLineBreaks are the characters that end a line for yaml.v3, which follows YAML 1.1 in this.
+const yamlLineBreaks = "\n\r\u0085\u2028\u2029"
+
+// checkTagDirectives returns an error if a line starts with %TAG, and nil otherwise. yaml.v3 copies the
+// directive's prefix into every node that uses it, which can exhaust memory before checkComplexity runs.
+// The chunk must have passed checkEncoding, because yaml.v3 also reads UTF-16.
+func (c chunk) checkTagDirectives() diag.Diagnostics {
+	directive := []byte("%TAG")
+	for offset := 0; ; offset += len(directive) {
+		distance := bytes.Index(c.data[offset:], directive)
+		if distance < 0 {
+			return nil
+		}
+		offset += distance
+		before := bytes.TrimRight(c.data[:offset], "\ufeff")
+		previous, _ := utf8.DecodeLastRune(before)
+		if len(before) == 0 || strings.ContainsRune(yamlLineBreaks, previous) {
+			line := c.lineOffset + bytes.Count(before, []byte("\n")) + 1
+			return diag.Diagnostics{{
+				Severity: diag.LevelError, Code: diag.CodeSyntax, File: c.file, Line: line, Column: 1,
+				Problem: "the YAML directive %TAG is not supported", Fix: "remove the directive and the tags that use it",
+			}}
+		}
+	}
 }
 
 // parseYAML returns the root node of each document up to the first error.

@@ -8,6 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 )
 
@@ -53,6 +55,33 @@ func TestAnchorsAreScopedToTheirDocument(t *testing.T) {
 	const text = "apiVersion: ovn-vpc/v1\nkind: VPC\nmetadata: {name: &name shop}\nspec: {cidrs: [10.0.0.0/8]}\n---\nkind: *name\n"
 	_, diags := manifest.Load(manifest.Input{Name: "t.yaml", Data: []byte(text)})
 	require.Contains(t, diags.String(), "unknown anchor 'name'")
+}
+
+func TestTagDirectivesAreRejected(t *testing.T) {
+	const document = "%TAG !e! tag:example.org:\n--- {spec: !e!a {}}\n"
+	id := model.ID{Kind: model.KindACL, VPC: "v", Name: "a"}
+	for _, before := range []string{
+		"", "\ufeff", "\ufeff\ufeff", "\n\ufeff", "%YAML 1.1\n", "# %TAG\n",
+		"#\r", "#\r\n", "#\u0085", "#\u2028", "#\u2029", "~\r...\r",
+	} {
+		input := manifest.Input{Data: []byte(before + document)}
+		_, load := manifest.Load(input)
+		_, loadOne := manifest.LoadOne(input, id)
+		_, loadRule := manifest.LoadRule(input, id)
+		for _, diags := range []diag.Diagnostics{load, loadOne, loadRule, manifest.CheckPatch(input, model.Placeholder(id))} {
+			require.Contains(t, diags.String(), "%TAG is not supported", "after %q", before)
+		}
+	}
+
+	utf16 := []byte{0xff, 0xfe}
+	for _, c := range []byte(document) {
+		utf16 = append(utf16, c, 0)
+	}
+	_, diags := manifest.Load(manifest.Input{Data: utf16})
+	require.Contains(t, diags.String(), "input is not text")
+
+	_, diags = manifest.LoadOne(manifest.Input{Data: []byte("# %TAG\nmetadata:\n  description: >-\n    %TAG\nspec: {}\n")}, id)
+	require.Empty(t, diags)
 }
 
 func TestLoadRejectsTruncatedJSON(t *testing.T) {

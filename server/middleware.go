@@ -38,6 +38,10 @@ type requestInfo struct {
 	ticket *throttle.Ticket // nil on public paths
 	result *api.Result      // of a write, if it got as far as the engine
 	target model.ID         // of a write of one resource
+
+	// extendDeadline adds the time that the request asks to wait for propagation. It returns the
+	// context for the rest of the request.
+	extendDeadline func() context.Context
 }
 
 type requestInfoKey struct{}
@@ -177,10 +181,21 @@ func (g *requestGuard) ServeHTTP(w http.ResponseWriter, r *http.Request, next ht
 		return
 	}
 	r.Body = http.MaxBytesReader(w, r.Body, maxBodyBytes)
-	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout+waitTimeout(r.URL.Query()))
+	r, info := withRequestInfo(r)
+	control := http.NewResponseController(w)
+	deadline := time.Now().Add(requestTimeout)
+	setDeadlines(control, deadline, deadline.Add(writeTimeout))
+
+	extended := deadline.Add(waitTimeout(r.URL.Query()))
+	extendedCtx, cancelExtended := context.WithDeadline(r.Context(), extended)
+	defer cancelExtended()
+	info.extendDeadline = func() context.Context {
+		setDeadlines(control, extended, extended.Add(writeTimeout)) // an expired read deadline would cancel the request
+		return extendedCtx
+	}
+
+	ctx, cancel := context.WithDeadline(r.Context(), deadline)
 	defer cancel()
-	deadline, _ := ctx.Deadline()
-	setDeadlines(http.NewResponseController(w), deadline, deadline.Add(writeTimeout))
 	if r.URL.Path != watchPath { // a watch has no timeout and clears the deadlines once it starts
 		r = r.WithContext(ctx)
 	}

@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"errors"
 	"net/http"
 
 	"github.com/urfave/negroni/v3"
@@ -44,9 +43,9 @@ func limitRequests(t *throttle.Throttle, pingDatabase func(context.Context)) neg
 		defer ticket.Close()
 		info.ticket = ticket
 		next(w, r)
-		if ticket.HasSlot() && errors.Is(r.Context().Err(), context.Canceled) {
-			// The database still executes the queries of a client that has left, and answers in order.
-			// Without this wait, a client could exceed its concurrency by disconnecting.
+		if ticket.HasSlot() && r.Context().Err() != nil {
+			// The database still executes the queries of a request that has ended, and answers in order.
+			// Without this wait, a client could exceed its concurrency by disconnecting or timing out.
 			pingDatabase(context.WithoutCancel(r.Context()))
 		}
 	}
@@ -57,10 +56,4 @@ func (s *Server) pingDatabase(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
 	_, _ = s.engine.NB.Select(ctx, nbdb.Query{Table: nbdb.NBGlobalTable}) // only the delay matters
-}
-
-// yieldSlot lets the caller's other requests run while this one waits for propagation.
-func (c *requestContext) yieldSlot() {
-	_, info := withRequestInfo(c.request)
-	info.ticket.Yield()
 }

@@ -84,6 +84,46 @@ func TestDisconnectingDoesNotFreeTheSlotBeforeTheDatabaseAnswers(t *testing.T) {
 	})
 }
 
+func TestTimingOutDoesNotFreeTheSlotBeforeTheDatabaseAnswers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		limiter, err := throttle.New(throttle.Options{Tenants: Limits{Concurrency: 1}}, prometheus.NewRegistry())
+		require.NoError(t, err)
+		pings := 0
+		limit := limitRequests(limiter, func(context.Context) { pings++ })
+		ctx, cancel := context.WithTimeout(t.Context(), requestTimeout)
+		defer cancel()
+		r := httptest.NewRequestWithContext(ctx, "GET", "/v1/drift", nil)
+		limit(httptest.NewRecorder(), r, func(http.ResponseWriter, *http.Request) { <-ctx.Done() })
+		require.Equal(t, 1, pings)
+	})
+}
+
+func TestOnlyWaitingExtendsTheDeadline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		limiter, err := throttle.New(throttle.Options{}, prometheus.NewRegistry())
+		require.NoError(t, err)
+		w := &deadlineRecorder{ResponseRecorder: httptest.NewRecorder()}
+		requireTimeLeft := func(ctx context.Context, want time.Duration) {
+			deadline, _ := ctx.Deadline()
+			require.Equal(t, want, time.Until(deadline))
+			require.Equal(t, want, time.Until(w.read))
+		}
+		handle := func(_ http.ResponseWriter, r *http.Request) {
+			c := &requestContext{Context: r.Context(), request: r}
+			requireTimeLeft(c, 30*time.Second)
+			c.startWaiting()
+			requireTimeLeft(c, 90*time.Second)
+			<-r.Context().Done()
+			require.NoError(t, c.Err(), "the wait must outlast the time for the work")
+		}
+		guard := &requestGuard{origin: http.NewCrossOriginProtection()}
+		guard.ServeHTTP(w, httptest.NewRequest("POST", "/v1/apply?wait=sb&timeout=60s", nil), func(w http.ResponseWriter, r *http.Request) {
+			limitRequests(limiter, func(context.Context) {})(w, r, handle)
+		})
+		require.Equal(t, http.StatusOK, w.Code)
+	})
+}
+
 func TestLimitsSurviveTokenRotation(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		old, oldLine := newToken(t, "red", auth.Editor, "red-*")

@@ -29,7 +29,7 @@ func (s *Server) awaitPropagation(c *requestContext, nbCfg int, scope api.WaitSc
 	if nbCfg == 0 { // the connection was lost after the commit
 		return &api.Pending{For: wait}
 	}
-	c.yieldSlot()
+	c.startWaiting()
 	ctx, cancel := context.WithTimeout(c, waitTimeout(c.request.URL.Query()))
 	defer cancel()
 	if names := c.stringParam("waitChassis"); names != "" {
@@ -41,6 +41,14 @@ func (s *Server) awaitPropagation(c *requestContext, nbCfg int, scope api.WaitSc
 		return &api.Pending{For: wait, Target: nbCfg}
 	}
 	return pending
+}
+
+// startWaiting ends the work of a request. It lets the caller's other requests run, and extends the
+// deadline of c by the time for waiting.
+func (c *requestContext) startWaiting() {
+	_, info := withRequestInfo(c.request)
+	info.ticket.Yield()
+	c.Context = info.extendDeadline()
 }
 
 // bumpAndAwait is like awaitPropagation for a change whose nb_cfg is unknown. It increments nb_cfg

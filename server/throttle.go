@@ -15,9 +15,9 @@ import (
 type Limits = throttle.Limits
 
 // DefaultTenantLimits returns the limits that "ovn-vpc serve" gives viewers and editors.
-// With a higher concurrency, one tenant could occupy both cores of a small server, and could keep the
-// single thread of ovsdb-server busy all the time.
-func DefaultTenantLimits() Limits { return Limits{Concurrency: 1, Rate: 50, Watches: 32} }
+// With a lower concurrency, one slow upload would block the tenant's other clients. With a higher one,
+// a tenant could occupy more of the server's cores and of the single thread of ovsdb-server.
+func DefaultTenantLimits() Limits { return Limits{Concurrency: 2, Rate: 50, Watches: 32} }
 
 // limitRequests returns middleware that applies the caller's limits, or responds with 429.
 // It must follow authentication, and precede everything that reads the body.

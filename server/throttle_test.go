@@ -176,6 +176,14 @@ func TestDefaultLimitsAdmitTheConsoleAndScripts(t *testing.T) {
 	})
 }
 
+func TestDefaultLimitsAdmitRequestsBesideASlowUpload(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newLimitedTestServer(t, DefaultTenantLimits())
+		s.occupySlot(t, s.token)
+		require.Equal(t, http.StatusOK, s.serveRequest(t.Context(), s.token, "GET", "/v1", nil).Code)
+	})
+}
+
 // slowBody is an empty body that takes a quarter of a second.
 type slowBody struct{}
 

@@ -31,13 +31,15 @@ func (s *Server) addApplyRoutes(routes *router) {
 	problems := problemStatuses(bodyProblems(http.StatusNotFound)...)
 	routes.add(route{
 		method: http.MethodPost, path: "/v1/validate", id: "validate", tag: "apply",
-		summary:     "Validate documents on their own and against the stored resources",
-		description: "Also warns about configuration that is valid but probably unintended.",
-		params:      []*huma.Param{queryParam("strict", "report lint warnings as errors", boolSchema())},
-		body:        documentsBody(),
-		responses:   responsesWith(schemaOf[api.ValidationBody](routes.doc), http.StatusOK),
-		problems:    problemStatuses(bodyProblems()...),
-		handle:      s.handleValidate,
+		summary: "Validate documents on their own and against the stored resources",
+		description: "The status is 200 if validation has finished, even if the diagnostics include errors. " +
+			"It is 422 if checks were skipped because the documents exceed a limit. " +
+			"Also warns about configuration that is valid but probably unintended.",
+		params:    []*huma.Param{queryParam("strict", "report lint warnings as errors", boolSchema())},
+		body:      documentsBody(),
+		responses: responsesWith(schemaOf[api.ValidationBody](routes.doc), http.StatusOK),
+		problems:  problemStatuses(bodyProblems()...),
+		handle:    s.handleValidate,
 	})
 	routes.add(route{
 		method: http.MethodPost, path: "/v1/plan", id: "plan", tag: "apply",

@@ -85,14 +85,15 @@ func (s *Server) addResourceRoutes(routes *router, col collection) {
 	})
 	routes.add(route{
 		method: http.MethodPatch, path: col.itemPattern(), id: "patch" + kind, tag: name, role: auth.Editor,
-		summary:     "Partially update the specified " + kind,
-		description: "The body is a JSON merge patch (RFC 7396): null resets a field to its default, and a list is replaced as a whole.",
-		params:      slices.Concat(matchParams(), gateParams(), writeParams()),
-		body:        map[string]*huma.Schema{api.MediaTypeMergePatch: patch, jsonType: patch},
-		responses:   responsesWith(stored, http.StatusOK, http.StatusAccepted),
-		headers:     []string{"ETag"},
-		problems:    problemStatuses(bodyProblems(writeProblems...)...),
-		handle:      func(c *requestContext) (*response, error) { return s.patchResource(c, col) },
+		summary: "Partially update the specified " + kind,
+		description: "The body is a JSON merge patch (RFC 7396): null resets a field to its default, and a list is replaced as a whole. " +
+			"For a restriction, which is a field whose absence means all or unlimited, null is an error: omit the field in a PUT instead.",
+		params:    slices.Concat(matchParams(), gateParams(), writeParams()),
+		body:      map[string]*huma.Schema{api.MediaTypeMergePatch: patch, jsonType: patch},
+		responses: responsesWith(stored, http.StatusOK, http.StatusAccepted),
+		headers:   []string{"ETag"},
+		problems:  problemStatuses(bodyProblems(writeProblems...)...),
+		handle:    func(c *requestContext) (*response, error) { return s.patchResource(c, col) },
 	})
 	routes.add(route{
 		method: http.MethodDelete, path: col.itemPattern(), id: "delete" + kind, tag: name, role: auth.Editor,

@@ -41,6 +41,9 @@ type Field struct {
 	Absent      string   `json:"absent,omitempty"` // empty unless the field is a model.Restriction
 	Fields      []Field  `json:"fields,omitempty"` // of an object, or of the items of a list
 
+	// AllowsEmptyList is true for a model.Restriction that rejects only null.
+	AllowsEmptyList bool `json:"allowsEmptyList,omitempty"`
+
 	goType    reflect.Type // never a pointer
 	tag       reflect.StructTag
 	omittable bool // the JSON encoder may omit the field
@@ -118,6 +121,7 @@ func newField(t reflect.Type, tag reflect.StructTag, defaults reflect.Value) Fie
 		Required: strings.Contains(doc, "Required.") || strings.Contains(doc, "Required and immutable.")}
 	if restriction, ok := model.RestrictionOf(tag); ok {
 		f.Absent = restriction.Absent
+		f.AllowsEmptyList = restriction.AllowsEmptyList
 	}
 	item := itemType(t)
 	if f.Enum = enumValues()[item]; tag.Get("enum") != "" {

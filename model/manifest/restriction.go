@@ -53,14 +53,31 @@ func (d *decoder) decodeRestriction(n *yaml.Node, path string, v reflect.Value, 
 	d.decodeValue(n, path, v)
 }
 
-// decodeItem decodes an item of a list, or a single rule. It rejects {} for a struct that has
-// restrictions: such a rule would allow everything.
+// decodeItem decodes an item of a list, or a single rule. For a struct that has restrictions, it
+// rejects {} and a mapping of empty values: such a rule would allow everything.
 func (d *decoder) decodeItem(n *yaml.Node, path string, v reflect.Value) {
-	if isEmptyMapping(n) && hasRestrictions(v.Type()) {
-		d.reject(n, path, "must have at least one field", "describe the traffic; to match everything, set protocol to all")
+	reported := len(d.loader.diags)
+	d.decodeValue(n, path, v)
+	if d.loader.diags[reported:].HasErrors() { // the error of a field is more precise
 		return
 	}
-	d.decodeValue(n, path, v)
+	if hasRestrictions(v.Type()) && d.hasOnlyEmptyFields(n, v.Type()) {
+		d.reject(n, path, "must have at least one field that is not empty", "describe the traffic; to match everything, set protocol to all")
+	}
+}
+
+// hasOnlyEmptyFields reports whether the mapping n omits each field of the struct t, or gives it an empty value.
+func (d *decoder) hasOnlyEmptyFields(n *yaml.Node, t reflect.Type) bool {
+	for _, name := range d.loader.fieldNames(t) {
+		value := lookupKey(n, name)
+		if value == nil {
+			continue
+		}
+		if _, isEmpty := describeEmptyValue(value, model.Restriction{}); !isEmpty {
+			return false
+		}
+	}
+	return true
 }
 
 // hasRestrictions reports whether t is a struct with a field that is a model.Restriction.

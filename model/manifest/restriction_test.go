@@ -37,6 +37,28 @@ func TestCheckPatchRejectsOnlyTheRemovalOfRestrictions(t *testing.T) {
 	}
 }
 
+func TestRulesNeedAFieldThatIsNotEmpty(t *testing.T) {
+	acl := model.ID{Kind: model.KindACL, VPC: "v", Name: "a"}
+	for rule, isValid := range map[string]bool{
+		`{description: ""}`:                       false,
+		`{<<: {description: ""}}`:                 false,
+		`{<<: {description: x}, description: ""}`: false,
+		`{description: x}`:                        true,
+		`{number: 10}`:                            true,
+		`{description: "", protocol: all}`:        true,
+	} {
+		_, inList := manifest.LoadOne(manifest.Input{Data: []byte("spec: {rules: [" + rule + "]}")}, acl)
+		_, alone := manifest.LoadRule(manifest.Input{Data: []byte(rule)}, acl)
+		for _, diags := range []string{inList.String(), alone.String()} {
+			if isValid {
+				assert.Empty(t, diags, rule)
+			} else {
+				assert.Contains(t, diags, "must have at least one field that is not empty", rule)
+			}
+		}
+	}
+}
+
 // A spec in which nothing is set is where the encoder could write an empty value.
 func TestUnrestrictedRecordsCanBeExportedAndLoaded(t *testing.T) {
 	for kind, spec := range map[model.Kind]string{

@@ -23,7 +23,10 @@ func (p *Printer) PrintField(kind model.Kind, path []string, field schema.Field,
 	if field.Default != nil {
 		p.Printf("DEFAULT:  %v\n", field.Default)
 	}
-	if field.Absent != "" {
+	switch {
+	case field.AllowsEmptyList:
+		p.Printf("EMPTY:    only null is rejected; omitting the field means %s\n", field.Absent)
+	case field.Absent != "":
 		p.Printf("EMPTY:    rejected; omitting the field means %s\n", field.Absent)
 	}
 	p.Printf("\nDESCRIPTION:\n")

@@ -17,6 +17,12 @@ const (
 	maxParamBytes = 4096
 	maxOpenings   = 1000
 
+	// maxAnalysisBytes limits the results of the analyses of a request, as compact JSON.
+	maxAnalysisBytes = 32 << 20
+	// maxFormattedBytes limits the compact JSON that is indented or converted to YAML. The YAML
+	// encoder needs about a hundred times as much memory, and cannot be interrupted.
+	maxFormattedBytes = 2 << 20
+
 	// maxDocumentVPCs limits the VPCs in the documents of a caller that may not view all.
 	maxDocumentVPCs = 1000
 	// maxDeletionVPCs is the same for a deletion, which may scan the tables for each VPC. For a few

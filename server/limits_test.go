@@ -162,6 +162,24 @@ func TestTooManyCommentsAreRejected(t *testing.T) {
 	require.Contains(t, p.Detail, "more than 100000 comments")
 }
 
+func TestLargeResultsAreLimited(t *testing.T) {
+	send := serveTenant(t)
+	rules := attack{unit: "{protocol: tcp, ports: [1#], cidrs: [10.0.0.0/8]},", count: 200}.buildBody()
+	vpc := attack{
+		head: flowDocument("VPC", "", "red-a", "cidrs: [10.0.0.0/16]") +
+			flowDocument("ACL", "red-a", "l", "rules: ["+rules+"]") +
+			flowDocument("Tier", "red-a", "t", "cidrs: [10.0.1.0/24], acl: l") +
+			flowDocument("Tier", "red-a", "u", "cidrs: [10.0.2.0/24], acl: l"),
+		unit:  flowDocument("Attachment", "red-a", "a#", "tier: t") + flowDocument("Attachment", "red-a", "b#", "tier: u"),
+		count: 50,
+	}.buildBody()
+	const query = "/v1/reach?by=attachment&rules=true"
+	p := send(t, "POST", query, vpc).requireProblem(http.StatusUnprocessableEntity, "invalid")
+	require.Contains(t, p.Detail, "limit is 32 MiB")
+	require.Contains(t, p.Diagnostics[0].Fix, "narrow the query")
+	send(t, "POST", query+"&from=a0", vpc).requireStatus(http.StatusOK)
+}
+
 func TestLongQueriesAreRejected(t *testing.T) {
 	send := serveTenant(t)
 	for path, problem := range map[string]string{

@@ -15,6 +15,7 @@ import (
 
 	"github.com/urfave/negroni/v3"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/resultsize"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/server/auth"
@@ -181,7 +182,9 @@ func (g *requestGuard) ServeHTTP(w http.ResponseWriter, r *http.Request, next ht
 		return
 	}
 	r.Body = http.MaxBytesReader(w, r.Body, maxBodyBytes)
+	r = r.WithContext(resultsize.WithLimit(r.Context(), maxAnalysisBytes))
 	r, info := withRequestInfo(r)
+
 	control := http.NewResponseController(w)
 	deadline := time.Now().Add(requestTimeout)
 	setDeadlines(control, deadline, deadline.Add(writeTimeout))

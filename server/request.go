@@ -151,16 +151,16 @@ func (c *requestContext) writeResponse(w http.ResponseWriter, resp *response) er
 	mediaType := jsonType
 	switch {
 	case c.wantsYAML && resp.yamlDocuments != nil:
-		mediaType, err = yamlType, manifest.EncodeYAML(&body, resp.yamlDocuments...)
+		mediaType, err = yamlType, encodeYAML(&body, resp.yamlDocuments...)
 	case c.wantsYAML:
-		mediaType, err = yamlType, manifest.EncodeYAML(&body, resp.body)
+		mediaType, err = yamlType, encodeYAML(&body, resp.body)
 	default:
-		encoder := json.NewEncoder(&body)
-		encoder.SetEscapeHTML(false)
-		if !c.compact {
-			encoder.SetIndent("", "  ") // matches the CLI's output
+		err = encodeJSON(&body, resp.body)
+		if err == nil && !c.compact && body.Len() <= maxFormattedBytes {
+			compact := bytes.Clone(body.Bytes())
+			body.Reset()
+			err = json.Indent(&body, compact, "", "  ") // matches the CLI's output
 		}
-		err = encoder.Encode(resp.body)
 	}
 	if err != nil {
 		return fmt.Errorf("encoding response: %w", err)
@@ -174,5 +174,35 @@ func (c *requestContext) writeResponse(w http.ResponseWriter, resp *response) er
 	header.Set("Content-Length", strconv.Itoa(body.Len()))
 	w.WriteHeader(max(resp.status, http.StatusOK))
 	_, _ = body.WriteTo(w) // fails only if the client has disconnected
+	return nil
+}
+
+// encodeJSON appends a value as one line of compact JSON.
+func encodeJSON(body *bytes.Buffer, value any) error {
+	encoder := json.NewEncoder(body)
+	encoder.SetEscapeHTML(false)
+	return encoder.Encode(value)
+}
+
+// encodeYAML appends a stream of documents. A document above maxFormattedBytes remains JSON, which
+// is valid YAML. An error instead would hide the result of a change that is already committed.
+func encodeYAML[T any](body *bytes.Buffer, documents ...T) error {
+	for i, document := range documents {
+		if i > 0 {
+			body.WriteString("---\n")
+		}
+		start := body.Len()
+		if err := encodeJSON(body, document); err != nil {
+			return err
+		}
+		if body.Len()-start > maxFormattedBytes {
+			continue
+		}
+		compact := json.RawMessage(bytes.Clone(body.Bytes()[start:]))
+		body.Truncate(start)
+		if err := manifest.EncodeYAML(body, compact); err != nil {
+			return err
+		}
+	}
 	return nil
 }

@@ -2,8 +2,10 @@ package analysis
 
 import (
 	"context"
+	"errors"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reject"
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/resultsize"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
@@ -28,6 +30,9 @@ func (a *Analyzer) Exposure(ctx context.Context, set *model.Set, vpc string) (*a
 		items, err := policy.Exposure(ctx)
 		if err := ctx.Err(); err != nil {
 			return nil, err
+		}
+		if errors.Is(err, resultsize.ErrTooLarge) {
+			return nil, reject.Query(err.Error(), "select one VPC, or use reach with a public address as the destination")
 		}
 		if err != nil {
 			return nil, reject.Resource(model.VPCID(vpc), "", err.Error(), "merge or remove rules")

@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"slices"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/resultsize"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
@@ -52,7 +53,7 @@ func (c Change) floatingIPsMayViolate(ctx context.Context, ids []model.ID, expec
 			return true
 		}
 		verdicts[i], err = policy.Verify(ctx, expectations)
-		if err != nil {
+		if err != nil || resultsize.Check(ctx) != nil { // shortened verdicts cannot be compared
 			return true
 		}
 	}

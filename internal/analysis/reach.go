@@ -7,6 +7,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reject"
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/resultsize"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
@@ -60,17 +61,17 @@ func (a *Analyzer) computeReach(ctx context.Context, g *model.Graph, vpc string,
 	if err != nil {
 		return nil, err
 	}
-	result, err := policy.Reach(ctx, reach.Options{By: o.By, Rules: o.Rules, From: from, To: to, Traffic: o.Traffic})
+	result, err := policy.Reach(ctx, reach.Options{
+		By: o.By, Rules: o.Rules, From: from, To: to, Traffic: o.Traffic, Protocols: !o.OmitProtocols,
+	})
+	if errors.Is(err, resultsize.ErrTooLarge) {
+		return nil, reject.Query(err.Error(), "narrow the query with vpc, from, to or port, report by tier, or omit the rules")
+	}
 	if errors.As(err, new(*reach.TooManyPairsError)) {
 		return nil, reject.Resource(model.VPCID(vpc), "", err.Error(), "narrow the query with --from or --to")
 	}
 	if err != nil {
 		return nil, reject.Query(err.Error(), "")
-	}
-	if !o.OmitProtocols {
-		for i := range result.Paths {
-			result.Paths[i].SetProtocols()
-		}
 	}
 	return result, nil
 }

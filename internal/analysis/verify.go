@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reject"
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/resultsize"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
@@ -25,6 +27,9 @@ func (a *Analyzer) Verify(ctx context.Context, set *model.Set, vpc string) (*api
 		verdicts, err := verifyVPC(ctx, g, vpc, a.CanView)
 		if err != nil {
 			return nil, err
+		}
+		if err := resultsize.Check(ctx); err != nil {
+			return nil, reject.Query(err.Error(), "select one VPC, or narrow the endpoints and traffic of the expectations that fail")
 		}
 		report.Expectations = append(report.Expectations, verdicts...)
 	}

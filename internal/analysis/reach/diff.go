@@ -9,6 +9,7 @@ import (
 	"go4.org/netipx"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach/table"
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/resultsize"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
@@ -58,7 +59,7 @@ func compareOutcomes(before, after outcome) change {
 }
 
 // Diff returns the traffic that a change opens and closes between tiers or attachments. before is
-// nil for a new VPC, and after is nil for a deleted VPC.
+// nil for a new VPC, and after is nil for a deleted VPC. It may return resultsize.ErrTooLarge.
 func Diff(ctx context.Context, before, after *Policy, by api.EndpointKind) (*api.Difference, error) {
 	d := newDiffer()
 	endpoints := matchEndpoints(before.listEndpoints(by), after.listEndpoints(by))
@@ -93,9 +94,15 @@ func Diff(ctx context.Context, before, after *Policy, by api.EndpointKind) (*api
 				return nil, err
 			}
 			d.diffPair(from, to)
+			if err := d.countNewChanges(ctx); err != nil {
+				return nil, err
+			}
 		}
 		for _, path := range paths {
 			d.diffPath(from, path)
+			if err := d.countNewChanges(ctx); err != nil {
+				return nil, err
+			}
 		}
 	}
 	for _, v := range endpoints {
@@ -189,6 +196,17 @@ type differ struct {
 	before, after    *evaluator
 	srcAxes, dstAxes map[[2]*filter]*axis[[2]cell]
 	result           *api.Difference
+	uncounted        []api.ReachChange // the changes in result that countNewChanges has not seen
+}
+
+// countNewChanges applies the limit of package resultsize to the changes since its last call.
+func (d *differ) countNewChanges(ctx context.Context) error {
+	changes := d.uncounted
+	if len(changes) == 0 {
+		return nil
+	}
+	d.uncounted = changes[:0]
+	return resultsize.Add(ctx, changes...)
 }
 
 func newDiffer() *differ {
@@ -264,6 +282,7 @@ func (d *differ) diffPair(from, to *endpointVersions) {
 		c.Packets.To = cmp.Or(c.Packets.To, prod.dst.space.addrs)
 		c.By = src.after.describeDecision(f.value.egress, model.Egress)
 		c.By = append(c.By, dst.after.describeDecision(f.value.ingress, model.Ingress)...)
+		d.uncounted = append(d.uncounted, c)
 		switch {
 		case f.value.opens:
 			d.result.Opens = append(d.result.Opens, c)

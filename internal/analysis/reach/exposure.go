@@ -10,6 +10,7 @@ import (
 
 	"go4.org/netipx"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/resultsize"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
@@ -152,7 +153,7 @@ func (a admission) buildEndpoints() (from, to *endpoint) {
 	return &endpoint{srcAddrs: sources}, &endpoint{acl: a.acl, dstAddrs: all}
 }
 
-// Exposure returns all traffic from external networks that reaches guests, or ErrExposureTooLarge.
+// Exposure returns all traffic from external networks that reaches guests. It fails like DiffExposure.
 func (p *Policy) Exposure(ctx context.Context) ([]api.Exposure, error) {
 	d, err := DiffExposure(ctx, nil, p)
 	if err != nil {
@@ -161,8 +162,9 @@ func (p *Policy) Exposure(ctx context.Context) ([]api.Exposure, error) {
 	return d.Opens, nil
 }
 
-// DiffExposure returns the exposure that a change adds and removes, or ErrExposureTooLarge. Either
-// policy may be nil. Traffic that moves to another attachment or target port is in both lists.
+// DiffExposure returns the exposure that a change adds and removes. Either policy may be nil.
+// Traffic that moves to another attachment or target port is in both lists.
+// It may return ErrExposureTooLarge or resultsize.ErrTooLarge.
 func DiffExposure(ctx context.Context, before, after *Policy) (api.ExposureDifference, error) {
 	d := &exposureDiffer{flows: map[[2]admission][]flow[change]{}, parts: listRoutedParts(before, after)}
 	old := before.listEntrances(d.parts, 0)
@@ -175,11 +177,17 @@ func DiffExposure(ctx context.Context, before, after *Policy) (api.ExposureDiffe
 		}
 		a := old[key]
 		b := current[key]
+		opens := len(d.result.Opens)
+		closes := len(d.result.Closes)
 		d.addChanges(key, a.admission, b.admission, a.headers.Intersect(b.headers))
 		d.addChanges(key, a.admission, admission{}, a.headers.Minus(b.headers))
 		d.addChanges(key, admission{}, b.admission, b.headers.Minus(a.headers))
 		if d.examined > maxExposureFlows {
 			return api.ExposureDifference{}, ErrExposureTooLarge
+		}
+		added := slices.Concat(d.result.Opens[opens:], d.result.Closes[closes:])
+		if err := resultsize.Add(ctx, added...); err != nil {
+			return api.ExposureDifference{}, err
 		}
 	}
 	return d.result, nil

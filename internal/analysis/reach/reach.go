@@ -10,6 +10,7 @@ import (
 
 	"go4.org/netipx"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/resultsize"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
@@ -23,6 +24,8 @@ type Options struct {
 	Rules    bool             // also report the matching rules
 	From, To []api.Endpoint   // empty: all endpoints
 	Traffic  *traffic.Set     // nil: all traffic
+	// Protocols fills in the Protocols of paths and parts.
+	Protocols bool
 }
 
 // maxPairs limits a query to about 2000 sources and 2000 destinations, which take a few seconds and
@@ -38,7 +41,7 @@ func (e *TooManyPairsError) Error() string {
 }
 
 // Reach returns the allowed traffic between the selected endpoints. It returns an error if an
-// endpoint does not exist, and a *TooManyPairsError if the query is too large.
+// endpoint does not exist, and a *TooManyPairsError or resultsize.ErrTooLarge if the query is too large.
 func (p *Policy) Reach(ctx context.Context, o Options) (*api.ReachResult, error) {
 	if o.By == "" {
 		o.By = api.EndpointTier
@@ -68,12 +71,20 @@ func (p *Policy) Reach(ctx context.Context, o Options) (*api.ReachResult, error)
 			if err := ctx.Err(); err != nil {
 				return nil, err
 			}
-			if path := p.findPath(ev, src, dst, wanted); len(path.Parts) > 0 {
-				if src.address.IsValid() {
-					path.Forger = src.forger
-				}
-				r.Paths = append(r.Paths, path)
+			path := p.findPath(ev, src, dst, wanted)
+			if len(path.Parts) == 0 {
+				continue
 			}
+			if src.address.IsValid() {
+				path.Forger = src.forger
+			}
+			if o.Protocols {
+				path.SetProtocols()
+			}
+			if err := resultsize.Add(ctx, path); err != nil {
+				return nil, err
+			}
+			r.Paths = append(r.Paths, path)
 		}
 	}
 	if slices.ContainsFunc(r.Paths, func(p api.ReachPath) bool {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/resultsize"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
@@ -13,6 +14,9 @@ import (
 
 // Verify evaluates the VPC's expectations and ignores other resources. It considers only the first
 // packet of a connection, not replies.
+//
+// Once the limit of package resultsize is exceeded, each verdict has at most one violation. Holds
+// stays exact, so that the limit neither blocks a valid change nor admits an invalid one.
 func (p *Policy) Verify(ctx context.Context, expectations []*model.Resource) ([]api.Verdict, error) {
 	ev := newEvaluator(true)
 	out := []api.Verdict{}
@@ -96,6 +100,10 @@ func (p *Policy) verifyPairs(ctx context.Context, v *api.Verdict, ev *evaluator,
 				v.Violations[i].FromGroups = src.Groups
 				v.Violations[i].ToGroups = dst.Groups
 				v.Violations[i].Forger = cmp.Or(src.forger, dst.forger)
+			}
+			if err := resultsize.Add(ctx, v.Violations[first:]...); err != nil && len(v.Violations) > 0 {
+				v.Violations = []api.Violation{v.Violations[0]}
+				return true, nil
 			}
 		}
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reject"
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/resultsize"
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/simulate"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
@@ -65,6 +66,9 @@ func Trace(ctx context.Context, in Input, q api.TraceQuery) (*api.TraceReport, e
 		return nil, err
 	}
 	for _, w := range walks {
+		if err := resultsize.Add(ctx, w.TracePath); err != nil {
+			return nil, reject.Query(err.Error(), "trace between single attachments, or trace fewer ports")
+		}
 		r.Paths = append(r.Paths, w.TracePath)
 		r.Reachable = r.Reachable && w.Passes
 	}

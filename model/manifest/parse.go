@@ -97,6 +97,9 @@ func (c chunk) parseDocuments() (docs []document, diags diag.Diagnostics) {
 		if diags := c.checkTagDirectives(); diags != nil {
 			return nil, diags
 		}
+		if diags := c.checkIndentation(); diags != nil {
+			return nil, diags
+		}
 		var err error
 		if roots, err = parseYAML(c.data); err != nil {
 			diags = diag.Diagnostics{c.diagnoseSyntaxError(err)}
@@ -134,6 +137,41 @@ func (c chunk) checkTagDirectives() diag.Diagnostics {
 			}}
 		}
 	}
+}
+
+// maxIndentation is enough for maxDepth levels of four columns.
+const maxIndentation = 4 * maxDepth
+
+// checkIndentation returns an error if a line is indented too far, and nil otherwise. That limits the
+// nesting of blocks before parsing: yaml.v3 searches the preceding comments for each block that ends.
+// Indicators count as indentation, because "- - - a" is nested three levels deep.
+func (c chunk) checkIndentation() diag.Diagnostics {
+	line := c.lineOffset + 1
+	columns := 0
+	inIndentation := true
+	for _, r := range string(c.data) {
+		switch {
+		case strings.ContainsRune(yamlLineBreaks, r):
+			columns = 0
+			inIndentation = true
+			if r == '\n' {
+				line++
+			}
+		case columns == 0: // after a byte order mark, yaml.v3 may skip any first character
+			columns++
+		case inIndentation && strings.ContainsRune(" \t-?:", r):
+			columns++
+		default:
+			inIndentation = false
+		}
+		if columns > maxIndentation {
+			return diag.Diagnostics{{
+				Severity: diag.LevelError, Code: diag.CodeSyntax, File: c.file, Line: line, Column: 1,
+				Problem: fmt.Sprintf("line is indented by more than %d columns", maxIndentation), Fix: "check the indentation",
+			}}
+		}
+	}
+	return nil
 }
 
 // parseYAML returns the root node of each document up to the first error.

@@ -84,6 +84,17 @@ func TestTagDirectivesAreRejected(t *testing.T) {
 	require.Empty(t, diags)
 }
 
+func TestDeepBlocksAreRejectedBeforeParsing(t *testing.T) {
+	for _, level := range []string{"- ", "? ", "  "} {
+		for _, lineBreak := range []string{"\n", "\r", "\u2028"} {
+			_, diags := manifest.Load(manifest.Input{Data: []byte("a:" + lineBreak + strings.Repeat(level, 201) + "b\n")})
+			require.Contains(t, diags.String(), "indented by more than 400 columns")
+		}
+	}
+	_, diags := manifest.Load(manifest.Input{Data: []byte("items: []" + strings.Repeat(" ", 500) + "# comment\n")})
+	require.Empty(t, diags.Errors())
+}
+
 func TestLoadRejectsTruncatedJSON(t *testing.T) {
 	whole := `{"apiVersion": "ovn-vpc/v1", "kind": "VPC", "metadata": {"name": "shop", "labels": {"a": "b"}}, ` +
 		`"spec": {"cidrs": ["10.0.0.0/16", "10.1.0.0/16"]}}`

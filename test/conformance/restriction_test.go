@@ -162,7 +162,7 @@ func checkEmptyValueInRequests(f *fixture, url string, v emptyValue) {
 
 // requireEmptyValueError returns the error that says that the field is empty.
 func (f *fixture) requireEmptyValueError(diags diag.Diagnostics, field string, input any) diag.Diagnostic {
-	problems := []string{"must not be null", "must not be empty", "must have at least one field"}
+	problems := []string{"must not be null", "must not be empty", "must have at least one field that is not empty"}
 	errs := diags.Errors()
 	i := slices.IndexFunc(errs, func(d diag.Diagnostic) bool { return d.Field == field && slices.Contains(problems, d.Problem) })
 	require.GreaterOrEqual(f, i, 0, "%v: no error about %s in:\n%s", input, field, diags)

@@ -65,6 +65,16 @@ type routeProvider interface {
 	routeEntries(v View, r *Resource) []RouteEntry
 }
 
+// AddsRouteEntries reports whether the resources of a kind contribute to their VPC's RoutingTable.
+func (k Kind) AddsRouteEntries() bool {
+	info, known := k.Info()
+	if !known {
+		return false
+	}
+	_, ok := info.NewSpec().(routeProvider)
+	return ok
+}
+
 // frontendProvider is a Spec that holds addresses for destination NAT.
 type frontendProvider interface {
 	frontends(r *Resource) []Frontend

@@ -62,6 +62,9 @@ type operation struct {
 	uncertain    []step           // transactions whose reply was lost
 	lostReply    error
 
+	// withdrawing holds the VPCs that the last plan ends a link of, and announced those whose peers were asked to wait.
+	withdrawing, announced map[string]bool
+
 	approved map[model.ID]bool // the deletions of the plan that matched PlanDigest
 
 	final     *plan.Plan // the plan that completed the operation
@@ -78,6 +81,8 @@ func (e *Engine) newOperation(kind api.Operation, ids []model.ID, build buildFun
 		selection:     selectScopes(ids),
 		build:         build,
 		datapaths:     datapathCommitter{engine: e, waitBudget: e.northdTimeout},
+		withdrawing:   map[string]bool{},
+		announced:     map[string]bool{},
 		ids:           ids,
 		awaitsChassis: e.AwaitsChassis,
 		result:        api.Result{VPCs: []api.VPCResult{}, DryRun: e.DryRun},
@@ -95,6 +100,7 @@ func (e *Engine) newOperation(kind api.Operation, ids []model.ID, build buildFun
 		Repair:               e.Repair,
 		ApprovePrune:         e.ApprovePrune,
 		Gate:                 op.checkTraffic,
+		OnWithdrawal:         func(vpc string) { op.withdrawing[vpc] = true },
 		Checks:               plan.Checks{Tables: true},
 	}
 	if kind == api.OperationApply || kind == api.OperationRollback {
@@ -215,7 +221,9 @@ func (op *operation) execute(ctx context.Context) error {
 	}
 	delays := backoff.NewExponentialBackOff(backoff.WithInitialInterval(20*time.Millisecond), backoff.WithMultiplier(2),
 		backoff.WithMaxInterval(320*time.Millisecond), backoff.WithRandomizationFactor(1), backoff.WithMaxElapsedTime(0))
+	defer op.clearAnnouncements(ctx)
 	err := backoff.Retry(func() error {
+		op.announceWithdrawals(ctx)
 		if err := op.tryOnce(ctx); err != nil {
 			return op.prepareRetry(err)
 		}

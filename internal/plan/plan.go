@@ -71,6 +71,8 @@ type Request struct {
 	Gate        Gate // may be nil
 	// Report, if not nil, is called like Gate, but only informs: its reads are not preconditions.
 	Report func(ctx context.Context, part *api.VPCPlan, before, after model.View, changed []model.ID)
+	// OnWithdrawal, if not nil, is called for each VPC that ends a link, even if planning then meets a conflict.
+	OnWithdrawal func(vpc string)
 	// UnknownChassis is passed to model.Validator.
 	UnknownChassis func(name string) bool
 
@@ -226,6 +228,7 @@ func Build(ctx context.Context, db nbdb.Database, snap *store.Snapshot, r Reques
 	}
 	p, err := resolveMutations(ctx, db, snap, r)
 	if err == nil {
+		p.reportWithdrawals()
 		err = p.planScopes(ctx)
 	}
 	if err != nil {
@@ -307,6 +310,9 @@ func (p *planner) planScopes(ctx context.Context) error {
 		}
 		for _, sp := range g.scopes {
 			sp.warnAboutKept()
+		}
+		if err := g.yieldToWithdrawals(); err != nil {
+			return err
 		}
 		if err := g.buildTransactions(ctx, writer); err != nil {
 			return err

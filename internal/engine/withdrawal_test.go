@@ -1,0 +1,130 @@
+package engine_test
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/store"
+	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
+)
+
+// cancelOnRetry is a log destination that ends an operation instead of letting it plan again.
+type cancelOnRetry context.CancelFunc
+
+func (cancel cancelOnRetry) Write(line []byte) (int, error) {
+	if bytes.Contains(line, []byte("planning again")) {
+		cancel()
+	}
+	return len(line), nil
+}
+
+// tryWithoutWaiting runs an action, but gives up at its first conflict. It reports whether the action succeeded.
+func (f *fixture) tryWithoutWaiting(act action) bool {
+	ctx, cancel := context.WithCancel(f.ctx)
+	defer cancel()
+	impatient := f.with(f.Options)
+	impatient.ctx = ctx
+	impatient.Log = slog.New(slog.NewTextHandler(cancelOnRetry(cancel), nil))
+	err := act(impatient)
+	if err != nil {
+		require.ErrorIs(f.t, err, context.Canceled)
+	}
+	return err == nil
+}
+
+// announce makes a VPC look like one whose process has died while ending a link.
+func (f *fixture) announce(vpc string, until time.Time) {
+	change := store.Store{DB: f.NB, Owner: f.Owner}.AnnounceWithdrawal(vpc, until)
+	require.NoError(f.t, errorOf(f.NB.Commit(f.ctx, txn.Transaction{Entries: []txn.EntryChange{change}}, false)))
+}
+
+func TestPeerCannotPreventWithdrawal(t *testing.T) {
+	stored := shop + publicNetwork(10, 29) + gateway("g") + opsVPC + gateway("ops/g") + link("shop", "ops") + zooVPC
+	offering := func(from, to, format string) func(int) action {
+		return func(i int) action { return applying(peering(from, to, fmt.Sprintf(format, i))) }
+	}
+	routing := func(i int) action { return applying(blackhole("ops/r", fmt.Sprintf("172.16.%d.0/24", i))) }
+	withdraw := deleting("Peering shop/ops")
+	f := newFixture(t, "")
+	for name, c := range map[string]struct {
+		stored string
+		change action
+		churn  func(i int) action
+	}{
+		"route":               {"", withdraw, routing},
+		"route, VPC deletion": {"", cascading("VPC shop"), routing},
+		"offer":               {"", withdraw, offering("ops", "shop", "cidrs: [10.1.%d.0/24]")},
+		"offer, VPC deletion": {"", cascading("VPC shop"), offering("ops", "shop", "cidrs: [10.1.%d.0/24]")},
+		"another peer":        {link("shop", "zoo"), withdraw, offering("zoo", "shop", "cidrs: [10.2.%d.0/24]")},
+		"peer of the peer":    {link("ops", "zoo"), withdraw, offering("zoo", "ops", "cidrs: [10.2.%d.0/24]")},
+		"tier": {"", withdraw, func(i int) action {
+			return applying(tier("ops/t", "10.1.1.0/24", []string{"acl: default-deny", "acl: default-allow"}[i%2]))
+		}},
+		"consent": {"", withdraw, func(i int) action {
+			return []action{deleting("Peering ops/shop"), applying(peering("ops", "shop"))}[i%2]
+		}},
+	} {
+		f.run(name, stored+c.stored, func(t *testing.T, f *fixture) {
+			f.storeEachKind()
+			peer := f.newPeer()
+			writes := 0
+			interfere := func(commit func() error) error {
+				if peer.tryWithoutWaiting(c.churn(writes)) {
+					writes++
+				}
+				return commit()
+			}
+			f.db.hooks = slices.Repeat([]hook{interfere}, 100) // more than any operation sends
+			require.NoError(t, c.change(f.asTenant("shop")))
+			f.db.hooks = nil
+			require.GreaterOrEqual(t, writes, 3)
+			require.NotContains(t, f.listLinkPorts(), "shop/peer.ops/gw")
+			require.NotContains(t, f.listLinkPorts(), "ops/peer.shop/gw")
+			f.requireConsistent()
+			require.True(t, peer.tryWithoutWaiting(c.churn(writes)), "the peer must continue afterwards")
+		})
+	}
+}
+
+func TestAnnouncedWithdrawalDelaysOnlyRoutingChangesOfPeers(t *testing.T) {
+	f := newFixture(t, shop+opsVPC+zooVPC+link("shop", "ops")+peering("zoo", "shop"))
+	f.announce("shop", time.Now().Add(time.Hour))
+	route := applying(blackhole("ops/r", "172.16.0.0/16"))
+	require.False(t, f.tryWithoutWaiting(route))
+	for name, act := range map[string]action{
+		"ACL":        applying(acl("ops/l", "protocol: tcp")),
+		"attachment": attaching("ops/a", "t"),
+		"metadata":   applying(withMetadata(opsVPC)),
+		"stranger":   applying(blackhole("zoo/r", "172.16.0.0/16")),
+	} {
+		require.True(t, f.tryWithoutWaiting(act), name)
+	}
+
+	f.announce("shop", time.Now().Add(-time.Hour))
+	require.True(t, f.tryWithoutWaiting(route), "the announcement has expired")
+
+	f.announce("shop", time.Now().Add(time.Hour))
+	require.True(t, f.tryWithoutWaiting(deleting("Peering ops/shop")), "a withdrawal never waits")
+}
+
+// The peer may make these changes during an announcement, so they must not conflict.
+func TestWithdrawalDoesNotDependOnPeersServices(t *testing.T) {
+	stored := opsVPC + publicNetwork(10, 29) + gateway("g") + gateway("ops/g") + link("shop", "ops") + attachment("ops/a", "t")
+	services := []action{applying(
+		floatingIP("ops/f", "attachment: a") +
+			portForward("ops/p", "80", "a") +
+			document("LoadBalancer ops/b", "scheme: internal, tier: t, listeners: [{port: 80}], backends: [a]") +
+			securityGroup("ops/s", "protocol: tcp") +
+			expectation("ops/e", "outside", "t", "tcp/22", "allow"))}
+	runInterleavings(t, map[string]interleaving{
+		"peering": {stored, deleting("Peering shop/ops"), services},
+		"VPC":     {stored, cascading("VPC shop"), services},
+	}, 1)
+}

@@ -1,0 +1,59 @@
+package plan
+
+import (
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+)
+
+// changesRouting reports whether the change can invalidate the plan of a peer that ends a link.
+func (c *change) changesRouting() bool {
+	if !c.entersHistory() || !c.id.Kind.AddsRouteEntries() {
+		return false
+	}
+	return c.after == nil || !model.EqualSpecs(c.before, c.after)
+}
+
+func (c *change) deletesPeering() bool {
+	return model.PeerOf(c.before) != "" && c.after == nil
+}
+
+// isWithdrawal reports whether the group deletes a Peering, and changes routing tables only by deletions.
+func (g *commitGroup) isWithdrawal() bool {
+	affected := g.listAffected()
+	writesRouting := func(c *change) bool { return c.after != nil && c.changesRouting() }
+	return slices.ContainsFunc(affected, (*change).deletesPeering) && !slices.ContainsFunc(affected, writesRouting)
+}
+
+// reportWithdrawals calls Request.OnWithdrawal.
+func (p *planner) reportWithdrawals() {
+	if p.request.OnWithdrawal == nil {
+		return
+	}
+	for _, sp := range p.sortedScopes() {
+		if slices.ContainsFunc(sp.affected, (*change).deletesPeering) && sp.group.isWithdrawal() {
+			p.request.OnWithdrawal(sp.scope)
+		}
+	}
+}
+
+// yieldToWithdrawals returns an *nbdb.ConflictError if the group could invalidate a withdrawal that a peer
+// has announced. It must follow the comparison, which loads the peers that the rows depend on.
+//
+// A withdrawal never yields, so that no announcement can prevent one. That lets a VPC cause only
+// a limited number of conflicts, because it cannot create again what it has deleted.
+func (g *commitGroup) yieldToWithdrawals() error {
+	p := g.planner
+	if p.request.DryRun || !slices.ContainsFunc(g.listAffected(), (*change).changesRouting) || g.isWithdrawal() {
+		return nil
+	}
+	for _, sp := range g.scopes {
+		for _, peer := range model.ListPeers(sp.scope, p.snap.Graph, p.plan.Desired) {
+			if p.snap.IsWithdrawing(peer, p.request.Now) && model.FindPeering(p.snap.Graph, peer, sp.scope) != nil {
+				return &nbdb.ConflictError{What: "another VPC is ending a peering"}
+			}
+		}
+	}
+	return nil
+}

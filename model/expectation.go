@@ -57,6 +57,24 @@ func (s *ExpectationSpec) checkFields(c *checker) {
 	c.checkOptional("spec.description", s.Description, syntax.Description)
 }
 
+// ExpectationsRef returns the reference whose index lists the expectations of a VPC.
+func ExpectationsRef(vpc string) Ref { return Ref{To: VPCID(vpc), Index: IndexOf(KindExpectation)} }
+
+// ListExpectedAddresses returns the endpoints of an Expectation that are IP addresses. Only those can
+// be in a peer. r may be nil or of another kind.
+func ListExpectedAddresses(r *Resource) (addresses []netip.Addr) {
+	if r == nil || r.Kind != KindExpectation {
+		return nil
+	}
+	spec := r.Spec.(*ExpectationSpec)
+	for _, endpoint := range []string{spec.From, spec.To} {
+		if addr, err := netip.ParseAddr(endpoint); err == nil {
+			addresses = append(addresses, addr)
+		}
+	}
+	return addresses
+}
+
 // mayBeTier reports whether the endpoint can refer to a tier. Only a tier can be both source and
 // destination.
 func mayBeTier(endpoint string) bool {

@@ -86,6 +86,24 @@ func OffersMore(before, after View, vpc, peer string) bool {
 	return slices.ContainsFunc(current, func(p netip.Prefix) bool { return !offered.ContainsPrefix(p) })
 }
 
+// OffersExpectedAddress reports whether a change makes a VPC offer an address that an expectation of
+// the peer names. It reads the expectations only if the VPC offers more than before.
+func OffersExpectedAddress(before, after View, vpc, peer string) bool {
+	if !OffersMore(before, after, vpc, peer) {
+		return false
+	}
+	_, old := findOffer(before, vpc, peer)
+	_, current := findOffer(after, vpc, peer)
+	for _, expectation := range List(after, peer, KindExpectation) {
+		for _, addr := range ListExpectedAddresses(expectation) {
+			if iputil.ContainsAddr(current, addr) && !iputil.ContainsAddr(old, addr) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // findOffer returns a VPC's active Peering with a peer and the prefixes that it offers, or zero values.
 func findOffer(v View, vpc, peer string) (ID, []netip.Prefix) {
 	for _, peering := range List(v, vpc, KindPeering) {

@@ -49,8 +49,11 @@ func TestPeerCannotInvalidatePlansThatDoNotUseItsChanges(t *testing.T) {
 			blackhole("ops/r", "172.16.0.0/16") + expectation("ops/e", "outside", "u", "all", "deny") + peering("ops", "zoo"))})
 	offer := []action{applying(peering("ops", "shop", "cidrs: [10.1.1.0/24]")), cascading("VPC ops")}
 
+	growingOffer := []action{applying(vpc("ops", "10.1.0.0/16, 10.3.0.0/16")), applying(vpc("ops", "10.1.0.0/16, 10.4.0.0/16"))}
+
 	ownACL := applying(acl("app", "protocol: tcp"))
 	usesPeersPolicy := expectation("e", "10.1.1.9", "db", "tcp/22", "deny")
+	usesGateway := gateway("g") + expectation("e", "198.51.100.1", "db", "tcp/22", "deny")
 	confirmingOpenings := func(f *fixture) error {
 		return f.with(engine.Options{ChangeOptions: api.ChangeOptions{Openings: &[]api.Opening{}}}).tryApply(acl("db"))
 	}
@@ -61,8 +64,10 @@ func TestPeerCannotInvalidatePlansThatDoNotUseItsChanges(t *testing.T) {
 		"attachment":              {linked, attaching("a", "app"), offer},
 		"route":                   {linked + gateway("g"), applying(blackhole("r", "192.0.2.0/24")), allButOffer},
 		"VPC with the same offer": {linked, applying(shopWith("mtu: 1300") + peering("shop", "ops")), allButOffer},
-		"expectation":             {linked + usesPeersPolicy, ownACL, allButOffer},
-		"confirmed openings":      {linked, confirmingOpenings, allButOffer},
+		"expectation":             {linked + usesPeersPolicy, ownACL, slices.Concat(allButOffer, growingOffer, offer)},
+		"unrelated expectation":   {linked + usesGateway, ownACL, slices.Concat(growingOffer, offer)},
+		"expectation with names":  {linked, applying(expectClosed), slices.Concat(growingOffer, offer)},
+		"confirmed openings":      {linked, confirmingOpenings, slices.Concat(allButOffer, growingOffer, offer)},
 		"withdrawal":              {linked, deleting("Peering shop/ops"), allButOffer},
 		"VPC deletion":            {linked, cascading("VPC shop"), allButOffer},
 		"pending peering":         {opsVPC + zooVPC, applying(peering("shop", "ops")), []action{applying(withMetadata(opsVPC) + link("ops", "zoo"))}},
@@ -82,7 +87,7 @@ func TestPeerInvalidatesPlansThatUseItsChanges(t *testing.T) {
 	withdraw := deleting("Peering shop/ops")
 	runInterleavings(t, map[string]interleaving{
 		"offer, for a gateway":       {linked, applying(gateway("g")), narrow},
-		"offer, for an expectation":  {linked, applying(expectClosed), narrow},
+		"offer, for an expectation":  {linked, applying(expectation("e", "10.1.2.9", "db", "tcp/22", "deny")), narrow},
 		"default offer":              {linked, withdraw, []action{applying(vpc("ops", "10.1.0.0/16, 10.3.0.0/16"))}},
 		"new gateway of the peer":    {linked, withdraw, []action{applying(gateway("ops/g"))}},
 		"route beside its gateway":   {linked + gateway("ops/g"), withdraw, []action{applying(blackhole("ops/r", "10.0.0.0/8"))}},
@@ -106,6 +111,16 @@ func TestRacesKeepPeersExpectations(t *testing.T) {
 	stored := opsVPC + publicNetwork(10, 13) + gateway("ops/g") + peering("ops", "shop")
 	expect := applying(expectation("ops/e", "t", "10.0.2.9", "tcp/80", "allow"))
 	runRaces(t, map[string]race{"activation": {stored, expect, applying(peering("shop", "ops"))}}, func(f *fixture, err error) {
+		requireCode(f.t, err, diag.CodeExpectation)
+	})
+}
+
+// Either the new offer or the new rule alone keeps the expectation.
+func TestRacesKeepExpectationsAboutOfferedAddresses(t *testing.T) {
+	stored := opsVPC + tier("ops/u", "10.1.2.0/24", "acl: default-allow") + peering("shop", "ops") +
+		peering("ops", "shop", "cidrs: [10.1.1.0/24]") + expectation("e", "10.1.2.9", "db", "tcp/22", "deny")
+	allow := applying(acl("db", "protocol: tcp, ports: [22], cidrs: [10.1.2.0/24]"))
+	runRaces(t, map[string]race{"offer grows": {stored, allow, applying(peering("ops", "shop"))}}, func(f *fixture, err error) {
 		requireCode(f.t, err, diag.CodeExpectation)
 	})
 }

@@ -75,16 +75,30 @@ func (p *planner) isForeign(scope string) bool {
 
 // forgetUnusedOffers drops the preconditions on links if the group's changes do not depend on them.
 // A VPC's structure is validated and translated as a whole, so even a change to an ACL has read its links.
-// It must follow the comparison, and precede the gate, whose reads do count.
+// So has the gate, but invalidateGates closes that race from the other side. It must follow all checks.
 func (g *commitGroup) forgetUnusedOffers() {
 	usesLinks := func(c *change) bool {
-		return c.action != actionNone && c.id.Kind.MustAgreeWithLinks() && !c.changesOnlyMetadata()
+		// A concurrent offer cannot know the addresses of an expectation that is not stored yet.
+		namesAddresses := len(model.ListExpectedAddresses(c.after)) > 0
+		dependsOnOffers := c.id.Kind.MustAgreeWithLinks() || namesAddresses
+		return c.action != actionNone && dependsOnOffers && !c.changesOnlyMetadata()
 	}
 	if slices.ContainsFunc(g.listAffected(), usesLinks) {
 		return
 	}
 	for _, sp := range g.scopes {
 		sp.reads.ForgetOffers()
+	}
+}
+
+// invalidateGates makes the scope's concurrent plans check its expectations again, if a peer starts to
+// offer an address that one of them names. No other new prefix can change a verdict, and no expectation
+// prevents the withdrawal of a prefix.
+func (sp *scopePlanner) invalidateGates() {
+	for _, from := range sp.changedPeers {
+		if model.OffersExpectedAddress(sp.before, sp.after, from.scope, sp.scope) {
+			sp.invalidated = append(sp.invalidated, model.ExpectationsRef(sp.scope))
+		}
 	}
 }
 

@@ -17,7 +17,6 @@ import (
 
 // buildTransactions checks the compared scopes and adds their transactions to the plan.
 func (g *commitGroup) buildTransactions(ctx context.Context, writer *store.Writer) error {
-	g.forgetUnusedOffers()
 	var rows txn.Transaction
 	for _, sp := range g.scopes {
 		rows = diffAll(sp.affected)
@@ -25,6 +24,7 @@ func (g *commitGroup) buildTransactions(ctx context.Context, writer *store.Write
 			return err
 		}
 	}
+	g.forgetUnusedOffers()
 	result := g.mergeResults()
 	if len(result.Changes) == 0 && !g.planner.request.EndPending {
 		return nil
@@ -72,6 +72,7 @@ func (sp *scopePlanner) runChecks(ctx context.Context, rows txn.Transaction) err
 			return err
 		}
 	}
+	sp.invalidateGates()
 	sp.runGate(ctx)
 	return ctx.Err() // an interrupted gate proves nothing, even if its findings are only warnings
 }

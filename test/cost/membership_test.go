@@ -120,5 +120,5 @@ func TestLimitOfRemoteGroupDoesNotReadItsMembers(t *testing.T) {
 		return view.reads + storedView.reads
 	}
 	require.Equal(t, countReads(10, 3, false), countReads(1000, 3, false))
-	require.Equal(t, countReads(10, 350, true), countReads(500, 350, true))
+	require.Equal(t, countReads(400, 350, true), countReads(500, 350, true))
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/netip"
 	"path"
+	"reflect"
 	"slices"
 
 	"go4.org/netipx"
@@ -37,8 +38,9 @@ type ExternalNetworkSpec struct {
 }
 
 var (
-	_ claimer        = (*ExternalNetworkSpec)(nil)
-	_ statusReporter = (*ExternalNetworkSpec)(nil)
+	_ claimer          = (*ExternalNetworkSpec)(nil)
+	_ dependencyFilter = (*ExternalNetworkSpec)(nil)
+	_ statusReporter   = (*ExternalNetworkSpec)(nil)
 )
 
 // NetworkID returns the ID of the named external network.
@@ -59,6 +61,48 @@ func (s *ExternalNetworkSpec) normalize(r *Resource) {
 }
 
 func (s *ExternalNetworkSpec) refs(*Resource) []Ref { return nil }
+
+// affectedReferrers ignores the changes that only permit more. Listing the network's users
+// conflicts with every tenant that allocates an address, and pools are extended when many do.
+func (s *ExternalNetworkSpec) affectedReferrers(old Spec) Index {
+	previous := *old.(*ExternalNetworkSpec)
+	if s.keepsAddressesOf(&previous) {
+		previous.Pools = s.Pools
+	}
+	if s.keepsPatternsOf(&previous) {
+		previous.VPCs = s.VPCs
+	}
+	if s.DistributedFloatingIPs {
+		previous.DistributedFloatingIPs = true
+	}
+	if reflect.DeepEqual(&previous, s) {
+		return indexNone
+	}
+	previous.Chassis = s.Chassis
+	if reflect.DeepEqual(&previous, s) {
+		return IndexOf(KindGateway)
+	}
+	return IndexAll
+}
+
+// keepsAddressesOf reports whether VPCs may still hold every address that they could hold before.
+func (s *ExternalNetworkSpec) keepsAddressesOf(previous *ExternalNetworkSpec) bool {
+	var lost netipx.IPSetBuilder
+	for _, subnet := range previous.CIDRs {
+		lost.AddSet(previous.usableAddresses(subnet))
+		lost.RemoveSet(s.usableAddresses(subnet))
+	}
+	return len(iputil.BuildSet(&lost).Ranges()) == 0
+}
+
+// keepsPatternsOf reports whether the network certainly admits every VPC that it admitted before.
+func (s *ExternalNetworkSpec) keepsPatternsOf(previous *ExternalNetworkSpec) bool {
+	if s.VPCs == nil {
+		return true
+	}
+	isRemoved := func(pattern string) bool { return !slices.Contains(s.VPCs, pattern) }
+	return previous.VPCs != nil && !slices.ContainsFunc(previous.VPCs, isRemoved)
+}
 
 func (s *ExternalNetworkSpec) checkFields(c *checker) {
 	c.checkRequired("spec.physicalNetwork", s.PhysicalNetwork, checkPhysicalNetwork)

@@ -13,6 +13,9 @@ type Index string
 // IndexAll selects every referrer.
 const IndexAll Index = "all"
 
+// indexNone selects no referrer.
+const indexNone Index = "none"
+
 // IndexOf selects the referrers of one kind.
 func IndexOf(kind Kind) Index { return Index(kind) }
 
@@ -178,11 +181,11 @@ func (r *Resource) Inline(target *Resource) *Resource {
 	return r
 }
 
-// dependencyFilter is a Spec of a Versioned kind that has many referrers.
+// dependencyFilter is a Spec that has many referrers.
 type dependencyFilter interface {
-	// affectsReferrers reports whether a change from old can matter outside the
-	// Structure of the VPC.
-	affectsReferrers(old Spec) bool
+	// affectedReferrers selects the referrers to which a change from old can matter. It may
+	// ignore the Structure of the resource's own VPC.
+	affectedReferrers(old Spec) Index
 }
 
 // Dependents returns the resources whose validity or rows may change with a resource. before is nil
@@ -193,11 +196,14 @@ func Dependents(v View, before, after *Resource) []*Resource {
 	if before == nil || after == nil {
 		return dependents
 	}
-	filter, ok := after.Spec.(dependencyFilter)
-	if ok && !filter.affectsReferrers(before.Spec) || reflect.DeepEqual(before.Spec, after.Spec) {
+	affected := IndexAll
+	if filter, ok := after.Spec.(dependencyFilter); ok {
+		affected = filter.affectedReferrers(before.Spec)
+	}
+	if affected == indexNone || reflect.DeepEqual(before.Spec, after.Spec) {
 		return nil
 	}
-	return append(dependents, v.Referrers(after.ID(), IndexAll)...)
+	return append(dependents, v.Referrers(after.ID(), affected)...)
 }
 
 // listAffectedTargets returns the existing targets of the references with AffectsTarget. r may be nil.

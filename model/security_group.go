@@ -136,8 +136,8 @@ func (s *SecurityGroupSpec) refs(r *Resource) (refs []Ref) {
 	return refs
 }
 
-// affectsReferrers is false, because members depend only on the group's name.
-func (s *SecurityGroupSpec) affectsReferrers(Spec) bool { return false }
+// affectedReferrers selects none, because members depend only on the group's name.
+func (s *SecurityGroupSpec) affectedReferrers(Spec) Index { return indexNone }
 
 func (s *SecurityGroupSpec) withoutRef(target ID) Spec {
 	if target.Kind == KindVPC {

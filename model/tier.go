@@ -95,12 +95,15 @@ func (s *TierSpec) refs(r *Resource) []Ref {
 	return []Ref{{To: r.siblingID(KindACL, s.ACL), Field: "spec.acl", Optional: IsBuiltinACL(s.ACL)}}
 }
 
-// affectsReferrers ignores the fields that attachments do not depend on.
-func (s *TierSpec) affectsReferrers(old Spec) bool {
+// affectedReferrers ignores the fields that attachments do not depend on.
+func (s *TierSpec) affectedReferrers(old Spec) Index {
 	previous := *old.(*TierSpec)
 	previous.ACL, previous.Reserved, previous.DHCP.LeaseTime = s.ACL, s.Reserved, s.DHCP.LeaseTime
 	previous.DHCP.Guard = s.DHCP.Guard
-	return !reflect.DeepEqual(&previous, s)
+	if reflect.DeepEqual(&previous, s) {
+		return indexNone
+	}
+	return IndexAll
 }
 
 func (s *TierSpec) routeEntries(_ View, r *Resource) []RouteEntry {

@@ -93,11 +93,14 @@ func (s *VPCSpec) refs(*Resource) []Ref {
 	return []Ref{{To: s.offeringID(), Field: "spec.offering"}}
 }
 
-// affectsReferrers compares the fields that the agent configures in guests, and those that determine DNS names.
-func (s *VPCSpec) affectsReferrers(old Spec) bool {
+// affectedReferrers compares the fields that the agent configures in guests, and those that determine DNS names.
+func (s *VPCSpec) affectedReferrers(old Spec) Index {
 	previous := old.(*VPCSpec)
-	return s.MTU != previous.MTU || !slices.Equal(s.CIDRs, previous.CIDRs) ||
-		s.DNS.Enabled != previous.DNS.Enabled || s.DNS.Domain != previous.DNS.Domain
+	if s.MTU != previous.MTU || !slices.Equal(s.CIDRs, previous.CIDRs) ||
+		s.DNS.Enabled != previous.DNS.Enabled || s.DNS.Domain != previous.DNS.Domain {
+		return IndexAll
+	}
+	return indexNone
 }
 
 func (s *VPCSpec) routeEntries(v View, r *Resource) []RouteEntry {

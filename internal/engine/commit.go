@@ -42,11 +42,18 @@ func (op *operation) commitSteps(ctx context.Context, p *plan.Plan, first int) e
 				op.uncertain = append(op.uncertain, s)
 				op.lostReply = err
 			}
+			isRetry := op.attempt > 0
+			if isRetry && hasErrorType[*nbdb.ConflictError](err) && s.changesShared() {
+				op.needsPause = true
+			}
 			op.recordFailure(steps[s.number:], err)
 			return err
 		}
 		op.nbCfg = nbCfg
 		op.recordCommit(s)
+		if s.changesShared() { // the other VPCs of a large apply must not prolong the pause
+			op.resumeOthers(ctx)
+		}
 		if op.Progress != nil {
 			op.Progress(s.number+1, len(steps))
 		}

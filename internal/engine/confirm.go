@@ -46,6 +46,7 @@ func (e *Engine) Confirm(ctx context.Context, vpc string) (confirmed *api.Unconf
 			return plan.Build(ctx, e.NB, snap, r)
 		})
 	op.checkExpiry = nil
+	op.isUrgent = true
 	err = op.execute(ctx)
 	return confirmed, err
 }

@@ -95,6 +95,7 @@ func (e *Engine) rollbackOperation(vpc string, o api.RollbackOptions) *operation
 	b.checkExpiry = nil
 	if o.Unconfirmed != 0 { // an automatic rollback must not wait for a report that nobody reads
 		b.request.Report = nil
+		b.isUrgent = true
 	}
 	return b.operation
 }

@@ -54,6 +54,8 @@ type operation struct {
 	awaitsChassis bool
 	// checkExpiry lists the VPCs in which an expired change is rolled back first.
 	checkExpiry []string
+	// isUrgent is set for an operation with a deadline of its own, which does not wait for a pause.
+	isUrgent bool
 
 	attempt      int
 	attemptLimit int
@@ -64,6 +66,8 @@ type operation struct {
 
 	// withdrawing holds the VPCs that the last plan ends a link of, and announced those whose peers were asked to wait.
 	withdrawing, announced map[string]bool
+	// needsPause is set while the change of a Shared resource keeps conflicting, and hasPaused once other writers were asked to wait.
+	needsPause, hasPaused bool
 
 	approved map[model.ID]bool // the deletions of the plan that matched PlanDigest
 
@@ -222,13 +226,25 @@ func (op *operation) execute(ctx context.Context) error {
 	delays := backoff.NewExponentialBackOff(backoff.WithInitialInterval(20*time.Millisecond), backoff.WithMultiplier(2),
 		backoff.WithMaxInterval(320*time.Millisecond), backoff.WithRandomizationFactor(1), backoff.WithMaxElapsedTime(0))
 	defer op.clearAnnouncements(ctx)
+	defer op.resumeOthers(ctx)
+	isWaiting := false
 	err := backoff.Retry(func() error {
 		op.announceWithdrawals(ctx)
-		if err := op.tryOnce(ctx); err != nil {
-			return op.prepareRetry(err)
+		op.pauseOthers(ctx)
+		err := op.tryOnce(ctx)
+		isWaiting = errors.Is(err, errPaused)
+		switch {
+		case err == nil:
+			return nil
+		case isWaiting: // this does not count as an attempt
+			op.Log.Info("planning again", "attempt", op.attempt, "reason", err)
+			return err
 		}
-		return nil
+		return op.prepareRetry(err)
 	}, backoff.WithContext(delays, ctx))
+	if isWaiting {
+		err = fmt.Errorf("%v: %w", errPaused, err)
+	}
 
 	var invalid *api.InvalidError
 	switch {
@@ -315,6 +331,9 @@ func (op *operation) planOnce(ctx context.Context) (p *plan.Plan, err error) {
 	for {
 		var expired *api.Unconfirmed
 		err := op.store().Read(ctx, op.selection, func(snap *store.Snapshot) (err error) {
+			if op.mustWait(snap) {
+				return errPaused
+			}
 			op.request.Now = op.Now()
 			expired = op.findExpired(snap)
 			if expired == nil {

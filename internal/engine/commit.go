@@ -42,8 +42,7 @@ func (op *operation) commitSteps(ctx context.Context, p *plan.Plan, first int) e
 				op.uncertain = append(op.uncertain, s)
 				op.lostReply = err
 			}
-			isRetry := op.attempt > 0
-			if isRetry && hasErrorType[*nbdb.ConflictError](err) && s.changesShared() {
+			if hasErrorType[*nbdb.ConflictError](err) && s.changesShared() {
 				op.needsPause = true
 			}
 			op.recordFailure(steps[s.number:], err)

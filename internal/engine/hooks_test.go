@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -53,7 +54,9 @@ func (db *hookedDB) nextHook() (next hook) {
 }
 
 func (db *hookedDB) Commit(ctx context.Context, t txn.Transaction, bump bool) (nbCfg int, err error) {
-	db.sent.Add(1)
+	if !isPause(t) {
+		db.sent.Add(1)
+	}
 	next := db.nextHook()
 	if next == nil {
 		next = pass
@@ -67,6 +70,12 @@ func (db *hookedDB) Commit(ctx context.Context, t txn.Transaction, bump bool) (n
 		return 0, err
 	}
 	return nbCfg, nil
+}
+
+// isPause reports whether a transaction only pauses or resumes other writers.
+func isPause(t txn.Transaction) bool {
+	const field = "paused-until"
+	return len(t.Entries) == 1 && (t.Entries[0].Set[field] != "" || slices.Contains(t.Entries[0].Remove, field))
 }
 
 func (db *hookedDB) Select(ctx context.Context, queries ...nbdb.Query) ([][]nbdb.Row, error) {

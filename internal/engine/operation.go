@@ -66,7 +66,7 @@ type operation struct {
 
 	// withdrawing holds the VPCs that the last plan ends a link of, and announced those whose peers were asked to wait.
 	withdrawing, announced map[string]bool
-	// needsPause is set while the change of a Shared resource keeps conflicting, and hasPaused once other writers were asked to wait.
+	// needsPause is set if the change of a Shared resource has just conflicted, and hasPaused while other writers wait for it.
 	needsPause, hasPaused bool
 
 	approved map[model.ID]bool // the deletions of the plan that matched PlanDigest

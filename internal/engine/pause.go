@@ -12,7 +12,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
 )
 
-// pauseLifetime limits a pause if the process that began it dies. Each attempt renews the pause.
+// pauseLifetime limits a pause if the process that began it dies.
 // It is shorter than the default time limit of a request, so that waiting requests still succeed.
 const pauseLifetime = 20 * time.Second
 
@@ -27,12 +27,12 @@ func (s step) changesShared() bool {
 	})
 }
 
-// pauseOthers makes the other writers wait, if the change of a Shared resource keeps conflicting.
-// They can still commit the plans that they have already made.
+// pauseOthers makes the other writers wait, if the change of a Shared resource has met a conflict.
 func (op *operation) pauseOthers(ctx context.Context) {
 	if !op.needsPause {
 		return
 	}
+	op.needsPause = false
 	op.hasPaused = true
 	pause := op.store().PauseWrites(op.Now().Add(pauseLifetime))
 	if _, err := op.commit(ctx, txn.Transaction{Entries: []txn.EntryChange{pause}}, false); err != nil {
@@ -42,7 +42,6 @@ func (op *operation) pauseOthers(ctx context.Context) {
 
 // resumeOthers ends the operation's pause, if there is one.
 func (op *operation) resumeOthers(ctx context.Context) {
-	op.needsPause = false
 	if !op.hasPaused {
 		return
 	}

@@ -84,7 +84,7 @@ func TestTenantsCannotStarveChangesOfSharedResources(t *testing.T) {
 			f.db.hooks = slices.Repeat([]hook{interfere}, 100) // more than any operation sends
 			require.NoError(t, c.change(f))
 			f.db.hooks = nil
-			require.Equal(t, 3, writes, "one during each of two attempts, and one before the pause")
+			require.Equal(t, 2, writes, "one during the first attempt, and one before the pause")
 			f.requireConsistent()
 			require.True(t, tenant.tryWithoutWaiting(c.churn(writes)), "the tenant must continue afterwards")
 		})
@@ -95,16 +95,27 @@ func TestPauseEndsWithTheSharedChange(t *testing.T) {
 	f := newFixture(t, shop+publicNetwork(10, 29)+gateway("g"))
 	tenant := f.newPeer()
 
-	// Two conflicts, the pause, the network, the end of the pause, and the VPC.
-	f.intercept(failWith(errConflict), failWith(errConflict), pass, pass, pass, func(commit func() error) error {
+	// The conflict, the pause, the network, the end of the pause, and the VPC.
+	f.intercept(failWith(errConflict), pass, pass, pass, func(commit func() error) error {
 		require.True(t, tenant.tryWithoutWaiting(attaching("a", "app")))
 		return commit()
 	})
 	f.apply(withThirdChassis(publicNetwork(10, 29)) + labVPC)
 
-	f.intercept(failWith(errConflict), failWith(errConflict), pass, failWith(errInjected))
+	f.intercept(failWith(errConflict), pass, failWith(errInjected))
 	require.ErrorIs(t, f.tryApply(publicNetwork(10, 29)), errInjected)
 	require.True(t, tenant.tryWithoutWaiting(attaching("b", "app")), "a failed change ends the pause too")
+}
+
+func TestPauseInvalidatesEarlierPlans(t *testing.T) {
+	f := newFixture(t, shop)
+	f.storeEachKind()
+	f.intercept(f.preempt(func(admin *fixture) error {
+		admin.pause(time.Now().Add(20 * time.Second))
+		return nil
+	}))
+	require.False(t, f.tryWithoutWaiting(attaching("a", "app")))
+	require.Empty(t, f.attachmentNames())
 }
 
 func TestPauseDelaysOnlyWritesThatCanWait(t *testing.T) {

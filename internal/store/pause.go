@@ -10,12 +10,16 @@ import (
 // writers wait for the change of a Shared resource. No plan guards the field, and consistency does not depend on it.
 const fieldPause = "paused-until"
 
-// PauseWrites returns the change that sets PausedUntil. It has no precondition.
+// PauseWrites returns the change that sets PausedUntil. It has no precondition. It also replaces the
+// entry's version, which every transaction guards, so that plans from before the pause cannot commit.
 func (s Store) PauseWrites(until time.Time) txn.EntryChange {
 	return txn.EntryChange{
 		Table: Table,
 		Row:   s.rowUUID(formatKey),
-		Set:   map[string]string{fieldPause: until.UTC().Format(time.RFC3339)},
+		Set: map[string]string{
+			fieldPause:   until.UTC().Format(time.RFC3339),
+			fieldVersion: newVersion(),
+		},
 	}
 }
 

@@ -79,9 +79,12 @@ type recordUpdate struct {
 	before, after *model.Resource
 }
 
+// newVersion returns a random value for versions and tokens.
+func newVersion() string { return rand.Text()[:16] }
+
 // NewBatch starts the next transaction. The previous batch must be finished.
 func (w *Writer) NewBatch() *Batch {
-	b := &Batch{Writer: w, id: rand.Text()[:16], guarded: w.snap.NewReadSet(), pending: map[string]*entry{}}
+	b := &Batch{Writer: w, id: newVersion(), guarded: w.snap.NewReadSet(), pending: map[string]*entry{}}
 	b.guarded.add(formatKey, fieldVersion)
 	return b
 }

@@ -23,6 +23,8 @@ SUITES := trixie sid
 COMPAT := ./test/wire ./test/conformance ./test/limits ./test/northd ./examples ./internal/analysis/simulate ./internal/ovs ./internal/sandbox
 # The slow packet tests that test-compat-short leaves out.
 SLOW_WIRE := ^TestWire$$/^(Recovery|Reject|DenyStops|ACLReplacement|Fragments|Migration|Logging|Preserves)
+# The VM sends too few packets to see the short leak that this test expects.
+NOT_IN_VM := TestMonitorAll
 # The packages with concurrent code.
 RACE := ./internal/engine ./server/... ./nbdb ./internal/agent ./test/agent ./test/server
 # These packages mostly wait. They start first, so that the others run meanwhile.
@@ -165,7 +167,7 @@ test-kernel-wire:
 test-kernel-groups:
 	@hack/kernel/run.sh 60 '^TestGroups$$'
 test-kernel-rest:
-	@hack/kernel/run.sh 60 '' '^(TestWire|TestGroups)$$'
+	@hack/kernel/run.sh 60 '' '^(TestWire|TestGroups|$(NOT_IN_VM))$$'
 
 .PHONY: test-lab
 test-lab: ## start, test and stop the lab
@@ -200,7 +202,7 @@ test-sid: setup-compat build bin/gotestsum ## run the part of test-compat for OV
 
 .PHONY: test-kernel
 test-kernel: ## run the packet tests on the kernel datapath in a qemu VM; RUN=pattern selects tests
-	@hack/kernel/run.sh 90 '$(value RUN)'
+	@hack/kernel/run.sh 90 '$(value RUN)' '^$(NOT_IN_VM)$$'
 
 .PHONY: test-kernel-short
 test-kernel-short: ## run a subset of test-kernel

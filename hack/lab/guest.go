@@ -130,6 +130,16 @@ func (g *Guest) createAndPlug(ctx context.Context) (err error) {
 	return err
 }
 
+// SetInterfaceID changes the logical switch port of a running guest.
+func (g *Guest) SetInterfaceID(ctx context.Context, id string) error {
+	_, err := g.hypervisor.Vsctl(ctx, "set", "Interface", g.port, "external_ids:iface-id="+strconv.Quote(id))
+	if err != nil {
+		return fmt.Errorf("set the interface ID of %s: %w", g.Spec.Name, err)
+	}
+	g.Spec.InterfaceID = id
+	return nil
+}
+
 // configureIP adds the addresses and routes from the spec.
 func (g *Guest) configureIP() error {
 	for _, address := range g.Spec.Addresses {

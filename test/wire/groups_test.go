@@ -198,8 +198,7 @@ func (w *wireLab) testRevocation(t *testing.T) {
 // testNewMemberIsFiltered creates and deletes the attachment of a running guest under traffic. It is
 // the only member in its VPC, and the VPC's only port on its hypervisor.
 func (w *wireLab) testNewMemberIsFiltered(t *testing.T) {
-	// Without ovn-monitor-all, ovn-controller requests some flows of a switch only after it has bound the
-	// first port there. With the delay, OVN 23.03 then leaks packets. See docs/how-to/hypervisors.md.
+	// The delay would cause a leak without ovn-monitor-all: see TestMonitorAll.
 	h := w.lab.Hypervisors[2]
 	defer w.delaySouthbound(t, h)()
 	attachment := resourceYAML("Attachment", "new, vpc: mirror",

@@ -245,6 +245,23 @@ func (w *wireLab) addGuest(t *testing.T, hypervisor int, vpc, tier, name, v4, v6
 // startGuest starts a guest for an existing attachment, with TCP and UDP echo services on echoPort.
 func (w *wireLab) startGuest(t *testing.T, hypervisor int, vpc, attachment, name string) *guest {
 	t.Helper()
+	g, spec := w.describeGuest(t, vpc, attachment, name)
+	var err error
+	g.Guest, err = w.lab.Hypervisors[hypervisor].Plug(t.Context(), spec)
+	require.NoError(t, err)
+	// Markers go to a closed port. The resulting ICMP errors must not exhaust the rate limit.
+	_, err = g.Exec(t.Context(), "sh", "-c", "echo 0 >/proc/sys/net/ipv4/icmp_ratelimit && echo 0 >/proc/sys/net/ipv6/icmp/ratelimit")
+	require.NoError(t, err)
+	for _, network := range []string{"tcp", "udp"} {
+		_, err = g.Listen(network, echoPort)
+		require.NoError(t, err)
+	}
+	return g
+}
+
+// describeGuest returns a guest for an existing attachment that is not plugged yet, and the spec for plugging it.
+func (w *wireLab) describeGuest(t *testing.T, vpc, attachment, name string) (*guest, lab.GuestSpec) {
+	t.Helper()
 	get := func(kind model.Kind, name string) api.Object {
 		objects, err := w.engine.Get(t.Context(), api.Filter{Kind: kind, VPC: vpc, Name: name})
 		require.NoError(t, err)
@@ -280,16 +297,7 @@ func (w *wireLab) startGuest(t *testing.T, hypervisor int, vpc, attachment, name
 			guestSpec.Routes = append(guestSpec.Routes, lab.GuestRoute{Destination: prefix})
 		}
 	}
-	g.Guest, err = w.lab.Hypervisors[hypervisor].Plug(t.Context(), guestSpec)
-	require.NoError(t, err)
-	// Markers go to a closed port. The resulting ICMP errors must not exhaust the rate limit.
-	_, err = g.Exec(t.Context(), "sh", "-c", "echo 0 >/proc/sys/net/ipv4/icmp_ratelimit && echo 0 >/proc/sys/net/ipv6/icmp/ratelimit")
-	require.NoError(t, err)
-	for _, network := range []string{"tcp", "udp"} {
-		_, err = g.Listen(network, echoPort)
-		require.NoError(t, err)
-	}
-	return g
+	return g, guestSpec
 }
 
 // injectDrift runs ovn-nbctl and waits for the hypervisors. Any drift that remains at the end of

@@ -47,7 +47,27 @@ type Allocator struct {
 	// Salt varies the choice. With 0 it depends only on the resource's name.
 	Salt uint64
 
-	exhausted map[string]bool // pools known to be full, to avoid scanning them again
+	searches map[string]*poolSearch // by resource and prefix
+}
+
+// poolSearch holds the results of scanning a resource's pools, to avoid scanning them again.
+type poolSearch struct {
+	// reusable lists the released addresses that have not been tried, oldest first. It is filled
+	// when no other address is left.
+	reusable  []string
+	exhausted bool
+}
+
+// reuse returns the oldest released address that is available.
+func (s *poolSearch) reuse(pools []*ipam.Pool, taken func(netip.Addr) bool) (netip.Addr, bool) {
+	for len(s.reusable) > 0 {
+		text := s.reusable[0]
+		s.reusable = s.reusable[1:]
+		if addr, ok := parseAvailable(text, pools, taken); ok {
+			return addr, true
+		}
+	}
+	return netip.Addr{}, false
 }
 
 // Allocate returns r with all allocated fields set. written is the resource as
@@ -74,9 +94,12 @@ func (a *Allocator) pickAddress(r *Resource, within ID, pools []*ipam.Pool, take
 			return addr, nil
 		}
 	}
-	key := within.String() + " " + pools[0].Prefix.String()
-	if a.exhausted[key] {
+	search := a.searchFor(within, pools)
+	if search.exhausted {
 		return netip.Addr{}, exhaustionError(within, pools)
+	}
+	if addr, ok := search.reuse(pools, taken); ok {
+		return addr, nil
 	}
 	hash := fnv.New64a()
 	hash.Write([]byte(r.Metadata.VPC + "/" + r.Metadata.Name))
@@ -90,16 +113,23 @@ func (a *Allocator) pickAddress(r *Resource, within ID, pools []*ipam.Pool, take
 		}
 	}
 	byAge := func(x, y string) int { return cmp.Or(cmp.Compare(released[x], released[y]), cmp.Compare(x, y)) }
-	for _, text := range slices.SortedFunc(maps.Keys(released), byAge) {
-		if addr, ok := parseAvailable(text, pools, taken); ok {
-			return addr, nil
-		}
+	search.reusable = slices.SortedFunc(maps.Keys(released), byAge)
+	if addr, ok := search.reuse(pools, taken); ok {
+		return addr, nil
 	}
-	if a.exhausted == nil {
-		a.exhausted = map[string]bool{}
-	}
-	a.exhausted[key] = true
+	search.exhausted = true
 	return netip.Addr{}, exhaustionError(within, pools)
+}
+
+func (a *Allocator) searchFor(within ID, pools []*ipam.Pool) *poolSearch {
+	key := within.String() + " " + pools[0].Prefix.String()
+	if a.searches == nil {
+		a.searches = map[string]*poolSearch{}
+	}
+	if a.searches[key] == nil {
+		a.searches[key] = &poolSearch{}
+	}
+	return a.searches[key]
 }
 
 // parseAvailable reports whether text is an address of the pools that is not taken.

@@ -3,8 +3,10 @@ package engine_test
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -27,6 +29,30 @@ func TestReleasedAddressIsReusedLast(t *testing.T) {
 	f.apply(attachment("last", "web"))
 	require.Equal(t, released[0], f.attachment("last").Addresses[0])
 	requireCode(t, f.tryApply(attachment("surplus", "web")), diag.CodeLimit, "shop/web", "13", "10.0.0.0/28")
+	f.requireConsistent()
+}
+
+// A server combines concurrent deletions and creations into one change, as pruning does.
+func TestAddressReleasedByTheSameChangeIsReusedLast(t *testing.T) {
+	network := dualStackVPC + tier("web", "10.0.0.0/29") // five addresses
+	f := newFixture(t, network+attachment("a0", "web"))
+	now := f.Now()
+	f.Now = func() time.Time { return now }
+
+	// Each change replaces the only attachment. In the second round, all addresses have been released before.
+	var used []string
+	for i := range 10 {
+		used = append(used, f.addresses(fmt.Sprint("a", i)))
+		now = now.Add(time.Minute)
+		require.NoError(t, f.tryPrune(network+attachment(fmt.Sprint("a", i+1), "web")))
+	}
+	require.Len(t, slices.Compact(slices.Sorted(slices.Values(used[:5]))), 5, "%v", used)
+	require.Equal(t, used[:5], used[5:])
+
+	// If there is no other address, the change can use those that it releases.
+	require.NoError(t, f.tryPrune(network+attachments("b", "web", 5)))
+	require.NoError(t, f.tryPrune(network+attachments("c", "web", 5)))
+	requireCode(t, f.tryPrune(network+attachments("d", "web", 6)), diag.CodeLimit, "shop/web", "10.0.0.0/29")
 	f.requireConsistent()
 }
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
@@ -213,7 +214,7 @@ func (p *planner) allocateValues(ctx context.Context) error {
 			p.setDesired(m.ID, resolved)
 		}
 	}
-	allocator := model.Allocator{Released: p.snap.Released, Held: p.snap.ClaimRows(), Salt: p.request.Salt}
+	allocator := model.Allocator{Released: p.indexReleased(), Held: p.snap.ClaimRows(), Salt: p.request.Salt}
 	for _, kind := range model.Kinds() { // a kind can use the allocated values of earlier kinds
 		for _, m := range puts {
 			if m.ID.Kind == kind {
@@ -231,6 +232,29 @@ func (p *planner) allocateValues(ctx context.Context) error {
 		p.inputs = append(p.inputs, p.changes[m.ID].after)
 	}
 	return nil
+}
+
+// indexReleased returns the function for model.Allocator.Released. It adds the values that this plan
+// releases to those of the snapshot, as the most recent ones, because their guests may still be running.
+func (p *planner) indexReleased() func(within model.ID) map[string]int64 {
+	released := map[model.ID]map[string]int64{}
+	lookUp := func(within model.ID) map[string]int64 {
+		if released[within] == nil {
+			released[within] = p.snap.Released(within)
+		}
+		return released[within]
+	}
+	for _, c := range p.changes {
+		if c.before == nil {
+			continue
+		}
+		for _, claim := range c.before.Claims() {
+			if claim.DelayReuse && len(p.plan.Desired.Holders(claim)) == 0 {
+				lookUp(claim.Within)[claim.Value] = math.MaxInt64
+			}
+		}
+	}
+	return lookUp
 }
 
 // addAffected adds the resources whose validity or rows may depend on the mutations.

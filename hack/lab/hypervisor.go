@@ -179,6 +179,12 @@ func (h *Hypervisor) tearDown(ctx context.Context) error {
 	return h.ns.delete(ctx)
 }
 
+// DB returns the remote of the hypervisor's Open vSwitch database.
+func (h *Hypervisor) DB() string { return h.db }
+
+// Do calls f in the hypervisor's network namespace. Processes that f starts are killed by Lab.Down.
+func (h *Hypervisor) Do(f func() error) error { return h.ns.runInside(f) }
+
 // Run runs an OVN or Open vSwitch program on the hypervisor and returns its standard output.
 func (h *Hypervisor) Run(ctx context.Context, program string, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, operationTimeout)

@@ -85,6 +85,9 @@ func OpenFixture(t testing.TB, path string, box *sandbox.Sandbox) *Fixture {
 	return &Fixture{Sandbox: box, Remote: box.NB(), Raw: Dial(t, box.NB()), t: t, path: path}
 }
 
+// Owner returns the value of --owner that Run and Serve use.
+func (f *Fixture) Owner() string { return owner }
+
 // Run runs a command that must succeed, and returns its standard output.
 func (f *Fixture) Run(stdin string, args ...string) (string, *os.ProcessState) {
 	f.t.Helper()

@@ -1,0 +1,87 @@
+package bench
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/prometheus/procfs"
+	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/hack/lab"
+	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
+	"github.com/ovn-vpc/ovn-vpc/test/cost"
+)
+
+// measureHypervisor compares two hypervisors, with and without ovn-monitor-all, while a cloud grows.
+// Each has half of the ports of the first VPC and no other port. Neither hosts a gateway.
+func (s *suite) measureHypervisor(b *testing.B) {
+	// vpcsPerApply keeps each step within the lab's time limits.
+	const vpcsPerApply = 50
+	l := labtest.NewTestLab(b, lab.Options{Hypervisors: 2, Encap: "geneve"})
+	with, without := l.Hypervisors[0], l.Hypervisors[1]
+	for _, h := range l.Hypervisors {
+		// A unix socket has no inactivity probe, which a busy database would miss.
+		_, err := h.Vsctl(b.Context(), "set", "Open_vSwitch", ".",
+			"external_ids:ovn-remote="+l.SB(), fmt.Sprint("external_ids:ovn-monitor-all=", h == with))
+		require.NoError(b, err)
+	}
+
+	f := cost.OpenFixture(b, s.path, l.Sandbox())
+	otherGatewayChassis := strings.ReplaceAll(cost.CloudNetworkSpec, "hv", "gw")
+	f.Apply(otherGatewayChassis + cost.CloudSpecs(0, 1))
+	plugFirstVPC(b, l)
+
+	vpcs := 1
+	for _, size := range []int{scale(100), scale(500), scale(1000)} {
+		for vpcs < size {
+			end := min(vpcs+vpcsPerApply, size)
+			f.Apply(cost.CloudSpecs(vpcs, end))
+			require.NoError(b, l.WaitHV(b.Context()))
+			vpcs = end
+		}
+		addRow := func(name, unit string, measure func(*lab.Hypervisor) float64) {
+			measured, baseline := measure(with), measure(without)
+			s.rows = append(s.rows, []string{fmt.Sprintf("%s with and without ovn-monitor-all, %d VPCs", name, vpcs),
+				fmt.Sprintf("%.0f %s", measured, unit), fmt.Sprintf("%.0f %s", baseline, unit), fmt.Sprintf("%.2f", measured/baseline), "-", "-"})
+		}
+		addRow("ovn-controller", "MB", func(h *lab.Hypervisor) float64 { return readResidentMB(b, l, h, "controller") })
+		addRow("ovs-vswitchd", "MB", func(h *lab.Hypervisor) float64 { return readResidentMB(b, l, h, "vswitchd") })
+		addRow("OpenFlow", "flows", func(h *lab.Hypervisor) float64 {
+			flows, err := h.CountFlows(b.Context())
+			require.NoError(b, err)
+			return float64(flows)
+		})
+	}
+}
+
+// plugFirstVPC spreads the attachments of the first VPC of a cloud over the hypervisors, and waits until they are up.
+func plugFirstVPC(b *testing.B, l *lab.Lab) {
+	wait := []string{"--timeout=120"}
+	for i := range cost.CloudAttachments {
+		name := fmt.Sprint("vm-", i)
+		port := cost.VPC + "/" + name
+		_, err := l.Hypervisors[i%len(l.Hypervisors)].Vsctl(b.Context(), "add-port", "br-int", name,
+			"--", "set", "Interface", name, "type=internal", "external_ids:iface-id="+port)
+		require.NoError(b, err)
+		wait = append(wait, "--", "wait-until", "Logical_Switch_Port", port, "up=true")
+	}
+	_, err := l.Sandbox().NBCtl(b.Context(), wait...)
+	require.NoError(b, err)
+}
+
+// readResidentMB returns the resident memory of a hypervisor's daemon, which is named as in lab.Hypervisor.Start.
+func readResidentMB(b *testing.B, l *lab.Lab, h *lab.Hypervisor, daemon string) float64 {
+	text, err := os.ReadFile(filepath.Join(l.Dir(), h.Name, daemon+".pid"))
+	require.NoError(b, err)
+	pid, err := strconv.Atoi(strings.TrimSpace(string(text)))
+	require.NoError(b, err)
+	process, err := procfs.NewProc(pid)
+	require.NoError(b, err)
+	stat, err := process.Stat()
+	require.NoError(b, err)
+	return float64(stat.ResidentMemory()) / 1e6
+}

@@ -39,16 +39,28 @@ func BenchmarkTargets(b *testing.B) {
 	b.Run("tenants", s.measureTenants)
 	b.Run("reach", s.measureReach)
 	b.Run("start", s.measureStart)
-	b.Run("memory", s.measureMemory)
+	b.Run("cloud", s.measureCloud)
 	require.NotEmpty(b, s.rows, "no results; docs/design/performance.md lists the cases")
 
-	fmt.Printf("\n%s\n\n", machine)
-	table := tabwriter.NewWriter(os.Stdout, 0, 0, 1, ' ', 0)
-	header := [][]string{{"case", "measured", "baseline", "ratio", "target", "result"}, slices.Repeat([]string{"---"}, 6)}
-	for _, row := range append(header, s.rows...) {
-		fmt.Fprintf(table, "| %s\t|\n", strings.Join(row, "\t| "))
+	fmt.Printf("\n%s\n", machine)
+	targets := append(table{{"case", "measured", "baseline", "ratio", "target", "result"}}, s.rows...)
+	for _, t := range append(s.tables, targets) {
+		t.print(b)
 	}
-	require.NoError(b, table.Flush())
+}
+
+// table is a header followed by rows.
+type table [][]string
+
+// print writes the table as Markdown, after an empty line.
+func (t table) print(b *testing.B) {
+	fmt.Println()
+	out := tabwriter.NewWriter(os.Stdout, 0, 0, 1, ' ', 0)
+	separator := slices.Repeat([]string{"---"}, len(t[0]))
+	for _, row := range slices.Concat(t[:1], table{separator}, t[1:]) {
+		fmt.Fprintf(out, "| %s\t|\n", strings.Join(row, "\t| "))
+	}
+	require.NoError(b, out.Flush())
 }
 
 func describeMachine(b *testing.B) string {
@@ -62,21 +74,35 @@ func describeMachine(b *testing.B) string {
 		strings.Fields(version)[1], runtime.Version(), runtime.NumCPU(), strings.Fields(string(load))[0], *scaleFlag)
 }
 
-// suite collects the rows of the table.
+// suite collects the results.
 type suite struct {
-	path string // path of the ovn-vpc binary
-	rows [][]string
+	path   string     // path of the ovn-vpc binary
+	rows   [][]string // of the table that all cases share
+	tables []table    // of single cases
 }
 
 func (s *suite) addRow(name, measured, baseline string, ratio float64, target string, met bool) {
-	result := "missed"
-	if met {
-		result = "met"
-	}
-	s.rows = append(s.rows, []string{name, measured, baseline, fmt.Sprintf("%.2f", ratio), target, result})
+	s.rows = append(s.rows, []string{name, measured, baseline, fmt.Sprintf("%.2f", ratio), target, formatResult(met)})
 }
 
-// addTimes compares two medians.
+func formatResult(met bool) string {
+	if met {
+		return "met"
+	}
+	return "missed"
+}
+
+// addComparison adds a measurement that has no target.
+func (s *suite) addComparison(name, measured, baseline string, ratio float64) {
+	s.rows = append(s.rows, []string{name, measured, baseline, fmt.Sprintf("%.2f", ratio), "-", "-"})
+}
+
+// addMedians compares two medians without a target.
+func (s *suite) addMedians(name string, measured, baseline samples) {
+	s.addComparison(name, measured.String(), baseline.String(), measured.median()/baseline.median())
+}
+
+// addTimes compares the ratio of two medians with a target.
 func (s *suite) addTimes(name string, measured, baseline samples, maxRatio float64) {
 	ratio := measured.median() / baseline.median()
 	s.addRow(name, measured.String(), baseline.String(), ratio, fmt.Sprintf("<= %g x", maxRatio), ratio <= maxRatio)

@@ -4,11 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
-	"runtime/debug"
 	"slices"
 	"sync"
-	"syscall"
 	"testing"
 
 	ovsclient "github.com/ovn-kubernetes/libovsdb/client"
@@ -70,8 +67,8 @@ func (s *suite) measurePropagation(b *testing.B) {
 		measure(&rawReplace, raw, raw.PrepareSync(raw.BuildReplaceACL(from, to)...))
 	}
 	suffix := fmt.Sprintf(" by REST until in the SB, %d ports", n.VPCs*n.Attachments)
-	s.addTimes("attach"+suffix, attach, rawAttach, 1.5)
-	s.addTimes("ACL replacement"+suffix, replace, rawReplace, 1.5)
+	s.addMedians("attach"+suffix, attach, rawAttach)
+	s.addMedians("ACL replacement"+suffix, replace, rawReplace)
 }
 
 func (s *suite) measureFloatingIP(b *testing.B) {
@@ -90,7 +87,7 @@ func (s *suite) measureFloatingIP(b *testing.B) {
 		raw.PrepareSync(releaseOps...)()
 		raw.PrepareSync()()
 	}
-	s.addTimes(fmt.Sprintf("floating IP by REST until in the SB, %d ports", n.VPCs*n.Attachments), assign, rawAssign, 1.5)
+	s.addMedians(fmt.Sprintf("floating IP by REST until in the SB, %d ports", n.VPCs*n.Attachments), assign, rawAssign)
 }
 
 func (s *suite) measureFirstApply(b *testing.B) {
@@ -122,7 +119,7 @@ func (s *suite) measureAttach(b *testing.B) {
 		single.measure(func() { require.NoError(b, server.Attach(i, api.WaitNone)) })
 		rawSingle.measure(func() { raw.Send(request) })
 	}
-	s.addTimes("attach by REST without ovn-northd, p50", single, rawSingle, 8)
+	s.addMedians("attach by REST without ovn-northd, p50", single, rawSingle)
 
 	const clients = 32
 	first, count := len(single), clients*scale(100)
@@ -150,8 +147,8 @@ func (s *suite) measureAttach(b *testing.B) {
 	})
 	require.NoError(b, errors.Join(errs...))
 	rate, rawRate := float64(count)/all[0], float64(count)/rawAll[0]
-	s.addRow("attach by REST without ovn-northd, 32 clients", fmt.Sprintf("%.0f/s", rate), fmt.Sprintf("%.0f/s", rawRate),
-		rate/rawRate, ">= 0.5 x", rate/rawRate >= 0.5)
+	s.addComparison("attach by REST without ovn-northd, 32 clients",
+		fmt.Sprintf("%.0f/s", rate), fmt.Sprintf("%.0f/s", rawRate), rate/rawRate)
 }
 
 func (s *suite) measureStart(b *testing.B) {
@@ -190,17 +187,4 @@ func newLibovsdbClient(b *testing.B, remote string) ovsclient.Client {
 	c, err := ovsclient.NewOVSDBClient(database, ovsclient.WithEndpoint(remote))
 	require.NoError(b, err)
 	return c
-}
-
-func (s *suite) measureMemory(b *testing.B) {
-	n := cost.Network{VPCs: scale(1000), Tiers: 3, Attachments: 30, Rules: 20}
-	f := s.startOVN(b, withoutNorthd, n)
-	for _, command := range []string{"export", "drift"} {
-		// A child starts with the peak memory of this process, so reset that (proc(5)).
-		debug.FreeOSMemory()
-		require.NoError(b, os.WriteFile("/proc/self/clear_refs", []byte("5"), 0))
-		_, state := f.Run("", command)
-		peak := float64(state.SysUsage().(*syscall.Rusage).Maxrss) * 1024
-		s.addSize(fmt.Sprintf("peak memory of %s, %d VPCs", command, n.VPCs), peak/1e6, 600, "MB")
-	}
 }

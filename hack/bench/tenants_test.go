@@ -112,8 +112,7 @@ func (s *suite) measureTenants(b *testing.B) {
 		f.Raw.PrepareSync()() // Let ovn-northd finish before the next measurement.
 
 		name := "attach during a flood of " + flood.name
-		s.rows = append(s.rows, []string{name + ", p50", flooded.String(), idle.String(),
-			fmt.Sprintf("%.2f", flooded.median()/idle.median()), "-", "-"})
+		s.addMedians(name+", p50", flooded, idle)
 		ratio := flooded.p99() / idle.p99()
 		s.addRow(name+", p99", formatSeconds(flooded.p99()), formatSeconds(idle.p99()), ratio,
 			fmt.Sprintf("<= %d x", maxSlowdown), ratio <= maxSlowdown)

@@ -64,6 +64,9 @@ func Serve(t testing.TB, binary string, flags ...string) *Server {
 // URL returns the server's base URL.
 func (s *Server) URL() string { return "http://" + s.address }
 
+// PID returns the ID of the process, which changes with each Start.
+func (s *Server) PID() int { return s.cmd.Process.Pid }
+
 // Start starts the process and waits until it is ready. Use it to restart a server after Kill.
 func (s *Server) Start(ctx context.Context) error {
 	log, err := os.OpenFile(s.logPath, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)

@@ -140,8 +140,11 @@ func (g *Graph) Delete(id ID) {
 }
 
 func (g *Graph) addCount(key string, delta int) {
-	if old, _ := g.counts.Delete(countItem{key: key}); old.count+delta > 0 {
-		g.counts.Set(countItem{key, old.count + delta})
+	old, _ := g.counts.Get(countItem{key: key})
+	if count := old.count + delta; count > 0 {
+		g.counts.Set(countItem{key, count})
+	} else {
+		g.counts.Delete(countItem{key: key})
 	}
 }
 

@@ -161,9 +161,14 @@ func (c *rowCache) applyUpdates(tables tableUpdates) error {
 
 // decodeChange returns the zero Change if the update has no effect.
 func (c *rowCache) decodeChange(table, uuid string, data []byte) (Change, error) {
-	var update ovsdb.RowUpdate2
-	if err := json.Unmarshal(data, &update); err != nil {
+	var decoded struct{ Initial, Insert, Modify *wireRow } // A deletion has none of them.
+	if err := json.Unmarshal(data, &decoded); err != nil {
 		return Change{}, err
+	}
+	update := ovsdb.RowUpdate2{
+		Initial: (*ovsdb.Row)(decoded.Initial),
+		Insert:  (*ovsdb.Row)(decoded.Insert),
+		Modify:  (*ovsdb.Row)(decoded.Modify),
 	}
 	old := c.rows.Get(table, uuid)
 	if old == nil && update.Initial == nil && update.Insert == nil {

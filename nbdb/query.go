@@ -120,7 +120,7 @@ func (c *Client) Select(ctx context.Context, queries ...Query) ([][]Row, error) 
 }
 
 func (s selection) decodeRow(data []byte) (Row, error) {
-	var columns ovsdb.Row
+	var columns wireRow
 	if err := columns.UnmarshalJSON(data); err != nil {
 		return nil, err
 	}
@@ -137,7 +137,7 @@ func (s selection) decodeRow(data []byte) (Row, error) {
 	info := &mapper.Info{Obj: row, Metadata: mapper.Metadata{
 		Fields: layoutOf(row).names, TableName: row.Table(), TableSchema: s.schema.Table(row.Table()),
 	}}
-	return row, mapper.NewMapper(s.schema.DatabaseSchema).GetRowData(&columns, info)
+	return row, mapper.NewMapper(s.schema.DatabaseSchema).GetRowData((*ovsdb.Row)(&columns), info)
 }
 
 // Read runs the queries in one transaction and returns their rows as a State. If

@@ -20,6 +20,9 @@ type Source interface {
 	Preview(ctx context.Context, set *model.Set, vpc string) (*model.Graph, diag.Diagnostics, error)
 	// Get returns stored resources with their status.
 	Get(ctx context.Context, f api.Filter) ([]api.Object, error)
+	// LocatePorts returns the chassis to which the ports of a stored VPC are bound, by their resources.
+	// It omits the resources whose chassis is unknown.
+	LocatePorts(ctx context.Context, stored *model.Graph, vpc string) map[model.ID]string
 	// TrafficDrift returns, by scope, the drift and the unmanaged rows that can change which packets pass.
 	TrafficDrift(ctx context.Context, scopes []string) (map[string][]api.DriftFinding, error)
 }

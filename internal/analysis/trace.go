@@ -78,10 +78,8 @@ func (a *Analyzer) warnAboutExpectations(ctx context.Context, set *model.Set, in
 	if set == nil {
 		return nil, nil
 	}
-	stored, _, err := a.Source.Preview(ctx, nil, in.VPC)
-	if errors.As(err, new(*api.CorruptError)) {
-		stored = model.NewGraph() // the set replaces the corrupt records
-	} else if err != nil {
+	stored, err := a.readStored(ctx, in.VPC)
+	if err != nil {
 		return nil, err
 	}
 	change := Change{VPC: in.VPC, Before: stored, After: in.Graph, CanView: a.CanView}
@@ -117,25 +115,22 @@ func (a *Analyzer) readTraceInput(ctx context.Context, set *model.Set, vpc strin
 	if err != nil {
 		return trace.Input{}, nil, err
 	}
-	in.Objects, err = a.readPlacedObjects(ctx, g, vpc)
-	if err != nil {
-		return trace.Input{}, nil, err
+	stored := g
+	if set != nil { // a planned port is not bound, even if a port with its name is
+		stored, err = a.readStored(ctx, vpc)
+		if err != nil {
+			return trace.Input{}, nil, err
+		}
 	}
+	in.Chassis = a.Source.LocatePorts(ctx, stored, vpc)
 	return in, warnings, nil
 }
 
-// readPlacedObjects returns a VPC's attachments and gateways with their status.
-func (a *Analyzer) readPlacedObjects(ctx context.Context, g *model.Graph, vpc string) ([]api.Object, error) {
-	attachments, err := a.Source.Get(ctx, api.Filter{Kind: model.KindAttachment, VPC: vpc})
-	if err != nil {
-		return nil, err
+// readStored returns the stored state of a VPC that a set is about to change.
+func (a *Analyzer) readStored(ctx context.Context, vpc string) (*model.Graph, error) {
+	stored, _, err := a.Source.Preview(ctx, nil, vpc)
+	if errors.As(err, new(*api.CorruptError)) {
+		return model.NewGraph(), nil // the set replaces the corrupt records
 	}
-	if len(model.Uplinks(g, vpc)) == 0 {
-		return attachments, nil
-	}
-	gateways, err := a.Source.Get(ctx, api.Filter{Kind: model.KindGateway, VPC: vpc})
-	if err != nil {
-		return nil, err
-	}
-	return slices.Concat(attachments, gateways), nil
+	return stored, err
 }

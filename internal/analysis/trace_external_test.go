@@ -32,17 +32,12 @@ var natTraceSpec = `{apiVersion: ovn-vpc/v1, kind: ExternalNetwork, metadata: {n
 // placedSource reports that each attachment and gateway runs on a chassis with its own name.
 type placedSource struct{ analysis.Source }
 
-func (s placedSource) Get(ctx context.Context, f api.Filter) ([]api.Object, error) {
-	objects, err := s.Source.Get(ctx, f)
-	for _, o := range objects {
-		switch status := o.Status.(type) {
-		case *model.AttachmentStatus:
-			status.Chassis = o.Resource.Metadata.Name
-		case *model.GatewayStatus:
-			status.ActiveChassis = o.Resource.Metadata.Name
-		}
+func (placedSource) LocatePorts(_ context.Context, stored *model.Graph, vpc string) map[model.ID]string {
+	chassis := map[model.ID]string{}
+	for _, r := range stored.InScope(vpc) {
+		chassis[r.ID()] = r.Metadata.Name
 	}
-	return objects, err
+	return chassis
 }
 
 func TestTraceFollowsNAT(t *testing.T) {

@@ -162,8 +162,13 @@ func (s *cachedSource) Preview(ctx context.Context, _ *model.Set, vpc string) (_
 	return s.graphs[vpc], nil, err
 }
 
-// Get returns no status, because the sandbox has no chassis.
+// Get returns nothing, because each query names its VPC.
 func (s *cachedSource) Get(context.Context, api.Filter) ([]api.Object, error) { return nil, nil }
+
+// LocatePorts returns nothing, because the sandbox has no chassis.
+func (s *cachedSource) LocatePorts(context.Context, *model.Graph, string) map[model.ID]string {
+	return nil
+}
 
 // TrafficDrift returns no findings, because only the engine writes to the northbound database in these tests.
 func (s *cachedSource) TrafficDrift(context.Context, []string) (map[string][]api.DriftFinding, error) {

@@ -17,12 +17,12 @@ type placement struct {
 func newPlacement(in Input) placement {
 	vpc := in.Graph.Get(model.VPCID(in.VPC)).Spec.(*model.VPCSpec)
 	p := placement{router: vpc.Chassis, attachments: map[string]string{}, gateways: map[string]string{}}
-	for _, o := range in.Objects {
-		switch status := o.Status.(type) {
-		case *model.AttachmentStatus:
-			p.attachments[o.Resource.Metadata.Name] = status.Chassis
-		case *model.GatewayStatus:
-			p.gateways[o.Resource.Metadata.Name] = status.ActiveChassis
+	for id, chassis := range in.Chassis {
+		switch id.Kind {
+		case model.KindAttachment:
+			p.attachments[id.Name] = chassis
+		case model.KindGateway:
+			p.gateways[id.Name] = chassis
 		}
 	}
 	return p

@@ -31,8 +31,8 @@ type Input struct {
 	VPC   string
 	Graph *model.Graph // includes the VPC's peers and external networks
 	Rows  *nbdb.State
-	// Objects holds the stored attachments and gateways, whose status names their chassis.
-	Objects []api.Object
+	// Chassis holds the chassis of the resources whose ports are bound.
+	Chassis map[model.ID]string
 	// LoadPeer is called when an endpoint is in another VPC.
 	LoadPeer func(vpc string) (Input, error)
 	// CanView reports whether results may name the resources of a peer. nil allows that for all peers.

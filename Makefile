@@ -194,6 +194,7 @@ test-compat: test-trixie test-sid ## run the version-dependent tests on OVN 25.0
 test-trixie: setup-compat build bin/gotestsum ## run the part of test-compat for OVN 25.03 (root)
 	@$(call gotest-on,trixie,$(COMPAT))
 	@OVN_VPC_TEST_LONG=0 OVN_VPC_TEST_SEED=1 $(call gotest-on,trixie,./test/pipeline ./test/agent ./translate/match)
+	@$(call gotest-on,trixie,./test/cost -run TestCost/CommonChangesAreIncremental)
 
 .PHONY: test-sid
 test-sid: setup-compat build bin/gotestsum ## run the part of test-compat for OVN 26.03 (root)
@@ -251,7 +252,7 @@ SCALE ?= 1
 .PHONY: bench
 bench: setup build ## measure the performance targets on OVN 26.03; CASE=apply,start selects, SCALE=0.1 shrinks (root)
 	@hack/setup.sh compat sid
-	@OVN_VPC_TEST_PROGRAM='$(PROGRAM)' OVN_VPC_TEST_ROOT="$$OVN_VPC_CACHE/sid" go test ./hack/bench -vet=off -timeout 1h \
+	@OVN_VPC_TEST_PROGRAM='$(PROGRAM)' OVN_VPC_TEST_ROOT="$$OVN_VPC_CACHE/sid" go test ./hack/bench -vet=off -timeout 2h \
 		-bench "Targets/($$(tr , '|' <<<'$(CASE)'))" -benchtime 1x -scale $(SCALE)
 
 .PHONY: test-bench

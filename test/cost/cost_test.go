@@ -20,6 +20,7 @@ func TestCost(t *testing.T) {
 	path := program.Build(t, "../..")
 	for name, test := range map[string]func(*testing.T, string){
 		"RecomputesDoNotExceedMinimum":  testRecomputes,
+		"CommonChangesAreIncremental":   testIncrementalChanges,
 		"OnlyPluggedPortsHaveSpecsInSB": testSouthboundContent,
 		"AttachIsIndependentOfSize":     testAttachTraffic,
 		"FloatingIPIsIndependentOfSize": testAssignTraffic,

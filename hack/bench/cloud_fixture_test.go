@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prometheus/procfs"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
@@ -180,10 +181,9 @@ func (p process) readCPUSeconds(b *testing.B) float64 {
 }
 
 func (p process) readResidentBytes(b *testing.B) float64 {
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/statm", p))
+	proc, err := procfs.NewProc(int(p))
 	require.NoError(b, err)
-	var totalPages, residentPages int
-	_, err = fmt.Sscan(string(text), &totalPages, &residentPages)
+	stat, err := proc.Stat()
 	require.NoError(b, err)
-	return float64(residentPages * os.Getpagesize())
+	return float64(stat.ResidentMemory())
 }

@@ -2,13 +2,10 @@ package bench
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"testing"
 
-	"github.com/prometheus/procfs"
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/hack/lab"
@@ -45,8 +42,8 @@ func (s *suite) measureHypervisor(b *testing.B) {
 		}
 		addRow := func(name, unit string, measure func(*lab.Hypervisor) float64) {
 			measured, baseline := measure(with), measure(without)
-			s.rows = append(s.rows, []string{fmt.Sprintf("%s with and without ovn-monitor-all, %d VPCs", name, vpcs),
-				fmt.Sprintf("%.0f %s", measured, unit), fmt.Sprintf("%.0f %s", baseline, unit), fmt.Sprintf("%.2f", measured/baseline), "-", "-"})
+			s.addComparison(fmt.Sprintf("%s with and without ovn-monitor-all, %d VPCs", name, vpcs),
+				fmt.Sprintf("%.0f %s", measured, unit), fmt.Sprintf("%.0f %s", baseline, unit), measured/baseline)
 		}
 		addRow("ovn-controller", "MB", func(h *lab.Hypervisor) float64 { return readResidentMB(b, l, h, "controller") })
 		addRow("ovs-vswitchd", "MB", func(h *lab.Hypervisor) float64 { return readResidentMB(b, l, h, "vswitchd") })
@@ -75,13 +72,5 @@ func plugFirstVPC(b *testing.B, l *lab.Lab) {
 
 // readResidentMB returns the resident memory of a hypervisor's daemon, which is named as in lab.Hypervisor.Start.
 func readResidentMB(b *testing.B, l *lab.Lab, h *lab.Hypervisor, daemon string) float64 {
-	text, err := os.ReadFile(filepath.Join(l.Dir(), h.Name, daemon+".pid"))
-	require.NoError(b, err)
-	pid, err := strconv.Atoi(strings.TrimSpace(string(text)))
-	require.NoError(b, err)
-	process, err := procfs.NewProc(pid)
-	require.NoError(b, err)
-	stat, err := process.Stat()
-	require.NoError(b, err)
-	return float64(stat.ResidentMemory()) / 1e6
+	return readPIDFile(b, filepath.Join(l.Dir(), h.Name, daemon+".pid")).readResidentBytes(b) / 1e6
 }

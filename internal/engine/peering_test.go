@@ -87,7 +87,7 @@ func TestLinkedVPCsCommitTogether(t *testing.T) {
 		{applying(vpc("ops", "10.1.0.0/16, 10.3.0.0/16") + vpc("zoo", "10.2.0.0/16, 10.4.0.0/16")), 4},
 		{applying(vpc("ops", "10.1.0.0/16, 10.4.0.0/16") + vpc("zoo", "10.2.0.0/16, 10.3.0.0/16")), 4},
 		{applying(acl("app", "protocol: tcp") + acl("ops/l")), 4},
-		{applying(publicNetwork(10, 14) + zooVPC), 4},
+		{applying(withThirdChassis(publicNetwork(10, 13)) + zooVPC), 4},
 		{cascading("VPC zoo"), 2},
 		{deleting("Peering shop/ops"), 0},
 		{func(f *fixture) error { return f.tryRollback(api.RollbackOptions{}) }, 2},

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 
@@ -63,6 +64,8 @@ type Fixture struct {
 	Sandbox *sandbox.Sandbox
 	// Remote is the northbound database that Run and Serve use.
 	Remote string
+	// SouthboundRemote is the southbound database that Run and Serve use, if it is set.
+	SouthboundRemote string
 	// Raw is a direct connection to the northbound database.
 	Raw *Conn
 
@@ -88,11 +91,20 @@ func OpenFixture(t testing.TB, path string, box *sandbox.Sandbox) *Fixture {
 // Owner returns the value of --owner that Run and Serve use.
 func (f *Fixture) Owner() string { return owner }
 
+// databaseFlags returns the flags that connect a command or a server to the databases.
+func (f *Fixture) databaseFlags() []string {
+	flags := []string{"--nb", f.Remote, "--owner", owner}
+	if f.SouthboundRemote != "" {
+		flags = append(flags, "--sb", f.SouthboundRemote)
+	}
+	return flags
+}
+
 // Run runs a command that must succeed, and returns its standard output.
 func (f *Fixture) Run(stdin string, args ...string) (string, *os.ProcessState) {
 	f.t.Helper()
 	var stderr strings.Builder
-	cmd := exec.CommandContext(f.t.Context(), f.path, append(args, "--nb", f.Remote, "--owner", owner, "--timeout", "10m")...)
+	cmd := exec.CommandContext(f.t.Context(), f.path, slices.Concat(args, f.databaseFlags(), []string{"--timeout", "10m"})...)
 	cmd.Stdin, cmd.Stderr = strings.NewReader(stdin), &stderr
 	out, err := cmd.Output()
 	require.NoError(f.t, err, "%v: %.2000s%.2000s", args, stderr.String(), out)
@@ -118,7 +130,7 @@ type Server struct {
 
 // Serve starts a server with further flags, and waits until it is ready.
 func (f *Fixture) Serve(flags ...string) Server {
-	common := []string{"--nb", f.Remote, "--owner", owner, "--drift=off"} // the check would add to the counts
+	common := append(f.databaseFlags(), "--drift=off") // the check would add to the counts
 	process := program.Serve(f.t, f.path, append(common, flags...)...)
 	c, err := client.New(client.Options{URL: process.URL(), MaxAttempts: 1})
 	require.NoError(f.t, err)

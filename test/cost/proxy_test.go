@@ -15,40 +15,84 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
-// traffic summarizes the northbound transactions and monitors that passed a proxy.
+// traffic summarizes the transactions and monitors that passed a proxy.
 type traffic struct {
 	Operations            int
 	RowsRead, RowsWritten int
 	RowsNotified          int      // by monitors
 	Scans                 []string // tables, except the single row of NB_Global
-	Bytes                 int
+	Bytes                 int      // in both directions
+}
+
+// tableSizes has the number of rows in each table of a database.
+type tableSizes map[string]int
+
+// readTableSizes counts the rows of the northbound database.
+func readTableSizes(t *testing.T, f *Fixture) tableSizes {
+	var schema struct{ Tables map[string]any }
+	require.NoError(t, json.Unmarshal(f.Raw.Send(f.Raw.Encode("get_schema", nbdb.Northbound)), &schema))
+	sizes := tableSizes{}
+	for table := range schema.Tables {
+		sizes[table] = len(f.Raw.Select(table))
+	}
+	return sizes
+}
+
+// countScans returns the rows that the traffic examined, as a multiple of all rows of the database.
+// An operation that does not name a UUID examines its whole table.
+func (sizes tableSizes) countScans(c traffic) float64 {
+	var examined, total int
+	for _, table := range c.Scans {
+		examined += sizes[table]
+	}
+	for _, rows := range sizes {
+		total += rows
+	}
+	return float64(examined) / float64(total)
 }
 
 // proxy counts each message before it forwards it.
 type proxy struct {
+	// remote is the address on which the proxy listens.
+	remote   string
+	database string
+
 	mu      sync.Mutex
 	counted traffic
 }
 
-// startProxy puts a proxy between the fixture's later commands and its database.
+// startProxy puts a proxy between the fixture's later commands and its northbound database.
 func startProxy(t *testing.T, f *Fixture) *proxy {
+	p := newProxy(t, nbdb.Northbound, f.Sandbox.NB())
+	f.Remote = p.remote
+	return p
+}
+
+// startSouthboundProxy makes the fixture's later commands use its southbound database, through a proxy.
+func startSouthboundProxy(t *testing.T, f *Fixture) *proxy {
+	p := newProxy(t, nbdb.Southbound, f.Sandbox.SB())
+	f.SouthboundRemote = p.remote
+	return p
+}
+
+// newProxy starts a proxy for the named database at the unix socket target.
+func newProxy(t *testing.T, database, target string) *proxy {
 	listener, err := net.Listen("unix", filepath.Join(labtest.TempDir(t), "proxy"))
 	require.NoError(t, err)
 	t.Cleanup(func() { listener.Close() })
-	f.Remote = "unix:" + listener.Addr().String()
-	p := &proxy{}
+	p := &proxy{remote: "unix:" + listener.Addr().String(), database: database}
 	go func() {
 		for {
 			client, err := listener.Accept()
 			if err != nil {
 				return
 			}
-			server, err := net.Dial("unix", strings.TrimPrefix(f.Sandbox.NB(), "unix:"))
+			server, err := net.Dial("unix", strings.TrimPrefix(target, "unix:"))
 			if err != nil {
 				client.Close()
 				continue
 			}
-			pending := map[any]bool{}
+			pending := map[any]string{}
 			go p.forward(client, server, pending)
 			go p.forward(server, client, pending)
 		}
@@ -71,8 +115,8 @@ type message struct {
 	Result json.RawMessage
 }
 
-// forward copies messages. pending has the IDs of the connection's unanswered transactions.
-func (p *proxy) forward(from, to net.Conn, pending map[any]bool) {
+// forward copies messages. pending has the methods of the connection's unanswered requests, by ID.
+func (p *proxy) forward(from, to net.Conn, pending map[any]string) {
 	defer to.Close()
 	for decoder := json.NewDecoder(from); ; {
 		var data json.RawMessage
@@ -86,19 +130,22 @@ func (p *proxy) forward(from, to net.Conn, pending map[any]bool) {
 	}
 }
 
-func (p *proxy) count(m message, size int, pending map[any]bool) (err error) {
+func (p *proxy) count(m message, size int, pending map[any]string) (err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch c := &p.counted; {
-	case m.Method == "transact" && m.Params[0] == nbdb.Northbound && len(m.Params) > 1:
-		pending[m.ID] = true
+	case m.Method == "transact" && m.Params[0] == p.database && len(m.Params) > 1:
+		pending[m.ID] = m.Method
 		for _, op := range m.Params[1:] {
 			c.addOperation(op.(Object))
 		}
-	case m.Method == "" && pending[m.ID]:
+	case m.Method == "" && pending[m.ID] != "":
+		if pending[m.ID] == "transact" {
+			err = c.addResults(m.Result)
+		}
 		delete(pending, m.ID)
-		err = c.addResults(m.Result)
-	case strings.HasPrefix(m.Method, "monitor") && m.Params[0] == nbdb.Northbound:
+	case strings.HasPrefix(m.Method, "monitor") && m.Params[0] == p.database:
+		pending[m.ID] = m.Method
 		for table := range m.Params[2].(Object) {
 			c.Scans = append(c.Scans, table)
 		}

@@ -24,6 +24,10 @@ type Query struct {
 	Includes, Excludes map[string]string
 	// Contains lists elements that set columns must contain.
 	Contains map[string][]string
+	// Lacks lists elements of which set columns must contain none.
+	Lacks map[string][]string
+	// NotEmpty lists set columns that must have an element. The server must have these columns.
+	NotEmpty []string
 	// Pairs lists pairs that map columns must contain.
 	Pairs map[string]map[string]string
 	// Columns lists the columns to read besides _uuid. Nil means all.
@@ -78,6 +82,12 @@ func (q Query) listConditions() []condition {
 	}
 	for _, column := range slices.Sorted(maps.Keys(q.Contains)) {
 		conditions = append(conditions, condition{column, ovsdb.ConditionIncludes, sortedSet(q.Contains[column])})
+	}
+	for _, column := range q.NotEmpty {
+		conditions = append(conditions, condition{column, ovsdb.ConditionNotEqual, []string{}})
+	}
+	for _, column := range slices.Sorted(maps.Keys(q.Lacks)) {
+		conditions = append(conditions, condition{column, ovsdb.ConditionExcludes, sortedSet(q.Lacks[column])})
 	}
 	for _, column := range slices.Sorted(maps.Keys(q.Pairs)) {
 		conditions = append(conditions, condition{column, ovsdb.ConditionIncludes, q.Pairs[column]})

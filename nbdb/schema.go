@@ -59,6 +59,9 @@ var referencesByTable = sync.OnceValue(func() map[string][]Reference {
 	return references
 })
 
+// IsRoot reports whether the rows of a table can exist without a reference to them (RFC 7047, 3.2).
+func IsRoot(table string) bool { return modelSchema().Tables[table].IsRoot }
+
 // findReference returns the zero Reference if the column holds no references.
 func findReference(table, column string) Reference {
 	for _, ref := range referencesByTable()[table] {
@@ -157,7 +160,8 @@ type condition struct {
 func (s *schema) encodeConditions(table string, conditions []condition) ([]ovsdb.Condition, error) {
 	var where []ovsdb.Condition
 	for _, c := range conditions {
-		if c.function != ovsdb.ConditionEqual && isEmpty(reflect.ValueOf(c.value)) {
+		testsElements := c.function == ovsdb.ConditionIncludes || c.function == ovsdb.ConditionExcludes
+		if testsElements && isEmpty(reflect.ValueOf(c.value)) {
 			continue
 		}
 		value, err := s.encodeValue(table, c.column, c.value)

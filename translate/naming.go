@@ -41,6 +41,14 @@ func RowUUID(owner, table, key string) string {
 // ResourceOf returns the resource that a row is labeled with.
 func ResourceOf(row nbdb.Row) (model.ID, bool) { return model.ParseID(row.IDs()[KeyResource]) }
 
+// ScopeOf returns the scope that a labeled row belongs to.
+func ScopeOf(row nbdb.Row) string {
+	if id, ok := ResourceOf(row); ok {
+		return id.Scope()
+	}
+	return row.IDs()[KeyVPC]
+}
+
 // RouterName returns the name of a VPC's Logical_Router.
 func RouterName(vpc string) string { return vpc }
 

@@ -44,13 +44,12 @@ func Detect(ctx context.Context, db nbdb.Database, snap *store.Snapshot, r plan.
 // DetectWithAllGroups is like Detect, but also finds the scopes' ports in the port groups of other
 // VPCs, which Detect reports only for those VPCs.
 func DetectWithAllGroups(ctx context.Context, db nbdb.Database, snap *store.Snapshot, r plan.Request) (*Result, error) {
-	return detect(ctx, db, snap, r, &groupFinder{db: db, owner: snap.Owner()})
+	return detect(ctx, db, snap, r, &groupFinder{db: db, snap: snap})
 }
 
 // detect ignores the port groups of other scopes if otherGroups is nil.
 func detect(ctx context.Context, db nbdb.Database, snap *store.Snapshot, r plan.Request, otherGroups *groupFinder) (*Result, error) {
-	groups, err := readFilteringGroups(ctx, db,
-		nbdb.Query{Table: nbdb.PortGroupTable, Excludes: map[string]string{translate.KeyOwner: snap.Owner()}})
+	groups, err := readUnmanagedGroups(ctx, db, snap.Owner())
 	if err != nil {
 		return nil, err
 	}
@@ -98,7 +97,7 @@ func allScopes(snap *store.Snapshot) []string {
 		scopes[id.Scope()] = true
 	}
 	for _, row := range snap.Rows {
-		scopes[plan.ScopeOf(row)] = true
+		scopes[translate.ScopeOf(row)] = true
 	}
 	return slices.Collect(maps.Keys(scopes))
 }
@@ -302,7 +301,7 @@ func (d *detector) reportUnmanaged(ctx context.Context, c plan.Comparison) error
 				func(e nbdb.Edge) bool { return c.Rows.Get(e.TargetTable(), e.Target) != nil })...)
 		}
 	}
-	targets, err := plan.ReadTargets(ctx, d.db, edges)
+	targets, err := plan.ReadUnmanagedTargets(ctx, d.db, d.snap.Owner(), edges) // a reference into another VPC is a difference
 	if err != nil {
 		return err
 	}
@@ -312,9 +311,6 @@ func (d *detector) reportUnmanaged(ctx context.Context, c plan.Comparison) error
 	}
 	users := map[switchAddress]string{} // the descriptions of unmanaged ports
 	for _, t := range targets {
-		if t.Row != nil && t.Row.IDs()[translate.KeyOwner] == d.snap.Owner() {
-			continue // a reference into another VPC is a difference
-		}
 		parent := c.Rows.Get(t.Table, t.From)
 		d.addNote(rowFinding(api.DriftUnmanaged, parent, fmt.Sprintf("column %s refers to the unmanaged %s", t.Column, t.Description)),
 			d.unmanagedAffectsTraffic(t))

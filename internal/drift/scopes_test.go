@@ -15,10 +15,10 @@ import (
 // reconcileScopes repairs every scope as a server does. It returns the scopes with remaining
 // findings, and those with an error.
 func (f *fixture) reconcileScopes() (drifted, failed []string) {
-	scopes, err := f.ListDriftScopes(f.ctx)
+	scopes, inventory, err := f.ListDriftScopes(f.ctx)
 	f.NoError(err)
 	for _, scope := range scopes {
-		result, err := f.ReconcileScope(f.ctx, scope, true)
+		result, err := f.ReconcileScope(f.ctx, inventory, scope, true)
 		if err != nil {
 			failed = append(failed, scope)
 		}
@@ -81,9 +81,9 @@ func TestUnattendedRepairDoesNotRecoverARestore(t *testing.T) {
 	f := newFixture(t)
 	f.restore()
 	before := f.dumpAll()
-	_, err := f.ListDriftScopes(f.ctx)
+	_, _, err := f.ListDriftScopes(f.ctx)
 	f.ErrorIs(err, store.ErrRestored)
-	_, err = f.ReconcileScope(f.ctx, "v", true)
+	_, err = f.ReconcileScope(f.ctx, nil, "v", true)
 	f.ErrorIs(err, store.ErrRestored)
 	f.Equal(before, f.dumpAll())
 }
@@ -116,7 +116,7 @@ func TestCheckOfAScopeReadsNoUnrelatedVPC(t *testing.T) {
 	reads := readRecorder{f.NB, map[string]bool{}}
 	f.NB = reads
 	for _, scope := range []string{"", "other", "spoke-0", "v"} {
-		result, err := f.ReconcileScope(f.ctx, scope, true)
+		result, err := f.ReconcileScope(f.ctx, nil, scope, true)
 		f.NoError(err)
 		f.Empty(result.Found)
 		f.NotContains(reads.vpcs, "unrelated", "checking %q", scope)

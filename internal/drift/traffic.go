@@ -68,49 +68,90 @@ func SuggestFix(f api.DriftFinding, scope string) string {
 	return "run ovn-vpc drift --repair" + flag
 }
 
-// maxPortLookups is the number of ports above which reading all port groups is cheaper than one
-// table scan for each port.
-const maxPortLookups = 256
-
 // groupFinder finds the installation's port groups that contain ports of another scope.
 type groupFinder struct {
-	db      nbdb.Database
-	owner   string
-	lookups int
-	all     map[string][]*nbdb.PortGroup // set once lookups exceeds maxPortLookups
+	db   nbdb.Database
+	snap *store.Snapshot
+
+	searched map[string]bool              // by the UUID of a port; nil before the first search
+	byPort   map[string][]*nbdb.PortGroup // see indexFilteringGroups
+	groups   *nbdb.State                  // the snapshot's rows, and the groups that were found
 }
 
 // find returns at least the groups of other scopes that have a port of this scope, by port.
-func (f *groupFinder) find(ctx context.Context, c plan.Comparison) (groups map[string][]*nbdb.PortGroup, err error) {
-	owned := nbdb.Query{Table: nbdb.PortGroupTable, Includes: map[string]string{translate.KeyOwner: f.owner}}
-	var queries []nbdb.Query
-	for _, sw := range nbdb.All[*nbdb.LogicalSwitch](c.Rows) {
-		if plan.ScopeOf(sw) != c.Scope {
-			continue
-		}
+func (f *groupFinder) find(ctx context.Context, c plan.Comparison) (map[string][]*nbdb.PortGroup, error) {
+	switches := slices.DeleteFunc(nbdb.All[*nbdb.LogicalSwitch](c.Rows),
+		func(sw *nbdb.LogicalSwitch) bool { return translate.ScopeOf(sw) != c.Scope })
+	if f.searched == nil { // the first search serves all scopes, except for switches that have lost a label
+		f.searched = map[string]bool{}
+		f.groups = nbdb.NewState(f.snap.Rows...)
+		f.byPort = indexFilteringGroups(f.groups)
+		switches = append(switches, nbdb.All[*nbdb.LogicalSwitch](f.groups)...)
+	}
+	if f.snap.HasAllScopes() {
+		return f.byPort, nil
+	}
+	var ports []string
+	for _, sw := range switches {
 		for _, port := range sw.Ports {
-			query := owned
-			query.Excludes = map[string]string{translate.KeyVPC: c.Scope}
-			query.Contains = map[string][]string{"ports": {port}}
-			queries = append(queries, query)
+			if !f.searched[port] {
+				f.searched[port] = true
+				ports = append(ports, port)
+			}
 		}
 	}
-	f.lookups += len(queries)
-	if f.lookups <= maxPortLookups {
-		return readFilteringGroups(ctx, f.db, queries...)
+	if len(ports) > 0 {
+		if err := f.readGroupsOf(ctx, ports); err != nil {
+			return nil, err
+		}
+		f.byPort = indexFilteringGroups(f.groups)
 	}
-	if f.all == nil {
-		f.all, err = readFilteringGroups(ctx, f.db, owned)
-	}
-	return f.all, err
+	return f.byPort, nil
 }
 
-// readFilteringGroups returns the selected port groups that have ACLs, by the UUIDs of their ports.
-func readFilteringGroups(ctx context.Context, db nbdb.Database, queries ...nbdb.Query) (map[string][]*nbdb.PortGroup, error) {
-	state, err := nbdb.Read(ctx, db, queries...)
+// readGroupsOf adds the groups with ACLs that contain any of the ports. OVSDB has no condition for "any",
+// so it subtracts the UUIDs of the groups that contain none. That takes two scans for any number of ports.
+func (f *groupFinder) readGroupsOf(ctx context.Context, ports []string) error {
+	candidates := nbdb.Query{
+		Table:    nbdb.PortGroupTable,
+		Includes: map[string]string{translate.KeyOwner: f.snap.Owner()},
+		NotEmpty: []string{"ports", "acls"},
+		Columns:  []string{},
+	}
+	withoutPorts := candidates
+	withoutPorts.Lacks = map[string][]string{"ports": ports}
+	results, err := f.db.Select(ctx, candidates, withoutPorts)
+	if err != nil {
+		return err
+	}
+	unrelated := nbdb.NewState(results[1]...)
+	var queries []nbdb.Query
+	for _, group := range results[0] {
+		if unrelated.Get(group.Table(), group.ID()) == nil && f.groups.Get(group.Table(), group.ID()) == nil {
+			queries = append(queries, nbdb.Query{Table: group.Table(), UUID: group.ID()})
+		}
+	}
+	results, err = f.db.Select(ctx, queries...)
+	if err != nil {
+		return err
+	}
+	for _, group := range slices.Concat(results...) {
+		f.groups.Put(group)
+	}
+	return nil
+}
+
+// readUnmanagedGroups returns the port groups that have ACLs and lack the owner's label, by the UUIDs of their ports.
+func readUnmanagedGroups(ctx context.Context, db nbdb.Database, owner string) (map[string][]*nbdb.PortGroup, error) {
+	state, err := nbdb.Read(ctx, db, nbdb.Query{Table: nbdb.PortGroupTable, Excludes: map[string]string{translate.KeyOwner: owner}})
 	if err != nil {
 		return nil, err
 	}
+	return indexFilteringGroups(state), nil
+}
+
+// indexFilteringGroups returns the port groups that have ACLs, by the UUIDs of their ports.
+func indexFilteringGroups(state *nbdb.State) map[string][]*nbdb.PortGroup {
 	byPort := map[string][]*nbdb.PortGroup{}
 	for _, group := range nbdb.All[*nbdb.PortGroup](state) {
 		if len(group.ACLs) > 0 {
@@ -119,21 +160,21 @@ func readFilteringGroups(ctx context.Context, db nbdb.Database, queries ...nbdb.
 			}
 		}
 	}
-	return byPort, nil
+	return byPort
 }
 
 // reportForeignGroups notes the port groups outside the scope that contain a port of one of its
 // switches. OVN applies the ACLs of such a group to the whole switch (ovn-nb(5), Port_Group).
 func (d *detector) reportForeignGroups(c plan.Comparison, groups map[string][]*nbdb.PortGroup) {
 	for _, sw := range nbdb.All[*nbdb.LogicalSwitch](c.Rows) {
-		if plan.ScopeOf(sw) != c.Scope {
+		if translate.ScopeOf(sw) != c.Scope {
 			continue
 		}
 		seen := map[string]bool{}
 		for _, port := range sw.Ports {
 			for _, group := range groups[port] {
 				owner := group.ExternalIDs[translate.KeyOwner]
-				isLabeledOurs := owner == d.snap.Owner() && plan.ScopeOf(group) == c.Scope
+				isLabeledOurs := owner == d.snap.Owner() && translate.ScopeOf(group) == c.Scope
 				wasCompared := c.Rows.Get(nbdb.PortGroupTable, group.UUID) != nil // even without its labels
 				if isLabeledOurs || wasCompared || seen[group.UUID] {
 					continue
@@ -171,7 +212,7 @@ func readUnmanagedSets(ctx context.Context, db nbdb.Database, owner string) (map
 func (d *detector) reportConflictingSets(c plan.Comparison, sets map[string]nbdb.Row) {
 	for _, group := range nbdb.All[*nbdb.PortGroup](c.Rows) {
 		for _, suffix := range []string{"_ip4", "_ip6"} {
-			if set := sets[group.Name+suffix]; set != nil && plan.ScopeOf(group) == c.Scope {
+			if set := sets[group.Name+suffix]; set != nil && translate.ScopeOf(group) == c.Scope {
 				d.add(rowFinding(api.DriftUnmanaged, group, "the unmanaged "+plan.Describe(set)+" has the name of this group's own address set"))
 			}
 		}

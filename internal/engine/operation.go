@@ -115,12 +115,14 @@ func (e *Engine) newOperation(kind api.Operation, ids []model.ID, build buildFun
 
 // selectScopes selects the scopes of the resources, and the Shared resources that they may refer to.
 func selectScopes(ids []model.ID) store.Selection {
-	scopes := []string{model.SharedScope}
+	var requested []string
 	for _, id := range ids {
-		scopes = append(scopes, id.Scope())
+		requested = append(requested, id.Scope())
 	}
-	slices.Sort(scopes)
-	return store.Selection{Scopes: slices.Compact(scopes)}
+	slices.Sort(requested)
+	requested = slices.Compact(requested)
+	scopes := slices.Compact(append([]string{model.SharedScope}, requested...))
+	return store.Selection{Scopes: scopes, Search: requested}
 }
 
 // checkTraffic is the plan.Gate for expectations and openings.

@@ -22,24 +22,29 @@ func (e *Engine) CheckWritable(ctx context.Context) error {
 	return e.store().Read(ctx, store.Selection{}, (*store.Snapshot).CheckWritable)
 }
 
-// ListDriftScopes returns the sorted arguments for ReconcileScope: model.SharedScope and every VPC that has records or rows.
-func (e *Engine) ListDriftScopes(ctx context.Context) (scopes []string, err error) {
-	err = e.store().Read(ctx, store.Selection{All: true}, func(snap *store.Snapshot) (err error) {
-		if err := snap.CheckWritable(); err != nil {
-			return err
-		}
-		scopes, err = drift.ListScopes(ctx, e.NB, snap)
-		return err
-	})
-	return scopes, err
+// ListDriftScopes returns the arguments for ReconcileScope. The sorted scopes are model.SharedScope and every VPC
+// that has records or rows. It scans the database once, so that ReconcileScope need not.
+func (e *Engine) ListDriftScopes(ctx context.Context) ([]string, *store.Inventory, error) {
+	if err := e.CheckWritable(ctx); err != nil {
+		return nil, nil, err
+	}
+	inventory, err := e.store().TakeInventory(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	return inventory.Scopes(), inventory, nil
 }
 
-// ReconcileScope is Drift for unattended use. It covers one VPC, or model.SharedScope.
+// ReconcileScope is Drift for unattended use. It covers one VPC, or model.SharedScope. Without an inventory it scans all tables.
 // It never recovers from store.ErrRestored, and writes only if a finding can be repaired.
 // The result is nil if the check failed. Otherwise an error concerns the repair.
-func (e *Engine) ReconcileScope(ctx context.Context, scope string, repair bool) (*ScopeDrift, error) {
-	scopes := []string{scope}
-	before, err := e.newDriftOperation(scopes, drift.Detect).check(ctx)
+func (e *Engine) ReconcileScope(ctx context.Context, inventory *store.Inventory, scope string, repair bool) (*ScopeDrift, error) {
+	newOperation := func() *driftOperation {
+		op := e.newDriftOperation([]string{scope}, drift.Detect)
+		op.selection.Inventory = inventory
+		return op
+	}
+	before, err := newOperation().check(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -50,11 +55,11 @@ func (e *Engine) ReconcileScope(ctx context.Context, scope string, repair bool) 
 	if len(before.Repair.VPCs) == 0 { // nothing can be repaired
 		return result, before.Blocked
 	}
-	committed, repairErr := e.newDriftOperation(scopes, drift.Detect).executeAndWait(ctx, api.WaitNone)
+	committed, repairErr := newOperation().executeAndWait(ctx, api.WaitNone)
 	e.logAutomaticWrite("drift", scope, committed, repairErr)
 	result.Repaired = committed.Changed()
 	// A failed repair may have committed in part, so the second check runs in any case.
-	after, err := e.newDriftOperation(scopes, drift.Detect).check(ctx)
+	after, err := newOperation().check(ctx)
 	if err != nil {
 		return result, cmp.Or(repairErr, err)
 	}

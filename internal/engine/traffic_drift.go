@@ -10,10 +10,12 @@ import (
 )
 
 // InspectDrift finds the drift of the scopes, or of all if there are none, and classifies it by its
-// effect on traffic. It writes nothing, and bypasses the Authorizer.
+// effect on traffic. It writes nothing, and bypasses the Authorizer. With scopes, it may miss
+// their stray rows (see store.Selection).
 func (e *Engine) InspectDrift(ctx context.Context, scopes []string) (*drift.Result, error) {
 	op := e.newDriftOperation(scopes, drift.DetectWithAllGroups)
 	op.request.Checks.Referrers = false // the check only finds the rows that would block a repair
+	op.selection.Search = nil           // a stray row is not on the path of the scopes' packets
 	return op.check(ctx)
 }
 

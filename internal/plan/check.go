@@ -207,6 +207,26 @@ func ReadTargets(ctx context.Context, db nbdb.Database, edges []nbdb.Edge) ([]Ta
 	return targets, nil
 }
 
+// ReadUnmanagedTargets is ReadTargets for the rows that lack the owner's label. It does not transfer the others.
+func ReadUnmanagedTargets(ctx context.Context, db nbdb.Database, owner string, edges []nbdb.Edge) ([]Target, error) {
+	labels := map[string]string{translate.KeyOwner: owner}
+	var queries []nbdb.Query
+	for _, e := range edges {
+		if nbdb.HasModel(e.TargetTable()) {
+			// Most targets are managed, and a list of all columns would be most of each request.
+			queries = append(queries, nbdb.Query{Table: e.TargetTable(), UUID: e.Target, Excludes: labels, Columns: []string{}})
+		}
+	}
+	unmanaged, err := nbdb.Read(ctx, db, queries...)
+	if err != nil {
+		return nil, err
+	}
+	isManaged := func(e nbdb.Edge) bool {
+		return nbdb.HasModel(e.TargetTable()) && unmanaged.Get(e.TargetTable(), e.Target) == nil
+	}
+	return ReadTargets(ctx, db, slices.DeleteFunc(slices.Clone(edges), isManaged))
+}
+
 // checkReferrers names the rows that prevent a deletion by referring to the deleted row.
 func (k *rowChecker) checkReferrers(ctx context.Context) error {
 	deletedRows := map[string]bool{}

@@ -122,7 +122,7 @@ func (sp *scopePlanner) findRemover(e nbdb.Edge, rows rowFacts) *change {
 	if target == nil {
 		return nil // the target is unmanaged
 	}
-	if ScopeOf(target) != sp.scope {
+	if translate.ScopeOf(target) != sp.scope {
 		return parentOwner // the edge leads into another VPC
 	}
 	return nil // the target is kept, and only its resource's translation could tell where it belongs

@@ -24,7 +24,7 @@ func (sp *scopePlanner) findMembershipRemover(e nbdb.Edge, owners map[string]*ch
 		return nil
 	}
 	port := sp.planner.labeledRows.Get(e.TargetTable(), e.Target)
-	if port != nil && ScopeOf(port) == groupOwner.id.Scope() {
+	if port != nil && translate.ScopeOf(port) == groupOwner.id.Scope() {
 		return nil // the port's resource cannot be translated, and the port must stay filtered
 	}
 	return groupOwner

@@ -122,8 +122,8 @@ func (k *rowChecker) reportTakenName(c *change, row nbdb.Row) {
 		if holder, ok := translate.ResourceOf(row); ok && holder.Scope() == k.sp.scope {
 			k.sp.before.Get(holder) // a concurrent change of the holder makes this a conflict
 		}
-		d.Problem += "VPC " + ScopeOf(row)
-		d.RevealedVPC = ScopeOf(row)
+		d.Problem += "VPC " + translate.ScopeOf(row)
+		d.RevealedVPC = translate.ScopeOf(row)
 	default:
 		d.Problem += fmt.Sprintf("the installation %q", owner)
 	}

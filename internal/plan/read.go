@@ -75,6 +75,9 @@ func (sp *scopePlanner) readRows(ctx context.Context) error {
 func (sp *scopePlanner) readOtherScopes(ctx context.Context, edges map[nbdb.Edge]bool) error {
 	var queries []nbdb.Query
 	for e := range edges {
+		if sp.scope == model.SharedScope && !isMembership(e) {
+			continue // findRemover leaves the target to its own scope
+		}
 		if sp.snap.Full() && nbdb.HasModel(e.TargetTable()) && sp.planner.labeledRows.Get(e.TargetTable(), e.Target) == nil {
 			queries = append(queries, nbdb.Query{
 				Table:    e.TargetTable(),

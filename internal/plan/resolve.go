@@ -324,7 +324,7 @@ func (p *planner) addFullSnapshot() {
 	}
 	p.labeledRows = nbdb.NewState(p.snap.Rows...)
 	for _, row := range p.snap.Rows {
-		if sp := scopes[ScopeOf(row)]; sp != nil {
+		if sp := scopes[translate.ScopeOf(row)]; sp != nil {
 			sp.labeled = append(sp.labeled, row)
 		}
 	}
@@ -353,14 +353,6 @@ func (p *planner) addFullSnapshot() {
 func (p *planner) deletesWithCascade(vpc string) bool {
 	m := p.mutations[model.VPCID(vpc)]
 	return m != nil && m.Resource == nil && m.Cascade
-}
-
-// ScopeOf returns the scope that a labeled row belongs to.
-func ScopeOf(row nbdb.Row) string {
-	if id, ok := translate.ResourceOf(row); ok {
-		return id.Scope()
-	}
-	return row.IDs()[translate.KeyVPC]
 }
 
 // findUnreadable returns the resources that have left a trace but have no readable record.

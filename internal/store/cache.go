@@ -10,7 +10,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
-// Cache holds the ClassState entries and the port states of an installation.
+// Cache holds the ClassState entries and the port states of an installation, and the UUIDs of its rows in root tables.
 // Store.Watch fills it. The zero value is an empty cache, and is safe for concurrent use.
 type Cache struct {
 	mu     sync.Mutex
@@ -51,6 +51,7 @@ func (s *Snapshot) clone() *Snapshot {
 		entries:  s.entries.Copy(),
 		unknown:  s.unknown.Copy(),
 		ports:    s.ports.Copy(),
+		roots:    s.roots.Copy(),
 	}
 }
 
@@ -66,7 +67,11 @@ func (s Store) Watch(ctx context.Context, fn WatchFunc) error {
 		c.latest = nil
 		c.sync = nil
 	})
-	return s.DB.Monitor(ctx, m, scanQuery(map[string]string{labelOwner: s.Owner, labelClass: string(ClassState)}), s.portsQuery())
+	queries := []nbdb.Query{scanQuery(map[string]string{labelOwner: s.Owner, labelClass: string(ClassState)}), s.portsQuery()}
+	for _, table := range rootTables() {
+		queries = append(queries, labelsQuery(table, map[string]string{labelOwner: s.Owner}))
+	}
+	return s.DB.Monitor(ctx, m, queries...)
 }
 
 // monitor is the nbdb.Handler that fills a cache.
@@ -93,9 +98,11 @@ func (m *monitor) Update(changes []nbdb.Change) {
 	if before == nil {
 		m.latest = newSnapshot(m.store, Selection{All: true})
 		m.latest.ports = newPortTree()
+		m.latest.roots = newRootTree()
 	} else {
 		m.latest = before.clone()
 	}
+	m.applyRoots(changes)
 	changed := append(m.applyEntries(changes), m.applyPorts(changes)...)
 	slices.SortFunc(changed, model.CompareIDs)
 	m.publish(func(c *Cache) { c.latest = m.latest })
@@ -119,6 +126,18 @@ func (m *monitor) applyEntries(changes []nbdb.Change) (changed []model.ID) {
 		}
 	}
 	return changed
+}
+
+func (m *monitor) applyRoots(changes []nbdb.Change) {
+	isRoot := func(row nbdb.Row) bool { return row != nil && row.Table() != Table && nbdb.IsRoot(row.Table()) }
+	for _, c := range changes {
+		if isRoot(c.Old) {
+			m.latest.roots.Delete(newRootRow(c.Old))
+		}
+		if isRoot(c.New) {
+			m.latest.roots.Set(newRootRow(c.New))
+		}
+	}
 }
 
 func (m *monitor) applyPorts(changes []nbdb.Change) (changed []model.ID) {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
 )
@@ -50,6 +51,14 @@ func (e *entry) field(name string) string {
 		return ""
 	}
 	return e.fields[name]
+}
+
+// scope returns the scope of a claim's holder, and for other entries that in the label.
+func (e *entry) scope() string {
+	if holder, ok := model.ParseID(e.field(fieldHolder)); ok {
+		return holder.Scope()
+	}
+	return e.field(labelVPC)
 }
 
 func (s Store) rowName(key string) string { return "ovn-vpc/" + url.PathEscape(s.Owner) + "/" + key }

@@ -31,6 +31,7 @@ type Snapshot struct {
 	entries          *btree.BTreeG[*entry]
 	unknown          *btree.BTreeG[*entry]                  // records of unknown kinds
 	ports            *btree.BTreeG[*nbdb.LogicalSwitchPort] // only from the cache
+	roots            *btree.BTreeG[rootRow]                 // only from the cache
 	selected, missed Selection
 }
 
@@ -51,6 +52,9 @@ func (s *Snapshot) Owner() string { return s.store.Owner }
 
 // Full reports whether the snapshot includes claims and Rows.
 func (s *Snapshot) Full() bool { return s.selected.Tables != nil }
+
+// HasAllScopes reports whether the snapshot covers the whole installation.
+func (s *Snapshot) HasAllScopes() bool { return s.selected.All }
 
 // Incomplete reports whether a ReadSet has read beyond the selection.
 func (s *Snapshot) Incomplete() bool { return s.missed.All || len(s.missed.Scopes) > 0 }

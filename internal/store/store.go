@@ -33,16 +33,21 @@ type Selection struct {
 	All    bool
 	Scopes []string   // VPCs, or model.SharedScope; each costs a table scan
 	IDs    []model.ID // single resources; these cost no scan
-	// Tables adds the scopes' claims and their labeled rows in these tables.
-	// Such a snapshot never comes from the cache.
+	// Tables makes the snapshot full: it adds the scopes' claims and their labeled rows in these
+	// tables, which must be translate.Tables. Unless All is set, it may lack stray rows: surplus claims,
+	// and surplus rows to which only the rows of other VPCs or other tools refer.
 	Tables []string
+	// Search lists the scopes whose stray rows a full snapshot includes. Each costs a scan of all tables.
+	Search []string
+	// Inventory is optional, and replaces Search. A full snapshot includes the stray rows that it lists.
+	Inventory *Inventory
 }
 
 // maxScans is the number of scopes above which reading everything is cheaper.
 const maxScans = 5
 
-// maxFullScans replaces maxScans if the selection has Tables. Everything then includes all OVN rows,
-// which can take gigabytes.
+// maxFullScans replaces maxScans for scopes that need a scan of all tables. Everything then includes
+// all OVN rows, which can take gigabytes.
 const maxFullScans = 32
 
 // Read calls fn with a consistent snapshot that includes every change committed
@@ -50,18 +55,24 @@ const maxFullScans = 32
 // and it is called again with a larger snapshot.
 func (s Store) Read(ctx context.Context, sel Selection, fn func(*Snapshot) error) error {
 	if sel.Tables == nil {
-		if snap := s.Cache.currentSnapshot(ctx); snap != nil && snap.hasFormat() {
-			snap.store = s
+		if snap := s.cachedSnapshot(ctx); snap != nil {
 			return fn(snap)
 		}
 	}
-	limit := maxScans
-	if sel.Tables != nil {
-		limit = maxFullScans
-	}
 	for {
-		sel.All = sel.All || len(sel.Scopes) > limit
-		snap, err := s.loadSnapshot(ctx, sel)
+		sel.All = sel.All || sel.hasTooManyScans()
+		load := s.loadSnapshot
+		if sel.Tables != nil && !sel.All {
+			load = s.loadFull
+			if sel.Inventory == nil && len(sel.Search) > 0 {
+				inventory, err := s.searchScopes(ctx, sel.Search)
+				if err != nil {
+					return err
+				}
+				sel.Inventory = inventory
+			}
+		}
+		snap, err := load(ctx, sel)
 		if err != nil {
 			return err
 		}
@@ -82,51 +93,92 @@ func (s Store) Read(ctx context.Context, sel Selection, fn func(*Snapshot) error
 	}
 }
 
+// cachedSnapshot returns an up-to-date snapshot of all scopes, or nil if the cache cannot provide one.
+func (s Store) cachedSnapshot(ctx context.Context) *Snapshot {
+	snap := s.Cache.currentSnapshot(ctx)
+	if snap == nil || !snap.hasFormat() {
+		return nil
+	}
+	snap.store = s
+	return snap
+}
+
+// hasTooManyScans reports whether reading everything is cheaper.
+func (sel Selection) hasTooManyScans() bool {
+	if sel.Tables == nil {
+		return len(sel.Scopes) > maxScans
+	}
+	return sel.Inventory == nil && len(sel.Search) > maxFullScans
+}
+
 // loadSnapshot reads a selection in one transaction.
 func (s Store) loadSnapshot(ctx context.Context, sel Selection) (*Snapshot, error) {
-	queries := []nbdb.Query{s.pointQuery(formatKey)}
-	for _, id := range sel.IDs {
-		queries = append(queries, s.pointQuery(recordKey(id)))
-	}
+	queries := s.pointQueries(sel.IDs)
 	if sel.All {
 		queries = append(queries, scopeQueries(map[string]string{labelOwner: s.Owner}, sel.Tables)...)
 	} else {
 		for _, vpc := range sel.Scopes {
-			queries = append(queries, scopeQueries(map[string]string{labelOwner: s.Owner, labelVPC: vpc}, sel.Tables)...)
+			queries = append(queries, scopeQueries(s.scopeLabels(vpc), sel.Tables)...)
 		}
-	}
-	results, err := s.DB.Select(ctx, queries...)
-	if err != nil {
-		return nil, err
 	}
 	snap := newSnapshot(s, sel)
-	for _, row := range slices.Concat(results...) {
-		if e := s.parseRow(row); e != nil {
-			snap.setEntry(e.key, e)
-		} else if row.Table() != Table {
-			snap.Rows = append(snap.Rows, row)
-		}
-	}
-	for _, id := range sel.IDs {
-		if id.Name != "" && snap.entry(recordKey(id)) == nil { // only a scan finds a record with a wrong UUID
-			snap.requireScope(id.Scope())
-		}
+	if err := snap.load(ctx, queries); err != nil {
+		return nil, err
 	}
 	return snap, nil
 }
 
+// load adds the results of one transaction, which must include the pointQueries.
+func (s *Snapshot) load(ctx context.Context, queries []nbdb.Query) error {
+	results, err := s.store.DB.Select(ctx, queries...)
+	if err != nil {
+		return err
+	}
+	for _, row := range slices.Concat(results...) {
+		if e := s.store.parseRow(row); e != nil {
+			s.setEntry(e.key, e)
+		} else if row.Table() != Table {
+			s.Rows = append(s.Rows, row)
+		}
+	}
+	for _, id := range s.selected.IDs {
+		if id.Name != "" && s.entry(recordKey(id)) == nil { // only a scan finds a record with a wrong UUID
+			s.requireScope(id.Scope())
+		}
+	}
+	return nil
+}
+
+// pointQueries selects the format entry and some records.
+func (s Store) pointQueries(ids []model.ID) []nbdb.Query {
+	queries := []nbdb.Query{s.pointQuery(formatKey)}
+	for _, id := range ids {
+		queries = append(queries, s.pointQuery(recordKey(id)))
+	}
+	return queries
+}
+
+func (s Store) scopeLabels(scope string) map[string]string {
+	return map[string]string{labelOwner: s.Owner, labelVPC: scope}
+}
+
 func scopeQueries(labels map[string]string, tables []string) []nbdb.Query {
-	entries := scanQuery(maps.Clone(labels))
 	if tables == nil {
+		entries := scanQuery(maps.Clone(labels))
 		entries.Includes[labelClass] = string(ClassState)
 		return []nbdb.Query{entries}
 	}
-	entries.Excludes = map[string]string{labelClass: string(ClassArchive)}
-	queries := []nbdb.Query{entries}
+	queries := []nbdb.Query{entriesAndClaimsQuery(labels)}
 	for _, table := range tables {
 		queries = append(queries, nbdb.Query{Table: table, Includes: labels})
 	}
 	return queries
+}
+
+func entriesAndClaimsQuery(labels map[string]string) nbdb.Query {
+	query := scanQuery(labels)
+	query.Excludes = map[string]string{labelClass: string(ClassArchive)}
+	return query
 }
 
 // fetchEntries reads entries from the database. A missing entry is nil.

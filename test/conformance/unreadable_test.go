@@ -100,7 +100,7 @@ func (f *fixture) repairInAllWays(unreadable model.ID) {
 	}
 	scopes := testflag.Size([]string{unreadable.Scope()}, []string{model.SharedScope, "shop", "zoo"})
 	for _, scope := range scopes {
-		_, err := f.engine.ReconcileScope(f.ctx, scope, true)
+		_, err := f.engine.ReconcileScope(f.ctx, nil, scope, true)
 		require.NoError(f, err)
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/server/auth"
@@ -27,7 +28,7 @@ import (
 const (
 	// checkTimeout limits the listing of the VPCs, and the check and repair of each.
 	checkTimeout = 2 * time.Minute
-	// Each check scans all tables in the single-threaded ovsdb-server. A pause of pauseFactor times
+	// Each check keeps the single-threaded ovsdb-server busy. A pause of pauseFactor times
 	// its duration, but at most maxPause, leaves most of the database's time to other clients.
 	pauseFactor = 4
 	maxPause    = 10 * time.Second
@@ -40,8 +41,8 @@ const (
 // Engine is the part of engine.Engine that a Loop uses.
 type Engine interface {
 	CheckWritable(ctx context.Context) error
-	ListDriftScopes(ctx context.Context) ([]string, error)
-	ReconcileScope(ctx context.Context, scope string, repair bool) (*engine.ScopeDrift, error)
+	ListDriftScopes(ctx context.Context) ([]string, *store.Inventory, error)
+	ReconcileScope(ctx context.Context, inventory *store.Inventory, scope string, repair bool) (*engine.ScopeDrift, error)
 }
 
 // Options configures a Loop. All fields are required.
@@ -120,8 +121,9 @@ func (l *Loop) runPass(ctx context.Context) {
 // checkAll continues after a VPC has failed, unless the cause affects the whole database.
 func (l *Loop) checkAll(ctx context.Context) error {
 	var scopes []string
+	var inventory *store.Inventory
 	err := l.runStep(ctx, func(ctx context.Context) (err error) {
-		scopes, err = l.opts.Engine.ListDriftScopes(ctx)
+		scopes, inventory, err = l.opts.Engine.ListDriftScopes(ctx)
 		return err
 	})
 	if err != nil {
@@ -131,7 +133,7 @@ func (l *Loop) checkAll(ctx context.Context) error {
 	for _, scope := range scopes { // VPCs may need the rows of the Shared resources, which are first
 		var result *engine.ScopeDrift
 		err := l.runStep(ctx, func(ctx context.Context) (err error) {
-			if result, err = l.opts.Engine.ReconcileScope(ctx, scope, l.opts.Mode == api.DriftModeRepair); result != nil {
+			if result, err = l.opts.Engine.ReconcileScope(ctx, inventory, scope, l.opts.Mode == api.DriftModeRepair); result != nil {
 				l.recordResult(scope, result)
 			}
 			return err

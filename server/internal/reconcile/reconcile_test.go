@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/server/auth"
@@ -42,11 +43,11 @@ func newFixture(t *testing.T, checks map[string]check) *fixture {
 
 func (f *fixture) CheckWritable(context.Context) error { return f.writable }
 
-func (f *fixture) ListDriftScopes(context.Context) ([]string, error) {
-	return slices.Sorted(maps.Keys(f.checks)), nil
+func (f *fixture) ListDriftScopes(context.Context) ([]string, *store.Inventory, error) {
+	return slices.Sorted(maps.Keys(f.checks)), nil, nil
 }
 
-func (f *fixture) ReconcileScope(ctx context.Context, scope string, _ bool) (*engine.ScopeDrift, error) {
+func (f *fixture) ReconcileScope(ctx context.Context, _ *store.Inventory, scope string, _ bool) (*engine.ScopeDrift, error) {
 	_, hasDeadline := ctx.Deadline()
 	require.True(f.t, hasDeadline)
 	return f.checks[scope]()

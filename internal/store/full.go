@@ -1,0 +1,334 @@
+package store
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/translate"
+)
+
+// maxReadsByUUID is the number of attempts after which loadFull scans for all scopes.
+const maxReadsByUUID = 3
+
+// maxFilteredScopes is the number of scopes above which reading the labels of a row is cheaper than
+// asking for each scope whether the row belongs to it. It allows for one VPC and the Shared resources.
+const maxFilteredScopes = 2
+
+// loadFull reads a full snapshot of some scopes. It reads a scope by UUID if that does not change
+// meanwhile, and otherwise by scanning all tables, which takes one transaction and so cannot fail that way.
+func (s Store) loadFull(ctx context.Context, sel Selection) (*Snapshot, error) {
+	scanned := map[string]bool{}
+	for range maxReadsByUUID {
+		r := &fullReader{store: s, snap: newSnapshot(s, sel), scanned: scanned, requested: map[rowRef]bool{}}
+		changed, err := r.read(ctx)
+		if err != nil || len(changed) == 0 {
+			return r.snap, err
+		}
+		for _, scope := range changed {
+			scanned[scope] = true
+		}
+		// A VPC's ports must be from the same moment as the external switches that refer to them.
+		scanned[model.SharedScope] = true
+	}
+	sel.All = len(sel.Scopes) > maxFullScans
+	return s.loadSnapshot(ctx, sel)
+}
+
+// fullReader makes one attempt to read a full snapshot, in three steps:
+//
+//  1. Get the entries of the scopes. The same transaction reads all rows of the scanned scopes.
+//  2. Read the claims and rows of the other scopes by UUID, and then their children, in any number of transactions.
+//  3. Read the entries of those scopes again.
+//
+// Every write of a VPC's rows changes an entry of that VPC, or else the Shared resource or the peer's offer
+// from which it follows. If step 3 finds no change, all reads have thus seen the state of step 1.
+type fullReader struct {
+	store   Store
+	snap    *Snapshot
+	scanned map[string]bool // by scope
+	byUUID  []string        // the other scopes
+
+	requested map[rowRef]bool
+	queries   []nbdb.Query // for the next transaction of step 2
+}
+
+// read fills the snapshot. The snapshot is consistent only if no scope has changed.
+func (r *fullReader) read(ctx context.Context) (changed []string, err error) {
+	for _, scope := range r.snap.selected.Scopes {
+		if !r.scanned[scope] {
+			r.byUUID = append(r.byUUID, scope)
+		}
+	}
+	if err := r.readEntries(ctx); err != nil {
+		return nil, err
+	}
+	if len(r.byUUID) == 0 || !r.snap.hasFormat() { // without the format entry, Store.Read scans everything
+		return nil, nil
+	}
+	if err := r.readRows(ctx); err != nil {
+		return nil, err
+	}
+	changed, err = r.findChangedScopes(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return append(changed, r.findScopesWithoutRecords()...), nil
+}
+
+// readEntries is step 1. It also requests the labeled rows that the cache or the inventory lists, or else the root rows.
+func (r *fullReader) readEntries(ctx context.Context) error {
+	s := r.store
+	inventory := r.snap.selected.Inventory
+	if inventory == nil {
+		inventory = newInventory()
+	}
+	known := inventory.entries
+	cached := s.cachedSnapshot(ctx)
+	if cached != nil {
+		known = cached.groupEntries(r.byUUID)
+	}
+
+	queries := s.pointQueries(r.snap.selected.IDs)
+	var rootQueries []nbdb.Query
+	for scope := range r.scanned {
+		queries = append(queries, scopeQueries(s.scopeLabels(scope), r.snap.selected.Tables)...)
+	}
+	for _, scope := range r.byUUID {
+		for _, e := range known[scope] {
+			r.snap.setEntry(e.key, e)
+		}
+		r.request(inventory.rows[scope]...)
+		if cached != nil {
+			r.request(cached.listRoots(scope)...)
+		} else if known[scope] == nil {
+			queries = append(queries, scopeQueries(s.scopeLabels(scope), nil)...)
+			for _, table := range rootTables() {
+				rootQueries = append(rootQueries, nbdb.Query{Table: table, Includes: s.scopeLabels(scope), Columns: []string{}})
+			}
+		}
+	}
+	if err := r.snap.load(ctx, queries); err != nil {
+		return err
+	}
+	roots, err := s.DB.Select(ctx, rootQueries...)
+	if err != nil {
+		return err
+	}
+	for _, row := range slices.Concat(roots...) {
+		r.request(rowRef{row.Table(), row.ID()})
+	}
+	return nil
+}
+
+// groupEntries returns the entries of some scopes.
+func (s *Snapshot) groupEntries(scopes []string) map[string][]*entry {
+	groups := map[string][]*entry{}
+	for _, scope := range scopes {
+		groups[scope] = []*entry{}
+	}
+	s.entries.Scan(func(e *entry) bool {
+		if scope := e.field(labelVPC); groups[scope] != nil {
+			groups[scope] = append(groups[scope], e)
+		}
+		return true
+	})
+	return groups
+}
+
+// request adds rows to the next transaction, unless they were requested before.
+func (r *fullReader) request(refs ...rowRef) {
+	for _, ref := range refs {
+		if !r.requested[ref] {
+			r.requested[ref] = true
+			r.queries = append(r.queries, nbdb.Query{Table: ref.table, UUID: ref.uuid})
+		}
+	}
+}
+
+// readRows is step 2. It ends after a few transactions, because children are nested only as deep as the schema allows.
+func (r *fullReader) readRows(ctx context.Context) error {
+	translated := r.requestTranslated()
+	for len(r.queries) > 0 {
+		results, err := r.store.DB.Select(ctx, r.queries...)
+		if err != nil {
+			return err
+		}
+		r.queries = nil
+		var sharedChildren []rowRef
+		for _, row := range slices.Concat(results...) {
+			if row.Table() == Table {
+				r.addClaim(row)
+				continue
+			}
+			scope, isTranslated := translated[rowRef{row.Table(), row.ID()}]
+			isLabeled := r.belongsToScopes(row)
+			if isLabeled {
+				r.snap.Rows = append(r.snap.Rows, row)
+			}
+			if !isLabeled && !isTranslated { // a translated row is followed even if it has lost its labels
+				continue
+			}
+			if !isTranslated {
+				scope = translate.ScopeOf(row)
+			}
+			if scope == model.SharedScope {
+				sharedChildren = append(sharedChildren, listChildren(row)...)
+			} else {
+				r.request(listChildren(row)...)
+			}
+		}
+		if err := r.requestOwn(ctx, sharedChildren); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// addClaim adds a row of Table, unless it has lost its labels or has passed to another scope.
+func (r *fullReader) addClaim(row nbdb.Row) {
+	e := r.store.parseRow(row)
+	if e.field(labelOwner) == r.store.Owner && slices.Contains(r.byUUID, e.scope()) {
+		r.snap.setEntry(e.key, e)
+	}
+}
+
+// requestTranslated requests the claims and rows that follow from the records. It returns the scopes of the rows.
+func (r *fullReader) requestTranslated() map[rowRef]string {
+	scopes := map[rowRef]string{}
+	for _, scope := range r.byUUID {
+		translator := translate.New(r.store.Owner, r.snap.Graph)
+		for _, resource := range r.snap.Graph.InScope(scope) {
+			for _, c := range r.snap.Graph.StoredClaims(resource) {
+				r.request(rowRef{Table, r.store.rowUUID(claimKey(c))})
+			}
+			fragment, _ := translator.Fragment(resource) // the planner reports the error
+			for _, row := range fragment.Rows {
+				ref := rowRef{row.Table(), row.ID()}
+				scopes[ref] = scope
+				r.request(ref)
+			}
+		}
+	}
+	return scopes
+}
+
+// belongsToScopes reports whether an OVN row is labeled for a scope that is read by UUID.
+func (r *fullReader) belongsToScopes(row nbdb.Row) bool {
+	return row.IDs()[labelOwner] == r.store.Owner && slices.Contains(r.byUUID, translate.ScopeOf(row))
+}
+
+// listChildren returns the rows that a row keeps alive.
+func listChildren(row nbdb.Row) (children []rowRef) {
+	for _, ref := range nbdb.References(row.Table()) {
+		if ref.Owning && nbdb.HasModel(ref.Target) {
+			for _, uuid := range ref.Targets(row) {
+				children = append(children, rowRef{ref.Target, uuid})
+			}
+		}
+	}
+	return children
+}
+
+// requestOwn requests those children of Shared rows that belong to the scopes. Most belong to other VPCs.
+func (r *fullReader) requestOwn(ctx context.Context, children []rowRef) error {
+	if r.snap.selected.Inventory != nil { // it lists them
+		return nil
+	}
+	var queries []nbdb.Query
+	for _, child := range children {
+		if r.requested[child] {
+			continue
+		}
+		query := nbdb.Query{Table: child.table, UUID: child.uuid, Columns: []string{"external_ids"}}
+		if len(r.byUUID) > maxFilteredScopes {
+			queries = append(queries, query)
+			continue
+		}
+		for _, scope := range r.byUUID {
+			query.Includes = map[string]string{labelVPC: scope}
+			queries = append(queries, query)
+		}
+	}
+	results, err := r.store.DB.Select(ctx, queries...)
+	if err != nil {
+		return err
+	}
+	for _, row := range slices.Concat(results...) {
+		if r.belongsToScopes(row) {
+			r.request(rowRef{row.Table(), row.ID()})
+		}
+	}
+	return nil
+}
+
+// findChangedScopes is step 3. A new resource shows in a token of its VPC's record.
+func (r *fullReader) findChangedScopes(ctx context.Context) (changed []string, err error) {
+	scopes := map[string]string{} // the scope that depends on an entry, by key
+	for scope, entries := range r.snap.groupEntries(append([]string{model.SharedScope}, r.byUUID...)) {
+		for _, e := range entries {
+			if e.field(labelClass) == string(ClassState) {
+				scopes[e.key] = scope
+			}
+		}
+	}
+	for _, vpc := range r.byUUID {
+		if vpc == model.SharedScope {
+			continue
+		}
+		scopes[recordKey(model.VPCID(vpc))] = vpc // also if it is absent
+		for peer := range r.scanned {
+			if r.snap.entry(offerKey(vpc, peer)) != nil {
+				scopes[offerKey(peer, vpc)] = vpc
+			}
+		}
+	}
+
+	keys := slices.Collect(maps.Keys(scopes))
+	current, err := r.store.fetchEntries(ctx, keys)
+	if err != nil {
+		return nil, err
+	}
+	for i, key := range keys {
+		if !isUnchanged(r.snap.entry(key), current[i]) {
+			changed = append(changed, scopes[key])
+		}
+	}
+	return changed, nil
+}
+
+// isUnchanged compares two states of an entry, which may be nil.
+func isUnchanged(before, after *entry) bool {
+	if before == nil || after == nil {
+		return before == after
+	}
+	if before.field(labelVPC) == model.SharedScope { // every VPC replaces its tokens
+		return sameRecord(before, after) && before.field(fieldVersion) == after.field(fieldVersion)
+	}
+	return maps.Equal(before.fields, after.fields) && after.wrongName == nil
+}
+
+// findScopesWithoutRecords returns the scopes that have rows or claims of a resource without a record. No token covers
+// the creation of a VPC or a Shared resource, so only a scan can tell a lost record from one that is newer than step 1.
+func (r *fullReader) findScopesWithoutRecords() (scopes []string) {
+	ids := slices.Collect(maps.Keys(r.snap.ClaimRows()))
+	for _, row := range r.snap.Rows {
+		// Labels that disagree were not written by this program, and a scan would miss the row.
+		if id, ok := translate.ResourceOf(row); ok && hasLabel(row, labelVPC, id.Scope()) {
+			ids = append(ids, id)
+		}
+	}
+	for _, id := range ids {
+		if r.snap.entry(recordKey(id)) == nil && slices.Contains(r.byUUID, id.Scope()) {
+			scopes = append(scopes, id.Scope())
+		}
+	}
+	return scopes
+}
+
+func hasLabel(row nbdb.Row, label, value string) bool {
+	actual, exists := row.IDs()[label]
+	return exists && actual == value
+}

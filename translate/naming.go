@@ -41,6 +41,12 @@ func RowUUID(owner, table, key string) string {
 // ResourceOf returns the resource that a row is labeled with.
 func ResourceOf(row nbdb.Row) (model.ID, bool) { return model.ParseID(row.IDs()[KeyResource]) }
 
+// IsDerivedUUID reports whether a UUID may be a result of RowUUID. Those that ovsdb-server assigns are random (version 4).
+func IsDerivedUUID(text string) bool {
+	parsed, err := uuid.Parse(text)
+	return err == nil && parsed.Version() == 5
+}
+
 // ScopeOf returns the scope that a labeled row belongs to.
 func ScopeOf(row nbdb.Row) string {
 	if id, ok := ResourceOf(row); ok {

@@ -15,7 +15,7 @@ import (
 func (e *Engine) InspectDrift(ctx context.Context, scopes []string) (*drift.Result, error) {
 	op := e.newDriftOperation(scopes, drift.DetectWithAllGroups)
 	op.request.Checks.Referrers = false // the check only finds the rows that would block a repair
-	op.selection.Search = nil           // a stray row is not on the path of the scopes' packets
+	op.selection.Search = nil           // the rows of other VPCs and tools are not on the path of the scopes' packets
 	return op.check(ctx)
 }
 

@@ -207,14 +207,27 @@ func ReadTargets(ctx context.Context, db nbdb.Database, edges []nbdb.Edge) ([]Ta
 	return targets, nil
 }
 
+// maxTargetLookups is the number of rows in one table above which a scan is cheaper than a query for each.
+const maxTargetLookups = 64
+
 // ReadUnmanagedTargets is ReadTargets for the rows that lack the owner's label. It does not transfer the others.
 func ReadUnmanagedTargets(ctx context.Context, db nbdb.Database, owner string, edges []nbdb.Edge) ([]Target, error) {
-	labels := map[string]string{translate.KeyOwner: owner}
-	var queries []nbdb.Query
+	byTable := map[string][]string{}
 	for _, e := range edges {
-		if nbdb.HasModel(e.TargetTable()) {
-			// Most targets are managed, and a list of all columns would be most of each request.
-			queries = append(queries, nbdb.Query{Table: e.TargetTable(), UUID: e.Target, Excludes: labels, Columns: []string{}})
+		if table := e.TargetTable(); nbdb.HasModel(table) {
+			byTable[table] = append(byTable[table], e.Target)
+		}
+	}
+	var queries []nbdb.Query
+	for table, uuids := range byTable {
+		query := nbdb.Query{Table: table, Excludes: map[string]string{translate.KeyOwner: owner}, Columns: []string{}}
+		if len(uuids) > maxTargetLookups {
+			queries = append(queries, query)
+			continue
+		}
+		for _, uuid := range uuids {
+			query.UUID = uuid
+			queries = append(queries, query)
 		}
 	}
 	unmanaged, err := nbdb.Read(ctx, db, queries...)

@@ -13,10 +13,6 @@ import (
 // maxReadsByUUID is the number of attempts after which loadFull scans for all scopes.
 const maxReadsByUUID = 3
 
-// maxFilteredScopes is the number of scopes above which reading the labels of a row is cheaper than
-// asking for each scope whether the row belongs to it. It allows for one VPC and the Shared resources.
-const maxFilteredScopes = 2
-
 // loadFull reads a full snapshot of some scopes. It reads a scope by UUID if that does not change
 // meanwhile, and otherwise by scanning all tables, which takes one transaction and so cannot fail that way.
 func (s Store) loadFull(ctx context.Context, sel Selection) (*Snapshot, error) {
@@ -157,7 +153,6 @@ func (r *fullReader) readRows(ctx context.Context) error {
 			return err
 		}
 		r.queries = nil
-		var sharedChildren []rowRef
 		for _, row := range slices.Concat(results...) {
 			if row.Table() == Table {
 				r.addClaim(row)
@@ -174,14 +169,12 @@ func (r *fullReader) readRows(ctx context.Context) error {
 			if !isTranslated {
 				scope = translate.ScopeOf(row)
 			}
+			children := listChildren(row)
 			if scope == model.SharedScope {
-				sharedChildren = append(sharedChildren, listChildren(row)...)
-			} else {
-				r.request(listChildren(row)...)
+				// An external switch has about ten children of each VPC. Ours are translated, unless they were added by hand.
+				children = slices.DeleteFunc(children, func(child rowRef) bool { return translate.IsDerivedUUID(child.uuid) })
 			}
-		}
-		if err := r.requestOwn(ctx, sharedChildren); err != nil {
-			return err
+			r.request(children...)
 		}
 	}
 	return nil
@@ -230,38 +223,6 @@ func listChildren(row nbdb.Row) (children []rowRef) {
 		}
 	}
 	return children
-}
-
-// requestOwn requests those children of Shared rows that belong to the scopes. Most belong to other VPCs.
-func (r *fullReader) requestOwn(ctx context.Context, children []rowRef) error {
-	if r.snap.selected.Inventory != nil { // it lists them
-		return nil
-	}
-	var queries []nbdb.Query
-	for _, child := range children {
-		if r.requested[child] {
-			continue
-		}
-		query := nbdb.Query{Table: child.table, UUID: child.uuid, Columns: []string{"external_ids"}}
-		if len(r.byUUID) > maxFilteredScopes {
-			queries = append(queries, query)
-			continue
-		}
-		for _, scope := range r.byUUID {
-			query.Includes = map[string]string{labelVPC: scope}
-			queries = append(queries, query)
-		}
-	}
-	results, err := r.store.DB.Select(ctx, queries...)
-	if err != nil {
-		return err
-	}
-	for _, row := range slices.Concat(results...) {
-		if r.belongsToScopes(row) {
-			r.request(rowRef{row.Table(), row.ID()})
-		}
-	}
-	return nil
 }
 
 // findChangedScopes is step 3. A new resource shows in a token of its VPC's record.

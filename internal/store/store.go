@@ -35,7 +35,7 @@ type Selection struct {
 	IDs    []model.ID // single resources; these cost no scan
 	// Tables makes the snapshot full: it adds the scopes' claims and their labeled rows in these
 	// tables, which must be translate.Tables. Unless All is set, it may lack stray rows: surplus claims,
-	// and surplus rows to which only the rows of other VPCs or other tools refer.
+	// and surplus rows to which none of the scope's own rows refers.
 	Tables []string
 	// Search lists the scopes whose stray rows a full snapshot includes. Each costs a scan of all tables.
 	Search []string

@@ -162,13 +162,14 @@ func (f *fixture) dumpAll() []string { return f.dump(append(translate.Tables(), 
 func (f *fixture) drift() (findings, notes string) {
 	report, err := f.Drift(f.ctx, "", false, api.WaitNone)
 	f.NoError(err)
-	format := func(list []api.DriftFinding) (text string) {
-		for _, d := range list {
-			text += fmt.Sprintf("%s %s: %s\n", d.Kind, d.Resource, d.Problem)
-		}
-		return text
+	return formatFindings(report.Findings), formatFindings(report.Notes)
+}
+
+func formatFindings(list []api.DriftFinding) (text string) {
+	for _, d := range list {
+		text += fmt.Sprintf("%s %s: %s\n", d.Kind, d.Resource, d.Problem)
 	}
-	return format(report.Findings), format(report.Notes)
+	return text
 }
 
 func (f *fixture) findings() string {

@@ -26,6 +26,7 @@ func TestCost(t *testing.T) {
 		"FloatingIPIsIndependentOfSize": testAssignTraffic,
 		"GroupsAreIndependentOfSize":    testGroupTraffic,
 		"GetAvoidsScans":                testScans,
+		"DriftPassScansOnce":            testDriftPass,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/cenkalti/rpc2"
@@ -39,6 +40,7 @@ type session struct {
 	conn     *timeoutConn
 	rpc      *rpc2.Client
 	changes  changeCounter
+	isRelay  atomic.Bool
 	monitors sync.Map        // database name to *updateReceiver
 	ctx      context.Context // its cause is the reason why the session ended
 	end      context.CancelCauseFunc
@@ -61,6 +63,7 @@ func openSession(ctx context.Context, remote string, o Options, config *tls.Conf
 	s.rpc = rpc2.NewClientWithCodec(&sessionCodec{Codec: jsonrpc.NewJSONCodec(s.conn), end: s.end})
 	s.rpc.SetBlocking(true) // One goroutine handles notifications and responses in order.
 	s.rpc.Handle("update2", s.handleUpdate)
+	s.rpc.Handle("locked", func(*rpc2.Client, []any, *[]any) error { return nil }) // It can arrive during IsLocked.
 	s.rpc.Handle("echo", func(_ *rpc2.Client, params []any, reply *[]any) error {
 		*reply = params
 		return nil
@@ -122,6 +125,7 @@ func (s *session) monitorClusterStatus(ctx context.Context) error {
 				return errNoCluster
 			}
 		}
+		s.isRelay.Store(current.Model == "relay")
 		switch {
 		case !current.Connected:
 			return errNoCluster

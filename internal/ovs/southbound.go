@@ -151,6 +151,12 @@ func (s Southbound) ReadCfg(ctx context.Context) (nbCfg int, initialized bool, e
 	return results[0][0].(*globalRow).NbCfg, true, nil
 }
 
+// HasActiveNorthd reports whether an ovn-northd is connected and not paused. The active instance
+// holds a lock, also while it is too busy to respond (ovn-northd(8), "Active-Standby for High Availability").
+func (s Southbound) HasActiveNorthd(ctx context.Context) (bool, error) {
+	return s.IsLocked(ctx, "ovn_northd")
+}
+
 // ReadProgress returns the progress of each chassis by name. It omits chassis that do not
 // report any, such as those of another availability zone.
 func (s Southbound) ReadProgress(ctx context.Context) (map[string]Progress, error) {

@@ -9,6 +9,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -34,6 +35,14 @@ type countingDatabase struct {
 	commits, scans, rowsRead atomic.Int64
 	// beforeCommit, if set, runs once before the next transaction.
 	beforeCommit atomic.Pointer[func()]
+	// monitorGate keeps new monitors from starting while it is locked.
+	monitorGate sync.Mutex
+}
+
+func (c *countingDatabase) Monitor(ctx context.Context, h nbdb.Handler, queries ...nbdb.Query) error {
+	c.monitorGate.Lock()
+	c.monitorGate.Unlock() //nolint:staticcheck // only the wait matters
+	return c.Client.Monitor(ctx, h, queries...)
 }
 
 func (c *countingDatabase) Commit(ctx context.Context, p txn.Transaction, bump bool) (int, error) {

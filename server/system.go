@@ -48,10 +48,13 @@ func serveHealthz(w http.ResponseWriter, _ *http.Request) {
 // readyTimeout limits the database read of a readiness check.
 const readyTimeout = 5 * time.Second
 
-// checkReady returns an error while the server is stopping, or the northbound
-// database is not monitored, not initialized or in an unreadable storage format.
+// checkReady returns an error while the server is starting or stopping, or the northbound
+// database is unavailable, not initialized or in an unreadable storage format.
+//
+// A reload of the cache is no error. All servers reload together after the database has restarted
+// or elected a leader, and requests read the database meanwhile.
 func (s *Server) checkReady(ctx context.Context) error {
-	if err := s.hub.Ready(); err != nil {
+	if err := s.hub.ReadyOrReloading(); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, readyTimeout)

@@ -8,9 +8,11 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
-func TestReadinessRequiresMonitoredDatabase(t *testing.T) {
+func TestReadinessFollowsMonitor(t *testing.T) {
 	s := newTestServer(t)
 	get := func(handler http.HandlerFunc) (int, map[string]any) {
 		w := httptest.NewRecorder()
@@ -30,7 +32,15 @@ func TestReadinessRequiresMonitoredDatabase(t *testing.T) {
 	requireReadyz(http.StatusServiceUnavailable, "has not been read yet")
 	s.hub.Reset(nil)
 	requireReadyz(http.StatusOK, "")
+	const attempts = 10
 	s.hub.Lost(io.ErrUnexpectedEOF)
+	for range attempts {
+		s.hub.Lost(&nbdb.UnreachableError{Err: io.ErrUnexpectedEOF})
+	}
+	requireReadyz(http.StatusOK, "") // the outage is over, because the database can be read
+	for range attempts {
+		s.hub.Lost(io.ErrUnexpectedEOF)
+	}
 	requireReadyz(http.StatusServiceUnavailable, "cannot monitor the northbound database: unexpected EOF")
 	s.hub.Reset(nil)
 	requireReadyz(http.StatusOK, "")

@@ -15,10 +15,15 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
 // historySize is the number of changes retained for resuming clients.
 const historySize = 4096
+
+// maxMonitorFailures is the number of consecutive monitors that may fail although the database is
+// reachable. An election ends the running monitor, and can end a few of its successors.
+const maxMonitorFailures = 5
 
 var errShuttingDown = errors.New("server is shutting down")
 
@@ -39,13 +44,15 @@ type Hub struct {
 	now   func() time.Time
 	done  chan struct{} // closed by Close
 
-	mu         sync.Mutex
-	state      map[model.ID]*api.Object
-	sequence   uint64   // of the latest change; the first change is 1
-	history    []change // ring buffer, indexed by sequence number modulo length
-	queues     map[*queue]struct{}
-	monitorErr error // nil while the database is monitored
-	closed     bool
+	mu              sync.Mutex
+	state           map[model.ID]*api.Object
+	sequence        uint64   // of the latest change; the first change is 1
+	history         []change // ring buffer, indexed by sequence number modulo length
+	queues          map[*queue]struct{}
+	monitorErr      error // nil while the database is monitored
+	hasLoaded       bool  // set by the first Reset
+	monitorFailures int   // since the last Reset, except failures to connect
+	closed          bool
 }
 
 // change is a transition of one resource. A nil object means that the resource does not exist.
@@ -86,6 +93,8 @@ func (h *Hub) Reset(all []api.Object) {
 		h.publishLocked(id, nil)
 	}
 	h.monitorErr = nil
+	h.hasLoaded = true
+	h.monitorFailures = 0
 }
 
 // equalObjects compares the fields that are visible to clients.
@@ -132,6 +141,21 @@ func (h *Hub) Lost(err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.monitorErr = fmt.Errorf("cannot monitor the northbound database: %w", err)
+	if !errors.As(err, new(*nbdb.UnreachableError)) {
+		h.monitorFailures++
+	}
+}
+
+// ReadyOrReloading is like Ready, but also succeeds while a lost state can be expected to return
+// as soon as the database is reachable.
+func (h *Hub) ReadyOrReloading() error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	isReloading := h.hasLoaded && !h.closed && h.monitorFailures <= maxMonitorFailures
+	if isReloading {
+		return nil
+	}
+	return h.readyLocked()
 }
 
 // Ready returns an error if the hub is closed or the database is not monitored.

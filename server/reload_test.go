@@ -1,0 +1,75 @@
+package server_test
+
+import (
+	"net/http"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
+)
+
+// requireServiceDuringReload calls disconnect, and keeps the cache from loading again while it uses the server.
+func (f *fixture) requireServiceDuringReload(disconnect func()) {
+	f.waitReady()
+	f.createShop()
+	events := f.startWatch("kind=attachments")
+	f.nb.monitorGate.Lock()
+	allowReload := sync.OnceFunc(f.nb.monitorGate.Unlock)
+	defer allowReload()
+
+	disconnect()
+	require.Eventually(f.t, func() bool {
+		r, err := f.tryRequest("GET", "/metrics", "")
+		return err == nil && strings.Contains(r.text, "\novn_vpc_nb_connected 0\n")
+	}, time.Minute, 20*time.Millisecond)
+	f.waitReady()
+	f.request("PUT", attachmentsPath+"/new", `{"spec": {"tier": "web"}}`).requireStatus(http.StatusCreated)
+	require.Equal(f.t, []string{"new"}, f.request("GET", attachmentsPath, "").itemNames())
+	refused := f.request("GET", "/v1/watch", "")
+	refused.requireProblem(http.StatusServiceUnavailable, "unavailable")
+	require.NotEmpty(f.t, refused.header.Get("Retry-After"))
+
+	allowReload()
+	require.Equal(f.t, "added new", <-events, "an open watch catches up")
+}
+
+func TestServerIsReadyDuringReloadAfterRestart(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, sandbox.Options{NoNorthd: true})
+	f.requireServiceDuringReload(func() {
+		require.NoError(t, f.sandbox.Stop(t.Context(), "nb"))
+		f.request("GET", "/readyz", "").requireProblem(http.StatusServiceUnavailable, "unavailable")
+		require.NoError(t, f.sandbox.Start(t.Context()))
+	})
+}
+
+func TestServerIsReadyDuringReloadAfterElection(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, sandbox.Options{NoNorthd: true, NBServers: 3})
+	f.requireServiceDuringReload(func() {
+		require.NoError(t, f.sandbox.Signal(t.Context(), f.findLeader(), syscall.SIGKILL))
+	})
+
+	require.NoError(t, f.sandbox.Signal(t.Context(), f.findLeader(), syscall.SIGKILL))
+	f.request("GET", "/readyz", "").requireProblem(http.StatusServiceUnavailable, "unavailable") // there is no quorum
+}
+
+// findLeader returns the name of the northbound server that leads the cluster.
+func (f *fixture) findLeader() (leader string) {
+	require.Eventually(f.t, func() bool {
+		for _, name := range f.sandbox.NBServers() {
+			control := f.sandbox.Dir() + "/" + name + ".ctl"
+			status, err := f.sandbox.Binaries().Run(f.t.Context(), "ovs-appctl", "-t", control, "cluster/status", "OVN_Northbound")
+			if err == nil && strings.Contains(status, "Role: leader") {
+				leader = name
+			}
+		}
+		return leader != ""
+	}, time.Minute, 50*time.Millisecond)
+	return leader
+}

@@ -242,15 +242,24 @@ type AttachmentStatus struct {
 	Up                  *bool        `json:"up,omitempty" doc:"Whether a chassis has bound the port and is not unresponsive. Absent until ovn-northd has processed the port."`
 	Chassis             string       `json:"chassis,omitempty" doc:"Chassis that has bound the port, if the southbound database is available."`
 	ChassisUnresponsive bool         `json:"chassisUnresponsive,omitempty" doc:"True if the port's chassis has stopped applying changes. The guest may or may not pass traffic."`
-	Reason              string       `json:"reason,omitempty" doc:"Why the attachment passes no traffic. Absent if it is up and enabled."`
+	ChassisUnverified   bool         `json:"chassisUnverified,omitempty" doc:"True if no recent probe shows that the port's chassis is alive. up is then the last state that the chassis reported."`
+	Reason              string       `json:"reason,omitempty" doc:"Why the attachment passes no traffic, or why that is unknown."`
 }
 
 func (s *AttachmentSpec) status(_ *Resource, _ View, port OVNState) any {
 	if port.Unresponsive { // OVN does not reset the state of a port whose chassis has failed
 		port.Up = new(false)
 	}
-	return &AttachmentStatus{Addresses: s.Addresses, MAC: s.MAC, InterfaceID: s.InterfaceID,
-		Up: port.Up, Chassis: port.Chassis, ChassisUnresponsive: port.Unresponsive, Reason: s.downReason(port)}
+	return &AttachmentStatus{
+		Addresses:           s.Addresses,
+		MAC:                 s.MAC,
+		InterfaceID:         s.InterfaceID,
+		Up:                  port.Up,
+		Chassis:             port.Chassis,
+		ChassisUnresponsive: port.Unresponsive,
+		ChassisUnverified:   port.isUnverified(),
+		Reason:              s.downReason(port),
+	}
 }
 
 func (s *AttachmentSpec) downReason(port OVNState) string {
@@ -261,6 +270,8 @@ func (s *AttachmentSpec) downReason(port OVNState) string {
 		return "attachment is disabled (spec.enabled is false)"
 	case port.Unresponsive:
 		return port.unresponsiveReason()
+	case port.isUnverified():
+		return port.explainUnverified()
 	case port.Up != nil && *port.Up:
 		return ""
 	case port.Up == nil || port.SouthboundKnown && !port.HasBinding:

@@ -202,12 +202,18 @@ type GatewayStatus struct {
 	Chassis             []string       `json:"chassis,omitempty" doc:"Chassis that can host the gateway, in order of preference."`
 	ActiveChassis       string         `json:"activeChassis,omitempty" doc:"Chassis that hosts the gateway, if the southbound database is available."`
 	ChassisUnresponsive bool           `json:"chassisUnresponsive,omitempty" doc:"True if the active chassis has stopped applying changes."`
-	Reason              string         `json:"reason,omitempty" doc:"Why there is no responsive active chassis."`
+	ChassisUnverified   bool           `json:"chassisUnverified,omitempty" doc:"True if no recent probe shows that the active chassis is alive."`
+	Reason              string         `json:"reason,omitempty" doc:"Why there is no responsive active chassis, or why that is unknown."`
 	UpstreamRoutes      []GatewayRoute `json:"upstreamRoutes,omitempty" doc:"Routes that the upstream router needs to reach the routed tiers."`
 }
 
 func (s *GatewaySpec) status(r *Resource, v View, port OVNState) any {
-	status := &GatewayStatus{Addresses: s.Addresses, ActiveChassis: port.Chassis, ChassisUnresponsive: port.Unresponsive}
+	status := &GatewayStatus{
+		Addresses:           s.Addresses,
+		ActiveChassis:       port.Chassis,
+		ChassisUnresponsive: port.Unresponsive,
+		ChassisUnverified:   port.isUnverified(),
+	}
 	switch {
 	case !port.SouthboundKnown:
 		status.Reason = "the southbound database is not available"
@@ -217,6 +223,8 @@ func (s *GatewaySpec) status(r *Resource, v View, port OVNState) any {
 		status.Reason = "no chassis has claimed the gateway: check the chassis names, and that ovn-controller is running"
 	case port.Unresponsive:
 		status.Reason = port.unresponsiveReason()
+	case port.isUnverified():
+		status.Reason = port.explainUnverified()
 	}
 	if uplink := UplinkOf(v, r); uplink != nil {
 		status.Chassis = uplink.Chassis()

@@ -185,8 +185,16 @@ type OVNState struct {
 	VirtualParent    string // the port that holds a virtual port's address
 	// Unresponsive is set if Chassis, or RequestedChassis for an unbound port, does not apply changes.
 	Unresponsive bool
+	// UnverifiedReason explains why the liveness of Chassis is unknown. It is empty if it is known.
+	UnverifiedReason string
 	// Probes reports whether each probe succeeds. It omits those that have no result yet.
 	Probes map[Probe]bool
+}
+
+func (s OVNState) isUnverified() bool { return s.UnverifiedReason != "" }
+
+func (s OVNState) explainUnverified() string {
+	return fmt.Sprintf("the liveness of chassis %q is unknown: %s (run ovn-vpc get chassis)", s.Chassis, s.UnverifiedReason)
 }
 
 func (s OVNState) unresponsiveReason() string {

@@ -45,6 +45,9 @@ type Options struct {
 	// between two passes over all VPCs, and must be positive if the check is enabled.
 	Drift         api.DriftMode
 	DriftInterval time.Duration
+	// ProbeInterval is the shortest time between two periodic probes of ovn-northd and the chassis.
+	// The zero value disables them. They need the engine's southbound database.
+	ProbeInterval time.Duration
 	// Metrics receives the server's metrics and is served at /metrics.
 	Metrics *prometheus.Registry
 	// Version is served as JSON at /version.
@@ -61,6 +64,8 @@ type Server struct {
 	hub           *watch.Hub
 	authenticator *auth.Authenticator
 	driftLoop     *reconcile.Loop
+	probeInterval time.Duration
+	recorder      *metrics.Recorder
 	registry      *prometheus.Registry
 	version       api.BuildInfo
 	log           *slog.Logger
@@ -85,7 +90,17 @@ func New(o Options) (*Server, error) {
 		return nil, err
 	}
 	e.Observer, e.Cache = recorder, &store.Cache{}
-	s := &Server{engine: &e, hub: hub, authenticator: authenticator, registry: o.Metrics, version: o.Version, log: o.Log, rand: o.Rand}
+	s := &Server{
+		engine:        &e,
+		hub:           hub,
+		authenticator: authenticator,
+		probeInterval: o.ProbeInterval,
+		recorder:      recorder,
+		registry:      o.Metrics,
+		version:       o.Version,
+		log:           o.Log,
+		rand:          o.Rand,
+	}
 	s.driftLoop = reconcile.New(reconcile.Options{Mode: cmp.Or(o.Drift, api.DriftModeOff), Interval: o.DriftInterval,
 		Engine: &e, Ready: hub.Ready, Log: o.Log, Now: o.Now})
 	if err := o.Metrics.Register(s.driftLoop); err != nil {
@@ -115,7 +130,9 @@ func (s *Server) Run(ctx context.Context) error {
 	go s.engine.RollBackExpired(ctx)
 	var checking sync.WaitGroup
 	checking.Go(func() { s.driftLoop.Run(ctx) })
-	checking.Go(func() { s.engine.MonitorChassis(ctx) })
+	if s.probeInterval > 0 && s.engine.SB != nil {
+		checking.Go(func() { s.engine.MonitorLiveness(ctx, s.probeInterval, s.recorder.Probed) })
+	}
 	defer checking.Wait()
 	defer s.hub.Close()
 	return s.engine.Watch(ctx, s.hub)

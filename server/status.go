@@ -1,7 +1,6 @@
 package server
 
 import (
-	"context"
 	"net/http"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -14,34 +13,41 @@ import (
 
 // addStatusRoutes registers the routes that describe the OVN deployment, which all VPCs share.
 func (s *Server) addStatusRoutes(routes *router) {
-	add := func(name, id, summary string, schema *huma.Schema, read func(context.Context) (any, error), problems ...int) {
-		routes.add(route{
-			method: http.MethodGet, path: "/v1/" + name, id: id, tag: "status",
-			summary:     summary,
-			description: "Requires the role viewer in all VPCs.",
-			responses:   responsesWith(schema, http.StatusOK),
-			problems:    problemStatuses(problems...),
-			handle: func(c *requestContext) (*response, error) {
-				if err := c.requireRole(auth.Viewer, model.AllVPCs); err != nil {
-					return nil, err
-				}
-				body, err := read(c)
-				return &response{body: body}, err
-			},
-		})
+	add := func(rt route, schema *huma.Schema, read func(*requestContext) (any, error)) {
+		rt.method = http.MethodGet
+		rt.tag = "status"
+		rt.description = "Requires the role viewer in all VPCs."
+		rt.responses = responsesWith(schema, http.StatusOK)
+		rt.problems = problemStatuses(rt.problems...)
+		rt.handle = func(c *requestContext) (*response, error) {
+			if err := c.requireRole(auth.Viewer, model.AllVPCs); err != nil {
+				return nil, err
+			}
+			body, err := read(c)
+			return &response{body: body}, err
+		}
+		routes.add(rt)
 	}
-	add("chassis", "listChassis", "List the chassis and probe their liveness", schemaOf[api.ChassisList](routes.doc),
-		func(ctx context.Context) (any, error) {
-			chassis, err := s.engine.Chassis(ctx)
-			return api.ChassisList{Items: chassis}, err
-		}, http.StatusUnprocessableEntity)
-	add("capacity", "getCapacity", "Get the usage of OVN's tunnel keys", schemaOf[api.Capacity](routes.doc),
-		func(ctx context.Context) (any, error) {
-			used, limit, err := s.engine.Capacity(ctx)
+	probeParam := queryParam("probe", "send a probe; use false for polling, which relies on earlier probes", withDefault(boolSchema(), true))
+	add(route{path: "/v1/chassis", id: "listChassis", summary: "List the chassis and probe their liveness",
+		params: []*huma.Param{probeParam}, problems: []int{http.StatusUnprocessableEntity}},
+		schemaOf[api.ChassisList](routes.doc), s.listChassis)
+	add(route{path: "/v1/capacity", id: "getCapacity", summary: "Get the usage of OVN's tunnel keys"}, schemaOf[api.Capacity](routes.doc),
+		func(c *requestContext) (any, error) {
+			used, limit, err := s.engine.Capacity(c)
 			return api.Capacity{Datapaths: api.Usage{Used: used, Limit: limit}}, err
 		})
-	add("doctor", "doctor", "Check the installation and suggest fixes", schemaOf[api.DoctorReport](routes.doc),
-		func(ctx context.Context) (any, error) {
-			return doctor.Run(ctx, s.engine, s.authenticator.Offerings()...), nil
+	add(route{path: "/v1/doctor", id: "doctor", summary: "Check the installation and suggest fixes"}, schemaOf[api.DoctorReport](routes.doc),
+		func(c *requestContext) (any, error) {
+			return doctor.Run(c, s.engine, s.authenticator.Offerings()...), nil
 		})
+}
+
+func (s *Server) listChassis(c *requestContext) (any, error) {
+	list := s.engine.Chassis
+	if probe, isSet := c.query["probe"].(bool); isSet && !probe {
+		list = s.engine.ReadChassis
+	}
+	chassis, err := list(c)
+	return api.ChassisList{Items: chassis}, err
 }

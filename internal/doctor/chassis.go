@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
@@ -31,7 +32,7 @@ func (d *doctor) checkChassis(_ context.Context, c *check) {
 			c.addFinding("start ovn-controller and Open vSwitch on that host, or remove a retired host with ovn-sbctl chassis-del "+chassis.Name,
 				"chassis %q is unresponsive: %s", chassis.Name, chassis.Reason)
 		case api.LivenessUnknown:
-			if !d.health.NorthdUnresponsive {
+			if d.health.Northd.State == engine.NorthdResponsive {
 				c.addFinding("start ovn-controller on that host, or remove a retired host with ovn-sbctl chassis-del "+chassis.Name,
 					"chassis %q is registered, but no ovn-controller reports for it", chassis.Name)
 			}
@@ -42,12 +43,15 @@ func (d *doctor) checkChassis(_ context.Context, c *check) {
 		}
 	}
 	c.Summary = fmt.Sprintf("%d registered, %d alive", len(d.chassis), alive)
-	if d.health.NorthdUnresponsive {
-		c.Summary = fmt.Sprintf("%d registered; liveness needs ovn-northd", len(d.chassis))
-	}
 	d.checkEncapsulation(c)
 	if d.graph != nil {
 		d.checkRequestedChassis(c)
+	}
+	if d.health.Northd.State != engine.NorthdResponsive && len(d.chassis) > 0 {
+		c.Summary = fmt.Sprintf("%d registered; liveness needs an answer from ovn-northd", len(d.chassis))
+		if c.Status == api.CheckOK {
+			c.Status = api.CheckSkipped
+		}
 	}
 }
 

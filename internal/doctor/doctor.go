@@ -132,10 +132,11 @@ func (d *doctor) checkDatabases(ctx context.Context, c *check) {
 }
 
 func (d *doctor) checkNorthd(_ context.Context, c *check) {
-	switch global := d.health.Global; {
-	case d.health.NorthdUnresponsive:
-		c.addFinding("start ovn-northd, and check in its log that it is connected to both databases",
-			"ovn-northd is not running or not responding: sb_cfg is %d, but nb_cfg is %d", global.SbCfg, global.NbCfg)
+	switch northd := d.health.Northd; {
+	case northd.State == engine.NorthdFailed:
+		c.addFinding("start or resume ovn-northd, and check in its log that it stays connected to both databases", "%s", northd.Reason)
+	case northd.State == engine.NorthdBusy:
+		c.addWarning("run the command again, or increase --timeout; changes take effect when ovn-northd has caught up", "%s", northd.Reason)
 	case d.health.ReadOnly != nil:
 		c.skip("the northbound database is not writable")
 	default:

@@ -2,7 +2,6 @@ package engine
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -15,19 +14,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
 )
 
-// OVN has no heartbeat. A probe increments nb_cfg, which ovn-northd copies to sb_cfg and each
-// ovn-controller to its Chassis_Private row (ovn-nb(5), NB_Global).
-const (
-	// responseTimeout is the time that ovn-northd, and then each chassis, has to apply an increment.
-	responseTimeout = 5 * time.Second
-	// minProbeInterval is the time that a probe lets pass after the previous increment.
-	minProbeInterval = time.Second
-	// probeInterval is the time between the probes of MonitorChassis.
-	probeInterval = 20 * time.Second
-	// keyMissedCfg, in the external_ids of NB_Global, is an nb_cfg that a chassis failed to apply in time.
-	// Without it, each increment would give a failed chassis another responseTimeout.
-	keyMissedCfg = nbdb.KeyPrefix + "missed-nb-cfg"
-)
+// keyMissedCfg, in the external_ids of NB_Global, is an nb_cfg that a chassis failed to apply in time.
+// Without it, each increment would give a failed chassis more time.
+const keyMissedCfg = nbdb.KeyPrefix + "missed-nb-cfg"
 
 var errNoSouthbound = &api.InvalidError{Diagnostics: diag.Diagnostics{{
 	Severity: diag.LevelError,
@@ -38,8 +27,7 @@ var errNoSouthbound = &api.InvalidError{Diagnostics: diag.Diagnostics{{
 // Health is the state of ovn-northd and the chassis.
 type Health struct {
 	Global *nbdb.NBGlobal
-	// NorthdUnresponsive is set if ovn-northd did not apply an increment of nb_cfg in time.
-	NorthdUnresponsive bool
+	Northd Northd
 	// ReadOnly is the error with which the database rejected the probe, or nil.
 	ReadOnly error
 	// HypervisorsBehind is set if there is no southbound database, and hv_cfg did not follow in time.
@@ -47,6 +35,9 @@ type Health struct {
 
 	progress map[string]ovs.Progress
 	dueCfg   int // a chassis that has not applied this nb_cfg is unresponsive
+	// unknownReason explains why a chassis that has applied all increments may have failed since.
+	// It is empty while their answers are recent enough.
+	unknownReason string
 }
 
 // readHealth returns the state that earlier increments of nb_cfg have revealed.
@@ -56,13 +47,24 @@ func (e *Engine) readHealth(ctx context.Context) (h *Health, err error) {
 	if h.Global, err = e.readGlobal(ctx); err != nil {
 		return nil, err
 	}
-	if h.dueCfg = readMissedCfg(h.Global); now.Sub(time.UnixMilli(int64(h.Global.SbCfgTimestamp))) > responseTimeout {
+	h.setNorthd(e.describeNorthd(h.Global, now), now)
+	h.dueCfg = readMissedCfg(h.Global)
+	// The time of the chassis starts with the answer of ovn-northd, however late that was.
+	if now.Sub(time.UnixMilli(int64(h.Global.SbCfgTimestamp))) > e.probeLimits.response {
 		h.dueCfg = h.Global.SbCfg
 	}
 	if e.SB != nil {
 		h.progress, err = e.SB.ReadProgress(ctx)
 	}
 	return h, err
+}
+
+// setNorthd sets the state of ovn-northd, without which the chassis cannot be probed.
+func (h *Health) setNorthd(northd Northd, now time.Time) {
+	h.Northd = northd
+	if northd.State == NorthdFailed || measureAnswerAge(h.Global, now) > maxEvidenceAge {
+		h.unknownReason = northd.Reason
+	}
 }
 
 // readMissedCfg returns the value of keyMissedCfg, or 0.
@@ -78,7 +80,7 @@ func (h *Health) livenessOf(chassis string) api.Liveness {
 	switch progress, reports := h.progress[chassis]; {
 	case reports && progress.NBCfg < h.dueCfg:
 		return api.LivenessUnresponsive
-	case !reports || h.NorthdUnresponsive:
+	case !reports || h.unknownReason != "":
 		return api.LivenessUnknown
 	case progress.NBCfg < h.Global.SbCfg:
 		return api.LivenessLagging
@@ -88,13 +90,14 @@ func (h *Health) livenessOf(chassis string) api.Liveness {
 
 // Describe returns a chassis with its liveness.
 func (h *Health) Describe(c ovs.Chassis) api.Chassis {
-	progress, reports := h.progress[c.Name]
+	progress := h.progress[c.Name]
 	out := api.Chassis{
 		Name:           c.Name,
 		Hostname:       c.Hostname,
 		Encaps:         []api.Encap{},
 		BridgeMappings: map[string]string{},
 		Liveness:       h.livenessOf(c.Name),
+		Reason:         h.explainLiveness(c.Name),
 		NBCfg:          progress.NBCfg,
 		LastSeen:       progress.Time,
 		Config:         c.Config,
@@ -107,23 +110,36 @@ func (h *Health) Describe(c ovs.Chassis) api.Chassis {
 			out.BridgeMappings[network] = bridge
 		}
 	}
-	switch {
-	case !reports:
-		out.Reason = "no ovn-controller reports for this chassis"
-	case out.Liveness == api.LivenessUnknown:
-		out.Reason = "ovn-northd is not responding, so the chassis cannot be probed"
-	case out.Liveness != api.LivenessAlive:
-		out.Reason = fmt.Sprintf("ovn-controller has applied nb_cfg %d, but not %d", progress.NBCfg, h.Global.SbCfg)
-	case h.ReadOnly != nil:
-		out.Reason = "as of lastSeen: the northbound database is read-only, so the chassis cannot be probed"
-	}
 	return out
 }
 
-// Chassis probes the chassis and returns them, sorted by name.
-func (e *Engine) Chassis(ctx context.Context) ([]api.Chassis, error) { return e.probeChassis(ctx, 0) }
+// explainLiveness returns why a chassis is not known to be alive, or "".
+func (h *Health) explainLiveness(chassis string) string {
+	progress, reports := h.progress[chassis]
+	switch liveness := h.livenessOf(chassis); {
+	case !reports:
+		return "no ovn-controller reports for this chassis"
+	case liveness == api.LivenessUnknown:
+		return h.unknownReason
+	case liveness != api.LivenessAlive:
+		return fmt.Sprintf("ovn-controller has applied nb_cfg %d, but not %d", progress.NBCfg, h.Global.SbCfg)
+	case h.ReadOnly != nil:
+		return "as of lastSeen: the northbound database is read-only, so the chassis cannot be probed"
+	}
+	return ""
+}
 
-func (e *Engine) probeChassis(ctx context.Context, maxAge time.Duration) ([]api.Chassis, error) {
+// Chassis probes the chassis and returns them, sorted by name.
+func (e *Engine) Chassis(ctx context.Context) ([]api.Chassis, error) {
+	return e.listChassis(ctx, e.Probe)
+}
+
+// ReadChassis is like Chassis, but relies on earlier probes. It neither writes nor waits.
+func (e *Engine) ReadChassis(ctx context.Context) ([]api.Chassis, error) {
+	return e.listChassis(ctx, e.readHealth)
+}
+
+func (e *Engine) listChassis(ctx context.Context, getHealth func(context.Context) (*Health, error)) ([]api.Chassis, error) {
 	if e.SB == nil {
 		return nil, errNoSouthbound
 	}
@@ -132,7 +148,7 @@ func (e *Engine) probeChassis(ctx context.Context, maxAge time.Duration) ([]api.
 	if err != nil || len(all) == 0 {
 		return described, err
 	}
-	health, err := e.probe(ctx, maxAge)
+	health, err := getHealth(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -142,40 +158,33 @@ func (e *Engine) probeChassis(ctx context.Context, maxAge time.Duration) ([]api.
 	return described, nil
 }
 
-// MonitorChassis probes the chassis at an interval until the context ends, so that the status of
-// resources reflects a failed chassis. It logs when a chassis fails or recovers.
-func (e *Engine) MonitorChassis(ctx context.Context) {
-	failed := map[string]bool{}
-	for e.SB != nil && sleep(ctx, probeInterval) == nil {
-		limited, cancel := context.WithTimeout(ctx, probeInterval)
-		all, err := e.probeChassis(limited, probeInterval/2) // several servers share their increments
-		cancel()
-		if err != nil && ctx.Err() == nil {
-			e.Log.Warn("cannot probe the chassis", "error", err)
-		}
-		for _, c := range all {
-			if c.Liveness == api.LivenessUnresponsive && !failed[c.Name] {
-				failed[c.Name] = true
-				e.Log.Warn("a chassis is unresponsive", "chassis", c.Name, "reason", c.Reason)
-			} else if c.Liveness == api.LivenessAlive && failed[c.Name] {
-				delete(failed, c.Name)
-				e.Log.Info("a chassis is responsive again", "chassis", c.Name)
-			}
-		}
-	}
-}
-
-// Probe increments nb_cfg and waits briefly for ovn-northd and the chassis. If the database is
-// read-only, it returns the result of earlier increments.
-func (e *Engine) Probe(ctx context.Context) (*Health, error) { return e.probe(ctx, 0) }
-
-// probe reuses an increment that is younger than maxAge.
-func (e *Engine) probe(ctx context.Context, maxAge time.Duration) (*Health, error) {
+// Probe increments nb_cfg, and waits for ovn-northd and then briefly for the chassis. A busy ovn-northd
+// gets up to two thirds of the context's time. If the database is read-only, Probe returns the result
+// of earlier increments.
+func (e *Engine) Probe(ctx context.Context) (*Health, error) {
 	before, err := e.readHealth(ctx)
 	if err != nil {
 		return nil, err
 	}
-	result, err := e.sendProbe(ctx, before, maxAge)
+	h, err := e.probe(ctx, before, probeOptions{northdDeadline: e.chooseNorthdDeadline(ctx)})
+	if err != nil {
+		return nil, err
+	}
+	if h.Northd.IsBehind() { // the caller asks about the present, so earlier answers do not count
+		h.unknownReason = h.Northd.Reason
+	}
+	return h, nil
+}
+
+type probeOptions struct {
+	// maxAge is the age up to which the probe reuses an answered increment.
+	maxAge time.Duration
+	// northdDeadline ends the wait for a busy ovn-northd.
+	northdDeadline time.Time
+}
+
+func (e *Engine) probe(ctx context.Context, before *Health, o probeOptions) (*Health, error) {
+	result, err := e.sendProbe(ctx, before, o)
 	if err != nil {
 		return nil, fmt.Errorf("probing ovn-northd and the chassis: %w", err)
 	}
@@ -183,7 +192,9 @@ func (e *Engine) probe(ctx context.Context, maxAge time.Duration) (*Health, erro
 	if err != nil {
 		return nil, err
 	}
-	h.NorthdUnresponsive = result.northdFailed
+	if result.northd.IsBehind() {
+		h.setNorthd(result.northd, e.Now())
+	}
 	h.ReadOnly = result.readOnly
 	h.HypervisorsBehind = result.chassisFailed && e.SB == nil
 	h.dueCfg = max(h.dueCfg, before.dueCfg)
@@ -194,86 +205,41 @@ func (e *Engine) probe(ctx context.Context, maxAge time.Duration) (*Health, erro
 	return h, nil
 }
 
-// probeResult records who did not apply nbCfg within responseTimeout.
+// probeResult records who did not apply nbCfg in time.
 type probeResult struct {
-	nbCfg                       int
-	northdFailed, chassisFailed bool
-	readOnly                    error // why the database rejected the increment
+	nbCfg         int
+	northd        Northd
+	chassisFailed bool
+	readOnly      error // why the database rejected the increment
 }
 
 // sendProbe increments nb_cfg, and waits for ovn-northd and then for the chassis that were responsive before.
-func (e *Engine) sendProbe(ctx context.Context, before *Health, maxAge time.Duration) (r probeResult, err error) {
-	seen := before.Global.NbCfg
-	r, err = e.probeNorthd(ctx, seen, func() (int, error) { return e.incrementForProbe(ctx, seen, maxAge) })
-	if err != nil || r.northdFailed {
+func (e *Engine) sendProbe(ctx context.Context, before *Health, o probeOptions) (r probeResult, err error) {
+	r.nbCfg = before.Global.NbCfg
+	// An unanswered increment serves as the probe, so that increments do not pile up.
+	isAnswered := before.Global.SbCfg >= r.nbCfg
+	if isAnswered && measureAnswerAge(before.Global, e.Now()) >= o.maxAge {
+		next, err := e.incrementForProbe(ctx, r.nbCfg)
+		switch {
+		case hasErrorType[*nbdb.RejectedError](err):
+			r.readOnly = err
+		case err != nil:
+			return r, err
+		default:
+			r.nbCfg = next
+		}
+	}
+	r.northd, err = e.waitForNorthd(ctx, r.nbCfg, o.northdDeadline)
+	if err != nil || r.northd.IsBehind() {
 		return r, err
 	}
-	r.chassisFailed, err = exceedsResponseTimeout(ctx, func(ctx context.Context) error {
+	r.chassisFailed, err = exceedsTimeout(ctx, e.probeLimits.response, func(ctx context.Context) error {
 		if e.SB == nil {
 			return e.NB.WaitCfg(ctx, "hv_cfg", r.nbCfg)
 		}
 		return e.pollChassis(ctx, r.nbCfg, func(name string) bool { return before.livenessOf(name) != api.LivenessUnresponsive })
 	})
 	return r, err
-}
-
-// probeNorthd calls increment, and waits until ovn-northd has applied the nb_cfg that it returns.
-// seen is the current nb_cfg.
-func (e *Engine) probeNorthd(ctx context.Context, seen int, increment func() (int, error)) (r probeResult, err error) {
-	r.nbCfg = seen
-	waitForNorthd := func(ctx context.Context) error { return e.NB.WaitCfg(ctx, "sb_cfg", r.nbCfg) }
-	// Wait for the previous increment first, so that increments do not pile up while ovn-northd is stopped.
-	r.northdFailed, err = exceedsResponseTimeout(ctx, waitForNorthd)
-	if err != nil || r.northdFailed {
-		return r, err
-	}
-	next, err := increment()
-	if hasErrorType[*nbdb.RejectedError](err) {
-		r.readOnly = err
-		return r, nil
-	}
-	if err != nil {
-		return r, err
-	}
-	r.nbCfg = next
-	r.northdFailed, err = exceedsResponseTimeout(ctx, waitForNorthd)
-	return r, err
-}
-
-// exceedsResponseTimeout reports whether wait is still waiting after responseTimeout.
-func exceedsResponseTimeout(ctx context.Context, wait func(context.Context) error) (bool, error) {
-	limited, cancel := context.WithTimeout(ctx, responseTimeout)
-	defer cancel()
-	err := wait(limited)
-	if err != nil && ctx.Err() == nil && errors.Is(limited.Err(), context.DeadlineExceeded) {
-		return true, nil
-	}
-	return false, err
-}
-
-// incrementForProbe returns a value of nb_cfg that is newer than seen, or younger than maxAge.
-// Concurrent probes share one increment.
-func (e *Engine) incrementForProbe(ctx context.Context, seen int, maxAge time.Duration) (int, error) {
-	e.probing.Lock()
-	defer e.probing.Unlock()
-	ctx, cancel := context.WithTimeout(ctx, minProbeInterval+responseTimeout)
-	defer cancel()
-	for waited := false; ; waited = true {
-		global, err := e.readGlobal(ctx)
-		if err != nil {
-			return 0, err
-		}
-		age := max(e.Now().Sub(time.UnixMilli(int64(global.NbCfgTimestamp))), 0)
-		switch {
-		case global.NbCfg > seen || age < maxAge:
-			return global.NbCfg, nil
-		case waited || age >= minProbeInterval:
-			return e.Bump(ctx)
-		}
-		if err := sleep(ctx, minProbeInterval-age); err != nil {
-			return 0, err
-		}
-	}
 }
 
 // recordMissedCfg updates keyMissedCfg if a chassis has become unresponsive since the last update.

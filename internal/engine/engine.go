@@ -43,6 +43,7 @@ type Engine struct {
 	lastProbe *coveringProbe
 	// northdTimeout limits a wait for OVN that the caller has not asked for.
 	northdTimeout time.Duration
+	probeLimits   probeLimits
 }
 
 // Options are the settings that can differ between callers.
@@ -77,6 +78,7 @@ type Southbound interface {
 	ReadChassis(ctx context.Context) ([]ovs.Chassis, error)
 	ReadProgress(ctx context.Context) (map[string]ovs.Progress, error)
 	ReadCfg(ctx context.Context) (nbCfg int, initialized bool, err error)
+	HasActiveNorthd(ctx context.Context) (bool, error)
 }
 
 // New returns an engine for an installation.
@@ -92,6 +94,7 @@ func New(nb nbdb.Database, owner, manager string) *Engine {
 		probing:       &sync.Mutex{},
 		lastProbe:     &coveringProbe{},
 		northdTimeout: 15 * time.Second,
+		probeLimits:   probeLimits{response: 5 * time.Second, busy: 2 * time.Minute},
 	}
 }
 

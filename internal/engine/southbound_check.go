@@ -27,7 +27,7 @@ type coveringProbe struct {
 // Most writers do not increment nb_cfg, so equal values of nb_cfg and sb_cfg prove nothing. The proof
 // is an increment that follows the changes, and that has arrived in the southbound database.
 func (e *Engine) checkSouthbound(ctx context.Context) (analysis.SouthboundCheck, error) {
-	limited, cancel := context.WithTimeout(ctx, responseTimeout)
+	limited, cancel := context.WithTimeout(ctx, southboundTimeout)
 	defer cancel()
 	if _, _, err := e.SB.ReadCfg(limited); err != nil { // a probe would be wasted
 		return e.reportUnreadableSouthbound(ctx, err)
@@ -41,17 +41,18 @@ func (e *Engine) checkSouthbound(ctx context.Context) (analysis.SouthboundCheck,
 	if err != nil {
 		return analysis.SouthboundCheck{}, err
 	}
-	probe, err := e.probeNorthd(ctx, global.NbCfg, func() (int, error) { return e.incrementAfter(ctx, mark, global.NbCfg) })
+	probe, err := e.probeNorthdAfter(ctx, mark, global.NbCfg)
 	if err != nil {
 		return analysis.SouthboundCheck{}, fmt.Errorf("probing ovn-northd: %w", err)
 	}
-	if probe.northdFailed {
-		problem := fmt.Sprintf("ovn-northd has not processed the current state within %s", responseTimeout)
-		return analysis.SouthboundCheck{Problem: problem}, nil
+	if probe.northd.IsBehind() {
+		return analysis.SouthboundCheck{Problem: "ovn-northd has not processed the current state: " + probe.northd.Reason}, nil
 	}
 
 	// sb_cfg shows only that some southbound database once had the increment.
-	timedOut, err := exceedsResponseTimeout(ctx, func(ctx context.Context) error { return e.pollSouthboundCfg(ctx, probe.nbCfg) })
+	timedOut, err := exceedsTimeout(ctx, e.probeLimits.response, func(ctx context.Context) error {
+		return e.pollSouthboundCfg(ctx, probe.nbCfg)
+	})
 	if err != nil {
 		return e.reportUnreadableSouthbound(ctx, err)
 	}
@@ -60,6 +61,29 @@ func (e *Engine) checkSouthbound(ctx context.Context) (analysis.SouthboundCheck,
 			"it was restored or replaced, or belongs to another deployment"}, nil
 	}
 	return analysis.SouthboundCheck{ReadOnly: probe.readOnly != nil}, nil
+}
+
+// probeNorthdAfter waits until ovn-northd has answered an increment that follows the mark. seen is a
+// value of nb_cfg that was read after the mark.
+func (e *Engine) probeNorthdAfter(ctx context.Context, mark nbdb.ChangeMark, seen int) (r probeResult, err error) {
+	deadline := e.chooseNorthdDeadline(ctx)
+	// Wait for the previous increment first, so that increments do not pile up while ovn-northd is behind.
+	r.nbCfg = seen
+	r.northd, err = e.waitForNorthd(ctx, seen, deadline)
+	if err != nil || r.northd.IsBehind() {
+		return r, err
+	}
+	next, err := e.incrementAfter(ctx, mark, seen)
+	if hasErrorType[*nbdb.RejectedError](err) {
+		r.readOnly = err
+		return r, nil
+	}
+	if err != nil {
+		return r, err
+	}
+	r.nbCfg = next
+	r.northd, err = e.waitForNorthd(ctx, next, deadline)
+	return r, err
 }
 
 // incrementAfter returns a value of nb_cfg that was committed after the mark. seen is a value that
@@ -77,7 +101,7 @@ func (e *Engine) incrementAfter(ctx context.Context, mark nbdb.ChangeMark, seen 
 			return last.nbCfg, nil
 		}
 	}
-	nbCfg, err := e.incrementForProbe(ctx, seen, 0)
+	nbCfg, err := e.incrementForProbe(ctx, seen)
 	if err != nil {
 		return 0, err
 	}

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -151,13 +152,22 @@ func TestVerifyIsUnknownWhileNorthdIsFrozen(t *testing.T) {
 	require.Zero(t, f.countProbes(f.requireVerified), "the current state was processed earlier")
 
 	f.apply(attachment("a", "app"))
+	f.SetProbeLimits(shortLimit, shortLimit)
 	require.Equal(t, 1, f.countProbes(func() {
 		f.requireUnverified(northdProblem)
 		f.apply(attachment("b", "app"))
 		f.requireUnverified(northdProblem)
 	}), "probes must not pile up")
 
+	f.SetProbeLimits(time.Minute, time.Hour)
 	require.NoError(t, f.sandbox.Signal(f.ctx, "northd", syscall.SIGCONT))
+	f.requireVerified()
+}
+
+func TestVerifyWaitsForBusyNorthd(t *testing.T) {
+	t.Parallel()
+	f := newVerifyFixture(t)
+	f.freezeNorthdUntilDiagnosed()
 	f.requireVerified()
 }
 

@@ -84,7 +84,8 @@ func readSouthboundStates(ctx context.Context, sb Southbound, sources []translat
 	return nil
 }
 
-// markUnresponsive marks the ports on unresponsive chassis. It relies on earlier probes, and writes nothing.
+// markUnresponsive marks the ports on chassis that are unresponsive, or whose liveness is unknown.
+// It relies on earlier probes, and writes nothing.
 func (e *Engine) markUnresponsive(ctx context.Context, states []model.OVNState) error {
 	chassisOf := func(s model.OVNState) string { return cmp.Or(s.Chassis, s.RequestedChassis) }
 	if !slices.ContainsFunc(states, func(s model.OVNState) bool { return chassisOf(s) != "" }) {
@@ -97,7 +98,12 @@ func (e *Engine) markUnresponsive(ctx context.Context, states []model.OVNState) 
 		return err
 	}
 	for i := range states {
-		states[i].Unresponsive = health.livenessOf(chassisOf(states[i])) == api.LivenessUnresponsive
+		chassis := chassisOf(states[i])
+		liveness := health.livenessOf(chassis)
+		states[i].Unresponsive = liveness == api.LivenessUnresponsive
+		if states[i].Chassis != "" && liveness == api.LivenessUnknown {
+			states[i].UnverifiedReason = health.explainLiveness(chassis)
+		}
 	}
 	return nil
 }

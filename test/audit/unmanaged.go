@@ -78,6 +78,9 @@ func (c *checker) permittedChanges(x change, deleted map[string]bool) func(colum
 		}
 		isMember := table == nbdb.PortGroupTable && column == "ports" // a repair removes unmanaged members
 		managed := c.isManaged(x.before, column, key) || column == translate.SharedMap(table) || isMember
-		return owned && managed || table == nbdb.NBGlobalTable && column == "nb_cfg"
+		if table == nbdb.NBGlobalTable { // waits and probes
+			return column == "nb_cfg" || column == "external_ids" && strings.HasPrefix(key, nbdb.KeyPrefix)
+		}
+		return owned && managed
 	}
 }

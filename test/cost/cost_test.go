@@ -25,6 +25,7 @@ func TestCost(t *testing.T) {
 		"AttachIsIndependentOfSize":     testAttachTraffic,
 		"FloatingIPIsIndependentOfSize": testAssignTraffic,
 		"GroupsAreIndependentOfSize":    testGroupTraffic,
+		"IdleServerWritesOnlyProbes":    testIdleServer,
 		"GetAvoidsScans":                testScans,
 		"DriftPassScansOnce":            testDriftPass,
 	} {

@@ -17,13 +17,14 @@ const chassisLong = `List the hypervisors and gateways that are registered with 
 NAME is the name or the hostname of a chassis. The command needs the southbound
 database (--sb), or with --server the role viewer in all VPCs.
 
-To determine liveness, the command increments nb_cfg in the northbound database
-and waits up to 5 seconds for each ovn-controller to apply it:
+To determine liveness, the command increments nb_cfg in the northbound database.
+It waits for a busy ovn-northd for up to two thirds of --timeout, and then up to
+5 seconds for each ovn-controller:
 
     alive         the chassis has applied the increment
     lagging       it has not yet applied a later increment
     unresponsive  it did not apply the increment in time
-    unknown       ovn-northd is not responding, or the chassis has no ovn-controller`
+    unknown       ovn-northd has not answered, or the chassis has no ovn-controller`
 
 const chassisExample = `  # List all chassis
   ovn-vpc get chassis

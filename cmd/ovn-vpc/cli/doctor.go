@@ -14,7 +14,7 @@ import (
 const doctorLong = `Check the installation, and suggest a fix for each problem.
 
     databases        both databases are reachable, and the northbound is writable
-    northd           ovn-northd processes changes
+    northd           ovn-northd processes changes (only a warning while it is busy)
     versions         OVN and the storage format are supported, and no ovn-controller
                      lacks a feature of ovn-northd's release
     chassis          all chassis respond, share an encapsulation and have

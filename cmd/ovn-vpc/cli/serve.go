@@ -26,7 +26,7 @@ const serveLong = `Run the REST API server.
 
 All state is in the northbound database, so several servers can share one
 database. The server starts even if the database is unavailable; /readyz fails
-until it is connected.
+until it has loaded the resources.
 
 --tokens enables authentication and authorization; see "ovn-vpc token new".
 Without it, every client has the admin role. Listening on a non-loopback address
@@ -39,6 +39,10 @@ request waits for up to 10 seconds, and then gets status 429. 0 means no limit.
 The server checks for drift in the background, one VPC at a time. It logs the
 findings and exports them as metrics. With --drift=repair it also restores the
 rows, but keeps unmanaged rows and those whose record is missing or corrupt.
+
+With --sb, the server probes ovn-northd and the chassis in the background, so
+that statuses and metrics show failures. All servers together send one probe per
+--probe-interval, and fewer while ovn-northd is slow.
 
 A request times out after 30 seconds, plus any wait that it asks for; --timeout
 has no effect. On SIGTERM, requests in progress have 10 seconds to finish.`
@@ -64,6 +68,7 @@ const (
 const (
 	defaultDriftInterval = 5 * time.Minute
 	minDriftInterval     = 100 * time.Millisecond
+	defaultProbeInterval = 20 * time.Second
 )
 
 type serveFlags struct {
@@ -74,6 +79,7 @@ type serveFlags struct {
 	logFormat             string
 	drift                 api.DriftMode
 	driftInterval         time.Duration
+	probeInterval         time.Duration
 	tenants, operators    server.Limits
 }
 
@@ -101,6 +107,8 @@ func (a *app) newServeCommand() *cobra.Command {
 	addEnumFlag(cmd, &f.drift, "drift", "", "What to do about drift in the background",
 		api.DriftModeReport, api.DriftModeRepair, api.DriftModeOff)
 	flags.DurationVar(&f.driftInterval, "drift-interval", defaultDriftInterval, "Pause between two drift checks of all VPCs")
+	flags.DurationVar(&f.probeInterval, "probe-interval", defaultProbeInterval,
+		"Shortest time between two liveness probes of ovn-northd and the chassis; 0 disables them")
 	addEnumFlag(cmd, &f.logFormat, "log-format", "", "Format of the log on standard error", outputText, outputJSON)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		a.started, a.commandPath = true, cmd.CommandPath()
@@ -148,6 +156,9 @@ func (f *serveFlags) validate() error {
 	case f.driftInterval < minDriftInterval:
 		return usageErrorf("invalid --drift-interval %s: must be at least %s (use --drift=off to disable the check)",
 			f.driftInterval, minDriftInterval)
+	case f.probeInterval != 0 && f.probeInterval < engine.MinProbeInterval:
+		return usageErrorf("invalid --probe-interval %s: must be at least %s (use 0 to disable the probe)",
+			f.probeInterval, engine.MinProbeInterval)
 	case (f.cert == "") != (f.key == ""):
 		return usageErrorf("--tls-cert and --tls-key must be used together")
 	case f.clientCA != "" && (f.cert == "" || f.tokens == ""):
@@ -230,7 +241,7 @@ func (a *app) runServe(ctx context.Context, f serveFlags) error {
 	handler, err := server.New(server.Options{
 		Engine: e, TokenFile: f.tokens, Insecure: noAuth, LoopbackOnly: noAuth && !f.insecure,
 		TenantLimits: f.tenants, OperatorLimits: f.operators,
-		Drift: f.drift, DriftInterval: f.driftInterval,
+		Drift: f.drift, DriftInterval: f.driftInterval, ProbeInterval: f.probeInterval,
 		Metrics: prometheus.NewRegistry(), Version: readBuildInfo(), Log: log, Now: time.Now, Rand: rand.Uint64,
 	})
 	if err != nil {

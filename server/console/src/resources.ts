@@ -64,14 +64,16 @@ export function healthOf(r: Resource): Health | undefined {
   if (!("status" in r) || !r.status) return undefined;
   switch (r.kind) {
     case "Attachment": {
-      const { up, chassisUnresponsive, reason } = r.status;
+      const { up, chassisUnresponsive, chassisUnverified, reason } = r.status;
       if (!r.spec.enabled) return { tone: "idle", label: "disabled" };
       if (chassisUnresponsive) return { tone: "bad", label: "unresponsive", reason };
+      if (chassisUnverified) return { tone: "idle", label: "unverified", reason };
       return up ? { tone: "good", label: "up" } : { tone: "idle", label: "down", reason };
     }
     case "Gateway": {
-      const { activeChassis, chassisUnresponsive, reason } = r.status;
+      const { activeChassis, chassisUnresponsive, chassisUnverified, reason } = r.status;
       if (chassisUnresponsive) return { tone: "bad", label: "unresponsive", reason };
+      if (chassisUnverified) return { tone: "idle", label: "unverified", reason };
       if (reason?.includes("southbound database is not available")) return undefined; // the state is unknown
       return activeChassis ? { tone: "good", label: "active" } : { tone: "idle", label: "inactive", reason };
     }

@@ -42,6 +42,7 @@ type Recorder struct {
 	commitSize      prometheus.Histogram
 	commitDuration  prometheus.Histogram
 	propagation     *prometheus.HistogramVec
+	liveness        livenessGauges
 }
 
 // Register adds the server, Go runtime and process metrics to a registry. It fails if they are
@@ -51,6 +52,7 @@ func Register(registry prometheus.Registerer, o Options) (*Recorder, error) {
 	for _, result := range []engine.CommitResult{engine.CommitSucceeded, engine.CommitConflict, engine.CommitUnknown, engine.CommitFailed} {
 		r.transactions.WithLabelValues(string(result)) // export zero before the first transaction
 	}
+	r.Probed(engine.LivenessReport{Northd: engine.Northd{State: engine.NorthdUnknown}})
 	connected := prometheus.NewGaugeFunc(gaugeOpts("nb_connected", "Whether the northbound database is monitored (1) or not (0)."),
 		func() float64 {
 			if o.Hub.Connected() {
@@ -64,6 +66,7 @@ func Register(registry prometheus.Registerer, o Options) (*Recorder, error) {
 	for _, c := range []prometheus.Collector{
 		r.requests, r.requestDuration, r.inFlight, r.batchSize, r.batchDuration, r.plans, r.replans, r.conflicts,
 		r.transactions, r.commitSize, r.commitDuration, r.propagation, connected, subscribers, newCapacityCollector(o),
+		r.liveness.northdState, r.liveness.northdBehind, r.liveness.chassis, r.liveness.probeInterval,
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 	} {
 		errs = append(errs, registry.Register(c))
@@ -99,6 +102,7 @@ func newRecorder() *Recorder {
 		propagation: prometheus.NewHistogramVec(histogramOpts("realised_seconds", //nolint:misspell // published metric name
 			"Time for a commit to reach the southbound database (sb) or all hypervisors (hv). Only measured for requests that wait.",
 			prometheus.ExponentialBuckets(0.01, 2, 14)), []string{"stage"}),
+		liveness: newLivenessGauges(),
 	}
 }
 

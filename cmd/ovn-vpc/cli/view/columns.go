@@ -140,7 +140,9 @@ func attachmentColumns() []column {
 		{"TIER", false, typedCell(func(s *spec, _ *status) string { return s.Tier })},
 		{"ADDRESSES", false, typedCell(func(_ *spec, s *status) string { return formatList(s.Addresses) })},
 		{"UP", false, typedCell(func(_ *spec, s *status) string { return formatUp(s.Up) })},
-		{"CHASSIS", false, typedCell(func(_ *spec, s *status) string { return formatChassis(s.Chassis, s.ChassisUnresponsive) })},
+		{"CHASSIS", false, typedCell(func(_ *spec, s *status) string {
+			return formatChassis(s.Chassis, s.ChassisUnresponsive, s.ChassisUnverified)
+		})},
 		{"MAC", true, typedCell(func(_ *spec, s *status) string { return string(s.MAC) })},
 		{"INTERFACE-ID", true, typedCell(func(_ *spec, s *status) string { return s.InterfaceID })},
 		{"SECURITY-GROUPS", true, typedCell(func(s *spec, _ *status) string { return strings.Join(s.SecurityGroups, ",") })},

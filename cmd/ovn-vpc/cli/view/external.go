@@ -38,7 +38,9 @@ func gatewayColumns() []column {
 		{"NETWORK", false, typedCell(func(s *spec, _ *status) string { return s.Network })},
 		{"ADDRESSES", false, typedCell(func(s *spec, _ *status) string { return formatList(s.Addresses) })},
 		{"SNAT", false, typedCell(func(s *spec, _ *status) string { return formatBool(*s.SNAT) })},
-		{"ACTIVE-CHASSIS", false, typedCell(func(_ *spec, s *status) string { return formatChassis(s.ActiveChassis, s.ChassisUnresponsive) })},
+		{"ACTIVE-CHASSIS", false, typedCell(func(_ *spec, s *status) string {
+			return formatChassis(s.ActiveChassis, s.ChassisUnresponsive, s.ChassisUnverified)
+		})},
 		{"CHASSIS", true, typedCell(func(_ *spec, s *status) string { return strings.Join(s.Chassis, ",") })},
 		{"REASON", true, typedCell(func(_ *spec, s *status) string { return s.Reason })},
 	}

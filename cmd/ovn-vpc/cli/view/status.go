@@ -51,9 +51,12 @@ func formatSet(values []string) string {
 }
 
 // formatChassis formats the chassis of a port, which is empty if the port is not bound.
-func formatChassis(name string, unresponsive bool) string {
-	if unresponsive {
+func formatChassis(name string, unresponsive, unverified bool) string {
+	switch {
+	case unresponsive:
 		return name + "(unresponsive)"
+	case unverified:
+		return name + "(unverified)"
 	}
 	return name
 }

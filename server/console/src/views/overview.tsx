@@ -6,7 +6,7 @@ import { Await, Badge, Diagnostics, Filter, formatNumber, formatTime, plural, Ta
 import { useDrift } from "./drift";
 
 const often = { refetchInterval: 5000 };
-/** For requests that make the server read much, or probe the chassis. */
+/** For requests that make the server read much. */
 const seldom = { refetchInterval: 30_000 };
 /** With more VPCs, the page relies on the server's periodic drift check instead of checking each VPC. */
 const maxDriftChecks = 10;
@@ -116,12 +116,16 @@ function VPCRow({
 function summarizeHealth(resources: Schemas["Resource"][]): Health[] {
   const count = (kind: string, tone?: Health["tone"]) =>
     resources.filter((r) => r.kind === kind && (!tone || healthOf(r)?.tone === tone)).length;
+  const countLabeled = (kind: string, label: string) =>
+    resources.filter((r) => r.kind === kind && healthOf(r)?.label === label).length;
   const [total, up] = [count("Attachment"), count("Attachment", "good")];
   const problems: [number, string, string, Health["tone"]][] = [
     [count("Attachment", "bad"), "attachment", "unresponsive", "bad"],
     [count("Gateway", "bad"), "gateway", "unresponsive", "bad"],
     [count("LoadBalancer", "bad"), "load balancer", "degraded", "bad"],
-    [count("Gateway", "idle"), "gateway", "inactive", "idle"],
+    [countLabeled("Attachment", "unverified"), "attachment", "unverified", "idle"],
+    [countLabeled("Gateway", "unverified"), "gateway", "unverified", "idle"],
+    [countLabeled("Gateway", "inactive"), "gateway", "inactive", "idle"],
     [count("Peering", "idle"), "peering", "pending", "idle"],
   ];
   return [
@@ -160,7 +164,8 @@ function Drift({ vpc, lastCheck, checkNow }: { vpc: string; lastCheck?: Schemas[
 }
 
 function Chassis() {
-  const query = useApi(["chassis"], (signal) => client.GET("/v1/chassis", { signal }), seldom);
+  const params = { query: { probe: false } }; // a probe can make ovn-northd recompute everything
+  const query = useApi(["chassis"], (signal) => client.GET("/v1/chassis", { params, signal }), seldom);
   const tones = { alive: "good", unresponsive: "bad", lagging: "idle", unknown: "idle" } as const;
   return (
     <Await query={query}>

@@ -1,0 +1,102 @@
+package engine
+
+import (
+	"context"
+	"time"
+
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+)
+
+// livenessRoundTimeout limits one round of MonitorLiveness.
+const livenessRoundTimeout = 30 * time.Second
+
+// LivenessReport is the result of one round of MonitorLiveness.
+type LivenessReport struct {
+	Northd Northd
+	// Chassis counts the chassis for which an ovn-controller has reported. It is empty after an error.
+	Chassis map[api.Liveness]int
+	// Interval is the present time between probes. It is 0 if there is no chassis to probe.
+	Interval time.Duration
+}
+
+// MonitorLiveness probes ovn-northd and the chassis until the context ends, so that the status of
+// resources reflects a failed chassis. It passes the result of each round to report, and logs failures
+// and recoveries. e.SB must not be nil.
+//
+// All processes together send one probe per interval, and fewer while ovn-northd is slow.
+func (e *Engine) MonitorLiveness(ctx context.Context, interval time.Duration, report func(LivenessReport)) {
+	m := &livenessMonitor{engine: e, interval: interval, failedChassis: map[string]bool{}}
+	for pause := interval; sleep(ctx, pause) == nil; {
+		var result LivenessReport
+		result, pause = m.runRound(ctx)
+		report(result)
+	}
+}
+
+// livenessMonitor remembers the failures that it has logged. All other state is in the databases.
+type livenessMonitor struct {
+	engine        *Engine
+	interval      time.Duration
+	northdFailed  bool
+	failedChassis map[string]bool
+}
+
+// runRound returns its result, and the time until the next round.
+func (m *livenessMonitor) runRound(ctx context.Context) (_ LivenessReport, pause time.Duration) {
+	h, err := m.probeIfDue(ctx)
+	if err != nil {
+		if ctx.Err() == nil {
+			m.engine.Log.Warn("cannot probe the chassis", "error", err)
+		}
+		return LivenessReport{Northd: Northd{State: NorthdUnknown, Reason: err.Error()}, Interval: m.interval}, m.interval
+	}
+	m.logChanges(h)
+	report := LivenessReport{Northd: h.Northd, Chassis: map[api.Liveness]int{}}
+	if len(h.progress) == 0 {
+		return report, m.interval
+	}
+	for name := range h.progress {
+		report.Chassis[h.livenessOf(name)]++
+	}
+	report.Interval = backOff(h.Global, m.interval)
+	if untilDue := report.Interval - measureAnswerAge(h.Global, m.engine.Now()); untilDue > 0 {
+		// Rounds without a probe go on meanwhile. They see the increments of other clients.
+		return report, min(untilDue, m.interval)
+	}
+	return report, m.interval
+}
+
+func (m *livenessMonitor) probeIfDue(ctx context.Context) (*Health, error) {
+	ctx, cancel := context.WithTimeout(ctx, livenessRoundTimeout)
+	defer cancel()
+	e := m.engine
+	h, err := e.readHealth(ctx)
+	if err != nil || len(h.progress) == 0 {
+		return h, err
+	}
+	return e.probe(ctx, h, probeOptions{
+		maxAge:         backOff(h.Global, m.interval),
+		northdDeadline: time.Now().Add(e.probeLimits.response), // a later round sees a later answer
+	})
+}
+
+func (m *livenessMonitor) logChanges(h *Health) {
+	log := m.engine.Log
+	if h.Northd.State == NorthdFailed && !m.northdFailed {
+		m.northdFailed = true
+		log.Warn("ovn-northd has failed", "reason", h.Northd.Reason)
+	} else if h.Northd.State == NorthdResponsive && m.northdFailed {
+		m.northdFailed = false
+		log.Info("ovn-northd is responsive again")
+	}
+	for name := range h.progress {
+		liveness := h.livenessOf(name)
+		if liveness == api.LivenessUnresponsive && !m.failedChassis[name] {
+			m.failedChassis[name] = true
+			log.Warn("a chassis is unresponsive", "chassis", name, "reason", h.explainLiveness(name))
+		} else if liveness == api.LivenessAlive && m.failedChassis[name] {
+			delete(m.failedChassis, name)
+			log.Info("a chassis is responsive again", "chassis", name)
+		}
+	}
+}

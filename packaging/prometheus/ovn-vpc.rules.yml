@@ -39,6 +39,34 @@ groups:
           summary: Server {{ $labels.instance }} fails {{ $value | humanizePercentage }} of API requests.
           description: Search its log for "request failed".
 
+  # These rules need the periodic probe, and so a server with the southbound database.
+  - name: ovn-vpc-liveness
+    rules:
+      # A busy ovn-northd is not failed.
+      - alert: OVNVPCNorthdFailed
+        expr: max by (job) (ovn_vpc_northd_state{state="failed"}) == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: ovn-northd does not process changes.
+          description: Existing traffic is not affected. Run ovn-vpc doctor.
+
+      - alert: OVNVPCChassisUnresponsive
+        expr: max by (job) (ovn_vpc_chassis_liveness{liveness="unresponsive"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} chassis do not apply changes."
+          description: Run ovn-vpc get chassis.
+
+      - alert: OVNVPCLivenessUnknown
+        expr: ovn_vpc_northd_state{state="unknown"} == 1 and ignoring (state) ovn_vpc_probe_interval_seconds > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Server {{ $labels.instance }} cannot probe ovn-northd and the chassis.
+          description: It does not notice their failures. Run ovn-vpc doctor.
+
   - name: ovn-vpc-drift
     rules:
       - alert: OVNVPCDrift

@@ -225,3 +225,50 @@ tests:
             exp_annotations:
               summary: Agent a cannot plug 2 of its attachments.
               description: Run ovn-vpc agent status on its hypervisor.
+
+  - interval: 1m
+    input_series:
+      - {series: 'ovn_vpc_northd_state{job="ovn-vpc-server", instance="a", state="busy"}', values: 1x9 0x60}
+      - {series: 'ovn_vpc_northd_state{job="ovn-vpc-server", instance="a", state="failed"}', values: 0x9 1x60}
+      - {series: 'ovn_vpc_northd_state{job="ovn-vpc-server", instance="b", state="failed"}', values: 0x70}
+    alert_rule_test:
+      - {alertname: OVNVPCNorthdFailed, eval_time: 11m}
+      - alertname: OVNVPCNorthdFailed
+        eval_time: 13m
+        exp_alerts:
+          - exp_labels: {job: ovn-vpc-server, severity: critical}
+            exp_annotations:
+              summary: ovn-northd does not process changes.
+              description: Existing traffic is not affected. Run ovn-vpc doctor.
+
+  - interval: 1m
+    input_series:
+      - {series: 'ovn_vpc_chassis_liveness{job="ovn-vpc-server", instance="a", liveness="lagging"}', values: 3x70}
+      - {series: 'ovn_vpc_chassis_liveness{job="ovn-vpc-server", instance="a", liveness="unresponsive"}', values: 0x4 2x60}
+      - {series: 'ovn_vpc_chassis_liveness{job="ovn-vpc-server", instance="b", liveness="unresponsive"}', values: 0x4 2x60}
+    alert_rule_test:
+      - {alertname: OVNVPCChassisUnresponsive, eval_time: 9m}
+      - alertname: OVNVPCChassisUnresponsive
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {job: ovn-vpc-server, severity: warning}
+            exp_annotations:
+              summary: 2 chassis do not apply changes.
+              description: Run ovn-vpc get chassis.
+
+  # The probe of server b is disabled.
+  - interval: 1m
+    input_series:
+      - {series: 'ovn_vpc_northd_state{job="ovn-vpc-server", instance="a", state="unknown"}', values: 0x4 1x60}
+      - {series: 'ovn_vpc_probe_interval_seconds{job="ovn-vpc-server", instance="a"}', values: 20x70}
+      - {series: 'ovn_vpc_northd_state{job="ovn-vpc-server", instance="b", state="unknown"}', values: 1x70}
+      - {series: 'ovn_vpc_probe_interval_seconds{job="ovn-vpc-server", instance="b"}', values: 0x70}
+    alert_rule_test:
+      - {alertname: OVNVPCLivenessUnknown, eval_time: 19m}
+      - alertname: OVNVPCLivenessUnknown
+        eval_time: 21m
+        exp_alerts:
+          - exp_labels: {job: ovn-vpc-server, instance: a, state: unknown, severity: warning}
+            exp_annotations:
+              summary: Server a cannot probe ovn-northd and the chassis.
+              description: It does not notice their failures. Run ovn-vpc doctor.

@@ -296,7 +296,7 @@ scenario("drift and an unresponsive chassis are reported", "#/vpcs/shop/drift", 
   // No ovn-controller runs for this chassis.
   run("ovn-sbctl", "chassis-add hv9 geneve 192.0.2.9 -- create Chassis_Private name=hv9".split(" "));
   run("ovn-sbctl", "lsp-bind shop/web-1 hv9 -- set Port_Binding shop/web-1 up=true".split(" "));
-  await fetch(`${server.url}/v1/chassis`); // the console does not probe
+  cli("get", "chassis"); // the console does not probe
   await link(page, "Overview").click();
   await see(row(page, "The online shop"), /\d+ findings/);
   await see(row(page, "The online shop"), "1 unmanaged row");

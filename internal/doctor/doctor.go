@@ -31,17 +31,26 @@ const (
 
 // doctor holds what the checks have read. A field is nil if it is not available.
 type doctor struct {
-	engine   *engine.Engine // without the southbound database if that is unreachable
-	health   *engine.Health
-	chassis  []api.Chassis
-	graph    *model.Graph
-	graphErr error // why graph is nil although the northbound database is available
+	engine     *engine.Engine // without the southbound database if that is unreachable
+	registered []ovs.Chassis
+	probed     chan probeResult // receives one value
+	health     *engine.Health
+	chassis    []api.Chassis
+	graph      *model.Graph
+	graphErr   error // why graph is nil although the northbound database is available
 
 	tenantOfferings []string // see Run
 }
 
+type probeResult struct {
+	health *engine.Health
+	err    error
+}
+
 // check collects the result of one check.
 type check struct{ api.DoctorCheck }
+
+func newCheck(name string) *check { return &check{api.DoctorCheck{Name: name, Status: api.CheckOK}} }
 
 func (c *check) addFinding(fix, format string, args ...any) {
 	c.Status = api.CheckFailed
@@ -62,26 +71,39 @@ func (c *check) skip(reason string) { c.Status, c.Summary = api.CheckSkipped, re
 // name, which only a server knows.
 func Run(ctx context.Context, e *engine.Engine, tenantOfferings ...string) *api.DoctorReport {
 	d := &doctor{engine: e.With(engine.Options{Manager: e.Manager}), tenantOfferings: tenantOfferings}
-	report := &api.DoctorReport{}
-	for i, step := range []struct {
-		name string
-		run  func(context.Context, *check)
-	}{
-		{"databases", d.checkDatabases}, {"northd", d.checkNorthd}, {"versions", d.checkVersions}, {"chassis", d.checkChassis},
-		{"bridge-mappings", d.checkBridgeMappings}, {"capacity", d.checkCapacity}, {"quotas", d.checkQuotas}, {"drift", d.checkDrift},
-	} {
-		c := check{api.DoctorCheck{Name: step.name, Status: api.CheckOK}}
-		if i > 0 && d.health == nil {
-			c.skip(noNorthbound)
+	databases := newCheck("databases")
+	d.checkDatabases(ctx, databases)
+	run := func(name string, isPossible bool, step func(context.Context, *check)) api.DoctorCheck {
+		c := newCheck(name)
+		if isPossible {
+			step(ctx, c)
 		} else {
-			step.run(ctx, &c)
+			c.skip(noNorthbound)
 		}
-		report.Checks = append(report.Checks, c.DoctorCheck)
+		return c.DoctorCheck
 	}
-	return report
+	isReadable := d.probed != nil
+	// These checks run during the probe, so that a busy ovn-northd does not use up their time.
+	capacity := run("capacity", isReadable, d.checkCapacity)
+	quotas := run("quotas", isReadable, d.checkQuotas)
+	driftCheck := run("drift", isReadable, d.checkDrift)
+	if isReadable {
+		d.awaitProbe(databases)
+	}
+	isProbed := d.health != nil
+	return &api.DoctorReport{Checks: []api.DoctorCheck{
+		databases.DoctorCheck,
+		run("northd", isProbed, d.checkNorthd),
+		run("versions", isProbed, d.checkVersions),
+		run("chassis", isProbed, d.checkChassis),
+		run("bridge-mappings", isProbed, d.checkBridgeMappings),
+		capacity,
+		quotas,
+		driftCheck,
+	}}
 }
 
-// checkDatabases also reads the state for the other checks.
+// checkDatabases also starts the probe, and reads the state for the other checks.
 func (d *doctor) checkDatabases(ctx context.Context, c *check) {
 	e := d.engine
 	limited, cancel := context.WithTimeout(ctx, connectTimeout)
@@ -92,12 +114,11 @@ func (d *doctor) checkDatabases(ctx context.Context, c *check) {
 	} else if nbErr != nil {
 		c.addFinding("start the database, or correct --nb or $OVN_NB_DB", "cannot read the northbound database: %s", nbErr)
 	}
-	var registered []ovs.Chassis
 	if e.SB != nil {
 		limited, cancel := context.WithTimeout(ctx, connectTimeout)
 		defer cancel()
 		var err error
-		if registered, err = e.SB.ReadChassis(limited); err != nil {
+		if d.registered, err = e.SB.ReadChassis(limited); err != nil {
 			c.addFinding("start the database, or correct --sb or $OVN_SB_DB", "cannot read the southbound database: %s", err)
 			e.SB = nil
 		}
@@ -105,29 +126,39 @@ func (d *doctor) checkDatabases(ctx context.Context, c *check) {
 	if nbErr != nil {
 		return
 	}
-	var err error
-	if d.health, err = e.Probe(ctx); err != nil {
-		c.addFinding("check the logs of the databases, or increase --timeout", "%s", err)
-		return
-	}
-	if d.health.ReadOnly != nil {
-		c.addFinding("connect to the active server, and check its disk space and the client's role",
-			"the northbound database is not writable: %s", d.health.ReadOnly)
-	}
-	c.Summary = "northbound schema " + e.NB.SchemaVersion()
-	if e.SB != nil {
-		c.Summary += ", southbound reachable"
-		d.chassis = []api.Chassis{}
-	}
-	for _, chassis := range registered {
-		if chassis.Config["is-remote"] != "true" { // belongs to another availability zone
-			d.chassis = append(d.chassis, d.health.Describe(chassis))
-		}
-	}
+	d.probed = make(chan probeResult, 1)
+	go func() {
+		health, err := e.Probe(ctx)
+		d.probed <- probeResult{health, err}
+	}()
 	if resources, err := e.Export(ctx, model.AllVPCs); err != nil {
 		d.graphErr = err
 	} else {
 		d.graph = model.NewGraph(resources...)
+	}
+}
+
+// awaitProbe completes the check of the databases with the result of the probe.
+func (d *doctor) awaitProbe(c *check) {
+	result := <-d.probed
+	if result.err != nil {
+		c.addFinding("check the logs of the databases, or increase --timeout", "%s", result.err)
+		return
+	}
+	d.health = result.health
+	if d.health.ReadOnly != nil {
+		c.addFinding("connect to the active server, and check its disk space and the client's role",
+			"the northbound database is not writable: %s", d.health.ReadOnly)
+	}
+	c.Summary = "northbound schema " + d.engine.NB.SchemaVersion()
+	if d.engine.SB != nil {
+		c.Summary += ", southbound reachable"
+		d.chassis = []api.Chassis{}
+	}
+	for _, chassis := range d.registered {
+		if chassis.Config["is-remote"] != "true" { // belongs to another availability zone
+			d.chassis = append(d.chassis, d.health.Describe(chassis))
+		}
 	}
 }
 

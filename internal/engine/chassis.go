@@ -40,8 +40,9 @@ type Health struct {
 	unknownReason string
 }
 
-// readHealth returns the state that earlier increments of nb_cfg have revealed.
-func (e *Engine) readHealth(ctx context.Context) (h *Health, err error) {
+// readHealth returns the state that earlier increments of nb_cfg have revealed. It covers the named
+// chassis, or all if none is named.
+func (e *Engine) readHealth(ctx context.Context, chassis ...string) (h *Health, err error) {
 	h = &Health{}
 	now := e.Now() // taken first, so that slow reads do not count against a chassis
 	if h.Global, err = e.readGlobal(ctx); err != nil {
@@ -54,7 +55,7 @@ func (e *Engine) readHealth(ctx context.Context) (h *Health, err error) {
 		h.dueCfg = h.Global.SbCfg
 	}
 	if e.SB != nil {
-		h.progress, err = e.SB.ReadProgress(ctx)
+		h.progress, err = e.SB.ReadProgress(ctx, chassis...)
 	}
 	return h, err
 }

@@ -73,10 +73,11 @@ type Options struct {
 
 // Southbound provides the status that only the southbound database has.
 type Southbound interface {
-	ReadBindings(ctx context.Context, ports ...string) (map[string]ovs.Binding, error)
-	ReadProbes(ctx context.Context) (map[model.Probe]bool, error)
+	ReadBindings(ctx context.Context, portsByVPC map[string][]string) (map[string]ovs.Binding, error)
+	ReadProbes(ctx context.Context, ports []string) (map[model.Probe]bool, error)
 	ReadChassis(ctx context.Context) ([]ovs.Chassis, error)
-	ReadProgress(ctx context.Context) (map[string]ovs.Progress, error)
+	ReadHostnames(ctx context.Context) (map[string]string, error)
+	ReadProgress(ctx context.Context, chassis ...string) (map[string]ovs.Progress, error)
 	ReadCfg(ctx context.Context) (nbCfg int, initialized bool, err error)
 	HasActiveNorthd(ctx context.Context) (bool, error)
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/cenkalti/backoff/v4"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/internal/plan"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -182,16 +181,24 @@ func (e *Engine) chassisChecker(ctx context.Context) func(string) bool {
 	if e.SB == nil {
 		return nil
 	}
-	read := sync.OnceValues(func() ([]ovs.Chassis, error) {
+	read := sync.OnceValues(func() (map[string]string, error) {
 		ctx, cancel := context.WithTimeout(ctx, southboundTimeout)
 		defer cancel()
-		chassis, err := e.SB.ReadChassis(ctx)
+		hostnames, err := e.SB.ReadHostnames(ctx)
 		e.logSouthboundError(err)
-		return chassis, err
+		return hostnames, err
 	})
 	return func(name string) bool {
-		chassis, err := read()
-		return err == nil && !slices.ContainsFunc(chassis, func(c ovs.Chassis) bool { return c.Name == name || c.Hostname == name })
+		hostnames, err := read()
+		if err != nil {
+			return false
+		}
+		for chassis, hostname := range hostnames {
+			if name == chassis || name == hostname {
+				return false
+			}
+		}
+		return true
 	}
 }
 

@@ -3,10 +3,8 @@ package engine
 import (
 	"cmp"
 	"context"
-	"slices"
 	"time"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
@@ -36,7 +34,7 @@ func (e *Engine) readStates(ctx context.Context, snap *store.Snapshot, resources
 	}
 	states := make([]model.OVNState, len(resources))
 	if sb != nil {
-		e.logSouthboundError(readSouthboundStates(ctx, sb, sources, states))
+		e.logSouthboundError(readSouthboundStates(ctx, sb, snap.View(), resources, sources, states))
 		e.logSouthboundError(e.markUnresponsive(ctx, states))
 	}
 	for i, port := range ports {
@@ -48,27 +46,30 @@ func (e *Engine) readStates(ctx context.Context, snap *store.Snapshot, resources
 	return states, nil
 }
 
-// readSouthboundStates sets the state of each source. It reads only the tables that the sources need.
-func readSouthboundStates(ctx context.Context, sb Southbound, sources []translate.StatusSource, states []model.OVNState) (err error) {
+// readSouthboundStates sets the state of each resource. It reads only the rows that their sources need.
+func readSouthboundStates(ctx context.Context, sb Southbound, view model.View, resources []*model.Resource,
+	sources []translate.StatusSource, states []model.OVNState) error {
 	ctx, cancel := context.WithTimeout(ctx, southboundTimeout)
 	defer cancel()
-	var ports []string
-	var probes map[model.Probe]bool
-	for _, source := range sources {
-		if source.Port != "" {
-			ports = append(ports, source.Port)
+	portsByVPC := map[string][]string{}
+	var probedPorts []string
+	for i, r := range resources {
+		if port := sources[i].Port; port != "" {
+			portsByVPC[r.Scope()] = append(portsByVPC[r.Scope()], port)
 		}
-		if source.Probes && probes == nil {
-			if probes, err = sb.ReadProbes(ctx); err != nil {
-				return err
+		if sources[i].Probes {
+			for _, backend := range model.ServiceOf(view, r).Backends {
+				probedPorts = append(probedPorts, backend.Attachment.InterfaceID)
 			}
 		}
 	}
-	var bindings map[string]ovs.Binding
-	if len(ports) > 0 {
-		if bindings, err = sb.ReadBindings(ctx, ports...); err != nil {
-			return err
-		}
+	probes, err := sb.ReadProbes(ctx, probedPorts)
+	if err != nil {
+		return err
+	}
+	bindings, err := sb.ReadBindings(ctx, portsByVPC)
+	if err != nil {
+		return err
 	}
 	for i, source := range sources {
 		b, bound := bindings[source.Port]
@@ -88,12 +89,18 @@ func readSouthboundStates(ctx context.Context, sb Southbound, sources []translat
 // It relies on earlier probes, and writes nothing.
 func (e *Engine) markUnresponsive(ctx context.Context, states []model.OVNState) error {
 	chassisOf := func(s model.OVNState) string { return cmp.Or(s.Chassis, s.RequestedChassis) }
-	if !slices.ContainsFunc(states, func(s model.OVNState) bool { return chassisOf(s) != "" }) {
+	var chassis []string
+	for _, state := range states {
+		if name := chassisOf(state); name != "" {
+			chassis = append(chassis, name)
+		}
+	}
+	if len(chassis) == 0 {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, southboundTimeout)
 	defer cancel()
-	health, err := e.readHealth(ctx)
+	health, err := e.readHealth(ctx, chassis...)
 	if err != nil {
 		return err
 	}

@@ -82,18 +82,18 @@ func (e *Engine) resolveScope(ctx context.Context, scope api.WaitScope) (func(st
 
 // listConcernedChassis returns the chassis on which a port is bound or requested. See api.WaitScope.Resources.
 func (e *Engine) listConcernedChassis(ctx context.Context, ids []model.ID) (names []string, err error) {
-	var ports []string
+	var ports map[string][]string  // by VPC
 	concerned := map[string]bool{} // by name or hostname
 	err = e.store().Read(ctx, selectScopes(ids), func(snap *store.Snapshot) error {
 		view := snap.View()
-		ports = nil
+		ports = map[string][]string{}
 		for _, vpc := range listConcernedVPCs(view, ids) {
 			for _, r := range snap.Graph.InScope(vpc) {
 				for _, name := range translate.RequestedChassis(view, r) {
 					concerned[name] = true
 				}
 				if port := translate.StatusSourceOf(e.Owner, r).Port; port != "" {
-					ports = append(ports, port)
+					ports[vpc] = append(ports[vpc], port)
 				}
 			}
 		}
@@ -105,7 +105,7 @@ func (e *Engine) listConcernedChassis(ctx context.Context, ids []model.ID) (name
 	ctx, cancel := context.WithTimeout(ctx, southboundTimeout)
 	defer cancel()
 	if len(ports) > 0 {
-		bindings, err := e.SB.ReadBindings(ctx, ports...)
+		bindings, err := e.SB.ReadBindings(ctx, ports)
 		if err != nil {
 			return nil, err
 		}
@@ -115,15 +115,16 @@ func (e *Engine) listConcernedChassis(ctx context.Context, ids []model.ID) (name
 			}
 		}
 	}
-	all, err := e.SB.ReadChassis(ctx)
+	hostnames, err := e.SB.ReadHostnames(ctx)
 	if err != nil {
 		return nil, err
 	}
-	for _, c := range all {
-		if concerned[c.Name] || concerned[c.Hostname] {
-			names = append(names, c.Name)
+	for name, hostname := range hostnames {
+		if concerned[name] || concerned[hostname] {
+			names = append(names, name)
 		}
 	}
+	slices.Sort(names)
 	return names, nil
 }
 

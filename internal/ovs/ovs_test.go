@@ -2,7 +2,10 @@ package ovs
 
 import (
 	"fmt"
+	"maps"
+	"net/netip"
 	"os"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -13,6 +16,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
+	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	_ "github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
@@ -74,16 +78,48 @@ func must[T any](value T, err error) T {
 	return value
 }
 
+func inOneVPC(ports string) map[string][]string {
+	return map[string][]string{"v": strings.Fields(ports)}
+}
+
+func TestBindingsDoNotDependOnLabels(t *testing.T) {
+	c, _, transact := startServer(t, nbdb.Southbound, "ovn/ovn-sb.ovsschema")
+	labels := []string{`["ovn-vpc:vpc","v"]`, `["ovn-vpc:vpc","stale"]`, ""}
+	rows := []string{insertRow("Datapath_Binding", "dp", `"tunnel_key":1`)}
+	var ports []string
+	for i := range 3 * maxNameQueries {
+		port := fmt.Sprint("p", i)
+		ports = append(ports, port)
+		rows = append(rows, insertRow("Port_Binding", port, fmt.Sprintf(
+			`"logical_port":%q,"tunnel_key":%d,"datapath":["named-uuid","dp"],"external_ids":["map",[%s]]`, port, i+1, labels[i%len(labels)])))
+	}
+	transact(strings.Join(rows, ","))
+	for _, count := range []int{maxPortQueries, maxNameQueries, len(ports) - 1} {
+		bindings := must(Southbound{c}.ReadBindings(t.Context(), inOneVPC("none "+strings.Join(ports[:count], " "))))
+		require.ElementsMatch(t, ports[:count], slices.Collect(maps.Keys(bindings)))
+	}
+}
+
+func TestProbesAreSelectedByPort(t *testing.T) {
+	c, _, transact := startServer(t, nbdb.Southbound, "ovn/ovn-sb.ovsschema")
+	const columns = `"ip":"10.0.0.1","protocol":"tcp","port":80,"status":"online","logical_port":`
+	transact(insertRow("Service_Monitor", "a", columns+`"a"`) + "," + insertRow("Service_Monitor", "b", columns+`"b"`))
+	probe := model.Probe{InterfaceID: "a", Address: netip.MustParseAddr("10.0.0.1"), Protocol: model.ProtoTCP, Port: 80}
+	require.Equal(t, map[model.Probe]bool{probe: true}, must(Southbound{c}.ReadProbes(t.Context(), []string{"a", "none"})))
+}
+
 func TestSouthboundResolvesChassis(t *testing.T) {
 	c, _, transact := startServer(t, nbdb.Southbound, "ovn/ovn-sb.ovsschema")
 	transact(southboundRows)
 	sb, ctx := Southbound{c}, t.Context()
 	a := Binding{LogicalPort: "a", Chassis: "h1", AdditionalChassis: []string{"h2"}, RequestedChassis: "h1", Up: true}
 	b := Binding{LogicalPort: "b", RequestedChassis: "h2"}
-	require.Equal(t, map[string]Binding{"a": a, "b": b}, must(sb.ReadBindings(ctx)))
-	require.Equal(t, map[string]Binding{"a": a}, must(sb.ReadBindings(ctx, "a", "none")))
-	require.Equal(t, map[string]Binding{"b": b}, must(sb.ReadBindings(ctx, strings.Fields("b c d e f g h i")...)))
+	require.Equal(t, map[string]Binding{"a": a, "b": b}, must(sb.ReadBindings(ctx, inOneVPC("a b"))))
+	require.Equal(t, map[string]Binding{"a": a}, must(sb.ReadBindings(ctx, inOneVPC("a none"))))
+	require.Equal(t, map[string]Binding{"b": b}, must(sb.ReadBindings(ctx, inOneVPC("b c d e f g h i"))))
 	require.Equal(t, []Chassis{{"h1", "one", []Encap{{"geneve", "192.0.2.1"}}, nil}, {"h2", "two", []Encap{{"vxlan", "192.0.2.2"}}, nil}}, must(sb.ReadChassis(ctx)))
+	require.Equal(t, map[string]string{"h1": "one", "h2": "two"}, must(sb.ReadHostnames(ctx)))
+	require.Equal(t, map[string]Progress{"h2": {NBCfg: 4}}, must(sb.ReadProgress(ctx, "h2", "none")))
 	require.Equal(t, Progress{NBCfg: 5}, must(sb.ReadProgress(ctx))["h1"])
 	require.Equal(t, "[192.0.2.1 192.0.2.2]", fmt.Sprint(must(sb.ReadTunnelAddresses(ctx))))
 	_, chassis, err := sb.ReadRequest(ctx, "a")
@@ -94,7 +130,7 @@ func TestSouthboundResolvesChassis(t *testing.T) {
 func TestSouthboundWorksWithoutAdditionalChassis(t *testing.T) {
 	c, _, transact := startServer(t, nbdb.Southbound, "ovn/ovn-sb.ovsschema", "additional_chassis", "renamed")
 	transact(strings.ReplaceAll(southboundRows, "additional_chassis", "renamed"))
-	require.Len(t, must(Southbound{c}.ReadBindings(t.Context())), 2)
+	require.Len(t, must(Southbound{c}.ReadBindings(t.Context(), inOneVPC("a b"))), 2)
 	r := must(Southbound{c}.WatchRequests(t.Context(), "h2", func() {}))
 	defer r.Close()
 	require.Equal(t, []Request{{LogicalPort: "b"}}, must(r.List()))

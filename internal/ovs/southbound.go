@@ -3,6 +3,7 @@ package ovs
 import (
 	"cmp"
 	"context"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
 // Southbound reads the southbound database. The client's database must be nbdb.Southbound.
@@ -46,42 +48,53 @@ type Progress struct {
 	Time  time.Time // by the clock of the chassis; zero if it has applied none
 }
 
-// maxPortQueries limits the selects by name, because each one scans the table.
-const maxPortQueries = 7
+// Each select scans its table, unless it names a UUID. Above these numbers of selects, a wider one is cheaper.
+const (
+	// maxPortQueries is the number of selects by name that cost as much as one by label.
+	maxPortQueries = 7
+	// maxLabelQueries and maxNameQueries are the numbers of selects that cost as much as reading the whole table.
+	maxLabelQueries = 16
+	maxNameQueries  = 128
+)
 
-// ReadBindings returns the bindings of the named logical ports, or of all ports
-// if none is named. It omits ports without a binding.
-func (s Southbound) ReadBindings(ctx context.Context, ports ...string) (map[string]Binding, error) {
-	var queries []nbdb.Query
-	wanted := map[string]bool{}
-	for _, port := range ports {
-		wanted[port] = true
+// selectByName returns queries for at least the rows that have one of the names in a column.
+func selectByName(row nbdb.Row, column string, names []string) (queries []nbdb.Query) {
+	names = slices.Compact(slices.Sorted(slices.Values(names)))
+	if len(names) > maxNameQueries {
+		return []nbdb.Query{{Model: row}}
 	}
-	if len(ports) == 0 || len(ports) > maxPortQueries {
-		queries = append(queries, nbdb.Query{Model: &bindingRow{}})
-	} else {
-		for _, port := range ports {
-			queries = append(queries, nbdb.Query{Model: &bindingRow{}, Where: map[string]any{"logical_port": port}})
-		}
+	for _, name := range names {
+		queries = append(queries, nbdb.Query{Model: row, Where: map[string]any{column: name}})
 	}
-	state, err := nbdb.Read(ctx, s, append(queries, nbdb.Query{Model: &chassisRow{}, Columns: []string{"name"}})...)
+	return queries
+}
+
+// ReadBindings returns the bindings of logical ports by name. It omits ports without a binding.
+func (s Southbound) ReadBindings(ctx context.Context, portsByVPC map[string][]string) (map[string]Binding, error) {
+	rows, err := s.readBindingRows(ctx, portsByVPC)
+	if err != nil {
+		return nil, err
+	}
+	chassis, err := s.readChassisOf(ctx, rows)
 	if err != nil {
 		return nil, err
 	}
 	chassisName := func(uuid *string) string {
-		return valueOrZero(nbdb.Lookup[*chassisRow](state, valueOrZero(uuid))).Name
+		if row := nbdb.Lookup[*chassisRow](chassis, valueOrZero(uuid)); row != nil {
+			return row.Name
+		}
+		return "" // A chassis that was deleted since has also lost its bindings.
 	}
 	bindings := map[string]Binding{}
-	for _, row := range nbdb.All[*bindingRow](state) {
-		if len(ports) > 0 && !wanted[row.LogicalPort] {
-			continue
-		}
+	for _, row := range rows {
 		b := Binding{
 			LogicalPort: row.LogicalPort, Up: valueOrZero(row.Up), VirtualParent: valueOrZero(row.VirtualParent),
 			Chassis: chassisName(row.Chassis), RequestedChassis: chassisName(row.Requested),
 		}
 		for _, uuid := range row.Additional {
-			b.AdditionalChassis = append(b.AdditionalChassis, chassisName(&uuid))
+			if name := chassisName(&uuid); name != "" {
+				b.AdditionalChassis = append(b.AdditionalChassis, name)
+			}
 		}
 		slices.Sort(b.AdditionalChassis)
 		bindings[row.LogicalPort] = b
@@ -89,9 +102,63 @@ func (s Southbound) ReadBindings(ctx context.Context, ports ...string) (map[stri
 	return bindings, nil
 }
 
-// ReadProbes reports whether each health probe succeeds. It omits those that have no result yet.
-func (s Southbound) ReadProbes(ctx context.Context) (map[model.Probe]bool, error) {
-	state, err := nbdb.Read(ctx, s, nbdb.Query{Model: &serviceMonitorRow{}})
+// readBindingRows finds many ports by the label of their VPC, which ovn-northd copies from switch and
+// router ports to their bindings. The label may be missing or wrong, so it looks up the remaining ports by name.
+func (s Southbound) readBindingRows(ctx context.Context, portsByVPC map[string][]string) (rows []*bindingRow, err error) {
+	remaining := map[string]bool{}
+	for _, ports := range portsByVPC {
+		for _, port := range ports {
+			remaining[port] = true
+		}
+	}
+	read := func(queries []nbdb.Query) error {
+		results, err := s.Select(ctx, queries...)
+		if err != nil {
+			return err
+		}
+		for _, result := range slices.Concat(results...) {
+			if row := result.(*bindingRow); remaining[row.LogicalPort] {
+				delete(remaining, row.LogicalPort)
+				rows = append(rows, row)
+			}
+		}
+		return nil
+	}
+
+	if len(remaining) > maxPortQueries*len(portsByVPC) && len(portsByVPC) <= maxLabelQueries {
+		var queries []nbdb.Query
+		for vpc := range portsByVPC {
+			queries = append(queries, nbdb.Query{Model: &bindingRow{}, Includes: map[string]string{translate.KeyVPC: vpc}})
+		}
+		if err := read(queries); err != nil {
+			return nil, err
+		}
+	}
+	if err := read(selectByName(&bindingRow{}, "logical_port", slices.Collect(maps.Keys(remaining)))); err != nil {
+		return nil, err
+	}
+	return rows, nil
+}
+
+// readChassisOf reads the names of the chassis to which the bindings refer.
+func (s Southbound) readChassisOf(ctx context.Context, rows []*bindingRow) (*nbdb.State, error) {
+	var queries []nbdb.Query
+	seen := map[string]bool{}
+	for _, row := range rows {
+		for _, uuid := range append([]string{valueOrZero(row.Chassis), valueOrZero(row.Requested)}, row.Additional...) {
+			if uuid != "" && !seen[uuid] {
+				seen[uuid] = true
+				queries = append(queries, nbdb.Query{Model: &chassisRow{}, UUID: uuid, Columns: []string{"name"}})
+			}
+		}
+	}
+	return nbdb.Read(ctx, s, queries...)
+}
+
+// ReadProbes reports whether the health probes of logical ports succeed. It omits the probes that
+// have no result yet, and may include those of other ports.
+func (s Southbound) ReadProbes(ctx context.Context, ports []string) (map[model.Probe]bool, error) {
+	state, err := nbdb.Read(ctx, s, selectByName(&serviceMonitorRow{}, "logical_port", ports)...)
 	if err != nil {
 		return nil, err
 	}
@@ -123,6 +190,19 @@ func (s Southbound) ReadChassis(ctx context.Context) ([]Chassis, error) {
 	}
 	slices.SortFunc(all, func(a, b Chassis) int { return strings.Compare(a.Name, b.Name) })
 	return all, nil
+}
+
+// ReadHostnames returns the hostname of each chassis by name. It is much cheaper than ReadChassis.
+func (s Southbound) ReadHostnames(ctx context.Context) (map[string]string, error) {
+	state, err := nbdb.Read(ctx, s, nbdb.Query{Model: &chassisRow{}, Columns: []string{"name", "hostname"}})
+	if err != nil {
+		return nil, err
+	}
+	hostnames := map[string]string{}
+	for _, row := range nbdb.All[*chassisRow](state) {
+		hostnames[row.Name] = row.Hostname
+	}
+	return hostnames, nil
 }
 
 // ReadTunnelAddresses returns the sorted tunnel endpoints of all chassis.
@@ -157,10 +237,14 @@ func (s Southbound) HasActiveNorthd(ctx context.Context) (bool, error) {
 	return s.IsLocked(ctx, "ovn_northd")
 }
 
-// ReadProgress returns the progress of each chassis by name. It omits chassis that do not
-// report any, such as those of another availability zone.
-func (s Southbound) ReadProgress(ctx context.Context) (map[string]Progress, error) {
-	state, err := nbdb.Read(ctx, s, nbdb.Query{Model: &chassisPrivateRow{}})
+// ReadProgress returns the progress of at least the named chassis, or of all if none is named. It omits
+// chassis that do not report any, such as those of another availability zone.
+func (s Southbound) ReadProgress(ctx context.Context, chassis ...string) (map[string]Progress, error) {
+	queries := []nbdb.Query{{Model: &chassisPrivateRow{}}}
+	if len(chassis) > 0 {
+		queries = selectByName(&chassisPrivateRow{}, "name", chassis)
+	}
+	state, err := nbdb.Read(ctx, s, queries...)
 	if err != nil {
 		return nil, err
 	}

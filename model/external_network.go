@@ -160,8 +160,11 @@ func (s *ExternalNetworkSpec) validateRelations(v *Validator, r *Resource) {
 	for i, chassis := range s.Chassis {
 		v.checkChassis(fieldRef{r, fieldpath.Index("spec.chassis", i)}, chassis)
 	}
-	if isInput(r) && isValid(r, "spec") && v.Previous(r.ID()) != nil {
-		warnAboutGatewayLoad(v, fieldRef{r, "spec.chassis"}, r)
+	previous := v.Previous(r.ID())
+	if isInput(r) && isValid(r, "spec") && previous != nil && !slices.Equal(previous.Spec.(*ExternalNetworkSpec).Chassis, s.Chassis) {
+		warnAboutGatewayLoad(v, fieldRef{r, "spec.chassis"}, r.ID(), func(view View) []*Resource {
+			return view.Referrers(r.ID(), IndexOf(KindGateway))
+		})
 	}
 }
 

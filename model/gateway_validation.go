@@ -3,6 +3,7 @@ package model
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"sync"
@@ -77,29 +78,47 @@ func (g gatewayValidator) checkChassis() {
 		}
 	}
 	if g.v.Previous(g.Gateway.ID()) == nil {
-		warnAboutGatewayLoad(g.v, fieldRef{g.Gateway, "spec.chassis"}, g.network)
+		// Listing the stored gateways would make each new gateway read all VPCs.
+		warnAboutGatewayLoad(g.v, fieldRef{g.Gateway, "spec.chassis"}, g.network.ID(), func(View) []*Resource {
+			return slices.Concat(slices.Collect(maps.Values(g.v.input))...)
+		})
 	}
 }
 
-// warnAboutGatewayLoad warns once per network if too many gateways prefer the same chassis.
-func warnAboutGatewayLoad(v *Validator, at fieldRef, network *Resource) {
-	view := cmp.Or(v.Untracked, v.view)
-	if v.warned[network.ID()] || view.Count(network.ID(), IndexOf(KindGateway)) <= maxActiveGateways {
+// warnAboutGatewayLoad warns once per network if too many of the listed resources prefer the same chassis.
+func warnAboutGatewayLoad(v *Validator, at fieldRef, network ID, list func(View) []*Resource) {
+	if v.warned[network] {
 		return
 	}
-	v.warned[network.ID()] = true
+	v.warned[network] = true
+	view := cmp.Or(v.Untracked, v.view)
+	for _, problem := range DescribeGatewayOverload(view, network, list(view)) {
+		v.warn(at, problem, GatewayOverloadFix)
+	}
+}
+
+// GatewayOverloadFix resolves the problems that DescribeGatewayOverload returns.
+const GatewayOverloadFix = "add chassis to the network, or use a second network"
+
+// DescribeGatewayOverload returns a problem for each chassis that too many gateways of a network prefer.
+// It counts only the gateways among the given resources.
+func DescribeGatewayOverload(v View, network ID, resources []*Resource) (problems []string) {
 	active := map[string]int{}
-	for _, gateway := range view.Referrers(network.ID(), IndexOf(KindGateway)) {
-		if uplink := UplinkOf(view, gateway); uplink != nil {
+	for _, r := range resources {
+		if spec, isGateway := r.Spec.(*GatewaySpec); !isGateway || spec.Network != network.Name || !isValid(r, "spec") {
+			continue
+		}
+		if uplink := UplinkOf(v, r); uplink != nil {
 			active[uplink.Chassis()[0]]++
 		}
 	}
 	for _, chassis := range sortedKeys(active) {
 		if active[chassis] > maxActiveGateways {
-			v.warn(at, fmt.Sprintf("%d gateways of %s are active on chassis %q; above %d, some miss ARP broadcasts",
-				active[chassis], network.ID(), chassis, maxActiveGateways), "add chassis to the network, or use a second network")
+			problems = append(problems, fmt.Sprintf("%d gateways of %s are active on chassis %q; above %d, some miss ARP broadcasts",
+				active[chassis], network, chassis, maxActiveGateways))
 		}
 	}
+	return problems
 }
 
 // checkNetworkOverlaps rejects everything in the VPC's routing table that would hide the network.

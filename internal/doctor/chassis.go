@@ -100,6 +100,16 @@ func (d *doctor) checkRequestedChassis(c *check) {
 	}
 }
 
+// checkGatewayLoad reports the chassis on which too many gateways of one network are active.
+func (d *doctor) checkGatewayLoad(c *check) {
+	for _, r := range model.Sort(d.graph.InScope(model.SharedScope)) {
+		gateways := d.graph.Referrers(r.ID(), model.IndexOf(model.KindGateway))
+		for _, problem := range model.DescribeGatewayOverload(d.graph, r.ID(), gateways) {
+			c.addWarning(model.GatewayOverloadFix, "%s", problem)
+		}
+	}
+}
+
 func (d *doctor) checkBridgeMappings(_ context.Context, c *check) {
 	if d.graph == nil {
 		c.skip(noResources)

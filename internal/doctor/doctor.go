@@ -186,6 +186,9 @@ func (d *doctor) checkCapacity(ctx context.Context, c *check) {
 		c.addFinding("delete unused tiers and VPCs, or move all hypervisors from VXLAN to Geneve",
 			"%d of the %d tunnel keys for logical switches and routers are in use", used, limit)
 	}
+	if d.graph != nil {
+		d.checkGatewayLoad(c)
+	}
 }
 
 func (d *doctor) checkDrift(ctx context.Context, c *check) {

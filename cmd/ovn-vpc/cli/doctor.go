@@ -20,7 +20,8 @@ const doctorLong = `Check the installation, and suggest a fix for each problem.
     chassis          all chassis respond, share an encapsulation and have
                      ovn-monitor-all=true, and all requested chassis exist
     bridge-mappings  the chassis of each external network map its physical network
-    capacity         fewer than 80% of the tunnel keys for datapaths are in use
+    capacity         fewer than 80% of the tunnel keys for datapaths are in use, and
+                     no chassis is preferred by over 150 gateways of one network
     quotas           each tenant's offering sets every limit (only a warning)
     drift            OVN's rows match the specs, and no unmanaged row affects traffic
 

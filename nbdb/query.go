@@ -32,6 +32,8 @@ type Query struct {
 	Pairs map[string]map[string]string
 	// Columns lists the columns to read besides _uuid. Nil means all.
 	Columns []string
+	// Distinct omits _uuid, which makes small rows much smaller. A select then returns equal rows only once.
+	Distinct bool
 	// Model is a row of the type to return, for a database other than the
 	// northbound. It replaces Table.
 	Model Row
@@ -106,9 +108,11 @@ func (c *Client) Select(ctx context.Context, queries ...Query) ([][]Row, error) 
 	results, err := c.transactReadOnly(ctx, func(s *schema) (ops []ovsdb.Operation, err error) {
 		selections, err = prepareQueries(s, queries)
 		for _, sel := range selections {
-			ops = append(ops, ovsdb.Operation{
-				Op: ovsdb.OperationSelect, Table: sel.model.Table(), Where: sel.where, Columns: append(sel.columns, columnUUID),
-			})
+			columns := sel.columns
+			if !queries[sel.position].Distinct {
+				columns = append(columns, columnUUID)
+			}
+			ops = append(ops, ovsdb.Operation{Op: ovsdb.OperationSelect, Table: sel.model.Table(), Where: sel.where, Columns: columns})
 		}
 		return ops, err
 	})

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -242,12 +243,15 @@ func ReadUnmanagedTargets(ctx context.Context, db nbdb.Database, owner string, e
 
 // checkReferrers names the rows that prevent a deletion by referring to the deleted row.
 func (k *rowChecker) checkReferrers(ctx context.Context) error {
+	if !k.sp.request.Checks.Referrers {
+		return nil
+	}
 	deletedRows := map[string]bool{}
-	deletedTables := map[string]bool{}
+	deletedByTable := map[string][]string{}
 	for _, change := range k.diff.Rows {
 		if change.Op == txn.Delete {
 			deletedRows[change.UUID] = true
-			deletedTables[change.Table] = true
+			deletedByTable[change.Table] = append(deletedByTable[change.Table], change.UUID)
 		}
 	}
 	type reference struct{ from, target string }
@@ -257,19 +261,11 @@ func (k *rowChecker) checkReferrers(ctx context.Context) error {
 			removed[reference{change.From, target}] = true
 		}
 	}
-	var queries []nbdb.Query
-	for _, table := range translate.Tables() {
-		for _, ref := range nbdb.References(table) {
-			if k.sp.request.Checks.Referrers && ref.Owning && deletedTables[ref.Target] {
-				queries = append(queries, nbdb.Query{Table: table, Columns: []string{"name", "external_ids", ref.Column}})
-			}
-		}
-	}
-	results, err := k.sp.planner.selectRows(ctx, queries)
+	referrers, err := k.sp.planner.readParents(ctx, deletedByTable)
 	if err != nil {
 		return err
 	}
-	for _, row := range slices.Concat(results...) {
+	for _, row := range referrers {
 		for _, e := range nbdb.EdgesOf(row) {
 			remains := !deletedRows[e.From] && !removed[reference{e.From, e.Target}]
 			if !remains || !deletedRows[e.Target] {
@@ -281,4 +277,44 @@ func (k *rowChecker) checkReferrers(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// readParents returns the rows that keep any of the given rows alive, with only their names, labels and such references.
+// OVSDB has no condition for "any", so it subtracts the UUIDs of the rows that refer to none of them.
+func (p *planner) readParents(ctx context.Context, childrenByTable map[string][]string) ([]nbdb.Row, error) {
+	var queries []nbdb.Query // in pairs
+	for _, table := range translate.Tables() {
+		children := map[string][]string{} // by column
+		for _, ref := range nbdb.References(table) {
+			if ref.Owning && len(childrenByTable[ref.Target]) > 0 {
+				children[ref.Column] = childrenByTable[ref.Target]
+			}
+		}
+		if len(children) == 0 {
+			continue
+		}
+		candidates := nbdb.Query{Table: table, Columns: []string{}}
+		if len(children) == 1 {
+			candidates.NotEmpty = slices.Collect(maps.Keys(children))
+		}
+		unrelated := candidates
+		unrelated.Lacks = children
+		queries = append(queries, candidates, unrelated)
+	}
+	results, err := p.selectRows(ctx, queries)
+	if err != nil {
+		return nil, err
+	}
+	var parents []nbdb.Query
+	for i := 0; i < len(queries); i += 2 {
+		columns := slices.AppendSeq([]string{"name", "external_ids"}, maps.Keys(queries[i+1].Lacks))
+		unrelated := nbdb.NewState(results[i+1]...)
+		for _, row := range results[i] {
+			if unrelated.Get(row.Table(), row.ID()) == nil {
+				parents = append(parents, nbdb.Query{Table: row.Table(), UUID: row.ID(), Columns: columns})
+			}
+		}
+	}
+	results, err = p.selectRows(ctx, parents)
+	return slices.Concat(results...), err
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
-// maxNameLookups is the number of names above which reading all names is cheaper.
-const maxNameLookups = 64
+// maxNameLookups is the number of names that a plan looks up in a table, with one scan each, before it reads all names.
+const maxNameLookups = 5
 
 // tablesSharingNames returns the tables in which a row's name must be unused. Ports
 // of switches and routers share their names: a duplicate stops ovn-northd.
@@ -78,9 +78,15 @@ func (k *rowChecker) checkNames(ctx context.Context) error {
 	return nil
 }
 
+// findByName returns the rows of a table that have one of the names. Only their UUIDs are certain to be set.
 func (p *planner) findByName(ctx context.Context, table string, names []string) (rows []nbdb.Row, err error) {
-	p.nameLookups += len(names)
-	if p.nameLookups <= maxNameLookups {
+	p.nameLookups[table] += len(names)
+	if p.nameLookups[table] > maxNameLookups {
+		if names, err = p.removeUnusedNames(ctx, table, names); err != nil {
+			return nil, err
+		}
+	}
+	if len(names) <= maxNameLookups {
 		var queries []nbdb.Query
 		for _, name := range names {
 			queries = append(queries, nbdb.Query{Table: table, Where: map[string]any{"name": name}, Columns: []string{}})
@@ -103,6 +109,21 @@ func (p *planner) findByName(ctx context.Context, table string, names []string) 
 		rows = append(rows, p.names[table][name]...)
 	}
 	return rows, nil
+}
+
+// removeUnusedNames usually removes all names. It reads the table without the UUIDs, which are longer than the names.
+func (p *planner) removeUnusedNames(ctx context.Context, table string, names []string) ([]string, error) {
+	if p.usedNames[table] == nil {
+		results, err := p.selectRows(ctx, []nbdb.Query{{Table: table, Columns: []string{"name"}, Distinct: true}})
+		if err != nil {
+			return nil, err
+		}
+		p.usedNames[table] = map[string]bool{}
+		for _, row := range results[0] {
+			p.usedNames[table][nbdb.NameOf(row)] = true
+		}
+	}
+	return slices.DeleteFunc(names, func(name string) bool { return !p.usedNames[table][name] }), nil
 }
 
 func (k *rowChecker) reportTakenName(c *change, row nbdb.Row) {

@@ -154,7 +154,8 @@ type planner struct {
 	unreadable []model.ID // see listUnreadable
 
 	names       map[string]map[string][]nbdb.Row // tables that were read completely, by name
-	nameLookups int                              // see maxNameLookups
+	usedNames   map[string]map[string]bool       // by table; see removeUnusedNames
+	nameLookups map[string]int                   // by table; see maxNameLookups
 
 	// inserted holds the Shared rows that the plan inserts, and unlinked the edges that it removes,
 	// for the checks of the scopes that commit later.
@@ -253,12 +254,14 @@ func newPlanner(db nbdb.Database, snap *store.Snapshot, r Request) *planner {
 			Plan:    api.Plan{Owner: snap.Owner(), VPCs: []api.VPCPlan{}},
 			Desired: snap.Graph.Clone(),
 		},
-		mutations: map[model.ID]*Mutation{},
-		scopes:    map[string]*scopePlanner{},
-		changes:   map[model.ID]*change{},
-		names:     map[string]map[string][]nbdb.Row{},
-		inserted:  map[string]*change{},
-		unlinked:  map[nbdb.Edge]bool{},
+		mutations:   map[model.ID]*Mutation{},
+		scopes:      map[string]*scopePlanner{},
+		changes:     map[model.ID]*change{},
+		names:       map[string]map[string][]nbdb.Row{},
+		usedNames:   map[string]map[string]bool{},
+		nameLookups: map[string]int{},
+		inserted:    map[string]*change{},
+		unlinked:    map[nbdb.Edge]bool{},
 	}
 	for i, m := range r.Mutations {
 		p.mutations[m.ID] = &r.Mutations[i]

@@ -29,6 +29,42 @@ type EventHandler interface {
 // It reconnects as needed. Only resources with a switch port or a peer have a status, which
 // lacks the southbound fields. A corrupt record counts as deleted.
 func (e *Engine) Watch(ctx context.Context, handler EventHandler) error {
+	return e.deliverEvents(ctx, handler, e.store().Watch)
+}
+
+// WatchVPC is like Watch, but monitors only a VPC and the peers that it names, unless vpc is model.AllVPCs.
+// Only the status of the VPC's own resources is reliable. A new peer causes a Reset.
+func (e *Engine) WatchVPC(ctx context.Context, vpc string, handler EventHandler) error {
+	if vpc == model.AllVPCs {
+		return e.Watch(ctx, handler)
+	}
+	scopes := []string{vpc}
+	return e.deliverEvents(ctx, handler, func(ctx context.Context, notify store.WatchFunc) error {
+		for {
+			monitored := len(scopes)
+			monitorCtx, stop := context.WithCancel(ctx)
+			err := e.store().WatchScopes(monitorCtx, scopes, func(before, after *store.Snapshot, changed []model.ID) {
+				for _, peering := range model.List(after.Graph, vpc, model.KindPeering) {
+					if peer := model.PeerOf(peering); !slices.Contains(scopes, peer) {
+						scopes = append(scopes, peer)
+					}
+				}
+				if len(scopes) > monitored { // the status of a peering depends on the peer
+					stop()
+					return
+				}
+				notify(before, after, changed)
+			})
+			stop()
+			if len(scopes) == monitored {
+				return err
+			}
+		}
+	})
+}
+
+// deliverEvents passes the updates of a monitor to a handler, and starts the monitor again when it fails.
+func (e *Engine) deliverEvents(ctx context.Context, handler EventHandler, monitor func(context.Context, store.WatchFunc) error) error {
 	delays := backoff.NewExponentialBackOff(backoff.WithInitialInterval(150*time.Millisecond), backoff.WithMultiplier(2),
 		backoff.WithMaxInterval(3*time.Second), backoff.WithMaxElapsedTime(0))
 	notify := func(before, after *store.Snapshot, changed []model.ID) {
@@ -52,7 +88,7 @@ func (e *Engine) Watch(ctx context.Context, handler EventHandler) error {
 			handler.Change(events)
 		}
 	}
-	return backoff.RetryNotify(func() error { return e.store().Watch(ctx, notify) },
+	return backoff.RetryNotify(func() error { return monitor(ctx, notify) },
 		backoff.WithContext(delays, ctx), func(err error, _ time.Duration) { handler.Lost(err) })
 }
 

@@ -3,6 +3,7 @@ package engine_test
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -138,6 +139,32 @@ func TestWatchReportsEachChangeOnce(t *testing.T) {
 	f.apply(attachment("a", "app", "addresses: [10.0.1.10]")) // replaces the port
 	require.Equal(t, []string{"~Attachment shop/a"}, w.catchUp())
 	require.Equal(t, 1, w.resets)
+}
+
+func TestWatchOfOneVPCFollowsItsPeers(t *testing.T) {
+	f := newFixture(t, shop+vpc("near", "10.8.0.0/16")+vpc("far", "10.9.0.0/16"))
+	w := &watcher{f: f}
+	done := make(chan error, 1)
+	go func() { done <- f.WatchVPC(f.ctx, "shop", w) }()
+	f.test.Cleanup(func() { require.ErrorIs(f.test, <-done, context.Canceled) })
+	w.waitUntil(func() bool { return w.state[model.VPCID("shop")] != nil })
+
+	const peering = "---\n{apiVersion: ovn-vpc/v1, kind: Peering, metadata: {name: link, vpc: %s}, spec: {peer: %s}}\n"
+	waitForState := func(state model.PeeringState) {
+		w.waitUntil(func() bool {
+			o := w.state[model.ID{Kind: model.KindPeering, VPC: "shop", Name: "link"}]
+			return o != nil && o.Status.(*model.PeeringStatus).State == state
+		})
+	}
+	f.apply(fmt.Sprintf(peering, "shop", "near"))
+	waitForState(model.PeeringPending)
+	f.apply(fmt.Sprintf(peering, "near", "shop"))
+	waitForState(model.PeeringActive)
+
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	require.NotContains(t, w.state, model.VPCID("far"))
+	require.Empty(t, w.lost)
 }
 
 func TestWatchReportsManualChanges(t *testing.T) {

@@ -74,6 +74,18 @@ func (s Store) Watch(ctx context.Context, fn WatchFunc) error {
 	return s.DB.Monitor(ctx, m, queries...)
 }
 
+// WatchScopes is like Watch, but its snapshots contain only some scopes. It does not maintain the cache.
+func (s Store) WatchScopes(ctx context.Context, scopes []string, fn WatchFunc) error {
+	s.Cache = nil
+	var queries []nbdb.Query
+	for _, scope := range scopes {
+		ports := s.portsQuery()
+		ports.Includes[labelVPC] = scope
+		queries = append(queries, scanQuery(s.labels(ClassState, scope)), ports)
+	}
+	return s.DB.Monitor(ctx, &monitor{store: s, notify: fn}, queries...)
+}
+
 // monitor is the nbdb.Handler that fills a cache.
 type monitor struct {
 	store  Store

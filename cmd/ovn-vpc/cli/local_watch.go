@@ -16,7 +16,7 @@ func (b localBackend) Watch(ctx context.Context, opts client.WatchOptions) iter.
 		defer cancel()
 		sender := &eventSender{filter: opts.Filter, log: b.Log, events: make(chan client.Event), done: ctx.Done()}
 		result := make(chan error, 1)
-		go func() { result <- b.Engine.Watch(ctx, sender) }()
+		go func() { result <- b.WatchVPC(ctx, opts.Filter.VPC, sender) }()
 		for {
 			select {
 			case event := <-sender.events:

@@ -28,12 +28,12 @@ const (
 // yields an empty batch after recheckInterval, so that the caller can retry a read. It ends when the
 // context ends, or after it has yielded an error that reconnecting cannot fix.
 func watchBatches(ctx context.Context, b backend, filters []api.Filter) iter.Seq2[[]client.Event, error] {
-	common := api.Filter{Kind: filters[0].Kind, VPC: filters[0].VPC, Selector: filters[0].Selector}
+	common := api.Filter{Kind: filters[0].Kind, VPC: findVPC(filters[0]), Selector: filters[0].Selector}
 	for _, f := range filters {
 		if f.Kind != common.Kind {
 			common.Kind = ""
 		}
-		if f.VPC != common.VPC {
+		if findVPC(f) != common.VPC {
 			common.VPC = ""
 		}
 	}
@@ -62,6 +62,14 @@ func watchBatches(ctx context.Context, b backend, filters []api.Filter) iter.Seq
 			}
 		}
 	}
+}
+
+// findVPC returns the VPC to which a filter is restricted, or model.AllVPCs.
+func findVPC(f api.Filter) string {
+	if f.Kind == model.KindVPC && f.Name != "" && filterToID(f).HasValidNames() {
+		return f.Name
+	}
+	return f.VPC
 }
 
 func forwardEvents(ctx context.Context, source iter.Seq2[client.Event, error], events chan<- client.Event, failed chan<- error) {

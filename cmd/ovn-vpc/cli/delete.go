@@ -128,15 +128,27 @@ func (a *app) deleteByName(ctx context.Context, filters []api.Filter, opts delet
 // VPC is known, because those may still have rows or a corrupt record.
 func (a *app) resolveNames(ctx context.Context, b backend, filters []api.Filter) (ids []model.ID, missing map[model.ID]error, err error) {
 	missing = map[model.ID]error{}
-	searched := map[string][]api.Object{}
+	type listKey struct {
+		kind model.Kind
+		vpc  string
+	}
+	listed := map[listKey][]api.Object{}
 	for _, f := range filters {
-		if _, ok := searched[f.VPC]; !ok {
-			if searched[f.VPC], err = b.Get(ctx, api.Filter{VPC: f.VPC}); err != nil {
-				return nil, nil, err
-			}
+		key := listKey{f.Kind, f.VPC}
+		candidates, isListed := listed[key]
+		switch {
+		case isListed:
+		case len(filters) > 1: // one list is cheaper than many lookups
+			candidates, err = b.Get(ctx, api.Filter{Kind: f.Kind, VPC: f.VPC})
+			listed[key] = candidates
+		default:
+			candidates, err = findCandidates(ctx, b, f)
+		}
+		if err != nil {
+			return nil, nil, err
 		}
 		id := filterToID(f)
-		switch object, err := matchObject(f, searched[f.VPC]); {
+		switch object, err := matchObject(f, candidates); {
 		case err == nil:
 			id = object.Resource.ID()
 		case !errors.As(err, new(*api.NotFoundError)):
@@ -157,6 +169,28 @@ func (a *app) resolveNames(ctx context.Context, b backend, filters []api.Filter)
 	return slices.Compact(ids), missing, nil
 }
 
+// findCandidates returns the resources that match a filter with a name, or else those whose names can be suggested.
+func findCandidates(ctx context.Context, b backend, f api.Filter) ([]api.Object, error) {
+	objects, err := b.Get(ctx, f)
+	if err != nil && !errors.As(err, new(*api.CorruptError)) { // the list skips a corrupt record, with a warning
+		return nil, err
+	}
+	if len(objects) > 0 {
+		return objects, nil
+	}
+	return b.Get(ctx, api.Filter{Kind: f.Kind, VPC: f.VPC})
+}
+
+// listStoredIn returns at least the stored resources of the set, except those with a corrupt record.
+func listStoredIn(ctx context.Context, b backend, set *model.Set) ([]api.Object, error) {
+	vpcs := set.VPCs()
+	hasShared := slices.ContainsFunc(set.Resources, func(r *model.Resource) bool { return r.Scope() == model.SharedScope })
+	if len(vpcs) != 1 || hasShared {
+		return b.Get(ctx, api.Filter{})
+	}
+	return b.Get(ctx, api.Filter{VPC: vpcs[0]})
+}
+
 func (a *app) deleteFromFiles(ctx context.Context, paths []string, opts deleteOptions) error {
 	set, warnings, err := a.loadFiles(paths, validateOffline)
 	if err != nil {
@@ -170,7 +204,7 @@ func (a *app) deleteFromFiles(ctx context.Context, paths []string, opts deleteOp
 		return err
 	}
 	defer b.Close()
-	stored, err := b.Get(ctx, api.Filter{})
+	stored, err := listStoredIn(ctx, b, set)
 	if err != nil {
 		return err
 	}

@@ -7,6 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/ovn-vpc/ovn-vpc/cmd/ovn-vpc/cli/view"
+	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
@@ -73,18 +75,22 @@ func (a *app) runDescribe(ctx context.Context, filters []api.Filter) error {
 	if a.output != outputText {
 		return a.printFound(found.objects, missing, filters, getOptions{})
 	}
-	related := map[string][]api.Object{} // by VPC; a global resource may relate to those of all VPCs
+	related := map[string][]api.Object{} // by scope
 	for i, o := range found.objects {
-		vpc := o.Resource.Metadata.VPC
-		if related[vpc] == nil {
-			if related[vpc], err = b.Get(ctx, api.Filter{VPC: vpc}); err != nil {
+		scope := o.Resource.Scope()
+		if related[scope] == nil && view.DescribesRelated(o.Resource.Kind) {
+			filter := api.Filter{VPC: scope}
+			if scope == model.SharedScope { // any VPC may refer to the resource
+				filter.VPC = model.AllVPCs
+			}
+			if related[scope], err = b.Get(ctx, filter); err != nil {
 				return err
 			}
 		}
 		if i > 0 {
 			a.printer.Printf("\n\n")
 		}
-		a.printer.Describe(o, withoutBuiltins(related[vpc]))
+		a.printer.Describe(o, withoutBuiltins(related[scope]))
 	}
 	return missing
 }

@@ -120,7 +120,7 @@ func checkEmptyResult(ctx context.Context, b backend, filter api.Filter) error {
 			return err
 		}
 	}
-	all, err := b.Get(ctx, api.Filter{Kind: filter.Kind})
+	all, err := b.Get(ctx, api.Filter{Kind: filter.Kind, VPC: filter.VPC})
 	if err != nil {
 		return err
 	}

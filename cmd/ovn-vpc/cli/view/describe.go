@@ -47,6 +47,16 @@ func titleToLabel(title string) string {
 	return strings.Join(words, " ")
 }
 
+// DescribesRelated reports whether Describe uses its candidates for a kind.
+func DescribesRelated(kind model.Kind) bool {
+	switch kind {
+	case model.KindVPC, model.KindTier, model.KindAttachment, model.KindGateway, model.KindSecurityGroup,
+		model.KindExternalNetwork, model.KindVirtualIP:
+		return true
+	}
+	return false
+}
+
 // Describe prints the details of a resource. Its children, such as the tiers of a VPC, are selected
 // from candidates.
 func (p *Printer) Describe(o api.Object, candidates []api.Object) {

@@ -23,6 +23,9 @@ type Source interface {
 	// LocatePorts returns the chassis to which the ports of a stored VPC are bound, by their resources.
 	// It omits the resources whose chassis is unknown.
 	LocatePorts(ctx context.Context, stored *model.Graph, vpc string) map[model.ID]string
+	// ReadRows returns the OVN rows that are labeled for a VPC, as they were at one moment. networks
+	// lists the external networks of its gateways.
+	ReadRows(ctx context.Context, vpc string, networks []model.ID) ([]nbdb.Row, error)
 	// TrafficDrift returns, by scope, the drift and the unmanaged rows that can change which packets pass.
 	TrafficDrift(ctx context.Context, scopes []string) (map[string][]api.DriftFinding, error)
 }

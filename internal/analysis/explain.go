@@ -2,6 +2,7 @@ package analysis
 
 import (
 	"context"
+	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/explain"
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -15,11 +16,40 @@ import (
 // from ovn-controller's log, ovn-trace and ovn-sbctl lflow-list. If set is not nil,
 // Explain also searches its planned rows and reports file positions.
 func (a *Analyzer) Explain(ctx context.Context, text string, set *model.Set) ([]api.Explanation, error) {
-	stored, err := a.readOwnedRows(ctx, "")
+	queries, ok := explain.ListLookups(text)
+	if !ok {
+		for _, table := range translate.Tables() {
+			queries = append(queries, nbdb.Query{Table: table})
+		}
+	}
+	for i := range queries {
+		queries[i].Includes = map[string]string{translate.KeyOwner: a.Owner}
+	}
+	stored, err := nbdb.Read(ctx, a.NB, queries...)
 	if err != nil {
 		return nil, err
 	}
 	return a.explainRows(ctx, text, set, stored)
+}
+
+// ExplainInVPC is like Explain, but reads and returns only the rows of one VPC, unless vpc is model.AllVPCs.
+func (a *Analyzer) ExplainInVPC(ctx context.Context, vpc, text string, set *model.Set) ([]api.Explanation, error) {
+	if vpc == model.AllVPCs {
+		return a.Explain(ctx, text, set)
+	}
+	networks, err := a.listNetworksByVPC(ctx, vpc)
+	if err != nil {
+		return nil, err
+	}
+	rows, err := a.Source.ReadRows(ctx, vpc, networks[vpc])
+	if err != nil {
+		return nil, err
+	}
+	found, err := a.explainRows(ctx, text, set, nbdb.NewState(rows...))
+	if err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(found, func(x api.Explanation) bool { return x.VPC != vpc }), nil
 }
 
 // ExplainVisible is like Explain, but reads only the rows of the VPCs that the Source lists, and of
@@ -29,34 +59,46 @@ func (a *Analyzer) ExplainVisible(ctx context.Context, text string, set *model.S
 	if err != nil {
 		return nil, err
 	}
-	gateways, err := a.Source.Get(ctx, api.Filter{Kind: model.KindGateway})
+	networks, err := a.listNetworksByVPC(ctx, model.AllVPCs)
 	if err != nil {
 		return nil, err
 	}
+	var rows []nbdb.Row
 	var queries []nbdb.Query
-	seen := map[string]bool{}
-	for _, gateway := range gateways {
-		if network := gateway.Resource.Spec.(*model.GatewaySpec).Network; !seen[network] {
-			seen[network] = true
-			queries = append(queries, a.networkQueries(model.NetworkID(network))...)
-		}
-	}
-	stored, err := nbdb.Read(ctx, a.NB, queries...)
-	if err != nil {
-		return nil, err
-	}
-	for _, vpc := range vpcs { // one transaction each, so that other requests get their turn
-		rows, err := a.readOwnedRows(ctx, vpc.Resource.Metadata.Name)
+	seen := map[model.ID]bool{}
+	for _, vpc := range vpcs {
+		name := vpc.Resource.Metadata.Name
+		own, err := a.Source.ReadRows(ctx, name, networks[name])
 		if err != nil {
 			return nil, err
 		}
-		for _, table := range translate.Tables() {
-			for _, row := range rows.Rows(table) {
-				stored.Put(row)
+		rows = append(rows, own...)
+		for _, network := range networks[name] {
+			if !seen[network] {
+				seen[network] = true
+				queries = append(queries, a.networkQueries(network)...)
 			}
 		}
 	}
-	return a.explainRows(ctx, text, set, stored)
+	shared, err := a.NB.Select(ctx, queries...)
+	if err != nil {
+		return nil, err
+	}
+	return a.explainRows(ctx, text, set, nbdb.NewState(append(rows, slices.Concat(shared...)...)...))
+}
+
+// listNetworksByVPC returns the external networks of the gateways of a VPC, or of model.AllVPCs.
+func (a *Analyzer) listNetworksByVPC(ctx context.Context, vpc string) (map[string][]model.ID, error) {
+	gateways, err := a.Source.Get(ctx, api.Filter{Kind: model.KindGateway, VPC: vpc})
+	if err != nil {
+		return nil, err
+	}
+	networks := map[string][]model.ID{}
+	for _, gateway := range gateways {
+		r := gateway.Resource
+		networks[r.Scope()] = append(networks[r.Scope()], model.NetworkID(r.Spec.(*model.GatewaySpec).Network))
+	}
+	return networks, nil
 }
 
 func (a *Analyzer) explainRows(ctx context.Context, text string, set *model.Set, stored *nbdb.State) ([]api.Explanation, error) {

@@ -64,4 +64,15 @@ func TestExplainFindsStoredAndPlannedRows(t *testing.T) {
 	stored, err := f.Analyzer().Explain(f.ctx, "v/a/ingress/10", nil)
 	require.NoError(t, err)
 	require.Equal(t, "a/rule 10", stored[0].Decision.String())
+
+	for vpc, count := range map[string]int{"v": 1, "other": 0} {
+		found, err := f.Analyzer().ExplainInVPC(f.ctx, vpc, stored[0].Row[:8], set)
+		require.NoError(t, err)
+		require.Len(t, found, count, vpc)
+	}
+	for _, text := range []string{strings.Repeat("x", 64), "a\x00b", "\xff"} { // the database rejects these as names
+		found, err := f.Analyzer().Explain(f.ctx, text, nil)
+		require.NoError(t, err)
+		require.Empty(t, found)
+	}
 }

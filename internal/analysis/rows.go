@@ -10,27 +10,19 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
-// readOwnedRows reads the installation's rows for a VPC, or for all VPCs if vpc is empty.
-func (a *Analyzer) readOwnedRows(ctx context.Context, vpc string) (*nbdb.State, error) {
-	labels := map[string]string{translate.KeyOwner: a.Owner}
-	if vpc != model.AllVPCs {
-		labels[translate.KeyVPC] = vpc
-	}
-	var queries []nbdb.Query
-	for _, table := range translate.Tables() {
-		queries = append(queries, nbdb.Query{Table: table, Includes: labels})
-	}
-	return nbdb.Read(ctx, a.NB, queries...)
-}
-
 // readDatapaths reads a VPC's rows and the unmanaged rows in its switches, routers and port groups. Of an
 // external network it reads only the switch and the localnet port, so that no trace can show a row
 // of another VPC.
 func (a *Analyzer) readDatapaths(ctx context.Context, g *model.Graph, vpc string) (*nbdb.State, error) {
-	state, err := a.readOwnedRows(ctx, vpc)
+	var networks []model.ID
+	for _, network := range model.ListNetworks(g, vpc) {
+		networks = append(networks, network.ID())
+	}
+	rows, err := a.Source.ReadRows(ctx, vpc, networks)
 	if err != nil {
 		return nil, err
 	}
+	state := nbdb.NewState(rows...)
 	var queries []nbdb.Query
 	parents := slices.Concat(state.Rows(nbdb.LogicalSwitchTable), state.Rows(nbdb.LogicalRouterTable), state.Rows(nbdb.PortGroupTable))
 	for _, row := range parents {
@@ -40,8 +32,8 @@ func (a *Analyzer) readDatapaths(ctx context.Context, g *model.Graph, vpc string
 			}
 		}
 	}
-	for _, network := range model.ListNetworks(g, vpc) {
-		queries = append(queries, a.networkQueries(network.ID())...)
+	for _, network := range networks {
+		queries = append(queries, a.networkQueries(network)...)
 	}
 	results, err := a.NB.Select(ctx, queries...)
 	if err != nil {

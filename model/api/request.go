@@ -48,6 +48,8 @@ type TraceRequest struct {
 // ExplainRequest is the request body of /v1/explain.
 type ExplainRequest struct {
 	Text string `json:"text"`
+	// VPC restricts the search to one VPC, unless it is empty.
+	VPC string `json:"vpc,omitempty"`
 	// Items is like TraceRequest.Items.
 	Items json.RawMessage `json:"items,omitempty"`
 }

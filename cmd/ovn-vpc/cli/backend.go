@@ -40,7 +40,7 @@ type backend interface {
 	Verify(ctx context.Context, set *model.Set, vpc string) (*api.VerifyReport, error)
 	Drift(ctx context.Context, vpc string, repair bool, wait api.Wait) (*api.DriftReport, error)
 	Trace(ctx context.Context, q api.TraceQuery) (*api.TraceReport, error)
-	Explain(ctx context.Context, text string, set *model.Set) ([]api.Explanation, error)
+	ExplainInVPC(ctx context.Context, vpc, text string, set *model.Set) ([]api.Explanation, error)
 	Close()
 }
 

@@ -5,11 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 
 	"github.com/spf13/cobra"
-
-	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
 const explainLong = `Describe the fields of a kind, or find the resource and rule that an OVN row,
@@ -61,7 +58,7 @@ func (a *app) newExplainCommand() *cobra.Command {
 	cmd.ValidArgsFunction = completeFirstArgs(1, completeFieldPath)
 	recursive := cmd.Flags().Bool("recursive", false, "List all nested fields of a kind, without descriptions")
 	paths := addFilenameFlag(cmd)
-	vpc := a.addVPCFlag(cmd, "Show only the rows of this VPC")
+	vpc := a.addVPCFlag(cmd, "Search only the rows of this VPC")
 	a.addOutputFlag(cmd, outputTable, outputJSON)
 	cmd.RunE = a.runWithTimeout(func(ctx context.Context, args []string) error {
 		text := args[0]
@@ -79,11 +76,10 @@ func (a *app) newExplainCommand() *cobra.Command {
 		}
 		return a.runAnalysis(ctx, *paths, withSouthbound, func(b backend, in analysisInput) error {
 			a.printer.PrintDiagnostics(in.warnings)
-			explanations, err := b.Explain(ctx, text, in.set)
+			explanations, err := b.ExplainInVPC(ctx, *vpc, text, in.set)
 			if err != nil {
 				return err
 			}
-			explanations = slices.DeleteFunc(explanations, func(e api.Explanation) bool { return *vpc != "" && e.VPC != *vpc })
 			if len(explanations) == 0 {
 				return errors.New("no managed OVN row matches the input")
 			}

@@ -116,15 +116,7 @@ func listRowNames(row nbdb.Row) []string {
 
 // findRows returns the distinct rows that a text mentions, in order.
 func (x *rowIndex) findRows(ctx context.Context, text string) ([]nbdb.Row, error) {
-	var (
-		namePattern       = regexp.MustCompile(`\bname="([^"]+)"`)
-		datapathPattern   = regexp.MustCompile(`(?:\bdp=|\bDatapath: )"([^"]+)"`)
-		tracedFlowPattern = regexp.MustCompile(`\bls_(?P<pipeline>in|out)_acl\w*(?: \([^)]*\))?: (?P<match>.*), priority (?P<priority>\d+)`)
-		listedFlowPattern = regexp.MustCompile(
-			`\(ls_(?P<pipeline>in|out)_acl\w*\s*\), priority=(?P<priority>\d+)\s*, match=\((?P<match>.*)\), action=`)
-		uuidPattern = regexp.MustCompile(`\b[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}\b`)
-		hintPattern = regexp.MustCompile(`^(?:0x)?([0-9a-f]{8})$`)
-	)
+	p := patterns()
 	var found []nbdb.Row
 	seen := map[string]bool{}
 	add := func(rows []nbdb.Row) {
@@ -141,22 +133,22 @@ func (x *rowIndex) findRows(ctx context.Context, text string) ([]nbdb.Row, error
 			return nil, err
 		}
 		line = strings.TrimSpace(line)
-		if m := datapathPattern.FindStringSubmatch(line); m != nil {
+		if m := p.datapath.FindStringSubmatch(line); m != nil {
 			datapath = m[1]
 		}
 		add(x.byName[strings.TrimLeft(line, "$@")])
-		for _, m := range namePattern.FindAllStringSubmatch(line, -1) {
+		for _, m := range p.name.FindAllStringSubmatch(line, -1) {
 			add(x.byName[m[1]])
 		}
-		if m := hintPattern.FindStringSubmatch(line); m != nil {
+		if m := p.hint.FindStringSubmatch(line); m != nil {
 			add(x.byID[m[1]])
 		} else if label, err := strconv.ParseUint(line, 10, 32); err == nil {
 			add(x.byID[fmt.Sprintf("%08x", label)])
 		}
-		for _, uuid := range uuidPattern.FindAllString(line, -1) {
+		for _, uuid := range p.uuid.FindAllString(line, -1) {
 			add(x.byID[uuid])
 		}
-		for _, pattern := range []*regexp.Regexp{tracedFlowPattern, listedFlowPattern} {
+		for _, pattern := range []*regexp.Regexp{p.tracedFlow, p.listedFlow} {
 			if m := pattern.FindStringSubmatch(line); m != nil {
 				group := func(name string) string { return m[pattern.SubexpIndex(name)] }
 				add(x.findFlowACLs(datapath, group("pipeline")+group("priority"), group("match")))

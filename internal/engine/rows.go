@@ -1,0 +1,26 @@
+package engine
+
+import (
+	"context"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/store"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/translate"
+)
+
+// ReadRows implements analysis.Source. It bypasses the Authorizer.
+func (e *Engine) ReadRows(ctx context.Context, vpc string, networks []model.ID) (rows []nbdb.Row, err error) {
+	// The records of the networks suffice to find the VPC's rows on their switches, which all VPCs share.
+	selection := store.Selection{Scopes: []string{vpc}, IDs: networks, Tables: translate.Tables()}
+	err = e.store().Read(ctx, selection, func(snap *store.Snapshot) error {
+		rows = nil
+		for _, row := range snap.Rows {
+			if row.IDs()[translate.KeyVPC] == vpc {
+				rows = append(rows, row)
+			}
+		}
+		return nil
+	})
+	return rows, err
+}

@@ -27,6 +27,7 @@ func TestCost(t *testing.T) {
 		"GroupsAreIndependentOfSize":    testGroupTraffic,
 		"IdleServerWritesOnlyProbes":    testIdleServer,
 		"GetAvoidsScans":                testScans,
+		"CommandsCostOneVPC":            testCommands,
 		"DriftPassScansOnce":            testDriftPass,
 	} {
 		t.Run(name, func(t *testing.T) {

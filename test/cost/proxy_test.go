@@ -146,8 +146,10 @@ func (p *proxy) count(m message, size int, pending map[any]string) (err error) {
 		delete(pending, m.ID)
 	case strings.HasPrefix(m.Method, "monitor") && m.Params[0] == p.database:
 		pending[m.ID] = m.Method
-		for table := range m.Params[2].(Object) {
-			c.Scans = append(c.Scans, table)
+		for table, request := range m.Params[2].(Object) {
+			if loadsInitialRows(request) {
+				c.Scans = append(c.Scans, table)
+			}
 		}
 	case strings.HasPrefix(m.Method, "update"):
 		for _, rows := range m.Params[len(m.Params)-1].(Object) {
@@ -158,6 +160,15 @@ func (p *proxy) count(m message, size int, pending map[any]string) (err error) {
 	}
 	p.counted.Bytes += size
 	return err
+}
+
+// loadsInitialRows reports whether a monitor request for one table examines its rows (RFC 7047, 4.1.5).
+func loadsInitialRows(request any) bool {
+	if list, isList := request.([]any); isList {
+		return slices.ContainsFunc(list, loadsInitialRows)
+	}
+	selected, _ := request.(Object)["select"].(Object)
+	return selected["initial"] != false
 }
 
 func (c *traffic) addOperation(op Object) {

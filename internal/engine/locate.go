@@ -18,7 +18,7 @@ func (e *Engine) LocatePorts(ctx context.Context, stored *model.Graph, vpc strin
 		sources[i].Port = translate.StatusSourceOf(e.Owner, r).Port
 	}
 	states := make([]model.OVNState, len(resources))
-	e.logSouthboundError(readSouthboundStates(ctx, e.SB, sources, states))
+	e.logSouthboundError(readSouthboundStates(ctx, e.SB, stored, resources, sources, states))
 
 	chassis := map[model.ID]string{}
 	for i, state := range states {

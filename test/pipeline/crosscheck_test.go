@@ -131,7 +131,7 @@ func (c *checker) checkExpectations(ctx context.Context, expectations oracle.Man
 // newCachingAnalyzer returns an analyzer that reads everything only once, because decoding rows dominates the cost of a trace.
 func (env *testEnv) newCachingAnalyzer() *analysis.Analyzer {
 	analyzer := engine.New(&cachedDatabase{env.client, map[string][][]nbdb.Row{}}, "default", "cli").Analyzer()
-	analyzer.Source = &cachedSource{analyzer.Source, map[string]*model.Graph{}}
+	analyzer.Source = &cachedSource{analyzer.Source, map[string]*model.Graph{}, map[string][]nbdb.Row{}}
 	return analyzer
 }
 
@@ -153,6 +153,7 @@ func (db *cachedDatabase) Select(ctx context.Context, queries ...nbdb.Query) (_ 
 type cachedSource struct {
 	source analysis.Source
 	graphs map[string]*model.Graph
+	rows   map[string][]nbdb.Row
 }
 
 func (s *cachedSource) Preview(ctx context.Context, _ *model.Set, vpc string) (_ *model.Graph, _ diag.Diagnostics, err error) {
@@ -160,6 +161,13 @@ func (s *cachedSource) Preview(ctx context.Context, _ *model.Set, vpc string) (_
 		s.graphs[vpc], _, err = s.source.Preview(ctx, nil, vpc)
 	}
 	return s.graphs[vpc], nil, err
+}
+
+func (s *cachedSource) ReadRows(ctx context.Context, vpc string, networks []model.ID) (_ []nbdb.Row, err error) {
+	if s.rows[vpc] == nil {
+		s.rows[vpc], err = s.source.ReadRows(ctx, vpc, networks)
+	}
+	return s.rows[vpc], err
 }
 
 // Get returns nothing, because each query names its VPC.

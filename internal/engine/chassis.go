@@ -137,7 +137,7 @@ func (e *Engine) Chassis(ctx context.Context) ([]api.Chassis, error) {
 
 // ReadChassis is like Chassis, but relies on earlier probes. It neither writes nor waits.
 func (e *Engine) ReadChassis(ctx context.Context) ([]api.Chassis, error) {
-	return e.listChassis(ctx, e.readHealth)
+	return e.listChassis(ctx, func(ctx context.Context) (*Health, error) { return e.readHealth(ctx) })
 }
 
 func (e *Engine) listChassis(ctx context.Context, getHealth func(context.Context) (*Health, error)) ([]api.Chassis, error) {

@@ -43,6 +43,7 @@ linters:
           allow:
             - github.com/ovn-vpc/ovn-vpc/model
             - github.com/ovn-vpc/ovn-vpc/nbdb/txn
+            - github.com/ovn-vpc/ovn-vpc/internal/progress
             - github.com/ovn-vpc/ovn-vpc/internal/tlsfiles
           deny: *upward
         translate:

@@ -1,0 +1,58 @@
+package progress
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestReportReachesAllObservers(t *testing.T) {
+	Report(t.Context(), "nobody listens")
+	require.False(t, IsObserved(t.Context()))
+
+	var seen []string
+	ctx := WithObserver(t.Context(), func(status string) { seen = append(seen, "outer: "+status) })
+	ctx, cancel := WithTimeout(ctx, time.Hour)
+	defer cancel()
+	ctx = WithObserver(ctx, func(status string) { seen = append(seen, "inner: "+status) })
+	Report(ctx, "%d%% done", 5)
+	require.Equal(t, []string{"inner: 5% done", "outer: 5% done"}, seen)
+}
+
+func TestRestartPostponesTheTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		child, cancelChild := context.WithCancel(ctx)
+		defer cancelChild()
+		for range 10 {
+			time.Sleep(50 * time.Second) // on the fake clock
+			ctx.Restart()
+		}
+		require.NoError(t, child.Err())
+
+		expected := time.Now().Add(time.Minute)
+		<-child.Done()
+		require.Equal(t, expected, time.Now())
+		require.ErrorIs(t, child.Err(), context.DeadlineExceeded)
+
+		ctx.Restart()
+		deadline, _ := child.Deadline()
+		require.Equal(t, expected, deadline)
+		require.ErrorIs(t, ctx.Err(), context.DeadlineExceeded)
+	})
+}
+
+func TestTimeoutEndsWithItsParent(t *testing.T) {
+	parent, cancelParent := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := WithTimeout(parent, time.Hour)
+	defer cancel()
+	expected, _ := parent.Deadline()
+	deadline, _ := ctx.Deadline()
+	require.Equal(t, expected, deadline)
+	cancelParent()
+	require.ErrorIs(t, ctx.Err(), context.Canceled)
+}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reject"
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/resultsize"
+	"github.com/ovn-vpc/ovn-vpc/internal/progress"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
@@ -22,7 +23,8 @@ func (a *Analyzer) Exposure(ctx context.Context, set *model.Set, vpc string) (*a
 		return nil, err
 	}
 	report := &api.ExposureReport{Items: []api.Exposure{}, Diagnostics: warnings}
-	for _, vpc := range vpcs {
+	for i, vpc := range vpcs {
+		progress.ReportVPCs(ctx, "analyzing", i, len(vpcs))
 		policy, err := buildPolicy(g, vpc, a.CanView)
 		if err != nil {
 			return nil, err

@@ -8,6 +8,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reject"
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/resultsize"
+	"github.com/ovn-vpc/ovn-vpc/internal/progress"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
@@ -25,7 +26,8 @@ func (a *Analyzer) Reach(ctx context.Context, set *model.Set, o api.ReachOptions
 	}
 	report := &api.ReachReport{VPCs: []*api.ReachResult{}, Diagnostics: warnings}
 	var missing *api.NotFoundError
-	for _, vpc := range vpcs {
+	for i, vpc := range vpcs {
+		progress.ReportVPCs(ctx, "analyzing", i, len(vpcs))
 		result, err := a.computeReach(ctx, g, vpc, o)
 		if err := ctx.Err(); err != nil {
 			return nil, err

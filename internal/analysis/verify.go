@@ -6,6 +6,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reject"
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/resultsize"
+	"github.com/ovn-vpc/ovn-vpc/internal/progress"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
@@ -23,7 +24,8 @@ func (a *Analyzer) Verify(ctx context.Context, set *model.Set, vpc string) (*api
 		return nil, err
 	}
 	report := &api.VerifyReport{Expectations: []api.Verdict{}, Diagnostics: warnings}
-	for _, vpc := range vpcs {
+	for i, vpc := range vpcs {
+		progress.ReportVPCs(ctx, "analyzing", i, len(vpcs))
 		verdicts, err := verifyVPC(ctx, g, vpc, a.CanView)
 		if err != nil {
 			return nil, err

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/plan"
+	"github.com/ovn-vpc/ovn-vpc/internal/progress"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
@@ -53,9 +54,7 @@ func (op *operation) commitSteps(ctx context.Context, p *plan.Plan, first int) e
 		if s.changesShared() { // the other VPCs of a large apply must not prolong the pause
 			op.resumeOthers(ctx)
 		}
-		if op.Progress != nil {
-			op.Progress(s.number+1, len(steps))
-		}
+		progress.Report(ctx, "committed %d of %d transactions", s.number+1, len(steps))
 	}
 	op.final = p
 	return nil

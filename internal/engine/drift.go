@@ -8,6 +8,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/drift"
 	"github.com/ovn-vpc/ovn-vpc/internal/plan"
+	"github.com/ovn-vpc/ovn-vpc/internal/progress"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
@@ -21,6 +22,7 @@ const restoredProblem = "the northbound database was restored with new row UUIDs
 // Drift compares the rows of a VPC, or of model.AllVPCs, with their records. With
 // repair it corrects them, VPC by VPC. The report lists the findings before the
 // repair, and may accompany an error. Only a repair of all VPCs recovers from store.ErrRestored.
+// All VPCs are read in batches, so the report does not describe a single moment.
 func (e *Engine) Drift(ctx context.Context, vpc string, repair bool, wait api.Wait) (*api.DriftReport, error) {
 	run := e.checkDrift
 	if repair {
@@ -90,6 +92,7 @@ func (e *Engine) recoverUUIDs(ctx context.Context) (committed int, _ error) {
 			_, err = e.commit(ctx, step[i], false)
 			if err == nil {
 				committed++
+				progress.Report(ctx, "recovering the restored database: %d transactions", committed)
 			}
 		}
 		first := step[0].Rows[0].UUID
@@ -130,32 +133,56 @@ func (e *Engine) waitBeforeRecoveryStep(ctx context.Context, t txn.Transaction) 
 
 // checkDrift is Drift without repair, for a database whose rows have the correct UUIDs.
 func (e *Engine) checkDrift(ctx context.Context, vpc string, wait api.Wait) (*api.DriftReport, error) {
-	op := e.newDriftOperation(scopesOf(vpc), drift.Detect)
-	if _, err := op.preview(ctx); err != nil {
-		return op.report, err
+	batches, err := e.listDriftBatches(ctx, scopesOf(vpc))
+	if err != nil {
+		return nil, err
 	}
-	return op.report, e.waitFor(ctx, wait, 0, ScopeOfDrift(vpc, op.report))
+	check, err := checkBatches(ctx, batches, e.newBatchOperation)
+	if err != nil {
+		return nil, err
+	}
+	if err := e.awaitOrFail(ctx, wait, 0, ScopeOfDrift(vpc, &check.report)); err != nil {
+		return &check.report, fmt.Errorf("waiting for %s failed: %w", wait, err)
+	}
+	return &check.report, nil
 }
 
 // repairDrift is Drift with repair, for a database whose rows have the correct UUIDs.
 func (e *Engine) repairDrift(ctx context.Context, vpc string, wait api.Wait) (*api.DriftReport, error) {
-	op := e.newDriftOperation(scopesOf(vpc), drift.Detect)
-	result, err := op.executeAndWait(ctx, wait)
-	report := op.report
-	if report == nil { // no attempt got as far as the comparison
+	batches, err := e.listDriftBatches(ctx, scopesOf(vpc))
+	if err != nil {
 		return nil, err
 	}
-	report.Result = *result
+	// The repair of one batch can change the findings of the next, so all are checked first.
+	var before *driftCheck
+	if len(batches) > 1 && !e.DryRun {
+		before, err = checkBatches(ctx, batches, e.newBatchOperation)
+		if err != nil {
+			return nil, err
+		}
+		batches = before.drifted
+	}
+	repair, err := e.repairBatches(ctx, vpc, batches, wait)
+	report := &repair.report
+	if before != nil {
+		report.Findings = before.report.Findings
+		report.Notes = before.report.Notes
+	} else if !repair.compared {
+		return nil, err
+	}
 	findings := len(report.Findings)
 	if e.DryRun {
 		report.DryRun = true
-		report.Repaired = findings > 0 && findings == op.latest.Repairable && op.latest.Blocked == nil
+		report.Repaired = err == nil && findings > 0 && findings == repair.repairable && repair.blocked == nil
 	}
-	if err := cmp.Or(err, op.latest.Blocked); err != nil {
+	if err != nil {
 		return report, err
 	}
-	// After a conflict, another process may have made the repair.
-	mayBeRepaired := result.Changed() || op.attempt > 0
+	if err := cmp.Or(e.waitFor(ctx, wait, repair.nbCfg, report.Result.WaitScope), repair.blocked); err != nil {
+		return report, err
+	}
+	// After a conflict, or since the first check, another process may have made the repair.
+	mayBeRepaired := report.Result.Changed() || repair.retried || before != nil
 	if e.DryRun || findings == 0 || !mayBeRepaired {
 		return report, nil
 	}
@@ -167,7 +194,7 @@ func (e *Engine) repairDrift(ctx context.Context, vpc string, wait api.Wait) (*a
 	return report, nil
 }
 
-// scopesOf converts a VPC, or model.AllVPCs, to the argument of newDriftOperation.
+// scopesOf converts a VPC, or model.AllVPCs, to the argument of listDriftBatches.
 func scopesOf(vpc string) []string {
 	if vpc == model.AllVPCs {
 		return nil
@@ -192,7 +219,7 @@ func (op *driftOperation) check(ctx context.Context) (*drift.Result, error) {
 // detectFunc is drift.Detect or drift.DetectWithAllGroups.
 type detectFunc func(context.Context, nbdb.Database, *store.Snapshot, plan.Request) (*drift.Result, error)
 
-// newDriftOperation returns the repair of the scopes, or of all if there are none.
+// newDriftOperation returns the repair of the scopes. There must be at least one.
 func (e *Engine) newDriftOperation(scopes []string, detect detectFunc) *driftOperation {
 	op := &driftOperation{}
 	build := func(ctx context.Context, snap *store.Snapshot, r plan.Request) (*plan.Plan, error) {
@@ -210,11 +237,9 @@ func (e *Engine) newDriftOperation(scopes []string, detect detectFunc) *driftOpe
 	}
 	options := Options{
 		Manager:       e.Manager,
-		Progress:      e.Progress,
 		ChangeOptions: api.ChangeOptions{DryRun: e.DryRun},
 	}
 	op.operation = e.With(options).newOperation(noRevision, ids, build)
-	op.selection.All = len(scopes) == 0
 	op.selection.Tables = translate.Tables()
 	op.checkExpiry = nil
 	op.request.Scopes = scopes

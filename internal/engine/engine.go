@@ -65,8 +65,6 @@ type Options struct {
 	ConfirmWithin time.Duration
 	// AwaitsChassis requests the WaitScope of results, for a caller that calls Await with api.WaitHV.
 	AwaitsChassis bool
-	// Progress, if not nil, is called after each committed transaction.
-	Progress func(done, total int)
 	// Skipped, if not nil, is called for each corrupt record that Get or Export omits.
 	Skipped func(vpc string, d diag.Diagnostic)
 }

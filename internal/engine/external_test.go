@@ -103,7 +103,7 @@ func TestTierChangeCannotRouteAFloatingIPsTarget(t *testing.T) {
 func TestApplyReleasesAddressesBeforeTheirNextUse(t *testing.T) {
 	f := newFixture(t, shop+connected+floatingIP("f", address12))
 	peer := f.newPeer()
-	f.Progress = func(int, int) { peer.requireConsistent() }
+	f.afterEachCommit(func() { peer.requireConsistent() })
 	for _, holder := range []string{"lab/f", "shop/f"} {
 		require.NoError(t, f.tryPrune(shop+connected+floatingIP(holder, address12)))
 	}
@@ -193,7 +193,7 @@ func TestPruneRenamesGatewaysAndTheirTiers(t *testing.T) {
 	}
 	f := newFixture(t, named("old"))
 	peer, address := f.newPeer(), specOf[*model.FloatingIPSpec](f, "FloatingIP f").Address
-	f.Progress = func(int, int) { peer.requireConsistent() }
+	f.afterEachCommit(func() { peer.requireConsistent() })
 	f.nbctl("lr-route-add", "shop/gateway.c", "172.16.0.0/16", "192.168.0.2")
 	requireCode(t, f.tryPrune(named("new")), diag.CodeInUse, "would destroy the unmanaged")
 	f.nbctl("lr-route-del", "shop/gateway.c", "172.16.0.0/16")

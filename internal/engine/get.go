@@ -114,6 +114,17 @@ func (e *Engine) reportCorrupt(snap *store.Snapshot, f api.Filter) error {
 	return nil
 }
 
+// ReadAll calls fn with the readable resources of all VPCs. fn must not modify the graph.
+func (e *Engine) ReadAll(ctx context.Context, fn func(*model.Graph)) error {
+	return e.store().Read(ctx, store.Selection{All: true}, func(snap *store.Snapshot) error {
+		if err := snap.CheckKnown(); err != nil {
+			return err
+		}
+		fn(snap.Graph)
+		return nil
+	})
+}
+
 // Export returns the resources of a VPC, or of model.AllVPCs, with their allocated
 // values and the Shared resources they need. Applying them reproduces the state.
 func (e *Engine) Export(ctx context.Context, vpc string) (resources []*model.Resource, err error) {

@@ -6,12 +6,14 @@ import (
 	"errors"
 	"io"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/ovn-vpc/ovn-vpc/internal/progress"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
 )
@@ -173,4 +175,13 @@ func repeat(count int, step func(i int) action) action {
 		}
 		return err
 	}
+}
+
+// afterEachCommit calls fn after each transaction of the fixture's later changes.
+func (f *fixture) afterEachCommit(fn func()) {
+	f.ctx = progress.WithObserver(f.ctx, func(status string) {
+		if strings.HasPrefix(status, "committed ") {
+			fn()
+		}
+	})
 }

@@ -114,7 +114,7 @@ func TestOversizedChangeKeepsMembersFiltered(t *testing.T) {
 	testflag.LongOnly(t)
 	f := newFixture(t, shop)
 	f.nbctl("set", "NB_Global", ".", "options:max_tunid=16711680")
-	f.Progress = func(int, int) {
+	f.afterEachCommit(func() {
 		rows := nbdb.NewState(f.rows(nbdb.LogicalSwitchTable, nbdb.PortGroupTable)...)
 		ports, memberships := 0, 0
 		for _, sw := range nbdb.All[*nbdb.LogicalSwitch](rows) {
@@ -124,7 +124,7 @@ func TestOversizedChangeKeepsMembersFiltered(t *testing.T) {
 			memberships += len(group.Ports)
 		}
 		require.Equal(t, 4*ports, memberships)
-	}
+	})
 	f.intercept()
 	members := strings.ReplaceAll(attachments("a", "big", 10_000), "tier: big", "tier: big, securityGroups: [g]")
 	f.apply(securityGroup("g") + tier("big", "10.0.128.0/17") + members)

@@ -262,12 +262,16 @@ func (op *operation) execute(ctx context.Context) error {
 	case op.lostReply != nil && !errors.Is(err, op.lostReply):
 		return fmt.Errorf("%w; the retry failed: %v", op.lostReply, err)
 	case op.result.Changed():
-		return fmt.Errorf("the change was only partly committed: %w", err)
+		return partlyCommitted(err)
 	case errors.As(err, &invalid):
 		op.clearFailures()
 		invalid.Diagnostics = slices.Concat(op.warnings, invalid.Diagnostics)
 	}
 	return err
+}
+
+func partlyCommitted(err error) error {
+	return fmt.Errorf("the change was only partly committed: %w", err)
 }
 
 // prepareRetry returns err if another attempt may succeed, and otherwise a permanent error.

@@ -107,7 +107,7 @@ func TestLinkedVPCsCommitTogether(t *testing.T) {
 func TestTransitSwitchesAreNotReplacedInOneTransaction(t *testing.T) {
 	f := newFixture(t, shop+opsVPC+zooVPC+link("shop", "ops")+peering("zoo", "shop")+publicNetwork(10, 13)+gateway("ops/g"))
 	observer := f.newPeer()
-	f.Progress = func(int, int) { observer.requireConsistent() }
+	f.afterEachCommit(func() { observer.requireConsistent() })
 	for _, next := range []string{webTier, peering("shop", "ops"), peering("shop", "zoo"), document("Peering renamed", "peer: zoo")} {
 		p, err := f.Plan(f.ctx, load(shop+next), true)
 		require.NoError(t, err)
@@ -141,7 +141,7 @@ func generatePeers(random *rand.Rand) (text string) {
 func TestRandomPeerChangesKeepEveryCommitConsistent(t *testing.T) {
 	f, random := newFixture(t, publicNetwork(10, 99)), testflag.Rand(t.Name())
 	observer := f.newPeer()
-	f.Progress = func(int, int) { observer.requireConsistent() }
+	f.afterEachCommit(func() { observer.requireConsistent() })
 	requireAcceptable := func(err error) {
 		if err != nil {
 			requireError[*api.InvalidError](t, err, "overlaps")

@@ -220,7 +220,7 @@ func TestAppliesAcrossVPCsKeepInvariants(t *testing.T) {
 	for run := range testflag.Cases(1, 5) {
 		f.run(fmt.Sprint(run), randomBase, func(t *testing.T, f *fixture) {
 			g, peer := generator{testflag.Rand(t.Name())}, f.newPeer()
-			f.Progress = func(int, int) { peer.requireValidRecords() }
+			f.afterEachCommit(func() { peer.requireValidRecords() })
 			for committed := 0; committed < 15; {
 				text, prune := g.drawSet(f)
 				result, err := f.Apply(f.ctx, load(text), prune, api.WaitNone)

@@ -15,6 +15,8 @@ type ScopeDrift struct {
 	Found, Remaining []api.DriftFinding
 	// Repaired is set if this call committed a repair. It is not set if another process was first.
 	Repaired bool
+	// AffectsTraffic is set if a remaining finding or note can change which packets pass.
+	AffectsTraffic bool
 }
 
 // CheckWritable returns the error with which every change would fail, if any.
@@ -48,7 +50,7 @@ func (e *Engine) ReconcileScope(ctx context.Context, inventory *store.Inventory,
 	if err != nil {
 		return nil, err
 	}
-	result := &ScopeDrift{Found: before.Report.Findings, Remaining: before.Report.Findings}
+	result := &ScopeDrift{Found: before.Report.Findings, Remaining: before.Report.Findings, AffectsTraffic: len(before.Traffic) > 0}
 	if !repair || len(result.Found) == 0 {
 		return result, nil
 	}
@@ -64,5 +66,6 @@ func (e *Engine) ReconcileScope(ctx context.Context, inventory *store.Inventory,
 		return result, cmp.Or(repairErr, err)
 	}
 	result.Remaining = after.Report.Findings
+	result.AffectsTraffic = len(after.Traffic) > 0
 	return result, cmp.Or(repairErr, after.Blocked)
 }

@@ -28,10 +28,10 @@ func TestTierRenameIsConsistentBetweenTransactions(t *testing.T) {
 	} {
 		f.runFromEachSource(name, shopWithTier("old")+attachment("a", "old", claims), func(t *testing.T, f *fixture) {
 			peer := f.newPeer()
-			f.Progress = func(int, int) {
+			f.afterEachCommit(func() {
 				peer.requireConsistent()
 				peer.requireExpectationsHold()
-			}
+			})
 			f.intercept(hooks...)
 			require.NoError(t, f.tryPrune(renamed))
 			require.EqualValues(t, 2, f.db.committed.Load())

@@ -255,3 +255,10 @@ func TestVirtualIPReportsHolder(t *testing.T) {
 	require.Equal(t, "b", get().Holder)
 	require.Equal(t, get(), f.edit(put(vip)).Object.Status)
 }
+
+func TestFailedWaitOfAReadMentionsNoCommit(t *testing.T) {
+	f := newFixture(t, "")
+	f.intercept(func(func() error) error { return errLost })
+	_, err := f.Drift(f.ctx, model.AllVPCs, false, api.WaitSB)
+	require.EqualError(t, err, "waiting for sb failed: incrementing nb_cfg: no response from the database: unexpected EOF")
+}

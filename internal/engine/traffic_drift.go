@@ -9,19 +9,45 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
+// DriftInspection is the result of InspectDrift.
+type DriftInspection struct {
+	Findings []api.DriftFinding
+	// Traffic lists, by scope, the findings and notes that can change which packets pass. Each has a Fix.
+	Traffic map[string][]api.DriftFinding
+}
+
 // InspectDrift finds the drift of the scopes, or of all if there are none, and classifies it by its
-// effect on traffic. It writes nothing, and bypasses the Authorizer. With scopes, it may miss
-// their stray rows (see store.Selection).
-func (e *Engine) InspectDrift(ctx context.Context, scopes []string) (*drift.Result, error) {
-	op := e.newDriftOperation(scopes, drift.DetectWithAllGroups)
+// effect on traffic. It writes nothing, and bypasses the Authorizer.
+func (e *Engine) InspectDrift(ctx context.Context, scopes []string) (*DriftInspection, error) {
+	return e.inspectDrift(ctx, scopes, e.newInspection)
+}
+
+func (e *Engine) inspectDrift(ctx context.Context, scopes []string, newOperation newDriftFunc) (*DriftInspection, error) {
+	batches, err := e.listDriftBatches(ctx, scopes)
+	if err != nil {
+		return nil, err
+	}
+	check, err := checkBatches(ctx, batches, newOperation)
+	if err != nil {
+		return nil, err
+	}
+	return &DriftInspection{Findings: check.report.Findings, Traffic: check.traffic}, nil
+}
+
+func (e *Engine) newInspection(batch driftBatch) *driftOperation {
+	op := e.newDriftOperation(batch.scopes, drift.DetectWithAllGroups)
+	op.selection.Inventory = batch.inventory
 	op.request.Checks.Referrers = false // the check only finds the rows that would block a repair
-	op.selection.Search = nil           // the rows of other VPCs and tools are not on the path of the scopes' packets
-	return op.check(ctx)
+	return op
 }
 
 // TrafficDrift implements analysis.Source.
 func (e *Engine) TrafficDrift(ctx context.Context, scopes []string) (map[string][]api.DriftFinding, error) {
-	found, err := e.InspectDrift(ctx, scopes)
+	found, err := e.inspectDrift(ctx, scopes, func(batch driftBatch) *driftOperation {
+		op := e.newInspection(batch)
+		op.selection.Search = nil // the rows of other VPCs and tools are not on the path of the scopes' packets
+		return op
+	})
 	if errors.Is(err, store.ErrRestored) {
 		all := map[string][]api.DriftFinding{}
 		for _, scope := range scopes {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/progress"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
@@ -22,22 +23,38 @@ func (e *Engine) Bump(ctx context.Context) (nbCfg int, err error) {
 	if e.DryRun {
 		return 0, nil
 	}
-	if nbCfg, err = e.NB.Commit(ctx, txn.Transaction{}, true); err != nil {
+	nbCfg, err = e.NB.Commit(ctx, txn.Transaction{}, true)
+	if lost, ok := errors.AsType[*nbdb.UnknownOutcomeError](err); ok {
+		err = lostBumpError{lost}
+	}
+	if err != nil {
 		return 0, fmt.Errorf("incrementing nb_cfg: %w", err)
 	}
 	return nbCfg, nil
 }
 
-// waitFor is Await for the CLI: it returns an error that names the lagging components.
+// lostBumpError rewords a lost reply to Bump. Reads increment nb_cfg too, so their errors must not mention a commit.
+type lostBumpError struct{ lost *nbdb.UnknownOutcomeError }
+
+func (e lostBumpError) Error() string { return "no response from the database: " + e.lost.Err.Error() }
+
+func (e lostBumpError) Unwrap() error { return e.lost }
+
+// waitFor is awaitOrFail after a write.
 func (e *Engine) waitFor(ctx context.Context, wait api.Wait, nbCfg int, scope api.WaitScope) error {
-	pending, err := e.Await(ctx, wait, nbCfg, scope)
-	if pending != nil {
-		err = fmt.Errorf("%s: %w", pending, context.DeadlineExceeded)
-	}
-	if err != nil {
+	if err := e.awaitOrFail(ctx, wait, nbCfg, scope); err != nil {
 		return fmt.Errorf("the change is in the northbound database, but waiting for %s failed: %w", wait, err)
 	}
 	return nil
+}
+
+// awaitOrFail is Await for the CLI: it returns an error that names the lagging components.
+func (e *Engine) awaitOrFail(ctx context.Context, wait api.Wait, nbCfg int, scope api.WaitScope) error {
+	pending, err := e.Await(ctx, wait, nbCfg, scope)
+	if pending != nil {
+		return fmt.Errorf("%s: %w", pending, context.DeadlineExceeded)
+	}
+	return err
 }
 
 // Await waits until the change with this nb_cfg has propagated, or all earlier changes if nbCfg is 0.
@@ -53,7 +70,9 @@ func (e *Engine) Await(ctx context.Context, wait api.Wait, nbCfg int, scope api.
 			return nil, err
 		}
 	}
+	progress.Report(ctx, "waiting for ovn-northd")
 	if err = e.NB.WaitCfg(ctx, "sb_cfg", nbCfg); err == nil && wait == api.WaitHV {
+		progress.Report(ctx, "waiting for the hypervisors")
 		err = e.waitForChassis(ctx, nbCfg, scope)
 	}
 	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {

@@ -18,6 +18,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/progress"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
@@ -307,7 +308,11 @@ func (p *planner) planScopes(ctx context.Context) error {
 			writer.ExpectGuards(sp.reads)
 		}
 	}
+	planned := 0
+	total := countVPCs(p.sortedScopes())
 	for _, g := range groups {
+		progress.ReportVPCs(ctx, "planning", planned, total)
+		planned += countVPCs(g.scopes)
 		if err := g.compareRows(ctx); err != nil {
 			return err
 		}
@@ -329,6 +334,15 @@ func (p *planner) planScopes(ctx context.Context) error {
 		return err
 	}
 	return api.Invalid(p.plan.Diagnostics)
+}
+
+func countVPCs(scopes []*scopePlanner) (count int) {
+	for _, sp := range scopes {
+		if sp.scope != model.SharedScope {
+			count++
+		}
+	}
+	return count
 }
 
 func (p *planner) report(found ...diag.Diagnostic) {

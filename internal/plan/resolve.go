@@ -9,6 +9,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/progress"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
@@ -215,6 +216,8 @@ func (p *planner) allocateValues(ctx context.Context) error {
 		}
 	}
 	allocator := model.Allocator{Released: p.indexReleased(), Held: p.snap.ClaimRows(), Salt: p.request.Salt}
+	spansVPCs := countVPCs(p.sortedScopes()) > 1
+	done := 0
 	for _, kind := range model.Kinds() { // a kind can use the allocated values of earlier kinds
 		for _, m := range puts {
 			if m.ID.Kind == kind {
@@ -225,6 +228,10 @@ func (p *planner) allocateValues(ctx context.Context) error {
 				allocated, found := allocator.Allocate(p.changes[m.ID].after, m.Resource)
 				p.setDesired(m.ID, allocated)
 				p.report(found...)
+				done++
+				if spansVPCs {
+					progress.Report(ctx, "allocating addresses: %d of %d resources", done, len(puts))
+				}
 			}
 		}
 	}
@@ -379,7 +386,11 @@ func (p *planner) validateDesired(ctx context.Context) error {
 	validator.Untracked = p.snap.NewReadSet().View(p.plan.Desired)
 	validator.Stored = p.snap.Graph
 	seen := map[diag.Diagnostic]bool{} // two scopes may validate the same dependent
-	for _, sp := range p.sortedScopes() {
+	scopes := p.sortedScopes()
+	for i, sp := range scopes {
+		if len(p.inputs) > 0 {
+			progress.ReportVPCs(ctx, "validating", countVPCs(scopes[:i]), countVPCs(scopes))
+		}
 		resources := sp.dependents
 		for _, c := range sp.affected {
 			isRequestedStructure := c.isVersioned() && sp.isRequested()

@@ -8,6 +8,7 @@ import (
 
 	"github.com/tidwall/btree"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/progress"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/translate"
@@ -101,6 +102,7 @@ func (s Store) addToInventory(ctx context.Context, inv *Inventory, hasCache bool
 		if hasCache && nbdb.IsRoot(table) {
 			continue
 		}
+		progress.Report(ctx, "listing the rows of %s", table)
 		results, err := s.DB.Select(ctx, labelsQuery(table, labels))
 		if err != nil {
 			return err

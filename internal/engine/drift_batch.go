@@ -1,0 +1,218 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/drift"
+	"github.com/ovn-vpc/ovn-vpc/internal/progress"
+	"github.com/ovn-vpc/ovn-vpc/internal/store"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+)
+
+// These limit the snapshot of a batch, which includes the peers of its VPCs. A single VPC may exceed them.
+const (
+	maxBatchScopes    = 16
+	maxBatchResources = 2000
+)
+
+// driftBatch lists the scopes whose drift is checked with one snapshot. The rows of a whole cloud
+// would take gigabytes, and a snapshot for each VPC would repeat the reads that they share.
+type driftBatch struct {
+	scopes []string
+	// inventory is shared by all batches. It is nil for a few scopes, which are cheaper to search.
+	inventory *store.Inventory
+}
+
+// listDriftBatches returns the batches for some scopes, or for all if there are none.
+func (e *Engine) listDriftBatches(ctx context.Context, scopes []string) (batches []driftBatch, err error) {
+	if len(scopes) > 0 && len(scopes) <= maxBatchScopes {
+		return []driftBatch{{scopes: scopes}}, nil
+	}
+	progress.Report(ctx, "listing the VPCs")
+	all, inventory, err := e.ListDriftScopes(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if len(scopes) == 0 {
+		scopes = all
+	}
+	progress.Report(ctx, "reading the resources")
+	err = e.store().Read(ctx, store.Selection{All: true}, func(snap *store.Snapshot) error {
+		for _, part := range splitScopes(snap, scopes) {
+			batches = append(batches, driftBatch{scopes: part, inventory: inventory})
+		}
+		return nil
+	})
+	return batches, err
+}
+
+// splitScopes returns the scopes of each batch, in their original order. The snapshot must have all records.
+func splitScopes(snap *store.Snapshot, scopes []string) (parts [][]string) {
+	view := snap.View()
+	var sizes map[string]int // the number of resources in each scope that the last part reads
+	for _, scope := range scopes {
+		needed := map[string]int{}
+		for _, vpc := range append(model.ListPeers(scope, view), scope) {
+			needed[vpc] = len(snap.Graph.InScope(vpc))
+		}
+		combined := maps.Clone(needed)
+		maps.Copy(combined, sizes)
+		if last := len(parts) - 1; last >= 0 && fitsInBatch(combined) {
+			parts[last] = append(parts[last], scope)
+			sizes = combined
+		} else {
+			parts = append(parts, []string{scope})
+			sizes = needed
+		}
+	}
+	return parts
+}
+
+func fitsInBatch(sizes map[string]int) bool {
+	resources := 0
+	for _, size := range sizes {
+		resources += size
+	}
+	return len(sizes) <= maxBatchScopes && resources <= maxBatchResources
+}
+
+// forEachBatch calls fn until it fails, and reports the progress.
+func forEachBatch(ctx context.Context, activity string, batches []driftBatch, fn func(driftBatch) error) error {
+	total := 0
+	for _, batch := range batches {
+		total += batch.countVPCs()
+	}
+	done := 0
+	for _, batch := range batches {
+		progress.ReportVPCs(ctx, activity, done, total)
+		if err := fn(batch); err != nil {
+			return err
+		}
+		done += batch.countVPCs()
+	}
+	return nil
+}
+
+func (b driftBatch) countVPCs() int {
+	if slices.Contains(b.scopes, model.SharedScope) {
+		return len(b.scopes) - 1
+	}
+	return len(b.scopes)
+}
+
+// newDriftFunc returns the operation that checks a batch.
+type newDriftFunc func(driftBatch) *driftOperation
+
+// newBatchOperation returns the repair of a batch.
+func (e *Engine) newBatchOperation(batch driftBatch) *driftOperation {
+	op := e.newDriftOperation(batch.scopes, drift.Detect)
+	op.selection.Inventory = batch.inventory
+	return op
+}
+
+// driftCheck is the combined drift of some batches. Unlike drift.Result, it keeps no plan.
+type driftCheck struct {
+	report  api.DriftReport
+	traffic map[string][]api.DriftFinding // see drift.Result
+	drifted []driftBatch                  // the batches that need a repair
+}
+
+// checkBatches finds the drift of the batches. It writes nothing.
+func checkBatches(ctx context.Context, batches []driftBatch, newOperation newDriftFunc) (*driftCheck, error) {
+	check := &driftCheck{report: newDriftReport(), traffic: map[string][]api.DriftFinding{}}
+	err := forEachBatch(ctx, "checking for drift", batches, func(batch driftBatch) error {
+		found, err := newOperation(batch).check(ctx)
+		if err != nil {
+			return err
+		}
+		appendFindings(&check.report, &found.Report)
+		maps.Copy(check.traffic, found.Traffic)
+		if len(found.Report.Findings) > 0 || len(found.Repair.VPCs) > 0 || found.Blocked != nil {
+			check.drifted = append(check.drifted, batch)
+		}
+		return nil
+	})
+	return check, err
+}
+
+// driftRepair is the combined outcome of repairing some batches.
+type driftRepair struct {
+	// report has the findings that each batch had before its own repair.
+	report     api.DriftReport
+	compared   bool  // at least one batch got as far as the comparison
+	retried    bool  // an attempt has lost to another writer
+	repairable int   // see drift.Result
+	blocked    error // see drift.Result
+	nbCfg      int   // for Await
+}
+
+// repairBatches repairs the batches in order. It continues after a VPC whose repair is blocked,
+// but not after any other error. The result is never nil.
+func (e *Engine) repairBatches(ctx context.Context, vpc string, batches []driftBatch, wait api.Wait) (*driftRepair, error) {
+	repair := &driftRepair{report: newDriftReport()}
+	repair.report.Result = api.Result{VPCs: []api.VPCResult{}, DryRun: e.DryRun}
+	err := forEachBatch(ctx, "repairing", batches, func(batch driftBatch) error {
+		op := e.newBatchOperation(batch)
+		if vpc == model.AllVPCs {
+			op.ids = nil // only the changed VPCs decide which chassis to wait for
+		}
+		op.prepareWait(wait)
+		err := op.execute(ctx)
+		mayNeedShared := e.DryRun && slices.ContainsFunc(repair.report.Result.VPCs, isShared)
+		if err == nil && op.latest.Blocked != nil && mayNeedShared {
+			err = e.planWithShared(ctx, batch, op)
+		}
+		if err != nil && repair.report.Result.Changed() && !op.result.Changed() {
+			err = partlyCommitted(err)
+		}
+		repair.add(op)
+		return err
+	})
+	return repair, err
+}
+
+func isShared(result api.VPCResult) bool { return result.VPC == model.SharedScope }
+
+// planWithShared corrects the dry run of a blocked batch. The batch may only need rows of the Shared
+// resources, which a real repair would have restored by now.
+func (e *Engine) planWithShared(ctx context.Context, batch driftBatch, blocked *driftOperation) error {
+	batch.scopes = append([]string{model.SharedScope}, batch.scopes...)
+	op := e.newBatchOperation(batch)
+	if err := op.execute(ctx); err != nil {
+		return err
+	}
+	blocked.latest.Blocked = op.latest.Blocked
+	blocked.result.VPCs = slices.DeleteFunc(op.result.VPCs, isShared)
+	return nil
+}
+
+// add adds the outcome of an operation that has ended.
+func (r *driftRepair) add(op *driftOperation) {
+	if op.report == nil {
+		return
+	}
+	appendFindings(&r.report, op.report)
+	r.compared = true
+	r.retried = r.retried || op.attempt > 0
+	r.repairable += op.latest.Repairable
+	r.blocked = errors.Join(r.blocked, op.latest.Blocked)
+	r.nbCfg = op.nbCfg
+
+	result := &r.report.Result
+	result.VPCs = append(result.VPCs, op.result.VPCs...)
+	result.Diagnostics = append(result.Diagnostics, op.result.Diagnostics...)
+	result.WaitScope.All = result.WaitScope.All || op.result.WaitScope.All
+	result.WaitScope.Resources = append(result.WaitScope.Resources, op.result.WaitScope.Resources...)
+	result.WaitScope.Chassis = append(result.WaitScope.Chassis, op.result.WaitScope.Chassis...)
+}
+
+func newDriftReport() api.DriftReport { return api.DriftReport{Findings: []api.DriftFinding{}} }
+
+func appendFindings(report, more *api.DriftReport) {
+	report.Findings = append(report.Findings, more.Findings...)
+	report.Notes = append(report.Notes, more.Notes...)
+}

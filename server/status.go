@@ -1,7 +1,9 @@
 package server
 
 import (
+	"cmp"
 	"net/http"
+	"slices"
 
 	"github.com/danielgtaylor/huma/v2"
 
@@ -39,7 +41,7 @@ func (s *Server) addStatusRoutes(routes *router) {
 		})
 	add(route{path: "/v1/doctor", id: "doctor", summary: "Check the installation and suggest fixes"}, schemaOf[api.DoctorReport](routes.doc),
 		func(c *requestContext) (any, error) {
-			return doctor.Run(c, s.engine, s.authenticator.Offerings()...), nil
+			return doctor.Run(c, s.engine, doctor.Options{Credentials: s.listCredentials(), DriftPass: s.driftLoop.LastPass()}), nil
 		})
 }
 
@@ -50,4 +52,15 @@ func (s *Server) listChassis(c *requestContext) (any, error) {
 	}
 	chassis, err := list(c)
 	return api.ChassisList{Items: chassis}, err
+}
+
+// listCredentials returns the valid credentials, sorted by name.
+func (s *Server) listCredentials() (credentials []doctor.Credential) {
+	for _, p := range s.authenticator.Principals() {
+		credentials = append(credentials, doctor.Credential{Name: p.Name, Offering: p.Offering, IsTenant: p.Role == auth.Editor})
+	}
+	slices.SortFunc(credentials, func(a, b doctor.Credential) int {
+		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Offering, b.Offering))
+	})
+	return credentials
 }

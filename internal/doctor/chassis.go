@@ -11,7 +11,6 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
-	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
 func (d *doctor) checkChassis(_ context.Context, c *check) {
@@ -44,7 +43,7 @@ func (d *doctor) checkChassis(_ context.Context, c *check) {
 	}
 	c.Summary = fmt.Sprintf("%d registered, %d alive", len(d.chassis), alive)
 	d.checkEncapsulation(c)
-	if d.graph != nil {
+	if d.specs != nil {
 		d.checkRequestedChassis(c)
 	}
 	if d.health.Northd.State != engine.NorthdResponsive && len(d.chassis) > 0 {
@@ -83,14 +82,10 @@ func (d *doctor) checkRequestedChassis(c *check) {
 		names[chassis.Name], hostnames[chassis.Hostname] = true, true
 	}
 	users := map[string][]string{}
-	for _, r := range model.Sort(d.graph.All()) {
-		requested := translate.RequestedChassis(d.graph, r)
-		if network, ok := r.Spec.(*model.ExternalNetworkSpec); ok {
-			requested = network.Chassis
-		}
-		for _, name := range requested {
-			if !names[name] && (r.Kind != model.KindAttachment || !hostnames[name]) { // only requested-chassis accepts a hostname
-				users[name] = append(users[name], r.ID().String())
+	for name, ids := range d.specs.chassisUsers {
+		for _, id := range ids {
+			if !names[name] && (id.Kind != model.KindAttachment || !hostnames[name]) { // only requested-chassis accepts a hostname
+				users[name] = append(users[name], id.String())
 			}
 		}
 	}
@@ -102,26 +97,18 @@ func (d *doctor) checkRequestedChassis(c *check) {
 
 // checkGatewayLoad reports the chassis on which too many gateways of one network are active.
 func (d *doctor) checkGatewayLoad(c *check) {
-	for _, r := range model.Sort(d.graph.InScope(model.SharedScope)) {
-		gateways := d.graph.Referrers(r.ID(), model.IndexOf(model.KindGateway))
-		for _, problem := range model.DescribeGatewayOverload(d.graph, r.ID(), gateways) {
-			c.addWarning(model.GatewayOverloadFix, "%s", problem)
-		}
+	for _, overload := range d.specs.overloads {
+		c.addWarning(model.GatewayOverloadFix, "%s", overload.problem)
 	}
 }
 
 func (d *doctor) checkBridgeMappings(_ context.Context, c *check) {
-	if d.graph == nil {
+	if d.specs == nil {
 		c.skip(noResources)
 		return
 	}
-	networks := 0
-	for _, r := range model.Sort(d.graph.InScope(model.SharedScope)) {
-		network, ok := r.Spec.(*model.ExternalNetworkSpec)
-		if !ok {
-			continue
-		}
-		networks++
+	for _, r := range d.specs.networks {
+		network := r.Spec.(*model.ExternalNetworkSpec)
 		for _, chassis := range d.chassis {
 			purpose := "can host its gateways"
 			if !slices.Contains(network.Chassis, chassis.Name) {
@@ -137,7 +124,7 @@ func (d *doctor) checkBridgeMappings(_ context.Context, c *check) {
 		}
 	}
 	switch {
-	case networks == 0:
+	case len(d.specs.networks) == 0:
 		c.Summary = "no external network needs one"
 	case d.chassis == nil:
 		c.skip(noSouthbound)

@@ -6,14 +6,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"time"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/drift"
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/internal/plan"
+	"github.com/ovn-vpc/ovn-vpc/internal/progress"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
@@ -21,8 +19,6 @@ import (
 const (
 	// connectTimeout limits the first read of each database.
 	connectTimeout = 5 * time.Second
-	// maxDriftFindings limits the findings of the drift check.
-	maxDriftFindings = 10
 
 	noNorthbound = "the northbound database is not available"
 	noSouthbound = "the southbound database is not available (--sb or $OVN_SB_DB)"
@@ -36,10 +32,17 @@ type doctor struct {
 	probed     chan probeResult // receives one value
 	health     *engine.Health
 	chassis    []api.Chassis
-	graph      *model.Graph
-	graphErr   error // why graph is nil although the northbound database is available
+	specs      *specs
+	specsErr   error // why specs is nil although the northbound database is available
 
-	tenantOfferings []string // see Run
+	options Options
+}
+
+// Options has the facts that only a server knows.
+type Options struct {
+	Credentials []Credential
+	// DriftPass, if not nil, can replace the comparison of all VPCs.
+	DriftPass *DriftPass
 }
 
 type probeResult struct {
@@ -67,15 +70,15 @@ func (c *check) addWarning(fix, format string, args ...any) {
 
 func (c *check) skip(reason string) { c.Status, c.Summary = api.CheckSkipped, reason }
 
-// Run runs all checks. Errors become findings. tenantOfferings are the offerings that credentials
-// name, which only a server knows.
-func Run(ctx context.Context, e *engine.Engine, tenantOfferings ...string) *api.DoctorReport {
-	d := &doctor{engine: e.With(engine.Options{Manager: e.Manager}), tenantOfferings: tenantOfferings}
+// Run runs all checks. Errors become findings.
+func Run(ctx context.Context, e *engine.Engine, options Options) *api.DoctorReport {
+	d := &doctor{engine: e.With(engine.Options{Manager: e.Manager}), options: options}
 	databases := newCheck("databases")
 	d.checkDatabases(ctx, databases)
 	run := func(name string, isPossible bool, step func(context.Context, *check)) api.DoctorCheck {
 		c := newCheck(name)
 		if isPossible {
+			progress.Report(ctx, "checking %s", name)
 			step(ctx, c)
 		} else {
 			c.skip(noNorthbound)
@@ -88,6 +91,7 @@ func Run(ctx context.Context, e *engine.Engine, tenantOfferings ...string) *api.
 	quotas := run("quotas", isReadable, d.checkQuotas)
 	driftCheck := run("drift", isReadable, d.checkDrift)
 	if isReadable {
+		progress.Report(ctx, "waiting for ovn-northd and the chassis")
 		d.awaitProbe(databases)
 	}
 	isProbed := d.health != nil
@@ -131,11 +135,8 @@ func (d *doctor) checkDatabases(ctx context.Context, c *check) {
 		health, err := e.Probe(ctx)
 		d.probed <- probeResult{health, err}
 	}()
-	if resources, err := e.Export(ctx, model.AllVPCs); err != nil {
-		d.graphErr = err
-	} else {
-		d.graph = model.NewGraph(resources...)
-	}
+	progress.Report(ctx, "reading the resources")
+	d.specsErr = e.ReadAll(ctx, func(graph *model.Graph) { d.specs = extractSpecs(graph) })
 }
 
 // awaitProbe completes the check of the databases with the result of the probe.
@@ -186,43 +187,7 @@ func (d *doctor) checkCapacity(ctx context.Context, c *check) {
 		c.addFinding("delete unused tiers and VPCs, or move all hypervisors from VXLAN to Geneve",
 			"%d of the %d tunnel keys for logical switches and routers are in use", used, limit)
 	}
-	if d.graph != nil {
+	if d.specs != nil {
 		d.checkGatewayLoad(c)
-	}
-}
-
-func (d *doctor) checkDrift(ctx context.Context, c *check) {
-	if errors.As(d.graphErr, new(*api.FormatError)) {
-		c.skip(noResources)
-		return
-	}
-	found, err := d.engine.InspectDrift(ctx, nil)
-	if err != nil {
-		c.addFinding("run ovn-vpc drift, and follow its advice", "cannot compare the rows with the specs: %s", err)
-		return
-	}
-	// Findings that affect traffic come first. They include notes about unmanaged rows.
-	var findings []api.DriftFinding
-	for _, scope := range slices.Sorted(maps.Keys(found.Traffic)) {
-		findings = append(findings, found.Traffic[scope]...)
-	}
-	for _, f := range found.Report.Findings {
-		id, _ := model.ParseID(f.Resource)
-		f.Fix = drift.SuggestFix(f, id.Scope())
-		findings = append(findings, f)
-	}
-	seen := map[string]bool{}
-	for _, f := range findings {
-		key := f.Row + f.Summary()
-		if !seen[key] && len(seen) < maxDriftFindings {
-			c.addFinding(f.Fix, "%s", f.Summary())
-		}
-		seen[key] = true
-	}
-	switch {
-	case len(seen) == 0:
-		c.Summary = "the rows match the specs"
-	case len(seen) > maxDriftFindings:
-		c.Summary = fmt.Sprintf("the first %d of %d findings; ovn-vpc drift lists all", maxDriftFindings, len(seen))
 	}
 }

@@ -24,8 +24,8 @@ func controllerFeatures() map[string]string {
 }
 
 func (d *doctor) checkVersions(_ context.Context, c *check) {
-	if errors.As(d.graphErr, new(*api.FormatError)) {
-		c.addFinding("see docs/how-to/upgrade.md", "%s", d.graphErr)
+	if errors.As(d.specsErr, new(*api.FormatError)) {
+		c.addFinding("see docs/how-to/upgrade.md", "%s", d.specsErr)
 	}
 	version, _, _ := strings.Cut(d.health.Global.Options["northd_internal_version"], "-")
 	release := regexp.MustCompile(`^\d\d\.\d\d`).FindString(version)

@@ -68,7 +68,7 @@ func (f *fixture) runDoctor(timeout time.Duration) map[string]api.DoctorCheck {
 	ctx, cancel := context.WithTimeout(f.ctx, timeout)
 	defer cancel()
 	checks := map[string]api.DoctorCheck{}
-	for _, check := range doctor.Run(ctx, f.Engine).Checks {
+	for _, check := range doctor.Run(ctx, f.Engine, doctor.Options{}).Checks {
 		checks[check.Name] = check
 	}
 	return checks

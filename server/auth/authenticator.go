@@ -92,18 +92,18 @@ func (a *Authenticator) Authenticate(r *http.Request) (Caller, bool) {
 	return Caller{Principal: grant.Principal, Revoked: grant.revoked}, true
 }
 
-// Offerings returns the offerings that unexpired grants name. The result may have duplicates.
-func (a *Authenticator) Offerings() []string {
+// Principals returns the principals of the unexpired grants. The result may have duplicates.
+func (a *Authenticator) Principals() []Principal {
 	if a.path == "" {
 		return nil
 	}
-	var offerings []string
+	var principals []Principal
 	for _, g := range *a.grants.Load() {
-		if g.Offering != "" && !g.isExpired(a.now()) {
-			offerings = append(offerings, g.Offering)
+		if !g.isExpired(a.now()) {
+			principals = append(principals, g.Principal)
 		}
 	}
-	return offerings
+	return principals
 }
 
 // Run reloads the token file and revokes expired grants every second until ctx is done. While the

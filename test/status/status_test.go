@@ -75,7 +75,7 @@ func readLiveness(t *testing.T, e *engine.Engine) (all []api.Liveness) {
 }
 
 func listProblems(t *testing.T, e *engine.Engine) (problems []string) {
-	for _, check := range doctor.Run(t.Context(), e).Checks {
+	for _, check := range doctor.Run(t.Context(), e, doctor.Options{}).Checks {
 		for _, f := range check.Findings {
 			problems = append(problems, f.Problem)
 		}

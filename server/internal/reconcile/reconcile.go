@@ -17,6 +17,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/doctor"
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -77,6 +78,8 @@ type scopeState struct {
 	checkedAt time.Time
 	err       error
 	repairs   int
+
+	affectsTraffic bool // see engine.ScopeDrift
 }
 
 // New returns a loop that has no results yet.
@@ -198,6 +201,7 @@ func (l *Loop) recordResult(scope string, result *engine.ScopeDrift) {
 		log.Info("drift cleared")
 	}
 	state.findings, state.digest, state.checkedAt = len(result.Remaining), digestOf(result.Remaining), l.opts.Now()
+	state.affectsTraffic = result.AffectsTraffic
 	l.scopes[scope] = state
 }
 
@@ -249,6 +253,27 @@ func (l *Loop) Summary(caller auth.Principal) api.DriftSummary {
 		}
 	}
 	return summary
+}
+
+// LastPass returns the latest results of all VPCs, for doctor. It does not access the database.
+func (l *Loop) LastPass() *doctor.DriftPass {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	switch {
+	case l.opts.Mode == api.DriftModeOff:
+		return &doctor.DriftPass{Unusable: "the server runs with --drift=off"}
+	case l.passErr != nil:
+		return &doctor.DriftPass{Unusable: "the server's last pass failed (see its log)"}
+	case l.completedAt.IsZero():
+		return &doctor.DriftPass{Unusable: "the server has not completed its first pass"}
+	}
+	pass := &doctor.DriftPass{Age: l.opts.Now().Sub(l.completedAt)}
+	for _, scope := range slices.Sorted(maps.Keys(l.scopes)) {
+		if state := l.scopes[scope]; state.findings > 0 || state.affectsTraffic || state.err != nil {
+			pass.Suspects = append(pass.Suspects, scope)
+		}
+	}
+	return pass
 }
 
 // describeError reveals no more than the response to the caller's own request would.

@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/doctor"
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
@@ -138,4 +139,18 @@ func TestSummaryHidesOtherVPCs(t *testing.T) {
 		require.NotEmpty(t, status.Error)
 		require.NotContains(t, status.Error, "blue")
 	}
+}
+
+func TestLastPassIsUsableOnlyIfComplete(t *testing.T) {
+	noted := func() (*engine.ScopeDrift, error) { return &engine.ScopeDrift{AffectsTraffic: true}, nil }
+	f := newFixture(t, map[string]check{"clean": finding(), "drifted": finding("x"), "failing": failing(errors.New("x")), "noted": noted})
+	require.Contains(t, f.LastPass().Unusable, "first pass")
+
+	f.runPass(t.Context())
+	f.opts.Now = func() time.Time { return time.Unix(1060, 0) }
+	require.Equal(t, &doctor.DriftPass{Age: time.Minute, Suspects: []string{"drifted", "failing", "noted"}}, f.LastPass())
+
+	f.writable = errors.New("restored")
+	f.runPass(t.Context())
+	require.Contains(t, f.LastPass().Unusable, "failed")
 }

@@ -1,0 +1,126 @@
+package doctor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/drift"
+	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/ovn-vpc/ovn-vpc/internal/progress"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+)
+
+// maxDriftFindings limits the findings of the drift check.
+const maxDriftFindings = 10
+
+// DriftPass describes a server's periodic drift check.
+type DriftPass struct {
+	// Unusable says why there is no result to rely on. It is empty if the last pass was complete.
+	Unusable string
+	// Age is the time since that pass ended.
+	Age time.Duration
+	// Suspects lists the scopes that had findings, notes that affect traffic, or an error.
+	Suspects []string
+}
+
+// checkDrift compares all VPCs, unless a server has already done so.
+func (d *doctor) checkDrift(ctx context.Context, c *check) {
+	switch pass := d.options.DriftPass; {
+	case errors.As(d.specsErr, new(*api.FormatError)):
+		c.skip(noResources)
+	case pass == nil:
+		d.checkAllScopes(ctx, c)
+	case pass.Unusable != "":
+		d.checkAllScopes(ctx, c)
+		c.extendSummary("checked now, because " + pass.Unusable)
+	default:
+		d.checkSuspects(ctx, c, pass)
+	}
+}
+
+func (d *doctor) checkAllScopes(ctx context.Context, c *check) {
+	found, err := d.engine.InspectDrift(ctx, nil)
+	if err != nil {
+		c.addDriftError(err)
+		return
+	}
+	findings := listFindings(found)
+	c.addDriftFindings(findings)
+	switch {
+	case len(findings) == 0:
+		c.Summary = "the rows match the specs"
+	case len(findings) > maxDriftFindings:
+		c.Summary = fmt.Sprintf("the first %d of %d findings; ovn-vpc drift lists all", maxDriftFindings, len(findings))
+	}
+}
+
+// checkSuspects relies on the pass for the scopes that it found in order, and checks the others again.
+// The server therefore need not keep findings, and a repair shows before the next pass.
+func (d *doctor) checkSuspects(ctx context.Context, c *check, pass *DriftPass) {
+	defer c.extendSummary(fmt.Sprintf("the server's last pass ended %s ago", pass.Age.Truncate(time.Second)))
+	if err := d.engine.CheckWritable(ctx); err != nil { // the database may have been restored since the pass
+		c.addDriftError(err)
+		return
+	}
+	var findings []api.DriftFinding
+	for i, scope := range pass.Suspects {
+		progress.ReportVPCs(ctx, "checking for drift", i, len(pass.Suspects))
+		found, err := d.engine.InspectDrift(ctx, []string{scope})
+		if err != nil {
+			c.addDriftFindings(findings)
+			c.addDriftError(err)
+			return
+		}
+		findings = append(findings, listFindings(found)...)
+		if len(findings) > maxDriftFindings {
+			c.Summary = fmt.Sprintf("the first %d findings; ovn-vpc drift lists all", maxDriftFindings)
+			break
+		}
+	}
+	c.addDriftFindings(findings)
+	if len(findings) == 0 {
+		c.Summary = "the rows match the specs"
+	}
+}
+
+// listFindings returns each finding once, with its fix. Those that affect traffic come first. They
+// include notes about unmanaged rows.
+func listFindings(found *engine.DriftInspection) (findings []api.DriftFinding) {
+	for _, scope := range slices.Sorted(maps.Keys(found.Traffic)) {
+		findings = append(findings, found.Traffic[scope]...)
+	}
+	for _, f := range found.Findings {
+		id, _ := model.ParseID(f.Resource)
+		f.Fix = drift.SuggestFix(f, id.Scope())
+		findings = append(findings, f)
+	}
+	seen := map[string]bool{}
+	return slices.DeleteFunc(findings, func(f api.DriftFinding) bool {
+		key := f.Row + f.Summary()
+		isRepeated := seen[key]
+		seen[key] = true
+		return isRepeated
+	})
+}
+
+func (c *check) addDriftFindings(findings []api.DriftFinding) {
+	for _, f := range findings[:min(len(findings), maxDriftFindings)] {
+		c.addFinding(f.Fix, "%s", f.Summary())
+	}
+}
+
+func (c *check) addDriftError(err error) {
+	c.addFinding("run ovn-vpc drift, and follow its advice", "cannot compare the rows with the specs: %s", err)
+}
+
+func (c *check) extendSummary(text string) {
+	if c.Summary != "" {
+		c.Summary += "; "
+	}
+	c.Summary += text
+}

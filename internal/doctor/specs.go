@@ -1,0 +1,45 @@
+package doctor
+
+import (
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/translate"
+)
+
+// specs is the small part of the stored resources that the checks need.
+type specs struct {
+	offerings []*model.Resource
+	networks  []*model.Resource
+	// chassisUsers lists, by the name of a chassis, the resources that request it.
+	chassisUsers map[string][]model.ID
+	overloads    []gatewayOverload
+}
+
+// gatewayOverload is a result of model.DescribeGatewayOverload.
+type gatewayOverload struct {
+	network model.ID
+	problem string
+}
+
+func extractSpecs(graph *model.Graph) *specs {
+	s := &specs{
+		offerings:    model.List(graph, model.SharedScope, model.KindVPCOffering),
+		networks:     model.List(graph, model.SharedScope, model.KindExternalNetwork),
+		chassisUsers: map[string][]model.ID{},
+	}
+	for _, r := range model.Sort(graph.All()) {
+		requested := translate.RequestedChassis(graph, r)
+		if network, ok := r.Spec.(*model.ExternalNetworkSpec); ok {
+			requested = network.Chassis
+		}
+		for _, name := range requested {
+			s.chassisUsers[name] = append(s.chassisUsers[name], r.ID())
+		}
+	}
+	for _, network := range s.networks {
+		gateways := graph.Referrers(network.ID(), model.IndexOf(model.KindGateway))
+		for _, problem := range model.DescribeGatewayOverload(graph, network.ID(), gateways) {
+			s.overloads = append(s.overloads, gatewayOverload{network: network.ID(), problem: problem})
+		}
+	}
+	return s
+}

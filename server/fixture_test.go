@@ -105,7 +105,10 @@ func startServer(t testing.TB, s *sandbox.Sandbox, o server.Options) *fixture {
 		o.Log = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: level}))
 	}
 	e.Log = o.Log
-	o.Now, o.Rand = time.Now, testflag.Rand(t.Name()).Uint64
+	if o.Now == nil {
+		o.Now = time.Now
+	}
+	o.Rand = testflag.Rand(t.Name()).Uint64
 	handler, err := server.New(o)
 	require.NoError(t, err)
 	ctx, stop := context.WithCancel(t.Context())

@@ -11,11 +11,13 @@ import (
 	"net/netip"
 	"runtime/debug"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/urfave/negroni/v3"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/resultsize"
+	"github.com/ovn-vpc/ovn-vpc/internal/progress"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/server/auth"
@@ -25,7 +27,7 @@ import (
 )
 
 const (
-	// requestTimeout limits a request, excluding the time it asks to wait for propagation.
+	// requestTimeout limits a request, excluding the time it asks to wait for propagation. See also progressForwarder.
 	requestTimeout = 30 * time.Second
 	// writeTimeout is the extra time for writing the response after the request's deadline.
 	writeTimeout = 30 * time.Second
@@ -40,6 +42,8 @@ type requestInfo struct {
 	result *api.Result      // of a write, if it got as far as the engine
 	target model.ID         // of a write of one resource
 
+	// restartTimeout grants the request another requestTimeout.
+	restartTimeout func()
 	// extendDeadline adds the time that the request asks to wait for propagation. It returns the
 	// context for the rest of the request.
 	extendDeadline func() context.Context
@@ -186,19 +190,26 @@ func (g *requestGuard) ServeHTTP(w http.ResponseWriter, r *http.Request, next ht
 	r, info := withRequestInfo(r)
 
 	control := http.NewResponseController(w)
-	deadline := time.Now().Add(requestTimeout)
-	setDeadlines(control, deadline, deadline.Add(writeTimeout))
-
-	extended := deadline.Add(waitTimeout(r.URL.Query()))
-	extendedCtx, cancelExtended := context.WithDeadline(r.Context(), extended)
-	defer cancelExtended()
-	info.extendDeadline = func() context.Context {
-		setDeadlines(control, extended, extended.Add(writeTimeout)) // an expired read deadline would cancel the request
-		return extendedCtx
-	}
-
-	ctx, cancel := context.WithDeadline(r.Context(), deadline)
+	untimed := r.Context()
+	ctx, cancel := progress.WithTimeout(untimed, requestTimeout)
 	defer cancel()
+	info.restartTimeout = func() {
+		ctx.Restart()
+		deadline, _ := ctx.Deadline()
+		setDeadlines(control, deadline, deadline.Add(writeTimeout))
+	}
+	info.restartTimeout()
+
+	cancelExtended := func() {}
+	defer func() { cancelExtended() }()
+	info.extendDeadline = sync.OnceValue(func() (extendedCtx context.Context) {
+		deadline, _ := ctx.Deadline()
+		extended := deadline.Add(waitTimeout(r.URL.Query()))
+		setDeadlines(control, extended, extended.Add(writeTimeout)) // an expired read deadline would cancel the request
+		extendedCtx, cancelExtended = context.WithDeadline(untimed, extended)
+		return extendedCtx
+	})
+
 	if r.URL.Path != watchPath { // a watch has no timeout and clears the deadlines once it starts
 		r = r.WithContext(ctx)
 	}

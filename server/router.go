@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
@@ -46,12 +47,14 @@ type router struct {
 	doc        *openAPIDocument
 	writes     map[string]bool // by pattern
 	writeError func(http.ResponseWriter, *http.Request, error)
+	now        func() time.Time
 }
 
 func (s *Server) newRouter() *router {
 	mux := http.NewServeMux()
 	routes := &router{mux: mux, adapter: humago.NewAdapter(mux, ""), doc: newOpenAPIDocument(), writeError: s.writeError}
 	routes.writes = map[string]bool{}
+	routes.now = s.now
 	for _, kind := range model.Kinds() {
 		s.addResourceRoutes(routes, collectionOf(kind))
 	}
@@ -83,8 +86,8 @@ func (routes *router) add(rt route) {
 	op := routes.doc.addRoute(rt)
 	routes.adapter.Handle(op, func(ctx huma.Context) {
 		r, w := humago.Unwrap(ctx)
-		if err := rt.serve(w, r); err != nil {
-			routes.writeError(w, r, err)
+		if err := routes.serve(&rt, w, r); err != nil {
+			routes.writeError(w, r, rt.rewordTimeout(r, err))
 		}
 	})
 }
@@ -95,7 +98,7 @@ func (routes *router) addRaw(rt route, handler http.HandlerFunc) {
 	routes.mux.Handle(rt.method+" "+rt.path, handler)
 }
 
-func (rt *route) serve(w http.ResponseWriter, r *http.Request) error {
+func (routes *router) serve(rt *route, w http.ResponseWriter, r *http.Request) error {
 	if err := rt.validatePathNames(r); err != nil {
 		return err
 	}
@@ -109,11 +112,22 @@ func (rt *route) serve(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	resp, err := rt.handle(c)
+	resp, err := routes.handleWithProgress(rt, c, w)
 	if err != nil {
 		return err
 	}
 	return c.writeResponse(w, resp)
+}
+
+// rewordTimeout gives the timeout of a read or a dry run a title that does not suggest a commit.
+func (rt *route) rewordTimeout(r *http.Request, err error) error {
+	mayCommit := rt.isWrite() && r.URL.Query().Get("dryRun") != "true"
+	p := problem.FromError(err)
+	if mayCommit || p.Type != api.ProblemTimeout {
+		return err
+	}
+	p.Title = "Timed out"
+	return p
 }
 
 // dnsLabelPattern matches resource names (RFC 1123).

@@ -69,6 +69,7 @@ type Server struct {
 	registry      *prometheus.Registry
 	version       api.BuildInfo
 	log           *slog.Logger
+	now           func() time.Time
 	rand          func() uint64
 }
 
@@ -99,6 +100,7 @@ func New(o Options) (*Server, error) {
 		registry:      o.Metrics,
 		version:       o.Version,
 		log:           o.Log,
+		now:           o.Now,
 		rand:          o.Rand,
 	}
 	s.driftLoop = reconcile.New(reconcile.Options{Mode: cmp.Or(o.Drift, api.DriftModeOff), Interval: o.DriftInterval,

@@ -97,8 +97,8 @@ func (d *doctor) checkRequestedChassis(c *check) {
 
 // checkGatewayLoad reports the chassis on which too many gateways of one network are active.
 func (d *doctor) checkGatewayLoad(c *check) {
-	for _, overload := range d.specs.overloads {
-		c.addWarning(model.GatewayOverloadFix, "%s", overload.problem)
+	for _, problem := range d.specs.overloads {
+		c.addWarning(model.GatewayOverloadFix, "%s", problem)
 	}
 }
 

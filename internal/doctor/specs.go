@@ -11,13 +11,8 @@ type specs struct {
 	networks  []*model.Resource
 	// chassisUsers lists, by the name of a chassis, the resources that request it.
 	chassisUsers map[string][]model.ID
-	overloads    []gatewayOverload
-}
-
-// gatewayOverload is a result of model.DescribeGatewayOverload.
-type gatewayOverload struct {
-	network model.ID
-	problem string
+	// overloads describes the chassis with too many gateways of one network.
+	overloads []string
 }
 
 func extractSpecs(graph *model.Graph) *specs {
@@ -37,9 +32,7 @@ func extractSpecs(graph *model.Graph) *specs {
 	}
 	for _, network := range s.networks {
 		gateways := graph.Referrers(network.ID(), model.IndexOf(model.KindGateway))
-		for _, problem := range model.DescribeGatewayOverload(graph, network.ID(), gateways) {
-			s.overloads = append(s.overloads, gatewayOverload{network: network.ID(), problem: problem})
-		}
+		s.overloads = append(s.overloads, model.DescribeGatewayOverload(graph, network.ID(), gateways)...)
 	}
 	return s
 }

@@ -45,5 +45,5 @@ const (
 	ProblemInternal         = ProblemPrefix + "internal"               // 500
 	ProblemUnavailable      = ProblemPrefix + "unavailable"            // 503: the database is unreachable
 	ProblemRejected         = ProblemPrefix + "rejected"               // 503: the database is read-only or full
-	ProblemTimeout          = ProblemPrefix + "timeout"                // 504: the change may have been committed
+	ProblemTimeout          = ProblemPrefix + "timeout"                // 504: a write may have been committed
 )

@@ -18,6 +18,8 @@ const (
 	HeaderRequestID           = "X-Request-Id"
 	HeaderIdempotencyKey      = "Idempotency-Key"
 	HeaderIdempotencyReplayed = "Idempotency-Replayed"
+	HeaderPrefer              = "Prefer"
+	HeaderProgress            = "Progress"
 )
 
 // Reference is the JSON form of a model.ID. The two types can be converted to each other.
@@ -53,3 +55,7 @@ type ExplainRequest struct {
 	// Items is like TraceRequest.Items.
 	Items json.RawMessage `json:"items,omitempty"`
 }
+
+// PreferProcessing is the value of HeaderPrefer that asks for interim responses with the status 102
+// during a long request. Each describes the current step in HeaderProgress.
+const PreferProcessing = "processing"

@@ -154,9 +154,7 @@ func (c *Client) Drift(ctx context.Context, vpc string, repair bool, wait api.Wa
 		return nil, err
 	}
 	if !repair && wait.Enabled() {
-		// A read cannot wait for propagation, but an empty write can.
-		_, err = c.Apply(ctx, &model.Set{}, false, wait)
-		return &r.DriftReport, err
+		return &r.DriftReport, c.waitForEarlierChanges(ctx, wait)
 	}
 	return &r.DriftReport, c.waitForPropagation(ctx, wait, r.Pending)
 }

@@ -376,7 +376,6 @@ func TestResponsesMapToErrorTypes(t *testing.T) {
 	var conflict *api.ConflictError
 	var precondition *PreconditionError
 	var notFound *api.NotFoundError
-	var unknown *UnknownOutcomeError
 	var httpErr *Error
 	for _, test := range []struct {
 		status int
@@ -396,8 +395,7 @@ func TestResponsesMapToErrorTypes(t *testing.T) {
 		{409, urn + `exists","title":"Already exists"`, &httpErr, "server returned 409 Already exists (request r1)"},
 		{401, urn + `unauthenticated","title":"Unauthenticated"`, &httpErr, "server returned 401 Unauthenticated (request r1)"},
 		{403, urn + `forbidden"`, &httpErr, "server returned 403 Forbidden (request r1)"},
-		{504, urn + `timeout","detail":"timed out"`, &unknown,
-			"may or may not have been committed: server returned 504 Gateway Timeout: timed out (request r1)"},
+		{504, urn + `timeout","detail":"timed out"`, &httpErr, "server returned 504 Gateway Timeout: timed out (request r1)"},
 		{500, `not JSON`, &httpErr, "invalid problem details"},
 		{502, ``, &httpErr, "server returned 502 Bad Gateway"},
 		{307, `"a":1`, &httpErr, "server returned 307 Temporary Redirect"},

@@ -111,10 +111,14 @@ func errorFromResponse(resp *response) error {
 		return &api.NotFoundError{ID: model.ID(*p.Resource)}
 	case p.Type == api.ProblemNotFound:
 		return &api.NotFoundError{Detail: cmp.Or(p.Detail, p.Title)}
-	case p.Type == api.ProblemTimeout:
-		return &UnknownOutcomeError{generic}
 	}
 	return generic
+}
+
+// isServerTimeout reports whether the server has answered that it ran out of time.
+func isServerTimeout(err error) bool {
+	response, ok := errors.AsType[*Error](err)
+	return ok && response.Type == api.ProblemTimeout
 }
 
 // errTooLarge reports a response or event that exceeds maxResponseBytes.

@@ -75,7 +75,8 @@ func (c *Client) send(ctx context.Context, req request) (*response, error) {
 		defer cancel()
 		ctx = bounded
 	}
-	outcomeUnknown := false // a write was sent, but its response was lost
+	mayCommit := !req.readOnly && !c.change.DryRun
+	outcomeUnknown := false // a write was sent, but its response was lost or reports a timeout
 	// No later failure shows whether that write was committed.
 	wrap := func(err error) error {
 		if outcomeUnknown && !errors.As(err, new(*UnknownOutcomeError)) {
@@ -101,6 +102,9 @@ func (c *Client) send(ctx context.Context, req request) (*response, error) {
 			minDelay = parseRetryAfter(resp.header)
 		case err == nil:
 			err = errorFromResponse(resp)
+			if mayCommit && isServerTimeout(err) {
+				outcomeUnknown = true
+			}
 			if resp.status != http.StatusServiceUnavailable || !req.idempotent && !req.readOnly {
 				return resp, wrap(err)
 			}
@@ -108,7 +112,7 @@ func (c *Client) send(ctx context.Context, req request) (*response, error) {
 		case isPermanent(err):
 			return nil, wrap(err)
 		case !isDialError(err):
-			outcomeUnknown = outcomeUnknown || !req.readOnly && !c.change.DryRun
+			outcomeUnknown = outcomeUnknown || mayCommit
 		}
 		isUnsafe := outcomeUnknown && !req.idempotent
 		isExhausted := attempt-throttled >= c.options.MaxAttempts || throttled > maxThrottledRetries
@@ -205,7 +209,7 @@ func (c *Client) newHTTPRequest(ctx context.Context, req request) (*http.Request
 		}
 		httpReq.Header.Set("Authorization", "Bearer "+token)
 	}
-	return httpReq, nil
+	return requestProgress(httpReq), nil
 }
 
 // waitTimeout returns how long the server may wait for propagation. It leaves a margin so that the

@@ -60,42 +60,63 @@ func (c *Client) sendWrite(ctx context.Context, req request) (*api.Result, error
 }
 
 // waitForPropagation waits until a pending change has propagated or the context is about to expire.
-// The server limits the wait per request, so the client polls by applying an empty set.
 func (c *Client) waitForPropagation(ctx context.Context, wait api.Wait, p *api.Pending) error {
-	for p != nil {
-		if waitTimeout(ctx) < minWait || !sleepContext(ctx, c.retryDelay) {
-			return propagationError(wait, fmt.Errorf("%s: %w", p, context.DeadlineExceeded))
-		}
-		body, err := encodeSet(&model.Set{})
-		if err != nil {
-			return err
-		}
-		req := request{method: http.MethodPost, path: "/v1/apply", body: body, wait: wait, readOnly: true}
-		if p.Selective && len(p.Chassis) > 0 { // an empty set would concern all chassis
-			req.query = url.Values{"waitChassis": {strings.Join(p.Chassis, ",")}}
-		} else if p.Selective {
-			req.wait = api.WaitSB
-		}
-		resp, err := c.send(ctx, req)
-		if err != nil {
-			return propagationError(wait, err)
-		}
-		var r api.ResultBody
-		if err := decodeJSON(resp, &r); err != nil {
-			return err
-		}
-		if r.Pending == nil {
-			return nil
-		}
-		if r.Pending.For == wait && (p.Northd || !r.Pending.Northd) { // a short poll must not blame ovn-northd for its own increment
-			p = r.Pending
-		}
+	if err := c.pollPropagation(ctx, wait, p); err != nil {
+		// This is the engine's wording, so that the CLI prints the same message with and without a server.
+		return fmt.Errorf("the change is in the northbound database, but waiting for %s failed: %w", wait, err)
 	}
 	return nil
 }
 
-// propagationError uses the engine's wording, so that the CLI prints the same message with and
-// without a server.
-func propagationError(wait api.Wait, err error) error {
-	return fmt.Errorf("the change is in the northbound database, but waiting for %s failed: %w", wait, err)
+// waitForEarlierChanges is waitForPropagation for a caller that has changed nothing.
+func (c *Client) waitForEarlierChanges(ctx context.Context, wait api.Wait) error {
+	pending, err := c.sendEmptyWrite(ctx, wait, nil)
+	if err == nil {
+		err = c.pollPropagation(ctx, wait, pending)
+	}
+	if err != nil {
+		return fmt.Errorf("waiting for %s failed: %w", wait, err)
+	}
+	return nil
+}
+
+// sendEmptyWrite applies an empty set, because only a write can wait for propagation.
+func (c *Client) sendEmptyWrite(ctx context.Context, wait api.Wait, query url.Values) (*api.Pending, error) {
+	body, err := encodeSet(&model.Set{})
+	if err != nil {
+		return nil, err
+	}
+	var r api.ResultBody
+	req := request{method: http.MethodPost, path: "/v1/apply", query: query, body: body, wait: wait, readOnly: true}
+	if err := c.sendAndDecode(ctx, req, &r); err != nil {
+		return nil, err
+	}
+	return r.Pending, nil
+}
+
+// pollPropagation sends empty writes until p has propagated, because the server limits the wait per request.
+func (c *Client) pollPropagation(ctx context.Context, wait api.Wait, p *api.Pending) error {
+	for p != nil {
+		if waitTimeout(ctx) < minWait || !sleepContext(ctx, c.retryDelay) {
+			return fmt.Errorf("%s: %w", p, context.DeadlineExceeded)
+		}
+		stage := wait
+		var query url.Values
+		if p.Selective && len(p.Chassis) > 0 { // an empty set would concern all chassis
+			query = url.Values{"waitChassis": {strings.Join(p.Chassis, ",")}}
+		} else if p.Selective {
+			stage = api.WaitSB
+		}
+		latest, err := c.sendEmptyWrite(ctx, stage, query)
+		if err != nil {
+			return err
+		}
+		if latest == nil {
+			return nil
+		}
+		if latest.For == wait && (p.Northd || !latest.Northd) { // a short poll must not blame ovn-northd for its own increment
+			p = latest
+		}
+	}
+	return nil
 }

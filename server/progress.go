@@ -1,0 +1,69 @@
+package server
+
+import (
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/progress"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/server/auth"
+)
+
+// progressInterval is the minimum time before each interim response, so most requests have none.
+const progressInterval = time.Second
+
+// progressForwarder lets a request about the whole cloud run for as long as it advances. After
+// each step it restarts the request's time limit, and tells a client that has asked for it.
+type progressForwarder struct {
+	writer         http.ResponseWriter
+	now            func() time.Time
+	restartTimeout func()
+	isRequested    bool
+
+	mu       sync.Mutex
+	lastSent time.Time
+	stopped  bool
+}
+
+// handleWithProgress calls a route's handler. The time limit of a caller that is restricted to
+// some VPCs is fixed, so that a tenant cannot occupy the server for longer.
+func (routes *router) handleWithProgress(rt *route, c *requestContext, w http.ResponseWriter) (*response, error) {
+	if !c.principal.HasGlobalRole(auth.Viewer) {
+		return rt.handle(c)
+	}
+	_, info := withRequestInfo(c.request)
+	f := &progressForwarder{
+		writer:         w,
+		now:            routes.now,
+		restartTimeout: info.restartTimeout,
+		// HTTP/1.0 has no interim responses (RFC 9110, section 15.2).
+		isRequested: c.request.Header.Get(api.HeaderPrefer) == api.PreferProcessing && c.request.ProtoAtLeast(1, 1),
+		lastSent:    routes.now(),
+	}
+	defer f.stop()
+	c.Context = progress.WithObserver(c.Context, f.forward)
+	return rt.handle(c)
+}
+
+func (f *progressForwarder) forward(status string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.stopped {
+		return
+	}
+	f.restartTimeout()
+	if now := f.now(); f.isRequested && now.Sub(f.lastSent) >= progressInterval {
+		f.lastSent = now
+		f.writer.Header().Set(api.HeaderProgress, status)
+		f.writer.WriteHeader(http.StatusProcessing)
+		f.writer.Header().Del(api.HeaderProgress)
+	}
+}
+
+// stop ends the use of the response. The engine's queue can report after the handler has returned.
+func (f *progressForwarder) stop() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.stopped = true
+}

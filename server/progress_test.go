@@ -1,0 +1,96 @@
+package server
+
+import (
+	"context"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/progress"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/server/auth"
+)
+
+// interimRecorder also records the progress in interim responses.
+type interimRecorder struct {
+	*deadlineRecorder
+	statuses []string
+}
+
+func (r *interimRecorder) WriteHeader(status int) {
+	if status == http.StatusProcessing {
+		r.statuses = append(r.statuses, r.Header().Get(api.HeaderProgress))
+	} else {
+		r.deadlineRecorder.WriteHeader(status)
+	}
+}
+
+// serveStub sends a request to a route with this handler, behind the middleware for time limits.
+func serveStub(rt route, r *http.Request, caller auth.Principal) *interimRecorder {
+	s := &Server{now: time.Now, log: slog.New(slog.DiscardHandler)}
+	routes := s.newRouter()
+	rt.method = r.Method
+	rt.path = r.URL.Path
+	rt.id = "stub"
+	routes.add(rt)
+	r, info := withRequestInfo(r)
+	info.caller.Principal = caller
+	w := &interimRecorder{deadlineRecorder: &deadlineRecorder{ResponseRecorder: httptest.NewRecorder()}}
+	guard := &requestGuard{origin: http.NewCrossOriginProtection()}
+	guard.ServeHTTP(w, r, routes.ServeHTTP)
+	return w
+}
+
+func TestProgressRestartsTheTimeLimit(t *testing.T) {
+	owner := auth.Principal{Role: auth.Viewer, VPCs: []string{auth.AllVPCs}}
+	tenant := auth.Principal{Role: auth.Editor, VPCs: []string{"red-*"}}
+	threeSteps := route{handle: func(c *requestContext) (*response, error) {
+		for step := range 3 {
+			time.Sleep(requestTimeout * 2 / 3) // on the fake clock
+			progress.Report(c, "step %d", step)
+			progress.Report(c, "too soon")
+		}
+		return &response{status: http.StatusOK, body: "done"}, c.Err()
+	}}
+	for name, c := range map[string]struct {
+		caller   auth.Principal
+		prefer   string
+		status   int
+		statuses []string
+	}{
+		"requested":     {owner, api.PreferProcessing, http.StatusOK, []string{"step 0", "step 1", "step 2"}},
+		"not requested": {owner, "", http.StatusOK, nil},
+		"tenant":        {tenant, api.PreferProcessing, http.StatusGatewayTimeout, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				r := httptest.NewRequest(http.MethodGet, "/stub", nil)
+				r.Header.Set(api.HeaderPrefer, c.prefer)
+				w := serveStub(threeSteps, r, c.caller)
+				require.Equal(t, c.status, w.Code)
+				require.Equal(t, c.statuses, w.statuses)
+				require.Empty(t, w.Header().Get(api.HeaderProgress))
+				require.Equal(t, c.status == http.StatusOK, w.read.After(time.Now()), "the connection's deadline")
+			})
+		})
+	}
+}
+
+func TestOnlyWritesTimeOutWithUnknownOutcome(t *testing.T) {
+	read := route{handle: func(*requestContext) (*response, error) { return nil, context.DeadlineExceeded }}
+	write := read
+	write.params = append(write.params, dryRunParam())
+	post := func(rt route, target string) string {
+		w := serveStub(rt, httptest.NewRequest(http.MethodPost, target, nil), auth.Principal{})
+		require.Equal(t, http.StatusGatewayTimeout, w.Code)
+		return w.Body.String()
+	}
+	require.Contains(t, post(write, "/stub"), "unknown outcome")
+	require.NotContains(t, post(write, "/stub?dryRun=true"), "unknown outcome")
+	require.NotContains(t, post(read, "/stub"), "unknown outcome")
+}

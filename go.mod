@@ -6,6 +6,7 @@ ignore node_modules
 
 require (
 	github.com/cenkalti/rpc2 v1.0.4
+	github.com/creack/pty v1.1.24
 	github.com/danielgtaylor/huma/v2 v2.37.2
 	github.com/google/uuid v1.6.0
 	github.com/insomniacslk/dhcp v0.0.0-20260901064844-234b97448fae

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"cmp"
 	"context"
-	"fmt"
 	"io"
 	"log/slog"
 	"os"
@@ -14,6 +13,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/ovn-vpc/ovn-vpc/cmd/ovn-vpc/cli/view"
+	"github.com/ovn-vpc/ovn-vpc/internal/progress"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
@@ -21,11 +21,11 @@ import (
 
 // app holds the streams, flags and state of one invocation.
 type app struct {
-	stdin        io.Reader
-	printer      *view.Printer
-	getenv       func(string) string
-	showProgress bool      // standard error is a terminal
-	terminal     io.Writer // shows prompts; nil if the command is not interactive
+	stdin    io.Reader
+	printer  *view.Printer
+	getenv   func(string) string
+	status   *statusLine
+	terminal io.Writer // shows prompts; nil if the command is not interactive
 
 	flags         globalFlags
 	output        string           // value of -o
@@ -38,12 +38,13 @@ type app struct {
 
 func newApp(stdin io.Reader, stdout, stderr io.Writer, getenv func(string) string) *app {
 	color := isTerminal(stdout) && getenv("NO_COLOR") == "" && getenv("TERM") != "dumb"
+	status := newStatusLine(stderr)
 	return &app{
-		stdin:        stdin,
-		printer:      &view.Printer{Out: bufio.NewWriter(stdout), Err: stderr, Color: color},
-		getenv:       getenv,
-		showProgress: isTerminal(stderr),
-		flags:        globalFlags{isSet: func(string) bool { return false }},
+		stdin:   inputReader{status, stdin},
+		printer: &view.Printer{Out: bufio.NewWriter(resultWriter{status, stdout}), Err: noticeWriter{status, stderr}, Color: color},
+		getenv:  getenv,
+		status:  status,
+		flags:   globalFlags{isSet: func(string) bool { return false }},
 	}
 }
 
@@ -53,7 +54,7 @@ func isTerminal(stream any) bool {
 }
 
 // runWithTimeout returns a RunE function that validates the common flags and then calls fn with a
-// context that expires after --timeout.
+// context from withTimeout. On a terminal, it shows the progress of a slow command.
 func (a *app) runWithTimeout(fn func(ctx context.Context, args []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		a.started, a.commandPath = true, cmd.CommandPath()
@@ -62,10 +63,25 @@ func (a *app) runWithTimeout(fn func(ctx context.Context, args []string) error) 
 		}
 		wait := cmd.Flags().Lookup("wait")
 		a.awaitsChassis = wait != nil && wait.Value.String() == string(api.WaitHV)
-		ctx, cancel := context.WithTimeout(cmd.Context(), a.flags.timeout)
+		a.status.start(a.commandPath)
+		defer a.status.stop()
+		ctx, cancel := a.withTimeout(cmd.Context())
 		defer cancel()
 		return fn(ctx, args)
 	}
+}
+
+// withTimeout returns a context that expires after --timeout, and whose progress appears in the status
+// line. Unless the user has set the flag, the limit starts again with each step of progress.
+func (a *app) withTimeout(parent context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := progress.WithTimeout(parent, a.flags.timeout)
+	isFixed := a.flags.isSet("timeout")
+	return progress.WithObserver(ctx, func(status string) {
+		a.status.set(status)
+		if !isFixed {
+			ctx.Restart()
+		}
+	}), cancel
 }
 
 // newLogger returns the logger for commands. It logs warnings; each -v adds one level.
@@ -82,24 +98,6 @@ func (a *app) newServiceLogger(format string) *slog.Logger {
 		return slog.New(slog.NewJSONHandler(a.printer.Err, options))
 	}
 	return slog.New(slog.NewTextHandler(a.printer.Err, options))
-}
-
-// newProgressFunc returns a callback that shows the progress of a multi-transaction change.
-// It returns nil if standard error is not a terminal.
-func (a *app) newProgressFunc() func(done, total int) {
-	if !a.showProgress {
-		return nil
-	}
-	return func(done, total int) {
-		if total < 2 {
-			return
-		}
-		line := fmt.Sprintf("\r%d of %d transactions", done, total)
-		if done == total {
-			line += "\n"
-		}
-		_, _ = io.WriteString(a.printer.Err, line)
-	}
 }
 
 // warnUnknownKind reports that the resources of a kind are skipped, at most once per invocation.

@@ -20,20 +20,7 @@ func newTestApp(stdout, stderr io.Writer) *app {
 func TestColorAndProgressRequireTerminal(t *testing.T) {
 	a := newTestApp(io.Discard, io.Discard)
 	require.False(t, a.printer.Color)
-	require.False(t, a.showProgress)
-	require.Nil(t, a.newProgressFunc())
-}
-
-func TestProgressIsShownForMultipleTransactions(t *testing.T) {
-	var stderr bytes.Buffer
-	a := newTestApp(io.Discard, &stderr)
-	a.showProgress = true
-	progress := a.newProgressFunc()
-	progress(1, 1)
-	require.Empty(t, stderr.String(), "one transaction needs no progress")
-	progress(1, 2)
-	progress(2, 2)
-	require.Equal(t, "\r1 of 2 transactions\r2 of 2 transactions\n", stderr.String())
+	require.Nil(t, a.status.terminal)
 }
 
 func TestJSONErrorIncludesPartialResult(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/ovn-vpc/ovn-vpc/internal/progress"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
@@ -72,6 +73,7 @@ func (a *app) openBackend(ctx context.Context, dbs databases) (backend, error) {
 	if url == "" {
 		return a.openLocalBackend(ctx, dbs)
 	}
+	progress.Report(ctx, "waiting for the server")
 	c, err := a.newClient(url)
 	if err != nil {
 		return nil, &usageError{err}

@@ -22,15 +22,20 @@ const doctorLong = `Check the installation, and suggest a fix for each problem.
     bridge-mappings  the chassis of each external network map its physical network
     capacity         fewer than 80% of the tunnel keys for datapaths are in use, and
                      no chassis is preferred by over 150 gateways of one network
-    quotas           each tenant's offering sets every limit (only a warning)
+    quotas           each tenant has an offering that sets every limit (only a warning)
     drift            OVN's rows match the specs, and no unmanaged row affects traffic
 
 The command increments nb_cfg to probe ovn-northd and the chassis, and repairs
 nothing. Some checks need the southbound database (--sb). With --server, the
 server runs the checks, which requires the role viewer in all VPCs.
 
+A server answers the drift check from its last periodic pass, and gives the age
+of that pass. It checks again only the VPCs that had drift. Use "ovn-vpc drift"
+to find newer drift. Without a complete pass, the server checks all VPCs.
+
 An offering counts as a tenant's if it limits vpcs or, with --server, if a
-credential names it.
+credential names it. A server also warns about a credential whose offering does
+not exist, and about one with the role editor and no offering.
 
 The exit code is 2 if a check has failed, and otherwise 0, also with warnings.`
 
@@ -79,6 +84,7 @@ type inspector interface {
 // finding. The caller must close the result.
 func (a *app) openInspector() (inspector, error) {
 	if url := a.serverURL(); url != "" {
+		a.status.set("waiting for the server")
 		c, err := a.newClient(url)
 		if err != nil {
 			return nil, &usageError{err}
@@ -98,7 +104,7 @@ type localInspector struct {
 func (in localInspector) Close() { in.closeEngine() }
 
 func (in localInspector) Doctor(ctx context.Context) (*api.DoctorReport, error) {
-	report := doctor.Run(ctx, in.Engine)
+	report := doctor.Run(ctx, in.Engine, doctor.Options{})
 	if errors.Is(ctx.Err(), context.Canceled) {
 		return nil, ctx.Err()
 	}

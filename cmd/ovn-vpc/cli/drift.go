@@ -14,7 +14,7 @@ import (
 
 const driftLong = `Compare the OVN rows with the stored specs, and report missing, changed and
 orphaned rows. Unmanaged rows that are attached to managed rows are reported as
-notes and never changed.
+notes and never changed. All VPCs are read in batches, which can take minutes.
 
 --repair rebuilds the rows from the specs, in one transaction per VPC. It cannot
 restore a missing or corrupt record, and keeps rows that belong to no known

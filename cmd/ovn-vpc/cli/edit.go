@@ -148,7 +148,7 @@ func (a *app) applyDraft(w *writeCommand, stored *model.Resource, d *draft) erro
 	if diags.HasErrors() {
 		return &api.InvalidError{Diagnostics: diags}
 	}
-	ctx, cancel := context.WithTimeout(w.cmd.Context(), a.flags.timeout)
+	ctx, cancel := a.withTimeout(w.cmd.Context())
 	defer cancel()
 	b, err := a.openBackend(ctx, withSouthbound)
 	if err != nil {

@@ -71,6 +71,8 @@ func (a *app) runEditor(ctx context.Context, d *draft) error {
 	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", editor+` "$@"`, "sh", d.path)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stderr, os.Stderr // standard output is for the result
 	cmd.Cancel, cmd.WaitDelay = func() error { return cmd.Process.Signal(syscall.SIGTERM) }, time.Second
+	resume := a.status.pause()
+	defer resume()
 	err := cmd.Run()
 	if err != nil {
 		err = fmt.Errorf("the editor %q failed: %w (choose one with $EDITOR)", editor, err)

@@ -45,7 +45,7 @@ func (a *app) addGlobalFlags(cmd *cobra.Command) {
 	flags.StringVar(&f.sb, "sb", "", "Southbound database, used to look up chassis, port bindings and backend health (default $OVN_SB_DB)")
 	flags.StringVar(&f.owner, "owner", "default", "Name of this installation; rows of other owners are never changed")
 	flags.StringVar(&f.manager, "manager", "cli", "Name recorded with changes; --prune deletes only resources of the same manager")
-	flags.DurationVar(&f.timeout, "timeout", defaultTimeout, "Time limit for the command")
+	flags.DurationVar(&f.timeout, "timeout", defaultTimeout, "Time limit for the command; without this flag, for each step of a long command")
 	flags.CountVarP(&f.verbose, "verbose", "v", "Log retries to standard error; repeat for debug output")
 	flags.StringVarP(&f.key, "private-key", "p", "", "Client private key file (PEM) for ssl: databases or --server")
 	flags.StringVarP(&f.certificate, "certificate", "c", "", "Client certificate file (PEM) for ssl: databases or --server")

@@ -19,6 +19,8 @@ func (a *app) loadFiles(paths []string, validate validator) (*model.Set, diag.Di
 	if len(paths) == 0 || slices.Contains(paths, "") {
 		return nil, nil, usageErrorf("-f is required: specify a file, a directory, or - for standard input")
 	}
+	a.status.set("reading the input")
+	defer a.status.set(defaultStatus)
 	inputs, diags := manifest.ReadPaths(paths, a.stdin)
 	set, loadDiags := manifest.Load(inputs...)
 	diags = append(diags, loadDiags...)

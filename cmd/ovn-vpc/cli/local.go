@@ -10,6 +10,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/progress"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
@@ -31,6 +32,8 @@ func newLocalBackend(e *engine.Engine, connections ...*nbdb.Client) localBackend
 func (a *app) openLocalBackend(ctx context.Context, dbs databases) (backend, error) {
 	log := a.newLogger()
 	opts := a.northboundOptions(log)
+	progress.Report(ctx, "connecting to the northbound database")
+	defer a.status.set("querying the database")
 	nb, err := nbdb.Dial(ctx, opts)
 	if err != nil {
 		if !a.isNorthboundConfigured() {
@@ -39,7 +42,8 @@ func (a *app) openLocalBackend(ctx context.Context, dbs databases) (backend, err
 		return nil, err
 	}
 	e := engine.New(nb, a.flags.owner, a.flags.manager)
-	e.Log, e.Progress, e.User = log, a.newProgressFunc(), a.findUser()
+	e.Log = log
+	e.User = a.findUser()
 	e.Skipped = func(_ string, d diag.Diagnostic) { a.warnSkipped(d) }
 	e.OverrideExpectations, e.ConfirmWithin, e.Repair = a.flags.overrideExpectations, a.flags.confirmWithin, a.flags.repair
 
@@ -58,6 +62,7 @@ func (a *app) openLocalBackend(ctx context.Context, dbs databases) (backend, err
 	}
 	ctx, cancel := a.withOptionalDialTimeout(ctx)
 	defer cancel()
+	a.status.set("connecting to the southbound database")
 	sb, err := nbdb.Dial(ctx, opts)
 	if err != nil {
 		a.printer.Noticef("warning: continuing without the southbound database: %s", a.formatError(err))

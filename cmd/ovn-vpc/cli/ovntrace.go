@@ -31,6 +31,7 @@ func (a *app) validateOVNFlag(enabled bool) error {
 // crossCheck runs the checker's packets through ovn-trace. A planned state has no flows in the
 // southbound database yet, so it is applied to a temporary OVN instance first.
 func (a *app) crossCheck(ctx context.Context, checker api.CrossChecker, planned bool) error {
+	a.status.set("running ovn-trace")
 	if planned {
 		return a.crossCheckInScratch(ctx, checker)
 	}

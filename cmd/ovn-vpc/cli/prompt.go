@@ -39,6 +39,8 @@ func (w *writeCommand) askApproval(ctx context.Context, b backend, planned *api.
 	if question == "" {
 		return nil
 	}
+	resume := w.app.status.pause()
+	defer resume()
 	printer := &view.Printer{Out: bufio.NewWriter(w.app.terminal), Err: w.app.terminal, Color: w.app.printer.Color}
 	printer.PrintPlannedResult(planned)
 	if warning := describeActiveDeletions(ctx, b, planned); warning != "" {

@@ -45,7 +45,9 @@ that statuses and metrics show failures. All servers together send one probe per
 --probe-interval, and fewer while ovn-northd is slow.
 
 A request times out after 30 seconds, plus any wait that it asks for; --timeout
-has no effect. On SIGTERM, requests in progress have 10 seconds to finish.`
+has no effect. For a caller with a role in all VPCs, the 30 seconds start again
+after each step of a long request. On SIGTERM, requests in progress have 10
+seconds to finish.`
 
 const serveExample = `  # Serve http://127.0.0.1:8080 without authentication
   ovn-vpc serve

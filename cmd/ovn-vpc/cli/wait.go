@@ -111,6 +111,7 @@ func formatKinds(kinds []model.Kind) string {
 // runWait checks the condition after each change. It also checks at an interval, because a watch does
 // not report changes of the southbound database.
 func (a *app) runWait(ctx context.Context, w *waiter) error {
+	a.status.set("waiting for the condition " + w.condition)
 	progress, readErr := w.check(ctx)
 	if readErr != nil {
 		return readErr

@@ -90,6 +90,7 @@ func forwardEvents(ctx context.Context, source iter.Seq2[client.Event, error], e
 
 // runWatch prints the initial resources and then their changes, until the context ends.
 func (a *app) runWatch(ctx context.Context, b backend, filters []api.Filter, initial []api.Object, opts getOptions) error {
+	a.status.stop()
 	tracker := &changeTracker{filters: filters, printed: map[model.ID]api.Object{}}
 	table := a.printer.NewEventTable(a.tableOptions(filters, opts))
 	var changes []view.Event

@@ -131,7 +131,7 @@ func (w *writeCommand) run(ctx context.Context, b backend, c change) (*api.Resul
 			options.PlanDigest = planned.PlanDigest
 		}
 		var cancel context.CancelFunc // the user's time does not count
-		ctx, cancel = context.WithTimeout(w.cmd.Context(), w.app.flags.timeout)
+		ctx, cancel = w.app.withTimeout(w.cmd.Context())
 		defer cancel()
 	}
 	result, err := c.executeWith(ctx, b, options)

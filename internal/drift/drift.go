@@ -49,10 +49,11 @@ func DetectWithAllGroups(ctx context.Context, db nbdb.Database, snap *store.Snap
 
 // detect ignores the port groups of other scopes if otherGroups is nil.
 func detect(ctx context.Context, db nbdb.Database, snap *store.Snapshot, r plan.Request, otherGroups *groupFinder) (*Result, error) {
-	groups, err := readUnmanagedGroups(ctx, db, snap.Owner())
+	unmanagedGroups, err := snap.ReadUnmanagedGroups(ctx)
 	if err != nil {
 		return nil, err
 	}
+	groups := indexFilteringGroups(unmanagedGroups)
 	sets, err := readUnmanagedSets(ctx, db, snap.Owner())
 	if err != nil {
 		return nil, err

@@ -109,29 +109,20 @@ func (f *groupFinder) find(ctx context.Context, c plan.Comparison) (map[string][
 	return f.byPort, nil
 }
 
-// readGroupsOf adds the groups with ACLs that contain any of the ports. OVSDB has no condition for "any",
-// so it subtracts the UUIDs of the groups that contain none. That takes two scans for any number of ports.
+// readGroupsOf adds the installation's groups that contain any of the ports.
 func (f *groupFinder) readGroupsOf(ctx context.Context, ports []string) error {
-	candidates := nbdb.Query{
-		Table:    nbdb.PortGroupTable,
-		Includes: map[string]string{translate.KeyOwner: f.snap.Owner()},
-		NotEmpty: []string{"ports", "acls"},
-		Columns:  []string{},
-	}
-	withoutPorts := candidates
-	withoutPorts.Lacks = map[string][]string{"ports": ports}
-	results, err := f.db.Select(ctx, candidates, withoutPorts)
+	uuids, err := f.snap.FindReferrers(ctx, nbdb.PortGroupTable, map[string][]string{"ports": ports})
 	if err != nil {
 		return err
 	}
-	unrelated := nbdb.NewState(results[1]...)
+	owned := map[string]string{translate.KeyOwner: f.snap.Owner()}
 	var queries []nbdb.Query
-	for _, group := range results[0] {
-		if unrelated.Get(group.Table(), group.ID()) == nil && f.groups.Get(group.Table(), group.ID()) == nil {
-			queries = append(queries, nbdb.Query{Table: group.Table(), UUID: group.ID()})
+	for _, uuid := range uuids {
+		if f.groups.Get(nbdb.PortGroupTable, uuid) == nil {
+			queries = append(queries, nbdb.Query{Table: nbdb.PortGroupTable, UUID: uuid, Includes: owned})
 		}
 	}
-	results, err = f.db.Select(ctx, queries...)
+	results, err := f.db.Select(ctx, queries...)
 	if err != nil {
 		return err
 	}
@@ -139,15 +130,6 @@ func (f *groupFinder) readGroupsOf(ctx context.Context, ports []string) error {
 		f.groups.Put(group)
 	}
 	return nil
-}
-
-// readUnmanagedGroups returns the port groups that have ACLs and lack the owner's label, by the UUIDs of their ports.
-func readUnmanagedGroups(ctx context.Context, db nbdb.Database, owner string) (map[string][]*nbdb.PortGroup, error) {
-	state, err := nbdb.Read(ctx, db, nbdb.Query{Table: nbdb.PortGroupTable, Excludes: map[string]string{translate.KeyOwner: owner}})
-	if err != nil {
-		return nil, err
-	}
-	return indexFilteringGroups(state), nil
 }
 
 // indexFilteringGroups returns the port groups that have ACLs, by the UUIDs of their ports.

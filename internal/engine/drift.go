@@ -153,6 +153,12 @@ func (e *Engine) repairDrift(ctx context.Context, vpc string, wait api.Wait) (*a
 	if err != nil {
 		return nil, err
 	}
+	if only := &batches[0]; only.inventory == nil { // one search serves the repair and the check after it
+		only.inventory, err = e.store().SearchScopes(ctx, only.scopes)
+		if err != nil {
+			return nil, err
+		}
+	}
 	// The repair of one batch can change the findings of the next, so all are checked first.
 	var before *driftCheck
 	if len(batches) > 1 && !e.DryRun {
@@ -186,11 +192,11 @@ func (e *Engine) repairDrift(ctx context.Context, vpc string, wait api.Wait) (*a
 	if e.DryRun || findings == 0 || !mayBeRepaired {
 		return report, nil
 	}
-	after, err := e.Drift(ctx, vpc, false, api.WaitNone)
+	after, err := checkBatches(ctx, batches, e.newBatchOperation)
 	if err != nil {
 		return report, err
 	}
-	report.Repaired = len(after.Findings) == 0
+	report.Repaired = len(after.report.Findings) == 0
 	return report, nil
 }
 

@@ -19,6 +19,10 @@ const (
 	maxBatchResources = 2000
 )
 
+// maxUnbatchedScopes covers the Shared resources and a VPC with all its peers. A question about one VPC
+// must not list the whole cloud.
+const maxUnbatchedScopes = model.MaxPeerings + 2
+
 // driftBatch lists the scopes whose drift is checked with one snapshot. The rows of a whole cloud
 // would take gigabytes, and a snapshot for each VPC would repeat the reads that they share.
 type driftBatch struct {
@@ -29,7 +33,7 @@ type driftBatch struct {
 
 // listDriftBatches returns the batches for some scopes, or for all if there are none.
 func (e *Engine) listDriftBatches(ctx context.Context, scopes []string) (batches []driftBatch, err error) {
-	if len(scopes) > 0 && len(scopes) <= maxBatchScopes {
+	if len(scopes) > 0 && len(scopes) <= maxUnbatchedScopes {
 		return []driftBatch{{scopes: scopes}}, nil
 	}
 	progress.Report(ctx, "listing the VPCs")
@@ -160,6 +164,7 @@ func (e *Engine) repairBatches(ctx context.Context, vpc string, batches []driftB
 		if vpc == model.AllVPCs {
 			op.ids = nil // only the changed VPCs decide which chassis to wait for
 		}
+		op.request.Checks.Tables = false // the database rejects a duplicate, and the next attempt then names it
 		op.prepareWait(wait)
 		err := op.execute(ctx)
 		mayNeedShared := e.DryRun && slices.ContainsFunc(repair.report.Result.VPCs, isShared)

@@ -280,9 +280,8 @@ func (k *rowChecker) checkReferrers(ctx context.Context) error {
 }
 
 // readParents returns the rows that keep any of the given rows alive, with only their names, labels and such references.
-// OVSDB has no condition for "any", so it subtracts the UUIDs of the rows that refer to none of them.
 func (p *planner) readParents(ctx context.Context, childrenByTable map[string][]string) ([]nbdb.Row, error) {
-	var queries []nbdb.Query // in pairs
+	var queries []nbdb.Query
 	for _, table := range translate.Tables() {
 		children := map[string][]string{} // by column
 		for _, ref := range nbdb.References(table) {
@@ -293,28 +292,15 @@ func (p *planner) readParents(ctx context.Context, childrenByTable map[string][]
 		if len(children) == 0 {
 			continue
 		}
-		candidates := nbdb.Query{Table: table, Columns: []string{}}
-		if len(children) == 1 {
-			candidates.NotEmpty = slices.Collect(maps.Keys(children))
+		parents, err := p.snap.FindReferrers(ctx, table, children)
+		if err != nil {
+			return nil, err
 		}
-		unrelated := candidates
-		unrelated.Lacks = children
-		queries = append(queries, candidates, unrelated)
+		columns := slices.AppendSeq([]string{"name", "external_ids"}, maps.Keys(children))
+		for _, uuid := range parents {
+			queries = append(queries, nbdb.Query{Table: table, UUID: uuid, Columns: columns})
+		}
 	}
 	results, err := p.selectRows(ctx, queries)
-	if err != nil {
-		return nil, err
-	}
-	var parents []nbdb.Query
-	for i := 0; i < len(queries); i += 2 {
-		columns := slices.AppendSeq([]string{"name", "external_ids"}, maps.Keys(queries[i+1].Lacks))
-		unrelated := nbdb.NewState(results[i+1]...)
-		for _, row := range results[i] {
-			if unrelated.Get(row.Table(), row.ID()) == nil {
-				parents = append(parents, nbdb.Query{Table: row.Table(), UUID: row.ID(), Columns: columns})
-			}
-		}
-	}
-	results, err = p.selectRows(ctx, parents)
 	return slices.Concat(results...), err
 }

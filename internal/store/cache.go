@@ -10,7 +10,8 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
-// Cache holds the ClassState entries and the port states of an installation, and the UUIDs of its rows in root tables.
+// Cache holds the ClassState entries and the port states of an installation, and the UUIDs of its rows in root tables
+// and of all port groups.
 // Store.Watch fills it. The zero value is an empty cache, and is safe for concurrent use.
 type Cache struct {
 	mu     sync.Mutex
@@ -69,7 +70,11 @@ func (s Store) Watch(ctx context.Context, fn WatchFunc) error {
 	})
 	queries := []nbdb.Query{scanQuery(map[string]string{labelOwner: s.Owner, labelClass: string(ClassState)}), s.portsQuery()}
 	for _, table := range rootTables() {
-		queries = append(queries, labelsQuery(table, map[string]string{labelOwner: s.Owner}))
+		query := labelsQuery(table, map[string]string{labelOwner: s.Owner})
+		if table == nbdb.PortGroupTable { // any group can filter the traffic of a VPC, so each drift check looks for unmanaged ones
+			query.Includes = nil
+		}
+		queries = append(queries, query)
 	}
 	return s.DB.Monitor(ctx, m, queries...)
 }
@@ -144,10 +149,10 @@ func (m *monitor) applyRoots(changes []nbdb.Change) {
 	isRoot := func(row nbdb.Row) bool { return row != nil && row.Table() != Table && nbdb.IsRoot(row.Table()) }
 	for _, c := range changes {
 		if isRoot(c.Old) {
-			m.latest.roots.Delete(newRootRow(c.Old))
+			m.latest.roots.Delete(m.store.newRootRow(c.Old))
 		}
 		if isRoot(c.New) {
-			m.latest.roots.Set(newRootRow(c.New))
+			m.latest.roots.Set(m.store.newRootRow(c.New))
 		}
 	}
 }

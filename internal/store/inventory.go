@@ -56,7 +56,9 @@ func (s Store) TakeInventory(ctx context.Context) (*Inventory, error) {
 		scopes = append(scopes, id.Scope())
 	}
 	for _, root := range cached.roots.Items() {
-		scopes = append(scopes, root.scope)
+		if root.scope != unmanagedScope {
+			scopes = append(scopes, root.scope)
+		}
 	}
 	for _, scope := range scopes {
 		if inv.rows[scope] == nil {
@@ -66,8 +68,8 @@ func (s Store) TakeInventory(ctx context.Context) (*Inventory, error) {
 	return inv, nil
 }
 
-// searchScopes returns the inventory of some scopes. It scans each table once for each scope.
-func (s Store) searchScopes(ctx context.Context, scopes []string) (*Inventory, error) {
+// SearchScopes returns the inventory of some scopes. It scans each table once for each scope.
+func (s Store) SearchScopes(ctx context.Context, scopes []string) (*Inventory, error) {
 	inv := newInventory()
 	hasCache := s.cachedSnapshot(ctx) != nil
 	for _, scope := range scopes {
@@ -125,14 +127,21 @@ func rootTables() []string {
 	return slices.DeleteFunc(translate.Tables(), func(table string) bool { return !nbdb.IsRoot(table) })
 }
 
-// rootRow is what the cache keeps of a labeled row of a root table.
+// unmanagedScope is the scope under which the cache lists the port groups that lack the owner's label. No VPC can have this name.
+const unmanagedScope = "(unmanaged)"
+
+// rootRow is what the cache keeps of a row of a root table.
 type rootRow struct {
 	scope string
 	rowRef
 }
 
-func newRootRow(row nbdb.Row) rootRow {
-	return rootRow{scope: translate.ScopeOf(row), rowRef: rowRef{row.Table(), row.ID()}}
+func (s Store) newRootRow(row nbdb.Row) rootRow {
+	scope := unmanagedScope
+	if hasLabel(row, labelOwner, s.Owner) {
+		scope = translate.ScopeOf(row)
+	}
+	return rootRow{scope: scope, rowRef: rowRef{row.Table(), row.ID()}}
 }
 
 func newRootTree() *btree.BTreeG[rootRow] {

@@ -43,8 +43,9 @@ type Selection struct {
 	Inventory *Inventory
 }
 
-// maxScans is the number of scopes above which reading everything is cheaper.
-const maxScans = 5
+// maxScans is the number of scopes above which reading everything is cheaper. It covers the Shared resources
+// and a VPC with all its peers. Reading a record costs about as much as skipping it in that many scans.
+const maxScans = model.MaxPeerings + 2
 
 // maxFullScans replaces maxScans for scopes that need a scan of all tables. Everything then includes
 // all OVN rows, which can take gigabytes.
@@ -65,7 +66,7 @@ func (s Store) Read(ctx context.Context, sel Selection, fn func(*Snapshot) error
 		if sel.Tables != nil && !sel.All {
 			load = s.loadFull
 			if sel.Inventory == nil && len(sel.Search) > 0 {
-				inventory, err := s.searchScopes(ctx, sel.Search)
+				inventory, err := s.SearchScopes(ctx, sel.Search)
 				if err != nil {
 					return err
 				}

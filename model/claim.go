@@ -34,6 +34,9 @@ type Claim struct {
 	derivedFrom *Claim
 }
 
+// IsWithinShared reports whether the value belongs to a Shared resource, so that all VPCs compete for it.
+func (c Claim) IsWithinShared() bool { return c.Within.Kind.Lifecycle() == Shared }
+
 // Key returns a string that identifies the claim within an installation.
 func (c Claim) Key() string {
 	if c.Within == (ID{}) {

@@ -156,13 +156,16 @@ type condition struct {
 }
 
 // encodeConditions omits conditions that always hold: those that include or
-// exclude nothing, and those that expect the default in a missing column.
+// exclude nothing, that expect the default in a missing column, or an element in a set that cannot be empty.
 func (s *schema) encodeConditions(table string, conditions []condition) ([]ovsdb.Condition, error) {
 	var where []ovsdb.Condition
 	for _, c := range conditions {
 		testsElements := c.function == ovsdb.ConditionIncludes || c.function == ovsdb.ConditionExcludes
 		if testsElements && isEmpty(reflect.ValueOf(c.value)) {
 			continue
+		}
+		if c.function == ovsdb.ConditionNotEqual && isEmpty(reflect.ValueOf(c.value)) && s.findColumn(table, c.column).TypeObj.Min() > 0 {
+			continue // the server would reject the empty value
 		}
 		value, err := s.encodeValue(table, c.column, c.value)
 		if err != nil {

@@ -60,8 +60,10 @@ func (c *countingDatabase) Select(ctx context.Context, queries ...nbdb.Query) ([
 		}
 	}
 	results, err := c.Client.Select(ctx, queries...)
-	for _, rows := range results {
-		c.rowsRead.Add(int64(len(rows)))
+	for i, rows := range results {
+		if onlyUUIDs := queries[i].Columns != nil && len(queries[i].Columns) == 0; !onlyUUIDs { // test/cost limits their bytes
+			c.rowsRead.Add(int64(len(rows)))
+		}
 	}
 	return results, err
 }

@@ -188,7 +188,27 @@ func (e *Engine) checkSavedPlan(ctx context.Context, saved *api.Plan) error {
 // ones. It allocates nothing, so the set may already have errors.
 func (e *Engine) Validate(ctx context.Context, set *model.Set) (found diag.Diagnostics, err error) {
 	err = e.store().Read(ctx, selectScopes(idsOf(set.Resources)), func(snap *store.Snapshot) (err error) {
-		found, err = model.ValidateSet(ctx, set, snap.Graph, func(desired *model.Graph) model.View { return snap.NewReadSet().View(desired) })
+		var desired *model.Graph
+		newView := func(g *model.Graph) model.View {
+			desired = g
+			return snap.NewReadSet().View(g)
+		}
+		found, err = model.ValidateSet(ctx, set, snap.Graph, newView)
+		if err != nil {
+			return err
+		}
+		// The snapshot may lack the VPCs that hold the set's public addresses.
+		var competing []*model.Resource
+		for _, r := range set.Resources {
+			if resolved := desired.Get(r.ID()); slices.ContainsFunc(resolved.Claims(), model.Claim.IsWithinShared) {
+				competing = append(competing, resolved)
+			}
+		}
+		isTaken, err := snap.Probe(ctx, competing)
+		if err != nil || !isTaken {
+			return err
+		}
+		found, err = model.ValidateSet(ctx, set, snap.Graph, newView)
 		return err
 	})
 	return found, err

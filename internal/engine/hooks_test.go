@@ -64,7 +64,7 @@ func (db *hookedDB) Commit(ctx context.Context, t txn.Transaction, bump bool) (n
 		next = pass
 	}
 	if err := next(func() error {
-		if nbCfg, err = db.Database.Commit(ctx, t, bump); err == nil {
+		if nbCfg, err = db.Database.Commit(ctx, t, bump); err == nil && !isPause(t) {
 			db.committed.Add(1)
 		}
 		return err

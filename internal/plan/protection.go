@@ -73,5 +73,5 @@ func (sp *scopePlanner) isIrreversibleDeletion(c *change) bool {
 // releasesShared reports whether a claim is on a Shared resource, and the VPC no longer holds it after the plan.
 func (sp *scopePlanner) releasesShared(claim model.Claim) bool {
 	inScope := func(id model.ID) bool { return id.Scope() == sp.scope }
-	return isWithinShared(claim) && !slices.ContainsFunc(sp.planner.plan.Desired.Holders(claim), inScope)
+	return claim.IsWithinShared() && !slices.ContainsFunc(sp.planner.plan.Desired.Holders(claim), inScope)
 }

@@ -55,7 +55,7 @@ func resolveMutations(ctx context.Context, db nbdb.Database, snap *store.Snapsho
 func (p *planner) listResourcesToProbe() (resources []*model.Resource) {
 	if !p.request.Checks.Claims && !p.snap.Full() {
 		return slices.DeleteFunc(slices.Clone(p.inputs), func(r *model.Resource) bool {
-			return p.request.Operation != api.OperationApply || !slices.ContainsFunc(r.Claims(), isWithinShared)
+			return p.request.Operation != api.OperationApply || !slices.ContainsFunc(r.Claims(), model.Claim.IsWithinShared)
 		})
 	}
 	for _, m := range p.request.Mutations {
@@ -73,8 +73,6 @@ func (p *planner) listResourcesToProbe() (resources []*model.Resource) {
 	}
 	return resources
 }
-
-func isWithinShared(c model.Claim) bool { return c.Within.Kind.Lifecycle() == model.Shared }
 
 // subject returns the resource on which to report diagnostics.
 func (c *change) subject() *model.Resource { return cmp.Or(c.after, c.before, model.Placeholder(c.id)) }

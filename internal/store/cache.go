@@ -10,8 +10,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
-// Cache holds the ClassState entries and the port states of an installation, and the UUIDs of its rows in root tables
-// and of all port groups.
+// Cache holds the ClassState entries and the port states of an installation, and the UUIDs of all rows in the root tables.
 // Store.Watch fills it. The zero value is an empty cache, and is safe for concurrent use.
 type Cache struct {
 	mu     sync.Mutex
@@ -69,12 +68,8 @@ func (s Store) Watch(ctx context.Context, fn WatchFunc) error {
 		c.sync = nil
 	})
 	queries := []nbdb.Query{scanQuery(map[string]string{labelOwner: s.Owner, labelClass: string(ClassState)}), s.portsQuery()}
-	for _, table := range rootTables() {
-		query := labelsQuery(table, map[string]string{labelOwner: s.Owner})
-		if table == nbdb.PortGroupTable { // any group can filter the traffic of a VPC, so each drift check looks for unmanaged ones
-			query.Includes = nil
-		}
-		queries = append(queries, query)
+	for _, table := range rootTables() { // with the unmanaged rows, which can refer to those of a VPC
+		queries = append(queries, labelsQuery(table, nil))
 	}
 	return s.DB.Monitor(ctx, m, queries...)
 }

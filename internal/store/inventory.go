@@ -127,7 +127,7 @@ func rootTables() []string {
 	return slices.DeleteFunc(translate.Tables(), func(table string) bool { return !nbdb.IsRoot(table) })
 }
 
-// unmanagedScope is the scope under which the cache lists the port groups that lack the owner's label. No VPC can have this name.
+// unmanagedScope is the scope under which the cache lists the rows that lack the owner's label. No VPC can have this name.
 const unmanagedScope = "(unmanaged)"
 
 // rootRow is what the cache keeps of a row of a root table.

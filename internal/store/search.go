@@ -17,9 +17,11 @@ func (s *Snapshot) ReadUnmanagedGroups(ctx context.Context) (*nbdb.State, error)
 		return nbdb.Read(ctx, s.store.DB, query)
 	}
 	var queries []nbdb.Query
-	for _, group := range cached.listRoots(unmanagedScope) {
-		query.UUID = group.uuid
-		queries = append(queries, query)
+	for _, row := range cached.listRoots(unmanagedScope) {
+		if row.table == query.Table {
+			query.UUID = row.uuid
+			queries = append(queries, query)
+		}
 	}
 	return nbdb.Read(ctx, s.store.DB, queries...)
 }
@@ -56,7 +58,7 @@ func (s *Snapshot) FindReferrers(ctx context.Context, table string, targets map[
 
 // listCachedRows returns the UUIDs of all rows of a table. It returns false if the cache does not have them all.
 func (s Store) listCachedRows(ctx context.Context, table string) (uuids []string, ok bool) {
-	if table != nbdb.PortGroupTable {
+	if !slices.Contains(rootTables(), table) {
 		return nil, false
 	}
 	cached := s.cachedSnapshot(ctx)

@@ -171,13 +171,10 @@ func (a *app) resolveNames(ctx context.Context, b backend, filters []api.Filter)
 
 // findCandidates returns the resources that match a filter with a name, or else those whose names can be suggested.
 func findCandidates(ctx context.Context, b backend, f api.Filter) ([]api.Object, error) {
-	objects, err := b.Get(ctx, f)
-	if err != nil && !errors.As(err, new(*api.CorruptError)) { // the list skips a corrupt record, with a warning
-		return nil, err
-	}
-	if len(objects) > 0 {
+	if objects, err := b.Get(ctx, f); err == nil && len(objects) > 0 {
 		return objects, nil
 	}
+	// The list skips a corrupt record, with a warning, and reports any other error again.
 	return b.Get(ctx, api.Filter{Kind: f.Kind, VPC: f.VPC})
 }
 

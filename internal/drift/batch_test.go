@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -37,11 +38,25 @@ func newCloudFixture(t *testing.T) *fixture {
 	return f
 }
 
+func allScopes(snap *store.Snapshot) []string {
+	scopes := map[string]bool{model.SharedScope: true}
+	for _, r := range snap.Graph.All() {
+		scopes[r.Scope()] = true
+	}
+	for _, id := range slices.AppendSeq(snap.CorruptIDs(), maps.Keys(snap.ClaimRows())) {
+		scopes[id.Scope()] = true
+	}
+	for _, row := range snap.Rows {
+		scopes[translate.ScopeOf(row)] = true
+	}
+	return slices.Collect(maps.Keys(scopes))
+}
+
 // detectAtOnce returns the drift in a single snapshot of the whole database.
 func (f *fixture) detectAtOnce() (found *drift.Result) {
 	all := store.Selection{All: true, Tables: translate.Tables()}
 	f.NoError(store.Store{DB: f.NB, Owner: f.Owner}.Read(f.ctx, all, func(snap *store.Snapshot) (err error) {
-		request := plan.Request{Lenient: true, Checks: plan.Checks{Claims: true, Tables: true, Referrers: true}}
+		request := plan.Request{Scopes: allScopes(snap), Lenient: true, Checks: plan.Checks{Claims: true, Tables: true, Referrers: true}}
 		found, err = drift.DetectWithAllGroups(f.ctx, f.NB, snap, request)
 		return err
 	}))

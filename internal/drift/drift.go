@@ -35,8 +35,7 @@ type Result struct {
 	Traffic map[string][]api.DriftFinding
 }
 
-// Detect compares rows with records in the request's scopes, or in all if it
-// has none. The snapshot must be full.
+// Detect compares rows with records in the request's scopes. The snapshot must be full.
 func Detect(ctx context.Context, db nbdb.Database, snap *store.Snapshot, r plan.Request) (*Result, error) {
 	return detect(ctx, db, snap, r, nil)
 }
@@ -57,9 +56,6 @@ func detect(ctx context.Context, db nbdb.Database, snap *store.Snapshot, r plan.
 	sets, err := readUnmanagedSets(ctx, db, snap.Owner())
 	if err != nil {
 		return nil, err
-	}
-	if len(r.Scopes) == 0 {
-		r.Scopes = allScopes(snap)
 	}
 	d := &detector{snap: snap, db: db}
 	d.Report.Findings = []api.DriftFinding{}
@@ -87,20 +83,6 @@ func detect(ctx context.Context, db nbdb.Database, snap *store.Snapshot, r plan.
 	}
 	d.Repair = repair
 	return &d.Result, nil
-}
-
-func allScopes(snap *store.Snapshot) []string {
-	scopes := map[string]bool{model.SharedScope: true}
-	for _, r := range snap.Graph.All() {
-		scopes[r.Scope()] = true
-	}
-	for _, id := range slices.AppendSeq(snap.CorruptIDs(), maps.Keys(snap.ClaimRows())) {
-		scopes[id.Scope()] = true
-	}
-	for _, row := range snap.Rows {
-		scopes[translate.ScopeOf(row)] = true
-	}
-	return slices.Collect(maps.Keys(scopes))
 }
 
 type detector struct {

@@ -107,6 +107,23 @@ func TestCheckOfOneVPCFindsItsSurplusRows(t *testing.T) {
 	})
 }
 
+// A VPC that is written during its check is read by its label.
+func TestCheckOfBusyVPCFindsRowsWithoutItsLabel(t *testing.T) {
+	runDirectAndCached(t, func(f, writer *fixture) {
+		f.nbctl("create DHCP_Options " + strings.Replace(tierLabels, `"ovn-vpc:vpc"=v,`, "", 1))
+		_, inventory, err := f.ListDriftScopes(f.ctx)
+		f.NoError(err)
+		var writes int
+		busy := f.beforeEachRead(func() {
+			writes++
+			f.NoError(writer.apply(document(fmt.Sprint("Attachment v/new", writes), "tier: db")))
+		})
+		result, err := busy.ReconcileScope(f.ctx, inventory, "v", false)
+		f.NoError(err)
+		f.Contains(formatFindings(result.Found), "orphan Tier v/web: the row belongs to no spec")
+	})
+}
+
 func TestCheckOfOneVPCFindsItsSurplusClaims(t *testing.T) {
 	runDirectAndCached(t, func(f, _ *fixture) {
 		for _, repair := range []func(){

@@ -97,8 +97,11 @@ func (e *Engine) recoverUUIDs(ctx context.Context) (committed int, _ error) {
 		}
 		first := step[0].Rows[0].UUID
 		attempts[first]++
-		if err == nil {
+		if err == nil && attempts[first] < maxAttempts {
 			continue
+		}
+		if err == nil {
+			err = errors.New("a step keeps recurring")
 		}
 		if commitResult(err) == CommitFailed || attempts[first] >= maxAttempts {
 			return committed, fmt.Errorf("the recovery is incomplete: %w (run ovn-vpc drift --repair again)", err)

@@ -65,7 +65,7 @@ type operation struct {
 
 	// withdrawing holds the VPCs that the last plan ends a link of, and announced those whose peers were asked to wait.
 	withdrawing, announced map[string]bool
-	// needsPause is set if the change of a Shared resource has just conflicted, and hasPaused while other writers wait for it.
+	// needsPause is set if the change of a Shared resource has conflicted, and hasPaused while other writers wait for it.
 	needsPause, hasPaused bool
 
 	approved map[model.ID]bool // the deletions of the plan that matched PlanDigest
@@ -240,7 +240,13 @@ func (op *operation) execute(ctx context.Context) error {
 	err := backoff.Retry(func() error {
 		op.announceWithdrawals(ctx)
 		op.pauseOthers(ctx)
-		err := op.tryOnce(ctx)
+		var err error
+		if isWaiting { // an empty selection leaves the database's time to the change that is awaited
+			err = op.store().Read(ctx, store.Selection{}, op.checkPause)
+		}
+		if err == nil {
+			err = op.tryOnce(ctx)
+		}
 		isWaiting = errors.Is(err, errPaused)
 		switch {
 		case err == nil:
@@ -344,8 +350,8 @@ func (op *operation) planOnce(ctx context.Context) (p *plan.Plan, err error) {
 	for {
 		var expired *api.Unconfirmed
 		err := op.store().Read(ctx, op.selection, func(snap *store.Snapshot) (err error) {
-			if op.mustWait(snap) {
-				return errPaused
+			if err := op.checkPause(snap); err != nil {
+				return err
 			}
 			op.request.Now = op.Now()
 			expired = op.findExpired(snap)

@@ -12,8 +12,8 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
 )
 
-// pauseLifetime limits a pause if the process that began it dies.
-// It is shorter than the default time limit of a request, so that waiting requests still succeed.
+// pauseLifetime limits a pause, also if the process that began it dies. It is shorter than the
+// default time limit of a request, so that waiting requests still succeed.
 const pauseLifetime = 20 * time.Second
 
 // errPaused is the reason for planning again while another operation has paused all writes.
@@ -28,11 +28,11 @@ func (s step) changesShared() bool {
 }
 
 // pauseOthers makes the other writers wait, if the change of a Shared resource has met a conflict.
+// An operation does that only once, so that a change that is too slow for the pause cannot keep them waiting.
 func (op *operation) pauseOthers(ctx context.Context) {
-	if !op.needsPause {
+	if !op.needsPause || op.hasPaused {
 		return
 	}
-	op.needsPause = false
 	op.hasPaused = true
 	pause := op.store().PauseWrites(op.Now().Add(pauseLifetime))
 	if _, err := op.commit(ctx, txn.Transaction{Entries: []txn.EntryChange{pause}}, false); err != nil {
@@ -42,6 +42,7 @@ func (op *operation) pauseOthers(ctx context.Context) {
 
 // resumeOthers ends the operation's pause, if there is one.
 func (op *operation) resumeOthers(ctx context.Context) {
+	op.needsPause = false
 	if !op.hasPaused {
 		return
 	}
@@ -53,12 +54,15 @@ func (op *operation) resumeOthers(ctx context.Context) {
 	}
 }
 
-// mustWait reports whether another operation has paused the writes.
-func (op *operation) mustWait(snap *store.Snapshot) bool {
+// checkPause returns errPaused if the operation must wait for another.
+func (op *operation) checkPause(snap *store.Snapshot) error {
 	if op.hasPaused || op.isUrgent || op.request.DryRun {
-		return false
+		return nil
 	}
 	remaining := snap.PausedUntil().Sub(op.Now())
 	isPlausible := remaining <= 2*pauseLifetime // a wrong clock must not stop all writes for long
-	return remaining > 0 && isPlausible
+	if remaining > 0 && isPlausible {
+		return errPaused
+	}
+	return nil
 }

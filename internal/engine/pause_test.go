@@ -118,6 +118,13 @@ func TestPauseInvalidatesEarlierPlans(t *testing.T) {
 	require.Empty(t, f.attachmentNames())
 }
 
+func TestSavedPlanOutlivesAPause(t *testing.T) {
+	f := newFixture(t, shop)
+	saved := f.plan(webTier)
+	f.pause(time.Now().Add(20 * time.Second))
+	require.NoError(t, f.applyPlan(saved))
+}
+
 func TestPauseDelaysOnlyWritesThatCanWait(t *testing.T) {
 	f := newFixture(t, shop)
 	f.applyProvisional(webTier)

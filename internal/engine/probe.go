@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/progress"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
 )
@@ -21,10 +22,10 @@ const (
 	// backoffFactor is the time between periodic probes, in response times of ovn-northd. On OVN 23.03
 	// a response takes one recompute and a probe causes three, so probes take a tenth of the time.
 	backoffFactor = 30
-	// maxBackoff limits that time.
-	maxBackoff = 10 * time.Minute
+	// MaxProbeInterval limits that time, and the interval that a user can choose.
+	MaxProbeInterval = 10 * time.Minute
 	// maxEvidenceAge is the time for which an answered increment shows that a component works.
-	maxEvidenceAge = maxBackoff + 5*time.Minute
+	maxEvidenceAge = MaxProbeInterval + 5*time.Minute
 )
 
 // The keys of a probeRecord in the external_ids of NB_Global. Times are in milliseconds, like OVN's.
@@ -131,7 +132,7 @@ func measureResponse(global *nbdb.NBGlobal) time.Duration {
 // backOff returns the time between periodic probes. It takes two slow responses to lengthen it, because
 // one may be due to a restart of ovn-northd, or to a recompute that the probe did not cause.
 func backOff(global *nbdb.NBGlobal, interval time.Duration) time.Duration {
-	response := min(measureResponse(global), readProbeRecord(global).previousResponse, maxBackoff/backoffFactor)
+	response := min(measureResponse(global), readProbeRecord(global).previousResponse, MaxProbeInterval/backoffFactor)
 	return max(interval, backoffFactor*response)
 }
 
@@ -240,7 +241,8 @@ func (e *Engine) hasActiveNorthd(ctx context.Context) (bool, error) {
 
 // exceedsTimeout reports whether wait is still waiting after the timeout.
 func exceedsTimeout(ctx context.Context, timeout time.Duration, wait func(context.Context) error) (bool, error) {
-	limited, cancel := context.WithTimeout(ctx, timeout)
+	// context.WithTimeout would rely on an earlier deadline of ctx, which can still move.
+	limited, cancel := progress.WithTimeout(ctx, timeout)
 	defer cancel()
 	err := wait(limited)
 	if err != nil && ctx.Err() == nil && errors.Is(limited.Err(), context.DeadlineExceeded) {

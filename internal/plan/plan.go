@@ -302,6 +302,7 @@ func (p *planner) planScopes(ctx context.Context) error {
 		return err
 	}
 	writer := p.snap.NewWriter(p.request.Now)
+	writer.OutlivesPauses = p.request.Lenient
 	groups := p.sortedGroups()
 	for _, sp := range p.scopes {
 		if sp.group != groups[0] {

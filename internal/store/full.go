@@ -39,8 +39,9 @@ func (s Store) loadFull(ctx context.Context, sel Selection) (*Snapshot, error) {
 //  2. Read the claims and rows of the other scopes by UUID, and then their children, in any number of transactions.
 //  3. Read the entries of those scopes again.
 //
-// Every write of a VPC's rows changes an entry of that VPC, or else the Shared resource or the peer's offer
-// from which it follows. If step 3 finds no change, all reads have thus seen the state of step 1.
+// Every change of a spec changes an entry of its VPC, or else a Shared resource or a peer's offer. If step 3
+// finds no change, all reads have thus seen the specs of step 1. Manual changes and the repair of a surplus
+// row may be seen in part. That is drift either way, and the guards of a repair detect it.
 type fullReader struct {
 	store   Store
 	snap    *Snapshot
@@ -61,10 +62,10 @@ func (r *fullReader) read(ctx context.Context) (changed []string, err error) {
 	if err := r.readEntries(ctx); err != nil {
 		return nil, err
 	}
-	if len(r.byUUID) == 0 || !r.snap.hasFormat() { // without the format entry, Store.Read scans everything
+	if !r.snap.hasFormat() { // Store.Read then scans everything
 		return nil, nil
 	}
-	if err := r.readRows(ctx); err != nil {
+	if err := r.readRows(ctx); err != nil || len(r.byUUID) == 0 {
 		return nil, err
 	}
 	changed, err = r.findChangedScopes(ctx)
@@ -109,6 +110,12 @@ func (r *fullReader) readEntries(ctx context.Context) error {
 	if err := r.snap.load(ctx, queries); err != nil {
 		return err
 	}
+	for scope := range r.scanned {
+		r.requestUnscanned(inventory.rows[scope])
+		if cached != nil {
+			r.requestUnscanned(cached.listRoots(scope))
+		}
+	}
 	roots, err := s.DB.Select(ctx, rootQueries...)
 	if err != nil {
 		return err
@@ -140,6 +147,16 @@ func (r *fullReader) request(refs ...rowRef) {
 		if !r.requested[ref] {
 			r.requested[ref] = true
 			r.queries = append(r.queries, nbdb.Query{Table: ref.table, UUID: ref.uuid})
+		}
+	}
+}
+
+// requestUnscanned requests the OVN rows of a scanned scope that the scan has not found. They were deleted, or lack the label of their VPC.
+func (r *fullReader) requestUnscanned(refs []rowRef) {
+	found := nbdb.NewState(r.snap.Rows...)
+	for _, ref := range refs {
+		if ref.table != Table && found.Get(ref.table, ref.uuid) == nil {
+			r.request(ref)
 		}
 	}
 }
@@ -208,9 +225,17 @@ func (r *fullReader) requestTranslated() map[rowRef]string {
 	return scopes
 }
 
-// belongsToScopes reports whether an OVN row is labeled for a scope that is read by UUID.
+// belongsToScopes reports whether an OVN row is labeled for a selected scope, and is not covered by a scan.
 func (r *fullReader) belongsToScopes(row nbdb.Row) bool {
-	return row.IDs()[labelOwner] == r.store.Owner && slices.Contains(r.byUUID, translate.ScopeOf(row))
+	scope := translate.ScopeOf(row)
+	vpc, hasVPC := row.IDs()[labelVPC]
+	switch {
+	case !hasLabel(row, labelOwner, r.store.Owner):
+		return false
+	case r.scanned[scope]:
+		return !hasVPC || !r.scanned[vpc]
+	}
+	return slices.Contains(r.byUUID, scope)
 }
 
 // listChildren returns the rows that a row keeps alive.

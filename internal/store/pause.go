@@ -11,7 +11,7 @@ import (
 const fieldPause = "paused-until"
 
 // PauseWrites returns the change that sets PausedUntil. It has no precondition. It also replaces the
-// entry's version, which every transaction guards, so that plans from before the pause cannot commit.
+// entry's version, so that plans from before the pause cannot commit, unless they were saved.
 func (s Store) PauseWrites(until time.Time) txn.EntryChange {
 	return txn.EntryChange{
 		Table: Table,

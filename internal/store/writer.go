@@ -21,6 +21,9 @@ import (
 // Writer builds a sequence of transactions from one snapshot. The guards of
 // each transaction assume that the earlier ones have committed.
 type Writer struct {
+	// OutlivesPauses keeps the transactions valid when writes are paused, for a plan that is saved.
+	OutlivesPauses bool
+
 	snap     *Snapshot
 	now      time.Time
 	graph    *model.Graph      // the resources after the finished batches
@@ -85,7 +88,11 @@ func newVersion() string { return rand.Text()[:16] }
 // NewBatch starts the next transaction. The previous batch must be finished.
 func (w *Writer) NewBatch() *Batch {
 	b := &Batch{Writer: w, id: newVersion(), guarded: w.snap.NewReadSet(), pending: map[string]*entry{}}
-	b.guarded.add(formatKey, fieldVersion)
+	if w.OutlivesPauses { // PauseWrites replaces only the version
+		b.guarded.add(formatKey, fieldData)
+	} else {
+		b.guarded.add(formatKey, fieldVersion)
+	}
 	return b
 }
 

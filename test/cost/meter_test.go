@@ -171,6 +171,15 @@ func (m *cloudMeter) runUntil(line string, interact func(await func(text string)
 
 // watch measures a command that watches VPC, up to the first change that it reports.
 func (m *cloudMeter) watch(line string) {
+	// A watch reads its own VPC again and again, so its bytes depend on how long it runs.
+	const otherVPC = "vpc-1"
+	stopNB := m.nb.forbid(otherVPC)
+	stopSB := m.sb.forbid(otherVPC)
+	defer func() {
+		m.results[len(m.results)-1].bytes = 0
+		assert.False(m.t, stopNB(), "%s reads another VPC from the northbound database", line)
+		assert.False(m.t, stopSB(), "%s reads another VPC from the southbound database", line)
+	}()
 	m.runUntil(line, func(await func(string)) {
 		await("ADDED")
 		unmeasured := OpenFixture(m.t, m.fixture.path, m.fixture.Sandbox)

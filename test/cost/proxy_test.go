@@ -1,6 +1,7 @@
 package cost
 
 import (
+	"bytes"
 	"encoding/json"
 	"net"
 	"path/filepath"
@@ -59,6 +60,23 @@ type proxy struct {
 
 	mu      sync.Mutex
 	counted traffic
+	// forbidden is a text that no message should contain, or nil. sawForbidden is set if one did.
+	forbidden    []byte
+	sawForbidden bool
+}
+
+// forbid starts looking for a text. The function that it returns stops that, and reports whether the text has passed.
+func (p *proxy) forbid(text string) (stop func() bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.forbidden = []byte(text)
+	p.sawForbidden = false
+	return func() bool {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.forbidden = nil
+		return p.sawForbidden
+	}
 }
 
 // startProxy puts a proxy between the fixture's later commands and its northbound database.
@@ -121,7 +139,7 @@ func (p *proxy) forward(from, to net.Conn, pending map[any]string) {
 	for decoder := json.NewDecoder(from); ; {
 		var data json.RawMessage
 		var m message
-		if decoder.Decode(&data) != nil || json.Unmarshal(data, &m) != nil || p.count(m, len(data), pending) != nil {
+		if decoder.Decode(&data) != nil || json.Unmarshal(data, &m) != nil || p.count(m, data, pending) != nil {
 			return
 		}
 		if _, err := to.Write(data); err != nil {
@@ -130,9 +148,12 @@ func (p *proxy) forward(from, to net.Conn, pending map[any]string) {
 	}
 }
 
-func (p *proxy) count(m message, size int, pending map[any]string) (err error) {
+func (p *proxy) count(m message, data []byte, pending map[any]string) (err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if p.forbidden != nil && bytes.Contains(data, p.forbidden) {
+		p.sawForbidden = true
+	}
 	switch c := &p.counted; {
 	case m.Method == "transact" && m.Params[0] == p.database && len(m.Params) > 1:
 		pending[m.ID] = m.Method
@@ -158,7 +179,7 @@ func (p *proxy) count(m message, size int, pending map[any]string) (err error) {
 	default: // session setup and keepalives
 		return nil
 	}
-	p.counted.Bytes += size
+	p.counted.Bytes += len(data)
 	return err
 }
 

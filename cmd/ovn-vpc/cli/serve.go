@@ -158,9 +158,9 @@ func (f *serveFlags) validate() error {
 	case f.driftInterval < minDriftInterval:
 		return usageErrorf("invalid --drift-interval %s: must be at least %s (use --drift=off to disable the check)",
 			f.driftInterval, minDriftInterval)
-	case f.probeInterval != 0 && f.probeInterval < engine.MinProbeInterval:
-		return usageErrorf("invalid --probe-interval %s: must be at least %s (use 0 to disable the probe)",
-			f.probeInterval, engine.MinProbeInterval)
+	case f.probeInterval != 0 && (f.probeInterval < engine.MinProbeInterval || f.probeInterval > engine.MaxProbeInterval):
+		return usageErrorf("invalid --probe-interval %s: must be at least %s and at most %s (use 0 to disable the probe)",
+			f.probeInterval, engine.MinProbeInterval, engine.MaxProbeInterval)
 	case (f.cert == "") != (f.key == ""):
 		return usageErrorf("--tls-cert and --tls-key must be used together")
 	case f.clientCA != "" && (f.cert == "" || f.tokens == ""):

@@ -73,7 +73,7 @@ func TestDoctorUsesTheLastDriftPass(t *testing.T) {
 
 	check := beforeDamage.runDoctor("drift")
 	require.Equal(t, api.CheckOK, check.Status)
-	require.Regexp(t, `^the rows match the specs; the server's last pass ended \w+s ago$`, check.Summary)
+	require.Regexp(t, `^no known drift \(ovn-vpc drift checks now\); the server's last pass ended \w+s ago$`, check.Summary)
 
 	current := withoutPass.runDoctor("drift")
 	require.Equal(t, "checked now, because the server runs with --drift=off", current.Summary)

@@ -168,7 +168,7 @@ func (d *doctor) checkNorthd(_ context.Context, c *check) {
 	case northd.State == engine.NorthdFailed:
 		c.addFinding("start or resume ovn-northd, and check in its log that it stays connected to both databases", "%s", northd.Reason)
 	case northd.State == engine.NorthdBusy:
-		c.addWarning("run the command again, or increase --timeout; changes take effect when ovn-northd has caught up", "%s", northd.Reason)
+		c.addWarning("run the command again later; changes take effect when ovn-northd has caught up", "%s", northd.Reason)
 	case d.health.ReadOnly != nil:
 		c.skip("the northbound database is not writable")
 	default:

@@ -84,7 +84,7 @@ func (d *doctor) checkSuspects(ctx context.Context, c *check, pass *DriftPass) {
 	}
 	c.addDriftFindings(findings)
 	if len(findings) == 0 {
-		c.Summary = "the rows match the specs"
+		c.Summary = "no known drift (ovn-vpc drift checks now)"
 	}
 }
 
@@ -115,7 +115,11 @@ func (c *check) addDriftFindings(findings []api.DriftFinding) {
 }
 
 func (c *check) addDriftError(err error) {
-	c.addFinding("run ovn-vpc drift, and follow its advice", "cannot compare the rows with the specs: %s", err)
+	fix := "run ovn-vpc drift, and follow its advice"
+	if errors.Is(err, context.DeadlineExceeded) {
+		fix = "omit or increase --timeout, or run ovn-vpc drift"
+	}
+	c.addFinding(fix, "cannot compare the rows with the specs: %s", err)
 }
 
 func (c *check) extendSummary(text string) {

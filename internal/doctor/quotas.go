@@ -43,7 +43,7 @@ func (d *doctor) checkQuotas(_ context.Context, c *check) {
 		case seen[credential]:
 		case credential.Offering == "" && credential.IsTenant:
 			c.addWarning("add offering=NAME to its line in the token file",
-				"credential %q has no offering, so it can create VPCs without limits", credential.Name)
+				"credential %q has no offering, so the VPCs that it creates have no quotas", credential.Name)
 		case credential.Offering != "" && !exists[credential.Offering]:
 			c.addWarning("create the offering, or correct offering=NAME in the token file",
 				"credential %q names the offering %q, which does not exist", credential.Name, credential.Offering)

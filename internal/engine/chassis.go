@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/progress"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
@@ -78,12 +79,12 @@ func readMissedCfg(global *nbdb.NBGlobal) int {
 }
 
 func (h *Health) livenessOf(chassis string) api.Liveness {
-	switch progress, reports := h.progress[chassis]; {
-	case reports && progress.NBCfg < h.dueCfg:
+	switch applied, reports := h.progress[chassis]; {
+	case reports && applied.NBCfg < h.dueCfg:
 		return api.LivenessUnresponsive
 	case !reports || h.unknownReason != "":
 		return api.LivenessUnknown
-	case progress.NBCfg < h.Global.SbCfg:
+	case applied.NBCfg < h.Global.SbCfg:
 		return api.LivenessLagging
 	}
 	return api.LivenessAlive
@@ -91,7 +92,7 @@ func (h *Health) livenessOf(chassis string) api.Liveness {
 
 // Describe returns a chassis with its liveness.
 func (h *Health) Describe(c ovs.Chassis) api.Chassis {
-	progress := h.progress[c.Name]
+	applied := h.progress[c.Name]
 	out := api.Chassis{
 		Name:           c.Name,
 		Hostname:       c.Hostname,
@@ -99,8 +100,8 @@ func (h *Health) Describe(c ovs.Chassis) api.Chassis {
 		BridgeMappings: map[string]string{},
 		Liveness:       h.livenessOf(c.Name),
 		Reason:         h.explainLiveness(c.Name),
-		NBCfg:          progress.NBCfg,
-		LastSeen:       progress.Time,
+		NBCfg:          applied.NBCfg,
+		LastSeen:       applied.Time,
 		Config:         c.Config,
 	}
 	for _, encap := range c.Encaps {
@@ -116,14 +117,14 @@ func (h *Health) Describe(c ovs.Chassis) api.Chassis {
 
 // explainLiveness returns why a chassis is not known to be alive, or "".
 func (h *Health) explainLiveness(chassis string) string {
-	progress, reports := h.progress[chassis]
+	applied, reports := h.progress[chassis]
 	switch liveness := h.livenessOf(chassis); {
 	case !reports:
 		return "no ovn-controller reports for this chassis"
 	case liveness == api.LivenessUnknown:
 		return h.unknownReason
 	case liveness != api.LivenessAlive:
-		return fmt.Sprintf("ovn-controller has applied nb_cfg %d, but not %d", progress.NBCfg, h.Global.SbCfg)
+		return fmt.Sprintf("ovn-controller has applied nb_cfg %d, but not %d", applied.NBCfg, h.Global.SbCfg)
 	case h.ReadOnly != nil:
 		return "as of lastSeen: the northbound database is read-only, so the chassis cannot be probed"
 	}
@@ -167,6 +168,7 @@ func (e *Engine) Probe(ctx context.Context) (*Health, error) {
 	if err != nil {
 		return nil, err
 	}
+	progress.Report(ctx, "waiting for ovn-northd and the chassis")
 	h, err := e.probe(ctx, before, probeOptions{northdDeadline: e.chooseNorthdDeadline(ctx)})
 	if err != nil {
 		return nil, err

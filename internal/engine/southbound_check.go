@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
+	"github.com/ovn-vpc/ovn-vpc/internal/progress"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
@@ -66,6 +67,7 @@ func (e *Engine) checkSouthbound(ctx context.Context) (analysis.SouthboundCheck,
 // probeNorthdAfter waits until ovn-northd has answered an increment that follows the mark. seen is a
 // value of nb_cfg that was read after the mark.
 func (e *Engine) probeNorthdAfter(ctx context.Context, mark nbdb.ChangeMark, seen int) (r probeResult, err error) {
+	progress.Report(ctx, "waiting for ovn-northd")
 	deadline := e.chooseNorthdDeadline(ctx)
 	// Wait for the previous increment first, so that increments do not pile up while ovn-northd is behind.
 	r.nbCfg = seen

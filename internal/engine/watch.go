@@ -44,8 +44,8 @@ func (e *Engine) WatchVPC(ctx context.Context, vpc string, handler EventHandler)
 			monitored := len(scopes)
 			monitorCtx, stop := context.WithCancel(ctx)
 			err := e.store().WatchScopes(monitorCtx, scopes, func(before, after *store.Snapshot, changed []model.ID) {
-				for _, peering := range model.List(after.Graph, vpc, model.KindPeering) {
-					if peer := model.PeerOf(peering); !slices.Contains(scopes, peer) {
+				for _, peer := range model.ListPeers(vpc, after.Graph) {
+					if !slices.Contains(scopes, peer) {
 						scopes = append(scopes, peer)
 					}
 				}

@@ -18,8 +18,8 @@ NAME is the name or the hostname of a chassis. The command needs the southbound
 database (--sb), or with --server the role viewer in all VPCs.
 
 To determine liveness, the command increments nb_cfg in the northbound database.
-It waits for a busy ovn-northd for up to two thirds of --timeout, and then up to
-5 seconds for each ovn-controller:
+It waits for a busy ovn-northd for up to two thirds of --timeout (20 seconds with
+--server), and then up to 5 seconds for each ovn-controller:
 
     alive         the chassis has applied the increment
     lagging       it has not yet applied a later increment

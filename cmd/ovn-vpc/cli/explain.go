@@ -80,6 +80,9 @@ func (a *app) newExplainCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if len(explanations) == 0 && *vpc != "" {
+				return fmt.Errorf("no managed OVN row of VPC %q matches the input (omit --vpc to search all VPCs)", *vpc)
+			}
 			if len(explanations) == 0 {
 				return errors.New("no managed OVN row matches the input")
 			}

@@ -110,7 +110,7 @@ func (a *app) newServeCommand() *cobra.Command {
 		api.DriftModeReport, api.DriftModeRepair, api.DriftModeOff)
 	flags.DurationVar(&f.driftInterval, "drift-interval", defaultDriftInterval, "Pause between two drift checks of all VPCs")
 	flags.DurationVar(&f.probeInterval, "probe-interval", defaultProbeInterval,
-		"Shortest time between two liveness probes of ovn-northd and the chassis; 0 disables them")
+		"Shortest time between two liveness probes of ovn-northd and the chassis, from 1s to 10m; 0 disables them")
 	addEnumFlag(cmd, &f.logFormat, "log-format", "", "Format of the log on standard error", outputText, outputJSON)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		a.started, a.commandPath = true, cmd.CommandPath()

@@ -17,8 +17,9 @@ connection. A tier includes its free addresses, which no security group filters.
 Without -f, the command also compares OVN's rows with the specs. An expectation
 cannot be verified if drift or unmanaged rows can affect its traffic, or if
 ovn-northd has not processed the current state. To find that out, the command
-increments nb_cfg and waits for up to two thirds of --timeout. It warns instead
-if there is no southbound database (--sb), or if the northbound is read-only.
+increments nb_cfg and waits for up to two thirds of --timeout (20 seconds with
+--server). It warns instead if there is no southbound database (--sb), or if the
+northbound is read-only.
 
 ` + analysisFilesHelp + `
 

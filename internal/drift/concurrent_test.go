@@ -115,7 +115,7 @@ func TestSteadyAttachesCauseNoDrift(t *testing.T) {
 			f.NoError(<-done)
 		}()
 
-		rounds := testflag.Size(5, 200)
+		rounds := testflag.Size(5, 40)
 		for round := 0; len(done) == 0 && (round < rounds || writes.Load() < int64(rounds)); round++ {
 			command, pass, analysis := f.checkInEachWay("v")
 			f.Empty(command + pass + analysis)

@@ -20,7 +20,7 @@ const (
 	// incrementTimeout limits the time for which one probe keeps the others of its process waiting.
 	incrementTimeout = MinProbeInterval + 5*time.Second
 	// backoffFactor is the time between periodic probes, in response times of ovn-northd. On OVN 23.03
-	// a response takes one recompute and a probe causes three, so probes take a tenth of the time.
+	// a response takes one recompute and a probe causes up to three, so probes take at most a tenth of the time.
 	backoffFactor = 30
 	// MaxProbeInterval limits that time, and the interval that a user can choose.
 	MaxProbeInterval = 10 * time.Minute

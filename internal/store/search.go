@@ -39,7 +39,7 @@ func (s *Snapshot) FindReferrers(ctx context.Context, table string, targets map[
 
 	candidates, isCached := s.store.listCachedRows(ctx, table)
 	if !isCached {
-		if len(targets) == 1 { // a row with an empty column need not be transferred twice
+		if len(targets) == 1 { // a row whose column is empty cannot be a referrer, so omit it from both lists
 			all.NotEmpty = slices.Collect(maps.Keys(targets))
 			unrelated.NotEmpty = all.NotEmpty
 		}

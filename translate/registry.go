@@ -67,6 +67,19 @@ func StatusSourceOf(owner string, r *model.Resource) StatusSource {
 	return StatusSource{}
 }
 
+// BindingName returns the name of the Port_Binding that shows where a resource runs, or "".
+func BindingName(r *model.Resource) string {
+	switch spec := r.Spec.(type) {
+	case *model.AttachmentSpec:
+		return spec.InterfaceID
+	case *model.GatewaySpec: // the active chassis binds the chassisredirect port that ovn-northd derives
+		return "cr-" + GatewayPortName(r.Metadata.VPC, r.Metadata.Name)
+	case *model.VirtualIPSpec:
+		return VirtualPortName(r.ID(), spec.Addresses[0])
+	}
+	return ""
+}
+
 // RequestedChassis returns the names or hostnames of the chassis on which a resource asks to run.
 func RequestedChassis(v model.View, r *model.Resource) (chassis []string) {
 	switch spec := r.Spec.(type) {

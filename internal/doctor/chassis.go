@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/ovn-vpc/ovn-vpc/internal/health"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
@@ -16,9 +16,9 @@ import (
 func (d *doctor) checkChassis(_ context.Context, c *check) {
 	if d.chassis == nil {
 		c.skip(noSouthbound)
-		if d.health.HypervisorsBehind {
+		if d.liveness.HypervisorsBehind {
 			c.addFinding("run ovn-vpc doctor with access to the southbound database to find it",
-				"a chassis is unresponsive: hv_cfg is %d, but nb_cfg is %d", d.health.Global.HvCfg, d.health.Global.NbCfg)
+				"a chassis is unresponsive: hv_cfg is %d, but nb_cfg is %d", d.liveness.Global.HvCfg, d.liveness.Global.NbCfg)
 		}
 		return
 	}
@@ -31,7 +31,7 @@ func (d *doctor) checkChassis(_ context.Context, c *check) {
 			c.addFinding("start ovn-controller and Open vSwitch on that host, or remove a retired host with ovn-sbctl chassis-del "+chassis.Name,
 				"chassis %q is unresponsive: %s", chassis.Name, chassis.Reason)
 		case api.LivenessUnknown:
-			if d.health.Northd.State == engine.NorthdResponsive {
+			if d.liveness.Northd.State == health.NorthdResponsive {
 				c.addFinding("start ovn-controller on that host, or remove a retired host with ovn-sbctl chassis-del "+chassis.Name,
 					"chassis %q is registered, but no ovn-controller reports for it", chassis.Name)
 			}
@@ -46,7 +46,7 @@ func (d *doctor) checkChassis(_ context.Context, c *check) {
 	if d.specs != nil {
 		d.checkRequestedChassis(c)
 	}
-	if d.health.Northd.State != engine.NorthdResponsive && len(d.chassis) > 0 {
+	if d.liveness.Northd.State != health.NorthdResponsive && len(d.chassis) > 0 {
 		c.Summary = fmt.Sprintf("%d registered; liveness needs an answer from ovn-northd", len(d.chassis))
 		if c.Status == api.CheckOK {
 			c.Status = api.CheckSkipped

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/ovn-vpc/ovn-vpc/internal/health"
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/internal/plan"
 	"github.com/ovn-vpc/ovn-vpc/internal/progress"
@@ -30,7 +31,7 @@ type doctor struct {
 	engine     *engine.Engine // without the southbound database if that is unreachable
 	registered []ovs.Chassis
 	probed     chan probeResult // receives one value
-	health     *engine.Health
+	liveness   *health.Liveness
 	chassis    []api.Chassis
 	specs      *specs
 	specsErr   error // why specs is nil although the northbound database is available
@@ -46,8 +47,8 @@ type Options struct {
 }
 
 type probeResult struct {
-	health *engine.Health
-	err    error
+	liveness *health.Liveness
+	err      error
 }
 
 // check collects the result of one check.
@@ -94,7 +95,7 @@ func Run(ctx context.Context, e *engine.Engine, options Options) *api.DoctorRepo
 		progress.Report(ctx, "waiting for ovn-northd and the chassis")
 		d.awaitProbe(databases)
 	}
-	isProbed := d.health != nil
+	isProbed := d.liveness != nil
 	return &api.DoctorReport{Checks: []api.DoctorCheck{
 		databases.DoctorCheck,
 		run("northd", isProbed, d.checkNorthd),
@@ -132,8 +133,8 @@ func (d *doctor) checkDatabases(ctx context.Context, c *check) {
 	}
 	d.probed = make(chan probeResult, 1)
 	go func() {
-		health, err := e.Probe(ctx)
-		d.probed <- probeResult{health, err}
+		liveness, err := e.Probe(ctx)
+		d.probed <- probeResult{liveness, err}
 	}()
 	progress.Report(ctx, "reading the resources")
 	d.specsErr = e.ReadAll(ctx, func(graph *model.Graph) { d.specs = extractSpecs(graph) })
@@ -146,10 +147,10 @@ func (d *doctor) awaitProbe(c *check) {
 		c.addFinding("check the logs of the databases, or increase --timeout", "%s", result.err)
 		return
 	}
-	d.health = result.health
-	if d.health.ReadOnly != nil {
+	d.liveness = result.liveness
+	if d.liveness.ReadOnly != nil {
 		c.addFinding("connect to the active server, and check its disk space and the client's role",
-			"the northbound database is not writable: %s", d.health.ReadOnly)
+			"the northbound database is not writable: %s", d.liveness.ReadOnly)
 	}
 	c.Summary = "northbound schema " + d.engine.NB.SchemaVersion()
 	if d.engine.SB != nil {
@@ -158,18 +159,18 @@ func (d *doctor) awaitProbe(c *check) {
 	}
 	for _, chassis := range d.registered {
 		if chassis.Config["is-remote"] != "true" { // belongs to another availability zone
-			d.chassis = append(d.chassis, d.health.Describe(chassis))
+			d.chassis = append(d.chassis, d.liveness.Describe(chassis))
 		}
 	}
 }
 
 func (d *doctor) checkNorthd(_ context.Context, c *check) {
-	switch northd := d.health.Northd; {
-	case northd.State == engine.NorthdFailed:
+	switch northd := d.liveness.Northd; {
+	case northd.State == health.NorthdFailed:
 		c.addFinding("start or resume ovn-northd, and check in its log that it stays connected to both databases", "%s", northd.Reason)
-	case northd.State == engine.NorthdBusy:
+	case northd.State == health.NorthdBusy:
 		c.addWarning("run the command again later; changes take effect when ovn-northd has caught up", "%s", northd.Reason)
-	case d.health.ReadOnly != nil:
+	case d.liveness.ReadOnly != nil:
 		c.skip("the northbound database is not writable")
 	default:
 		c.Summary = "ovn-northd processes changes"

@@ -27,7 +27,7 @@ func (d *doctor) checkVersions(_ context.Context, c *check) {
 	if errors.As(d.specsErr, new(*api.FormatError)) {
 		c.addFinding("see docs/how-to/upgrade.md", "%s", d.specsErr)
 	}
-	version, _, _ := strings.Cut(d.health.Global.Options["northd_internal_version"], "-")
+	version, _, _ := strings.Cut(d.liveness.Global.Options["northd_internal_version"], "-")
 	release := regexp.MustCompile(`^\d\d\.\d\d`).FindString(version)
 	if release == "" {
 		if c.Status == api.CheckOK {

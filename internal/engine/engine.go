@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
+	"github.com/ovn-vpc/ovn-vpc/internal/health"
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/internal/plan"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
@@ -43,7 +44,7 @@ type Engine struct {
 	lastProbe *coveringProbe
 	// northdTimeout limits a wait for OVN that the caller has not asked for.
 	northdTimeout time.Duration
-	probeLimits   probeLimits
+	probeLimits   health.Limits
 }
 
 // Options are the settings that can differ between callers.
@@ -74,6 +75,7 @@ type Southbound interface {
 	ReadBindings(ctx context.Context, portsByVPC map[string][]string) (map[string]ovs.Binding, error)
 	ReadProbes(ctx context.Context, ports []string) (map[model.Probe]bool, error)
 	ReadChassis(ctx context.Context) ([]ovs.Chassis, error)
+	ReadChassisConfigs(ctx context.Context, chassis []string) (map[string]ovs.ChassisConfig, error)
 	ReadHostnames(ctx context.Context) (map[string]string, error)
 	ReadProgress(ctx context.Context, chassis ...string) (map[string]ovs.Progress, error)
 	ReadCfg(ctx context.Context) (nbCfg int, initialized bool, err error)
@@ -93,7 +95,7 @@ func New(nb nbdb.Database, owner, manager string) *Engine {
 		probing:       &sync.Mutex{},
 		lastProbe:     &coveringProbe{},
 		northdTimeout: 15 * time.Second,
-		probeLimits:   probeLimits{response: 5 * time.Second, busy: 2 * time.Minute},
+		probeLimits:   health.Limits{Response: 5 * time.Second, Busy: 2 * time.Minute},
 	}
 }
 

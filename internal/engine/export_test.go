@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/health"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
@@ -28,7 +29,7 @@ func (e *Engine) SetNorthdTimeout(timeout time.Duration) { e.northdTimeout = tim
 
 // SetProbeLimits replaces the times after which ovn-northd is busy, and after which a busy one has failed.
 func (e *Engine) SetProbeLimits(response, busy time.Duration) {
-	e.probeLimits = probeLimits{response: response, busy: busy}
+	e.probeLimits = health.Limits{Response: response, Busy: busy}
 }
 
 // RunLivenessRound runs one round of MonitorLiveness.

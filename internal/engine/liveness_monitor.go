@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/health"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
@@ -12,7 +13,7 @@ const livenessRoundTimeout = 30 * time.Second
 
 // LivenessReport is the result of one round of MonitorLiveness.
 type LivenessReport struct {
-	Northd Northd
+	Northd health.Northd
 	// Chassis counts the chassis for which an ovn-controller has reported. It is empty after an error.
 	Chassis map[api.Liveness]int
 	// Interval is the present time between probes. It is 0 if there is no chassis to probe.
@@ -48,52 +49,52 @@ func (m *livenessMonitor) runRound(ctx context.Context) (_ LivenessReport, pause
 		if ctx.Err() == nil {
 			m.engine.Log.Warn("cannot probe the chassis", "error", err)
 		}
-		return LivenessReport{Northd: Northd{State: NorthdUnknown, Reason: err.Error()}, Interval: m.interval}, m.interval
+		return LivenessReport{Northd: health.Northd{State: health.NorthdUnknown, Reason: err.Error()}, Interval: m.interval}, m.interval
 	}
 	m.logChanges(h)
 	report := LivenessReport{Northd: h.Northd, Chassis: map[api.Liveness]int{}}
-	if len(h.progress) == 0 {
+	if len(h.Progress) == 0 {
 		return report, m.interval
 	}
-	for name := range h.progress {
-		report.Chassis[h.livenessOf(name)]++
+	for name := range h.Progress {
+		report.Chassis[h.Of(name)]++
 	}
-	report.Interval = backOff(h.Global, m.interval)
-	if untilDue := report.Interval - measureAnswerAge(h.Global, m.engine.Now()); untilDue > 0 {
+	report.Interval = health.BackOff(h.Global, m.interval)
+	if untilDue := report.Interval - health.MeasureAnswerAge(h.Global, m.engine.Now()); untilDue > 0 {
 		// Rounds without a probe go on meanwhile. They see the increments of other clients.
 		return report, min(untilDue, m.interval)
 	}
 	return report, m.interval
 }
 
-func (m *livenessMonitor) probeIfDue(ctx context.Context) (*Health, error) {
+func (m *livenessMonitor) probeIfDue(ctx context.Context) (*health.Liveness, error) {
 	ctx, cancel := context.WithTimeout(ctx, livenessRoundTimeout)
 	defer cancel()
 	e := m.engine
-	h, err := e.readHealth(ctx)
-	if err != nil || len(h.progress) == 0 {
+	h, err := e.readLiveness(ctx)
+	if err != nil || len(h.Progress) == 0 {
 		return h, err
 	}
 	return e.probe(ctx, h, probeOptions{
-		maxAge:         backOff(h.Global, m.interval),
-		northdDeadline: time.Now().Add(e.probeLimits.response), // a later round sees a later answer
+		maxAge:         health.BackOff(h.Global, m.interval),
+		northdDeadline: time.Now().Add(e.probeLimits.Response), // a later round sees a later answer
 	})
 }
 
-func (m *livenessMonitor) logChanges(h *Health) {
+func (m *livenessMonitor) logChanges(h *health.Liveness) {
 	log := m.engine.Log
-	if h.Northd.State == NorthdFailed && !m.northdFailed {
+	if h.Northd.State == health.NorthdFailed && !m.northdFailed {
 		m.northdFailed = true
 		log.Warn("ovn-northd has failed", "reason", h.Northd.Reason)
-	} else if h.Northd.State == NorthdResponsive && m.northdFailed {
+	} else if h.Northd.State == health.NorthdResponsive && m.northdFailed {
 		m.northdFailed = false
 		log.Info("ovn-northd is responsive again")
 	}
-	for name := range h.progress {
-		liveness := h.livenessOf(name)
+	for name := range h.Progress {
+		liveness := h.Of(name)
 		if liveness == api.LivenessUnresponsive && !m.failedChassis[name] {
 			m.failedChassis[name] = true
-			log.Warn("a chassis is unresponsive", "chassis", name, "reason", h.explainLiveness(name))
+			log.Warn("a chassis is unresponsive", "chassis", name, "reason", h.Explain(name))
 		} else if liveness == api.LivenessAlive && m.failedChassis[name] {
 			delete(m.failedChassis, name)
 			log.Info("a chassis is responsive again", "chassis", name)

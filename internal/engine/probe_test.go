@@ -13,6 +13,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/doctor"
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/ovn-vpc/ovn-vpc/internal/health"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
@@ -106,15 +107,15 @@ func TestSilentNorthdIsBusyAndThenFailed(t *testing.T) {
 			}
 			require.Equal(t, 1, f.countProbes(func() {
 				increment(f)
-				require.Equal(t, engine.NorthdBusy, runRoundAfter(probeInterval).Northd.State)
+				require.Equal(t, health.NorthdBusy, runRoundAfter(probeInterval).Northd.State)
 
 				report := runRoundAfter(probeInterval + time.Minute)
-				require.Equal(t, engine.NorthdBusy, report.Northd.State)
+				require.Equal(t, health.NorthdBusy, report.Northd.State)
 				require.GreaterOrEqual(t, report.Northd.Behind, time.Minute)
 				require.Equal(t, map[api.Liveness]int{api.LivenessAlive: 1}, report.Chassis, "the last answer is recent")
 
 				report = runRoundAfter(probeInterval + 2*time.Minute)
-				require.Equal(t, engine.NorthdFailed, report.Northd.State)
+				require.Equal(t, health.NorthdFailed, report.Northd.State)
 				require.Equal(t, map[api.Liveness]int{api.LivenessUnknown: 1}, report.Chassis)
 			}), "probes must not pile up")
 
@@ -122,7 +123,7 @@ func TestSilentNorthdIsBusyAndThenFailed(t *testing.T) {
 			f.signalNorthd(syscall.SIGCONT)
 			require.NoError(t, f.NB.WaitCfg(f.ctx, "sb_cfg", f.readGlobal().NbCfg))
 			report := f.RunLivenessRound(f.ctx, time.Hour)
-			require.Equal(t, engine.NorthdResponsive, report.Northd.State)
+			require.Equal(t, health.NorthdResponsive, report.Northd.State)
 			require.Equal(t, map[api.Liveness]int{api.LivenessAlive: 1}, report.Chassis)
 		})
 	}

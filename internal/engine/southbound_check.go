@@ -51,7 +51,7 @@ func (e *Engine) checkSouthbound(ctx context.Context) (analysis.SouthboundCheck,
 	}
 
 	// sb_cfg shows only that some southbound database once had the increment.
-	timedOut, err := exceedsTimeout(ctx, e.probeLimits.response, func(ctx context.Context) error {
+	timedOut, err := exceedsTimeout(ctx, e.probeLimits.Response, func(ctx context.Context) error {
 		return e.pollSouthboundCfg(ctx, probe.nbCfg)
 	})
 	if err != nil {

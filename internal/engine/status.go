@@ -100,16 +100,16 @@ func (e *Engine) markUnresponsive(ctx context.Context, states []model.OVNState) 
 	}
 	ctx, cancel := context.WithTimeout(ctx, southboundTimeout)
 	defer cancel()
-	health, err := e.readHealth(ctx, chassis...)
+	liveness, err := e.readLiveness(ctx, chassis...)
 	if err != nil {
 		return err
 	}
 	for i := range states {
 		chassis := chassisOf(states[i])
-		liveness := health.livenessOf(chassis)
-		states[i].Unresponsive = liveness == api.LivenessUnresponsive
-		if states[i].Chassis != "" && liveness == api.LivenessUnknown {
-			states[i].UnverifiedReason = health.explainLiveness(chassis)
+		state := liveness.Of(chassis)
+		states[i].Unresponsive = state == api.LivenessUnresponsive
+		if states[i].Chassis != "" && state == api.LivenessUnknown {
+			states[i].UnverifiedReason = liveness.Explain(chassis)
 		}
 	}
 	return nil

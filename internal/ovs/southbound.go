@@ -32,8 +32,21 @@ type Chassis struct {
 	Name     string // the system-id
 	Hostname string
 	Encaps   []Encap // sorted
-	// Config holds the settings and features that ovn-controller reports (other_config in ovn-sb(5)).
-	Config map[string]string
+	Config   ChassisConfig
+}
+
+// ChassisConfig holds the settings and features that ovn-controller reports (other_config in ovn-sb(5)).
+type ChassisConfig map[string]string
+
+// BridgeMappings returns the bridge of each physical network. The result is never nil.
+func (c ChassisConfig) BridgeMappings() map[string]string {
+	bridges := map[string]string{}
+	for mapping := range strings.SplitSeq(c["ovn-bridge-mappings"], ",") {
+		if network, bridge, _ := strings.Cut(mapping, ":"); bridge != "" {
+			bridges[network] = bridge
+		}
+	}
+	return bridges
 }
 
 // Encap is a tunnel endpoint.
@@ -190,6 +203,23 @@ func (s Southbound) ReadChassis(ctx context.Context) ([]Chassis, error) {
 	}
 	slices.SortFunc(all, func(a, b Chassis) int { return strings.Compare(a.Name, b.Name) })
 	return all, nil
+}
+
+// ReadChassisConfigs returns the configuration of at least the named chassis. It omits those that are not registered.
+func (s Southbound) ReadChassisConfigs(ctx context.Context, chassis []string) (map[string]ChassisConfig, error) {
+	queries := selectByName(&chassisRow{}, "name", chassis)
+	for i := range queries {
+		queries[i].Columns = []string{"name", "other_config"}
+	}
+	state, err := nbdb.Read(ctx, s, queries...)
+	if err != nil {
+		return nil, err
+	}
+	configs := map[string]ChassisConfig{}
+	for _, row := range nbdb.All[*chassisRow](state) {
+		configs[row.Name] = row.OtherConfig
+	}
+	return configs, nil
 }
 
 // ReadHostnames returns the hostname of each chassis by name. It is much cheaper than ReadChassis.

@@ -4,6 +4,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/ovn-vpc/ovn-vpc/internal/health"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
@@ -31,7 +32,7 @@ func newLivenessGauges() livenessGauges {
 // Probed records the result of the periodic probe.
 func (r *Recorder) Probed(report engine.LivenessReport) {
 	gauges := r.liveness
-	for _, state := range []engine.NorthdState{engine.NorthdResponsive, engine.NorthdBusy, engine.NorthdFailed, engine.NorthdUnknown} {
+	for _, state := range []health.NorthdState{health.NorthdResponsive, health.NorthdBusy, health.NorthdFailed, health.NorthdUnknown} {
 		value := 0.0
 		if state == report.Northd.State {
 			value = 1

@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/ovn-vpc/ovn-vpc/internal/health"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/server/internal/watch"
 )
@@ -52,7 +53,7 @@ func Register(registry prometheus.Registerer, o Options) (*Recorder, error) {
 	for _, result := range []engine.CommitResult{engine.CommitSucceeded, engine.CommitConflict, engine.CommitUnknown, engine.CommitFailed} {
 		r.transactions.WithLabelValues(string(result)) // export zero before the first transaction
 	}
-	r.Probed(engine.LivenessReport{Northd: engine.Northd{State: engine.NorthdUnknown}})
+	r.Probed(engine.LivenessReport{Northd: health.Northd{State: health.NorthdUnknown}})
 	connected := prometheus.NewGaugeFunc(gaugeOpts("nb_connected", "Whether the northbound database is monitored (1) or not (0)."),
 		func() float64 {
 			if o.Hub.Connected() {

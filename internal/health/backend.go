@@ -1,0 +1,133 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+)
+
+// BackendCause is why a backend is not known to work.
+type BackendCause string
+
+// The causes for which a backend cannot serve.
+const (
+	BackendDisabled     BackendCause = "disabled"     // the attachment is disabled
+	BackendUnbound      BackendCause = "unbound"      // the guest is not started, or its chassis was deleted
+	BackendUnresponsive BackendCause = "unresponsive" // its chassis does not apply changes, and so reports no probe results
+	BackendProbesFail   BackendCause = "probes-fail"  // on at least one target port
+)
+
+// The causes for which it is unknown whether a backend can serve.
+const (
+	BackendUnverified BackendCause = "unverified" // the liveness of its chassis is unknown
+	BackendUnprobed   BackendCause = "unprobed"   // a probe has no result yet
+)
+
+// Backend is the state of one backend of a service.
+type Backend struct {
+	// Health is model.HealthUnchecked for every backend of a service without a health check.
+	Health model.Health
+	// Cause and Reason are empty if nothing speaks against the backend.
+	Cause  BackendCause
+	Reason string
+	// Chassis has bound the backend's port. It is empty if none has.
+	Chassis string
+	// LosesConnections is set if the backend cannot serve, but OVN still selects it on some listener.
+	LosesConnections bool
+}
+
+// HasFailed reports whether the backend cannot serve on some or all target ports.
+func (b Backend) HasFailed() bool {
+	return slices.Contains([]BackendCause{BackendDisabled, BackendUnbound, BackendUnresponsive, BackendProbesFail}, b.Cause)
+}
+
+// Backend returns the state of one of the backends of a service.
+//
+// Only the backend's own chassis probes it, so the results are stale if that chassis has failed, and
+// missing if there is none. The state of the port and the chassis therefore comes before the results.
+func (s *Snapshot) Backend(service *model.Service, backend model.Backend) Backend {
+	results := s.summarizeProbes(service, backend)
+	b := Backend{Chassis: s.Bindings[backend.Attachment.InterfaceID].Chassis}
+	b.Cause, b.Reason = s.diagnoseBackend(backend.Attachment, results)
+	b.LosesConnections = results.isSelected && (b.Cause == BackendUnbound || b.Cause == BackendUnresponsive)
+	switch {
+	case service.HealthCheck == nil:
+		b.Health = model.HealthUnchecked
+	case b.HasFailed():
+		b.Health = model.Unhealthy
+	case b.Cause != "":
+		b.Health = model.HealthUnknown
+	default:
+		b.Health = model.Healthy
+	}
+	return b
+}
+
+func (s *Snapshot) diagnoseBackend(attachment *model.AttachmentSpec, results probeResults) (BackendCause, string) {
+	if !attachment.IsEnabled() {
+		return BackendDisabled, "the attachment is disabled"
+	}
+	if !s.IsAvailable() {
+		return BackendUnverified, noSouthbound
+	}
+	// The up column would not do: it stays true when the chassis is deleted.
+	binding, hasBinding := s.Bindings[attachment.InterfaceID]
+	host := findHost(binding)
+	switch liveness := s.Liveness.Of(host); {
+	case hasBinding && host == "" && attachment.Chassis != "":
+		return BackendUnbound, fmt.Sprintf("chassis %q is not registered with OVN", attachment.Chassis)
+	case binding.Chassis == "" && liveness == api.LivenessUnresponsive:
+		return BackendUnbound, explainUnresponsive(host)
+	case binding.Chassis == "":
+		return BackendUnbound, "the guest is not started: no chassis has bound its port"
+	case liveness == api.LivenessUnresponsive:
+		return BackendUnresponsive, explainUnresponsive(host)
+	case len(results.failed) > 0:
+		return BackendProbesFail, "probes fail on " + strings.Join(results.failed, ", ")
+	case liveness == api.LivenessUnknown:
+		return BackendUnverified, s.Liveness.explainUnverified(host)
+	case results.isIncomplete:
+		return BackendUnprobed, "no probe has finished yet"
+	}
+	return "", ""
+}
+
+// probeResults summarizes the Service_Monitor rows of one backend.
+type probeResults struct {
+	failed       []string // target ports, such as "tcp/80"
+	isIncomplete bool     // a probe has no result
+	isSelected   bool     // some listener sends connections to the backend
+}
+
+func (s *Snapshot) summarizeProbes(service *model.Service, backend model.Backend) probeResults {
+	if service.HealthCheck == nil {
+		return probeResults{isSelected: true}
+	}
+	var results probeResults
+	for _, listener := range service.Listeners {
+		port := fmt.Sprintf("%s/%d", listener.Protocol, listener.TargetPort)
+		switch isOnline, hasResult := s.Probes[ProbeOf(backend, listener)]; {
+		case !hasResult: // OVN counts that as online
+			results.isIncomplete = true
+			results.isSelected = true
+		case isOnline:
+			results.isSelected = true
+		case !slices.Contains(results.failed, port):
+			results.failed = append(results.failed, port)
+		}
+	}
+	return results
+}
+
+// ProbeOf returns the health check that decides whether a listener uses a backend.
+func ProbeOf(backend model.Backend, listener model.Listener) model.Probe {
+	return model.Probe{
+		InterfaceID: backend.Attachment.InterfaceID,
+		Address:     backend.Address,
+		Protocol:    listener.Protocol,
+		Port:        listener.TargetPort,
+	}
+}

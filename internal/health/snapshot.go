@@ -1,0 +1,101 @@
+// Package health decides whether ovn-northd, chassis, uplinks, gateways and backends work, and gives
+// the reason if they do not. It does no I/O:
+//
+//	resources --NewQuery--> Query --the engine reads--> Snapshot --> Uplink, Gateway, Backend
+//
+// The status of resources, doctor, trace, the metrics and the server's failover all use its answers.
+package health
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/translate"
+)
+
+const noSouthbound = "the southbound database is not available"
+
+// Snapshot holds what OVN reports about the resources of a Query. Its methods know nothing about other
+// resources. The zero value stands for a southbound database that is not available.
+type Snapshot struct {
+	Liveness *Liveness
+	// Configs has an entry for each registered chassis whose uplinks matter.
+	Configs map[string]ovs.ChassisConfig
+	// Bindings is indexed by the name of the logical port.
+	Bindings map[string]ovs.Binding
+	// Probes reports whether each health check succeeds. It omits those that have no result yet.
+	Probes map[model.Probe]bool
+}
+
+// IsAvailable reports whether the southbound database was read.
+func (s *Snapshot) IsAvailable() bool { return s.Liveness != nil }
+
+// Query names the southbound rows on which the state of some resources depends.
+type Query struct {
+	// PortsByVPC selects the Port_Binding rows.
+	PortsByVPC map[string][]string
+	// ProbedPorts selects the Service_Monitor rows.
+	ProbedPorts []string
+
+	uplinkChassis []string
+	uplinkPorts   []string // the uplinks matter on the chassis that have bound these ports
+}
+
+// NewQuery returns the query for resources of any kind.
+func NewQuery(v model.View, resources []*model.Resource) *Query {
+	q := &Query{PortsByVPC: map[string][]string{}}
+	for _, r := range resources {
+		if port := translate.BindingName(r); port != "" {
+			q.addPort(r, port)
+		}
+		switch spec := r.Spec.(type) {
+		case *model.ExternalNetworkSpec:
+			q.uplinkChassis = append(q.uplinkChassis, spec.Chassis...)
+		case *model.GatewaySpec:
+			q.uplinkChassis = append(q.uplinkChassis, translate.RequestedChassis(v, r)...)
+			q.uplinkPorts = append(q.uplinkPorts, translate.BindingName(r))
+		case *model.LoadBalancerSpec:
+			for _, backend := range model.ServiceOf(v, r).Backends {
+				q.addPort(r, backend.Attachment.InterfaceID)
+				if spec.HealthCheck != nil {
+					q.ProbedPorts = append(q.ProbedPorts, backend.Attachment.InterfaceID)
+				}
+			}
+		}
+	}
+	return q
+}
+
+func (q *Query) addPort(r *model.Resource, port string) {
+	q.PortsByVPC[r.Scope()] = append(q.PortsByVPC[r.Scope()], port)
+}
+
+// ListUplinkChassis returns the chassis for Snapshot.Configs, given the bindings of PortsByVPC.
+func (q *Query) ListUplinkChassis(bindings map[string]ovs.Binding) []string {
+	names := slices.Clone(q.uplinkChassis)
+	for _, port := range q.uplinkPorts {
+		names = append(names, bindings[port].Chassis)
+	}
+	return sortNames(names)
+}
+
+// ListChassis returns the chassis for Snapshot.Liveness, given the bindings of PortsByVPC.
+func (q *Query) ListChassis(bindings map[string]ovs.Binding) []string {
+	names := slices.Clone(q.uplinkChassis)
+	for _, binding := range bindings {
+		names = append(names, findHost(binding))
+	}
+	return sortNames(names)
+}
+
+// findHost returns the chassis that has bound a port, or else the chassis that should, or "".
+func findHost(b ovs.Binding) string { return cmp.Or(b.Chassis, b.RequestedChassis) }
+
+// sortNames also removes duplicates and empty names.
+func sortNames(names []string) []string {
+	names = slices.DeleteFunc(names, func(name string) bool { return name == "" })
+	slices.Sort(names)
+	return slices.Compact(names)
+}

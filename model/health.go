@@ -1,0 +1,38 @@
+package model
+
+// PathState is whether an uplink or a gateway can carry traffic.
+type PathState string
+
+// The values of PathState.
+const (
+	PathUp      PathState = "up"
+	PathDown    PathState = "down"
+	PathUnknown PathState = "unknown"
+)
+
+// UplinkCause is why an uplink is not up.
+type UplinkCause string
+
+// The causes of an uplink that is down.
+const (
+	UplinkNoMapping UplinkCause = "no-mapping" // the chassis has no bridge mapping for the physical network
+	UplinkNoCarrier UplinkCause = "no-carrier" // the agent reports that the link has no carrier
+	UplinkNoAnswer  UplinkCause = "no-answer"  // the agent reports that the upstream router does not answer
+)
+
+// The causes of an uplink whose state is unknown.
+const (
+	UplinkUnregistered UplinkCause = "unregistered" // OVN has no such chassis
+	UplinkUnresponsive UplinkCause = "unresponsive" // the chassis does not apply changes
+	UplinkUnverified   UplinkCause = "unverified"   // the liveness of the chassis is unknown
+	UplinkUnchecked    UplinkCause = "unchecked"    // no agent checks the uplink, which is normal
+)
+
+// UplinkStatus is the state of the connection between a chassis and an external network.
+type UplinkStatus struct {
+	Network string      `json:"network" doc:"Name of the external network."`
+	Chassis string      `json:"chassis" doc:"Name of the chassis."`
+	State   PathState   `json:"state" enum:"up,down,unknown" doc:"up if the agent's checks succeed, down if they fail or the bridge mapping is missing, otherwise unknown."`
+	Cause   UplinkCause `json:"cause,omitempty" enum:"no-mapping,no-carrier,no-answer,unregistered,unresponsive,unverified,unchecked" doc:"Why the uplink is not up, as a keyword."`
+	Reason  string      `json:"reason,omitempty" doc:"Why the uplink is not up."`
+}

@@ -40,7 +40,7 @@ type LoadBalancerSpec struct {
 	Tier        string       `json:"tier,omitempty" doc:"Tier that contains the address. Required for internal, and not allowed for public."`
 	Address     netip.Addr   `json:"address,omitzero" doc:"Virtual IPv4 or IPv6 address. Default: allocated, IPv4 if available."`
 	Listeners   []Listener   `json:"listeners" doc:"Up to 50 ports to accept connections on. Required."`
-	Backends    []string     `json:"backends,omitempty" doc:"Up to 256 attachments. Deleting an attachment removes it from this list. Default: none; connections are refused."`
+	Backends    []string     `json:"backends,omitempty" doc:"Up to 256 attachments. A disabled attachment gets no connections. Deleting an attachment removes it from this list. Default: none; connections are refused."`
 	HealthCheck *HealthCheck `json:"healthCheck,omitempty" doc:"Probes the target ports, and sends new connections only to healthy backends. Write {} for the default settings. Default: off."`
 	Gateway     string       `json:"gateway,omitempty" doc:"The VPC's public gateway. Set automatically for public."`
 	Network     string       `json:"network,omitempty" doc:"The external network of that gateway. Set automatically for public."`

@@ -40,6 +40,12 @@ type Backend struct {
 	Address netip.Addr
 }
 
+// EnabledBackends returns the backends that get connections. A service without any refuses all connections.
+// Validation and limits cover the disabled backends too, so that enabling an attachment cannot fail.
+func (s *Service) EnabledBackends() []Backend {
+	return slices.DeleteFunc(slices.Clone(s.Backends), func(b Backend) bool { return !b.Attachment.IsEnabled() })
+}
+
 // ServiceOf returns the service of a valid LoadBalancer or PortForward, and nil for any other
 // resource. It omits backends that the view lacks.
 func ServiceOf(v View, r *Resource) *Service {

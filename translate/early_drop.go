@@ -56,14 +56,16 @@ func (b *builder) addMemberEarlyDrop(s *model.Service) {
 	}
 }
 
-// listUDPListeners returns none for a service without backends, which refuses all connections.
+// listUDPListeners returns none for a service without enabled backends, which refuses all connections.
 func listUDPListeners(s *model.Service) []model.Listener {
-	return slices.DeleteFunc(slices.Clone(s.Listeners), func(l model.Listener) bool {
-		return l.Protocol != model.ProtoUDP || len(s.Backends) == 0
-	})
+	if len(s.EnabledBackends()) == 0 {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(s.Listeners), func(l model.Listener) bool { return l.Protocol != model.ProtoUDP })
 }
 
-// matchClientsExcept exempts backends from a drop, because a backend may always reach itself.
+// matchClientsExcept exempts backends from a drop, because a backend may always reach itself. Callers
+// include the disabled backends, whose gaps could take more prefixes than model.MaxEarlyDropMatches allows for.
 func matchClientsExcept(backends []model.Backend) match.Expr {
 	if len(backends) == 0 {
 		return match.And()
@@ -94,7 +96,7 @@ func matchListeners(s *model.Service, listeners []model.Listener, action model.A
 // content of groups, on which no ACL row may depend.
 func mayAllowBackend(rules []model.ResolvedRule, s *model.Service, l model.Listener) bool {
 	port := model.PortRange{First: uint16(l.TargetPort), Last: uint16(l.TargetPort)}
-	return slices.ContainsFunc(s.Backends, func(backend model.Backend) bool {
+	return slices.ContainsFunc(s.EnabledBackends(), func(backend model.Backend) bool {
 		packet := model.Selector{Direction: model.Egress, Protocol: l.Protocol, Ports: []model.PortRange{port},
 			Remotes: []model.Remote{{Prefixes: []netip.Prefix{iputil.HostPrefix(backend.Address)}}}}
 		for _, rule := range rules {

@@ -74,7 +74,7 @@ func (b *builder) addLoadBalancers(s *model.Service, hairpinSource netip.Addr) (
 			rows[listener.Protocol], uuids = row, append(uuids, row.UUID)
 		}
 		var targets []string
-		for _, backend := range s.Backends {
+		for _, backend := range s.EnabledBackends() {
 			targets = append(targets, formatEndpoint(backend.Address, listener.TargetPort))
 		}
 		row.Vips[formatEndpoint(s.Address, listener.Port)] = strings.Join(targets, ",")
@@ -99,7 +99,7 @@ func (b *builder) newLoadBalancer(s *model.Service, protocol model.Protocol, hai
 	if hairpinSource != s.Address {
 		row.Options["hairpin_snat_ip"] = hairpinSource.String()
 	}
-	for _, backend := range s.Backends {
+	for _, backend := range s.EnabledBackends() {
 		if source := s.HealthCheck.Source(backend.Attachment.Tier); source.IsValid() {
 			row.IPPortMappings[formatHost(backend.Address)] = backend.Attachment.InterfaceID + ":" + formatHost(source)
 		}

@@ -275,14 +275,11 @@ func (v *VPC) addFloatingIPs(resources []*model.Resource) {
 
 func (v *VPC) addServices(resources []*model.Resource) {
 	for _, spec := range listSpecs[*model.LoadBalancerSpec](resources, v.Name) {
-		s := service{address: spec.Address, listeners: spec.Listeners}
-		for _, name := range spec.Backends {
-			s.backends = append(s.backends, findInFamily(v.Guest(name).Addresses, spec.Address))
-		}
+		s := service{address: spec.Address, listeners: spec.Listeners, backends: v.listBackends(spec.Address, spec.Backends...)}
 		v.services = append(v.services, s)
 	}
 	for _, spec := range listSpecs[*model.PortForwardSpec](resources, v.Name) {
-		s := service{address: spec.Address, backends: []netip.Addr{findInFamily(v.Guest(spec.Attachment).Addresses, spec.Address)}}
+		s := service{address: spec.Address, backends: v.listBackends(spec.Address, spec.Attachment)}
 		ports := listPorts(spec.Ports)
 		targets := ports
 		if spec.TargetPorts != nil {
@@ -293,6 +290,16 @@ func (v *VPC) addServices(resources []*model.Resource) {
 		}
 		v.services = append(v.services, s)
 	}
+}
+
+// listBackends returns the addresses to which a service sends connections.
+func (v *VPC) listBackends(vip netip.Addr, attachments ...string) (addresses []netip.Addr) {
+	for _, name := range attachments {
+		if g := v.Guest(name); g.Enabled {
+			addresses = append(addresses, findInFamily(g.Addresses, vip))
+		}
+	}
+	return addresses
 }
 
 func listPorts(ranges []model.PortRange) (ports []int) {

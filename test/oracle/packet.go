@@ -224,7 +224,7 @@ func matchesPort(protocol model.Protocol, port int, h traffic.Packet) bool {
 func (g *Guest) sendToBackend(path Path) []Path {
 	p := path.Packet
 	backend := g.Tier.VPC.findOwners(p.Dst)[0]
-	isBackend := g == backend || g.IsAssumed() && backend.Enabled
+	isBackend := g == backend || g.IsAssumed()
 	switch {
 	case p.Src == p.Dst && isBackend: // a backend can always reach itself
 		path.Receiver = g

@@ -46,7 +46,7 @@ func (l *linter) findBlockers(s *model.Service, targets traffic.Set) (blockers [
 		targets = targets.Only(traffic.IPv6)
 	}
 	public := s.Tier == ""
-	for _, backend := range s.Backends {
+	for _, backend := range s.EnabledBackends() {
 		tier := backend.Attachment.Tier
 		groups := backend.Attachment.SecurityGroups
 		passed := targets.Intersect(l.findAdmitted(admissionKey{model.KindTier, tier, public}))

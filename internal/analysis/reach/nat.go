@@ -116,7 +116,11 @@ func (p *Policy) addService(s *model.Service) {
 		offset := l.TargetPort - l.Port
 		byOffset[offset] = byOffset[offset].Union(TargetTraffic(l).Only(iputil.FamilyOf(s.Address)))
 	}
-	for _, backend := range s.Backends {
+	backends := s.EnabledBackends()
+	if len(backends) == 0 {
+		backends = s.Backends // their targets lead nowhere, but explain why
+	}
+	for _, backend := range backends {
 		to := p.newTargetEndpoint(backend.Name, backend.Address)
 		for _, offset := range slices.Sorted(maps.Keys(byOffset)) {
 			p.addTarget(&target{

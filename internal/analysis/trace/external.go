@@ -23,7 +23,7 @@ func (t *tracer) addFrontends() {
 	}
 	backends := map[netip.Addr]int{}
 	for _, s := range model.Services(t.graph, t.vpc) {
-		backends[s.Address] = max(backends[s.Address], len(s.Backends))
+		backends[s.Address] = max(backends[s.Address], len(s.EnabledBackends()))
 	}
 	t.frontends = map[netip.Addr]host{}
 	for a, f := range t.table.Frontends() {
@@ -76,7 +76,7 @@ func (t *tracer) listTranslatedSources(dst host) (addrs []netip.Addr) {
 		if s.Address != dst.addr {
 			continue
 		}
-		for _, backend := range s.Backends {
+		for _, backend := range s.EnabledBackends() {
 			addrs = append(addrs, backend.Address)
 		}
 	}

@@ -204,7 +204,7 @@ func (f *hopFormatter) formatNoBackends(s *simulate.NoBackendsStep) api.TraceHop
 		Location: f.formatOrigin(),
 		Chassis:  f.chassis.attachments[f.src.attachment],
 		Verdict:  string(model.Reject),
-		Text:     formatResource(owner) + " has no backends",
+		Text:     formatResource(owner) + " has no enabled backends",
 		Row:      s.Row.UUID,
 	}
 	if g := f.findGatewayAt(s.Place); g != nil {

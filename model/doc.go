@@ -11,7 +11,7 @@
 //
 // The files form three groups. The generic files provide what all kinds share:
 //
-//	resources and kinds   resource, registry, document, stored, source, set
+//	resources and kinds   resource, registry, document, stored, state, source, set
 //	relations             reference, graph, claim, allocate
 //	validation            check, validate, limits
 //	field types           values, address
@@ -19,7 +19,8 @@
 // Each kind has a file with its name, such as floating_ip.go. Some have further files:
 //
 //	Attachment      attachment_address, allowed_address, bandwidth, plug
-//	Gateway         gateway_validation
+//	ExternalNetwork drain
+//	Gateway         gateway_chassis, gateway_validation
 //	LoadBalancer    health_check, load_balancer_status
 //	Peering         peering_change
 //	SecurityGroup   security_group_limits

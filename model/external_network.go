@@ -40,6 +40,7 @@ type ExternalNetworkSpec struct {
 var (
 	_ claimer          = (*ExternalNetworkSpec)(nil)
 	_ dependencyFilter = (*ExternalNetworkSpec)(nil)
+	_ stateKeeper      = (*ExternalNetworkSpec)(nil)
 	_ statusReporter   = (*ExternalNetworkSpec)(nil)
 )
 
@@ -160,6 +161,9 @@ func (s *ExternalNetworkSpec) validateRelations(v *Validator, r *Resource) {
 	for i, chassis := range s.Chassis {
 		v.checkChassis(fieldRef{r, fieldpath.Index("spec.chassis", i)}, chassis)
 	}
+	if isInput(r) && isValid(r, "spec") {
+		s.checkDrains(v, r)
+	}
 	previous := v.Previous(r.ID())
 	if isInput(r) && isValid(r, "spec") && previous != nil && !slices.Equal(previous.Spec.(*ExternalNetworkSpec).Chassis, s.Chassis) {
 		warnAboutGatewayLoad(v, fieldRef{r, "spec.chassis"}, r.ID(), func(view View) []*Resource {
@@ -203,8 +207,13 @@ func (s *ExternalNetworkSpec) poolsOf(family IPFamily) (pools []*ipam.Pool) {
 type ExternalNetworkStatus struct {
 	Gateways int            `json:"gateways" doc:"Number of gateways on the network."`
 	Prefixes []PrefixStatus `json:"prefixes" doc:"Address usage of each subnet."`
+	Drains   []Drain        `json:"drains,omitempty" doc:"Chassis that gateways avoid, with the reasons."`
 }
 
 func (s *ExternalNetworkSpec) status(r *Resource, v View, _ OVNState) any {
-	return &ExternalNetworkStatus{Gateways: v.Count(r.ID(), IndexOf(KindGateway)), Prefixes: PrefixUsage(r, v.Referrers(r.ID(), IndexAll))}
+	return &ExternalNetworkStatus{
+		Gateways: v.Count(r.ID(), IndexOf(KindGateway)),
+		Prefixes: PrefixUsage(r, v.Referrers(r.ID(), IndexAll)),
+		Drains:   r.State.Drains,
+	}
 }

@@ -52,6 +52,7 @@ var (
 	_ claimer        = (*GatewaySpec)(nil)
 	_ detacher       = (*GatewaySpec)(nil)
 	_ allocatable    = (*GatewaySpec)(nil)
+	_ stateKeeper    = (*GatewaySpec)(nil)
 	_ statusReporter = (*GatewaySpec)(nil)
 )
 
@@ -200,6 +201,7 @@ func (s *GatewaySpec) allocate(a *Allocator, r *Resource, written Spec) (Spec, d
 type GatewayStatus struct {
 	Addresses           []netip.Addr   `json:"addresses" doc:"The gateway's addresses on the external network."`
 	Chassis             []string       `json:"chassis,omitempty" doc:"Chassis that can host the gateway, in order of preference."`
+	Drains              []Drain        `json:"drains,omitempty" doc:"Those of the chassis that are drained, and so come last."`
 	ActiveChassis       string         `json:"activeChassis,omitempty" doc:"Chassis that hosts the gateway, if the southbound database is available."`
 	ChassisUnresponsive bool           `json:"chassisUnresponsive,omitempty" doc:"True if the active chassis has stopped applying changes."`
 	ChassisUnverified   bool           `json:"chassisUnverified,omitempty" doc:"True if no recent probe shows that the active chassis is alive."`
@@ -228,6 +230,7 @@ func (s *GatewaySpec) status(r *Resource, v View, port OVNState) any {
 	}
 	if uplink := UplinkOf(v, r); uplink != nil {
 		status.Chassis = uplink.Chassis()
+		status.Drains = uplink.Drains()
 		for _, p := range uplink.RoutedPrefixes() {
 			status.UpstreamRoutes = append(status.UpstreamRoutes, GatewayRoute{p, s.Address(familyOf(p.Addr()))})
 		}

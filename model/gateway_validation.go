@@ -51,6 +51,7 @@ func (s *GatewaySpec) validateRelations(v *Validator, r *Resource) {
 		validateExternalAddress(v, fieldRef{r, fieldpath.Index("spec.addresses", i)}, addr, g.network)
 	}
 	g.checkChassis()
+	g.warnAboutMove()
 	g.checkNetworkOverlaps()
 	g.checkRoutesLeaveVPC()
 	g.checkRoutes()

@@ -96,13 +96,15 @@ type Resource struct {
 	// Request identifies the request that created the resource: an idempotency
 	// key, a space and a digest of the body. It is optional and never changes.
 	Request string
+	// State is what the system has decided about the resource. It is not in the document.
+	State State
 	// Source is the position in the input. It is nil for a stored resource.
 	Source *Source
 }
 
 // Spec is the kind-specific part of a resource. A kind may also implement the optional interfaces
 // claimer, refResolver, detacher, inliner, dependencyFilter, allocatable, statusReporter, routeProvider,
-// frontendProvider and HostConfigurer.
+// frontendProvider, stateKeeper and HostConfigurer.
 // They are found by type assertion, so a method with a wrong name or signature would be ignored.
 // Each kind therefore declares its own, as in "var _ claimer = (*RouteSpec)(nil)".
 //

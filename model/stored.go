@@ -77,7 +77,7 @@ func Version(r *Resource) string {
 	return hex.EncodeToString(sum[:8])
 }
 
-// Equal reports whether two resources have the same stored form. Either may be nil.
+// Equal reports whether two resources have the same stored form, apart from their State. Either may be nil.
 func Equal(a, b *Resource) bool {
 	if a == nil || b == nil || a == b {
 		return a == b

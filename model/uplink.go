@@ -1,10 +1,7 @@
 package model
 
 import (
-	"bytes"
 	"cmp"
-	"crypto/sha256"
-	"maps"
 	"net/netip"
 	"slices"
 
@@ -188,17 +185,17 @@ func (u *Uplink) SNATPrefixes() []netip.Prefix {
 	return iputil.BuildSet(&b).Prefixes()
 }
 
-// Chassis returns the chassis that can host the gateway, in order of preference. The default uses
-// rendezvous hashing, so that adding or removing a chassis moves as few gateways as possible.
+// Chassis returns the chassis that can host the gateway, in order of preference. See [NetworkChassis.OrderFor].
 func (u *Uplink) Chassis() []string {
-	if len(u.Spec.Chassis) > 0 {
-		return u.Spec.Chassis
+	return NetworkChassisOf(u.view.Get(NetworkID(u.Spec.Network))).OrderFor(u.Gateway)
+}
+
+// Drains returns the network's drains of the gateway's Chassis.
+func (u *Uplink) Drains() (drains []Drain) {
+	for _, d := range u.view.Get(NetworkID(u.Spec.Network)).State.Drains {
+		if slices.Contains(u.Chassis(), d.Chassis) {
+			drains = append(drains, d)
+		}
 	}
-	weights := map[string][]byte{}
-	for _, name := range u.Network.Chassis {
-		sum := sha256.Sum256([]byte(u.Gateway.ID().String() + "\x00" + name))
-		weights[name] = sum[:]
-	}
-	chassis := slices.SortedFunc(maps.Keys(weights), func(a, b string) int { return bytes.Compare(weights[a], weights[b]) })
-	return chassis[:min(len(chassis), MaxGatewayChassis)]
+	return drains
 }

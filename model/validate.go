@@ -90,6 +90,9 @@ func ValidateSet(ctx context.Context, set *Set, stored *Graph, newView func(desi
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
+		if old := stored.Get(r.ID()); old != nil {
+			r = r.WithState(old.State)
+		}
 		desired.Put(r)
 	}
 	view := newView(desired)
@@ -99,6 +102,9 @@ func ValidateSet(ctx context.Context, set *Set, stored *Graph, newView func(desi
 		return found, nil
 	}
 	desired.ResolveRefs(set.Resources)
+	for _, r := range Sort(slices.Clone(set.Resources)) {
+		desired.Put(desired.Get(r.ID()).UpdateState(stored, view, stored.Get(r.ID()) == nil))
+	}
 	affected := desired.InScope("") // the Shared resources
 	for _, vpc := range set.VPCs() {
 		affected = append(affected, desired.InScope(vpc)...)

@@ -97,6 +97,14 @@ func (b *builder) addGatewayPort(uplink *model.Uplink, router string) {
 	})
 }
 
+// ChassisGroup returns the part of a gateway's fragment that follows from its chassis: the HA_Chassis_Group,
+// which is the first row, and its members. It depends on no other resource.
+func ChassisGroup(owner string, gateway *model.Resource, chassis []string) nbdb.Fragment {
+	b := &builder{Translator: &Translator{owner: owner}, resource: gateway}
+	b.addChassisGroup(chassis)
+	return b.fragment
+}
+
 // addChassisGroup adds the gateway's HA_Chassis_Group and returns its UUID.
 func (b *builder) addChassisGroup(chassis []string) string {
 	m, key := b.resource.Metadata, b.rowKey("chassis")

@@ -113,6 +113,7 @@ func (p *planner) applyPuts() {
 		}
 		r = r.AsInput()
 		r.Manager = cmp.Or(r.Manager, p.request.Manager)
+		r.State = p.snap.State(m.ID)
 		if old != nil {
 			r = r.Inherit(old)
 		}
@@ -224,7 +225,7 @@ func (p *planner) allocateValues(ctx context.Context) error {
 				}
 				allocator.View = p.scopes[m.ID.Scope()].after
 				allocated, found := allocator.Allocate(p.changes[m.ID].after, m.Resource)
-				p.setDesired(m.ID, allocated)
+				p.setDesired(m.ID, p.updateState(allocated))
 				p.report(found...)
 				done++
 				if spansVPCs {
@@ -237,6 +238,13 @@ func (p *planner) allocateValues(ctx context.Context) error {
 		p.inputs = append(p.inputs, p.changes[m.ID].after)
 	}
 	return nil
+}
+
+// updateState returns a written resource with its next model.State.
+func (p *planner) updateState(r *model.Resource) *model.Resource {
+	sp := p.scopes[r.Scope()]
+	isNew := p.changes[r.ID()].before == nil && p.snap.Corrupt[r.ID()] == nil
+	return r.UpdateState(sp.before, sp.after, isNew)
 }
 
 // indexReleased returns the function for model.Allocator.Released. It adds the values that this plan

@@ -17,6 +17,7 @@ const (
 	fieldSpec    = "spec"
 	fieldManager = "manager"
 	fieldRequest = "request"
+	fieldState   = "state"
 	// fieldSpecVersion is like fieldVersion, but Batch.PutMetadata leaves it alone. Only Versioned records have it.
 	fieldSpecVersion = "spec-version"
 	// A record has a token for each index of its referrers, and the Unix time
@@ -76,6 +77,10 @@ func (s Store) decodeRecord(id model.ID, e *entry) (*model.Resource, error) {
 	}
 	r.Manager = e.field(fieldManager)
 	r.Request = e.field(fieldRequest)
+	r.State, err = model.ParseState(e.field(fieldState))
+	if err != nil {
+		return nil, err
+	}
 	return r, nil
 }
 
@@ -85,7 +90,7 @@ func (s Store) hasLabels(e *entry, vpc string) bool {
 
 // sameRecord reports whether two entries differ at most in their bookkeeping fields.
 func sameRecord(a, b *entry) bool {
-	for _, name := range []string{fieldSpec, fieldManager, fieldRequest, labelOwner, labelClass, labelVPC} {
+	for _, name := range []string{fieldSpec, fieldManager, fieldRequest, fieldState, labelOwner, labelClass, labelVPC} {
 		if a.field(name) != b.field(name) {
 			return false
 		}

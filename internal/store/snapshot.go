@@ -135,6 +135,12 @@ func (s *Snapshot) updateLost(id model.ID) {
 // Version returns a value that changes with every write of a record, or "" if there is none.
 func (s *Snapshot) Version(id model.ID) string { return s.entry(recordKey(id)).field(fieldVersion) }
 
+// State returns the state in a record, even if its spec is unreadable. It is zero if there is no readable state.
+func (s *Snapshot) State(id model.ID) model.State {
+	state, _ := model.ParseState(s.entry(recordKey(id)).field(fieldState)) // Corrupt has the error
+	return state
+}
+
 // CorruptIDs returns the sorted keys of Corrupt.
 func (s *Snapshot) CorruptIDs() []model.ID {
 	return slices.SortedFunc(maps.Keys(s.Corrupt), model.CompareIDs)

@@ -225,6 +225,10 @@ func (b *Batch) writeRecord(id model.ID, before, after *model.Resource) {
 	if after.Request != "" {
 		fields[fieldRequest] = after.Request
 	}
+	delete(fields, fieldState)
+	if state := after.State.Marshal(); state != "" {
+		fields[fieldState] = state
+	}
 }
 
 // replaceToken invalidates every read of an index (concurrency rule 2). It normally adds

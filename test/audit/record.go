@@ -52,6 +52,7 @@ type record struct {
 	name, uuid             string
 	labels                 [3]string // owner, VPC and class
 	spec, manager, request string
+	state                  string
 }
 
 func recordOf(r *row) record {
@@ -61,7 +62,7 @@ func recordOf(r *row) record {
 	}
 	id, _ := model.ParseID(strings.Replace(path, "/", " ", 1)) // decode rejects an unknown kind
 	return record{resourceKey{owner, id}, r.name(), r.uuid, [3]string{r.owner(), r.label(translate.KeyVPC), r.label(labelClass)},
-		r.label("spec"), r.label("manager"), r.label("request")}
+		r.label("spec"), r.label("manager"), r.label("request"), r.label("state")}
 }
 
 func (r record) decode() (*model.Resource, error) {
@@ -75,7 +76,8 @@ func (r record) decode() (*model.Resource, error) {
 		return nil, errors.New("the labels do not match the name")
 	}
 	resource.Manager, resource.Request = r.manager, r.request
-	return resource, nil
+	resource.State, err = model.ParseState(r.state)
+	return resource, err
 }
 
 // checkRecords updates the graphs and the expected rows, and checks the invariants of records.

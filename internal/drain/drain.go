@@ -1,0 +1,246 @@
+// Package drain plans the changes of drained chassis. It never writes.
+//
+// A drain is often the reaction to a failure, so it depends on as little as possible. Unlike package
+// plan, it neither validates nor translates whole resources. It reads the records of external networks and their
+// gateways, and changes only the networks' model.State and the gateways' HA_Chassis rows. See docs/design/drain.md.
+package drain
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/plan"
+	"github.com/ovn-vpc/ovn-vpc/internal/store"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
+	"github.com/ovn-vpc/ovn-vpc/translate"
+)
+
+// Request returns the networks that it concerns, with the drains that they should have.
+type Request func(snap *store.Snapshot) ([]model.NetworkChassis, error)
+
+// Maintenance returns the request to start or end the maintenance of a chassis on all networks that name it.
+func Maintenance(chassis string, drained bool) Request {
+	return func(snap *store.Snapshot) (desired []model.NetworkChassis, err error) {
+		var rejected diag.Diagnostics
+		for _, network := range model.ListNetworkChassis(snap.Graph) {
+			if !network.Has(chassis) {
+				continue
+			}
+			names := slices.DeleteFunc(network.Drained(model.DrainMaintenance), func(name string) bool { return name == chassis })
+			if drained {
+				names = append(names, chassis)
+			}
+			after := network.WithDrained(model.DrainMaintenance, names)
+			startsMaintenance := drained && !network.IsDrained(chassis, model.DrainMaintenance)
+			if startsMaintenance && !after.HasUsableChassis() {
+				rejected = append(rejected, rejectLastChassis(network, chassis))
+			}
+			desired = append(desired, after)
+		}
+		if len(desired) == 0 {
+			return nil, rejectUnknownChassis(snap, chassis)
+		}
+		return desired, api.Invalid(rejected)
+	}
+}
+
+func rejectLastChassis(network model.NetworkChassis, chassis string) diag.Diagnostic {
+	problem := fmt.Sprintf("cannot drain %q, the last usable chassis of the network", chassis)
+	fix := "add another chassis to the network"
+	if len(network.Drains) > 0 {
+		problem += "; already drained: " + model.DescribeDrains(network.Drains)
+		fix = "undrain or repair another chassis, or add one to the network"
+	}
+	return network.Network.FieldError("spec.chassis", problem, fix).WithCode(diag.CodeInUse)
+}
+
+func rejectUnknownChassis(snap *store.Snapshot, chassis string) error {
+	if err := plan.CorruptError(listUnreadable(snap, model.KindExternalNetwork)); err != nil {
+		return err // that network may name the chassis
+	}
+	return api.Invalid(diag.Diagnostics{{
+		Severity: diag.LevelError,
+		Problem:  "no external network names the chassis " + diag.Quote(chassis),
+		Fix:      "use a name from spec.chassis: see ovn-vpc get externalnetworks -o wide",
+	}})
+}
+
+// FailedUplinks returns the request that exactly these chassis of a network are drained because of their uplinks.
+func FailedUplinks(network string, chassis []string) Request {
+	return func(snap *store.Snapshot) ([]model.NetworkChassis, error) {
+		stored := snap.Graph.Get(model.NetworkID(network))
+		if stored == nil {
+			return nil, &api.NotFoundError{ID: model.NetworkID(network)}
+		}
+		return []model.NetworkChassis{model.NetworkChassisOf(stored).WithDrained(model.DrainUplinkDown, chassis)}, nil
+	}
+}
+
+// planner holds the state of one call of Build.
+type planner struct {
+	snap     *store.Snapshot
+	reads    *store.ReadSet
+	batch    *store.Batch
+	groups   []chassisGroup
+	changes  []api.ResourceChange
+	warnings diag.Diagnostics
+}
+
+// chassisGroup is the HA_Chassis_Group of a gateway whose order of chassis changes.
+type chassisGroup struct {
+	gateway       *model.Resource
+	before, after []string      // the chassis
+	old, want     nbdb.Fragment // their translations, in which the group is the first row
+}
+
+// Build plans a request as one transaction. The plan is empty if the networks already have the requested
+// drains, and then no VPC is read. The snapshot must include model.SharedScope.
+func Build(ctx context.Context, db nbdb.Database, snap *store.Snapshot, request Request, now time.Time) (*plan.Plan, error) {
+	if err := snap.CheckWritable(); err != nil {
+		return nil, err
+	}
+	desired, err := request(snap)
+	if err != nil {
+		return nil, err
+	}
+	p := &planner{snap: snap, reads: snap.NewReadSet(), batch: snap.NewWriter(now).NewBatch()}
+	for _, network := range desired {
+		p.updateNetwork(network)
+	}
+	result := &plan.Plan{Plan: api.Plan{Owner: snap.Owner(), VPCs: []api.VPCPlan{}}}
+	result.Diagnostics = listUnreadable(snap, model.KindExternalNetwork)
+	if len(p.changes) == 0 || snap.Incomplete() { // store.Read calls again with all VPCs
+		return result, nil
+	}
+
+	t, err := p.updateGroups(ctx, db)
+	if err != nil {
+		return nil, err
+	}
+	p.batch.Guard(p.reads, func(model.ID) bool { return false })
+	if err := p.batch.Finish(&t); err != nil {
+		return nil, err
+	}
+	result.VPCs = []api.VPCPlan{{VPC: model.SharedScope, Changes: p.changes, Transactions: []txn.Transaction{t}}}
+	result.Diagnostics = slices.Concat(result.Diagnostics, listUnreadable(snap, model.KindGateway), p.warnings)
+	return result, nil
+}
+
+// listUnreadable warns about the resources of a kind that a drain must skip.
+func listUnreadable(snap *store.Snapshot, kind model.Kind) (warnings diag.Diagnostics) {
+	for _, id := range snap.CorruptIDs() {
+		if id.Kind == kind {
+			warning := plan.CorruptRecord(id, snap.Corrupt[id])
+			warning.Problem = "is skipped, because " + warning.Problem
+			warnings = append(warnings, warning)
+		}
+	}
+	return warnings
+}
+
+// updateNetwork writes a network's drains, and collects the groups that must follow.
+//
+// Every writer of a gateway guards the network's version, and replaces the token that listing
+// the gateways guards. So of a drain and such a writer, the second to commit plans again.
+func (p *planner) updateNetwork(after model.NetworkChassis) {
+	view := p.reads.View(p.snap.Graph)
+	id := after.Network.ID()
+	before := model.NetworkChassisOf(view.Get(id))
+	if slices.Equal(before.Drains, after.Drains) {
+		return
+	}
+	p.batch.PutRecord(id, before.Network, after.Network)
+	p.addChange(api.ActionUpdate, id, api.FieldChange{Field: "status.drains", Old: fieldValue(before.Drains), New: fieldValue(after.Drains)})
+	for _, gateway := range before.Gateways(view) {
+		g := chassisGroup{gateway: gateway, before: before.OrderFor(gateway), after: after.OrderFor(gateway)}
+		if !slices.Equal(g.before, g.after) {
+			g.old = translate.ChassisGroup(p.snap.Owner(), gateway, g.before)
+			g.want = translate.ChassisGroup(p.snap.Owner(), gateway, g.after)
+			p.groups = append(p.groups, g)
+		}
+	}
+}
+
+// fieldValue returns a list as a value of an api.FieldChange.
+func fieldValue(drains []model.Drain) any {
+	if len(drains) == 0 {
+		return nil
+	}
+	return drains
+}
+
+func (p *planner) addChange(action api.Action, id model.ID, field api.FieldChange) {
+	change := api.ResourceChange{Action: action, Kind: id.Kind, VPC: id.VPC, Name: id.Name, Fields: []api.FieldChange{field}}
+	p.changes = append(p.changes, change)
+}
+
+// updateGroups returns the transaction that gives the groups their new members and priorities.
+func (p *planner) updateGroups(ctx context.Context, db nbdb.Database) (txn.Transaction, error) {
+	var queries []nbdb.Query
+	for _, g := range p.groups {
+		for _, row := range g.listRows() {
+			queries = append(queries, nbdb.Query{Table: row.Table(), UUID: row.ID()})
+		}
+	}
+	rows, err := nbdb.Read(ctx, db, queries...)
+	if err != nil {
+		return txn.Transaction{}, err
+	}
+	var have, want nbdb.Fragment
+	for _, g := range p.groups {
+		existing, hasGroup := g.findExisting(rows)
+		if !hasGroup { // a new group would be useless, because the gateway's port does not refer to it
+			p.warnings = append(p.warnings, g.gateway.FieldWarning("", "is skipped, because its HA_Chassis_Group is missing",
+				"run ovn-vpc drift --repair"))
+			continue
+		}
+		have.Add(existing)
+		want.Add(g.want)
+		p.addChange(api.ActionDependent, g.gateway.ID(), api.FieldChange{Field: "status.chassis", Old: g.before, New: g.after})
+		if g.before[0] != g.after[0] {
+			p.warnings = append(p.warnings, g.gateway.FieldWarning("", model.DescribeMove(g.before[0], g.after[0]), ""))
+		}
+	}
+	t := nbdb.Diff(have, want, translate.Managed())
+	for _, row := range have.Rows { // updating a row that has just been deleted would silently do nothing
+		t.Guards = append(t.Guards, txn.Guard{Table: row.Table(), Row: row.ID(), Name: row.IDs()[translate.KeyKey]})
+	}
+	return t, nil
+}
+
+// listRows returns the group and its members before and after the change, each once.
+func (g chassisGroup) listRows() []nbdb.Row {
+	wanted := nbdb.NewState(g.want.Rows...)
+	rows := slices.Clone(g.want.Rows)
+	for _, row := range g.old.Rows {
+		if wanted.Get(row.Table(), row.ID()) == nil {
+			rows = append(rows, row)
+		}
+	}
+	return rows
+}
+
+// findExisting returns those of listRows that exist, with their edges. It leaves out any other members of the group.
+func (g chassisGroup) findExisting(rows *nbdb.State) (have nbdb.Fragment, hasGroup bool) {
+	group := rows.Get(nbdb.HAChassisGroupTable, g.want.Rows[0].ID())
+	if group == nil {
+		return have, false
+	}
+	for _, row := range g.listRows() {
+		if existing := rows.Get(row.Table(), row.ID()); existing != nil {
+			have.Rows = append(have.Rows, existing)
+		}
+	}
+	for _, edge := range nbdb.EdgesOf(group) {
+		if slices.Contains(g.old.Edges, edge) || slices.Contains(g.want.Edges, edge) {
+			have.Edges = append(have.Edges, edge)
+		}
+	}
+	return have, true
+}

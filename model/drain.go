@@ -1,0 +1,182 @@
+package model
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+)
+
+// DrainReason tells why a chassis is drained.
+type DrainReason string
+
+// The reasons for a drain. A chassis can have both, and each is set and cleared by itself.
+const (
+	DrainMaintenance DrainReason = "maintenance" // set by ovn-vpc drain
+	DrainUplinkDown  DrainReason = "uplink-down" // set by the server
+)
+
+// Drain states that the gateways of an external network avoid a chassis.
+type Drain struct {
+	Chassis string      `json:"chassis" doc:"Name of the chassis."`
+	Reason  DrainReason `json:"reason" doc:"maintenance after ovn-vpc drain, or uplink-down while the chassis reports a failed uplink."`
+}
+
+// String returns a text such as "hv1 (maintenance)".
+func (d Drain) String() string { return fmt.Sprintf("%s (%s)", d.Chassis, d.Reason) }
+
+// NetworkChassis is an external network with its chassis and drains.
+type NetworkChassis struct {
+	Network *Resource
+	// Chassis is the network's spec.chassis, and Drains its State.Drains. Neither may be modified.
+	Chassis []string
+	Drains  []Drain
+}
+
+// NetworkChassisOf returns the chassis and drains of an external network.
+func NetworkChassisOf(network *Resource) NetworkChassis {
+	return NetworkChassis{Network: network, Chassis: network.Spec.(*ExternalNetworkSpec).Chassis, Drains: network.State.Drains}
+}
+
+// ListNetworkChassis returns all external networks, sorted by name. It reads no VPC.
+func ListNetworkChassis(v View) (networks []NetworkChassis) {
+	for _, network := range List(v, SharedScope, KindExternalNetwork) {
+		networks = append(networks, NetworkChassisOf(network))
+	}
+	return networks
+}
+
+// Name returns the name of the network.
+func (n NetworkChassis) Name() string { return n.Network.Metadata.Name }
+
+// Has reports whether the network names a chassis.
+func (n NetworkChassis) Has(chassis string) bool { return slices.Contains(n.Chassis, chassis) }
+
+// IsDrained reports whether a chassis is drained for a reason.
+func (n NetworkChassis) IsDrained(chassis string, reason DrainReason) bool {
+	return slices.Contains(n.Drains, Drain{chassis, reason})
+}
+
+// Drained returns the sorted chassis that are drained for a reason.
+func (n NetworkChassis) Drained(reason DrainReason) (chassis []string) {
+	for _, d := range n.Drains {
+		if d.Reason == reason {
+			chassis = append(chassis, d.Chassis)
+		}
+	}
+	return chassis
+}
+
+// HasUsableChassis reports whether any chassis is not drained.
+func (n NetworkChassis) HasUsableChassis() bool {
+	return slices.ContainsFunc(n.Chassis, func(chassis string) bool { return n.rank(chassis) == rankUsable })
+}
+
+// WithDrained returns a copy in which exactly these chassis are drained for a reason. It ignores
+// the chassis that the network does not name.
+func (n NetworkChassis) WithDrained(reason DrainReason, chassis []string) NetworkChassis {
+	var drains []Drain
+	for _, d := range n.Drains {
+		if d.Reason != reason && n.Has(d.Chassis) {
+			drains = append(drains, d)
+		}
+	}
+	for _, name := range chassis {
+		if n.Has(name) {
+			drains = append(drains, Drain{name, reason})
+		}
+	}
+	slices.SortFunc(drains, func(a, b Drain) int {
+		return cmp.Or(cmp.Compare(a.Chassis, b.Chassis), cmp.Compare(a.Reason, b.Reason))
+	})
+	state := n.Network.State
+	state.Drains = slices.Compact(drains)
+	return NetworkChassisOf(n.Network.WithState(state))
+}
+
+// DescribeDrains returns a text such as "hv1 (maintenance), hv2 (uplink-down)".
+func DescribeDrains(drains []Drain) string {
+	var parts []string
+	for _, d := range drains {
+		parts = append(parts, d.String())
+	}
+	return strings.Join(parts, ", ")
+}
+
+// The ranks of chassis, best first. A chassis in maintenance may still carry traffic, so it
+// precedes a chassis that certainly cannot.
+const (
+	rankUsable = iota
+	rankMaintenance
+	rankUplinkDown
+)
+
+func (n NetworkChassis) rank(chassis string) int {
+	switch {
+	case n.IsDrained(chassis, DrainUplinkDown):
+		return rankUplinkDown
+	case n.IsDrained(chassis, DrainMaintenance):
+		return rankMaintenance
+	}
+	return rankUsable
+}
+
+// nextState forgets the chassis that leave the network. A chassis that joins starts a generation, and
+// is in maintenance if it is so on another network.
+func (s *ExternalNetworkSpec) nextState(r *Resource, before, _ View, _ bool) State {
+	added := s.listAddedChassis(before.Get(r.ID()))
+	network := NetworkChassisOf(r)
+	inMaintenance := network.Drained(DrainMaintenance)
+	for _, other := range listNetworksWithAny(before, added) {
+		for _, chassis := range added {
+			if other.IsDrained(chassis, DrainMaintenance) {
+				inMaintenance = append(inMaintenance, chassis)
+			}
+		}
+	}
+	state := network.WithDrained(DrainMaintenance, inMaintenance).Network.State
+	state.Joined = s.assignGenerations(r, before)
+	return state
+}
+
+// listAddedChassis returns the chassis that the previous version lacks. That version may be nil.
+func (s *ExternalNetworkSpec) listAddedChassis(previous *Resource) []string {
+	if previous == nil {
+		return s.Chassis
+	}
+	return slices.DeleteFunc(slices.Clone(s.Chassis), NetworkChassisOf(previous).Has)
+}
+
+// listNetworksWithAny returns the networks that name any of the chassis, and guards their records.
+func listNetworksWithAny(v View, chassis []string) (networks []NetworkChassis) {
+	for _, network := range ListNetworkChassis(v) {
+		if slices.ContainsFunc(chassis, network.Has) {
+			v.Get(network.Network.ID()) // listing a Shared kind guards nothing
+			networks = append(networks, network)
+		}
+	}
+	return networks
+}
+
+// checkDrains keeps a change of the network's chassis from undoing a drain, or escaping one.
+func (s *ExternalNetworkSpec) checkDrains(v *Validator, r *Resource) {
+	previous := v.Previous(r.ID())
+	if previous != nil && slices.Equal(NetworkChassisOf(previous).Chassis, s.Chassis) {
+		return
+	}
+	network := NetworkChassisOf(r)
+	if len(network.Drains) > 0 && !network.HasUsableChassis() {
+		v.reject(fieldRef{r, "spec.chassis"}, diag.CodeInUse, "has only drained chassis: "+DescribeDrains(network.Drains),
+			"list a chassis that is not drained, or first end a maintenance with ovn-vpc undrain")
+	}
+	if v.Stored == nil {
+		return
+	}
+	// A concurrent drain of an added chassis does not know this network yet. It lists the gateways
+	// of the other networks, so replacing their tokens makes it plan again.
+	for _, other := range listNetworksWithAny(v.Stored, s.listAddedChassis(previous)) {
+		v.Invalidated = append(v.Invalidated, Ref{To: other.Network.ID(), Index: IndexOf(KindGateway)})
+	}
+}

@@ -1,0 +1,114 @@
+package model
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"slices"
+)
+
+// OrderFor returns the chassis that can host a gateway of the network, in order of preference. The result
+// depends on no other resource, and is never empty.
+//
+// The gateway's own chassis are its spec.chassis, or else the first five of the default order. Drained chassis
+// come last. If all are drained, the network's better chassis stand in for them.
+func (n NetworkChassis) OrderFor(gateway *Resource) []string {
+	all := n.orderByDefault(gateway)
+	own := gateway.Spec.(*GatewaySpec).Chassis
+	if len(own) == 0 {
+		own = all[:min(len(all), MaxGatewayChassis)]
+	}
+	byRank := func(a, b string) int { return cmp.Compare(n.rank(a), n.rank(b)) }
+	own = slices.SortedStableFunc(slices.Values(own), byRank)
+
+	substitutes := slices.DeleteFunc(all, func(chassis string) bool { return n.rank(chassis) >= n.rank(own[0]) })
+	slices.SortStableFunc(substitutes, byRank)
+	room := max(MaxGatewayChassis-len(own), 1) // with five drained chassis, the last must make room
+	chassis := slices.Concat(substitutes[:min(len(substitutes), room)], own)
+	return chassis[:min(len(chassis), MaxGatewayChassis)]
+}
+
+// orderByDefault returns all chassis of the network. Those that existed when the gateway was created come first,
+// and later ones follow in the order in which they joined. Rendezvous hashing decides within each of these groups.
+// That spreads the gateways, and the order of two chassis never depends on a third.
+func (n NetworkChassis) orderByDefault(gateway *Resource) []string {
+	weights := map[string][]byte{}
+	for _, name := range n.Chassis {
+		sum := sha256.Sum256([]byte(gateway.ID().String() + "\x00" + name))
+		weights[name] = sum[:]
+	}
+	generation := func(name string) int { return max(n.Network.State.Joined[name], gateway.State.Generation) }
+	return slices.SortedFunc(slices.Values(n.Chassis), func(a, b string) int {
+		return cmp.Or(cmp.Compare(generation(a), generation(b)), bytes.Compare(weights[a], weights[b]))
+	})
+}
+
+// Gateways returns the gateways of the network, in all VPCs.
+func (n NetworkChassis) Gateways(v View) []*Resource {
+	return v.Referrers(n.Network.ID(), IndexOf(KindGateway))
+}
+
+// nextState notes which chassis exist when the gateway is created.
+func (s *GatewaySpec) nextState(r *Resource, _, after View, isNew bool) State {
+	network := getNetwork(after, s.Network)
+	if !isNew || network == nil {
+		return r.State
+	}
+	return State{Generation: network.State.latestGeneration()}
+}
+
+func (s State) latestGeneration() (latest int) {
+	for _, generation := range s.Joined {
+		latest = max(latest, generation)
+	}
+	return latest
+}
+
+// assignGenerations returns the network's State.Joined after a write.
+func (s *ExternalNetworkSpec) assignGenerations(r *Resource, before View) map[string]int {
+	joined := map[string]int{}
+	for chassis, generation := range r.State.Joined {
+		if slices.Contains(s.Chassis, chassis) {
+			joined[chassis] = generation
+		}
+	}
+	previous := before.Get(r.ID())
+	if added := s.listAddedChassis(previous); previous != nil && len(added) > 0 {
+		latest := r.State.latestGeneration()
+		for _, gateway := range NetworkChassisOf(previous).Gateways(before) { // a generation may have lost all its chassis
+			latest = max(latest, gateway.State.Generation)
+		}
+		for _, chassis := range added {
+			joined[chassis] = latest + 1
+		}
+	}
+	if len(joined) == 0 {
+		return nil
+	}
+	return joined
+}
+
+// DescribeMove returns the warning that a gateway prefers another chassis after a change, without its subject.
+func DescribeMove(from, to string) string {
+	return fmt.Sprintf("moves from chassis %q to %q, which breaks its SNAT connections and can break those of its services", from, to)
+}
+
+// warnAboutMove warns if the change gives an existing gateway another first chassis.
+func (g gatewayValidator) warnAboutMove() {
+	gateway := g.v.Previous(g.Gateway.ID())
+	network := g.v.Previous(g.network.ID())
+	if gateway == nil || network == nil || !isValid(g.network, "spec") {
+		return
+	}
+	from := NetworkChassisOf(network).OrderFor(gateway)[0]
+	to := g.Chassis()[0]
+	const fix = "make the change when an interruption is acceptable"
+	switch {
+	case from == to:
+	case slices.Equal(gateway.Spec.(*GatewaySpec).Chassis, g.Spec.Chassis):
+		g.v.warn(fieldRef{g.network, "spec.chassis"}, fmt.Sprintf("%s %s", g.Gateway.ID(), DescribeMove(from, to)), fix)
+	default:
+		g.v.warn(fieldRef{g.Gateway, "spec.chassis"}, "the gateway "+DescribeMove(from, to), fix)
+	}
+}

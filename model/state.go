@@ -1,0 +1,63 @@
+package model
+
+import (
+	"encoding/json"
+	"fmt"
+	"reflect"
+)
+
+// State is what the system has decided about a resource. It is stored beside the spec, and is not
+// part of a document, a revision or a [Version]. No input sets it, so no apply or rollback can undo it.
+// Most resources have the zero State.
+type State struct {
+	// Drains lists the drained chassis of an external network, sorted by chassis and reason.
+	Drains []Drain `json:"drains,omitempty"`
+	// Joined has the generation in which each chassis joined an external network. Every change that adds
+	// chassis starts a generation. The network's original chassis have generation 0, and are omitted.
+	Joined map[string]int `json:"joined,omitempty"`
+	// Generation is the latest generation of a gateway's network at the time when the gateway was created.
+	Generation int `json:"generation,omitempty"`
+}
+
+// Marshal returns the stored form of the state, which is "" for the zero State.
+func (s State) Marshal() string {
+	if reflect.ValueOf(s).IsZero() {
+		return ""
+	}
+	data, _ := json.Marshal(s) // a State holds only values that JSON can encode
+	return string(data)
+}
+
+// ParseState parses the result of State.Marshal.
+func ParseState(text string) (State, error) {
+	var s State
+	if text == "" {
+		return s, nil
+	}
+	if err := json.Unmarshal([]byte(text), &s); err != nil {
+		return State{}, fmt.Errorf("decode stored state: %w", err)
+	}
+	return s, nil
+}
+
+// WithState returns a copy of the resource that has another state.
+func (r *Resource) WithState(state State) *Resource {
+	changed := *r
+	changed.State = state
+	return &changed
+}
+
+// stateKeeper is a Spec whose kind has a State.
+type stateKeeper interface {
+	// nextState returns the state that r has once it is written. See Resource.UpdateState.
+	nextState(r *Resource, before, after View, isNew bool) State
+}
+
+// UpdateState returns r with the state that follows from writing it. r must have its stored state, and after
+// must have the updated resources of earlier kinds. isNew is false if r has a record, even an unreadable one.
+func (r *Resource) UpdateState(before, after View, isNew bool) *Resource {
+	if spec, ok := r.Spec.(stateKeeper); ok {
+		return r.WithState(spec.nextState(r, before, after, isNew))
+	}
+	return r
+}

@@ -247,7 +247,9 @@ type AttachmentStatus struct {
 }
 
 func (s *AttachmentSpec) status(_ *Resource, _ View, port OVNState) any {
-	if port.Unresponsive { // OVN does not reset the state of a port whose chassis has failed
+	// OVN does not reset the state of a port whose chassis has failed or was deleted.
+	isUnbound := port.Up != nil && port.HasBinding && port.Chassis == ""
+	if port.Unresponsive || isUnbound {
 		port.Up = new(false)
 	}
 	return &AttachmentStatus{
@@ -257,7 +259,7 @@ func (s *AttachmentSpec) status(_ *Resource, _ View, port OVNState) any {
 		Up:                  port.Up,
 		Chassis:             port.Chassis,
 		ChassisUnresponsive: port.Unresponsive,
-		ChassisUnverified:   port.isUnverified(),
+		ChassisUnverified:   port.Unverified,
 		Reason:              s.downReason(port),
 	}
 }
@@ -268,10 +270,8 @@ func (s *AttachmentSpec) downReason(port OVNState) string {
 		return "logical switch port is missing: run ovn-vpc drift --repair"
 	case !s.IsEnabled():
 		return "attachment is disabled (spec.enabled is false)"
-	case port.Unresponsive:
-		return port.unresponsiveReason()
-	case port.isUnverified():
-		return port.explainUnverified()
+	case port.Reason != "":
+		return port.Reason
 	case port.Up != nil && *port.Up:
 		return ""
 	case port.Up == nil || port.SouthboundKnown && !port.HasBinding:

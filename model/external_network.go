@@ -164,6 +164,7 @@ func (s *ExternalNetworkSpec) validateRelations(v *Validator, r *Resource) {
 	if isInput(r) && isValid(r, "spec") {
 		s.checkDrains(v, r)
 	}
+	v.checkBridgeMappings(r, s.PhysicalNetwork, s.Chassis, s.Chassis)
 	previous := v.Previous(r.ID())
 	if isInput(r) && isValid(r, "spec") && previous != nil && !slices.Equal(previous.Spec.(*ExternalNetworkSpec).Chassis, s.Chassis) {
 		warnAboutGatewayLoad(v, fieldRef{r, "spec.chassis"}, r.ID(), func(view View) []*Resource {
@@ -208,12 +209,14 @@ type ExternalNetworkStatus struct {
 	Gateways int            `json:"gateways" doc:"Number of gateways on the network."`
 	Prefixes []PrefixStatus `json:"prefixes" doc:"Address usage of each subnet."`
 	Drains   []Drain        `json:"drains,omitempty" doc:"Chassis that gateways avoid, with the reasons."`
+	Uplinks  []UplinkStatus `json:"uplinks,omitempty" doc:"State of the network on each chassis. It needs the southbound database, and the role viewer in all VPCs."`
 }
 
-func (s *ExternalNetworkSpec) status(r *Resource, v View, _ OVNState) any {
+func (s *ExternalNetworkSpec) status(r *Resource, v View, state OVNState) any {
 	return &ExternalNetworkStatus{
 		Gateways: v.Count(r.ID(), IndexOf(KindGateway)),
 		Prefixes: PrefixUsage(r, v.Referrers(r.ID(), IndexAll)),
 		Drains:   r.State.Drains,
+		Uplinks:  state.Uplinks,
 	}
 }

@@ -181,10 +181,11 @@ type FloatingIPStatus struct {
 	Address       netip.Addr `json:"address" doc:"The public address."`
 	State         string     `json:"state" enum:"assigned,held" doc:"assigned, or held if there is no attachment."`
 	TargetAddress netip.Addr `json:"targetAddress,omitzero" doc:"The private address, if the floating IP is assigned."`
+	Reason        string     `json:"reason,omitempty" doc:"Why a distributed floating IP does not work on its guest's hypervisor."`
 }
 
-func (s *FloatingIPSpec) status(r *Resource, v View, _ OVNState) any {
-	status := &FloatingIPStatus{Address: s.Address, State: "held"}
+func (s *FloatingIPSpec) status(r *Resource, v View, state OVNState) any {
+	status := &FloatingIPStatus{Address: s.Address, State: "held", Reason: state.Reason}
 	if attachment := v.Get(r.siblingID(KindAttachment, s.Attachment)); attachment != nil {
 		status.State, status.TargetAddress = "assigned", s.Target(attachment.Spec.(*AttachmentSpec))
 	}

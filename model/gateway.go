@@ -205,7 +205,10 @@ type GatewayStatus struct {
 	ActiveChassis       string         `json:"activeChassis,omitempty" doc:"Chassis that hosts the gateway, if the southbound database is available."`
 	ChassisUnresponsive bool           `json:"chassisUnresponsive,omitempty" doc:"True if the active chassis has stopped applying changes."`
 	ChassisUnverified   bool           `json:"chassisUnverified,omitempty" doc:"True if no recent probe shows that the active chassis is alive."`
-	Reason              string         `json:"reason,omitempty" doc:"Why there is no responsive active chassis, or why that is unknown."`
+	State               PathState      `json:"state" enum:"up,down,unknown" doc:"up if the active chassis is alive and its uplink is not known to be down."`
+	UplinkFailure       UplinkCause    `json:"uplinkFailure,omitempty" enum:"no-mapping,no-carrier,no-answer" doc:"Set if the uplink of the active chassis is down."`
+	HasStandby          *bool          `json:"hasStandby,omitempty" doc:"Whether another of the chassis could take over. Absent if the southbound database is not available."`
+	Reason              string         `json:"reason,omitempty" doc:"Why the state is down or unknown."`
 	UpstreamRoutes      []GatewayRoute `json:"upstreamRoutes,omitempty" doc:"Routes that the upstream router needs to reach the routed tiers."`
 }
 
@@ -214,19 +217,11 @@ func (s *GatewaySpec) status(r *Resource, v View, port OVNState) any {
 		Addresses:           s.Addresses,
 		ActiveChassis:       port.Chassis,
 		ChassisUnresponsive: port.Unresponsive,
-		ChassisUnverified:   port.isUnverified(),
-	}
-	switch {
-	case !port.SouthboundKnown:
-		status.Reason = "the southbound database is not available"
-	case !port.HasBinding:
-		status.Reason = "ovn-northd has not processed the gateway yet, or its port is missing: see ovn-vpc drift"
-	case port.Chassis == "":
-		status.Reason = "no chassis has claimed the gateway: check the chassis names, and that ovn-controller is running"
-	case port.Unresponsive:
-		status.Reason = port.unresponsiveReason()
-	case port.isUnverified():
-		status.Reason = port.explainUnverified()
+		ChassisUnverified:   port.Unverified,
+		State:               port.Gateway.State,
+		UplinkFailure:       port.Gateway.UplinkFailure,
+		HasStandby:          port.Gateway.HasStandby,
+		Reason:              port.Reason,
 	}
 	if uplink := UplinkOf(v, r); uplink != nil {
 		status.Chassis = uplink.Chassis()

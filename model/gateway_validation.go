@@ -78,6 +78,7 @@ func (g gatewayValidator) checkChassis() {
 				fieldRef{g.Gateway, fieldpath.Index("spec.chassis", i)}, fieldRef{g.network, "spec.chassis"})
 		}
 	}
+	g.v.checkBridgeMappings(g.Gateway, g.Network.PhysicalNetwork, g.Chassis(), g.Spec.Chassis)
 	if g.v.Previous(g.Gateway.ID()) == nil {
 		// Listing the stored gateways would make each new gateway read all VPCs.
 		warnAboutGatewayLoad(g.v, fieldRef{g.Gateway, "spec.chassis"}, g.network.ID(), func(View) []*Resource {

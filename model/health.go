@@ -30,9 +30,19 @@ const (
 
 // UplinkStatus is the state of the connection between a chassis and an external network.
 type UplinkStatus struct {
-	Network string      `json:"network" doc:"Name of the external network."`
-	Chassis string      `json:"chassis" doc:"Name of the chassis."`
-	State   PathState   `json:"state" enum:"up,down,unknown" doc:"up if the agent's checks succeed, down if they fail or the bridge mapping is missing, otherwise unknown."`
-	Cause   UplinkCause `json:"cause,omitempty" enum:"no-mapping,no-carrier,no-answer,unregistered,unresponsive,unverified,unchecked" doc:"Why the uplink is not up, as a keyword."`
-	Reason  string      `json:"reason,omitempty" doc:"Why the uplink is not up."`
+	Network string        `json:"network" doc:"Name of the external network."`
+	Chassis string        `json:"chassis" doc:"Name of the chassis."`
+	State   PathState     `json:"state" enum:"up,down,unknown" doc:"up if the agent's checks succeed, down if they fail or the bridge mapping is missing, otherwise unknown."`
+	Cause   UplinkCause   `json:"cause,omitempty" enum:"no-mapping,no-carrier,no-answer,unregistered,unresponsive,unverified,unchecked" doc:"Why the uplink is not up, as a keyword."`
+	Reason  string        `json:"reason,omitempty" doc:"Why the uplink is not up."`
+	Drained []DrainReason `json:"drained,omitempty" doc:"Why the network's gateways avoid the chassis: maintenance, uplink-down or both."`
+}
+
+// GatewayHealth is whether a gateway works, and whether it could fail over.
+type GatewayHealth struct {
+	State PathState
+	// UplinkFailure is empty unless the uplink of the active chassis is down.
+	UplinkFailure UplinkCause
+	// HasStandby reports whether another chassis could take over. It is nil without the southbound database.
+	HasStandby *bool
 }

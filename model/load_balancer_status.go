@@ -1,10 +1,6 @@
 package model
 
-import (
-	"fmt"
-	"net/netip"
-	"slices"
-)
+import "net/netip"
 
 // LoadBalancerStatus is the status of a LoadBalancer.
 type LoadBalancerStatus struct {
@@ -14,10 +10,11 @@ type LoadBalancerStatus struct {
 
 // BackendStatus is the status of one backend of a load balancer.
 type BackendStatus struct {
-	Attachment string     `json:"attachment" doc:"Name of the attachment."`
-	Address    netip.Addr `json:"address" doc:"Address that receives the connections."`
-	Health     Health     `json:"health" doc:"healthy, unhealthy if a target port fails its probes, unknown, or unchecked if there is no health check."`
-	Reason     string     `json:"reason,omitempty" doc:"Why the health is unhealthy or unknown."`
+	Attachment       string     `json:"attachment" doc:"Name of the attachment."`
+	Address          netip.Addr `json:"address" doc:"Address that receives the connections."`
+	Health           Health     `json:"health" doc:"healthy, unhealthy if it cannot serve on some target port, unknown, or unchecked if there is no health check."`
+	Reason           string     `json:"reason,omitempty" doc:"Why the backend cannot serve, or why that is unknown."`
+	LosesConnections bool       `json:"losesConnections,omitempty" doc:"True if the backend cannot serve, but OVN still sends connections to it."`
 }
 
 // Health summarizes the probes of a backend.
@@ -26,7 +23,7 @@ type Health string
 // The health states.
 const (
 	Healthy         Health = "healthy"   // on every target port
-	Unhealthy       Health = "unhealthy" // on some target ports; the others still get connections
+	Unhealthy       Health = "unhealthy" // on some or all target ports
 	HealthUnknown   Health = "unknown"
 	HealthUnchecked Health = "unchecked" // the load balancer has no health check
 )
@@ -39,36 +36,6 @@ type Probe struct {
 	Port        int
 }
 
-func (s *LoadBalancerSpec) status(r *Resource, v View, state OVNState) any {
-	status := &LoadBalancerStatus{Address: s.Address, Backends: []BackendStatus{}}
-	for _, backend := range ServiceOf(v, r).Backends {
-		health, reason := s.evaluateHealth(backend, state)
-		status.Backends = append(status.Backends, BackendStatus{backend.Name, backend.Address, health, reason})
-	}
-	return status
-}
-
-func (s *LoadBalancerSpec) evaluateHealth(backend Backend, state OVNState) (health Health, reason string) {
-	switch {
-	case s.HealthCheck == nil:
-		return HealthUnchecked, ""
-	case !backend.Attachment.IsEnabled(): // OVN does not probe it
-		return Unhealthy, "the attachment is disabled"
-	case !state.SouthboundKnown:
-		return HealthUnknown, "the southbound database is not available"
-	}
-	health = Healthy
-	var failed []string
-	for _, l := range s.Listeners {
-		online, known := state.Probes[Probe{backend.Attachment.InterfaceID, backend.Address, l.Protocol, l.TargetPort}]
-		if port := fmt.Sprintf("%s/%d", l.Protocol, l.TargetPort); !known {
-			health, reason = HealthUnknown, "no probe has finished yet: check that the attachment is up"
-		} else if !online && !slices.Contains(failed, port) {
-			failed = append(failed, port)
-		}
-	}
-	if len(failed) > 0 {
-		return Unhealthy, "probes fail on " + joinValues(failed)
-	}
-	return health, reason
+func (s *LoadBalancerSpec) status(_ *Resource, _ View, state OVNState) any {
+	return &LoadBalancerStatus{Address: s.Address, Backends: append([]BackendStatus{}, state.Backends...)}
 }

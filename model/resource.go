@@ -2,7 +2,6 @@ package model
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -174,12 +173,12 @@ func ByVPC(resources []*Resource) map[string][]*Resource {
 	return groups
 }
 
-// OVNState is the state of a resource's port and health probes, as reported by OVN.
+// OVNState is the state of a resource in OVN. Package health derives all fields but Missing and Up.
 type OVNState struct {
 	Missing bool  // the northbound database has no such port
 	Up      *bool // nil until ovn-northd has processed the port
 
-	// The remaining fields are valid only if SouthboundKnown is set.
+	// The fields of this group are valid only if SouthboundKnown is set.
 	SouthboundKnown  bool
 	HasBinding       bool
 	Chassis          string // the chassis that has claimed the port
@@ -187,20 +186,14 @@ type OVNState struct {
 	VirtualParent    string // the port that holds a virtual port's address
 	// Unresponsive is set if Chassis, or RequestedChassis for an unbound port, does not apply changes.
 	Unresponsive bool
-	// UnverifiedReason explains why the liveness of Chassis is unknown. It is empty if it is known.
-	UnverifiedReason string
-	// Probes reports whether each probe succeeds. It omits those that have no result yet.
-	Probes map[Probe]bool
-}
+	// Unverified is set if the liveness of Chassis is unknown.
+	Unverified bool
 
-func (s OVNState) isUnverified() bool { return s.UnverifiedReason != "" }
-
-func (s OVNState) explainUnverified() string {
-	return fmt.Sprintf("the liveness of chassis %q is unknown: %s (run ovn-vpc get chassis)", s.Chassis, s.UnverifiedReason)
-}
-
-func (s OVNState) unresponsiveReason() string {
-	return fmt.Sprintf("chassis %q is unresponsive: check the host and its ovn-controller", cmp.Or(s.Chassis, s.RequestedChassis))
+	// Reason explains Unresponsive or Unverified. For a gateway or floating IP, it explains any failure.
+	Reason   string
+	Gateway  GatewayHealth
+	Uplinks  []UplinkStatus  // of an external network
+	Backends []BackendStatus // of a load balancer
 }
 
 // statusReporter is a Spec whose kind has a status.

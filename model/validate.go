@@ -23,6 +23,8 @@ type Validator struct {
 	SchemaVersion string
 	// UnknownChassis reports whether OVN certainly has no such chassis. It may be nil.
 	UnknownChassis func(name string) bool
+	// FindUnmapped returns those of the chassis that certainly have no bridge mapping for a physical network. It may be nil.
+	FindUnmapped func(physicalNetwork string, chassis []string) []string
 	// Untracked is the desired state without preconditions, for reads that only lead to warnings or that
 	// another precondition covers. It may be nil.
 	Untracked View
@@ -37,6 +39,8 @@ type Validator struct {
 	input    map[string][]*Resource // by scope
 	position map[ID]int             // in the input, starting at 1; 0 for a stored resource
 	warned   map[ID]bool            // resources that already have a warning
+	// checkedMappings holds the bridge mappings that checkBridgeMappings has looked for.
+	checkedMappings map[bridgeMapping]bool
 
 	view    View
 	tables  map[string]*RoutingTable // of the view, by VPC

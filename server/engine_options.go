@@ -55,6 +55,7 @@ func (s *Server) writeEngine(c *requestContext) (*engine.Engine, error) {
 
 func (s *Server) engineOptions(c *requestContext, a plan.Authorizer) engine.Options {
 	return engine.Options{Manager: cmp.Or(c.stringParam("manager"), s.engine.Manager), Authorizer: a,
+		HideHosts:            !c.principal.HasGlobalRole(auth.Viewer),
 		OverrideExpectations: c.boolParam("overrideExpectations"), Repair: c.boolParam("repair")}
 }
 

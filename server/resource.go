@@ -7,12 +7,12 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/ovn-vpc/ovn-vpc/internal/health"
 	"github.com/ovn-vpc/ovn-vpc/internal/schema"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/server/auth"
-	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
 // collection provides the REST paths of a kind.
@@ -179,7 +179,7 @@ func hasAdoptedRows(edited engine.Edited) bool {
 // fails, the earlier status stays.
 func (s *Server) refreshStatus(c *requestContext, o *api.Object) {
 	id := o.Resource.ID()
-	if translate.StatusSourceOf(s.engine.Owner, o.Resource) == (translate.StatusSource{}) {
+	if !health.ChangesWithPropagation(o.Resource) {
 		return
 	}
 	current, err := s.engine.Get(c, api.Filter{Kind: id.Kind, VPC: id.VPC, Name: id.Name})

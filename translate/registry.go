@@ -45,26 +45,13 @@ func (b *builder) addResource() {
 	b.addDNSName()
 }
 
-// StatusSource names the rows that determine a resource's model.OVNState. The zero value names none.
-type StatusSource struct {
-	Port     string // name of a Port_Binding
-	PortUUID string // the Logical_Switch_Port of that name, if it is a switch port
-	Probes   bool   // the Service_Monitor table
-}
-
-// StatusSourceOf returns the source of a resource's status.
-func StatusSourceOf(owner string, r *model.Resource) StatusSource {
-	switch spec := r.Spec.(type) {
-	case *model.AttachmentSpec:
-		return StatusSource{Port: spec.InterfaceID, PortUUID: PortUUID(owner, r.Metadata.VPC, spec.Addresses[0])}
-	case *model.GatewaySpec: // the active chassis binds the chassisredirect port that ovn-northd derives
-		return StatusSource{Port: "cr-" + GatewayPortName(r.Metadata.VPC, r.Metadata.Name)}
-	case *model.VirtualIPSpec:
-		return StatusSource{Port: VirtualPortName(r.ID(), spec.Addresses[0])}
-	case *model.LoadBalancerSpec:
-		return StatusSource{Probes: spec.HealthCheck != nil}
+// SwitchPortUUID returns the UUID of the Logical_Switch_Port on which a resource's status depends, or "".
+// The port has the resource's BindingName.
+func SwitchPortUUID(owner string, r *model.Resource) string {
+	if spec, ok := r.Spec.(*model.AttachmentSpec); ok {
+		return PortUUID(owner, r.Metadata.VPC, spec.Addresses[0])
 	}
-	return StatusSource{}
+	return ""
 }
 
 // BindingName returns the name of the Port_Binding that shows where a resource runs, or "".

@@ -6,6 +6,7 @@ package analysis
 import (
 	"context"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/health"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
@@ -20,9 +21,8 @@ type Source interface {
 	Preview(ctx context.Context, set *model.Set, vpc string) (*model.Graph, diag.Diagnostics, error)
 	// Get returns stored resources with their status.
 	Get(ctx context.Context, f api.Filter) ([]api.Object, error)
-	// LocatePorts returns the chassis to which the ports of a stored VPC are bound, by their resources.
-	// It omits the resources whose chassis is unknown.
-	LocatePorts(ctx context.Context, stored *model.Graph, vpc string) map[model.ID]string
+	// ReadOptionalHealth returns the zero Snapshot if the southbound database is not available.
+	ReadOptionalHealth(ctx context.Context, q *health.Query) *health.Snapshot
 	// ReadRows returns the OVN rows that are labeled for a VPC, as they were at one moment. networks
 	// lists the external networks of its gateways.
 	ReadRows(ctx context.Context, vpc string, networks []model.ID) ([]nbdb.Row, error)

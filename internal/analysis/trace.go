@@ -8,6 +8,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reject"
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/trace"
+	"github.com/ovn-vpc/ovn-vpc/internal/health"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
@@ -122,7 +123,8 @@ func (a *Analyzer) readTraceInput(ctx context.Context, set *model.Set, vpc strin
 			return trace.Input{}, nil, err
 		}
 	}
-	in.Chassis = a.Source.LocatePorts(ctx, stored, vpc)
+	in.Stored = stored
+	in.Health = a.Source.ReadOptionalHealth(ctx, health.NewVPCQuery(stored, vpc))
 	return in, warnings, nil
 }
 

@@ -9,8 +9,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
+	"github.com/ovn-vpc/ovn-vpc/internal/health"
+	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
 // natTraceSpec has two VPCs with equal prefixes on one external network.
@@ -30,14 +34,31 @@ var natTraceSpec = `{apiVersion: ovn-vpc/v1, kind: ExternalNetwork, metadata: {n
 		"listeners: [{port: 80, targetPort: 8080}, {protocol: udp, port: 53}]")
 
 // placedSource reports that each attachment and gateway runs on a chassis with its own name.
-type placedSource struct{ analysis.Source }
+type placedSource struct {
+	analysis.Source
+	// configs has the chassis that are registered, and unresponsive those that have failed.
+	configs      map[string]ovs.ChassisConfig
+	unresponsive []string
+}
 
-func (placedSource) LocatePorts(_ context.Context, stored *model.Graph, vpc string) map[model.ID]string {
-	chassis := map[model.ID]string{}
-	for _, r := range stored.InScope(vpc) {
-		chassis[r.ID()] = r.Metadata.Name
+func (s placedSource) ReadOptionalHealth(ctx context.Context, q *health.Query) *health.Snapshot {
+	snapshot := &health.Snapshot{
+		Liveness: &health.Liveness{Global: &nbdb.NBGlobal{}, DueCfg: 1, Progress: map[string]ovs.Progress{}},
+		Configs:  s.configs,
+		Bindings: map[string]ovs.Binding{},
 	}
-	return chassis
+	for _, name := range s.unresponsive {
+		snapshot.Liveness.Progress[name] = ovs.Progress{}
+	}
+	for vpc := range q.PortsByVPC {
+		stored, _, _ := s.Preview(ctx, nil, vpc)
+		for _, r := range stored.InScope(vpc) {
+			if port := translate.BindingName(r); port != "" {
+				snapshot.Bindings[port] = ovs.Binding{Chassis: r.Metadata.Name}
+			}
+		}
+	}
+	return snapshot
 }
 
 func TestTraceFollowsNAT(t *testing.T) {
@@ -46,7 +67,7 @@ func TestTraceFollowsNAT(t *testing.T) {
 	// Reading this row would make every trace through the gateway fail.
 	f.nbctl("acl-add", "external.public", "to-lport", "2000", "ip4.src == $other_tenant", "drop")
 	a := f.Analyzer()
-	a.Source = placedSource{a.Source}
+	a.Source = placedSource{Source: a.Source}
 	for query, want := range map[string][]string{
 		"192.0.2.7 203.0.113.50 tcp/80": {
 			`^delivered.*@out translated LoadBalancer www: destination 203.0.113.50:80 to 10.0.1.11:8080; router v@out .*tier a@a1 allow`,

@@ -117,8 +117,8 @@ func (d *doctor) checkBridgeMappings(_ context.Context, c *check) {
 				}
 				purpose = "can host its distributed floating IPs"
 			}
-			if chassis.BridgeMappings[network.PhysicalNetwork] == "" {
-				c.addFinding(fmt.Sprintf("on that host, add %s:BRIDGE to external_ids:ovn-bridge-mappings of Open_vSwitch", network.PhysicalNetwork),
+			if !health.HasBridgeMapping(chassis.Config, network.PhysicalNetwork) {
+				c.addFinding(model.BridgeMappingFix(network.PhysicalNetwork),
 					"%s: chassis %q %s, but has no bridge mapping for %q", r.ID(), chassis.Name, purpose, network.PhysicalNetwork)
 			}
 		}

@@ -35,6 +35,7 @@ type doctor struct {
 	chassis    []api.Chassis
 	specs      *specs
 	specsErr   error // why specs is nil although the northbound database is available
+	survey     *health.Survey
 
 	options Options
 }
@@ -94,6 +95,7 @@ func Run(ctx context.Context, e *engine.Engine, options Options) *api.DoctorRepo
 	if isReadable {
 		progress.Report(ctx, "waiting for ovn-northd and the chassis")
 		d.awaitProbe(databases)
+		d.readSurvey(ctx, databases)
 	}
 	isProbed := d.liveness != nil
 	return &api.DoctorReport{Checks: []api.DoctorCheck{
@@ -102,6 +104,10 @@ func Run(ctx context.Context, e *engine.Engine, options Options) *api.DoctorRepo
 		run("versions", isProbed, d.checkVersions),
 		run("chassis", isProbed, d.checkChassis),
 		run("bridge-mappings", isProbed, d.checkBridgeMappings),
+		run("uplinks", isProbed, d.withSurvey(checkUplinks)),
+		run("drains", isProbed, d.checkDrains),
+		run("gateways", isProbed, d.withSurvey(checkGateways)),
+		run("backends", isProbed, d.withSurvey(checkBackends)),
 		capacity,
 		quotas,
 		driftCheck,

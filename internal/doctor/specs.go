@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"github.com/ovn-vpc/ovn-vpc/internal/health"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
@@ -13,6 +14,7 @@ type specs struct {
 	chassisUsers map[string][]model.ID
 	// overloads describes the chassis with too many gateways of one network.
 	overloads []string
+	inventory *health.Inventory
 }
 
 func extractSpecs(graph *model.Graph) *specs {
@@ -20,6 +22,7 @@ func extractSpecs(graph *model.Graph) *specs {
 		offerings:    model.List(graph, model.SharedScope, model.KindVPCOffering),
 		networks:     model.List(graph, model.SharedScope, model.KindExternalNetwork),
 		chassisUsers: map[string][]model.ID{},
+		inventory:    health.NewInventory(graph),
 	}
 	for _, r := range model.Sort(graph.All()) {
 		requested := translate.RequestedChassis(graph, r)

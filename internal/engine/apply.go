@@ -228,6 +228,7 @@ func (e *Engine) Preview(ctx context.Context, set *model.Set, vpc string) (graph
 			Manager:        e.Manager,
 			Repair:         true,
 			UnknownChassis: e.chassisChecker(ctx),
+			FindUnmapped:   e.mappingChecker(ctx),
 		})
 		for _, scope := range selection.Scopes {
 			if scope != model.SharedScope && err == nil { // a rejected set may have any number of peerings

@@ -7,6 +7,8 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/health"
 	"github.com/ovn-vpc/ovn-vpc/internal/progress"
+	"github.com/ovn-vpc/ovn-vpc/internal/store"
+	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
@@ -57,10 +59,11 @@ func (e *Engine) listChassis(ctx context.Context,
 	if err != nil {
 		return nil, err
 	}
-	for _, c := range all {
-		described = append(described, liveness.Describe(c))
-	}
-	return described, nil
+	err = e.store().Read(ctx, store.Selection{Scopes: []string{model.SharedScope}}, func(snap *store.Snapshot) error {
+		described = health.DescribeChassis(snap.Graph, all, liveness)
+		return nil
+	})
+	return described, err
 }
 
 // Probe increments nb_cfg, and waits for ovn-northd and then briefly for the chassis. A busy ovn-northd

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/health"
 	"github.com/ovn-vpc/ovn-vpc/internal/plan"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -69,10 +70,10 @@ func (e *Engine) Edit(ctx context.Context, edit Edit) (Edited, error) {
 	if o.after == nil { // a deleted resource has its last status
 		graph = o.snap.Graph
 	}
-	var state model.OVNState
+	state := new(health.Snapshot).StateOf(graph, &r)
 	if o.after != nil && e.portUUID(o.before) == e.portUUID(o.after) { // a new switch port has no state yet
 		// The change has committed, so a failed read only leaves the status incomplete.
-		if states, err := e.readStates(ctx, o.snap, []*model.Resource{&r}, e.SB); err == nil && !states[0].Missing {
+		if states, err := e.readStates(ctx, o.snap, graph, []*model.Resource{&r}); err == nil && !states[0].Missing {
 			state = states[0]
 		}
 	}

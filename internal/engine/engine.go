@@ -57,6 +57,8 @@ type Options struct {
 	// Authorizer restricts the caller's changes; nil allows all. ApplyPlan and Drift
 	// bypass it, so authorize those calls as a whole.
 	Authorizer plan.Authorizer
+	// HideHosts omits the warnings about the configuration of hosts, for a caller who may not list the chassis.
+	HideHosts bool
 	// OverrideExpectations allows changes that break expectations.
 	OverrideExpectations bool
 	// Repair allows overwriting and deleting corrupt records.

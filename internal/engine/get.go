@@ -20,12 +20,12 @@ func (e *Engine) Get(ctx context.Context, f api.Filter) (objects []api.Object, e
 	err = e.store().Read(ctx, selection, func(snap *store.Snapshot) error {
 		resources := slices.DeleteFunc(e.listSelected(snap, selection), func(r *model.Resource) bool { return !f.MatchesResource(r) })
 		model.Sort(resources)
-		states, err := e.readStates(ctx, snap, resources, e.SB)
+		view := snap.View()
+		states, err := e.readStates(ctx, snap, view, resources)
 		if err != nil {
 			return err
 		}
 		objects = nil
-		view := snap.View()
 		for i, r := range resources {
 			if err := ctx.Err(); err != nil {
 				return err

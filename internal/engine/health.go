@@ -30,3 +30,44 @@ func (e *Engine) ReadHealth(ctx context.Context, q *health.Query) (*health.Snaps
 	}
 	return &s, nil
 }
+
+// ReadOptionalHealth is ReadHealth for callers that can do without the southbound database. If that is
+// not available, it logs the error and returns the zero Snapshot.
+func (e *Engine) ReadOptionalHealth(ctx context.Context, q *health.Query) *health.Snapshot {
+	if e.SB == nil {
+		return &health.Snapshot{}
+	}
+	ctx, cancel := context.WithTimeout(ctx, southboundTimeout)
+	defer cancel()
+	s, err := e.ReadHealth(ctx, q)
+	if err != nil {
+		e.logSouthboundError(err)
+		return &health.Snapshot{}
+	}
+	return s
+}
+
+// mappingChecker returns a plan.Request.FindUnmapped. After an error it stops reading, so that an
+// unreachable southbound database delays an operation only once.
+func (e *Engine) mappingChecker(ctx context.Context) func(string, []string) []string {
+	if e.SB == nil || e.HideHosts {
+		return nil
+	}
+	hasFailed := false
+	return func(physicalNetwork string, chassis []string) (unmapped []string) {
+		if hasFailed {
+			return nil
+		}
+		ctx, cancel := context.WithTimeout(ctx, southboundTimeout)
+		defer cancel()
+		configs, err := e.SB.ReadChassisConfigs(ctx, chassis)
+		e.logSouthboundError(err)
+		hasFailed = err != nil
+		for _, name := range chassis {
+			if config, isRegistered := configs[name]; isRegistered && !health.HasBridgeMapping(config, physicalNetwork) {
+				unmapped = append(unmapped, name)
+			}
+		}
+		return unmapped
+	}
+}

@@ -229,6 +229,7 @@ func (op *operation) executeAndWait(ctx context.Context, wait api.Wait) (*api.Re
 // execute plans and commits until a plan succeeds or is rejected.
 func (op *operation) execute(ctx context.Context) error {
 	op.request.UnknownChassis = op.chassisChecker(ctx)
+	op.request.FindUnmapped = op.mappingChecker(ctx)
 	if op.DryRun { // look for everything that would make the commit fail
 		op.request.Checks = plan.Checks{Claims: true, Tables: true, Referrers: true}
 	}

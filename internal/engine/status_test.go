@@ -85,20 +85,6 @@ func TestAwaitReportsLaggingChassis(t *testing.T) {
 	require.ErrorIs(t, errorOf(f.Await(canceled, api.WaitHV, target+1, api.WaitScope{})), context.Canceled)
 }
 
-func TestLocatePortsReturnsOnlyBoundPorts(t *testing.T) {
-	f := newNorthdFixture(t, "a", "hv1")
-	f.applyAndWait(connected + attachment("bound", "app") + attachment("unbound", "app", "chassis: hv1"))
-	stored, _, err := f.Preview(f.ctx, nil, "shop")
-	require.NoError(t, err)
-	gateway := model.List(stored, "shop", model.KindGateway)[0].ID()
-	f.bind("bound", "hv1")
-	f.sbctl("lsp-bind", "cr-shop/gateway.g/gw", "a")
-	require.Equal(t, map[model.ID]string{id("Attachment bound"): "hv1", gateway: "a"}, f.LocatePorts(f.ctx, stored, "shop"))
-
-	f.SB = nil
-	require.Empty(t, f.LocatePorts(f.ctx, stored, "shop"))
-}
-
 func TestWaitScopeHasOnlyConcernedChassis(t *testing.T) {
 	f := newNorthdFixture(t, "a", "bound", "asked", "peer", "other")
 	f.applyAndWait(attachment("a", "app") + attachment("b", "app", "chassis: asked") +

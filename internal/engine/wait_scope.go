@@ -92,7 +92,7 @@ func (e *Engine) listConcernedChassis(ctx context.Context, ids []model.ID) (name
 				for _, name := range translate.RequestedChassis(view, r) {
 					concerned[name] = true
 				}
-				if port := translate.StatusSourceOf(e.Owner, r).Port; port != "" {
+				if port := translate.BindingName(r); port != "" {
 					ports[vpc] = append(ports[vpc], port)
 				}
 			}

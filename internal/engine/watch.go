@@ -121,6 +121,8 @@ func (e *Engine) watchedObject(ctx context.Context, snap *store.Snapshot, id mod
 	if e.portUUID(r) == "" && model.PeerOf(r) == "" {
 		return &api.Object{Resource: r}
 	}
-	states, _ := e.readStates(ctx, snap, []*model.Resource{r}, nil) // a watched snapshot needs no I/O
+	withoutSouthbound := *e
+	withoutSouthbound.SB = nil
+	states, _ := withoutSouthbound.readStates(ctx, snap, snap.Graph, []*model.Resource{r}) // a watched snapshot needs no I/O
 	return &api.Object{Resource: r, Status: r.Status(snap.Graph, states[0])}
 }

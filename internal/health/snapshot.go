@@ -1,7 +1,7 @@
 // Package health decides whether ovn-northd, chassis, uplinks, gateways and backends work, and gives
 // the reason if they do not. It does no I/O:
 //
-//	resources --NewQuery--> Query --the engine reads--> Snapshot --> Uplink, Gateway, Backend
+//	resources --NewQuery--> Query --the engine reads--> Snapshot --> Uplink, Backend, StateOf, Survey
 //
 // The status of resources, doctor, trace, the metrics and the server's failover all use its answers.
 package health
@@ -39,6 +39,7 @@ type Query struct {
 	// ProbedPorts selects the Service_Monitor rows.
 	ProbedPorts []string
 
+	routerChassis []string // only their liveness matters
 	uplinkChassis []string
 	uplinkPorts   []string // the uplinks matter on the chassis that have bound these ports
 }
@@ -56,6 +57,11 @@ func NewQuery(v model.View, resources []*model.Resource) *Query {
 		case *model.GatewaySpec:
 			q.uplinkChassis = append(q.uplinkChassis, translate.RequestedChassis(v, r)...)
 			q.uplinkPorts = append(q.uplinkPorts, translate.BindingName(r))
+		case *model.FloatingIPSpec:
+			if ip := findDistributedIP(v, r); ip != nil {
+				q.addPort(r, ip.port)
+				q.uplinkPorts = append(q.uplinkPorts, ip.port)
+			}
 		case *model.LoadBalancerSpec:
 			for _, backend := range model.ServiceOf(v, r).Backends {
 				q.addPort(r, backend.Attachment.InterfaceID)
@@ -64,6 +70,15 @@ func NewQuery(v model.View, resources []*model.Resource) *Query {
 				}
 			}
 		}
+	}
+	return q
+}
+
+// NewVPCQuery returns the query for everything that carries the traffic of a VPC, including a central router.
+func NewVPCQuery(g *model.Graph, vpc string) *Query {
+	q := NewQuery(g, g.InScope(vpc))
+	if r := g.Get(model.VPCID(vpc)); r != nil {
+		q.routerChassis = translate.RequestedChassis(g, r)
 	}
 	return q
 }
@@ -83,7 +98,7 @@ func (q *Query) ListUplinkChassis(bindings map[string]ovs.Binding) []string {
 
 // ListChassis returns the chassis for Snapshot.Liveness, given the bindings of PortsByVPC.
 func (q *Query) ListChassis(bindings map[string]ovs.Binding) []string {
-	names := slices.Clone(q.uplinkChassis)
+	names := slices.Concat(q.routerChassis, q.uplinkChassis)
 	for _, binding := range bindings {
 		names = append(names, findHost(binding))
 	}

@@ -22,8 +22,14 @@ func (s *Snapshot) Uplinks(network *model.Resource) []model.UplinkStatus {
 // A reported failure counts whatever the liveness of the chassis, because nothing shows a repair.
 // A reported success counts only while the chassis is alive or lagging. Every probe makes it lag briefly.
 func (s *Snapshot) Uplink(network *model.Resource, chassis string) model.UplinkStatus {
+	var drained []model.DrainReason
+	for _, drain := range network.State.Drains {
+		if drain.Chassis == chassis {
+			drained = append(drained, drain.Reason)
+		}
+	}
 	describe := func(state model.PathState, cause model.UplinkCause, reason string) model.UplinkStatus {
-		return model.UplinkStatus{Network: network.Metadata.Name, Chassis: chassis, State: state, Cause: cause, Reason: reason}
+		return model.UplinkStatus{Network: network.Metadata.Name, Chassis: chassis, State: state, Cause: cause, Reason: reason, Drained: drained}
 	}
 	if !s.IsAvailable() {
 		return describe(model.PathUnknown, model.UplinkUnverified, noSouthbound)

@@ -3,18 +3,21 @@ package api
 import (
 	"slices"
 	"time"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
 )
 
 // Chassis is a hypervisor or gateway that is registered with OVN.
 type Chassis struct {
-	Name           string            `json:"name" doc:"The system-id of the host."`
-	Hostname       string            `json:"hostname" doc:"Hostname that the chassis reports."`
-	Encaps         []Encap           `json:"encaps" doc:"Tunnel endpoints."`
-	BridgeMappings map[string]string `json:"bridgeMappings" doc:"Open vSwitch bridge of each physical network."`
-	Liveness       Liveness          `json:"liveness" enum:"alive,lagging,unresponsive,unknown" doc:"Whether ovn-controller applies changes."`
-	Reason         string            `json:"reason,omitempty" doc:"Why the chassis is not known to be alive."`
-	NBCfg          int               `json:"nbCfg" doc:"Last value of nb_cfg that the chassis has applied."`
-	LastSeen       time.Time         `json:"lastSeen,omitzero" doc:"When the chassis applied that value, by its own clock."`
+	Name           string               `json:"name" doc:"The system-id of the host."`
+	Hostname       string               `json:"hostname" doc:"Hostname that the chassis reports."`
+	Encaps         []Encap              `json:"encaps" doc:"Tunnel endpoints."`
+	BridgeMappings map[string]string    `json:"bridgeMappings" doc:"Open vSwitch bridge of each physical network."`
+	Liveness       Liveness             `json:"liveness" enum:"alive,lagging,unresponsive,unknown" doc:"Whether ovn-controller applies changes."`
+	Reason         string               `json:"reason,omitempty" doc:"Why the chassis is not known to be alive."`
+	NBCfg          int                  `json:"nbCfg" doc:"Last value of nb_cfg that the chassis has applied."`
+	LastSeen       time.Time            `json:"lastSeen,omitzero" doc:"When the chassis applied that value, by its own clock."`
+	Uplinks        []model.UplinkStatus `json:"uplinks,omitempty" doc:"State of each external network that names the chassis or has distributed floating IPs."`
 	// Config is the other_config column of the chassis. A server does not send it.
 	Config map[string]string `json:"-"`
 }

@@ -67,6 +67,42 @@ groups:
           summary: Server {{ $labels.instance }} cannot probe ovn-northd and the chassis.
           description: It does not notice their failures. Run ovn-vpc doctor.
 
+  # Except for the drains, these rules need a server with the southbound database.
+  - name: ovn-vpc-traffic
+    rules:
+      - alert: OVNVPCGatewaysDown
+        expr: max by (job, network) (ovn_vpc_gateways{state="down"}) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} gateways on external network {{ $labels.network }} have no working path."
+          description: Run ovn-vpc doctor.
+
+      - alert: OVNVPCUplinkDown
+        expr: max by (job, network, chassis) (ovn_vpc_uplink_state{state="down"}) == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: Chassis {{ $labels.chassis }} cannot reach external network {{ $labels.network }}.
+          description: Run ovn-vpc get chassis.
+
+      - alert: OVNVPCChassisLeftDrained
+        expr: max by (job, chassis) (ovn_vpc_chassis_drained{reason="maintenance"}) == 1
+        for: 24h
+        labels: {severity: warning}
+        annotations:
+          summary: Chassis {{ $labels.chassis }} has been drained for a day.
+          description: When its maintenance is over, run ovn-vpc undrain.
+
+      # Without a health check, a stopped guest always loses its share. That is its owner's choice.
+      - alert: OVNVPCBackendsLoseConnections
+        expr: max by (job) (ovn_vpc_backends_losing_connections{health_check="true"}) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} backends cannot serve, but still get connections."
+          description: Run ovn-vpc doctor, and check that the server can write to the southbound database.
+
   - name: ovn-vpc-drift
     rules:
       - alert: OVNVPCDrift

@@ -256,6 +256,65 @@ tests:
               summary: 2 chassis do not apply changes.
               description: Run ovn-vpc get chassis.
 
+  - interval: 1m
+    input_series:
+      - {series: 'ovn_vpc_gateways{job="ovn-vpc-server", instance="a", network="public", state="unknown"}', values: 5x70}
+      - {series: 'ovn_vpc_gateways{job="ovn-vpc-server", instance="a", network="public", state="down"}', values: 0x4 3x60}
+      - {series: 'ovn_vpc_gateways{job="ovn-vpc-server", instance="b", network="public", state="down"}', values: 0x4 3x60}
+    alert_rule_test:
+      - {alertname: OVNVPCGatewaysDown, eval_time: 6m}
+      - alertname: OVNVPCGatewaysDown
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: {job: ovn-vpc-server, network: public, severity: critical}
+            exp_annotations:
+              summary: 3 gateways on external network public have no working path.
+              description: Run ovn-vpc doctor.
+
+  # No agent runs on hv1.
+  - interval: 1m
+    input_series:
+      - {series: 'ovn_vpc_uplink_state{job="ovn-vpc-server", instance="a", network="public", chassis="hv1", state="unknown"}', values: 1x70}
+      - {series: 'ovn_vpc_uplink_state{job="ovn-vpc-server", instance="a", network="public", chassis="hv2", state="down"}', values: 0x4 1x60}
+    alert_rule_test:
+      - {alertname: OVNVPCUplinkDown, eval_time: 6m}
+      - alertname: OVNVPCUplinkDown
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: {job: ovn-vpc-server, network: public, chassis: hv2, severity: warning}
+            exp_annotations:
+              summary: Chassis hv2 cannot reach external network public.
+              description: Run ovn-vpc get chassis.
+
+  - interval: 4m
+    input_series:
+      - {series: 'ovn_vpc_chassis_drained{job="ovn-vpc-server", instance="a", network="public", chassis="hv1", reason="uplink-down"}', values: 1x400}
+      - {series: 'ovn_vpc_chassis_drained{job="ovn-vpc-server", instance="a", network="public", chassis="hv2", reason="maintenance"}', values: 1x400}
+      - {series: 'ovn_vpc_chassis_drained{job="ovn-vpc-server", instance="a", network="office", chassis="hv2", reason="maintenance"}', values: 1x400}
+    alert_rule_test:
+      - {alertname: OVNVPCChassisLeftDrained, eval_time: 23h}
+      - alertname: OVNVPCChassisLeftDrained
+        eval_time: 25h
+        exp_alerts:
+          - exp_labels: {job: ovn-vpc-server, chassis: hv2, severity: warning}
+            exp_annotations:
+              summary: Chassis hv2 has been drained for a day.
+              description: When its maintenance is over, run ovn-vpc undrain.
+
+  - interval: 1m
+    input_series:
+      - {series: 'ovn_vpc_backends_losing_connections{job="ovn-vpc-server", instance="a", health_check="false"}', values: 7x70}
+      - {series: 'ovn_vpc_backends_losing_connections{job="ovn-vpc-server", instance="a", health_check="true"}', values: 0x4 2x60}
+    alert_rule_test:
+      - {alertname: OVNVPCBackendsLoseConnections, eval_time: 14m}
+      - alertname: OVNVPCBackendsLoseConnections
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {job: ovn-vpc-server, severity: warning}
+            exp_annotations:
+              summary: 2 backends cannot serve, but still get connections.
+              description: Run ovn-vpc doctor, and check that the server can write to the southbound database.
+
   # The probe of server b is disabled.
   - interval: 1m
     input_series:

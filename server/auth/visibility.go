@@ -24,13 +24,18 @@ func (p Principal) CanViewResource(r *model.Resource) bool {
 	return p.CanView(r.Scope())
 }
 
-// Redact converts an object to a document that omits the VPCs that the principal may not view. It
+// Redact converts an object to a document that omits the VPCs and hosts that the principal may not view. It
 // does not check access to the object itself.
 func (p Principal) Redact(o *api.Object) model.Document {
 	d := model.NewDocument(o.Resource, o.Status)
 	if offering, ok := o.Status.(*model.OfferingStatus); ok {
 		visible := slices.DeleteFunc(slices.Clone(offering.UsedBy), func(vpc string) bool { return !p.CanView(vpc) })
 		d.Status = &model.OfferingStatus{UsedBy: visible}
+	}
+	if network, ok := o.Status.(*model.ExternalNetworkStatus); ok && !p.HasGlobalRole(Viewer) {
+		withoutHosts := *network
+		withoutHosts.Uplinks = nil
+		d.Status = &withoutHosts
 	}
 	if network := specOf[model.ExternalNetworkSpec](o.Resource); network.VPCs != nil && !p.HasGlobalRole(Viewer) {
 		network.VPCs = p.narrowPatterns(network.VPCs)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/ovn-vpc/ovn-vpc/internal/health"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
@@ -173,9 +174,9 @@ func (s *cachedSource) ReadRows(ctx context.Context, vpc string, networks []mode
 // Get returns nothing, because each query names its VPC.
 func (s *cachedSource) Get(context.Context, api.Filter) ([]api.Object, error) { return nil, nil }
 
-// LocatePorts returns nothing, because the sandbox has no chassis.
-func (s *cachedSource) LocatePorts(context.Context, *model.Graph, string) map[model.ID]string {
-	return nil
+// ReadOptionalHealth returns nothing, because the sandbox has no chassis.
+func (s *cachedSource) ReadOptionalHealth(context.Context, *health.Query) *health.Snapshot {
+	return &health.Snapshot{}
 }
 
 // TrafficDrift returns no findings, because only the engine writes to the northbound database in these tests.

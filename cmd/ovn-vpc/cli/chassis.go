@@ -24,7 +24,18 @@ It waits for a busy ovn-northd for up to two thirds of --timeout (20 seconds wit
     alive         the chassis has applied the increment
     lagging       it has not yet applied a later increment
     unresponsive  it did not apply the increment in time
-    unknown       ovn-northd has not answered, or the chassis has no ovn-controller`
+    unknown       ovn-northd has not answered, or the chassis has no ovn-controller
+
+UPLINKS has the state of each external network on the chassis:
+
+    up            the agent's checks succeed
+    no-mapping    the chassis has no bridge mapping for the physical network
+    no-carrier    the agent reports that the link has no carrier
+    no-answer     the agent reports that the upstream router does not answer
+    unknown       no agent checks the uplink, or the chassis is not alive
+
+DRAINED tells why gateways avoid the chassis: maintenance after "ovn-vpc drain",
+or uplink-down if a server has moved them.`
 
 const chassisExample = `  # List all chassis
   ovn-vpc get chassis
@@ -36,7 +47,7 @@ const chassisExample = `  # List all chassis
 func (a *app) addChassisCommand(get *cobra.Command) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:               "chassis [NAME...]",
-		Short:             "List chassis with their encapsulation, bridge mappings and liveness",
+		Short:             "List chassis with their encapsulation, bridge mappings, liveness and uplinks",
 		Long:              chassisLong,
 		Example:           chassisExample,
 		Args:              a.requireArgs(0, math.MaxInt, "expected [NAME...]"),

@@ -20,6 +20,11 @@ const doctorLong = `Check the installation, and suggest a fix for each problem.
     chassis          all chassis respond, share an encapsulation and have
                      ovn-monitor-all=true, and all requested chassis exist
     bridge-mappings  the chassis of each external network map its physical network
+    uplinks          no agent reports a lost carrier or a silent upstream router
+    drains           no chassis is drained (only a warning)
+    gateways         each gateway is active on a chassis that can carry its traffic
+    backends         no load balancer sends connections to a backend that cannot
+                     serve (only a warning)
     capacity         fewer than 80% of the tunnel keys for datapaths are in use, and
                      no chassis is preferred by over 150 gateways of one network
     quotas           each tenant has an offering that sets every limit (only a warning)

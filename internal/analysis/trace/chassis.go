@@ -17,12 +17,12 @@ type placement struct {
 func newPlacement(in Input) placement {
 	vpc := in.Graph.Get(model.VPCID(in.VPC)).Spec.(*model.VPCSpec)
 	p := placement{router: vpc.Chassis, attachments: map[string]string{}, gateways: map[string]string{}}
-	for id, chassis := range in.Chassis {
-		switch id.Kind {
+	for _, r := range in.Stored.InScope(in.VPC) {
+		switch r.Kind {
 		case model.KindAttachment:
-			p.attachments[id.Name] = chassis
+			p.attachments[r.Metadata.Name] = in.Health.Locate(r)
 		case model.KindGateway:
-			p.gateways[id.Name] = chassis
+			p.gateways[r.Metadata.Name] = in.Health.Locate(r)
 		}
 	}
 	return p

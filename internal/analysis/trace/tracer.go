@@ -15,6 +15,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reject"
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/resultsize"
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/simulate"
+	"github.com/ovn-vpc/ovn-vpc/internal/health"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
@@ -31,8 +32,10 @@ type Input struct {
 	VPC   string
 	Graph *model.Graph // includes the VPC's peers and external networks
 	Rows  *nbdb.State
-	// Chassis holds the chassis of the resources whose ports are bound.
-	Chassis map[model.ID]string
+	// Stored differs from Graph if the trace is about a planned state. Health covers its resources.
+	// Both may be nil.
+	Stored *model.Graph
+	Health *health.Snapshot
 	// LoadPeer is called when an endpoint is in another VPC.
 	LoadPeer func(vpc string) (Input, error)
 	// CanView reports whether results may name the resources of a peer. nil allows that for all peers.
@@ -72,7 +75,7 @@ func Trace(ctx context.Context, in Input, q api.TraceQuery) (*api.TraceReport, e
 		r.Paths = append(r.Paths, w.TracePath)
 		r.Reachable = r.Reachable && w.Passes
 	}
-	r.Notes = append(t.buildNotes(q, walks), t.buildChassisNotes(walks)...)
+	r.Notes = slices.Concat(t.buildNotes(q, walks), t.buildChassisNotes(walks), t.buildFailureNotes(walks))
 	r.CrossCheck = &traceCheck{t, r, walks}
 	return r, nil
 }
@@ -88,6 +91,8 @@ type tracer struct {
 	gateways           []*gateway
 	frontends          map[netip.Addr]host // VIPs and public addresses
 	chassis            placement
+	stored             *model.Graph
+	health             *health.Snapshot
 	links              []model.PeerLink
 	peer               *tracer // set if an endpoint is in a peer
 	hidesPeer          bool    // the caller may not view that peer
@@ -100,6 +105,8 @@ func newTracer(in Input) (*tracer, error) {
 	if err != nil {
 		return nil, rejectUnsupportedRow(in.VPC, err)
 	}
+	in.Stored = cmp.Or(in.Stored, in.Graph)
+	in.Health = cmp.Or(in.Health, &health.Snapshot{})
 	t := &tracer{
 		vpc:         in.VPC,
 		graph:       in.Graph,
@@ -109,6 +116,8 @@ func newTracer(in Input) (*tracer, error) {
 		network:     network,
 		table:       model.RoutingTableOf(in.Graph, in.VPC),
 		chassis:     newPlacement(in),
+		stored:      in.Stored,
+		health:      in.Health,
 		links:       model.PeerLinks(in.Graph, in.VPC),
 	}
 	t.addFrontends()

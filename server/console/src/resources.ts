@@ -71,16 +71,23 @@ export function healthOf(r: Resource): Health | undefined {
       return up ? { tone: "good", label: "up" } : { tone: "idle", label: "down", reason };
     }
     case "Gateway": {
-      const { activeChassis, chassisUnresponsive, chassisUnverified, reason } = r.status;
+      const { state, activeChassis, uplinkFailure, chassisUnresponsive, chassisUnverified, hasStandby, reason } = r.status;
       if (chassisUnresponsive) return { tone: "bad", label: "unresponsive", reason };
+      if (uplinkFailure) return { tone: "bad", label: "uplink down", reason };
       if (chassisUnverified) return { tone: "idle", label: "unverified", reason };
-      if (reason?.includes("southbound database is not available")) return undefined; // the state is unknown
-      return activeChassis ? { tone: "good", label: "active" } : { tone: "idle", label: "inactive", reason };
+      if (hasStandby === undefined) return undefined; // the southbound database is not available
+      if (state !== "up") return { tone: "idle", label: "inactive", reason };
+      return { tone: "good", label: "active", reason: hasStandby ? undefined : `on ${activeChassis}, without a working standby` };
     }
+    case "FloatingIP":
+      return r.status.reason ? { tone: "bad", label: "uplink down", reason: r.status.reason } : undefined;
     case "LoadBalancer": {
-      const count = (health: string) => r.status!.backends.filter((b) => b.health === health).length;
-      if (count("unhealthy")) return { tone: "bad", label: `${count("unhealthy")} unhealthy` };
-      return count("healthy") ? { tone: "good", label: `${count("healthy")} healthy` } : undefined;
+      const { backends } = r.status;
+      const failed = backends.filter((b) => b.health === "unhealthy" || b.losesConnections);
+      const reason = failed.map((b) => `${b.attachment}: ${b.reason}`).join("; ");
+      if (failed.length) return { tone: "bad", label: `${failed.length} unhealthy`, reason };
+      const healthy = backends.filter((b) => b.health === "healthy").length;
+      return healthy ? { tone: "good", label: `${healthy} healthy` } : undefined;
     }
     case "Peering":
       return { tone: r.status.state === "active" ? "good" : "idle", label: r.status.state };

@@ -80,7 +80,10 @@ func (p *Printer) Describe(o api.Object, candidates []api.Object) {
 		p.describeSecurityGroup(props, o, spec, candidates)
 	case *model.AddressGroupSpec:
 		p.describeAddressGroup(props, o, spec)
-	case *model.ExternalNetworkSpec, *model.VirtualIPSpec:
+	case *model.ExternalNetworkSpec:
+		p.describeExternalNetwork(props, o)
+		p.printReferrers(o, candidates)
+	case *model.VirtualIPSpec:
 		props.addColumns(o)
 		p.printTable("", props)
 		p.printReferrers(o, candidates)

@@ -21,6 +21,7 @@ func externalNetworkColumns() []column {
 		{"GATEWAYS", false, typedCell(func(_ *spec, s *status) string { return strconv.Itoa(s.Gateways) })},
 		{"USED", false, typedCell(func(_ *spec, s *status) string { return joinFunc(s.Prefixes, formatUsed) })},
 		{"FREE", false, typedCell(func(_ *spec, s *status) string { return joinFunc(s.Prefixes, formatFree) })},
+		{"UPLINKS", false, typedCell(func(_ *spec, s *status) string { return summarizeUplinks(s.Uplinks) })},
 		{"POOLS", true, typedCell(func(s *spec, _ *status) string { return cmp.Or(formatList(s.Pools), "(all)") })},
 		{"UPSTREAM-ROUTERS", true, typedCell(func(s *spec, _ *status) string { return formatList(s.Gateways) })},
 		{"CHASSIS", true, typedCell(func(s *spec, _ *status) string { return strings.Join(s.Chassis, ",") })},
@@ -39,9 +40,19 @@ func gatewayColumns() []column {
 		{"ADDRESSES", false, typedCell(func(s *spec, _ *status) string { return formatList(s.Addresses) })},
 		{"SNAT", false, typedCell(func(s *spec, _ *status) string { return formatBool(*s.SNAT) })},
 		{"ACTIVE-CHASSIS", false, typedCell(func(_ *spec, s *status) string {
+			if s.UplinkFailure != "" {
+				return fmt.Sprintf("%s(%s)", s.ActiveChassis, s.UplinkFailure)
+			}
 			return formatChassis(s.ActiveChassis, s.ChassisUnresponsive, s.ChassisUnverified)
 		})},
 		{"CHASSIS", true, typedCell(func(_ *spec, s *status) string { return strings.Join(s.Chassis, ",") })},
+		{"STATE", true, typedCell(func(_ *spec, s *status) string { return string(s.State) })},
+		{"STANDBY", true, typedCell(func(_ *spec, s *status) string {
+			if s.HasStandby == nil {
+				return ""
+			}
+			return formatBool(*s.HasStandby)
+		})},
 		{"REASON", true, typedCell(func(_ *spec, s *status) string { return s.Reason })},
 	}
 }
@@ -56,6 +67,7 @@ func floatingIPColumns() []column {
 		{"TARGET-ADDRESS", false, typedCell(func(_ *spec, s *status) string { return formatAddress(s.TargetAddress) })},
 		{"DISTRIBUTED", true, typedCell(func(s *spec, _ *status) string { return formatBool(s.Distributed) })},
 		{"NETWORK", true, typedCell(func(s *spec, _ *status) string { return s.Network })},
+		{"REASON", true, typedCell(func(_ *spec, s *status) string { return s.Reason })},
 	}
 }
 
@@ -118,6 +130,34 @@ func summarizeHealth(backends []model.BackendStatus) string {
 	return cmp.Or(strings.Join(parts, ", "), "0")
 }
 
+// summarizeUplinks returns a text such as "2 up, 1 down".
+func summarizeUplinks(uplinks []model.UplinkStatus) string {
+	counts := map[model.PathState]int{}
+	for _, uplink := range uplinks {
+		counts[uplink.State]++
+	}
+	var parts []string
+	for _, state := range []model.PathState{model.PathUp, model.PathDown, model.PathUnknown} {
+		if counts[state] > 0 {
+			parts = append(parts, fmt.Sprintf("%d %s", counts[state], state))
+		}
+	}
+	return strings.Join(parts, ", ")
+}
+
+func (p *Printer) describeExternalNetwork(props properties, o api.Object) {
+	props.addColumns(o)
+	p.printTable("", props)
+	if status, ok := o.Status.(*model.ExternalNetworkStatus); ok && len(status.Uplinks) > 0 {
+		rows := [][]string{{"CHASSIS", "STATE", "REASON"}}
+		for _, uplink := range status.Uplinks {
+			rows = append(rows, []string{uplink.Chassis, string(uplink.State), uplink.Reason})
+		}
+		p.Printf("\nUplinks:\n")
+		p.printTable("", rows)
+	}
+}
+
 func (p *Printer) describeGateway(props properties, o api.Object, spec *model.GatewaySpec) {
 	props.addColumns(o)
 	for _, route := range spec.Routes {
@@ -148,7 +188,11 @@ func (p *Printer) describeLoadBalancer(props properties, o api.Object, spec *mod
 	if status, ok := o.Status.(*model.LoadBalancerStatus); ok && len(status.Backends) > 0 {
 		rows := [][]string{{"ATTACHMENT", "ADDRESS", "HEALTH", "REASON"}}
 		for _, backend := range status.Backends {
-			rows = append(rows, []string{backend.Attachment, formatAddress(backend.Address), string(backend.Health), backend.Reason})
+			reason := backend.Reason
+			if backend.LosesConnections {
+				reason += " (it still gets connections)"
+			}
+			rows = append(rows, []string{backend.Attachment, formatAddress(backend.Address), string(backend.Health), reason})
 		}
 		p.Printf("\nBackends:\n")
 		p.printTable("", rows)

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
@@ -17,14 +18,14 @@ func (p *Printer) PrintChassis(all []api.Chassis, wide, headers bool) {
 	}
 	var rows [][]string
 	add := func(cells ...string) {
-		const narrowColumns = 6
+		const narrowColumns = 8
 		if !wide {
 			cells = cells[:narrowColumns]
 		}
 		rows = append(rows, cells)
 	}
 	if headers {
-		add("NAME", "HOSTNAME", "ENCAP", "IP", "BRIDGE-MAPPINGS", "LIVENESS", "NB-CFG", "LAST-SEEN", "REASON")
+		add("NAME", "HOSTNAME", "ENCAP", "IP", "BRIDGE-MAPPINGS", "LIVENESS", "UPLINKS", "DRAINED", "NB-CFG", "LAST-SEEN", "REASON")
 	}
 	for _, c := range all {
 		var types, addresses, mappings []string
@@ -35,14 +36,39 @@ func (p *Printer) PrintChassis(all []api.Chassis, wide, headers bool) {
 			mappings = append(mappings, network+":"+bridge)
 		}
 		add(quoteIfNeeded(c.Name), quoteIfNeeded(c.Hostname), formatSet(types), formatSet(addresses), formatSet(mappings),
-			string(c.Liveness), strconv.Itoa(c.NBCfg), formatTime(c.LastSeen), c.Reason)
+			string(c.Liveness), joinFunc(c.Uplinks, formatUplink), formatDrained(c.Uplinks),
+			strconv.Itoa(c.NBCfg), formatTime(c.LastSeen), c.Reason)
 	}
 	p.printTable("", rows)
 	for _, c := range all {
 		if !wide && c.Reason != "" {
 			p.Noticef("warning: chassis %s: %s", quoteIfNeeded(c.Name), c.Reason)
 		}
+		for _, uplink := range c.Uplinks {
+			if uplink.State == model.PathDown {
+				p.Noticef("warning: external network %s: %s", uplink.Network, uplink.Reason)
+			}
+		}
 	}
+}
+
+// formatDrained returns the reasons for which a chassis is drained on any network.
+func formatDrained(uplinks []model.UplinkStatus) string {
+	var reasons []string
+	for _, uplink := range uplinks {
+		for _, reason := range uplink.Drained {
+			reasons = append(reasons, string(reason))
+		}
+	}
+	return formatSet(reasons)
+}
+
+// formatUplink returns a text such as "public:up" or "public:no-carrier".
+func formatUplink(uplink model.UplinkStatus) string {
+	if uplink.State == model.PathDown {
+		return uplink.Network + ":" + string(uplink.Cause)
+	}
+	return uplink.Network + ":" + string(uplink.State)
 }
 
 func formatSet(values []string) string {

@@ -121,7 +121,9 @@ function summarizeHealth(resources: Schemas["Resource"][]): Health[] {
   const [total, up] = [count("Attachment"), count("Attachment", "good")];
   const problems: [number, string, string, Health["tone"]][] = [
     [count("Attachment", "bad"), "attachment", "unresponsive", "bad"],
-    [count("Gateway", "bad"), "gateway", "unresponsive", "bad"],
+    [countLabeled("Gateway", "unresponsive"), "gateway", "unresponsive", "bad"],
+    [countLabeled("Gateway", "uplink down"), "gateway", "without uplink", "bad"],
+    [count("FloatingIP", "bad"), "floating IP", "without uplink", "bad"],
     [count("LoadBalancer", "bad"), "load balancer", "degraded", "bad"],
     [countLabeled("Attachment", "unverified"), "attachment", "unverified", "idle"],
     [countLabeled("Gateway", "unverified"), "gateway", "unverified", "idle"],
@@ -163,6 +165,17 @@ function Drift({ vpc, lastCheck, checkNow }: { vpc: string; lastCheck?: Schemas[
   );
 }
 
+/** describeUplink returns a badge for the state of an uplink, and another if the chassis is drained. */
+function describeUplink({ network, state, cause, reason, drained }: Schemas["UplinkStatus"]): Health[] {
+  const tones = { up: "good", down: "bad", unknown: "idle" } as const;
+  const badges: Health[] = [{ tone: tones[state], label: `${network}: ${state === "down" ? cause : state}`, reason }];
+  if (drained?.length) badges.push({ tone: "idle", label: `${network}: drained (${drained.join(", ")})` });
+  return badges;
+}
+
+const needsAttention = ({ liveness, uplinks = [] }: Schemas["Chassis"]) =>
+  liveness !== "alive" || uplinks.some((uplink) => uplink.state === "down" || uplink.drained?.length);
+
 function Chassis() {
   const params = { query: { probe: false } }; // a probe can make ovn-northd recompute everything
   const query = useApi(["chassis"], (signal) => client.GET("/v1/chassis", { params, signal }), seldom);
@@ -171,12 +184,12 @@ function Chassis() {
     <Await query={query}>
       {({ items }) => (
         <Table
-          columns={["Name", "Liveness", "Encapsulation", "Bridge mappings", "Last seen"]}
+          columns={["Name", "Liveness", "Uplinks", "Encapsulation", "Bridge mappings", "Last seen"]}
           pageSize={20}
           empty="No hypervisor has registered with OVN."
         >
           {items
-            .toSorted((a, b) => Number(a.liveness === "alive") - Number(b.liveness === "alive"))
+            .toSorted((a, b) => Number(needsAttention(b)) - Number(needsAttention(a)))
             .map((chassis) => (
               <tr key={chassis.name}>
                 <td>
@@ -185,6 +198,9 @@ function Chassis() {
                 <td>
                   <Badge tone={tones[chassis.liveness]} label={chassis.liveness} />{" "}
                   <span className="muted">{chassis.reason}</span>
+                </td>
+                <td className="badges">
+                  {chassis.uplinks?.flatMap(describeUplink).map((health) => <Badge key={health.label} {...health} />)}
                 </td>
                 <td>{chassis.encaps.map(({ type, ip }) => `${type} ${ip}`).join(", ")}</td>
                 <td>

@@ -1,0 +1,117 @@
+package trace
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/simulate"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/translate"
+)
+
+// buildFailureNotes names the hops on the paths that are known to have failed. The verdicts ignore
+// failures, because they tell what the rows allow.
+func (t *tracer) buildFailureNotes(walks []*walk) (notes []string) {
+	for _, w := range walks {
+		for _, part := range w.listParts() {
+			if part.tracer == nil { // it was not sent, or is in a peer that the caller may not view
+				continue
+			}
+			for _, failure := range part.tracer.listFailures(part) {
+				if part.tracer != t {
+					failure = fmt.Sprintf("in VPC %s, %s", part.tracer.vpc, failure)
+				}
+				if !slices.Contains(notes, failure) {
+					notes = append(notes, failure)
+				}
+			}
+		}
+	}
+	return notes
+}
+
+// listFailures describes the failed hops of a path within the tracer's VPC.
+func (t *tracer) listFailures(w *walk) (failures []string) {
+	add := func(format, name, reason string) {
+		if reason != "" {
+			failures = append(failures, fmt.Sprintf(format+": %s", name, reason))
+		}
+	}
+	add("attachment %s may be down", w.From.Attachment, t.health.ExplainFailure(w.From.Chassis))
+	if w.verdict.Routed {
+		add("router %s may be down", t.vpc, t.health.ExplainFailure(t.chassis.router))
+	}
+	if ip := t.findDistributedIP(w); ip != nil { // it bypasses the gateway chassis
+		add("floating IP %s is down", ip.Metadata.Name, t.health.StateOf(t.stored, ip).Reason)
+	} else {
+		for _, g := range t.gateways {
+			if w.usesGateway(g) {
+				add("gateway %s is down", g.name, t.explainGatewayFailure(g))
+			}
+		}
+	}
+	receiver := cmp.Or(w.Target, &w.To)
+	if reason := t.explainBackendFailure(w, receiver.Attachment); reason != "" {
+		add("backend %s cannot serve", receiver.Attachment, reason)
+	} else {
+		add("attachment %s may be down", receiver.Attachment, t.health.ExplainFailure(receiver.Chassis))
+	}
+	return failures
+}
+
+// usesGateway reports whether a packet passes a gateway. One that leaves without NAT has no hop there.
+func (w *walk) usesGateway(g *gateway) bool {
+	if slices.ContainsFunc(w.Hops, func(h api.TraceHop) bool { return h.Location == gatewayPrefix+g.name }) {
+		return true
+	}
+	destination, _ := netip.ParseAddr(w.To.Address) // no gateway leads to the zero address
+	return w.Outcome == api.OutcomeForwarded && g.remote.Contains(destination)
+}
+
+// explainGatewayFailure returns "" for a gateway without an active chassis, which buildChassisNotes covers.
+func (t *tracer) explainGatewayFailure(g *gateway) string {
+	stored := t.stored.Get(g.Gateway.ID())
+	if stored == nil {
+		return ""
+	}
+	if state := t.health.StateOf(t.stored, stored); state.Chassis != "" && state.Gateway.State == model.PathDown {
+		return state.Reason
+	}
+	return ""
+}
+
+// findDistributedIP returns the stored floating IP that translates a packet on its guest's hypervisor, or nil.
+func (t *tracer) findDistributedIP(w *walk) *model.Resource {
+	for _, step := range simulate.StepsOf[*simulate.TranslationStep](w.verdict) {
+		if nat, ok := step.Row.(*nbdb.NAT); ok && nat.LogicalPort != nil {
+			id, _ := translate.ResourceOf(nat) // the simulator ignores unmanaged rows
+			return t.stored.Get(id)
+		}
+	}
+	return nil
+}
+
+// explainBackendFailure returns why the backend that a load balancer has selected cannot serve, or "".
+func (t *tracer) explainBackendFailure(w *walk, attachment string) string {
+	if w.verdict.Balancer == nil {
+		return ""
+	}
+	id, _ := translate.ResourceOf(w.verdict.Balancer) // the simulator ignores unmanaged rows
+	stored := t.stored.Get(id)
+	if stored == nil || id.Kind != model.KindLoadBalancer {
+		return ""
+	}
+	service := model.ServiceOf(t.stored, stored)
+	i := slices.IndexFunc(service.Backends, func(b model.Backend) bool { return b.Name == attachment })
+	if i < 0 {
+		return ""
+	}
+	if state := t.health.Backend(service, service.Backends[i]); state.HasFailed() {
+		return state.Reason
+	}
+	return ""
+}

@@ -1,0 +1,185 @@
+package doctor
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/health"
+	"github.com/ovn-vpc/ovn-vpc/internal/progress"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+)
+
+// readSurvey evaluates the uplinks, gateways and backends with the result of the probe. It reports an error in c.
+func (d *doctor) readSurvey(ctx context.Context, c *check) {
+	if d.liveness == nil || d.specs == nil || d.engine.SB == nil {
+		return
+	}
+	progress.Report(ctx, "reading the state of gateways and backends")
+	snapshot, err := d.engine.ReadHealth(ctx, d.specs.inventory.Query)
+	if err != nil {
+		c.addFinding("check the logs of the databases, or increase --timeout", "cannot read the state of gateways and backends: %s", err)
+		return
+	}
+	snapshot.Liveness = d.liveness
+	d.survey = snapshot.Survey(d.specs.inventory)
+}
+
+// withSurvey returns a check that is skipped if there is no survey.
+func (d *doctor) withSurvey(run func(*health.Survey, *check)) func(context.Context, *check) {
+	return func(_ context.Context, c *check) {
+		switch {
+		case d.specs == nil:
+			c.skip(noResources)
+		case d.specs.inventory.IsEmpty():
+			run(&health.Survey{}, c)
+		case d.survey == nil:
+			c.skip(noSouthbound)
+		default:
+			run(d.survey, c)
+		}
+	}
+}
+
+// checkUplinks reports the failures that agents have found. A missing bridge mapping has a check of its own.
+func checkUplinks(survey *health.Survey, c *check) {
+	counts := map[model.PathState]int{}
+	for _, network := range survey.Networks {
+		for _, uplink := range network.Uplinks {
+			counts[uplink.State]++
+			if uplink.State == model.PathDown && uplink.Cause != model.UplinkNoMapping {
+				reportFailedUplink(c, network, uplink)
+			}
+		}
+	}
+	c.Summary = summarizeStates(counts)
+}
+
+func reportFailedUplink(c *check, network *health.NetworkSurvey, uplink *health.UplinkSurvey) {
+	problem := fmt.Sprintf("%s: %s", network.Network.ID(), uplink.Reason)
+	fix := "check the host's NIC and cable, the switch port and its VLAN, and the upstream router"
+	if len(uplink.Gateways) == 0 {
+		problem += "; no gateway is active there"
+	} else {
+		problem += "; still active there: " + abbreviateIDs(uplink.Gateways)
+	}
+	if len(uplink.DistributedIPs) > 0 {
+		problem += "; distributed there: " + abbreviateIDs(uplink.DistributedIPs)
+	}
+	canMove := func(g health.GatewaySurvey) bool { return g.ActiveChassis == uplink.Chassis && *g.HasStandby }
+	if slices.ContainsFunc(network.Gateways, canMove) {
+		fix = fmt.Sprintf("move the gateways with ovn-vpc drain %s, or run a server with --sb, which does that by itself; then %s",
+			uplink.Chassis, fix)
+	}
+	c.addFinding(fix, "%s", problem)
+}
+
+// checkDrains warns about drained chassis, because a forgotten drain leaves fewer chassis to carry the gateways.
+func (d *doctor) checkDrains(_ context.Context, c *check) {
+	if d.specs == nil {
+		c.skip(noResources)
+		return
+	}
+	var drains []model.Drain
+	networks := map[model.Drain][]model.ID{}
+	for _, network := range d.specs.networks {
+		for _, drain := range network.State.Drains {
+			if networks[drain] == nil {
+				drains = append(drains, drain)
+			}
+			networks[drain] = append(networks[drain], network.ID())
+		}
+	}
+	for _, drain := range drains {
+		fix := "when the maintenance is over, run ovn-vpc undrain " + drain.Chassis
+		if drain.Reason == model.DrainUplinkDown {
+			fix = "repair the uplink; a server with --sb ends the drain once the uplink is stable"
+		}
+		c.addWarning(fix, "chassis %q is drained (%s) on %s", drain.Chassis, drain.Reason, abbreviateIDs(networks[drain]))
+	}
+	if len(drains) == 0 {
+		c.Summary = "no chassis is drained"
+	}
+}
+
+// checkGateways reports the gateways that pass no traffic. Those with the same problem share a finding.
+func checkGateways(survey *health.Survey, c *check) {
+	counts := map[model.PathState]int{}
+	for _, network := range survey.Networks {
+		byReason := map[string][]health.GatewaySurvey{}
+		for _, g := range network.Gateways {
+			counts[g.State]++
+			if g.State == model.PathDown {
+				byReason[g.Reason] = append(byReason[g.Reason], g)
+			}
+		}
+		for _, reason := range slices.Sorted(maps.Keys(byReason)) {
+			reportFailedGateways(c, byReason[reason])
+		}
+	}
+	c.Summary = summarizeStates(counts)
+}
+
+// reportFailedGateways reports gateways that have the same reason, and so the same active chassis.
+func reportFailedGateways(c *check, gateways []health.GatewaySurvey) {
+	var ids []model.ID
+	hasStandby := false
+	for _, g := range gateways {
+		ids = append(ids, g.ID)
+		hasStandby = hasStandby || *g.HasStandby
+	}
+	fix := "repair one of the chassis, or add a working one: no standby can take over"
+	switch chassis := gateways[0].ActiveChassis; {
+	case chassis == "":
+		fix = "start ovn-controller on one of the chassis that ovn-vpc get gateways -o wide lists"
+	case hasStandby:
+		fix = "repair that chassis, or move the gateways to a standby with ovn-vpc drain " + chassis
+	}
+	c.addFinding(fix, "no working path for %s: %s", abbreviateIDs(ids), gateways[0].Reason)
+}
+
+// checkBackends only warns, because a stopped guest does not make the installation unhealthy.
+func checkBackends(survey *health.Survey, c *check) {
+	total := 0
+	losing := 0
+	for _, balancer := range survey.LoadBalancers {
+		var problems []string
+		fix := "start or disable the backends, or run a server with --sb, which takes them out"
+		for _, backend := range balancer.Backends {
+			if backend.LosesConnections {
+				problems = append(problems, fmt.Sprintf("%s (%s)", backend.Attachment, backend.Reason))
+			}
+			if backend.Health == model.HealthUnchecked {
+				fix = "start or disable the backends, or add spec.healthCheck and run a server with --sb"
+			}
+		}
+		total += len(balancer.Backends)
+		losing += len(problems)
+		if len(problems) > 0 {
+			c.addWarning(fix, "%s sends connections to backends that cannot serve: %s", balancer.ID, diag.Abbreviate(problems))
+		}
+	}
+	c.Summary = fmt.Sprintf("%d of %d lose connections", losing, total)
+	if total == 0 {
+		c.Summary = nothingToCheck
+	}
+}
+
+const nothingToCheck = "there are none"
+
+func summarizeStates(counts map[model.PathState]int) string {
+	if len(counts) == 0 {
+		return nothingToCheck
+	}
+	return fmt.Sprintf("%d up, %d down, %d unknown", counts[model.PathUp], counts[model.PathDown], counts[model.PathUnknown])
+}
+
+func abbreviateIDs(ids []model.ID) string {
+	var names []string
+	for _, id := range ids {
+		names = append(names, id.String())
+	}
+	return diag.Abbreviate(names)
+}

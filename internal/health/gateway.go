@@ -1,0 +1,87 @@
+package health
+
+import (
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/translate"
+)
+
+// gateway is the part of the specs on which the state of a Gateway depends.
+type gateway struct {
+	id      model.ID
+	port    string
+	network *model.Resource // nil if its record is unreadable
+	chassis []string
+}
+
+func newGateway(v model.View, r *model.Resource) gateway {
+	return gateway{
+		id:      r.ID(),
+		port:    translate.BindingName(r),
+		network: v.Get(model.NetworkID(r.Spec.(*model.GatewaySpec).Network)),
+		chassis: translate.RequestedChassis(v, r),
+	}
+}
+
+// evaluateGateway returns the state of a gateway. An uplink that no agent checks counts as working.
+func (s *Snapshot) evaluateGateway(g gateway) model.OVNState {
+	state := s.evaluatePort(g.port)
+	var uplink model.UplinkStatus
+	if s.IsAvailable() && g.network != nil {
+		uplink = s.Uplink(g.network, state.Chassis)
+		isStandby := func(chassis string) bool { return chassis != state.Chassis && IsUsable(s.Uplink(g.network, chassis)) }
+		state.Gateway.HasStandby = new(slices.ContainsFunc(g.chassis, isStandby))
+	}
+	switch {
+	case !s.IsAvailable():
+		state.Gateway.State = model.PathUnknown
+		state.Reason = noSouthbound
+	case !state.HasBinding:
+		state.Gateway.State = model.PathUnknown
+		state.Reason = "ovn-northd has not processed the gateway yet, or its port is missing: see ovn-vpc drift"
+	case state.Chassis == "":
+		state.Gateway.State = model.PathDown
+		state.Reason = "no chassis has claimed the gateway: check the chassis names, and that ovn-controller is running"
+	case state.Unresponsive:
+		state.Gateway.State = model.PathDown
+	case uplink.State == model.PathDown:
+		state.Gateway.State = model.PathDown
+		state.Gateway.UplinkFailure = uplink.Cause
+		state.Reason = uplink.Reason
+	case state.Unverified:
+		state.Gateway.State = model.PathUnknown
+	default:
+		state.Gateway.State = model.PathUp
+	}
+	return state
+}
+
+// distributedIP is a floating IP whose traffic uses the uplink of its guest's hypervisor.
+type distributedIP struct {
+	id      model.ID
+	port    string // of the guest
+	network *model.Resource
+}
+
+// findDistributedIP returns nil unless a FloatingIP is distributed and assigned.
+func findDistributedIP(v model.View, r *model.Resource) *distributedIP {
+	spec := r.Spec.(*model.FloatingIPSpec)
+	if !spec.Distributed || spec.Attachment == "" {
+		return nil
+	}
+	attachment := v.Get(model.ID{Kind: model.KindAttachment, VPC: r.Scope(), Name: spec.Attachment})
+	network := v.Get(model.NetworkID(spec.Network))
+	if attachment == nil || network == nil {
+		return nil
+	}
+	return &distributedIP{id: r.ID(), port: translate.BindingName(attachment), network: network}
+}
+
+// explainDistributedIP returns why the uplink of the guest's hypervisor is down, or "".
+func (s *Snapshot) explainDistributedIP(ip *distributedIP) string {
+	if uplink := s.Uplink(ip.network, s.Bindings[ip.port].Chassis); uplink.State == model.PathDown {
+		return uplink.Reason
+	}
+	return ""
+}

@@ -1,0 +1,111 @@
+package health
+
+import (
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/translate"
+)
+
+// StateOf returns the state on which the status of a resource is based.
+func (s *Snapshot) StateOf(v model.View, r *model.Resource) model.OVNState {
+	switch r.Spec.(type) {
+	case *model.ExternalNetworkSpec:
+		if s.IsAvailable() {
+			return model.OVNState{Uplinks: s.Uplinks(r)}
+		}
+	case *model.GatewaySpec:
+		return s.evaluateGateway(newGateway(v, r))
+	case *model.FloatingIPSpec:
+		if ip := findDistributedIP(v, r); ip != nil {
+			return model.OVNState{Reason: s.explainDistributedIP(ip)}
+		}
+	case *model.LoadBalancerSpec:
+		return model.OVNState{Backends: s.describeBackends(model.ServiceOf(v, r))}
+	case *model.AttachmentSpec, *model.VirtualIPSpec:
+		return s.evaluatePort(translate.BindingName(r))
+	}
+	return model.OVNState{}
+}
+
+// ChangesWithPropagation reports whether the state of a resource can change while OVN processes a write of it.
+func ChangesWithPropagation(r *model.Resource) bool {
+	return translate.BindingName(r) != "" || r.Kind == model.KindLoadBalancer
+}
+
+// Locate returns the chassis that has bound the port of a resource, or "".
+func (s *Snapshot) Locate(r *model.Resource) string {
+	return s.Bindings[translate.BindingName(r)].Chassis
+}
+
+// ExplainFailure returns why a chassis has failed, or "" unless it is unresponsive.
+func (s *Snapshot) ExplainFailure(chassis string) string {
+	if s.IsAvailable() && s.Liveness.Of(chassis) == api.LivenessUnresponsive {
+		return explainUnresponsive(chassis)
+	}
+	return ""
+}
+
+// evaluatePort returns the binding of a port, and the liveness of its chassis.
+func (s *Snapshot) evaluatePort(port string) model.OVNState {
+	if !s.IsAvailable() {
+		return model.OVNState{}
+	}
+	binding, hasBinding := s.Bindings[port]
+	state := model.OVNState{
+		SouthboundKnown:  true,
+		HasBinding:       hasBinding,
+		Chassis:          binding.Chassis,
+		RequestedChassis: binding.RequestedChassis,
+		VirtualParent:    binding.VirtualParent,
+	}
+	host := findHost(binding)
+	switch liveness := s.Liveness.Of(host); {
+	case liveness == api.LivenessUnresponsive:
+		state.Unresponsive = true
+		state.Reason = explainUnresponsive(host)
+	case liveness == api.LivenessUnknown && binding.Chassis != "":
+		state.Unverified = true
+		state.Reason = s.Liveness.explainUnverified(host)
+	}
+	return state
+}
+
+func (s *Snapshot) describeBackends(service *model.Service) (backends []model.BackendStatus) {
+	for _, backend := range service.Backends {
+		state := s.Backend(service, backend)
+		status := model.BackendStatus{
+			Attachment:       backend.Name,
+			Address:          backend.Address,
+			Health:           state.Health,
+			LosesConnections: state.LosesConnections,
+		}
+		// Without a health check, it needs no explanation that little is known.
+		if state.HasFailed() || service.HealthCheck != nil {
+			status.Reason = state.Reason
+		}
+		backends = append(backends, status)
+	}
+	return backends
+}
+
+// DescribeChassis returns the chassis with their liveness and uplinks. The view must have the external networks.
+func DescribeChassis(v model.View, chassis []ovs.Chassis, liveness *Liveness) []api.Chassis {
+	s := &Snapshot{Liveness: liveness, Configs: map[string]ovs.ChassisConfig{}}
+	networks := model.List(v, model.SharedScope, model.KindExternalNetwork)
+	described := []api.Chassis{}
+	for _, c := range chassis {
+		s.Configs[c.Name] = c.Config
+		out := liveness.Describe(c)
+		for _, network := range networks {
+			spec := network.Spec.(*model.ExternalNetworkSpec)
+			if spec.DistributedFloatingIPs || slices.Contains(spec.Chassis, c.Name) {
+				out.Uplinks = append(out.Uplinks, s.Uplink(network, c.Name))
+			}
+		}
+		described = append(described, out)
+	}
+	return described
+}

@@ -1,0 +1,130 @@
+package health
+
+import (
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+)
+
+// Inventory is the small part of all stored resources that a Survey needs. It does not keep their graph in memory.
+type Inventory struct {
+	// Query is the query for the snapshot to survey.
+	Query *Query
+
+	networks       []*model.Resource
+	gateways       []gateway
+	distributedIPs []*distributedIP
+	balancers      []*model.Service
+}
+
+// NewInventory extracts the inventory from a graph that has all VPCs.
+func NewInventory(g *model.Graph) *Inventory {
+	in := &Inventory{networks: model.List(g, model.SharedScope, model.KindExternalNetwork)}
+	resources := slices.Clone(in.networks)
+	for _, vpc := range g.Scopes() {
+		for _, r := range model.List(g, vpc, model.KindGateway) {
+			in.gateways = append(in.gateways, newGateway(g, r))
+			resources = append(resources, r)
+		}
+		for _, r := range model.List(g, vpc, model.KindFloatingIP) {
+			if ip := findDistributedIP(g, r); ip != nil {
+				in.distributedIPs = append(in.distributedIPs, ip)
+				resources = append(resources, r)
+			}
+		}
+		for _, r := range model.List(g, vpc, model.KindLoadBalancer) {
+			in.balancers = append(in.balancers, model.ServiceOf(g, r))
+			resources = append(resources, r)
+		}
+	}
+	in.Query = NewQuery(g, resources)
+	return in
+}
+
+// IsEmpty reports whether the installation has neither external networks nor load balancers.
+func (in *Inventory) IsEmpty() bool { return len(in.networks) == 0 && len(in.balancers) == 0 }
+
+// Survey is the state of all uplinks, gateways and backends of an installation.
+type Survey struct {
+	Networks      []*NetworkSurvey
+	LoadBalancers []LoadBalancerSurvey
+}
+
+// NetworkSurvey is the state of an external network and its gateways.
+type NetworkSurvey struct {
+	Network *model.Resource
+	// Uplinks covers the network's chassis, and then the other hosts that carry its traffic.
+	Uplinks  []*UplinkSurvey
+	Gateways []GatewaySurvey
+}
+
+// UplinkSurvey is an uplink with the resources whose traffic it carries now.
+type UplinkSurvey struct {
+	model.UplinkStatus
+	Gateways       []model.ID
+	DistributedIPs []model.ID
+}
+
+// GatewaySurvey is the state of a gateway.
+type GatewaySurvey struct {
+	ID model.ID
+	model.GatewayHealth
+	// ActiveChassis is empty if no chassis has claimed the gateway.
+	ActiveChassis string
+	Reason        string
+}
+
+// LoadBalancerSurvey is the state of the backends of a load balancer.
+type LoadBalancerSurvey struct {
+	ID       model.ID
+	Backends []model.BackendStatus
+}
+
+// Survey evaluates an inventory. It omits the gateways whose network is unreadable.
+func (s *Snapshot) Survey(in *Inventory) *Survey {
+	survey := &Survey{}
+	networks := map[string]*NetworkSurvey{}
+	for _, r := range in.networks {
+		network := &NetworkSurvey{Network: r}
+		for _, uplink := range s.Uplinks(r) {
+			network.Uplinks = append(network.Uplinks, &UplinkSurvey{UplinkStatus: uplink})
+		}
+		networks[r.Metadata.Name] = network
+		survey.Networks = append(survey.Networks, network)
+	}
+	for _, g := range in.gateways {
+		if g.network == nil {
+			continue
+		}
+		state := s.evaluateGateway(g)
+		network := networks[g.network.Metadata.Name]
+		network.Gateways = append(network.Gateways,
+			GatewaySurvey{ID: g.id, GatewayHealth: state.Gateway, ActiveChassis: state.Chassis, Reason: state.Reason})
+		if state.Chassis != "" {
+			uplink := s.ensureUplink(network, state.Chassis)
+			uplink.Gateways = append(uplink.Gateways, g.id)
+		}
+	}
+	for _, ip := range in.distributedIPs {
+		if chassis := s.Bindings[ip.port].Chassis; chassis != "" {
+			uplink := s.ensureUplink(networks[ip.network.Metadata.Name], chassis)
+			uplink.DistributedIPs = append(uplink.DistributedIPs, ip.id)
+		}
+	}
+	for _, service := range in.balancers {
+		survey.LoadBalancers = append(survey.LoadBalancers, LoadBalancerSurvey{service.Resource.ID(), s.describeBackends(service)})
+	}
+	return survey
+}
+
+// ensureUplink returns the uplink of a chassis, and adds it to the network if it is missing.
+func (s *Snapshot) ensureUplink(network *NetworkSurvey, chassis string) *UplinkSurvey {
+	for _, uplink := range network.Uplinks {
+		if uplink.Chassis == chassis {
+			return uplink
+		}
+	}
+	uplink := &UplinkSurvey{UplinkStatus: s.Uplink(network.Network, chassis)}
+	network.Uplinks = append(network.Uplinks, uplink)
+	return uplink
+}

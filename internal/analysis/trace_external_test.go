@@ -11,7 +11,6 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
 	"github.com/ovn-vpc/ovn-vpc/internal/health"
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
-	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/translate"
@@ -123,4 +122,28 @@ func TestExplainDescribesNATRows(t *testing.T) {
 		require.Equal(t, "allow: the destination is a public or routed address", found[0].Description)
 		require.Equal(t, want, found[1].Description)
 	}
+}
+
+func TestTraceNotesFailuresOfRoutedPathsAndVisiblePeers(t *testing.T) {
+	f := newFixture(t)
+	f.apply(`{apiVersion: ovn-vpc/v1, kind: ExternalNetwork, metadata: {name: corp}, spec: {physicalNetwork: p,
+  cidrs: [192.168.0.0/24], chassis: [hv1, hv2], routablePrefixes: [10.0.0.0/8]}}
+---
+{apiVersion: ovn-vpc/v1, kind: VPC, metadata: {name: w}, spec: {cidrs: [10.1.0.0/16], distributedRouting: false, chassis: central}}
+` + vpc("v", "10.0.0.0/16") + document("Gateway", "v", "out", "network: corp, type: private") +
+		tierWith("v", "t", "cidrs: [10.0.1.0/24], acl: default-allow") + document("Attachment", "v", "a", "tier: t") +
+		tierWith("w", "t", "cidrs: [10.1.1.0/24], acl: default-allow") + document("Attachment", "w", "b", "tier: t, addresses: [10.1.1.5]") +
+		document("Peering", "v", "w", "peer: w") + document("Peering", "w", "v", "peer: v"))
+	a := f.Analyzer()
+	a.Source = placedSource{Source: a.Source, configs: map[string]ovs.ChassisConfig{"out": {}}, unresponsive: []string{"b", "central"}}
+	traceTo := func(destination string) string {
+		r, err := a.Trace(f.ctx, api.TraceQuery{VPC: "v", From: "a", To: destination, Traffic: "tcp/80"})
+		require.NoError(t, err)
+		require.True(t, r.Reachable, "a failure does not change the verdict")
+		return strings.Join(r.Notes, "\n")
+	}
+	require.Equal(t, `gateway out is down: chassis "out" has no bridge mapping for "p"`, traceTo("192.168.0.200"))
+	require.Regexp(t, `^in VPC w, router w may be down: .*\nin VPC w, attachment b may be down: .*$`, traceTo("10.1.1.5"))
+	a.CanView = func(vpc string) bool { return vpc == "v" }
+	require.Empty(t, traceTo("10.1.1.5"))
 }

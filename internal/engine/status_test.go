@@ -180,6 +180,8 @@ func TestGatewayReportsActiveChassis(t *testing.T) {
 	require.Contains(t, get().Reason, "no chassis has claimed")
 	f.sbctl("set", "Port_Binding", "cr-shop/gateway.g/gw", "chassis="+f.sbctl("get", "Chassis", "hv1", "_uuid"))
 	require.Equal(t, "hv1", get().ActiveChassis)
+	require.Equal(t, model.UplinkNoMapping, get().UplinkFailure)
+	f.sbctl("set", "Chassis", "hv1", "other_config:ovn-bridge-mappings=p:br-ex")
 	require.Empty(t, get().Reason)
 	require.Equal(t, get(), f.edit(put(gateway("g", "snat: false"))).Object.Status)
 

@@ -306,6 +306,18 @@ scenario("drift and an unresponsive chassis are reported", "#/vpcs/shop/drift", 
   await link(diagram(page), "Attachment web-1, unresponsive").waitFor();
 });
 
+scenario("a failed uplink is reported", "", async (page) => {
+  const [chassis] = JSON.parse(cli("get", "external-network", "public", "-o", "json")).spec.chassis;
+  run("ovn-sbctl", ["chassis-add", chassis, "geneve", "192.0.2.8"]); // without a bridge mapping
+  run("ovn-sbctl", ["lsp-bind", "cr-shop/gateway.internet/gw", chassis]);
+  await page.reload();
+  await see(row(page, "geneve 192.0.2.8"), "public: no-mapping");
+  await see(row(page, "The online shop"), "1 gateway without uplink");
+  await link(page, "shop").click();
+  await see(diagram(page), "uplink down");
+  run("ovn-sbctl", ["chassis-del", chassis]);
+});
+
 scenario("the theme follows the system and the menu", "", async (page) => {
   const background = () => page.evaluate(() => getComputedStyle(document.documentElement).backgroundColor);
   const light = await background();

@@ -71,13 +71,18 @@ export function healthOf(r: Resource): Health | undefined {
       return up ? { tone: "good", label: "up" } : { tone: "idle", label: "down", reason };
     }
     case "Gateway": {
-      const { state, activeChassis, uplinkFailure, chassisUnresponsive, chassisUnverified, hasStandby, reason } = r.status;
+      const { state, activeChassis, uplinkFailure, chassisUnresponsive, chassisUnverified, hasStandby, reason } =
+        r.status;
       if (chassisUnresponsive) return { tone: "bad", label: "unresponsive", reason };
       if (uplinkFailure) return { tone: "bad", label: "uplink down", reason };
       if (chassisUnverified) return { tone: "idle", label: "unverified", reason };
       if (hasStandby === undefined) return undefined; // the southbound database is not available
       if (state !== "up") return { tone: "idle", label: "inactive", reason };
-      return { tone: "good", label: "active", reason: hasStandby ? undefined : `on ${activeChassis}, without a working standby` };
+      return {
+        tone: "good",
+        label: "active",
+        reason: hasStandby ? undefined : `on ${activeChassis}, without a working standby`,
+      };
     }
     case "FloatingIP":
       return r.status.reason ? { tone: "bad", label: "uplink down", reason: r.status.reason } : undefined;

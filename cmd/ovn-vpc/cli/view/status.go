@@ -36,7 +36,7 @@ func (p *Printer) PrintChassis(all []api.Chassis, wide, headers bool) {
 			mappings = append(mappings, network+":"+bridge)
 		}
 		add(quoteIfNeeded(c.Name), quoteIfNeeded(c.Hostname), formatSet(types), formatSet(addresses), formatSet(mappings),
-			string(c.Liveness), joinFunc(c.Uplinks, formatUplink), formatDrained(c.Uplinks),
+			string(c.Liveness), joinFunc(c.Uplinks, formatUplink), formatDrainReasons(c.Uplinks),
 			strconv.Itoa(c.NBCfg), formatTime(c.LastSeen), c.Reason)
 	}
 	p.printTable("", rows)
@@ -52,8 +52,8 @@ func (p *Printer) PrintChassis(all []api.Chassis, wide, headers bool) {
 	}
 }
 
-// formatDrained returns the reasons for which a chassis is drained on any network.
-func formatDrained(uplinks []model.UplinkStatus) string {
+// formatDrainReasons returns the reasons for which a chassis is drained on any network.
+func formatDrainReasons(uplinks []model.UplinkStatus) string {
 	var reasons []string
 	for _, uplink := range uplinks {
 		for _, reason := range uplink.Drained {

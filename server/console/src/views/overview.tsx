@@ -200,7 +200,9 @@ function Chassis() {
                   <span className="muted">{chassis.reason}</span>
                 </td>
                 <td className="badges">
-                  {chassis.uplinks?.flatMap(describeUplink).map((health) => <Badge key={health.label} {...health} />)}
+                  {chassis.uplinks?.flatMap(describeUplink).map((health) => (
+                    <Badge key={health.label} {...health} />
+                  ))}
                 </td>
                 <td>{chassis.encaps.map(({ type, ip }) => `${type} ${ip}`).join(", ")}</td>
                 <td>

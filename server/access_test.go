@@ -111,6 +111,8 @@ func expectedAccess() map[string][]accessCase {
 		"GET /v1/drift":                        {{"", "", globalViewers}, {"/v1/drift?vpc=shop", "", viewers}},
 		"GET /v1/drift/summary":                {{"", "", authenticated}},
 		"POST /v1/drift/repair":                {{"", "", []string{"admin-of-all"}}, {"/v1/drift/repair?vpc=shop", "", admins}},
+		"POST /v1/drain":                       {{"/v1/drain?chassis=hv1", "", []string{"admin-of-all"}}},
+		"POST /v1/undrain":                     {{"/v1/undrain?chassis=hv1&dryRun=true", "", []string{"admin-of-all"}}},
 		"GET /v1/vpcs/{vpc}":                   {{"", "", viewers}},
 		"PUT /v1/vpcs/{vpc}":                   {{"", vpc, editors}},
 		"PATCH /v1/vpcs/{vpc}":                 {{"", `{}`, editors}},

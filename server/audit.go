@@ -39,6 +39,12 @@ func (c *requestContext) recordTarget(id model.ID) {
 	info.target = id
 }
 
+// recordChassis adds the chassis that a request is about to its log line.
+func (c *requestContext) recordChassis(name string) {
+	_, info := withRequestInfo(c.request)
+	info.chassis = name
+}
+
 // describeWrite returns the log attributes of a write that has ended with a status.
 func describeWrite(r *http.Request, info *requestInfo, status int) (attrs []any) {
 	var write auditlog.Write
@@ -59,6 +65,9 @@ func describeWrite(r *http.Request, info *requestInfo, status int) (attrs []any)
 	}
 	if info.target != (model.ID{}) {
 		attrs = append(attrs, "resource", auditlog.Truncate(info.target.String()))
+	}
+	if info.chassis != "" {
+		attrs = append(attrs, "chassis", sanitize(info.chassis))
 	}
 	return append(attrs, write.Attrs()...)
 }

@@ -21,7 +21,7 @@ import (
 // logLine is a line of the JSON log.
 type logLine struct {
 	Msg, Request, Method, Path, Caller, Client string
-	Reason, VPC, Resource, Outcome             string
+	Reason, VPC, Resource, Chassis, Outcome    string
 	DryRun                                     bool
 	Changes                                    []string
 }

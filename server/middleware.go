@@ -42,6 +42,8 @@ type requestInfo struct {
 	result *api.Result      // of a write, if it got as far as the engine
 	target model.ID         // of a write of one resource
 
+	chassis string // of a drain or its end
+
 	// restartTimeout grants the request another requestTimeout.
 	restartTimeout func()
 	// extendDeadline adds the time that the request asks to wait for propagation. It returns the

@@ -69,6 +69,7 @@ func listTags() []*huma.Tag {
 		{Name: "analysis", Description: "Find out which traffic is allowed, and why."},
 		{Name: "history", Description: "List, confirm and roll back the changes of a VPC."},
 		{Name: "drift", Description: "Find and repair differences between the specs and OVN's rows."},
+		{Name: "maintenance", Description: "Move gateways away from a chassis, and back."},
 		{Name: "status", Description: "Chassis, capacity and health of the OVN deployment."},
 		{Name: "server", Description: "Health, version, metrics and documentation of the server."},
 	})

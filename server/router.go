@@ -65,6 +65,7 @@ func (s *Server) newRouter() *router {
 	s.addDeleteRoute(routes)
 	s.addExportRoute(routes)
 	s.addDriftRoutes(routes)
+	s.addDrainRoutes(routes)
 	s.addStatusRoutes(routes)
 	s.addReplaceACLRoute(routes)
 	s.addTraceRoute(routes)

@@ -7,6 +7,7 @@ package drain
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"time"
@@ -156,8 +157,10 @@ func (p *planner) updateNetwork(after model.NetworkChassis) {
 		return
 	}
 	p.batch.PutRecord(id, before.Network, after.Network)
-	p.addChange(api.ActionUpdate, id, api.FieldChange{Field: "status.drains", Old: fieldValue(before.Drains), New: fieldValue(after.Drains)})
-	for _, gateway := range before.Gateways(view) {
+	p.addChange(api.ActionUpdate, id, "status.drains", before.Drains, after.Drains)
+	gateways := before.Gateways(view)
+	p.warnAboutOverload(after.Network, gateways)
+	for _, gateway := range gateways {
 		g := chassisGroup{gateway: gateway, before: before.OrderFor(gateway), after: after.OrderFor(gateway)}
 		if !slices.Equal(g.before, g.after) {
 			g.old = translate.ChassisGroup(p.snap.Owner(), gateway, g.before)
@@ -167,15 +170,25 @@ func (p *planner) updateNetwork(after model.NetworkChassis) {
 	}
 }
 
-// fieldValue returns a list as a value of an api.FieldChange.
-func fieldValue(drains []model.Drain) any {
-	if len(drains) == 0 {
-		return nil
+// warnAboutOverload warns if too many gateways prefer one of the remaining chassis.
+func (p *planner) warnAboutOverload(network *model.Resource, gateways []*model.Resource) {
+	desired := p.snap.Graph.Clone()
+	desired.Put(network)
+	for _, problem := range model.DescribeGatewayOverload(desired, network.ID(), gateways) {
+		p.warnings = append(p.warnings, network.FieldWarning("", problem, "keep the drain short"))
 	}
-	return drains
 }
 
-func (p *planner) addChange(action api.Action, id model.ID, field api.FieldChange) {
+// toTree returns a value in the form that a client decodes from JSON, so that it prints alike with and without a server.
+func toTree(value any) (tree any) {
+	data, _ := json.Marshal(value) // the callers pass only lists of names and drains
+	_ = json.Unmarshal(data, &tree)
+	return tree
+}
+
+// addChange adds the change of one field of a resource's status to the plan.
+func (p *planner) addChange(action api.Action, id model.ID, name string, before, after any) {
+	field := api.FieldChange{Field: name, Old: toTree(before), New: toTree(after)}
 	change := api.ResourceChange{Action: action, Kind: id.Kind, VPC: id.VPC, Name: id.Name, Fields: []api.FieldChange{field}}
 	p.changes = append(p.changes, change)
 }
@@ -202,7 +215,7 @@ func (p *planner) updateGroups(ctx context.Context, db nbdb.Database) (txn.Trans
 		}
 		have.Add(existing)
 		want.Add(g.want)
-		p.addChange(api.ActionDependent, g.gateway.ID(), api.FieldChange{Field: "status.chassis", Old: g.before, New: g.after})
+		p.addChange(api.ActionDependent, g.gateway.ID(), "status.chassis", g.before, g.after)
 		if g.before[0] != g.after[0] {
 			p.warnings = append(p.warnings, g.gateway.FieldWarning("", model.DescribeMove(g.before[0], g.after[0]), ""))
 		}

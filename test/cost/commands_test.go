@@ -35,11 +35,12 @@ const (
 // exemptCommands are not about one stored VPC. An entry covers its subcommands.
 var exemptCommands = []string{
 	"agent", "completion", "doctor", "get chassis", "help", "init", "sandbox", "schema", "serve", "token", "validate", "version",
+	"drain", "undrain", // see testDrain
 }
 
 // exemptOperations are the API operations that are not about one VPC.
 var exemptOperations = []string{
-	"getHealth", "getReadiness", "getMetrics", "getOpenAPI", "getVersion", "getIndex", "doctor",
+	"getHealth", "getReadiness", "getMetrics", "getOpenAPI", "getVersion", "getIndex", "doctor", "drainChassis", "undrainChassis",
 	"createExternalNetwork", "putExternalNetwork", "patchExternalNetwork", "deleteExternalNetwork",
 	"listVPCOfferings", "getVPCOffering", "createVPCOffering", "putVPCOffering", "patchVPCOffering", "deleteVPCOffering",
 }

@@ -28,6 +28,7 @@ func TestCost(t *testing.T) {
 		"IdleServerWritesOnlyProbes":    testIdleServer,
 		"GetAvoidsScans":                testScans,
 		"CommandsCostOneVPC":            testCommands,
+		"DrainTouchesOnlyChassis":       testDrain,
 		"DriftPassScansOnce":            testDriftPass,
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -36,6 +36,8 @@ type backend interface {
 	HistoryState(ctx context.Context, vpc string, number int) ([]*model.Resource, error)
 	Rollback(ctx context.Context, vpc string, o api.RollbackOptions, wait api.Wait) (*api.Result, error)
 	Confirm(ctx context.Context, vpc string) (*api.Unconfirmed, error)
+	Drain(ctx context.Context, chassis string, wait api.Wait) (*api.Result, error)
+	Undrain(ctx context.Context, chassis string, wait api.Wait) (*api.Result, error)
 	Reach(ctx context.Context, set *model.Set, o api.ReachOptions) (*api.ReachReport, error)
 	Exposure(ctx context.Context, set *model.Set, vpc string) (*api.ExposureReport, error)
 	Verify(ctx context.Context, set *model.Set, vpc string) (*api.VerifyReport, error)

@@ -24,9 +24,9 @@ func registerCompletion(cmd *cobra.Command, flag string, fn cobra.CompletionFunc
 	}
 }
 
-// listNames returns the sorted names of a kind's resources. It discards errors and warnings, which
+// listObjects returns a kind's resources. It discards errors and warnings, which
 // would garble the shell's prompt.
-func (a *app) listNames(cmd *cobra.Command, kind model.Kind, vpc string) []string {
+func (a *app) listObjects(cmd *cobra.Command, kind model.Kind, vpc string) []api.Object {
 	ctx := cmd.Context()
 	if ctx == nil {
 		ctx = context.Background()
@@ -43,8 +43,13 @@ func (a *app) listNames(cmd *cobra.Command, kind model.Kind, vpc string) []strin
 	if err != nil {
 		return nil
 	}
+	return objects
+}
+
+// listNames returns the sorted names of the listObjects.
+func (a *app) listNames(cmd *cobra.Command, kind model.Kind, vpc string) []string {
 	var names []string
-	for _, o := range objects {
+	for _, o := range a.listObjects(cmd, kind, vpc) {
 		names = append(names, o.Resource.Metadata.Name)
 	}
 	slices.Sort(names)

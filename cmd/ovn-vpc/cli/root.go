@@ -66,7 +66,8 @@ func (a *app) newRootCommand() *cobra.Command {
 		a.newPlanCommand(), a.newApplyCommand(), a.addChassisCommand(a.newGetCommand()), a.newDescribeCommand(), a.newWaitCommand(),
 		a.newEditCommand(), a.newDeleteCommand(), a.newExportCommand(), a.newACLCommand())
 	addHelpGroup(root, "Change Management Commands:",
-		a.newHistoryCommand(), a.newRollbackCommand(), a.newConfirmCommand(), a.newDriftCommand(), a.newDoctorCommand())
+		a.newHistoryCommand(), a.newRollbackCommand(), a.newConfirmCommand(), a.newDriftCommand(), a.newDoctorCommand(),
+		a.newDrainCommand(), a.newUndrainCommand())
 	addHelpGroup(root, "Traffic Analysis Commands:",
 		a.newReachCommand(), a.newExposureCommand(), a.newVerifyCommand(), a.newTraceCommand(), a.newExplainCommand())
 	addHelpGroup(root, "Service Commands:", a.newServeCommand(), a.newTokenCommand(), a.newAgentCommand(), a.newSandboxCommand())

@@ -15,10 +15,12 @@ import (
 // addForeignCommandNames makes the command names of kubectl, terraform and ovn-nbctl suggest their equivalents.
 func addForeignCommandNames(root *cobra.Command) {
 	names := map[string][]string{
-		"apply":  {"create", "patch", "replace"},
-		"delete": {"destroy", "remove", "rm"},
-		"doctor": {"status"},
-		"get":    {"list", "ls", "show"},
+		"apply":   {"create", "patch", "replace"},
+		"delete":  {"destroy", "remove", "rm"},
+		"doctor":  {"status"},
+		"drain":   {"cordon"},
+		"get":     {"list", "ls", "show"},
+		"undrain": {"uncordon"},
 	}
 	for _, cmd := range root.Commands() {
 		cmd.SuggestFor = append(cmd.SuggestFor, names[cmd.Name()]...)

@@ -24,7 +24,7 @@ func externalNetworkColumns() []column {
 		{"UPLINKS", false, typedCell(func(_ *spec, s *status) string { return summarizeUplinks(s.Uplinks) })},
 		{"POOLS", true, typedCell(func(s *spec, _ *status) string { return cmp.Or(formatList(s.Pools), "(all)") })},
 		{"UPSTREAM-ROUTERS", true, typedCell(func(s *spec, _ *status) string { return formatList(s.Gateways) })},
-		{"CHASSIS", true, typedCell(func(s *spec, _ *status) string { return strings.Join(s.Chassis, ",") })},
+		{"CHASSIS", true, typedCell(func(s *spec, st *status) string { return formatDrained(s.Chassis, st.Drains) })},
 		{"ROUTABLE-PREFIXES", true, typedCell(func(s *spec, _ *status) string { return formatList(s.RoutablePrefixes) })},
 		{"DISTRIBUTED-IPS", true, typedCell(func(s *spec, _ *status) string { return formatBool(s.DistributedFloatingIPs) })},
 		{"VPCS", true, typedCell(func(s *spec, _ *status) string { return cmp.Or(strings.Join(s.VPCs, ","), "*") })},
@@ -45,7 +45,7 @@ func gatewayColumns() []column {
 			}
 			return formatChassis(s.ActiveChassis, s.ChassisUnresponsive, s.ChassisUnverified)
 		})},
-		{"CHASSIS", true, typedCell(func(_ *spec, s *status) string { return strings.Join(s.Chassis, ",") })},
+		{"CHASSIS", true, typedCell(func(_ *spec, s *status) string { return formatDrained(s.Chassis, s.Drains) })},
 		{"STATE", true, typedCell(func(_ *spec, s *status) string { return string(s.State) })},
 		{"STANDBY", true, typedCell(func(_ *spec, s *status) string {
 			if s.HasStandby == nil {
@@ -96,6 +96,24 @@ func loadBalancerColumns() []column {
 		{"TIER", true, typedCell(func(s *spec, _ *status) string { return s.Tier })},
 		{"NETWORK", true, typedCell(func(s *spec, _ *status) string { return s.Network })},
 	}
+}
+
+// formatDrained returns a list of chassis with the reasons of their drains, such as "hv2,hv3 (maintenance)".
+func formatDrained(chassis []string, drains []model.Drain) string {
+	var parts []string
+	for _, name := range chassis {
+		var reasons []string
+		for _, d := range drains {
+			if d.Chassis == name {
+				reasons = append(reasons, string(d.Reason))
+			}
+		}
+		if len(reasons) > 0 {
+			name += " (" + strings.Join(reasons, ", ") + ")"
+		}
+		parts = append(parts, name)
+	}
+	return strings.Join(parts, ",")
 }
 
 func formatVLAN(id int) string {

@@ -21,6 +21,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/server/auth"
 	"github.com/ovn-vpc/ovn-vpc/server/console"
+	"github.com/ovn-vpc/ovn-vpc/server/internal/failover"
 	"github.com/ovn-vpc/ovn-vpc/server/internal/metrics"
 	"github.com/ovn-vpc/ovn-vpc/server/internal/reconcile"
 	"github.com/ovn-vpc/ovn-vpc/server/internal/throttle"
@@ -64,6 +65,7 @@ type Server struct {
 	hub           *watch.Hub
 	authenticator *auth.Authenticator
 	driftLoop     *reconcile.Loop
+	failoverLoop  *failover.Loop
 	probeInterval time.Duration
 	recorder      *metrics.Recorder
 	registry      *prometheus.Registry
@@ -108,6 +110,10 @@ func New(o Options) (*Server, error) {
 	if err := o.Metrics.Register(s.driftLoop); err != nil {
 		return nil, err
 	}
+	s.failoverLoop, err = failover.New(failover.Options{Engine: &e, Ready: hub.Ready, Metrics: o.Metrics, Log: o.Log})
+	if err != nil {
+		return nil, err
+	}
 	limiter, err := throttle.New(throttle.Options{Tenants: o.TenantLimits, Operators: o.OperatorLimits}, o.Metrics)
 	if err != nil {
 		return nil, err
@@ -125,19 +131,27 @@ func New(o Options) (*Server, error) {
 	return s, nil
 }
 
-// Run monitors the database, reloads the token file, checks for drift, probes the chassis and rolls back changes
-// that are not confirmed in time. It blocks until ctx is done and closes all watches before it returns.
+// Run monitors the database, reloads the token file, checks for drift, probes the chassis, reacts to failures and rolls back
+// changes that are not confirmed in time. It blocks until ctx is done and closes all watches before it returns.
 func (s *Server) Run(ctx context.Context) error {
 	go s.authenticator.Run(ctx)
 	go s.engine.RollBackExpired(ctx)
 	var checking sync.WaitGroup
 	checking.Go(func() { s.driftLoop.Run(ctx) })
+	if s.engine.SB != nil {
+		checking.Go(func() { s.failoverLoop.Run(ctx) })
+	}
 	if s.probeInterval > 0 && s.engine.SB != nil {
-		checking.Go(func() { s.engine.MonitorLiveness(ctx, s.probeInterval, s.recorder.Probed) })
+		checking.Go(func() { s.engine.MonitorLiveness(ctx, s.probeInterval, s.recordProbe) })
 	}
 	defer checking.Wait()
 	defer s.hub.Close()
 	return s.engine.Watch(ctx, s.hub)
+}
+
+func (s *Server) recordProbe(report engine.LivenessReport) {
+	s.recorder.Probed(report)
+	s.failoverLoop.Probed(report)
 }
 
 // ProbeHandler returns a handler that serves health checks, the version and metrics without

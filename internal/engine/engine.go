@@ -82,6 +82,8 @@ type Southbound interface {
 	ReadProgress(ctx context.Context, chassis ...string) (map[string]ovs.Progress, error)
 	ReadCfg(ctx context.Context) (nbCfg int, initialized bool, err error)
 	HasActiveNorthd(ctx context.Context) (bool, error)
+	RunMirror(ctx context.Context, m *ovs.Mirror) error
+	UpdateServiceMonitors(ctx context.Context, updates []ovs.MonitorUpdate) error
 }
 
 // New returns an engine for an installation.

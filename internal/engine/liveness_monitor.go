@@ -18,6 +18,8 @@ type LivenessReport struct {
 	Chassis map[api.Liveness]int
 	// Interval is the present time between probes. It is 0 if there is no chassis to probe.
 	Interval time.Duration
+	// Liveness has the details. It is nil after an error, and must not be modified.
+	Liveness *health.Liveness
 }
 
 // MonitorLiveness probes ovn-northd and the chassis until the context ends, so that the status of
@@ -52,7 +54,7 @@ func (m *livenessMonitor) runRound(ctx context.Context) (_ LivenessReport, pause
 		return LivenessReport{Northd: health.Northd{State: health.NorthdUnknown, Reason: err.Error()}, Interval: m.interval}, m.interval
 	}
 	m.logChanges(h)
-	report := LivenessReport{Northd: h.Northd, Chassis: map[api.Liveness]int{}}
+	report := LivenessReport{Northd: h.Northd, Chassis: map[api.Liveness]int{}, Liveness: h}
 	if len(h.Progress) == 0 {
 		return report, m.interval
 	}

@@ -72,15 +72,28 @@ type chassisPrivateRow struct {
 func (*chassisPrivateRow) Table() string { return "Chassis_Private" }
 
 type serviceMonitorRow struct {
-	baseRow
-	LogicalPort string  `ovsdb:"logical_port"`
-	IP          string  `ovsdb:"ip"`
-	Protocol    *string `ovsdb:"protocol"`
-	Port        int     `ovsdb:"port"`
-	Status      *string `ovsdb:"status"`
+	UUID        string            `ovsdb:"_uuid"`
+	LogicalPort string            `ovsdb:"logical_port"`
+	IP          string            `ovsdb:"ip"`
+	Protocol    *string           `ovsdb:"protocol"`
+	Port        int               `ovsdb:"port"`
+	Status      *string           `ovsdb:"status"`
+	ExternalIDs map[string]string `ovsdb:"external_ids"`
 }
 
-func (*serviceMonitorRow) Table() string { return "Service_Monitor" }
+func (*serviceMonitorRow) Table() string            { return "Service_Monitor" }
+func (r *serviceMonitorRow) ID() string             { return r.UUID }
+func (r *serviceMonitorRow) IDs() map[string]string { return r.ExternalIDs }
+
+type guestBindingRow struct {
+	UUID        string  `ovsdb:"_uuid"`
+	LogicalPort string  `ovsdb:"logical_port"`
+	Chassis     *string `ovsdb:"chassis"`
+}
+
+func (*guestBindingRow) Table() string          { return bindingTable }
+func (r *guestBindingRow) ID() string           { return r.UUID }
+func (*guestBindingRow) IDs() map[string]string { return nil }
 
 type encapRow struct {
 	baseRow

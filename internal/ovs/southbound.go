@@ -14,7 +14,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
-// Southbound reads the southbound database. The client's database must be nbdb.Southbound.
+// Southbound accesses the southbound database. The client's database must be nbdb.Southbound.
 type Southbound struct{ *nbdb.Client }
 
 // Binding describes where a logical port is bound. It identifies chassis by name.

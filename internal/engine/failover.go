@@ -1,0 +1,27 @@
+package engine
+
+import (
+	"context"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/health"
+	"github.com/ovn-vpc/ovn-vpc/internal/store"
+	"github.com/ovn-vpc/ovn-vpc/model"
+)
+
+// ReadLiveness returns the state of ovn-northd and all chassis. It relies on earlier probes, and neither writes nor waits.
+func (e *Engine) ReadLiveness(ctx context.Context) (*health.Liveness, error) {
+	return e.readLiveness(ctx)
+}
+
+// ListServices returns the load balancers and port forwards of all VPCs. It bypasses the Authorizer,
+// and reads all records unless the Cache is ready.
+func (e *Engine) ListServices(ctx context.Context) (services []*model.Service, err error) {
+	err = e.store().Read(ctx, store.Selection{All: true}, func(snap *store.Snapshot) error {
+		services = nil
+		for _, scope := range snap.Graph.Scopes() {
+			services = append(services, model.Services(snap.Graph, scope)...)
+		}
+		return nil
+	})
+	return services, err
+}

@@ -1,0 +1,210 @@
+package health
+
+import (
+	"slices"
+	"time"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+)
+
+// overwriteBackoff is the time before a status is set to offline again after ovn-controller has overwritten it.
+// On OVN 23.03 it does so at once if ovs-vswitchd has failed, and each attempt costs ovn-northd two recomputes.
+const overwriteBackoff = 5 * time.Minute
+
+// BackendAction is the reason for an update of a health check's status.
+type BackendAction string
+
+// The values of BackendAction.
+const (
+	ExcludeUnbound      BackendAction = "exclude-unbound"      // offline, because no chassis has bound the port
+	ExcludeUnresponsive BackendAction = "exclude-unresponsive" // offline, on the suspicion that the chassis has failed
+	RestoreSuspected    BackendAction = "restore"              // cleared, because the other backends cannot replace it
+	ReleaseSuspected    BackendAction = "release"              // unchanged, but no longer due to a suspicion
+)
+
+// BackendActions returns all values of BackendAction.
+func BackendActions() []BackendAction {
+	return []BackendAction{ExcludeUnbound, ExcludeUnresponsive, RestoreSuspected, ReleaseSuspected}
+}
+
+// BackendUpdate is one decision of a BackendFailover.
+type BackendUpdate struct {
+	ovs.MonitorUpdate
+	Action BackendAction
+}
+
+// BackendFailover decides the status of the health checks that OVN does not run. Only the chassis of
+// a backend probes it, so the status is missing if there is no chassis, and stale if the chassis has failed.
+// See docs/design/failover.md.
+type BackendFailover struct {
+	// Services are the load balancers of the installation. The monitors of others are left alone.
+	Services []*model.Service
+	Monitors []ovs.ServiceMonitor
+	// Liveness must cover all chassis.
+	Liveness *Liveness
+	Missed   MissedProbes
+	Now      time.Time
+}
+
+// MayNeedUpdate reports whether a BackendFailover could update any of the monitors. If not, its
+// other inputs need not be read.
+func MayNeedUpdate(monitors []ovs.ServiceMonitor, missed MissedProbes) bool {
+	return slices.ContainsFunc(monitors, func(m ovs.ServiceMonitor) bool {
+		lacksProber := m.Chassis == ovs.NoChassis || missed[m.Chassis].isRepeated
+		return m.IsSuspected() || lacksProber && m.Status.GetsConnections()
+	})
+}
+
+// Decide returns the updates, in the order of the monitors. It never sets a status to online.
+func (f BackendFailover) Decide() (updates []BackendUpdate) {
+	replaceable := f.findReplaceable()
+	// The remaining backends could not carry the load, and the cause is more likely the control plane.
+	isWidespread := f.areMostUnresponsive()
+	for _, m := range f.Monitors {
+		others, isOurs := replaceable[m.Probe]
+		if !isOurs {
+			continue
+		}
+		if isWidespread {
+			others = noReplacement
+		}
+		if update, isNeeded := f.decideMonitor(m, others); isNeeded {
+			update.Monitor = m
+			updates = append(updates, update)
+		}
+	}
+	return updates
+}
+
+func (f BackendFailover) decideMonitor(m ovs.ServiceMonitor, others replacement) (_ BackendUpdate, isNeeded bool) {
+	set := func(action BackendAction, status ovs.MonitorStatus) (BackendUpdate, bool) {
+		return BackendUpdate{Action: action, MonitorUpdate: ovs.MonitorUpdate{Status: status}}, true
+	}
+	liveness := f.Liveness.Of(m.Chassis)
+	switch {
+	case m.Chassis == ovs.NoChassis && m.Status.GetsConnections():
+		// This is no suspicion: packets cannot reach the port. It thus applies to the last backend too.
+		return set(ExcludeUnbound, ovs.MonitorOffline)
+	case m.Chassis == ovs.NoChassis && m.IsSuspected():
+		return set(ReleaseSuspected, m.Status)
+	case f.Liveness.Northd.State != NorthdResponsive:
+		// The chassis cannot be probed, and a change would have no effect.
+	case liveness == api.LivenessAlive && m.IsSuspected():
+		// ovn-controller corrects the status as soon as it has a result.
+		return set(ReleaseSuspected, m.Status)
+	case liveness != api.LivenessUnresponsive:
+	case others == noReplacement && m.IsSuspected() && m.Status == ovs.MonitorOffline:
+		return set(RestoreSuspected, ovs.MonitorUnprobed)
+	case others == aliveReplacement && f.mayExclude(m):
+		update := ovs.MonitorUpdate{Status: ovs.MonitorOffline, SuspectedAt: f.Now}
+		return BackendUpdate{Action: ExcludeUnresponsive, MonitorUpdate: update}, true
+	}
+	return BackendUpdate{}, false
+}
+
+func (f BackendFailover) mayExclude(m ovs.ServiceMonitor) bool {
+	// A time in the future counts like one in the past, so that a wrong clock does not prolong the wait.
+	isBackingOff := m.IsSuspected() && f.Now.Sub(m.SuspectedAt).Abs() < overwriteBackoff
+	return m.Status.GetsConnections() && f.Missed.confirm(f.Liveness, m.Chassis) && !isBackingOff
+}
+
+func (f BackendFailover) areMostUnresponsive() bool {
+	unresponsive := 0
+	for chassis := range f.Liveness.Progress {
+		if f.Liveness.Of(chassis) == api.LivenessUnresponsive {
+			unresponsive++
+		}
+	}
+	return 2*unresponsive > len(f.Liveness.Progress)
+}
+
+// replacement describes the best online backend of a listener. A higher value is better.
+type replacement int
+
+const (
+	noReplacement replacement = iota
+	// laggingReplacement neither causes nor undoes an exclusion, because each probe makes all chassis lag briefly.
+	laggingReplacement
+	aliveReplacement
+)
+
+// findReplaceable has an entry for each probe of the services. Listeners can share a probe, and then the worst of them counts.
+func (f BackendFailover) findReplaceable() map[model.Probe]replacement {
+	online := map[model.Probe]replacement{}
+	for _, m := range f.Monitors {
+		if m.Status != ovs.MonitorOnline {
+			continue
+		}
+		switch f.Liveness.Of(m.Chassis) {
+		case api.LivenessAlive:
+			online[m.Probe] = aliveReplacement
+		case api.LivenessLagging:
+			online[m.Probe] = laggingReplacement
+		}
+	}
+	replaceable := map[model.Probe]replacement{}
+	for _, probes := range listProbesByListener(f.Services) {
+		best := noReplacement
+		for _, probe := range probes {
+			best = max(best, online[probe])
+		}
+		for _, probe := range probes {
+			if previous, isShared := replaceable[probe]; !isShared || best < previous {
+				replaceable[probe] = best
+			}
+		}
+	}
+	return replaceable
+}
+
+// listProbesByListener returns the probes of each listener that has a health check.
+func listProbesByListener(services []*model.Service) (listeners [][]model.Probe) {
+	for _, service := range services {
+		if service.HealthCheck == nil {
+			continue
+		}
+		backends := service.EnabledBackends()
+		for _, listener := range service.Listeners {
+			var probes []model.Probe
+			for _, backend := range backends {
+				probes = append(probes, ProbeOf(backend, listener))
+			}
+			listeners = append(listeners, probes)
+		}
+	}
+	return listeners
+}
+
+// MissedProbes has an entry for each chassis that the latest round of probes found unresponsive.
+// One missed probe means little: ovn-controller may be restarting or reconnecting.
+type MissedProbes map[string]missedProbe
+
+type missedProbe struct {
+	appliedCfg int  // the nb_cfg at which the chassis has stopped
+	firstCfg   int  // the nb_cfg of the round that noticed it
+	isRepeated bool // a round with a later nb_cfg has found no progress
+}
+
+// After returns the entries that follow a round of probes with the given result.
+func (m MissedProbes) After(round *Liveness) MissedProbes {
+	next := MissedProbes{}
+	for chassis, applied := range round.Progress {
+		if round.Of(chassis) != api.LivenessUnresponsive {
+			continue
+		}
+		missed, isKnown := m[chassis]
+		if !isKnown || missed.appliedCfg != applied.NBCfg {
+			missed = missedProbe{appliedCfg: applied.NBCfg, firstCfg: round.Global.SbCfg}
+		}
+		missed.isRepeated = round.Global.SbCfg > missed.firstCfg
+		next[chassis] = missed
+	}
+	return next
+}
+
+// confirm reports whether a chassis has missed two probes, and has made no progress since.
+func (m MissedProbes) confirm(present *Liveness, chassis string) bool {
+	return m[chassis].isRepeated && m[chassis].appliedCfg == present.Progress[chassis].NBCfg
+}

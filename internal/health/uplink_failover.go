@@ -1,0 +1,65 @@
+package health
+
+import (
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+)
+
+// uplinkRank orders uplinks from best to worst.
+type uplinkRank int
+
+const (
+	rankWorking uplinkRank = iota // or not checked
+	// rankNoAnswer is better than rankDisconnected, because the router may only ignore the agent's probes.
+	rankNoAnswer
+	rankDisconnected
+)
+
+func rankUplink(uplink model.UplinkStatus) uplinkRank {
+	switch uplink.Cause {
+	case model.UplinkNoMapping, model.UplinkNoCarrier:
+		return rankDisconnected
+	case model.UplinkNoAnswer:
+		return rankNoAnswer
+	}
+	return rankWorking
+}
+
+// HasFailedUplink reports whether any uplink of an ExternalNetwork is down. That does not depend on
+// s.Liveness, and if none is down, neither does ChooseFailedUplinks.
+func (s *Snapshot) HasFailedUplink(network *model.Resource) bool {
+	return slices.ContainsFunc(s.Uplinks(network), func(uplink model.UplinkStatus) bool { return uplink.State == model.PathDown })
+}
+
+// ChooseFailedUplinks returns the sorted chassis that the gateways of an ExternalNetwork should avoid: those
+// whose uplink is worse than the best one that a gateway could use. present is the sorted result of the last
+// decision. It stays if no move would help, because every move breaks connections.
+func (s *Snapshot) ChooseFailedUplinks(network *model.Resource, present []string) []string {
+	uplinks := s.Uplinks(network)
+	var usable []uplinkRank
+	for _, uplink := range uplinks {
+		if uplink.Cause != model.UplinkUnregistered && s.Liveness.Of(uplink.Chassis) != api.LivenessUnresponsive {
+			usable = append(usable, rankUplink(uplink))
+		}
+	}
+	if len(usable) == 0 {
+		return present
+	}
+	best := slices.Min(usable)
+	if allFailedEqually := best != rankWorking && slices.Max(usable) == best; allFailedEqually {
+		return present
+	}
+
+	var failed []string
+	for _, uplink := range uplinks {
+		// A restart of ovn-controller deletes the Chassis row, and its report returns with the new row.
+		staysFailed := uplink.Cause == model.UplinkUnregistered && slices.Contains(present, uplink.Chassis)
+		if staysFailed || rankUplink(uplink) > best {
+			failed = append(failed, uplink.Chassis)
+		}
+	}
+	slices.Sort(failed)
+	return failed
+}

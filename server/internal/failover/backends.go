@@ -1,0 +1,82 @@
+package failover
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/auditlog"
+	"github.com/ovn-vpc/ovn-vpc/internal/health"
+	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+)
+
+const (
+	// maxUpdates limits a transaction to a size that a cluster handles well. Its commit starts the next round.
+	maxUpdates = 1000
+	// maxLogged limits the updates of a transaction that the log names.
+	maxLogged = 100
+)
+
+// reactToBackends sets the status of the health checks that no chassis runs. It uses one
+// transaction, because each makes ovn-northd recompute everything.
+func (l *Loop) reactToBackends(ctx context.Context, state *ovs.MirrorState) error {
+	updates, err := l.decideBackends(ctx, state.Monitors)
+	if err != nil || len(updates) == 0 {
+		return err
+	}
+	updates = updates[:min(len(updates), maxUpdates)]
+	var writes []ovs.MonitorUpdate
+	for _, u := range updates {
+		writes = append(writes, u.MonitorUpdate)
+	}
+	err = l.opts.Engine.SB.UpdateServiceMonitors(ctx, writes)
+	if errors.As(err, new(*nbdb.ConflictError)) {
+		return nil // the concurrent change starts the next round
+	}
+	if rejected, ok := errors.AsType[*nbdb.RejectedError](err); ok {
+		// The details name a row, so they would change from round to round and fill the log.
+		return fmt.Errorf("the southbound database rejects writes to Service_Monitor (%s), so backends that cannot serve still get connections: "+
+			"give --sb a connection that is not read-only and has no RBAC role", rejected.Kind)
+	}
+	if err != nil {
+		return err
+	}
+	l.recordBackendUpdates(updates)
+	return nil
+}
+
+func (l *Loop) decideBackends(ctx context.Context, monitors []ovs.ServiceMonitor) ([]health.BackendUpdate, error) {
+	l.mu.Lock()
+	f := health.BackendFailover{Monitors: monitors, Missed: l.missed, Now: time.Now()}
+	l.mu.Unlock()
+	if !health.MayNeedUpdate(f.Monitors, f.Missed) {
+		return nil, nil
+	}
+	var err error
+	if f.Services, err = l.opts.Engine.ListServices(ctx); err != nil {
+		return nil, err
+	}
+	// The results of the last probe would not do: servers with older and newer ones would undo each other's writes.
+	if f.Liveness, err = l.opts.Engine.ReadLiveness(ctx); err != nil {
+		return nil, err
+	}
+	return f.Decide(), nil
+}
+
+// recordBackendUpdates counts committed updates, and adds them to the audit trail.
+func (l *Loop) recordBackendUpdates(updates []health.BackendUpdate) {
+	var changes []string
+	for _, u := range updates {
+		l.metrics.backendActions.WithLabelValues(string(u.Action)).Inc()
+		if probe := u.Monitor.Probe; len(changes) < maxLogged {
+			changes = append(changes, fmt.Sprintf("%s %s %s/%d", u.Action, probe.InterfaceID, probe.Protocol, probe.Port))
+		}
+	}
+	attrs := []any{"reason", "backend", "outcome", string(auditlog.Committed), "changes", changes}
+	if omitted := len(updates) - len(changes); omitted > 0 {
+		attrs = append(attrs, "omitted", omitted)
+	}
+	l.opts.Log.Info("automatic write", attrs...)
+}

@@ -71,7 +71,7 @@ func (w Write) Outcome() Outcome {
 func (w Write) Attrs() []any {
 	attrs := []any{"outcome", string(w.Outcome())}
 	changes := w.listChanges()
-	var shown changeList
+	var shown ChangeList
 	for _, c := range changes[:min(len(changes), maxChanges)] {
 		shown = append(shown, Truncate(c.String())) // the names in a saved plan are not validated
 	}
@@ -104,10 +104,10 @@ func (w Write) listChanges() []api.ResourceChange {
 	return slices.Concat(structure, runtime)
 }
 
-// changeList is an array in a JSON log, and separated by commas in a text log.
-type changeList []string
+// ChangeList is an array in a JSON log, and separated by commas in a text log.
+type ChangeList []string
 
-func (l changeList) String() string { return strings.Join(l, ", ") }
+func (l ChangeList) String() string { return strings.Join(l, ", ") }
 
 // Truncate shortens a text whose length a client controls. The log's handler escapes its characters.
 func Truncate(text string) string {

@@ -140,6 +140,16 @@ groups:
           summary: The OVN rows of {{ or $labels.vpc "the shared resources" }} are repaired again and again.
           description: Another tool, or a server of another version, keeps changing them. Search the server log for "drift finding".
 
+  - name: ovn-vpc-failover
+    rules:
+      - alert: OVNVPCFailoverFailing
+        expr: ovn_vpc_failover_failing == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Server {{ $labels.instance }} cannot react to failures (step {{ $labels.step }}).
+          description: Failed uplinks or backends may keep their traffic. Search its log for "failover failed".
+
   - name: ovn-vpc-capacity
     rules:
       - alert: OVNVPCDatapathsNearLimit

@@ -228,6 +228,20 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'ovn_vpc_failover_failing{job="ovn-vpc-server", instance="a", step="backends"}', values: 0x4 1x60}
+      - {series: 'ovn_vpc_failover_failing{job="ovn-vpc-server", instance="a", step="monitor"}', values: 0 1 0x60}
+    alert_rule_test:
+      - {alertname: OVNVPCFailoverFailing, eval_time: 9m}
+      - alertname: OVNVPCFailoverFailing
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {job: ovn-vpc-server, instance: a, step: backends, severity: warning}
+            exp_annotations:
+              summary: Server a cannot react to failures (step backends).
+              description: Failed uplinks or backends may keep their traffic. Search its log for "failover failed".
+
+  - interval: 1m
+    input_series:
       - {series: 'ovn_vpc_northd_state{job="ovn-vpc-server", instance="a", state="busy"}', values: 1x9 0x60}
       - {series: 'ovn_vpc_northd_state{job="ovn-vpc-server", instance="a", state="failed"}', values: 0x9 1x60}
       - {series: 'ovn_vpc_northd_state{job="ovn-vpc-server", instance="b", state="failed"}', values: 0x70}

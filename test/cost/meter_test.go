@@ -68,6 +68,10 @@ func (m *cloudMeter) start(t *testing.T, path, specs string) {
 
 func (m *cloudMeter) startServer() {
 	m.server = m.fixture.Serve()
+	require.Eventually(m.t, func() bool { // the server's first read of the southbound database belongs to no command
+		metrics, err := m.server.Process.Metrics(m.t.Context())
+		return err == nil && metrics["ovn_vpc_failover_connected"] == 1
+	}, stepTimeout, 20*time.Millisecond)
 	target, err := url.Parse(m.server.Process.URL())
 	require.NoError(m.t, err)
 	front := httptest.NewServer(&httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {

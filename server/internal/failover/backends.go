@@ -67,12 +67,13 @@ func (l *Loop) decideBackends(ctx context.Context, monitors []ovs.ServiceMonitor
 
 // recordBackendUpdates counts committed updates, and adds them to the audit trail.
 func (l *Loop) recordBackendUpdates(updates []health.BackendUpdate) {
-	var changes []string
 	for _, u := range updates {
 		l.metrics.backendActions.WithLabelValues(string(u.Action)).Inc()
-		if probe := u.Monitor.Probe; len(changes) < maxLogged {
-			changes = append(changes, fmt.Sprintf("%s %s %s/%d", u.Action, probe.InterfaceID, probe.Protocol, probe.Port))
-		}
+	}
+	var changes auditlog.ChangeList
+	for _, u := range updates[:min(len(updates), maxLogged)] {
+		probe := u.Monitor.Probe
+		changes = append(changes, fmt.Sprintf("%s %s %s %s/%d", u.Action, probe.InterfaceID, probe.Address, probe.Protocol, probe.Port))
 	}
 	attrs := []any{"reason", "backend", "outcome", string(auditlog.Committed), "changes", changes}
 	if omitted := len(updates) - len(changes); omitted > 0 {

@@ -39,7 +39,7 @@ const specs = `
 ---
 {apiVersion: ovn-vpc/v1, kind: Attachment, metadata: {name: a, vpc: v}, spec: {tier: t}}
 ---
-{apiVersion: ovn-vpc/v1, kind: Attachment, metadata: {name: b, vpc: v}, spec: {tier: t}}
+{apiVersion: ovn-vpc/v1, kind: Attachment, metadata: {name: b, vpc: v}, spec: {tier: t, addresses: [10.1.1.12]}}
 ---
 {apiVersion: ovn-vpc/v1, kind: LoadBalancer, metadata: {name: www, vpc: v},
   spec: {scheme: internal, tier: t, listeners: [{port: 80}], backends: [a, b], healthCheck: {}}}
@@ -256,7 +256,7 @@ func TestUnboundBackendsGoOffline(t *testing.T) {
 	f.sbctl("chassis-del hv2")
 	f.eventually(func(c *assert.CollectT) {
 		assert.Equal(c, "offline", f.readMonitor("b"))
-		assert.Contains(c, l.log.String(), `reason=backend outcome=committed changes="[exclude-unbound v/b tcp/80]"`)
+		assert.Contains(c, l.log.String(), `reason=backend outcome=committed changes="exclude-unbound v/b 10.1.1.12 tcp/80"`)
 		assert.Contains(c, l.log.String(), `msg="failover recovered" step=monitor`)
 	})
 }

@@ -94,21 +94,27 @@ func DescribeMove(from, to string) string {
 	return fmt.Sprintf("moves from chassis %q to %q, which breaks its SNAT connections and can break those of its services", from, to)
 }
 
-// warnAboutMove warns if the change gives an existing gateway another first chassis.
+// warnAboutMove warns if a change of its chassis interrupts an existing gateway.
 func (g gatewayValidator) warnAboutMove() {
 	gateway := g.v.Previous(g.Gateway.ID())
 	network := g.v.Previous(g.network.ID())
-	if gateway == nil || network == nil || !isValid(g.network, "spec") {
+	if gateway == nil || network == nil {
 		return
 	}
-	from := NetworkChassisOf(network).OrderFor(gateway)[0]
-	to := g.Chassis()[0]
+	cause := fieldRef{g.Gateway, "spec.chassis"}
+	subject := "the gateway"
+	if slices.Equal(gateway.Spec.(*GatewaySpec).Chassis, g.Spec.Chassis) {
+		cause = fieldRef{g.network, "spec.chassis"}
+		subject = g.Gateway.ID().String()
+	}
 	const fix = "make the change when an interruption is acceptable"
+	before := NetworkChassisOf(network).OrderFor(gateway)
+	after := g.Chassis()
 	switch {
-	case from == to:
-	case slices.Equal(gateway.Spec.(*GatewaySpec).Chassis, g.Spec.Chassis):
-		g.v.warn(fieldRef{g.network, "spec.chassis"}, fmt.Sprintf("%s %s", g.Gateway.ID(), DescribeMove(from, to)), fix)
-	default:
-		g.v.warn(fieldRef{g.Gateway, "spec.chassis"}, "the gateway "+DescribeMove(from, to), fix)
+	case before[0] != after[0]:
+		g.v.warn(cause, subject+" "+DescribeMove(before[0], after[0]), fix)
+	case len(before) == 1 && len(after) > 1:
+		// In a group of several chassis, ovn-controller releases the gateway while it has no BFD session.
+		g.v.warn(cause, "a gateway that gets its first standby chassis can pause for about 2 seconds", fix)
 	}
 }

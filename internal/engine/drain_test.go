@@ -355,6 +355,9 @@ func TestPlanNamesTheGatewaysThatMove(t *testing.T) {
 		`Gateway shop/g: spec.chassis: the gateway moves from chassis "b" to "c"`)
 	require.Empty(t, f.plan(gateway("g", "chassis: [b, c]")).Diagnostics)
 
+	f.apply(gateway("g", "chassis: [b]"))
+	require.Contains(t, f.plan(gateway("g", "chassis: [b, c]")).Diagnostics.String(), "gets its first standby chassis can pause")
+
 	found, err := f.Validate(f.ctx, load(publicOn("a, b, c, d, e")+manyGateways(0, 9)))
 	require.NoError(t, err)
 	require.Empty(t, found)

@@ -21,5 +21,6 @@ func (c *Client) Undrain(ctx context.Context, chassis string, wait api.Wait) (*a
 }
 
 func (c *Client) changeDrain(ctx context.Context, path, chassis string, wait api.Wait) (*api.Result, error) {
-	return c.sendWrite(ctx, request{method: http.MethodPost, path: path, query: url.Values{"chassis": {chassis}}, wait: wait, idempotent: true})
+	query := url.Values{"chassis": {chassis}}
+	return c.sendWrite(ctx, request{method: http.MethodPost, path: path, query: query, wait: wait, idempotent: true})
 }

@@ -1,6 +1,9 @@
 package translate
 
 import (
+	"slices"
+	"strings"
+
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
@@ -36,4 +39,11 @@ func (b *builder) addExternalNetwork(spec *model.ExternalNetworkSpec) {
 	}
 	b.addRow(sw)
 	b.addPortToSwitch(sw.UUID, key+"/localnet", port)
+
+	var routers []string
+	for _, router := range spec.Gateways {
+		routers = append(routers, router.String())
+	}
+	port.ExternalIDs[KeyRouters] = strings.Join(routers, ",")
+	port.ExternalIDs[KeyChassis] = strings.Join(slices.Sorted(slices.Values(spec.Chassis)), ",")
 }

@@ -32,6 +32,13 @@ const (
 	KeyNet    = nbdb.KeyPrefix + "net"    // a GuestNet
 )
 
+// The external_ids of a localnet port, from which an agent learns how to check the uplink. Both
+// values are comma-separated lists.
+const (
+	KeyRouters = nbdb.KeyPrefix + "routers" // the addresses of the upstream routers
+	KeyChassis = nbdb.KeyPrefix + "chassis" // the chassis that can host gateways
+)
+
 // RowUUID returns the name-based UUID (RFC 9562, version 5) of an owner's row.
 func RowUUID(owner, table, key string) string {
 	namespace := uuid.MustParse("3f0f3c0c-6b0d-5d55-9c3c-3b8d5f0a7e51")

@@ -181,3 +181,31 @@ func TestInterfaceChangesAreGuarded(t *testing.T) {
 	require.Equal(t, Bridge{ExternalIDs: pairs{"x": "1", "y": "1"}}, must(o.ReadVSwitch(ctx)).Bridges["br"])
 	require.Nil(t, must(o.ReadInterfaceIDs(ctx, i.UUID)))
 }
+
+func TestReplaceSettingIsGuarded(t *testing.T) {
+	c, _, transact := startServer(t, nbdb.OpenVSwitch, "openvswitch/vswitch.ovsschema")
+	transact(insertRow("Open_vSwitch", "o", `"external_ids":["map",[["other","stays"]]]`))
+	o, ctx := OpenVSwitch{c}, t.Context()
+	require.ErrorAs(t, o.ReplaceSetting(ctx, "k", "deleted", "1"), new(*nbdb.ConflictError))
+	require.NoError(t, o.ReplaceSetting(ctx, "k", "", "1"))
+	require.ErrorAs(t, o.ReplaceSetting(ctx, "k", "", "2"), new(*nbdb.ConflictError))
+	require.ErrorAs(t, o.ReplaceSetting(ctx, "k", "0", "2"), new(*nbdb.ConflictError))
+	require.Equal(t, pairs{"other": "stays", "k": "1"}, must(o.ReadSettings(ctx)))
+	require.NoError(t, o.ReplaceSetting(ctx, "k", "1", ""))
+	require.Equal(t, pairs{"other": "stays"}, must(o.ReadSettings(ctx)))
+}
+
+func TestReadBridgeReturnsMembersOfBonds(t *testing.T) {
+	c, _, transact := startServer(t, nbdb.OpenVSwitch, "openvswitch/vswitch.ovsschema")
+	transact(insertRow("Interface", "i0", `"name":"eth0","link_state":"up"`),
+		insertRow("Interface", "i1", `"name":"eth1","link_state":"down"`),
+		insertRow("Interface", "i2", `"name":"missing","ofport":-1`),
+		insertRow("Port", "p", `"name":"bond","interfaces":["set",[["named-uuid","i0"],["named-uuid","i1"],["named-uuid","i2"]]]`),
+		insertRow("Bridge", "b", `"name":"br","ports":["named-uuid","p"]`), insertRow("Open_vSwitch", "o", `"bridges":["named-uuid","b"]`))
+	linkUp := map[string]bool{}
+	for _, i := range must(OpenVSwitch{c}.ReadBridge(t.Context(), "br")).Interfaces {
+		linkUp[i.Name] = i.LinkUp
+	}
+	require.Equal(t, map[string]bool{"eth0": true, "eth1": false, "missing": false}, linkUp)
+	require.Nil(t, must(OpenVSwitch{c}.ReadBridge(t.Context(), "none")))
+}

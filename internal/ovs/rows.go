@@ -6,6 +6,7 @@ package ovs
 
 const (
 	bindingTable   = "Port_Binding"
+	vswitchTable   = "Open_vSwitch"
 	bridgeTable    = "Bridge"
 	portTable      = "Port"
 	interfaceTable = "Interface"
@@ -42,6 +43,17 @@ type requestRow struct {
 func (*requestRow) Table() string            { return bindingTable }
 func (r *requestRow) ID() string             { return r.UUID }
 func (r *requestRow) IDs() map[string]string { return r.ExternalIDs }
+
+type localnetRow struct {
+	UUID        string            `ovsdb:"_uuid"`
+	Tag         *int              `ovsdb:"tag"`
+	Options     map[string]string `ovsdb:"options"`
+	ExternalIDs map[string]string `ovsdb:"external_ids"`
+}
+
+func (*localnetRow) Table() string            { return bindingTable }
+func (r *localnetRow) ID() string             { return r.UUID }
+func (r *localnetRow) IDs() map[string]string { return r.ExternalIDs }
 
 type chassisRow struct {
 	UUID        string            `ovsdb:"_uuid"`
@@ -108,7 +120,7 @@ type vswitchRow struct {
 	ExternalIDs map[string]string `ovsdb:"external_ids"`
 }
 
-func (*vswitchRow) Table() string { return "Open_vSwitch" }
+func (*vswitchRow) Table() string { return vswitchTable }
 
 type bridgeRow struct {
 	baseRow
@@ -133,6 +145,7 @@ type interfaceRow struct {
 	Type        string            `ovsdb:"type"`
 	OFPort      *int              `ovsdb:"ofport"`
 	Error       *string           `ovsdb:"error"`
+	LinkState   *string           `ovsdb:"link_state"`
 	ExternalIDs map[string]string `ovsdb:"external_ids"`
 }
 

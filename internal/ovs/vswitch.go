@@ -36,6 +36,7 @@ type Interface struct {
 	ExternalIDs map[string]string
 	OFPort      int    // 0 until ovs-vswitchd opens the interface; negative if that failed
 	Error       string // the reason for the failure
+	LinkUp      bool   // whether the interface is open and has carrier
 }
 
 // ReadVSwitch returns a consistent snapshot.
@@ -45,25 +46,106 @@ func (o OpenVSwitch) ReadVSwitch(ctx context.Context) (*VSwitch, error) {
 	if err != nil {
 		return nil, err
 	}
+	root, err := findRoot(state)
+	if err != nil {
+		return nil, err
+	}
+	v := &VSwitch{ExternalIDs: root.ExternalIDs, Bridges: map[string]Bridge{}}
+	for _, b := range nbdb.All[*bridgeRow](state) {
+		v.Bridges[b.Name] = buildBridge(b, state)
+	}
+	return v, nil
+}
+
+func findRoot(state *nbdb.State) (*vswitchRow, error) {
 	roots := nbdb.All[*vswitchRow](state)
 	if len(roots) != 1 {
 		return nil, fmt.Errorf("table Open_vSwitch has %d rows instead of one: Open vSwitch is not initialized", len(roots))
 	}
-	v := &VSwitch{ExternalIDs: roots[0].ExternalIDs, Bridges: map[string]Bridge{}}
-	for _, b := range nbdb.All[*bridgeRow](state) {
-		bridge := Bridge{Datapath: b.Datapath, ExternalIDs: b.ExternalIDs}
-		for _, port := range b.Ports {
-			for _, id := range nbdb.Lookup[*portRow](state, port).Interfaces {
-				row := nbdb.Lookup[*interfaceRow](state, id)
-				bridge.Interfaces = append(bridge.Interfaces, Interface{
-					UUID: id, Port: port, Name: row.Name, Type: row.Type, ExternalIDs: row.ExternalIDs,
-					OFPort: valueOrZero(row.OFPort), Error: valueOrZero(row.Error),
-				})
+	return roots[0], nil
+}
+
+// buildBridge omits the ports and interfaces that state lacks.
+func buildBridge(b *bridgeRow, state *nbdb.State) Bridge {
+	bridge := Bridge{Datapath: b.Datapath, ExternalIDs: b.ExternalIDs}
+	for _, port := range b.Ports {
+		for _, id := range valueOrZero(nbdb.Lookup[*portRow](state, port)).Interfaces {
+			row := nbdb.Lookup[*interfaceRow](state, id)
+			if row == nil {
+				continue
 			}
+			bridge.Interfaces = append(bridge.Interfaces, Interface{
+				UUID: id, Port: port, Name: row.Name, Type: row.Type, ExternalIDs: row.ExternalIDs,
+				OFPort: valueOrZero(row.OFPort), Error: valueOrZero(row.Error), LinkUp: valueOrZero(row.LinkState) == "up",
+			})
 		}
-		v.Bridges[b.Name] = bridge
 	}
-	return v, nil
+	return bridge
+}
+
+// ReadBridge returns a bridge, or nil if it does not exist. Unlike ReadVSwitch, it reads nothing of
+// other bridges. It may omit a port that is removed during the call.
+func (o OpenVSwitch) ReadBridge(ctx context.Context, name string) (*Bridge, error) {
+	bridges, err := o.Select(ctx, nbdb.Query{Model: &bridgeRow{}, Where: map[string]any{"name": name}})
+	if err != nil || len(bridges[0]) == 0 {
+		return nil, err
+	}
+	row := bridges[0][0].(*bridgeRow)
+
+	var queries []nbdb.Query
+	for _, id := range row.Ports {
+		queries = append(queries, nbdb.Query{Model: &portRow{}, UUID: id})
+	}
+	ports, err := nbdb.Read(ctx, o, queries...)
+	if err != nil {
+		return nil, err
+	}
+	for _, port := range nbdb.All[*portRow](ports) {
+		for _, id := range port.Interfaces {
+			queries = append(queries, nbdb.Query{Model: &interfaceRow{}, UUID: id})
+		}
+	}
+	state, err := nbdb.Read(ctx, o, queries...)
+	if err != nil {
+		return nil, err
+	}
+	return new(buildBridge(row, state)), nil
+}
+
+// ReadSettings returns the global settings, which are also in VSwitch.ExternalIDs.
+func (o OpenVSwitch) ReadSettings(ctx context.Context) (map[string]string, error) {
+	root, err := o.readRoot(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return root.ExternalIDs, nil
+}
+
+// ReplaceSetting changes a global setting. An empty value stands for a missing key. It returns an
+// nbdb.ConflictError unless the setting has the old value.
+func (o OpenVSwitch) ReplaceSetting(ctx context.Context, key, old, value string) error {
+	root, err := o.readRoot(ctx)
+	if err != nil {
+		return err
+	}
+	guard := txn.Guard{Table: vswitchTable, Row: root.UUID, Name: "external_ids:" + key}
+	if old == "" {
+		guard.Defaults = map[string]string{key: old}
+	} else {
+		guard.Includes = map[string]string{key: old}
+	}
+	return o.commit(ctx, txn.Transaction{
+		Guards:  []txn.Guard{guard},
+		Entries: buildEntries(vswitchTable, root.UUID, map[string]string{key: value}),
+	})
+}
+
+func (o OpenVSwitch) readRoot(ctx context.Context) (*vswitchRow, error) {
+	state, err := nbdb.Read(ctx, o, nbdb.Query{Model: &vswitchRow{}})
+	if err != nil {
+		return nil, err
+	}
+	return findRoot(state)
 }
 
 // ReadInterfaceIDs returns the external_ids of an interface, or nil if it does not exist.
@@ -81,6 +163,7 @@ type NewInterface struct {
 	Type        string
 	MAC         string // for type internal; "" lets Open vSwitch choose
 	MTU         int    // for type internal, in bytes; 0 lets Open vSwitch choose
+	VLAN        *int   // the VLAN of an access port, 0 for untagged frames; nil for a trunk
 	ExternalIDs map[string]string
 }
 
@@ -103,12 +186,15 @@ func (o OpenVSwitch) AddInterface(ctx context.Context, bridge string, i NewInter
 		columns = append(columns, txn.ColumnChange{Column: "mtu_request", New: i.MTU})
 	}
 	id, port := uuid.NewString(), uuid.NewString()
+	portColumns := []txn.ColumnChange{name, {Column: "interfaces", New: []string{id}}}
+	if i.VLAN != nil {
+		portColumns = append(portColumns, txn.ColumnChange{Column: "tag", New: *i.VLAN})
+	}
 	return o.commit(ctx, txn.Transaction{
 		Guards: []txn.Guard{{Table: bridgeTable, Row: bridges[bridge], Name: bridge}},
 		Rows: []txn.RowChange{
 			{Op: txn.Insert, Table: interfaceTable, UUID: id, Name: i.Name, Columns: columns},
-			{Op: txn.Insert, Table: portTable, UUID: port, Name: i.Name,
-				Columns: []txn.ColumnChange{name, {Column: "interfaces", New: []string{id}}}},
+			{Op: txn.Insert, Table: portTable, UUID: port, Name: i.Name, Columns: portColumns},
 		},
 		Edges: []txn.EdgeChange{{Table: bridgeTable, From: bridges[bridge], Column: "ports", Add: []string{port}}},
 	})

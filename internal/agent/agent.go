@@ -1,10 +1,10 @@
-// Package agent creates the network interfaces of attachments on a hypervisor. It monitors the
-// southbound database for ports that request its chassis, and plugs those that have spec.plug into
-// Open vSwitch.
+// Package agent runs the services of a hypervisor. It monitors the southbound database for ports
+// that request its chassis, and plugs those that have spec.plug into Open vSwitch. Independently of
+// that, it runs the checks of package uplink.
 //
 // The agent has no state files. It labels everything it creates, using external_ids in Open vSwitch
 // and link aliases in the kernel, and finds its interfaces by those labels after a restart.
-// Stopping the agent leaves all interfaces in place.
+// Stopping the agent leaves the interfaces of attachments in place.
 package agent
 
 import (
@@ -13,16 +13,26 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/uplink"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
+)
+
+// The names of the services, for Options.Services.
+const (
+	ServicePlugs   = "plugs"   // creates the interfaces of attachments
+	ServiceUplinks = "uplinks" // checks the uplinks to external networks
 )
 
 // Options configures an Agent. Registerer, Log and Now are required.
 type Options struct {
+	// Services lists the services to run.
+	Services []string
 	// Southbound configures the connection to the southbound database. Remotes defaults to
 	// external_ids:ovn-remote in the Open_vSwitch table, which ovn-controller also uses.
 	Southbound nbdb.Options
@@ -46,6 +56,8 @@ type Options struct {
 	AllowedPrograms []string
 	// HookTimeout is how long a hook may run before it is killed.
 	HookTimeout time.Duration
+	// UplinkRecoveryTime is how long a failed uplink must work before it is reported as up.
+	UplinkRecoveryTime time.Duration
 	// Timeout limits each database request.
 	Timeout time.Duration
 	// Registerer is the registry for the agent's metrics.
@@ -71,6 +83,8 @@ const (
 	maxBackoff     = 30 * time.Second
 	// maxReconnectBackoff is the longest delay between sessions.
 	maxReconnectBackoff = 5 * time.Second
+	// southboundInactivityTimeout is long, because a busy server must not make all agents reconnect.
+	southboundInactivityTimeout = 30 * time.Second
 )
 
 // Agent manages the interfaces of one installation on one hypervisor. Use New to create it.
@@ -79,6 +93,7 @@ type Agent struct {
 	metrics *metrics
 	hooks   hookRunner
 	queue   *workQueue
+	uplinks *uplink.Checker
 
 	hostRoutingMu sync.Mutex // held while an internal plug is checked and configured
 
@@ -96,35 +111,72 @@ func New(opts Options) (*Agent, error) {
 		hooks:   hookRunner{allowed: opts.AllowedPrograms, timeout: opts.HookTimeout, now: opts.Now},
 		queue:   newWorkQueue(opts.Now),
 	}
-	if err := a.metrics.register(opts.Registerer); err != nil {
-		return nil, fmt.Errorf("registering metrics: %w", err)
+	a.opts.Southbound.Database = nbdb.Southbound
+	a.opts.Southbound.Logger = opts.Log
+	a.opts.Southbound.InactivityTimeout = southboundInactivityTimeout
+	if slices.Contains(opts.Services, ServicePlugs) {
+		if err := a.metrics.register(opts.Registerer); err != nil {
+			return nil, fmt.Errorf("registering metrics: %w", err)
+		}
+	}
+	var err error
+	a.uplinks, err = uplink.New(uplink.Options{
+		Disabled:     !slices.Contains(opts.Services, ServiceUplinks),
+		Southbound:   a.opts.Southbound,
+		OVS:          opts.OVS,
+		Chassis:      opts.Chassis,
+		Owner:        opts.Owner,
+		RecoveryTime: opts.UplinkRecoveryTime,
+		Timeout:      opts.Timeout,
+		Registerer:   opts.Registerer,
+		Log:          opts.Log.With("service", ServiceUplinks),
+		Now:          opts.Now,
+	})
+	if err != nil {
+		return nil, err
 	}
 	return a, nil
 }
 
-// Run reconciles interfaces until ctx is canceled, and then returns nil. It retries with backoff
-// while a database is unreachable.
+// Run runs the services until ctx is canceled, and then returns nil. Each service retries on its
+// own while a database is unreachable.
 func (a *Agent) Run(ctx context.Context) error {
 	defer a.close()
 	defer a.queue.wait()
+	a.retry(ctx, "cannot start, retrying", func(ctx context.Context) error {
+		_, _, err := a.lockChassis(ctx)
+		return err
+	})
+	if ctx.Err() != nil {
+		return nil
+	}
+	var services sync.WaitGroup
+	services.Go(func() { a.uplinks.Run(ctx) })
+	if slices.Contains(a.opts.Services, ServicePlugs) {
+		services.Go(func() { a.retry(ctx, "cannot watch ports, retrying", a.runSession) })
+	}
+	services.Wait()
+	return nil
+}
+
+// retry calls attempt with backoff until it succeeds or ctx is canceled.
+func (a *Agent) retry(ctx context.Context, message string, attempt func(context.Context) error) {
 	delay := initialBackoff
 	for ctx.Err() == nil {
 		startedAt := a.opts.Now()
-		err := a.runSession(ctx)
-		a.metrics.connected.Set(0)
-		if ctx.Err() != nil {
+		err := attempt(ctx)
+		if err == nil || ctx.Err() != nil {
 			break
 		}
 		if a.opts.Now().Sub(startedAt) > maxBackoff {
 			delay = initialBackoff
 		}
-		a.opts.Log.WarnContext(ctx, "cannot watch ports, retrying", "error", err, "backoff", delay)
+		a.opts.Log.WarnContext(ctx, message, "error", err, "backoff", delay)
 		if sleepContext(ctx, delay) != nil {
 			break
 		}
 		delay = min(2*delay, maxReconnectBackoff)
 	}
-	return nil
 }
 
 var errMonitorClosed = errors.New("southbound connection lost or chassis deleted")
@@ -139,6 +191,7 @@ func (a *Agent) runSession(ctx context.Context) error {
 	defer s.requests.Close()
 	a.opts.Log.InfoContext(ctx, "watching", "chassis", s.chassis, "bridge", s.bridge)
 	a.metrics.connected.Set(1)
+	defer a.metrics.connected.Set(0)
 	tick := time.NewTicker(resyncInterval)
 	defer tick.Stop()
 	for full := true; ; {
@@ -180,8 +233,6 @@ func sleepContext(ctx context.Context, d time.Duration) error {
 // the existing client if the remotes have not changed.
 func (a *Agent) connectSouthbound(ctx context.Context, controllerRemotes string) error {
 	opts := a.opts.Southbound
-	opts.Database, opts.Logger = nbdb.Southbound, a.opts.Log
-	opts.InactivityTimeout = 30 * time.Second // A busy server must not make all agents reconnect.
 	if opts.Remotes == "" {
 		opts.Remotes = controllerRemotes
 	}

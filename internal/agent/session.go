@@ -32,27 +32,17 @@ type session struct {
 // openSession connects to both databases, acquires the agent lock and starts monitoring the ports
 // that request this chassis.
 func (a *Agent) openSession(ctx context.Context) (*session, error) {
-	ctx, cancel := context.WithTimeout(ctx, a.opts.Timeout)
-	defer cancel()
-	if a.ovs == nil {
-		client, err := nbdb.Dial(ctx, nbdb.Options{Remotes: a.opts.OVS, Database: nbdb.OpenVSwitch, Logger: a.opts.Log})
-		if err != nil {
-			return nil, err
-		}
-		a.ovs = client
-	}
-	s := &session{Agent: a, ovs: ovs.OpenVSwitch{Client: a.ovs}, syncRequested: make(chan struct{}, 1), startedAt: a.opts.Now()}
-	vs, err := s.ovs.ReadVSwitch(ctx)
+	chassis, settings, err := a.lockChassis(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if err := s.resolveIdentity(vs); err != nil {
+	s := &session{Agent: a, ovs: ovs.OpenVSwitch{Client: a.ovs}, syncRequested: make(chan struct{}, 1), startedAt: a.opts.Now()}
+	if err := s.resolveIdentity(chassis, settings); err != nil {
 		return nil, err
 	}
-	if err := a.acquireLock(s.chassis); err != nil {
-		return nil, err
-	}
-	if err := a.connectSouthbound(ctx, vs.ExternalIDs["ovn-remote"]); err != nil {
+	ctx, cancel := context.WithTimeout(ctx, a.opts.Timeout)
+	defer cancel()
+	if err := a.connectSouthbound(ctx, settings["ovn-remote"]); err != nil {
 		return nil, err
 	}
 	s.sb = ovs.Southbound{Client: a.sb}
@@ -60,14 +50,32 @@ func (a *Agent) openSession(ctx context.Context) (*session, error) {
 	return s, err
 }
 
-// resolveIdentity determines the chassis name, hostname and integration bridge.
-func (s *session) resolveIdentity(vs *ovs.VSwitch) error {
-	chassis := cmp.Or(s.opts.Chassis, vs.ExternalIDs["system-id"])
-	if chassis == "" {
-		return errors.New("chassis name is required: set external_ids:system-id in Open vSwitch or use --chassis")
+// lockChassis connects to Open vSwitch and acquires the agent lock. It returns the chassis name and
+// the global settings of Open vSwitch.
+func (a *Agent) lockChassis(ctx context.Context) (chassis string, settings map[string]string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, a.opts.Timeout)
+	defer cancel()
+	if a.ovs == nil {
+		a.ovs, err = nbdb.Dial(ctx, nbdb.Options{Remotes: a.opts.OVS, Database: nbdb.OpenVSwitch, Logger: a.opts.Log})
+		if err != nil {
+			return "", nil, err
+		}
 	}
-	s.bridge = cmp.Or(s.opts.Bridge, vs.ExternalIDs["ovn-bridge"], "br-int")
-	hostname := vs.ExternalIDs["hostname"]
+	settings, err = ovs.OpenVSwitch{Client: a.ovs}.ReadSettings(ctx)
+	if err != nil {
+		return "", nil, err
+	}
+	chassis = cmp.Or(a.opts.Chassis, settings["system-id"])
+	if chassis == "" {
+		return "", nil, errors.New("chassis name is required: set external_ids:system-id in Open vSwitch or use --chassis")
+	}
+	return chassis, settings, a.acquireLock(chassis)
+}
+
+// resolveIdentity determines the hostname and the integration bridge.
+func (s *session) resolveIdentity(chassis string, settings map[string]string) error {
+	s.bridge = cmp.Or(s.opts.Bridge, settings["ovn-bridge"], "br-int")
+	hostname := settings["hostname"]
 	if hostname == "" {
 		var err error
 		if hostname, err = os.Hostname(); err != nil {

@@ -16,16 +16,21 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
-const agentLong = `Run the agent that creates network interfaces on a hypervisor.
+const agentLong = `Run the agent that creates interfaces and checks uplinks on a hypervisor.
 
 The agent runs next to ovn-controller. For each attachment on this chassis that
 sets spec.plug, it creates an interface and plugs it into Open vSwitch. It removes
 the interface when the attachment is deleted or moved. The agent runs until
 SIGTERM and leaves the interfaces in place when it exits.
 
-The agent monitors only its own chassis's ports in the southbound database. The
-address is taken from --sb, $OVN_SB_DB, or external_ids:ovn-remote in Open
-vSwitch, in that order. --timeout applies to each database request.
+On a gateway chassis, the agent checks the uplink to each external network every
+second. It reports a failed uplink to OVN, and "ovn-vpc serve" then moves the
+gateways to another chassis.
+
+The agent monitors only its own chassis's ports and the external networks in the
+southbound database. The address is taken from --sb, $OVN_SB_DB, or
+external_ids:ovn-remote in Open vSwitch, in that order. --timeout applies to each
+database request.
 
 Hooks (spec.plug.postCreateExec and postDeleteExec) run as the agent's user, and
 can run only the programs in --allowed-programs.
@@ -36,6 +41,9 @@ overlap a host route, a tunnel address or a database address.`
 const agentExample = `  # Run with the settings of the local ovn-controller
   ovn-vpc agent
 
+  # Only check the uplinks, on a gateway chassis without guests
+  ovn-vpc agent --services uplinks
+
   # Allow two programs as hooks
   ovn-vpc agent --allowed-programs /usr/local/bin/guest-up,/usr/local/bin/guest-down
 
@@ -43,15 +51,16 @@ const agentExample = `  # Run with the settings of the local ovn-controller
   ovn-vpc agent --sb ssl:[2001:db8::1]:6642 -p key.pem -c cert.pem -C ca.pem --metrics-listen 127.0.0.1:9476`
 
 const (
-	defaultOVS         = "unix:/var/run/openvswitch/db.sock"
-	defaultNetnsDir    = "/run/netns"
-	defaultHookTimeout = 30 * time.Second
+	defaultOVS                = "unix:/var/run/openvswitch/db.sock"
+	defaultNetnsDir           = "/run/netns"
+	defaultHookTimeout        = 30 * time.Second
+	defaultUplinkRecoveryTime = time.Minute
 )
 
 func (a *app) newAgentCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "agent",
-		Short:   "Run the agent that creates interfaces on a hypervisor",
+		Short:   "Run the agent that creates interfaces and checks uplinks",
 		Long:    agentLong,
 		Example: agentExample,
 		Args:    a.requireNoArgs(),
@@ -60,6 +69,9 @@ func (a *app) newAgentCommand() *cobra.Command {
 	var opts agent.Options
 	addOVSFlag(cmd, &opts.OVS)
 	flags := cmd.Flags()
+	flags.StringSliceVar(&opts.Services, "services", []string{agent.ServicePlugs, agent.ServiceUplinks}, "Comma-separated services to run")
+	flags.DurationVar(&opts.UplinkRecoveryTime, "uplink-recovery-time", defaultUplinkRecoveryTime,
+		"Time for which a failed uplink must work before it is reported as up")
 	flags.StringVar(&opts.Bridge, "bridge", "", "Integration bridge (default: external_ids:ovn-bridge in Open vSwitch, or br-int)")
 	flags.StringVar(&opts.Chassis, "chassis", "", "Chassis name of this hypervisor (default: external_ids:system-id in Open vSwitch)")
 	flags.StringVar(&opts.NetnsDir, "netns-dir", defaultNetnsDir, "Directory of named network namespaces")
@@ -85,6 +97,17 @@ func addOVSFlag(cmd *cobra.Command, remote *string) {
 }
 
 func validateAgentOptions(opts agent.Options) error {
+	if len(opts.Services) == 0 {
+		return usageErrorf("invalid --services: must list %s, %s or both", agent.ServicePlugs, agent.ServiceUplinks)
+	}
+	for _, service := range opts.Services {
+		if service != agent.ServicePlugs && service != agent.ServiceUplinks {
+			return usageErrorf("invalid --services %q: must be %s or %s", service, agent.ServicePlugs, agent.ServiceUplinks)
+		}
+	}
+	if opts.UplinkRecoveryTime <= 0 {
+		return usageErrorf("invalid --uplink-recovery-time %s: must be positive", opts.UplinkRecoveryTime)
+	}
 	for _, program := range opts.AllowedPrograms {
 		if !filepath.IsAbs(program) || filepath.Clean(program) != program {
 			return usageErrorf(`invalid --allowed-programs %q: must be an absolute path without "." or ".."`, program)

@@ -6,13 +6,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/agent"
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/uplink"
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
 const agentStatusLong = `List the attachments that the agent manages on this hypervisor, including failed
-and recently unplugged ones.
+and recently unplugged ones. On a gateway chassis, also list the uplinks.
 
 The status is read from the local Open vSwitch database, so the agent does not
 have to be running. JSON and YAML output also include DHCP leases and the last
@@ -27,7 +28,7 @@ const agentStatusExample = `  # List the attachments on this hypervisor
 func (a *app) newAgentStatusCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "status",
-		Short:   "Show the state of the attachments on this hypervisor",
+		Short:   "Show the state of the attachments and uplinks on this hypervisor",
 		Long:    agentStatusLong,
 		Example: agentStatusExample,
 		Args:    a.requireNoArgs(),
@@ -46,13 +47,22 @@ func (a *app) newAgentStatusCommand() *cobra.Command {
 			return err
 		}
 		statuses := agent.ListStatus(vswitch, a.flags.owner)
+		uplinks := uplink.ListStatus(vswitch.ExternalIDs)
 		switch a.output {
 		case outputYAML:
-			return manifest.EncodeYAML(a.printer.Out, statuses...)
+			var documents []any
+			for _, status := range statuses {
+				documents = append(documents, status)
+			}
+			for _, status := range uplinks {
+				documents = append(documents, status)
+			}
+			return manifest.EncodeYAML(a.printer.Out, documents...)
 		case outputJSON:
-			a.printer.PrintJSONList(statuses)
+			a.printer.PrintJSON(map[string]any{"items": statuses, "uplinks": uplinks})
 		default:
 			a.printer.PrintAgentStatus(statuses)
+			a.printer.PrintUplinkStatus(uplinks)
 		}
 		return nil
 	})

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/agent"
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/uplink"
 )
 
 // PrintAgentStatus prints a table of the attachments that a hypervisor's agent manages.
@@ -21,6 +22,20 @@ func (p *Printer) PrintAgentStatus(statuses []agent.Status) {
 			formatList(s.Addresses), formatLease(s.Lease), formatHooks(s), stripControl(s.Error),
 		})
 	}
+	p.printTable("", rows)
+}
+
+// PrintUplinkStatus prints a table of a hypervisor's uplinks below that of PrintAgentStatus. It
+// prints nothing if there are none.
+func (p *Printer) PrintUplinkStatus(statuses []uplink.Status) {
+	if len(statuses) == 0 {
+		return
+	}
+	rows := [][]string{{"NETWORK", "UPLINK", "REASON"}}
+	for _, s := range statuses {
+		rows = append(rows, []string{stripControl(s.Network), s.State, s.Reason})
+	}
+	p.Printf("\n")
 	p.printTable("", rows)
 }
 

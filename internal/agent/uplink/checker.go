@@ -1,0 +1,300 @@
+// Package uplink checks whether a gateway chassis is connected to its external networks.
+//
+// OVN moves a gateway only if its whole chassis fails. To detect the failure of an uplink, a
+// Checker looks at the carrier of the mapped bridge and probes the upstream routers:
+//
+//	localnet ports in the southbound database --+
+//	                                            +--> check --> ovn-cms-options --> Chassis row
+//	ovn-bridge-mappings and link_state ---------+      |
+//	                                                   +--> probe port --> bridge --> router
+//
+// The Checker only reports. The server reads the Chassis rows and moves the gateways.
+package uplink
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+)
+
+const (
+	// checkInterval is the time between two checks of an uplink.
+	checkInterval = time.Second
+	// stopTimeout limits the cleanup, so that it ends before a service manager kills the agent.
+	stopTimeout = 5 * time.Second
+)
+
+// Options configures a Checker. Registerer, Log and Now are required.
+type Options struct {
+	// Disabled turns the checks off. The Checker then only removes the results and the probe ports
+	// of an earlier run.
+	Disabled bool
+	// Southbound configures the connection to the southbound database. Remotes defaults to
+	// external_ids:ovn-remote.
+	Southbound nbdb.Options
+	// OVS is the remote of the hypervisor's Open vSwitch database.
+	OVS string
+	// Chassis is this hypervisor's name in OVN. It defaults to external_ids:system-id.
+	Chassis string
+	// Owner is the installation whose external networks are checked.
+	Owner string
+	// RecoveryTime is how long a failed uplink must work before it is reported as up.
+	RecoveryTime time.Duration
+	// Timeout limits the database requests of each round of checks.
+	Timeout    time.Duration
+	Registerer prometheus.Registerer
+	Log        *slog.Logger
+	Now        func() time.Time
+}
+
+// Checker checks the uplinks of one installation on one hypervisor. Use New to create it.
+type Checker struct {
+	opts    Options
+	metrics *metrics
+	ovs     ovs.OpenVSwitch
+	watch   *networkWatch
+
+	uplinks map[string]*uplink // by the name of the network
+	// keptPorts holds the names of the probe ports that the last cleanup kept. It is nil before the
+	// first cleanup, and after one has failed.
+	keptPorts map[string]bool
+}
+
+// uplink is the connection of this chassis to one external network.
+type uplink struct {
+	network network
+	bridge  string // the mapped bridge, or noBridge
+	port    string // the name of the probe port, if the network has routers
+	prober  prober
+	damper  damper
+}
+
+// New returns a Checker and registers its metrics. It does not connect to any database.
+func New(opts Options) (*Checker, error) {
+	client, err := nbdb.New(nbdb.Options{Remotes: opts.OVS, Database: nbdb.OpenVSwitch, Logger: opts.Log})
+	if err != nil {
+		return nil, err
+	}
+	c := &Checker{
+		opts:    opts,
+		metrics: newMetrics(),
+		ovs:     ovs.OpenVSwitch{Client: client},
+		watch:   &networkWatch{options: opts.Southbound, log: opts.Log},
+		uplinks: map[string]*uplink{},
+	}
+	if err := c.metrics.register(opts.Registerer); err != nil {
+		return nil, fmt.Errorf("registering metrics: %w", err)
+	}
+	return c, nil
+}
+
+// Run checks the uplinks until ctx is canceled. It logs errors and continues. At the end, it
+// withdraws the results "up", for which there is no more evidence, and keeps the failures.
+func (c *Checker) Run(ctx context.Context) {
+	defer c.ovs.Close()
+	defer c.watch.stop()
+	ticker := time.NewTicker(checkInterval)
+	defer ticker.Stop()
+	var lastError string
+	for ctx.Err() == nil {
+		err := c.runRound(ctx)
+		switch {
+		case ctx.Err() != nil:
+		case err == nil:
+			lastError = ""
+		default:
+			c.metrics.errors.Inc()
+			if err.Error() != lastError {
+				c.opts.Log.WarnContext(ctx, "cannot check uplinks, retrying", "error", err)
+			}
+			lastError = err.Error()
+		}
+		select {
+		case <-ctx.Done():
+		case <-ticker.C:
+		}
+	}
+	if err := c.withdraw(context.WithoutCancel(ctx)); err != nil {
+		c.opts.Log.WarnContext(ctx, "failed to end the uplink checks", "error", err)
+	}
+}
+
+// runRound checks each uplink once and reports the results.
+func (c *Checker) runRound(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, checkInterval+c.opts.Timeout)
+	defer cancel()
+	host, err := c.readHost(ctx)
+	if err != nil {
+		for _, u := range c.uplinks {
+			c.recordResult(ctx, u, ovs.UplinkUnchecked)
+		}
+		return err
+	}
+
+	// Most hosts have no uplink, and need not load the southbound database with another monitor.
+	hasUplinks := !c.opts.Disabled && len(host.bridges) > 0
+	if hasUplinks || len(host.report()) > 0 {
+		c.watch.start(host.southbound)
+	}
+	networks, isCurrent := c.watch.list()
+	c.updateUplinks(host, networks)
+	checkErr := c.checkUplinks(ctx)
+	reportErr := c.updateReport(ctx, func(report ovs.UplinkReport) {
+		if isCurrent {
+			c.removeOwnResults(report, networks)
+		}
+		for name, u := range c.uplinks {
+			report[name] = u.damper.result
+		}
+	})
+	return errors.Join(checkErr, reportErr, c.removeUnusedPorts(ctx))
+}
+
+// updateUplinks adds, changes and removes uplinks to match the networks.
+func (c *Checker) updateUplinks(host hostSettings, networks map[string]network) {
+	previous := c.uplinks
+	c.uplinks = map[string]*uplink{}
+	for name, n := range networks {
+		bridge := host.bridges[n.physicalNetwork]
+		if c.opts.Disabled || n.owner != c.opts.Owner || !n.isCheckedOn(host.chassis, bridge) {
+			continue
+		}
+		u := previous[name]
+		if u == nil {
+			// A restart of the agent must not shorten the recovery time.
+			u = &uplink{damper: damper{recoveryTime: c.opts.RecoveryTime, result: host.report()[name]}}
+		}
+		u.network = n
+		u.bridge = bridge
+		u.port = nameProbePort(host.chassis, bridge, n)
+		c.uplinks[name] = u
+	}
+	for name := range previous {
+		if c.uplinks[name] == nil {
+			c.metrics.removeNetwork(name)
+		}
+	}
+}
+
+// checkUplinks checks all uplinks concurrently, because each may wait for an answer.
+func (c *Checker) checkUplinks(ctx context.Context) error {
+	readBridge := map[string]func() (*ovs.Bridge, error){
+		noBridge: func() (*ovs.Bridge, error) { return nil, nil },
+	}
+	for _, u := range c.uplinks {
+		if readBridge[u.bridge] == nil {
+			readBridge[u.bridge] = sync.OnceValues(func() (*ovs.Bridge, error) { return c.ovs.ReadBridge(ctx, u.bridge) })
+		}
+	}
+	errs := make([]error, len(c.uplinks))
+	var checks sync.WaitGroup
+	for i, name := range slices.Sorted(maps.Keys(c.uplinks)) {
+		u := c.uplinks[name]
+		checks.Go(func() {
+			result := ovs.UplinkUnchecked
+			bridge, err := readBridge[u.bridge]()
+			if err == nil {
+				result, err = c.checkUplink(ctx, u, bridge)
+			}
+			if err != nil {
+				errs[i] = fmt.Errorf("network %s: %w", name, err)
+			}
+			if !errors.Is(ctx.Err(), context.Canceled) { // A probe that was interrupted proves nothing.
+				c.recordResult(ctx, u, result)
+			}
+		})
+	}
+	checks.Wait()
+	return errors.Join(errs...)
+}
+
+// checkUplink returns the result of a single check. bridge is nil if it does not exist. The result
+// is also valid with an error, because a loss of carrier needs no probe.
+func (c *Checker) checkUplink(ctx context.Context, u *uplink, bridge *ovs.Bridge) (ovs.UplinkResult, error) {
+	carrier := checkCarrier(bridge)
+	if bridge == nil || len(u.network.routers) == 0 {
+		return carrier, nil
+	}
+	answered, err := c.probeRouters(ctx, u, bridge)
+	probed := err == nil
+	if errors.Is(err, errPortPending) {
+		err = nil
+	}
+	switch {
+	case answered:
+		// The path may not need the bridge's NICs, for example if this host is the router.
+		return ovs.UplinkUp, nil
+	case carrier == ovs.UplinkNoCarrier:
+		return carrier, err
+	case probed:
+		return ovs.UplinkNoAnswer, nil
+	default:
+		return ovs.UplinkUnchecked, err
+	}
+}
+
+// checkCarrier returns UplinkUp if any NIC of a bridge has carrier, including any member of a bond.
+// It returns UplinkUnchecked if the bridge has no NIC.
+func checkCarrier(bridge *ovs.Bridge) ovs.UplinkResult {
+	if bridge == nil {
+		return ovs.UplinkNoCarrier
+	}
+	result := ovs.UplinkUnchecked
+	for _, i := range bridge.Interfaces {
+		if i.Type == "patch" || i.Type == "internal" { // These are up regardless of the uplink.
+			continue
+		}
+		if i.LinkUp {
+			return ovs.UplinkUp
+		}
+		result = ovs.UplinkNoCarrier
+	}
+	return result
+}
+
+// recordResult passes the result of a single check to the damper, the log and the metrics.
+func (c *Checker) recordResult(ctx context.Context, u *uplink, result ovs.UplinkResult) {
+	previous := u.damper.result
+	u.damper.observe(result, c.opts.Now())
+	c.metrics.recordCheck(u.network.name, result, u.damper.result)
+	if u.damper.result == previous {
+		return
+	}
+	log := c.opts.Log.With("network", u.network.name, "physicalNetwork", u.network.physicalNetwork, "bridge", u.bridge)
+	switch u.damper.result {
+	case ovs.UplinkUp:
+		log.InfoContext(ctx, "uplink is up")
+	case ovs.UplinkUnchecked:
+		log.WarnContext(ctx, "state of uplink is unknown")
+	default:
+		log.WarnContext(ctx, "uplink is down", "reason", describeFailure(u.damper.result))
+	}
+}
+
+// withdraw removes the results "up" and the probe ports.
+func (c *Checker) withdraw(ctx context.Context) error {
+	if len(c.uplinks) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, stopTimeout)
+	defer cancel()
+	err := c.updateReport(ctx, func(report ovs.UplinkReport) {
+		for name := range c.uplinks {
+			if report[name] == ovs.UplinkUp {
+				delete(report, name)
+			}
+		}
+	})
+	clear(c.uplinks)
+	return errors.Join(err, c.removeUnusedPorts(ctx))
+}

@@ -1,0 +1,52 @@
+package uplink
+
+import (
+	"errors"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+)
+
+// metrics holds the Prometheus collectors of a Checker.
+type metrics struct {
+	up           *prometheus.GaugeVec
+	failedChecks *prometheus.CounterVec
+	errors       prometheus.Counter
+}
+
+func newMetrics() *metrics {
+	const namespace = "ovn_vpc_agent"
+	return &metrics{
+		up: prometheus.NewGaugeVec(prometheus.GaugeOpts{Namespace: namespace, Name: "uplink_up",
+			Help: "Whether the uplink to an external network is reported as up (1) or down (0)."}, []string{"network"}),
+		failedChecks: prometheus.NewCounterVec(prometheus.CounterOpts{Namespace: namespace, Name: "uplink_failed_checks_total",
+			Help: "Total number of checks that found no carrier or got no answer."}, []string{"network", "reason"}),
+		errors: prometheus.NewCounter(prometheus.CounterOpts{Namespace: namespace, Name: "uplink_errors_total",
+			Help: "Total number of times that the agent could not check or report its uplinks."}),
+	}
+}
+
+func (m *metrics) register(r prometheus.Registerer) error {
+	return errors.Join(r.Register(m.up), r.Register(m.failedChecks), r.Register(m.errors))
+}
+
+// recordCheck takes the result of a single check and the result that is reported after it.
+func (m *metrics) recordCheck(network string, check, reported ovs.UplinkResult) {
+	if isFailure(check) {
+		m.failedChecks.WithLabelValues(network, describeFailure(check)).Inc()
+	}
+	switch reported {
+	case ovs.UplinkUnchecked:
+		m.up.DeleteLabelValues(network)
+	case ovs.UplinkUp:
+		m.up.WithLabelValues(network).Set(1)
+	default:
+		m.up.WithLabelValues(network).Set(0)
+	}
+}
+
+func (m *metrics) removeNetwork(network string) {
+	m.up.DeleteLabelValues(network)
+	m.failedChecks.DeletePartialMatch(prometheus.Labels{"network": network})
+}

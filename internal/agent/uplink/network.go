@@ -1,0 +1,139 @@
+package uplink
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/translate"
+)
+
+// reconnectDelay is the time between attempts to monitor the southbound database.
+const reconnectDelay = 3 * time.Second
+
+// network is an external network, as described by its localnet port. A port that an earlier version
+// of ovn-vpc wrote has neither routers nor chassis.
+type network struct {
+	name            string
+	owner           string
+	physicalNetwork string
+	vlan            int // 0 if the network is untagged
+	routers         []netip.Addr
+	chassis         []string
+}
+
+// isCheckedOn reports whether a chassis that maps the network to a bridge, or to noBridge, checks it.
+func (n network) isCheckedOn(chassis, bridge string) bool {
+	if len(n.chassis) == 0 {
+		return bridge != noBridge
+	}
+	return slices.Contains(n.chassis, chassis)
+}
+
+// parseNetworks returns the external networks of all installations by name.
+func parseNetworks(ports []ovs.Localnet) map[string]network {
+	networks := map[string]network{}
+	for _, port := range ports {
+		id, ok := model.ParseID(port.ExternalIDs[translate.KeyResource])
+		if !ok || id.Kind != model.KindExternalNetwork {
+			continue
+		}
+		n := network{
+			name:            id.Name,
+			owner:           port.ExternalIDs[translate.KeyOwner],
+			physicalNetwork: port.PhysicalNetwork,
+			vlan:            port.VLAN,
+			chassis:         strings.FieldsFunc(port.ExternalIDs[translate.KeyChassis], func(r rune) bool { return r == ',' }),
+		}
+		for text := range strings.SplitSeq(port.ExternalIDs[translate.KeyRouters], ",") {
+			if router, err := netip.ParseAddr(text); err == nil {
+				n.routers = append(n.routers, router)
+			}
+		}
+		networks[n.name] = n
+	}
+	return networks
+}
+
+// networkWatch follows the external networks in the southbound database. It keeps the last list
+// while the database is unreachable.
+type networkWatch struct {
+	options nbdb.Options
+	log     *slog.Logger
+
+	remotes string             // of the running monitor
+	cancel  context.CancelFunc // nil before the first call of start
+	running sync.WaitGroup
+
+	mu        sync.Mutex
+	networks  map[string]network
+	isCurrent bool
+}
+
+// start monitors the configured remotes, or controllerRemotes if there are none. It does nothing if
+// it already monitors them.
+func (w *networkWatch) start(controllerRemotes string) {
+	options := w.options
+	options.Remotes = cmp.Or(options.Remotes, controllerRemotes)
+	if w.cancel != nil && options.Remotes == w.remotes {
+		return
+	}
+	w.stop()
+	ctx, cancel := context.WithCancel(context.Background())
+	w.cancel = cancel
+	w.remotes = options.Remotes
+	w.running.Go(func() {
+		for ctx.Err() == nil {
+			if err := w.monitor(ctx, options); ctx.Err() == nil {
+				w.log.WarnContext(ctx, "cannot watch external networks, retrying", "error", err)
+			}
+			select {
+			case <-ctx.Done():
+			case <-time.After(reconnectDelay):
+			}
+		}
+	})
+}
+
+// stop ends the monitor and waits for its connection to close.
+func (w *networkWatch) stop() {
+	if w.cancel != nil {
+		w.cancel()
+		w.running.Wait()
+	}
+}
+
+// monitor updates the list until the connection breaks or ctx is canceled.
+func (w *networkWatch) monitor(ctx context.Context, options nbdb.Options) error {
+	client, err := nbdb.New(options)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	err = ovs.Southbound{Client: client}.WatchLocalnets(ctx, func(ports []ovs.Localnet) {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.networks = parseNetworks(ports)
+		w.isCurrent = true
+	})
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.isCurrent = false
+	return err
+}
+
+// list returns the last known networks by name, which must not be modified, and whether the
+// database is being monitored.
+func (w *networkWatch) list() (networks map[string]network, isCurrent bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.networks, w.isCurrent
+}

@@ -1,0 +1,147 @@
+package uplink
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/vishvananda/netlink"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+)
+
+// The external_ids of a probe port's interface.
+const (
+	keyProbeOwner   = nbdb.KeyPrefix + "probe-owner"   // the installation
+	keyProbeNetwork = nbdb.KeyPrefix + "probe-network" // the external network, for people to read
+)
+
+// errPortPending means that ovs-vswitchd has not created a new probe port yet.
+var errPortPending = errors.New("the probe port is being created")
+
+// nameProbePort returns the name of the internal port from which a network is probed. A network gets
+// a new port if its bridge or VLAN changes. The name also depends on the chassis, because udev may
+// derive the MAC address from it.
+func nameProbePort(chassis, bridge string, n network) string {
+	hash := sha256.Sum256(fmt.Appendf(nil, "%q %q %q %q %d", chassis, bridge, n.owner, n.name, n.vlan))
+	return fmt.Sprintf("probe-%x", hash[:4])
+}
+
+// probeRouters reports whether an upstream router answers. The first call creates the probe port
+// and returns errPortPending.
+//
+// A packet socket on the NIC cannot replace the port, because the kernel datapath takes the answers
+// before the socket sees them.
+func (c *Checker) probeRouters(ctx context.Context, u *uplink, bridge *ovs.Bridge) (bool, error) {
+	index := slices.IndexFunc(bridge.Interfaces, func(i ovs.Interface) bool { return i.Name == u.port && c.isProbePort(i) })
+	if index < 0 {
+		err := c.ovs.AddInterface(ctx, u.bridge, ovs.NewInterface{
+			Name:        u.port,
+			Type:        "internal",
+			VLAN:        new(u.network.vlan),
+			ExternalIDs: map[string]string{keyProbeOwner: c.opts.Owner, keyProbeNetwork: u.network.name},
+		})
+		if err != nil {
+			return false, fmt.Errorf("adding probe port %s to bridge %s: %w", u.port, u.bridge, err)
+		}
+		return false, errPortPending
+	}
+	switch port := bridge.Interfaces[index]; {
+	case port.OFPort == 0:
+		return false, errPortPending
+	case port.OFPort < 0:
+		return false, fmt.Errorf("probe port %s: Open vSwitch: %s", u.port, port.Error)
+	}
+	link, err := prepareLink(u.port)
+	if err != nil {
+		return false, fmt.Errorf("probe port %s: %w", u.port, err)
+	}
+	return u.prober.probe(ctx, link, u.network.routers)
+}
+
+func (c *Checker) isProbePort(i ovs.Interface) bool {
+	return i.ExternalIDs[keyProbeOwner] == c.opts.Owner
+}
+
+// prepareLink sets a probe port up, but only after it is isolated from the host's network stack.
+func prepareLink(name string) (*net.Interface, error) {
+	link, err := netlink.LinkByName(name)
+	if err != nil {
+		return nil, err
+	}
+	if err := isolateLink(name); err != nil {
+		return nil, errors.Join(err, netlink.LinkSetDown(link))
+	}
+	attrs := link.Attrs()
+	if attrs.Flags&net.FlagUp == 0 {
+		if err := netlink.LinkSetUp(link); err != nil {
+			return nil, fmt.Errorf("setting the link up: %w", err)
+		}
+	}
+	return &net.Interface{Index: attrs.Index, Name: name, HardwareAddr: attrs.HardwareAddr}, nil
+}
+
+// isolateLink keeps external hosts from reaching the hypervisor through an interface (Linux,
+// networking/ip-sysctl). It runs before each probe, because changing some host-wide parameters, such
+// as ip_forward, also changes those of every interface.
+func isolateLink(name string) error {
+	for _, parameter := range []struct{ family, name, value string }{
+		{"ipv4", "rp_filter", "1"},  // drops every IPv4 source, because the interface has no address
+		{"ipv4", "arp_ignore", "8"}, // no answers for the addresses of other interfaces
+		{"ipv4", "forwarding", "0"},
+		{"ipv6", "disable_ipv6", "1"},
+	} {
+		path := filepath.Join("/proc/sys/net", parameter.family, "conf", name, parameter.name)
+		value, err := os.ReadFile(path)
+		if parameter.family == "ipv6" && errors.Is(err, fs.ErrNotExist) {
+			continue // a kernel without IPv6
+		}
+		if err == nil && strings.TrimSpace(string(value)) != parameter.value {
+			err = os.WriteFile(path, []byte(parameter.value), 0o644)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// removeUnusedPorts removes the probe ports that no uplink needs. It reads all of Open vSwitch, so it
+// does that only if the needed ports have changed.
+func (c *Checker) removeUnusedPorts(ctx context.Context) error {
+	needed := map[string]bool{}
+	for _, u := range c.uplinks {
+		if len(u.network.routers) > 0 {
+			needed[u.port] = true
+		}
+	}
+	if c.keptPorts != nil && maps.Equal(needed, c.keptPorts) {
+		return nil
+	}
+	c.keptPorts = nil
+	vswitch, err := c.ovs.ReadVSwitch(ctx)
+	if err != nil {
+		return err
+	}
+	for name, bridge := range vswitch.Bridges {
+		for _, i := range bridge.Interfaces {
+			if !c.isProbePort(i) || needed[i.Name] {
+				continue
+			}
+			if err := c.ovs.RemoveInterface(ctx, i, map[string]string{keyProbeOwner: c.opts.Owner}, name, nil); err != nil {
+				return fmt.Errorf("removing probe port %s: %w", i.Name, err)
+			}
+		}
+	}
+	c.keptPorts = needed
+	return nil
+}

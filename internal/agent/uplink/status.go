@@ -1,0 +1,37 @@
+package uplink
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+)
+
+// Status is the state of the uplink to one external network, as reported by the agent.
+type Status struct {
+	Network string `json:"network"`
+	State   string `json:"state"`            // up or down
+	Reason  string `json:"reason,omitempty"` // why the uplink is down
+}
+
+// ListStatus returns the results in the external_ids of Open_vSwitch, sorted by network. The agent
+// does not have to be running.
+func ListStatus(externalIDs map[string]string) []Status {
+	report := parseHostSettings(externalIDs, externalIDs["system-id"]).report()
+	all := []Status{}
+	for _, name := range slices.Sorted(maps.Keys(report)) {
+		if isFailure(report[name]) {
+			all = append(all, Status{Network: name, State: "down", Reason: describeFailure(report[name])})
+		} else {
+			all = append(all, Status{Network: name, State: "up"})
+		}
+	}
+	return all
+}
+
+func describeFailure(result ovs.UplinkResult) string {
+	if result == ovs.UplinkNoCarrier {
+		return "no carrier"
+	}
+	return "no answer"
+}

@@ -1,0 +1,106 @@
+package uplink
+
+import (
+	"net"
+	"net/netip"
+	"testing"
+	"time"
+
+	"github.com/mdlayher/arp"
+	"github.com/mdlayher/ndp"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"golang.org/x/sys/unix"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	_ "github.com/ovn-vpc/ovn-vpc/test/testflag"
+)
+
+func TestDamperFailsQuicklyAndRecoversSlowly(t *testing.T) {
+	results := map[byte]ovs.UplinkResult{'u': ovs.UplinkUp, 'a': ovs.UplinkNoAnswer, 'c': ovs.UplinkNoCarrier, '-': ovs.UplinkUnchecked}
+	// Each letter is a second: up, no answer, no carrier, or unchecked.
+	for _, test := range []struct {
+		name         string
+		adopted      byte
+		checks, want string
+	}{
+		{"first answer", '-', "-u", "-u"},
+		{"no carrier at start", '-', "ccc", "-cc"},
+		{"carrier lost", 'u', "uccuuuuu", "uucccccu"},
+		{"silent cut", 'u', "aaauuuuu", "uuaaaaau"},
+		{"short losses", 'u', "cuaaucaucu", "uuuuuuuuuu"},
+		{"mixed losses", 'u', "cac", "uua"},
+		{"flaps", 'c', "uuuucuuuucuuuuu", "ccccccccccccccu"},
+		{"adopted failure", 'a', "uuuuu", "aaaau"},
+		{"worse at once", 'a', "cc", "ac"},
+		{"better only when stable", 'c', "aaaccaaaaa", "ccccccccca"},
+		{"up needs evidence", 'u', "---u", "uu-u"},
+		{"recovery needs evidence", 'a', "uuu-----uuuuu", "aaaaaaaaaaaau"},
+	} {
+		d := damper{recoveryTime: 4 * time.Second, result: results[test.adopted]}
+		require.Len(t, test.want, len(test.checks), test.name)
+		for i := range test.checks {
+			d.observe(results[test.checks[i]], time.Unix(int64(i), 0))
+			assert.Equal(t, results[test.want[i]], d.result, "%s, check %d", test.name, i)
+		}
+	}
+}
+
+func TestCarrierIgnoresPatchAndInternalPorts(t *testing.T) {
+	withNICs := func(nics ...ovs.Interface) *ovs.Bridge {
+		virtual := []ovs.Interface{{Type: "internal", LinkUp: true}, {Type: "patch", LinkUp: true}}
+		return &ovs.Bridge{Interfaces: append(virtual, nics...)}
+	}
+	assert.Equal(t, ovs.UplinkNoCarrier, checkCarrier(nil))
+	assert.Equal(t, ovs.UplinkUnchecked, checkCarrier(withNICs()))
+	assert.Equal(t, ovs.UplinkNoCarrier, checkCarrier(withNICs(ovs.Interface{}, ovs.Interface{OFPort: -1})))
+	assert.Equal(t, ovs.UplinkUp, checkCarrier(withNICs(ovs.Interface{}, ovs.Interface{Type: "dpdk", LinkUp: true})))
+}
+
+func TestSettingsOfChassisOverrideGlobalOnes(t *testing.T) {
+	externalIDs := map[string]string{
+		"system-id":           "hv1",
+		"ovn-bridge-mappings": "a:br-a,b:br-b",
+		"ovn-cms-options":     "ovn-vpc-uplink-up=hidden",
+		"ovn-cms-options-hv1": "ovn-vpc-uplink-up=a,ovn-vpc-uplink-down=b:c,ovn-vpc-uplink-no-carrier=c",
+	}
+	host := parseHostSettings(externalIDs, "hv1")
+	assert.Equal(t, map[string]string{"a": "br-a", "b": "br-b"}, host.bridges)
+	assert.Equal(t, "ovn-cms-options-hv1", host.optionsKey)
+	assert.Equal(t, []Status{{"a", "up", ""}, {"b", "down", "no answer"}, {"c", "down", "no carrier"}}, ListStatus(externalIDs))
+}
+
+func TestOnlyAnswersOfTheRouterCount(t *testing.T) {
+	mac := net.HardwareAddr{2, 0, 0, 0, 0, 1}
+	buildARP := func(operation arp.Operation, sender netip.Addr) []byte {
+		p, err := arp.NewPacket(operation, mac, sender, mac, netip.IPv4Unspecified())
+		require.NoError(t, err)
+		data, err := p.MarshalBinary()
+		require.NoError(t, err)
+		return data
+	}
+	buildND := func(message ndp.Message) []byte {
+		header := make([]byte, ipv6HeaderSize)
+		header[ipv6NextHeaderOffset] = unix.IPPROTO_ICMPV6
+		data, err := ndp.MarshalMessage(message)
+		require.NoError(t, err)
+		return append(header, data...)
+	}
+	v4 := netip.MustParseAddr("192.0.2.1")
+	v6 := netip.MustParseAddr("2001:db8::1")
+	answers := map[netip.Addr][]byte{
+		v4: buildARP(arp.OperationReply, v4),
+		v6: buildND(&ndp.NeighborAdvertisement{Solicited: true, TargetAddress: v6}),
+	}
+	for router, answer := range answers {
+		protocol := protocolOf(router)
+		assert.True(t, protocol.isAnswer(answer, router), router)
+		assert.False(t, protocol.isAnswer(answer, router.Next()), router)
+		for size := range answer {
+			assert.False(t, protocol.isAnswer(answer[:size], router), "%s, %d bytes", router, size)
+		}
+	}
+	assert.False(t, arpProtocol{}.isAnswer(buildARP(arp.OperationRequest, v4), v4))
+	assert.False(t, ndProtocol{}.isAnswer(buildND(&ndp.NeighborAdvertisement{TargetAddress: v6}), v6))
+	assert.False(t, ndProtocol{}.isAnswer(buildND(&ndp.NeighborSolicitation{TargetAddress: v6}), v6))
+}

@@ -8,13 +8,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/ovn-vpc/ovn-vpc/hack/lab"
 	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 // TestAgent runs all subtests on one lab. Each subtest creates its own attachments, so it can also
 // run alone (-run TestAgent/TapPlug).
 func TestAgent(t *testing.T) {
-	f := newFixture(t)
+	f := newFixture(t, lab.Options{Hypervisors: 3})
 	for _, subtest := range []struct {
 		name string
 		test func(*testing.T)

@@ -55,10 +55,10 @@ const networkYAML = `
 {apiVersion: ovn-vpc/v1, kind: Tier, metadata: {name: db, vpc: shop}, spec: {cidrs: [10.10.2.0/24], acl: default-allow}}
 `
 
-func newFixture(t *testing.T) *fixture {
+func newFixture(t *testing.T, options lab.Options) *fixture {
 	t.Helper()
 	require.NoError(t, removeStaleDirs())
-	f := &fixture{lab: labtest.NewTestLab(t, lab.Options{Hypervisors: 3}), agents: map[string]*process{}}
+	f := &fixture{lab: labtest.NewTestLab(t, options), agents: map[string]*process{}}
 	ctx := t.Context()
 	nb, err := nbdb.Dial(ctx, nbdb.Options{Remotes: f.lab.NB()})
 	require.NoError(t, err)

@@ -33,6 +33,7 @@ ip link set br-phy up
 [ -z "$gateway" ] || ip route add default via "$gateway"
 
 # Connect the provider bridge to its VLAN, and keep the container's own interface out of that VLAN.
+# Hypervisor.CutUplink in hack/lab knows the names of the patch ports.
 ovs-vsctl --timeout=30 add-br br-ex -- set Bridge br-ex datapath_type=netdev \
 	-- add-port br-ex to-phy -- set Interface to-phy type=patch options:peer=to-ex \
 	-- add-port br-phy to-ex tag="$provider_vlan" -- set Interface to-ex type=patch options:peer=to-phy \
@@ -40,7 +41,7 @@ ovs-vsctl --timeout=30 add-br br-ex -- set Bridge br-ex datapath_type=netdev \
 	-- set Open_vSwitch . external_ids:ovn-bridge-mappings=physnet1:br-ex
 
 ovn-controller --pidfile -vconsole:info -vfile:off unix:/run/openvswitch/db.sock &
-# healthy.sh reads the agent's metrics.
-ovn-vpc agent --metrics-listen 127.0.0.1:9476 &
+# healthy.sh reads the agent's metrics. The short recovery time keeps the demo from waiting a minute.
+ovn-vpc agent --metrics-listen 127.0.0.1:9476 --uplink-recovery-time 5s &
 lab-node serve &
 supervise

@@ -77,6 +77,16 @@ func (c *Client) Reconnect(ctx context.Context) error {
 	return callWithoutResult(ctx, c, "Reconnect", Empty(false))
 }
 
+// CutUplink silently cuts only the link to the provider network, until RestoreUplink or Close is called.
+func (c *Client) CutUplink(ctx context.Context) error {
+	return callWithoutResult(ctx, c, "CutUplink", Empty(false))
+}
+
+// RestoreUplink restores the link that CutUplink cut.
+func (c *Client) RestoreUplink(ctx context.Context) error {
+	return callWithoutResult(ctx, c, "RestoreUplink", Empty(false))
+}
+
 // StopWebServer stops the server that every guest runs on port 80. It is idempotent.
 func (c *Client) StopWebServer(ctx context.Context, guest string) error {
 	return callWithoutResult(ctx, c, "StopWebServer", guest)

@@ -8,6 +8,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -64,10 +65,14 @@ func (s *Server) Serve(ctx context.Context, conn io.ReadWriteCloser) error {
 	for _, m := range h.measurements {
 		_, _ = m.stop() // the client is gone, so the result cannot be reported
 	}
-	if h.disconnected.Load() {
-		return s.hv.Reconnect()
+	var errs []error
+	if h.uplinkCut.Load() {
+		errs = append(errs, s.hv.RestoreUplink(context.WithoutCancel(ctx)))
 	}
-	return nil
+	if h.disconnected.Load() {
+		errs = append(errs, s.hv.Reconnect())
+	}
+	return errors.Join(errs...)
 }
 
 // handler serves one client connection. net/rpc calls its exported methods.
@@ -76,6 +81,7 @@ type handler struct {
 	ctx context.Context // net/rpc does not pass a context to methods
 
 	disconnected atomic.Bool
+	uplinkCut    atomic.Bool
 
 	mu           sync.Mutex
 	measurements map[int]measurer
@@ -155,6 +161,18 @@ func (h *handler) Disconnect(_ Empty, _ *Empty) error {
 func (h *handler) Reconnect(_ Empty, _ *Empty) error {
 	h.disconnected.Store(false)
 	return h.hv.Reconnect()
+}
+
+// CutUplink implements Client.CutUplink.
+func (h *handler) CutUplink(_ Empty, _ *Empty) error {
+	h.uplinkCut.Store(true)
+	return h.hv.CutUplink(h.ctx)
+}
+
+// RestoreUplink implements Client.RestoreUplink.
+func (h *handler) RestoreUplink(_ Empty, _ *Empty) error {
+	h.uplinkCut.Store(false)
+	return h.hv.RestoreUplink(h.ctx)
 }
 
 // Revalidate implements Client.Revalidate.

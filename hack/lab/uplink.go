@@ -1,0 +1,58 @@
+package lab
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/vishvananda/netlink"
+)
+
+// In a container, these patch ports connect the provider bridge to the provider network. See
+// docker/hypervisor.sh.
+const (
+	providerPatch     = "to-phy"
+	providerPatchPeer = "to-ex"
+)
+
+// UnplugUplink takes the carrier from the hypervisor's link to the provider network. Its tunnels
+// keep working. A hypervisor from OpenLocal has no such link.
+func (h *Hypervisor) UnplugUplink() error { return h.setUplinkPeer((*netlink.Handle).LinkSetDown) }
+
+// CutUplink simulates a failure behind the physical switch: the link to the provider network keeps
+// its carrier, but passes no packets.
+func (h *Hypervisor) CutUplink(ctx context.Context) error {
+	if h.lab.provider == nil {
+		_, err := h.Vsctl(ctx, "set", "Interface", providerPatch, "options:peer=nowhere")
+		return err
+	}
+	_, err := h.lab.provider.Vsctl(ctx, "--if-exists", "del-port", h.Name)
+	return err
+}
+
+// RestoreUplink reverses UnplugUplink and CutUplink. It is idempotent.
+func (h *Hypervisor) RestoreUplink(ctx context.Context) error {
+	if h.lab.provider == nil {
+		_, err := h.Vsctl(ctx, "set", "Interface", providerPatch, "options:peer="+providerPatchPeer)
+		return err
+	}
+	if _, err := h.lab.provider.Vsctl(ctx, "--may-exist", "add-port", "br-int", h.Name); err != nil {
+		return err
+	}
+	return h.setUplinkPeer((*netlink.Handle).LinkSetUp)
+}
+
+// setUplinkPeer changes the switch's end of the hypervisor's link to the provider network.
+func (h *Hypervisor) setUplinkPeer(set func(*netlink.Handle, netlink.Link) error) error {
+	if h.lab.provider == nil {
+		return fmt.Errorf("%s has no interface of its own on the provider network", h.Name)
+	}
+	handle := h.lab.provider.ns.netlink
+	link, err := handle.LinkByName(h.Name)
+	if err == nil {
+		err = set(handle, link)
+	}
+	if err != nil {
+		return fmt.Errorf("set state of the uplink of %s: %w", h.Name, err)
+	}
+	return nil
+}

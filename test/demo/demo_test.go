@@ -63,6 +63,8 @@ func requireFailover(t *testing.T, f demo.Failover) {
 	summarize := func(r demo.Responses) []string { return append(slices.Sorted(maps.Keys(r.Pages)), r.Gateway) }
 	require.Equal(t, []string{first, second, "hv3"}, summarize(f.Initial))
 	require.Equal(t, []string{second, "hv3"}, summarize(f.BackendStopped))
+	require.Equal(t, []string{first, second, "hv2"}, summarize(f.UplinkCut))
+	require.Equal(t, []string{first, second, "hv3"}, summarize(f.UplinkRestored))
 	require.Equal(t, []string{first, second, "hv2"}, summarize(f.GatewayStopped))
 	require.Equal(t, []string{first, second, "hv3"}, summarize(f.Restored))
 }

@@ -18,7 +18,7 @@ const (
 	// minHypervisors allows for two traffic endpoints and a separate migration target or router.
 	minHypervisors = 3
 	// waitTimeout limits each call to waitUntil.
-	waitTimeout = 30 * time.Second
+	waitTimeout = time.Minute
 )
 
 // deployment is a VPC that the demo applies.
@@ -79,7 +79,7 @@ func SetUp(ctx context.Context, env Environment, out io.Writer) error {
 	_, site, err := setUpRunners(ctx, env, out)
 	if err == nil {
 		site.printHeading("Fetch a page through the load balancer")
-		_, err = site.showResponses(ctx, 2)
+		_, err = site.showResponses(ctx, 2, anyChassis)
 	}
 	return err
 }
@@ -108,7 +108,7 @@ func Run(ctx context.Context, env Environment, out io.Writer) (*Report, error) {
 	if report.Paths, err = r.showRoutingPaths(ctx); err != nil {
 		return nil, fmt.Errorf("routing scenario: %w", err)
 	}
-	r.printHeading("Scenario 5 of 5: Survive the failure of a backend and of a gateway chassis")
+	r.printHeading("Scenario 5 of 5: Survive the failure of a backend, an uplink and a gateway chassis")
 	if report.Failover, err = site.showFailover(ctx); err != nil {
 		return nil, fmt.Errorf("failover scenario: %w", err)
 	}

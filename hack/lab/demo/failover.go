@@ -17,10 +17,12 @@ const (
 	siteURL = "http://203.0.113.50"
 	// requestCount is large enough that every healthy backend almost certainly gets a request.
 	requestCount = 20
+	// anyChassis lets showResponses accept the gateway on every chassis.
+	anyChassis = ""
 )
 
 // Failover records how a public load balancer responds at each step of the failover scenario.
-type Failover struct{ Initial, BackendStopped, GatewayStopped, Restored Responses }
+type Failover struct{ Initial, BackendStopped, UplinkCut, UplinkRestored, GatewayStopped, Restored Responses }
 
 // Responses describes a series of consecutive successful requests from the internet host.
 type Responses struct {
@@ -28,30 +30,33 @@ type Responses struct {
 	Pages   map[string]int // the number of responses with each text
 }
 
-// showFailover fetches a page while a backend and then the active gateway chassis fail.
+// showFailover fetches a page while a backend, the uplink of the active gateway chassis, and then
+// that whole chassis fail.
 func (r *runner) showFailover(ctx context.Context) (f Failover, err error) {
 	r.printLine("A host on the lab's internet fetches a page through the load balancer.")
-	if f.Initial, err = r.showResponses(ctx, 2); err != nil {
+	if f.Initial, err = r.showResponses(ctx, 2, anyChassis); err != nil {
 		return f, err
 	}
 	if f.BackendStopped, err = r.showBackendFailure(ctx); err != nil {
 		return f, err
 	}
-	if f.GatewayStopped, err = r.showGatewayFailure(ctx, f.Initial.Gateway); err != nil {
+	active := f.Initial.Gateway
+	if f.UplinkCut, err = r.showUplinkFailure(ctx, active); err != nil {
 		return f, err
 	}
-	r.printLine("\n%s is connected again, and takes the gateway back.", f.Initial.Gateway)
-	err = waitUntil(ctx, "the gateway returns to "+f.Initial.Gateway, func(ctx context.Context) (bool, error) {
-		chassis, err := r.findGatewayChassis(ctx)
-		return chassis == f.Initial.Gateway, err
-	})
-	if err != nil {
+	r.printLine("\nRestore the uplink. %s takes the gateway back once the uplink is stable.", active)
+	r.printLine("The lab's agents wait only a few seconds for that; the default is a minute.")
+	if f.UplinkRestored, err = r.showResponses(ctx, 2, active); err != nil {
 		return f, err
 	}
+	if f.GatewayStopped, err = r.showGatewayFailure(ctx, active); err != nil {
+		return f, err
+	}
+	r.printLine("\n%s is connected again, and takes the gateway back.", active)
 	if err := r.waitForHypervisors(ctx); err != nil {
 		return f, err
 	}
-	f.Restored, err = r.showResponses(ctx, 2)
+	f.Restored, err = r.showResponses(ctx, 2, active)
 	return f, err
 }
 
@@ -64,13 +69,31 @@ func (r *runner) showBackendFailure(ctx context.Context) (Responses, error) {
 	if err := backend.hypervisor.StopWebServer(ctx, backend.Name); err != nil {
 		return Responses{}, err
 	}
-	responses, err := r.showResponses(ctx, 1)
+	responses, err := r.showResponses(ctx, 1, anyChassis)
 	r.printLine("\nStart the web server again.")
 	if err := errors.Join(err, backend.hypervisor.StartWebServer(ctx, backend.Name)); err != nil {
 		return responses, err
 	}
-	_, err = r.showResponses(ctx, 2)
+	_, err = r.showResponses(ctx, 2, anyChassis)
 	return responses, err
+}
+
+func (r *runner) showUplinkFailure(ctx context.Context, chassis string) (Responses, error) {
+	hypervisor, err := r.findHypervisor(chassis)
+	if err != nil {
+		return Responses{}, err
+	}
+	r.printLine("\nCut only the uplink of %s, the active gateway chassis. Its tunnels stay up, so OVN notices nothing.", chassis)
+	r.printLine("Its agent reports that the upstream router does not answer, and the server moves the gateway.")
+	if err := hypervisor.CutUplink(ctx); err != nil {
+		return Responses{}, err
+	}
+	err = hypervisor.Revalidate(ctx) // Cached flows must not hide the cut.
+	var responses Responses
+	if err == nil {
+		responses, err = r.showResponses(ctx, 2, anyChassis)
+	}
+	return responses, errors.Join(err, hypervisor.RestoreUplink(ctx))
 }
 
 func (r *runner) showGatewayFailure(ctx context.Context, chassis string) (Responses, error) {
@@ -82,13 +105,13 @@ func (r *runner) showGatewayFailure(ctx context.Context, chassis string) (Respon
 	if err := hypervisor.Disconnect(ctx); err != nil {
 		return Responses{}, err
 	}
-	responses, err := r.showResponses(ctx, 2)
+	responses, err := r.showResponses(ctx, 2, anyChassis)
 	return responses, errors.Join(err, hypervisor.Reconnect(ctx))
 }
 
 // showResponses waits until requestCount requests in a row succeed and reach at least minBackends
-// backends. It then prints the responses.
-func (r *runner) showResponses(ctx context.Context, minBackends int) (responses Responses, err error) {
+// backends, with the gateway on the given chassis. It then prints the responses.
+func (r *runner) showResponses(ctx context.Context, minBackends int, chassis string) (responses Responses, err error) {
 	r.printLine("internet$ curl %s", siteURL)
 	args := []string{"-q", "-sS", "--noproxy", "*", "--fail-early", "--max-time", "1"}
 	args = append(args, slices.Repeat([]string{siteURL}, requestCount)...)
@@ -101,15 +124,17 @@ func (r *runner) showResponses(ctx context.Context, minBackends int) (responses 
 		for page := range strings.Lines(out) {
 			responses.Pages[strings.TrimSpace(page)]++
 		}
-		return curlErr == nil && len(responses.Pages) >= minBackends, nil
+		if curlErr != nil || len(responses.Pages) < minBackends {
+			return false, nil
+		}
+		var err error
+		responses.Gateway, err = r.findGatewayChassis(ctx)
+		return chassis == anyChassis || chassis == responses.Gateway, err
 	})
 	if err != nil {
 		return responses, errors.Join(err, curlErr)
 	}
 	elapsed := time.Since(start).Round(100 * time.Millisecond)
-	if responses.Gateway, err = r.findGatewayChassis(ctx); err != nil {
-		return responses, err
-	}
 	for _, page := range slices.Sorted(maps.Keys(responses.Pages)) {
 		r.printLine("%4d x %s", responses.Pages[page], page)
 	}

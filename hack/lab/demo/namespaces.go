@@ -23,6 +23,7 @@ type NamespaceEnvironment struct {
 	dir         string
 	hypervisors []*node.Client
 	servers     sync.WaitGroup
+	services    []*lab.Service
 
 	mu  sync.Mutex
 	err error
@@ -33,8 +34,9 @@ func LabOptions() lab.Options {
 	return lab.Options{Hypervisors: minHypervisors, PhysicalNetwork: "physnet1"}
 }
 
-// NewNamespaceEnvironment adds the internet host to l, and starts an in-process RPC server for each
-// hypervisor. program is the path of ovn-vpc, and dir is the repository root. The caller must call Close.
+// NewNamespaceEnvironment adds the internet host and an ovn-vpc server to l. For each hypervisor, it
+// starts an agent and an in-process RPC server. program is the path of ovn-vpc, and dir is the
+// repository root. The caller must call Close.
 func NewNamespaceEnvironment(ctx context.Context, l *lab.Lab, program, dir string) (*NamespaceEnvironment, error) {
 	internet, err := l.PlugExternal(ctx, 0, lab.GuestSpec{
 		Name: "internet", MAC: "02:00:00:00:00:01", Addresses: []netip.Prefix{netip.MustParsePrefix("203.0.113.1/24")},
@@ -43,6 +45,9 @@ func NewNamespaceEnvironment(ctx context.Context, l *lab.Lab, program, dir strin
 		return nil, err
 	}
 	e := &NamespaceEnvironment{lab: l, internet: internet, program: program, dir: dir}
+	if err := e.startServices(); err != nil {
+		return nil, errors.Join(err, e.Close())
+	}
 	for _, h := range l.Hypervisors {
 		clientConn, serverConn := net.Pipe()
 		e.servers.Go(func() { e.recordError(node.NewPluggingServer(h).Serve(ctx, serverConn)) })
@@ -51,18 +56,39 @@ func NewNamespaceEnvironment(ctx context.Context, l *lab.Lab, program, dir strin
 	return e, nil
 }
 
+// startServices starts the server and the agents. The agents only check the uplinks, because the RPC
+// servers create the guests.
+func (e *NamespaceEnvironment) startServices() error {
+	server, err := e.lab.StartServer(e.program)
+	if err != nil {
+		return err
+	}
+	e.services = append(e.services, server)
+	for _, h := range e.lab.Hypervisors {
+		agent, err := h.StartAgent(e.program, "--services=uplinks", "--uplink-recovery-time=2s")
+		if err != nil {
+			return err
+		}
+		e.services = append(e.services, agent)
+	}
+	return nil
+}
+
 func (e *NamespaceEnvironment) recordError(err error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.err = errors.Join(e.err, err)
 }
 
-// Close stops the RPC servers. The lab and its guests keep running.
+// Close stops the servers and the agents. The lab and its guests keep running.
 func (e *NamespaceEnvironment) Close() error {
 	for _, hypervisor := range e.hypervisors {
 		e.recordError(hypervisor.Close())
 	}
 	e.servers.Wait()
+	for _, service := range e.services {
+		e.recordError(service.Stop())
+	}
 	return e.err
 }
 

@@ -52,6 +52,7 @@ func TestUplinks(t *testing.T) {
 		{"ProbePortHidesHost", f.testProbePortHidesHost},
 		{"ChecksWithoutSouthbound", f.testChecksWithoutSouthbound},
 		{"UnusualBridges", f.testUnusualBridges},
+		{"PatchedBridge", f.testPatchedBridge},
 		{"PortOfEarlierVersion", f.testPortOfEarlierVersion},
 		{"SharesReport", f.testSharesReport},
 	} {
@@ -306,8 +307,13 @@ func (f *uplinkFixture) testUnusualBridges(t *testing.T) {
 	f.runOnHost(t, "ip", "address", "add", "203.0.113.1/24", "dev", "br-local")
 	f.waitForPublic(t, ovs.UplinkUp)
 
+	// A missing NIC has no carrier, which matters only if the router does not answer.
 	f.runOnHost(t, "ip", "address", "flush", "dev", "br-local")
-	f.runOnHost(t, "ovs-vsctl", "add-port", "br-local", "missing0")
+	f.runOnHost(t, "ovs-vsctl", "--no-wait", "add-port", "br-local", "missing0")
+	f.waitForPublic(t, ovs.UplinkNoCarrier)
+	f.runOnHost(t, "ip", "address", "add", "203.0.113.1/24", "dev", "br-local")
+	f.waitForPublic(t, ovs.UplinkUp)
+	f.runOnHost(t, "ovs-vsctl", "del-br", "br-local")
 	f.waitForPublic(t, ovs.UplinkNoCarrier)
 
 	setMappings("physnet1:br-ex")
@@ -316,6 +322,26 @@ func (f *uplinkFixture) testUnusualBridges(t *testing.T) {
 	setMappings("")
 	f.waitForPublic(t, ovs.UplinkNoCarrier)
 	f.waitForProbePorts(t, 0)
+}
+
+// testPatchedBridge connects the mapped bridge to a VLAN of another bridge, as the Compose lab does.
+func (f *uplinkFixture) testPatchedBridge(t *testing.T) {
+	vsctl := func(command string) { f.runOnHost(t, "ovs-vsctl", strings.Fields(command)...) }
+	f.addRouter(t, 200, "192.0.2.1/24")
+	f.apply(t, externalNetworkYAML("public", "cidrs: [192.0.2.0/24], chassis: [hv1, hv2]"))
+	vsctl("add-br br-up -- set Bridge br-up datapath_type=" + f.runOnHost(t, "ovs-vsctl", "get", "Bridge", "br-ex", "datapath_type"))
+	t.Cleanup(func() { vsctl("del-br br-up -- del-port to-phy -- add-port br-ex ext0") })
+	vsctl("del-port ext0")
+	vsctl("add-port br-up ext0")
+	vsctl("add-port br-ex to-phy -- set Interface to-phy type=patch options:peer=to-ex")
+	vsctl("add-port br-up to-ex tag=200 -- set Interface to-ex type=patch options:peer=to-phy")
+
+	f.startAgent(t, 1, quickRecovery)
+	f.waitForPublic(t, ovs.UplinkUp)
+	vsctl("set Interface to-phy options:peer=nowhere")
+	f.waitForPublic(t, ovs.UplinkNoAnswer)
+	vsctl("set Interface to-phy options:peer=to-ex")
+	f.waitForPublic(t, ovs.UplinkUp)
 }
 
 func (f *uplinkFixture) testPortOfEarlierVersion(t *testing.T) {

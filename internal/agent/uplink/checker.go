@@ -225,21 +225,37 @@ func (c *Checker) checkUplink(ctx context.Context, u *uplink, bridge *ovs.Bridge
 	if bridge == nil || len(u.network.routers) == 0 {
 		return carrier, nil
 	}
-	answered, err := c.probeRouters(ctx, u, bridge)
-	probed := err == nil
-	if errors.Is(err, errPortPending) {
-		err = nil
+	result, err := c.probeRouters(ctx, u, bridge, carrier)
+	if carrier == ovs.UplinkNoCarrier && result != ovs.UplinkUp {
+		return ovs.UplinkNoCarrier, err
 	}
-	switch {
-	case answered:
-		// The path may not need the bridge's NICs, for example if this host is the router.
-		return ovs.UplinkUp, nil
-	case carrier == ovs.UplinkNoCarrier:
-		return carrier, err
-	case probed:
-		return ovs.UplinkNoAnswer, nil
-	default:
+	return result, err
+}
+
+// probeRouters returns UplinkUp if an upstream router answers, and UplinkUnchecked if it cannot ask.
+func (c *Checker) probeRouters(ctx context.Context, u *uplink, bridge *ovs.Bridge, carrier ovs.UplinkResult) (ovs.UplinkResult, error) {
+	link, err := c.ensureProbePort(ctx, u, bridge)
+	if errors.Is(err, errPortPending) {
+		return ovs.UplinkUnchecked, nil
+	}
+	if err != nil {
 		return ovs.UplinkUnchecked, err
+	}
+	if carrier == ovs.UplinkNoCarrier {
+		// A router can still answer if the path does not use the bridge's NICs, for example because
+		// this host is the router. That is rare, and must not delay the failover much.
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, unicastTimeout)
+		defer cancel()
+	}
+	answered, err := u.prober.probe(ctx, link, u.network.routers)
+	switch {
+	case err != nil:
+		return ovs.UplinkUnchecked, fmt.Errorf("probing from %s: %w", u.port, err)
+	case answered:
+		return ovs.UplinkUp, nil
+	default:
+		return ovs.UplinkNoAnswer, nil
 	}
 }
 

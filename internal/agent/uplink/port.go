@@ -36,12 +36,12 @@ func nameProbePort(chassis, bridge string, n network) string {
 	return fmt.Sprintf("probe-%x", hash[:4])
 }
 
-// probeRouters reports whether an upstream router answers. The first call creates the probe port
+// ensureProbePort returns an uplink's probe port, ready for use. The first call creates the port
 // and returns errPortPending.
 //
 // A packet socket on the NIC cannot replace the port, because the kernel datapath takes the answers
 // before the socket sees them.
-func (c *Checker) probeRouters(ctx context.Context, u *uplink, bridge *ovs.Bridge) (bool, error) {
+func (c *Checker) ensureProbePort(ctx context.Context, u *uplink, bridge *ovs.Bridge) (*net.Interface, error) {
 	index := slices.IndexFunc(bridge.Interfaces, func(i ovs.Interface) bool { return i.Name == u.port && c.isProbePort(i) })
 	if index < 0 {
 		err := c.ovs.AddInterface(ctx, u.bridge, ovs.NewInterface{
@@ -51,21 +51,21 @@ func (c *Checker) probeRouters(ctx context.Context, u *uplink, bridge *ovs.Bridg
 			ExternalIDs: map[string]string{keyProbeOwner: c.opts.Owner, keyProbeNetwork: u.network.name},
 		})
 		if err != nil {
-			return false, fmt.Errorf("adding probe port %s to bridge %s: %w", u.port, u.bridge, err)
+			return nil, fmt.Errorf("adding probe port %s to bridge %s: %w", u.port, u.bridge, err)
 		}
-		return false, errPortPending
+		return nil, errPortPending
 	}
 	switch port := bridge.Interfaces[index]; {
 	case port.OFPort == 0:
-		return false, errPortPending
+		return nil, errPortPending
 	case port.OFPort < 0:
-		return false, fmt.Errorf("probe port %s: Open vSwitch: %s", u.port, port.Error)
+		return nil, fmt.Errorf("probe port %s: Open vSwitch: %s", u.port, port.Error)
 	}
 	link, err := prepareLink(u.port)
 	if err != nil {
-		return false, fmt.Errorf("probe port %s: %w", u.port, err)
+		return nil, fmt.Errorf("probe port %s: %w", u.port, err)
 	}
-	return u.prober.probe(ctx, link, u.network.routers)
+	return link, nil
 }
 
 func (c *Checker) isProbePort(i ovs.Interface) bool {

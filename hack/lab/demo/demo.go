@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"strings"
 	"time"
 
@@ -71,6 +72,9 @@ type runner struct {
 	env    Environment
 	out    io.Writer
 	guests []*guest
+	// requests numbers the requests of the internet host. It starts at random, because the container
+	// lab outlives a run.
+	requests int
 }
 
 // SetUp applies the demo's VPCs, starts their guests and waits until the public load balancer
@@ -120,6 +124,7 @@ func setUpRunners(ctx context.Context, env Environment, out io.Writer) (tiers, s
 		return nil, nil, fmt.Errorf("the demo requires %d hypervisors, but the lab has %d", minHypervisors, n)
 	}
 	tiers, site = &runner{deployment: threeTier(), env: env, out: out}, &runner{deployment: publicWeb(), env: env, out: out}
+	site.requests = rand.IntN(sourcePorts)
 	if err := tiers.deploy(ctx); err != nil {
 		return nil, nil, err
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -17,6 +18,9 @@ const (
 	siteURL = "http://203.0.113.50"
 	// requestCount is large enough that every healthy backend almost certainly gets a request.
 	requestCount = 20
+	// The source ports of the requests lie below the kernel's ephemeral ports.
+	firstSourcePort = 2000
+	sourcePorts     = 30000
 	// anyChassis lets showResponses accept the gateway on every chassis.
 	anyChassis = ""
 )
@@ -113,13 +117,16 @@ func (r *runner) showGatewayFailure(ctx context.Context, chassis string) (Respon
 // backends, with the gateway on the given chassis. It then prints the responses.
 func (r *runner) showResponses(ctx context.Context, minBackends int, chassis string) (responses Responses, err error) {
 	r.printLine("internet$ curl %s", siteURL)
-	args := []string{"-q", "-sS", "--noproxy", "*", "--fail-early", "--max-time", "1"}
-	args = append(args, slices.Repeat([]string{siteURL}, requestCount)...)
 	start := time.Now()
 	var curlErr error
 	err = waitUntil(ctx, "the backends of "+siteURL+" respond", func(ctx context.Context) (bool, error) {
+		if chassis != anyChassis {
+			if active, err := r.findGatewayChassis(ctx); active != chassis || err != nil {
+				return false, err
+			}
+		}
 		var out string
-		out, curlErr = r.env.RunCurl(ctx, args...)
+		out, curlErr = r.env.RunCurl(ctx, r.buildCurlArgs()...)
 		responses.Pages = map[string]int{}
 		for page := range strings.Lines(out) {
 			responses.Pages[strings.TrimSpace(page)]++
@@ -140,6 +147,22 @@ func (r *runner) showResponses(ctx context.Context, minBackends int, chassis str
 	}
 	r.printLine("Result: after %v, %d requests in a row succeeded. The gateway is on %s.", elapsed, requestCount, responses.Gateway)
 	return responses, nil
+}
+
+// buildCurlArgs returns the arguments for requestCount requests. Each has a source port of its own,
+// because the userspace datapath of Open vSwitch 3.1 can abort if a new connection reuses the ports
+// of a recent one.
+func (r *runner) buildCurlArgs() []string {
+	args := []string{"-q", "-sS", "--fail-early"}
+	for i := range requestCount {
+		if i > 0 {
+			args = append(args, "--next")
+		}
+		r.requests++
+		port := firstSourcePort + r.requests%sourcePorts
+		args = append(args, "--noproxy", "*", "--max-time", "1", "--local-port", strconv.Itoa(port), siteURL)
+	}
+	return args
 }
 
 // findGatewayChassis waits until OVN has bound the gateway, and returns the name of its chassis.

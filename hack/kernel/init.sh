@@ -25,7 +25,8 @@ if [ "$ovn_root" != / ]; then
 	export OVN_VPC_TEST_ROOT=/run/ovn-root
 fi
 mount -t tmpfs tmpfs /new/tmp
-cp /wire.test /bin/busybox /new/run/
+cp /wire.test /ovn-vpc /bin/busybox /new/run/
+export OVN_VPC_TEST_PROGRAM=/run/ovn-vpc
 ip link set lo up
 stty -onlcr
 

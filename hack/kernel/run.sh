@@ -39,6 +39,7 @@ modprobe -C /dev/null -d "$kernel" -S "$release" --show-depends -a virtio_pci 9p
 		basename "$module"
 	done >"$initramfs/modules/order"
 go test -vet=off -c -o "$initramfs/wire.test" ./test/wire
+go build -o "$initramfs/ovn-vpc" ./cmd/ovn-vpc # for the tests that run agents and servers
 cat >"$initramfs/settings" <<END
 kernel=${kernel@Q}
 source=${PWD@Q}

@@ -30,6 +30,7 @@ const (
 	Rows       Kind = "rows"       // the owned OVN rows equal the translation of the records
 	Membership Kind = "membership" // owned rows are in exactly the sets that the translation puts them in
 	Address    Kind = "address"    // no two ports of a VPC have the same IP address
+	MAC        Kind = "mac"        // no two ports or distributed floating IPs on a switch have the same MAC
 	Public     Kind = "public"     // no two VPCs have the same address on an external network
 	Overlap    Kind = "overlap"    // no two router ports of a VPC have overlapping networks
 	Unmanaged  Kind = "unmanaged"  // a transaction that changes managed data changes nothing else
@@ -64,7 +65,7 @@ func Check(path string) (*Report, error) {
 		graphs: map[string]*model.Graph{}, fragments: map[resourceKey]*fragment{}, readers: index[readKey, model.ID]{},
 		wantRows: index[string, *row]{}, wantEdges: index[string, *nbdb.Edge]{},
 		holders: index[addressKey, string]{}, routerPorts: index[scope, string]{}, externalSwitches: map[externalSwitch]bool{},
-		standing: map[any]map[finding]Violation{},
+		macs: newMACIndex(), standing: map[any]map[finding]Violation{},
 	}
 	if err := ReadLog(path, c.checkTransaction); err != nil {
 		return nil, err
@@ -91,6 +92,7 @@ type checker struct {
 	holders          index[addressKey, string] // UUIDs of ports
 	routerPorts      index[scope, string]
 	externalSwitches map[externalSwitch]bool
+	macs             macIndex
 
 	standing map[any]map[finding]Violation // by subject
 	report   Report
@@ -112,6 +114,7 @@ func (c *checker) checkTransaction(tx Transaction) error {
 		c.setFindings(uuid, append(c.compareRow(uuid), c.compareSets(c.rows[uuid])...))
 	}
 	c.checkPorts(changes)
+	c.checkMACs(changes)
 	c.checkPublicAddresses(changes)
 	c.checkUnmanaged(changes)
 	return nil

@@ -39,6 +39,8 @@ func (r *Resource) Inherit(old *Resource) *Resource {
 type Allocator struct {
 	// View is the desired state, including the results of earlier calls.
 	View View
+	// Previous returns the stored version of a resource, or nil.
+	Previous func(ID) *Resource
 	// Released returns the recently released values in a resource, with Unix times.
 	Released func(within ID) map[string]int64
 	// Held optionally lists the stored claims of each holder, as strings that end with Claim.Key. A
@@ -78,7 +80,16 @@ func (a *Allocator) Allocate(r, written *Resource) (*Resource, diag.Diagnostics)
 		return r, nil
 	}
 	allocated, diags := spec.allocate(a, r, written.Spec)
+	if old := a.Previous(r.ID()); old != nil && addsOnlyImpliedValues(old, allocated) {
+		allocated = old.Spec // an unchanged spec writes nothing
+	}
 	return r.WithSpec(allocated), diags
+}
+
+// addsOnlyImpliedValues reports whether the stored resource has implied values, and spec differs only by stating them.
+func addsOnlyImpliedValues(old *Resource, spec Spec) bool {
+	explicit := old.WithImpliedValues()
+	return explicit != old && EqualSpecs(explicit, old.WithSpec(spec))
 }
 
 // isTaken reports whether a resource other than r holds the claim.

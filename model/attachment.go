@@ -17,7 +17,7 @@ type AttachmentSpec struct {
 	Tier             string           `json:"tier" doc:"Name of the tier to connect to. Required and immutable."`
 	Addresses        []netip.Addr     `json:"addresses,omitempty" doc:"Fixed IP addresses inside the tier. Default: one allocated address for each IP family of the tier."`
 	IPFamilies       []IPFamily       `json:"ipFamilies,omitempty" doc:"IPv4, IPv6 or both. An address is allocated for each listed family that has no fixed address. Default: the families in addresses, or else those of the tier."`
-	MAC              MAC              `json:"mac,omitempty" doc:"Unicast MAC address, unique within the tier. Default: derived from the first IP address."`
+	MAC              MAC              `json:"mac,omitempty" doc:"Unicast MAC address, unique within the tier. It stays when the addresses change. Default: allocated, usually derived from the first IP address."`
 	InterfaceID      string           `json:"interfaceID,omitzero" output:"always" doc:"Value of external_ids:iface-id on the Open vSwitch interface. Must be unique across all VPCs. Default: VPC/NAME."`
 	Chassis          string           `json:"chassis,omitempty" doc:"The only chassis (hypervisor) that may bind the interface. Default: any chassis."`
 	MigratingTo      string           `json:"migratingTo,omitempty" doc:"Destination chassis, which may also bind the interface during a live migration. Requires chassis, and OVN 22.09 or newer."`
@@ -208,6 +208,9 @@ func (s *AttachmentSpec) validateRelations(v *Validator, r *Resource) {
 		v.reject(fieldRef{r, "spec.tier"}, diag.CodeImmutable, "is immutable: the attachment is in tier "+old.Spec.(*AttachmentSpec).Tier,
 			"delete the attachment and create it in the new tier")
 		return
+	}
+	if old := v.Previous(r.ID()); old != nil {
+		v.warnAboutNewMAC(r, old.Spec.(*AttachmentSpec).MAC, s.MAC, "a running guest is disconnected until its interface has the new MAC")
 	}
 	tier := v.view.Get(r.siblingID(KindTier, s.Tier))
 	if tier != nil && len(s.SecurityGroups) > 0 {

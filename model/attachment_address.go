@@ -1,6 +1,7 @@
 package model
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -52,12 +53,7 @@ func sharedAddressClaim(tier ID, addr netip.Addr) Claim {
 	return Claim{Within: VPCID(tier.VPC), Type: "shared-address", Value: addr.String(), Advisory: true, Field: "spec.allowedAddresses"}
 }
 
-func macClaim(tier ID, mac MAC) Claim {
-	return Claim{Within: tier, Type: "mac", isAddress: true, Value: string(mac), Field: "spec.mac", problem: "%s is already used by",
-		fix: "choose another MAC"}
-}
-
-func defaultMAC(vpc string, addr netip.Addr) MAC { return MAC(ipam.MAC(vpc, addr, 0)) }
+func defaultMAC(vpc string, addr netip.Addr) MAC { return MAC(ipam.MAC(vpc, addr)) }
 
 func (s *AttachmentSpec) claims(r *Resource) []Claim {
 	tier := r.siblingID(KindTier, s.Tier)
@@ -95,6 +91,7 @@ func (s *AttachmentSpec) inherit(old *Resource) Spec {
 	if previous.Tier != s.Tier {
 		return s
 	}
+	merged.MAC = cmp.Or(s.MAC, previous.MAC)
 	// An address that the tier no longer covers is kept too. Validation then
 	// rejects the change, instead of renumbering a running guest.
 	merged.Addresses = slices.Clone(s.Addresses)
@@ -106,20 +103,13 @@ func (s *AttachmentSpec) inherit(old *Resource) Spec {
 	if len(merged.Addresses) == 0 || len(previous.Addresses) == 0 {
 		return &merged
 	}
-	// The first address identifies the port and determines the default MAC.
+	// The first address identifies the port.
 	first := previous.Addresses[0]
 	if i := slices.Index(merged.Addresses, first); i >= len(s.Addresses) {
 		merged.Addresses = slices.Insert(slices.Delete(merged.Addresses, i, i+1), 0, first)
 	}
-	if s.MAC == "" && (merged.Addresses[0] == first || previous.MAC != defaultMAC(old.Metadata.VPC, first)) {
-		merged.MAC = previous.MAC
-	}
 	return &merged
 }
-
-// maxMACAttempts limits the search for a free MAC. It is reached only if many attachments ask for the
-// same IPv6 address, which validation rejects.
-const maxMACAttempts = 16
 
 func (s *AttachmentSpec) allocate(a *Allocator, r *Resource, written Spec) (Spec, diag.Diagnostics) {
 	tier := a.View.Get(r.siblingID(KindTier, s.Tier))
@@ -137,11 +127,8 @@ func (s *AttachmentSpec) allocate(a *Allocator, r *Resource, written Spec) (Spec
 			return s, diag.Diagnostics{d.WithCode(diag.CodeLimit)}
 		}
 	}
-	for attempt := 0; spec.MAC == "" && len(spec.Addresses) > 0; attempt++ {
-		mac := MAC(ipam.MAC(r.Metadata.VPC, spec.Addresses[0], attempt))
-		if spec.Addresses[0].Is4() || attempt == maxMACAttempts || !a.isTaken(r, macClaim(tier.ID(), mac)) {
-			spec.MAC = mac
-		}
+	if spec.MAC == "" && len(spec.Addresses) > 0 {
+		spec.MAC = a.pickMAC(r, tier.ID(), defaultMAC(r.Metadata.VPC, spec.Addresses[0]), ipam.SpareGuestMACs)
 	}
 	// With SLAAC, an allocated IPv6 address only served to derive the MAC.
 	if formed, ok := tier.Spec.(*TierSpec).SLAACAddress(spec.MAC); ok {
@@ -162,8 +149,7 @@ func (s *AttachmentSpec) allocateAddress(a *Allocator, r, tier *Resource, family
 		return nil
 	}
 	taken := func(addr netip.Addr) bool {
-		return a.isTaken(r, addressClaim(tier.ID(), addr)) || a.isTaken(r, sharedAddressClaim(tier.ID(), addr)) ||
-			s.MAC == "" && addr.Is4() && a.isTaken(r, macClaim(tier.ID(), defaultMAC(r.Metadata.VPC, addr)))
+		return a.isTaken(r, addressClaim(tier.ID(), addr)) || a.isTaken(r, sharedAddressClaim(tier.ID(), addr))
 	}
 	for _, pool := range pools {
 		if len(s.Addresses) == 0 {

@@ -17,6 +17,7 @@ type FloatingIPSpec struct {
 	Attachment    string     `json:"attachment,omitempty" doc:"Attachment that gets the address. Deleting the attachment clears this field. Default: none; the address is only held."`
 	TargetAddress netip.Addr `json:"targetAddress,omitzero" doc:"The attachment's address to translate to. Default: its first IPv4 address."`
 	Distributed   bool       `json:"distributed,omitempty" doc:"If true, the guest's hypervisor does the NAT instead of the gateway chassis. The network must allow it. Default: false."`
+	MAC           MAC        `json:"mac,omitempty" doc:"MAC address of a distributed floating IP, starting with 0e:5a or 0e:5b. Removed if distributed is false. Default: allocated."`
 	Gateway       string     `json:"gateway,omitempty" doc:"The VPC's public gateway. Set automatically."`
 	Network       string     `json:"network,omitempty" doc:"The external network of that gateway. Set automatically."`
 }
@@ -38,11 +39,30 @@ func (s *FloatingIPSpec) publicAddress() publicAddress {
 	return publicAddress{s.Address, s.Gateway, s.Network}
 }
 
-func (s *FloatingIPSpec) setDefaults()        {}
-func (s *FloatingIPSpec) normalize(*Resource) {}
+func (s *FloatingIPSpec) externalPort() externalPort {
+	if !s.Distributed {
+		return externalPort{}
+	}
+	return externalPort{network: s.Network, address: s.Address, mac: s.MAC}
+}
+
+func (s *FloatingIPSpec) withMAC(mac MAC) Spec {
+	spec := *s
+	spec.MAC = mac
+	return &spec
+}
+
+func (s *FloatingIPSpec) setDefaults() {}
+
+func (s *FloatingIPSpec) normalize(*Resource) {
+	if !s.Distributed { // an edit that only turns off distributed still has the allocated MAC
+		s.MAC = ""
+	}
+}
 
 func (s *FloatingIPSpec) checkFields(c *checker) {
 	const fix = "for IPv6, add the tier to the gateway's routedTiers"
+	checkExternalMAC(c, s.MAC)
 	s.publicAddress().checkFields(c)
 	c.checkOptional("spec.attachment", s.Attachment, syntax.DNSLabel)
 	if s.Address.Is6() {
@@ -72,7 +92,9 @@ func (s *FloatingIPSpec) withoutRef(target ID) Spec {
 	return &spec
 }
 
-func (s *FloatingIPSpec) claims(r *Resource) []Claim { return []Claim{s.publicAddress().claim(r)} }
+func (s *FloatingIPSpec) claims(r *Resource) []Claim {
+	return append([]Claim{s.publicAddress().claim(r)}, s.externalPort().claims()...)
+}
 
 func (s *FloatingIPSpec) resolveRefs(v View, r *Resource) Spec {
 	spec := *s
@@ -85,6 +107,9 @@ func (s *FloatingIPSpec) isAllocated() bool { return s.publicAddress().isAllocat
 func (s *FloatingIPSpec) inherit(old *Resource) Spec {
 	spec := *s
 	spec.Address = cmp.Or(s.Address, old.Spec.(*FloatingIPSpec).Address)
+	if s.Distributed {
+		spec.MAC = cmp.Or(s.MAC, ExternalMACOf(old))
+	}
 	return &spec
 }
 
@@ -94,6 +119,7 @@ func (s *FloatingIPSpec) allocate(a *Allocator, r *Resource, _ Spec) (Spec, diag
 	if !s.Address.IsValid() {
 		spec.Address, diags = a.allocateExternalAddress(r, "spec.address", s.Network, IPv4)
 	}
+	spec.MAC = a.allocateExternalMAC(r, spec.externalPort())
 	return &spec, diags
 }
 
@@ -106,6 +132,9 @@ func (s *FloatingIPSpec) validateRelations(v *Validator, r *Resource) {
 		return
 	}
 	gateway, network := s.publicAddress().validateRelations(v, r)
+	if network != nil {
+		validateExternalMAC(v, r, network)
+	}
 	if network != nil && s.Distributed && !network.Spec.(*ExternalNetworkSpec).DistributedFloatingIPs {
 		v.rejectFirstInput(fmt.Sprintf("%s is distributed, which %s does not allow", r.ID(), network.ID()),
 			"remove spec.distributed, or set spec.distributedFloatingIPs on the network",

@@ -42,6 +42,7 @@ type GatewaySpec struct {
 	Network     string         `json:"network" doc:"Name of the ExternalNetwork. Required and immutable."`
 	Type        GatewayType    `json:"type,omitempty" doc:"public for the VPC's default route and public addresses, or private for specific routes. A VPC can have one public gateway. Immutable. Default: public."`
 	Addresses   []netip.Addr   `json:"addresses,omitempty" doc:"The gateway's addresses in the network's pools, at most one per IP family. Default: one allocated address for each family that has a pool."`
+	MAC         MAC            `json:"mac,omitempty" doc:"MAC address on the network, starting with 0e:5a or 0e:5b. It stays when the addresses change. Default: allocated."`
 	SNAT        *bool          `json:"snat,omitempty" absent:"SNAT on a public gateway, and routing without NAT on a private gateway" doc:"If true, outgoing IPv4 connections of tiers that are not routed use the gateway's address. Default: true for public, false for private."`
 	RoutedTiers []string       `json:"routedTiers,omitzero" absent:"all tiers on a private gateway without SNAT" doc:"Tiers that are reached without NAT. Their prefixes must be in the network's routablePrefixes. Default: all tiers for a private gateway without SNAT, otherwise none."`
 	Routes      []GatewayRoute `json:"routes,omitempty" doc:"Remote networks behind a private gateway. Default: none."`
@@ -81,6 +82,9 @@ func (s *GatewaySpec) normalize(*Resource) { s.SNAT = new(s.usesSNAT()) }
 func (s *GatewaySpec) checkFields(c *checker) {
 	c.checkRequired("spec.network", s.Network, syntax.DNSLabel)
 	c.checkSizePerFamily("spec.addresses", "addresses", s.Addresses, 1, 1)
+	if !s.MAC.IsLegacyGatewayMAC() { // see checkLegacyMAC
+		checkExternalMAC(c, s.MAC)
+	}
 	c.checkNames("spec.routedTiers", s.RoutedTiers, MaxTiers, syntax.DNSLabel)
 	if s.Chassis != nil && len(s.Chassis) == 0 {
 		c.reject("spec.chassis", "must not be empty", "add an entry, or remove the field to use its default")
@@ -158,7 +162,17 @@ func (s *GatewaySpec) claims(r *Resource) []Claim {
 	for i, route := range s.Routes {
 		claims = append(claims, destinationClaim(r, route.Destination, fieldpath.Index("spec.routes", i)+".destination"))
 	}
-	return claims
+	return append(claims, s.externalPort().claims()...)
+}
+
+func (s *GatewaySpec) externalPort() externalPort {
+	return externalPort{network: s.Network, address: cmp.Or(s.Address(IPv4), s.Address(IPv6)), mac: s.MAC}
+}
+
+func (s *GatewaySpec) withMAC(mac MAC) Spec {
+	spec := *s
+	spec.MAC = mac
+	return &spec
 }
 
 // defaultRoute returns the prefix of length 0 in the family of an address.
@@ -168,6 +182,7 @@ func (s *GatewaySpec) isAllocated() bool { return len(s.Addresses) > 0 }
 
 func (s *GatewaySpec) inherit(old *Resource) Spec {
 	spec := *s
+	spec.MAC = cmp.Or(s.MAC, ExternalMACOf(old))
 	if len(s.Addresses) == 0 {
 		spec.Addresses = old.Spec.(*GatewaySpec).Addresses
 	}
@@ -176,8 +191,11 @@ func (s *GatewaySpec) inherit(old *Resource) Spec {
 
 func (s *GatewaySpec) allocate(a *Allocator, r *Resource, written Spec) (Spec, diag.Diagnostics) {
 	network := getNetwork(a.View, s.Network)
-	if network == nil || !isUsableBy(network, r.Scope()) || len(written.(*GatewaySpec).Addresses) > 0 {
+	if network == nil || !isUsableBy(network, r.Scope()) {
 		return s, nil
+	}
+	if len(written.(*GatewaySpec).Addresses) > 0 {
+		return s.withMAC(a.allocateExternalMAC(r, s.externalPort())), nil
 	}
 	spec := *s
 	for _, family := range []IPFamily{IPv4, IPv6} {
@@ -194,11 +212,13 @@ func (s *GatewaySpec) allocate(a *Allocator, r *Resource, written Spec) (Spec, d
 		d := r.FieldError("spec.addresses", fmt.Sprintf("%s has no usable address", network.ID()), "extend the network's pools")
 		return s, diag.Diagnostics{d.WithCode(diag.CodeLimit)}
 	}
+	spec.MAC = a.allocateExternalMAC(r, spec.externalPort())
 	return &spec, nil
 }
 
 // GatewayStatus is the status of a Gateway.
 type GatewayStatus struct {
+	MAC                 MAC            `json:"mac" doc:"The gateway's MAC address on the external network."`
 	Addresses           []netip.Addr   `json:"addresses" doc:"The gateway's addresses on the external network."`
 	Chassis             []string       `json:"chassis,omitempty" doc:"Chassis that can host the gateway, in order of preference."`
 	Drains              []Drain        `json:"drains,omitempty" doc:"Those of the chassis that are drained, and so come last."`
@@ -214,6 +234,7 @@ type GatewayStatus struct {
 
 func (s *GatewaySpec) status(r *Resource, v View, port OVNState) any {
 	status := &GatewayStatus{
+		MAC:                 ExternalMACOf(r),
 		Addresses:           s.Addresses,
 		ActiveChassis:       port.Chassis,
 		ChassisUnresponsive: port.Unresponsive,

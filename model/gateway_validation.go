@@ -50,6 +50,8 @@ func (s *GatewaySpec) validateRelations(v *Validator, r *Resource) {
 	for i, addr := range s.Addresses {
 		validateExternalAddress(v, fieldRef{r, fieldpath.Index("spec.addresses", i)}, addr, g.network)
 	}
+	g.checkLegacyMAC()
+	validateExternalMAC(v, r, g.network)
 	g.checkChassis()
 	g.warnAboutMove()
 	g.checkNetworkOverlaps()

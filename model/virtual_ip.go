@@ -7,6 +7,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/model/internal/fieldpath"
 	"github.com/ovn-vpc/ovn-vpc/model/internal/syntax"
+	"github.com/ovn-vpc/ovn-vpc/model/ipam"
 )
 
 // Size limits that apply with or without an offering.
@@ -75,9 +76,20 @@ func (s *VirtualIPSpec) claims(r *Resource) (claims []Claim) {
 		c := addressClaim(r.siblingID(KindTier, s.Tier), addr)
 		c.Field = fieldpath.Index("spec.addresses", i)
 		claims = append(claims, c)
+		if addr.IsValid() {
+			mac := macClaim(c.Within, VirtualPortMAC(addr))
+			mac.Field = c.Field
+			mac.problem = "the address needs the MAC %s, which is already used by"
+			mac.fix = c.fix
+			mac.derivedFrom = &c
+			claims = append(claims, mac)
+		}
 	}
 	return claims
 }
+
+// VirtualPortMAC returns the MAC of the switch port for one address of a virtual IP.
+func VirtualPortMAC(addr netip.Addr) MAC { return MAC(ipam.ExternalMAC(addr)) }
 
 func (s *VirtualIPSpec) isAllocated() bool { return len(s.Addresses) > 0 }
 

@@ -21,7 +21,7 @@ func (b *builder) addFloatingIP(spec *model.FloatingIPSpec) {
 	attachment := b.getResource(model.KindAttachment, spec.Attachment).Spec.(*model.AttachmentSpec)
 	nat := &nbdb.NAT{Type: nbdb.NATTypeDNATAndSNAT, ExternalIP: spec.Address.String(), LogicalIP: spec.Target(attachment).String()}
 	if spec.Distributed {
-		nat.LogicalPort, nat.ExternalMAC = new(attachment.InterfaceID), new(string(ExternalMAC(spec.Address)))
+		nat.LogicalPort, nat.ExternalMAC = new(attachment.InterfaceID), new(string(model.ExternalMACOf(b.resource)))
 	}
 	b.addNAT(RouterUUID(b.owner, b.resource.Scope()), b.rowKey("nat"), nat)
 }

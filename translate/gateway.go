@@ -1,7 +1,6 @@
 package translate
 
 import (
-	"cmp"
 	"fmt"
 	"net/netip"
 	"strconv"
@@ -40,11 +39,6 @@ func GatewayRouterUUID(owner string, gateway *model.Resource) string {
 	return RowUUID(owner, nbdb.LogicalRouterTable, resourceKey(gateway, "router"))
 }
 
-// GatewayMAC returns the MAC of a gateway's external port.
-func GatewayMAC(spec *model.GatewaySpec) model.MAC {
-	return ExternalMAC(cmp.Or(spec.Address(model.IPv4), spec.Address(model.IPv6)))
-}
-
 // ExternalMAC returns the MAC for an address outside the tiers. It is not in the range of RouterMAC.
 func ExternalMAC(addr netip.Addr) model.MAC { return model.MAC(ipam.ExternalMAC(addr)) }
 
@@ -79,7 +73,7 @@ func (b *builder) addGatewayPort(uplink *model.Uplink, router string) {
 	m := b.resource.Metadata
 	port := &nbdb.LogicalRouterPort{
 		Name:           GatewayPortName(m.VPC, m.Name),
-		MAC:            string(GatewayMAC(uplink.Spec)),
+		MAC:            string(model.ExternalMACOf(uplink.Gateway)),
 		HaChassisGroup: new(b.addChassisGroup(uplink.Chassis())),
 		Options:        map[string]string{"gateway_mtu": strconv.Itoa(b.vpcSpec().MTU - mtuAllowance)},
 	}

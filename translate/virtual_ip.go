@@ -24,7 +24,7 @@ func (b *builder) addVirtualIP(spec *model.VirtualIPSpec) {
 		port := &nbdb.LogicalSwitchPort{
 			Name:      VirtualPortName(b.resource.ID(), addr),
 			Type:      "virtual",
-			Addresses: []string{formatPortAddresses(ExternalMAC(addr), []netip.Addr{addr})},
+			Addresses: []string{formatPortAddresses(model.VirtualPortMAC(addr), []netip.Addr{addr})},
 			Options:   map[string]string{"virtual-ip": addr.String()},
 		}
 		if len(parents) > 0 {

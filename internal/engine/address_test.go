@@ -79,7 +79,8 @@ func TestAttachmentsCanSwapAddresses(t *testing.T) {
 	f := newFixture(t, shop+attachment("a", "app", ten)+attachment("b", "app", eleven))
 	f.apply(attachment("a", "app", eleven) + attachment("b", "app", ten))
 	require.Equal(t, "[10.0.1.11]", f.addresses("a"))
-	require.EqualValues(t, "0a:58:0a:00:01:0b", f.attachment("a").MAC)
+	require.EqualValues(t, "0a:58:0a:00:01:0a", f.attachment("a").MAC)
+	require.EqualValues(t, "0a:58:0a:00:01:0b", f.attachment("b").MAC)
 	f.requireConsistent()
 }
 

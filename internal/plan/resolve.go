@@ -214,7 +214,7 @@ func (p *planner) allocateValues(ctx context.Context) error {
 			p.setDesired(m.ID, resolved)
 		}
 	}
-	allocator := model.Allocator{Released: p.indexReleased(), Held: p.snap.ClaimRows(), Salt: p.request.Salt}
+	allocator := model.Allocator{Previous: p.snap.Graph.Get, Released: p.indexReleased(), Held: p.snap.ClaimRows(), Salt: p.request.Salt}
 	spansVPCs := countVPCs(p.sortedScopes()) > 1
 	done := 0
 	for _, kind := range model.Kinds() { // a kind can use the allocated values of earlier kinds

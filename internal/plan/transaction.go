@@ -226,7 +226,7 @@ func (sp *scopePlanner) buildHistoryEntry(changes []*change) (entry api.HistoryE
 		}
 		entry.Changes = append(entry.Changes, c.toResourceChange())
 		if c.before != nil {
-			previous = append(previous, c.before)
+			previous = append(previous, c.before.WithImpliedValues())
 		} else if c.after == nil {
 			entry.NoRollbackReason = fmt.Sprintf("the record of %s was unreadable", c.id)
 		}

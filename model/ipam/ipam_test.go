@@ -66,13 +66,13 @@ func TestPickReturnsEveryAddressExactlyOnce(t *testing.T) {
 }
 
 func TestMACsDoNotCollideWithinPool(t *testing.T) {
-	require.Equal(t, "0a:58:0a:0a:01:05", MAC("shop", mustAddr("10.10.1.5"), 0))
+	require.Equal(t, "0a:58:0a:0a:01:05", MAC("shop", mustAddr("10.10.1.5")))
 	rapid.Check(t, func(t *rapid.T) {
 		base := mustAddr("2001:db8:1::")
 		a := withLow32(base, rapid.Uint32().Draw(t, "a"))
 		b := withLow32(base, rapid.Uint32().Draw(t, "b"))
 		if a != b {
-			require.NotEqual(t, MAC("shop", a, 0), MAC("shop", b, 0))
+			require.NotEqual(t, MAC("shop", a), MAC("shop", b))
 		}
 	})
 }

@@ -102,7 +102,7 @@ func (c *CrossCheck) ensureHost(t *tracer, a netip.Addr, role reach.Role, nextHo
 	r.Spec = &model.AttachmentSpec{
 		Tier:        owner.tier,
 		Addresses:   []netip.Addr{a},
-		MAC:         model.MAC(ipam.MAC(t.vpc, a, 0)),
+		MAC:         model.MAC(ipam.MAC(t.vpc, a)),
 		InterfaceID: t.vpc + "/" + name,
 	}
 	t.attachments = append(t.attachments, r)

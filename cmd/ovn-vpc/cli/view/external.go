@@ -45,6 +45,7 @@ func gatewayColumns() []column {
 			}
 			return formatChassis(s.ActiveChassis, s.ChassisUnresponsive, s.ChassisUnverified)
 		})},
+		{"MAC", true, typedCell(func(_ *spec, s *status) string { return string(s.MAC) })},
 		{"CHASSIS", true, typedCell(func(_ *spec, s *status) string { return formatDrained(s.Chassis, s.Drains) })},
 		{"STATE", true, typedCell(func(_ *spec, s *status) string { return string(s.State) })},
 		{"STANDBY", true, typedCell(func(_ *spec, s *status) string {

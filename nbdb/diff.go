@@ -15,6 +15,10 @@ import (
 // external_ids keys that start with KeyPrefix are always managed.
 type Managed map[string]map[string][]string
 
+// AbsentKey is a value for a key in a listed map of a wanted row. It makes the key managed in
+// that row, and requires that the map does not have it.
+const AbsentKey = "<absent>"
+
 // managedValue returns the managed part of a column, or nil if there is none.
 // If partial is true, the value is a new map with only the managed keys.
 func (m Managed) managedValue(r, want Row, column string) (value any, partial bool) {
@@ -28,11 +32,13 @@ func (m Managed) managedValue(r, want Row, column string) (value any, partial bo
 	all, _ := columnValue(r, column).(map[string]string)
 	wanted, _ := columnValue(want, column).(map[string]string)
 	pairs := maps.Clone(all)
-	maps.DeleteFunc(pairs, func(key, _ string) bool {
+	maps.DeleteFunc(pairs, func(key, value string) bool {
 		if column == columnExternalIDs {
 			return !slices.Contains(keys, key) && !strings.HasPrefix(key, KeyPrefix)
 		}
-		return !slices.Contains(keys, key) && wanted[key] == ""
+		_, isWanted := wanted[key]
+		isManaged := isWanted || slices.Contains(keys, key)
+		return !isManaged || value == AbsentKey
 	})
 	return pairs, true
 }
@@ -78,8 +84,24 @@ func Diff(have, want Fragment, m Managed) txn.Transaction {
 	return t
 }
 
-func insertedColumns(r Row, edges map[string][]string, pairs map[string]map[string]string) []txn.ColumnChange {
+// presentColumns is Columns without the pairs whose value is AbsentKey.
+func presentColumns(r Row) map[string]any {
 	values := Columns(r)
+	for column, value := range values {
+		if pairs, isMap := value.(map[string]string); isMap && column != columnExternalIDs {
+			pairs = maps.Clone(pairs)
+			maps.DeleteFunc(pairs, func(_, value string) bool { return value == AbsentKey })
+			values[column] = pairs
+			if len(pairs) == 0 {
+				delete(values, column)
+			}
+		}
+	}
+	return values
+}
+
+func insertedColumns(r Row, edges map[string][]string, pairs map[string]map[string]string) []txn.ColumnChange {
+	values := presentColumns(r)
 	for column, value := range pairs {
 		values[column] = value
 	}

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
@@ -25,10 +26,10 @@ func (v value) String() string {
 	return fmt.Sprint(elements)
 }
 
-// filter returns the elements whose keys satisfy keep.
+// filter returns the elements whose keys satisfy keep. It omits the keys that a translation requires to be absent.
 func (v value) filter(keep func(key string) bool) value {
 	kept := maps.Clone(v)
-	maps.DeleteFunc(kept, func(key, _ string) bool { return !keep(key) })
+	maps.DeleteFunc(kept, func(key, element string) bool { return !keep(key) || element == nbdb.AbsentKey })
 	return kept
 }
 

@@ -74,9 +74,10 @@ const vpcYAML = `
 {apiVersion: ovn-vpc/v1, kind: Tier, metadata: {name: db, vpc: %[1]s}, spec: {cidrs: [10.10.3.0/24, "fd00:10:3::/64"], acl: db}}
 `
 
-func newWireLab(t *testing.T, physicalNetwork string) *wireLab {
+// newEmptyWireLab returns a lab without resources and guests.
+func newEmptyWireLab(t *testing.T, hypervisors int, physicalNetwork string) *wireLab {
 	t.Helper()
-	w := &wireLab{lab: labtest.NewTestLab(t, lab.Options{Hypervisors: 3, Encap: "vxlan", PhysicalNetwork: physicalNetwork})}
+	w := &wireLab{lab: labtest.NewTestLab(t, lab.Options{Hypervisors: hypervisors, Encap: "vxlan", PhysicalNetwork: physicalNetwork})}
 	ctx := t.Context()
 	nb, err := nbdb.Dial(ctx, nbdb.Options{Remotes: w.lab.NB()})
 	require.NoError(t, err)
@@ -91,7 +92,13 @@ func newWireLab(t *testing.T, physicalNetwork string) *wireLab {
 	require.NoError(t, err)
 	w.ovnVersion = regexp.MustCompile(`\d\d\.\d\d`).FindString(out)
 	require.NotEmpty(t, w.ovnVersion, out)
+	return w
+}
 
+func newWireLab(t *testing.T, physicalNetwork string) *wireLab {
+	t.Helper()
+	w := newEmptyWireLab(t, 3, physicalNetwork)
+	ctx := t.Context()
 	for _, vpc := range []string{"shop", "mirror"} {
 		w.apply(t, fmt.Sprintf(vpcYAML, vpc)+tierACLsYAML(vpc, aclSpec{}, aclSpec{}, aclSpec{}))
 	}

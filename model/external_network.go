@@ -28,6 +28,7 @@ const (
 type ExternalNetworkSpec struct {
 	PhysicalNetwork        string         `json:"physicalNetwork" doc:"Name of the network in ovn-bridge-mappings on the gateway chassis. Required."`
 	VLAN                   int            `json:"vlan,omitempty" minimum:"0" maximum:"4094" doc:"VLAN ID, 1 to 4094. Default: untagged."`
+	MTU                    int            `json:"mtu,omitzero" output:"always" minimum:"576" maximum:"9000" doc:"Largest IP packet that the network carries, in bytes: 576 (1280 with IPv6) to 9000. A gateway uses the smaller of this and its VPC's MTU. Default: 1500."`
 	CIDRs                  []netip.Prefix `json:"cidrs" doc:"IPv4 and IPv6 subnets of the network. Required."`
 	Gateways               []netip.Addr   `json:"gateways,omitempty" doc:"Addresses of the upstream routers, at most one per subnet. Default: the first host address of each subnet."`
 	Pools                  []AddrRange    `json:"pools,omitzero" absent:"all host addresses" doc:"Addresses or ranges (FIRST-LAST) that VPCs may use. Default: all host addresses except the upstream routers."`
@@ -55,7 +56,7 @@ func (s *ExternalNetworkSpec) Admits(vpc string) bool {
 	})
 }
 
-func (s *ExternalNetworkSpec) setDefaults() {}
+func (s *ExternalNetworkSpec) setDefaults() { s.MTU = DefaultExternalMTU }
 
 func (s *ExternalNetworkSpec) normalize(r *Resource) {
 	s.Gateways = normalizeGateways(r, s.CIDRs, s.Gateways)
@@ -80,6 +81,7 @@ func (s *ExternalNetworkSpec) affectedReferrers(old Spec) Index {
 		return indexNone
 	}
 	previous.Chassis = s.Chassis
+	previous.MTU = s.MTU
 	if reflect.DeepEqual(&previous, s) {
 		return IndexOf(KindGateway)
 	}
@@ -110,6 +112,7 @@ func (s *ExternalNetworkSpec) checkFields(c *checker) {
 	if s.VLAN != 0 {
 		c.checkRange("spec.vlan", s.VLAN, 1, maxVLAN)
 	}
+	c.checkMTU(s.MTU, "a network", s.CIDRs)
 	if len(s.CIDRs) == 0 {
 		c.reject("spec.cidrs", "is required", "add at least one prefix, such as 203.0.113.0/24")
 	}

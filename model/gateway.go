@@ -219,6 +219,7 @@ func (s *GatewaySpec) allocate(a *Allocator, r *Resource, written Spec) (Spec, d
 // GatewayStatus is the status of a Gateway.
 type GatewayStatus struct {
 	MAC                 MAC            `json:"mac" doc:"The gateway's MAC address on the external network."`
+	MTU                 int            `json:"mtu,omitempty" doc:"Largest IP packet that passes, in bytes: the smaller of the MTUs of the VPC and the network."`
 	Addresses           []netip.Addr   `json:"addresses" doc:"The gateway's addresses on the external network."`
 	Chassis             []string       `json:"chassis,omitempty" doc:"Chassis that can host the gateway, in order of preference."`
 	Drains              []Drain        `json:"drains,omitempty" doc:"Those of the chassis that are drained, and so come last."`
@@ -245,6 +246,7 @@ func (s *GatewaySpec) status(r *Resource, v View, port OVNState) any {
 		Reason:              port.Reason,
 	}
 	if uplink := UplinkOf(v, r); uplink != nil {
+		status.MTU = uplink.MTU()
 		status.Chassis = uplink.Chassis()
 		status.Drains = uplink.Drains()
 		for _, p := range uplink.RoutedPrefixes() {

@@ -58,6 +58,7 @@ func (s *GatewaySpec) validateRelations(v *Validator, r *Resource) {
 	g.checkRoutesLeaveVPC()
 	g.checkRoutes()
 	g.checkRoutedTiers()
+	g.warnAboutMTU()
 }
 
 func (s *GatewaySpec) checkImmutableFields(v *Validator, r *Resource) (ok bool) {

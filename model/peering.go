@@ -35,6 +35,7 @@ type PeeringSide struct {
 	VPC      string
 	Peering  *Resource
 	Prefixes []netip.Prefix // offered to the other side
+	MTU      int            // of the VPC, in bytes
 }
 
 // Reverse returns the link as the other VPC sees it.
@@ -77,7 +78,11 @@ func guardOffer(v View, vpc, peer string) {
 
 func newPeeringSide(v View, peering *Resource) PeeringSide {
 	vpc := v.Get(VPCID(peering.Scope()))
-	return PeeringSide{VPC: peering.Scope(), Peering: peering, Prefixes: peering.Spec.(*PeeringSpec).listOffered(vpc)}
+	side := PeeringSide{VPC: peering.Scope(), Peering: peering, Prefixes: peering.Spec.(*PeeringSpec).listOffered(vpc)}
+	if vpc != nil {
+		side.MTU = vpc.Spec.(*VPCSpec).MTU
+	}
+	return side
 }
 
 // listOffered returns the prefixes that the Peering offers. vpc is its own VPC, or nil.
@@ -155,6 +160,7 @@ func (s *PeeringSpec) validateRelations(v *Validator, r *Resource) {
 	}
 	if link, active := LinkOf(v.view, r); active {
 		validateLink(v, link, vpc)
+		warnAboutLinkMTU(v, link, vpc)
 	}
 }
 
@@ -219,12 +225,14 @@ type PeeringStatus struct {
 	State     PeeringState   `json:"state" doc:"pending until both VPCs have a Peering, then active."`
 	CIDRs     []netip.Prefix `json:"cidrs" doc:"The prefixes that this VPC offers."`
 	PeerCIDRs []netip.Prefix `json:"peerCIDRs,omitempty" doc:"The prefixes that the peer offers, if the peering is active."`
+	MTU       int            `json:"mtu,omitempty" doc:"Largest IP packet that passes, in bytes, if the peering is active: the smaller of the MTUs of the two VPCs."`
 }
 
 func (s *PeeringSpec) status(r *Resource, v View, _ OVNState) any {
 	status := &PeeringStatus{State: PeeringPending, CIDRs: newPeeringSide(v, r).Prefixes}
 	if link, active := LinkOf(v, r); active {
 		status.State, status.PeerCIDRs = PeeringActive, link.Remote.Prefixes
+		status.MTU = link.MTU()
 	}
 	return status
 }

@@ -20,11 +20,12 @@ func (k Kind) MustAgreeWithLinks() bool {
 type Offer struct {
 	Peering  ID
 	Prefixes []netip.Prefix
+	MTU      int
 }
 
 // Equal reports whether two offers are the same.
 func (o Offer) Equal(other Offer) bool {
-	return o.Peering == other.Peering && slices.Equal(o.Prefixes, other.Prefixes)
+	return o.Peering == other.Peering && slices.Equal(o.Prefixes, other.Prefixes) && o.MTU == other.MTU
 }
 
 // ListOffers returns the offers of a VPC by peer, whether active or pending.
@@ -34,7 +35,8 @@ func ListOffers(v View, vpc string) map[string]Offer {
 		return offers
 	}
 	for _, peering := range List(v, vpc, KindPeering) {
-		offers[PeerOf(peering)] = Offer{Peering: peering.ID(), Prefixes: newPeeringSide(v, peering).Prefixes}
+		side := newPeeringSide(v, peering)
+		offers[PeerOf(peering)] = Offer{Peering: peering.ID(), Prefixes: side.Prefixes, MTU: side.MTU}
 	}
 	return offers
 }
@@ -69,13 +71,21 @@ func ListPeers(vpc string, views ...View) []string {
 }
 
 // AffectedVPCs returns the sorted names of the other VPCs whose link to a VPC is created, deleted or
-// replaced by a change, or leads to other prefixes afterwards.
+// replaced by a change, or has other prefixes or another MTU limit afterwards.
 func AffectedVPCs(before, after View, vpc string) []string {
 	return slices.DeleteFunc(ListPeers(vpc, before, after), func(peer string) bool {
 		oldID, old := findOffer(before, vpc, peer)
 		id, current := findOffer(after, vpc, peer)
-		return oldID == id && slices.Equal(old, current)
+		return oldID == id && slices.Equal(old, current) && findMTULimit(before, vpc, peer) == findMTULimit(after, vpc, peer)
 	})
+}
+
+// findMTULimit returns the PeerLink.MTULimit between a VPC and a peer. It is NoMTULimit if they have no link.
+func findMTULimit(v View, vpc, peer string) int {
+	if link, active := LinkOf(v, FindPeering(v, vpc, peer)); active {
+		return link.MTULimit()
+	}
+	return NoMTULimit
 }
 
 // OffersMore reports whether a change lets a peer reach additional addresses of a VPC.

@@ -28,11 +28,11 @@ var (
 	_ statusReporter   = (*VPCSpec)(nil)
 )
 
-// The default and limits of a VPC's MTU, in bytes.
+// The default and limits of a VPC's MTU, in bytes. The limits also apply to external networks.
 const (
 	DefaultMTU = 1442
 	minMTU     = 576  // RFC 1122, 3.3.2
-	minMTUv6   = 1280 // RFC 8200, 5; hosts ignore a smaller value in a router advertisement
+	MinMTUv6   = 1280 // RFC 8200, 5; hosts ignore a smaller value in a router advertisement
 	maxMTU     = 9000 // the usual jumbo frame
 )
 
@@ -69,19 +69,8 @@ func (s *VPCSpec) checkFields(c *checker) {
 	}
 	c.checkOptional("spec.chassis", s.Chassis, syntax.ChassisName)
 	c.checkOptional("spec.offering", s.Offering, syntax.DNSLabel)
-	s.checkMTU(c)
+	c.checkMTU(s.MTU, "a VPC", s.CIDRs)
 	s.DNS.checkFields(c)
-}
-
-func (s *VPCSpec) checkMTU(c *checker) {
-	lowest, condition := minMTU, ""
-	if slices.ContainsFunc(iputil.NetworkAddrs(s.CIDRs), netip.Addr.Is6) {
-		lowest, condition = minMTUv6, " in a VPC with IPv6"
-	}
-	if s.MTU < lowest || s.MTU > maxMTU {
-		c.reject("spec.mtu", fmt.Sprintf("%d is out of range", s.MTU),
-			fmt.Sprintf("must be between %d and %d bytes%s", lowest, maxMTU, condition))
-	}
 }
 
 func (s *VPCSpec) offeringID() ID { return ID{Kind: KindVPCOffering, Name: s.Offering} }

@@ -3,15 +3,11 @@ package translate
 import (
 	"fmt"
 	"net/netip"
-	"strconv"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/ipam"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
-
-// mtuAllowance is the number of bytes that OVN forwards beyond options:gateway_mtu.
-const mtuAllowance = 4
 
 // The two ends of the link between a VPC's router and a private gateway's router. All links can use
 // the same addresses, because their routes name the output port.
@@ -67,6 +63,7 @@ func (b *builder) addGateway(spec *model.GatewaySpec) {
 		})
 	}
 	b.addGuard(uplink)
+	b.addPacketTooBigRows(uplink)
 }
 
 func (b *builder) addGatewayPort(uplink *model.Uplink, router string) {
@@ -75,7 +72,7 @@ func (b *builder) addGatewayPort(uplink *model.Uplink, router string) {
 		Name:           GatewayPortName(m.VPC, m.Name),
 		MAC:            string(model.ExternalMACOf(uplink.Gateway)),
 		HaChassisGroup: new(b.addChassisGroup(uplink.Chassis())),
-		Options:        map[string]string{"gateway_mtu": strconv.Itoa(b.vpcSpec().MTU - mtuAllowance)},
+		Options:        mtuOptions(externalPortLimit(uplink)),
 	}
 	for _, addr := range uplink.InterfaceAddresses() {
 		port.Networks = append(port.Networks, addr.String())
@@ -127,7 +124,10 @@ func (b *builder) addPrivateRouter(uplink *model.Uplink, router string) {
 
 	vpc := routerLink{RouterUUID(b.owner, m.VPC), "vpc-link", netip.MustParsePrefix(vpcLinkAddress)}
 	gateway := routerLink{router, "gateway-link", netip.MustParsePrefix(gatewayLinkAddress)}
-	b.addLinkPort(name, vpc, gateway, uplink.Destinations())
+	vpcPort := b.addLinkPort(name, vpc, gateway, uplink.Destinations())
+	// The ICMP errors for guests must come from the VPC's router. Those of the gateway's router would
+	// have a link-local source, which the VPC's router or the ACLs drop.
+	vpcPort.Options = mtuOptions(uplink.MTU())
 	b.addLinkPort(name, gateway, vpc, b.vpcSpec().CIDRs)
 }
 
@@ -138,8 +138,8 @@ type routerLink struct {
 	address netip.Prefix
 }
 
-// addLinkPort adds the local end of a link, and routes the destinations to the remote end.
-func (b *builder) addLinkPort(name string, local, remote routerLink, destinations []netip.Prefix) {
+// addLinkPort adds the local end of a link, and routes the destinations to the remote end. It returns the port.
+func (b *builder) addLinkPort(name string, local, remote routerLink, destinations []netip.Prefix) *nbdb.LogicalRouterPort {
 	port := &nbdb.LogicalRouterPort{
 		Name:     name + "." + local.side + "/gw",
 		Peer:     new(name + "." + remote.side + "/gw"),
@@ -155,6 +155,7 @@ func (b *builder) addLinkPort(name string, local, remote routerLink, destination
 		route := b.addStaticRoute(local.router, b.rowKey(local.side+"/route/"+p.String()), p, nextHop.String())
 		route.OutputPort = &port.Name
 	}
+	return port
 }
 
 // gatewayRouterOptions returns the options of a router on an external switch. Without them, flows

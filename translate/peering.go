@@ -37,6 +37,7 @@ func (b *builder) addPeering() {
 	vpc, router := link.Local.VPC, RouterUUID(b.owner, link.Local.VPC)
 	address, mac := transitAddresses(link)
 	port := &nbdb.LogicalRouterPort{Name: PeeringPortName(vpc, link.Remote.VPC), MAC: string(mac), Networks: []string{address.String()}}
+	port.Options = mtuOptions(link.MTULimit())
 	b.addPortToRouter(router, b.rowKey("port"), port)
 
 	remoteAddress, remoteMAC := transitAddresses(link.Reverse())

@@ -20,6 +20,8 @@ const (
 	// address would create a connection whose replies bypass the ACL. This priority must be below
 	// prioMulticastFrame, or allow-stateless would override that drop.
 	prioInTier = 32009
+	// See addPacketTooBigRows.
+	prioPacketTooBig = 32001
 	// Rows for essential traffic to and from the gateway count down from prioSystem.
 	prioSystem = 32000
 	// A backend that is balanced to itself sees the VIP as the source, and is always allowed.

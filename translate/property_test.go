@@ -129,8 +129,8 @@ func requireLabeledAndManaged(t require.TestingT, r *model.Resource, f nbdb.Frag
 		for column, value := range nbdb.Columns(row) {
 			keys, managed := translate.Managed()[row.Table()][column]
 			require.True(t, managed || column == "external_ids", "%s.%s is not managed", row.Table(), column)
-			if r.Kind == model.KindGateway && row.Table() == nbdb.LogicalRouterPortTable && column == "options" {
-				// The key is always set here. It is not listed, so that administrators can set it on tier ports.
+			if r.Kind != model.KindTier && row.Table() == nbdb.LogicalRouterPortTable && column == "options" {
+				// The translation always names the key here. It is not listed, so that administrators can set it on tier ports.
 				keys = append(slices.Clone(keys), "gateway_mtu")
 			}
 			if keys != nil {

@@ -35,7 +35,9 @@ func columnAffectsTraffic(table string, c txn.ColumnChange) bool {
 		before, _ := c.Old.(map[string]string)
 		after, _ := c.New.(map[string]string)
 		return slices.ContainsFunc(slices.AppendSeq(slices.Collect(maps.Keys(before)), maps.Keys(after)), func(key string) bool {
-			return before[key] != after[key] && key != "hostname" && key != "mac_binding_age_threshold" && key != "fdb_age_threshold"
+			// The analysis does not consider the size of packets.
+			harmless := []string{"hostname", "mac_binding_age_threshold", "fdb_age_threshold", translate.OptionGatewayMTU}
+			return before[key] != after[key] && !slices.Contains(harmless, key)
 		})
 	}
 	return true

@@ -45,7 +45,7 @@ func TestPeerCannotInvalidatePlansThatDoNotUseItsChanges(t *testing.T) {
 	metadata := []action{applying(withMetadata(opsVPC + peering("ops", "shop")))}
 	policy := slices.Concat(metadata, []action{applying(acl("ops/l", "protocol: tcp")), attaching("ops/a", "t", "allowedAddresses: [10.1.1.64/26]")})
 	allButOffer := slices.Concat(policy, []action{applying(
-		vpc("ops", "10.1.0.0/16", "mtu: 1300") + tier("ops/t", "10.1.1.0/24", "acl: l") + tier("ops/u", "10.1.2.0/24") +
+		vpc("ops", "10.1.0.0/16", "dns: {domain: ops.example}") + tier("ops/t", "10.1.1.0/24", "acl: l") + tier("ops/u", "10.1.2.0/24") +
 			blackhole("ops/r", "172.16.0.0/16") + expectation("ops/e", "outside", "u", "all", "deny") + peering("ops", "zoo"))})
 	offer := []action{applying(peering("ops", "shop", "cidrs: [10.1.1.0/24]")), cascading("VPC ops")}
 
@@ -88,6 +88,7 @@ func TestPeerInvalidatesPlansThatUseItsChanges(t *testing.T) {
 	runInterleavings(t, map[string]interleaving{
 		"offer, for a gateway":       {linked, applying(gateway("g")), narrow},
 		"offer, for an expectation":  {linked, applying(expectation("e", "10.1.2.9", "db", "tcp/22", "deny")), narrow},
+		"MTU of the peer":            {linked, applying(shopWith("mtu: 1400")), []action{applying(opsWithMTU("1300"))}},
 		"default offer":              {linked, withdraw, []action{applying(vpc("ops", "10.1.0.0/16, 10.3.0.0/16"))}},
 		"new gateway of the peer":    {linked, withdraw, []action{applying(gateway("ops/g"))}},
 		"route beside its gateway":   {linked + gateway("ops/g"), withdraw, []action{applying(blackhole("ops/r", "10.0.0.0/8"))}},

@@ -42,6 +42,7 @@ func specSamples() map[string][]any {
 		"VPCSpec.cidrs":           anyStrings("10.10.0.0/16", "10.10.0.0/16", "10.10.0.0/16", "fd00:10::/48"),
 		"VPCSpec.chassis":         anyStrings("hv1"),
 		"VPCSpec.mtu":             {1442, 1500, 9000},
+		"ExternalNetworkSpec.mtu": {1400, 1500, 9000},
 		"VPCSpec.offering":        anyStrings(sampleNames("VPCOffering")...),
 		"distributedRouting":      {true, true, true, false},
 		"TierSpec.cidrs":          tierCIDRs,

@@ -132,7 +132,7 @@ func (d *database) externalPlants() []plant {
 		{"claim shared between VPCs", d.editEntry(forward, "spec", ".40", ".20"), "several records", kinds(audit.Claim, audit.Rows)},
 		{"exclusive claim shared", d.editEntry(forward, "spec", ".40", ".30"), "several records", kinds(audit.Claim, audit.Rows)},
 		{"key managed where set", ops(mutate(nbdb.LogicalRouterPortTable, []any{}, "options", "delete", setOf("gateway_mtu"))),
-			"gateway_mtu=1396", kinds(audit.Rows)},
+			"gateway_mtu=1400", kinds(audit.Rows)},
 		{"too many floating IPs", d.editEntry("record/VPCOffering/one-ip", "spec", ":1", ":0"), "0 floatingIPs", kinds(audit.Quota)},
 	}
 }

@@ -47,7 +47,6 @@ func TestExternal(t *testing.T) {
 		{"MovingFloatingIP", w.testMovingFloatingIP},
 		{"SecondSubnet", runInLongMode(w.testSecondSubnet)},
 		{"PrivateGateways", w.testPrivateGateways},
-		{"PathMTU", w.testPathMTU},
 		{"NoAccessToPrivateAddresses", w.testNoAccessToPrivateAddresses},
 		{"NoTransit", w.testNoTransit},
 		{"NoSpoofingFromOutside", w.testNoSpoofingFromOutside},
@@ -139,14 +138,6 @@ func (w *externalLab) addHost(t *testing.T, vlan int, addresses ...string) *lab.
 
 func addHostRoute(t *testing.T, host *lab.Guest, destination, via string) {
 	require.NoError(t, host.AddRoute(lab.GuestRoute{Destination: netip.MustParsePrefix(destination), Via: netip.MustParseAddr(via)}))
-}
-
-func (w *externalLab) testPathMTU(t *testing.T) {
-	for _, to := range []string{"203.0.113.21", "fd00:10:1::11"} {
-		out, err := w.internet.Exec(t.Context(), "ping", "-n", "-c1", "-w5", "-Mdo", "-s1450", to)
-		require.Error(t, err)
-		require.Regexp(t, `mtu ?= ?14\d\d`, out)
-	}
 }
 
 // testVPNGuest checks both sides of a tunnel endpoint: its floating IP, and the prefix routed to it.

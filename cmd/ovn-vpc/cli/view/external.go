@@ -22,6 +22,7 @@ func externalNetworkColumns() []column {
 		{"USED", false, typedCell(func(_ *spec, s *status) string { return joinFunc(s.Prefixes, formatUsed) })},
 		{"FREE", false, typedCell(func(_ *spec, s *status) string { return joinFunc(s.Prefixes, formatFree) })},
 		{"UPLINKS", false, typedCell(func(_ *spec, s *status) string { return summarizeUplinks(s.Uplinks) })},
+		{"MTU", true, typedCell(func(s *spec, _ *status) string { return strconv.Itoa(s.MTU) })},
 		{"POOLS", true, typedCell(func(s *spec, _ *status) string { return cmp.Or(formatList(s.Pools), "(all)") })},
 		{"UPSTREAM-ROUTERS", true, typedCell(func(s *spec, _ *status) string { return formatList(s.Gateways) })},
 		{"CHASSIS", true, typedCell(func(s *spec, st *status) string { return formatDrained(s.Chassis, st.Drains) })},
@@ -46,6 +47,7 @@ func gatewayColumns() []column {
 			return formatChassis(s.ActiveChassis, s.ChassisUnresponsive, s.ChassisUnverified)
 		})},
 		{"MAC", true, typedCell(func(_ *spec, s *status) string { return string(s.MAC) })},
+		{"MTU", true, typedCell(func(_ *spec, s *status) string { return formatMTU(s.MTU) })},
 		{"CHASSIS", true, typedCell(func(_ *spec, s *status) string { return formatDrained(s.Chassis, s.Drains) })},
 		{"STATE", true, typedCell(func(_ *spec, s *status) string { return string(s.State) })},
 		{"STANDBY", true, typedCell(func(_ *spec, s *status) string {
@@ -56,6 +58,14 @@ func gatewayColumns() []column {
 		})},
 		{"REASON", true, typedCell(func(_ *spec, s *status) string { return s.Reason })},
 	}
+}
+
+// formatMTU returns "" for an MTU that is unknown.
+func formatMTU(mtu int) string {
+	if mtu == 0 {
+		return ""
+	}
+	return strconv.Itoa(mtu)
 }
 
 func floatingIPColumns() []column {

@@ -42,5 +42,6 @@ func peeringColumns() []column {
 		{"STATE", false, typedCell(func(_ *spec, s *status) string { return string(s.State) })},
 		{"CIDRS", false, typedCell(func(_ *spec, s *status) string { return formatList(s.CIDRs) })},
 		{"PEER-CIDRS", false, typedCell(func(_ *spec, s *status) string { return formatList(s.PeerCIDRs) })},
+		{"MTU", true, typedCell(func(_ *spec, s *status) string { return formatMTU(s.MTU) })},
 	}
 }

@@ -1,0 +1,104 @@
+package engine_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/translate"
+)
+
+// mtuLimits returns the option gateway_mtu of all router ports that have it, by name.
+func (f *fixture) mtuLimits() map[string]string {
+	limits := map[string]string{}
+	for _, row := range f.rows(nbdb.LogicalRouterPortTable) {
+		port := row.(*nbdb.LogicalRouterPort)
+		if limit, ok := port.Options[translate.OptionGatewayMTU]; ok {
+			limits[port.Name] = limit
+		}
+	}
+	return limits
+}
+
+func peeringLimits(mtu string) map[string]string {
+	return map[string]string{"shop/peer.ops/gw": mtu, "ops/peer.shop/gw": mtu}
+}
+
+func opsWithMTU(mtu string) string { return vpc("ops", "10.1.0.0/16", "mtu: "+mtu) }
+
+func TestGatewayUsesTheSmallerMTU(t *testing.T) {
+	const port, link = "shop/gateway.g/gw", "shop/gateway.g.vpc-link/gw"
+	network := func(fields ...string) string {
+		return document("ExternalNetwork corp", append(fields,
+			`physicalNetwork: q, cidrs: [192.168.0.0/24, "2001:db8::/64"], chassis: [a, b]`)...)
+	}
+	f := newFixture(t, shop+network()+privateGateway("g", "snat: true"))
+	require.Equal(t, map[string]string{port: "1442", link: "1442"}, f.mtuLimits())
+	for _, step := range []struct {
+		text    string
+		want    map[string]string
+		warning string
+	}{
+		{network("vlan: 7"), map[string]string{port: "1438", link: "1442"}, ""},
+		{shopWith("mtu: 8900"), map[string]string{port: "1496", link: "1500"}, "VPC shop has MTU 8900, but ExternalNetwork corp only 1500"},
+		{network("vlan: 7, mtu: 1280"), map[string]string{port: "1280", link: "1280"}, "packets above 1280 bytes"},
+		{network("mtu: 9000"), map[string]string{port: "8900", link: "8900"}, ""},
+	} {
+		warnings := f.apply(step.text).Diagnostics
+		require.Equal(t, step.want, f.mtuLimits(), step.text)
+		require.Contains(t, warnings.String(), step.warning)
+		require.Equal(t, step.warning == "", len(warnings) == 0, warnings)
+		require.Empty(t, f.apply(step.text).Diagnostics, "an unchanged spec does not warn again")
+		f.requireConsistent()
+	}
+	require.Equal(t, 8900, f.get(id("Gateway g")).Status.(*model.GatewayStatus).MTU)
+}
+
+func TestPeeringFollowsTheMTUOfBothVPCs(t *testing.T) {
+	f := newFixture(t, shop+opsVPC+link("shop", "ops"))
+	require.Empty(t, f.mtuLimits())
+	for _, step := range []struct {
+		text string
+		want map[string]string
+	}{
+		{opsWithMTU("1300"), peeringLimits("1300")},
+		{opsWithMTU("8900"), peeringLimits("1442")},
+		{shopWith("mtu: 8000"), peeringLimits("8000")},
+		{shopWith("mtu: 8900"), map[string]string{}},
+	} {
+		warnings := f.apply(step.text).Diagnostics
+		require.Equal(t, step.want, f.mtuLimits(), step.text)
+		require.Equal(t, len(step.want) == 0, len(warnings) == 0, warnings)
+		f.requireConsistent()
+	}
+	require.Equal(t, 8900, f.get(id("Peering ops")).Status.(*model.PeeringStatus).MTU)
+}
+
+func TestRacesKeepTheMTUOfAPeering(t *testing.T) {
+	linked := opsVPC + link("shop", "ops")
+	runRaces(t, map[string]race{
+		"both sides":   {linked, applying(opsWithMTU("1300")), applying(shopWith("mtu: 1400"))},
+		"larger side":  {linked + shopWith("mtu: 1300") + opsWithMTU("9000"), applying(opsWithMTU("1400")), applying(shopWith("mtu: 1500"))},
+		"same new MTU": {linked, applying(opsWithMTU("1300")), applying(shopWith("mtu: 1300"))},
+		"activation":   {opsVPC + peering("ops", "shop"), applying(opsWithMTU("1300")), applying(peering("shop", "ops"))},
+		"network":      {publicNetwork(10, 13), applying(publicNetwork(10, 13, "mtu: 1300")), applying(gateway("g"))},
+	}, func(f *fixture, err error) { require.NoError(f.t, err) })
+}
+
+func TestUntrackedErrorsFollowTiersAndMTU(t *testing.T) {
+	network := func(mtu string) string {
+		return document("ExternalNetwork public", `physicalNetwork: p, cidrs: ["2001:db8::/64"], chassis: [a, b], mtu: `+mtu)
+	}
+	f := newFixture(t, dualStackVPC+network("1400")+gateway("g"))
+	findRows := func() string { return f.nbctl("--bare", "--columns=match", "find", "ACL", "priority=32001") }
+	f.apply(tier("web", "fd00::/64") + tier("db", "10.0.1.0/24"))
+	require.Contains(t, findRows(), "fd00::1")
+	require.NoError(t, f.tryPrune(dualStackVPC+network("1400")+gateway("g")+tier("new", "fd00:1::/64")))
+	require.Contains(t, findRows(), "fd00:1::1")
+	f.requireConsistent()
+	f.apply(network("1500"))
+	require.Empty(t, findRows())
+	f.requireConsistent()
+}

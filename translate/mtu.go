@@ -1,0 +1,56 @@
+package translate
+
+import (
+	"strconv"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/translate/match"
+)
+
+// OptionGatewayMTU makes a router answer the larger packets to and from a port with an ICMP error,
+// which reports the option's value (ovn-nb(5), Logical_Router_Port).
+const OptionGatewayMTU = "gateway_mtu"
+
+// vlanTagSize is the number of bytes that OVN forwards beyond OptionGatewayMTU on a network with a VLAN.
+// It allows for a tag, although the frames have none while they are in the router.
+const vlanTagSize = 4
+
+// mtuOptions returns the options of a router port with this limit, which may be model.NoMTULimit.
+func mtuOptions(limit int) map[string]string {
+	if limit == model.NoMTULimit {
+		return map[string]string{OptionGatewayMTU: nbdb.AbsentKey}
+	}
+	return map[string]string{OptionGatewayMTU: strconv.Itoa(limit)}
+}
+
+// externalPortLimit returns the limit with which a gateway's external port passes packets of the gateway's MTU.
+func externalPortLimit(uplink *model.Uplink) int {
+	if uplink.Network.VLAN == 0 {
+		return uplink.MTU()
+	}
+	limit := uplink.MTU() - vlanTagSize
+	if uplink.Spec.Address(model.IPv6).IsValid() { // hosts ignore an error that reports less (RFC 8201, 4)
+		return max(limit, model.MinMTUv6)
+	}
+	return limit
+}
+
+// addPacketTooBigRows lets the router's ICMPv6 errors reach guests without connection tracking, if guests
+// can exceed the gateway's MTU. The userspace datapath of Open vSwitch corrupts a tracked error about a reply.
+// The rows allow nothing that matchRouterReplies does not.
+func (b *builder) addPacketTooBigRows(uplink *model.Uplink) {
+	if uplink.MTU() == b.vpcSpec().MTU || !uplink.Spec.Address(model.IPv6).IsValid() {
+		return
+	}
+	vpc := b.resource.Scope()
+	for _, tier := range model.List(b.view, vpc, model.KindTier) {
+		_, v6 := hostPrefixesByFamily(tier.Spec.(*model.TierSpec).Gateways)
+		if len(v6) == 0 {
+			continue
+		}
+		m := match.And(matchRouted(toLport), match.Addrs(match.IP6Src, v6...), match.Is(match.ICMP6), matchNumber(match.ICMP6Type, 2))
+		row := b.newACLRow(b.rowKey("packet-too-big/"+tier.Metadata.Name), toLport, prioPacketTooBig, m, actionUntracked)
+		b.addSwitchACL(row, SwitchUUID(b.owner, vpc, tier.Metadata.Name))
+	}
+}

@@ -83,6 +83,16 @@ func TestOnlyGlobalAdminsWriteExternalNetworks(t *testing.T) {
 	require.Contains(t, f.requestAs("root", "GET", "/v1/drift", "").text, "ExternalNetwork public")
 }
 
+func TestTenantCannotPoseAsAnotherHost(t *testing.T) {
+	f := newConnectedTenancy(t)
+	setMAC := func(mac string) string { return `{"spec": {"mac": "` + mac + `"}}` }
+	f.requestAs("tenant", "PATCH", gatewayPath, setMAC("0e:5b:00:00:00:01")).requireStatus(200)
+	f.requestAs("tenant", "PATCH", gatewayPath, setMAC("12:00:00:00:00:01")).requireRoleError("spec.mac", auth.Operator)
+	for _, mac := range []string{"00:00:5e:00:01:01", "0e:58:0a:00:01:01", "0a:58:0a:00:01:05", "0f:5a:00:00:00:01"} {
+		f.requestAs("tenant", "PATCH", gatewayPath, setMAC(mac)).requireStatus(422)
+	}
+}
+
 func TestGatewayChassisNeedsAnOperator(t *testing.T) {
 	f := newConnectedTenancy(t)
 	pinned := redDocument("Gateway", "g", `"network": "public", "chassis": ["hv2"], "routedTiers": ["a"]`)

@@ -80,7 +80,7 @@ func TestRacesKeepTheMTUOfAPeering(t *testing.T) {
 	linked := opsVPC + link("shop", "ops")
 	runRaces(t, map[string]race{
 		"both sides":   {linked, applying(opsWithMTU("1300")), applying(shopWith("mtu: 1400"))},
-		"larger side":  {linked + shopWith("mtu: 1300") + opsWithMTU("9000"), applying(opsWithMTU("1400")), applying(shopWith("mtu: 1500"))},
+		"larger side":  {opsWithMTU("9000") + link("shop", "ops"), applying(opsWithMTU("1500")), applying(shopWith("mtu: 1600"))},
 		"same new MTU": {linked, applying(opsWithMTU("1300")), applying(shopWith("mtu: 1300"))},
 		"activation":   {opsVPC + peering("ops", "shop"), applying(opsWithMTU("1300")), applying(peering("shop", "ops"))},
 		"network":      {publicNetwork(10, 13), applying(publicNetwork(10, 13, "mtu: 1300")), applying(gateway("g"))},

@@ -11,11 +11,12 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
-// FloatingIPSpec is the spec of a FloatingIP: a public IPv4 address with static NAT to one attachment.
+// FloatingIPSpec is the spec of a FloatingIP: a public IPv4 address with static NAT to an attachment or a virtual IP.
 type FloatingIPSpec struct {
 	Address       netip.Addr `json:"address,omitzero" doc:"Public IPv4 address in the network's pools. Default: allocated."`
 	Attachment    string     `json:"attachment,omitempty" doc:"Attachment that gets the address. Deleting the attachment clears this field. Default: none; the address is only held."`
-	TargetAddress netip.Addr `json:"targetAddress,omitzero" doc:"The attachment's address to translate to. Default: its first IPv4 address."`
+	VirtualIP     string     `json:"virtualIP,omitempty" doc:"VirtualIP that gets the address instead of an attachment. Traffic follows its holder. Deleting the virtual IP clears this field. Default: none."`
+	TargetAddress netip.Addr `json:"targetAddress,omitzero" doc:"The address of the attachment or virtual IP to translate to. Default: its first IPv4 address."`
 	Distributed   bool       `json:"distributed,omitempty" doc:"If true, the guest's hypervisor does the NAT instead of the gateway chassis. The network must allow it. Default: false."`
 	MAC           MAC        `json:"mac,omitempty" doc:"MAC address of a distributed floating IP, starting with 0e:5a or 0e:5b. Removed if distributed is false. Default: allocated."`
 	Gateway       string     `json:"gateway,omitempty" doc:"The VPC's public gateway. Set automatically."`
@@ -30,9 +31,56 @@ var (
 	_ statusReporter = (*FloatingIPSpec)(nil)
 )
 
-// Target returns the private address that the floating IP translates to, given its attachment.
-func (s *FloatingIPSpec) Target(attachment *AttachmentSpec) netip.Addr {
-	return cmp.Or(s.TargetAddress, IPv4.findFirst(attachment.Addresses))
+// IsHeld reports whether the floating IP only holds its address, and translates it to no target.
+func (s *FloatingIPSpec) IsHeld() bool { return s.Attachment == "" && s.VirtualIP == "" }
+
+// FloatingTarget is the attachment or virtual IP that a floating IP is assigned to.
+type FloatingTarget struct {
+	Resource *Resource
+	Tier     string
+	// Address is the private address. It is invalid if the resource has no IPv4 address yet.
+	Address netip.Addr
+	// Attachments names the attachment, or those that may hold the virtual IP.
+	Attachments []string
+
+	addresses []netip.Addr // all addresses of the resource
+}
+
+// FloatingTargetOf returns the target of a FloatingIP. It returns nil if the floating IP is held, or
+// the view lacks a valid target.
+func FloatingTargetOf(v View, r *Resource) *FloatingTarget {
+	s := r.Spec.(*FloatingIPSpec)
+	if s.IsHeld() {
+		return nil
+	}
+	t := &FloatingTarget{Resource: v.Get(s.targetRef(r).To)}
+	if !isValid(t.Resource, "spec") {
+		return nil
+	}
+	switch spec := t.Resource.Spec.(type) {
+	case *AttachmentSpec:
+		t.Tier = spec.Tier
+		t.Attachments = []string{s.Attachment}
+		t.addresses = spec.Addresses
+	case *VirtualIPSpec:
+		t.Tier = spec.Tier
+		t.Attachments = spec.Attachments
+		t.addresses = spec.Addresses
+	}
+	t.Address = s.selectTargetAddress(t.addresses)
+	return t
+}
+
+func (s *FloatingIPSpec) selectTargetAddress(addresses []netip.Addr) netip.Addr {
+	return cmp.Or(s.TargetAddress, IPv4.findFirst(addresses))
+}
+
+// targetRef returns the reference to the target of a floating IP that is not held.
+func (s *FloatingIPSpec) targetRef(r *Resource) Ref {
+	if s.VirtualIP != "" {
+		return Ref{To: r.siblingID(KindVirtualIP, s.VirtualIP), Field: "spec.virtualIP", Weak: true}
+	}
+	return Ref{To: r.siblingID(KindAttachment, s.Attachment), Field: "spec.attachment", Weak: true}
 }
 
 func (s *FloatingIPSpec) publicAddress() publicAddress {
@@ -65,30 +113,36 @@ func (s *FloatingIPSpec) checkFields(c *checker) {
 	checkExternalMAC(c, s.MAC)
 	s.publicAddress().checkFields(c)
 	c.checkOptional("spec.attachment", s.Attachment, syntax.DNSLabel)
+	c.checkOptional("spec.virtualIP", s.VirtualIP, syntax.DNSLabel)
+	if s.Attachment != "" && s.VirtualIP != "" {
+		c.reject("spec.virtualIP", "cannot be combined with spec.attachment: a floating IP has one target", "remove one of them")
+	}
 	if s.Address.Is6() {
 		c.reject("spec.address", "must be an IPv4 address", fix)
 	}
 	if s.TargetAddress.Is6() {
 		c.reject("spec.targetAddress", "must be an IPv4 address", fix)
-	} else if s.TargetAddress.IsValid() && s.Attachment == "" {
-		c.reject("spec.targetAddress", "requires spec.attachment", "name the attachment, or remove the field")
+	} else if s.TargetAddress.IsValid() && s.IsHeld() {
+		c.reject("spec.targetAddress", "requires spec.attachment or spec.virtualIP", "name the target, or remove the field")
 	}
 }
 
 func (s *FloatingIPSpec) refs(r *Resource) []Ref {
 	refs := s.publicAddress().refs(r)
-	if s.Attachment != "" {
-		refs = append(refs, Ref{To: r.siblingID(KindAttachment, s.Attachment), Field: "spec.attachment", Weak: true})
+	if !s.IsHeld() {
+		refs = append(refs, s.targetRef(r))
 	}
 	return refs
 }
 
 func (s *FloatingIPSpec) withoutRef(target ID) Spec {
-	if target.Kind != KindAttachment {
+	if target.Kind != KindAttachment && target.Kind != KindVirtualIP {
 		return nil
 	}
 	spec := *s
-	spec.Attachment, spec.TargetAddress = "", netip.Addr{}
+	spec.Attachment = ""
+	spec.VirtualIP = ""
+	spec.TargetAddress = netip.Addr{}
 	return &spec
 }
 
@@ -140,33 +194,32 @@ func (s *FloatingIPSpec) validateRelations(v *Validator, r *Resource) {
 			"remove spec.distributed, or set spec.distributedFloatingIPs on the network",
 			fieldRef{r, "spec.distributed"}, fieldRef{network, "spec.distributedFloatingIPs"})
 	}
-	if s.Attachment == "" {
-		return
-	}
-	if attachment := v.view.Get(r.siblingID(KindAttachment, s.Attachment)); isValid(attachment, "spec") {
-		s.validateTarget(v, r, attachment, gateway)
-		if s.Distributed {
-			rejectDistributedBackend(v, attachment.ID())
+	if target := FloatingTargetOf(v.view, r); target != nil {
+		s.validateTarget(v, r, target, gateway)
+		if s.Distributed && s.Attachment != "" { // the address of a virtual IP is never a backend
+			rejectDistributedBackend(v, target.Resource.ID())
 		}
 	}
 }
 
 // validateTarget checks the private address. gateway may be nil.
-func (s *FloatingIPSpec) validateTarget(v *Validator, r, attachment, gateway *Resource) {
-	spec := attachment.Spec.(*AttachmentSpec)
-	at, addresses, target := fieldRef{r, "spec.attachment"}, fieldRef{attachment, "spec.addresses"}, s.Target(spec)
-	if !requireAddress(v, at, attachment, IPv4) {
+func (s *FloatingIPSpec) validateTarget(v *Validator, r *Resource, target *FloatingTarget, gateway *Resource) {
+	id := target.Resource.ID()
+	at := fieldRef{r, s.targetRef(r).Field}
+	addresses := fieldRef{target.Resource, "spec.addresses"}
+	if !target.requireIPv4(v, at) {
 		return
 	}
-	if !slices.Contains(spec.Addresses, target) {
-		v.rejectFirstInput(fmt.Sprintf("%s, the target of %s, is not an address of %s", target, r.ID(), attachment.ID()),
-			"use one of the attachment's addresses", fieldRef{r, "spec.targetAddress"}, addresses)
+	if !slices.Contains(target.addresses, target.Address) {
+		v.rejectFirstInput(fmt.Sprintf("%s, the target of %s, is not an address of %s", target.Address, r.ID(), id),
+			"use one of the "+id.Kind.Noun()+"'s addresses", fieldRef{r, "spec.targetAddress"}, addresses)
 	}
-	for _, other := range v.view.Referrers(attachment.ID(), IndexOf(KindFloatingIP)) {
-		if other.ID() != r.ID() && v.position[other.ID()] <= v.position[r.ID()] && other.Spec.(*FloatingIPSpec).Target(spec) == target {
+	for _, other := range v.view.Referrers(id, IndexOf(KindFloatingIP)) {
+		isEarlier := other.ID() != r.ID() && v.position[other.ID()] <= v.position[r.ID()]
+		if isEarlier && other.Spec.(*FloatingIPSpec).selectTargetAddress(target.addresses) == target.Address {
 			v.rejectEither(
-				conflictSide{at, diag.CodeTaken, fmt.Sprintf("%s is already the target of %s", target, other.ID())},
-				conflictSide{addresses, diag.CodeInUse, fmt.Sprintf("%s would be the target of %s and %s", target, r.ID(), other.ID())},
+				conflictSide{at, diag.CodeTaken, fmt.Sprintf("%s is already the target of %s", target.Address, other.ID())},
+				conflictSide{addresses, diag.CodeInUse, fmt.Sprintf("%s would be the target of %s and %s", target.Address, r.ID(), other.ID())},
 				"use one floating IP for each address")
 		}
 	}
@@ -174,11 +227,25 @@ func (s *FloatingIPSpec) validateTarget(v *Validator, r, attachment, gateway *Re
 		return
 	}
 	// Replies to direct connections would leave with the floating IP as their source.
-	if uplink := UplinkOf(v.view, gateway); uplink != nil && iputil.ContainsAddr(uplink.RoutedPrefixes(), target) {
-		tier := cmp.Or(v.view.Get(r.siblingID(KindTier, spec.Tier)), attachment)
-		v.rejectFirstInput(fmt.Sprintf("%s is routed by %s, so it cannot be the target of %s", target, gateway.ID(), r.ID()),
+	if uplink := UplinkOf(v.view, gateway); uplink != nil && iputil.ContainsAddr(uplink.RoutedPrefixes(), target.Address) {
+		tier := cmp.Or(v.view.Get(r.siblingID(KindTier, target.Tier)), target.Resource)
+		v.rejectFirstInput(fmt.Sprintf("%s is routed by %s, so it cannot be the target of %s", target.Address, gateway.ID(), r.ID()),
 			"use either the floating IP or routedTiers", at, fieldRef{gateway, "spec.routedTiers"}, addresses, fieldRef{tier, "spec.cidrs"})
 	}
+}
+
+// requireIPv4 rejects a target without an IPv4 address. It reports whether the target has such an address already.
+func (t *FloatingTarget) requireIPv4(v *Validator, at fieldRef) bool {
+	vip, isVirtual := t.Resource.Spec.(*VirtualIPSpec)
+	if !isVirtual {
+		return requireAddress(v, at, t.Resource, IPv4)
+	}
+	found := IPv4.findFirst(vip.Addresses).IsValid()
+	if !found && vip.isAllocated() {
+		v.rejectFirstInput(fmt.Sprintf("%s, the target of %s, has no IPv4 address", t.Resource.ID(), at.r.ID()),
+			"add an IPv4 address to the virtual IP, or use another target", at, fieldRef{t.Resource, "spec.addresses"})
+	}
+	return found
 }
 
 // rejectDistributedBackend rejects an attachment that has a distributed floating IP and is behind
@@ -208,15 +275,20 @@ func rejectDistributedBackend(v *Validator, attachment ID) {
 // FloatingIPStatus is the status of a FloatingIP.
 type FloatingIPStatus struct {
 	Address       netip.Addr `json:"address" doc:"The public address."`
-	State         string     `json:"state" enum:"assigned,held" doc:"assigned, or held if there is no attachment."`
+	State         string     `json:"state" enum:"assigned,held" doc:"assigned, or held if there is no target."`
 	TargetAddress netip.Addr `json:"targetAddress,omitzero" doc:"The private address, if the floating IP is assigned."`
 	Reason        string     `json:"reason,omitempty" doc:"Why a distributed floating IP does not work on its guest's hypervisor."`
+	Holder        string     `json:"holder,omitempty" doc:"Attachment that holds the private address of a virtual IP. Absent if none does, or if the southbound database is not available."`
 }
 
 func (s *FloatingIPSpec) status(r *Resource, v View, state OVNState) any {
 	status := &FloatingIPStatus{Address: s.Address, State: "held", Reason: state.Reason}
-	if attachment := v.Get(r.siblingID(KindAttachment, s.Attachment)); attachment != nil {
-		status.State, status.TargetAddress = "assigned", s.Target(attachment.Spec.(*AttachmentSpec))
+	if target := FloatingTargetOf(v, r); target != nil {
+		status.State = "assigned"
+		status.TargetAddress = target.Address
+		if s.VirtualIP != "" {
+			status.Holder = target.Resource.Status(v, state).(*VirtualIPStatus).Holder
+		}
 	}
 	return status
 }

@@ -79,7 +79,7 @@ var registry = sync.OnceValue(func() []KindInfo {
 		{Kind: KindFloatingIP, Plural: "floatingips", Path: "floatingips", NamePrefix: "f", Aliases: []string{"fip", "fips"},
 			Lifecycle: Runtime, AffectsTraffic: true, Strict: true,
 			NewSpec: newSpec[FloatingIPSpec], NewStatus: newStatus[FloatingIPStatus],
-			Doc: "A public IPv4 address that is translated to one attachment."},
+			Doc: "A public IPv4 address that is translated to one attachment or virtual IP."},
 		{Kind: KindPortForward, Plural: "portforwards", Path: "portforwards", NamePrefix: "p", Aliases: []string{"pf", "pfs"},
 			maxPerVPC: MaxPortForwards, Lifecycle: Versioned, AffectsTraffic: true, Strict: true,
 			NewSpec: newSpec[PortForwardSpec], NewStatus: newStatus[PortForwardStatus],

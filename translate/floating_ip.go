@@ -15,13 +15,21 @@ func (b *builder) addFloatingIP(spec *model.FloatingIPSpec) {
 		return
 	}
 	b.addGuardExceptions(gateway, iputil.HostPrefix(spec.Address))
-	if spec.Attachment == "" {
+	target := model.FloatingTargetOf(b.view, b.resource)
+	if target == nil {
 		return
 	}
-	attachment := b.getResource(model.KindAttachment, spec.Attachment).Spec.(*model.AttachmentSpec)
-	nat := &nbdb.NAT{Type: nbdb.NATTypeDNATAndSNAT, ExternalIP: spec.Address.String(), LogicalIP: spec.Target(attachment).String()}
+	nat := &nbdb.NAT{Type: nbdb.NATTypeDNATAndSNAT, ExternalIP: spec.Address.String(), LogicalIP: target.Address.String()}
 	if spec.Distributed {
-		nat.LogicalPort, nat.ExternalMAC = new(attachment.InterfaceID), new(string(model.ExternalMACOf(b.resource)))
+		nat.LogicalPort, nat.ExternalMAC = new(targetPortName(target)), new(string(model.ExternalMACOf(b.resource)))
 	}
 	b.addNAT(RouterUUID(b.owner, b.resource.Scope()), b.rowKey("nat"), nat)
+}
+
+// targetPortName returns the name of the switch port that has a floating IP's private address.
+func targetPortName(target *model.FloatingTarget) string {
+	if attachment, ok := target.Resource.Spec.(*model.AttachmentSpec); ok {
+		return attachment.InterfaceID
+	}
+	return VirtualPortName(target.Resource.ID(), target.Address)
 }

@@ -1,6 +1,7 @@
 package engine_test
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -120,7 +121,7 @@ func (c *invariants) checkExternal(r *model.Resource, limits model.Limits) {
 		c.checkPublicAddress(r, spec.Gateway, spec.Address)
 		if spec.Attachment != "" {
 			target := c.resolve(r, model.KindAttachment, spec.Attachment).(*model.AttachmentSpec)
-			c.claim(r, fmt.Sprintf("target %s in %s", spec.Target(target), r.Scope()))
+			c.claim(r, fmt.Sprintf("target %s in %s", cmp.Or(spec.TargetAddress, target.Addresses[0]), r.Scope()))
 			require.NotContains(c.t, c.resolve(r, model.KindGateway, spec.Gateway).(*model.GatewaySpec).RoutedTiers, target.Tier)
 		}
 	case *model.PortForwardSpec:

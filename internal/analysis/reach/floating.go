@@ -25,23 +25,21 @@ func (p *Policy) addFloatingIPs(view model.View) error {
 	nat := sourceNAT{floating: map[netip.Addr]netip.Addr{}, address: p.public.Spec.Address(model.IPv4)}
 	for _, r := range model.List(view, p.vpc, model.KindFloatingIP) {
 		spec := r.Spec.(*model.FloatingIPSpec)
-		if !spec.Address.IsValid() {
+		assigned := model.FloatingTargetOf(view, r)
+		if !spec.Address.IsValid() || assigned == nil || !assigned.Address.IsValid() {
 			continue
 		}
-		if attachment := view.Get(model.ID{Kind: model.KindAttachment, VPC: p.vpc, Name: spec.Attachment}); attachment != nil {
-			guest := attachment.Spec.(*model.AttachmentSpec)
-			if private := spec.Target(guest); private.IsValid() {
-				nat.floating[private] = spec.Address
-				p.addTarget(&target{
-					resource:   r.ID(),
-					address:    spec.Address,
-					private:    private,
-					attachment: spec.Attachment,
-					tier:       guest.Tier,
-					to:         p.newTargetEndpoint(spec.Attachment, spec.Address),
-					headers:    traffic.All().Only(traffic.IPv4),
-				})
-			}
+		nat.floating[assigned.Address] = spec.Address
+		for _, attachment := range assigned.Attachments { // any of them may hold a virtual IP
+			p.addTarget(&target{
+				resource:   r.ID(),
+				address:    spec.Address,
+				private:    assigned.Address,
+				attachment: attachment,
+				tier:       assigned.Tier,
+				to:         p.newTargetEndpoint(attachment, spec.Address),
+				headers:    traffic.All().Only(traffic.IPv4),
+			})
 		}
 	}
 	holders := newHostSpace(slices.Collect(maps.Keys(nat.floating))...).addrs

@@ -81,9 +81,8 @@ func (t *tracer) listTranslatedSources(dst host) (addrs []netip.Addr) {
 		}
 	}
 	for _, r := range model.List(t.graph, t.vpc, model.KindFloatingIP) {
-		spec := r.Spec.(*model.FloatingIPSpec)
-		if attachment := t.graph.Get(model.ID{Kind: model.KindAttachment, VPC: t.vpc, Name: spec.Attachment}); attachment != nil {
-			addrs = append(addrs, spec.Target(attachmentSpec(attachment)))
+		if target := model.FloatingTargetOf(t.graph, r); target != nil {
+			addrs = append(addrs, target.Address)
 		}
 	}
 	return addrs

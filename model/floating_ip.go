@@ -17,7 +17,7 @@ type FloatingIPSpec struct {
 	Attachment    string     `json:"attachment,omitempty" doc:"Attachment that gets the address. Deleting the attachment clears this field. Default: none; the address is only held."`
 	VirtualIP     string     `json:"virtualIP,omitempty" doc:"VirtualIP that gets the address instead of an attachment. Traffic follows its holder. Deleting the virtual IP clears this field. Default: none."`
 	TargetAddress netip.Addr `json:"targetAddress,omitzero" doc:"The address of the attachment or virtual IP to translate to. Default: its first IPv4 address."`
-	Distributed   bool       `json:"distributed,omitempty" doc:"If true, the guest's hypervisor does the NAT instead of the gateway chassis. The network must allow it. Default: false."`
+	Distributed   bool       `json:"distributed,omitempty" doc:"If true, the guest's hypervisor does the NAT instead of the gateway chassis, except while the attachment migrates. The network must allow it. Default: false."`
 	MAC           MAC        `json:"mac,omitempty" doc:"MAC address of a distributed floating IP, starting with 0e:5a or 0e:5b. Removed if distributed is false. Default: allocated."`
 	Gateway       string     `json:"gateway,omitempty" doc:"The VPC's public gateway. Set automatically."`
 	Network       string     `json:"network,omitempty" doc:"The external network of that gateway. Set automatically."`
@@ -42,6 +42,9 @@ type FloatingTarget struct {
 	Address netip.Addr
 	// Attachments names the attachment, or those that may hold the virtual IP.
 	Attachments []string
+	// Distributed is set if the target's hypervisor does the NAT. During the migration of an attachment
+	// the gateway chassis does it instead, because OVN would keep it on the hypervisor that the guest leaves.
+	Distributed bool
 
 	addresses []netip.Addr // all addresses of the resource
 }
@@ -61,10 +64,12 @@ func FloatingTargetOf(v View, r *Resource) *FloatingTarget {
 	case *AttachmentSpec:
 		t.Tier = spec.Tier
 		t.Attachments = []string{s.Attachment}
+		t.Distributed = s.Distributed && spec.MigratingTo == ""
 		t.addresses = spec.Addresses
 	case *VirtualIPSpec:
 		t.Tier = spec.Tier
 		t.Attachments = spec.Attachments
+		t.Distributed = s.Distributed
 		t.addresses = spec.Addresses
 	}
 	t.Address = s.selectTargetAddress(t.addresses)

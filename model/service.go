@@ -72,6 +72,12 @@ func ServiceOf(v View, r *Resource) *Service {
 	return s
 }
 
+// EndsConnections reports whether the established connections of a protocol end when their listener or
+// backend is removed. A TCP load balancer keeps them, so that removing a backend drains it.
+func (s *Service) EndsConnections(protocol Protocol) bool {
+	return s.Resource.Kind == KindPortForward || protocol == ProtoUDP
+}
+
 // Services returns the port forwards and load balancers of a VPC, sorted by ID.
 func Services(v View, vpc string) (services []*Service) {
 	for _, r := range slices.Concat(List(v, vpc, KindPortForward), List(v, vpc, KindLoadBalancer)) {

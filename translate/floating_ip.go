@@ -20,14 +20,14 @@ func (b *builder) addFloatingIP(spec *model.FloatingIPSpec) {
 		return
 	}
 	nat := &nbdb.NAT{Type: nbdb.NATTypeDNATAndSNAT, ExternalIP: spec.Address.String(), LogicalIP: target.Address.String()}
-	if spec.Distributed {
-		nat.LogicalPort, nat.ExternalMAC = new(targetPortName(target)), new(string(model.ExternalMACOf(b.resource)))
+	if target.Distributed {
+		nat.LogicalPort, nat.ExternalMAC = new(FloatingPortName(target)), new(string(model.ExternalMACOf(b.resource)))
 	}
 	b.addNAT(RouterUUID(b.owner, b.resource.Scope()), b.rowKey("nat"), nat)
 }
 
-// targetPortName returns the name of the switch port that has a floating IP's private address.
-func targetPortName(target *model.FloatingTarget) string {
+// FloatingPortName returns the name of the switch port that has a floating IP's private address.
+func FloatingPortName(target *model.FloatingTarget) string {
 	if attachment, ok := target.Resource.Spec.(*model.AttachmentSpec); ok {
 		return attachment.InterfaceID
 	}

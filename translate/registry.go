@@ -128,7 +128,7 @@ var managed = sync.OnceValue(func() nbdb.Managed {
 		nbdb.HAChassisGroupTable: {"name": nil},
 		nbdb.HAChassisTable:      {"chassis_name": nil, "priority": nil},
 		nbdb.LoadBalancerTable: {"name": nil, "protocol": nil, "vips": nil, "ip_port_mappings": nil,
-			"options": {"reject", "hairpin_snat_ip"}},
+			"options": {"reject", "hairpin_snat_ip", optionCTFlush}},
 		nbdb.LoadBalancerHealthCheckTable: {"vip": nil, "options": nil},
 	}
 })

@@ -17,6 +17,10 @@ import (
 // (RFC 7600). Using the VIP there would capture its replies to neighbors behind SNAT.
 const dummyAddress = "192.0.0.8"
 
+// optionCTFlush makes ovn-controller end the connections of a backend or VIP that a Load_Balancer row
+// loses (ovn-nb(5), Load_Balancer).
+const optionCTFlush = "ct_flush"
+
 // addService adds a LoadBalancer or PortForward. Its Load_Balancer rows are on the switches, for
 // clients in the VPC, and on the routers through which other clients arrive.
 func (b *builder) addService() {
@@ -99,12 +103,30 @@ func (b *builder) newLoadBalancer(s *model.Service, protocol model.Protocol, hai
 	if hairpinSource != s.Address {
 		row.Options["hairpin_snat_ip"] = hairpinSource.String()
 	}
+	if s.EndsConnections(protocol) {
+		row.Options[optionCTFlush] = "true"
+	}
 	for _, backend := range s.EnabledBackends() {
 		if source := s.HealthCheck.Source(backend.Attachment.Tier); source.IsValid() {
 			row.IPPortMappings[formatHost(backend.Address)] = backend.Attachment.InterfaceID + ":" + formatHost(source)
 		}
 	}
 	return row
+}
+
+// LacksFlush reports whether stored rows lack the option ct_flush, although their translation has it.
+// ovn-controller decides by the row before a change, so adding the option with the change ends no connection.
+func LacksFlush(stored, translated nbdb.Fragment) bool {
+	flushes := map[string]bool{}
+	for _, row := range translated.Rows {
+		if lb, ok := row.(*nbdb.LoadBalancer); ok {
+			flushes[lb.UUID] = lb.Options[optionCTFlush] == "true"
+		}
+	}
+	return slices.ContainsFunc(stored.Rows, func(row nbdb.Row) bool {
+		lb, ok := row.(*nbdb.LoadBalancer)
+		return ok && flushes[lb.UUID] && lb.Options[optionCTFlush] != "true"
+	})
 }
 
 func (b *builder) addHealthCheck(s *model.Service, listener model.Listener, loadBalancer string) {

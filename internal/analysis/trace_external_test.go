@@ -109,6 +109,27 @@ func TestTraceFollowsNAT(t *testing.T) {
 	require.ErrorContains(t, err, `"external.public/localnet" is missing`)
 }
 
+func TestTraceCoversEveryHolderOfAFloatingIP(t *testing.T) {
+	set := loadSpec(t, natTraceSpec+document("SecurityGroup", "v", "ssh", "rules: [{protocol: tcp, ports: [22]}]")+
+		document("Attachment", "v", "a3", "tier: a, addresses: [10.0.1.13], securityGroups: [ssh]")+
+		document("VirtualIP", "v", "pair", "tier: a, addresses: [10.0.1.50], attachments: [a1, a3]")+
+		document("FloatingIP", "v", "pair", "address: 203.0.113.22, virtualIP: pair"))
+	trace := func(from, to string) *api.TraceReport {
+		r, err := offlineAnalyzer().Trace(t.Context(), api.TraceQuery{VPC: "v", From: from, To: to, Traffic: "tcp/80", Set: set})
+		require.NoError(t, err)
+		return r
+	}
+	inbound := trace("192.0.2.7", "203.0.113.22")
+	passes := map[string]bool{}
+	for _, p := range inbound.Paths {
+		require.Equal(t, "pair", p.Target.VirtualIP)
+		passes[p.Target.Attachment] = p.Passes
+	}
+	require.Equal(t, map[string]bool{"a1": true, "a3": false}, passes)
+	require.Contains(t, inbound.Notes, "one path is shown for each attachment that may hold the virtual IP")
+	require.Contains(t, fmt.Sprint(trace("virtualip/pair", "192.0.2.7").Paths[0].Hops), "source 10.0.1.50 to 203.0.113.22")
+}
+
 func TestExplainDescribesNATRows(t *testing.T) {
 	a, set := offlineAnalyzer(), loadSpec(t, natTraceSpec)
 	for to, want := range map[string]string{

@@ -66,16 +66,45 @@ type distributedIP struct {
 
 // findDistributedIP returns nil unless a FloatingIP is distributed and assigned.
 func findDistributedIP(v model.View, r *model.Resource) *distributedIP {
-	spec := r.Spec.(*model.FloatingIPSpec)
-	if !spec.Distributed || spec.Attachment == "" {
+	target := model.FloatingTargetOf(v, r)
+	if target == nil || !target.Distributed {
 		return nil
 	}
-	attachment := v.Get(model.ID{Kind: model.KindAttachment, VPC: r.Scope(), Name: spec.Attachment})
-	network := v.Get(model.NetworkID(spec.Network))
-	if attachment == nil || network == nil {
+	network := v.Get(model.NetworkID(r.Spec.(*model.FloatingIPSpec).Network))
+	if network == nil {
 		return nil
 	}
-	return &distributedIP{id: r.ID(), port: translate.BindingName(attachment), network: network}
+	return &distributedIP{id: r.ID(), port: translate.FloatingPortName(target), network: network}
+}
+
+// findVirtualPort returns the port of the virtual IP that a resource follows, or "" unless the resource
+// is a FloatingIP with such a target.
+func findVirtualPort(v model.View, r *model.Resource) string {
+	if !followsVirtualIP(r) {
+		return ""
+	}
+	if target := model.FloatingTargetOf(v, r); target != nil {
+		return translate.FloatingPortName(target)
+	}
+	return ""
+}
+
+func followsVirtualIP(r *model.Resource) bool {
+	spec, ok := r.Spec.(*model.FloatingIPSpec)
+	return ok && spec.VirtualIP != ""
+}
+
+// evaluateFloatingIP returns the holder of a floating IP's virtual IP, and the failure of its own uplink.
+func (s *Snapshot) evaluateFloatingIP(v model.View, r *model.Resource) model.OVNState {
+	var state model.OVNState
+	if port := findVirtualPort(v, r); port != "" {
+		state = s.evaluatePort(port)
+		state.Reason = "" // The status of the virtual IP explains a failure of its holder.
+	}
+	if ip := findDistributedIP(v, r); ip != nil {
+		state.Reason = s.explainDistributedIP(ip)
+	}
+	return state
 }
 
 // explainDistributedIP returns why the uplink of the guest's hypervisor is down, or "".

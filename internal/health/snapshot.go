@@ -58,6 +58,9 @@ func NewQuery(v model.View, resources []*model.Resource) *Query {
 			q.uplinkChassis = append(q.uplinkChassis, translate.RequestedChassis(v, r)...)
 			q.uplinkPorts = append(q.uplinkPorts, translate.BindingName(r))
 		case *model.FloatingIPSpec:
+			if port := findVirtualPort(v, r); port != "" {
+				q.addPort(r, port)
+			}
 			if ip := findDistributedIP(v, r); ip != nil {
 				q.addPort(r, ip.port)
 				q.uplinkPorts = append(q.uplinkPorts, ip.port)

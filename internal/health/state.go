@@ -19,9 +19,7 @@ func (s *Snapshot) StateOf(v model.View, r *model.Resource) model.OVNState {
 	case *model.GatewaySpec:
 		return s.evaluateGateway(newGateway(v, r))
 	case *model.FloatingIPSpec:
-		if ip := findDistributedIP(v, r); ip != nil {
-			return model.OVNState{Reason: s.explainDistributedIP(ip)}
-		}
+		return s.evaluateFloatingIP(v, r)
 	case *model.LoadBalancerSpec:
 		return model.OVNState{Backends: s.describeBackends(model.ServiceOf(v, r))}
 	case *model.AttachmentSpec, *model.VirtualIPSpec:
@@ -32,7 +30,7 @@ func (s *Snapshot) StateOf(v model.View, r *model.Resource) model.OVNState {
 
 // ChangesWithPropagation reports whether the state of a resource can change while OVN processes a write of it.
 func ChangesWithPropagation(r *model.Resource) bool {
-	return translate.BindingName(r) != "" || r.Kind == model.KindLoadBalancer
+	return translate.BindingName(r) != "" || r.Kind == model.KindLoadBalancer || followsVirtualIP(r)
 }
 
 // Locate returns the chassis that has bound the port of a resource, or "".

@@ -101,6 +101,7 @@ type guestPlan struct {
 }
 
 type virtualPlan struct {
+	tier      string
 	addresses []netip.Addr
 	holders   []*guestPlan
 }
@@ -390,7 +391,7 @@ func (g *generator) addVirtualIP() {
 		return
 	}
 	tier := Pick(r, g.tiers...)
-	vip := &virtualPlan{}
+	vip := &virtualPlan{tier: tier.name}
 	for _, subnet := range pickSome(r, 2, tier.subnets) {
 		vip.addresses = append(vip.addresses, hostIn(subnet, virtualHost))
 	}
@@ -506,6 +507,25 @@ func (g *generator) addFloatingIPs() {
 		}
 		g.add("FloatingIP", fmt.Sprint("f", i), spec)
 	}
+	g.addVirtualFloatingIP()
+}
+
+// addVirtualFloatingIP may add a floating IP for the virtual IP.
+func (g *generator) addVirtualFloatingIP() {
+	r := g.choose("floating IP", "virtual")
+	vip := g.virtualIP
+	if vip == nil || slices.Contains(g.routedTiers, vip.tier) {
+		return
+	}
+	addresses := filter(vip.addresses, netip.Addr.Is4)
+	if len(addresses) == 0 || Chance(r, 35) {
+		return
+	}
+	spec := Document{"address": g.listExternalAddresses(publicSubnet, 29)[0], "virtualIP": "shared", "distributed": Chance(r, 25)}
+	if Chance(r, 50) {
+		spec["targetAddress"] = Pick(r, addresses...)
+	}
+	g.add("FloatingIP", "virtual", spec)
 }
 
 func (g *generator) addServices() {

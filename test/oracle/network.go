@@ -264,10 +264,14 @@ func (g *Gateway) addRoutedTier(tier *Tier, routable []netip.Prefix) {
 }
 
 func (v *VPC) addFloatingIPs(resources []*model.Resource) {
+	virtualIPs := maps.Collect(listSpecs[*model.VirtualIPSpec](resources, v.Name))
 	for _, spec := range listSpecs[*model.FloatingIPSpec](resources, v.Name) {
 		f := floatingIP{public: spec.Address}
 		if spec.Attachment != "" {
 			f.private = cmp.Or(spec.TargetAddress, findInFamily(v.Guest(spec.Attachment).Addresses, spec.Address))
+		}
+		if spec.VirtualIP != "" {
+			f.private = cmp.Or(spec.TargetAddress, findInFamily(virtualIPs[spec.VirtualIP].Addresses, spec.Address))
 		}
 		v.floatingIPs = append(v.floatingIPs, f)
 	}

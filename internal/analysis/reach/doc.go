@@ -116,7 +116,8 @@
 // Each way through NAT is reduced to a pair of endpoints with the addresses that the rules see
 // (nat.go, connection.go). Both filters see the target port, so ports are shifted before and after
 // the product. When a guest calls a floating IP, the ingress rules see its public address. The rules
-// are then rewritten to match the corresponding private addresses (floating.go).
+// are then rewritten to match the corresponding private addresses (floating.go). The floating IP of a
+// virtual IP leads to each attachment that may hold it.
 //
 // # Extending the model
 //

@@ -37,6 +37,24 @@ func (t *tracer) addFrontends() {
 	}
 }
 
+// splitByHolder returns one copy of the floating IP of a virtual IP for each attachment that may hold
+// the virtual IP. It returns any other frontend as it is.
+func (t *tracer) splitByHolder(frontend host) (hosts []host) {
+	for _, r := range model.List(t.graph, t.vpc, model.KindFloatingIP) {
+		if spec := r.Spec.(*model.FloatingIPSpec); spec.Address != frontend.addr || spec.VirtualIP == "" {
+			continue
+		}
+		if target := model.FloatingTargetOf(t.graph, r); target != nil {
+			for _, holder := range t.listHolders(target.Resource, target.Address) {
+				frontend.target = &holder
+				hosts = append(hosts, frontend)
+			}
+			return hosts
+		}
+	}
+	return []host{frontend}
+}
+
 // formatResource names a resource of the traced VPC.
 func formatResource(id model.ID) string { return string(id.Kind) + " " + id.Name }
 

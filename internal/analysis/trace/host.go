@@ -35,6 +35,7 @@ type host struct {
 	frontend         string     // the resource that has the address, if it is a VIP or a public address
 	gateway          *gateway   // set for a public address, and for an address behind a gateway
 	backends         int        // of a VIP
+	target           *host      // the assumed holder, if addr is the floating IP of a virtual IP
 	others           []host     // equivalent hosts, which this host represents
 }
 
@@ -65,6 +66,9 @@ func (h host) traceEndpoint() api.TraceEndpoint {
 
 // holder returns the host's port if the router must learn that it has the address, or else "".
 func (h host) holder() string {
+	if h.target != nil {
+		return h.target.holder()
+	}
 	if h.virtualIP == "" && !h.allowed {
 		return ""
 	}

@@ -25,7 +25,7 @@ func (t *tracer) resolveAddress(a netip.Addr, role reach.Role) ([]host, error) {
 
 func (t *tracer) resolveDestination(a netip.Addr) ([]host, error) {
 	if h, ok := t.frontends[a]; ok {
-		return []host{h}, nil
+		return t.splitByHolder(h), nil
 	}
 	entry, routed := t.table.Lookup(a)
 	if !routed {

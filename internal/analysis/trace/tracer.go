@@ -248,7 +248,7 @@ func (t *tracer) buildNotes(q api.TraceQuery, walks []*walk) []string {
 	add(func(w *walk) bool { return w.backends > 1 }, "one path is shown for each backend; a connection takes one of them")
 	add(func(w *walk) bool { return w.verdict.Balancer != nil && len(w.verdict.Balancer.HealthCheck) > 0 },
 		"backends are traced even if their health checks fail")
-	add(func(w *walk) bool { return w.From.VirtualIP != "" || w.To.VirtualIP != "" },
+	add(func(w *walk) bool { return w.From.VirtualIP != "" || cmp.Or(w.Target, &w.To).VirtualIP != "" },
 		"one path is shown for each attachment that may hold the virtual IP")
 	add(func(w *walk) bool { return w.From.Forged },
 		"a guest can forge the source address, because it has wide allowedAddresses or no port security")

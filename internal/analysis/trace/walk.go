@@ -193,10 +193,14 @@ func (t *tracer) tracePath(src, dst host, h traffic.Packet, backend int) (*walk,
 
 // findTarget returns the host that a packet is addressed to after destination NAT.
 func (t *tracer) findTarget(dst host, v simulate.Verdict) host {
-	if target := v.Target(); target.IsValid() {
+	switch target := v.Target(); {
+	case !target.IsValid():
+		return dst
+	case dst.target != nil && dst.target.addr == target.Addr():
+		return *dst.target
+	default:
 		return t.findOwner(target.Addr())
 	}
-	return dst
 }
 
 // isUnserved reports whether a packet to a frontend reached the router, but matched no listener or

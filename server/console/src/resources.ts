@@ -94,6 +94,8 @@ export function healthOf(r: Resource): Health | undefined {
       const healthy = backends.filter((b) => b.health === "healthy").length;
       return healthy ? { tone: "good", label: `${healthy} healthy` } : undefined;
     }
+    case "FloatingIP":
+      return r.status.holder ? { tone: "good", label: `on ${r.status.holder}` } : undefined;
     case "Peering":
       return { tone: r.status.state === "active" ? "good" : "idle", label: r.status.state };
   }

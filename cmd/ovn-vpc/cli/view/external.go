@@ -74,7 +74,8 @@ func floatingIPColumns() []column {
 	return []column{
 		{"ADDRESS", false, typedCell(func(s *spec, _ *status) string { return formatAddress(s.Address) })},
 		{"STATE", false, typedCell(func(_ *spec, s *status) string { return s.State })},
-		{"ATTACHMENT", false, typedCell(func(s *spec, _ *status) string { return s.Attachment })},
+		{"ATTACHMENT", false, typedCell(func(s *spec, status *status) string { return cmp.Or(s.Attachment, status.Holder) })},
+		{"VIRTUAL-IP", false, typedCell(func(s *spec, _ *status) string { return s.VirtualIP })},
 		{"TARGET-ADDRESS", false, typedCell(func(_ *spec, s *status) string { return formatAddress(s.TargetAddress) })},
 		{"DISTRIBUTED", true, typedCell(func(s *spec, _ *status) string { return formatBool(s.Distributed) })},
 		{"NETWORK", true, typedCell(func(s *spec, _ *status) string { return s.Network })},

@@ -137,6 +137,7 @@ func newEditBatch(edits []*queuedEdit) *editBatch {
 		}
 	}
 	b.request.Checks.Tables = false
+	b.request.Batched = len(edits) > 1
 	b.request.Authorizers = nil
 	for _, edit := range edits {
 		b.request.Authorizers = append(b.request.Authorizers, edit.engine.Authorizer)

@@ -92,6 +92,8 @@ type Request struct {
 	// EndPending ends the wait for confirmation in the request's VPCs.
 	EndPending bool
 
+	// Batched is set if the mutations come from several callers. Each resource then has its own warnings.
+	Batched bool
 	// Lenient reports as warnings the errors that a user can override or wait out. It is for plans that the caller receives.
 	Lenient bool
 	// DryRun means that the plan is not committed, so an expired change was not rolled back first.
@@ -335,6 +337,7 @@ func (p *planner) planScopes(ctx context.Context) error {
 	if err := p.checkDatapaths(ctx); err != nil {
 		return err
 	}
+	p.warnAboutDisruptions()
 	return api.Invalid(p.plan.Diagnostics)
 }
 

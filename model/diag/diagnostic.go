@@ -32,6 +32,7 @@ const (
 	CodeLimit       Code = "limit"       // a quota or size limit is exceeded, or a tier is full
 	CodeForbidden   Code = "forbidden"   // the caller lacks the required role
 	CodeSyntax      Code = "syntax"      // the input is not valid YAML or JSON
+	CodeDisruption  Code = "disruption"  // the change interrupts traffic, or established connections outlive it
 )
 
 // Diagnostic describes a problem, its location, and how to fix it. File, Line and Column are zero
@@ -45,7 +46,7 @@ type Diagnostic struct {
 	Field    string `json:"field,omitempty" doc:"Path of the affected field, such as spec.rules[2].ports[0]."`
 	Problem  string `json:"problem" doc:"Description of the problem."`
 	Fix      string `json:"fix,omitempty" doc:"Suggested fix."`
-	Code     Code   `json:"code,omitempty" doc:"One of in-use, taken, immutable, expectation, protected, corrupt, limit, forbidden or syntax."`
+	Code     Code   `json:"code,omitempty" doc:"One of in-use, taken, immutable, expectation, protected, corrupt, limit, forbidden, syntax or disruption."`
 	// RevealedVPC is set if Problem names another VPC, which the caller may not be authorized to
 	// see. Problem must contain it in the form "VPC name".
 	RevealedVPC string `json:"-"`

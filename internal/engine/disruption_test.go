@@ -1,0 +1,177 @@
+package engine_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+)
+
+// running adds to shop and lab a gateway for each, and to shop two guests.
+var running = dualStackNetwork("") + labVPC + gateway("g", `addresses: [203.0.113.10, "2001:db8::10"]`) +
+	gateway("lab/g", `addresses: [203.0.113.11, "2001:db8::11"]`) + firstGuest("") + attachment("b", "app", "addresses: [10.0.1.12]")
+
+const address6 = `address: "2001:db8::50"`
+
+func dualStackNetwork(field string) string {
+	return document("ExternalNetwork public", field,
+		`physicalNetwork: p, cidrs: [203.0.113.0/24, "2001:db8::/64"], chassis: [a, b], routablePrefixes: [10.0.0.0/16]`,
+		"distributedFloatingIPs: true")
+}
+
+func firstGuest(field string) string {
+	return attachment("a", "app", "addresses: [10.0.1.11], chassis: a", field)
+}
+
+// requireDisruptions checks the warnings about disruptions. Each must match the regular expression at its position.
+func requireDisruptions(t *testing.T, found diag.Diagnostics, patterns ...string) {
+	t.Helper()
+	found = found.FilterByCode(diag.CodeDisruption)
+	require.Len(t, found, len(patterns), found.String())
+	for i, pattern := range patterns {
+		require.Equal(t, diag.LevelWarning, found[i].Severity)
+		require.Regexp(t, pattern, found[i].String())
+	}
+}
+
+func TestApplyWarnsAboutDisruptions(t *testing.T) {
+	assigned := floatingIP("f", address12, "attachment: a")
+	distributed := floatingIP("f", address12, "attachment: a, distributed: true")
+	virtual := virtualIP("v", "app", "a, b", "addresses: [10.0.1.50]")
+	balanced := publicBalancer("b", address13, "backends: [a, b]")
+	renumbered := attachment("a", "app", "addresses: [10.0.1.21], chassis: a")
+	gatewayWith := func(field string) string { return gateway("g", field) }
+	f := newFixture(t, "")
+	for name, c := range map[string]struct {
+		stored, change string
+		want           []string
+	}{
+		"new held address":     {"", floatingIP("f"), nil},
+		"new guest's address":  {"", attachment("c", "app") + floatingIP("f", "attachment: c"), nil},
+		"guest without SNAT":   {gatewayWith("snat: false"), assigned, nil},
+		"guest with SNAT":      {"", assigned, []string{"Attachment shop/a has established keep the SNAT address instead of 203.0.113.12"}},
+		"distributed and SNAT": {"", distributed, []string{"SNAT connections that Attachment shop/a has established break"}},
+		"virtual IP with SNAT": {virtual, floatingIP("f", "virtualIP: v"), []string{"spec.virtualIP: connections that VirtualIP shop/v"}},
+		"move": {assigned, floatingIP("f", "attachment: b"),
+			[]string{"stay with 10.0.1.11, and do not move to 10.0.1.12.*gateway chassis", "Attachment shop/b has established"}},
+		"unassign":          {distributed, floatingIP("f"), []string{"203.0.113.12 no longer leads to Attachment shop/a.*hypervisor of a"}},
+		"readdress":         {assigned, floatingIP("f", address13, "attachment: a"), []string{"spec.address: 203.0.113.12 no longer leads"}},
+		"readdress held":    {floatingIP("f", address12), floatingIP("f", address13), nil},
+		"distribute":        {assigned, distributed, []string{"spec.distributed: 203.0.113.12 gets another MAC"}},
+		"centralize":        {distributed, assigned, []string{"spec.distributed: 203.0.113.12 gets another MAC"}},
+		"renumbered target": {assigned, renumbered, []string{"FloatingIP shop/f: .*do not move to 10.0.1.21"}},
+		"renumbered virtual IP": {virtual + floatingIP("f", "virtualIP: v"), virtualIP("v", "app", "a, b", "addresses: [10.0.1.51]"),
+			[]string{"FloatingIP shop/f: .*stay with 10.0.1.50"}},
+		"other holders": {virtual + floatingIP("f", "virtualIP: v"), virtualIP("v", "app", "b"), nil},
+
+		"gateway address": {"", gatewayWith(`addresses: [203.0.113.20, "2001:db8::10"]`),
+			[]string{"giving up 203.0.113.10.*'' ct_nw_dst=203.0.113.10"}},
+		"no SNAT":         {"", gatewayWith("snat: false"), []string{"spec.snat: the SNAT connections of these tiers break: app, db"}},
+		"routed tier":     {"", gatewayWith("routedTiers: [db]"), []string{`spec.routedTiers: the SNAT connections .*: db \(`}},
+		"unrouted tier":   {gatewayWith("routedTiers: [db]"), gatewayWith(""), []string{"the routed connections of these tiers break: db$"}},
+		"new routed tier": {"", webTier + gatewayWith("routedTiers: [web]"), nil},
+		"first SNAT":      {gatewayWith("snat: false"), gatewayWith(""), nil},
+		"VLAN":            {"", dualStackNetwork("vlan: 7"), []string{"spec.vlan: all addresses of the network move"}},
+
+		"retargeted forward": {portForward("p", "22", "a"), portForward("p", "22", "b"), nil},
+		"UDP backend":        {internalBalancer("b", "app", "backends: [a]"), internalBalancer("b", "app", "backends: [b]"), nil},
+		"added backend":      {publicBalancer("b", "backends: [a]"), publicBalancer("b", "backends: [a, b]"), nil},
+		"TCP backend": {balanced, publicBalancer("b", "backends: [b]"),
+			[]string{"removed backend 10.0.1.11.*ct_nw_dst=203.0.113.13,ct_nw_proto=6 ct_nw_src=10.0.1.11"}},
+		"renumbered backend": {balanced, renumbered, []string{"LoadBalancer shop/b: .*removed backend 10.0.1.11"}},
+		"TCP listener": {balanced, strings.Replace(balanced, "port: 80", "port: 80, targetPort: 81", 1),
+			[]string{"to 203.0.113.13 on port 80 .*ct_tp_dst=80"}},
+		"IPv6 address changes VPC": {publicBalancer("b", address6), publicBalancer("b", address13) + publicBalancer("lab/b", address6),
+			[]string{"LoadBalancer lab/b: spec.address: 2001:db8::50 may have had another MAC"}},
+		"IPv6 address stays in VPC": {publicBalancer("b", address6), publicBalancer("b", address13) + publicBalancer("c", address6), nil},
+		"IPv6 address is released":  {publicBalancer("b", address6), publicBalancer("b", address13), []string{"2001:db8::50 is released"}},
+
+		"plain migration": {assigned + balanced, firstGuest("migratingTo: b"), nil},
+		"migration with health check": {publicBalancer("b", "backends: [a], healthCheck: {}"), firstGuest("migratingTo: b"),
+			[]string{"spec.migratingTo: .*from LoadBalancer shop/b .*must follow at once"}},
+		"migration with distributed address": {distributed, firstGuest("migratingTo: b"),
+			[]string{"203.0.113.12 uses the gateway chassis while Attachment shop/a migrates"}},
+		"migration of a holder": {virtual + floatingIP("f", "virtualIP: v, distributed: true"), firstGuest("migratingTo: b"),
+			[]string{"from FloatingIP shop/f .*must follow at once"}},
+		"last step of a migration": {firstGuest("migratingTo: b") + distributed, attachment("a", "app", "chassis: b"), nil},
+	} {
+		f.run(name, "", func(t *testing.T, f *fixture) {
+			requireDisruptions(t, f.apply(shop+running).Diagnostics)
+			f.apply(c.stored)
+			requireDisruptions(t, f.plan(c.change).Diagnostics, c.want...)
+			requireDisruptions(t, f.apply(c.change).Diagnostics, c.want...)
+			requireDisruptions(t, f.apply(c.change).Diagnostics)
+		})
+	}
+}
+
+func TestDeleteWarnsAboutDisruptions(t *testing.T) {
+	published := shop + running + floatingIP("f", address12, "attachment: a") + floatingIP("held") + portForward("p", "22", "b") +
+		publicBalancer("b", address13, "backends: [b]") + virtualIP("v", "db", "") + floatingIP("virtual", "virtualIP: v")
+	f := newFixture(t, "")
+	for resource, want := range map[string][]string{
+		"FloatingIP f":    {"FloatingIP shop/f: 203.0.113.12 no longer leads to Attachment shop/a"},
+		"FloatingIP held": nil,
+		"PortForward p":   nil,
+		"LoadBalancer b":  {"established tcp connections to 203.0.113.13 on port 80"},
+		"Attachment a":    {"FloatingIP shop/f: spec.attachment: 203.0.113.12 no longer leads"},
+		"Attachment b":    {"LoadBalancer shop/b: .*removed backend 10.0.1.12"},
+		"Tier db":         {"FloatingIP shop/virtual: spec.virtualIP: .* no longer leads to VirtualIP shop/v"},
+		"Gateway g":       {"Gateway shop/g: the deletion breaks all connections", "2001:db8::10 is released"},
+		"VPC shop":        {"Gateway shop/g: the deletion breaks all connections", "2001:db8::10 is released"},
+	} {
+		f.run(resource, "", func(t *testing.T, f *fixture) {
+			requireDisruptions(t, f.apply(published).Diagnostics)
+			result, err := f.Delete(f.ctx, []model.ID{id(resource)}, true, api.WaitNone)
+			require.NoError(t, err)
+			requireDisruptions(t, result.Diagnostics, want...)
+		})
+	}
+}
+
+func TestRollbackWarnsAboutDisruptions(t *testing.T) {
+	f := newFixture(t, shop+running+publicBalancer("b", address6))
+	f.apply(publicBalancer("b", address13, "backends: [a]"))
+	result, err := f.Rollback(f.ctx, "shop", api.RollbackOptions{}, api.WaitNone)
+	require.NoError(t, err)
+	requireDisruptions(t, result.Diagnostics, "connections to 203.0.113.13 on port 80", "2001:db8::50 may have had another MAC")
+}
+
+func TestRenamedFloatingIPKeepsItsConnections(t *testing.T) {
+	f := newFixture(t, shop+running+floatingIP("old", address12, "attachment: a"))
+	result, err := f.Apply(f.ctx, load(shop+running+floatingIP("new", address12, "attachment: a")), true, api.WaitNone)
+	require.NoError(t, err)
+	require.Equal(t, []string{"new"}, f.names(api.Filter{Kind: model.KindFloatingIP}))
+	requireDisruptions(t, result.Diagnostics)
+}
+
+func TestSimilarDisruptionsShareAWarning(t *testing.T) {
+	f := newFixture(t, shop+running+attachments("vm", "db", 9))
+	var text strings.Builder
+	for i := range 9 {
+		text.WriteString(floatingIP(fmt.Sprint("f", i), fmt.Sprint("attachment: vm", i)))
+	}
+	requireDisruptions(t, f.apply(text.String()).Diagnostics, "FloatingIP shop/f0: .*; likewise for FloatingIP shop/f1, .* and 3 more")
+}
+
+func TestRowsWithoutFlushCauseAWarning(t *testing.T) {
+	f := newFixture(t, shop+running+portForward("p", "22", "a"))
+	removeOption := func() { f.nbctl("remove", "Load_Balancer", "portforward/shop/p/tcp", "options", "ct_flush") }
+	removeOption()
+	requireDisruptions(t, f.apply(portForward("p", "22", "a")).Diagnostics)
+	require.Contains(t, f.nbctl("list", "Load_Balancer"), "ct_flush")
+
+	removeOption()
+	requireDisruptions(t, f.apply(portForward("p", "22", "b")).Diagnostics, "removed backend 10.0.1.11.*drift --repair")
+	removeOption()
+	requireDisruptions(t, f.apply(attachment("b", "app", "addresses: [10.0.1.22]")).Diagnostics, "removed backend 10.0.1.12")
+	removeOption()
+	result, err := f.Delete(f.ctx, []model.ID{id("PortForward p")}, false, api.WaitNone)
+	require.NoError(t, err)
+	requireDisruptions(t, result.Diagnostics, "connections to 203.0.113.10 on port 22")
+}

@@ -1,0 +1,348 @@
+package model
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strconv"
+	"time"
+
+	"go4.org/netipx"
+
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
+	"github.com/ovn-vpc/ovn-vpc/model/traffic"
+)
+
+// This file finds the changes of public addresses and services that established connections do not
+// follow. OVN translates a connection by its first packet, and forgets it early only for the rows of
+// Service.EndsConnections. docs/how-to/established-connections.md explains each remedy.
+
+// neighborLifetime is the time after which no router is expected to remember the MAC of an unused address.
+const neighborLifetime = 24 * time.Hour
+
+// noFix is the fix of a disruption that cannot be avoided or shortened.
+const noFix = ""
+
+// flushCommand deletes the connections that match two tuples: one for the original direction and,
+// optionally, one for replies (ovs-vswitchd(8)).
+const flushCommand = "ovs-appctl dpctl/flush-conntrack"
+
+// tupleKey returns the name of the "src" or "dst" address of a family in an argument of flushCommand.
+func tupleKey(side string, family IPFamily) string {
+	if family == IPv6 {
+		return "ct_ipv6_" + side
+	}
+	return "ct_nw_" + side
+}
+
+func formatTupleField(side string, addr netip.Addr) string {
+	return tupleKey(side, familyOf(addr)) + "=" + addr.String()
+}
+
+// losesGateway reports whether the plan deletes a gateway of the resource's VPC, whose warning then
+// covers all of its addresses.
+func (t Transition) losesGateway(name string) bool {
+	return name != "" && t.After.Get(t.subject().siblingID(KindGateway, name)) == nil
+}
+
+func (s *ExternalNetworkSpec) disruptions(t Transition) []Disruption {
+	if t.Old == nil || t.New == nil || t.Before.Count(t.Old.ID(), IndexOf(KindGateway)) == 0 {
+		return nil
+	}
+	const fix = "connect the chassis and the upstream router to it first"
+	const problem = "all addresses of the network move to another %s, and are unreachable from the old one"
+	switch old := t.Old.Spec.(*ExternalNetworkSpec); {
+	case old.PhysicalNetwork != s.PhysicalNetwork:
+		return []Disruption{t.warn("spec.physicalNetwork", fix, problem, "physical network")}
+	case old.VLAN != s.VLAN:
+		return []Disruption{t.warn("spec.vlan", fix, problem, "VLAN")}
+	}
+	return nil
+}
+
+func (s *GatewaySpec) disruptions(t Transition) (found []Disruption) {
+	if t.Old == nil {
+		return nil
+	}
+	if t.New == nil {
+		return []Disruption{t.warn("", noFix, "the deletion breaks all connections between the VPC and network %s", s.Network)}
+	}
+	before := UplinkOf(t.Before, t.Old)
+	after := UplinkOf(t.After, t.New)
+	if before == nil || after == nil {
+		return nil
+	}
+	flushSNAT := fmt.Sprintf("so that UDP flows recover, run on the gateway chassis: %s '' %s",
+		flushCommand, formatTupleField("dst", before.Spec.Address(IPv4)))
+	for _, addr := range before.Spec.Addresses {
+		if slices.Contains(s.Addresses, addr) {
+			continue
+		}
+		fix := noFix
+		if addr.Is4() && before.Spec.usesSNAT() {
+			fix = flushSNAT
+		}
+		found = append(found, t.warn("spec.addresses", fix, "giving up %s breaks the connections and upstream routes that use it", addr))
+	}
+	// The family of an address that is given up needs no second warning.
+	keptFamilies := func(prefixes []netip.Prefix) *netipx.IPSet {
+		return iputil.SetOf(slices.DeleteFunc(prefixes, func(p netip.Prefix) bool { return !after.hasFamily(familyOf(p.Addr())) }))
+	}
+	if tiers := t.listTiersIn(iputil.Subtract(keptFamilies(before.SNATPrefixes()), iputil.SetOf(after.SNATPrefixes()))); tiers != "" {
+		field := "spec.snat"
+		if s.usesSNAT() {
+			field = "spec.routedTiers"
+		}
+		fix := flushSNAT
+		if slices.Equal(before.RoutedPrefixes(), after.RoutedPrefixes()) { // the flows have no other path
+			fix = noFix
+		}
+		found = append(found, t.warn(field, fix, "the SNAT connections of these tiers break: %s", tiers))
+	}
+	if tiers := t.listTiersIn(iputil.Subtract(keptFamilies(before.RoutedPrefixes()), iputil.SetOf(after.RoutedPrefixes()))); tiers != "" {
+		found = append(found, t.warn("spec.routedTiers", noFix, "the routed connections of these tiers break: %s", tiers))
+	}
+	return found
+}
+
+// listTiersIn lists the VPC's tiers that have some of the addresses, both before and after the plan.
+func (t Transition) listTiersIn(addresses *netipx.IPSet) string {
+	var names []string
+	for _, old := range List(t.Before, t.subject().Scope(), KindTier) {
+		tier := t.After.Get(old.ID())
+		if tier == nil {
+			continue
+		}
+		kept := iputil.Intersect(iputil.SetOf(old.Spec.(*TierSpec).CIDRs), iputil.SetOf(tier.Spec.(*TierSpec).CIDRs))
+		if kept.Overlaps(addresses) {
+			names = append(names, old.Metadata.Name)
+		}
+	}
+	return diag.Abbreviate(names)
+}
+
+func (s *FloatingIPSpec) disruptions(t Transition) []Disruption {
+	return append(t.listLostTranslations(), t.listKeptSNAT()...)
+}
+
+// listLostTranslations returns the effect on the connections of a floating IP's old address.
+func (t Transition) listLostTranslations() []Disruption {
+	if t.Old == nil {
+		return nil
+	}
+	old := t.Old.Spec.(*FloatingIPSpec)
+	before := FloatingTargetOf(t.Before, t.Old)
+	if before == nil || t.losesGateway(old.Gateway) {
+		return nil
+	}
+	host := "the gateway chassis"
+	if before.Distributed {
+		host = "the hypervisor of " + before.Resource.Metadata.Name
+	}
+	flush := fmt.Sprintf("run on %s: %s %s; %[2]s '' %[3]s", host, flushCommand, formatTupleField("dst", old.Address))
+
+	successor := findFloatingIP(t.After, t.Old)
+	var after *FloatingTarget
+	if successor != nil {
+		after = FloatingTargetOf(t.After, successor)
+	}
+	switch field := old.targetRef(t.Old).Field; {
+	case after == nil:
+		if successor == nil {
+			field = "spec.address"
+		}
+		return []Disruption{t.warn(field, "so that UDP flows recover, "+flush,
+			"%s no longer leads to %s: its established connections break", old.Address, before.Resource.ID())}
+	case after.Address != before.Address:
+		return []Disruption{t.warn(field, "to end them, "+flush,
+			"established connections of %s stay with %s, and do not move to %s", old.Address, before.Address, after.Address)}
+	case after.Distributed == before.Distributed:
+		return nil
+	case successor.Spec.(*FloatingIPSpec).Distributed != old.Distributed:
+		return []Disruption{t.warn("spec.distributed", noFix,
+			"%s gets another MAC: its traffic pauses until the next gratuitous ARP, and connections can break", old.Address)}
+	case before.Distributed: // the end of the migration needs no second warning
+		return []Disruption{t.warn("spec.distributed", noFix,
+			"%s uses the gateway chassis while %s migrates: now and at the last step, traffic pauses and connections can break",
+			old.Address, after.Resource.ID())}
+	}
+	return nil
+}
+
+// findFloatingIP returns the floating IP of the same VPC that has the address of r in a view, or nil.
+func findFloatingIP(v View, r *Resource) *Resource {
+	for _, id := range v.Holders(r.Spec.(*FloatingIPSpec).publicAddress().claim(r)) {
+		if id.Kind == KindFloatingIP && id.Scope() == r.Scope() {
+			return v.Get(id)
+		}
+	}
+	return nil
+}
+
+// listKeptSNAT returns the effect of a floating IP on the SNAT connections that its new target may have.
+func (t Transition) listKeptSNAT() []Disruption {
+	if t.New == nil {
+		return nil
+	}
+	spec := t.New.Spec.(*FloatingIPSpec)
+	target := FloatingTargetOf(t.After, t.New)
+	previous := FloatingTargetOf(t.Before, t.New) // the same resource before the plan
+	gateway := PublicGateway(t.Before, t.New.Scope())
+	if target == nil || previous == nil || gateway == nil || !slices.Contains(previous.addresses, target.Address) {
+		return nil
+	}
+	if uplink := UplinkOf(t.Before, gateway); uplink == nil || !iputil.ContainsAddr(uplink.SNATPrefixes(), target.Address) {
+		return nil
+	}
+	for _, other := range t.Before.Referrers(target.Resource.ID(), IndexOf(KindFloatingIP)) {
+		if other.Spec.(*FloatingIPSpec).selectTargetAddress(previous.addresses) == target.Address {
+			return nil
+		}
+	}
+	field := spec.targetRef(t.New).Field
+	if target.Distributed { // their packets no longer reach the chassis that knows them
+		return []Disruption{t.warn(field, noFix, "SNAT connections that %s has established break", target.Resource.ID())}
+	}
+	fix := fmt.Sprintf("to end them, run on the gateway chassis: %s %s %s", flushCommand,
+		formatTupleField("src", target.Address), formatTupleField("dst", gateway.Spec.(*GatewaySpec).Address(IPv4)))
+	return []Disruption{t.warn(field, fix, "connections that %s has established keep the SNAT address instead of %s",
+		target.Resource.ID(), spec.Address)}
+}
+
+func (s *PortForwardSpec) disruptions(t Transition) []Disruption { return t.listKeptConnections() }
+
+func (s *LoadBalancerSpec) disruptions(t Transition) []Disruption { return t.listKeptConnections() }
+
+// listKeptConnections returns the connections that outlive their listener or backend.
+func (t Transition) listKeptConnections() (found []Disruption) {
+	if t.Old == nil {
+		return nil
+	}
+	before := ServiceOf(t.Before, t.Old)
+	if len(before.Backends) == 0 || t.losesGateway(before.Gateway) || t.After.Get(VPCID(t.Old.Scope())) == nil {
+		return nil
+	}
+	after := &Service{}
+	if t.New != nil {
+		after = ServiceOf(t.After, t.New)
+	}
+	for _, protocol := range []Protocol{ProtoTCP, ProtoUDP} {
+		if !before.EndsConnections(protocol) || t.LacksFlush {
+			found = append(found, t.listKeptByProtocol(before, after, protocol)...)
+		}
+	}
+	return found
+}
+
+func (t Transition) listKeptByProtocol(before, after *Service, protocol Protocol) (found []Disruption) {
+	var ports []string
+	keepsListener := false
+	for _, l := range before.Listeners {
+		switch {
+		case l.Protocol != protocol:
+		case before.Address == after.Address && slices.Contains(after.Listeners, l):
+			keepsListener = true
+		default:
+			ports = append(ports, strconv.Itoa(l.Port))
+		}
+	}
+	var backends []string
+	for _, old := range before.Backends {
+		if keepsListener && !slices.ContainsFunc(after.Backends, func(b Backend) bool { return b.Address == old.Address }) {
+			backends = append(backends, old.Address.String())
+		}
+	}
+
+	number := traffic.TCP
+	if protocol == ProtoUDP {
+		number = traffic.UDP
+	}
+	fix := fmt.Sprintf("to end them, run on the gateway chassis and the clients' hypervisors: %s %s,ct_nw_proto=%d",
+		flushCommand, formatTupleField("dst", before.Address), number)
+	if before.EndsConnections(protocol) {
+		fix = "run ovn-vpc drift --repair --wait hv first, which adds ct_flush; or, " + fix
+	}
+	if len(ports) > 0 {
+		found = append(found, t.warn("", fix+",ct_tp_dst="+formatOneOrPlaceholder(ports, "PORT"),
+			"established %s connections to %s on port %s may continue or stall", protocol, before.Address, diag.Abbreviate(ports)))
+	}
+	if len(backends) > 0 {
+		replies := tupleKey("src", familyOf(before.Address)) + "=" + formatOneOrPlaceholder(backends, "BACKEND")
+		found = append(found, t.warn("", fix+" "+replies,
+			"established %s connections to %s do not leave the removed backend %s", protocol, before.Address, diag.Abbreviate(backends)))
+	}
+	return found
+}
+
+// formatOneOrPlaceholder returns the only value, or else a placeholder for the user to fill in.
+func formatOneOrPlaceholder(values []string, placeholder string) string {
+	if len(values) == 1 {
+		return values[0]
+	}
+	return placeholder
+}
+
+// disruptions reports the start of a migration. OVN runs health checks and distributed NAT only on
+// spec.chassis, also after the guest has left it.
+func (s *AttachmentSpec) disruptions(t Transition) []Disruption {
+	if t.Old == nil || t.New == nil || s.MigratingTo == "" || t.Old.Spec.(*AttachmentSpec).MigratingTo == s.MigratingTo {
+		return nil
+	}
+	var cutOff []string
+	for _, r := range t.After.Referrers(t.New.ID(), IndexOf(KindLoadBalancer)) {
+		spec := r.Spec.(*LoadBalancerSpec)
+		// A UDP probe without an answer counts as a success.
+		if spec.HealthCheck != nil && slices.ContainsFunc(spec.Listeners, func(l Listener) bool { return l.Protocol == ProtoTCP }) {
+			cutOff = append(cutOff, r.ID().String())
+		}
+	}
+	for _, vip := range t.After.Referrers(t.New.ID(), IndexOf(KindVirtualIP)) {
+		for _, r := range t.After.Referrers(vip.ID(), IndexOf(KindFloatingIP)) {
+			if r.Spec.(*FloatingIPSpec).Distributed {
+				cutOff = append(cutOff, r.ID().String())
+			}
+		}
+	}
+	if len(cutOff) == 0 {
+		return nil
+	}
+	fix := "the last step ends this outage and must follow at once: remove spec.migratingTo, and set spec.chassis to " + s.MigratingTo
+	return []Disruption{t.warn("spec.migratingTo", fix,
+		"once the guest runs on %s, it gets no new connections from %s", s.MigratingTo, diag.Abbreviate(cutOff))}
+}
+
+// listNeighborDisruptions returns the external IPv6 addresses that the resource's VPC releases or takes over.
+// OVN announces a new IPv4 address with gratuitous ARP, but sends nothing for IPv6.
+func (t Transition) listNeighborDisruptions() (found []Disruption) {
+	const fix = "delete the neighbor entry on the upstream router; on Linux: ip -6 neighbor flush to "
+	for _, c := range listExternalIPv6Claims(t.Before, t.Old) {
+		if len(t.After.Holders(c)) == 0 {
+			found = append(found, t.warn("", "before another VPC uses it, "+fix+c.Value,
+				"%s is released, but the upstream router keeps its MAC for a while", c.Value))
+		}
+	}
+	for _, c := range listExternalIPv6Claims(t.After, t.New) {
+		holders := t.Before.Holders(c)
+		wasInOtherVPC := len(holders) > 0 && holders[0].Scope() != t.New.Scope()
+		releasedAt, isReleased := t.Released(c.Within)[c.Value]
+		wasReleased := len(holders) == 0 && isReleased && t.Now.Sub(time.Unix(releasedAt, 0)) < neighborLifetime
+		if wasInOtherVPC || wasReleased {
+			found = append(found, t.warn(c.Field, fix+c.Value,
+				"%s may have had another MAC, and is then unreachable until the upstream router's neighbor entry expires", c.Value))
+		}
+	}
+	return found
+}
+
+// listExternalIPv6Claims returns the claims on external IPv6 addresses of which r is the first holder. r may be nil.
+func listExternalIPv6Claims(v View, r *Resource) []Claim {
+	if r == nil {
+		return nil
+	}
+	return slices.DeleteFunc(r.Claims(), func(c Claim) bool {
+		addr, err := netip.ParseAddr(c.Value)
+		isExternalIPv6 := c.Within.Kind == KindExternalNetwork && err == nil && addr.Is6()
+		return !isExternalIPv6 || v.Holders(c)[0] != r.ID()
+	})
+}

@@ -78,7 +78,7 @@ func (s *Server) createResource(c *requestContext, col collection) (*response, e
 	if err != nil {
 		return nil, err
 	}
-	resp := c.resourceResponse(edited.Object, http.StatusCreated, pending)
+	resp := c.resourceResponse(edited, http.StatusCreated, pending)
 	resp.header["Location"] = resourcePath(r.ID())
 	if edited.Existed {
 		resp.header[api.HeaderIdempotencyReplayed] = "true"

@@ -207,6 +207,23 @@ func TestFloatingIPLifecycle(t *testing.T) {
 	f.requireNoDrift()
 }
 
+func TestWritesWarnAboutDisruptions(t *testing.T) {
+	const path, warning = redPath + "/floatingips/f", `"code": "disruption"`
+	f := newConnectedTenancy(t)
+	c, _ := f.watchAsTenant(model.KindFloatingIP)
+	created := f.requestAs("tenant", "PUT", path, `{"spec": {"attachment": "vm"}}`).requireStatus(201)
+	require.Contains(t, created.text, warning)
+	require.NotContains(t, f.requestAs("tenant", "PUT", path, created.text).requireStatus(200).text, "diagnostics")
+
+	id := model.ID{Kind: model.KindFloatingIP, VPC: "red", Name: "f"}
+	held, err := c.Patch(t.Context(), id, map[string]any{"spec": map[string]any{"attachment": nil}}, client.WriteOptions{})
+	require.NoError(t, err)
+	require.Contains(t, held.Diagnostics.String(), "no longer leads to Attachment red/vm")
+
+	f.requestAs("tenant", "PATCH", path, `{"spec": {"attachment": "vm"}}`).requireStatus(200)
+	require.Contains(t, f.requestAs("tenant", "DELETE", vmPath, "").requireStatus(200).text, warning)
+}
+
 func TestMetricsCountPublicAndVirtualAddresses(t *testing.T) {
 	f := newConnectedTenancy(t)
 	_, next := f.watchAsTenant(model.KindLoadBalancer)

@@ -98,12 +98,14 @@ func (d *openAPIDocument) addKinds() {
 		}
 		components["Resource"+string(variant)] = union
 	}
-	schemaOf[diag.Diagnostic](d)
+	warnings := &huma.Schema{Type: huma.TypeArray, Items: schemaOf[diag.Diagnostic](d), ReadOnly: true,
+		Description: "Warnings about the change. Only in the response to a write."}
 	pending := schemaOf[api.Pending](d)
 	pending.Description = "Set if the change is committed, but the wait for its propagation timed out. The status is then 202."
 	pending.ReadOnly = true
 	for _, kind := range model.Kinds() {
 		components[string(kind)].Properties["pending"] = pending
+		components[string(kind)].Properties["diagnostics"] = warnings
 		components[string(kind)+"List"] = listSchema(kindSchema(kind))
 	}
 	components["ResourceList"] = listSchema(schemaRef("Resource"))

@@ -112,7 +112,7 @@ func (s *Server) getResource(c *requestContext, col collection) (*response, erro
 	if err != nil {
 		return nil, err
 	}
-	return c.resourceResponse(o, http.StatusOK, nil), nil
+	return c.resourceResponse(engine.Edited{Object: o}, http.StatusOK, nil), nil
 }
 
 // loadObject returns a resource with its status, or an *api.NotFoundError.
@@ -127,11 +127,12 @@ func (s *Server) loadObject(c *requestContext, id model.ID) (api.Object, error) 
 	return objects[0], nil
 }
 
-func (c *requestContext) resourceResponse(o api.Object, status int, pending *api.Pending) *response {
+func (c *requestContext) resourceResponse(edited engine.Edited, status int, pending *api.Pending) *response {
+	o := edited.Object
 	document := c.principal.Redact(&o)
 	version := model.Version(o.Resource.WithSpec(document.Spec)) // a hash of redacted names would confirm guesses
 	return &response{status: acceptedIfPending(pending, status), header: map[string]string{"ETag": `"` + version + `"`},
-		body: api.ResourceBody{Document: document, Pending: pending}}
+		body: api.ResourceBody{Document: document, Pending: pending, Diagnostics: edited.Result.Diagnostics}}
 }
 
 func (s *Server) putResource(c *requestContext, col collection) (*response, error) {
@@ -159,9 +160,9 @@ func (s *Server) writeResource(c *requestContext, e engine.Edit) (*response, err
 		return nil, err
 	}
 	if edited.Existed || hasAdoptedRows(edited) {
-		return c.resourceResponse(edited.Object, http.StatusOK, pending), nil
+		return c.resourceResponse(edited, http.StatusOK, pending), nil
 	}
-	resp := c.resourceResponse(edited.Object, http.StatusCreated, pending)
+	resp := c.resourceResponse(edited, http.StatusCreated, pending)
 	resp.header["Location"] = resourcePath(e.ID)
 	return resp, nil
 }

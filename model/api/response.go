@@ -23,15 +23,21 @@ type ResourceList struct {
 type ResourceBody struct {
 	model.Document
 	Pending *Pending `json:"pending,omitempty"`
+	// Diagnostics holds the warnings about a write.
+	Diagnostics diag.Diagnostics `json:"diagnostics,omitempty"`
 }
 
-// UnmarshalJSON implements json.Unmarshaler. The method of the embedded document would ignore Pending.
+// UnmarshalJSON implements json.Unmarshaler. The method of the embedded document would ignore the other fields.
 func (b *ResourceBody) UnmarshalJSON(data []byte) error {
-	var rest struct{ Pending *Pending }
+	var rest struct {
+		Pending     *Pending
+		Diagnostics diag.Diagnostics
+	}
 	if err := json.Unmarshal(data, &rest); err != nil {
 		return err
 	}
 	b.Pending = rest.Pending
+	b.Diagnostics = rest.Diagnostics
 	return b.Document.UnmarshalJSON(data)
 }
 

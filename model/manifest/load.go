@@ -205,6 +205,7 @@ func (d *decoder) decodeResource() *model.Resource {
 	fields := make(map[string]*yaml.Node)
 	for _, e := range d.mappingEntries(d.doc.root, "") {
 		switch value := resolveAlias(e.value); {
+		case e.name == "diagnostics": // the server's response to a write can be sent back as it is
 		case !slices.Contains(known, e.name):
 			d.rejectUnknownField(e, "", known)
 		case e.name == "spec" || !isNull(value): // strict kinds must see a null spec to reject it

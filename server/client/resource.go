@@ -11,6 +11,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
 // StoredResource is a resource as stored by the server, including allocated values and status.
@@ -25,6 +26,8 @@ type StoredResource struct {
 	Replayed bool
 	// Pending is not nil if the wait for propagation timed out. The change is committed anyway.
 	Pending *api.Pending
+	// Diagnostics holds the warnings about a write, for example that it interrupts connections.
+	Diagnostics diag.Diagnostics
 }
 
 // CreateOptions configures [Client.Create].
@@ -167,6 +170,7 @@ func (c *Client) sendForResource(ctx context.Context, req request) (*StoredResou
 	}
 	replayed := resp.header.Get(api.HeaderIdempotencyReplayed) == "true"
 	stored := &StoredResource{Pending: body.Pending, Created: resp.header.Get("Location") != "" && !replayed, Replayed: replayed}
+	stored.Diagnostics = body.Diagnostics
 	if stored.Version, err = strconv.Unquote(resp.header.Get("ETag")); err != nil {
 		return nil, fmt.Errorf("decoding the response: invalid ETag %q: %w", resp.header.Get("ETag"), err)
 	}

@@ -65,6 +65,16 @@ func TestExternal(t *testing.T) {
 		{"NoBypassByTranslatedFragments", w.testNoBypassByTranslatedFragments},
 		{"InfrastructureBypassesACLs", w.testInfrastructureBypassesACLs},
 		{"DistributedRoutingPath", w.testDistributedRoutingPath},
+		{"PortForwardConnections", w.testPortForwardConnections},
+		{"LoadBalancerConnections", runInLongMode(w.testLoadBalancerConnections)},
+		{"ConnectionsWithoutFlush", runInLongMode(w.testConnectionsWithoutFlush)},
+		{"FloatingIPConnections", w.testFloatingIPConnections},
+		{"DistributedConnections", runInLongMode(w.testDistributedConnections)},
+		{"GatewayConnections", runInLongMode(w.testGatewayConnections)},
+		{"IPv6AddressChangesVPC", runInLongMode(w.testIPv6AddressChangesVPC)},
+		{"PublicTrafficDuringMigration", runInLongMode(w.testPublicTrafficDuringMigration)},
+		{"SNATForRoutedPrefix", runInLongMode(w.testSNATForRoutedPrefix)},
+		{"FloatingIPFollowsHolder", w.testFloatingIPFollowsHolder},
 		{"Failover", w.testFailover},
 	} {
 		t.Run(subtest.name, func(t *testing.T) {

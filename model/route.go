@@ -21,7 +21,7 @@ const (
 
 // RouteSpec is the spec of a Route, a static route on the VPC's router.
 type RouteSpec struct {
-	Destination netip.Prefix `json:"destination" doc:"IPv4 or IPv6 prefix to route. Must not be inside a tier. The longest matching prefix wins. Required."`
+	Destination netip.Prefix `json:"destination" doc:"IPv4 or IPv6 prefix to route. Must not be inside a tier. The longest matching prefix wins. SNAT covers only the VPC's cidrs: if hosts in this prefix need it, add the prefix there. Required."`
 	NextHops    []NextHop    `json:"nextHops,omitzero" doc:"Up to 16 next hops, which share the traffic (ECMP). Required unless blackhole is true."`
 	Blackhole   bool         `json:"blackhole,omitempty" doc:"If true, the traffic is dropped. Cannot be combined with nextHops. Default: false."`
 }

@@ -25,7 +25,7 @@ A VPC with spec.deletionProtection cannot be deleted. A deletion that violates a
 remaining expectation is rejected (exit code 3) unless --override-expectations is set.
 
 Deleting an attachment unassigns its floating IPs and removes it from load
-balancers and virtual IPs.
+balancers and virtual IPs. Deleting a virtual IP unassigns its floating IPs.
 
 With --cascade, a group is removed from the rules and attachments that name it. An
 attachment that has no other security group is deleted, not left unfiltered.

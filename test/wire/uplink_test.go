@@ -2,6 +2,7 @@ package wire_test
 
 import (
 	"context"
+	"encoding/binary"
 	"fmt"
 	"log/slog"
 	"net/netip"
@@ -205,26 +206,39 @@ func (w *uplinkLab) expectWrites(t *testing.T, want uplinkWrites) {
 	})
 }
 
-// sendInsideVPC exchanges datagrams between web1 and the guest on a hypervisor until ctx ends. It
-// returns an error if one is lost.
+// sendInsideVPC sends 20 numbered datagrams per second from web1 to the guest on a hypervisor, until
+// ctx ends. It returns an error if their echoes are interrupted.
 func (w *uplinkLab) sendInsideVPC(ctx context.Context, h *lab.Hypervisor) error {
+	// The userspace datapath can drop a tunnel packet whenever any link of its host changes.
+	const maxLostInARow = 5
 	conn, err := w.web1.Dial(context.WithoutCancel(ctx), "udp", netip.AddrPortFrom(w.guests[h].v4, echoPort))
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
-	ticker := time.NewTicker(50 * time.Millisecond)
-	defer ticker.Stop()
-	for datagram := make([]byte, 1); ctx.Err() == nil; <-ticker.C {
-		if err := conn.SetDeadline(time.Now().Add(waitTimeout)); err != nil {
+	go func() {
+		ticker := time.NewTicker(50 * time.Millisecond)
+		defer ticker.Stop()
+		for number := uint64(1); ; number++ {
+			if _, err := conn.Write(binary.BigEndian.AppendUint64(nil, number)); err != nil {
+				return
+			}
+			<-ticker.C
+		}
+	}()
+	var last uint64
+	for echo := make([]byte, 8); ctx.Err() == nil; {
+		if err := conn.SetReadDeadline(time.Now().Add(waitTimeout)); err != nil {
 			return err
 		}
-		if _, err := conn.Write(datagram); err != nil {
-			return err
-		}
-		if _, err := conn.Read(datagram); err != nil {
+		if _, err := conn.Read(echo); err != nil {
 			return fmt.Errorf("no echo from the guest on %s: %w", h.Name, err)
 		}
+		number := binary.BigEndian.Uint64(echo)
+		if number > last+1+maxLostInARow {
+			return fmt.Errorf("datagrams %d to %d to the guest on %s were lost", last+1, number-1, h.Name)
+		}
+		last = max(last, number)
 	}
 	return nil
 }

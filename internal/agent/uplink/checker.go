@@ -143,10 +143,14 @@ func (c *Checker) runRound(ctx context.Context) error {
 
 	// Most hosts have no uplink, and need not load the southbound database with another monitor.
 	hasUplinks := !c.opts.Disabled && len(host.bridges) > 0
-	if hasUplinks || len(host.report()) > 0 {
+	needsNetworks := hasUplinks || len(host.report()) > 0
+	if needsNetworks {
 		c.watch.start(host.southbound)
 	}
 	networks, isCurrent := c.watch.list()
+	if needsNetworks && networks == nil {
+		return nil // The results and the probe ports of an earlier run may still be needed.
+	}
 	c.updateUplinks(host, networks)
 	checkErr := c.checkUplinks(ctx)
 	reportErr := c.updateReport(ctx, func(report ovs.UplinkReport) {

@@ -131,7 +131,7 @@ func (w *networkWatch) monitor(ctx context.Context, options nbdb.Options) error 
 }
 
 // list returns the last known networks by name, which must not be modified, and whether the
-// database is being monitored.
+// database is being monitored. The map is nil until the database has been read once.
 func (w *networkWatch) list() (networks map[string]network, isCurrent bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

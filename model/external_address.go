@@ -36,11 +36,16 @@ func (a *Allocator) allocateExternalAddress(r *Resource, field, name string, fam
 	for _, family := range families {
 		if pools := network.Spec.(*ExternalNetworkSpec).poolsOf(family); len(pools) > 0 {
 			addr, err = a.pickAddress(r, network.ID(), pools, func(addr netip.Addr) bool {
-				// A gateway whose record was lost gets its address again, even if port forwards share it.
+				// A gateway whose record was lost gets its address again, even if services share it.
 				c := externalAddressClaim(r, name, addr, field)
 				return a.isTaken(r, c) && !slices.ContainsFunc(a.Held[r.ID()], func(held string) bool { return strings.HasSuffix(held, c.Key()) })
 			})
 			break
+		}
+	}
+	if err != nil && r.Kind == KindGateway { // the VPC's services may name the last address
+		if shared := findServiceAddress(a.View, r, families); shared.IsValid() {
+			return shared, nil
 		}
 	}
 	if err != nil {

@@ -284,10 +284,14 @@ type FloatingIPStatus struct {
 	TargetAddress netip.Addr `json:"targetAddress,omitzero" doc:"The private address, if the floating IP is assigned."`
 	Reason        string     `json:"reason,omitempty" doc:"Why a distributed floating IP does not work on its guest's hypervisor."`
 	Holder        string     `json:"holder,omitempty" doc:"Attachment that holds the private address of a virtual IP. Absent if none does, or if the southbound database is not available."`
+	UsedBy        []string   `json:"usedBy,omitempty" doc:"The port forwards and load balancers that share the address, such as PortForward/ssh."`
 }
 
 func (s *FloatingIPSpec) status(r *Resource, v View, state OVNState) any {
 	status := &FloatingIPStatus{Address: s.Address, State: "held", Reason: state.Reason}
+	for _, user := range v.Referrers(r.ID(), IndexAll) {
+		status.UsedBy = append(status.UsedBy, string(user.Kind)+"/"+user.Metadata.Name)
+	}
 	if target := FloatingTargetOf(v, r); target != nil {
 		status.State = "assigned"
 		status.TargetAddress = target.Address

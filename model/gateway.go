@@ -18,9 +18,6 @@ const (
 	MaxGatewayChassis = 5  // per gateway; every hypervisor monitors each of them with BFD
 )
 
-// FirstSNATPort starts the range of source ports that SNAT uses. The range ends at 65535.
-const FirstSNATPort = 32768
-
 // GatewayType determines which traffic a gateway carries.
 type GatewayType string
 
@@ -151,7 +148,7 @@ func (s *GatewaySpec) claims(r *Resource) []Claim {
 	}
 	for i, addr := range s.Addresses {
 		address := externalAddressClaim(r, s.Network, addr, fieldpath.Index("spec.addresses", i))
-		address.Shareable = true // with port forwards
+		address.Shareable = true // with port forwards and load balancers
 		claims = append(claims, address)
 		if s.Type == GatewayPublic && addr.IsValid() {
 			route := destinationClaim(r, defaultRoute(addr), "spec.type")
@@ -230,6 +227,7 @@ type GatewayStatus struct {
 	UplinkFailure       UplinkCause    `json:"uplinkFailure,omitempty" enum:"no-mapping,no-carrier,no-answer" doc:"Set if the uplink of the active chassis is down."`
 	HasStandby          *bool          `json:"hasStandby,omitempty" doc:"Whether another of the chassis could take over. Absent if the southbound database is not available."`
 	Reason              string         `json:"reason,omitempty" doc:"Why the state is down or unknown."`
+	SNATPorts           PortRange      `json:"snatPorts,omitzero" doc:"Source ports of outgoing connections, if the gateway uses SNAT. They exclude the ports of the services on its address."`
 	UpstreamRoutes      []GatewayRoute `json:"upstreamRoutes,omitempty" doc:"Routes that the upstream router needs to reach the routed tiers."`
 }
 
@@ -249,6 +247,9 @@ func (s *GatewaySpec) status(r *Resource, v View, port OVNState) any {
 		status.MTU = uplink.MTU()
 		status.Chassis = uplink.Chassis()
 		status.Drains = uplink.Drains()
+		if len(uplink.SNATPrefixes()) > 0 {
+			status.SNATPorts = SNATPorts(v, r)
+		}
 		for _, p := range uplink.RoutedPrefixes() {
 			status.UpstreamRoutes = append(status.UpstreamRoutes, GatewayRoute{p, s.Address(familyOf(p.Addr()))})
 		}

@@ -38,7 +38,8 @@ func (s *Scheme) UnmarshalText(text []byte) (err error) {
 type LoadBalancerSpec struct {
 	Scheme      Scheme       `json:"scheme" doc:"public for an address on the public gateway's network, or internal for an address in a tier. Required."`
 	Tier        string       `json:"tier,omitempty" doc:"Tier that contains the address. Required for internal, and not allowed for public."`
-	Address     netip.Addr   `json:"address,omitzero" doc:"Virtual IPv4 or IPv6 address. Default: allocated, IPv4 if available."`
+	Address     netip.Addr   `json:"address,omitzero" doc:"Virtual IPv4 or IPv6 address. The VPC's public gateway, port forwards and public load balancers can share one. Default: the address of floatingIP, or else allocated, IPv4 if available."`
+	FloatingIP  string       `json:"floatingIP,omitempty" doc:"Floating IP without a target, whose address to use. Not allowed for internal. Default: none."`
 	Listeners   []Listener   `json:"listeners" doc:"Up to 50 ports to accept connections on. Required."`
 	Backends    []string     `json:"backends,omitempty" doc:"Up to 256 attachments. A disabled attachment gets no connections. Deleting an attachment removes it from this list. Default: none; connections are refused."`
 	HealthCheck *HealthCheck `json:"healthCheck,omitempty" doc:"Probes the target ports, and sends new connections only to healthy backends. Write {} for the default settings. Default: off."`
@@ -68,6 +69,26 @@ func (s *LoadBalancerSpec) publicAddress() publicAddress {
 	return publicAddress{s.Address, s.Gateway, s.Network}
 }
 
+func (s *LoadBalancerSpec) floatingIP() string { return s.FloatingIP }
+
+func (s *LoadBalancerSpec) listPorts() (ports []servicePorts) {
+	for i, l := range s.Listeners {
+		port := PortRange{uint16(l.Port), uint16(l.Port)}
+		ports = append(ports, servicePorts{port, l.Protocol, fieldpath.Index("spec.listeners", i) + ".port"})
+	}
+	return ports
+}
+
+func (s *LoadBalancerSpec) addressKey(r, _ *Resource) addressKey {
+	switch {
+	case s.FloatingIP != "":
+		return addressKey{owner: r.siblingID(KindFloatingIP, s.FloatingIP)}
+	case s.Address.IsValid():
+		return addressKey{address: s.Address}
+	}
+	return addressKey{owner: r.ID()}
+}
+
 func (s *LoadBalancerSpec) setDefaults() {}
 
 func (s *LoadBalancerSpec) normalize(*Resource) {
@@ -83,8 +104,12 @@ func (s *LoadBalancerSpec) checkFields(c *checker) {
 		if s.Gateway != "" || s.Network != "" {
 			c.reject("spec.scheme", "an internal load balancer has no gateway or network", "remove spec.gateway and spec.network")
 		}
+		if s.FloatingIP != "" {
+			c.reject("spec.floatingIP", "is not allowed on an internal load balancer", "remove the field, or set spec.scheme to public")
+		}
 	case SchemePublic:
 		s.publicAddress().checkFields(c)
+		c.checkOptional("spec.floatingIP", s.FloatingIP, syntax.DNSLabel)
 		if s.Tier != "" {
 			c.reject("spec.tier", "is not allowed on a public load balancer", "remove the field, or set spec.scheme to internal")
 		}
@@ -117,7 +142,7 @@ func (s *LoadBalancerSpec) checkListeners(c *checker) {
 }
 
 func (s *LoadBalancerSpec) refs(r *Resource) []Ref {
-	refs := s.publicAddress().refs(r)
+	refs := listAddressRefs(r, s)
 	if s.Tier != "" {
 		refs = append(refs, Ref{To: r.siblingID(KindTier, s.Tier), Field: "spec.tier"})
 	}
@@ -144,12 +169,12 @@ func (s *LoadBalancerSpec) withoutRef(target ID) Spec {
 }
 
 func (s *LoadBalancerSpec) claims(r *Resource) []Claim {
-	vip := s.publicAddress().claim(r)
+	claims := listAddressClaims(r, s)
 	if s.Scheme == SchemeInternal {
-		vip = addressClaim(r.siblingID(KindTier, s.Tier), s.Address)
+		vip := addressClaim(r.siblingID(KindTier, s.Tier), s.Address)
 		vip.Field = "spec.address"
+		claims = []Claim{vip}
 	}
-	claims := []Claim{vip}
 	for i, source := range s.HealthCheck.listSources() {
 		c := addressClaim(r.siblingID(KindTier, source.Tier), source.Address)
 		c.Field, c.Shareable = probeSourceField(i)+".address", true
@@ -172,7 +197,8 @@ func (s *LoadBalancerSpec) isAllocated() bool {
 
 func (s *LoadBalancerSpec) inherit(old *Resource) Spec {
 	spec, previous := *s, old.Spec.(*LoadBalancerSpec)
-	if s.Tier == previous.Tier {
+	ownsAddress := s.FloatingIP == "" && previous.FloatingIP == ""
+	if s.Tier == previous.Tier && ownsAddress {
 		spec.Address = cmp.Or(s.Address, previous.Address)
 	}
 	if s.HealthCheck != nil {
@@ -186,6 +212,8 @@ func (s *LoadBalancerSpec) allocate(a *Allocator, r *Resource, written Spec) (Sp
 	spec := *s
 	switch {
 	case s.Address.IsValid():
+	case s.FloatingIP != "":
+		spec.Address = findFloatingAddress(a.View, r, s.FloatingIP)
 	case s.Scheme == SchemePublic:
 		spec.Address, diags = a.allocateExternalAddress(r, "spec.address", s.Network, IPv4, IPv6)
 	default:

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"net/netip"
-	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/model/internal/syntax"
@@ -18,9 +17,10 @@ const (
 
 // PortForwardSpec is the spec of a PortForward, which forwards ports of a public address to an attachment.
 type PortForwardSpec struct {
-	Address     netip.Addr  `json:"address,omitzero" doc:"Public address in the network's pools. Port forwards of one VPC can share it. Default: the public gateway's address, IPv4 if it has one."`
+	Address     netip.Addr  `json:"address,omitzero" doc:"Public address in the network's pools. The VPC's public gateway, port forwards and load balancers can share it. Default: the address of floatingIP, or else of the public gateway, IPv4 if it has one."`
+	FloatingIP  string      `json:"floatingIP,omitempty" doc:"Floating IP without a target, whose address to use. Default: none."`
 	Protocol    Protocol    `json:"protocol,omitempty" enum:"tcp,udp" default:"tcp" doc:"tcp or udp. Default: tcp."`
-	Ports       []PortRange `json:"ports" doc:"Public ports or ranges, up to 1,000 ports in total. On the SNAT address they must be below 32768. Required."`
+	Ports       []PortRange `json:"ports" doc:"Public ports or ranges, up to 1,000 ports in total. Required."`
 	Attachment  string      `json:"attachment" doc:"Attachment to forward to. Required."`
 	TargetPorts []PortRange `json:"targetPorts,omitzero" doc:"The attachment's ports: one for each public port, in the same order. Default: the public ports."`
 	Gateway     string      `json:"gateway,omitempty" doc:"The VPC's public gateway. Set automatically."`
@@ -38,11 +38,32 @@ func (s *PortForwardSpec) publicAddress() publicAddress {
 	return publicAddress{s.Address, s.Gateway, s.Network}
 }
 
+func (s *PortForwardSpec) floatingIP() string { return s.FloatingIP }
+
+func (s *PortForwardSpec) listPorts() (ports []servicePorts) {
+	for _, r := range s.Ports {
+		ports = append(ports, servicePorts{r, s.Protocol, "spec.ports"})
+	}
+	return ports
+}
+
+func (s *PortForwardSpec) addressKey(r, gateway *Resource) addressKey {
+	if s.FloatingIP != "" {
+		return addressKey{owner: r.siblingID(KindFloatingIP, s.FloatingIP)}
+	}
+	address := s.addressOn(gateway)
+	if !address.IsValid() && gateway != nil {
+		return addressKey{owner: gateway.ID()}
+	}
+	return addressKey{address: address}
+}
+
 func (s *PortForwardSpec) setDefaults()        { s.Protocol = ProtoTCP }
 func (s *PortForwardSpec) normalize(*Resource) {}
 
 func (s *PortForwardSpec) checkFields(c *checker) {
 	s.publicAddress().checkFields(c)
+	c.checkOptional("spec.floatingIP", s.FloatingIP, syntax.DNSLabel)
 	c.checkServiceProtocol("spec.protocol", s.Protocol)
 	c.checkRequired("spec.attachment", s.Attachment, syntax.DNSLabel)
 	count := countPorts(s.Ports)
@@ -86,14 +107,10 @@ func (s *PortForwardSpec) buildListeners() (listeners []Listener) {
 }
 
 func (s *PortForwardSpec) refs(r *Resource) []Ref {
-	return append(s.publicAddress().refs(r), Ref{To: r.siblingID(KindAttachment, s.Attachment), Field: "spec.attachment"})
+	return append(listAddressRefs(r, s), Ref{To: r.siblingID(KindAttachment, s.Attachment), Field: "spec.attachment"})
 }
 
-func (s *PortForwardSpec) claims(r *Resource) []Claim {
-	claim := s.publicAddress().claim(r)
-	claim.Shareable = true // with the gateway and other port forwards
-	return []Claim{claim}
-}
+func (s *PortForwardSpec) claims(r *Resource) []Claim { return listAddressClaims(r, s) }
 
 func (s *PortForwardSpec) resolveRefs(v View, r *Resource) Spec {
 	spec := *s
@@ -103,12 +120,16 @@ func (s *PortForwardSpec) resolveRefs(v View, r *Resource) Spec {
 
 func (s *PortForwardSpec) isAllocated() bool { return s.publicAddress().isAllocated() }
 
-// inherit keeps nothing, so that each apply takes the default from the gateway's current address.
+// inherit keeps nothing, so that each apply takes the default from the current address of the gateway or floating IP.
 func (s *PortForwardSpec) inherit(*Resource) Spec { return s }
 
 func (s *PortForwardSpec) allocate(a *Allocator, r *Resource, _ Spec) (Spec, diag.Diagnostics) {
 	spec := *s
-	spec.Address = s.addressOn(PublicGateway(a.View, r.Scope()))
+	if s.FloatingIP != "" {
+		spec.Address = cmp.Or(s.Address, findFloatingAddress(a.View, r, s.FloatingIP))
+	} else {
+		spec.Address = s.addressOn(PublicGateway(a.View, r.Scope()))
+	}
 	return &spec, nil
 }
 
@@ -129,29 +150,8 @@ func (s *PortForwardSpec) validateRelations(v *Validator, r *Resource) {
 	if !isValid(r, "spec") {
 		return
 	}
-	gateway, _ := s.publicAddress().validateRelations(v, r)
-	at, address, ports := fieldRef{r, "spec.ports"}, s.addressOn(gateway), mergePorts(s.Ports)
-	if gateway != nil && ports[len(ports)-1].Last >= FirstSNATPort {
-		if spec := gateway.Spec.(*GatewaySpec); spec.usesSNAT() && address == spec.Address(IPv4) {
-			v.rejectFirstInput(fmt.Sprintf("%s overlaps the SNAT ports of %s, %d-65535", r.ID(), gateway.ID(), FirstSNATPort),
-				"use lower ports, or another address", at, fieldRef{gateway, "spec.snat"})
-		}
-	}
+	s.publicAddress().validateRelations(v, r)
 	validateService(v, r)
-	if !isInput(r) {
-		return
-	}
-	for _, other := range List(v.view, r.Scope(), KindPortForward) {
-		spec := other.Spec.(*PortForwardSpec)
-		if v.position[other.ID()] >= v.position[r.ID()] || !isValid(other, "spec") ||
-			spec.Protocol != s.Protocol || spec.addressOn(gateway) != address {
-			continue
-		}
-		if both := slices.Concat(ports, spec.Ports); countPorts(mergePorts(both)) < countPorts(both) {
-			v.reject(at, diag.CodeTaken, fmt.Sprintf("overlaps the ports of %s (%s) on the same address", other.ID(), other.describeOrigin()),
-				"use other ports, or another address")
-		}
-	}
 }
 
 // PortForwardStatus is the status of a PortForward.

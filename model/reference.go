@@ -19,6 +19,15 @@ const indexNone Index = "none"
 // IndexOf selects the referrers of one kind.
 func IndexOf(kind Kind) Index { return Index(kind) }
 
+// CanSelect reports whether the index can select resources of a kind.
+func (i Index) CanSelect(kind Kind) bool {
+	if i == indexHighPorts {
+		return kind == KindPortForward || kind == KindLoadBalancer
+	}
+	_, isIndexOfKind := Kind(i).Info()
+	return !isIndexOfKind || i == IndexOf(kind)
+}
+
 // Ref is a reference from one resource to another. References drive existence
 // checks, in-use errors, cascading deletion and dependent updates.
 type Ref struct {

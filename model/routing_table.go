@@ -216,7 +216,7 @@ func (e RouteEntry) isHeldBy(attachment *AttachmentSpec, addr netip.Addr) bool {
 // Frontend is an address of a VPC that no guest has: a gateway's address, a floating IP or a VIP.
 type Frontend struct {
 	Address netip.Addr
-	// Owner is the first resource that holds the address. Port forwards can share one.
+	// Owner is the first resource that holds the address. Port forwards and public load balancers can share one.
 	Owner *Resource
 	// Gateway names the gateway whose network has the address. It is empty for an internal load balancer.
 	Gateway string

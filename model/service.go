@@ -99,14 +99,20 @@ func (c *checker) checkServiceProtocol(field string, protocol Protocol) {
 	}
 }
 
-// validateService checks the backends of a valid LoadBalancer or PortForward.
+// validateService checks the floating IP and the backends of a valid LoadBalancer or PortForward.
 func validateService(v *Validator, r *Resource) {
 	s := ServiceOf(v.view, r)
+	spec := r.Spec.(serviceSpec)
+	if spec.floatingIP() != "" {
+		validateSharedFloatingIP(v, r, spec)
+	}
 	for _, backend := range s.Backends {
 		id := r.siblingID(KindAttachment, backend.Name)
 		at, attachment := fieldRef{r, r.findRefField(id)}, v.view.Get(id)
 		if s.Address.IsValid() {
 			requireAddress(v, at, attachment, familyOf(s.Address))
+		} else if spec.floatingIP() != "" {
+			requireAddress(v, at, attachment, IPv4)
 		}
 		// OVN ends the port's name at the first colon, and would probe another port (ovn-nb(5), ip_port_mappings).
 		if s.HealthCheck != nil && strings.Contains(backend.Attachment.InterfaceID, ":") {

@@ -144,6 +144,7 @@ func (v *Validator) Validate(ctx context.Context, desired View, resources []*Res
 		if vpc != SharedScope && !shouldStop() {
 			v.checkTierOverlaps(vpc)
 			v.checkServiceLimits(vpc)
+			v.checkPublicPorts(vpc)
 			v.checkEarlyDropLimit(vpc)
 			v.checkGroupLimits(vpc)
 			v.checkMemberLimits(vpc)
@@ -381,11 +382,16 @@ func (v *Validator) sharesClaim(holder ID, c Claim) bool {
 
 // requireSchema rejects a field unless the northbound schema is at least major.minor.
 func (v *Validator) requireSchema(at fieldRef, major, minor int, problem, fix string) {
-	var hasMajor, hasMinor int
-	_, err := fmt.Sscanf(v.SchemaVersion, "%d.%d", &hasMajor, &hasMinor)
-	if err == nil && cmp.Or(cmp.Compare(hasMajor, major), cmp.Compare(hasMinor, minor)) < 0 {
+	if isSchemaOlder(v.SchemaVersion, major, minor) {
 		v.reject(at, "", problem+"; the database has schema "+v.SchemaVersion, fix)
 	}
+}
+
+// isSchemaOlder reports whether a schema version is known to be below major.minor.
+func isSchemaOlder(version string, major, minor int) bool {
+	var hasMajor, hasMinor int
+	_, err := fmt.Sscanf(version, "%d.%d", &hasMajor, &hasMinor)
+	return err == nil && cmp.Or(cmp.Compare(hasMajor, major), cmp.Compare(hasMinor, minor)) < 0
 }
 
 // checkChassis warns about an unregistered chassis, which OVN accepts silently.

@@ -1,6 +1,7 @@
 package translate
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 
@@ -54,12 +55,13 @@ func (b *builder) addGateway(spec *model.GatewaySpec) {
 		b.addStaticRoute(router, b.rowKey("route/"+route.Destination.String()), route.Destination, route.NextHop.String())
 	}
 	for _, p := range uplink.SNATPrefixes() {
+		ports := model.SNATPorts(b.view, b.resource)
 		b.addNAT(router, b.rowKey("snat/"+p.String()), &nbdb.NAT{
 			Type:       nbdb.NATTypeSNAT,
 			ExternalIP: spec.Address(model.IPv4).String(),
 			LogicalIP:  p.String(),
-			// A connection whose source port equals a forwarded port would get no replies.
-			ExternalPortRange: fmt.Sprintf("%d-65535", model.FirstSNATPort),
+			// A connection whose source port equals the port of a service would get no replies.
+			ExternalPortRange: ports.String(),
 		})
 	}
 	b.addGuard(uplink)

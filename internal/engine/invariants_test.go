@@ -165,7 +165,14 @@ func (c *invariants) checkPublicAddress(r *model.Resource, gateway string, addr 
 	name := c.resolve(r, model.KindGateway, gateway).(*model.GatewaySpec).Network
 	pools := c.resolve(r, model.KindExternalNetwork, name).(*model.ExternalNetworkSpec).Pools
 	require.True(c.t, pools == nil || pools[0].Contains(addr), "%s of %s is outside the pool", addr, r.ID())
-	if value := fmt.Sprintf("address %s on %s", addr, name); r.Kind == model.KindGateway || r.Kind == model.KindPortForward {
+	for _, ref := range r.Refs() {
+		if ref.To.Kind == model.KindFloatingIP {
+			floating := c.resolve(r, ref.To.Kind, ref.To.Name).(*model.FloatingIPSpec)
+			require.True(c.t, floating.IsHeld() && floating.Address == addr, "%s does not hold %s for %s", ref.To, addr, r.ID())
+			return
+		}
+	}
+	if value := fmt.Sprintf("address %s on %s", addr, name); r.Kind != model.KindFloatingIP {
 		c.share(r, value)
 	} else {
 		c.claim(r, value)

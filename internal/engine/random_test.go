@@ -80,6 +80,7 @@ func (g generator) drawGroupDocument(kind model.Kind, scope, net string) string 
 func (g generator) drawExternalDocument(kind model.Kind, scope string) string {
 	name, target := scope+g.pick("x0", "x1"), g.pick("a0", "a0", "a1", "a2")
 	address := g.pick("", fmt.Sprint("address: 203.0.113.", 10+g.IntN(7)))
+	serviceAddress := g.pick(address, address, "floatingIP: "+g.pick("x0", "x1"))
 	switch kind {
 	case model.KindExternalNetwork:
 		return g.pick(publicNetwork(10, 14+g.IntN(3), g.pick("", "gateways: [203.0.113.2]", "vlan: 9")),
@@ -91,10 +92,10 @@ func (g generator) drawExternalDocument(kind model.Kind, scope string) string {
 	case model.KindFloatingIP:
 		return floatingIP(name, address, g.pick("", "attachment: "+target, "attachment: "+target))
 	case model.KindPortForward:
-		return portForward(name, g.pick("22", "23"), target, address, g.pick("", "protocol: udp"))
+		return portForward(name, g.pick("22", "23", "80", "40000"), target, serviceAddress, g.pick("", "protocol: udp"))
 	case model.KindLoadBalancer:
 		fields := []string{g.pick("", "backends: [a0, a1]", "backends: ["+target+"]"), g.pick("", "healthCheck: {}")}
-		return g.pick(publicBalancer(name, append(fields, address)...), internalBalancer(name, g.pick("t0", "t1"), fields...))
+		return g.pick(publicBalancer(name, append(fields, serviceAddress)...), internalBalancer(name, g.pick("t0", "t1"), fields...))
 	}
 	panic("no random documents for " + kind)
 }

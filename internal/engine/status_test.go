@@ -183,7 +183,8 @@ func TestGatewayReportsActiveChassis(t *testing.T) {
 	require.Equal(t, model.UplinkNoMapping, get().UplinkFailure)
 	f.sbctl("set", "Chassis", "hv1", "other_config:ovn-bridge-mappings=p:br-ex")
 	require.Empty(t, get().Reason)
-	require.Equal(t, get(), f.edit(put(gateway("g", "snat: false"))).Object.Status)
+	edited := f.edit(put(gateway("g", "snat: false"))).Object.Status
+	require.Equal(t, get(), edited)
 
 	require.NoError(t, f.sandbox.Stop(f.ctx, "northd"))
 	require.Contains(t, f.edit(put(privateGateway("c"))).Object.Status.(*model.GatewayStatus).Reason, "not processed")

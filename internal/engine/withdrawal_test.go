@@ -67,6 +67,9 @@ func TestPeerCannotPreventWithdrawal(t *testing.T) {
 		"tier": {"", withdraw, func(i int) action {
 			return applying(tier("ops/t", "10.1.1.0/24", []string{"acl: default-deny", "acl: default-allow"}[i%2]))
 		}},
+		"SNAT ports": {attachment("ops/a", "t") + portForward("ops/high", "50000", "a"), withdraw, func(i int) action {
+			return applying(portForward("ops/p", fmt.Sprint(2000+i), "a"))
+		}},
 		"consent": {"", withdraw, func(i int) action {
 			return []action{deleting("Peering ops/shop"), applying(peering("ops", "shop"))}[i%2]
 		}},

@@ -148,11 +148,7 @@ func (v *watchedView) noteMissed(couldInclude func(model.ID) bool) {
 
 // noteIndex assumes that an unreadable resource refers to everything that it can refer to.
 func (v *watchedView) noteIndex(to model.ID, index model.Index) {
-	isIndexOfKind := slices.ContainsFunc(model.Kinds(), func(kind model.Kind) bool { return index == model.IndexOf(kind) })
-	v.noteMissed(func(id model.ID) bool {
-		fitsIndex := !isIndexOfKind || index == model.IndexOf(id.Kind)
-		return fitsIndex && canReferTo(id, to)
-	})
+	v.noteMissed(func(id model.ID) bool { return index.CanSelect(id.Kind) && canReferTo(id, to) })
 }
 
 // canReferTo reports whether the scopes of two resources allow a reference between them.

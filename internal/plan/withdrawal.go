@@ -15,6 +15,12 @@ func (c *change) changesRouting() bool {
 	return c.after == nil || !model.EqualSpecs(c.before, c.after)
 }
 
+// invalidatesWithdrawals is like changesRouting, but includes the other resources that the rows of a gateway depend on.
+func (p *planner) invalidatesWithdrawals(c *change) bool {
+	affectsSNAT := model.AffectsSNATPorts(p.snap.Graph, c.before) || model.AffectsSNATPorts(p.plan.Desired, c.after)
+	return c.changesRouting() || affectsSNAT && !model.EqualSpecs(c.before, c.after)
+}
+
 func (c *change) deletesPeering() bool {
 	return model.PeerOf(c.before) != "" && c.after == nil
 }
@@ -45,7 +51,7 @@ func (p *planner) reportWithdrawals() {
 // a limited number of conflicts, because it cannot create again what it has deleted.
 func (g *commitGroup) yieldToWithdrawals() error {
 	p := g.planner
-	if p.request.DryRun || !slices.ContainsFunc(g.listAffected(), (*change).changesRouting) || g.isWithdrawal() {
+	if p.request.DryRun || !slices.ContainsFunc(g.listAffected(), p.invalidatesWithdrawals) || g.isWithdrawal() {
 		return nil
 	}
 	for _, sp := range g.scopes {

@@ -1,0 +1,190 @@
+package model
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+)
+
+// serviceSpec is the spec of a PortForward or a LoadBalancer. The public ones of a VPC can share an
+// address with each other, with the public gateway, or with a held floating IP.
+type serviceSpec interface {
+	publicAddress() publicAddress
+	// floatingIP returns the name of the floating IP whose address the service uses, if any.
+	floatingIP() string
+	// listPorts returns the ports that clients connect to.
+	listPorts() []servicePorts
+	// addressKey identifies the address of a public service, given the VPC's public gateway, which may be nil.
+	addressKey(r, gateway *Resource) addressKey
+}
+
+var (
+	_ serviceSpec = (*PortForwardSpec)(nil)
+	_ serviceSpec = (*LoadBalancerSpec)(nil)
+)
+
+// servicePorts is a range of ports that clients of a service connect to.
+type servicePorts struct {
+	PortRange
+	protocol Protocol
+	field    string // the path of the field that lists the ports
+}
+
+// addressKey is equal for the services that share an address. Offline validation does not allocate
+// addresses, so the key has either the address, or the resource that will hold it.
+type addressKey struct {
+	address netip.Addr
+	owner   ID
+}
+
+// listPublicServices returns the valid port forwards and load balancers of a gateway.
+func listPublicServices(v View, gateway ID) []*Resource {
+	services := slices.Concat(v.Referrers(gateway, IndexOf(KindPortForward)), v.Referrers(gateway, IndexOf(KindLoadBalancer)))
+	return slices.DeleteFunc(services, func(r *Resource) bool { return !isValid(r, "spec") })
+}
+
+// listAddressRefs returns the references of a service to the providers of its public address.
+func listAddressRefs(r *Resource, spec serviceSpec) []Ref {
+	public := spec.publicAddress()
+	refs := public.refs(r)
+	if name := spec.floatingIP(); name != "" {
+		return append(refs, Ref{To: r.siblingID(KindFloatingIP, name), Field: "spec.floatingIP"})
+	}
+	isHigh := func(p servicePorts) bool { return p.Last >= firstDefaultSNATPort }
+	if public.gateway != "" && slices.ContainsFunc(spec.listPorts(), isHigh) {
+		refs = append(refs, Ref{To: r.siblingID(KindGateway, public.gateway), Field: "spec.gateway", Index: indexHighPorts, Optional: true})
+	}
+	return refs
+}
+
+// listAddressClaims returns the claim of a public service on its address. A floating IP holds its
+// address alone, because only Versioned resources can share a claim.
+func listAddressClaims(r *Resource, spec serviceSpec) []Claim {
+	if spec.floatingIP() != "" {
+		return nil
+	}
+	claim := spec.publicAddress().claim(r)
+	claim.Shareable = true // with the gateway and other services
+	claim.fix = "choose another address; to share that of a held floating IP, set spec.floatingIP"
+	return []Claim{claim}
+}
+
+// findFloatingAddress returns the address of the floating IP that a service names. The result is
+// invalid if the floating IP is missing, which validation reports.
+func findFloatingAddress(v View, r *Resource, name string) netip.Addr {
+	if fip := v.Get(r.siblingID(KindFloatingIP, name)); fip != nil {
+		return fip.Spec.(*FloatingIPSpec).Address
+	}
+	return netip.Addr{}
+}
+
+// findServiceAddress returns an address of a service that a new gateway can share, or else an invalid address.
+func findServiceAddress(v View, gateway *Resource, families []IPFamily) netip.Addr {
+	for _, r := range listPublicServices(v, gateway.ID()) {
+		spec := r.Spec.(serviceSpec)
+		address := spec.publicAddress().address
+		if address.IsValid() && spec.floatingIP() == "" && slices.Contains(families, familyOf(address)) {
+			return address
+		}
+	}
+	return netip.Addr{}
+}
+
+// validateSharedFloatingIP checks the floating IP that a valid service names. A change of the floating
+// IP runs this check too, because its services are its dependents.
+func validateSharedFloatingIP(v *Validator, r *Resource, spec serviceSpec) {
+	fip := v.view.Get(r.siblingID(KindFloatingIP, spec.floatingIP()))
+	if !isValid(fip, "spec") {
+		return
+	}
+	floating := fip.Spec.(*FloatingIPSpec)
+	const fix = "remove the target of the floating IP, or use another floating IP"
+	switch {
+	case floating.IsHeld():
+	case v.isChanged(fip) && !v.isChanged(r):
+		problem := fmt.Sprintf("cannot be set while %s uses the address", r.ID())
+		v.reject(fieldRef{fip, floating.targetRef(fip).Field}, diag.CodeInUse, problem, fix)
+	default:
+		v.reject(fieldRef{r, "spec.floatingIP"}, "", fmt.Sprintf("%s has a target, which gets all its ports", fip.ID()), fix)
+	}
+	address := spec.publicAddress().address
+	if !address.IsValid() || !floating.Address.IsValid() || address == floating.Address {
+		return
+	}
+	if isInput(r) {
+		v.reject(fieldRef{r, "spec.address"}, "", fmt.Sprintf("%s is not the address of %s, %s", address, fip.ID(), floating.Address),
+			"remove spec.address or spec.floatingIP")
+		return
+	}
+	v.reject(fieldRef{fip, "spec.address"}, diag.CodeInUse, fmt.Sprintf("cannot change while %s uses %s", r.ID(), address),
+		"apply the floating IP together with its services, and omit their spec.address")
+}
+
+// checkPublicPorts checks that each port of a VPC's public addresses has one user.
+func (v *Validator) checkPublicPorts(vpc string) {
+	if v.lastInput(vpc, KindPortForward, KindLoadBalancer, KindGateway) == nil {
+		return
+	}
+	gateway := PublicGateway(v.view, vpc)
+	if !isValid(gateway, "spec") {
+		gateway = nil
+	}
+	v.checkPortClashes(vpc, gateway)
+	if gateway != nil {
+		v.checkSNATPorts(gateway)
+	}
+}
+
+// checkPortClashes rejects the later of two services with the same address, protocol and port. gateway may be nil.
+func (v *Validator) checkPortClashes(vpc string, gateway *Resource) {
+	type endpoint struct {
+		addressKey
+		protocol Protocol
+		port     int
+	}
+	users := map[endpoint]*Resource{}
+	for _, r := range v.sortByNovelty(slices.Concat(List(v.view, vpc, KindPortForward), List(v.view, vpc, KindLoadBalancer))) {
+		if balancer, ok := r.Spec.(*LoadBalancerSpec); !isValid(r, "spec") || ok && balancer.Scheme == SchemeInternal {
+			continue // the claim of an internal load balancer is not shareable
+		}
+		spec := r.Spec.(serviceSpec)
+		address := spec.addressKey(r, gateway)
+		reported := map[ID]bool{}
+		for _, ports := range spec.listPorts() {
+			for _, port := range expandPorts([]PortRange{ports.PortRange}) {
+				key := endpoint{address, ports.protocol, port}
+				other := users[key]
+				if other == nil {
+					users[key] = r
+				} else if !reported[other.ID()] {
+					reported[other.ID()] = true
+					v.reject(fieldRef{r, ports.field}, diag.CodeTaken,
+						fmt.Sprintf("overlaps the ports of %s (%s) on the same address: %s %d", other.ID(), other.describeOrigin(), ports.protocol, port),
+						"use other ports, or another address")
+				}
+			}
+		}
+	}
+}
+
+// isChanged reports whether a resource is new or gets another spec.
+func (v *Validator) isChanged(r *Resource) bool {
+	return isInput(r) && !EqualSpecs(v.Previous(r.ID()), r)
+}
+
+// sortByNovelty sorts resources in place so that the likely cause of a conflict is last: first those
+// that keep their spec, then the others, each in the order of the input.
+func (v *Validator) sortByNovelty(resources []*Resource) []*Resource {
+	ranks := map[ID]int{}
+	for _, r := range resources {
+		ranks[r.ID()] = v.position[r.ID()]
+		if v.isChanged(r) {
+			ranks[r.ID()] += len(v.position)
+		}
+	}
+	slices.SortStableFunc(resources, func(a, b *Resource) int { return cmp.Compare(ranks[a.ID()], ranks[b.ID()]) })
+	return resources
+}

@@ -1,0 +1,141 @@
+package model
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+)
+
+// SNAT and services can share a gateway's address, but not a port: the replies to an outgoing
+// connection would be forwarded to the service's backend. A NAT row has one port range for all
+// protocols, so SNAT gets one range that contains the port of no service.
+const (
+	firstDefaultSNATPort = 32768
+	firstSNATPort        = 1024 // firewalls and servers treat lower source ports specially
+	lastSNATPort         = 65535
+
+	// MinSNATPorts is the number of consecutive ports that services must leave to SNAT.
+	MinSNATPorts = 1024
+)
+
+// indexHighPorts selects the services of a gateway that have a port in the default range of SNAT.
+// Without any, the gateway's rows do not depend on its services, so its readers do not conflict with their writers.
+const indexHighPorts Index = "highPorts"
+
+// SNATPorts returns the source ports of a gateway's SNAT: 32768-65535 if no service on the gateway's
+// IPv4 address has a port there, and otherwise the largest range from 1024 that no such service uses.
+// The gateway must use SNAT. Validation ensures that the range has MinSNATPorts.
+func SNATPorts(v View, gateway *Resource) PortRange {
+	var used []PortRange
+	if v.Count(gateway.ID(), indexHighPorts) > 0 {
+		used = collectPorts(listSNATServices(v, gateway))
+	}
+	if !hasHighPort(used) {
+		return PortRange{firstDefaultSNATPort, lastSNATPort}
+	}
+	return findLargestGap(used)
+}
+
+// AffectsSNATPorts reports whether SNATPorts reads a resource of the view. r may be nil.
+func AffectsSNATPorts(v View, r *Resource) bool {
+	if r == nil {
+		return false
+	}
+	spec, isService := r.Spec.(serviceSpec)
+	return isService && v.Count(r.siblingID(KindGateway, spec.publicAddress().gateway), indexHighPorts) > 0
+}
+
+func hasHighPort(ports []PortRange) bool {
+	return slices.ContainsFunc(ports, func(r PortRange) bool { return r.Last >= firstDefaultSNATPort })
+}
+
+// listSNATServices returns the valid services on a gateway's IPv4 address.
+func listSNATServices(v View, gateway *Resource) (services []*Resource) {
+	address := gateway.Spec.(*GatewaySpec).Address(IPv4)
+	for _, r := range listPublicServices(v, gateway.ID()) {
+		key := r.Spec.(serviceSpec).addressKey(r, gateway)
+		awaitsAllocation := key.owner == gateway.ID()
+		if awaitsAllocation || address.IsValid() && key.address == address {
+			services = append(services, r)
+		}
+	}
+	return services
+}
+
+// collectPorts returns the sorted public ports of services, in any protocol.
+func collectPorts(services []*Resource) []PortRange {
+	var ranges []PortRange
+	for _, r := range services {
+		for _, ports := range r.Spec.(serviceSpec).listPorts() {
+			ranges = append(ranges, ports.PortRange)
+		}
+	}
+	return mergePorts(ranges)
+}
+
+// findLargestGap returns the largest range for SNAT between sorted ranges, and the highest of equally
+// large ones. It returns the zero value if no port is free.
+func findLargestGap(used []PortRange) (largest PortRange) {
+	first := firstSNATPort
+	keepIfLargest := func(last int) {
+		if first <= last && last-first >= int(largest.Last-largest.First) {
+			largest = PortRange{uint16(first), uint16(last)}
+		}
+	}
+	for _, r := range used {
+		keepIfLargest(int(r.First) - 1)
+		first = max(first, int(r.Last)+1)
+	}
+	keepIfLargest(lastSNATPort)
+	return largest
+}
+
+// checkSNATPorts checks the services on the address of a valid public gateway against its SNAT.
+func (v *Validator) checkSNATPorts(gateway *Resource) {
+	if !gateway.Spec.(*GatewaySpec).usesSNAT() {
+		return
+	}
+	services := listSNATServices(v.view, gateway)
+	if countPorts([]PortRange{SNATPorts(v.view, gateway)}) >= MinSNATPorts {
+		v.warnAboutSNATConnections(gateway, services)
+		return
+	}
+	cause := fieldRef{gateway, "spec.snat"}
+	for _, r := range v.sortByNovelty(services) {
+		if v.isChanged(r) {
+			cause = fieldRef{r, r.Spec.(serviceSpec).listPorts()[0].field}
+		}
+	}
+	v.reject(cause, diag.CodeLimit,
+		fmt.Sprintf("the services on the address of %s would leave fewer than %d consecutive ports for SNAT", gateway.ID(), MinSNATPorts),
+		"use ports that are closer together, or move a service to a floating IP")
+}
+
+// warnAboutSNATConnections warns about the ports that pass from SNAT to a service. Connections with
+// other ports survive a change of the range, because connection tracking keeps their translation.
+func (v *Validator) warnAboutSNATConnections(gateway *Resource, services []*Resource) {
+	stored := v.Previous(gateway.ID())
+	if stored == nil || v.Stored == nil {
+		return
+	}
+	previous := stored.Spec.(*GatewaySpec)
+	address := gateway.Spec.(*GatewaySpec).Address(IPv4)
+	if !previous.usesSNAT() || previous.Address(IPv4) != address {
+		return
+	}
+	before := SNATPorts(v.Stored, stored)
+	for _, r := range services {
+		ports := r.Spec.(serviceSpec).listPorts()
+		if i := slices.IndexFunc(ports, func(p servicePorts) bool { return p.overlaps(before) }); i >= 0 {
+			v.warn(fieldRef{r, ports[i].field},
+				fmt.Sprintf("the SNAT ports of %s change from %s to %s: outgoing connections that use a port of this service break",
+					gateway.ID(), before, SNATPorts(v.view, gateway)),
+				"reconnect those clients, or move the service to a floating IP")
+		}
+	}
+}
+
+func (r PortRange) overlaps(other PortRange) bool {
+	return r.First <= other.Last && other.First <= r.Last
+}

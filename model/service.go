@@ -30,6 +30,8 @@ type Service struct {
 	Listeners   []Listener
 	Backends    []Backend
 	HealthCheck *HealthCheck // nil if there is none
+	// KeepsClients is set if all connections from one address go to the same backend.
+	KeepsClients bool
 }
 
 // Backend is an attachment behind a service.
@@ -57,7 +59,7 @@ func ServiceOf(v View, r *Resource) *Service {
 	switch spec := r.Spec.(type) {
 	case *LoadBalancerSpec:
 		s = &Service{Resource: r, Address: spec.Address, Tier: spec.Tier, Gateway: spec.Gateway,
-			Listeners: spec.Listeners, HealthCheck: spec.HealthCheck}
+			Listeners: spec.Listeners, HealthCheck: spec.HealthCheck, KeepsClients: spec.SessionAffinity == AffinityClientIP}
 		backends = spec.Backends
 	case *PortForwardSpec:
 		s = &Service{Resource: r, Address: spec.Address, Gateway: spec.Gateway, Listeners: spec.buildListeners()}
@@ -126,6 +128,7 @@ func validateService(v *Validator, r *Resource) {
 	if !isInput(r) {
 		return
 	}
+	warnAboutAffinity(v, s)
 	stateless := slices.DeleteFunc(List(v.view, r.Scope(), KindTier), func(tier *Resource) bool {
 		acl := ACLOf(v.view, tier)
 		return acl == nil || !acl.Stateless

@@ -127,8 +127,8 @@ var managed = sync.OnceValue(func() nbdb.Managed {
 			"external_mac": nil, "allowed_ext_ips": nil, "exempted_ext_ips": nil, "match": nil, "options": {"stateless"}},
 		nbdb.HAChassisGroupTable: {"name": nil},
 		nbdb.HAChassisTable:      {"chassis_name": nil, "priority": nil},
-		nbdb.LoadBalancerTable: {"name": nil, "protocol": nil, "vips": nil, "ip_port_mappings": nil,
-			"options": {"reject", "hairpin_snat_ip", optionCTFlush}},
+		nbdb.LoadBalancerTable: {"name": nil, "protocol": nil, "vips": nil, "ip_port_mappings": nil, "selection_fields": nil,
+			"options": {"reject", "hairpin_snat_ip", optionCTFlush, "affinity_timeout"}},
 		nbdb.LoadBalancerHealthCheckTable: {"vip": nil, "options": nil},
 	}
 })

@@ -103,6 +103,9 @@ func (b *builder) newLoadBalancer(s *model.Service, protocol model.Protocol, hai
 	if hairpinSource != s.Address {
 		row.Options["hairpin_snat_ip"] = hairpinSource.String()
 	}
+	if s.KeepsClients {
+		b.setAffinity(row, s)
+	}
 	if s.EndsConnections(protocol) {
 		row.Options[optionCTFlush] = "true"
 	}

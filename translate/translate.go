@@ -19,6 +19,10 @@ import (
 
 // Translator translates the resources of one [model.View]. It is not safe for concurrent use.
 type Translator struct {
+	// SchemaVersion is the version of the northbound schema that the rows must fit. If it is not set,
+	// they fit the newest. It affects only the values of columns, not which rows exist.
+	SchemaVersion string
+
 	owner string
 	view  model.View
 	// aclUUIDs memoizes the rows of each ACL, to which all of its tiers refer.

@@ -103,8 +103,8 @@ func (sp *scopePlanner) classifyAll(ctx context.Context) error {
 // translateAffected translates the affected resources before and after the change.
 // Resources that depend on a lost record cannot be translated, and keep their rows.
 func (sp *scopePlanner) translateAffected(ctx context.Context) error {
-	before := translate.New(sp.snap.Owner(), sp.before)
-	after := translate.New(sp.snap.Owner(), sp.after)
+	before := sp.planner.newTranslator(sp.before)
+	after := sp.planner.newTranslator(sp.after)
 	for _, c := range sp.affected {
 		if err := ctx.Err(); err != nil {
 			return err
@@ -137,6 +137,13 @@ func (sp *scopePlanner) translateAffected(ctx context.Context) error {
 	}
 	sp.affected = slices.DeleteFunc(sp.affected, func(c *change) bool { return sp.kept[c.id] != nil })
 	return nil
+}
+
+// newTranslator returns a translator whose rows fit the planner's database.
+func (p *planner) newTranslator(v model.View) *translate.Translator {
+	t := translate.New(p.snap.Owner(), v)
+	t.SchemaVersion = p.db.SchemaVersion()
+	return t
 }
 
 // dropUnchanged removes from the fragments whatever needs neither a change

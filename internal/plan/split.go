@@ -6,7 +6,6 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
-	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
 const (
@@ -74,7 +73,7 @@ func (g *commitGroup) buildIntermediateState() *model.Graph {
 // splitAtDeletions divides every change at the group's intermediate state.
 func (sp *scopePlanner) splitAtDeletions() (first, second []*change, err error) {
 	state := sp.group.buildIntermediateState()
-	translator := translate.New(sp.snap.Owner(), state)
+	translator := sp.planner.newTranslator(state)
 	for _, c := range sp.affected {
 		if c.before == nil { // the intermediate state has no new resources
 			second = append(second, c)

@@ -26,6 +26,7 @@ var enumValues = sync.OnceValue(func() map[reflect.Type][]string {
 	addEnum(m, model.PlugStatic, model.PlugDHCP)
 	addEnum(m, model.GatewayPublic, model.GatewayPrivate)
 	addEnum(m, model.SchemePublic, model.SchemeInternal)
+	addEnum(m, model.AffinityNone, model.AffinityClientIP)
 	addEnum(m, model.Healthy, model.Unhealthy, model.HealthUnknown, model.HealthUnchecked)
 	addEnum(m, model.PeeringPending, model.PeeringActive)
 	addEnum(m, diag.LevelError, diag.LevelWarning)

@@ -77,6 +77,7 @@ func floatingIPColumns() []column {
 		{"ATTACHMENT", false, typedCell(func(s *spec, status *status) string { return cmp.Or(s.Attachment, status.Holder) })},
 		{"VIRTUAL-IP", false, typedCell(func(s *spec, _ *status) string { return s.VirtualIP })},
 		{"TARGET-ADDRESS", false, typedCell(func(_ *spec, s *status) string { return formatAddress(s.TargetAddress) })},
+		{"USED-BY", true, typedCell(func(_ *spec, s *status) string { return strings.Join(s.UsedBy, ",") })},
 		{"DISTRIBUTED", true, typedCell(func(s *spec, _ *status) string { return formatBool(s.Distributed) })},
 		{"NETWORK", true, typedCell(func(s *spec, _ *status) string { return s.Network })},
 		{"REASON", true, typedCell(func(_ *spec, s *status) string { return s.Reason })},
@@ -93,6 +94,7 @@ func portForwardColumns() []column {
 		{"ATTACHMENT", false, typedCell(func(s *spec, _ *status) string { return s.Attachment })},
 		{"TARGET-PORTS", false, typedCell(func(s *spec, _ *status) string { return cmp.Or(formatList(s.TargetPorts), formatList(s.Ports)) })},
 		{"TARGET-ADDRESS", true, typedCell(func(_ *spec, s *status) string { return formatAddress(s.TargetAddress) })},
+		{"FLOATING-IP", true, typedCell(func(s *spec, _ *status) string { return s.FloatingIP })},
 		{"NETWORK", true, typedCell(func(s *spec, _ *status) string { return s.Network })},
 	}
 }
@@ -105,6 +107,8 @@ func loadBalancerColumns() []column {
 		{"ADDRESS", false, typedCell(func(s *spec, _ *status) string { return formatAddress(s.Address) })},
 		{"LISTENERS", false, typedCell(func(s *spec, _ *status) string { return joinFunc(s.Listeners, formatListener) })},
 		{"BACKENDS", false, typedCell(func(_ *spec, s *status) string { return summarizeHealth(s.Backends) })},
+		{"SESSION-AFFINITY", true, typedCell(func(s *spec, _ *status) string { return string(s.SessionAffinity) })},
+		{"FLOATING-IP", true, typedCell(func(s *spec, _ *status) string { return s.FloatingIP })},
 		{"TIER", true, typedCell(func(s *spec, _ *status) string { return s.Tier })},
 		{"NETWORK", true, typedCell(func(s *spec, _ *status) string { return s.Network })},
 	}
@@ -194,6 +198,9 @@ func (p *Printer) describeGateway(props properties, o api.Object, spec *model.Ga
 		props.add("Route", formatGatewayRoute(route))
 	}
 	if status, ok := o.Status.(*model.GatewayStatus); ok {
+		if status.SNATPorts != (model.PortRange{}) {
+			props.add("SNAT ports", status.SNATPorts.String())
+		}
 		for _, route := range status.UpstreamRoutes {
 			props.add("Upstream route", formatGatewayRoute(route))
 		}

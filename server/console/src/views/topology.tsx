@@ -196,7 +196,10 @@ function AppliedRules({ inventory, resource: r }: { inventory: Inventory; resour
   );
 }
 
-/** Members lists the resources in a card, the backends of a load balancer, or the members of a security group. */
+/**
+ * Members lists the resources in a card, the backends of a load balancer, the members of a security group,
+ * or the services that share a floating IP.
+ */
 function Members({ inventory, resource: r }: { inventory: Inventory; resource: Resource }) {
   const [filter, setFilter] = useState("");
   const members = inventory.all.filter((member) => {
@@ -204,6 +207,7 @@ function Members({ inventory, resource: r }: { inventory: Inventory; resource: R
       return r.spec.backends?.includes(member.metadata.name);
     if (member.kind === "Attachment" && r.kind === "SecurityGroup")
       return member.spec.securityGroups?.includes(r.metadata.name);
+    if (r.kind === "FloatingIP") return "floatingIP" in member.spec && member.spec.floatingIP === r.metadata.name;
     return parentOf(member, inventory.vpc) === keyOf(r) || (member.kind === "LoadBalancer" && r.kind === "VPC");
   });
   if (members.length === 0) return null;

@@ -32,6 +32,7 @@ const (
 	Address    Kind = "address"    // no two ports of a VPC have the same IP address
 	MAC        Kind = "mac"        // no two ports or distributed floating IPs on a switch have the same MAC
 	Public     Kind = "public"     // no two VPCs have the same address on an external network
+	Shared     Kind = "shared"     // each port of a public address belongs to one service, to SNAT or to a floating IP's target
 	Overlap    Kind = "overlap"    // no two router ports of a VPC have overlapping networks
 	Unmanaged  Kind = "unmanaged"  // a transaction that changes managed data changes nothing else
 )

@@ -136,14 +136,16 @@ var grouped = document("VPC", "", "club", "cidrs: [10.0.0.0/16]") +
 
 // connected has two VPCs on one external network.
 var connected = document("ExternalNetwork", "", "net", "physicalNetwork: p, cidrs: [192.0.2.0/24], chassis: [a, b]") +
-	document("VPCOffering", "", "one-ip", "capabilities: {distributedRouting: true}, limits: {floatingIPs: 1}") +
-	document("VPC", "", "east", "cidrs: [10.0.0.0/16], mtu: 1400, offering: one-ip") + document("VPC", "", "west", "cidrs: [10.0.0.0/16]") +
+	document("VPCOffering", "", "two-ips", "capabilities: {distributedRouting: true}, limits: {floatingIPs: 2}") +
+	document("VPC", "", "east", "cidrs: [10.0.0.0/16], mtu: 1400, offering: two-ips") + document("VPC", "", "west", "cidrs: [10.0.0.0/16]") +
 	document("Gateway", "east", "g", "network: net, addresses: [192.0.2.10]") +
 	document("Gateway", "west", "g", "network: net, addresses: [192.0.2.20], type: private") +
 	document("Tier", "east", "t", "cidrs: [10.0.1.0/24]") + document("Attachment", "east", "a", "tier: t") +
 	document("FloatingIP", "east", "f", "address: 192.0.2.30, attachment: a") +
 	document("PortForward", "east", "first", "address: 192.0.2.40, ports: [1], attachment: a") +
 	document("PortForward", "east", "second", "address: 192.0.2.40, ports: [2], attachment: a") +
+	document("FloatingIP", "east", "held", "address: 192.0.2.50") +
+	document("PortForward", "east", "on-held", "floatingIP: held, ports: [3], attachment: a") +
 	document("LoadBalancer", "east", "l", "scheme: public, listeners: [{port: 80}], backends: [a], healthCheck: {}")
 
 func document(kind, vpc, name, spec string) string {

@@ -131,9 +131,12 @@ func (d *database) externalPlants() []plant {
 			"0e:5a:c0:00:02:14 is used by", kinds(audit.MAC, audit.Rows)},
 		{"claim shared between VPCs", d.editEntry(forward, "spec", ".40", ".20"), "several records", kinds(audit.Claim, audit.Rows)},
 		{"exclusive claim shared", d.editEntry(forward, "spec", ".40", ".30"), "several records", kinds(audit.Claim, audit.Rows)},
+		{"port used twice", d.editEntry(forward, "spec", "[2]", "[1]"), "the same port of 192.0.2.40", kinds(audit.Shared, audit.Rows)},
+		{"service without its floating IP", d.editEntry("record/PortForward/east/on-held", "spec", ".50", ".51"),
+			"does not hold 192.0.2.51", kinds(audit.Shared, audit.Rows)},
 		{"key managed where set", ops(mutate(nbdb.LogicalRouterPortTable, []any{}, "options", "delete", setOf("gateway_mtu"))),
 			"gateway_mtu=1400", kinds(audit.Rows)},
-		{"too many floating IPs", d.editEntry("record/VPCOffering/one-ip", "spec", ":1", ":0"), "0 floatingIPs", kinds(audit.Quota)},
+		{"too many floating IPs", d.editEntry("record/VPCOffering/two-ips", "spec", ":2", ":1"), "1 floatingIPs", kinds(audit.Quota)},
 	}
 }
 

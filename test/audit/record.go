@@ -138,8 +138,10 @@ func (c *checker) checkResource(key resourceKey) {
 		return
 	}
 	view := &trackingView{owner: key.owner, graph: c.graphs[key.owner]}
-	found := checkQuotas(view, r)
-	translated, err := translate.New(key.owner, view).Fragment(r)
+	found := append(checkQuotas(view, r), checkSharedAddress(view, r)...)
+	translator := translate.New(key.owner, view)
+	translator.SchemaVersion = c.schema.Version
+	translated, err := translator.Fragment(r)
 	if id, missing := r.MissingRef(view); missing {
 		found.add(Reference, "%s refers to the missing %s", key.id, id)
 	} else if err != nil {

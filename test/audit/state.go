@@ -62,7 +62,8 @@ type change struct{ before, after *row }
 
 // schema is the part of a database schema that replaying needs (RFC 7047, 3.2).
 type schema struct {
-	Tables map[string]struct {
+	Version string
+	Tables  map[string]struct {
 		IsRoot  bool
 		Columns map[string]struct{ Type columnType }
 	}

@@ -1,7 +1,9 @@
 package oracle
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"net/netip"
 	"slices"
@@ -538,22 +540,49 @@ func (g *generator) addServices() {
 		}
 		g.addLoadBalancer(r, "internal", address, spec)
 	}
-	if r := g.choose("service", "public"); g.hasPublic && Chance(r, 50) {
-		g.addLoadBalancer(r, "public", Pick(r, g.listExternalAddresses(publicSubnet, 11)...), Document{"scheme": "public"})
+	if !g.hasPublic {
+		return
 	}
-	if r := g.choose("service", "forward"); g.hasPublic && Chance(r, 50) {
-		address := Pick(r, g.listExternalAddresses(publicSubnet, Pick(r, 10, 12))...) // the gateway's, or its own
+	shared, sharedFields := g.drawSharedAddress()
+	if r := g.choose("service", "public"); Chance(r, 50) || shared.IsValid() {
+		spec := Document{"scheme": "public"}
+		maps.Copy(spec, sharedFields)
+		g.addLoadBalancer(r, "public", cmp.Or(shared, Pick(r, g.listExternalAddresses(publicSubnet, 11)...)), spec)
+	}
+	if r := g.choose("service", "forward"); Chance(r, 50) || shared.IsValid() {
+		address := cmp.Or(shared, Pick(r, g.listExternalAddresses(publicSubnet, Pick(r, 10, 12))...)) // the gateway's, or its own
 		if backends := g.drawBackends(r, address); len(backends) > 0 {
-			g.add("PortForward", "forward", Document{"address": address, "attachment": backends[0], "protocol": Pick(r, "tcp", "udp"),
-				"ports": []string{"8000-8001"}, "targetPorts": Pick(r, []string{"8000-8001"}, []string{"22-23"}, []string{"443", "80"})})
+			spec := Document{"address": address, "attachment": backends[0], "protocol": Pick(r, "tcp", "udp"),
+				"ports": []string{"8000-8001"}, "targetPorts": Pick(r, []string{"8000-8001"}, []string{"22-23"}, []string{"443", "80"})}
+			maps.Copy(spec, sharedFields)
+			g.add("PortForward", "forward", spec)
 		}
 	}
 }
 
+// drawSharedAddress returns one address for all public services, and the other fields that they need
+// for it. The address is invalid if each service chooses its own.
+func (g *generator) drawSharedAddress() (address netip.Addr, fields Document) {
+	r := g.choose("service", "shared address")
+	switch {
+	case Chance(r, 55):
+		return netip.Addr{}, nil
+	case g.ipv4 && Chance(r, 40):
+		address = g.listExternalAddresses(publicSubnet, 13)[0]
+		g.add("FloatingIP", "services", Document{"address": address})
+		return address, Document{"floatingIP": "services"}
+	}
+	return Pick(r, g.listExternalAddresses(publicSubnet, Pick(r, 10, 10, 12))...), nil // the gateway's, or their own
+}
+
 func (g *generator) addLoadBalancer(r *rand.Rand, name string, address netip.Addr, spec Document) {
+	free := filter(ports, func(port uint16) bool { return port != 8000 && port != 8001 }) // the port forward has those
 	var listeners []Document
 	for _, protocol := range []string{"tcp", "udp"} {
-		listeners = append(listeners, Document{"protocol": protocol, "port": Pick(r, ports...), "targetPort": Pick(r, ports...)})
+		listeners = append(listeners, Document{"protocol": protocol, "port": Pick(r, free...), "targetPort": Pick(r, ports...)})
+	}
+	if Chance(g.choose("service", name+" affinity"), 30) {
+		spec["sessionAffinity"] = "ClientIP"
 	}
 	spec["address"] = address
 	setList(spec, "listeners", listeners)

@@ -75,6 +75,9 @@ func TestExternal(t *testing.T) {
 		{"PublicTrafficDuringMigration", runInLongMode(w.testPublicTrafficDuringMigration)},
 		{"SNATForRoutedPrefix", runInLongMode(w.testSNATForRoutedPrefix)},
 		{"FloatingIPFollowsHolder", w.testFloatingIPFollowsHolder},
+		{"SharedGatewayAddress", w.testSharedGatewayAddress},
+		{"SharedAddresses", runInLongMode(w.testSharedAddresses)},
+		{"SessionAffinity", w.testSessionAffinity},
 		{"Failover", w.testFailover},
 	} {
 		t.Run(subtest.name, func(t *testing.T) {

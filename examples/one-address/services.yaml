@@ -1,0 +1,42 @@
+# yaml-language-server: $schema=../ovn-vpc.schema.json
+# SNAT, the load balancer www and the port forward wireguard share 198.51.100.2.
+apiVersion: ovn-vpc/v1
+kind: Gateway
+metadata: {name: internet, vpc: office}
+spec: {network: isp, addresses: [198.51.100.2]}
+---
+apiVersion: ovn-vpc/v1
+kind: LoadBalancer
+metadata: {name: www, vpc: office}
+spec:
+  scheme: public
+  address: 198.51.100.2
+  listeners: [{port: 443}]
+  backends: [server-1, server-2]
+  sessionAffinity: ClientIP # each client stays with one backend
+---
+# A port forward uses the gateway's address by default.
+apiVersion: ovn-vpc/v1
+kind: PortForward
+metadata: {name: wireguard, vpc: office}
+spec: {protocol: udp, ports: [51820], attachment: server-1}
+---
+# A floating IP without a target holds a second address, which is allocated.
+apiVersion: ovn-vpc/v1
+kind: FloatingIP
+metadata: {name: mail, vpc: office}
+spec: {}
+---
+apiVersion: ovn-vpc/v1
+kind: PortForward
+metadata: {name: smtp, vpc: office}
+spec: {floatingIP: mail, ports: [25], attachment: server-2}
+---
+apiVersion: ovn-vpc/v1
+kind: LoadBalancer
+metadata: {name: webmail, vpc: office}
+spec:
+  scheme: public
+  floatingIP: mail
+  listeners: [{port: 443}]
+  backends: [server-2]

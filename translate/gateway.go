@@ -1,8 +1,6 @@
 package translate
 
 import (
-	"cmp"
-	"fmt"
 	"net/netip"
 
 	"github.com/ovn-vpc/ovn-vpc/model"

@@ -74,6 +74,8 @@ func (o *OVN) findLimitation(p match.Packet, want Verdict) string {
 		return "ICMPv6 type 136: ovn-trace always drops it"
 	case sender == nil && want.Balancer != nil:
 		return "traffic from outside to an internal load balancer: it has no real path"
+	case want.Balancer != nil && want.Balancer.Options["affinity_timeout"] != "":
+		return "IPv6 session affinity before OVN 25.03: ovn-trace stops where OVN remembers the backend"
 	case want.IsSelfBalanced():
 		return "a backend that is balanced to itself: ovn-trace does not translate its source"
 	case needsSubstitute && (want.Backends > 0 || findBalancer(sender.sw.balancers, p) != nil):

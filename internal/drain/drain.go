@@ -10,8 +10,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/health"
 	"github.com/ovn-vpc/ovn-vpc/internal/plan"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -25,30 +27,74 @@ import (
 // Request returns the networks that it concerns, with the drains that they should have.
 type Request func(snap *store.Snapshot) ([]model.NetworkChassis, error)
 
-// Maintenance returns the request to start or end the maintenance of a chassis on all networks that name it.
-func Maintenance(chassis string, drained bool) Request {
+// StartMaintenance returns the request to drain a chassis on all networks that name it. readUplinks returns
+// the state of a network on each of its chassis.
+func StartMaintenance(chassis string, readUplinks func(network *model.Resource) []model.UplinkStatus) Request {
 	return func(snap *store.Snapshot) (desired []model.NetworkChassis, err error) {
+		networks, err := findNetworks(snap, chassis)
+		if err != nil {
+			return nil, err
+		}
 		var rejected diag.Diagnostics
-		for _, network := range model.ListNetworkChassis(snap.Graph) {
-			if !network.Has(chassis) {
+		for _, network := range networks {
+			if network.IsDrained(chassis, model.DrainMaintenance) {
 				continue
 			}
-			names := slices.DeleteFunc(network.Drained(model.DrainMaintenance), func(name string) bool { return name == chassis })
-			if drained {
-				names = append(names, chassis)
-			}
-			after := network.WithDrained(model.DrainMaintenance, names)
-			startsMaintenance := drained && !network.IsDrained(chassis, model.DrainMaintenance)
-			if startsMaintenance && !after.HasUsableChassis() {
+			after := network.WithDrained(model.DrainMaintenance, append(network.Drained(model.DrainMaintenance), chassis))
+			if after.HasUsableChassis() {
+				rejected = append(rejected, checkSuccessors(network, chassis, readUplinks(network.Network))...)
+			} else {
 				rejected = append(rejected, rejectLastChassis(network, chassis))
 			}
 			desired = append(desired, after)
 		}
-		if len(desired) == 0 {
-			return nil, rejectUnknownChassis(snap, chassis)
-		}
 		return desired, api.Invalid(rejected)
 	}
+}
+
+// EndMaintenance returns the request that undoes StartMaintenance.
+func EndMaintenance(chassis string) Request {
+	return func(snap *store.Snapshot) (desired []model.NetworkChassis, err error) {
+		networks, err := findNetworks(snap, chassis)
+		if err != nil {
+			return nil, err
+		}
+		for _, network := range networks {
+			names := slices.DeleteFunc(network.Drained(model.DrainMaintenance), func(name string) bool { return name == chassis })
+			desired = append(desired, network.WithDrained(model.DrainMaintenance, names))
+		}
+		return desired, nil
+	}
+}
+
+// findNetworks returns the networks that name a chassis, or an error if there is none.
+func findNetworks(snap *store.Snapshot, chassis string) ([]model.NetworkChassis, error) {
+	networks := slices.DeleteFunc(model.ListNetworkChassis(snap.Graph), func(n model.NetworkChassis) bool { return !n.Has(chassis) })
+	if len(networks) == 0 {
+		return nil, rejectUnknownChassis(snap, chassis)
+	}
+	return networks, nil
+}
+
+// checkSuccessors rejects the drain of a working chassis if all chassis that could take over are known to have failed.
+func checkSuccessors(network model.NetworkChassis, chassis string, uplinks []model.UplinkStatus) diag.Diagnostics {
+	var failures []string
+	for _, uplink := range uplinks {
+		switch {
+		case uplink.Chassis == chassis:
+			if !health.IsUsable(uplink) {
+				return nil
+			}
+		case len(uplink.Drained) > 0:
+		case health.IsUsable(uplink):
+			return nil
+		default:
+			failures = append(failures, uplink.Reason)
+		}
+	}
+	problem := fmt.Sprintf("cannot drain %q, the last working chassis of the network: %s", chassis, strings.Join(failures, "; "))
+	rejection := network.Network.FieldError("spec.chassis", problem, "repair another chassis first: see ovn-vpc doctor")
+	return diag.Diagnostics{rejection.WithCode(diag.CodeInUse)}
 }
 
 func rejectLastChassis(network model.NetworkChassis, chassis string) diag.Diagnostic {
@@ -217,7 +263,7 @@ func (p *planner) updateGroups(ctx context.Context, db nbdb.Database) (txn.Trans
 		want.Add(g.want)
 		p.addChange(api.ActionDependent, g.gateway.ID(), "status.chassis", g.before, g.after)
 		if g.before[0] != g.after[0] {
-			p.warnings = append(p.warnings, g.gateway.FieldWarning("", model.DescribeMove(g.before[0], g.after[0]), ""))
+			p.warnings = append(p.warnings, model.MoveWarning(g.gateway, g.before[0], g.after[0]))
 		}
 	}
 	t := nbdb.Diff(have, want, translate.Managed())

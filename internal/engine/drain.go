@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/drain"
+	"github.com/ovn-vpc/ovn-vpc/internal/health"
 	"github.com/ovn-vpc/ovn-vpc/internal/plan"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -21,14 +22,17 @@ func (e *Engine) ListNetworkChassis(ctx context.Context) (networks []model.Netwo
 }
 
 // Drain moves the gateways of all external networks away from a chassis, for maintenance. It returns an *api.InvalidError
-// if no network names the chassis, or if it is the last usable chassis of one. It bypasses the Authorizer.
+// if no network names the chassis, or if it is the last usable or working chassis of one. It bypasses the Authorizer.
 func (e *Engine) Drain(ctx context.Context, chassis string, wait api.Wait) (*api.Result, error) {
-	return e.drainOperation(drain.Maintenance(chassis, true)).executeAndWait(ctx, wait)
+	readUplinks := func(network *model.Resource) []model.UplinkStatus {
+		return e.ReadOptionalHealth(ctx, health.NewNetworkQuery(network)).Uplinks(network)
+	}
+	return e.drainOperation(drain.StartMaintenance(chassis, readUplinks)).executeAndWait(ctx, wait)
 }
 
 // Undrain undoes Drain. The chassis stays drained on the networks on which its uplink is down.
 func (e *Engine) Undrain(ctx context.Context, chassis string, wait api.Wait) (*api.Result, error) {
-	return e.drainOperation(drain.Maintenance(chassis, false)).executeAndWait(ctx, wait)
+	return e.drainOperation(drain.EndMaintenance(chassis)).executeAndWait(ctx, wait)
 }
 
 // SetFailedUplinks makes these the only chassis of an external network that are drained with model.DrainUplinkDown.

@@ -77,6 +77,11 @@ func NewQuery(v model.View, resources []*model.Resource) *Query {
 	return q
 }
 
+// NewNetworkQuery returns the query for the uplinks of an ExternalNetwork.
+func NewNetworkQuery(network *model.Resource) *Query {
+	return &Query{uplinkChassis: network.Spec.(*model.ExternalNetworkSpec).Chassis}
+}
+
 // NewVPCQuery returns the query for everything that carries the traffic of a VPC, including a central router.
 func NewVPCQuery(g *model.Graph, vpc string) *Query {
 	q := NewQuery(g, g.InScope(vpc))

@@ -209,9 +209,6 @@ func (s *AttachmentSpec) validateRelations(v *Validator, r *Resource) {
 			"delete the attachment and create it in the new tier")
 		return
 	}
-	if old := v.Previous(r.ID()); old != nil {
-		v.warnAboutNewMAC(r, old.Spec.(*AttachmentSpec).MAC, s.MAC, "a running guest is disconnected until its interface has the new MAC")
-	}
 	tier := v.view.Get(r.siblingID(KindTier, s.Tier))
 	if tier != nil && len(s.SecurityGroups) > 0 {
 		validateMemberTier(v, r, tier)

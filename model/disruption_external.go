@@ -73,6 +73,7 @@ func (s *GatewaySpec) disruptions(t Transition) (found []Disruption) {
 	if before == nil || after == nil {
 		return nil
 	}
+	found = append(t.listMoves(before.Chassis(), after.Chassis()), t.listNewExternalMAC()...)
 	flushSNAT := fmt.Sprintf("so that UDP flows recover, run on the gateway chassis: %s '' %s",
 		flushCommand, formatTupleField("dst", before.Spec.Address(IPv4)))
 	for _, addr := range before.Spec.Addresses {
@@ -123,7 +124,7 @@ func (t Transition) listTiersIn(addresses *netipx.IPSet) string {
 }
 
 func (s *FloatingIPSpec) disruptions(t Transition) []Disruption {
-	return append(t.listLostTranslations(), t.listKeptSNAT()...)
+	return slices.Concat(t.listLostTranslations(), t.listKeptSNAT(), t.listNewExternalMAC())
 }
 
 // listLostTranslations returns the effect on the connections of a floating IP's old address.
@@ -210,9 +211,13 @@ func (t Transition) listKeptSNAT() []Disruption {
 		target.Resource.ID(), spec.Address)}
 }
 
-func (s *PortForwardSpec) disruptions(t Transition) []Disruption { return t.listKeptConnections() }
+func (s *PortForwardSpec) disruptions(t Transition) []Disruption {
+	return append(t.listKeptConnections(), t.listLostSNATPorts()...)
+}
 
-func (s *LoadBalancerSpec) disruptions(t Transition) []Disruption { return t.listKeptConnections() }
+func (s *LoadBalancerSpec) disruptions(t Transition) []Disruption {
+	return append(t.listKeptConnections(), t.listLostSNATPorts()...)
+}
 
 // listKeptConnections returns the connections that outlive their listener or backend.
 func (t Transition) listKeptConnections() (found []Disruption) {
@@ -220,7 +225,7 @@ func (t Transition) listKeptConnections() (found []Disruption) {
 		return nil
 	}
 	before := ServiceOf(t.Before, t.Old)
-	if len(before.Backends) == 0 || t.losesGateway(before.Gateway) || t.After.Get(VPCID(t.Old.Scope())) == nil {
+	if len(before.EnabledBackends()) == 0 || t.losesGateway(before.Gateway) || t.After.Get(VPCID(t.Old.Scope())) == nil {
 		return nil
 	}
 	after := &Service{}
@@ -248,7 +253,7 @@ func (t Transition) listKeptByProtocol(before, after *Service, protocol Protocol
 		}
 	}
 	var backends []string
-	for _, old := range before.Backends {
+	for _, old := range before.EnabledBackends() {
 		if keepsListener && !slices.ContainsFunc(after.Backends, func(b Backend) bool { return b.Address == old.Address }) {
 			backends = append(backends, old.Address.String())
 		}
@@ -283,10 +288,19 @@ func formatOneOrPlaceholder(values []string, placeholder string) string {
 	return placeholder
 }
 
-// disruptions reports the start of a migration. OVN runs health checks and distributed NAT only on
-// spec.chassis, also after the guest has left it.
 func (s *AttachmentSpec) disruptions(t Transition) []Disruption {
-	if t.Old == nil || t.New == nil || s.MigratingTo == "" || t.Old.Spec.(*AttachmentSpec).MigratingTo == s.MigratingTo {
+	if t.Old == nil || t.New == nil {
+		return nil
+	}
+	old := t.Old.Spec.(*AttachmentSpec)
+	found := t.listNewMAC(old.MAC, s.MAC, "a running guest is disconnected until its interface has the new MAC")
+	return append(found, t.listMigrationOutage(old, s)...)
+}
+
+// listMigrationOutage reports the start of a migration. OVN runs health checks and distributed NAT only on
+// spec.chassis, also after the guest has left it.
+func (t Transition) listMigrationOutage(old, s *AttachmentSpec) []Disruption {
+	if s.MigratingTo == "" || old.MigratingTo == s.MigratingTo {
 		return nil
 	}
 	var cutOff []string

@@ -6,6 +6,8 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
 // OrderFor returns the chassis that can host a gateway of the network, in order of preference. The result
@@ -89,32 +91,22 @@ func (s *ExternalNetworkSpec) assignGenerations(r *Resource, before View) map[st
 	return joined
 }
 
-// DescribeMove returns the warning that a gateway prefers another chassis after a change, without its subject.
-func DescribeMove(from, to string) string {
-	return fmt.Sprintf("moves from chassis %q to %q, which breaks its SNAT connections and can break those of its services", from, to)
+const moveFormat = "moves from chassis %q to %q, which breaks its SNAT connections and can break those of its services"
+
+// MoveWarning returns the warning that a drain makes a gateway prefer another chassis.
+func MoveWarning(gateway *Resource, from, to string) diag.Diagnostic {
+	return gateway.FieldWarning("", fmt.Sprintf(moveFormat, from, to), noFix).WithCode(diag.CodeDisruption)
 }
 
-// warnAboutMove warns if a change of its chassis interrupts an existing gateway.
-func (g gatewayValidator) warnAboutMove() {
-	gateway := g.v.Previous(g.Gateway.ID())
-	network := g.v.Previous(g.network.ID())
-	if gateway == nil || network == nil {
-		return
-	}
-	cause := fieldRef{g.Gateway, "spec.chassis"}
-	subject := "the gateway"
-	if slices.Equal(gateway.Spec.(*GatewaySpec).Chassis, g.Spec.Chassis) {
-		cause = fieldRef{g.network, "spec.chassis"}
-		subject = g.Gateway.ID().String()
-	}
+// listMoves returns the effect of a change of its chassis on an existing gateway.
+func (t Transition) listMoves(before, after []string) []Disruption {
 	const fix = "make the change when an interruption is acceptable"
-	before := NetworkChassisOf(network).OrderFor(gateway)
-	after := g.Chassis()
 	switch {
 	case before[0] != after[0]:
-		g.v.warn(cause, subject+" "+DescribeMove(before[0], after[0]), fix)
+		return []Disruption{t.warn("spec.chassis", fix, moveFormat, before[0], after[0])}
 	case len(before) == 1 && len(after) > 1:
 		// In a group of several chassis, ovn-controller releases the gateway while it has no BFD session.
-		g.v.warn(cause, "a gateway that gets its first standby chassis can pause for about 2 seconds", fix)
+		return []Disruption{t.warn("spec.chassis", fix, "a gateway that gets its first standby chassis can pause for about 2 seconds")}
 	}
+	return nil
 }

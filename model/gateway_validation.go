@@ -53,7 +53,6 @@ func (s *GatewaySpec) validateRelations(v *Validator, r *Resource) {
 	g.checkLegacyMAC()
 	validateExternalMAC(v, r, g.network)
 	g.checkChassis()
-	g.warnAboutMove()
 	g.checkNetworkOverlaps()
 	g.checkRoutesLeaveVPC()
 	g.checkRoutes()

@@ -37,12 +37,17 @@ func (a *Allocator) pickMAC(r *Resource, within ID, preferred MAC, spare ipam.Sp
 	return mac
 }
 
-// warnAboutNewMAC warns if a resource replaces its MAC. Either MAC may be empty.
-func (v *Validator) warnAboutNewMAC(r *Resource, previous, mac MAC, consequence string) {
-	if previous != "" && mac != "" && mac != previous {
-		v.warn(fieldRef{r, "spec.mac"}, fmt.Sprintf("changes from %s to %s: %s", previous, mac, consequence),
-			"omit the field to keep the MAC")
+// listNewMAC returns the effect of replacing a resource's MAC. Either MAC may be empty.
+func (t Transition) listNewMAC(previous, mac MAC, consequence string) []Disruption {
+	if previous == "" || mac == "" || mac == previous {
+		return nil
 	}
+	return []Disruption{t.warn("spec.mac", "omit the field to keep the MAC", "changes from %s to %s: %s", previous, mac, consequence)}
+}
+
+func (t Transition) listNewExternalMAC() []Disruption {
+	return t.listNewMAC(ExternalMACOf(t.Old), ExternalMACOf(t.New),
+		"hosts on the external network may use the old MAC until their neighbor entries expire")
 }
 
 // externalPort is the presence of a gateway or a distributed floating IP on an external network.
@@ -140,7 +145,6 @@ func validateExternalMAC(v *Validator, r, network *Resource) {
 	if !isInput(r) || port.mac == "" || port.mac == previous {
 		return
 	}
-	v.warnAboutNewMAC(r, previous, port.mac, "hosts on the external network may use the old MAC until their neighbor entries expire")
 	if !port.mayBeImpliedByOthers(network.Spec.(*ExternalNetworkSpec)) {
 		return
 	}

@@ -98,7 +98,6 @@ func (v *Validator) checkSNATPorts(gateway *Resource) {
 	}
 	services := listSNATServices(v.view, gateway)
 	if countPorts([]PortRange{SNATPorts(v.view, gateway)}) >= MinSNATPorts {
-		v.warnAboutSNATConnections(gateway, services)
 		return
 	}
 	cause := fieldRef{gateway, "spec.snat"}
@@ -112,28 +111,30 @@ func (v *Validator) checkSNATPorts(gateway *Resource) {
 		"use ports that are closer together, or move a service to a floating IP")
 }
 
-// warnAboutSNATConnections warns about the ports that pass from SNAT to a service. Connections with
+// listLostSNATPorts returns the effect of ports that pass from SNAT to a service. Connections with
 // other ports survive a change of the range, because connection tracking keeps their translation.
-func (v *Validator) warnAboutSNATConnections(gateway *Resource, services []*Resource) {
-	stored := v.Previous(gateway.ID())
-	if stored == nil || v.Stored == nil {
-		return
+func (t Transition) listLostSNATPorts() []Disruption {
+	if t.New == nil {
+		return nil
 	}
-	previous := stored.Spec.(*GatewaySpec)
-	address := gateway.Spec.(*GatewaySpec).Address(IPv4)
-	if !previous.usesSNAT() || previous.Address(IPv4) != address {
-		return
+	spec := t.New.Spec.(serviceSpec)
+	public := spec.publicAddress()
+	id := t.New.siblingID(KindGateway, public.gateway)
+	isSNATAddress := func(gateway *Resource) bool {
+		return gateway != nil && gateway.Spec.(*GatewaySpec).usesSNAT() && gateway.Spec.(*GatewaySpec).Address(IPv4) == public.address
 	}
-	before := SNATPorts(v.Stored, stored)
-	for _, r := range services {
-		ports := r.Spec.(serviceSpec).listPorts()
-		if i := slices.IndexFunc(ports, func(p servicePorts) bool { return p.overlaps(before) }); i >= 0 {
-			v.warn(fieldRef{r, ports[i].field},
-				fmt.Sprintf("the SNAT ports of %s change from %s to %s: outgoing connections that use a port of this service break",
-					gateway.ID(), before, SNATPorts(v.view, gateway)),
-				"reconnect those clients, or move the service to a floating IP")
+	if !isSNATAddress(t.Before.Get(id)) || !isSNATAddress(t.After.Get(id)) {
+		return nil
+	}
+	before := SNATPorts(t.Before, t.Before.Get(id))
+	for _, ports := range spec.listPorts() {
+		if ports.overlaps(before) {
+			return []Disruption{t.warn(ports.field, "reconnect those clients, or move the service to a floating IP",
+				"the SNAT ports of %s change from %s to %s: outgoing connections that use a port of this service break",
+				id, before, SNATPorts(t.After, t.After.Get(id)))}
 		}
 	}
+	return nil
 }
 
 func (r PortRange) overlaps(other PortRange) bool {

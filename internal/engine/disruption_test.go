@@ -51,6 +51,9 @@ func TestApplyWarnsAboutDisruptions(t *testing.T) {
 		stored, change string
 		want           []string
 	}{
+		"SNAT port for a service": {"", document("PortForward shop/p", "ports: [40000], attachment: a"),
+			[]string{"spec.ports: the SNAT ports of Gateway shop/g change from 32768-65535 to 1024-39999"}},
+		"new MAC of a guest":   {"", firstGuest(`mac: "02:00:00:00:00:01"`), []string{"spec.mac: .*a running guest is disconnected"}},
 		"new held address":     {"", floatingIP("f"), nil},
 		"new guest's address":  {"", attachment("c", "app") + floatingIP("f", "attachment: c"), nil},
 		"guest without SNAT":   {gatewayWith("snat: false"), assigned, nil},

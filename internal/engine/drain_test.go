@@ -345,14 +345,13 @@ func TestGatewaysKeepTheirChassis(t *testing.T) {
 
 func TestPlanNamesTheGatewaysThatMove(t *testing.T) {
 	f := newFixture(t, shop+publicOn("a, b, c")+gateway("g", "chassis: [b, a]")+manyGateways(0, 9))
-	warnings := f.plan(publicOn("a, b")).Diagnostics.String()
-	require.Contains(t, warnings, "moves")
+	warnings := f.plan(publicOn("a, b")).Diagnostics.FilterByCode(diag.CodeDisruption).String()
+	require.Contains(t, warnings, `moves from chassis "c"`)
 	for gateway, order := range f.chassisOrders() {
-		warning := fmt.Sprintf(`spec.chassis: Gateway %s moves from chassis %q to %q, which breaks`, gateway, order[0], order[1])
-		require.Equal(t, order[0] == "c", strings.Contains(warnings, warning), gateway)
+		require.Equal(t, order[0] == "c", strings.Contains(warnings, "Gateway "+gateway), gateway)
 	}
 	require.Contains(t, f.plan(gateway("g", "chassis: [c, b]")).Diagnostics.String(),
-		`Gateway shop/g: spec.chassis: the gateway moves from chassis "b" to "c"`)
+		`Gateway shop/g: spec.chassis: moves from chassis "b" to "c"`)
 	require.Empty(t, f.plan(gateway("g", "chassis: [b, c]")).Diagnostics)
 
 	f.apply(gateway("g", "chassis: [b]"))

@@ -40,8 +40,13 @@ type ChassisConfig map[string]string
 
 // BridgeMappings returns the bridge of each physical network. The result is never nil.
 func (c ChassisConfig) BridgeMappings() map[string]string {
+	return ParseBridgeMappings(c["ovn-bridge-mappings"])
+}
+
+// ParseBridgeMappings parses a list such as "physnet1:br-ex,physnet2:br-office". The result is never nil.
+func ParseBridgeMappings(list string) map[string]string {
 	bridges := map[string]string{}
-	for mapping := range strings.SplitSeq(c["ovn-bridge-mappings"], ",") {
+	for mapping := range strings.SplitSeq(list, ",") {
 		if network, bridge, _ := strings.Cut(mapping, ":"); bridge != "" {
 			bridges[network] = bridge
 		}

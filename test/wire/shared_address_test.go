@@ -58,8 +58,8 @@ func connectFromPorts(t *testing.T, g *guest, to string, ports ...uint16) (conns
 	return conns
 }
 
-// forwardsYAML returns the port forwards NAME-tcp and NAME-udp to the echo services of an attachment.
-func forwardsYAML(name, address string, port int, attachment string) (yaml string) {
+// sharedForwardsYAML returns the port forwards NAME-tcp and NAME-udp to the echo services of an attachment.
+func sharedForwardsYAML(name, address string, port int, attachment string) (yaml string) {
 	for _, protocol := range []string{"tcp", "udp"} {
 		yaml += resourceYAML("PortForward", fmt.Sprintf("%s-%s, vpc: shop", name, protocol),
 			fmt.Sprintf("%s, protocol: %s, ports: [%d], targetPorts: [80], attachment: %s", address, protocol, port, attachment))
@@ -67,8 +67,8 @@ func forwardsYAML(name, address string, port int, attachment string) (yaml strin
 	return yaml
 }
 
-// balancerYAML returns a public load balancer for the echo services of an attachment.
-func balancerYAML(name, fields string, port int, attachment string) string {
+// sharedBalancerYAML returns a public load balancer for the echo services of an attachment.
+func sharedBalancerYAML(name, fields string, port int, attachment string) string {
 	return resourceYAML("LoadBalancer", name+", vpc: shop", fmt.Sprintf(`scheme: public, %[1]s, backends: [%[3]s],
 		listeners: [{protocol: tcp, port: %[2]d, targetPort: 80}, {protocol: udp, port: %[2]d, targetPort: 80}]`, fields, port, attachment))
 }
@@ -79,7 +79,7 @@ func (w *externalLab) testSharedGatewayAddress(t *testing.T) {
 	waitForEcho(t, w.db1.Guest, "tcp", remote)
 	conns := connectFromPorts(t, w.db1, remote, 33000, 60000, 65000) // in and above the next range
 
-	w.apply(t, balancerYAML("shared", address+", healthCheck: {interval: 1}", 443, "app-2")+forwardsYAML("high", address, 51820, "app-1"))
+	w.apply(t, sharedBalancerYAML("shared", address+", healthCheck: {interval: 1}", 443, "app-2")+sharedForwardsYAML("high", address, 51820, "app-1"))
 	require.Equal(t, "2223-51819", w.readStatus(t, model.KindGateway, "internet").(*model.GatewayStatus).SNATPorts.String())
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
 		status := w.readStatus(t, model.KindLoadBalancer, "shared").(*model.LoadBalancerStatus)
@@ -124,8 +124,8 @@ func (w *externalLab) testSharedAddresses(t *testing.T) {
 		"address: 198.51.100.60":  netip.MustParseAddr("198.51.100.60"),
 		`address: "2001:db8::10"`: netip.MustParseAddr("2001:db8::10"), // the gateway's
 	} {
-		w.apply(t, balancerYAML("first", field, 443, "app-2")+balancerYAML("second", field, 8443, "app-2")+
-			forwardsYAML("third", field, 51820, "app-1"))
+		w.apply(t, sharedBalancerYAML("first", field, 443, "app-2")+sharedBalancerYAML("second", field, 8443, "app-2")+
+			sharedForwardsYAML("third", field, 51820, "app-1"))
 		for port, backend := range map[uint16]*guest{443: w.app2, 8443: w.app2, 51820: w.app1} {
 			endpoint := netip.AddrPortFrom(address, port).String()
 			neighbor := w.db1.v4

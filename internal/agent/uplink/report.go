@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
@@ -36,19 +35,13 @@ func parseHostSettings(externalIDs map[string]string, chassis string) hostSettin
 		}
 		return key
 	}
-	host := hostSettings{
+	return hostSettings{
 		chassis:    chassis,
 		southbound: externalIDs[findKey("ovn-remote")],
-		bridges:    map[string]string{},
+		bridges:    ovs.ParseBridgeMappings(externalIDs[findKey("ovn-bridge-mappings")]),
 		optionsKey: findKey(ovs.CMSOptions),
 		options:    externalIDs[findKey(ovs.CMSOptions)],
 	}
-	for mapping := range strings.SplitSeq(externalIDs[findKey("ovn-bridge-mappings")], ",") {
-		if physicalNetwork, bridge, ok := strings.Cut(mapping, ":"); ok {
-			host.bridges[physicalNetwork] = bridge
-		}
-	}
-	return host
 }
 
 func (c *Checker) readHost(ctx context.Context) (hostSettings, error) {

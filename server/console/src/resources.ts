@@ -85,7 +85,8 @@ export function healthOf(r: Resource): Health | undefined {
       };
     }
     case "FloatingIP":
-      return r.status.reason ? { tone: "bad", label: "uplink down", reason: r.status.reason } : undefined;
+      if (r.status.reason) return { tone: "bad", label: "uplink down", reason: r.status.reason };
+      return r.status.holder ? { tone: "good", label: `on ${r.status.holder}` } : undefined;
     case "LoadBalancer": {
       const { backends } = r.status;
       const failed = backends.filter((b) => b.health === "unhealthy" || b.losesConnections);
@@ -94,8 +95,6 @@ export function healthOf(r: Resource): Health | undefined {
       const healthy = backends.filter((b) => b.health === "healthy").length;
       return healthy ? { tone: "good", label: `${healthy} healthy` } : undefined;
     }
-    case "FloatingIP":
-      return r.status.holder ? { tone: "good", label: `on ${r.status.holder}` } : undefined;
     case "Peering":
       return { tone: r.status.state === "active" ? "good" : "idle", label: r.status.state };
   }

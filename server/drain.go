@@ -34,7 +34,7 @@ func (s *Server) addDrainRoutes(routes *router) {
 		path: "/v1/drain", id: "drainChassis",
 		summary: "Move all gateways away from a chassis",
 		description: "Breaks the SNAT connections of the gateways that move. Fails with 422 if no external network " +
-			"names the chassis, and with 409 if it is the last usable chassis of a network.",
+			"names the chassis, and with 409 if it is the last usable or working chassis of a network.",
 	}, (*engine.Engine).Drain)
 	add(route{
 		path: "/v1/undrain", id: "undrainChassis",

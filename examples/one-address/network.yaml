@@ -11,12 +11,12 @@ spec:
 ---
 apiVersion: ovn-vpc/v1
 kind: VPC
-metadata: {name: office}
+metadata: {name: agency}
 spec: {cidrs: [10.110.0.0/16]}
 ---
 apiVersion: ovn-vpc/v1
 kind: ACL
-metadata: {name: servers, vpc: office}
+metadata: {name: servers, vpc: agency}
 spec:
   rules:
     - {number: 10, protocol: tcp, ports: [25, 443]}
@@ -24,15 +24,15 @@ spec:
 ---
 apiVersion: ovn-vpc/v1
 kind: Tier
-metadata: {name: servers, vpc: office}
+metadata: {name: servers, vpc: agency}
 spec: {cidrs: [10.110.1.0/24], acl: servers}
 ---
 apiVersion: ovn-vpc/v1
 kind: Attachment
-metadata: {name: server-1, vpc: office}
+metadata: {name: server-1, vpc: agency}
 spec: {tier: servers}
 ---
 apiVersion: ovn-vpc/v1
 kind: Attachment
-metadata: {name: server-2, vpc: office}
+metadata: {name: server-2, vpc: agency}
 spec: {tier: servers}

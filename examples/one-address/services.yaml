@@ -2,12 +2,12 @@
 # SNAT, the load balancer www and the port forward wireguard share 198.51.100.2.
 apiVersion: ovn-vpc/v1
 kind: Gateway
-metadata: {name: internet, vpc: office}
+metadata: {name: internet, vpc: agency}
 spec: {network: isp, addresses: [198.51.100.2]}
 ---
 apiVersion: ovn-vpc/v1
 kind: LoadBalancer
-metadata: {name: www, vpc: office}
+metadata: {name: www, vpc: agency}
 spec:
   scheme: public
   address: 198.51.100.2
@@ -18,23 +18,23 @@ spec:
 # A port forward uses the gateway's address by default.
 apiVersion: ovn-vpc/v1
 kind: PortForward
-metadata: {name: wireguard, vpc: office}
+metadata: {name: wireguard, vpc: agency}
 spec: {protocol: udp, ports: [51820], attachment: server-1}
 ---
 # A floating IP without a target holds a second address, which is allocated.
 apiVersion: ovn-vpc/v1
 kind: FloatingIP
-metadata: {name: mail, vpc: office}
+metadata: {name: mail, vpc: agency}
 spec: {}
 ---
 apiVersion: ovn-vpc/v1
 kind: PortForward
-metadata: {name: smtp, vpc: office}
+metadata: {name: smtp, vpc: agency}
 spec: {floatingIP: mail, ports: [25], attachment: server-2}
 ---
 apiVersion: ovn-vpc/v1
 kind: LoadBalancer
-metadata: {name: webmail, vpc: office}
+metadata: {name: webmail, vpc: agency}
 spec:
   scheme: public
   floatingIP: mail

@@ -2,9 +2,10 @@
 # An administrator describes the physical network once, for all VPCs.
 apiVersion: ovn-vpc/v1
 kind: ExternalNetwork
-metadata: {name: public}
+metadata: {name: dmz}
 spec:
   physicalNetwork: physnet1 # as in ovn-bridge-mappings on the chassis
-  cidrs: [203.0.113.0/24] # the upstream router has the first address
-  pools: [203.0.113.10-203.0.113.200]
+  vlan: 500
+  cidrs: [192.0.2.64/26] # the upstream router has the first address
+  pools: [192.0.2.70-192.0.2.120]
   chassis: [hv2, hv3]

@@ -19,7 +19,7 @@ spec: {cidrs: [10.160.1.0/24], acl: proxies}
 apiVersion: ovn-vpc/v1
 kind: Gateway
 metadata: {name: internet, vpc: portal}
-spec: {network: public, addresses: [203.0.113.79]}
+spec: {network: dmz, addresses: [192.0.2.79]}
 ---
 apiVersion: ovn-vpc/v1
 kind: Attachment
@@ -39,4 +39,4 @@ spec: {tier: proxies, addresses: [10.160.1.10], attachments: [proxy-1, proxy-2]}
 apiVersion: ovn-vpc/v1
 kind: FloatingIP
 metadata: {name: proxy, vpc: portal}
-spec: {address: 203.0.113.80, virtualIP: proxy}
+spec: {address: 192.0.2.80, virtualIP: proxy}

@@ -1,6 +1,7 @@
 package engine_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -46,10 +47,10 @@ func TestGatewayUsesTheSmallerMTU(t *testing.T) {
 		{network("vlan: 7, mtu: 1280"), map[string]string{port: "1280", link: "1280"}, "packets above 1280 bytes"},
 		{network("mtu: 9000"), map[string]string{port: "8900", link: "8900"}, ""},
 	} {
-		warnings := f.apply(step.text).Diagnostics
+		warnings := f.apply(step.text).Diagnostics.String()
 		require.Equal(t, step.want, f.mtuLimits(), step.text)
-		require.Contains(t, warnings.String(), step.warning)
-		require.Equal(t, step.warning == "", len(warnings) == 0, warnings)
+		require.Contains(t, warnings, step.warning)
+		require.Equal(t, step.warning != "", strings.Contains(warnings, "MTU"), warnings)
 		require.Empty(t, f.apply(step.text).Diagnostics, "an unchanged spec does not warn again")
 		f.requireConsistent()
 	}

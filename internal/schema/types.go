@@ -28,6 +28,7 @@ var enumValues = sync.OnceValue(func() map[reflect.Type][]string {
 	addEnum(m, model.SchemePublic, model.SchemeInternal)
 	addEnum(m, model.AffinityNone, model.AffinityClientIP)
 	addEnum(m, model.Healthy, model.Unhealthy, model.HealthUnknown, model.HealthUnchecked)
+	addEnum(m, model.DrainMaintenance, model.DrainUplinkDown)
 	addEnum(m, model.PeeringPending, model.PeeringActive)
 	addEnum(m, diag.LevelError, diag.LevelWarning)
 	addEnum(m, diag.CodeInUse, diag.CodeTaken, diag.CodeImmutable, diag.CodeExpectation, diag.CodeProtected, diag.CodeCorrupt,

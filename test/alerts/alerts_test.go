@@ -2,6 +2,7 @@
 package alerts_test
 
 import (
+	"log/slog"
 	"net/http/httptest"
 	"os"
 	"os/exec"
@@ -66,7 +67,13 @@ func TestRulesUseExportedMetrics(t *testing.T) {
 	runPromtool(t, string(exported), "check", "metrics")
 
 	registry, scraped := prometheus.NewRegistry(), httptest.NewRecorder()
-	_, err = agent.New(agent.Options{Registerer: registry, Now: time.Now})
+	_, err = agent.New(agent.Options{
+		Services:   []string{agent.ServicePlugs, agent.ServiceUplinks},
+		OVS:        "unix:unused",
+		Registerer: registry,
+		Log:        slog.New(slog.DiscardHandler),
+		Now:        time.Now,
+	})
 	require.NoError(t, err)
 	promhttp.HandlerFor(registry, promhttp.HandlerOpts{}).ServeHTTP(scraped, httptest.NewRequest("GET", "/metrics", nil))
 	samples := string(exported) + scraped.Body.String()

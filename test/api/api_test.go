@@ -120,6 +120,8 @@ func (f *fuzzer) coverAllOperations() {
 			switch op.OperationID {
 			case "confirm":
 				f.sendAndCheck(g, g.unconfirmedRequest(path.Base(path.Dir(request.path))))
+			case "drainChassis":
+				request.query = []string{"chassis=" + spareChassis}
 			case "replaceResource":
 				f.sendAndCheck(g, g.vpcRequest("get", "v1", ""))
 				request = g.replaceVPCRequest(op, "v1")

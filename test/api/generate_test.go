@@ -59,6 +59,9 @@ func (g *generator) randomString(name string) string {
 	return "x"
 }
 
+// spareChassis is in no sample, so it is never the last chassis of a network.
+const spareChassis = "spare"
+
 // baselineRequest applies the resources that other requests refer to. It is sent repeatedly,
 // because random requests delete many of them.
 func (g *generator) baselineRequest() *request {
@@ -69,7 +72,7 @@ func (g *generator) baselineRequest() *request {
 	}
 	// The network has a segment that no sample uses. Only one VPC has a gateway, so that the other can get one.
 	add("ExternalNetwork", map[string]any{"name": "public"},
-		map[string]any{"physicalNetwork": "baseline", "cidrs": []string{"203.0.113.0/24"}, "chassis": []string{"hv1", "hv2"}})
+		map[string]any{"physicalNetwork": "baseline", "cidrs": []string{"203.0.113.0/24"}, "chassis": []string{"hv1", "hv2", spareChassis}})
 	add("Gateway", map[string]any{"vpc": "v1", "name": "g1"}, map[string]any{"network": "public"})
 	for _, vpc := range sampleNames("VPC") {
 		add("VPC", map[string]any{"name": vpc}, map[string]any{"cidrs": []string{"10.10.0.0/16", "fd00:10::/48"}})

@@ -70,7 +70,7 @@ func (a *app) setUpDrainCommand(change drainFunc, cmd *cobra.Command) *cobra.Com
 	addWaitFlag(cmd, &wait)
 	a.addOutputFlag(cmd, outputText, outputJSON)
 	cmd.RunE = a.runWithTimeout(func(ctx context.Context, args []string) error {
-		b, err := a.openBackend(ctx, northboundOnly)
+		b, err := a.openBackend(ctx, withLazySouthbound)
 		if err != nil {
 			return err
 		}

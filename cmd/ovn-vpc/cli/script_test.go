@@ -3,10 +3,12 @@ package cli
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -106,6 +108,12 @@ func runScript(t *testing.T, file string, s *sandbox.Sandbox, vars ...string) {
 		Setup: func(env *testscript.Env) error {
 			env.Vars = append(env.Vars, vars...)
 			return nil
+		},
+		Condition: func(name string) (bool, error) {
+			if name != "server" {
+				return false, fmt.Errorf("unknown condition %q", name)
+			}
+			return slices.ContainsFunc(vars, func(v string) bool { return strings.HasPrefix(v, "OVN_VPC_SERVER=") }), nil
 		},
 	})
 }

@@ -14,7 +14,7 @@ import (
 // depends on no other resource, and is never empty.
 //
 // The gateway's own chassis are its spec.chassis, or else the first five of the default order. Drained chassis
-// come last. If all are drained, the network's better chassis stand in for them.
+// come last, and the network's better chassis stand in for them, because the remaining own ones may be dead.
 func (n NetworkChassis) OrderFor(gateway *Resource) []string {
 	all := n.orderByDefault(gateway)
 	own := gateway.Spec.(*GatewaySpec).Chassis
@@ -24,10 +24,12 @@ func (n NetworkChassis) OrderFor(gateway *Resource) []string {
 	byRank := func(a, b string) int { return cmp.Compare(n.rank(a), n.rank(b)) }
 	own = slices.SortedStableFunc(slices.Values(own), byRank)
 
-	substitutes := slices.DeleteFunc(all, func(chassis string) bool { return n.rank(chassis) >= n.rank(own[0]) })
+	worst := n.rank(own[len(own)-1])
+	substitutes := slices.DeleteFunc(all, func(chassis string) bool { return n.rank(chassis) >= worst || slices.Contains(own, chassis) })
 	slices.SortStableFunc(substitutes, byRank)
-	room := max(MaxGatewayChassis-len(own), 1) // with five drained chassis, the last must make room
-	chassis := slices.Concat(substitutes[:min(len(substitutes), room)], own)
+	room := max(MaxGatewayChassis-len(own), 1) // with five own chassis, the worst must make room
+	chassis := slices.Concat(own, substitutes[:min(len(substitutes), room)])
+	slices.SortStableFunc(chassis, byRank)
 	return chassis[:min(len(chassis), MaxGatewayChassis)]
 }
 

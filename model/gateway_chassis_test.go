@@ -30,7 +30,7 @@ func TestDrainedChassisComeLast(t *testing.T) {
 		"maintenance before a failed uplink": {network: "hv1 hv2 hv3", maintenance: "hv1", down: "hv2", want: "hv3 hv1 hv2"},
 		"both reasons":                       {network: "hv1 hv2", maintenance: "hv1 hv2", down: "hv2", want: "hv1 hv2"},
 		"all uplinks down":                   {network: "hv1 hv2 hv3", own: "hv3", down: "hv1 hv2 hv3", want: "hv3"},
-		"an own chassis remains":             {network: "hv1 hv2 hv3", own: "hv1 hv3", maintenance: "hv1", want: "hv3 hv1"},
+		"an own chassis remains":             {network: "hv1 hv2 hv3", own: "hv1 hv3", maintenance: "hv1", want: "hv3 hv2 hv1"},
 		"no own chassis remains":             {network: "hv1 hv2 hv3", own: "hv3", maintenance: "hv3", want: "hv2 hv1 hv3"},
 		"only maintenance is better":         {network: "hv1 hv2 hv3", own: "hv3", maintenance: "hv1", down: "hv2 hv3", want: "hv1 hv3"},
 		"five drained chassis": {

@@ -27,9 +27,11 @@ import (
 // Request returns the networks that it concerns, with the drains that they should have.
 type Request func(snap *store.Snapshot) ([]model.NetworkChassis, error)
 
-// StartMaintenance returns the request to drain a chassis on all networks that name it. readUplinks returns
-// the state of a network on each of its chassis.
-func StartMaintenance(chassis string, readUplinks func(network *model.Resource) []model.UplinkStatus) Request {
+// ReadHealth returns the state of the uplinks of external networks.
+type ReadHealth func(networks []model.NetworkChassis) *health.Snapshot
+
+// StartMaintenance returns the request to drain a chassis on all networks that name it.
+func StartMaintenance(chassis string, readHealth ReadHealth) Request {
 	return func(snap *store.Snapshot) (desired []model.NetworkChassis, err error) {
 		networks, err := findNetworks(snap, chassis)
 		if err != nil {
@@ -42,7 +44,7 @@ func StartMaintenance(chassis string, readUplinks func(network *model.Resource) 
 			}
 			after := network.WithDrained(model.DrainMaintenance, append(network.Drained(model.DrainMaintenance), chassis))
 			if after.HasUsableChassis() {
-				rejected = append(rejected, checkSuccessors(network, chassis, readUplinks(network.Network))...)
+				rejected = append(rejected, checkSuccessors(network, chassis, readHealth(networks).Uplinks(network.Network))...)
 			} else {
 				rejected = append(rejected, rejectLastChassis(network, chassis))
 			}
@@ -52,19 +54,27 @@ func StartMaintenance(chassis string, readUplinks func(network *model.Resource) 
 	}
 }
 
-// EndMaintenance returns the request that undoes StartMaintenance.
-func EndMaintenance(chassis string) Request {
+// EndMaintenance returns the request that undoes StartMaintenance. It also ends a drain for a failed
+// uplink that is no longer needed, which no server may be there to do.
+func EndMaintenance(chassis string, readHealth ReadHealth) Request {
 	return func(snap *store.Snapshot) (desired []model.NetworkChassis, err error) {
 		networks, err := findNetworks(snap, chassis)
 		if err != nil {
 			return nil, err
 		}
 		for _, network := range networks {
-			names := slices.DeleteFunc(network.Drained(model.DrainMaintenance), func(name string) bool { return name == chassis })
-			desired = append(desired, network.WithDrained(model.DrainMaintenance, names))
+			after := endDrain(network, chassis, model.DrainMaintenance)
+			if network.IsDrained(chassis, model.DrainUplinkDown) && readHealth(networks).IsAmongBestUplinks(network.Network, chassis) {
+				after = endDrain(after, chassis, model.DrainUplinkDown)
+			}
+			desired = append(desired, after)
 		}
 		return desired, nil
 	}
+}
+
+func endDrain(network model.NetworkChassis, chassis string, reason model.DrainReason) model.NetworkChassis {
+	return network.WithDrained(reason, slices.DeleteFunc(network.Drained(reason), func(name string) bool { return name == chassis }))
 }
 
 // findNetworks returns the networks that name a chassis, or an error if there is none.
@@ -76,25 +86,30 @@ func findNetworks(snap *store.Snapshot, chassis string) ([]model.NetworkChassis,
 	return networks, nil
 }
 
-// checkSuccessors rejects the drain of a working chassis if all chassis that could take over are known to have failed.
+// checkSuccessors rejects the drain of a working chassis if its gateways could end up on one that has failed.
 func checkSuccessors(network model.NetworkChassis, chassis string, uplinks []model.UplinkStatus) diag.Diagnostics {
-	var failures []string
-	for _, uplink := range uplinks {
-		switch {
-		case uplink.Chassis == chassis:
-			if !health.IsUsable(uplink) {
-				return nil
-			}
-		case len(uplink.Drained) > 0:
-		case health.IsUsable(uplink):
-			return nil
-		default:
-			failures = append(failures, uplink.Reason)
+	if !health.IsUsable(uplinks[slices.Index(network.Chassis, chassis)]) {
+		return nil
+	}
+	reject := func(problem, fix string) diag.Diagnostics {
+		return diag.Diagnostics{network.Network.FieldError("spec.chassis", problem, fix).WithCode(diag.CodeInUse)}
+	}
+	successors := slices.DeleteFunc(uplinks, func(u model.UplinkStatus) bool { return u.Chassis == chassis || len(u.Drained) > 0 })
+	if !slices.ContainsFunc(successors, health.IsUsable) {
+		var reasons []string
+		for _, uplink := range successors {
+			reasons = append(reasons, uplink.Reason)
+		}
+		return reject(fmt.Sprintf("cannot drain %q, the last working chassis of the network: %s", chassis, strings.Join(reasons, "; ")),
+			"repair another chassis first: see ovn-vpc doctor")
+	}
+	for _, uplink := range successors {
+		if uplink.State == model.PathDown { // OVN passes over a dead chassis, but not over a failed uplink
+			return reject(fmt.Sprintf("cannot drain %q, because gateways could move to a failed chassis: %s", chassis, uplink.Reason),
+				"repair or drain "+uplink.Chassis+" first")
 		}
 	}
-	problem := fmt.Sprintf("cannot drain %q, the last working chassis of the network: %s", chassis, strings.Join(failures, "; "))
-	rejection := network.Network.FieldError("spec.chassis", problem, "repair another chassis first: see ovn-vpc doctor")
-	return diag.Diagnostics{rejection.WithCode(diag.CodeInUse)}
+	return nil
 }
 
 func rejectLastChassis(network model.NetworkChassis, chassis string) diag.Diagnostic {
@@ -118,14 +133,27 @@ func rejectUnknownChassis(snap *store.Snapshot, chassis string) error {
 	}})
 }
 
-// FailedUplinks returns the request that exactly these chassis of a network are drained because of their uplinks.
-func FailedUplinks(network string, chassis []string) Request {
+// UplinkDecision replaces the chassis of an external network that are drained because of their uplinks.
+type UplinkDecision struct {
+	Network string
+	// Present are the sorted chassis that were drained when the decision was made.
+	Present []string
+	// Failed are the chassis to drain instead. Those that the network does not name are ignored.
+	Failed []string
+}
+
+// FailedUplinks returns the request to store a decision. It changes nothing if another one has been stored since.
+func FailedUplinks(d UplinkDecision) Request {
 	return func(snap *store.Snapshot) ([]model.NetworkChassis, error) {
-		stored := snap.Graph.Get(model.NetworkID(network))
+		stored := snap.Graph.Get(model.NetworkID(d.Network))
 		if stored == nil {
-			return nil, &api.NotFoundError{ID: model.NetworkID(network)}
+			return nil, &api.NotFoundError{ID: model.NetworkID(d.Network)}
 		}
-		return []model.NetworkChassis{model.NetworkChassisOf(stored).WithDrained(model.DrainUplinkDown, chassis)}, nil
+		network := model.NetworkChassisOf(stored)
+		if !slices.Equal(network.Drained(model.DrainUplinkDown), d.Present) {
+			return nil, nil
+		}
+		return []model.NetworkChassis{network.WithDrained(model.DrainUplinkDown, d.Failed)}, nil
 	}
 }
 

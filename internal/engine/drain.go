@@ -24,23 +24,30 @@ func (e *Engine) ListNetworkChassis(ctx context.Context) (networks []model.Netwo
 // Drain moves the gateways of all external networks away from a chassis, for maintenance. It returns an *api.InvalidError
 // if no network names the chassis, or if it is the last usable or working chassis of one. It bypasses the Authorizer.
 func (e *Engine) Drain(ctx context.Context, chassis string, wait api.Wait) (*api.Result, error) {
-	readUplinks := func(network *model.Resource) []model.UplinkStatus {
-		return e.ReadOptionalHealth(ctx, health.NewNetworkQuery(network)).Uplinks(network)
+	return e.drainOperation(drain.StartMaintenance(chassis, e.readUplinksOnce(ctx))).executeAndWait(ctx, wait)
+}
+
+// readUplinksOnce keeps the first result, so that an unreachable southbound database delays an operation only once.
+func (e *Engine) readUplinksOnce(ctx context.Context) drain.ReadHealth {
+	var observed *health.Snapshot
+	return func(networks []model.NetworkChassis) *health.Snapshot {
+		if observed == nil {
+			observed = e.ReadOptionalHealth(ctx, health.NewUplinkQuery(networks))
+		}
+		return observed
 	}
-	return e.drainOperation(drain.StartMaintenance(chassis, readUplinks)).executeAndWait(ctx, wait)
 }
 
 // Undrain undoes Drain. The chassis stays drained on the networks on which its uplink is down.
 func (e *Engine) Undrain(ctx context.Context, chassis string, wait api.Wait) (*api.Result, error) {
-	return e.drainOperation(drain.EndMaintenance(chassis)).executeAndWait(ctx, wait)
+	return e.drainOperation(drain.EndMaintenance(chassis, e.readUplinksOnce(ctx))).executeAndWait(ctx, wait)
 }
 
-// SetFailedUplinks makes these the only chassis of an external network that are drained with model.DrainUplinkDown.
-// It ignores chassis that the network does not name, and adds its write to the audit trail. If nothing changes,
+// SetFailedUplinks stores a decision about failed uplinks, and adds its write to the audit trail. If nothing changes,
 // it writes nothing and reads no VPC. The result is never nil, and has a warning for each gateway that moves or is skipped.
 // The error is an *api.NotFoundError if the network has no readable record.
-func (e *Engine) SetFailedUplinks(ctx context.Context, network string, chassis []string) (*api.Result, error) {
-	op := e.drainOperation(drain.FailedUplinks(network, chassis))
+func (e *Engine) SetFailedUplinks(ctx context.Context, decision drain.UplinkDecision) (*api.Result, error) {
+	op := e.drainOperation(drain.FailedUplinks(decision))
 	op.isUrgent = true // traffic is being lost
 	result, err := op.executeAndWait(ctx, api.WaitNone)
 	e.logAutomaticWrite("uplink", model.SharedScope, result, err)

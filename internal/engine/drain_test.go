@@ -12,6 +12,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
+	"github.com/ovn-vpc/ovn-vpc/internal/drain"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
@@ -48,7 +49,15 @@ func undraining(chassis string) action {
 }
 
 func failingUplinks(chassis ...string) action {
-	return func(f *fixture) error { return errorOf(f.SetFailedUplinks(f.ctx, "public", chassis)) }
+	return func(f *fixture) error {
+		networks, err := f.ListNetworkChassis(f.ctx)
+		if err != nil {
+			return err
+		}
+		public := networks[slices.IndexFunc(networks, func(n model.NetworkChassis) bool { return n.Name() == "public" })]
+		decision := drain.UplinkDecision{Network: "public", Present: public.Drained(model.DrainUplinkDown), Failed: chassis}
+		return errorOf(f.SetFailedUplinks(f.ctx, decision))
+	}
 }
 
 func (f *fixture) do(actions ...action) {
@@ -163,7 +172,9 @@ func TestReasonsOfADrainAreIndependent(t *testing.T) {
 
 	f.intercept()
 	f.do(failingUplinks("a", "c"))
-	require.Zero(t, f.db.sent.Load())
+	_, err := f.SetFailedUplinks(f.ctx, drain.UplinkDecision{Network: "public", Present: []string{"a"}, Failed: []string{"b"}})
+	require.NoError(t, err)
+	require.Zero(t, f.db.sent.Load(), "neither an equal nor an outdated decision is written")
 	f.do(failingUplinks())
 	f.requireOrder("shop/g", "a", "c", "b")
 	f.requireConsistent()
@@ -172,7 +183,7 @@ func TestReasonsOfADrainAreIndependent(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, networks, 1)
 	require.Equal(t, []string{"b"}, networks[0].Drained(model.DrainMaintenance))
-	requireError[*api.NotFoundError](t, errorOf(f.SetFailedUplinks(f.ctx, "none", nil)))
+	requireError[*api.NotFoundError](t, errorOf(f.SetFailedUplinks(f.ctx, drain.UplinkDecision{Network: "none"})))
 }
 
 func TestDrainKeepsAUsableChassis(t *testing.T) {

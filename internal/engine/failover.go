@@ -13,13 +13,17 @@ func (e *Engine) ReadLiveness(ctx context.Context) (*health.Liveness, error) {
 	return e.readLiveness(ctx)
 }
 
-// ListServices returns the load balancers and port forwards of all VPCs. It bypasses the Authorizer,
+// ListCheckedServices returns the load balancers of all VPCs that have a health check. It bypasses the Authorizer,
 // and reads all records unless the Cache is ready.
-func (e *Engine) ListServices(ctx context.Context) (services []*model.Service, err error) {
+func (e *Engine) ListCheckedServices(ctx context.Context) (services []*model.Service, err error) {
 	err = e.store().Read(ctx, store.Selection{All: true}, func(snap *store.Snapshot) error {
 		services = nil
 		for _, scope := range snap.Graph.Scopes() {
-			services = append(services, model.Services(snap.Graph, scope)...)
+			for _, r := range model.List(snap.Graph, scope, model.KindLoadBalancer) {
+				if r.Spec.(*model.LoadBalancerSpec).HealthCheck != nil {
+					services = append(services, model.ServiceOf(snap.Graph, r))
+				}
+			}
 		}
 		return nil
 	})

@@ -77,9 +77,13 @@ func NewQuery(v model.View, resources []*model.Resource) *Query {
 	return q
 }
 
-// NewNetworkQuery returns the query for the uplinks of an ExternalNetwork.
-func NewNetworkQuery(network *model.Resource) *Query {
-	return &Query{uplinkChassis: network.Spec.(*model.ExternalNetworkSpec).Chassis}
+// NewUplinkQuery returns the query for the uplinks of external networks.
+func NewUplinkQuery(networks []model.NetworkChassis) *Query {
+	q := &Query{}
+	for _, network := range networks {
+		q.uplinkChassis = append(q.uplinkChassis, network.Chassis...)
+	}
+	return q
 }
 
 // NewVPCQuery returns the query for everything that carries the traffic of a VPC, including a central router.

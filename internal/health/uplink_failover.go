@@ -33,6 +33,12 @@ func (s *Snapshot) HasFailedUplink(network *model.Resource) bool {
 	return slices.ContainsFunc(s.Uplinks(network), func(uplink model.UplinkStatus) bool { return uplink.State == model.PathDown })
 }
 
+// IsAmongBestUplinks reports whether it is known that no chassis has a better uplink to an ExternalNetwork than this one.
+func (s *Snapshot) IsAmongBestUplinks(network *model.Resource, chassis string) bool {
+	_, isRegistered := s.Configs[chassis]
+	return isRegistered && !slices.Contains(s.ChooseFailedUplinks(network, nil), chassis)
+}
+
 // ChooseFailedUplinks returns the sorted chassis that the gateways of an ExternalNetwork should avoid: those
 // whose uplink is worse than the best one that a gateway could use. present is the sorted result of the last
 // decision. It stays if no move would help, because every move breaks connections.

@@ -78,6 +78,15 @@ groups:
           summary: "{{ $value }} gateways on external network {{ $labels.network }} have no working path."
           description: Run ovn-vpc doctor.
 
+      # Without this alert, a failure of the southbound database would only resolve the other alerts.
+      - alert: OVNVPCGatewaysUnknown
+        expr: min by (job, network) (ovn_vpc_gateways{state="unknown"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The state of {{ $value }} gateways on external network {{ $labels.network }} is unknown."
+          description: Run ovn-vpc doctor, and check the server's connection to the southbound database.
+
       - alert: OVNVPCUplinkDown
         expr: max by (job, network, chassis) (ovn_vpc_uplink_state{state="down"}) == 1
         for: 2m

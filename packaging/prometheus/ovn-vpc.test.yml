@@ -284,6 +284,14 @@ tests:
             exp_annotations:
               summary: 3 gateways on external network public have no working path.
               description: Run ovn-vpc doctor.
+      - {alertname: OVNVPCGatewaysUnknown, eval_time: 14m}
+      - alertname: OVNVPCGatewaysUnknown
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {job: ovn-vpc-server, network: public, severity: warning}
+            exp_annotations:
+              summary: The state of 5 gateways on external network public is unknown.
+              description: Run ovn-vpc doctor, and check the server's connection to the southbound database.
 
   # No agent runs on hv1.
   - interval: 1m

@@ -232,7 +232,7 @@ func (w *externalLab) testGatewayConnections(t *testing.T) {
 		return w.applyUnderTraffic(t, resourceYAML("Gateway", "internet, vpc: mirror", "network: public, addresses: ["+address+"]"))
 	}
 	udp := log.start(t, w.mirrorApp.Guest, "udp", remoteServer)
-	for _, address := range []string{"203.0.113.12", "203.0.113.11"} {
+	for _, address := range []string{"203.0.113.19", "203.0.113.11"} {
 		warnings := readdress(address)
 		waitForConversations(t, lost(), udp)
 		w.runRemedies(t, warnings, w.lab.Hypervisors...)
@@ -252,7 +252,7 @@ func (w *externalLab) testGatewayConnections(t *testing.T) {
 }
 
 func (w *externalLab) testIPv6AddressChangesVPC(t *testing.T) {
-	const address = "2001:db8::61"
+	const address = "2001:db8::69"
 	balancer := func(vpc string) string {
 		return resourceYAML("LoadBalancer", "passed, vpc: "+vpc,
 			fmt.Sprintf("scheme: public, address: %q, listeners: [{protocol: udp, port: 90}], backends: [app-1]", address))

@@ -19,7 +19,7 @@ changes no spec, is not drift, and is not undone by apply or rollback.
 
 The SNAT connections of a gateway break when it moves. The command names these
 gateways. It fails with exit code 3 if no external network names the chassis, or if
-all other chassis of a network are drained or have a failed uplink.
+the gateways could end up without a working chassis.
 
 With --server, the command needs the role admin in all VPCs.`
 
@@ -32,7 +32,8 @@ const drainExample = `  # List the gateways that would move
 const undrainLong = `End the maintenance of a chassis that "ovn-vpc drain" has started.
 
 The gateways that prefer the chassis return to it, which breaks their SNAT
-connections. They do not return while the chassis has a failed uplink.
+connections. They do not return while a server has drained the chassis for its
+uplink, and another chassis has a better one.
 
 With --server, the command needs the role admin in all VPCs.`
 

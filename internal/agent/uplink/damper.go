@@ -29,7 +29,7 @@ func (d *damper) observe(check ovs.UplinkResult, now time.Time) {
 	d.noAnswer = countIf(isFailure(check), d.noAnswer)
 	d.notUp = countIf(check != ovs.UplinkUp, d.notUp)
 	d.upSince = startIf(check == ovs.UplinkUp, d.upSince, now)
-	d.carrierSince = startIf(check == ovs.UplinkUp || check == ovs.UplinkNoAnswer, d.carrierSince, now)
+	d.carrierSince = startIf(check != ovs.UplinkNoCarrier, d.carrierSince, now)
 	isStable := func(since time.Time) bool { return !since.IsZero() && now.Sub(since) >= d.recoveryTime }
 
 	switch {
@@ -44,8 +44,9 @@ func (d *damper) observe(check ovs.UplinkResult, now time.Time) {
 			d.result = ovs.UplinkNoAnswer
 		}
 	case check == ovs.UplinkUnchecked && d.notUp >= checksWithoutAnswer:
-		// "Up" needs evidence. A failure stays until there is evidence of the recovery.
-		if d.result == ovs.UplinkUp {
+		// "Up" needs evidence, and so does the end of a failure. For a loss of carrier, that needs no probe.
+		hasRegainedCarrier := d.result == ovs.UplinkNoCarrier && isStable(d.carrierSince)
+		if d.result == ovs.UplinkUp || hasRegainedCarrier {
 			d.result = ovs.UplinkUnchecked
 		}
 	}

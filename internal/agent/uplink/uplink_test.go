@@ -35,6 +35,7 @@ func TestDamperFailsQuicklyAndRecoversSlowly(t *testing.T) {
 		{"worse at once", 'a', "cc", "ac"},
 		{"better only when stable", 'c', "aaaccaaaaa", "ccccccccca"},
 		{"up needs evidence", 'u', "---u", "uu-u"},
+		{"carrier returns without probes", 'c', "c------", "ccccc--"},
 		{"recovery needs evidence", 'a', "uuu-----uuuuu", "aaaaaaaaaaaau"},
 	} {
 		d := damper{recoveryTime: 4 * time.Second, result: results[test.adopted]}

@@ -55,7 +55,7 @@ func (l *Loop) decideBackends(ctx context.Context, monitors []ovs.ServiceMonitor
 		return nil, nil
 	}
 	var err error
-	if f.Services, err = l.opts.Engine.ListServices(ctx); err != nil {
+	if f.Services, err = l.opts.Engine.ListCheckedServices(ctx); err != nil {
 		return nil, err
 	}
 	// The results of the last probe would not do: servers with older and newer ones would undo each other's writes.

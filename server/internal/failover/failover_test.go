@@ -225,6 +225,50 @@ func TestUplinksLeaveMaintenanceAlone(t *testing.T) {
 	require.Equal(t, "hv1 hv3 hv2", f.readGatewayOrder())
 }
 
+func TestPauseEndsWhenADecisionIsDue(t *testing.T) {
+	start := time.Unix(0, 0)
+	pending := pendingUplinks{}
+	require.Equal(t, maxPause, pending.limitPause(maxPause, start))
+
+	pending["public"] = pending.schedule("public", []string{"hv1"}, start)
+	later := start.Add(settleTime / 4)
+	pending["public"] = pending.schedule("public", []string{"hv1"}, later)
+	require.Equal(t, settleTime*3/4, pending.limitPause(maxPause, later))
+
+	pending["public"] = pending.schedule("public", []string{"hv1", "hv2"}, later)
+	require.Equal(t, settleTime, pending.limitPause(maxPause, later))
+}
+
+func TestSkippedGatewaysAreLogged(t *testing.T) {
+	f := newFixture(t)
+	l := f.newManualLoop("default", f.sandbox.SB())
+	f.nbctl("clear Logical_Router_Port v/gateway.out/gw ha_chassis_group -- --all destroy HA_Chassis_Group")
+	f.reportUplink("hv1", ovs.UplinkNoCarrier)
+	l.settle(t.Context())
+	require.Contains(t, l.log.String(), "Gateway v/out: is skipped, because its HA_Chassis_Group is missing")
+}
+
+func TestDrainAndUndrainConsultTheUplinks(t *testing.T) {
+	f := newFixture(t)
+	ctx := t.Context()
+	f.reportUplink("hv2", ovs.UplinkNoCarrier)
+	_, err := f.engine.Drain(ctx, "hv1", api.WaitNone)
+	require.ErrorContains(t, err, `gateways could move to a failed chassis: the uplink of chassis "hv2" is down`)
+
+	f.newManualLoop("default", f.sandbox.SB()).settle(ctx)
+	_, err = f.engine.Undrain(ctx, "hv2", api.WaitNone)
+	require.NoError(t, err)
+	require.Equal(t, "hv1 hv3 hv2", f.readGatewayOrder())
+
+	// The router ignores all probes. A server would not move gateways for an equally failed uplink.
+	for _, chassis := range []string{"hv1", "hv2", "hv3"} {
+		f.reportUplink(chassis, ovs.UplinkNoAnswer)
+	}
+	_, err = f.engine.Undrain(ctx, "hv2", api.WaitNone)
+	require.NoError(t, err)
+	require.Equal(t, "hv1 hv2 hv3", f.readGatewayOrder())
+}
+
 func (f *fixture) findMonitor(backend string) string {
 	return f.sbctl("--bare --columns=_uuid find Service_Monitor logical_port=v/%s", backend)
 }

@@ -8,14 +8,19 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/drain"
 	"github.com/ovn-vpc/ovn-vpc/internal/health"
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
 // settleTime is the time for which a decision about uplinks must hold before it is stored. If the
 // upstream router fails, the chassis report it one after another, and no gateway should move.
 const settleTime = 2 * time.Second
+
+// retryDelay separates the attempts to store a decision, for example during a leader election.
+const retryDelay = time.Second
 
 // pendingUplinks holds the decisions that differ from the stored ones, by external network.
 type pendingUplinks map[string]uplinkDecision
@@ -43,9 +48,8 @@ func (p pendingUplinks) limitPause(pause time.Duration, now time.Time) time.Dura
 
 // reactToUplinks drains the chassis whose uplinks have failed, and undrains those that work again.
 func (l *Loop) reactToUplinks(ctx context.Context, state *ovs.MirrorState) error {
-	earlier := l.pending
-	l.pending = pendingUplinks{}
 	if len(state.Configs) == 0 {
+		l.pending = nil
 		return nil
 	}
 	now := time.Now()
@@ -54,6 +58,7 @@ func (l *Loop) reactToUplinks(ctx context.Context, state *ovs.MirrorState) error
 		return err
 	}
 	readLiveness := sync.OnceValues(func() (*health.Liveness, error) { return l.opts.Engine.ReadLiveness(ctx) })
+	pending := pendingUplinks{}
 	var errs []error
 	for _, network := range networks {
 		snapshot := &health.Snapshot{Configs: state.Configs, Liveness: &health.Liveness{}}
@@ -67,17 +72,21 @@ func (l *Loop) reactToUplinks(ctx context.Context, state *ovs.MirrorState) error
 		if slices.Equal(failed, stored) {
 			continue
 		}
-		if decision := earlier.schedule(network.Name(), failed, now); now.Before(decision.due) {
-			l.pending[network.Name()] = decision
+		decision := l.pending.schedule(network.Name(), failed, now)
+		if now.Before(decision.due) {
+			pending[network.Name()] = decision
 		} else if err := l.storeFailedUplinks(ctx, snapshot, network, failed); err != nil {
+			pending[network.Name()] = uplinkDecision{failed: failed, due: time.Now().Add(retryDelay)}
 			errs = append(errs, fmt.Errorf("external network %q: %w", network.Name(), err))
 		}
 	}
+	l.pending = pending
 	return errors.Join(errs...)
 }
 
 func (l *Loop) storeFailedUplinks(ctx context.Context, snapshot *health.Snapshot, network model.NetworkChassis, failed []string) error {
-	result, err := l.opts.Engine.SetFailedUplinks(ctx, network.Name(), failed)
+	decision := drain.UplinkDecision{Network: network.Name(), Present: network.Drained(model.DrainUplinkDown), Failed: failed}
+	result, err := l.opts.Engine.SetFailedUplinks(ctx, decision)
 	if err != nil {
 		return err
 	}
@@ -85,6 +94,11 @@ func (l *Loop) storeFailedUplinks(ctx context.Context, snapshot *health.Snapshot
 		return nil // another server was faster
 	}
 	log := l.opts.Log.With("network", network.Name())
+	for _, warning := range result.Diagnostics {
+		if warning.Code != diag.CodeDisruption { // the audit trail has the gateways that move
+			log.Warn("failover needs attention", "problem", warning.String())
+		}
+	}
 	for _, chassis := range network.Chassis {
 		wasFailed := network.IsDrained(chassis, model.DrainUplinkDown)
 		isFailed := slices.Contains(failed, chassis)

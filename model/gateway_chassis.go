@@ -93,11 +93,17 @@ func (s *ExternalNetworkSpec) assignGenerations(r *Resource, before View) map[st
 	return joined
 }
 
-const moveFormat = "moves from chassis %q to %q, which breaks its SNAT connections and can break those of its services"
+// moveFormat returns the format of the warning that a gateway moves. Its arguments are the old and the new chassis.
+func moveFormat(gateway *Resource) string {
+	if gateway.Spec.(*GatewaySpec).usesSNAT() {
+		return "moves from chassis %q to %q, which breaks its SNAT connections and can break those of its services"
+	}
+	return "moves from chassis %q to %q, which briefly interrupts its traffic and can break the connections of its services"
+}
 
 // MoveWarning returns the warning that a drain makes a gateway prefer another chassis.
 func MoveWarning(gateway *Resource, from, to string) diag.Diagnostic {
-	return gateway.FieldWarning("", fmt.Sprintf(moveFormat, from, to), noFix).WithCode(diag.CodeDisruption)
+	return gateway.FieldWarning("", fmt.Sprintf(moveFormat(gateway), from, to), noFix).WithCode(diag.CodeDisruption)
 }
 
 // listMoves returns the effect of a change of its chassis on an existing gateway.
@@ -105,7 +111,7 @@ func (t Transition) listMoves(before, after []string) []Disruption {
 	const fix = "make the change when an interruption is acceptable"
 	switch {
 	case before[0] != after[0]:
-		return []Disruption{t.warn("spec.chassis", fix, moveFormat, before[0], after[0])}
+		return []Disruption{t.warn("spec.chassis", fix, moveFormat(t.Old), before[0], after[0])}
 	case len(before) == 1 && len(after) > 1:
 		// In a group of several chassis, ovn-controller releases the gateway while it has no BFD session.
 		return []Disruption{t.warn("spec.chassis", fix, "a gateway that gets its first standby chassis can pause for about 2 seconds")}

@@ -115,6 +115,8 @@ func TestDrainMovesAllGatewaysInOneTransaction(t *testing.T) {
 	require.NoError(t, err)
 	require.EqualValues(t, 1, f.db.sent.Load())
 	require.Contains(t, result.Diagnostics.String(), `Gateway lab/g: moves from chassis "a" to "c", which breaks its SNAT connections`)
+	require.Contains(t, result.Diagnostics.String(), `Gateway shop/c: moves from chassis "a" to "b", which briefly interrupts its traffic`,
+		"a private gateway has no SNAT")
 	for gateway, order := range f.chassisOrders() {
 		require.Equal(t, "a", order[len(order)-1], gateway)
 	}

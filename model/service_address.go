@@ -101,14 +101,15 @@ func validateSharedFloatingIP(v *Validator, r *Resource, spec serviceSpec) {
 		return
 	}
 	floating := fip.Spec.(*FloatingIPSpec)
-	const fix = "remove the target of the floating IP, or use another floating IP"
 	switch {
 	case floating.IsHeld():
 	case v.isChanged(fip) && !v.isChanged(r):
 		problem := fmt.Sprintf("cannot be set while %s uses the address", r.ID())
-		v.reject(fieldRef{fip, floating.targetRef(fip).Field}, diag.CodeInUse, problem, fix)
+		v.reject(fieldRef{fip, floating.targetRef(fip).Field}, diag.CodeInUse, problem,
+			"move or delete that service first, or use another floating IP")
 	default:
-		v.reject(fieldRef{r, "spec.floatingIP"}, "", fmt.Sprintf("%s has a target, which gets all its ports", fip.ID()), fix)
+		v.reject(fieldRef{r, "spec.floatingIP"}, "", fmt.Sprintf("%s has a target, which gets all its ports", fip.ID()),
+			"remove the target of the floating IP, or use another floating IP")
 	}
 	address := spec.publicAddress().address
 	if !address.IsValid() || !floating.Address.IsValid() || address == floating.Address {

@@ -46,15 +46,21 @@ func (d *doctor) withSurvey(run func(*health.Survey, *check)) func(context.Conte
 // checkUplinks reports the failures that agents have found. A missing bridge mapping has a check of its own.
 func checkUplinks(survey *health.Survey, c *check) {
 	counts := map[model.PathState]int{}
+	unmapped := 0
 	for _, network := range survey.Networks {
 		for _, uplink := range network.Uplinks {
 			counts[uplink.State]++
-			if uplink.State == model.PathDown && uplink.Cause != model.UplinkNoMapping {
+			if uplink.Cause == model.UplinkNoMapping {
+				unmapped++
+			} else if uplink.State == model.PathDown {
 				reportFailedUplink(c, network, uplink)
 			}
 		}
 	}
 	c.Summary = summarizeStates(counts)
+	if unmapped > 0 {
+		c.Summary += fmt.Sprintf("; %d without a mapping, see bridge-mappings", unmapped)
+	}
 }
 
 func reportFailedUplink(c *check, network *health.NetworkSurvey, uplink *health.UplinkSurvey) {

@@ -158,7 +158,7 @@ func (b *rollback) buildPlan(ctx context.Context, snap *store.Snapshot, r plan.R
 // since the target state. Validation would only suggest creating it, but its tier may be gone too.
 func (b *rollback) checkRuntimeRefs(snap *store.Snapshot, state *model.Graph, restored []plan.Mutation, target int) error {
 	fix := fmt.Sprintf(`apply your earlier files, or save the output of "ovn-vpc history %s --show %d", `+
-		"add the missing resource with the addresses that its guest uses, and apply that", b.vpc, target)
+		"add the missing resource with the addresses that it had, and apply that", b.vpc, target)
 	var found diag.Diagnostics
 	for _, m := range restored {
 		id, missing := m.Resource.MissingRef(state)

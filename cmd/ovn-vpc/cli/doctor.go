@@ -53,7 +53,7 @@ const doctorExample = `  # Check the installation
 func (a *app) newDoctorCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "doctor",
-		Short:   "Check the databases, ovn-northd, chassis and drift",
+		Short:   "Check the databases, ovn-northd, chassis, gateways and drift",
 		Long:    doctorLong,
 		Example: doctorExample,
 		Args:    a.requireNoArgs(),

@@ -20,7 +20,8 @@ Select the resources by name or address as in "ovn-vpc get", with -l, or with --
 
     up      All are up at the same time. They must exist already. An attachment
             is up if it is enabled and a responsive chassis has bound it, a gateway
-            if it has an active chassis, and a peering if it is active.
+            if its active chassis is alive and has no failed uplink, and a
+            peering if it is active.
     delete  The resources that matched at the start no longer exist.
     create  Each name exists, or at least one resource matches.
 

@@ -114,7 +114,7 @@ func loadBalancerColumns() []column {
 	}
 }
 
-// formatDrained returns a list of chassis with the reasons of their drains, such as "hv2,hv3 (maintenance)".
+// formatDrained returns a list of chassis with the reasons of their drains, such as "hv2,hv3(maintenance)".
 func formatDrained(chassis []string, drains []model.Drain) string {
 	var parts []string
 	for _, name := range chassis {
@@ -125,7 +125,7 @@ func formatDrained(chassis []string, drains []model.Drain) string {
 			}
 		}
 		if len(reasons) > 0 {
-			name += " (" + strings.Join(reasons, ", ") + ")"
+			name += "(" + strings.Join(reasons, ",") + ")"
 		}
 		parts = append(parts, name)
 	}

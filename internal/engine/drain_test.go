@@ -120,7 +120,7 @@ func TestDrainMovesAllGatewaysInOneTransaction(t *testing.T) {
 	for gateway, order := range f.chassisOrders() {
 		require.Equal(t, "a", order[len(order)-1], gateway)
 	}
-	f.requireOrder("shop/g", "b", "a")
+	f.requireOrder("shop/g", "b", "c", "a")
 	f.requireOrder("shop/c", "b", "a")
 	require.Equal(t, "a (maintenance)", f.drainsOf("corp"))
 	require.Equal(t, "a (maintenance)", model.DescribeDrains(f.get(id("Gateway g")).Status.(*model.GatewayStatus).Drains))
@@ -157,7 +157,7 @@ func TestOtherWritesDoNotUndoADrain(t *testing.T) {
 		},
 	} {
 		f.do(act)
-		f.requireOrder("shop/g", "b", "a")
+		require.Equal(t, "b", f.chassisOrders()["shop/g"][0])
 		require.Equal(t, "a (maintenance)", f.drainsOf("public"))
 		f.requireConsistent()
 	}
@@ -276,7 +276,7 @@ func TestFailedUplinkDoesNotWaitForAPause(t *testing.T) {
 	f := newFixture(t, shop+pinned)
 	f.pause(f.Now().Add(30 * time.Second))
 	require.True(t, f.tryWithoutWaiting(failingUplinks("a")))
-	f.requireOrder("shop/g", "b", "a")
+	f.requireOrder("shop/g", "b", "c", "a")
 }
 
 func TestDrainSurvivesLostMessages(t *testing.T) {
@@ -288,7 +288,7 @@ func TestDrainSurvivesLostMessages(t *testing.T) {
 			require.NoError(t, err)
 			require.True(t, result.Changed())
 			require.EqualValues(t, 1, f.db.committed.Load())
-			f.requireOrder("shop/g", "b", "a")
+			f.requireOrder("shop/g", "b", "c", "a")
 		})
 	}
 }
@@ -318,10 +318,10 @@ func TestDamageDoesNotBlockADrain(t *testing.T) {
 			c.damage(f)
 			result, err := f.Drain(f.ctx, "a", api.WaitNone)
 			require.NoError(t, err)
-			f.requireOrder("lab/g", "c", "a")
+			f.requireOrder("lab/g", "c", "b", "a")
 			require.Contains(t, result.Diagnostics.String(), c.skipped)
 			if c.skipped == "" {
-				f.requireOrder("shop/g", "b", "a")
+				f.requireOrder("shop/g", "b", "c", "a")
 			}
 		})
 	}

@@ -6,6 +6,7 @@ ignore node_modules
 
 require (
 	github.com/cenkalti/rpc2 v1.0.4
+	github.com/coreos/go-systemd/v22 v22.8.0
 	github.com/creack/pty v1.1.24
 	github.com/danielgtaylor/huma/v2 v2.37.2
 	github.com/google/uuid v1.6.0

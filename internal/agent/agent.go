@@ -3,7 +3,8 @@
 // that, it runs the checks of package uplink.
 //
 // The agent has no state files. It labels everything it creates, using external_ids in Open vSwitch
-// and link aliases in the kernel, and finds its interfaces by those labels after a restart.
+// and link aliases in the kernel, and finds its interfaces by those labels after a restart. After a
+// reboot, it restores them from the Open vSwitch database.
 // Stopping the agent leaves the interfaces of attachments in place.
 package agent
 
@@ -15,6 +16,7 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -29,7 +31,7 @@ const (
 	ServiceUplinks = "uplinks" // checks the uplinks to external networks
 )
 
-// Options configures an Agent. Registerer, Log and Now are required.
+// Options configures an Agent. Ready, Registerer, Log and Now are required.
 type Options struct {
 	// Services lists the services to run.
 	Services []string
@@ -60,6 +62,8 @@ type Options struct {
 	UplinkRecoveryTime time.Duration
 	// Timeout limits each database request.
 	Timeout time.Duration
+	// Ready is called once, when the first plugs exist or the agent has stopped waiting for them.
+	Ready func()
 	// Registerer is the registry for the agent's metrics.
 	Registerer prometheus.Registerer
 	Log        *slog.Logger
@@ -96,6 +100,9 @@ type Agent struct {
 	uplinks *uplink.Checker
 
 	hostRoutingMu sync.Mutex // held while an internal plug is checked and configured
+
+	// firstTasksStarted is set after the first sync, or after the first attempt has failed.
+	firstTasksStarted atomic.Bool
 
 	// The clients reconnect automatically and are shared by consecutive sessions.
 	ovs, sb   *nbdb.Client
@@ -143,6 +150,9 @@ func New(opts Options) (*Agent, error) {
 func (a *Agent) Run(ctx context.Context) error {
 	defer a.close()
 	defer a.queue.wait()
+	var services sync.WaitGroup
+	defer services.Wait()
+	services.Go(func() { a.reportReady(ctx) })
 	a.retry(ctx, "cannot start, retrying", func(ctx context.Context) error {
 		_, _, err := a.lockChassis(ctx)
 		return err
@@ -150,12 +160,12 @@ func (a *Agent) Run(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return nil
 	}
-	var services sync.WaitGroup
 	services.Go(func() { a.uplinks.Run(ctx) })
 	if slices.Contains(a.opts.Services, ServicePlugs) {
 		services.Go(func() { a.retry(ctx, "cannot watch ports, retrying", a.runSession) })
+	} else {
+		a.firstTasksStarted.Store(true)
 	}
-	services.Wait()
 	return nil
 }
 
@@ -184,6 +194,7 @@ var errMonitorClosed = errors.New("southbound connection lost or chassis deleted
 // runSession opens a session and syncs ports on every change, until the monitor closes, a sync
 // fails or ctx is canceled.
 func (a *Agent) runSession(ctx context.Context) error {
+	defer a.firstTasksStarted.Store(true)
 	s, err := a.openSession(ctx)
 	if err != nil {
 		return err
@@ -199,6 +210,7 @@ func (a *Agent) runSession(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		a.firstTasksStarted.Store(true)
 		full = false
 		retry := time.NewTimer(next)
 		select {

@@ -152,13 +152,16 @@ func (t *task) reservedRoutes(ctx context.Context, cfg plugConfig) ([]reservatio
 // reservedEndpoints returns the tunnel addresses of all chassis and the
 // addresses of the databases, which may be behind the default route.
 func (t *task) reservedEndpoints(ctx context.Context) ([]reservation, error) {
-	tunnels, err := t.sb.ReadTunnelAddresses(ctx)
-	if err != nil {
-		return nil, err
-	}
 	var reserved []reservation
-	for _, a := range tunnels {
-		reserved = append(reserved, reserveAddress("tunnel address", a))
+	// A plug that is being restored has passed this check before, and the next sync repeats it.
+	if t.sb.Client != nil {
+		tunnels, err := t.sb.ReadTunnelAddresses(ctx)
+		if err != nil {
+			return nil, err
+		}
+		for _, a := range tunnels {
+			reserved = append(reserved, reserveAddress("tunnel address", a))
+		}
 	}
 	for _, host := range nbdb.RemoteHosts(t.opts.Southbound.Remotes, t.vs.ExternalIDs["ovn-remote"], t.opts.Northbound, t.opts.OVS) {
 		addresses, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)

@@ -18,7 +18,7 @@ import (
 type session struct {
 	*Agent
 	ovs            ovs.OpenVSwitch
-	sb             ovs.Southbound
+	sb             ovs.Southbound // has no client in the tasks of restorePlugs
 	requests       *ovs.Requests
 	kernel         kernel
 	bridge         string
@@ -29,8 +29,8 @@ type session struct {
 	orphansRemoved bool // whether removeOrphans has run
 }
 
-// openSession connects to both databases, acquires the agent lock and starts monitoring the ports
-// that request this chassis.
+// openSession connects to both databases, acquires the agent lock, restores missing plugs and starts
+// monitoring the ports that request this chassis.
 func (a *Agent) openSession(ctx context.Context) (*session, error) {
 	chassis, settings, err := a.lockChassis(ctx)
 	if err != nil {
@@ -38,6 +38,9 @@ func (a *Agent) openSession(ctx context.Context) (*session, error) {
 	}
 	s := &session{Agent: a, ovs: ovs.OpenVSwitch{Client: a.ovs}, syncRequested: make(chan struct{}, 1), startedAt: a.opts.Now()}
 	if err := s.resolveIdentity(chassis, settings); err != nil {
+		return nil, err
+	}
+	if err := s.restorePlugs(ctx); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, a.opts.Timeout)

@@ -288,7 +288,7 @@ func (t *task) waitUntilOpened(ctx context.Context, iface managedInterface) erro
 			return false, err
 		}
 		return slices.ContainsFunc(vs.Bridges[iface.bridge].Interfaces, func(i ovs.Interface) bool {
-			return i.UUID == iface.UUID && i.OFPort != 0
+			return i.UUID == iface.UUID && i.OFPort > 0 // it is negative while the device is missing, as after a reboot
 		}), nil
 	})
 	if err != nil && waitCtx.Err() == nil {

@@ -45,6 +45,8 @@ func TestAgent(t *testing.T) {
 		{"RepairsPlugsAndRemovesOrphans", f.testRepairsPlugsAndRemovesOrphans},
 		{"Migration", f.testMigration},
 		{"ReconnectsToDatabases", f.testReconnectsToDatabases},
+		{"RestoresPlugsWithoutSouthbound", f.testRestoresPlugsWithoutSouthbound},
+		{"ReadinessIsBounded", f.testReadinessIsBounded},
 		{"SurvivesChassisDeletion", f.testSurvivesChassisDeletion},
 		{"SurvivesChassisRename", f.testSurvivesChassisRename},
 		{"SecondAgentWaitsForLock", f.testSecondAgentWaitsForLock},

@@ -130,6 +130,7 @@ func (a *app) runAgent(ctx context.Context, opts agent.Options, metricsAddress s
 	opts.Northbound = a.northboundOptions(nil).Remotes
 	opts.Owner, opts.Timeout, opts.Registerer, opts.Now = a.flags.owner, a.flags.timeout, registry, time.Now
 	opts.Log = a.newServiceLogger(outputText)
+	opts.Ready = func() { notifyReady(opts.Log) }
 	service, err := agent.New(opts)
 	if err != nil {
 		return err

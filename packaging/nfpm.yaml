@@ -15,6 +15,7 @@ description: |
 contents:
   - {src: bin/dist/ovn-vpc, dst: /usr/bin/ovn-vpc}
   - {src: packaging/*.service, dst: /usr/lib/systemd/system/}
+  - {src: packaging/*.socket, dst: /usr/lib/systemd/system/}
   - {src: packaging/default/*, dst: /etc/default/, type: config|noreplace}
   - {src: bin/dist/man/*, dst: /usr/share/man/man1/}
   - {src: bin/dist/completions/ovn-vpc, dst: /usr/share/bash-completion/completions/ovn-vpc}

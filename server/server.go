@@ -146,7 +146,7 @@ func (s *Server) Run(ctx context.Context) error {
 	}
 	defer checking.Wait()
 	defer s.hub.Close()
-	return s.engine.Watch(ctx, s.hub)
+	return s.engine.Watch(ctx, newMonitorLogger(s.hub, s.log))
 }
 
 func (s *Server) recordProbe(report engine.LivenessReport) {

@@ -269,5 +269,7 @@ func (a *app) runServe(ctx context.Context, f serveFlags) error {
 	}
 	log.Info("listening", "url", apiServer.formatURL(), "address", apiServer.listener.Addr().String(),
 		"tls", tlsConfig != nil, "drift", f.drift)
+	// The databases may still be down. Waiting for them would make an outage block the boot of this host.
+	notifyReady(log)
 	return runServers(ctx, handler.Run, servers)
 }

@@ -148,6 +148,32 @@ func TestServeAuthenticatesClientsOverTLS(t *testing.T) {
 	require.NotContains(t, log.String(), token)
 }
 
+func TestServeNotifiesSystemdOnceItListens(t *testing.T) {
+	dir := t.TempDir()
+	socket, err := net.ListenPacket("unixgram", filepath.Join(dir, "n"))
+	require.NoError(t, err)
+	defer socket.Close()
+	t.Setenv("NOTIFY_SOCKET", filepath.Join(dir, "n"))
+	a := newTestApp(&bytes.Buffer{}, &bytes.Buffer{})
+	a.flags.nb, a.flags.owner = "unix:"+filepath.Join(dir, "none.sock"), "default"
+	f := serveFlags{driftInterval: defaultDriftInterval, listen: findFreeAddress(t)}
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	done := make(chan error, 1)
+	go func() { done <- a.runServe(ctx, f) }()
+
+	require.NoError(t, socket.SetReadDeadline(time.Now().Add(time.Minute)))
+	message := make([]byte, 100)
+	n, _, err := socket.ReadFrom(message)
+	require.NoError(t, err)
+	require.Equal(t, "READY=1", string(message[:n]))
+	conn, err := net.Dial("tcp", f.listen)
+	require.NoError(t, err)
+	require.NoError(t, conn.Close())
+	stop()
+	require.NoError(t, <-done)
+}
+
 func TestShutdownDrainsRequestsAndClosesListener(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()

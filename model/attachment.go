@@ -251,6 +251,8 @@ func (s *AttachmentSpec) status(_ *Resource, _ View, port OVNState) any {
 	isUnbound := port.Up != nil && port.HasBinding && port.Chassis == ""
 	if port.Unresponsive || isUnbound {
 		port.Up = new(false)
+	} else if port.HasMigrated && s.IsEnabled() {
+		port.Up = new(true)
 	}
 	return &AttachmentStatus{
 		Addresses:           s.Addresses,

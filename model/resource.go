@@ -184,6 +184,9 @@ type OVNState struct {
 	Chassis          string // the chassis that has claimed the port
 	RequestedChassis string // empty unless the requested chassis is registered
 	VirtualParent    string // the port that holds a virtual port's address
+	// HasMigrated is set if Chassis is the destination of a migration, and the source has released
+	// the port. OVN then reports the port as down, although it passes traffic.
+	HasMigrated bool
 	// Unresponsive is set if Chassis, or RequestedChassis for an unbound port, does not apply changes.
 	Unresponsive bool
 	// Unverified is set if the liveness of Chassis is unknown.

@@ -17,8 +17,9 @@ type Status struct {
 	Interface  string         `json:"interface,omitempty"`
 	Netns      string         `json:"netns,omitempty"` // the guest's network namespace
 	Type       model.PlugType `json:"type,omitempty"`
-	State      string         `json:"state"`          // plugging, plugged, unplugging, failed, unplugged
-	Since      time.Time      `json:"since,omitzero"` // time of the last state change
+	State      string         `json:"state"`               // plugging, plugged, unplugging, failed, unplugged
+	Since      time.Time      `json:"since,omitzero"`      // time of the last state change
+	NoCarrier  bool           `json:"noCarrier,omitempty"` // the interface is plugged, but no guest uses it
 	Addresses  []netip.Prefix `json:"addresses,omitempty"`
 	Lease      *Lease         `json:"lease,omitempty"`
 	Error      string         `json:"error,omitempty"`
@@ -77,6 +78,7 @@ func (iface managedInterface) status() Status {
 		Error:      ids[keyError],
 		PostCreate: parseOptionalExecution(ids[keyPostCreate]),
 	}
+	s.NoCarrier = s.State == statePlugged && iface.OFPort > 0 && !iface.LinkUp
 	if s.Type == model.PlugNetns {
 		s.Netns = iface.config.Plug.Name
 	}

@@ -183,6 +183,7 @@ func (t *task) addToBridge(ctx context.Context) (managedInterface, error) {
 		return managedInterface{}, err
 	}
 	ids[keyState], ids[keySince] = statePlugging, t.formatNow()
+	delete(ids, keyIfaceID) // see plugInterface
 	i := ovs.NewInterface{Name: name, ExternalIDs: ids}
 	if t.want.Plug.Type == model.PlugInternal {
 		i.Type, i.MAC, i.MTU = "internal", string(t.want.MAC), t.want.Net.MTU
@@ -253,6 +254,12 @@ func (t *task) plugInterface(ctx context.Context, iface managedInterface, old *p
 	}
 	if err := t.waitUntilOpened(ctx, iface); err != nil {
 		return err
+	}
+	// The iface-id makes OVN report the port as up, so it comes last. Only DHCP needs it earlier.
+	if t.want.Plug.Configure == model.PlugDHCP {
+		if err := t.setExternalIDs(ctx, iface, map[string]string{keyIfaceID: t.port}); err != nil {
+			return err
+		}
 	}
 	ids, err := t.desiredExternalIDs()
 	if err != nil {

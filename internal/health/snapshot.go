@@ -113,6 +113,7 @@ func (q *Query) ListChassis(bindings map[string]ovs.Binding) []string {
 	names := slices.Concat(q.routerChassis, q.uplinkChassis)
 	for _, binding := range bindings {
 		names = append(names, findHost(binding))
+		names = append(names, binding.AdditionalChassis...)
 	}
 	return sortNames(names)
 }

@@ -52,7 +52,13 @@ func (s *Snapshot) evaluatePort(port string) model.OVNState {
 		return model.OVNState{}
 	}
 	binding, hasBinding := s.Bindings[port]
+	// When a migrated guest has left its source, the destination remains an additional chassis until the spec changes.
+	hasMigrated := binding.Chassis == "" && len(binding.AdditionalChassis) > 0
+	if hasMigrated {
+		binding.Chassis = binding.AdditionalChassis[0]
+	}
 	state := model.OVNState{
+		HasMigrated:      hasMigrated,
 		SouthboundKnown:  true,
 		HasBinding:       hasBinding,
 		Chassis:          binding.Chassis,

@@ -44,6 +44,8 @@ func TestAgent(t *testing.T) {
 		{"PreservesUnmanagedInterfaces", f.testPreservesUnmanagedInterfaces},
 		{"RepairsPlugsAndRemovesOrphans", f.testRepairsPlugsAndRemovesOrphans},
 		{"Migration", f.testMigration},
+		{"MigratedGuestIsUp", f.testMigratedGuestIsUp},
+		{"FailedPlugIsNotUp", f.testFailedPlugIsNotUp},
 		{"ReconnectsToDatabases", f.testReconnectsToDatabases},
 		{"RestoresPlugsWithoutSouthbound", f.testRestoresPlugsWithoutSouthbound},
 		{"ReadinessIsBounded", f.testReadinessIsBounded},

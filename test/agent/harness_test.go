@@ -15,6 +15,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -201,13 +202,19 @@ func (f *fixture) unitCapabilities(t *testing.T) string {
 // startAgent starts an agent on a hypervisor, killing the previous one if there is any.
 func (f *fixture) startAgent(t *testing.T, hv int, args ...string) *process {
 	t.Helper()
+	return f.startWrappedAgent(t, hv, nil, args...)
+}
+
+// startWrappedAgent is like startAgent, but passes the agent's command line to the command wrapper.
+func (f *fixture) startWrappedAgent(t *testing.T, hv int, wrapper []string, args ...string) *process {
+	t.Helper()
 	name := f.hypervisor(hv).Name
 	if old := f.agents[name]; old != nil {
 		old.kill(t)
 	}
-	args = append([]string{"--net=/run/netns/" + filepath.Base(f.lab.Dir()) + "-" + name,
+	args = slices.Concat([]string{"--net=/run/netns/" + filepath.Base(f.lab.Dir()) + "-" + name}, wrapper, []string{
 		"setpriv", "--no-new-privs", "--bounding-set", f.unitCapabilities(t), f.binary, "agent", "-v",
-		"--ovs", f.ovsRemote(hv), "--netns-dir", f.netnsDir(hv)}, args...)
+		"--ovs", f.ovsRemote(hv), "--netns-dir", f.netnsDir(hv)}, args)
 	p := &process{cmd: exec.Command("nsenter", args...), log: &syncBuffer{}, done: make(chan struct{})}
 	p.cmd.Stdout, p.cmd.Stderr = p.log, p.log
 	require.NoError(t, p.cmd.Start())

@@ -27,7 +27,11 @@ func (f *fixture) testTapPlug(t *testing.T) {
 	f.waitUp(t, "t1", "t2")
 	mac, err := net.ParseMAC(i.ExternalIDs["attached-mac"])
 	require.NoError(t, err)
+	hasCarrier := func() bool { return !f.statusByState(t, 1, "t1")["plugged"].NoCarrier }
+	require.True(t, pollUntil(func() bool { return !hasCarrier() }), "no VM has opened the tap")
+	require.Regexp(t, `t1 .* plugged +hv1`, f.listAttachments(t))
 	machine := f.openTap(t, 1, "tap-t1")
+	require.True(t, pollUntil(hasCarrier))
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -37,6 +41,7 @@ func (f *fixture) testTapPlug(t *testing.T) {
 	require.Equal(t, 3, f.ping(t, 2, "t2", f.firstAddress(t, "t1"), 3))
 	require.NoError(t, machine.Close())
 	<-done
+	require.True(t, pollUntil(func() bool { return !hasCarrier() }), "the VM has stopped")
 	require.Contains(t, f.listLinks(t, 1), "tap-t1", "the tap must persist after it is closed")
 	f.deleteAttachments(t, "t1", "t2")
 	f.waitUnplugged(t, 1, "t1")

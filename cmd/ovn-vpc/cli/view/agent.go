@@ -18,7 +18,7 @@ func (p *Printer) PrintAgentStatus(statuses []agent.Status) {
 	rows := [][]string{{"ATTACHMENT", "INTERFACE", "NETNS", "TYPE", "STATE", "SINCE", "ADDRESSES", "LEASE", "HOOKS", "ERROR"}}
 	for _, s := range statuses {
 		rows = append(rows, []string{
-			s.Attachment, s.Interface, s.Netns, string(s.Type), s.State, formatTime(s.Since),
+			s.Attachment, s.Interface, s.Netns, string(s.Type), formatPlugState(s), formatTime(s.Since),
 			formatList(s.Addresses), formatLease(s.Lease), formatHooks(s), stripControl(s.Error),
 		})
 	}
@@ -37,6 +37,13 @@ func (p *Printer) PrintUplinkStatus(statuses []uplink.Status) {
 	}
 	p.Printf("\n")
 	p.printTable("", rows)
+}
+
+func formatPlugState(s agent.Status) string {
+	if s.NoCarrier {
+		return s.State + " (no carrier)"
+	}
+	return s.State
 }
 
 func formatLease(l *agent.Lease) string {

@@ -1,0 +1,67 @@
+package agent_test
+
+import (
+	"os/exec"
+	"regexp"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// listAttachments returns the output of "ovn-vpc get attachments".
+func (f *fixture) listAttachments(t *testing.T) string {
+	t.Helper()
+	out, err := exec.CommandContext(t.Context(), f.binary, "--nb", f.lab.NB(), "--sb", f.lab.SB(), "get", "attachments").CombinedOutput()
+	require.NoError(t, err, string(out))
+	return string(out)
+}
+
+func (f *fixture) waitListed(t *testing.T, pattern string) {
+	t.Helper()
+	var out string
+	pollUntil(func() bool {
+		out = f.listAttachments(t)
+		return regexp.MustCompile(pattern).MatchString(out)
+	})
+	require.Regexp(t, pattern, out)
+}
+
+// testMigratedGuestIsUp adds and removes the interfaces as libvirt does during a live migration.
+func (f *fixture) testMigratedGuestIsUp(t *testing.T) {
+	vsctl := func(hv int, args ...string) {
+		_, err := f.hypervisor(hv).Vsctl(t.Context(), args...)
+		require.NoError(t, err)
+		require.NoError(t, f.lab.WaitHV(t.Context()))
+	}
+	plug := []string{"add-port", "br-int", "vnet0", "--", "set", "Interface", "vnet0", "type=internal", "external_ids:iface-id=shop/vm"}
+	f.apply(t, attachmentYAML("vm", "web", "hv1", "migratingTo: hv2"))
+	f.waitListed(t, `vm .* no `)
+	vsctl(1, plug...)
+	f.waitListed(t, `vm .* migrating +hv1`)
+	vsctl(2, plug...)
+	vsctl(1, "del-port", "vnet0")
+	f.waitListed(t, `vm .* migrating +hv2`)
+	f.waitUp(t, "vm")
+	f.apply(t, attachmentYAML("vm", "web", "hv2", ""))
+	f.waitListed(t, `vm .* yes +hv2`)
+	vsctl(2, "del-port", "vnet0")
+	f.deleteAttachments(t, "vm")
+}
+
+// testFailedPlugIsNotUp lets the configuration fail after the interface has been created.
+func (f *fixture) testFailedPlugIsNotUp(t *testing.T) {
+	readOnlySysctls := []string{"unshare", "--mount", "sh", "-c", `mount -o bind,ro /proc/sys /proc/sys && exec "$@"`, "sh"}
+	f.startWrappedAgent(t, 1, readOnlySysctls)
+	f.apply(t, attachmentYAML("broken", "web", "hv1", "plug: {type: tap}"))
+	require.True(t, pollUntil(func() bool {
+		i := f.managedInterfaces(t, 1)["broken"]
+		return i.OFPort > 0 && i.ExternalIDs["ovn-vpc:error"] != ""
+	}))
+	for range 2 { // ovn-controller reports a port as up one round after it has claimed it
+		require.NoError(t, f.lab.WaitHV(t.Context()))
+	}
+	require.Regexp(t, `broken .* no `, f.listAttachments(t))
+	f.startAgent(t, 1)
+	f.waitUp(t, "broken")
+	f.deleteAttachments(t, "broken")
+}

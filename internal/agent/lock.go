@@ -3,6 +3,7 @@ package agent
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 
@@ -13,7 +14,7 @@ import (
 // agents would both run the hooks. The lock is held until close is called or the process exits. The
 // lock file is never deleted.
 func (a *Agent) acquireLock(chassis string) error {
-	path := filepath.Join(filepath.Dir(a.opts.NetnsDir), "ovn-vpc-agent-"+hashStrings(a.opts.Owner, chassis)[:12]+".lock")
+	path := lockPath(a.opts.NetnsDir, a.opts.Owner, chassis)
 	if a.lockFile != nil && a.lockFile.Name() == path {
 		return nil
 	}
@@ -36,4 +37,26 @@ func (a *Agent) acquireLock(chassis string) error {
 	}
 	a.lockFile = f
 	return err
+}
+
+func lockPath(netnsDir, owner, chassis string) string {
+	return filepath.Join(filepath.Dir(netnsDir), "ovn-vpc-agent-"+hashStrings(owner, chassis)[:12]+".lock")
+}
+
+// IsRunning reports whether an agent with these options holds its lock. An agent that starts
+// during the call may have to retry.
+func IsRunning(netnsDir, owner, chassis string) (bool, error) {
+	f, err := os.Open(lockPath(netnsDir, owner, chassis))
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	defer f.Close()
+	err = unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB)
+	if errors.Is(err, unix.EWOULDBLOCK) {
+		return true, nil
+	}
+	return false, err
 }

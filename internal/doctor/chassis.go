@@ -28,11 +28,11 @@ func (d *doctor) checkChassis(_ context.Context, c *check) {
 		case api.LivenessAlive, api.LivenessLagging:
 			alive++
 		case api.LivenessUnresponsive:
-			c.addFinding("start ovn-controller and Open vSwitch on that host, or remove a retired host with ovn-sbctl chassis-del "+chassis.Name,
+			c.addFinding("run ovn-vpc doctor --host on that host, or remove a retired host with ovn-sbctl chassis-del "+chassis.Name,
 				"chassis %q is unresponsive: %s", chassis.Name, chassis.Reason)
 		case api.LivenessUnknown:
 			if d.liveness.Northd.State == health.NorthdResponsive {
-				c.addFinding("start ovn-controller on that host, or remove a retired host with ovn-sbctl chassis-del "+chassis.Name,
+				c.addFinding("run ovn-vpc doctor --host on that host, or remove a retired host with ovn-sbctl chassis-del "+chassis.Name,
 					"chassis %q is registered, but no ovn-controller reports for it", chassis.Name)
 			}
 		}
@@ -90,7 +90,7 @@ func (d *doctor) checkRequestedChassis(c *check) {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(users)) {
-		c.addFinding("start ovn-controller on the host with that system-id, or correct the specs",
+		c.addFinding("run ovn-vpc doctor --host on the host with that system-id, or correct the specs",
 			"chassis %q is not registered, but is requested by %s", name, diag.Abbreviate(users[name]))
 	}
 }

@@ -123,7 +123,8 @@ func (d *doctor) checkDatabases(ctx context.Context, c *check) {
 	if errors.As(nbErr, new(*api.UninitializedError)) {
 		c.addFinding("run ovn-nbctl init, or start ovn-northd", "%s", nbErr)
 	} else if nbErr != nil {
-		c.addFinding("start the database, or correct --nb or $OVN_NB_DB", "cannot read the northbound database: %s", nbErr)
+		c.addFinding("start the database, or correct --nb or $OVN_NB_DB; to check a hypervisor, run ovn-vpc doctor --host there",
+			"cannot read the northbound database: %s", nbErr)
 	}
 	if e.SB != nil {
 		limited, cancel := context.WithTimeout(ctx, connectTimeout)

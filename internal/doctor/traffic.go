@@ -139,7 +139,7 @@ func reportFailedGateways(c *check, gateways []health.GatewaySurvey) {
 	fix := "repair one of the chassis, or add a working one: no standby can take over"
 	switch chassis := gateways[0].ActiveChassis; {
 	case chassis == "":
-		fix = "start ovn-controller on one of the chassis that ovn-vpc get gateways -o wide lists"
+		fix = "run ovn-vpc doctor --host on the chassis that ovn-vpc get gateways -o wide lists"
 	case hasStandby:
 		fix = "repair that chassis, or move the gateways to a standby with ovn-vpc drain " + chassis
 	}

@@ -33,6 +33,14 @@ type bindingRow struct {
 
 func (*bindingRow) Table() string { return bindingTable }
 
+type macRow struct {
+	baseRow
+	LogicalPort string   `ovsdb:"logical_port"`
+	MAC         []string `ovsdb:"mac"`
+}
+
+func (*macRow) Table() string { return bindingTable }
+
 type requestRow struct {
 	UUID        string            `ovsdb:"_uuid"`
 	LogicalPort string            `ovsdb:"logical_port"`
@@ -121,6 +129,15 @@ type vswitchRow struct {
 }
 
 func (*vswitchRow) Table() string { return vswitchTable }
+
+type sslRow struct {
+	baseRow
+	PrivateKey  string `ovsdb:"private_key"`
+	Certificate string `ovsdb:"certificate"`
+	CACert      string `ovsdb:"ca_cert"`
+}
+
+func (*sslRow) Table() string { return "SSL" }
 
 type bridgeRow struct {
 	baseRow

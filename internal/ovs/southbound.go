@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"net"
 	"net/netip"
 	"slices"
 	"strings"
@@ -171,6 +172,26 @@ func (s Southbound) readChassisOf(ctx context.Context, rows []*bindingRow) (*nbd
 		}
 	}
 	return nbdb.Read(ctx, s, queries...)
+}
+
+// ReadMACs returns the MAC addresses of at least the named logical ports. It omits ports that do not exist.
+func (s Southbound) ReadMACs(ctx context.Context, ports []string) (map[string][]net.HardwareAddr, error) {
+	state, err := nbdb.Read(ctx, s, selectByName(&macRow{}, "logical_port", ports)...)
+	if err != nil {
+		return nil, err
+	}
+	byPort := map[string][]net.HardwareAddr{}
+	for _, row := range nbdb.All[*macRow](state) {
+		var macs []net.HardwareAddr
+		for _, entry := range row.MAC { // "MAC IP...", or a keyword such as "unknown"
+			text, _, _ := strings.Cut(entry, " ")
+			if mac, err := net.ParseMAC(text); err == nil {
+				macs = append(macs, mac)
+			}
+		}
+		byPort[row.LogicalPort] = macs
+	}
+	return byPort, nil
 }
 
 // ReadProbes reports whether the health probes of logical ports succeed. It omits the probes that

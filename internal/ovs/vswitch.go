@@ -121,6 +121,21 @@ func (o OpenVSwitch) ReadSettings(ctx context.Context) (map[string]string, error
 	return root.ExternalIDs, nil
 }
 
+// TLSFiles holds the paths of PEM files.
+type TLSFiles struct {
+	PrivateKey, Certificate, CACert string
+}
+
+// ReadTLSFiles returns the files of "ovs-vsctl set-ssl", or the zero value if none are set.
+func (o OpenVSwitch) ReadTLSFiles(ctx context.Context) (TLSFiles, error) {
+	rows, err := o.Select(ctx, nbdb.Query{Model: &sslRow{}})
+	if err != nil || len(rows[0]) == 0 {
+		return TLSFiles{}, err
+	}
+	row := rows[0][0].(*sslRow)
+	return TLSFiles{PrivateKey: row.PrivateKey, Certificate: row.Certificate, CACert: row.CACert}, nil
+}
+
 // ReplaceSetting changes a global setting. An empty value stands for a missing key. It returns an
 // nbdb.ConflictError unless the setting has the old value.
 func (o OpenVSwitch) ReplaceSetting(ctx context.Context, key, old, value string) error {

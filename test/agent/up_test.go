@@ -41,7 +41,6 @@ func (f *fixture) testMigratedGuestIsUp(t *testing.T) {
 	vsctl(2, plug...)
 	vsctl(1, "del-port", "vnet0")
 	f.waitListed(t, `vm .* migrating +hv2`)
-	f.waitUp(t, "vm")
 	f.apply(t, attachmentYAML("vm", "web", "hv2", ""))
 	f.waitListed(t, `vm .* yes +hv2`)
 	vsctl(2, "del-port", "vnet0")

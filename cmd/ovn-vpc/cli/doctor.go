@@ -42,12 +42,28 @@ An offering counts as a tenant's if it limits vpcs or, with --server, if a
 credential names it. A server also warns about a credential whose offering does
 not exist, and about one with the role editor and no offering.
 
+With --host, the command checks the hypervisor on which it runs instead. It needs
+root, but not the northbound database. It uses the southbound address and the TLS
+files of ovn-controller.
+
+    bridge           ovs-vswitchd runs the integration bridge
+    tls              the key and certificate match, are valid, and name the chassis
+    chassis          ovn-controller is connected, and has registered this host
+    monitor-all      ovn-monitor-all is true
+    tunnel-mtu       the interface with the tunnel address carries the guests' MTU
+    uplinks          each mapped bridge works and has carrier
+    agent            the agent runs if it is needed, and no plug has failed
+    interfaces       each guest's interface has the MAC of its attachment
+
 The exit code is 2 if a check has failed, and otherwise 0, also with warnings.`
 
 const doctorExample = `  # Check the installation
   ovn-vpc doctor
 
-  # Check it through a server, for monitoring
+  # Check this hypervisor
+  ovn-vpc doctor --host
+
+  # Check the installation through a server, for monitoring
   ovn-vpc --server https://net.example:8443 --token-file token doctor -o json`
 
 func (a *app) newDoctorCommand() *cobra.Command {
@@ -69,13 +85,19 @@ func (a *app) newDoctorCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		a.printOutput(report, func() { a.printer.PrintDoctorReport(report) })
-		if !report.Healthy() {
-			return errCheckFailed
-		}
-		return nil
+		return a.printDoctorReport(report)
 	})
+	a.addHostCheck(cmd)
 	return cmd
+}
+
+// printDoctorReport returns errCheckFailed if the report has a problem.
+func (a *app) printDoctorReport(report *api.DoctorReport) error {
+	a.printOutput(report, func() { a.printer.PrintDoctorReport(report) })
+	if !report.Healthy() {
+		return errCheckFailed
+	}
+	return nil
 }
 
 // inspector reports the state of the OVN deployment. localInspector and *client.Client implement it.

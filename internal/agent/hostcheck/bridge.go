@@ -1,0 +1,137 @@
+package hostcheck
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"net"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/uplink"
+	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+)
+
+const readVSwitchdLog = "start ovs-vswitchd, or read /var/log/openvswitch/ovs-vswitchd.log"
+
+func datapathType(bridge ovs.Bridge) string { return cmp.Or(bridge.Datapath, "system") }
+
+func (h *host) checkIntegrationBridge(ctx context.Context, c *check) {
+	bridge, exists := h.vswitch.Bridges[h.bridge]
+	if !exists {
+		c.addFinding("ovn-controller creates the bridge: start it, or "+readControllerLog, "bridge %s does not exist", h.bridge)
+		return
+	}
+	c.Summary = fmt.Sprintf("%s, datapath type %s", h.bridge, datapathType(bridge))
+	if err := h.probeBridge(ctx, h.bridge); err != nil {
+		fix := readVSwitchdLog
+		if datapathType(bridge) == "system" {
+			fix += "; without the openvswitch kernel module, run " + setCommand("ovn-bridge-datapath-type", "netdev")
+		}
+		c.addFinding(fix, "bridge %s does not work: %s", h.bridge, err)
+	}
+}
+
+// probeBridge returns an error unless ovs-vswitchd runs a bridge. The database alone cannot show
+// that, because it keeps the last state when ovs-vswitchd stops or fails to create the datapath.
+func (h *host) probeBridge(ctx context.Context, name string) error {
+	for _, i := range h.vswitch.Bridges[name].Interfaces {
+		if i.Name == name && i.Error != "" {
+			return fmt.Errorf("ovs-vswitchd reports: %s", i.Error)
+		}
+	}
+	socket, isLocal := strings.CutPrefix(h.opts.OVS, "unix:")
+	if !isLocal {
+		return nil // the run directory is unknown
+	}
+	dialer := net.Dialer{Timeout: requestTimeout}
+	conn, err := dialer.DialContext(ctx, "unix", filepath.Join(filepath.Dir(socket), name+".mgmt"))
+	if err != nil {
+		return fmt.Errorf("ovs-vswitchd does not run it: %w", err)
+	}
+	return conn.Close()
+}
+
+func (h *host) checkUplinks(ctx context.Context, c *check) {
+	mappings := ovs.ParseBridgeMappings(h.setting("ovn-bridge-mappings"))
+	c.Summary = cmp.Or(h.setting("ovn-bridge-mappings"), "no physical network is mapped")
+	for _, network := range slices.Sorted(maps.Keys(mappings)) {
+		h.checkMappedBridge(ctx, c, network, mappings[network])
+	}
+	for _, status := range uplink.ListStatus(h.vswitch.ExternalIDs) {
+		if status.Reason != "" {
+			c.addFinding("check the bridge mapping, the NIC, the network's VLAN and the upstream router; "+
+				"after a repair, the agent waits for --uplink-recovery-time",
+				"the agent reports that the uplink to external network %q is down: %s", status.Network, status.Reason)
+		}
+	}
+}
+
+func (h *host) checkMappedBridge(ctx context.Context, c *check, network, name string) {
+	integration, hasIntegration := h.vswitch.Bridges[h.bridge]
+	setDatapath := fmt.Sprintf("set Bridge %s datapath_type=%s", name, datapathType(integration))
+	bridge, exists := h.vswitch.Bridges[name]
+	if !exists {
+		c.addFinding(fmt.Sprintf("run ovs-vsctl add-br %[1]s -- %[2]s -- add-port %[1]s NIC", name, setDatapath),
+			"bridge %s of physical network %q does not exist", name, network)
+		return
+	}
+	if hasIntegration && datapathType(bridge) != datapathType(integration) {
+		c.addFinding("run ovs-vsctl "+setDatapath,
+			"bridge %s has datapath type %s, but %s has %s", name, datapathType(bridge), h.bridge, datapathType(integration))
+		return
+	}
+	if err := h.probeBridge(ctx, name); err != nil {
+		c.addFinding(readVSwitchdLog, "bridge %s does not work: %s", name, err)
+		return
+	}
+
+	var nics []ovs.Interface
+	for _, i := range bridge.Interfaces {
+		if i.Type != "patch" && i.Type != "internal" { // these are up regardless of the uplink
+			nics = append(nics, i)
+		}
+	}
+	if len(nics) == 0 && !hasHostAddress(bridge) {
+		// A patch port to another bridge can also lead to the network.
+		c.addWarning(fmt.Sprintf("run ovs-vsctl add-port %s NIC; if this host is the upstream router, set the bridge up with that address", name),
+			"bridge %s has no NIC, and this host has no address on it", name)
+	}
+	report := c.addFinding
+	if slices.ContainsFunc(nics, func(i ovs.Interface) bool { return i.LinkUp }) {
+		report = c.addWarning // for example one member of a bond
+	}
+	for _, nic := range nics {
+		if nic.Error != "" {
+			report("create the device, or correct its name in Open vSwitch", "interface %s of bridge %s: %s", nic.Name, name, nic.Error)
+		} else if !nic.LinkUp {
+			report(fmt.Sprintf("run ip link set %s up, also at each boot, and check the cable and the switch port", nic.Name),
+				"interface %s of bridge %s has no carrier", nic.Name, name)
+		}
+	}
+}
+
+// hasHostAddress reports whether a port of the bridge is up and has an address, as when this host is the upstream router.
+func hasHostAddress(bridge ovs.Bridge) bool {
+	for _, i := range bridge.Interfaces {
+		link, err := net.InterfaceByName(i.Name)
+		if err == nil && link.Flags&net.FlagUp != 0 && slices.ContainsFunc(listAddresses(link), net.IP.IsGlobalUnicast) {
+			return true
+		}
+	}
+	return false
+}
+
+// listAddresses returns nil if the link has just been deleted.
+func listAddresses(link *net.Interface) []net.IP {
+	addresses, _ := link.Addrs()
+	var ips []net.IP
+	for _, address := range addresses {
+		if prefix, ok := address.(*net.IPNet); ok {
+			ips = append(ips, prefix.IP)
+		}
+	}
+	return ips
+}

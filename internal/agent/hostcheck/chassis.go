@@ -1,0 +1,121 @@
+package hostcheck
+
+import (
+	"context"
+	"errors"
+	"net"
+	"slices"
+	"strings"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+)
+
+const readControllerLog = "read /var/log/ovn/ovn-controller.log"
+
+// southbound holds the part of the southbound database that concerns this host.
+type southbound struct {
+	chassis  *ovs.Chassis // nil if it is not registered
+	requests []ovs.Request
+	macs     map[string][]net.HardwareAddr // of the guests' logical ports that exist
+}
+
+func (h *host) readSouthbound(ctx context.Context) (*southbound, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	client, err := nbdb.Dial(ctx, nbdb.Options{
+		Remotes: h.remotes, Database: nbdb.Southbound,
+		PrivateKey: h.tls.PrivateKey, Certificate: h.tls.Certificate, CACert: h.tls.CACert,
+	})
+	if err != nil {
+		return nil, err
+	}
+	defer client.Close()
+	db := ovs.Southbound{Client: client}
+
+	var ports []string
+	for _, guest := range h.listGuests() {
+		ports = append(ports, logicalPort(guest))
+	}
+	state := &southbound{}
+	if state.macs, err = db.ReadMACs(ctx, ports); err != nil {
+		return nil, err
+	}
+	all, err := db.ReadChassis(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if i := slices.IndexFunc(all, func(c ovs.Chassis) bool { return c.Name == h.chassis }); i >= 0 {
+		state.chassis = &all[i]
+	}
+	requests, err := db.WatchRequests(ctx, h.chassis, func() {})
+	if errors.Is(err, ovs.ErrNoChassis) {
+		return state, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer requests.Close()
+	state.requests, err = requests.List()
+	return state, err
+}
+
+func (h *host) checkChassis(c *check) {
+	for _, required := range []struct{ key, value string }{
+		{"system-id", "NAME"}, {"ovn-remote", "ssl:ADDRESS:6642"}, {"ovn-encap-type", "geneve"}, {"ovn-encap-ip", "ADDRESS"},
+	} {
+		if h.setting(required.key) == "" {
+			c.addFinding("run "+setCommand(required.key, required.value), "external_ids:%s is not set", required.key)
+		}
+	}
+	if len(c.Findings) > 0 {
+		return
+	}
+	switch {
+	case h.controllerErr != nil:
+		c.addFinding("start or restart ovn-controller; set $OVN_RUNDIR if its socket is elsewhere",
+			"ovn-controller does not answer: %s", h.controllerErr)
+	case !h.controller.isConnected:
+		c.addFinding("check ovn-remote, the TLS files and the firewall, and "+readControllerLog,
+			"ovn-controller is not connected to %s", h.setting("ovn-remote"))
+	}
+	switch {
+	case h.southboundErr != nil:
+		c.addFinding("start the database, or correct ovn-remote, the TLS files or the firewall",
+			"cannot read the southbound database: %s", h.southboundErr)
+	case h.southbound.chassis == nil:
+		c.addFinding(readControllerLog+"; if another chassis has the same ovn-encap-ip, remove it with ovn-sbctl chassis-del",
+			"chassis %q is not registered in the southbound database", h.chassis)
+	default:
+		c.Summary = h.chassis + " is registered"
+		h.compareEncaps(c)
+	}
+}
+
+// compareEncaps reports a Chassis row that ovn-controller cannot update, or that another host writes.
+func (h *host) compareEncaps(c *check) {
+	var configured, registered []string
+	for _, kind := range h.listSetting("ovn-encap-type") {
+		for _, ip := range h.listSetting("ovn-encap-ip") {
+			configured = append(configured, kind+" "+ip)
+		}
+	}
+	for _, encap := range h.southbound.chassis.Encaps {
+		registered = append(registered, encap.Type+" "+encap.IP)
+	}
+	slices.Sort(configured)
+	slices.Sort(registered)
+	if !slices.Equal(configured, registered) {
+		c.addFinding("give each host its own system-id, and "+readControllerLog,
+			"chassis %q is registered with %s, but this host has %s", h.chassis, strings.Join(registered, ", "), strings.Join(configured, ", "))
+	}
+}
+
+func (h *host) checkMonitorAll(c *check) {
+	if !strings.EqualFold(h.setting("ovn-monitor-all"), "true") {
+		c.addFinding("run "+setCommand("ovn-monitor-all", "true"),
+			"ovn-monitor-all is not true, so a new port may not be filtered from its first packet")
+		return
+	}
+	c.Summary = "ovn-monitor-all is true"
+}

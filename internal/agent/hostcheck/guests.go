@@ -1,0 +1,111 @@
+package hostcheck
+
+import (
+	"fmt"
+	"net"
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/agent"
+	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/translate"
+)
+
+const readAgentLog = "read journalctl -u ovn-vpc-agent"
+
+// isPlug reports whether the external_ids of an interface show that the agent has created it.
+func (h *host) isPlug(ids map[string]string) bool { return ids[translate.KeyOwner] == h.opts.Owner }
+
+func (h *host) checkAgent(c *check) {
+	isRunning, err := agent.IsRunning(h.opts.NetnsDir, h.opts.Owner, h.chassis)
+	if err != nil {
+		c.addFinding("run the command as root", "cannot find out whether the agent runs: %s", err)
+		return
+	}
+	for _, status := range agent.ListStatus(h.vswitch, h.opts.Owner) {
+		if status.Error != "" {
+			c.addFinding("remove the cause, or change spec.plug; the agent retries by itself", "attachment %s: %s", status.Attachment, status.Error)
+		}
+	}
+	hasPlugs := slices.ContainsFunc(h.listGuests(), func(i ovs.Interface) bool { return h.isPlug(i.ExternalIDs) })
+	missing := h.listMissingPlugs()
+	switch {
+	case isRunning:
+		c.Summary = "running"
+		if len(missing) > 0 && len(c.Findings) == 0 { // otherwise the errors explain it
+			c.addFinding(readAgentLog+", and check the agent's TLS files and --services", "the agent has not plugged %s", diag.Abbreviate(missing))
+		}
+	case hasPlugs || len(missing) > 0:
+		c.addFinding("run systemctl enable --now ovn-vpc-agent, or "+readAgentLog,
+			"the agent is not running, but attachments on this chassis have spec.plug")
+	default:
+		c.Summary = "not running, and no attachment is known to need it"
+	}
+}
+
+// listMissingPlugs returns the logical ports that ask this chassis for a plug, but have no interface.
+func (h *host) listMissingPlugs() []string {
+	if h.southbound == nil {
+		return nil
+	}
+	present := map[string]bool{}
+	for _, guest := range h.listGuests() {
+		present[logicalPort(guest)] = true
+	}
+	var missing []string
+	for _, request := range h.southbound.requests {
+		hasPlug := request.ExternalIDs[translate.KeyOwner] == h.opts.Owner && request.ExternalIDs[translate.KeySpec] != ""
+		if hasPlug && !present[request.LogicalPort] {
+			missing = append(missing, request.LogicalPort)
+		}
+	}
+	return missing
+}
+
+func (h *host) checkInterfaces(c *check) {
+	guests := h.listGuests()
+	withoutCarrier, withoutMAC := 0, 0
+	for _, guest := range guests {
+		if guest.Error != "" && !h.isPlug(guest.ExternalIDs) { // checkAgent reports plugs
+			c.addFinding("create the device, or run ovs-vsctl del-port "+guest.Name, "interface %s: %s", guest.Name, guest.Error)
+		}
+		if !guest.LinkUp {
+			withoutCarrier++
+		}
+		if guest.ExternalIDs["attached-mac"] == "" {
+			withoutMAC++
+		}
+		if h.southbound != nil {
+			h.compareWithBinding(c, guest)
+		}
+	}
+	c.Summary = fmt.Sprintf("%d on %s", len(guests), h.bridge)
+	if withoutCarrier > 0 {
+		c.Summary += fmt.Sprintf(", %d without carrier", withoutCarrier)
+	}
+	if withoutMAC > 0 {
+		c.Summary += fmt.Sprintf(", %d without attached-mac to compare", withoutMAC)
+	}
+	if h.southbound == nil && len(guests) > 0 {
+		c.skip("the southbound database is not available")
+	}
+}
+
+func (h *host) compareWithBinding(c *check, guest ovs.Interface) {
+	port := logicalPort(guest)
+	macs, exists := h.southbound.macs[port]
+	if !exists {
+		c.addFinding("create an attachment with this interfaceID, or correct or remove the interface",
+			"interface %s has iface-id %s, but OVN has no such port", guest.Name, port)
+		return
+	}
+	text := guest.ExternalIDs["attached-mac"]
+	if text == "" || len(macs) == 0 {
+		return
+	}
+	attached, _ := net.ParseMAC(text) // an invalid address matches none
+	if !slices.ContainsFunc(macs, func(mac net.HardwareAddr) bool { return slices.Equal(mac, attached) }) {
+		c.addFinding(fmt.Sprintf("give the guest the MAC %s and start it again, or set spec.mac of the attachment to %s", macs[0], text),
+			"interface %s has the MAC %s, but its port %s has %s", guest.Name, text, port, macs[0])
+	}
+}

@@ -1,0 +1,162 @@
+// Package hostcheck checks the hypervisor on which it runs, and suggests a fix for each problem.
+// It changes nothing, and does not use the northbound database.
+package hostcheck
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+)
+
+// requestTimeout limits the reads of each daemon, so that one that hangs leaves time for the others.
+const requestTimeout = 5 * time.Second
+
+// Options configures Run.
+type Options struct {
+	// OVS is the remote of the Open vSwitch database.
+	OVS string
+	// ControllerDir is the directory that has the control socket of ovn-controller.
+	ControllerDir string
+	// Southbound overrides ovn-remote, if it is not empty.
+	Southbound string
+	// TLS is used if the files of ovn-controller are unknown.
+	TLS ovs.TLSFiles
+	// Owner and NetnsDir are the agent's options.
+	Owner    string
+	NetnsDir string
+	// Now is the time at which certificates must be valid.
+	Now time.Time
+}
+
+// host holds the facts that the checks examine.
+type host struct {
+	opts    Options
+	vswitch *ovs.VSwitch
+	chassis string
+	bridge  string // the integration bridge
+	remotes string // of the southbound database
+	tls     ovs.TLSFiles
+
+	controller    *controller // nil if controllerErr is set
+	controllerErr error
+	southbound    *southbound // nil if southboundErr is set
+	southboundErr error
+}
+
+// check collects the result of one check.
+type check struct{ api.DoctorCheck }
+
+func (c *check) addFinding(fix, format string, args ...any) {
+	c.addWarning(fix, format, args...)
+	c.Status = api.CheckFailed
+}
+
+// addWarning adds a finding that does not make the host unhealthy.
+func (c *check) addWarning(fix, format string, args ...any) {
+	if c.Status != api.CheckFailed {
+		c.Status = api.CheckWarning
+	}
+	c.Findings = append(c.Findings, api.DoctorFinding{Problem: fmt.Sprintf(format, args...), Fix: fix})
+}
+
+// skip marks the check as incomplete, unless it has already found a problem.
+func (c *check) skip(reason string) {
+	c.Summary = reason
+	if c.Status == api.CheckOK {
+		c.Status = api.CheckSkipped
+	}
+}
+
+// Run runs all checks. Errors become findings.
+func Run(ctx context.Context, opts Options) *api.DoctorReport {
+	h := &host{opts: opts}
+	vswitchErr := h.readVSwitch(ctx)
+	if vswitchErr == nil {
+		h.controller, h.controllerErr = queryController(ctx, opts.ControllerDir)
+		if h.controller != nil {
+			h.tls = cmp.Or(h.tls, h.controller.tls) // the SSL table overrides ovn-controller's options
+		}
+		h.tls = cmp.Or(h.tls, opts.TLS)
+		h.southbound, h.southboundErr = h.readSouthbound(ctx)
+	}
+	run := func(name string, step func(*check)) api.DoctorCheck {
+		c := &check{api.DoctorCheck{Name: name, Status: api.CheckOK}}
+		switch {
+		case vswitchErr == nil:
+			step(c)
+		case name == "bridge":
+			c.addFinding("run the command as root on a hypervisor, start Open vSwitch, or correct --ovs",
+				"cannot read the Open vSwitch database: %s", vswitchErr)
+		default:
+			c.skip("the Open vSwitch database is not available")
+		}
+		return c.DoctorCheck
+	}
+	return &api.DoctorReport{Checks: []api.DoctorCheck{
+		run("bridge", func(c *check) { h.checkIntegrationBridge(ctx, c) }),
+		run("tls", h.checkTLS),
+		run("chassis", h.checkChassis),
+		run("monitor-all", h.checkMonitorAll),
+		run("tunnel-mtu", h.checkTunnelMTU),
+		run("uplinks", func(c *check) { h.checkUplinks(ctx, c) }),
+		run("agent", h.checkAgent),
+		run("interfaces", h.checkInterfaces),
+	}}
+}
+
+func (h *host) readVSwitch(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	client, err := nbdb.Dial(ctx, nbdb.Options{Remotes: h.opts.OVS, Database: nbdb.OpenVSwitch})
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	db := ovs.OpenVSwitch{Client: client}
+	if h.vswitch, err = db.ReadVSwitch(ctx); err != nil {
+		return err
+	}
+	h.chassis = h.vswitch.ExternalIDs["system-id"]
+	h.bridge = cmp.Or(h.setting("ovn-bridge"), "br-int")
+	h.remotes = cmp.Or(h.opts.Southbound, h.setting("ovn-remote"))
+	h.tls, err = db.ReadTLSFiles(ctx)
+	return err
+}
+
+// setting returns a setting of ovn-controller. A key with the chassis name as a suffix overrides
+// the plain key (ovn-controller(8)).
+func (h *host) setting(key string) string {
+	if value, ok := h.vswitch.ExternalIDs[key+"-"+h.chassis]; ok {
+		return value
+	}
+	return h.vswitch.ExternalIDs[key]
+}
+
+// listSetting returns the elements of a comma-separated setting.
+func (h *host) listSetting(key string) []string {
+	return strings.FieldsFunc(h.setting(key), func(r rune) bool { return r == ',' || r == ' ' })
+}
+
+// listGuests returns the interfaces of the integration bridge that name a logical port.
+func (h *host) listGuests() []ovs.Interface {
+	var guests []ovs.Interface
+	for _, i := range h.vswitch.Bridges[h.bridge].Interfaces {
+		if logicalPort(i) != "" {
+			guests = append(guests, i)
+		}
+	}
+	return guests
+}
+
+func logicalPort(i ovs.Interface) string { return i.ExternalIDs["iface-id"] }
+
+// setCommand returns the command that changes a setting of ovn-controller.
+func setCommand(key, value string) string {
+	return "ovs-vsctl set Open_vSwitch . external_ids:" + key + "=" + value
+}

@@ -1,0 +1,86 @@
+package hostcheck
+
+import (
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+)
+
+// Sizes in bytes.
+const (
+	vxlanOverhead  = 50 // on IPv4, with the guest's Ethernet header
+	geneveOverhead = 58 // likewise, with OVN's option
+	ipv6Surcharge  = 20
+	ethernetMTU    = 1500
+)
+
+func (h *host) checkTunnelMTU(c *check) {
+	addresses := h.listSetting("ovn-encap-ip")
+	if len(addresses) == 0 {
+		c.skip("ovn-encap-ip is not set")
+		return
+	}
+	links, err := net.Interfaces()
+	if err != nil {
+		c.addFinding("run the command as root", "cannot list the interfaces: %s", err)
+		return
+	}
+	guestMTU, guest := h.findLargestGuestMTU(links)
+	report := c.addFinding
+	if guestMTU == 0 {
+		guestMTU = model.DefaultMTU
+		guest = "a VPC by default"
+		report = c.addWarning
+	}
+	var summaries []string
+	for _, address := range addresses {
+		ip := net.ParseIP(address)
+		i := slices.IndexFunc(links, func(link net.Interface) bool { return slices.ContainsFunc(listAddresses(&link), ip.Equal) })
+		if i < 0 {
+			c.addFinding("restore the address, also at each boot, or run "+setCommand("ovn-encap-ip", "ADDRESS"),
+				"no interface has the tunnel address %s", address)
+			continue
+		}
+		link := links[i]
+		overhead := h.tunnelOverhead(ip)
+		limit := link.MTU - overhead
+		summaries = append(summaries, fmt.Sprintf("%s carries a guest MTU of up to %d", link.Name, limit))
+		if guestMTU > limit {
+			report(fmt.Sprintf("raise the MTU of %s and the underlay to %d, or set spec.mtu of the VPC to %d", link.Name, guestMTU+overhead, limit),
+				"%s has MTU %d and tunnels add %d bytes, but %s has MTU %d", link.Name, link.MTU, overhead, guest, guestMTU)
+		}
+	}
+	c.Summary = strings.Join(summaries, "; ")
+}
+
+func (h *host) tunnelOverhead(ip net.IP) int {
+	overhead := vxlanOverhead
+	if slices.Contains(h.listSetting("ovn-encap-type"), "geneve") { // OVN prefers Geneve
+		overhead = geneveOverhead
+	}
+	if ip.To4() == nil {
+		overhead += ipv6Surcharge
+	}
+	return overhead
+}
+
+// findLargestGuestMTU returns the largest known MTU of a guest and its logical port, or 0 if none is known.
+// The southbound database does not have the MTU of a VPC, but the agent and libvirt set it on the guest's interface.
+func (h *host) findLargestGuestMTU(links []net.Interface) (mtu int, port string) {
+	for _, guest := range h.listGuests() {
+		i := slices.IndexFunc(links, func(link net.Interface) bool { return link.Name == guest.Name })
+		if i < 0 {
+			continue
+		}
+		// Others may leave the kernel's default on the interface, while the guest gets its MTU by DHCP.
+		isKnown := links[i].MTU != ethernetMTU || h.isPlug(guest.ExternalIDs)
+		if isKnown && links[i].MTU > mtu {
+			mtu = links[i].MTU
+			port = logicalPort(guest)
+		}
+	}
+	return mtu, port
+}

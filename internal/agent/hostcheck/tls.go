@@ -1,0 +1,81 @@
+package hostcheck
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/tlsfiles"
+)
+
+// expiryWarning is how long before its expiry a certificate causes a warning.
+const expiryWarning = 30 * 24 * time.Hour
+
+func (h *host) checkTLS(c *check) {
+	if !strings.Contains(h.remotes, "ssl:") {
+		c.Summary = "the southbound connection does not use TLS"
+		return
+	}
+	files := h.tls
+	if files.PrivateKey == "" || files.Certificate == "" || files.CACert == "" {
+		if h.controller == nil {
+			c.skip("ovn-controller does not answer; name its files with -p, -c and -C")
+			return
+		}
+		c.addFinding("add --ovn-controller-ssl-key, --ovn-controller-ssl-cert and --ovn-controller-ssl-ca-cert to OVN_CTL_OPTS "+
+			"in /etc/default/ovn-host, and restart ovn-host", "ovn-controller lacks a private key, a certificate or a CA certificate")
+		return
+	}
+	pair, err := tls.LoadX509KeyPair(files.Certificate, files.PrivateKey)
+	if err != nil {
+		c.addFinding("install this host's certificate together with its own private key",
+			"cannot use %s with %s: %s", files.Certificate, files.PrivateKey, err)
+		return
+	}
+	leaf := pair.Leaf
+	expiry := leaf.NotAfter.UTC().Format(time.DateOnly)
+	c.Summary = fmt.Sprintf("%s, valid until %s", files.Certificate, expiry)
+	reissue := "issue a new certificate with ovs-pki -u req+sign " + h.chassis + " switch"
+
+	// Open vSwitch ignores the suffix that ovs-pki adds without -u (lib/stream-ssl.c).
+	if name, _, _ := strings.Cut(leaf.Subject.CommonName, " id:"); name != h.chassis {
+		c.addFinding(reissue, "%s has the common name %q, but southbound RBAC requires the chassis name %q", files.Certificate, name, h.chassis)
+	}
+	switch now := h.opts.Now; {
+	case now.After(leaf.NotAfter):
+		c.addFinding(reissue, "%s expired on %s", files.Certificate, expiry)
+		return
+	case now.Before(leaf.NotBefore):
+		c.addFinding("correct the clock of this host", "%s is not valid before %s", files.Certificate, leaf.NotBefore.UTC().Format(time.RFC3339))
+		return
+	case now.Add(expiryWarning).After(leaf.NotAfter):
+		c.addWarning(reissue, "%s expires on %s", files.Certificate, expiry)
+	}
+	if files.CACert == "none" {
+		c.addWarning("give ovn-controller the CA certificate", "the certificate of the southbound database is not verified")
+	} else if err := verifyChain(pair, files.CACert, h.opts.Now); err != nil {
+		c.addFinding("install the certificate of the CA that signs for the southbound database, or "+reissue,
+			"cannot verify %s with %s: %s", files.Certificate, files.CACert, err)
+	}
+}
+
+func verifyChain(pair tls.Certificate, caFile string, now time.Time) error {
+	roots, err := tlsfiles.ReadPool(caFile)
+	if err != nil {
+		return err
+	}
+	intermediates := x509.NewCertPool()
+	for _, der := range pair.Certificate[1:] {
+		certificate, err := x509.ParseCertificate(der)
+		if err != nil {
+			return err
+		}
+		intermediates.AddCert(certificate)
+	}
+	_, err = pair.Leaf.Verify(x509.VerifyOptions{
+		Roots: roots, Intermediates: intermediates, CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
+	})
+	return err
+}

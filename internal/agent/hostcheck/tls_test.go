@@ -1,0 +1,62 @@
+package hostcheck
+
+import (
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	_ "github.com/ovn-vpc/ovn-vpc/test/testflag"
+)
+
+func TestTLSCheckFindsFaults(t *testing.T) {
+	dir := t.TempDir()
+	for _, args := range []string{"init", "-u req+sign hv1 switch", "-u req+sign hv2 switch"} {
+		cmd := exec.CommandContext(t.Context(), "ovs-pki", strings.Fields("--batch --dir=pki --log=log "+args)...)
+		cmd.Dir = dir
+		out, err := cmd.CombinedOutput()
+		require.NoError(t, err, string(out))
+	}
+	const (
+		ca       = "pki/switchca/cacert.pem"
+		lifetime = 3650 * 24 * time.Hour // of the certificates of ovs-pki
+	)
+	for _, tc := range []struct {
+		key, cert, ca string
+		age           time.Duration
+		status        api.CheckStatus
+		problem       string
+	}{
+		{"hv1-privkey.pem", "hv1-cert.pem", ca, 0, api.CheckOK, ""},
+		{"missing.pem", "hv1-cert.pem", ca, 0, api.CheckFailed, "no such file"},
+		{"hv1-privkey.pem", "hv1-cert.pem", "missing.pem", 0, api.CheckFailed, "no such file"},
+		{"hv2-privkey.pem", "hv1-cert.pem", ca, 0, api.CheckFailed, "does not match"},
+		{"hv2-privkey.pem", "hv2-cert.pem", ca, 0, api.CheckFailed, `has the common name "hv2"`},
+		{"hv1-privkey.pem", "hv1-cert.pem", "pki/controllerca/cacert.pem", 0, api.CheckFailed, "unknown authority"},
+		{"hv1-privkey.pem", "hv1-cert.pem", ca, -time.Hour, api.CheckFailed, "is not valid before"},
+		{"hv1-privkey.pem", "hv1-cert.pem", ca, lifetime - time.Hour, api.CheckWarning, "expires on"},
+		{"hv1-privkey.pem", "hv1-cert.pem", ca, lifetime + time.Hour, api.CheckFailed, "expired on"},
+	} {
+		h := &host{opts: Options{Now: time.Now().Add(tc.age)}, chassis: "hv1", remotes: "ssl:192.0.2.1:6642", tls: ovs.TLSFiles{
+			PrivateKey: filepath.Join(dir, tc.key), Certificate: filepath.Join(dir, tc.cert), CACert: filepath.Join(dir, tc.ca),
+		}}
+		c := &check{api.DoctorCheck{Status: api.CheckOK}}
+		h.checkTLS(c)
+		require.Equal(t, tc.status, c.Status, "%+v: %+v", tc, c.Findings)
+		if tc.status != api.CheckOK {
+			require.Len(t, c.Findings, 1)
+			require.Contains(t, c.Findings[0].Problem, tc.problem)
+		}
+	}
+}
+
+func TestTLSFilesAreFoundOnTheCommandLine(t *testing.T) {
+	args := strings.Fields("ovn-controller unix:db.sock --private-key=key.pem -c cert.pem --ca-cert=ca.pem --detach -p")
+	require.Equal(t, ovs.TLSFiles{PrivateKey: "key.pem", Certificate: "cert.pem", CACert: "ca.pem"}, parseTLSOptions(args[:len(args)-1]))
+	require.Empty(t, parseTLSOptions(args).PrivateKey, "an option without a value")
+}

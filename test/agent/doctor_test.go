@@ -1,0 +1,162 @@
+package agent_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/hack/lab"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+)
+
+// runHostDoctor runs "doctor --host" on hv1, and returns one line for each finding.
+func (f *fixture) runHostDoctor(t *testing.T) string {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), f.binary, "doctor", "--host", "--ovs", f.ovsRemote(1), "--netns-dir", f.netnsDir(1), "-o", "json")
+	cmd.Env = append(os.Environ(), "OVN_RUNDIR="+filepath.Join(f.lab.Dir(), "hv1"))
+	var out []byte
+	runErr := f.hypervisor(1).Do(func() (err error) {
+		out, err = cmd.Output()
+		return err
+	})
+	var report api.DoctorReport
+	require.NoError(t, json.Unmarshal(out, &report), "%v", runErr)
+	if report.Healthy() {
+		require.NoError(t, runErr)
+	} else {
+		require.Equal(t, 2, cmd.ProcessState.ExitCode())
+	}
+	var findings strings.Builder
+	for _, check := range report.Checks {
+		for _, finding := range check.Findings {
+			require.NotEmpty(t, finding.Fix)
+			fmt.Fprintf(&findings, "%s %s: %s; fix: %s\n", check.Status, check.Name, finding.Problem, finding.Fix)
+		}
+	}
+	return findings.String()
+}
+
+// noFindings is a pattern for waitForFinding.
+const noFindings = `\A\z`
+
+func (f *fixture) waitForFinding(t *testing.T, pattern string) {
+	t.Helper()
+	var findings string
+	pollUntil(func() bool {
+		findings = f.runHostDoctor(t)
+		return regexp.MustCompile(pattern).MatchString(findings)
+	})
+	require.Regexp(t, pattern, findings)
+}
+
+// TestHostDoctorFindsFaults plants one fault at a time on a healthy hypervisor, and repairs it.
+func TestHostDoctorFindsFaults(t *testing.T) {
+	f := newFixture(t, lab.Options{Hypervisors: 1, PhysicalNetwork: "physnet1"})
+	hv, ctx := f.hypervisor(1), t.Context()
+	run := func(command string) func() {
+		return func() {
+			args := strings.Fields(command)
+			if args[0] == "ovs-vsctl" {
+				args = append([]string{args[0], "--db=" + hv.DB()}, args[1:]...)
+			}
+			_, err := hv.Run(ctx, args[0], args[1:]...)
+			require.NoError(t, err)
+		}
+	}
+	set := func(setting string) func() { return run("ovs-vsctl set Open_vSwitch . external_ids:" + setting) }
+	get := func(key string) string {
+		value, err := hv.Vsctl(ctx, "get", "Open_vSwitch", ".", "external_ids:"+key)
+		require.NoError(t, err)
+		return key + "=" + value
+	}
+	kill := func(daemon string) func() { return func() { require.NoError(t, hv.Kill(ctx, daemon)) } }
+	start := func(daemon string) func() { return func() { require.NoError(t, hv.Start(ctx, daemon)) } }
+	sbctl := func(args ...string) {
+		_, err := f.lab.Sandbox().SBCtl(ctx, args...)
+		require.NoError(t, err)
+	}
+	startAgent := func() { f.startAgent(t, 1) }
+
+	f.waitForFinding(t, noFindings)
+	f.apply(t, attachmentYAML("vm", "web", "hv1", "mac: '02:00:00:00:00:01'")+attachmentYAML("ns", "web", "hv1", "plug: {type: netns}"))
+	run("ovs-vsctl add-port br-int vnet0 -- set Interface vnet0 type=internal " +
+		`external_ids:iface-id=shop/vm external_ids:attached-mac="02:00:00:00:00:01"`)()
+
+	for _, fault := range []struct {
+		finding       string
+		plant, repair func()
+	}{
+		{`failed agent: the agent is not running`, func() {}, startAgent},
+		{`failed agent: the agent has not plugged shop/late`, func() {
+			f.startAgent(t, 1, "--services", "uplinks")
+			f.apply(t, attachmentYAML("late", "web", "hv1", "plug: {type: tap}"))
+		}, startAgent},
+		{`failed agent: attachment shop/bad: interface ext0: already exists`,
+			func() { f.apply(t, attachmentYAML("bad", "web", "hv1", "plug: {type: tap, name: ext0}")) },
+			func() { f.deleteAttachments(t, "bad") }},
+		{`failed interfaces: interface vnet0 has the MAC 52:54:00:00:00:01, but its port shop/vm has 02:00:00:00:00:01`,
+			run(`ovs-vsctl set Interface vnet0 external_ids:attached-mac="52:54:00:00:00:01"`),
+			run(`ovs-vsctl set Interface vnet0 external_ids:attached-mac="02:00:00:00:00:01"`)},
+		{`failed interfaces: interface vnet1: could not open.*\n.*iface-id typo, but OVN has no such port`,
+			run("ovs-vsctl add-port br-int vnet1 -- set Interface vnet1 external_ids:iface-id=typo"), run("ovs-vsctl del-port vnet1")},
+		{`failed monitor-all`, set("ovn-monitor-all=false"), set("ovn-monitor-all=true")},
+		{`failed tunnel-mtu: br-phy has MTU 1449 and tunnels add 50 bytes, but shop/.* has MTU 1400`,
+			run("ovs-vsctl set Interface br-phy mtu_request=1449"), run("ovs-vsctl set Interface br-phy mtu_request=1450")},
+		{`failed tunnel-mtu: no interface has the tunnel address 192.0.2.99`, set("ovn-encap-ip=192.0.2.99"), set(get("ovn-encap-ip"))},
+		{`failed uplinks: interface ext0 of bridge br-ex has no carrier`, run("ip link set ext0 down"), run("ip link set ext0 up")},
+		{`warning uplinks: bridge br-ex has no NIC`, run("ovs-vsctl del-port ext0"), run("ovs-vsctl add-port br-ex ext0")},
+		{`warning uplinks: interface eth9 of bridge br-ex: could not open`, run("ovs-vsctl add-port br-ex eth9"), run("ovs-vsctl del-port eth9")},
+		{`failed uplinks: bridge br-typo of physical network "physnet1" does not exist`,
+			set("ovn-bridge-mappings=physnet1:br-typo"), set(get("ovn-bridge-mappings"))},
+		{`failed uplinks: bridge br-ex has datapath type system, but br-int has netdev`,
+			run("ovs-vsctl set Bridge br-ex datapath_type=system"), run("ovs-vsctl set Bridge br-ex datapath_type=netdev")},
+		{`failed uplinks: .* external network "public" is down: no answer`,
+			func() { f.apply(t, externalNetworkYAML("public", "cidrs: [203.0.113.0/24], chassis: [hv1]")) },
+			func() {
+				(&uplinkFixture{fixture: f}).addRouter(t, 0, "203.0.113.1/24")
+				f.startAgent(t, 1, quickRecovery)
+			}},
+		{`failed chassis: ovn-controller is not connected.*\n.*cannot read the southbound database`,
+			set("ovn-remote=tcp:127.0.0.1:1"), set(get("ovn-remote"))},
+		{`failed tls: ovn-controller lacks a private key`, set("ovn-remote=ssl:127.0.0.1:1"), set(get("ovn-remote"))},
+		{`failed tls: cannot use /missing/cert.pem with /missing/key.pem`,
+			run("ovs-vsctl set-ssl /missing/key.pem /missing/cert.pem /missing/ca.pem -- set Open_vSwitch . external_ids:ovn-remote=ssl:127.0.0.1:1"),
+			run("ovs-vsctl del-ssl -- set Open_vSwitch . external_ids:" + get("ovn-remote"))},
+		{`failed chassis: external_ids:ovn-encap-type is not set`,
+			run("ovs-vsctl remove Open_vSwitch . external_ids ovn-encap-type"), set(get("ovn-encap-type"))},
+		{`failed chassis: ovn-controller does not answer.*\n.*chassis "hv1" is not registered`, func() {
+			kill("controller")()
+			sbctl("chassis-del", "hv1")
+		}, start("controller")},
+		{`failed chassis: chassis "hv1" is registered with vxlan .*, but this host has geneve`, func() {
+			kill("controller")()
+			set("ovn-encap-type=geneve")()
+		}, func() {
+			set("ovn-encap-type=vxlan")()
+			start("controller")()
+		}},
+		{`failed bridge: bridge br-int does not work`, set("ovn-bridge-datapath-type=unknown"), set("ovn-bridge-datapath-type=netdev")},
+		{`failed bridge: bridge br-other does not exist`, func() {
+			kill("controller")()
+			set("ovn-bridge=br-other")()
+		}, func() {
+			set("ovn-bridge=br-int")()
+			start("controller")()
+		}},
+	} {
+		t.Log(fault.finding)
+		fault.plant()
+		f.waitForFinding(t, fault.finding)
+		fault.repair()
+		f.waitForFinding(t, noFindings)
+	}
+	kill("vswitchd")()
+	f.waitForFinding(t, `failed bridge: bridge br-int does not work: ovs-vswitchd does not run it`)
+}

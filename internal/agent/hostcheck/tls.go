@@ -39,8 +39,7 @@ func (h *host) checkTLS(c *check) {
 	c.Summary = fmt.Sprintf("%s, valid until %s", files.Certificate, expiry)
 	reissue := "issue a new certificate with ovs-pki -u req+sign " + h.chassis + " switch"
 
-	// Open vSwitch ignores the suffix that ovs-pki adds without -u (lib/stream-ssl.c).
-	if name, _, _ := strings.Cut(leaf.Subject.CommonName, " id:"); name != h.chassis {
+	if name := leaf.Subject.CommonName; name != h.chassis {
 		c.addFinding(reissue, "%s has the common name %q, but southbound RBAC requires the chassis name %q", files.Certificate, name, h.chassis)
 	}
 	switch now := h.opts.Now; {

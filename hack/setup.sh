@@ -1,13 +1,17 @@
 #!/bin/bash
 # Installs missing Debian packages that the project needs.
 #
-#   hack/setup.sh          OVN, Open vSwitch and network tools
+#   hack/setup.sh          OVN, Open vSwitch and the tools of the tests
+#   hack/setup.sh sandbox  only OVN's databases and ovn-northd
+#   hack/setup.sh demo     only OVN, Open vSwitch and the tools of the demo
 #   hack/setup.sh node     only Node.js and npm, which build the web console
 #   hack/setup.sh browser  only Chromium, which tests it
 #   hack/setup.sh compat   also unpacks Debian trixie and sid, with their OVN,
 #                          into ${OVN_VPC_CACHE:-$HOME/.cache/ovn-vpc}
 #   hack/setup.sh engine   Docker and Compose, unless they are already available
 #   hack/setup.sh kernel   also qemu, and unpacks Debian's kernel into the same cache
+#
+# On other distributions it installs nothing, and names the programs that are missing.
 #
 # The script does not disturb an existing OVN or Open vSwitch installation. It never starts or
 # stops a service and never upgrades those packages. It disables the systemd units of newly
@@ -16,8 +20,9 @@
 set -euo pipefail
 export LC_ALL=C DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1
 
-packages=(ovn-central ovn-host openvswitch-switch iproute2 iputils-ping tcpdump ethtool curl jq isc-dhcp-client keepalived)
-packages+=(bind9-dnsutils)
+sandbox_packages=(ovn-central)
+demo_packages=("${sandbox_packages[@]}" ovn-host openvswitch-switch iputils-ping ethtool curl)
+packages=("${demo_packages[@]}" iproute2 tcpdump jq isc-dhcp-client keepalived bind9-dnsutils)
 # busybox-static works too, and conflicts with busybox.
 command -v busybox >/dev/null || packages+=(busybox)
 # promtool tests the alert rules. It is part of the package prometheus until Debian 12.
@@ -36,16 +41,59 @@ suite_packages=ovn-central,ovn-host,openvswitch-switch,iproute2,iputils-ping,eth
 cache=${OVN_VPC_CACHE:-$HOME/.cache/ovn-vpc}
 mode=${1:-}
 case "$*" in
-'' | browser | compat | engine | kernel | node) ;;
+'' | browser | compat | demo | engine | kernel | node | sandbox) ;;
 'compat trixie' | 'compat sid' | 'compat trixie sid') ;;
-*) echo "usage: $0 [browser|compat|engine|kernel|node]" >&2; exit 1 ;;
+*) echo "usage: $0 [browser|compat|demo|engine|kernel|node|sandbox]" >&2; exit 1 ;;
 esac
 policy=/usr/sbin/policy-rc.d
 
-command -v dpkg-query >/dev/null || {
-	echo "setup: automatic setup requires Debian (dpkg-query not found). Install these with your package manager:" >&2
-	echo "  OVN, Open vSwitch, iproute2, ping, tcpdump, ethtool, dhclient, keepalived, dig, busybox, curl, jq, Node.js, npm, promtool" >&2
-	exit 1
+is_debian() { command -v dpkg-query >/dev/null && command -v apt-get >/dev/null; }
+
+# list_programs prints the programs for which the project needs the Debian package $1.
+list_programs() {
+	case $1 in
+	ovn-central) echo ovn-northd ovn-nbctl ovn-sbctl ovn-trace ovsdb-server ovsdb-tool ovsdb-client ;;
+	ovn-host) echo ovn-controller ;;
+	openvswitch-switch) echo ovs-vswitchd ovs-vsctl ovs-ofctl ovs-appctl ;;
+	iproute2) echo ip ;;
+	iputils-ping) echo ping ;;
+	isc-dhcp-client) echo dhclient ;;
+	bind9-dnsutils) echo dig ;;
+	prometheus) echo promtool ;;
+	nodejs) echo node ;;
+	docker.io) echo docker dockerd ;;
+	debian-archive-keyring | fonts-dejavu-core) ;;
+	*) echo "$1" ;;
+	esac
+}
+
+# require_programs fails unless the programs of the Debian packages $@ are installed.
+require_programs() {
+	local package program absent=()
+	for package in "$@"; do
+		for program in $(list_programs "$package"); do
+			PATH=$PATH:/usr/sbin:/sbin command -v "$program" >/dev/null || absent+=("$program")
+		done
+	done
+	[ ${#absent[@]} != 0 ] || return 0
+	echo "setup: these programs are missing: ${absent[*]}" >&2
+	echo "setup: install them with your package manager; automatic installation needs Debian" >&2
+	return 1
+}
+
+# run_quietly runs a command, and shows its output only if it fails. Nobody would see a question,
+# so the command gets no input.
+run_quietly() {
+	local log status=0
+	log=$(mktemp -t ovn-vpc-setup.XXXXXX)
+	"$@" </dev/null >"$log" 2>&1 || status=$?
+	if [ $status = 0 ]; then
+		rm "$log"
+	else
+		tail -n 30 "$log" >&2
+		echo "setup: $1 failed; its whole output is in $log" >&2
+	fi
+	return $status
 }
 
 # is_unpacked succeeds if suite $1 was fully unpacked with the current package list.
@@ -87,6 +135,12 @@ fi
 
 to_unpack=()
 case $mode in
+sandbox)
+	packages=("${sandbox_packages[@]}")
+	;;
+demo)
+	packages=("${demo_packages[@]}")
+	;;
 node)
 	packages=("${node_packages[@]}")
 	[ ${#packages[@]} != 0 ] || exit 0
@@ -99,7 +153,10 @@ compat)
 	[ ${#to_unpack[@]} = 0 ] || packages+=(debootstrap debian-archive-keyring)
 	;;
 kernel)
-	[ "$(dpkg --print-architecture)" = amd64 ] || { echo "setup: the kernel datapath tests need an amd64 host" >&2; exit 1; }
+	if ! is_debian || [ "$(dpkg --print-architecture)" != amd64 ]; then
+		echo "setup: the kernel datapath tests need Debian on amd64" >&2
+		exit 1
+	fi
 	packages+=(qemu-system-x86 cpio kmod)
 	[ -d "$cache/kernel" ] || to_unpack+=(kernel)
 	;;
@@ -116,7 +173,12 @@ engine)
 	[ ${#packages[@]} != 0 ] || exit 0
 	;;
 esac
-mapfile -t missing < <(printf '%s\n' "${packages[@]}" | sort | comm -23 - <(list_installed))
+missing=()
+if is_debian; then
+	mapfile -t missing < <(printf '%s\n' "${packages[@]}" | sort | comm -23 - <(list_installed))
+else
+	require_programs "${packages[@]}"
+fi
 [ ${#missing[@]} != 0 ] || [ ${#to_unpack[@]} != 0 ] || exit 0
 
 if [ "$(id -u)" != 0 ]; then
@@ -134,7 +196,7 @@ flock 9
 apt_install() {
 	local command=(apt-get install --no-install-recommends --no-upgrade --no-remove -y "$@") plan changed
 	if ! plan=$("${command[@]}" --simulate 2>&1); then
-		apt-get update -q
+		run_quietly apt-get update -q
 		plan=$("${command[@]}" --simulate 2>&1) || { echo "setup: $plan" >&2; return 1; }
 	fi
 	changed=$(awk '$1 == "Inst" && $3 ~ /^\[/ && $2 ~ /^(ovn|openvswitch|python3-openvswitch)/ {print $2}' <<<"$plan")
@@ -144,9 +206,10 @@ apt_install() {
 		return 1
 	fi
 	# A stale package index may refer to files that the mirror no longer has.
-	"${command[@]}" -q || {
-		apt-get update -q
-		"${command[@]}" -q
+	run_quietly "${command[@]}" -q || {
+		echo "setup: updating the package index and trying again" >&2
+		run_quietly apt-get update -q
+		run_quietly "${command[@]}" -q
 	}
 }
 
@@ -173,7 +236,7 @@ disable_new_services() {
 	if command -v systemctl >/dev/null && [ ${#units[@]} != 0 ]; then
 		systemctl --root=/ --quiet disable "${units[@]}"
 	fi
-	for script in "${scripts[@]}"; do update-rc.d "${script%.service}" disable; done
+	for script in "${scripts[@]}"; do run_quietly update-rc.d "${script%.service}" disable; done
 }
 
 if [ ${#missing[@]} != 0 ]; then
@@ -196,6 +259,7 @@ fi
 # the mirrors configured for apt.
 list_mirrors() {
 	echo
+	is_debian || return 0
 	apt-get indextargets --format '$(REPO_URI)' 'Identifier: Packages' 'Origin: Debian' 'Label: Debian' | sort -u
 }
 
@@ -207,7 +271,7 @@ unpack_suite() {
 		rm -rf --one-file-system "$root"
 		mkdir -p "$root"
 		# $mirror is unquoted so that an empty value adds no argument.
-		if debootstrap --variant=minbase --include="$suite_packages" "$suite" "$root" $mirror </dev/null; then
+		if run_quietly debootstrap --variant=minbase --include="$suite_packages" "$suite" "$root" $mirror; then
 			rm -rf "$root"/var/cache/apt/archives/*.deb
 			echo "$suite_packages" >"$root/.complete"
 			return

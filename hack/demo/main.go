@@ -38,7 +38,7 @@ func main() {
 
 func runInNamespaces(ctx context.Context) (err error) {
 	if os.Geteuid() != 0 {
-		return errors.New(`network namespaces require root; run as root, or try "make lab-up" (Docker) or "bin/ovn-vpc sandbox up"`)
+		return errors.New(`network namespaces require root; use "make demo", which calls sudo, or "make lab-up" (Docker)`)
 	}
 	fmt.Println("== Start OVN with three hypervisors (network namespaces connected by VXLAN)")
 	l, err := lab.Up(ctx, demo.LabOptions())

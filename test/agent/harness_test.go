@@ -33,6 +33,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/test/program"
 	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
@@ -76,7 +77,7 @@ func newFixture(t *testing.T, options lab.Options) *fixture {
 		require.NoError(t, removeTestDir(f.dir))
 	})
 	f.binary = filepath.Join(f.dir, "ovn-vpc")
-	out, err := exec.CommandContext(ctx, "go", "build", "-o", f.binary, "../../cmd/ovn-vpc").CombinedOutput()
+	out, err := exec.CommandContext(ctx, "cp", program.Build(t, "../.."), f.binary).CombinedOutput()
 	require.NoError(t, err, string(out))
 	f.apply(t, networkYAML)
 	return f

@@ -52,6 +52,10 @@ help: ## show the targets
 setup: ## install missing Debian packages (uses sudo unless run as root)
 	@hack/setup.sh
 
+.PHONY: setup-sandbox
+setup-sandbox: ## install only the packages that ovn-vpc sandbox needs
+	@hack/setup.sh sandbox
+
 .PHONY: setup-compat
 setup-compat: ## also unpack OVN 25.03 and 26.03 into OVN_VPC_CACHE (root)
 	@hack/setup.sh compat $(SUITES)
@@ -93,11 +97,13 @@ bin/nfpm: Makefile
 	GOBIN='$(CURDIR)/bin' go install $(NFPM)
 
 ARCHS := amd64 arm64
+# The other platforms of the CLI. They have no agent and no sandbox.
+CLIENTS := darwin_amd64 darwin_arm64 windows_amd64
 IMAGE := ovn-vpc
 
 .PHONY: dist
-dist: build bin/nfpm ## build static binaries, deb and rpm packages and checksums into dist/; ARCHS=amd64 selects
-	@hack/dist.sh $(ARCHS)
+dist: build bin/nfpm ## build binaries, packages and checksums into dist/; ARCHS=amd64 selects for Linux, CLIENTS= omits macOS and Windows
+	@hack/dist.sh $(addprefix linux_,$(ARCHS)) $(CLIENTS)
 
 .PHONY: image
 image: build ## build the server's container image with Docker; IMAGE=NAME:TAG names it
@@ -105,11 +111,13 @@ image: build ## build the server's container image with Docker; IMAGE=NAME:TAG n
 	docker build -f packaging/Dockerfile -t '$(IMAGE)' bin/image
 
 .PHONY: demo
-demo: setup build ## run two VPCs on hypervisors in network namespaces (root)
-	@go run ./hack/demo
+demo: ## run two VPCs on hypervisors in network namespaces (uses sudo unless run as root)
+	@hack/setup.sh demo
+	go build -o bin/ovn-vpc ./cmd/ovn-vpc
+	@go run -exec hack/as-root.sh ./hack/demo
 
 .PHONY: console
-console: setup build ## serve the web console for a sandbox with an example; PORT=N sets the port
+console: setup-sandbox build ## serve the web console for a sandbox with an example; PORT=N sets the port
 	@hack/console/run.sh '$(CURDIR)/bin'
 
 .PHONY: screenshot
@@ -138,9 +146,12 @@ lab-purge: ## stop the lab and delete its volumes, image and private Docker engi
 	@hack/lab.sh purge
 
 .PHONY: test
-test: setup setup-node build bin/gotestsum ## run the tests; LONG=1 adds the slow ones, SEED=N changes the seed (root)
-	@[ "$$(id -u)" = 0 ] || echo "make test: the packet tests will fail without root. Run as root, or use make test-unit." >&2
+test: setup setup-node build bin/gotestsum ## run the tests; LONG=1 adds the slow ones, SEED=N changes the seed (uses sudo unless run as root)
+ifeq ($(shell id -u),0)
 	@$(call gotest,$(SLOW) ./...)
+else
+	@$(MAKE) --no-print-directory --keep-going -j1 test-namespaces test-unit
+endif
 
 # An interrupted stage starts again, so each should take less than 40 minutes on two cores.
 # fuzz is last, because it changes the source when it saves a failing input.
@@ -154,7 +165,8 @@ test-all: ## run or resume all stages in long mode; SEED=N sets the seed, STAGES
 # These three stages together run the same packages as `make test`.
 .PHONY: test-namespaces test-internal test-rest
 test-namespaces: setup build bin/gotestsum
-	@$(call gotest,$(SLOW) $$(go list ./... | grep -E '$(WIRE)'))
+	@hack/as-root.sh true # asks for the password once, before the tests start in parallel
+	@$(call gotest,-exec "'$(CURDIR)/hack/as-root.sh'" $(SLOW) $$(go list ./... | grep -E '$(WIRE)'))
 test-internal: setup build bin/gotestsum
 	@$(call gotest,./internal/...)
 test-rest: setup setup-node build bin/gotestsum

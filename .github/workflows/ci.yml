@@ -38,4 +38,4 @@ jobs:
         with:
           go-version-file: go.mod
       - run: make test-lab
-      - run: make test-dist
+      - run: make test-dist CLIENTS=windows_amd64

@@ -7,11 +7,14 @@ package dist_test
 import (
 	"context"
 	"crypto/rand"
+	"debug/buildinfo"
 	"debug/elf"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"runtime/debug"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -67,7 +70,29 @@ func TestChecksumsCoverAllFiles(t *testing.T) {
 	binaries := len(findFiles(t, "dist/*_linux_*"))
 	assert.Len(t, findFiles(t, "dist/*.deb"), binaries)
 	assert.Len(t, findFiles(t, "dist/*.rpm"), binaries)
-	assert.Equal(t, 3*binaries, strings.Count(out, ": OK\n"))
+	assert.Equal(t, 3*binaries+len(listClientArchives(t)), strings.Count(out, ": OK\n"))
+}
+
+// listClientArchives returns the archives for macOS and Windows. With CLIENTS=, there are none.
+func listClientArchives(t *testing.T) []string {
+	return slices.DeleteFunc(findFiles(t, "dist/*"), func(path string) bool { return !strings.HasSuffix(path, ".tar.gz") })
+}
+
+func TestClientArchivesMatchTheirPlatform(t *testing.T) {
+	for _, path := range listClientArchives(t) {
+		words := strings.Split(strings.TrimSuffix(filepath.Base(path), ".tar.gz"), "_") // NAME_VERSION_OS_ARCH
+		require.Len(t, words, 4)
+		program := "ovn-vpc"
+		if words[2] == "windows" {
+			program += ".exe"
+		}
+		dir := t.TempDir()
+		mustRun(t, "tar", "-xf", path, "-C", dir, program, "LICENSE", "third-party-licenses.txt")
+		info, err := buildinfo.ReadFile(filepath.Join(dir, program))
+		require.NoError(t, err)
+		assert.Contains(t, info.Settings, debug.BuildSetting{Key: "GOOS", Value: words[2]})
+		assert.Contains(t, info.Settings, debug.BuildSetting{Key: "GOARCH", Value: words[3]})
+	}
 }
 
 func TestBinariesAreStatic(t *testing.T) {
@@ -103,7 +128,7 @@ func TestImageServesWithTLSAndTokens(t *testing.T) {
 	t.Cleanup(func() { mustRun(t, "docker", "rm", "-f", name) })
 	mustRun(t, append(args, "-v", config+":/etc/ovn-vpc:ro", "-v", findFiles(t, "examples")[0]+":/examples:ro", name)...)
 
-	client := []string{"docker", "exec", "--user=0", name, "ovn-vpc", "--server=https://localhost:8443", "--cacert=/etc/ovn-vpc/server.pem"}
+	client := []string{"docker", "exec", "--user=0", name, "ovn-vpc", "--server=https://localhost:8443", "--ca-cert=/etc/ovn-vpc/server.pem"}
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
 		out, err := run(append(client, "--token-file=/etc/ovn-vpc/ops.token", "apply", "-f", "/examples/three-tier")...)
 		assert.NoError(c, err, out)

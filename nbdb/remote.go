@@ -40,6 +40,12 @@ type Options struct {
 
 const formHint = "a remote reads unix:FILE, tcp:HOST:PORT or ssl:HOST:PORT, IPv6 addresses in brackets; separate several by commas"
 
+// CheckRemotes returns a *RemoteError unless remotes is valid as Options.Remotes.
+func CheckRemotes(remotes string) error {
+	_, err := parseRemotes(remotes)
+	return err
+}
+
 // parseRemotes splits and validates remotes, and makes socket paths absolute.
 func parseRemotes(remotes string) ([]string, error) {
 	var parsed []string

@@ -5,6 +5,7 @@ set -euo pipefail
 cd "$(dirname "$0")/../.."
 PATH=$1:$PATH
 unset OVN_VPC_SERVER
+export OVN_VPC_CONFIG=/dev/null
 dir=$(mktemp -d)
 server=
 

@@ -41,7 +41,7 @@ func (n *namespace) startService(cmd *exec.Cmd, logPath string) (*Service, error
 	defer log.Close()
 	cmd.Stdout = log
 	cmd.Stderr = log
-	cmd.Env = []string{} // The user's settings must not point the service at another OVN.
+	cmd.Env = []string{"OVN_VPC_CONFIG=" + os.DevNull} // The user's settings must not point the service at another OVN.
 	if err := n.runInside(cmd.Start); err != nil {
 		return nil, fmt.Errorf("start %s: %w", cmd, err)
 	}

@@ -52,25 +52,34 @@ func LoadRule(input Input, acl model.ID) (*model.Rule, diag.Diagnostics) {
 
 // parseSingleDocument returns the only document of the input, or an error.
 func parseSingleDocument(input Input) (document, diag.Diagnostics) {
-	if diags := checkEncoding(input); diags != nil {
+	all, diags := parseAllDocuments(input)
+	if diags != nil {
 		return document{}, diags
-	}
-	chunks := splitChunks(input)
-	if len(chunks) > MaxRequestDocuments {
-		return document{}, rejectDocumentCount(input, len(chunks))
-	}
-	var all []document
-	for _, c := range chunks {
-		docs, diags := c.parseDocuments()
-		if diags != nil {
-			return document{}, diags
-		}
-		all = append(all, docs...)
 	}
 	if len(all) != 1 {
 		return document{}, rejectDocumentCount(input, len(all))
 	}
 	return all[0], nil
+}
+
+// parseAllDocuments returns the documents of the input, or the first error.
+func parseAllDocuments(input Input) ([]document, diag.Diagnostics) {
+	if diags := checkEncoding(input); diags != nil {
+		return nil, diags
+	}
+	chunks := splitChunks(input)
+	if len(chunks) > MaxRequestDocuments {
+		return nil, rejectDocumentCount(input, len(chunks))
+	}
+	var all []document
+	for _, c := range chunks {
+		docs, diags := c.parseDocuments()
+		if diags != nil {
+			return nil, diags
+		}
+		all = append(all, docs...)
+	}
+	return all, nil
 }
 
 func rejectDocumentCount(input Input, count int) diag.Diagnostics {

@@ -35,6 +35,7 @@ const (
 // exemptCommands are not about one stored VPC. An entry covers its subcommands.
 var exemptCommands = []string{
 	"agent", "completion", "doctor", "get chassis", "help", "init", "sandbox", "schema", "serve", "token", "validate", "version",
+	"config",
 	"drain", "undrain", // see testDrain
 }
 

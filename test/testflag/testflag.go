@@ -8,6 +8,7 @@
 //
 // Every package with tests imports this package. The import seeds rapid and
 // defines the flags -cases and -update, so that `go test ./... -update` works.
+// It also hides the host's configuration files from the programs that tests start.
 package testflag
 
 import (
@@ -17,6 +18,7 @@ import (
 	"hash/crc32"
 	"math/rand/v2"
 	"os"
+	"path/filepath"
 	"strconv"
 	"sync"
 	"testing"
@@ -40,6 +42,10 @@ var (
 func init() {
 	if err := flag.Set("rapid.seed", strconv.FormatUint(Seed(), 10)); err != nil {
 		panic(err)
+	}
+	// A script of package cli runs this binary as ovn-vpc, and sets the variable itself.
+	if filepath.Base(os.Args[0]) != "ovn-vpc" {
+		os.Setenv("OVN_VPC_CONFIG", os.DevNull)
 	}
 }
 

@@ -1,3 +1,5 @@
+//go:build linux
+
 package cli
 
 import (
@@ -30,7 +32,8 @@ gateways to another chassis.
 The agent monitors only its own chassis's ports and the external networks in the
 southbound database. The address is taken from --sb, $OVN_SB_DB, or
 external_ids:ovn-remote in Open vSwitch, in that order. --timeout applies to each
-database request.
+database request. The agent reads a configuration file only if --config or
+$OVN_VPC_CONFIG names it.
 
 Hooks (spec.plug.postCreateExec and postDeleteExec) run as the agent's user, and
 can run only the programs in --allowed-programs.
@@ -84,6 +87,9 @@ func (a *app) newAgentCommand() *cobra.Command {
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		a.started, a.commandPath = true, cmd.CommandPath()
 		if err := errors.Join(a.flags.validate(), validateAgentOptions(opts)); err != nil {
+			return err
+		}
+		if err := a.resolveConnection(roleAgent); err != nil {
 			return err
 		}
 		return a.runAgent(cmd.Context(), opts, *metricsAddress)

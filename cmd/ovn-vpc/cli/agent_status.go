@@ -1,3 +1,5 @@
+//go:build linux
+
 package cli
 
 import (
@@ -36,7 +38,10 @@ func (a *app) newAgentStatusCommand() *cobra.Command {
 	var remote string
 	addOVSFlag(cmd, &remote)
 	a.addOutputFlag(cmd, outputTable, outputJSON, outputYAML)
-	cmd.RunE = a.runWithTimeout(func(ctx context.Context, _ []string) error {
+	cmd.RunE = a.runOffline(func(ctx context.Context, _ []string) error {
+		if err := a.resolveConnection(roleAgent); err != nil {
+			return err
+		}
 		c, err := nbdb.Dial(ctx, nbdb.Options{Remotes: remote, Database: nbdb.OpenVSwitch, Logger: a.newLogger()})
 		if err != nil {
 			return err

@@ -28,12 +28,14 @@ type app struct {
 	terminal io.Writer // shows prompts; nil if the command is not interactive
 
 	flags         globalFlags
-	output        string           // value of -o
-	commandPath   string           // current command, for the usage hint in errors
-	started       bool             // the command line was parsed successfully
-	awaitsChassis bool             // --wait hv, which needs the southbound database
-	skipped       diag.Diagnostics // corrupt records that were already reported
-	unknownKinds  []model.Kind     // already reported by warnUnknownKind
+	configPaths   []string          // the default configuration files
+	sources       map[string]string // the origins of the connection settings; nil before resolveConnection
+	output        string            // value of -o
+	commandPath   string            // current command, for the usage hint in errors
+	started       bool              // the command line was parsed successfully
+	awaitsChassis bool              // --wait hv, which needs the southbound database
+	skipped       diag.Diagnostics  // corrupt records that were already reported
+	unknownKinds  []model.Kind      // already reported by warnUnknownKind
 }
 
 func newApp(stdin io.Reader, stdout, stderr io.Writer, getenv func(string) string) *app {
@@ -53,9 +55,20 @@ func isTerminal(stream any) bool {
 	return ok && term.IsTerminal(int(f.Fd()))
 }
 
-// runWithTimeout returns a RunE function that validates the common flags and then calls fn with a
-// context from withTimeout. On a terminal, it shows the progress of a slow command.
+// runWithTimeout is like runOffline, but resolves the connection settings before it calls fn.
 func (a *app) runWithTimeout(fn func(ctx context.Context, args []string) error) func(*cobra.Command, []string) error {
+	return a.runOffline(func(ctx context.Context, args []string) error {
+		if err := a.resolveConnection(roleClient); err != nil {
+			return err
+		}
+		return fn(ctx, args)
+	})
+}
+
+// runOffline returns a RunE function that validates the common flags and then calls fn with a
+// context from withTimeout. On a terminal, it shows the progress of a slow command. It does not read
+// the configuration file, so that a broken one stops only the commands that connect.
+func (a *app) runOffline(fn func(ctx context.Context, args []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		a.started, a.commandPath = true, cmd.CommandPath()
 		if err := cmp.Or(a.flags.validate(), rejectEmptyFlags(cmd)); err != nil {

@@ -3,9 +3,9 @@ package cli
 import (
 	"cmp"
 	"context"
+	"errors"
 	"iter"
 	"log/slog"
-	"slices"
 	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
@@ -104,19 +104,16 @@ func (a *app) withOptionalDialTimeout(ctx context.Context) (context.Context, con
 	return context.WithTimeout(ctx, min(optionalDialTimeout, a.flags.timeout/4))
 }
 
-// serverURL returns the server's URL, or "" for direct database access. Flags take precedence over
-// the environment, so --nb overrides $OVN_VPC_SERVER.
-func (a *app) serverURL() string {
-	if a.flags.isSet("server") || slices.ContainsFunc(directAccessFlags(), a.flags.isSet) {
-		return a.flags.server
-	}
-	return a.getenv("OVN_VPC_SERVER")
-}
+// serverURL returns the server's URL, or "" for direct database access.
+func (a *app) serverURL() string { return a.flags.server }
 
 func (a *app) newClient(url string) (*client.Client, error) {
+	if a.flags.caCert == noCACert {
+		return nil, errors.New("--ca-cert none cannot be used with a server: specify its CA certificate, or omit the flag")
+	}
 	opts := client.Options{
 		URL:                  url,
-		CACert:               a.flags.serverCA,
+		CACert:               a.flags.caCert,
 		Certificate:          a.flags.certificate,
 		Key:                  a.flags.key,
 		Manager:              a.flags.manager,
@@ -129,24 +126,18 @@ func (a *app) newClient(url string) (*client.Client, error) {
 		UserAgent:            "ovn-vpc/" + readBuildInfo().Version,
 		Log:                  a.newLogger(),
 	}
-	if path := cmp.Or(a.flags.tokenFile, a.getenv("OVN_VPC_TOKEN_FILE")); path != "" {
-		opts.Token = client.TokenFile(path)
+	if a.flags.tokenFile != "" {
+		opts.Token = client.TokenFile(a.flags.tokenFile)
 	}
 	return client.New(opts)
 }
 
-func (a *app) isNorthboundConfigured() bool { return a.flags.nb != "" || a.getenv("OVN_NB_DB") != "" }
+func (a *app) isNorthboundConfigured() bool { return a.flags.nb != "" }
 
 func (a *app) northboundOptions(log *slog.Logger) nbdb.Options {
-	return nbdb.Options{Remotes: cmp.Or(a.flags.nb, a.getenv("OVN_NB_DB"), defaultNB), PrivateKey: a.flags.key,
+	return nbdb.Options{Remotes: cmp.Or(a.flags.nb, defaultNB), PrivateKey: a.flags.key,
 		Certificate: a.flags.certificate, CACert: a.flags.caCert, Logger: log}
 }
 
 // southboundRemotes returns the southbound database's address, or "" if there is none.
-// An empty --sb overrides $OVN_SB_DB.
-func (a *app) southboundRemotes() string {
-	if a.flags.isSet("sb") {
-		return a.flags.sb
-	}
-	return a.getenv("OVN_SB_DB")
-}
+func (a *app) southboundRemotes() string { return a.flags.sb }

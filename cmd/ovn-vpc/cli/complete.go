@@ -33,6 +33,9 @@ func (a *app) listObjects(cmd *cobra.Command, kind model.Kind, vpc string) []api
 	}
 	ctx, cancel := context.WithTimeout(ctx, min(completionTimeout, a.flags.timeout))
 	defer cancel()
+	if err := a.resolveConnection(roleClient); err != nil {
+		return nil
+	}
 	b, err := a.openBackend(ctx, northboundOnly)
 	if err != nil {
 		return nil

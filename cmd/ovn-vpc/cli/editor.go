@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
@@ -66,9 +65,8 @@ func (d *draft) annotate(diags diag.Diagnostics) (diag.Diagnostics, error) {
 
 // runEditor lets the user edit a draft, and loads the result.
 func (a *app) runEditor(ctx context.Context, d *draft) error {
-	editor := cmp.Or(a.getenv("OVN_VPC_EDITOR"), a.getenv("VISUAL"), a.getenv("EDITOR"), "vi")
-	// As in git, the shell splits the editor's arguments.
-	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", editor+` "$@"`, "sh", d.path)
+	editor := cmp.Or(a.getenv("OVN_VPC_EDITOR"), a.getenv("VISUAL"), a.getenv("EDITOR"), defaultEditor)
+	cmd := newEditorCommand(ctx, editor, d.path)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stderr, os.Stderr // standard output is for the result
 	cmd.Cancel, cmd.WaitDelay = func() error { return cmd.Process.Signal(syscall.SIGTERM) }, time.Second
 	resume := a.status.pause()

@@ -137,7 +137,7 @@ func suggestConnectionFix(err error) string {
 	case errors.Is(err, http.ErrSchemeMismatch):
 		return " (the server does not have TLS enabled: use http://, or start it with --tls-cert and --tls-key)"
 	case errors.As(err, new(*tls.CertificateVerificationError)) && errors.As(err, new(x509.UnknownAuthorityError)):
-		return " (specify the CA certificate with --cacert)"
+		return " (specify the CA certificate with --ca-cert)"
 	}
 	return ""
 }

@@ -60,7 +60,7 @@ func (a *app) newExplainCommand() *cobra.Command {
 	paths := addFilenameFlag(cmd)
 	vpc := a.addVPCFlag(cmd, "Search only the rows of this VPC")
 	a.addOutputFlag(cmd, outputTable, outputJSON)
-	cmd.RunE = a.runWithTimeout(func(ctx context.Context, args []string) error {
+	cmd.RunE = a.runOffline(func(ctx context.Context, args []string) error {
 		text := args[0]
 		switch {
 		case isFieldPath(text):
@@ -73,6 +73,9 @@ func (a *app) newExplainCommand() *cobra.Command {
 				return fmt.Errorf("reading standard input: %w", err)
 			}
 			text = string(data)
+		}
+		if err := a.resolveConnection(roleClient); err != nil {
+			return err
 		}
 		return a.runAnalysis(ctx, *paths, withSouthbound, func(b backend, in analysisInput) error {
 			a.printer.PrintDiagnostics(in.warnings)

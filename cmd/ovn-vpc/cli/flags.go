@@ -15,20 +15,27 @@ import (
 
 const (
 	defaultNB      = "unix:/var/run/ovn/ovnnb_db.sock"
+	defaultSB      = "unix:/var/run/ovn/ovnsb_db.sock"
 	defaultTimeout = 30 * time.Second
 
 	// identityPattern matches the values of --owner and --manager.
 	identityPattern = `^[A-Za-z0-9][A-Za-z0-9._/@:-]{0,62}$`
+	identityRule    = "must be 1 to 63 letters, digits or . _ / @ : - and start with a letter or digit"
+
+	// noCACert is the value of --ca-cert that turns off the verification of a database, as in ovn-nbctl.
+	noCACert = "none"
 )
 
-// globalFlags holds the flags that configure the backend and logging.
+// globalFlags holds the flags that configure the backend and logging. resolveConnection adds
+// the values of the variables and the configuration file.
 type globalFlags struct {
-	nb, sb                      string
-	owner, manager              string
-	timeout                     time.Duration
-	verbose                     int
-	key, certificate, caCert    string
-	server, tokenFile, serverCA string
+	nb, sb                   string
+	owner, manager           string
+	timeout                  time.Duration
+	verbose                  int
+	key, certificate, caCert string
+	server, tokenFile        string
+	config                   string
 
 	// These flags exist only on commands that plan or make changes.
 	overrideExpectations bool
@@ -42,17 +49,20 @@ type globalFlags struct {
 func (a *app) addGlobalFlags(cmd *cobra.Command) {
 	f, flags := &a.flags, cmd.PersistentFlags()
 	flags.StringVar(&f.nb, "nb", "", "Northbound database, as in ovn-nbctl; also --db (default $OVN_NB_DB or "+defaultNB+")")
-	flags.StringVar(&f.sb, "sb", "", "Southbound database, used to look up chassis, port bindings and backend health (default $OVN_SB_DB)")
+	flags.StringVar(&f.sb, "sb", "",
+		"Southbound database, for chassis, port bindings and backend health (default $OVN_SB_DB, or the socket beside the default --nb)")
 	flags.StringVar(&f.owner, "owner", "default", "Name of this installation; rows of other owners are never changed")
 	flags.StringVar(&f.manager, "manager", "cli", "Name recorded with changes; --prune deletes only resources of the same manager")
 	flags.DurationVar(&f.timeout, "timeout", defaultTimeout, "Time limit for the command; without this flag, for each step of a long command")
 	flags.CountVarP(&f.verbose, "verbose", "v", "Log retries to standard error; repeat for debug output")
 	flags.StringVarP(&f.key, "private-key", "p", "", "Client private key file (PEM) for ssl: databases or --server")
 	flags.StringVarP(&f.certificate, "certificate", "c", "", "Client certificate file (PEM) for ssl: databases or --server")
-	flags.StringVarP(&f.caCert, "ca-cert", "C", "", `CA certificate file (PEM) for ssl: databases, or "none" to skip verification`)
+	flags.StringVarP(&f.caCert, "ca-cert", "C", "",
+		`CA certificate file (PEM) for --server (default: the system's CAs) or ssl: databases ("none" skips their verification)`)
 	flags.StringVar(&f.server, "server", "", "URL of an ovn-vpc server (default $OVN_VPC_SERVER, unless --nb, --sb or --owner is set)")
 	flags.StringVar(&f.tokenFile, "token-file", "", "File that contains the bearer token for --server (default $OVN_VPC_TOKEN_FILE)")
-	flags.StringVar(&f.serverCA, "cacert", "", "CA certificate file (PEM) for --server (default: the system's CAs)")
+	flags.StringVar(&f.config, "config", "",
+		"File with connection settings (default $OVN_VPC_CONFIG, ~/.config/ovn-vpc/config.yaml or "+systemConfigPath+")")
 	cmd.SetGlobalNormalizationFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
 		if name == "db" { // as in ovn-nbctl
 			return "nb"
@@ -72,11 +82,11 @@ func (f *globalFlags) validate() error {
 	identity := regexp.MustCompile(identityPattern)
 	for name, value := range map[string]string{"owner": f.owner, "manager": f.manager} {
 		if !identity.MatchString(value) {
-			return usageErrorf("invalid --%s %q: must be 1 to 63 letters, digits or . _ / @ : - and start with a letter or digit",
-				name, value)
+			return usageErrorf("invalid --%s %q: %s", name, value, identityRule)
 		}
 	}
-	for name, value := range map[string]string{"nb": f.nb, "server": f.server, "token-file": f.tokenFile, "cacert": f.serverCA} {
+	nonEmpty := map[string]string{"nb": f.nb, "server": f.server, "token-file": f.tokenFile, "ca-cert": f.caCert, "config": f.config}
+	for name, value := range nonEmpty {
 		if f.isSet(name) && value == "" {
 			return usageErrorf("--%s must not be empty: omit the flag to use the default", name)
 		}

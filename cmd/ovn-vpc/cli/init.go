@@ -47,7 +47,7 @@ func (a *app) newInitCommand() *cobra.Command {
 	vpc := a.addVPCArg(cmd, "Name of the VPC, instead of the argument")
 	cmd.ValidArgsFunction = cobra.NoFileCompletions
 	out := cmd.Flags().String("out", "", "File to create, or - for standard output (default NAME.yaml)")
-	cmd.RunE = a.runWithTimeout(func(context.Context, []string) error {
+	cmd.RunE = a.runOffline(func(context.Context, []string) error {
 		name := cmp.Or(*vpc, "example")
 		spec, err := renderStarter(name)
 		if err != nil {

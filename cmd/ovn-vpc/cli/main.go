@@ -31,6 +31,7 @@ func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	defer stop()
 	context.AfterFunc(ctx, stop)
 	a := newApp(&interruptibleReader{ctx, stdin}, stdout, stderr, os.Getenv)
+	a.configPaths = listConfigPaths()
 	a.terminal = findTerminal(stdin, stdout, stderr)
 	root := a.newRootCommand()
 	a.addCompletionCommand(root)

@@ -1,3 +1,5 @@
+//go:build linux
+
 package cli
 
 import (
@@ -9,7 +11,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ovn-vpc/ovn-vpc/cmd/ovn-vpc/cli/view"
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -97,13 +98,4 @@ func (a *app) runOVNTrace(ctx context.Context, checker api.CrossChecker, dbArgs 
 		}
 		return string(out), nil
 	})
-}
-
-// newMismatchError reports that ovn-trace contradicts the analysis for some packets.
-func newMismatchError(mismatches, total int, planned bool) error {
-	cause := "possible causes are a lagging ovn-northd, unmanaged rows, or a bug in ovn-vpc"
-	if planned {
-		cause = "this is a bug in ovn-vpc"
-	}
-	return fmt.Errorf("ovn-trace disagrees on %d of %s: %s", mismatches, view.FormatCount(total, "packet"), cause)
 }

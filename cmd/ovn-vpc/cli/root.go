@@ -18,6 +18,7 @@ the OVN northbound database, which also stores the specs.
 
 Commands connect directly to the database. With --server or $OVN_VPC_SERVER they
 use the REST API of "ovn-vpc serve" instead, with the same output and exit codes.
+A configuration file can hold these settings; see "ovn-vpc config view --help".
 
 Exit codes:
 
@@ -43,7 +44,7 @@ const rootExample = `  # Start a private OVN for experiments
 
 // newRootCommand builds the command tree.
 func (a *app) newRootCommand() *cobra.Command {
-	root := a.newParentCommand("ovn-vpc", "Declarative VPCs on OVN", a.newVersionCommand())
+	root := a.newParentCommand("ovn-vpc", "Declarative VPCs on OVN", a.newConfigCommand(), a.newVersionCommand())
 	root.Long, root.Example = rootLong, rootExample
 	root.SilenceErrors, root.SilenceUsage = true, true
 	root.Version = formatBuildInfo(root.Name(), readBuildInfo())

@@ -1,3 +1,5 @@
+//go:build linux
+
 package cli
 
 import (
@@ -62,7 +64,7 @@ func (a *app) newSandboxUpCommand() *cobra.Command {
 		Args:    a.requireNoArgs(),
 	}
 	vxlan := cmd.Flags().Bool("vxlan", false, "Enforce OVN's VXLAN limits: 4095 switches and routers, with 2047 ports each")
-	cmd.RunE = a.runWithTimeout(func(ctx context.Context, _ []string) error {
+	cmd.RunE = a.runOffline(func(ctx context.Context, _ []string) error {
 		dir, err := a.resolveSandboxDir(cmd)
 		if err != nil {
 			return err
@@ -87,7 +89,7 @@ func (a *app) newSandboxDownCommand() *cobra.Command {
 		Args:    a.requireNoArgs(),
 	}
 	purge := cmd.Flags().Bool("purge", false, "Also delete the databases and the directory")
-	cmd.RunE = a.runWithTimeout(func(ctx context.Context, _ []string) error {
+	cmd.RunE = a.runOffline(func(ctx context.Context, _ []string) error {
 		s, err := a.openSandbox(cmd)
 		if err != nil {
 			return err
@@ -108,7 +110,7 @@ func (a *app) newSandboxEnvCommand() *cobra.Command {
 		Example: sandboxEnvExample,
 		Args:    a.requireNoArgs(),
 	}
-	cmd.RunE = a.runWithTimeout(func(context.Context, []string) error {
+	cmd.RunE = a.runOffline(func(context.Context, []string) error {
 		s, err := a.openSandbox(cmd)
 		if err != nil {
 			return err

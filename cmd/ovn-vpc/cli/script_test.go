@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -91,6 +92,7 @@ func runScript(t *testing.T, file string, s *sandbox.Sandbox, vars ...string) {
 	examples, err := filepath.Abs("../../../examples")
 	require.NoError(t, err)
 	vars = append(vars, "EXAMPLES="+examples, "BOX="+filepath.Join(labtest.TempDir(t), "box"), "HOME="+t.TempDir())
+	vars = append(vars, "OVN_VPC_CONFIG="+os.DevNull)
 	sockets := unresponsiveSockets{}
 	commands := map[string]func(*testscript.TestScript, bool, []string){
 		"exits": cmdExits, "eventually": cmdEventually,

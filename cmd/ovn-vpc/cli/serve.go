@@ -127,6 +127,9 @@ func (a *app) newServeCommand() *cobra.Command {
 		if !cmd.Flags().Changed("manager") {
 			a.flags.manager = "server"
 		}
+		if err := a.resolveConnection(roleServer); err != nil {
+			return err
+		}
 		return a.runServe(cmd.Context(), f)
 	}
 	return cmd

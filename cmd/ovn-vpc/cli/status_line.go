@@ -9,7 +9,6 @@ import (
 	"time"
 	"unicode"
 
-	"golang.org/x/sys/unix"
 	"golang.org/x/term"
 )
 
@@ -135,16 +134,6 @@ func countColumns(terminal io.Writer) int {
 		}
 	}
 	return defaultColumns
-}
-
-// isInBackground reports whether the shell has given the terminal to another job.
-func isInBackground(terminal io.Writer) bool {
-	f, ok := terminal.(*os.File)
-	if !ok {
-		return false
-	}
-	foreground, err := unix.IoctlGetInt(int(f.Fd()), unix.TIOCGPGRP)
-	return err == nil && foreground != unix.Getpgrp()
 }
 
 // resultWriter is standard output. The first write stops the status line, because a pager may then

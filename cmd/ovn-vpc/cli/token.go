@@ -83,7 +83,7 @@ func (a *app) newTokenNewCommand() *cobra.Command {
 	registerCompletion(cmd, "offering", cobra.NoFileCompletions)
 	registerCompletion(cmd, "vpc", a.completeVPCs)
 	a.addOutputFlag(cmd, outputText, outputJSON)
-	cmd.RunE = a.runWithTimeout(func(context.Context, []string) error {
+	cmd.RunE = a.runOffline(func(context.Context, []string) error {
 		if flags.Changed("offering") && grant.Offering == "" {
 			return usageErrorf("--offering must not be empty: omit the flag for a token without limits")
 		}

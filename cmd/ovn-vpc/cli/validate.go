@@ -52,7 +52,7 @@ func (a *app) newValidateCommand() *cobra.Command {
 	paths := addFilenameFlag(cmd)
 	strict := cmd.Flags().Bool("strict", false, "Treat likely mistakes as errors")
 	a.addOutputFlag(cmd, outputText, outputJSON)
-	cmd.RunE = a.runWithTimeout(func(ctx context.Context, _ []string) error {
+	cmd.RunE = a.runOffline(func(ctx context.Context, _ []string) error {
 		set, diags, err := a.loadFiles(*paths, validateCompleteVPCs)
 		if err != nil {
 			return err

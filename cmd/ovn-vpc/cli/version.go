@@ -18,7 +18,7 @@ const nextRelease = "v0.1.0"
 
 const versionLong = `Print the version, commit, Go version and platform of this binary.
 
-With --server or $OVN_VPC_SERVER, also print those of the server.`
+If a server is configured, also print those of the server.`
 
 const versionExample = `  # Print the version as JSON
   ovn-vpc version -o json
@@ -42,10 +42,10 @@ func (a *app) newVersionCommand() *cobra.Command {
 	}
 	clientOnly := cmd.Flags().Bool("client", false, "Do not ask the server for its version")
 	a.addOutputFlag(cmd, outputText, outputJSON)
-	cmd.RunE = a.runWithTimeout(func(ctx context.Context, _ []string) (err error) {
+	cmd.RunE = a.runOffline(func(ctx context.Context, _ []string) (err error) {
 		report := versionReport{BuildInfo: readBuildInfo()}
-		if url := a.serverURL(); url != "" && !*clientOnly {
-			report.Server, err = a.readServerVersion(ctx, url)
+		if !*clientOnly {
+			report.Server, err = a.readServerVersion(ctx)
 		}
 		a.printOutput(report, func() {
 			a.printer.Printf("%s", formatBuildInfo("ovn-vpc", report.BuildInfo))
@@ -59,7 +59,16 @@ func (a *app) newVersionCommand() *cobra.Command {
 	return cmd
 }
 
-func (a *app) readServerVersion(ctx context.Context, url string) (*api.BuildInfo, error) {
+// readServerVersion returns nil if no server is configured, or if the configuration file is invalid.
+func (a *app) readServerVersion(ctx context.Context) (*api.BuildInfo, error) {
+	if err := a.resolveConnection(roleClient); err != nil {
+		a.printer.Noticef(`warning: not asking a server, because the configuration file is invalid (see "ovn-vpc config view")`)
+		return nil, nil
+	}
+	url := a.serverURL()
+	if url == "" {
+		return nil, nil
+	}
 	c, err := a.newClient(url)
 	if err != nil {
 		return nil, &usageError{err}

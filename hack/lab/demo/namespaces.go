@@ -105,6 +105,7 @@ func (e *NamespaceEnvironment) RunCLI(ctx context.Context, stdin string, args ..
 	cmd := exec.CommandContext(ctx, e.program, args...)
 	cmd.Dir, cmd.Stdin = e.dir, strings.NewReader(stdin)
 	cmd.Env = append(os.Environ(), e.lab.Sandbox().Env()...)
+	cmd.Env = append(cmd.Env, "OVN_VPC_SERVER=", "OVN_VPC_CONFIG="+os.DevNull) // ignore the user's settings
 	var stderr strings.Builder
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()

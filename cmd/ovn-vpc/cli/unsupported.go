@@ -1,0 +1,43 @@
+//go:build !linux
+
+package cli
+
+import (
+	"context"
+	"runtime"
+
+	"github.com/spf13/cobra"
+
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+)
+
+// This file replaces the files that are built only for Linux.
+
+func (a *app) newAgentCommand() *cobra.Command { return a.newLinuxOnlyCommand("agent") }
+
+func (a *app) newSandboxCommand() *cobra.Command { return a.newLinuxOnlyCommand("sandbox") }
+
+func (a *app) validateOVNFlag(enabled bool) error {
+	if enabled {
+		return newLinuxOnlyError("--ovn")
+	}
+	return nil
+}
+
+func (a *app) crossCheck(context.Context, api.CrossChecker, bool) error {
+	return newLinuxOnlyError("--ovn")
+}
+
+// newLinuxOnlyCommand returns a command that fails in the same way with all arguments and flags.
+func (a *app) newLinuxOnlyCommand(name string) *cobra.Command {
+	return &cobra.Command{
+		Use:                name,
+		Short:              "Available only on Linux",
+		DisableFlagParsing: true,
+		RunE:               func(cmd *cobra.Command, _ []string) error { return newLinuxOnlyError(cmd.CommandPath()) },
+	}
+}
+
+func newLinuxOnlyError(feature string) error {
+	return usageErrorf("%s needs Linux, and this is %s: run it on a Linux host or in a virtual machine", feature, runtime.GOOS)
+}

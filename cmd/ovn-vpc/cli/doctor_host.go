@@ -1,3 +1,5 @@
+//go:build linux
+
 package cli
 
 import (
@@ -22,7 +24,10 @@ func (a *app) addHostCheck(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&opts.NetnsDir, "netns-dir", defaultNetnsDir, "The agent's --netns-dir, beside which it keeps its lock file")
 
 	checkInstallation := cmd.RunE
-	checkHost := a.runWithTimeout(func(ctx context.Context, _ []string) error {
+	checkHost := a.runOffline(func(ctx context.Context, _ []string) error {
+		if err := a.resolveConnection(roleAgent); err != nil {
+			return err
+		}
 		opts.ControllerDir = cmp.Or(a.getenv("OVN_RUNDIR"), defaultOVNRunDir)
 		opts.Southbound = a.flags.sb // the default is the database that ovn-controller uses
 		opts.TLS = ovs.TLSFiles{PrivateKey: a.flags.key, Certificate: a.flags.certificate, CACert: a.flags.caCert}

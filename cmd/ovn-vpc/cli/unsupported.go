@@ -17,6 +17,16 @@ func (a *app) newAgentCommand() *cobra.Command { return a.newLinuxOnlyCommand("a
 
 func (a *app) newSandboxCommand() *cobra.Command { return a.newLinuxOnlyCommand("sandbox") }
 
+func (a *app) addHostCheck(cmd *cobra.Command) {
+	isHost := cmd.Flags().Bool("host", false, "Available only on Linux")
+	cmd.PreRunE = func(*cobra.Command, []string) error {
+		if *isHost {
+			return newLinuxOnlyError("--host")
+		}
+		return nil
+	}
+}
+
 func (a *app) validateOVNFlag(enabled bool) error {
 	if enabled {
 		return newLinuxOnlyError("--ovn")

@@ -40,7 +40,8 @@ func (h *host) checkTLS(c *check) {
 	reissue := "issue a new certificate with ovs-pki -u req+sign " + h.chassis + " switch"
 
 	if name := leaf.Subject.CommonName; name != h.chassis {
-		c.addFinding(reissue, "%s has the common name %q, but southbound RBAC requires the chassis name %q", files.Certificate, name, h.chassis)
+		// Without RBAC any name works. With it, the chassis check fails too.
+		c.addWarning(reissue, "%s has the common name %q, but southbound RBAC requires the chassis name %q", files.Certificate, name, h.chassis)
 	}
 	switch now := h.opts.Now; {
 	case now.After(leaf.NotAfter):

@@ -72,6 +72,12 @@ func (s *LoadBalancerSpec) publicAddress() publicAddress {
 
 func (s *LoadBalancerSpec) floatingIP() string { return s.FloatingIP }
 
+func (s *LoadBalancerSpec) withAddress(address netip.Addr) Spec {
+	spec := *s
+	spec.Address = address
+	return &spec
+}
+
 func (s *LoadBalancerSpec) listPorts() (ports []servicePorts) {
 	for i, l := range s.Listeners {
 		port := PortRange{uint16(l.Port), uint16(l.Port)}

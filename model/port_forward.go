@@ -40,6 +40,12 @@ func (s *PortForwardSpec) publicAddress() publicAddress {
 
 func (s *PortForwardSpec) floatingIP() string { return s.FloatingIP }
 
+func (s *PortForwardSpec) withAddress(address netip.Addr) Spec {
+	spec := *s
+	spec.Address = address
+	return &spec
+}
+
 func (s *PortForwardSpec) listPorts() (ports []servicePorts) {
 	for _, r := range s.Ports {
 		ports = append(ports, servicePorts{r, s.Protocol, "spec.ports"})

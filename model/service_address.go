@@ -15,6 +15,7 @@ type serviceSpec interface {
 	publicAddress() publicAddress
 	// floatingIP returns the name of the floating IP whose address the service uses, if any.
 	floatingIP() string
+	withAddress(address netip.Addr) Spec
 	// listPorts returns the ports that clients connect to.
 	listPorts() []servicePorts
 	// addressKey identifies the address of a public service, given the VPC's public gateway, which may be nil.
@@ -79,6 +80,20 @@ func findFloatingAddress(v View, r *Resource, name string) netip.Addr {
 		return fip.Spec.(*FloatingIPSpec).Address
 	}
 	return netip.Addr{}
+}
+
+// WithRuntimeValues returns an earlier version of a resource with the values that it copies from the Runtime
+// resources of a view. Those are not rolled back, so a service follows the present address of its floating IP.
+func (r *Resource) WithRuntimeValues(v View) *Resource {
+	spec, isService := r.Spec.(serviceSpec)
+	if !isService || spec.floatingIP() == "" {
+		return r
+	}
+	address := findFloatingAddress(v, r, spec.floatingIP())
+	if !address.IsValid() {
+		return r
+	}
+	return r.WithSpec(spec.withAddress(address))
 }
 
 // findServiceAddress returns an address of a service that a new gateway can share, or else an invalid address.

@@ -146,6 +146,20 @@ func TestServicesShareAFloatingIP(t *testing.T) {
 	requireShared()
 }
 
+func TestRollbackKeepsServicesOnTheAddressOfTheirFloatingIP(t *testing.T) {
+	services := func(port string) string {
+		return portForward("p", port, "a", "floatingIP: f") + publicBalancer("b", "floatingIP: f")
+	}
+	f := newFixture(t, shop+connected+floatingIP("f", address12)+services("22"))
+	f.apply(floatingIP("f", address13) + services("23"))
+	require.NoError(t, f.tryRollback(api.RollbackOptions{}))
+	forward := specOf[*model.PortForwardSpec](f, "PortForward p")
+	require.Equal(t, "22", forward.Ports[0].String())
+	require.Equal(t, "203.0.113.13", forward.Address.String())
+	require.Equal(t, forward.Address, specOf[*model.LoadBalancerSpec](f, "LoadBalancer b").Address)
+	f.requireConsistent()
+}
+
 func TestAddressStaysUntilItsLastServiceIsDeleted(t *testing.T) {
 	f := newFixture(t, shop+connected+portForward("p", "22", "a", address12)+publicBalancer("b", address12))
 	f.delete("PortForward p")

@@ -84,6 +84,7 @@ func (l *Log) StateAt(number int) (*model.Graph, error) {
 		}
 	}
 	for _, r := range model.Structure(state, l.VPC) {
+		state.Put(r.WithRuntimeValues(state))
 		for _, ref := range r.Refs() {
 			if ref.Weak && state.Get(ref.To) == nil && r.RefersWeakly(ref.To) {
 				state.Put(state.Get(r.ID()).Detach(ref.To))

@@ -100,9 +100,9 @@ func (b *builder) newLoadBalancer(s *model.Service, protocol model.Protocol, hai
 		Options:        map[string]string{"reject": "true"}, // if no backend is healthy
 		ExternalIDs:    b.ownerLabels(key),
 	}
-	if hairpinSource != s.Address {
-		row.Options["hairpin_snat_ip"] = hairpinSource.String()
-	}
+	// The option is set even to its default, the VIP. Once a row loses it, the row's next
+	// change makes ovn-northd 26.03 abort with a double free.
+	row.Options["hairpin_snat_ip"] = hairpinSource.String()
 	if s.KeepsClients {
 		b.setAffinity(row, s)
 	}

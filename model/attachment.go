@@ -237,6 +237,9 @@ func (s *AttachmentSpec) validateRelations(v *Validator, r *Resource) {
 // AttachmentStatus is the status of an Attachment.
 type AttachmentStatus struct {
 	Addresses           []netip.Addr `json:"addresses" doc:"Assigned IP addresses."`
+	PrefixLengths       []int        `json:"prefixLengths,omitempty" doc:"Prefix length of the subnet of each address, in the order of addresses."`
+	Gateways            []netip.Addr `json:"gateways,omitempty" doc:"Router address in the subnet of each address, in the order of addresses."`
+	MTU                 int          `json:"mtu,omitempty" doc:"MTU for the guest's interface, in bytes: that of the VPC."`
 	MAC                 MAC          `json:"mac" doc:"Assigned MAC address."`
 	InterfaceID         string       `json:"interfaceID" doc:"Value to set as external_ids:iface-id on the Open vSwitch interface."`
 	Up                  *bool        `json:"up,omitempty" doc:"Whether a chassis has bound the port and is not unresponsive. Absent until ovn-northd has processed the port."`
@@ -246,7 +249,7 @@ type AttachmentStatus struct {
 	Reason              string       `json:"reason,omitempty" doc:"Why the attachment passes no traffic, or why that is unknown."`
 }
 
-func (s *AttachmentSpec) status(_ *Resource, _ View, port OVNState) any {
+func (s *AttachmentSpec) status(r *Resource, v View, port OVNState) any {
 	// OVN does not reset the state of a port whose chassis has failed or was deleted.
 	isUnbound := port.Up != nil && port.HasBinding && port.Chassis == ""
 	if port.Unresponsive || isUnbound {
@@ -254,7 +257,7 @@ func (s *AttachmentSpec) status(_ *Resource, _ View, port OVNState) any {
 	} else if port.HasMigrated && s.IsEnabled() {
 		port.Up = new(true)
 	}
-	return &AttachmentStatus{
+	status := &AttachmentStatus{
 		Addresses:           s.Addresses,
 		MAC:                 s.MAC,
 		InterfaceID:         s.InterfaceID,
@@ -264,6 +267,14 @@ func (s *AttachmentSpec) status(_ *Resource, _ View, port OVNState) any {
 		ChassisUnverified:   port.Unverified,
 		Reason:              s.downReason(port),
 	}
+	// The VPC or the tier is missing if its record is corrupt.
+	if vpc := v.Get(VPCID(r.Metadata.VPC)); vpc != nil {
+		status.MTU = vpc.Spec.(*VPCSpec).MTU
+	}
+	if tier := v.Get(r.siblingID(KindTier, s.Tier)); tier != nil {
+		status.PrefixLengths, status.Gateways = tier.Spec.(*TierSpec).describeSubnets(s.Addresses)
+	}
+	return status
 }
 
 func (s *AttachmentSpec) downReason(port OVNState) string {

@@ -69,6 +69,9 @@ func ParseRecord(id ID, data []byte) (*Resource, error) {
 	return r, nil
 }
 
+// NoVersion stands for the Version of a resource that does not exist.
+const NoVersion = "none"
+
 // Version returns a hash of the resource's metadata and spec. It serves as an
 // entity tag (RFC 9110, 8.8.3).
 func Version(r *Resource) string {

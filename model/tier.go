@@ -84,6 +84,20 @@ func (s *TierSpec) ipv6Prefixes() []netip.Prefix {
 	return slices.DeleteFunc(slices.Clone(s.CIDRs), func(p netip.Prefix) bool { return !p.Addr().Is6() })
 }
 
+// describeSubnets returns the prefix length and the gateway for each address, or nothing if an address is
+// outside the tier.
+func (s *TierSpec) describeSubnets(addresses []netip.Addr) (lengths []int, gateways []netip.Addr) {
+	for _, addr := range addresses {
+		i := iputil.FindPrefix(s.CIDRs, addr)
+		if i < 0 {
+			return nil, nil
+		}
+		lengths = append(lengths, s.CIDRs[i].Bits())
+		gateways = append(gateways, s.Gateways[i])
+	}
+	return lengths, gateways
+}
+
 // WithACL returns a copy of a tier that uses another ACL.
 func WithACL(tier *Resource, acl string) *Resource {
 	spec := *tier.Spec.(*TierSpec)

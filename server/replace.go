@@ -7,13 +7,15 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/server/auth"
 	"github.com/ovn-vpc/ovn-vpc/server/internal/problem"
 )
 
 func (s *Server) addReplaceRoute(routes *router) {
-	version := queryParam("version", "the resource's ETag without quotes; fails with 412 unless it exists and matches", stringSchema())
+	version := queryParam("version", "the resource's ETag without quotes, or "+model.NoVersion+
+		" to create a resource that does not exist; fails with 412 unless that matches", stringSchema())
 	version.Required = true
 	routes.add(route{
 		method: http.MethodPost, path: "/v1/replace", id: "replaceResource", tag: "apply",
@@ -48,6 +50,9 @@ func (s *Server) handleReplace(c *requestContext) (*response, error) {
 	}
 	c.recordTarget(set.Resources[0].ID())
 	result, err := e.Replace(c, set.Resources[0], version, api.WaitNone)
+	if errors.Is(err, api.ErrModified) && version == model.NoVersion {
+		return nil, problem.New(problem.Precondition, "%s already exists", set.Resources[0].ID())
+	}
 	if errors.Is(err, api.ErrModified) {
 		return nil, problem.New(problem.Precondition, "%s", err)
 	}

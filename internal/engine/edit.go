@@ -94,10 +94,14 @@ func (e *Engine) Update(ctx context.Context, id model.ID, kind api.Operation, ch
 }
 
 // Replace overwrites a resource that still has the given model.Version, and waits for propagation.
-// Otherwise the error matches api.ErrModified.
+// With model.NoVersion, it creates a resource that does not exist. Otherwise the error matches api.ErrModified.
 func (e *Engine) Replace(ctx context.Context, r *model.Resource, version string, wait api.Wait) (*api.Result, error) {
 	replace := func(stored *model.Resource) (*model.Resource, error) {
-		if stored == nil || model.Version(stored) != version {
+		current := model.NoVersion
+		if stored != nil {
+			current = model.Version(stored)
+		}
+		if current != version {
 			return nil, api.Modified(r.ID())
 		}
 		return r, nil

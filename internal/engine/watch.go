@@ -70,7 +70,7 @@ func (e *Engine) deliverEvents(ctx context.Context, handler EventHandler, monito
 	notify := func(before, after *store.Snapshot, changed []model.ID) {
 		var all []api.Object
 		var events []api.Event
-		for _, id := range addLinkEnds(before, after, changed) {
+		for _, id := range e.addReferringPorts(before, after, addLinkEnds(before, after, changed)) {
 			if cause := after.Corrupt[id]; cause != nil {
 				e.Log.Warn("a record is corrupt", "resource", diag.Truncate(id.String()), "error", cause)
 			}
@@ -103,6 +103,27 @@ func addLinkEnds(before, after *store.Snapshot, changed []model.ID) []model.ID {
 		if vpc := id.Scope(); id.Kind.DefinesLinks() && !seen[vpc] {
 			seen[vpc] = true
 			all = append(all, idsOf(slices.Concat(model.ListLinkEnds(before.Graph, vpc), model.ListLinkEnds(after.Graph, vpc)))...)
+		}
+	}
+	slices.SortFunc(all, model.CompareIDs)
+	return slices.Compact(all)
+}
+
+// addReferringPorts adds the resources with a switch port that refer to a changed part of a VPC's structure.
+// Their status repeats some of its fields, such as the MTU.
+func (e *Engine) addReferringPorts(before, after *store.Snapshot, changed []model.ID) []model.ID {
+	if before == nil {
+		return changed
+	}
+	all := slices.Clone(changed)
+	for _, id := range changed {
+		if id.Kind.Lifecycle() != model.Versioned || model.EqualSpecs(before.Graph.Get(id), after.Graph.Get(id)) {
+			continue
+		}
+		for _, referrer := range after.Graph.Referrers(id, model.IndexAll) {
+			if e.portUUID(referrer) != "" {
+				all = append(all, referrer.ID())
+			}
 		}
 	}
 	slices.SortFunc(all, model.CompareIDs)

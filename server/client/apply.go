@@ -104,6 +104,7 @@ func (c *Client) Delete(ctx context.Context, ids []model.ID, cascade bool, wait 
 
 // Replace overwrites a resource that still has the given version, which is [StoredResource].Version
 // or the [model.Version] of a listed resource. Otherwise the error matches [api.ErrModified].
+// With [model.NoVersion], the resource must not exist, and is created.
 // Unlike [Client.Put], it returns the changes and the traffic that they open or close.
 func (c *Client) Replace(ctx context.Context, r *model.Resource, version string, wait api.Wait) (*api.Result, error) {
 	body, err := encodeResource(r)

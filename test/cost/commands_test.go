@@ -134,6 +134,7 @@ func runKindCommands(m *cloudMeter) {
 		m.run("get " + word + " --vpc vpc-0 -o wide")
 		m.run("get " + word + " vpc-0/sample")
 		m.run("describe " + word + " vpc-0/sample")
+		m.run("patch " + word + " vpc-0/sample --set metadata.labels.patched=yes")
 		m.run("delete " + word + " vpc-0/sample")
 	}
 }
@@ -174,6 +175,9 @@ func runChanges(m *cloudMeter) {
 	m.run("confirm vpc-0")
 	m.runWithFile("apply --wait hv", "unchanged", unchanged)
 
+	m.run("create attachment vpc-0/new --set tier=web --set plug.type=tap --set plug.name=new --set metadata.labels.new=yes -o libvirt")
+	m.run("delete attachments --vpc vpc-0 -l new")
+	m.run("delete attachment vpc-0/new --ignore-not-found")
 	m.run("edit attachment vpc-0/vm-2")
 	m.run("acl rule add vpc-0/web --number 5 --protocol udp --ports 53")
 	m.run("acl rule remove vpc-0/web 5 --dry-run")

@@ -5,11 +5,9 @@ import (
 	"encoding/json"
 	"errors"
 	"maps"
-	"math/rand/v2"
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -44,9 +42,6 @@ one of the rules does not exist, none is removed.
 
 const aclRuleRemoveExample = `  # Remove two rules
   ovn-vpc acl rule remove shop/web 20 30`
-
-// maxRuleBackoff limits the random delay before a rule change is retried.
-const maxRuleBackoff = 100 * time.Millisecond
 
 func (a *app) newACLRuleCommand() *cobra.Command {
 	return a.newParentCommand("rule", "Add or remove rules of an ACL", a.newACLRuleAddCommand(), a.newACLRuleRemoveCommand())
@@ -127,27 +122,13 @@ func (a *app) changeRules(ctx context.Context, w *writeCommand, f api.Filter, mo
 	}
 	defer b.Close()
 	_, err = w.run(ctx, b, change{execute: func(ctx context.Context, b backend) (*api.Result, error) {
-		for {
-			stored, err := findEditable(ctx, b, f)
-			if err != nil {
-				return nil, err
-			}
-			f.VPC = stored.Metadata.VPC
+		return a.retryIfModified(ctx, b, f, func(stored *model.Resource) (*api.Result, error) {
 			changed, err := modify(stored)
 			if err != nil {
 				return nil, err
 			}
-			result, err := b.Replace(ctx, changed, model.Version(stored), w.wait)
-			if !errors.Is(err, api.ErrModified) {
-				return result, err
-			}
-			select {
-			case <-ctx.Done():
-				return nil, err
-			case <-time.After(rand.N(maxRuleBackoff)):
-				a.newLogger().Info("retrying", "error", err)
-			}
-		}
+			return b.Replace(ctx, changed, model.Version(stored), w.wait)
+		})
 	}})
 	return err
 }

@@ -54,7 +54,8 @@ func (a *app) addChassisCommand(get *cobra.Command) *cobra.Command {
 		ValidArgsFunction: cobra.NoFileCompletions,
 	}
 	noHeaders := cmd.Flags().Bool("no-headers", false, "Omit the header line of the table")
-	a.addOutputFlag(cmd, outputTable, outputWide, outputJSON, outputYAML, outputName, outputTemplate, outputTemplateFile)
+	a.addOutputFlag(cmd, outputTable, outputWide, outputJSON, outputYAML, outputName, outputTemplate, outputTemplateFile,
+		outputJSONPath, outputJSONPathFile)
 	templateFlags := addTemplateFlags(cmd)
 	cmd.RunE = a.runWithTimeout(func(ctx context.Context, names []string) error {
 		tmpl, err := a.parseTemplate(cmd, templateFlags)

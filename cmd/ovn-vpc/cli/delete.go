@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -14,8 +15,11 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
-const deleteLong = `Delete resources by name, or all resources that are listed in files. The resources
-of one VPC are deleted in one transaction.
+const deleteLong = `Delete resources by name, by label, or all resources that are listed in files. The
+resources of one VPC are deleted in one transaction.
+
+-l takes a label selector, as in "ovn-vpc get". It searches all VPCs unless --vpc
+is set, and KIND may be "all". On a terminal, it shows the plan and asks first.
 
 A resource that is in use cannot be deleted; the error lists its dependents.
 --cascade deletes the dependents too. On a terminal, that shows the plan and asks
@@ -31,7 +35,7 @@ With --cascade, a group is removed from the rules and attachments that name it. 
 attachment that has no other security group is deleted, not left unfiltered.
 
 If a NAME does not exist, nothing is deleted. With -f, resources that do not exist
-are skipped with a warning.
+are skipped with a warning. --ignore-not-found skips them silently in both cases.
 
 If a resource's stored record is missing, specify VPC/NAME to delete its remaining
 OVN rows. Deleting a corrupt record requires --repair, even with --cascade.
@@ -45,6 +49,12 @@ const deleteExample = `  # Delete an attachment
   ovn-vpc delete attachment web-1 web-2 --vpc shop
   ovn-vpc delete tier/shop/db acl/shop/db
 
+  # Delete the attachments that have a label
+  ovn-vpc delete attachments --vpc shop -l env=test
+
+  # Succeed even if the attachment is already gone
+  ovn-vpc delete attachment shop/web-1 --ignore-not-found
+
   # Preview the deletion of a VPC
   ovn-vpc delete vpc shop --cascade --dry-run
 
@@ -56,13 +66,14 @@ const deleteExample = `  # Delete an attachment
 
 type deleteOptions struct {
 	*writeCommand
-	cascade bool
+	cascade        bool
+	ignoreNotFound bool
 }
 
 // newChange returns the deletion of some resources.
 func (o deleteOptions) newChange(ids []model.ID, warnings diag.Diagnostics) change {
 	c := change{warnings: warnings, execute: func(ctx context.Context, b backend) (*api.Result, error) {
-		return b.Delete(ctx, ids, o.cascade, o.wait)
+		return o.deleteIDs(ctx, b, ids)
 	}}
 	deletesVPC := slices.ContainsFunc(ids, func(id model.ID) bool { return id.Kind == model.KindVPC })
 	if o.cascade || deletesVPC && len(ids) > 1 {
@@ -71,11 +82,24 @@ func (o deleteOptions) newChange(ids []model.ID, warnings diag.Diagnostics) chan
 	return c
 }
 
+// deleteIDs deletes resources. With ignoreNotFound, it tries again without each one that does not exist.
+// Only the deletion can tell: a resource without a record may still have rows, or may have just been deleted.
+func (o deleteOptions) deleteIDs(ctx context.Context, b backend, ids []model.ID) (*api.Result, error) {
+	for {
+		result, err := b.Delete(ctx, ids, o.cascade, o.wait)
+		notFound, isNotFound := errors.AsType[*api.NotFoundError](err)
+		if !o.ignoreNotFound || !isNotFound || !slices.Contains(ids, notFound.ID) {
+			return result, err
+		}
+		ids = slices.DeleteFunc(slices.Clone(ids), func(id model.ID) bool { return id == notFound.ID })
+	}
+}
+
 func (a *app) newDeleteCommand() *cobra.Command {
 	const expectedArgs = "expected KIND NAME or -f FILE"
 	cmd := &cobra.Command{
-		Use:               "delete {KIND NAME... | KIND/NAME... | -f FILE}",
-		Short:             "Delete resources by name or from files",
+		Use:               "delete {KIND NAME... | KIND/NAME... | KIND -l SELECTOR | -f FILE}",
+		Short:             "Delete resources by name, by label or from files",
 		Long:              deleteLong,
 		Example:           deleteExample,
 		Args:              a.requireArgs(0, math.MaxInt, expectedArgs),
@@ -86,9 +110,16 @@ func (a *app) newDeleteCommand() *cobra.Command {
 	paths := addFilenameFlag(cmd)
 	vpc := a.addVPCFlag(cmd, "VPC of the resources")
 	cmd.Flags().BoolVar(&opts.cascade, "cascade", false, "Also delete dependent resources")
+	selector := addSelectorFlag(cmd)
+	cmd.Flags().BoolVar(&opts.ignoreNotFound, "ignore-not-found", false, "Skip resources that do not exist")
 	a.addRepairFlag(cmd, "Allow deleting corrupt records")
 	opts.setRun(func(ctx context.Context, args []string) error {
+		hasSelector := cmd.Flags().Changed("selector")
 		switch {
+		case len(*paths) > 0 && hasSelector:
+			return usageErrorf("-f and -l cannot be used together")
+		case hasSelector:
+			return a.deleteByLabel(ctx, args, *vpc, *selector, opts)
 		case len(*paths) > 0 && len(args) > 0:
 			return usageErrorf("KIND NAME and -f cannot be used together")
 		case len(*paths) > 0 && *vpc != "":
@@ -107,13 +138,49 @@ func (a *app) newDeleteCommand() *cobra.Command {
 	return cmd
 }
 
+func (a *app) deleteByLabel(ctx context.Context, args []string, vpc, selector string, opts deleteOptions) error {
+	if strings.TrimSpace(selector) == "" { // an unset shell variable must not select everything
+		return usageErrorf("-l must not be empty")
+	}
+	if len(args) != 1 || strings.Contains(args[0], "/") || isAddress(args[0]) {
+		return usageErrorf("-l needs a KIND and no names, as in: delete attachments -l env=test")
+	}
+	filters, err := parseLookup(args, vpc, selector, append(kindNames(), kindAll))
+	if err != nil {
+		return err
+	}
+	b, err := a.openBackend(ctx, northboundOnly)
+	if err != nil {
+		return err
+	}
+	defer b.Close()
+	found, err := lookUp(ctx, b, filters)
+	if err != nil {
+		return err
+	}
+	if !opts.ignoreNotFound {
+		if err := found.checkMissing(ctx, b); err != nil { // the VPC does not exist
+			return err
+		}
+	}
+	var ids []model.ID
+	for _, o := range found.objects {
+		ids = append(ids, o.Resource.ID())
+	}
+	opts.ignoreNotFound = true // someone else may delete a selected resource first
+	c := opts.newChange(ids, nil)
+	c.ask = askAboutDeletions
+	_, err = opts.run(ctx, b, c)
+	return err
+}
+
 func (a *app) deleteByName(ctx context.Context, filters []api.Filter, opts deleteOptions) error {
 	b, err := a.openBackend(ctx, northboundOnly)
 	if err != nil {
 		return err
 	}
 	defer b.Close()
-	ids, missing, err := a.resolveNames(ctx, b, filters)
+	ids, missing, err := a.resolveNames(ctx, b, filters, opts)
 	if err != nil {
 		return err
 	}
@@ -126,7 +193,8 @@ func (a *app) deleteByName(ctx context.Context, filters []api.Filter, opts delet
 
 // resolveNames returns the distinct IDs that the filters name. They include the missing resources whose
 // VPC is known, because those may still have rows or a corrupt record.
-func (a *app) resolveNames(ctx context.Context, b backend, filters []api.Filter) (ids []model.ID, missing map[model.ID]error, err error) {
+func (a *app) resolveNames(ctx context.Context, b backend, filters []api.Filter,
+	opts deleteOptions) (ids []model.ID, missing map[model.ID]error, err error) {
 	missing = map[model.ID]error{}
 	type listKey struct {
 		kind model.Kind
@@ -157,6 +225,8 @@ func (a *app) resolveNames(ctx context.Context, b backend, filters []api.Filter)
 			missing[id] = err
 		case len(a.skipped) > 0:
 			return nil, nil, fmt.Errorf("%w; to delete a resource with a corrupt record, specify VPC/NAME", err)
+		case opts.ignoreNotFound:
+			continue
 		default:
 			return nil, nil, err
 		}
@@ -210,7 +280,7 @@ func (a *app) deleteFromFiles(ctx context.Context, paths []string, opts deleteOp
 		corrupt := slices.ContainsFunc(a.skipped, func(d diag.Diagnostic) bool { return d.Resource == r.ID().String() })
 		if corrupt || slices.ContainsFunc(stored, func(o api.Object) bool { return o.Resource.ID() == r.ID() }) {
 			ids = append(ids, r.ID())
-		} else {
+		} else if !opts.ignoreNotFound {
 			warnings = append(warnings, r.FieldWarning("metadata.name", "not found", "nothing to delete"))
 		}
 	}

@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -88,6 +90,32 @@ func findEditable(ctx context.Context, b backend, f api.Filter) (*model.Resource
 	}
 	object, err := matchObject(f, objects)
 	return object.Resource, err
+}
+
+// maxRetryDelay limits the random delay of retryIfModified.
+const maxRetryDelay = 100 * time.Millisecond
+
+// retryIfModified reads the resource that a filter names, and passes it to a conditional write.
+// It starts over if the resource changes in between.
+func (a *app) retryIfModified(ctx context.Context, b backend, f api.Filter,
+	write func(stored *model.Resource) (*api.Result, error)) (*api.Result, error) {
+	for {
+		stored, err := findEditable(ctx, b, f)
+		if err != nil {
+			return nil, err
+		}
+		f.VPC = stored.Metadata.VPC
+		result, err := write(stored)
+		if !errors.Is(err, api.ErrModified) {
+			return result, err
+		}
+		select {
+		case <-ctx.Done():
+			return nil, err
+		case <-time.After(rand.N(maxRetryDelay)):
+			a.newLogger().Info("retrying", "error", err)
+		}
+	}
 }
 
 // editResource runs an edit. If that fails after the user has changed the file, it keeps the file.

@@ -6,7 +6,6 @@ import (
 	"math"
 	"slices"
 	"strings"
-	"text/template"
 
 	"github.com/spf13/cobra"
 
@@ -29,8 +28,10 @@ the others and exits with 1.
 -l takes a Kubernetes label selector: a comma-separated list of key=value,
 key!=value, key in (a,b), key notin (a,b), key and !key.
 
-A Go template receives the JSON output: the resource if one name selects one
-resource, and otherwise a list in .items.
+A Go template or a JSONPath template, as in kubectl, receives the JSON output: the
+resource if one name selects one resource, and otherwise a list in .items.
+
+` + interfaceHelp + `
 
 --watch prints the resources and then each change, until it is interrupted or an
 explicit --timeout expires. The column EVENT, or the field "event" in JSON, YAML
@@ -59,6 +60,10 @@ const getExample = `  # List the tiers of all VPCs
 
   # Print the MAC address of an attachment
   ovn-vpc get attachment shop/web-1 -o go-template='{{.status.mac}}'
+  ovn-vpc get attachment shop/web-1 -o jsonpath='{.status.mac}'
+
+  # Print an attachment as the interface of a libvirt domain
+  ovn-vpc get attachment shop/vm-1 -o libvirt
 
   # Follow the changes of attachments
   ovn-vpc get attachments --watch`
@@ -66,7 +71,7 @@ const getExample = `  # List the tiers of all VPCs
 // getOptions holds the flags of the get command that affect its output.
 type getOptions struct {
 	noHeaders bool
-	template  *template.Template // nil unless -o selects a template
+	template  executor // nil unless -o selects a template
 }
 
 func (a *app) newGetCommand() *cobra.Command {
@@ -84,12 +89,21 @@ func (a *app) newGetCommand() *cobra.Command {
 	watch := cmd.Flags().BoolP("watch", "w", false, "Print each change after the current state")
 	var opts getOptions
 	cmd.Flags().BoolVar(&opts.noHeaders, "no-headers", false, "Omit the headers of tables")
-	a.addOutputFlag(cmd, outputTable, outputWide, outputJSON, outputYAML, outputName, outputTemplate, outputTemplateFile)
+	a.addOutputFlag(cmd, outputTable, outputWide, outputJSON, outputYAML, outputName, outputTemplate, outputTemplateFile,
+		outputJSONPath, outputJSONPathFile, outputLibvirt, outputVirtInstall)
 	templateFlags := addTemplateFlags(cmd)
 	cmd.RunE = a.runWithTimeout(func(ctx context.Context, args []string) error {
 		filters, err := parseLookup(args, *vpc, *selector, kinds)
 		if err != nil {
 			return err
+		}
+		for _, f := range filters {
+			if err := a.checkInterfaceKind(f.Kind); err != nil {
+				return err
+			}
+		}
+		if *watch && isInterfaceFormat(a.output) {
+			return usageErrorf("--watch and -o %s cannot be used together", a.output)
 		}
 		if opts.template, err = a.parseTemplate(cmd, templateFlags); err != nil {
 			return err
@@ -144,7 +158,8 @@ func withoutBuiltins(objects []api.Object) []api.Object {
 
 // printFound prints the resources that were found, and passes on the error about the missing ones.
 func (a *app) printFound(objects []api.Object, missing error, filters []api.Filter, opts getOptions) error {
-	if len(objects) == 0 && missing != nil {
+	printsNothing := len(objects) == 0 || isInterfaceFormat(a.output)
+	if missing != nil && printsNothing {
 		return missing
 	}
 	if err := a.printObjects(objects, filters, opts); err != nil {
@@ -170,8 +185,10 @@ func (a *app) printObjects(objects []api.Object, filters []api.Filter, opts getO
 		a.printer.PrintJSON(value)
 	case outputYAML:
 		return a.printDocuments(documents)
-	case outputTemplate, outputTemplateFile:
+	case outputTemplate, outputTemplateFile, outputJSONPath, outputJSONPathFile:
 		return a.printTemplate(opts.template, value)
+	case outputLibvirt, outputVirtInstall:
+		return a.printInterface(objects)
 	case outputName:
 		for _, o := range objects {
 			a.printer.Printf("%s\n", formatRef(o.Resource.ID()))

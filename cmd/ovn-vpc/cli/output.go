@@ -1,6 +1,9 @@
 package cli
 
 import (
+	"bufio"
+
+	"github.com/ovn-vpc/ovn-vpc/cmd/ovn-vpc/cli/view"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
@@ -20,6 +23,11 @@ const (
 
 	outputTemplate     = "go-template"
 	outputTemplateFile = "go-template-file"
+	outputJSONPath     = "jsonpath"
+	outputJSONPathFile = "jsonpath-file"
+
+	outputLibvirt     = "libvirt"
+	outputVirtInstall = "virt-install"
 )
 
 // printOutput prints v if the output format is JSON, and calls printText otherwise.
@@ -39,14 +47,26 @@ func (a *app) suppressJSONError() { a.output = "" }
 func (a *app) reportResult(result *api.Result, err error) error {
 	switch {
 	case err == nil:
-		a.printOutput(result, func() { a.printer.PrintResult(result, nil) })
+		a.printOutput(result, func() { a.printResultText(result, nil) })
 		return nil
 	case result == nil || len(result.VPCs) == 0:
 		return err
 	case a.output != outputJSON: // in JSON, the result is part of the error object
-		a.printer.PrintResult(result, err)
+		a.printResultText(result, err)
 	}
 	return &partialError{err, result}
+}
+
+// printResultText prints the result of a change. It uses standard error if standard output is reserved
+// for an interface.
+func (a *app) printResultText(result *api.Result, err error) {
+	if !isInterfaceFormat(a.output) {
+		a.printer.PrintResult(result, err)
+		return
+	}
+	printer := &view.Printer{Out: bufio.NewWriter(a.printer.Err), Err: a.printer.Err}
+	printer.PrintResult(result, err)
+	_ = printer.Out.Flush() // like all notices
 }
 
 // printDocuments prints resources as a YAML stream or a JSON list.

@@ -65,7 +65,7 @@ func (a *app) newRootCommand() *cobra.Command {
 
 	addHelpGroup(root, "Resource Commands:", a.newInitCommand(), a.newSchemaCommand(), a.newValidateCommand(),
 		a.newPlanCommand(), a.newApplyCommand(), a.addChassisCommand(a.newGetCommand()), a.newDescribeCommand(), a.newWaitCommand(),
-		a.newEditCommand(), a.newDeleteCommand(), a.newExportCommand(), a.newACLCommand())
+		a.newCreateCommand(), a.newPatchCommand(), a.newEditCommand(), a.newDeleteCommand(), a.newExportCommand(), a.newACLCommand())
 	addHelpGroup(root, "Change Management Commands:",
 		a.newHistoryCommand(), a.newRollbackCommand(), a.newConfirmCommand(), a.newDriftCommand(), a.newDoctorCommand(),
 		a.newDrainCommand(), a.newUndrainCommand())

@@ -15,11 +15,12 @@ import (
 // addForeignCommandNames makes the command names of kubectl, terraform and ovn-nbctl suggest their equivalents.
 func addForeignCommandNames(root *cobra.Command) {
 	names := map[string][]string{
-		"apply":   {"create", "patch", "replace"},
+		"apply":   {"replace"},
 		"delete":  {"destroy", "remove", "rm"},
 		"doctor":  {"status"},
 		"drain":   {"cordon"},
 		"get":     {"list", "ls", "show"},
+		"patch":   {"annotate", "label", "set", "update"},
 		"undrain": {"uncordon"},
 	}
 	for _, cmd := range root.Commands() {
@@ -40,6 +41,9 @@ func suggestFlag(cmd *cobra.Command, err error) error {
 		"namespace":      {"vpc", "select a VPC with --vpc"},
 		"A":              {"selector", "omit it: all VPCs are the default"},
 		"all-namespaces": {"selector", "omit it: all VPCs are the default"},
+		"f":              {"set", "use --set FIELD=VALUE; for files, use ovn-vpc apply -f"},
+		"filename":       {"set", "use --set FIELD=VALUE; for files, use ovn-vpc apply -f"},
+		"patch":          {"unset", "use --set FIELD=VALUE or --unset FIELD"},
 		"R":              {"filename", "omit it: directories are read recursively"},
 		"show-labels":    {"watch", "-o wide shows the labels"},
 		"auto-approve":   {"yes", "did you mean --yes?"},

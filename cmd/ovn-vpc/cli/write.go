@@ -37,14 +37,15 @@ type change struct {
 }
 
 // newWriteCommand adds --dry-run, --message, --wait, --override-expectations and -o to a command.
-func (a *app) newWriteCommand(cmd *cobra.Command) *writeCommand {
+// -o accepts text, json and the extra formats.
+func (a *app) newWriteCommand(cmd *cobra.Command, extraFormats ...string) *writeCommand {
 	w := &writeCommand{app: a, cmd: cmd}
 	addDryRunFlag(cmd, &w.options.DryRun)
 	cmd.Flags().StringVarP(&w.options.Message, "message", "m", "", "Reason for the change, recorded in the history")
 	registerCompletion(cmd, "message", cobra.NoFileCompletions)
 	addWaitFlag(cmd, &w.wait)
 	a.addOverrideFlag(cmd)
-	a.addOutputFlag(cmd, outputText, outputJSON)
+	a.addOutputFlag(cmd, append([]string{outputText, outputJSON}, extraFormats...)...)
 	return w
 }
 

@@ -1,0 +1,197 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/schema"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/model/manifest"
+)
+
+const assignmentHelp = `FIELD is relative to spec, as in tier or plug.type; "ovn-vpc explain KIND.spec"
+lists the fields. metadata.description, metadata.labels.KEY and
+metadata.annotations.KEY work too. The field's type determines how VALUE is read:
+
+    string           as it is, also 123 or no
+    number, boolean  1400, true
+    list             a,b or YAML: '[{port: 80}, {port: 443}]'
+    object           YAML: '{type: tap, name: web1}'
+
+An empty VALUE is an error, so that an unset shell variable cannot widen access.
+
+` + interfaceHelp + `
+The usual report then goes to standard error. If libvirt could not use the
+attachment, nothing is written. A dry run prints no interface.`
+
+// assignCommand is the part that create and patch share.
+type assignCommand struct {
+	*writeCommand
+	vpc   *string
+	set   []string
+	unset []string
+}
+
+// newAssignCommand adds the arguments KIND NAME, --set and the flags of a change to a command.
+func (a *app) newAssignCommand(cmd *cobra.Command) *assignCommand {
+	c := &assignCommand{writeCommand: a.newWriteCommand(cmd, outputLibvirt, outputVirtInstall)}
+	c.addOpeningFlags()
+	c.vpc = a.addVPCFlag(cmd, "VPC of the resource")
+	cmd.Args = a.requireArgs(1, 2, "expected KIND NAME; specify fields with --set FIELD=VALUE")
+	cmd.Flags().StringArrayVar(&c.set, "set", nil, "Set a field, as `FIELD=VALUE`; can be repeated")
+	registerCompletion(cmd, "set", completeSet)
+	return c
+}
+
+// resourceChanges holds the parsed values of --set and --unset.
+type resourceChanges struct {
+	assignments manifest.Assignments
+	// rejected has the errors of the other values. They are reported together with those of the resource.
+	rejected diag.Diagnostics
+}
+
+// parseChanges puts --unset first, so that a field can be cleared and then set.
+func (c *assignCommand) parseChanges(kind model.Kind) resourceChanges {
+	var changes resourceChanges
+	reject := func(origin string, err error) {
+		problem, fix := diag.SplitError(err)
+		changes.rejected = append(changes.rejected, diag.Diagnostic{Severity: diag.LevelError, File: origin, Problem: problem, Fix: fix})
+	}
+	for _, path := range c.unset {
+		origin := "--unset " + diag.TruncateValue(path)
+		field, err := schema.FindAssignable(kind, path)
+		if err != nil {
+			reject(origin, err)
+			continue
+		}
+		changes.assignments = append(changes.assignments, manifest.Assignment{Origin: origin, Path: field.Path, Unset: true})
+	}
+	isSet := map[string]bool{}
+	for _, arg := range c.set {
+		origin := "--set " + diag.TruncateValue(arg)
+		path, text, hasValue := strings.Cut(arg, "=")
+		field, err := schema.FindAssignable(kind, path)
+		switch {
+		case err != nil:
+			reject(origin, err)
+		case !hasValue:
+			reject(origin, diag.NewError("the value is missing", "write "+path+"=VALUE"))
+		case isSet[field.ShortPath]:
+			reject(origin, diag.NewError(field.ShortPath+" is set twice", "set it once; separate the items of a list with commas"))
+		default:
+			isSet[field.ShortPath] = true
+			changes.assignments = append(changes.assignments,
+				manifest.Assignment{Origin: origin, Path: field.Path, Syntax: field.Syntax, Text: text})
+		}
+	}
+	return changes
+}
+
+// load returns base with the changes, and warnings. It fails if -o cannot print the result.
+func (c *assignCommand) load(base *model.Resource, changes resourceChanges) (*model.Resource, diag.Diagnostics, error) {
+	r, diags := changes.assignments.Load(base)
+	diags = slices.Concat(changes.rejected, diags)
+	if !diags.HasErrors() && isInterfaceFormat(c.app.output) {
+		diags = append(diags, changes.assignments.Locate(r.ID(), checkInterface(r))...)
+	}
+	if diags.HasErrors() {
+		return nil, nil, &api.InvalidError{Diagnostics: diags}
+	}
+	return r, diags, nil
+}
+
+// locateResult points the diagnostics of a write, in its result and its error, at the flags.
+func (changes resourceChanges) locateResult(id model.ID, result *api.Result, err error) {
+	if result != nil {
+		result.Diagnostics = changes.assignments.Locate(id, result.Diagnostics)
+	}
+	if invalid, ok := errors.AsType[*api.InvalidError](err); ok {
+		invalid.Diagnostics = changes.assignments.Locate(id, invalid.Diagnostics)
+	}
+}
+
+// write stores r if the stored resource has the version. warnings are those of load.
+func (c *assignCommand) write(ctx context.Context, b backend, r *model.Resource, version string, changes resourceChanges,
+	warnings diag.Diagnostics) (*api.Result, error) {
+	result, err := b.Replace(ctx, r, version, c.wait)
+	changes.locateResult(r.ID(), result, err)
+	if result != nil {
+		result.Diagnostics = mergeDiagnostics(warnings, result.Diagnostics)
+	}
+	return result, prependWarnings(warnings, err)
+}
+
+// finish prints what follows the report of a successful write of r.
+func (c *assignCommand) finish(ctx context.Context, b backend, r *model.Resource, result *api.Result) error {
+	a := c.app
+	a.noteNewImplicitDeny([]*model.Resource{r}, listResultChanges(result))
+	if !isInterfaceFormat(a.output) {
+		return nil
+	}
+	if c.options.DryRun {
+		a.printer.Noticef("note: a dry run prints no interface")
+		return nil
+	}
+	return a.printStoredInterface(ctx, b, r.ID())
+}
+
+// parseKindArg returns the kind in the arguments KIND NAME or KIND/NAME.
+func parseKindArg(args []string) (model.Kind, bool) {
+	if len(args) == 0 {
+		return "", false
+	}
+	word, _, _ := strings.Cut(args[0], "/")
+	return model.ParseKind(word)
+}
+
+// completeSet completes FIELD=, and then the value if the field has only a few.
+func completeSet(_ *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
+	kind, ok := parseKindArg(args)
+	if !ok {
+		return nil, cobra.ShellCompDirectiveNoFileComp
+	}
+	if path, _, hasValue := strings.Cut(prefix, "="); hasValue {
+		field, err := schema.FindAssignable(kind, path)
+		if err != nil {
+			return nil, cobra.ShellCompDirectiveNoFileComp
+		}
+		values := field.Enum
+		if field.Type == "boolean" {
+			values = []string{"true", "false"}
+		}
+		return prependToEach(path+"=", values), cobra.ShellCompDirectiveNoFileComp
+	}
+	var words []string
+	for _, field := range schema.ListAssignable(kind) {
+		separator := "="
+		if field.IsMap() {
+			separator = "."
+		}
+		words = append(words, cobra.CompletionWithDesc(spellLike(prefix, field)+separator, field.Type))
+	}
+	return words, cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveNoSpace
+}
+
+func completeUnset(_ *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
+	var words []string
+	if kind, ok := parseKindArg(args); ok {
+		for _, field := range schema.ListAssignable(kind) {
+			words = append(words, spellLike(prefix, field))
+		}
+	}
+	return words, cobra.ShellCompDirectiveNoFileComp
+}
+
+// spellLike returns the path of a field, with the optional "spec." if the user has typed it.
+func spellLike(typed string, field schema.AssignableField) string {
+	if strings.HasPrefix(typed, "spec.") && field.Path[0].Name == "spec" {
+		return "spec." + field.ShortPath
+	}
+	return field.ShortPath
+}

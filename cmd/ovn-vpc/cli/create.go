@@ -1,0 +1,86 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+)
+
+// createManager is the default --manager of create. It differs from that of apply, so that
+// "apply --prune" does not delete the resources that were never in a file.
+const createManager = "cli-create"
+
+const createLong = `Create one resource from the fields in --set. The change is checked like an apply.
+If the name exists, nothing is written (exit code 4).
+
+The default --manager is ` + createManager + `, so "apply --prune" keeps the resource.
+
+` + assignmentHelp
+
+const createExample = `  # Create a VPC with a tier
+  ovn-vpc create vpc shop --set cidrs=10.10.0.0/16
+  ovn-vpc create tier shop/web --set cidrs=10.10.1.0/24 --set acl=default-allow
+
+  # Create an attachment, and start a VM on it
+  net=$(ovn-vpc create attachment vm-1 --vpc shop --set tier=web --set interfaceID=$(uuidgen) -o virt-install)
+  virt-install --import --disk debian.qcow2 --osinfo debian11 --network "$net"
+
+  # Give it a public address
+  ovn-vpc create floatingip vm-1 --vpc shop --set attachment=vm-1`
+
+func (a *app) newCreateCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:               "create KIND NAME [--set FIELD=VALUE]...",
+		Short:             "Create a resource without a file",
+		Long:              createLong,
+		Example:           createExample,
+		ValidArgsFunction: completeFirstArgs(1, cobra.FixedCompletions(kindNames(), cobra.ShellCompDirectiveNoFileComp)),
+	}
+	c := a.newAssignCommand(cmd)
+	c.setRun(func(ctx context.Context, args []string) error {
+		filter, err := parseNamedFilter(args, *c.vpc)
+		if err != nil {
+			return err
+		}
+		if filter.VPC == "" && !filter.Kind.Global() {
+			return usageErrorf("kind %s belongs to a VPC: specify VPC/NAME or --vpc", filter.Kind)
+		}
+		if err := a.checkInterfaceKind(filter.Kind); err != nil {
+			return err
+		}
+		return a.createResource(ctx, c, filterToID(filter))
+	})
+	return cmd
+}
+
+func (a *app) createResource(ctx context.Context, c *assignCommand, id model.ID) error {
+	changes := c.parseChanges(id.Kind)
+	r, warnings, err := c.load(model.Placeholder(id), changes)
+	if err != nil {
+		return err
+	}
+	if !a.flags.isSet("manager") {
+		a.flags.manager = createManager
+	}
+	b, err := a.openBackend(ctx, withSouthbound)
+	if err != nil {
+		return err
+	}
+	defer b.Close()
+	result, err := c.run(ctx, b, change{execute: func(ctx context.Context, b backend) (*api.Result, error) {
+		result, err := c.write(ctx, b, r, model.NoVersion, changes, warnings)
+		if errors.Is(err, api.ErrModified) {
+			return nil, &api.ConflictError{Err: fmt.Errorf("%s already exists (choose another name, or change it with ovn-vpc patch)", id)}
+		}
+		return result, err
+	}})
+	if err != nil {
+		return err
+	}
+	return c.finish(ctx, b, r, result)
+}

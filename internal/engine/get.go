@@ -20,6 +20,15 @@ func (e *Engine) Get(ctx context.Context, f api.Filter) (objects []api.Object, e
 	err = e.store().Read(ctx, selection, func(snap *store.Snapshot) error {
 		resources := slices.DeleteFunc(e.listSelected(snap, selection), func(r *model.Resource) bool { return !f.MatchesResource(r) })
 		model.Sort(resources)
+		if namesOneResource(f) && len(resources) == 1 && e.portUUID(resources[0]) != "" {
+			// The status of a port depends on its subnet. Reading that by ID avoids a scan of the whole VPC.
+			for _, ref := range resources[0].Refs() {
+				snap.RequireResource(ref.To)
+			}
+			if snap.Incomplete() {
+				return nil // store.Read calls again
+			}
+		}
 		view := snap.View()
 		states, err := e.readStates(ctx, snap, view, resources)
 		if err != nil {

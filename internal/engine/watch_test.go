@@ -141,6 +141,17 @@ func TestWatchReportsEachChangeOnce(t *testing.T) {
 	require.Equal(t, 1, w.resets)
 }
 
+func TestWatchReportsTheNewMTUOfAttachments(t *testing.T) {
+	f := newFixture(t, shop+attachment("a", "app"))
+	w := f.startCache()
+	f.edit(engine.Edit{ID: model.VPCID("shop"), Change: func(stored *model.Resource) (*model.Resource, error) {
+		spec := *stored.Spec.(*model.VPCSpec)
+		spec.MTU = 1400
+		return stored.WithSpec(&spec), nil
+	}})
+	require.Equal(t, []string{"~VPC shop", "~Attachment shop/a"}, w.catchUp())
+}
+
 func TestWatchOfOneVPCFollowsItsPeers(t *testing.T) {
 	f := newFixture(t, shop+vpc("near", "10.8.0.0/16")+vpc("far", "10.9.0.0/16"))
 	w := &watcher{f: f}

@@ -57,7 +57,18 @@ func (s *Snapshot) Full() bool { return s.selected.Tables != nil }
 func (s *Snapshot) HasAllScopes() bool { return s.selected.All }
 
 // Incomplete reports whether a ReadSet has read beyond the selection.
-func (s *Snapshot) Incomplete() bool { return s.missed.All || len(s.missed.Scopes) > 0 }
+func (s *Snapshot) Incomplete() bool {
+	return s.missed.All || len(s.missed.Scopes) > 0 || len(s.missed.IDs) > 0
+}
+
+// RequireResource makes the snapshot incomplete unless it covers a resource. Unlike a read through a
+// view, it extends the next snapshot by only that resource, which costs no scan.
+func (s *Snapshot) RequireResource(id model.ID) {
+	isCovered := s.selected.All || slices.Contains(s.selected.Scopes, id.Scope()) || slices.Contains(s.selected.IDs, id)
+	if !isCovered && !slices.Contains(s.missed.IDs, id) {
+		s.missed.IDs = append(s.missed.IDs, id)
+	}
+}
 
 // RequireAll makes the snapshot incomplete unless it covers all scopes.
 func (s *Snapshot) RequireAll() { s.missed.All = !s.selected.All }

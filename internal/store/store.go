@@ -91,6 +91,7 @@ func (s Store) Read(ctx context.Context, sel Selection, fn func(*Snapshot) error
 		}
 		sel.All = snap.missed.All
 		sel.Scopes = slices.Concat(sel.Scopes, snap.missed.Scopes)
+		sel.IDs = slices.Concat(sel.IDs, snap.missed.IDs)
 	}
 }
 

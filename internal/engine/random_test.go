@@ -208,6 +208,12 @@ func TestConcurrentEditsChangeOnlyWhatTheyReport(t *testing.T) {
 			if id, _ := model.ParseID(event[1:]); id.Kind == model.KindPeering && reported[model.VPCID(id.VPC).String()] {
 				continue // the status of a pending peering shows the VPC's prefixes
 			}
+			if id, _ := model.ParseID(event[1:]); id.Kind == model.KindAttachment && !reported[id.String()] {
+				tier := model.ID{Kind: model.KindTier, VPC: id.VPC, Name: f.get(id).Resource.Spec.(*model.AttachmentSpec).Tier}
+				if reported[tier.String()] || reported[model.VPCID(id.VPC).String()] {
+					continue // its status shows the tier's gateways and the VPC's MTU
+				}
+			}
 			require.Contains(t, reported, event[1:])
 		}
 		f.requireConsistent()

@@ -1,5 +1,5 @@
-// Package northd_test checks that ovn-northd survives the concurrent creation and deletion of switches
-// and routers. Only OVN 26.03 has the defect that docs/design/datapaths.md describes.
+// Package northd_test checks that ovn-northd survives changes that can make OVN 26.03 abort, such as
+// the concurrent creation and deletion of switches and routers (docs/design/datapaths.md).
 package northd_test
 
 import (
@@ -110,4 +110,24 @@ func TestNorthdSurvivesConcurrentWriters(t *testing.T) {
 	}
 	wg.Wait()
 	newWriter(t, s).requireProcessed(t, s)
+}
+
+func TestNorthdSurvivesServicesLeavingTheGatewayAddress(t *testing.T) {
+	const documents = `
+{apiVersion: ovn-vpc/v1, kind: Tier, metadata: {name: t, vpc: v}, spec: {cidrs: [10.0.1.0/24]}}
+---
+{apiVersion: ovn-vpc/v1, kind: Attachment, metadata: {name: a, vpc: v}, spec: {tier: t}}
+---
+{apiVersion: ovn-vpc/v1, kind: PortForward, metadata: {name: p, vpc: v}, spec: {address: 203.0.113.10, ports: [80], attachment: a}}
+---
+{apiVersion: ovn-vpc/v1, kind: Gateway, metadata: {name: g, vpc: v}, spec: {network: public, addresses: [%s]}}
+`
+	s := labtest.NewTestSandbox(t, sandbox.Options{})
+	w := newWriter(t, s)
+	require.NoError(t, w.create(networkDocument, "public"))
+	require.NoError(t, w.create(vpcDocument, "v"))
+	for _, address := range []string{"203.0.113.10", "203.0.113.12", "203.0.113.10", "203.0.113.12", "203.0.113.10"} {
+		require.NoError(t, w.create(documents, address))
+		w.requireProcessed(t, s)
+	}
 }

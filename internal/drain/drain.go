@@ -24,53 +24,66 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
-// Request returns the networks that it concerns, with the drains that they should have.
-type Request func(snap *store.Snapshot) ([]model.NetworkChassis, error)
+// Request returns the networks that it concerns, with the drains that they should have, and its errors and warnings.
+type Request func(snap *store.Snapshot) ([]model.NetworkChassis, diag.Diagnostics, error)
 
 // ReadHealth returns the state of the uplinks of external networks.
 type ReadHealth func(networks []model.NetworkChassis) *health.Snapshot
 
 // StartMaintenance returns the request to drain a chassis on all networks that name it.
 func StartMaintenance(chassis string, readHealth ReadHealth) Request {
-	return func(snap *store.Snapshot) (desired []model.NetworkChassis, err error) {
+	return func(snap *store.Snapshot) (desired []model.NetworkChassis, diags diag.Diagnostics, err error) {
 		networks, err := findNetworks(snap, chassis)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
-		var rejected diag.Diagnostics
 		for _, network := range networks {
 			if network.IsDrained(chassis, model.DrainMaintenance) {
 				continue
 			}
 			after := network.WithDrained(model.DrainMaintenance, append(network.Drained(model.DrainMaintenance), chassis))
 			if after.HasUsableChassis() {
-				rejected = append(rejected, checkSuccessors(network, chassis, readHealth(networks).Uplinks(network.Network))...)
+				diags = append(diags, checkSuccessors(network, chassis, readHealth(networks).Uplinks(network.Network))...)
 			} else {
-				rejected = append(rejected, rejectLastChassis(network, chassis))
+				diags = append(diags, rejectLastChassis(network, chassis))
 			}
 			desired = append(desired, after)
 		}
-		return desired, api.Invalid(rejected)
+		return desired, diags, nil
 	}
 }
 
 // EndMaintenance returns the request that undoes StartMaintenance. It also ends a drain for a failed
 // uplink that is no longer needed, which no server may be there to do.
 func EndMaintenance(chassis string, readHealth ReadHealth) Request {
-	return func(snap *store.Snapshot) (desired []model.NetworkChassis, err error) {
+	return func(snap *store.Snapshot) (desired []model.NetworkChassis, diags diag.Diagnostics, err error) {
 		networks, err := findNetworks(snap, chassis)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		for _, network := range networks {
 			after := endDrain(network, chassis, model.DrainMaintenance)
 			if network.IsDrained(chassis, model.DrainUplinkDown) && readHealth(networks).IsAmongBestUplinks(network.Network, chassis) {
 				after = endDrain(after, chassis, model.DrainUplinkDown)
 			}
+			if network.IsDrained(chassis, model.DrainMaintenance) && !after.IsDrained(chassis, model.DrainUplinkDown) {
+				diags = append(diags, warnAboutFailedUplink(readHealth(networks), network.Network, chassis)...)
+			}
 			desired = append(desired, after)
 		}
-		return desired, nil
+		return desired, diags, nil
 	}
+}
+
+// warnAboutFailedUplink warns if gateways return to an uplink that is worse than another. Only a server avoids such an uplink.
+func warnAboutFailedUplink(observed *health.Snapshot, network *model.Resource, chassis string) diag.Diagnostics {
+	uplink := observed.Uplink(network, chassis)
+	if uplink.State != model.PathDown || observed.IsAmongBestUplinks(network, chassis) {
+		return nil
+	}
+	problem := fmt.Sprintf("the gateways that return to chassis %q pass no traffic: %s", chassis, uplink.Reason)
+	warning := network.FieldWarning("", problem, "repair the uplink, or run ovn-vpc drain "+chassis)
+	return diag.Diagnostics{warning.WithCode(diag.CodeDisruption)}
 }
 
 func endDrain(network model.NetworkChassis, chassis string, reason model.DrainReason) model.NetworkChassis {
@@ -144,16 +157,16 @@ type UplinkDecision struct {
 
 // FailedUplinks returns the request to store a decision. It changes nothing if another one has been stored since.
 func FailedUplinks(d UplinkDecision) Request {
-	return func(snap *store.Snapshot) ([]model.NetworkChassis, error) {
+	return func(snap *store.Snapshot) ([]model.NetworkChassis, diag.Diagnostics, error) {
 		stored := snap.Graph.Get(model.NetworkID(d.Network))
 		if stored == nil {
-			return nil, &api.NotFoundError{ID: model.NetworkID(d.Network)}
+			return nil, nil, &api.NotFoundError{ID: model.NetworkID(d.Network)}
 		}
 		network := model.NetworkChassisOf(stored)
 		if !slices.Equal(network.Drained(model.DrainUplinkDown), d.Present) {
-			return nil, nil
+			return nil, nil, nil
 		}
-		return []model.NetworkChassis{network.WithDrained(model.DrainUplinkDown, d.Failed)}, nil
+		return []model.NetworkChassis{network.WithDrained(model.DrainUplinkDown, d.Failed)}, nil, nil
 	}
 }
 
@@ -180,11 +193,14 @@ func Build(ctx context.Context, db nbdb.Database, snap *store.Snapshot, request 
 	if err := snap.CheckWritable(); err != nil {
 		return nil, err
 	}
-	desired, err := request(snap)
+	desired, diags, err := request(snap)
 	if err != nil {
 		return nil, err
 	}
-	p := &planner{snap: snap, reads: snap.NewReadSet(), batch: snap.NewWriter(now).NewBatch()}
+	if err := api.Invalid(diags); err != nil {
+		return nil, err
+	}
+	p := &planner{snap: snap, reads: snap.NewReadSet(), batch: snap.NewWriter(now).NewBatch(), warnings: diags}
 	for _, network := range desired {
 		p.updateNetwork(network)
 	}

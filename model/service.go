@@ -80,6 +80,16 @@ func (s *Service) EndsConnections(protocol Protocol) bool {
 	return s.Resource.Kind == KindPortForward || protocol == ProtoUDP
 }
 
+// CheckedServices returns the load balancers of a VPC that have a health check. They must be valid.
+func CheckedServices(v View, vpc string) (services []*Service) {
+	for _, r := range List(v, vpc, KindLoadBalancer) {
+		if r.Spec.(*LoadBalancerSpec).HealthCheck != nil {
+			services = append(services, ServiceOf(v, r))
+		}
+	}
+	return services
+}
+
 // Services returns the port forwards and load balancers of a VPC, sorted by ID.
 func Services(v View, vpc string) (services []*Service) {
 	for _, r := range slices.Concat(List(v, vpc, KindPortForward), List(v, vpc, KindLoadBalancer)) {

@@ -19,11 +19,7 @@ func (e *Engine) ListCheckedServices(ctx context.Context) (services []*model.Ser
 	err = e.store().Read(ctx, store.Selection{All: true}, func(snap *store.Snapshot) error {
 		services = nil
 		for _, scope := range snap.Graph.Scopes() {
-			for _, r := range model.List(snap.Graph, scope, model.KindLoadBalancer) {
-				if r.Spec.(*model.LoadBalancerSpec).HealthCheck != nil {
-					services = append(services, model.ServiceOf(snap.Graph, r))
-				}
-			}
+			services = append(services, model.CheckedServices(snap.Graph, scope)...)
 		}
 		return nil
 	})

@@ -2,7 +2,7 @@
 version: "2"
 
 run:
-  build-tags: [dist]
+  build-tags: [dist, hosts]
 
 formatters:
   enable: [gofmt]

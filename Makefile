@@ -155,7 +155,7 @@ endif
 
 # An interrupted stage starts again, so each should take less than 40 minutes on two cores.
 # fuzz is last, because it changes the source when it saves a failing input.
-STAGES := lint test-namespaces test-internal test-rest test-race test-trixie test-sid test-lab test-dist test-bench \
+STAGES := lint test-namespaces test-internal test-rest test-race test-trixie test-sid test-lab test-dist test-hosts test-bench \
 	test-kernel-wire test-kernel-groups test-kernel-rest fuzz
 
 .PHONY: test-all
@@ -189,6 +189,12 @@ test-lab: ## start, test and stop the lab
 test-dist: setup dist bin/gotestsum ## install the deb package in a clean container, and run the container image (root)
 	@hack/setup.sh engine
 	@hack/lab.sh with-docker bin/gotestsum -- -count=1 -vet=off -tags dist ./test/dist
+
+.PHONY: test-hosts
+test-hosts: ARCHS := amd64
+test-hosts: dist ## follow the guides on Debian hosts with systemd, the deb package and libvirt (root)
+	@hack/setup.sh hosts
+	go test -v -count=1 -vet=off -timeout 60m -tags hosts ./test/hosts
 
 .PHONY: test-compat-short
 test-compat-short: setup build bin/gotestsum ## run the most version-dependent tests on OVN 26.03 (root)

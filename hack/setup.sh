@@ -10,6 +10,7 @@
 #                          into ${OVN_VPC_CACHE:-$HOME/.cache/ovn-vpc}
 #   hack/setup.sh engine   Docker and Compose, unless they are already available
 #   hack/setup.sh kernel   also qemu, and unpacks Debian's kernel into the same cache
+#   hack/setup.sh hosts    only systemd-nspawn, and builds the images of test/hosts in the same cache
 #
 # On other distributions it installs nothing, and names the programs that are missing.
 #
@@ -41,11 +42,12 @@ suite_packages=ovn-central,ovn-host,openvswitch-switch,iproute2,iputils-ping,eth
 cache=${OVN_VPC_CACHE:-$HOME/.cache/ovn-vpc}
 mode=${1:-}
 case "$*" in
-'' | browser | compat | demo | engine | kernel | node | sandbox) ;;
+'' | browser | compat | demo | engine | hosts | kernel | node | sandbox) ;;
 'compat trixie' | 'compat sid' | 'compat trixie sid') ;;
-*) echo "usage: $0 [browser|compat|demo|engine|kernel|node|sandbox]" >&2; exit 1 ;;
+*) echo "usage: $0 [browser|compat|demo|engine|hosts|kernel|node|sandbox]" >&2; exit 1 ;;
 esac
 policy=/usr/sbin/policy-rc.d
+host_images_script=$(dirname "$0")/hosts-images.sh
 
 is_debian() { command -v dpkg-query >/dev/null && command -v apt-get >/dev/null; }
 
@@ -98,6 +100,9 @@ run_quietly() {
 
 # is_unpacked succeeds if suite $1 was fully unpacked with the current package list.
 is_unpacked() { [ "$(cat "$cache/$1/.complete" 2>/dev/null)" = "$suite_packages" ]; }
+
+# has_host_images succeeds if the current hosts-images.sh built the images of test/hosts.
+has_host_images() { cmp -s "$host_images_script" "$cache/hosts/.complete"; }
 
 # list_installed prints the names of the installed packages, sorted.
 list_installed() { dpkg-query -W -f '${db:Status-Abbrev} ${Package}\n' | awk '$1 ~ /^.i/ {print $2}' | sort -u; }
@@ -159,6 +164,17 @@ kernel)
 	fi
 	packages+=(qemu-system-x86 cpio kmod)
 	[ -d "$cache/kernel" ] || to_unpack+=(kernel)
+	;;
+hosts)
+	if ! is_debian || [ "$(dpkg --print-architecture)" != amd64 ]; then
+		echo "setup: the host tests need Debian on amd64" >&2
+		exit 1
+	fi
+	packages=(systemd-container iproute2 curl ethtool openssh-client)
+	if ! has_host_images; then
+		packages+=(mmdebstrap debian-archive-keyring e2fsprogs fdisk qemu-utils)
+		to_unpack+=(hosts)
+	fi
 	;;
 engine)
 	# Never replace an existing Docker engine. The host needs no OVN, because the hypervisors run
@@ -310,6 +326,27 @@ unpack_kernel() (
 
 if [ "$mode" = kernel ]; then
 	[ -d "$cache/kernel" ] || unpack_kernel
+	exit
+fi
+
+# build_host_images writes .complete last, so that an interrupted run is repeated.
+build_host_images() {
+	local mirror
+	echo "setup: building a Debian host and a guest in $cache/hosts (about 10 minutes, first run only)"
+	while read -r mirror; do
+		rm -rf --one-file-system "$cache/hosts"
+		mkdir -p "$cache/hosts"
+		if "$host_images_script" "$cache/hosts" "$mirror" >"$cache/hosts.log" 2>&1; then
+			cp "$host_images_script" "$cache/hosts/.complete"
+			return
+		fi
+	done < <(list_mirrors)
+	echo "setup: cannot build the images; see $cache/hosts.log" >&2
+	return 1
+}
+
+if [ "$mode" = hosts ]; then
+	has_host_images || build_host_images
 	exit
 fi
 

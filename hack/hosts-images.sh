@@ -1,0 +1,57 @@
+#!/bin/bash
+# Builds the images of test/hosts from the Debian mirror $2 into the directory $1. Run it with "hack/setup.sh hosts".
+#
+#   root/            a Debian 13 host with systemd and libvirt. Its apt cache holds OVN, so that it can install OVN offline.
+#   debian.qcow2     a bootable guest with cloud-init, like Debian's "generic" cloud image
+#   vmlinuz, initrd  the guest's kernel, for VMs that boot without GRUB
+set -euo pipefail
+dir=$1
+mirror=${2:-http://deb.debian.org/debian}
+
+host_packages=systemd-sysv,dbus,ifupdown,iproute2,iputils-ping,procps,curl,ethtool,openssl,openssh-client,openssh-server,sudo
+host_packages+=,uuid-runtime,libvirt-daemon-system,libvirt-clients,qemu-system-x86,qemu-utils,virt-install,xorriso
+cached_packages='ovn-central ovn-host openvswitch-switch'
+guest_packages=systemd-sysv,udev,dbus,iproute2,iputils-ping,openssh-server,cloud-init,netplan.io,linux-image-amd64,tiny-initramfs,grub-pc-bin
+
+# bootstrap runs mmdebstrap with the given options, and creates the root file system $1.
+bootstrap() {
+	mmdebstrap --variant=apt --dpkgopt=force-unsafe-io --dpkgopt='path-exclude=/usr/share/locale/*' "${@:2}" trixie "$1" "$mirror" </dev/null
+	# Each machine gets its own identity when it boots.
+	: >"$1/etc/machine-id"
+	: >"$1/etc/resolv.conf"
+	rm -f "$1/etc/hostname"
+}
+
+build_host() {
+	bootstrap "$dir/root" --include="$host_packages" --skip=cleanup/apt \
+		--aptopt='APT::Install-Recommends false' --aptopt='APT::Get::Assume-Yes true' \
+		--customize-hook="chroot \"\$1\" sh -c 'apt-get clean && apt-get install --download-only $cached_packages'"
+}
+
+# build_guest needs no loop device: mke2fs fills the partition, and GRUB fits into the space before it.
+build_guest() {
+	local root=$dir/guest disk=$dir/guest.raw
+	bootstrap "$root" --include="$guest_packages"
+	rm "$root"/etc/ssh/ssh_host_*
+	echo '/dev/vda1 / ext4 defaults 0 0' >"$root/etc/fstab"
+	chroot "$root" sh -c 'mktirfs -o /boot/initrd -m no -M no --include-modules=virtio_pci,virtio_blk,ext4 "$(ls /lib/modules)"'
+	cp -L "$root/vmlinuz" "$root/boot/initrd" "$dir"
+	# The hosts use the userspace datapath, which needs checksums that the guest has computed.
+	cat >"$root/boot/grub.cfg" <<-END
+		linux /vmlinuz root=/dev/vda1 rw console=ttyS0 mitigations=off virtio_net.csum=0
+		initrd /boot/initrd
+		boot
+	END
+	chroot "$root" grub-mkimage -O i386-pc -o /boot/core.img -p '(hd0,msdos1)/boot' biosdisk part_msdos ext2 normal linux
+
+	truncate -s 2G "$disk"
+	dd if="$root/usr/lib/grub/i386-pc/boot.img" of="$disk" conv=notrunc status=none
+	echo 'start=2048, bootable' | sfdisk --quiet --label dos "$disk"
+	dd if="$root/boot/core.img" of="$disk" seek=1 conv=notrunc status=none
+	mke2fs -q -t ext4 -E offset=1048576 -d "$root" "$disk" 2047M
+	qemu-img convert -f raw -O qcow2 "$disk" "$dir/debian.qcow2"
+	rm -rf --one-file-system "$root" "$disk"
+}
+
+build_host
+build_guest

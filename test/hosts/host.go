@@ -1,0 +1,161 @@
+package hosts
+
+import (
+	"fmt"
+	"net/netip"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// A Host is a Debian 13 machine with systemd and libvirt, but without OVN and ovn-vpc.
+// Its scripts start in /root. Its interface eth0 is configured by ifupdown, and eth1 is down.
+type Host struct {
+	Shell
+	Address string // on the underlay, 192.0.2.0/24
+
+	site   *Site
+	dir    string
+	cgroup string
+	// exited is closed when systemd-nspawn has exited. It is nil while the host is off.
+	exited chan struct{}
+}
+
+const etcHosts = `127.0.0.1 localhost
+192.0.2.1 central vpc.example.org
+192.0.2.11 hv1
+192.0.2.12 hv2
+`
+
+// AddHost creates a host that is powered off.
+func (s *Site) AddHost(t *testing.T, name, address string) *Host {
+	dir := filepath.Join(s.dir, name)
+	h := &Host{
+		Shell:   Shell{Name: name, enter: []string{filepath.Join(dir, "enter")}},
+		Address: address,
+		site:    s,
+		dir:     dir,
+		cgroup:  filepath.Join(cgroupMount, os.Getenv(cgroupEnv), name),
+	}
+	s.hosts = append(s.hosts, h)
+	s.Outside.Run(t, fmt.Sprintf(`
+		mkdir -p %[1]s/{changes,work,root}
+		mount -t overlay overlay -o lowerdir=%[2]q/root,upperdir=%[1]s/changes,workdir=%[1]s/work %[1]s/root
+		cp -r %[3]s/{dist,examples} %[1]s/root/root
+		cp -rT %[4]s/ssh %[1]s/root/root/.ssh`, dir, s.images, repository, s.dir))
+	t.Cleanup(func() {
+		if h.exited != nil {
+			require.NoError(t, os.WriteFile(filepath.Join(h.cgroup, "cgroup.kill"), []byte("1"), 0))
+			h.waitUntilOff(t)
+		}
+		s.Outside.Run(t, "umount "+dir+"/root")
+	})
+
+	for path, content := range map[string]string{
+		"etc/hostname":           name + "\n",
+		"etc/hosts":              etcHosts,
+		"etc/network/interfaces": fmt.Sprintf("source /etc/network/interfaces.d/*\nauto eth0\niface eth0 inet static\n    address %s/24\n", address),
+		// The containers share the machine's SMBIOS UUID, and libvirt migrates only between different hosts.
+		"etc/libvirt/libvirtd.conf": "host_uuid_source = \"machine-id\"\n",
+		"etc/libvirt/qemu.conf":     fmt.Sprintf("shared_filesystems = [%q]\n", ImageDir),
+	} {
+		require.NoError(t, os.WriteFile(filepath.Join(dir, "root", path), []byte(content), 0o644))
+	}
+	enter := fmt.Sprintf(`#!/bin/sh
+read -r systemd <%s/payload/init.scope/cgroup.procs || exit
+exec nsenter --all --target "$systemd" env -i -C /root HOME=/root LANG=C.UTF-8 DEBIAN_FRONTEND=noninteractive \
+	PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin "${@:-bash}"
+`, h.cgroup)
+	require.NoError(t, os.WriteFile(h.enter[0], []byte(enter), 0o755))
+	return h
+}
+
+// Boot starts the hosts at the same time, and waits until systemd has started their services.
+// It fails if a service has failed.
+func Boot(t *testing.T, hosts ...*Host) {
+	t.Helper()
+	for _, h := range hosts {
+		h.start(t)
+	}
+	for _, h := range hosts {
+		h.Wait(t, `[[ $(systemctl is-system-running) =~ running|degraded ]]`)
+		require.Empty(t, h.Run(t, "systemctl --failed --no-legend"), "failed units on %s", h.Name)
+	}
+}
+
+// start gives the host a new network namespace. As on a real machine, no interface,
+// address or link state survives a reboot.
+func (h *Host) start(t *testing.T) {
+	t.Helper()
+	number := netip.MustParseAddr(h.Address).As4()[3]
+	h.site.Outside.Run(t, fmt.Sprintf(`
+		ip netns add %[1]s
+		ip link add %[1]s-eth0 master underlay up type veth peer eth0 address 02:00:00:00:01:%02[2]x netns %[1]s
+		ip link add %[1]s-eth1 master external up type veth peer eth1 address 02:00:00:00:02:%02[2]x netns %[1]s
+		ip netns exec %[1]s ethtool -K eth0 tx off
+		mkdir %[3]s`, h.Name, number, h.cgroup))
+
+	console, err := os.Create(filepath.Join(h.dir, "console.log"))
+	require.NoError(t, err)
+	defer console.Close()
+	cmd := exec.Command("sh", "-ec", `echo $$ >"$0/cgroup.procs"; exec "$@"`, h.cgroup,
+		"systemd-nspawn", "--boot", "--directory", filepath.Join(h.dir, "root"), "--machine", h.Name,
+		"--register=no", "--keep-unit", "--link-journal=no", "--resolv-conf=off", "--console=read-only",
+		"--network-namespace-path=/run/netns/"+h.Name, "--capability=CAP_NET_ADMIN,CAP_IPC_LOCK",
+		"--bind", filepath.Join(h.site.dir, "images")+":"+ImageDir)
+	// The agent writes to /proc/sys/net.
+	cmd.Env = append(os.Environ(), "SYSTEMD_NSPAWN_API_VFS_WRITABLE=network", "SYSTEMD_NSPAWN_UNIFIED_HIERARCHY=1", "SYSTEMD_SECCOMP=0")
+	cmd.Stdout = console
+	cmd.Stderr = console
+	require.NoError(t, cmd.Start())
+	exited := make(chan struct{})
+	h.exited = exited
+	go func() {
+		_ = cmd.Wait() // A host that fails to boot does not answer, and the test then prints its console.
+		close(exited)
+	}()
+}
+
+// PowerOff shuts the hosts down in an orderly way.
+func PowerOff(t *testing.T, hosts ...*Host) {
+	t.Helper()
+	for _, h := range hosts {
+		// The shutdown may kill the command before it has exited.
+		if _, err := h.Try("systemctl poweroff"); err != nil {
+			t.Log(err)
+		}
+	}
+	for _, h := range hosts {
+		h.waitUntilOff(t)
+	}
+}
+
+// waitUntilOff waits for the host's processes to exit, and removes its interfaces and its cgroup.
+func (h *Host) waitUntilOff(t *testing.T) {
+	t.Helper()
+	select {
+	case <-h.exited:
+	case <-time.After(timeout):
+		t.Fatalf("%s has not shut down after %s", h.Name, timeout)
+	}
+	h.exited = nil
+	h.site.Outside.Wait(t, fmt.Sprintf("grep -x 'populated 0' %s/cgroup.events", h.cgroup))
+	require.NoError(t, removeCgroup(h.cgroup))
+	h.site.Outside.Run(t, fmt.Sprintf("ip link delete %[1]s-eth0; ip link delete %[1]s-eth1; ip netns delete %[1]s", h.Name))
+}
+
+// printLogs prints the end of the host's logs, or its console if it does not run.
+func (h *Host) printLogs(t *testing.T) {
+	logs, err := h.Try(`
+		shopt -s nullglob
+		journalctl --boot --no-pager --lines 100
+		tail --verbose --lines 20 /dev/null /var/log/{ovn,openvswitch,libvirt/qemu}/*.log`)
+	if err != nil {
+		logs = h.site.Outside.Run(t, fmt.Sprintf("tail --lines 50 %s/console.log || true", h.dir))
+	}
+	t.Logf("=== logs of %s\n%s", h.Name, logs)
+}

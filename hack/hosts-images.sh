@@ -11,7 +11,8 @@ mirror=${2:-http://deb.debian.org/debian}
 host_packages=systemd-sysv,dbus,ifupdown,iproute2,iputils-ping,procps,curl,ethtool,openssl,openssh-client,openssh-server,sudo
 host_packages+=,uuid-runtime,libvirt-daemon-system,libvirt-clients,qemu-system-x86,qemu-utils,virt-install,xorriso
 cached_packages='ovn-central ovn-host openvswitch-switch'
-guest_packages=systemd-sysv,udev,dbus,iproute2,iputils-ping,openssh-server,cloud-init,netplan.io,linux-image-amd64,tiny-initramfs,grub-pc-bin
+guest_packages=systemd-sysv,udev,dbus,iproute2,iputils-ping,openssh-server,cloud-init,netplan.io,e2fsprogs
+guest_packages+=,linux-image-amd64,tiny-initramfs,grub-pc-bin
 
 # bootstrap runs mmdebstrap with the given options, and creates the root file system $1.
 bootstrap() {
@@ -34,11 +35,14 @@ build_guest() {
 	bootstrap "$root" --include="$guest_packages"
 	rm "$root"/etc/ssh/ssh_host_*
 	echo '/dev/vda1 / ext4 defaults 0 0' >"$root/etc/fstab"
-	chroot "$root" sh -c 'mktirfs -o /boot/initrd -m no -M no --include-modules=virtio_pci,virtio_blk,ext4 "$(ls /lib/modules)"'
+	# An emulated CPU needs long for an RSA key.
+	echo 'ssh_genkeytypes: [ed25519]' >"$root/etc/cloud/cloud.cfg.d/90-host-keys.cfg"
+	# cloud-init looks for its CD-ROM only once, so the drivers must be loaded before udev starts.
+	chroot "$root" sh -c 'mktirfs -o /boot/initrd -m no -M no --include-modules=virtio_pci,virtio_blk,ext4,ahci,sr_mod "$(ls /lib/modules)"'
 	cp -L "$root/vmlinuz" "$root/boot/initrd" "$dir"
 	# The hosts use the userspace datapath, which needs checksums that the guest has computed.
 	cat >"$root/boot/grub.cfg" <<-END
-		linux /vmlinuz root=/dev/vda1 rw console=ttyS0 mitigations=off virtio_net.csum=0
+		linux /vmlinuz root=/dev/vda1 rw quiet console=ttyS0 mitigations=off virtio_net.csum=0
 		initrd /boot/initrd
 		boot
 	END

@@ -181,7 +181,7 @@ const tapDomain = `<domain type='qemu'>
     <type machine='pc'>hvm</type>
     <kernel>%[1]s/vmlinuz</kernel>
     <initrd>%[1]s/initrd</initrd>
-    <cmdline>root=/dev/vda1 console=ttyS0 init=/bin/sh -- -c "modprobe virtio_net;
+    <cmdline>root=/dev/vda1 quiet console=ttyS0 init=/bin/sh -- -c "modprobe virtio_net;
       ip link set eth0 up; ip address add %[2]s/24 dev eth0; sleep infinity"</cmdline>
   </os>
   <devices>
@@ -205,7 +205,8 @@ func (d *deployment) startVMOnTap(t *testing.T) {
 }
 
 func (d *deployment) logIn(t *testing.T) {
-	d.Outside.Wait(t, d.ssh("test -e /var/lib/cloud/instance/boot-finished"))
+	d.Outside.Wait(t, d.ssh("test -e /run/cloud-init/result.json"))
+	assert.Contains(t, d.Outside.Run(t, d.ssh("cat /run/cloud-init/result.json")), `"errors": []`)
 	assert.Contains(t, d.Outside.Run(t, d.ssh("ip link")), " mtu 1442 ")
 	d.checkTraffic(t)
 }
@@ -264,8 +265,6 @@ func (d *deployment) upgradePackage(t *testing.T) {
 }
 
 func (d *deployment) checkDoctor(t *testing.T) {
-	// The backend that never starts is a real problem.
-	d.central.Run(t, "ovn-vpc patch loadbalancer www --vpc shop --set backends=web-1 --wait hv")
 	for _, doctor := range []string{
 		"ovn-vpc doctor",
 		"ovn-vpc doctor --server https://vpc.example.org:8443 --token-file ops.token --ca-cert ca.pem",

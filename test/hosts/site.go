@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-var pause = flag.Bool("pause", false, "after a failed step, keep the hosts running until told to continue")
+var pause = flag.Bool("pause", false, "after a failed step, keep the hosts running until told to retry or continue")
 
 // ImageDir is the directory of VM images, which all hosts share.
 const ImageDir = "/var/lib/libvirt/images"
@@ -77,22 +77,33 @@ func (s *Site) findHost(t *testing.T, name string) *Host {
 }
 
 // Step runs a subtest. Later steps depend on it, so a failure prints the logs of
-// the hosts and ends the test. With -pause, the test instead waits for a repair by hand.
+// the hosts and ends the test. With -pause, the test instead waits for a repair
+// by hand. A step that is retried reads the guides again.
 func (s *Site) Step(t *testing.T, name string, step func(t *testing.T)) {
 	t.Helper()
-	if t.Run(name, step) {
-		return
+	for !t.Run(name, step) {
+		for _, host := range s.hosts {
+			host.printLogs(t)
+		}
+		if !*pause {
+			t.FailNow()
+		}
+		if s.waitForDecision(t) == "continue" {
+			return
+		}
 	}
-	for _, host := range s.hosts {
-		host.printLogs(t)
-	}
-	if !*pause {
-		t.FailNow()
-	}
-	signal := filepath.Join(s.dir, "continue")
+}
+
+// waitForDecision waits until someone creates the file "retry" or "continue", and returns that name.
+func (s *Site) waitForDecision(t *testing.T) string {
 	t.Logf("Paused. Enter the test's namespaces with: nsenter -a -t $(pgrep -nf '^/proc/self/exe .*-pause')\n"+
-		"There, %s/HOST/enter opens a shell on a host, and \"touch %s\" starts the next step.", s.dir, signal)
-	for os.Remove(signal) != nil {
+		"There, %[1]s/HOST/enter opens a shell on a host. To go on, create %[1]s/retry or %[1]s/continue.", s.dir)
+	for {
+		for _, decision := range []string{"retry", "continue"} {
+			if os.Remove(filepath.Join(s.dir, decision)) == nil {
+				return decision
+			}
+		}
 		time.Sleep(pollInterval)
 	}
 }

@@ -11,7 +11,7 @@ mirror=${2:-http://deb.debian.org/debian}
 host_packages=systemd-sysv,dbus,ifupdown,iproute2,iputils-ping,procps,curl,ethtool,openssl,openssh-client,openssh-server,sudo
 host_packages+=,uuid-runtime,libvirt-daemon-system,libvirt-clients,qemu-system-x86,qemu-utils,virt-install,xorriso
 cached_packages='ovn-central ovn-host openvswitch-switch'
-guest_packages=systemd-sysv,udev,dbus,iproute2,iputils-ping,openssh-server,cloud-init,netplan.io,e2fsprogs
+guest_packages=systemd-sysv,udev,dbus,iproute2,iputils-ping,openssh-server,cloud-init,netplan.io,e2fsprogs,linux-sysctl-defaults
 guest_packages+=,linux-image-amd64,tiny-initramfs,grub-pc-bin
 
 # bootstrap runs mmdebstrap with the given options, and creates the root file system $1.

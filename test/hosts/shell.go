@@ -52,10 +52,11 @@ func (s *Shell) Run(t *testing.T, script string) string {
 	return output
 }
 
-// Wait repeats a script until it succeeds, and returns its output.
+// Wait repeats a script until it succeeds, and returns its output. It logs the error once a minute.
 func (s *Shell) Wait(t *testing.T, script string) string {
 	t.Helper()
 	deadline := time.After(timeout)
+	report := time.Tick(time.Minute)
 	for {
 		output, err := s.Try(script)
 		if err == nil {
@@ -64,6 +65,8 @@ func (s *Shell) Wait(t *testing.T, script string) string {
 		select {
 		case <-deadline:
 			t.Fatalf("still failing after %s: %v", timeout, err)
+		case <-report:
+			t.Log("still waiting:", err)
 		case <-time.After(pollInterval):
 		}
 	}

@@ -192,6 +192,7 @@ test-dist: setup dist bin/gotestsum ## install the deb package in a clean contai
 
 .PHONY: test-hosts
 test-hosts: ARCHS := amd64
+test-hosts: CLIENTS :=
 test-hosts: dist ## follow the guides on Debian hosts with systemd, the deb package and libvirt (root)
 	@hack/setup.sh hosts
 	go test -v -count=1 -vet=off -timeout 60m -tags hosts ./test/hosts

@@ -2,7 +2,6 @@ package hostcheck
 
 import (
 	"crypto/tls"
-	"crypto/x509"
 	"fmt"
 	"strings"
 	"time"
@@ -53,29 +52,10 @@ func (h *host) checkTLS(c *check) {
 	case now.Add(expiryWarning).After(leaf.NotAfter):
 		c.addWarning(reissue, "%s expires on %s", files.Certificate, expiry)
 	}
+	// The CA file identifies the database. Another CA may have signed this host's certificate.
 	if files.CACert == "none" {
 		c.addWarning("give ovn-controller the CA certificate", "the certificate of the southbound database is not verified")
-	} else if err := verifyChain(pair, files.CACert, h.opts.Now); err != nil {
-		c.addFinding("install the certificate of the CA that signs for the southbound database, or "+reissue,
-			"cannot verify %s with %s: %s", files.Certificate, files.CACert, err)
+	} else if _, err := tlsfiles.ReadPool(files.CACert); err != nil {
+		c.addFinding("install the certificate of the CA that signs for the southbound database", "%s", err)
 	}
-}
-
-func verifyChain(pair tls.Certificate, caFile string, now time.Time) error {
-	roots, err := tlsfiles.ReadPool(caFile)
-	if err != nil {
-		return err
-	}
-	intermediates := x509.NewCertPool()
-	for _, der := range pair.Certificate[1:] {
-		certificate, err := x509.ParseCertificate(der)
-		if err != nil {
-			return err
-		}
-		intermediates.AddCert(certificate)
-	}
-	_, err = pair.Leaf.Verify(x509.VerifyOptions{
-		Roots: roots, Intermediates: intermediates, CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
-	})
-	return err
 }

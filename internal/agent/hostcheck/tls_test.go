@@ -37,7 +37,7 @@ func TestTLSCheckFindsFaults(t *testing.T) {
 		{"hv1-privkey.pem", "hv1-cert.pem", "missing.pem", 0, api.CheckFailed, "no such file"},
 		{"hv2-privkey.pem", "hv1-cert.pem", ca, 0, api.CheckFailed, "does not match"},
 		{"hv2-privkey.pem", "hv2-cert.pem", ca, 0, api.CheckWarning, `has the common name "hv2 id:`},
-		{"hv1-privkey.pem", "hv1-cert.pem", "pki/controllerca/cacert.pem", 0, api.CheckFailed, "unknown authority"},
+		{"hv1-privkey.pem", "hv1-cert.pem", "pki/controllerca/cacert.pem", 0, api.CheckOK, ""},
 		{"hv1-privkey.pem", "hv1-cert.pem", ca, -time.Hour, api.CheckFailed, "is not valid before"},
 		{"hv1-privkey.pem", "hv1-cert.pem", ca, lifetime - time.Hour, api.CheckWarning, "expires on"},
 		{"hv1-privkey.pem", "hv1-cert.pem", ca, lifetime + time.Hour, api.CheckFailed, "expired on"},

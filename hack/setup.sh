@@ -332,7 +332,7 @@ fi
 # build_host_images writes .complete last, so that an interrupted run is repeated.
 build_host_images() {
 	local mirror
-	echo "setup: building a Debian host and a guest in $cache/hosts (about 10 minutes, first run only)"
+	echo "setup: building a Debian host and a guest in $cache/hosts (several minutes, first run only)"
 	while read -r mirror; do
 		rm -rf --one-file-system "$cache/hosts"
 		mkdir -p "$cache/hosts"

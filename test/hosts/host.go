@@ -31,7 +31,13 @@ const etcHosts = `127.0.0.1 localhost
 192.0.2.12 hv2
 `
 
-// AddHost creates a host that is powered off.
+const etcInterfaces = `source /etc/network/interfaces.d/*
+auto eth0
+iface eth0 inet static
+    address %s/24
+`
+
+// AddHost creates a host that is powered off. Other hosts can resolve its name only if it is in etcHosts.
 func (s *Site) AddHost(t *testing.T, name, address string) *Host {
 	dir := filepath.Join(s.dir, name)
 	h := &Host{
@@ -58,7 +64,7 @@ func (s *Site) AddHost(t *testing.T, name, address string) *Host {
 	for path, content := range map[string]string{
 		"etc/hostname":           name + "\n",
 		"etc/hosts":              etcHosts,
-		"etc/network/interfaces": fmt.Sprintf("source /etc/network/interfaces.d/*\nauto eth0\niface eth0 inet static\n    address %s/24\n", address),
+		"etc/network/interfaces": fmt.Sprintf(etcInterfaces, address),
 		// The containers share the machine's SMBIOS UUID, and libvirt migrates only between different hosts.
 		"etc/libvirt/libvirtd.conf": "host_uuid_source = \"machine-id\"\n",
 		"etc/libvirt/qemu.conf":     fmt.Sprintf("shared_filesystems = [%q]\n", ImageDir),

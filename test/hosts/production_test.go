@@ -66,6 +66,7 @@ func (d *deployment) installPackage(t *testing.T) {
 
 func (d *deployment) deployCentralNode(t *testing.T) {
 	d.Follow(t, "production.md", "Install the OVN central services")
+	d.central.Wait(t, "ovn-nbctl show; ovn-sbctl show") // Debian's units do not wait for the databases.
 	d.Follow(t, "production.md", "Protect the databases")
 	d.Follow(t, "production.md", "Install ovn-vpc")
 	d.Follow(t, "production.md", "Run the server")
@@ -115,6 +116,7 @@ func (d *deployment) connectExternalNetwork(t *testing.T) {
 // startVM does not wait for the guest, which boots during the next steps.
 func (d *deployment) startVM(t *testing.T) {
 	d.Follow(t, "libvirt.md", "Prepare the hypervisor")
+	d.hv1.Wait(t, "ovn-vpc get vpcs | grep -w shop")
 	d.hv1.Run(t, "cd "+hosts.ImageDir+"; cp debian.qcow2 vm-2.qcow2")
 	d.Follow(t, "libvirt.md", "Start a VM")
 	d.floatingIP = d.central.Run(t, "ovn-vpc get floatingip vm-1 --vpc shop -o jsonpath={.status.address}")

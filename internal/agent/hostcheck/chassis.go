@@ -62,7 +62,7 @@ func (h *host) readSouthbound(ctx context.Context) (*southbound, error) {
 
 func (h *host) checkChassis(c *check) {
 	for _, required := range []struct{ key, value string }{
-		{"system-id", "NAME"}, {"ovn-remote", "ssl:ADDRESS:6642"}, {"ovn-encap-type", "geneve"}, {"ovn-encap-ip", "ADDRESS"},
+		{"system-id", "NAME"}, {"ovn-remote", "ssl:ADDRESS:6642"}, {"ovn-encap-type", "vxlan"}, {"ovn-encap-ip", "ADDRESS"},
 	} {
 		if h.setting(required.key) == "" {
 			c.addFinding("run "+setCommand(required.key, required.value), "external_ids:%s is not set", required.key)

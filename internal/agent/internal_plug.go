@@ -13,6 +13,7 @@ import (
 	"go4.org/netipx"
 	"golang.org/x/sys/unix"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
@@ -154,7 +155,7 @@ func (t *task) reservedRoutes(ctx context.Context, cfg plugConfig) ([]reservatio
 func (t *task) reservedEndpoints(ctx context.Context) ([]reservation, error) {
 	var reserved []reservation
 	// A plug that is being restored has passed this check before, and the next sync repeats it.
-	if t.sb.Client != nil {
+	if !t.isOffline() {
 		tunnels, err := t.sb.ReadTunnelAddresses(ctx)
 		if err != nil {
 			return nil, err
@@ -163,7 +164,8 @@ func (t *task) reservedEndpoints(ctx context.Context) ([]reservation, error) {
 			reserved = append(reserved, reserveAddress("tunnel address", a))
 		}
 	}
-	for _, host := range nbdb.RemoteHosts(t.opts.Southbound.Remotes, t.vs.ExternalIDs["ovn-remote"], t.opts.Northbound, t.opts.OVS) {
+	controllerRemotes := ovs.Setting(t.vs.ExternalIDs, t.chassis, "ovn-remote")
+	for _, host := range nbdb.RemoteHosts(t.opts.Southbound.Remotes, controllerRemotes, t.opts.Northbound, t.opts.OVS) {
 		addresses, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
 		if err != nil {
 			return nil, fmt.Errorf("resolving a database address: %w", err)

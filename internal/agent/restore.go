@@ -35,6 +35,9 @@ func (s *session) restorePlugs(ctx context.Context) error {
 	return nil
 }
 
+// isOffline reports whether this is the session of restorePlugs, whose tasks cannot read the southbound database.
+func (s *session) isOffline() bool { return s.sb.Client == nil }
+
 // needsRestore reports whether iface is missing in the kernel, and is not due for removal.
 func (s *session) needsRestore(iface managedInterface) bool {
 	if iface.state() == stateUnplugging || iface.bridge != s.bridge || iface.config.Chassis != s.chassis {

@@ -45,7 +45,7 @@ func (a *Agent) openSession(ctx context.Context) (*session, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, a.opts.Timeout)
 	defer cancel()
-	if err := a.connectSouthbound(ctx, settings["ovn-remote"]); err != nil {
+	if err := a.connectSouthbound(ctx, ovs.Setting(settings, chassis, "ovn-remote")); err != nil {
 		return nil, err
 	}
 	s.sb = ovs.Southbound{Client: a.sb}
@@ -77,7 +77,7 @@ func (a *Agent) lockChassis(ctx context.Context) (chassis string, settings map[s
 
 // resolveIdentity determines the hostname and the integration bridge.
 func (s *session) resolveIdentity(chassis string, settings map[string]string) error {
-	s.bridge = cmp.Or(s.opts.Bridge, settings["ovn-bridge"], "br-int")
+	s.bridge = cmp.Or(s.opts.Bridge, ovs.Setting(settings, chassis, "ovn-bridge"), "br-int")
 	hostname := settings["hostname"]
 	if hostname == "" {
 		var err error

@@ -278,6 +278,9 @@ func (t *task) plugInterface(ctx context.Context, iface managedInterface, old *p
 	t.metrics.plugs.Inc()
 	t.metrics.plugDuration.Observe(t.opts.Now().Sub(t.queue.queuedAt(t.port)).Seconds())
 	t.opts.Log.InfoContext(ctx, "plugged", "attachment", t.want.Attachment, "interface", iface.Name, "type", t.want.Plug.Type)
+	if t.isOffline() {
+		return nil // The hook stays pending: it could start a guest that has moved to another chassis.
+	}
 	iface.ExternalIDs = ids
 	_, err = t.runPostCreateHook(ctx, iface, releaseSlot)
 	return err
@@ -290,13 +293,8 @@ func (t *task) waitUntilOpened(ctx context.Context, iface managedInterface) erro
 	waitCtx, cancel := context.WithTimeout(ctx, vswitchdTimeout)
 	defer cancel()
 	err := pollUntil(waitCtx, func() (bool, error) {
-		vs, err := t.ovs.ReadVSwitch(waitCtx)
-		if err != nil {
-			return false, err
-		}
-		return slices.ContainsFunc(vs.Bridges[iface.bridge].Interfaces, func(i ovs.Interface) bool {
-			return i.UUID == iface.UUID && i.OFPort > 0 // it is negative while the device is missing, as after a reboot
-		}), nil
+		ofport, err := t.ovs.ReadOFPort(waitCtx, iface.UUID)
+		return ofport > 0, err // it is negative while the device is missing, as after a reboot
 	})
 	if err != nil && waitCtx.Err() == nil {
 		return fmt.Errorf("waiting for ovs-vswitchd to open %s: %w", iface.Name, err)

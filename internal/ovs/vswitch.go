@@ -121,6 +121,20 @@ func (o OpenVSwitch) ReadSettings(ctx context.Context) (map[string]string, error
 	return root.ExternalIDs, nil
 }
 
+// SettingKey returns the key under which ovn-controller finds a global setting. A key with the chassis
+// name as a suffix overrides the plain key (ovn-controller(8)).
+func SettingKey(settings map[string]string, chassis, key string) string {
+	if _, ok := settings[key+"-"+chassis]; ok {
+		return key + "-" + chassis
+	}
+	return key
+}
+
+// Setting returns the value of the key that SettingKey returns.
+func Setting(settings map[string]string, chassis, key string) string {
+	return settings[SettingKey(settings, chassis, key)]
+}
+
 // TLSFiles holds the paths of PEM files.
 type TLSFiles struct {
 	PrivateKey, Certificate, CACert string
@@ -170,6 +184,15 @@ func (o OpenVSwitch) ReadInterfaceIDs(ctx context.Context, id string) (map[strin
 		return nil, err
 	}
 	return valueOrZero(nbdb.Lookup[*interfaceRow](state, id)).ExternalIDs, nil
+}
+
+// ReadOFPort returns the OpenFlow port number of an interface, or 0 if it does not exist or has none yet.
+func (o OpenVSwitch) ReadOFPort(ctx context.Context, id string) (int, error) {
+	state, err := nbdb.Read(ctx, o, nbdb.Query{Model: &interfaceRow{}, UUID: id})
+	if err != nil {
+		return 0, err
+	}
+	return valueOrZero(valueOrZero(nbdb.Lookup[*interfaceRow](state, id)).OFPort), nil
 }
 
 // NewInterface describes an interface to add to a bridge.

@@ -65,12 +65,16 @@ func (f *fixture) readLinkIndex(t *testing.T, name string) string {
 }
 
 func (f *fixture) testRestoresPlugsWithoutSouthbound(t *testing.T) {
-	f.apply(t, attachmentYAML("vm", "web", "hv1", "plug: {type: tap, name: tap-vm}")+
-		attachmentYAML("gone", "web", "hv1", "plug: {type: tap, name: tap-gone}")+
+	hookLog := filepath.Join(f.dir, "started")
+	script := f.writeScript(t, "start-guest", `echo "$1" >>`+hookLog+"\n")
+	hook := `postCreateExec: [` + script + `, "${ifname}"]`
+	flags := []string{allowInternal, "--allowed-programs", script}
+	f.apply(t, attachmentYAML("vm", "web", "hv1", "plug: {type: tap, name: tap-vm, "+hook+"}")+
+		attachmentYAML("gone", "web", "hv1", "plug: {type: tap, name: tap-gone, "+hook+"}")+
 		attachmentYAML("host", "db", "hv1", "addresses: [10.10.2.160], plug: {type: internal, name: vpc-host}")+
 		attachmentYAML("ns", "web", "hv1", "addresses: [10.10.1.160], plug: {type: netns}"))
 	require.NoError(t, f.lab.WaitHV(t.Context()))
-	f.startAgentAsUnit(t, allowInternal)
+	f.startAgentAsUnit(t, flags...)
 	f.readLinkIndex(t, "tap-vm") // readiness also waits for plugs that are new
 	veth := f.waitPlugged(t, 1, "ns").Name
 	f.waitPlugged(t, 1, "host")
@@ -78,8 +82,9 @@ func (f *fixture) testRestoresPlugsWithoutSouthbound(t *testing.T) {
 	f.agents["hv1"].kill(t)
 	f.deleteAttachments(t, "gone")
 	require.NoError(t, f.lab.Sandbox().Stop(t.Context(), "sb"))
+	require.NoError(t, os.Remove(hookLog))
 	f.simulateReboot(t)
-	p := f.startAgentAsUnit(t, allowInternal)
+	p := f.startAgentAsUnit(t, flags...)
 	indexes := map[string]string{}
 	for _, name := range []string{"tap-vm", "vpc-host", veth} {
 		indexes[name] = f.readLinkIndex(t, name)
@@ -94,6 +99,8 @@ func (f *fixture) testRestoresPlugsWithoutSouthbound(t *testing.T) {
 
 	require.NoError(t, f.lab.Sandbox().Start(t.Context()))
 	f.waitUnplugged(t, 1, "gone")
+	f.waitPlugged(t, 1, "vm")
+	require.Equal(t, []string{"tap-vm"}, readLines(t, hookLog), "only the hooks of existing attachments run")
 	f.waitReachable(t, 1, "ns", f.firstAddress(t, "host"))
 	for name, index := range indexes {
 		require.Equal(t, index, f.readLinkIndex(t, name), "%s was recreated", name)

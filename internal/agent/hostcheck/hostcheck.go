@@ -129,14 +129,8 @@ func (h *host) readVSwitch(ctx context.Context) error {
 	return err
 }
 
-// setting returns a setting of ovn-controller. A key with the chassis name as a suffix overrides
-// the plain key (ovn-controller(8)).
-func (h *host) setting(key string) string {
-	if value, ok := h.vswitch.ExternalIDs[key+"-"+h.chassis]; ok {
-		return value
-	}
-	return h.vswitch.ExternalIDs[key]
-}
+// setting returns a setting of ovn-controller.
+func (h *host) setting(key string) string { return ovs.Setting(h.vswitch.ExternalIDs, h.chassis, key) }
 
 // listSetting returns the elements of a comma-separated setting.
 func (h *host) listSetting(key string) []string {

@@ -28,19 +28,12 @@ func (h hostSettings) report() ovs.UplinkReport { return ovs.ParseUplinkReport(h
 // parseHostSettings reads the external_ids of Open_vSwitch. chassis may be empty.
 func parseHostSettings(externalIDs map[string]string, chassis string) hostSettings {
 	chassis = cmp.Or(chassis, externalIDs["system-id"])
-	// A key with the chassis name as a suffix overrides the plain key (ovn-controller(8)).
-	findKey := func(key string) string {
-		if _, ok := externalIDs[key+"-"+chassis]; ok {
-			return key + "-" + chassis
-		}
-		return key
-	}
 	return hostSettings{
 		chassis:    chassis,
-		southbound: externalIDs[findKey("ovn-remote")],
-		bridges:    ovs.ParseBridgeMappings(externalIDs[findKey("ovn-bridge-mappings")]),
-		optionsKey: findKey(ovs.CMSOptions),
-		options:    externalIDs[findKey(ovs.CMSOptions)],
+		southbound: ovs.Setting(externalIDs, chassis, "ovn-remote"),
+		bridges:    ovs.ParseBridgeMappings(ovs.Setting(externalIDs, chassis, "ovn-bridge-mappings")),
+		optionsKey: ovs.SettingKey(externalIDs, chassis, ovs.CMSOptions),
+		options:    ovs.Setting(externalIDs, chassis, ovs.CMSOptions),
 	}
 }
 

@@ -53,9 +53,9 @@ func (s *Snapshot) evaluatePort(port string) model.OVNState {
 	}
 	binding, hasBinding := s.Bindings[port]
 	// When a migrated guest has left its source, the destination remains an additional chassis until the spec changes.
-	hasMigrated := binding.Chassis == "" && len(binding.AdditionalChassis) > 0
+	hasMigrated := binding.Chassis == "" && binding.ActivatedChassis != ""
 	if hasMigrated {
-		binding.Chassis = binding.AdditionalChassis[0]
+		binding.Chassis = binding.ActivatedChassis
 	}
 	state := model.OVNState{
 		HasMigrated:      hasMigrated,

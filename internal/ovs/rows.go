@@ -23,12 +23,13 @@ func (*baseRow) IDs() map[string]string { return nil }
 
 type bindingRow struct {
 	baseRow
-	LogicalPort   string   `ovsdb:"logical_port"`
-	Chassis       *string  `ovsdb:"chassis"`
-	Additional    []string `ovsdb:"additional_chassis"`
-	Requested     *string  `ovsdb:"requested_chassis"`
-	VirtualParent *string  `ovsdb:"virtual_parent"`
-	Up            *bool    `ovsdb:"up"`
+	LogicalPort   string            `ovsdb:"logical_port"`
+	Chassis       *string           `ovsdb:"chassis"`
+	Additional    []string          `ovsdb:"additional_chassis"`
+	Requested     *string           `ovsdb:"requested_chassis"`
+	VirtualParent *string           `ovsdb:"virtual_parent"`
+	Up            *bool             `ovsdb:"up"`
+	Options       map[string]string `ovsdb:"options"`
 }
 
 func (*bindingRow) Table() string { return bindingTable }

@@ -23,6 +23,7 @@ type Binding struct {
 	LogicalPort       string
 	Chassis           string   // "" if the port is not bound
 	AdditionalChassis []string // set during a migration; sorted
+	ActivatedChassis  string   // the additional chassis on which the migrated guest has announced itself, or ""
 	RequestedChassis  string   // "" if no chassis or an unknown one was requested
 	VirtualParent     string   // the port that holds the address of a virtual port, or ""
 	Up                bool
@@ -116,6 +117,11 @@ func (s Southbound) ReadBindings(ctx context.Context, portsByVPC map[string][]st
 			}
 		}
 		slices.Sort(b.AdditionalChassis)
+		for name := range strings.SplitSeq(row.Options["additional-chassis-activated"], ",") {
+			if slices.Contains(b.AdditionalChassis, name) {
+				b.ActivatedChassis = name
+			}
+		}
 		bindings[row.LogicalPort] = b
 	}
 	return bindings, nil

@@ -3,6 +3,7 @@ package agent_test
 import (
 	"os/exec"
 	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -40,6 +41,13 @@ func (f *fixture) testMigratedGuestIsUp(t *testing.T) {
 	f.waitListed(t, `vm .* migrating +hv1`)
 	vsctl(2, plug...)
 	vsctl(1, "del-port", "vnet0")
+	f.waitListed(t, `vm .* no `) // OVN blocks the port until the guest has arrived
+	const rarp = "ffffffffffff0a580a0a01018035" + "00010800060400030a580a0a0101000000000a580a0a010100000000"
+	ofport, err := f.hypervisor(2).Vsctl(t.Context(), "get", "Interface", "vnet0", "ofport")
+	require.NoError(t, err)
+	_, err = f.hypervisor(2).Run(t.Context(), "ovs-ofctl", "-O", "OpenFlow15", "packet-out", "br-int",
+		"in_port="+strings.TrimSpace(ofport)+" packet="+rarp+" actions=table")
+	require.NoError(t, err)
 	f.waitListed(t, `vm .* migrating +hv2`)
 	f.apply(t, attachmentYAML("vm", "web", "hv2", ""))
 	f.waitListed(t, `vm .* yes +hv2`)

@@ -96,6 +96,9 @@ func (c *assignCommand) parseChanges(kind model.Kind) resourceChanges {
 // load returns base with the changes, and warnings. It fails if -o cannot print the result.
 func (c *assignCommand) load(base *model.Resource, changes resourceChanges) (*model.Resource, diag.Diagnostics, error) {
 	r, diags := changes.assignments.Load(base)
+	if base.Spec != nil {
+		suggestUnset(diags)
+	}
 	diags = slices.Concat(changes.rejected, diags)
 	if !diags.HasErrors() && isInterfaceFormat(c.app.output) {
 		diags = append(diags, changes.assignments.Locate(r.ID(), checkInterface(r))...)
@@ -104,6 +107,18 @@ func (c *assignCommand) load(base *model.Resource, changes resourceChanges) (*mo
 		return nil, nil, &api.InvalidError{Diagnostics: diags}
 	}
 	return r, diags, nil
+}
+
+// suggestUnset extends the fix of errors in stored fields. Those may hold defaults that follow
+// from a changed field, such as the gateways of a tier.
+func suggestUnset(diags diag.Diagnostics) {
+	for i, d := range diags {
+		field, isInSpec := strings.CutPrefix(d.Field, "spec.")
+		if d.Severity == diag.LevelError && d.File == "" && isInSpec && d.Fix != "" {
+			field, _, _ = strings.Cut(field, "[")
+			diags[i].Fix += "; for its default, add --unset " + field
+		}
+	}
 }
 
 // locateResult points the diagnostics of a write, in its result and its error, at the flags.

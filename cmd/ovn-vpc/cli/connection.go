@@ -12,8 +12,8 @@ type role int
 
 const (
 	roleClient role = iota // uses a server or the databases
-	roleServer             // always uses the databases
-	roleAgent              // like roleServer, but follows ovn-controller instead of the default files and sockets
+	roleServer             // always uses the databases, and no default file
+	roleAgent              // like roleServer, but follows ovn-controller instead of the default sockets
 )
 
 // sourceDefault is the source of a setting that nothing has set.
@@ -84,7 +84,7 @@ func (a *app) resolveConnection(r role) error {
 // loadConfig returns the path and the content of the configuration file. Both are empty if there is none.
 func (a *app) loadConfig(r role) (string, configFile, error) {
 	path := cmp.Or(a.flags.config, a.getenv("OVN_VPC_CONFIG"))
-	if path == "" && r != roleAgent {
+	if path == "" && r == roleClient { // a mistake in the CLI's file must not stop a service
 		path = findConfigFile(a.configPaths)
 	}
 	if path == "" {

@@ -71,9 +71,8 @@ func TestConnectionSettingsFollowPrecedence(t *testing.T) {
 		"a server drops database files":    {file: databaseFile, env: env{"OVN_VPC_SERVER": "https://b"}, want: "server=https://b"},
 		"a file without peers always fits": {file: "ca-cert: /ca", args: "--server https://b", want: "server=https://b ca-cert=/ca"},
 
-		"serve uses the databases": {role: roleServer, file: databaseFile, env: env{"OVN_VPC_SERVER": "https://b"}, want: fromDatabase},
-		"serve ignores a server":   {role: roleServer, file: serverFile, want: sockets},
-		"agent has no defaults":    {role: roleAgent, file: databaseFile, want: "nb=" + defaultNB},
+		"serve has no default file": {role: roleServer, file: databaseFile, env: env{"OVN_VPC_SERVER": "https://b"}, want: sockets},
+		"agent has no defaults":     {role: roleAgent, file: databaseFile, want: "nb=" + defaultNB},
 	} {
 		t.Run(name, func(t *testing.T) {
 			require.Equal(t, c.want, resolveSettings(t, c.role, []string{writeConfig(t, c.file)}, c.env, strings.Fields(c.args)...))
@@ -92,5 +91,6 @@ func TestOnlyOneConfigFileIsUsed(t *testing.T) {
 	require.Equal(t, "nb=unix:/user", resolveSettings(t, roleClient, []string{user, system}, nil))
 	require.Equal(t, "nb=unix:/variable", resolveSettings(t, roleClient, []string{user, system}, env))
 	require.Equal(t, "nb=unix:/flag", resolveSettings(t, roleClient, []string{user, system}, env, "--config", named))
+	require.Equal(t, "nb=unix:/flag", resolveSettings(t, roleServer, nil, nil, "--config", named))
 	require.Equal(t, "nb=unix:/flag", resolveSettings(t, roleAgent, nil, nil, "--config", named))
 }

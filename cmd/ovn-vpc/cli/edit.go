@@ -95,10 +95,15 @@ func findEditable(ctx context.Context, b backend, f api.Filter) (*model.Resource
 // maxRetryDelay limits the random delay of retryIfModified.
 const maxRetryDelay = 100 * time.Millisecond
 
+// maxRejections limits the attempts with one version of a resource. Other writers rarely return to the
+// same version that often, but a CLI that does not know all fields never computes the right one.
+const maxRejections = 10
+
 // retryIfModified reads the resource that a filter names, and passes it to a conditional write.
 // It starts over if the resource changes in between.
 func (a *app) retryIfModified(ctx context.Context, b backend, f api.Filter,
 	write func(stored *model.Resource) (*api.Result, error)) (*api.Result, error) {
+	rejections := map[string]int{} // by version
 	for {
 		stored, err := findEditable(ctx, b, f)
 		if err != nil {
@@ -108,6 +113,11 @@ func (a *app) retryIfModified(ctx context.Context, b backend, f api.Filter,
 		result, err := write(stored)
 		if !errors.Is(err, api.ErrModified) {
 			return result, err
+		}
+		version := model.Version(stored)
+		rejections[version]++
+		if rejections[version] == maxRejections {
+			return nil, fmt.Errorf("%s seems to have fields that this CLI does not know (upgrade it to the server's version)", stored.ID())
 		}
 		select {
 		case <-ctx.Done():

@@ -15,7 +15,7 @@ import (
 
 const interfaceHelp = `For one attachment, -o libvirt prints the <interface> element of a libvirt domain,
 and -o virt-install the value for "virt-install --network". The attachment needs a
-UUID as its interfaceID, or a plug of type tap with a name.`
+UUID as its interfaceID, or a plug of type tap with a name. The bridge is br-int.`
 
 // integrationBridge is the default of external_ids:ovn-bridge (ovn-controller(8)).
 const integrationBridge = "br-int"

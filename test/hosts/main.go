@@ -26,7 +26,7 @@ const (
 // Main runs the tests in new network, mount and PID namespaces, and exits. Call it from TestMain.
 func Main(m *testing.M) {
 	run := runInNamespaces
-	if os.Getenv(cgroupEnv) != "" {
+	if os.Getenv(cgroupEnv) != "" && os.Getpid() == 1 {
 		run = func() (int, error) {
 			if err := mountPrivateDirectories(); err != nil {
 				return 0, err
@@ -84,15 +84,23 @@ func findCgroup2() string {
 
 // mountPrivateDirectories hides the machine's services and cgroup version from systemd-nspawn.
 func mountPrivateDirectories() error {
+	// A new mount of cgroup2 would reset its options, such as nsdelegate, for the whole machine.
+	cgroups, err := unix.OpenTree(unix.AT_FDCWD, findCgroup2(), unix.OPEN_TREE_CLONE|unix.OPEN_TREE_CLOEXEC)
+	if err != nil {
+		return fmt.Errorf("cloning the mount of cgroup2: %w", err)
+	}
+	defer unix.Close(cgroups)
 	for _, mount := range []struct{ fsType, path string }{
 		{"proc", "/proc"},
 		{"sysfs", "/sys"},
-		{"cgroup2", cgroupMount},
 		{"tmpfs", "/run"},
 	} {
 		if err := unix.Mount(mount.fsType, mount.path, mount.fsType, 0, ""); err != nil {
 			return fmt.Errorf("mounting %s: %w", mount.path, err)
 		}
+	}
+	if err := unix.MoveMount(cgroups, "", unix.AT_FDCWD, cgroupMount, unix.MOVE_MOUNT_F_EMPTY_PATH); err != nil {
+		return fmt.Errorf("mounting %s: %w", cgroupMount, err)
 	}
 	return nil
 }

@@ -225,7 +225,7 @@ func (d *deployment) migrate(t *testing.T) {
 
 func (d *deployment) rebootWithoutCentralNode(t *testing.T) {
 	hosts.PowerOff(t, d.central)
-	d.checkTraffic(t)
+	d.checkTrafficAtOnce(t)
 
 	d.hv1.Run(t, "virsh destroy vm-2") // It would ignore the request to shut down.
 	hosts.PowerOff(t, d.hv1, d.hv2)
@@ -262,8 +262,8 @@ func (d *deployment) upgradePackage(t *testing.T) {
 		host.Run(t, "systemctl is-active "+service)
 		assert.NotEqual(t, before[host], host.Run(t, printInvocation+service), "%s has not restarted on %s", service, host.Name)
 	}
+	d.checkTrafficAtOnce(t)
 	d.checkUplinks(t)
-	d.checkTraffic(t)
 }
 
 func (d *deployment) checkDoctor(t *testing.T) {
@@ -293,14 +293,30 @@ func (d *deployment) ssh(command string) string {
 // checkTraffic waits until every guest is reachable, and vm-1 reaches the upstream router and vm-2.
 func (d *deployment) checkTraffic(t *testing.T) {
 	t.Helper()
-	require.NotEmpty(t, d.vm2Address)
-	d.Outside.Wait(t, d.ssh("ping -c1 -W5 203.0.113.1 && ping -c1 -W5 "+d.vm2Address))
+	d.Outside.Wait(t, d.pingFromVM(t))
 	d.checkLoadBalancer(t)
 }
 
+// checkTrafficAtOnce is checkTraffic after a step that must cause no outage.
+func (d *deployment) checkTrafficAtOnce(t *testing.T) {
+	t.Helper()
+	d.Outside.Run(t, d.pingFromVM(t))
+	d.Outside.Run(t, fetchPages)
+}
+
+func (d *deployment) pingFromVM(t *testing.T) string {
+	require.NotEmpty(t, d.vm2Address)
+	return d.ssh("ping -c1 -w10 203.0.113.1 && ping -c1 -w10 " + d.vm2Address)
+}
+
+// fetchPages makes enough connections to notice a failed backend that gets its share.
+const fetchPages = `for _ in {1..10}; do
+	curl --silent --show-error --insecure --noproxy '*' --max-time 10 https://203.0.113.60/ | grep s_server
+done`
+
 func (d *deployment) checkLoadBalancer(t *testing.T) {
 	t.Helper()
-	d.Outside.Wait(t, "curl --silent --show-error --insecure --noproxy '*' --max-time 5 https://203.0.113.60/ | grep s_server")
+	d.Outside.Wait(t, fetchPages)
 }
 
 // checkUplinks waits until the central node knows that both uplinks work. Traffic alone would test only the active one.

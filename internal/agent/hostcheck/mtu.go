@@ -36,6 +36,7 @@ func (h *host) checkTunnelMTU(c *check) {
 		report = c.addWarning
 	}
 	var summaries []string
+	isIncomplete := false
 	for _, address := range addresses {
 		ip := net.ParseIP(address)
 		i := slices.IndexFunc(links, func(link net.Interface) bool { return slices.ContainsFunc(listAddresses(&link), ip.Equal) })
@@ -45,6 +46,11 @@ func (h *host) checkTunnelMTU(c *check) {
 			continue
 		}
 		link := links[i]
+		if link.Flags&net.FlagLoopback != 0 {
+			summaries = append(summaries, address+" is on the loopback interface, so the MTU of the underlay is unknown")
+			isIncomplete = true
+			continue
+		}
 		overhead := h.tunnelOverhead(ip)
 		limit := link.MTU - overhead
 		summaries = append(summaries, fmt.Sprintf("%s carries a guest MTU of up to %d", link.Name, limit))
@@ -54,6 +60,9 @@ func (h *host) checkTunnelMTU(c *check) {
 		}
 	}
 	c.Summary = strings.Join(summaries, "; ")
+	if isIncomplete {
+		c.skip(c.Summary)
+	}
 }
 
 func (h *host) tunnelOverhead(ip net.IP) int {

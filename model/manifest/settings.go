@@ -31,12 +31,12 @@ func LoadSettings(input Input, keys []string) ([]Setting, diag.Diagnostics) {
 	if len(docs) == 0 {
 		return nil, diags
 	}
-	if len(docs) > 1 {
-		return nil, rejectDocumentCount(input, len(docs))
-	}
-	doc := docs[0]
+	doc := docs[len(docs)-1]
 	locate := func(key string, n *yaml.Node) Setting {
 		return Setting{Key: key, Value: n.Value, File: doc.file, Line: doc.lineOffset + n.Line, Column: n.Column}
+	}
+	if len(docs) > 1 {
+		return nil, diag.Diagnostics{locate("", doc.root).Reject("expected only one document", `remove the line "---" above`)}
 	}
 	if doc.root.Kind != yaml.MappingNode {
 		return nil, diag.Diagnostics{locate("", doc.root).Reject("expected a mapping", `write one "KEY: VALUE" per line`)}

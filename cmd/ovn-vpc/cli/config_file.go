@@ -12,6 +12,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/server/auth"
 	"github.com/ovn-vpc/ovn-vpc/server/client"
 )
 
@@ -84,8 +85,16 @@ func isRelativePath(s manifest.Setting) bool {
 }
 
 func (file configFile) validateSetting(s manifest.Setting) error {
+	// Other errors, and "config view", would print the value.
+	if looksLikeSecret(s.Value) {
+		return diag.NewError("looks like a secret", "store it in a file of its own, and name that in token-file or private-key")
+	}
 	hasServer := file["server"] != ""
 	switch s.Key {
+	case "ca-cert":
+		if hasServer && s.Value == noCACert {
+			return diag.NewError("none cannot be used together with server", "name its CA certificate, or omit the key to use the system's CAs")
+		}
 	case "server":
 		_, err := client.New(client.Options{URL: s.Value})
 		return err
@@ -105,6 +114,12 @@ func (file configFile) validateSetting(s manifest.Setting) error {
 		}
 	}
 	return nil
+}
+
+// looksLikeSecret reports whether a value is a token from "ovn-vpc token new" or a private key in PEM.
+func looksLikeSecret(value string) bool {
+	isToken := regexp.MustCompile(`^` + auth.TokenPrefix + `[\w-]{32,}\s*$`).MatchString(value)
+	return isToken || strings.Contains(value, "PRIVATE KEY-----")
 }
 
 func validateConfigRemotes(remotes string) error {

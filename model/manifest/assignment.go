@@ -1,8 +1,10 @@
 package manifest
 
 import (
+	"cmp"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"gopkg.in/yaml.v3"
 
@@ -81,7 +83,11 @@ func (as Assignments) Load(base *model.Resource) (*model.Resource, diag.Diagnost
 	l := newLoader()
 	l.loadResource(doc, "")
 	isConsequence := func(d diag.Diagnostic) bool { return fieldpath.OverlapsAny(d.Field, rejected) }
-	diags = append(diags, as.Locate(base.ID(), slices.DeleteFunc(l.finish(), isConsequence))...)
+	loadDiags := slices.DeleteFunc(l.finish(), isConsequence)
+	for i := range loadDiags {
+		loadDiags[i].Resource = cmp.Or(loadDiags[i].Resource, base.ID().String()) // unknown while metadata is decoded
+	}
+	diags = append(diags, as.Locate(base.ID(), loadDiags)...)
 	if len(l.set.Resources) == 0 {
 		return nil, diags
 	}
@@ -123,6 +129,8 @@ func (a Assignment) parseValue() (*yaml.Node, error) {
 	switch {
 	case text == "":
 		return nil, errEmpty
+	case !utf8.ValidString(text):
+		return nil, diag.NewError("is not valid UTF-8", "convert the value, or use a UTF-8 locale")
 	case a.Syntax == SyntaxScalar:
 		value := newScalar("", text)
 		if isNull(value) {

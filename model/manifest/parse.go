@@ -17,6 +17,7 @@ import (
 
 // checkEncoding returns an error if the input is not UTF-8 text, and nil otherwise.
 func checkEncoding(input Input) diag.Diagnostics {
+	allowsDEL := mayBeJSON(input.Data) // JSON encoders do not escape it (RFC 8259, 7)
 	line, column := 1, 1
 	for offset := 0; offset < len(input.Data); {
 		r, size := utf8.DecodeRune(input.Data[offset:])
@@ -24,7 +25,7 @@ func checkEncoding(input Input) diag.Diagnostics {
 		switch {
 		case r == utf8.RuneError && size == 1:
 			problem = fmt.Sprintf("invalid UTF-8 byte %#02x", input.Data[offset])
-		case r < ' ' && r != '\n' && r != '\r' && r != '\t' || r == 0x7f:
+		case r < ' ' && r != '\n' && r != '\r' && r != '\t' || r == 0x7f && !allowsDEL:
 			problem = fmt.Sprintf("control character %#02x", input.Data[offset])
 		}
 		if problem != "" {

@@ -1,7 +1,7 @@
 #!/bin/bash
 # Builds the images of test/hosts from the Debian mirror $2 into the directory $1. Run it with "hack/setup.sh hosts".
 #
-#   root/            a Debian 13 host with systemd and libvirt. Its apt cache holds OVN, so that it can install OVN offline.
+#   root/            a Debian 13 host with systemd and libvirt. Its apt cache holds the other packages of the guides.
 #   debian.qcow2     a bootable guest with cloud-init, like Debian's "generic" cloud image
 #   vmlinuz, initrd  the guest's kernel, for VMs that boot without GRUB
 set -euo pipefail
@@ -10,7 +10,7 @@ mirror=${2:-http://deb.debian.org/debian}
 
 host_packages=systemd-sysv,dbus,ifupdown,iproute2,iputils-ping,procps,curl,ethtool,openssl,openssh-client,openssh-server,sudo
 host_packages+=,uuid-runtime,libvirt-daemon-system,libvirt-clients,qemu-system-x86,qemu-utils,virt-install,xorriso
-cached_packages='ovn-central ovn-host openvswitch-switch'
+cached_packages='ovn-central ovn-host openvswitch-switch podman busybox-static'
 guest_packages=systemd-sysv,udev,dbus,iproute2,iputils-ping,openssh-server,cloud-init,netplan.io,e2fsprogs,linux-sysctl-defaults
 guest_packages+=,linux-image-amd64,tiny-initramfs,grub-pc-bin
 

@@ -1,6 +1,7 @@
 package hosts_test
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -13,9 +14,12 @@ import (
 // productionPages are the guides that TestProduction follows.
 var productionPages = []string{"install.md", "production.md", "hypervisors.md", "external.md", "libvirt.md"}
 
+// oneHostPages are the guides that TestOneHost follows.
+var oneHostPages = []string{"one-host.md", "containers.md"}
+
 // TestGuidesMarkEveryBlock needs no hosts, so that "make test" finds a missing marker.
 func TestGuidesMarkEveryBlock(t *testing.T) {
-	for _, page := range productionPages {
+	for _, page := range slices.Concat(productionPages, oneHostPages) {
 		assert.NotEmpty(t, hosts.ReadBlocks(t, page), page)
 	}
 }

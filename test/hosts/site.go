@@ -4,6 +4,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"testing"
 	"time"
@@ -54,6 +55,7 @@ func NewSite(t *testing.T) *Site {
 		ip link add underlay address 02:00:00:00:00:01 up type bridge
 		ip link add external address 02:00:00:00:00:02 up type bridge
 		ip address add 203.0.113.1/24 dev external
+		ethtool -K underlay tx off
 		ethtool -K external tx off
 
 		mkdir -p %[1]s/images %[1]s/ssh
@@ -63,6 +65,18 @@ func NewSite(t *testing.T) *Site {
 		cp id_ed25519.pub authorized_keys
 		echo 'StrictHostKeyChecking accept-new' >config`, s.dir, s.images))
 	return s
+}
+
+// ServeDNS runs a DNS server that knows one name until the test ends. It listens on an address of [Site.Outside].
+func (s *Site) ServeDNS(t *testing.T, listen, name, address string) {
+	// The host image has dnsmasq because libvirt needs it.
+	cmd := exec.CommandContext(t.Context(), "chroot", filepath.Join(s.images, "root"), "dnsmasq", "--no-daemon", "--no-resolv", "--no-hosts",
+		"--bind-interfaces", "--listen-address="+listen, "--local=/#/", "--host-record="+name+","+address)
+	cmd.Stderr = t.Output()
+	require.NoError(t, cmd.Start())
+	t.Cleanup(func() {
+		_ = cmd.Wait() // The end of the test has killed it.
+	})
 }
 
 func (s *Site) findHost(t *testing.T, name string) *Host {

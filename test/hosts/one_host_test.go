@@ -1,0 +1,172 @@
+//go:build hosts
+
+package hosts_test
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"github.com/ovn-vpc/ovn-vpc/test/hosts"
+)
+
+// oneHost is a host that is the upstream router of its VPC, with the VM vm-1 and the container web-1.
+// Its own default router is the test, which has no route to the VPC's external network.
+type oneHost struct {
+	*hosts.Site
+	host *hosts.Host
+}
+
+// TestOneHost follows the guides for a VM and for containers on a single host, and then reboots it.
+func TestOneHost(t *testing.T) {
+	site := hosts.NewSite(t)
+	o := &oneHost{Site: site, host: site.AddHost(t, "hv1", "192.0.2.11")}
+	site.Outside.Run(t, "ip address add 192.0.2.254/24 dev underlay; ip address add 9.9.9.9/32 dev lo")
+	site.ServeDNS(t, "9.9.9.9", "outside.example.org", "203.0.113.1")
+
+	site.Step(t, "Install", o.install)
+	site.Step(t, "StartVM", o.startVM)
+	site.Step(t, "DoctorWithoutServices", o.checkDoctor)
+	site.Step(t, "RunServer", o.runServer)
+	site.Step(t, "RunContainer", o.runContainer)
+	site.Step(t, "RestartAgent", o.restartAgent)
+	site.Step(t, "ChangeAttachment", o.changeAttachment)
+	site.Step(t, "RecreateAttachment", o.recreateAttachment)
+	site.Step(t, "LogIn", o.logIn)
+	site.Step(t, "Reboot", o.reboot)
+	site.Step(t, "Doctor", o.checkDoctor)
+	site.AssertFollowed(t, oneHostPages...)
+}
+
+func (o *oneHost) install(t *testing.T) {
+	hosts.Boot(t, o.host)
+	o.host.Run(t, "ifdown eth0; echo '    gateway 192.0.2.254' >>/etc/network/interfaces; ifup eth0")
+	o.Follow(t, "one-host.md", "Install")
+	o.Follow(t, "one-host.md", "Use the userspace datapath")
+	o.Follow(t, "one-host.md", "Make the host the upstream router")
+	o.Follow(t, "one-host.md", "Create the VPC")
+}
+
+// startVM does not wait for the guest, which boots during the next steps.
+func (o *oneHost) startVM(t *testing.T) {
+	o.Follow(t, "one-host.md", "Start the VM")
+}
+
+func (o *oneHost) checkDoctor(t *testing.T) {
+	for _, doctor := range []string{"ovn-vpc doctor", "ovn-vpc doctor --host"} {
+		report := o.host.Wait(t, doctor)
+		t.Log(report)
+		assert.Contains(t, report, "No problems found")
+		assert.NotContains(t, report, "warning")
+	}
+}
+
+func (o *oneHost) runServer(t *testing.T) {
+	o.Follow(t, "one-host.md", "Run the server")
+	o.checkServer(t)
+
+	const listDatabases = "ovsdb-client list-dbs unix:/run/ovn-vpc/nb.sock"
+	assert.Contains(t, o.host.Run(t, "runuser -u ovn-vpc -- "+listDatabases), "OVN_Northbound")
+	_, err := o.host.Try("runuser -u nobody -- " + listDatabases)
+	assert.ErrorContains(t, err, "Permission denied")
+}
+
+// checkServer reads from both databases through the server, and writes to the northbound database.
+func (o *oneHost) checkServer(t *testing.T) {
+	t.Helper()
+	const cli = "ovn-vpc --server http://127.0.0.1:8443 --token-file ops.token "
+	o.host.Wait(t, cli+"get chassis | grep -w hv1")
+	o.host.Run(t, cli+"create addressgroup shop/test; "+cli+"delete addressgroup shop/test")
+	o.host.Wait(t, cli+"doctor | tee /dev/stderr | grep 'No problems found'")
+}
+
+// nestPodman adapts Podman to a host that is itself a container, on overlayfs and perhaps without cgroup controllers.
+const nestPodman = `
+	printf '[storage]\ndriver="vfs"\nrunroot="/run/containers/storage"\ngraphroot="/var/lib/containers/storage"\n' >/etc/containers/storage.conf
+	printf '[containers]\npids_limit=0\nkeyring=false\ndefault_ulimits=[]\n' >/etc/containers/containers.conf`
+
+func (o *oneHost) runContainer(t *testing.T) {
+	o.host.Run(t, "mkdir -p /etc/containers"+nestPodman)
+	o.Follow(t, "containers.md", "Prepare the host")
+	o.Follow(t, "containers.md", "Run a container")
+	o.Follow(t, "containers.md", "Resolve names")
+	o.Follow(t, "containers.md", "Start a container at boot")
+	o.Follow(t, "containers.md", "Give the container a public address")
+	o.checkContainer(t)
+}
+
+const printContainerID = "podman inspect --format '{{.Id}}' web-1"
+
+func (o *oneHost) restartAgent(t *testing.T) {
+	id := o.host.Run(t, printContainerID)
+	o.host.Run(t, "systemctl restart ovn-vpc-agent")
+	o.checkContainer(t)
+	assert.Equal(t, id, o.host.Run(t, printContainerID), "the container has restarted")
+}
+
+func (o *oneHost) changeAttachment(t *testing.T) {
+	id := o.host.Run(t, printContainerID)
+	o.host.Run(t, "ovn-vpc patch attachment shop/web-1 --set addresses=10.10.1.2 --set mac=02:00:00:00:03:01")
+	o.host.Wait(t, "podman exec web-1 ip address show eth0 | grep -F 'inet 10.10.1.2/24'")
+	o.host.Wait(t, "podman exec web-1 ip link show eth0 | grep 02:00:00:00:03:01")
+	o.checkContainer(t)
+	assert.Equal(t, id, o.host.Run(t, printContainerID), "the container has restarted")
+}
+
+func (o *oneHost) recreateAttachment(t *testing.T) {
+	const listInterfaces = "podman exec web-1 ip -o link"
+	o.host.Run(t, "ovn-vpc delete floatingip shop/web-1; ovn-vpc delete attachment shop/web-1")
+	o.host.Wait(t, "test ! -e /run/netns/shop.web-1")
+	assert.NotContains(t, o.host.Run(t, listInterfaces), "eth0")
+
+	o.Follow(t, "containers.md", "Run a container")
+	assert.NotContains(t, o.host.Run(t, listInterfaces), "eth0")
+
+	o.Follow(t, "containers.md", "Change or delete the attachment")
+	o.host.Run(t, "ovn-vpc create floatingip shop/web-1 --set attachment=web-1")
+	o.checkContainer(t)
+}
+
+// checkContainer waits until the container serves its page, reaches the outside by name, and resolves a name of the VPC.
+func (o *oneHost) checkContainer(t *testing.T) {
+	t.Helper()
+	o.host.Wait(t, "curl --silent --show-error --max-time 5 http://"+o.findFloatingIP(t, "web-1")+" | grep 'Hello from a container'")
+	o.host.Wait(t, "podman exec web-1 ping -c1 -W5 outside.example.org")
+	address := o.host.Run(t, "ovn-vpc get attachment shop/web-1 -o jsonpath={.status.addresses[0]}")
+	o.host.Wait(t, "podman exec web-1 ping -c1 -W5 web-1 | grep -wF "+address)
+}
+
+func (o *oneHost) logIn(t *testing.T) {
+	o.host.Wait(t, o.ssh(t, "test -e /run/cloud-init/result.json"))
+	o.Follow(t, "one-host.md", "Log in")
+	o.checkVM(t)
+}
+
+// checkVM waits until the host can log in to the VM, and the VM reaches the outside by name.
+func (o *oneHost) checkVM(t *testing.T) {
+	t.Helper()
+	o.host.Wait(t, o.ssh(t, "ping -c1 -W5 outside.example.org"))
+}
+
+func (o *oneHost) reboot(t *testing.T) {
+	hosts.PowerOff(t, o.host)
+	hosts.Boot(t, o.host)
+	assert.Equal(t, "0", o.host.Run(t, "systemctl show --value --property NRestarts web-1"), "the container started before its namespace")
+	o.checkServer(t)
+	o.checkContainer(t)
+	o.host.Wait(t, "ovn-vpc agent status | grep -E '^public +up'")
+	o.checkVM(t)
+}
+
+func (o *oneHost) findFloatingIP(t *testing.T, name string) string {
+	t.Helper()
+	return o.host.Run(t, "ovn-vpc get floatingip shop/"+name+" -o jsonpath={.status.address}")
+}
+
+// ssh returns a script that runs a command in vm-1. The command must not contain single quotes.
+func (o *oneHost) ssh(t *testing.T, command string) string {
+	t.Helper()
+	const options = "-o BatchMode=yes -o ConnectTimeout=30 -o ServerAliveInterval=30"
+	return fmt.Sprintf("ssh %s debian@%s '%s'", options, o.findFloatingIP(t, "vm-1"), command)
+}

@@ -4,9 +4,11 @@ package hosts_test
 
 import (
 	"fmt"
+	"net"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/test/hosts"
 )
@@ -24,6 +26,7 @@ func TestOneHost(t *testing.T) {
 	o := &oneHost{Site: site, host: site.AddHost(t, "hv1", "192.0.2.11")}
 	site.Outside.Run(t, "ip address add 192.0.2.254/24 dev underlay; ip address add 9.9.9.9/32 dev lo")
 	site.ServeDNS(t, "9.9.9.9", "outside.example.org", "203.0.113.1")
+	serveClientAddress(t, "203.0.113.1:7")
 
 	site.Step(t, "Install", o.install)
 	site.Step(t, "StartVM", o.startVM)
@@ -39,10 +42,28 @@ func TestOneHost(t *testing.T) {
 	site.AssertFollowed(t, oneHostPages...)
 }
 
+// serveClientAddress tells each TCP client the address that its connection came from, until the test ends.
+func serveClientAddress(t *testing.T, address string) {
+	listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", address)
+	require.NoError(t, err)
+	t.Cleanup(func() { listener.Close() })
+	go func() {
+		for {
+			conn, err := listener.Accept()
+			if err != nil {
+				return
+			}
+			fmt.Fprintln(conn, conn.RemoteAddr().(*net.TCPAddr).IP)
+			conn.Close()
+		}
+	}()
+}
+
 func (o *oneHost) install(t *testing.T) {
 	hosts.Boot(t, o.host)
 	o.host.Run(t, "ifdown eth0; echo '    gateway 192.0.2.254' >>/etc/network/interfaces; ifup eth0")
 	o.Follow(t, "one-host.md", "Install")
+	o.host.Wait(t, "ovn-nbctl show; ovn-sbctl show") // Debian's units do not wait for the databases.
 	o.Follow(t, "one-host.md", "Use the userspace datapath")
 	o.Follow(t, "one-host.md", "Make the host the upstream router")
 	o.Follow(t, "one-host.md", "Create the VPC")
@@ -56,7 +77,6 @@ func (o *oneHost) startVM(t *testing.T) {
 func (o *oneHost) checkDoctor(t *testing.T) {
 	for _, doctor := range []string{"ovn-vpc doctor", "ovn-vpc doctor --host"} {
 		report := o.host.Wait(t, doctor)
-		t.Log(report)
 		assert.Contains(t, report, "No problems found")
 		assert.NotContains(t, report, "warning")
 	}
@@ -132,9 +152,9 @@ func (o *oneHost) recreateAttachment(t *testing.T) {
 func (o *oneHost) checkContainer(t *testing.T) {
 	t.Helper()
 	o.host.Wait(t, "curl --silent --show-error --max-time 5 http://"+o.findFloatingIP(t, "web-1")+" | grep 'Hello from a container'")
-	o.host.Wait(t, "podman exec web-1 ping -c1 -W5 outside.example.org")
+	assert.Equal(t, o.host.Address, o.host.Wait(t, "podman exec web-1 nc -w5 outside.example.org 7 | grep ."))
 	address := o.host.Run(t, "ovn-vpc get attachment shop/web-1 -o jsonpath={.status.addresses[0]}")
-	o.host.Wait(t, "podman exec web-1 ping -c1 -W5 web-1 | grep -wF "+address)
+	o.host.Wait(t, "podman exec web-1 nslookup -type=a web-1 | grep -wF "+address)
 }
 
 func (o *oneHost) logIn(t *testing.T) {
@@ -146,7 +166,7 @@ func (o *oneHost) logIn(t *testing.T) {
 // checkVM waits until the host can log in to the VM, and the VM reaches the outside by name.
 func (o *oneHost) checkVM(t *testing.T) {
 	t.Helper()
-	o.host.Wait(t, o.ssh(t, "ping -c1 -W5 outside.example.org"))
+	assert.Equal(t, o.host.Address, o.host.Wait(t, o.ssh(t, "cat </dev/tcp/outside.example.org/7")))
 }
 
 func (o *oneHost) reboot(t *testing.T) {

@@ -71,7 +71,7 @@ func NewSite(t *testing.T) *Site {
 func (s *Site) ServeDNS(t *testing.T, listen, name, address string) {
 	// The host image has dnsmasq because libvirt needs it.
 	cmd := exec.CommandContext(t.Context(), "chroot", filepath.Join(s.images, "root"), "dnsmasq", "--no-daemon", "--no-resolv", "--no-hosts",
-		"--bind-interfaces", "--listen-address="+listen, "--local=/#/", "--host-record="+name+","+address)
+		"--listen-address="+listen, "--local=/#/", "--host-record="+name+","+address)
 	cmd.Stderr = t.Output()
 	require.NoError(t, cmd.Start())
 	t.Cleanup(func() {

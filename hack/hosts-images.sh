@@ -12,15 +12,15 @@ host_packages=systemd-sysv,dbus,ifupdown,iproute2,iputils-ping,procps,curl,ethto
 host_packages+=,uuid-runtime,libvirt-daemon-system,libvirt-clients,qemu-system-x86,qemu-utils,virt-install,xorriso
 cached_packages='ovn-central ovn-host openvswitch-switch podman busybox-static'
 guest_packages=systemd-sysv,udev,dbus,iproute2,iputils-ping,openssh-server,cloud-init,netplan.io,e2fsprogs,linux-sysctl-defaults
-guest_packages+=,linux-image-amd64,tiny-initramfs,grub-pc-bin
+guest_packages+=,systemd-resolved,linux-image-amd64,tiny-initramfs,grub-pc-bin
 
 # bootstrap runs mmdebstrap with the given options, and creates the root file system $1.
 bootstrap() {
 	mmdebstrap --variant=apt --dpkgopt=force-unsafe-io --dpkgopt='path-exclude=/usr/share/locale/*' "${@:2}" trixie "$1" "$mirror" </dev/null
 	# Each machine gets its own identity when it boots.
 	: >"$1/etc/machine-id"
+	rm -f "$1/etc/hostname" "$1/etc/resolv.conf"
 	: >"$1/etc/resolv.conf"
-	rm -f "$1/etc/hostname"
 }
 
 build_host() {
@@ -34,6 +34,7 @@ build_guest() {
 	local root=$dir/guest disk=$dir/guest.raw
 	bootstrap "$root" --include="$guest_packages"
 	rm "$root"/etc/ssh/ssh_host_*
+	ln -sf ../run/systemd/resolve/stub-resolv.conf "$root/etc/resolv.conf"
 	echo '/dev/vda1 / ext4 defaults 0 0' >"$root/etc/fstab"
 	# An emulated CPU needs long for an RSA key.
 	echo 'ssh_genkeytypes: [ed25519]' >"$root/etc/cloud/cloud.cfg.d/90-host-keys.cfg"

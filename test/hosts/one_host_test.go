@@ -103,11 +103,22 @@ func (o *oneHost) checkServer(t *testing.T) {
 
 // nestPodman adapts Podman to a host that is itself a container, on overlayfs and perhaps without cgroup controllers.
 const nestPodman = `
-	printf '[storage]\ndriver="vfs"\nrunroot="/run/containers/storage"\ngraphroot="/var/lib/containers/storage"\n' >/etc/containers/storage.conf
-	printf '[containers]\npids_limit=0\nkeyring=false\ndefault_ulimits=[]\n' >/etc/containers/containers.conf`
+mkdir -p /etc/containers
+cat >/etc/containers/storage.conf <<END
+[storage]
+driver = "vfs"
+runroot = "/run/containers/storage"
+graphroot = "/var/lib/containers/storage"
+END
+cat >/etc/containers/containers.conf <<END
+[containers]
+pids_limit = 0
+keyring = false
+default_ulimits = []
+END`
 
 func (o *oneHost) runContainer(t *testing.T) {
-	o.host.Run(t, "mkdir -p /etc/containers"+nestPodman)
+	o.host.Run(t, nestPodman)
 	o.Follow(t, "containers.md", "Prepare the host")
 	o.Follow(t, "containers.md", "Run a container")
 	o.Follow(t, "containers.md", "Resolve names")

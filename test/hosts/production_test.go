@@ -137,7 +137,8 @@ func (d *deployment) checkHypervisorIsRestricted(t *testing.T) {
 	}
 
 	assert.Contains(t, d.central.Run(t, "ovsdb-client"+asServer+"list-dbs ssl:192.0.2.1:6641"), "OVN_Northbound")
-	assertRefused("ovsdb-client"+asHV1+"list-dbs ssl:192.0.2.1:6641", "alert unknown ca")
+	// ovsdb-client may fail to send its request before it reads the alert. openssl only reads.
+	assertRefused("openssl s_client -quiet -key /etc/ovn/hv1-privkey.pem -cert /etc/ovn/hv1-cert.pem 192.0.2.1:6641", "alert unknown ca")
 
 	assert.Contains(t, d.central.Run(t, "ovsdb-client"+asServer+"list-dbs ssl:127.0.0.1:16642"), "OVN_Southbound")
 	assertRefused("ovsdb-client"+asHV1+"list-dbs ssl:192.0.2.1:16642", "Connection refused")

@@ -47,7 +47,7 @@ case "$*" in
 *) echo "usage: $0 [browser|compat|demo|engine|hosts|kernel|node|sandbox]" >&2; exit 1 ;;
 esac
 policy=/usr/sbin/policy-rc.d
-host_images_script=$(dirname "$0")/hosts-images.sh
+host_images_script=${0%setup.sh}hosts-images.sh
 
 is_debian() { command -v dpkg-query >/dev/null && command -v apt-get >/dev/null; }
 

@@ -181,6 +181,7 @@ func (o *oneHost) checkVM(t *testing.T) {
 }
 
 func (o *oneHost) reboot(t *testing.T) {
+	o.host.Run(t, o.ssh(t, "sync")) // The guest may lose power, and has only just written its host key.
 	hosts.PowerOff(t, o.host)
 	hosts.Boot(t, o.host)
 	assert.Equal(t, "0", o.host.Run(t, "systemctl show --value --property NRestarts web-1"), "the container started before its namespace")

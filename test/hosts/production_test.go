@@ -228,6 +228,7 @@ func (d *deployment) rebootWithoutCentralNode(t *testing.T) {
 	hosts.PowerOff(t, d.central)
 	d.checkTrafficAtOnce(t)
 
+	d.Outside.Run(t, d.ssh("sync"))    // The guest may lose power, and has only just written its host key.
 	d.hv1.Run(t, "virsh destroy vm-2") // It would ignore the request to shut down.
 	hosts.PowerOff(t, d.hv1, d.hv2)
 	hosts.Boot(t, d.hv1)

@@ -156,6 +156,10 @@ func checkInterfaceID(text string) error {
 		return diag.NewError(diag.Quote(text)+" is reserved for router ports",
 			"choose an ID that is not of the form VPC/TIER/gw or VPC/TIER/rtr")
 	}
+	if len(parts) == 3 && parts[1] == ResolverLinkName {
+		return diag.NewError(diag.Quote(text)+" is reserved for a VPC's resolver",
+			"choose an ID that is not of the form VPC/"+ResolverLinkName+"/NAME")
+	}
 	if len(parts) == 2 && strings.HasPrefix(parts[0], "external.") && parts[1] == "localnet" {
 		return diag.NewError(diag.Quote(text)+" is reserved for an external network",
 			"choose an ID that is not of the form external.NAME/localnet")

@@ -117,16 +117,37 @@ func (v *Validator) checkHostnameFits(r *Resource, spec *AttachmentSpec, tier *R
 	}
 }
 
-// checkDNSDefaultsFit checks the size of a DHCP reply with the options that the VPC's DNS adds.
+// checkDNSDefaultsFit checks the size of a DHCP reply with the options that TierSpec.WithDNSDefaults adds.
 func (v *Validator) checkDNSDefaultsFit(tier *Resource, hostname string, at fieldRef) {
 	vpc := v.view.Get(VPCID(tier.Scope()))
 	domain := DNSDomain(vpc)
-	if domain == "" || !isValid(tier, "spec") {
+	if !isValid(tier, "spec") {
 		return
 	}
-	if size := tier.Spec.(*TierSpec).WithDNSDefaults(domain).replySize(hostname); size > maxReplySize {
+	if domain == "" {
+		v.checkUpstreamServersFit(tier, hostname, at)
+		return
+	}
+	spec := tier.Spec.(*TierSpec).withResolver(domain)
+	if hostname == "" && spec.DHCP.IsEnabled() && spec.routeOptionSize() > dhcpopt.MaxValueSize {
+		v.rejectFirstInput(fmt.Sprintf("the routes of %s leave no room in DHCP option 121 for the route to the VPC's resolver", tier.ID()),
+			"use fewer prefixes or routes", at, fieldRef{vpc, "spec.dns"})
+	} else if size := spec.replySize(hostname); size > maxReplySize {
 		v.rejectFirstInput(fmt.Sprintf("with the VPC's DNS settings the DHCP reply for %s %s", at.r.ID(), describeOversize(size)),
 			"shorten the domain, the hostname or the tier's DHCP options", at, fieldRef{vpc, "spec.dns"}, fieldRef{tier, "spec.dhcp"})
+	}
+}
+
+// checkUpstreamServersFit only warns, because a tenant's options must not block a change of the network.
+func (v *Validator) checkUpstreamServersFit(tier *Resource, hostname string, at fieldRef) {
+	spec := tier.Spec.(*TierSpec)
+	// Only a reply near the limit is worth a read of the network.
+	if room := maxReplySize - spec.replySize(hostname); room >= dhcpopt.HeaderSize+4*maxUpstreamDNSServers {
+		return
+	}
+	if size := spec.WithDNSDefaults(v.view, tier.Scope()).replySize(hostname); size > maxReplySize {
+		v.warn(at, "with the DNS servers of the external network the DHCP reply "+describeOversize(size),
+			"shorten the hostname or the tier's DHCP options")
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"net/netip"
-	"slices"
 	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
@@ -20,11 +19,12 @@ const (
 	maxDNSDomainLength = 253 - 64 // leaves room for a dot and any resource name (RFC 1035, 2.3.4)
 )
 
-// DNSSpec configures the names that OVN resolves for the guests of a VPC. Attachments, virtual IPs,
-// internal load balancers and records share one namespace.
+// DNSSpec configures the resolver that the agent runs for the guests of a VPC. Attachments, virtual
+// IPs, internal load balancers and records share one namespace.
 type DNSSpec struct {
-	Enabled bool        `json:"enabled" doc:"Whether OVN answers A, AAAA and PTR queries for attachments, virtual IPs and internal load balancers, as NAME.DOMAIN. Requires OVN 25.03 or newer. Default: false."`
+	Enabled bool        `json:"enabled" doc:"Whether guests get a resolver at 169.254.169.254 and fd00:ec2::254. It answers A, AAAA and PTR queries for attachments, virtual IPs and internal load balancers, as NAME.DOMAIN. Requires the agent on the hypervisors. Default: false."`
 	Domain  string      `json:"domain,omitempty" doc:"Domain of those names, and the default search domain of the tiers. Default: VPC.internal."`
+	Forward *bool       `json:"forward,omitempty" default:"true" doc:"Whether queries for other names go to the dnsServers of the public gateway's network. They leave the VPC whatever its ACLs and security groups say. Default: true."`
 	Records []DNSRecord `json:"records,omitempty" doc:"Up to 256 additional names. Default: none."`
 }
 
@@ -58,24 +58,11 @@ func DNSDomain(vpc *Resource) string {
 
 func (d *DNSSpec) domainOf(vpc string) string { return cmp.Or(d.Domain, vpc+".internal") }
 
-// WithDNSDefaults returns the tier with the DHCP settings that its guests receive, given the result
-// of DNSDomain. The search domain defaults to that domain, and the DNS servers to the gateways.
-func (s *TierSpec) WithDNSDefaults(domain string) *TierSpec {
-	if domain == "" {
-		return s
-	}
-	spec := *s
-	spec.DHCP.Domain = cmp.Or(s.DHCP.Domain, domain)
-	for _, inFamily := range []func(netip.Addr) bool{netip.Addr.Is4, netip.Addr.Is6} {
-		if i := slices.IndexFunc(s.Gateways, inFamily); i >= 0 && len(s.DHCP.DNSServers) == 0 {
-			spec.DHCP.DNSServers = append(slices.Clip(spec.DHCP.DNSServers), s.Gateways[i])
-		}
-	}
-	return &spec
-}
-
-// normalize converts names to lowercase, because OVN never matches others.
+// normalize converts names to lowercase, because DNS ignores case (RFC 4343).
 func (d *DNSSpec) normalize() {
+	if d.forwards() {
+		d.Forward = nil
+	}
 	d.Domain = strings.ToLower(d.Domain)
 	for i := range d.Records {
 		d.Records[i].Name = strings.ToLower(d.Records[i].Name)
@@ -85,10 +72,12 @@ func (d *DNSSpec) normalize() {
 	}
 }
 
+func (d *DNSSpec) forwards() bool { return d.Forward == nil || *d.Forward }
+
 func dnsRecordField(i int) string { return fieldpath.Index("spec.dns.records", i) }
 
 func (d *DNSSpec) checkFields(c *checker) {
-	if !d.Enabled && (d.Domain != "" || len(d.Records) > 0) {
+	if !d.Enabled && (d.Domain != "" || !d.forwards() || len(d.Records) > 0) {
 		c.warn("spec.dns", "has no effect when enabled is false", "set spec.dns.enabled to true")
 	}
 	c.checkOptional("spec.dns.domain", d.Domain, checkForwardName)
@@ -193,9 +182,6 @@ func (d *DNSSpec) validateRelations(v *Validator, vpc *Resource) {
 	if domain == "" || !isInput(vpc) {
 		return
 	}
-	v.requireSchema(fieldRef{vpc, "spec.dns.enabled"}, 7, 11,
-		"requires OVN 25.03 or newer, because older versions would let UDP from port 53 bypass all ACLs",
-		"upgrade OVN, or announce your own server in spec.dhcp.dnsServers of the tiers")
 	for i, record := range d.Records {
 		label := strings.TrimSuffix(record.Name, "."+domain)
 		if holder := v.findDNSHolder(vpc.Metadata.Name, label, KindVPC); holder != nil {

@@ -31,6 +31,7 @@ type ExternalNetworkSpec struct {
 	MTU                    int            `json:"mtu,omitzero" output:"always" minimum:"576" maximum:"9000" doc:"Largest IP packet that the network carries, in bytes: 576 (1280 with IPv6) to 9000. A gateway uses the smaller of this and its VPC's MTU. Default: 1500."`
 	CIDRs                  []netip.Prefix `json:"cidrs" doc:"IPv4 and IPv6 subnets of the network. Required."`
 	Gateways               []netip.Addr   `json:"gateways,omitempty" doc:"Addresses of the upstream routers, at most one per subnet. Default: the first host address of each subnet."`
+	DNSServers             []netip.Addr   `json:"dnsServers,omitempty" doc:"Up to three resolvers per IP family, for the VPCs with a public gateway on the network. The agent forwards to them if the VPC has DNS enabled, so every hypervisor must reach them. Otherwise DHCP announces them to guests. Default: none."`
 	Pools                  []AddrRange    `json:"pools,omitzero" absent:"all host addresses" doc:"Addresses or ranges (FIRST-LAST) that VPCs may use. Default: all host addresses except the upstream routers."`
 	Chassis                []string       `json:"chassis" doc:"System IDs of the chassis that are connected to the network and can host gateways. Failover needs at least two. Required."`
 	RoutablePrefixes       []netip.Prefix `json:"routablePrefixes,omitempty" doc:"Address space in which tiers may be routed to the network without NAT. Default: none."`
@@ -60,6 +61,9 @@ func (s *ExternalNetworkSpec) setDefaults() { s.MTU = DefaultExternalMTU }
 
 func (s *ExternalNetworkSpec) normalize(r *Resource) {
 	s.Gateways = normalizeGateways(r, s.CIDRs, s.Gateways)
+	if len(s.DNSServers) == 0 {
+		s.DNSServers = nil
+	}
 }
 
 func (s *ExternalNetworkSpec) refs(*Resource) []Ref { return nil }
@@ -82,6 +86,7 @@ func (s *ExternalNetworkSpec) affectedReferrers(old Spec) Index {
 	}
 	previous.Chassis = s.Chassis
 	previous.MTU = s.MTU
+	previous.DNSServers = s.DNSServers
 	if reflect.DeepEqual(&previous, s) {
 		return IndexOf(KindGateway)
 	}
@@ -120,6 +125,7 @@ func (s *ExternalNetworkSpec) checkFields(c *checker) {
 		c.checkCIDRs(s.CIDRs, minTierBitsV4, minTierBitsV6)
 	}
 	c.checkGateways("network", s.CIDRs, s.Gateways)
+	c.checkUpstreamDNSServers(s.DNSServers)
 	c.checkSize("spec.pools", len(s.Pools), maxNetworkEntries, "entries")
 	for i, pool := range s.Pools {
 		c.checkAddrRange(fieldpath.Index("spec.pools", i), "network", s.CIDRs, pool)

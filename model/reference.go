@@ -1,6 +1,7 @@
 package model
 
 import (
+	"cmp"
 	"reflect"
 	"slices"
 
@@ -197,11 +198,27 @@ type dependencyFilter interface {
 	affectedReferrers(old Spec) Index
 }
 
+// indirectDependency is a Spec on which resources depend that do not refer to it.
+type indirectDependency interface {
+	// listIndirectDependents has the arguments of Dependents. It is called on the spec of after, or of before for a deletion.
+	listIndirectDependents(v View, before, after *Resource) []*Resource
+}
+
+var (
+	_ indirectDependency = (*ExternalNetworkSpec)(nil)
+	_ indirectDependency = (*GatewaySpec)(nil)
+)
+
 // Dependents returns the resources whose validity or rows may change with a resource. before is nil
 // for a creation, and after for a deletion. The result may omit members of the Structure that the
 // resource belongs to, and has no resources of the AffectedVPCs.
 func Dependents(v View, before, after *Resource) []*Resource {
 	dependents := slices.Concat(listAffectedTargets(v, before), listAffectedTargets(v, after))
+	if subject := cmp.Or(after, before); subject != nil {
+		if spec, ok := subject.Spec.(indirectDependency); ok {
+			dependents = append(dependents, spec.listIndirectDependents(v, before, after)...)
+		}
+	}
 	if before == nil || after == nil {
 		return dependents
 	}

@@ -39,6 +39,7 @@ type RouteType int
 // The route types, in order of precedence.
 const (
 	RouteTier            RouteType = iota + 1 // delivered to a guest in the tier
+	RouteResolver                             // delivered to the VPC's resolver if it is a DNS query from a tier, and otherwise dropped
 	RouteExternalNetwork                      // sent through a gateway to a host on its network
 	RouteGateway                              // sent through a gateway to an upstream router
 	RoutePeer                                 // sent across an active peering
@@ -263,7 +264,7 @@ func (e RouteEntry) hides(other RouteEntry) bool {
 	}
 	inside := e.Prefix.Bits() >= other.Prefix.Bits()
 	switch other.Type {
-	case RouteTier, RouteExternalNetwork:
+	case RouteTier, RouteResolver, RouteExternalNetwork:
 		return inside
 	case RouteUnused:
 		return inside && e.Type == RouteGateway
@@ -278,9 +279,9 @@ func (e RouteEntry) drops() bool {
 	return e.Type == RouteBlackhole || e.Type == RouteUnused || e.Type == RouteLinkLocal
 }
 
-// isAddressSpace reports whether the prefix belongs to the VPC, a peer or an external network.
+// isAddressSpace reports whether the prefix belongs to the VPC, its resolver, a peer or an external network.
 func (e RouteEntry) isAddressSpace() bool {
-	return e.Type == RouteUnused || e.Type == RoutePeer || e.Type == RouteExternalNetwork
+	return e.Type == RouteUnused || e.Type == RouteResolver || e.Type == RoutePeer || e.Type == RouteExternalNetwork
 }
 
 // isStatic reports whether the prefix is the destination of a static route.

@@ -102,12 +102,13 @@ func (s *VPCSpec) routeEntries(v View, r *Resource) []RouteEntry {
 	if HasGateways(v, r.Scope()) {
 		entries = append(entries, RouteEntry{Prefix: LinkLocalIPv4(), Type: RouteLinkLocal, Owner: r})
 	}
-	return entries
+	return append(entries, listResolverEntries(r)...)
 }
 
 func (s *VPCSpec) validateRelations(v *Validator, r *Resource) {
 	v.checkChassis(fieldRef{r, "spec.chassis"}, s.Chassis)
 	s.DNS.validateRelations(v, r)
+	v.checkResolverLink(r)
 	if isInput(r) && isValid(r, "spec.cidrs") {
 		s.checkCoversTiers(v, r)
 	}

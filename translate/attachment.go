@@ -90,3 +90,11 @@ func (b *builder) findDHCPOptions(spec *model.AttachmentSpec, tier *model.TierSp
 	}
 	return nil
 }
+
+func joinAddresses(addrs []netip.Addr) string {
+	parts := make([]string, len(addrs))
+	for i, addr := range addrs {
+		parts[i] = addr.String()
+	}
+	return strings.Join(parts, " ")
+}

@@ -1,114 +1,137 @@
 package translate
 
 import (
-	"encoding/hex"
+	"encoding/json"
 	"net/netip"
 	"slices"
-	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
-const (
-	dnsPort = 53
-	// routedAnswerMark is the pkt.mark of DNS answers that must not leave their tier.
-	routedAnswerMark = 5300
-)
-
-func dnsKey(vpc string) string { return VPCKey(vpc) + "/dns" }
-
-func (b *builder) dnsUUID() string { return b.rowUUID(nbdb.DNSTable, dnsKey(b.resource.Scope())) }
-
-// dnsDomain returns "" if the VPC has DNS disabled.
-func (b *builder) dnsDomain() string {
-	return model.DNSDomain(b.view.Get(model.VPCID(b.resource.Scope())))
-}
-
-// addDNS adds a VPC's DNS row with the records of its spec. Other resources add their own names.
-func (b *builder) addDNS(spec model.DNSSpec) {
-	vpc := b.resource.Scope()
-	b.addRow(&nbdb.DNS{
-		UUID: b.dnsUUID(),
-		// Without this option, the AAAA query for a name with only IPv4 addresses gets no answer, and glibc fails.
-		Options:     map[string]string{"ovn-owned": "true"},
-		ExternalIDs: b.ownerLabels(dnsKey(vpc)),
-	})
-	for _, record := range spec.Records {
-		b.addDNSRecord(record.FullName(b.dnsDomain()), joinAddresses(record.Addresses))
-	}
-	b.addPolicy(vpc, vpcPolicyKey(vpc, "dns-answer"), prioDNSAnswerPolicy, "drop",
-		match.And(matchNumber(match.PacketMark, routedAnswerMark), matchNumber(match.UDPSrc, dnsPort)))
-}
-
-// addTierDNS makes a tier's switch answer the queries of its guests.
+// DNSConfig is the configuration of a VPC's resolver. It is stored as JSON under [KeyDNS] on the
+// resolver's port.
 //
-// A switch also answers queries that arrive from the router, before any ingress rule sees them. That
-// would reveal the names to peers and external networks. No ACL can drop OVN's answers, so a QoS row
-// marks those that return to the router, and the policy of addDNS drops them.
-func (b *builder) addTierDNS(switchUUID string) {
-	b.addEdge(nbdb.LogicalSwitchTable, switchUUID, "dns_records", b.dnsUUID())
-	router := match.Port(match.Outport, SwitchRouterPortName(b.resource.Scope(), b.resource.Metadata.Name))
-	b.addQoS(switchUUID, "dns-answer", &nbdb.QoS{
-		Direction: toLport,
-		Match:     match.Render(match.And(router, matchNumber(match.Loopback, 1), matchNumber(match.UDPSrc, dnsPort))),
-		Action:    map[string]int{"mark": routedAnswerMark},
-	})
+// It omits the attachments, because a change of this port makes ovn-northd recompute everything.
+// Their names and addresses are in their own port bindings.
+type DNSConfig struct {
+	// Domain is the zone of the resources' names. Like all names here, it is lowercase and has no trailing dot.
+	Domain string `json:"domain"`
+	// Hosts holds the addresses of virtual IPs and internal load balancers by full name. They have PTR records.
+	Hosts map[string][]netip.Addr `json:"hosts,omitempty"`
+	// Records holds spec.dns.records by full name, which may be outside Domain. They have no PTR records.
+	Records map[string][]netip.Addr `json:"records,omitempty"`
+	// Prefixes is the VPC's address space, for whose reverse names the resolver is authoritative.
+	Prefixes []netip.Prefix `json:"prefixes"`
+	// Forwarders are the servers for all other names, in order of preference. Without any, such queries are refused.
+	Forwarders []netip.Addr `json:"forwarders,omitempty"`
+	// MTU is the largest IP packet that guests receive, in bytes.
+	MTU int `json:"mtu"`
 }
 
-// matchDNSQueries matches queries to a tier's gateways. If the switch has no answer, they end at the
-// router. Answers need no row, because ovn-northd allows the packets that ovn-controller generates.
-func matchDNSQueries(spec *model.TierSpec) match.Expr {
-	v4, v6 := hostPrefixesByFamily(spec.Gateways)
-	return match.And(matchDestination(slices.Concat(v4, v6)...), matchNumber(match.UDPDst, dnsPort))
+// ResolverSwitchName returns the name of the Logical_Switch between a VPC's router and its resolver.
+// The dot keeps it distinct from the names of tiers.
+func ResolverSwitchName(vpc string) string { return vpc + "/" + model.ResolverLinkName }
+
+// ResolverPortName returns the name of the localport that the agent binds on each hypervisor.
+func ResolverPortName(vpc string) string { return ResolverSwitchName(vpc) + "/agent" }
+
+// ResolverRouterPortName returns the name of the Logical_Router_Port that leads to the resolver.
+func ResolverRouterPortName(vpc string) string { return RouterPortName(vpc, model.ResolverLinkName) }
+
+// ResolverMAC is the MAC of the resolver's port in every VPC.
+const ResolverMAC model.MAC = "0a:58:a9:fe:a9:fe"
+
+// ResolverGateways returns the router's addresses on the resolver's link, with the prefix lengths of
+// model.ResolverPrefixes and in the same order.
+func ResolverGateways() []netip.Prefix {
+	return []netip.Prefix{netip.MustParsePrefix("169.254.169.253/30"), netip.MustParsePrefix("fd00:ec2::253/125")}
 }
 
-// buildDNSGuard returns the rows that drop a guest's query for a server outside its stateful tier,
-// unless the query goes to the router. OVN would answer it and track the answer as a connection from
-// that server, which the guest could then reach past the egress rules. OVN cannot negate inport, so
-// another row exempts the queries that the router sends to a next hop.
-func (b *builder) buildDNSGuard(spec *model.TierSpec) []*nbdb.ACL {
-	router := match.Port(match.Inport, SwitchRouterPortName(b.resource.Scope(), b.resource.Metadata.Name))
-	query := match.And(matchDestination(listOutsidePrefixes(spec)...), matchNumber(match.UDPDst, dnsPort))
-	return []*nbdb.ACL{
-		b.newSystemACL(fromLport, prioRoutedQuery, match.And(router, query), actionUntracked),
-		b.newSystemACL(fromLport, prioSwitchedQuery, match.And(matchInTier(fromLport), query), actionDrop),
+// addResolver adds the link between a VPC's router and its resolver:
+//
+//	guest -- tier's switch -- router -- resolver's switch -- localport -- agent
+//
+// A localport exists on every chassis, and its packets never enter a tunnel (ovn-architecture(7)).
+// So the agent on the chassis that routes a query answers it.
+func (b *builder) addResolver(spec *model.VPCSpec) {
+	vpc := b.resource.Scope()
+	key := VPCKey(vpc) + "/resolver"
+	sw := &nbdb.LogicalSwitch{UUID: b.rowUUID(nbdb.LogicalSwitchTable, key), Name: ResolverSwitchName(vpc), ExternalIDs: b.ownerLabels(key)}
+	b.addRow(sw)
+
+	routerPort := &nbdb.LogicalRouterPort{Name: ResolverRouterPortName(vpc), MAC: "0e:58:a9:fe:a9:fd"}
+	for _, gateway := range ResolverGateways() {
+		routerPort.Networks = append(routerPort.Networks, gateway.String())
 	}
-}
+	b.addPortToRouter(RouterUUID(b.owner, vpc), key+"/gateway", routerPort)
+	b.addPortToSwitch(sw.UUID, key+"/router-port", &nbdb.LogicalSwitchPort{
+		Name:      SwitchRouterPortName(vpc, model.ResolverLinkName),
+		Type:      RouterPortType,
+		Addresses: []string{"router"},
+		Options:   map[string]string{"router-port": routerPort.Name},
+	})
 
-// addDNSName adds the resource's name and the reverse names of its addresses, if it has a DNS name.
-func (b *builder) addDNSName() {
-	addresses, named := model.DNSAddressesOf(b.resource)
-	if !named || b.dnsDomain() == "" {
+	port := &nbdb.LogicalSwitchPort{
+		Name:      ResolverPortName(vpc),
+		Type:      "localport",
+		Addresses: []string{formatPortAddresses(ResolverMAC, model.ResolverAddresses())},
+	}
+	b.addPortToSwitch(sw.UUID, key+"/agent", port)
+	config, err := json.Marshal(b.buildDNSConfig(spec))
+	if err != nil {
+		b.fail("encoding the DNS configuration: %w", err)
 		return
 	}
-	name := b.resource.Metadata.Name + "." + b.dnsDomain()
-	b.addDNSRecord(name, joinAddresses(addresses))
-	for _, addr := range addresses {
-		b.addDNSRecord(formatReverseName(addr), name)
-	}
+	port.ExternalIDs[KeyDNS] = string(config)
+
+	// Every tier admits packets from the resolver's address. Without the drop, a guest that can forge its
+	// source could pose as the resolver, or make it send an answer to a victim in another tier.
+	// addResolverAccess adds the exceptions.
+	b.addPolicy(vpc, vpcPolicyKey(vpc, "resolver-answer"), prioResolverAllowPolicy, "allow", match.Port(match.Inport, routerPort.Name))
+	b.addPolicy(vpc, vpcPolicyKey(vpc, "resolver-guard"), prioResolverGuardPolicy, "drop",
+		match.Or(match.Port(match.Outport, routerPort.Name), matchSource(model.ResolverPrefixes()...)))
 }
 
-func (b *builder) addDNSRecord(name, answer string) {
-	b.fragment.Edges = append(b.fragment.Edges,
-		nbdb.Edge{Table: nbdb.DNSTable, From: b.dnsUUID(), Column: "records", Key: name, Target: answer})
+func (b *builder) buildDNSConfig(spec *model.VPCSpec) DNSConfig {
+	vpc := b.resource.Scope()
+	config := DNSConfig{
+		Domain:     model.DNSDomain(b.resource),
+		Hosts:      map[string][]netip.Addr{},
+		Records:    map[string][]netip.Addr{},
+		Prefixes:   spec.CIDRs,
+		Forwarders: model.DNSForwarders(b.view, vpc),
+		MTU:        spec.MTU,
+	}
+	for _, r := range slices.Concat(model.List(b.view, vpc, model.KindVirtualIP), model.List(b.view, vpc, model.KindLoadBalancer)) {
+		if addresses, named := model.DNSAddressesOf(r); named {
+			config.Hosts[r.Metadata.Name+"."+config.Domain] = addresses
+		}
+	}
+	for _, record := range spec.DNS.Records {
+		config.Records[record.FullName(config.Domain)] = record.Addresses
+	}
+	return config
 }
 
-func joinAddresses(addrs []netip.Addr) string {
-	parts := make([]string, len(addrs))
-	for i, addr := range addrs {
-		parts[i] = addr.String()
-	}
-	return strings.Join(parts, " ")
+// addResolverAccess lets the router forward the queries that come from a tier and have a source in it.
+func (b *builder) addResolverAccess(spec *model.TierSpec) {
+	m := b.resource.Metadata
+	b.addPolicy(m.VPC, tierPolicyKey(m.VPC, m.Name, "resolver-query"), prioResolverAllowPolicy, "allow",
+		match.And(match.Port(match.Inport, RouterPortName(m.VPC, m.Name)), matchSource(spec.CIDRs...), matchDNSQueries()))
 }
 
-// formatReverseName returns the name of an address's PTR record (RFC 1035, 3.5; RFC 3596, 2.5).
-func formatReverseName(addr netip.Addr) string {
-	labels, zone := strings.Split(addr.String(), "."), ".in-addr.arpa"
-	if addr.Is6() {
-		labels, zone = strings.Split(hex.EncodeToString(addr.AsSlice()), ""), ".ip6.arpa"
-	}
-	slices.Reverse(labels)
-	return strings.Join(labels, ".") + zone
+// matchDNSQueries matches the packets from a guest to the resolver.
+func matchDNSQueries() match.Expr {
+	v4, v6 := hostPrefixesByFamily(model.ResolverAddresses())
+	return match.And(matchDestination(slices.Concat(v4, v6)...),
+		match.Or(matchNumber(match.TCPDst, model.DNSPort), matchNumber(match.UDPDst, model.DNSPort)))
+}
+
+// matchDNSAnswers matches the packets from the resolver to a guest.
+func matchDNSAnswers() match.Expr {
+	v4, v6 := hostPrefixesByFamily(model.ResolverAddresses())
+	return match.And(matchSource(slices.Concat(v4, v6)...),
+		match.Or(matchNumber(match.TCPSrc, model.DNSPort), matchNumber(match.UDPSrc, model.DNSPort)))
 }

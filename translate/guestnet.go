@@ -27,6 +27,9 @@ type GuestNet struct {
 	NoDefaultRoute bool `json:"noDefaultRoute,omitempty"`
 	// SLAAC is true if DHCPv6 assigns no addresses.
 	SLAAC bool `json:"slaac,omitempty"`
+	// DNSServers and Domain are the tier's, with their defaults. They are set only for netns plugs.
+	DNSServers []netip.Addr `json:"dnsServers,omitempty"`
+	Domain     string       `json:"domain,omitempty"`
 	// MTU is the interface MTU in bytes.
 	MTU int `json:"mtu"`
 }
@@ -34,6 +37,9 @@ type GuestNet struct {
 // encodeGuestNet returns an attachment's GuestNet as JSON.
 func (b *builder) encodeGuestNet(spec *model.AttachmentSpec, tier *model.TierSpec) (string, error) {
 	vpc := b.vpcSpec()
+	if spec.HasResolvConf() {
+		tier = tier.WithDNSDefaults(b.view, b.resource.Scope())
+	}
 	net := GuestNet{VPC: vpc.CIDRs, MTU: vpc.MTU, NoDefaultRoute: !tier.DHCP.HasDefaultRoute(), SLAAC: tier.DHCP.IPv6Mode == model.IPv6SLAAC}
 	for i, p := range tier.CIDRs {
 		hasAddress := false
@@ -54,6 +60,12 @@ func (b *builder) encodeGuestNet(spec *model.AttachmentSpec, tier *model.TierSpe
 		if i := slices.IndexFunc(net.Gateways, family); i >= 0 {
 			net.Routes = append(net.Routes, tier.DHCP.RoutesVia(net.Gateways[i])...)
 		}
+	}
+	if spec.HasResolvConf() {
+		net.Domain = tier.DHCP.Domain
+		net.DNSServers = slices.DeleteFunc(slices.Clone(tier.DHCP.DNSServers), func(server netip.Addr) bool {
+			return !slices.ContainsFunc(spec.Addresses, func(a netip.Addr) bool { return a.Is4() == server.Is4() })
+		})
 	}
 	text, err := json.Marshal(net)
 	if err != nil {

@@ -39,6 +39,9 @@ const (
 	KeyChassis = nbdb.KeyPrefix + "chassis" // the chassis that can host gateways
 )
 
+// KeyDNS is the key of a DNSConfig in the external_ids of a resolver's port.
+const KeyDNS = nbdb.KeyPrefix + "dns"
+
 // RowUUID returns the name-based UUID (RFC 9562, version 5) of an owner's row.
 func RowUUID(owner, table, key string) string {
 	namespace := uuid.MustParse("3f0f3c0c-6b0d-5d55-9c3c-3b8d5f0a7e51")

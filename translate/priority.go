@@ -5,9 +5,6 @@ package translate
 const (
 	// The rows of the DHCP guard count down from here.
 	prioDHCPGuard = 32022
-	// See buildDNSGuard.
-	prioRoutedQuery   = 32017
-	prioSwitchedQuery = 32016
 	// See addEarlyDrop.
 	prioEarlyDrop = 32015
 	// Broadcast and IP multicast are never routed, so they are allowed without tracking.
@@ -24,6 +21,8 @@ const (
 	prioPacketTooBig = 32001
 	// Rows for essential traffic to and from the gateway count down from prioSystem.
 	prioSystem = 32000
+	// Guests can always use the VPC's resolver.
+	prioResolver = 31990
 	// A backend that is balanced to itself sees the VIP as the source, and is always allowed.
 	prioHairpin = 31960
 	// Members of security groups may always answer health checks and send DHCP and DHCPv6 requests.
@@ -68,8 +67,9 @@ const (
 
 // Priorities of router policies, highest first.
 const (
-	// See addTierDNS.
-	prioDNSAnswerPolicy = 32001
+	// See addResolver.
+	prioResolverAllowPolicy = 32003
+	prioResolverGuardPolicy = 32002
 	// See addLinkLocalPolicy.
 	prioLinkLocalPolicy = 32000
 	// See addGatewayPolicies. Tiers can share these priorities, because their matches are disjoint.

@@ -42,7 +42,6 @@ func (b *builder) addResource() {
 	default:
 		b.fail("kind %s has no translator", b.resource.Kind)
 	}
-	b.addDNSName()
 }
 
 // SwitchPortUUID returns the UUID of the Logical_Switch_Port on which a resource's status depends, or "".
@@ -120,7 +119,6 @@ var managed = sync.OnceValue(func() nbdb.Managed {
 			"severity": nil, "meter": nil, "label": nil, "tier": nil, "options": {"apply-after-lb", "persist-established"}},
 		nbdb.DHCPOptionsTable: {"cidr": nil, "options": dhcpOptionNames()},
 		nbdb.QoSTable:         {"priority": nil, "direction": nil, "match": nil, "bandwidth": nil, "action": nil},
-		nbdb.DNSTable:         {"options": {"ovn-owned"}},
 		nbdb.MeterTable:       {"name": nil, "unit": nil, "fair": nil},
 		nbdb.MeterBandTable:   {"action": nil, "rate": nil, "burst_size": nil},
 		nbdb.NATTable: {"type": nil, "external_ip": nil, "logical_ip": nil, "external_port_range": nil, "logical_port": nil,
@@ -130,5 +128,7 @@ var managed = sync.OnceValue(func() nbdb.Managed {
 		nbdb.LoadBalancerTable: {"name": nil, "protocol": nil, "vips": nil, "ip_port_mappings": nil, "selection_fields": nil,
 			"options": {"reject", "hairpin_snat_ip", optionCTFlush, "affinity_timeout"}},
 		nbdb.LoadBalancerHealthCheckTable: {"vip": nil, "options": nil},
+		// Only earlier versions wrote DNS rows. A repair deletes them.
+		nbdb.DNSTable: {},
 	}
 })

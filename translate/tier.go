@@ -23,9 +23,9 @@ func (b *builder) addTier(spec *model.TierSpec) {
 		ExternalIDs: b.ownerLabels(TierKey(m.VPC, m.Name)),
 	}
 	b.addRow(sw)
+	spec = spec.WithDNSDefaults(b.view, m.VPC)
 	if vpc.DNS.Enabled {
-		spec = spec.WithDNSDefaults(b.dnsDomain())
-		b.addTierDNS(sw.UUID)
+		b.addResolverAccess(spec)
 	}
 	b.addRouterPort(spec, vpc)
 	b.addGatewayPolicies(spec)
@@ -80,6 +80,10 @@ func (b *builder) addSwitchRouterPort(switchUUID string, spec *model.TierSpec) {
 	if vips := b.listInternalVIPs(); len(vips) > 0 {
 		port.Addresses = append(port.Addresses, formatPortAddresses(RouterMAC(m.VPC, spec.Gateways), vips))
 	}
+	// Many guests consider all of 169.254.0.0/16 to be on their link (RFC 3927, 2.6.2).
+	if b.vpcSpec().DNS.Enabled {
+		port.Addresses = append(port.Addresses, formatPortAddresses(RouterMAC(m.VPC, spec.Gateways), []netip.Addr{model.ResolverIPv4()}))
+	}
 	b.addPortToSwitch(switchUUID, tierRouterPortKey(m.VPC, m.Name), port)
 }
 
@@ -99,15 +103,17 @@ func (b *builder) buildSystemACLs(spec *model.TierSpec, acl *model.ACLSpec) []*n
 	}
 	var gateway []*nbdb.ACL
 	allow := ovnAction(model.Allow, acl.Stateless)
-	requests := matchGatewayRequests(b.resource.Metadata.VPC, spec, acl.Stateless)
-	if b.vpcSpec().DNS.Enabled {
-		requests = append(requests, matchDNSQueries(spec))
-	}
-	for i, m := range requests {
+	for i, m := range matchGatewayRequests(b.resource.Metadata.VPC, spec, acl.Stateless) {
 		gateway = append(gateway, b.newSystemACL(fromLport, prioSystem-i, match.And(matchRouted(fromLport), m), allow))
 	}
 	for i, m := range b.matchRouterReplies(spec, acl.Stateless) {
 		gateway = append(gateway, b.newSystemACL(toLport, prioSystem-i, match.And(matchRouted(toLport), m), allow))
+	}
+	if b.vpcSpec().DNS.Enabled {
+		gateway = append(gateway, b.newSystemACL(fromLport, prioResolver, match.And(matchRouted(fromLport), matchDNSQueries()), allow))
+		if acl.Stateless {
+			gateway = append(gateway, b.newSystemACL(toLport, prioResolver, match.And(matchRouted(toLport), matchDNSAnswers()), allow))
+		}
 	}
 	if b.tracksInTier(acl) {
 		applyAfterLoadBalancing(gateway...)
@@ -116,9 +122,6 @@ func (b *builder) buildSystemACLs(spec *model.TierSpec, acl *model.ACLSpec) []*n
 		rows = append(rows,
 			b.newSystemACL(fromLport, prioInTier, matchInTier(fromLport), actionUntracked),
 			b.newSystemACL(toLport, prioInTier, matchInTier(toLport), actionUntracked))
-	}
-	if !acl.Stateless && b.vpcSpec().DNS.Enabled {
-		rows = append(rows, b.buildDNSGuard(spec)...)
 	}
 	if spec.DHCP.HasGuard() {
 		rows = append(rows, b.buildDHCPGuard()...)

@@ -31,7 +31,7 @@ func (b *builder) addVPC(spec *model.VPCSpec) {
 	}
 	b.addRow(router)
 	if spec.DNS.Enabled {
-		b.addDNS(spec.DNS)
+		b.addResolver(spec)
 	}
 	if hasIPv6(spec.CIDRs) {
 		b.addLinkLocalPolicy(name)

@@ -1,0 +1,185 @@
+package model
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/model/internal/fieldpath"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
+)
+
+const (
+	// DNSPort is the UDP and TCP port of the resolver and of upstream servers.
+	DNSPort = 53
+	// ResolverLinkName takes the place of a tier's name in the names of the resolver's switch and ports.
+	ResolverLinkName = "service.local"
+
+	// maxUpstreamDNSServers applies to each IP family. Resolver libraries use no more (resolv.conf(5)).
+	maxUpstreamDNSServers = 3
+)
+
+// ResolverIPv4 returns the IPv4 address of the resolver of every VPC that has DNS enabled.
+func ResolverIPv4() netip.Addr { return netip.MustParseAddr("169.254.169.254") }
+
+// ResolverIPv6 returns the IPv6 address of the resolver.
+func ResolverIPv6() netip.Addr { return netip.MustParseAddr("fd00:ec2::254") }
+
+// ResolverAddresses returns ResolverIPv4 and ResolverIPv6.
+func ResolverAddresses() []netip.Addr { return []netip.Addr{ResolverIPv4(), ResolverIPv6()} }
+
+// ResolverPrefixes returns the subnets of the link between a VPC's router and its resolver, in the
+// order of ResolverAddresses.
+func ResolverPrefixes() []netip.Prefix {
+	return []netip.Prefix{netip.MustParsePrefix("169.254.169.252/30"), netip.MustParsePrefix("fd00:ec2::250/125")}
+}
+
+// UpstreamDNSServers returns the dnsServers of the network of a VPC's public gateway, or nil if it has no such gateway.
+func UpstreamDNSServers(v View, vpc string) []netip.Addr {
+	for _, gateway := range List(v, vpc, KindGateway) {
+		if spec := gateway.Spec.(*GatewaySpec); spec.Type == GatewayPublic {
+			if network := getNetwork(v, spec.Network); network != nil {
+				return network.Spec.(*ExternalNetworkSpec).DNSServers
+			}
+		}
+	}
+	return nil
+}
+
+// DNSForwarders returns the servers to which a VPC's resolver forwards the queries for other names.
+// It returns nil if the VPC has no resolver, or if the resolver refuses them.
+func DNSForwarders(v View, vpc string) []netip.Addr {
+	r := v.Get(VPCID(vpc))
+	if DNSDomain(r) == "" || !r.Spec.(*VPCSpec).DNS.forwards() {
+		return nil
+	}
+	return UpstreamDNSServers(v, vpc)
+}
+
+// WithDNSDefaults returns the tier with the DHCP settings that its guests receive. Its DNS servers
+// default to the VPC's resolver if there is one, and otherwise to UpstreamDNSServers.
+func (s *TierSpec) WithDNSDefaults(v View, vpc string) *TierSpec {
+	if domain := DNSDomain(v.Get(VPCID(vpc))); domain != "" {
+		return s.withResolver(domain)
+	}
+	if len(s.DHCP.DNSServers) > 0 {
+		return s
+	}
+	spec := *s
+	spec.DHCP.DNSServers = s.filterByFamily(UpstreamDNSServers(v, vpc))
+	return &spec
+}
+
+// withResolver is WithDNSDefaults for a VPC with a resolver and this domain.
+func (s *TierSpec) withResolver(domain string) *TierSpec {
+	spec := *s
+	spec.DHCP.Domain = cmp.Or(s.DHCP.Domain, domain)
+	if len(s.DHCP.DNSServers) == 0 {
+		spec.DHCP.DNSServers = s.filterByFamily(ResolverAddresses())
+	}
+	if s.DHCP.HasDefaultRoute() {
+		return &spec
+	}
+	for _, addr := range s.filterByFamily(ResolverAddresses()) {
+		route := DHCPRoute{Destination: iputil.HostPrefix(addr)}
+		if slices.Contains(spec.DHCP.DNSServers, addr) && !slices.Contains(s.DHCP.Routes, route) {
+			spec.DHCP.Routes = append(slices.Clip(spec.DHCP.Routes), route)
+		}
+	}
+	return &spec
+}
+
+// filterByFamily returns those of the addresses in whose IP family the tier has a prefix.
+func (s *TierSpec) filterByFamily(addresses []netip.Addr) (usable []netip.Addr) {
+	for _, addr := range addresses {
+		if slices.ContainsFunc(s.CIDRs, func(p netip.Prefix) bool { return p.Addr().Is4() == addr.Is4() }) {
+			usable = append(usable, addr)
+		}
+	}
+	return usable
+}
+
+// HasResolvConf reports whether the agent writes a resolv.conf for the attachment.
+func (s *AttachmentSpec) HasResolvConf() bool { return s.Plug != nil && s.Plug.Type == PlugNetns }
+
+// listIndirectDependents returns the users of the network's DNS servers, if those change.
+func (s *ExternalNetworkSpec) listIndirectDependents(v View, before, after *Resource) (users []*Resource) {
+	if before == nil || after == nil || slices.Equal(before.Spec.(*ExternalNetworkSpec).DNSServers, s.DNSServers) {
+		return nil
+	}
+	for _, gateway := range v.Referrers(after.ID(), IndexOf(KindGateway)) {
+		vpc := v.Get(VPCID(gateway.Scope()))
+		if vpc == nil || gateway.Spec.(*GatewaySpec).Type != GatewayPublic {
+			continue
+		}
+		if DNSDomain(vpc) != "" {
+			users = append(users, vpc)
+		} else {
+			users = slices.Concat(users, List(v, vpc.Scope(), KindTier), listResolvConfs(v, vpc.Scope()))
+		}
+	}
+	return users
+}
+
+// listIndirectDependents returns the attachments that gain or lose the network's DNS servers.
+func (s *GatewaySpec) listIndirectDependents(v View, before, after *Resource) []*Resource {
+	vpc := cmp.Or(after, before).Scope()
+	isUpdate := before != nil && after != nil // the network and the type are immutable
+	if isUpdate || s.Type != GatewayPublic || DNSDomain(v.Get(VPCID(vpc))) != "" {
+		return nil
+	}
+	return listResolvConfs(v, vpc)
+}
+
+// listResolvConfs returns the attachments of a VPC for which HasResolvConf is true.
+func listResolvConfs(v View, vpc string) []*Resource {
+	return slices.DeleteFunc(List(v, vpc, KindAttachment), func(r *Resource) bool { return !r.Spec.(*AttachmentSpec).HasResolvConf() })
+}
+
+// checkUpstreamDNSServers rejects the addresses at which the agent would find its own hypervisor, or no single server.
+func (c *checker) checkUpstreamDNSServers(servers []netip.Addr) {
+	const field = "spec.dnsServers"
+	if !c.checkSizePerFamily(field, "DNS servers", servers, maxUpstreamDNSServers, maxUpstreamDNSServers) {
+		return
+	}
+	for i, server := range servers {
+		if !server.IsValid() {
+			continue
+		}
+		const fix = "use the unicast address of a resolver that the hypervisors can reach"
+		if special, ok := iputil.FindSpecialRange(iputil.HostPrefix(server)); ok {
+			c.reject(fieldpath.Index(field, i), fmt.Sprintf("%s is in %s", server, special), fix)
+		} else if iputil.ContainsAddr(ResolverPrefixes(), server) {
+			c.reject(fieldpath.Index(field, i), fmt.Sprintf("%s is reserved for the resolvers of VPCs", server), fix)
+		}
+	}
+	checkUnique(c, field, servers)
+}
+
+// listResolverEntries returns the routing table's entries for the link to a VPC's resolver.
+func listResolverEntries(vpc *Resource) (entries []RouteEntry) {
+	if DNSDomain(vpc) == "" {
+		return nil
+	}
+	for _, p := range ResolverPrefixes() {
+		entries = append(entries, RouteEntry{Prefix: p, Type: RouteResolver, Owner: vpc, field: "spec.dns.enabled"})
+	}
+	return entries
+}
+
+// checkResolverLink rejects the VPC's own prefixes and routes that would take the resolver's traffic.
+// Gateways and peerings report the conflicts of their networks and peers.
+func (v *Validator) checkResolverLink(vpc *Resource) {
+	for _, link := range listResolverEntries(vpc) {
+		for _, other := range v.routingTable(vpc.Scope()).entries {
+			isOwnPrefix := other.Type == RouteUnused && other.Prefix.Overlaps(link.Prefix) && isValid(vpc, "spec.cidrs")
+			if isOwnPrefix || other.isStatic() && other.hides(link) {
+				problem := fmt.Sprintf("%s of %s overlaps %s, which the VPC's resolver uses", other.Prefix, other.Owner.ID(), link.Prefix)
+				v.rejectEither(conflictSide{other.cause(), diag.CodeTaken, problem}, conflictSide{link.cause(), diag.CodeTaken, problem},
+					"use another prefix, or set spec.dns.enabled of the VPC to false")
+			}
+		}
+	}
+}

@@ -1,0 +1,482 @@
+package resolver
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/netip"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/miekg/dns"
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/testutil"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	_ "github.com/ovn-vpc/ovn-vpc/test/testflag"
+	"github.com/ovn-vpc/ovn-vpc/translate"
+)
+
+const testTimeout = 30 * time.Second
+
+func addrs(texts ...string) (addresses []netip.Addr) {
+	for _, text := range texts {
+		addresses = append(addresses, netip.MustParseAddr(text))
+	}
+	return addresses
+}
+
+// guestAddress returns the loopback address of the attachment guest-N.
+func guestAddress(n int) string { return fmt.Sprintf("127.0.1.%d", n+1) }
+
+// newServer returns a server whose clock stands still, so that its rate limits never refill.
+func newServer(t testing.TB, forwarders ...string) *Server {
+	metrics, err := NewMetrics(prometheus.NewRegistry())
+	require.NoError(t, err)
+	s := New(Options{VPC: "v", Metrics: metrics, Log: slog.New(slog.DiscardHandler)})
+	start := time.Now()
+	s.limits.now = func() time.Time { return start }
+	attachments := map[string][]netip.Addr{"web": addrs("10.0.1.5", "fd00::5"), "old": addrs("10.0.1.6")}
+	for n := range 20 {
+		attachments[fmt.Sprint("guest-", n)] = addrs(guestAddress(n))
+	}
+	for n := range 100 {
+		attachments["many"] = append(attachments["many"], netip.AddrFrom4([4]byte{10, 0, 2, byte(n)}))
+	}
+	s.Update(translate.DNSConfig{
+		Domain:     "v.internal",
+		Hosts:      map[string][]netip.Addr{"api.v.internal": addrs("10.0.1.9")},
+		Records:    map[string][]netip.Addr{"git.example.com": addrs("10.0.1.7"), "a.b.v.internal": addrs("192.0.2.1")},
+		Prefixes:   []netip.Prefix{netip.MustParsePrefix("10.0.0.0/16"), netip.MustParsePrefix("fd00::/48")},
+		Forwarders: addrs(forwarders...),
+		MTU:        1000,
+	}, attachments)
+	return s
+}
+
+// fixture is a running server.
+type fixture struct {
+	*Server
+	t         *testing.T
+	addresses map[string]string // by network
+}
+
+func serve(t *testing.T, s *Server) *fixture {
+	packets, err := new(net.ListenConfig).ListenPacket(t.Context(), "udp", "127.0.0.1:0")
+	require.NoError(t, err)
+	streams, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	done := make(chan error)
+	go func() { done <- s.Serve(t.Context(), []net.PacketConn{packets}, []net.Listener{streams}) }()
+	t.Cleanup(func() { assert.NoError(t, <-done) })
+	return &fixture{Server: s, t: t, addresses: map[string]string{"udp": packets.LocalAddr().String(), "tcp": streams.Addr().String()}}
+}
+
+func (f *fixture) dial(network, source string) *dns.Conn {
+	dialer := net.Dialer{LocalAddr: &net.UDPAddr{IP: net.ParseIP(source)}}
+	if network == "tcp" {
+		dialer.LocalAddr = &net.TCPAddr{IP: net.ParseIP(source)}
+	}
+	conn, err := dialer.DialContext(f.t.Context(), network, f.addresses[network])
+	require.NoError(f.t, err)
+	f.t.Cleanup(func() { _ = conn.Close() })
+	require.NoError(f.t, conn.SetDeadline(time.Now().Add(testTimeout)))
+	return &dns.Conn{Conn: conn, UDPSize: dns.MaxMsgSize}
+}
+
+func (f *fixture) ask(conn *dns.Conn, query *dns.Msg) *dns.Msg {
+	f.t.Helper()
+	require.NoError(f.t, conn.WriteMsg(query))
+	reply, err := conn.ReadMsg()
+	require.NoError(f.t, err)
+	require.Equal(f.t, query.Id, reply.Id)
+	return reply
+}
+
+func (f *fixture) requireLimited(exceeded limit, count int) {
+	f.t.Helper()
+	require.EventuallyWithT(f.t, func(t *assert.CollectT) {
+		assert.Equal(t, count, int(testutil.ToFloat64(f.opts.Metrics.limited.WithLabelValues("v", string(exceeded)))))
+	}, testTimeout, time.Millisecond)
+}
+
+func newQuery(name string, recordType uint16) *dns.Msg {
+	return new(dns.Msg).SetQuestion(dns.Fqdn(name), recordType)
+}
+
+// summarize returns the response code, the data of the answers, and whether there is an SOA record for negative caching.
+func summarize(reply *dns.Msg) string {
+	parts := []string{dns.RcodeToString[reply.Rcode]}
+	for _, record := range reply.Answer {
+		parts = append(parts, dns.Field(record, 1))
+	}
+	if len(reply.Ns) > 0 {
+		parts = append(parts, "+SOA")
+	}
+	return strings.Join(parts, " ")
+}
+
+func TestAnswersWithoutForwarders(t *testing.T) {
+	f := serve(t, newServer(t))
+	reverse := func(address string) string {
+		name, err := dns.ReverseAddr(address)
+		require.NoError(t, err)
+		return name
+	}
+	for _, network := range []string{"udp", "tcp"} {
+		conn := f.dial(network, guestAddress(0))
+		for _, c := range []struct {
+			name       string
+			recordType uint16
+			want       string
+		}{
+			{"web.v.internal", dns.TypeA, "NOERROR 10.0.1.5"},
+			{"WEB.v.Internal", dns.TypeAAAA, "NOERROR fd00::5"},
+			{"web.v.internal", dns.TypeANY, "NOERROR 10.0.1.5 fd00::5"},
+			{"api.v.internal", dns.TypeA, "NOERROR 10.0.1.9"},
+			{"old.v.internal", dns.TypeAAAA, "NOERROR +SOA"},
+			{"web.v.internal", dns.TypeMX, "NOERROR +SOA"},
+			{"nope.v.internal", dns.TypeA, "NXDOMAIN +SOA"},
+			{"x.web.v.internal", dns.TypeA, "NXDOMAIN +SOA"},
+			{"v.internal", dns.TypeA, "NOERROR +SOA"},
+			{"v.internal", dns.TypeSOA, "NOERROR v.internal."},
+			{"a.b.v.internal", dns.TypeA, "NOERROR 192.0.2.1"},
+			{"b.v.internal", dns.TypeA, "NOERROR +SOA"},
+			{"git.example.com", dns.TypeA, "NOERROR 10.0.1.7"},
+			{"git.example.com", dns.TypeAAAA, "NOERROR"},
+			{"example.com", dns.TypeA, "REFUSED"},
+			{"xv.internal", dns.TypeA, "REFUSED"},
+			{`web\.v.internal`, dns.TypeA, "REFUSED"},
+			{"nope", dns.TypeA, "NXDOMAIN"},
+			{"com", dns.TypeNS, "REFUSED"},
+			{"v.internal", dns.TypeAXFR, "REFUSED"},
+			{reverse("10.0.1.5"), dns.TypePTR, "NOERROR web.v.internal."},
+			{strings.ToUpper(reverse("fd00::5")), dns.TypePTR, "NOERROR web.v.internal."},
+			{reverse("10.0.1.9"), dns.TypePTR, "NOERROR api.v.internal."},
+			{reverse("10.0.1.5"), dns.TypeTXT, "NOERROR"},
+			{reverse("10.0.1.7"), dns.TypePTR, "NXDOMAIN"},
+			{reverse("169.254.169.254"), dns.TypePTR, "NXDOMAIN"},
+			{reverse("192.0.2.1"), dns.TypePTR, "REFUSED"},
+		} {
+			assert.Equal(t, c.want, summarize(f.ask(conn, newQuery(c.name, c.recordType))), "%s over %s", c.name, network)
+		}
+	}
+}
+
+func TestUpdateReplacesNamesAndForgetsBudgets(t *testing.T) {
+	f := serve(t, newServer(t))
+	conn := f.dial("udp", guestAddress(0))
+	require.Equal(t, "NOERROR 10.0.1.6", summarize(f.ask(conn, newQuery("old.v.internal", dns.TypeA))))
+
+	f.Update(f.zone.Load().config, map[string][]netip.Addr{"new": addrs("10.0.1.6")})
+	assert.Equal(t, "NXDOMAIN +SOA", summarize(f.ask(conn, newQuery("old.v.internal", dns.TypeA))))
+	assert.Equal(t, "NOERROR new.v.internal.", summarize(f.ask(conn, newQuery("6.1.0.10.in-addr.arpa", dns.TypePTR))))
+	f.limits.mu.Lock()
+	defer f.limits.mu.Unlock()
+	assert.NotContains(t, f.limits.guests, "guest-0.v.internal.")
+}
+
+func TestUDPRepliesFitTheClientAndTheMTU(t *testing.T) {
+	f := serve(t, newServer(t))
+	conn := f.dial("udp", guestAddress(0))
+	for offered, want := range map[uint16]int{0: 512, 100: 512, 700: 700, 4096: 1000 - udpOverhead} {
+		query := newQuery("many.v.internal", dns.TypeA)
+		if offered > 0 {
+			query.SetEdns0(offered, false)
+		}
+		require.NoError(t, conn.WriteMsg(query))
+		packet, err := conn.ReadMsgHeader(nil)
+		require.NoError(t, err)
+		var reply dns.Msg
+		require.NoError(t, reply.Unpack(packet))
+		assert.True(t, reply.Truncated)
+		assert.LessOrEqual(t, len(packet), want)
+		assert.Greater(t, len(packet), want-16, "another record would fit")
+		assert.Equal(t, offered > 0, reply.IsEdns0() != nil)
+	}
+	assert.Len(t, f.ask(f.dial("tcp", guestAddress(0)), newQuery("many.v.internal", dns.TypeA)).Answer, 100)
+}
+
+func TestUnsupportedMessagesAreRejected(t *testing.T) {
+	f := serve(t, newServer(t, "127.0.0.1"))
+	conn := f.dial("udp", guestAddress(0))
+	for want, change := range map[int]func(*dns.Msg){
+		dns.RcodeNotImplemented: func(m *dns.Msg) { m.Opcode = dns.OpcodeUpdate },
+		dns.RcodeFormatError:    func(m *dns.Msg) { m.Question = append(m.Question, m.Question[0]) },
+		dns.RcodeBadVers:        func(m *dns.Msg) { m.SetEdns0(512, false).IsEdns0().SetVersion(1) },
+		dns.RcodeRefused:        func(m *dns.Msg) { m.Question[0].Qclass = dns.ClassCHAOS },
+	} {
+		query := newQuery("version.bind", dns.TypeTXT)
+		change(query)
+		assert.Equal(t, want, f.ask(conn, query).Rcode)
+	}
+
+	// A response gets no reply, so the next reply is that to the query.
+	require.NoError(t, conn.WriteMsg(new(dns.Msg).SetReply(newQuery("web.v.internal", dns.TypeA))))
+	assert.Equal(t, "NOERROR 10.0.1.6", summarize(f.ask(conn, newQuery("old.v.internal", dns.TypeA))))
+}
+
+func TestOversizedQueriesAreDropped(t *testing.T) {
+	f := serve(t, newServer(t))
+	_, err := f.dial("udp", guestAddress(0)).Conn.Write(make([]byte, 60000))
+	require.NoError(t, err)
+	f.requireLimited(limitSize, 1)
+
+	conn := f.dial("tcp", guestAddress(0))
+	_, err = conn.Conn.Write([]byte{0xff, 0xff}) // only the length
+	require.NoError(t, err)
+	_, err = conn.ReadMsg()
+	require.ErrorIs(t, err, io.EOF)
+	f.requireLimited(limitSize, 2)
+}
+
+func TestQueryRateIsLimitedPerGuestAndVPC(t *testing.T) {
+	f := serve(t, newServer(t))
+	const burst = burstSeconds * guestQueriesPerSecond
+	query := newQuery("web.v.internal", dns.TypeA)
+	exhaust := func(source string) {
+		conn := f.dial("udp", source)
+		for range burst {
+			f.ask(conn, query)
+		}
+	}
+	drops := 0
+	requireDropped := func(source string) {
+		require.NoError(t, f.dial("udp", source).WriteMsg(query))
+		drops++
+		f.requireLimited(limitRate, drops)
+	}
+
+	exhaust("127.0.2.1")
+	requireDropped("127.0.2.2") // all unknown addresses share a budget
+	guests := vpcQueriesPerSecond/guestQueriesPerSecond - 1
+	for n := range guests { // the dropped queries cost the neighbors nothing
+		exhaust(guestAddress(n))
+		requireDropped(guestAddress(n))
+	}
+	requireDropped(guestAddress(guests))
+}
+
+func TestConnectionsAreLimitedPerGuestAndVPC(t *testing.T) {
+	f := serve(t, newServer(t))
+	query := newQuery("web.v.internal", dns.TypeA)
+	requireClosed := func(guest int) {
+		_, err := f.dial("tcp", guestAddress(guest)).ReadMsg()
+		require.ErrorIs(t, err, io.EOF)
+	}
+	const guests = vpcConnections / guestConnections
+	for n := range guests {
+		for range guestConnections {
+			f.ask(f.dial("tcp", guestAddress(n)), query)
+		}
+		requireClosed(n)
+	}
+	requireClosed(guests)
+	f.requireLimited(limitConnections, guests+1)
+	f.ask(f.dial("udp", guestAddress(0)), query)
+}
+
+func TestIdleConnectionIsClosedAndReleased(t *testing.T) {
+	t.Parallel()
+	f := serve(t, newServer(t))
+	conn := f.dial("tcp", guestAddress(0))
+	_, err := conn.Conn.Write([]byte{0, 100, 1}) // the start of a query
+	require.NoError(t, err)
+	_, err = conn.ReadMsg()
+	require.ErrorIs(t, err, io.EOF)
+	f.limits.mu.Lock()
+	defer f.limits.mu.Unlock()
+	assert.Equal(t, vpcConnections, f.limits.vpc.free[limitConnections])
+}
+
+// serveUpstream runs a server on 127.0.0.1, and makes s forward to its port.
+func serveUpstream(t *testing.T, s *Server, handler dns.HandlerFunc) {
+	var streams net.Listener
+	var packets net.PacketConn
+	require.Eventually(t, func() bool { // until one port is free for both protocols
+		var err error
+		if streams, err = new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0"); err != nil {
+			return false
+		}
+		if packets, err = new(net.ListenConfig).ListenPacket(t.Context(), "udp", streams.Addr().String()); err != nil {
+			_ = streams.Close()
+		}
+		return err == nil
+	}, testTimeout, time.Millisecond)
+	s.forwarder.port = streams.Addr().(*net.TCPAddr).AddrPort().Port()
+	for _, server := range []*dns.Server{{Listener: streams}, {PacketConn: packets}} {
+		started := make(chan struct{})
+		server.Handler = handler
+		server.NotifyStartedFunc = func() { close(started) }
+		go func() { _ = server.ActivateAndServe() }()
+		<-started
+		t.Cleanup(func() { assert.NoError(t, server.Shutdown()) })
+	}
+}
+
+// writeAddresses answers with count addresses, and truncates the reply as a real server does.
+func writeAddresses(w dns.ResponseWriter, query *dns.Msg, count int) {
+	reply := new(dns.Msg).SetReply(query)
+	for n := range count {
+		reply.Answer = append(reply.Answer, &dns.A{Hdr: newHeader(query.Question[0].Name, dns.TypeA), A: net.IP{192, 0, 2, byte(n + 1)}})
+	}
+	reply.SetEdns0(4096, false)
+	if w.LocalAddr().Network() == "udp" {
+		reply.Truncate(int(query.IsEdns0().UDPSize()))
+	}
+	_ = w.WriteMsg(reply)
+}
+
+func TestOnlyTheQuestionsForOtherNamesAreForwarded(t *testing.T) {
+	s := newServer(t, "127.0.0.1")
+	received := make(chan *dns.Msg, 10)
+	serveUpstream(t, s, func(w dns.ResponseWriter, query *dns.Msg) {
+		received <- query
+		writeAddresses(w, query, 1)
+	})
+	f := serve(t, s)
+	conn := f.dial("udp", guestAddress(0))
+	for _, name := range []string{"nope.v.internal", "git.example.com", "nope", "99.1.0.10.in-addr.arpa"} {
+		f.ask(conn, newQuery(name, dns.TypeAAAA))
+	}
+	f.ask(conn, newQuery("example.com", dns.TypeAXFR))
+	require.Empty(t, received)
+
+	query := newQuery("www.example.com", dns.TypeA).SetEdns0(4096, true)
+	query.IsEdns0().Option = []dns.EDNS0{&dns.EDNS0_SUBNET{Code: dns.EDNS0SUBNET, Family: 1, SourceNetmask: 24, Address: net.IP{10, 9, 9, 0}}}
+	reply := f.ask(conn, query)
+	assert.Equal(t, "NOERROR 192.0.2.1", summarize(reply))
+	assert.Len(t, reply.Extra, 1, "one OPT record")
+	upstream := <-received
+	assert.True(t, upstream.IsEdns0().Do())
+	assert.Empty(t, upstream.IsEdns0().Option)
+
+	assert.Empty(t, f.ask(conn, newQuery("www.example.com", dns.TypeA)).Extra, "the guest did not use EDNS")
+}
+
+func TestLongForwardedAnswerArrivesOverTCP(t *testing.T) {
+	s := newServer(t, "127.0.0.1")
+	serveUpstream(t, s, func(w dns.ResponseWriter, query *dns.Msg) { writeAddresses(w, query, 200) })
+	f := serve(t, s)
+	query := newQuery("www.example.com", dns.TypeA)
+	assert.True(t, f.ask(f.dial("udp", guestAddress(0)), query).Truncated)
+	assert.Len(t, f.ask(f.dial("tcp", guestAddress(0)), query).Answer, 200)
+}
+
+func TestFailedUpstreamServerIsTriedOnlyOnce(t *testing.T) {
+	t.Parallel()
+	s := newServer(t, "127.0.0.2", "127.0.0.1")
+	serveUpstream(t, s, func(w dns.ResponseWriter, query *dns.Msg) { writeAddresses(w, query, 1) })
+	silent, err := new(net.ListenConfig).ListenPacket(t.Context(), "udp", fmt.Sprint("127.0.0.2:", s.forwarder.port))
+	require.NoError(t, err)
+	defer closeWhenDone(t.Context(), silent)()
+	f := serve(t, s)
+	conn := f.dial("udp", guestAddress(0))
+	for range 3 {
+		assert.Equal(t, "NOERROR 192.0.2.1", summarize(f.ask(conn, newQuery("www.example.com", dns.TypeA))))
+	}
+	assert.Equal(t, 1, int(testutil.ToFloat64(s.opts.Metrics.upstreamFailures.WithLabelValues("127.0.0.2"))))
+}
+
+func TestUselessUpstreamResponsesAreServerFailures(t *testing.T) {
+	s := newServer(t, "127.0.0.1")
+	serveUpstream(t, s, func(w dns.ResponseWriter, query *dns.Msg) {
+		switch query.Question[0].Name {
+		case "refused.example.com.":
+			_ = w.WriteMsg(new(dns.Msg).SetRcode(query, dns.RcodeRefused))
+		case "missing.example.com.":
+			_ = w.WriteMsg(new(dns.Msg).SetRcode(query, dns.RcodeNameError))
+		default:
+			query.Question[0].Name = "web.v.internal."
+			writeAddresses(w, query, 1)
+		}
+	})
+	f := serve(t, s)
+	conn := f.dial("udp", guestAddress(0))
+	for name, want := range map[string]string{"refused": "SERVFAIL", "mismatched": "SERVFAIL", "missing": "NXDOMAIN"} {
+		assert.Equal(t, want, summarize(f.ask(conn, newQuery(name+".example.com", dns.TypeA))), name)
+	}
+}
+
+func TestPendingForwardsAreLimitedPerGuestAndVPC(t *testing.T) {
+	s := newServer(t, "127.0.0.1")
+	var pending []func() // the forwards that have not started yet
+	var rcodes []int
+	send := func(guest int, name string) {
+		packet, err := newQuery(name, dns.TypeA).Pack()
+		require.NoError(t, err)
+		r := request{guest: s.limits.budgetOf(fmt.Sprint(guest)), packet: packet}
+		s.handle(t.Context(), r, func(forward func()) { pending = append(pending, forward) }, func(packet []byte) {
+			var reply dns.Msg
+			require.NoError(t, reply.Unpack(packet))
+			rcodes = append(rcodes, reply.Rcode)
+		})
+	}
+	var forwarded atomic.Int64
+	serveUpstream(t, s, func(w dns.ResponseWriter, query *dns.Msg) {
+		forwarded.Add(1)
+		writeAddresses(w, query, 1)
+	})
+
+	const guests = vpcForwards / guestForwards
+	for n := range guests {
+		for range guestForwards + 1 {
+			send(n, "www.example.com")
+		}
+		require.Len(t, pending, (n+1)*guestForwards)
+	}
+	rcodes = nil
+	send(guests, "www.example.com")
+	send(0, "web.v.internal")
+	require.Equal(t, []int{dns.RcodeServerFailure, dns.RcodeSuccess}, rcodes)
+
+	pending[0]()
+	assert.EqualValues(t, 1, forwarded.Load())
+	send(0, "www.example.com")
+	assert.Len(t, pending, vpcForwards+1, "a finished forward makes room")
+}
+
+// FuzzHandle checks that any packet gets at most one well-formed reply of bounded size, and leaks no budget.
+func FuzzHandle(f *testing.F) {
+	for _, query := range []*dns.Msg{
+		newQuery("web.v.internal", dns.TypeA),
+		newQuery("many.v.internal", dns.TypeANY).SetEdns0(4096, true),
+		newQuery("5.1.0.10.in-addr.arpa", dns.TypePTR),
+		newQuery(strings.Repeat("0.", 28)+"0.0.d.f.ip6.arpa", dns.TypePTR),
+		newQuery("example.com", dns.TypeA).SetTsig("key.", dns.HmacSHA256, 300, 0),
+		new(dns.Msg).SetUpdate("v.internal."),
+	} {
+		packet, err := query.Pack()
+		require.NoError(f, err)
+		f.Add(packet, false)
+		f.Add(packet[:len(packet)-1], true)
+	}
+	s := newServer(f, "127.0.0.1")
+	ctx, cancel := context.WithCancel(f.Context())
+	cancel() // forwards fail without sending anything
+	f.Fuzz(func(t *testing.T, packet []byte, overTCP bool) {
+		var replies [][]byte
+		r := request{guest: s.limits.budgetOf(unknownGuest), packet: packet, overTCP: overTCP}
+		s.handle(ctx, r, func(forward func()) { forward() }, func(reply []byte) { replies = append(replies, reply) })
+
+		require.Equal(t, vpcForwards, s.limits.vpc.free[limitForwards])
+		isQuery := len(packet) >= headerSize && packet[2]&0x80 == 0
+		if !isQuery {
+			require.Empty(t, replies)
+			return
+		}
+		require.Len(t, replies, 1)
+		var reply dns.Msg
+		require.NoError(t, reply.Unpack(replies[0]))
+		require.True(t, reply.Response)
+		require.Equal(t, packet[:2], replies[0][:2], "the ID")
+		if !overTCP {
+			require.LessOrEqual(t, len(replies[0]), 1000-udpOverhead)
+		}
+	})
+}

@@ -53,7 +53,6 @@ func Diff(have, want Fragment, m Managed) txn.Transaction {
 	var t txn.Transaction
 	haveRows, wantRows := indexRows(have.Rows), indexRows(want.Rows)
 	haveEdges, wantEdges := groupEdges(have.Edges), groupEdges(want.Edges)
-	havePairs, wantPairs := groupPairs(have.Edges), groupPairs(want.Edges)
 	addChange := func(op txn.Op, r Row, columns []txn.ColumnChange) {
 		t.Rows = append(t.Rows, txn.RowChange{
 			Op: op, Table: r.Table(), UUID: r.ID(), Key: r.IDs()[keyLabel], Name: NameOf(r), Columns: columns,
@@ -61,13 +60,11 @@ func Diff(have, want Fragment, m Managed) txn.Transaction {
 		if op != txn.Update {
 			delete(haveEdges, idOf(r))
 			delete(wantEdges, idOf(r))
-			delete(havePairs, idOf(r))
-			delete(wantPairs, idOf(r))
 		}
 	}
 	for id, r := range wantRows {
 		if old := haveRows[id]; old == nil {
-			addChange(txn.Insert, r, insertedColumns(r, wantEdges[id], wantPairs[id]))
+			addChange(txn.Insert, r, insertedColumns(r, wantEdges[id]))
 		} else if columns := updatedColumns(old, r, m); len(columns) > 0 {
 			addChange(txn.Update, r, columns)
 		}
@@ -80,7 +77,7 @@ func Diff(have, want Fragment, m Managed) txn.Transaction {
 	slices.SortFunc(t.Rows, func(a, b txn.RowChange) int {
 		return cmp.Or(compareTables(a.Table, b.Table), cmp.Compare(a.Key, b.Key), cmp.Compare(a.UUID, b.UUID))
 	})
-	t.Edges, t.Entries = diffEdges(haveEdges, wantEdges), diffPairs(havePairs, wantPairs)
+	t.Edges = diffEdges(haveEdges, wantEdges)
 	return t
 }
 
@@ -100,11 +97,8 @@ func presentColumns(r Row) map[string]any {
 	return values
 }
 
-func insertedColumns(r Row, edges map[string][]string, pairs map[string]map[string]string) []txn.ColumnChange {
+func insertedColumns(r Row, edges map[string][]string) []txn.ColumnChange {
 	values := presentColumns(r)
-	for column, value := range pairs {
-		values[column] = value
-	}
 	for column, targets := range edges {
 		set := sortedSet(append(elementsOf(values[column]), targets...))
 		values[column] = set
@@ -175,30 +169,6 @@ func diffEdges(have, want edgeSets) []txn.EdgeChange {
 	}
 	slices.SortFunc(changes, func(a, b txn.EdgeChange) int {
 		return cmp.Or(compareTables(a.Table, b.Table), cmp.Compare(a.From, b.From), cmp.Compare(a.Column, b.Column))
-	})
-	return changes
-}
-
-// diffPairs modifies its arguments. A key with a wrong value is listed in both Remove and Set.
-func diffPairs(have, want edgeMaps) (changes []txn.EntryChange) {
-	for id, columns := range want {
-		for column, pairs := range columns {
-			removeCommonPairs(have.ensureMap(id, column), pairs)
-		}
-	}
-	for id, columns := range have {
-		for column, surplus := range columns {
-			change := txn.EntryChange{Table: id.table, Row: id.uuid, Column: column, Remove: slices.Sorted(maps.Keys(surplus))}
-			if len(want[id][column]) > 0 {
-				change.Set = want[id][column]
-			}
-			if len(change.Set)+len(change.Remove) > 0 {
-				changes = append(changes, change)
-			}
-		}
-	}
-	slices.SortFunc(changes, func(a, b txn.EntryChange) int {
-		return cmp.Or(compareTables(a.Table, b.Table), cmp.Compare(a.Row, b.Row), cmp.Compare(a.Column, b.Column))
 	})
 	return changes
 }

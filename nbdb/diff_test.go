@@ -19,21 +19,18 @@ func drawFragment(t *rapid.T) (f Fragment) {
 	switches := rapid.IntRange(0, 2).Draw(t, "switches")
 	for i := range switches {
 		f.Rows = append(f.Rows, &LogicalSwitch{UUID: uid(i + 1), Name: word.Draw(t, "name"), ExternalIDs: labels.Draw(t, "labels")})
-		for key, value := range rapid.MapOf(word, word).Draw(t, "pairs") {
-			f.Edges = append(f.Edges, Edge{LogicalSwitchTable, uid(i + 1), "other_config", "key-" + key, value})
-		}
 		limits := rapid.MapOf(rapid.SampledFrom([]string{"rate", "burst"}), rapid.IntRange(1, 2)).Draw(t, "limits")
 		f.Rows = append(f.Rows, &QoS{UUID: uid(20 + i), Direction: "to-lport", Bandwidth: limits})
-		f.Edges = append(f.Edges, Edge{LogicalSwitchTable, uid(i + 1), "qos_rules", "", uid(20 + i)})
+		f.Edges = append(f.Edges, Edge{LogicalSwitchTable, uid(i + 1), "qos_rules", uid(20 + i)})
 	}
 	for i := range rapid.IntRange(0, 2*switches).Draw(t, "ports") {
 		port := &LogicalSwitchPort{UUID: uid(10 + i), Name: fmt.Sprint(i), ExternalIDs: labels.Draw(t, "labels"),
 			Addresses: rapid.SliceOf(word).Draw(t, "addresses"), Options: rapid.MapOf(word, word).Draw(t, "options"),
 			Enabled: rapid.Ptr(rapid.Bool(), true).Draw(t, "enabled"), TagRequest: rapid.Ptr(rapid.IntRange(0, 1), true).Draw(t, "tag")}
-		edge := Edge{LogicalSwitchTable, uid(rapid.IntRange(1, switches).Draw(t, "parent")), "ports", "", port.UUID}
+		edge := Edge{LogicalSwitchTable, uid(rapid.IntRange(1, switches).Draw(t, "parent")), "ports", port.UUID}
 		f.Add(Fragment{Rows: []Row{port}, Edges: []Edge{edge, edge}})
 		for _, s := range rapid.SliceOf(word).Draw(t, "security") {
-			f.Edges = append(f.Edges, Edge{LogicalSwitchPortTable, port.UUID, "port_security", "", s})
+			f.Edges = append(f.Edges, Edge{LogicalSwitchPortTable, port.UUID, "port_security", s})
 		}
 	}
 	return f

@@ -28,8 +28,6 @@ type Query struct {
 	Lacks map[string][]string
 	// NotEmpty lists set columns that must have an element. The server must have these columns.
 	NotEmpty []string
-	// Pairs lists pairs that map columns must contain.
-	Pairs map[string]map[string]string
 	// Columns lists the columns to read besides _uuid. Nil means all.
 	Columns []string
 	// Distinct omits _uuid, which makes small rows much smaller. A select then returns equal rows only once.
@@ -90,9 +88,6 @@ func (q Query) listConditions() []condition {
 	}
 	for _, column := range slices.Sorted(maps.Keys(q.Lacks)) {
 		conditions = append(conditions, condition{column, ovsdb.ConditionExcludes, sortedSet(q.Lacks[column])})
-	}
-	for _, column := range slices.Sorted(maps.Keys(q.Pairs)) {
-		conditions = append(conditions, condition{column, ovsdb.ConditionIncludes, q.Pairs[column]})
 	}
 	return append(conditions, condition{columnExternalIDs, ovsdb.ConditionIncludes, q.Includes},
 		condition{columnExternalIDs, ovsdb.ConditionExcludes, q.Excludes})

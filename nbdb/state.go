@@ -37,16 +37,6 @@ func StateOf(fragments ...Fragment) (*State, error) {
 			return nil, fmt.Errorf("an edge starts at the missing row %s %s", e.Table, e.From)
 		}
 	}
-	for id, columns := range groupPairs(all.Edges) {
-		row := model.Clone(s.Get(id.table, id.uuid)).(Row)
-		for column, pairs := range columns {
-			if _, ok := columnValue(row, column).(map[string]string); !ok {
-				return nil, fmt.Errorf("column %s.%s cannot hold %v", id.table, column, pairs)
-			}
-			fieldOf(row, column).Set(reflect.ValueOf(pairs))
-		}
-		s.Put(row)
-	}
 	for id, columns := range groupEdges(all.Edges) {
 		row := model.Clone(s.Get(id.table, id.uuid)).(Row)
 		for column, targets := range columns {

@@ -16,20 +16,18 @@ func (b *builder) addBandwidthLimits(spec *model.AttachmentSpec) {
 		if rate == "" {
 			return
 		}
-		b.addQoS(SwitchUUID(b.owner, b.resource.Scope(), spec.Tier), "bandwidth/"+string(direction), &nbdb.QoS{
-			Direction: ovnDirection(direction),
-			Match:     match.Render(match.Port(port, spec.InterfaceID)),
-			Bandwidth: map[string]int{"rate": rate.Kbps()},
-		})
+		key := b.rowKey("bandwidth/" + string(direction))
+		row := &nbdb.QoS{
+			UUID:        b.rowUUID(nbdb.QoSTable, key),
+			Priority:    prioQoS,
+			Direction:   ovnDirection(direction),
+			Match:       match.Render(match.Port(port, spec.InterfaceID)),
+			Bandwidth:   map[string]int{"rate": rate.Kbps()},
+			ExternalIDs: b.ownerLabels(key),
+		}
+		b.addRow(row)
+		b.addEdge(nbdb.LogicalSwitchTable, SwitchUUID(b.owner, b.resource.Scope(), spec.Tier), "qos_rules", row.UUID)
 	}
 	addLimit(model.Ingress, match.Outport, spec.Bandwidth.Ingress)
 	addLimit(model.Egress, match.Inport, spec.Bandwidth.Egress)
-}
-
-// addQoS labels a QoS row and adds it to a switch.
-func (b *builder) addQoS(switchUUID, purpose string, row *nbdb.QoS) {
-	key := b.rowKey(purpose)
-	row.UUID, row.Priority, row.ExternalIDs = b.rowUUID(nbdb.QoSTable, key), prioQoS, b.ownerLabels(key)
-	b.addRow(row)
-	b.addEdge(nbdb.LogicalSwitchTable, switchUUID, "qos_rules", row.UUID)
 }

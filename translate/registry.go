@@ -90,15 +90,6 @@ func Managed() nbdb.Managed { return managed() }
 // Tables returns the sorted names of the tables in which resources own rows.
 func Tables() []string { return slices.Sorted(maps.Keys(managed())) }
 
-// SharedMap returns the map column of a table to which several resources add pairs, or "". In a
-// row that a resource owns, all pairs of that column are managed.
-func SharedMap(table string) string {
-	if table == nbdb.DNSTable {
-		return "records"
-	}
-	return ""
-}
-
 var managed = sync.OnceValue(func() nbdb.Managed {
 	return nbdb.Managed{
 		nbdb.LogicalRouterTable: {"name": nil, "enabled": nil,

@@ -35,7 +35,7 @@ func New(owner string, v model.View) *Translator {
 	return &Translator{owner: owner, view: v, aclUUIDs: map[model.ID][]string{}}
 }
 
-// Fragment returns the rows that r owns and the elements that it adds to sets and maps. r must be
+// Fragment returns the rows that r owns and the elements that it adds to sets. r must be
 // valid, and its addresses and MAC must be allocated. Fragment returns an error if the view lacks a
 // resource that the rows depend on.
 func (t *Translator) Fragment(r *model.Resource) (nbdb.Fragment, error) {

@@ -1,52 +1,54 @@
 package drift_test
 
 import (
-	"os/exec"
+	"encoding/json"
+	"fmt"
+	"strings"
 	"testing"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
+	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
-const dnsRow = "<vpc/v/dns>"
+const resolverRow = "<vpc/v/resolver/agent>"
 
 func vpcWithDNS(fields string) string {
 	return document("VPC v", resources["VPC v"]+", dns: {enabled: true, "+fields+"}")
 }
 
-// newDNSFixture converts the database to the newest schema, so that DNS is accepted with any installed OVN.
 func newDNSFixture(t *testing.T) *fixture {
 	f := newFixture(t)
-	argv, err := f.sandbox.Binaries().Argv("ovsdb-client")
-	f.NoError(err)
-	out, err := exec.CommandContext(f.ctx, argv[0], append(argv[1:], "convert", f.sandbox.NB(), "../../nbdb/ovn-nb.ovsschema")...).CombinedOutput()
-	f.NoError(err, "%s", out)
-	nb, err := nbdb.Dial(f.ctx, nbdb.Options{Remotes: f.sandbox.NB()})
-	f.NoError(err)
-	t.Cleanup(nb.Close)
-	f.Engine = engine.New(nb, "default", "test")
 	f.NoError(f.apply(vpcWithDNS("")))
 	return f
 }
 
-func (f *fixture) readNames() map[string]string {
-	return f.readRows(nbdb.DNSTable)[0].(*nbdb.DNS).Records
+// readPortIDs returns the external_ids of a switch port, or nil if there is no such port.
+func (f *fixture) readPortIDs(name string) map[string]string {
+	for _, row := range f.readRows(nbdb.LogicalSwitchPortTable) {
+		if nbdb.NameOf(row) == name {
+			return row.IDs()
+		}
+	}
+	return nil
 }
 
-func TestDNSRecordsAndLimitsAreRepaired(t *testing.T) {
+func (f *fixture) readDNSConfig() (config translate.DNSConfig) {
+	f.NoError(json.Unmarshal([]byte(f.readPortIDs(translate.ResolverPortName("v"))[translate.KeyDNS]), &config))
+	return config
+}
+
+func TestResolverRowsAndLimitsAreRepaired(t *testing.T) {
 	f := newDNSFixture(t)
 	f.NoError(f.apply(document("Attachment v/d", "tier: db, bandwidth: {egress: 1Mbps}")))
 	intact := f.dumpOVN()
 	for command, want := range map[string]string{
-		"remove DNS " + dnsRow + " records w.v.internal":        `missing Attachment v/w: column records is missing "w.v.internal"`,
-		"set DNS " + dnsRow + " records:w.v.internal=192.0.2.1": `changed Attachment v/w: column records has a wrong value for "w.v.internal"`,
-		"set DNS " + dnsRow + " records:bank.example=192.0.2.1": `orphan VPC v: column records has the unexpected key "bank.example"`,
-		"destroy DNS " + dnsRow:                                 "missing VPC v: the row is missing",
-		"clear Logical_Switch v/web dns_records":                "missing Tier v/web: column dns_records is missing vpc/v/dns",
-		"clear QoS <attachment/v/d/bandwidth/egress> bandwidth": "changed Attachment v/d: the row was changed",
+		"remove Logical_Switch_Port " + resolverRow + ` external_ids "ovn-vpc:dns"`: "changed VPC v: the row was changed",
+		"lsp-del v/service.local/agent":                                             "missing VPC v: the row is missing",
+		"lr-policy-del v 32002":                                                     "missing VPC v: the row is missing",
+		"clear QoS <attachment/v/d/bandwidth/egress> bandwidth":                     "changed Attachment v/d: the row was changed",
 	} {
 		f.nbctl(command)
 		f.Equal(want+"\n", f.findings())
@@ -57,58 +59,146 @@ func TestDNSRecordsAndLimitsAreRepaired(t *testing.T) {
 	f.restore()
 	f.True(f.repair())
 	f.Equal(intact, f.dumpOVN(), "after a restore")
+}
 
-	f.nbctl("destroy DNS " + dnsRow)
-	f.ErrorContains(f.apply(document("Attachment v/new", "tier: web")), "drift --repair")
-	f.NoError(f.apply(vpcWithDNS("")))
-	f.Equal(intact, f.dumpOVN(), "applying the VPC restores the names of its attachments")
+// Earlier versions used OVN's DNS table, with a QoS row, a policy and ACL rows that confined its answers.
+func TestRepairConvertsVPCWithDNSRow(t *testing.T) {
+	f := newDNSFixture(t)
+	converted := f.dumpOVN()
+	commit := func(have, want nbdb.Fragment) {
+		_, err := f.NB.Commit(f.ctx, nbdb.Diff(have, want, translate.Managed()), false)
+		f.NoError(err)
+	}
+	labels := func(resource, key string) map[string]string {
+		return map[string]string{translate.KeyOwner: "default", translate.KeyVPC: "v", translate.KeyResource: resource, translate.KeyKey: key}
+	}
+	var old nbdb.Fragment
+	add := func(row nbdb.Row, parentTable, parent, column string) {
+		old.Rows = append(old.Rows, row)
+		old.Edges = append(old.Edges, nbdb.Edge{Table: parentTable, From: parent, Column: column, Target: row.ID()})
+	}
+	web := translate.SwitchUUID("default", "v", "web")
+	add(&nbdb.DNS{
+		UUID: translate.RowUUID("default", nbdb.DNSTable, "vpc/v/dns"), ExternalIDs: labels("VPC v", "vpc/v/dns"),
+		Records: map[string]string{"w.v.internal": "10.0.1.2"},
+	}, nbdb.LogicalSwitchTable, web, "dns_records")
+	add(&nbdb.QoS{
+		UUID: translate.RowUUID("default", nbdb.QoSTable, "tier/v/web/dns-answer"), ExternalIDs: labels("Tier v/web", "tier/v/web/dns-answer"),
+		Direction: "to-lport", Match: "udp.src == 53",
+	}, nbdb.LogicalSwitchTable, web, "qos_rules")
+	add(&nbdb.LogicalRouterPolicy{
+		UUID:        translate.RowUUID("default", nbdb.LogicalRouterPolicyTable, "vpc-policy/v/dns-answer"),
+		ExternalIDs: labels("VPC v", "vpc-policy/v/dns-answer"), Priority: 32001, Match: "pkt.mark == 5300", Action: "drop",
+	}, nbdb.LogicalRouterTable, translate.RouterUUID("default", "v"), "policies")
+	commit(nbdb.Fragment{}, old)
+	f.nbctl("ls-del v/service.local -- lrp-del v/service.local/gw -- lr-policy-del v 32002 -- lr-policy-del v 32003")
+	f.nbctl("acl-del v/web from-lport -- set DHCP_Options " + dhcpRow + " options:dns_server=10.0.1.1")
 
-	f.nbctl("set DNS " + dnsRow + " records:d.v.internal=192.0.2.1")
-	f.NoError(f.cascade("Attachment v/d"))
-	f.NotContains(f.readNames(), "d.v.internal")
-
-	f.nbctl("destroy Copp " + recordRow("Attachment v/w"))
-	f.False(f.repair())
-	f.Contains(f.readNames(), "w.v.internal", "a lost record keeps its names")
-	f.NoError(f.cascade("Attachment v/w"))
-	f.Empty(f.readNames())
+	f.Contains(f.findings(), "orphan VPC v: the row belongs to no spec")
+	f.True(f.repair())
+	f.Equal(converted, f.dumpOVN())
+	f.Empty(f.readRows(nbdb.DNSTable))
 }
 
 func TestDNSChangesLeaveNoDrift(t *testing.T) {
 	f := newDNSFixture(t)
-	for _, step := range []struct{ documents, name, want string }{
-		{vpcWithDNS("domain: lan, records: [{name: x, addresses: [192.0.2.1]}]"), "w.lan", "10.0.1.2"},
-		{vpcWithDNS("domain: lan") + document("Attachment v/x", "tier: web, addresses: [10.0.1.3]"), "x.lan", "10.0.1.3"},
-		{document("Attachment v/w", "tier: web, addresses: [10.0.1.3]") + document("Attachment v/x", "tier: web, addresses: [10.0.1.2]"),
-			"2.1.0.10.in-addr.arpa", "x.lan"},
-		{document("LoadBalancer v/api", "scheme: internal, tier: web, address: 10.0.1.9, listeners: [{port: 80}]"), "api.lan", "10.0.1.9"},
+	for _, step := range []struct{ documents, want string }{
+		{vpcWithDNS("domain: lan, records: [{name: x, addresses: [192.0.2.1]}]"), "map[] map[x.lan:[192.0.2.1]]"},
+		{vpcWithDNS("domain: lan") + document("VirtualIP v/x", "tier: web, addresses: [10.0.1.3]"), "map[x.lan:[10.0.1.3]] map[]"},
+		{document("LoadBalancer v/api", "scheme: internal, tier: web, address: 10.0.1.9, listeners: [{port: 80}]"),
+			"map[api.lan:[10.0.1.9] x.lan:[10.0.1.3]] map[]"},
 	} {
 		f.NoError(f.apply(step.documents))
-		f.Equal(step.want, f.readNames()[step.name])
+		config := f.readDNSConfig()
+		f.Equal(step.want, fmt.Sprint(config.Hosts, config.Records))
 		f.Empty(f.findings())
 	}
 	f.NoError(f.apply(document("VPC v", resources["VPC v"])))
-	f.Empty(f.readRows(nbdb.DNSTable, nbdb.QoSTable))
+	f.Nil(f.readPortIDs(translate.ResolverPortName("v")))
 	f.Empty(f.findings())
 	f.NoError(f.apply(vpcWithDNS("")))
 	f.NoError(f.cascade("VPC v"))
-	f.Empty(f.readRows(nbdb.DNSTable, nbdb.QoSTable))
+	f.Nil(f.readPortIDs(translate.ResolverPortName("v")))
 }
 
-func TestAttachmentsAddDNSNamesWithoutConflict(t *testing.T) {
+func networkWithDNS(servers string) string {
+	return document("ExternalNetwork public", "physicalNetwork: p, cidrs: [203.0.113.0/24], chassis: [a, b], dnsServers: ["+servers+"]")
+}
+
+// newUpstreamFixture has a VPC v with a resolver, and a VPC other whose guests use the network's servers themselves.
+func newUpstreamFixture(t *testing.T) *fixture {
 	f := newDNSFixture(t)
-	var written []map[string]string
-	racing := f.beforeEachCommit(func(tx txn.Transaction) error {
-		for _, entry := range tx.Entries {
-			if entry.Table == nbdb.DNSTable {
-				written = append(written, entry.Set)
-			}
-		}
-		return f.apply(document("Attachment v/b", "tier: web, addresses: [10.0.1.8]"))
-	})
-	f.NoError(racing.apply(document("Attachment v/a", "tier: web, addresses: [10.0.1.7]")))
-	f.Equal([]map[string]string{{"a.v.internal": "10.0.1.7", "7.1.0.10.in-addr.arpa": "a.v.internal"}}, written)
+	f.NoError(f.apply(networkWithDNS("192.0.2.1") + pluggedGuest("a")))
+	f.NoError(f.apply(document("Gateway v/gw", "network: public") + document("Gateway other/gw", "network: public")))
+	return f
+}
+
+func pluggedGuest(name string) string {
+	return document("Attachment other/"+name, "tier: web, chassis: a, interfaceID: "+name+", plug: {type: netns}")
+}
+
+// requireUpstream checks the forwarders of v, and the DHCP options and the resolv.conf of other.
+func (f *fixture) requireUpstream(server string) {
+	f.t.Helper()
 	f.Empty(f.findings())
+	f.Equal("["+server+"]", fmt.Sprint(f.readDNSConfig().Forwarders))
+	var guest translate.GuestNet
+	f.NoError(json.Unmarshal([]byte(f.readPortIDs("a")[translate.KeyNet]), &guest))
+	f.Equal("["+server+"]", fmt.Sprint(guest.DNSServers))
+	for _, row := range f.readRows(nbdb.DHCPOptionsTable) {
+		if translate.ScopeOf(row) == "other" {
+			f.Equal(server, strings.Trim(row.(*nbdb.DHCPOptions).Options["dns_server"], "{}"))
+		}
+	}
+}
+
+func TestUpstreamServersFollowNetworkAndGateway(t *testing.T) {
+	f := newUpstreamFixture(t)
+	f.requireUpstream("192.0.2.1")
+	for _, server := range []string{"192.0.2.2", "", "192.0.2.3"} {
+		f.NoError(f.apply(networkWithDNS(server)))
+		f.requireUpstream(server)
+	}
+	f.NoError(f.apply(networkWithDNS("192.0.2.4") + document("Tier other/new", "cidrs: [10.0.2.0/24]")))
+	f.requireUpstream("192.0.2.4")
+
+	f.NoError(f.cascade("Gateway v/gw"))
+	f.NoError(f.cascade("Gateway other/gw"))
+	f.requireUpstream("")
+	f.NoError(f.apply(document("Gateway v/gw", "network: public") + document("Gateway other/gw", "network: public")))
+	f.NoError(f.cascade("ExternalNetwork public"))
+	f.requireUpstream("")
+}
+
+func TestConcurrentWritersAgreeOnUpstreamServers(t *testing.T) {
+	for name, c := range map[string]struct{ first, second string }{
+		"tier":       {networkWithDNS("192.0.2.2"), document("Tier other/new", "cidrs: [10.0.2.0/24]")},
+		"attachment": {networkWithDNS("192.0.2.2"), pluggedGuest("b")},
+		"resolver":   {networkWithDNS("192.0.2.2"), document("VPC other", resources["VPC other"]+", dns: {enabled: true}")},
+		"gateway":    {networkWithDNS("192.0.2.2"), document("Gateway third/gw", "network: public")},
+		"guest":      {document("Gateway third/gw", "network: public"), document("Attachment third/a", "tier: t, chassis: a, plug: {type: netns}")},
+	} {
+		for order, pair := range [][2]string{{c.first, c.second}, {c.second, c.first}} {
+			t.Run(fmt.Sprint(name, order), func(t *testing.T) {
+				f := newUpstreamFixture(t)
+				f.NoError(f.apply(document("VPC third", "cidrs: [10.0.0.0/16]") + document("Tier third/t", "cidrs: [10.0.1.0/24]")))
+				f.NoError(f.beforeCommit(func() { f.NoError(f.apply(pair[0])) }).apply(pair[1]))
+				f.Empty(f.findings())
+			})
+		}
+	}
+}
+
+func TestRepairKeepsUpstreamServersOfUnreadableRecords(t *testing.T) {
+	for _, id := range []string{"ExternalNetwork public", "Gateway v/gw", "Gateway other/gw"} {
+		t.Run(id, func(t *testing.T) {
+			f := newUpstreamFixture(t)
+			intact := f.dumpOVN()
+			f.nbctl("destroy " + store.Table + " " + recordRow(id))
+			f.False(f.repair())
+			f.Equal(intact, f.dumpOVN())
+		})
+	}
 }
 
 func TestConcurrentWritersCannotShareDNSName(t *testing.T) {
@@ -143,18 +233,6 @@ func newPeeredDNSFixture(t *testing.T) *fixture {
 	return f
 }
 
-// The lost record requires a full snapshot. Replacing a switch makes the plan compare the DNS row
-// of the peer v, but not the attachments whose names are in that row.
-func TestChangeWithFullSnapshotKeepsDNSNamesOfPeer(t *testing.T) {
-	f := newPeeredDNSFixture(t)
-	names := f.readNames()
-	f.nbctl("destroy " + store.Table + " " + recordRow("Tier ops/a"))
-	_, err := f.Apply(f.ctx, f.load(peerOps()+document("Tier ops/b", "cidrs: [10.1.2.0/24]")), true, api.WaitNone)
-	f.NoError(err)
-	f.Equal(names, f.readNames())
-	f.Empty(f.findings())
-}
-
 func TestSplitChangeOfNamesMembersAndPeersLeavesNoDrift(t *testing.T) {
 	f, commits := newPeeredDNSFixture(t), 0
 	f.NoError(f.cascade("Attachment v/w"))
@@ -173,6 +251,6 @@ func TestSplitChangeOfNamesMembersAndPeersLeavesNoDrift(t *testing.T) {
 	}).Apply(f.ctx, f.load(next), true, api.WaitNone)
 	f.NoError(err)
 	f.Equal(2, commits)
-	f.Equal("10.0.1.2", f.readNames()["w.lan"])
+	f.Contains(f.readDNSConfig().Hosts, "ip.lan")
 	f.Empty(f.findings())
 }

@@ -171,11 +171,6 @@ func (d *detector) reportDifferences(c plan.Comparison) {
 			d.reportRow(resource, row)
 			replaced[row.UUID] = row.Op != txn.Update
 		}
-		for _, change := range difference.Repair.Entries {
-			if row := c.Rows.Get(change.Table, change.Row); row != nil {
-				d.reportPairs(resource, row, change)
-			}
-		}
 		for _, key := range difference.MissingClaims {
 			d.add(claimFinding(api.DriftMissing, resource, key, "the claim is missing"))
 		}
@@ -238,27 +233,6 @@ func (d *detector) reportEdge(c plan.Comparison, from nbdb.Row, e nbdb.Edge, mis
 		f.Problem = fmt.Sprintf("column %s is missing %s", e.Column, target)
 	}
 	d.addFinding(f, affectsTraffic(e.TargetTable(), nil))
-}
-
-// reportPairs reports the keys of one resource in a map that several resources share.
-func (d *detector) reportPairs(resource string, row nbdb.Row, change txn.EntryChange) {
-	report := func(kind api.DriftKind, problem, key string) {
-		f := rowFinding(kind, row, fmt.Sprintf("column %s %s %q", change.Column, problem, diag.Truncate(key)))
-		f.Resource = resource
-		d.add(f)
-	}
-	for _, key := range slices.Sorted(maps.Keys(change.Set)) {
-		if slices.Contains(change.Remove, key) {
-			report(api.DriftChanged, "has a wrong value for", key)
-		} else {
-			report(api.DriftMissing, "is missing", key)
-		}
-	}
-	for _, key := range change.Remove {
-		if _, replaced := change.Set[key]; !replaced {
-			report(api.DriftOrphan, "has the unexpected key", key)
-		}
-	}
 }
 
 func (d *detector) reportBlocked(c plan.Comparison) {

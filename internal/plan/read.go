@@ -68,7 +68,7 @@ func (sp *scopePlanner) readRows(ctx context.Context) error {
 		return err
 	}
 	sp.assignEdges(edges, owners)
-	return sp.assignPairs(ctx, owners)
+	return nil
 }
 
 // readOtherScopes adds to labeledRows the edges' targets in VPCs that a full snapshot does not cover.
@@ -103,8 +103,7 @@ func (sp *scopePlanner) rowQueries() []nbdb.Query {
 	var allColumns []string // a query without a list of columns reads all
 	seen := map[string]bool{}
 	add := func(table, uuid string, columns []string) {
-		isRow := table != "" // the target of a pair is a value
-		if !isRow || seen[uuid] || sp.rows.Get(table, uuid) != nil {
+		if seen[uuid] || sp.rows.Get(table, uuid) != nil {
 			return
 		}
 		seen[uuid] = true
@@ -151,9 +150,6 @@ func (sp *scopePlanner) edgeQueries() (queries []nbdb.Query) {
 	sets := map[nbdb.Edge]map[string]bool{}
 	for _, c := range sp.affected {
 		for _, e := range c.old.Edges {
-			if e.IsPair() {
-				continue
-			}
 			set := nbdb.Edge{Table: e.Table, From: e.From, Column: e.Column}
 			if sets[set] == nil {
 				sets[set] = map[string]bool{}

@@ -97,12 +97,8 @@ func (c *checker) compareSets(r *row) (found findings) {
 	if r == nil {
 		return nil
 	}
-	found = c.comparePairs(r)
 	want := index[string, string]{}
 	for e := range c.wantEdges[r.uuid] {
-		if e.IsPair() {
-			continue
-		}
 		want.set(e.Column, e.Target, true)
 		if _, ok := r.get(e.Column)[e.Target]; !ok {
 			found.add(Membership, "%s: %s lacks %s", r, e.Column, c.describe(e.Target))
@@ -119,25 +115,6 @@ func (c *checker) compareSets(r *row) (found findings) {
 				found.add(Membership, "%s: %s must not contain %s", r, column, c.describe(uuid))
 			}
 		}
-	}
-	return found
-}
-
-// comparePairs checks that the shared map of an owned row has exactly the pairs that resources add to it.
-func (c *checker) comparePairs(r *row) (found findings) {
-	column := translate.SharedMap(r.table)
-	if column == "" || r.owner() == "" {
-		return nil
-	}
-	want := value{}
-	for e := range c.wantEdges[r.uuid] {
-		if _, taken := want[e.Key]; taken {
-			found.add(Membership, "%s: key %s belongs to several records", r, e.Key)
-		}
-		want[e.Key] = e.Target
-	}
-	if !maps.Equal(r.get(column), want) {
-		found.add(Membership, "%s: %s is %v, want %v", r, column, r.get(column), want)
 	}
 	return found
 }

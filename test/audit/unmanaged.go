@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
-	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
 // checkUnmanaged checks that a transaction of ovn-vpc changes only the managed
@@ -77,7 +76,7 @@ func (c *checker) permittedChanges(x change, deleted map[string]bool) func(colum
 			return true
 		}
 		isMember := table == nbdb.PortGroupTable && column == "ports" // a repair removes unmanaged members
-		managed := c.isManaged(x.before, column, key) || column == translate.SharedMap(table) || isMember
+		managed := c.isManaged(x.before, column, key) || isMember
 		if table == nbdb.NBGlobalTable { // waits and probes
 			return column == "nb_cfg" || column == "external_ids" && strings.HasPrefix(key, nbdb.KeyPrefix)
 		}

@@ -62,6 +62,7 @@ func listClassifiedChanges(t *testing.T, f *Fixture) []classifiedChange {
 		buildSpec(VPC, "Attachment", "appliance", "tier: db, allowedAddresses: [172.16.0.0/24]") +
 		buildSpec(VPC, "LoadBalancer", "checked", fmt.Sprintf(checked, "vm-9")))
 	apply("ACL", "db", oneRule)()
+	f.Apply(strings.Replace(CloudSpecs(1, 2), "spec: {cidrs:", "spec: {dns: {enabled: true}, cidrs:", 1))
 	sbctl("chassis-add", "hv0", "geneve", "192.0.2.1")
 	bind("vpc-0/vm-9")
 
@@ -78,6 +79,8 @@ func listClassifiedChanges(t *testing.T, f *Fixture) []classifiedChange {
 		{"add a backend", since2503, apply("LoadBalancer", "www", balance, "vm-3, vm-6, new")},
 		{"remove a backend", since2503, apply("LoadBalancer", "www", balance, "vm-3, vm-6")},
 		{"detach", since2503, detach},
+		{"attach with DNS", since2503, func() { f.Apply(buildSpec("vpc-1", "Attachment", "new", "tier: web")) }},
+		{"detach with DNS", since2503, remove("attachment", "vpc-1/new")},
 		{"insert an ACL rule", since2603, apply("ACL", "db", twoRules, 22)},
 		{"edit an ACL rule", since2603, apply("ACL", "db", twoRules, 23)},
 		{"delete an ACL rule", since2603, apply("ACL", "db", oneRule)},
@@ -108,15 +111,6 @@ func listClassifiedChanges(t *testing.T, f *Fixture) []classifiedChange {
 	}
 }
 
-// listDNSChanges is like listClassifiedChanges, but adds a VPC with DNS.
-func listDNSChanges(f *Fixture) []classifiedChange {
-	f.Apply(strings.Replace(CloudSpecs(1, 2), "spec: {cidrs:", "spec: {dns: {enabled: true}, cidrs:", 1))
-	return []classifiedChange{
-		{"attach with DNS", never, func() { f.Apply(buildSpec("vpc-1", "Attachment", "new", "tier: web")) }},
-		{"detach with DNS", never, func() { f.Run("", "delete", "--wait=sb", "attachment", "vpc-1/new") }},
-	}
-}
-
 // testIncrementalChanges checks which changes make ovn-northd recompute everything, and which do not.
 func testIncrementalChanges(t *testing.T, path string) {
 	f := NewFixture(t, path, sandbox.Options{})
@@ -125,9 +119,6 @@ func testIncrementalChanges(t *testing.T, path string) {
 	release := strings.Fields(version)[1][:len("26.03")]
 	require.Contains(t, knownReleases, release, "the changes are not yet classified for this release of OVN")
 	changes := listClassifiedChanges(t, f)
-	if slices.Contains(since2503, release) { // older releases have no DNS
-		changes = append(changes, listDNSChanges(f)...)
-	}
 	f.Raw.PrepareSync()()
 
 	// Depending on timing, ovn-northd sometimes recomputes without need. A change is therefore

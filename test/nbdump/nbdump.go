@@ -50,9 +50,6 @@ func Write(w io.Writer, f nbdb.Fragment) error {
 		for _, column := range sortedColumns(p.sets) {
 			fmt.Fprintf(d.out, "    %s += %s\n", column, d.formatValue(id.table, column, p.sets[column]))
 		}
-		for _, column := range sortedColumns(p.pairs) {
-			writePairs(d, column, "+=", p.pairs[column])
-		}
 	}
 	return d.out.Flush()
 }
@@ -61,16 +58,15 @@ type rowID struct{ table, uuid string }
 
 // paragraph holds a row and its edges, by column.
 type paragraph struct {
-	row   nbdb.Row // nil if the fragment has only edges of the row
-	sets  map[string][]string
-	pairs map[string]map[string]string
+	row  nbdb.Row // nil if the fragment has only edges of the row
+	sets map[string][]string
 }
 
 func groupByRow(f nbdb.Fragment) map[rowID]*paragraph {
 	paragraphs := map[rowID]*paragraph{}
 	paragraphOf := func(id rowID) *paragraph {
 		if paragraphs[id] == nil {
-			paragraphs[id] = &paragraph{sets: map[string][]string{}, pairs: map[string]map[string]string{}}
+			paragraphs[id] = &paragraph{sets: map[string][]string{}}
 		}
 		return paragraphs[id]
 	}
@@ -79,12 +75,7 @@ func groupByRow(f nbdb.Fragment) map[rowID]*paragraph {
 	}
 	for _, e := range f.Edges {
 		p := paragraphOf(rowID{e.Table, e.From})
-		if e.IsPair() {
-			if p.pairs[e.Column] == nil {
-				p.pairs[e.Column] = map[string]string{}
-			}
-			p.pairs[e.Column][e.Key] = e.Target
-		} else if !slices.Contains(p.sets[e.Column], e.Target) {
+		if !slices.Contains(p.sets[e.Column], e.Target) {
 			p.sets[e.Column] = append(p.sets[e.Column], e.Target)
 		}
 	}
@@ -124,18 +115,18 @@ func (d dumper) writeRow(r nbdb.Row) {
 	for _, column := range sortedColumns(values) {
 		switch value := values[column].(type) {
 		case map[string]string:
-			writePairs(d, column, "=", value)
+			writePairs(d, column, value)
 		case map[string]int:
-			writePairs(d, column, "=", value)
+			writePairs(d, column, value)
 		default:
 			fmt.Fprintf(d.out, "    %s = %s\n", column, d.formatValue(r.Table(), column, value))
 		}
 	}
 }
 
-func writePairs[V any](d dumper, column, operator string, pairs map[string]V) {
+func writePairs[V any](d dumper, column string, pairs map[string]V) {
 	for _, key := range slices.Sorted(maps.Keys(pairs)) {
-		fmt.Fprintf(d.out, "    %s:%s %s %s\n", column, formatKey(key), operator, d.formatValue("", column, pairs[key]))
+		fmt.Fprintf(d.out, "    %s:%s = %s\n", column, formatKey(key), d.formatValue("", column, pairs[key]))
 	}
 }
 

@@ -164,8 +164,6 @@ func (p *Packet) numericValue(f Field) uint64 {
 		return uint64(p.EthType)
 	case IPProto:
 		return uint64(p.Proto)
-	case PacketMark:
-		return 0
 	case Loopback:
 		return uint64(p.Loopback)
 	case IPTTL:

@@ -96,8 +96,6 @@ const (
 	Outport   Field = "outport"
 	// Loopback is 1 if OVN may send the packet back through its input port.
 	Loopback Field = "flags.loopback"
-	// PacketMark is the mark that a QoS row can set. It is 0 in every Packet.
-	PacketMark Field = "pkt.mark"
 )
 
 // fieldKind determines the notation of a field's constants.
@@ -144,8 +142,6 @@ func (f Field) lookupSymbol() symbol {
 		return symbol{kindDecimal, 8, true, ICMP4}
 	case ICMP6Type, ICMP6Code:
 		return symbol{kindDecimal, 8, true, ICMP6}
-	case PacketMark:
-		return symbol{kindDecimal, 32, false, ""}
 	case Loopback:
 		return symbol{kindDecimal, 1, false, ""}
 	case Inport, Outport:

@@ -36,6 +36,13 @@ func ResolverPrefixes() []netip.Prefix {
 	return []netip.Prefix{netip.MustParsePrefix("169.254.169.252/30"), netip.MustParsePrefix("fd00:ec2::250/125")}
 }
 
+// DNSStatus is the state of a VPC's resolver.
+type DNSStatus struct {
+	Addresses           []netip.Addr `json:"addresses" doc:"Addresses at which guests reach the resolver."`
+	Forwarders          []netip.Addr `json:"forwarders,omitempty" doc:"Servers that get the queries for other names. Without any, those queries are refused."`
+	ChassisWithoutAgent []string     `json:"chassisWithoutAgent,omitzero" doc:"Chassis that must answer guests, but on which no agent has announced its DNS service. Absent if the southbound database is not available."`
+}
+
 // UpstreamDNSServers returns the dnsServers of the network of a VPC's public gateway, or nil if it has no such gateway.
 func UpstreamDNSServers(v View, vpc string) []netip.Addr {
 	for _, gateway := range List(v, vpc, KindGateway) {

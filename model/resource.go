@@ -197,6 +197,8 @@ type OVNState struct {
 	Gateway  GatewayHealth
 	Uplinks  []UplinkStatus  // of an external network
 	Backends []BackendStatus // of a load balancer
+	// ChassisWithoutAgent is as in DNSStatus.
+	ChassisWithoutAgent []string
 }
 
 // statusReporter is a Spec whose kind has a status.

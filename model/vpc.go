@@ -146,19 +146,28 @@ func (s *VPCSpec) checkCoversTiers(v *Validator, r *Resource) {
 	v.reject(fieldRef{r, "spec.cidrs"}, diag.CodeInUse, "would no longer cover "+diag.Abbreviate(uncovered), fix)
 }
 
-// VPCStatus counts the resources of a VPC.
+// VPCStatus is the status of a VPC.
 type VPCStatus struct {
-	Tiers            int  `json:"tiers" doc:"Number of tiers."`
-	ACLs             int  `json:"acls" doc:"Number of ACLs, excluding the built-in ones."`
-	Attachments      int  `json:"attachments" doc:"Number of attachments."`
-	Expectations     int  `json:"expectations,omitempty" doc:"Number of expectations."`
-	ExpectationsHeld *int `json:"expectationsHeld,omitempty" doc:"Number of expectations that hold. Set only when a single VPC is requested."`
+	Tiers            int        `json:"tiers" doc:"Number of tiers."`
+	ACLs             int        `json:"acls" doc:"Number of ACLs, excluding the built-in ones."`
+	Attachments      int        `json:"attachments" doc:"Number of attachments."`
+	Expectations     int        `json:"expectations,omitempty" doc:"Number of expectations."`
+	ExpectationsHeld *int       `json:"expectationsHeld,omitempty" doc:"Number of expectations that hold. Set only when a single VPC is requested."`
+	DNS              *DNSStatus `json:"dns,omitempty" doc:"State of the VPC's resolver, if DNS is enabled."`
 }
 
-func (s *VPCSpec) status(r *Resource, v View, _ OVNState) any {
+func (s *VPCSpec) status(r *Resource, v View, state OVNState) any {
 	count := func(kind Kind) int { return v.Count(r.ID(), IndexOf(kind)) }
-	return &VPCStatus{Tiers: count(KindTier), ACLs: count(KindACL), Attachments: count(KindAttachment),
+	status := &VPCStatus{Tiers: count(KindTier), ACLs: count(KindACL), Attachments: count(KindAttachment),
 		Expectations: count(KindExpectation)}
+	if s.DNS.Enabled {
+		status.DNS = &DNSStatus{
+			Addresses:           ResolverAddresses(),
+			Forwarders:          DNSForwarders(v, r.Scope()),
+			ChassisWithoutAgent: state.ChassisWithoutAgent,
+		}
+	}
+	return status
 }
 
 // DiscardsUnusedAddresses reports whether a VPC's router has a discard route for each of the VPC's

@@ -153,13 +153,17 @@ func (a *Agent) Run(ctx context.Context) error {
 	var services sync.WaitGroup
 	defer services.Wait()
 	services.Go(func() { a.reportReady(ctx) })
-	a.retry(ctx, "cannot start, retrying", func(ctx context.Context) error {
-		_, _, err := a.lockChassis(ctx)
+	var chassis string
+	a.retry(ctx, "cannot start, retrying", func(ctx context.Context) (err error) {
+		chassis, _, err = a.lockChassis(ctx)
 		return err
 	})
 	if ctx.Err() != nil {
 		return nil
 	}
+	services.Go(func() {
+		a.retry(ctx, "cannot announce the agent, retrying", func(ctx context.Context) error { return a.keepAnnounced(ctx, chassis) })
+	})
 	services.Go(func() { a.uplinks.Run(ctx) })
 	if slices.Contains(a.opts.Services, ServicePlugs) {
 		services.Go(func() { a.retry(ctx, "cannot watch ports, retrying", a.runSession) })

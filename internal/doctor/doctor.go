@@ -108,6 +108,7 @@ func Run(ctx context.Context, e *engine.Engine, options Options) *api.DoctorRepo
 		run("drains", isProbed, d.checkDrains),
 		run("gateways", isProbed, d.withSurvey(checkGateways)),
 		run("backends", isProbed, d.withSurvey(checkBackends)),
+		run("dns", isProbed, d.checkDNS),
 		capacity,
 		quotas,
 		driftCheck,

@@ -15,6 +15,9 @@ type specs struct {
 	// overloads describes the chassis with too many gateways of one network.
 	overloads []string
 	inventory *health.Inventory
+	// resolvers has one element for each VPC with DNS, and resolverQuery reads their state.
+	resolvers     []*health.Resolver
+	resolverQuery *health.Query
 }
 
 func extractSpecs(graph *model.Graph) *specs {
@@ -24,7 +27,12 @@ func extractSpecs(graph *model.Graph) *specs {
 		chassisUsers: map[string][]model.ID{},
 		inventory:    health.NewInventory(graph),
 	}
+	var vpcsWithDNS []*model.Resource
 	for _, r := range model.Sort(graph.All()) {
+		if resolver := health.ResolverOf(graph, r); resolver != nil {
+			s.resolvers = append(s.resolvers, resolver)
+			vpcsWithDNS = append(vpcsWithDNS, r)
+		}
 		requested := translate.RequestedChassis(graph, r)
 		if network, ok := r.Spec.(*model.ExternalNetworkSpec); ok {
 			requested = network.Chassis
@@ -33,6 +41,7 @@ func extractSpecs(graph *model.Graph) *specs {
 			s.chassisUsers[name] = append(s.chassisUsers[name], r.ID())
 		}
 	}
+	s.resolverQuery = health.NewQuery(graph, vpcsWithDNS)
 	for _, network := range s.networks {
 		gateways := graph.Referrers(network.ID(), model.IndexOf(model.KindGateway))
 		s.overloads = append(s.overloads, model.DescribeGatewayOverload(graph, network.ID(), gateways)...)

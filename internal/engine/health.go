@@ -11,7 +11,7 @@ func (e *Engine) ReadHealth(ctx context.Context, q *health.Query) (*health.Snaps
 	if e.SB == nil {
 		return nil, errNoSouthbound
 	}
-	var s health.Snapshot
+	s := health.Snapshot{Owner: e.Owner}
 	var err error
 	if s.Probes, err = e.SB.ReadProbes(ctx, q.ProbedPorts); err != nil {
 		return nil, err
@@ -19,7 +19,7 @@ func (e *Engine) ReadHealth(ctx context.Context, q *health.Query) (*health.Snaps
 	if s.Bindings, err = e.SB.ReadBindings(ctx, q.PortsByVPC); err != nil {
 		return nil, err
 	}
-	if s.Configs, err = e.SB.ReadChassisConfigs(ctx, q.ListUplinkChassis(s.Bindings)); err != nil {
+	if s.Configs, err = e.SB.ReadChassisConfigs(ctx, q.ListConfigChassis(s.Bindings)); err != nil {
 		return nil, err
 	}
 	s.Liveness = &health.Liveness{}

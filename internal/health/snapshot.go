@@ -20,8 +20,10 @@ const noSouthbound = "the southbound database is not available"
 // Snapshot holds what OVN reports about the resources of a Query. Its methods know nothing about other
 // resources. The zero value stands for a southbound database that is not available.
 type Snapshot struct {
+	// Owner is the installation. Only its agents count.
+	Owner    string
 	Liveness *Liveness
-	// Configs has an entry for each registered chassis whose uplinks matter.
+	// Configs has an entry for each registered chassis whose uplinks or agent matter.
 	Configs map[string]ovs.ChassisConfig
 	// Bindings is indexed by the name of the logical port.
 	Bindings map[string]ovs.Binding
@@ -42,6 +44,7 @@ type Query struct {
 	routerChassis []string // only their liveness matters
 	uplinkChassis []string
 	uplinkPorts   []string // the uplinks matter on the chassis that have bound these ports
+	resolvers     []*Resolver
 }
 
 // NewQuery returns the query for resources of any kind.
@@ -52,6 +55,11 @@ func NewQuery(v model.View, resources []*model.Resource) *Query {
 			q.addPort(r, port)
 		}
 		switch spec := r.Spec.(type) {
+		case *model.VPCSpec:
+			if resolver := ResolverOf(v, r); resolver != nil {
+				q.resolvers = append(q.resolvers, resolver)
+				q.PortsByVPC[r.Scope()] = append(q.PortsByVPC[r.Scope()], resolver.guestPorts...)
+			}
 		case *model.ExternalNetworkSpec:
 			q.uplinkChassis = append(q.uplinkChassis, spec.Chassis...)
 		case *model.GatewaySpec:
@@ -99,11 +107,14 @@ func (q *Query) addPort(r *model.Resource, port string) {
 	q.PortsByVPC[r.Scope()] = append(q.PortsByVPC[r.Scope()], port)
 }
 
-// ListUplinkChassis returns the chassis for Snapshot.Configs, given the bindings of PortsByVPC.
-func (q *Query) ListUplinkChassis(bindings map[string]ovs.Binding) []string {
+// ListConfigChassis returns the chassis for Snapshot.Configs, given the bindings of PortsByVPC.
+func (q *Query) ListConfigChassis(bindings map[string]ovs.Binding) []string {
 	names := slices.Clone(q.uplinkChassis)
 	for _, port := range q.uplinkPorts {
 		names = append(names, bindings[port].Chassis)
+	}
+	for _, resolver := range q.resolvers {
+		names = append(names, resolver.listChassis(bindings)...)
 	}
 	return sortNames(names)
 }

@@ -12,6 +12,10 @@ import (
 // StateOf returns the state on which the status of a resource is based.
 func (s *Snapshot) StateOf(v model.View, r *model.Resource) model.OVNState {
 	switch r.Spec.(type) {
+	case *model.VPCSpec:
+		if resolver := ResolverOf(v, r); resolver != nil {
+			return model.OVNState{ChassisWithoutAgent: s.ListChassisWithoutAgent(resolver)}
+		}
 	case *model.ExternalNetworkSpec:
 		if s.IsAvailable() {
 			return model.OVNState{Uplinks: s.Uplinks(r)}

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/netip"
 	"os/exec"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -96,7 +97,14 @@ func (f *uplinkFixture) runOnHost(t *testing.T, program string, args ...string) 
 	return strings.TrimSpace(out)
 }
 
+// readOptions returns ovn-cms-options without the announcements of agents.
 func (f *uplinkFixture) readOptions(t *testing.T) string {
+	t.Helper()
+	isAnnouncement := func(entry string) bool { return strings.HasPrefix(entry, "ovn-vpc-agent=") }
+	return strings.Join(slices.DeleteFunc(strings.Split(f.readAllOptions(t), ","), isAnnouncement), ",")
+}
+
+func (f *uplinkFixture) readAllOptions(t *testing.T) string {
 	t.Helper()
 	return strings.Trim(f.runOnHost(t, "ovs-vsctl", "--if-exists", "get", "Open_vSwitch", ".", "external_ids:"+ovs.CMSOptions), `"`)
 }
@@ -391,4 +399,8 @@ func (f *uplinkFixture) testSharesReport(t *testing.T) {
 	setOptions(reordered)
 	f.waitForProbes(t, 3)
 	require.Equal(t, reordered, f.readOptions(t))
+
+	// It also announces itself again, without disturbing the other entries.
+	pollUntil(func() bool { return f.readAllOptions(t) != reordered })
+	require.Regexp(t, "^"+reordered+",ovn-vpc-agent=[^,]*:uplinks$", f.readAllOptions(t))
 }

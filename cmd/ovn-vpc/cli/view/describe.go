@@ -126,6 +126,21 @@ func describeMetadata(r *model.Resource) properties {
 	return props
 }
 
+func describeResolver(props *properties, status *model.DNSStatus) {
+	props.add("DNS resolver", formatList(status.Addresses))
+	if len(status.Forwarders) > 0 {
+		props.add("DNS forwarding", "to "+formatList(status.Forwarders))
+	} else {
+		props.add("DNS forwarding", "none; other names are refused")
+	}
+	switch missing := status.ChassisWithoutAgent; {
+	case missing == nil:
+		props.add("DNS agents", "unknown without the southbound database")
+	case len(missing) > 0:
+		props.add("DNS agents", "missing on "+strings.Join(missing, ",")+", so guests get no answers there")
+	}
+}
+
 // describeVPC always lists tiers and ACLs, and other kinds if the VPC has any. Attachments are
 // listed with their tier.
 func (p *Printer) describeVPC(props properties, o api.Object, candidates []api.Object) {
@@ -145,6 +160,9 @@ func (p *Printer) describeVPC(props properties, o api.Object, candidates []api.O
 		for _, record := range o.Resource.Spec.(*model.VPCSpec).DNS.Records {
 			props.add("DNS record", record.FullName(domain)+"="+formatList(record.Addresses))
 		}
+	}
+	if status, ok := o.Status.(*model.VPCStatus); ok && status.DNS != nil {
+		describeResolver(&props, status.DNS)
 	}
 	p.printTable("", props)
 

@@ -1,0 +1,42 @@
+package doctor
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+)
+
+// checkDNS reports the chassis whose guests get no answers, because no agent runs their resolver.
+func (d *doctor) checkDNS(ctx context.Context, c *check) {
+	switch {
+	case d.specs == nil:
+		c.skip(noResources)
+		return
+	case len(d.specs.resolvers) == 0:
+		c.Summary = "no VPC has DNS enabled"
+		return
+	case d.engine.SB == nil:
+		c.skip(noSouthbound)
+		return
+	}
+	snapshot, err := d.engine.ReadHealth(ctx, d.specs.resolverQuery)
+	if err != nil {
+		c.addFinding("check the logs of the databases, or increase --timeout", "cannot read where the guests run: %s", err)
+		return
+	}
+	vpcs := map[string][]string{} // by chassis
+	for _, resolver := range d.specs.resolvers {
+		for _, chassis := range snapshot.ListChassisWithoutAgent(resolver) {
+			vpcs[chassis] = append(vpcs[chassis], resolver.VPC.String())
+		}
+	}
+	for _, chassis := range slices.Sorted(maps.Keys(vpcs)) {
+		c.addFinding("on that host, run systemctl enable --now ovn-vpc-agent, and check that its --services include dns",
+			"chassis %q has no agent that answers the DNS queries of %s", chassis, diag.Abbreviate(vpcs[chassis]))
+	}
+	if len(vpcs) == 0 {
+		c.Summary = "each chassis that needs an agent has announced one"
+	}
+}

@@ -1,0 +1,60 @@
+package health
+
+import (
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/translate"
+)
+
+// Resolver has the facts that decide on which chassis the resolver of a VPC must run.
+type Resolver struct {
+	VPC model.ID
+
+	// routerChassis routes all traffic, including the queries. It is empty if routing is distributed.
+	routerChassis string
+	guestPorts    []string
+}
+
+// ResolverOf returns nil unless the resource is a VPC with DNS enabled.
+func ResolverOf(v model.View, r *model.Resource) *Resolver {
+	if r.Kind != model.KindVPC || model.DNSDomain(r) == "" {
+		return nil
+	}
+	resolver := &Resolver{VPC: r.ID(), routerChassis: r.Spec.(*model.VPCSpec).Chassis}
+	for _, attachment := range model.List(v, r.Scope(), model.KindAttachment) {
+		resolver.guestPorts = append(resolver.guestPorts, translate.BindingName(attachment))
+	}
+	return resolver
+}
+
+// listChassis returns the chassis that have guests of the VPC or should get some, or else the one that routes for them.
+func (r *Resolver) listChassis(bindings map[string]ovs.Binding) (names []string) {
+	for _, port := range r.guestPorts {
+		names = append(names, findHost(bindings[port]))
+		names = append(names, bindings[port].AdditionalChassis...)
+	}
+	names = sortNames(names)
+	if len(names) > 0 && r.routerChassis != "" {
+		return []string{r.routerChassis}
+	}
+	return names
+}
+
+// ListChassisWithoutAgent returns the sorted, registered chassis that must run a resolver, but on which
+// no agent has announced its DNS service. The result is nil only if the southbound database is not available.
+func (s *Snapshot) ListChassisWithoutAgent(r *Resolver) []string {
+	if !s.IsAvailable() {
+		return nil
+	}
+	missing := []string{}
+	for _, name := range r.listChassis(s.Bindings) {
+		config, isRegistered := s.Configs[name]
+		agent, _ := ovs.FindAgent(config[ovs.CMSOptions], s.Owner)
+		if isRegistered && !slices.Contains(agent.Services, ovs.ServiceDNS) {
+			missing = append(missing, name)
+		}
+	}
+	return missing
+}

@@ -1,0 +1,52 @@
+package ovs
+
+import (
+	"slices"
+	"strings"
+)
+
+// optionAgent is the entry of CMSOptions in which an agent announces itself. Its value is the owner
+// followed by the agent's services, as in "ovn-vpc-agent=default:dns:plugs". Each owner has its own entry.
+const optionAgent = "ovn-vpc-agent"
+
+// ServiceDNS is the name of the agent's service that runs the resolvers of VPCs.
+const ServiceDNS = "dns"
+
+// AgentAnnouncement says that a chassis has an agent. It remains when the agent stops, because each
+// change of a Chassis row makes ovn-northd recompute everything.
+type AgentAnnouncement struct {
+	Owner    string
+	Services []string
+}
+
+// FindAgent returns the announcement of an owner's agent in the value of CMSOptions, or false if there is none.
+func FindAgent(options, owner string) (AgentAnnouncement, bool) {
+	for entry := range strings.SplitSeq(options, ",") {
+		if announcement, ok := parseAnnouncement(entry); ok && announcement.Owner == owner {
+			return announcement, true
+		}
+	}
+	return AgentAnnouncement{}, false
+}
+
+func parseAnnouncement(entry string) (AgentAnnouncement, bool) {
+	key, value, _ := strings.Cut(entry, "=")
+	fields := strings.Split(value, ":")
+	return AgentAnnouncement{Owner: fields[0], Services: fields[1:]}, key == optionAgent
+}
+
+// MergeInto returns the value of CMSOptions with this announcement in place of the owner's earlier
+// one. It keeps all other entries, and returns options unchanged if they have the announcement.
+func (a AgentAnnouncement) MergeInto(options string) string {
+	services := slices.Compact(slices.Sorted(slices.Values(a.Services)))
+	own := optionAgent + "=" + strings.Join(append([]string{a.Owner}, services...), ":")
+	entries := strings.Split(options, ",")
+	if slices.Contains(entries, own) {
+		return options
+	}
+	entries = slices.DeleteFunc(entries, func(entry string) bool {
+		earlier, isAnnouncement := parseAnnouncement(entry)
+		return entry == "" || isAnnouncement && earlier.Owner == a.Owner
+	})
+	return strings.Join(append(entries, own), ",")
+}

@@ -45,4 +45,5 @@ func TestDatapathLimitCountsAllOwners(t *testing.T) {
 	require.Equal(t, []int{5, 6}, capacity())
 	f.apply(webTier)
 	f.requireRejected(tier("surplus", "10.0.4.0/24"), "7 logical switches and routers", "at most 6")
+	f.requireRejected(vpc("shop", "10.0.0.0/16", "dns: {enabled: true}"), "7 logical switches and routers", "at most 6")
 }

@@ -71,7 +71,8 @@ func (p *planner) checkDatapaths(ctx context.Context) error {
 			added += CountDatapaths(t, txn.Insert) - CountDatapaths(t, txn.Delete)
 		}
 		for _, c := range vpc.Changes {
-			if change := p.changes[c.ID()]; cause == (model.ID{}) && hasDatapath(change.want) && !hasDatapath(change.have) {
+			change := p.changes[c.ID()]
+			if cause == (model.ID{}) && countFragmentDatapaths(change.want) > countFragmentDatapaths(change.have) {
 				cause = c.ID()
 			}
 		}
@@ -90,9 +91,16 @@ func (p *planner) checkDatapaths(ctx context.Context) error {
 	return nil
 }
 
-func hasDatapath(f nbdb.Fragment) bool {
-	return slices.ContainsFunc(f.Rows, func(row nbdb.Row) bool { return IsDatapath(row.Table()) })
+func countFragmentDatapaths(f nbdb.Fragment) (count int) {
+	for _, row := range f.Rows {
+		if IsDatapath(row.Table()) {
+			count++
+		}
+	}
+	return count
 }
+
+func hasDatapath(f nbdb.Fragment) bool { return countFragmentDatapaths(f) > 0 }
 
 // checkPorts checks the switches that gain ports. The referrers of a switch's
 // resource approximate its ports, so the set is read and guarded only near the limit.

@@ -93,6 +93,23 @@ func TestNorthdSurvivesCreationAndDeletionInOneRun(t *testing.T) {
 	}
 }
 
+// The planner does not split these changes, because the VPC stays while its resolver's switch comes and goes.
+func TestNorthdSurvivesResolverAndTierInOneTransaction(t *testing.T) {
+	const withResolver = "{apiVersion: ovn-vpc/v1, kind: VPC, metadata: {name: v}, spec: {cidrs: [10.0.0.0/16], dns: {enabled: true}}}"
+	withTier := fmt.Sprintf(vpcDocument, "v") +
+		"\n---\n{apiVersion: ovn-vpc/v1, kind: Tier, metadata: {name: t, vpc: v}, spec: {cidrs: [10.0.1.0/24]}}"
+	s := labtest.NewTestSandbox(t, sandbox.Options{})
+	w := newWriter(t, s)
+	for _, documents := range []string{withTier, withResolver, withTier, withResolver} {
+		set, found := manifest.Load(manifest.Input{Name: "spec.yaml", Data: []byte(documents)})
+		require.NoError(t, api.Invalid(found))
+		_, err := w.Apply(w.ctx, set, true, api.WaitNone)
+		require.NoError(t, err)
+		w.requireProcessed(t, s)
+		w.requireProcessed(t, s) // the first increment may overtake the recomputes that follow a change
+	}
+}
+
 func TestNorthdSurvivesConcurrentWriters(t *testing.T) {
 	s := labtest.NewTestSandbox(t, sandbox.Options{})
 	require.NoError(t, newWriter(t, s).create(vpcDocument, "first"))

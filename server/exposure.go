@@ -12,7 +12,7 @@ func (s *Server) addExposureRoutes(routes *router) {
 	routes.addReport(route{
 		id:          "exposure",
 		summary:     "List what external networks can reach",
-		description: "Covers floating IPs, port forwards, public load balancers and routed tiers.",
+		description: "Covers floating IPs, port forwards, public load balancers and routed tiers. Also lists DNS forwarding.",
 		params:      []*huma.Param{vpcParam()},
 		responses:   responsesWith(schemaOf[api.ExposureReport](routes.doc), http.StatusOK),
 		handle:      s.handleExposure,

@@ -20,7 +20,7 @@ func DescribeACL(key string) string {
 	case isMemberDefault(key):
 		return "no rule of the member's security groups matches"
 	case strings.HasPrefix(key, "tier-acl/"):
-		return describeDHCPRow(purpose)
+		return describeTierRow(purpose)
 	}
 	return map[string]string{
 		guardPurpose(toLport, prioGuardSpoofed):     "the source is not behind this gateway (reverse path check)",
@@ -32,7 +32,7 @@ func DescribeACL(key string) string {
 	}[purposeOf(key)]
 }
 
-func describeDHCPRow(purpose string) string {
+func describeTierRow(purpose string) string {
 	at := func(direction string, priority int) string { return fmt.Sprintf("%s/%d", direction, priority) }
 	switch purpose {
 	case at(fromLport, prioDHCPGuard), at(fromLport, prioDHCPGuard-1):
@@ -43,16 +43,35 @@ func describeDHCPRow(purpose string) string {
 		return "DHCP guard: only OVN receives DHCP requests"
 	case at(fromLport, prioDHCPRequest), at(fromLport, prioDHCPRequest-1):
 		return "security groups do not filter DHCP requests"
+	case at(fromLport, prioResolver):
+		return "guests can always send DNS queries to the VPC's resolver"
+	case at(toLport, prioResolver):
+		return "guests always receive the answers of the VPC's resolver"
 	}
 	return ""
 }
 
-// DescribePolicy is like DescribeACL for the router policies of a peering.
+// DescribePolicy is like DescribeACL for the router policies of a peering and of the resolver.
 func DescribePolicy(key string) string {
+	switch {
+	case IsResolverGuard(key):
+		return "only DNS queries from a tier reach the VPC's resolver, and nobody else may send from its addresses"
+	case isPolicy(key, "vpc-policy", "resolver-answer"):
+		return "the packet comes from the VPC's resolver"
+	case isPolicy(key, "tier-policy", "resolver-query"):
+		return "the packet is a DNS query to the VPC's resolver from an address of the tier"
+	}
 	return map[string]string{
 		"offered":     "the source and the destination are in the prefixes that the peering offers",
 		"not-offered": "the source or the destination is outside the prefixes that the peering offers",
 	}[purposeOf(key)]
+}
+
+// IsResolverGuard reports whether a key is that of the router policy that drops packets to and from the resolver's link.
+func IsResolverGuard(key string) bool { return isPolicy(key, "vpc-policy", "resolver-guard") }
+
+func isPolicy(key, prefix, name string) bool {
+	return strings.HasPrefix(key, prefix+"/") && strings.HasSuffix(key, "/"+name)
 }
 
 // IsMemberRow reports whether a key is that of an ACL row that applies rules to the members of security groups.

@@ -126,7 +126,7 @@ func scopeOfEndpoint(end api.TraceEndpoint, vpc string) string {
 	switch {
 	case end.VPC != "": // in a peer
 		return end.VPC
-	case end.Tier != "":
+	case end.Tier != "", end.Resource == api.ResolverResource:
 		return vpc
 	default: // on or behind an external network
 		return model.SharedScope

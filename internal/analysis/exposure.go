@@ -40,6 +40,9 @@ func (a *Analyzer) Exposure(ctx context.Context, set *model.Set, vpc string) (*a
 			return nil, reject.Resource(model.VPCID(vpc), "", err.Error(), "merge or remove rules")
 		}
 		report.Items = append(report.Items, items...)
+		if forwarding, forwards := policy.DNSForwarding(); forwards {
+			report.DNSForwarding = append(report.DNSForwarding, forwarding)
+		}
 	}
 	if set == nil {
 		report.Diagnostics, err = a.warnAboutDrift(ctx, g, vpcs, warnings)

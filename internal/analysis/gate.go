@@ -57,7 +57,7 @@ func (c Change) affectsReach(id model.ID) bool {
 	case isUnmodeled(id.Kind):
 		return c.changesSpec(id)
 	case id.Kind == model.KindVPC || id.Kind == model.KindExternalNetwork:
-		return c.changesGatewayPrefixes(id)
+		return c.changesGatewayPrefixes(id) || c.changesResolver(id)
 	case id.Kind == model.KindAttachment:
 		return c.changesMember(id) || c.changesForwarding(id)
 	}

@@ -3,6 +3,7 @@ package analysis
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/lint"
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -22,8 +23,8 @@ func (a *Analyzer) Lint(ctx context.Context, set *model.Set) (diag.Diagnostics, 
 		} else if err != nil {
 			return nil, err
 		}
-		resources := inputs[vpc]
-		for _, r := range stored.InScope(vpc) {
+		resources := slices.Concat(inputs[vpc], inputs[model.SharedScope])
+		for _, r := range slices.Concat(stored.InScope(vpc), stored.InScope(model.SharedScope)) {
 			if set.Get(r.ID()) == nil {
 				resources = append(resources, r)
 			}

@@ -95,7 +95,7 @@ type ReachChange struct {
 	Protocols    Protocols  `json:"protocols" doc:"The same traffic as lists of protocols and port ranges."`
 	From         *Addresses `json:"fromAddresses,omitempty" doc:"Source addresses. Absent for all addresses of the endpoint."`
 	To           *Addresses `json:"toAddresses,omitempty" doc:"Destination addresses. Absent for all addresses of the endpoint."`
-	Via          string     `json:"via,omitempty" doc:"The destination NAT that the traffic passes, or the gateway whose routes or NAT change."`
+	Via          string     `json:"via,omitempty" doc:"The destination NAT that the traffic passes, the gateway whose routes or NAT change, or the VPC's resolver if that forwards the queries of all guests of the tier."`
 	Outside      bool       `json:"outside,omitempty" doc:"True if one endpoint is outside the VPC."`
 	By           []Decision `json:"by,omitempty" doc:"Rules that match after the change, on the sides that blocked the traffic before or block it now. Absent if an endpoint is deleted."`
 	Replies      string     `json:"replies,omitempty" doc:"Absent if replies are allowed. Otherwise dropped, or the source ports that get replies, as in 'to ports 1024-65535'."`

@@ -7,13 +7,30 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
 // ExposureReport lists the traffic from external networks that reaches guests.
 type ExposureReport struct {
-	Items       []Exposure       `json:"items" doc:"The exposed traffic, sorted by VPC, network and address."`
-	Diagnostics diag.Diagnostics `json:"diagnostics,omitempty" doc:"Warnings about the input or the stored resources."`
+	Items         []Exposure       `json:"items" doc:"The exposed traffic, sorted by VPC, network and address."`
+	DNSForwarding []DNSForwarding  `json:"dnsForwarding,omitempty" doc:"The VPCs whose resolver forwards queries, sorted by name."`
+	Diagnostics   diag.Diagnostics `json:"diagnostics,omitempty" doc:"Warnings about the input or the stored resources."`
+}
+
+// DNSForwarding is a way out of a VPC that no rule closes: each guest can send names to these servers.
+type DNSForwarding struct {
+	VPC     string       `json:"vpc" doc:"Name of the VPC."`
+	Servers []netip.Addr `json:"servers" doc:"The servers that receive the queries for names outside the VPC, whatever the ACLs and security groups say."`
+}
+
+// String returns the note with which reports mention the forwarding.
+func (f DNSForwarding) String() string {
+	var servers Addresses
+	for _, server := range f.Servers {
+		servers.In = append(servers.In, iputil.HostPrefix(server))
+	}
+	return fmt.Sprintf("the resolver of VPC %s forwards the DNS queries of all guests to %s, whatever the rules say", f.VPC, servers)
 }
 
 // Exposure is traffic from an external network that reaches one attachment or a routed tier.

@@ -83,6 +83,9 @@ func (p *ReachPath) SetProtocols() {
 	p.Protocols.Set = all
 }
 
+// ViaResolver is the value of the Via fields for DNS queries that the VPC's resolver receives or forwards.
+const ViaResolver = "the VPC's resolver"
+
 // TermSeparator separates the terms in ReachPath.Traffic.
 const TermSeparator = " + "
 
@@ -106,7 +109,7 @@ type ReachPart struct {
 	Protocols    Protocols  `json:"protocols,omitzero" doc:"The same traffic as lists of protocols and port ranges. Absent with omitProtocols."`
 	From         *Addresses `json:"fromAddresses,omitempty" doc:"Source addresses. Absent for all addresses of the endpoint."`
 	To           *Addresses `json:"toAddresses,omitempty" doc:"Destination addresses. Absent for all addresses of the endpoint."`
-	Via          string     `json:"via,omitempty" doc:"The destination NAT that the traffic passes, if any."`
+	Via          string     `json:"via,omitempty" doc:"The destination NAT that the traffic passes, if any, or the VPC's resolver."`
 	Routed       bool       `json:"routed,omitempty" doc:"True if the destination endpoint is the next hop of a static route to the addresses."`
 	Egress       *Decision  `json:"egress,omitempty" doc:"The matching rule of the source's ACL, if rules were requested."`
 	Ingress      *Decision  `json:"ingress,omitempty" doc:"The matching rule of the destination's ACL, if rules were requested."`

@@ -94,12 +94,15 @@ const (
 	OutcomeNoHost    Outcome = "no host" // no port has the destination address
 )
 
+// ResolverResource is TraceEndpoint.Resource for the VPC's resolver.
+const ResolverResource = "resolver"
+
 // TraceEndpoint is the source or destination of a packet.
 type TraceEndpoint struct {
 	VPC        string `json:"vpc,omitempty" doc:"Set if the endpoint is in a peer."`
 	Attachment string `json:"attachment,omitempty" doc:"Attachment that has the address, if any."`
 	Tier       string `json:"tier,omitempty" doc:"Tier of the address. Absent for outside."`
-	Resource   string `json:"resource,omitempty" doc:"Owner of a virtual or public address, such as LoadBalancer www."`
+	Resource   string `json:"resource,omitempty" doc:"Owner of a virtual or public address, such as LoadBalancer www, or resolver for the VPC's resolver."`
 	VirtualIP  string `json:"virtualIP,omitempty" doc:"Virtual IP that the attachment is assumed to hold."`
 	Address    string `json:"address" doc:"IP address of the endpoint."`
 	Forged     bool   `json:"forged,omitempty" doc:"True if the sender is not a regular user of the address, but port security lets it use it."`

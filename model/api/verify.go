@@ -46,6 +46,7 @@ type Verdict struct {
 	Violations []Violation       `json:"violations,omitempty" doc:"Traffic that contradicts the expectation."`
 	Unverified bool              `json:"unverified,omitempty" doc:"True if the specs satisfy the expectation, but OVN's rows differ from them, or ovn-northd has not processed them. holds is then false."`
 	Problem    string            `json:"problem,omitempty" doc:"Explains a failure that no rule causes."`
+	Note       string            `json:"note,omitempty" doc:"Set if a denial holds, but the VPC's resolver forwards DNS queries to the destination."`
 	OVN        *CrossCheckResult `json:"ovn,omitempty" doc:"Result of ovn-trace. Absent unless the result was cross-checked."`
 	// RemoteScopes lists the peers that contain an endpoint, and model.SharedScope for an endpoint outside.
 	// A server does not send it.
@@ -58,7 +59,7 @@ type Violation struct {
 	Protocols Protocols  `json:"protocols" doc:"The same traffic as lists of protocols and port ranges."`
 	From      *Addresses `json:"fromAddresses,omitempty" doc:"Source addresses. Absent for all addresses of the endpoint."`
 	To        *Addresses `json:"toAddresses,omitempty" doc:"Destination addresses. Absent for all addresses of the endpoint."`
-	Via       string     `json:"via,omitempty" doc:"The destination NAT that the traffic passes, if any."`
+	Via       string     `json:"via,omitempty" doc:"The destination NAT that the traffic passes, if any, or the VPC's resolver."`
 	By        []Decision `json:"by" doc:"The responsible rules."`
 	Forger    string     `json:"forger,omitempty" doc:"A guest that can cause this traffic by forging an address, such as attachment web-1. Absent for regular traffic."`
 	// FromGroups and ToGroups select the members of a tier or the holders of an address; see Endpoint.Groups.
@@ -104,6 +105,8 @@ func (v Violation) describeCause() string {
 	switch {
 	case len(v.By) > 0:
 		cause = "by " + JoinDecisions(v.By)
+	case v.Via == ViaResolver:
+		cause = "because no rule applies to it"
 	case v.Via != "":
 		cause = "because a backend can always reach itself"
 	default:

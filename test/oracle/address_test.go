@@ -24,7 +24,8 @@ func TestVerifyAndReachAgreeWithOracleOnAddresses(t *testing.T) {
 			countPaths(seen, answer)
 		}
 	})
-	seen.require(t, "from a gateway", "to a gateway", "across a peering", "to a next hop", "translated", "only forged", "only translated", "only switched")
+	seen.require(t, "from a gateway", "to a gateway", "across a peering", "to a next hop", "to the resolver",
+		"translated", "only forged", "only translated", "only switched")
 }
 
 func (f *fixture) checkVerdicts(p oracle.Packet, answer oracle.Answer) {
@@ -75,6 +76,7 @@ func countPaths(seen coverage, a oracle.Answer) {
 		"to a gateway":     has(func(p oracle.Path) bool { return p.Exit != nil }),
 		"across a peering": has(func(p oracle.Path) bool { return p.Peer != nil }),
 		"to a next hop":    has(func(p oracle.Path) bool { return p.NextHop.IsValid() }),
+		"to the resolver":  has(func(p oracle.Path) bool { return p.ToResolver }),
 		"translated":       has(func(p oracle.Path) bool { return p.Translated }),
 		"only forged":      oracle.AnyArrives(a.Forged).Certainly && !oracle.AnyArrives(a.Regular).Possibly,
 		"only translated":  oracle.AnyArrives(a.Translated).Certainly && !oracle.AnyArrives(a.Regular, a.Forged).Possibly,

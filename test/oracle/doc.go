@@ -8,6 +8,7 @@
 //	network.go   VPCs, tiers, guests and gateways, built from specs
 //	rule.go      ACLs and security groups
 //	routing.go   the longest prefix match
+//	resolver.go  the link to the VPC's resolver
 //	packet.go    the way of one packet from one sender
 //	query.go     who can send from an address, and what trace, reach and verify must answer
 //
@@ -15,5 +16,5 @@
 // of this package compare the oracle with the analysis, test/pipeline compares it with ovn-trace,
 // and test/wire with real packets.
 //
-// The oracle does not model DHCP, the DHCP guard, DNS, health checks, or forged MAC addresses.
+// The oracle does not model DHCP, the DHCP guard, DNS messages, health checks, or forged MAC addresses.
 package oracle

@@ -106,7 +106,12 @@ func (f *fixture) drawPacket(src, dst netip.Addr) oracle.Packet {
 //
 //   - The address is set aside, but no enabled guest and no member has it. It counts as free.
 //   - The allowedAddresses of a member in its tier cover it. It counts as an address of that class too.
+//
+// A tier with a guest that can forge its source also includes the addresses of the resolver's link.
 func (f *fixture) mayOverstate(a netip.Addr) bool {
+	if f.assumed.IsOnResolverLink(a) {
+		return true
+	}
 	for _, v := range append([]*oracle.VPC{f.assumed}, f.assumed.Peers...) {
 		tier := v.FindTier(a)
 		if tier == nil {

@@ -150,6 +150,7 @@ func (s *Scenario) addNetwork(name, subnet string) {
 		"cidrs":                  []netip.Prefix{v4, toIPv6(v4)},
 		"routablePrefixes":       []netip.Prefix{routable, toIPv6(routable)},
 		"distributedFloatingIPs": true,
+		"dnsServers":             []netip.Addr{hostIn(v4, 253)},
 	}))
 }
 
@@ -221,6 +222,9 @@ func (g *generator) addVPC() {
 	if !g.hasPublic && !g.hasPrivate && Chance(g.choose("tier", "centralized"), 30) {
 		spec["distributedRouting"] = false
 		spec["chassis"] = "hv1"
+	}
+	if r := g.choose("dns", "resolver"); Chance(r, 50) {
+		spec["dns"] = Document{"enabled": true, "forward": Chance(r, 75)}
 	}
 	g.Manifest = append(g.Manifest, NewDocument("VPC", noVPC, g.vpc, spec))
 }

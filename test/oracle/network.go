@@ -33,6 +33,7 @@ type VPC struct {
 	options        Options
 	prefixes       []netip.Prefix
 	centralized    bool
+	hasResolver    bool
 	offers         map[string][]netip.Prefix // by the name of the peer, also for pending peerings
 	routes         []route
 	table          []entry
@@ -144,6 +145,7 @@ func newVPC(name string, spec *model.VPCSpec, resources []*model.Resource, optio
 		options:        options,
 		prefixes:       spec.CIDRs,
 		centralized:    !*spec.DistributedRouting,
+		hasResolver:    spec.DNS.Enabled,
 		offers:         map[string][]netip.Prefix{},
 		addressGroups:  map[string][]netip.Prefix{},
 		securityGroups: maps.Collect(listSpecs[*model.SecurityGroupSpec](resources, name)),

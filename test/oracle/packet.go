@@ -99,6 +99,7 @@ type Path struct {
 	NextHop    netip.Addr // valid if the packet follows a Route
 	Routed     bool       // the packet is sent to the router
 	Translated bool       // destination NAT applies
+	ToResolver bool       // the VPC's resolver receives the packet
 
 	// BypassesNAT is set if a guest calls a floating IP from an address that is not translated, so that no reply gets back.
 	BypassesNAT bool
@@ -106,7 +107,7 @@ type Path struct {
 	ignoresDrop bool
 }
 
-// Arrives reports whether the packet reaches a guest or an external network.
+// Arrives reports whether the packet reaches a guest, the resolver or an external network.
 func (path Path) Arrives() bool {
 	return path.Outcome == api.OutcomeDelivered || path.Outcome == api.OutcomeForwarded
 }
@@ -241,7 +242,7 @@ func (g *Guest) sendToBackend(path Path) []Path {
 func (g *Guest) leaveTier(path Path) []Path {
 	p := path.Packet
 	isStatelessDiscovery := g.Tier.ACL.Stateless && p.hasICMPv6Type(135, 136)
-	isAlwaysAllowed := g.Tier.isRouterAddress(p.Dst) && (p.isPing() || isStatelessDiscovery)
+	isAlwaysAllowed := g.Tier.isRouterAddress(p.Dst) && (p.isPing() || isStatelessDiscovery) || g.Tier.VPC.isQuery(p)
 	if action := g.Filter(model.Egress, p); action != model.Allow && !isAlwaysAllowed && !p.bypassesRules() {
 		return path.block(action)
 	}
@@ -371,6 +372,9 @@ func (v *VPC) forward(path Path, in, out link, neighbor netip.Addr) []Path {
 	p := path.Packet
 	if isLinkLocal(p.Src) { // RFC 4291, 2.5.6
 		return path.end(api.OutcomeDropped)
+	}
+	if out.resolver || v.IsOnResolverLink(p.Src) {
+		return v.guardResolver(path, in)
 	}
 	if in.peer != nil {
 		isOffered := in.peer.Offers(v, p.Src) && v.Offers(in.peer, p.Dst)

@@ -9,9 +9,10 @@ import (
 
 // link is one side of a VPC's router. Exactly one field is set.
 type link struct {
-	tier    *Tier
-	gateway *Gateway
-	peer    *VPC
+	tier     *Tier
+	gateway  *Gateway
+	peer     *VPC
+	resolver bool
 }
 
 // entry is an entry of the routing table. It leads to a link or to next hops, or else drops the packet.
@@ -26,6 +27,11 @@ func (v *VPC) listEntries() (entries []entry) {
 	for _, tier := range v.Tiers {
 		for _, p := range tier.Prefixes {
 			entries = append(entries, entry{prefix: p, link: link{tier: tier}})
+		}
+	}
+	if v.hasResolver {
+		for _, p := range resolverSubnets {
+			entries = append(entries, entry{prefix: p, link: link{resolver: true}})
 		}
 	}
 	for _, g := range v.Gateways {
@@ -72,7 +78,8 @@ func (v *VPC) FindGateway(a netip.Addr) *Gateway {
 // isRouterAddress reports whether the VPC's router has an address. A private gateway has a router of its own.
 func (v *VPC) isRouterAddress(a netip.Addr) bool {
 	inTier := slices.ContainsFunc(v.Tiers, func(t *Tier) bool { return t.isRouterAddress(a) })
-	return inTier || slices.ContainsFunc(v.Gateways, func(g *Gateway) bool { return g.Public && slices.Contains(g.Addresses, a) })
+	onPublicNetwork := slices.ContainsFunc(v.Gateways, func(g *Gateway) bool { return g.Public && slices.Contains(g.Addresses, a) })
+	return inTier || onPublicNetwork || v.hasResolver && slices.Contains(resolverRouters, a)
 }
 
 func (t *Tier) isRouterAddress(a netip.Addr) bool {
@@ -95,7 +102,8 @@ func (v *VPC) RefusesSource(a netip.Addr) bool {
 	}
 	inTier := slices.ContainsFunc(v.Tiers, func(t *Tier) bool { return isBroadcast(t.Prefixes, a) })
 	onPublicNetwork := slices.ContainsFunc(v.Gateways, func(g *Gateway) bool { return g.Public && isBroadcast(g.subnets, a) })
-	return inTier || onPublicNetwork || v.isRouterAddress(a)
+	onResolverLink := v.hasResolver && isBroadcast(resolverSubnets, a)
+	return inTier || onPublicNetwork || onResolverLink || v.isRouterAddress(a)
 }
 
 func isBroadcast(subnets []netip.Prefix, a netip.Addr) bool {

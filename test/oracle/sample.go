@@ -33,6 +33,8 @@ func ListBoundaries(networks ...Network) (addresses []netip.Addr) {
 		}
 	}
 	addresses = filter(addresses, netip.Addr.IsGlobalUnicast)
+	// These addresses are special only in some VPCs, and the IPv4 ones are not global.
+	addresses = slices.Concat(addresses, Resolvers, resolverRouters)
 	slices.SortFunc(addresses, netip.Addr.Compare)
 	return slices.Compact(addresses)
 }
@@ -68,6 +70,7 @@ func (v *VPC) listPrefixes() []netip.Prefix {
 
 // DrawPacket returns a packet with a random header at or next to a boundary of the generated rules.
 // If a service of the VPC has the destination address, most headers match one of its listeners.
+// Most packets to the address of a resolver are DNS queries.
 func (v *VPC) DrawPacket(r *rand.Rand, src, dst netip.Addr) Packet {
 	h := DrawHeader(r, src)
 	services := filter(v.services, func(s service) bool { return s.address == dst })
@@ -77,6 +80,9 @@ func (v *VPC) DrawPacket(r *rand.Rand, src, dst netip.Addr) Packet {
 		if listener.Protocol == "udp" {
 			h.Protocol = traffic.UDP
 		}
+	}
+	if slices.Contains(Resolvers, dst) && Chance(r, 70) {
+		h = traffic.Packet{Family: h.Family, Protocol: Pick[uint8](r, traffic.TCP, traffic.UDP), Port: dnsPort}
 	}
 	return NewPacket(src, dst, h)
 }
@@ -131,6 +137,9 @@ func (v *VPC) DrawAddresses(r *rand.Rand, boundaries []netip.Addr) (src, dst net
 		}
 		if Chance(r, 25) {
 			dst = PickInFamily(r, v.ListFrontends(), src)
+		}
+		if v.hasResolver && Chance(r, 8) {
+			dst = PickInFamily(r, Resolvers, src)
 		}
 	}
 	return src, dst

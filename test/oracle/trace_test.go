@@ -33,7 +33,7 @@ func TestTraceAgreesWithOracle(t *testing.T) {
 			countPaths(seen, f.actual.Ask(p))
 		}
 	})
-	seen.require(t, "from a gateway", "to a gateway", "across a peering", "to a next hop", "translated", "only forged")
+	seen.require(t, "from a gateway", "to a gateway", "across a peering", "to a next hop", "to the resolver", "translated", "only forged")
 }
 
 // translate returns the rows of a VPC and its external networks.
@@ -107,7 +107,7 @@ func (f *fixture) isTraceable(path oracle.Path) bool {
 }
 
 // describeArrival names the tiers and security groups of two guests, because one path of a trace can
-// stand for all guests that share them. A nil guest is a host on an external network.
+// stand for all guests that share them. A nil guest is the resolver or a host on an external network.
 func describeArrival(sender, receiver *oracle.Guest) string {
 	describe := func(g *oracle.Guest) string {
 		if g == nil {
@@ -132,7 +132,7 @@ func (f *fixture) findGuest(e api.TraceEndpoint) *oracle.Guest {
 // checkHops describes how the ACL rules or the reply of a trace differ from those of a path that arrives. It returns "" if they do not.
 func (f *fixture) checkHops(path oracle.Path, p oracle.Packet, traced api.TracePath) string {
 	var want, got []string
-	if path.Routed && path.Sender != nil {
+	if path.Routed && path.Sender != nil && !path.ToResolver {
 		want = append(want, path.Sender.Tier.Decide(model.Egress, p).Name())
 	}
 	if path.Routed && path.Receiver != nil {
@@ -156,7 +156,7 @@ func (f *fixture) checkHops(path oracle.Path, p oracle.Packet, traced api.TraceP
 	if f.actual.RefusesSource(reply.Src) {
 		return "" // no host replies from a broadcast address
 	}
-	passes := oracle.AllowsReply(path.Sender.Tier, getTier(path.Receiver), reply)
+	passes := path.ToResolver || oracle.AllowsReply(path.Sender.Tier, getTier(path.Receiver), reply)
 	if traced.Reply == nil || traced.Reply.Passes != passes {
 		return fmt.Sprintf("want a reply that passes: %t", passes)
 	}

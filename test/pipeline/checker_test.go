@@ -107,10 +107,11 @@ func (c *checker) countPath(p probe, path oracle.Path) {
 	outcome := string(path.Outcome)
 	c.seen[outcome]++
 	for detail, applies := range map[string]bool{
-		"from a gateway": path.Entry != nil,
-		"to a next hop":  path.NextHop.IsValid(),
-		"to a peer":      path.Peer != nil,
-		"after NAT":      path.Packet.Src != p.Src || path.Packet.Dst != p.Dst,
+		"from a gateway":  path.Entry != nil,
+		"to a next hop":   path.NextHop.IsValid(),
+		"to a peer":       path.Peer != nil,
+		"to the resolver": path.ToResolver,
+		"after NAT":       path.Packet.Src != p.Src || path.Packet.Dst != p.Dst,
 	} {
 		if applies && path.Arrives() {
 			c.seen[outcome+" "+detail]++
@@ -135,7 +136,9 @@ func (c *checker) listLegs(idx *portIndex, frame match.Packet, path oracle.Path)
 	if path.Receiver != nil {
 		last.options.Holder = path.Receiver.Port
 	}
-	if path.Outcome == api.OutcomeDelivered {
+	if path.ToResolver {
+		last.want.receivers = []string{translate.ResolverPortName(idx.vpc.Name)}
+	} else if path.Outcome == api.OutcomeDelivered {
 		last.want.receivers = []string{path.Receiver.Port}
 	}
 	if path.Arrives() && path.Packet.Src != path.Packet.Dst {

@@ -59,7 +59,7 @@ func TestPipelineAgreesWithOVN(t *testing.T) {
 	for _, kind := range []string{
 		"delivered", "forwarded", "answered", "dropped", "rejected", "no route", "no host",
 		"delivered from a gateway", "delivered to a next hop", "delivered to a peer", "delivered after NAT", "forwarded after NAT",
-		"trace delivered", "trace forwarded", "trace dropped", "trace rejected", "verify",
+		"delivered to the resolver", "trace delivered", "trace forwarded", "trace dropped", "trace rejected", "verify",
 	} {
 		require.NotZerof(t, seen[kind], "insufficient coverage: ovn-trace saw no packet of the kind %q", kind)
 	}

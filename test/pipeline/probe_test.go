@@ -164,6 +164,9 @@ func drawExternalAddresses(r *rand.Rand, p *probe, v *oracle.VPC, boundaries []n
 	gateway := oracle.Pick(r, v.Gateways...)
 	p.From = gateway.Name
 	dst = oracle.Pick(r, oracle.Pick(r, v.ListHosts(), v.ListFrontends())...)
+	if oracle.Chance(r, 5) {
+		dst = oracle.Pick(r, oracle.Resolvers...)
+	}
 	behind := slices.DeleteFunc(slices.Clone(boundaries), func(a netip.Addr) bool { return v.FindGateway(a) != gateway })
 	src = oracle.PickInFamily(r, oracle.Pick(r, behind, behind, boundaries), dst)
 	// With SNAT, OVN lets this source skip the router's input checks (ovn-northd(8), IP Input, priority 120).
@@ -182,6 +185,9 @@ func drawGuestAddresses(r *rand.Rand, p *probe, v *oracle.VPC, boundaries []neti
 	permitted := slices.DeleteFunc(slices.Clone(boundaries), func(a netip.Addr) bool { return !sender.MayUse(a) })
 	linkLocal := []netip.Addr{oracle.LinkLocal(sender.MAC)}
 	src = oracle.Pick(r, oracle.Pick(r, own, own, own, own, own, permitted, permitted, permitted, v.ListHosts(), linkLocal)...)
+	if !sender.PortSecurity && oracle.Chance(r, 15) {
+		src = oracle.Pick(r, oracle.Resolvers...)
+	}
 
 	other := oracle.Pick(r, v.Guests...)
 	var destinations []netip.Addr
@@ -204,6 +210,9 @@ func drawGuestAddresses(r *rand.Rand, p *probe, v *oracle.VPC, boundaries []neti
 		destinations = oracle.Pick(r, v.ListHosts(), v.ListHosts(), boundaries, boundaries, boundaries, v.ListFrontends(), routers)
 		if len(v.Peers) > 0 && oracle.Chance(r, 15) {
 			destinations = v.Peers[0].ListHosts()
+		}
+		if oracle.Chance(r, 10) {
+			destinations = oracle.Resolvers
 		}
 	}
 	return src, oracle.PickInFamily(r, destinations, src)

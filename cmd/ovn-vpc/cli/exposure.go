@@ -13,6 +13,9 @@ the traffic. Connections that are not listed cannot be opened from outside.
 
 The source "any" means every address that the public gateway accepts.
 
+A note names each VPC whose resolver forwards DNS queries, because names can then
+leave the VPC whatever its rules say.
+
 ` + analysisFilesHelp
 
 const exposureExample = `  # Show what external networks can reach in a VPC

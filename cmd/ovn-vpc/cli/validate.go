@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -88,7 +89,7 @@ func lintVPCs(ctx context.Context, set *model.Set, strict bool) (diag.Diagnostic
 			continue
 		}
 		vpc := r.Metadata.Name
-		findings, err := lint.Check(ctx, vpc, byVPC[vpc], lint.CountAddresses(vpc, byVPC[vpc]))
+		findings, err := lint.Check(ctx, vpc, slices.Concat(byVPC[vpc], byVPC[model.SharedScope]), lint.CountAddresses(vpc, byVPC[vpc]))
 		if err != nil {
 			return nil, err
 		}

@@ -55,7 +55,9 @@ func CountAddresses(vpc string, resources []*model.Resource) UsageFunc {
 // Check returns warnings about a VPC, sorted by file position. The resources must be complete and
 // must have passed validation. If usage is nil, Check does not warn about address exhaustion.
 // It ignores the resources of other VPCs, so the warnings reveal nothing about a peer.
+// The external networks are optional.
 func Check(ctx context.Context, vpc string, resources []*model.Resource, usage UsageFunc) (diag.Diagnostics, error) {
+	networks := slices.DeleteFunc(slices.Clone(resources), func(r *model.Resource) bool { return r.Kind != model.KindExternalNetwork })
 	resources = model.ByVPC(resources)[vpc]
 	p, err := reach.New(vpc, resources)
 	var tooComplex *reach.TooComplexError
@@ -98,6 +100,11 @@ func Check(ctx context.Context, vpc string, resources []*model.Resource, usage U
 			return nil, fmt.Errorf("checking %s: %w", r.ID(), err)
 		}
 	}
+	dnsWarnings, err := CheckDNSServers(model.NewGraph(slices.Concat(resources, networks)...), vpc)
+	if err != nil {
+		return nil, err
+	}
+	l.warnings = append(l.warnings, dnsWarnings...)
 	l.warnings.Sort()
 	return l.warnings, nil
 }

@@ -20,19 +20,21 @@ type connection struct {
 	from, to *endpoint
 	headers  traffic.Set
 	offset   int    // port in headers minus port in the query
-	via      string // empty without destination NAT
+	via      string // empty without destination NAT or the resolver
 	// sources and destinations are set if only some addresses of the queried endpoints take this way.
 	sources, destinations *addrSubset
 }
 
 // isOutsideAddress reports whether an endpoint is a single address that only a gateway could lead to.
-func (e *endpoint) isOutsideAddress() bool { return e.tier == "" && e.address.IsValid() }
+func (e *endpoint) isOutsideAddress() bool {
+	return e.tier == "" && e.address.IsValid() && !e.onResolverLink
+}
 
-// needsConnections reports whether gateways or NAT, and not only rules, decide between two endpoints.
+// needsConnections reports whether gateways, NAT or the resolver, and not only rules, decide between two endpoints.
 func (p *Policy) needsConnections(from, to *endpoint) bool {
 	isInbound := from.isOutsideAddress() && to.tier != ""
 	isOutbound := to.isOutsideAddress() && from.tier != ""
-	return isInbound || isOutbound || p.frontends[to.address] != nil
+	return isInbound || isOutbound || p.frontends[to.address] != nil || to.onResolverLink
 }
 
 // DescribeNoPath explains why a VPC without a gateway exchanges no traffic with an address.
@@ -43,7 +45,12 @@ func DescribeNoPath(addr netip.Addr) string {
 // findConnections returns the ways that packets to the destination's addresses take. If some of
 // the wanted packets have no way, loss gives the reason.
 func (p *Policy) findConnections(from, to *endpoint, wanted traffic.Set) (found []connection, loss string) {
-	if p.frontends[to.address] != nil {
+	switch {
+	case from.onResolverLink:
+		return nil, ResolverSourceLoss
+	case to.onResolverLink:
+		return p.findResolverConnections(from, to, wanted)
+	case p.frontends[to.address] != nil:
 		return p.findFrontendConnections(from, to, wanted)
 	}
 	c := connection{from: from, to: to, headers: wanted}

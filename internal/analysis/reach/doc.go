@@ -119,6 +119,12 @@
 // are then rewritten to match the corresponding private addresses (floating.go). The floating IP of a
 // virtual IP leads to each attachment that may hold it.
 //
+// # The resolver
+//
+// A VPC's resolver is an endpoint only if a query names its address, and no rule applies on the way
+// there (resolver.go). A query that it forwards is not a packet of the guest, so it is in no path and
+// violates no expectation. Reach and Verify add a note, and Diff lists it as traffic to outside.
+//
 // # Extending the model
 //
 // Tables and products are generic and know nothing about ACLs. Another filter on the header and the

@@ -118,6 +118,9 @@ func (ev *evaluator) connectByRouter(from, to *endpoint) (_, _ *endpoint) {
 	if from.validSources != nil && entersOtherTier {
 		src.srcAddrs = ev.narrow(src.srcAddrs, from.validSources)
 	}
+	if from.onResolverLink {
+		src.srcAddrs = newHostSpace()
+	}
 	if to.peer != nil {
 		src.srcAddrs = ev.narrow(src.srcAddrs, to.peer.offered)
 	}

@@ -190,6 +190,7 @@ func DiffExposure(ctx context.Context, before, after *Policy) (api.ExposureDiffe
 			return api.ExposureDifference{}, err
 		}
 	}
+	d.result.Closes = slices.DeleteFunc(d.result.Closes, func(e api.Exposure) bool { return isTakenByResolver(e.Packets, before, after) })
 	return d.result, nil
 }
 

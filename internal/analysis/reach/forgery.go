@@ -119,6 +119,7 @@ func (p *Policy) addForger(r *resolution, addr netip.Addr, g *guest) {
 	e.assignTo(g)
 	e.forger = g.describe()
 	e.forgesMAC = !g.HasPortSecurity()
+	e.onResolverLink = iputil.ContainsAddr(p.listResolverPrefixes(), addr)
 	p.validateSources(e)
 
 	regular := findSameClass(r.endpoints, e)

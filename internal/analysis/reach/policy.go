@@ -67,6 +67,9 @@ type Policy struct {
 	connected bool     // the VPC has a Gateway or a Peering
 	frontends map[netip.Addr]*frontend
 	targets   map[api.Endpoint][]*target // of enabled attachments, by class and by attachment
+
+	hasResolver bool
+	forwarders  []netip.Addr // of the resolver
 }
 
 // endpoint is a source or destination of traffic whose addresses all have the same rules.
@@ -104,6 +107,8 @@ type endpoint struct {
 	address  netip.Addr // valid if a query names the endpoint by its address
 	floating *endpoint  // the floating IPs that lead to this endpoint, or nil
 	owner    *endpoint  // the inverse of floating
+
+	onResolverLink bool // address is on the link to the VPC's resolver
 }
 
 // tierUsage holds the addresses of a tier's attachments, including their virtual IPs.
@@ -142,6 +147,8 @@ func NewWithPeers(vpc string, resources []*model.Resource, peers Peers) (*Policy
 	b.indexGroups()
 	p.table = model.RoutingTableOf(b.view, vpc)
 	p.connected = model.DiscardsUnusedAddresses(b.view, vpc)
+	p.hasResolver = model.DNSDomain(b.view.Get(model.VPCID(vpc))) != ""
+	p.forwarders = model.DNSForwarders(b.view, vpc)
 	b.addPeerings(peers)
 	for _, step := range []func() error{b.addTiers, b.addVirtualIPs, b.addAttachments, b.addNAT, b.addRoutes} {
 		if err := step(); err != nil {
@@ -216,7 +223,7 @@ func (b *policyBuilder) addTiers() error {
 		b.tierPrefixes = append(b.tierPrefixes, spec.CIDRs...)
 	}
 	external := newExactSpace(iputil.SetOf(defaultPrefixes())).without(iputil.SetOf(b.tierPrefixes))
-	unicast := iputil.Subtract(external.addrs, iputil.SetOf(NonUnicastPrefixes()))
+	unicast := iputil.Subtract(external.addrs, iputil.SetOf(slices.Concat(NonUnicastPrefixes(), b.policy.listResolverPrefixes())))
 	b.policy.outside = &endpoint{
 		Endpoint:   api.Endpoint{Kind: api.EndpointOutside},
 		srcAddrs:   external,

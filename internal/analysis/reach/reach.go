@@ -92,6 +92,9 @@ func (p *Policy) Reach(ctx context.Context, o Options) (*api.ReachResult, error)
 	}) {
 		r.Notes = append(r.Notes, "results for outside show what the rules allow; see ovn-vpc exposure for what is reachable")
 	}
+	if note := p.describeForwarding(from, to, wanted); note != "" {
+		r.Notes = append(r.Notes, note)
+	}
 	if len(p.gateways) == 0 && slices.ContainsFunc(slices.Concat(from, to), (*endpoint).isOutsideAddress) {
 		r.Notes = append(r.Notes, "the VPC has no gateway: to see only what the rules allow, use outside instead of an address")
 	}

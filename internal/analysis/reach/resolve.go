@@ -130,6 +130,11 @@ func (p *Policy) resolveEntry(entry model.RouteEntry, addr netip.Addr, role Role
 		if holders, ok := p.holders[addr]; ok {
 			return p.resolveHolders(e, holders)
 		}
+	case model.RouteResolver:
+		if role == Source {
+			return resolution{loss: ResolverSourceLoss}
+		}
+		e.onResolverLink = true
 	case model.RoutePeer:
 		return p.findPeeringWith(model.PeerOf(entry.Owner)).load().peer.resolveAddress(addr, role)
 	case model.RouteNextHop:

@@ -34,7 +34,7 @@ func (b *policyBuilder) addRoutes() error {
 		}
 	}
 	// Reports do not mention that a route excludes these addresses.
-	neverRouted := iputil.SetOf(slices.Concat(b.tierPrefixes, model.UnroutablePrefixes()))
+	neverRouted := iputil.SetOf(slices.Concat(b.tierPrefixes, model.UnroutablePrefixes(), p.listResolverPrefixes()))
 	for e := range prefixes {
 		behind := newExactSpace(iputil.SetOf(prefixes[e]))
 		behind = behind.without(iputil.Intersect(behind.addrs, neverRouted))

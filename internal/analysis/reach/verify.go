@@ -42,6 +42,11 @@ func (p *Policy) Verify(ctx context.Context, expectations []*model.Resource) ([]
 			return nil, err
 		}
 		v.Holds = v.Problem == "" && len(v.Violations) == 0
+		if v.Holds && v.Expect == model.Deny && len(p.forwarders) > 0 {
+			from := p.resolveEndpoint(v.From, Source)
+			to := p.resolveEndpoint(v.To, Destination)
+			v.Note = p.describeForwarding(from.endpoints, to.endpoints, spec.Traffic)
+		}
 		out = append(out, v)
 	}
 	return out, nil
@@ -116,7 +121,7 @@ func addRemoteScope(v *api.Verdict, e *endpoint) {
 	switch {
 	case e.peer != nil:
 		scope = e.peer.name
-	case e.tier == "":
+	case e.tier == "" && !e.onResolverLink:
 		scope = model.SharedScope
 	default:
 		return

@@ -7,9 +7,9 @@
 // as OVN 23.03 does. A packet that leaves through a gateway is followed only to the external switch.
 // One that crosses a peering is followed to the peer's router, where another walk can start.
 //
-// It does not model the ARP, neighbor discovery, DHCP and DNS responders, health checks, learned MACs,
+// It does not model the ARP, neighbor discovery and DHCP responders, health checks, learned MACs,
 // dynamic addresses, unmanaged routes, NAT and load balancers, or port types other than VIF, router,
-// localnet and virtual.
+// localnet, localport and virtual.
 package simulate
 
 import (
@@ -199,7 +199,7 @@ func (n *Network) addSwitch(state *nbdb.State, row *nbdb.LogicalSwitch) error {
 		}
 		p := &switchPort{row: lsp, sw: sw}
 		switch lsp.Type {
-		case "": // a guest
+		case "", "localport": // a guest, or the VPC's resolver
 			sw.ports = append(sw.ports, p)
 		case "localnet":
 			// Walks can start at this port, but end before it, so it is not among the receivers.

@@ -82,7 +82,7 @@ func ParseSummary(summary, router, sender string) Verdict {
 			return v
 		case strings.HasPrefix(line, "ingress("):
 			v.inports = append(v.inports, parseInport(line))
-		case strings.HasPrefix(line, "/* output to ") && strings.Contains(line, `type "" */`):
+		case reachesReceiver(line):
 			outputs = append(outputs, firstQuoted(line))
 		}
 		switch {
@@ -135,6 +135,12 @@ func entersConntrack(line string) bool {
 
 // resolvesNeighbor reports whether a line replaces the packet with a request for the next hop's MAC.
 func resolvesNeighbor(line string) bool { return line == "arp {" || line == "nd_ns {" }
+
+// reachesReceiver reports whether a line delivers the packet to a guest or to the VPC's resolver.
+func reachesReceiver(line string) bool {
+	isReceiver := strings.Contains(line, `type "" */`) || strings.Contains(line, `type "localport" */`)
+	return strings.HasPrefix(line, "/* output to ") && isReceiver
+}
 
 // startsEgress reports whether a line starts the egress pipeline for a port.
 func startsEgress(line, port string) bool {

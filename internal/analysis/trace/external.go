@@ -68,6 +68,16 @@ func (t *tracer) findGateway(name string) *gateway {
 	return nil
 }
 
+// findGatewayTo returns the gateway that an address is behind, or nil.
+func (t *tracer) findGatewayTo(a netip.Addr) *gateway {
+	for _, g := range t.gateways {
+		if g.remote.Contains(a) {
+			return g
+		}
+	}
+	return nil
+}
+
 // findEntry returns the gateway at which a packet arrives, or nil if it does not come from an
 // external network. If no gateway would accept the source, any of them can show the drop.
 func (t *tracer) findEntry(src, dst host) *gateway {

@@ -296,6 +296,9 @@ func findDroppingPolicy(v simulate.Verdict) *simulate.PolicyStep {
 }
 
 func (f *hopFormatter) describePolicy(s *simulate.PolicyStep) string {
+	if translate.IsResolverGuard(s.Key) {
+		return "router policy: " + f.explainResolverGuard()
+	}
 	if text := translate.DescribePolicy(s.Key); text != "" {
 		return "router policy: " + text
 	}
@@ -336,6 +339,9 @@ func (f *hopFormatter) formatOrigin() string {
 func (f *hopFormatter) formatNextLocation() string {
 	if f.dst.peer != "" {
 		return vpcPrefix + f.dst.peer
+	}
+	if f.dst.isResolver() {
+		return api.ViaResolver
 	}
 	// A guest's packet for a public load balancer is translated on its switch, and never reaches the gateway.
 	goesToGateway := f.dst.gateway != nil && f.src.tier != "" && f.verdict.Balancer == nil

@@ -32,6 +32,7 @@ type host struct {
 	peer             string     // the other VPC, if addr is behind a peering
 	optional         bool       // a longer route leads addr away from that peer, so the peer need not use it
 	outside          bool       // stands for the endpoint "outside", to which routes do not apply
+	onResolverLink   bool       // addr is on the link to the VPC's resolver
 	frontend         string     // the resource that has the address, if it is a VIP or a public address
 	gateway          *gateway   // set for a public address, and for an address behind a gateway
 	backends         int        // of a VIP
@@ -54,11 +55,15 @@ func newHost(attachment *model.Resource, a netip.Addr) host {
 func attachmentSpec(r *model.Resource) *model.AttachmentSpec { return r.Spec.(*model.AttachmentSpec) }
 
 func (h host) traceEndpoint() api.TraceEndpoint {
+	resource := h.frontend
+	if h.isResolver() {
+		resource = api.ResolverResource
+	}
 	return api.TraceEndpoint{
 		Attachment: h.attachment,
 		Tier:       h.tier,
 		Address:    h.addr.String(),
-		Resource:   h.frontend,
+		Resource:   resource,
 		VirtualIP:  h.virtualIP,
 		Forged:     h.forged,
 	}
@@ -268,7 +273,7 @@ func (t *tracer) rulePrefixes(extra ...netip.Prefix) []netip.Prefix {
 }
 
 // pickOutsideHosts returns one host for each class of external addresses that no
-// rule distinguishes. Only the real path leads to a public address, so its clients are ordinary addresses.
+// rule distinguishes. Only the real path leads to a public address or the resolver, so their clients are ordinary addresses.
 func (t *tracer) pickOutsideHosts(dst host) []host {
 	excluded := reach.NonUnicastPrefixes()
 	for _, tier := range t.tiers {
@@ -276,6 +281,9 @@ func (t *tracer) pickOutsideHosts(dst host) []host {
 	}
 	for _, link := range t.links {
 		excluded = append(excluded, link.Remote.Prefixes...)
+	}
+	if model.DNSDomain(t.graph.Get(model.VPCID(t.vpc))) != "" {
+		excluded = append(excluded, model.ResolverPrefixes()...)
 	}
 	for a := range t.frontends {
 		excluded = append(excluded, iputil.HostPrefix(a))
@@ -297,7 +305,12 @@ func (t *tracer) pickOutsideHosts(dst host) []host {
 			b.Intersect(dst.gateway.remote)
 		}
 		if set, err := b.IPSet(); err == nil && len(set.Ranges()) > 0 {
-			hosts = append(hosts, host{addr: pickAddress(set), outside: dst.gateway == nil})
+			a := pickAddress(set)
+			if dst.onResolverLink {
+				hosts = append(hosts, host{addr: a, gateway: t.findGatewayTo(a)})
+			} else {
+				hosts = append(hosts, host{addr: a, outside: dst.gateway == nil})
+			}
 		}
 	}
 	return hosts
@@ -333,7 +346,7 @@ func (t *tracer) findOwner(a netip.Addr) host {
 
 // staysInTier reports whether a packet is switched without reaching the router.
 func (t *tracer) staysInTier(src, dst host) bool {
-	if src.peer != "" || src.tier != dst.tier || dst.frontend != "" || dst.nextHop.IsValid() {
+	if src.peer != "" || src.tier != dst.tier || dst.frontend != "" || dst.onResolverLink || dst.nextHop.IsValid() {
 		return false
 	}
 	return !slices.ContainsFunc(t.tiers, func(r *model.Resource) bool {

@@ -76,6 +76,8 @@ func (t *tracer) resolveEntry(entry model.RouteEntry, a netip.Addr) ([]host, err
 			}
 		}
 		return []host{t.findOwner(a)}, nil
+	case model.RouteResolver:
+		return []host{{addr: a, onResolverLink: true}}, nil
 	case model.RouteExternalNetwork, model.RouteGateway:
 		return []host{{addr: a, gateway: t.findGateway(entry.Owner.Metadata.Name)}}, nil
 	case model.RoutePeer:
@@ -118,6 +120,7 @@ func listForgers(attachments []*model.Resource, regular []host, a netip.Addr) []
 	for _, r := range attachments {
 		h := newHost(r, a)
 		h.forged = true
+		h.onResolverLink = regular[0].onResolverLink
 		if slices.ContainsFunc(regular, func(other host) bool { return other.port == h.port }) {
 			continue
 		}

@@ -75,7 +75,7 @@ func Trace(ctx context.Context, in Input, q api.TraceQuery) (*api.TraceReport, e
 		r.Paths = append(r.Paths, w.TracePath)
 		r.Reachable = r.Reachable && w.Passes
 	}
-	r.Notes = slices.Concat(t.buildNotes(q, walks), t.buildChassisNotes(walks), t.buildFailureNotes(walks))
+	r.Notes = slices.Concat(t.buildNotes(q, walks), t.buildResolverNotes(walks), t.buildChassisNotes(walks), t.buildFailureNotes(walks))
 	r.CrossCheck = &traceCheck{t, r, walks}
 	return r, nil
 }
@@ -192,7 +192,11 @@ func (t *tracer) traceHosts(ctx context.Context, from, to host, headers []traffi
 		if err := cmp.Or(err, ctx.Err()); err != nil {
 			return nil, err
 		}
-		for _, w := range omitBlockedForgeries(paths) {
+		// A query with the resolver's address as its source can only be about forged packets.
+		if !src.onResolverLink {
+			paths = omitBlockedForgeries(paths)
+		}
+		for _, w := range paths {
 			w.Pairs = pairs
 			w.Protocols.Set = h.Set()
 			walks = append(walks, w)
@@ -203,7 +207,7 @@ func (t *tracer) traceHosts(ctx context.Context, from, to host, headers []traffi
 
 // areBothOutside reports whether a packet between two hosts would not involve the VPC.
 func areBothOutside(src, dst host) bool {
-	return src.tier == "" && dst.tier == "" && dst.frontend == "" && !dst.isOnPublicNetwork()
+	return src.tier == "" && dst.tier == "" && dst.frontend == "" && !dst.isOnPublicNetwork() && !dst.onResolverLink
 }
 
 // checkWalks returns an error if the query names no packet that anyone can send.

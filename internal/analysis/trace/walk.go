@@ -77,6 +77,8 @@ func (t *tracer) tracePacket(src, dst host, h traffic.Packet) ([]*walk, error) {
 	switch {
 	case src.tier != "" && src.port == "":
 		return []*walk{t.newUnsentWalk(src, dst, h, fmt.Sprintf("no attachment in tier %s has the source address %s", src.tier, src.addr))}, nil
+	case src.onResolverLink && !src.forged:
+		return []*walk{t.newUnsentWalk(src, dst, h, reach.ResolverSourceLoss)}, nil
 	case src.peer != "" || dst.peer != "":
 		return t.traceAcrossPeering(src, dst, h)
 	case isExternal && len(t.gateways) == 0:
@@ -108,7 +110,7 @@ func omitBlockedForgeries(walks []*walk) []*walk {
 // traceInVPC is like tracePacket, but stops at the boundary of the VPC.
 func (t *tracer) traceInVPC(src, dst host, h traffic.Packet) ([]*walk, error) {
 	gateway := cmp.Or(t.findEntry(src, dst), dst.gateway)
-	if err := cmp.Or(t.checkRows(src), t.checkRows(dst), t.checkGatewayRows(gateway)); err != nil {
+	if err := cmp.Or(t.checkRows(src), t.checkRows(dst), t.checkResolverRows(dst), t.checkGatewayRows(gateway)); err != nil {
 		return nil, err
 	}
 	var walks []*walk
@@ -321,11 +323,17 @@ func (t *tracer) traceReply(src, dst host, request *walk) (*api.TraceReply, erro
 				Text:    "the reply bypasses NAT, because the caller has no SNAT or floating IP",
 			}), nil
 		}
-		v, err := t.walkRows(t.sendFromOutside(received, src.tier), opts)
+		frame := t.sendFromOutside(received, src.tier)
+		if dst.isResolver() {
+			frame = t.sendFromResolver(received)
+		}
+		v, err := t.walkRows(frame, opts)
 		if err != nil {
 			return nil, err
 		}
-		if v.Reason == simulate.Blackhole || v.Outcome == api.OutcomeNoRoute {
+		// Only the resolver's reply enters the router at its real port, which policies depend on.
+		isDroppedByPolicy := dst.isResolver() && findDroppingPolicy(v) != nil
+		if v.Reason == simulate.Blackhole || v.Outcome == api.OutcomeNoRoute || isDroppedByPolicy {
 			return t.stopReply(r, t.newHopFormatter(dst, src, v).formatRouterHop()), nil
 		}
 		t.addReplyHop(r, src, toPort, request.verdict, v)

@@ -6,15 +6,23 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
-// PrintExposure prints a table of the traffic from external networks that reaches guests.
+// PrintExposure prints a table of the traffic from external networks that reaches guests, and the
+// VPCs that forward DNS queries.
 func (p *Printer) PrintExposure(report *api.ExposureReport) {
 	p.PrintDiagnostics(report.Diagnostics)
 	if len(report.Items) == 0 {
 		p.Printf("Nothing is reachable from external networks.\n")
-		return
+	} else {
+		p.printExposureTable(report.Items)
 	}
+	for _, forwarding := range report.DNSForwarding {
+		p.Printf("note: %s\n", forwarding)
+	}
+}
+
+func (p *Printer) printExposureTable(items []api.Exposure) {
 	rows := [][]string{{"VPC", "NETWORK", "ADDRESS", "TRAFFIC", "SOURCES", "VIA", "TARGET", "RULE"}}
-	for _, e := range report.Items {
+	for _, e := range items {
 		sources, rule := "any", api.JoinDecisions(api.ListDecisions(e.Rule, e.GroupRule))
 		if e.Sources != nil {
 			sources = e.Sources.String()

@@ -32,6 +32,9 @@ func (p *Printer) PrintVerdicts(verdicts []api.Verdict) {
 		for _, reason := range v.Reasons() {
 			p.Printf("%s: %s\n", name, reason)
 		}
+		if v.Note != "" {
+			p.Printf("%s: note: %s\n", name, v.Note)
+		}
 		for _, mismatch := range v.Mismatches() {
 			p.Printf("%s\n", p.colorize(red, name+": "+mismatch))
 		}

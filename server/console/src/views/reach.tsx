@@ -236,6 +236,12 @@ export function ExposureView({ inventory }: { inventory: Inventory }) {
                 </tr>
               ))}
             </Table>
+            <Notes
+              notes={report.dnsForwarding?.map(
+                ({ servers }) =>
+                  `the resolver forwards the DNS queries of all guests to ${servers.join(", ")}, whatever the rules say`,
+              )}
+            />
           </>
         )}
       </Await>

@@ -1,0 +1,40 @@
+package analysis
+
+import (
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/lint"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+)
+
+// changesResolver reports whether the change of a VPC or an external network adds or removes the VPC's
+// resolver, or changes the servers to which it forwards.
+func (c Change) changesResolver(id model.ID) bool {
+	if !c.changesSpec(id) {
+		return false
+	}
+	hadResolver := model.DNSDomain(c.Before.Get(model.VPCID(c.VPC))) != ""
+	hasResolver := model.DNSDomain(c.After.Get(model.VPCID(c.VPC))) != ""
+	return hadResolver != hasResolver || !slices.Equal(model.DNSForwarders(c.Before, c.VPC), model.DNSForwarders(c.After, c.VPC))
+}
+
+// WarnAboutDNSServers returns the warnings of lint.CheckDNSServers that are new after
+// the change. Its reads are no preconditions.
+func WarnAboutDNSServers(c Change) diag.Diagnostics {
+	changesStructure := func(id model.ID) bool {
+		return (id.Kind.Lifecycle() == model.Versioned || id.Kind == model.KindExternalNetwork) && !c.isInPeer(id) && c.changesSpec(id)
+	}
+	if !slices.ContainsFunc(c.Changed, changesStructure) {
+		return nil
+	}
+	// The comparison of the traffic reports why a policy cannot be analyzed.
+	warnings, err := lint.CheckDNSServers(model.Unguarded(c.After), c.VPC)
+	if err != nil || len(warnings) == 0 {
+		return nil
+	}
+	known, _ := lint.CheckDNSServers(model.Unguarded(c.Before), c.VPC)
+	return slices.DeleteFunc(warnings, func(d diag.Diagnostic) bool {
+		return slices.ContainsFunc(known, func(old diag.Diagnostic) bool { return old.Resource == d.Resource && old.Field == d.Field })
+	})
+}

@@ -1,0 +1,82 @@
+package lint
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
+)
+
+// CheckDNSServers warns about each tier that announces the DNS servers of the external network by
+// default, but can use none of them. It reads only Versioned resources and external networks.
+func CheckDNSServers(v model.View, vpc string) (diag.Diagnostics, error) {
+	if model.DNSDomain(v.Get(model.VPCID(vpc))) != "" || len(model.UpstreamDNSServers(v, vpc)) == 0 {
+		return nil, nil
+	}
+	tiers := model.List(v, vpc, model.KindTier)
+	policy, err := reach.New(vpc, slices.Concat(tiers, model.List(v, vpc, model.KindACL), model.List(v, vpc, model.KindAddressGroup)))
+	if err != nil {
+		return nil, err
+	}
+	table := model.RoutingTableOf(v, vpc)
+	uplinks := model.Uplinks(v, vpc)
+	var warnings diag.Diagnostics
+	for _, tier := range tiers {
+		spec := tier.Spec.(*model.TierSpec)
+		servers := spec.WithDNSDefaults(v, vpc).DHCP.DNSServers
+		if !spec.DHCP.IsEnabled() || len(spec.DHCP.DNSServers) > 0 || len(servers) == 0 {
+			continue
+		}
+		routed := slices.DeleteFunc(slices.Clone(servers), func(server netip.Addr) bool { return !hasPath(table, uplinks, spec, server) })
+		isAllowed := func(server netip.Addr) bool {
+			return iputil.ContainsAddr(spec.CIDRs, server) || policy.AllowsQueries(tier.Metadata.Name, server)
+		}
+		const alternative = ", or set spec.dns.enabled of the VPC"
+		switch {
+		case len(routed) == 0:
+			problem := "the tier has no path to the DNS servers that its guests get from the external network: " + formatAddresses(servers)
+			fix := "give it SNAT or list it in routedTiers of a gateway that leads there" + alternative
+			warnings = append(warnings, tier.FieldWarning("", problem, fix))
+		case !slices.ContainsFunc(routed, isAllowed):
+			problem := fmt.Sprintf("ACL %s blocks the DNS servers that the guests get from the external network: %s", spec.ACL, formatAddresses(routed))
+			fix := "allow UDP and TCP port 53 to them with an egress rule"
+			if model.ACLOf(v, tier).Stateless {
+				fix += " and the replies with an ingress rule"
+			}
+			warnings = append(warnings, tier.FieldWarning("spec.acl", problem, fix+alternative))
+		}
+	}
+	return warnings, nil
+}
+
+// hasPath reports whether the guests of a tier may reach a server without a floating IP, if the rules allow it.
+func hasPath(table *model.RoutingTable, uplinks []*model.Uplink, tier *model.TierSpec, server netip.Addr) bool {
+	// The routes and the NAT of a gateway depend on its addresses, which files need not specify.
+	if slices.ContainsFunc(uplinks, func(u *model.Uplink) bool { return len(u.Spec.Addresses) == 0 }) {
+		return true
+	}
+	entry, routed := table.Lookup(server)
+	if !routed {
+		return false
+	}
+	for _, u := range uplinks {
+		if u.Gateway.ID() == entry.Owner.ID() {
+			outbound := iputil.SetOf(slices.Concat(u.RoutedPrefixes(), u.SNATPrefixes()))
+			return slices.ContainsFunc(tier.CIDRs, func(p netip.Prefix) bool { return p.Addr().Is4() == server.Is4() && outbound.OverlapsPrefix(p) })
+		}
+	}
+	return entry.Type == model.RouteTier || entry.Type == model.RoutePeer || entry.Type == model.RouteNextHop
+}
+
+func formatAddresses(addresses []netip.Addr) string {
+	var texts []string
+	for _, a := range addresses {
+		texts = append(texts, a.String())
+	}
+	return strings.Join(texts, ", ")
+}

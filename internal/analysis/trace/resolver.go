@@ -1,0 +1,60 @@
+package trace
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/translate"
+	"github.com/ovn-vpc/ovn-vpc/translate/match"
+)
+
+// isResolver reports whether the host is the VPC's resolver, and not a guest that forges its address.
+func (h host) isResolver() bool {
+	return h.onResolverLink && !h.forged && slices.Contains(model.ResolverAddresses(), h.addr)
+}
+
+// checkResolverRows is like checkRows for the resolver. It ignores other hosts.
+func (t *tracer) checkResolverRows(h host) error {
+	if !h.isResolver() {
+		return nil
+	}
+	id := model.VPCID(t.vpc)
+	return cmp.Or(
+		t.checkRow(id, nbdb.LogicalRouterPortTable, translate.ResolverRouterPortName(t.vpc)),
+		t.checkRow(id, nbdb.LogicalSwitchPortTable, translate.SwitchRouterPortName(t.vpc, model.ResolverLinkName)),
+		t.checkRow(id, nbdb.LogicalSwitchPortTable, translate.ResolverPortName(t.vpc)))
+}
+
+// sendFromResolver returns p as a frame from the resolver to the router.
+func (t *tracer) sendFromResolver(p match.Packet) match.Packet {
+	p.Inport = translate.ResolverPortName(t.vpc)
+	p.EthSrc = parseMAC(string(translate.ResolverMAC))
+	p.EthDst = t.gatewayMAC(model.ResolverLinkName)
+	return p
+}
+
+// explainResolverGuard returns why the policy that guards the resolver's link drops the packet.
+func (f *hopFormatter) explainResolverGuard() string {
+	switch {
+	case f.src.onResolverLink:
+		return reach.ResolverSourceLoss
+	case !f.dst.isResolver():
+		return reach.ResolverAddressLoss
+	}
+	return "the VPC's resolver accepts only TCP and UDP port 53, from the addresses of the sender's own tier"
+}
+
+// buildResolverNotes says what the resolver does with the queries that it receives.
+func (t *tracer) buildResolverNotes(walks []*walk) []string {
+	if !slices.ContainsFunc(walks, func(w *walk) bool { return w.Passes && w.To.Resource == api.ResolverResource }) {
+		return nil
+	}
+	if servers := model.DNSForwarders(t.graph, t.vpc); len(servers) > 0 {
+		return []string{api.DNSForwarding{VPC: t.vpc, Servers: servers}.String()}
+	}
+	return []string{"the resolver of VPC " + t.vpc + " does not forward: it refuses the queries for other names"}
+}

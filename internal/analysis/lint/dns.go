@@ -43,7 +43,8 @@ func CheckDNSServers(v model.View, vpc string) (diag.Diagnostics, error) {
 			fix := "give it SNAT or list it in routedTiers of a gateway that leads there" + alternative
 			warnings = append(warnings, tier.FieldWarning("", problem, fix))
 		case !slices.ContainsFunc(routed, isAllowed):
-			problem := fmt.Sprintf("ACL %s blocks the DNS servers that the guests get from the external network: %s", spec.ACL, formatAddresses(routed))
+			problem := fmt.Sprintf("ACL %s blocks the DNS servers that the guests get from the external network: %s",
+				spec.ACL, formatAddresses(routed))
 			fix := "allow UDP and TCP port 53 to them with an egress rule"
 			if model.ACLOf(v, tier).Stateless {
 				fix += " and the replies with an ingress rule"

@@ -129,3 +129,34 @@ func TestReplaceACLUpdatesTier(t *testing.T) {
 	f.request("POST", "/v1/vpcs/shop/tiers/none/acl", `{"acl": "open"}`).requireProblem(404, "not-found")
 	f.request("POST", "/v1/vpcs/none/tiers/web/acl", `{"acl": "open"}`).requireProblem(404, "not-found")
 }
+
+func TestValidateWarnsAboutTheDNSServersOfAStoredNetwork(t *testing.T) {
+	f := newFixture(t, sandbox.Options{NoNorthd: true})
+	const network = `
+apiVersion: ovn-vpc/v1
+kind: ExternalNetwork
+metadata: {name: public}
+spec: {physicalNetwork: physnet1, cidrs: [203.0.113.0/24], chassis: [hv1], dnsServers: [192.0.2.53]}
+`
+	const vpc = `
+apiVersion: ovn-vpc/v1
+kind: VPC
+metadata: {name: shop}
+spec: {cidrs: [10.1.0.0/16]}
+---
+apiVersion: ovn-vpc/v1
+kind: Tier
+metadata: {name: db, vpc: shop}
+spec: {cidrs: [10.1.2.0/24], acl: default-deny}
+---
+apiVersion: ovn-vpc/v1
+kind: Gateway
+metadata: {name: internet, vpc: shop}
+spec: {network: public}
+`
+	f.request("POST", "/v1/apply", network, "Content-Type", yamlType).requireStatus(200)
+	var validation struct{ Diagnostics diag.Diagnostics }
+	f.request("POST", "/v1/validate", vpc, "Content-Type", yamlType).requireStatus(200).decodeInto(&validation)
+	require.Len(t, validation.Diagnostics, 1)
+	require.Contains(t, validation.Diagnostics[0].Problem, "ACL default-deny blocks the DNS servers")
+}

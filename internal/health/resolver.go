@@ -50,11 +50,16 @@ func (s *Snapshot) ListChassisWithoutAgent(r *Resolver) []string {
 	}
 	missing := []string{}
 	for _, name := range r.listChassis(s.Bindings) {
-		config, isRegistered := s.Configs[name]
-		agent, _ := ovs.FindAgent(config[ovs.CMSOptions], s.Owner)
-		if isRegistered && !slices.Contains(agent.Services, ovs.ServiceDNS) {
+		if s.LacksDNSAgent(name) {
 			missing = append(missing, name)
 		}
 	}
 	return missing
+}
+
+// LacksDNSAgent reports whether a chassis is in Configs, but no agent has announced its DNS service there.
+func (s *Snapshot) LacksDNSAgent(chassis string) bool {
+	config, isRegistered := s.Configs[chassis]
+	agent, _ := ovs.FindAgent(config[ovs.CMSOptions], s.Owner)
+	return isRegistered && !slices.Contains(agent.Services, ovs.ServiceDNS)
 }

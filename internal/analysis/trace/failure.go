@@ -54,6 +54,9 @@ func (t *tracer) listFailures(w *walk) (failures []string) {
 			}
 		}
 	}
+	if w.Passes && w.To.Resource == api.ResolverResource {
+		add("the resolver of VPC %s will not answer", t.vpc, t.explainMissingAgent(w))
+	}
 	receiver := cmp.Or(w.Target, &w.To)
 	if reason := t.explainBackendFailure(w, receiver.Attachment); reason != "" {
 		add("backend %s cannot serve", receiver.Attachment, reason)
@@ -61,6 +64,14 @@ func (t *tracer) listFailures(w *walk) (failures []string) {
 		add("attachment %s may be down", receiver.Attachment, t.health.ExplainFailure(receiver.Chassis))
 	}
 	return failures
+}
+
+// explainMissingAgent returns "" unless the chassis that routes a query to the resolver is known to have no agent.
+func (t *tracer) explainMissingAgent(w *walk) string {
+	if chassis := cmp.Or(t.chassis.router, w.From.Chassis); t.health.LacksDNSAgent(chassis) {
+		return fmt.Sprintf("chassis %q has no agent with the service dns", chassis)
+	}
+	return ""
 }
 
 // usesGateway reports whether a packet passes a gateway. One that leaves without NAT has no hop there.

@@ -36,6 +36,16 @@ type Handler interface {
 	Ready(sync func(context.Context) error)
 }
 
+// DynamicHandler is a Handler that changes the conditions of its monitor.
+type DynamicHandler interface {
+	Handler
+	// Run is called after Ready. ctx ends with the monitor, and the monitor ends when Run returns.
+	//
+	// replace changes the queries, which must keep their tables and columns. When it returns, Update
+	// has received the rows that start or stop matching, as insertions and deletions.
+	Run(ctx context.Context, replace func(...Query) error) error
+}
+
 // Monitor passes the rows that match any query, and their changes, to h. Each
 // query may have one condition, and queries of one table must have the same columns.
 //
@@ -95,8 +105,30 @@ func (c *Client) runMonitor(ctx context.Context, h Handler, queries []Query) (re
 	}
 	s.conn.setTimeout(c.options.InactivityTimeout)
 	h.Ready(s.sync)
+	if dynamic, ok := h.(DynamicHandler); ok {
+		s.end(dynamic.Run(s.ctx, s.replaceQueries))
+	}
 	<-s.ctx.Done()
 	return s.remote, context.Cause(s.ctx)
+}
+
+// replaceQueries changes the conditions of the session's monitor. The server sends the resulting
+// update before its reply (ovsdb-server(7), 4.1.13).
+func (s *session) replaceQueries(queries ...Query) error {
+	requests, _, err := prepareMonitor(s.schema, queries)
+	if err != nil {
+		return err
+	}
+	changes := map[string][]map[string][]ovsdb.Condition{}
+	for table, request := range requests {
+		where := append([]ovsdb.Condition{}, request.Where...) // An empty list matches all rows; null is invalid.
+		changes[table] = []map[string][]ovsdb.Condition{{"where": where}}
+	}
+	ctx, cancel := context.WithTimeout(s.ctx, monitorLoadTimeout)
+	defer cancel()
+	id := s.options.Database
+	_, err = s.call(ctx, "monitor_cond_change", []any{id, id, changes}, new(json.RawMessage))
+	return err
 }
 
 // prepareMonitor merges the queries of each table. Unlike a select, a monitor

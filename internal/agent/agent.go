@@ -1,6 +1,6 @@
 // Package agent runs the services of a hypervisor. It monitors the southbound database for ports
 // that request its chassis, and plugs those that have spec.plug into Open vSwitch. Independently of
-// that, it runs the checks of package uplink.
+// that, it runs the checks of package uplink and the resolvers of package dns.
 //
 // The agent has no state files. It labels everything it creates, using external_ids in Open vSwitch
 // and link aliases in the kernel, and finds its interfaces by those labels after a restart. After a
@@ -21,6 +21,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/dns"
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/uplink"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
@@ -29,7 +30,11 @@ import (
 const (
 	ServicePlugs   = "plugs"   // creates the interfaces of attachments
 	ServiceUplinks = "uplinks" // checks the uplinks to external networks
+	ServiceDNS     = "dns"     // answers the DNS queries of guests
 )
+
+// ListServices returns the names of all services.
+func ListServices() []string { return []string{ServicePlugs, ServiceUplinks, ServiceDNS} }
 
 // Options configures an Agent. Ready, Registerer, Log and Now are required.
 type Options struct {
@@ -98,6 +103,7 @@ type Agent struct {
 	hooks   hookRunner
 	queue   *workQueue
 	uplinks *uplink.Checker
+	dns     *dns.Service
 
 	hostRoutingMu sync.Mutex // held while an internal plug is checked and configured
 
@@ -142,6 +148,21 @@ func New(opts Options) (*Agent, error) {
 	if err != nil {
 		return nil, err
 	}
+	a.dns, err = dns.New(dns.Options{
+		Disabled:   !slices.Contains(opts.Services, ServiceDNS),
+		Southbound: a.opts.Southbound,
+		OVS:        opts.OVS,
+		Bridge:     opts.Bridge,
+		Chassis:    opts.Chassis,
+		Owner:      opts.Owner,
+		Timeout:    opts.Timeout,
+		Registerer: opts.Registerer,
+		Log:        opts.Log.With("service", ServiceDNS),
+		Now:        opts.Now,
+	})
+	if err != nil {
+		return nil, err
+	}
 	return a, nil
 }
 
@@ -165,6 +186,7 @@ func (a *Agent) Run(ctx context.Context) error {
 		a.retry(ctx, "cannot announce the agent, retrying", func(ctx context.Context) error { return a.keepAnnounced(ctx, chassis) })
 	})
 	services.Go(func() { a.uplinks.Run(ctx) })
+	services.Go(func() { a.dns.Run(ctx) })
 	if slices.Contains(a.opts.Services, ServicePlugs) {
 		services.Go(func() { a.retry(ctx, "cannot watch ports, retrying", a.runSession) })
 	} else {

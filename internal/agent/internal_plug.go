@@ -13,6 +13,7 @@ import (
 	"go4.org/netipx"
 	"golang.org/x/sys/unix"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/netdev"
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
@@ -218,12 +219,12 @@ func setHostRoutes(link netlink.Link, routes []route) error {
 // networking/ip-sysctl).
 func restrictInternal(name string) error {
 	v4, v6 := "net/ipv4/conf/"+name, "net/ipv6/conf/"+name
-	return writeSysctls(
-		sysctl{v4 + "/accept_redirects", "0"},
-		sysctl{v6 + "/accept_redirects", "0"},
-		sysctl{v4 + "/forwarding", "0"},
-		sysctl{v4 + "/rp_filter", "1"},
-		sysctl{v4 + "/arp_ignore", "1"},
+	return netdev.WriteSysctls(
+		netdev.Sysctl{Path: v4 + "/accept_redirects", Value: "0"},
+		netdev.Sysctl{Path: v6 + "/accept_redirects", Value: "0"},
+		netdev.Sysctl{Path: v4 + "/forwarding", Value: "0"},
+		netdev.Sysctl{Path: v4 + "/rp_filter", Value: "1"},
+		netdev.Sysctl{Path: v4 + "/arp_ignore", Value: "1"},
 	)
 }
 

@@ -3,18 +3,14 @@ package agent
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"net"
 	"net/netip"
-	"os"
-	"path/filepath"
-	"runtime"
 	"slices"
-	"unsafe"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/netdev"
 	"github.com/ovn-vpc/ovn-vpc/model"
 )
 
@@ -53,84 +49,13 @@ func removeLink(h *netlink.Handle, name, alias string) error {
 	return nil
 }
 
-// sysctl is a kernel parameter. The path is relative to /proc/sys.
-type sysctl struct{ path, value string }
-
-// writeSysctls sets kernel parameters in the current network namespace, in order.
-func writeSysctls(values ...sysctl) error {
-	var errs []error
-	for _, v := range values {
-		err := os.WriteFile(filepath.Join("/proc/sys", v.path), []byte(v.value), 0o644)
-		if errors.Is(err, fs.ErrNotExist) {
-			continue // a kernel without IPv6
-		}
-		errs = append(errs, err)
-	}
-	return errors.Join(errs...)
-}
-
 // disableHostStack keeps the host's network stack from using an interface. With the userspace
 // datapath, the host also receives every frame and would respond to it.
 func disableHostStack(name string) error {
-	return writeSysctls(
-		sysctl{"net/ipv6/conf/" + name + "/disable_ipv6", "1"},
-		sysctl{"net/ipv4/conf/" + name + "/arp_ignore", "8"},
+	return netdev.WriteSysctls(
+		netdev.Sysctl{Path: "net/ipv6/conf/" + name + "/disable_ipv6", Value: "1"},
+		netdev.Sysctl{Path: "net/ipv4/conf/" + name + "/arp_ignore", Value: "8"},
 	)
-}
-
-// The values of accept_ra (Linux, networking/ip-sysctl).
-const (
-	ignoreRA = "0"
-	acceptRA = "2" // even if forwarding is enabled
-)
-
-// configureIPv6 enables IPv6 on an interface and sets accept_ra to ra. Duplicate address detection
-// is disabled, because it delays addresses and OVN already prevents duplicates. Router
-// solicitations are sent without delay.
-func configureIPv6(name, ra string) error {
-	dir := "net/ipv6/conf/" + name
-	return writeSysctls(
-		sysctl{dir + "/disable_ipv6", "0"},
-		sysctl{dir + "/accept_ra", ra},
-		sysctl{dir + "/addr_gen_mode", "0"},
-		sysctl{dir + "/accept_dad", "0"},
-		sysctl{dir + "/accept_ra_rt_info_max_plen", "128"},
-		sysctl{dir + "/router_solicitation_delay", "0"},
-		sysctl{dir + "/router_solicitation_interval", "1"},
-	)
-}
-
-// disableChecksumOffload does the equivalent of "ethtool -K NAME tx off" in the current network
-// namespace. The userspace datapath forwards frames as they are and does not fill in offloaded
-// checksums.
-func disableChecksumOffload(name string) error {
-	type ethtoolValue struct{ command, data uint32 }
-	type ifreq struct {
-		name [unix.IFNAMSIZ]byte
-		data unsafe.Pointer
-		_    [24 - unsafe.Sizeof(uintptr(0))]byte
-	}
-	off := ethtoolValue{command: unix.ETHTOOL_STXCSUM}
-	req := ifreq{data: unsafe.Pointer(&off)}
-	copy(req.name[:unix.IFNAMSIZ-1], name)
-	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
-	if err != nil {
-		return fmt.Errorf("disabling checksum offload on %s: %w", name, err)
-	}
-	_, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(fd), unix.SIOCETHTOOL, uintptr(unsafe.Pointer(&req)))
-	runtime.KeepAlive(&off)
-	err = unix.Close(fd)
-	if errno != 0 {
-		err = errno
-	}
-	if err != nil && !errors.Is(err, unix.EOPNOTSUPP) {
-		return fmt.Errorf("disabling checksum offload on %s: %w", name, err)
-	}
-	return nil
-}
-
-func toIPNet(p netip.Prefix) *net.IPNet {
-	return &net.IPNet{IP: p.Addr().AsSlice(), Mask: net.CIDRMask(p.Bits(), p.Addr().BitLen())}
 }
 
 // linkSettings is the IP configuration of an interface. A zero mtu leaves the MTU unchanged.
@@ -180,7 +105,7 @@ func configureLink(h *netlink.Handle, name string, address model.MAC, desired, o
 
 func setAddresses(h *netlink.Handle, link netlink.Link, addresses, old []netip.Prefix) error {
 	for _, a := range addresses {
-		if err := h.AddrReplace(link, &netlink.Addr{IPNet: toIPNet(a), Flags: unix.IFA_F_NODAD}); err != nil {
+		if err := h.AddrReplace(link, &netlink.Addr{IPNet: netdev.ToIPNet(a), Flags: unix.IFA_F_NODAD}); err != nil {
 			return fmt.Errorf("interface %s: adding address %s: %w", link.Attrs().Name, a, err)
 		}
 	}
@@ -188,7 +113,7 @@ func setAddresses(h *netlink.Handle, link netlink.Link, addresses, old []netip.P
 		if slices.Contains(addresses, a) {
 			continue
 		}
-		if err := h.AddrDel(link, &netlink.Addr{IPNet: toIPNet(a)}); err != nil && !errors.Is(err, unix.EADDRNOTAVAIL) {
+		if err := h.AddrDel(link, &netlink.Addr{IPNet: netdev.ToIPNet(a)}); err != nil && !errors.Is(err, unix.EADDRNOTAVAIL) {
 			return fmt.Errorf("deleting address %s from %s: %w", a, link.Attrs().Name, err)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/netdev"
 	"github.com/ovn-vpc/ovn-vpc/internal/nsthread"
 	"github.com/ovn-vpc/ovn-vpc/model"
 )
@@ -105,12 +106,12 @@ func (k kernel) ensureNetnsPlug(cfg plugConfig, ifname string, old *plugConfig) 
 	if err := k.ensureVeth(h, int(ns), cfg, ifname, alias); err != nil {
 		return err
 	}
-	ra, desired, previous := ignoreRA, cfg.staticSettings(guestRoutes), old.staticSettings(guestRoutes)
+	ra, desired, previous := netdev.IgnoreRA, cfg.staticSettings(guestRoutes), old.staticSettings(guestRoutes)
 	if cfg.Plug.Configure == model.PlugDHCP {
-		ra, desired, previous = acceptRA, linkSettings{}, linkSettings{}
+		ra, desired, previous = netdev.AcceptRA, linkSettings{}, linkSettings{}
 	}
 	err = nsthread.RunIn(ns, func() error {
-		return errors.Join(configureIPv6(guestIfname, ra), k.configureOffload(guestIfname))
+		return errors.Join(netdev.ConfigureIPv6(guestIfname, ra), k.configureOffload(guestIfname))
 	})
 	if err != nil {
 		return fmt.Errorf("configuring %s in %s: %w", guestIfname, path, err)
@@ -217,7 +218,7 @@ func (k kernel) configureOffload(name string) error {
 	if !k.userspace {
 		return nil
 	}
-	return disableChecksumOffload(name)
+	return netdev.DisableChecksumOffload(name)
 }
 
 // ensureTapPlug creates a persistent tap device.
@@ -279,7 +280,7 @@ func (k kernel) ensureInternalPlug(ctx context.Context, cfg plugConfig, ifname s
 	if err != nil {
 		return fmt.Errorf("waiting for ovs-vswitchd to create port %s: %w", ifname, err)
 	}
-	if err := errors.Join(configureIPv6(ifname, ignoreRA), restrictInternal(ifname), k.configureOffload(ifname)); err != nil {
+	if err := errors.Join(netdev.ConfigureIPv6(ifname, netdev.IgnoreRA), restrictInternal(ifname), k.configureOffload(ifname)); err != nil {
 		return fmt.Errorf("configuring interface %s: %w", ifname, err)
 	}
 	noRoutes := func(plugConfig) []route { return nil }

@@ -8,6 +8,8 @@ import (
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/netdev"
 )
 
 // route is an IP route. It is on-link if Via is the zero value.
@@ -59,7 +61,7 @@ func hostRoutes(cfg plugConfig) []route {
 }
 
 func (r route) toNetlink(link netlink.Link) *netlink.Route {
-	x := &netlink.Route{LinkIndex: link.Attrs().Index, Dst: toIPNet(r.To)}
+	x := &netlink.Route{LinkIndex: link.Attrs().Index, Dst: netdev.ToIPNet(r.To)}
 	if r.Via.IsValid() {
 		x.Gw = r.Via.AsSlice()
 	} else {

@@ -53,6 +53,22 @@ func (*requestRow) Table() string            { return bindingTable }
 func (r *requestRow) ID() string             { return r.UUID }
 func (r *requestRow) IDs() map[string]string { return r.ExternalIDs }
 
+type placedBindingRow struct {
+	UUID                string            `ovsdb:"_uuid"`
+	LogicalPort         string            `ovsdb:"logical_port"`
+	Type                string            `ovsdb:"type"`
+	MAC                 []string          `ovsdb:"mac"`
+	Chassis             *string           `ovsdb:"chassis"`
+	Additional          []string          `ovsdb:"additional_chassis"`
+	Requested           *string           `ovsdb:"requested_chassis"`
+	RequestedAdditional []string          `ovsdb:"requested_additional_chassis"`
+	ExternalIDs         map[string]string `ovsdb:"external_ids"`
+}
+
+func (*placedBindingRow) Table() string            { return bindingTable }
+func (r *placedBindingRow) ID() string             { return r.UUID }
+func (r *placedBindingRow) IDs() map[string]string { return r.ExternalIDs }
+
 type localnetRow struct {
 	UUID        string            `ovsdb:"_uuid"`
 	Tag         *int              `ovsdb:"tag"`

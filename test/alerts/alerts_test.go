@@ -68,7 +68,7 @@ func TestRulesUseExportedMetrics(t *testing.T) {
 
 	registry, scraped := prometheus.NewRegistry(), httptest.NewRecorder()
 	_, err = agent.New(agent.Options{
-		Services:   []string{agent.ServicePlugs, agent.ServiceUplinks},
+		Services:   agent.ListServices(),
 		OVS:        "unix:unused",
 		Registerer: registry,
 		Log:        slog.New(slog.DiscardHandler),

@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"net/http"
 	"path/filepath"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -18,22 +20,25 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
-const agentLong = `Run the agent that creates interfaces and checks uplinks on a hypervisor.
+const agentLong = `Run the agent that creates interfaces, answers DNS queries and checks uplinks.
 
 The agent runs next to ovn-controller. For each attachment on this chassis that
 sets spec.plug, it creates an interface and plugs it into Open vSwitch. It removes
 the interface when the attachment is deleted or moved. The agent runs until
 SIGTERM and leaves the interfaces in place when it exits.
 
+For each VPC that sets spec.dns.enabled and has guests on this chassis, the agent
+runs a resolver. The guests cannot resolve names while the agent is stopped.
+
 On a gateway chassis, the agent checks the uplink to each external network every
 second. It reports a failed uplink to OVN, and "ovn-vpc serve" then moves the
 gateways to another chassis.
 
-The agent monitors only its own chassis's ports and the external networks in the
-southbound database. The address is taken from --sb, $OVN_SB_DB, or
-external_ids:ovn-remote in Open vSwitch, in that order. --timeout applies to each
-database request. The agent reads a configuration file only if --config or
-$OVN_VPC_CONFIG names it.
+In the southbound database, the agent monitors only its own chassis's ports, the
+ports of the VPCs whose resolvers it runs, and the external networks. The address
+is taken from --sb, $OVN_SB_DB, or external_ids:ovn-remote in Open vSwitch, in
+that order. --timeout applies to each database request. The agent reads a
+configuration file only if --config or $OVN_VPC_CONFIG names it.
 
 Hooks (spec.plug.postCreateExec and postDeleteExec) run as the agent's user, and
 can run only the programs in --allowed-programs.
@@ -63,7 +68,7 @@ const (
 func (a *app) newAgentCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "agent",
-		Short:   "Run the agent that creates interfaces and checks uplinks",
+		Short:   "Run the agent on a hypervisor",
 		Long:    agentLong,
 		Example: agentExample,
 		Args:    a.requireNoArgs(),
@@ -72,7 +77,7 @@ func (a *app) newAgentCommand() *cobra.Command {
 	var opts agent.Options
 	addOVSFlag(cmd, &opts.OVS)
 	flags := cmd.Flags()
-	flags.StringSliceVar(&opts.Services, "services", []string{agent.ServicePlugs, agent.ServiceUplinks}, "Comma-separated services to run")
+	flags.StringSliceVar(&opts.Services, "services", agent.ListServices(), "Comma-separated services to run")
 	flags.DurationVar(&opts.UplinkRecoveryTime, "uplink-recovery-time", defaultUplinkRecoveryTime,
 		"Time for which a failed uplink must work before it is reported as up")
 	flags.StringVar(&opts.Bridge, "bridge", "", "Integration bridge (default: external_ids:ovn-bridge in Open vSwitch, or br-int)")
@@ -103,12 +108,13 @@ func addOVSFlag(cmd *cobra.Command, remote *string) {
 }
 
 func validateAgentOptions(opts agent.Options) error {
+	services := strings.Join(agent.ListServices(), ", ")
 	if len(opts.Services) == 0 {
-		return usageErrorf("invalid --services: must list %s, %s or both", agent.ServicePlugs, agent.ServiceUplinks)
+		return usageErrorf("invalid --services: must list at least one of %s", services)
 	}
 	for _, service := range opts.Services {
-		if service != agent.ServicePlugs && service != agent.ServiceUplinks {
-			return usageErrorf("invalid --services %q: must be %s or %s", service, agent.ServicePlugs, agent.ServiceUplinks)
+		if !slices.Contains(agent.ListServices(), service) {
+			return usageErrorf("invalid --services %q: must be one of %s", service, services)
 		}
 	}
 	if opts.UplinkRecoveryTime <= 0 {

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/dns"
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
@@ -137,11 +138,11 @@ func (h *host) listSetting(key string) []string {
 	return strings.FieldsFunc(h.setting(key), func(r rune) bool { return r == ',' || r == ' ' })
 }
 
-// listGuests returns the interfaces of the integration bridge that name a logical port.
+// listGuests returns the interfaces of the integration bridge that name a logical port, except those of resolvers.
 func (h *host) listGuests() []ovs.Interface {
 	var guests []ovs.Interface
 	for _, i := range h.vswitch.Bridges[h.bridge].Interfaces {
-		if logicalPort(i) != "" {
+		if logicalPort(i) != "" && !dns.IsResolverPort(i) {
 			guests = append(guests, i)
 		}
 	}

@@ -89,7 +89,7 @@ func New(opts Options) (*Checker, error) {
 		opts:    opts,
 		metrics: newMetrics(),
 		ovs:     ovs.OpenVSwitch{Client: client},
-		watch:   &networkWatch{options: opts.Southbound, log: opts.Log},
+		watch:   newNetworkWatch(opts.Southbound, opts.Log),
 		uplinks: map[string]*uplink{},
 	}
 	if err := c.metrics.register(opts.Registerer); err != nil {
@@ -102,7 +102,7 @@ func New(opts Options) (*Checker, error) {
 // withdraws the results "up", for which there is no more evidence, and keeps the failures.
 func (c *Checker) Run(ctx context.Context) {
 	defer c.ovs.Close()
-	defer c.watch.stop()
+	defer c.watch.Stop()
 	ticker := time.NewTicker(checkInterval)
 	defer ticker.Stop()
 	var lastError string
@@ -145,7 +145,7 @@ func (c *Checker) runRound(ctx context.Context) error {
 	hasUplinks := !c.opts.Disabled && len(host.bridges) > 0
 	needsNetworks := hasUplinks || len(host.report()) > 0
 	if needsNetworks {
-		c.watch.start(host.southbound)
+		c.watch.Start(host.southbound)
 	}
 	networks, isCurrent := c.watch.list()
 	if needsNetworks && networks == nil {

@@ -1,23 +1,18 @@
 package uplink
 
 import (
-	"cmp"
 	"context"
 	"log/slog"
 	"net/netip"
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
-
-// reconnectDelay is the time between attempts to monitor the southbound database.
-const reconnectDelay = 3 * time.Second
 
 // network is an external network, as described by its localnet port. A port that an earlier version
 // of ovn-vpc wrote has neither routers nor chassis.
@@ -66,59 +61,24 @@ func parseNetworks(ports []ovs.Localnet) map[string]network {
 // networkWatch follows the external networks in the southbound database. It keeps the last list
 // while the database is unreachable.
 type networkWatch struct {
-	options nbdb.Options
-	log     *slog.Logger
-
-	remotes string             // of the running monitor
-	cancel  context.CancelFunc // nil before the first call of start
-	running sync.WaitGroup
+	*ovs.Watcher
 
 	mu        sync.Mutex
 	networks  map[string]network
 	isCurrent bool
 }
 
-// start monitors the configured remotes, or controllerRemotes if there are none. It does nothing if
-// it already monitors them.
-func (w *networkWatch) start(controllerRemotes string) {
-	options := w.options
-	options.Remotes = cmp.Or(options.Remotes, controllerRemotes)
-	if w.cancel != nil && options.Remotes == w.remotes {
-		return
-	}
-	w.stop()
-	ctx, cancel := context.WithCancel(context.Background())
-	w.cancel = cancel
-	w.remotes = options.Remotes
-	w.running.Go(func() {
-		for ctx.Err() == nil {
-			if err := w.monitor(ctx, options); ctx.Err() == nil {
-				w.log.WarnContext(ctx, "cannot watch external networks, retrying", "error", err)
-			}
-			select {
-			case <-ctx.Done():
-			case <-time.After(reconnectDelay):
-			}
-		}
+func newNetworkWatch(options nbdb.Options, log *slog.Logger) *networkWatch {
+	w := &networkWatch{}
+	w.Watcher = ovs.NewWatcher(options, w.monitor, func(ctx context.Context, err error) {
+		log.WarnContext(ctx, "cannot watch external networks, retrying", "error", err)
 	})
-}
-
-// stop ends the monitor and waits for its connection to close.
-func (w *networkWatch) stop() {
-	if w.cancel != nil {
-		w.cancel()
-		w.running.Wait()
-	}
+	return w
 }
 
 // monitor updates the list until the connection breaks or ctx is canceled.
-func (w *networkWatch) monitor(ctx context.Context, options nbdb.Options) error {
-	client, err := nbdb.New(options)
-	if err != nil {
-		return err
-	}
-	defer client.Close()
-	err = ovs.Southbound{Client: client}.WatchLocalnets(ctx, func(ports []ovs.Localnet) {
+func (w *networkWatch) monitor(ctx context.Context, sb ovs.Southbound) error {
+	err := sb.WatchLocalnets(ctx, func(ports []ovs.Localnet) {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		w.networks = parseNetworks(ports)

@@ -5,16 +5,11 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
 	"net"
-	"os"
-	"path/filepath"
 	"slices"
-	"strings"
 
-	"github.com/vishvananda/netlink"
-
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/netdev"
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
@@ -61,7 +56,7 @@ func (c *Checker) ensureProbePort(ctx context.Context, u *uplink, bridge *ovs.Br
 	case port.OFPort < 0:
 		return nil, fmt.Errorf("probe port %s: Open vSwitch: %s", u.port, port.Error)
 	}
-	link, err := prepareLink(u.port)
+	link, err := netdev.SetUpIsolated(u.port)
 	if err != nil {
 		return nil, fmt.Errorf("probe port %s: %w", u.port, err)
 	}
@@ -70,49 +65,6 @@ func (c *Checker) ensureProbePort(ctx context.Context, u *uplink, bridge *ovs.Br
 
 func (c *Checker) isProbePort(i ovs.Interface) bool {
 	return i.ExternalIDs[keyProbeOwner] == c.opts.Owner
-}
-
-// prepareLink sets a probe port up, but only after it is isolated from the host's network stack.
-func prepareLink(name string) (*net.Interface, error) {
-	link, err := netlink.LinkByName(name)
-	if err != nil {
-		return nil, err
-	}
-	if err := isolateLink(name); err != nil {
-		return nil, errors.Join(err, netlink.LinkSetDown(link))
-	}
-	attrs := link.Attrs()
-	if attrs.Flags&net.FlagUp == 0 {
-		if err := netlink.LinkSetUp(link); err != nil {
-			return nil, fmt.Errorf("setting the link up: %w", err)
-		}
-	}
-	return &net.Interface{Index: attrs.Index, Name: name, HardwareAddr: attrs.HardwareAddr}, nil
-}
-
-// isolateLink keeps external hosts from reaching the hypervisor through an interface (Linux,
-// networking/ip-sysctl). It runs before each probe, because changing some host-wide parameters, such
-// as ip_forward, also changes those of every interface.
-func isolateLink(name string) error {
-	for _, parameter := range []struct{ family, name, value string }{
-		{"ipv4", "rp_filter", "1"},  // drops every IPv4 source, because the interface has no address
-		{"ipv4", "arp_ignore", "8"}, // no answers for the addresses of other interfaces
-		{"ipv4", "forwarding", "0"},
-		{"ipv6", "disable_ipv6", "1"},
-	} {
-		path := filepath.Join("/proc/sys/net", parameter.family, "conf", name, parameter.name)
-		value, err := os.ReadFile(path)
-		if parameter.family == "ipv6" && errors.Is(err, fs.ErrNotExist) {
-			continue // a kernel without IPv6
-		}
-		if err == nil && strings.TrimSpace(string(value)) != parameter.value {
-			err = os.WriteFile(path, []byte(parameter.value), 0o644)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // removeUnusedPorts removes the probe ports that no uplink needs. It reads all of Open vSwitch, so it

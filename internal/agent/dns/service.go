@@ -1,0 +1,337 @@
+// Package dns connects a resolver to each VPC that has DNS enabled and a port on this chassis.
+//
+//	southbound database --> zone --> resolver.Server
+//	                                        |
+//	guest -- router -- localport -- veth -- sockets in an unnamed network namespace
+//
+// The zones are kept in memory, so the resolvers keep answering while a database is unreachable.
+// Package resolver implements the protocol.
+package dns
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/dns/resolver"
+	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/translate"
+)
+
+const (
+	// checkInterval is the time between two checks of the interfaces.
+	checkInterval = 2 * time.Second
+	// stopTimeout limits the cleanup, so that it ends before a service manager kills the agent.
+	stopTimeout = 5 * time.Second
+)
+
+// keyOwner marks the interface of a resolver in Open vSwitch. Its value is the installation.
+const keyOwner = nbdb.KeyPrefix + "dns-owner"
+
+// IsResolverPort reports whether an interface leads to a resolver of any installation.
+func IsResolverPort(i ovs.Interface) bool { return i.ExternalIDs[keyOwner] != "" }
+
+// Options configures a Service. Registerer, Log and Now are required.
+type Options struct {
+	// Disabled turns the resolvers off. The Service then only removes the ports of an earlier run.
+	Disabled bool
+	// Southbound configures the connection to the southbound database. Remotes defaults to
+	// external_ids:ovn-remote.
+	Southbound nbdb.Options
+	// OVS is the remote of the hypervisor's Open vSwitch database.
+	OVS string
+	// Bridge is the integration bridge. It defaults to external_ids:ovn-bridge, then to br-int.
+	Bridge string
+	// Chassis is this hypervisor's name in OVN. It defaults to external_ids:system-id.
+	Chassis string
+	// Owner is the installation whose VPCs are served.
+	Owner string
+	// Timeout limits the database requests of each check of the interfaces.
+	Timeout    time.Duration
+	Registerer prometheus.Registerer
+	Log        *slog.Logger
+	Now        func() time.Time
+}
+
+// Service runs the resolvers of one installation on one hypervisor. Use New to create it.
+type Service struct {
+	opts    Options
+	metrics *metrics
+	ovs     ovs.OpenVSwitch
+
+	watcher *ovs.Watcher
+	chassis atomic.Value         // the name, for the watcher's next connection
+	loaded  chan map[string]zone // holds the latest zones until Run takes them
+
+	vpcs map[string]*servedVPC // by name
+	// isClean is true if Open vSwitch is known to have no port of a resolver.
+	isClean bool
+}
+
+// servedVPC is the resolver of one VPC.
+type servedVPC struct {
+	zone     zone
+	zoneErr  error // why the server does not have zone
+	server   *resolver.Server
+	endpoint *endpoint // nil while there is none
+}
+
+// New returns a Service and registers its metrics. It does not connect to any database.
+func New(opts Options) (*Service, error) {
+	client, err := nbdb.New(nbdb.Options{Remotes: opts.OVS, Database: nbdb.OpenVSwitch, Logger: opts.Log})
+	if err != nil {
+		return nil, err
+	}
+	s := &Service{opts: opts, ovs: ovs.OpenVSwitch{Client: client}, loaded: make(chan map[string]zone, 1), vpcs: map[string]*servedVPC{}}
+	s.metrics, err = newMetrics(opts.Registerer)
+	if err != nil {
+		return nil, fmt.Errorf("registering metrics: %w", err)
+	}
+	selector := &zoneSelector{owner: opts.Owner, now: opts.Now, leftAt: map[string]time.Time{}}
+	monitor := func(ctx context.Context, sb ovs.Southbound) error {
+		return selector.watch(ctx, sb, s.chassis.Load().(string), s.offerZones)
+	}
+	s.watcher = ovs.NewWatcher(opts.Southbound, monitor, func(ctx context.Context, err error) {
+		opts.Log.WarnContext(ctx, "cannot watch the names of VPCs, retrying", "error", err)
+	})
+	return s, nil
+}
+
+// offerZones passes zones to Run without blocking. It has only one caller at a time.
+func (s *Service) offerZones(zones map[string]zone) {
+	select {
+	case <-s.loaded:
+	default:
+	}
+	s.loaded <- zones
+}
+
+// Run answers queries until ctx is canceled, and then removes the ports. It logs errors and continues.
+func (s *Service) Run(ctx context.Context) {
+	defer s.ovs.Close()
+	defer s.stop(context.WithoutCancel(ctx))
+	check := time.NewTimer(0)
+	defer check.Stop()
+	var lastError string
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case zones := <-s.loaded:
+			if s.updateVPCs(ctx, zones) {
+				check.Reset(0)
+			}
+		case <-check.C:
+			err := s.checkInterfaces(ctx)
+			if err == nil {
+				lastError = ""
+			} else if ctx.Err() == nil && err.Error() != lastError {
+				s.opts.Log.WarnContext(ctx, "cannot connect all resolvers, retrying", "error", err)
+				lastError = err.Error()
+			}
+			check.Reset(checkInterval)
+		}
+	}
+}
+
+// stop ends all resolvers and removes their ports.
+func (s *Service) stop(ctx context.Context) {
+	s.watcher.Stop()
+	if !s.updateVPCs(ctx, nil) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, stopTimeout)
+	defer cancel()
+	host, err := s.readHost(ctx)
+	if err == nil {
+		_, err = s.syncPorts(ctx, host.bridge)
+	}
+	if err != nil {
+		s.opts.Log.WarnContext(ctx, "failed to remove the ports of the resolvers", "error", err)
+	}
+}
+
+// updateVPCs passes the zones to the servers. It reports whether it has added or removed a VPC.
+func (s *Service) updateVPCs(ctx context.Context, zones map[string]zone) (changed bool) {
+	for name, v := range s.vpcs {
+		if _, isNeeded := zones[name]; !isNeeded {
+			v.closeEndpoint()
+			delete(s.vpcs, name)
+			s.opts.Log.InfoContext(ctx, "stopped resolver", "vpc", name)
+			changed = true
+		}
+	}
+	for name, z := range zones {
+		v := s.vpcs[name]
+		if v == nil {
+			v = &servedVPC{server: resolver.New(resolver.Options{VPC: name, Metrics: s.metrics.queries, Log: s.opts.Log})}
+			v.setZone(z)
+			s.vpcs[name] = v
+			changed = true
+		} else if !z.equal(v.zone) {
+			v.setZone(z)
+		}
+	}
+	return changed
+}
+
+func (v *servedVPC) setZone(z zone) {
+	v.zone = z
+	var config translate.DNSConfig
+	v.zoneErr = json.Unmarshal([]byte(z.config), &config)
+	if v.zoneErr == nil {
+		v.server.Update(config, z.attachments)
+	}
+}
+
+func (v *servedVPC) closeEndpoint() {
+	if v.endpoint != nil {
+		v.endpoint.close()
+		v.endpoint = nil
+	}
+}
+
+// hostSettings holds the settings of ovn-controller that concern the resolvers.
+type hostSettings struct {
+	chassis    string
+	bridge     string
+	southbound string // the remotes
+}
+
+func (s *Service) readHost(ctx context.Context) (hostSettings, error) {
+	settings, err := s.ovs.ReadSettings(ctx)
+	if err != nil {
+		return hostSettings{}, err
+	}
+	chassis := cmp.Or(s.opts.Chassis, settings["system-id"])
+	return hostSettings{
+		chassis:    chassis,
+		bridge:     cmp.Or(s.opts.Bridge, ovs.Setting(settings, chassis, "ovn-bridge"), "br-int"),
+		southbound: ovs.Setting(settings, chassis, "ovn-remote"),
+	}, nil
+}
+
+// checkInterfaces follows the settings of the host, and creates, repairs and removes interfaces.
+func (s *Service) checkInterfaces(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, s.opts.Timeout)
+	defer cancel()
+	host, err := s.readHost(ctx)
+	if err != nil {
+		s.metrics.setVPCs(len(s.vpcs), s.countUnconnected())
+		return err
+	}
+	if !s.opts.Disabled {
+		s.chassis.Store(host.chassis)
+		s.watcher.Start(host.southbound)
+	}
+	failing, err := s.syncPorts(ctx, host.bridge)
+	s.metrics.setVPCs(len(s.vpcs), failing)
+	return err
+}
+
+// countUnconnected returns the number of VPCs without an endpoint.
+func (s *Service) countUnconnected() (count int) {
+	for _, v := range s.vpcs {
+		if v.endpoint == nil {
+			count++
+		}
+	}
+	return count
+}
+
+// syncPorts gives each VPC a working endpoint with a port on the bridge, and removes all other ports
+// of this installation's resolvers. It returns the number of VPCs that fail.
+func (s *Service) syncPorts(ctx context.Context, bridge string) (failing int, err error) {
+	if len(s.vpcs) == 0 && s.isClean {
+		return 0, nil
+	}
+	s.isClean = false
+	ports, err := s.readPorts(ctx, bridge)
+	if err != nil {
+		return s.countUnconnected(), err
+	}
+
+	// Old ports go first, because ovn-controller uses only one of several with the same iface-id.
+	unused := maps.Clone(ports)
+	for name, v := range s.vpcs {
+		if v.endpoint == nil {
+			continue
+		}
+		if err := v.endpoint.maintain(); err != nil {
+			s.opts.Log.WarnContext(ctx, "restarting resolver", "vpc", name, "error", err)
+			v.closeEndpoint()
+			continue
+		}
+		delete(unused, v.endpoint.name)
+	}
+	var errs []error
+	for name, port := range unused {
+		if err := s.ovs.RemoveInterface(ctx, port, map[string]string{keyOwner: s.opts.Owner}, bridge, nil); err != nil {
+			errs = append(errs, fmt.Errorf("removing port %s: %w", name, err))
+		}
+	}
+
+	for _, name := range slices.Sorted(maps.Keys(s.vpcs)) {
+		if err := s.connectVPC(ctx, name, bridge, ports); err != nil {
+			errs = append(errs, fmt.Errorf("VPC %s: %w", name, err))
+			failing++
+		}
+	}
+	s.isClean = len(s.vpcs) == 0 && len(errs) == 0
+	return failing, errors.Join(errs...)
+}
+
+// readPorts returns the interfaces of this installation's resolvers on a bridge, by name.
+func (s *Service) readPorts(ctx context.Context, name string) (map[string]ovs.Interface, error) {
+	bridge, err := s.ovs.ReadBridge(ctx, name)
+	if err != nil || bridge == nil {
+		return nil, err
+	}
+	ports := map[string]ovs.Interface{}
+	for _, i := range bridge.Interfaces {
+		if i.ExternalIDs[keyOwner] == s.opts.Owner {
+			ports[i.Name] = i
+		}
+	}
+	return ports, nil
+}
+
+// connectVPC creates the endpoint and the port of a VPC, if they are missing.
+func (s *Service) connectVPC(ctx context.Context, name, bridge string, ports map[string]ovs.Interface) error {
+	v := s.vpcs[name]
+	if v.zoneErr != nil {
+		return fmt.Errorf("invalid external_ids:%s of port %s: %w", translate.KeyDNS, translate.ResolverPortName(name), v.zoneErr)
+	}
+	if v.endpoint == nil {
+		e, err := startEndpoint(ctx, v.server)
+		if err != nil {
+			return err
+		}
+		v.endpoint = e
+		if err := e.maintain(); err != nil {
+			return err
+		}
+		s.opts.Log.InfoContext(ctx, "started resolver", "vpc", name, "interface", e.name)
+	}
+	port, exists := ports[v.endpoint.name]
+	if !exists {
+		return s.ovs.AddInterface(ctx, bridge, ovs.NewInterface{
+			Name:        v.endpoint.name,
+			ExternalIDs: map[string]string{"iface-id": translate.ResolverPortName(name), keyOwner: s.opts.Owner},
+		})
+	}
+	if port.OFPort < 0 {
+		return fmt.Errorf("port %s: Open vSwitch: %s", port.Name, port.Error)
+	}
+	return nil
+}

@@ -1,0 +1,124 @@
+package dns
+
+import (
+	"context"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/translate"
+)
+
+// lingerTime is how long a VPC is still served after its last port has left the chassis. It covers the
+// restart of a guest, and the time in which a chassis that has registered again claims its ports.
+const lingerTime = 30 * time.Second
+
+// zone is the data from which the resolver of a VPC answers.
+type zone struct {
+	config      string                  // a translate.DNSConfig as JSON
+	attachments map[string][]netip.Addr // by name
+}
+
+func (z zone) equal(other zone) bool {
+	return z.config == other.config && maps.EqualFunc(z.attachments, other.attachments, slices.Equal)
+}
+
+// zoneSelector decides which VPCs a chassis serves. Its state outlasts a connection.
+type zoneSelector struct {
+	owner string
+	now   func() time.Time
+	// leftAt holds the VPCs that have or recently had a local port. The time is zero while they have one.
+	leftAt map[string]time.Time
+}
+
+// watch passes the zones by VPC to loaded, at the start and after each change, until ctx ends or the connection breaks.
+func (s *zoneSelector) watch(ctx context.Context, sb ovs.Southbound, chassis string, loaded func(map[string]zone)) error {
+	return sb.WatchPorts(ctx, ovs.PortWatch{
+		Chassis:  chassis,
+		Select:   s.selectPorts,
+		Interval: lingerTime / 3,
+		Loaded:   func(ports []ovs.Port) { loaded(s.buildZones(ports)) },
+	})
+}
+
+// selectPorts selects the resolver's port of each local VPC and, if that exists, all ports of the VPC.
+func (s *zoneSelector) selectPorts(ports []ovs.Port, isRegistered bool) (selection ovs.PortSelection) {
+	s.updateLocalVPCs(ports, isRegistered)
+	configs := s.findConfigs(ports)
+	for _, vpc := range slices.Sorted(maps.Keys(s.leftAt)) {
+		selection.Names = append(selection.Names, translate.ResolverPortName(vpc))
+		if _, hasResolver := configs[vpc]; hasResolver {
+			selection.Labels = append(selection.Labels, map[string]string{translate.KeyOwner: s.owner, translate.KeyVPC: vpc})
+		}
+	}
+	return selection
+}
+
+func (s *zoneSelector) updateLocalVPCs(ports []ovs.Port, isRegistered bool) {
+	local := map[string]bool{}
+	for _, port := range ports {
+		// A gateway is no reason to serve a VPC: queries are answered where they are routed, and never pass it.
+		if port.IsLocal && port.Type != "chassisredirect" && port.ExternalIDs[translate.KeyOwner] == s.owner {
+			local[port.ExternalIDs[translate.KeyVPC]] = true
+		}
+	}
+	for vpc, leftAt := range s.leftAt {
+		switch {
+		case !isRegistered: // Deleting a chassis clears all references to it, but its guests are still there.
+			local[vpc] = true
+		case leftAt.IsZero():
+			s.leftAt[vpc] = s.now()
+		case s.now().Sub(leftAt) >= lingerTime:
+			delete(s.leftAt, vpc)
+		}
+	}
+	for vpc := range local {
+		s.leftAt[vpc] = time.Time{}
+	}
+}
+
+// findConfigs returns the configuration of each local VPC that has a resolver.
+func (s *zoneSelector) findConfigs(ports []ovs.Port) map[string]string {
+	configs := map[string]string{}
+	for _, port := range ports {
+		vpc := port.ExternalIDs[translate.KeyVPC]
+		_, isLocal := s.leftAt[vpc]
+		if isLocal && port.ExternalIDs[translate.KeyOwner] == s.owner && port.Name == translate.ResolverPortName(vpc) {
+			configs[vpc] = port.ExternalIDs[translate.KeyDNS]
+		}
+	}
+	return configs
+}
+
+func (s *zoneSelector) buildZones(ports []ovs.Port) map[string]zone {
+	zones := map[string]zone{}
+	for vpc, config := range s.findConfigs(ports) {
+		zones[vpc] = zone{config: config, attachments: map[string][]netip.Addr{}}
+	}
+	for _, port := range ports {
+		z, isServed := zones[port.ExternalIDs[translate.KeyVPC]]
+		if !isServed || port.ExternalIDs[translate.KeyOwner] != s.owner {
+			continue
+		}
+		if id, ok := model.ParseID(port.ExternalIDs[translate.KeyResource]); ok && id.Kind == model.KindAttachment {
+			z.attachments[id.Name] = parseAddresses(port)
+		}
+	}
+	return zones
+}
+
+// parseAddresses returns the IP addresses of an attachment's port.
+func parseAddresses(port ovs.Port) (addresses []netip.Addr) {
+	for _, entry := range port.Addresses {
+		for field := range strings.FieldsSeq(entry) {
+			if address, err := netip.ParseAddr(field); err == nil {
+				addresses = append(addresses, address)
+			}
+		}
+	}
+	return addresses
+}

@@ -1,0 +1,141 @@
+package ovs
+
+import (
+	"context"
+	"reflect"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+)
+
+// Port is a logical port. Its slices and maps must not be modified.
+type Port struct {
+	Name string
+	Type string // as in Port_Binding; "" for the port of a guest
+	// Addresses has entries of the form "MAC IP...", and keywords such as "unknown".
+	Addresses []string
+	// ExternalIDs is copied from the northbound port.
+	ExternalIDs map[string]string
+	// IsLocal is true if the watched chassis binds the port or is asked to, also as an additional chassis.
+	IsLocal bool
+}
+
+// PortSelection selects ports in addition to the local ones.
+type PortSelection struct {
+	Names []string
+	// Labels selects each port whose external_ids have all pairs of any entry.
+	Labels []map[string]string
+}
+
+// PortWatch describes a watch of the ports of one chassis, and of other ports that depend on those.
+type PortWatch struct {
+	Chassis string
+	// Select returns the other ports to watch, in a stable order. It receives the ports that are loaded so
+	// far, and whether the chassis is registered. It is called after each change, and at least once per Interval.
+	Select   func(ports []Port, isRegistered bool) PortSelection
+	Interval time.Duration
+	// Loaded is called with the same ports after each call of Select that has not changed the selection.
+	// They are complete, and from one state of the database.
+	Loaded func([]Port)
+}
+
+// WatchPorts runs a watch on one connection. The server sends it no other ports than the local and the
+// selected ones. It returns an error when ctx ends or the connection breaks.
+func (s Southbound) WatchPorts(ctx context.Context, watch PortWatch) error {
+	handler := &portHandler{watch: watch, rows: nbdb.NewState(), changed: make(chan struct{}, 1)}
+	return s.Monitor(ctx, handler, handler.listQueries(noChassis, PortSelection{})...)
+}
+
+// noChassis stands for the UUID of a chassis that is not registered. No port refers to it.
+const noChassis = "00000000-0000-0000-0000-000000000000"
+
+type portHandler struct {
+	watch   PortWatch
+	changed chan struct{}
+
+	mu   sync.Mutex
+	rows *nbdb.State
+}
+
+var _ nbdb.DynamicHandler = (*portHandler)(nil)
+
+// Update implements nbdb.Handler.
+func (h *portHandler) Update(changes []nbdb.Change) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, c := range changes {
+		if c.New != nil {
+			h.rows.Put(c.New)
+		} else {
+			h.rows.Remove(c.Old)
+		}
+	}
+	select {
+	case h.changed <- struct{}{}:
+	default:
+	}
+}
+
+// Ready implements nbdb.Handler.
+func (*portHandler) Ready(func(context.Context) error) {}
+
+// Run implements nbdb.DynamicHandler. It adapts the queries to the rows until they agree.
+func (h *portHandler) Run(ctx context.Context, replace func(...nbdb.Query) error) error {
+	current := h.listQueries(noChassis, PortSelection{})
+	for {
+		chassis, ports := h.listPorts()
+		wanted := h.listQueries(chassis, h.watch.Select(ports, chassis != noChassis))
+		if !reflect.DeepEqual(wanted, current) {
+			if err := replace(wanted...); err != nil {
+				return err
+			}
+			current = wanted
+			continue
+		}
+		h.watch.Loaded(ports)
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-h.changed:
+		case <-time.After(h.watch.Interval):
+		}
+	}
+}
+
+func (h *portHandler) listQueries(chassisUUID string, selection PortSelection) []nbdb.Query {
+	port := &placedBindingRow{}
+	queries := []nbdb.Query{
+		{Model: &chassisRow{}, Where: map[string]any{"name": h.watch.Chassis}, Columns: []string{"name"}},
+		{Model: port, Where: map[string]any{"chassis": chassisUUID}},
+		{Model: port, Where: map[string]any{"requested_chassis": chassisUUID}},
+		{Model: port, Contains: map[string][]string{"additional_chassis": {chassisUUID}}},
+		{Model: port, Contains: map[string][]string{"requested_additional_chassis": {chassisUUID}}},
+	}
+	for _, name := range selection.Names {
+		queries = append(queries, nbdb.Query{Model: port, Where: map[string]any{"logical_port": name}})
+	}
+	for _, labels := range selection.Labels {
+		queries = append(queries, nbdb.Query{Model: port, Includes: labels})
+	}
+	return queries
+}
+
+// listPorts returns the UUID of the chassis, or noChassis, and the loaded ports.
+func (h *portHandler) listPorts() (chassis string, ports []Port) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	chassis = noChassis
+	if rows := nbdb.All[*chassisRow](h.rows); len(rows) > 0 {
+		chassis = rows[0].UUID
+	}
+	for _, row := range nbdb.All[*placedBindingRow](h.rows) {
+		isBound := valueOrZero(row.Chassis) == chassis || slices.Contains(row.Additional, chassis)
+		isRequested := valueOrZero(row.Requested) == chassis || slices.Contains(row.RequestedAdditional, chassis)
+		ports = append(ports, Port{
+			Name: row.LogicalPort, Type: row.Type, Addresses: row.MAC, ExternalIDs: row.ExternalIDs, IsLocal: isBound || isRequested,
+		})
+	}
+	return chassis, ports
+}

@@ -23,7 +23,7 @@ export LC_ALL=C DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1
 
 sandbox_packages=(ovn-central)
 demo_packages=("${sandbox_packages[@]}" ovn-host openvswitch-switch iputils-ping ethtool curl)
-packages=("${demo_packages[@]}" iproute2 tcpdump jq isc-dhcp-client keepalived bind9-dnsutils)
+packages=("${demo_packages[@]}" iproute2 tcpdump jq isc-dhcp-client keepalived bind9-dnsutils musl-tools)
 # busybox-static works too, and conflicts with busybox.
 command -v busybox >/dev/null || packages+=(busybox)
 # promtool tests the alert rules. It is part of the package prometheus until Debian 12.
@@ -61,6 +61,7 @@ list_programs() {
 	iputils-ping) echo ping ;;
 	isc-dhcp-client) echo dhclient ;;
 	bind9-dnsutils) echo dig ;;
+	musl-tools) echo musl-gcc ;;
 	prometheus) echo promtool ;;
 	nodejs) echo node ;;
 	docker.io) echo docker dockerd ;;

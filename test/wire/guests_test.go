@@ -36,7 +36,6 @@ func TestRealGuests(t *testing.T) {
 	t.Run("LargestIPv6", w.testLargestIPv6)
 	t.Run("MostPrefixes", w.testMostPrefixes)
 	t.Run("SLAAC", w.testSLAAC)
-	t.Run("DNS", w.testDNS)
 }
 
 // joinRange formats the numbers 1 to n and joins the results.

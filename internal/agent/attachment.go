@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"reflect"
+	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -86,6 +87,10 @@ func parseDesiredPlug(request ovs.Request, owner, chassis string) *desiredPlug {
 		want.err = fmt.Errorf("attachment %q: invalid network configuration: %w", want.Attachment, err)
 	} else if len(want.Net.Addresses) == 0 {
 		want.err = fmt.Errorf("attachment %q: invalid network configuration: an address is required", want.Attachment)
+	}
+	// Validation rejects such names, but the database may have been edited by hand.
+	if strings.Contains(want.Plug.Name, "/") || strings.HasPrefix(want.Plug.Name, ".") {
+		want.err = fmt.Errorf("attachment %q: invalid spec.plug.name %s", want.Attachment, diag.Quote(want.Plug.Name))
 	}
 	return want
 }

@@ -54,6 +54,8 @@ func TestParseDesiredPlug(t *testing.T) {
 	require.Nil(t, parseDesiredPlug(newRequest(translate.KeySpec, `{"metadata":{"name":"web-1","vpc":"shop"},"spec":{"tier":"web"}}`), "default", "hv1"))
 	for _, invalid := range []ovs.Request{
 		newRequest(translate.KeySpec, `{"metadata":{"name":"web-1","vpc":"shop"},"spec":{"unknownField":1}}`),
+		newRequest(translate.KeySpec, `{"metadata":{"name":"web-1","vpc":"shop"},"spec":{"plug":{"type":"netns","name":".."}}}`),
+		newRequest(translate.KeySpec, `{"metadata":{"name":"web-1","vpc":"shop"},"spec":{"plug":{"type":"netns","name":"a/../.."}}}`),
 		newRequest(translate.KeyNet, ""), newRequest(translate.KeyNet, `{"mtu":1442}`),
 	} {
 		w := parseDesiredPlug(invalid, "default", "hv1")

@@ -14,9 +14,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// removeOrphans deletes kernel interfaces and network namespaces that have the agent's alias but
-// are neither desired nor present in Open vSwitch. Deleting a port from Open vSwitch manually
-// leaves such orphans behind.
+// removeOrphans deletes kernel interfaces, network namespaces and resolv.conf files that have the
+// agent's alias but are neither desired nor present in Open vSwitch. Deleting a port from Open
+// vSwitch manually leaves such orphans behind.
 func (s *session) removeOrphans(ctx context.Context, want map[string]*desiredPlug, have map[string][]managedInterface) error {
 	var errs []error
 	isOrphan := func(alias string) bool {
@@ -47,6 +47,17 @@ func (s *session) removeOrphans(ctx context.Context, want map[string]*desiredPlu
 		if alias := readNetnsAlias(path); isOrphan(alias) {
 			s.opts.Log.InfoContext(ctx, "removing orphan", "namespace", path)
 			errs = append(errs, removeNetns(path, alias))
+		}
+	}
+	entries, err = os.ReadDir(s.kernel.netnsEtcDir())
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		errs = append(errs, fmt.Errorf("listing the files of network namespaces: %w", err))
+	}
+	for _, entry := range entries {
+		path := s.kernel.resolvConfPath(entry.Name())
+		if _, alias, err := readResolvConf(path); err == nil && isOrphan(alias) {
+			s.opts.Log.InfoContext(ctx, "removing orphan", "file", path)
+			errs = append(errs, removeResolvConf(path, alias))
 		}
 	}
 	return errors.Join(errs...)

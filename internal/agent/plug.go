@@ -98,6 +98,9 @@ func (k kernel) ensureNetnsPlug(cfg plugConfig, ifname string, old *plugConfig) 
 		return err
 	}
 	defer ns.Close()
+	if err := k.syncResolvConf(cfg); err != nil {
+		return err
+	}
 	h, err := netlink.NewHandleAt(ns, unix.NETLINK_ROUTE)
 	if err != nil {
 		return fmt.Errorf("inspecting network namespace %s: %w", path, err)
@@ -331,7 +334,7 @@ func (k kernel) removePlug(cfg plugConfig, ifname string) error {
 	case model.PlugNetns:
 		path := cfg.netnsPath(k.netnsDir)
 		return errors.Join(ignoreUnmanaged(removeGuestLink(path, alias)), ignoreUnmanaged(removeLink(&netlink.Handle{}, ifname, alias)),
-			ignoreUnmanaged(removeNetns(path, alias)))
+			removeResolvConf(k.resolvConfPath(cfg.Plug.Name), alias), ignoreUnmanaged(removeNetns(path, alias)))
 	case model.PlugTap:
 		return errors.Join(k.adoptTap(ifname, alias), ignoreUnmanaged(removeLink(&netlink.Handle{}, ifname, alias)))
 	case model.PlugInternal:

@@ -96,6 +96,9 @@ func (t *task) reconcile(ctx context.Context, releaseSlot func()) (changed bool,
 	if iface.state() == stateUnplugging || iface.needsRecreate(t.want) || iface.bridge != t.bridge {
 		return true, t.unplugAll(ctx, t.have, releaseSlot)
 	}
+	if err := t.kernel.syncResolvConf(t.want.plugConfig); err != nil {
+		return false, err
+	}
 	exists, err := t.kernel.plugExists(t.want.plugConfig, iface.Name)
 	if err != nil {
 		return false, err

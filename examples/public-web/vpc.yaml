@@ -2,7 +2,9 @@
 apiVersion: ovn-vpc/v1
 kind: VPC
 metadata: {name: site}
-spec: {cidrs: [10.100.0.0/16]}
+spec:
+  cidrs: [10.100.0.0/16]
+  dns: {enabled: true} # needs the agent on the hypervisors
 ---
 # Rules see the client's real address and the backend's port.
 apiVersion: ovn-vpc/v1

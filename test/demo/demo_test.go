@@ -55,6 +55,10 @@ func TestDemoScenarios(t *testing.T) {
 	t.Run("ACL replacement", func(t *testing.T) { requireReplacement(t, report.ACLReplacement) })
 	t.Run("migration", func(t *testing.T) { requireMigration(t, report.Migration) })
 	t.Run("routing paths", func(t *testing.T) { requirePaths(t, report.Paths) })
+	t.Run("names", func(t *testing.T) {
+		require.Regexp(t, `^Hello from api-[12] to 10\.100\.1\.11$`, report.Names.VPCPage)
+		require.Equal(t, "Hello from internet to 203.0.113.21", report.Names.InternetPage)
+	})
 	t.Run("failover", func(t *testing.T) { requireFailover(t, report.Failover) })
 }
 

@@ -1,6 +1,6 @@
 // Package demo demonstrates ovn-vpc with real packets. Its scenarios cover connectivity between
-// tiers, ACL replacement, live migration, routing paths and failover. The same scenarios run in the
-// namespace lab and in the container lab.
+// tiers, ACL replacement, live migration, routing paths, DNS and failover. The same scenarios run
+// in the namespace lab and in the container lab.
 package demo
 
 import (
@@ -63,6 +63,7 @@ type Report struct {
 	ACLReplacement ACLReplacement
 	Migration      Migration
 	Paths          []Path
+	Names          Names
 	Failover       Failover
 }
 
@@ -96,23 +97,27 @@ func Run(ctx context.Context, env Environment, out io.Writer) (*Report, error) {
 		return nil, err
 	}
 	report := &Report{}
-	r.printHeading("Scenario 1 of 5: Test connectivity between guests")
+	r.printHeading("Scenario 1 of 6: Test connectivity between guests")
 	if report.Connectivity, err = r.probeAllPairs(ctx); err != nil {
 		return nil, fmt.Errorf("connectivity scenario: %w", err)
 	}
-	r.printHeading("Scenario 2 of 5: Replace an ACL while a TCP connection is open")
+	r.printHeading("Scenario 2 of 6: Replace an ACL while a TCP connection is open")
 	if report.ACLReplacement, err = r.showACLReplacement(ctx); err != nil {
 		return nil, fmt.Errorf("ACL replacement scenario: %w", err)
 	}
-	r.printHeading("Scenario 3 of 5: Live-migrate a guest")
+	r.printHeading("Scenario 3 of 6: Live-migrate a guest")
 	if report.Migration, err = r.showMigration(ctx); err != nil {
 		return nil, fmt.Errorf("migration scenario: %w", err)
 	}
-	r.printHeading("Scenario 4 of 5: Compare distributed and centralized routing")
+	r.printHeading("Scenario 4 of 6: Compare distributed and centralized routing")
 	if report.Paths, err = r.showRoutingPaths(ctx); err != nil {
 		return nil, fmt.Errorf("routing scenario: %w", err)
 	}
-	r.printHeading("Scenario 5 of 5: Survive the failure of a backend, an uplink and a gateway chassis")
+	r.printHeading("Scenario 5 of 6: Fetch pages by name")
+	if report.Names, err = site.showNames(ctx); err != nil {
+		return nil, fmt.Errorf("DNS scenario: %w", err)
+	}
+	r.printHeading("Scenario 6 of 6: Survive the failure of a backend, an uplink and a gateway chassis")
 	if report.Failover, err = site.showFailover(ctx); err != nil {
 		return nil, fmt.Errorf("failover scenario: %w", err)
 	}

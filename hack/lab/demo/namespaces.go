@@ -38,9 +38,7 @@ func LabOptions() lab.Options {
 // starts an agent and an in-process RPC server. program is the path of ovn-vpc, and dir is the
 // repository root. The caller must call Close.
 func NewNamespaceEnvironment(ctx context.Context, l *lab.Lab, program, dir string) (*NamespaceEnvironment, error) {
-	internet, err := l.PlugExternal(ctx, 0, lab.GuestSpec{
-		Name: "internet", MAC: "02:00:00:00:00:01", Addresses: []netip.Prefix{netip.MustParsePrefix("203.0.113.1/24")},
-	})
+	internet, err := startInternet(ctx, l)
 	if err != nil {
 		return nil, err
 	}
@@ -56,8 +54,37 @@ func NewNamespaceEnvironment(ctx context.Context, l *lab.Lab, program, dir strin
 	return e, nil
 }
 
-// startServices starts the server and the agents. The agents only check the uplinks, because the RPC
-// servers create the guests.
+// firstHypervisorHost is the last octet of hv1's address on the provider network, as in the container lab.
+const firstHypervisorHost = 211
+
+// startInternet starts the internet host with its web and DNS servers. The hypervisors get addresses
+// on the provider network, because their agents forward DNS queries to that host.
+func startInternet(ctx context.Context, l *lab.Lab) (*lab.Guest, error) {
+	internet, err := l.PlugExternal(ctx, 0, lab.GuestSpec{
+		Name:      "internet",
+		MAC:       "02:00:00:00:00:01",
+		Addresses: []netip.Prefix{netip.MustParsePrefix("203.0.113.1/24"), netip.MustParsePrefix(lab.InternetAddress + "/32")},
+	})
+	if err != nil {
+		return nil, err
+	}
+	if _, err := internet.StartWebServer(); err != nil {
+		return nil, err
+	}
+	if err := internet.StartInternetNameServer(); err != nil {
+		return nil, err
+	}
+	for i, h := range l.Hypervisors {
+		address := netip.AddrFrom4([4]byte{203, 0, 113, byte(firstHypervisorHost + i)})
+		if err := h.AddProviderAddress(ctx, netip.PrefixFrom(address, 24)); err != nil {
+			return nil, err
+		}
+	}
+	return internet, nil
+}
+
+// startServices starts the server and the agents. The agents plug nothing, because the RPC servers
+// create the guests.
 func (e *NamespaceEnvironment) startServices() error {
 	server, err := e.lab.StartServer(e.program)
 	if err != nil {
@@ -65,7 +92,7 @@ func (e *NamespaceEnvironment) startServices() error {
 	}
 	e.services = append(e.services, server)
 	for _, h := range e.lab.Hypervisors {
-		agent, err := h.StartAgent(e.program, "--services=uplinks", "--uplink-recovery-time=2s")
+		agent, err := h.StartAgent(e.program, "--services=uplinks,dns", "--uplink-recovery-time=2s")
 		if err != nil {
 			return err
 		}

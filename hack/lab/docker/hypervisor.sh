@@ -1,6 +1,7 @@
 #!/bin/bash
 # Entrypoint of the hypervisor containers. Runs Open vSwitch with the userspace datapath,
-# ovn-controller, the ovn-vpc agent (which creates guests) and lab-node (which runs their servers).
+# ovn-controller, the ovn-vpc agent (which creates guests and answers their DNS queries) and lab-node
+# (which runs their servers).
 set -euo pipefail
 . /usr/local/lib/ovn-lab/common.sh
 mkdir -p /run/ovn /run/netns
@@ -39,6 +40,11 @@ ovs-vsctl --timeout=30 add-br br-ex -- set Bridge br-ex datapath_type=netdev \
 	-- add-port br-phy to-ex tag="$provider_vlan" -- set Interface to-ex type=patch options:peer=to-phy \
 	-- set Port br-phy trunks=0 \
 	-- set Open_vSwitch . external_ids:ovn-bridge-mappings=physnet1:br-ex
+
+# The agent forwards DNS queries to the internet host, so the hypervisor needs an address on its network.
+disable_checksum_offload br-ex
+ip address add "203.0.113.$((200 + ${LAB_ADDRESS##*.}))/24" dev br-ex
+ip link set br-ex up
 
 ovn-controller --pidfile -vconsole:info -vfile:off unix:/run/openvswitch/db.sock &
 # healthy.sh reads the agent's metrics. The short recovery time keeps the demo from waiting a minute.

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Entrypoint of the internet container: the provider network's upstream router, and a web server.
+# Entrypoint of the internet container: the provider network's upstream router, with a web and a DNS server.
 # It gives up its underlay address, so it has no route to a real network.
 set -euo pipefail
 . /usr/local/lib/ovn-lab/common.sh
@@ -12,8 +12,9 @@ ovs-vsctl --timeout=30 add-br br-ex -- set Bridge br-ex datapath_type=netdev \
 	-- set Port br-ex tag="$provider_vlan" -- add-port br-ex eth0
 disable_checksum_offload br-ex
 ip address add 203.0.113.1/24 dev br-ex
-ip address add 198.51.100.7/32 dev lo # a host beyond the router
+ip address add 198.51.100.7/32 dev lo # www.example.com, a host beyond the router
 ip link set br-ex up
 
 lab-node serve-page internet &
+lab-node serve-dns &
 supervise

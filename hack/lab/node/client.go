@@ -67,6 +67,11 @@ func (c *Client) Revalidate(ctx context.Context) error {
 	return callWithoutResult(ctx, c, "Revalidate", Empty(false))
 }
 
+// FetchPage fetches a web page from the guest, which resolves the URL's host through dnsServer.
+func (c *Client) FetchPage(ctx context.Context, guest string, dnsServer netip.AddrPort, url string) (string, error) {
+	return callMethod[string](ctx, c, "FetchPage", FetchArgs{TrafficArgs{guest, dnsServer}, url})
+}
+
 // Disconnect cuts the hypervisor's links until Reconnect or Close is called.
 func (c *Client) Disconnect(ctx context.Context) error {
 	return callWithoutResult(ctx, c, "Disconnect", Empty(false))

@@ -24,6 +24,12 @@ type PingArgs struct {
 	Count int
 }
 
+// FetchArgs holds the arguments of a FetchPage call. The endpoint is the DNS server.
+type FetchArgs struct {
+	TrafficArgs
+	URL string
+}
+
 // AddrPair holds the endpoints of the traffic that StartCounter counts.
 type AddrPair [2]netip.Addr
 

@@ -50,3 +50,13 @@ func (h *handler) StopWebServer(name string, _ *Empty) error {
 	}
 	return err
 }
+
+// FetchPage implements Client.FetchPage.
+func (h *handler) FetchPage(args FetchArgs, page *string) error {
+	g, err := h.findGuest(args.Guest)
+	if err != nil {
+		return err
+	}
+	*page, err = g.FetchPage(h.ctx, args.Endpoint, args.URL)
+	return err
+}

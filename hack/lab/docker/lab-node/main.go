@@ -5,6 +5,7 @@
 //	lab-node stop-web GUEST   stop a guest's web server
 //	lab-node start-web GUEST  start it again
 //	lab-node serve-page NAME  run a web server in the container itself
+//	lab-node serve-dns        run the DNS server of the lab's internet
 package main
 
 import (
@@ -46,12 +47,14 @@ func runCommand(ctx context.Context, args []string) error {
 		return runServer(ctx)
 	case len(args) == 2 && args[0] == "serve-page":
 		return servePage(ctx, args[1])
+	case len(args) == 1 && args[0] == "serve-dns":
+		return serveDNS(ctx)
 	case len(args) == 2 && args[0] == "stop-web":
 		return callServer(func(c *node.Client) error { return c.StopWebServer(ctx, args[1]) })
 	case len(args) == 2 && args[0] == "start-web":
 		return callServer(func(c *node.Client) error { return c.StartWebServer(ctx, args[1]) })
 	}
-	return errors.New("usage: lab-node [serve | serve-page NAME | stop-web GUEST | start-web GUEST]")
+	return errors.New("usage: lab-node [serve | serve-page NAME | serve-dns | stop-web GUEST | start-web GUEST]")
 }
 
 func callServer(call func(*node.Client) error) error {
@@ -71,6 +74,19 @@ func servePage(ctx context.Context, name string) error {
 	}
 	context.AfterFunc(ctx, func() { _ = listener.Close() })
 	if err := lab.ServePage(listener, name); !errors.Is(err, net.ErrClosed) {
+		return err
+	}
+	return nil
+}
+
+// serveDNS runs a DNS server until ctx is done.
+func serveDNS(ctx context.Context) error {
+	conn, err := net.ListenPacket("udp", ":53")
+	if err != nil {
+		return fmt.Errorf("listen: %w", err)
+	}
+	context.AfterFunc(ctx, func() { _ = conn.Close() })
+	if err := lab.ServeInternetName(conn); !errors.Is(err, net.ErrClosed) {
 		return err
 	}
 	return nil

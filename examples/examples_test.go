@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -37,11 +36,6 @@ func TestExamplesApplyAndConverge(t *testing.T) {
 			dir := "examples/" + e.Name() + "/"
 			_, stderr := r.run(0, "", "validate", "-f", dir)
 			require.Empty(t, stderr)
-			if requirement := findUnmetRequirement(t, sandbox, e.Name()); requirement != "" {
-				_, stderr = r.run(3, "", "apply", "-f", dir)
-				require.Contains(t, stderr, requirement)
-				return
-			}
 			r.run(2, "", "plan", "-f", dir, "--exit-code")
 			r.run(0, "", "apply", "-f", dir, "--wait", "sb")
 			r.requireConverged(dir)
@@ -50,20 +44,6 @@ func TestExamplesApplyAndConverge(t *testing.T) {
 		})
 	}
 	require.GreaterOrEqual(t, numExamples, 7)
-}
-
-// findUnmetRequirement returns the words "requires OVN YY.MM" of an example's README if the sandbox is older, or else "".
-func findUnmetRequirement(t *testing.T, sandbox *sandbox.Sandbox, example string) string {
-	readme, err := os.ReadFile(filepath.Join(example, "README.md"))
-	require.NoError(t, err)
-	installed, err := sandbox.NBCtl(t.Context(), "--version")
-	require.NoError(t, err)
-	release := regexp.MustCompile(`\d\d\.\d\d`)
-	requirement := regexp.MustCompile("requires OVN " + release.String()).FindString(string(readme))
-	if release.FindString(installed) < release.FindString(requirement) {
-		return requirement
-	}
-	return ""
 }
 
 // wrapOVNTrace returns a directory whose ovn-trace has the sandbox's OVN version.

@@ -5,7 +5,7 @@ metadata: {name: library}
 spec:
   cidrs: [10.70.0.0/16]
   dns:
-    enabled: true
+    enabled: true # needs the agent on the hypervisors
     records:
       - {name: printer, addresses: [192.0.2.20]}
       - {name: git.example.com, addresses: [10.70.1.11]}

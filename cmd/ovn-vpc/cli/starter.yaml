@@ -9,6 +9,9 @@ metadata:
   name: $NAME
 spec:
   cidrs: [10.0.0.0/16]  # the tiers take their subnets from here
+  # Guests resolve each other's names, and public names through a gateway. This
+  # needs "ovn-vpc agent" on their hypervisors, and one more OVN datapath.
+  dns: {enabled: true}
 ---
 # yaml-language-server: $schema=ovn-vpc.schema.json
 # A tier is a subnet. Its guests get their addresses by DHCP.

@@ -20,6 +20,9 @@ type oneHost struct {
 	host *hosts.Host
 }
 
+// resolver is the address at which the agent answers DNS queries.
+const resolver = "169.254.169.254"
+
 // TestOneHost follows the guides for a VM and for containers on a single host, and then reboots it.
 func TestOneHost(t *testing.T) {
 	site := hosts.NewSite(t)
@@ -149,6 +152,7 @@ func (o *oneHost) recreateAttachment(t *testing.T) {
 	const listInterfaces = "podman exec web-1 ip -o link"
 	o.host.Run(t, "ovn-vpc delete floatingip shop/web-1; ovn-vpc delete attachment shop/web-1")
 	o.host.Wait(t, "test ! -e /run/netns/shop.web-1")
+	o.host.Run(t, "test ! -e /etc/netns/shop.web-1")
 	assert.NotContains(t, o.host.Run(t, listInterfaces), "eth0")
 
 	o.Follow(t, "containers.md", "Run a container")
@@ -166,6 +170,9 @@ func (o *oneHost) checkContainer(t *testing.T) {
 	assert.Equal(t, o.host.Address, o.host.Wait(t, "podman exec web-1 nc -w5 outside.example.org 7 | grep ."))
 	address := o.host.Run(t, "ovn-vpc get attachment shop/web-1 -o jsonpath={.status.addresses[0]}")
 	o.host.Wait(t, "podman exec web-1 nslookup -type=a web-1 | grep -wF "+address)
+	assert.Equal(t, "nameserver "+resolver, o.host.Run(t, "podman exec web-1 grep nameserver /etc/resolv.conf"))
+	o.host.Wait(t, "ip netns exec shop.web-1 getent hosts web-1 | grep -wF "+address)
+	o.host.Wait(t, "ip netns exec shop.web-1 getent hosts outside.example.org | grep -wF 203.0.113.1")
 }
 
 func (o *oneHost) logIn(t *testing.T) {
@@ -189,6 +196,10 @@ func (o *oneHost) reboot(t *testing.T) {
 	o.checkContainer(t)
 	o.host.Wait(t, "ovn-vpc agent status | grep -E '^public +up'")
 	o.checkVM(t)
+
+	// The VM's first lease may be older than the VPC's resolver, but this one is not.
+	assert.Equal(t, "nameserver "+resolver, o.host.Run(t, o.ssh(t, "grep nameserver /run/systemd/resolve/resolv.conf")))
+	o.host.Wait(t, o.ssh(t, "getent hosts web-1")+" | grep -wF web-1.shop.internal")
 }
 
 func (o *oneHost) findFloatingIP(t *testing.T, name string) string {

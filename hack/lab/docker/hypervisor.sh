@@ -44,6 +44,7 @@ ovs-vsctl --timeout=30 add-br br-ex -- set Bridge br-ex datapath_type=netdev \
 # The agent forwards DNS queries to the internet host, so the hypervisor needs an address on its network.
 disable_checksum_offload br-ex
 ip address add "203.0.113.$((200 + ${LAB_ADDRESS##*.}))/24" dev br-ex
+echo 0 >/proc/sys/net/ipv4/conf/br-ex/forwarding # keep the provider network isolated
 ip link set br-ex up
 
 ovn-controller --pidfile -vconsole:info -vfile:off unix:/run/openvswitch/db.sock &

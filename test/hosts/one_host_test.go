@@ -199,7 +199,9 @@ func (o *oneHost) reboot(t *testing.T) {
 
 	// The VM's first lease may be older than the VPC's resolver, but this one is not.
 	assert.Equal(t, "nameserver "+resolver, o.host.Run(t, o.ssh(t, "grep nameserver /run/systemd/resolve/resolv.conf")))
-	o.host.Wait(t, o.ssh(t, "getent hosts web-1")+" | grep -wF web-1.shop.internal")
+	// The name is complete because systemd-networkd ignores the domain of a lease by default.
+	address := o.host.Run(t, "ovn-vpc get attachment shop/web-1 -o jsonpath={.status.addresses[0]}")
+	o.host.Wait(t, o.ssh(t, "getent hosts web-1.shop.internal")+" | grep -wF "+address)
 }
 
 func (o *oneHost) findFloatingIP(t *testing.T, name string) string {

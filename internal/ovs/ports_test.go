@@ -71,7 +71,9 @@ func TestWatchPortsLoadsOnlyLocalAndSelectedPorts(t *testing.T) {
 	transact(`{"op":"delete","table":"Chassis","where":[["name","==","h1"]]}`)
 	requireNext("")
 
-	transact(insertRow("Encap", "e", `"type":"geneve","ip":"192.0.2.1"`), insertRow("Chassis", "h", `"name":"h1","encaps":["named-uuid","e"]`),
-		`{"op":"update","table":"Port_Binding","where":[["logical_port","==","x2"]],"row":{"requested_additional_chassis":["named-uuid","h"]}}`)
+	transact(insertRow("Encap", "e", `"type":"geneve","ip":"192.0.2.1"`),
+		insertRow("Chassis", "h", `"name":"h1","encaps":["named-uuid","e"]`),
+		`{"op":"update","table":"Port_Binding","where":[["logical_port","==","x2"]],
+			"row":{"requested_additional_chassis":["named-uuid","h"]}}`)
 	requireNext("b x2*")
 }

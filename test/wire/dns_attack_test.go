@@ -105,7 +105,8 @@ func (d *dnsLab) testNoBypassByForgedSource(t *testing.T) {
 	attack := func(works bool) {
 		for _, f := range []family{ipv4, ipv6} {
 			service, target := netip.AddrPortFrom(resolverAddr(f), 53), netip.AddrPortFrom(victim.addr(f), d.nextPort())
-			d.requireDelivery(t, works, rogue, victim, rogue.viaRouter(lab.UDP(service, target, d.uniquePayload())), "posing as the resolver")
+			forged := lab.UDP(service, target, d.uniquePayload())
+			d.requireDelivery(t, works, rogue, victim, rogue.viaRouter(forged), "posing as the resolver")
 
 			query := lab.UDP(target, service, packQuery(t, "victim.forged.internal"))
 			answers, err := victim.Capture(matchIncoming(matchReply(query)))

@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/hack/lab"
+	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/test/program"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
@@ -55,7 +56,8 @@ func dnsVPCYAML(vpc, fields string) string {
 }
 
 func shopYAML(dnsFields string) string {
-	return resourceYAML("VPC", "shop", dnsCIDRs+", dns: {enabled: true, records: [{name: Git.Example.com, addresses: [192.0.2.7]}]"+dnsFields+"}")
+	const records = "records: [{name: Git.Example.com, addresses: [192.0.2.7]}]"
+	return resourceYAML("VPC", "shop", dnsCIDRs+", dns: {enabled: true, "+records+dnsFields+"}")
 }
 
 func publicNetworkYAML(dnsServer string) string {
@@ -75,7 +77,9 @@ func newDNSLab(t *testing.T) *dnsLab {
 	d.startUpstream(t, upstream1)
 	d.startUpstream(t, upstream2)
 	for i, h := range d.lab.Hypervisors {
-		runOnHost(t, h, "sh", "-ec", fmt.Sprintf("ethtool -K br-ex tx off; ip address add 203.0.113.%d/24 dev br-ex; ip link set br-ex up", 101+i))
+		runOnHost(t, h, "ethtool", "-K", "br-ex", "tx", "off")
+		runOnHost(t, h, "ip", "address", "add", fmt.Sprintf("203.0.113.%d/24", 101+i), "dev", "br-ex")
+		runOnHost(t, h, "ip", "link", "set", "br-ex", "up")
 		d.startAgent(t, h)
 	}
 	t.Cleanup(func() { d.printAgentLogs(t) })
@@ -91,6 +95,9 @@ func newDNSLab(t *testing.T) *dnsLab {
 	d.server = d.addGuest(t, 1, "shop", "app", "app-1", "10.10.2.11", "fd00:10:2::11", "")
 	d.twin = d.addGuest(t, 0, "twin", "web", "web-1", "10.10.1.11", "fd00:10:1::11", "")
 	d.requireDatapath(t)
+	if labtest.KernelDatapath() {
+		d.prioritizeUpcalls(t)
+	}
 	for _, g := range []*guest{d.client, d.server, d.twin} {
 		waitForAnswer(t, g, "web-1.shop.internal", "10.10.1.11")
 	}

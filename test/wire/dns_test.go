@@ -114,7 +114,11 @@ func (d *dnsLab) testLibraries(t *testing.T) {
 	require.Equal(t, resolver4, lease["dns"])
 	stub := newStubResolver(t, d.client.Guest, lease["dns"], lease["domain"])
 
-	for lookup, unknown := range map[string]string{"getent -s dns ahosts": "", musl: "Name does not resolve", "busybox nslookup": "NXDOMAIN"} {
+	for lookup, unknown := range map[string]string{
+		"getent -s dns ahosts": "", // glibc
+		musl:                   "Name does not resolve",
+		"busybox nslookup":     "NXDOMAIN",
+	} {
 		stub.requireOutput(t, lookup+" app-1", "10.10.2.11", "fd00:10:2::11")
 		stub.requireOutput(t, lookup+" db.shop.internal", "10.10.2.50") // musl needs an empty answer for AAAA
 		stub.requireOutput(t, lookup+" www.example.org", upstream1)
@@ -174,8 +178,8 @@ func (d *dnsLab) testClosedPolicies(t *testing.T) {
 	server := d.addGuest(t, 0, "closed", "app", "app-1", "10.10.2.11", "fd00:10:2::11", "")
 	require.NoError(t, server.WaitInstalled(t.Context()))
 	stateful, stateless := aclYAML("closed", "web", aclSpec{}), aclYAML("closed", "web", aclSpec{stateless: true})
-	group := resourceYAML("SecurityGroup", "markers, vpc: closed", fmt.Sprintf(
-		"defaults: {egress: deny}, rules: [{protocol: udp, ports: [%[1]d]}, {direction: egress, protocol: udp, ports: [%[1]d]}]", markerPort))
+	group := resourceYAML("SecurityGroup", "markers, vpc: closed", fmt.Sprintf(`defaults: {egress: deny},
+		rules: [{protocol: udp, ports: [%[1]d]}, {direction: egress, protocol: udp, ports: [%[1]d]}]`, markerPort))
 
 	// Each step keeps the resources of the earlier ones.
 	for _, step := range []struct {
@@ -185,7 +189,8 @@ func (d *dnsLab) testClosedPolicies(t *testing.T) {
 		{"open", aclYAML("closed", "web", allowAll()), true},
 		{"stateless", stateless, false},
 		{"stateful", stateful, false},
-		{"floating IP", resourceYAML("FloatingIP", "web, vpc: closed", "address: 203.0.113.21, attachment: web-1, distributed: true"), false},
+		{"floating IP", resourceYAML("FloatingIP", "web, vpc: closed",
+			"address: 203.0.113.21, attachment: web-1, distributed: true"), false},
 		{"load balancer", resourceYAML("LoadBalancer", "api, vpc: closed",
 			"scheme: internal, tier: web, address: 10.10.1.100, listeners: [{port: 53, protocol: udp}], backends: [web-1]"), false},
 		{"group", aclYAML("closed", "web", allowAll()) + group +

@@ -23,14 +23,15 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/dns"
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/uplink"
+	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
 // The names of the services, for Options.Services.
 const (
-	ServicePlugs   = "plugs"   // creates the interfaces of attachments
-	ServiceUplinks = "uplinks" // checks the uplinks to external networks
-	ServiceDNS     = "dns"     // answers the DNS queries of guests
+	ServicePlugs   = "plugs"        // creates the interfaces of attachments
+	ServiceUplinks = "uplinks"      // checks the uplinks to external networks
+	ServiceDNS     = ovs.ServiceDNS // answers the DNS queries of guests
 )
 
 // ListServices returns the names of all services.

@@ -194,7 +194,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Agent {{ $labels.instance }} is down.
-          description: New attachments are not plugged on its hypervisor. See journalctl -u ovn-vpc-agent.
+          description: On its hypervisor, new attachments are not plugged, and VPCs' resolvers do not answer. See journalctl -u ovn-vpc-agent.
 
       - alert: OVNVPCAgentDisconnected
         expr: ovn_vpc_agent_connected == 0
@@ -211,3 +211,11 @@ groups:
         annotations:
           summary: Agent {{ $labels.instance }} cannot plug {{ $value }} of its attachments.
           description: Run ovn-vpc agent status on its hypervisor.
+
+      - alert: OVNVPCResolverFailing
+        expr: ovn_vpc_agent_dns_failing_vpcs > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Agent {{ $labels.instance }} cannot run the resolvers of {{ $value }} of its VPCs.
+          description: Their guests on this hypervisor cannot resolve names. See journalctl -u ovn-vpc-agent.

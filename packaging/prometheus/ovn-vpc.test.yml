@@ -196,7 +196,7 @@ tests:
           - exp_labels: {job: ovn-vpc-agent, instance: a, severity: warning}
             exp_annotations:
               summary: Agent a is down.
-              description: New attachments are not plugged on its hypervisor. See journalctl -u ovn-vpc-agent.
+              description: On its hypervisor, new attachments are not plugged, and VPCs' resolvers do not answer. See journalctl -u ovn-vpc-agent.
 
   - interval: 1m
     input_series:
@@ -353,3 +353,17 @@ tests:
             exp_annotations:
               summary: Server a cannot probe ovn-northd and the chassis.
               description: It does not notice their failures. Run ovn-vpc doctor.
+
+  - interval: 1m
+    input_series:
+      - {series: 'ovn_vpc_agent_dns_failing_vpcs{job="ovn-vpc-agent", instance="a"}', values: 2x60}
+      - {series: 'ovn_vpc_agent_dns_failing_vpcs{job="ovn-vpc-agent", instance="b"}', values: 0x60}
+    alert_rule_test:
+      - {alertname: OVNVPCResolverFailing, eval_time: 4m}
+      - alertname: OVNVPCResolverFailing
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {job: ovn-vpc-agent, instance: a, severity: warning}
+            exp_annotations:
+              summary: Agent a cannot run the resolvers of 2 of its VPCs.
+              description: Their guests on this hypervisor cannot resolve names. See journalctl -u ovn-vpc-agent.

@@ -19,20 +19,18 @@ import (
 const (
 	// forwardTimeout limits all attempts for one query. Guests give up after 5 seconds (resolv.conf(5)).
 	forwardTimeout = 4 * time.Second
-	// attemptTimeout is how long a server may take if another one remains to be tried.
-	attemptTimeout = 2 * time.Second
 	// logInterval is the time between two log messages about failed forwards.
 	logInterval = time.Minute
 )
 
-// forwarder sends queries to upstream servers. It stays with one server until that fails, so that a
-// dead server delays few queries. It is safe for concurrent use.
+// forwarder sends queries to upstream servers. It starts with the server that answered last, so
+// that a dead server delays few queries. It is safe for concurrent use.
 type forwarder struct {
 	port    uint16
 	metrics *Metrics
 	log     *slog.Logger
 
-	current  atomic.Pointer[netip.Addr] // nil until a server has failed
+	current  atomic.Pointer[netip.Addr] // the server that answered last, or nil
 	logLimit rate.Sometimes
 }
 
@@ -42,8 +40,7 @@ func newForwarder(port uint16, metrics *Metrics, log *slog.Logger) *forwarder {
 
 // forward returns the reply to a guest's query. It may be truncated unless the guest uses TCP. servers must not be empty.
 func (f *forwarder) forward(ctx context.Context, servers []netip.Addr, query *dns.Msg, overTCP bool) (*dns.Msg, error) {
-	ctx, cancel := context.WithTimeout(ctx, forwardTimeout)
-	defer cancel()
+	deadline := time.Now().Add(forwardTimeout)
 	first := 0
 	if current := f.current.Load(); current != nil {
 		first = max(0, slices.Index(servers, *current))
@@ -51,17 +48,15 @@ func (f *forwarder) forward(ctx context.Context, servers []netip.Addr, query *dn
 	var failures []error
 	for attempt := 0; attempt < len(servers) && ctx.Err() == nil; attempt++ {
 		server := servers[(first+attempt)%len(servers)]
-		timeout := attemptTimeout
-		if attempt == len(servers)-1 {
-			timeout = forwardTimeout
-		}
+		// The remaining servers share the remaining time, so that each of them gets its turn.
+		timeout := time.Until(deadline) / time.Duration(len(servers)-attempt)
 		response, err := f.ask(ctx, server, newUpstreamQuery(query), overTCP, timeout)
 		if err == nil {
+			f.current.Store(&server)
 			return newForwardedReply(query, response), nil
 		}
 		failures = append(failures, fmt.Errorf("%s: %w", server, err))
 		f.metrics.upstreamFailures.WithLabelValues(server.String()).Inc()
-		f.current.Store(&servers[(first+attempt+1)%len(servers)])
 	}
 	if err := errors.Join(failures...); err != nil {
 		f.logLimit.Do(func() { f.log.WarnContext(ctx, "no upstream DNS server has answered a query", "error", err) })
@@ -82,8 +77,9 @@ func (f *forwarder) ask(ctx context.Context, server netip.Addr, query *dns.Msg, 
 	switch {
 	case err != nil:
 		return nil, err
-	case response.Rcode == dns.RcodeRefused:
-		return nil, errors.New("the query was refused")
+	case !slices.Contains([]int{dns.RcodeSuccess, dns.RcodeNameError, dns.RcodeYXDomain}, response.Rcode):
+		// Another server may do better (RFC 1034, 5.3.3).
+		return nil, fmt.Errorf("the response code is %s", dns.RcodeToString[response.Rcode])
 	case !isResponseTo(query, response):
 		return nil, errors.New("the response does not match the query")
 	}
@@ -131,10 +127,6 @@ func isResponseTo(query, response *dns.Msg) bool {
 
 // newForwardedReply omits the records that concern only the exchange with the server.
 func newForwardedReply(query, response *dns.Msg) *dns.Msg {
-	const maxHeaderRcode = 0xf // higher codes are errors of EDNS and TSIG
-	if response.Rcode > maxHeaderRcode {
-		return newReply(query, dns.RcodeServerFailure)
-	}
 	reply := newReply(query, response.Rcode)
 	reply.Truncated = response.Truncated
 	reply.AuthenticatedData = response.AuthenticatedData

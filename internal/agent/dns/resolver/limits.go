@@ -8,7 +8,7 @@ import (
 	"golang.org/x/time/rate"
 )
 
-// The limits of one hypervisor. One guest cannot use up a limit of its VPC, and VPCs share none.
+// The limits of one hypervisor. VPCs share none. Each attachment and each virtual IP counts as a guest.
 const (
 	guestQueriesPerSecond = 200
 	vpcQueriesPerSecond   = 2000
@@ -27,6 +27,8 @@ const (
 	idleTimeout = 5 * time.Second
 	// writeTimeout is how long a guest may take to accept a reply.
 	writeTimeout = 2 * time.Second
+	// writeBufferSize is the send buffer of a TCP connection, in bytes.
+	writeBufferSize = 16 << 10
 	// acceptRetryDelay is the pause after the process has run out of file descriptors.
 	acceptRetryDelay = 100 * time.Millisecond
 )

@@ -35,7 +35,7 @@ func NewMetrics(r prometheus.Registerer) (*Metrics, error) {
 		limited: counter("dns_limited_total",
 			"Total number of DNS queries and connections that exceeded a limit: rate, size, connections or forwards.", "vpc", "limit"),
 		upstreamFailures: counter("dns_upstream_failures_total",
-			"Total number of forwarded DNS queries that an upstream server refused or did not answer.", "server"),
+			"Total number of forwarded DNS queries that an upstream server failed or did not answer.", "server"),
 	}
 	if err := errors.Join(r.Register(m.queries), r.Register(m.limited), r.Register(m.upstreamFailures)); err != nil {
 		return nil, err

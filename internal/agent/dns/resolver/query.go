@@ -22,62 +22,54 @@ type request struct {
 	overTCP bool
 }
 
-// handle passes the reply to send, unless the packet is not a query. If the query must be forwarded,
-// handle leaves the rest to a function that it passes to run. That function does not use the packet.
-func (s *Server) handle(ctx context.Context, r request, run func(forward func()), send func(reply []byte)) {
+// handle returns the reply to a request, or nil if the packet is not a query. If the query must be
+// forwarded, handle instead returns a function that waits for the reply. The caller must call it
+// once, and may reuse the packet before that.
+func (s *Server) handle(r request) (reply []byte, forward func(context.Context) []byte) {
 	query := new(dns.Msg)
 	err := query.Unpack(r.packet)
 	if len(r.packet) < headerSize || query.Response { // answering a response could start a loop
 		s.countQuery(resultInvalid)
-		return
+		return nil, nil
 	}
 	z := s.zone.Load()
-	finish := func(outcome result, reply *dns.Msg) {
+	finish := func(outcome result, reply *dns.Msg) []byte {
 		s.countQuery(outcome)
-		limit := dns.MaxMsgSize
-		if !r.overTCP {
-			limit = z.limitUDPSize(query)
+		if r.overTCP {
+			return packReply(query, reply, dns.MaxMsgSize)
 		}
-		if packet, ok := packReply(query, reply, limit); ok {
-			send(packet)
-		}
+		return packReply(query, reply, z.limitUDPSize(query))
 	}
 
 	if err != nil {
-		finish(resultInvalid, newReply(&dns.Msg{MsgHdr: query.MsgHdr}, dns.RcodeFormatError))
-		return
+		query = &dns.Msg{MsgHdr: query.MsgHdr}
+		return finish(resultInvalid, newReply(query, dns.RcodeFormatError)), nil
 	}
 	if rcode := checkQuery(query); rcode != dns.RcodeSuccess {
-		finish(resultInvalid, newReply(query, rcode))
-		return
+		return finish(resultInvalid, newReply(query, rcode)), nil
 	}
 	if !isOrdinaryQuestion(query.Question[0]) {
-		finish(resultRefused, newReply(query, dns.RcodeRefused))
-		return
+		return finish(resultRefused, newReply(query, dns.RcodeRefused)), nil
 	}
-	if reply, ok := z.answer(query); ok {
-		finish(resultLocal, reply)
-		return
+	if answer, ok := z.answer(query); ok {
+		return finish(resultLocal, answer), nil
 	}
 	if len(z.config.Forwarders) == 0 {
-		finish(resultRefused, newReply(query, dns.RcodeRefused))
-		return
+		return finish(resultRefused, newReply(query, dns.RcodeRefused)), nil
 	}
 	release, admitted := s.limits.acquire(r.guest, limitForwards)
 	if !admitted {
 		s.countDrop(limitForwards)
-		finish(resultFailed, newReply(query, dns.RcodeServerFailure))
-		return
+		return finish(resultFailed, newReply(query, dns.RcodeServerFailure)), nil
 	}
-	run(func() {
-		reply, err := s.forwarder.forward(ctx, z.config.Forwarders, query, r.overTCP)
-		release() // before the guest can send its next query
+	return nil, func(ctx context.Context) []byte {
+		defer release()
+		answer, err := s.forwarder.forward(ctx, z.config.Forwarders, query, r.overTCP)
 		if err != nil {
-			finish(resultFailed, newReply(query, dns.RcodeServerFailure))
-			return
+			return finish(resultFailed, newReply(query, dns.RcodeServerFailure))
 		}
-		finish(resultForwarded, reply)
-	})
+		return finish(resultForwarded, answer)
+	}
 }
 
 func (s *Server) countQuery(outcome result) {
@@ -122,12 +114,16 @@ func (z *zone) limitUDPSize(query *dns.Msg) int {
 	return max(dns.MinMsgSize, min(int(edns.UDPSize()), maxUDPSize, z.config.MTU-udpOverhead))
 }
 
-// packReply encodes a reply in at most limit bytes. It reports false if the reply cannot be encoded.
-func packReply(query, reply *dns.Msg, limit int) ([]byte, bool) {
-	if edns := query.IsEdns0(); edns != nil {
-		reply.SetEdns0(maxUDPSize, edns.Do())
+// packReply encodes a reply in at most limit bytes. If an upstream server's records cannot be encoded, the result is a SERVFAIL.
+func packReply(query, reply *dns.Msg, limit int) []byte {
+	for _, candidate := range []*dns.Msg{reply, newReply(query, dns.RcodeServerFailure)} {
+		if edns := query.IsEdns0(); edns != nil {
+			candidate.SetEdns0(maxUDPSize, edns.Do())
+		}
+		candidate.Truncate(limit)
+		if packet, err := candidate.Pack(); err == nil && len(packet) <= limit {
+			return packet
+		}
 	}
-	reply.Truncate(limit)
-	packet, err := reply.Pack()
-	return packet, err == nil && len(packet) <= limit
+	return nil
 }

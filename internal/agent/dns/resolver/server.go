@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+	"golang.org/x/sys/unix"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/translate"
@@ -89,6 +90,7 @@ func closeWhenDone(ctx context.Context, socket io.Closer) (closeNow func()) {
 
 func (s *Server) serveUDP(ctx context.Context, conn net.PacketConn) error {
 	defer closeWhenDone(ctx, conn)()
+	floods := newMuter(conn)
 	buffer := make([]byte, maxQuerySize+1) // the extra byte reveals a longer datagram
 	for {
 		size, source, err := conn.ReadFrom(buffer)
@@ -96,14 +98,24 @@ func (s *Server) serveUDP(ctx context.Context, conn net.PacketConn) error {
 			return fmt.Errorf("reading a query: %w", err)
 		}
 		guest := s.findGuest(source)
-		if !s.admitQuery(guest, size) {
+		if !s.admitRate(guest) {
+			floods.mute(addressOf(source))
 			continue
 		}
-		s.handle(ctx, request{guest: guest, packet: buffer[:size]}, s.handlers.Go, func(reply []byte) {
+		if !s.admitSize(size) {
+			continue
+		}
+		send := func(reply []byte) {
 			// A reply that cannot be sent is like a lost one: the guest asks again.
 			_ = conn.SetWriteDeadline(time.Now().Add(writeTimeout))
 			_, _ = conn.WriteTo(reply, source)
-		})
+		}
+		reply, forward := s.handle(request{guest: guest, packet: buffer[:size]})
+		if forward != nil {
+			s.handlers.Go(func() { send(forward(ctx)) })
+		} else if reply != nil {
+			send(reply)
+		}
 	}
 }
 
@@ -123,9 +135,8 @@ func (s *Server) serveTCP(ctx context.Context, listener net.Listener) error {
 		if err != nil {
 			return fmt.Errorf("accepting a connection: %w", err)
 		}
-		release, admitted := s.limits.acquire(s.findGuest(conn.RemoteAddr()), limitConnections)
+		release, admitted := s.admitConnection(conn)
 		if !admitted {
-			s.countDrop(limitConnections)
 			_ = conn.Close() // nothing was written
 			continue
 		}
@@ -139,53 +150,91 @@ func (s *Server) serveTCP(ctx context.Context, listener net.Listener) error {
 
 // serveConnection answers the queries of a TCP connection in order (RFC 7766), until it is idle or exceeds a limit.
 func (s *Server) serveConnection(ctx context.Context, conn net.Conn) {
+	if limitUnsentData(conn) != nil {
+		return
+	}
 	for {
 		var size uint16
 		if conn.SetReadDeadline(time.Now().Add(idleTimeout)) != nil || binary.Read(conn, binary.BigEndian, &size) != nil {
 			return
 		}
 		guest := s.findGuest(conn.RemoteAddr())
-		if !s.admitQuery(guest, int(size)) {
+		if !s.admitRate(guest) || !s.admitSize(int(size)) {
 			return
 		}
 		packet := make([]byte, size)
 		if _, err := io.ReadFull(conn, packet); err != nil {
 			return
 		}
-		answered := false
-		s.handle(ctx, request{guest: guest, packet: packet, overTCP: true}, func(forward func()) { forward() }, func(reply []byte) {
-			framed := append(binary.BigEndian.AppendUint16(nil, uint16(len(reply))), reply...)
-			if conn.SetWriteDeadline(time.Now().Add(writeTimeout)) == nil {
-				_, err := conn.Write(framed)
-				answered = err == nil
-			}
-		})
-		if !answered {
+		reply, forward := s.handle(request{guest: guest, packet: packet, overTCP: true})
+		if forward != nil {
+			reply = forward(ctx)
+		}
+		if reply == nil || conn.SetWriteDeadline(time.Now().Add(writeTimeout)) != nil {
+			return
+		}
+		if _, err := conn.Write(append(binary.BigEndian.AppendUint16(nil, uint16(len(reply))), reply...)); err != nil {
 			return
 		}
 	}
 }
 
-// findGuest returns the budget of the resource that has a source address.
-func (s *Server) findGuest(source net.Addr) *budget {
-	name := unknownGuest
-	if address, ok := source.(interface{ AddrPort() netip.AddrPort }); ok {
-		name = s.zone.Load().findHolder(address.AddrPort().Addr().Unmap())
+// limitUnsentData bounds the replies that the kernel holds for a guest that does not read them, and
+// for how long. It holds them even after the connection is closed, in memory that the whole host shares.
+func limitUnsentData(conn net.Conn) error {
+	tcp, ok := conn.(*net.TCPConn)
+	if !ok {
+		return errors.New("not a TCP connection")
 	}
-	return s.limits.budgetOf(name)
+	raw, err := tcp.SyscallConn()
+	if err != nil {
+		return err
+	}
+	var optionErr error
+	err = raw.Control(func(fd uintptr) {
+		optionErr = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(idleTimeout.Milliseconds()))
+	})
+	return errors.Join(err, optionErr, tcp.SetWriteBuffer(writeBufferSize))
 }
 
-// admitQuery applies the limits that precede parsing. size is in bytes.
-func (s *Server) admitQuery(guest *budget, size int) bool {
-	if !s.limits.allowQuery(guest) {
+// addressOf returns the IP address of a UDP or TCP endpoint.
+func addressOf(endpoint net.Addr) netip.Addr {
+	if address, ok := endpoint.(interface{ AddrPort() netip.AddrPort }); ok {
+		return address.AddrPort().Addr().Unmap()
+	}
+	return netip.Addr{}
+}
+
+// findGuest returns the budget of the resource that has a source address.
+func (s *Server) findGuest(source net.Addr) *budget {
+	return s.limits.budgetOf(s.zone.Load().findHolder(addressOf(source)))
+}
+
+// admitConnection is limits.acquire for a new connection, which also counts as a query.
+func (s *Server) admitConnection(conn net.Conn) (release func(), ok bool) {
+	guest := s.findGuest(conn.RemoteAddr())
+	if !s.admitRate(guest) {
+		return nil, false
+	}
+	if release, ok = s.limits.acquire(guest, limitConnections); !ok {
+		s.countDrop(limitConnections)
+	}
+	return release, ok
+}
+
+func (s *Server) admitRate(guest *budget) bool {
+	allowed := s.limits.allowQuery(guest)
+	if !allowed {
 		s.countDrop(limitRate)
-		return false
 	}
-	if size > maxQuerySize {
+	return allowed
+}
+
+func (s *Server) admitSize(bytes int) bool {
+	if bytes > maxQuerySize {
 		s.countDrop(limitSize)
-		return false
 	}
-	return true
+	return bytes <= maxQuerySize
 }
 
 func (s *Server) countDrop(exceeded limit) {

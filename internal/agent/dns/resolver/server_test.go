@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -148,19 +149,20 @@ func TestAnswersWithoutForwarders(t *testing.T) {
 			{"a.b.v.internal", dns.TypeA, "NOERROR 192.0.2.1"},
 			{"b.v.internal", dns.TypeA, "NOERROR +SOA"},
 			{"git.example.com", dns.TypeA, "NOERROR 10.0.1.7"},
-			{"git.example.com", dns.TypeAAAA, "NOERROR"},
+			{"git.example.com", dns.TypeAAAA, "NOERROR +SOA"},
 			{"example.com", dns.TypeA, "REFUSED"},
 			{"xv.internal", dns.TypeA, "REFUSED"},
 			{`web\.v.internal`, dns.TypeA, "REFUSED"},
-			{"nope", dns.TypeA, "NXDOMAIN"},
+			{"nope", dns.TypeA, "NXDOMAIN +SOA"},
+			{"internal", dns.TypeA, "REFUSED"},
 			{"com", dns.TypeNS, "REFUSED"},
 			{"v.internal", dns.TypeAXFR, "REFUSED"},
 			{reverse("10.0.1.5"), dns.TypePTR, "NOERROR web.v.internal."},
 			{strings.ToUpper(reverse("fd00::5")), dns.TypePTR, "NOERROR web.v.internal."},
 			{reverse("10.0.1.9"), dns.TypePTR, "NOERROR api.v.internal."},
-			{reverse("10.0.1.5"), dns.TypeTXT, "NOERROR"},
-			{reverse("10.0.1.7"), dns.TypePTR, "NXDOMAIN"},
-			{reverse("169.254.169.254"), dns.TypePTR, "NXDOMAIN"},
+			{reverse("10.0.1.5"), dns.TypeTXT, "NOERROR +SOA"},
+			{reverse("10.0.1.7"), dns.TypePTR, "NXDOMAIN +SOA"},
+			{reverse("169.254.169.254"), dns.TypePTR, "NXDOMAIN +SOA"},
 			{reverse("192.0.2.1"), dns.TypePTR, "REFUSED"},
 		} {
 			assert.Equal(t, c.want, summarize(f.ask(conn, newQuery(c.name, c.recordType))), "%s over %s", c.name, network)
@@ -262,6 +264,54 @@ func TestQueryRateIsLimitedPerGuestAndVPC(t *testing.T) {
 	requireDropped(guestAddress(guests))
 }
 
+func TestKernelDropsMostOfAFlood(t *testing.T) {
+	f := serve(t, newServer(t))
+	flooder := f.dial("udp", guestAddress(0))
+	neighbor := f.dial("udp", guestAddress(1))
+	query := newQuery("web.v.internal", dns.TypeA)
+	for range burstSeconds * guestQueriesPerSecond {
+		f.ask(flooder, query)
+	}
+	const rounds, perRound = 200, 100
+	for range rounds {
+		for range perRound {
+			require.NoError(t, flooder.WriteMsg(query))
+		}
+		f.ask(neighbor, query)
+	}
+	received := testutil.ToFloat64(f.opts.Metrics.limited.WithLabelValues("v", string(limitRate)))
+	assert.Positive(t, received)
+	assert.Less(t, received, float64(rounds*perRound))
+}
+
+func TestFilterDropsOnlyMutedSources(t *testing.T) {
+	for loopback, others := range map[string][]netip.Addr{"127.0.0.1": addrs("127.0.0.2"), "::1": addrs("::2", "1::1", "0:0:1::1", "::1:0:1")} {
+		conn, err := new(net.ListenConfig).ListenPacket(t.Context(), "udp", net.JoinHostPort(loopback, "0"))
+		require.NoError(t, err)
+		defer closeWhenDone(t.Context(), conn)()
+		require.NoError(t, conn.SetDeadline(time.Now().Add(testTimeout)))
+		m := newMuter(conn)
+		send := func(text string, muted []netip.Addr) {
+			clear(m.muted)
+			for _, source := range muted {
+				m.muted[source] = true
+			}
+			require.NoError(t, m.updateFilter())
+			_, err := conn.WriteTo([]byte(text), conn.LocalAddr())
+			require.NoError(t, err)
+		}
+		for len(others) < maxMuted-1 {
+			others = append(others, slices.MaxFunc(others, netip.Addr.Compare).Next())
+		}
+		send("muted", append(addrs(loopback), others...))
+		send("passes", others)
+		buffer := make([]byte, 100)
+		size, _, err := conn.ReadFrom(buffer)
+		require.NoError(t, err)
+		assert.Equal(t, "passes", string(buffer[:size]))
+	}
+}
+
 func TestConnectionsAreLimitedPerGuestAndVPC(t *testing.T) {
 	f := serve(t, newServer(t))
 	query := newQuery("web.v.internal", dns.TypeA)
@@ -341,7 +391,7 @@ func TestOnlyTheQuestionsForOtherNamesAreForwarded(t *testing.T) {
 	})
 	f := serve(t, s)
 	conn := f.dial("udp", guestAddress(0))
-	for _, name := range []string{"nope.v.internal", "git.example.com", "nope", "99.1.0.10.in-addr.arpa"} {
+	for _, name := range []string{"nope.v.internal", "git.example.com", "99.1.0.10.in-addr.arpa"} {
 		f.ask(conn, newQuery(name, dns.TypeAAAA))
 	}
 	f.ask(conn, newQuery("example.com", dns.TypeAXFR))
@@ -383,6 +433,31 @@ func TestFailedUpstreamServerIsTriedOnlyOnce(t *testing.T) {
 	assert.Equal(t, 1, int(testutil.ToFloat64(s.opts.Metrics.upstreamFailures.WithLabelValues("127.0.0.2"))))
 }
 
+func TestServerFailureLeadsToNextServerButUnanswerableNameDoesNotSwitch(t *testing.T) {
+	s := newServer(t, "127.0.0.2", "127.0.0.1")
+	serveUpstream(t, s, func(w dns.ResponseWriter, query *dns.Msg) {
+		if query.Question[0].Name == "broken.example.com." {
+			_ = w.WriteMsg(new(dns.Msg).SetRcode(query, dns.RcodeServerFailure))
+		} else {
+			writeAddresses(w, query, 1)
+		}
+	})
+	failing, err := new(net.ListenConfig).ListenPacket(t.Context(), "udp", fmt.Sprint("127.0.0.2:", s.forwarder.port))
+	require.NoError(t, err)
+	defer closeWhenDone(t.Context(), failing)()
+	go func() {
+		_ = dns.ActivateAndServe(nil, failing, dns.HandlerFunc(func(w dns.ResponseWriter, query *dns.Msg) {
+			_ = w.WriteMsg(new(dns.Msg).SetRcode(query, dns.RcodeServerFailure))
+		}))
+	}()
+	f := serve(t, s)
+	conn := f.dial("udp", guestAddress(0))
+	assert.Equal(t, "NOERROR 192.0.2.1", summarize(f.ask(conn, newQuery("www.example.com", dns.TypeA))))
+	assert.Equal(t, "SERVFAIL", summarize(f.ask(conn, newQuery("broken.example.com", dns.TypeA))))
+	assert.Equal(t, "NOERROR 192.0.2.1", summarize(f.ask(conn, newQuery("www.example.com", dns.TypeA))))
+	assert.Equal(t, 2, int(testutil.ToFloat64(s.opts.Metrics.upstreamFailures.WithLabelValues("127.0.0.2"))))
+}
+
 func TestUselessUpstreamResponsesAreServerFailures(t *testing.T) {
 	s := newServer(t, "127.0.0.1")
 	serveUpstream(t, s, func(w dns.ResponseWriter, query *dns.Msg) {
@@ -405,17 +480,19 @@ func TestUselessUpstreamResponsesAreServerFailures(t *testing.T) {
 
 func TestPendingForwardsAreLimitedPerGuestAndVPC(t *testing.T) {
 	s := newServer(t, "127.0.0.1")
-	var pending []func() // the forwards that have not started yet
+	var pending []func(context.Context) []byte // the forwards that have not started yet
 	var rcodes []int
 	send := func(guest int, name string) {
 		packet, err := newQuery(name, dns.TypeA).Pack()
 		require.NoError(t, err)
-		r := request{guest: s.limits.budgetOf(fmt.Sprint(guest)), packet: packet}
-		s.handle(t.Context(), r, func(forward func()) { pending = append(pending, forward) }, func(packet []byte) {
-			var reply dns.Msg
-			require.NoError(t, reply.Unpack(packet))
-			rcodes = append(rcodes, reply.Rcode)
-		})
+		packet, forward := s.handle(request{guest: s.limits.budgetOf(fmt.Sprint(guest)), packet: packet})
+		if forward != nil {
+			pending = append(pending, forward)
+			return
+		}
+		var reply dns.Msg
+		require.NoError(t, reply.Unpack(packet))
+		rcodes = append(rcodes, reply.Rcode)
 	}
 	var forwarded atomic.Int64
 	serveUpstream(t, s, func(w dns.ResponseWriter, query *dns.Msg) {
@@ -435,13 +512,13 @@ func TestPendingForwardsAreLimitedPerGuestAndVPC(t *testing.T) {
 	send(0, "web.v.internal")
 	require.Equal(t, []int{dns.RcodeServerFailure, dns.RcodeSuccess}, rcodes)
 
-	pending[0]()
+	pending[0](t.Context())
 	assert.EqualValues(t, 1, forwarded.Load())
 	send(0, "www.example.com")
 	assert.Len(t, pending, vpcForwards+1, "a finished forward makes room")
 }
 
-// FuzzHandle checks that any packet gets at most one well-formed reply of bounded size, and leaks no budget.
+// FuzzHandle checks that any packet that is a query gets a well-formed reply of bounded size, and leaks no budget.
 func FuzzHandle(f *testing.F) {
 	for _, query := range []*dns.Msg{
 		newQuery("web.v.internal", dns.TypeA),
@@ -460,23 +537,23 @@ func FuzzHandle(f *testing.F) {
 	ctx, cancel := context.WithCancel(f.Context())
 	cancel() // forwards fail without sending anything
 	f.Fuzz(func(t *testing.T, packet []byte, overTCP bool) {
-		var replies [][]byte
-		r := request{guest: s.limits.budgetOf(unknownGuest), packet: packet, overTCP: overTCP}
-		s.handle(ctx, r, func(forward func()) { forward() }, func(reply []byte) { replies = append(replies, reply) })
+		encoded, forward := s.handle(request{guest: s.limits.budgetOf(unknownGuest), packet: packet, overTCP: overTCP})
+		if forward != nil {
+			encoded = forward(ctx)
+		}
 
 		require.Equal(t, vpcForwards, s.limits.vpc.free[limitForwards])
 		isQuery := len(packet) >= headerSize && packet[2]&0x80 == 0
 		if !isQuery {
-			require.Empty(t, replies)
+			require.Empty(t, encoded)
 			return
 		}
-		require.Len(t, replies, 1)
 		var reply dns.Msg
-		require.NoError(t, reply.Unpack(replies[0]))
+		require.NoError(t, reply.Unpack(encoded))
 		require.True(t, reply.Response)
-		require.Equal(t, packet[:2], replies[0][:2], "the ID")
+		require.Equal(t, packet[:2], encoded[:2], "the ID")
 		if !overTCP {
-			require.LessOrEqual(t, len(replies[0]), 1000-udpOverhead)
+			require.LessOrEqual(t, len(encoded), 1000-udpOverhead)
 		}
 	})
 }

@@ -91,17 +91,23 @@ func (z *zone) answer(query *dns.Msg) (*dns.Msg, bool) {
 	addr, isReverse := parseReverseName(name)
 
 	var records []dns.RR
+	apex := name // of the zone that has the name; a record outside the domain is a zone of its own
 	exists := z.hasName(name)
 	switch {
 	case isReverse && iputil.ContainsAddr(z.prefixes, addr):
+		_, apex, _ = strings.Cut(name, ".")
 		var holder string
 		if holder, exists = z.holders[addr]; exists {
 			records = append(records, &dns.PTR{Hdr: newHeader(question.Name, dns.TypePTR), Ptr: holder})
 		}
-	case exists || inDomain:
+	case inDomain:
+		apex = z.domain
 		records = z.listRecords(question.Name)
-	case isUnqualifiedHost(question):
+	case exists:
+		records = z.listRecords(question.Name)
+	case len(z.config.Forwarders) == 0 && isUnqualifiedHost(question) && !dns.IsSubDomain(name, z.domain):
 		// The guest has already tried its search domain. musl would wait out a refusal.
+		apex = "."
 	default:
 		return nil, false
 	}
@@ -114,8 +120,8 @@ func (z *zone) answer(query *dns.Msg) (*dns.Msg, bool) {
 	reply.Answer = slices.DeleteFunc(records, func(record dns.RR) bool {
 		return question.Qtype != dns.TypeANY && question.Qtype != record.Header().Rrtype
 	})
-	if len(reply.Answer) == 0 && inDomain {
-		reply.Ns = []dns.RR{z.newSOA()} // RFC 2308, 3
+	if len(reply.Answer) == 0 {
+		reply.Ns = []dns.RR{newSOA(apex)} // RFC 2308, 3
 	}
 	return reply, true
 }
@@ -130,7 +136,7 @@ func (z *zone) listRecords(name string) (records []dns.RR) {
 		}
 	}
 	if dns.CanonicalName(name) == z.domain {
-		records = append(records, z.newSOA())
+		records = append(records, newSOA(z.domain))
 	}
 	return records
 }
@@ -139,12 +145,12 @@ func newHeader(name string, recordType uint16) dns.RR_Header {
 	return dns.RR_Header{Name: name, Rrtype: recordType, Class: dns.ClassINET, Ttl: answerTTL}
 }
 
-// newSOA returns the domain's SOA record. Apart from the TTLs, it has the values of RFC 6303, 3.
-func (z *zone) newSOA() dns.RR {
-	header := newHeader(z.domain, dns.TypeSOA)
+// newSOA returns the SOA record of a zone. Apart from the TTLs, it has the values of RFC 6303, 3.
+func newSOA(apex string) dns.RR {
+	header := newHeader(apex, dns.TypeSOA)
 	header.Ttl = negativeTTL
 	return &dns.SOA{
-		Hdr: header, Ns: z.domain, Mbox: "nobody.invalid.",
+		Hdr: header, Ns: apex, Mbox: "nobody.invalid.",
 		Serial: 1, Refresh: 3600, Retry: 1200, Expire: 604800, Minttl: negativeTTL,
 	}
 }

@@ -190,6 +190,9 @@ func (s *AttachmentSpec) refs(r *Resource) []Ref {
 	if len(s.AllowedAddresses) > 0 || !s.HasPortSecurity() {
 		refs = append(refs, Ref{To: VPCID(r.Metadata.VPC), Field: "metadata.vpc", Index: IndexExtraSources})
 	}
+	if s.HasResolvConf() {
+		refs = append(refs, Ref{To: VPCID(r.Metadata.VPC), Field: "metadata.vpc", Index: indexResolvConfs})
+	}
 	if len(s.SecurityGroups) > 0 {
 		refs = append(refs, Ref{To: r.siblingID(KindTier, s.Tier), Field: "spec.tier", Index: IndexMembers, Optional: true})
 	}

@@ -124,7 +124,7 @@ func (s *ExternalNetworkSpec) listIndirectDependents(v View, before, after *Reso
 		if DNSDomain(vpc) != "" {
 			users = append(users, vpc)
 		} else {
-			users = slices.Concat(users, List(v, vpc.Scope(), KindTier), listResolvConfs(v, vpc.Scope()))
+			users = slices.Concat(users, List(v, vpc.Scope(), KindTier), v.Referrers(vpc.ID(), indexResolvConfs))
 		}
 	}
 	return users
@@ -137,13 +137,12 @@ func (s *GatewaySpec) listIndirectDependents(v View, before, after *Resource) []
 	if isUpdate || s.Type != GatewayPublic || DNSDomain(v.Get(VPCID(vpc))) != "" {
 		return nil
 	}
-	return listResolvConfs(v, vpc)
+	return v.Referrers(VPCID(vpc), indexResolvConfs)
 }
 
-// listResolvConfs returns the attachments of a VPC for which HasResolvConf is true.
-func listResolvConfs(v View, vpc string) []*Resource {
-	return slices.DeleteFunc(List(v, vpc, KindAttachment), func(r *Resource) bool { return !r.Spec.(*AttachmentSpec).HasResolvConf() })
-}
+// indexResolvConfs selects the attachments of a VPC for which HasResolvConf is true. Unlike a list of
+// all attachments, it does not conflict with other attaches. The value is part of the stored format.
+const indexResolvConfs Index = "resolvConfs"
 
 // checkUpstreamDNSServers rejects the addresses at which the agent would find its own hypervisor, or no single server.
 func (c *checker) checkUpstreamDNSServers(servers []netip.Addr) {

@@ -189,6 +189,18 @@ func TestConcurrentWritersAgreeOnUpstreamServers(t *testing.T) {
 	}
 }
 
+func TestNewGatewayDoesNotConflictWithUnpluggedAttachments(t *testing.T) {
+	f := newFixture(t)
+	f.NoError(f.apply(networkWithDNS("192.0.2.1")))
+	attempts := 0
+	racing := f.beforeEachCommit(func(txn.Transaction) error {
+		attempts++
+		return f.apply(document(fmt.Sprint("Attachment other/a", attempts), "tier: web"))
+	})
+	f.NoError(racing.apply(document("Gateway other/gw", "network: public")))
+	f.Equal(1, attempts)
+}
+
 func TestRepairKeepsUpstreamServersOfUnreadableRecords(t *testing.T) {
 	for _, id := range []string{"ExternalNetwork public", "Gateway v/gw", "Gateway other/gw"} {
 		t.Run(id, func(t *testing.T) {

@@ -30,6 +30,9 @@ func (b *builder) addAttachment(spec *model.AttachmentSpec) {
 	if spec.Plug != nil {
 		b.addAgentData(port, spec, tier)
 	}
+	if b.vpcSpec().DNS.Enabled {
+		port.ExternalIDs[KeyNeedsResolver] = "true"
+	}
 	if !spec.IsEnabled() {
 		port.Enabled = new(false)
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
@@ -66,12 +67,15 @@ func (b *builder) addResolver(spec *model.VPCSpec) {
 		routerPort.Networks = append(routerPort.Networks, gateway.String())
 	}
 	b.addPortToRouter(RouterUUID(b.owner, vpc), key+"/gateway", routerPort)
-	b.addPortToSwitch(sw.UUID, key+"/router-port", &nbdb.LogicalSwitchPort{
+	switchPort := &nbdb.LogicalSwitchPort{
 		Name:      SwitchRouterPortName(vpc, model.ResolverLinkName),
 		Type:      RouterPortType,
 		Addresses: []string{"router"},
 		Options:   map[string]string{"router-port": routerPort.Name},
-	})
+	}
+	b.addPortToSwitch(sw.UUID, key+"/router-port", switchPort)
+	// A chassis binds this port only if it routes all of the VPC's traffic.
+	switchPort.ExternalIDs[KeyNeedsResolver] = "true"
 
 	port := &nbdb.LogicalSwitchPort{
 		Name:      ResolverPortName(vpc),
@@ -122,16 +126,18 @@ func (b *builder) addResolverAccess(spec *model.TierSpec) {
 		match.And(match.Port(match.Inport, RouterPortName(m.VPC, m.Name)), matchSource(spec.CIDRs...), matchDNSQueries()))
 }
 
+func listResolverHosts() []netip.Prefix {
+	return []netip.Prefix{iputil.HostPrefix(model.ResolverIPv4()), iputil.HostPrefix(model.ResolverIPv6())}
+}
+
 // matchDNSQueries matches the packets from a guest to the resolver.
 func matchDNSQueries() match.Expr {
-	v4, v6 := hostPrefixesByFamily(model.ResolverAddresses())
-	return match.And(matchDestination(slices.Concat(v4, v6)...),
+	return match.And(matchDestination(listResolverHosts()...),
 		match.Or(matchNumber(match.TCPDst, model.DNSPort), matchNumber(match.UDPDst, model.DNSPort)))
 }
 
 // matchDNSAnswers matches the packets from the resolver to a guest.
 func matchDNSAnswers() match.Expr {
-	v4, v6 := hostPrefixesByFamily(model.ResolverAddresses())
-	return match.And(matchSource(slices.Concat(v4, v6)...),
+	return match.And(matchSource(listResolverHosts()...),
 		match.Or(matchNumber(match.TCPSrc, model.DNSPort), matchNumber(match.UDPSrc, model.DNSPort)))
 }

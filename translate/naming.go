@@ -39,8 +39,14 @@ const (
 	KeyChassis = nbdb.KeyPrefix + "chassis" // the chassis that can host gateways
 )
 
-// KeyDNS is the key of a DNSConfig in the external_ids of a resolver's port.
-const KeyDNS = nbdb.KeyPrefix + "dns"
+// The external_ids from which an agent learns about the resolver of a VPC.
+const (
+	// KeyDNS holds a DNSConfig. It is on the resolver's port.
+	KeyDNS = nbdb.KeyPrefix + "dns"
+	// KeyNeedsResolver is "true" on the ports whose chassis must run the resolver. The agents
+	// then need not look for a resolver in the other VPCs.
+	KeyNeedsResolver = nbdb.KeyPrefix + "needs-resolver"
+)
 
 // RowUUID returns the name-based UUID (RFC 9562, version 5) of an owner's row.
 func RowUUID(owner, table, key string) string {

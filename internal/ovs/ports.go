@@ -13,7 +13,6 @@ import (
 // Port is a logical port. Its slices and maps must not be modified.
 type Port struct {
 	Name string
-	Type string // as in Port_Binding; "" for the port of a guest
 	// Addresses has entries of the form "MAC IP...", and keywords such as "unknown".
 	Addresses []string
 	// ExternalIDs is copied from the northbound port.
@@ -22,12 +21,8 @@ type Port struct {
 	IsLocal bool
 }
 
-// PortSelection selects ports in addition to the local ones.
-type PortSelection struct {
-	Names []string
-	// Labels selects each port whose external_ids have all pairs of any entry.
-	Labels []map[string]string
-}
+// PortSelection selects ports in addition to the local ones: those whose external_ids have all pairs of any element.
+type PortSelection []map[string]string
 
 // PortWatch describes a watch of the ports of one chassis, and of other ports that depend on those.
 type PortWatch struct {
@@ -113,10 +108,7 @@ func (h *portHandler) listQueries(chassisUUID string, selection PortSelection) [
 		{Model: port, Contains: map[string][]string{"additional_chassis": {chassisUUID}}},
 		{Model: port, Contains: map[string][]string{"requested_additional_chassis": {chassisUUID}}},
 	}
-	for _, name := range selection.Names {
-		queries = append(queries, nbdb.Query{Model: port, Where: map[string]any{"logical_port": name}})
-	}
-	for _, labels := range selection.Labels {
+	for _, labels := range selection {
 		queries = append(queries, nbdb.Query{Model: port, Includes: labels})
 	}
 	return queries
@@ -134,7 +126,7 @@ func (h *portHandler) listPorts() (chassis string, ports []Port) {
 		isBound := valueOrZero(row.Chassis) == chassis || slices.Contains(row.Additional, chassis)
 		isRequested := valueOrZero(row.Requested) == chassis || slices.Contains(row.RequestedAdditional, chassis)
 		ports = append(ports, Port{
-			Name: row.LogicalPort, Type: row.Type, Addresses: row.MAC, ExternalIDs: row.ExternalIDs, IsLocal: isBound || isRequested,
+			Name: row.LogicalPort, Addresses: row.MAC, ExternalIDs: row.ExternalIDs, IsLocal: isBound || isRequested,
 		})
 	}
 	return chassis, ports

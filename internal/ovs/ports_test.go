@@ -28,7 +28,7 @@ func TestWatchPortsLoadsOnlyLocalAndSelectedPorts(t *testing.T) {
 		Select: func(ports []Port, _ bool) (selection PortSelection) {
 			for _, port := range ports {
 				if port.IsLocal && port.ExternalIDs["group"] != "" {
-					selection = PortSelection{Names: []string{"b"}, Labels: []pairs{port.ExternalIDs}}
+					selection = PortSelection{port.ExternalIDs}
 				}
 			}
 			return selection
@@ -63,10 +63,10 @@ func TestWatchPortsLoadsOnlyLocalAndSelectedPorts(t *testing.T) {
 		}
 		t.Fatal("the watch has ended")
 	}
-	requireNext("a* b x1* x2")
+	requireNext("a* x1* x2")
 
 	transact(`{"op":"update","table":"Port_Binding","where":[["logical_port","==","x1"]],"row":{"external_ids":["map",[["group","y"]]]}}`)
-	requireNext("a* b x1* y1")
+	requireNext("a* x1* y1")
 
 	transact(`{"op":"delete","table":"Chassis","where":[["name","==","h1"]]}`)
 	requireNext("")
@@ -75,5 +75,5 @@ func TestWatchPortsLoadsOnlyLocalAndSelectedPorts(t *testing.T) {
 		insertRow("Chassis", "h", `"name":"h1","encaps":["named-uuid","e"]`),
 		`{"op":"update","table":"Port_Binding","where":[["logical_port","==","x2"]],
 			"row":{"requested_additional_chassis":["named-uuid","h"]}}`)
-	requireNext("b x2*")
+	requireNext("x2*")
 }

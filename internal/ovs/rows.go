@@ -56,7 +56,6 @@ func (r *requestRow) IDs() map[string]string { return r.ExternalIDs }
 type placedBindingRow struct {
 	UUID                string            `ovsdb:"_uuid"`
 	LogicalPort         string            `ovsdb:"logical_port"`
-	Type                string            `ovsdb:"type"`
 	MAC                 []string          `ovsdb:"mac"`
 	Chassis             *string           `ovsdb:"chassis"`
 	Additional          []string          `ovsdb:"additional_chassis"`

@@ -31,7 +31,7 @@ func (z zone) equal(other zone) bool {
 type zoneSelector struct {
 	owner string
 	now   func() time.Time
-	// leftAt holds the VPCs that have or recently had a local port. The time is zero while they have one.
+	// leftAt holds the VPCs that have or recently had a local port that needs a resolver. The time is zero while they have one.
 	leftAt map[string]time.Time
 }
 
@@ -45,15 +45,11 @@ func (s *zoneSelector) watch(ctx context.Context, sb ovs.Southbound, chassis str
 	})
 }
 
-// selectPorts selects the resolver's port of each local VPC and, if that exists, all ports of the VPC.
+// selectPorts selects all ports of the VPCs that need a resolver on this chassis.
 func (s *zoneSelector) selectPorts(ports []ovs.Port, isRegistered bool) (selection ovs.PortSelection) {
 	s.updateLocalVPCs(ports, isRegistered)
-	configs := s.findConfigs(ports)
 	for _, vpc := range slices.Sorted(maps.Keys(s.leftAt)) {
-		selection.Names = append(selection.Names, translate.ResolverPortName(vpc))
-		if _, hasResolver := configs[vpc]; hasResolver {
-			selection.Labels = append(selection.Labels, map[string]string{translate.KeyOwner: s.owner, translate.KeyVPC: vpc})
-		}
+		selection = append(selection, map[string]string{translate.KeyOwner: s.owner, translate.KeyVPC: vpc})
 	}
 	return selection
 }
@@ -61,8 +57,7 @@ func (s *zoneSelector) selectPorts(ports []ovs.Port, isRegistered bool) (selecti
 func (s *zoneSelector) updateLocalVPCs(ports []ovs.Port, isRegistered bool) {
 	local := map[string]bool{}
 	for _, port := range ports {
-		// A gateway is no reason to serve a VPC: queries are answered where they are routed, and never pass it.
-		if port.IsLocal && port.Type != "chassisredirect" && port.ExternalIDs[translate.KeyOwner] == s.owner {
+		if port.IsLocal && port.ExternalIDs[translate.KeyNeedsResolver] != "" && port.ExternalIDs[translate.KeyOwner] == s.owner {
 			local[port.ExternalIDs[translate.KeyVPC]] = true
 		}
 	}

@@ -13,15 +13,19 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
+// newPort returns a port of a resource. Every VPC but "plain" has DNS enabled.
 func newPort(vpc string, kind model.Kind, name string, addresses ...string) ovs.Port {
 	id := model.ID{Kind: kind, VPC: vpc, Name: name}
 	labels := map[string]string{translate.KeyOwner: "me", translate.KeyVPC: vpc, translate.KeyResource: id.String()}
+	if kind == model.KindAttachment && vpc != "plain" {
+		labels[translate.KeyNeedsResolver] = "true"
+	}
 	return ovs.Port{Name: vpc + "/" + name, Addresses: addresses, ExternalIDs: labels}
 }
 
 func newResolverPort(vpc string) ovs.Port {
 	labels := map[string]string{translate.KeyOwner: "me", translate.KeyVPC: vpc, translate.KeyDNS: "{}"}
-	return ovs.Port{Name: translate.ResolverPortName(vpc), Type: "localport", ExternalIDs: labels}
+	return ovs.Port{Name: translate.ResolverPortName(vpc), ExternalIDs: labels}
 }
 
 func makeLocal(port ovs.Port) ovs.Port {
@@ -31,7 +35,6 @@ func makeLocal(port ovs.Port) ovs.Port {
 
 func TestSelectorLoadsOnlyLocalVPCsWithResolver(t *testing.T) {
 	gateway := makeLocal(newPort("edge", model.KindGateway, "internet"))
-	gateway.Type = "chassisredirect"
 	foreign := makeLocal(newPort("shop", model.KindAttachment, "foreign", "0a:00:00:00:00:03 10.0.0.3"))
 	foreign.ExternalIDs[translate.KeyOwner] = "other"
 	ports := []ovs.Port{
@@ -45,10 +48,7 @@ func TestSelectorLoadsOnlyLocalVPCsWithResolver(t *testing.T) {
 	}
 	s := &zoneSelector{owner: "me", now: time.Now, leftAt: map[string]time.Time{}}
 
-	require.Equal(t, ovs.PortSelection{
-		Names:  []string{translate.ResolverPortName("plain"), translate.ResolverPortName("shop")},
-		Labels: []map[string]string{{translate.KeyOwner: "me", translate.KeyVPC: "shop"}},
-	}, s.selectPorts(ports, true))
+	require.Equal(t, ovs.PortSelection{{translate.KeyOwner: "me", translate.KeyVPC: "shop"}}, s.selectPorts(ports, true))
 	addresses := []netip.Addr{netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("fd00::1")}
 	require.Equal(t, map[string]zone{"shop": {config: "{}", attachments: map[string][]netip.Addr{"web": addresses}}}, s.buildZones(ports))
 }

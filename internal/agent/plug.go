@@ -98,9 +98,8 @@ func (k kernel) ensureNetnsPlug(cfg plugConfig, ifname string, old *plugConfig) 
 		return err
 	}
 	defer ns.Close()
-	if err := k.syncResolvConf(cfg); err != nil {
-		return err
-	}
+	// The guest needs its network even without the file. The next reconciliation reports the error.
+	_ = k.syncResolvConf(cfg)
 	h, err := netlink.NewHandleAt(ns, unix.NETLINK_ROUTE)
 	if err != nil {
 		return fmt.Errorf("inspecting network namespace %s: %w", path, err)

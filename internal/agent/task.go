@@ -96,9 +96,7 @@ func (t *task) reconcile(ctx context.Context, releaseSlot func()) (changed bool,
 	if iface.state() == stateUnplugging || iface.needsRecreate(t.want) || iface.bridge != t.bridge {
 		return true, t.unplugAll(ctx, t.have, releaseSlot)
 	}
-	if err := t.kernel.syncResolvConf(t.want.plugConfig); err != nil {
-		return false, err
-	}
+	resolvConfErr := t.kernel.syncResolvConf(t.want.plugConfig) // must not keep the interface from being repaired
 	exists, err := t.kernel.plugExists(t.want.plugConfig, iface.Name)
 	if err != nil {
 		return false, err
@@ -114,6 +112,9 @@ func (t *task) reconcile(ctx context.Context, releaseSlot func()) (changed bool,
 	}
 	if t.timeUntilRenewal() <= 0 {
 		return true, t.renewLease(ctx, iface, releaseSlot)
+	}
+	if resolvConfErr != nil {
+		return false, resolvConfErr
 	}
 	if iface.ExternalIDs[keyError] != "" {
 		if err := t.setExternalIDs(ctx, iface, map[string]string{keyError: ""}); err != nil {

@@ -15,6 +15,8 @@ type Resolver struct {
 	// routerChassis routes all traffic, including the queries. It is empty if routing is distributed.
 	routerChassis string
 	guestPorts    []string
+	// destinations are the chassis to which guests are about to migrate.
+	destinations []string
 }
 
 // ResolverOf returns nil unless the resource is a VPC with DNS enabled.
@@ -25,12 +27,16 @@ func ResolverOf(v model.View, r *model.Resource) *Resolver {
 	resolver := &Resolver{VPC: r.ID(), routerChassis: r.Spec.(*model.VPCSpec).Chassis}
 	for _, attachment := range model.List(v, r.Scope(), model.KindAttachment) {
 		resolver.guestPorts = append(resolver.guestPorts, translate.BindingName(attachment))
+		if destination := attachment.Spec.(*model.AttachmentSpec).MigratingTo; destination != "" {
+			resolver.destinations = append(resolver.destinations, destination)
+		}
 	}
 	return resolver
 }
 
 // listChassis returns the chassis that have guests of the VPC or should get some, or else the one that routes for them.
-func (r *Resolver) listChassis(bindings map[string]ovs.Binding) (names []string) {
+func (r *Resolver) listChassis(bindings map[string]ovs.Binding) []string {
+	names := slices.Clone(r.destinations)
 	for _, port := range r.guestPorts {
 		names = append(names, findHost(bindings[port]))
 		names = append(names, bindings[port].AdditionalChassis...)

@@ -33,7 +33,7 @@ func titleToLabel(title string) string {
 	words := strings.Split(title, "-")
 	for i, w := range words {
 		switch w {
-		case "ACL", "CIDR", "DHCP", "ID", "IP", "MAC", "MTU", "NAT", "SNAT", "VLAN", "VPC":
+		case "ACL", "CIDR", "DHCP", "DNS", "ID", "IP", "MAC", "MTU", "NAT", "SNAT", "VLAN", "VPC":
 		case "ACLS", "CIDRS", "IPS", "VPCS":
 			words[i] = strings.TrimSuffix(w, "S") + "s"
 		default:
@@ -126,12 +126,15 @@ func describeMetadata(r *model.Resource) properties {
 	return props
 }
 
-func describeResolver(props *properties, status *model.DNSStatus) {
+func describeResolver(props *properties, spec *model.VPCSpec, status *model.DNSStatus) {
 	props.add("DNS resolver", formatList(status.Addresses))
-	if len(status.Forwarders) > 0 {
+	switch forward := spec.DNS.Forward; {
+	case len(status.Forwarders) > 0:
 		props.add("DNS forwarding", "to "+formatList(status.Forwarders))
-	} else {
-		props.add("DNS forwarding", "none; other names are refused")
+	case forward != nil && !*forward:
+		props.add("DNS forwarding", "none; other names are refused (spec.dns.forward is false)")
+	default:
+		props.add("DNS forwarding", "none; other names are refused (needs a public gateway on a network with dnsServers)")
 	}
 	switch missing := status.ChassisWithoutAgent; {
 	case missing == nil:
@@ -162,7 +165,7 @@ func (p *Printer) describeVPC(props properties, o api.Object, candidates []api.O
 		}
 	}
 	if status, ok := o.Status.(*model.VPCStatus); ok && status.DNS != nil {
-		describeResolver(&props, status.DNS)
+		describeResolver(&props, o.Resource.Spec.(*model.VPCSpec), status.DNS)
 	}
 	p.printTable("", props)
 
@@ -203,7 +206,8 @@ func (p *Printer) describeTier(props properties, o api.Object, spec *model.TierS
 	props.add("DHCP guard", formatBool(dhcp.HasGuard()))
 	if dhcp.IsEnabled() {
 		props.add("Lease time", strconv.Itoa(dhcp.LeaseTime)+"s")
-		props.add("DNS servers", formatList(dhcp.DNSServers))
+		const defaultServers = "(default: the VPC's resolver, or else the external network's servers, if any)"
+		props.add("DNS servers", cmp.Or(formatList(dhcp.DNSServers), defaultServers))
 		props.add("Domain", dhcp.Domain)
 		props.add("DHCP options", formatMap(dhcp.Options))
 	}

@@ -25,6 +25,7 @@ func externalNetworkColumns() []column {
 		{"MTU", true, typedCell(func(s *spec, _ *status) string { return strconv.Itoa(s.MTU) })},
 		{"POOLS", true, typedCell(func(s *spec, _ *status) string { return cmp.Or(formatList(s.Pools), "(all)") })},
 		{"UPSTREAM-ROUTERS", true, typedCell(func(s *spec, _ *status) string { return formatList(s.Gateways) })},
+		{"DNS-SERVERS", true, typedCell(func(s *spec, _ *status) string { return formatList(s.DNSServers) })},
 		{"CHASSIS", true, typedCell(func(s *spec, st *status) string { return formatDrained(s.Chassis, st.Drains) })},
 		{"ROUTABLE-PREFIXES", true, typedCell(func(s *spec, _ *status) string { return formatList(s.RoutablePrefixes) })},
 		{"DISTRIBUTED-IPS", true, typedCell(func(s *spec, _ *status) string { return formatBool(s.DistributedFloatingIPs) })},

@@ -136,9 +136,9 @@ func newEditBatch(edits []*queuedEdit) *editBatch {
 	b.selection.All = first.ID.Scope() == model.SharedScope // for the status
 	if first.ID.Kind.Lifecycle() == model.Versioned {
 		b.attemptLimit = maxSerializedAttempts
-		if first.ReportReach {
-			b.request.Report = b.reportTraffic
-		}
+	}
+	if first.ReportReach && first.ID.Kind.Lifecycle() != model.Runtime {
+		b.request.Report = b.reportTraffic
 	}
 	b.request.Checks.Tables = false
 	b.request.Batched = len(edits) > 1

@@ -189,3 +189,32 @@ func (v *Validator) checkResolverLink(vpc *Resource) {
 		}
 	}
 }
+
+// checkOwnDNSServers warns if the servers that a tier lists cannot do what the VPC's DNS settings suggest.
+func (v *Validator) checkOwnDNSServers(tier *Resource) {
+	spec := tier.Spec.(*TierSpec)
+	servers := spec.DHCP.DNSServers
+	if len(servers) == 0 || !isValid(tier, "spec") {
+		return
+	}
+	vpc := v.view.Get(VPCID(tier.Scope()))
+	if !isValid(vpc, "spec") {
+		return
+	}
+	isResolver := func(server netip.Addr) bool { return slices.Contains(ResolverAddresses(), server) }
+	// A guest may run a server that forwards to the resolver. Nothing answers at the gateway.
+	mayKnowNames := func(server netip.Addr) bool {
+		isGuest := iputil.ContainsAddr(vpc.Spec.(*VPCSpec).CIDRs, server) && !slices.Contains(spec.Gateways, server)
+		return isGuest || isResolver(server)
+	}
+	at := fieldRef{tier, "spec.dhcp.dnsServers"}
+	switch hasResolver := DNSDomain(vpc) != ""; {
+	case !hasResolver && slices.ContainsFunc(servers, isResolver):
+		v.warn(at, "names the VPC's resolver, but the VPC has DNS disabled", "set spec.dns.enabled of the VPC, or list another server")
+	case hasResolver && !slices.ContainsFunc(servers, mayKnowNames) && isInput(tier):
+		v.warn(at, "none of these servers knows the VPC's names", "remove the field, so that the guests use the VPC's resolver")
+	case hasResolver && !slices.ContainsFunc(servers, mayKnowNames):
+		v.warn(fieldRef{vpc, "spec.dns.enabled"}, fmt.Sprintf("the guests of %s use DNS servers that do not know the VPC's names", tier.ID()),
+			"remove spec.dhcp.dnsServers from the tier")
+	}
+}

@@ -133,6 +133,7 @@ func (s *TierSpec) routeEntries(_ View, r *Resource) []RouteEntry {
 
 func (s *TierSpec) validateRelations(v *Validator, r *Resource) {
 	validateStatelessTier(v, r)
+	v.checkOwnDNSServers(r)
 	v.checkDNSDefaultsFit(r, "", fieldRef{r, "spec.dhcp"})
 	if !isInput(r) {
 		return
@@ -265,11 +266,19 @@ type TierStatus struct {
 	Attachments int            `json:"attachments" doc:"Number of attachments in the tier."`
 	RouterMAC   MAC            `json:"routerMAC" doc:"MAC address of the tier's gateway."`
 	Prefixes    []PrefixStatus `json:"prefixes" doc:"Address usage of each subnet."`
+	DNSServers  []netip.Addr   `json:"dnsServers,omitempty" doc:"DNS servers for the guests: spec.dhcp.dnsServers or its default."`
+	Domain      string         `json:"domain,omitempty" doc:"Search domain for the guests: spec.dhcp.domain or its default."`
 }
 
 func (s *TierSpec) status(r *Resource, v View, _ OVNState) any {
-	return &TierStatus{Attachments: v.Count(r.ID(), IndexOf(KindAttachment)), RouterMAC: MAC(ipam.RouterMAC(r.Metadata.VPC, s.Gateways)),
-		Prefixes: PrefixUsage(r, v.Referrers(r.ID(), IndexAll))}
+	dhcp := s.WithDNSDefaults(v, r.Scope()).DHCP
+	return &TierStatus{
+		Attachments: v.Count(r.ID(), IndexOf(KindAttachment)),
+		RouterMAC:   MAC(ipam.RouterMAC(r.Metadata.VPC, s.Gateways)),
+		Prefixes:    PrefixUsage(r, v.Referrers(r.ID(), IndexAll)),
+		DNSServers:  dhcp.DNSServers,
+		Domain:      dhcp.Domain,
+	}
 }
 
 // ACLOf returns the spec of a tier's ACL, or nil if the view lacks it.

@@ -206,9 +206,10 @@ func (p *Printer) describeTier(props properties, o api.Object, spec *model.TierS
 	props.add("DHCP guard", formatBool(dhcp.HasGuard()))
 	if dhcp.IsEnabled() {
 		props.add("Lease time", strconv.Itoa(dhcp.LeaseTime)+"s")
-		const defaultServers = "(default: the VPC's resolver, or else the external network's servers, if any)"
-		props.add("DNS servers", cmp.Or(formatList(dhcp.DNSServers), defaultServers))
-		props.add("Domain", dhcp.Domain)
+		if status, ok := o.Status.(*model.TierStatus); ok {
+			props.add("DNS servers", formatList(status.DNSServers))
+			props.add("Domain", status.Domain)
+		}
 		props.add("DHCP options", formatMap(dhcp.Options))
 	}
 	if !dhcp.HasDefaultRoute() || len(dhcp.Routes) > 0 {

@@ -24,7 +24,7 @@ const (
 type DNSSpec struct {
 	Enabled bool        `json:"enabled" doc:"Whether guests get a resolver at 169.254.169.254 and fd00:ec2::254. It answers A, AAAA and PTR queries for attachments, virtual IPs and internal load balancers, as NAME.DOMAIN. Requires the agent on the hypervisors. Default: false."`
 	Domain  string      `json:"domain,omitempty" doc:"Domain of those names, and the default search domain of the tiers. Default: VPC.internal."`
-	Forward *bool       `json:"forward,omitempty" default:"true" doc:"Whether queries for other names go to the dnsServers of the public gateway's network. They leave the VPC whatever its ACLs and security groups say. Default: true."`
+	Forward *bool       `json:"forward,omitempty" default:"true" absent:"that queries for other names leave the VPC" doc:"Whether queries for other names go to the dnsServers of the public gateway's network. They leave the VPC whatever its ACLs and security groups say. Default: true."`
 	Records []DNSRecord `json:"records,omitempty" doc:"Up to 256 additional names. Default: none."`
 }
 

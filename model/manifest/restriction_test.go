@@ -12,6 +12,7 @@ import (
 
 func TestCheckPatchRejectsOnlyTheRemovalOfRestrictions(t *testing.T) {
 	const guarded = "{cidrs: [10.0.1.0/24], dhcp: {enabled: false, guard: true}}"
+	const closedDNS = "{cidrs: [10.0.0.0/16], dns: {enabled: true, forward: false}}"
 	for _, c := range []struct {
 		kind        model.Kind
 		spec, patch string
@@ -24,9 +25,14 @@ func TestCheckPatchRejectsOnlyTheRemovalOfRestrictions(t *testing.T) {
 		{model.KindSecurityGroup, "{rules: [{direction: egress}]}", `null`, "that would remove spec.rules"},
 		{model.KindACL, "{rules: [{action: deny}]}", `{"rules": [], "defaults": {"ingress": null}}`, ""},
 		{model.KindAttachment, "{tier: a, securityGroups: [g]}", `{"chassis": null, "migratingTo": null, "plug": null}`, ""},
+		{model.KindVPC, closedDNS, `{"dns": {"forward": null}}`, "spec.dns.forward: must not be null"},
 		{model.KindFloatingIP, "{attachment: a}", `{"attachment": null}`, ""},
 	} {
-		r, diags := manifest.LoadOne(manifest.Input{Data: []byte("spec: " + c.spec)}, model.ID{Kind: c.kind, VPC: "v", Name: "a"})
+		id := model.ID{Kind: c.kind, Name: "a"}
+		if c.kind != model.KindVPC {
+			id.VPC = "v"
+		}
+		r, diags := manifest.LoadOne(manifest.Input{Data: []byte("spec: " + c.spec)}, id)
 		require.Empty(t, diags)
 		diags = manifest.CheckPatch(manifest.Input{Data: []byte(`{"spec": ` + c.patch + `}`)}, r)
 		if c.want == "" {

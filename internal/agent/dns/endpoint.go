@@ -9,6 +9,8 @@ import (
 	"net/netip"
 	"os"
 	"strings"
+	"syscall"
+	"time"
 
 	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netns"
@@ -26,6 +28,8 @@ const (
 	innerName = "eth0"
 	// linkMTU is the smallest that IPv6 allows, so that the packets of a resolver fit into any tunnel.
 	linkMTU = 1280
+	// deliveryTimeout is how long the kernel keeps TCP data that a guest does not accept.
+	deliveryTimeout = 2 * time.Second
 )
 
 // endpoint is the network namespace of one resolver. Only the sockets keep the namespace and its
@@ -132,12 +136,25 @@ func (e *endpoint) listen(ctx context.Context, address netip.AddrPort) error {
 		return err
 	}
 	e.packets = append(e.packets, packets)
+	// Package net would accept Multipath TCP, which has no TCP_USER_TIMEOUT and exposes more of the kernel to guests.
+	config.SetMultipathTCP(false)
+	config.Control = setDeliveryTimeout
 	streams, err := config.Listen(ctx, "tcp", address.String())
 	if err != nil {
 		return err
 	}
 	e.streams = append(e.streams, streams)
 	return nil
+}
+
+// setDeliveryTimeout applies deliveryTimeout to the connections of a listener (tcp(7)). A closed connection
+// no longer counts against the guest's limit, but its unread answers still take the hypervisor's TCP memory.
+func setDeliveryTimeout(_, _ string, socket syscall.RawConn) error {
+	var optionErr error
+	err := socket.Control(func(fd uintptr) {
+		optionErr = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(deliveryTimeout.Milliseconds()))
+	})
+	return errors.Join(err, optionErr)
 }
 
 func (e *endpoint) closeSockets() error {

@@ -20,7 +20,6 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
-	"golang.org/x/sys/unix"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/translate"
@@ -150,7 +149,8 @@ func (s *Server) serveTCP(ctx context.Context, listener net.Listener) error {
 
 // serveConnection answers the queries of a TCP connection in order (RFC 7766), until it is idle or exceeds a limit.
 func (s *Server) serveConnection(ctx context.Context, conn net.Conn) {
-	if limitUnsentData(conn) != nil {
+	// Without a limit, the kernel would hold megabytes of replies for a guest that does not read them.
+	if tcp, ok := conn.(*net.TCPConn); ok && tcp.SetWriteBuffer(writeBufferSize) != nil {
 		return
 	}
 	for {
@@ -177,24 +177,6 @@ func (s *Server) serveConnection(ctx context.Context, conn net.Conn) {
 			return
 		}
 	}
-}
-
-// limitUnsentData bounds the replies that the kernel holds for a guest that does not read them, and
-// for how long. It holds them even after the connection is closed, in memory that the whole host shares.
-func limitUnsentData(conn net.Conn) error {
-	tcp, ok := conn.(*net.TCPConn)
-	if !ok {
-		return errors.New("not a TCP connection")
-	}
-	raw, err := tcp.SyscallConn()
-	if err != nil {
-		return err
-	}
-	var optionErr error
-	err = raw.Control(func(fd uintptr) {
-		optionErr = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(idleTimeout.Milliseconds()))
-	})
-	return errors.Join(err, optionErr, tcp.SetWriteBuffer(writeBufferSize))
 }
 
 // addressOf returns the IP address of a UDP or TCP endpoint.

@@ -38,6 +38,7 @@ type disrupter interface {
 }
 
 var (
+	_ disrupter = (*VPCSpec)(nil)
 	_ disrupter = (*AttachmentSpec)(nil)
 	_ disrupter = (*ExternalNetworkSpec)(nil)
 	_ disrupter = (*GatewaySpec)(nil)

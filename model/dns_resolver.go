@@ -86,16 +86,26 @@ func (s *TierSpec) withResolver(domain string) *TierSpec {
 	if len(s.DHCP.DNSServers) == 0 {
 		spec.DHCP.DNSServers = s.filterByFamily(ResolverAddresses())
 	}
-	if s.DHCP.HasDefaultRoute() {
-		return &spec
-	}
 	for _, addr := range s.filterByFamily(ResolverAddresses()) {
-		route := DHCPRoute{Destination: iputil.HostPrefix(addr)}
-		if slices.Contains(spec.DHCP.DNSServers, addr) && !slices.Contains(s.DHCP.Routes, route) {
-			spec.DHCP.Routes = append(slices.Clip(spec.DHCP.Routes), route)
+		if slices.Contains(spec.DHCP.DNSServers, addr) && s.needsRouteTo(addr) {
+			spec.DHCP.Routes = append(slices.Clip(spec.DHCP.Routes), DHCPRoute{Destination: iputil.HostPrefix(addr)})
 		}
 	}
 	return &spec
+}
+
+// needsRouteTo reports whether guests might not send to their gateway for an address that has no route of its own.
+func (s *TierSpec) needsRouteTo(addr netip.Addr) bool {
+	needed := !s.DHCP.HasDefaultRoute()
+	for _, route := range s.DHCP.Routes {
+		if route.Destination == iputil.HostPrefix(addr) {
+			return false
+		}
+		if route.Destination.Contains(addr) && route.NextHop.IsValid() {
+			needed = true
+		}
+	}
+	return needed
 }
 
 // filterByFamily returns those of the addresses in whose IP family the tier has a prefix.
@@ -217,4 +227,31 @@ func (v *Validator) checkOwnDNSServers(tier *Resource) {
 		v.warn(fieldRef{vpc, "spec.dns.enabled"}, fmt.Sprintf("the guests of %s use DNS servers that do not know the VPC's names", tier.ID()),
 			"remove spec.dhcp.dnsServers from the tier")
 	}
+}
+
+// checkRoutesToResolver rejects a DHCP route that leads the guests' queries to another guest, such as a metadata server.
+func (v *Validator) checkRoutesToResolver(tier *Resource) {
+	spec := tier.Spec.(*TierSpec)
+	vpc := v.view.Get(VPCID(tier.Scope()))
+	if DNSDomain(vpc) == "" || !isValid(tier, "spec") || !slices.Contains(spec.withResolver(DNSDomain(vpc)).DHCP.DNSServers, ResolverIPv4()) {
+		return
+	}
+	for i, route := range spec.DHCP.Routes {
+		leadsToGuest := route.NextHop.IsValid() && !slices.Contains(spec.Gateways, route.NextHop)
+		if leadsToGuest && route.Destination == iputil.HostPrefix(ResolverIPv4()) {
+			v.rejectFirstInput(fmt.Sprintf("%s routes %s, the address of the VPC's resolver, to %s", tier.ID(), ResolverIPv4(), route.NextHop),
+				"remove the route, or set spec.dns.enabled of the VPC to false",
+				fieldRef{tier, fieldpath.Index("spec.dhcp.routes", i)}, fieldRef{vpc, "spec.dns.enabled"})
+		}
+	}
+}
+
+// disruptions warns when guests lose the server that their leases name.
+func (s *VPCSpec) disruptions(t Transition) []Disruption {
+	losesResolver := t.New != nil && DNSDomain(t.Old) != "" && !s.DNS.Enabled
+	if !losesResolver || t.After.Count(t.New.ID(), IndexOf(KindAttachment)) == 0 {
+		return nil
+	}
+	return []Disruption{t.warn("spec.dns.enabled", "renew their DHCP leases, or shorten dhcp.leaseTime of the tiers first",
+		"running guests keep asking the VPC's resolver, and resolve no names until they learn of another server")}
 }

@@ -134,6 +134,7 @@ func (s *TierSpec) routeEntries(_ View, r *Resource) []RouteEntry {
 func (s *TierSpec) validateRelations(v *Validator, r *Resource) {
 	validateStatelessTier(v, r)
 	v.checkOwnDNSServers(r)
+	v.checkRoutesToResolver(r)
 	v.checkDNSDefaultsFit(r, "", fieldRef{r, "spec.dhcp"})
 	if !isInput(r) {
 		return

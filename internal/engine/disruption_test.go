@@ -53,6 +53,8 @@ func TestApplyWarnsAboutDisruptions(t *testing.T) {
 	}{
 		"SNAT port for a service": {"", document("PortForward shop/p", "ports: [40000], attachment: a"),
 			[]string{"spec.ports: the SNAT ports of Gateway shop/g change from 32768-65535 to 1024-39999"}},
+		"DNS turned off": {vpc("shop", "10.0.0.0/16", "dns: {enabled: true}"), vpc("shop", "10.0.0.0/16"),
+			[]string{"spec.dns.enabled: running guests keep asking the VPC's resolver"}},
 		"new MAC of a guest":   {"", firstGuest(`mac: "02:00:00:00:00:01"`), []string{"spec.mac: .*a running guest is disconnected"}},
 		"new held address":     {"", floatingIP("f"), nil},
 		"new guest's address":  {"", attachment("c", "app") + floatingIP("f", "attachment: c"), nil},

@@ -103,14 +103,17 @@ func (b *builder) buildSystemACLs(spec *model.TierSpec, acl *model.ACLSpec) []*n
 	}
 	var gateway []*nbdb.ACL
 	allow := ovnAction(model.Allow, acl.Stateless)
+	// Unlike matchRouted, this excludes unused MACs. The switch floods those to the ports without port
+	// security, which a member of a closed security group could then reach.
+	toRouter := match.EthMasked(match.EthDst, string(RouterMAC(b.resource.Metadata.VPC, spec.Gateways)), "ff:ff:ff:ff:ff:ff", true)
 	for i, m := range matchGatewayRequests(b.resource.Metadata.VPC, spec, acl.Stateless) {
-		gateway = append(gateway, b.newSystemACL(fromLport, prioSystem-i, match.And(matchRouted(fromLport), m), allow))
+		gateway = append(gateway, b.newSystemACL(fromLport, prioSystem-i, match.And(toRouter, m), allow))
 	}
 	for i, m := range b.matchRouterReplies(spec, acl.Stateless) {
 		gateway = append(gateway, b.newSystemACL(toLport, prioSystem-i, match.And(matchRouted(toLport), m), allow))
 	}
 	if b.vpcSpec().DNS.Enabled {
-		gateway = append(gateway, b.newSystemACL(fromLport, prioResolver, match.And(matchRouted(fromLport), matchDNSQueries()), allow))
+		gateway = append(gateway, b.newSystemACL(fromLport, prioResolver, match.And(toRouter, matchDNSQueries()), allow))
 		if acl.Stateless {
 			gateway = append(gateway, b.newSystemACL(toLport, prioResolver, match.And(matchRouted(toLport), matchDNSAnswers()), allow))
 		}

@@ -1,6 +1,8 @@
 package wire_test
 
 import (
+	"fmt"
+	"net"
 	"net/netip"
 	"regexp"
 	"strings"
@@ -122,6 +124,30 @@ func (d *dnsLab) testNoBypassByForgedSource(t *testing.T) {
 	waitForAnswer(t, rogue, "victim.forged.internal", "10.10.1.11")
 	attack(false)
 	d.changeRouter(t, "lr-policy-del", "forged", "32002")
+	attack(true)
+}
+
+// testNoLeakByUnknownMAC lets a member of a closed group address the packets that are always allowed to an
+// unused MAC in the routers' range. The switch would flood them to the ports without port security.
+func (d *dnsLab) testNoLeakByUnknownMAC(t *testing.T) {
+	onlyMarkers := fmt.Sprintf("defaults: {egress: deny}, rules: [{direction: egress, protocol: udp, ports: [%d]}]", markerPort)
+	d.apply(t, dnsVPCYAML("leak", "dns: {enabled: true}")+resourceYAML("SecurityGroup", "closed, vpc: leak", onlyMarkers))
+	member := d.addGuest(t, 0, "leak", "web", "member", "10.10.1.11", "fd00:10:1::11", ", securityGroups: [closed]")
+	listener := d.addGuest(t, 0, "leak", "web", "listener", "10.10.1.12", "fd00:10:1::12", ", portSecurity: false")
+	waitForAnswer(t, member, "member.leak.internal", "10.10.1.11")
+	unused := net.HardwareAddr{0x0e, 0x58, 0, 0, 0x12, 0x34}
+	attack := func(works bool) {
+		packets := []lab.Packet{d.newEchoRequest(member.v4, member.gw4)}
+		for _, f := range []family{ipv4, ipv6} {
+			source := netip.AddrPortFrom(member.addr(f), d.nextPort())
+			packets = append(packets, lab.UDP(source, netip.AddrPortFrom(resolverAddr(f), 53), d.uniquePayload()))
+		}
+		for _, p := range packets {
+			d.requireDelivery(t, works, member, listener, p.WithMACs(member.mac, unused), "to "+p.Dst.String())
+		}
+	}
+	attack(false)
+	d.changeRouter(t, "--apply-after-lb", "acl-add", "leak/web", "from-lport", "31991", "eth.dst == "+unused.String(), "allow-related")
 	attack(true)
 }
 

@@ -33,6 +33,7 @@ func TestDNS(t *testing.T) {
 		{"OnlyPort53", d.testOnlyPort53},
 		{"OutsidersGetNothing", d.testOutsidersGetNothing},
 		{"NoBypassByForgedSource", d.testNoBypassByForgedSource},
+		{"NoLeakByUnknownMAC", d.testNoLeakByUnknownMAC},
 		{"Flood", d.testFlood},
 		{"OtherVPCStartsAndStops", d.testOtherVPCStartsAndStops},
 		{"Migration", d.testMigration},

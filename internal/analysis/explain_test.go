@@ -11,6 +11,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	_ "github.com/ovn-vpc/ovn-vpc/test/testflag"
+	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
 func TestExplainFindsStoredAndPlannedRows(t *testing.T) {
@@ -29,7 +30,11 @@ func TestExplainFindsStoredAndPlannedRows(t *testing.T) {
 	explain := func(e *analysis.Analyzer, text string) api.Explanation {
 		found, err := e.Explain(f.ctx, text, set)
 		require.NoError(t, err)
-		require.Len(t, found, 1, text)
+		require.NotEmpty(t, found, text)
+		for _, other := range found[1:] { // a stage hint stands for all rows with the same flows
+			require.Equal(t, found[0].Row[:8], strings.TrimPrefix(text, "0x"))
+			require.Equal(t, found[0].Match, other.Match)
+		}
 		return found[0]
 	}
 	labels := 0
@@ -74,5 +79,50 @@ func TestExplainFindsStoredAndPlannedRows(t *testing.T) {
 		found, err := f.Analyzer().Explain(f.ctx, text, nil)
 		require.NoError(t, err)
 		require.Empty(t, found)
+	}
+}
+
+// twinVPCs returns the VPCs a and b, whose tiers have equal rules, and c, whose tier does not use its equal ACL.
+func twinVPCs(vpcFields string) (spec string) {
+	for vpc, acl := range map[string]string{"a": "l", "b": "l", "c": "default-deny"} {
+		spec += fmt.Sprintf(`---
+{apiVersion: ovn-vpc/v1, kind: VPC, metadata: {name: %[1]s}, spec: {cidrs: [10.0.0.0/16], %[3]s}}
+---
+{apiVersion: ovn-vpc/v1, kind: ACL, metadata: {name: l, vpc: %[1]s}, spec: {rules: [{number: 10, action: deny, protocol: tcp}]}}
+---
+{apiVersion: ovn-vpc/v1, kind: Tier, metadata: {name: t, vpc: %[1]s}, spec: {cidrs: [10.0.1.0/24], acl: %[2]s}}
+---
+{apiVersion: ovn-vpc/v1, kind: SecurityGroup, metadata: {name: g, vpc: %[1]s}, spec: {rules: [{protocol: udp}]}}
+`, vpc, acl, vpcFields)
+	}
+	return spec
+}
+
+func (f *fixture) explainKeys(t *testing.T, text string) (keys []string) {
+	found, err := f.Analyzer().Explain(f.ctx, text, nil)
+	require.NoError(t, err)
+	for _, x := range found {
+		keys = append(keys, x.Key)
+	}
+	return keys
+}
+
+func TestExplainAttributesStageHintByDatapath(t *testing.T) {
+	f := newFixture(t)
+	const ruleOfA, ruleOfB = "acl-rule/a/l/ingress/10", "acl-rule/b/l/ingress/10"
+	hint := translate.RowUUID(f.Owner, nbdb.ACLTable, ruleOfA)[:8]
+	f.apply(twinVPCs(""))
+	require.Equal(t, []string{ruleOfA, ruleOfB}, f.explainKeys(t, hint))
+	require.Equal(t, []string{ruleOfB}, f.explainKeys(t, "Datapath: \"b/t\"\n"+hint))
+
+	f.apply(twinVPCs("logDenied: true"))
+	require.Equal(t, []string{ruleOfA}, f.explainKeys(t, hint), "the flows of a row that logs have its name")
+}
+
+func TestExplainFindsLoggedDenialsOfMembers(t *testing.T) {
+	f := newFixture(t)
+	f.apply(twinVPCs("logDenied: true"))
+	for _, key := range []string{"vpc/a/members-default/to-lport", "member-rule/a/l/ingress/10/tier/t", "acl-default/a/l/ingress"} {
+		require.Equal(t, []string{key}, f.explainKeys(t, fmt.Sprintf(`|INFO|name="%s", verdict=drop`, translate.ACLName(key))))
 	}
 }

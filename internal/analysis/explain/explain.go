@@ -56,7 +56,6 @@ type rowIndex struct {
 // add indexes the rows of a state. Rows that were added earlier take precedence.
 func (x *rowIndex) add(state *nbdb.State) {
 	x.addSwitchACLs(state)
-	pipelines := map[string]string{nbdb.ACLDirectionFromLport: "in", nbdb.ACLDirectionToLport: "out"}
 	for _, table := range translate.Tables() {
 		for _, row := range state.Rows(table) {
 			id := row.ID()
@@ -67,8 +66,7 @@ func (x *rowIndex) add(state *nbdb.State) {
 			x.byID[id] = []nbdb.Row{row}
 			x.byID[stageHint] = append(x.byID[stageHint], row)
 			if acl, ok := row.(*nbdb.ACL); ok {
-				flow := fmt.Sprint(pipelines[acl.Direction], acl.Priority+aclPriorityOffset)
-				x.byFlow[flow] = append(x.byFlow[flow], acl)
+				x.byFlow[flowOf(acl)] = append(x.byFlow[flowOf(acl)], acl)
 			}
 			for _, name := range listRowNames(row) {
 				x.byName[name] = append(x.byName[name], row)
@@ -102,7 +100,8 @@ func listRowNames(row nbdb.Row) []string {
 	switch row := row.(type) {
 	case *nbdb.ACL:
 		// The rows for members log under the name of an ACL's rule, which identifies only that rule.
-		borrowsName := row.Log && translate.IsMemberRow(row.IDs()[translate.KeyKey])
+		key := row.IDs()[translate.KeyKey]
+		borrowsName := translate.IsMemberRow(key) && nbdb.NameOf(row) != translate.ACLName(key)
 		if row.Name != nil && !borrowsName {
 			return []string{*row.Name}
 		}
@@ -141,7 +140,7 @@ func (x *rowIndex) findRows(ctx context.Context, text string) ([]nbdb.Row, error
 			add(x.byName[m[1]])
 		}
 		if m := p.hint.FindStringSubmatch(line); m != nil {
-			add(x.byID[m[1]])
+			add(x.findHinted(datapath, m[1]))
 		} else if label, err := strconv.ParseUint(line, 10, 32); err == nil {
 			add(x.byID[fmt.Sprintf("%08x", label)])
 		}
@@ -156,6 +155,50 @@ func (x *rowIndex) findRows(ctx context.Context, text string) ([]nbdb.Row, error
 		}
 	}
 	return found, nil
+}
+
+// findHinted returns the rows behind the logical flows with a stage hint. ovn-northd merges the identical
+// flows of different switches and keeps the hint of any one of them, which may be that of another VPC.
+// So a hint stands for all equal ACL rows that apply to the datapath, or to any if that is unknown.
+func (x *rowIndex) findHinted(datapath, hint string) (found []nbdb.Row) {
+	_, isKnown := x.switchACLs[datapath]
+	applied := map[string]bool{}
+	for name, uuids := range x.switchACLs {
+		if name == datapath || !isKnown {
+			for _, uuid := range uuids {
+				applied[uuid] = true
+			}
+		}
+	}
+	for _, row := range x.byID[hint] {
+		hinted, isACL := row.(*nbdb.ACL)
+		if !isACL || !isKnown || applied[hinted.UUID] {
+			found = append(found, row)
+		}
+		if !isACL {
+			continue
+		}
+		for _, other := range x.byFlow[flowOf(hinted)] {
+			if other.UUID != hinted.UUID && applied[other.UUID] && haveEqualFlows(hinted, other) {
+				found = append(found, other)
+			}
+		}
+	}
+	return found
+}
+
+// flowOf returns the pipeline and the priority of an ACL row's logical flows, as in rowIndex.byFlow.
+func flowOf(acl *nbdb.ACL) string {
+	pipeline := "out"
+	if acl.Direction == nbdb.ACLDirectionFromLport {
+		pipeline = "in"
+	}
+	return fmt.Sprint(pipeline, acl.Priority+aclPriorityOffset)
+}
+
+// haveEqualFlows compares two rows with the same flowOf. A row that logs has its own name in its flows.
+func haveEqualFlows(a, b *nbdb.ACL) bool {
+	return a.Match == b.Match && a.Action == b.Action && maps.Equal(a.Options, b.Options) && !a.Log && !b.Log
 }
 
 // findFlowACLs returns the ACLs that a logical flow implements. A flow's match ends

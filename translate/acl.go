@@ -1,7 +1,6 @@
 package translate
 
 import (
-	"slices"
 	"strconv"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -26,6 +25,7 @@ const (
 // Values of the action column of the ACL table.
 const (
 	actionDrop      = "drop"
+	actionReject    = "reject"
 	actionTracked   = "allow-related"
 	actionUntracked = "allow-stateless"
 )
@@ -56,17 +56,13 @@ func ovnAction(a model.Action, stateless bool) string {
 	case model.Deny:
 		return actionDrop
 	case model.Reject:
-		return "reject"
+		return actionReject
 	}
 	if stateless {
 		return actionUntracked
 	}
 	return actionTracked
 }
-
-// logRate limits the log messages of one ACL on one hypervisor, per second.
-// The meter does not affect forwarding.
-const logRate = 100
 
 // addACL adds an ACL's rows. They are not root rows, so a port group without
 // ports keeps them alive while no switch refers to them.
@@ -79,31 +75,8 @@ func (b *builder) addACL(name string, spec *model.ACLSpec) {
 		uuids = append(uuids, r.UUID)
 	}
 	b.aclUUIDs[model.ID{VPC: vpc, Name: name}] = uuids
-	if slices.ContainsFunc(spec.Rules, func(r model.Rule) bool { return r.Log != "" }) {
-		b.addLogMeter(vpc, name)
-	}
+	b.addAllowMeter(name, spec)
 }
-
-func (b *builder) addLogMeter(vpc, acl string) {
-	meterKey, bandKey := "acl-meter/"+vpc+"/"+acl, "acl-meter-band/"+vpc+"/"+acl
-	meter := &nbdb.Meter{
-		UUID:        b.rowUUID(nbdb.MeterTable, meterKey),
-		Name:        logMeterName(vpc, acl),
-		Unit:        "pktps",
-		ExternalIDs: b.ownerLabels(meterKey),
-	}
-	band := &nbdb.MeterBand{
-		UUID:        b.rowUUID(nbdb.MeterBandTable, bandKey),
-		Action:      "drop",
-		Rate:        logRate,
-		ExternalIDs: b.ownerLabels(bandKey),
-	}
-	b.addRow(meter)
-	b.addRow(band)
-	b.addEdge(nbdb.MeterTable, meter.UUID, "bands", band.UUID)
-}
-
-func logMeterName(vpc, acl string) string { return PortGroupName(vpc, acl) + ".log" }
 
 // aclRowUUIDs returns the UUIDs of the rows of an ACL that another resource owns.
 func (b *builder) aclRowUUIDs(name string, spec *model.ACLSpec) []string {
@@ -161,21 +134,6 @@ func (b *builder) buildRuleRows(key string, priority int, scope match.Expr, rule
 		return []*nbdb.ACL{newRow(key+"/ipv4", v4), newRow(key+"/ipv6", v6)}
 	}
 	return []*nbdb.ACL{newRow(key, match.Or(v4, v6))}
-}
-
-// applyLogging makes the rows of an ACL's rule log their packets, if the rule asks for that.
-func (b *builder) applyLogging(rows []*nbdb.ACL, acl string, rule model.ResolvedRule) {
-	if rule.Log == "" {
-		return
-	}
-	vpc := b.resource.Scope()
-	for _, row := range rows {
-		row.Name, row.Meter = new(ACLName(aclRuleKey(vpc, acl, rule))), new(logMeterName(vpc, acl))
-		row.Log, row.Severity = true, new(string(rule.Log))
-		if row.Action == actionTracked {
-			row.Label = ACLLabel(row.UUID)
-		}
-	}
 }
 
 func (b *builder) newACLRow(key, direction string, priority int, m match.Expr, action string) *nbdb.ACL {

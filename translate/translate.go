@@ -42,6 +42,7 @@ func (t *Translator) Fragment(r *model.Resource) (nbdb.Fragment, error) {
 	b := &builder{Translator: t, resource: r}
 	if b.requireRefs(r) {
 		b.addResource()
+		b.applyLogDenied()
 	}
 	if b.err != nil {
 		return nbdb.Fragment{}, fmt.Errorf("cannot translate %s: %w", r.ID(), b.err)

@@ -39,6 +39,7 @@ func (b *builder) addVPC(spec *model.VPCSpec) {
 	for _, acl := range []string{model.ACLDefaultAllow, model.ACLDefaultDeny} {
 		b.addACL(acl, model.BuiltinACL(acl))
 	}
+	b.addDenialMeter(spec)
 	if b.hasSecurityGroups() {
 		b.addMemberDefaults()
 	}

@@ -26,7 +26,7 @@ func (w *wireLab) testLoggingIsRateLimited(t *testing.T) {
 		delivered int
 	}{{"deny", 7001, 0}, {"allow", 7002, packets}} {
 		t.Run(c.action, func(t *testing.T) {
-			// Each ACL has its own meter, so the previous burst has not used this one up.
+			// Allowed and denied packets have separate meters, so the previous burst has not used this one up.
 			acl, rule := "log-"+c.action, fmt.Sprintf("{number: 10, action: %s, protocol: udp, ports: [%d], log: alert}", c.action, c.port)
 			w.apply(t, aclYAML("shop", "web", allowAll())+aclYAML("shop", acl, aclSpec{rules: []string{rule}}))
 			w.replaceACL(t, "app", acl)
@@ -42,12 +42,42 @@ func (w *wireLab) testLoggingIsRateLimited(t *testing.T) {
 	}
 }
 
+// testDenialsAreLoggedBesideBusyRule checks that an allow rule that has used up its meter hides no denial.
+func (w *wireLab) testDenialsAreLoggedBesideBusyRule(t *testing.T) {
+	const allowedPort, rulePort, defaultPort, denials = 7003, 7004, 7005, 10
+	from, to := w.web1, w.app1
+	setLogDenied := func(enabled bool) {
+		w.apply(t, resourceYAML("VPC", "shop", fmt.Sprintf(`cidrs: [10.10.0.0/16, "fd00:10::/32"], logDenied: %t`, enabled)))
+	}
+	w.apply(t, aclYAML("shop", "web", allowAll())+aclYAML("shop", "log-busy", aclSpec{rules: []string{
+		fmt.Sprintf("{number: 10, protocol: udp, ports: [%d], log: info}", allowedPort),
+		fmt.Sprintf("{number: 20, action: deny, protocol: udp, ports: [%d], log: info}", rulePort),
+	}}))
+	w.replaceACL(t, "app", "log-busy")
+	defer w.replaceACL(t, "app", "app")
+	require.Zero(t, sendBurst(t, from, to, defaultPort, burstBatchSize))
+
+	setLogDenied(true)
+	defer setLogDenied(false)
+	for i := range denials {
+		sendBurst(t, from, to, allowedPort, 4*burstBatchSize)
+		port := []uint16{rulePort, defaultPort}[i%2]
+		w.requireDelivery(t, false, from, to, w.newUDP(from, to, ipv4, port), "a denied packet")
+	}
+	require.NoError(t, w.lab.WaitHV(t.Context())) // lets ovn-controller catch up
+	require.Less(t, w.countLogLines(t, to, allowedPort), denials*4*burstBatchSize, "the allow rule did not use up its meter")
+	require.Equal(t, denials/2, w.countLogLines(t, to, rulePort))
+	require.Equal(t, denials/2, w.countLogLines(t, to, defaultPort), "the default logs only with logDenied")
+	require.Contains(t, w.readControllerLog(t, to.Hypervisor()), `name="shop/log-busy/ingress/default", verdict=drop`)
+}
+
+const burstBatchSize = 50
+
 // sendBurst sends UDP packets to a port and returns how many arrived. It uses one
 // socket, because Guest.Send is slower than the meter's rate. After each batch it
 // waits for a marker, so that no queue overflows.
 func sendBurst(t *testing.T, from, to *guest, port uint16, packets int) int {
 	t.Helper()
-	const batchSize = 50
 	var conn *net.UDPConn
 	require.NoError(t, from.Do(func() (err error) {
 		conn, err = net.ListenUDP("udp4", nil)
@@ -67,8 +97,8 @@ func sendBurst(t *testing.T, from, to *guest, port uint16, packets int) int {
 	require.NoError(t, err)
 	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
-	for batch := range packets / batchSize {
-		for range batchSize {
+	for batch := range packets / burstBatchSize {
+		for range burstBatchSize {
 			send(port, "burst")
 		}
 		marker := fmt.Sprintf("marker %d.", batch)

@@ -33,6 +33,7 @@ func TestWire(t *testing.T) {
 		{"RejectDropsEstablished", w.testRejectDropsEstablished},
 		{"ACLReplacementIsAtomic", w.testACLReplacementIsAtomic},
 		{"LoggingIsRateLimited", w.testLoggingIsRateLimited},
+		{"DenialsAreLoggedBesideBusyRule", w.testDenialsAreLoggedBesideBusyRule},
 		{"Fragments", w.testFragments},
 		{"FragmentsToDeniedPort", w.testFragmentsToDeniedPort},
 		{"InfrastructureBypassesACLs", w.testInfrastructureBypassesACLs},

@@ -197,6 +197,8 @@ type OVNState struct {
 	Gateway  GatewayHealth
 	Uplinks  []UplinkStatus  // of an external network
 	Backends []BackendStatus // of a load balancer
+	// PlugError is as in AttachmentStatus.
+	PlugError string
 	// ChassisWithoutAgent is as in DNSStatus.
 	ChassisWithoutAgent []string
 }

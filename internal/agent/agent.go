@@ -1,6 +1,6 @@
 // Package agent runs the services of a hypervisor. It monitors the southbound database for ports
 // that request its chassis, and plugs those that have spec.plug into Open vSwitch. Independently of
-// that, it runs the checks of package uplink and the resolvers of package dns.
+// that, it runs the checks of package uplink, the resolvers of package dns and the API of package httpapi.
 //
 // The agent has no state files. It labels everything it creates, using external_ids in Open vSwitch
 // and link aliases in the kernel, and finds its interfaces by those labels after a restart. After a
@@ -13,6 +13,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/netip"
 	"os"
 	"slices"
 	"sync"
@@ -22,6 +23,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/dns"
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/httpapi"
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/uplink"
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
@@ -66,6 +68,8 @@ type Options struct {
 	HookTimeout time.Duration
 	// UplinkRecoveryTime is how long a failed uplink must work before it is reported as up.
 	UplinkRecoveryTime time.Duration
+	// API configures the HTTP API.
+	API APIOptions
 	// Timeout limits each database request.
 	Timeout time.Duration
 	// Ready is called once, when the first plugs exist or the agent has stopped waiting for them.
@@ -105,6 +109,10 @@ type Agent struct {
 	queue   *workQueue
 	uplinks *uplink.Checker
 	dns     *dns.Service
+	api     *httpapi.Server
+
+	apiAddressMu sync.Mutex
+	apiAddress   netip.AddrPort // invalid until the tunnel address is known
 
 	hostRoutingMu sync.Mutex // held while an internal plug is checked and configured
 
@@ -125,6 +133,8 @@ func New(opts Options) (*Agent, error) {
 		hooks:   hookRunner{allowed: opts.AllowedPrograms, timeout: opts.HookTimeout, now: opts.Now},
 		queue:   newWorkQueue(opts.Now),
 	}
+	a.api = a.newAPIServer()
+	a.apiAddress = opts.API.Address
 	a.opts.Southbound.Database = nbdb.Southbound
 	a.opts.Southbound.Logger = opts.Log
 	a.opts.Southbound.InactivityTimeout = southboundInactivityTimeout
@@ -188,6 +198,9 @@ func (a *Agent) Run(ctx context.Context) error {
 	})
 	services.Go(func() { a.uplinks.Run(ctx) })
 	services.Go(func() { a.dns.Run(ctx) })
+	if a.opts.API.Enabled {
+		services.Go(func() { a.runAPI(ctx, chassis) })
+	}
 	if slices.Contains(a.opts.Services, ServicePlugs) {
 		services.Go(func() { a.retry(ctx, "cannot watch ports, retrying", a.runSession) })
 	} else {

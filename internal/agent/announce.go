@@ -35,8 +35,12 @@ func (a *Agent) announce(ctx context.Context, chassis string) error {
 	if err != nil {
 		return err
 	}
+	url, err := a.findAPIURL(ctx, chassis)
+	if err != nil {
+		return err
+	}
 	key := ovs.SettingKey(settings, chassis, ovs.CMSOptions)
-	options := ovs.AgentAnnouncement{Owner: a.opts.Owner, Services: a.opts.Services}.MergeInto(settings[key])
+	options := ovs.AgentAnnouncement{Owner: a.opts.Owner, Services: a.opts.Services, URL: url}.MergeInto(settings[key])
 	if options == settings[key] {
 		return nil
 	}

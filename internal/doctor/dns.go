@@ -27,16 +27,24 @@ func (d *doctor) checkDNS(ctx context.Context, c *check) {
 		return
 	}
 	vpcs := map[string][]string{} // by chassis
+	unanswered := map[string][]string{}
 	for _, resolver := range d.specs.resolvers {
 		for _, chassis := range snapshot.ListChassisWithoutAgent(resolver) {
 			vpcs[chassis] = append(vpcs[chassis], resolver.VPC.String())
+		}
+		for _, chassis := range snapshot.ListChassisWithSilentAgent(resolver, d.agents) {
+			unanswered[chassis] = append(unanswered[chassis], resolver.VPC.String())
 		}
 	}
 	for _, chassis := range slices.Sorted(maps.Keys(vpcs)) {
 		c.addFinding("on that host, run systemctl enable --now ovn-vpc-agent, and check that its --services include dns",
 			"chassis %q has no agent that answers the DNS queries of %s", chassis, diag.Abbreviate(vpcs[chassis]))
 	}
-	if len(vpcs) == 0 {
+	for _, chassis := range slices.Sorted(maps.Keys(unanswered)) {
+		c.addFinding(fixSilentAgent, "the agent on chassis %q is silent, so the DNS queries of %s may get no answer",
+			chassis, diag.Abbreviate(unanswered[chassis]))
+	}
+	if len(c.Findings) == 0 {
 		c.Summary = "each chassis that needs an agent has announced one"
 	}
 }

@@ -36,6 +36,7 @@ type doctor struct {
 	specs      *specs
 	specsErr   error // why specs is nil although the northbound database is available
 	survey     *health.Survey
+	agents     health.Agents
 
 	options Options
 }
@@ -93,6 +94,8 @@ func Run(ctx context.Context, e *engine.Engine, options Options) *api.DoctorRepo
 	quotas := run("quotas", isReadable, d.checkQuotas)
 	driftCheck := run("drift", isReadable, d.checkDrift)
 	if isReadable {
+		progress.Report(ctx, "asking the agents")
+		d.agents = d.engine.AskAgents(ctx, d.registered)
 		progress.Report(ctx, "waiting for ovn-northd and the chassis")
 		d.awaitProbe(databases)
 		d.readSurvey(ctx, databases)
@@ -108,6 +111,7 @@ func Run(ctx context.Context, e *engine.Engine, options Options) *api.DoctorRepo
 		run("drains", isProbed, d.checkDrains),
 		run("gateways", isProbed, d.withSurvey(checkGateways)),
 		run("backends", isProbed, d.withSurvey(checkBackends)),
+		run("agents", isProbed, d.checkAgents),
 		run("dns", isProbed, d.checkDNS),
 		capacity,
 		quotas,

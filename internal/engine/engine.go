@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/agentclient"
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
 	"github.com/ovn-vpc/ovn-vpc/internal/health"
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
@@ -30,6 +31,8 @@ type Engine struct {
 	NB    nbdb.Database
 	SB    Southbound // optional
 	Owner string
+	// Agents asks the agents. The zero value asks only those that use plain HTTP.
+	Agents agentclient.Client
 	// Cache is optional. It serves reads while Watch is running.
 	Cache    *store.Cache
 	Observer Observer // optional

@@ -34,6 +34,9 @@ func (e *Engine) Get(ctx context.Context, f api.Filter) (objects []api.Object, e
 		if err != nil {
 			return err
 		}
+		if f.Name != "" && len(resources) == 1 { // lists ask no agents
+			states[0].PlugError = e.readPlugError(ctx, resources[0], states[0])
+		}
 		objects = nil
 		for i, r := range resources {
 			if err := ctx.Err(); err != nil {

@@ -63,6 +63,15 @@ func (s *Snapshot) ListChassisWithoutAgent(r *Resolver) []string {
 	return missing
 }
 
+// ListChassisWithSilentAgent returns the sorted chassis that must run a resolver, and whose agent has
+// announced its DNS service but does not answer on its API.
+func (s *Snapshot) ListChassisWithSilentAgent(r *Resolver, agents Agents) []string {
+	return slices.DeleteFunc(r.listChassis(s.Bindings), func(name string) bool {
+		_, isSilent := agents.Silent[name]
+		return !isSilent || s.LacksDNSAgent(name)
+	})
+}
+
 // LacksDNSAgent reports whether a chassis is in Configs, but no agent has announced its DNS service there.
 func (s *Snapshot) LacksDNSAgent(chassis string) bool {
 	config, isRegistered := s.Configs[chassis]

@@ -6,17 +6,23 @@ import (
 )
 
 // optionAgent is the entry of CMSOptions in which an agent announces itself. Its value is the owner
-// followed by the agent's services, as in "ovn-vpc-agent=default:dns:plugs". Each owner has its own entry.
+// followed by the agent's services and the URL of its API, if it has one, as in
+// "ovn-vpc-agent=default:dns:plugs@https://192.0.2.11:9477". Each owner has its own entry.
 const optionAgent = "ovn-vpc-agent"
 
 // ServiceDNS is the name of the agent's service that runs the resolvers of VPCs.
 const ServiceDNS = "dns"
+
+// NoAgentAPI is the URL of an agent without an API.
+const NoAgentAPI = ""
 
 // AgentAnnouncement says that a chassis has an agent. It remains when the agent stops, because each
 // change of a Chassis row makes ovn-northd recompute everything.
 type AgentAnnouncement struct {
 	Owner    string
 	Services []string
+	// URL is the address of the API. It is not validated, and a hypervisor can write anything.
+	URL string
 }
 
 // FindAgent returns the announcement of an owner's agent in the value of CMSOptions, or false if there is none.
@@ -31,8 +37,9 @@ func FindAgent(options, owner string) (AgentAnnouncement, bool) {
 
 func parseAnnouncement(entry string) (AgentAnnouncement, bool) {
 	key, value, _ := strings.Cut(entry, "=")
+	value, url, _ := strings.Cut(value, "@")
 	fields := strings.Split(value, ":")
-	return AgentAnnouncement{Owner: fields[0], Services: fields[1:]}, key == optionAgent
+	return AgentAnnouncement{Owner: fields[0], Services: fields[1:], URL: url}, key == optionAgent
 }
 
 // MergeInto returns the value of CMSOptions with this announcement in place of the owner's earlier
@@ -40,6 +47,9 @@ func parseAnnouncement(entry string) (AgentAnnouncement, bool) {
 func (a AgentAnnouncement) MergeInto(options string) string {
 	services := slices.Compact(slices.Sorted(slices.Values(a.Services)))
 	own := optionAgent + "=" + strings.Join(append([]string{a.Owner}, services...), ":")
+	if a.URL != NoAgentAPI {
+		own += "@" + a.URL
+	}
 	entries := strings.Split(options, ",")
 	if slices.Contains(entries, own) {
 		return options

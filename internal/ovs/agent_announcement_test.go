@@ -6,6 +6,14 @@ import (
 	"github.com/stretchr/testify/assert"
 )
 
+func TestAnnouncementCarriesTheURL(t *testing.T) {
+	announcement := AgentAnnouncement{Owner: "default", Services: []string{"dns"}, URL: "https://[2001:db8::1]:9477"}
+	options := announcement.MergeInto("ovn-vpc-agent=default:dns@http://192.0.2.1:1")
+	assert.Equal(t, "ovn-vpc-agent=default:dns@https://[2001:db8::1]:9477", options)
+	found, _ := FindAgent(options, "default")
+	assert.Equal(t, announcement, found)
+}
+
 func TestAnnouncementReplacesOnlyThatOfItsOwner(t *testing.T) {
 	announcement := AgentAnnouncement{Owner: "default", Services: []string{"plugs", "dns"}}
 	for before, after := range map[string]string{

@@ -7,6 +7,7 @@ import (
 	"crypto/x509"
 	"fmt"
 	"os"
+	"strings"
 )
 
 // ReadPool returns the CA certificates in a PEM file.
@@ -55,4 +56,11 @@ func VerifyServer(state tls.ConnectionState, caFile, name string) error {
 		return &tls.CertificateVerificationError{UnverifiedCertificates: state.PeerCertificates, Err: err}
 	}
 	return nil
+}
+
+// PeerName returns the common name of the peer's certificate, without the ID
+// that ovs-pki appends unless it runs with -u. The peer must have sent a certificate.
+func PeerName(state tls.ConnectionState) string {
+	name, _, _ := strings.Cut(state.PeerCertificates[0].Subject.CommonName, " id:")
+	return name
 }

@@ -204,6 +204,14 @@ groups:
           summary: Agent {{ $labels.instance }} is not connected to the southbound database.
           description: New attachments are not plugged on its hypervisor. See journalctl -u ovn-vpc-agent.
 
+      - alert: OVNVPCAgentSilent
+        expr: max by (job, chassis) (ovn_vpc_chassis_agent_answering) == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The agent on chassis {{ $labels.chassis }} does not answer.
+          description: Its guests may get no DNS answers and no new interfaces. Run ovn-vpc doctor.
+
       - alert: OVNVPCAgentFailing
         expr: ovn_vpc_agent_failing > 0
         for: 10m

@@ -214,6 +214,21 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'ovn_vpc_chassis_agent_answering{job="ovn-vpc-server", instance="a", chassis="hv1"}', values: 0x60}
+      - {series: 'ovn_vpc_chassis_agent_answering{job="ovn-vpc-server", instance="a", chassis="hv2"}', values: 0x60}
+      - {series: 'ovn_vpc_chassis_agent_answering{job="ovn-vpc-server", instance="b", chassis="hv2"}', values: 1x60}
+    alert_rule_test:
+      - {alertname: OVNVPCAgentSilent, eval_time: 4m}
+      - alertname: OVNVPCAgentSilent
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {job: ovn-vpc-server, chassis: hv1, severity: warning}
+            exp_annotations:
+              summary: The agent on chassis hv1 does not answer.
+              description: Its guests may get no DNS answers and no new interfaces. Run ovn-vpc doctor.
+
+  - interval: 1m
+    input_series:
       - {series: 'ovn_vpc_agent_failing{job="ovn-vpc-agent", instance="a"}', values: 2x60}
       - {series: 'ovn_vpc_agent_failing{job="ovn-vpc-agent", instance="b"}', values: 0x60}
     alert_rule_test:

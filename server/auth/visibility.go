@@ -24,6 +24,9 @@ func (p Principal) CanViewResource(r *model.Resource) bool {
 	return p.CanView(r.Scope())
 }
 
+// redactedPlugError replaces a plug error, which can name the routes of a host and the attachments of other VPCs.
+const redactedPlugError = "the agent reports an error or does not answer; ask an operator for the details"
+
 // Redact converts an object to a document that omits the VPCs and hosts that the principal may not view. It
 // does not check access to the object itself.
 func (p Principal) Redact(o *api.Object) model.Document {
@@ -36,6 +39,11 @@ func (p Principal) Redact(o *api.Object) model.Document {
 		withoutHosts := *network
 		withoutHosts.Uplinks = nil
 		d.Status = &withoutHosts
+	}
+	if attachment, ok := o.Status.(*model.AttachmentStatus); ok && attachment.PlugError != "" && !p.HasGlobalRole(Viewer) {
+		withoutDetails := *attachment
+		withoutDetails.PlugError = redactedPlugError
+		d.Status = &withoutDetails
 	}
 	if network := specOf[model.ExternalNetworkSpec](o.Resource); network.VPCs != nil && !p.HasGlobalRole(Viewer) {
 		network.VPCs = p.narrowPatterns(network.VPCs)

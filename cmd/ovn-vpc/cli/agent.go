@@ -40,6 +40,9 @@ is taken from --sb, $OVN_SB_DB, or external_ids:ovn-remote in Open vSwitch, in
 that order. --timeout applies to each database request. The agent reads a
 configuration file only if --config or $OVN_VPC_CONFIG names it.
 
+With -p, -c and -C, the agent serves a read-only API with mutual TLS on its tunnel
+address. The server and the CLI read plug errors from it.
+
 Hooks (spec.plug.postCreateExec and postDeleteExec) run as the agent's user, and
 can run only the programs in --allowed-programs.
 
@@ -89,12 +92,18 @@ func (a *app) newAgentCommand() *cobra.Command {
 		"Allow plugs of type internal, which expose this hypervisor's services to a VPC")
 	flags.DurationVar(&opts.HookTimeout, "hook-timeout", defaultHookTimeout, "Time after which a hook is killed")
 	metricsAddress := flags.String("metrics-listen", "", "Serve Prometheus metrics at /metrics on this address, such as 127.0.0.1:9476")
+	var apiFlags agentAPIFlags
+	apiFlags.register(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		a.started, a.commandPath = true, cmd.CommandPath()
 		if err := errors.Join(a.flags.validate(), validateAgentOptions(opts)); err != nil {
 			return err
 		}
 		if err := a.resolveConnection(roleAgent); err != nil {
+			return err
+		}
+		var err error
+		if opts.API, err = a.newAgentAPIOptions(apiFlags); err != nil {
 			return err
 		}
 		return a.runAgent(cmd.Context(), opts, *metricsAddress)

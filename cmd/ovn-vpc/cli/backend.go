@@ -8,7 +8,9 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/agentclient"
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/internal/progress"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
@@ -137,6 +139,12 @@ func (a *app) isNorthboundConfigured() bool { return a.flags.nb != "" }
 func (a *app) northboundOptions(log *slog.Logger) nbdb.Options {
 	return nbdb.Options{Remotes: cmp.Or(a.flags.nb, defaultNB), PrivateKey: a.flags.key,
 		Certificate: a.flags.certificate, CACert: a.flags.caCert, Logger: log}
+}
+
+// newAgentClient uses the certificate for the databases, but not their CA: a CA that signs for
+// hypervisors must not be trusted to identify a database.
+func (a *app) newAgentClient() agentclient.Client {
+	return agentclient.Client{TLS: ovs.TLSFiles{PrivateKey: a.flags.key, Certificate: a.flags.certificate, CACert: a.flags.agentCACert}}
 }
 
 // southboundRemotes returns the southbound database's address, or "" if there is none.

@@ -18,7 +18,8 @@ named by --config or $OVN_VPC_CONFIG, or is the first of these that exists:
     ` + systemConfigPath + `
 
 Its keys are named like the flags: server and token-file, or nb, sb and owner;
-and private-key, certificate and ca-cert. Paths are relative to the file.`
+and private-key, certificate, ca-cert and agent-ca-cert. Paths are relative to
+the file.`
 
 const configViewExample = `  # Show which server or databases the other commands use
   ovn-vpc config view

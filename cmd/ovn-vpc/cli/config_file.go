@@ -76,7 +76,7 @@ func readConfigFile(path string, keys []string) (configFile, error) {
 
 func isRelativePath(s manifest.Setting) bool {
 	switch s.Key {
-	case "token-file", "private-key", "certificate":
+	case "token-file", "private-key", "certificate", "agent-ca-cert":
 		return !filepath.IsAbs(s.Value)
 	case "ca-cert":
 		return !filepath.IsAbs(s.Value) && s.Value != noCACert

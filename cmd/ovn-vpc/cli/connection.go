@@ -36,6 +36,7 @@ func (f *globalFlags) listSettings() []setting {
 		{"private-key", "", &f.key},
 		{"certificate", "", &f.certificate},
 		{"ca-cert", "", &f.caCert},
+		{"agent-ca-cert", "", &f.agentCACert},
 	}
 }
 

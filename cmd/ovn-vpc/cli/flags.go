@@ -34,6 +34,7 @@ type globalFlags struct {
 	timeout                  time.Duration
 	verbose                  int
 	key, certificate, caCert string
+	agentCACert              string
 	server, tokenFile        string
 	config                   string
 
@@ -57,6 +58,7 @@ func (a *app) addGlobalFlags(cmd *cobra.Command) {
 	flags.CountVarP(&f.verbose, "verbose", "v", "Log retries to standard error; repeat for debug output")
 	flags.StringVarP(&f.key, "private-key", "p", "", "Client private key file (PEM) for ssl: databases or --server")
 	flags.StringVarP(&f.certificate, "certificate", "c", "", "Client certificate file (PEM) for ssl: databases or --server")
+	flags.StringVar(&f.agentCACert, "agent-ca-cert", "", "CA certificate of the hypervisors; needed to ask their agents over TLS")
 	flags.StringVarP(&f.caCert, "ca-cert", "C", "",
 		`CA certificate file (PEM) for --server (default: the system's CAs) or ssl: databases ("none" skips their verification)`)
 	flags.StringVar(&f.server, "server", "", "URL of an ovn-vpc server (default $OVN_VPC_SERVER, unless --nb, --sb or --owner is set)")

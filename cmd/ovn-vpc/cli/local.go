@@ -43,6 +43,7 @@ func (a *app) openLocalBackend(ctx context.Context, dbs databases) (backend, err
 	}
 	e := engine.New(nb, a.flags.owner, a.flags.manager)
 	e.Log = log
+	e.Agents = a.newAgentClient()
 	e.User = a.findUser()
 	e.Skipped = func(_ string, d diag.Diagnostic) { a.warnSkipped(d) }
 	e.OverrideExpectations, e.ConfirmWithin, e.Repair = a.flags.overrideExpectations, a.flags.confirmWithin, a.flags.repair

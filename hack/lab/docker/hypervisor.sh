@@ -49,6 +49,6 @@ ip link set br-ex up
 
 ovn-controller --pidfile -vconsole:info -vfile:off unix:/run/openvswitch/db.sock &
 # healthy.sh reads the agent's metrics. The short recovery time keeps the demo from waiting a minute.
-ovn-vpc agent --metrics-listen 127.0.0.1:9476 --uplink-recovery-time 5s &
+ovn-vpc agent --metrics-listen 127.0.0.1:9476 --uplink-recovery-time 5s --api-allow-http &
 lab-node serve &
 supervise

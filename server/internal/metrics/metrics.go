@@ -67,7 +67,7 @@ func Register(registry prometheus.Registerer, o Options) (*Recorder, error) {
 	for _, c := range []prometheus.Collector{
 		r.requests, r.requestDuration, r.inFlight, r.batchSize, r.batchDuration, r.plans, r.replans, r.conflicts,
 		r.transactions, r.commitSize, r.commitDuration, r.propagation, connected, subscribers, newCapacityCollector(o),
-		newHealthCollector(o),
+		newHealthCollector(o), newAgentCollector(o),
 		r.liveness.northdState, r.liveness.northdBehind, r.liveness.chassis, r.liveness.probeInterval,
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 	} {

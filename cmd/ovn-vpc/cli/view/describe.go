@@ -309,5 +309,8 @@ func (p *Printer) describeAttachment(props properties, o api.Object, spec *model
 		props.add("Egress limit", string(spec.Bandwidth.Egress))
 	}
 	props.addColumns(o)
+	if status, ok := o.Status.(*model.AttachmentStatus); ok && status.PlugError != "" {
+		props.add("Plug error", status.PlugError)
+	}
 	p.printTable("", props)
 }

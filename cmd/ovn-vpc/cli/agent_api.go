@@ -1,0 +1,59 @@
+//go:build linux
+
+package cli
+
+import (
+	"fmt"
+	"net/netip"
+
+	"github.com/spf13/cobra"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/agent"
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/httpapi"
+	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+)
+
+// apiOff is the value of --api-listen that disables the API.
+const apiOff = "off"
+
+// agentAPIFlags holds the flags of the agent's HTTP API.
+type agentAPIFlags struct {
+	listen    string
+	clients   []string
+	allowHTTP bool
+}
+
+func (f *agentAPIFlags) register(cmd *cobra.Command) {
+	flags := cmd.Flags()
+	flags.StringVar(&f.listen, "api-listen", "",
+		fmt.Sprintf(`IP:PORT of the read-only API, or "off" (default: the tunnel address, port %d)`, httpapi.DefaultPort))
+	flags.StringSliceVar(&f.clients, "api-clients", []string{"client"}, "Comma-separated common names of the certificates that may use the API")
+	flags.BoolVar(&f.allowHTTP, "api-allow-http", false, "Without -p, -c and -C, serve the API to anyone over plain HTTP; only for labs")
+}
+
+// newAgentAPIOptions enables the API if the agent has its TLS files, or may do without them.
+func (a *app) newAgentAPIOptions(f agentAPIFlags) (agent.APIOptions, error) {
+	if f.listen == apiOff {
+		return agent.APIOptions{}, nil
+	}
+	files := ovs.TLSFiles{PrivateKey: a.flags.key, Certificate: a.flags.certificate, CACert: a.flags.caCert}
+	hasCA := files.CACert != "" && files.CACert != noCACert
+	hasTLS := files.PrivateKey != "" && files.Certificate != "" && hasCA
+	opts := agent.APIOptions{Enabled: hasTLS || f.allowHTTP, Clients: f.clients, Version: readBuildInfo().Version}
+	if hasTLS {
+		opts.TLS = files
+	}
+	if f.listen == "" {
+		return opts, nil
+	}
+	address, err := netip.ParseAddrPort(f.listen)
+	if err != nil || address.Port() == 0 || address.Addr().Unmap().IsUnspecified() || address.Addr().Zone() != "" {
+		return opts, usageErrorf(`invalid --api-listen %q: must be one address of this host, such as 192.0.2.11:%d, or "off"`,
+			f.listen, httpapi.DefaultPort)
+	}
+	if !opts.Enabled {
+		return opts, usageErrorf("--api-listen needs -p, -c and -C, or in a lab --api-allow-http")
+	}
+	opts.Address = address
+	return opts, nil
+}

@@ -1,0 +1,118 @@
+// Package httpapi serves the agent's read-only HTTP API. Package agentclient is its client.
+package httpapi
+
+import (
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"slices"
+	"time"
+
+	"golang.org/x/net/netutil"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/tlsfiles"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+)
+
+// DefaultPort is the TCP port of the API.
+const DefaultPort = 9477
+
+const (
+	// requestTimeout limits the handshake, the request and the response, each on its own.
+	requestTimeout = 5 * time.Second
+	// maxConnections keeps a flood from using up the file descriptors of the other services.
+	maxConnections = 128
+	maxHeaderBytes = 8 << 10
+)
+
+// Server is the API of one agent.
+type Server struct {
+	// TLS has the certificate of the chassis and the CA of the clients. The zero value selects plain HTTP.
+	TLS ovs.TLSFiles
+	// Clients lists the permitted common names of client certificates.
+	Clients    []string
+	ReadStatus func(context.Context) (api.AgentStatus, error)
+	Log        *slog.Logger
+}
+
+// Scheme returns the scheme of the API's URL.
+func (s *Server) Scheme() string {
+	if s.TLS == (ovs.TLSFiles{}) {
+		return "http"
+	}
+	return "https"
+}
+
+// Serve answers requests until ctx is canceled or the listener fails. It closes the listener.
+func (s *Server) Serve(ctx context.Context, listener net.Listener) error {
+	mux := http.NewServeMux()
+	mux.HandleFunc("GET "+api.AgentStatusPath, s.serveStatus)
+	server := &http.Server{
+		Handler:        mux,
+		ReadTimeout:    requestTimeout,
+		WriteTimeout:   requestTimeout,
+		MaxHeaderBytes: maxHeaderBytes,
+		// Guests may be able to reach the port, so failed handshakes must not fill the log.
+		ErrorLog: slog.NewLogLogger(s.Log.Handler(), slog.LevelDebug),
+	}
+	defer server.Close()
+	stop := context.AfterFunc(ctx, func() { _ = server.Close() }) // Serve reports the result
+	defer stop()
+	listener = netutil.LimitListener(listener, maxConnections)
+	if s.Scheme() == "https" {
+		listener = tls.NewListener(listener, s.newTLSConfig())
+	}
+	if err := server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
+		return err
+	}
+	return nil
+}
+
+// newTLSConfig reads the files at each handshake, so that they can be rotated.
+func (s *Server) newTLSConfig() *tls.Config {
+	return &tls.Config{MinVersion: tls.VersionTLS13, GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
+		pair, err := tls.LoadX509KeyPair(s.TLS.Certificate, s.TLS.PrivateKey)
+		if err != nil {
+			return nil, fmt.Errorf("reading the agent's certificate: %w", err)
+		}
+		pool, err := tlsfiles.ReadPool(s.TLS.CACert)
+		if err != nil {
+			return nil, err
+		}
+		return &tls.Config{
+			MinVersion:             tls.VersionTLS13,
+			Certificates:           []tls.Certificate{pair},
+			ClientAuth:             tls.RequireAndVerifyClientCert,
+			ClientCAs:              pool,
+			SessionTicketsDisabled: true,
+			VerifyConnection:       s.verifyClientName,
+		}, nil
+	}}
+}
+
+// verifyClientName keeps out the hypervisors, whose certificates may come from the same CA as those of the clients.
+func (s *Server) verifyClientName(state tls.ConnectionState) error {
+	if name := tlsfiles.PeerName(state); !slices.Contains(s.Clients, name) {
+		return fmt.Errorf("client %q is not in --api-clients", name)
+	}
+	return nil
+}
+
+func (s *Server) serveStatus(w http.ResponseWriter, r *http.Request) {
+	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
+	defer cancel()
+	status, err := s.ReadStatus(ctx)
+	if err != nil {
+		s.Log.WarnContext(ctx, "cannot read the status", "error", err)
+		http.Error(w, "cannot read the status", http.StatusServiceUnavailable)
+		return
+	}
+	w.Header().Set("Content-Type", "application/json")
+	_ = json.NewEncoder(w).Encode(status) // fails only if the client has left
+}

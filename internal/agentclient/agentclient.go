@@ -1,0 +1,173 @@
+// Package agentclient pulls from the HTTP APIs of agents.
+//
+// Each hypervisor announces the URL of its own agent, so the client trusts neither the URL nor the answer.
+package agentclient
+
+import (
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/netip"
+	"strings"
+	"sync"
+	"time"
+	"unicode"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/tlsfiles"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+)
+
+const (
+	// timeout limits the whole exchange with one agent.
+	timeout = 2 * time.Second
+	// maxConcurrent is the number of agents that one call asks at the same time.
+	maxConcurrent  = 64
+	maxHeaderBytes = 8 << 10
+	maxBodyBytes   = 1 << 20
+	// maxTextLength limits a text from an agent that is shown to users, in characters.
+	maxTextLength = 500
+)
+
+// Client asks agents. It keeps no connections, and is safe for concurrent use.
+type Client struct {
+	// TLS has the client's certificate and the CA of the chassis. With a certificate, the client never uses plain HTTP.
+	TLS ovs.TLSFiles
+}
+
+// Answers holds the results of a request to several agents, by chassis. An agent that was not asked is in neither map.
+type Answers[T any] struct {
+	Values map[string]T
+	// Failures has the reason for each agent that gave no valid answer.
+	Failures map[string]string
+}
+
+// ReadStatus asks agents for their status. urls has the announced URL of each chassis.
+// It omits the agents for which the client lacks TLS files, and those that ctx leaves no time for.
+func (c *Client) ReadStatus(ctx context.Context, urls map[string]string) Answers[api.AgentStatus] {
+	answers := getAll[api.AgentStatus](ctx, c, urls, api.AgentStatusPath)
+	for _, status := range answers.Values {
+		for i, plug := range status.Plugs {
+			status.Plugs[i].Attachment = sanitize(plug.Attachment)
+			status.Plugs[i].Error = sanitize(plug.Error)
+		}
+	}
+	return answers
+}
+
+func getAll[T any](ctx context.Context, c *Client, urls map[string]string, path string) Answers[T] {
+	answers := Answers[T]{Values: map[string]T{}, Failures: map[string]string{}}
+	var mu sync.Mutex
+	var requests sync.WaitGroup
+	slots := make(chan struct{}, maxConcurrent)
+	for chassis, url := range urls {
+		canVerify := c.TLS.Certificate != "" && c.TLS.CACert != ""
+		if strings.HasPrefix(url, "https://") && !canVerify {
+			continue
+		}
+		slots <- struct{}{}
+		requests.Go(func() {
+			defer func() { <-slots }()
+			var value T
+			err := c.get(ctx, chassis, url, path, &value)
+			mu.Lock()
+			defer mu.Unlock()
+			if err == nil {
+				answers.Values[chassis] = value
+			} else if ctx.Err() == nil { // otherwise the agent is not to blame
+				answers.Failures[chassis] = sanitize(err.Error())
+			}
+		})
+	}
+	requests.Wait()
+	return answers
+}
+
+func (c *Client) get(ctx context.Context, chassis, url, path string, value any) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	body, err := c.open(ctx, chassis, url, path)
+	if err == nil {
+		defer body.Close()
+		err = decode(body, value)
+	}
+	if err != nil && ctx.Err() != nil {
+		return fmt.Errorf("no answer from %s within %s", url, timeout)
+	}
+	return err
+}
+
+func decode(body io.Reader, value any) error {
+	data, err := io.ReadAll(io.LimitReader(body, maxBodyBytes+1))
+	if err != nil {
+		return err
+	}
+	if len(data) > maxBodyBytes {
+		return fmt.Errorf("the response is larger than %d bytes", maxBodyBytes)
+	}
+	if err := json.Unmarshal(data, value); err != nil {
+		return fmt.Errorf("invalid response: %w", err)
+	}
+	return nil
+}
+
+// open sends a GET request to the agent of a chassis, and returns the body of a successful response.
+func (c *Client) open(ctx context.Context, chassis, url, path string) (io.ReadCloser, error) {
+	scheme, hostPort, _ := strings.Cut(url, "://")
+	address, err := netip.ParseAddrPort(hostPort)
+	isHTTP := scheme == "http" || scheme == "https"
+	if err != nil || !isHTTP || address.Addr().Zone() != "" {
+		return nil, fmt.Errorf("the announced URL %q is not of the form https://IP:PORT", url)
+	}
+	// Used directly, a Transport follows no redirects. This one uses no proxy either.
+	transport := &http.Transport{DisableKeepAlives: true, MaxResponseHeaderBytes: maxHeaderBytes, TLSHandshakeTimeout: 2 * timeout}
+	if scheme == "https" {
+		if transport.TLSClientConfig, err = c.newTLSConfig(chassis); err != nil {
+			return nil, err
+		}
+	} else if c.TLS.Certificate != "" {
+		return nil, errors.New("the agent offers only plain HTTP, which a client with a certificate does not use")
+	}
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url+path, nil)
+	if err != nil {
+		return nil, err
+	}
+	response, err := transport.RoundTrip(request)
+	if err != nil {
+		transport.CloseIdleConnections() // also cancels a pending dial
+		return nil, err
+	}
+	if response.StatusCode != http.StatusOK {
+		return nil, errors.Join(fmt.Errorf("HTTP status %d", response.StatusCode), response.Body.Close())
+	}
+	return response.Body, nil
+}
+
+func (c *Client) newTLSConfig(chassis string) (*tls.Config, error) {
+	// The certificate names a chassis and not an address, so VerifyConnection replaces Go's own verification.
+	config := &tls.Config{InsecureSkipVerify: true, MinVersion: tls.VersionTLS13}
+	config.VerifyConnection = func(state tls.ConnectionState) error {
+		if err := tlsfiles.VerifyServer(state, c.TLS.CACert, ""); err != nil {
+			return err
+		}
+		if name := tlsfiles.PeerName(state); name != chassis {
+			return fmt.Errorf("the certificate belongs to %q, not to %q", name, chassis)
+		}
+		return nil
+	}
+	return config, tlsfiles.SetClientCertificate(config, c.TLS.Certificate, c.TLS.PrivateKey)
+}
+
+// sanitize shortens a text from a hypervisor, and replaces the characters that could control a terminal.
+func sanitize(text string) string {
+	return strings.Map(func(r rune) rune {
+		if unicode.IsPrint(r) {
+			return r
+		}
+		return ' '
+	}, fmt.Sprintf("%.*s", maxTextLength, text))
+}

@@ -1,0 +1,51 @@
+package agentclient
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	_ "github.com/ovn-vpc/ovn-vpc/test/testflag"
+)
+
+func TestClientDistrustsHypervisors(t *testing.T) {
+	serve := func(handler http.Handler) string {
+		server := httptest.NewServer(handler)
+		t.Cleanup(server.Close)
+		return server.URL
+	}
+	respond := func(body string) string {
+		return serve(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, body) }))
+	}
+	valid := respond(`{"plugs": [{"attachment": "shop/a", "error": "one\n\u001b[2Jtwo"}]}`)
+	urls := map[string]string{
+		"valid":    valid,
+		"name":     strings.Replace(valid, "127.0.0.1", "localhost", 1),
+		"path":     valid + "/other?",
+		"scheme":   strings.Replace(valid, "http", "ftp", 1),
+		"redirect": serve(http.RedirectHandler(valid, http.StatusFound)),
+		"large":    respond("{}" + strings.Repeat(" ", maxBodyBytes)),
+		"garbage":  respond("<html>"),
+		"tls":      "https://127.0.0.1:1",
+	}
+	answers := new(Client).ReadStatus(t.Context(), urls)
+	require.Len(t, answers.Values, 1)
+	assert.Equal(t, "one  [2Jtwo", answers.Values["valid"].Plugs[0].Error)
+	for chassis, reason := range map[string]string{
+		"name": "not of the form", "path": "not of the form", "scheme": "not of the form",
+		"redirect": "HTTP status 302", "large": "larger than", "garbage": "invalid response",
+	} {
+		assert.Contains(t, answers.Failures[chassis], reason)
+	}
+	assert.NotContains(t, answers.Failures, "tls", "a client without certificates cannot know")
+
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	assert.Empty(t, new(Client).ReadStatus(ctx, urls).Failures, "a canceled caller must not blame the agents")
+}

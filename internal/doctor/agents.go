@@ -1,0 +1,40 @@
+package doctor
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+)
+
+const fixSilentAgent = "on that host, run systemctl status ovn-vpc-agent; if it runs, check the firewall, --agent-ca-cert and its --api-clients"
+
+// checkAgents reports silent agents and plug errors. An agent that cannot be asked is not a problem.
+func (d *doctor) checkAgents(_ context.Context, c *check) {
+	if d.engine.SB == nil {
+		c.skip(noSouthbound)
+		return
+	}
+	for _, chassis := range slices.Sorted(maps.Keys(d.agents.Silent)) {
+		c.addFinding(fixSilentAgent, "the agent on chassis %q does not answer: %s", chassis, d.agents.Silent[chassis])
+	}
+	for _, chassis := range slices.Sorted(maps.Keys(d.agents.Statuses)) {
+		var failures []string
+		for _, plug := range d.agents.Statuses[chassis].Plugs {
+			if plug.Error != "" {
+				failures = append(failures, fmt.Sprintf("%s (%s)", plug.Attachment, plug.Error))
+			}
+		}
+		if len(failures) > 0 {
+			c.addFinding("correct spec.plug or the host; ovn-vpc agent status on that host lists all errors",
+				"the agent on chassis %q cannot plug %s", chassis, diag.Abbreviate(failures))
+		}
+	}
+	answering := len(d.agents.Statuses)
+	c.Summary = fmt.Sprintf("%d answering", answering)
+	if unknown := len(d.registered) - answering - len(d.agents.Silent); unknown > 0 {
+		c.Summary += fmt.Sprintf(", %d unknown (no API, or no --agent-ca-cert)", unknown)
+	}
+}

@@ -1,0 +1,49 @@
+package health
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+)
+
+// Agents holds the answers of the agents, by chassis. The state of an agent that is in neither map is unknown.
+type Agents struct {
+	Statuses map[string]api.AgentStatus
+	// Silent has the reason for each agent that announces an API but gave no valid answer.
+	Silent map[string]string
+}
+
+// FindAgentURLs returns the URL of each chassis on which the owner's agent announces an API.
+func FindAgentURLs(configs map[string]ovs.ChassisConfig, owner string) map[string]string {
+	urls := map[string]string{}
+	for chassis, config := range configs {
+		if agent, ok := ovs.FindAgent(config[ovs.CMSOptions], owner); ok && agent.URL != ovs.NoAgentAPI {
+			urls[chassis] = agent.URL
+		}
+	}
+	return urls
+}
+
+// FindPlugChassis returns the chassis whose agent must plug a resource, or false if there is none.
+func FindPlugChassis(r *model.Resource, state model.OVNState) (string, bool) {
+	spec, isAttachment := r.Spec.(*model.AttachmentSpec)
+	chassis := cmp.Or(state.RequestedChassis, state.Chassis)
+	return chassis, isAttachment && spec.Plug != nil && chassis != ""
+}
+
+// ExplainPlug returns the error with which an agent has failed to plug an attachment, or says
+// that the agent is silent. It returns "" if it knows of no problem.
+func (a Agents) ExplainPlug(chassis string, attachment model.ID) string {
+	if reason, isSilent := a.Silent[chassis]; isSilent {
+		return fmt.Sprintf("the agent on chassis %q does not answer: %s", chassis, reason)
+	}
+	for _, plug := range a.Statuses[chassis].Plugs {
+		if plug.Attachment == attachment.VPC+"/"+attachment.Name && plug.Error != "" {
+			return plug.Error
+		}
+	}
+	return ""
+}

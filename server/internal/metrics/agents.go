@@ -14,6 +14,7 @@ import (
 const agentsTTL = 15 * time.Second
 
 // agentCollector reports which agents answer. It omits those whose state is unknown.
+// Like healthCollector, it reports nothing while the northbound database is not monitored.
 type agentCollector struct {
 	Options
 	answering *prometheus.Desc
@@ -36,7 +37,7 @@ func (c *agentCollector) Describe(ch chan<- *prometheus.Desc) { ch <- c.answerin
 
 // Collect implements prometheus.Collector.
 func (c *agentCollector) Collect(ch chan<- prometheus.Metric) {
-	if c.Engine.SB == nil {
+	if c.Hub.Ready() != nil || c.Engine.SB == nil {
 		return
 	}
 	c.mu.Lock()

@@ -84,10 +84,13 @@ linters:
           files: ["$all", "!$test", "!${base-path}/model/**"]
           deny:
             - {pkg: gopkg.in/yaml.v3, desc: only the model packages read and write YAML}
+        http:
+          files: ["$all", "!$test", "!${base-path}/{cmd,server,test,hack}/**", "!${base-path}/internal/{agent/httpapi,agentclient}/**"]
+          deny:
+            - {pkg: net/http, desc: "HTTP belongs in the server, the CLI and the agent's API"}
         frontends:
           files: ["$all", "!$test", "!${base-path}/{cmd,server,test,hack}/**"]
           deny:
-            - {pkg: net/http, desc: HTTP belongs in the server and the CLI}
             - {pkg: github.com/spf13/cobra, desc: flags belong in the CLI}
     errorlint:
       errorf: false # %v deliberately hides a cause from errors.As

@@ -9,7 +9,8 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
-const fixSilentAgent = "on that host, run systemctl status ovn-vpc-agent; if it runs, check the firewall, --agent-ca-cert and its --api-clients"
+const fixSilentAgent = "on that host, run systemctl status ovn-vpc-agent; " +
+	"if it runs, check the firewall, --agent-ca-cert and its --api-clients"
 
 // checkAgents reports silent agents and plug errors. An agent that cannot be asked is not a problem.
 func (d *doctor) checkAgents(_ context.Context, c *check) {

@@ -55,14 +55,20 @@ func TestEveryAlertIsTestedAndDocumented(t *testing.T) {
 }
 
 func TestRulesUseExportedMetrics(t *testing.T) {
-	binary, nb := program.Build(t, "../.."), labtest.NewTestSandbox(t, sandbox.Options{NoNorthd: true}).NB()
+	binary := program.Build(t, "../..")
+	databases := labtest.NewTestSandbox(t, sandbox.Options{NoNorthd: true})
+	nb := databases.NB()
 	out, err := exec.CommandContext(t.Context(), binary, "apply", "--nb", nb, "-f", "../../examples/public-web").CombinedOutput()
 	require.NoError(t, err, "%s", out)
-	server := program.Serve(t, binary, "--nb", nb)
+	out, err = exec.CommandContext(t.Context(), "ovn-sbctl", "--db", databases.SB(), "chassis-add", "hv1", "geneve", "192.0.2.1", "--",
+		"set", "Chassis", "hv1", `other_config:ovn-cms-options="ovn-vpc-agent=default:dns@http://127.0.0.1:1"`).CombinedOutput()
+	require.NoError(t, err, "%s", out)
+	server := program.Serve(t, binary, "--nb", nb, "--sb", databases.SB())
 	var exported []byte
 	require.Eventually(t, func() bool {
 		exported, err = server.Get(t.Context(), "/metrics")
-		return err == nil && strings.Contains(string(exported), "\novn_vpc_drift_findings{")
+		hasAgents := strings.Contains(string(exported), "\novn_vpc_chassis_agent_answering{")
+		return err == nil && hasAgents && strings.Contains(string(exported), "\novn_vpc_drift_findings{")
 	}, time.Minute, 20*time.Millisecond)
 	runPromtool(t, string(exported), "check", "metrics")
 

@@ -27,7 +27,8 @@ func (f *agentAPIFlags) register(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVar(&f.listen, "api-listen", "",
 		fmt.Sprintf(`IP:PORT of the read-only API, or "off" (default: the tunnel address, port %d)`, httpapi.DefaultPort))
-	flags.StringSliceVar(&f.clients, "api-clients", []string{"client"}, "Comma-separated common names of the certificates that may use the API")
+	flags.StringSliceVar(&f.clients, "api-clients", []string{"client"},
+		"Comma-separated common names of the certificates that may use the API")
 	flags.BoolVar(&f.allowHTTP, "api-allow-http", false, "Without -p, -c and -C, serve the API to anyone over plain HTTP; only for labs")
 }
 

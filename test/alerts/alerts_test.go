@@ -56,13 +56,13 @@ func TestEveryAlertIsTestedAndDocumented(t *testing.T) {
 
 func TestRulesUseExportedMetrics(t *testing.T) {
 	binary := program.Build(t, "../..")
-	databases := labtest.NewTestSandbox(t, sandbox.Options{NoNorthd: true})
+	databases := labtest.NewTestSandbox(t, sandbox.Options{})
 	nb := databases.NB()
 	out, err := exec.CommandContext(t.Context(), binary, "apply", "--nb", nb, "-f", "../../examples/public-web").CombinedOutput()
 	require.NoError(t, err, "%s", out)
-	out, err = exec.CommandContext(t.Context(), "ovn-sbctl", "--db", databases.SB(), "chassis-add", "hv1", "geneve", "192.0.2.1", "--",
-		"set", "Chassis", "hv1", `other_config:ovn-cms-options="ovn-vpc-agent=default:dns@http://127.0.0.1:1"`).CombinedOutput()
-	require.NoError(t, err, "%s", out)
+	_, err = databases.SBCtl(t.Context(), "chassis-add", "hv1", "geneve", "192.0.2.1", "--",
+		"set", "Chassis", "hv1", `other_config:ovn-cms-options="ovn-vpc-agent=default:dns@http://127.0.0.1:1"`)
+	require.NoError(t, err)
 	server := program.Serve(t, binary, "--nb", nb, "--sb", databases.SB())
 	var exported []byte
 	require.Eventually(t, func() bool {

@@ -1,7 +1,6 @@
 package translate
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
@@ -11,31 +10,40 @@ import (
 
 // logRate limits the log messages of one meter on one hypervisor, per second. A meter does not affect forwarding.
 //
-// The allow rules of an ACL share a meter, and the denials of a VPC share another. OVN logs every
-// packet of an allowed connection, so a single busy rule would otherwise hide the denials.
+// An ACL has one meter for its allow rules and one for its other rules. OVN logs every packet of an allowed
+// connection, so a single busy rule would otherwise hide the denials. A VPC has a third for spec.logDenied.
 const logRate = 100
 
-func allowMeterName(vpc, acl string) string { return PortGroupName(vpc, acl) + ".log" }
+// meterSuffix distinguishes the two meters of an ACL in names and keys.
+func meterSuffix(action model.Action) string {
+	if action == model.Allow {
+		return ""
+	}
+	return ".denied"
+}
+
+func aclMeterName(vpc, acl string, action model.Action) string {
+	return PortGroupName(vpc, acl) + ".log" + meterSuffix(action)
+}
 
 func denialMeterName(vpc string) string { return PortGroupName(vpc, "_denied") + ".log" }
 
-// addAllowMeter adds the meter of an ACL, if it logs allowed packets.
-func (b *builder) addAllowMeter(name string, spec *model.ACLSpec) {
-	if slices.ContainsFunc(spec.Rules, func(r model.Rule) bool { return r.Log != "" && r.Action == model.Allow }) {
-		vpc := b.resource.Scope()
-		b.addMeter(allowMeterName(vpc, name), "acl-meter/"+vpc+"/"+name, "acl-meter-band/"+vpc+"/"+name)
+// addACLMeters adds those meters of an ACL that its rules use.
+func (b *builder) addACLMeters(name string, spec *model.ACLSpec) {
+	vpc := b.resource.Scope()
+	for _, action := range []model.Action{model.Allow, model.Deny} {
+		suffix := meterSuffix(action)
+		if slices.ContainsFunc(spec.Rules, func(r model.Rule) bool { return r.Log != "" && meterSuffix(r.Action) == suffix }) {
+			path := vpc + "/" + name + suffix
+			b.addMeter(aclMeterName(vpc, name, action), "acl-meter/"+path, "acl-meter-band/"+path)
+		}
 	}
 }
 
-// addDenialMeter adds the meter of a VPC, if it or one of its ACLs logs denied packets.
-func (b *builder) addDenialMeter(spec *model.VPCSpec) {
+// addDenialMeter adds the meter for applyLogDenied.
+func (b *builder) addDenialMeter() {
 	vpc := b.resource.Scope()
-	logsDenials := func(acl *model.Resource) bool {
-		return slices.ContainsFunc(acl.Spec.(*model.ACLSpec).Rules, func(r model.Rule) bool { return r.Log != "" && r.Action != model.Allow })
-	}
-	if spec.LogDenied || slices.ContainsFunc(model.List(b.view, vpc, model.KindACL), logsDenials) {
-		b.addMeter(denialMeterName(vpc), VPCKey(vpc)+"/denial-meter", VPCKey(vpc)+"/denial-meter/band")
-	}
+	b.addMeter(denialMeterName(vpc), VPCKey(vpc)+"/denial-meter", VPCKey(vpc)+"/denial-meter/band")
 }
 
 func (b *builder) addMeter(name, key, bandKey string) {
@@ -62,15 +70,11 @@ func (b *builder) applyLogging(rows []*nbdb.ACL, acl string, rule model.Resolved
 		return
 	}
 	vpc := b.resource.Scope()
-	meter := denialMeterName(vpc)
-	if rule.Action == model.Allow {
-		meter = allowMeterName(vpc, acl)
-	}
 	for _, row := range rows {
 		row.Name = new(ACLName(aclRuleKey(vpc, acl, rule)))
 		row.Log = true
 		row.Severity = new(string(rule.Log))
-		row.Meter = &meter
+		row.Meter = new(aclMeterName(vpc, acl, rule.Action))
 		if row.Action == actionTracked {
 			row.Label = ACLLabel(row.UUID)
 		}
@@ -86,9 +90,9 @@ func (b *builder) applyLogDenied() {
 			continue
 		}
 		denies := acl.Action == actionDrop || acl.Action == actionReject
-		if denies && b.vpcSpec().LogDenied {
+		if denies && !acl.Log && b.vpcSpec().LogDenied {
 			acl.Log = true
-			acl.Severity = cmp.Or(acl.Severity, new(nbdb.ACLSeverityInfo))
+			acl.Severity = new(nbdb.ACLSeverityInfo)
 			acl.Meter = new(denialMeterName(b.resource.Scope()))
 		}
 	}

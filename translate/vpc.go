@@ -39,7 +39,9 @@ func (b *builder) addVPC(spec *model.VPCSpec) {
 	for _, acl := range []string{model.ACLDefaultAllow, model.ACLDefaultDeny} {
 		b.addACL(acl, model.BuiltinACL(acl))
 	}
-	b.addDenialMeter(spec)
+	if spec.LogDenied {
+		b.addDenialMeter()
+	}
 	if b.hasSecurityGroups() {
 		b.addMemberDefaults()
 	}

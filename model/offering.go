@@ -199,7 +199,7 @@ func groupRuleUsage(v View, vpc string) int {
 	for _, group := range List(v, vpc, KindSecurityGroup) {
 		for _, rule := range group.Spec.(*SecurityGroupSpec).Rules {
 			remotes := len(rule.SecurityGroups)
-			if common := rule.toACLRule(); common.HasRemote() {
+			if common := rule.ToACLRule(); common.HasRemote() {
 				remotes += common.countPrefixes(v, group)
 			}
 			used += max(remotes, 1) * quotaWeight(rule.Ports)

@@ -62,8 +62,8 @@ type GroupRule struct {
 // SetDefaults resets the rule to its defaults. Decoders call it before they decode a rule.
 func (r *GroupRule) SetDefaults() { *r = GroupRule{Direction: Ingress, Protocol: ProtoAll} }
 
-// toACLRule returns an ACL rule with the same fields, except for SecurityGroups.
-func (r GroupRule) toACLRule() Rule {
+// ToACLRule returns an ACL rule with the same fields, except for SecurityGroups.
+func (r GroupRule) ToACLRule() Rule {
 	return Rule{Number: unnumbered, Action: Allow, Direction: r.Direction, Protocol: r.Protocol, Ports: r.Ports, ICMP: r.ICMP,
 		CIDRs: r.CIDRs, Tiers: r.Tiers, AddressGroups: r.AddressGroups, Description: r.Description}
 }
@@ -97,7 +97,7 @@ func (s *SecurityGroupSpec) normalize(*Resource) {
 		s.Rules = nilIfEmpty(s.Rules)
 	}
 	for i := range s.Rules {
-		rule, normal := &s.Rules[i], s.Rules[i].toACLRule()
+		rule, normal := &s.Rules[i], s.Rules[i].ToACLRule()
 		normal.normalize()
 		rule.Ports, rule.ICMP = normal.Ports, normal.ICMP
 		rule.Direction, rule.Protocol = cmp.Or(rule.Direction, Ingress), cmp.Or(rule.Protocol, ProtoAll)
@@ -111,7 +111,7 @@ func (s *SecurityGroupSpec) checkFields(c *checker) {
 			"add a rule, or set spec.defaults.egress to deny or allow")
 	}
 	for i, rule := range s.Rules {
-		field, common := fieldpath.Index("spec.rules", i), rule.toACLRule()
+		field, common := fieldpath.Index("spec.rules", i), rule.ToACLRule()
 		common.checkSelectors(c, field)
 		c.checkRemoteNames(field+".securityGroups", rule.SecurityGroups)
 		if len(rule.SecurityGroups) == 0 {
@@ -157,7 +157,7 @@ func (s *SecurityGroupSpec) inlineRef(target *Resource) Spec {
 func (s *SecurityGroupSpec) replaceRemote(target ID, prefixes []netip.Prefix) *SecurityGroupSpec {
 	spec := &SecurityGroupSpec{Defaults: s.Defaults}
 	for _, rule := range s.Rules {
-		common := rule.toACLRule()
+		common := rule.ToACLRule()
 		matchesAnyAddress := !common.HasRemote() && len(rule.SecurityGroups) == 0
 		common.replaceRemote(target, prefixes)
 		rule.CIDRs, rule.Tiers, rule.AddressGroups = common.CIDRs, common.Tiers, common.AddressGroups

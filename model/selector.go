@@ -60,7 +60,7 @@ func (s *ACLSpec) ResolveRules(v View, vpc string) []ResolvedRule {
 // tier that the view lacks has no prefixes.
 func (s *SecurityGroupSpec) ResolveRules(v View, vpc string) (rules []ResolvedRule) {
 	for i, rule := range s.Rules {
-		selector := rule.toACLRule().buildSelector(v, vpc, rule.SecurityGroups)
+		selector := rule.ToACLRule().buildSelector(v, vpc, rule.SecurityGroups)
 		rules = append(rules, ResolvedRule{Selector: selector, Number: i + 1, Action: Allow})
 	}
 	if s.DefaultEgress() == Allow {

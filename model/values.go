@@ -85,19 +85,29 @@ func ParseProtocol(text string) (Protocol, error) {
 	if err != nil {
 		return "", diag.NewError("protocol "+diag.Quote(text)+" is out of range", "use a number from 0 to 255")
 	}
-	switch number {
-	case 1:
-		return ProtoICMP, nil
-	case 6:
-		return ProtoTCP, nil
-	case 17:
-		return ProtoUDP, nil
-	case 58:
-		return ProtoICMPv6, nil
-	case 132:
-		return ProtoSCTP, nil
+	return ProtocolOf(uint8(number)), nil
+}
+
+// protocolNumbers has the IANA numbers of the named protocols.
+var protocolNumbers = map[Protocol]uint8{ProtoICMP: 1, ProtoTCP: 6, ProtoUDP: 17, ProtoICMPv6: 58, ProtoSCTP: 132}
+
+// ProtocolOf returns the protocol with an IANA number.
+func ProtocolOf(number uint8) Protocol {
+	for protocol, n := range protocolNumbers {
+		if n == number {
+			return protocol
+		}
 	}
-	return Protocol(strconv.FormatUint(number, 10)), nil
+	return Protocol(strconv.Itoa(int(number)))
+}
+
+// Number returns the protocol's IANA number, or 0 for ProtoAll.
+func (p Protocol) Number() uint8 {
+	if number, isNamed := protocolNumbers[p]; isNamed {
+		return number
+	}
+	number, _ := strconv.ParseUint(string(p), 10, 8)
+	return uint8(number)
 }
 
 // ParsePortRange parses "80" or "8000-9000". It rejects port 0, which is reserved (RFC 6335).

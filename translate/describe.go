@@ -15,9 +15,9 @@ func DescribeACL(key string) string {
 		return "the tier is stateless, or its egress rules deny all backends"
 	case strings.HasPrefix(purpose, "early-pass/"):
 		return "the sender's security groups may allow a backend"
-	case isMemberDefault(key) && strings.HasSuffix(key, "/routed"):
+	case IsRoutedMemberDefault(key):
 		return "a member's routed packet needs an allow rule in both the ACL and a security group"
-	case isMemberDefault(key):
+	case IsMemberDefault(key):
 		return "no rule of the member's security groups matches"
 	case strings.HasPrefix(key, "tier-acl/"):
 		return describeTierRow(purpose)
@@ -76,10 +76,16 @@ func isPolicy(key, prefix, name string) bool {
 
 // IsMemberRow reports whether a key is that of an ACL row that applies rules to the members of security groups.
 func IsMemberRow(key string) bool {
-	return strings.HasPrefix(key, "group-rule/") || strings.HasPrefix(key, "member-rule/") || isMemberDefault(key)
+	return strings.HasPrefix(key, "group-rule/") || strings.HasPrefix(key, "member-rule/") || IsMemberDefault(key)
 }
 
-func isMemberDefault(key string) bool {
+// IsRoutedMemberDefault is like IsMemberDefault for the rows that deny routed packets. These also stand for the ACL's default.
+func IsRoutedMemberDefault(key string) bool {
+	return IsMemberDefault(key) && strings.HasSuffix(key, "/routed")
+}
+
+// IsMemberDefault reports whether a key is that of an ACL row that denies the packets of members that no rule allows.
+func IsMemberDefault(key string) bool {
 	parts := strings.Split(key, "/")
 	return len(parts) > 3 && parts[0] == "vpc" && parts[2] == "members-default"
 }

@@ -8,11 +8,11 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
-// logRate limits the log messages of one meter on one hypervisor, per second. A meter does not affect forwarding.
+// LogRate limits the log messages of one meter on one hypervisor, per second. A meter does not affect forwarding.
 //
 // An ACL has one meter for its allow rules and one for its other rules. OVN logs every packet of an allowed
 // connection, so a single busy rule would otherwise hide the denials. A VPC has a third for spec.logDenied.
-const logRate = 100
+const LogRate = 100
 
 // meterSuffix distinguishes the two meters of an ACL in names and keys.
 func meterSuffix(action model.Action) string {
@@ -56,7 +56,7 @@ func (b *builder) addMeter(name, key, bandKey string) {
 	band := &nbdb.MeterBand{
 		UUID:        b.rowUUID(nbdb.MeterBandTable, bandKey),
 		Action:      "drop",
-		Rate:        logRate,
+		Rate:        LogRate,
 		ExternalIDs: b.ownerLabels(bandKey),
 	}
 	b.addRow(meter)

@@ -1,5 +1,9 @@
 package translate
 
+// ACLPriorityOffset is added to the priority of an ACL row in its logical and OpenFlow flows
+// (OVN_ACL_PRI_OFFSET in ovn-northd).
+const ACLPriorityOffset = 1000
+
 // Priorities of ACL rows on tier switches, highest first. OVN does not define the order of rows with
 // equal priority, so such rows must have the same action or disjoint matches.
 const (

@@ -1,6 +1,7 @@
 // Package agent runs the services of a hypervisor. It monitors the southbound database for ports
 // that request its chassis, and plugs those that have spec.plug into Open vSwitch. Independently of
-// that, it runs the checks of package uplink, the resolvers of package dns and the API of package httpapi.
+// that, it runs the checks of package uplink, the resolvers of package dns, the observer of package
+// observe and the API of package httpapi.
 //
 // The agent has no state files. It labels everything it creates, using external_ids in Open vSwitch
 // and link aliases in the kernel, and finds its interfaces by those labels after a restart. After a
@@ -24,6 +25,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/dns"
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/httpapi"
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/observe"
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/uplink"
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
@@ -31,13 +33,16 @@ import (
 
 // The names of the services, for Options.Services.
 const (
-	ServicePlugs   = "plugs"        // creates the interfaces of attachments
-	ServiceUplinks = "uplinks"      // checks the uplinks to external networks
-	ServiceDNS     = ovs.ServiceDNS // answers the DNS queries of guests
+	ServicePlugs   = "plugs"            // creates the interfaces of attachments
+	ServiceUplinks = "uplinks"          // checks the uplinks to external networks
+	ServiceDNS     = ovs.ServiceDNS     // answers the DNS queries of guests
+	ServiceObserve = ovs.ServiceObserve // records denied packets and counts hits, if the API is enabled
 )
 
 // ListServices returns the names of all services.
-func ListServices() []string { return []string{ServicePlugs, ServiceUplinks, ServiceDNS} }
+func ListServices() []string {
+	return []string{ServicePlugs, ServiceUplinks, ServiceDNS, ServiceObserve}
+}
 
 // Options configures an Agent. Ready, Registerer, Log and Now are required.
 type Options struct {
@@ -103,13 +108,14 @@ const (
 
 // Agent manages the interfaces of one installation on one hypervisor. Use New to create it.
 type Agent struct {
-	opts    Options
-	metrics *metrics
-	hooks   hookRunner
-	queue   *workQueue
-	uplinks *uplink.Checker
-	dns     *dns.Service
-	api     *httpapi.Server
+	opts     Options
+	metrics  *metrics
+	hooks    hookRunner
+	queue    *workQueue
+	uplinks  *uplink.Checker
+	dns      *dns.Service
+	observer *observe.Service // nil if it does not run
+	api      *httpapi.Server
 
 	apiAddressMu sync.Mutex
 	apiAddress   netip.AddrPort // invalid until the tunnel address is known
@@ -133,7 +139,6 @@ func New(opts Options) (*Agent, error) {
 		hooks:   hookRunner{allowed: opts.AllowedPrograms, timeout: opts.HookTimeout, now: opts.Now},
 		queue:   newWorkQueue(opts.Now),
 	}
-	a.api = a.newAPIServer()
 	a.apiAddress = opts.API.Address
 	a.opts.Southbound.Database = nbdb.Southbound
 	a.opts.Southbound.Logger = opts.Log
@@ -174,6 +179,22 @@ func New(opts Options) (*Agent, error) {
 	if err != nil {
 		return nil, err
 	}
+	if opts.API.Enabled && slices.Contains(opts.Services, ServiceObserve) {
+		a.observer, err = observe.New(observe.Options{
+			Southbound: a.opts.Southbound,
+			OVS:        opts.OVS,
+			Host:       ovs.Host{Chassis: opts.Chassis, Bridge: opts.Bridge},
+			Owner:      opts.Owner,
+			Timeout:    opts.Timeout,
+			Registerer: opts.Registerer,
+			Log:        opts.Log.With("service", ServiceObserve),
+			Now:        opts.Now,
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	a.api = a.newAPIServer()
 	return a, nil
 }
 
@@ -198,6 +219,9 @@ func (a *Agent) Run(ctx context.Context) error {
 	})
 	services.Go(func() { a.uplinks.Run(ctx) })
 	services.Go(func() { a.dns.Run(ctx) })
+	if a.observer != nil {
+		services.Go(func() { a.observer.Run(ctx) })
+	}
 	if a.opts.API.Enabled {
 		services.Go(func() { a.runAPI(ctx, chassis) })
 	}

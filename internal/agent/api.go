@@ -26,12 +26,16 @@ type APIOptions struct {
 }
 
 func (a *Agent) newAPIServer() *httpapi.Server {
-	return &httpapi.Server{
+	server := &httpapi.Server{
 		TLS:        a.opts.API.TLS,
 		Clients:    a.opts.API.Clients,
 		ReadStatus: a.readAPIStatus,
 		Log:        a.opts.Log.With("service", "api"),
 	}
+	if a.observer != nil {
+		server.Observer = a.observer
+	}
+	return server
 }
 
 // runAPI chooses the address of the API, and serves there until ctx is canceled. It does not

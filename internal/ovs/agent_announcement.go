@@ -10,8 +10,11 @@ import (
 // "ovn-vpc-agent=default:dns:plugs@https://192.0.2.11:9477". Each owner has its own entry.
 const optionAgent = "ovn-vpc-agent"
 
-// ServiceDNS is the name of the agent's service that runs the resolvers of VPCs.
-const ServiceDNS = "dns"
+// The names of the agent's services on which other hosts depend.
+const (
+	ServiceDNS     = "dns"     // runs the resolvers of VPCs
+	ServiceObserve = "observe" // records denied packets and counts hits
+)
 
 // NoAgentAPI is the URL of an agent without an API.
 const NoAgentAPI = ""

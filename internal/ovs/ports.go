@@ -4,7 +4,6 @@ import (
 	"context"
 	"reflect"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
@@ -19,6 +18,10 @@ type Port struct {
 	ExternalIDs map[string]string
 	// IsLocal is true if the watched chassis binds the port or is asked to, also as an additional chassis.
 	IsLocal bool
+	// Datapath is the UUID of the port's Datapath_Binding.
+	Datapath string
+	// Key and DatapathKey are the tunnel keys of the port and of its datapath. The latter needs PortWatch.DatapathKeys.
+	Key, DatapathKey int
 }
 
 // PortSelection selects ports in addition to the local ones: those whose external_ids have all pairs of any element.
@@ -31,6 +34,8 @@ type PortWatch struct {
 	// far, and whether the chassis is registered. It is called after each change, and at least once per Interval.
 	Select   func(ports []Port, isRegistered bool) PortSelection
 	Interval time.Duration
+	// DatapathKeys makes the watch also receive the tunnel keys of all datapaths.
+	DatapathKeys bool
 	// Loaded is called with the same ports after each call of Select that has not changed the selection.
 	// They are complete, and from one state of the database.
 	Loaded func([]Port)
@@ -39,7 +44,7 @@ type PortWatch struct {
 // WatchPorts runs a watch on one connection. The server sends it no other ports than the local and the
 // selected ones. It returns an error when ctx ends or the connection breaks.
 func (s Southbound) WatchPorts(ctx context.Context, watch PortWatch) error {
-	handler := &portHandler{watch: watch, rows: nbdb.NewState(), changed: make(chan struct{}, 1)}
+	handler := &portHandler{monitoredRows: newMonitoredRows(), watch: watch}
 	return s.Monitor(ctx, handler, handler.listQueries(noChassis, PortSelection{})...)
 }
 
@@ -47,34 +52,11 @@ func (s Southbound) WatchPorts(ctx context.Context, watch PortWatch) error {
 const noChassis = "00000000-0000-0000-0000-000000000000"
 
 type portHandler struct {
-	watch   PortWatch
-	changed chan struct{}
-
-	mu   sync.Mutex
-	rows *nbdb.State
+	*monitoredRows
+	watch PortWatch
 }
 
 var _ nbdb.DynamicHandler = (*portHandler)(nil)
-
-// Update implements nbdb.Handler.
-func (h *portHandler) Update(changes []nbdb.Change) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	for _, c := range changes {
-		if c.New != nil {
-			h.rows.Put(c.New)
-		} else {
-			h.rows.Remove(c.Old)
-		}
-	}
-	select {
-	case h.changed <- struct{}{}:
-	default:
-	}
-}
-
-// Ready implements nbdb.Handler.
-func (*portHandler) Ready(func(context.Context) error) {}
 
 // Run implements nbdb.DynamicHandler. It adapts the queries to the rows until they agree.
 func (h *portHandler) Run(ctx context.Context, replace func(...nbdb.Query) error) error {
@@ -108,6 +90,9 @@ func (h *portHandler) listQueries(chassisUUID string, selection PortSelection) [
 		{Model: port, Contains: map[string][]string{"additional_chassis": {chassisUUID}}},
 		{Model: port, Contains: map[string][]string{"requested_additional_chassis": {chassisUUID}}},
 	}
+	if h.watch.DatapathKeys {
+		queries = append(queries, nbdb.Query{Model: &datapathRow{}})
+	}
 	for _, labels := range selection {
 		queries = append(queries, nbdb.Query{Model: port, Includes: labels})
 	}
@@ -125,9 +110,14 @@ func (h *portHandler) listPorts() (chassis string, ports []Port) {
 	for _, row := range nbdb.All[*placedBindingRow](h.rows) {
 		isBound := valueOrZero(row.Chassis) == chassis || slices.Contains(row.Additional, chassis)
 		isRequested := valueOrZero(row.Requested) == chassis || slices.Contains(row.RequestedAdditional, chassis)
-		ports = append(ports, Port{
+		port := Port{
 			Name: row.LogicalPort, Addresses: row.MAC, ExternalIDs: row.ExternalIDs, IsLocal: isBound || isRequested,
-		})
+			Datapath: row.Datapath, Key: row.TunnelKey,
+		}
+		if datapath := nbdb.Lookup[*datapathRow](h.rows, row.Datapath); datapath != nil {
+			port.DatapathKey = datapath.TunnelKey
+		}
+		ports = append(ports, port)
 	}
 	return chassis, ports
 }

@@ -6,6 +6,7 @@ package ovs
 
 const (
 	bindingTable   = "Port_Binding"
+	flowTable      = "Logical_Flow"
 	vswitchTable   = "Open_vSwitch"
 	bridgeTable    = "Bridge"
 	portTable      = "Port"
@@ -57,6 +58,8 @@ type placedBindingRow struct {
 	UUID                string            `ovsdb:"_uuid"`
 	LogicalPort         string            `ovsdb:"logical_port"`
 	MAC                 []string          `ovsdb:"mac"`
+	Datapath            string            `ovsdb:"datapath"`
+	TunnelKey           int               `ovsdb:"tunnel_key"`
 	Chassis             *string           `ovsdb:"chassis"`
 	Additional          []string          `ovsdb:"additional_chassis"`
 	Requested           *string           `ovsdb:"requested_chassis"`
@@ -67,6 +70,45 @@ type placedBindingRow struct {
 func (*placedBindingRow) Table() string            { return bindingTable }
 func (r *placedBindingRow) ID() string             { return r.UUID }
 func (r *placedBindingRow) IDs() map[string]string { return r.ExternalIDs }
+
+type datapathRow struct {
+	UUID      string `ovsdb:"_uuid"`
+	TunnelKey int    `ovsdb:"tunnel_key"`
+}
+
+func (*datapathRow) Table() string          { return "Datapath_Binding" }
+func (r *datapathRow) ID() string           { return r.UUID }
+func (*datapathRow) IDs() map[string]string { return nil }
+
+type datapathGroupRow struct {
+	UUID      string   `ovsdb:"_uuid"`
+	Datapaths []string `ovsdb:"datapaths"`
+}
+
+func (*datapathGroupRow) Table() string          { return "Logical_DP_Group" }
+func (r *datapathGroupRow) ID() string           { return r.UUID }
+func (*datapathGroupRow) IDs() map[string]string { return nil }
+
+type flowOwnerRow struct {
+	UUID     string  `ovsdb:"_uuid"`
+	Datapath *string `ovsdb:"logical_datapath"`
+	Group    *string `ovsdb:"logical_dp_group"`
+	Priority int     `ovsdb:"priority"`
+}
+
+func (*flowOwnerRow) Table() string          { return flowTable }
+func (r *flowOwnerRow) ID() string           { return r.UUID }
+func (*flowOwnerRow) IDs() map[string]string { return nil }
+
+type flowRow struct {
+	baseRow
+	Priority    int               `ovsdb:"priority"`
+	Match       string            `ovsdb:"match"`
+	Actions     string            `ovsdb:"actions"`
+	ExternalIDs map[string]string `ovsdb:"external_ids"`
+}
+
+func (*flowRow) Table() string { return flowTable }
 
 type localnetRow struct {
 	UUID        string            `ovsdb:"_uuid"`

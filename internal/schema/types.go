@@ -35,6 +35,8 @@ var enumValues = sync.OnceValue(func() map[reflect.Type][]string {
 		diag.CodeLimit, diag.CodeForbidden, diag.CodeSyntax, diag.CodeDisruption)
 	addEnum(m, txn.Insert, txn.Update, txn.Delete)
 	addEnum(m, api.ActionCreate, api.ActionUpdate, api.ActionDelete, api.ActionRepair, api.ActionDependent)
+	addEnum(m, api.LossRateLimit, api.LossOverflow, api.LossInterrupted)
+	addEnum(m, api.RuleRemoved, api.RuleNarrowed, api.RuleReplaced)
 	addEnum(m, api.WaitNone, api.WaitSB, api.WaitHV)
 	addEnum(m, api.DriftMissing, api.DriftChanged, api.DriftOrphan, api.DriftUnreadable, api.DriftUnmanaged)
 	addEnum(m, api.EndpointTier, api.EndpointAttachment, api.EndpointOutside, api.EndpointAddress, api.EndpointPeer)

@@ -1,7 +1,20 @@
 package api
 
-// AgentStatusPath is the route of an agent's API that returns an AgentStatus.
-const AgentStatusPath = "/v1/status"
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"strings"
+	"time"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+)
+
+// The routes of an agent's API.
+const (
+	AgentStatusPath = "/v1/status" // returns an AgentStatus
+	AgentDropsPath  = "/v1/drops"  // returns AgentDrops; takes the parameters vpc and after
+	AgentHitsPath   = "/v1/hits"   // returns AgentHits; takes the parameter vpc
+)
 
 // AgentStatus is the state of the agent on one hypervisor.
 type AgentStatus struct {
@@ -15,4 +28,69 @@ type AgentPlug struct {
 	Attachment string `json:"attachment"` // VPC/NAME
 	State      string `json:"state"`      // plugging, plugged, unplugging or failed
 	Error      string `json:"error,omitempty"`
+}
+
+// AgentDrops has the latest denied packets of one VPC on one hypervisor.
+type AgentDrops struct {
+	Items []AgentDrop `json:"items"` // oldest first
+	Lost  []AgentLoss `json:"lost,omitempty"`
+	// Since is when the agent began to record the VPC. It is zero if the agent knows no port of the VPC.
+	Since time.Time `json:"since,omitzero"`
+	// Position is the value of the parameter after that selects only later packets.
+	Position uint64 `json:"position"`
+}
+
+// AgentDrop is a denied packet. The fields are those of Drop.
+type AgentDrop struct {
+	Time       time.Time       `json:"time"`
+	Datapath   string          `json:"datapath"` // UUID of the Datapath_Binding
+	Attachment string          `json:"attachment,omitempty"`
+	Direction  model.Direction `json:"direction"`
+	PacketHeader
+	Action model.Action `json:"action"`
+	Row    string       `json:"row"`
+}
+
+// AgentLoss says that denied packets are missing. The fields are those of DropLoss.
+type AgentLoss struct {
+	Reason LossReason `json:"reason"`
+	Count  uint64     `json:"count,omitempty"`
+	// Until is the time after which no packet is missing for this reason.
+	Until time.Time `json:"until"`
+}
+
+// AgentHits has the counters of one VPC on one hypervisor.
+type AgentHits struct {
+	Switches []AgentSwitchHits `json:"switches"`
+}
+
+// AgentSwitchHits has the counters of one tier.
+type AgentSwitchHits struct {
+	Datapath string `json:"datapath"` // UUID of the Datapath_Binding
+	// LastArrival is when the agent last saw a further port of the tier on its chassis.
+	LastArrival time.Time      `json:"lastArrival"`
+	Rows        []AgentRowHits `json:"rows"`
+}
+
+// AgentRowHits has the counters of one ACL row. The other fields are those of RuleHits.
+type AgentRowHits struct {
+	ACLRowID
+	Connections uint64    `json:"connections,omitempty"`
+	Packets     uint64    `json:"packets,omitempty"`
+	Bytes       uint64    `json:"bytes,omitempty"`
+	Since       time.Time `json:"since"`
+	LastHit     time.Time `json:"lastHit,omitzero"`
+}
+
+// ACLRowID identifies an ACL row among those of one switch, by the columns that its logical flows repeat.
+type ACLRowID struct {
+	Direction string `json:"direction"` // from-lport or to-lport
+	Priority  int    `json:"priority"`
+	Match     string `json:"match"` // a digest
+}
+
+// NewACLRowID returns the ID of the ACL row with these columns. It ignores parentheses around the match.
+func NewACLRowID(direction string, priority int, match string) ACLRowID {
+	digest := sha256.Sum256([]byte(strings.Trim(match, "()")))
+	return ACLRowID{Direction: direction, Priority: priority, Match: hex.EncodeToString(digest[:8])}
 }

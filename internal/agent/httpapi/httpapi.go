@@ -38,7 +38,9 @@ type Server struct {
 	// Clients lists the permitted common names of client certificates.
 	Clients    []string
 	ReadStatus func(context.Context) (api.AgentStatus, error)
-	Log        *slog.Logger
+	// Observer is nil if the agent does not observe traffic.
+	Observer Observer
+	Log      *slog.Logger
 }
 
 // Scheme returns the scheme of the API's URL.
@@ -53,6 +55,10 @@ func (s *Server) Scheme() string {
 func (s *Server) Serve(ctx context.Context, listener net.Listener) error {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET "+api.AgentStatusPath, s.serveStatus)
+	if s.Observer != nil {
+		mux.HandleFunc("GET "+api.AgentDropsPath, s.serveDrops)
+		mux.HandleFunc("GET "+api.AgentHitsPath, s.serveHits)
+	}
 	server := &http.Server{
 		Handler:        mux,
 		ReadTimeout:    requestTimeout,
@@ -108,11 +114,16 @@ func (s *Server) serveStatus(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
 	defer cancel()
 	status, err := s.ReadStatus(ctx)
+	s.respond(w, r, status, err)
+}
+
+// respond sends a result, or the reason why there is none. The clients are trusted with that.
+func (s *Server) respond(w http.ResponseWriter, r *http.Request, result any, err error) {
 	if err != nil {
-		s.Log.WarnContext(ctx, "cannot read the status", "error", err)
-		http.Error(w, "cannot read the status", http.StatusServiceUnavailable)
+		s.Log.DebugContext(r.Context(), "cannot answer a request", "path", r.URL.Path, "error", err)
+		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		return
 	}
 	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(status) // fails only if the client has left
+	_ = json.NewEncoder(w).Encode(result) // fails only if the client has left
 }

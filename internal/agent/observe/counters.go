@@ -1,0 +1,251 @@
+package observe
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"hash/maphash"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/openflow"
+	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/translate"
+)
+
+const (
+	// maxACLPriority is the highest priority of an ACL row (ovn-nb(5)).
+	maxACLPriority = 32767
+	// missingCookieRetry is the time after which a cookie without a logical flow is looked up again.
+	missingCookieRetry = time.Minute
+	// clockTolerance covers the rounding of a flow's age.
+	clockTolerance = 100 * time.Millisecond
+)
+
+// isACLPriority reports whether a logical or OpenFlow flow with this priority can belong to an ACL row.
+func isACLPriority(priority int) bool {
+	return translate.ACLPriorityOffset <= priority && priority <= translate.ACLPriorityOffset+maxACLPriority
+}
+
+// flowDump has the OpenFlow flows of one switch, as they were at some time between startedAt and endedAt.
+type flowDump struct {
+	startedAt, endedAt time.Time
+	flows              []flowReading
+}
+
+// flowReading has the counters of one OpenFlow flow.
+type flowReading struct {
+	id             uint64 // a hash of the table, the priority and the match
+	cookie         uint64
+	packets, bytes uint64
+	age, idleTime  time.Duration
+}
+
+var flowSeed = maphash.MakeSeed()
+
+func (d *flowDump) add(flow openflow.Flow) {
+	id := maphash.Comparable(flowSeed, [3]uint64{uint64(flow.Table), uint64(flow.Priority), maphash.Bytes(flowSeed, flow.Match)})
+	d.flows = append(d.flows, flowReading{
+		id: id, cookie: flow.Cookie, packets: flow.Packets, bytes: flow.Bytes, age: flow.Age, idleTime: flow.IdleTime,
+	})
+}
+
+// switchCounters accumulates the counters of the ACL rows of one switch. The zero value is ready for use.
+//
+//	OpenFlow flow --cookie--> logical flow --direction, priority and match--> ACL row
+//
+// OVN replaces the flows of a row when a rule is inserted before it, and when ovn-controller restarts.
+// The new flows count from zero, so the row keeps the sum of the differences between the dumps.
+//
+// The stage hint of a logical flow cannot identify the row: ovn-northd merges the identical flows of
+// different switches, so the hint may name a row of another VPC.
+type switchCounters struct {
+	rows    []*rowCounters // highest priority first
+	cookies map[uint64]cookieOwner
+	// counted has the last reading of each flow with packets, by its ID.
+	counted map[uint64]countedFlow
+	// readAt is the time of the last dump that was counted completely.
+	readAt time.Time
+}
+
+// rowCounters has the counters of one ACL row.
+type rowCounters struct {
+	api.AgentRowHits
+	// signature is a digest of the row's logical flows. It does not depend on their priority or on logging.
+	signature [sha256.Size]byte
+}
+
+// cookieOwner says what the flows with a cookie count.
+type cookieOwner struct {
+	row              *rowCounters // nil if the flows belong to no ACL row
+	countsConnection bool
+	// retryAt is set if no logical flow has the cookie. The database may have been behind the bridge.
+	retryAt time.Time
+}
+
+// countedFlow is a reading that has been added to a row.
+type countedFlow struct {
+	flowReading
+	addedBy time.Time // the flow was added to the bridge no later than this
+}
+
+// addDump counts the flows whose cookies are known. It returns false if there are others, which need replaceRows.
+// It does not count a packet twice if it is called again with the same dump.
+func (c *switchCounters) addDump(dump *flowDump) (isComplete bool) {
+	isComplete = true
+	counted := map[uint64]countedFlow{}
+	for _, flow := range dump.flows {
+		owner, isKnown := c.cookies[flow.cookie]
+		isDue := !owner.retryAt.IsZero() && dump.startedAt.After(owner.retryAt)
+		if !isKnown || isDue {
+			isComplete = false
+		}
+		previous, wasCounted := c.counted[flow.id]
+		if owner.row != nil && flow.packets > 0 {
+			owner.addFlow(flow, previous.subtrahend(flow, dump), dump)
+			counted[flow.id] = countedFlow{flowReading: flow, addedBy: dump.endedAt.Add(-flow.age)}
+		} else if wasCounted && flow.packets > 0 {
+			counted[flow.id] = previous
+		}
+	}
+	c.counted = counted
+	if isComplete {
+		c.readAt = dump.startedAt
+	}
+	return isComplete
+}
+
+// subtrahend returns the part of a later reading that has been counted: none if the flow has started again from zero.
+func (f countedFlow) subtrahend(later flowReading, dump *flowDump) flowReading {
+	// To change a cookie, ovn-controller adds the flow again. That resets its age, but keeps its counters.
+	isYounger := dump.startedAt.Add(-later.age).After(f.addedBy.Add(clockTolerance))
+	wasReplaced := isYounger && later.cookie == f.cookie
+	if wasReplaced || later.packets < f.packets || later.bytes < f.bytes {
+		return flowReading{}
+	}
+	return f.flowReading
+}
+
+func (o cookieOwner) addFlow(flow, counted flowReading, dump *flowDump) {
+	packets := flow.packets - counted.packets
+	if packets == 0 {
+		return
+	}
+	o.row.Packets += packets
+	o.row.Bytes += flow.bytes - counted.bytes
+	if o.countsConnection {
+		o.row.Connections += packets
+	}
+	if addedAt := dump.startedAt.Add(-flow.age); counted.packets == 0 && addedAt.Before(o.row.Since) {
+		o.row.Since = addedAt.UTC()
+	}
+	if lastHit := dump.startedAt.Add(-flow.idleTime); lastHit.After(o.row.LastHit) {
+		o.row.LastHit = lastHit.UTC()
+	}
+}
+
+// replaceRows derives the rows from all logical flows of the switch that have the priority of an ACL
+// row, and counts the rest of the dump. A row inherits the counters of an earlier one with its signature.
+func (c *switchCounters) replaceRows(flows []ovs.LogicalFlow, dump *flowDump) {
+	earlier := map[[sha256.Size]byte][]*rowCounters{}
+	for _, row := range c.rows {
+		earlier[row.signature] = append(earlier[row.signature], row)
+	}
+	c.rows = nil
+	c.cookies = map[uint64]cookieOwner{}
+	for _, flow := range dump.flows {
+		c.cookies[flow.cookie] = cookieOwner{retryAt: dump.endedAt.Add(missingCookieRetry)}
+	}
+	byRow := map[api.ACLRowID][]aclFlow{}
+	for _, flow := range flows {
+		c.cookies[cookieOf(flow)] = cookieOwner{}
+		if parsed, ok := parseACLFlow(flow); ok {
+			byRow[parsed.row] = append(byRow[parsed.row], parsed)
+		}
+	}
+
+	// Of several equal rows, the first gets all packets. So they are paired in the order of their priorities.
+	for _, id := range slices.SortedFunc(maps.Keys(byRow), compareRowIDs) {
+		row := &rowCounters{AgentRowHits: api.AgentRowHits{Since: dump.startedAt.UTC()}, signature: computeSignature(id, byRow[id])}
+		if same := earlier[row.signature]; len(same) > 0 {
+			row = same[0]
+			earlier[row.signature] = same[1:]
+		}
+		row.ACLRowID = id
+		c.rows = append(c.rows, row)
+		for _, flow := range byRow[id] {
+			c.cookies[flow.cookie] = cookieOwner{row: row, countsConnection: strings.Contains(flow.conditions, newConnectionHint)}
+		}
+	}
+	c.addDump(dump)
+}
+
+func compareRowIDs(a, b api.ACLRowID) int {
+	return cmp.Or(cmp.Compare(b.Priority, a.Priority), cmp.Compare(a.Direction, b.Direction), cmp.Compare(a.Match, b.Match))
+}
+
+func (c *switchCounters) listRows() []api.AgentRowHits {
+	rows := make([]api.AgentRowHits, len(c.rows))
+	for i, row := range c.rows {
+		rows[i] = row.AgentRowHits
+	}
+	return rows
+}
+
+// newConnectionHint is the condition of the flow for packets that open a connection (ovn-northd(8), "from-lport ACL Hints").
+const newConnectionHint = "reg0[7] == 1"
+
+// aclFlow is one of the logical flows of an ACL row.
+type aclFlow struct {
+	cookie     uint64
+	row        api.ACLRowID
+	conditions string // that ovn-northd has added to the row's match
+	actions    string // without the action log
+}
+
+var (
+	// The stages that apply rules. The stages pre_acl see the packets of stateless rows a second time.
+	stagePattern      = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^ls_(in|out)_acl(_after_lb)?(_eval)?$`) })
+	conditionsPattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^(\(*reg\d+\[[\d.]+\] == \d+ && )*`) })
+	logPattern        = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`log\([^)]*\); ?`) })
+)
+
+// parseACLFlow returns false for a flow of another stage.
+func parseACLFlow(flow ovs.LogicalFlow) (aclFlow, bool) {
+	if !stagePattern().MatchString(flow.Stage) {
+		return aclFlow{}, false
+	}
+	direction := nbdb.ACLDirectionToLport
+	if strings.HasPrefix(flow.Stage, "ls_in_") {
+		direction = nbdb.ACLDirectionFromLport
+	}
+	conditions := conditionsPattern().FindString(flow.Match)
+	return aclFlow{
+		cookie:     cookieOf(flow),
+		row:        api.NewACLRowID(direction, flow.Priority-translate.ACLPriorityOffset, flow.Match[len(conditions):]),
+		conditions: conditions,
+		actions:    logPattern().ReplaceAllString(flow.Actions, ""),
+	}, true
+}
+
+// cookieOf returns the cookie of the OpenFlow flows of a logical flow.
+func cookieOf(flow ovs.LogicalFlow) uint64 {
+	first, _, _ := strings.Cut(flow.UUID, "-")
+	cookie, _ := strconv.ParseUint(first, 16, 32)
+	return cookie
+}
+
+func computeSignature(id api.ACLRowID, flows []aclFlow) [sha256.Size]byte {
+	var lines []string
+	for _, flow := range flows {
+		lines = append(lines, strings.Join([]string{id.Direction, flow.conditions, id.Match, flow.actions}, "\t"))
+	}
+	slices.Sort(lines)
+	return sha256.Sum256([]byte(strings.Join(lines, "\n")))
+}

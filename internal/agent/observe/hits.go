@@ -1,0 +1,143 @@
+package observe
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/openflow"
+	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+)
+
+const (
+	// pollInterval is the time between two reads of all counters. The packets since the last read are
+	// lost when ovn-controller replaces a flow.
+	pollInterval = 15 * time.Second
+	// maxCounterAge is how long a read of the counters serves requests. It limits the load on ovs-vswitchd.
+	maxCounterAge = time.Second
+)
+
+// ReadHits returns the current counters of a VPC.
+func (s *Service) ReadHits(ctx context.Context, vpc string) (api.AgentHits, error) {
+	unlock, err := s.lockCounters(ctx)
+	if err != nil {
+		return api.AgentHits{}, err
+	}
+	defer unlock()
+	switches, sb := s.listSwitches()
+	if sb == nil {
+		return api.AgentHits{}, errNoSouthbound
+	}
+	switches = slices.DeleteFunc(switches, func(sw localSwitch) bool { return sw.vpc != vpc })
+	outdated := slices.DeleteFunc(slices.Clone(switches), func(sw localSwitch) bool {
+		return s.opts.Now().Sub(sw.counters.readAt) < maxCounterAge
+	})
+	var keys []uint64
+	for _, sw := range outdated {
+		keys = append(keys, sw.key)
+	}
+	if err := s.updateCounters(ctx, sb, outdated, keys); err != nil {
+		return api.AgentHits{}, err
+	}
+
+	hits := api.AgentHits{Switches: []api.AgentSwitchHits{}}
+	for _, sw := range switches {
+		hits.Switches = append(hits.Switches,
+			api.AgentSwitchHits{Datapath: sw.datapath, LastArrival: sw.lastArrival.UTC(), Rows: sw.counters.listRows()})
+	}
+	return hits, nil
+}
+
+// pollCounters updates the counters of all switches.
+func (s *Service) pollCounters(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, s.opts.Timeout)
+	defer cancel()
+	unlock, err := s.lockCounters(ctx)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	switches, sb := s.listSwitches()
+	// Open vSwitch visits all its flows for each request, so one request is cheaper than one for each switch.
+	return s.updateCounters(ctx, sb, switches, []uint64{openflow.AnyMetadata})
+}
+
+func (s *Service) lockCounters(ctx context.Context) (unlock func(), err error) {
+	select {
+	case s.countersLock <- struct{}{}:
+		return func() { <-s.countersLock }, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+// listSwitches returns copies of the switches, and the southbound database or nil.
+func (s *Service) listSwitches() (switches []localSwitch, sb *ovs.Southbound) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, sw := range s.switches {
+		switches = append(switches, *sw)
+	}
+	return switches, s.sb
+}
+
+// updateCounters adds the packets since the last update to the counters of some switches. keys must select their flows.
+func (s *Service) updateCounters(ctx context.Context, sb *ovs.Southbound, switches []localSwitch, keys []uint64) error {
+	if len(switches) == 0 {
+		return nil
+	}
+	dumps, err := s.dumpFlows(ctx, switches, keys)
+	if err != nil {
+		return err
+	}
+	changed := map[string]localSwitch{}
+	for _, sw := range switches {
+		if isComplete := sw.counters.addDump(dumps[sw.key]); !isComplete {
+			changed[sw.datapath] = sw
+		}
+	}
+	if len(changed) == 0 {
+		return nil
+	}
+
+	if sb == nil {
+		return errNoSouthbound
+	}
+	flows, err := sb.ReadLogicalFlows(ctx, slices.Sorted(maps.Keys(changed)), isACLPriority)
+	if err != nil {
+		return fmt.Errorf("reading logical flows: %w", err)
+	}
+	for datapath, sw := range changed {
+		sw.counters.replaceRows(flows[datapath], dumps[sw.key])
+	}
+	return nil
+}
+
+// dumpFlows returns the flows that may belong to ACL rows, by the tunnel key of each switch.
+func (s *Service) dumpFlows(ctx context.Context, switches []localSwitch, keys []uint64) (map[uint64]*flowDump, error) {
+	socket, err := s.findSocket()
+	if err != nil {
+		return nil, err
+	}
+	dumps := map[uint64]*flowDump{}
+	for _, sw := range switches {
+		dumps[sw.key] = &flowDump{startedAt: s.opts.Now()}
+	}
+	for _, key := range slices.Compact(slices.Sorted(slices.Values(keys))) {
+		err := openflow.DumpFlows(ctx, socket, key, func(flow openflow.Flow) {
+			if dump := dumps[flow.Metadata]; dump != nil && isACLPriority(int(flow.Priority)) {
+				dump.add(flow)
+			}
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	for _, dump := range dumps {
+		dump.endedAt = s.opts.Now()
+	}
+	return dumps, nil
+}

@@ -1,0 +1,243 @@
+// Package observe records the packets that ACL rows deny on this chassis, and counts the hits of each row.
+//
+//	            logged packets                       flow counters, every 15 s
+//	dropLog  <-----------------  integration bridge  ------------------------->  switchCounters
+//	per VPC                                                                      per tier
+//
+// The bridge names datapaths and ports by their tunnel keys, which OVN gives to others after a
+// deletion. The service therefore resolves them at once, with the southbound database. It only reads
+// from the bridge, so it cannot affect forwarding. All results are kept in memory.
+package observe
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/translate"
+)
+
+const (
+	// checkInterval is the time between two reads of the host's settings, and between two attempts to listen.
+	checkInterval = 2 * time.Second
+	// lingerTime is how long the results of a tier are kept after its last port has left the chassis.
+	lingerTime = time.Hour
+)
+
+var errNoSouthbound = errors.New("the agent is not connected to the southbound database")
+
+// Options configures a Service. Registerer, Log and Now are required.
+type Options struct {
+	// Southbound configures the connection to the southbound database. Remotes defaults to external_ids:ovn-remote.
+	Southbound nbdb.Options
+	// OVS is the remote of the hypervisor's Open vSwitch database.
+	OVS string
+	// Host overrides the settings of ovn-controller.
+	Host ovs.Host
+	// Owner is the installation whose VPCs are observed.
+	Owner string
+	// Timeout limits each read of the settings or the counters.
+	Timeout    time.Duration
+	Registerer prometheus.Registerer
+	Log        *slog.Logger
+	Now        func() time.Time
+}
+
+// Service observes the VPCs of one installation on one hypervisor. Use New to create it. It is safe for concurrent use.
+type Service struct {
+	opts    Options
+	metrics *metrics
+	ovs     ovs.OpenVSwitch
+	// countersLock guards the counters of all switches. It is a channel, so that a request can stop waiting.
+	countersLock chan struct{}
+
+	mu        sync.Mutex
+	host      ovs.Host
+	sb        *ovs.Southbound // nil while the ports are not being watched
+	listenErr error           // nil while packets are being received
+	switches  map[string]*localSwitch
+	byKey     map[uint64]*localSwitch // the switches that have a local port now
+	logs      map[string]*dropLog     // by VPC
+}
+
+// localSwitch is the switch of a tier that has or recently had a port on this chassis.
+type localSwitch struct {
+	datapath string // UUID of the Datapath_Binding
+	vpc      string
+	counters *switchCounters
+
+	// The other fields are guarded by Service.mu.
+	key                   uint64
+	attachments           map[uint32]string // names by tunnel key
+	lastArrival, lastSeen time.Time
+}
+
+// New returns a Service and registers its metrics. It does not connect to anything.
+func New(opts Options) (*Service, error) {
+	client, err := nbdb.New(nbdb.Options{Remotes: opts.OVS, Database: nbdb.OpenVSwitch, Logger: opts.Log})
+	if err != nil {
+		return nil, err
+	}
+	m, err := newMetrics(opts.Registerer)
+	if err != nil {
+		return nil, fmt.Errorf("registering metrics: %w", err)
+	}
+	return &Service{
+		opts:         opts,
+		metrics:      m,
+		ovs:          ovs.OpenVSwitch{Client: client},
+		countersLock: make(chan struct{}, 1),
+		listenErr:    errors.New("the agent is starting"),
+		switches:     map[string]*localSwitch{},
+		logs:         map[string]*dropLog{},
+	}, nil
+}
+
+// Run observes until ctx is canceled. It logs errors and continues.
+func (s *Service) Run(ctx context.Context) {
+	defer s.ovs.Close()
+	watcher := ovs.NewWatcher(s.opts.Southbound, s.watchPorts, func(ctx context.Context, err error) {
+		s.opts.Log.WarnContext(ctx, "cannot watch ports, retrying", "error", err)
+	})
+	defer watcher.Stop()
+	var loops sync.WaitGroup
+	defer loops.Wait()
+	start := sync.OnceFunc(func() {
+		loops.Go(func() { s.repeat(ctx, checkInterval, "cannot receive denied packets", s.listen) })
+		loops.Go(func() { s.repeat(ctx, pollInterval, "cannot read the counters", s.pollCounters) })
+		loops.Go(func() { s.detectPauses(ctx) })
+	})
+	s.repeat(ctx, checkInterval, "cannot read the settings of the host", func(ctx context.Context) error {
+		host, err := s.followHost(ctx)
+		if err != nil {
+			return err
+		}
+		watcher.Start(host.Southbound)
+		start()
+		return nil
+	})
+}
+
+// repeat calls step until ctx is canceled, with an interval between the calls. It logs an error unless it is repeated.
+func (s *Service) repeat(ctx context.Context, interval time.Duration, problem string, step func(context.Context) error) {
+	var lastError string
+	for ctx.Err() == nil {
+		if err := step(ctx); err == nil {
+			lastError = ""
+		} else if ctx.Err() == nil && err.Error() != lastError {
+			s.opts.Log.WarnContext(ctx, problem+", retrying", "error", err)
+			lastError = err.Error()
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(interval):
+		}
+	}
+}
+
+func (s *Service) followHost(ctx context.Context) (ovs.Host, error) {
+	ctx, cancel := context.WithTimeout(ctx, s.opts.Timeout)
+	defer cancel()
+	settings, err := s.ovs.ReadSettings(ctx)
+	if err != nil {
+		return ovs.Host{}, err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.host = s.opts.Host.WithDefaults(settings)
+	return s.host, nil
+}
+
+func (s *Service) currentHost() ovs.Host {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.host
+}
+
+func (s *Service) findSocket() (string, error) {
+	return ovs.FindManagementSocket(s.opts.OVS, s.currentHost().Bridge)
+}
+
+// watchPorts follows the ports of the chassis until ctx ends or the connection breaks.
+func (s *Service) watchPorts(ctx context.Context, sb ovs.Southbound) error {
+	defer func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.sb = nil
+	}()
+	return sb.WatchPorts(ctx, ovs.PortWatch{
+		Chassis:      s.currentHost().Chassis,
+		Select:       func([]ovs.Port, bool) ovs.PortSelection { return nil },
+		Interval:     time.Minute,
+		DatapathKeys: true,
+		Loaded: func(ports []ovs.Port) {
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			s.sb = &sb
+			s.updateSwitches(ports)
+			s.forgetOldSwitches()
+		},
+	})
+}
+
+// updateSwitches records the tiers and attachments behind the tunnel keys of the local ports.
+func (s *Service) updateSwitches(ports []ovs.Port) {
+	now := s.opts.Now()
+	attachments := map[*localSwitch]map[uint32]string{}
+	s.byKey = map[uint64]*localSwitch{}
+	for _, port := range ports {
+		id, ok := model.ParseID(port.ExternalIDs[translate.KeyResource])
+		if !ok || id.Kind != model.KindAttachment || port.ExternalIDs[translate.KeyOwner] != s.opts.Owner {
+			continue
+		}
+		sw := s.ensureSwitch(port.Datapath, id.VPC)
+		sw.key = uint64(port.DatapathKey)
+		sw.lastSeen = now
+		if sw.attachments[uint32(port.Key)] != id.Name {
+			sw.lastArrival = now
+		}
+		if attachments[sw] == nil {
+			attachments[sw] = map[uint32]string{}
+		}
+		attachments[sw][uint32(port.Key)] = id.Name
+		s.byKey[sw.key] = sw
+	}
+	for _, sw := range s.switches {
+		sw.attachments = attachments[sw]
+	}
+}
+
+func (s *Service) ensureSwitch(datapath, vpc string) *localSwitch {
+	if s.switches[datapath] == nil {
+		s.switches[datapath] = &localSwitch{datapath: datapath, vpc: vpc, counters: &switchCounters{}}
+	}
+	sw := s.switches[datapath]
+	if s.logs[sw.vpc] == nil {
+		s.logs[sw.vpc] = newDropLog(s.opts.Now())
+	}
+	return sw
+}
+
+func (s *Service) forgetOldSwitches() {
+	isObserved := map[string]bool{}
+	for datapath, sw := range s.switches {
+		if s.opts.Now().Sub(sw.lastSeen) > lingerTime {
+			delete(s.switches, datapath)
+		} else {
+			isObserved[sw.vpc] = true
+		}
+	}
+	for vpc := range s.logs {
+		if !isObserved[vpc] {
+			delete(s.logs, vpc)
+		}
+	}
+}

@@ -1,0 +1,35 @@
+package ovs
+
+import (
+	"cmp"
+	"errors"
+	"path/filepath"
+	"strings"
+)
+
+// Host has the settings of ovn-controller that the agent's services follow.
+type Host struct {
+	Chassis string
+	// Bridge is the integration bridge.
+	Bridge string
+	// Southbound has the remotes of the southbound database.
+	Southbound string
+}
+
+// WithDefaults fills the empty fields from the external_ids of the Open_vSwitch table, as ovn-controller(8) reads them.
+func (h Host) WithDefaults(settings map[string]string) Host {
+	h.Chassis = cmp.Or(h.Chassis, settings["system-id"])
+	h.Bridge = cmp.Or(h.Bridge, Setting(settings, h.Chassis, "ovn-bridge"), "br-int")
+	h.Southbound = cmp.Or(h.Southbound, Setting(settings, h.Chassis, "ovn-remote"))
+	return h
+}
+
+// FindManagementSocket returns the path of a bridge's OpenFlow socket, which is next to the socket of
+// the Open vSwitch database. It fails if that remote is not a Unix socket.
+func FindManagementSocket(remote, bridge string) (string, error) {
+	socket, isLocal := strings.CutPrefix(remote, "unix:")
+	if !isLocal {
+		return "", errors.New("the directory of Open vSwitch's sockets is unknown: set --ovs to a unix: remote")
+	}
+	return filepath.Join(filepath.Dir(socket), bridge+".mgmt"), nil
+}

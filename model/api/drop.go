@@ -1,0 +1,122 @@
+package api
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"time"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+)
+
+// The number of packets in a DropList.
+const (
+	DefaultDropLimit = 100
+	MaxDropLimit     = 10_000
+)
+
+// DropQuery selects denied packets of one VPC. A filter with the zero value selects all packets.
+type DropQuery struct {
+	VPC string
+	// After is the Cursor of an earlier DropList. It selects the packets that were denied since then.
+	After string
+	// Limit is the number of packets to return: the latest ones. Zero means DefaultDropLimit, and with After MaxDropLimit.
+	Limit int
+	// Since selects the packets that are at most this old.
+	Since      time.Duration
+	Attachment string
+	Tier       string
+	Direction  model.Direction
+	// Address must contain the source or the destination.
+	Address  netip.Prefix
+	Protocol model.Protocol
+	// Port must equal the source or the destination port.
+	Port uint16
+}
+
+// ParseAddressFilter parses an IP address or a CIDR for DropQuery.Address.
+func ParseAddressFilter(text string) (netip.Prefix, error) {
+	if address, err := netip.ParseAddr(text); err == nil && address.Zone() == "" {
+		return netip.PrefixFrom(address, address.BitLen()), nil
+	}
+	prefix, err := netip.ParsePrefix(text)
+	if err != nil {
+		return netip.Prefix{}, errors.New("must be an IP address or a CIDR")
+	}
+	return prefix.Masked(), nil
+}
+
+// DropList has the packets that the agents have seen being denied in a VPC.
+type DropList struct {
+	Items      []Drop       `json:"items" doc:"The denied packets, oldest first."`
+	Lost       []DropLoss   `json:"lost,omitempty" doc:"Denied packets that are missing from the list. They may not match the filters."`
+	Unanswered []Unanswered `json:"unanswered,omitempty" doc:"Hypervisors with guests of the VPC whose packets are missing from the list."`
+	Since      time.Time    `json:"since,omitzero" doc:"The time by which all agents that answered were recording the VPC. Earlier packets may be missing."`
+	LogDenied  bool         `json:"logDenied" doc:"The VPC's spec.logDenied. If it is false, only rules with log report their packets."`
+	Cursor     string       `json:"cursor" doc:"Pass it as the parameter after to get only later packets. Any server accepts it."`
+}
+
+// Drop describes one denied packet.
+type Drop struct {
+	Time       time.Time       `json:"time" doc:"When the packet was denied, by the clock of the hypervisor."`
+	Chassis    string          `json:"chassis" doc:"The hypervisor that denied the packet."`
+	Tier       string          `json:"tier" doc:"The tier in which the packet was denied."`
+	Attachment string          `json:"attachment,omitempty" doc:"The receiver for ingress, and the sender for egress. Absent if that port is no attachment."`
+	Direction  model.Direction `json:"direction" doc:"Whether the packet was denied on its way to the attachment or from it."`
+	PacketHeader
+	Action model.Action `json:"action" doc:"deny or reject."`
+	By     []Decision   `json:"by,omitempty" doc:"The rule or default that denied the packet. If no security group allowed it, the default of each group. Absent for a built-in filter, and for a rule that no longer exists."`
+	Reason string       `json:"reason" doc:"The same as text, such as 'db/rule 20'. Always present."`
+	Row    string       `json:"row" doc:"Name of the OVN ACL row, which explain accepts."`
+}
+
+// PacketHeader has the fields of a packet that rules can match.
+type PacketHeader struct {
+	Source          netip.Addr     `json:"source" doc:"Source address."`
+	Destination     netip.Addr     `json:"destination" doc:"Destination address, after NAT and load balancing."`
+	Protocol        model.Protocol `json:"protocol" doc:"tcp, udp, sctp, icmp, icmpv6, or the number of another IP protocol."`
+	SourcePort      *uint16        `json:"sourcePort,omitempty" doc:"Source port. Absent for other protocols and for later fragments."`
+	DestinationPort *uint16        `json:"destinationPort,omitempty" doc:"Destination port. Absent for other protocols and for later fragments."`
+	ICMPType        *uint8         `json:"icmpType,omitempty" doc:"Type of an ICMP or ICMPv6 message."`
+	ICMPCode        *uint8         `json:"icmpCode,omitempty" doc:"Code of an ICMP or ICMPv6 message."`
+	Fragment        bool           `json:"fragment,omitempty" doc:"True for a fragment of a packet."`
+}
+
+// LossReason says why denied packets are missing from a DropList.
+type LossReason string
+
+// The reasons.
+const (
+	LossRateLimit   LossReason = "rate-limit"  // OVN's meter has probably discarded reports
+	LossOverflow    LossReason = "overflow"    // newer packets have replaced them in the agent, or in the list
+	LossInterrupted LossReason = "interrupted" // the agent has not been listening all the time
+)
+
+// DropLoss says that denied packets of one hypervisor are missing from a DropList.
+type DropLoss struct {
+	Chassis string     `json:"chassis" doc:"Name of the hypervisor."`
+	Reason  LossReason `json:"reason" doc:"rate-limit: OVN reports about 100 packets per second. overflow: newer packets replaced them. interrupted: the agent was not listening."`
+	Count   uint64     `json:"count,omitempty" doc:"Number of missing packets. Absent if it is not known."`
+}
+
+// String returns a sentence for users.
+func (l DropLoss) String() string {
+	switch l.Reason {
+	case LossRateLimit:
+		return fmt.Sprintf("chassis %q denies more packets than OVN reports, so some are missing", l.Chassis)
+	case LossOverflow:
+		return fmt.Sprintf("%d packets of chassis %q were replaced by newer ones before they were read", l.Count, l.Chassis)
+	}
+	return fmt.Sprintf("the agent on chassis %q was interrupted, so packets may be missing", l.Chassis)
+}
+
+// Unanswered is a hypervisor whose agent has not contributed to a report.
+type Unanswered struct {
+	Chassis string `json:"chassis" doc:"Name of the hypervisor."`
+	Reason  string `json:"reason" doc:"Why there is no answer."`
+}
+
+// String returns a sentence for users.
+func (u Unanswered) String() string {
+	return fmt.Sprintf("no answer from chassis %q: %s", u.Chassis, u.Reason)
+}

@@ -1,0 +1,76 @@
+package api
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+)
+
+// HitReport says how much each rule of a VPC has been used.
+type HitReport struct {
+	Rules      []RuleHits   `json:"rules" doc:"The rules and defaults of each ACL, then those of each security group, then the defaults that all members of groups share."`
+	Unanswered []Unanswered `json:"unanswered,omitempty" doc:"Hypervisors with guests of the VPC whose traffic is not counted."`
+}
+
+// KeepUnused removes the defaults, and the rules that have hits.
+func (r *HitReport) KeepUnused() {
+	r.Rules = slices.DeleteFunc(r.Rules, func(h RuleHits) bool { return h.Rule == 0 || h.Packets > 0 })
+}
+
+// RuleHits has the counters of one rule or default, summed over all hypervisors.
+//
+// If ACL and SecurityGroup are both empty, it stands for the packets of members of security groups
+// that no rule allows. OVN denies those with one row, also if an ACL's default would deny them.
+type RuleHits struct {
+	ACL           string          `json:"acl,omitempty" doc:"Name of the ACL."`
+	SecurityGroup string          `json:"securityGroup,omitempty" doc:"Name of the security group. If acl is absent too, the entry counts the packets of all members of groups that no rule allows."`
+	Direction     model.Direction `json:"direction" doc:"Direction of the rule."`
+	Rule          int             `json:"rule,omitempty" doc:"Number of the rule, or its position in a security group, starting at 1. Absent for the default action."`
+	Action        model.Action    `json:"action" doc:"Action of the rule or default."`
+	Traffic       string          `json:"traffic" doc:"What the rule matches, such as 'tcp 443 from tier web'."`
+	Connections   *uint64         `json:"connections,omitempty" doc:"Packets that opened a connection, including retransmissions. Absent for rules that deny or are stateless."`
+	Packets       uint64          `json:"packets" doc:"Packets that matched. The replies of tracked connections match no rule."`
+	Bytes         uint64          `json:"bytes" doc:"Size of these packets, including the Ethernet header."`
+	Since         time.Time       `json:"since,omitzero" doc:"When counting began. For a rule without hits, the time since which it is known to be unused. Absent if no hypervisor has the rule."`
+	LastHit       time.Time       `json:"lastHit,omitzero" doc:"When the last packet matched."`
+}
+
+// Name returns a text such as "db/rule 20", as Decision.Name does.
+func (h RuleHits) Name() string {
+	if h.ACL == "" && h.SecurityGroup == "" {
+		return fmt.Sprintf("all groups/%s default", h.Direction)
+	}
+	return h.Decision().Name()
+}
+
+// Decision returns the rule or default.
+func (h RuleHits) Decision() Decision {
+	return Decision{ACL: h.ACL, SecurityGroup: h.SecurityGroup, Direction: h.Direction, Rule: h.Rule, Action: h.Action}
+}
+
+// IsCounted reports whether any agent counts the rule. Otherwise its counters mean nothing.
+func (h RuleHits) IsCounted() bool { return !h.Since.IsZero() }
+
+// RuleChange is the effect of a plan on a rule that allows traffic.
+type RuleChange string
+
+// The effects.
+const (
+	RuleRemoved  RuleChange = "removed"  // none of the rule's traffic is allowed afterwards
+	RuleNarrowed RuleChange = "narrowed" // only some of the rule's traffic is allowed afterwards
+	RuleReplaced RuleChange = "replaced" // the rule goes or shrinks, but other rules allow its traffic
+)
+
+// PlanHits says how much the allow rules that a plan removes or narrows have been used.
+type PlanHits struct {
+	Rules      []ChangedRule `json:"rules" doc:"The rules, with their present numbers."`
+	Unanswered []Unanswered  `json:"unanswered,omitempty" doc:"Hypervisors with guests of the VPC whose traffic is not counted."`
+}
+
+// ChangedRule is a rule that allows less traffic after a plan.
+type ChangedRule struct {
+	Change RuleChange `json:"change" doc:"removed: none of its traffic is allowed afterwards. narrowed: some is. replaced: other rules allow all of it."`
+	RuleHits
+}

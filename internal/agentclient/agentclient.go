@@ -4,6 +4,7 @@
 package agentclient
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
 	"encoding/json"
@@ -49,31 +50,48 @@ type Answers[T any] struct {
 // ReadStatus asks agents for their status. urls has the announced URL of each chassis.
 // It omits the agents for which the client lacks TLS files, and those that ctx leaves no time for.
 func (c *Client) ReadStatus(ctx context.Context, urls map[string]string) Answers[api.AgentStatus] {
-	answers := getAll[api.AgentStatus](ctx, c, urls, api.AgentStatusPath)
-	for _, status := range answers.Values {
-		for i, plug := range status.Plugs {
-			status.Plugs[i].Attachment = sanitize(plug.Attachment)
-			status.Plugs[i].Error = sanitize(plug.Error)
-		}
-	}
-	return answers
+	return getAll(ctx, c, urls, request[api.AgentStatus]{
+		path:     func(string) string { return api.AgentStatusPath },
+		maxBytes: maxBodyBytes,
+		check:    checkStatus,
+	})
 }
 
-func getAll[T any](ctx context.Context, c *Client, urls map[string]string, path string) Answers[T] {
+func checkStatus(status *api.AgentStatus) error {
+	for i, plug := range status.Plugs {
+		status.Plugs[i].Attachment = sanitize(plug.Attachment)
+		status.Plugs[i].Error = sanitize(plug.Error)
+	}
+	return nil
+}
+
+// CanAsk reports whether the client has the TLS files that the agent at a URL requires.
+func (c *Client) CanAsk(url string) bool {
+	canVerify := c.TLS.Certificate != "" && c.TLS.CACert != ""
+	return canVerify || !strings.HasPrefix(url, "https://")
+}
+
+// request describes a question to agents whose answers have the type T.
+type request[T any] struct {
+	path     func(chassis string) string // with the query
+	maxBytes int
+	// check rejects an invalid answer, and makes its texts safe to show.
+	check func(*T) error
+}
+
+func getAll[T any](ctx context.Context, c *Client, urls map[string]string, req request[T]) Answers[T] {
 	answers := Answers[T]{Values: map[string]T{}, Failures: map[string]string{}}
 	var mu sync.Mutex
 	var requests sync.WaitGroup
 	slots := make(chan struct{}, maxConcurrent)
 	for chassis, url := range urls {
-		canVerify := c.TLS.Certificate != "" && c.TLS.CACert != ""
-		if strings.HasPrefix(url, "https://") && !canVerify {
+		if !c.CanAsk(url) {
 			continue
 		}
 		slots <- struct{}{}
 		requests.Go(func() {
 			defer func() { <-slots }()
-			var value T
-			err := c.get(ctx, chassis, url, path, &value)
+			value, err := req.send(ctx, c, chassis, url)
 			mu.Lock()
 			defer mu.Unlock()
 			if err == nil {
@@ -87,29 +105,32 @@ func getAll[T any](ctx context.Context, c *Client, urls map[string]string, path 
 	return answers
 }
 
-func (c *Client) get(ctx context.Context, chassis, url, path string, value any) error {
+func (r request[T]) send(ctx context.Context, c *Client, chassis, url string) (value T, err error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	body, err := c.open(ctx, chassis, url, path)
+	body, err := c.open(ctx, chassis, url, r.path(chassis))
 	if err == nil {
 		defer body.Close()
-		err = decode(body, value)
+		err = r.decode(body, &value)
 	}
 	if err != nil && ctx.Err() != nil {
-		return fmt.Errorf("no answer from %s within %s", url, timeout)
+		return value, fmt.Errorf("no answer from %s within %s", url, timeout)
 	}
-	return err
+	return value, err
 }
 
-func decode(body io.Reader, value any) error {
-	data, err := io.ReadAll(io.LimitReader(body, maxBodyBytes+1))
+func (r request[T]) decode(body io.Reader, value *T) error {
+	data, err := io.ReadAll(io.LimitReader(body, int64(r.maxBytes)+1))
 	if err != nil {
 		return err
 	}
-	if len(data) > maxBodyBytes {
-		return fmt.Errorf("the response is larger than %d bytes", maxBodyBytes)
+	if len(data) > r.maxBytes {
+		return fmt.Errorf("the response is larger than %d bytes", r.maxBytes)
 	}
 	if err := json.Unmarshal(data, value); err != nil {
+		return fmt.Errorf("invalid response: %w", err)
+	}
+	if err := r.check(value); err != nil {
 		return fmt.Errorf("invalid response: %w", err)
 	}
 	return nil
@@ -142,7 +163,9 @@ func (c *Client) open(ctx context.Context, chassis, url, path string) (io.ReadCl
 		return nil, err
 	}
 	if response.StatusCode != http.StatusOK {
-		return nil, errors.Join(fmt.Errorf("HTTP status %d", response.StatusCode), response.Body.Close())
+		defer response.Body.Close()
+		reason, _ := io.ReadAll(io.LimitReader(response.Body, maxTextLength)) // the status is enough without it
+		return nil, fmt.Errorf("HTTP status %d: %s", response.StatusCode, bytes.TrimSpace(reason))
 	}
 	return response.Body, nil
 }

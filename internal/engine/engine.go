@@ -81,6 +81,7 @@ type Southbound interface {
 	ReadProbes(ctx context.Context, ports []string) (map[model.Probe]bool, error)
 	ReadChassis(ctx context.Context) ([]ovs.Chassis, error)
 	ReadChassisConfigs(ctx context.Context, chassis []string) (map[string]ovs.ChassisConfig, error)
+	FindDatapaths(ctx context.Context, names []string) (map[string]string, error)
 	ReadHostnames(ctx context.Context) (map[string]string, error)
 	ReadProgress(ctx context.Context, chassis ...string) (map[string]ovs.Progress, error)
 	ReadCfg(ctx context.Context) (nbCfg int, initialized bool, err error)

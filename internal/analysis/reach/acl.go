@@ -53,6 +53,13 @@ type origin struct {
 	number   int
 }
 
+func (o origin) describe(d model.Direction, action model.Action) api.Decision {
+	if o.id.Kind == model.KindACL {
+		return api.Decision{ACL: o.id.Name, Direction: d, Rule: o.number, Action: action}
+	}
+	return api.Decision{SecurityGroup: o.id.Name, Direction: d, Rule: o.number, Action: action}
+}
+
 func newCompiledACL(id model.ID) *compiledACL {
 	acl := &compiledACL{
 		id:             id,
@@ -254,12 +261,7 @@ func (e *endpoint) describeDecision(dec decision, d model.Direction) (out []api.
 	}
 	rule := e.acl.ruleAt(dec.ruleIndex(), d)
 	for _, o := range rule.origins {
-		described := api.Decision{Direction: d, Action: rule.action, Rule: o.number}
-		if o.id.Kind == model.KindACL {
-			described.ACL = o.id.Name
-		} else {
-			described.SecurityGroup = o.id.Name
-		}
+		described := o.describe(d, rule.action)
 		if e.peer != nil {
 			described.VPC = e.peer.name
 		}

@@ -1,0 +1,210 @@
+package reach
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
+	"github.com/ovn-vpc/ovn-vpc/model/traffic"
+)
+
+// FindNarrowedRules returns the rules and defaults of a VPC that allow traffic, and that a change removes
+// or narrows. It compares the traffic for which each is the first match. So it also finds a rule that is
+// narrowed by an earlier deny, a smaller address group or another ACL on a tier, and it ignores a rule
+// that only moves or widens.
+//
+// The keys have the numbers from before the change, and no position in a file.
+func FindNarrowedRules(ctx context.Context, vpc string, before, after model.View) (map[api.Decision]api.RuleChange, error) {
+	old := newRuleCompiler(vpc, before)
+	planned := newRuleCompiler(vpc, after)
+	for id, prefixes := range old.groupPrefixes {
+		if id.Kind == model.KindSecurityGroup { // a member that leaves does not narrow the rules that name its group
+			planned.groupPrefixes[id] = prefixes
+		}
+	}
+
+	changes := map[api.Decision]api.RuleChange{}
+	for id, successors := range listSuccessors(vpc, before, after) {
+		list, err := old.compileList(id)
+		if err != nil {
+			return nil, err
+		}
+		fates := map[api.Decision]*ruleFate{}
+		for _, successorID := range successors {
+			successor, err := planned.compileList(successorID)
+			if err != nil {
+				return nil, err
+			}
+			if len(successors) == 1 && list.hasSameRules(successor) {
+				continue
+			}
+			if err := list.traceFates(ctx, successor, fates); err != nil {
+				return nil, err
+			}
+		}
+		for rule, fate := range fates {
+			if change, isChanged := fate.classify(); isChanged {
+				changes[rule] = change
+			}
+		}
+	}
+	return changes, nil
+}
+
+// listSuccessors returns each ACL and security group, and those that filter its traffic after the change.
+// A successor that does not exist allows nothing.
+func listSuccessors(vpc string, before, after model.View) map[model.ID][]model.ID {
+	aclOf := func(tier *model.Resource) model.ID {
+		if tier == nil {
+			return model.ID{}
+		}
+		return model.ID{Kind: model.KindACL, VPC: vpc, Name: tier.Spec.(*model.TierSpec).ACL}
+	}
+	successors := map[model.ID][]model.ID{}
+	for _, tier := range model.List(before, vpc, model.KindTier) {
+		id, successor := aclOf(tier), aclOf(after.Get(tier.ID()))
+		if !slices.Contains(successors[id], successor) {
+			successors[id] = append(successors[id], successor)
+		}
+	}
+	for _, r := range slices.Concat(model.List(before, vpc, model.KindACL), model.List(before, vpc, model.KindSecurityGroup)) {
+		if successors[r.ID()] == nil {
+			successors[r.ID()] = []model.ID{r.ID()}
+		}
+	}
+	return successors
+}
+
+// newRuleCompiler returns a builder that can only compile rules.
+func newRuleCompiler(vpc string, view model.View) *policyBuilder {
+	b := &policyBuilder{policy: &Policy{vpc: vpc}, view: view, groupPrefixes: map[model.ID][]netip.Prefix{}}
+	b.indexGroups()
+	return b
+}
+
+// compileList compiles an ACL or a security group on its own. The result denies everything if there is none with the ID.
+func (b *policyBuilder) compileList(id model.ID) (*compiledACL, error) {
+	var resolved []model.ResolvedRule
+	switch {
+	case id.Kind == model.KindACL && model.IsBuiltinACL(id.Name):
+		resolved = model.BuiltinACL(id.Name).ResolveRules(b.view, id.VPC)
+	case id == model.ID{}, b.view.Get(id) == nil:
+	case id.Kind == model.KindACL:
+		resolved = b.view.Get(id).Spec.(*model.ACLSpec).ResolveRules(b.view, id.VPC)
+	default:
+		resolved = b.view.Get(id).Spec.(*model.SecurityGroupSpec).ResolveRules(b.view, id.VPC)
+	}
+	rules, err := b.compileRules(id, resolved)
+	if err != nil {
+		return nil, err
+	}
+	list := newCompiledACL(id)
+	for i, rule := range rules {
+		if resolved[i].Number == 0 {
+			list.defaults[rule.direction] = rule
+		} else {
+			list.rules = append(list.rules, rule)
+		}
+	}
+	if estimateCost(list.rules) > maxCost {
+		return nil, &TooComplexError{ID: id}
+	}
+	return list, nil
+}
+
+// ruleFate says what becomes of a rule that allows traffic.
+type ruleFate struct {
+	isKept, isLost bool // some of its traffic is still allowed; some is not
+	isGone         bool // a successor has no new or equal rule that covers it
+}
+
+func (f ruleFate) classify() (change api.RuleChange, isChanged bool) {
+	switch {
+	case f.isLost && f.isKept:
+		return api.RuleNarrowed, true
+	case f.isLost:
+		return api.RuleRemoved, true
+	case f.isKept:
+		return api.RuleReplaced, f.isGone
+	}
+	return api.RuleRemoved, f.isGone // the rule was never the first match
+}
+
+// traceFates adds to fates how a successor treats the traffic of each rule that allows.
+func (acl *compiledACL) traceFates(ctx context.Context, successor *compiledACL, fates map[api.Decision]*ruleFate) error {
+	fateOf := func(rule compiledRule) *ruleFate {
+		d := rule.origins[0].describe(rule.direction, rule.action)
+		if fates[d] == nil {
+			fates[d] = &ruleFate{}
+		}
+		return fates[d]
+	}
+	for _, d := range []model.Direction{model.Ingress, model.Egress} {
+		matches, err := acl.pairFirstMatches(ctx, successor, d)
+		if err != nil {
+			return err
+		}
+		for pair := range matches {
+			switch {
+			case !acl.allows(pair.before, d):
+			case successor.allows(pair.after, d):
+				fateOf(acl.ruleAt(pair.before, d)).isKept = true
+			default:
+				fateOf(acl.ruleAt(pair.before, d)).isLost = true
+			}
+		}
+	}
+	added := slices.DeleteFunc(slices.Clone(successor.rules), func(r compiledRule) bool {
+		return slices.ContainsFunc(acl.rules, r.hasSameEffect)
+	})
+	for _, rule := range acl.rules {
+		if rule.action != model.Allow || slices.ContainsFunc(successor.rules, rule.hasSameEffect) {
+			continue
+		}
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		if !slices.ContainsFunc(added, rule.isCoveredBy) {
+			fateOf(rule).isGone = true
+		}
+	}
+	return nil
+}
+
+// rulePair has the indexes of two rules, or DefaultRule.
+type rulePair struct{ before, after int }
+
+// pairFirstMatches returns the pairs of rules of two lists that are the first match for the same packet.
+func (acl *compiledACL) pairFirstMatches(ctx context.Context, other *compiledACL, d model.Direction) (map[rulePair]bool, error) {
+	everywhere := iputil.SetOf(defaultPrefixes())
+	otherClasses := other.classifyRemotes(everywhere, d)
+	pairs := map[rulePair]bool{}
+	for _, class := range acl.classifyRemotes(everywhere, d) {
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
+		for _, otherClass := range otherClasses {
+			if !class.Addresses.Overlaps(otherClass.Addresses) {
+				continue
+			}
+			for _, step := range traffic.Join(class.Rules, otherClass.Rules, func(a, b int) rulePair { return rulePair{a, b} }) {
+				pairs[step.Value] = true
+			}
+		}
+	}
+	return pairs, nil
+}
+
+// isCoveredBy reports whether another rule has the same effect on at least the packets of r.
+func (r compiledRule) isCoveredBy(other compiledRule) bool {
+	if r.action != other.action || r.direction != other.direction || !r.traffic.Minus(other.traffic).Empty() {
+		return false
+	}
+	if other.anyRemote || r.anyRemote {
+		return other.anyRemote
+	}
+	return iputil.IsEmpty(iputil.Subtract(iputil.SetOfRanges(r.remotes), iputil.SetOfRanges(other.remotes)))
+}

@@ -1,0 +1,145 @@
+package live
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+)
+
+// Drops returns the latest denied packets that match a query.
+func (r *Reader) Drops(ctx context.Context, q api.DropQuery) (*api.DropList, error) {
+	positions, err := parseCursor(q.After)
+	if err != nil {
+		return nil, err
+	}
+	p, err := r.readPlacement(ctx, q.VPC)
+	if err != nil {
+		return nil, err
+	}
+	if err := checkFilters(q, p.graph); err != nil {
+		return nil, err
+	}
+	answers := r.Agents.ReadDrops(ctx, p.agents, q.VPC, func(chassis string) uint64 { return positions[hashChassis(chassis)] })
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+
+	list := &api.DropList{
+		Unanswered: r.listUnanswered(p, answers.Failures),
+		LogDenied:  p.graph.Get(model.VPCID(q.VPC)).Spec.(*model.VPCSpec).LogDenied,
+	}
+	for chassis, answer := range answers.Values {
+		positions[hashChassis(chassis)] = answer.Position
+		list.Since = later(list.Since, answer.Since)
+	}
+	list.Cursor = positions.String()
+	list.Items, list.Lost = selectDrops(q, r.Now(), p.tiers, answers.Values)
+	if len(list.Items) == 0 {
+		return list, nil
+	}
+
+	rows, err := r.readRows(ctx, q.VPC)
+	if err != nil {
+		return nil, err
+	}
+	causes := newCauseFinder(q.VPC, p.graph, rows)
+	for i := range list.Items {
+		causes.explain(&list.Items[i])
+	}
+	return list, nil
+}
+
+// checkFilters rejects a misspelled name, whose empty result would suggest that nothing is denied. A client
+// that is following keeps its filter when the resource is deleted.
+func checkFilters(q api.DropQuery, graph *model.Graph) error {
+	for _, id := range []model.ID{{Kind: model.KindTier, VPC: q.VPC, Name: q.Tier}, {Kind: model.KindAttachment, VPC: q.VPC, Name: q.Attachment}} {
+		if q.After == "" && id.Name != "" && graph.Get(id) == nil {
+			return &api.NotFoundError{ID: id}
+		}
+	}
+	return nil
+}
+
+// selectDrops merges the answers of the agents. It returns the packets that a query selects, and the losses during their time.
+func selectDrops(q api.DropQuery, now time.Time, tiers map[string]string, answers map[string]api.AgentDrops) ([]api.Drop, []api.DropLoss) {
+	var start time.Time
+	if q.Since > 0 {
+		start = now.Add(-q.Since)
+	}
+	drops := []api.Drop{}
+	chassisNames := slices.Sorted(maps.Keys(answers))
+	for _, chassis := range chassisNames {
+		for _, item := range answers[chassis].Items {
+			tier, isCurrent := tiers[item.Datapath]
+			drop := api.Drop{
+				Time: item.Time, Chassis: chassis, Tier: tier, Attachment: item.Attachment, Direction: item.Direction,
+				PacketHeader: item.PacketHeader, Action: item.Action, Row: item.Row,
+			}
+			if isCurrent && !drop.Time.Before(start) && matches(q, drop) {
+				drops = append(drops, drop)
+			}
+		}
+	}
+	slices.SortStableFunc(drops, func(a, b api.Drop) int { return a.Time.Compare(b.Time) })
+
+	isFollowing := q.After != ""
+	limit := cmp.Or(q.Limit, api.DefaultDropLimit)
+	if isFollowing {
+		limit = cmp.Or(q.Limit, api.MaxDropLimit)
+	}
+	overflow := map[string]uint64{}
+	if excess := len(drops) - limit; excess > 0 && isFollowing {
+		for _, drop := range drops[:excess] {
+			overflow[drop.Chassis]++
+		}
+		drops = drops[excess:]
+	} else if excess > 0 { // the client has asked only for the latest packets
+		drops = drops[excess:]
+		start = drops[0].Time
+	}
+
+	var lost []api.DropLoss
+	for _, chassis := range chassisNames {
+		for _, loss := range answers[chassis].Lost {
+			switch {
+			case loss.Until.Before(start):
+			case loss.Reason == api.LossOverflow:
+				overflow[chassis] += loss.Count
+			default:
+				lost = append(lost, api.DropLoss{Chassis: chassis, Reason: loss.Reason})
+			}
+		}
+		if overflow[chassis] > 0 {
+			lost = append(lost, api.DropLoss{Chassis: chassis, Reason: api.LossOverflow, Count: overflow[chassis]})
+		}
+	}
+	return drops, lost
+}
+
+// matches reports whether a packet passes the filters of a query, other than those for its time.
+func matches(q api.DropQuery, d api.Drop) bool {
+	isPort := func(port *uint16) bool { return port != nil && *port == q.Port }
+	switch {
+	case q.Attachment != "" && d.Attachment != q.Attachment:
+	case q.Tier != "" && d.Tier != q.Tier:
+	case q.Direction != "" && d.Direction != q.Direction:
+	case q.Address.IsValid() && !q.Address.Contains(d.Source) && !q.Address.Contains(d.Destination):
+	case q.Protocol != "" && q.Protocol != model.ProtoAll && d.Protocol != q.Protocol:
+	case q.Port != 0 && !isPort(d.SourcePort) && !isPort(d.DestinationPort):
+	default:
+		return true
+	}
+	return false
+}
+
+func later(a, b time.Time) time.Time {
+	if b.After(a) {
+		return b
+	}
+	return a
+}

@@ -1,0 +1,159 @@
+// Package live reports the real traffic of a VPC: the packets that were denied, and the hits of each rule.
+//
+// The agents have the data, and know only OVN's view of it. A Reader asks the agents of the chassis with
+// guests of the VPC, and maps their answers to resources. It accepts data only for the VPC's current
+// datapaths. So a VPC gets nothing of another, or of an earlier one with the same name.
+package live
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/agentclient"
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
+	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/translate"
+)
+
+// Southbound is the part of the southbound database that says where a VPC runs.
+type Southbound interface {
+	ReadBindings(ctx context.Context, portsByVPC map[string][]string) (map[string]ovs.Binding, error)
+	ReadChassisConfigs(ctx context.Context, chassis []string) (map[string]ovs.ChassisConfig, error)
+	FindDatapaths(ctx context.Context, names []string) (map[string]string, error)
+}
+
+// Reader reads the traffic of one installation. It keeps no state, and is safe for concurrent use.
+// Its methods return an *api.NotFoundError for an unknown VPC.
+type Reader struct {
+	Source analysis.Source
+	SB     Southbound
+	Agents *agentclient.Client
+	Owner  string
+	// HideHosts omits why an agent has failed, because that can name the addresses of hypervisors.
+	HideHosts bool
+	Now       func() time.Time
+}
+
+// placement says where the guests of a VPC run.
+type placement struct {
+	vpc   string
+	graph *model.Graph
+	// tiers has the names of the tiers, by the UUID of their datapaths.
+	tiers map[string]string
+	// agents has the URL of the agent of each chassis with a guest. withoutAgent has the other such chassis.
+	agents       map[string]string
+	withoutAgent []api.Unanswered
+}
+
+func (r *Reader) readPlacement(ctx context.Context, vpc string) (*placement, error) {
+	id := model.VPCID(vpc)
+	if !id.HasValidNames() {
+		return nil, &api.NotFoundError{ID: id}
+	}
+	graph, _, err := r.Source.Preview(ctx, nil, vpc)
+	if err != nil {
+		return nil, err
+	}
+	if graph.Get(id) == nil {
+		return nil, &api.NotFoundError{ID: id}
+	}
+	p := &placement{vpc: vpc, graph: graph, tiers: map[string]string{}, agents: map[string]string{}}
+	if err := r.findDatapaths(ctx, p); err != nil {
+		return nil, fmt.Errorf("reading the datapaths of VPC %s: %w", vpc, err)
+	}
+	if err := r.findAgents(ctx, p); err != nil {
+		return nil, fmt.Errorf("reading the chassis of VPC %s: %w", vpc, err)
+	}
+	return p, nil
+}
+
+func (r *Reader) findDatapaths(ctx context.Context, p *placement) error {
+	tiers := map[string]string{} // by the name of the switch
+	for _, tier := range model.List(p.graph, p.vpc, model.KindTier) {
+		tiers[translate.SwitchName(p.vpc, tier.Metadata.Name)] = tier.Metadata.Name
+	}
+	switches, err := r.SB.FindDatapaths(ctx, slices.Sorted(maps.Keys(tiers)))
+	if err != nil {
+		return err
+	}
+	for datapath, name := range switches {
+		p.tiers[datapath] = tiers[name]
+	}
+	return nil
+}
+
+// findAgents finds the chassis of the attachments. OVN applies the rules there, in both directions.
+func (r *Reader) findAgents(ctx context.Context, p *placement) error {
+	var ports []string
+	for _, resource := range p.graph.InScope(p.vpc) {
+		if resource.Kind == model.KindAttachment {
+			ports = append(ports, translate.BindingName(resource))
+		}
+	}
+	bindings, err := r.SB.ReadBindings(ctx, map[string][]string{p.vpc: ports})
+	if err != nil {
+		return err
+	}
+	hasGuest := map[string]bool{}
+	for _, binding := range bindings {
+		for _, chassis := range append(binding.AdditionalChassis, binding.Chassis) {
+			hasGuest[chassis] = true
+		}
+	}
+	delete(hasGuest, "") // of the ports that are not bound
+
+	names := slices.Sorted(maps.Keys(hasGuest))
+	configs, err := r.SB.ReadChassisConfigs(ctx, names)
+	if err != nil {
+		return err
+	}
+	for _, chassis := range names {
+		agent, isAnnounced := ovs.FindAgent(configs[chassis][ovs.CMSOptions], r.Owner)
+		var problem string
+		switch {
+		case !isAnnounced:
+			problem = "it runs no ovn-vpc agent"
+		case agent.URL == ovs.NoAgentAPI:
+			problem = "its agent has no API (give it -p, -c and -C)"
+		case !slices.Contains(agent.Services, ovs.ServiceObserve):
+			problem = "its agent does not run the service " + ovs.ServiceObserve
+		case !r.Agents.CanAsk(agent.URL):
+			problem = "its agent requires TLS (set -p, -c and --agent-ca-cert; with --server, on the server)"
+		default:
+			p.agents[chassis] = agent.URL
+			continue
+		}
+		p.withoutAgent = append(p.withoutAgent, api.Unanswered{Chassis: chassis, Reason: problem})
+	}
+	return nil
+}
+
+// listUnanswered returns the chassis without an agent and those whose agent has failed, sorted by name.
+func (r *Reader) listUnanswered(p *placement, failures map[string]string) []api.Unanswered {
+	all := slices.Clone(p.withoutAgent)
+	for chassis, reason := range failures {
+		all = append(all, api.Unanswered{Chassis: chassis, Reason: reason})
+	}
+	if r.HideHosts {
+		for i := range all {
+			all[i].Reason = "its agent is not available"
+		}
+	}
+	slices.SortFunc(all, func(a, b api.Unanswered) int { return strings.Compare(a.Chassis, b.Chassis) })
+	return all
+}
+
+func (r *Reader) readRows(ctx context.Context, vpc string) (*nbdb.State, error) {
+	rows, err := r.Source.ReadRows(ctx, vpc, nil)
+	if err != nil {
+		return nil, err
+	}
+	return nbdb.NewState(rows...), nil
+}

@@ -34,6 +34,9 @@ On a gateway chassis, the agent checks the uplink to each external network every
 second. It reports a failed uplink to OVN, and "ovn-vpc serve" then moves the
 gateways to another chassis.
 
+With its API, the agent also records denied packets and counts the hits of rules,
+for "ovn-vpc drops" and "ovn-vpc hits".
+
 In the southbound database, the agent monitors only its own chassis's ports, the
 ports of the VPCs whose resolvers it runs, and the external networks. The address
 is taken from --sb, $OVN_SB_DB, or external_ids:ovn-remote in Open vSwitch, in

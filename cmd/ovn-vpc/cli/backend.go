@@ -29,6 +29,7 @@ type backend interface {
 	Export(ctx context.Context, vpc string) ([]*model.Resource, error)
 	Validate(ctx context.Context, set *model.Set) (diag.Diagnostics, error)
 	Plan(ctx context.Context, set *model.Set, prune bool) (*api.Plan, error)
+	PlanWithHits(ctx context.Context, set *model.Set, prune bool) (*api.Plan, error)
 	Apply(ctx context.Context, set *model.Set, prune bool, wait api.Wait) (*api.Result, error)
 	ApplyPlan(ctx context.Context, p *api.Plan, wait api.Wait) (*api.Result, error)
 	Delete(ctx context.Context, ids []model.ID, cascade bool, wait api.Wait) (*api.Result, error)
@@ -46,6 +47,8 @@ type backend interface {
 	Drift(ctx context.Context, vpc string, repair bool, wait api.Wait) (*api.DriftReport, error)
 	Trace(ctx context.Context, q api.TraceQuery) (*api.TraceReport, error)
 	ExplainInVPC(ctx context.Context, vpc, text string, set *model.Set) ([]api.Explanation, error)
+	Drops(ctx context.Context, q api.DropQuery) (*api.DropList, error)
+	Hits(ctx context.Context, vpc string) (*api.HitReport, error)
 	Close()
 }
 

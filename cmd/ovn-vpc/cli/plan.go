@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -27,6 +28,9 @@ Each resource is marked with its action:
     !  repair
     >  dependent update: only its OVN rows change, because of another resource
 
+--hits asks the agents how much each allow rule has been used that the changes
+remove or narrow. A rule is "replaced" if other rules still allow all its traffic.
+
 --out saves the plan for "ovn-vpc apply --plan", which fails if the plan has
 become stale. A plan that overwrites a corrupt record can be applied only if one
 of the two commands is run with --repair.`
@@ -37,12 +41,20 @@ const planExample = `  # Preview the specs in a directory
   # Include the changes to OVN rows and columns
   ovn-vpc plan -f shop.yaml --rows
 
+  # See whether the rules that go away are in use
+  ovn-vpc plan -f shop.yaml --hits
+
   # Exit with 2 if there are changes
   ovn-vpc plan -f shop.yaml --exit-code
 
   # Save a plan and apply it later
   ovn-vpc plan -f shop.yaml --prune --out shop.plan
   ovn-vpc apply --plan shop.plan`
+
+// planOptions holds the flags that determine the content of a plan.
+type planOptions struct {
+	prune, hits bool
+}
 
 func (a *app) newPlanCommand() *cobra.Command {
 	cmd := &cobra.Command{
@@ -54,15 +66,16 @@ func (a *app) newPlanCommand() *cobra.Command {
 		Args:    a.requireNoFileArgs(),
 	}
 	paths := addFilenameFlag(cmd)
-	var prune bool
-	addPruneFlag(cmd, &prune)
+	var opts planOptions
+	addPruneFlag(cmd, &opts.prune)
+	cmd.Flags().BoolVar(&opts.hits, "hits", false, "Show the hits of the allow rules that are removed or narrowed")
 	outFile := cmd.Flags().String("out", "", `Save the plan to this file, for "ovn-vpc apply --plan"`)
 	useExitCode := cmd.Flags().Bool("exit-code", false, "Exit with 2 if there are changes")
 	a.addRepairFlag(cmd, "Allow the plan to overwrite corrupt records")
 	showRows := cmd.Flags().Bool("rows", false, "Also show the changes to OVN rows and columns")
 	a.addOutputFlag(cmd, outputText, outputJSON)
 	cmd.RunE = a.runWithTimeout(func(ctx context.Context, _ []string) error {
-		plan, err := a.buildPlan(ctx, *paths, prune)
+		plan, err := a.buildPlan(ctx, *paths, opts)
 		if err != nil {
 			return err
 		}
@@ -71,7 +84,10 @@ func (a *app) newPlanCommand() *cobra.Command {
 				return err
 			}
 		}
-		a.printOutput(plan, func() { a.printer.PrintPlan(plan, *showRows) })
+		a.printOutput(plan, func() {
+			a.printer.PrintPlan(plan, *showRows)
+			a.printer.PrintPlanHits(plan, time.Now())
+		})
 		if *useExitCode && !plan.Empty() {
 			return errCheckFailed
 		}
@@ -80,7 +96,7 @@ func (a *app) newPlanCommand() *cobra.Command {
 	return cmd
 }
 
-func (a *app) buildPlan(ctx context.Context, paths []string, prune bool) (*api.Plan, error) {
+func (a *app) buildPlan(ctx context.Context, paths []string, opts planOptions) (*api.Plan, error) {
 	set, warnings, err := a.loadFiles(paths, a.newOnlineValidator(ctx))
 	if err != nil {
 		return nil, err
@@ -90,7 +106,11 @@ func (a *app) buildPlan(ctx context.Context, paths []string, prune bool) (*api.P
 		return nil, err
 	}
 	defer b.Close()
-	plan, err := b.Plan(ctx, set, prune)
+	build := b.Plan
+	if opts.hits {
+		build = b.PlanWithHits
+	}
+	plan, err := build(ctx, set, opts.prune)
 	if err != nil {
 		return nil, prependWarnings(warnings, err)
 	}

@@ -70,7 +70,8 @@ func (a *app) newRootCommand() *cobra.Command {
 		a.newHistoryCommand(), a.newRollbackCommand(), a.newConfirmCommand(), a.newDriftCommand(), a.newDoctorCommand(),
 		a.newDrainCommand(), a.newUndrainCommand())
 	addHelpGroup(root, "Traffic Analysis Commands:",
-		a.newReachCommand(), a.newExposureCommand(), a.newVerifyCommand(), a.newTraceCommand(), a.newExplainCommand())
+		a.newReachCommand(), a.newExposureCommand(), a.newVerifyCommand(), a.newTraceCommand(), a.newExplainCommand(),
+		a.newDropsCommand(), a.newHitsCommand())
 	addHelpGroup(root, "Service Commands:", a.newServeCommand(), a.newTokenCommand(), a.newAgentCommand(), a.newSandboxCommand())
 	acceptFileArgs(root)
 	addForeignCommandNames(root)

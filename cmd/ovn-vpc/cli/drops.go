@@ -1,0 +1,160 @@
+package cli
+
+import (
+	"context"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/ovn-vpc/ovn-vpc/cmd/ovn-vpc/cli/view"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/server/client"
+)
+
+const dropsLong = `List the latest packets that a VPC's ACLs and security groups have denied, each
+with its attachment and the rule, default or groups that denied it. Set
+spec.logDenied in the VPC to turn this on. Otherwise only rules with "log" report
+their packets.
+
+OVN reports about 100 denied packets per second for each VPC and hypervisor, and
+each agent keeps the last 1,000 of a VPC. A warning says when packets are missing.
+"ovn-vpc hits" has exact counts.
+
+--follow also prints new packets, until it is interrupted. --timeout then applies
+to each request. -o json prints one object per line.
+
+` + liveHelp
+
+const dropsExample = `  # Show the latest denied packets
+  ovn-vpc drops --vpc shop
+
+  # Watch what is denied on its way to one guest
+  ovn-vpc drops --vpc shop --follow --attachment db-1 --direction ingress
+
+  # Pass denied SSH connections to another program
+  ovn-vpc drops --vpc shop --follow --protocol tcp --port 22 -o json | jq .source`
+
+const (
+	// followInterval is the time between two requests of --follow.
+	followInterval = time.Second
+	// maxDropAge limits --since. The server accepts no more.
+	maxDropAge = 240 * time.Hour
+)
+
+// dropFlags holds the flags that select denied packets.
+type dropFlags struct {
+	query             api.DropQuery
+	address, protocol string
+}
+
+func (f *dropFlags) register(cmd *cobra.Command) {
+	flags := cmd.Flags()
+	flags.IntVar(&f.query.Limit, "last", api.DefaultDropLimit, "Number of recent packets to show")
+	flags.DurationVar(&f.query.Since, "since", 0, "Show only packets that are at most this old, such as 5m")
+	flags.StringVar(&f.query.Attachment, "attachment", "", "Show only packets that were denied at this attachment")
+	flags.StringVar(&f.query.Tier, "tier", "", "Show only packets that were denied in this tier")
+	addEnumFlag(cmd, &f.query.Direction, "direction", "", "Show only packets to (ingress) or from (egress) an attachment",
+		model.Ingress, model.Egress)
+	flags.StringVar(&f.address, "address", "", "Show only packets from or to this IP address or CIDR")
+	flags.StringVar(&f.protocol, "protocol", "", "Show only this IP protocol, by name or number")
+	flags.Uint16Var(&f.query.Port, "port", 0, "Show only packets from or to this port")
+}
+
+func (f *dropFlags) buildQuery(vpc string) (q api.DropQuery, err error) {
+	q = f.query
+	q.VPC = vpc
+	if q.Limit < 1 || q.Limit > api.MaxDropLimit {
+		return q, usageErrorf("invalid --last %d: must be from 1 to %d", q.Limit, api.MaxDropLimit)
+	}
+	if q.Since < 0 || q.Since > maxDropAge {
+		return q, usageErrorf("invalid --since %s: must be positive and at most %s", q.Since, maxDropAge)
+	}
+	if f.address != "" {
+		if q.Address, err = api.ParseAddressFilter(f.address); err != nil {
+			return q, usageErrorf("invalid --address %q: %w", f.address, err)
+		}
+	}
+	if f.protocol != "" {
+		if q.Protocol, err = model.ParseProtocol(f.protocol); err != nil {
+			return q, usageErrorf("invalid --protocol: %w", err)
+		}
+	}
+	return q, nil
+}
+
+func (a *app) newDropsCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "drops VPC",
+		Short:   "List denied packets and the rules that denied them",
+		Long:    dropsLong,
+		Example: dropsExample,
+	}
+	vpc := a.addRequiredVPCArg(cmd)
+	var flags dropFlags
+	flags.register(cmd)
+	follow := cmd.Flags().BoolP("follow", "f", false, "Also print new packets, until interrupted")
+	a.addOutputFlag(cmd, outputTable, outputWide, outputJSON)
+	cmd.RunE = a.runWithTimeout(func(ctx context.Context, _ []string) error {
+		query, err := flags.buildQuery(*vpc)
+		if err != nil {
+			return err
+		}
+		b, err := a.openBackend(ctx, withLazySouthbound)
+		if err != nil {
+			return err
+		}
+		defer b.Close()
+		list, err := b.Drops(ctx, query)
+		if err != nil {
+			return err
+		}
+
+		a.status.stop()
+		printer := a.printer.NewDropPrinter(view.DropOptions{VPC: *vpc, JSON: a.output == outputJSON, Wide: a.output == outputWide})
+		printer.Print(list, time.Now())
+		switch {
+		case *follow:
+			a.suppressJSONError()
+			return a.followDrops(cmd.Context(), b, query, list.Cursor, printer)
+		case len(list.Unanswered) > 0 && list.Since.IsZero():
+			return errNoAgentAnswered
+		case len(list.Items) == 0:
+			printer.PrintEmpty(list)
+		}
+		return nil
+	})
+	return cmd
+}
+
+// followDrops prints the packets after a cursor until the context ends. It outlasts a failure of the server or a database.
+func (a *app) followDrops(ctx context.Context, b backend, q api.DropQuery, cursor string, printer *view.DropPrinter) error {
+	q.After = cursor
+	q.Limit = api.MaxDropLimit
+	isFailing := false
+	for {
+		if err := a.printer.Out.Flush(); err != nil {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(followInterval):
+		}
+		requestCtx, cancel := context.WithTimeout(ctx, a.flags.timeout)
+		list, err := b.Drops(requestCtx, q)
+		cancel()
+		switch {
+		case ctx.Err() != nil:
+			return nil
+		case client.IsFatal(err):
+			return err
+		case err == nil:
+			printer.Print(list, time.Now())
+			q.After = list.Cursor
+		case !isFailing:
+			a.printer.Noticef("warning: %s; retrying", a.formatError(err))
+		}
+		isFailing = err != nil
+	}
+}

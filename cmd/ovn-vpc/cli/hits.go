@@ -1,0 +1,68 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+)
+
+const hitsLong = `Show how much each rule of a VPC's ACLs and security groups has been used.
+
+CONNECTIONS counts the packets that opened a connection. PACKETS and BYTES count
+all packets that matched the rule. The replies of a tracked connection match no
+rule. SINCE says for how long the rule has been counted. For a rule without hits,
+it says for how long the rule is known to be unused. A "-" means that no
+hypervisor has the rule, for example because no guest of its tier is running.
+
+` + liveHelp
+
+// liveHelp is the end of the help of the commands that ask the agents.
+const liveHelp = `The data come from "ovn-vpc agent" on the hypervisors with guests of the VPC. A
+warning names each one that did not answer. The command fails if none did.
+Without --server, it needs --sb and must be able to reach the agents.`
+
+const hitsExample = `  # Show the counters of all rules
+  ovn-vpc hits --vpc shop
+
+  # List the rules that nothing has matched
+  ovn-vpc hits --vpc shop --unused`
+
+var errNoAgentAnswered = errors.New(`no agent answered (see "ovn-vpc doctor")`)
+
+func (a *app) newHitsCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "hits VPC",
+		Short:   "Show the connections, packets and bytes of each rule",
+		Long:    hitsLong,
+		Example: hitsExample,
+	}
+	vpc := a.addRequiredVPCArg(cmd)
+	onlyUnused := cmd.Flags().Bool("unused", false, "List only the rules without hits, and no defaults")
+	a.addOutputFlag(cmd, outputTable, outputJSON)
+	cmd.RunE = a.runWithTimeout(func(ctx context.Context, _ []string) error {
+		b, err := a.openBackend(ctx, withLazySouthbound)
+		if err != nil {
+			return err
+		}
+		defer b.Close()
+		report, err := b.Hits(ctx, *vpc)
+		if err != nil {
+			return err
+		}
+		a.printer.WarnUnanswered(report.Unanswered)
+		if len(report.Unanswered) > 0 && !slices.ContainsFunc(report.Rules, api.RuleHits.IsCounted) {
+			return errNoAgentAnswered
+		}
+		if *onlyUnused {
+			report.KeepUnused()
+		}
+		a.printOutput(report, func() { a.printer.PrintHits(report, *onlyUnused, time.Now()) })
+		return nil
+	})
+	return cmd
+}

@@ -1,0 +1,146 @@
+package view
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"net/netip"
+	"slices"
+	"time"
+	"unicode/utf8"
+
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+)
+
+// repeatInterval is the time after which the warning about a chassis that exceeds the rate limit is repeated.
+const repeatInterval = time.Minute
+
+// DropOptions selects the format of denied packets.
+type DropOptions struct {
+	VPC string
+	// JSON prints one object per line instead of a table.
+	JSON bool
+	// Wide adds the tier and the chassis to the table.
+	Wide bool
+}
+
+// DropPrinter prints consecutive lists of denied packets as one table, whose columns only grow. It
+// does not repeat a warning while its cause lasts.
+type DropPrinter struct {
+	printer *Printer
+	options DropOptions
+
+	widths          []int // nil until the header is printed
+	unanswered      []api.Unanswered
+	warnedOfLogging bool
+	warnedOfRate    map[string]time.Time // by chassis
+}
+
+// NewDropPrinter returns a printer that has printed nothing yet.
+func (p *Printer) NewDropPrinter(options DropOptions) *DropPrinter {
+	return &DropPrinter{printer: p, options: options, warnedOfRate: map[string]time.Time{}}
+}
+
+// Print prints the packets of a list to standard output, and then its warnings to standard error.
+func (p *DropPrinter) Print(list *api.DropList, now time.Time) {
+	if p.options.JSON {
+		encoder := json.NewEncoder(p.printer.Out)
+		for _, drop := range list.Items {
+			_ = encoder.Encode(drop) // Out retains the error
+		}
+	} else if len(list.Items) > 0 {
+		p.printRows(list.Items)
+	}
+	_ = p.printer.Out.Flush() // Out retains the error
+	p.printWarnings(list, now)
+}
+
+// PrintEmpty says on standard error that a list has no packets.
+func (p *DropPrinter) PrintEmpty(list *api.DropList) {
+	if list.Since.IsZero() {
+		p.printer.Noticef("No guest of VPC %s is running.", p.options.VPC)
+		return
+	}
+	p.printer.Noticef("No matching packets. The agents have been recording since %s.", formatTime(list.Since))
+}
+
+func (p *DropPrinter) printRows(drops []api.Drop) {
+	var rows [][]string
+	if p.widths == nil {
+		rows = append(rows, p.selectCells("TIME", "CHASSIS", "TIER", "ATTACHMENT", "DIRECTION", "PROTOCOL", "SOURCE", "DESTINATION",
+			"ACTION", "BY"))
+		p.widths = make([]int, len(rows[0]))
+	}
+	for _, d := range drops {
+		rows = append(rows, p.selectCells(formatTime(d.Time), d.Chassis, d.Tier, d.Attachment, string(d.Direction),
+			formatDropProtocol(d.PacketHeader), formatSocket(d.Source, d.SourcePort), formatSocket(d.Destination, d.DestinationPort),
+			string(d.Action), d.Reason))
+	}
+	for _, cells := range rows {
+		for i, cell := range cells {
+			p.widths[i] = max(p.widths[i], utf8.RuneCountInString(cell))
+		}
+	}
+	for _, cells := range rows {
+		last := len(cells) - 1
+		for i, cell := range cells[:last] {
+			p.printer.Printf("%-*s   ", p.widths[i], stripControl(cmp.Or(cell, "-")))
+		}
+		p.printer.Printf("%s\n", stripControl(cells[last]))
+	}
+}
+
+func (p *DropPrinter) selectCells(when, chassis, tier string, rest ...string) []string {
+	if p.options.Wide {
+		return append([]string{when, chassis, tier}, rest...)
+	}
+	return append([]string{when}, rest...)
+}
+
+func formatDropProtocol(h api.PacketHeader) string {
+	text := string(h.Protocol)
+	if h.ICMPType != nil && h.ICMPCode != nil {
+		text += fmt.Sprintf(" %d/%d", *h.ICMPType, *h.ICMPCode)
+	}
+	if h.Fragment {
+		text += " fragment"
+	}
+	return text
+}
+
+func formatSocket(address netip.Addr, port *uint16) string {
+	if port == nil {
+		return address.String()
+	}
+	return netip.AddrPortFrom(address, *port).String()
+}
+
+func (p *DropPrinter) printWarnings(list *api.DropList, now time.Time) {
+	if !list.LogDenied && !p.warnedOfLogging {
+		p.printer.Noticef("warning: VPC %s does not set spec.logDenied, so only rules with log report their packets", p.options.VPC)
+	}
+	p.warnedOfLogging = !list.LogDenied
+
+	isKnown := func(u api.Unanswered) bool {
+		return slices.ContainsFunc(p.unanswered, func(known api.Unanswered) bool { return known.Chassis == u.Chassis })
+	}
+	p.printer.WarnUnanswered(slices.DeleteFunc(slices.Clone(list.Unanswered), isKnown))
+	p.unanswered = list.Unanswered
+
+	for _, loss := range list.Lost {
+		if loss.Reason == api.LossRateLimit {
+			if now.Sub(p.warnedOfRate[loss.Chassis]) < repeatInterval {
+				continue
+			}
+			p.warnedOfRate[loss.Chassis] = now
+		}
+		p.printer.Noticef("warning: %s", loss)
+	}
+}
+
+// WarnUnanswered writes one warning per chassis to standard error.
+func (p *Printer) WarnUnanswered(all []api.Unanswered) {
+	for _, u := range all {
+		p.Noticef("warning: %s", stripControl(u.String()))
+	}
+}

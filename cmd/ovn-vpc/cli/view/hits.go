@@ -1,0 +1,83 @@
+package view
+
+import (
+	"strconv"
+	"time"
+
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+)
+
+// PrintHits prints a table of rules and their counters. onlyUnused says that the report has only rules without hits.
+func (p *Printer) PrintHits(report *api.HitReport, onlyUnused bool, now time.Time) {
+	switch {
+	case len(report.Rules) == 0 && onlyUnused:
+		p.Noticef("No unused rules.")
+		return
+	case len(report.Rules) == 0:
+		p.Noticef("No rules.")
+		return
+	}
+	rows := [][]string{append([]string{"RULE", "ACTION", "TRAFFIC"}, listCounterHeaders()...)}
+	for _, rule := range report.Rules {
+		rows = append(rows, append([]string{rule.Name(), string(rule.Action), rule.Traffic}, formatCounters(rule, now)...))
+	}
+	p.printTable("", rows)
+}
+
+// PrintPlanHits prints the counters of the allow rules that a plan removes or narrows.
+func (p *Printer) PrintPlanHits(plan *api.Plan, now time.Time) {
+	for _, part := range plan.VPCs {
+		if part.Hits == nil {
+			continue
+		}
+		if len(part.Hits.Rules) == 0 {
+			p.Printf("No allow rule is removed or narrowed in VPC %s.\n", part.VPC)
+			continue
+		}
+		p.Printf("Hits of the allow rules that are removed or narrowed in VPC %s:\n", part.VPC)
+		rows := [][]string{append([]string{"RULE", "CHANGE", "TRAFFIC"}, listCounterHeaders()...)}
+		for _, rule := range part.Hits.Rules {
+			rows = append(rows, append([]string{rule.Name(), string(rule.Change), rule.Traffic}, formatCounters(rule.RuleHits, now)...))
+		}
+		p.printTable("  ", rows)
+		for _, u := range part.Hits.Unanswered {
+			p.Printf("  The counts are incomplete: %s\n", stripControl(u.String()))
+		}
+	}
+}
+
+func listCounterHeaders() []string {
+	return []string{"CONNECTIONS", "PACKETS", "BYTES", "LAST HIT", "SINCE"}
+}
+
+// formatCounters leaves the cells empty whose values are not known.
+func formatCounters(rule api.RuleHits, now time.Time) []string {
+	if !rule.IsCounted() {
+		return make([]string, len(listCounterHeaders()))
+	}
+	var connections, lastHit string
+	if rule.Connections != nil {
+		connections = strconv.FormatUint(*rule.Connections, 10)
+	}
+	if !rule.LastHit.IsZero() {
+		lastHit = formatAge(now.Sub(rule.LastHit))
+	}
+	return []string{
+		connections, strconv.FormatUint(rule.Packets, 10), strconv.FormatUint(rule.Bytes, 10), lastHit, formatAge(now.Sub(rule.Since)),
+	}
+}
+
+// formatAge returns a text such as "5m ago". It rounds down, and tolerates clocks that differ.
+func formatAge(age time.Duration) string {
+	const day = 24 * time.Hour
+	unit, suffix := time.Second, "s"
+	switch {
+	case age >= 2*day:
+		unit, suffix = day, "d"
+	case age >= 2*time.Hour:
+		unit, suffix = time.Hour, "h"
+	case age >= 2*time.Minute:
+		unit, suffix = time.Minute, "m"
+	}
+	return strconv.Itoa(int(max(age, 0)/unit)) + suffix + " ago"
+}

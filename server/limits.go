@@ -30,8 +30,10 @@ const (
 	maxDeletionVPCs = 30
 )
 
-// isListParam reports whether a query parameter is a list that only the size of the header limits.
-func isListParam(name string) bool { return name == "allowOpen" || name == "waitChassis" }
+// isListParam reports whether a query parameter is a list or a cursor that only the size of the header limits.
+func isListParam(name string) bool {
+	return name == "allowOpen" || name == "waitChassis" || name == "after"
+}
 
 // countElements estimates the list items and keys in JSON or YAML, without parsing it. Each follows
 // or precedes one of the counted indicators. Indicators inside strings make the estimate too high.

@@ -73,6 +73,7 @@ func (s *Server) newRouter() *router {
 	s.addReachRoutes(routes)
 	s.addExposureRoutes(routes)
 	s.addVerifyRoutes(routes)
+	s.addLiveRoutes(routes)
 	s.addHistoryRoutes(routes)
 	s.addWatchRoute(routes)
 	s.addSystemRoutes(routes)

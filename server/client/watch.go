@@ -76,7 +76,7 @@ func (c *Client) Watch(ctx context.Context, opts WatchOptions) iter.Seq2[Event, 
 			case ctx.Err() != nil:
 				yield(Event{}, ctx.Err())
 				return
-			case isFatalWatchError(err):
+			case IsFatal(err):
 				yield(Event{}, err)
 				return
 			}
@@ -98,8 +98,8 @@ var (
 	errInvalidEvent = errors.New("invalid watch event")
 )
 
-// isFatalWatchError reports whether err would recur after reconnecting.
-func isFatalWatchError(err error) bool {
+// IsFatal reports whether a read that has failed with err would fail again, even if the server and its databases work.
+func IsFatal(err error) bool {
 	var httpErr *Error
 	if errors.As(err, &httpErr) {
 		return httpErr.Status < 500 && httpErr.Status != http.StatusTooManyRequests

@@ -1,0 +1,49 @@
+package client
+
+import (
+	"context"
+	"maps"
+	"math"
+	"net/http"
+	"net/url"
+	"strconv"
+
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+)
+
+// Drops returns the latest denied packets of a VPC. To follow them, call it every second or two, and
+// set q.After to the previous cursor.
+func (c *Client) Drops(ctx context.Context, q api.DropQuery) (*api.DropList, error) {
+	list := &api.DropList{}
+	return list, c.sendToVPC(ctx, q.VPC, request{method: http.MethodGet, path: "/drops", query: dropQuery(q), readOnly: true}, list)
+}
+
+func dropQuery(q api.DropQuery) url.Values {
+	query := url.Values{
+		"after":      {q.After},
+		"attachment": {q.Attachment},
+		"tier":       {q.Tier},
+		"direction":  {string(q.Direction)},
+		"protocol":   {string(q.Protocol)},
+	}
+	maps.DeleteFunc(query, func(_ string, values []string) bool { return values[0] == "" })
+	if q.Limit != 0 {
+		query.Set("limit", strconv.Itoa(q.Limit))
+	}
+	if q.Since != 0 {
+		query.Set("since", strconv.Itoa(int(math.Ceil(q.Since.Seconds())))+"s")
+	}
+	if q.Address.IsValid() {
+		query.Set("address", q.Address.String())
+	}
+	if q.Port != 0 {
+		query.Set("port", strconv.Itoa(int(q.Port)))
+	}
+	return query
+}
+
+// Hits returns the connections, packets and bytes of each rule of a VPC.
+func (c *Client) Hits(ctx context.Context, vpc string) (*api.HitReport, error) {
+	report := &api.HitReport{}
+	return report, c.sendToVPC(ctx, vpc, request{method: http.MethodGet, path: "/hits", readOnly: true}, report)
+}

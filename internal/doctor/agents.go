@@ -9,13 +9,22 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
-const fixSilentAgent = "on that host, run systemctl status ovn-vpc-agent; " +
-	"if it runs, check the firewall, --agent-ca-cert and its --api-clients"
+const (
+	fixSilentAgent = "on that host, run systemctl status ovn-vpc-agent; " +
+		"if it runs, check the firewall, --agent-ca-cert and its --api-clients"
+	noAgentAsked = "no agent can be asked: give the agents -p, -c and -C, and this client or its server -p, -c and --agent-ca-cert"
+)
 
 // checkAgents reports silent agents and plug errors. An agent that cannot be asked is not a problem.
 func (d *doctor) checkAgents(_ context.Context, c *check) {
 	if d.engine.SB == nil {
 		c.skip(noSouthbound)
+		return
+	}
+	asked := len(d.agents.Statuses) + len(d.agents.Silent)
+	unknown := len(d.registered) - asked
+	if asked == 0 && unknown > 0 {
+		c.skip(noAgentAsked)
 		return
 	}
 	for _, chassis := range slices.Sorted(maps.Keys(d.agents.Silent)) {
@@ -33,9 +42,8 @@ func (d *doctor) checkAgents(_ context.Context, c *check) {
 				"the agent on chassis %q cannot plug %s", chassis, diag.Abbreviate(failures))
 		}
 	}
-	answering := len(d.agents.Statuses)
-	c.Summary = fmt.Sprintf("%d answering", answering)
-	if unknown := len(d.registered) - answering - len(d.agents.Silent); unknown > 0 {
+	c.Summary = fmt.Sprintf("%d answering", len(d.agents.Statuses))
+	if unknown > 0 {
 		c.Summary += fmt.Sprintf(", %d unknown (no API, or no --agent-ca-cert)", unknown)
 	}
 }

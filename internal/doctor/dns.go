@@ -45,6 +45,6 @@ func (d *doctor) checkDNS(ctx context.Context, c *check) {
 			chassis, diag.Abbreviate(unanswered[chassis]))
 	}
 	if len(c.Findings) == 0 {
-		c.Summary = "each chassis that needs an agent has announced one"
+		c.Summary = "each chassis that needs an agent has announced one; this does not show that its resolvers run"
 	}
 }

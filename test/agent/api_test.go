@@ -61,7 +61,7 @@ func TestAPI(t *testing.T) {
 	t.Log("without TLS, there is no API")
 	f.startAgent(t, 1)
 	waitForOutput(cli("doctor", nil), "each chassis that needs an agent has announced one")
-	waitForOutput(cli("doctor", nil), "0 answering, 2 unknown")
+	waitForOutput(cli("doctor", nil), "no agent can be asked")
 	waitForOutput(append(curl, "http://198.18.0.2:9477/v1/status"), "curl: (7)")
 
 	t.Log("plain HTTP is only for clients without a certificate")
@@ -73,7 +73,7 @@ func TestAPI(t *testing.T) {
 	agent := f.startAgent(t, 1, identity("hv1", "-C", controllerCA, "--api-allow-http")...)
 	waitForOutput(cli(describe, client), plugError)
 	waitForOutput(cli("doctor", client), `the agent on chassis "hv1" cannot plug shop/bad (`+plugError)
-	waitForOutput(cli("doctor", nil), "0 answering, 2 unknown")
+	waitForOutput(cli("doctor", nil), "no agent can be asked")
 	require.NotContains(t, waitForOutput(cli("get attachments --vpc shop -o json", client), `"bad"`), plugError)
 	waitForOutput(cli(describe, identity("client", "--agent-ca-cert", controllerCA)), "unknown authority")
 	waitForOutput(cli(describe, identity("hv2", "--agent-ca-cert", switchCA)), silent)

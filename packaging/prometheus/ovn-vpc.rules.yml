@@ -226,4 +226,4 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Agent {{ $labels.instance }} cannot run the resolvers of {{ $value }} of its VPCs.
-          description: Their guests on this hypervisor cannot resolve names. See journalctl -u ovn-vpc-agent.
+          description: Their guests on this hypervisor may be unable to resolve names. See journalctl -u ovn-vpc-agent.

@@ -381,4 +381,4 @@ tests:
           - exp_labels: {job: ovn-vpc-agent, instance: a, severity: warning}
             exp_annotations:
               summary: Agent a cannot run the resolvers of 2 of its VPCs.
-              description: Their guests on this hypervisor cannot resolve names. See journalctl -u ovn-vpc-agent.
+              description: Their guests on this hypervisor may be unable to resolve names. See journalctl -u ovn-vpc-agent.

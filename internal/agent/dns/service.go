@@ -227,7 +227,7 @@ func (s *Service) checkInterfaces(ctx context.Context) error {
 	defer cancel()
 	host, err := s.readHost(ctx)
 	if err != nil {
-		s.metrics.setVPCs(len(s.vpcs), s.countUnconnected())
+		s.metrics.setVPCs(len(s.vpcs), len(s.vpcs)) // no resolver is known to have its port
 		return err
 	}
 	if !s.opts.Disabled {
@@ -239,16 +239,6 @@ func (s *Service) checkInterfaces(ctx context.Context) error {
 	return err
 }
 
-// countUnconnected returns the number of VPCs without an endpoint.
-func (s *Service) countUnconnected() (count int) {
-	for _, v := range s.vpcs {
-		if v.endpoint == nil {
-			count++
-		}
-	}
-	return count
-}
-
 // syncPorts gives each VPC a working endpoint with a port on the bridge, and removes all other ports
 // of this installation's resolvers. It returns the number of VPCs that fail.
 func (s *Service) syncPorts(ctx context.Context, bridge string) (failing int, err error) {
@@ -258,7 +248,7 @@ func (s *Service) syncPorts(ctx context.Context, bridge string) (failing int, er
 	s.isClean = false
 	ports, err := s.readPorts(ctx, bridge)
 	if err != nil {
-		return s.countUnconnected(), err
+		return len(s.vpcs), err
 	}
 
 	// Old ports go first, because ovn-controller uses only one of several with the same iface-id.

@@ -254,7 +254,7 @@ type AttachmentStatus struct {
 	ChassisUnresponsive bool         `json:"chassisUnresponsive,omitempty" doc:"True if the port's chassis has stopped applying changes. The guest may or may not pass traffic."`
 	ChassisUnverified   bool         `json:"chassisUnverified,omitempty" doc:"True if no recent probe shows that the port's chassis is alive. up is then the last state that the chassis reported."`
 	Reason              string       `json:"reason,omitempty" doc:"Why the attachment passes no traffic, or why that is unknown."`
-	PlugError           string       `json:"plugError,omitempty" doc:"Why the agent cannot plug the attachment, or that the agent does not answer. Absent in lists and watch events."`
+	PlugError           string       `json:"plugError,omitempty" doc:"Why the agent cannot plug the attachment, or that the agent does not answer. Absent in lists, watch events and the responses to writes."`
 }
 
 func (s *AttachmentSpec) status(r *Resource, v View, port OVNState) any {

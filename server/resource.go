@@ -183,7 +183,7 @@ func (s *Server) refreshStatus(c *requestContext, o *api.Object) {
 	if !health.ChangesWithPropagation(o.Resource) {
 		return
 	}
-	current, err := s.engine.Get(c, api.Filter{Kind: id.Kind, VPC: id.VPC, Name: id.Name})
+	current, err := s.engine.With(engine.Options{SkipAgents: true}).Get(c, api.Filter{Kind: id.Kind, VPC: id.VPC, Name: id.Name})
 	if err != nil {
 		s.log.InfoContext(c, "failed to refresh status after waiting", "request", c.id, "error", err)
 		return

@@ -62,6 +62,8 @@ type Options struct {
 	Authorizer plan.Authorizer
 	// HideHosts omits the warnings about the configuration of hosts, for a caller who may not list the chassis.
 	HideHosts bool
+	// SkipAgents makes Get omit the plug error of an attachment, so that it does not wait for an agent.
+	SkipAgents bool
 	// OverrideExpectations allows changes that break expectations.
 	OverrideExpectations bool
 	// Repair allows overwriting and deleting corrupt records.

@@ -34,7 +34,7 @@ func (e *Engine) Get(ctx context.Context, f api.Filter) (objects []api.Object, e
 		if err != nil {
 			return err
 		}
-		if f.Name != "" && len(resources) == 1 { // lists ask no agents
+		if f.Name != "" && len(resources) == 1 && !e.SkipAgents { // lists ask no agents
 			states[0].PlugError = e.readPlugError(ctx, resources[0], states[0])
 		}
 		objects = nil

@@ -13,8 +13,6 @@ import (
 	"slices"
 	"time"
 
-	"golang.org/x/net/netutil"
-
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/internal/tlsfiles"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
@@ -70,7 +68,7 @@ func (s *Server) Serve(ctx context.Context, listener net.Listener) error {
 	defer server.Close()
 	stop := context.AfterFunc(ctx, func() { _ = server.Close() }) // Serve reports the result
 	defer stop()
-	listener = netutil.LimitListener(listener, maxConnections)
+	listener = newFairListener(listener, maxConnections)
 	if s.Scheme() == "https" {
 		listener = tls.NewListener(listener, s.newTLSConfig())
 	}

@@ -11,6 +11,10 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
+// maxFlowLookups limits the stage hints that one query looks up in the southbound database, because
+// each costs a scan of all logical flows.
+const maxFlowLookups = 8
+
 // Explain returns the owned rows that a text mentions, in order. It recognizes row
 // UUIDs, stage hints (the first 8 digits of a UUID), ACL labels and names, and lines
 // from ovn-controller's log, ovn-trace and ovn-sbctl lflow-list. If set is not nil,
@@ -29,7 +33,7 @@ func (a *Analyzer) Explain(ctx context.Context, text string, set *model.Set) ([]
 	if err != nil {
 		return nil, err
 	}
-	return a.explainRows(ctx, text, set, stored)
+	return a.explainRows(ctx, explain.Input{Text: text, Set: set}, stored)
 }
 
 // ExplainInVPC is like Explain, but reads and returns only the rows of one VPC, unless vpc is model.AllVPCs.
@@ -45,7 +49,7 @@ func (a *Analyzer) ExplainInVPC(ctx context.Context, vpc, text string, set *mode
 	if err != nil {
 		return nil, err
 	}
-	found, err := a.explainRows(ctx, text, set, nbdb.NewState(rows...))
+	found, err := a.explainOwnRows(ctx, text, set, nbdb.NewState(rows...))
 	if err != nil {
 		return nil, err
 	}
@@ -84,7 +88,7 @@ func (a *Analyzer) ExplainVisible(ctx context.Context, text string, set *model.S
 	if err != nil {
 		return nil, err
 	}
-	return a.explainRows(ctx, text, set, nbdb.NewState(append(rows, slices.Concat(shared...)...)...))
+	return a.explainOwnRows(ctx, text, set, nbdb.NewState(append(rows, slices.Concat(shared...)...)...))
 }
 
 // listNetworksByVPC returns the external networks of the gateways of a VPC, or of model.AllVPCs.
@@ -101,17 +105,31 @@ func (a *Analyzer) listNetworksByVPC(ctx context.Context, vpc string) (map[strin
 	return networks, nil
 }
 
-func (a *Analyzer) explainRows(ctx context.Context, text string, set *model.Set, stored *nbdb.State) ([]api.Explanation, error) {
-	if set == nil {
-		return explain.Text(ctx, text, nil, stored)
+// explainOwnRows explains a text with the rows of only some VPCs. The flows of their switches can have the
+// stage hints of other VPCs' rows, so it reads those flows instead of the rows.
+func (a *Analyzer) explainOwnRows(ctx context.Context, text string, set *model.Set, stored *nbdb.State) ([]api.Explanation, error) {
+	input := explain.Input{Text: text, Set: set}
+	if hints := explain.ListUnknownHints(text, stored, maxFlowLookups); len(hints) > 0 {
+		var switches []string
+		for _, sw := range nbdb.All[*nbdb.LogicalSwitch](stored) {
+			switches = append(switches, sw.Name)
+		}
+		input.Flows = a.Source.ReadOptionalFlows(ctx, hints, switches)
 	}
-	g, _, err := a.Source.Preview(ctx, set, model.AllVPCs)
+	return a.explainRows(ctx, input, stored)
+}
+
+func (a *Analyzer) explainRows(ctx context.Context, input explain.Input, stored *nbdb.State) ([]api.Explanation, error) {
+	if input.Set == nil {
+		return explain.Text(ctx, input, stored)
+	}
+	g, _, err := a.Source.Preview(ctx, input.Set, model.AllVPCs)
 	if err != nil {
 		return nil, err
 	}
-	planned, err := a.translateVPCs(g, set.VPCs()...)
+	planned, err := a.translateVPCs(g, input.Set.VPCs()...)
 	if err != nil {
 		return nil, err
 	}
-	return explain.Text(ctx, text, set, stored, planned)
+	return explain.Text(ctx, input, stored, planned)
 }

@@ -81,6 +81,7 @@ type Options struct {
 type Southbound interface {
 	ReadBindings(ctx context.Context, portsByVPC map[string][]string) (map[string]ovs.Binding, error)
 	ReadProbes(ctx context.Context, ports []string) (map[model.Probe]bool, error)
+	ReadHintedFlows(ctx context.Context, hints, switches []string) ([]ovs.HintedFlow, error)
 	ReadChassis(ctx context.Context) ([]ovs.Chassis, error)
 	ReadChassisConfigs(ctx context.Context, chassis []string) (map[string]ovs.ChassisConfig, error)
 	FindDatapaths(ctx context.Context, names []string) (map[string]string, error)

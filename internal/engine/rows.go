@@ -3,6 +3,7 @@ package engine
 import (
 	"context"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
@@ -23,4 +24,16 @@ func (e *Engine) ReadRows(ctx context.Context, vpc string, networks []model.ID) 
 		return nil
 	})
 	return rows, err
+}
+
+// ReadOptionalFlows implements analysis.Source.
+func (e *Engine) ReadOptionalFlows(ctx context.Context, hints, switches []string) []ovs.HintedFlow {
+	if e.SB == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, southboundTimeout)
+	defer cancel()
+	flows, err := e.SB.ReadHintedFlows(ctx, hints, switches)
+	e.logSouthboundError(err)
+	return flows
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/health"
+	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
@@ -177,6 +178,11 @@ func (s *cachedSource) Get(context.Context, api.Filter) ([]api.Object, error) { 
 // ReadOptionalHealth returns nothing, because the sandbox has no chassis.
 func (s *cachedSource) ReadOptionalHealth(context.Context, *health.Query) *health.Snapshot {
 	return &health.Snapshot{}
+}
+
+// ReadOptionalFlows returns nothing, because these tests explain no stage hints.
+func (s *cachedSource) ReadOptionalFlows(context.Context, []string, []string) []ovs.HintedFlow {
+	return nil
 }
 
 // TrafficDrift returns no findings, because only the engine writes to the northbound database in these tests.

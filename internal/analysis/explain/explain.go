@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
@@ -22,25 +23,35 @@ import (
 // (OVN_ACL_PRI_OFFSET in ovn-northd).
 const aclPriorityOffset = 1000
 
-// Text explains the rows that a text mentions, in order. Earlier states take precedence. The set, which
-// may be nil, provides file positions. It fails only if the context ends.
-func Text(ctx context.Context, text string, set *model.Set, states ...*nbdb.State) ([]api.Explanation, error) {
+// Input is a text to explain, with optional context.
+type Input struct {
+	Text string
+	// Set provides file positions.
+	Set *model.Set
+	// Flows has the logical flows of the stage hints whose rows are not available. See ListUnknownHints.
+	Flows []ovs.HintedFlow
+}
+
+// Text explains the rows that a text mentions, in order. Earlier states take precedence. It fails only
+// if the context ends.
+func Text(ctx context.Context, input Input, states ...*nbdb.State) ([]api.Explanation, error) {
 	x := &rowIndex{
 		byName:     map[string][]nbdb.Row{},
 		byID:       map[string][]nbdb.Row{},
 		byFlow:     map[string][]*nbdb.ACL{},
 		switchACLs: map[string][]string{},
+		flows:      input.Flows,
 	}
 	for _, state := range states {
 		x.add(state)
 	}
-	rows, err := x.findRows(ctx, text)
+	rows, err := x.findRows(ctx, input.Text)
 	if err != nil {
 		return nil, err
 	}
 	out := []api.Explanation{}
 	for _, row := range rows {
-		out = append(out, explainRow(row, set))
+		out = append(out, explainRow(row, input.Set))
 	}
 	return out, nil
 }
@@ -51,6 +62,7 @@ type rowIndex struct {
 	byID       map[string][]nbdb.Row  // by UUID and by stage hint
 	byFlow     map[string][]*nbdb.ACL // by pipeline and flow priority, such as "in2000"
 	switchACLs map[string][]string    // ACL UUIDs by switch name
+	flows      []ovs.HintedFlow
 }
 
 // add indexes the rows of a state. Rows that were added earlier take precedence.
@@ -141,6 +153,7 @@ func (x *rowIndex) findRows(ctx context.Context, text string) ([]nbdb.Row, error
 		}
 		if m := p.hint.FindStringSubmatch(line); m != nil {
 			add(x.findHinted(datapath, m[1]))
+			add(x.findHintedByFlow(datapath, m[1]))
 		} else if label, err := strconv.ParseUint(line, 10, 32); err == nil {
 			add(x.byID[fmt.Sprintf("%08x", label)])
 		}
@@ -183,6 +196,23 @@ func (x *rowIndex) findHinted(datapath, hint string) (found []nbdb.Row) {
 				found = append(found, other)
 			}
 		}
+	}
+	return found
+}
+
+// findHintedByFlow is like findHinted for a hint whose row is not in the index.
+func (x *rowIndex) findHintedByFlow(datapath, hint string) (found []nbdb.Row) {
+	_, isKnown := x.switchACLs[datapath]
+	for _, flow := range x.flows {
+		isOnDatapath := flow.Switch == datapath || !isKnown
+		if flow.Hint != hint || !isOnDatapath {
+			continue
+		}
+		pipeline := "out"
+		if flow.IsIngress {
+			pipeline = "in"
+		}
+		found = append(found, x.findFlowACLs(flow.Switch, fmt.Sprint(pipeline, flow.Priority), flow.Match)...)
 	}
 	return found
 }

@@ -82,6 +82,26 @@ func ListLookups(text string) (queries []nbdb.Query, ok bool) {
 	return queries, true
 }
 
+// ListUnknownHints returns the distinct stage hints in a text that belong to no row of the state, up to a limit.
+func ListUnknownHints(text string, state *nbdb.State, limit int) (hints []string) {
+	seen := map[string]bool{}
+	for _, table := range translate.Tables() {
+		for _, row := range state.Rows(table) {
+			seen[row.ID()[:8]] = true
+		}
+	}
+	for line := range strings.Lines(text) {
+		if len(hints) == limit {
+			break
+		}
+		if m := patterns().hint.FindStringSubmatch(strings.TrimSpace(line)); m != nil && !seen[m[1]] {
+			seen[m[1]] = true
+			hints = append(hints, m[1])
+		}
+	}
+	return hints
+}
+
 // listNameLookups returns queries for the rows for which listRowNames may return a name.
 func listNameLookups(name string) (queries []nbdb.Query) {
 	add := func(table, name string) {

@@ -160,3 +160,31 @@ func TestHostDoctorFindsFaults(t *testing.T) {
 	kill("vswitchd")()
 	f.waitForFinding(t, `failed bridge: bridge br-int does not work: ovs-vswitchd does not run it`)
 }
+
+func TestHostDoctorKnowsThatDNSNeedsTheAgent(t *testing.T) {
+	f := newFixture(t, lab.Options{Hypervisors: 2})
+	setVPCFields := func(fields string) {
+		f.apply(t, strings.Replace(networkYAML, "mtu: 1400", "mtu: 1400, "+fields, 1))
+	}
+	const notRunning = `failed agent: the agent is not running, but must answer the DNS queries of VPC shop;`
+	f.apply(t, "{apiVersion: ovn-vpc/v1, kind: Attachment, metadata: {name: vm, vpc: shop}, spec: {tier: web}}")
+	_, err := f.hypervisor(1).Vsctl(t.Context(), "add-port", "br-int", "vnet0", "--",
+		"set", "Interface", "vnet0", "type=internal", "external_ids:iface-id=shop/vm")
+	require.NoError(t, err)
+	f.waitUp(t, "vm")
+	f.waitForFinding(t, noFindings)
+
+	setVPCFields("dns: {enabled: true}")
+	f.waitForFinding(t, notRunning)
+
+	t.Log("without distributed routing, only the chassis of the VPC needs the agent")
+	setVPCFields("dns: {enabled: true}, distributedRouting: false, chassis: hv2")
+	f.waitForFinding(t, noFindings)
+	setVPCFields("dns: {enabled: true}, distributedRouting: false, chassis: hv1")
+	f.waitForFinding(t, notRunning)
+
+	f.startAgent(t, 1, "--services", "plugs")
+	f.waitForFinding(t, `failed agent: the agent lacks the service dns, but must answer the DNS queries of VPC shop;`)
+	f.startAgent(t, 1)
+	f.waitForFinding(t, noFindings)
+}

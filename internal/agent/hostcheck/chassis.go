@@ -18,6 +18,7 @@ type southbound struct {
 	chassis  *ovs.Chassis // nil if it is not registered
 	requests []ovs.Request
 	macs     map[string][]net.HardwareAddr // of the guests' logical ports that exist
+	dnsVPCs  []string                      // the VPCs whose resolver must run on this host
 }
 
 func (h *host) readSouthbound(ctx context.Context) (*southbound, error) {
@@ -39,6 +40,9 @@ func (h *host) readSouthbound(ctx context.Context) (*southbound, error) {
 	}
 	state := &southbound{}
 	if state.macs, err = db.ReadMACs(ctx, ports); err != nil {
+		return nil, err
+	}
+	if state.dnsVPCs, err = db.ReadResolverVPCs(ctx, h.chassis, h.opts.Owner); err != nil {
 		return nil, err
 	}
 	all, err := db.ReadChassis(ctx)

@@ -7,11 +7,15 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/agent"
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
-const readAgentLog = "read journalctl -u ovn-vpc-agent"
+const (
+	readAgentLog = "read journalctl -u ovn-vpc-agent"
+	startAgent   = "run systemctl enable --now ovn-vpc-agent, or " + readAgentLog
+)
 
 // isPlug reports whether the external_ids of an interface show that the agent has created it.
 func (h *host) isPlug(ids map[string]string) bool { return ids[translate.KeyOwner] == h.opts.Owner }
@@ -36,10 +40,29 @@ func (h *host) checkAgent(c *check) {
 			c.addFinding(readAgentLog+", and check the agent's TLS files and --services", "the agent has not plugged %s", diag.Abbreviate(missing))
 		}
 	case hasPlugs || len(missing) > 0:
-		c.addFinding("run systemctl enable --now ovn-vpc-agent, or "+readAgentLog,
-			"the agent is not running, but attachments on this chassis have spec.plug")
-	default:
+		c.addFinding(startAgent, "the agent is not running, but attachments on this chassis have spec.plug")
+	case !h.needsResolver():
 		c.Summary = "not running, and no attachment is known to need it"
+	}
+	if h.needsResolver() {
+		h.checkDNSService(c, isRunning)
+	}
+}
+
+func (h *host) needsResolver() bool { return h.southbound != nil && len(h.southbound.dnsVPCs) > 0 }
+
+func (h *host) checkDNSService(c *check, isRunning bool) {
+	var vpcs []string
+	for _, name := range h.southbound.dnsVPCs {
+		vpcs = append(vpcs, model.VPCID(name).String())
+	}
+	announcement, _ := ovs.FindAgent(h.setting(ovs.CMSOptions), h.opts.Owner)
+	switch {
+	case !isRunning:
+		c.addFinding(startAgent, "the agent is not running, but must answer the DNS queries of %s", diag.Abbreviate(vpcs))
+	case !slices.Contains(announcement.Services, ovs.ServiceDNS):
+		c.addFinding("add dns to the agent's --services",
+			"the agent lacks the service dns, but must answer the DNS queries of %s", diag.Abbreviate(vpcs))
 	}
 }
 

@@ -249,7 +249,7 @@ type AttachmentStatus struct {
 	MTU                 int          `json:"mtu,omitempty" doc:"MTU for the guest's interface, in bytes: that of the VPC."`
 	MAC                 MAC          `json:"mac" doc:"Assigned MAC address."`
 	InterfaceID         string       `json:"interfaceID" doc:"Value to set as external_ids:iface-id on the Open vSwitch interface."`
-	Up                  *bool        `json:"up,omitempty" doc:"Whether a chassis has bound the port and is not unresponsive. Absent until ovn-northd has processed the port."`
+	Up                  *bool        `json:"up,omitempty" doc:"Whether a chassis has bound the port and is not unresponsive. It does not show that the guest runs: a tap stays bound while its VM is off. Absent until ovn-northd has processed the port."`
 	Chassis             string       `json:"chassis,omitempty" doc:"Chassis that has bound the port, if the southbound database is available."`
 	ChassisUnresponsive bool         `json:"chassisUnresponsive,omitempty" doc:"True if the port's chassis has stopped applying changes. The guest may or may not pass traffic."`
 	ChassisUnverified   bool         `json:"chassisUnverified,omitempty" doc:"True if no recent probe shows that the port's chassis is alive. up is then the last state that the chassis reported."`

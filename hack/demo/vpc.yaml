@@ -3,7 +3,7 @@
 apiVersion: ovn-vpc/v1
 kind: VPC
 metadata: {name: demo}
-spec: {cidrs: [10.10.0.0/16]}
+spec: {cidrs: [10.10.0.0/16], logDenied: true}
 ---
 apiVersion: ovn-vpc/v1
 kind: Tier

@@ -287,6 +287,9 @@ func (l *Lab) SB() string { return l.sandbox.SB() }
 // Sandbox returns the lab's control plane.
 func (l *Lab) Sandbox() *sandbox.Sandbox { return l.sandbox }
 
+// Do calls f in the network namespace of the databases, from which the hypervisors' tunnel addresses are reachable.
+func (l *Lab) Do(f func() error) error { return l.central.runInside(f) }
+
 // Dir returns the absolute path of the lab directory.
 func (l *Lab) Dir() string { return l.dir }
 

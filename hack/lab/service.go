@@ -28,9 +28,9 @@ func (h *Hypervisor) StartAgent(program string, flags ...string) (*Service, erro
 
 // StartServer runs "ovn-vpc serve" next to the databases, where the host cannot reach its API.
 // program is the path of ovn-vpc.
-func (l *Lab) StartServer(program string) (*Service, error) {
-	cmd := exec.Command(program, "serve", "--nb", l.NB(), "--sb", l.SB(), "--listen", "127.0.0.1:0")
-	return l.central.startService(cmd, filepath.Join(l.dir, "server.log"))
+func (l *Lab) StartServer(program string, flags ...string) (*Service, error) {
+	args := append([]string{"serve", "--nb", l.NB(), "--sb", l.SB(), "--listen", "127.0.0.1:0"}, flags...)
+	return l.central.startService(exec.Command(program, args...), filepath.Join(l.dir, "server.log"))
 }
 
 func (n *namespace) startService(cmd *exec.Cmd, logPath string) (*Service, error) {
@@ -52,6 +52,9 @@ func (n *namespace) startService(cmd *exec.Cmd, logPath string) (*Service, error
 	}()
 	return s, nil
 }
+
+// Signal sends a signal to the service, and does not wait.
+func (s *Service) Signal(signal syscall.Signal) error { return s.cmd.Process.Signal(signal) }
 
 // Stop sends SIGTERM and waits. It returns an error unless the service exits with status 0.
 func (s *Service) Stop() error {

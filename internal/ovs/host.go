@@ -2,7 +2,6 @@ package ovs
 
 import (
 	"cmp"
-	"errors"
 	"path/filepath"
 	"strings"
 )
@@ -25,11 +24,11 @@ func (h Host) WithDefaults(settings map[string]string) Host {
 }
 
 // FindManagementSocket returns the path of a bridge's OpenFlow socket, which is next to the socket of
-// the Open vSwitch database. It fails if that remote is not a Unix socket.
-func FindManagementSocket(remote, bridge string) (string, error) {
+// the Open vSwitch database. It returns false if that remote is not a Unix socket.
+func FindManagementSocket(remote, bridge string) (string, bool) {
 	socket, isLocal := strings.CutPrefix(remote, "unix:")
 	if !isLocal {
-		return "", errors.New("the directory of Open vSwitch's sockets is unknown: set --ovs to a unix: remote")
+		return "", false
 	}
-	return filepath.Join(filepath.Dir(socket), bridge+".mgmt"), nil
+	return filepath.Join(filepath.Dir(socket), bridge+".mgmt"), true
 }

@@ -25,17 +25,22 @@ type LogicalFlow struct {
 // It omits the names that have none.
 func (s Southbound) FindDatapaths(ctx context.Context, names []string) (map[string]string, error) {
 	var queries []nbdb.Query
+	wanted := map[string]bool{}
 	for _, name := range names {
-		queries = append(queries, nbdb.Query{Model: &datapathRow{}, Includes: map[string]string{"name": name}})
+		wanted[name] = true
+		queries = append(queries, nbdb.Query{Model: &namedDatapathRow{}, Includes: map[string]string{"name": name}})
 	}
-	results, err := s.Select(ctx, queries...)
+	if len(queries) > maxNameQueries {
+		queries = []nbdb.Query{{Model: &namedDatapathRow{}}}
+	}
+	state, err := nbdb.Read(ctx, s, queries...)
 	if err != nil {
 		return nil, err
 	}
 	byUUID := map[string]string{}
-	for i, rows := range results {
-		for _, row := range rows {
-			byUUID[row.ID()] = names[i]
+	for _, row := range nbdb.All[*namedDatapathRow](state) {
+		if name := row.ExternalIDs["name"]; wanted[name] {
+			byUUID[row.UUID] = name
 		}
 	}
 	return byUUID, nil

@@ -20,8 +20,8 @@ type Port struct {
 	IsLocal bool
 	// Datapath is the UUID of the port's Datapath_Binding.
 	Datapath string
-	// Key and DatapathKey are the tunnel keys of the port and of its datapath. The latter needs PortWatch.DatapathKeys.
-	Key, DatapathKey int
+	// Key is the port's tunnel key, which is unique in its datapath.
+	Key int
 }
 
 // PortSelection selects ports in addition to the local ones: those whose external_ids have all pairs of any element.
@@ -34,11 +34,11 @@ type PortWatch struct {
 	// far, and whether the chassis is registered. It is called after each change, and at least once per Interval.
 	Select   func(ports []Port, isRegistered bool) PortSelection
 	Interval time.Duration
-	// DatapathKeys makes the watch also receive the tunnel keys of all datapaths.
-	DatapathKeys bool
 	// Loaded is called with the same ports after each call of Select that has not changed the selection.
 	// They are complete, and from one state of the database.
 	Loaded func([]Port)
+	// LoadedWithDatapaths can replace Loaded. It also gets the tunnel keys of all datapaths, by UUID.
+	LoadedWithDatapaths func([]Port, map[string]int)
 }
 
 // WatchPorts runs a watch on one connection. The server sends it no other ports than the local and the
@@ -62,7 +62,7 @@ var _ nbdb.DynamicHandler = (*portHandler)(nil)
 func (h *portHandler) Run(ctx context.Context, replace func(...nbdb.Query) error) error {
 	current := h.listQueries(noChassis, PortSelection{})
 	for {
-		chassis, ports := h.listPorts()
+		chassis, ports, datapaths := h.listRows()
 		wanted := h.listQueries(chassis, h.watch.Select(ports, chassis != noChassis))
 		if !reflect.DeepEqual(wanted, current) {
 			if err := replace(wanted...); err != nil {
@@ -71,7 +71,11 @@ func (h *portHandler) Run(ctx context.Context, replace func(...nbdb.Query) error
 			current = wanted
 			continue
 		}
-		h.watch.Loaded(ports)
+		if h.watch.LoadedWithDatapaths != nil {
+			h.watch.LoadedWithDatapaths(ports, datapaths)
+		} else {
+			h.watch.Loaded(ports)
+		}
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
@@ -90,7 +94,7 @@ func (h *portHandler) listQueries(chassisUUID string, selection PortSelection) [
 		{Model: port, Contains: map[string][]string{"additional_chassis": {chassisUUID}}},
 		{Model: port, Contains: map[string][]string{"requested_additional_chassis": {chassisUUID}}},
 	}
-	if h.watch.DatapathKeys {
+	if h.watch.LoadedWithDatapaths != nil {
 		queries = append(queries, nbdb.Query{Model: &datapathRow{}})
 	}
 	for _, labels := range selection {
@@ -99,8 +103,8 @@ func (h *portHandler) listQueries(chassisUUID string, selection PortSelection) [
 	return queries
 }
 
-// listPorts returns the UUID of the chassis, or noChassis, and the loaded ports.
-func (h *portHandler) listPorts() (chassis string, ports []Port) {
+// listRows returns the UUID of the chassis or noChassis, the loaded ports, and the keys of the loaded datapaths.
+func (h *portHandler) listRows() (chassis string, ports []Port, datapaths map[string]int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	chassis = noChassis
@@ -110,14 +114,14 @@ func (h *portHandler) listPorts() (chassis string, ports []Port) {
 	for _, row := range nbdb.All[*placedBindingRow](h.rows) {
 		isBound := valueOrZero(row.Chassis) == chassis || slices.Contains(row.Additional, chassis)
 		isRequested := valueOrZero(row.Requested) == chassis || slices.Contains(row.RequestedAdditional, chassis)
-		port := Port{
+		ports = append(ports, Port{
 			Name: row.LogicalPort, Addresses: row.MAC, ExternalIDs: row.ExternalIDs, IsLocal: isBound || isRequested,
 			Datapath: row.Datapath, Key: row.TunnelKey,
-		}
-		if datapath := nbdb.Lookup[*datapathRow](h.rows, row.Datapath); datapath != nil {
-			port.DatapathKey = datapath.TunnelKey
-		}
-		ports = append(ports, port)
+		})
 	}
-	return chassis, ports
+	datapaths = map[string]int{}
+	for _, row := range nbdb.All[*datapathRow](h.rows) {
+		datapaths[row.UUID] = row.TunnelKey
+	}
+	return chassis, ports, datapaths
 }

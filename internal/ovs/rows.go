@@ -6,6 +6,7 @@ package ovs
 
 const (
 	bindingTable   = "Port_Binding"
+	datapathTable  = "Datapath_Binding"
 	flowTable      = "Logical_Flow"
 	vswitchTable   = "Open_vSwitch"
 	bridgeTable    = "Bridge"
@@ -76,9 +77,16 @@ type datapathRow struct {
 	TunnelKey int    `ovsdb:"tunnel_key"`
 }
 
-func (*datapathRow) Table() string          { return "Datapath_Binding" }
+func (*datapathRow) Table() string          { return datapathTable }
 func (r *datapathRow) ID() string           { return r.UUID }
 func (*datapathRow) IDs() map[string]string { return nil }
+
+type namedDatapathRow struct {
+	baseRow
+	ExternalIDs map[string]string `ovsdb:"external_ids"`
+}
+
+func (*namedDatapathRow) Table() string { return datapathTable }
 
 type datapathGroupRow struct {
 	UUID      string   `ovsdb:"_uuid"`

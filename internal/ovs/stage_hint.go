@@ -2,6 +2,7 @@ package ovs
 
 import (
 	"context"
+	"maps"
 	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
@@ -25,21 +26,7 @@ type hintedFlowRow struct {
 	Match    string  `ovsdb:"match"`
 }
 
-func (*hintedFlowRow) Table() string { return "Logical_Flow" }
-
-type flowGroupRow struct {
-	baseRow
-	Datapaths []string `ovsdb:"datapaths"`
-}
-
-func (*flowGroupRow) Table() string { return "Logical_DP_Group" }
-
-type namedDatapathRow struct {
-	baseRow
-	ExternalIDs map[string]string `ovsdb:"external_ids"`
-}
-
-func (*namedDatapathRow) Table() string { return "Datapath_Binding" }
+func (*hintedFlowRow) Table() string { return flowTable }
 
 // ReadHintedFlows returns the logical flows of the named switches that have one of the stage hints.
 // For each hint, the server scans all logical flows.
@@ -56,22 +43,22 @@ func (s Southbound) ReadHintedFlows(ctx context.Context, hints, switches []strin
 	if len(rows) == 0 {
 		return nil, nil
 	}
-	state, err := nbdb.Read(ctx, s, append(selectDatapathsByName(switches), selectGroupsOfFlows(rows)...)...)
+	datapaths, err := s.FindDatapaths(ctx, switches)
+	if err != nil {
+		return nil, err
+	}
+	state, err := nbdb.Read(ctx, s, selectGroupsOfFlows(rows)...)
 	if err != nil {
 		return nil, err
 	}
 
 	var flows []HintedFlow
-	for _, datapath := range nbdb.All[*namedDatapathRow](state) {
-		name := datapath.ExternalIDs["name"]
-		if !slices.Contains(switches, name) {
-			continue
-		}
+	for _, datapath := range slices.Sorted(maps.Keys(datapaths)) {
 		for i, hint := range hints {
 			for _, result := range rowsByHint[i] {
-				if row := result.(*hintedFlowRow); row.appliesTo(datapath.UUID, state) {
+				if row := result.(*hintedFlowRow); row.appliesTo(datapath, state) {
 					flows = append(flows, HintedFlow{
-						Hint: hint, Switch: name, IsIngress: row.Pipeline == "ingress", Priority: row.Priority, Match: row.Match,
+						Hint: hint, Switch: datapaths[datapath], IsIngress: row.Pipeline == "ingress", Priority: row.Priority, Match: row.Match,
 					})
 				}
 			}
@@ -82,21 +69,10 @@ func (s Southbound) ReadHintedFlows(ctx context.Context, hints, switches []strin
 
 // appliesTo reports whether a datapath has the flow. The state has the flow's group.
 func (r *hintedFlowRow) appliesTo(datapath string, state *nbdb.State) bool {
-	if group := nbdb.Lookup[*flowGroupRow](state, valueOrZero(r.Group)); group != nil {
+	if group := nbdb.Lookup[*datapathGroupRow](state, valueOrZero(r.Group)); group != nil {
 		return slices.Contains(group.Datapaths, datapath)
 	}
 	return valueOrZero(r.Datapath) == datapath
-}
-
-// selectDatapathsByName returns queries for at least the named datapaths.
-func selectDatapathsByName(names []string) (queries []nbdb.Query) {
-	if len(names) > maxNameQueries {
-		return []nbdb.Query{{Model: &namedDatapathRow{}}}
-	}
-	for _, name := range names {
-		queries = append(queries, nbdb.Query{Model: &namedDatapathRow{}, Includes: map[string]string{"name": name}})
-	}
-	return queries
 }
 
 // selectGroupsOfFlows returns one query for each datapath group that the flows refer to.
@@ -105,7 +81,7 @@ func selectGroupsOfFlows(flows []nbdb.Row) (queries []nbdb.Query) {
 	for _, row := range flows {
 		if group := row.(*hintedFlowRow).Group; group != nil && !seen[*group] {
 			seen[*group] = true
-			queries = append(queries, nbdb.Query{Model: &flowGroupRow{}, UUID: *group})
+			queries = append(queries, nbdb.Query{Model: &datapathGroupRow{}, UUID: *group})
 		}
 	}
 	return queries

@@ -82,7 +82,7 @@ func newDNSLab(t *testing.T) *dnsLab {
 		runOnHost(t, h, "ip", "link", "set", "br-ex", "up")
 		d.startAgent(t, h)
 	}
-	t.Cleanup(func() { d.printAgentLogs(t) })
+	t.Cleanup(func() { printAgentLogs(t, d.agents) })
 
 	d.apply(t, publicNetworkYAML(upstream1)+dnsVPCYAML("shop", "dns: {enabled: true}")+
 		dnsVPCYAML("twin", "dns: {enabled: true, domain: shop.internal}"))
@@ -114,11 +114,11 @@ func (d *dnsLab) startAgent(t *testing.T, h *lab.Hypervisor, flags ...string) {
 	require.NoError(t, err)
 }
 
-func (d *dnsLab) printAgentLogs(t *testing.T) {
+func printAgentLogs(t *testing.T, agents map[*lab.Hypervisor]*lab.Service) {
 	if !t.Failed() {
 		return
 	}
-	for h, agent := range d.agents {
+	for h, agent := range agents {
 		log, err := os.ReadFile(agent.LogPath)
 		require.NoError(t, err)
 		t.Logf("agent of %s:\n%s", h.Name, log)

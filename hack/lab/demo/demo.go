@@ -1,6 +1,6 @@
 // Package demo demonstrates ovn-vpc with real packets. Its scenarios cover connectivity between
-// tiers, ACL replacement, live migration, routing paths, DNS and failover. The same scenarios run
-// in the namespace lab and in the container lab.
+// tiers, denied packets, ACL replacement, live migration, routing paths, DNS and failover. The same
+// scenarios run in the namespace lab and in the container lab.
 package demo
 
 import (
@@ -60,6 +60,7 @@ type Environment interface {
 // Report holds the results of all scenarios.
 type Report struct {
 	Connectivity   []Connectivity
+	Observation    Observation
 	ACLReplacement ACLReplacement
 	Migration      Migration
 	Paths          []Path
@@ -78,14 +79,19 @@ type runner struct {
 	requests int
 }
 
-// SetUp applies the demo's VPCs, starts their guests and waits until the public load balancer
-// responds. It reuses existing guests and prints its progress to out.
+// SetUp applies the demo's VPCs, starts their guests, sends some allowed and denied traffic, and waits
+// until the public load balancer responds. It reuses existing guests and prints its progress to out.
 func SetUp(ctx context.Context, env Environment, out io.Writer) error {
-	_, site, err := setUpRunners(ctx, env, out)
-	if err == nil {
-		site.printHeading("Fetch a page through the load balancer")
-		_, err = site.showResponses(ctx, 2, anyChassis)
+	tiers, site, err := setUpRunners(ctx, env, out)
+	if err != nil {
+		return err
 	}
+	tiers.printHeading("See what is denied, and which rules are used")
+	if _, err := tiers.showDropsAndHits(ctx); err != nil {
+		return err
+	}
+	site.printHeading("Fetch a page through the load balancer")
+	_, err = site.showResponses(ctx, 2, anyChassis)
 	return err
 }
 
@@ -97,27 +103,31 @@ func Run(ctx context.Context, env Environment, out io.Writer) (*Report, error) {
 		return nil, err
 	}
 	report := &Report{}
-	r.printHeading("Scenario 1 of 6: Test connectivity between guests")
+	r.printHeading("Scenario 1 of 7: Test connectivity between guests")
 	if report.Connectivity, err = r.probeAllPairs(ctx); err != nil {
 		return nil, fmt.Errorf("connectivity scenario: %w", err)
 	}
-	r.printHeading("Scenario 2 of 6: Replace an ACL while a TCP connection is open")
+	r.printHeading("Scenario 2 of 7: See what is denied, and which rules are used")
+	if report.Observation, err = r.showDropsAndHits(ctx); err != nil {
+		return nil, fmt.Errorf("drops scenario: %w", err)
+	}
+	r.printHeading("Scenario 3 of 7: Replace an ACL while a TCP connection is open")
 	if report.ACLReplacement, err = r.showACLReplacement(ctx); err != nil {
 		return nil, fmt.Errorf("ACL replacement scenario: %w", err)
 	}
-	r.printHeading("Scenario 3 of 6: Live-migrate a guest")
+	r.printHeading("Scenario 4 of 7: Live-migrate a guest")
 	if report.Migration, err = r.showMigration(ctx); err != nil {
 		return nil, fmt.Errorf("migration scenario: %w", err)
 	}
-	r.printHeading("Scenario 4 of 6: Compare distributed and centralized routing")
+	r.printHeading("Scenario 5 of 7: Compare distributed and centralized routing")
 	if report.Paths, err = r.showRoutingPaths(ctx); err != nil {
 		return nil, fmt.Errorf("routing scenario: %w", err)
 	}
-	r.printHeading("Scenario 5 of 6: Fetch pages by name")
+	r.printHeading("Scenario 6 of 7: Fetch pages by name")
 	if report.Names, err = site.showNames(ctx); err != nil {
 		return nil, fmt.Errorf("DNS scenario: %w", err)
 	}
-	r.printHeading("Scenario 6 of 6: Survive the failure of a backend, an uplink and a gateway chassis")
+	r.printHeading("Scenario 7 of 7: Survive the failure of a backend, an uplink and a gateway chassis")
 	if report.Failover, err = site.showFailover(ctx); err != nil {
 		return nil, fmt.Errorf("failover scenario: %w", err)
 	}

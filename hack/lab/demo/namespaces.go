@@ -92,7 +92,7 @@ func (e *NamespaceEnvironment) startServices() error {
 	}
 	e.services = append(e.services, server)
 	for _, h := range e.lab.Hypervisors {
-		agent, err := h.StartAgent(e.program, "--services=uplinks,dns", "--uplink-recovery-time=2s", "--api-allow-http")
+		agent, err := h.StartAgent(e.program, "--services=uplinks,dns,observe", "--uplink-recovery-time=2s", "--api-allow-http")
 		if err != nil {
 			return err
 		}
@@ -133,11 +133,12 @@ func (e *NamespaceEnvironment) RunCLI(ctx context.Context, stdin string, args ..
 	cmd.Dir, cmd.Stdin = e.dir, strings.NewReader(stdin)
 	cmd.Env = append(os.Environ(), e.lab.Sandbox().Env()...)
 	cmd.Env = append(cmd.Env, "OVN_VPC_SERVER=", "OVN_VPC_CONFIG="+os.DevNull) // ignore the user's settings
-	var stderr strings.Builder
+	var stdout, stderr strings.Builder
+	cmd.Stdout = &stdout
 	cmd.Stderr = &stderr
-	out, err := cmd.Output()
+	err := e.lab.Do(cmd.Run) // where the agents are reachable
 	if err != nil {
 		err = fmt.Errorf("ovn-vpc %s: %w: %s", strings.Join(args, " "), err, strings.TrimSpace(stderr.String()))
 	}
-	return string(out), err
+	return stdout.String(), err
 }

@@ -9,7 +9,6 @@
 package dns
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -154,7 +153,7 @@ func (s *Service) stop(ctx context.Context) {
 	defer cancel()
 	host, err := s.readHost(ctx)
 	if err == nil {
-		_, err = s.syncPorts(ctx, host.bridge)
+		_, err = s.syncPorts(ctx, host.Bridge)
 	}
 	if err != nil {
 		s.opts.Log.WarnContext(ctx, "failed to remove the ports of the resolvers", "error", err)
@@ -201,24 +200,12 @@ func (v *servedVPC) closeEndpoint() {
 	}
 }
 
-// hostSettings holds the settings of ovn-controller that concern the resolvers.
-type hostSettings struct {
-	chassis    string
-	bridge     string
-	southbound string // the remotes
-}
-
-func (s *Service) readHost(ctx context.Context) (hostSettings, error) {
+func (s *Service) readHost(ctx context.Context) (ovs.Host, error) {
 	settings, err := s.ovs.ReadSettings(ctx)
 	if err != nil {
-		return hostSettings{}, err
+		return ovs.Host{}, err
 	}
-	chassis := cmp.Or(s.opts.Chassis, settings["system-id"])
-	return hostSettings{
-		chassis:    chassis,
-		bridge:     cmp.Or(s.opts.Bridge, ovs.Setting(settings, chassis, "ovn-bridge"), "br-int"),
-		southbound: ovs.Setting(settings, chassis, "ovn-remote"),
-	}, nil
+	return ovs.Host{Chassis: s.opts.Chassis, Bridge: s.opts.Bridge}.WithDefaults(settings), nil
 }
 
 // checkInterfaces follows the settings of the host, and creates, repairs and removes interfaces.
@@ -231,10 +218,10 @@ func (s *Service) checkInterfaces(ctx context.Context) error {
 		return err
 	}
 	if !s.opts.Disabled {
-		s.chassis.Store(host.chassis)
-		s.watcher.Start(host.southbound)
+		s.chassis.Store(host.Chassis)
+		s.watcher.Start(host.Southbound)
 	}
-	failing, err := s.syncPorts(ctx, host.bridge)
+	failing, err := s.syncPorts(ctx, host.Bridge)
 	s.metrics.setVPCs(len(s.vpcs), failing)
 	return err
 }

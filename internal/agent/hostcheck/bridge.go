@@ -6,9 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"net"
-	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/uplink"
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
@@ -42,12 +40,12 @@ func (h *host) probeBridge(ctx context.Context, name string) error {
 			return fmt.Errorf("ovs-vswitchd reports: %s", i.Error)
 		}
 	}
-	socket, isLocal := strings.CutPrefix(h.opts.OVS, "unix:")
-	if !isLocal {
-		return nil // the run directory is unknown
+	socket, isKnown := ovs.FindManagementSocket(h.opts.OVS, name)
+	if !isKnown {
+		return nil
 	}
 	dialer := net.Dialer{Timeout: requestTimeout}
-	conn, err := dialer.DialContext(ctx, "unix", filepath.Join(filepath.Dir(socket), name+".mgmt"))
+	conn, err := dialer.DialContext(ctx, "unix", socket)
 	if err != nil {
 		return fmt.Errorf("ovs-vswitchd does not run it: %w", err)
 	}

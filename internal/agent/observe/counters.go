@@ -123,10 +123,12 @@ func (c *switchCounters) addDump(dump *flowDump) (isComplete bool) {
 
 // subtrahend returns the part of a later reading that has been counted: none if the flow has started again from zero.
 func (f countedFlow) subtrahend(later flowReading, dump *flowDump) flowReading {
-	// To change a cookie, ovn-controller adds the flow again. That resets its age, but keeps its counters.
-	isYounger := dump.startedAt.Add(-later.age).After(f.addedBy.Add(clockTolerance))
-	wasReplaced := isYounger && later.cookie == f.cookie
-	if wasReplaced || later.packets < f.packets || later.bytes < f.bytes {
+	wasAddedAgain := dump.startedAt.Add(-later.age).After(f.addedBy.Add(clockTolerance))
+	// To change a cookie, ovn-controller either deletes the flow or overwrites it, which keeps its counters.
+	// If both are possible, assuming the latter can lose packets but cannot count any twice.
+	hidesNewPacket := later.idleTime <= later.age && later.packets == f.packets
+	wasDeleted := wasAddedAgain && (later.cookie == f.cookie || hidesNewPacket)
+	if wasDeleted || later.packets < f.packets || later.bytes < f.bytes {
 		return flowReading{}
 	}
 	return f.flowReading
@@ -212,7 +214,7 @@ type aclFlow struct {
 var (
 	// The stages that apply rules. The stages pre_acl see the packets of stateless rows a second time.
 	stagePattern      = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^ls_(in|out)_acl(_after_lb)?(_eval)?$`) })
-	conditionsPattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^(\(*reg\d+\[[\d.]+\] == \d+ && )*`) })
+	conditionsPattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^(\(*reg\d+\[[\d.]+\] == \d+\)? && )*`) })
 	logPattern        = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`log\([^)]*\); ?`) })
 )
 

@@ -61,10 +61,10 @@ type Service struct {
 
 	mu        sync.Mutex
 	host      ovs.Host
-	sb        *ovs.Southbound // nil while the ports are not being watched
-	listenErr error           // nil while packets are being received
-	switches  map[string]*localSwitch
-	byKey     map[uint64]*localSwitch // the switches that have a local port now
+	sb        *ovs.Southbound         // nil while the ports are not being watched
+	listenErr error                   // nil while packets are being received
+	switches  map[string]*localSwitch // by datapath
+	byKey     map[uint64]*localSwitch // the same, by tunnel key
 	logs      map[string]*dropLog     // by VPC
 }
 
@@ -163,7 +163,11 @@ func (s *Service) currentHost() ovs.Host {
 }
 
 func (s *Service) findSocket() (string, error) {
-	return ovs.FindManagementSocket(s.opts.OVS, s.currentHost().Bridge)
+	socket, isKnown := ovs.FindManagementSocket(s.opts.OVS, s.currentHost().Bridge)
+	if !isKnown {
+		return "", errors.New("the directory of Open vSwitch's sockets is unknown: set --ovs to a unix: remote")
+	}
+	return socket, nil
 }
 
 // watchPorts follows the ports of the chassis until ctx ends or the connection breaks.
@@ -174,32 +178,29 @@ func (s *Service) watchPorts(ctx context.Context, sb ovs.Southbound) error {
 		s.sb = nil
 	}()
 	return sb.WatchPorts(ctx, ovs.PortWatch{
-		Chassis:      s.currentHost().Chassis,
-		Select:       func([]ovs.Port, bool) ovs.PortSelection { return nil },
-		Interval:     time.Minute,
-		DatapathKeys: true,
-		Loaded: func(ports []ovs.Port) {
+		Chassis:  s.currentHost().Chassis,
+		Select:   func([]ovs.Port, bool) ovs.PortSelection { return nil },
+		Interval: time.Minute,
+		LoadedWithDatapaths: func(ports []ovs.Port, keys map[string]int) {
 			s.mu.Lock()
 			defer s.mu.Unlock()
 			s.sb = &sb
-			s.updateSwitches(ports)
-			s.forgetOldSwitches()
+			s.forgetOldSwitches(keys)
+			s.updateSwitches(ports, keys)
 		},
 	})
 }
 
 // updateSwitches records the tiers and attachments behind the tunnel keys of the local ports.
-func (s *Service) updateSwitches(ports []ovs.Port) {
+func (s *Service) updateSwitches(ports []ovs.Port, keys map[string]int) {
 	now := s.opts.Now()
 	attachments := map[*localSwitch]map[uint32]string{}
-	s.byKey = map[uint64]*localSwitch{}
 	for _, port := range ports {
 		id, ok := model.ParseID(port.ExternalIDs[translate.KeyResource])
 		if !ok || id.Kind != model.KindAttachment || port.ExternalIDs[translate.KeyOwner] != s.opts.Owner {
 			continue
 		}
 		sw := s.ensureSwitch(port.Datapath, id.VPC)
-		sw.key = uint64(port.DatapathKey)
 		sw.lastSeen = now
 		if sw.attachments[uint32(port.Key)] != id.Name {
 			sw.lastArrival = now
@@ -208,10 +209,12 @@ func (s *Service) updateSwitches(ports []ovs.Port) {
 			attachments[sw] = map[uint32]string{}
 		}
 		attachments[sw][uint32(port.Key)] = id.Name
-		s.byKey[sw.key] = sw
 	}
+	s.byKey = map[uint64]*localSwitch{}
 	for _, sw := range s.switches {
 		sw.attachments = attachments[sw]
+		sw.key = uint64(keys[sw.datapath])
+		s.byKey[sw.key] = sw
 	}
 }
 
@@ -226,10 +229,13 @@ func (s *Service) ensureSwitch(datapath, vpc string) *localSwitch {
 	return sw
 }
 
-func (s *Service) forgetOldSwitches() {
+// forgetOldSwitches removes the switches that were deleted or have left, and the logs of VPCs without any.
+func (s *Service) forgetOldSwitches(keys map[string]int) {
 	isObserved := map[string]bool{}
 	for datapath, sw := range s.switches {
-		if s.opts.Now().Sub(sw.lastSeen) > lingerTime {
+		_, exists := keys[datapath]
+		hasLeft := len(sw.attachments) == 0 && s.opts.Now().Sub(sw.lastSeen) > lingerTime
+		if !exists || hasLeft {
 			delete(s.switches, datapath)
 		} else {
 			isObserved[sw.vpc] = true

@@ -19,10 +19,6 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
-// aclPriorityOffset is added to an ACL's priority in its logical flows
-// (OVN_ACL_PRI_OFFSET in ovn-northd).
-const aclPriorityOffset = 1000
-
 // Input is a text to explain, with optional context.
 type Input struct {
 	Text string
@@ -67,7 +63,9 @@ type rowIndex struct {
 
 // add indexes the rows of a state. Rows that were added earlier take precedence.
 func (x *rowIndex) add(state *nbdb.State) {
-	x.addSwitchACLs(state)
+	for name, acls := range nbdb.ListSwitchACLs(state) {
+		x.switchACLs[name] = append(x.switchACLs[name], acls...)
+	}
 	for _, table := range translate.Tables() {
 		for _, row := range state.Rows(table) {
 			id := row.ID()
@@ -82,26 +80,6 @@ func (x *rowIndex) add(state *nbdb.State) {
 			}
 			for _, name := range listRowNames(row) {
 				x.byName[name] = append(x.byName[name], row)
-			}
-		}
-	}
-}
-
-// addSwitchACLs records the ACLs of each switch, including those of its ports' groups.
-func (x *rowIndex) addSwitchACLs(state *nbdb.State) {
-	switchOf := map[string]string{}
-	for _, sw := range nbdb.All[*nbdb.LogicalSwitch](state) {
-		x.switchACLs[sw.Name] = append(x.switchACLs[sw.Name], sw.ACLs...)
-		for _, port := range sw.Ports {
-			switchOf[port] = sw.Name
-		}
-	}
-	for _, group := range nbdb.All[*nbdb.PortGroup](state) {
-		seen := map[string]bool{}
-		for _, port := range group.Ports {
-			if name, ok := switchOf[port]; ok && !seen[name] {
-				seen[name] = true
-				x.switchACLs[name] = append(x.switchACLs[name], group.ACLs...)
 			}
 		}
 	}
@@ -223,7 +201,7 @@ func flowOf(acl *nbdb.ACL) string {
 	if acl.Direction == nbdb.ACLDirectionFromLport {
 		pipeline = "in"
 	}
-	return fmt.Sprint(pipeline, acl.Priority+aclPriorityOffset)
+	return fmt.Sprint(pipeline, acl.Priority+translate.ACLPriorityOffset)
 }
 
 // haveEqualFlows compares two rows with the same flowOf. A row that logs has its own name in its flows.

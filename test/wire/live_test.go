@@ -1,0 +1,339 @@
+package wire_test
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+)
+
+// TestLiveTraffic checks "drops" and "hits". Its subtests build on each other.
+func TestLiveTraffic(t *testing.T) {
+	l := newLiveLab(t)
+	for _, subtest := range []struct {
+		name string
+		test func(*testing.T)
+	}{
+		{"Attribution", l.testAttribution},
+		{"Commands", l.testCommands},
+		{"PlanHits", l.testPlanHits},
+		{"CountsSurviveChanges", l.testCountsSurviveChanges},
+		{"OtherPackets", l.testOtherPackets},
+		{"Follow", l.testFollow},
+		{"Flood", l.testFlood},
+		{"FrozenAgent", l.testFrozenAgent},
+		{"AgentRestart", l.testAgentRestart},
+		{"Stateless", l.testStateless},
+		{"RecreatedVPC", l.testRecreatedVPC},
+		{"VSwitchRestart", runInLongMode(l.testVSwitchRestart)},
+	} {
+		if !t.Run(subtest.name, subtest.test) {
+			return
+		}
+	}
+}
+
+// The hits after testAttribution.
+func shopHits() map[string]uint64 {
+	return map[string]uint64{
+		"db/rule 10": 3, "db/rule 20": 4, "db/rule 30": 5, "db/rule 40": 1, "db/ingress default": 6,
+		"web/rule 10": 2, "web/egress default": 19,
+	}
+}
+
+func twinHits() map[string]uint64 {
+	return map[string]uint64{
+		"db/rule 10": 1, "db/rule 20": 7 + 2, "db/rule 30": 8, "web/egress default": 1 + 7 + 2 + 8 + 3 + 4,
+		"group backend/rule 1": 2, "group backend/rule 2": 6, "all groups/ingress default": 3 + 4 + 5,
+	}
+}
+
+// testAttribution sends a different number of packets to each rule of both VPCs.
+func (l *liveLab) testAttribution(t *testing.T) {
+	shop, twin := l.shop, l.twin
+	connect(t, 3, shop.web, shop.db)
+	l.sendUDP(t, 4, shop.web, shop.db, 1003)
+	l.sendUDP(t, 5, shop.web, shop.db, 2000)
+	require.NoError(t, shop.web.Send(l.newSYN(shop.web, shop.db, ipv4, 23).Frame()))
+	l.sendUDP(t, 6, shop.web, shop.db, 7)
+	l.sendUDP(t, 2, shop.web, shop.db, 9)
+
+	connect(t, 1, twin.web, twin.db)
+	l.sendUDP(t, 7, twin.web, twin.db, 1000)
+	l.sendUDP(t, 2, twin.web, l.member, 1000) // the ACL and the group allow it
+	l.sendUDP(t, 8, twin.web, l.member, 2000)
+	l.sendUDP(t, 3, twin.web, l.member, 1003) // only the ACL allows it
+	l.sendUDP(t, 4, twin.web, l.member, 1001) // only the group allows it
+	l.sendUDP(t, 6, twin.db, l.member, 1001)  // no ACL applies within a tier
+	l.sendUDP(t, 5, twin.db, l.member, 7)
+
+	l.requireHits(t, shop, shopHits())
+	l.requireHits(t, twin, twinHits())
+	require.Empty(t, l.requireDrops(t, shop, map[string]int{
+		"db-1 ingress udp 2000 deny db/rule 30":      5,
+		"db-1 ingress tcp 23 reject db/rule 40":      1,
+		"db-1 ingress udp 7 deny db/ingress default": 6,
+		"web-1 egress udp 9 deny web/rule 10":        2,
+	}))
+	require.Empty(t, l.requireDrops(t, twin, map[string]int{
+		"db-2 ingress udp 2000 deny db/rule 30":                    8,
+		"db-2 ingress udp 1003 deny group backend/ingress default": 3,
+		"db-2 ingress udp 1001 deny db/ingress default":            4,
+		"db-2 ingress udp 7 deny group backend/ingress default":    5,
+	}))
+
+	for _, rule := range l.readHits(t, shop).Rules {
+		require.True(t, rule.IsCounted(), rule.Name())
+		require.Equal(t, rule.Packets > 0, !rule.LastHit.IsZero(), rule.Name())
+		if rule.Name() == "db/rule 10" {
+			require.GreaterOrEqual(t, rule.Packets, 3**rule.Connections, "later packets count too")
+		}
+		if rule.Name() == "db/rule 30" {
+			size := len(l.newUDP(shop.web, shop.db, ipv4, 2000).Frame())
+			require.InDelta(t, 5*size, rule.Bytes, 5*2, "the payloads have a serial number")
+		}
+	}
+}
+
+func (l *liveLab) requireOutput(t *testing.T, command string, flags ...string) string {
+	t.Helper()
+	stdout, stderr, err := l.run(append(strings.Fields(command), flags...)...)
+	require.NoError(t, err, stderr)
+	return stdout
+}
+
+func (l *liveLab) testCommands(t *testing.T) {
+	for _, flags := range [][]string{nil, l.shop.asViewer} {
+		require.Regexp(t, `^TIME +ATTACHMENT +DIRECTION +PROTOCOL +SOURCE +DESTINATION +ACTION +BY\n`+
+			`\S+Z +db-1 +ingress +tcp +10\.10\.1\.11:\d+ +10\.10\.2\.11:23 +reject +db/rule 40\n$`,
+			l.requireOutput(t, "drops --vpc shop --protocol tcp", flags...))
+		for filter, want := range map[string]int{
+			"": 14, "--last 3": 3, "--since 1h": 14, "--attachment web-1": 2, "--tier db": 12, "--direction egress": 2,
+			"--port 2000": 5, "--protocol 17 --port 7": 6, "--address 10.10.2.0/24": 14, "--address 10.10.2.12": 0,
+		} {
+			require.Equal(t, want, strings.Count(l.requireOutput(t, "drops shop -o json "+filter, flags...), "\n"), filter)
+		}
+		require.Regexp(t, `\ndb/rule 10 +allow +tcp 80 from tier web +3 +\d+ +\d+ +\w+ ago +\w+ ago\n`, l.requireOutput(t, "hits shop", flags...))
+		require.Regexp(t, `^RULE .*\ndb/rule 50 +allow +udp 3000 from anywhere +0 +0 +0 +- +\w+ ago\n$`,
+			l.requireOutput(t, "hits --vpc shop --unused", flags...))
+	}
+	for _, command := range []string{"drops", "hits"} {
+		stdout, stderr, err := l.run(append([]string{command, "twin"}, l.shop.asViewer...)...)
+		require.Error(t, err)
+		require.Empty(t, stdout)
+		require.Contains(t, stderr, "viewer")
+	}
+}
+
+func (l *liveLab) testPlanHits(t *testing.T) {
+	rules := strings.NewReplacer("number: 10,", "number: 11,", "1000, 1003, 1006", "1000", "ports: [3000]", "ports: [3001]").Replace(dbRules)
+	file := filepath.Join(t.TempDir(), "db.yaml")
+	require.NoError(t, os.WriteFile(file, []byte(dbACLYAML("shop", rules)), 0o644))
+	for _, flags := range [][]string{nil, l.shop.asViewer} {
+		require.Regexp(t, `in VPC shop:\n +RULE .*\n +db/rule 20 +narrowed +udp .* +4 +4 .*\n +db/rule 50 +removed +udp .* +0 +0 .*\n$`,
+			l.requireOutput(t, "plan --hits -f "+file, flags...))
+	}
+}
+
+// testCountsSurviveChanges makes OVN replace the flows in several ways. After each, the rules must go on counting.
+func (l *liveLab) testCountsSurviveChanges(t *testing.T) {
+	want := shopHits()
+	const inserted = "{number: 5, protocol: udp, ports: [5]}, "
+	for i, step := range []struct {
+		name   string
+		change func()
+	}{
+		{"a rule is inserted", func() { l.apply(t, dbACLYAML("shop", inserted+dbRules)) }},
+		{"ovn-controller restarts", func() {
+			require.NoError(t, l.hv2.Kill(t.Context(), "controller"))
+			require.NoError(t, l.hv2.Start(t.Context(), "controller"))
+			require.NoError(t, l.lab.WaitHV(l.limitWait(t)))
+			l.purgeDatapathFlows(t)
+		}},
+		{"the flows are merged again", func() { l.apply(t, dbACLYAML("twin", inserted+dbRules)) }},
+		{"logging is turned off", func() { l.apply(t, liveVPCYAML("shop", false)) }},
+		{"logging is turned on", func() { l.apply(t, liveVPCYAML("shop", true)) }},
+	} {
+		t.Log(step.name)
+		step.change()
+		// Each step sends more packets than the one before, so a lower count cannot reveal a new flow.
+		added := uint64(5 + i)
+		l.sendUDP(t, int(added), l.shop.web, l.shop.db, 1003)
+		l.sendUDP(t, 2, l.shop.web, l.shop.db, 2000)
+		want["db/rule 20"] += added
+		want["db/rule 30"] += 2
+		want["web/egress default"] += added + 2
+		l.requireHits(t, l.shop, want)
+		l.requireHits(t, l.twin, twinHits())
+	}
+
+	t.Log("a rule starts again if its action changes")
+	l.apply(t, dbACLYAML("shop", inserted+strings.Replace(dbRules, "action: deny", "action: allow", 1)))
+	delete(want, "db/rule 30")
+	l.requireHits(t, l.shop, want)
+	l.apply(t, dbACLYAML("shop", dbRules))
+}
+
+func (l *liveLab) testOtherPackets(t *testing.T) {
+	l.skipDrops(t)
+	web, db := l.shop.web, l.shop.db
+	require.NoError(t, web.Send(l.newUDP(web, db, ipv6, 2000).Frame(), l.newPing(web, db, ipv4).Frame(), l.newPing(web, db, ipv6).Frame()))
+	l.requireDrops(t, l.shop, map[string]int{
+		"db-1 ingress udp 2000 deny db/rule 30":         1,
+		"db-1 ingress icmp 0 deny db/ingress default":   1,
+		"db-1 ingress icmpv6 0 deny db/ingress default": 1,
+	})
+	require.Regexp(t, `icmpv6 128/0 +fd00:10:1::11 +fd00:10:2::11 `, l.requireOutput(t, "drops shop --protocol icmpv6"))
+	require.NotEmpty(t, bareGuest{Guest: web.Guest}.runUdhcpc(t)["ip"], "ovn-controller still gets its packets")
+}
+
+func (l *liveLab) testFollow(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), changeTimeout)
+	defer cancel()
+	cmd := l.command(ctx, append(strings.Fields("drops shop --follow --port 8 -o json"), l.shop.asViewer...)...)
+	stdout, err := cmd.StdoutPipe()
+	require.NoError(t, err)
+	require.NoError(t, l.lab.Do(cmd.Start))
+	lines := bufio.NewScanner(stdout)
+	for range 3 {
+		packet := l.newUDP(l.shop.web, l.shop.db, ipv4, 8)
+		require.NoError(t, l.shop.web.Send(packet.Frame()))
+		require.True(t, lines.Scan())
+		var drop api.Drop
+		require.NoError(t, json.Unmarshal(lines.Bytes(), &drop))
+		sourcePort, _ := packet.Ports()
+		require.Equal(t, sourcePort, *drop.SourcePort, "each packet is printed once")
+	}
+	require.NoError(t, cmd.Process.Signal(os.Interrupt))
+	require.False(t, lines.Scan(), lines.Text())
+	require.NoError(t, cmd.Wait())
+}
+
+// testFlood denies packets of twin in the middle of a flood in shop.
+func (l *liveLab) testFlood(t *testing.T) {
+	l.skipDrops(t)
+	flood := slices.Repeat([][]byte{l.newUDP(l.shop.web, l.shop.db, ipv4, 2000).Frame()}, 50)
+	for range 20 {
+		require.NoError(t, l.shop.web.Send(flood...))
+		l.sendUDP(t, 1, l.twin.web, l.twin.db, 2000)
+		connect(t, 1, l.shop.web, l.shop.db) // this also keeps the queues of the lab's links from overflowing
+	}
+	require.Empty(t, l.requireDrops(t, l.twin, map[string]int{"db-1 ingress udp 2000 deny db/rule 30": 20}))
+	list := l.readDrops(t, l.shop, l.shop.cursor)
+	isComplete := len(list.Items) == 20*len(flood) // on a machine that is too slow to exceed the limit
+	require.True(t, isComplete || slices.Contains(list.Lost, api.DropLoss{Chassis: "hv2", Reason: api.LossRateLimit}), "%d packets", len(list.Items))
+}
+
+func (l *liveLab) testFrozenAgent(t *testing.T) {
+	l.skipDrops(t)
+	require.NoError(t, l.agents[l.hv2].Signal(syscall.SIGSTOP))
+	syn := l.newSYN(l.twin.web, l.twin.db, ipv4, 23)
+	require.True(t, l.getsResponse(t, true, l.twin.web, matchRejection(syn), syn.Frame()), "ovn-controller sends the reset")
+	connect(t, 1, l.twin.web, l.twin.db)
+	for command, want := range map[string]string{"drops": "web-1", "hits": "web/rule 10"} {
+		stdout, stderr, err := l.run(command, "shop")
+		require.NoError(t, err, stderr)
+		require.Contains(t, stderr, `warning: no answer from chassis "hv2": no answer from http://`)
+		require.Contains(t, stdout, want, "hv1 answers")
+	}
+	require.Equal(t, []api.Unanswered{{Chassis: "hv2", Reason: "its agent is not available"}}, l.readDrops(t, l.twin, "").Unanswered)
+
+	require.NoError(t, l.agents[l.hv2].Signal(syscall.SIGCONT))
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
+		require.Contains(c, l.readDrops(c, l.twin, l.twin.cursor).Lost, api.DropLoss{Chassis: "hv2", Reason: api.LossInterrupted})
+	}, waitTimeout, 200*time.Millisecond)
+	l.requireDrops(t, l.twin, map[string]int{"db-1 ingress tcp 23 reject db/rule 40": 1})
+}
+
+func (l *liveLab) testAgentRestart(t *testing.T) {
+	l.startAgent(t, l.hv2)
+	l.waitForAgents(t)
+	l.sendUDP(t, 2, l.twin.web, l.twin.db, 2000)
+	lost := l.requireDrops(t, l.twin, map[string]int{"db-1 ingress udp 2000 deny db/rule 30": 2})
+	require.Equal(t, []api.DropLoss{{Chassis: "hv2", Reason: api.LossInterrupted}}, lost)
+
+	// The new agent starts with the counters of the flows, which ovn-controller has installed at its restart.
+	rules := l.readHits(t, l.twin).Rules
+	rule := rules[slices.IndexFunc(rules, func(h api.RuleHits) bool { return h.Name() == "db/rule 10" })]
+	require.NotZero(t, rule.Packets)
+	require.True(t, rule.Since.Before(l.readDrops(t, l.twin, "").Since))
+}
+
+// testStateless checks that OVN's additional flows for stateless rules do not count.
+func (l *liveLab) testStateless(t *testing.T) {
+	l.apply(t, liveVPCYAML("plain", true)+
+		resourceYAML("ACL", "all, vpc: plain", `stateless: true, defaults: {ingress: deny, egress: deny}, rules: [
+			{number: 10, protocol: udp, ports: [1000]}, {number: 20, direction: egress, protocol: udp}]`)+
+		resourceYAML("Tier", "web, vpc: plain", `cidrs: [10.10.1.0/24, "fd00:10:1::/64"], acl: all`)+
+		resourceYAML("Tier", "db, vpc: plain", `cidrs: [10.10.2.0/24, "fd00:10:2::/64"], acl: all`))
+	web := l.addGuest(t, 0, "plain", "web", "web-1", "10.10.1.11", "fd00:10:1::11", "")
+	db := l.addGuest(t, 1, "plain", "db", "db-1", "10.10.2.11", "fd00:10:2::11", "")
+	_, err := db.Listen("udp", 1000)
+	require.NoError(t, err)
+	require.NoError(t, web.WaitInstalled(t.Context()))
+	require.NoError(t, db.WaitInstalled(t.Context()))
+	require.NoError(t, l.lab.WaitHV(l.limitWait(t)))
+	l.sendUDP(t, 3, web, db, 1000)
+	l.sendUDP(t, 2, web, db, 7)
+
+	// The echoes leave through rule 20, and meet the default of tier web.
+	want := `(?s)all/rule 10 .*? - +3 .*all/rule 20 .*? - +8 .*all/ingress default .*? - +5 .*all/egress default .*? - +0 `
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
+		stdout, stderr, err := l.run("hits", "plain")
+		require.NoError(c, err, stderr)
+		require.Regexp(c, want, stdout)
+	}, changeTimeout, 200*time.Millisecond)
+}
+
+// testRecreatedVPC checks that the next owner of a name gets nothing of the previous one.
+func (l *liveLab) testRecreatedVPC(t *testing.T) {
+	deletedAt := time.Now()
+	require.NoError(t, l.shop.web.Unplug(t.Context()))
+	require.NoError(t, l.shop.db.Unplug(t.Context()))
+	_, err := l.engine.Delete(l.limitWait(t), []model.ID{model.VPCID("shop")}, true, api.WaitHV)
+	require.NoError(t, err)
+	l.apply(t, liveVPCYAML("shop", true)+liveTiersYAML("shop"))
+	l.shop.web = l.addGuest(t, 0, "shop", "web", "web-1", "10.10.1.11", "fd00:10:1::11", "")
+	l.shop.db = l.addGuest(t, 1, "shop", "db", "db-1", "10.10.2.11", "fd00:10:2::11", "")
+	require.NoError(t, l.shop.web.WaitInstalled(t.Context()))
+	require.NoError(t, l.shop.db.WaitInstalled(t.Context()))
+	require.NoError(t, l.lab.WaitHV(l.limitWait(t)))
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
+		require.False(c, slices.ContainsFunc(l.readHits(c, l.shop).Rules, func(h api.RuleHits) bool { return !h.IsCounted() }))
+	}, changeTimeout, 200*time.Millisecond)
+
+	require.True(t, l.readDrops(t, l.shop, "").Since.After(deletedAt))
+	l.shop.cursor = ""
+	l.sendUDP(t, 1, l.shop.web, l.shop.db, 2000)
+	require.Empty(t, l.requireDrops(t, l.shop, map[string]int{"db-1 ingress udp 2000 deny db/rule 30": 1}))
+	l.requireHits(t, l.shop, map[string]uint64{"db/rule 30": 1, "web/egress default": 1})
+}
+
+func (l *liveLab) testVSwitchRestart(t *testing.T) {
+	l.skipDrops(t)
+	require.NoError(t, l.hv2.Kill(t.Context(), "vswitchd"))
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
+		require.Len(c, l.readDrops(c, l.shop, "").Unanswered, 1)
+	}, waitTimeout, 200*time.Millisecond)
+	require.NoError(t, l.hv2.Start(t.Context(), "vswitchd"))
+	require.NoError(t, l.lab.WaitHV(l.limitWait(t)))
+	l.waitForAgents(t)
+
+	// The sender is on the same hypervisor, so the packets need no tunnel.
+	l.sendUDP(t, 2, l.twin.db, l.member, 7)
+	lost := l.requireDrops(t, l.twin, map[string]int{"db-2 ingress udp 7 deny group backend/ingress default": 2})
+	require.Equal(t, []api.DropLoss{{Chassis: "hv2", Reason: api.LossInterrupted}}, lost)
+	l.requireHits(t, l.shop, map[string]uint64{"db/rule 30": 1, "web/egress default": 1})
+}

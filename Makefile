@@ -236,7 +236,7 @@ test-faults: setup build bin/gotestsum ## run the fault injection tests; COUNT=N
 
 # go test -fuzz takes one target at a time.
 FUZZ := model/manifest:FuzzLoad translate/match:FuzzParse internal/analysis/simulate:FuzzParseSummary internal/analysis:FuzzExplain server:FuzzCall \
-	server:FuzzAllocatedBytes internal/agent/dns/resolver:FuzzHandle
+	server:FuzzAllocatedBytes internal/agent/dns/resolver:FuzzHandle internal/agent/openflow:FuzzReceive internal/agent/observe:FuzzParseHeader
 FUZZTIME ?= 10s
 
 .PHONY: fuzz

@@ -48,4 +48,16 @@ func TestClientDistrustsHypervisors(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	assert.Empty(t, new(Client).ReadStatus(ctx, urls).Failures, "a canceled caller must not blame the agents")
+
+	const packet = `"source": "10.0.0.1", "destination": "10.0.0.2", "protocol": "tcp", "direction": "ingress", "action": "deny"`
+	drops := new(Client).ReadDrops(t.Context(), map[string]string{
+		"valid":      respond(`{"items": [{` + packet + `, "row": "a\u001b", "attachment": "b\n"}]}`),
+		"incomplete": respond(`{"items": [{}]}`),
+		"zone":       respond(`{"items": [{` + packet + `, "source": "fe80::1%\u001b"}]}`),
+		"action":     respond(`{"items": [{` + packet + `, "action": "\u001b"}]}`),
+		"direction":  respond(`{"items": [{` + packet + `, "direction": "\u001b"}]}`),
+		"loss":       respond(`{"lost": [{"reason": "\u001b"}]}`),
+	}, "shop", func(string) uint64 { return 0 })
+	require.Len(t, drops.Values, 1)
+	assert.Equal(t, "a b ", drops.Values["valid"].Items[0].Row+drops.Values["valid"].Items[0].Attachment)
 }

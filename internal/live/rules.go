@@ -25,12 +25,16 @@ func listRules(graph *model.Graph, vpc string) []api.RuleHits {
 	for _, tier := range model.List(graph, vpc, model.KindTier) {
 		acls[tier.Spec.(*model.TierSpec).ACL] = model.ACLOf(graph, tier)
 	}
+	groups := model.List(graph, vpc, model.KindSecurityGroup)
 	rules := []api.RuleHits{}
 	for _, name := range slices.Sorted(maps.Keys(acls)) {
-		rules = append(rules, listACLRules(name, acls[name])...)
+		for _, rule := range listACLRules(name, acls[name]) {
+			if isDefaultDeny := rule.Rule == 0 && rule.Action == model.Deny; isDefaultDeny && len(groups) > 0 {
+				rule.Traffic += " of non-members" // members have the defaults that all groups share
+			}
+			rules = append(rules, rule)
+		}
 	}
-
-	groups := model.List(graph, vpc, model.KindSecurityGroup)
 	for _, group := range groups {
 		rules = append(rules, listGroupRules(group.Metadata.Name, group.Spec.(*model.SecurityGroupSpec))...)
 	}

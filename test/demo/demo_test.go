@@ -52,6 +52,11 @@ func TestDemoScenarios(t *testing.T) {
 	report, err := demo.Run(t.Context(), openEnvironment(t), t.Output())
 	require.NoError(t, err)
 	t.Run("connectivity", func(t *testing.T) { requireConnectivity(t, report.Connectivity) })
+	t.Run("drops and hits", func(t *testing.T) {
+		drop := report.Observation.Drop
+		require.Equal(t, []string{"app-2", "10.10.1.11", "app/ingress default"}, []string{drop.Attachment, drop.Source.String(), drop.Reason})
+		require.EqualValues(t, 3, report.Observation.Connections)
+	})
 	t.Run("ACL replacement", func(t *testing.T) { requireReplacement(t, report.ACLReplacement) })
 	t.Run("migration", func(t *testing.T) { requireMigration(t, report.Migration) })
 	t.Run("routing paths", func(t *testing.T) { requirePaths(t, report.Paths) })

@@ -1,0 +1,74 @@
+package live
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	_ "github.com/ovn-vpc/ovn-vpc/test/testflag"
+)
+
+// Real packets and agents are tested by TestLiveTraffic in test/wire.
+
+func minute(n int) time.Time { return time.Date(2026, 1, 1, 0, n, 0, 0, time.UTC) }
+
+func TestSelectDropsMergesLimitsAndReportsLosses(t *testing.T) {
+	packetAt := func(n int, datapath string) api.AgentDrop { return api.AgentDrop{Time: minute(n), Datapath: datapath} }
+	answers := map[string]api.AgentDrops{
+		"hv1": {
+			Items: []api.AgentDrop{packetAt(1, "current"), packetAt(4, "current"), packetAt(5, "of another VPC")},
+			Lost:  []api.AgentLoss{{Reason: api.LossOverflow, Count: 9, Until: minute(1)}},
+		},
+		"hv2": {
+			Items: []api.AgentDrop{packetAt(2, "current"), packetAt(3, "current")},
+			Lost:  []api.AgentLoss{{Reason: api.LossRateLimit, Until: minute(3)}},
+		},
+	}
+	overflow := func(chassis string, count uint64) api.DropLoss {
+		return api.DropLoss{Chassis: chassis, Reason: api.LossOverflow, Count: count}
+	}
+	rateLimit := api.DropLoss{Chassis: "hv2", Reason: api.LossRateLimit}
+	for name, c := range map[string]struct {
+		query   api.DropQuery
+		minutes []int
+		lost    []api.DropLoss
+	}{
+		"all":       {api.DropQuery{}, []int{1, 2, 3, 4}, []api.DropLoss{overflow("hv1", 9), rateLimit}},
+		"latest":    {api.DropQuery{Limit: 2}, []int{3, 4}, []api.DropLoss{rateLimit}},
+		"recent":    {api.DropQuery{Since: 2 * time.Minute}, []int{4}, nil},
+		"following": {api.DropQuery{Limit: 2, After: "x"}, []int{3, 4}, []api.DropLoss{overflow("hv1", 10), rateLimit, overflow("hv2", 1)}},
+	} {
+		drops, lost := selectDrops(c.query, minute(6), map[string]string{"current": "web"}, answers)
+		var minutes []int
+		for _, drop := range drops {
+			minutes = append(minutes, drop.Time.Minute())
+		}
+		require.Equal(t, c.minutes, minutes, name)
+		require.Equal(t, c.lost, lost, name)
+	}
+}
+
+func TestCursorRoundTrips(t *testing.T) {
+	for _, c := range []cursor{{}, {hashChassis("hv1"): 1, hashChassis("hv2"): 1 << 60}} {
+		require.NotEmpty(t, c.String())
+		parsed, err := parseCursor(c.String())
+		require.NoError(t, err)
+		require.Equal(t, c, parsed)
+	}
+	for _, text := range []string{"!", "AA", "AQA"} {
+		_, err := parseCursor(text)
+		require.ErrorAs(t, err, new(*api.InvalidError), text)
+	}
+}
+
+func TestSinceOverstatesNeitherUseNorDisuse(t *testing.T) {
+	var hits api.RuleHits
+	sum := total{}.add(api.AgentRowHits{Since: minute(1)}, minute(1)).add(api.AgentRowHits{Since: minute(2)}, minute(5))
+	sum.fill(&hits)
+	require.Equal(t, minute(5), hits.Since, "the guest that arrived last may have used the rule elsewhere")
+
+	sum.add(api.AgentRowHits{Packets: 1, Since: minute(3)}, minute(9)).add(api.AgentRowHits{Packets: 2, Since: minute(4)}, minute(9)).fill(&hits)
+	require.Equal(t, api.RuleHits{Packets: 3, Since: minute(3)}, hits)
+}

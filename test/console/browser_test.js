@@ -19,6 +19,12 @@ const link = (scope, name) => scope.getByRole("link", { name, exact: typeof name
 const row = (scope, text) => scope.getByRole("row").filter({ hasText: text });
 const details = (page) => page.getByRole("complementary");
 const diagram = (page) => page.locator(".diagram");
+const section = (page, name) => page.getByRole("region", { name });
+
+async function searchFor(page, text) {
+  await page.getByRole("searchbox").fill(text);
+  await page.keyboard.press("Enter");
+}
 
 /** seeCount waits until exactly count elements match. */
 async function seeCount(locator, count) {
@@ -78,6 +84,55 @@ scenario("topology shows every element and its details", "#/vpcs/shop/topology",
   await see(details(page), "physicalNetwork: physnet1");
 });
 
+scenario("topology has ordered tiers and no crossing lines", "#/vpcs/shop/topology", async (page) => {
+  await see(link(diagram(page), "External network public"), "203.0.113.0/24");
+  await seeCount(page.locator(".react-flow__edge"), 10);
+  const lefts = [];
+  for (const name of ["web", "app", "db", "admin"])
+    lefts.push((await link(diagram(page), `Tier ${name}`).boundingBox()).x);
+  assert.deepEqual(
+    lefts,
+    lefts.toSorted((a, b) => a - b),
+  );
+
+  const crossings = await page.evaluate(() => {
+    const routerLines = [...document.querySelectorAll(".tier .react-flow__edge-path")];
+    const balancerLines = [...document.querySelectorAll(":is(.backend, .internal) .react-flow__edge-path")];
+    return balancerLines.map((line) => {
+      const points = Array.from({ length: line.getTotalLength() }, (_, i) => line.getPointAtLength(i));
+      return points.some((point) => routerLines.some((other) => other.isPointInStroke(point)));
+    });
+  });
+  assert.deepEqual(crossings, [false, false]);
+});
+
+scenario("resource tables can be filtered", "#/vpcs/shop/topology", async (page) => {
+  await see(link(diagram(page), "Tier web"), "3 of 3 attachments down");
+  await link(details(page), "8 attachments down").click();
+  await seeCount(page.locator("tbody tr"), 8);
+  await page.getByLabel("State").selectOption("");
+  await see(row(section(page, "Load balancers"), "www"), "tcp 443");
+  await page.getByLabel("Filter by name").fill("bastion");
+  await seeCount(page.locator("tbody tr"), 3);
+  await page.getByLabel("Kind").selectOption("Attachment");
+  await page.reload();
+  await seeCount(page.locator("tbody tr"), 1);
+  await link(page, "bastion").click();
+  await see(details(page), "Attachment bastion");
+  assert.match(await details(page).innerText(), /Close\s+MAC\s+0a:58:0a:0a:09:02\s+Addresses\s+10.10.9.2\s/);
+});
+
+scenario("search covers all VPCs", "#/search", async (page) => {
+  await searchFor(page, ".1.11");
+  await see(row(page, "web-1"), "shop");
+  await see(row(page, "prometheus"), "monitoring");
+  await searchFor(page, "nosuch");
+  await see(page, "Nothing matches.");
+  await searchFor(page, "0A-58-0A-14-01-0B");
+  await link(page, "prometheus").click();
+  await see(details(page), "Attachment prometheus");
+});
+
 scenario("search and selection work with the keyboard", "#/vpcs/shop/topology", async (page) => {
   await link(diagram(page), "Tier db").waitFor();
   await page.keyboard.press("/");
@@ -105,8 +160,7 @@ scenario("matrix cells show the deciding rules", "#/vpcs/shop/reach", async (pag
   await link(page, "app to db: tcp 5432").click();
   await see(row(details(page), "ACL db, rule 10"), "tcp 5432");
   await see(details(page).locator(".marked"), "tcp 5432 from tier app");
-  await page.keyboard.press("ArrowDown");
-  await page.keyboard.press("ArrowDown");
+  await page.keyboard.press("ArrowUp");
   await page.keyboard.press("Enter");
   await see(details(page), "web to db");
   await see(details(page), "No traffic is allowed.");
@@ -115,6 +169,34 @@ scenario("matrix cells show the deciding rules", "#/vpcs/shop/reach", async (pag
   await see(details(page), "app to db");
   await link(details(page), "Trace").click();
   await see(diagram(page), "allow: ACL db, rule 10");
+});
+
+scenario("traffic from outside stands out in the matrix", "#/vpcs/shop/reach", async (page) => {
+  const background = (locator) => locator.evaluate((e) => getComputedStyle(e.closest("td, li")).backgroundColor);
+  const legend = page.getByRole("list", { name: "Legend" });
+  const cells = {
+    "exposed to external networks": /^outside to admin.bastion.:/,
+    "allowed from outside, but not exposed": /^outside to app:/,
+    "to outside": "web to outside: all",
+    "some traffic": "app to db: tcp 5432",
+  };
+  await page.locator("td.inbound").first().waitFor();
+  const colors = new Set();
+  for (const [meaning, name] of Object.entries(cells)) {
+    const color = await background(link(page, name));
+    assert.equal(color, await background(legend.getByText(meaning)));
+    colors.add(color);
+  }
+  assert.equal(colors.size, 4);
+  assert.deepEqual(await page.locator("tbody th").allInnerTexts(), [
+    "web",
+    "app",
+    "db",
+    "admin",
+    "admin[bastion]",
+    "peer/monitoring",
+    "outside",
+  ]);
 });
 
 scenario("exposure lists public services", "#/vpcs/shop/exposure", async (page) => {
@@ -233,6 +315,10 @@ scenario(
     await see(row(page, "monitoring"), "0 of 1 attachment up");
     await see(page, "Forbidden");
     assert.doesNotMatch(await page.innerText("main"), /shop/);
+    await link(page, "Search").click();
+    await searchFor(page, ".1.11");
+    await link(page, "prometheus").waitFor();
+    assert.doesNotMatch(await page.innerText("main"), /web-1/);
     await page.goto(`${server.url}/#/vpcs/monitoring/trace?from=prometheus&to=10.10.2.11&traffic=22`);
     await see(details(page), "denied by VPC shop");
     assert.doesNotMatch(await page.innerText("main"), /app-1|ACL app/);
@@ -304,6 +390,39 @@ scenario("drift and an unresponsive chassis are reported", "#/vpcs/shop/drift", 
   await see(row(page, "The online shop"), "1 attachment unresponsive");
   await link(page, "shop").click();
   await link(diagram(page), "Attachment web-1, unresponsive").waitFor();
+  await link(page, /^Drift \d+$/).waitFor();
+  await see(link(diagram(page), "Tier db"), "drift");
+  assert.doesNotMatch(await link(diagram(page), "Tier web").innerText(), /drift/);
+  await see(page.locator(".card.failing"), "web-1");
+  await see(row(section(page, "Problems"), "web-1"), "unresponsive");
+});
+
+scenario("a chassis lists its guests", "#/vpcs/shop/topology?select=Attachment/web-1", async (page) => {
+  run("ovn-sbctl", ["lsp-bind", "monitoring/prometheus", "hv9"]);
+  await link(details(page), "hv9").click();
+  await see(page.locator("dl"), "geneve 192.0.2.9");
+  await see(row(page, "web-1"), "shop");
+  await see(row(page, "prometheus"), "monitoring");
+  await seeCount(page.locator("tbody tr"), 2);
+
+  await page.getByRole("button", { name: "Sign out" }).click();
+  await signIn(page, tokens.tenant);
+  await see(page, "This page shows only your VPCs.");
+  await see(row(page, "prometheus"), "10.20.1.11");
+  await seeCount(page.locator("tbody tr"), 1);
+});
+
+scenario("topology follows the server's drift checks", "#/vpcs/shop/topology", async (page) => {
+  await see(link(diagram(page), "Tier db"), "drift");
+  await server.kill();
+  await server.start("--drift-interval=1s");
+  await page.reload();
+  await link(page, /^Drift \d+$/).waitFor();
+  cli("drift", "--repair", "--vpc", "shop");
+  await link(page, "Drift").waitFor();
+  await diagram(page).getByText("drift").waitFor({ state: "detached" });
+  await server.kill();
+  await server.start();
 });
 
 scenario("a failed uplink is reported", "", async (page) => {
@@ -315,6 +434,10 @@ scenario("a failed uplink is reported", "", async (page) => {
   await see(row(page, "The online shop"), "1 gateway without uplink");
   await link(page, "shop").click();
   await see(diagram(page), "uplink down");
+  await see(link(diagram(page), "Gateway internet"), `on chassis ${chassis}`);
+  await link(page, "Overview").click();
+  await link(page, chassis).click();
+  await see(row(section(page, "Gateways"), "internet"), "uplink down");
   run("ovn-sbctl", ["chassis-del", chassis]);
 });
 
@@ -338,6 +461,8 @@ scenario(
     await page.getByRole("button", { name: "Try it out" }).waitFor();
     const { headers } = await fetch(server.url);
     assert.match(headers.get("Content-Security-Policy"), /^default-src 'none'; script-src 'self'; style-src 'self';/);
+    await link(page, "Back to the console").click();
+    await page.getByLabel("API token").waitFor();
   },
   null,
 );
@@ -359,6 +484,25 @@ scenario("large tiers collapse", "#/vpcs/large/topology", async (page) => {
   await page.keyboard.press("Enter");
   await see(details(page), "Attachment vm-49-7");
   await link(diagram(page), "Attachment vm-49-7, down").click();
+});
+
+scenario("search among many resources loads only exact matches", "#/search", async (page) => {
+  const queries = [];
+  page.on(
+    "request",
+    (request) => request.url().includes("/v1/resources") && queries.push(new URL(request.url()).search),
+  );
+  await searchFor(page, "vm-49-7");
+  await see(row(page, "vm-49-7"), "large");
+  await see(page, "only complete names and addresses match");
+  await searchFor(page, "10.10.2.12");
+  await see(row(page, "app-2"), "shop");
+  await searchFor(page, "0A-58-0A-14-01-0B");
+  await see(row(page, "prometheus"), "monitoring");
+  assert.deepEqual(
+    queries.filter((query) => !/name=|address=/.test(query)),
+    [],
+  );
 });
 
 await test("console", async (t) => {

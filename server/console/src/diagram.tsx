@@ -2,6 +2,7 @@
 import {
   BaseEdge,
   Controls,
+  getBezierPath,
   Handle,
   Position,
   ReactFlow,
@@ -13,8 +14,10 @@ import {
   type NodeProps,
 } from "@xyflow/react";
 import { useEffect, useMemo, useRef } from "react";
+import { client, useApi } from "./api";
+import { useDriftedKeys } from "./drift";
 import { buildTopology, gap, type Card, type Link, type Topology } from "./layout";
-import { addressesOf, healthOf, keyOf, nounOf, type Inventory, type Resource } from "./resources";
+import { addressesOf, healthOf, isFailing, keyOf, nounOf, type Inventory, type Resource } from "./resources";
 import { Badge, formatNumber, plural } from "./ui";
 
 export interface DiagramProps {
@@ -30,7 +33,7 @@ export interface DiagramProps {
   showPath?: boolean;
 }
 
-type CardNode = Node<{ card: Card; props: DiagramProps }>;
+type CardNode = Node<{ card: Card; props: DiagramProps; hasDrift: boolean }>;
 type TierEdge = Edge<{ tierTop: number }>;
 
 const minReadableZoom = 0.6;
@@ -76,15 +79,38 @@ function MemberSummary({ card, link }: { card: Card; link: string }) {
   );
 }
 
-function CardView({ data: { card, props } }: NodeProps<CardNode>) {
+/** useExternalNetwork loads a network, which belongs to no VPC and is therefore not in the inventory. */
+export const useExternalNetwork = (vpc: string, name: string) =>
+  useApi(["vpc", vpc, "network", name], (signal) =>
+    client.GET("/v1/externalnetworks/{name}", { params: { path: { name } }, signal }),
+  );
+
+const Detail = ({ text }: { text?: string }) => (
+  <span className="muted" title={text}>
+    {text}
+  </span>
+);
+
+const NetworkPrefixes = ({ vpc, name }: { vpc: string; name: string }) => (
+  <Detail text={useExternalNetwork(vpc, name).data?.spec.cidrs.join(", ")} />
+);
+
+/** listKeys returns the keys of the resources that a card stands for, including a tier's ACL. */
+function listKeys({ key, members, resource: r }: Card) {
+  return [key, ...members.map(keyOf), ...(r?.kind === "Tier" ? [`ACL/${r.spec.acl}`] : [])];
+}
+
+function CardView({ data: { card, props, hasDrift } }: NodeProps<CardNode>) {
   const { highlighted, linkTo } = props;
   const reveal = useReveal();
   const health = card.resource && healthOf(card.resource);
   const callout = props.callouts?.get(card.key);
   const isLit = highlighted?.has(card.key) || card.members.some((r) => highlighted?.has(keyOf(r)));
+  const [kind] = card.key.split("/");
+  const hasFailure = health?.tone === "bad" || card.members.some(isFailing);
   return (
     <div
-      className={`card ${card.key.split("/")[0]} ${highlighted ? (isLit ? "lit" : "faded") : ""}`}
+      className={`card ${kind} ${hasFailure ? "failing" : ""} ${highlighted ? (isLit ? "lit" : "faded") : ""}`}
       onFocus={(event) => event.target.matches(":focus-visible") && reveal(card)}
     >
       <Handle type="target" position={Position.Top} isConnectable={false} />
@@ -96,13 +122,23 @@ function CardView({ data: { card, props } }: NodeProps<CardNode>) {
       >
         <span className="caption">
           {card.caption}
-          {health && <Badge {...health} />}
           {card.resource?.kind === "Tier" && <span className="muted">ACL {card.resource.spec.acl}</span>}
         </span>
-        <strong title={card.name}>{card.name}</strong>
-        <span className="muted" title={card.detail}>
-          {card.detail}
+        <span className="name">
+          <strong title={card.name}>{card.name}</strong>
+          {health && <Badge {...health} />}
+          {hasDrift && <Badge tone="bad" label="drift" />}
         </span>
+        {kind === "ExternalNetwork" ? (
+          <NetworkPrefixes vpc={props.inventory.vpc} name={card.name} />
+        ) : (
+          <Detail text={card.detail} />
+        )}
+        {card.note && (
+          <span className={card.note.tone} title={card.note.text}>
+            {card.note.text}
+          </span>
+        )}
       </a>
       {card.members.length > 0 && (
         <div className="members">
@@ -125,8 +161,14 @@ function TierEdgeView({ sourceX, sourceY, target, targetX, targetY, data }: Edge
   return <BaseEdge path={`M ${sourceX} ${sourceY} V ${data!.tierTop - gap} ${detour} H ${targetX} V ${targetY}`} />;
 }
 
+/** BackendEdgeView connects a public load balancer to a tier. It ends to the left of the router's link. */
+function BackendEdgeView({ sourceX, sourceY, targetX, targetY }: EdgeProps) {
+  const [path] = getBezierPath({ sourceX: sourceX - gap, sourceY, targetX: targetX - gap, targetY });
+  return <BaseEdge path={path} />;
+}
+
 const nodeTypes = { card: CardView };
-const edgeTypes = { tier: TierEdgeView };
+const edgeTypes = { tier: TierEdgeView, backend: BackendEdgeView };
 
 /** useReveal returns a function that moves the view to a card, unless the card is visible and readable. */
 function useReveal() {
@@ -172,6 +214,7 @@ export function Diagram(props: DiagramProps) {
     () => buildTopology(inventory, new Set([selected ?? "", ...(highlighted ?? [])])),
     [inventory, selected, highlighted],
   );
+  const drifted = useDriftedKeys(inventory.vpc);
   const nodes = topology.cards.map((card): CardNode => {
     const { key, x, y, width, height } = card;
     return {
@@ -182,7 +225,7 @@ export function Diagram(props: DiagramProps) {
       width,
       height,
       measured: { width, height },
-      data: { card, props },
+      data: { card, props, hasDrift: listKeys(card).some((key) => drifted.has(key)) },
     };
   });
   const isOnPath = (link: Link) => !!showPath && !!highlighted?.has(link.source) && highlighted.has(link.target);
@@ -192,7 +235,7 @@ export function Diagram(props: DiagramProps) {
       id: `${link.source} ${link.target}`,
       source: link.source,
       target: link.target,
-      type: link.kind === "tier" ? "tier" : "default",
+      type: link.kind in edgeTypes ? link.kind : "default",
       className: `${link.kind} ${isOnPath(link) ? "lit" : highlighted ? "faded" : ""}`,
       data: { tierTop: topology.tierTop },
     }));

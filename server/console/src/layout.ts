@@ -1,13 +1,24 @@
 // Turns the resources of a VPC into positioned cards and links.
-import { Graph, layout } from "@dagrejs/dagre";
-import { addressesOf, keyOf, nounOf, type Inventory, type Resource } from "./resources";
+import {
+  addressesOf,
+  isDown,
+  keyOf,
+  listBackendTiers,
+  listTiers,
+  nounOf,
+  type Inventory,
+  type Resource,
+} from "./resources";
+import { formatNumber, plural } from "./ui";
 
 /** Sizes in pixels. style.css uses the same heights. */
 const cardWidth = 208;
 const headerHeight = 66;
+const noteHeight = 18;
 const rowHeight = 22;
 const membersPadding = 9;
 export const gap = 32;
+const columnWidth = cardWidth + gap;
 
 /** A card with more members shows only their number. */
 const maxMembers = 8;
@@ -22,6 +33,8 @@ export interface Card {
   caption: string;
   name: string;
   detail: string;
+  /** A second line of details. */
+  note?: { text: string; tone: "muted" | "warning" };
   resource?: Resource;
   members: Resource[];
   visibleMembers: Resource[];
@@ -34,7 +47,7 @@ export interface Card {
 export interface Link {
   source: string;
   target: string;
-  kind: "uplink" | "tier" | "backend" | "pending";
+  kind: "uplink" | "tier" | "public" | "backend" | "internal" | "pending";
 }
 
 export interface Topology {
@@ -67,17 +80,29 @@ export function buildTopology(inventory: Inventory, pinned: ReadonlySet<string>)
       ? card.members.filter((r) => pinned.has(keyOf(r))).slice(0, maxMembers)
       : card.members;
     const rows = card.visibleMembers.length + Number(card.visibleMembers.length < card.members.length);
-    card.height = headerHeight + (rows > 0 ? rows * rowHeight + membersPadding : 0);
+    card.note = describeState(card);
+    card.height = headerHeight + (card.note ? noteHeight : 0) + (rows > 0 ? rows * rowHeight + membersPadding : 0);
   }
   // The events of one change may not all have arrived, so a link can lack a card.
   const complete = links.filter((link) => cards.has(link.source) && cards.has(link.target));
   return {
     cards: [...cards.values()],
     links: complete,
-    tierTop: placeCards([...cards.values()], complete, `VPC/${inventory.vpc}`),
+    tierTop: placeCards([...cards.values()], complete),
   };
 }
 
+/** describeState names the chassis of a gateway, or counts the attachments of a tier that are down. */
+function describeState({ resource: r, members }: Card): Card["note"] {
+  if (r?.kind === "Gateway" && r.status?.activeChassis)
+    return { text: `on chassis ${r.status.activeChassis}`, tone: "muted" };
+  const attachments = members.filter((member) => member.kind === "Attachment");
+  const down = attachments.filter(isDown).length;
+  if (down === 0) return undefined;
+  return { text: `${formatNumber(down)} of ${plural(attachments.length, "attachment")} down`, tone: "warning" };
+}
+
+/** collectCards returns the cards of each row in their order from left to right. */
 function collectCards(inventory: Inventory) {
   const router = `VPC/${inventory.vpc}`;
   const cards = new Map<string, Card>();
@@ -99,7 +124,11 @@ function collectCards(inventory: Inventory) {
   const addResource = (r: Resource, caption = nounOf(r.kind)) =>
     add(keyOf(r), caption, r.metadata.name, addressesOf(r).join(", "), r);
 
-  for (const r of inventory.list("Gateway")) {
+  // The public gateway comes first, because its load balancers are to the left of the router.
+  const gateways = inventory
+    .list("Gateway")
+    .sort((a, b) => Number(b.spec.type === "public") - Number(a.spec.type === "public"));
+  for (const r of gateways) {
     const network = `ExternalNetwork/${r.spec.network}`;
     add(network, "External network", r.spec.network, "");
     addResource(r, r.spec.type === "private" ? "Private gateway" : "Gateway");
@@ -120,15 +149,16 @@ function collectCards(inventory: Inventory) {
       continue;
     }
     addResource(r, r.spec.scheme === "internal" ? "Internal load balancer" : "Load balancer");
-    if (r.spec.scheme === "public")
-      links.push({ source: `Gateway/${r.spec.gateway}`, target: keyOf(r), kind: "backend" });
-    const tiers = new Set([
-      r.spec.tier,
-      ...(r.spec.backends ?? []).map((name) => inventory.find("Attachment", name)?.spec.tier),
-    ]);
-    for (const tier of tiers) links.push({ source: keyOf(r), target: `Tier/${tier}`, kind: "backend" });
+    const tiers = listBackendTiers(inventory, r);
+    if (r.spec.scheme === "public") {
+      links.push({ source: `Gateway/${r.spec.gateway}`, target: keyOf(r), kind: "public" });
+      for (const tier of new Set(tiers)) links.push({ source: keyOf(r), target: `Tier/${tier}`, kind: "backend" });
+    } else {
+      for (const tier of new Set([r.spec.tier, ...tiers]))
+        links.push({ source: `Tier/${tier}`, target: keyOf(r), kind: "internal" });
+    }
   }
-  for (const r of inventory.list("Tier")) {
+  for (const r of listTiers(inventory)) {
     addResource(r);
     links.push({ source: router, target: keyOf(r), kind: "tier" });
   }
@@ -136,46 +166,56 @@ function collectCards(inventory: Inventory) {
   return { cards, links };
 }
 
-/** placeCards sets the cards' positions, and returns the top of the tiers. */
-function placeCards(cards: Card[], links: Link[], router: string) {
-  // dagre arranges the cards in rows with few crossings. Each column of a grid of tiers is one of its nodes.
-  const tiers = cards.filter((card) => card.resource?.kind === "Tier");
+/**
+ * placeCards sets the cards' positions, and returns the top of the tiers. The load balancers are
+ * outside of the router's links to the tiers, so that their own links need not cross those:
+ *
+ *                 external networks
+ *                 gateways, peers
+ *     public load balancers   router
+ *                      tiers
+ *              internal load balancers
+ */
+function placeCards(cards: Card[], links: Link[]) {
+  const ofKind = (kind: string) => cards.filter((card) => card.key.startsWith(`${kind}/`));
+  const balancers = (scheme: string) =>
+    cards.filter(({ resource: r }) => r?.kind === "LoadBalancer" && r.spec.scheme === scheme);
+  const xOf = (key: string | undefined) => cards.find((card) => card.key === key)?.x ?? 0;
+  const networks = ofKind("ExternalNetwork");
+  const uplinks = [...ofKind("Gateway"), ...ofKind("Peering")];
+  const routers = ofKind("VPC");
+  const tiers = ofKind("Tier");
   const columns = tiers.length <= maxTiersInRow ? tiers.length : Math.ceil(Math.sqrt(tiers.length));
-  const columnOf = new Map(tiers.map((tier, i) => [tier.key, `column ${i % columns}`]));
-  const nodeOf = (key: string) => columnOf.get(key) ?? key;
-  const graph = new Graph().setGraph({ ranksep: 2 * gap });
-  for (const { key, width, height } of cards)
-    graph.setNode(nodeOf(key), { width, height: columnOf.has(key) ? 1 : height });
-  for (const link of links) graph.setEdge(link.source, nodeOf(link.target), {});
-  // Public load balancers go to the left of the router, and internal ones to the right.
-  const constraints = cards.flatMap(({ key, resource: r }) => {
-    if (r?.kind !== "LoadBalancer") return [];
-    return r.spec.scheme === "public" ? { left: key, right: router } : { left: router, right: key };
-  });
-  layout(graph, { constraints });
 
-  // Centered rows are more compact than dagre's coordinates.
-  const nodes = graph.nodes().map((name) => graph.node(name));
-  for (const card of cards) {
-    const node = graph.node(nodeOf(card.key));
-    const row = nodes.filter((other) => other.y === node.y);
-    card.x = offsetInRow(row.filter((other) => other.x < node.x).length, row.length);
-    card.y = node.y - node.height / 2;
-  }
-  // Each external network goes above its gateway.
-  for (const network of cards.filter((card) => card.key.startsWith("ExternalNetwork/"))) {
-    const gateway = links.find((link) => link.source === network.key)?.target;
-    network.x = cards.find((card) => card.key === gateway)?.x ?? network.x;
+  for (const row of [uplinks, routers]) row.forEach((card, i) => (card.x = offsetInRow(i, row.length)));
+  tiers.forEach((card, i) => (card.x = offsetInRow(i % columns, columns)));
+  for (const card of networks) card.x = xOf(links.find((link) => link.source === card.key)?.target);
+  const publicRight = Math.min(offsetInRow(0, 1) - columnWidth, offsetInRow(0, columns));
+  balancers("public").forEach((card, i) => (card.x = publicRight - i * columnWidth));
+
+  // An internal load balancer goes below its tier, or to the next free place on the right.
+  const internal = balancers("internal");
+  for (const card of internal) card.x = xOf(links.find((link) => link.target === card.key)?.source);
+  let nextFree = -Infinity;
+  for (const card of internal.toSorted((a, b) => a.x - b.x)) {
+    card.x = Math.max(card.x, nextFree);
+    nextFree = card.x + columnWidth;
   }
 
-  const tierTop = tiers[0]?.y ?? 0;
-  if (tiers.length <= maxTiersInRow) return tierTop;
-  for (let i = 0, y = tierTop; i < tiers.length; i += columns) {
-    const row = tiers.slice(i, i + columns);
-    row.forEach((tier, column) => Object.assign(tier, { x: offsetInRow(column, columns), y }));
-    y += Math.max(...row.map((tier) => tier.height)) + gap;
-  }
+  let y = 0;
+  const placeRow = (row: Card[], spaceBelow: number) => {
+    if (row.length === 0) return;
+    for (const card of row) card.y = y;
+    y += Math.max(...row.map((card) => card.height)) + spaceBelow;
+  };
+  placeRow(networks, gap);
+  placeRow(uplinks, 1.5 * gap);
+  placeRow([...balancers("public"), ...routers], 2 * gap);
+  const tierTop = y;
+  for (let i = 0; i < tiers.length; i += columns) placeRow(tiers.slice(i, i + columns), gap);
+  y += gap / 2; // a trace attaches its decisions below the tiers
+  placeRow(internal, 0);
   return tierTop;
 }
 
-const offsetInRow = (index: number, count: number) => (index - count / 2) * (cardWidth + gap);
+const offsetInRow = (index: number, count: number) => (index - count / 2) * columnWidth;

@@ -7,12 +7,14 @@ import { ApiError, client, hasToken, queryClient, setToken, unauthenticatedEvent
 import { href, useRoute, useTitle } from "./route";
 import "./style.css";
 import { getTheme, setTheme, themes } from "./theme";
+import { ChassisView } from "./views/chassis";
 import { OverviewView } from "./views/overview";
 import { PlanView } from "./views/plan";
+import { SearchView } from "./views/search";
 import { NotFound, VPCView } from "./views/vpc";
 
 function App() {
-  const { path } = useRoute();
+  const { path, params } = useRoute();
   const [needsToken, setNeedsToken] = useState(false);
   useEffect(() => addEventListener(unauthenticatedEvent, () => setNeedsToken(true)), []);
   // This request finds out whether a token is needed, also for views that load nothing.
@@ -23,6 +25,8 @@ function App() {
     if (needsToken) return <SignIn />;
     if (vpc) return <VPCView key={vpc} vpc={vpc} path={tab} />;
     if (path === "plan") return <PlanView />;
+    if (path === "search") return <SearchView />;
+    if (path === "chassis" && params.name) return <ChassisView />;
     return path === "" ? <OverviewView /> : <NotFound>This page does not exist.</NotFound>;
   };
   return (
@@ -34,6 +38,9 @@ function App() {
         <nav aria-label="Main">
           <a href={href("")} aria-current={path === "" && "page"}>
             Overview
+          </a>
+          <a href={href("search")} aria-current={path === "search" && "page"}>
+            Search
           </a>
           <a href={href("plan")} aria-current={path === "plan" && "page"}>
             Plan

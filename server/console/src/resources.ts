@@ -8,6 +8,12 @@ export type ResourceOf<K extends Kind> = Extract<Resource, { kind: K }>;
 /** keyOf identifies a resource within a VPC, as in "Tier/web". */
 export const keyOf = (r: Resource) => `${r.kind}/${r.metadata.name}`;
 
+/** vpcOf returns the VPC to which a resource belongs. Shared resources, such as external networks, have none. */
+export function vpcOf(r: Resource) {
+  if (r.kind === "VPC") return r.metadata.name;
+  return "vpc" in r.metadata ? r.metadata.vpc : undefined;
+}
+
 /** nounOf returns a kind's name for display, such as "Floating IP". */
 export const nounOf = (kind: string) =>
   kind.replace(/(?<=[a-z])[A-Z][a-z]*[A-Z]*/g, (word) => ` ${/[a-z]/.test(word) ? word.toLowerCase() : word}`);
@@ -40,6 +46,19 @@ export class Inventory {
   }
 }
 
+/** listBackendTiers returns the names of the tiers that contain the backends of a load balancer. */
+export const listBackendTiers = (inventory: Inventory, balancer: ResourceOf<"LoadBalancer">) =>
+  (balancer.spec.backends ?? []).flatMap((name) => inventory.find("Attachment", name)?.spec.tier ?? []);
+
+/** listTiers returns the tiers in the order for display: those behind public load balancers first, then by address. */
+export function listTiers(inventory: Inventory) {
+  const publicBalancers = inventory.list("LoadBalancer").filter((r) => r.spec.scheme === "public");
+  const front = new Set(publicBalancers.flatMap((r) => listBackendTiers(inventory, r)));
+  const rank = (tier: Resource) => (front.has(tier.metadata.name) ? 0 : 1);
+  const cidr = (tier: Resource) => addressesOf(tier)[0] ?? "";
+  return inventory.list("Tier").sort((a, b) => rank(a) - rank(b) || compareNames(cidr(a), cidr(b)));
+}
+
 export function addressesOf({ spec }: Resource): string[] {
   if ("addresses" in spec) return spec.addresses ?? [];
   if ("address" in spec) return spec.address ? [spec.address] : [];
@@ -55,7 +74,7 @@ export function endpointOf(r: Resource | undefined) {
 
 /** Health is the state of a resource. The tone "idle" is for states that are often intended. */
 export interface Health {
-  tone: "good" | "bad" | "idle";
+  tone: "good" | "warning" | "bad" | "idle";
   label: string;
   reason?: string;
 }
@@ -68,7 +87,7 @@ export function healthOf(r: Resource): Health | undefined {
       if (!r.spec.enabled) return { tone: "idle", label: "disabled" };
       if (chassisUnresponsive) return { tone: "bad", label: "unresponsive", reason };
       if (chassisUnverified) return { tone: "idle", label: "unverified", reason };
-      return up ? { tone: "good", label: "up" } : { tone: "idle", label: "down", reason };
+      return up ? { tone: "good", label: "up" } : { tone: "warning", label: "down", reason };
     }
     case "Gateway": {
       const { state, activeChassis, uplinkFailure, chassisUnresponsive, chassisUnverified, hasStandby, reason } =
@@ -100,6 +119,10 @@ export function healthOf(r: Resource): Health | undefined {
   }
 }
 
+export const isFailing = (r: Resource) => healthOf(r)?.tone === "bad";
+
+export const isDown = (r: Resource) => healthOf(r)?.label === "down";
+
 /** canonicalIPv6 returns the RFC 5952 form of an IPv6 address, in which the server sends addresses. */
 function canonicalIPv6(text: string) {
   const url = `http://[${text}]`;
@@ -114,7 +137,7 @@ export function search(resources: Resource[], text: string) {
   const partial: Resource[] = [];
   for (const r of resources) {
     const terms = [r.metadata.name, ...addressesOf(r), ...(r.kind === "Tier" ? r.spec.gateways : [])];
-    const mac = r.kind === "Attachment" ? r.spec.mac : r.kind === "Tier" ? r.status?.routerMAC : undefined;
+    const mac = "mac" in r.spec ? r.spec.mac : r.kind === "Tier" ? r.status?.routerMAC : undefined;
     if (terms.includes(query) || mac === macQuery) exact.push(r);
     else if (terms.some((term) => term.includes(query)) || mac?.includes(macQuery)) partial.push(r);
   }

@@ -128,3 +128,19 @@ export function Filter({ param, label }: { param: string; label: string }) {
     />
   );
 }
+
+/** Choice is a menu whose value is a parameter of the URL. Its first entry removes the parameter. */
+export function Choice(props: { param: string; label: string; values: string[]; format?: (value: string) => string }) {
+  const { param, label, values, format = String } = props;
+  const value = useRoute().params[param] ?? "";
+  // The URL can have a value that is no longer offered.
+  const options = value && !values.includes(value) ? [value, ...values] : values;
+  return (
+    <select aria-label={label} value={value} onChange={(e) => replaceParams({ [param]: e.target.value })}>
+      <option value="">{label}: all</option>
+      {options.map((option) => (
+        <option key={option} value={option}>{`${label}: ${format(option)}`}</option>
+      ))}
+    </select>
+  );
+}

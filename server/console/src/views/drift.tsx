@@ -1,11 +1,8 @@
 // Compares the rows of a VPC with its specs.
-import { client, useApi, type Schemas } from "../api";
+import type { Schemas } from "../api";
+import { useDrift } from "../drift";
 import type { Inventory } from "../resources";
 import { Await, Table } from "../ui";
-
-/** useDrift checks a VPC once. The check is expensive, so it is not repeated after changes. */
-export const useDrift = (vpc: string, enabled = true) =>
-  useApi(["drift", vpc], (signal) => client.GET("/v1/drift", { params: { query: { vpc } }, signal }), { enabled });
 
 export function DriftView({ inventory: { vpc } }: { inventory: Inventory }) {
   const query = useDrift(vpc);

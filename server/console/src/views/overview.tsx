@@ -1,9 +1,10 @@
 // The start page: VPCs, chassis and usage.
 import { client, useApi, type Schemas } from "../api";
+import { useDrift, useDriftSummary } from "../drift";
 import { healthOf, type Health } from "../resources";
 import { href, useRoute, useTitle, vpcHref } from "../route";
-import { Await, Badge, Diagnostics, Filter, formatNumber, formatTime, plural, Table, Usage } from "../ui";
-import { useDrift } from "./drift";
+import { Await, Badge, Diagnostics, Filter, formatNumber, plural, Table, Usage } from "../ui";
+import { ChassisTable } from "./chassis";
 
 const often = { refetchInterval: 5000 };
 /** For requests that make the server read much. */
@@ -15,7 +16,7 @@ export function OverviewView() {
   useTitle("Overview");
   const { q = "" } = useRoute().params;
   const vpcs = useApi(["vpcs"], (signal) => client.GET("/v1/vpcs", { signal }), often);
-  const drift = useApi(["drift summary"], (signal) => client.GET("/v1/drift/summary", { signal }), often);
+  const drift = useDriftSummary();
   const noVPCs = (
     <>
       There are no VPCs that you can view. Create one with <code>ovn-vpc init</code> and <code>ovn-vpc apply</code>, or{" "}
@@ -52,7 +53,7 @@ export function OverviewView() {
         )}
       </Await>
       <h2>Chassis</h2>
-      <Chassis />
+      <ChassisTable />
       <div className="columns">
         <section>
           <h2>External addresses</h2>
@@ -162,60 +163,6 @@ function Drift({ vpc, lastCheck, checkNow }: { vpc: string; lastCheck?: Schemas[
       </a>{" "}
       {check?.checkedAt && <time className="muted">at {new Date(check.checkedAt).toLocaleTimeString()}</time>}
     </>
-  );
-}
-
-/** describeUplink returns a badge for the state of an uplink, and another if the chassis is drained. */
-function describeUplink({ network, state, cause, reason, drained }: Schemas["UplinkStatus"]): Health[] {
-  const tones = { up: "good", down: "bad", unknown: "idle" } as const;
-  const badges: Health[] = [{ tone: tones[state], label: `${network}: ${state === "down" ? cause : state}`, reason }];
-  if (drained?.length) badges.push({ tone: "idle", label: `${network}: drained (${drained.join(", ")})` });
-  return badges;
-}
-
-const needsAttention = ({ liveness, uplinks = [] }: Schemas["Chassis"]) =>
-  liveness !== "alive" || uplinks.some((uplink) => uplink.state === "down" || uplink.drained?.length);
-
-function Chassis() {
-  const params = { query: { probe: false } }; // a probe can make ovn-northd recompute everything
-  const query = useApi(["chassis"], (signal) => client.GET("/v1/chassis", { params, signal }), seldom);
-  const tones = { alive: "good", unresponsive: "bad", lagging: "idle", unknown: "idle" } as const;
-  return (
-    <Await query={query}>
-      {({ items }) => (
-        <Table
-          columns={["Name", "Liveness", "Uplinks", "Encapsulation", "Bridge mappings", "Last seen"]}
-          pageSize={20}
-          empty="No hypervisor has registered with OVN."
-        >
-          {items
-            .toSorted((a, b) => Number(needsAttention(b)) - Number(needsAttention(a)))
-            .map((chassis) => (
-              <tr key={chassis.name}>
-                <td>
-                  {chassis.name} <span className="muted">{chassis.hostname !== chassis.name && chassis.hostname}</span>
-                </td>
-                <td>
-                  <Badge tone={tones[chassis.liveness]} label={chassis.liveness} />{" "}
-                  <span className="muted">{chassis.reason}</span>
-                </td>
-                <td className="badges">
-                  {chassis.uplinks?.flatMap(describeUplink).map((health) => (
-                    <Badge key={health.label} {...health} />
-                  ))}
-                </td>
-                <td>{chassis.encaps.map(({ type, ip }) => `${type} ${ip}`).join(", ")}</td>
-                <td>
-                  {Object.entries(chassis.bridgeMappings)
-                    .map((mapping) => mapping.join(":"))
-                    .join(", ")}
-                </td>
-                <td>{chassis.lastSeen && formatTime(chassis.lastSeen)}</td>
-              </tr>
-            ))}
-        </Table>
-      )}
-    </Await>
   );
 }
 

@@ -1,6 +1,6 @@
 // The reachability matrix and the exposure of a VPC.
 import { client, useApi, type Schemas } from "../api";
-import { compareNames, type Inventory } from "../resources";
+import { compareNames, listTiers, type Inventory } from "../resources";
 import { useRoute, vpcHref, withParams } from "../route";
 import { Decisions, RuleTable } from "../rules";
 import { ExposureCells, exposureColumns, formatEndpoint, formatTraffic } from "../traffic";
@@ -28,8 +28,25 @@ function listEndpoints(inventory: Inventory, paths: Path[]) {
     ...inventory.list("Peering").map((r): Endpoint => ({ kind: "peer", name: r.spec.peer })),
   ];
   const rank = (e: Endpoint) => ["tier", "peer", "outside"].indexOf(e.kind);
+  const tiers = listTiers(inventory).map((r) => r.metadata.name);
+  const position = (e: Endpoint) => (e.kind === "tier" ? tiers.indexOf(e.name!) : 0);
   const unique = new Map(endpoints.map((e) => [formatEndpoint(e), e]));
-  return [...unique.values()].sort((a, b) => rank(a) - rank(b) || compareNames(formatEndpoint(a), formatEndpoint(b)));
+  return [...unique.values()].sort(
+    (a, b) => rank(a) - rank(b) || position(a) - position(b) || compareNames(formatEndpoint(a), formatEndpoint(b)),
+  );
+}
+
+const useExposure = (vpc: string) =>
+  useApi(["vpc", vpc, "exposure"], (signal) => client.GET("/v1/exposure", { params: { query: { vpc } }, signal }));
+
+/** listExposed returns the names of the columns that external networks can reach. */
+function listExposed(inventory: Inventory, exposures: Schemas["Exposure"][]) {
+  return new Set(
+    exposures.map(({ tier, groups, attachment }) => {
+      const groupsOfTarget = inventory.find("Attachment", attachment)?.spec.securityGroups?.toSorted().join("+");
+      return formatEndpoint({ kind: "tier", name: tier, groups: groups ?? groupsOfTarget });
+    }),
+  );
 }
 
 export function ReachView({ inventory }: { inventory: Inventory }) {
@@ -43,6 +60,7 @@ export function ReachView({ inventory }: { inventory: Inventory }) {
 
 function Reach({ inventory, report }: { inventory: Inventory; report: Schemas["ReachReport"] }) {
   const { params } = useRoute();
+  const exposure = useExposure(inventory.vpc).data;
   const result = report.vpcs[0];
   const paths = new Map(result?.paths.map((path) => [cellKey(path.from, path.to), path]));
   const endpoints = listEndpoints(inventory, result?.paths ?? []);
@@ -59,8 +77,12 @@ function Reach({ inventory, report }: { inventory: Inventory; report: Schemas["R
           <>
             <h2>Who can reach whom</h2>
             <p className="muted">
-              Each cell lists the connections that its row may open to its column. Green cells allow some traffic, and
-              orange cells allow all of it. Select a cell to see the rules that decide it.
+              Each cell lists the connections that its row may open to its column. Select a cell to see the rules that
+              decide it.
+            </p>
+            <p className="muted">
+              A connection from outside also needs a public address or a routed tier.{" "}
+              <a href={vpcHref(inventory.vpc, "exposure")}>Exposure</a> lists those.
             </p>
           </>
         )}
@@ -78,13 +100,45 @@ function Reach({ inventory, report }: { inventory: Inventory; report: Schemas["R
           rows={rows.slice(0, maxEndpoints)}
           columns={columns.slice(0, maxEndpoints)}
           paths={paths}
+          exposed={exposure && listExposed(inventory, exposure.items)}
           selected={from && to && cellKey(from, to)}
         />
+        <Legend />
         <Notes notes={result?.notes} />
       </div>
     </div>
   );
 }
+
+/** The classes of cells, with their meanings. */
+const cellClasses = {
+  exposed: "exposed to external networks",
+  inbound: "allowed from outside, but not exposed",
+  all: "all traffic",
+  some: "some traffic",
+  outbound: "to outside",
+  "in-tier": "inside a tier",
+  none: "no traffic",
+};
+
+function classifyCell(path: Path | undefined, exposed: ReadonlySet<string> | undefined): keyof typeof cellClasses {
+  if (!path) return "none";
+  // A cell must not look harmless while the exposure is unknown.
+  if (path.from.kind === "outside") return !exposed || exposed.has(formatEndpoint(path.to)) ? "exposed" : "inbound";
+  if (path.to.kind === "outside") return "outbound";
+  if (path.inTier) return "in-tier";
+  return path.traffic === "all" ? "all" : "some";
+}
+
+const Legend = () => (
+  <ul className="legend" aria-label="Legend">
+    {Object.entries(cellClasses).map(([name, meaning]) => (
+      <li key={name} className={`cell ${name}`}>
+        {meaning}
+      </li>
+    ))}
+  </ul>
+);
 
 /** moveFocus lets the arrow keys move between the cells of a table. */
 function moveFocus(event: React.KeyboardEvent<HTMLTableElement>) {
@@ -100,11 +154,13 @@ function Matrix({
   rows,
   columns,
   paths,
+  exposed,
   selected,
 }: {
   rows: Endpoint[];
   columns: Endpoint[];
   paths: Map<string, Path>;
+  exposed?: ReadonlySet<string>;
   selected?: string;
 }) {
   if (rows.length === 0 || columns.length === 0) return <Empty>Nothing matches the filter.</Empty>;
@@ -114,7 +170,7 @@ function Matrix({
     if (from.kind !== "tier" && to.kind !== "tier" && !path) return <td key={key} />;
     const text = path?.traffic ?? "none";
     return (
-      <td key={key} className={!path ? "none" : path.inTier ? "in-tier" : path.traffic === "all" ? "all" : "some"}>
+      <td key={key} className={`cell ${classifyCell(path, exposed)}`}>
         <a
           href={withParams({ from: formatEndpoint(from), to: formatEndpoint(to) })}
           aria-label={`${formatEndpoint(from)} to ${formatEndpoint(to)}: ${text}`}
@@ -218,10 +274,7 @@ function CellDetails({
 }
 
 export function ExposureView({ inventory }: { inventory: Inventory }) {
-  const { vpc } = inventory;
-  const query = useApi(["vpc", vpc, "exposure"], (signal) =>
-    client.GET("/v1/exposure", { params: { query: { vpc } }, signal }),
-  );
+  const query = useExposure(inventory.vpc);
   return (
     <div className="page">
       <h2>What external networks can reach</h2>

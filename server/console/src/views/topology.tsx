@@ -1,9 +1,23 @@
 // The topology of a VPC, with search and the details of the selected element.
 import { useEffect, useMemo, useRef, useState } from "react";
 import { client, useApi } from "../api";
-import { Diagram } from "../diagram";
+import { Diagram, useExternalNetwork } from "../diagram";
+import { useDriftedKeys } from "../drift";
+import { ResourceFacts } from "../facts";
 import { parentOf } from "../layout";
-import { addressesOf, endpointOf, healthOf, keyOf, nounOf, search, type Inventory, type Resource } from "../resources";
+import {
+  addressesOf,
+  endpointOf,
+  healthOf,
+  isDown,
+  isFailing,
+  keyOf,
+  nounOf,
+  search,
+  type Inventory,
+  type Resource,
+  type ResourceOf,
+} from "../resources";
 import { replaceParams, useRoute, vpcHref, withParams } from "../route";
 import { RuleTable } from "../rules";
 import { Await, Badge, Empty, Filter, formatNumber, plural, Table, toYAML, Usage } from "../ui";
@@ -91,6 +105,7 @@ function Summary({ inventory }: { inventory: Inventory }) {
           element to see its spec, status and rules.
         </p>
       )}
+      <Problems inventory={inventory} />
       {(["ACL", "SecurityGroup", "AddressGroup", "Expectation"] as const).map((kind) => {
         const resources = inventory.list(kind);
         return (
@@ -112,6 +127,43 @@ function Summary({ inventory }: { inventory: Inventory }) {
   );
 }
 
+/** Problems lists the resources that fail or have drifted, and counts the attachments that are down. */
+function Problems({ inventory }: { inventory: Inventory }) {
+  const drifted = useDriftedKeys(inventory.vpc);
+  const resources = inventory.all.filter((r) => isFailing(r) || drifted.has(keyOf(r)));
+  const down = inventory.all.filter(isDown).length;
+  if (resources.length === 0 && down === 0) return null;
+  return (
+    <section aria-label="Problems">
+      <h3>Problems</h3>
+      <Table columns={["Resource", "Problem"]} pageSize={10}>
+        {resources.map((r) => (
+          <tr key={keyOf(r)}>
+            <td>
+              <a href={linkTo(keyOf(r))}>{r.metadata.name}</a> <span className="muted">{nounOf(r.kind)}</span>
+            </td>
+            <td className="badges">
+              {isFailing(r) && <Badge {...healthOf(r)!} />}
+              {drifted.has(keyOf(r)) && <DriftLink vpc={inventory.vpc} />}
+            </td>
+          </tr>
+        ))}
+      </Table>
+      {down > 0 && (
+        <p>
+          <a href={vpcHref(inventory.vpc, "resources", { state: "down" })}>{plural(down, "attachment")} down</a>
+        </p>
+      )}
+    </section>
+  );
+}
+
+const DriftLink = ({ vpc }: { vpc: string }) => (
+  <a href={vpcHref(vpc, "drift")}>
+    <Badge tone="bad" label="drift" />
+  </a>
+);
+
 function Selection({ inventory, select }: { inventory: Inventory; select: string }) {
   const [kind = "", name = ""] = select.split("/");
   const resource = inventory.get(select);
@@ -132,11 +184,8 @@ function Selection({ inventory, select }: { inventory: Inventory; select: string
   );
 }
 
-/** ExternalNetwork loads a network, which belongs to no VPC and is therefore not in the inventory. */
 function ExternalNetwork({ inventory, name }: { inventory: Inventory; name: string }) {
-  const query = useApi(["vpc", inventory.vpc, "network", name], (signal) =>
-    client.GET("/v1/externalnetworks/{name}", { params: { path: { name } }, signal }),
-  );
+  const query = useExternalNetwork(inventory.vpc, name);
   return <Await query={query}>{(network) => <Details inventory={inventory} resource={network} />}</Await>;
 }
 
@@ -144,15 +193,19 @@ function Details({ inventory, resource: r }: { inventory: Inventory; resource: R
   const { name, description, labels = {}, annotations } = r.metadata;
   const health = healthOf(r);
   const endpoint = endpointOf(r);
+  const hasDrift = useDriftedKeys(inventory.vpc).has(keyOf(r));
   return (
     <>
       {description && <p>{description}</p>}
+      <ResourceFacts resource={r} />
       {health && (
         <p>
           <Badge {...health} /> <span className="muted">{health.reason}</span>
         </p>
       )}
+      {r.kind === "Attachment" && r.spec.plug && <PlugError attachment={r} />}
       <p className="links">
+        {hasDrift && <DriftLink vpc={inventory.vpc} />}
         {Object.entries(labels).map(([key, value]) => (
           <code key={key}>{`${key}=${value}`}</code>
         ))}
@@ -180,6 +233,17 @@ function Details({ inventory, resource: r }: { inventory: Inventory; resource: R
       )}
     </>
   );
+}
+
+/** PlugError reads a single attachment, because the server asks no agent for lists and watches. */
+function PlugError({ attachment }: { attachment: ResourceOf<"Attachment"> }) {
+  const path = { vpc: attachment.metadata.vpc, name: attachment.metadata.name };
+  const { data } = useApi(
+    ["attachment", path],
+    (signal) => client.GET("/v1/vpcs/{vpc}/attachments/{name}", { params: { path }, signal }),
+    { refetchInterval: 5000 },
+  );
+  return data?.status.plugError && <p className="message error">Plug error: {data.status.plugError}</p>;
 }
 
 /** AppliedRules shows the ACL and the security groups that filter a resource's traffic. */

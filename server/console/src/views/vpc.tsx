@@ -1,16 +1,19 @@
 // The frame of the views of one VPC. They share one watch.
 import { hasStatus, useReady } from "../api";
+import { useDriftCount } from "../drift";
 import { href, useTitle, vpcHref } from "../route";
-import { Badge, Empty, Failure, Loading } from "../ui";
+import { Badge, Empty, Failure, formatNumber, Loading } from "../ui";
 import { useWatch } from "../watch";
 import { DriftView } from "./drift";
 import { HistoryView } from "./history";
 import { ExposureView, ReachView } from "./reach";
+import { ResourcesView } from "./resources";
 import { TopologyView } from "./topology";
 import { TraceView } from "./trace";
 
 const tabs = [
   { path: "topology", title: "Topology", View: TopologyView },
+  { path: "resources", title: "Resources", View: ResourcesView },
   { path: "reach", title: "Reachability", View: ReachView },
   { path: "exposure", title: "Exposure", View: ExposureView },
   { path: "trace", title: "Trace", View: TraceView },
@@ -27,6 +30,7 @@ export const NotFound = ({ children }: { children: string }) => (
 export function VPCView({ vpc, path }: { vpc: string; path: string }) {
   const { inventory, error } = useWatch(vpc);
   const ready = useReady(); // the watch stays open while the database is unavailable
+  const driftCount = useDriftCount(vpc, inventory);
   const current = tabs.find((tab) => tab.path === path);
   useTitle(`${current?.title ?? "Not found"} - ${vpc}`);
   const renderTab = () => {
@@ -42,7 +46,8 @@ export function VPCView({ vpc, path }: { vpc: string; path: string }) {
         <nav aria-label="Views of the VPC">
           {tabs.map((tab) => (
             <a key={tab.path} href={vpcHref(vpc, tab.path)} aria-current={tab === current && "page"}>
-              {tab.title}
+              {tab.title}{" "}
+              {tab.path === "drift" && driftCount > 0 && <Badge tone="bad" label={formatNumber(driftCount)} />}
             </a>
           ))}
         </nav>

@@ -1,0 +1,142 @@
+// The list of chassis, and one chassis with its guests and gateways.
+import { client, hasStatus, useApi, type Schemas } from "../api";
+import { ChassisLink, FactList, ResourceTables } from "../facts";
+import type { Health } from "../resources";
+import { useRoute, useTitle } from "../route";
+import { Await, Badge, Diagnostics, Empty, formatNumber, formatTime, Table } from "../ui";
+
+/** These requests make the server read much. */
+const seldom = { refetchInterval: 30_000 };
+const maxGuests = 1000;
+
+function useChassis() {
+  const params = { query: { probe: false } }; // a probe can make ovn-northd recompute everything
+  return useApi(["chassis"], (signal) => client.GET("/v1/chassis", { params, signal }), seldom);
+}
+
+/** describeUplink returns a badge for the state of an uplink, and another if the chassis is drained. */
+function describeUplink({ network, state, cause, reason, drained }: Schemas["UplinkStatus"]): Health[] {
+  const tones = { up: "good", down: "bad", unknown: "idle" } as const;
+  const badges: Health[] = [{ tone: tones[state], label: `${network}: ${state === "down" ? cause : state}`, reason }];
+  if (drained?.length) badges.push({ tone: "idle", label: `${network}: drained (${drained.join(", ")})` });
+  return badges;
+}
+
+const livenessTones = { alive: "good", unresponsive: "bad", lagging: "idle", unknown: "idle" } as const;
+
+const columns = ["Liveness", "Uplinks", "Encapsulation", "Bridge mappings", "Last seen"] as const;
+
+function listFacts(chassis: Schemas["Chassis"]) {
+  return {
+    Liveness: (
+      <>
+        <Badge tone={livenessTones[chassis.liveness]} label={chassis.liveness} />{" "}
+        <span className="muted">{chassis.reason}</span>
+      </>
+    ),
+    Uplinks: chassis.uplinks && (
+      <span className="badges">
+        {chassis.uplinks.flatMap(describeUplink).map((health) => (
+          <Badge key={health.label} {...health} />
+        ))}
+      </span>
+    ),
+    Encapsulation: chassis.encaps.map(({ type, ip }) => `${type} ${ip}`).join(", "),
+    "Bridge mappings": Object.entries(chassis.bridgeMappings)
+      .map((mapping) => mapping.join(":"))
+      .join(", "),
+    "Last seen": chassis.lastSeen && formatTime(chassis.lastSeen),
+  };
+}
+
+const needsAttention = ({ liveness, uplinks = [] }: Schemas["Chassis"]) =>
+  liveness !== "alive" || uplinks.some((uplink) => uplink.state === "down" || uplink.drained?.length);
+
+export function ChassisTable() {
+  return (
+    <Await query={useChassis()}>
+      {({ items }) => (
+        <Table columns={["Name", ...columns]} pageSize={20} empty="No hypervisor has registered with OVN.">
+          {items
+            .toSorted((a, b) => Number(needsAttention(b)) - Number(needsAttention(a)))
+            .map((chassis) => (
+              <ChassisRow key={chassis.name} chassis={chassis} />
+            ))}
+        </Table>
+      )}
+    </Await>
+  );
+}
+
+function ChassisRow({ chassis }: { chassis: Schemas["Chassis"] }) {
+  const facts = listFacts(chassis);
+  return (
+    <tr>
+      <td>
+        <ChassisLink name={chassis.name} />{" "}
+        <span className="muted">{chassis.hostname !== chassis.name && chassis.hostname}</span>
+      </td>
+      {columns.map((column) => (
+        <td key={column}>{facts[column]}</td>
+      ))}
+    </tr>
+  );
+}
+
+export function ChassisView() {
+  const { name = "" } = useRoute().params;
+  useTitle(`Chassis ${name}`);
+  return (
+    <div className="page">
+      <div className="heading">
+        <h1>Chassis {name}</h1>
+      </div>
+      <State name={name} />
+      <Guests chassis={name} />
+      <Gateways chassis={name} />
+    </div>
+  );
+}
+
+function State({ name }: { name: string }) {
+  const query = useChassis();
+  if (hasStatus(query.error, 403))
+    return <p className="note">This page shows only your VPCs. The state of a chassis needs a token for all VPCs.</p>;
+  return (
+    <Await query={query}>
+      {({ items }) => {
+        const chassis = items.find((item) => item.name === name);
+        if (!chassis) return <p className="message warning">This chassis has not registered with OVN.</p>;
+        return <FactList facts={{ Hostname: chassis.hostname, ...listFacts(chassis) }} />;
+      }}
+    </Await>
+  );
+}
+
+/** Guests lists the attachments that are bound to a chassis, request it, or migrate to it. */
+function Guests({ chassis }: { chassis: string }) {
+  const params = { query: { chassis, limit: maxGuests } };
+  const query = useApi(["guests", chassis], (signal) => client.GET("/v1/attachments", { params, signal }), seldom);
+  return (
+    <Await query={query}>
+      {(list) => (
+        <>
+          <Diagnostics diagnostics={list.diagnostics} />
+          <ResourceTables resources={list.items} showVPC />
+          {list.items.length === 0 && <Empty>No attachment is on this chassis.</Empty>}
+          {list.continue && <p className="note">Only the first {formatNumber(maxGuests)} attachments are shown.</p>}
+        </>
+      )}
+    </Await>
+  );
+}
+
+/** Gateways lists the gateways that are active on a chassis. */
+function Gateways({ chassis }: { chassis: string }) {
+  const query = useApi(["gateways"], (signal) => client.GET("/v1/gateways", { signal }), seldom);
+  return (
+    <Await query={query}>
+      {({ items }) => <ResourceTables resources={items.filter((r) => r.status.activeChassis === chassis)} showVPC />}
+    </Await>
+  );
+}

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { apply, cli, createToken, launchBrowser, resource, run, Server, signIn, withPage } from "./fixture.js";
+import { details, diagram, link, row, section, see, seeCount } from "./locators.js";
 
 cli("apply", "-f", "../../hack/console/vpcs.yaml", "--wait=sb");
 const tokens = {
@@ -13,23 +14,9 @@ const browser = await launchBrowser(); // first, so that a failure leaves no ser
 const server = new Server();
 await server.start();
 
-/** see waits until an element shows a text. */
-const see = (scope, text) => scope.getByText(text).first().waitFor();
-const link = (scope, name) => scope.getByRole("link", { name, exact: typeof name === "string" });
-const row = (scope, text) => scope.getByRole("row").filter({ hasText: text });
-const details = (page) => page.getByRole("complementary");
-const diagram = (page) => page.locator(".diagram");
-const section = (page, name) => page.getByRole("region", { name });
-
 async function searchFor(page, text) {
   await page.getByRole("searchbox").fill(text);
   await page.keyboard.press("Enter");
-}
-
-/** seeCount waits until exactly count elements match. */
-async function seeCount(locator, count) {
-  await locator.nth(count - 1).waitFor({ state: "attached" });
-  await locator.nth(count).waitFor({ state: "detached" });
 }
 
 /** seeLitCards waits until the topology highlights exactly the cards with these names. */
@@ -175,8 +162,8 @@ scenario("traffic from outside stands out in the matrix", "#/vpcs/shop/reach", a
   const background = (locator) => locator.evaluate((e) => getComputedStyle(e.closest("td, li")).backgroundColor);
   const legend = page.getByRole("list", { name: "Legend" });
   const cells = {
-    "exposed to external networks": /^outside to admin.bastion.:/,
-    "allowed from outside, but not exposed": /^outside to app:/,
+    exposed: /^outside to admin.bastion.:/,
+    "from outside, but not exposed": /^outside to app:/,
     "to outside": "web to outside: all",
     "some traffic": "app to db: tcp 5432",
   };
@@ -184,7 +171,7 @@ scenario("traffic from outside stands out in the matrix", "#/vpcs/shop/reach", a
   const colors = new Set();
   for (const [meaning, name] of Object.entries(cells)) {
     const color = await background(link(page, name));
-    assert.equal(color, await background(legend.getByText(meaning)));
+    assert.equal(color, await background(legend.getByText(meaning, { exact: true })));
     colors.add(color);
   }
   assert.equal(colors.size, 4);
@@ -245,6 +232,42 @@ scenario("plan shows errors by line, then changes and openings", "#/plan", async
   assert.equal(cli("export"), before);
 });
 
+// The tests in wire use real packets, but OVN's rate limit makes them too slow to fill the list.
+scenario("the list of drops is bounded and adds up losses", "#/vpcs/shop/topology", async (page) => {
+  const newDrop = (port) => ({
+    time: new Date(port * 1000).toISOString(),
+    chassis: "hv1",
+    tier: "db",
+    direction: "egress",
+    source: "2001:db8::1",
+    destination: "2001:db8::2",
+    protocol: "udp",
+    destinationPort: port,
+    action: "deny",
+    reason: "a rule that no longer exists",
+  });
+  await page.route("**/drops?*", (route) => {
+    const after = Number(new URL(route.request().url()).searchParams.get("after"));
+    const items = after < 600 ? Array.from({ length: 300 }, (_, i) => newDrop(after + i + 1)) : [];
+    const lost = after < 600 ? [{ chassis: "hv1", reason: "overflow", count: 7 }] : [];
+    return route.fulfill({ json: { items, lost, logDenied: true, cursor: String(after + items.length) } });
+  });
+  await link(page, "Drops").click();
+  await see(page.locator("tbody tr").first(), "[2001:db8::2]:600");
+  await see(page.locator("tbody tr").first(), "a rule that no longer exists");
+  await see(page, "Show more (400 remaining)");
+  await see(page, "replaced 14 packets of chassis hv1");
+});
+
+scenario(
+  "a link to a rule of a built-in ACL marks it",
+  "#/vpcs/shop/topology?select=ACL/default-deny&rule=egress/default",
+  async (page) => {
+    await see(details(page).locator("section", { has: page.locator(".marked") }), "ACL default-deny: egress");
+    await see(details(page).locator(".marked"), "unknown"); // no hypervisor has the rule
+  },
+);
+
 scenario("history shows a new revision and its diff", "#/vpcs/shop/history", async (page) => {
   await see(page, "create Tier web");
   cli("acl", "replace", "shop/admin", "default-deny", "-m", "Lock the door");
@@ -292,6 +315,14 @@ scenario("a gateway has no state without the southbound database", "#/vpcs/shop/
   await link(diagram(page), "Gateway internet").click();
   await see(details(page), "reason: the southbound database is not available");
   assert.doesNotMatch(await diagram(page).innerText(), /inactive/);
+});
+
+scenario("rules work without hits and drops", "#/vpcs/shop/topology?select=ACL/db", async (page) => {
+  await see(details(page), /Hits are not available: .*southbound/);
+  await see(row(details(page), "reject"), "tcp 5432 from tier web");
+  assert.equal(await page.getByRole("columnheader", { name: "Hits" }).count(), 0);
+  await link(page, "Drops").click();
+  await see(page.getByRole("alert"), "southbound");
 });
 
 // This also restores the southbound database.

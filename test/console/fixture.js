@@ -1,4 +1,4 @@
-// The server and the browser for browser_test.js. console_test.go starts OVN and sets the environment.
+// The server and the browser for the tests. Their Go tests start OVN and set the environment.
 import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";

@@ -64,7 +64,7 @@ export const queryClient = new QueryClient({
 export function useApi<T>(
   key: unknown[],
   send: (signal: AbortSignal) => Promise<{ data?: T; error?: unknown; response: Response }>,
-  options: Pick<UseQueryOptions<T>, "enabled" | "refetchInterval"> = {},
+  options: Pick<UseQueryOptions<T>, "enabled" | "refetchInterval" | "staleTime"> = {},
 ) {
   return useQuery({ queryKey: key, queryFn: ({ signal }) => unwrap(send(withTimeout(signal))), ...options });
 }

@@ -124,7 +124,7 @@ export const isFailing = (r: Resource) => healthOf(r)?.tone === "bad";
 export const isDown = (r: Resource) => healthOf(r)?.label === "down";
 
 /** canonicalIPv6 returns the RFC 5952 form of an IPv6 address, in which the server sends addresses. */
-function canonicalIPv6(text: string) {
+export function canonicalIPv6(text: string) {
   const url = `http://[${text}]`;
   return URL.canParse(url) ? new URL(url).hostname.slice(1, -1) : text;
 }

@@ -1,7 +1,8 @@
 // Displays the rules of ACLs and security groups, and the decisions that refer to them.
 import type { Schemas } from "./api";
+import { HitCount, useHits } from "./hits";
 import { nounOf, type Inventory } from "./resources";
-import { vpcHref } from "./route";
+import { useRoute, vpcHref } from "./route";
 import { Badge, Table } from "./ui";
 
 type Decision = Schemas["Decision"];
@@ -12,6 +13,8 @@ export type PolicyKind = "ACL" | "SecurityGroup";
 type Rule = Schemas["GroupRule"] & { number?: number; direction: Direction; action: Decision["action"] };
 
 const builtinACLs: Record<string, "allow" | "deny"> = { "default-allow": "allow", "default-deny": "deny" };
+
+export const isBuiltinACL = (name: string) => Object.hasOwn(builtinACLs, name);
 
 /** listRules returns the rules of an ACL or security group in the order of evaluation, followed by its defaults. */
 function listRules(inventory: Inventory, kind: PolicyKind, name: string): Rule[] {
@@ -35,7 +38,7 @@ function listRules(inventory: Inventory, kind: PolicyKind, name: string): Rule[]
       ...(spec.rules ?? []).toSorted((a, b) => a.number - b.number),
       ...defaults(spec.defaults.ingress, spec.defaults.egress),
     ];
-  return Object.hasOwn(builtinACLs, name) ? defaults(builtinACLs[name]!, builtinACLs[name]) : [];
+  return isBuiltinACL(name) ? defaults(builtinACLs[name]!, builtinACLs[name]) : [];
 }
 
 /** formatRule returns the traffic that a rule matches, such as "tcp 22 from tier admin". */
@@ -52,40 +55,51 @@ function formatRule(rule: Rule) {
   return `${traffic} ${rule.direction === "ingress" ? "from" : "to"} ${remotes.join(", ") || "anywhere"}`;
 }
 
-const ownerOf = (d: Decision): [PolicyKind, string | undefined] =>
+/** RuleID identifies a rule or a default. Decisions and hits have these fields. */
+type RuleID = Pick<Decision, "vpc" | "acl" | "securityGroup" | "direction" | "rule">;
+
+const ownerOf = (d: RuleID): [PolicyKind, string | undefined] =>
   d.securityGroup ? ["SecurityGroup", d.securityGroup] : ["ACL", d.acl];
 
-const isRuleOf = (d: Decision, rule: Rule) => d.direction === rule.direction && d.rule === rule.number;
+const isRuleOf = (d: RuleID, rule: Rule) => d.direction === rule.direction && d.rule === rule.number;
 
 /** formatDecision returns a text such as "ACL db, rule 20". The server hides the rules of a peer from tenants. */
-export function formatDecision(d: Decision) {
+export function formatDecision(d: RuleID) {
   const [kind, name] = ownerOf(d);
   if (!name) return `VPC ${d.vpc}`;
   return `${d.vpc ? `VPC ${d.vpc}: ` : ""}${nounOf(kind)} ${name}, ${d.rule ? `rule ${d.rule}` : `${d.direction} default`}`;
 }
 
+/** formatRuleParam returns the parameter with which a URL marks a rule, such as "ingress/20" or "egress/default". */
+const formatRuleParam = (rule: Rule) => `${rule.direction}/${rule.number ?? "default"}`;
+
 export const Action = ({ action }: { action: string }) => (
   <Badge tone={action === "allow" ? "good" : "bad"} label={action} />
 );
 
-/** Decisions lists deciding rules. With an inventory, it also shows what they match and links to them. */
-export function Decisions({ decisions, inventory }: { decisions: (Decision | undefined)[]; inventory?: Inventory }) {
+/** Decisions lists deciding rules. With an inventory, it links to them and, unless it is brief, shows what they match. */
+export function Decisions(props: { decisions: (Decision | undefined)[]; inventory?: Inventory; isBrief?: boolean }) {
+  const { decisions, inventory, isBrief } = props;
   return decisions.map((d, i) => {
     if (!d) return null;
     const [kind, name = ""] = ownerOf(d);
     const rule = inventory && !d.vpc && listRules(inventory, kind, name).find((r) => isRuleOf(d, r));
-    const link =
-      rule && inventory.find(kind, name) && vpcHref(inventory.vpc, "topology", { select: `${kind}/${name}` });
+    const link = rule && vpcHref(inventory.vpc, "topology", { select: `${kind}/${name}`, rule: formatRuleParam(rule) });
     return (
       <div key={i}>
         {link ? <a href={link}>{formatDecision(d)}</a> : formatDecision(d)}
-        {rule && <span className="muted">{`: ${rule.action} ${formatRule(rule)}`}</span>}
+        {rule && !isBrief && <span className="muted">{`: ${rule.action} ${formatRule(rule)}`}</span>}
       </div>
     );
   });
 }
 
-/** RuleTable shows an ACL or security group, or one direction of it. It marks the rules of some decisions. */
+const scrollIntoView = (element: Element | null) => void element?.scrollIntoView({ block: "nearest" });
+
+/**
+ * RuleTable shows an ACL or security group, or one direction of it, with the hits of its rules.
+ * It marks the rules of some decisions, and the rule in the URL.
+ */
 export function RuleTable(props: {
   inventory: Inventory;
   kind: PolicyKind;
@@ -96,19 +110,37 @@ export function RuleTable(props: {
   const { inventory, kind, name, marked = [] } = props;
   const rules = listRules(inventory, kind, name);
   const isStateless = kind === "ACL" && inventory.find(kind, name)?.spec.stateless;
-  const isMarked = (rule: Rule) =>
-    marked.some((d) => {
-      const [ownerKind, ownerName] = ownerOf(d);
-      return !d.vpc && ownerKind === kind && ownerName === name && isRuleOf(d, rule);
-    });
+  const { params } = useRoute();
+  const { report } = useHits(inventory);
+  const identifies = (id: RuleID, rule: Rule) => {
+    const [ownerKind, ownerName] = ownerOf(id);
+    return !id.vpc && ownerKind === kind && ownerName === name && isRuleOf(id, rule);
+  };
+  const isLinked = (rule: Rule) => params.select === `${kind}/${name}` && params.rule === formatRuleParam(rule);
+  const isMarked = (rule: Rule) => isLinked(rule) || marked.some((d) => identifies(d, rule));
+  const renderHits = (rule: Rule, { rules, unanswered }: Schemas["HitReport"]) => {
+    // OVN has one row for the packets that no group allows, so the groups share its counters.
+    const isShared = kind === "SecurityGroup" && rule.action !== "allow";
+    const hits = rules.find((h) => (isShared ? !h.acl && !h.securityGroup && isRuleOf(h, rule) : identifies(h, rule)));
+    return (
+      <td>
+        <HitCount hits={hits} unanswered={unanswered} />
+        {isShared && <div className="hits muted">for all groups</div>}
+      </td>
+    );
+  };
   return (props.direction ? [props.direction] : ["ingress", "egress"]).map((direction) => (
     <section key={direction}>
       <h3>{`${nounOf(kind)} ${name}: ${direction}${isStateless ? " (stateless)" : ""}`}</h3>
-      <Table columns={["Rule", "Action", "Traffic"]}>
+      <Table columns={["Rule", "Action", "Traffic", ...(report ? ["Hits"] : [])]}>
         {rules
           .filter((rule) => rule.direction === direction)
           .map((rule) => (
-            <tr key={rule.number ?? "default"} className={isMarked(rule) ? "marked" : undefined}>
+            <tr
+              key={rule.number ?? "default"}
+              className={isMarked(rule) ? "marked" : undefined}
+              ref={isLinked(rule) ? scrollIntoView : undefined}
+            >
               <td>{rule.number ?? "default"}</td>
               <td>
                 <Action action={rule.action} />
@@ -117,6 +149,7 @@ export function RuleTable(props: {
                 {formatRule(rule)}
                 <div className="muted">{rule.description}</div>
               </td>
+              {report && renderHits(rule, report)}
             </tr>
           ))}
       </Table>

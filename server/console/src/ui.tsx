@@ -1,5 +1,5 @@
 // Small components that all views share.
-import { useState, type ReactNode } from "react";
+import { useEffect, useState, type ReactNode } from "react";
 import { stringify } from "yaml";
 import { ApiError, hasStatus, type Schemas } from "./api";
 import type { Health } from "./resources";
@@ -10,6 +10,12 @@ export const formatNumber = (n: number) => n.toLocaleString("en", { notation: n 
 export const plural = (n: number, noun: string) => `${formatNumber(n)} ${noun}${n === 1 ? "" : "s"}`;
 
 export const formatTime = (time: string) => new Date(time).toLocaleString();
+
+/** formatRecentTime is like formatTime, but omits today's date. */
+export function formatRecentTime(time: string) {
+  const isToday = new Date(time).toDateString() === new Date().toDateString();
+  return isToday ? new Date(time).toLocaleTimeString() : formatTime(time);
+}
 
 export const toYAML = (value: unknown) => stringify(value, { lineWidth: 0 });
 
@@ -113,6 +119,13 @@ export function Usage({ label, used, total }: { label: string; used: number; tot
       </span>
     </div>
   );
+}
+
+/** useDraft holds the text of a field, and resets it when its parameter in the URL changes. */
+export function useDraft(param: string) {
+  const [text, setText] = useState(param);
+  useEffect(() => setText(param), [param]);
+  return [text, setText] as const;
 }
 
 /** Filter is a search field whose text is a parameter of the URL. The key "/" focuses the first one on a page. */

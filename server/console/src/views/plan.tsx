@@ -2,8 +2,9 @@
 import { useRef, useState } from "react";
 import { ApiError, client, useApi, type Schemas } from "../api";
 import { ChangeTable } from "../changes";
-import { useTitle } from "../route";
-import { Decisions } from "../rules";
+import { HitCount, incompleteHits, UnansweredNotice } from "../hits";
+import { replaceParams, useRoute, useTitle } from "../route";
+import { Decisions, formatDecision } from "../rules";
 import { ExposureCells, exposureColumns, formatEndpoint, formatTraffic } from "../traffic";
 import { Await, Badge, Empty, formatDiagnostic, Table, useMore } from "../ui";
 
@@ -17,10 +18,12 @@ export function PlanView() {
   const editor = useRef<HTMLTextAreaElement>(null);
   const [text, setText] = useState(() => sessionStorage.getItem("plan") ?? "");
   const [submitted, setSubmitted] = useState("");
+  const hits = useRoute().params.hits === "true";
   const query = useApi(
-    ["plan", submitted],
+    ["plan", submitted, hits],
     (signal) =>
       client.POST("/v1/plan", {
+        params: { query: { hits } },
         body: { items: [] },
         bodySerializer: () => submitted,
         headers: { "Content-Type": "application/yaml" },
@@ -46,6 +49,14 @@ export function PlanView() {
       <section>
         <div className="heading">
           <h1>Plan preview</h1>
+          <label className="option">
+            <input
+              type="checkbox"
+              checked={hits}
+              onChange={(event) => replaceParams({ hits: event.target.checked ? "true" : undefined })}
+            />{" "}
+            Show hits of removed rules
+          </label>
           <button className="primary" onClick={submit} disabled={text.trim() === ""}>
             Preview
           </button>
@@ -111,11 +122,37 @@ function Plan({ plan }: { plan: Schemas["Plan"] }) {
     <section key={i}>
       <h2>{part.vpc ? `Changes in VPC ${part.vpc}` : "Changes to shared resources"}</h2>
       <ChangeTable changes={part.changes} />
+      {part.hits && <ChangedRules hits={part.hits} />}
       {[...(part.vpc ? [part] : []), ...(part.affected ?? [])].map((impact) => (
         <Impact key={impact.vpc} impact={impact} />
       ))}
     </section>
   ));
+}
+
+/** ChangedRules shows how much the allow rules that a plan removes or narrows have been used. */
+function ChangedRules({ hits: { rules, unanswered } }: { hits: Schemas["PlanHits"] }) {
+  const breaksTraffic = (rule: Schemas["ChangedRule"]) => rule.change !== "replaced" && rule.packets > 0;
+  return (
+    <section aria-label="Hits">
+      <h3>Hits of the rules that are removed or narrowed</h3>
+      <Table columns={["Change", "Rule", "Traffic", "Hits"]} empty="No allow rule is removed or narrowed.">
+        {rules.map((rule, i) => (
+          <tr key={i}>
+            <td>
+              <Badge tone={breaksTraffic(rule) ? "bad" : "idle"} label={rule.change} />
+            </td>
+            <td>{formatDecision(rule)}</td>
+            <td>{rule.traffic}</td>
+            <td>
+              <HitCount hits={rule} unanswered={unanswered} />
+            </td>
+          </tr>
+        ))}
+      </Table>
+      <UnansweredNotice unanswered={unanswered} effect={incompleteHits} />
+    </section>
+  );
 }
 
 function Impact({ impact: { vpc, reach, reachSkipped } }: { impact: Schemas["Impact"] }) {

@@ -1,5 +1,6 @@
 // The reachability matrix and the exposure of a VPC.
 import { client, useApi, type Schemas } from "../api";
+import { HitNotice } from "../hits";
 import { compareNames, listTiers, type Inventory } from "../resources";
 import { useRoute, vpcHref, withParams } from "../route";
 import { Decisions, RuleTable } from "../rules";
@@ -112,8 +113,8 @@ function Reach({ inventory, report }: { inventory: Inventory; report: Schemas["R
 
 /** The classes of cells, with their meanings. */
 const cellClasses = {
-  exposed: "exposed to external networks",
-  inbound: "allowed from outside, but not exposed",
+  exposed: "exposed",
+  inbound: "from outside, but not exposed",
   all: "all traffic",
   some: "some traffic",
   outbound: "to outside",
@@ -269,6 +270,7 @@ function CellDetails({
       {isSameTier && <p className="note">ACLs do not filter traffic inside a tier.</p>}
       {renderRules(from, "egress")}
       {renderRules(to, "ingress")}
+      <HitNotice inventory={inventory} />
     </>
   );
 }

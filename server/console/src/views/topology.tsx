@@ -4,6 +4,7 @@ import { client, useApi } from "../api";
 import { Diagram, useExternalNetwork } from "../diagram";
 import { useDriftedKeys } from "../drift";
 import { ResourceFacts } from "../facts";
+import { HitNotice } from "../hits";
 import { parentOf } from "../layout";
 import {
   addressesOf,
@@ -19,17 +20,17 @@ import {
   type ResourceOf,
 } from "../resources";
 import { replaceParams, useRoute, vpcHref, withParams } from "../route";
-import { RuleTable } from "../rules";
+import { isBuiltinACL, RuleTable, type PolicyKind } from "../rules";
 import { Await, Badge, Empty, Filter, formatNumber, plural, Table, toYAML, Usage } from "../ui";
 
-const linkTo = (key: string) => withParams({ select: key });
+const linkTo = (key: string) => withParams({ select: key, rule: undefined });
 
 export function TopologyView({ inventory }: { inventory: Inventory }) {
-  const { select, q = "" } = useRoute().params;
+  const { select, rule, q = "" } = useRoute().params;
   const matches = useMemo(() => (q.trim() ? search(inventory.all, q) : undefined), [inventory, q]);
   const highlighted = useMemo(() => matches && new Set(matches.map(keyOf)), [matches]);
   const details = useRef<HTMLElement>(null);
-  useEffect(() => void details.current!.scrollTo(0, 0), [select]);
+  useEffect(() => void (rule || details.current!.scrollTo(0, 0)), [select]); // a linked rule scrolls itself into view
   useEffect(() => {
     // The listener is on the window, because a link in the details disappears with the focus when it is followed.
     const clear = (event: KeyboardEvent) => event.key === "Escape" && replaceParams({ select: undefined });
@@ -175,6 +176,8 @@ function Selection({ inventory, select }: { inventory: Inventory; select: string
       </div>
       {kind === "ExternalNetwork" ? (
         <ExternalNetwork inventory={inventory} name={name} />
+      ) : kind === "ACL" && isBuiltinACL(name) ? (
+        <Rules inventory={inventory} kind="ACL" name={name} />
       ) : resource ? (
         <Details inventory={inventory} resource={resource} />
       ) : (
@@ -213,13 +216,12 @@ function Details({ inventory, resource: r }: { inventory: Inventory; resource: R
           <a href={vpcHref(inventory.vpc, "trace", { from: endpoint })}>Trace from here</a>
         )}
         {endpoint && <a href={vpcHref(inventory.vpc, "trace", { to: endpoint })}>Trace to here</a>}
+        {r.kind === "Attachment" && <a href={vpcHref(inventory.vpc, "drops", { attachment: name })}>Denied packets</a>}
         {r.kind === "Peering" && <a href={vpcHref(r.spec.peer, "topology")}>Open VPC {r.spec.peer}</a>}
       </p>
       {(r.kind === "Tier" || r.kind === "ExternalNetwork") &&
         r.status?.prefixes.map((p) => <Usage key={p.cidr} label={p.cidr} used={p.used} total={p.used + p.free} />)}
-      {(r.kind === "ACL" || r.kind === "SecurityGroup") && (
-        <RuleTable inventory={inventory} kind={r.kind} name={name} />
-      )}
+      {(r.kind === "ACL" || r.kind === "SecurityGroup") && <Rules inventory={inventory} kind={r.kind} name={name} />}
       <AppliedRules inventory={inventory} resource={r} />
       <Members inventory={inventory} resource={r} />
       {Object.entries({ Spec: r.spec, Status: "status" in r && r.status, Annotations: annotations }).map(
@@ -246,6 +248,13 @@ function PlugError({ attachment }: { attachment: ResourceOf<"Attachment"> }) {
   return data?.status.plugError && <p className="message error">Plug error: {data.status.plugError}</p>;
 }
 
+const Rules = (props: { inventory: Inventory; kind: PolicyKind; name: string }) => (
+  <>
+    <RuleTable {...props} />
+    <HitNotice inventory={props.inventory} />
+  </>
+);
+
 /** AppliedRules shows the ACL and the security groups that filter a resource's traffic. */
 function AppliedRules({ inventory, resource: r }: { inventory: Inventory; resource: Resource }) {
   const tier = r.kind === "Tier" ? r : "tier" in r.spec ? inventory.find("Tier", r.spec.tier) : undefined;
@@ -256,6 +265,7 @@ function AppliedRules({ inventory, resource: r }: { inventory: Inventory; resour
       {groups?.map((name) => (
         <RuleTable key={name} inventory={inventory} kind="SecurityGroup" name={name} />
       ))}
+      {tier && <HitNotice inventory={inventory} />}
     </>
   );
 }

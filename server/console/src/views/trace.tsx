@@ -1,11 +1,11 @@
 // Traces a packet, and shows its path on the topology.
-import { useEffect, useMemo, useState } from "react";
+import { useMemo } from "react";
 import { client, useApi, type Schemas } from "../api";
 import { Diagram } from "../diagram";
 import { addressesOf, endpointOf, keyOf, search, type Inventory } from "../resources";
 import { useRoute, vpcHref, withParams } from "../route";
 import { Decisions, formatDecision } from "../rules";
-import { Await, Badge, Diagnostics, Empty, Notes, plural } from "../ui";
+import { Await, Badge, Diagnostics, Empty, Notes, plural, useDraft } from "../ui";
 
 type Path = Schemas["TracePath"];
 type Hop = Schemas["TraceHop"];
@@ -28,7 +28,8 @@ function locatePath(inventory: Inventory, path: Path) {
   for (const hop of path.hops) {
     highlighted.add(cardOf(hop));
     if (hop.translation) highlighted.add(hop.translation.resource.replace(" ", "/"));
-    if (hop.decision || isBlocked(hop)) {
+    const isAlreadyBlocked = callouts.get(cardOf(hop))?.tone === "bad"; // an ACL and the groups can both deny
+    if (!isAlreadyBlocked && (hop.decision || isBlocked(hop))) {
       const text = hop.decision ? `${hop.verdict}: ${formatDecision(hop.decision)}` : hop.verdict;
       callouts.set(cardOf(hop), { text, tone: isBlocked(hop) ? "bad" : "good" });
     }
@@ -42,13 +43,6 @@ function locatePath(inventory: Inventory, path: Path) {
     }
   }
   return { highlighted, callouts };
-}
-
-/** useDraft holds the text of a field, and resets it when its parameter in the URL changes. */
-function useDraft(param: string) {
-  const [text, setText] = useState(param);
-  useEffect(() => setText(param), [param]);
-  return [text, setText] as const;
 }
 
 export function TraceView({ inventory }: { inventory: Inventory }) {

@@ -5,6 +5,7 @@ import { href, useTitle, vpcHref } from "../route";
 import { Badge, Empty, Failure, formatNumber, Loading } from "../ui";
 import { useWatch } from "../watch";
 import { DriftView } from "./drift";
+import { DropsView } from "./drops";
 import { HistoryView } from "./history";
 import { ExposureView, ReachView } from "./reach";
 import { ResourcesView } from "./resources";
@@ -17,6 +18,7 @@ const tabs = [
   { path: "reach", title: "Reachability", View: ReachView },
   { path: "exposure", title: "Exposure", View: ExposureView },
   { path: "trace", title: "Trace", View: TraceView },
+  { path: "drops", title: "Drops", View: DropsView },
   { path: "history", title: "History", View: HistoryView },
   { path: "drift", title: "Drift", View: DriftView },
 ];

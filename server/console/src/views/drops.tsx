@@ -1,0 +1,194 @@
+// The live list of denied packets.
+import { useQuery } from "@tanstack/react-query";
+import { useState } from "react";
+import { client, queryClient, unwrap, withTimeout, type Schemas } from "../api";
+import { ChassisLink } from "../facts";
+import { UnansweredNotice } from "../hits";
+import type { operations } from "../openapi";
+import { buildTraceQuery, formatPacket } from "../packet";
+import type { Inventory } from "../resources";
+import { replaceParams, useRoute, vpcHref } from "../route";
+import { Action, Decisions } from "../rules";
+import { Choice, Failure, formatRecentTime, Loading, plural, Table, useDraft } from "../ui";
+
+type Drop = Schemas["Drop"];
+type DropList = Schemas["DropList"];
+type Query = NonNullable<operations["listDrops"]["parameters"]["query"]>;
+
+const intervalMs = 2000;
+const maxDrops = 500;
+
+/** Feed combines the responses to one query. Its items are sorted newest first. */
+interface Feed extends DropList {
+  items: (Drop & { id: number })[];
+  /** The number of packets that have been received. It is also the next ID. */
+  received: number;
+}
+
+function extendFeed(feed: Feed | undefined, list: DropList): Feed {
+  const received = feed?.received ?? 0;
+  const items = [...list.items.map((drop, i) => ({ ...drop, id: received + i })).reverse(), ...(feed?.items ?? [])];
+  // A hypervisor that answers again can add older packets.
+  items.sort((a, b) => Date.parse(b.time) - Date.parse(a.time));
+  const lost = new Map<string, Schemas["DropLoss"]>();
+  for (const loss of [...(feed?.lost ?? []), ...(list.lost ?? [])]) {
+    const key = `${loss.reason} ${loss.chassis}`;
+    lost.set(key, { ...loss, count: (lost.get(key)?.count ?? 0) + (loss.count ?? 0) });
+  }
+  return { ...list, items: items.slice(0, maxDrops), lost: [...lost.values()], received: received + list.items.length };
+}
+
+/** useFeed polls for the packets after the previous response. Other filters start a new feed. */
+function useFeed(vpc: string, filters: Query, isPaused: boolean) {
+  const queryKey = ["drops", vpc, filters];
+  return useQuery({
+    queryKey,
+    queryFn: async ({ signal }) => {
+      const feed = queryClient.getQueryData<Feed>(queryKey);
+      const params = { path: { vpc }, query: { ...filters, after: feed?.cursor, limit: maxDrops } };
+      return extendFeed(
+        feed,
+        await unwrap(client.GET("/v1/vpcs/{vpc}/drops", { params, signal: withTimeout(signal) })),
+      );
+    },
+    refetchInterval: !isPaused && intervalMs,
+    gcTime: 0,
+  });
+}
+
+export function DropsView({ inventory }: { inventory: Inventory }) {
+  const { vpc } = inventory;
+  const { attachment, tier, direction, address, protocol, port } = useRoute().params;
+  const filters = { attachment, tier, direction, address, protocol, port } as Query; // the server validates them
+  const [isPaused, setPaused] = useState(false);
+  const { data: feed, error } = useFeed(vpc, filters, isPaused);
+  const togglePause = () => {
+    if (feed) void queryClient.cancelQueries({ queryKey: ["drops", vpc] }); // a late response would move the rows
+    setPaused(!isPaused);
+  };
+  const isFiltered = Object.values(filters).some(Boolean);
+  return (
+    <div className="page drops">
+      <div className="heading">
+        <h2>Denied packets</h2>
+        <button onClick={togglePause}>{isPaused ? "Resume" : "Pause"}</button>
+      </div>
+      <div className="toolbar">
+        <Field param="attachment" label="Attachment" />
+        <Field param="address" label="Address or CIDR" />
+        <Field param="port" label="Port" />
+        <Choice param="protocol" label="Protocol" values={["tcp", "udp", "sctp", "icmp", "icmpv6"]} />
+        <Choice param="tier" label="Tier" values={inventory.list("Tier").map((r) => r.metadata.name)} />
+        <Choice param="direction" label="Direction" values={["ingress", "egress"]} />
+      </div>
+      {error && <Failure error={error} />}
+      {!feed && !error && <Loading />}
+      {feed && (
+        <>
+          <Notices vpc={vpc} feed={feed} />
+          <Table
+            columns={[
+              "Time",
+              "Attachment",
+              "Direction",
+              "Source",
+              "Destination",
+              "Traffic",
+              "Action",
+              "Rule",
+              "Chassis",
+              "",
+            ]}
+            empty={isFiltered ? "No reported packet matches the filters." : "No denied packets have been reported."}
+          >
+            {feed.items.map((drop) => (
+              <DropRow key={drop.id} inventory={inventory} drop={drop} />
+            ))}
+          </Table>
+          {feed.since && <p className="note">The agents have been recording since {formatRecentTime(feed.since)}.</p>}
+          {feed.items.length === maxDrops && <p className="note">The list keeps the latest {maxDrops} packets.</p>}
+        </>
+      )}
+    </div>
+  );
+}
+
+/** Field sets a parameter of the URL on Enter or when it loses the focus. The server rejects incomplete values. */
+function Field({ param, label }: { param: string; label: string }) {
+  const value = useRoute().params[param] ?? "";
+  const [text, setText] = useDraft(value);
+  const submit = () => replaceParams({ [param]: text.trim() });
+  return (
+    <input
+      aria-label={label}
+      placeholder={label}
+      size={16}
+      value={text}
+      onChange={(event) => setText(event.target.value)}
+      onKeyDown={(event) => event.key === "Enter" && submit()}
+      onBlur={submit}
+    />
+  );
+}
+
+function describeLoss({ chassis, reason, count = 0 }: Schemas["DropLoss"]) {
+  switch (reason) {
+    case "rate-limit":
+      return `Chassis ${chassis} denied more packets than OVN reports.`;
+    case "overflow":
+      return `Newer packets replaced ${plural(count, "packet")} of chassis ${chassis} before they were read.`;
+    case "interrupted":
+      return `The agent on chassis ${chassis} was interrupted.`;
+  }
+}
+
+function Notices({ vpc, feed }: { vpc: string; feed: Feed }) {
+  return (
+    <>
+      {!feed.logDenied && (
+        <p className="message warning">
+          Only rules with <code>log: true</code> report their packets. To see all denied packets, set{" "}
+          <code>spec.logDenied</code> of the VPC: <code>ovn-vpc patch vpc {vpc} --set logDenied=true</code>
+        </p>
+      )}
+      <UnansweredNotice unanswered={feed.unanswered} effect="The packets of some hypervisors are missing." />
+      {!!feed.lost?.length && (
+        <p className="message warning">Packets may be missing from the list. {feed.lost.map(describeLoss).join(" ")}</p>
+      )}
+    </>
+  );
+}
+
+function formatSocket(address: string, port: number | undefined) {
+  if (port === undefined) return address;
+  return address.includes(":") ? `[${address}]:${port}` : `${address}:${port}`;
+}
+
+function DropRow({ inventory, drop }: { inventory: Inventory; drop: Drop }) {
+  const { vpc } = inventory;
+  const select = drop.attachment ? `Attachment/${drop.attachment}` : `Tier/${drop.tier}`;
+  return (
+    <tr>
+      <td>
+        <time title={drop.time}>{formatRecentTime(drop.time)}</time>
+      </td>
+      <td>
+        <a href={vpcHref(vpc, "topology", { select })}>{drop.attachment ?? `tier ${drop.tier}`}</a>
+      </td>
+      <td>{drop.direction}</td>
+      <td>{formatSocket(drop.source, drop.sourcePort)}</td>
+      <td>{formatSocket(drop.destination, drop.destinationPort)}</td>
+      <td>{formatPacket(drop).replace("/", " ")}</td>
+      <td>
+        <Action action={drop.action} />
+      </td>
+      <td>{drop.by?.length ? <Decisions decisions={drop.by} inventory={inventory} isBrief /> : drop.reason}</td>
+      <td>
+        <ChassisLink name={drop.chassis} />
+      </td>
+      <td>
+        <a href={vpcHref(vpc, "trace", buildTraceQuery(inventory, drop))}>Trace</a>
+      </td>
+    </tr>
+  );
+}

@@ -1,0 +1,15 @@
+// Finds elements of the console, and waits for them.
+
+/** see waits until an element shows a text. */
+export const see = (scope, text) => scope.getByText(text).first().waitFor();
+export const link = (scope, name) => scope.getByRole("link", { name, exact: typeof name === "string" });
+export const row = (scope, text) => scope.getByRole("row").filter({ hasText: text });
+export const details = (page) => page.getByRole("complementary");
+export const diagram = (page) => page.locator(".diagram");
+export const section = (page, name) => page.getByRole("region", { name });
+
+/** seeCount waits until exactly count elements match. */
+export async function seeCount(locator, count) {
+  await locator.nth(count - 1).waitFor({ state: "attached" });
+  await locator.nth(count).waitFor({ state: "detached" });
+}

@@ -16,7 +16,7 @@ NODE_MODULES := node_modules/.package-lock.json
 CONSOLE_ASSETS := server/console/static/assets/licenses.txt
 
 # These tests create network namespaces, so they need root.
-WIRE := ^$(MODULE)/(hack/lab|test/(wire|demo|agent|status|limits|faults/nb).*)$$
+WIRE := ^$(MODULE)/(hack/lab|test/(wire|demo|agent|status|limits|faults/nb|console/wire).*)$$
 # The Debian suites that provide OVN 25.03 and 26.03.
 SUITES := trixie sid
 # The packages that depend most on the OVN version, besides test/pipeline.
@@ -164,7 +164,7 @@ test-all: ## run or resume all stages in long mode; SEED=N sets the seed, STAGES
 
 # These three stages together run the same packages as `make test`.
 .PHONY: test-namespaces test-internal test-rest
-test-namespaces: setup build bin/gotestsum
+test-namespaces: setup setup-node build bin/gotestsum
 	@hack/as-root.sh true # asks for the password once, before the tests start in parallel
 	@$(call gotest,-exec "'$(CURDIR)/hack/as-root.sh'" $(SLOW) $$(go list ./... | grep -E '$(WIRE)'))
 test-internal: setup build bin/gotestsum

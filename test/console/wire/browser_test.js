@@ -118,6 +118,7 @@ scenario("rules and plans show hits", "vpcs/shop/topology?select=ACL/db", async 
   for (let i = 0; i < 3; i++) connect("app-1", "10.10.3.11:5432");
   await repeatUntil(row(page, "from tier app").getByText(/^3 connections/), () => page.reload());
   await see(row(page, "from tier app"), "since");
+  await see(row(page, "reject"), /\d packets?/);
   await see(rule(page, "ACL db: egress", "default"), /\d packets/);
   await link(diagram(page), /^Attachment bastion/).click();
   await see(rule(page, "group bastion: ingress", "tcp 22"), "unused");

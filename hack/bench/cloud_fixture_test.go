@@ -187,3 +187,11 @@ func (p process) readResidentBytes(b *testing.B) float64 {
 	require.NoError(b, err)
 	return float64(stat.ResidentMemory())
 }
+
+func (p process) readPeakResidentBytes(b *testing.B) float64 {
+	proc, err := procfs.NewProc(int(p))
+	require.NoError(b, err)
+	status, err := proc.NewStatus()
+	require.NoError(b, err)
+	return float64(status.VmHWM)
+}

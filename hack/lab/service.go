@@ -53,6 +53,9 @@ func (n *namespace) startService(cmd *exec.Cmd, logPath string) (*Service, error
 	return s, nil
 }
 
+// PID returns the ID of the service's process.
+func (s *Service) PID() int { return s.cmd.Process.Pid }
+
 // Signal sends a signal to the service, and does not wait.
 func (s *Service) Signal(signal syscall.Signal) error { return s.cmd.Process.Signal(signal) }
 

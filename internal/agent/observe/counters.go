@@ -72,6 +72,8 @@ type switchCounters struct {
 	counted map[uint64]countedFlow
 	// readAt is the time of the last dump that was counted completely.
 	readAt time.Time
+	// pending is the last dump if it has unknown cookies, and otherwise nil.
+	pending *flowDump
 }
 
 // rowCounters has the counters of one ACL row.
@@ -117,6 +119,9 @@ func (c *switchCounters) addDump(dump *flowDump) (isComplete bool) {
 	c.counted = counted
 	if isComplete {
 		c.readAt = dump.startedAt
+		c.pending = nil
+	} else {
+		c.pending = dump
 	}
 	return isComplete
 }

@@ -39,8 +39,16 @@ func (s *Service) ReadHits(ctx context.Context, vpc string) (api.AgentHits, erro
 	for _, sw := range outdated {
 		keys = append(keys, sw.key)
 	}
-	if err := s.updateCounters(ctx, sb, outdated, keys); err != nil {
+	changed, err := s.countKnownFlows(ctx, outdated, keys)
+	if err != nil {
 		return api.AgentHits{}, err
+	}
+	flows, err := readLogicalFlows(ctx, sb, changed)
+	if err != nil {
+		return api.AgentHits{}, err
+	}
+	for datapath, counters := range changed {
+		counters.replaceRows(flows[datapath], counters.pending)
 	}
 
 	hits := api.AgentHits{Switches: []api.AgentSwitchHits{}}
@@ -59,10 +67,33 @@ func (s *Service) pollCounters(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	defer unlock()
+	startedAt := s.opts.Now()
 	switches, sb := s.listSwitches()
 	// Open vSwitch visits all its flows for each request, so one request is cheaper than one for each switch.
-	return s.updateCounters(ctx, sb, switches, []uint64{openflow.AnyMetadata})
+	changed, err := s.countKnownFlows(ctx, switches, []uint64{openflow.AnyMetadata})
+	unlock()
+	if err != nil {
+		return err
+	}
+
+	// After the agent's start, this reads the rules of all VPCs. That can take longer than a request may wait.
+	flows, err := readLogicalFlows(ctx, sb, changed)
+	if err != nil {
+		return err
+	}
+
+	unlock, err = s.lockCounters(ctx)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	for datapath, counters := range changed {
+		hasNewerRows := counters.pending == nil || counters.readAt.After(startedAt) // from a request in the meantime
+		if !hasNewerRows {
+			counters.replaceRows(flows[datapath], counters.pending)
+		}
+	}
+	return nil
 }
 
 func (s *Service) lockCounters(ctx context.Context) (unlock func(), err error) {
@@ -84,36 +115,38 @@ func (s *Service) listSwitches() (switches []localSwitch, sb *ovs.Southbound) {
 	return switches, s.sb
 }
 
-// updateCounters adds the packets since the last update to the counters of some switches. keys must select their flows.
-func (s *Service) updateCounters(ctx context.Context, sb *ovs.Southbound, switches []localSwitch, keys []uint64) error {
+// countKnownFlows adds the packets since the last read to the counters of some switches. keys must select
+// their flows. It returns the counters that need replaceRows, by datapath.
+func (s *Service) countKnownFlows(ctx context.Context, switches []localSwitch, keys []uint64) (map[string]*switchCounters, error) {
 	if len(switches) == 0 {
-		return nil
+		return nil, nil
 	}
 	dumps, err := s.dumpFlows(ctx, switches, keys)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	changed := map[string]localSwitch{}
+	changed := map[string]*switchCounters{}
 	for _, sw := range switches {
 		if isComplete := sw.counters.addDump(dumps[sw.key]); !isComplete {
-			changed[sw.datapath] = sw
+			changed[sw.datapath] = sw.counters
 		}
 	}
-	if len(changed) == 0 {
-		return nil
-	}
+	return changed, nil
+}
 
+// readLogicalFlows returns the logical flows that may belong to the ACL rows of some switches, by datapath.
+func readLogicalFlows(ctx context.Context, sb *ovs.Southbound, changed map[string]*switchCounters) (map[string][]ovs.LogicalFlow, error) {
+	if len(changed) == 0 {
+		return nil, nil
+	}
 	if sb == nil {
-		return errNoSouthbound
+		return nil, errNoSouthbound
 	}
 	flows, err := sb.ReadLogicalFlows(ctx, slices.Sorted(maps.Keys(changed)), isACLPriority)
 	if err != nil {
-		return fmt.Errorf("reading logical flows: %w", err)
+		return nil, fmt.Errorf("reading logical flows: %w", err)
 	}
-	for datapath, sw := range changed {
-		sw.counters.replaceRows(flows[datapath], dumps[sw.key])
-	}
-	return nil
+	return flows, nil
 }
 
 // dumpFlows returns the flows that may belong to ACL rows, by the tunnel key of each switch.

@@ -18,6 +18,8 @@ const (
 	pollInterval = 15 * time.Second
 	// maxCounterAge is how long a read of the counters serves requests. It limits the load on ovs-vswitchd.
 	maxCounterAge = time.Second
+	// maxSwitchDumps is the number of switches whose dumps together cost ovs-vswitchd as much as a dump of all flows.
+	maxSwitchDumps = 8
 )
 
 // ReadHits returns the current counters of a VPC.
@@ -38,6 +40,9 @@ func (s *Service) ReadHits(ctx context.Context, vpc string) (api.AgentHits, erro
 	var keys []uint64
 	for _, sw := range outdated {
 		keys = append(keys, sw.key)
+	}
+	if len(keys) > maxSwitchDumps {
+		keys = []uint64{openflow.AnyMetadata}
 	}
 	changed, err := s.countKnownFlows(ctx, outdated, keys)
 	if err != nil {

@@ -47,7 +47,8 @@ func (s Southbound) FindDatapaths(ctx context.Context, names []string) (map[stri
 }
 
 // ReadLogicalFlows returns the logical flows of some datapaths that have certain priorities, by the UUID of
-// the datapath. They are from one state of the database. It fails if one is deleted while it is being read.
+// the datapath. They are from one state of the database. It omits a datapath if one of its flows is
+// deleted while they are being read.
 //
 // The server scans the table once, and sends no flows of other datapaths.
 func (s Southbound) ReadLogicalFlows(ctx context.Context, datapaths []string, hasPriority func(int) bool) (map[string][]LogicalFlow, error) {
@@ -58,6 +59,10 @@ func (s Southbound) ReadLogicalFlows(ctx context.Context, datapaths []string, ha
 	}
 
 	flows := map[string][]LogicalFlow{}
+	for _, datapath := range datapaths {
+		flows[datapath] = nil
+	}
+	var changed []string
 	for uuids := range slices.Chunk(slices.Sorted(maps.Keys(finder.found)), maxFlowQueries) {
 		var queries []nbdb.Query
 		for _, uuid := range uuids {
@@ -67,9 +72,10 @@ func (s Southbound) ReadLogicalFlows(ctx context.Context, datapaths []string, ha
 		if err != nil {
 			return nil, err
 		}
-		for _, rows := range results {
+		for i, rows := range results {
 			if len(rows) == 0 {
-				return nil, errors.New("the logical flows changed while they were read")
+				changed = append(changed, finder.found[uuids[i]]...)
+				continue
 			}
 			row := rows[0].(*flowRow)
 			flow := LogicalFlow{UUID: row.UUID, Stage: row.ExternalIDs["stage-name"], Priority: row.Priority, Match: row.Match, Actions: row.Actions}
@@ -77,6 +83,9 @@ func (s Southbound) ReadLogicalFlows(ctx context.Context, datapaths []string, ha
 				flows[datapath] = append(flows[datapath], flow)
 			}
 		}
+	}
+	for _, datapath := range changed {
+		delete(flows, datapath)
 	}
 	return flows, nil
 }

@@ -36,9 +36,16 @@ type PortWatch struct {
 	Interval time.Duration
 	// Loaded is called with the same ports after each call of Select that has not changed the selection.
 	// They are complete, and from one state of the database.
-	Loaded func([]Port)
-	// LoadedWithDatapaths can replace Loaded. It also gets the tunnel keys of all datapaths, by UUID.
-	LoadedWithDatapaths func([]Port, map[string]int)
+	Loaded func(PortState)
+	// Datapaths adds all datapaths to the watch.
+	Datapaths bool
+}
+
+// PortState has the rows that a PortWatch has loaded.
+type PortState struct {
+	Ports []Port
+	// DatapathKeys has the tunnel keys of the datapaths, by UUID. It needs PortWatch.Datapaths.
+	DatapathKeys map[string]int
 }
 
 // WatchPorts runs a watch on one connection. The server sends it no other ports than the local and the
@@ -71,11 +78,7 @@ func (h *portHandler) Run(ctx context.Context, replace func(...nbdb.Query) error
 			current = wanted
 			continue
 		}
-		if h.watch.LoadedWithDatapaths != nil {
-			h.watch.LoadedWithDatapaths(ports, datapaths)
-		} else {
-			h.watch.Loaded(ports)
-		}
+		h.watch.Loaded(PortState{Ports: ports, DatapathKeys: datapaths})
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
@@ -94,7 +97,7 @@ func (h *portHandler) listQueries(chassisUUID string, selection PortSelection) [
 		{Model: port, Contains: map[string][]string{"additional_chassis": {chassisUUID}}},
 		{Model: port, Contains: map[string][]string{"requested_additional_chassis": {chassisUUID}}},
 	}
-	if h.watch.LoadedWithDatapaths != nil {
+	if h.watch.Datapaths {
 		queries = append(queries, nbdb.Query{Model: &datapathRow{}})
 	}
 	for _, labels := range selection {

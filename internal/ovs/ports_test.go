@@ -33,7 +33,8 @@ func TestWatchPortsLoadsOnlyLocalAndSelectedPorts(t *testing.T) {
 			}
 			return selection
 		},
-		Loaded: func(ports []Port) {
+		Loaded: func(state PortState) {
+			ports := state.Ports
 			var names []string
 			for _, port := range ports {
 				if port.IsLocal {

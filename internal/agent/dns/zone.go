@@ -41,7 +41,7 @@ func (s *zoneSelector) watch(ctx context.Context, sb ovs.Southbound, chassis str
 		Chassis:  chassis,
 		Select:   s.selectPorts,
 		Interval: lingerTime / 3,
-		Loaded:   func(ports []ovs.Port) { loaded(s.buildZones(ports)) },
+		Loaded:   func(state ovs.PortState) { loaded(s.buildZones(state.Ports)) },
 	})
 }
 

@@ -22,7 +22,7 @@ import (
 const (
 	// maxACLPriority is the highest priority of an ACL row (ovn-nb(5)).
 	maxACLPriority = 32767
-	// missingCookieRetry is the time after which a cookie without a logical flow is looked up again.
+	// missingCookieRetry is the time after which a cookie without a logical flow is looked up once more.
 	missingCookieRetry = time.Minute
 	// clockTolerance covers the rounding of a flow's age.
 	clockTolerance = 100 * time.Millisecond
@@ -57,6 +57,7 @@ func (d *flowDump) add(flow openflow.Flow) {
 }
 
 // switchCounters accumulates the counters of the ACL rows of one switch. The zero value is ready for use.
+// It is safe for concurrent use.
 //
 //	OpenFlow flow --cookie--> logical flow --direction, priority and match--> ACL row
 //
@@ -66,14 +67,16 @@ func (d *flowDump) add(flow openflow.Flow) {
 // The stage hint of a logical flow cannot identify the row: ovn-northd merges the identical flows of
 // different switches, so the hint may name a row of another VPC.
 type switchCounters struct {
+	mu      sync.Mutex
 	rows    []*rowCounters // highest priority first
 	cookies map[uint64]cookieOwner
 	// counted has the last reading of each flow with packets, by its ID.
 	counted map[uint64]countedFlow
-	// readAt is the time of the last dump that was counted completely.
-	readAt time.Time
-	// pending is the last dump if it has unknown cookies, and otherwise nil.
-	pending *flowDump
+	// latest is the newest dump. isComplete says whether all its cookies are known, so that it has been counted.
+	latest     *flowDump
+	isComplete bool
+	// rowsAt is the time of the dump that caused the last call of replaceRows.
+	rowsAt time.Time
 }
 
 // rowCounters has the counters of one ACL row.
@@ -91,23 +94,49 @@ type cookieOwner struct {
 	retryAt time.Time
 }
 
+// isDue reports whether a missing cookie must be looked up again.
+func (o cookieOwner) isDue(dump *flowDump) bool {
+	return !o.retryAt.IsZero() && dump.startedAt.After(o.retryAt)
+}
+
 // countedFlow is a reading that has been added to a row.
 type countedFlow struct {
 	flowReading
 	addedBy time.Time // the flow was added to the bridge no later than this
 }
 
-// addDump counts the flows whose cookies are known. It returns false if there are others, which need replaceRows.
-// It does not count a packet twice if it is called again with the same dump.
+// isCompleteAt reports whether all packets up to a time have been counted.
+func (c *switchCounters) isCompleteAt(t time.Time) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.isComplete && c.latest.startedAt.After(t)
+}
+
+// addDump counts a dump. If that has unknown cookies, it returns false and leaves the counting to replaceRows.
 func (c *switchCounters) addDump(dump *flowDump) (isComplete bool) {
-	isComplete = true
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	// A dump that overlaps the latest one may be older. Its lower counts would look like those of new flows.
+	if c.latest == nil || !dump.startedAt.Before(c.latest.endedAt) {
+		c.latest = dump
+		c.countLatest()
+	}
+	return c.isComplete
+}
+
+// countLatest does not count a packet twice if it is called again.
+func (c *switchCounters) countLatest() {
+	dump := c.latest
+	c.isComplete = !slices.ContainsFunc(dump.flows, func(flow flowReading) bool {
+		owner, isKnown := c.cookies[flow.cookie]
+		return !isKnown || owner.isDue(dump)
+	})
+	if !c.isComplete { // the rules have changed, so a known cookie may belong to another row too
+		return
+	}
 	counted := map[uint64]countedFlow{}
 	for _, flow := range dump.flows {
-		owner, isKnown := c.cookies[flow.cookie]
-		isDue := !owner.retryAt.IsZero() && dump.startedAt.After(owner.retryAt)
-		if !isKnown || isDue {
-			isComplete = false
-		}
+		owner := c.cookies[flow.cookie]
 		previous, wasCounted := c.counted[flow.id]
 		if owner.row != nil && flow.packets > 0 {
 			owner.addFlow(flow, previous.subtrahend(flow, dump), dump)
@@ -117,13 +146,6 @@ func (c *switchCounters) addDump(dump *flowDump) (isComplete bool) {
 		}
 	}
 	c.counted = counted
-	if isComplete {
-		c.readAt = dump.startedAt
-		c.pending = nil
-	} else {
-		c.pending = dump
-	}
-	return isComplete
 }
 
 // subtrahend returns the part of a later reading that has been counted: none if the flow has started again from zero.
@@ -158,17 +180,20 @@ func (o cookieOwner) addFlow(flow, counted flowReading, dump *flowDump) {
 }
 
 // replaceRows derives the rows from all logical flows of the switch that have the priority of an ACL
-// row, and counts the rest of the dump. A row inherits the counters of an earlier one with its signature.
+// row. They must have been read after addDump(dump). A row inherits the counters of an earlier one with its signature.
 func (c *switchCounters) replaceRows(flows []ovs.LogicalFlow, dump *flowDump) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if dump.startedAt.Before(c.rowsAt) { // a concurrent update has been faster
+		return
+	}
+	c.rowsAt = dump.startedAt
 	earlier := map[[sha256.Size]byte][]*rowCounters{}
 	for _, row := range c.rows {
 		earlier[row.signature] = append(earlier[row.signature], row)
 	}
 	c.rows = nil
-	c.cookies = map[uint64]cookieOwner{}
-	for _, flow := range dump.flows {
-		c.cookies[flow.cookie] = cookieOwner{retryAt: dump.endedAt.Add(missingCookieRetry)}
-	}
+	c.cookies = c.assumeCookiesMissing(dump)
 	byRow := map[api.ACLRowID][]aclFlow{}
 	for _, flow := range flows {
 		c.cookies[cookieOf(flow)] = cookieOwner{}
@@ -190,7 +215,19 @@ func (c *switchCounters) replaceRows(flows []ovs.LogicalFlow, dump *flowDump) {
 			c.cookies[flow.cookie] = cookieOwner{row: row, countsConnection: strings.Contains(flow.conditions, newConnectionHint)}
 		}
 	}
-	c.addDump(dump)
+	c.countLatest()
+}
+
+// assumeCookiesMissing returns the owners that the cookies of a dump get if no logical flow has them.
+func (c *switchCounters) assumeCookiesMissing(dump *flowDump) map[uint64]cookieOwner {
+	cookies := map[uint64]cookieOwner{}
+	for _, flow := range dump.flows {
+		cookies[flow.cookie] = cookieOwner{retryAt: dump.endedAt.Add(missingCookieRetry)}
+		if c.cookies[flow.cookie].isDue(dump) { // each lookup makes the server scan a large table
+			cookies[flow.cookie] = cookieOwner{}
+		}
+	}
+	return cookies
 }
 
 func compareRowIDs(a, b api.ACLRowID) int {
@@ -198,6 +235,8 @@ func compareRowIDs(a, b api.ACLRowID) int {
 }
 
 func (c *switchCounters) listRows() []api.AgentRowHits {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	rows := make([]api.AgentRowHits, len(c.rows))
 	for i, row := range c.rows {
 		rows[i] = row.AgentRowHits

@@ -19,6 +19,15 @@ func dumpAt(elapsed time.Duration, flows ...flowReading) *flowDump {
 	return &flowDump{startedAt: epoch.Add(elapsed), endedAt: epoch.Add(elapsed), flows: flows}
 }
 
+// update counts a dump like the service, which finds the given logical flows if it needs them.
+func update(c *switchCounters, flows []ovs.LogicalFlow, dump *flowDump) (hasLookedUp bool) {
+	if isComplete := c.addDump(dump); isComplete {
+		return false
+	}
+	c.replaceRows(flows, dump)
+	return true
+}
+
 func listPackets(c *switchCounters) (packets []uint64) {
 	for _, row := range c.listRows() {
 		packets = append(packets, row.Packets)
@@ -51,11 +60,9 @@ func TestCountersDetectFlowsThatStartAgain(t *testing.T) {
 		"new cookie, either is correct": {flowReading{cookie: 2, packets: 8, age: 4 * s, idleTime: s}, 8},
 	} {
 		var counters switchCounters
-		counters.replaceRows([]ovs.LogicalFlow{newLogicalFlow(1, 2000, "udp")}, dumpAt(0, flowReading{cookie: 1, packets: 5, age: 60 * s}))
+		update(&counters, []ovs.LogicalFlow{newLogicalFlow(1, 2000, "udp")}, dumpAt(0, flowReading{cookie: 1, packets: 5, age: 60 * s}))
 		dump := dumpAt(10*s, c.later)
-		if isComplete := counters.addDump(dump); !isComplete {
-			counters.replaceRows([]ovs.LogicalFlow{newLogicalFlow(2, 2000, "udp")}, dump)
-		}
+		update(&counters, []ovs.LogicalFlow{newLogicalFlow(2, 2000, "udp")}, dump)
 		require.True(t, counters.addDump(dump))
 		require.Equal(t, []uint64{c.want}, listPackets(&counters), name)
 		require.Equal(t, epoch.Add(-60*s), counters.listRows()[0].Since, name)
@@ -64,23 +71,45 @@ func TestCountersDetectFlowsThatStartAgain(t *testing.T) {
 
 func TestCountersOfDuplicateRulesFollowTheirOrder(t *testing.T) {
 	var counters switchCounters
-	counters.replaceRows([]ovs.LogicalFlow{newLogicalFlow(1, 2000, "udp"), newLogicalFlow(2, 1999, "udp")},
+	update(&counters, []ovs.LogicalFlow{newLogicalFlow(1, 2000, "udp"), newLogicalFlow(2, 1999, "udp")},
 		dumpAt(0, flowReading{id: 1, cookie: 1, packets: 5}, flowReading{id: 2, cookie: 2}))
 
 	// After an insertion, the first duplicate has the former flow of the second.
 	flows := []ovs.LogicalFlow{newLogicalFlow(3, 2000, "tcp"), newLogicalFlow(2, 1999, "udp"), newLogicalFlow(4, 1998, "udp")}
-	counters.replaceRows(flows, dumpAt(time.Minute, flowReading{id: 2, cookie: 2, packets: 1, age: time.Minute}))
+	update(&counters, flows, dumpAt(time.Minute, flowReading{id: 3, cookie: 3}, flowReading{id: 2, cookie: 2, packets: 1, age: time.Minute}))
 	require.Equal(t, []uint64{0, 6, 0}, listPackets(&counters))
 }
 
 func TestMissingCookieIsLookedUpAgainLater(t *testing.T) {
 	var counters switchCounters
 	flow := flowReading{cookie: 1, packets: 5}
-	counters.replaceRows(nil, dumpAt(0, flow))
+	update(&counters, nil, dumpAt(0, flow))
 	require.True(t, counters.addDump(dumpAt(pollInterval, flow)), "a stale flow must not cause a lookup in each poll")
 
 	dump := dumpAt(missingCookieRetry+time.Second, flow)
 	require.False(t, counters.addDump(dump))
-	counters.replaceRows([]ovs.LogicalFlow{newLogicalFlow(1, 2000, "udp")}, dump)
+	update(&counters, []ovs.LogicalFlow{newLogicalFlow(1, 2000, "udp")}, dump)
 	require.Equal(t, []uint64{5}, listPackets(&counters))
+}
+
+func TestStaleCookieIsLookedUpOnlyTwice(t *testing.T) {
+	var counters switchCounters
+	lookups := 0
+	for poll := range 100 {
+		if update(&counters, nil, dumpAt(time.Duration(poll)*pollInterval, flowReading{cookie: 1})) {
+			lookups++
+		}
+	}
+	require.Equal(t, 2, lookups)
+}
+
+func TestConcurrentUpdatesCountEachPacketOnce(t *testing.T) {
+	var counters switchCounters
+	slow := dumpAt(0, flowReading{cookie: 1, packets: 5, age: time.Hour})
+	require.False(t, counters.addDump(slow))
+	update(&counters, []ovs.LogicalFlow{newLogicalFlow(1, 2000, "udp")}, dumpAt(time.Second, flowReading{cookie: 1, packets: 9, age: time.Hour + time.Second}))
+
+	counters.replaceRows(nil, slow)
+	require.True(t, counters.addDump(dumpAt(time.Second/2, flowReading{cookie: 1, packets: 7, age: time.Hour})))
+	require.Equal(t, []uint64{9}, listPackets(&counters))
 }

@@ -50,6 +50,10 @@ func (l *dropLog) add(e event) {
 	l.count++
 }
 
+func (l *dropLog) addInterruption(end time.Time) {
+	l.add(event{time: end.UnixNano(), isInterruption: true})
+}
+
 // at returns the event that was added after index others.
 func (l *dropLog) at(index uint64) event { return l.events[index%logCapacity] }
 

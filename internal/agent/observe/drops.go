@@ -3,6 +3,7 @@ package observe
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"time"
 	"unique"
@@ -57,9 +58,15 @@ func (s *Service) listen(ctx context.Context) error {
 func (s *Service) startListening() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if errors.Is(s.listenErr, errStarting) { // nothing has been recorded or read
+		for vpc := range s.logs {
+			s.logs[vpc] = newDropLog(s.opts.Now())
+		}
+	} else {
+		s.markInterruption()
+	}
 	s.listenErr = nil
 	s.metrics.listening.Set(1)
-	s.markInterruption()
 }
 
 // detectPauses notices that the process was stopped or starved. Open vSwitch then discards packets without saying so.
@@ -85,7 +92,7 @@ func (s *Service) detectPauses(ctx context.Context) {
 
 func (s *Service) markInterruption() {
 	for _, log := range s.logs {
-		log.add(event{time: s.opts.Now().UnixNano(), isInterruption: true})
+		log.addInterruption(s.opts.Now())
 	}
 }
 

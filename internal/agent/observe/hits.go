@@ -2,6 +2,7 @@ package observe
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -24,90 +25,51 @@ const (
 
 // ReadHits returns the current counters of a VPC.
 func (s *Service) ReadHits(ctx context.Context, vpc string) (api.AgentHits, error) {
-	unlock, err := s.lockCounters(ctx)
-	if err != nil {
-		return api.AgentHits{}, err
+	// The update outlives a client that gives up, so that its next request finds the result.
+	update := s.requests.DoChan(vpc, func() (any, error) { return nil, s.updateVPC(context.WithoutCancel(ctx), vpc) })
+	select {
+	case <-ctx.Done():
+		return api.AgentHits{}, ctx.Err()
+	case result := <-update:
+		if result.Err != nil {
+			return api.AgentHits{}, result.Err
+		}
 	}
-	defer unlock()
+
+	switches, _ := s.listSwitches()
+	hits := api.AgentHits{Switches: []api.AgentSwitchHits{}}
+	for _, sw := range switches {
+		if sw.vpc == vpc {
+			hits.Switches = append(hits.Switches,
+				api.AgentSwitchHits{Datapath: sw.datapath, LastArrival: sw.lastArrival.UTC(), Rows: sw.counters.listRows()})
+		}
+	}
+	return hits, nil
+}
+
+// updateVPC updates those counters of a VPC that are not recent.
+func (s *Service) updateVPC(ctx context.Context, vpc string) error {
 	switches, sb := s.listSwitches()
 	if sb == nil {
-		return api.AgentHits{}, errNoSouthbound
+		return errNoSouthbound
 	}
-	switches = slices.DeleteFunc(switches, func(sw localSwitch) bool { return sw.vpc != vpc })
-	outdated := slices.DeleteFunc(slices.Clone(switches), func(sw localSwitch) bool {
-		return s.opts.Now().Sub(sw.counters.readAt) < maxCounterAge
+	switches = slices.DeleteFunc(switches, func(sw localSwitch) bool {
+		return sw.vpc != vpc || sw.counters.isCompleteAt(s.opts.Now().Add(-maxCounterAge))
 	})
 	var keys []uint64
-	for _, sw := range outdated {
+	for _, sw := range switches {
 		keys = append(keys, sw.key)
 	}
 	if len(keys) > maxSwitchDumps {
 		keys = []uint64{openflow.AnyMetadata}
 	}
-	changed, err := s.countKnownFlows(ctx, outdated, keys)
-	if err != nil {
-		return api.AgentHits{}, err
-	}
-	flows, err := readLogicalFlows(ctx, sb, changed)
-	if err != nil {
-		return api.AgentHits{}, err
-	}
-	for datapath, counters := range changed {
-		counters.replaceRows(flows[datapath], counters.pending)
-	}
-
-	hits := api.AgentHits{Switches: []api.AgentSwitchHits{}}
-	for _, sw := range switches {
-		hits.Switches = append(hits.Switches,
-			api.AgentSwitchHits{Datapath: sw.datapath, LastArrival: sw.lastArrival.UTC(), Rows: sw.counters.listRows()})
-	}
-	return hits, nil
+	return s.updateCounters(ctx, sb, switches, keys)
 }
 
 // pollCounters updates the counters of all switches.
 func (s *Service) pollCounters(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, s.opts.Timeout)
-	defer cancel()
-	unlock, err := s.lockCounters(ctx)
-	if err != nil {
-		return err
-	}
-	startedAt := s.opts.Now()
 	switches, sb := s.listSwitches()
-	// Open vSwitch visits all its flows for each request, so one request is cheaper than one for each switch.
-	changed, err := s.countKnownFlows(ctx, switches, []uint64{openflow.AnyMetadata})
-	unlock()
-	if err != nil {
-		return err
-	}
-
-	// After the agent's start, this reads the rules of all VPCs. That can take longer than a request may wait.
-	flows, err := readLogicalFlows(ctx, sb, changed)
-	if err != nil {
-		return err
-	}
-
-	unlock, err = s.lockCounters(ctx)
-	if err != nil {
-		return err
-	}
-	defer unlock()
-	for datapath, counters := range changed {
-		hasNewerRows := counters.pending == nil || counters.readAt.After(startedAt) // from a request in the meantime
-		if !hasNewerRows {
-			counters.replaceRows(flows[datapath], counters.pending)
-		}
-	}
-	return nil
-}
-
-func (s *Service) lockCounters(ctx context.Context) (unlock func(), err error) {
-	select {
-	case s.countersLock <- struct{}{}:
-		return func() { <-s.countersLock }, nil
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
+	return s.updateCounters(ctx, sb, switches, []uint64{openflow.AnyMetadata})
 }
 
 // listSwitches returns copies of the switches, and the southbound database or nil.
@@ -120,38 +82,43 @@ func (s *Service) listSwitches() (switches []localSwitch, sb *ovs.Southbound) {
 	return switches, s.sb
 }
 
-// countKnownFlows adds the packets since the last read to the counters of some switches. keys must select
-// their flows. It returns the counters that need replaceRows, by datapath.
-func (s *Service) countKnownFlows(ctx context.Context, switches []localSwitch, keys []uint64) (map[string]*switchCounters, error) {
+// updateCounters adds the packets since the last update to the counters of some switches. keys must select
+// their flows. It holds no lock while it reads, so a large VPC does not delay the requests about others.
+func (s *Service) updateCounters(ctx context.Context, sb *ovs.Southbound, switches []localSwitch, keys []uint64) error {
 	if len(switches) == 0 {
-		return nil, nil
+		return nil
 	}
+	ctx, cancel := context.WithTimeout(ctx, s.opts.Timeout)
+	defer cancel()
 	dumps, err := s.dumpFlows(ctx, switches, keys)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	changed := map[string]*switchCounters{}
+	changed := map[string]localSwitch{}
 	for _, sw := range switches {
 		if isComplete := sw.counters.addDump(dumps[sw.key]); !isComplete {
-			changed[sw.datapath] = sw.counters
+			changed[sw.datapath] = sw
 		}
 	}
-	return changed, nil
-}
-
-// readLogicalFlows returns the logical flows that may belong to the ACL rows of some switches, by datapath.
-func readLogicalFlows(ctx context.Context, sb *ovs.Southbound, changed map[string]*switchCounters) (map[string][]ovs.LogicalFlow, error) {
 	if len(changed) == 0 {
-		return nil, nil
+		return nil
 	}
+
 	if sb == nil {
-		return nil, errNoSouthbound
+		return errNoSouthbound
 	}
 	flows, err := sb.ReadLogicalFlows(ctx, slices.Sorted(maps.Keys(changed)), isACLPriority)
 	if err != nil {
-		return nil, fmt.Errorf("reading logical flows: %w", err)
+		return fmt.Errorf("reading logical flows: %w", err)
 	}
-	return flows, nil
+	for datapath, own := range flows {
+		sw := changed[datapath]
+		sw.counters.replaceRows(own, dumps[sw.key])
+	}
+	if len(flows) < len(changed) {
+		return errors.New("the rules changed while they were read")
+	}
+	return nil
 }
 
 // dumpFlows returns the flows that may belong to ACL rows, by the tunnel key of each switch.
@@ -166,7 +133,8 @@ func (s *Service) dumpFlows(ctx context.Context, switches []localSwitch, keys []
 	}
 	for _, key := range slices.Compact(slices.Sorted(slices.Values(keys))) {
 		err := openflow.DumpFlows(ctx, socket, key, func(flow openflow.Flow) {
-			if dump := dumps[flow.Metadata]; dump != nil && isACLPriority(int(flow.Priority)) {
+			// The clauses of a conjunction have no cookie, and count no packets.
+			if dump := dumps[flow.Metadata]; dump != nil && flow.Cookie != 0 && isACLPriority(int(flow.Priority)) {
 				dump.add(flow)
 			}
 		})

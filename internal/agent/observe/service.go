@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"golang.org/x/sync/singleflight"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -32,7 +33,10 @@ const (
 	lingerTime = time.Hour
 )
 
-var errNoSouthbound = errors.New("the agent is not connected to the southbound database")
+var (
+	errStarting     = errors.New("the agent is starting")
+	errNoSouthbound = errors.New("the agent is not connected to the southbound database")
+)
 
 // Options configures a Service. Registerer, Log and Now are required.
 type Options struct {
@@ -56,8 +60,8 @@ type Service struct {
 	opts    Options
 	metrics *metrics
 	ovs     ovs.OpenVSwitch
-	// countersLock guards the counters of all switches. It is a channel, so that a request can stop waiting.
-	countersLock chan struct{}
+	// requests lets concurrent requests about a VPC share one update of its counters.
+	requests singleflight.Group
 
 	mu        sync.Mutex
 	host      ovs.Host
@@ -91,13 +95,12 @@ func New(opts Options) (*Service, error) {
 		return nil, fmt.Errorf("registering metrics: %w", err)
 	}
 	return &Service{
-		opts:         opts,
-		metrics:      m,
-		ovs:          ovs.OpenVSwitch{Client: client},
-		countersLock: make(chan struct{}, 1),
-		listenErr:    errors.New("the agent is starting"),
-		switches:     map[string]*localSwitch{},
-		logs:         map[string]*dropLog{},
+		opts:      opts,
+		metrics:   m,
+		ovs:       ovs.OpenVSwitch{Client: client},
+		listenErr: errStarting,
+		switches:  map[string]*localSwitch{},
+		logs:      map[string]*dropLog{},
 	}, nil
 }
 
@@ -178,17 +181,37 @@ func (s *Service) watchPorts(ctx context.Context, sb ovs.Southbound) error {
 		s.sb = nil
 	}()
 	return sb.WatchPorts(ctx, ovs.PortWatch{
-		Chassis:  s.currentHost().Chassis,
-		Select:   func([]ovs.Port, bool) ovs.PortSelection { return nil },
-		Interval: time.Minute,
-		LoadedWithDatapaths: func(ports []ovs.Port, keys map[string]int) {
+		Chassis:   s.currentHost().Chassis,
+		Select:    func([]ovs.Port, bool) ovs.PortSelection { return nil },
+		Interval:  time.Minute,
+		Datapaths: true,
+		Loaded: func(state ovs.PortState) {
 			s.mu.Lock()
 			defer s.mu.Unlock()
+			s.forgetOldSwitches(state.DatapathKeys)
+			if s.sb == nil {
+				s.markMissedSwitches(state.Ports)
+			}
+			s.updateSwitches(state.Ports, state.DatapathKeys)
 			s.sb = &sb
-			s.forgetOldSwitches(keys)
-			s.updateSwitches(ports, keys)
 		},
 	})
+}
+
+// markMissedSwitches records that packets were discarded, in the VPCs that have got a further local
+// switch while the southbound database was unreachable.
+func (s *Service) markMissedSwitches(ports []ovs.Port) {
+	for _, port := range ports {
+		if id, ok := s.findAttachment(port); ok && s.switches[port.Datapath] == nil && s.logs[id.VPC] != nil {
+			s.logs[id.VPC].addInterruption(s.opts.Now())
+		}
+	}
+}
+
+// findAttachment returns false for a port that is no attachment of the installation.
+func (s *Service) findAttachment(port ovs.Port) (model.ID, bool) {
+	id, ok := model.ParseID(port.ExternalIDs[translate.KeyResource])
+	return id, ok && id.Kind == model.KindAttachment && port.ExternalIDs[translate.KeyOwner] == s.opts.Owner
 }
 
 // updateSwitches records the tiers and attachments behind the tunnel keys of the local ports.
@@ -196,8 +219,8 @@ func (s *Service) updateSwitches(ports []ovs.Port, keys map[string]int) {
 	now := s.opts.Now()
 	attachments := map[*localSwitch]map[uint32]string{}
 	for _, port := range ports {
-		id, ok := model.ParseID(port.ExternalIDs[translate.KeyResource])
-		if !ok || id.Kind != model.KindAttachment || port.ExternalIDs[translate.KeyOwner] != s.opts.Owner {
+		id, ok := s.findAttachment(port)
+		if !ok {
 			continue
 		}
 		sw := s.ensureSwitch(port.Datapath, id.VPC)
@@ -219,14 +242,14 @@ func (s *Service) updateSwitches(ports []ovs.Port, keys map[string]int) {
 }
 
 func (s *Service) ensureSwitch(datapath, vpc string) *localSwitch {
-	if s.switches[datapath] == nil {
-		s.switches[datapath] = &localSwitch{datapath: datapath, vpc: vpc, counters: &switchCounters{}}
+	if sw := s.switches[datapath]; sw != nil {
+		return sw
 	}
-	sw := s.switches[datapath]
-	if s.logs[sw.vpc] == nil {
-		s.logs[sw.vpc] = newDropLog(s.opts.Now())
+	if s.logs[vpc] == nil {
+		s.logs[vpc] = newDropLog(s.opts.Now())
 	}
-	return sw
+	s.switches[datapath] = &localSwitch{datapath: datapath, vpc: vpc, counters: &switchCounters{}}
+	return s.switches[datapath]
 }
 
 // forgetOldSwitches removes the switches that were deleted or have left, and the logs of VPCs without any.

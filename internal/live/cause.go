@@ -2,8 +2,6 @@ package live
 
 import (
 	"cmp"
-	"net/netip"
-	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/explain"
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
@@ -21,16 +19,26 @@ type causeFinder struct {
 	graph *model.Graph
 	// keys has the key of each ACL row, by its name. Rows with the same name belong to the same rule.
 	keys map[string]string
-	// allowRules caches the results of listAllowRules, by tier.
-	allowRules map[string][]allowRule
+	// matchers has a matcher for each ACL that a packet has needed, by name. It is nil if the ACL is too complex.
+	matchers map[string]reach.ACLMatcher
 }
 
-func newCauseFinder(vpc string, graph *model.Graph, rows *nbdb.State) *causeFinder {
-	f := &causeFinder{vpc: vpc, graph: graph, keys: map[string]string{}, allowRules: map[string][]allowRule{}}
-	for _, row := range nbdb.All[*nbdb.ACL](rows) {
-		f.keys[nbdb.NameOf(row)] = row.ExternalIDs[translate.KeyKey]
+// newCauseFinder translates the VPC's structure, which is cheaper for the database than reading its rows.
+func newCauseFinder(owner, vpc string, graph *model.Graph) (*causeFinder, error) {
+	f := &causeFinder{vpc: vpc, graph: graph, keys: map[string]string{}, matchers: map[string]reach.ACLMatcher{}}
+	translator := translate.New(owner, graph)
+	for _, r := range model.Structure(graph, vpc) {
+		fragment, err := translator.Fragment(r)
+		if err != nil {
+			return nil, err
+		}
+		for _, row := range fragment.Rows {
+			if row.Table() == nbdb.ACLTable {
+				f.keys[nbdb.NameOf(row)] = row.IDs()[translate.KeyKey]
+			}
+		}
 	}
-	return f
+	return f, nil
 }
 
 // explain sets By and Reason.
@@ -50,11 +58,21 @@ func (f *causeFinder) explain(d *api.Drop) {
 }
 
 // findMemberCause returns the ACL's default or the defaults of the security groups, which share one row
-// for routed packets. It uses the current rules and groups, and returns nil if the attachment no longer has any.
+// for routed packets. It uses the current rules and groups, and returns nil if these do not tell.
 func (f *causeFinder) findMemberCause(d *api.Drop, isRouted bool) (decisions []api.Decision) {
-	tier := f.graph.Get(model.ID{Kind: model.KindTier, VPC: f.vpc, Name: d.Tier})
-	if isRouted && !f.isAllowedByACL(tier, d) {
-		return []api.Decision{{ACL: tier.Spec.(*model.TierSpec).ACL, Direction: d.Direction, Action: d.Action}}
+	if isRouted {
+		acl := f.graph.Get(model.ID{Kind: model.KindTier, VPC: f.vpc, Name: d.Tier}).Spec.(*model.TierSpec).ACL
+		allows := f.findMatcher(acl)
+		if allows == nil {
+			return nil
+		}
+		remote := d.Source
+		if d.Direction == model.Egress {
+			remote = d.Destination
+		}
+		if !allows(d.Direction, remote, toTrafficPacket(d.PacketHeader)) {
+			return []api.Decision{{ACL: acl, Direction: d.Direction, Action: d.Action}}
+		}
 	}
 	attachment := f.graph.Get(model.ID{Kind: model.KindAttachment, VPC: f.vpc, Name: d.Attachment})
 	if attachment == nil {
@@ -66,51 +84,12 @@ func (f *causeFinder) findMemberCause(d *api.Drop, isRouted bool) (decisions []a
 	return decisions
 }
 
-// isAllowedByACL ignores the rules that deny, because they have rows of their own for members.
-func (f *causeFinder) isAllowedByACL(tier *model.Resource, d *api.Drop) bool {
-	remote := d.Source
-	if d.Direction == model.Egress {
-		remote = d.Destination
+func (f *causeFinder) findMatcher(acl string) reach.ACLMatcher {
+	if _, isKnown := f.matchers[acl]; !isKnown {
+		// Without a matcher, the packet gets the description of the row, which is less exact but true.
+		f.matchers[acl], _ = reach.NewACLMatcher(f.graph, model.ID{Kind: model.KindACL, VPC: f.vpc, Name: acl})
 	}
-	packet := toTrafficPacket(d.PacketHeader)
-	return slices.ContainsFunc(f.listAllowRules(tier), func(rule allowRule) bool {
-		hasRemote := rule.anyRemote || iputil.ContainsAddr(rule.remotes, remote)
-		return rule.direction == d.Direction && rule.traffic.Contains(packet) && hasRemote
-	})
-}
-
-// allowRule is a rule or default of an ACL that allows traffic.
-type allowRule struct {
-	direction model.Direction
-	traffic   traffic.Set
-	remotes   []netip.Prefix
-	anyRemote bool
-}
-
-func (f *causeFinder) listAllowRules(tier *model.Resource) []allowRule {
-	rules, isCached := f.allowRules[tier.Metadata.Name]
-	if isCached {
-		return rules
-	}
-	for _, r := range model.ACLOf(f.graph, tier).ResolveRules(f.graph, f.vpc) {
-		if r.Action != model.Allow {
-			continue
-		}
-		rule := allowRule{
-			direction: r.Direction,
-			traffic:   reach.RuleTraffic(model.Rule{Action: r.Action, Protocol: r.Protocol, Ports: r.Ports, ICMP: r.ICMP}),
-			anyRemote: len(r.Remotes) == 0,
-		}
-		for _, remote := range r.Remotes {
-			rule.remotes = append(rule.remotes, remote.Prefixes...)
-			for _, group := range remote.Groups {
-				rule.remotes = append(rule.remotes, f.graph.Get(group).Spec.(*model.AddressGroupSpec).CIDRs...)
-			}
-		}
-		rules = append(rules, rule)
-	}
-	f.allowRules[tier.Metadata.Name] = rules
-	return rules
+	return f.matchers[acl]
 }
 
 func toTrafficPacket(h api.PacketHeader) traffic.Packet {

@@ -30,6 +30,7 @@ func (r *Reader) Drops(ctx context.Context, q api.DropQuery) (*api.DropList, err
 	}
 
 	list := &api.DropList{
+		Answered:   len(answers.Values),
 		Unanswered: r.listUnanswered(p, answers.Failures),
 		LogDenied:  p.graph.Get(model.VPCID(q.VPC)).Spec.(*model.VPCSpec).LogDenied,
 	}
@@ -43,11 +44,10 @@ func (r *Reader) Drops(ctx context.Context, q api.DropQuery) (*api.DropList, err
 		return list, nil
 	}
 
-	rows, err := r.readRows(ctx, q.VPC)
+	causes, err := newCauseFinder(r.Owner, q.VPC, p.graph)
 	if err != nil {
 		return nil, err
 	}
-	causes := newCauseFinder(q.VPC, p.graph, rows)
 	for i := range list.Items {
 		causes.explain(&list.Items[i])
 	}

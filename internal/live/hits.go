@@ -16,7 +16,7 @@ func (r *Reader) Hits(ctx context.Context, vpc string) (*api.HitReport, error) {
 	if err != nil {
 		return nil, err
 	}
-	rows, err := r.readRows(ctx, vpc)
+	rows, err := r.Source.ReadRows(ctx, vpc, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -25,7 +25,7 @@ func (r *Reader) Hits(ctx context.Context, vpc string) (*api.HitReport, error) {
 		return nil, err
 	}
 
-	rules := indexRules(rows)
+	rules := indexRules(nbdb.NewState(rows...))
 	totals := map[ruleID]total{}
 	for _, answer := range answers.Values {
 		for _, sw := range answer.Switches {
@@ -37,7 +37,14 @@ func (r *Reader) Hits(ctx context.Context, vpc string) (*api.HitReport, error) {
 			}
 		}
 	}
-	report := &api.HitReport{Rules: listRules(p.graph, vpc), Unanswered: r.listUnanswered(p, answers.Failures)}
+	report := &api.HitReport{Rules: listRules(p.graph, vpc), Answered: len(answers.Values), Unanswered: r.listUnanswered(p, answers.Failures)}
+	for tier := range p.findTiersOn(report.Unanswered) {
+		for _, ids := range rules[translate.SwitchName(vpc, tier)] {
+			for _, id := range ids {
+				totals[id] = totals[id].markPartial()
+			}
+		}
+	}
 	for i, rule := range report.Rules {
 		totals[ruleID{rule.ACL, rule.SecurityGroup, rule.Direction, rule.Rule}].fill(&report.Rules[i])
 	}
@@ -112,6 +119,13 @@ type total struct {
 	// completeSince is the time after which no packet can be missing. A guest that has come from another
 	// chassis may have left counters there, so its arrival is such a time.
 	completeSince time.Time
+	// isPartial is true if a chassis that applies the rule has not answered.
+	isPartial bool
+}
+
+func (t total) markPartial() total {
+	t.isPartial = true
+	return t
 }
 
 func (t total) add(row api.AgentRowHits, lastArrival time.Time) total {
@@ -134,8 +148,9 @@ func (t total) fill(hits *api.RuleHits) {
 	hits.Packets = t.packets
 	hits.Bytes = t.bytes
 	hits.LastHit = t.lastHit.Truncate(time.Second)
-	hits.Since = t.completeSince.Truncate(time.Second)
 	if t.packets > 0 {
 		hits.Since = t.countedSince.Truncate(time.Second)
+	} else if !t.isPartial {
+		hits.Since = t.completeSince.Truncate(time.Second)
 	}
 }

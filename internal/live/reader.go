@@ -18,7 +18,6 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
-	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
@@ -47,6 +46,8 @@ type placement struct {
 	graph *model.Graph
 	// tiers has the names of the tiers, by the UUID of their datapaths.
 	tiers map[string]string
+	// guestTiers has the tiers with guests on each chassis.
+	guestTiers map[string]map[string]bool
 	// agents has the URL of the agent of each chassis with a guest. withoutAgent has the other such chassis.
 	agents       map[string]string
 	withoutAgent []api.Unanswered
@@ -91,25 +92,29 @@ func (r *Reader) findDatapaths(ctx context.Context, p *placement) error {
 
 // findAgents finds the chassis of the attachments. OVN applies the rules there, in both directions.
 func (r *Reader) findAgents(ctx context.Context, p *placement) error {
-	var ports []string
+	tierOfPort := map[string]string{}
 	for _, resource := range p.graph.InScope(p.vpc) {
-		if resource.Kind == model.KindAttachment {
-			ports = append(ports, translate.BindingName(resource))
+		if spec, isAttachment := resource.Spec.(*model.AttachmentSpec); isAttachment {
+			tierOfPort[spec.InterfaceID] = spec.Tier
 		}
 	}
-	bindings, err := r.SB.ReadBindings(ctx, map[string][]string{p.vpc: ports})
+	bindings, err := r.SB.ReadBindings(ctx, map[string][]string{p.vpc: slices.Collect(maps.Keys(tierOfPort))})
 	if err != nil {
 		return err
 	}
-	hasGuest := map[string]bool{}
-	for _, binding := range bindings {
-		for _, chassis := range append(binding.AdditionalChassis, binding.Chassis) {
-			hasGuest[chassis] = true
+	p.guestTiers = map[string]map[string]bool{}
+	for port, binding := range bindings {
+		// The requested chassis still has the counters of a guest that is stopped.
+		for _, chassis := range append(binding.AdditionalChassis, binding.Chassis, binding.RequestedChassis) {
+			if p.guestTiers[chassis] == nil {
+				p.guestTiers[chassis] = map[string]bool{}
+			}
+			p.guestTiers[chassis][tierOfPort[port]] = true
 		}
 	}
-	delete(hasGuest, "") // of the ports that are not bound
+	delete(p.guestTiers, "") // of the ports that are not bound
 
-	names := slices.Sorted(maps.Keys(hasGuest))
+	names := slices.Sorted(maps.Keys(p.guestTiers))
 	configs, err := r.SB.ReadChassisConfigs(ctx, names)
 	if err != nil {
 		return err
@@ -135,6 +140,15 @@ func (r *Reader) findAgents(ctx context.Context, p *placement) error {
 	return nil
 }
 
+// findTiersOn returns the tiers with guests on some chassis.
+func (p *placement) findTiersOn(chassis []api.Unanswered) map[string]bool {
+	tiers := map[string]bool{}
+	for _, u := range chassis {
+		maps.Copy(tiers, p.guestTiers[u.Chassis])
+	}
+	return tiers
+}
+
 // listUnanswered returns the chassis without an agent and those whose agent has failed, sorted by name.
 func (r *Reader) listUnanswered(p *placement, failures map[string]string) []api.Unanswered {
 	all := slices.Clone(p.withoutAgent)
@@ -148,12 +162,4 @@ func (r *Reader) listUnanswered(p *placement, failures map[string]string) []api.
 	}
 	slices.SortFunc(all, func(a, b api.Unanswered) int { return strings.Compare(a.Chassis, b.Chassis) })
 	return all
-}
-
-func (r *Reader) readRows(ctx context.Context, vpc string) (*nbdb.State, error) {
-	rows, err := r.Source.ReadRows(ctx, vpc, nil)
-	if err != nil {
-		return nil, err
-	}
-	return nbdb.NewState(rows...), nil
 }

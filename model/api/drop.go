@@ -50,6 +50,7 @@ func ParseAddressFilter(text string) (netip.Prefix, error) {
 type DropList struct {
 	Items      []Drop       `json:"items" doc:"The denied packets, oldest first."`
 	Lost       []DropLoss   `json:"lost,omitempty" doc:"Denied packets that are missing from the list. They may not match the filters."`
+	Answered   int          `json:"answered" doc:"Number of hypervisors whose agents answered."`
 	Unanswered []Unanswered `json:"unanswered,omitempty" doc:"Hypervisors with guests of the VPC whose packets are missing from the list."`
 	Since      time.Time    `json:"since,omitzero" doc:"The time by which all agents that answered were recording the VPC. Earlier packets may be missing."`
 	LogDenied  bool         `json:"logDenied" doc:"The VPC's spec.logDenied. If it is false, only rules with log report their packets."`

@@ -11,12 +11,17 @@ import (
 // HitReport says how much each rule of a VPC has been used.
 type HitReport struct {
 	Rules      []RuleHits   `json:"rules" doc:"The rules and defaults of each ACL, then those of each security group, then the defaults that all members of groups share."`
+	Answered   int          `json:"answered" doc:"Number of hypervisors whose agents answered."`
 	Unanswered []Unanswered `json:"unanswered,omitempty" doc:"Hypervisors with guests of the VPC whose traffic is not counted."`
 }
 
-// KeepUnused removes the defaults, and the rules that have hits.
-func (r *HitReport) KeepUnused() {
+// KeepUnused keeps only the rules that are known to have no hits, and no defaults. It returns the number
+// of other rules without hits, which are not counted everywhere.
+func (r *HitReport) KeepUnused() (unknown int) {
 	r.Rules = slices.DeleteFunc(r.Rules, func(h RuleHits) bool { return h.Rule == 0 || h.Packets > 0 })
+	withoutHits := len(r.Rules)
+	r.Rules = slices.DeleteFunc(r.Rules, func(h RuleHits) bool { return !h.IsCounted() })
+	return withoutHits - len(r.Rules)
 }
 
 // RuleHits has the counters of one rule or default, summed over all hypervisors.
@@ -33,7 +38,7 @@ type RuleHits struct {
 	Connections   *uint64         `json:"connections,omitempty" doc:"Packets that opened a connection, including retransmissions. Absent for rules that deny or are stateless."`
 	Packets       uint64          `json:"packets" doc:"Packets that matched. The replies of tracked connections match no rule."`
 	Bytes         uint64          `json:"bytes" doc:"Size of these packets, including the Ethernet header."`
-	Since         time.Time       `json:"since,omitzero" doc:"When counting began. For a rule without hits, the time since which it is known to be unused. Absent if no hypervisor has the rule."`
+	Since         time.Time       `json:"since,omitzero" doc:"When counting began. For a rule without hits, the time since which it is known to be unused. Absent if that is unknown: no hypervisor has the rule, or one that has it did not answer."`
 	LastHit       time.Time       `json:"lastHit,omitzero" doc:"When the last packet matched."`
 }
 
@@ -50,7 +55,7 @@ func (h RuleHits) Decision() Decision {
 	return Decision{ACL: h.ACL, SecurityGroup: h.SecurityGroup, Direction: h.Direction, Rule: h.Rule, Action: h.Action}
 }
 
-// IsCounted reports whether any agent counts the rule. Otherwise its counters mean nothing.
+// IsCounted reports whether the rule has hits, or is known to have none. Otherwise its counters mean nothing.
 func (h RuleHits) IsCounted() bool { return !h.Since.IsZero() }
 
 // RuleChange is the effect of a plan on a rule that allows traffic.

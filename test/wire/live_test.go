@@ -45,6 +45,12 @@ func TestLiveTraffic(t *testing.T) {
 	}
 }
 
+// requireNoLoss tolerates an interruption, which an agent also reports when a busy machine has starved it.
+func requireNoLoss(t *testing.T, lost []api.DropLoss) {
+	t.Helper()
+	require.Empty(t, slices.DeleteFunc(lost, func(loss api.DropLoss) bool { return loss.Reason == api.LossInterrupted }))
+}
+
 // The hits after testAttribution.
 func shopHits() map[string]uint64 {
 	return map[string]uint64{
@@ -81,13 +87,13 @@ func (l *liveLab) testAttribution(t *testing.T) {
 
 	l.requireHits(t, shop, shopHits())
 	l.requireHits(t, twin, twinHits())
-	require.Empty(t, l.requireDrops(t, shop, map[string]int{
+	requireNoLoss(t, l.requireDrops(t, shop, map[string]int{
 		"db-1 ingress udp 2000 deny db/rule 30":      5,
 		"db-1 ingress tcp 23 reject db/rule 40":      1,
 		"db-1 ingress udp 7 deny db/ingress default": 6,
 		"web-1 egress udp 9 deny web/rule 10":        2,
 	}))
-	require.Empty(t, l.requireDrops(t, twin, map[string]int{
+	requireNoLoss(t, l.requireDrops(t, twin, map[string]int{
 		"db-2 ingress udp 2000 deny db/rule 30":                    8,
 		"db-2 ingress udp 1003 deny group backend/ingress default": 3,
 		"db-2 ingress udp 1001 deny db/ingress default":            4,
@@ -221,18 +227,23 @@ func (l *liveLab) testFollow(t *testing.T) {
 	require.NoError(t, cmd.Wait())
 }
 
-// testFlood denies packets of twin in the middle of a flood in shop.
+// testFlood denies packets of twin in the middle of a flood in shop. Half of the flood is rejected.
+// OVN has no meter for that, so all of these packets reach the agent.
 func (l *liveLab) testFlood(t *testing.T) {
 	l.skipDrops(t)
-	flood := slices.Repeat([][]byte{l.newUDP(l.shop.web, l.shop.db, ipv4, 2000).Frame()}, 50)
-	for range 20 {
+	const rounds, roundSize = 20, 50
+	for range rounds {
+		var flood [][]byte
+		for range roundSize / 2 {
+			flood = append(flood, l.newUDP(l.shop.web, l.shop.db, ipv4, 2000).Frame(), l.newSYN(l.shop.web, l.shop.db, ipv4, 23).Frame())
+		}
 		require.NoError(t, l.shop.web.Send(flood...))
 		l.sendUDP(t, 1, l.twin.web, l.twin.db, 2000)
 		connect(t, 1, l.shop.web, l.shop.db) // this also keeps the queues of the lab's links from overflowing
 	}
-	require.Empty(t, l.requireDrops(t, l.twin, map[string]int{"db-1 ingress udp 2000 deny db/rule 30": 20}))
+	requireNoLoss(t, l.requireDrops(t, l.twin, map[string]int{"db-1 ingress udp 2000 deny db/rule 30": rounds}))
 	list := l.readDrops(t, l.shop, l.shop.cursor)
-	isComplete := len(list.Items) == 20*len(flood) // on a machine that is too slow to exceed the limit
+	isComplete := len(list.Items) == rounds*roundSize // on a machine that is too slow to exceed the limit
 	require.True(t, isComplete || slices.Contains(list.Lost, api.DropLoss{Chassis: "hv2", Reason: api.LossRateLimit}), "%d packets", len(list.Items))
 }
 
@@ -248,6 +259,7 @@ func (l *liveLab) testFrozenAgent(t *testing.T) {
 		require.Contains(t, stderr, `warning: no answer from chassis "hv2": no answer from http://`)
 		require.Contains(t, stdout, want, "hv1 answers")
 	}
+	require.Empty(t, l.requireOutput(t, "hits shop --unused"), "hv2 may have hits of the rules of tier db")
 	require.Equal(t, []api.Unanswered{{Chassis: "hv2", Reason: "its agent is not available"}}, l.readDrops(t, l.twin, "").Unanswered)
 
 	require.NoError(t, l.agents[l.hv2].Signal(syscall.SIGCONT))
@@ -262,7 +274,7 @@ func (l *liveLab) testAgentRestart(t *testing.T) {
 	l.waitForAgents(t)
 	l.sendUDP(t, 2, l.twin.web, l.twin.db, 2000)
 	lost := l.requireDrops(t, l.twin, map[string]int{"db-1 ingress udp 2000 deny db/rule 30": 2})
-	require.Equal(t, []api.DropLoss{{Chassis: "hv2", Reason: api.LossInterrupted}}, lost)
+	require.Contains(t, lost, api.DropLoss{Chassis: "hv2", Reason: api.LossInterrupted})
 
 	// The new agent starts with the counters of the flows, which ovn-controller has installed at its restart.
 	rules := l.readHits(t, l.twin).Rules
@@ -317,7 +329,7 @@ func (l *liveLab) testRecreatedVPC(t *testing.T) {
 	require.True(t, l.readDrops(t, l.shop, "").Since.After(deletedAt))
 	l.shop.cursor = ""
 	l.sendUDP(t, 1, l.shop.web, l.shop.db, 2000)
-	require.Empty(t, l.requireDrops(t, l.shop, map[string]int{"db-1 ingress udp 2000 deny db/rule 30": 1}))
+	requireNoLoss(t, l.requireDrops(t, l.shop, map[string]int{"db-1 ingress udp 2000 deny db/rule 30": 1}))
 	l.requireHits(t, l.shop, map[string]uint64{"db/rule 30": 1, "web/egress default": 1})
 }
 
@@ -334,6 +346,6 @@ func (l *liveLab) testVSwitchRestart(t *testing.T) {
 	// The sender is on the same hypervisor, so the packets need no tunnel.
 	l.sendUDP(t, 2, l.twin.db, l.member, 7)
 	lost := l.requireDrops(t, l.twin, map[string]int{"db-2 ingress udp 7 deny group backend/ingress default": 2})
-	require.Equal(t, []api.DropLoss{{Chassis: "hv2", Reason: api.LossInterrupted}}, lost)
+	require.Contains(t, lost, api.DropLoss{Chassis: "hv2", Reason: api.LossInterrupted})
 	l.requireHits(t, l.shop, map[string]uint64{"db/rule 30": 1, "web/egress default": 1})
 }

@@ -117,7 +117,7 @@ func (a *app) newDropsCommand() *cobra.Command {
 		case *follow:
 			a.suppressJSONError()
 			return a.followDrops(cmd.Context(), b, query, list.Cursor, printer)
-		case len(list.Unanswered) > 0 && list.Since.IsZero():
+		case len(list.Unanswered) > 0 && list.Answered == 0:
 			return errNoAgentAnswered
 		case len(list.Items) == 0:
 			printer.PrintEmpty(list)

@@ -3,12 +3,11 @@ package cli
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/cmd/ovn-vpc/cli/view"
 )
 
 const hitsLong = `Show how much each rule of a VPC's ACLs and security groups has been used.
@@ -16,8 +15,9 @@ const hitsLong = `Show how much each rule of a VPC's ACLs and security groups ha
 CONNECTIONS counts the packets that opened a connection. PACKETS and BYTES count
 all packets that matched the rule. The replies of a tracked connection match no
 rule. SINCE says for how long the rule has been counted. For a rule without hits,
-it says for how long the rule is known to be unused. A "-" means that no
-hypervisor has the rule, for example because no guest of its tier is running.
+it says for how long the rule is known to be unused. A "-" means that the use is
+unknown, because no guest of the rule's tier is running or an agent did not answer.
+--unused leaves out such rules.
 
 ` + liveHelp
 
@@ -55,11 +55,13 @@ func (a *app) newHitsCommand() *cobra.Command {
 			return err
 		}
 		a.printer.WarnUnanswered(report.Unanswered)
-		if len(report.Unanswered) > 0 && !slices.ContainsFunc(report.Rules, api.RuleHits.IsCounted) {
+		if len(report.Unanswered) > 0 && report.Answered == 0 {
 			return errNoAgentAnswered
 		}
 		if *onlyUnused {
-			report.KeepUnused()
+			if unknown := report.KeepUnused(); unknown > 0 {
+				a.printer.Noticef("warning: left out %s whose use is unknown (no running guest, or no answer)", view.FormatCount(unknown, "rule"))
+			}
 		}
 		a.printOutput(report, func() { a.printer.PrintHits(report, *onlyUnused, time.Now()) })
 		return nil

@@ -2,7 +2,6 @@ package reach
 
 import (
 	"context"
-	"net/netip"
 	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -13,8 +12,8 @@ import (
 
 // FindNarrowedRules returns the rules and defaults of a VPC that allow traffic, and that a change removes
 // or narrows. It compares the traffic for which each is the first match. So it also finds a rule that is
-// narrowed by an earlier deny, a smaller address group or another ACL on a tier, and it ignores a rule
-// that only moves or widens.
+// narrowed by an earlier deny, a smaller address group, another ACL on a tier or other groups on an
+// attachment. It ignores a rule that only moves or widens.
 //
 // The keys have the numbers from before the change, and no position in a file.
 func FindNarrowedRules(ctx context.Context, vpc string, before, after model.View) (map[api.Decision]api.RuleChange, error) {
@@ -33,8 +32,8 @@ func FindNarrowedRules(ctx context.Context, vpc string, before, after model.View
 			return nil, err
 		}
 		fates := map[api.Decision]*ruleFate{}
-		for _, successorID := range successors {
-			successor, err := planned.compileList(successorID)
+		for _, ids := range successors {
+			successor, err := planned.compileList(ids...)
 			if err != nil {
 				return nil, err
 			}
@@ -54,65 +53,54 @@ func FindNarrowedRules(ctx context.Context, vpc string, before, after model.View
 	return changes, nil
 }
 
-// listSuccessors returns each ACL and security group, and those that filter its traffic after the change.
-// A successor that does not exist allows nothing.
-func listSuccessors(vpc string, before, after model.View) map[model.ID][]model.ID {
-	aclOf := func(tier *model.Resource) model.ID {
-		if tier == nil {
-			return model.ID{}
-		}
-		return model.ID{Kind: model.KindACL, VPC: vpc, Name: tier.Spec.(*model.TierSpec).ACL}
-	}
-	successors := map[model.ID][]model.ID{}
-	for _, tier := range model.List(before, vpc, model.KindTier) {
-		id, successor := aclOf(tier), aclOf(after.Get(tier.ID()))
-		if !slices.Contains(successors[id], successor) {
+// listSuccessors returns each ACL and security group, and the filters that get its traffic after the change.
+// A filter is an ACL, the groups of one attachment, or nothing if a tier is deleted.
+func listSuccessors(vpc string, before, after model.View) map[model.ID][][]model.ID {
+	successors := map[model.ID][][]model.ID{}
+	add := func(id model.ID, successor ...model.ID) {
+		if !slices.ContainsFunc(successors[id], func(known []model.ID) bool { return slices.Equal(known, successor) }) {
 			successors[id] = append(successors[id], successor)
 		}
 	}
-	for _, r := range slices.Concat(model.List(before, vpc, model.KindACL), model.List(before, vpc, model.KindSecurityGroup)) {
+	aclOf := func(tier *model.Resource) model.ID {
+		return model.ID{Kind: model.KindACL, VPC: vpc, Name: tier.Spec.(*model.TierSpec).ACL}
+	}
+	for _, tier := range model.List(before, vpc, model.KindTier) {
+		if planned := after.Get(tier.ID()); planned != nil {
+			add(aclOf(tier), aclOf(planned))
+		} else {
+			add(aclOf(tier))
+		}
+	}
+	groups := model.List(before, vpc, model.KindSecurityGroup)
+	for _, group := range groups {
+		for _, member := range before.Referrers(group.ID(), model.IndexOf(model.KindAttachment)) {
+			if planned := after.Get(member.ID()); planned != nil {
+				add(group.ID(), findGroupSuccessor(group.ID(), planned)...)
+			}
+		}
+	}
+	for _, r := range slices.Concat(model.List(before, vpc, model.KindACL), groups) {
 		if successors[r.ID()] == nil {
-			successors[r.ID()] = []model.ID{r.ID()}
+			add(r.ID(), r.ID())
 		}
 	}
 	return successors
 }
 
-// newRuleCompiler returns a builder that can only compile rules.
-func newRuleCompiler(vpc string, view model.View) *policyBuilder {
-	b := &policyBuilder{policy: &Policy{vpc: vpc}, view: view, groupPrefixes: map[model.ID][]netip.Prefix{}}
-	b.indexGroups()
-	return b
-}
-
-// compileList compiles an ACL or a security group on its own. The result denies everything if there is none with the ID.
-func (b *policyBuilder) compileList(id model.ID) (*compiledACL, error) {
-	var resolved []model.ResolvedRule
-	switch {
-	case id.Kind == model.KindACL && model.IsBuiltinACL(id.Name):
-		resolved = model.BuiltinACL(id.Name).ResolveRules(b.view, id.VPC)
-	case id == model.ID{}, b.view.Get(id) == nil:
-	case id.Kind == model.KindACL:
-		resolved = b.view.Get(id).Spec.(*model.ACLSpec).ResolveRules(b.view, id.VPC)
-	default:
-		resolved = b.view.Get(id).Spec.(*model.SecurityGroupSpec).ResolveRules(b.view, id.VPC)
+// findGroupSuccessor returns the filter that takes the place of a group for a former or remaining member.
+func findGroupSuccessor(group model.ID, attachment *model.Resource) (ids []model.ID) {
+	names := attachment.Spec.(*model.AttachmentSpec).SecurityGroups
+	if slices.Contains(names, group.Name) {
+		return []model.ID{group}
 	}
-	rules, err := b.compileRules(id, resolved)
-	if err != nil {
-		return nil, err
+	if len(names) == 0 {
+		return []model.ID{{Kind: model.KindACL, VPC: group.VPC, Name: model.ACLDefaultAllow}}
 	}
-	list := newCompiledACL(id)
-	for i, rule := range rules {
-		if resolved[i].Number == 0 {
-			list.defaults[rule.direction] = rule
-		} else {
-			list.rules = append(list.rules, rule)
-		}
+	for _, name := range names {
+		ids = append(ids, model.ID{Kind: model.KindSecurityGroup, VPC: group.VPC, Name: name})
 	}
-	if estimateCost(list.rules) > maxCost {
-		return nil, &TooComplexError{ID: id}
-	}
-	return list, nil
+	return ids
 }
 
 // ruleFate says what becomes of a rule that allows traffic.

@@ -19,6 +19,7 @@ AddressGroup office: cidrs: [192.0.2.0/24]
 ACL other: rules: [{number: 1, protocol: tcp, ports: [5432]}]
 ACL db: rules: [{number: 10, protocol: tcp, ports: [5432, 6432], tiers: [web]}, {number: 20, protocol: tcp, ports: [22], addressGroups: [office]}, {number: 30, protocol: udp, ports: [53]}, {number: 40, protocol: udp}]
 SecurityGroup g: rules: [{protocol: icmp}, {protocol: tcp, ports: [80, 443], securityGroups: [g]}]
+SecurityGroup h: rules: [{protocol: tcp, ports: [443]}]
 Attachment a: tier: db, addresses: [10.0.2.5], securityGroups: [g]`
 
 // loadNarrowingSpecs omits the lines that start with "#".
@@ -55,7 +56,10 @@ func TestFindNarrowedRules(t *testing.T) {
 		"unused ACL":        {"ACL other", "#ACL other", changes{"other/rule 1": api.RuleRemoved, "other/egress default": api.RuleRemoved}},
 		"group rule":        {"[80, 443]", "[443]", changes{"group g/rule 2": api.RuleNarrowed}},
 		"group rule goes":   {"{protocol: icmp}, ", "", changes{"group g/rule 1": api.RuleRemoved}},
-		"built-in ACL":      {"acl: default-allow", "acl: other", changes{"default-allow/ingress default": api.RuleNarrowed}},
+		"other group": {"5], securityGroups: [g]", "5], securityGroups: [h]", changes{
+			"group g/rule 1": api.RuleRemoved, "group g/rule 2": api.RuleNarrowed,
+		}},
+		"built-in ACL": {"acl: default-allow", "acl: other", changes{"default-allow/ingress default": api.RuleNarrowed}},
 		"other ACL": {"acl: db", "acl: other", changes{
 			"db/rule 10": api.RuleNarrowed, "db/rule 20": api.RuleRemoved, "db/rule 30": api.RuleRemoved, "db/rule 40": api.RuleRemoved,
 		}},

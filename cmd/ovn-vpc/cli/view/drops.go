@@ -58,7 +58,7 @@ func (p *DropPrinter) Print(list *api.DropList, now time.Time) {
 // PrintEmpty says on standard error that a list has no packets.
 func (p *DropPrinter) PrintEmpty(list *api.DropList) {
 	if list.Since.IsZero() {
-		p.printer.Noticef("No guest of VPC %s is running.", p.options.VPC)
+		p.printer.Noticef("No agent has seen a guest of VPC %s.", p.options.VPC)
 		return
 	}
 	p.printer.Noticef("No matching packets. The agents have been recording since %s.", formatTime(list.Since))

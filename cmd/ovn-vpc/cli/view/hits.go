@@ -11,7 +11,7 @@ import (
 func (p *Printer) PrintHits(report *api.HitReport, onlyUnused bool, now time.Time) {
 	switch {
 	case len(report.Rules) == 0 && onlyUnused:
-		p.Noticef("No unused rules.")
+		p.Noticef("No rule is known to be unused.")
 		return
 	case len(report.Rules) == 0:
 		p.Noticef("No rules.")

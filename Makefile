@@ -121,8 +121,8 @@ console: setup-sandbox build ## serve the web console for a sandbox with an exam
 	@hack/console/run.sh '$(CURDIR)/bin'
 
 .PHONY: screenshot
-screenshot: setup setup-node build ## update the README's screenshot of the console
-	OVN_VPC_TEST_PROGRAM='$(PROGRAM)' go test -count=1 ./test/console -run '^TestConsoleInBrowser$$' -update
+screenshot: setup-node lab-up ## start the lab, and update the README's screenshot of its console
+	CHROMIUM=$$(command -v chromium) node test/console/screenshot.js docs/images/topology.png
 
 .PHONY: lab-up
 lab-up: build-console ## start the Docker Compose lab

@@ -63,7 +63,6 @@ scenario("topology shows every element and its details", "#/vpcs/shop/topology",
   await see(details(page), "routerMAC: 0e:58:0a:0a:03:01");
   await see(diagram(page), "inactive");
   await seeCount(page.locator(".react-flow__edge"), 10);
-  if (process.env.SCREENSHOT) await page.screenshot({ path: process.env.SCREENSHOT });
 
   await page.reload(); // the URL holds the selection
   await see(details(page), "acl: db");

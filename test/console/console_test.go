@@ -34,7 +34,7 @@ func newCommand(t *testing.T, name string, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// TestConsoleInBrowser runs browser_test.js. With -update, it also writes the README's screenshot.
+// TestConsoleInBrowser runs browser_test.js.
 func TestConsoleInBrowser(t *testing.T) {
 	require.DirExists(t, "node_modules", "run make setup-node")
 	require.DirExists(t, root+"/server/console/static/assets", "run make build")
@@ -45,9 +45,6 @@ func TestConsoleInBrowser(t *testing.T) {
 	cmd := newCommand(t, "node", "browser_test.js")
 	cmd.Env = append(os.Environ(), "PROGRAM="+program.Build(t, root), "CHROMIUM="+chromium, "WORK_DIR="+t.TempDir(),
 		"OVN_NB_DB="+ovn.NB(), "OVN_SB_DB="+ovn.SB(), "OVN_VPC_SERVER=", fmt.Sprint("ATTACHMENTS_PER_TIER=", testflag.Cases(10, 200)))
-	if testflag.Update() {
-		cmd.Env = append(cmd.Env, "SCREENSHOT="+root+"/docs/images/topology.png")
-	}
 	out, err := cmd.CombinedOutput()
 	require.NoError(t, err, "%s", out)
 	t.Logf("%s", out)

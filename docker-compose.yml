@@ -126,7 +126,8 @@ services:
   translator:
     <<: *service
     command: /usr/local/lib/ovn-lab/translator.sh
-    user: nobody
+    cap_add:
+      - NET_ADMIN # disable checksum offload, so that the server can reach the agents
     tmpfs:
       - /tmp # clears the /tmp/applied readiness marker on restart
     environment:

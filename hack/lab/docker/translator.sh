@@ -3,6 +3,7 @@
 # none yet. "docker compose exec translator ovn-vpc" also uses this server.
 set -euo pipefail
 . /usr/local/lib/ovn-lab/common.sh
+disable_checksum_offload eth0
 # --insecure is acceptable here: the port is published only on loopback, and any client on the
 # underlay can already reach the databases. ready.sh uses the metrics port.
 ovn-vpc serve --listen 0.0.0.0:8443 --insecure --metrics-listen 127.0.0.1:9476 &

@@ -47,7 +47,7 @@ func dropParams() []*huma.Param {
 		queryParam("limit", "list only this many of the latest packets (default 100; with after, 10000)", rangeSchema(api.MaxDropLimit)),
 		queryParam("since", "list only the packets that are at most this old",
 			&huma.Schema{Type: huma.TypeString, Pattern: `^[1-9][0-9]{0,5}[smh]$`, Examples: []any{"5m"}}),
-		queryParam("attachment", "filter by attachment", nameSchema()),
+		queryParam("attachment", "filter by attachment, as the sender or the receiver", nameSchema()),
 		queryParam("tier", "filter by tier", nameSchema()),
 		queryParam("direction", "filter by direction", enumSchema(model.Ingress, model.Egress)),
 		queryParam("address", "filter by an IP address or CIDR, as the source or the destination", filterSchema()),

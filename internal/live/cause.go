@@ -66,11 +66,7 @@ func (f *causeFinder) findMemberCause(d *api.Drop, isRouted bool) (decisions []a
 		if allows == nil {
 			return nil
 		}
-		remote := d.Source
-		if d.Direction == model.Egress {
-			remote = d.Destination
-		}
-		if !allows(d.Direction, remote, toTrafficPacket(d.PacketHeader)) {
+		if !allows(d.Direction, d.RemoteAddress(), toTrafficPacket(d.PacketHeader)) {
 			return []api.Decision{{ACL: acl, Direction: d.Direction, Action: d.Action}}
 		}
 	}

@@ -39,7 +39,7 @@ func (r *Reader) Drops(ctx context.Context, q api.DropQuery) (*api.DropList, err
 		list.Since = later(list.Since, answer.Since)
 	}
 	list.Cursor = positions.String()
-	list.Items, list.Lost = selectDrops(q, r.Now(), p.tiers, answers.Values)
+	list.Items, list.Lost = selectDrops(q, r.Now(), p, answers.Values)
 	if len(list.Items) == 0 {
 		return list, nil
 	}
@@ -66,7 +66,7 @@ func checkFilters(q api.DropQuery, graph *model.Graph) error {
 }
 
 // selectDrops merges the answers of the agents. It returns the packets that a query selects, and the losses during their time.
-func selectDrops(q api.DropQuery, now time.Time, tiers map[string]string, answers map[string]api.AgentDrops) ([]api.Drop, []api.DropLoss) {
+func selectDrops(q api.DropQuery, now time.Time, p *placement, answers map[string]api.AgentDrops) ([]api.Drop, []api.DropLoss) {
 	var start time.Time
 	if q.Since > 0 {
 		start = now.Add(-q.Since)
@@ -75,11 +75,12 @@ func selectDrops(q api.DropQuery, now time.Time, tiers map[string]string, answer
 	chassisNames := slices.Sorted(maps.Keys(answers))
 	for _, chassis := range chassisNames {
 		for _, item := range answers[chassis].Items {
-			tier, isCurrent := tiers[item.Datapath]
+			tier, isCurrent := p.tiers[item.Datapath]
 			drop := api.Drop{
 				Time: item.Time, Chassis: chassis, Tier: tier, Attachment: item.Attachment, Direction: item.Direction,
 				PacketHeader: item.PacketHeader, Action: item.Action, Row: item.Row,
 			}
+			drop.RemoteAttachment = p.holders[drop.RemoteAddress()]
 			if isCurrent && !drop.Time.Before(start) && matches(q, drop) {
 				drops = append(drops, drop)
 			}
@@ -125,7 +126,7 @@ func selectDrops(q api.DropQuery, now time.Time, tiers map[string]string, answer
 func matches(q api.DropQuery, d api.Drop) bool {
 	isPort := func(port *uint16) bool { return port != nil && *port == q.Port }
 	switch {
-	case q.Attachment != "" && d.Attachment != q.Attachment:
+	case q.Attachment != "" && d.Attachment != q.Attachment && d.RemoteAttachment != q.Attachment:
 	case q.Tier != "" && d.Tier != q.Tier:
 	case q.Direction != "" && d.Direction != q.Direction:
 	case q.Address.IsValid() && !q.Address.Contains(d.Source) && !q.Address.Contains(d.Destination):

@@ -40,7 +40,7 @@ func TestSelectDropsMergesLimitsAndReportsLosses(t *testing.T) {
 		"recent":    {api.DropQuery{Since: 2 * time.Minute}, []int{4}, nil},
 		"following": {api.DropQuery{Limit: 2, After: "x"}, []int{3, 4}, []api.DropLoss{overflow("hv1", 10), rateLimit, overflow("hv2", 1)}},
 	} {
-		drops, lost := selectDrops(c.query, minute(6), map[string]string{"current": "web"}, answers)
+		drops, lost := selectDrops(c.query, minute(6), &placement{tiers: map[string]string{"current": "web"}}, answers)
 		var minutes []int
 		for _, drop := range drops {
 			minutes = append(minutes, drop.Time.Minute())

@@ -9,6 +9,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -46,6 +47,8 @@ type placement struct {
 	graph *model.Graph
 	// tiers has the names of the tiers, by the UUID of their datapaths.
 	tiers map[string]string
+	// holders has the names of the attachments, by their addresses.
+	holders map[netip.Addr]string
 	// guestTiers has the tiers with guests on each chassis.
 	guestTiers map[string]map[string]bool
 	// agents has the URL of the agent of each chassis with a guest. withoutAgent has the other such chassis.
@@ -65,7 +68,7 @@ func (r *Reader) readPlacement(ctx context.Context, vpc string) (*placement, err
 	if graph.Get(id) == nil {
 		return nil, &api.NotFoundError{ID: id}
 	}
-	p := &placement{vpc: vpc, graph: graph, tiers: map[string]string{}, agents: map[string]string{}}
+	p := &placement{vpc: vpc, graph: graph, tiers: map[string]string{}, agents: map[string]string{}, holders: indexAddresses(graph, vpc)}
 	if err := r.findDatapaths(ctx, p); err != nil {
 		return nil, fmt.Errorf("reading the datapaths of VPC %s: %w", vpc, err)
 	}
@@ -73,6 +76,18 @@ func (r *Reader) readPlacement(ctx context.Context, vpc string) (*placement, err
 		return nil, fmt.Errorf("reading the chassis of VPC %s: %w", vpc, err)
 	}
 	return p, nil
+}
+
+func indexAddresses(graph *model.Graph, vpc string) map[netip.Addr]string {
+	holders := map[netip.Addr]string{}
+	for _, r := range graph.InScope(vpc) {
+		if spec, isAttachment := r.Spec.(*model.AttachmentSpec); isAttachment {
+			for _, address := range spec.Addresses {
+				holders[address] = r.Metadata.Name
+			}
+		}
+	}
+	return holders
 }
 
 func (r *Reader) findDatapaths(ctx context.Context, p *placement) error {

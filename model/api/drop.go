@@ -23,7 +23,8 @@ type DropQuery struct {
 	// Limit is the number of packets to return: the latest ones. Zero means DefaultDropLimit, and with After MaxDropLimit.
 	Limit int
 	// Since selects the packets that are at most this old.
-	Since      time.Duration
+	Since time.Duration
+	// Attachment must equal Drop.Attachment or Drop.RemoteAttachment.
 	Attachment string
 	Tier       string
 	Direction  model.Direction
@@ -65,10 +66,19 @@ type Drop struct {
 	Attachment string          `json:"attachment,omitempty" doc:"The receiver for ingress, and the sender for egress. Absent if that port is no attachment."`
 	Direction  model.Direction `json:"direction" doc:"Whether the packet was denied on its way to the attachment or from it."`
 	PacketHeader
-	Action model.Action `json:"action" doc:"deny or reject."`
-	By     []Decision   `json:"by,omitempty" doc:"The rule or default that denied the packet. If no security group allowed it, the default of each group. Absent for a built-in filter, and for a rule that no longer exists."`
-	Reason string       `json:"reason" doc:"The same as text, such as 'db/rule 20'. Always present."`
-	Row    string       `json:"row" doc:"Name of the OVN ACL row, which explain accepts."`
+	RemoteAttachment string       `json:"remoteAttachment,omitempty" doc:"The attachment of the VPC that now has the other address: the source for ingress, and the destination for egress."`
+	Action           model.Action `json:"action" doc:"deny or reject."`
+	By               []Decision   `json:"by,omitempty" doc:"The rule or default that denied the packet. If no security group allowed it, the default of each group. Absent for a built-in filter, and for a rule that no longer exists."`
+	Reason           string       `json:"reason" doc:"The same as text, such as 'db/rule 20'. Always present."`
+	Row              string       `json:"row" doc:"Name of the OVN ACL row, which explain accepts."`
+}
+
+// RemoteAddress returns the source for ingress, and the destination for egress.
+func (d Drop) RemoteAddress() netip.Addr {
+	if d.Direction == model.Egress {
+		return d.Destination
+	}
+	return d.Source
 }
 
 // PacketHeader has the fields of a packet that rules can match.
@@ -104,7 +114,7 @@ type DropLoss struct {
 func (l DropLoss) String() string {
 	switch l.Reason {
 	case LossRateLimit:
-		return fmt.Sprintf("chassis %q denies more packets than OVN reports, so some are missing", l.Chassis)
+		return fmt.Sprintf("chassis %q has denied more packets than OVN reports, so some may be missing", l.Chassis)
 	case LossOverflow:
 		return fmt.Sprintf("%d packets of chassis %q were replaced by newer ones before they were read", l.Count, l.Chassis)
 	}
@@ -119,5 +129,5 @@ type Unanswered struct {
 
 // String returns a sentence for users.
 func (u Unanswered) String() string {
-	return fmt.Sprintf("no answer from chassis %q: %s", u.Chassis, u.Reason)
+	return fmt.Sprintf("no data from chassis %q: %s", u.Chassis, u.Reason)
 }

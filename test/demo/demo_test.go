@@ -54,7 +54,7 @@ func TestDemoScenarios(t *testing.T) {
 	t.Run("connectivity", func(t *testing.T) { requireConnectivity(t, report.Connectivity) })
 	t.Run("drops and hits", func(t *testing.T) {
 		drop := report.Observation.Drop
-		require.Equal(t, []string{"app-2", "10.10.1.11", "app/ingress default"}, []string{drop.Attachment, drop.Source.String(), drop.Reason})
+		require.Equal(t, []string{"app-2", "web-1", "app/ingress default"}, []string{drop.Attachment, drop.RemoteAttachment, drop.Reason})
 		require.EqualValues(t, 3, report.Observation.Connections)
 	})
 	t.Run("ACL replacement", func(t *testing.T) { requireReplacement(t, report.ACLReplacement) })

@@ -123,10 +123,10 @@ func (l *liveLab) requireOutput(t *testing.T, command string, flags ...string) s
 func (l *liveLab) testCommands(t *testing.T) {
 	for _, flags := range [][]string{nil, l.shop.asViewer} {
 		require.Regexp(t, `^TIME +ATTACHMENT +DIRECTION +PROTOCOL +SOURCE +DESTINATION +ACTION +BY\n`+
-			`\S+Z +db-1 +ingress +tcp +10\.10\.1\.11:\d+ +10\.10\.2\.11:23 +reject +db/rule 40\n$`,
+			`\S+Z +db-1 +ingress +tcp +10\.10\.1\.11:\d+ \(web-1\) +10\.10\.2\.11:23 +reject +db/rule 40\n$`,
 			l.requireOutput(t, "drops --vpc shop --protocol tcp", flags...))
 		for filter, want := range map[string]int{
-			"": 14, "--last 3": 3, "--since 1h": 14, "--attachment web-1": 2, "--tier db": 12, "--direction egress": 2,
+			"": 14, "--last 3": 3, "--since 1h": 14, "--attachment web-1": 14, "--tier db": 12, "--direction egress": 2,
 			"--port 2000": 5, "--protocol 17 --port 7": 6, "--address 10.10.2.0/24": 14, "--address 10.10.2.12": 0,
 		} {
 			require.Equal(t, want, strings.Count(l.requireOutput(t, "drops shop -o json "+filter, flags...), "\n"), filter)
@@ -201,7 +201,7 @@ func (l *liveLab) testOtherPackets(t *testing.T) {
 		"db-1 ingress icmp 0 deny db/ingress default":   1,
 		"db-1 ingress icmpv6 0 deny db/ingress default": 1,
 	})
-	require.Regexp(t, `icmpv6 128/0 +fd00:10:1::11 +fd00:10:2::11 `, l.requireOutput(t, "drops shop --protocol icmpv6"))
+	require.Regexp(t, `icmpv6 128/0 +fd00:10:1::11 \(web-1\) +fd00:10:2::11 `, l.requireOutput(t, "drops shop --protocol icmpv6"))
 	require.NotEmpty(t, bareGuest{Guest: web.Guest}.runUdhcpc(t)["ip"], "ovn-controller still gets its packets")
 }
 
@@ -256,7 +256,7 @@ func (l *liveLab) testFrozenAgent(t *testing.T) {
 	for command, want := range map[string]string{"drops": "web-1", "hits": "web/rule 10"} {
 		stdout, stderr, err := l.run(command, "shop")
 		require.NoError(t, err, stderr)
-		require.Contains(t, stderr, `warning: no answer from chassis "hv2": no answer from http://`)
+		require.Contains(t, stderr, `warning: no data from chassis "hv2": no answer from http://`)
 		require.Contains(t, stdout, want, "hv1 answers")
 	}
 	require.Empty(t, l.requireOutput(t, "hits shop --unused"), "hv2 may have hits of the rules of tier db")

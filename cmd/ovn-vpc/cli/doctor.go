@@ -25,6 +25,7 @@ const doctorLong = `Check the installation, and suggest a fix for each problem.
     gateways         each gateway is active on a chassis that can carry its traffic
     backends         no load balancer sends connections to a backend that cannot
                      serve (only a warning)
+    agents           each agent with an API answers, and no plug has failed
     dns              each chassis with guests of a VPC that has DNS has an agent
     capacity         fewer than 80% of the tunnel keys for datapaths are in use, and
                      no chassis is preferred by over 150 gateways of one network

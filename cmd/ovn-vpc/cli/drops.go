@@ -52,7 +52,7 @@ func (f *dropFlags) register(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.IntVar(&f.query.Limit, "last", api.DefaultDropLimit, "Number of recent packets to show")
 	flags.DurationVar(&f.query.Since, "since", 0, "Show only packets that are at most this old, such as 5m")
-	flags.StringVar(&f.query.Attachment, "attachment", "", "Show only packets that were denied at this attachment")
+	flags.StringVar(&f.query.Attachment, "attachment", "", "Show only packets from or to this attachment")
 	flags.StringVar(&f.query.Tier, "tier", "", "Show only packets that were denied in this tier")
 	addEnumFlag(cmd, &f.query.Direction, "direction", "", "Show only packets to (ingress) or from (egress) an attachment",
 		model.Ingress, model.Egress)

@@ -63,8 +63,8 @@ func (r *runner) showDropsAndHits(ctx context.Context) (result Observation, err 
 	if err := r.showCommand(ctx, "hits", "--vpc", r.vpc); err != nil {
 		return result, err
 	}
-	r.printLine("Result: %s denied the packet to %s, and %s counted %d more connections.",
-		result.Drop.Reason, result.Drop.Attachment, allowedRule, result.Connections)
+	r.printLine("Result: %s denied the packet from %s to %s, and %s counted %d more connections.",
+		result.Drop.Reason, result.Drop.RemoteAttachment, result.Drop.Attachment, allowedRule, result.Connections)
 	return result, nil
 }
 

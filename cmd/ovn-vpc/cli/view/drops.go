@@ -9,6 +9,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
@@ -72,9 +73,9 @@ func (p *DropPrinter) printRows(drops []api.Drop) {
 		p.widths = make([]int, len(rows[0]))
 	}
 	for _, d := range drops {
+		source, destination := formatEnds(d)
 		rows = append(rows, p.selectCells(formatTime(d.Time), d.Chassis, d.Tier, d.Attachment, string(d.Direction),
-			formatDropProtocol(d.PacketHeader), formatSocket(d.Source, d.SourcePort), formatSocket(d.Destination, d.DestinationPort),
-			string(d.Action), d.Reason))
+			formatDropProtocol(d.PacketHeader), source, destination, string(d.Action), d.Reason))
 	}
 	for _, cells := range rows {
 		for i, cell := range cells {
@@ -106,6 +107,20 @@ func formatDropProtocol(h api.PacketHeader) string {
 		text += " fragment"
 	}
 	return text
+}
+
+// formatEnds adds the name of the remote attachment to its address.
+func formatEnds(d api.Drop) (source, destination string) {
+	source = formatSocket(d.Source, d.SourcePort)
+	destination = formatSocket(d.Destination, d.DestinationPort)
+	switch {
+	case d.RemoteAttachment == "":
+	case d.Direction == model.Egress:
+		destination += " (" + d.RemoteAttachment + ")"
+	default:
+		source += " (" + d.RemoteAttachment + ")"
+	}
+	return source, destination
 }
 
 func formatSocket(address netip.Addr, port *uint16) string {

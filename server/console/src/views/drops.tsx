@@ -167,6 +167,7 @@ function formatSocket(address: string, port: number | undefined) {
 function DropRow({ inventory, drop }: { inventory: Inventory; drop: Drop }) {
   const { vpc } = inventory;
   const select = drop.attachment ? `Attachment/${drop.attachment}` : `Tier/${drop.tier}`;
+  const remote = drop.remoteAttachment && <span className="muted"> ({drop.remoteAttachment})</span>;
   return (
     <tr>
       <td>
@@ -176,8 +177,14 @@ function DropRow({ inventory, drop }: { inventory: Inventory; drop: Drop }) {
         <a href={vpcHref(vpc, "topology", { select })}>{drop.attachment ?? `tier ${drop.tier}`}</a>
       </td>
       <td>{drop.direction}</td>
-      <td>{formatSocket(drop.source, drop.sourcePort)}</td>
-      <td>{formatSocket(drop.destination, drop.destinationPort)}</td>
+      <td>
+        {formatSocket(drop.source, drop.sourcePort)}
+        {drop.direction === "ingress" && remote}
+      </td>
+      <td>
+        {formatSocket(drop.destination, drop.destinationPort)}
+        {drop.direction === "egress" && remote}
+      </td>
       <td>{formatPacket(drop).replace("/", " ")}</td>
       <td>
         <Action action={drop.action} />

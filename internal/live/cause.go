@@ -52,6 +52,10 @@ func (f *causeFinder) explain(d *api.Drop) {
 		d.By = f.findMemberCause(d, translate.IsRoutedMemberDefault(key))
 	} else if decision := explain.DecisionOf(key, ""); decision != nil {
 		decision.Action = d.Action // the rule may have another by now
+		if current, ok := f.matchACL(decision.ACL, d); ok && decision.Rule > 0 && current != *decision {
+			d.Reason = decision.Name() + " (before a change)" // the number may belong to another rule by now
+			return
+		}
 		d.By = []api.Decision{*decision}
 	}
 	d.Reason = cmp.Or(api.JoinDecisions(d.By), translate.DescribeACL(key), "built-in filter "+d.Row)
@@ -62,11 +66,11 @@ func (f *causeFinder) explain(d *api.Drop) {
 func (f *causeFinder) findMemberCause(d *api.Drop, isRouted bool) (decisions []api.Decision) {
 	if isRouted {
 		acl := f.graph.Get(model.ID{Kind: model.KindTier, VPC: f.vpc, Name: d.Tier}).Spec.(*model.TierSpec).ACL
-		allows := f.findMatcher(acl)
-		if allows == nil {
+		current, ok := f.matchACL(acl, d)
+		if !ok {
 			return nil
 		}
-		if !allows(d.Direction, d.RemoteAddress(), toTrafficPacket(d.PacketHeader)) {
+		if current.Action != model.Allow {
 			return []api.Decision{{ACL: acl, Direction: d.Direction, Action: d.Action}}
 		}
 	}
@@ -80,12 +84,15 @@ func (f *causeFinder) findMemberCause(d *api.Drop, isRouted bool) (decisions []a
 	return decisions
 }
 
-func (f *causeFinder) findMatcher(acl string) reach.ACLMatcher {
+// matchACL returns the rule that would now decide a packet, or false if the ACL is too complex.
+func (f *causeFinder) matchACL(acl string, d *api.Drop) (api.Decision, bool) {
 	if _, isKnown := f.matchers[acl]; !isKnown {
-		// Without a matcher, the packet gets the description of the row, which is less exact but true.
 		f.matchers[acl], _ = reach.NewACLMatcher(f.graph, model.ID{Kind: model.KindACL, VPC: f.vpc, Name: acl})
 	}
-	return f.matchers[acl]
+	if f.matchers[acl] == nil {
+		return api.Decision{}, false
+	}
+	return f.matchers[acl](d.Direction, d.RemoteAddress(), toTrafficPacket(d.PacketHeader)), true
 }
 
 func toTrafficPacket(h api.PacketHeader) traffic.Packet {

@@ -2,6 +2,7 @@ package live
 
 import (
 	"context"
+	"strings"
 	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -25,22 +26,30 @@ func (r *Reader) Hits(ctx context.Context, vpc string) (*api.HitReport, error) {
 		return nil, err
 	}
 
-	rules := indexRules(nbdb.NewState(rows...))
+	switches := indexRules(nbdb.NewState(rows...))
 	totals := map[ruleID]total{}
-	for _, answer := range answers.Values {
+	for chassis, answer := range answers.Values {
 		for _, sw := range answer.Switches {
-			byRow := rules[translate.SwitchName(vpc, p.tiers[sw.Datapath])] // nil for a datapath of no current tier
-			for _, row := range sw.Rows {
-				for _, id := range byRow[row.ACLRowID] {
-					totals[id] = totals[id].add(row, sw.LastArrival)
-				}
+			tier, isCurrent := p.tiers[sw.Datapath]
+			if !isCurrent {
+				continue
+			}
+			rules := switches[translate.SwitchName(vpc, tier)]
+			rules.addHits(totals, sw)
+			if rules.isAheadOf(sw) {
+				answers.Failures[chassis] = "it has not applied the current rules of tier " + tier
 			}
 		}
 	}
-	report := &api.HitReport{Rules: listRules(p.graph, vpc), Answered: len(answers.Values), Unanswered: r.listUnanswered(p, answers.Failures)}
+	report := &api.HitReport{
+		Rules:      listRules(p.graph, vpc),
+		Answered:   len(answers.Values),
+		Unanswered: r.listUnanswered(p, answers.Failures),
+		Stopped:    p.stopped,
+	}
 	for tier := range p.findTiersOn(report.Unanswered) {
-		for _, ids := range rules[translate.SwitchName(vpc, tier)] {
-			for _, id := range ids {
+		for _, row := range switches[translate.SwitchName(vpc, tier)] {
+			for _, id := range row.rules {
 				totals[id] = totals[id].markPartial()
 			}
 		}
@@ -62,6 +71,7 @@ func (r *Reader) PlanHits(ctx context.Context, vpc string, changes map[api.Decis
 		return nil, err
 	}
 	hits.Unanswered = report.Unanswered
+	hits.Stopped = report.Stopped
 	for _, rule := range report.Rules {
 		if change, isChanged := changes[rule.Decision()]; isChanged {
 			hits.Rules = append(hits.Rules, api.ChangedRule{Change: change, RuleHits: rule})
@@ -77,18 +87,59 @@ type ruleID struct {
 	number             int
 }
 
-// indexRules returns the rules for which each ACL row counts, by the name of the switch.
-func indexRules(rows *nbdb.State) map[string]map[api.ACLRowID][]ruleID {
-	index := map[string]map[api.ACLRowID][]ruleID{}
+// switchRules has the ACL rows of one switch.
+type switchRules map[api.ACLRowID]rowRules
+
+// rowRules says for which rules an ACL row counts.
+type rowRules struct {
+	rules []ruleID
+	// isEverywhere is true if each chassis with the switch has flows for the row, whatever the content of sets and groups.
+	isEverywhere bool
+}
+
+// indexRules returns the rows of each switch, by its name.
+func indexRules(rows *nbdb.State) map[string]switchRules {
+	index := map[string]switchRules{}
 	for name, uuids := range nbdb.ListSwitchACLs(rows) {
-		index[name] = map[api.ACLRowID][]ruleID{}
+		index[name] = switchRules{}
 		for _, uuid := range uuids {
 			if row := nbdb.Lookup[*nbdb.ACL](rows, uuid); row != nil {
-				index[name][api.NewACLRowID(row.Direction, row.Priority, row.Match)] = listRulesOfRow(row)
+				rules := listRulesOfRow(row)
+				id := api.NewACLRowID(row.Direction, row.Priority, row.Match)
+				index[name][id] = rowRules{rules: rules, isEverywhere: len(rules) > 0 && !strings.ContainsAny(row.Match, "$@")}
 			}
 		}
 	}
 	return index
+}
+
+// addHits adds the counters of one chassis to the totals.
+func (s switchRules) addHits(totals map[ruleID]total, hits api.AgentSwitchHits) {
+	completeSince := hits.CompleteSince
+	for _, row := range hits.Rows {
+		if _, exists := s[row.ACLRowID]; !exists { // its packets may belong to any of the rules
+			completeSince = later(completeSince, row.LastHit)
+		}
+	}
+	for _, row := range hits.Rows {
+		for _, id := range s[row.ACLRowID].rules {
+			totals[id] = totals[id].add(row, completeSince)
+		}
+	}
+}
+
+// isAheadOf reports whether a chassis counts by older rules, because ovn-northd or ovn-controller lags.
+func (s switchRules) isAheadOf(hits api.AgentSwitchHits) bool {
+	isCounted := map[api.ACLRowID]bool{}
+	for _, row := range hits.Rows {
+		isCounted[row.ACLRowID] = true
+	}
+	for id, row := range s {
+		if row.isEverywhere && !isCounted[id] {
+			return len(hits.Rows) > 0 // otherwise no guest has run there
+		}
+	}
+	return false
 }
 
 // listRulesOfRow returns two rules for the intersection of an ACL's rule with that of a group, and none for a built-in row.
@@ -116,8 +167,7 @@ type total struct {
 	lastHit                     time.Time
 	// countedSince is when the first row with packets began to count.
 	countedSince time.Time
-	// completeSince is the time after which no packet can be missing. A guest that has come from another
-	// chassis may have left counters there, so its arrival is such a time.
+	// completeSince is the time after which no packet can be missing.
 	completeSince time.Time
 	// isPartial is true if a chassis that applies the rule has not answered.
 	isPartial bool
@@ -128,12 +178,12 @@ func (t total) markPartial() total {
 	return t
 }
 
-func (t total) add(row api.AgentRowHits, lastArrival time.Time) total {
+func (t total) add(row api.AgentRowHits, completeSince time.Time) total {
 	t.connections += row.Connections
 	t.packets += row.Packets
 	t.bytes += row.Bytes
 	t.lastHit = later(t.lastHit, row.LastHit)
-	t.completeSince = later(t.completeSince, later(row.Since, lastArrival))
+	t.completeSince = later(t.completeSince, later(row.Since, completeSince))
 	isEarlier := t.countedSince.IsZero() || row.Since.Before(t.countedSince)
 	if row.Packets > 0 && isEarlier {
 		t.countedSince = row.Since

@@ -51,6 +51,8 @@ type placement struct {
 	holders map[netip.Addr]string
 	// guestTiers has the tiers with guests on each chassis.
 	guestTiers map[string]map[string]bool
+	// stopped is the number of attachments that are on no chassis.
+	stopped int
 	// agents has the URL of the agent of each chassis with a guest. withoutAgent has the other such chassis.
 	agents       map[string]string
 	withoutAgent []api.Unanswered
@@ -119,6 +121,9 @@ func (r *Reader) findAgents(ctx context.Context, p *placement) error {
 	}
 	p.guestTiers = map[string]map[string]bool{}
 	for port, binding := range bindings {
+		if binding.Chassis == "" && binding.RequestedChassis == "" {
+			p.stopped++
+		}
 		// The requested chassis still has the counters of a guest that is stopped.
 		for _, chassis := range append(binding.AdditionalChassis, binding.Chassis, binding.RequestedChassis) {
 			if p.guestTiers[chassis] == nil {

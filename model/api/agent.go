@@ -67,9 +67,10 @@ type AgentHits struct {
 // AgentSwitchHits has the counters of one tier.
 type AgentSwitchHits struct {
 	Datapath string `json:"datapath"` // UUID of the Datapath_Binding
-	// LastArrival is when the agent last saw a further port of the tier on its chassis.
-	LastArrival time.Time      `json:"lastArrival"`
-	Rows        []AgentRowHits `json:"rows"`
+	// CompleteSince is the time after which Rows has all packets of the tier's present guests on the chassis.
+	// A guest that has come from another chassis may have left counters there, so its arrival is such a time.
+	CompleteSince time.Time      `json:"completeSince"`
+	Rows          []AgentRowHits `json:"rows"`
 }
 
 // AgentRowHits has the counters of one ACL row. The other fields are those of RuleHits.

@@ -68,7 +68,7 @@ type Drop struct {
 	PacketHeader
 	RemoteAttachment string       `json:"remoteAttachment,omitempty" doc:"The attachment of the VPC that now has the other address: the source for ingress, and the destination for egress."`
 	Action           model.Action `json:"action" doc:"deny or reject."`
-	By               []Decision   `json:"by,omitempty" doc:"The rule or default that denied the packet. If no security group allowed it, the default of each group. Absent for a built-in filter, and for a rule that no longer exists."`
+	By               []Decision   `json:"by,omitempty" doc:"The rule or default that denied the packet. If no security group allowed it, the default of each group. Absent for a built-in filter, and for a rule that no longer decides such a packet."`
 	Reason           string       `json:"reason" doc:"The same as text, such as 'db/rule 20'. Always present."`
 	Row              string       `json:"row" doc:"Name of the OVN ACL row, which explain accepts."`
 }
@@ -106,7 +106,7 @@ const (
 // DropLoss says that denied packets of one hypervisor are missing from a DropList.
 type DropLoss struct {
 	Chassis string     `json:"chassis" doc:"Name of the hypervisor."`
-	Reason  LossReason `json:"reason" doc:"rate-limit: OVN reports about 100 packets per second. overflow: newer packets replaced them. interrupted: the agent was not listening."`
+	Reason  LossReason `json:"reason" doc:"rate-limit: OVN reports about 100 packets per second. overflow: newer packets replaced them. interrupted: the agent was not listening, or could not keep up."`
 	Count   uint64     `json:"count,omitempty" doc:"Number of missing packets. Absent if it is not known."`
 }
 
@@ -118,7 +118,7 @@ func (l DropLoss) String() string {
 	case LossOverflow:
 		return fmt.Sprintf("%d packets of chassis %q were replaced by newer ones before they were read", l.Count, l.Chassis)
 	}
-	return fmt.Sprintf("the agent on chassis %q was interrupted, so packets may be missing", l.Chassis)
+	return fmt.Sprintf("the agent on chassis %q was interrupted or overloaded, so packets may be missing", l.Chassis)
 }
 
 // Unanswered is a hypervisor whose agent has not contributed to a report.

@@ -13,6 +13,7 @@ type HitReport struct {
 	Rules      []RuleHits   `json:"rules" doc:"The rules and defaults of each ACL, then those of each security group, then the defaults that all members of groups share."`
 	Answered   int          `json:"answered" doc:"Number of hypervisors whose agents answered."`
 	Unanswered []Unanswered `json:"unanswered,omitempty" doc:"Hypervisors with guests of the VPC whose traffic is not counted."`
+	Stopped    int          `json:"stopped,omitempty" doc:"Number of attachments that are on no hypervisor. Their earlier traffic may be missing."`
 }
 
 // KeepUnused keeps only the rules that are known to have no hits, and no defaults. It returns the number
@@ -72,6 +73,7 @@ const (
 type PlanHits struct {
 	Rules      []ChangedRule `json:"rules" doc:"The rules, with their present numbers."`
 	Unanswered []Unanswered  `json:"unanswered,omitempty" doc:"Hypervisors with guests of the VPC whose traffic is not counted."`
+	Stopped    int           `json:"stopped,omitempty" doc:"Number of attachments that are on no hypervisor. Their earlier traffic may be missing."`
 }
 
 // ChangedRule is a rule that allows less traffic after a plan.

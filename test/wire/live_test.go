@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -35,6 +36,7 @@ func TestLiveTraffic(t *testing.T) {
 		{"Flood", l.testFlood},
 		{"FrozenAgent", l.testFrozenAgent},
 		{"AgentRestart", l.testAgentRestart},
+		{"UsedRuleNeverLooksUnused", l.testUsedRuleNeverLooksUnused},
 		{"Stateless", l.testStateless},
 		{"RecreatedVPC", l.testRecreatedVPC},
 		{"VSwitchRestart", runInLongMode(l.testVSwitchRestart)},
@@ -252,7 +254,12 @@ func (l *liveLab) testFrozenAgent(t *testing.T) {
 	require.NoError(t, l.agents[l.hv2].Signal(syscall.SIGSTOP))
 	syn := l.newSYN(l.twin.web, l.twin.db, ipv4, 23)
 	require.True(t, l.getsResponse(t, true, l.twin.web, matchRejection(syn), syn.Frame()), "ovn-controller sends the reset")
-	connect(t, 1, l.twin.web, l.twin.db)
+	for range 40 { // the packets of another VPC overflow the agent's socket
+		for range 15 {
+			require.NoError(t, l.shop.web.Send(l.newSYN(l.shop.web, l.shop.db, ipv4, 23).Frame()))
+		}
+		connect(t, 1, l.twin.web, l.twin.db)
+	}
 	for command, want := range map[string]string{"drops": "web-1", "hits": "web/rule 10"} {
 		stdout, stderr, err := l.run(command, "shop")
 		require.NoError(t, err, stderr)
@@ -281,6 +288,58 @@ func (l *liveLab) testAgentRestart(t *testing.T) {
 	rule := rules[slices.IndexFunc(rules, func(h api.RuleHits) bool { return h.Name() == "db/rule 10" })]
 	require.NotZero(t, rule.Packets)
 	require.True(t, rule.Since.Before(l.readDrops(t, l.twin, "").Since))
+}
+
+// testUsedRuleNeverLooksUnused covers the changes after which counts are missing, and a rule that is renumbered.
+func (l *liveLab) testUsedRuleNeverLooksUnused(t *testing.T) {
+	readRule := func(t require.TestingT, name string) api.RuleHits {
+		rules := l.readHits(t, l.twin).Rules
+		i := slices.IndexFunc(rules, func(h api.RuleHits) bool { return h.Name() == name })
+		require.GreaterOrEqual(t, i, 0, name)
+		return rules[i]
+	}
+	waitForPackets := func(name string, want uint64) (rule api.RuleHits) {
+		t.Helper()
+		require.EventuallyWithT(t, func(c *assert.CollectT) {
+			rule = readRule(c, name)
+			require.True(c, rule.IsCounted())
+			require.Equal(c, want, rule.Packets)
+		}, changeTimeout, 200*time.Millisecond, name)
+		return rule
+	}
+	applyRules := func(first int) {
+		l.apply(t, dbACLYAML("twin", fmt.Sprintf(`{number: %d, protocol: udp, ports: [1001]},
+			{protocol: udp, ports: [1002], log: true}, {action: deny, protocol: udp, ports: [1004]}, {protocol: udp, ports: [1]}`, first)))
+	}
+	applyRules(1)
+	l.skipDrops(t)
+	l.sendUDP(t, 2, l.twin.web, l.member, 1001)
+	l.sendUDP(t, 3, l.twin.web, l.twin.db, 1002)
+	l.sendUDP(t, 1, l.twin.web, l.twin.db, 1004)
+	lastHit := waitForPackets("db/rule 1", 2).LastHit
+	waitForPackets("db/rule 2", 3)
+
+	t.Log("renumbering")
+	applyRules(2)
+	waitForPackets("db/rule 3", 3)
+	l.requireDrops(t, l.twin, map[string]int{"db-1 ingress udp 1004 deny db/rule 3 (before a change)": 1})
+
+	t.Log("the row that has counted a member's packets for the ACL's rule is deleted")
+	l.apply(t, resourceYAML("SecurityGroup", "backend, vpc: twin", "rules: [{protocol: udp, ports: [1000]}]"))
+	require.False(t, waitForPackets("db/rule 2", 0).Since.Before(lastHit))
+
+	t.Log("a hypervisor lags")
+	require.NoError(t, l.hv2.Kill(t.Context(), "controller"))
+	file := filepath.Join(t.TempDir(), "db.yaml")
+	require.NoError(t, os.WriteFile(file, []byte(dbACLYAML("twin", dbRules)), 0o644))
+	l.requireOutput(t, "apply --wait sb -f "+file)
+	stdout, stderr, err := l.run("hits", "twin", "--unused")
+	require.NoError(t, err)
+	require.Contains(t, stderr, `chassis "hv2": it has not applied the current rules of tier db`)
+	require.NotContains(t, stdout, "db/rule")
+	require.NoError(t, l.hv2.Start(t.Context(), "controller"))
+	require.NoError(t, l.lab.WaitHV(l.limitWait(t)))
+	l.waitForAgents(t)
 }
 
 // testStateless checks that OVN's additional flows for stateless rules do not count.

@@ -77,13 +77,17 @@ type switchCounters struct {
 	isComplete bool
 	// rowsAt is the time of the dump that caused the last call of replaceRows.
 	rowsAt time.Time
+	// lostUntil is the last hit of a row for members of security groups that no longer exists. Such a row
+	// also counts for a rule of the ACL, which remains.
+	lostUntil time.Time
 }
 
 // rowCounters has the counters of one ACL row.
 type rowCounters struct {
 	api.AgentRowHits
 	// signature is a digest of the row's logical flows. It does not depend on their priority or on logging.
-	signature [sha256.Size]byte
+	signature    [sha256.Size]byte
+	hasPortGroup bool
 }
 
 // cookieOwner says what the flows with a cookie count.
@@ -210,9 +214,15 @@ func (c *switchCounters) replaceRows(flows []ovs.LogicalFlow, dump *flowDump) {
 			earlier[row.signature] = same[1:]
 		}
 		row.ACLRowID = id
+		row.hasPortGroup = byRow[id][0].hasPortGroup
 		c.rows = append(c.rows, row)
 		for _, flow := range byRow[id] {
 			c.cookies[flow.cookie] = cookieOwner{row: row, countsConnection: strings.Contains(flow.conditions, newConnectionHint)}
+		}
+	}
+	for _, row := range slices.Concat(slices.Collect(maps.Values(earlier))...) {
+		if row.hasPortGroup && row.LastHit.After(c.lostUntil) {
+			c.lostUntil = row.LastHit
 		}
 	}
 	c.countLatest()
@@ -234,6 +244,17 @@ func compareRowIDs(a, b api.ACLRowID) int {
 	return cmp.Or(cmp.Compare(b.Priority, a.Priority), cmp.Compare(a.Direction, b.Direction), cmp.Compare(a.Match, b.Match))
 }
 
+// describe returns the counters of a switch at which a guest has last arrived at the given time.
+func (c *switchCounters) describe(datapath string, lastArrival time.Time) api.AgentSwitchHits {
+	hits := api.AgentSwitchHits{Datapath: datapath, Rows: c.listRows(), CompleteSince: lastArrival.UTC()}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.lostUntil.After(lastArrival) {
+		hits.CompleteSince = c.lostUntil
+	}
+	return hits
+}
+
 func (c *switchCounters) listRows() []api.AgentRowHits {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -249,17 +270,18 @@ const newConnectionHint = "reg0[7] == 1"
 
 // aclFlow is one of the logical flows of an ACL row.
 type aclFlow struct {
-	cookie     uint64
-	row        api.ACLRowID
-	conditions string // that ovn-northd has added to the row's match
-	actions    string // without the action log
+	cookie       uint64
+	row          api.ACLRowID
+	hasPortGroup bool
+	conditions   string // that ovn-northd has added to the row's match
+	actions      string // without the name and the label of a row that logs, which change with its number
 }
 
 var (
 	// The stages that apply rules. The stages pre_acl see the packets of stateless rows a second time.
 	stagePattern      = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^ls_(in|out)_acl(_after_lb)?(_eval)?$`) })
 	conditionsPattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^(\(*reg\d+\[[\d.]+\] == \d+\)? && )*`) })
-	logPattern        = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`log\([^)]*\); ?`) })
+	logPattern        = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(log\([^)]*\)|reg\d+ = \d+); ?`) })
 )
 
 // parseACLFlow returns false for a flow of another stage.
@@ -273,10 +295,11 @@ func parseACLFlow(flow ovs.LogicalFlow) (aclFlow, bool) {
 	}
 	conditions := conditionsPattern().FindString(flow.Match)
 	return aclFlow{
-		cookie:     cookieOf(flow),
-		row:        api.NewACLRowID(direction, flow.Priority-translate.ACLPriorityOffset, flow.Match[len(conditions):]),
-		conditions: conditions,
-		actions:    logPattern().ReplaceAllString(flow.Actions, ""),
+		cookie:       cookieOf(flow),
+		row:          api.NewACLRowID(direction, flow.Priority-translate.ACLPriorityOffset, flow.Match[len(conditions):]),
+		hasPortGroup: strings.Contains(flow.Match, "@"),
+		conditions:   conditions,
+		actions:      logPattern().ReplaceAllString(flow.Actions, ""),
 	}, true
 }
 

@@ -50,7 +50,12 @@ func (l *dropLog) add(e event) {
 	l.count++
 }
 
+// addInterruption merges consecutive interruptions, so that a flood in another VPC cannot displace the packets.
 func (l *dropLog) addInterruption(end time.Time) {
+	if l.count > 0 && l.at(l.count-1).isInterruption {
+		l.events[(l.count-1)%logCapacity].time = end.UnixNano()
+		return
+	}
 	l.add(event{time: end.UnixNano(), isInterruption: true})
 }
 

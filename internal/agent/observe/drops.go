@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"time"
 	"unique"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/openflow"
@@ -22,9 +21,6 @@ const (
 	verdictDrop   = 1
 	verdictReject = 2
 )
-
-// maxPause is the longest time for which the process may stand still before it assumes that it has missed packets.
-const maxPause = 3 * time.Second
 
 // ReadDrops returns a VPC's denied packets after a position of an earlier result, or all for position 0.
 // It fails while the agent cannot record packets.
@@ -46,7 +42,7 @@ func (s *Service) ReadDrops(vpc string, after uint64) (api.AgentDrops, error) {
 func (s *Service) listen(ctx context.Context) error {
 	socket, err := s.findSocket()
 	if err == nil {
-		err = openflow.Listen(ctx, socket, s.startListening, s.recordPacket)
+		err = openflow.Listen(ctx, socket, openflow.Listener{Ready: s.startListening, Packet: s.recordPacket, Overflow: s.recordOverflow})
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -69,25 +65,10 @@ func (s *Service) startListening() {
 	s.metrics.listening.Set(1)
 }
 
-// detectPauses notices that the process was stopped or starved. Open vSwitch then discards packets without saying so.
-func (s *Service) detectPauses(ctx context.Context) {
-	ticker := time.NewTicker(maxPause / 3)
-	defer ticker.Stop()
-	last := s.opts.Now()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-		}
-		now := s.opts.Now()
-		if now.Sub(last) > maxPause {
-			s.mu.Lock()
-			s.markInterruption()
-			s.mu.Unlock()
-		}
-		last = now
-	}
+func (s *Service) recordOverflow() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.markInterruption()
 }
 
 func (s *Service) markInterruption() {

@@ -40,8 +40,7 @@ func (s *Service) ReadHits(ctx context.Context, vpc string) (api.AgentHits, erro
 	hits := api.AgentHits{Switches: []api.AgentSwitchHits{}}
 	for _, sw := range switches {
 		if sw.vpc == vpc {
-			hits.Switches = append(hits.Switches,
-				api.AgentSwitchHits{Datapath: sw.datapath, LastArrival: sw.lastArrival.UTC(), Rows: sw.counters.listRows()})
+			hits.Switches = append(hits.Switches, sw.counters.describe(sw.datapath, sw.lastArrival))
 		}
 	}
 	return hits, nil

@@ -116,7 +116,6 @@ func (s *Service) Run(ctx context.Context) {
 	start := sync.OnceFunc(func() {
 		loops.Go(func() { s.repeat(ctx, checkInterval, "cannot receive denied packets", s.listen) })
 		loops.Go(func() { s.repeat(ctx, pollInterval, "cannot read the counters", s.pollCounters) })
-		loops.Go(func() { s.detectPauses(ctx) })
 	})
 	s.repeat(ctx, checkInterval, "cannot read the settings of the host", func(ctx context.Context) error {
 		host, err := s.followHost(ctx)

@@ -70,11 +70,11 @@ func TestListenKeepsFragmentModeAndAnswersEcho(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	isReady := false
-	err := Listen(ctx, path, func() { isReady = true }, func(packet PacketIn) {
+	err := Listen(ctx, path, Listener{Ready: func() { isReady = true }, Packet: func(packet PacketIn) {
 		assert.True(t, isReady)
 		assert.Equal(t, PacketIn{Frame: []byte("frame"), Userdata: []byte("userdata"), Metadata: 7, Reg14: 3, Reg15: 4}, packet)
 		cancel()
-	})
+	}})
 	require.ErrorIs(t, err, context.Canceled)
 	sent := string(received())
 	require.Contains(t, sent, string(encodeMessage(typeSetConfig, []byte{0, fragmentMode, 0xff, 0xff})))
@@ -117,9 +117,9 @@ func FuzzReceive(f *testing.F) {
 		open := func() *conn {
 			return &conn{socket: discardingSocket{}, reader: bufio.NewReader(bytes.NewReader(stream))}
 		}
-		require.Error(t, open().receivePackets(func(packet PacketIn) {
+		require.Error(t, open().receivePackets(Listener{Overflow: func() {}, Packet: func(packet PacketIn) {
 			require.True(t, bytes.Contains(stream, packet.Frame) && bytes.Contains(stream, packet.Userdata))
-		}))
+		}}))
 		_ = open().receiveFlows(func(flow Flow) { require.True(t, bytes.Contains(stream, flow.Match)) })
 	})
 }

@@ -1,6 +1,7 @@
 package openflow
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"encoding/binary"
@@ -35,18 +36,34 @@ type PacketIn struct {
 	Reg14, Reg15 uint32
 }
 
-// Listen passes copies of the packets for a bridge's controllers to handle, which must not retain
-// their slices. It calls ready before the first packet. It returns an error when ctx ends or the
-// connection breaks.
-//
-// Open vSwitch discards the packets for a slow listener. Other controllers are not affected.
-func Listen(ctx context.Context, path string, ready func(), handle func(PacketIn)) error {
+// Listener receives the events of Listen.
+type Listener struct {
+	// Ready is called before the first packet.
+	Ready func()
+	// Packet must not retain the slices of its argument.
+	Packet func(PacketIn)
+	// Overflow is called when so many packets were waiting that Open vSwitch may have discarded some.
+	// That does not affect other controllers.
+	Overflow func()
+}
+
+// Open vSwitch discards packets without notice once the socket's buffer is full. By default, Linux
+// lets that hold 208 KiB, including its overhead for each message. A backlog of half as much is suspicious.
+const (
+	maxBacklog      = 96 << 10
+	messageOverhead = 512
+)
+
+// Listen passes copies of the packets for a bridge's controllers to a listener. It returns an error when
+// ctx ends or the connection breaks.
+func Listen(ctx context.Context, path string, listener Listener) error {
 	return withConn(ctx, path, func(c *conn) error {
 		if err := c.subscribe(); err != nil {
 			return err
 		}
-		ready()
-		return c.receivePackets(handle)
+		listener.Ready()
+		c.reader = bufio.NewReaderSize(c.reader, 2*maxBacklog) // one read then shows the backlog
+		return c.receivePackets(listener)
 	})
 }
 
@@ -70,8 +87,9 @@ func (c *conn) subscribe() error {
 	return err
 }
 
-func (c *conn) receivePackets(handle func(PacketIn)) error {
+func (c *conn) receivePackets(listener Listener) error {
 	header := newNiciraHeader(subtypePacketIn2)
+	backlog := 0
 	for {
 		m, err := c.receive(typeExperimenter)
 		if err != nil {
@@ -85,7 +103,15 @@ func (c *conn) receivePackets(handle func(PacketIn)) error {
 		if err != nil {
 			return err
 		}
-		handle(packet)
+		listener.Packet(packet)
+
+		backlog += len(m.body) + messageOverhead
+		if backlog > maxBacklog {
+			listener.Overflow()
+		}
+		if backlog > maxBacklog || c.reader.Buffered() == 0 {
+			backlog = 0
+		}
 	}
 }
 

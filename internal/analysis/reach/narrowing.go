@@ -31,7 +31,7 @@ func FindNarrowedRules(ctx context.Context, vpc string, before, after model.View
 		if err != nil {
 			return nil, err
 		}
-		fates := map[api.Decision]*ruleFate{}
+		fates := ruleFates{}
 		for _, ids := range successors {
 			successor, err := planned.compileList(ids...)
 			if err != nil {
@@ -42,6 +42,11 @@ func FindNarrowedRules(ctx context.Context, vpc string, before, after model.View
 			}
 			if err := list.traceFates(ctx, successor, fates); err != nil {
 				return nil, err
+			}
+			if isAdditional := id.Kind == model.KindACL && len(ids) > 0 && ids[0].Kind != id.Kind; !isAdditional {
+				if err := list.markGone(ctx, successor, fates); err != nil {
+					return nil, err
+				}
 			}
 		}
 		for rule, fate := range fates {
@@ -80,6 +85,15 @@ func listSuccessors(vpc string, before, after model.View) map[model.ID][][]model
 			}
 		}
 	}
+	for _, group := range model.List(after, vpc, model.KindSecurityGroup) {
+		for _, member := range after.Referrers(group.ID(), model.IndexOf(model.KindAttachment)) {
+			// The first groups of an attachment narrow the ACL of its tier.
+			if old := before.Get(member.ID()); old != nil && len(old.Spec.(*model.AttachmentSpec).SecurityGroups) == 0 {
+				tier := before.Get(model.ID{Kind: model.KindTier, VPC: vpc, Name: old.Spec.(*model.AttachmentSpec).Tier})
+				add(aclOf(tier), listGroupsOf(member)...)
+			}
+		}
+	}
 	for _, r := range slices.Concat(model.List(before, vpc, model.KindACL), groups) {
 		if successors[r.ID()] == nil {
 			add(r.ID(), r.ID())
@@ -89,16 +103,20 @@ func listSuccessors(vpc string, before, after model.View) map[model.ID][][]model
 }
 
 // findGroupSuccessor returns the filter that takes the place of a group for a former or remaining member.
-func findGroupSuccessor(group model.ID, attachment *model.Resource) (ids []model.ID) {
-	names := attachment.Spec.(*model.AttachmentSpec).SecurityGroups
-	if slices.Contains(names, group.Name) {
+func findGroupSuccessor(group model.ID, attachment *model.Resource) []model.ID {
+	groups := listGroupsOf(attachment)
+	switch {
+	case slices.Contains(groups, group):
 		return []model.ID{group}
-	}
-	if len(names) == 0 {
+	case len(groups) == 0:
 		return []model.ID{{Kind: model.KindACL, VPC: group.VPC, Name: model.ACLDefaultAllow}}
 	}
-	for _, name := range names {
-		ids = append(ids, model.ID{Kind: model.KindSecurityGroup, VPC: group.VPC, Name: name})
+	return groups
+}
+
+func listGroupsOf(attachment *model.Resource) (ids []model.ID) {
+	for _, name := range attachment.Spec.(*model.AttachmentSpec).SecurityGroups {
+		ids = append(ids, model.ID{Kind: model.KindSecurityGroup, VPC: attachment.Scope(), Name: name})
 	}
 	return ids
 }
@@ -121,15 +139,19 @@ func (f ruleFate) classify() (change api.RuleChange, isChanged bool) {
 	return api.RuleRemoved, f.isGone // the rule was never the first match
 }
 
-// traceFates adds to fates how a successor treats the traffic of each rule that allows.
-func (acl *compiledACL) traceFates(ctx context.Context, successor *compiledACL, fates map[api.Decision]*ruleFate) error {
-	fateOf := func(rule compiledRule) *ruleFate {
-		d := rule.origins[0].describe(rule.direction, rule.action)
-		if fates[d] == nil {
-			fates[d] = &ruleFate{}
-		}
-		return fates[d]
+// ruleFates has the fates of the rules of one ACL or security group.
+type ruleFates map[api.Decision]*ruleFate
+
+func (f ruleFates) of(rule compiledRule) *ruleFate {
+	d := rule.origins[0].describe(rule.direction, rule.action)
+	if f[d] == nil {
+		f[d] = &ruleFate{}
 	}
+	return f[d]
+}
+
+// traceFates adds to fates how a successor treats the traffic of each rule that allows.
+func (acl *compiledACL) traceFates(ctx context.Context, successor *compiledACL, fates ruleFates) error {
 	for _, d := range []model.Direction{model.Ingress, model.Egress} {
 		matches, err := acl.pairFirstMatches(ctx, successor, d)
 		if err != nil {
@@ -139,12 +161,17 @@ func (acl *compiledACL) traceFates(ctx context.Context, successor *compiledACL, 
 			switch {
 			case !acl.allows(pair.before, d):
 			case successor.allows(pair.after, d):
-				fateOf(acl.ruleAt(pair.before, d)).isKept = true
+				fates.of(acl.ruleAt(pair.before, d)).isKept = true
 			default:
-				fateOf(acl.ruleAt(pair.before, d)).isLost = true
+				fates.of(acl.ruleAt(pair.before, d)).isLost = true
 			}
 		}
 	}
+	return nil
+}
+
+// markGone adds to fates which rules have no counterpart in a successor that replaces them.
+func (acl *compiledACL) markGone(ctx context.Context, successor *compiledACL, fates ruleFates) error {
 	added := slices.DeleteFunc(slices.Clone(successor.rules), func(r compiledRule) bool {
 		return slices.ContainsFunc(acl.rules, r.hasSameEffect)
 	})
@@ -156,7 +183,7 @@ func (acl *compiledACL) traceFates(ctx context.Context, successor *compiledACL, 
 			return err
 		}
 		if !slices.ContainsFunc(added, rule.isCoveredBy) {
-			fateOf(rule).isGone = true
+			fates.of(rule).isGone = true
 		}
 	}
 	return nil

@@ -20,6 +20,7 @@ ACL other: rules: [{number: 1, protocol: tcp, ports: [5432]}]
 ACL db: rules: [{number: 10, protocol: tcp, ports: [5432, 6432], tiers: [web]}, {number: 20, protocol: tcp, ports: [22], addressGroups: [office]}, {number: 30, protocol: udp, ports: [53]}, {number: 40, protocol: udp}]
 SecurityGroup g: rules: [{protocol: icmp}, {protocol: tcp, ports: [80, 443], securityGroups: [g]}]
 SecurityGroup h: rules: [{protocol: tcp, ports: [443]}]
+Attachment plain: tier: db, addresses: [10.0.2.6]
 Attachment a: tier: db, addresses: [10.0.2.5], securityGroups: [g]`
 
 // loadNarrowingSpecs omits the lines that start with "#".
@@ -44,7 +45,7 @@ func TestFindNarrowedRules(t *testing.T) {
 	}{
 		"renumbered":        {"number: 10", "number: 11", changes{}},
 		"widened":           {"[5432, 6432]", "[5432-6432]", changes{}},
-		"member leaves":     {"Attachment", "#Attachment", changes{}},
+		"member leaves":     {"Attachment a", "#Attachment a", changes{}},
 		"group reordered":   {"[{protocol: icmp}, ", "[{protocol: sctp}, {protocol: icmp}, ", changes{}},
 		"fewer ports":       {"[5432, 6432]", "[5432]", changes{"db/rule 10": api.RuleNarrowed}},
 		"other port":        {"[22]", "[2222]", changes{"db/rule 20": api.RuleRemoved}},
@@ -58,6 +59,9 @@ func TestFindNarrowedRules(t *testing.T) {
 		"group rule goes":   {"{protocol: icmp}, ", "", changes{"group g/rule 1": api.RuleRemoved}},
 		"other group": {"5], securityGroups: [g]", "5], securityGroups: [h]", changes{
 			"group g/rule 1": api.RuleRemoved, "group g/rule 2": api.RuleNarrowed,
+		}},
+		"first group": {"2.6]", "2.6], securityGroups: [h]", changes{
+			"db/rule 10": api.RuleNarrowed, "db/rule 20": api.RuleNarrowed, "db/rule 30": api.RuleNarrowed, "db/rule 40": api.RuleNarrowed,
 		}},
 		"built-in ACL": {"acl: default-allow", "acl: other", changes{"default-allow/ingress default": api.RuleNarrowed}},
 		"other ACL": {"acl: db", "acl: other", changes{

@@ -7,11 +7,13 @@ import (
 	"go4.org/netipx"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
-// ACLMatcher reports whether an ACL alone allows a packet. remote is the source for ingress, and the destination for egress.
-type ACLMatcher func(d model.Direction, remote netip.Addr, packet traffic.Packet) bool
+// ACLMatcher returns the rule or default of an ACL that is the first match for a packet.
+// remote is the source for ingress, and the destination for egress.
+type ACLMatcher func(d model.Direction, remote netip.Addr, packet traffic.Packet) api.Decision
 
 // NewACLMatcher compiles one ACL, which may be built in. That is much cheaper than a Policy.
 func NewACLMatcher(view model.View, id model.ID) (ACLMatcher, error) {
@@ -19,16 +21,16 @@ func NewACLMatcher(view model.View, id model.ID) (ACLMatcher, error) {
 	if err != nil {
 		return nil, err
 	}
-	return func(d model.Direction, remote netip.Addr, packet traffic.Packet) bool {
-		for i, rule := range acl.rules {
+	return func(d model.Direction, remote netip.Addr, packet traffic.Packet) api.Decision {
+		for _, rule := range acl.rules {
 			if rule.direction != d || !rule.traffic.Contains(packet) {
 				continue
 			}
 			if rule.anyRemote || slices.ContainsFunc(rule.remotes, func(r netipx.IPRange) bool { return r.Contains(remote) }) {
-				return acl.allows(i, d)
+				return rule.origins[0].describe(d, rule.action)
 			}
 		}
-		return acl.allows(DefaultRule, d)
+		return origin{id: id}.describe(d, acl.defaults[d].action)
 	}, nil
 }
 

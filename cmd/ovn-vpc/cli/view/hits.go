@@ -9,6 +9,9 @@ import (
 
 // PrintHits prints a table of rules and their counters. onlyUnused says that the report has only rules without hits.
 func (p *Printer) PrintHits(report *api.HitReport, onlyUnused bool, now time.Time) {
+	if report.Stopped > 0 {
+		p.Noticef("warning: %s", describeStopped(report.Stopped))
+	}
 	switch {
 	case len(report.Rules) == 0 && onlyUnused:
 		p.Noticef("No rule is known to be unused.")
@@ -40,10 +43,17 @@ func (p *Printer) PrintPlanHits(plan *api.Plan, now time.Time) {
 			rows = append(rows, append([]string{rule.Name(), string(rule.Change), rule.Traffic}, formatCounters(rule.RuleHits, now)...))
 		}
 		p.printTable("  ", rows)
+		if part.Hits.Stopped > 0 {
+			p.Printf("  Note: %s\n", describeStopped(part.Hits.Stopped))
+		}
 		for _, u := range part.Hits.Unanswered {
 			p.Printf("  The counts are incomplete: %s\n", stripControl(u.String()))
 		}
 	}
+}
+
+func describeStopped(attachments int) string {
+	return "the counts may lack the earlier traffic of " + FormatCount(attachments, "attachment") + " without a running guest"
 }
 
 func listCounterHeaders() []string {

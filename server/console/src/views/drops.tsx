@@ -138,7 +138,7 @@ function describeLoss({ chassis, reason, count = 0 }: Schemas["DropLoss"]) {
     case "overflow":
       return `Newer packets replaced ${plural(count, "packet")} of chassis ${chassis} before they were read.`;
     case "interrupted":
-      return `The agent on chassis ${chassis} was interrupted.`;
+      return `The agent on chassis ${chassis} was interrupted or overloaded.`;
   }
 }
 

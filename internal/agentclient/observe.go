@@ -15,7 +15,9 @@ const maxHitsBytes = 8 << 20
 
 // ReadDrops asks agents for the denied packets of a VPC. after returns the position that the caller has read
 // on a chassis, or 0. It omits the same agents as ReadStatus.
-func (c *Client) ReadDrops(ctx context.Context, urls map[string]string, vpc string, after func(chassis string) uint64) Answers[api.AgentDrops] {
+func (c *Client) ReadDrops(
+	ctx context.Context, urls map[string]string, vpc string, after func(chassis string) uint64,
+) Answers[api.AgentDrops] {
 	return getAll(ctx, c, urls, request[api.AgentDrops]{
 		path: func(chassis string) string {
 			return api.AgentDropsPath + "?" + url.Values{"vpc": {vpc}, "after": {strconv.FormatUint(after(chassis), 10)}}.Encode()

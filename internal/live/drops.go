@@ -57,7 +57,9 @@ func (r *Reader) Drops(ctx context.Context, q api.DropQuery) (*api.DropList, err
 // checkFilters rejects a misspelled name, whose empty result would suggest that nothing is denied. A client
 // that is following keeps its filter when the resource is deleted.
 func checkFilters(q api.DropQuery, graph *model.Graph) error {
-	for _, id := range []model.ID{{Kind: model.KindTier, VPC: q.VPC, Name: q.Tier}, {Kind: model.KindAttachment, VPC: q.VPC, Name: q.Attachment}} {
+	tier := model.ID{Kind: model.KindTier, VPC: q.VPC, Name: q.Tier}
+	attachment := model.ID{Kind: model.KindAttachment, VPC: q.VPC, Name: q.Attachment}
+	for _, id := range []model.ID{tier, attachment} {
 		if q.After == "" && id.Name != "" && graph.Get(id) == nil {
 			return &api.NotFoundError{ID: id}
 		}

@@ -51,7 +51,9 @@ func (s Southbound) FindDatapaths(ctx context.Context, names []string) (map[stri
 // deleted while they are being read.
 //
 // The server scans the table once, and sends no flows of other datapaths.
-func (s Southbound) ReadLogicalFlows(ctx context.Context, datapaths []string, hasPriority func(int) bool) (map[string][]LogicalFlow, error) {
+func (s Southbound) ReadLogicalFlows(
+	ctx context.Context, datapaths []string, hasPriority func(int) bool,
+) (map[string][]LogicalFlow, error) {
 	// A select has no "or", so it would scan the table for each datapath and each group. A monitor does not.
 	finder := &flowFinder{monitoredRows: newMonitoredRows(), datapaths: datapaths, hasPriority: hasPriority}
 	if err := s.Monitor(ctx, finder, finder.listQueries(nil)...); !errors.Is(err, errFlowsFound) {

@@ -9,7 +9,7 @@ type fieldID uint32
 const (
 	fieldMetadata fieldID = 0x8000<<7 | 2
 	fieldXReg7    fieldID = 0x8001<<7 | 7 // reg14 and reg15
-	fieldDuration fieldID = 0x8002<<7 | 0
+	fieldDuration fieldID = 0x8002 << 7
 	fieldIdleTime fieldID = 0x8002<<7 | 1
 	fieldPackets  fieldID = 0x8002<<7 | 4
 	fieldBytes    fieldID = 0x8002<<7 | 5

@@ -65,6 +65,9 @@ func commitWithRetry(t *testing.T, c *Client, f Fragment) {
 		if err == nil {
 			return
 		}
+		if errors.As(err, new(*UnreachableError)) && ctx.Err() == nil { // the election can take longer than one attempt
+			continue
+		}
 		var unknown *UnknownOutcomeError
 		require.True(t, errors.As(err, &unknown), "%v", err)
 		s, err := Read(ctx, c, Query{Table: f.Rows[0].Table()})

@@ -69,8 +69,10 @@ type AgentSwitchHits struct {
 	Datapath string `json:"datapath"` // UUID of the Datapath_Binding
 	// CompleteSince is the time after which Rows has all packets of the tier's present guests on the chassis.
 	// A guest that has come from another chassis may have left counters there, so its arrival is such a time.
-	CompleteSince time.Time      `json:"completeSince"`
-	Rows          []AgentRowHits `json:"rows"`
+	CompleteSince time.Time `json:"completeSince"`
+	// HasOldFlows is true if the bridge has flows of rows that no longer exist. Their packets are not counted.
+	HasOldFlows bool           `json:"hasOldFlows,omitempty"`
+	Rows        []AgentRowHits `json:"rows"`
 }
 
 // AgentRowHits has the counters of one ACL row. The other fields are those of RuleHits.

@@ -337,6 +337,13 @@ func (l *liveLab) testUsedRuleNeverLooksUnused(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, stderr, `chassis "hv2": it has not applied the current rules of tier db`)
 	require.NotContains(t, stdout, "db/rule")
+
+	t.Log("an agent that starts now knows only the new rules")
+	l.startAgent(t, l.hv2)
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
+		_, stderr, _ := l.run("hits", "twin")
+		require.Contains(c, stderr, `chassis "hv2": it has not applied the current rules of tier db`)
+	}, changeTimeout, 200*time.Millisecond)
 	require.NoError(t, l.hv2.Start(t.Context(), "controller"))
 	require.NoError(t, l.lab.WaitHV(l.limitWait(t)))
 	l.waitForAgents(t)

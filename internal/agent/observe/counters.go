@@ -94,7 +94,9 @@ type rowCounters struct {
 type cookieOwner struct {
 	row              *rowCounters // nil if the flows belong to no ACL row
 	countsConnection bool
-	// retryAt is set if no logical flow has the cookie. The database may have been behind the bridge.
+	// isMissing is true if no logical flow has the cookie.
+	isMissing bool
+	// retryAt is set after the first such result, because the database may have been behind the bridge.
 	retryAt time.Time
 }
 
@@ -232,9 +234,9 @@ func (c *switchCounters) replaceRows(flows []ovs.LogicalFlow, dump *flowDump) {
 func (c *switchCounters) assumeCookiesMissing(dump *flowDump) map[uint64]cookieOwner {
 	cookies := map[uint64]cookieOwner{}
 	for _, flow := range dump.flows {
-		cookies[flow.cookie] = cookieOwner{retryAt: dump.endedAt.Add(missingCookieRetry)}
+		cookies[flow.cookie] = cookieOwner{isMissing: true, retryAt: dump.endedAt.Add(missingCookieRetry)}
 		if c.cookies[flow.cookie].isDue(dump) { // each lookup makes the server scan a large table
-			cookies[flow.cookie] = cookieOwner{}
+			cookies[flow.cookie] = cookieOwner{isMissing: true}
 		}
 	}
 	return cookies
@@ -249,6 +251,8 @@ func (c *switchCounters) describe(datapath string, lastArrival time.Time) api.Ag
 	hits := api.AgentSwitchHits{Datapath: datapath, Rows: c.listRows(), CompleteSince: lastArrival.UTC()}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	isMissing := func(flow flowReading) bool { return c.cookies[flow.cookie].isMissing }
+	hits.HasOldFlows = c.latest != nil && slices.ContainsFunc(c.latest.flows, isMissing)
 	if c.lostUntil.After(lastArrival) {
 		hits.CompleteSince = c.lostUntil
 	}

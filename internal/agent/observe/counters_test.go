@@ -101,6 +101,7 @@ func TestStaleCookieIsLookedUpOnlyTwice(t *testing.T) {
 		}
 	}
 	require.Equal(t, 2, lookups)
+	require.True(t, counters.describe("", epoch).HasOldFlows)
 }
 
 func TestConcurrentUpdatesCountEachPacketOnce(t *testing.T) {

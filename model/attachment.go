@@ -14,11 +14,11 @@ import (
 // AttachmentSpec is the spec of an Attachment: a guest's network interface in a tier. Addresses and
 // MAC may be empty in the input. An Allocator fills them in before the resource is stored.
 type AttachmentSpec struct {
-	Tier             string           `json:"tier" doc:"Name of the tier to connect to. Required and immutable."`
-	Addresses        []netip.Addr     `json:"addresses,omitempty" doc:"Fixed IP addresses inside the tier. Default: one allocated address for each IP family of the tier."`
+	Tier             string           `json:"tier" immutable:"true" doc:"Name of the tier to connect to. Required and immutable."`
+	Addresses        []netip.Addr     `json:"addresses,omitempty" computed:"allocated" dependsOn:"ipFamilies" doc:"Fixed IP addresses inside the tier. Default: one allocated address for each IP family of the tier."`
 	IPFamilies       []IPFamily       `json:"ipFamilies,omitempty" doc:"IPv4, IPv6 or both. An address is allocated for each listed family that has no fixed address. Default: the families in addresses, or else those of the tier."`
-	MAC              MAC              `json:"mac,omitempty" doc:"Unicast MAC address, unique within the tier. It stays when the addresses change. Default: allocated, usually derived from the first IP address."`
-	InterfaceID      string           `json:"interfaceID,omitzero" output:"always" doc:"Value of external_ids:iface-id on the Open vSwitch interface. Must be unique across all VPCs. Default: VPC/NAME."`
+	MAC              MAC              `json:"mac,omitempty" computed:"allocated" doc:"Unicast MAC address, unique within the tier. It stays when the addresses change. Default: allocated, usually derived from the first IP address."`
+	InterfaceID      string           `json:"interfaceID,omitzero" output:"always" computed:"derived" doc:"Value of external_ids:iface-id on the Open vSwitch interface. Must be unique across all VPCs. Default: VPC/NAME."`
 	Chassis          string           `json:"chassis,omitempty" doc:"The only chassis (hypervisor) that may bind the interface. Default: any chassis."`
 	MigratingTo      string           `json:"migratingTo,omitempty" doc:"Destination chassis, which may also bind the interface during a live migration. Requires chassis, and OVN 22.09 or newer."`
 	PortSecurity     *bool            `json:"portSecurity,omitzero" output:"always" default:"true" doc:"If true, the guest may use only its own MAC and IP addresses and allowedAddresses. Default: true."`

@@ -30,7 +30,7 @@ type ExternalNetworkSpec struct {
 	VLAN                   int            `json:"vlan,omitempty" minimum:"0" maximum:"4094" doc:"VLAN ID, 1 to 4094. Default: untagged."`
 	MTU                    int            `json:"mtu,omitzero" output:"always" minimum:"576" maximum:"9000" doc:"Largest IP packet that the network carries, in bytes: 576 (1280 with IPv6) to 9000. A gateway uses the smaller of this and its VPC's MTU. Default: 1500."`
 	CIDRs                  []netip.Prefix `json:"cidrs" doc:"IPv4 and IPv6 subnets of the network. Required."`
-	Gateways               []netip.Addr   `json:"gateways,omitempty" doc:"Addresses of the upstream routers, at most one per subnet. Default: the first host address of each subnet."`
+	Gateways               []netip.Addr   `json:"gateways,omitempty" computed:"derived" dependsOn:"cidrs" doc:"Addresses of the upstream routers, at most one per subnet. Default: the first host address of each subnet."`
 	DNSServers             []netip.Addr   `json:"dnsServers,omitempty" doc:"Up to three resolvers per IP family, for the VPCs with a public gateway on the network. The agent forwards to them if the VPC has DNS enabled, so every hypervisor must reach them. Otherwise DHCP announces them to guests. Default: none."`
 	Pools                  []AddrRange    `json:"pools,omitzero" absent:"all host addresses" doc:"Addresses or ranges (FIRST-LAST) that VPCs may use. Default: all host addresses except the upstream routers."`
 	Chassis                []string       `json:"chassis" doc:"System IDs of the chassis that are connected to the network and can host gateways. Failover needs at least two. Required."`

@@ -13,14 +13,14 @@ import (
 
 // FloatingIPSpec is the spec of a FloatingIP: a public IPv4 address with static NAT to an attachment or a virtual IP.
 type FloatingIPSpec struct {
-	Address       netip.Addr `json:"address,omitzero" doc:"Public IPv4 address in the network's pools. Default: allocated."`
+	Address       netip.Addr `json:"address,omitzero" computed:"allocated" doc:"Public IPv4 address in the network's pools. Default: allocated."`
 	Attachment    string     `json:"attachment,omitempty" doc:"Attachment that gets the address. Deleting the attachment clears this field. Default: none; the address is only held."`
 	VirtualIP     string     `json:"virtualIP,omitempty" doc:"VirtualIP that gets the address instead of an attachment. Traffic follows its holder. Deleting the virtual IP clears this field. Default: none."`
 	TargetAddress netip.Addr `json:"targetAddress,omitzero" doc:"The address of the attachment or virtual IP to translate to. Default: its first IPv4 address."`
 	Distributed   bool       `json:"distributed,omitempty" doc:"If true, the guest's hypervisor does the NAT instead of the gateway chassis, except while the attachment migrates. The network must allow it. Default: false."`
-	MAC           MAC        `json:"mac,omitempty" doc:"MAC address of a distributed floating IP, starting with 0e:5a or 0e:5b. Removed if distributed is false. Default: allocated."`
-	Gateway       string     `json:"gateway,omitempty" doc:"The VPC's public gateway. Set automatically."`
-	Network       string     `json:"network,omitempty" doc:"The external network of that gateway. Set automatically."`
+	MAC           MAC        `json:"mac,omitempty" computed:"allocated" dependsOn:"distributed" doc:"MAC address of a distributed floating IP, starting with 0e:5a or 0e:5b. Removed if distributed is false. Default: allocated."`
+	Gateway       string     `json:"gateway,omitempty" computed:"resolved" doc:"The VPC's public gateway. Set automatically."`
+	Network       string     `json:"network,omitempty" computed:"resolved" doc:"The external network of that gateway. Set automatically."`
 }
 
 var (

@@ -36,10 +36,10 @@ func (t *GatewayType) UnmarshalText(text []byte) (err error) {
 // GatewaySpec is the spec of a Gateway, which connects a VPC to an external network. After
 // normalization, SNAT is not nil. See [Uplink] for the values that follow from the spec.
 type GatewaySpec struct {
-	Network     string         `json:"network" doc:"Name of the ExternalNetwork. Required and immutable."`
-	Type        GatewayType    `json:"type,omitempty" doc:"public for the VPC's default route and public addresses, or private for specific routes. A VPC can have one public gateway. Immutable. Default: public."`
-	Addresses   []netip.Addr   `json:"addresses,omitempty" doc:"The gateway's addresses in the network's pools, at most one per IP family. Default: one allocated address for each family that has a pool."`
-	MAC         MAC            `json:"mac,omitempty" doc:"MAC address on the network, starting with 0e:5a or 0e:5b. It stays when the addresses change. Default: allocated."`
+	Network     string         `json:"network" immutable:"true" doc:"Name of the ExternalNetwork. Required and immutable."`
+	Type        GatewayType    `json:"type,omitempty" immutable:"true" doc:"public for the VPC's default route and public addresses, or private for specific routes. A VPC can have one public gateway. Immutable. Default: public."`
+	Addresses   []netip.Addr   `json:"addresses,omitempty" computed:"allocated" doc:"The gateway's addresses in the network's pools, at most one per IP family. Default: one allocated address for each family that has a pool."`
+	MAC         MAC            `json:"mac,omitempty" computed:"allocated" doc:"MAC address on the network, starting with 0e:5a or 0e:5b. It stays when the addresses change. Default: allocated."`
 	SNAT        *bool          `json:"snat,omitempty" absent:"SNAT on a public gateway, and routing without NAT on a private gateway" doc:"If true, outgoing IPv4 connections of tiers that are not routed use the gateway's address. Default: true for public, false for private."`
 	RoutedTiers []string       `json:"routedTiers,omitzero" absent:"all tiers on a private gateway without SNAT" doc:"Tiers that are reached without NAT. Their prefixes must be in the network's routablePrefixes. Default: all tiers for a private gateway without SNAT, otherwise none."`
 	Routes      []GatewayRoute `json:"routes,omitempty" doc:"Remote networks behind a private gateway. Default: none."`

@@ -38,14 +38,14 @@ func (s *Scheme) UnmarshalText(text []byte) (err error) {
 type LoadBalancerSpec struct {
 	Scheme          Scheme          `json:"scheme" doc:"public for an address on the public gateway's network, or internal for an address in a tier. Required."`
 	Tier            string          `json:"tier,omitempty" doc:"Tier that contains the address. Required for internal, and not allowed for public."`
-	Address         netip.Addr      `json:"address,omitzero" doc:"Virtual IPv4 or IPv6 address. The VPC's public gateway, port forwards and public load balancers can share one. Default: the address of floatingIP, or else allocated, IPv4 if available."`
+	Address         netip.Addr      `json:"address,omitzero" computed:"allocated" dependsOn:"scheme,tier,floatingIP" doc:"Virtual IPv4 or IPv6 address. The VPC's public gateway, port forwards and public load balancers can share one. Default: the address of floatingIP, or else allocated, IPv4 if available."`
 	FloatingIP      string          `json:"floatingIP,omitempty" doc:"Floating IP without a target, whose address to use. Not allowed for internal. Default: none."`
 	Listeners       []Listener      `json:"listeners" doc:"Up to 50 ports to accept connections on. Required."`
 	Backends        []string        `json:"backends,omitempty" doc:"Up to 256 attachments. A disabled attachment gets no connections. Deleting an attachment removes it from this list. Default: none; connections are refused."`
 	HealthCheck     *HealthCheck    `json:"healthCheck,omitempty" doc:"Probes the target ports, and sends new connections only to healthy backends. Write {} for the default settings. Default: off."`
 	SessionAffinity SessionAffinity `json:"sessionAffinity,omitzero" default:"None" doc:"ClientIP sends all connections from one address to the same backend. None chooses a backend for each connection. Default: None."`
-	Gateway         string          `json:"gateway,omitempty" doc:"The VPC's public gateway. Set automatically for public."`
-	Network         string          `json:"network,omitempty" doc:"The external network of that gateway. Set automatically for public."`
+	Gateway         string          `json:"gateway,omitempty" computed:"resolved" dependsOn:"scheme" doc:"The VPC's public gateway. Set automatically for public."`
+	Network         string          `json:"network,omitempty" computed:"resolved" dependsOn:"scheme" doc:"The external network of that gateway. Set automatically for public."`
 }
 
 var (

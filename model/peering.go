@@ -18,7 +18,7 @@ const MaxPeerings = 64
 // PeeringSpec is the spec of a Peering: one VPC's consent to be connected to another. It has no
 // reference to the peer, so it neither requires the peer nor prevents its deletion.
 type PeeringSpec struct {
-	Peer  string         `json:"peer" doc:"Name of the other VPC. The peering is pending until that VPC has a Peering that names this one. Required and immutable."`
+	Peer  string         `json:"peer" immutable:"true" doc:"Name of the other VPC. The peering is pending until that VPC has a Peering that names this one. Required and immutable."`
 	CIDRs []netip.Prefix `json:"cidrs,omitzero" absent:"all prefixes of the VPC" doc:"Prefixes of this VPC that can exchange traffic with the peer. Default: all of the VPC's cidrs."`
 }
 

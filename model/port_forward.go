@@ -17,14 +17,14 @@ const (
 
 // PortForwardSpec is the spec of a PortForward, which forwards ports of a public address to an attachment.
 type PortForwardSpec struct {
-	Address     netip.Addr  `json:"address,omitzero" doc:"Public address in the network's pools. The VPC's public gateway, port forwards and load balancers can share it. Default: the address of floatingIP, or else of the public gateway, IPv4 if it has one."`
+	Address     netip.Addr  `json:"address,omitzero" computed:"resolved" doc:"Public address in the network's pools. The VPC's public gateway, port forwards and load balancers can share it. Default: the address of floatingIP, or else of the public gateway, IPv4 if it has one."`
 	FloatingIP  string      `json:"floatingIP,omitempty" doc:"Floating IP without a target, whose address to use. Default: none."`
 	Protocol    Protocol    `json:"protocol,omitempty" enum:"tcp,udp" default:"tcp" doc:"tcp or udp. Default: tcp."`
 	Ports       []PortRange `json:"ports" doc:"Public ports or ranges, up to 1,000 ports in total. Required."`
 	Attachment  string      `json:"attachment" doc:"Attachment to forward to. Required."`
 	TargetPorts []PortRange `json:"targetPorts,omitzero" doc:"The attachment's ports: one for each public port, in the same order. Default: the public ports."`
-	Gateway     string      `json:"gateway,omitempty" doc:"The VPC's public gateway. Set automatically."`
-	Network     string      `json:"network,omitempty" doc:"The external network of that gateway. Set automatically."`
+	Gateway     string      `json:"gateway,omitempty" computed:"resolved" doc:"The VPC's public gateway. Set automatically."`
+	Network     string      `json:"network,omitempty" computed:"resolved" doc:"The external network of that gateway. Set automatically."`
 }
 
 var (

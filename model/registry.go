@@ -47,17 +47,21 @@ var registry = sync.OnceValue(func() []KindInfo {
 		{Kind: KindAddressGroup, Plural: "addressgroups", Path: "addressgroups", NamePrefix: "ag", Aliases: []string{"ag", "ags"},
 			maxPerVPC: MaxAddressGroups, Lifecycle: Versioned, AffectsTraffic: true, Strict: true,
 			NewSpec: newSpec[AddressGroupSpec], NewStatus: newStatus[AddressGroupStatus],
-			Doc: "A named set of prefixes for the rules of ACLs and security groups."},
+			Nesting: Nested,
+			Doc:     "A named set of prefixes for the rules of ACLs and security groups."},
 		{Kind: KindACL, Plural: "acls", Path: "acls", NamePrefix: "l", maxPerVPC: MaxACLs,
 			Lifecycle: Versioned, AffectsTraffic: true, Strict: true, NewSpec: newSpec[ACLSpec], NewStatus: newStatus[ACLStatus],
-			Doc: "An ordered list of rules that filters the traffic entering and leaving a tier."},
+			Nesting: Nested,
+			Doc:     "An ordered list of rules that filters the traffic entering and leaving a tier."},
 		{Kind: KindTier, Plural: "tiers", Path: "tiers", NamePrefix: "t", Aliases: []string{"subnet", "subnets"}, maxPerVPC: MaxTiers,
 			Lifecycle: Versioned, AffectsTraffic: true, NewSpec: newSpec[TierSpec], NewStatus: newStatus[TierStatus],
-			Doc: "A subnet of a VPC, with a gateway address, DHCP and an ACL."},
+			Nesting: Nested,
+			Doc:     "A subnet of a VPC, with a gateway address, DHCP and an ACL."},
 		{Kind: KindSecurityGroup, Plural: "securitygroups", Path: "securitygroups", NamePrefix: "sg", Aliases: []string{"sg", "sgs"},
 			maxPerVPC: MaxSecurityGroups, Lifecycle: Versioned, AffectsTraffic: true, Strict: true,
 			NewSpec: newSpec[SecurityGroupSpec], NewStatus: newStatus[SecurityGroupStatus],
-			Doc: "A set of rules that allow traffic to and from the attachments in the group."},
+			Nesting: Nested,
+			Doc:     "A set of rules that allow traffic to and from the attachments in the group."},
 		{Kind: KindAttachment, Plural: "attachments", Path: "attachments", NamePrefix: "a", Aliases: []string{"port", "ports"},
 			Lifecycle: Runtime, AffectsTraffic: true, NewSpec: newSpec[AttachmentSpec], NewStatus: newStatus[AttachmentStatus],
 			Doc: "A port in a tier, for the network interface of a VM or container."},
@@ -71,11 +75,13 @@ var registry = sync.OnceValue(func() []KindInfo {
 		{Kind: KindPeering, Plural: "peerings", Path: "peerings", NamePrefix: "peer",
 			maxPerVPC: MaxPeerings, Lifecycle: Versioned, AffectsTraffic: true, Strict: true,
 			NewSpec: newSpec[PeeringSpec], NewStatus: newStatus[PeeringStatus],
-			Doc: "One side of a connection between two VPCs."},
+			Nesting: Nested,
+			Doc:     "One side of a connection between two VPCs."},
 		{Kind: KindGateway, Plural: "gateways", Path: "gateways", NamePrefix: "g", Aliases: []string{"gw", "gws"},
 			maxPerVPC: MaxGateways, Lifecycle: Versioned, AffectsTraffic: true, Strict: true,
 			NewSpec: newSpec[GatewaySpec], NewStatus: newStatus[GatewayStatus],
-			Doc: "A connection from a VPC to an external network."},
+			Nesting: Nested,
+			Doc:     "A connection from a VPC to an external network."},
 		{Kind: KindFloatingIP, Plural: "floatingips", Path: "floatingips", NamePrefix: "f", Aliases: []string{"fip", "fips"},
 			Lifecycle: Runtime, AffectsTraffic: true, Strict: true,
 			NewSpec: newSpec[FloatingIPSpec], NewStatus: newStatus[FloatingIPStatus],
@@ -90,7 +96,8 @@ var registry = sync.OnceValue(func() []KindInfo {
 			Doc: "An address whose TCP or UDP connections are distributed across attachments."},
 		{Kind: KindExpectation, Plural: "expectations", Path: "expectations", NamePrefix: "e", maxPerVPC: MaxExpectations,
 			Lifecycle: Versioned, Strict: true, NewSpec: newSpec[ExpectationSpec],
-			Doc: "Traffic that must be allowed or denied. Changes that violate it are rejected."},
+			Nesting: NestedOrSeparate,
+			Doc:     "Traffic that must be allowed or denied. Changes that violate it are rejected."},
 	}
 })
 
@@ -134,6 +141,18 @@ const (
 	Shared
 )
 
+// Nesting says how a tool that changes one object at a time, such as OpenTofu, must group a kind.
+type Nesting int
+
+const (
+	// Separate resources can be changed one at a time. They are in no VPC, or are or name attachments.
+	Separate Nesting = iota
+	// Nested resources refer to each other, also in cycles, so they must change together with their VPC.
+	Nested
+	// NestedOrSeparate resources are separate if they depend on a Separate resource.
+	NestedOrSeparate
+)
+
 // KindInfo is the registry's entry for a kind.
 type KindInfo struct {
 	Kind       Kind
@@ -144,6 +163,7 @@ type KindInfo struct {
 	NamePrefix string   // starts the names that the server generates
 	Global     bool     // resources have no metadata.vpc
 	Lifecycle  Lifecycle
+	Nesting    Nesting
 	// AffectsTraffic is set if analysis must model the kind to give correct answers.
 	AffectsTraffic bool
 	// NewSpec returns a spec with the kind's defaults.

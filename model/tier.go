@@ -21,7 +21,7 @@ import (
 // Gateways[i] is the gateway of CIDRs[i].
 type TierSpec struct {
 	CIDRs    []netip.Prefix `json:"cidrs" doc:"IPv4 and IPv6 subnets of the tier. They must be inside the VPC's cidrs and must not overlap other tiers. Required."`
-	Gateways []netip.Addr   `json:"gateways,omitzero" output:"always" doc:"Router addresses, at most one per subnet. Default: the first host address of each subnet."`
+	Gateways []netip.Addr   `json:"gateways,omitzero" output:"always" computed:"derived" dependsOn:"cidrs" doc:"Router addresses, at most one per subnet. Default: the first host address of each subnet."`
 	Reserved []AddrRange    `json:"reserved,omitempty" doc:"Addresses or ranges (FIRST-LAST) to exclude from automatic allocation."`
 	ACL      string         `json:"acl,omitzero" output:"always" doc:"Name of the ACL that filters traffic entering and leaving the tier. Default: default-deny."`
 	DHCP     DHCPSpec       `json:"dhcp" doc:"Settings for DHCP and IPv6 router advertisements."`

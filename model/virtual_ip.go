@@ -21,7 +21,7 @@ const (
 // (RFC 9568). The attachment that last announced an address with ARP or neighbor discovery holds it.
 type VirtualIPSpec struct {
 	Tier        string       `json:"tier" doc:"Tier that contains the addresses and the attachments. Required."`
-	Addresses   []netip.Addr `json:"addresses,omitempty" doc:"Up to 16 addresses inside the tier. Default: one allocated address for each IP family of the tier."`
+	Addresses   []netip.Addr `json:"addresses,omitempty" computed:"allocated" dependsOn:"tier" doc:"Up to 16 addresses inside the tier. Default: one allocated address for each IP family of the tier."`
 	Attachments []string     `json:"attachments,omitempty" doc:"Up to 16 attachments that may hold the addresses. Deleting an attachment removes it from this list. Default: none; the addresses are only reserved."`
 }
 

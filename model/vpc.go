@@ -17,7 +17,7 @@ type VPCSpec struct {
 	CIDRs              []netip.Prefix `json:"cidrs" doc:"IPv4 and IPv6 address space of the VPC. Every tier must be inside these prefixes. Required."`
 	DistributedRouting *bool          `json:"distributedRouting,omitzero" output:"always" default:"true" doc:"If true, every hypervisor routes between tiers locally. If false, one chassis routes all traffic. Default: true."`
 	Chassis            string         `json:"chassis,omitempty" doc:"Chassis that routes between tiers. Required if distributedRouting is false, and not allowed otherwise."`
-	Offering           string         `json:"offering,omitempty" absent:"no quotas" doc:"Name of the VPCOffering whose capabilities and quotas apply. Default: none."`
+	Offering           string         `json:"offering,omitempty" absent:"no quotas" computed:"resolved" doc:"Name of the VPCOffering whose capabilities and quotas apply. Default: none."`
 	MTU                int            `json:"mtu,omitzero" output:"always" minimum:"576" maximum:"9000" doc:"MTU announced to guests, in bytes: 576 (1280 with IPv6) to 9000. Default: 1442, which fits Geneve or VXLAN on a 1500-byte IPv4 underlay."`
 	DNS                DNSSpec        `json:"dns,omitzero" doc:"Name resolution for the guests of the VPC. Default: disabled."`
 	LogDenied          bool           `json:"logDenied,omitempty" doc:"If true, ovn-controller logs the packets that the VPC's ACLs and security groups deny, also by default. Each hypervisor logs at most 100 per second, besides those of rules with log. Default: false."`

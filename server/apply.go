@@ -20,6 +20,10 @@ func (s *Server) addApplyRoutes(routes *router) {
 		queryParam("prune", "in the VPCs of the documents, delete the manager's resources that the documents omit; "+
 			`resources written by single-resource requests belong to the manager "server"`, boolSchema()),
 		managerParam(),
+		queryParam("createOnly", "fail with 409 if any of the documents' resources exists", boolSchema()),
+		queryParam("delete", "resources in the VPCs of the documents to delete in the same transaction, whatever their manager; "+
+			"comma-separated, each as KIND/VPC/NAME; those that do not exist are ignored",
+			&huma.Schema{Type: huma.TypeString, Examples: []any{"acl/shop/old"}}),
 	}
 	confirmParam := queryParam("confirmWithin",
 		"roll back structural changes unless they are confirmed within this time, 1s to 24h; not supported for saved plans",
@@ -94,9 +98,13 @@ func (s *Server) handlePlan(c *requestContext) (*response, error) {
 	if err != nil {
 		return nil, err
 	}
-	buildPlan := s.planEngine(c).Plan
+	e := s.planEngine(c)
+	if err := c.parseApplyOptions(&e.ChangeOptions); err != nil {
+		return nil, err
+	}
+	buildPlan := e.Plan
 	if c.boolParam("hits") {
-		buildPlan = s.planEngine(c).PlanWithHits
+		buildPlan = e.PlanWithHits
 	}
 	p, err := buildPlan(c, set, c.boolParam("prune"))
 	if err != nil {
@@ -115,6 +123,9 @@ func (s *Server) handleApply(c *requestContext) (*response, error) {
 	}
 	e, err := s.writeEngine(c)
 	if err != nil {
+		return nil, err
+	}
+	if err := c.parseApplyOptions(&e.ChangeOptions); err != nil {
 		return nil, err
 	}
 	set, diags, err := s.readValidDocuments(c, auth.Editor)
@@ -148,6 +159,9 @@ func (s *Server) applyPlan(c *requestContext) (*response, error) {
 	}
 	if e.PlanDigest != "" {
 		return nil, problem.New(problem.Malformed, "planDigest is not supported for saved plans, which have their own preconditions")
+	}
+	if c.boolParam("createOnly") || c.stringParam("delete") != "" {
+		return nil, problem.New(problem.Malformed, "createOnly and delete are not supported for saved plans (use them when planning)")
 	}
 	if e.ConfirmWithin != 0 {
 		return nil, problem.New(problem.Malformed, "confirmWithin is not supported for saved plans (send the documents instead)")

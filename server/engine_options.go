@@ -112,6 +112,25 @@ func repairParam() *huma.Param {
 		"also required to DELETE an attachment or floating IP whose record is lost", boolSchema())
 }
 
+// parseApplyOptions adds the parameters createOnly and delete to o.
+func (c *requestContext) parseApplyOptions(o *api.ChangeOptions) error {
+	o.CreateOnly = c.boolParam("createOnly")
+	if c.stringParam("delete") == "" {
+		return nil
+	}
+	for item := range strings.SplitSeq(c.stringParam("delete"), ",") {
+		word, path, _ := strings.Cut(item, "/")
+		vpc, name, _ := strings.Cut(path, "/")
+		kind, isKnown := model.ParseKind(word)
+		id := model.ID{Kind: kind, VPC: vpc, Name: name}
+		if !isKnown || vpc == "" || !id.HasValidNames() {
+			return problem.New(problem.Malformed, "invalid item %.200q in query parameter delete: must be KIND/VPC/NAME", item)
+		}
+		o.Delete = append(o.Delete, id)
+	}
+	return nil
+}
+
 // parseAllowedOpenings parses the allowOpen parameter, which has one opening per line.
 func (c *requestContext) parseAllowedOpenings() ([]api.Opening, error) {
 	var openings []api.Opening

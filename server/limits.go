@@ -32,7 +32,7 @@ const (
 
 // isListParam reports whether a query parameter is a list or a cursor that only the size of the header limits.
 func isListParam(name string) bool {
-	return name == "allowOpen" || name == "waitChassis" || name == "after"
+	return name == "allowOpen" || name == "waitChassis" || name == "delete" || name == "after"
 }
 
 // countElements estimates the list items and keys in JSON or YAML, without parsing it. Each follows

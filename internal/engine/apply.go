@@ -43,14 +43,59 @@ func (e *Engine) Plan(ctx context.Context, set *model.Set, prune bool) (*api.Pla
 }
 
 func (e *Engine) applyOperation(set *model.Set, prune bool) *operation {
-	return e.newOperation(api.OperationApply, idsOf(set.Resources),
+	var op *operation
+	op = e.newOperation(api.OperationApply, idsOf(set.Resources),
 		func(ctx context.Context, snap *store.Snapshot, r plan.Request) (*plan.Plan, error) {
-			r.Mutations = e.putMutations(set.Resources)
+			if err := op.checkCreateOnly(snap, set); err != nil {
+				return nil, err
+			}
+			deletions, err := e.listedMutations(snap, set)
+			if err != nil {
+				return nil, err
+			}
+			r.Mutations = append(e.putMutations(set.Resources), deletions...)
 			if prune {
 				r.Mutations = append(r.Mutations, e.pruneMutations(snap, set)...)
 			}
 			return plan.Build(ctx, e.NB, snap, r)
 		})
+	return op
+}
+
+// checkCreateOnly enforces api.ChangeOptions.CreateOnly. If another writer creates a resource after the
+// snapshot, the transaction conflicts, and the next attempt fails here.
+func (op *operation) checkCreateOnly(snap *store.Snapshot, set *model.Set) error {
+	if !op.CreateOnly {
+		return nil
+	}
+	hasCommitted := map[string]bool{} // by an earlier attempt of this operation
+	for _, part := range op.result.VPCs {
+		hasCommitted[part.VPC] = part.Committed > 0
+	}
+	for _, r := range set.Resources {
+		exists := snap.Graph.Get(r.ID()) != nil || snap.Corrupt[r.ID()] != nil
+		if exists && !hasCommitted[r.Scope()] {
+			return &api.ExistsError{ID: r.ID()}
+		}
+	}
+	return nil
+}
+
+// listedMutations deletes the resources in api.ChangeOptions.Delete.
+func (e *Engine) listedMutations(snap *store.Snapshot, set *model.Set) (mutations []plan.Mutation, err error) {
+	vpcs := set.VPCs()
+	var problems diag.Diagnostics
+	for _, id := range slices.Compact(slices.SortedFunc(slices.Values(e.ChangeOptions.Delete), model.CompareIDs)) {
+		switch {
+		case id.Kind.Global() || !slices.Contains(vpcs, id.VPC):
+			problems = append(problems, model.Placeholder(id).FieldError("", "is not in a VPC of the applied resources", "delete it separately"))
+		case set.Get(id) != nil:
+			problems = append(problems, model.Placeholder(id).FieldError("", "is both applied and deleted", "choose one of the two"))
+		case snap.Graph.Get(id) != nil:
+			mutations = append(mutations, plan.Mutation{ID: id, Authorizer: e.Authorizer})
+		}
+	}
+	return mutations, api.Invalid(problems)
 }
 
 func (e *Engine) putMutations(resources []*model.Resource) (mutations []plan.Mutation) {
@@ -64,7 +109,8 @@ func (e *Engine) putMutations(resources []*model.Resource) (mutations []plan.Mut
 func (e *Engine) pruneMutations(snap *store.Snapshot, set *model.Set) (mutations []plan.Mutation) {
 	for _, vpc := range set.VPCs() {
 		for _, stored := range snap.Graph.InScope(vpc) {
-			if !stored.Kind.Global() && stored.Manager == e.Manager && set.Get(stored.ID()) == nil {
+			isListed := set.Get(stored.ID()) != nil || slices.Contains(e.ChangeOptions.Delete, stored.ID())
+			if !stored.Kind.Global() && stored.Manager == e.Manager && !isListed {
 				mutations = append(mutations, plan.Mutation{ID: stored.ID(), Pruned: true, Authorizer: e.Authorizer})
 			}
 		}

@@ -10,6 +10,9 @@
 //	minimum, maximum  the range of an integer
 //	absent            what the absence of a model.Restriction means; input must not be null or empty
 //	minItems:"0"      such a list may be empty nevertheless
+//	immutable:"true"  an update cannot change the field
+//	computed          how an omitted field gets its value; see Computation
+//	dependsOn         comma-separated fields of the same object whose change can change that value
 //	pattern           a regular expression for a string
 //	output:"always"   responses contain the field, although the json tag lets a Go literal omit it
 //	nullable:"true"   responses may contain null
@@ -29,6 +32,16 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
+// Computation says how an omitted field gets its value.
+type Computation string
+
+// The values of the tag computed.
+const (
+	Derived   Computation = "derived"   // from the same document, when it is loaded
+	Allocated Computation = "allocated" // chosen when the resource is created, and kept by later writes
+	Resolved  Computation = "resolved"  // from other resources or the caller's credential, on every write
+)
+
 // Field describes a resource or one of its fields.
 type Field struct {
 	Name        string   `json:"name"`
@@ -43,6 +56,10 @@ type Field struct {
 
 	// AllowsEmptyList is true for a model.Restriction that rejects only null.
 	AllowsEmptyList bool `json:"allowsEmptyList,omitempty"`
+	Immutable       bool `json:"immutable,omitempty"`
+	// Computed is empty unless the field has a value that is not constant when it is omitted.
+	Computed  Computation `json:"computed,omitempty"`
+	DependsOn []string    `json:"dependsOn,omitempty"`
 
 	goType    reflect.Type // never a pointer
 	tag       reflect.StructTag
@@ -83,6 +100,20 @@ func Describe(kind model.Kind) Field {
 	return root
 }
 
+// DescribeType returns the tree of the fields of an API type, which must not be recursive.
+func DescribeType[T any]() Field { return newField(reflect.TypeFor[T](), "", reflect.Value{}) }
+
+// JSONType returns the field's type in JSON Schema, such as "array", or "" if it allows any value.
+func (f Field) JSONType() string { return jsonType(f.goType) }
+
+// Item describes the items of a list or the values of a map. It returns false for other types.
+func (f Field) Item() (Field, bool) {
+	if kind := f.goType.Kind(); kind != reflect.Slice && kind != reflect.Map {
+		return Field{}, false
+	}
+	return newField(f.goType.Elem(), "", reflect.Value{}), true
+}
+
 // Lookup returns the field at a path below f, such as "spec", "rules", "ports".
 // The error for an unknown name suggests a similar one.
 func (f Field) Lookup(path ...string) (Field, error) {
@@ -119,6 +150,11 @@ func newField(t reflect.Type, tag reflect.StructTag, defaults reflect.Value) Fie
 	omittable := strings.Contains(options, "omit") && tag.Get("output") != "always"
 	f := Field{Name: name, Type: typeName(t), Description: doc, goType: t, tag: tag, omittable: omittable,
 		Required: strings.Contains(doc, "Required.") || strings.Contains(doc, "Required and immutable.")}
+	f.Immutable = tag.Get("immutable") == "true"
+	f.Computed = Computation(tag.Get("computed"))
+	if names := tag.Get("dependsOn"); names != "" {
+		f.DependsOn = strings.Split(names, ",")
+	}
 	if restriction, ok := model.RestrictionOf(tag); ok {
 		f.Absent = restriction.Absent
 		f.AllowsEmptyList = restriction.AllowsEmptyList

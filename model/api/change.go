@@ -5,6 +5,8 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
 )
 
 // ChangeOptions control how a change is checked and recorded.
@@ -21,6 +23,11 @@ type ChangeOptions struct {
 	// ApprovePrune lets an apply or a saved plan prune attachments, floating IPs and public
 	// addresses of a VPC with deletion protection. Without it, the change fails with an *InvalidError.
 	ApprovePrune bool
+	// CreateOnly makes an apply or its plan fail with an *ExistsError if any of its resources exists.
+	CreateOnly bool
+	// Delete lists resources that an apply or its plan deletes in the same transaction, whatever their
+	// manager. They must belong to the VPCs of the applied resources. Those that do not exist are ignored.
+	Delete []model.ID
 }
 
 // MaxMessageLength limits the message of a change, in characters.

@@ -55,6 +55,13 @@ func (e *NotFoundError) Error() string {
 	return e.ID.String() + " not found"
 }
 
+// ExistsError reports that a resource exists although it was to be created. Nothing was written.
+type ExistsError struct {
+	ID model.ID
+}
+
+func (e *ExistsError) Error() string { return e.ID.String() + " already exists" }
+
 // RepeatedError reports that a request with the same idempotency key has already
 // created the resource ID.
 type RepeatedError struct {

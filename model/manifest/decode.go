@@ -330,10 +330,11 @@ func (d *decoder) decodeInt(n *yaml.Node, path string, v reflect.Value) {
 	v.SetInt(value)
 }
 
-// decodeSeverity decodes a log severity, which may also be written as a boolean.
+// decodeSeverity decodes a log severity, which may also be written as a boolean. Tools whose fields have
+// only one type send that as a string.
 func (d *decoder) decodeSeverity(n *yaml.Node, path string, v reflect.Value) {
 	switch {
-	case n.ShortTag() != "!!bool":
+	case n.ShortTag() != "!!bool" && n.Value != "true" && n.Value != "false":
 		d.decodeText(n, path, v)
 	case strings.EqualFold(n.Value, "true"):
 		v.SetString(string(model.SeverityInfo))

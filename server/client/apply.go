@@ -123,7 +123,9 @@ func (c *Client) Replace(ctx context.Context, r *model.Resource, version string,
 	if err != nil {
 		return nil, err
 	}
-	query := c.applyQuery(false)
+	query := url.Values{}
+	c.setRepair(query)
+	c.setManager(query)
 	query.Set("version", version)
 	req := request{method: http.MethodPost, path: "/v1/replace", query: query, body: body, wait: wait, overridable: true}
 	result, err := c.sendWrite(ctx, req)
@@ -177,6 +179,16 @@ func (c *Client) applyQuery(prune bool) url.Values {
 	query := url.Values{}
 	if prune {
 		query.Set("prune", "true")
+	}
+	if c.change.CreateOnly {
+		query.Set("createOnly", "true")
+	}
+	var deleted []string
+	for _, id := range c.change.Delete {
+		deleted = append(deleted, strings.ToLower(string(id.Kind))+"/"+id.VPC+"/"+id.Name)
+	}
+	if len(deleted) > 0 {
+		query.Set("delete", strings.Join(deleted, ","))
 	}
 	c.setRepair(query)
 	c.setManager(query)

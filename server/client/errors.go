@@ -14,6 +14,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
 // Error is an error response that has no more specific Go type. Its fields come from the problem
@@ -26,6 +27,8 @@ type Error struct {
 	RequestID string // identifies the request in the server's log
 	// RetryAfter is the delay that the server asks for before another attempt, or 0.
 	RetryAfter time.Duration
+	// Diagnostics names the fields that the credential may not set. It is empty for other errors.
+	Diagnostics diag.Diagnostics
 }
 
 // Error returns the status code, the problem details and the request ID.
@@ -70,7 +73,7 @@ func (e *UnknownOutcomeError) Unwrap() error { return e.Err }
 // false for a status 404 that says nothing about the resource, such as that of a wrong Options.URL.
 func IsNotFound(err error) bool { return errors.As(err, new(*api.NotFoundError)) }
 
-// IsAlreadyExists reports whether Create, AddRule, or Put with WriteOptions.CreateOnly failed because
+// IsAlreadyExists reports whether Create, AddRule, or Put or Apply with the option CreateOnly failed because
 // the resource or rule already exists.
 func IsAlreadyExists(err error) bool {
 	if failed, ok := errors.AsType[*PreconditionError](err); ok {
@@ -98,6 +101,7 @@ func errorFromResponse(resp *response) error {
 	conflict := &api.ConflictError{Err: errors.New(p.Detail)}
 	switch {
 	case p.Type == api.ProblemForbidden: // even if it carries diagnostics
+		generic.Diagnostics = p.Diagnostics
 		return generic
 	case p.Type == api.ProblemStorageFormat:
 		return &api.FormatError{Err: errors.New(p.Detail)}

@@ -141,6 +141,8 @@ func FromError(err error) *api.Problem {
 		p := New(NotFound, "%s", missing)
 		p.Resource = new(api.Reference(missing.ID))
 		return p
+	case hasType[*api.ExistsError](err):
+		return New(Exists, "%s", err)
 	case errors.As(err, &repeated):
 		return NewKeyReused(repeated.ID)
 	case errors.As(err, &conflict):

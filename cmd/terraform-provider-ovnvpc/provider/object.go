@@ -1,0 +1,236 @@
+package provider
+
+import (
+	"encoding/json"
+	"maps"
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/schema"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/model/manifest"
+)
+
+// objectType maps the resources of one kind to objects. Their attributes are the fields of the metadata
+// and of the spec, side by side. The name and the VPC are not among them, because a member has neither.
+//
+// The server normalizes values, but OpenTofu requires that the state repeats the configuration. So the
+// state keeps the user's spelling for as long as it means the same as the stored resource.
+type objectType struct {
+	kind           model.Kind
+	metadata, spec attribute
+}
+
+func newObjectType(kind model.Kind) objectType {
+	t := objectType{kind: kind, metadata: newAttribute(lookupField(kind, "metadata")), spec: newAttribute(lookupField(kind, "spec"))}
+	t.metadata.children = slices.DeleteFunc(t.metadata.children, func(a attribute) bool {
+		_, isInSpec := t.spec.findChild(a.Name) // an expectation has two descriptions
+		return isInSpec || a.Name == nameKey || a.Name == vpcKey
+	})
+	for i, a := range t.spec.children {
+		t.spec.children[i].isComputed = !a.Required && (a.Default != nil || a.Computed != "")
+	}
+	return t
+}
+
+// lookupField returns the zero Field if the kind has no such field.
+func lookupField(kind model.Kind, path ...string) schema.Field {
+	field, _ := schema.Describe(kind).Lookup(path...)
+	return field
+}
+
+func (t objectType) listAttributes() []attribute {
+	return slices.Concat(t.metadata.children, t.spec.children)
+}
+
+// load returns the resource that an object describes, as the server would decode it. The object must have no unknown values.
+func (t objectType) load(id model.ID, object values) (*model.Resource, diag.Diagnostics) {
+	pick := func(part attribute) values {
+		picked := values{}
+		for _, a := range part.children {
+			setValue(picked, a.Name, object[a.Name])
+		}
+		return picked
+	}
+	data, _ := json.Marshal(values{"metadata": pick(t.metadata), "spec": pick(t.spec)}) // values come from JSON types
+	return manifest.LoadOne(manifest.Input{Data: data}, id)
+}
+
+// flatten returns the object for a resource, in the server's spelling.
+func (t objectType) flatten(r *model.Resource) values {
+	object := t.spec.convert(r.Spec).(values)
+	maps.Copy(object, t.metadata.convert(r.Metadata).(values))
+	for _, a := range t.spec.children {
+		if object[a.Name] == nil {
+			setValue(object, a.Name, a.convert(a.Default))
+		}
+	}
+	return object
+}
+
+// normalize returns an object in the server's spelling, or nil if it is invalid or not known. If stored is
+// not nil, the result has the values that the object would inherit from it.
+func (t objectType) normalize(id model.ID, object values, stored *model.Resource) values {
+	if object == nil || hasUnknown(object) {
+		return nil
+	}
+	r, problems := t.load(id, object)
+	if problems.HasErrors() {
+		return nil
+	}
+	if stored != nil {
+		r = r.Inherit(stored)
+	}
+	return t.flatten(r)
+}
+
+// refresh returns the state for a stored resource. prior is nil for a resource that is new to the state.
+func (t objectType) refresh(prior values, stored *model.Resource) values {
+	current := t.flatten(stored)
+	expected := t.normalize(stored.ID(), prior, stored)
+	var shortest values
+	state := values{}
+	for _, a := range t.listAttributes() {
+		isUnchanged := expected != nil && isEqual(expected[a.Name], current[a.Name])
+		switch {
+		case a.isComputed && (!isUnchanged || prior[a.Name] == nil):
+			setValue(state, a.Name, current[a.Name])
+		case isUnchanged:
+			setValue(state, a.Name, prior[a.Name])
+		default:
+			if shortest == nil {
+				shortest = t.shorten(stored)
+			}
+			setValue(state, a.Name, shortest[a.Name])
+		}
+	}
+	return state
+}
+
+// shorten returns the object for a resource as a user would write it: without the optional values that make no difference.
+func (t objectType) shorten(stored *model.Resource) values {
+	want := t.flatten(stored)
+	object := t.flatten(stored)
+	removeRedundant(object, t.listAttributes(), func() bool { return isEqual(t.normalize(stored.ID(), object, stored), want) })
+	return object
+}
+
+// removeRedundant tries to remove each optional attribute of an object, and keeps the changes after which isEquivalent holds.
+func removeRedundant(object values, attributes []attribute, isEquivalent func() bool) {
+	for _, a := range attributes {
+		value := object[a.Name]
+		if value == nil || a.isComputed {
+			continue
+		}
+		if delete(object, a.Name); !a.Required && isEquivalent() {
+			continue
+		}
+		object[a.Name] = value
+		if a.shape == shapeObject {
+			removeRedundant(value.(values), a.children, isEquivalent)
+		}
+		if a.shape == shapeList && a.hasObjectItems() { // trying each field of each item would take quadratic time
+			var items []any
+			for _, item := range value.([]any) {
+				items = append(items, a.item.withoutDefaults(item.(values)))
+			}
+			if object[a.Name] = items; len(items) == 0 || !isEquivalent() {
+				object[a.Name] = value
+			}
+		}
+	}
+}
+
+// withoutDefaults returns an object without the attributes that have their constant default, unless nothing would remain.
+func (a attribute) withoutDefaults(object values) values {
+	shortened := values{}
+	for _, child := range a.children {
+		value := object[child.Name]
+		if nested, isObject := value.(values); isObject && child.shape == shapeObject {
+			value = child.withoutDefaults(nested)
+		}
+		if !isEqual(value, child.convert(child.Default)) {
+			setValue(shortened, child.Name, value)
+		}
+	}
+	if len(shortened) == 0 {
+		return object
+	}
+	return shortened
+}
+
+// listReplacing returns the immutable attributes that a configuration changes, or may change.
+func (t objectType) listReplacing(config, prior values) (changed []attribute) {
+	for _, a := range t.spec.children {
+		value := config[a.Name]
+		if value == nil {
+			value = a.convert(a.Default)
+		}
+		if a.Immutable && !isEqual(value, prior[a.Name]) {
+			changed = append(changed, a)
+		}
+	}
+	return changed
+}
+
+// plan returns the planned state for a configuration. prior is nil if the object is created or replaced.
+// Resolved attributes keep their values; see listResolved.
+func (t objectType) plan(id model.ID, config, prior values) values {
+	// The attributes that are not known yet must not hide the values that do not depend on them.
+	assumed := maps.Clone(config)
+	for name, value := range config {
+		if hasUnknown(value) && prior != nil {
+			setValue(assumed, name, prior[name])
+		}
+	}
+	wanted := t.normalize(id, assumed, nil)
+	had := t.normalize(id, prior, nil)
+	isUnknown := func(name string) bool { return hasUnknown(config[name]) }
+	mayChange := func(name string) bool {
+		return isUnknown(name) || wanted == nil || had == nil || !isEqual(wanted[name], had[name])
+	}
+
+	planned := values{}
+	for _, a := range t.listAttributes() {
+		value := config[a.Name]
+		mustRecompute := prior == nil || slices.ContainsFunc(a.DependsOn, mayChange)
+		switch {
+		case value != nil && prior[a.Name] != nil && !mayChange(a.Name): // only the spelling may differ
+			value = prior[a.Name]
+		case value != nil, !a.isComputed:
+		case a.Computed == "":
+			value = a.convert(a.Default)
+		case a.Computed == schema.Derived && wanted != nil && !slices.ContainsFunc(a.DependsOn, isUnknown):
+			value = wanted[a.Name]
+		case a.Computed == schema.Derived, mustRecompute:
+			value = unknown{}
+		default:
+			value = prior[a.Name]
+		}
+		setValue(planned, a.Name, value)
+	}
+	return planned
+}
+
+// listResolved returns the attributes whose values the server determines again on a write.
+func (t objectType) listResolved(config, planned values) (names []string) {
+	for _, a := range t.spec.children {
+		if a.Computed == schema.Resolved && config[a.Name] == nil && planned[a.Name] != nil {
+			names = append(names, a.Name)
+		}
+	}
+	return names
+}
+
+// complete replaces the unknown attributes of a planned state with those of the stored resource. If that is nil, they become null.
+func (t objectType) complete(planned values, stored *model.Resource) {
+	var current values
+	if stored != nil {
+		current = t.flatten(stored)
+	}
+	for _, a := range t.listAttributes() {
+		if hasUnknown(planned[a.Name]) {
+			setValue(planned, a.Name, current[a.Name])
+		}
+	}
+}

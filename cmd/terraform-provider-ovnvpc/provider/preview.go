@@ -1,0 +1,202 @@
+package provider
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	tfdiag "github.com/hashicorp/terraform-plugin-framework/diag"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/server/client"
+)
+
+// maxTrafficLines limits the changes in traffic that one warning lists.
+const maxTrafficLines = 100
+
+// notChecked ends the warnings about a preview that is missing.
+const notChecked = "So this plan does not show which traffic opens and closes. The apply still checks the expectations."
+
+// preview asks the server about the planned change of one resource.
+type preview struct {
+	resource      *kindResource
+	config, prior values // prior is nil for a creation
+	diagnostics   *tfdiag.Diagnostics
+}
+
+func (p *preview) id() model.ID { return identify(p.resource.root.kind, p.config) }
+
+// findsUpdate reports whether writing the configuration would change the stored resource. The
+// configuration must be known. If the server rejects it, the resource is left alone.
+func (p *preview) findsUpdate(ctx context.Context) bool {
+	set, _ := p.resource.loadSet(p.config) // ValidateConfig has reported the problems
+	plan, err := p.send(ctx, set, api.ChangeOptions{})
+	if err != nil {
+		if isTransient(err) {
+			p.resource.reportError(p.diagnostics, p.config, "Cannot plan "+p.id().String(), err)
+		}
+		return false
+	}
+	return slices.ContainsFunc(plan.VPCs, func(part api.VPCPlan) bool {
+		return slices.ContainsFunc(part.Changes, func(c api.ResourceChange) bool { return c.ID() == p.id() && c.Action == api.ActionUpdate })
+	})
+}
+
+func (p *preview) send(ctx context.Context, set *model.Set, options api.ChangeOptions) (plan *api.Plan, err error) {
+	err = p.resource.session.retry(ctx, "", func(ctx context.Context, c *client.Client) error {
+		plan, err = c.With(options).Plan(ctx, set, false)
+		return err
+	})
+	return plan, err
+}
+
+// report adds the traffic that the change opens and closes as a warning, and each violated expectation as an error.
+//
+// A change that the server rejects is only a warning, because the same run may first remove the cause.
+func (p *preview) report(ctx context.Context) {
+	session, isVPC := p.resource.session, len(p.resource.members) > 0
+	if hasUnknown(p.config) {
+		session.recordChange(p.id(), nil)
+		if isVPC {
+			p.diagnostics.AddWarning("No preview of "+p.id().String(),
+				"Some attributes are known only after the apply. Refer to the name of a resource instead of its id. "+notChecked)
+		}
+		return
+	}
+	set, problems := p.resource.loadSet(p.config)
+	if problems.HasErrors() {
+		p.resource.report(p.diagnostics, p.config, problems.Errors())
+		return
+	}
+	// The preview of a VPC includes its other changes. That of another resource cannot.
+	isIncomplete := session.recordChange(p.id(), set.Resources[0]) && !isVPC
+
+	var options api.ChangeOptions
+	if isVPC && !p.prepareVPC(ctx, &options) {
+		return
+	}
+	plan, err := p.send(ctx, session.addPlannedShared(set), options)
+	switch {
+	case err == nil:
+		p.reportPlan(plan, isIncomplete)
+	case !isIncomplete:
+		p.diagnostics.AddWarning("No preview of "+p.id().String(), fmt.Sprintf(
+			"The server rejects the change as things are now:\n\n%s\n\n%s", describeError(err), notChecked))
+	}
+}
+
+// prepareVPC sets the resources that the preview of a VPC deletes. It returns false after a warning if there can be no preview.
+func (p *preview) prepareVPC(ctx context.Context, options *api.ChangeOptions) bool {
+	r := p.resource
+	if replaced := r.listReplacedMembers(p.config, p.prior); len(replaced) > 0 {
+		p.diagnostics.AddWarning("Members of "+p.id().String()+" are replaced", fmt.Sprintf(
+			"An immutable attribute changes in: %s. The apply deletes these first, and creates them in a second transaction. "+
+				"With a new name, it would need only one. %s", joinIDs(replaced), notChecked))
+		return false
+	}
+	removed := r.listMissing(p.prior, p.config)
+	if p.prior != nil && len(removed) == 0 {
+		return true
+	}
+
+	var stored *model.Graph
+	err := r.session.retry(ctx, "", func(ctx context.Context, c *client.Client) (err error) {
+		stored, err = r.readStored(ctx, c, p.id())
+		return err
+	})
+	switch {
+	case client.IsNotFound(err):
+		return true
+	case err != nil:
+		r.reportError(p.diagnostics, p.config, "Cannot plan "+p.id().String(), err)
+		return false
+	case p.prior == nil:
+		p.diagnostics.AddWarning(p.id().String()+" already exists", fmt.Sprintf(
+			"It was created by %q. Unless this run deletes it first, or that is the provider's manager, the apply fails. "+
+				"To manage it here, import it.", stored.Get(p.id()).Manager))
+		return false
+	}
+	users := p.listSeparateUsers(stored, removed)
+	if len(users) > 0 {
+		p.diagnostics.AddWarning("Removed members of "+p.id().String()+" are in use", fmt.Sprintf(
+			"The preview assumes that this run also deletes or replaces: %s. Otherwise the apply fails. %s", joinIDs(users), inUseFix))
+	}
+	options.Delete = append(removed, users...)
+	return true
+}
+
+// listSeparateUsers returns the resources outside the VPC's state that must go before some members can, directly or indirectly.
+func (p *preview) listSeparateUsers(stored *model.Graph, removed []model.ID) (users []model.ID) {
+	isListed := map[model.ID]bool{}
+	for queue := slices.Clone(removed); len(queue) > 0; queue = queue[1:] {
+		for _, user := range model.Users(stored, queue[0]) {
+			id := user.ID()
+			isMember := findMember(p.prior, id) != nil || findMember(p.config, id) != nil
+			if !isMember && !isListed[id] && !user.RefersWeakly(queue[0]) {
+				isListed[id] = true
+				users = append(users, id)
+				queue = append(queue, id)
+			}
+		}
+	}
+	return users
+}
+
+// reportPlan reports a successful preview. If it is incomplete, a violation may be gone by the time of the apply.
+func (p *preview) reportPlan(plan *api.Plan, isIncomplete bool) {
+	for _, d := range plan.Diagnostics {
+		if d.Code == diag.CodeExpectation && !isIncomplete {
+			d.Severity = diag.LevelError
+		}
+		p.resource.report(p.diagnostics, p.config, diag.Diagnostics{d})
+	}
+	for _, part := range plan.VPCs {
+		for _, impact := range part.Impacts() {
+			if text := describeImpact(impact); text != "" {
+				// OpenTofu shows only the first of several warnings with the same summary.
+				p.diagnostics.AddWarning(fmt.Sprintf("%s changes the traffic of VPC %s", p.describeChange(), impact.VPC), text)
+			}
+		}
+	}
+}
+
+func (p *preview) describeChange() string {
+	if p.prior == nil {
+		return "Creating " + p.id().String()
+	}
+	return "Updating " + p.id().String()
+}
+
+// describeImpact returns "" if no traffic changes.
+func describeImpact(impact api.Impact) string {
+	if impact.ReachSkipped != "" {
+		return "The changes were not computed: " + impact.ReachSkipped + "."
+	}
+	if impact.Reach == nil {
+		return ""
+	}
+	var sections []string
+	addSection := func(title, text string) {
+		lines := slices.Collect(strings.Lines(text))
+		if len(lines) > maxTrafficLines {
+			lines = append(lines[:maxTrafficLines], fmt.Sprintf("and %d more\n", len(lines)-maxTrafficLines))
+		}
+		if len(lines) > 0 { // OpenTofu does not wrap lines that are indented
+			sections = append(sections, title+" (+ opened, - closed):\n  "+strings.Join(lines, "  "))
+		}
+	}
+	addSection("Exposure to external networks", impact.Reach.Exposure.String())
+	addSection("Reachability", impact.Reach.String())
+	return strings.TrimSpace(strings.Join(sections, "\n"))
+}
+
+func joinIDs(ids []model.ID) string {
+	var names []string
+	for _, id := range ids {
+		names = append(names, id.String())
+	}
+	return diag.Abbreviate(names)
+}

@@ -1,0 +1,126 @@
+package provider
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"strings"
+
+	tfdiag "github.com/hashicorp/terraform-plugin-framework/diag"
+	"github.com/hashicorp/terraform-plugin-framework/resource"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/server/client"
+)
+
+// managerKey is the key of the private state that has the manager of the stored resource. A resource
+// with the same name but another manager is not the one in the state.
+const managerKey = "manager"
+
+// privateState is the part of a state that OpenTofu does not show.
+type privateState interface {
+	GetKey(ctx context.Context, key string) ([]byte, tfdiag.Diagnostics)
+	SetKey(ctx context.Context, key string, value []byte) tfdiag.Diagnostics
+}
+
+// readManager returns false for a resource that is being imported.
+func readManager(ctx context.Context, private privateState) (manager string, isKnown bool) {
+	data, _ := private.GetKey(ctx, managerKey) // fails only for a reserved key
+	err := json.Unmarshal(data, &manager)
+	return manager, err == nil
+}
+
+func writeManager(ctx context.Context, private privateState, manager string) tfdiag.Diagnostics {
+	data, _ := json.Marshal(manager) // a string
+	return private.SetKey(ctx, managerKey, data)
+}
+
+// readStored returns a graph with the resource. For a VPC, the graph has all resources in it.
+// It returns an *api.NotFoundError if the resource does not exist.
+func (r *kindResource) readStored(ctx context.Context, c *client.Client, id model.ID) (*model.Graph, error) {
+	filter := api.Filter{Kind: id.Kind, VPC: id.VPC, Name: id.Name}
+	if len(r.members) > 0 {
+		filter = api.Filter{VPC: id.Name}
+	}
+	objects, err := readObjects(ctx, c, id, filter)
+	if err != nil {
+		return nil, err
+	}
+	graph := model.NewGraph()
+	for _, o := range objects {
+		if isBuiltin := o.Resource.Kind == model.KindACL && model.IsBuiltinACL(o.Resource.Metadata.Name); !isBuiltin {
+			graph.Put(o.Resource)
+		}
+	}
+	return graph, nil
+}
+
+// Read implements resource.Resource.
+func (r *kindResource) Read(ctx context.Context, req resource.ReadRequest, resp *resource.ReadResponse) {
+	prior := r.schema.decodeObject(req.State.Raw)
+	id := identify(r.root.kind, prior)
+	var stored *model.Graph
+	err := r.session.retry(ctx, "", func(ctx context.Context, c *client.Client) (err error) {
+		stored, err = r.readStored(ctx, c, id)
+		return err
+	})
+	if client.IsNotFound(err) {
+		resp.State.RemoveResource(ctx)
+		return
+	}
+	if err != nil {
+		r.reportError(&resp.Diagnostics, prior, "Cannot read "+id.String(), err)
+		return
+	}
+
+	manager, isKnown := readManager(ctx, req.Private)
+	if current := stored.Get(id).Manager; isKnown && current != manager {
+		resp.Diagnostics.AddWarning(id.String()+" was replaced outside of this state", fmt.Sprintf(
+			"The resource with this name was created by %q, so it is no longer part of the state. To manage it here, import it.", current))
+		resp.State.RemoveResource(ctx)
+		return
+	}
+	if !isKnown {
+		prior = nil
+		resp.Diagnostics.Append(writeManager(ctx, resp.Private, stored.Get(id).Manager)...)
+	}
+	resp.State.Raw = r.schema.encode(req.State.Raw.Type(), r.refresh(id, prior, stored))
+}
+
+// refresh returns the state for the stored resources. prior is nil for an import.
+func (r *kindResource) refresh(id model.ID, prior values, stored *model.Graph) values {
+	state := r.root.refresh(prior, stored.Get(id))
+	state[nameKey] = id.Name
+	state[idKey] = id.Name
+	if !id.Kind.Global() {
+		state[vpcKey] = id.VPC
+	}
+	for _, member := range r.members {
+		byName := values{}
+		for _, current := range model.List(stored, id.Name, member.kind) {
+			if isMember(current, prior, stored) {
+				byName[current.Metadata.Name] = member.refresh(findMember(prior, current.ID()), current)
+			}
+		}
+		key := mapKeyOf(member.kind)
+		if len(byName) > 0 || prior[key] != nil {
+			state[key] = byName
+		}
+	}
+	state[versionKey] = r.computeVersion(state, stored)
+	return state
+}
+
+// isMember reports whether a stored resource belongs to the state of its VPC. That is true for all of a
+// nested kind, whoever has created them, so that a plan shows the additions of others.
+func isMember(current *model.Resource, prior values, stored *model.Graph) bool {
+	if nestingOf(current.Kind) == model.Nested {
+		return true
+	}
+	if prior != nil {
+		return findMember(prior, current.ID()) != nil
+	}
+	_, mustBeSeparate := findSeparateRef(stored, current)
+	return !mustBeSeparate && !strings.HasSuffix(current.Manager, separateSuffix)
+}

@@ -1,0 +1,153 @@
+package provider
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"regexp"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/cenkalti/backoff/v4"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/server/client"
+)
+
+// separateSuffix ends the manager of a resource without members. An import of the VPC leaves such expectations out.
+const separateSuffix = ":separate"
+
+// managerPattern leaves room for separateSuffix in the server's limit.
+var managerPattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._/@-]{0,49}$`)
+
+// session holds the connection to the server, and the changes that one run of OpenTofu has planned so far.
+type session struct {
+	client  *client.Client // nil until the provider is configured
+	options client.Options
+	timeout time.Duration
+	manager string // empty unless the user has set it
+
+	// OpenTofu plans a resource after those that it refers to, so a preview can take their changes into account.
+	mu            sync.Mutex
+	plannedShared map[model.ID]*model.Resource
+	changedScopes map[string]bool
+}
+
+func newSession() *session {
+	return &session{plannedShared: map[model.ID]*model.Resource{}, changedScopes: map[string]bool{}}
+}
+
+// newManager returns the manager for a new resource. The server stores it, so the provider can later tell
+// its own resource from another with the same name.
+func (s *session) newManager(kind model.Kind) string {
+	manager := s.manager
+	if manager == "" {
+		manager = "opentofu-" + strings.ToLower(rand.Text()[:12])
+	}
+	if kind != model.KindVPC {
+		manager += separateSuffix
+	}
+	return manager
+}
+
+// retry calls attempt until it succeeds, fails for a lasting reason, or the timeout has passed. The
+// client that attempt receives writes as the given manager.
+//
+// If the user interrupts OpenTofu, the running attempt may finish, so that its result reaches the state.
+func (s *session) retry(ctx context.Context, manager string, attempt func(context.Context, *client.Client) error) error {
+	options := s.options
+	options.Manager = manager
+	c, err := client.New(options)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+
+	deadline := time.Now().Add(s.timeout)
+	attemptCtx, cancelAttempt := context.WithDeadline(context.WithoutCancel(ctx), deadline)
+	defer cancelAttempt()
+	ctx, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+	delays := backoff.NewExponentialBackOff(backoff.WithInitialInterval(200*time.Millisecond), backoff.WithMaxInterval(5*time.Second),
+		backoff.WithMaxElapsedTime(0))
+	for {
+		err := attempt(attemptCtx, c)
+		if err == nil || !isTransient(err) {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return err
+		case <-time.After(delays.NextBackOff()):
+		}
+	}
+}
+
+// isTransient is true for a lost response, a conflict with another writer, a limit, and an unavailable server.
+func isTransient(err error) bool {
+	switch {
+	case errors.As(err, new(*ownershipError)):
+		return false
+	case errors.As(err, new(*client.UnknownOutcomeError)), client.IsAlreadyExists(err): // the next attempt reads first
+		return true
+	}
+	return !client.IsFatal(err)
+}
+
+// readObject returns a stored resource with its status and manager, or an *api.NotFoundError.
+func readObject(ctx context.Context, c *client.Client, id model.ID) (api.Object, error) {
+	objects, err := readObjects(ctx, c, id, api.Filter{Kind: id.Kind, VPC: id.VPC, Name: id.Name})
+	if err != nil {
+		return api.Object{}, err
+	}
+	return objects[0], nil
+}
+
+// readObjects lists resources, which must include the one with the ID.
+func readObjects(ctx context.Context, c *client.Client, id model.ID, filter api.Filter) ([]api.Object, error) {
+	objects, err := c.Get(ctx, filter)
+	if err != nil && !client.IsNotFound(err) {
+		return nil, err
+	}
+	for _, o := range objects {
+		if o.Resource.ID() == id {
+			return objects, nil
+		}
+	}
+	// A list skips a corrupt record, which must not look like a deletion.
+	if _, err := c.GetOne(ctx, id); err != nil {
+		return nil, err
+	}
+	return nil, api.Modified(id)
+}
+
+// recordChange notes a planned change of a resource. r is nil if its values are not known yet. It returns
+// whether an earlier change of this run can affect the resource.
+func (s *session) recordChange(id model.ID, r *model.Resource) (followsOthers bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	followsOthers = s.changedScopes[id.Scope()] || s.changedScopes[model.SharedScope]
+	s.changedScopes[id.Scope()] = true
+	if r != nil && id.Scope() == model.SharedScope {
+		s.plannedShared[id] = r
+	}
+	return followsOthers
+}
+
+// addPlannedShared returns the set together with the external networks and offerings that it uses and that this run changes.
+func (s *session) addPlannedShared(set *model.Set) *model.Set {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	extended := &model.Set{}
+	for _, r := range set.Resources {
+		extended.Add(r)
+		for _, ref := range r.Refs() {
+			if shared := s.plannedShared[ref.To]; shared != nil && extended.Get(ref.To) == nil {
+				extended.Add(shared)
+			}
+		}
+	}
+	return extended
+}

@@ -1,0 +1,162 @@
+package provider
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"math/big"
+	"reflect"
+	"slices"
+
+	"github.com/hashicorp/terraform-plugin-go/tftypes"
+)
+
+// values holds the attributes of an object by their field names, or the entries of a map. An attribute
+// that is null has no entry. The elements are strings, bools, json.Numbers, []any, values and unknown.
+type values = map[string]any
+
+// unknown stands for a value that is known only after the apply.
+type unknown struct{}
+
+// numberPrecision is that of OpenTofu's numbers, in bits.
+const numberPrecision = 512
+
+func isEqual(a, b any) bool { return reflect.DeepEqual(a, b) }
+
+// setValue removes the entry if the value is nil.
+func setValue(v values, name string, value any) {
+	if value == nil {
+		delete(v, name)
+	} else {
+		v[name] = value
+	}
+}
+
+// hasUnknown reports whether a value is or contains unknown.
+func hasUnknown(value any) bool {
+	switch value := value.(type) {
+	case unknown:
+		return true
+	case []any:
+		return slices.ContainsFunc(value, hasUnknown)
+	case values:
+		return slices.ContainsFunc(slices.Collect(maps.Values(value)), hasUnknown)
+	}
+	return false
+}
+
+// decodeObject converts a configuration, a plan or a state. It returns nil for null.
+func (a attribute) decodeObject(raw tftypes.Value) values {
+	decoded, _ := a.decode(raw).(values)
+	return decoded
+}
+
+// decode converts a value of OpenTofu. The framework has checked it against the schema, so As cannot fail.
+func (a attribute) decode(raw tftypes.Value) any {
+	if !raw.IsKnown() {
+		return unknown{}
+	}
+	if raw.IsNull() {
+		return nil
+	}
+	switch a.shape {
+	case shapeString:
+		return as[string](raw)
+	case shapeBool:
+		return as[bool](raw)
+	case shapeNumber:
+		return json.Number(new(as[big.Float](raw)).Text('f', -1))
+	case shapeList:
+		items := []any{}
+		for _, item := range as[[]tftypes.Value](raw) {
+			items = append(items, a.item.decode(item))
+		}
+		return items
+	}
+	decoded := values{}
+	entries := as[map[string]tftypes.Value](raw)
+	if a.shape == shapeMap {
+		for key, entry := range entries {
+			decoded[key] = a.item.decode(entry)
+		}
+	}
+	for _, child := range a.children {
+		setValue(decoded, child.Name, child.decode(entries[child.hclName()]))
+	}
+	return decoded
+}
+
+func as[T any](raw tftypes.Value) (value T) {
+	_ = raw.As(&value) // see decode
+	return value
+}
+
+// encode is the inverse of decode. t is the attribute's type in the schema.
+func (a attribute) encode(t tftypes.Type, value any) tftypes.Value {
+	switch value := value.(type) {
+	case unknown:
+		return tftypes.NewValue(t, tftypes.UnknownValue)
+	case json.Number:
+		number, _, _ := big.ParseFloat(string(value), 10, numberPrecision, big.ToNearestEven) // JSON has only valid numbers
+		return tftypes.NewValue(t, number)
+	case []any:
+		items := []tftypes.Value{}
+		for _, item := range value {
+			items = append(items, a.item.encode(t.(tftypes.List).ElementType, item))
+		}
+		return tftypes.NewValue(t, items)
+	case values:
+		entries := map[string]tftypes.Value{}
+		if a.shape == shapeMap {
+			for key, entry := range value {
+				entries[key] = a.item.encode(t.(tftypes.Map).ElementType, entry)
+			}
+		}
+		for _, child := range a.children {
+			entries[child.hclName()] = child.encode(t.(tftypes.Object).AttributeTypes[child.hclName()], value[child.Name])
+		}
+		return tftypes.NewValue(t, entries)
+	}
+	return tftypes.NewValue(t, value)
+}
+
+// convert returns a Go value of the API as a value of the attribute, by way of its JSON form.
+func (a attribute) convert(value any) any {
+	data, _ := json.Marshal(value) // the types of the API hold only values that JSON can encode
+	decoder := json.NewDecoder(bytes.NewReader(data))
+	decoder.UseNumber()
+	var decoded any
+	_ = decoder.Decode(&decoded) // the result of Marshal is valid
+	return a.conform(decoded)
+}
+
+// conform adapts decoded JSON to the attribute's type. For example, a port range is a string even if it is one number.
+func (a attribute) conform(value any) any {
+	if value == nil {
+		return nil
+	}
+	switch a.shape {
+	case shapeString:
+		return fmt.Sprint(value)
+	case shapeList:
+		items := []any{}
+		for _, item := range value.([]any) {
+			items = append(items, a.item.conform(item))
+		}
+		return items
+	case shapeMap:
+		entries := values{}
+		for key, entry := range value.(values) {
+			entries[key] = a.item.conform(entry)
+		}
+		return entries
+	case shapeObject:
+		object := values{}
+		for _, child := range a.children {
+			setValue(object, child.Name, child.conform(value.(values)[child.Name]))
+		}
+		return object
+	}
+	return value
+}

@@ -1,0 +1,203 @@
+package provider
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/hashicorp/terraform-plugin-framework/resource"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/server/client"
+)
+
+// Each attempt of a write reads first, so it can be repeated after a lost response.
+
+// ownershipError means that a stored resource is not the one that the state has or is creating.
+type ownershipError struct {
+	stored *model.Resource
+}
+
+func (e *ownershipError) Error() string {
+	importID := e.stored.Metadata.Name
+	if !e.stored.Kind.Global() {
+		importID = e.stored.Metadata.VPC + "/" + importID
+	}
+	return fmt.Sprintf("%s already exists, and was created by %q. Choose another name, or take it over with: tofu import ADDRESS %s",
+		e.stored.ID(), e.stored.Manager, importID)
+}
+
+// readOwned is like readStored, but returns an *ownershipError if the resource has another manager.
+func (r *kindResource) readOwned(ctx context.Context, c *client.Client, id model.ID, manager string) (*model.Graph, error) {
+	stored, err := r.readStored(ctx, c, id)
+	if err == nil && stored.Get(id).Manager != manager {
+		return nil, &ownershipError{stored.Get(id)}
+	}
+	return stored, err
+}
+
+// write stores a set, and deletes the removed members with it. current is the resource that it replaces, or nil.
+func (r *kindResource) write(ctx context.Context, c *client.Client, set *model.Set, current *model.Resource, removed []model.ID) error {
+	if len(r.members) > 0 {
+		_, err := c.With(api.ChangeOptions{CreateOnly: current == nil, Delete: removed}).Apply(ctx, set, false, api.WaitNone)
+		return err
+	}
+	// Unlike an apply, this request can share a transaction with those of other resources.
+	version := model.NoVersion
+	if current != nil {
+		version = model.Version(current)
+	}
+	_, err := c.Replace(ctx, set.Resources[0], version, api.WaitNone)
+	return err
+}
+
+// complete replaces the unknown values of a plan with the stored ones. stored is empty if those could not be read.
+func (r *kindResource) complete(planned values, stored *model.Graph) values {
+	for _, o := range r.listObjects(planned) {
+		o.complete(o.values, stored.Get(o.id))
+	}
+	planned[idKey] = planned[nameKey]
+	planned[versionKey] = r.computeVersion(planned, stored)
+	return planned
+}
+
+// Create implements resource.Resource. It never overwrites a resource that someone else has created.
+func (r *kindResource) Create(ctx context.Context, req resource.CreateRequest, resp *resource.CreateResponse) {
+	config := r.schema.decodeObject(req.Config.Raw)
+	id := identify(r.root.kind, config)
+	set, problems := r.loadSet(config)
+	if problems.HasErrors() {
+		r.report(&resp.Diagnostics, config, problems.Errors())
+		return
+	}
+
+	manager := r.session.newManager(id.Kind)
+	var stored *model.Graph
+	mayExist := false
+	err := r.session.retry(ctx, manager, func(ctx context.Context, c *client.Client) (err error) {
+		var current *model.Resource
+		if stored, err = r.readOwned(ctx, c, id, manager); err == nil {
+			current = stored.Get(id)
+		} else if !client.IsNotFound(err) {
+			return err
+		}
+		if current != nil && !mayExist {
+			resp.Diagnostics.AddWarning("Taking over "+id.String(),
+				fmt.Sprintf("It was not in the state, but was created under the provider's manager %q.", r.session.manager))
+		}
+		err = r.write(ctx, c, set, current, nil)
+		mayExist = mayExist || err == nil || errors.As(err, new(*client.UnknownOutcomeError))
+		if err != nil {
+			return err
+		}
+		stored, err = r.readOwned(ctx, c, id, manager)
+		return err
+	})
+	if err != nil {
+		r.reportError(&resp.Diagnostics, config, "Cannot create "+id.String(), err)
+		if !mayExist {
+			return
+		}
+		// OpenTofu marks this state as tainted. The next run finds out whether the resource exists, and replaces it.
+		stored = model.NewGraph()
+	}
+	resp.Diagnostics.Append(writeManager(ctx, resp.Private, manager)...)
+	resp.State.Raw = r.schema.encode(req.Plan.Raw.Type(), r.complete(r.schema.decodeObject(req.Plan.Raw), stored))
+}
+
+// Update implements resource.Resource. After an error, the state stays as it was.
+func (r *kindResource) Update(ctx context.Context, req resource.UpdateRequest, resp *resource.UpdateResponse) {
+	config := r.schema.decodeObject(req.Config.Raw)
+	prior := r.schema.decodeObject(req.State.Raw)
+	id := identify(r.root.kind, config)
+	set, problems := r.loadSet(config)
+	if problems.HasErrors() {
+		r.report(&resp.Diagnostics, config, problems.Errors())
+		return
+	}
+
+	manager, _ := readManager(ctx, req.Private)
+	var stored *model.Graph
+	err := r.session.retry(ctx, manager, func(ctx context.Context, c *client.Client) (err error) {
+		if stored, err = r.readOwned(ctx, c, id, manager); err != nil {
+			return err
+		}
+		if err := r.deleteReplacedMembers(ctx, c, config, prior, stored); err != nil {
+			return err
+		}
+		if err := r.write(ctx, c, set, stored.Get(id), r.listMissing(prior, config)); err != nil {
+			return err
+		}
+		stored, err = r.readOwned(ctx, c, id, manager)
+		return err
+	})
+	if err != nil {
+		r.reportError(&resp.Diagnostics, config, "Cannot update "+id.String(), err)
+		return
+	}
+	resp.State.Raw = r.schema.encode(req.Plan.Raw.Type(), r.complete(r.schema.decodeObject(req.Plan.Raw), stored))
+}
+
+// deleteReplacedMembers deletes the members whose immutable attributes change, unless an earlier attempt has done so.
+func (r *kindResource) deleteReplacedMembers(ctx context.Context, c *client.Client, config, prior values, stored *model.Graph) error {
+	current := r.refresh(identify(r.root.kind, config), prior, stored)
+	planned := r.listReplacedMembers(config, prior)
+	ids := slices.DeleteFunc(r.listReplacedMembers(config, current), func(id model.ID) bool { return !slices.Contains(planned, id) })
+	if len(ids) == 0 {
+		return nil
+	}
+	_, err := c.Delete(ctx, ids, false, api.WaitNone)
+	return err
+}
+
+// Delete implements resource.Resource. It does not cascade, so it fails for a VPC with resources of others.
+func (r *kindResource) Delete(ctx context.Context, req resource.DeleteRequest, resp *resource.DeleteResponse) {
+	prior := r.schema.decodeObject(req.State.Raw)
+	id := identify(r.root.kind, prior)
+	manager, _ := readManager(ctx, req.Private)
+	var result *api.Result
+	err := r.session.retry(ctx, manager, func(ctx context.Context, c *client.Client) error {
+		stored, err := r.readOwned(ctx, c, id, manager)
+		if client.IsNotFound(err) || errors.As(err, new(*ownershipError)) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		var ids []model.ID
+		for _, o := range r.listObjects(prior) {
+			if stored.Get(o.id) != nil {
+				ids = append(ids, o.id)
+			}
+		}
+		if result, err = c.Delete(ctx, ids, false, api.WaitNone); client.IsNotFound(err) {
+			return api.Modified(id)
+		}
+		return err
+	})
+	if err != nil {
+		r.reportError(&resp.Diagnostics, prior, "Cannot delete "+id.String(), err)
+		return
+	}
+	if detached := listUpdated(result); len(detached) > 0 {
+		resp.Diagnostics.AddWarning("Deleting "+id.String()+" has changed other resources", fmt.Sprintf(
+			"It was removed from: %s. If it is being replaced, this run adds it again only where the configuration refers to its id. "+
+				"Elsewhere, that takes another apply.", joinIDs(detached)))
+	}
+}
+
+func listUpdated(result *api.Result) (ids []model.ID) {
+	if result == nil {
+		return nil
+	}
+	for _, part := range result.VPCs {
+		for _, change := range part.Changes {
+			if change.Action == api.ActionUpdate {
+				ids = append(ids, change.ID())
+			}
+		}
+	}
+	return ids
+}

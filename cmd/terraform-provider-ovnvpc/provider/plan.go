@@ -60,7 +60,7 @@ func (r *kindResource) plan(config, prior values) values {
 	planned := r.root.plan(id, r.withoutMembers(config), r.withoutMembers(prior))
 	setValue(planned, nameKey, config[nameKey])
 	setValue(planned, vpcKey, config[vpcKey])
-	for _, key := range []string{idKey, versionKey} {
+	for _, key := range []string{idKey, managerKey, versionKey} {
 		planned[key] = unknown{}
 		if prior != nil {
 			setValue(planned, key, prior[key])

@@ -2,39 +2,15 @@ package provider
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"strings"
 
-	tfdiag "github.com/hashicorp/terraform-plugin-framework/diag"
 	"github.com/hashicorp/terraform-plugin-framework/resource"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/server/client"
 )
-
-// managerKey is the key of the private state that has the manager of the stored resource. A resource
-// with the same name but another manager is not the one in the state.
-const managerKey = "manager"
-
-// privateState is the part of a state that OpenTofu does not show.
-type privateState interface {
-	GetKey(ctx context.Context, key string) ([]byte, tfdiag.Diagnostics)
-	SetKey(ctx context.Context, key string, value []byte) tfdiag.Diagnostics
-}
-
-// readManager returns false for a resource that is being imported.
-func readManager(ctx context.Context, private privateState) (manager string, isKnown bool) {
-	data, _ := private.GetKey(ctx, managerKey) // fails only for a reserved key
-	err := json.Unmarshal(data, &manager)
-	return manager, err == nil
-}
-
-func writeManager(ctx context.Context, private privateState, manager string) tfdiag.Diagnostics {
-	data, _ := json.Marshal(manager) // a string
-	return private.SetKey(ctx, managerKey, data)
-}
 
 // readStored returns a graph with the resource. For a VPC, the graph has all resources in it.
 // It returns an *api.NotFoundError if the resource does not exist.
@@ -74,7 +50,7 @@ func (r *kindResource) Read(ctx context.Context, req resource.ReadRequest, resp 
 		return
 	}
 
-	manager, isKnown := readManager(ctx, req.Private)
+	manager, isKnown := prior[managerKey].(string) // an import has none yet
 	if current := stored.Get(id).Manager; isKnown && current != manager {
 		resp.Diagnostics.AddWarning(id.String()+" was replaced outside of this state", fmt.Sprintf(
 			"The resource with this name was created by %q, so it is no longer part of the state. To manage it here, import it.", current))
@@ -83,7 +59,6 @@ func (r *kindResource) Read(ctx context.Context, req resource.ReadRequest, resp 
 	}
 	if !isKnown {
 		prior = nil
-		resp.Diagnostics.Append(writeManager(ctx, resp.Private, stored.Get(id).Manager)...)
 	}
 	resp.State.Raw = r.schema.encode(req.State.Raw.Type(), r.refresh(id, prior, stored))
 }
@@ -93,6 +68,7 @@ func (r *kindResource) refresh(id model.ID, prior values, stored *model.Graph) v
 	state := r.root.refresh(prior, stored.Get(id))
 	state[nameKey] = id.Name
 	state[idKey] = id.Name
+	state[managerKey] = stored.Get(id).Manager
 	if !id.Kind.Global() {
 		state[vpcKey] = id.VPC
 	}

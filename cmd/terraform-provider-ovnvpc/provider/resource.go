@@ -23,6 +23,8 @@ const (
 	vpcKey     = "vpc"
 	idKey      = "id"
 	versionKey = "version"
+	// managerKey is not in the private state, which OpenTofu does not pass when it deletes a tainted resource.
+	managerKey = "manager"
 )
 
 // kindResource is the resource type for one kind. It is safe for concurrent use.
@@ -44,6 +46,8 @@ func newKindResource(s *session, kind model.Kind) *kindResource {
 	r := &kindResource{session: s, root: newObjectType(kind)}
 	attributes := slices.Concat(listIdentityAttributes(kind), r.root.listAttributes(), []attribute{
 		newOutput(idKey, "The same as `name`, but not known until the resource exists. Use it to refer to a resource that may be replaced.",
+			shapeString),
+		newOutput(managerKey, "Who has created the resource. A resource with the same name but another manager is not part of this state.",
 			shapeString),
 		newOutput(versionKey, "An opaque value that changes with the stored resource.", shapeString),
 	})

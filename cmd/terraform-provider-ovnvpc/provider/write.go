@@ -103,8 +103,9 @@ func (r *kindResource) Create(ctx context.Context, req resource.CreateRequest, r
 		// OpenTofu marks this state as tainted. The next run finds out whether the resource exists, and replaces it.
 		stored = model.NewGraph()
 	}
-	resp.Diagnostics.Append(writeManager(ctx, resp.Private, manager)...)
-	resp.State.Raw = r.schema.encode(req.Plan.Raw.Type(), r.complete(r.schema.decodeObject(req.Plan.Raw), stored))
+	state := r.complete(r.schema.decodeObject(req.Plan.Raw), stored)
+	state[managerKey] = manager
+	resp.State.Raw = r.schema.encode(req.Plan.Raw.Type(), state)
 }
 
 // Update implements resource.Resource. After an error, the state stays as it was.
@@ -118,7 +119,7 @@ func (r *kindResource) Update(ctx context.Context, req resource.UpdateRequest, r
 		return
 	}
 
-	manager, _ := readManager(ctx, req.Private)
+	manager, _ := prior[managerKey].(string)
 	var stored *model.Graph
 	err := r.session.retry(ctx, manager, func(ctx context.Context, c *client.Client) (err error) {
 		if stored, err = r.readOwned(ctx, c, id, manager); err != nil {
@@ -156,7 +157,7 @@ func (r *kindResource) deleteReplacedMembers(ctx context.Context, c *client.Clie
 func (r *kindResource) Delete(ctx context.Context, req resource.DeleteRequest, resp *resource.DeleteResponse) {
 	prior := r.schema.decodeObject(req.State.Raw)
 	id := identify(r.root.kind, prior)
-	manager, _ := readManager(ctx, req.Private)
+	manager, _ := prior[managerKey].(string)
 	var result *api.Result
 	err := r.session.retry(ctx, manager, func(ctx context.Context, c *client.Client) error {
 		stored, err := r.readOwned(ctx, c, id, manager)

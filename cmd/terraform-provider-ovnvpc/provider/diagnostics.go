@@ -20,7 +20,8 @@ import (
 const (
 	inUseFix = "OpenTofu changes a VPC before the resources in it. So change the users in one apply, and remove the member in the next. " +
 		"If a resource is being replaced, set replace_triggered_by on its users."
-	expectationFix = "Change the rules, or change or remove the expectation."
+	expectationFix = "Change the rules, or change or remove the expectation. " +
+		"An expectation outside of this resource must be removed in an earlier apply."
 )
 
 // findProblems returns the diagnostics of the server that an error has.
@@ -38,7 +39,11 @@ func findProblems(err error) diag.Diagnostics {
 func describeError(err error) string {
 	var lines []string
 	for _, d := range findProblems(err) {
-		lines = append(lines, strings.TrimSpace(d.Resource+" "+toSnakeCase(strings.TrimPrefix(d.Field, "spec.")))+": "+d.Problem)
+		line := d.Problem
+		if subject := strings.TrimSpace(d.Resource + " " + toSnakeCase(strings.TrimPrefix(d.Field, "spec."))); subject != "" {
+			line = subject + ": " + line
+		}
+		lines = append(lines, line)
 	}
 	return cmp.Or(strings.Join(lines, "\n"), err.Error())
 }
@@ -80,39 +85,35 @@ func (r *kindResource) report(out *tfdiag.Diagnostics, v values, problems diag.D
 	}
 }
 
-// fieldStep matches a name or an index in a field's path, such as spec.rules[2].ports[0].
-var fieldStep = regexp.MustCompile(`[^.\[\]]+`)
+// fieldStart matches the start of a field's path, such as spec.rules[2] in spec.rules[2].ports[0].
+var fieldStart = regexp.MustCompile(`^(?:spec|metadata)\.(\w+)(?:\[(\d+)\])?`)
 
-// locate returns the path of the attribute that a diagnostic is about, or of its closest parent. It
-// also returns the field as it is written in a configuration.
+// locate returns the path of the attribute that a diagnostic is about. It also returns the field as it
+// is written in a configuration.
+//
+// The path ends at a top-level attribute or one of its elements. OpenTofu takes the last name of a longer
+// path for a top-level attribute, and so shows a wrong line.
 func (r *kindResource) locate(v values, d diag.Diagnostic) (at path.Path, field string) {
 	field = strings.TrimPrefix(strings.TrimPrefix(d.Field, "spec"), "metadata")
 	field = toSnakeCase(strings.TrimPrefix(field, "."))
-	at = path.Empty()
-	current := r.schema
 	id, _ := model.ParseID(d.Resource)
 	if root := identify(r.root.kind, v); d.Resource != "" && id != root {
 		if id.Scope() != root.Name || findMember(v, id) == nil {
-			return at, field
+			return path.Empty(), field
 		}
-		members, _ := r.schema.findChild(mapKeyOf(id.Kind))
-		at = path.Root(members.hclName()).AtMapKey(id.Name)
-		current = *members.item
+		return path.Root(mapKeyOf(id.Kind)).AtMapKey(id.Name), field
 	}
-	for i, step := range fieldStep.FindAllString(d.Field, -1) {
-		index, err := strconv.Atoi(step)
-		child, isChild := current.findChild(step)
-		switch {
-		case i == 0: // spec or metadata
-		case isChild:
-			at = at.AtName(child.hclName())
-			current = child
-		case current.shape == shapeList && err == nil:
-			at = at.AtListIndex(index)
-			current = *current.item
-		default:
-			return at, field
-		}
+	match := fieldStart.FindStringSubmatch(d.Field)
+	if match == nil {
+		return path.Empty(), field
+	}
+	a, ok := r.schema.findChild(match[1])
+	if !ok {
+		return path.Empty(), field
+	}
+	at = path.Root(a.hclName())
+	if index, err := strconv.Atoi(match[2]); err == nil && a.shape == shapeList {
+		at = at.AtListIndex(index)
 	}
 	return at, field
 }

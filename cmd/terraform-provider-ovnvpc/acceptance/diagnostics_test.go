@@ -1,0 +1,70 @@
+package acceptance_test
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+)
+
+func TestDiagnosticsAppearAtTheirAttribute(t *testing.T) {
+	t.Parallel()
+	w := newInstallation(t).newWorkspace()
+	withRule := func(rule string) string {
+		return edit(t, publicVPC, "gateways =", `acls = {
+    other = {}
+    web = {
+      rules = [
+        { number = 30, protocol = "tcp" },
+        { number = 20, protocol = "udp" },
+        { number = 10, `+rule+` },
+      ]
+    }
+  }
+  gateways =`)
+	}
+	for _, c := range []struct{ name, command, hcl, summary, line string }{
+		{
+			name: "loader", command: "validate",
+			hcl:     edit(t, publicVPC, `"192.0.2.0/24"`, `"192.0.2.0/33"`),
+			summary: "ExternalNetwork internet cidrs[0]:", line: `cidrs = ["192.0.2.0/33"]`,
+		},
+		{
+			name: "loader, in a member", command: "plan",
+			hcl:     withRule(`protocol = "tcp", ports = [70000]`),
+			summary: "ACL shop/web rules[2].ports[0]:", line: `web = {`,
+		},
+		{
+			name: "reference in an unsorted list", command: "plan",
+			hcl:     withRule(`tiers = ["web", "cache"]`),
+			summary: "ACL shop/web rules[2].tiers[1]:", line: `web = {`,
+		},
+		{
+			name: "server, in a member", command: "apply -auto-approve",
+			hcl:     edit(t, publicVPC, "{ internet = { network = ovnvpc_external_network.internet.name } }", "{\n    internet = { network = \"missing\" }\n  }"),
+			summary: "Gateway shop/internet network:", line: `internet = { network = "missing" }`,
+		},
+		{
+			name: "server", command: "apply -auto-approve",
+			hcl:     publicVPC + attachment("vm", `tier = "web"`, `addresses = ["10.0.2.5"]`),
+			summary: "Attachment shop/vm addresses[0]:", line: `addresses = ["10.0.2.5"]`,
+		},
+		{
+			name: "server, unsorted list", command: "apply -auto-approve",
+			hcl:     publicVPC + attachment("vm", `tier = "web"`) + loadBalancer("backends = [", "ovnvpc_attachment.vm.id,", `"absent",`, "]"),
+			summary: "LoadBalancer shop/www backends[1]:", line: `"absent",`,
+		},
+		{
+			name: "server, nested attribute", command: "apply -auto-approve",
+			hcl:     publicVPC + inShop(model.KindRoute, "office", `destination = "172.16.0.0/16"`, `next_hops = [{ attachment = "missing" }]`),
+			summary: "Route shop/office next_hops[0].attachment:", line: `next_hops = [{ attachment = "missing" }]`,
+		},
+	} {
+		out := w.fail(c.hcl, strings.Fields(c.command)...)
+		pattern := "Error: " + regexp.QuoteMeta(c.summary) + `.* on main.tf line \d+, in resource "\w+" "\w+": \d+: ` + regexp.QuoteMeta(c.line)
+		assert.Regexp(t, pattern, out, c.name)
+	}
+}

@@ -1,0 +1,185 @@
+package acceptance_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
+)
+
+// twoTiers needs both of its ACLs to let traffic pass. Its members refer to each other in cycles.
+const twoTiers = `
+resource "ovnvpc_vpc" "shop" {
+  name  = "shop"
+  cidrs = ["10.0.0.0/16"]
+  tiers = {
+    web = { cidrs = ["10.0.1.0/24"], acl = "front" }
+    db  = { cidrs = ["10.0.2.0/24"], acl = "back" }
+  }
+  acls = {
+    front = { rules = [{ direction = "egress", protocol = "tcp", ports = [5432], tiers = ["db"] }], defaults = { egress = "deny" } }
+    back  = { rules = [{ protocol = "tcp", ports = [5432], tiers = ["web"] }] }
+  }
+  security_groups = {
+    ping = { rules = [{ protocol = "icmp", security_groups = ["pong"] }] }
+    pong = { rules = [{ protocol = "icmp", security_groups = ["ping"] }] }
+  }
+  expectations = {
+    sql = { from = "web", to = "db", traffic = "tcp/5432", expect = "allow" }
+  }
+}
+`
+
+func TestMembersChangeInOneTransaction(t *testing.T) {
+	t.Parallel()
+	i := newInstallation(t)
+	w := i.newWorkspace()
+	w.apply(twoTiers)
+
+	t.Log("the plan shows an opening that needs two ACLs, although either change alone violates the expectation")
+	hcl := edit(t, twoTiers, "5432", "3306")
+	out := w.apply(hcl)
+	require.Contains(t, out, "Warning: Updating VPC shop changes the traffic of VPC shop")
+	require.Contains(t, out, "+ web -> db tcp 3306")
+	require.Contains(t, out, "- web -> db tcp 5432")
+
+	t.Log("an ACL is renamed while a tier uses it")
+	hcl = edit(t, hcl, "back", "rear")
+	require.NotContains(t, w.apply(hcl), "Warning: Updating")
+	require.NotContains(t, i.export(), shopID(model.KindACL, "back"))
+
+	w.expect(0, "destroy", "-auto-approve")
+	require.Empty(t, i.export())
+}
+
+func TestPlanInventsNoOpening(t *testing.T) {
+	testflag.LongOnly(t)
+	t.Parallel()
+	w := newInstallation(t).newWorkspace()
+	w.apply(edit(t, twoTiers, `[5432], tiers = ["web"]`, `[5432, 22], tiers = ["web"]`))
+	// The first ACL starts to allow SSH, and the second one stops.
+	require.NotContains(t, w.preview(edit(t, twoTiers, `[5432], tiers = ["db"]`, `[5432, 22], tiers = ["db"]`)), "web -> db")
+}
+
+func TestPlanFailsOnViolatedExpectation(t *testing.T) {
+	t.Parallel()
+	w := newInstallation(t).newWorkspace()
+	const separate = `
+resource "ovnvpc_expectation" "ssh" {
+  vpc         = ovnvpc_vpc.shop.name
+  name        = "ssh"
+  description = "no logins"
+  from        = "web"
+  to          = "db"
+  traffic     = "tcp/22"
+  expect      = "deny"
+}
+`
+	closed := edit(t, twoTiers, `[5432], tiers = ["web"]`, `[3306], tiers = ["web"]`)
+	require.Contains(t, w.fail(closed, "plan"), "Error: Expectation shop/sql", "in a new VPC")
+	w.apply(twoTiers + separate)
+	require.Contains(t, w.fail(closed+separate, "plan"), "Error: Expectation shop/sql")
+	require.Contains(t, w.fail(edit(t, twoTiers, "[5432]", "[22, 5432]")+separate, "plan"), "Error: Expectation shop/ssh")
+	require.Contains(t, w.fail(twoTiers+edit(t, separate, `"deny"`, `"allow"`), "plan"), "Error: Expectation shop/ssh")
+
+	if testflag.Long() {
+		opened := edit(t, twoTiers, "[5432]", "[22, 5432]")
+		require.Contains(t, w.fail(opened, "plan"), "must be removed in an earlier apply")
+		w.apply(twoTiers)
+		w.apply(opened)
+	}
+}
+
+func TestChangesMadeElsewhereAreReverted(t *testing.T) {
+	t.Parallel()
+	i := newInstallation(t)
+	w := i.newWorkspace()
+	hcl := twoTiers + attachment("changed", `tier = "web"`) + attachment("deleted", `tier = "web"`, `addresses = ["10.0.1.77"]`)
+	w.apply(hcl)
+	before := i.cli("", "export")
+
+	i.cli(`
+{apiVersion: ovn-vpc/v1, kind: VPC, metadata: {name: shop, labels: {a: b}}, spec: {cidrs: [10.0.0.0/16], logDenied: true}}
+---
+{apiVersion: ovn-vpc/v1, kind: ACL, metadata: {name: back, vpc: shop}, spec: {rules: [{protocol: tcp}]}}
+---
+{apiVersion: ovn-vpc/v1, kind: Tier, metadata: {name: added, vpc: shop}, spec: {cidrs: [10.0.3.0/24], acl: default-allow}}
+---
+{apiVersion: ovn-vpc/v1, kind: Attachment, metadata: {name: changed, vpc: shop}, spec: {tier: web, securityGroups: [ping]}}
+`, "apply", "-f", "-")
+	i.cli("", "delete", "expectation/shop/sql", "attachment/shop/deleted")
+	require.Contains(t, w.apply(hcl), "1 added, 2 changed, 0 destroyed")
+	require.Equal(t, before, i.cli("", "export"))
+}
+
+func TestRemovedMemberIsDeletedAfterImport(t *testing.T) {
+	t.Parallel()
+	i := newInstallation(t)
+	i.cli(`
+{apiVersion: ovn-vpc/v1, kind: VPC, metadata: {name: shop}, spec: {cidrs: [10.0.0.0/16]}}
+---
+{apiVersion: ovn-vpc/v1, kind: ACL, metadata: {name: web, vpc: shop}, spec: {rules: [{protocol: tcp, ports: [443]}]}}
+---
+{apiVersion: ovn-vpc/v1, kind: ACL, metadata: {name: old, vpc: shop}, spec: {}}
+---
+{apiVersion: ovn-vpc/v1, kind: Tier, metadata: {name: web, vpc: shop}, spec: {cidrs: [10.0.1.0/24], acl: web}}
+---
+{apiVersion: ovn-vpc/v1, kind: Expectation, metadata: {name: old, vpc: shop}, spec: {from: outside, to: web, traffic: udp, expect: deny}}
+`, "apply", "-f", "-")
+	const hcl = `
+import {
+  to = ovnvpc_vpc.shop
+  id = "shop"
+}
+resource "ovnvpc_vpc" "shop" {
+  name  = "shop"
+  cidrs = ["10.0.0.0/16"]
+  tiers = { web = { cidrs = ["10.0.1.0/24"], acl = "web" } }
+  acls  = { web = { rules = [{ protocol = "tcp", ports = [443] }] }, old = {} }
+  expectations = { old = { from = "outside", to = "web", traffic = "udp", expect = "deny" } }
+}
+`
+	w := i.newWorkspace()
+	require.Contains(t, w.apply(hcl), "1 imported, 0 added, 0 changed", "a hand-written configuration respells no defaults")
+	w.apply(edit(t, hcl, ", old = {}", "", "expectations =", "# expectations ="))
+	require.NotContains(t, i.export(), shopID(model.KindACL, "old"))
+	require.NotContains(t, i.export(), shopID(model.KindExpectation, "old"))
+	w.expect(0, "destroy", "-auto-approve")
+	require.Empty(t, i.export())
+}
+
+func TestPreviewSurvivesRemovalOfTierWithAttachments(t *testing.T) {
+	t.Parallel()
+	i := newInstallation(t)
+	w := i.newWorkspace()
+	const tier = `tiers = {
+    lab = { cidrs = ["10.0.3.0/24"], acl = "default-allow" }`
+	w.apply(edit(t, twoTiers, "tiers = {", tier) + attachment("vm", `tier = "lab"`))
+	out := w.apply(edit(t, twoTiers, "5432", "3306"))
+	require.Contains(t, out, "+ web -> db tcp 3306")
+	require.Contains(t, out, "also deletes or replaces: Attachment shop/vm")
+	require.NotContains(t, i.export(), shopID(model.KindTier, "lab"))
+}
+
+func TestImmutableFieldReplacesOnlyItsMember(t *testing.T) {
+	testflag.LongOnly(t)
+	t.Parallel()
+	i := newInstallation(t)
+	w := i.newWorkspace()
+	hcl := edit(t, publicVPC, "gateways =", "peerings = { partner = { peer = \"first\" } }\n  gateways =") + attachment("vm", `tier = "web"`) + `
+resource "ovnvpc_external_network" "other" {
+  name             = "other"
+  physical_network = "physnet2"
+  cidrs            = ["198.51.100.0/24"]
+  chassis          = ["hv1"]
+}
+`
+	w.apply(hcl)
+	out := w.apply(edit(t, hcl, "ovnvpc_external_network.internet.name", "ovnvpc_external_network.other.name", `"first"`, `"second"`))
+	require.Contains(t, out, "Warning: Members of VPC shop are replaced")
+	require.Contains(t, out, "0 added, 1 changed, 0 destroyed")
+	require.Equal(t, "other", readSpec[*model.GatewaySpec](i, model.KindGateway, "internet").Network)
+	require.Equal(t, "second", readSpec[*model.PeeringSpec](i, model.KindPeering, "partner").Peer)
+}

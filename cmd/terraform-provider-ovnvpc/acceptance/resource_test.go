@@ -1,0 +1,237 @@
+package acceptance_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
+)
+
+const publicVPC = `
+resource "ovnvpc_external_network" "internet" {
+  name             = "internet"
+  physical_network = "physnet1"
+  cidrs            = ["192.0.2.0/24"]
+  chassis          = ["hv1"]
+}
+resource "ovnvpc_vpc" "shop" {
+  name  = "shop"
+  cidrs = ["10.0.0.0/16"]
+  tiers = {
+    web = { cidrs = ["10.0.1.0/24"], acl = "default-allow" }
+    db  = { cidrs = ["10.0.2.0/24"], acl = "default-allow" }
+  }
+  gateways = { internet = { network = ovnvpc_external_network.internet.name } }
+}
+`
+
+// inShop returns a resource in the VPC shop.
+func inShop(kind model.Kind, name string, attributes ...string) string {
+	return fmt.Sprintf("resource %q %[2]q {\n  vpc = ovnvpc_vpc.shop.name\n  name = %[2]q\n  %s\n}\n",
+		typeOf(kind), name, strings.Join(attributes, "\n  "))
+}
+
+func attachment(name string, attributes ...string) string {
+	return inShop(model.KindAttachment, name, attributes...)
+}
+
+func loadBalancer(attributes ...string) string {
+	return inShop(model.KindLoadBalancer, "www", append(attributes, `scheme = "public"`, `listeners = [{ port = 443 }]`)...)
+}
+
+func TestSpellingsCauseNoDifference(t *testing.T) {
+	t.Parallel()
+	i := newInstallation(t)
+	w := i.newWorkspace()
+	hcl := `
+resource "ovnvpc_vpc" "shop" {
+  name     = "shop"
+  cidrs    = ["FD00:0::/48", "10.0.0.0/16"]
+  labels   = {}
+  peerings = {}
+  dns      = {}
+  tiers    = { web = { cidrs = ["FD00:0:0:1::/64", "10.0.1.0/24"], acl = "web", dhcp = {}, annotations = {} } }
+  acls = {
+    empty = { rules = [] }
+    web = { rules = [
+      { number = 30, protocol = 6, ports = [443, "80-80", 22], log = true },
+      { number = 20, protocol = "47", cidrs = ["FD00::/8", "10.0.0.0/8"], log = false },
+      { number = 10, protocol = "udp", action = "allow" },
+    ] }
+  }
+}
+` + attachment("vm", `tier = "web"`, `mac = "02:AB:CD:00:00:01"`, `addresses = ["FD00:0:0:1::A", "10.0.1.10"]`,
+		`bandwidth = { egress = "1000Mbps" }`, `allowed_addresses = []`) +
+		inShop(model.KindLoadBalancer, "www", `scheme = "internal"`, `tier = "web"`, `health_check = {}`,
+			`listeners = [{ port = 443 }, { port = 80 }]`, `backends = [ovnvpc_attachment.vm.id]`)
+	w.apply(hcl)
+	require.Contains(t, i.cli("", "export"), "log: info")
+
+	t.Log("another spelling is no change either")
+	hcl = edit(t, hcl, "FD00", "fd00", "02:AB:CD", "02:ab:cd", "protocol = 6", `protocol = "tcp"`)
+	w.configure(hcl)
+	w.requireEmptyPlan()
+
+	t.Log("a rule is inserted, together with the new spellings")
+	out := w.apply(edit(t, hcl, "{ number = 30,", `{ number = 40, protocol = "icmp" }, { number = 30,`))
+	require.Contains(t, out, "0 added, 1 changed, 0 destroyed")
+	require.Len(t, readSpec[*model.ACLSpec](i, model.KindACL, "web").Rules, 4)
+}
+
+func TestAllocatedValuesStayKnown(t *testing.T) {
+	t.Parallel()
+	w := newInstallation(t).newWorkspace()
+	hcl := edit(t, publicVPC, "{ network =", "{ description = local.text, network =") +
+		attachment("vm", `tier = "web"`, "description = local.text") +
+		inShop(model.KindFloatingIP, "vm", "attachment = ovnvpc_attachment.vm.id", "description = local.text") +
+		loadBalancer("backends = [ovnvpc_attachment.vm.id]", "description = local.text")
+	w.apply(hcl + `locals { text = "first" }`)
+
+	updates := []string{`resource "terraform_data" "later" {}` + "\n" + `locals { text = terraform_data.later.id }`}
+	if testflag.Long() {
+		updates = append(updates, `locals { text = "known" }`)
+	}
+	for _, update := range updates {
+		changes := w.applyPlan(hcl + update)
+		for address, names := range map[string][]string{
+			"ovnvpc_attachment.vm":     {"id", "addresses", "mac", "interface_id"},
+			"ovnvpc_floating_ip.vm":    {"address"},
+			"ovnvpc_load_balancer.www": {"address"},
+		} {
+			require.Equal(t, []string{"update"}, changes[address].Actions, address)
+			requireKept(t, changes[address].Before, changes[address].After, names...)
+		}
+		gateway := func(vpc object) object { return vpc["gateways"].(object)["internet"].(object) }
+		requireKept(t, gateway(changes["ovnvpc_vpc.shop"].Before), gateway(changes["ovnvpc_vpc.shop"].After), "addresses", "mac")
+	}
+}
+
+func requireKept(t *testing.T, before, after object, names ...string) {
+	t.Helper()
+	for _, name := range names {
+		require.NotEmpty(t, before[name], name)
+		require.Equal(t, before[name], after[name], name)
+	}
+}
+
+func TestReplacedAttachmentKeepsItsWeakReferences(t *testing.T) {
+	t.Parallel()
+	i := newInstallation(t)
+	w := i.newWorkspace()
+	hcl := publicVPC + attachment("vm", `tier = "web"`) + loadBalancer("backends = [ovnvpc_attachment.vm.id]") +
+		inShop(model.KindFloatingIP, "vm", "attachment = ovnvpc_attachment.vm.id")
+	w.apply(hcl)
+	address := readSpec[*model.FloatingIPSpec](i, model.KindFloatingIP, "vm").Address
+
+	require.Contains(t, w.apply(edit(t, hcl, `tier = "web"`, `tier = "db"`)), `"web" -> "db" # forces replacement`)
+	require.Equal(t, []string{"vm"}, readSpec[*model.LoadBalancerSpec](i, model.KindLoadBalancer, "www").Backends)
+	floatingIP := readSpec[*model.FloatingIPSpec](i, model.KindFloatingIP, "vm")
+	require.Equal(t, "vm", floatingIP.Attachment)
+	require.Equal(t, address, floatingIP.Address)
+
+	t.Log("the floating IP needs the gateway, but does not name it")
+	w.expect(0, "destroy", "-auto-approve")
+	require.Empty(t, i.export())
+}
+
+func TestBackendByNameReturnsInSecondApply(t *testing.T) {
+	testflag.LongOnly(t)
+	t.Parallel()
+	i := newInstallation(t)
+	w := i.newWorkspace()
+	hcl := publicVPC + attachment("vm", `tier = "web"`) + loadBalancer("backends = [ovnvpc_attachment.vm.name]")
+	w.apply(hcl)
+	hcl = edit(t, hcl, `tier = "web"`, `tier = "db"`)
+	w.configure(hcl)
+	require.Contains(t, w.expect(0, "apply", "-auto-approve"), "It was removed from: LoadBalancer shop/www")
+	w.apply(hcl)
+	require.Equal(t, []string{"vm"}, readSpec[*model.LoadBalancerSpec](i, model.KindLoadBalancer, "www").Backends)
+}
+
+func TestLoadBalancerIsUpdatedAfterItsBackendIsDeleted(t *testing.T) {
+	testflag.LongOnly(t)
+	t.Parallel()
+	i := newInstallation(t)
+	w := i.newWorkspace()
+	kept := publicVPC + attachment("a", `tier = "web"`)
+	w.apply(kept + attachment("b", `tier = "web"`) + loadBalancer("backends = [ovnvpc_attachment.a.id, ovnvpc_attachment.b.id]"))
+	w.apply(kept + attachment("c", `tier = "web"`) + loadBalancer("backends = [ovnvpc_attachment.a.id, ovnvpc_attachment.c.id]"))
+	require.Equal(t, []string{"a", "c"}, readSpec[*model.LoadBalancerSpec](i, model.KindLoadBalancer, "www").Backends)
+}
+
+func TestReplacingNextHopNeedsReplaceTriggeredBy(t *testing.T) {
+	testflag.LongOnly(t)
+	t.Parallel()
+	w := newInstallation(t).newWorkspace()
+	route := []string{`destination = "172.16.0.0/16"`, "next_hops = [{ attachment = ovnvpc_attachment.vm.id }]"}
+	vm := attachment("vm", `tier = "web"`, `allowed_addresses = ["172.16.0.0/16"]`)
+	w.apply(publicVPC + vm + inShop(model.KindRoute, "office", route...))
+
+	moved := publicVPC + edit(t, vm, `"web"`, `"db"`)
+	out := w.fail(moved+inShop(model.KindRoute, "office", route...), "apply", "-auto-approve")
+	require.Regexp(t, `in use.* set replace_triggered_by on its users`, out)
+	route = append(route, "lifecycle { replace_triggered_by = [ovnvpc_attachment.vm.id] }")
+	w.apply(moved + inShop(model.KindRoute, "office", route...))
+}
+
+func TestLeavingAndRemovingGroupTakesTwoApplies(t *testing.T) {
+	testflag.LongOnly(t)
+	t.Parallel()
+	i := newInstallation(t)
+	w := i.newWorkspace()
+	withGroups := func(groups, used string) string {
+		return edit(t, publicVPC, "gateways =", "security_groups = { "+groups+" }\n  gateways =") +
+			attachment("vm", `tier = "web"`, fmt.Sprintf("security_groups = [%q]", used))
+	}
+	w.apply(withGroups("old = {}", "old"))
+	out := w.fail(withGroups("new = {}", "new"), "apply", "-auto-approve")
+	require.Contains(t, out, "Warning: Removed members of VPC shop are in use")
+	require.Regexp(t, `Error: SecurityGroup shop/old.* in use.* change the users in one apply`, out)
+	w.apply(withGroups("old = {}, new = {}", "new"))
+	w.apply(withGroups("new = {}", "new"))
+	require.NotContains(t, i.export(), shopID(model.KindSecurityGroup, "old"))
+}
+
+func TestPortForwardReturnsToGatewayAddress(t *testing.T) {
+	testflag.LongOnly(t)
+	t.Parallel()
+	i := newInstallation(t)
+	w := i.newWorkspace()
+	hcl := edit(t, publicVPC, "{ network =", `{ addresses = ["192.0.2.10"], network =`) + attachment("vm", `tier = "web"`) +
+		inShop(model.KindPortForward, "ssh", "ports = [22]", "attachment = ovnvpc_attachment.vm.name", `address = "192.0.2.99"`)
+	readAddress := func() string {
+		return readSpec[*model.PortForwardSpec](i, model.KindPortForward, "ssh").Address.String()
+	}
+	w.apply(hcl)
+	require.Equal(t, "192.0.2.99", readAddress())
+	w.apply(edit(t, hcl, `address = "192.0.2.99"`, ""))
+	require.Equal(t, "192.0.2.10", readAddress())
+
+	t.Log("only a reference makes it follow the gateway in the same apply")
+	w.apply(edit(t, hcl, `"192.0.2.99"`, "ovnvpc_vpc.shop.gateways.internet.addresses[0]", "192.0.2.10", "192.0.2.11"))
+	require.Equal(t, "192.0.2.11", readAddress())
+}
+
+func TestExpectationHasOneDescription(t *testing.T) {
+	testflag.LongOnly(t)
+	t.Parallel()
+	i := newInstallation(t)
+	w := i.newWorkspace()
+	w.apply(edit(t, twoTiers, "sql = {", `sql = { description = "queries",`))
+	require.Equal(t, "queries", readSpec[*model.ExpectationSpec](i, model.KindExpectation, "sql").Description)
+}
+
+func TestRenamedTierReplacesItsAttachments(t *testing.T) {
+	testflag.LongOnly(t)
+	t.Parallel()
+	i := newInstallation(t)
+	w := i.newWorkspace()
+	hcl := publicVPC + attachment("vm", `tier = "web"`)
+	w.apply(hcl)
+	require.Contains(t, w.apply(edit(t, hcl, "web", "front")), "1 added, 1 changed, 1 destroyed")
+	require.Equal(t, "front", readSpec[*model.AttachmentSpec](i, model.KindAttachment, "vm").Tier)
+}

@@ -93,8 +93,8 @@ func (p *preview) prepareVPC(ctx context.Context, options *api.ChangeOptions) bo
 	r := p.resource
 	if replaced := r.listReplacedMembers(p.config, p.prior); len(replaced) > 0 {
 		p.diagnostics.AddWarning("Members of "+p.id().String()+" are replaced", fmt.Sprintf(
-			"An immutable attribute changes in: %s. The apply deletes these first, and creates them in a second transaction. "+
-				"With a new name, it would need only one. %s", joinIDs(replaced), notChecked))
+			"An immutable attribute changes in: %s. The apply deletes these first, and creates them in a second transaction. %s",
+			joinIDs(replaced), notChecked))
 		return false
 	}
 	removed := r.listMissing(p.prior, p.config)

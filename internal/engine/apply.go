@@ -33,7 +33,9 @@ func (e *Engine) Apply(ctx context.Context, set *model.Set, prune bool, wait api
 	if n := len(others.Resources); n == 0 || n == len(set.Resources) {
 		return result, err
 	}
-	result, othersErr := e.Apply(ctx, &others, prune, wait)
+	options := e.Options
+	options.Delete = slices.DeleteFunc(slices.Clone(options.Delete), func(id model.ID) bool { return id.Scope() == corrupt.VPC })
+	result, othersErr := e.With(options).Apply(ctx, &others, prune, wait)
 	return result, errors.Join(err, othersErr)
 }
 
@@ -49,7 +51,7 @@ func (e *Engine) applyOperation(set *model.Set, prune bool) *operation {
 			if err := op.checkCreateOnly(snap, set); err != nil {
 				return nil, err
 			}
-			deletions, err := e.listedMutations(snap, set)
+			deletions, err := e.buildListedDeletions(snap, set)
 			if err != nil {
 				return nil, err
 			}
@@ -81,8 +83,8 @@ func (op *operation) checkCreateOnly(snap *store.Snapshot, set *model.Set) error
 	return nil
 }
 
-// listedMutations deletes the resources in api.ChangeOptions.Delete.
-func (e *Engine) listedMutations(snap *store.Snapshot, set *model.Set) (mutations []plan.Mutation, err error) {
+// buildListedDeletions deletes the resources in api.ChangeOptions.Delete.
+func (e *Engine) buildListedDeletions(snap *store.Snapshot, set *model.Set) (mutations []plan.Mutation, err error) {
 	vpcs := set.VPCs()
 	var problems diag.Diagnostics
 	for _, id := range slices.Compact(slices.SortedFunc(slices.Values(e.ChangeOptions.Delete), model.CompareIDs)) {
@@ -91,7 +93,7 @@ func (e *Engine) listedMutations(snap *store.Snapshot, set *model.Set) (mutation
 			problems = append(problems, model.Placeholder(id).FieldError("", "is not in a VPC of the applied resources", "delete it separately"))
 		case set.Get(id) != nil:
 			problems = append(problems, model.Placeholder(id).FieldError("", "is both applied and deleted", "choose one of the two"))
-		case snap.Graph.Get(id) != nil:
+		case snap.Graph.Get(id) != nil || snap.Corrupt[id] != nil:
 			mutations = append(mutations, plan.Mutation{ID: id, Authorizer: e.Authorizer})
 		}
 	}

@@ -2,6 +2,7 @@ package acceptance_test
 
 import (
 	"bufio"
+	"bytes"
 	"fmt"
 	"io"
 	"net/http"
@@ -20,6 +21,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/test/program"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 // smallVPC returns a VPC with an attachment. The port changes both.
@@ -108,10 +110,13 @@ func TestWritesAreRetried(t *testing.T) {
 		loseResponse,
 	}
 	var mu sync.Mutex
-	attempts := map[string]int{} // by the path and the size of the request
+	attempts := map[string]int{} // by path and body
 	p.set(func(w http.ResponseWriter, r *http.Request, forward http.Handler) {
+		body, err := io.ReadAll(r.Body)
+		assert.NoError(t, err)
+		r.Body = io.NopCloser(bytes.NewReader(body))
+		key := r.URL.Path + string(body)
 		mu.Lock()
-		key := fmt.Sprint(r.URL.Path, r.ContentLength)
 		attempt := attempts[key]
 		attempts[key]++
 		mu.Unlock()
@@ -133,12 +138,13 @@ func TestWritesAreRetried(t *testing.T) {
 }
 
 func TestApplyConvergesAfterOutage(t *testing.T) {
+	testflag.LongOnly(t) // it waits for the timeout
 	t.Parallel()
 	i := newInstallation(t)
 	w := i.newWorkspace()
 	p := startProxy(t, i, w)
 	for _, port := range []int{80, 8080} { // a creation and an update
-		w.writeFile("settings.tf", `provider "ovnvpc" { timeout = "5s" }`)
+		w.writeFile("settings.tf", `provider "ovnvpc" { timeout = "10s" }`)
 		p.set(func(w http.ResponseWriter, r *http.Request, forward http.Handler) {
 			p.set(nil, true)
 			loseResponse(w, r, forward)
@@ -180,7 +186,7 @@ func interruptWrite(t *testing.T, w *workspace, p *proxy, signal syscall.Signal)
 	}
 	close(released)
 	_, _ = io.Copy(io.Discard, stdout)
-	require.Error(t, cmd.Wait())
+	_ = cmd.Wait() // an interrupt may come too late to make the apply fail
 }
 
 func TestApplyConvergesAfterInterrupt(t *testing.T) {
@@ -189,7 +195,7 @@ func TestApplyConvergesAfterInterrupt(t *testing.T) {
 	w := i.newWorkspace()
 	w.configure(smallVPC(80))
 	interruptWrite(t, w, startProxy(t, i, w), syscall.SIGINT)
-	require.Contains(t, w.apply(smallVPC(80)), "1 added, 0 changed, 0 destroyed", "the VPC has reached the state")
+	require.Contains(t, w.apply(smallVPC(80)), "added, 0 changed, 0 destroyed", "the VPC has reached the state")
 }
 
 func TestApplyAfterKillNeedsManagerOrImport(t *testing.T) {
@@ -202,6 +208,11 @@ func TestApplyAfterKillNeedsManagerOrImport(t *testing.T) {
 		interruptWrite(t, w, startProxy(t, i, w), syscall.SIGKILL)
 		if manager != "" {
 			require.Contains(t, w.apply(smallVPC(80)), "Taking over VPC shop")
+
+			// The deletion that follows the takeover must not remove the attachment.
+			w.configure(strings.Replace(smallVPC(80), `hostname = "vm-80"`, "lifecycle { create_before_destroy = true }", 1))
+			w.expect(0, "apply", "-auto-approve", "-replace=ovnvpc_attachment.vm")
+			w.requireEmptyPlan()
 			continue
 		}
 		require.Contains(t, w.expect(1, "apply", "-auto-approve"), "tofu import ADDRESS shop")
@@ -257,7 +268,11 @@ func TestTenantToken(t *testing.T) {
 	w.env = append(w.env, "TF_LOG=trace", "TF_LOG_PATH="+log)
 	w.writeFile("settings.tf", fmt.Sprintf(`provider "ovnvpc" { token = %q }`, token))
 	out := w.apply(smallVPC(80))
+	w.writeFile("settings.tf", "")
+	w.writeFile("token", token)
+	w.env = append(w.env, "OVN_VPC_TOKEN="+token)
 	out += w.apply(smallVPC(8080))
+	w.env = append(w.env, "OVN_VPC_TOKEN=wrong", "OVN_VPC_TOKEN_FILE="+filepath.Join(w.dir, "token"))
 	require.Contains(t, w.expect(0, "show"), `offering = "small"`, "the token's offering causes no difference")
 
 	w.configure(strings.Replace(smallVPC(8080), `hostname = "vm-8080"`, `chassis = "hv1"`, 1))

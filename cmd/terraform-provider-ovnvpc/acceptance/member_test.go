@@ -47,7 +47,7 @@ func TestMembersChangeInOneTransaction(t *testing.T) {
 
 	t.Log("an ACL is renamed while a tier uses it")
 	hcl = edit(t, hcl, "back", "rear")
-	require.NotContains(t, w.apply(hcl), "Warning: Updating")
+	require.NotRegexp(t, "Warning: Updating|No preview", w.apply(hcl))
 	require.NotContains(t, i.export(), shopID(model.KindACL, "back"))
 
 	w.expect(0, "destroy", "-auto-approve")
@@ -60,7 +60,7 @@ func TestPlanInventsNoOpening(t *testing.T) {
 	w := newInstallation(t).newWorkspace()
 	w.apply(edit(t, twoTiers, `[5432], tiers = ["web"]`, `[5432, 22], tiers = ["web"]`))
 	// The first ACL starts to allow SSH, and the second one stops.
-	require.NotContains(t, w.preview(edit(t, twoTiers, `[5432], tiers = ["db"]`, `[5432, 22], tiers = ["db"]`)), "web -> db")
+	require.NotRegexp(t, "web -> db|No preview", w.preview(edit(t, twoTiers, `[5432], tiers = ["db"]`, `[5432, 22], tiers = ["db"]`)))
 }
 
 func TestPlanFailsOnViolatedExpectation(t *testing.T) {
@@ -177,9 +177,53 @@ resource "ovnvpc_external_network" "other" {
 }
 `
 	w.apply(hcl)
+	before := i.cli("", "export")
+	require.Contains(t, w.fail(edit(t, hcl, "ovnvpc_external_network.internet.name", `"typo"`), "apply", "-auto-approve"), "typo")
+	require.Equal(t, before, i.cli("", "export"), "the gateway stays if its replacement is invalid")
+
 	out := w.apply(edit(t, hcl, "ovnvpc_external_network.internet.name", "ovnvpc_external_network.other.name", `"first"`, `"second"`))
 	require.Contains(t, out, "Warning: Members of VPC shop are replaced")
 	require.Contains(t, out, "0 added, 1 changed, 0 destroyed")
 	require.Equal(t, "other", readSpec[*model.GatewaySpec](i, model.KindGateway, "internet").Network)
 	require.Equal(t, "second", readSpec[*model.PeeringSpec](i, model.KindPeering, "partner").Peer)
+	require.NotContains(t, i.cli("", "export"), "-replacement")
+}
+
+func TestPlanWarnsAboutDeletionsAndUnknownValues(t *testing.T) {
+	testflag.LongOnly(t)
+	t.Parallel()
+	w := newInstallation(t).newWorkspace()
+	base := twoTiers + attachment("vm", `tier = "web"`, `allowed_addresses = ["172.16.0.0/16"]`)
+	const route = `
+resource "ovnvpc_route" "lab" {
+  vpc         = ovnvpc_vpc.shop.name
+  name        = "lab"
+  destination = "172.16.0.0/16"
+  next_hops   = [{ attachment = ovnvpc_attachment.vm.id }]
+}
+`
+	base = edit(t, base, `defaults = { egress = "deny" }`, `defaults = { ingress = "allow" }`)
+	require.Contains(t, w.preview(base+route), "Warning: No preview of some routes")
+	w.apply(base + route)
+	require.Contains(t, w.preview(base), "Warning: Deleting Route shop/lab changes the traffic of VPC shop")
+}
+
+func TestMemberDoesNotTakeOverSeparateResource(t *testing.T) {
+	testflag.LongOnly(t)
+	t.Parallel()
+	i := newInstallation(t)
+	w := i.newWorkspace()
+	w.apply(twoTiers)
+	other := i.newWorkspace()
+	other.apply(`
+resource "ovnvpc_expectation" "db" {
+  vpc     = "shop"
+  name    = "db"
+  from    = "web"
+  to      = "db"
+  traffic = "tcp/22"
+  expect  = "deny"
+}`)
+	require.Contains(t, w.fail(edit(t, twoTiers, "sql = {", "db = {"), "apply", "-auto-approve"), "Expectation shop/db already exists")
+	other.requireEmptyPlan()
 }

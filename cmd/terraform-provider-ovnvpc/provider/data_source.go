@@ -155,7 +155,7 @@ func (d *dataSource) Read(ctx context.Context, req datasource.ReadRequest, resp 
 		}
 	}
 	var state values
-	err := d.session.retry(ctx, "", func(ctx context.Context, c *client.Client) (err error) {
+	err := d.session.retry(ctx, noManager, func(ctx context.Context, c *client.Client) (err error) {
 		state, err = d.read(ctx, c, inputs)
 		return err
 	})

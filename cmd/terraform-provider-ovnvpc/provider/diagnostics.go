@@ -64,10 +64,10 @@ var inputPosition = regexp.MustCompile(` \((line \d+, column \d+|in the input)\)
 func (r *kindResource) report(out *tfdiag.Diagnostics, v values, problems diag.Diagnostics) {
 	for _, d := range problems {
 		fix := d.Fix
-		switch d.Code {
-		case diag.CodeInUse:
+		switch {
+		case d.Code == diag.CodeInUse && strings.Contains(fix, "--cascade"):
 			fix = inUseFix
-		case diag.CodeExpectation:
+		case d.Code == diag.CodeExpectation:
 			fix = expectationFix
 		}
 		subject := cmp.Or(d.Resource, identify(r.root.kind, v).String())

@@ -122,7 +122,8 @@ func removeRedundant(object values, attributes []attribute, isEquivalent func() 
 		if value == nil || a.isComputed {
 			continue
 		}
-		if delete(object, a.Name); !a.Required && isEquivalent() {
+		delete(object, a.Name)
+		if !a.Required && isEquivalent() {
 			continue
 		}
 		object[a.Name] = value
@@ -134,7 +135,8 @@ func removeRedundant(object values, attributes []attribute, isEquivalent func() 
 			for _, item := range value.([]any) {
 				items = append(items, a.item.withoutDefaults(item.(values)))
 			}
-			if object[a.Name] = items; len(items) == 0 || !isEquivalent() {
+			object[a.Name] = items
+			if len(items) == 0 || !isEquivalent() {
 				object[a.Name] = value
 			}
 		}
@@ -192,20 +194,23 @@ func (t objectType) plan(id model.ID, config, prior values) values {
 
 	planned := values{}
 	for _, a := range t.listAttributes() {
-		value := config[a.Name]
-		mustRecompute := prior == nil || slices.ContainsFunc(a.DependsOn, mayChange)
+		isConfigured := config[a.Name] != nil
+		canDerive := wanted != nil && !slices.ContainsFunc(a.DependsOn, isUnknown)
+		canKeep := prior != nil && !slices.ContainsFunc(a.DependsOn, mayChange)
+		var value any
 		switch {
-		case value != nil && prior[a.Name] != nil && !mayChange(a.Name): // only the spelling may differ
-			value = prior[a.Name]
-		case value != nil, !a.isComputed:
+		case isConfigured && prior[a.Name] != nil && !mayChange(a.Name):
+			value = prior[a.Name] // at most the spelling differs, which is no reason for an update
+		case isConfigured || !a.isComputed:
+			value = config[a.Name]
 		case a.Computed == "":
 			value = a.convert(a.Default)
-		case a.Computed == schema.Derived && wanted != nil && !slices.ContainsFunc(a.DependsOn, isUnknown):
+		case a.Computed == schema.Derived && canDerive:
 			value = wanted[a.Name]
-		case a.Computed == schema.Derived, mustRecompute:
-			value = unknown{}
+		case a.Computed != schema.Derived && canKeep:
+			value = prior[a.Name] // an unknown address or MAC could replace a VM
 		default:
-			value = prior[a.Name]
+			value = unknown{}
 		}
 		setValue(planned, a.Name, value)
 	}

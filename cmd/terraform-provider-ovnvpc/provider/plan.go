@@ -13,11 +13,13 @@ import (
 
 // ModifyPlan implements resource.ResourceWithModifyPlan. It computes the whole plan, and previews it on the server.
 func (r *kindResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
-	if req.Plan.Raw.IsNull() { // OpenTofu deletes in an order that no preview of a single resource could follow
-		return
-	}
 	config := r.schema.decodeObject(req.Config.Raw)
 	prior := r.schema.decodeObject(req.State.Raw)
+	p := &preview{resource: r, config: config, prior: prior, diagnostics: &resp.Diagnostics}
+	if req.Plan.Raw.IsNull() {
+		p.reportDeletion(ctx)
+		return
+	}
 	if prior != nil {
 		resp.RequiresReplace = r.listReplacingPaths(config, prior)
 	}
@@ -28,7 +30,6 @@ func (r *kindResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRe
 
 	planned := r.plan(config, prior)
 	isChanged := !isEqual(planned, prior)
-	p := &preview{resource: r, config: config, prior: prior, diagnostics: &resp.Diagnostics}
 	if !isChanged && r.canChangeByItself(config, planned) {
 		isChanged = p.findsUpdate(ctx)
 	}

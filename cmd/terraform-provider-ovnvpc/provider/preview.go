@@ -2,6 +2,7 @@ package provider
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -23,7 +24,7 @@ const notChecked = "So this plan does not show which traffic opens and closes. T
 // preview asks the server about the planned change of one resource.
 type preview struct {
 	resource      *kindResource
-	config, prior values // prior is nil for a creation
+	config, prior values // prior is nil for a creation, and config for a deletion
 	diagnostics   *tfdiag.Diagnostics
 }
 
@@ -46,7 +47,7 @@ func (p *preview) findsUpdate(ctx context.Context) bool {
 }
 
 func (p *preview) send(ctx context.Context, set *model.Set, options api.ChangeOptions) (plan *api.Plan, err error) {
-	err = p.resource.session.retry(ctx, "", func(ctx context.Context, c *client.Client) error {
+	err = p.resource.session.retry(ctx, noManager, func(ctx context.Context, c *client.Client) error {
 		plan, err = c.With(options).Plan(ctx, set, false)
 		return err
 	})
@@ -57,13 +58,11 @@ func (p *preview) send(ctx context.Context, set *model.Set, options api.ChangeOp
 //
 // A change that the server rejects is only a warning, because the same run may first remove the cause.
 func (p *preview) report(ctx context.Context) {
-	session, isVPC := p.resource.session, len(p.resource.members) > 0
+	session := p.resource.session
+	isVPC := len(p.resource.members) > 0
 	if hasUnknown(p.config) {
 		session.recordChange(p.id(), nil)
-		if isVPC {
-			p.diagnostics.AddWarning("No preview of "+p.id().String(),
-				"Some attributes are known only after the apply. Refer to the name of a resource instead of its id. "+notChecked)
-		}
+		p.warnOfUnknownValues()
 		return
 	}
 	set, problems := p.resource.loadSet(p.config)
@@ -71,39 +70,79 @@ func (p *preview) report(ctx context.Context) {
 		p.resource.report(p.diagnostics, p.config, problems.Errors())
 		return
 	}
-	// The preview of a VPC includes its other changes. That of another resource cannot.
-	isIncomplete := session.recordChange(p.id(), set.Resources[0]) && !isVPC
+	// The preview of a VPC includes the changes that it depends on. That of another resource cannot.
+	isIncomplete := !isVPC && session.followsChange(set.Resources[0])
+	session.recordChange(p.id(), set.Resources[0])
 
+	replaced := p.resource.listReplacedMembers(p.config, p.prior)
 	var options api.ChangeOptions
-	if isVPC && !p.prepareVPC(ctx, &options) {
+	if isVPC && !p.prepareVPC(ctx, replaced, &options) {
 		return
 	}
-	plan, err := p.send(ctx, session.addPlannedShared(set), options)
+	plan, err := p.send(ctx, session.addPlannedShared(withTemporaryNames(set, replaced)), options)
+	isRejected := errors.As(err, new(*api.InvalidError)) || client.IsNotFound(err)
 	switch {
 	case err == nil:
 		p.reportPlan(plan, isIncomplete)
+	case !isRejected:
+		p.resource.reportError(p.diagnostics, p.config, "Cannot plan "+p.id().String(), err)
 	case !isIncomplete:
 		p.diagnostics.AddWarning("No preview of "+p.id().String(), fmt.Sprintf(
 			"The server rejects the change as things are now:\n\n%s\n\n%s", describeError(err), notChecked))
 	}
 }
 
-// prepareVPC sets the resources that the preview of a VPC deletes. It returns false after a warning if there can be no preview.
-func (p *preview) prepareVPC(ctx context.Context, options *api.ChangeOptions) bool {
-	r := p.resource
-	if replaced := r.listReplacedMembers(p.config, p.prior); len(replaced) > 0 {
-		p.diagnostics.AddWarning("Members of "+p.id().String()+" are replaced", fmt.Sprintf(
-			"An immutable attribute changes in: %s. The apply deletes these first, and creates them in a second transaction. %s",
-			joinIDs(replaced), notChecked))
-		return false
+// warnOfUnknownValues warns about each VPC, and once about each other kind.
+func (p *preview) warnOfUnknownValues() {
+	const detail = "Some attributes are known only after the apply. " + notChecked
+	if len(p.resource.members) > 0 {
+		p.diagnostics.AddWarning("No preview of "+p.id().String(), detail)
+		return
 	}
-	removed := r.listMissing(p.prior, p.config)
+	kind := p.id().Kind
+	if _, hasWarned := p.resource.session.unpreviewed.LoadOrStore(kind, true); !hasWarned {
+		p.diagnostics.AddWarning("No preview of some "+kind.Noun()+"s", detail)
+	}
+}
+
+// reportDeletion warns if deleting a resource without members changes traffic or violates an expectation.
+// It ignores other failures, such as users that the same run deletes first.
+func (p *preview) reportDeletion(ctx context.Context) {
+	id := identify(p.resource.root.kind, p.prior)
+	if info, _ := id.Kind.Info(); !info.AffectsTraffic {
+		return
+	}
+	var result *api.Result
+	err := p.resource.session.retry(ctx, noManager, func(ctx context.Context, c *client.Client) (err error) {
+		result, err = c.With(api.ChangeOptions{DryRun: true}).Delete(ctx, []model.ID{id}, false, api.WaitNone)
+		return err
+	})
+	if violations := findProblems(err).FilterByCode(diag.CodeExpectation); len(violations) > 0 {
+		p.diagnostics.AddWarning("Deleting "+id.String()+" violates an expectation",
+			describeError(api.Invalid(violations))+"\n\nUnless this run deletes the expectation first, the apply fails.")
+	}
+	if err == nil {
+		for _, part := range result.VPCs {
+			p.reportImpacts("Deleting "+id.String(), part.Impacts())
+		}
+	}
+}
+
+// prepareVPC sets the resources that the preview of a VPC deletes. It returns false after a warning if there can be no preview.
+func (p *preview) prepareVPC(ctx context.Context, replaced []model.ID, options *api.ChangeOptions) bool {
+	r := p.resource
+	if len(replaced) > 0 {
+		p.diagnostics.AddWarning("Members of "+p.id().String()+" are replaced", fmt.Sprintf(
+			"An immutable attribute changes in: %s. The apply first replaces each with a new one under a temporary name, "+
+				"and then renames that in a second transaction.", joinIDs(replaced)))
+	}
+	removed := append(r.listMissing(p.prior, p.config), replaced...)
 	if p.prior != nil && len(removed) == 0 {
 		return true
 	}
 
 	var stored *model.Graph
-	err := r.session.retry(ctx, "", func(ctx context.Context, c *client.Client) (err error) {
+	err := r.session.retry(ctx, noManager, func(ctx context.Context, c *client.Client) (err error) {
 		stored, err = r.readStored(ctx, c, p.id())
 		return err
 	})
@@ -154,11 +193,15 @@ func (p *preview) reportPlan(plan *api.Plan, isIncomplete bool) {
 		p.resource.report(p.diagnostics, p.config, diag.Diagnostics{d})
 	}
 	for _, part := range plan.VPCs {
-		for _, impact := range part.Impacts() {
-			if text := describeImpact(impact); text != "" {
-				// OpenTofu shows only the first of several warnings with the same summary.
-				p.diagnostics.AddWarning(fmt.Sprintf("%s changes the traffic of VPC %s", p.describeChange(), impact.VPC), text)
-			}
+		p.reportImpacts(p.describeChange(), part.Impacts())
+	}
+}
+
+func (p *preview) reportImpacts(change string, impacts []api.Impact) {
+	for _, impact := range impacts {
+		if text := describeImpact(impact); text != "" {
+			// OpenTofu shows only the first of several warnings with the same summary.
+			p.diagnostics.AddWarning(fmt.Sprintf("%s changes the traffic of VPC %s", change, impact.VPC), text)
 		}
 	}
 }

@@ -95,7 +95,8 @@ func (p *ovnVPCProvider) Configure(ctx context.Context, req provider.ConfigureRe
 		return
 	}
 	var s settings
-	if resp.Diagnostics.Append(req.Config.Get(ctx, &s)...); resp.Diagnostics.HasError() {
+	resp.Diagnostics.Append(req.Config.Get(ctx, &s)...)
+	if resp.Diagnostics.HasError() {
 		return
 	}
 	if err := p.connect(s); err != nil {

@@ -37,7 +37,7 @@ func (r *kindResource) Read(ctx context.Context, req resource.ReadRequest, resp 
 	prior := r.schema.decodeObject(req.State.Raw)
 	id := identify(r.root.kind, prior)
 	var stored *model.Graph
-	err := r.session.retry(ctx, "", func(ctx context.Context, c *client.Client) (err error) {
+	err := r.session.retry(ctx, noManager, func(ctx context.Context, c *client.Client) (err error) {
 		stored, err = r.readStored(ctx, c, id)
 		return err
 	})

@@ -37,7 +37,10 @@ func toResourceSchema(attributes []attribute) map[string]resource.Attribute {
 }
 
 func toResourceAttribute(a attribute) resource.Attribute {
-	doc, required, optional, computed := a.describe(), a.Required, a.isOptional(), a.isComputed
+	doc := a.describe()
+	required := a.Required
+	optional := a.isOptional()
+	computed := a.isComputed
 	switch {
 	case a.shape == shapeObject:
 		return resource.SingleNestedAttribute{Description: doc, Required: required, Optional: optional, Computed: computed,

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -19,6 +20,9 @@ import (
 // separateSuffix ends the manager of a resource without members. An import of the VPC leaves such expectations out.
 const separateSuffix = ":separate"
 
+// noManager is the manager of requests that write nothing.
+const noManager = ""
+
 // managerPattern leaves room for separateSuffix in the server's limit.
 var managerPattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._/@-]{0,49}$`)
 
@@ -32,11 +36,17 @@ type session struct {
 	// OpenTofu plans a resource after those that it refers to, so a preview can take their changes into account.
 	mu            sync.Mutex
 	plannedShared map[model.ID]*model.Resource
+	changed       map[model.ID]bool
 	changedScopes map[string]bool
+
+	// takenOver has the IDs of the resources that Create has found under the user's manager.
+	takenOver sync.Map
+	// unpreviewed has the kinds for which a warning has said that unknown values prevent a preview.
+	unpreviewed sync.Map
 }
 
 func newSession() *session {
-	return &session{plannedShared: map[model.ID]*model.Resource{}, changedScopes: map[string]bool{}}
+	return &session{plannedShared: map[model.ID]*model.Resource{}, changed: map[model.ID]bool{}, changedScopes: map[string]bool{}}
 }
 
 // newManager returns the manager for a new resource. The server stores it, so the provider can later tell
@@ -123,17 +133,26 @@ func readObjects(ctx context.Context, c *client.Client, id model.ID, filter api.
 	return nil, api.Modified(id)
 }
 
-// recordChange notes a planned change of a resource. r is nil if its values are not known yet. It returns
-// whether an earlier change of this run can affect the resource.
-func (s *session) recordChange(id model.ID, r *model.Resource) (followsOthers bool) {
+// recordChange notes a planned change of a resource. r is nil if its values are not known yet.
+func (s *session) recordChange(id model.ID, r *model.Resource) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	followsOthers = s.changedScopes[id.Scope()] || s.changedScopes[model.SharedScope]
+	s.changed[id] = true
 	s.changedScopes[id.Scope()] = true
 	if r != nil && id.Scope() == model.SharedScope {
 		s.plannedShared[id] = r
 	}
-	return followsOthers
+}
+
+// followsChange reports whether this run changes something that a resource depends on. Other changes
+// do not count, because OpenTofu plans them in no particular order.
+func (s *session) followsChange(r *model.Resource) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if nestingOf(r.Kind) == model.NestedOrSeparate { // it is separate because it depends on resources that it does not name
+		return s.changedScopes[r.Scope()]
+	}
+	return slices.ContainsFunc(r.Refs(), func(ref model.Ref) bool { return s.changed[ref.To] })
 }
 
 // addPlannedShared returns the set together with the external networks and offerings that it uses and that this run changes.

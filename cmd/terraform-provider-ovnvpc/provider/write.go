@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/hashicorp/terraform-plugin-framework/resource"
 
@@ -44,7 +45,6 @@ func (r *kindResource) write(ctx context.Context, c *client.Client, set *model.S
 		_, err := c.With(api.ChangeOptions{CreateOnly: current == nil, Delete: removed}).Apply(ctx, set, false, api.WaitNone)
 		return err
 	}
-	// Unlike an apply, this request can share a transaction with those of other resources.
 	version := model.NoVersion
 	if current != nil {
 		version = model.Version(current)
@@ -84,6 +84,7 @@ func (r *kindResource) Create(ctx context.Context, req resource.CreateRequest, r
 			return err
 		}
 		if current != nil && !mayExist {
+			r.session.takenOver.Store(id, true)
 			resp.Diagnostics.AddWarning("Taking over "+id.String(),
 				fmt.Sprintf("It was not in the state, but was created under the provider's manager %q.", r.session.manager))
 		}
@@ -125,10 +126,20 @@ func (r *kindResource) Update(ctx context.Context, req resource.UpdateRequest, r
 		if stored, err = r.readOwned(ctx, c, id, manager); err != nil {
 			return err
 		}
-		if err := r.deleteReplacedMembers(ctx, c, config, prior, stored); err != nil {
+		if err := r.checkNewMembers(config, prior, stored); err != nil {
 			return err
 		}
-		if err := r.write(ctx, c, set, stored.Get(id), r.listMissing(prior, config)); err != nil {
+		removed := r.listMissing(prior, config)
+		replaced := r.listReplacedMembers(config, prior)
+		if r.mustReplace(config, replaced, stored) { // otherwise an earlier attempt has replaced them
+			if err := r.write(ctx, c, withTemporaryNames(set, replaced), stored.Get(id), slices.Concat(removed, replaced)); err != nil {
+				return err
+			}
+		}
+		for _, member := range replaced {
+			removed = append(removed, toTemporaryID(member))
+		}
+		if err := r.write(ctx, c, set, stored.Get(id), removed); err != nil {
 			return err
 		}
 		stored, err = r.readOwned(ctx, c, id, manager)
@@ -141,16 +152,42 @@ func (r *kindResource) Update(ctx context.Context, req resource.UpdateRequest, r
 	resp.State.Raw = r.schema.encode(req.Plan.Raw.Type(), r.complete(r.schema.decodeObject(req.Plan.Raw), stored))
 }
 
-// deleteReplacedMembers deletes the members whose immutable attributes change, unless an earlier attempt has done so.
-func (r *kindResource) deleteReplacedMembers(ctx context.Context, c *client.Client, config, prior values, stored *model.Graph) error {
-	current := r.refresh(identify(r.root.kind, config), prior, stored)
-	planned := r.listReplacedMembers(config, prior)
-	ids := slices.DeleteFunc(r.listReplacedMembers(config, current), func(id model.ID) bool { return !slices.Contains(planned, id) })
-	if len(ids) == 0 {
-		return nil
+// checkNewMembers returns an *ownershipError if a configuration adds a member that exists as a separate resource.
+func (r *kindResource) checkNewMembers(config, prior values, stored *model.Graph) error {
+	for _, id := range r.listMissing(config, prior) {
+		if current := stored.Get(id); current != nil && strings.HasSuffix(current.Manager, separateSuffix) {
+			return &ownershipError{current}
+		}
 	}
-	_, err := c.Delete(ctx, ids, false, api.WaitNone)
-	return err
+	return nil
+}
+
+// mustReplace reports whether any of some stored members differs from the configuration in an immutable attribute.
+func (r *kindResource) mustReplace(config values, ids []model.ID, stored *model.Graph) bool {
+	return slices.ContainsFunc(r.listObjects(config), func(o object) bool {
+		current := stored.Get(o.id)
+		return slices.Contains(ids, o.id) && current != nil && len(o.listReplacing(o.values, o.flatten(current))) > 0
+	})
+}
+
+// withTemporaryNames returns a set in which some members have other names. One transaction cannot delete and create
+// the same name. With two renames, the server checks the new member before the old one is gone.
+func withTemporaryNames(set *model.Set, ids []model.ID) *model.Set {
+	renamed := &model.Set{}
+	for _, r := range set.Resources {
+		if slices.Contains(ids, r.ID()) {
+			r = new(*r)
+			r.Metadata.Name = toTemporaryID(r.ID()).Name
+		}
+		renamed.Add(r)
+	}
+	return renamed
+}
+
+// toTemporaryID keeps the name within the 63 characters of a DNS label.
+func toTemporaryID(id model.ID) model.ID {
+	id.Name = fmt.Sprintf("%.50s-replacement", id.Name)
+	return id
 }
 
 // Delete implements resource.Resource. It does not cascade, so it fails for a VPC with resources of others.
@@ -158,6 +195,9 @@ func (r *kindResource) Delete(ctx context.Context, req resource.DeleteRequest, r
 	prior := r.schema.decodeObject(req.State.Raw)
 	id := identify(r.root.kind, prior)
 	manager, _ := prior[managerKey].(string)
+	if _, isTakenOver := r.session.takenOver.Load(id); isTakenOver { // as with create_before_destroy: the stored resource is the new one
+		return
+	}
 	var result *api.Result
 	err := r.session.retry(ctx, manager, func(ctx context.Context, c *client.Client) error {
 		stored, err := r.readOwned(ctx, c, id, manager)

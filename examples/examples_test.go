@@ -26,7 +26,7 @@ func TestExamplesApplyAndConverge(t *testing.T) {
 	require.NoError(t, err)
 	numExamples := 0
 	for _, e := range entries {
-		if !e.IsDir() {
+		if !e.IsDir() || e.Name() == "opentofu" { // make test-provider runs that example
 			continue
 		}
 		numExamples++

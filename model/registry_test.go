@@ -62,7 +62,7 @@ func loadExamples(t *testing.T) []*model.Resource {
 	require.NoError(t, err)
 	var resources []*model.Resource
 	for _, entry := range entries {
-		if !entry.IsDir() {
+		if !entry.IsDir() || entry.Name() == "opentofu" { // that example has no YAML
 			continue
 		}
 		inputs, diags := manifest.ReadPaths([]string{filepath.Join(root, entry.Name())}, nil)

@@ -52,7 +52,7 @@ func TestOVNParsesExampleMatches(t *testing.T) {
 	for _, dir := range examples {
 		info, err := os.Stat(dir)
 		require.NoError(t, err)
-		if !info.IsDir() {
+		if !info.IsDir() || info.Name() == "opentofu" { // that example has no YAML
 			continue
 		}
 		inputs, diags := manifest.ReadPaths([]string{dir}, nil)

@@ -27,6 +27,9 @@ func TestExampleTracesAgreeWithOVN(t *testing.T) {
 	counts := map[bool]int{}
 	for _, readme := range examples {
 		dir := filepath.Dir(readme)
+		if filepath.Base(dir) == "opentofu" { // that example has no YAML
+			continue
+		}
 		t.Run(filepath.Base(dir), func(t *testing.T) { env.traceExample(t, dir, counts) })
 	}
 	require.NotZero(t, counts[true])

@@ -61,7 +61,7 @@ func TestExamplesHaveNoWarnings(t *testing.T) {
 	entries, err := os.ReadDir("../../../examples")
 	require.NoError(t, err)
 	for _, e := range entries {
-		if !e.IsDir() {
+		if !e.IsDir() || e.Name() == "opentofu" { // that example has no YAML
 			continue
 		}
 		dir := filepath.Join("../../../examples", e.Name())

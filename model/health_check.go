@@ -24,7 +24,7 @@ type HealthCheck struct {
 	Timeout            int           `json:"timeout,omitempty" minimum:"1" maximum:"3600" doc:"Seconds to wait for a response. Default: 3."`
 	HealthyThreshold   int           `json:"healthyThreshold,omitempty" minimum:"1" maximum:"100" doc:"Successful probes after which a backend is healthy. Default: 2."`
 	UnhealthyThreshold int           `json:"unhealthyThreshold,omitempty" minimum:"1" maximum:"100" doc:"Failed probes after which a backend is unhealthy. Default: 3."`
-	Sources            []ProbeSource `json:"sources,omitempty" doc:"Source address of the probes in each tier with backends. Default: allocated, and shared by the VPC's load balancers."`
+	Sources            []ProbeSource `json:"sources,omitempty" computed:"allocated" doc:"Source address of the probes in each tier with backends. Default: allocated, and shared by the VPC's load balancers."`
 }
 
 // ProbeSource is a spare address of a tier. Probes cannot use the gateway's address, because guests

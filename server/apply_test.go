@@ -160,3 +160,31 @@ spec: {network: public}
 	require.Len(t, validation.Diagnostics, 1)
 	require.Contains(t, validation.Diagnostics[0].Problem, "ACL default-deny blocks the DNS servers")
 }
+
+func TestApplyRejectsInvalidDeleteItems(t *testing.T) {
+	f := newFixture(t, sandbox.Options{NoNorthd: true})
+	f.createShop()
+	for _, path := range []string{"/v1/plan", "/v1/apply"} {
+		for _, items := range []string{"open", "acl/open", "thing/shop/open", "acl/shop/open/more", "acl/shop/open,"} {
+			f.request("POST", path+"?delete="+items, vpcDocument("shop", "")).requireProblem(400, "malformed")
+		}
+		for _, global := range []string{"vpc/shop/shop", "externalnetwork/shop/internet"} {
+			f.request("POST", path+"?delete="+global, vpcDocument("shop", "")).requireProblem(422, "invalid")
+		}
+	}
+}
+
+func TestTenantCannotDeleteInOtherVPCsWithApply(t *testing.T) {
+	f, all, mine := newTwoVPCs(t)
+	const tier = `{"apiVersion": "ovn-vpc/v1", "kind": "Tier", "metadata": {"name": "db", "vpc": "mine"}, "spec": {"cidrs": ["10.10.2.0/24"]}}`
+	for _, path := range []string{"/v1/plan", "/v1/apply"} {
+		existing := f.request("POST", path+"?delete=tier/theirs/web", tier, mine...).requireProblem(422, "invalid")
+		absent := f.request("POST", path+"?delete=tier/absent/web", tier, mine...).requireProblem(422, "invalid")
+		require.Equal(t, strings.ReplaceAll(absent.Detail, "absent", "theirs"), existing.Detail, "the error must not reveal the VPC")
+		f.request("POST", path+"?delete=tier/theirs/web", strings.ReplaceAll(tier, "mine", "theirs"), mine...).requireProblem(403, "forbidden")
+	}
+	require.Equal(t, []string{"web"}, f.request("GET", "/v1/vpcs/theirs/tiers", "", all...).itemNames())
+
+	f.request("POST", "/v1/apply?delete=tier/mine/web", tier, mine...).requireStatus(200)
+	require.Equal(t, []string{"db"}, f.request("GET", "/v1/vpcs/mine/tiers", "", all...).itemNames())
+}

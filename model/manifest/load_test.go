@@ -114,6 +114,16 @@ func generateDistinctKeys(size int) []byte {
 	return b.Bytes()
 }
 
+func TestLogAcceptsBooleansAsStrings(t *testing.T) {
+	for value, want := range map[string]model.Severity{`true`: model.SeverityInfo, `"true"`: model.SeverityInfo, `false`: "", `"false"`: ""} {
+		document := `{"apiVersion": "ovn-vpc/v1", "kind": "ACL", "metadata": {"name": "web", "vpc": "shop"},
+			"spec": {"rules": [{"number": 10, "protocol": "tcp", "log": ` + value + `}]}}`
+		set, diags := manifest.Load(manifest.Input{Name: "acl.json", Data: []byte(document)})
+		require.Empty(t, diags, value)
+		require.Equal(t, want, set.Resources[0].Spec.(*model.ACLSpec).Rules[0].Log, value)
+	}
+}
+
 func TestLoadRejectsDeepNesting(t *testing.T) {
 	var chain strings.Builder
 	chain.WriteString("a0: &a0 {}\n")

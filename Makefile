@@ -7,6 +7,9 @@ GOLANGCI_LINT := github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
 ACTIONLINT := github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
 NFPM := github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
 GOTESTSUM := gotest.tools/gotestsum@v1.13.0
+TFPLUGINDOCS := github.com/hashicorp/terraform-plugin-docs/cmd/tfplugindocs@v0.25.0
+# The OpenTofu provider is a Go module of its own, so ./... does not include it.
+PROVIDER := cmd/terraform-provider-ovnvpc
 # Where `make setup-compat` unpacks other versions of Debian.
 OVN_VPC_CACHE ?= $(HOME)/.cache/ovn-vpc
 export OVN_VPC_CACHE
@@ -39,14 +42,18 @@ export OVN_VPC_TEST_LONG := $(LONG)
 # gotest runs `go test $(1)`. The tests share one build of the program, and
 # `make lint` runs vet. The summary shows failed tests, and only counts skipped ones.
 PROGRAM := $(CURDIR)/bin/ovn-vpc
-gotest = OVN_VPC_TEST_PROGRAM='$(PROGRAM)' bin/gotestsum --format-hide-empty-pkg --hide-summary skipped --jsonfile bin/$@.json -- \
-	-count=1 -vet=off -timeout 60m -p $$(($$(nproc) + 1)) $(1)
+gotest = OVN_VPC_TEST_PROGRAM='$(PROGRAM)' '$(CURDIR)/bin/gotestsum' --format-hide-empty-pkg --hide-summary skipped \
+	--jsonfile '$(CURDIR)/bin/$@.json' -- -count=1 -vet=off -timeout 60m -p $$(($$(nproc) + 1)) $(1)
 # gotest-on runs `go test $(2)` with the OVN of the Debian suite $(1).
 gotest-on = OVN_VPC_TEST_ROOT="$$OVN_VPC_CACHE/$(1)" $(call gotest,$(2))
+# WITH_TOFU lets a command find the tofu of `make setup-tofu`.
+WITH_TOFU = PATH="$$PATH:$(CURDIR)/bin"
+# VERSION is that of bin/ovn-vpc, without the v. Only a recipe that depends on build can use it.
+VERSION = $(shell bin/ovn-vpc --version | sed -n '1s/^ovn-vpc v//p')
 
 .PHONY: help
 help: ## show the targets
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-18s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-19s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 .PHONY: setup
 setup: ## install missing Debian packages (uses sudo unless run as root)
@@ -64,6 +71,10 @@ setup-compat: ## also unpack OVN 25.03 and 26.03 into OVN_VPC_CACHE (root)
 setup-node: test/openapi/$(NODE_MODULES) test/console/$(NODE_MODULES) ## install the npm packages and the browser that the tests need
 	@command -v chromium >/dev/null || hack/setup.sh browser
 
+.PHONY: setup-tofu
+setup-tofu: ## install OpenTofu as bin/tofu, unless tofu is on the PATH
+	@$(WITH_TOFU) command -v tofu >/dev/null || hack/install-tofu.sh
+
 %/$(NODE_MODULES): %/package-lock.json
 	@command -v npm >/dev/null || hack/setup.sh node
 	cd $* && npm ci --ignore-scripts --no-audit --no-fund --no-update-notifier
@@ -78,6 +89,14 @@ build-console: $(CONSOLE_ASSETS) ## only compile the web console
 .PHONY: build
 build: build-console ## build bin/ovn-vpc with the web console; installs Node.js if it is missing
 	go build -o bin/ovn-vpc ./cmd/ovn-vpc
+
+.PHONY: provider
+provider: build ## build the OpenTofu provider into bin/provider/
+	go build -C $(PROVIDER) -ldflags '-X main.version=v$(VERSION)' -o '$(CURDIR)/bin/provider/' .
+
+.PHONY: install-provider
+install-provider: provider ## install the provider in ~/.terraform.d/plugins, where tofu init finds it
+	@hack/install-provider.sh '$(VERSION)'
 
 .PHONY: generate
 generate: ## regenerate the database models from nbdb/ovn-nb.ovsschema
@@ -96,14 +115,17 @@ bin/actionlint: Makefile
 bin/nfpm: Makefile
 	GOBIN='$(CURDIR)/bin' go install $(NFPM)
 
+bin/tfplugindocs: Makefile
+	GOBIN='$(CURDIR)/bin' go install $(TFPLUGINDOCS)
+
 ARCHS := amd64 arm64
 # The other platforms of the CLI. They have no agent and no sandbox.
 CLIENTS := darwin_amd64 darwin_arm64 windows_amd64
 IMAGE := ovn-vpc
 
 .PHONY: dist
-dist: build bin/nfpm ## build binaries, packages and checksums into dist/; ARCHS=amd64 selects for Linux, CLIENTS= omits macOS and Windows
-	@hack/dist.sh $(addprefix linux_,$(ARCHS)) $(CLIENTS)
+dist: build bin/nfpm ## build binaries, packages, provider archives and checksums into dist/; ARCHS=amd64 selects for Linux, CLIENTS= omits macOS and Windows
+	@VERSION='$(VERSION)' hack/dist.sh $(addprefix linux_,$(ARCHS)) $(CLIENTS)
 
 .PHONY: image
 image: build ## build the server's container image with Docker; IMAGE=NAME:TAG names it
@@ -155,8 +177,8 @@ endif
 
 # An interrupted stage starts again, so each should take less than 40 minutes on two cores.
 # fuzz is last, because it changes the source when it saves a failing input.
-STAGES := lint test-namespaces test-internal test-rest test-race test-trixie test-sid test-lab test-dist test-hosts test-bench \
-	test-kernel-wire test-kernel-groups test-kernel-rest fuzz
+STAGES := lint test-namespaces test-internal test-rest test-race test-trixie test-sid test-provider test-lab test-dist test-hosts \
+	test-bench test-kernel-wire test-kernel-groups test-kernel-rest fuzz
 
 .PHONY: test-all
 test-all: ## run or resume all stages in long mode; SEED=N sets the seed, STAGES=... selects (root)
@@ -180,6 +202,14 @@ test-kernel-groups:
 	@hack/kernel/run.sh 60 '^TestGroups$$'
 test-kernel-rest:
 	@hack/kernel/run.sh 60 '' '^(TestWire|TestGroups|$(NOT_IN_VM))$$'
+
+.PHONY: test-provider test-provider-short
+test-provider: ## test the OpenTofu provider in long mode, and check its reference pages; installs OpenTofu if it is missing
+test-provider-short: ## run a subset of test-provider
+test-provider: export OVN_VPC_TEST_LONG := 1
+test-provider test-provider-short: setup-sandbox setup-tofu provider bin/tfplugindocs bin/gotestsum
+	@$(WITH_TOFU) hack/provider-docs.sh check
+	@cd $(PROVIDER) && $(WITH_TOFU) OVN_VPC_TEST_PROVIDER_DIR='$(CURDIR)/bin/provider' $(call gotest,./...)
 
 .PHONY: test-lab
 test-lab: ## start, test and stop the lab
@@ -252,8 +282,9 @@ test-race: setup bin/gotestsum ## run the race detector on the concurrent packag
 	@CGO_ENABLED=1 GOFLAGS=-race OVN_VPC_TEST_LONG=0 OVN_VPC_TEST_SEED=1 $(call gotest,$(RACE) -timeout 60m)
 
 .PHONY: lint
-lint: bin/golangci-lint bin/actionlint lint-console ## run golangci-lint, actionlint and lint-console
+lint: bin/golangci-lint bin/actionlint lint-console ## run golangci-lint on both Go modules, actionlint and lint-console
 	bin/golangci-lint run
+	cd $(PROVIDER) && go mod tidy -diff && '$(CURDIR)/bin/golangci-lint' run
 	bin/actionlint .github/workflows/*.yml
 
 .PHONY: lint-console
@@ -265,6 +296,10 @@ lint-console: build-console ## generate the console's API types, and check its t
 docs: ## regenerate the reference pages and the command output in the documentation
 	go test ./cmd/ovn-vpc/cli -run '^TestDocs' -update
 	go test ./test/docs -update
+
+.PHONY: provider-docs
+provider-docs: setup-tofu provider bin/tfplugindocs ## regenerate the reference pages of the OpenTofu provider
+	@$(WITH_TOFU) hack/provider-docs.sh update
 
 SCALE ?= 1
 

@@ -6,6 +6,7 @@
 #   hack/setup.sh demo     only OVN, Open vSwitch and the tools of the demo
 #   hack/setup.sh node     only Node.js and npm, which build the web console
 #   hack/setup.sh browser  only Chromium, which tests it
+#   hack/setup.sh download only the tools with which install-tofu.sh downloads and unpacks OpenTofu
 #   hack/setup.sh compat   also unpacks Debian trixie and sid, with their OVN,
 #                          into ${OVN_VPC_CACHE:-$HOME/.cache/ovn-vpc}
 #   hack/setup.sh engine   Docker and Compose, unless they are already available
@@ -42,9 +43,9 @@ suite_packages=ovn-central,ovn-host,openvswitch-switch,iproute2,iputils-ping,eth
 cache=${OVN_VPC_CACHE:-$HOME/.cache/ovn-vpc}
 mode=${1:-}
 case "$*" in
-'' | browser | compat | demo | engine | hosts | kernel | node | sandbox) ;;
+'' | browser | compat | demo | download | engine | hosts | kernel | node | sandbox) ;;
 'compat trixie' | 'compat sid' | 'compat trixie sid') ;;
-*) echo "usage: $0 [browser|compat|demo|engine|hosts|kernel|node|sandbox]" >&2; exit 1 ;;
+*) echo "usage: $0 [browser|compat|demo|download|engine|hosts|kernel|node|sandbox]" >&2; exit 1 ;;
 esac
 policy=/usr/sbin/policy-rc.d
 host_images_script=${0%setup.sh}hosts-images.sh
@@ -65,7 +66,7 @@ list_programs() {
 	prometheus) echo promtool ;;
 	nodejs) echo node ;;
 	docker.io) echo docker dockerd ;;
-	debian-archive-keyring | fonts-dejavu-core) ;;
+	ca-certificates | debian-archive-keyring | fonts-dejavu-core) ;;
 	*) echo "$1" ;;
 	esac
 }
@@ -150,6 +151,9 @@ demo)
 node)
 	packages=("${node_packages[@]}")
 	[ ${#packages[@]} != 0 ] || exit 0
+	;;
+download)
+	packages=(ca-certificates curl unzip zstd)
 	;;
 browser)
 	packages=(chromium fonts-dejavu-core)

@@ -17,7 +17,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [lint, test, test-compat-short, test-kernel-short]
+        target: [lint, test, test-compat-short, test-kernel-short, test-provider-short]
     runs-on: ubuntu-24.04
     timeout-minutes: 40
     # The make targets install Debian packages and create network namespaces.

@@ -5,10 +5,12 @@
 package dist_test
 
 import (
+	"archive/zip"
 	"context"
 	"crypto/rand"
 	"debug/buildinfo"
 	"debug/elf"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -67,10 +69,11 @@ func startNorthbound(t *testing.T) []string {
 
 func TestChecksumsCoverAllFiles(t *testing.T) {
 	out := mustRun(t, "sh", "-c", "cd dist && LC_ALL=C sha256sum -c SHA256SUMS")
-	binaries := len(findFiles(t, "dist/*_linux_*"))
+	binaries := len(findFiles(t, "dist/ovn-vpc_*_linux_*"))
 	assert.Len(t, findFiles(t, "dist/*.deb"), binaries)
 	assert.Len(t, findFiles(t, "dist/*.rpm"), binaries)
-	assert.Equal(t, 3*binaries+len(listClientArchives(t)), strings.Count(out, ": OK\n"))
+	assert.Len(t, findFiles(t, "dist/*.zip"), binaries+len(listClientArchives(t)))
+	assert.Equal(t, len(findFiles(t, "dist/*"))-1, strings.Count(out, ": OK\n"))
 }
 
 // listClientArchives returns the archives for macOS and Windows. With CLIENTS=, there are none.
@@ -95,9 +98,52 @@ func TestClientArchivesMatchTheirPlatform(t *testing.T) {
 	}
 }
 
+func TestProviderArchivesHaveRegistryFormat(t *testing.T) {
+	const name = "terraform-provider-ovnvpc"
+	version := strings.TrimPrefix(strings.Fields(mustRun(t, "bin/ovn-vpc", "--version"))[1], "v")
+	for _, path := range findFiles(t, "dist/*.zip") {
+		words := strings.Split(strings.TrimSuffix(filepath.Base(path), ".zip"), "_") // NAME_VERSION_OS_ARCH
+		require.Len(t, words, 4)
+		assert.Equal(t, []string{name, version}, words[:2])
+		program := name + "_v" + version
+		if words[2] == "windows" {
+			program += ".exe"
+		}
+		dir := unzip(t, path)
+		files, err := fs.Glob(os.DirFS(dir), "*")
+		require.NoError(t, err)
+		require.Equal(t, []string{"LICENSE", program, "third-party-licenses.txt"}, files)
+		mustRun(t, "test", "-x", filepath.Join(dir, program))
+
+		info, err := buildinfo.ReadFile(filepath.Join(dir, program))
+		require.NoError(t, err)
+		assert.Contains(t, info.Settings, debug.BuildSetting{Key: "GOOS", Value: words[2]})
+		assert.Contains(t, info.Settings, debug.BuildSetting{Key: "GOARCH", Value: words[3]})
+		assert.Contains(t, info.Settings, debug.BuildSetting{Key: "CGO_ENABLED", Value: "0"})
+
+		licenses, err := os.ReadFile(filepath.Join(dir, "third-party-licenses.txt"))
+		require.NoError(t, err)
+		require.NotEmpty(t, info.Deps)
+		for _, module := range info.Deps {
+			isOwn := strings.HasPrefix(module.Path, "github.com/ovn-vpc/")
+			assert.Equal(t, !isOwn, strings.Contains(string(licenses), "== "+module.Path+": "), "license of %s in %s", module.Path, path)
+		}
+	}
+}
+
+// unzip returns a temporary directory with the files of an archive.
+func unzip(t *testing.T, path string) string {
+	archive, err := zip.OpenReader(path)
+	require.NoError(t, err)
+	defer archive.Close()
+	dir := t.TempDir()
+	require.NoError(t, os.CopyFS(dir, archive))
+	return dir
+}
+
 func TestBinariesAreStatic(t *testing.T) {
 	machines := map[string]elf.Machine{"amd64": elf.EM_X86_64, "arm64": elf.EM_AARCH64}
-	for _, path := range findFiles(t, "dist/*_linux_*") {
+	for _, path := range findFiles(t, "dist/ovn-vpc_*_linux_*") {
 		file, err := elf.Open(path)
 		require.NoError(t, err)
 		assert.Equal(t, machines[path[strings.LastIndex(path, "_")+1:]], file.Machine, path)

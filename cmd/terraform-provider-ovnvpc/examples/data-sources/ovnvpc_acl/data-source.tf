@@ -1,0 +1,4 @@
+data "ovnvpc_acl" "web" {
+  vpc  = "shop"
+  name = "web"
+}

@@ -1,0 +1,4 @@
+data "ovnvpc_address_group" "offices" {
+  vpc  = "shop"
+  name = "offices"
+}

@@ -1,0 +1,4 @@
+data "ovnvpc_attachment" "web" {
+  vpc  = "shop"
+  name = "web-1"
+}

@@ -1,0 +1,4 @@
+data "ovnvpc_expectation" "https" {
+  vpc  = "shop"
+  name = "https"
+}

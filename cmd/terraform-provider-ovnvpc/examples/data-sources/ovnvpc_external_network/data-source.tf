@@ -1,0 +1,3 @@
+data "ovnvpc_external_network" "internet" {
+  name = "internet"
+}

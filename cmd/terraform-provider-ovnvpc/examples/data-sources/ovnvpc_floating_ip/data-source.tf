@@ -1,0 +1,4 @@
+data "ovnvpc_floating_ip" "web" {
+  vpc  = "shop"
+  name = "web"
+}

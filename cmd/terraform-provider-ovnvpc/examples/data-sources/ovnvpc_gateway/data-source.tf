@@ -1,0 +1,4 @@
+data "ovnvpc_gateway" "internet" {
+  vpc  = "shop"
+  name = "internet"
+}

@@ -1,0 +1,4 @@
+data "ovnvpc_load_balancer" "www" {
+  vpc  = "shop"
+  name = "www"
+}

@@ -1,0 +1,4 @@
+data "ovnvpc_peering" "billing" {
+  vpc  = "shop"
+  name = "billing"
+}

@@ -1,0 +1,4 @@
+data "ovnvpc_port_forward" "https" {
+  vpc  = "shop"
+  name = "https"
+}

@@ -1,0 +1,4 @@
+data "ovnvpc_route" "office" {
+  vpc  = "shop"
+  name = "office"
+}

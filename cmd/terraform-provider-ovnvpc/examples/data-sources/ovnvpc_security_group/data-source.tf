@@ -1,0 +1,4 @@
+data "ovnvpc_security_group" "web" {
+  vpc  = "shop"
+  name = "web"
+}

@@ -1,0 +1,4 @@
+data "ovnvpc_tier" "web" {
+  vpc  = "shop"
+  name = "web"
+}

@@ -1,0 +1,7 @@
+data "ovnvpc_verify" "shop" {
+  vpc = "shop"
+}
+
+output "expectations_hold" {
+  value = data.ovnvpc_verify.shop.holds
+}

@@ -1,0 +1,4 @@
+data "ovnvpc_virtual_ip" "web" {
+  vpc  = "shop"
+  name = "web"
+}

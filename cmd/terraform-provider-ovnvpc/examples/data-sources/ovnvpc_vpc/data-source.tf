@@ -1,0 +1,3 @@
+data "ovnvpc_vpc" "shop" {
+  name = "shop"
+}

@@ -1,0 +1,3 @@
+data "ovnvpc_vpc_offering" "small" {
+  name = "small"
+}

@@ -1,0 +1,5 @@
+resource "ovnvpc_attachment" "web" {
+  vpc  = ovnvpc_vpc.shop.name
+  name = "web-1"
+  tier = "web"
+}

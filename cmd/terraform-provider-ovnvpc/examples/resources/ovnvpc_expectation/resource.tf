@@ -1,0 +1,8 @@
+resource "ovnvpc_expectation" "https" {
+  vpc     = ovnvpc_vpc.shop.name
+  name    = "https"
+  from    = "outside"
+  to      = ovnvpc_attachment.web.name
+  traffic = "tcp/443"
+  expect  = "allow"
+}

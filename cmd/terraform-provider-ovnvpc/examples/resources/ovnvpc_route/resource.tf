@@ -1,0 +1,11 @@
+resource "ovnvpc_route" "office" {
+  vpc         = ovnvpc_vpc.shop.name
+  name        = "office"
+  destination = "172.16.0.0/16"
+  next_hops   = [{ attachment = ovnvpc_attachment.web.name }]
+
+  # An attachment cannot be replaced while a route names it.
+  lifecycle {
+    replace_triggered_by = [ovnvpc_attachment.web.id]
+  }
+}

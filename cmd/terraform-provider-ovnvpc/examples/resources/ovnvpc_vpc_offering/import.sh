@@ -1,0 +1,2 @@
+# The ID has the form NAME.
+tofu import ovnvpc_vpc_offering.small small

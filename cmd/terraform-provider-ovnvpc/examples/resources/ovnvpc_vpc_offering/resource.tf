@@ -1,0 +1,4 @@
+resource "ovnvpc_vpc_offering" "small" {
+  name   = "small"
+  limits = { tiers = 2, attachments = 10 }
+}

@@ -1,11 +1,18 @@
+resource "ovnvpc_attachment" "vpn" {
+  vpc               = ovnvpc_vpc.shop.name
+  name              = "vpn-1"
+  tier              = "web"
+  allowed_addresses = ["172.16.0.0/16"]
+}
+
 resource "ovnvpc_route" "office" {
   vpc         = ovnvpc_vpc.shop.name
   name        = "office"
   destination = "172.16.0.0/16"
-  next_hops   = [{ attachment = ovnvpc_attachment.web.name }]
+  next_hops   = [{ attachment = ovnvpc_attachment.vpn.name }]
 
   # An attachment cannot be replaced while a route names it.
   lifecycle {
-    replace_triggered_by = [ovnvpc_attachment.web.id]
+    replace_triggered_by = [ovnvpc_attachment.vpn.id]
   }
 }

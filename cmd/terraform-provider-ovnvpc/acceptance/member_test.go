@@ -202,7 +202,7 @@ resource "ovnvpc_route" "lab" {
   next_hops   = [{ attachment = ovnvpc_attachment.vm.id }]
 }
 `
-	base = edit(t, base, `defaults = { egress = "deny" }`, `defaults = { ingress = "allow" }`)
+	base = edit(t, base, `defaults = { egress = "deny" }`, `defaults = { ingress = "allow" }`, `[5432], tiers = ["web"]`, "[5432]")
 	require.Contains(t, w.preview(base+route), "Warning: No preview of some routes")
 	w.apply(base + route)
 	require.Contains(t, w.preview(base), "Warning: Deleting Route shop/lab changes the traffic of VPC shop")
@@ -226,4 +226,52 @@ resource "ovnvpc_expectation" "db" {
 }`)
 	require.Contains(t, w.fail(edit(t, twoTiers, "sql = {", "db = {"), "apply", "-auto-approve"), "Expectation shop/db already exists")
 	other.requireEmptyPlan()
+}
+
+func TestStalePlanDoesNotUndoOtherChanges(t *testing.T) {
+	t.Parallel()
+	i := newInstallation(t)
+	w := i.newWorkspace()
+	w.apply(twoTiers)
+	w.configure(edit(t, twoTiers, `name  = "shop"`, "name = \"shop\"\n description = \"new\""))
+	w.expect(0, "plan", "-out=saved")
+	i.cli("", "acl", "rule", "add", "shop/back", "--protocol", "udp", "--action", "deny")
+	require.Contains(t, w.expect(1, "apply", "saved"), "the VPC has changed since the state was refreshed")
+	require.Len(t, readSpec[*model.ACLSpec](i, model.KindACL, "back").Rules, 2)
+}
+
+func TestUnknownValuesInMembers(t *testing.T) {
+	testflag.LongOnly(t)
+	t.Parallel()
+	w := newInstallation(t).newWorkspace()
+	const hcl = `
+resource "terraform_data" "tier" {
+  input = { cidrs = ["10.0.1.0/24"] }
+}
+resource "ovnvpc_vpc" "shop" {
+  name  = "shop"
+  cidrs = ["10.0.0.0/16"]
+  tiers = { web = terraform_data.tier.output }
+  acls  = { web = { rules = [{ protocol = "tcp", ports = [80, 443], cidrs = [terraform_data.tier.output.cidrs[0]] }] } }
+}`
+	w.apply(hcl)
+	w.configure(edit(t, hcl, "[80, 443]", "[443, 80]"))
+	w.requireEmptyPlan()
+	w.expect(0, "apply", "-auto-approve", "-replace=terraform_data.tier")
+	w.requireEmptyPlan()
+	require.Contains(t, w.fail(edit(t, hcl, "web = terraform_data.tier.output", "web = {}"), "plan"), "Error: Tier shop/web cidrs")
+}
+
+func TestUpdateAllocatesNothingThatThePlanHasNotShown(t *testing.T) {
+	testflag.LongOnly(t)
+	t.Parallel()
+	i := newInstallation(t)
+	w := i.newWorkspace()
+	w.apply(twoTiers + attachment("vm", `tier = "web"`))
+	dualStack := edit(t, twoTiers, `"10.0.0.0/16"`, `"10.0.0.0/16", "fd00::/32"`, `"10.0.1.0/24"`, `"10.0.1.0/24", "fd00:0:1::/64"`,
+		`"10.0.2.0/24"`, `"10.0.2.0/24", "fd00:0:2::/64"`)
+	w.apply(dualStack + attachment("vm", `tier = "web"`, `description = "new"`))
+	require.Len(t, readSpec[*model.AttachmentSpec](i, model.KindAttachment, "vm").Addresses, 1)
+	w.apply(dualStack + attachment("vm", `tier = "web"`, `ip_families = ["IPv4", "IPv6"]`))
+	require.Len(t, readSpec[*model.AttachmentSpec](i, model.KindAttachment, "vm").Addresses, 2)
 }

@@ -194,14 +194,11 @@ func (t objectType) plan(id model.ID, config, prior values) values {
 
 	planned := values{}
 	for _, a := range t.listAttributes() {
-		isConfigured := config[a.Name] != nil
 		canDerive := wanted != nil && !slices.ContainsFunc(a.DependsOn, isUnknown)
 		canKeep := prior != nil && !slices.ContainsFunc(a.DependsOn, mayChange)
 		var value any
 		switch {
-		case isConfigured && prior[a.Name] != nil && !mayChange(a.Name):
-			value = prior[a.Name] // at most the spelling differs, which is no reason for an update
-		case isConfigured || !a.isComputed:
+		case config[a.Name] != nil || !a.isComputed:
 			value = config[a.Name]
 		case a.Computed == "":
 			value = a.convert(a.Default)
@@ -215,6 +212,30 @@ func (t objectType) plan(id model.ID, config, prior values) values {
 		setValue(planned, a.Name, value)
 	}
 	return planned
+}
+
+// respell gives the attributes of a plan their prior spelling if they mean the same, and neither is null.
+func (t objectType) respell(id model.ID, planned, prior values) {
+	wanted := t.normalize(id, planned, nil)
+	had := t.normalize(id, prior, nil)
+	if wanted == nil || had == nil {
+		return
+	}
+	for _, a := range t.listAttributes() {
+		if planned[a.Name] != nil && prior[a.Name] != nil && isEqual(wanted[a.Name], had[a.Name]) {
+			planned[a.Name] = prior[a.Name]
+		}
+	}
+}
+
+// pinAllocated adds the allocated values that a plan keeps to a configuration. Otherwise the server
+// could add to them, for example an address of a tier's new IP family.
+func (t objectType) pinAllocated(config, planned values) {
+	for _, a := range t.spec.children {
+		if a.Computed == schema.Allocated && config[a.Name] == nil && !hasUnknown(planned[a.Name]) {
+			setValue(config, a.Name, planned[a.Name])
+		}
+	}
 }
 
 // listResolved returns the attributes whose values the server determines again on a write.

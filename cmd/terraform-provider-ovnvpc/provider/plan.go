@@ -29,18 +29,39 @@ func (r *kindResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRe
 	}
 
 	planned := r.plan(config, prior)
-	isChanged := !isEqual(planned, prior)
+	isChanged := !isEqual(planned, prior) && !r.isOnlyRespelled(config, prior)
 	if !isChanged && r.canChangeByItself(config, planned) {
 		isChanged = p.findsUpdate(ctx)
 	}
-	if isChanged {
-		planned[versionKey] = unknown{}
-		for _, name := range r.root.listResolved(config, planned) {
-			planned[name] = unknown{}
-		}
-		p.report(ctx)
+	if !isChanged {
+		resp.Plan.Raw = req.State.Raw
+		return
 	}
+	planned[versionKey] = unknown{}
+	for _, name := range r.root.listResolved(config, planned) {
+		planned[name] = unknown{}
+	}
+	p.report(ctx)
 	resp.Plan.Raw = r.schema.encode(req.Plan.Raw.Type(), planned)
+}
+
+// isOnlyRespelled reports whether a configuration differs from the state in nothing but its spelling, as after an import.
+//
+// OpenTofu plans an update again during the apply, and requires the same values. That second plan must
+// keep the configured spelling, and is the one without an earlier Read.
+func (r *kindResource) isOnlyRespelled(config, prior values) bool {
+	if _, wasRead := r.session.read.Load(identify(r.root.kind, config)); !wasRead || prior == nil {
+		return false
+	}
+	planned := r.plan(config, prior)
+	for _, o := range r.listObjects(planned) {
+		if o.kind == r.root.kind {
+			o.respell(o.id, o.values, prior)
+		} else {
+			o.respell(o.id, o.values, findMember(prior, o.id))
+		}
+	}
+	return isEqual(planned, prior)
 }
 
 func (r *kindResource) listReplacingPaths(config, prior values) (paths path.Paths) {

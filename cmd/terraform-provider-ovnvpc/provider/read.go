@@ -36,6 +36,7 @@ func (r *kindResource) readStored(ctx context.Context, c *client.Client, id mode
 func (r *kindResource) Read(ctx context.Context, req resource.ReadRequest, resp *resource.ReadResponse) {
 	prior := r.schema.decodeObject(req.State.Raw)
 	id := identify(r.root.kind, prior)
+	r.session.read.Store(id, true)
 	var stored *model.Graph
 	err := r.session.retry(ctx, noManager, func(ctx context.Context, c *client.Client) (err error) {
 		stored, err = r.readStored(ctx, c, id)

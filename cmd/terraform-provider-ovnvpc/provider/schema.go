@@ -1,6 +1,8 @@
 package provider
 
 import (
+	"slices"
+
 	"github.com/hashicorp/terraform-plugin-framework/attr"
 	datasource "github.com/hashicorp/terraform-plugin-framework/datasource/schema"
 	resource "github.com/hashicorp/terraform-plugin-framework/resource/schema"
@@ -36,6 +38,16 @@ func toResourceSchema(attributes []attribute) map[string]resource.Attribute {
 	return converted
 }
 
+// toNestedSchema leaves the check for required attributes to ValidateConfig. The framework would
+// also report them as missing from an object that is not known yet.
+func toNestedSchema(attributes []attribute) map[string]resource.Attribute {
+	optional := slices.Clone(attributes)
+	for i := range optional {
+		optional[i].Required = false
+	}
+	return toResourceSchema(optional)
+}
+
 func toResourceAttribute(a attribute) resource.Attribute {
 	doc := a.describe()
 	required := a.Required
@@ -44,13 +56,13 @@ func toResourceAttribute(a attribute) resource.Attribute {
 	switch {
 	case a.shape == shapeObject:
 		return resource.SingleNestedAttribute{Description: doc, Required: required, Optional: optional, Computed: computed,
-			Attributes: toResourceSchema(a.children)}
+			Attributes: toNestedSchema(a.children)}
 	case a.shape == shapeList && a.hasObjectItems():
 		return resource.ListNestedAttribute{Description: doc, Required: required, Optional: optional, Computed: computed,
-			NestedObject: resource.NestedAttributeObject{Attributes: toResourceSchema(a.item.children)}}
+			NestedObject: resource.NestedAttributeObject{Attributes: toNestedSchema(a.item.children)}}
 	case a.shape == shapeMap && a.hasObjectItems():
 		return resource.MapNestedAttribute{Description: doc, Required: required, Optional: optional, Computed: computed,
-			NestedObject: resource.NestedAttributeObject{Attributes: toResourceSchema(a.item.children)}}
+			NestedObject: resource.NestedAttributeObject{Attributes: toNestedSchema(a.item.children)}}
 	case a.shape == shapeList:
 		return resource.ListAttribute{Description: doc, Required: required, Optional: optional, Computed: computed,
 			ElementType: a.item.frameworkType()}

@@ -39,6 +39,8 @@ type session struct {
 	changed       map[model.ID]bool
 	changedScopes map[string]bool
 
+	// read has the IDs of the resources that Read was called for.
+	read sync.Map
 	// takenOver has the IDs of the resources that Create has found under the user's manager.
 	takenOver sync.Map
 	// unpreviewed has the kinds for which a warning has said that unknown values prevent a preview.
@@ -98,7 +100,7 @@ func (s *session) retry(ctx context.Context, manager string, attempt func(contex
 // isTransient is true for a lost response, a conflict with another writer, a limit, and an unavailable server.
 func isTransient(err error) bool {
 	switch {
-	case errors.As(err, new(*ownershipError)):
+	case errors.As(err, new(*ownershipError)), errors.Is(err, errStalePlan):
 		return false
 	case errors.As(err, new(*client.UnknownOutcomeError)), client.IsAlreadyExists(err): // the next attempt reads first
 		return true

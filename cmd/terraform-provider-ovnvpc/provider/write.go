@@ -16,6 +16,10 @@ import (
 
 // Each attempt of a write reads first, so it can be repeated after a lost response.
 
+// errStalePlan keeps an update from undoing changes that its plan has not shown. It is only for a VPC:
+// other resources also change when the same run deletes one that they refer to.
+var errStalePlan = errors.New("the VPC has changed since the state was refreshed: plan again")
+
 // ownershipError means that a stored resource is not the one that the state has or is creating.
 type ownershipError struct {
 	stored *model.Resource
@@ -113,7 +117,12 @@ func (r *kindResource) Create(ctx context.Context, req resource.CreateRequest, r
 func (r *kindResource) Update(ctx context.Context, req resource.UpdateRequest, resp *resource.UpdateResponse) {
 	config := r.schema.decodeObject(req.Config.Raw)
 	prior := r.schema.decodeObject(req.State.Raw)
+	planned := r.schema.decodeObject(req.Plan.Raw)
 	id := identify(r.root.kind, config)
+	plannedObjects := r.listObjects(planned)
+	for i, o := range r.listObjects(config) {
+		o.pinAllocated(o.values, plannedObjects[i].values)
+	}
 	set, problems := r.loadSet(config)
 	if problems.HasErrors() {
 		r.report(&resp.Diagnostics, config, problems.Errors())
@@ -122,10 +131,15 @@ func (r *kindResource) Update(ctx context.Context, req resource.UpdateRequest, r
 
 	manager, _ := prior[managerKey].(string)
 	var stored *model.Graph
+	hasWritten := false
 	err := r.session.retry(ctx, manager, func(ctx context.Context, c *client.Client) (err error) {
 		if stored, err = r.readOwned(ctx, c, id, manager); err != nil {
 			return err
 		}
+		if !hasWritten && len(r.members) > 0 && r.computeVersion(prior, stored) != prior[versionKey] {
+			return errStalePlan
+		}
+		hasWritten = true
 		if err := r.checkNewMembers(config, prior, stored); err != nil {
 			return err
 		}
@@ -149,7 +163,7 @@ func (r *kindResource) Update(ctx context.Context, req resource.UpdateRequest, r
 		r.reportError(&resp.Diagnostics, config, "Cannot update "+id.String(), err)
 		return
 	}
-	resp.State.Raw = r.schema.encode(req.Plan.Raw.Type(), r.complete(r.schema.decodeObject(req.Plan.Raw), stored))
+	resp.State.Raw = r.schema.encode(req.Plan.Raw.Type(), r.complete(planned, stored))
 }
 
 // checkNewMembers returns an *ownershipError if a configuration adds a member that exists as a separate resource.

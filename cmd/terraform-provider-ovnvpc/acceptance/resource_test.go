@@ -235,3 +235,12 @@ func TestRenamedTierReplacesItsAttachments(t *testing.T) {
 	require.Contains(t, w.apply(edit(t, hcl, "web", "front")), "1 added, 1 changed, 1 destroyed")
 	require.Equal(t, "front", readSpec[*model.AttachmentSpec](i, model.KindAttachment, "vm").Tier)
 }
+
+func TestReplacementIsPreviewed(t *testing.T) {
+	testflag.LongOnly(t)
+	t.Parallel()
+	w := newInstallation(t).newWorkspace()
+	w.apply(twoTiers + attachment("vm", `tier = "web"`))
+	require.Contains(t, w.preview(twoTiers+attachment("vm", `tier = "wbe"`)), "Tier shop/wbe not found")
+	require.NotContains(t, w.preview(twoTiers+attachment("vm", `tier = "db"`)), "No preview")
+}

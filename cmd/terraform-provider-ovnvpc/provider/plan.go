@@ -23,7 +23,10 @@ func (r *kindResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRe
 	if prior != nil {
 		resp.RequiresReplace = r.listReplacingPaths(config, prior)
 	}
-	if len(resp.RequiresReplace) > 0 { // OpenTofu plans the new resource in a second call
+	if len(resp.RequiresReplace) > 0 { // OpenTofu plans the new resource in a second call, but discards the warnings of that
+		p.prior = nil
+		p.predecessor = identify(r.root.kind, prior)
+		p.report(ctx)
 		resp.Plan.Raw = r.schema.encode(req.Plan.Raw.Type(), r.plan(config, nil))
 		return
 	}

@@ -25,7 +25,9 @@ const notChecked = "So this plan does not show which traffic opens and closes. T
 type preview struct {
 	resource      *kindResource
 	config, prior values // prior is nil for a creation, and config for a deletion
-	diagnostics   *tfdiag.Diagnostics
+	// predecessor is the resource that a creation replaces, or the zero ID.
+	predecessor model.ID
+	diagnostics *tfdiag.Diagnostics
 }
 
 func (p *preview) id() model.ID { return identify(p.resource.root.kind, p.config) }
@@ -78,6 +80,10 @@ func (p *preview) report(ctx context.Context) {
 	var options api.ChangeOptions
 	if isVPC && !p.prepareVPC(ctx, replaced, &options) {
 		return
+	}
+	if p.predecessor.VPC != "" && p.predecessor.VPC == p.id().VPC {
+		options.Delete = []model.ID{p.predecessor}
+		replaced = options.Delete
 	}
 	plan, err := p.send(ctx, session.addPlannedShared(withTemporaryNames(set, replaced)), options)
 	isRejected := errors.As(err, new(*api.InvalidError)) || client.IsNotFound(err)

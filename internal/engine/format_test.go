@@ -1,6 +1,7 @@
 package engine_test
 
 import (
+	"encoding/json"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -10,6 +11,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
 )
+
+// futureFormat is newer than the storage format of any release.
+const futureFormat = 99
 
 // setFormat writes the format entry as another version of the program would.
 func (f *fixture) setFormat(version int, kinds ...model.Kind) {
@@ -26,7 +30,7 @@ func (f *fixture) setFormat(version int, kinds ...model.Kind) {
 func TestNewerStorageBlocksWrites(t *testing.T) {
 	f := newFixture(t, "")
 	for name, upgrade := range map[string]func(*fixture){
-		"format": func(f *fixture) { f.setFormat(2) },
+		"format": func(f *fixture) { f.setFormat(futureFormat) },
 		"kind":   func(f *fixture) { f.setFormat(1, "Future") },
 		"record": func(f *fixture) {
 			f.nbctl("set", store.Table, f.entry("record/Attachment/shop/vpn").ID(), "name=ovn-vpc/default/record/Future/shop/vpn")
@@ -49,10 +53,34 @@ func TestNewerStorageBlocksWrites(t *testing.T) {
 	}
 }
 
+// readFormatVersion returns the version in the format entry.
+func (f *fixture) readFormatVersion() int {
+	var format struct{ Version int }
+	require.NoError(f.t, json.Unmarshal([]byte(f.entry("format").IDs()["data"]), &format))
+	return format.Version
+}
+
+func TestFirstWriteRaisesOlderFormat(t *testing.T) {
+	f := newFixture(t, "")
+	for name, write := range map[string]func(*fixture) error{
+		"create": attaching("a", "app"),
+		"delete": func(f *fixture) error { return f.tryCascade("Attachment vpn") },
+	} {
+		f.runFromEachSource(name, shop+vpnGateway, func(t *testing.T, f *fixture) {
+			current := f.readFormatVersion()
+			f.setFormat(current-1, model.Kinds()...)
+			require.NoError(t, f.tryApply(shop+vpnGateway))
+			require.Equal(t, current-1, f.readFormatVersion(), "an unchanged spec writes nothing")
+			require.NoError(t, write(f))
+			require.Equal(t, current, f.readFormatVersion())
+		})
+	}
+}
+
 func TestUpgradeInvalidatesTransactionInFlight(t *testing.T) {
 	f := newFixture(t, shop+vpnGateway)
 	f.intercept(func(commit func() error) error {
-		f.setFormat(2)
+		f.setFormat(futureFormat)
 		return commit()
 	})
 	requireError[*api.FormatError](t, f.tryApply(attachment("a", "app")))

@@ -13,9 +13,9 @@ import (
 
 const (
 	formatKey = "format"
-	// formatVersion must increase with a release that adds a field to a stored spec.
-	// An older binary would otherwise report such records as corrupt.
-	formatVersion = 1
+	// formatVersion must increase with a release that adds a field or a value to a stored kind. An older
+	// binary would otherwise report such records as corrupt. Version 0.1.0 has format 2.
+	formatVersion = 2
 )
 
 // format is the entry that keeps an older binary from writing.
@@ -79,7 +79,8 @@ func (s *Snapshot) CheckWritable() error {
 }
 
 // checkUnformatted rejects a database without a format entry if it is not
-// initialized, or stores specs in OVN rows as development versions did.
+// initialized, or stores specs in OVN rows as early development builds did. Such a
+// database would look empty, and an apply would give its guests new addresses.
 func (s Store) checkUnformatted(ctx context.Context) error {
 	results, err := s.DB.Select(ctx,
 		nbdb.Query{Table: nbdb.NBGlobalTable, Columns: []string{}},
@@ -97,21 +98,25 @@ func (s Store) checkUnformatted(ctx context.Context) error {
 	}
 	routers := results[1]
 	if slices.ContainsFunc(routers, func(r nbdb.Row) bool { return r.IDs()[nbdb.KeyPrefix+"spec"] != "" }) {
-		return &api.FormatError{Err: errors.New("the database has the storage format of an earlier development version: " +
-			"export and delete the resources with that version, then apply the export with this one (see docs/how-to/upgrade.md)")}
+		return &api.FormatError{Err: errors.New("the database has the storage format of an early development build: " +
+			"export and delete the resources with that build, then apply the export with this version")}
 	}
 	return nil
 }
 
-// useKind adds a kind to the format entry, and creates that entry if necessary.
-func (b *Batch) useKind(kind model.Kind) {
+// updateFormat makes the format entry name this binary's version and a kind. It creates the entry if necessary.
+func (b *Batch) updateFormat(kind model.Kind) {
 	if slices.Contains(b.kinds, kind) {
 		return
 	}
 	var f format
 	b.Get(formatKey, &f)
-	if !slices.Contains(f.Kinds, kind) {
-		b.Put(formatKey, ClassState, model.SharedScope, format{formatVersion, append(f.Kinds, kind)})
+	isNewKind := !slices.Contains(f.Kinds, kind)
+	if isNewKind {
+		f.Kinds = append(f.Kinds, kind)
+	}
+	if isNewKind || f.Version < formatVersion {
+		b.Put(formatKey, ClassState, model.SharedScope, format{formatVersion, f.Kinds})
 	}
 	b.kinds = append(b.kinds, kind)
 }

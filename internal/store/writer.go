@@ -203,6 +203,7 @@ func (b *Batch) PutMetadata(before, after *model.Resource) { b.writeRecord(after
 
 func (b *Batch) writeRecord(id model.ID, before, after *model.Resource) {
 	b.updates = append(b.updates, recordUpdate{id, before, after})
+	b.updateFormat(id.Kind) // also for a deletion, whose revision holds the spec
 	switch {
 	case id.Kind.Lifecycle() == model.Runtime:
 		// Runtime resources have no marker.
@@ -217,7 +218,6 @@ func (b *Batch) writeRecord(id model.ID, before, after *model.Resource) {
 	}
 	spec, err := model.MarshalStored(after)
 	b.err = errors.Join(b.err, err)
-	b.useKind(id.Kind)
 	fields := b.editWithGuard(recordKey(id), ClassState, id.Scope())
 	fields[fieldSpec] = string(spec)
 	fields[fieldManager] = after.Manager

@@ -1,0 +1,294 @@
+// Package upgrade_test follows docs/how-to/upgrade.md on databases that earlier versions have written.
+//
+// Each directory in testdata is a fixture, which make-fixture.sh has created:
+//
+//	examples.yaml     the examples of that version, which it applied before testdata/allocated-*.yaml
+//	nb.db.gz          the resulting northbound database
+//	export.yaml       its output of "export"
+//	history.json      its output of "history allocated -o json"
+//	revision-1.yaml   its output of "history allocated --show 1"
+//
+// The directory's name ends with the OVN release that stored the database. The test uses a fixture
+// on that release and on all newer ones, for which the sandbox converts the schema.
+package upgrade_test
+
+import (
+	"bytes"
+	"compress/gzip"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"gopkg.in/yaml.v3"
+
+	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
+	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
+	"github.com/ovn-vpc/ovn-vpc/internal/store"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/test/hosts"
+	"github.com/ovn-vpc/ovn-vpc/test/nbdump"
+	"github.com/ovn-vpc/ovn-vpc/test/program"
+	_ "github.com/ovn-vpc/ovn-vpc/test/testflag"
+	"github.com/ovn-vpc/ovn-vpc/translate"
+)
+
+const commandTimeout = 3 * time.Minute
+
+// brokenExpectations lists, by fixture, the expectations that no longer hold for a reason that the guide gives.
+var brokenExpectations = map[string][]string{
+	"10e1f56-ovn23.03": {"clinic/operators-have-ssh"}, // allows an external address into a VPC without a gateway
+}
+
+// stableColumns has the columns and keys that guests, other hosts and gateway chassis depend on.
+var stableColumns = map[string][]string{
+	nbdb.LogicalSwitchPortTable: {"name", "port_security", "options:virtual-ip", "options:requested-chassis"},
+	nbdb.LogicalRouterPortTable: {"name", "mac", "networks", "ha_chassis_group"},
+	nbdb.NATTable:               {"type", "external_ip", "external_mac", "logical_ip", "logical_port"},
+	nbdb.LoadBalancerTable:      {"vips", "ip_port_mappings"},
+	nbdb.DHCPOptionsTable:       {"cidr", "options:server_id", "options:server_mac", "options:router"},
+	nbdb.HAChassisGroupTable:    {"ha_chassis"},
+	nbdb.HAChassisTable:         {"chassis_name", "priority"},
+}
+
+func TestUpgradeKeepsNetworksAndHistory(t *testing.T) {
+	binary := program.Build(t, "../..")
+	databases, err := filepath.Glob("testdata/*/nb.db.gz")
+	require.NoError(t, err)
+	installed := findOVNRelease(t)
+	numTested := 0
+	for _, database := range databases {
+		fixture := filepath.Dir(database)
+		if _, release, _ := strings.Cut(fixture, "-ovn"); release > installed {
+			t.Logf("%s needs OVN %s, and this is %s: make test-compat covers it", fixture, release, installed)
+			continue
+		}
+		numTested++
+		t.Run(filepath.Base(fixture), func(t *testing.T) { testUpgrade(t, binary, fixture) })
+	}
+	require.NotZero(t, numTested)
+}
+
+// findOVNRelease returns the release under test, such as "23.03". Releases sort as strings.
+func findOVNRelease(t *testing.T) string {
+	binaries, err := sandbox.FindBinaries(labtest.Root(), labtest.TempDir(t), "ovn-northd")
+	require.NoError(t, err)
+	version, err := binaries.Run(t.Context(), "ovn-northd", "--version")
+	require.NoError(t, err)
+	return regexp.MustCompile(`\d\d\.\d\d`).FindString(version)
+}
+
+func testUpgrade(t *testing.T, binary, fixture string) {
+	ovn := newInstallation(t, binary)
+	ovn.restore(t, filepath.Join(fixture, "nb.db.gz"))
+	oldRows := ovn.listStableValues(t)
+	oldBindings := ovn.listPortBindings(t)
+
+	for _, block := range hosts.ReadBlocks(t, "upgrade.md") {
+		if len(block.Runs) > 0 {
+			ovn.run(t, block.Text)
+		}
+	}
+	ovn.run(t, "ovn-vpc drift --exit-code")
+	export := ovn.run(t, "ovn-vpc export")
+	newRows := ovn.listStableValues(t)
+
+	t.Run("SpecsKeepTheirValues", func(t *testing.T) {
+		assertKept(t, listFields(t, readFile(t, fixture, "export.yaml")), listFields(t, export))
+	})
+	t.Run("RowsKeepTheirUUIDsAndAddresses", func(t *testing.T) {
+		assertKept(t, oldRows, newRows)
+		assertKept(t, oldBindings, ovn.listPortBindings(t))
+	})
+	t.Run("RowsEqualThoseOfANewInstallation", func(t *testing.T) {
+		fresh := newInstallation(t, binary)
+		fresh.run(t, "ovn-vpc apply -f "+writeTempFile(t, export)+" --override-expectations --wait sb")
+		assert.Equal(t, fresh.dump(t, translate.Tables()...), ovn.dump(t, translate.Tables()...))
+	})
+	t.Run("ExpectationsHold", func(t *testing.T) {
+		var report api.VerifyReport
+		require.NoError(t, json.Unmarshal([]byte(ovn.run(t, "ovn-vpc verify -o json || [ $? = 2 ]")), &report))
+		var broken []string
+		for _, verdict := range report.Expectations {
+			if !verdict.Holds {
+				broken = append(broken, verdict.VPC+"/"+verdict.Name)
+			}
+		}
+		assert.Equal(t, brokenExpectations[filepath.Base(fixture)], broken)
+	})
+	t.Run("OldFilesChangeNothing", func(t *testing.T) {
+		tables := append(translate.Tables(), store.Table)
+		before := ovn.dump(t, tables...)
+		ovn.run(t, "ovn-vpc apply -f "+writeTempFile(t, readFile(t, fixture, "examples.yaml")))
+		assert.Equal(t, before, ovn.dump(t, tables...))
+	})
+	t.Run("HistoryIsReadable", func(t *testing.T) {
+		history := ovn.run(t, "ovn-vpc history allocated -o json")
+		assertKept(t, listFields(t, readFile(t, fixture, "history.json")), listFields(t, history))
+		revision := ovn.run(t, "ovn-vpc history allocated --show 1")
+		assertKept(t, listFields(t, readFile(t, fixture, "revision-1.yaml")), listFields(t, revision))
+	})
+	t.Run("RollbackRestoresAnOldRevision", func(t *testing.T) {
+		ovn.run(t, "ovn-vpc rollback allocated --to 1 --wait sb")
+		ovn.run(t, "ovn-vpc plan --exit-code -f "+writeTempFile(t, readFile(t, "testdata", "allocated-1.yaml")))
+		ovn.run(t, "ovn-vpc drift --exit-code")
+		remaining := ovn.listStableValues(t)
+		assert.Less(t, len(remaining), len(newRows), "the rollback deletes a tier")
+		assertKept(t, remaining, newRows)
+	})
+}
+
+// installation is a sandbox with the new version of ovn-vpc.
+type installation struct {
+	*sandbox.Sandbox
+	binary string
+}
+
+func newInstallation(t *testing.T, binary string) installation {
+	return installation{labtest.NewTestSandbox(t, sandbox.Options{}), binary}
+}
+
+// restore replaces the northbound database file, which keeps the UUIDs. It returns when ovn-northd has processed it.
+func (i installation) restore(t *testing.T, path string) {
+	compressed, err := gzip.NewReader(strings.NewReader(readFile(t, path)))
+	require.NoError(t, err)
+	database, err := io.ReadAll(compressed)
+	require.NoError(t, err)
+	require.NoError(t, i.Down(t.Context()))
+	require.NoError(t, os.WriteFile(filepath.Join(i.Dir(), "nb.db"), database, 0o600))
+	require.NoError(t, i.Start(t.Context()))
+}
+
+// run runs a shell script in an empty directory, and returns its standard output. Each command must succeed.
+func (i installation) run(t *testing.T, script string) string {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), commandTimeout)
+	defer cancel()
+	shell := exec.CommandContext(ctx, "bash", "-euo", "pipefail", "-c", script)
+	shell.Dir = t.TempDir()
+	shell.Env = slices.Concat(os.Environ(), i.Env(),
+		[]string{"OVN_VPC_SERVER=", "PATH=" + filepath.Dir(i.binary) + ":" + os.Getenv("PATH")})
+	var stderr bytes.Buffer
+	shell.Stderr = &stderr
+	stdout, err := shell.Output()
+	require.NoError(t, err, "%s\n%s%s", script, stdout, &stderr)
+	return string(stdout)
+}
+
+func (i installation) selectRows(t *testing.T, tables ...string) []nbdb.Row {
+	db, err := nbdb.Dial(t.Context(), nbdb.Options{Remotes: i.NB()})
+	require.NoError(t, err)
+	defer db.Close()
+	var queries []nbdb.Query
+	for _, table := range tables {
+		queries = append(queries, nbdb.Query{Table: table})
+	}
+	results, err := db.Select(t.Context(), queries...)
+	require.NoError(t, err)
+	return slices.Concat(results...)
+}
+
+func (i installation) dump(t *testing.T, tables ...string) string {
+	var text strings.Builder
+	require.NoError(t, nbdump.Write(&text, nbdb.Fragment{Rows: i.selectRows(t, tables...)}))
+	return text.String()
+}
+
+// listStableValues returns a line with the UUID and the stableColumns of each row. Each address of a switch
+// port has a line of its own, because a port may gain one, such as that of the VPC's resolver.
+func (i installation) listStableValues(t *testing.T) (lines []string) {
+	for _, row := range i.selectRows(t, slices.Collect(maps.Keys(stableColumns))...) {
+		line := row.Table() + " " + row.ID()
+		for _, name := range stableColumns[row.Table()] {
+			column, key, hasKey := strings.Cut(name, ":")
+			value := nbdb.Columns(row)[column]
+			if hasKey {
+				pairs, _ := value.(map[string]string) // nil if the column is empty
+				value = pairs[key]
+			}
+			line += fmt.Sprintf(" %s=%v", name, value)
+		}
+		lines = append(lines, line)
+		if port, ok := row.(*nbdb.LogicalSwitchPort); ok {
+			for address := range strings.FieldsSeq(strings.Join(port.Addresses, " ")) {
+				lines = append(lines, fmt.Sprintf("port %s has the address %s", port.Name, address))
+			}
+		}
+	}
+	return lines
+}
+
+// listPortBindings returns a line for each port in the southbound database. Replacing such a row interrupts the guest.
+func (i installation) listPortBindings(t *testing.T) []string {
+	csv, err := i.SBCtl(t.Context(), "--format=csv", "--no-headings", "--columns=_uuid,logical_port,tunnel_key", "list", "Port_Binding")
+	require.NoError(t, err)
+	return slices.Collect(strings.Lines(csv))
+}
+
+// listFields returns a line for each value in a stream of YAML or JSON documents, with the name of its resource.
+func listFields(t *testing.T, text string) (lines []string) {
+	decoder := yaml.NewDecoder(strings.NewReader(text))
+	for {
+		var document map[string]any
+		err := decoder.Decode(&document)
+		if errors.Is(err, io.EOF) {
+			return lines
+		}
+		require.NoError(t, err)
+		metadata, _ := document["metadata"].(map[string]any)
+		lines = append(lines, flatten(fmt.Sprint(document["kind"], " ", metadata["vpc"], "/", metadata["name"], " "), document)...)
+	}
+}
+
+func flatten(path string, value any) (lines []string) {
+	switch value := value.(type) {
+	case map[string]any:
+		for key, child := range value {
+			lines = append(lines, flatten(path+"."+key, child)...)
+		}
+	case []any:
+		lines = append(lines, fmt.Sprintf("%s has %d items", path, len(value)))
+		for index, child := range value {
+			lines = append(lines, flatten(fmt.Sprintf("%s[%d]", path, index), child)...)
+		}
+	default:
+		lines = append(lines, fmt.Sprintf("%s = %v", path, value))
+	}
+	return lines
+}
+
+// assertKept checks that all wanted lines are present. A new version may add fields and rows.
+func assertKept(t *testing.T, want, got []string) {
+	t.Helper()
+	require.NotEmpty(t, want)
+	for _, line := range want {
+		if !slices.Contains(got, line) {
+			t.Errorf("missing or changed: %s", line)
+		}
+	}
+}
+
+func readFile(t *testing.T, path ...string) string {
+	data, err := os.ReadFile(filepath.Join(path...))
+	require.NoError(t, err)
+	return string(data)
+}
+
+func writeTempFile(t *testing.T, text string) string {
+	path := filepath.Join(t.TempDir(), "specs.yaml")
+	require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
+	return path
+}

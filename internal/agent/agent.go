@@ -59,10 +59,8 @@ type Options struct {
 	AllowInternalPlugs bool
 	// OVS is the remote of the hypervisor's Open vSwitch database.
 	OVS string
-	// Bridge is the integration bridge. It defaults to external_ids:ovn-bridge, then to br-int.
-	Bridge string
-	// Chassis is this hypervisor's name in OVN. It defaults to external_ids:system-id.
-	Chassis string
+	// Host overrides the settings of ovn-controller.
+	Host ovs.Host
 	// Owner is the installation whose attachments are plugged.
 	Owner string
 	// NetnsDir is the directory of named network namespaces (ip-netns(8)).
@@ -153,7 +151,7 @@ func New(opts Options) (*Agent, error) {
 		Disabled:     !slices.Contains(opts.Services, ServiceUplinks),
 		Southbound:   a.opts.Southbound,
 		OVS:          opts.OVS,
-		Chassis:      opts.Chassis,
+		Host:         opts.Host,
 		Owner:        opts.Owner,
 		RecoveryTime: opts.UplinkRecoveryTime,
 		Timeout:      opts.Timeout,
@@ -168,8 +166,7 @@ func New(opts Options) (*Agent, error) {
 		Disabled:   !slices.Contains(opts.Services, ServiceDNS),
 		Southbound: a.opts.Southbound,
 		OVS:        opts.OVS,
-		Bridge:     opts.Bridge,
-		Chassis:    opts.Chassis,
+		Host:       opts.Host,
 		Owner:      opts.Owner,
 		Timeout:    opts.Timeout,
 		Registerer: opts.Registerer,
@@ -183,7 +180,7 @@ func New(opts Options) (*Agent, error) {
 		a.observer, err = observe.New(observe.Options{
 			Southbound: a.opts.Southbound,
 			OVS:        opts.OVS,
-			Host:       ovs.Host{Chassis: opts.Chassis, Bridge: opts.Bridge},
+			Host:       opts.Host,
 			Owner:      opts.Owner,
 			Timeout:    opts.Timeout,
 			Registerer: opts.Registerer,
@@ -206,16 +203,16 @@ func (a *Agent) Run(ctx context.Context) error {
 	var services sync.WaitGroup
 	defer services.Wait()
 	services.Go(func() { a.reportReady(ctx) })
-	var chassis string
+	var host ovs.Host
 	a.retry(ctx, "cannot start, retrying", func(ctx context.Context) (err error) {
-		chassis, _, err = a.lockChassis(ctx)
+		host, _, err = a.lockChassis(ctx)
 		return err
 	})
 	if ctx.Err() != nil {
 		return nil
 	}
 	services.Go(func() {
-		a.retry(ctx, "cannot announce the agent, retrying", func(ctx context.Context) error { return a.keepAnnounced(ctx, chassis) })
+		a.retry(ctx, "cannot announce the agent, retrying", func(ctx context.Context) error { return a.keepAnnounced(ctx, host.Chassis) })
 	})
 	services.Go(func() { a.uplinks.Run(ctx) })
 	services.Go(func() { a.dns.Run(ctx) })
@@ -223,7 +220,7 @@ func (a *Agent) Run(ctx context.Context) error {
 		services.Go(func() { a.observer.Run(ctx) })
 	}
 	if a.opts.API.Enabled {
-		services.Go(func() { a.runAPI(ctx, chassis) })
+		services.Go(func() { a.runAPI(ctx, host.Chassis) })
 	}
 	if slices.Contains(a.opts.Services, ServicePlugs) {
 		services.Go(func() { a.retry(ctx, "cannot watch ports, retrying", a.runSession) })

@@ -1,7 +1,6 @@
 package agent
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -32,12 +31,12 @@ type session struct {
 // openSession connects to both databases, acquires the agent lock, restores missing plugs and starts
 // monitoring the ports that request this chassis.
 func (a *Agent) openSession(ctx context.Context) (*session, error) {
-	chassis, settings, err := a.lockChassis(ctx)
+	host, settings, err := a.lockChassis(ctx)
 	if err != nil {
 		return nil, err
 	}
 	s := &session{Agent: a, ovs: ovs.OpenVSwitch{Client: a.ovs}, syncRequested: make(chan struct{}, 1), startedAt: a.opts.Now()}
-	if err := s.resolveIdentity(chassis, settings); err != nil {
+	if err := s.resolveIdentity(host, settings); err != nil {
 		return nil, err
 	}
 	if err := s.restorePlugs(ctx); err != nil {
@@ -45,7 +44,7 @@ func (a *Agent) openSession(ctx context.Context) (*session, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, a.opts.Timeout)
 	defer cancel()
-	if err := a.connectSouthbound(ctx, ovs.Setting(settings, chassis, "ovn-remote")); err != nil {
+	if err := a.connectSouthbound(ctx, host.Southbound); err != nil {
 		return nil, err
 	}
 	s.sb = ovs.Southbound{Client: a.sb}
@@ -53,31 +52,30 @@ func (a *Agent) openSession(ctx context.Context) (*session, error) {
 	return s, err
 }
 
-// lockChassis connects to Open vSwitch and acquires the agent lock. It returns the chassis name and
-// the global settings of Open vSwitch.
-func (a *Agent) lockChassis(ctx context.Context) (chassis string, settings map[string]string, err error) {
+// lockChassis connects to Open vSwitch and acquires the agent lock. It returns the host with its
+// defaults, and the global settings of Open vSwitch.
+func (a *Agent) lockChassis(ctx context.Context) (host ovs.Host, settings map[string]string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, a.opts.Timeout)
 	defer cancel()
 	if a.ovs == nil {
 		a.ovs, err = nbdb.Dial(ctx, nbdb.Options{Remotes: a.opts.OVS, Database: nbdb.OpenVSwitch, Logger: a.opts.Log})
 		if err != nil {
-			return "", nil, err
+			return ovs.Host{}, nil, err
 		}
 	}
 	settings, err = ovs.OpenVSwitch{Client: a.ovs}.ReadSettings(ctx)
 	if err != nil {
-		return "", nil, err
+		return ovs.Host{}, nil, err
 	}
-	chassis = cmp.Or(a.opts.Chassis, settings["system-id"])
-	if chassis == "" {
-		return "", nil, errors.New("chassis name is required: set external_ids:system-id in Open vSwitch or use --chassis")
+	host = a.opts.Host.WithDefaults(settings)
+	if host.Chassis == "" {
+		return ovs.Host{}, nil, errors.New("chassis name is required: set external_ids:system-id in Open vSwitch or use --chassis")
 	}
-	return chassis, settings, a.acquireLock(chassis)
+	return host, settings, a.acquireLock(host.Chassis)
 }
 
-// resolveIdentity determines the hostname and the integration bridge.
-func (s *session) resolveIdentity(chassis string, settings map[string]string) error {
-	s.bridge = cmp.Or(s.opts.Bridge, ovs.Setting(settings, chassis, "ovn-bridge"), "br-int")
+// resolveIdentity sets the names of the chassis and of the integration bridge.
+func (s *session) resolveIdentity(host ovs.Host, settings map[string]string) error {
 	hostname := settings["hostname"]
 	if hostname == "" {
 		var err error
@@ -85,7 +83,9 @@ func (s *session) resolveIdentity(chassis string, settings map[string]string) er
 			return fmt.Errorf("reading the hostname: %w", err)
 		}
 	}
-	s.chassis, s.chassisNames = chassis, []string{chassis, hostname}
+	s.bridge = host.Bridge
+	s.chassis = host.Chassis
+	s.chassisNames = []string{host.Chassis, hostname}
 	s.kernel = kernel{owner: s.opts.Owner, netnsDir: s.opts.NetnsDir}
 	return nil
 }

@@ -6,6 +6,9 @@ import (
 	"strings"
 )
 
+// DefaultBridge is the integration bridge unless external_ids:ovn-bridge names another (ovn-controller(8)).
+const DefaultBridge = "br-int"
+
 // Host has the settings of ovn-controller that the agent's services follow.
 type Host struct {
 	Chassis string
@@ -18,7 +21,7 @@ type Host struct {
 // WithDefaults fills the empty fields from the external_ids of the Open_vSwitch table, as ovn-controller(8) reads them.
 func (h Host) WithDefaults(settings map[string]string) Host {
 	h.Chassis = cmp.Or(h.Chassis, settings["system-id"])
-	h.Bridge = cmp.Or(h.Bridge, Setting(settings, h.Chassis, "ovn-bridge"), "br-int")
+	h.Bridge = cmp.Or(h.Bridge, Setting(settings, h.Chassis, "ovn-bridge"), DefaultBridge)
 	h.Southbound = cmp.Or(h.Southbound, Setting(settings, h.Chassis, "ovn-remote"))
 	return h
 }

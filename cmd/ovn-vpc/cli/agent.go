@@ -86,8 +86,8 @@ func (a *app) newAgentCommand() *cobra.Command {
 	flags.StringSliceVar(&opts.Services, "services", agent.ListServices(), "Comma-separated services to run")
 	flags.DurationVar(&opts.UplinkRecoveryTime, "uplink-recovery-time", defaultUplinkRecoveryTime,
 		"Time for which a failed uplink must work before it is reported as up")
-	flags.StringVar(&opts.Bridge, "bridge", "", "Integration bridge (default: external_ids:ovn-bridge in Open vSwitch, or br-int)")
-	flags.StringVar(&opts.Chassis, "chassis", "", "Chassis name of this hypervisor (default: external_ids:system-id in Open vSwitch)")
+	flags.StringVar(&opts.Host.Bridge, "bridge", "", "Integration bridge (default: external_ids:ovn-bridge in Open vSwitch, or br-int)")
+	flags.StringVar(&opts.Host.Chassis, "chassis", "", "Chassis name of this hypervisor (default: external_ids:system-id in Open vSwitch)")
 	flags.StringVar(&opts.NetnsDir, "netns-dir", defaultNetnsDir, "Directory of named network namespaces")
 	flags.StringSliceVar(&opts.AllowedPrograms, "allowed-programs", nil,
 		"Comma-separated absolute paths of the programs that hooks may run; can be repeated")

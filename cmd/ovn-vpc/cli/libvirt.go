@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
@@ -16,9 +17,6 @@ import (
 const interfaceHelp = `For one attachment, -o libvirt prints the <interface> element of a libvirt domain,
 and -o virt-install the value for "virt-install --network". The attachment needs a
 UUID as its interfaceID, or a plug of type tap with a name. The bridge is br-int.`
-
-// integrationBridge is the default of external_ids:ovn-bridge (ovn-controller(8)).
-const integrationBridge = "br-int"
 
 func isInterfaceFormat(output string) bool {
 	return output == outputLibvirt || output == outputVirtInstall
@@ -149,7 +147,7 @@ func newLibvirtInterface(spec *model.AttachmentSpec, mtu int) libvirtInterface {
 		return device
 	}
 	device.Type = "bridge"
-	device.Source = &libvirtSource{Bridge: integrationBridge}
+	device.Source = &libvirtSource{Bridge: ovs.DefaultBridge}
 	device.VirtualPort = &libvirtVirtualPort{Type: "openvswitch"}
 	device.VirtualPort.Parameters.InterfaceID = spec.InterfaceID
 	return device

@@ -49,10 +49,8 @@ type Options struct {
 	Southbound nbdb.Options
 	// OVS is the remote of the hypervisor's Open vSwitch database.
 	OVS string
-	// Bridge is the integration bridge. It defaults to external_ids:ovn-bridge, then to br-int.
-	Bridge string
-	// Chassis is this hypervisor's name in OVN. It defaults to external_ids:system-id.
-	Chassis string
+	// Host overrides the settings of ovn-controller.
+	Host ovs.Host
 	// Owner is the installation whose VPCs are served.
 	Owner string
 	// Timeout limits the database requests of each check of the interfaces.
@@ -205,7 +203,7 @@ func (s *Service) readHost(ctx context.Context) (ovs.Host, error) {
 	if err != nil {
 		return ovs.Host{}, err
 	}
-	return ovs.Host{Chassis: s.opts.Chassis, Bridge: s.opts.Bridge}.WithDefaults(settings), nil
+	return s.opts.Host.WithDefaults(settings), nil
 }
 
 // checkInterfaces follows the settings of the host, and creates, repairs and removes interfaces.

@@ -123,9 +123,10 @@ func (h *host) readVSwitch(ctx context.Context) error {
 	if h.vswitch, err = db.ReadVSwitch(ctx); err != nil {
 		return err
 	}
-	h.chassis = h.vswitch.ExternalIDs["system-id"]
-	h.bridge = cmp.Or(h.setting("ovn-bridge"), "br-int")
-	h.remotes = cmp.Or(h.opts.Southbound, h.setting("ovn-remote"))
+	settings := ovs.Host{Southbound: h.opts.Southbound}.WithDefaults(h.vswitch.ExternalIDs)
+	h.chassis = settings.Chassis
+	h.bridge = settings.Bridge
+	h.remotes = settings.Southbound
 	h.tls, err = db.ReadTLSFiles(ctx)
 	return err
 }

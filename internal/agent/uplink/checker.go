@@ -44,8 +44,8 @@ type Options struct {
 	Southbound nbdb.Options
 	// OVS is the remote of the hypervisor's Open vSwitch database.
 	OVS string
-	// Chassis is this hypervisor's name in OVN. It defaults to external_ids:system-id.
-	Chassis string
+	// Host overrides the settings of ovn-controller.
+	Host ovs.Host
 	// Owner is the installation whose external networks are checked.
 	Owner string
 	// RecoveryTime is how long a failed uplink must work before it is reported as up.
@@ -145,7 +145,7 @@ func (c *Checker) runRound(ctx context.Context) error {
 	hasUplinks := !c.opts.Disabled && len(host.bridges) > 0
 	needsNetworks := hasUplinks || len(host.report()) > 0
 	if needsNetworks {
-		c.watch.Start(host.southbound)
+		c.watch.Start(host.Southbound)
 	}
 	networks, isCurrent := c.watch.list()
 	if needsNetworks && networks == nil {
@@ -170,7 +170,7 @@ func (c *Checker) updateUplinks(host hostSettings, networks map[string]network) 
 	c.uplinks = map[string]*uplink{}
 	for name, n := range networks {
 		bridge := host.bridges[n.physicalNetwork]
-		if c.opts.Disabled || n.owner != c.opts.Owner || !n.isCheckedOn(host.chassis, bridge) {
+		if c.opts.Disabled || n.owner != c.opts.Owner || !n.isCheckedOn(host.Chassis, bridge) {
 			continue
 		}
 		u := previous[name]
@@ -180,7 +180,7 @@ func (c *Checker) updateUplinks(host hostSettings, networks map[string]network) 
 		}
 		u.network = n
 		u.bridge = bridge
-		u.port = nameProbePort(host.chassis, bridge, n)
+		u.port = nameProbePort(host.Chassis, bridge, n)
 		c.uplinks[name] = u
 	}
 	for name := range previous {

@@ -1,7 +1,6 @@
 package uplink
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,8 +15,7 @@ const noBridge = ""
 
 // hostSettings holds the settings of ovn-controller that concern the uplinks.
 type hostSettings struct {
-	chassis    string
-	southbound string            // the remotes
+	ovs.Host
 	bridges    map[string]string // by physical network
 	optionsKey string            // the key of options in external_ids
 	options    string            // the value of ovs.CMSOptions
@@ -25,15 +23,14 @@ type hostSettings struct {
 
 func (h hostSettings) report() ovs.UplinkReport { return ovs.ParseUplinkReport(h.options) }
 
-// parseHostSettings reads the external_ids of Open_vSwitch. chassis may be empty.
-func parseHostSettings(externalIDs map[string]string, chassis string) hostSettings {
-	chassis = cmp.Or(chassis, externalIDs["system-id"])
+// parseHostSettings reads the external_ids of Open_vSwitch.
+func parseHostSettings(externalIDs map[string]string, overrides ovs.Host) hostSettings {
+	host := overrides.WithDefaults(externalIDs)
 	return hostSettings{
-		chassis:    chassis,
-		southbound: ovs.Setting(externalIDs, chassis, "ovn-remote"),
-		bridges:    ovs.ParseBridgeMappings(ovs.Setting(externalIDs, chassis, "ovn-bridge-mappings")),
-		optionsKey: ovs.SettingKey(externalIDs, chassis, ovs.CMSOptions),
-		options:    ovs.Setting(externalIDs, chassis, ovs.CMSOptions),
+		Host:       host,
+		bridges:    ovs.ParseBridgeMappings(ovs.Setting(externalIDs, host.Chassis, "ovn-bridge-mappings")),
+		optionsKey: ovs.SettingKey(externalIDs, host.Chassis, ovs.CMSOptions),
+		options:    ovs.Setting(externalIDs, host.Chassis, ovs.CMSOptions),
 	}
 }
 
@@ -42,7 +39,7 @@ func (c *Checker) readHost(ctx context.Context) (hostSettings, error) {
 	if err != nil {
 		return hostSettings{}, err
 	}
-	return parseHostSettings(externalIDs, c.opts.Chassis), nil
+	return parseHostSettings(externalIDs, c.opts.Host), nil
 }
 
 // updateReport lets edit change the report in Open vSwitch. It writes only if the report differs,

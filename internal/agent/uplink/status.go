@@ -17,7 +17,7 @@ type Status struct {
 // ListStatus returns the results in the external_ids of Open_vSwitch, sorted by network. The agent
 // does not have to be running.
 func ListStatus(externalIDs map[string]string) []Status {
-	report := parseHostSettings(externalIDs, externalIDs["system-id"]).report()
+	report := parseHostSettings(externalIDs, ovs.Host{}).report()
 	all := []Status{}
 	for _, name := range slices.Sorted(maps.Keys(report)) {
 		if isFailure(report[name]) {

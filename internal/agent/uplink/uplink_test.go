@@ -65,7 +65,7 @@ func TestSettingsOfChassisOverrideGlobalOnes(t *testing.T) {
 		"ovn-cms-options":     "ovn-vpc-uplink-up=hidden",
 		"ovn-cms-options-hv1": "ovn-vpc-uplink-up=a,ovn-vpc-uplink-down=b:c,ovn-vpc-uplink-no-carrier=c",
 	}
-	host := parseHostSettings(externalIDs, "hv1")
+	host := parseHostSettings(externalIDs, ovs.Host{})
 	assert.Equal(t, map[string]string{"a": "br-a", "b": "br-b"}, host.bridges)
 	assert.Equal(t, "ovn-cms-options-hv1", host.optionsKey)
 	assert.Equal(t, []Status{{"a", "up", ""}, {"b", "down", "no answer"}, {"c", "down", "no carrier"}}, ListStatus(externalIDs))

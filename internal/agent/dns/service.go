@@ -67,8 +67,8 @@ type Service struct {
 	ovs     ovs.OpenVSwitch
 
 	watcher *ovs.Watcher
-	chassis atomic.Value         // the name, for the watcher's next connection
-	loaded  chan map[string]zone // holds the latest zones until Run takes them
+	chassis atomic.Value             // the name, for the watcher's next connection
+	loaded  chan map[string]zoneData // holds the latest zones until Run takes them
 
 	vpcs map[string]*servedVPC // by name
 	// isClean is true if Open vSwitch is known to have no port of a resolver.
@@ -77,7 +77,7 @@ type Service struct {
 
 // servedVPC is the resolver of one VPC.
 type servedVPC struct {
-	zone     zone
+	zone     zoneData
 	zoneErr  error // why the server does not have zone
 	server   *resolver.Server
 	endpoint *endpoint // nil while there is none
@@ -89,7 +89,7 @@ func New(opts Options) (*Service, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Service{opts: opts, ovs: ovs.OpenVSwitch{Client: client}, loaded: make(chan map[string]zone, 1), vpcs: map[string]*servedVPC{}}
+	s := &Service{opts: opts, ovs: ovs.OpenVSwitch{Client: client}, loaded: make(chan map[string]zoneData, 1), vpcs: map[string]*servedVPC{}}
 	s.metrics, err = newMetrics(opts.Registerer)
 	if err != nil {
 		return nil, fmt.Errorf("registering metrics: %w", err)
@@ -105,7 +105,7 @@ func New(opts Options) (*Service, error) {
 }
 
 // offerZones passes zones to Run without blocking. It has only one caller at a time.
-func (s *Service) offerZones(zones map[string]zone) {
+func (s *Service) offerZones(zones map[string]zoneData) {
 	select {
 	case <-s.loaded:
 	default:
@@ -159,7 +159,7 @@ func (s *Service) stop(ctx context.Context) {
 }
 
 // updateVPCs passes the zones to the servers. It reports whether it has added or removed a VPC.
-func (s *Service) updateVPCs(ctx context.Context, zones map[string]zone) (changed bool) {
+func (s *Service) updateVPCs(ctx context.Context, zones map[string]zoneData) (changed bool) {
 	for name, v := range s.vpcs {
 		if _, isNeeded := zones[name]; !isNeeded {
 			v.closeEndpoint()
@@ -182,7 +182,7 @@ func (s *Service) updateVPCs(ctx context.Context, zones map[string]zone) (change
 	return changed
 }
 
-func (v *servedVPC) setZone(z zone) {
+func (v *servedVPC) setZone(z zoneData) {
 	v.zone = z
 	var config translate.DNSConfig
 	v.zoneErr = json.Unmarshal([]byte(z.config), &config)

@@ -17,13 +17,13 @@ import (
 // restart of a guest, and the time in which a chassis that has registered again claims its ports.
 const lingerTime = 30 * time.Second
 
-// zone is the data from which the resolver of a VPC answers.
-type zone struct {
+// zoneData is what the southbound database says about the names of a VPC. Package resolver builds its zone from it.
+type zoneData struct {
 	config      string                  // a translate.DNSConfig as JSON
 	attachments map[string][]netip.Addr // by name
 }
 
-func (z zone) equal(other zone) bool {
+func (z zoneData) equal(other zoneData) bool {
 	return z.config == other.config && maps.EqualFunc(z.attachments, other.attachments, slices.Equal)
 }
 
@@ -36,7 +36,7 @@ type zoneSelector struct {
 }
 
 // watch passes the zones by VPC to loaded, at the start and after each change, until ctx ends or the connection breaks.
-func (s *zoneSelector) watch(ctx context.Context, sb ovs.Southbound, chassis string, loaded func(map[string]zone)) error {
+func (s *zoneSelector) watch(ctx context.Context, sb ovs.Southbound, chassis string, loaded func(map[string]zoneData)) error {
 	return sb.WatchPorts(ctx, ovs.PortWatch{
 		Chassis:  chassis,
 		Select:   s.selectPorts,
@@ -89,10 +89,10 @@ func (s *zoneSelector) findConfigs(ports []ovs.Port) map[string]string {
 	return configs
 }
 
-func (s *zoneSelector) buildZones(ports []ovs.Port) map[string]zone {
-	zones := map[string]zone{}
+func (s *zoneSelector) buildZones(ports []ovs.Port) map[string]zoneData {
+	zones := map[string]zoneData{}
 	for vpc, config := range s.findConfigs(ports) {
-		zones[vpc] = zone{config: config, attachments: map[string][]netip.Addr{}}
+		zones[vpc] = zoneData{config: config, attachments: map[string][]netip.Addr{}}
 	}
 	for _, port := range ports {
 		z, isServed := zones[port.ExternalIDs[translate.KeyVPC]]

@@ -50,7 +50,7 @@ func TestSelectorLoadsOnlyLocalVPCsWithResolver(t *testing.T) {
 
 	require.Equal(t, ovs.PortSelection{{translate.KeyOwner: "me", translate.KeyVPC: "shop"}}, s.selectPorts(ports, true))
 	addresses := []netip.Addr{netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("fd00::1")}
-	require.Equal(t, map[string]zone{"shop": {config: "{}", attachments: map[string][]netip.Addr{"web": addresses}}}, s.buildZones(ports))
+	require.Equal(t, map[string]zoneData{"shop": {config: "{}", attachments: map[string][]netip.Addr{"web": addresses}}}, s.buildZones(ports))
 }
 
 func TestSelectorKeepsVPCForAWhileAndWithoutChassis(t *testing.T) {

@@ -85,17 +85,17 @@ func New(opts Options) (*Checker, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &Checker{
+	m, err := newMetrics(opts.Registerer)
+	if err != nil {
+		return nil, fmt.Errorf("registering metrics: %w", err)
+	}
+	return &Checker{
 		opts:    opts,
-		metrics: newMetrics(),
+		metrics: m,
 		ovs:     ovs.OpenVSwitch{Client: client},
 		watch:   newNetworkWatch(opts.Southbound, opts.Log),
 		uplinks: map[string]*uplink{},
-	}
-	if err := c.metrics.register(opts.Registerer); err != nil {
-		return nil, fmt.Errorf("registering metrics: %w", err)
-	}
-	return c, nil
+	}, nil
 }
 
 // Run checks the uplinks until ctx is canceled. It logs errors and continues. At the end, it

@@ -15,9 +15,9 @@ type metrics struct {
 	errors       prometheus.Counter
 }
 
-func newMetrics() *metrics {
+func newMetrics(r prometheus.Registerer) (*metrics, error) {
 	const namespace = "ovn_vpc_agent"
-	return &metrics{
+	m := &metrics{
 		up: prometheus.NewGaugeVec(prometheus.GaugeOpts{Namespace: namespace, Name: "uplink_up",
 			Help: "Whether the uplink to an external network is reported as up (1) or down (0)."}, []string{"network"}),
 		failedChecks: prometheus.NewCounterVec(prometheus.CounterOpts{Namespace: namespace, Name: "uplink_failed_checks_total",
@@ -25,10 +25,7 @@ func newMetrics() *metrics {
 		errors: prometheus.NewCounter(prometheus.CounterOpts{Namespace: namespace, Name: "uplink_errors_total",
 			Help: "Total number of times that the agent could not check or report its uplinks."}),
 	}
-}
-
-func (m *metrics) register(r prometheus.Registerer) error {
-	return errors.Join(r.Register(m.up), r.Register(m.failedChecks), r.Register(m.errors))
+	return m, errors.Join(r.Register(m.up), r.Register(m.failedChecks), r.Register(m.errors))
 }
 
 // recordCheck takes the result of a single check and the result that is reported after it.

@@ -18,8 +18,6 @@ import (
 
 // Keys in the external_ids of the Open vSwitch interfaces that the agent creates.
 const (
-	keyIfaceID      = "iface-id"      // ovn-controller(8)
-	keyAttachedMAC  = "attached-mac"  // ovs-vswitchd.conf.db(5)
 	keyOVNInstalled = "ovn-installed" // ovn-controller(8): set once the port's flows are installed
 
 	keyAttachment = nbdb.KeyPrefix + "attachment"  // VPC/NAME

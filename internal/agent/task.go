@@ -170,7 +170,7 @@ func (t *task) desiredExternalIDs() (map[string]string, error) {
 		return nil, fmt.Errorf("encoding plug configuration of %s: %w", t.want.Attachment, err)
 	}
 	return map[string]string{
-		keyIfaceID: t.port, keyAttachedMAC: string(t.want.MAC), translate.KeyOwner: t.opts.Owner, keyAttachment: t.want.Attachment,
+		ovs.KeyIfaceID: t.port, ovs.KeyAttachedMAC: string(t.want.MAC), translate.KeyOwner: t.opts.Owner, keyAttachment: t.want.Attachment,
 		keyPlugConfig: string(text), keyDigest: t.want.digest,
 	}, nil
 }
@@ -187,7 +187,7 @@ func (t *task) addToBridge(ctx context.Context) (managedInterface, error) {
 		return managedInterface{}, err
 	}
 	ids[keyState], ids[keySince] = statePlugging, t.formatNow()
-	delete(ids, keyIfaceID) // see plugInterface
+	delete(ids, ovs.KeyIfaceID) // see plugInterface
 	i := ovs.NewInterface{Name: name, ExternalIDs: ids}
 	if t.want.Plug.Type == model.PlugInternal {
 		i.Type, i.MAC, i.MTU = "internal", string(t.want.MAC), t.want.Net.MTU
@@ -216,7 +216,7 @@ func (t *task) chooseInterfaceName() (string, error) {
 		used[bridge] = true
 		for _, i := range b.Interfaces {
 			used[i.Name] = true
-			if i.ExternalIDs[keyIfaceID] == t.port {
+			if i.ExternalIDs[ovs.KeyIfaceID] == t.port {
 				return "", fmt.Errorf("unmanaged interface %s already has iface-id %s; remove it or unset spec.plug", i.Name, t.port)
 			}
 		}
@@ -261,7 +261,7 @@ func (t *task) plugInterface(ctx context.Context, iface managedInterface, old *p
 	}
 	// The iface-id makes OVN report the port as up, so it comes last. Only DHCP needs it earlier.
 	if t.want.Plug.Configure == model.PlugDHCP {
-		if err := t.setExternalIDs(ctx, iface, map[string]string{keyIfaceID: t.port}); err != nil {
+		if err := t.setExternalIDs(ctx, iface, map[string]string{ovs.KeyIfaceID: t.port}); err != nil {
 			return err
 		}
 	}
@@ -385,7 +385,7 @@ func (t *task) unplugInterface(ctx context.Context, iface managedInterface, rele
 			t.waitForPortRelease(ctx, iface) // the port binding is gone, so a release is in progress
 		}
 		// Removing iface-id makes ovn-controller release the port.
-		ids := map[string]string{keyState: stateUnplugging, keySince: t.formatNow(), keyIfaceID: "", keyPostDelete: stored.String()}
+		ids := map[string]string{keyState: stateUnplugging, keySince: t.formatNow(), ovs.KeyIfaceID: "", keyPostDelete: stored.String()}
 		if err := t.setExternalIDs(ctx, iface, ids); err != nil {
 			return err
 		}

@@ -27,6 +27,12 @@ type Bridge struct {
 	Interfaces  []Interface
 }
 
+// The keys in the external_ids of an interface that describe a guest (ovs-vswitchd.conf.db(5)).
+const (
+	KeyIfaceID     = "iface-id" // the logical port, which ovn-controller binds to the interface
+	KeyAttachedMAC = "attached-mac"
+)
+
 // Interface is an interface of a bridge.
 type Interface struct {
 	UUID        string
@@ -38,6 +44,9 @@ type Interface struct {
 	Error       string // the reason for the failure
 	LinkUp      bool   // whether the interface is open and has carrier
 }
+
+// IsNIC reports whether an interface of a mapped bridge is a NIC. Patch and internal ports are up regardless of the uplink.
+func (i Interface) IsNIC() bool { return i.Type != "patch" && i.Type != "internal" }
 
 // ReadVSwitch returns a consistent snapshot.
 func (o OpenVSwitch) ReadVSwitch(ctx context.Context) (*VSwitch, error) {

@@ -302,7 +302,7 @@ func (s *Service) connectVPC(ctx context.Context, name, bridge string, ports map
 	if !exists {
 		return s.ovs.AddInterface(ctx, bridge, ovs.NewInterface{
 			Name:        v.endpoint.name,
-			ExternalIDs: map[string]string{"iface-id": translate.ResolverPortName(name), keyOwner: s.opts.Owner},
+			ExternalIDs: map[string]string{ovs.KeyIfaceID: translate.ResolverPortName(name), keyOwner: s.opts.Owner},
 		})
 	}
 	if port.OFPort < 0 {

@@ -88,7 +88,7 @@ func (h *host) checkMappedBridge(ctx context.Context, c *check, network, name st
 
 	var nics []ovs.Interface
 	for _, i := range bridge.Interfaces {
-		if i.Type != "patch" && i.Type != "internal" { // these are up regardless of the uplink
+		if i.IsNIC() {
 			nics = append(nics, i)
 		}
 	}

@@ -95,7 +95,7 @@ func (h *host) checkInterfaces(c *check) {
 		if !guest.LinkUp {
 			withoutCarrier++
 		}
-		if guest.ExternalIDs["attached-mac"] == "" {
+		if guest.ExternalIDs[ovs.KeyAttachedMAC] == "" {
 			withoutMAC++
 		}
 		if h.southbound != nil {
@@ -122,7 +122,7 @@ func (h *host) compareWithBinding(c *check, guest ovs.Interface) {
 			"interface %s has iface-id %s, but OVN has no such port", guest.Name, port)
 		return
 	}
-	text := guest.ExternalIDs["attached-mac"]
+	text := guest.ExternalIDs[ovs.KeyAttachedMAC]
 	if text == "" || len(macs) == 0 {
 		return
 	}

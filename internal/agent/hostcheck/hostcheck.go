@@ -150,7 +150,7 @@ func (h *host) listGuests() []ovs.Interface {
 	return guests
 }
 
-func logicalPort(i ovs.Interface) string { return i.ExternalIDs["iface-id"] }
+func logicalPort(i ovs.Interface) string { return i.ExternalIDs[ovs.KeyIfaceID] }
 
 // setCommand returns the command that changes a setting of ovn-controller.
 func setCommand(key, value string) string {

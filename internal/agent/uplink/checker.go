@@ -271,7 +271,7 @@ func checkCarrier(bridge *ovs.Bridge) ovs.UplinkResult {
 	}
 	result := ovs.UplinkUnchecked
 	for _, i := range bridge.Interfaces {
-		if i.Type == "patch" || i.Type == "internal" { // These are up regardless of the uplink.
+		if !i.IsNIC() {
 			continue
 		}
 		if i.LinkUp {

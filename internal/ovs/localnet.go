@@ -28,13 +28,7 @@ type localnetHandler struct {
 
 // Update implements nbdb.Handler.
 func (h *localnetHandler) Update(changes []nbdb.Change) {
-	for _, c := range changes {
-		if c.New != nil {
-			h.rows.Put(c.New)
-		} else {
-			h.rows.Remove(c.Old)
-		}
-	}
+	applyChanges(h.rows, changes)
 	var ports []Localnet
 	for _, row := range nbdb.All[*localnetRow](h.rows) {
 		ports = append(ports, Localnet{PhysicalNetwork: row.Options["network_name"], VLAN: valueOrZero(row.Tag), ExternalIDs: row.ExternalIDs})

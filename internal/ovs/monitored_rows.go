@@ -23,13 +23,7 @@ func newMonitoredRows() *monitoredRows {
 func (m *monitoredRows) Update(changes []nbdb.Change) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for _, c := range changes {
-		if c.New != nil {
-			m.rows.Put(c.New)
-		} else {
-			m.rows.Remove(c.Old)
-		}
-	}
+	applyChanges(m.rows, changes)
 	select {
 	case m.changed <- struct{}{}:
 	default:
@@ -38,3 +32,14 @@ func (m *monitoredRows) Update(changes []nbdb.Change) {
 
 // Ready implements nbdb.Handler.
 func (*monitoredRows) Ready(func(context.Context) error) {}
+
+// applyChanges brings a copy of the monitored rows up to date.
+func applyChanges(rows *nbdb.State, changes []nbdb.Change) {
+	for _, c := range changes {
+		if c.New != nil {
+			rows.Put(c.New)
+		} else {
+			rows.Remove(c.Old)
+		}
+	}
+}

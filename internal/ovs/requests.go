@@ -89,13 +89,7 @@ func (r *Requests) Update(changes []nbdb.Change) {
 	defer r.changed()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, c := range changes {
-		if c.New != nil {
-			r.rows.Put(c.New)
-		} else {
-			r.rows.Remove(c.Old)
-		}
-	}
+	applyChanges(r.rows, changes)
 	// Deleting the chassis clears all references to it. List must not report that
 	// as "no ports", or the agent would unplug them all.
 	if nbdb.Lookup[*chassisRow](r.rows, r.chassisUUID) == nil {

@@ -46,17 +46,20 @@ type ServiceMonitor struct {
 func (m ServiceMonitor) IsSuspected() bool { return !m.SuspectedAt.IsZero() }
 
 func newServiceMonitor(row *serviceMonitorRow, binding *guestBindingRow, chassis string) ServiceMonitor {
-	address, _ := netip.ParseAddr(row.IP)                                       // an invalid address matches no backend
 	suspectedAt, _ := time.Parse(time.RFC3339, row.ExternalIDs[keySuspectedAt]) // an invalid time counts as none
-	protocol := model.Protocol(valueOrZero(row.Protocol))
 	return ServiceMonitor{
-		Probe:       model.Probe{InterfaceID: row.LogicalPort, Address: address, Protocol: protocol, Port: row.Port},
+		Probe:       row.toProbe(),
 		Status:      MonitorStatus(valueOrZero(row.Status)),
 		Chassis:     chassis,
 		SuspectedAt: suspectedAt,
 		row:         row,
 		binding:     binding,
 	}
+}
+
+func (r *serviceMonitorRow) toProbe() model.Probe {
+	address, _ := netip.ParseAddr(r.IP) // an invalid address matches no backend
+	return model.Probe{InterfaceID: r.LogicalPort, Address: address, Protocol: model.Protocol(valueOrZero(r.Protocol)), Port: r.Port}
 }
 
 // MonitorUpdate has the new values of a monitor that was read from a Mirror.

@@ -209,9 +209,8 @@ func (s Southbound) ReadProbes(ctx context.Context, ports []string) (map[model.P
 	}
 	probes := map[model.Probe]bool{}
 	for _, row := range nbdb.All[*serviceMonitorRow](state) {
-		if address, err := netip.ParseAddr(row.IP); err == nil && row.Status != nil {
-			protocol := model.Protocol(valueOrZero(row.Protocol))
-			probes[model.Probe{InterfaceID: row.LogicalPort, Address: address, Protocol: protocol, Port: row.Port}] = *row.Status == "online"
+		if probe := row.toProbe(); probe.Address.IsValid() && row.Status != nil {
+			probes[probe] = MonitorStatus(*row.Status) == MonitorOnline
 		}
 	}
 	return probes, nil

@@ -52,11 +52,11 @@ type PortState struct {
 // selected ones. It returns an error when ctx ends or the connection breaks.
 func (s Southbound) WatchPorts(ctx context.Context, watch PortWatch) error {
 	handler := &portHandler{monitoredRows: newMonitoredRows(), watch: watch}
-	return s.Monitor(ctx, handler, handler.listQueries(noChassis, PortSelection{})...)
+	return s.Monitor(ctx, handler, handler.listQueries(unregisteredUUID, PortSelection{})...)
 }
 
-// noChassis stands for the UUID of a chassis that is not registered. No port refers to it.
-const noChassis = "00000000-0000-0000-0000-000000000000"
+// unregisteredUUID stands for the UUID of a chassis that is not registered. No port refers to it.
+const unregisteredUUID = "00000000-0000-0000-0000-000000000000"
 
 type portHandler struct {
 	*monitoredRows
@@ -67,10 +67,10 @@ var _ nbdb.DynamicHandler = (*portHandler)(nil)
 
 // Run implements nbdb.DynamicHandler. It adapts the queries to the rows until they agree.
 func (h *portHandler) Run(ctx context.Context, replace func(...nbdb.Query) error) error {
-	current := h.listQueries(noChassis, PortSelection{})
+	current := h.listQueries(unregisteredUUID, PortSelection{})
 	for {
 		chassis, ports, datapaths := h.listRows()
-		wanted := h.listQueries(chassis, h.watch.Select(ports, chassis != noChassis))
+		wanted := h.listQueries(chassis, h.watch.Select(ports, chassis != unregisteredUUID))
 		if !reflect.DeepEqual(wanted, current) {
 			if err := replace(wanted...); err != nil {
 				return err
@@ -106,11 +106,11 @@ func (h *portHandler) listQueries(chassisUUID string, selection PortSelection) [
 	return queries
 }
 
-// listRows returns the UUID of the chassis or noChassis, the loaded ports, and the keys of the loaded datapaths.
+// listRows returns the UUID of the chassis or unregisteredUUID, the loaded ports, and the keys of the loaded datapaths.
 func (h *portHandler) listRows() (chassis string, ports []Port, datapaths map[string]int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	chassis = noChassis
+	chassis = unregisteredUUID
 	if rows := nbdb.All[*chassisRow](h.rows); len(rows) > 0 {
 		chassis = rows[0].UUID
 	}

@@ -149,7 +149,7 @@ func validateAgentOptions(opts agent.Options) error {
 func (a *app) runAgent(ctx context.Context, opts agent.Options, metricsAddress string) error {
 	registry := prometheus.NewRegistry()
 	opts.Southbound = nbdb.Options{
-		Remotes: a.southboundRemotes(), PrivateKey: a.flags.key, Certificate: a.flags.certificate, CACert: a.flags.caCert,
+		Remotes: a.flags.sb, PrivateKey: a.flags.key, Certificate: a.flags.certificate, CACert: a.flags.caCert,
 	}
 	opts.Northbound = a.northboundOptions(nil).Remotes
 	opts.Owner, opts.Timeout, opts.Registerer, opts.Now = a.flags.owner, a.flags.timeout, registry, time.Now

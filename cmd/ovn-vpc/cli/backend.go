@@ -3,7 +3,6 @@ package cli
 import (
 	"cmp"
 	"context"
-	"errors"
 	"iter"
 	"log/slog"
 	"time"
@@ -76,14 +75,13 @@ const (
 // openBackend returns a REST client if a server is configured, and a local backend otherwise.
 // The caller must close it.
 func (a *app) openBackend(ctx context.Context, dbs databases) (backend, error) {
-	url := a.serverURL()
-	if url == "" {
+	if a.flags.server == "" {
 		return a.openLocalBackend(ctx, dbs)
 	}
 	progress.Report(ctx, "waiting for the server")
-	c, err := a.newClient(url)
+	c, err := a.newClient()
 	if err != nil {
-		return nil, &usageError{err}
+		return nil, err
 	}
 	return c, nil
 }
@@ -91,7 +89,7 @@ func (a *app) openBackend(ctx context.Context, dbs databases) (backend, error) {
 // openBackendOrEmpty is like openBackend, but falls back to an empty database if no server or
 // database is configured and the default socket does not respond.
 func (a *app) openBackendOrEmpty(ctx context.Context, dbs databases) (backend, error) {
-	if a.serverURL() != "" || a.isNorthboundConfigured() {
+	if a.flags.server != "" || a.isNorthboundConfigured() {
 		return a.openBackend(ctx, dbs)
 	}
 	ctx, cancel := a.withOptionalDialTimeout(ctx)
@@ -109,15 +107,13 @@ func (a *app) withOptionalDialTimeout(ctx context.Context) (context.Context, con
 	return context.WithTimeout(ctx, min(optionalDialTimeout, a.flags.timeout/4))
 }
 
-// serverURL returns the server's URL, or "" for direct database access.
-func (a *app) serverURL() string { return a.flags.server }
-
-func (a *app) newClient(url string) (*client.Client, error) {
+// newClient returns a client for the configured server. It does not connect, so all its errors are usage errors.
+func (a *app) newClient() (*client.Client, error) {
 	if a.flags.caCert == noCACert {
-		return nil, errors.New("--ca-cert none cannot be used with a server: specify its CA certificate, or omit the flag")
+		return nil, usageErrorf("--ca-cert none cannot be used with a server: specify its CA certificate, or omit the flag")
 	}
 	opts := client.Options{
-		URL:                  url,
+		URL:                  a.flags.server,
 		CACert:               a.flags.caCert,
 		Certificate:          a.flags.certificate,
 		Key:                  a.flags.key,
@@ -134,7 +130,11 @@ func (a *app) newClient(url string) (*client.Client, error) {
 	if a.flags.tokenFile != "" {
 		opts.Token = client.TokenFile(a.flags.tokenFile)
 	}
-	return client.New(opts)
+	c, err := client.New(opts)
+	if err != nil {
+		return nil, &usageError{err}
+	}
+	return c, nil
 }
 
 func (a *app) isNorthboundConfigured() bool { return a.flags.nb != "" }
@@ -149,6 +149,3 @@ func (a *app) northboundOptions(log *slog.Logger) nbdb.Options {
 func (a *app) newAgentClient() agentclient.Client {
 	return agentclient.Client{TLS: ovs.TLSFiles{PrivateKey: a.flags.key, Certificate: a.flags.certificate, CACert: a.flags.agentCACert}}
 }
-
-// southboundRemotes returns the southbound database's address, or "" if there is none.
-func (a *app) southboundRemotes() string { return a.flags.sb }

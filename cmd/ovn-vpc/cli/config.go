@@ -37,9 +37,9 @@ func (a *app) newConfigCommand() *cobra.Command {
 	}
 	a.addOutputFlag(cmd, outputTable, outputJSON)
 	cmd.RunE = a.runWithTimeout(func(context.Context, []string) error {
-		if url := a.serverURL(); url != "" {
+		if a.flags.server != "" {
 			// This rejects a URL that contains a password.
-			if _, err := client.New(client.Options{URL: url}); err != nil {
+			if _, err := client.New(client.Options{URL: a.flags.server}); err != nil {
 				return &usageError{err}
 			}
 		}

@@ -123,7 +123,7 @@ func (f *globalFlags) selectApplicable(file configFile, requiresDatabases bool) 
 // describeConnection returns the settings that a client uses, after resolveConnection.
 func (a *app) describeConnection() []view.Setting {
 	unused := []string{"server", "token-file"}
-	if a.serverURL() != "" {
+	if a.flags.server != "" {
 		unused = directAccessFlags()
 	}
 	var settings []view.Setting

@@ -112,11 +112,11 @@ type inspector interface {
 // openInspector is like openBackend, but does not connect yet, because an unreachable database is a
 // finding. The caller must close the result.
 func (a *app) openInspector() (inspector, error) {
-	if url := a.serverURL(); url != "" {
+	if a.flags.server != "" {
 		a.status.set("waiting for the server")
-		c, err := a.newClient(url)
+		c, err := a.newClient()
 		if err != nil {
-			return nil, &usageError{err}
+			return nil, err
 		}
 		return c, nil
 	}

@@ -48,7 +48,7 @@ func (a *app) openLocalBackend(ctx context.Context, dbs databases) (backend, err
 	e.Skipped = func(_ string, d diag.Diagnostic) { a.warnSkipped(d) }
 	e.OverrideExpectations, e.ConfirmWithin, e.Repair = a.flags.overrideExpectations, a.flags.confirmWithin, a.flags.repair
 
-	opts.Remotes, opts.Database = a.southboundRemotes(), nbdb.Southbound
+	opts.Remotes, opts.Database = a.flags.sb, nbdb.Southbound
 	if dbs == northboundOnly && !a.awaitsChassis || opts.Remotes == "" {
 		return newLocalBackend(e, nb), nil
 	}

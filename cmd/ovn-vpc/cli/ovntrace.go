@@ -23,7 +23,7 @@ import (
 const maxConntrackLookups = 32
 
 func (a *app) validateOVNFlag(enabled bool) error {
-	if enabled && a.serverURL() != "" {
+	if enabled && a.flags.server != "" {
 		return usageErrorf("--ovn cannot be used with a server: ovn-trace needs direct database access")
 	}
 	return nil
@@ -36,10 +36,10 @@ func (a *app) crossCheck(ctx context.Context, checker api.CrossChecker, planned 
 	if planned {
 		return a.crossCheckInScratch(ctx, checker)
 	}
-	if a.southboundRemotes() == "" {
+	if a.flags.sb == "" {
 		return usageErrorf("--ovn requires the southbound database: specify it with --sb, or use -f")
 	}
-	args := []string{"--db=" + a.southboundRemotes()}
+	args := []string{"--db=" + a.flags.sb}
 	for option, file := range map[string]string{"-p": a.flags.key, "-c": a.flags.certificate, "-C": a.flags.caCert} {
 		if file != "" {
 			args = append(args, option, file)

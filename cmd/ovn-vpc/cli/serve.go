@@ -223,7 +223,7 @@ func (a *app) newLazyEngine(log *slog.Logger) (e *engine.Engine, closeEngine fun
 	e = engine.New(nb, a.flags.owner, a.flags.manager)
 	e.Log = log
 	e.Agents = a.newAgentClient()
-	options.Remotes, options.Database = a.southboundRemotes(), nbdb.Southbound
+	options.Remotes, options.Database = a.flags.sb, nbdb.Southbound
 	if options.Remotes == "" {
 		return e, nb.Close, nil
 	}

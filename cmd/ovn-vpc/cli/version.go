@@ -65,13 +65,12 @@ func (a *app) readServerVersion(ctx context.Context) (*api.BuildInfo, error) {
 		a.printer.Noticef(`warning: not asking a server, because the configuration file is invalid (see "ovn-vpc config view")`)
 		return nil, nil
 	}
-	url := a.serverURL()
-	if url == "" {
+	if a.flags.server == "" {
 		return nil, nil
 	}
-	c, err := a.newClient(url)
+	c, err := a.newClient()
 	if err != nil {
-		return nil, &usageError{err}
+		return nil, err
 	}
 	defer c.Close()
 	info, err := c.ServerVersion(ctx)

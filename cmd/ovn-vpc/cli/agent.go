@@ -17,7 +17,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/agent"
-	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
 const agentLong = `Run the agent that creates interfaces, answers DNS queries and checks uplinks.
@@ -148,9 +147,7 @@ func validateAgentOptions(opts agent.Options) error {
 
 func (a *app) runAgent(ctx context.Context, opts agent.Options, metricsAddress string) error {
 	registry := prometheus.NewRegistry()
-	opts.Southbound = nbdb.Options{
-		Remotes: a.flags.sb, PrivateKey: a.flags.key, Certificate: a.flags.certificate, CACert: a.flags.caCert,
-	}
+	opts.Southbound = a.southboundOptions(nil)
 	opts.Northbound = a.northboundOptions(nil).Remotes
 	opts.Owner, opts.Timeout, opts.Registerer, opts.Now = a.flags.owner, a.flags.timeout, registry, time.Now
 	opts.Log = a.newServiceLogger(outputText)

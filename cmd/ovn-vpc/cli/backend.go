@@ -144,6 +144,14 @@ func (a *app) northboundOptions(log *slog.Logger) nbdb.Options {
 		Certificate: a.flags.certificate, CACert: a.flags.caCert, Logger: log}
 }
 
+// southboundOptions returns options without remotes if there is no southbound database.
+func (a *app) southboundOptions(log *slog.Logger) nbdb.Options {
+	options := a.northboundOptions(log)
+	options.Remotes = a.flags.sb
+	options.Database = nbdb.Southbound
+	return options
+}
+
 // newAgentClient uses the certificate for the databases, but not their CA: a CA that signs for
 // hypervisors must not be trusted to identify a database.
 func (a *app) newAgentClient() agentclient.Client {

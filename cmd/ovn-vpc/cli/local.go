@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"os"
 	"os/user"
 	"strconv"
@@ -31,24 +32,21 @@ func newLocalBackend(e *engine.Engine, connections ...*nbdb.Client) localBackend
 // openLocalBackend connects to the databases. An unreachable southbound database is only a warning.
 func (a *app) openLocalBackend(ctx context.Context, dbs databases) (backend, error) {
 	log := a.newLogger()
-	opts := a.northboundOptions(log)
 	progress.Report(ctx, "connecting to the northbound database")
 	defer a.status.set("querying the database")
-	nb, err := nbdb.Dial(ctx, opts)
+	nb, err := nbdb.Dial(ctx, a.northboundOptions(log))
 	if err != nil {
 		if !a.isNorthboundConfigured() {
 			err = fmt.Errorf("%w (specify the database with --nb or $OVN_NB_DB, or a server with --server)", err)
 		}
 		return nil, err
 	}
-	e := engine.New(nb, a.flags.owner, a.flags.manager)
-	e.Log = log
-	e.Agents = a.newAgentClient()
+	e := a.newEngine(nb, log)
 	e.User = a.findUser()
 	e.Skipped = func(_ string, d diag.Diagnostic) { a.warnSkipped(d) }
 	e.OverrideExpectations, e.ConfirmWithin, e.Repair = a.flags.overrideExpectations, a.flags.confirmWithin, a.flags.repair
 
-	opts.Remotes, opts.Database = a.flags.sb, nbdb.Southbound
+	opts := a.southboundOptions(log)
 	if dbs == northboundOnly && !a.awaitsChassis || opts.Remotes == "" {
 		return newLocalBackend(e, nb), nil
 	}
@@ -71,6 +69,32 @@ func (a *app) openLocalBackend(ctx context.Context, dbs databases) (backend, err
 	}
 	e.SB = ovs.Southbound{Client: sb}
 	return newLocalBackend(e, nb, sb), nil
+}
+
+// newLazyEngine returns an engine that connects on first use, so the databases may still be down.
+func (a *app) newLazyEngine(log *slog.Logger) (e *engine.Engine, closeEngine func(), err error) {
+	nb, err := nbdb.New(a.northboundOptions(log))
+	if err != nil {
+		return nil, nil, err
+	}
+	e = a.newEngine(nb, log)
+	if a.flags.sb == "" {
+		return e, nb.Close, nil
+	}
+	sb, err := nbdb.New(a.southboundOptions(log))
+	if err != nil {
+		return nil, nil, err
+	}
+	e.SB = ovs.Southbound{Client: sb}
+	return e, func() { nb.Close(); sb.Close() }, nil
+}
+
+// newEngine returns an engine without a southbound database.
+func (a *app) newEngine(nb *nbdb.Client, log *slog.Logger) *engine.Engine {
+	e := engine.New(nb, a.flags.owner, a.flags.manager)
+	e.Log = log
+	e.Agents = a.newAgentClient()
+	return e
 }
 
 func (b localBackend) Close() {

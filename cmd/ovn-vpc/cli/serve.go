@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"log/slog"
 	"math/rand/v2"
 	"net"
 	"net/netip"
@@ -16,10 +15,8 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/health"
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/internal/tlsfiles"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
-	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/server"
 )
 
@@ -211,28 +208,6 @@ func (f *serveFlags) readTLSConfig(*tls.ClientHelloInfo) (*tls.Config, error) {
 		return nil, fmt.Errorf("--client-ca: %w", err)
 	}
 	return config, nil
-}
-
-// newLazyEngine returns an engine that connects on first use, so the databases may still be down.
-func (a *app) newLazyEngine(log *slog.Logger) (e *engine.Engine, closeEngine func(), err error) {
-	options := a.northboundOptions(log)
-	nb, err := nbdb.New(options)
-	if err != nil {
-		return nil, nil, err
-	}
-	e = engine.New(nb, a.flags.owner, a.flags.manager)
-	e.Log = log
-	e.Agents = a.newAgentClient()
-	options.Remotes, options.Database = a.flags.sb, nbdb.Southbound
-	if options.Remotes == "" {
-		return e, nb.Close, nil
-	}
-	sb, err := nbdb.New(options)
-	if err != nil {
-		return nil, nil, err
-	}
-	e.SB = ovs.Southbound{Client: sb}
-	return e, func() { nb.Close(); sb.Close() }, nil
 }
 
 func (a *app) runServe(ctx context.Context, f serveFlags) error {

@@ -23,13 +23,10 @@ func (c *Client) Trace(ctx context.Context, q api.TraceQuery) (*api.TraceReport,
 	if err != nil {
 		return nil, err
 	}
-	resp, err := c.send(ctx, request{method: http.MethodPost, path: "/v1/trace", body: body, readOnly: true})
-	if err != nil {
-		return nil, locateError(set, err)
-	}
 	report := &api.TraceReport{}
-	if err := decodeJSON(resp, report); err != nil {
-		return nil, err
+	req := request{method: http.MethodPost, path: "/v1/trace", body: body, readOnly: true}
+	if err := c.sendAndDecode(ctx, req, report); err != nil {
+		return nil, locateError(set, err)
 	}
 	report.Diagnostics = locateDiagnostics(set, report.Diagnostics)
 	report.Locate(set)
@@ -55,13 +52,10 @@ func (c *Client) ExplainInVPC(ctx context.Context, vpc, text string, set *model.
 	if err != nil {
 		return nil, err
 	}
-	resp, err := c.send(ctx, request{method: http.MethodPost, path: "/v1/explain", body: body, readOnly: true})
-	if err != nil {
-		return nil, locateError(set, err)
-	}
 	var found api.ExplainBody
-	if err := decodeJSON(resp, &found); err != nil {
-		return nil, err
+	req := request{method: http.MethodPost, path: "/v1/explain", body: body, readOnly: true}
+	if err := c.sendAndDecode(ctx, req, &found); err != nil {
+		return nil, locateError(set, err)
 	}
 	for i := range found.Items {
 		found.Items[i].Locate(set)
@@ -149,9 +143,5 @@ func (c *Client) fetchReport(ctx context.Context, path string, query url.Values,
 		}
 		req.method, req.body = http.MethodPost, body
 	}
-	resp, err := c.send(ctx, req)
-	if err != nil {
-		return nil, locateError(set, err)
-	}
-	return set, decodeJSON(resp, into)
+	return set, locateError(set, c.sendAndDecode(ctx, req, into))
 }

@@ -31,13 +31,10 @@ func (c *Client) sendPlan(ctx context.Context, set *model.Set, query url.Values)
 	if err != nil {
 		return nil, err
 	}
-	resp, err := c.send(ctx, request{method: http.MethodPost, path: "/v1/plan", query: query, body: body, readOnly: true})
-	if err != nil {
-		return nil, locateError(set, err)
-	}
 	p := &api.Plan{}
-	if err := decodeJSON(resp, p); err != nil {
-		return nil, err
+	req := request{method: http.MethodPost, path: "/v1/plan", query: query, body: body, readOnly: true}
+	if err := c.sendAndDecode(ctx, req, p); err != nil {
+		return nil, locateError(set, err)
 	}
 	p.Diagnostics = locateDiagnostics(set, p.Diagnostics)
 	for _, part := range p.VPCs {
@@ -160,12 +157,8 @@ func (c *Client) Drift(ctx context.Context, vpc string, repair bool, wait api.Wa
 	if repair {
 		req = request{method: http.MethodPost, path: "/v1/drift/repair", query: vpcQuery(vpc), wait: wait}
 	}
-	resp, err := c.send(ctx, req)
-	if err != nil {
-		return nil, err
-	}
 	var r api.DriftBody
-	if err := decodeJSON(resp, &r); err != nil {
+	if err := c.sendAndDecode(ctx, req, &r); err != nil {
 		return nil, err
 	}
 	if !repair && wait.Enabled() {

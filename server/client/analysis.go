@@ -33,15 +33,11 @@ func (c *Client) Trace(ctx context.Context, q api.TraceQuery) (*api.TraceReport,
 	return report, nil
 }
 
-// Explain maps the OVN rows that text mentions back to resources. The text can be a row UUID, an
+// ExplainInVPC maps the OVN rows that text mentions back to resources. The text can be a row UUID, an
 // ACL name, or a line from ovn-controller's log, ovn-trace or ovn-sbctl lflow-list. If set is not
-// nil, Explain also searches the rows that the set would create, and reports file positions.
-func (c *Client) Explain(ctx context.Context, text string, set *model.Set) ([]api.Explanation, error) {
-	return c.ExplainInVPC(ctx, model.AllVPCs, text, set)
-}
-
-// ExplainInVPC is like [Client.Explain], but searches only one VPC, unless vpc is empty. That is much
-// faster for stage hints and flows if there are many VPCs.
+// nil, it also searches the rows that the set would create, and reports file positions.
+//
+// With [model.AllVPCs] it searches all VPCs, which is much slower for stage hints and flows if there are many.
 func (c *Client) ExplainInVPC(ctx context.Context, vpc, text string, set *model.Set) ([]api.Explanation, error) {
 	set = cmp.Or(set, &model.Set{})
 	items, err := encodeItems(set)

@@ -142,8 +142,8 @@ func (s *Server) handleApply(c *requestContext) (*response, error) {
 // applyPlan executes a saved plan. A plan contains raw rows of any VPC, so it requires an admin of
 // all VPCs.
 func (s *Server) applyPlan(c *requestContext) (*response, error) {
-	if !c.principal.HasGlobalRole(auth.Admin) {
-		return nil, roleRequired(auth.Admin, model.AllVPCs)
+	if err := c.requireRole(auth.Admin, model.AllVPCs); err != nil {
+		return nil, err
 	}
 	data, err := c.readBody(api.MediaTypePlan)
 	if err != nil {

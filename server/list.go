@@ -157,7 +157,7 @@ func (s *Server) listCollection(c *requestContext, col collection) (*response, e
 func (s *Server) checkVPCExists(c *requestContext, vpc string) error {
 	vpcs, err := s.engine.Get(c, api.Filter{Kind: model.KindVPC, VPC: vpc})
 	if err == nil && len(vpcs) == 0 {
-		err = &api.NotFoundError{ID: model.ID{Kind: model.KindVPC, Name: vpc}}
+		err = &api.NotFoundError{ID: model.VPCID(vpc)}
 	}
 	return err
 }
@@ -251,7 +251,7 @@ func (s *Server) handleExport(c *requestContext) (*response, error) {
 		return nil, err
 	}
 	if vpc := c.stringParam("vpc"); vpc != "" && len(resources) == 0 {
-		return nil, &api.NotFoundError{ID: model.ID{Kind: model.KindVPC, Name: vpc}}
+		return nil, &api.NotFoundError{ID: model.VPCID(vpc)}
 	}
 	for _, r := range resources {
 		list.Items = append(list.Items, c.principal.Redact(&api.Object{Resource: r}))

@@ -36,7 +36,7 @@ func (c *Client) PlanRollback(ctx context.Context, vpc string, opts api.Rollback
 
 // Rollback restores an earlier state of a VPC's structure. Attachments and floating IPs are not rolled back.
 func (c *Client) Rollback(ctx context.Context, vpc string, opts api.RollbackOptions, wait api.Wait) (*api.Result, error) {
-	path, err := resourcePathOrNotFound(model.ID{Kind: model.KindVPC, Name: vpc})
+	path, err := resourcePathOrNotFound(model.VPCID(vpc))
 	if err != nil {
 		return nil, err
 	}
@@ -68,7 +68,7 @@ func (c *Client) Confirm(ctx context.Context, vpc string) (*api.Unconfirmed, err
 
 // sendToVPC is like sendAndDecode for a path relative to a VPC.
 func (c *Client) sendToVPC(ctx context.Context, vpc string, req request, into any) error {
-	path, err := resourcePathOrNotFound(model.ID{Kind: model.KindVPC, Name: vpc})
+	path, err := resourcePathOrNotFound(model.VPCID(vpc))
 	if err != nil {
 		return err
 	}

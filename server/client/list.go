@@ -97,5 +97,5 @@ func vpcQuery(vpc string) url.Values {
 // like the engine.
 func hasValidVPC(query url.Values) bool {
 	vpc := query.Get("vpc")
-	return vpc == "" || model.ID{Kind: model.KindVPC, Name: vpc}.HasValidNames()
+	return vpc == "" || model.VPCID(vpc).HasValidNames()
 }

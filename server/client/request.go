@@ -68,7 +68,7 @@ func encodeJSON(v any) ([]byte, error) {
 // it returns both the response and the error.
 func (c *Client) send(ctx context.Context, req request) (*response, error) {
 	if !hasValidVPC(req.query) {
-		return nil, &api.NotFoundError{ID: model.ID{Kind: model.KindVPC, Name: req.query.Get("vpc")}}
+		return nil, &api.NotFoundError{ID: model.VPCID(req.query.Get("vpc"))}
 	}
 	if c.options.Timeout > 0 {
 		bounded, cancel := context.WithTimeout(ctx, c.options.Timeout)

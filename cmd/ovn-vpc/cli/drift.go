@@ -59,7 +59,7 @@ func (a *app) newDriftCommand() *cobra.Command {
 			return err
 		}
 		if *vpc != "" && len(report.Findings) == 0 {
-			if err := checkExists(ctx, b, model.ID{Kind: model.KindVPC, Name: *vpc}); err != nil {
+			if err := checkExists(ctx, b, model.VPCID(*vpc)); err != nil {
 				return err
 			}
 		}

@@ -41,7 +41,7 @@ func (a *app) newExportCommand() *cobra.Command {
 			return err
 		}
 		if *vpc != "" && len(resources) == 0 {
-			return &api.NotFoundError{ID: model.ID{Kind: model.KindVPC, Name: *vpc}}
+			return &api.NotFoundError{ID: model.VPCID(*vpc)}
 		}
 		return a.printDocuments(toDocuments(resources))
 	})

@@ -44,7 +44,7 @@ func validateOffline(set *model.Set) diag.Diagnostics {
 // complete, so an unresolved reference in that VPC is an error.
 func validateCompleteVPCs(set *model.Set) diag.Diagnostics {
 	return model.Validate(set.Resources, func(model.ID) *model.Resource { return nil }, func(vpc string) bool {
-		return vpc != "" && set.Get(model.ID{Kind: model.KindVPC, Name: vpc}) != nil
+		return vpc != "" && set.Get(model.VPCID(vpc)) != nil
 	})
 }
 

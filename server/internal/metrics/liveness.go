@@ -33,11 +33,7 @@ func newLivenessGauges() livenessGauges {
 func (r *Recorder) Probed(report engine.LivenessReport) {
 	gauges := r.liveness
 	for _, state := range []health.NorthdState{health.NorthdResponsive, health.NorthdBusy, health.NorthdFailed, health.NorthdUnknown} {
-		value := 0.0
-		if state == report.Northd.State {
-			value = 1
-		}
-		gauges.northdState.WithLabelValues(string(state)).Set(value)
+		gauges.northdState.WithLabelValues(string(state)).Set(float64(oneIf(state == report.Northd.State)))
 	}
 	gauges.northdBehind.Set(report.Northd.Behind.Seconds())
 	for _, liveness := range []api.Liveness{api.LivenessAlive, api.LivenessLagging, api.LivenessUnresponsive, api.LivenessUnknown} {

@@ -55,12 +55,7 @@ func Register(registry prometheus.Registerer, o Options) (*Recorder, error) {
 	}
 	r.Probed(engine.LivenessReport{Northd: health.Northd{State: health.NorthdUnknown}})
 	connected := prometheus.NewGaugeFunc(gaugeOpts("nb_connected", "Whether the northbound database is monitored (1) or not (0)."),
-		func() float64 {
-			if o.Hub.Connected() {
-				return 1
-			}
-			return 0
-		})
+		func() float64 { return float64(oneIf(o.Hub.Connected())) })
 	subscribers := prometheus.NewGaugeFunc(gaugeOpts("watch_subscribers", "Number of open watches."),
 		func() float64 { return float64(o.Hub.Subscribers()) })
 	var errs []error

@@ -96,7 +96,7 @@ func newRecorder() *Recorder {
 			"Number of rows, references and map entries changed by a transaction.", prometheus.ExponentialBuckets(1, 4, 8))),
 		commitDuration: prometheus.NewHistogram(histogramOpts("transaction_duration_seconds",
 			"Duration of northbound database transactions.", seconds)),
-		propagation: prometheus.NewHistogramVec(histogramOpts("realised_seconds", //nolint:misspell // published metric name
+		propagation: prometheus.NewHistogramVec(histogramOpts("propagation_duration_seconds",
 			"Time for a commit to reach the southbound database (sb) or all hypervisors (hv). Only measured for requests that wait.",
 			prometheus.ExponentialBuckets(0.01, 2, 14)), []string{"stage"}),
 		liveness: newLivenessGauges(),

@@ -36,7 +36,7 @@ func TestEngineMeasurementsAreExported(t *testing.T) {
 		"ovn_vpc_plans_total 2", "ovn_vpc_replans_total 1", "ovn_vpc_conflicts_total 1",
 		`ovn_vpc_transactions_total{result="conflict"} 1`, `ovn_vpc_transactions_total{result="committed"} 1`, `ovn_vpc_transactions_total{result="failed"} 0`,
 		"ovn_vpc_transaction_operations_sum 7", "ovn_vpc_transaction_duration_seconds_count 2",
-		`ovn_vpc_realised_seconds_sum{stage="hv"} 1`, "ovn_vpc_group_commit_calls_sum 7", "ovn_vpc_nb_connected 0", "ovn_vpc_watch_subscribers 0", //nolint:misspell // existing metric name
+		`ovn_vpc_propagation_duration_seconds_sum{stage="hv"} 1`, "ovn_vpc_group_commit_calls_sum 7", "ovn_vpc_nb_connected 0", "ovn_vpc_watch_subscribers 0",
 	} {
 		require.Contains(t, lines, want)
 	}

@@ -48,7 +48,7 @@ func (t objectType) load(id model.ID, object values) (*model.Resource, diag.Diag
 	pick := func(part attribute) values {
 		picked := values{}
 		for _, a := range part.children {
-			setValue(picked, a.Name, object[a.Name])
+			setValue(picked, a.Name, withoutNullEntries(object[a.Name]))
 		}
 		return picked
 	}

@@ -33,6 +33,18 @@ func setValue(v values, name string, value any) {
 	}
 }
 
+// withoutNullEntries returns a map without the entries that are null, and any other value unchanged. In a
+// configuration, null means that a value is omitted. The server would read such a label as an empty string.
+func withoutNullEntries(value any) any {
+	entries, isMap := value.(values)
+	if !isMap {
+		return value
+	}
+	entries = maps.Clone(entries)
+	maps.DeleteFunc(entries, func(_ string, entry any) bool { return entry == nil })
+	return entries
+}
+
 // hasUnknown reports whether a value is or contains unknown.
 func hasUnknown(value any) bool {
 	switch value := value.(type) {

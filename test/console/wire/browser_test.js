@@ -151,7 +151,7 @@ scenario("a hypervisor without an agent makes zeros unknown", "vpcs/shop/drops",
 });
 
 scenario("an attachment shows its plug error", "vpcs/shop/topology?select=Attachment/bad", async (page) => {
-  await see(details(page), "Plug error: the agent reports an error");
+  await see(details(page), "Agent problem: the agent reports an error");
 });
 
 await test("console with packets", async (t) => {

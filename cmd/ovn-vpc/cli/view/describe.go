@@ -310,7 +310,7 @@ func (p *Printer) describeAttachment(props properties, o api.Object, spec *model
 	}
 	props.addColumns(o)
 	if status, ok := o.Status.(*model.AttachmentStatus); ok && status.PlugError != "" {
-		props.add("Plug error", status.PlugError)
+		props.add("Agent problem", status.PlugError)
 	}
 	p.printTable("", props)
 }

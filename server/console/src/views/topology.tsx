@@ -245,7 +245,7 @@ function PlugError({ attachment }: { attachment: ResourceOf<"Attachment"> }) {
     (signal) => client.GET("/v1/vpcs/{vpc}/attachments/{name}", { params: { path }, signal }),
     { refetchInterval: 5000 },
   );
-  return data?.status.plugError && <p className="message error">Plug error: {data.status.plugError}</p>;
+  return data?.status.plugError && <p className="message error">Agent problem: {data.status.plugError}</p>;
 }
 
 const Rules = (props: { inventory: Inventory; kind: PolicyKind; name: string }) => (

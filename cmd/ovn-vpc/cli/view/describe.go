@@ -309,8 +309,13 @@ func (p *Printer) describeAttachment(props properties, o api.Object, spec *model
 		props.add("Egress limit", string(spec.Bandwidth.Egress))
 	}
 	props.addColumns(o)
-	if status, ok := o.Status.(*model.AttachmentStatus); ok && status.PlugError != "" {
-		props.add("Agent problem", status.PlugError)
+	if status, ok := o.Status.(*model.AttachmentStatus); ok {
+		props.add("Prefix lengths", joinFunc(status.PrefixLengths, strconv.Itoa))
+		props.add("Gateways", formatList(status.Gateways))
+		props.add("MTU", formatMTU(status.MTU))
+		if status.PlugError != "" {
+			props.add("Agent problem", status.PlugError)
+		}
 	}
 	p.printTable("", props)
 }

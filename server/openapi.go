@@ -255,6 +255,9 @@ func withDefault(s *huma.Schema, value any) *huma.Schema {
 	return s
 }
 
+// dnsLabelPattern matches resource names (RFC 1123).
+const dnsLabelPattern = `^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$`
+
 func nameSchema() *huma.Schema { return &huma.Schema{Type: huma.TypeString, Pattern: dnsLabelPattern} }
 
 func schemaRef(name string) *huma.Schema { return &huma.Schema{Ref: schemaPrefix + name} }

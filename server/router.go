@@ -5,10 +5,8 @@ import (
 	"errors"
 	"net/http"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -132,17 +130,12 @@ func (rt *route) rewordTimeout(r *http.Request, err error) error {
 	return p
 }
 
-// dnsLabelPattern matches resource names (RFC 1123).
-const dnsLabelPattern = `^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$`
-
-var dnsLabel = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(dnsLabelPattern) })
-
 // validatePathNames rejects path parameters that are not valid names, so that they never reach the
 // database.
 func (rt *route) validatePathNames(r *http.Request) error {
 	for _, p := range rt.pathParams {
 		switch name := r.PathValue(p.Name); {
-		case dnsLabel().MatchString(name):
+		case model.VPCID(name).HasValidNames():
 		case rt.method == http.MethodPut:
 			return problem.New(problem.Invalid,
 				"invalid name %q: must be a DNS label (RFC 1123) of 1 to 63 lowercase letters, digits or hyphens", name)

@@ -139,7 +139,7 @@ func nameRequirements(role Role, before, after *model.Resource) []requirement {
 	var needs []requirement
 	restrict := func(field, separator, old, next string) {
 		vpc, _, found := strings.Cut(next, separator)
-		if found && next != old && vpc != after.Scope() && dnsLabel().MatchString(vpc) {
+		if found && next != old && vpc != after.Scope() && isResourceName(vpc) {
 			needs = append(needs, requirement{field: field, role: role, vpc: vpc, fix: fmt.Sprintf("choose a name without %q", separator),
 				action: fmt.Sprintf("using the reserved name %q", next)})
 		}

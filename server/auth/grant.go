@@ -13,8 +13,9 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
 	"time"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
 )
 
 // Grant is one line of a token file. It binds a credential to a principal. Fields are separated
@@ -48,8 +49,8 @@ const (
 // TokenPrefix starts every token that NewToken returns, so that secret scanners can recognize tokens.
 const TokenPrefix = "ovt_"
 
-// dnsLabel matches resource names (RFC 1123).
-var dnsLabel = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$`) })
+// isResourceName reports whether a text can be the name of a VPC or an offering.
+func isResourceName(text string) bool { return model.VPCID(text).HasValidNames() }
 
 // NewToken generates a bearer token from random, normally crypto/rand.Reader. It also returns the
 // token's hash, for use as Grant.Credential.
@@ -151,7 +152,7 @@ func (g Grant) Check() error {
 	if !slices.Contains(Roles(), g.Role) {
 		errs = append(errs, errors.New("invalid role: must be viewer, editor, operator or admin"))
 	}
-	if g.Offering != "" && !dnsLabel().MatchString(g.Offering) {
+	if g.Offering != "" && !isResourceName(g.Offering) {
 		errs = append(errs, errors.New("invalid offering name: must be 1 to 63 lowercase letters, digits or hyphens"))
 	}
 	pattern := regexp.MustCompile(`^[]a-z0-9*?[^-]+$`)

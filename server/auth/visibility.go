@@ -58,7 +58,7 @@ func (p Principal) narrowPatterns(patterns []string) []string {
 	visible := []string{}
 	for _, own := range p.VPCs {
 		for _, pattern := range patterns {
-			switch literal := dnsLabel().MatchString(own); {
+			switch literal := isResourceName(own); {
 			case literal && matchesPattern(pattern, own):
 				visible = append(visible, own)
 			case !literal && patternsOverlap(own, pattern):

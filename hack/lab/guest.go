@@ -13,6 +13,8 @@ import (
 	"strings"
 
 	"github.com/vishvananda/netlink"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/netdev"
 )
 
 // GuestSpec describes a guest and its only interface, eth0.
@@ -167,7 +169,8 @@ func (g *Guest) configureIP() error {
 func (g *Guest) AddRoute(route GuestRoute) error {
 	link, err := g.ns.netlink.LinkByName(guestPort)
 	if err == nil {
-		err = g.ns.netlink.RouteAdd(&netlink.Route{LinkIndex: link.Attrs().Index, Dst: toIPNet(route.Destination), Gw: route.Via.AsSlice()})
+		destination := netdev.ToIPNet(route.Destination)
+		err = g.ns.netlink.RouteAdd(&netlink.Route{LinkIndex: link.Attrs().Index, Dst: destination, Gw: route.Via.AsSlice()})
 	}
 	if err != nil {
 		return fmt.Errorf("guest %s: add route to %s: %w", g.Spec.Name, route.Destination, err)

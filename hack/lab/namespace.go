@@ -18,6 +18,7 @@ import (
 	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/netdev"
 	"github.com/ovn-vpc/ovn-vpc/internal/nsthread"
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 )
@@ -218,17 +219,12 @@ func (n *namespace) setLinkUp(name string) error {
 func (n *namespace) addAddress(name string, address netip.Prefix) error {
 	link, err := n.netlink.LinkByName(name)
 	if err == nil {
-		err = n.netlink.AddrAdd(link, &netlink.Addr{IPNet: toIPNet(address), Flags: unix.IFA_F_NODAD})
+		err = n.netlink.AddrAdd(link, &netlink.Addr{IPNet: netdev.ToIPNet(address), Flags: unix.IFA_F_NODAD})
 	}
 	if err != nil {
 		return fmt.Errorf("add address %s to %s in %s: %w", address, name, n.name, err)
 	}
 	return nil
-}
-
-// toIPNet converts p to a net.IPNet and keeps the host bits.
-func toIPNet(p netip.Prefix) *net.IPNet {
-	return &net.IPNet{IP: p.Addr().AsSlice(), Mask: net.CIDRMask(p.Bits(), p.Addr().BitLen())}
 }
 
 // disableChecksumOffload makes the kernel compute checksums for packets sent on an interface. The

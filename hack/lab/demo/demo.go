@@ -237,15 +237,15 @@ func (r *runner) revalidateFlows(ctx context.Context) error {
 func waitUntil(ctx context.Context, description string, condition func(context.Context) (bool, error)) error {
 	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
 	defer cancel()
-	for ticker := time.NewTicker(100 * time.Millisecond); ; {
+	ticker := time.NewTicker(100 * time.Millisecond)
+	defer ticker.Stop()
+	for {
 		if done, err := condition(ctx); done || err != nil {
-			ticker.Stop()
 			return err
 		}
 		select {
 		case <-ticker.C:
 		case <-ctx.Done():
-			ticker.Stop()
 			return fmt.Errorf("wait until %s: %w", description, ctx.Err())
 		}
 	}

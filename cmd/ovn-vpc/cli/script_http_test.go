@@ -9,6 +9,7 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -62,12 +63,22 @@ func sendHTTPRequest(args []string) error {
 	}
 }
 
+// assignedPorts has the ports that freeport has returned. The kernel may offer such a port again
+// before its script has bound it.
+var assignedPorts sync.Map
+
 func cmdFreePort(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 1 {
 		ts.Fatalf("usage: freeport VARIABLE")
 	}
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	ts.Check(err)
-	ts.Setenv(args[0], strconv.Itoa(listener.Addr().(*net.TCPAddr).Port))
-	ts.Check(listener.Close())
+	for {
+		listener, err := net.Listen("tcp", "127.0.0.1:0")
+		ts.Check(err)
+		port := listener.Addr().(*net.TCPAddr).Port
+		ts.Check(listener.Close())
+		if _, isAssigned := assignedPorts.LoadOrStore(port, true); !isAssigned {
+			ts.Setenv(args[0], strconv.Itoa(port))
+			return
+		}
+	}
 }

@@ -23,28 +23,21 @@ func (c *Client) Trace(ctx context.Context, q api.TraceQuery) (*api.TraceReport,
 	if err != nil {
 		return nil, err
 	}
-	resp, err := c.send(ctx, request{method: http.MethodPost, path: "/v1/trace", body: body, readOnly: true})
-	if err != nil {
-		return nil, locateError(set, err)
-	}
 	report := &api.TraceReport{}
-	if err := decodeJSON(resp, report); err != nil {
-		return nil, err
+	req := request{method: http.MethodPost, path: "/v1/trace", body: body, readOnly: true}
+	if err := c.sendAndDecode(ctx, req, report); err != nil {
+		return nil, locateError(set, err)
 	}
 	report.Diagnostics = locateDiagnostics(set, report.Diagnostics)
 	report.Locate(set)
 	return report, nil
 }
 
-// Explain maps the OVN rows that text mentions back to resources. The text can be a row UUID, an
+// ExplainInVPC maps the OVN rows that text mentions back to resources. The text can be a row UUID, an
 // ACL name, or a line from ovn-controller's log, ovn-trace or ovn-sbctl lflow-list. If set is not
-// nil, Explain also searches the rows that the set would create, and reports file positions.
-func (c *Client) Explain(ctx context.Context, text string, set *model.Set) ([]api.Explanation, error) {
-	return c.ExplainInVPC(ctx, model.AllVPCs, text, set)
-}
-
-// ExplainInVPC is like [Client.Explain], but searches only one VPC, unless vpc is empty. That is much
-// faster for stage hints and flows if there are many VPCs.
+// nil, it also searches the rows that the set would create, and reports file positions.
+//
+// With [model.AllVPCs] it searches all VPCs, which is much slower for stage hints and flows if there are many.
 func (c *Client) ExplainInVPC(ctx context.Context, vpc, text string, set *model.Set) ([]api.Explanation, error) {
 	set = cmp.Or(set, &model.Set{})
 	items, err := encodeItems(set)
@@ -55,13 +48,10 @@ func (c *Client) ExplainInVPC(ctx context.Context, vpc, text string, set *model.
 	if err != nil {
 		return nil, err
 	}
-	resp, err := c.send(ctx, request{method: http.MethodPost, path: "/v1/explain", body: body, readOnly: true})
-	if err != nil {
-		return nil, locateError(set, err)
-	}
 	var found api.ExplainBody
-	if err := decodeJSON(resp, &found); err != nil {
-		return nil, err
+	req := request{method: http.MethodPost, path: "/v1/explain", body: body, readOnly: true}
+	if err := c.sendAndDecode(ctx, req, &found); err != nil {
+		return nil, locateError(set, err)
 	}
 	for i := range found.Items {
 		found.Items[i].Locate(set)
@@ -149,9 +139,5 @@ func (c *Client) fetchReport(ctx context.Context, path string, query url.Values,
 		}
 		req.method, req.body = http.MethodPost, body
 	}
-	resp, err := c.send(ctx, req)
-	if err != nil {
-		return nil, locateError(set, err)
-	}
-	return set, decodeJSON(resp, into)
+	return set, locateError(set, c.sendAndDecode(ctx, req, into))
 }

@@ -17,7 +17,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/agent"
-	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
 const agentLong = `Run the agent that creates interfaces, answers DNS queries and checks uplinks.
@@ -86,8 +85,8 @@ func (a *app) newAgentCommand() *cobra.Command {
 	flags.StringSliceVar(&opts.Services, "services", agent.ListServices(), "Comma-separated services to run")
 	flags.DurationVar(&opts.UplinkRecoveryTime, "uplink-recovery-time", defaultUplinkRecoveryTime,
 		"Time for which a failed uplink must work before it is reported as up")
-	flags.StringVar(&opts.Bridge, "bridge", "", "Integration bridge (default: external_ids:ovn-bridge in Open vSwitch, or br-int)")
-	flags.StringVar(&opts.Chassis, "chassis", "", "Chassis name of this hypervisor (default: external_ids:system-id in Open vSwitch)")
+	flags.StringVar(&opts.Host.Bridge, "bridge", "", "Integration bridge (default: external_ids:ovn-bridge in Open vSwitch, or br-int)")
+	flags.StringVar(&opts.Host.Chassis, "chassis", "", "Chassis name of this hypervisor (default: external_ids:system-id in Open vSwitch)")
 	flags.StringVar(&opts.NetnsDir, "netns-dir", defaultNetnsDir, "Directory of named network namespaces")
 	flags.StringSliceVar(&opts.AllowedPrograms, "allowed-programs", nil,
 		"Comma-separated absolute paths of the programs that hooks may run; can be repeated")
@@ -148,9 +147,7 @@ func validateAgentOptions(opts agent.Options) error {
 
 func (a *app) runAgent(ctx context.Context, opts agent.Options, metricsAddress string) error {
 	registry := prometheus.NewRegistry()
-	opts.Southbound = nbdb.Options{
-		Remotes: a.southboundRemotes(), PrivateKey: a.flags.key, Certificate: a.flags.certificate, CACert: a.flags.caCert,
-	}
+	opts.Southbound = a.southboundOptions(nil)
 	opts.Northbound = a.northboundOptions(nil).Remotes
 	opts.Owner, opts.Timeout, opts.Registerer, opts.Now = a.flags.owner, a.flags.timeout, registry, time.Now
 	opts.Log = a.newServiceLogger(outputText)

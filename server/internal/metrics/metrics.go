@@ -55,12 +55,7 @@ func Register(registry prometheus.Registerer, o Options) (*Recorder, error) {
 	}
 	r.Probed(engine.LivenessReport{Northd: health.Northd{State: health.NorthdUnknown}})
 	connected := prometheus.NewGaugeFunc(gaugeOpts("nb_connected", "Whether the northbound database is monitored (1) or not (0)."),
-		func() float64 {
-			if o.Hub.Connected() {
-				return 1
-			}
-			return 0
-		})
+		func() float64 { return float64(oneIf(o.Hub.Connected())) })
 	subscribers := prometheus.NewGaugeFunc(gaugeOpts("watch_subscribers", "Number of open watches."),
 		func() float64 { return float64(o.Hub.Subscribers()) })
 	var errs []error
@@ -101,7 +96,7 @@ func newRecorder() *Recorder {
 			"Number of rows, references and map entries changed by a transaction.", prometheus.ExponentialBuckets(1, 4, 8))),
 		commitDuration: prometheus.NewHistogram(histogramOpts("transaction_duration_seconds",
 			"Duration of northbound database transactions.", seconds)),
-		propagation: prometheus.NewHistogramVec(histogramOpts("realised_seconds", //nolint:misspell // published metric name
+		propagation: prometheus.NewHistogramVec(histogramOpts("propagation_duration_seconds",
 			"Time for a commit to reach the southbound database (sb) or all hypervisors (hv). Only measured for requests that wait.",
 			prometheus.ExponentialBuckets(0.01, 2, 14)), []string{"stage"}),
 		liveness: newLivenessGauges(),

@@ -170,6 +170,25 @@ func TestUpstreamServersFollowNetworkAndGateway(t *testing.T) {
 	f.requireUpstream("")
 }
 
+func TestNetworkChangeWarnsAboutUnreadableGateway(t *testing.T) {
+	f := newUpstreamFixture(t)
+	f.corruptRecord("Gateway other/gw")
+	applyNetwork := func(server string) string {
+		result, err := f.Apply(f.ctx, f.load(networkWithDNS(server)), false, api.WaitNone)
+		f.NoError(err)
+		return result.Diagnostics.String()
+	}
+	f.Empty(applyNetwork("192.0.2.1"), "the network is unchanged")
+	f.Contains(applyNetwork("192.0.2.2"), "ExternalNetwork public: the change skips resources that may use it, "+
+		"because their records are missing or corrupt: Gateway other/gw")
+	f.Equal("[192.0.2.2]", fmt.Sprint(f.readDNSConfig().Forwarders))
+
+	// Recovering the gateway brings its VPC up to date.
+	f.Repair = true
+	f.NoError(f.apply(document("Gateway other/gw", "network: public")))
+	f.requireUpstream("192.0.2.2")
+}
+
 func TestConcurrentWritersAgreeOnUpstreamServers(t *testing.T) {
 	for name, c := range map[string]struct{ first, second string }{
 		"tier":       {networkWithDNS("192.0.2.2"), document("Tier other/new", "cidrs: [10.0.2.0/24]")},

@@ -322,6 +322,7 @@ func (p *planner) planScopes(ctx context.Context) error {
 		}
 		for _, sp := range g.scopes {
 			sp.warnAboutKept()
+			sp.warnAboutUnreadableUsers()
 		}
 		if err := g.yieldToWithdrawals(); err != nil {
 			return err

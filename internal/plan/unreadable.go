@@ -7,6 +7,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
@@ -120,6 +121,29 @@ func (sp *scopePlanner) warnAboutKept() {
 	}
 }
 
+// warnAboutUnreadableUsers warns if the update of a Shared resource may concern resources whose records are
+// unreadable. That is no error, because the records of one VPC must not block a change for all others.
+func (sp *scopePlanner) warnAboutUnreadableUsers() {
+	p := sp.planner
+	for _, c := range sp.affected {
+		if c.id.Scope() != model.SharedScope || c.action != api.ActionUpdate {
+			continue
+		}
+		view := &watchedView{View: p.plan.Desired, unreadable: p.unreadable}
+		model.Dependents(view, c.before, c.after)
+		var skipped []string
+		for _, id := range p.unreadable {
+			if slices.Contains(view.missed, id) && !p.isHidden(id.Scope()) {
+				skipped = append(skipped, id.String())
+			}
+		}
+		if len(skipped) > 0 {
+			problem := "the change skips resources that may use it, because their records are missing or corrupt: " + diag.Abbreviate(skipped)
+			sp.report(c.after.FieldWarning("", problem, "apply or delete those resources; see ovn-vpc drift"))
+		}
+	}
+}
+
 // findUnreadableInput returns one of the unreadable resources that the translation of r may have missed.
 func (sp *scopePlanner) findUnreadableInput(r *model.Resource, unreadable []model.ID) (model.ID, bool) {
 	view := &watchedView{View: sp.planner.plan.Desired, unreadable: unreadable}
@@ -141,8 +165,10 @@ type watchedView struct {
 }
 
 func (v *watchedView) noteMissed(couldInclude func(model.ID) bool) {
-	if i := slices.IndexFunc(v.unreadable, couldInclude); i >= 0 {
-		v.missed = append(v.missed, v.unreadable[i])
+	for _, id := range v.unreadable {
+		if couldInclude(id) {
+			v.missed = append(v.missed, id)
+		}
 	}
 }
 

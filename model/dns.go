@@ -141,7 +141,7 @@ func (v *Validator) findDNSHolder(vpc, name string, except Kind) *Resource {
 		view := v.view
 		if kind.Lifecycle() == Versioned { // one precondition on the kind serves any number of attachments
 			v.view.Count(VPCID(vpc), IndexOf(kind))
-			view = cmp.Or(v.Untracked, v.view)
+			view = Unguarded(v.view)
 		}
 		if r := view.Get(ID{Kind: kind, VPC: vpc, Name: name}); hasDNSName(r) {
 			return r

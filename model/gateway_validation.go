@@ -95,7 +95,7 @@ func warnAboutGatewayLoad(v *Validator, at fieldRef, network ID, list func(View)
 		return
 	}
 	v.warned[network] = true
-	view := cmp.Or(v.Untracked, v.view)
+	view := Unguarded(v.view) // a warning needs no precondition
 	for _, problem := range DescribeGatewayOverload(view, network, list(view)) {
 		v.warn(at, problem, GatewayOverloadFix)
 	}
@@ -243,7 +243,7 @@ func routesNewPrefix(before, after View, gateway ID) bool {
 func (g gatewayValidator) collectPrefixesOfOtherVPCs() *netipx.IPSet {
 	var prefixes []netip.Prefix
 	for _, gateway := range g.view.Referrers(g.network.ID(), indexRoutedGateways) {
-		if other := UplinkOf(cmp.Or(g.v.Untracked, g.view), gateway); other != nil && gateway.Scope() != g.Gateway.Scope() {
+		if other := UplinkOf(Unguarded(g.view), gateway); other != nil && gateway.Scope() != g.Gateway.Scope() {
 			prefixes = append(prefixes, other.RoutedPrefixes()...)
 		}
 	}

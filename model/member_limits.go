@@ -1,7 +1,6 @@
 package model
 
 import (
-	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -78,7 +77,7 @@ func (v *Validator) checkMemberLimits(vpc string) {
 	if len(v.diags.FilterByCode(diag.CodeLimit)) > 0 {
 		return // only the other limits bound the time of this check
 	}
-	desired := memberUsage{view: cmp.Or(v.Untracked, v.view), vpc: vpc}
+	desired := memberUsage{view: Unguarded(v.view), vpc: vpc}
 	if !HasSecurityGroups(desired.view, vpc) {
 		return
 	}

@@ -25,9 +25,6 @@ type Validator struct {
 	UnknownChassis func(name string) bool
 	// FindUnmapped returns those of the chassis that certainly have no bridge mapping for a physical network. It may be nil.
 	FindUnmapped func(physicalNetwork string, chassis []string) []string
-	// Untracked is the desired state without preconditions, for reads that only lead to warnings or that
-	// another precondition covers. It may be nil.
-	Untracked View
 	// Stored is the state before the operation. It lets a VPC keep what it uses beyond a limit. If it
 	// is nil, as for intermediate states, such limits are not checked.
 	Stored View

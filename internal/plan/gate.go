@@ -79,8 +79,7 @@ func (sp *scopePlanner) callGate(ctx context.Context, part *api.VPCPlan, changed
 		sp.report(d)
 	}
 	if sp.request.Report != nil {
-		untracked := sp.snap.NewReadSet()
-		sp.request.Report(ctx, part, untracked.View(sp.snap.Graph), untracked.View(sp.planner.plan.Desired), changed)
+		sp.request.Report(ctx, part, model.Unguarded(sp.before), model.Unguarded(sp.after), changed)
 	}
 	return overridden
 }

@@ -105,7 +105,6 @@ func (p *planner) validateIntermediateStates(ctx context.Context) (diag.Diagnost
 			}
 		}
 		validator := model.NewValidator(inputs, p.snap.Graph.Get)
-		validator.Untracked = p.snap.NewReadSet().View(state)
 		found, err := validator.Validate(ctx, view, slices.Compact(model.Sort(resources)))
 		if err != nil || found.HasErrors() {
 			return found.Errors(), err

@@ -390,7 +390,6 @@ func (p *planner) validateDesired(ctx context.Context) error {
 	validator.SchemaVersion = p.db.SchemaVersion()
 	validator.UnknownChassis = p.request.UnknownChassis
 	validator.FindUnmapped = p.request.FindUnmapped
-	validator.Untracked = p.snap.NewReadSet().View(p.plan.Desired)
 	validator.Stored = p.snap.Graph
 	seen := map[diag.Diagnostic]bool{} // two scopes may validate the same dependent
 	scopes := p.sortedScopes()

@@ -49,7 +49,7 @@ func ExampleFilter_Matches() {
 		Metadata: model.Metadata{VPC: "shop", Name: "web", Labels: map[string]string{"env": "prod"}},
 		Spec:     &model.TierSpec{},
 	}}
-	fmt.Println(api.Filter{VPC: "shop", Labels: map[string]string{"env": "prod"}}.Matches(web))
+	fmt.Println(api.Filter{VPC: "shop", Selector: api.Selector{{Key: "env", Values: []string{"prod"}}}}.Matches(web))
 	fmt.Println(api.Filter{Kind: model.KindAttachment}.Matches(web))
 	// Output:
 	// true

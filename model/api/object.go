@@ -5,9 +5,7 @@ package api
 
 import (
 	"fmt"
-	"maps"
 	"net/netip"
-	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 )
@@ -43,7 +41,6 @@ type Filter struct {
 	Kind     model.Kind
 	VPC      string
 	Name     string
-	Labels   map[string]string // shorthand for key=value requirements in Selector
 	Selector Selector
 	Address  string // an IP or MAC address that the resource holds, as ParseAddress returns it
 
@@ -83,19 +80,7 @@ func (f Filter) MatchesResource(r *model.Resource) bool {
 	if f.Kind != "" && id.Kind != f.Kind || f.Name != "" && id.Name != f.Name || f.VPC != "" && id.Scope() != f.VPC {
 		return false
 	}
-	return f.LabelSelector().Matches(r.Metadata.Labels) && (f.Address == "" || r.HasAddress(f.Address))
-}
-
-// LabelSelector returns the requirements of both Labels and Selector.
-func (f Filter) LabelSelector() Selector {
-	if len(f.Labels) == 0 {
-		return f.Selector
-	}
-	var selector Selector
-	for _, key := range slices.Sorted(maps.Keys(f.Labels)) {
-		selector = append(selector, Requirement{Key: key, Values: []string{f.Labels[key]}})
-	}
-	return append(selector, f.Selector...)
+	return f.Selector.Matches(r.Metadata.Labels) && (f.Address == "" || r.HasAddress(f.Address))
 }
 
 // ParseAddress parses an IP or MAC address in any notation, and returns the form for Filter.Address.

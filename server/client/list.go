@@ -76,7 +76,7 @@ func filterQuery(filter api.Filter) url.Values {
 	set("name", filter.Name)
 	set("tier", filter.Tier)
 	set("chassis", filter.Chassis)
-	set("labels", filter.LabelSelector().String())
+	set("labels", filter.Selector.String())
 	set("address", filter.Address)
 	if filter.Up != nil {
 		query.Set("up", strconv.FormatBool(*filter.Up))

@@ -207,7 +207,7 @@ func TestGetFetchesAllPages(t *testing.T) {
 		writeResponse(w, http.StatusOK, `{"items":[`+nicBody+`]}`)
 	})
 	got, err := c.Get(testContext(t), api.Filter{Kind: model.KindAttachment, VPC: "shop",
-		Labels: map[string]string{"b": "2", "a": "1"}, Up: &up, Tier: "web", Chassis: "h1"})
+		Selector: api.Selector{{Key: "a", Values: []string{"1"}}, {Key: "b", Values: []string{"2"}}}, Up: &up, Tier: "web", Chassis: "h1"})
 	require.NoError(t, err)
 	require.Len(t, got, 2)
 	require.Equal(t, "robot", got[0].Resource.Manager)

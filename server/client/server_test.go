@@ -127,7 +127,7 @@ func TestClientResultsMatchTheEngine(t *testing.T) {
 			require.True(t, done.Changed())
 			sameAs(t, func() (*api.Result, error) { return e.Apply(ctx, set, true, api.WaitNone) })(c.Apply(ctx, set, true, api.WaitNone))
 			for _, filter := range []api.Filter{
-				{}, {Kind: model.KindTier}, {VPC: set.VPCs()[0]}, {Kind: model.KindAttachment, Labels: map[string]string{"no": "match"}},
+				{}, {Kind: model.KindTier}, {VPC: set.VPCs()[0]}, {Kind: model.KindAttachment, Selector: api.Selector{{Key: "no", Values: []string{"match"}}}},
 			} {
 				sameAs(t, func() ([]api.Object, error) { return e.Get(ctx, filter) })(c.Get(ctx, filter))
 			}

@@ -50,7 +50,7 @@ type Event struct {
 
 // WatchOptions configures [Client.Watch].
 type WatchOptions struct {
-	// Filter selects the resources. A watch supports Kind, VPC, Tier, Chassis, Labels, Selector and Address.
+	// Filter selects the resources. A watch supports Kind, VPC, Tier, Chassis, Selector and Address.
 	Filter api.Filter
 	// LastEventID, if not empty, skips the initial state and resumes after the event with this ID.
 	LastEventID string

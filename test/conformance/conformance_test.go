@@ -109,7 +109,7 @@ func checkRESTAndWatch(f *fixture) {
 	one, err := c.GetOne(f.ctx, f.id)
 	require.NoError(f, err)
 	require.Equal(f, model.Version(f.get()), model.Version(one.Resource))
-	listed, err := c.Get(f.ctx, api.Filter{Kind: f.id.Kind, Labels: map[string]string{"patched": "yes"}})
+	listed, err := c.Get(f.ctx, api.Filter{Kind: f.id.Kind, Selector: api.Selector{{Key: "patched", Values: []string{"yes"}}}})
 	require.NoError(f, err)
 	require.Len(f, listed, 1)
 	if info, _ := f.id.Kind.Info(); info.NewStatus != nil {

@@ -91,22 +91,6 @@ func (i *ICMP) CodeOrAny() int {
 	return *i.Code
 }
 
-// equal reports whether two matches have the same type and code. Either may be nil.
-func (i *ICMP) equal(other *ICMP) bool {
-	if i == nil || other == nil {
-		return i == other
-	}
-	return i.TypeOrAny() == other.TypeOrAny() && i.CodeOrAny() == other.CodeOrAny()
-}
-
-// Equal reports whether all fields of the two rules are equal.
-func (r Rule) Equal(other Rule) bool {
-	return r.Number == other.Number && r.Action == other.Action && r.Direction == other.Direction && r.Protocol == other.Protocol &&
-		slices.Equal(r.Ports, other.Ports) && r.ICMP.equal(other.ICMP) &&
-		slices.Equal(r.CIDRs, other.CIDRs) && slices.Equal(r.Tiers, other.Tiers) && slices.Equal(r.AddressGroups, other.AddressGroups) &&
-		r.Log == other.Log && r.Description == other.Description
-}
-
 // HasRemote reports whether the rule restricts the remote address.
 func (r Rule) HasRemote() bool { return len(r.CIDRs)+len(r.Tiers)+len(r.AddressGroups) > 0 }
 
@@ -156,7 +140,7 @@ func (r *Rule) normalize() {
 		return
 	}
 	r.ICMP = NewICMP(r.ICMP.TypeOrAny(), r.ICMP.CodeOrAny())
-	if r.ICMP.equal(NewICMP(AnyICMP, AnyICMP)) && r.Protocol.IsICMP() {
+	if *r.ICMP.Type == AnyICMP && *r.ICMP.Code == AnyICMP && r.Protocol.IsICMP() {
 		r.ICMP = nil
 	}
 }

@@ -2,8 +2,6 @@ package model_test
 
 import (
 	"fmt"
-	"net/netip"
-	"reflect"
 	"strings"
 	"testing"
 
@@ -13,24 +11,6 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 )
-
-func TestRuleEqualComparesEveryField(t *testing.T) {
-	full := func() model.Rule {
-		return model.Rule{Number: 1, Action: model.Allow, Direction: model.Ingress, Protocol: model.ProtoTCP, Ports: []model.PortRange{{First: 1, Last: 2}},
-			ICMP: model.NewICMP(8, 0), CIDRs: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}, Tiers: []string{"web"},
-			AddressGroups: []string{"office"}, Log: model.SeverityInfo, Description: "d"}
-	}
-	require.True(t, full().Equal(full()))
-	for i := range reflect.TypeFor[model.Rule]().NumField() {
-		other := full()
-		reflect.ValueOf(&other).Elem().Field(i).SetZero()
-		require.False(t, full().Equal(other), reflect.TypeFor[model.Rule]().Field(i).Name)
-		require.False(t, other.Equal(full()), reflect.TypeFor[model.Rule]().Field(i).Name)
-	}
-	other := full()
-	other.ICMP = model.NewICMP(8, 1)
-	require.False(t, full().Equal(other))
-}
 
 func TestACLLimitsRulesPerDirection(t *testing.T) {
 	rules := strings.Repeat("  - {protocol: all}\n", model.MaxRules) + strings.Repeat("  - {direction: egress}\n", model.MaxRules)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"reflect"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -110,6 +111,8 @@ func deletedByEarlierAttempt(attempts int, err error) bool {
 	return attempts > 1 && isStatus(err, http.StatusNotFound)
 }
 
+func equalRules(a, b model.Rule) bool { return reflect.DeepEqual(a, b) }
+
 func newRule(number int, text string) model.Rule {
 	r := model.Rule{Number: number, Action: model.Allow, Direction: model.Ingress, Protocol: "tcp", Description: text,
 		Ports: []model.PortRange{{First: uint16(1 + random.IntN(60000)), Last: 60001}}}
@@ -170,7 +173,7 @@ func (w *ruleWorkload) addRule(ctx context.Context, acl string, r model.Rule) er
 	attempts, err := w.callAndCount(ctx, func(ctx context.Context, c *client.Client) error {
 		_, err := c.AddRule(ctx, aclID(acl), r, api.WaitNone)
 		if isStatus(err, http.StatusConflict) { // an earlier attempt may have added the rule
-			if stored, getErr := w.getRule(ctx, c, acl, r.Number); getErr == nil && stored.Equal(r) {
+			if stored, getErr := w.getRule(ctx, c, acl, r.Number); getErr == nil && equalRules(stored, r) {
 				return nil
 			}
 		}
@@ -246,7 +249,7 @@ func (w *ruleWorkload) appendRule(ctx context.Context, acl, description string) 
 
 func (w *ruleWorkload) removeAppended(ctx context.Context, acl string, got, want model.Rule) error {
 	want.Number = got.Number
-	if !got.Equal(want) {
+	if !equalRules(got, want) {
 		return fmt.Errorf("added rule %v, want %v", got, want)
 	}
 	return w.deleteRule(ctx, acl, got.Number)
@@ -396,7 +399,7 @@ func (w *ruleWorkload) stopAndVerify() {
 			have := slices.DeleteFunc(slices.Clone(o.Resource.Spec.(*model.ACLSpec).Rules), func(r model.Rule) bool {
 				return w.uncertain[r.Description]
 			})
-			require.True(w.t, slices.EqualFunc(want, have, model.Rule.Equal), "server %d: %s has rules %v, want %v", i, acl, have, want)
+			require.True(w.t, slices.EqualFunc(want, have, equalRules), "server %d: %s has rules %v, want %v", i, acl, have, want)
 		}
 		objects, err := c.Get(ctx, api.Filter{Kind: model.KindAttachment, VPC: ruleVPC})
 		require.NoError(w.t, err)

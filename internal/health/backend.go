@@ -33,8 +33,6 @@ type Backend struct {
 	// Cause and Reason are empty if nothing speaks against the backend.
 	Cause  BackendCause
 	Reason string
-	// Chassis has bound the backend's port. It is empty if none has.
-	Chassis string
 	// LosesConnections is set if the backend cannot serve, but OVN still selects it on some listener.
 	LosesConnections bool
 }
@@ -50,7 +48,7 @@ func (b Backend) HasFailed() bool {
 // missing if there is none. The state of the port and the chassis therefore comes before the results.
 func (s *Snapshot) Backend(service *model.Service, backend model.Backend) Backend {
 	results := s.summarizeProbes(service, backend)
-	b := Backend{Chassis: s.Bindings[backend.Attachment.InterfaceID].Chassis}
+	var b Backend
 	b.Cause, b.Reason = s.diagnoseBackend(backend.Attachment, results)
 	b.LosesConnections = results.isSelected && (b.Cause == BackendUnbound || b.Cause == BackendUnresponsive)
 	switch {

@@ -235,20 +235,12 @@ func (b *policyBuilder) addTiers() error {
 }
 
 func (b *policyBuilder) addACL(r *model.Resource) error {
-	spec := r.Spec.(*model.ACLSpec)
-	rules, err := b.compileRules(r.ID(), spec.ResolveRules(b.view, b.policy.vpc))
+	acl, err := b.compileList(r.ID())
 	if err != nil {
 		return err
 	}
-	acl := newCompiledACL(r.ID())
-	acl.stateless = spec.Stateless
-	acl.rules = rules[:len(spec.Rules)]
-	for _, rule := range rules[len(spec.Rules):] {
-		acl.defaults[rule.direction] = rule
-	}
-	if estimateCost(acl.rules) > maxCost {
-		return &TooComplexError{ID: r.ID()}
-	}
+	acl.id = r.ID()
+	acl.stateless = r.Spec.(*model.ACLSpec).Stateless
 	b.policy.acls[r.Metadata.Name] = acl
 	return nil
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/drift"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
@@ -41,12 +40,8 @@ func (e *Engine) ListDriftScopes(ctx context.Context) ([]string, *store.Inventor
 // It never recovers from store.ErrRestored, and writes only if a finding can be repaired.
 // The result is nil if the check failed. Otherwise an error concerns the repair.
 func (e *Engine) ReconcileScope(ctx context.Context, inventory *store.Inventory, scope string, repair bool) (*ScopeDrift, error) {
-	newOperation := func() *driftOperation {
-		op := e.newDriftOperation([]string{scope}, drift.Detect)
-		op.selection.Inventory = inventory
-		return op
-	}
-	before, err := newOperation().check(ctx)
+	batch := driftBatch{scopes: []string{scope}, inventory: inventory}
+	before, err := e.newBatchOperation(batch).check(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -57,11 +52,11 @@ func (e *Engine) ReconcileScope(ctx context.Context, inventory *store.Inventory,
 	if len(before.Repair.VPCs) == 0 { // nothing can be repaired
 		return result, before.Blocked
 	}
-	committed, repairErr := newOperation().executeAndWait(ctx, api.WaitNone)
+	committed, repairErr := e.newBatchOperation(batch).executeAndWait(ctx, api.WaitNone)
 	e.logAutomaticWrite("drift", scope, committed, repairErr)
 	result.Repaired = committed.Changed()
 	// A failed repair may have committed in part, so the second check runs in any case.
-	after, err := newOperation().check(ctx)
+	after, err := e.newBatchOperation(batch).check(ctx)
 	if err != nil {
 		return result, cmp.Or(repairErr, err)
 	}

@@ -100,7 +100,7 @@ func (s *ExternalNetworkSpec) keepsAddressesOf(previous *ExternalNetworkSpec) bo
 		lost.AddSet(previous.usableAddresses(subnet))
 		lost.RemoveSet(s.usableAddresses(subnet))
 	}
-	return len(iputil.BuildSet(&lost).Ranges()) == 0
+	return iputil.IsEmpty(iputil.BuildSet(&lost))
 }
 
 // keepsPatternsOf reports whether the network certainly admits every VPC that it admitted before.

@@ -302,7 +302,7 @@ func ExplainAddressConflict(v View, parent ID, addr netip.Addr) (conflict string
 		return "", false
 	}
 	spec := tier.Spec.(*TierSpec)
-	reserved := func(r AddrRange) bool { return netipx.IPRangeFrom(r.First, r.Last).Contains(addr) }
+	reserved := func(r AddrRange) bool { return r.Contains(addr) }
 	switch holders := v.Holders(addressClaim(parent, addr)); {
 	case len(holders) > 0:
 		return "a duplicate of the address of " + holders[0].String(), true

@@ -126,9 +126,7 @@ func (b *builder) addResolverAccess(spec *model.TierSpec) {
 		match.And(match.Port(match.Inport, RouterPortName(m.VPC, m.Name)), matchSource(spec.CIDRs...), matchDNSQueries()))
 }
 
-func listResolverHosts() []netip.Prefix {
-	return []netip.Prefix{iputil.HostPrefix(model.ResolverIPv4()), iputil.HostPrefix(model.ResolverIPv6())}
-}
+func listResolverHosts() []netip.Prefix { return iputil.HostPrefixes(model.ResolverAddresses()) }
 
 // matchDNSQueries matches the packets from a guest to the resolver.
 func matchDNSQueries() match.Expr {

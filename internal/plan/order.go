@@ -105,7 +105,7 @@ func (p *planner) validateIntermediateStates(ctx context.Context) (diag.Diagnost
 			}
 		}
 		validator := model.NewValidator(inputs, p.snap.Graph.Get)
-		found, err := validator.Validate(ctx, view, slices.Compact(model.Sort(resources)))
+		found, err := validator.Validate(ctx, view, model.SortUnique(resources))
 		if err != nil || found.HasErrors() {
 			return found.Errors(), err
 		}

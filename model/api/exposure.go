@@ -26,10 +26,7 @@ type DNSForwarding struct {
 
 // String returns the note with which reports mention the forwarding.
 func (f DNSForwarding) String() string {
-	var servers Addresses
-	for _, server := range f.Servers {
-		servers.In = append(servers.In, iputil.HostPrefix(server))
-	}
+	servers := Addresses{In: iputil.HostPrefixes(f.Servers)}
 	return fmt.Sprintf("the resolver of VPC %s forwards the DNS queries of all guests to %s, whatever the rules say", f.VPC, servers)
 }
 

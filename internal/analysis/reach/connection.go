@@ -68,7 +68,7 @@ func (p *Policy) findConnections(from, to *endpoint, wanted traffic.Set) (found 
 	case from.tier != "":
 		return []connection{c.restrictSources(g.listAccepted(), f)}, g.explainOutboundLoss(from, f)
 	}
-	if lost := iputil.Subtract(to.dstAddrs.ofFamily(f), g.routed); len(lost.Ranges()) > 0 {
+	if lost := iputil.Subtract(to.dstAddrs.ofFamily(f), g.routed); !iputil.IsEmpty(lost) {
 		loss = fmt.Sprintf("gateway %s does not route %s; use a public address as the destination",
 			g.Gateway.Metadata.Name, to.dstAddrs.describeSubset(lost))
 		c.to = &endpoint{acl: to.acl}
@@ -80,7 +80,7 @@ func (p *Policy) findConnections(from, to *endpoint, wanted traffic.Set) (found 
 // explainOutboundLoss returns "" if all addresses of a family can send through the gateway.
 func (g *gateway) explainOutboundLoss(from *endpoint, f traffic.Family) string {
 	lost := iputil.Subtract(from.srcAddrs.ofFamily(f), g.outbound)
-	if len(lost.Ranges()) == 0 {
+	if iputil.IsEmpty(lost) {
 		return ""
 	}
 	return fmt.Sprintf("gateway %s has no SNAT, floating IP or routed tier for %s",
@@ -125,7 +125,7 @@ func (p *Policy) connectTarget(from *endpoint, t *target, headers traffic.Set) (
 	case t.isFloating():
 		c.to = &endpoint{acl: t.to.acl.hairpin, dstAddrs: t.to.dstAddrs}
 		// The packets of an untranslated source may arrive, but the replies bypass the NAT.
-		if lost := iputil.Subtract(from.srcAddrs.ofFamily(f), iputil.Subtract(p.public.outbound, p.public.routed)); len(lost.Ranges()) > 0 {
+		if lost := iputil.Subtract(from.srcAddrs.ofFamily(f), iputil.Subtract(p.public.outbound, p.public.routed)); !iputil.IsEmpty(lost) {
 			loss = fmt.Sprintf("%s needs SNAT or its own floating IP to call a floating IP", from.srcAddrs.describeSubset(lost))
 		}
 	case from.acl.stateless:

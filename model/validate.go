@@ -106,7 +106,7 @@ func ValidateSet(ctx context.Context, set *Set, stored *Graph, newView func(desi
 	for _, r := range Sort(slices.Clone(set.Resources)) {
 		desired.Put(desired.Get(r.ID()).UpdateState(stored, view, stored.Get(r.ID()) == nil))
 	}
-	affected := desired.InScope("") // the Shared resources
+	affected := desired.InScope(SharedScope)
 	for _, vpc := range set.VPCs() {
 		affected = append(affected, desired.InScope(vpc)...)
 	}

@@ -129,8 +129,8 @@ func groupRuleKey(vpc, group string, r model.ResolvedRule) string {
 	return fmt.Sprintf("group-rule/%s/sg.%s/%s/%d", vpc, group, r.Direction, r.Number)
 }
 
-// maxACLName is the maximum length of the name of an ACL row (ovn-nb(5)).
-const maxACLName = 63
+// MaxACLName is the maximum length of the name of an ACL row (ovn-nb(5)).
+const MaxACLName = 63
 
 // ACLName returns the name of the ACL row with the given key, such as "shop/db/ingress/20",
 // "shop/db/egress/default" or "shop/web/from-lport/32012". ovn-controller logs packets under this
@@ -141,12 +141,12 @@ func ACLName(key string) string {
 	if kind == "acl-default" {
 		name += "/default"
 	}
-	if len(name) <= maxACLName {
+	if len(name) <= MaxACLName {
 		return name
 	}
 	sum := sha256.Sum256([]byte(name))
 	hash := hex.EncodeToString(sum[:4]) + "~"
-	return hash + name[len(name)-maxACLName+len(hash):]
+	return hash + name[len(name)-MaxACLName+len(hash):]
 }
 
 // ACLLabel returns the label that an ACL row sets on the conntrack entries of the connections it

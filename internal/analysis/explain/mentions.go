@@ -12,12 +12,8 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
-const (
-	// maxLookups is the number of names and UUIDs above which reading all rows is cheaper.
-	maxLookups = 128
-	// maxACLName is the limit of the schema. The database rejects a condition with a longer name.
-	maxACLName = 63
-)
+// maxLookups is the number of names and UUIDs above which reading all rows is cheaper.
+const maxLookups = 128
 
 // mentionPatterns recognize the ways in which OVN refers to rows.
 type mentionPatterns struct {
@@ -107,7 +103,7 @@ func listNameLookups(name string) (queries []nbdb.Query) {
 	add := func(table, name string) {
 		queries = append(queries, nbdb.Query{Table: table, Where: map[string]any{"name": name}})
 	}
-	if len(name) <= maxACLName {
+	if len(name) <= translate.MaxACLName { // the database rejects a condition with a longer name
 		add(nbdb.ACLTable, name)
 	}
 	add(nbdb.AddressSetTable, name)

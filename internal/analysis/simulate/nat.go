@@ -10,6 +10,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/translate"
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
@@ -24,7 +25,7 @@ type natRule struct {
 // isManaged reports whether ovn-vpc wrote a row.
 func isManaged(row nbdb.Row) bool { return keyOf(row) != "" }
 
-func keyOf(row nbdb.Row) string { return row.IDs()[nbdb.KeyPrefix+"key"] }
+func keyOf(row nbdb.Row) string { return row.IDs()[translate.KeyKey] }
 
 // lookupManaged returns the managed rows among the UUIDs.
 func lookupManaged[T nbdb.Row](state *nbdb.State, table string, uuids []string) (rows []T) {

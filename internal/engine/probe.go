@@ -21,11 +21,11 @@ const (
 // chooseNorthdDeadline returns the time until which a request waits for a busy ovn-northd. It leaves
 // a third of the request's time for the steps that follow.
 func (e *Engine) chooseNorthdDeadline(ctx context.Context) time.Time {
-	patience := e.probeLimits.Busy + e.probeLimits.Response
+	limit := e.probeLimits.Busy + e.probeLimits.Response
 	if deadline, ok := ctx.Deadline(); ok {
-		patience = min(patience, time.Until(deadline)/3*2)
+		limit = min(limit, time.Until(deadline)/3*2)
 	}
-	return time.Now().Add(patience)
+	return time.Now().Add(limit)
 }
 
 // waitForNorthd waits until ovn-northd has answered nbCfg or has failed, or the deadline has passed.

@@ -12,7 +12,7 @@ const (
 	announceAfter = 3
 	// announcementLifetime limits that wait if the process dies. Each attempt renews the announcement.
 	announcementLifetime = 30 * time.Second
-	// clearTimeout limits the removal of announcements, which outlives a canceled operation.
+	// clearTimeout limits the removal of announcements and pauses, which outlives a canceled operation.
 	clearTimeout = 5 * time.Second
 )
 

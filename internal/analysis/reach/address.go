@@ -181,7 +181,8 @@ func defaultPrefixes() []netip.Prefix {
 	return []netip.Prefix{netip.PrefixFrom(netip.IPv4Unspecified(), 0), netip.PrefixFrom(netip.IPv6Unspecified(), 0)}
 }
 
-// NonUnicastPrefixes returns the prefixes that contain no routable unicast address (RFC 6890).
+// NonUnicastPrefixes returns the prefixes that contain no routable unicast address (RFC 6890). They are
+// for choosing sample addresses, and so also cover ranges that OVN does route: see model.UnroutablePrefixes.
 func NonUnicastPrefixes() []netip.Prefix {
 	var out []netip.Prefix
 	for _, p := range []string{"0.0.0.0/8", "127.0.0.0/8", "169.254.0.0/16", "224.0.0.0/3", "::/8", "fe80::/10", "ff00::/8"} {

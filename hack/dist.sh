@@ -1,58 +1,88 @@
 #!/bin/bash
 # Builds the release files of $VERSION for the platforms $@, such as linux_amd64, into dist/. Run it with "make dist".
+#
+# The files must not depend on the directory, user, umask, locale or time of the build. test/dist checks that.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 umask 022
-export CGO_ENABLED=0
+export CGO_ENABLED=0 LC_ALL=C TZ=UTC
 
-# Packages take their timestamps from the commit, so that a rebuild gives the same files.
+# All timestamps are that of the commit.
 SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct 2>/dev/null || date +%s)}
-export SOURCE_DATE_EPOCH VERSION ARCH
+export SOURCE_DATE_EPOCH VERSION
 
-rm -rf dist bin/dist
-mkdir -p dist
-go run ./hack/mangen bin/dist "$VERSION"
-gzip -9n bin/dist/man/*
+# Debian 12's npm has no sbom command.
+npm=npm@10.9.11
+work=$PWD/bin/dist
 
-# print_licenses prints the licenses of the Go modules that the program in the directory $1 links on the
-# operating system $2. It leaves out the modules of this repository.
-print_licenses() {
-	GOOS=$2 go list -C "$1" -deps -f '{{with .Module}}{{.Path}} {{.Dir}}{{end}}' . | grep -v '^github.com/ovn-vpc/' | LC_ALL=C sort -u |
-		while read -r module dir; do
-			find "$dir" -maxdepth 1 -type f -iregex '.*/\(licen[cs]e\|copying\|notice\)[^/]*' | LC_ALL=C sort | while read -r file; do
-				printf '== %s: %s\n\n%s\n\n' "$module" "${file##*/}" "$(<"$file")"
-			done
-		done
+# copy_package_files copies the sources that the deb and rpm packages contain, without the modes and times
+# of this checkout, and without the state that OpenTofu leaves in an example.
+copy_package_files() {
+	tar -c --mode=u+rw,go=rX --mtime="@$SOURCE_DATE_EPOCH" --exclude='.terraform*' --exclude='*.tfstate*' examples packaging |
+		tar -x --no-same-owner -C "$work"
 }
 
-# build_provider builds the OpenTofu provider's archive for the operating system $1 and the architecture $2,
-# with the names that a registry requires.
-build_provider() {
-	local name=terraform-provider-ovnvpc dir=$PWD/bin/dist/provider_$1_$2
-	local program=$dir/${name}_v$VERSION$(GOOS=$1 go env GOEXE)
-	GOOS=$1 GOARCH=$2 go build -C "cmd/$name" -trimpath -ldflags "-s -w -X main.version=v$VERSION" -o "$program" .
-	print_licenses "cmd/$name" "$1" >"$dir/third-party-licenses.txt"
-	go run ./hack/zip "$program" bin/dist/LICENSE "$dir/third-party-licenses.txt" >"dist/${name}_${VERSION}_$1_$2.zip"
+# print_go_sbom prints the CycloneDX SBOM of the Go binary $1. It leaves out the checksums of the
+# generator's own binary, which depend on how that was compiled.
+print_go_sbom() {
+	bin/cyclonedx-gomod bin -json -std -noserial -notimestamp -version "v$VERSION" "$1" | jq 'del(.metadata.tools[].hashes)'
 }
 
-install -m 644 LICENSE bin/dist/
-for platform in "$@"; do
-	os=${platform%_*}
-	ARCH=${platform#*_}
-	program=ovn-vpc$(GOOS=$os go env GOEXE)
-	release=dist/ovn-vpc_${VERSION}_$platform
-	GOOS=$os GOARCH=$ARCH go build -trimpath -ldflags '-s -w' -o "bin/dist/$program" ./cmd/ovn-vpc
-	print_licenses cmd/ovn-vpc "$os" | cat - server/console/static/assets/licenses.txt >bin/dist/third-party-licenses.txt
-	if [ "$os" = linux ]; then
-		cp bin/dist/ovn-vpc "$release"
-		for format in deb rpm; do
-			bin/nfpm package --config packaging/nfpm.yaml --packager $format --target dist/
-		done
+# add_console_sbom adds the npm packages of the web console to the SBOM on standard input.
+add_console_sbom() {
+	jq --slurpfile console "$work/console.cdx.json" '
+		$console[0] as $console | .metadata.component."bom-ref" as $program |
+		(.dependencies[] | select(.ref == $program) | .dependsOn) += [$console.metadata.component."bom-ref"] |
+		.components += [$console.metadata.component] + $console.components |
+		.dependencies += $console.dependencies'
+}
+
+# build_program builds the archive and SBOM of ovn-vpc for the operating system $1 and the architecture $2.
+# For Linux it also builds the packages.
+build_program() {
+	local dir=$work/program release=dist/ovn-vpc_${VERSION}_$1_$2 program format
+	program=ovn-vpc$(GOOS=$1 go env GOEXE)
+	rm -rf "$dir"
+	GOOS=$1 GOARCH=$2 go build -trimpath -ldflags '-s -w' -o "$dir/$program" ./cmd/ovn-vpc
+	GOOS=$1 GOARCH=$2 hack/licenses.sh cmd/ovn-vpc "$dir"
+	print_go_sbom "$dir/$program" | add_console_sbom >"$release.cdx.json"
+	if [ "$1" = windows ]; then
+		go run ./hack/zip "$dir"/* >"$release.zip"
 	else
-		tar -c -C bin/dist --owner=0 --group=0 --numeric-owner --mtime="@$SOURCE_DATE_EPOCH" "$program" LICENSE third-party-licenses.txt |
+		tar -c -C "$dir" --owner=0 --group=0 --numeric-owner --mtime="@$SOURCE_DATE_EPOCH" "$program" LICENSE third-party-licenses.txt |
 			gzip -n >"$release.tar.gz"
 	fi
-	build_provider "$os" "$ARCH"
+	if [ "$1" = linux ]; then
+		for format in deb rpm; do
+			ARCH=$2 bin/nfpm package --config packaging/nfpm.yaml --packager $format --target dist/
+		done
+	fi
+}
+
+# build_provider builds the archive and SBOM of the OpenTofu provider for the operating system $1 and the
+# architecture $2, with the names that a registry requires.
+build_provider() {
+	local name=terraform-provider-ovnvpc dir=$work/provider program
+	local release=dist/${name}_${VERSION}_$1_$2
+	program=${name}_v$VERSION$(GOOS=$1 go env GOEXE)
+	rm -rf "$dir"
+	GOOS=$1 GOARCH=$2 go build -C "cmd/$name" -trimpath -ldflags "-s -w -X main.version=v$VERSION" -o "$dir/$program" .
+	GOOS=$1 GOARCH=$2 hack/licenses.sh "cmd/$name" "$dir"
+	# The binary records only the relative path of the main module, which go.mod replaces.
+	print_go_sbom "$dir/$program" | sed "s|\.\./\.\.|github.com/ovn-vpc/ovn-vpc|; s|(devel)|v$VERSION|" >"$release.cdx.json"
+	go run ./hack/zip "$dir"/* >"$release.zip"
+}
+
+rm -rf dist "$work"
+mkdir -p dist "$work"
+copy_package_files
+go run ./hack/mangen "$work" "$VERSION"
+gzip -9n "$work"/man/*
+(cd server/console && npx --yes --prefer-offline $npm sbom --sbom-format cyclonedx --omit dev --package-lock-only) >"$work/console.cdx.json"
+
+for platform in "$@"; do
+	build_program "${platform%_*}" "${platform#*_}"
+	build_provider "${platform%_*}" "${platform#*_}"
 done
 
 (cd dist && sha256sum ovn-vpc* terraform-provider-* >SHA256SUMS)

@@ -6,7 +6,8 @@
 #   hack/setup.sh demo     only OVN, Open vSwitch and the tools of the demo
 #   hack/setup.sh node     only Node.js and npm, which build the web console
 #   hack/setup.sh browser  only Chromium, which tests it
-#   hack/setup.sh download only the tools with which install-tofu.sh downloads and unpacks OpenTofu
+#   hack/setup.sh download only the tools with which install-tool.sh downloads and unpacks a program
+#   hack/setup.sh dist     only the tools of dist.sh
 #   hack/setup.sh compat   also unpacks Debian trixie and sid, with their OVN,
 #                          into ${OVN_VPC_CACHE:-$HOME/.cache/ovn-vpc}
 #   hack/setup.sh engine   Docker and Compose, unless they are already available
@@ -43,9 +44,9 @@ suite_packages=ovn-central,ovn-host,openvswitch-switch,iproute2,iputils-ping,eth
 cache=${OVN_VPC_CACHE:-$HOME/.cache/ovn-vpc}
 mode=${1:-}
 case "$*" in
-'' | browser | compat | demo | download | engine | hosts | kernel | node | sandbox) ;;
+'' | browser | compat | demo | dist | download | engine | hosts | kernel | node | sandbox) ;;
 'compat trixie' | 'compat sid' | 'compat trixie sid') ;;
-*) echo "usage: $0 [browser|compat|demo|download|engine|hosts|kernel|node|sandbox]" >&2; exit 1 ;;
+*) echo "usage: $0 [browser|compat|demo|dist|download|engine|hosts|kernel|node|sandbox]" >&2; exit 1 ;;
 esac
 policy=/usr/sbin/policy-rc.d
 host_images_script=${0%setup.sh}hosts-images.sh
@@ -151,6 +152,9 @@ demo)
 node)
 	packages=("${node_packages[@]}")
 	[ ${#packages[@]} != 0 ] || exit 0
+	;;
+dist)
+	packages=(jq)
 	;;
 download)
 	packages=(ca-certificates curl unzip zstd)

@@ -13,25 +13,27 @@ description: |
   agent. It does not enable or start a service.
 
 contents:
-  - {src: bin/dist/ovn-vpc, dst: /usr/bin/ovn-vpc}
-  - {src: packaging/*.service, dst: /usr/lib/systemd/system/}
-  - {src: packaging/*.socket, dst: /usr/lib/systemd/system/}
-  - {src: packaging/default/*, dst: /etc/default/, type: config|noreplace}
+  - {src: bin/dist/program/ovn-vpc, dst: /usr/bin/ovn-vpc}
+  - {src: bin/dist/packaging/*.service, dst: /usr/lib/systemd/system/}
+  - {src: bin/dist/packaging/*.socket, dst: /usr/lib/systemd/system/}
+  - {src: bin/dist/packaging/default/*, dst: /etc/default/, type: config|noreplace}
   - {src: bin/dist/man/*, dst: /usr/share/man/man1/}
   - {src: bin/dist/completions/ovn-vpc, dst: /usr/share/bash-completion/completions/ovn-vpc}
   - {src: bin/dist/completions/ovn-vpc.fish, dst: /usr/share/fish/vendor_completions.d/ovn-vpc.fish}
   - {src: bin/dist/completions/_ovn-vpc, dst: /usr/share/zsh/vendor-completions/_ovn-vpc, packager: deb}
   - {src: bin/dist/completions/_ovn-vpc, dst: /usr/share/zsh/site-functions/_ovn-vpc, packager: rpm}
-  - {src: examples, dst: /usr/share/ovn-vpc/examples, type: tree}
-  - {src: packaging/prometheus/ovn-vpc.rules.yml, dst: /usr/share/ovn-vpc/prometheus/ovn-vpc.rules.yml}
-  - {src: LICENSE, dst: /usr/share/doc/ovn-vpc/copyright, packager: deb}
-  - {src: LICENSE, dst: /usr/share/licenses/ovn-vpc/LICENSE, type: license, packager: rpm}
-  - {src: bin/dist/third-party-licenses.txt, dst: /usr/share/ovn-vpc/third-party-licenses.txt}
-umask: 0o022
+  - {src: bin/dist/examples, dst: /usr/share/ovn-vpc/examples, type: tree}
+  - {src: bin/dist/packaging/prometheus/ovn-vpc.rules.yml, dst: /usr/share/ovn-vpc/prometheus/ovn-vpc.rules.yml}
+  - {src: bin/dist/program/LICENSE, dst: /usr/share/doc/ovn-vpc/copyright, packager: deb}
+  - {src: bin/dist/program/LICENSE, dst: /usr/share/licenses/ovn-vpc/LICENSE, type: license, packager: rpm}
+  - {src: bin/dist/program/third-party-licenses.txt, dst: /usr/share/ovn-vpc/third-party-licenses.txt}
 
 scripts:
   postinstall: packaging/scripts/postinstall.sh
   preremove: packaging/scripts/preremove.sh
+
+# The default is the name of the machine, which differs between builds.
+rpm: {buildhost: localhost}
 
 # The installation script needs useradd.
 overrides:

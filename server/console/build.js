@@ -20,9 +20,13 @@ const { metafile } = await build({
 const packages = new Set(
   Object.keys(metafile.inputs).flatMap((path) => path.match(/.*node_modules\/(?:@[^/]+\/)?[^/]+/) ?? []),
 );
-const licenses = [...packages].sort().flatMap((dir) =>
-  readdirSync(dir)
-    .filter((name) => /^(licen[cs]e|notice)|-bundle\.js\.license/i.test(name))
-    .map((name) => `== ${dir.split("node_modules/").pop()}: ${name}\n\n${readFileSync(`${dir}/${name}`)}`),
-);
+const licenses = [...packages].sort().flatMap((dir) => {
+  const { name, version } = JSON.parse(readFileSync(`${dir}/package.json`));
+  // Swagger UI is itself a bundle, with the notices of its libraries in a file of their own.
+  const files = readdirSync(dir).filter((file) => /^(licen[cs]e|notice|swagger-ui-bundle\.js\.license)/i.test(file));
+  if (!files.some((file) => /^licen[cs]e/i.test(file))) {
+    throw new Error(`package ${name} has no license file`);
+  }
+  return files.sort().map((file) => `== ${name}@${version}: ${file}\n\n${readFileSync(`${dir}/${file}`)}`);
+});
 writeFileSync(`${outdir}/licenses.txt`, licenses.join("\n\n"));

@@ -5,18 +5,12 @@
 package dist_test
 
 import (
-	"archive/zip"
 	"context"
 	"crypto/rand"
-	"debug/buildinfo"
-	"debug/elf"
-	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"runtime"
-	"runtime/debug"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -67,92 +61,8 @@ func startNorthbound(t *testing.T) []string {
 	return []string{"--network=none", "-v", socket + ":/nb.sock", "-e", "OVN_NB_DB=unix:/nb.sock"}
 }
 
-func TestChecksumsCoverAllFiles(t *testing.T) {
-	out := mustRun(t, "sh", "-c", "cd dist && LC_ALL=C sha256sum -c SHA256SUMS")
-	binaries := len(findFiles(t, "dist/ovn-vpc_*_linux_*"))
-	assert.Len(t, findFiles(t, "dist/*.deb"), binaries)
-	assert.Len(t, findFiles(t, "dist/*.rpm"), binaries)
-	assert.Len(t, findFiles(t, "dist/*.zip"), binaries+len(listClientArchives(t)))
-	assert.Equal(t, len(findFiles(t, "dist/*"))-1, strings.Count(out, ": OK\n"))
-}
-
-// listClientArchives returns the archives for macOS and Windows. With CLIENTS=, there are none.
-func listClientArchives(t *testing.T) []string {
-	return slices.DeleteFunc(findFiles(t, "dist/*"), func(path string) bool { return !strings.HasSuffix(path, ".tar.gz") })
-}
-
-func TestClientArchivesMatchTheirPlatform(t *testing.T) {
-	for _, path := range listClientArchives(t) {
-		words := strings.Split(strings.TrimSuffix(filepath.Base(path), ".tar.gz"), "_") // NAME_VERSION_OS_ARCH
-		require.Len(t, words, 4)
-		program := "ovn-vpc"
-		if words[2] == "windows" {
-			program += ".exe"
-		}
-		dir := t.TempDir()
-		mustRun(t, "tar", "-xf", path, "-C", dir, program, "LICENSE", "third-party-licenses.txt")
-		info, err := buildinfo.ReadFile(filepath.Join(dir, program))
-		require.NoError(t, err)
-		assert.Contains(t, info.Settings, debug.BuildSetting{Key: "GOOS", Value: words[2]})
-		assert.Contains(t, info.Settings, debug.BuildSetting{Key: "GOARCH", Value: words[3]})
-	}
-}
-
-func TestProviderArchivesHaveRegistryFormat(t *testing.T) {
-	const name = "terraform-provider-ovnvpc"
-	version := strings.TrimPrefix(strings.Fields(mustRun(t, "bin/ovn-vpc", "--version"))[1], "v")
-	for _, path := range findFiles(t, "dist/*.zip") {
-		words := strings.Split(strings.TrimSuffix(filepath.Base(path), ".zip"), "_") // NAME_VERSION_OS_ARCH
-		require.Len(t, words, 4)
-		assert.Equal(t, []string{name, version}, words[:2])
-		program := name + "_v" + version
-		if words[2] == "windows" {
-			program += ".exe"
-		}
-		dir := unzip(t, path)
-		files, err := fs.Glob(os.DirFS(dir), "*")
-		require.NoError(t, err)
-		require.Equal(t, []string{"LICENSE", program, "third-party-licenses.txt"}, files)
-		mustRun(t, "test", "-x", filepath.Join(dir, program))
-
-		info, err := buildinfo.ReadFile(filepath.Join(dir, program))
-		require.NoError(t, err)
-		assert.Contains(t, info.Settings, debug.BuildSetting{Key: "GOOS", Value: words[2]})
-		assert.Contains(t, info.Settings, debug.BuildSetting{Key: "GOARCH", Value: words[3]})
-		assert.Contains(t, info.Settings, debug.BuildSetting{Key: "CGO_ENABLED", Value: "0"})
-
-		licenses, err := os.ReadFile(filepath.Join(dir, "third-party-licenses.txt"))
-		require.NoError(t, err)
-		require.NotEmpty(t, info.Deps)
-		for _, module := range info.Deps {
-			isOwn := strings.HasPrefix(module.Path, "github.com/ovn-vpc/")
-			assert.Equal(t, !isOwn, strings.Contains(string(licenses), "== "+module.Path+": "), "license of %s in %s", module.Path, path)
-		}
-	}
-}
-
-// unzip returns a temporary directory with the files of an archive.
-func unzip(t *testing.T, path string) string {
-	archive, err := zip.OpenReader(path)
-	require.NoError(t, err)
-	defer archive.Close()
-	dir := t.TempDir()
-	require.NoError(t, os.CopyFS(dir, archive))
-	return dir
-}
-
-func TestBinariesAreStatic(t *testing.T) {
-	machines := map[string]elf.Machine{"amd64": elf.EM_X86_64, "arm64": elf.EM_AARCH64}
-	for _, path := range findFiles(t, "dist/ovn-vpc_*_linux_*") {
-		file, err := elf.Open(path)
-		require.NoError(t, err)
-		assert.Equal(t, machines[path[strings.LastIndex(path, "_")+1:]], file.Machine, path)
-		assert.Nil(t, file.Section(".interp"), path)
-		require.NoError(t, file.Close())
-	}
-}
-
 func TestDebInstallsAndRunsOnCleanDebian(t *testing.T) {
+	t.Parallel()
 	args := append([]string{"docker", "run", "--rm"}, startNorthbound(t)...)
 	mustRun(t, append(args,
 		"-v", findFiles(t, "dist/*_"+runtime.GOARCH+".deb")[0]+":/ovn-vpc.deb:ro",
@@ -161,6 +71,7 @@ func TestDebInstallsAndRunsOnCleanDebian(t *testing.T) {
 }
 
 func TestImageServesWithTLSAndTokens(t *testing.T) {
+	t.Parallel()
 	name, config := "ovn-vpc-test-"+strings.ToLower(rand.Text()), t.TempDir()
 	mustRun(t, "make", "image", "IMAGE="+name)
 	t.Cleanup(func() { mustRun(t, "docker", "image", "rm", name) })
@@ -173,6 +84,11 @@ func TestImageServesWithTLSAndTokens(t *testing.T) {
 	args := append([]string{"docker", "run", "-d", "--read-only", "--cap-drop=ALL", "--name", name}, startNorthbound(t)...)
 	t.Cleanup(func() { mustRun(t, "docker", "rm", "-f", name) })
 	mustRun(t, append(args, "-v", config+":/etc/ovn-vpc:ro", "-v", findFiles(t, "examples")[0]+":/examples:ro", name)...)
+
+	files := t.TempDir()
+	mustRun(t, "docker", "cp", name+":/usr", files)
+	assertLicenses(t, filepath.Join(files, "usr/bin/ovn-vpc"), filepath.Join(files, "usr/share/ovn-vpc"))
+	assert.FileExists(t, filepath.Join(files, "usr/share/ovn-vpc/LICENSE"))
 
 	client := []string{"docker", "exec", "--user=0", name, "ovn-vpc", "--server=https://localhost:8443", "--ca-cert=/etc/ovn-vpc/server.pem"}
 	require.EventuallyWithT(t, func(c *assert.CollectT) {

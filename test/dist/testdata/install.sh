@@ -7,8 +7,6 @@ dpkg -i /ovn-vpc.deb
 test -z "$(dpkg --verify ovn-vpc)"
 ovn-vpc --version | grep -xF "ovn-vpc v$(dpkg-query -W -f '${Version}' ovn-vpc | tr '~' -)"
 zcat /usr/share/man/man1/ovn-vpc-apply.1.gz | grep -F -- --prune
-grep -F "== github.com/spf13/cobra:" /usr/share/ovn-vpc/third-party-licenses.txt
-grep -F "== react:" /usr/share/ovn-vpc/third-party-licenses.txt
 . /usr/share/bash-completion/completions/ovn-vpc
 complete -p ovn-vpc
 

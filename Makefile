@@ -6,6 +6,8 @@ MODULE := github.com/ovn-vpc/ovn-vpc
 GOLANGCI_LINT := github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
 ACTIONLINT := github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
 NFPM := github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
+CYCLONEDX_GOMOD := github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod@v1.10.0
+GOVULNCHECK := golang.org/x/vuln/cmd/govulncheck@v1.11.0
 GOTESTSUM := gotest.tools/gotestsum@v1.13.0
 TFPLUGINDOCS := github.com/hashicorp/terraform-plugin-docs/cmd/tfplugindocs@v0.25.0
 # The OpenTofu provider is a Go module of its own, so ./... does not include it.
@@ -46,8 +48,8 @@ gotest = OVN_VPC_TEST_PROGRAM='$(PROGRAM)' '$(CURDIR)/bin/gotestsum' --format-hi
 	--jsonfile '$(CURDIR)/bin/$@.json' -- -count=1 -vet=off -timeout 60m -p $$(($$(nproc) + 1)) $(1)
 # gotest-on runs `go test $(2)` with the OVN of the Debian suite $(1).
 gotest-on = OVN_VPC_TEST_ROOT="$$OVN_VPC_CACHE/$(1)" $(call gotest,$(2))
-# WITH_TOFU lets a command find the tofu of `make setup-tofu`.
-WITH_TOFU = PATH="$$PATH:$(CURDIR)/bin"
+# WITH_TOOLS lets a command find the programs of hack/install-tool.sh.
+WITH_TOOLS = PATH="$$PATH:$(CURDIR)/bin"
 # VERSION is that of bin/ovn-vpc, without the v. Only a recipe that depends on build can use it.
 VERSION = $(shell bin/ovn-vpc --version | sed -n '1s/^ovn-vpc v//p')
 
@@ -73,11 +75,11 @@ setup-node: test/openapi/$(NODE_MODULES) test/console/$(NODE_MODULES) ## install
 
 .PHONY: setup-tofu
 setup-tofu: ## install OpenTofu as bin/tofu, unless tofu is on the PATH
-	@$(WITH_TOFU) command -v tofu >/dev/null || hack/install-tofu.sh
+	@hack/install-tool.sh tofu
 
 %/$(NODE_MODULES): %/package-lock.json
 	@command -v npm >/dev/null || hack/setup.sh node
-	cd $* && npm ci --ignore-scripts --no-audit --no-fund --no-update-notifier
+	cd $* && npm ci --include=dev --ignore-scripts --no-audit --no-fund --no-update-notifier
 
 # The server embeds the compiled web console. The list includes directories, so that deleting a file causes a rebuild.
 $(CONSOLE_ASSETS): $(addprefix server/console/,$(NODE_MODULES) build.js tsconfig.json) $(shell find server/console/src ! -name '*.d.ts')
@@ -115,6 +117,12 @@ bin/actionlint: Makefile
 bin/nfpm: Makefile
 	GOBIN='$(CURDIR)/bin' go install $(NFPM)
 
+bin/cyclonedx-gomod: Makefile
+	GOBIN='$(CURDIR)/bin' go install $(CYCLONEDX_GOMOD)
+
+bin/govulncheck: Makefile
+	GOBIN='$(CURDIR)/bin' go install $(GOVULNCHECK)
+
 bin/tfplugindocs: Makefile
 	GOBIN='$(CURDIR)/bin' go install $(TFPLUGINDOCS)
 
@@ -124,12 +132,15 @@ CLIENTS := darwin_amd64 darwin_arm64 windows_amd64
 IMAGE := ovn-vpc
 
 .PHONY: dist
-dist: build bin/nfpm ## build binaries, packages, provider archives and checksums into dist/; ARCHS=amd64 selects for Linux, CLIENTS= omits macOS and Windows
+dist: build bin/nfpm bin/cyclonedx-gomod ## build packages, archives, SBOMs and checksums into dist/; ARCHS=amd64 selects for Linux, CLIENTS= omits macOS and Windows
+	@hack/setup.sh dist
 	@VERSION='$(VERSION)' hack/dist.sh $(addprefix linux_,$(ARCHS)) $(CLIENTS)
 
 .PHONY: image
 image: build ## build the server's container image with Docker; IMAGE=NAME:TAG names it
-	umask 022; CGO_ENABLED=0 GOOS=linux go build -trimpath -ldflags '-s -w' -o bin/image/ovn-vpc ./cmd/ovn-vpc
+	CGO_ENABLED=0 GOOS=linux go build -trimpath -ldflags '-s -w' -o bin/image/ovn-vpc ./cmd/ovn-vpc
+	CGO_ENABLED=0 GOOS=linux hack/licenses.sh cmd/ovn-vpc bin/image
+	chmod -R a+rX bin/image
 	docker build -f packaging/Dockerfile -t '$(IMAGE)' bin/image
 
 .PHONY: demo
@@ -177,7 +188,7 @@ endif
 
 # An interrupted stage starts again, so each should take less than 40 minutes on two cores.
 # fuzz is last, because it changes the source when it saves a failing input.
-STAGES := lint test-namespaces test-internal test-rest test-race test-trixie test-sid test-provider test-lab test-dist test-hosts \
+STAGES := lint docs-site test-namespaces test-internal test-rest test-race test-trixie test-sid test-provider test-lab test-dist test-hosts \
 	test-bench test-kernel-wire test-kernel-groups test-kernel-rest fuzz
 
 .PHONY: test-all
@@ -208,17 +219,17 @@ test-provider: ## test the OpenTofu provider in long mode, and check its referen
 test-provider-short: ## run a subset of test-provider
 test-provider: export OVN_VPC_TEST_LONG := 1
 test-provider test-provider-short: setup-sandbox setup-tofu provider bin/tfplugindocs bin/gotestsum
-	@$(WITH_TOFU) hack/provider-docs.sh check
-	@cd $(PROVIDER) && $(WITH_TOFU) OVN_VPC_TEST_PROVIDER_DIR='$(CURDIR)/bin/provider' $(call gotest,./...)
+	@$(WITH_TOOLS) hack/provider-docs.sh check
+	@cd $(PROVIDER) && $(WITH_TOOLS) OVN_VPC_TEST_PROVIDER_DIR='$(CURDIR)/bin/provider' $(call gotest,./...)
 
 .PHONY: test-lab
 test-lab: ## start, test and stop the lab
 	@trap 'hack/lab.sh down' EXIT; make lab-up; make lab-test
 
 .PHONY: test-dist
-test-dist: setup dist bin/gotestsum ## install the deb package in a clean container, and run the container image (root)
+test-dist: setup dist bin/gotestsum ## check the files in dist/, build them again, install the deb package and run the container image (root)
 	@hack/setup.sh engine
-	@hack/lab.sh with-docker bin/gotestsum -- -count=1 -vet=off -tags dist ./test/dist
+	@hack/lab.sh with-docker bin/gotestsum -- -count=1 -vet=off -timeout 30m -tags dist ./test/dist
 
 .PHONY: test-hosts
 test-hosts: ARCHS := amd64
@@ -292,14 +303,36 @@ lint-console: build-console ## generate the console's API types, and check its t
 	go run ./hack/openapi | (cd server/console && npx openapi-typescript -o src/openapi.d.ts)
 	cd server/console && npm run --silent lint
 
+.PHONY: audit
+audit: bin/govulncheck ## look up known vulnerabilities of both Go modules and of all npm packages
+	@command -v npm >/dev/null || hack/setup.sh node
+	@failed=; \
+	for dir in . $(PROVIDER); do \
+		echo "== govulncheck in $$dir"; \
+		bin/govulncheck -C $$dir ./... || failed="$$failed $$dir"; \
+	done; \
+	for dir in $$(git ls-files '*package-lock.json' | xargs dirname); do \
+		echo "== npm audit in $$dir"; \
+		npm audit --include=dev --prefix $$dir || failed="$$failed $$dir"; \
+	done; [ -z "$$failed" ] || { echo "make audit: failed:$$failed" >&2; exit 1; }
+
 .PHONY: docs
 docs: ## regenerate the reference pages and the command output in the documentation
 	go test ./cmd/ovn-vpc/cli -run '^TestDocs' -update
 	go test ./test/docs -update
 
+.PHONY: docs-site
+docs-site: ## build the documentation as a searchable site in site/, and check its links
+	@hack/install-tool.sh mdbook
+	@hack/install-tool.sh lychee
+	rm -rf bin/book
+	go run ./hack/docsite bin/book
+	$(WITH_TOOLS) mdbook build hack/docsite
+	$(WITH_TOOLS) lychee --offline --include-fragments --no-progress 'site/**/*.html'
+
 .PHONY: provider-docs
 provider-docs: setup-tofu provider bin/tfplugindocs ## regenerate the reference pages of the OpenTofu provider
-	@$(WITH_TOFU) hack/provider-docs.sh update
+	@$(WITH_TOOLS) hack/provider-docs.sh update
 
 SCALE ?= 1
 
@@ -319,4 +352,4 @@ microbench: ## run the Go benchmarks of single packages
 
 .PHONY: clean
 clean: ## remove the build results
-	rm -rf bin dist $(dir $(CONSOLE_ASSETS))
+	rm -rf bin dist site $(dir $(CONSOLE_ASSETS))

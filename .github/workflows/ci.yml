@@ -17,7 +17,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [lint, test, test-compat-short, test-kernel-short, test-provider-short]
+        target: [lint, docs-site, test, test-compat-short, test-kernel-short, test-provider-short]
     runs-on: ubuntu-24.04
     timeout-minutes: 40
     # The make targets install Debian packages and create network namespaces.
@@ -31,7 +31,7 @@ jobs:
 
   lab:
     runs-on: ubuntu-24.04
-    timeout-minutes: 20
+    timeout-minutes: 30
     steps:
       - uses: actions/checkout@v5
       - uses: actions/setup-go@v6

@@ -1,0 +1,54 @@
+name: Release
+
+on:
+  push:
+    tags: ["v*"]
+
+permissions: {}
+
+jobs:
+  # The build runs third-party tools, so it cannot write to the repository.
+  build:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    container: golang:1.26-bookworm
+    permissions:
+      contents: read
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # Go takes the version from the tags
+          persist-credentials: false
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - name: Read the release notes
+        run: |
+          mkdir -p bin
+          hack/release-notes.sh "$GITHUB_REF_NAME" >bin/release-notes.md
+      - run: make dist
+      - name: Check that the version is the tag
+        run: |
+          bin/ovn-vpc --version
+          test "$(bin/ovn-vpc --version | head -n 1)" = "ovn-vpc $GITHUB_REF_NAME"
+      - uses: actions/upload-artifact@v5
+        with:
+          name: release
+          path: |
+            bin/release-notes.md
+            dist/
+          if-no-files-found: error
+
+  draft:
+    needs: build
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    permissions:
+      contents: write
+    steps:
+      - uses: actions/download-artifact@v6
+        with:
+          name: release
+      - name: Create a draft release
+        env:
+          GH_TOKEN: ${{ github.token }}
+          GH_REPO: ${{ github.repository }}
+        run: gh release create "$GITHUB_REF_NAME" --draft --verify-tag --title "$GITHUB_REF_NAME" --notes-file bin/release-notes.md dist/*

@@ -215,8 +215,25 @@ func (w *externalLab) testFailover(t *testing.T) {
 	active := w.findActiveGateway(t)
 	require.NoError(t, active.Disconnect())
 	waitForEcho(t, w.internet, "tcp", "203.0.113.25:80", "203.0.113.21:80", "203.0.113.50:81", "203.0.113.10:2222")
-	require.NoError(t, active.Reconnect())
+	w.reconnectGateway(t, active)
+}
+
+// reconnectGateway restores the links of the gateway's preferred chassis, and waits until the gateway works there again.
+func (w *externalLab) reconnectGateway(t *testing.T, preferred *lab.Hypervisor) {
+	t.Helper()
+	require.NoError(t, preferred.Reconnect())
+	// Two chassis claim the gateway until BFD is up between them.
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
+		for _, h := range w.lab.Hypervisors {
+			down, err := h.Vsctl(t.Context(), "--bare", "--columns=name", "find", "Interface", "bfd:enable=true", "bfd_status:state!=up")
+			require.NoError(c, err)
+			require.Empty(c, down, "tunnels of %s", h.Name)
+		}
+	}, waitTimeout, 100*time.Millisecond)
 	require.NoError(t, w.lab.WaitHV(t.Context()))
+	// Before OVN 25.03.2, the chassis may not announce the gateway again: see "Availability" in
+	// docs/reference/limitations.md. The outgoing connection of this check also updates the physical switch.
+	w.waitForGatewayOn(t, preferred.Name)
 }
 
 func requireNoResponse(t *testing.T, from *lab.Guest, network, to string) {

@@ -193,8 +193,7 @@ func (w *externalLab) testSessionAffinity(t *testing.T) {
 			}
 		}
 	}
-	require.NoError(t, active.Reconnect())
-	require.NoError(t, w.lab.WaitHV(t.Context()))
+	w.reconnectGateway(t, active)
 
 	hashing := slices.DeleteFunc(slices.Clone(cases), func(c affinityCase) bool { return !c.hashes })
 	applyAll("[app-1, app-2]")

@@ -25,7 +25,7 @@ WIRE := ^$(MODULE)/(hack/lab|test/(wire|demo|agent|status|limits|faults/nb|conso
 # The Debian suites that provide OVN 25.03 and 26.03.
 SUITES := trixie sid
 # The packages that depend most on the OVN version, besides test/pipeline.
-COMPAT := ./test/wire ./test/conformance ./test/limits ./test/northd ./examples ./internal/analysis/simulate ./internal/ovs ./internal/sandbox
+COMPAT := ./test/wire ./test/conformance ./test/upgrade ./test/limits ./test/northd ./examples ./internal/analysis/simulate ./internal/ovs ./internal/sandbox
 # The slow packet tests that test-compat-short leaves out.
 SLOW_WIRE := ^TestWire$$/^(Recovery|Reject|DenyStops|ACLReplacement|Fragments|Migration|Logging|Preserves)
 # The VM sends too few packets to see the short leak that this test expects.

@@ -1,6 +1,6 @@
 #!/bin/bash
 # Installs the program $1 into bin/, from conda-forge's package, unless it is already there or on the PATH.
-# Debian has no package of these programs.
+# Debian 12 has no package of these programs.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 

@@ -14,7 +14,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
-const interfaceHelp = `For one attachment, -o libvirt prints the <interface> element of a libvirt domain,
+const interfaceHelp = `For one attachment, -o libvirt prints the interface element of a libvirt domain,
 and -o virt-install the value for "virt-install --network". The attachment needs a
 UUID as its interfaceID, or a plug of type tap with a name. The bridge is br-int.`
 

@@ -231,8 +231,8 @@ func (w *externalLab) reconnectGateway(t *testing.T, preferred *lab.Hypervisor) 
 		}
 	}, waitTimeout, 100*time.Millisecond)
 	require.NoError(t, w.lab.WaitHV(t.Context()))
-	// Before OVN 25.03.2, the chassis may not announce the gateway again: see "Availability" in
-	// docs/reference/limitations.md. The outgoing connection of this check also updates the physical switch.
+	// The chassis may not announce the gateway again, and OVN 23.03.1 has no garp-max-timeout-sec.
+	// The outgoing connection of this check then updates the physical switch.
 	w.waitForGatewayOn(t, preferred.Name)
 }
 

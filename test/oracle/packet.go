@@ -105,6 +105,8 @@ type Path struct {
 	BypassesNAT bool
 	// ignoresDrop is set only with Options.AssumeGuests, if the path goes on although the router stops the packet.
 	ignoresDrop bool
+	// posesAsReply is set if the packet passes only because it looks like a reply of the router. The analysis omits such traffic.
+	posesAsReply bool
 }
 
 // Arrives reports whether the packet reaches a guest, the resolver or an external network.
@@ -416,16 +418,28 @@ func (v *VPC) deliver(path Path, a netip.Addr) (paths []Path) {
 	for _, g := range owners {
 		path.Receiver = g
 		action := g.Filter(model.Ingress, path.Packet)
+		path.posesAsReply = action != model.Allow && !v.options.AssumeGuests && g.Tier.admitsAsReply(path.Packet)
 		switch {
 		case !g.Enabled: // the router does not know its MAC
 			paths = append(paths, path.end(api.OutcomeNoHost)...)
-		case action != model.Allow:
+		case action != model.Allow && !path.posesAsReply:
 			paths = append(paths, path.block(action)...)
 		default:
 			paths = append(paths, path.end(api.OutcomeDelivered)...)
 		}
 	}
 	return paths
+}
+
+// admitsAsReply reports whether a routed packet passes the tier's rules as an ICMP message of the router.
+// Only a guest of the same tier can forge such a packet.
+func (t *Tier) admitsAsReply(p Packet) bool {
+	home := t.VPC.FindTier(p.Src)
+	isFromRouter := home != nil && home.isRouterAddress(p.Src)
+	isTrusted := home == t || t.ACL.Stateless // a stateless tier trusts the gateways of all tiers
+	isIPv4Reply := matchesProtocol("icmp", p.Header) && !p.Header.Fragment && slices.Contains([]uint8{0, 3, 11}, p.Header.Type)
+	isIPv6Reply := p.hasICMPv6Type(1, 3) || p.hasICMPv6Type(129, 129) || p.hasICMPv6Type(134, 136)
+	return isFromRouter && isTrusted && (isIPv4Reply || isIPv6Reply)
 }
 
 // send applies source NAT, and sends a packet to the external network or back to a floating IP.

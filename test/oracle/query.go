@@ -242,11 +242,11 @@ func (b Bound) Or(other Bound) Bound {
 }
 
 // AnyArrives reports whether the packet arrives on one of the paths. The analysis may or may not
-// count a packet that a guest sends to itself.
+// count a packet that a guest sends to itself, or one that is always allowed.
 func AnyArrives(paths ...[]Path) (b Bound) {
 	for _, path := range slices.Concat(paths...) {
 		if path.Arrives() {
-			b = b.Or(Bound{Certainly: !path.isOverstated() && !path.endsAtSender(), Possibly: true})
+			b = b.Or(Bound{Certainly: !path.isOverstated() && !path.endsAtSender() && !path.posesAsReply, Possibly: true})
 		}
 	}
 	return b

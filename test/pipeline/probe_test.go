@@ -189,6 +189,11 @@ func drawGuestAddresses(r *rand.Rand, p *probe, v *oracle.VPC, boundaries []neti
 		src = oracle.Pick(r, oracle.Resolvers...)
 	}
 
+	// The router's replies are always allowed, so its addresses are the most useful ones to forge.
+	if router := oracle.Pick(r, oracle.Pick(r, v.Tiers...).Routers...); sender.MayUse(router) && oracle.Chance(r, 20) {
+		src = router
+	}
+
 	other := oracle.Pick(r, v.Guests...)
 	var destinations []netip.Addr
 	switch p.Frame {

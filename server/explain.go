@@ -53,7 +53,7 @@ func (s *Server) handleExplain(c *requestContext) (*response, error) {
 	if request.VPC == model.AllVPCs && !c.principal.HasGlobalRole(auth.Viewer) {
 		explanations, err = analyzer.ExplainVisible(c, request.Text, set)
 	} else {
-		explanations, err = analyzer.ExplainInVPC(c, request.VPC, request.Text, set)
+		explanations, err = analyzer.Explain(c, request.VPC, request.Text, set)
 	}
 	if err != nil {
 		return nil, err

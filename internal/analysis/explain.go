@@ -19,7 +19,16 @@ const maxFlowLookups = 8
 // UUIDs, stage hints (the first 8 digits of a UUID), ACL labels and names, and lines
 // from ovn-controller's log, ovn-trace and ovn-sbctl lflow-list. If set is not nil,
 // Explain also searches its planned rows and reports file positions.
-func (a *Analyzer) Explain(ctx context.Context, text string, set *model.Set) ([]api.Explanation, error) {
+//
+// It reads and returns only the rows of one VPC, unless vpc is model.AllVPCs.
+func (a *Analyzer) Explain(ctx context.Context, vpc, text string, set *model.Set) ([]api.Explanation, error) {
+	if vpc == model.AllVPCs {
+		return a.explainInAllVPCs(ctx, text, set)
+	}
+	return a.explainInVPC(ctx, vpc, text, set)
+}
+
+func (a *Analyzer) explainInAllVPCs(ctx context.Context, text string, set *model.Set) ([]api.Explanation, error) {
 	queries, ok := explain.ListLookups(text)
 	if !ok {
 		for _, table := range translate.Tables() {
@@ -36,11 +45,7 @@ func (a *Analyzer) Explain(ctx context.Context, text string, set *model.Set) ([]
 	return a.explainRows(ctx, explain.Input{Text: text, Set: set}, stored)
 }
 
-// ExplainInVPC is like Explain, but reads and returns only the rows of one VPC, unless vpc is model.AllVPCs.
-func (a *Analyzer) ExplainInVPC(ctx context.Context, vpc, text string, set *model.Set) ([]api.Explanation, error) {
-	if vpc == model.AllVPCs {
-		return a.Explain(ctx, text, set)
-	}
+func (a *Analyzer) explainInVPC(ctx context.Context, vpc, text string, set *model.Set) ([]api.Explanation, error) {
 	networks, err := a.listNetworksByVPC(ctx, vpc)
 	if err != nil {
 		return nil, err

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
+	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	_ "github.com/ovn-vpc/ovn-vpc/test/testflag"
@@ -20,7 +21,7 @@ func TestExplainFindsStoredAndPlannedRows(t *testing.T) {
 	spec = strings.Replace(spec, "{number: 10, protocol: tcp,", "{number: 10, log: true, protocol: tcp,", 1)
 	set := loadSpec(t, spec)
 	offline := offlineAnalyzer()
-	before, err := f.Analyzer().Explain(f.ctx, "v/a/ingress/10", nil)
+	before, err := f.Analyzer().Explain(f.ctx, model.AllVPCs, "v/a/ingress/10", nil)
 	require.NoError(t, err)
 	require.Empty(t, before)
 	f.apply(spec)
@@ -28,7 +29,7 @@ func TestExplainFindsStoredAndPlannedRows(t *testing.T) {
 		nbdb.Query{Table: nbdb.ACLTable}, nbdb.Query{Table: nbdb.LogicalSwitchPortTable}, nbdb.Query{Table: nbdb.LogicalSwitchTable})
 	require.NoError(t, err)
 	explain := func(e *analysis.Analyzer, text string) api.Explanation {
-		found, err := e.Explain(f.ctx, text, set)
+		found, err := e.Explain(f.ctx, model.AllVPCs, text, set)
 		require.NoError(t, err)
 		require.NotEmpty(t, found, text)
 		for _, other := range found[1:] { // a stage hint stands for all rows with the same flows
@@ -66,17 +67,17 @@ func TestExplainFindsStoredAndPlannedRows(t *testing.T) {
 	}
 	rule := explain(f.Analyzer(), "v/a/ingress/10")
 	require.Equal(t, "a/rule 10 (spec.yaml:27)", rule.Decision.String())
-	stored, err := f.Analyzer().Explain(f.ctx, "v/a/ingress/10", nil)
+	stored, err := f.Analyzer().Explain(f.ctx, model.AllVPCs, "v/a/ingress/10", nil)
 	require.NoError(t, err)
 	require.Equal(t, "a/rule 10", stored[0].Decision.String())
 
 	for vpc, count := range map[string]int{"v": 1, "other": 0} {
-		found, err := f.Analyzer().ExplainInVPC(f.ctx, vpc, stored[0].Row[:8], set)
+		found, err := f.Analyzer().Explain(f.ctx, vpc, stored[0].Row[:8], set)
 		require.NoError(t, err)
 		require.Len(t, found, count, vpc)
 	}
 	for _, text := range []string{strings.Repeat("x", 64), "a\x00b", "\xff"} { // the database rejects these as names
-		found, err := f.Analyzer().Explain(f.ctx, text, nil)
+		found, err := f.Analyzer().Explain(f.ctx, model.AllVPCs, text, nil)
 		require.NoError(t, err)
 		require.Empty(t, found)
 	}
@@ -99,7 +100,7 @@ func twinVPCs(vpcFields string) (spec string) {
 }
 
 func (f *fixture) explainKeys(t *testing.T, text string) (keys []string) {
-	found, err := f.Analyzer().Explain(f.ctx, text, nil)
+	found, err := f.Analyzer().Explain(f.ctx, model.AllVPCs, text, nil)
 	require.NoError(t, err)
 	for _, x := range found {
 		keys = append(keys, x.Key)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 )
 
@@ -25,7 +26,7 @@ func FuzzExplain(f *testing.F) {
 	require.Empty(f, found.Errors())
 	e := offlineAnalyzer()
 	f.Fuzz(func(t *testing.T, text string) {
-		explained, err := e.Explain(t.Context(), text+"\nv/a/ingress/10\n", set)
+		explained, err := e.Explain(t.Context(), model.AllVPCs, text+"\nv/a/ingress/10\n", set)
 		require.NoError(t, err)
 		rows, named := map[string]bool{}, false
 		for _, x := range explained {

@@ -11,6 +11,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
 	"github.com/ovn-vpc/ovn-vpc/internal/health"
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/translate"
@@ -137,7 +138,7 @@ func TestExplainDescribesNATRows(t *testing.T) {
 	} {
 		r, err := a.Trace(t.Context(), api.TraceQuery{VPC: "v", From: "192.0.2.7", To: to, Traffic: "tcp/80", Set: set})
 		require.NoError(t, err)
-		found, err := a.Explain(t.Context(), r.Paths[0].Hops[0].Row+" "+r.Paths[0].Hops[1].Row, set)
+		found, err := a.Explain(t.Context(), model.AllVPCs, r.Paths[0].Hops[0].Row+" "+r.Paths[0].Hops[1].Row, set)
 		require.NoError(t, err)
 		require.Len(t, found, 2)
 		require.Equal(t, "allow: the destination is a public or routed address", found[0].Description)

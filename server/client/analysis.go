@@ -33,12 +33,12 @@ func (c *Client) Trace(ctx context.Context, q api.TraceQuery) (*api.TraceReport,
 	return report, nil
 }
 
-// ExplainInVPC maps the OVN rows that text mentions back to resources. The text can be a row UUID, an
+// Explain maps the OVN rows that text mentions back to resources. The text can be a row UUID, an
 // ACL name, or a line from ovn-controller's log, ovn-trace or ovn-sbctl lflow-list. If set is not
 // nil, it also searches the rows that the set would create, and reports file positions.
 //
 // With [model.AllVPCs] it searches all VPCs, which is much slower for stage hints and flows if there are many.
-func (c *Client) ExplainInVPC(ctx context.Context, vpc, text string, set *model.Set) ([]api.Explanation, error) {
+func (c *Client) Explain(ctx context.Context, vpc, text string, set *model.Set) ([]api.Explanation, error) {
 	set = cmp.Or(set, &model.Set{})
 	items, err := encodeItems(set)
 	if err != nil {

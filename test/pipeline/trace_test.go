@@ -95,7 +95,7 @@ func (env *testEnv) traceExample(t *testing.T, dir string, counts map[bool]int) 
 
 // requireExplained checks that Explain finds every row of the path in the output of ovn-trace.
 func (env *testEnv) requireExplained(t *testing.T, output string, p api.TracePath) {
-	explanations, err := env.engine.Analyzer().Explain(t.Context(), output, nil)
+	explanations, err := env.engine.Analyzer().Explain(t.Context(), model.AllVPCs, output, nil)
 	require.NoError(t, err)
 	for _, h := range p.Hops {
 		if h.Row != "" {

@@ -45,7 +45,7 @@ type backend interface {
 	Verify(ctx context.Context, set *model.Set, vpc string) (*api.VerifyReport, error)
 	Drift(ctx context.Context, vpc string, repair bool, wait api.Wait) (*api.DriftReport, error)
 	Trace(ctx context.Context, q api.TraceQuery) (*api.TraceReport, error)
-	ExplainInVPC(ctx context.Context, vpc, text string, set *model.Set) ([]api.Explanation, error)
+	Explain(ctx context.Context, vpc, text string, set *model.Set) ([]api.Explanation, error)
 	Drops(ctx context.Context, q api.DropQuery) (*api.DropList, error)
 	Hits(ctx context.Context, vpc string) (*api.HitReport, error)
 	Close()

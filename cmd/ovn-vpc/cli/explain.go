@@ -79,7 +79,7 @@ func (a *app) newExplainCommand() *cobra.Command {
 		}
 		return a.runAnalysis(ctx, *paths, withSouthbound, func(b backend, in analysisInput) error {
 			a.printer.PrintDiagnostics(in.warnings)
-			explanations, err := b.ExplainInVPC(ctx, *vpc, text, in.set)
+			explanations, err := b.Explain(ctx, *vpc, text, in.set)
 			if err != nil {
 				return err
 			}

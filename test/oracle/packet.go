@@ -87,7 +87,8 @@ const Lost api.Outcome = "lost"
 // backend, next hop or holder of a virtual IP.
 type Path struct {
 	Outcome api.Outcome
-	Packet  Packet // after NAT
+	Packet  Packet     // after NAT
+	source  netip.Addr // of a guest's packet, before NAT
 
 	Sender   *Guest   // nil for a packet from an external network
 	Receiver *Guest   // the guest that the packet is finally addressed to, if it gets that far
@@ -143,7 +144,7 @@ func (path Path) block(action model.Action) []Path {
 
 // SendToNeighbor follows a packet in a frame to the MAC of another guest in the tier. No ACL applies.
 func (g *Guest) SendToNeighbor(neighbor *Guest, p Packet) Path {
-	path := Path{Sender: g, Receiver: neighbor, Packet: p, Outcome: api.OutcomeDropped}
+	path := Path{Sender: g, Receiver: neighbor, Packet: p, source: p.Src, Outcome: api.OutcomeDropped}
 	if g.reachesNeighbor(neighbor, p) && neighbor.MayUse(p.Dst) {
 		path.Outcome = api.OutcomeDelivered
 	}
@@ -176,7 +177,7 @@ func (g *Guest) reachesNeighbor(neighbor *Guest, p Packet) bool {
 
 // SendToRouter follows a packet in a frame to the router's MAC.
 func (g *Guest) SendToRouter(p Packet) []Path {
-	path := Path{Sender: g, Packet: p, Routed: true}
+	path := Path{Sender: g, Packet: p, source: p.Src, Routed: true}
 	if !g.Enabled || !g.MayUse(p.Src) {
 		return path.end(api.OutcomeDropped)
 	}
@@ -232,6 +233,8 @@ func (g *Guest) sendToBackend(path Path) []Path {
 	case p.Src == p.Dst && isBackend: // a backend can always reach itself
 		path.Receiver = g
 		return path.end(api.OutcomeDelivered)
+	case p.Src == p.Dst && g.Tier.VPC.options.AssumeGuests:
+		path.ignoresDrop = true
 	case p.Src == p.Dst: // the guest poses as the backend, and at most gets its own packet back
 		return path.end(Lost)
 	case g.Filter(model.Egress, p) == model.Reject: // through a load balancer, this may act as deny

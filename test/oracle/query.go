@@ -225,7 +225,7 @@ type Bound struct {
 // make: the router would stop the packet, or no guest can have one of its addresses.
 func (path Path) isOverstated() bool {
 	isImpossible := func(g *Guest, a netip.Addr) bool { return g != nil && g.IsAssumed() && g.Tier.IsReserved(a) }
-	return path.ignoresDrop || isImpossible(path.Sender, path.Packet.Src) || isImpossible(path.Receiver, path.Packet.Dst)
+	return path.ignoresDrop || isImpossible(path.Sender, path.source) || isImpossible(path.Receiver, path.Packet.Dst)
 }
 
 // Admits reports whether the analysis may give an answer.

@@ -221,6 +221,7 @@ func (w *externalLab) testFailover(t *testing.T) {
 // reconnectGateway restores the links of the gateway's preferred chassis, and waits until the gateway works there again.
 func (w *externalLab) reconnectGateway(t *testing.T, preferred *lab.Hypervisor) {
 	t.Helper()
+	setControllerOption(t, preferred, "garp-max-timeout-sec", "2")
 	require.NoError(t, preferred.Reconnect())
 	// Two chassis claim the gateway until BFD is up between them.
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
@@ -231,8 +232,11 @@ func (w *externalLab) reconnectGateway(t *testing.T, preferred *lab.Hypervisor) 
 		}
 	}, waitTimeout, 100*time.Millisecond)
 	require.NoError(t, w.lab.WaitHV(t.Context()))
-	// The chassis may not announce the gateway again, and OVN 23.03.1 has no garp-max-timeout-sec.
-	// The outgoing connection of this check then updates the physical switch.
+	// The chassis may not announce the gateway again by itself. The guide's setting must suffice where OVN has it.
+	if w.ovnVersion >= "23.09" {
+		waitForEcho(t, w.internet, "tcp", floatingHost)
+	}
+	// Otherwise the outgoing connection of this check updates the physical switch.
 	w.waitForGatewayOn(t, preferred.Name)
 }
 

@@ -42,6 +42,7 @@ func TestOneHost(t *testing.T) {
 	site.Step(t, "LogIn", o.logIn)
 	site.Step(t, "Reboot", o.reboot)
 	site.Step(t, "Doctor", o.checkDoctor)
+	site.Step(t, "Uninstall", o.uninstall)
 	site.AssertFollowed(t, oneHostPages...)
 }
 
@@ -65,6 +66,9 @@ func serveClientAddress(t *testing.T, address string) {
 func (o *oneHost) install(t *testing.T) {
 	hosts.Boot(t, o.host)
 	o.host.Run(t, "ifdown eth0; echo '    gateway 192.0.2.254' >>/etc/network/interfaces; ifup eth0")
+	// The reader has run "make demo", which leaves these packages installed but disabled.
+	const packages = "openvswitch-switch ovn-central ovn-host"
+	o.host.Run(t, "apt-get install "+packages+"; systemctl disable --now "+packages)
 	o.Follow(t, "one-host.md", "Install")
 	o.host.Wait(t, "ovn-nbctl show; ovn-sbctl show") // Debian's units do not wait for the databases.
 	o.Follow(t, "one-host.md", "Use the userspace datapath")
@@ -202,6 +206,12 @@ func (o *oneHost) reboot(t *testing.T) {
 	// The name is complete because systemd-networkd ignores the domain of a lease by default.
 	address := o.host.Run(t, "ovn-vpc get attachment shop/web-1 -o jsonpath={.status.addresses[0]}")
 	o.host.Wait(t, o.ssh(t, "getent hosts web-1.shop.internal")+" | grep -wF "+address)
+}
+
+func (o *oneHost) uninstall(t *testing.T) {
+	o.Follow(t, "one-host.md", "Uninstall")
+	assert.Empty(t, o.host.Run(t, "ovn-nbctl show"))
+	assert.NotContains(t, o.host.Run(t, "iptables -t nat -S"), "172.24.4.0")
 }
 
 func (o *oneHost) findFloatingIP(t *testing.T, name string) string {

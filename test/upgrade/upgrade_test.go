@@ -113,10 +113,12 @@ func testUpgrade(t *testing.T, binary, fixture string) {
 		assertKept(t, oldRows, newRows)
 		assertKept(t, oldBindings, ovn.listPortBindings(t))
 	})
-	t.Run("RowsEqualThoseOfANewInstallation", func(t *testing.T) {
+	t.Run("RowsAndFormatEqualThoseOfANewInstallation", func(t *testing.T) {
 		fresh := newInstallation(t, binary)
 		fresh.run(t, "ovn-vpc apply -f "+writeTempFile(t, export)+" --override-expectations --wait sb")
 		assert.Equal(t, fresh.dump(t, translate.Tables()...), ovn.dump(t, translate.Tables()...))
+		const printFormat = "ovn-nbctl find Copp name=ovn-vpc/default/format | grep -oE 'version..:[0-9]+'"
+		assert.Equal(t, fresh.run(t, printFormat), ovn.run(t, printFormat))
 	})
 	t.Run("ExpectationsHold", func(t *testing.T) {
 		var report api.VerifyReport

@@ -210,10 +210,12 @@ func (s *Server) executeEdit(c *requestContext, edit engine.Edit) (engine.Edited
 	if err != nil {
 		return edited, nil, withPartialResult(err, &edited.Result)
 	}
-	pending := s.awaitPropagation(c, edited.NBCfg, edited.Result.WaitScope)
-	if edit.Bump {
-		s.refreshStatus(c, &edited.Object)
+	if !edit.Bump {
+		return edited, nil, nil
 	}
+	waiting := c.startWaiting()
+	pending := s.awaitPropagation(waiting, edited.NBCfg, edited.Result.WaitScope)
+	s.refreshStatus(waiting, &edited.Object)
 	return edited, pending, nil
 }
 

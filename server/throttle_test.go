@@ -111,7 +111,7 @@ func TestOnlyWaitingExtendsTheDeadline(t *testing.T) {
 		handle := func(_ http.ResponseWriter, r *http.Request) {
 			c := &requestContext{Context: r.Context(), request: r}
 			requireTimeLeft(c, 30*time.Second)
-			c.startWaiting()
+			c = c.startWaiting()
 			requireTimeLeft(c, 90*time.Second)
 			<-r.Context().Done()
 			require.NoError(t, c.Err(), "the wait must outlast the time for the work")

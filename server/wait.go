@@ -20,16 +20,12 @@ const (
 
 // awaitPropagation waits until the change committed with nbCfg reaches the requested stage. It
 // returns nil on success and the progress so far otherwise. Errors are only logged, because the
-// change is already committed.
+// change is already committed. c must be the result of startWaiting.
 func (s *Server) awaitPropagation(c *requestContext, nbCfg int, scope api.WaitScope) *api.Pending {
 	wait := c.waitStage()
-	if wait == api.WaitNone {
-		return nil
-	}
 	if nbCfg == 0 { // the connection was lost after the commit
 		return &api.Pending{For: wait}
 	}
-	c.startWaiting()
 	ctx, cancel := context.WithTimeout(c, waitTimeout(c.request.URL.Query()))
 	defer cancel()
 	if names := c.stringParam("waitChassis"); names != "" {
@@ -43,12 +39,14 @@ func (s *Server) awaitPropagation(c *requestContext, nbCfg int, scope api.WaitSc
 	return pending
 }
 
-// startWaiting ends the work of a request. It lets the caller's other requests run, and extends the
-// deadline of c by the time for waiting.
-func (c *requestContext) startWaiting() {
+// startWaiting ends the work of a request, and lets the caller's other requests run. It returns a copy of c
+// whose deadline includes the time for waiting. Goroutines of the work may still read c.
+func (c *requestContext) startWaiting() *requestContext {
 	_, info := withRequestInfo(c.request)
 	info.ticket.Yield()
-	c.Context = info.extendDeadline()
+	waiting := *c
+	waiting.Context = info.extendDeadline()
+	return &waiting
 }
 
 // bumpAndAwait is like awaitPropagation for a change whose nb_cfg is unknown. It increments nb_cfg
@@ -62,7 +60,7 @@ func (s *Server) bumpAndAwait(c *requestContext, scope api.WaitScope) *api.Pendi
 		s.log.WarnContext(c, "failed to wait for propagation", "request", c.id, "error", err)
 		return &api.Pending{For: c.waitStage()}
 	}
-	return s.awaitPropagation(c, nbCfg, scope)
+	return s.awaitPropagation(c.startWaiting(), nbCfg, scope)
 }
 
 // acceptedIfPending returns 202 if the change is still propagating, and status otherwise.

@@ -27,8 +27,8 @@ import (
 )
 
 const (
-	// requestTimeout limits a request, excluding the time it asks to wait for propagation. See also progressForwarder.
-	requestTimeout = 30 * time.Second
+	// defaultRequestTimeout is the default of Options.RequestTimeout. See also progressForwarder.
+	defaultRequestTimeout = 30 * time.Second
 	// writeTimeout is the extra time for writing the response after the request's deadline.
 	writeTimeout = 30 * time.Second
 )
@@ -44,7 +44,7 @@ type requestInfo struct {
 
 	chassis string // of a drain or its end
 
-	// restartTimeout grants the request another requestTimeout.
+	// restartTimeout grants the request its whole time again.
 	restartTimeout func()
 	// extendDeadline adds the time that the request asks to wait for propagation. It returns the
 	// context for the rest of the request.
@@ -172,7 +172,8 @@ func isValidRequestID(id string) bool {
 // It runs before authentication, so that unauthenticated clients cannot hold a connection open by
 // withholding the body.
 type requestGuard struct {
-	loopbackOnly bool // see Options.LoopbackOnly
+	timeout      time.Duration // see Options.RequestTimeout
+	loopbackOnly bool          // see Options.LoopbackOnly
 	origin       *http.CrossOriginProtection
 }
 
@@ -193,7 +194,7 @@ func (g *requestGuard) ServeHTTP(w http.ResponseWriter, r *http.Request, next ht
 
 	control := http.NewResponseController(w)
 	untimed := r.Context()
-	ctx, cancel := progress.WithTimeout(untimed, requestTimeout)
+	ctx, cancel := progress.WithTimeout(untimed, cmp.Or(g.timeout, defaultRequestTimeout))
 	defer cancel()
 	info.restartTimeout = func() {
 		ctx.Restart()

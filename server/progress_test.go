@@ -51,7 +51,7 @@ func TestProgressRestartsTheTimeLimit(t *testing.T) {
 	tenant := auth.Principal{Role: auth.Editor, VPCs: []string{"red-*"}}
 	threeSteps := route{handle: func(c *requestContext) (*response, error) {
 		for step := range 3 {
-			time.Sleep(requestTimeout * 2 / 3) // on the fake clock
+			time.Sleep(defaultRequestTimeout * 2 / 3) // on the fake clock
 			progress.Report(c, "step %d", step)
 			progress.Report(c, "too soon")
 		}

@@ -42,6 +42,8 @@ type Options struct {
 	// TenantLimits applies to each viewer and editor. OperatorLimits applies to each operator and
 	// admin, and to all callers together if authentication is disabled.
 	TenantLimits, OperatorLimits Limits
+	// RequestTimeout limits a request, excluding the time it asks to wait for propagation. The default is 30 seconds.
+	RequestTimeout time.Duration
 	// Drift selects the periodic drift check; the zero value disables it. DriftInterval is the pause
 	// between two passes over all VPCs, and must be positive if the check is enabled.
 	Drift         api.DriftMode
@@ -122,7 +124,7 @@ func New(o Options) (*Server, error) {
 	s.Handler = negroni.New(
 		&requestLogger{log: o.Log, now: o.Now, rand: o.Rand, isWrite: routes.isWrite},
 		recordMetrics(recorder),
-		&requestGuard{loopbackOnly: o.LoopbackOnly, origin: http.NewCrossOriginProtection()},
+		&requestGuard{timeout: o.RequestTimeout, loopbackOnly: o.LoopbackOnly, origin: http.NewCrossOriginProtection()},
 		serveConsole(consoleFiles),
 		requireAuthentication(authenticator),
 		limitRequests(limiter, s.pingDatabase),

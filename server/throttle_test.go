@@ -90,7 +90,7 @@ func TestTimingOutDoesNotFreeTheSlotBeforeTheDatabaseAnswers(t *testing.T) {
 		require.NoError(t, err)
 		pings := 0
 		limit := limitRequests(limiter, func(context.Context) { pings++ })
-		ctx, cancel := context.WithTimeout(t.Context(), requestTimeout)
+		ctx, cancel := context.WithTimeout(t.Context(), defaultRequestTimeout)
 		defer cancel()
 		r := httptest.NewRequestWithContext(ctx, "GET", "/v1/drift", nil)
 		limit(httptest.NewRecorder(), r, func(http.ResponseWriter, *http.Request) { <-ctx.Done() })

@@ -41,7 +41,7 @@ func runRaces(t *testing.T, races map[string]race, check func(*fixture, error)) 
 // storeEachKind registers all kinds in the format entry. The first resource of a
 // kind conflicts with every other transaction, which would hide a missing guard.
 func (f *fixture) storeEachKind() {
-	f.setFormat(1, model.Kinds()...)
+	f.setFormat(f.readFormatVersion(), model.Kinds()...)
 }
 
 // rejectedWith returns a check that the slower change fails once it is planned again.

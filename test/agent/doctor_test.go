@@ -89,6 +89,7 @@ func TestHostDoctorFindsFaults(t *testing.T) {
 	run("ovs-vsctl add-port br-int vnet0 -- set Interface vnet0 type=internal " +
 		`external_ids:iface-id=shop/vm external_ids:attached-mac="02:00:00:00:00:01"`)()
 
+	// Ports of missing devices are added with --no-wait, because ovs-vsctl 4.0 would wait for the error and fail.
 	for _, fault := range []struct {
 		finding       string
 		plant, repair func()
@@ -105,14 +106,14 @@ func TestHostDoctorFindsFaults(t *testing.T) {
 			run(`ovs-vsctl set Interface vnet0 external_ids:attached-mac="52:54:00:00:00:01"`),
 			run(`ovs-vsctl set Interface vnet0 external_ids:attached-mac="02:00:00:00:00:01"`)},
 		{`failed interfaces: interface vnet1: could not open.*\n.*iface-id typo, but OVN has no such port`,
-			run("ovs-vsctl add-port br-int vnet1 -- set Interface vnet1 external_ids:iface-id=typo"), run("ovs-vsctl del-port vnet1")},
+			run("ovs-vsctl --no-wait add-port br-int vnet1 -- set Interface vnet1 external_ids:iface-id=typo"), run("ovs-vsctl del-port vnet1")},
 		{`failed monitor-all`, set("ovn-monitor-all=false"), set("ovn-monitor-all=true")},
 		{`failed tunnel-mtu: br-phy has MTU 1449 and tunnels add 50 bytes, but shop/.* has MTU 1400`,
 			run("ovs-vsctl set Interface br-phy mtu_request=1449"), run("ovs-vsctl set Interface br-phy mtu_request=1450")},
 		{`failed tunnel-mtu: no interface has the tunnel address 192.0.2.99`, set("ovn-encap-ip=192.0.2.99"), set(get("ovn-encap-ip"))},
 		{`failed uplinks: interface ext0 of bridge br-ex has no carrier`, run("ip link set ext0 down"), run("ip link set ext0 up")},
 		{`warning uplinks: bridge br-ex has no NIC`, run("ovs-vsctl del-port ext0"), run("ovs-vsctl add-port br-ex ext0")},
-		{`warning uplinks: interface eth9 of bridge br-ex: could not open`, run("ovs-vsctl add-port br-ex eth9"), run("ovs-vsctl del-port eth9")},
+		{`warning uplinks: interface eth9 of bridge br-ex: could not open`, run("ovs-vsctl --no-wait add-port br-ex eth9"), run("ovs-vsctl del-port eth9")},
 		{`failed uplinks: bridge br-typo of physical network "physnet1" does not exist`,
 			set("ovn-bridge-mappings=physnet1:br-typo"), set(get("ovn-bridge-mappings"))},
 		{`failed uplinks: bridge br-ex has datapath type system, but br-int has netdev`,

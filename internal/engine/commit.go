@@ -37,7 +37,7 @@ func (op *operation) commitSteps(ctx context.Context, p *plan.Plan, first int) e
 	op.extendWaitScope(ctx, p)
 	for _, s := range steps[first:] {
 		callerWaits := op.bump && s.number == len(steps)-1
-		nbCfg, err := op.datapaths.commit(ctx, p.Global, s.transaction(), callerWaits)
+		nbCfg, err := op.committer.commit(ctx, p.Global, s.transaction(), callerWaits)
 		if err != nil {
 			if hasErrorType[*nbdb.UnknownOutcomeError](err) {
 				op.uncertain = append(op.uncertain, s)

@@ -73,7 +73,7 @@ type operation struct {
 	final     *plan.Plan // the plan that completed the operation
 	result    api.Result
 	nbCfg     int // of the last transaction, if that incremented it
-	datapaths datapathCommitter
+	committer orderedCommitter
 }
 
 // newOperation returns an operation on the scopes of some resources.
@@ -83,7 +83,7 @@ func (e *Engine) newOperation(kind api.Operation, ids []model.ID, build buildFun
 		attemptLimit:  maxAttempts,
 		selection:     selectScopes(ids),
 		build:         build,
-		datapaths:     datapathCommitter{engine: e, waitBudget: e.northdTimeout},
+		committer:     orderedCommitter{engine: e, waitBudget: e.northdTimeout},
 		withdrawing:   map[string]bool{},
 		announced:     map[string]bool{},
 		ids:           ids,

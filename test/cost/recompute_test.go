@@ -96,6 +96,8 @@ func listClassifiedChanges(t *testing.T, f *Fixture) []classifiedChange {
 		{"a backend passes its health check", never, setProbe("online")},
 		{"a backend fails its health check", never, setProbe("offline")},
 		{"create the first port forward", never, apply("PortForward", "new", "protocol: tcp, ports: [2222], attachment: vm-1")},
+		{"create another port forward", since2603, apply("PortForward", "other", "protocol: tcp, ports: [2223], attachment: vm-2")},
+		{"delete that port forward", never, remove("portforward", "vpc-0/other")},
 		{"delete the last port forward", never, remove("portforward", "vpc-0/new")},
 		{"create a virtual IP", never, apply("VirtualIP", "new", "tier: web, attachments: [vm-15]")},
 		{"delete a virtual IP", never, remove("virtualip", "vpc-0/new")},

@@ -1,5 +1,5 @@
-// Package northd_test checks that ovn-northd survives changes that can make OVN 26.03 abort, such as
-// the concurrent creation and deletion of switches and routers (docs/design/datapaths.md).
+// Package northd_test checks that ovn-northd handles changes that its incremental processing can get wrong, such as
+// the concurrent creation and deletion of switches and routers (docs/design/deletions.md).
 package northd_test
 
 import (

@@ -33,7 +33,21 @@ const (
 	pendingCfg     = "pending"
 )
 
-// deletionRow is the row that every deletion of a switch or router changes.
+// orderedTables are the tables in which ovn-northd must see a deletion before the next insertion:
+//
+//   - Version 26.03 aborts if one run has both a deleted and a new switch, or both a deleted and a new router.
+//   - Versions 25.03 and 26.03 keep the old content of a load balancer that returns with the same UUID, and can crash later.
+//   - Version 26.03 loses a port group that returns with the same name, so its ACLs do not apply.
+var orderedTables = []string{nbdb.LogicalSwitchTable, nbdb.LogicalRouterTable, nbdb.LoadBalancerTable, nbdb.PortGroupTable}
+
+// hasOrderedRows reports whether a transaction inserts or deletes rows of orderedTables, depending on op.
+func hasOrderedRows(t txn.Transaction, op txn.Op) bool {
+	return slices.ContainsFunc(t.Rows, func(row txn.RowChange) bool {
+		return row.Op == op && slices.Contains(orderedTables, row.Table)
+	})
+}
+
+// deletionRow is the row that every deletion in orderedTables changes.
 type deletionRow struct {
 	UUID        string            `ovsdb:"_uuid"`
 	ExternalIDs map[string]string `ovsdb:"external_ids"`
@@ -54,10 +68,9 @@ func (r *deletionRow) set(key, value string) txn.EntryChange {
 	return txn.EntryChange{Table: deletionTable, Row: r.UUID, Set: map[string]string{key: value}}
 }
 
-// datapathCommitter commits the transactions of one operation so that ovn-northd 26.03 survives them.
-// That version aborts if one incremental run has both a deleted and a new switch, or both a deleted
-// and a new router. See docs/design/datapaths.md.
-type datapathCommitter struct {
+// orderedCommitter commits the transactions of one operation so that ovn-northd sees deletions and
+// insertions in orderedTables in separate runs. See docs/design/deletions.md.
+type orderedCommitter struct {
 	engine *Engine
 	// waitBudget is the time that the operation may still spend waiting for ovn-northd.
 	waitBudget time.Duration
@@ -68,29 +81,28 @@ type datapathCommitter struct {
 // hasNorthdRun reports whether ovn-northd has ever connected to the database.
 func hasNorthdRun(global *nbdb.NBGlobal) bool { return global.Options["northd_internal_version"] != "" }
 
-// commit is Engine.commit for a transaction that may insert or delete datapaths.
-func (c *datapathCommitter) commit(ctx context.Context, global *nbdb.NBGlobal, t txn.Transaction, bump bool) (nbCfg int, err error) {
-	deletes := plan.CountDatapaths(t, txn.Delete) > 0
-	inserts := plan.CountDatapaths(t, txn.Insert) > 0
-	changesDatapaths := deletes || inserts
-	if !changesDatapaths || !hasNorthdRun(global) {
+// commit is Engine.commit for a transaction that may insert or delete rows of orderedTables.
+func (c *orderedCommitter) commit(ctx context.Context, global *nbdb.NBGlobal, t txn.Transaction, bump bool) (nbCfg int, err error) {
+	inserts := hasOrderedRows(t, txn.Insert)
+	needsOrder := inserts || hasOrderedRows(t, txn.Delete)
+	if !needsOrder || !hasNorthdRun(global) {
 		return c.engine.commit(ctx, t, bump)
 	}
 	row, err := c.ensureDeletionRow(ctx)
 	switch {
-	case hasErrorType[*nbdb.FeatureError](err): // OVN before 22.12 has neither the table nor the defect
+	case hasErrorType[*nbdb.FeatureError](err): // OVN before 22.12 has neither the table nor the defects
 		return c.engine.commit(ctx, t, bump)
 	case err != nil:
-		return 0, fmt.Errorf("reading the latest deletion of a switch or router: %w", err)
-	case deletes:
-		return c.commitDeletion(ctx, row, t)
+		return 0, fmt.Errorf("reading the latest deletion: %w", err)
+	case inserts:
+		return c.commitAfterDeletion(ctx, row, t, bump)
 	default:
-		return c.commitCreation(ctx, row, t, bump)
+		return c.commitNow(ctx, row, t, bump)
 	}
 }
 
 // ensureDeletionRow reads the deletion row, and inserts it if it is missing.
-func (c *datapathCommitter) ensureDeletionRow(ctx context.Context) (*deletionRow, error) {
+func (c *orderedCommitter) ensureDeletionRow(ctx context.Context) (*deletionRow, error) {
 	// The UUID differs in a restored database.
 	results, err := c.engine.NB.Select(ctx, nbdb.Query{Model: &deletionRow{}, Where: map[string]any{"chassis": deletionChassis}})
 	if err != nil {
@@ -121,12 +133,19 @@ func (c *datapathCommitter) ensureDeletionRow(ctx context.Context) (*deletionRow
 	return row, nil
 }
 
-// commitDeletion commits a transaction that deletes datapaths, and increments nb_cfg. It does not wait.
-func (c *datapathCommitter) commitDeletion(ctx context.Context, row *deletionRow, t txn.Transaction) (nbCfg int, err error) {
+// commitNow commits a transaction without waiting. If it deletes rows of orderedTables, it also
+// increments nb_cfg and becomes the latest deletion.
+func (c *orderedCommitter) commitNow(ctx context.Context, row *deletionRow, t txn.Transaction, bump bool) (nbCfg int, err error) {
+	if !hasOrderedRows(t, txn.Delete) {
+		return c.engine.commit(ctx, t, bump)
+	}
 	token := rand.Text()[:16]
-	// ovn-northd has no incremental handler for this column, so the run that sees the deletion is a full recompute.
-	recompute := txn.EntryChange{Table: deletionTable, Row: row.UUID, Column: "variables", Set: map[string]string{"deletion": token}}
-	t.Entries = append(slices.Clip(t.Entries), row.set(keyDeletion, token), row.set(keyDeletionCfg, pendingCfg), recompute)
+	t.Entries = append(slices.Clip(t.Entries), row.set(keyDeletion, token), row.set(keyDeletionCfg, pendingCfg))
+	if plan.CountDatapaths(t, txn.Delete) > 0 {
+		// ovn-northd has no incremental handler for this column, so the run that sees the deletion recomputes all datapaths.
+		recompute := txn.EntryChange{Table: deletionTable, Row: row.UUID, Column: "variables", Set: map[string]string{"deletion": token}}
+		t.Entries = append(t.Entries, recompute)
+	}
 	nbCfg, err = c.engine.commit(ctx, t, true)
 	if err != nil {
 		return 0, err
@@ -144,8 +163,8 @@ func (c *datapathCommitter) commitDeletion(ctx context.Context, row *deletionRow
 	return nbCfg, nil
 }
 
-// commitCreation commits a transaction that inserts datapaths, after ovn-northd has processed the latest deletion.
-func (c *datapathCommitter) commitCreation(ctx context.Context, row *deletionRow, t txn.Transaction, bump bool) (nbCfg int, err error) {
+// commitAfterDeletion is commitNow, after ovn-northd has processed the latest deletion.
+func (c *orderedCommitter) commitAfterDeletion(ctx context.Context, row *deletionRow, t txn.Transaction, bump bool) (nbCfg int, err error) {
 	for range maxDeletionWaits {
 		deletion := row.ExternalIDs[keyDeletion]
 		if err := c.waitForDeletion(ctx, row); err != nil {
@@ -156,7 +175,7 @@ func (c *datapathCommitter) commitCreation(ctx context.Context, row *deletionRow
 		}
 		guarded := t
 		guarded.Guards = append(slices.Clip(t.Guards), row.guard(deletion))
-		nbCfg, commitErr := c.engine.commit(ctx, guarded, bump)
+		nbCfg, commitErr := c.commitNow(ctx, row, guarded, bump)
 		if !hasErrorType[*nbdb.ConflictError](commitErr) {
 			return nbCfg, commitErr
 		}
@@ -168,12 +187,13 @@ func (c *datapathCommitter) commitCreation(ctx context.Context, row *deletionRow
 			return 0, commitErr
 		}
 	}
-	// The recompute that each deletion causes still protects ovn-northd.
-	return c.engine.commit(ctx, t, bump)
+	// The recompute that the deletion of a datapath causes still protects ovn-northd. The other tables
+	// need only the first wait, which covers every deletion that the plan has seen.
+	return c.commitNow(ctx, row, t, bump)
 }
 
 // waitForDeletion waits until ovn-northd has processed the deletion that the row describes, or sets gaveUp.
-func (c *datapathCommitter) waitForDeletion(ctx context.Context, row *deletionRow) error {
+func (c *orderedCommitter) waitForDeletion(ctx context.Context, row *deletionRow) error {
 	if c.gaveUp {
 		return nil
 	}
@@ -204,7 +224,7 @@ func (c *datapathCommitter) waitForDeletion(ctx context.Context, row *deletionRo
 	case err == nil:
 		return nil
 	case ctx.Err() != nil:
-		return fmt.Errorf("ovn-northd has not processed the deletion of a switch or router: %w", err)
+		return fmt.Errorf("ovn-northd has not processed an earlier deletion: %w", err)
 	}
 	c.engine.Log.Warn("ovn-northd is not responding; continuing", "error", err)
 	c.gaveUp = true

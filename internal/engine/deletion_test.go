@@ -74,6 +74,22 @@ func TestCreationWaitsOnlyForDeletions(t *testing.T) {
 	require.Equal(t, []int{deletion}, northd.waits)
 }
 
+func TestTransactionCanWaitForDeletionAndDelete(t *testing.T) {
+	f, northd := newFakeNorthdFixture(t)
+	const group = "\n---\n{apiVersion: ovn-vpc/v1, kind: SecurityGroup, metadata: {name: %s, vpc: v0}, spec: {}}\n"
+	replaceGroups := func(name string) { require.NoError(t, f.tryPrune(vpc("v0", "10.0.0.0/16")+fmt.Sprintf(group, name))) }
+	replaceGroups("a")
+	replaceGroups("b")
+	require.Empty(t, northd.waits)
+
+	for _, name := range []string{"a", "b"} {
+		northd.waits = nil
+		deletion := f.nbCfg()
+		replaceGroups(name)
+		require.Equal(t, []int{deletion}, northd.waits)
+	}
+}
+
 func TestCreationWaitsForDeletionWithoutRecordedNumber(t *testing.T) {
 	f, northd := newFakeNorthdFixture(t)
 	f.intercept(pass, loseRequest)

@@ -91,6 +91,11 @@ func (b *builder) addLoadBalancers(s *model.Service, hairpinSource netip.Addr) (
 
 func (b *builder) newLoadBalancer(s *model.Service, protocol model.Protocol, hairpinSource netip.Addr) *nbdb.LoadBalancer {
 	key := b.rowKey(string(protocol))
+	if s.Address.Is6() {
+		// A change of the family must replace the row. ovn-northd 26.03 takes an IPv6
+		// hairpin_snat_ip for a missing one; see below.
+		key += "6"
+	}
 	row := &nbdb.LoadBalancer{
 		UUID:           b.rowUUID(nbdb.LoadBalancerTable, key),
 		Name:           key,

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/plan"
@@ -40,10 +41,10 @@ const (
 //   - Version 26.03 loses a port group that returns with the same name, so its ACLs do not apply.
 var orderedTables = []string{nbdb.LogicalSwitchTable, nbdb.LogicalRouterTable, nbdb.LoadBalancerTable, nbdb.PortGroupTable}
 
-// hasOrderedRows reports whether a transaction inserts or deletes rows of orderedTables, depending on op.
-func hasOrderedRows(t txn.Transaction, op txn.Op) bool {
+// hasRows reports whether a transaction applies op to a row of one of the tables.
+func hasRows(t txn.Transaction, op txn.Op, tables ...string) bool {
 	return slices.ContainsFunc(t.Rows, func(row txn.RowChange) bool {
-		return row.Op == op && slices.Contains(orderedTables, row.Table)
+		return row.Op == op && slices.Contains(tables, row.Table)
 	})
 }
 
@@ -68,6 +69,28 @@ func (r *deletionRow) set(key, value string) txn.EntryChange {
 	return txn.EntryChange{Table: deletionTable, Row: r.UUID, Set: map[string]string{key: value}}
 }
 
+// forceRecompute makes ovn-northd recompute all datapaths and ports in the run that sees the change.
+// It has no incremental handler for this column.
+func (r *deletionRow) forceRecompute() txn.EntryChange {
+	return txn.EntryChange{Table: deletionTable, Row: r.UUID, Column: "variables", Set: map[string]string{"deletion": newToken()}}
+}
+
+func newToken() string { return rand.Text()[:16] }
+
+// needsRecompute reports whether ovn-northd would fail to process a transaction incrementally.
+func needsRecompute(global *nbdb.NBGlobal, t txn.Transaction) bool {
+	if plan.CountDatapaths(t, txn.Delete) > 0 {
+		return true
+	}
+	// After a change of ACLs or NAT, version 25 builds all logical flows again, but does not
+	// add the new ports of that run to the multicast groups. They would receive no broadcasts.
+	addsPorts := hasRows(t, txn.Insert, nbdb.LogicalSwitchPortTable)
+	changesFlows := slices.ContainsFunc(t.Rows, func(row txn.RowChange) bool {
+		return row.Table == nbdb.ACLTable || row.Table == nbdb.NATTable
+	})
+	return addsPorts && changesFlows && strings.HasPrefix(northdVersion(global), "25.")
+}
+
 // orderedCommitter commits the transactions of one operation so that ovn-northd sees deletions and
 // insertions in orderedTables in separate runs. See docs/design/deletions.md.
 type orderedCommitter struct {
@@ -78,14 +101,17 @@ type orderedCommitter struct {
 	gaveUp bool
 }
 
+func northdVersion(global *nbdb.NBGlobal) string { return global.Options["northd_internal_version"] }
+
 // hasNorthdRun reports whether ovn-northd has ever connected to the database.
-func hasNorthdRun(global *nbdb.NBGlobal) bool { return global.Options["northd_internal_version"] != "" }
+func hasNorthdRun(global *nbdb.NBGlobal) bool { return northdVersion(global) != "" }
 
 // commit is Engine.commit for a transaction that may insert or delete rows of orderedTables.
 func (c *orderedCommitter) commit(ctx context.Context, global *nbdb.NBGlobal, t txn.Transaction, bump bool) (nbCfg int, err error) {
-	inserts := hasOrderedRows(t, txn.Insert)
-	needsOrder := inserts || hasOrderedRows(t, txn.Delete)
-	if !needsOrder || !hasNorthdRun(global) {
+	inserts := hasRows(t, txn.Insert, orderedTables...)
+	recomputes := needsRecompute(global, t)
+	needsRow := inserts || recomputes || hasRows(t, txn.Delete, orderedTables...)
+	if !needsRow || !hasNorthdRun(global) {
 		return c.engine.commit(ctx, t, bump)
 	}
 	row, err := c.ensureDeletionRow(ctx)
@@ -94,11 +120,14 @@ func (c *orderedCommitter) commit(ctx context.Context, global *nbdb.NBGlobal, t 
 		return c.engine.commit(ctx, t, bump)
 	case err != nil:
 		return 0, fmt.Errorf("reading the latest deletion: %w", err)
-	case inserts:
-		return c.commitAfterDeletion(ctx, row, t, bump)
-	default:
-		return c.commitNow(ctx, row, t, bump)
 	}
+	if recomputes {
+		t.Entries = append(slices.Clip(t.Entries), row.forceRecompute())
+	}
+	if inserts {
+		return c.commitAfterDeletion(ctx, row, t, bump)
+	}
+	return c.commitNow(ctx, row, t, bump)
 }
 
 // ensureDeletionRow reads the deletion row, and inserts it if it is missing.
@@ -136,16 +165,11 @@ func (c *orderedCommitter) ensureDeletionRow(ctx context.Context) (*deletionRow,
 // commitNow commits a transaction without waiting. If it deletes rows of orderedTables, it also
 // increments nb_cfg and becomes the latest deletion.
 func (c *orderedCommitter) commitNow(ctx context.Context, row *deletionRow, t txn.Transaction, bump bool) (nbCfg int, err error) {
-	if !hasOrderedRows(t, txn.Delete) {
+	if !hasRows(t, txn.Delete, orderedTables...) {
 		return c.engine.commit(ctx, t, bump)
 	}
-	token := rand.Text()[:16]
+	token := newToken()
 	t.Entries = append(slices.Clip(t.Entries), row.set(keyDeletion, token), row.set(keyDeletionCfg, pendingCfg))
-	if plan.CountDatapaths(t, txn.Delete) > 0 {
-		// ovn-northd has no incremental handler for this column, so the run that sees the deletion recomputes all datapaths.
-		recompute := txn.EntryChange{Table: deletionTable, Row: row.UUID, Column: "variables", Set: map[string]string{"deletion": token}}
-		t.Entries = append(t.Entries, recompute)
-	}
 	nbCfg, err = c.engine.commit(ctx, t, true)
 	if err != nil {
 		return 0, err

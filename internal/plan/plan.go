@@ -128,7 +128,7 @@ type Plan struct {
 	api.Plan
 	// Desired is the snapshot's graph after the plan.
 	Desired *model.Graph
-	// Global is the NB_Global row as read during planning.
+	// Global is the NB_Global row as read during planning. It is nil if no OVN rows were compared, as in a drain.
 	Global *nbdb.NBGlobal
 	// Unconfirmed lists the provisional changes that the plan starts.
 	Unconfirmed []api.Unconfirmed

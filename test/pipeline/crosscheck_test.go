@@ -44,21 +44,34 @@ func drawQuery(r *rand.Rand, v *oracle.VPC, boundaries []netip.Addr) api.TraceQu
 	}
 }
 
-// checkQuery cross-checks a trace with ovn-trace.
-func (c *checker) checkQuery(ctx context.Context, q api.TraceQuery) (string, error) {
-	analyzer := c.analyzer
-	if q.Set != nil {
-		q.Set = c.set
-		analyzer = engine.New(engine.EmptyDatabase{}, "default", "cli").Analyzer()
-	}
+// traceWithOVN returns the report of a cross-checked trace, and the last output of ovn-trace.
+func (c *checker) traceWithOVN(ctx context.Context, analyzer *analysis.Analyzer, q api.TraceQuery) (*api.TraceReport, string, error) {
 	report, err := analyzer.Trace(ctx, q)
 	if err != nil {
-		return "", fmt.Errorf("tracing %s to %s, %s: %w", q.From, q.To, q.Traffic, err)
+		return nil, "", fmt.Errorf("tracing %s to %s, %s: %w", q.From, q.To, q.Traffic, err)
 	}
 	mayLoop := slices.ContainsFunc(report.Paths, func(p api.TracePath) bool { return p.Target != nil && p.Target.Address == p.From.Address })
 	var output string
-	if err := report.CrossCheck.AskOVN(c.tracer.newRunner(mayLoop, &output)); err != nil {
+	err = report.CrossCheck.AskOVN(c.tracer.newRunner(mayLoop, &output))
+	return report, output, err
+}
+
+// checkQuery cross-checks a trace with ovn-trace.
+func (c *checker) checkQuery(ctx context.Context, q api.TraceQuery) (string, error) {
+	tracesPlan := q.Set != nil
+	q.Set = nil
+	report, output, err := c.traceWithOVN(ctx, c.analyzer, q)
+	if err != nil {
 		return "", err
+	}
+	// A plan has the rows for the newest OVN, so only the stored rows show what ovn-trace cannot follow.
+	isSkipped := func(p api.TracePath) bool { return p.OVN == nil && p.Target != nil }
+	if tracesPlan && !slices.ContainsFunc(report.Paths, isSkipped) {
+		q.Set = c.set
+		report, output, err = c.traceWithOVN(ctx, engine.New(engine.EmptyDatabase{}, "default", "cli").Analyzer(), q)
+		if err != nil {
+			return "", err
+		}
 	}
 	text, err := json.Marshal(report)
 	if err != nil {

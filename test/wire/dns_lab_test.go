@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -211,11 +212,21 @@ func answerAsUpstream(w dns.ResponseWriter, query *dns.Msg) {
 	w.WriteMsg(reply)
 }
 
+// udpQueries counts the UDP queries of resolve.
+var udpQueries atomic.Uint32
+
+// nextQueryPort returns source ports in sequence, below those of the probes.
+// A random one could match a connection that has just expired: see sendMarker.
+func nextQueryPort() int { return 2000 + int(udpQueries.Add(1)%8000) }
+
 // resolve sends one A query. It returns the addresses, separated by spaces, or else the name of the response code.
 func resolve(g *lab.Guest, network, server, name string, timeout time.Duration) (string, error) {
 	var reply *dns.Msg
 	err := g.Do(func() (err error) {
 		client := &dns.Client{Net: network, Timeout: timeout}
+		if network == "udp" {
+			client.Dialer = &net.Dialer{LocalAddr: &net.UDPAddr{Port: nextQueryPort()}}
+		}
 		reply, _, err = client.Exchange(new(dns.Msg).SetQuestion(dns.Fqdn(name), dns.TypeA), net.JoinHostPort(server, "53"))
 		return err
 	})

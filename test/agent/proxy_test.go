@@ -1,7 +1,6 @@
 package agent_test
 
 import (
-	"bytes"
 	"encoding/json"
 	"io"
 	"net"
@@ -93,7 +92,8 @@ func (p *recordingProxy) forwardResponses(client, server net.Conn) {
 		if err := d.Decode(&m); err != nil {
 			return
 		}
-		if m.Method == "echo" || bytes.Contains(m.Result, []byte("libovsdb echo")) {
+		isEchoReply := string(m.Result) == "[]" // the agent's requests have no parameters
+		if m.Method == "echo" || isEchoReply {
 			continue
 		}
 		p.mu.Lock()

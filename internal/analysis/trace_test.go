@@ -296,3 +296,15 @@ func TestTraceWarnsAboutBrokenExpectations(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, 1, strings.Count(r.Diagnostics.String(), "warning: Expectation v/closed"))
 }
+
+// The switch offers frames for an unknown MAC to a guest without port security, which is not the virtual IP's.
+func TestTraceFindsNoHostForVirtualIPWithoutAttachments(t *testing.T) {
+	set := loadSpec(t, natTraceSpec+
+		document("Attachment", "v", "open", "tier: a, portSecurity: false")+
+		document("VirtualIP", "v", "unheld", "tier: a, addresses: [10.0.1.50]"))
+	r, err := offlineAnalyzer().Trace(t.Context(), api.TraceQuery{VPC: "v", From: "a1", To: "virtualip/unheld", Set: set})
+	require.NoError(t, err)
+	require.False(t, r.Reachable)
+	require.Len(t, r.Paths, 1)
+	require.Equal(t, api.OutcomeNoHost, r.Paths[0].Outcome)
+}

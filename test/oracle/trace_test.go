@@ -52,9 +52,6 @@ func (f *fixture) translate(vpc string) *nbdb.State {
 
 func (f *fixture) checkTrace(in trace.Input, p oracle.Packet) {
 	answer := f.actual.Ask(p)
-	if slices.ContainsFunc(answer.Forged, isSwitchedToUnheldAddress) {
-		return // trace may show a guest without port security as the receiver
-	}
 	want := map[string]bool{}
 	for _, path := range slices.Concat(answer.Regular, answer.Forged) {
 		if path.Arrives() && path.LeavesSender() {
@@ -95,11 +92,6 @@ func (f *fixture) checkTrace(in trace.Input, p oracle.Packet) {
 			fail(problem)
 		}
 	}
-}
-
-// isSwitchedToUnheldAddress reports whether a path ends, inside its tier, at a virtual IP without attachments.
-func isSwitchedToUnheldAddress(path oracle.Path) bool {
-	return !path.Routed && path.Receiver != nil && path.Receiver.Name == ""
 }
 
 func (f *fixture) isTraceable(path oracle.Path) bool {

@@ -147,7 +147,7 @@ func (t *tracer) tracePath(src, dst host, h traffic.Packet, backend int) (*walk,
 			return nil, err
 		}
 	}
-	if isUnserved(dst, v) {
+	if isUnserved(dst, v) || isUnheld(dst, v) {
 		v.Outcome = api.OutcomeNoHost
 		v.Reason = ""
 	}
@@ -209,6 +209,12 @@ func (t *tracer) findTarget(dst host, v simulate.Verdict) host {
 // NAT. The router may go on to look for the address on the external network, where no host has it.
 func isUnserved(dst host, v simulate.Verdict) bool {
 	return dst.frontend != "" && v.Routed && v.Balancer == nil && !v.Target().IsValid() && !v.Replied
+}
+
+// isUnheld reports whether a packet to a virtual IP without attachments was delivered. The switch
+// offers a frame for an unknown MAC to the guests without port security, but the address is not theirs.
+func isUnheld(dst host, v simulate.Verdict) bool {
+	return dst.virtualIP != "" && dst.port == "" && v.Outcome == api.OutcomeDelivered
 }
 
 // explainEarlyDrop finds the cause of a drop before load balancing, by tracing without such rows.

@@ -155,7 +155,8 @@ func (e *edit) checkRuleChanges(diff *api.Difference, p oracle.Packet, seen cove
 	}
 	for endpoints, was := range before {
 		isGone := was.Certainly && !afterByTier[endpoints.dropGroups()].Possibly
-		if endpoints.from == endpoints.to && e.isShared(p.Dst) {
+		isUnfiltered := endpoints.from.Groups == ""
+		if endpoints.from == endpoints.to && (e.isShared(p.Dst) || isUnfiltered && e.isShared(p.Src)) {
 			isGone = false // the plan does not say that an unfiltered neighbor stops holding a virtual IP
 		}
 		listed := findChanges(closes, endpoints.hasSameTiers, p)
@@ -187,7 +188,7 @@ func (e *edit) isCompared(endpoints pair, p oracle.Packet, other map[pair]oracle
 	if endpoints.from != endpoints.to || endpoints.from.Groups != "" || isRouted {
 		return true
 	}
-	if !e.before.arrivesRegularly(p) && !e.after.arrivesRegularly(p) {
+	if !e.before.arrivesFromNeighbor(p) && !e.after.arrivesFromNeighbor(p) {
 		return false // a forged address gains nothing if no group filters the receiver
 	}
 	if e.changesTier(p.Dst) {
@@ -201,8 +202,11 @@ func (f *fixture) staysInGuest(p oracle.Packet) bool {
 	return slices.ContainsFunc(f.actual.Ask(p).Regular, func(path oracle.Path) bool { return !path.LeavesSender() })
 }
 
-func (f *fixture) arrivesRegularly(p oracle.Packet) bool {
-	return oracle.AnyArrives(f.assumed.Ask(p).Regular).Certainly
+// arrivesFromNeighbor reports whether a packet arrives from a regular sender in the receiver's tier.
+func (f *fixture) arrivesFromNeighbor(p oracle.Packet) bool {
+	return slices.ContainsFunc(f.assumed.Ask(p).Regular, func(path oracle.Path) bool {
+		return isCertain(path) && path.Sender != nil && path.Receiver != nil && path.Sender.Tier == path.Receiver.Tier
+	})
 }
 
 // mayListUnchanged reports whether a plan may list a packet that passes in both states. It compares

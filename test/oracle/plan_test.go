@@ -163,7 +163,8 @@ func (e *edit) checkRuleChanges(diff *api.Difference, p oracle.Packet, seen cove
 		if isGone && len(listed) == 0 && e.isCompared(endpoints, p, after) {
 			e.failf(p, "%v closes, but the plan is\n%s", endpoints, diff)
 		}
-		staysOpen := after[endpoints].Certainly && !e.mayListUnchanged(endpoints, p)
+		isReleased := e.isReleased(p.Src) || e.isReleased(p.Dst)
+		staysOpen := after[endpoints].Certainly && !e.mayListUnchanged(endpoints, p) && !isReleased
 		if listed = findChanges(closes, endpoints.equals, p); len(listed) > 0 && staysOpen {
 			e.failf(p, "%v does not close, but the plan has %s", endpoints, listed)
 		}

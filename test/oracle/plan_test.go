@@ -189,8 +189,8 @@ func (e *edit) isCompared(endpoints pair, p oracle.Packet, other map[pair]oracle
 	if endpoints.from != endpoints.to || endpoints.from.Groups != "" || isRouted {
 		return true
 	}
-	if !e.before.arrivesFromNeighbor(p) && !e.after.arrivesFromNeighbor(p) {
-		return false // a forged address gains nothing if no group filters the receiver
+	if !e.before.arrivesUnfiltered(p) && !e.after.arrivesUnfiltered(p) {
+		return false // a forged or routed source address gains nothing if no group filters the receiver
 	}
 	if e.changesTier(p.Dst) {
 		return false // the packet is switched in one state and routed in the other
@@ -203,10 +203,13 @@ func (f *fixture) staysInGuest(p oracle.Packet) bool {
 	return slices.ContainsFunc(f.actual.Ask(p).Regular, func(path oracle.Path) bool { return !path.LeavesSender() })
 }
 
-// arrivesFromNeighbor reports whether a packet arrives from a regular sender in the receiver's tier.
-func (f *fixture) arrivesFromNeighbor(p oracle.Packet) bool {
+// arrivesUnfiltered reports whether a packet between two addresses of one tier arrives from a regular
+// sender, and neither guest has security groups.
+func (f *fixture) arrivesUnfiltered(p oracle.Packet) bool {
+	tier := f.assumed.FindTier(p.Src)
+	isUnfiltered := func(g *oracle.Guest) bool { return g != nil && g.Tier == tier && len(g.Groups) == 0 }
 	return slices.ContainsFunc(f.assumed.Ask(p).Regular, func(path oracle.Path) bool {
-		return isCertain(path) && path.Sender != nil && path.Receiver != nil && path.Sender.Tier == path.Receiver.Tier
+		return isCertain(path) && isUnfiltered(path.Sender) && isUnfiltered(path.Receiver)
 	})
 }
 

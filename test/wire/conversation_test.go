@@ -169,6 +169,14 @@ func (s *conversation) observe() conversationState {
 	return s.log.messages[number]
 }
 
+// waitForReceiver waits until a guest gets the messages of a conversation, whether or not its answers arrive.
+func waitForReceiver(t *testing.T, want *lab.Guest, s *conversation) {
+	t.Helper()
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
+		require.Equal(c, want.Spec.Name, s.observe().receiver, s.name)
+	}, waitTimeout, time.Millisecond)
+}
+
 // waitForConversations waits until each conversation has the state.
 func waitForConversations(t *testing.T, want conversationState, conversations ...*conversation) {
 	t.Helper()

@@ -164,7 +164,7 @@ func (w *externalLab) testConnectionsWithoutFlush(t *testing.T) {
 	w.injectDrift(t, "remove", "Load_Balancer", row, "options", "ct_flush")
 	udp := log.start(t, w.internet, "udp", snatAddress+":514")
 	warnings := w.applyUnderTraffic(t, forwardsYAML("app-2"))
-	require.Equal(t, w.app1.Spec.Name, udp.observe().receiver)
+	waitForReceiver(t, w.app1.Guest, udp)
 	w.runRemedies(t, warnings, w.findActiveGateway(t))
 	waitForConversations(t, answeredBy(w.app2.Guest, upstreamAddress), udp)
 
@@ -192,7 +192,7 @@ func (w *externalLab) testFloatingIPConnections(t *testing.T) {
 	tcp := log.start(t, w.internet, "tcp", public+":90")
 	udp := log.start(t, w.internet, "udp", public+":90")
 	warnings = assign("attachment: app-2")
-	require.Equal(t, w.app1.Spec.Name, udp.observe().receiver)
+	waitForReceiver(t, w.app1.Guest, udp)
 	w.runRemedies(t, warnings, gateway)
 	waitForConversations(t, lost(), tcp)
 	waitForConversations(t, answeredBy(w.app2.Guest, upstreamAddress), udp)
@@ -221,7 +221,7 @@ func (w *externalLab) testDistributedConnections(t *testing.T) {
 
 	udp := log.start(t, w.internet, "udp", public+":90")
 	warnings := assign("second")
-	require.Equal(t, first.Spec.Name, udp.observe().receiver)
+	waitForReceiver(t, first.Guest, udp)
 	w.runRemedies(t, warnings[:1], first.Hypervisor()) // a second warning is about the SNAT connections
 	waitForConversations(t, answeredBy(second.Guest, upstreamAddress), udp)
 }

@@ -189,7 +189,7 @@ endif
 # An interrupted stage starts again, so each should take less than 40 minutes on two cores.
 # fuzz is last, because it changes the source when it saves a failing input.
 STAGES := lint docs-site test-namespaces test-internal test-rest test-race test-trixie test-sid test-provider test-lab test-dist test-hosts \
-	test-bench test-kernel-wire test-kernel-groups test-kernel-rest fuzz
+	test-bench test-kernel-wire test-kernel-groups test-kernel-external test-kernel-rest fuzz
 
 .PHONY: test-all
 test-all: ## run or resume all stages in long mode; SEED=N sets the seed, STAGES=... selects (root)
@@ -205,14 +205,16 @@ test-internal: setup build bin/gotestsum
 test-rest: setup setup-node build bin/gotestsum
 	@$(call gotest,$$(go list ./... | grep -Ev -e '$(WIRE)' -e '^$(MODULE)/internal/'))
 
-# These three stages together run the same tests as `make test-kernel`.
-.PHONY: test-kernel-wire test-kernel-groups test-kernel-rest
+# These four stages together run the same tests as `make test-kernel`.
+.PHONY: test-kernel-wire test-kernel-groups test-kernel-external test-kernel-rest
 test-kernel-wire:
 	@hack/kernel/run.sh 60 '^TestWire$$'
 test-kernel-groups:
 	@hack/kernel/run.sh 60 '^TestGroups$$'
+test-kernel-external:
+	@hack/kernel/run.sh 60 '^TestExternal$$'
 test-kernel-rest:
-	@hack/kernel/run.sh 60 '' '^(TestWire|TestGroups|$(NOT_IN_VM))$$'
+	@hack/kernel/run.sh 60 '' '^(TestWire|TestGroups|TestExternal|$(NOT_IN_VM))$$'
 
 .PHONY: test-provider test-provider-short
 test-provider: ## test the OpenTofu provider in long mode, and check its reference pages; installs OpenTofu if it is missing

@@ -156,8 +156,15 @@ func (t Transition) listLostTranslations() []Disruption {
 		return []Disruption{t.warn(field, "so that UDP flows recover, "+flush,
 			"%s no longer leads to %s: its established connections break", old.Address, before.Resource.ID())}
 	case after.Address != before.Address:
-		return []Disruption{t.warn(field, "to end them, "+flush,
+		found := []Disruption{t.warn(field, "to end them, "+flush,
 			"established connections of %s stay with %s, and do not move to %s", old.Address, before.Address, after.Address)}
+		if before.Distributed && after.Distributed {
+			// A gateway chassis that applies the change last sends the old guest's packets with the floating IP's
+			// MAC. That misleads the physical switch, and OVN announces the MAC again only on another hypervisor.
+			found = append(found, t.warn(field, "ping an external address from that guest, or set garp-max-timeout-sec on its hypervisor",
+				"if it stays on the same hypervisor, %s can be unreachable until %s sends a packet from it", old.Address, after.Resource.ID()))
+		}
+		return found
 	case after.Distributed == before.Distributed:
 		return nil
 	case successor.Spec.(*FloatingIPSpec).Distributed != old.Distributed:

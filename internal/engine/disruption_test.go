@@ -64,6 +64,11 @@ func TestApplyWarnsAboutDisruptions(t *testing.T) {
 		"virtual IP with SNAT": {virtual, floatingIP("f", "virtualIP: v"), []string{"spec.virtualIP: connections that VirtualIP shop/v"}},
 		"move": {assigned, floatingIP("f", "attachment: b"),
 			[]string{"stay with 10.0.1.11, and do not move to 10.0.1.12.*gateway chassis", "Attachment shop/b has established"}},
+		"move distributed": {distributed, floatingIP("f", "attachment: b", "distributed: true"), []string{
+			"do not move to 10.0.1.12.*hypervisor of a",
+			"203.0.113.12 can be unreachable until Attachment shop/b sends.*garp-max-timeout-sec",
+			"SNAT connections that Attachment shop/b has established break",
+		}},
 		"unassign":          {distributed, floatingIP("f"), []string{"203.0.113.12 no longer leads to Attachment shop/a.*hypervisor of a"}},
 		"readdress":         {assigned, floatingIP("f", address13, "attachment: a"), []string{"spec.address: 203.0.113.12 no longer leads"}},
 		"readdress held":    {floatingIP("f", address12), floatingIP("f", address13), nil},

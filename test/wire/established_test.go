@@ -221,8 +221,10 @@ func (w *externalLab) testDistributedConnections(t *testing.T) {
 
 	udp := log.start(t, w.internet, "udp", public+":90")
 	warnings := assign("second")
+	require.Contains(t, warnings[1].String(), "can be unreachable until Attachment shop/second sends")
+	waitForEcho(t, second.Guest, "tcp", internetHost)
 	waitForReceiver(t, first.Guest, udp)
-	w.runRemedies(t, warnings[:1], first.Hypervisor()) // a second warning is about the SNAT connections
+	w.runRemedies(t, warnings[:1], first.Hypervisor()) // a third warning is about the SNAT connections
 	waitForConversations(t, answeredBy(second.Guest, upstreamAddress), udp)
 }
 

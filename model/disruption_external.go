@@ -161,8 +161,9 @@ func (t Transition) listLostTranslations() []Disruption {
 		if before.Distributed && after.Distributed {
 			// A gateway chassis that applies the change last sends the old guest's packets with the floating IP's
 			// MAC. That misleads the physical switch, and OVN announces the MAC again only on another hypervisor.
-			found = append(found, t.warn(field, "ping an external address from that guest, or set garp-max-timeout-sec on its hypervisor",
-				"if it stays on the same hypervisor, %s can be unreachable until %s sends a packet from it", old.Address, after.Resource.ID()))
+			found = append(found, t.warn(field, "ping an external address from the new guest",
+				"if both guests run on one hypervisor, %s can be unreachable until %s sends a packet to the external network",
+				old.Address, after.Resource.ID()))
 		}
 		return found
 	case after.Distributed == before.Distributed:

@@ -66,7 +66,7 @@ func TestApplyWarnsAboutDisruptions(t *testing.T) {
 			[]string{"stay with 10.0.1.11, and do not move to 10.0.1.12.*gateway chassis", "Attachment shop/b has established"}},
 		"move distributed": {distributed, floatingIP("f", "attachment: b", "distributed: true"), []string{
 			"do not move to 10.0.1.12.*hypervisor of a",
-			"203.0.113.12 can be unreachable until Attachment shop/b sends.*garp-max-timeout-sec",
+			"if both guests run on one hypervisor, 203.0.113.12 can be unreachable until Attachment shop/b sends.*ping an external address",
 			"SNAT connections that Attachment shop/b has established break",
 		}},
 		"unassign":          {distributed, floatingIP("f"), []string{"203.0.113.12 no longer leads to Attachment shop/a.*hypervisor of a"}},

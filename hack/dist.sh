@@ -16,9 +16,10 @@ npm=npm@10.9.11
 work=$PWD/bin/dist
 
 # copy_package_files copies the sources that the deb and rpm packages contain, without the modes and times
-# of this checkout, and without the state that OpenTofu leaves in an example.
+# of this checkout, the tests of the examples, and the state that OpenTofu leaves in an example.
 copy_package_files() {
-	tar -c --mode=u+rw,go=rX --mtime="@$SOURCE_DATE_EPOCH" --exclude='.terraform*' --exclude='*.tfstate*' examples packaging |
+	tar -c --mode=u+rw,go=rX --mtime="@$SOURCE_DATE_EPOCH" \
+		--exclude='*_test.go' --exclude='.terraform*' --exclude='*.tfstate*' examples packaging |
 		tar -x --no-same-owner -C "$work"
 }
 

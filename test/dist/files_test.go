@@ -124,6 +124,14 @@ func TestPackagesHaveLicenses(t *testing.T) {
 	}
 }
 
+func TestPackagesHaveExamplesWithoutTheirTests(t *testing.T) {
+	for _, path := range findFiles(t, "dist/*.deb") {
+		contents := mustRun(t, "dpkg-deb", "--contents", path)
+		assert.Contains(t, contents, "/examples/three-tier/vpc.yaml")
+		assert.NotContains(t, contents, "_test.go")
+	}
+}
+
 func assertRunsOn(t *testing.T, program, goos, goarch string) {
 	mustRun(t, "test", "-x", program)
 	info, err := buildinfo.ReadFile(program)

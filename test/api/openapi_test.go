@@ -152,6 +152,12 @@ func (d *document) checkResponse(r *request, resp *response) error {
 	if id := r.header.Get("X-Request-Id"); resp.Header.Get("X-Request-Id") == "" || r.echoID && resp.Header.Get("X-Request-Id") != id {
 		return fmt.Errorf("unexpected X-Request-Id %q", resp.Header.Get("X-Request-Id"))
 	}
+	if r.path == "/" { // mutatePath has emptied the only segment of a path such as /healthz
+		if resp.StatusCode != http.StatusOK || mediaType != "text/html" {
+			return errors.New("the root path must serve the web console")
+		}
+		return nil
+	}
 	if r.op == nil {
 		if resp.StatusCode != http.StatusNotFound && resp.StatusCode != http.StatusMethodNotAllowed {
 			return errors.New("undocumented operation must return 404 or 405")

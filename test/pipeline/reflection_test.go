@@ -1,10 +1,14 @@
 package pipeline_test
 
 import (
+	"fmt"
+	"net/netip"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/simulate"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/test/oracle"
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
@@ -44,4 +48,73 @@ func TestRouterDoesNotReplyIntoAnotherTier(t *testing.T) {
 			assert.NotContains(t, output, `dp="v/c"`)
 		})
 	}
+}
+
+// ovn-trace needs two runs for a source in allowedAddresses. Together they must follow the router's
+// reply along the route to that source, which need not lead back to the sender.
+func TestCrossCheckFollowsRepliesToAllowedAddresses(t *testing.T) {
+	appliance := func(name, tier string) oracle.Document {
+		return oracle.NewDocument("Attachment", "v", name, oracle.Document{"tier": tier, "allowedAddresses": []string{"10.0.0.0/8"}})
+	}
+	route := func(name, destination string) oracle.Document {
+		return oracle.NewDocument("Route", "v", name,
+			oracle.Document{"destination": destination, "nextHops": []oracle.Document{{"attachment": name}}})
+	}
+	env := newTestEnv(t)
+
+	ports := env.applyFixture(t,
+		oracle.NewDocument("ACL", "v", "egress", oracle.Document{"defaults": oracle.Document{"ingress": "deny", "egress": "allow"}}),
+		oracle.NewDocument("Tier", "v", "d", oracle.Document{"cidrs": []string{"10.0.4.0/24"}, "acl": "egress"}),
+		appliance("sender", "d"), route("sender", "10.1.0.0/16"),
+		appliance("neighbor", "d"), route("neighbor", "10.2.0.0/16"),
+		appliance("other", "b"), route("other", "10.3.0.0/16"),
+		oracle.NewDocument("Route", "v", "blackhole", oracle.Document{"destination": "10.4.0.0/16", "blackhole": true}),
+		oracle.NewDocument("VPC", "", "peer", oracle.Document{"cidrs": []string{"10.5.0.0/16"}}),
+		oracle.NewDocument("Tier", "peer", "a", oracle.Document{"cidrs": []string{"10.5.0.0/24"}}),
+		oracle.NewDocument("Peering", "peer", "v", oracle.Document{"peer": "v"}),
+		oracle.NewDocument("Peering", "v", "peer", oracle.Document{"peer": "peer"}))
+	t.Run("without a gateway", func(t *testing.T) { env.crossCheckPings(t, ports, "10.0.4.1", "10.0.2.1") })
+
+	ports = env.applyFixture(t,
+		oracle.NewDocument("ExternalNetwork", "", "private", oracle.Document{
+			"physicalNetwork": "private", "cidrs": []string{"100.64.0.0/24"}, "chassis": []string{"hv1"}, "routablePrefixes": []string{"10.0.0.0/8"},
+		}),
+		oracle.NewDocument("Gateway", "v", "private", oracle.Document{
+			"type": "private", "network": "private", "addresses": []string{"100.64.0.10"}, "routes": []oracle.Document{{"destination": "10.6.0.0/16"}},
+		}))
+	t.Run("with a gateway", func(t *testing.T) { env.crossCheckPings(t, ports, "10.0.4.1", "10.0.2.1", "100.64.0.10") })
+}
+
+// crossCheckPings compares Network.Walk with ovn-trace for pings from the attachment "sender", with a source for each kind of route.
+func (env *testEnv) crossCheckPings(t *testing.T, ports *portIndex, destinations ...string) {
+	tr, err := env.startTracer(t.Context())
+	require.NoError(t, err)
+	var output string
+	ovn := &simulate.OVN{Network: ports.network, Router: "v", Run: tr.newRunner(false, &output)}
+
+	for name, src := range map[string]string{
+		"route to the sender":    "10.1.0.9",
+		"route to a neighbor":    "10.2.0.9",
+		"route to another tier":  "10.3.0.9",
+		"blackhole":              "10.4.0.9",
+		"peer":                   "10.5.0.9",
+		"route of the gateway":   "10.6.0.9",
+		"no route":               "10.7.0.9",
+		"unused part of the VPC": "10.0.9.9",
+		"guest of another tier":  "10.0.2.5",
+	} {
+		for _, dst := range parseAddrs(destinations...) {
+			t.Run(fmt.Sprint(name, " pings ", dst), func(t *testing.T) {
+				ping := ports.buildPacket(probe{From: "sender", Frame: toRouter, Src: netip.MustParseAddr(src), Dst: dst, TTL: 64, Proto: 1, Type: 8})
+				walked, err := ports.network.Walk(simulate.WalkOptions{Port: ping.Inport}, ping)
+				require.NoError(t, err)
+				got, err := ovn.Compare(ping, walked)
+				require.NoError(t, err)
+				assert.True(t, got.Agrees, "rows: %s, ovn-trace: %s %s\n%s", walked.Outcome, got.Verdict.Outcome, got.Skipped, output)
+			})
+		}
+	}
+	warnings, err := tr.stop(t.Context())
+	require.NoError(t, err)
+	assert.Empty(t, warnings)
 }

@@ -61,8 +61,8 @@ func (o *OVN) Trace(p match.Packet, nextHop netip.Addr) (Verdict, error) {
 	if err != nil {
 		return Verdict{}, err
 	}
-	if first.Outcome == api.OutcomeAnswered && second.NextHop.IsValid() {
-		return first, nil // only the first trace knows the connection of the router's reply
+	if first.Outcome == api.OutcomeAnswered && second.lastPort == sender.row.Name {
+		return first, nil // the router's reply returns to the sender, and only the first trace knows its connection
 	}
 	return second, nil
 }
@@ -86,8 +86,12 @@ func (o *OVN) traceVia(p match.Packet, nextHop netip.Addr) (Verdict, error) {
 		isForReceiver := allowedByPrefix && (v.Routed || o.Network.switchPorts[receiver].hasMAC(p.EthDst))
 		if isForReceiver && v.Outcome == api.OutcomeDropped {
 			// Only ovn-trace's port security drops this packet. See OVN.
-			v.Outcome = api.OutcomeDelivered
-			v.Ports = []string{receiver}
+			if v.Replied {
+				v.Outcome = api.OutcomeAnswered
+			} else {
+				v.Outcome = api.OutcomeDelivered
+				v.Ports = []string{receiver}
+			}
 		}
 		choseOtherHop := nextHop.IsValid() && v.NextHop != nextHop && strings.Contains(summary, "select(")
 		if !choseOtherHop {

@@ -50,6 +50,37 @@ func TestRouterDoesNotReplyIntoAnotherTier(t *testing.T) {
 	}
 }
 
+// privateGatewayDocuments returns a gateway for the VPC of fixtureDocuments.
+func privateGatewayDocuments() []oracle.Document {
+	return []oracle.Document{
+		oracle.NewDocument("ExternalNetwork", "", "private", oracle.Document{
+			"physicalNetwork": "private", "cidrs": []string{"100.64.0.0/24"}, "chassis": []string{"hv1"}, "routablePrefixes": []string{"10.0.0.0/8"},
+		}),
+		oracle.NewDocument("Gateway", "v", "private", oracle.Document{
+			"type": "private", "network": "private", "addresses": []string{"100.64.0.10"}, "routes": []oracle.Document{{"destination": "10.6.0.0/16"}},
+		}),
+	}
+}
+
+// Like any external host, a Gateway replies to a forged source. Unlike the replies of a tier's gateway, its replies must not bypass ACLs.
+func TestGatewayReplyToForgedSourceObeysACLs(t *testing.T) {
+	env := newTestEnv(t)
+	ports := env.applyFixture(t, append(privateGatewayDocuments(),
+		oracle.NewDocument("Tier", "v", "d", oracle.Document{"cidrs": []string{"10.0.4.0/24"}, "acl": "default-allow"}),
+		oracle.NewDocument("Attachment", "v", "rogue", oracle.Document{"tier": "d", "portSecurity": false}))...)
+
+	for victim, want := range map[string]api.Outcome{
+		"10.0.1.5": api.OutcomeDropped,  // a stateful ACL denies the reply
+		"10.0.2.5": api.OutcomeAnswered, // the ACL allows it
+		"10.0.3.5": api.OutcomeDropped,  // a stateless ACL denies it
+	} {
+		got, output := env.evaluateProbe(t, ports, probe{
+			From: "rogue", Frame: toRouter, Src: netip.MustParseAddr(victim), Dst: netip.MustParseAddr("100.64.0.10"), TTL: 64, Proto: 1, Type: 8,
+		})
+		assert.Equal(t, want, got.outcome, "%s\n%s", victim, output)
+	}
+}
+
 // ovn-trace needs two runs for a source in allowedAddresses. Together they must follow the router's
 // reply along the route to that source, which need not lead back to the sender.
 func TestCrossCheckFollowsRepliesToAllowedAddresses(t *testing.T) {
@@ -75,13 +106,7 @@ func TestCrossCheckFollowsRepliesToAllowedAddresses(t *testing.T) {
 		oracle.NewDocument("Peering", "v", "peer", oracle.Document{"peer": "peer"}))
 	t.Run("without a gateway", func(t *testing.T) { env.crossCheckPings(t, ports, "10.0.4.1", "10.0.2.1") })
 
-	ports = env.applyFixture(t,
-		oracle.NewDocument("ExternalNetwork", "", "private", oracle.Document{
-			"physicalNetwork": "private", "cidrs": []string{"100.64.0.0/24"}, "chassis": []string{"hv1"}, "routablePrefixes": []string{"10.0.0.0/8"},
-		}),
-		oracle.NewDocument("Gateway", "v", "private", oracle.Document{
-			"type": "private", "network": "private", "addresses": []string{"100.64.0.10"}, "routes": []oracle.Document{{"destination": "10.6.0.0/16"}},
-		}))
+	ports = env.applyFixture(t, privateGatewayDocuments()...)
 	t.Run("with a gateway", func(t *testing.T) { env.crossCheckPings(t, ports, "10.0.4.1", "10.0.2.1", "100.64.0.10") })
 }
 

@@ -78,10 +78,10 @@ func (c *checker) checkQuery(ctx context.Context, q api.TraceQuery) (string, err
 		return "", err
 	}
 	for _, p := range report.Paths {
-		// ovn-trace cannot follow some packets to a VIP, or the router's reply to the holder of an
-		// address (docs/reference/trace.md), or a packet that cannot enter the VPC.
-		isReplyToHolder := slices.ContainsFunc(report.Notes, func(note string) bool { return strings.Contains(note, "cannot select the holder") })
-		maySkip := p.To.Resource != "" || isReplyToHolder || strings.HasPrefix(p.Hops[0].Location, "VPC ")
+		// ovn-trace cannot follow some packets to a VIP, or some replies of the router
+		// (docs/reference/trace.md), or a packet that cannot enter the VPC.
+		skipsReply := slices.ContainsFunc(report.Notes, func(note string) bool { return strings.Contains(note, "cross-check for the router's") })
+		maySkip := p.To.Resource != "" || skipsReply || strings.HasPrefix(p.Hops[0].Location, "VPC ")
 		switch {
 		case p.OVN == nil && maySkip:
 		case p.OVN == nil, !p.OVN.Agrees, strings.Contains(string(text), "contradict"):

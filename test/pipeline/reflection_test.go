@@ -143,3 +143,32 @@ func (env *testEnv) crossCheckPings(t *testing.T, ports *portIndex, destinations
 	require.NoError(t, err)
 	assert.Empty(t, warnings)
 }
+
+// ovn-trace does not swap the ports of a TCP reset. A rule for the request's port would thus seem to drop the reset too.
+func TestCrossCheckSkipsOnlyResetsThatRulesFilter(t *testing.T) {
+	env := newTestEnv(t)
+	ports := env.applyFixture(t,
+		oracle.NewDocument("ACL", "v", "no-ssh", oracle.Document{
+			"stateless": true,
+			"rules":     []oracle.Document{{"direction": "ingress", "action": "deny", "protocol": "tcp", "ports": []int{22}}},
+			"defaults":  oracle.Document{"ingress": "allow", "egress": "allow"},
+		}),
+		oracle.NewDocument("Tier", "v", "d", oracle.Document{"cidrs": []string{"10.0.4.0/24"}, "acl": "no-ssh"}),
+		oracle.NewDocument("Attachment", "v", "d1", oracle.Document{"tier": "d", "addresses": []string{"10.0.4.5"}}))
+	ovn := &simulate.OVN{Network: ports.network, Router: "v", Run: (&tracer{env: env}).traceSeparately}
+	connect := func(from, src string, port uint16) simulate.Comparison {
+		syn := ports.buildPacket(probe{
+			From: from, Frame: toRouter, Src: netip.MustParseAddr(src), Dst: netip.MustParseAddr("10.0.1.1"), TTL: 64, Proto: 6, SrcPort: 40000, DstPort: port,
+		})
+		walked, err := ports.network.Walk(simulate.WalkOptions{Port: syn.Inport}, syn)
+		require.NoError(t, err)
+		require.Equal(t, api.OutcomeAnswered, walked.Outcome)
+		got, err := ovn.Compare(syn, walked)
+		require.NoError(t, err)
+		return got
+	}
+
+	assert.Contains(t, connect("d1", "10.0.4.5", 22).Skipped, "does not swap")
+	assert.True(t, connect("d1", "10.0.4.5", 40000).Agrees, "equal ports")
+	assert.True(t, connect("b1", "10.0.2.5", 80).Agrees, "a stateful ACL")
+}

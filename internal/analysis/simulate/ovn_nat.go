@@ -84,6 +84,10 @@ func (o *OVN) findLimitation(p match.Packet, want Verdict) string {
 		return "a multicast frame from an address in allowedAddresses: ovn-trace ignores prefixes in port security"
 	case want.Backends == 0 && want.reachesHolder() && want.Replied:
 		return "the router's reply to a virtual IP: ovn-trace cannot select the holder"
+	case want.filtersReset && p.Proto == traffic.SCTP:
+		return "the router's SCTP abort: ovn-trace treats it as a TCP reset"
+	case want.filtersReset && p.SrcPort != p.DstPort:
+		return "the router's TCP reset: ovn-trace does not swap its ports"
 	}
 	return ""
 }

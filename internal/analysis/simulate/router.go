@@ -223,6 +223,7 @@ func (w *walker) deliverReply(out *routerPort, to *switchPort, p match.Packet) a
 	if w.tracked == to {
 		return api.OutcomeAnswered
 	}
+	w.verdict.filtersReset = p.Proto == traffic.TCP || p.Proto == traffic.SCTP
 	outcome := w.receiveFromRouter(out, to, p)
 	w.verdict.Ports = nil // the guest receives the reply, not the traced packet
 	if outcome == api.OutcomeDelivered {

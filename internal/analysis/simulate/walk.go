@@ -55,6 +55,8 @@ type Verdict struct {
 	candidates []string     // the backends that ovn-trace chose from
 	inports    []string     // of the ingress pipelines that ovn-trace entered
 	toHolder   match.Packet // the frame that the router sends to WalkOptions.Holder, if any
+
+	filtersReset bool // a guest's rules apply to the router's TCP reset or SCTP abort
 }
 
 // PortSecurity is the Reason for a packet that port security drops.

@@ -87,9 +87,9 @@ func splitIrregular(endpoints ...*endpoint) resolution {
 		if e.regular != nil {
 			r.endpoints = append(r.endpoints, e.regular)
 			r.irregular = append(r.irregular, e)
-			continue
+		} else {
+			r.endpoints = append(r.endpoints, e)
 		}
-		r.endpoints = append(r.endpoints, e)
 		if e.dstAddrs.addrs.OverlapsPrefix(netip.MustParsePrefix("::/0")) {
 			r.irregular = append(r.irregular, e.withLinkLocalAddresses())
 		}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"golang.org/x/tools/txtar"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -82,5 +83,31 @@ func TestVerifyExplainsFailures(t *testing.T) {
 	} {
 		v := verifyOne(t, loadTestdata(t, c.archive), "v", c.from, c.to, c.traffic, model.Action(c.expect))
 		require.Equal(t, c.want, strings.Join(v.Reasons(), "; "), v.Summary())
+	}
+}
+
+func TestDenyCoversLinkLocalAddressOfGuestWithoutPortSecurity(t *testing.T) {
+	p := loadArchiveDir(t, txtar.Parse([]byte(`
+-- spec.yaml --
+{apiVersion: ovn-vpc/v1, kind: VPC, metadata: {name: v}, spec: {cidrs: ["fd00::/48"]}}
+---
+{apiVersion: ovn-vpc/v1, kind: Tier, metadata: {name: a, vpc: v}, spec: {cidrs: ["fd00::/64"]}}
+---
+apiVersion: ovn-vpc/v1
+kind: SecurityGroup
+metadata: {name: g, vpc: v}
+spec:
+  defaults: {egress: deny}
+  rules: [{direction: egress, protocol: tcp, ports: [22], cidrs: ["fe80::/10"]}]
+---
+{apiVersion: ovn-vpc/v1, kind: Attachment, metadata: {name: member, vpc: v}, spec: {tier: a, addresses: ["fd00::5"], securityGroups: [g]}}
+---
+{apiVersion: ovn-vpc/v1, kind: Attachment, metadata: {name: open, vpc: v}, spec: {tier: a, addresses: ["fd00::6"], portSecurity: false}}
+`)), "")
+	for _, to := range []string{"attachment/open", "tier/a"} {
+		ssh := verifyOne(t, p, "v", "attachment/member", to, "tcp 22", model.Deny)
+		require.False(t, ssh.Holds, to)
+		require.Contains(t, strings.Join(ssh.Reasons(), "; "), "to fe80::/64", to)
+		require.True(t, verifyOne(t, p, "v", "attachment/member", to, "tcp 80", model.Deny).Holds, to)
 	}
 }

@@ -209,8 +209,13 @@ func (l *Lab) startCentral(ctx context.Context) error {
 	central := l.central
 	l.sandbox, err = sandbox.UpInNetwork(ctx, sandbox.Options{Dir: filepath.Join(l.dir, "central"), Root: l.options.Root}, sandbox.Network{
 		RunInNamespace: func(_ string, start func() error) error { return central.runInside(start) },
-		SBListener:     fmt.Sprintf("ptcp:%d:%s", sbPort, underlayAddr(0).Addr()),
+		SBListener:     "db:OVN_Southbound,SB_Global,connections",
 	})
+	if err != nil {
+		return err
+	}
+	// This is the probe of the production guide. The default of 5 seconds disconnects a busy ovn-controller again and again.
+	_, err = l.sandbox.SBCtl(ctx, "--inactivity-probe=60000", "set-connection", fmt.Sprintf("ptcp:%d:%s", sbPort, underlayAddr(0).Addr()))
 	return err
 }
 

@@ -30,7 +30,7 @@ func startCluster(t *testing.T) []*server {
 		}
 		s.args = []string{"--unixctl=" + s.dir + "/ctl", "--remote=punix:" + s.dir + "/db.sock", db}
 		s.start()
-		require.Eventually(t, func() bool { return strings.Contains(s.status(), "Status: cluster member") }, 2*time.Minute, 50*time.Millisecond)
+		s.waitForDatabase()
 		servers = append(servers, s)
 	}
 	return servers

@@ -38,10 +38,8 @@ func TestIsLockedAsksOnlyTheLeader(t *testing.T) {
 	relay.args = []string{"--unixctl=" + filepath.Join(relay.dir, "ctl"), "--remote=p" + relay.remote(),
 		"relay:" + Northbound + ":" + leader.remote()}
 	relay.start()
-	relayed, err := Dial(ctx, Options{Remotes: relay.remote()})
-	require.NoError(t, err)
-	defer relayed.Close()
-	_, err = relayed.IsLocked(ctx, "name")
+	relay.waitForDatabase()
+	_, err = relay.dial().IsLocked(ctx, "name")
 	require.ErrorContains(t, err, "the server is a relay")
 
 	_, err = holder.call(ctx, "unlock", []any{"name"}, nil)

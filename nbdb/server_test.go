@@ -104,6 +104,13 @@ func (s *server) start() {
 	}, 20*time.Second, 10*time.Millisecond, "the server doesn't listen")
 }
 
+// waitForDatabase waits until a relay or a new cluster member has received the database.
+// Such a server listens earlier, and disconnects its clients when the schema arrives.
+func (s *server) waitForDatabase() {
+	s.t.Helper()
+	run(s.t, "ovsdb-client", "wait", s.remote(), Northbound, "connected")
+}
+
 func (s *server) stop() {
 	if s.cmd == nil {
 		return

@@ -7,10 +7,10 @@ import (
 	"math/rand/v2"
 	"net/netip"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 	"unicode/utf8"
 
 	"github.com/stretchr/testify/require"
@@ -54,8 +54,9 @@ func BenchmarkCheck10000Attachments(b *testing.B) {
 }
 
 // TestLoadRejectsLargeGarbage checks that large invalid inputs (10 MB in long mode) are rejected
-// quickly and with bounded output.
+// with bounded memory and output. Quadratic time would exceed the timeout of go test.
 func TestLoadRejectsLargeGarbage(t *testing.T) {
+	const maxAllocatedPerByte = 200 // yaml.v3 needs about 100 for a text of tiny values
 	size := testflag.Size(256<<10, 10<<20)
 	random := rand.New(rand.NewPCG(testflag.Seed(), 2))
 	noise := func(alphabet string) []byte {
@@ -95,13 +96,14 @@ func TestLoadRejectsLargeGarbage(t *testing.T) {
 	for _, name := range slices.Sorted(maps.Keys(texts)) {
 		data := texts[name]
 		t.Run(name, func(t *testing.T) {
-			start := time.Now()
+			var before, after runtime.MemStats
+			runtime.ReadMemStats(&before)
 			set, diags := manifest.Load(manifest.Input{Name: "x", Data: data})
+			runtime.ReadMemStats(&after)
 			require.Empty(t, set.Resources)
 			require.NotEmpty(t, diags)
 			require.Less(t, len(diags.String()), 1<<20)
-			require.Less(t, time.Since(start), 60*time.Second)
-			t.Logf("%v: %d: %s", time.Since(start).Round(time.Millisecond), len(diags), diags[0])
+			require.Less(t, after.TotalAlloc-before.TotalAlloc, uint64(maxAllocatedPerByte*len(data)))
 		})
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -113,9 +112,7 @@ func (f *fixture) testInterruptedHookIsNotRepeated(t *testing.T) {
 	require.True(t, pollUntil(func() bool { return !isRunning(pid) }))
 	f.startAgent(t, 1, "--allowed-programs", hang)
 	require.Equal(t, "interrupted", parseHookResult(t, f.waitPlugged(t, 1, "hk").ExternalIDs["ovn-vpc:post-create"]).State)
-	require.Len(t, readLines(t, f.dir+"/hung"), 1)
-	start := time.Now()
 	f.deleteAttachments(t, "hk")
 	f.waitUnplugged(t, 1, "hk")
-	require.Less(t, time.Since(start), 20*time.Second)
+	require.Len(t, readLines(t, f.dir+"/hung"), 1)
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/ovn-kubernetes/libovsdb/model"
@@ -55,6 +56,7 @@ type DynamicHandler interface {
 //
 // If it ends because no usable server responds, all other calls of the client fail
 // immediately until another Monitor finds a server or ends for another reason.
+// They also fail while no server responds during the wait for the initial rows.
 func (c *Client) Monitor(ctx context.Context, h Handler, queries ...Query) error {
 	remote, err := c.runMonitor(ctx, h, queries)
 	// With LeaderOnly, an isolated server only means that the leader is elsewhere.
@@ -62,7 +64,7 @@ func (c *Client) Monitor(ctx context.Context, h Handler, queries ...Query) error
 	if ctx.Err() != nil {
 		err = ctx.Err()
 	}
-	if ctx.Err() == nil && (isolated || errors.Is(err, errNoResponse) || errors.Is(err, context.DeadlineExceeded)) {
+	if ctx.Err() == nil && (isolated || isTimeout(err)) {
 		c.markUnavailable(remote)
 	} else {
 		c.markAvailable()
@@ -73,17 +75,28 @@ func (c *Client) Monitor(ctx context.Context, h Handler, queries ...Query) error
 	return fmt.Errorf("monitoring %s at %s: %w", c.options.Database, c.options.Remotes, err)
 }
 
+func isTimeout(err error) bool {
+	return errors.Is(err, errNoResponse) || errors.Is(err, context.DeadlineExceeded)
+}
+
+// openExtraSession opens another session with the server that transactions use. remote
+// names that server even after an error, unless no server was found.
+func (c *Client) openExtraSession(ctx context.Context, timeout time.Duration) (s *session, remote string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	shared, err := c.connect(ctx)
+	if err != nil {
+		return nil, "", err
+	}
+	s, err = openSession(ctx, shared.remote, c.options, c.tls)
+	return s, shared.remote, err
+}
+
 // runMonitor monitors the server that transactions use, so that sync covers them.
 func (c *Client) runMonitor(ctx context.Context, h Handler, queries []Query) (remote string, err error) {
-	connectCtx, cancel := context.WithTimeout(ctx, monitorConnectTimeout)
-	defer cancel()
-	shared, err := c.connect(connectCtx)
+	s, remote, err := c.openExtraSession(ctx, monitorConnectTimeout)
 	if err != nil {
-		return "", err
-	}
-	s, err := openSession(connectCtx, shared.remote, c.options, c.tls)
-	if err != nil {
-		return shared.remote, err
+		return remote, err
 	}
 	defer func() {
 		s.end(errClosedByClient)
@@ -92,17 +105,11 @@ func (c *Client) runMonitor(ctx context.Context, h Handler, queries []Query) (re
 	defer context.AfterFunc(ctx, func() { s.end(ctx.Err()) })()
 	c.markAvailable()
 
-	requests, dbModel, err := prepareMonitor(s.schema, queries)
-	if err != nil {
-		return s.remote, err
-	}
 	go s.sendKeepalives() // The server's own probes get no reply while the rows are decoded.
-	loadCtx, cancel := context.WithTimeout(ctx, monitorLoadTimeout)
-	defer cancel()
-	cache := &rowCache{model: dbModel, rows: NewState(), handler: h}
-	if err := s.startMonitor(loadCtx, c.options.Database, requests, cache.applyUpdates); err != nil {
+	if err := c.loadInitialRows(ctx, s, h, queries); err != nil {
 		return s.remote, err
 	}
+	c.markAvailable() // A probe may have failed during the load.
 	s.conn.setTimeout(c.options.InactivityTimeout)
 	h.Ready(s.sync)
 	if dynamic, ok := h.(DynamicHandler); ok {
@@ -110,6 +117,50 @@ func (c *Client) runMonitor(ctx context.Context, h Handler, queries []Query) (re
 	}
 	<-s.ctx.Done()
 	return s.remote, context.Cause(s.ctx)
+}
+
+// loadInitialRows starts the monitor of a session, and returns after the first Update.
+func (c *Client) loadInitialRows(ctx context.Context, s *session, h Handler, queries []Query) error {
+	requests, dbModel, err := prepareMonitor(s.schema, queries)
+	if err != nil {
+		return err
+	}
+	var prober sync.WaitGroup
+	defer prober.Wait()
+	ctx, cancel := context.WithTimeout(ctx, monitorLoadTimeout)
+	defer cancel()
+	prober.Go(func() { c.probeDuringLoad(ctx, s) })
+	cache := &rowCache{model: dbModel, rows: NewState(), handler: h}
+	return s.startMonitor(ctx, c.options.Database, requests, cache.applyUpdates)
+}
+
+// probeDuringLoad tracks whether a server responds, until ctx ends.
+//
+// The loading session cannot have an inactivity timeout: a server that prepares many rows
+// is as silent as one that hangs, and a load that always started again would never finish.
+// The load is therefore abandoned only if transactions have moved to another server.
+func (c *Client) probeDuringLoad(ctx context.Context, loading *session) {
+	ticker := time.NewTicker(c.options.InactivityTimeout / 2)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+		}
+		probe, remote, err := c.openExtraSession(ctx, c.options.InactivityTimeout)
+		if err != nil {
+			if ctx.Err() == nil && isTimeout(err) {
+				c.markUnavailable(remote)
+			}
+			continue
+		}
+		probe.end(errClosedByClient)
+		c.markAvailable()
+		if remote != loading.remote {
+			loading.end(errNotLeader)
+		}
+	}
 }
 
 // replaceQueries changes the conditions of the session's monitor. The server sends the resulting

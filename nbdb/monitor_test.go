@@ -1,8 +1,13 @@
 package nbdb
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
+	"io"
+	"net"
 	"slices"
+	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -35,20 +40,31 @@ func (r *recorder) Ready(sync func(context.Context) error) {
 	close(r.ready)
 }
 
+// startRecorder starts a monitor, and waits for its initial rows.
 func startRecorder(t *testing.T, c *Client, queries ...Query) *recorder {
 	t.Helper()
+	r := startLoadingRecorder(t, c, queries...)
+	r.waitForReady()
+	return r
+}
+
+func startLoadingRecorder(t *testing.T, c *Client, queries ...Query) *recorder {
 	r := &recorder{t: t, client: c, queries: queries, ready: make(chan struct{}), done: make(chan struct{})}
 	go func() {
 		defer close(r.done)
 		r.err = c.Monitor(t.Context(), r, queries...)
 	}()
 	t.Cleanup(func() { <-r.done })
+	return r
+}
+
+func (r *recorder) waitForReady() {
+	r.t.Helper()
 	select {
 	case <-r.ready:
 	case <-r.done:
-		t.Fatal(r.err)
+		r.t.Fatal(r.err)
 	}
-	return r
 }
 
 func (r *recorder) waitForEnd() error {
@@ -157,6 +173,67 @@ func TestCallsFailFastWhileServerIsUnresponsive(t *testing.T) {
 		reset()
 		read(t, c)
 	}
+}
+
+// stopBeforeLoad returns the remote of a proxy for the server. When the first monitor asks for its
+// initial rows, the proxy stops the server with SIGSTOP and sends the result on the channel.
+func stopBeforeLoad(t *testing.T, s *server) (string, <-chan error) {
+	stopped := make(chan error, 1)
+	stop := sync.OnceFunc(func() {
+		err := s.cmd.Process.Signal(syscall.SIGSTOP)
+		if err == nil {
+			_, err = syscall.Wait4(s.cmd.Process.Pid, nil, syscall.WUNTRACED, nil)
+		}
+		stopped <- err
+	})
+	remote := startStub(t, func(client net.Conn) {
+		upstream, err := dialRemote(t.Context(), s.remote(), nil)
+		if err != nil {
+			return
+		}
+		defer upstream.Close()
+		go func() { _, _ = io.Copy(client, upstream) }()
+		decoder := json.NewDecoder(client)
+		var message json.RawMessage
+		for decoder.Decode(&message) == nil {
+			if bytes.Contains(message, []byte("monitor_cond")) && !bytes.Contains(message, []byte(serverDatabase)) {
+				stop()
+			}
+			if _, err := upstream.Write(message); err != nil {
+				return
+			}
+		}
+	})
+	return remote, stopped
+}
+
+func TestCallsFailFastIfServerHangsDuringInitialLoad(t *testing.T) {
+	t.Parallel()
+	s := startServer(t, installedSchema())
+	remote, stopped := stopBeforeLoad(t, s)
+	c := dial(t, Options{Remotes: remote, InactivityTimeout: 2 * time.Second})
+	r := startLoadingRecorder(t, c, allTables()...)
+	require.NoError(t, <-stopped)
+	_, err := c.Select(testContext(t), allTables()...)
+	require.ErrorIs(t, err, errUnavailable)
+
+	// A server that prepares many rows is just as silent, so the load must not start again.
+	s.signal(syscall.SIGCONT)
+	r.waitForReady()
+	r.requireCurrent()
+}
+
+func TestMonitorEndsIfLeaderHangsDuringInitialLoad(t *testing.T) {
+	t.Parallel()
+	servers := startCluster(t)
+	leader := waitForLeader(t, servers)
+	proxy, stopped := stopBeforeLoad(t, leader)
+	remotes := strings.Replace(joinRemotes(servers), leader.remote(), proxy, 1)
+	c := dial(t, Options{Remotes: remotes, InactivityTimeout: 2 * time.Second})
+	r := startLoadingRecorder(t, c, allTables()...)
+	require.ErrorIs(t, r.waitForEnd(), errNotLeader)
+	require.NoError(t, <-stopped)
+	startRecorder(t, c, allTables()...).requireCurrent()
 }
 
 func TestIdleAndBlockedMonitorsStayConnected(t *testing.T) {

@@ -70,6 +70,22 @@ scenario("topology shows every element and its details", "#/vpcs/shop/topology",
   await see(details(page), "physicalNetwork: physnet1");
 });
 
+scenario("topology does not move after it appears", "#/vpcs/shop/topology", async (page) => {
+  await page.addInitScript(() => {
+    window.transforms = new Set();
+    requestAnimationFrame(function record() {
+      if (document.querySelector(".card")?.checkVisibility({ visibilityProperty: true }))
+        window.transforms.add(document.querySelector(".react-flow__viewport").style.transform);
+      requestAnimationFrame(record);
+    });
+  });
+  await page.reload();
+  await link(diagram(page), "Tier db").click();
+  await see(details(page), "acl: db");
+  const transforms = await page.evaluate(() => [...window.transforms]);
+  assert.equal(transforms.length, 1, transforms.join("; "));
+});
+
 scenario("topology has ordered tiers and no crossing lines", "#/vpcs/shop/topology", async (page) => {
   await see(link(diagram(page), "External network public"), "203.0.113.0/24");
   await seeCount(page.locator(".react-flow__edge"), 10);

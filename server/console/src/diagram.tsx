@@ -13,7 +13,7 @@ import {
   type Node,
   type NodeProps,
 } from "@xyflow/react";
-import { useEffect, useMemo, useRef } from "react";
+import { useEffect, useMemo, useRef, useState } from "react";
 import { client, useApi } from "./api";
 import { useDriftedKeys } from "./drift";
 import { buildTopology, gap, type Card, type Link, type Topology } from "./layout";
@@ -185,7 +185,7 @@ function useReveal() {
 }
 
 /** Camera fits the view to the cards when they change, and reveals the selection. */
-function Camera({ topology, props }: { topology: Topology; props: DiagramProps }) {
+function Camera({ topology, props, onFit }: { topology: Topology; props: DiagramProps; onFit: () => void }) {
   const flow = useReactFlow();
   const reveal = useReveal();
   const shown = topology.cards.filter((card) => !props.showPath || props.highlighted?.has(card.key));
@@ -202,6 +202,7 @@ function Camera({ topology, props }: { topology: Topology; props: DiagramProps }
     void flow.fitView({ ...fitOptions, nodes: isLarge ? nodes : undefined }).then(() => {
       fitted.current = viewport();
       if (selected) reveal(selected);
+      onFit();
     });
   }, [shown.map((card) => card.key).join()]);
   useEffect(() => void (selected && reveal(selected)), [props.selected]);
@@ -214,6 +215,7 @@ export function Diagram(props: DiagramProps) {
     () => buildTopology(inventory, new Set([selected ?? "", ...(highlighted ?? [])])),
     [inventory, selected, highlighted],
   );
+  const [isFitted, setFitted] = useState(false);
   const drifted = useDriftedKeys(inventory.vpc);
   const nodes = topology.cards.map((card): CardNode => {
     const { key, x, y, width, height } = card;
@@ -240,7 +242,7 @@ export function Diagram(props: DiagramProps) {
       data: { tierTop: topology.tierTop },
     }));
   return (
-    <div className="diagram">
+    <div className={`diagram ${isFitted ? "" : "unfitted"}`}>
       <ReactFlow
         aria-label={`Topology of VPC ${inventory.vpc}`}
         {...{ nodes, edges, nodeTypes, edgeTypes }}
@@ -252,7 +254,7 @@ export function Diagram(props: DiagramProps) {
         elementsSelectable={false}
       >
         <Controls position="top-right" showInteractive={false} fitViewOptions={fitOptions} />
-        <Camera topology={topology} props={props} />
+        <Camera topology={topology} props={props} onFit={() => setFitted(true)} />
       </ReactFlow>
     </div>
   );

@@ -101,7 +101,8 @@ func skipSpace(s string, i int) (int, error) {
 		case strings.HasPrefix(s[i:], "//"):
 			n := strings.IndexByte(s[i:], '\n')
 			if n < 0 {
-				return len(s), nil
+				// ovn-northd can put a match in parentheses. The comment would hide the closing one.
+				return i, errorAt(i, "unterminated comment: // must be followed by a newline")
 			}
 			i += n
 		case strings.HasPrefix(s[i:], "/*"):

@@ -216,6 +216,7 @@ func TestParseReportsColumnAndCause(t *testing.T) {
 		"ip.proto == 6/255":              "column 13: nominal field ip.proto cannot be masked",
 		"tcp.dst == {}":                  `column 13: expected constant, found "}"`,
 		"/* tcp\n*/ udp":                 "column 1: unterminated comment: */ must be on the same line",
+		"ip//cast":                       "column 3: unterminated comment: // must be followed by a newline",
 		"inport == \"a\tb\"":             `column 11: invalid string: invalid character '\t' in string literal`,
 		"":                               "column 1: expected constant, found end of input",
 		"tcp.dst == {80, \"a\"}":         "column 17: a set cannot mix numbers and strings",

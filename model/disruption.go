@@ -22,9 +22,11 @@ type Transition struct {
 	// LacksFlush is set if the stored rows lack the option that Service.EndsConnections relies on,
 	// for example because an earlier version wrote them.
 	LacksFlush bool
+	// IsPortUp is set if OVN reports a stored switch port of the resource as up.
+	IsPortUp bool
 }
 
-// Disruption is a warning that a change interrupts traffic, or that established connections outlive it.
+// Disruption is a warning that a change interrupts traffic, or that connections or cached flows outlive it.
 type Disruption struct {
 	warning diag.Diagnostic
 	id      ID

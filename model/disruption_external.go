@@ -297,11 +297,15 @@ func formatOneOrPlaceholder(values []string, placeholder string) string {
 }
 
 func (s *AttachmentSpec) disruptions(t Transition) []Disruption {
-	if t.Old == nil || t.New == nil {
+	if t.Old == nil {
 		return nil
 	}
 	old := t.Old.Spec.(*AttachmentSpec)
-	found := t.listNewMAC(old.MAC, s.MAC, "a running guest is disconnected until its interface has the new MAC")
+	found := t.listEgressLeak(old)
+	if t.New == nil {
+		return found
+	}
+	found = append(found, t.listNewMAC(old.MAC, s.MAC, "a running guest is disconnected until its interface has the new MAC")...)
 	return append(found, t.listMigrationOutage(old, s)...)
 }
 

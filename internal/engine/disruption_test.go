@@ -144,6 +144,49 @@ func TestDeleteWarnsAboutDisruptions(t *testing.T) {
 	}
 }
 
+func TestReleasingARunningMemberCausesAWarning(t *testing.T) {
+	const (
+		closed  = "securityGroups: [closed]"
+		warning = "can bypass the egress rules of its security groups.*set spec.enabled to false"
+	)
+	groups := securityGroup("closed", "direction: egress, protocol: tcp") + securityGroup("open", "protocol: tcp")
+	guest := func(fields ...string) string { return attachment("a", "app", fields...) }
+	f := newFixture(t, "")
+	for name, c := range map[string]struct {
+		stored, change, deleted string
+		isDown                  bool
+		want                    []string
+	}{
+		"deletion":          {stored: guest(closed), deleted: "Attachment a", want: []string{warning}},
+		"deletion of group": {stored: guest(closed), deleted: "SecurityGroup closed", want: []string{"Attachment shop/a: .*" + warning}},
+		"deletion of tier":  {stored: guest(closed), deleted: "Tier app"},
+		"stopped guest":     {stored: guest(closed), deleted: "Attachment a", isDown: true},
+		"disabled guest":    {stored: guest(closed, "enabled: false"), deleted: "Attachment a"},
+		"no member":         {stored: guest(), deleted: "Attachment a"},
+		"open egress":       {stored: guest("securityGroups: [closed, open]"), deleted: "Attachment a"},
+
+		"interface ID": {stored: guest(closed), change: guest(closed, "interfaceID: other"), want: []string{"spec.interfaceID: .*" + warning}},
+		"address":      {stored: guest(closed), change: guest(closed, "addresses: [10.0.1.99]"), want: []string{"spec.addresses: .*" + warning}},
+		"chassis":      {stored: guest(closed, "chassis: a"), change: guest(closed, "chassis: b"), want: []string{"spec.chassis: .*" + warning}},
+		"pinning":      {stored: guest(closed), change: guest(closed, "chassis: a")},
+		"unpinning":    {stored: guest(closed, "chassis: a"), change: guest(closed)},
+		"migration":    {stored: guest(closed, "chassis: a, migratingTo: b"), change: guest(closed, "chassis: b")},
+		"disabling":    {stored: guest(closed, "chassis: a"), change: guest(closed, "chassis: a, enabled: false")},
+	} {
+		f.run(name, "", func(t *testing.T, f *fixture) {
+			f.apply(shop + groups + c.stored)
+			f.nbctl("set", "Logical_Switch_Port", "shop/a", fmt.Sprint("up=", !c.isDown))
+			if c.change != "" {
+				requireDisruptions(t, f.plan(c.change).Diagnostics, c.want...)
+				return
+			}
+			result, err := f.Delete(f.ctx, []model.ID{id(c.deleted)}, true, api.WaitNone)
+			require.NoError(t, err)
+			requireDisruptions(t, result.Diagnostics, c.want...)
+		})
+	}
+}
+
 func TestRollbackWarnsAboutDisruptions(t *testing.T) {
 	f := newFixture(t, shop+running+publicBalancer("b", address6))
 	f.apply(publicBalancer("b", address13, "backends: [a]"))

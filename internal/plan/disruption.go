@@ -1,7 +1,10 @@
 package plan
 
 import (
+	"slices"
+
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
@@ -25,6 +28,7 @@ func (p *planner) warnAboutDisruptions() {
 				Released:   p.snap.Released,
 				Now:        p.request.Now,
 				LacksFlush: translate.LacksFlush(c.have, c.old),
+				IsPortUp:   slices.ContainsFunc(c.have.Rows, isPortUp),
 			}
 			found = append(found, transition.Disruptions()...)
 		}
@@ -36,4 +40,9 @@ func (p *planner) warnAboutDisruptions() {
 	for _, d := range found {
 		p.report(d.Warning())
 	}
+}
+
+func isPortUp(row nbdb.Row) bool {
+	port, ok := row.(*nbdb.LogicalSwitchPort)
+	return ok && port.Up != nil && *port.Up
 }

@@ -120,7 +120,7 @@ func (sp *scopePlanner) rowQueries() []nbdb.Query {
 			if split { // the first transaction may delete the row
 				add(row.Table(), row.ID(), allColumns)
 			}
-			add(row.Table(), row.ID(), slices.AppendSeq([]string{"external_ids"}, maps.Keys(translate.Managed()[row.Table()])))
+			add(row.Table(), row.ID(), listPlannedColumns(row.Table()))
 		}
 	}
 	for _, c := range sp.affected {
@@ -140,6 +140,15 @@ func (sp *scopePlanner) rowQueries() []nbdb.Query {
 		}
 	}
 	return queries
+}
+
+// listPlannedColumns returns the columns that a plan needs from a row that remains.
+func listPlannedColumns(table string) []string {
+	columns := slices.AppendSeq([]string{"external_ids"}, maps.Keys(translate.Managed()[table]))
+	if table == nbdb.LogicalSwitchPortTable {
+		columns = append(columns, "up") // for warnAboutDisruptions
+	}
+	return columns
 }
 
 // edgeQueries returns one query per set, which tests for all the elements that the set should have.

@@ -55,11 +55,11 @@ func (p Packet) isDiscovery() bool {
 	return p.hasICMPv6Type(133, 136) && p.Header.Code == 0 && p.TTL == 255
 }
 
-// isMLD reports whether the packet is multicast listener discovery (RFC 2710).
-func (p Packet) isMLD() bool { return p.hasICMPv6Type(130, 132) && isLinkLocal(p.Src) }
+// IsMLD reports whether the packet is multicast listener discovery (RFC 2710).
+func (p Packet) IsMLD() bool { return p.hasICMPv6Type(130, 132) && isLinkLocal(p.Src) }
 
 // bypassesRules reports whether OVN exempts the packet from ACLs and security groups.
-func (p Packet) bypassesRules() bool { return p.isDiscovery() || p.isMLD() }
+func (p Packet) bypassesRules() bool { return p.isDiscovery() || p.IsMLD() }
 
 // Reply returns the answer to a TCP, UDP or SCTP packet or a ping. It returns false for other packets.
 func (p Packet) Reply() (Packet, bool) {
@@ -315,7 +315,7 @@ func (v *VPC) route(path Path, in link) []Path {
 	switch {
 	case p.isDiscovery():
 		return path.end(api.OutcomeDropped)
-	case p.isMLD(): // the stage that drops it depends on the OVN version
+	case p.IsMLD(): // the stage that drops it depends on the OVN version
 		return path.end(Lost)
 	case v.options.AssumeGuests && v.isRouterAddress(p.Dst) && v.FindTier(p.Dst) != nil:
 		path.ignoresDrop = true

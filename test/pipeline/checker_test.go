@@ -192,10 +192,27 @@ func (c *checker) compare(l leg, askOVN bool) (string, error) {
 	}
 	l.want = normalizeDrop(l.want)
 	traced := normalizeDrop(verdict{comparison.Verdict.Outcome, comparison.Verdict.Ports})
+	if l.isMisaddressedMLD() && isProperSubset(traced.receivers, l.want.receivers) {
+		return "", nil
+	}
 	if !l.agrees(traced) || l.arrival != nil && !comparison.Agrees {
 		return fmt.Sprintf("%s\novn-trace: %v\n%s", report, traced, output), nil
 	}
 	return "", nil
+}
+
+// isMisaddressedMLD reports whether the packet is MLD in a frame without an IPv6 multicast MAC (RFC 2464, 7).
+// The oracle and Network.Walk exempt such a packet from all rules, as OVN 23.03 does. Later versions
+// filter the packet, so it can reach fewer guests there, but no others.
+func (l leg) isMisaddressedMLD() bool {
+	f := l.frame
+	p := probe{Src: f.Src, Proto: f.Proto, Type: f.ICMPType, Frag: f.Frag}
+	return p.getPacket().IsMLD() && [2]byte(f.EthDst[:2]) != [2]byte{0x33, 0x33}
+}
+
+func isProperSubset(some, all []string) bool {
+	isMissing := func(s string) bool { return !slices.Contains(all, s) }
+	return len(some) < len(all) && !slices.ContainsFunc(some, isMissing)
 }
 
 // confusesOVNTrace reports whether the packet has the link-local source of a port without IPv6.

@@ -314,6 +314,9 @@ func terminalOutcome(action nbdb.ACLAction) (api.Outcome, bool) {
 
 // bypassesACLs reports whether the packet is neighbor discovery, router discovery or MLD, which OVN
 // always allows (ovn-northd(8), from-lport ACLs, priority 65532).
+//
+// Since 23.06.5, 23.09.5 and 24.03.3, OVN exempts MLD only in frames with an IPv6 multicast MAC.
+// The rows do not show that version, so the walk assumes the wider exemption.
 func bypassesACLs(p match.Packet) bool {
 	for _, nd := range []match.Predicate{match.ND, match.NDRA, match.NDRS} {
 		if matchesPredicate(nd, p) {

@@ -1,0 +1,43 @@
+package pipeline_test
+
+import (
+	"net/netip"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/test/oracle"
+	"github.com/ovn-vpc/ovn-vpc/translate/match"
+)
+
+// TestMLDPassesSecurityGroups sends an MLD query from a member that may send nothing. Whether the
+// query arrives depends on its frame and on the OVN version: see isMisaddressedMLD.
+func TestMLDPassesSecurityGroups(t *testing.T) {
+	env := newTestEnv(t)
+	ports := env.applyFixture(t,
+		oracle.NewDocument("SecurityGroup", "v", "closed", oracle.Document{"defaults": oracle.Document{"egress": "deny"}}),
+		oracle.NewDocument("Attachment", "v", "member", oracle.Document{"tier": "a", "securityGroups": []string{"closed"}}))
+	tr, err := env.startTracer(t.Context())
+	require.NoError(t, err)
+	c := newChecker(env, nil, map[string]*portIndex{"v": ports}, tr, coverage{})
+
+	for _, frame := range []frameKind{toMulticast, toBroadcast, toNeighbor} {
+		t.Run(string(frame), func(t *testing.T) {
+			p := probe{VPC: "v", From: "member", Frame: frame, Neighbor: "a2",
+				Src: oracle.LinkLocal(ports.macs["member"]), Dst: netip.MustParseAddr("ff02::1"), TTL: 64, Proto: 58, Type: 130}
+			packet := ports.buildPacket(p)
+			traced, output, err := tr.traceVerdict(match.Microflow(packet), "v", packet.Inport)
+			require.NoError(t, err)
+			isExempt := frame == toMulticast || !env.isNewerThan23(t)
+			require.Equal(t, isExempt, slices.Contains(traced.receivers, "v/a2"), output)
+
+			mismatch, err := c.checkProbe(p, true)
+			require.NoError(t, err)
+			require.Empty(t, mismatch)
+		})
+	}
+	warnings, err := tr.stop(t.Context())
+	require.NoError(t, err)
+	require.Empty(t, warnings)
+}

@@ -157,7 +157,9 @@ func (f *fixture) testResolvConfAfterReboot(t *testing.T) {
 		return os.IsNotExist(err)
 	}), "the file of a deleted attachment remains")
 
+	// While the agent retries the plug, it would take over the empty mount point.
+	f.deleteAttachments(t, "lost", "taken")
+	require.True(t, pollUntil(func() bool { return len(f.managedInterfaces(t, 1)) == 0 }), "the interfaces remain")
 	require.NoError(t, unix.Unmount(foreignNetns, unix.MNT_DETACH))
 	require.NoError(t, os.Remove(foreignNetns))
-	f.deleteAttachments(t, "lost", "taken")
 }
